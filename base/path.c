@@ -46,3 +46,15 @@ const char *path_below(const char *path, const char *dir)
 	size_t n = strlen(dir);
 	return !strncmp(path, dir, n) && (!path[n] || path[n] == '/') ? path + n : NULL;
 }
+
+bool path_keeps_data(const char *path)
+{
+	static const char *const none[] = { "/dev",  "/etc/localtime", "/etc/timezone", "/lib/modules",
+		                            "/proc", "/run",           "/sys",          "/var/run" };
+	const char *suffix = strrchr(path, '.');
+
+	for (size_t i = 0; i < ARRAY_SIZE(none); i++)
+		if (path_below(path, none[i]))
+			return false;
+	return !suffix || strcmp(suffix, ".sock");
+}

@@ -12,3 +12,5 @@ char *path_in_root(const char *path);
 bool path_same(const char *a, const char *b);
 /* The rest of path after dir: "" or "/...". NULL: path is not at or below dir. */
 const char *path_below(const char *path, const char *dir);
+/* Can users' data be at this absolute path? Not in a socket, in the kernel's files, or in the time zone. */
+bool path_keeps_data(const char *path);

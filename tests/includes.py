@@ -28,7 +28,7 @@ BELOW_API = ["base/", "control/rpc/ask.h", "control/model/", "control/manager/",
 # What each feature needs of the others. None includes the daemon or the API's handlers.
 FEATURES: dict[str, list[str]] = {"addresses": [], "autoscale": ["control/features/door/meter/"], "door": [], "images": ["control/doctor/findings.h"],
                                   "policy": ["control/features/door/routes/port.h"], "bandwidth": [], "follow": [], "near": [], "releases": [], "splits": [], "usage": [], "volumes": ["control/helpers/shared/fence.h"],
-                                  "pools": ["control/features/autoscale/autoscaler.h", "control/features/volumes/copies/users.h"]}
+                                  "pools": ["control/features/autoscale/autoscaler.h", "control/features/volumes/feature.h", "control/features/volumes/moves/loss.h"]}
 BELOW_FEATURES = ["base/", "dataplane/dp.h", "dataplane/state/",
                   *(f"control/{d}/" for d in ("model", "net", "manager", "rpc", "loop", "blocking", "process", "distribution", "image", "agent"))]
 # What the static mesh-shim has.

@@ -11,71 +11,109 @@
 #define FAILURES_MAX 3
 #define QUIET_LOOKS 3 /* the next move of a drain begins a moment after the last one has ended */
 
-static void describe_volumes(const json_t *usage, const json_t *copies, struct buf *out)
+/* A daemon of an earlier release only lists its volumes. */
+static json_t *data_of_usage(const json_t *usage)
 {
-	json_t *v;
+	json_t *data = json_array(), *v;
 	size_t i;
 
-	json_array_foreach(jo(usage, "Volumes"), i, v) {
-		const json_t *copy = json_object_get(copies, js(v, "Name"));
-		if (ji(v, "UsageData.Size") && !jb(copy, "Shared"))
-			volume_describe(js(v, "Name"), ji(v, "UsageData.Size"), copy, out);
-	}
-}
-
-static void describe_rest(const json_t *usage, struct buf *out)
-{
-	json_t *v;
-	size_t i;
-
-	json_array_foreach(jo(usage, "Containers"), i, v) {
-		const char *name = json_string_value(json_array_get(jo(v, "Names"), 0));
-		if (name && !json_object_get(jo(v, "Labels"), "com.docker.swarm.task.id"))
-			buf_printf(out, "  container %s\n", name + (*name == '/'));
-	}
-	json_array_foreach(jo(usage, "Images"), i, v) {
-		const char *name = json_string_value(json_array_get(jo(v, "RepoTags"), 0));
-		if (name && !json_array_size(jo(v, "RepoDigests")))
-			buf_printf(out, "  image %s: in no registry\n", name);
-	}
+	json_array_foreach(jo(usage, "Volumes"), i, v)
+		if (ji(v, "UsageData.Size"))
+			json_array_append_new(data, json_pack("{s:s,s:s,s:I}", "Type", "volume", "Name", js(v, "Name"),
+			                                      "Size", (json_int_t)ji(v, "UsageData.Size")));
+	return data;
 }
 
 void data_look(struct machine *m)
 {
 	struct cli there = { 0 };
 	struct mesh_err ignored = { 0 };
-	json_t *info = NULL, *usage = NULL;
+	JSON_CLEAN answer = NULL;
 
 	json_decref(TAKE(m->info));
-	json_decref(TAKE(m->usage));
-	if (!remote_api(&m->at, &there, &ignored) && !api_get(&there, &info, &ignored, "/info"))
-		m->info = info;
-	if (m->info && !api_get(&there, &usage, &ignored, "/system/df"))
-		m->usage = usage;
+	json_decref(TAKE(m->data));
+	if (!remote_api(&m->at, &there, &ignored) && !api_get(&there, &m->info, &ignored, "/info")) {
+		int rc = api_get(&there, &answer, &ignored, "/_mesh/node/data");
+		if (!rc)
+			m->data = json_incref(jo(answer, "Data"));
+		else if (rc == MESH_E_NOT_FOUND && !api_get(&there, &answer, &ignored, "/system/df"))
+			m->data = data_of_usage(answer);
+	}
 	remote_api_fini(&there);
+}
+
+void data_ask_managers(struct cluster *cl, struct machine *machines, size_t n)
+{
+	CLEAN_STRS struct str_list ids = { 0 };
+
+	for (size_t i = 0; cl->c && i < n; i++)
+		if (cluster_node(cl, machines[i].node))
+			strs_add(&ids, machines[i].node);
+	JSON_CLEAN all = ids.n ? losses_of_nodes(cl->c, &ids) : NULL;
+
+	for (struct machine *m = machines; m < machines + n; m++) {
+		const json_t *node = json_object_get(all, m->node);
+		m->answers_managers = jb(node, "Answered");
+		if (!node || (!m->answers_managers && m->data))
+			continue;
+		json_decref(m->data);
+		m->data = json_incref(jo(node, "Data"));
+	}
+}
+
+int data_guard(const struct machine *m, bool drains, struct mesh_err *err)
+{
+	CLEAN_STRS struct str_list volumes = { 0 }, reasons = { 0 };
+	CLEAN_BUF struct buf text = { 0 };
+	const json_t *item;
+	size_t i;
+
+	json_array_foreach(m->data, i, item)
+		if (!strstr(js(item, "Type"), "volume"))
+			strs_add(&reasons, js(item, "Reason"));
+		else if (!drains || !jb(item, "Moves"))
+			strs_add(&volumes, js(item, "Name"));
+	if (!m->data)
+		strs_add(&reasons, "neither it nor a manager says what is on its disk");
+	if (!volumes.n && !reasons.n)
+		return 0;
+
+	if (volumes.n) {
+		buf_printf(&text, "its disk has the only copy of volume%s ", volumes.n > 1 ? "s" : "");
+		strs_put(&text, &volumes, ", ");
+		buf_puts(&text, reasons.n ? "; " : "");
+	}
+	strs_put(&text, &reasons, "; ");
+	return mesh_fail(err, MESH_E_IN_USE, "%.350s%s: move or back up the data, or delete it with --purge",
+	                 buf_str(&text), text.len > 350 ? "..." : "");
+}
+
+static bool is_complete(const json_t *data)
+{
+	const json_t *item;
+	size_t i;
+
+	json_array_foreach(data, i, item)
+		if (!*js(item, "Name"))
+			return false;
+	return data;
 }
 
 void data_name(struct cluster *cl, struct machine *m, bool purge, bool drains)
 {
-	JSON_CLEAN copies = cl->c ? volumes_on_node(cl->c, m->node) : json_object();
-	struct buf known = { 0 }, all = { 0 };
-	bool bound = volumes_describe(copies, &known) && drains, answers = m->usage;
+	JSON_CLEAN copies = cl->c ? volumes_on_node(cl->c, m->node) : NULL;
+	CLEAN_BUF struct buf lines = { 0 };
+	bool moves = losses_describe(m->data, copies, &lines) && drains;
 
-	describe_volumes(m->usage, copies, &all);
-	describe_rest(m->usage, &all);
-	struct buf *lines = answers ? &all : &known;
-
-	if (lines->len)
+	if (lines.len)
 		fprintf(stderr, "%s on %s:\n%s",
 		        purge ? "This data is deleted" : "This data leaves the cluster, and stays", machine_name(m),
-		        buf_str(lines));
-	if (purge && !answers && *m->node)
+		        buf_str(&lines));
+	if (purge && *m->node && !is_complete(m->data))
 		fprintf(stderr, "The daemon on %s %s, so it may have more data than the managers know.\n",
 		        machine_name(m), *m->at.target ? "does not answer" : "cannot be asked from here");
-	if (bound)
+	if (moves)
 		fputs("Volumes that services are bound to first move to other nodes, if one can take them.\n", stderr);
-	buf_fini(&known);
-	buf_fini(&all);
 }
 
 /* A move of the node's volumes that has not ended, borrowed; NULL: none. */

@@ -4,8 +4,12 @@
 
 #include "cli/machine/fleet.h"
 
-/* Asks the machine, which also knows anonymous volumes and images, and sets its info and usage. */
+/* Asks the machine, and sets its info and data. It knows of no second copy. */
 void data_look(struct machine *m);
+/* Asks the managers about these n machines, which go together. Their answer replaces the data of those that are nodes. */
+void data_ask_managers(struct cluster *cl, struct machine *machines, size_t n);
+/* Refuses to delete a disk with data. drains: the volumes of services are still going to move. */
+int data_guard(const struct machine *m, bool drains, struct mesh_err *err) MESH_MUST_CHECK;
 /* Names it on standard error. */
 void data_name(struct cluster *cl, struct machine *m, bool purge, bool drains);
 /* Waits while the drain of the machine moves volumes away. Fails if a move does not go on, unless force is set. */

@@ -33,7 +33,7 @@ void fleet_remove(struct fleet *f, size_t index)
 	json_decref(m->findings);
 	json_decref(m->record);
 	json_decref(m->info);
-	json_decref(m->usage);
+	json_decref(m->data);
 	strs_clear(&m->labels);
 	free(m->name);
 	free(m->node);

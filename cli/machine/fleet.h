@@ -21,7 +21,9 @@ struct machine {
 	const char *address;      /* that it advertises, borrowed; "": the one that reaches the managers */
 	struct str_list labels;   /* of its node: "KEY=VALUE" */
 	json_t *facts, *findings; /* findings is always an array */
-	json_t *info, *usage;     /* its daemon's answers to /info and /system/df, or NULL */
+	json_t *info;             /* its daemon's answer to /info, or NULL */
+	json_t *data;             /* what would be lost with its disk, as "Data" of /_mesh/data; NULL: nobody says */
+	bool answers_managers;    /* the cluster's managers have just got an answer from its node */
 	int64_t ahead, error;     /* its clock is ahead of this machine's */
 	unsigned work;            /* set of enum work */
 	bool manager;

@@ -444,7 +444,7 @@ static int run_rm(struct cli *c, struct mesh_err *err)
 		CLEAN_FREE char *ref = url_dup(c->args[i]);
 		struct mesh_err ignored = { 0 }; /* the removal reports it */
 		if (!api_get(c, &node, &ignored, "/_mesh/nodes/%s", ref))
-			volumes_warn_of_removal(c, js(node, "ID"), c->args[i]);
+			losses_warn_of_removal(c, js(node, "ID"), c->args[i]);
 		await_demotion(c, ref);
 	}
 	return remove_each(c, "/nodes", flag_bool(c, "force") ? "?force=1" : "", err);

@@ -36,14 +36,14 @@ static size_t print_node(const struct cli *c, const json_t *n, size_t *removed)
 	return left;
 }
 
-static void tell_diverged(const json_t *list)
+static void tell_own_writes(const json_t *list)
 {
 	json_t *v, *copy;
 	size_t i, k;
 
 	json_array_foreach(jo(list, "Volumes"), i, v)
 		json_array_foreach(jo(v, "Copies"), k, copy)
-			if (jb(copy, "Diverged"))
+			if (jb(copy, "Diverged") || (jb(copy, "OwnWrites") && streq(js(copy, "State"), "old")))
 				fprintf(stderr,
 				        "%s stays on %s: it may have writes that no other copy has. To remove it: "
 				        "meshctl volume prune --old %s\n",
@@ -72,7 +72,6 @@ int volume_prune_old(struct cli *c, struct mesh_err *err)
 	}
 	CLEAN_FREE char *query = buf_take_str(&b);
 	JSON_CLEAN list = NULL;
-	/* For the list all nodes look at their disks, so a copy in use that has just gone missing is noticed. */
 	int rc = api_get(c, &list, err, "/_mesh/volumes");
 	if (!rc)
 		rc = api_post(c, NULL, &answer, err, "/_mesh/volumes/prune%s", query);
@@ -81,8 +80,9 @@ int volume_prune_old(struct cli *c, struct mesh_err *err)
 	json_array_foreach(jo(answer, "Nodes"), i, n)
 		left += print_node(c, n, &removed);
 	if (!c->nargs)
-		tell_diverged(list);
+		tell_own_writes(list);
 	if (!removed && !left)
-		printf("Nothing was removed: no old copy has a copy in use on a node that is ready.\n");
+		printf("Nothing was removed: no old copy has all its files in a copy in use on a node that is "
+		       "ready.\n");
 	return left != 0;
 }

@@ -49,7 +49,7 @@ static void put_users(struct buf *out, const char *kind, const json_t *names)
 	}
 }
 
-void volume_describe(const char *name, int64_t size, const json_t *copy, struct buf *out)
+static void volume_describe(const char *name, int64_t size, const json_t *copy, struct buf *out)
 {
 	char text[32] = "size not known";
 
@@ -65,28 +65,55 @@ void volume_describe(const char *name, int64_t size, const json_t *copy, struct 
 	buf_puts(out, "\n");
 }
 
-bool volumes_describe(json_t *copies, struct buf *out)
+json_t *losses_of_nodes(struct cli *c, const struct str_list *nodes)
 {
-	const char *name;
-	json_t *copy;
-	bool bound = false;
+	CLEAN_BUF struct buf query = { 0 };
+	JSON_CLEAN answer = NULL;
+	struct mesh_err ignored = { 0 };
+	json_t *node;
+	size_t i;
 
-	json_object_foreach(copies, name, copy) {
-		/* A copy in use may have got data since its node last reported it. */
-		bool used = streq(js(copy, "State"), "in use");
-		if (jb(copy, "Shared") || (jb(copy, "Empty") && !used))
-			continue;
-		volume_describe(name, jb(copy, "Empty") ? -1 : ji(copy, "Size"), copy, out);
-		bound |= used && json_array_size(jo(copy, "Services"));
+	for (i = 0; i < nodes->n; i++) {
+		CLEAN_FREE char *id = url_dup(nodes->v[i]);
+		buf_printf(&query, "%cnode=%s", i ? '&' : '?', id);
 	}
-	return bound;
+	if (api_get(c, &answer, &ignored, "/_mesh/data%s", buf_str(&query)))
+		return NULL;
+
+	json_t *all = json_object();
+	json_array_foreach(jo(answer, "Nodes"), i, node)
+		json_object_set(all, js(node, "ID"), node);
+	return all;
 }
 
-void volumes_warn_of_removal(struct cli *c, const char *node, const char *name)
+bool losses_describe(const json_t *data, const json_t *copies, struct buf *out)
 {
-	JSON_CLEAN copies = volumes_on_node(c, node);
+	const json_t *item;
+	bool moves = false;
+	size_t i;
+
+	json_array_foreach(data, i, item) {
+		const char *type = js(item, "Type"), *name = js(item, "Name");
+		if (streq(type, "volume") || streq(type, "task volume"))
+			volume_describe(name, ji(item, "Size"), json_object_get(copies, name), out);
+		else if (streq(type, "bind"))
+			buf_printf(out, "  bind mount %s: %s\n", name, js(item, "Reason"));
+		else if (*name)
+			buf_printf(out, "  %s %s%s\n", type, name, streq(type, "image") ? ": in no registry" : "");
+		moves |= jb(item, "Moves");
+	}
+	return moves;
+}
+
+void losses_warn_of_removal(struct cli *c, const char *node, const char *name)
+{
+	CLEAN_STRS struct str_list ids = { 0 };
 	struct buf lines = { 0 };
-	bool bound = volumes_describe(copies, &lines);
+
+	strs_add(&ids, node);
+	JSON_CLEAN all = losses_of_nodes(c, &ids);
+	JSON_CLEAN copies = all ? volumes_on_node(c, node) : NULL;
+	bool bound = losses_describe(jo(json_object_get(all, node), "Data"), copies, &lines);
 
 	if (lines.len)
 		fprintf(stderr,

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "base/buf.h"
+#include "base/schema.h"
 #include "cli/core/api.h"
 
 /*
@@ -12,9 +13,12 @@
 json_t *volumes_on_node(struct cli *c, const char *node);
 /* The same for one volume on all nodes, as an array; NULL: it has none. */
 json_t *volume_copies(struct cli *c, const char *name);
-/* Appends a line for each of these copies that has data. Returns whether a service is bound to one. */
-bool volumes_describe(json_t *copies, struct buf *out);
-/* The same for one volume. copy: NULL if managers know none. size: negative if it is not known. */
-void volume_describe(const char *name, int64_t size, const json_t *copy, struct buf *out);
-/* Names the volumes of a node that is about to be removed, on standard error. */
-void volumes_warn_of_removal(struct cli *c, const char *node, const char *name);
+/*
+ * What would be lost with these nodes, by their ids: an object from ids to nodes as /_mesh/data has them. The caller owns
+ * it. NULL: the managers do not say.
+ */
+json_t *losses_of_nodes(struct cli *c, const struct str_list *nodes);
+/* Appends a line for each item of a node's "Data". copies: of volumes_on_node. Returns whether a drain moves one. */
+bool losses_describe(const json_t *data, const json_t *copies, struct buf *out);
+/* Names the data of a node that is about to be removed, on standard error. */
+void losses_warn_of_removal(struct cli *c, const char *node, const char *name);

@@ -34,6 +34,8 @@ static const struct route routes[] = {
 	{ "POST", "/grpc", api_no_grpc, 0 },
 	{ "GET", "/metrics", api_metrics, R_READ_ONLY },
 	{ "GET", "/_mesh/node", api_mesh_node, R_READ_ONLY },
+	{ "GET", "/_mesh/node/data", api_mesh_node_data, 0 },
+	{ "GET", "/_mesh/data", api_mesh_data, R_MANAGER },
 	{ "GET", "/_mesh/stats", api_mesh_stats, R_MANAGER | R_READ_ONLY },
 	{ "GET", "/_mesh/trace", api_mesh_trace, R_MANAGER | R_READ_ONLY },
 	{ "GET", "/_mesh/doctor", api_mesh_doctor, R_MANAGER | R_READ_ONLY },

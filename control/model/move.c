@@ -67,6 +67,7 @@ static const struct sch_field wire_moves_fields[] = {
 	SF(2, STRS, "kept", kept, 0),
 	SF(3, STRS, "old", old, 0),
 	SF_LIST(4, "stamps", stamps, &md_stamp_schema, 0),
+	SF(10, STRS, "last", last, 0),
 	SF_OBJ(20, "fence", fence, &wire_fence_schema, 0),
 };
 SCHEMA(wire_moves_schema, wire_moves, wire_moves_fields);

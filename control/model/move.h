@@ -89,6 +89,7 @@ struct wire_moves {
 	SCH_LIST(struct wire_move) moves;
 	struct str_list kept;    /* volumes of this node that services need, also those without a task */
 	struct str_list old;     /* volumes of this node that another node's copy has superseded */
+	struct str_list last;    /* those of them whose successor is out of reach, so that they may be the last copy */
 	struct md_stamps stamps; /* those that the node has yet to write to its disk */
 	struct wire_fence fence;
 };

@@ -19,7 +19,7 @@ static const struct sch_field spec_fields[] = {
 	SF(5, U32, "Min", min, SCH_ALWAYS),
 	SF(6, U32, "Max", max, SCH_ALWAYS),
 	SF(7, I64, "Down", down, 0),
-	SF(8, I64, "ReplaceAfter", replace_after, 0),
+	SF(8, I64, "ReplaceAfter", replace_after, SCH_ALWAYS),
 	SF(9, STR, "CredentialsSecret", credentials, 0),
 	SF(10, BOOL, "Paused", paused, SCH_ALWAYS),
 	SF(11, STR, "PublicKey", public_key, 0),

@@ -15,7 +15,7 @@ struct md_pool_spec {
 	struct str_map labels;  /* of the nodes */
 	uint32_t min, max;
 	int64_t down;          /* a machine goes when it has not been needed for so long */
-	int64_t replace_after; /* or has been down for so long */
+	int64_t replace_after; /* or has been down for so long; 0: a disk that cannot be asked is never deleted */
 	char *credentials;     /* the name of a secret with the driver's variables; may be NULL */
 	bool paused;
 	char *public_key, *private_key; /* for ssh */

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "base/path.h"
 #include "base/sha256.h"
 #include "control/model/labels.h"
 #include "control/model/plugins.h"
@@ -449,4 +450,15 @@ bool md_task_mounts(const struct md_task *t, const char *name, bool writes)
 	CLEAN_STRS struct str_list names = { 0 };
 	md_task_volumes(t, writes, &names);
 	return strs_has(&names, name);
+}
+
+bool md_labels_replaceable(const struct str_map *labels)
+{
+	const char *value = smap_get(labels, MD_LABEL_VOLUMES);
+	return streq(value, MD_VOLUMES_DISPOSABLE) || streq(value, MD_VOLUMES_SHARED);
+}
+
+bool md_mount_leaves_files(const struct md_mount *m)
+{
+	return m->type == MD_MOUNT_BIND && !m->read_only && m->source && path_keeps_data(m->source);
 }

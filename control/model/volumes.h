@@ -144,5 +144,9 @@ char *md_task_mount_name(const struct md_task *t, const struct md_mount *m);
 void md_task_volumes(const struct md_task *t, bool writes, struct str_list *out);
 /* Does the task mount the volume of this name? writes: read-only mounts do not count. */
 bool md_task_mounts(const struct md_task *t, const char *name, bool writes);
+/* Is it a bind mount in which a task can leave files on its node's disk? */
+bool md_mount_leaves_files(const struct md_mount *m);
+/* Do the labels of a service say that its files need not be kept on any one node? */
+bool md_labels_replaceable(const struct str_map *labels);
 /* Do the options of the driver "local" name a file system whose data is not on the node's disks? */
 bool md_volume_options_shared(const struct str_map *options);

@@ -213,12 +213,20 @@ FIELDS(wire_volume){
 };
 SCHEMA(wire_volume_schema, wire_volume, wire_volume_fields);
 #undef T
+#define T struct wire_data
+FIELDS(wire_data){
+	SF(1, U32, "Kind", kind, 0),       SF(2, STR, "Name", name, 0),      SF(3, STR, "ID", id, 0),
+	SF(4, STR, "Service", service, 0), SF(5, BOOL, "Cached", cached, 0),
+};
+SCHEMA(wire_data_schema, wire_data, wire_data_fields);
+#undef T
 #define T struct wire_volumes
 FIELDS(wire_volumes){
 	SF_LIST(1, "Volumes", volumes, &wire_volume_schema, 0),
 	SF(2, BOOL, "Partial", partial, 0),
 	SF(3, U64, "number", number, SCH_INTERNAL),
 	SF(4, STR, "Standalone", standalone, 0),
+	SF_LIST(10, "Data", data, &wire_data_schema, 0),
 	SF(20, U64, "armed", armed, SCH_INTERNAL),
 	SF(21, U64, "frozen", frozen, SCH_INTERNAL),
 };

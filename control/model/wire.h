@@ -228,15 +228,26 @@ struct wire_volume {                /* see struct md_volume_copy */
 	struct md_passes passes;
 	char *driver;
 };
+/* What a disk has besides the volumes that managers store. */
+enum wire_data_kind { WIRE_CONTAINER, WIRE_LOOSE_VOLUME, WIRE_BIND, WIRE_IMAGE };
+#define WIRE_DATA_MAX 256 /* of each kind; one more without an id stands for the others */
+struct wire_data {
+	uint32_t kind; /* enum wire_data_kind */
+	char *name;    /* of a bind mount: its source */
+	char *id;      /* of an image */
+	char *service; /* that has had the bind mount; NULL: a standalone container */
+	bool cached;   /* the node has fetched the image by itself, and no service needs it */
+};
 struct wire_volumes {
 	SCH_LIST(struct wire_volume) volumes;
 	bool partial;    /* the node has more than these */
 	uint64_t number; /* not 0: the leader answers with WIRE_RAN when it has stored the report and sent WIRE_MOVES */
-	char *standalone;       /* the name of one of its standalone containers; NULL: it has none */
-	uint64_t armed, frozen; /* as in struct md_fence */
+	char *standalone;                /* the name of one of its standalone containers; NULL: it has none */
+	uint64_t armed, frozen;          /* as in struct md_fence */
+	SCH_LIST(struct wire_data) data; /* since MD_PROOF_LEVEL */
 };
 
-extern const struct schema wire_volume_schema, wire_volumes_schema;
+extern const struct schema wire_data_schema, wire_volume_schema, wire_volumes_schema;
 extern const struct schema wire_load_schema, wire_requests_schema, wire_loads_schema;
 extern const struct schema wire_run_schema, wire_ran_schema, wire_find_schema, wire_found_schema, wire_has_schema;
 extern const struct schema wire_hello_schema, wire_status_schema, wire_ack_schema, wire_welcome_schema,

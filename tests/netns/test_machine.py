@@ -167,7 +167,7 @@ def test_from_sshd_to_a_cluster_and_back(far, deb):
     far.node(2, f"meshctl run --name once --network none -v notes:/notes {IMAGE} sh -c 'echo lost >/notes/a'")
     said = far("machine", "rm", "--purge", "m2", rc=125).err
     assert re.search(r"is deleted on root@10.0.0.2:\n(  .*\n)*  volume notes: 5B, used by container once\n", said), said
-    assert "volume rows: 5B, used by service db\n" in said and "  container once\n" in said and f"image {IMAGE}: in no registry" in said, said
+    assert "volume rows: 5B, used by service db\n" in said and "  container once\n" in said, said
     assert "did not move" not in far("machine", "rm", "--yes", "--purge", "m2").err
     wait_for(lambda: far.node(1, "meshctl exec db.1 cat /rows/a || true") == "kept\n", 60, "the service to run with its data")
     assert far.node(2, "command -v meshd", rc=1)

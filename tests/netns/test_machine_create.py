@@ -95,10 +95,20 @@ def test_from_nothing_to_a_cluster_and_back(here: Computer) -> None:
     assert "only copy of volume notes" in here.rm("--force", "w2", "w1", rc=1)
     assert "only copy of volume notes" in here.rm("--all", rc=1)
     assert "cluster would end" in here.rm("m1", rc=1)
+    files = here.home / "files"
+    files.mkdir()
+    here.on("w2", "load", "-q", "-i", IMAGES)
+    here.on("w2", "run", "--rm", "--network=none", "-v", f"{files}:/files", IMAGE, "touch", "/files/a")
+    said = here.rm("w2", rc=1)
+    assert f"has left files in {files}" in said and "only copy of image" in said
+    (files / "a").unlink()
+    here.on("w1", "load", "-q", "-i", IMAGES)
+    assert "w2: it has the only copy of image" in here.rm("w1", "w2", rc=1)
     assert "add --yes" in here("machine", "rm", "w2", rc=125)
     assert here.count() == 3
     assert "volume notes: 9B" in here.rm("--purge", "w1")
     assert sorted(here.ls()) == ["m1", "w2"] and here.count() == 2
+    here.on("w2", "image", "prune", "-af")
     here.rm("--all")
     here.assert_nothing_is_left()
 
@@ -186,7 +196,8 @@ def test_another_computer_finds_what_has_the_tag(here: Computer) -> None:
     assert "no machine 'foreign'" in there.rm("--force", "foreign", rc=1)
     assert "machine pool evict p1" in there.rm("p1", rc=1)
     assert "machine pool rm web" in there.rm("--force", "m1", rc=1)
-    there.rm("--force", "p1")
+    assert "neither it nor a manager says" in there.rm("--force", "p1", rc=1)
+    there.rm("--force", "--purge", "p1")
     assert "stray stays" in there.rm("--force", "m1")
     del there.env["MESH_HOST"]
     assert "--purge" in there.rm("--all", rc=1)
@@ -263,7 +274,7 @@ def test_volumes_move_and_dead_machines_go(here: Computer) -> None:
     assert "only copy of volume rows" in here.rm("--force", "m3", rc=1)
     here.rm("--force", "--purge", "m3")
     assert here.ls() == {"m1": "ready", "m2": "ready"}
-    here.rm("--all")
+    here.rm("--all", "--purge")
     here.assert_nothing_is_left()
 
 

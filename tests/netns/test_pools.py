@@ -85,6 +85,22 @@ def test_machines_come_and_go_without_a_lost_request(fresh_lab: Fresh, plane: st
     assert lab.get(1, "/_mesh/pools") == []
 
 
+def test_the_files_of_a_sleeping_service_and_a_silent_disk_keep_their_machine(fresh_lab: Fresh, tmp_path: Path) -> None:
+    lab = fresh_lab(nodes=1, plane="nft")
+    lab.meshctl(1, "swarm", "update", "--dispatcher-heartbeat", "1s")
+    create(lab, "--max", "1", "--down", "1s")
+    lab.create("--name", "wiki", *IN_POOL, "--stop-signal", "KILL", "--mount", f"type=bind,src={tmp_path},dst=/data", IMAGE)
+    [name] = paid(lab)
+    (tmp_path / "page").touch()
+    lab.meshctl(1, "service", "scale", "wiki=0")
+    wait_reason(lab, name, f"service wiki has left files in {tmp_path}")
+    lab.meshctl(1, "service", "rm", "wiki")
+    pool(lab, "update", "--min", "1", "p")
+    lab.meshctl(0, "lab", "cut", "--name", lab.name, name)
+    wait_for(lambda: machines(lab)[name]["State"] == "down", 40, "the machine to be down", 0.2)
+    assert "--force deletes it with its disk" in pool(lab, "evict", name, rc=1).stderr and name in paid(lab)
+
+
 @pytest.mark.long
 def test_a_leader_dies_before_the_provider_answers(fresh_lab: Fresh, tmp_path: Path) -> None:
     lab = fresh_lab(nodes=3, managers=3, plane="nft", env=wrapped(tmp_path, '$lab "$1" || exit; [ "$1" != create ] || ! mkdir once || sleep 600'))

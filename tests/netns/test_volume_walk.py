@@ -31,7 +31,9 @@ def numbers(path: Path) -> list[int]:
 class Walk:
     def __init__(self, lab: Lab, folder: Path, seed: int) -> None:
         self.lab, self.folder, self.random = lab, folder, random.Random(seed)
-        self.acks, self.phrase = folder / "acks", ("--passphrase-file", str(folder / "phrase"), str(folder / "saved"))
+        self.out = Path(f"/run/mesh/{lab.name}/out")  # below /run, so that it keeps no machine
+        self.out.mkdir()
+        self.acks, self.phrase = self.out / "acks", ("--passphrase-file", str(folder / "phrase"), str(folder / "saved"))
         (folder / "phrase").write_text("a phrase that is long enough")
         self.failovers = 0
         self.since = 0  # the number of acknowledgements before the last failover
@@ -44,7 +46,7 @@ class Walk:
         return self.ctl("service", "ls", "--format", "{{.Name}}").strip()
 
     def create(self, name: str) -> None:
-        self.ctl("service", "create", "-d", "--name", name, "--restart-delay", "1s", "--mount", f"type=bind,src={self.folder},dst=/out",
+        self.ctl("service", "create", "-d", "--name", name, "--restart-delay", "1s", "--mount", f"type=bind,src={self.out},dst=/out",
                  "--mount", "src=rows,dst=/d" + LABELS, IMAGE, "sh", "-c", WRITER)
 
     def copies(self, state: str) -> list[int]:
@@ -225,6 +227,24 @@ class Walk:
             (disk / "rows").rename(folder / "rows")
         self.lab.run(["rm", "-r", str(disk)])
         self.start(k)
+
+    def step_pool_shrinks(self) -> None:
+        """The data moves to a machine that its pool wants to give back at once, and then leaves it."""
+        self.step_cancel()
+        self.ctl("machine", "pool", "create", "p", "--driver", "lab", "--min", "1", "--max", "1", "--down", "1s")
+        [name] = (row["name"] for row in self.lab.ls() if row["name"].startswith("p-"))
+        self.lab.meshctl(1, "volume", "move", "rows", name, rc=None, timeout=120)
+        self.ctl("machine", "pool", "update", "--min", "0", "p")
+        if self.random.random() < 0.5:
+            self.ctl("service", "scale", f"{self.service()}=0")
+
+        def has_decided() -> bool:
+            reason = self.ctl("machine", "pool", "ps", "--format", "{{.Reason}}")
+            return "volume" in reason or not reason
+        wait_for(has_decided, 60, "the pool to keep the machine or give it back", 0.3)
+        self.ctl("service", "scale", "-d", f"{self.service()}=1")
+        self.writes()
+        self.lab.meshctl(1, "machine", "pool", "rm", "p", timeout=180)
 
     def step_backup(self) -> None:
         Path(self.phrase[-1]).unlink(missing_ok=True)

@@ -109,6 +109,42 @@ def test_a_missing_volume_is_not_made_anew(lab: Lab) -> None:
     lab.wait_running("db", 1)
 
 
+def test_an_old_copy_is_deleted_only_on_proof(lab: Lab) -> None:
+    lab.meshctl(2, "volume", "create", "proof")
+    row = Path(lab.state(2), "volumes/proof/_data/row")
+    row.write_text("kept")
+    lab.meshctl(1, "volume", "move", "proof", "n3")
+
+    folder = Path(lab.state(3), "volumes/proof")
+    aside = folder.rename(folder.with_name(".aside"))
+    lab.meshctl(1, "volume", "prune", "-f", "--old")
+    wait_for(lambda: "mesh_volume_missing{" in lab.raw(1, "GET", "/metrics")[1].decode(), 30, "the managers to store that")
+    assert "may be its last copy" in lab.docker(2, "volume", "rm", "proof", rc=1).stderr and row.exists()
+    aside.rename(folder)
+
+    # After the user has gone back, the other copy has writes of its own.
+    wait_for(lambda: "missing" not in [r[3] for r in listed(lab)], 30, "the disk to be back")
+    lab.meshctl(1, "volume", "use", "proof", "n2")
+    assert "proof stays on n3: it may have writes" in lab.meshctl(1, "volume", "prune", "-f", "--old").stderr
+    lab.meshctl(3, "volume", "prune", "-af")
+    assert (folder / "_data/row").exists()
+    assert "volume proof: 4B, an old copy" in lab.meshctl(1, "node", "rm", "n3", rc=1).stderr
+    assert "Deleted: proof on n3" in lab.meshctl(1, "volume", "prune", "-f", "--old", "proof").stdout
+    lab.meshctl(2, "volume", "rm", "proof")
+
+
+def test_a_node_that_leaves_keeps_the_volume_of_a_sleeping_service(fresh_lab: Any) -> None:
+    lab = fresh_lab(nodes=1, plane="nft")
+    [task] = lab.create("--name", "wiki", "-p", "8080:8000", "--label", "mesh.autoscale=0-1", "--stop-signal", "KILL", "--mount", "dst=/data", IMAGE)
+    lab.exec(task, "touch", "/data/page")
+    lab.meshctl(1, "service", "scale", "wiki=0")
+    wait_for(lambda: [c for v in lab.get(1, "/_mesh/volumes")["Volumes"] for c in v["Copies"] if c["Generation"]], 30, "the volume to be kept")
+    lab.meshctl(1, "volume", "prune", "-af")
+    lab.meshctl(1, "swarm", "leave", "--force")
+    lab.meshctl(1, "volume", "prune", "-f")
+    assert len(list(Path(lab.state(1)).glob("volumes/*/_data/page"))) == 1
+
+
 def test_a_task_stays_with_its_data(lab: Lab) -> None:
     began = time.time()
     for availability in "pause", "active":

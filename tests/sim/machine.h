@@ -411,9 +411,9 @@ void volumes_stamp(struct agent *a, const struct md_stamps *stamps, void (*done)
 	done(a, arg);
 }
 
-void agent_volumes_keep(struct agent *a, const struct str_list *kept, const struct str_list *old)
+void agent_volumes_keep(struct agent *a, const struct wire_moves *said)
 {
-	(void)a, (void)kept, (void)old;
+	(void)a, (void)said;
 }
 
 void share_describe(const struct share *s, const char *image, struct wire_has *out)

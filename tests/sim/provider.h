@@ -20,6 +20,9 @@ struct server {
 	int created, removed; /* cloud.time; 0: not yet */
 	bool dead, manager;
 	bool has_data, has_container;
+	bool has_files,
+		has_image; /* in the source of a bind mount; one that all such machines share, and no registry has */
+	bool reported;     /* the leader has heard what the disk has now */
 };
 
 struct request {
@@ -148,12 +151,21 @@ static void serve_join(const struct server *s, struct pool_result *r)
 	mesh_id_set(r->node.s, world_node(&cloud.w, s->name)->meta.id);
 }
 
+static bool image_is_elsewhere(const struct server *s)
+{
+	VEC_EACH(&cloud.servers, const struct server, other)
+		if (other != s && other->has_image && !other->removed)
+			return true;
+	return false;
+}
+
 static void serve_remove(struct server *s)
 {
 	if (s->removed)
 		return;
 	MUST(!s->manager);
-	MUST(cloud.forced || (!s->has_data && !s->has_container));
+	MUST(cloud.forced ||
+	     (!s->has_data && !s->has_container && !s->has_files && (!s->has_image || image_is_elsewhere(s))));
 	s->removed = cloud.time;
 	cloud.removals++;
 }
@@ -164,6 +176,18 @@ static void read_disk(const struct server *s, struct wire_volumes *out)
 		*LIST_ADD(&out->volumes) =
 			(struct wire_volume){ xasprintf("data%s", s->id), .size = 1, .created_at = 1 };
 	out->standalone = xstrdup(s->has_container ? "by-hand" : NULL);
+	if (s->has_files)
+		*LIST_ADD(&out->data) = (struct wire_data){ WIRE_BIND, xstrdup("/srv"), .service = xstrdup("gone") };
+	if (s->has_image)
+		*LIST_ADD(&out->data) = (struct wire_data){ WIRE_IMAGE, xstrdup("own:1"), xstrdup("sha256:1") };
+}
+
+static void report_disk(struct server *s)
+{
+	SCH_LOCAL(wire_volumes, disk);
+	read_disk(s, &disk);
+	volumes_report(cloud.w.b, world_node(&cloud.w, s->name)->meta.id, &disk);
+	s->reported = true;
 }
 
 static void serve(const struct request *q)
@@ -252,6 +276,9 @@ static void run(int seconds)
 		cloud.time++;
 		cloud.w.now += NS_PER_SEC;
 		obey();
+		VEC_EACH(&cloud.servers, struct server, s)
+			if (!s->reported && !s->dead && !s->removed && world_node(&cloud.w, s->name))
+				report_disk(s);
 		for (size_t i = cloud.requests.len; i-- > 0;)
 			if (cloud.requests.data[i].at <= cloud.time) {
 				serve(&cloud.requests.data[i]);
@@ -299,6 +326,12 @@ static void add_pool(const char *name, uint32_t min, uint32_t max)
 	RUN_UNTIL(1000, pool_named(name)->template);
 }
 
+/* As without --replace-after. */
+static void keep_silent_machines(const char *pool)
+{
+	WORLD_EDIT(&cloud.w, STORE_POOL, pool_named(pool)->meta.id, struct md_pool, p, p->spec.replace_after = 0);
+}
+
 static int ask_removal(const char *pool, const char *machine, bool force)
 {
 	struct store_tx *tx = store_tx_new(cloud.w.s, cloud.w.now);
@@ -320,6 +353,8 @@ static void new_leader(void)
 {
 	cloud.leader++;
 	world_new_leader(&cloud.w);
+	VEC_EACH(&cloud.servers, struct server, s)
+		s->reported = false;
 }
 
 #define EDIT_NODE(server, change)                                                                                      \
@@ -328,6 +363,7 @@ static void new_leader(void)
 static void set_dead(struct server *s, bool dead)
 {
 	s->dead = dead;
+	s->reported = false;
 	if (world_node(&cloud.w, s->name))
 		EDIT_NODE(s, n->status.state = dead ? MD_NODE_DOWN : MD_NODE_READY);
 }
@@ -340,10 +376,8 @@ static void promote(struct server *s, bool manager)
 
 static void report_data(struct server *s, bool has)
 {
-	SCH_LOCAL(wire_volumes, disk);
 	s->has_data = has;
-	read_disk(s, &disk);
-	volumes_report(cloud.w.b, world_node(&cloud.w, s->name)->meta.id, &disk);
+	report_disk(s);
 	settle();
 }
 

@@ -5,6 +5,7 @@
  * it, and a program never runs twice on one copy. A failover gives up writes only of a machine that most nodes did not reach,
  * and none that is older than its limit.
  */
+#include "control/features/pools/keep.h"
 #include "control/features/volumes/moves/drain.h"
 #include "control/manager/orchestrator/recovery.h"
 #include "tests/support/move_world.h"
@@ -168,19 +169,51 @@ static void prune(struct moves *x, int k)
 	sync_node(x, k);
 }
 
-/* volume prune --old VOLUME. It must never take what the next task has to find. */
-static void prune_old(struct moves *x, int v)
+/* volume prune --old [VOLUME]. It must never take what the next task has to find, and without a name no write at all. */
+static void prune_old_copies(struct moves *x, int v, bool named)
 {
 	for (int k = 0; k < NODES; k++) {
 		struct move_node *n = &x->nodes[k];
 		const struct md_volume_copy *c = md_volume_copy_on(stored(x, v), n->id);
-		if (!is_reachable(x, n) || !move_copy_spare(x->w.s, stored(x, v), c) || is_written(n, v) ||
+		if (!is_reachable(x, n) || !move_copy_spare(&(struct evidence){ x->w.s }, stored(x, v), c, named) ||
+		    is_written(n, v) ||
 		    md_copy_prunable(found_on(n, v),
 		                     &(struct md_stamp){ .id = c->created_at, .generation = c->generation }, NULL))
 			continue;
 		bool last = x->heads[v].len == 1 && x->heads[v].data[0].write == n->disk[v].has;
-		replace_copy(x, n, v, (struct copy){ 0 }, !last);
+		replace_copy(x, n, v, (struct copy){ 0 }, named && !last);
 	}
+}
+
+static void prune_old(struct moves *x, int v)
+{
+	prune_old_copies(x, v, false);
+	prune_old_copies(x, v, true);
+}
+
+static size_t given_back; /* copies with files */
+
+/* A pool shrinks: the machine goes with its disk if it has nothing to lose. An empty one then joins in its place. */
+static bool give_back(struct moves *x, int k)
+{
+	struct move_node *n = &x->nodes[k];
+	if (!is_reachable(x, n))
+		return false;
+	sync_node(x, k);
+	const struct md_node *node = store_get(x->w.s, STORE_NODE, n->id);
+	CLEAN_FREE char *why =
+		keep_for_loss(&(struct evidence){ x->w.s, volumes_disks(x->w.b) }, node, DESPITE_NOTHING);
+	for (int v = 0; v < VOLUMES; v++)
+		if (why || is_written(n, v))
+			return false;
+
+	for (int v = 0; v < VOLUMES; v++)
+		if (n->disk[v].has) {
+			given_back += n->disk[v].has > EMPTY;
+			replace_copy(x, n, v, (struct copy){ 0 }, false);
+		}
+	sync_node(x, k);
+	return true;
 }
 
 static void move(struct moves *x, const char *volume, int node)
@@ -466,6 +499,32 @@ static void a_standby_takes_over_and_the_lost_copy_is_kept(void **state)
 	assert_that(&x, x.nodes[0].disk[0].stamp.diverged && standby_on(&x, 0) == 5 - standby);
 	assert_true(doctor_says(&x, "its copy of volume data is diverged"));
 	assert_refused(&x, "data", 0, "with other data");
+	moves_close(&x);
+}
+
+static void only_a_copy_that_another_has_gone_on_from_is_deleted_unasked(void **state)
+{
+	struct moves x;
+	(void)state;
+	with_database(&x);
+	move(&x, "data", 3);
+	move(&x, "data", 1);
+	move(&x, "data", 2);
+	set_state(&x, 2, MD_NODE_DOWN);
+	run_s(&x, 2);
+	assert_false(give_back(&x, 3));
+	set_state(&x, 2, MD_NODE_READY);
+	run_s(&x, 5);
+	assert_true(give_back(&x, 3));
+	/* The user goes back, and n2 has writes of its own. */
+	set_scale(&x.w, "db", 0);
+	run_s(&x, 5);
+	assert_int_equal(choose(&x, "data", 1), 0);
+	run_s(&x, 5);
+	remove_service(&x, "db");
+	prune_old_copies(&x, 0, false);
+	prune(&x, 2);
+	assert_that(&x, !give_back(&x, 2) && x.nodes[2].disk[0].has);
 	moves_close(&x);
 }
 
@@ -910,6 +969,9 @@ static void walk(struct moves *x, uint64_t seed)
 		int k = (int)mesh_rng_below(&rng, NODES), v = (int)mesh_rng_below(&rng, WALK_VOLUMES);
 		const char *did =
 			mesh_rng_below(&rng, 2) ? fault(x, &rng, k, service, &kept) : command(x, &rng, k, v, service);
+		for (int spare = 1; !did && spare < NODES; spare++)
+			if (give_back(x, spare) && x->traces)
+				fprintf(stderr, "a pool gives n%d back\n", spare);
 		if (x->traces && did)
 			fprintf(stderr, "%lld ms: %s (n%d, %s, %s)\n", (long long)(x->w.now / NS_PER_MS), did, k,
 			        volume_names[v], service);
@@ -944,6 +1006,7 @@ static void random_walks(void **state)
 		moves_close(&x);
 	}
 	seed_now = 0;
+	assert_true(n < 10 || given_back > n / 4);
 	fprintf(stderr, "%zu starts, %zu failovers, %zu freezes, %zu tasks that a node refused\n", starts, failovers,
 	        freezes, refusals);
 	assert_true(n < 10 || (starts > 10 * n && failovers && freezes && refusals));
@@ -984,6 +1047,7 @@ int main(void)
 		cmocka_unit_test(a_renamed_service_waits_for_its_former_task),
 		cmocka_unit_test(a_drain_does_what_its_plan_says),
 		cmocka_unit_test(a_standby_takes_over_and_the_lost_copy_is_kept),
+		cmocka_unit_test(only_a_copy_that_another_has_gone_on_from_is_deleted_unasked),
 		cmocka_unit_test(a_frozen_task_goes_on_if_nothing_has_taken_its_place),
 		cmocka_unit_test(only_a_machine_that_is_gone_is_replaced),
 		cmocka_unit_test(nothing_fails_over_without_a_fence),

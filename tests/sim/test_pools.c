@@ -255,6 +255,32 @@ STORY(a_dead_machine_with_data_stays_beside_its_replacement)
 	MUST(paid("p") == 2 && says("data of volume data0") && ask_removal("p", NULL, false));
 }
 
+STORY(a_disk_that_cannot_be_asked_stays_unless_the_user_says_otherwise)
+{
+	begin_full(1, 2);
+	keep_silent_machines("p");
+	set_dead(SERVER(0), true);
+	SERVER(0)->has_container = true;
+	run(200);
+	MUST(paid("p") == 1);
+	run(1000);
+	MUST(paid("p") == 2 && says("cannot be asked") && ask_removal("p", SERVER(0)->name, false));
+}
+
+STORY(the_last_answer_of_a_dead_machine_counts_and_a_new_leader_has_none)
+{
+	begin_full(2, 2);
+	SERVER(0)->has_files = true;
+	report_disk(SERVER(0));
+	set_dead(SERVER(0), true);
+	run(300);
+	MUST(says("service gone has left files in /srv"));
+	set_dead(SERVER(1), true);
+	new_leader();
+	run(300);
+	MUST(!cloud.removals);
+}
+
 STORY(a_restored_swarm_touches_no_machine)
 {
 	begin_full(2, 4);
@@ -362,6 +388,34 @@ STORY(a_bind_keeps_its_machine)
 	MUST(says("service web may write to /srv"));
 }
 
+STORY(the_files_of_a_bind_keep_their_machine_without_a_task)
+{
+	begin_unneeded((struct shape){ 1, .bind = "/srv" });
+	SERVER(0)->has_files = true;
+	set_scale(&cloud.w, "web", 0);
+	MUST(!ask_removal("p", SERVER(0)->name, false));
+	run(300);
+	MUST(says("has left files in /srv"));
+	SERVER(0)->has_files = false;
+	report_disk(SERVER(0));
+	RUN_UNTIL(200, !paid("p"));
+}
+
+STORY(machines_do_not_count_on_each_others_image)
+{
+	cloud.delay = 1;
+	begin_full(0, 3);
+	add_service("web", 3, (struct shape){ 8 });
+	RUN_UNTIL(20, running("web") == 3);
+	VEC_EACH(&cloud.servers, struct server, s) {
+		s->has_image = true;
+		report_disk(s);
+	}
+	set_scale(&cloud.w, "web", 0);
+	run(500);
+	MUST(paid("p") == 1 && says("only copy of image own:1"));
+}
+
 STORY(the_disk_counts_and_not_the_records)
 {
 	begin_unneeded((struct shape){ 1 });
@@ -414,6 +468,17 @@ STORY(a_manager_without_pools_prevents_them)
 
 static const char *const services[] = { "a", "b", "c" };
 
+/* A user may also write to a machine that the leader does not hear, unless --replace-after has given that up. */
+static void write_by_hand(struct server *s)
+{
+	bool *const things[] = { &s->has_data, &s->has_container, &s->has_files, &s->has_image };
+	if (!world_node(&cloud.w, s->name) || (s->dead && pool_named(s->pool)->spec.replace_after))
+		return;
+	*things[mesh_rng_below(&cloud.rng, ARRAY_SIZE(things))] = true;
+	if (!s->dead)
+		report_disk(s);
+}
+
 static void disturb_server(struct server *s)
 {
 	bool works = !s->dead && world_node(&cloud.w, s->name);
@@ -421,11 +486,13 @@ static void disturb_server(struct server *s)
 		set_dead(s, !s->dead);
 	else if (works && chance(25))
 		promote(s, !s->manager);
+	else if (chance(40))
+		write_by_hand(s);
 	else if (works && chance(40))
 		report_data(s, !s->has_data);
 	else if (chance(50))
 		(void)ask_removal(s->pool, s->name, false);
-	else if (!s->manager && !s->has_data)
+	else if (!s->manager && !s->has_data && !s->has_container && !s->has_files && !s->has_image)
 		set_dead(s, (s->removed = cloud.time));
 }
 
@@ -459,6 +526,8 @@ static void heal(void)
 				m->removal = MD_REMOVAL_NONE;
 		});
 	VEC_EACH(&cloud.servers, struct server, s)
+		s->has_container = s->has_files = s->has_image = false;
+	VEC_EACH(&cloud.servers, struct server, s)
 		if (!s->removed && world_node(&cloud.w, s->name)) {
 			set_dead(s, false);
 			promote(s, false);
@@ -482,6 +551,7 @@ static void run_schedule(void)
 {
 	add_pool("p", (uint32_t)mesh_rng_below(&cloud.rng, 3), 3);
 	add_pool("q", 0, 2);
+	keep_silent_machines(chance(50) ? "p" : "q");
 	cloud.delay = 1 + (int)mesh_rng_below(&cloud.rng, 30);
 	cloud.lag = (int)mesh_rng_below(&cloud.rng, 80);
 	cloud.lost = (unsigned)mesh_rng_below(&cloud.rng, 40);
@@ -549,6 +619,8 @@ int main(void)
 		TEST(replaces_a_dead_machine_but_not_one_that_reboots),
 		TEST(silent_machines_go_one_by_one),
 		TEST(a_dead_machine_with_data_stays_beside_its_replacement),
+		TEST(a_disk_that_cannot_be_asked_stays_unless_the_user_says_otherwise),
+		TEST(the_last_answer_of_a_dead_machine_counts_and_a_new_leader_has_none),
 		TEST(a_restored_swarm_touches_no_machine),
 		TEST(an_only_task_serves_until_its_successor_does),
 		TEST(a_pod_gets_one_machine_and_leaves_it_whole),
@@ -557,6 +629,8 @@ int main(void)
 		TEST(new_load_takes_a_draining_machine_back),
 		TEST(a_job_ends_first_and_does_not_run_again),
 		TEST(a_bind_keeps_its_machine),
+		TEST(the_files_of_a_bind_keep_their_machine_without_a_task),
+		TEST(machines_do_not_count_on_each_others_image),
 		TEST(the_disk_counts_and_not_the_records),
 		TEST(a_promotion_ends_a_drain),
 		TEST(an_evicted_machine_is_replaced_first),

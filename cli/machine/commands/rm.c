@@ -99,6 +99,9 @@ static int check_member(const struct rm *rm, const struct machine *m, struct mes
 		                 "it serves another cluster, whose manager is at %s: remove it there, or run `meshctl "
 		                 "swarm leave` on it",
 		                 membership_manager(m->info));
+	const char *hostname = js(cluster_node(&rm->cl, m->node), "Description.Hostname");
+	if (m->answers_managers && !m->info && streq(hostname, js(m->record, "Seen.Name")))
+		return 0;
 	if (is == MEMBER_HERE || never_joined || gone || jb(m->record, "Removing") || rm->each.force)
 		return 0;
 	return mesh_fail(err, MESH_E_CLOSED,
@@ -192,8 +195,6 @@ static int ask_user(struct rm *rm, bool yes, struct mesh_err *err)
 		struct machine *m = &rm->fleet.all.data[i];
 		if (m->record && !yes)
 			fprintf(stderr, "%s goes back to %s, with its disk.\n", m->name, js(m->record, "Driver"));
-		if (!m->record && !rm->each.purge)
-			json_decref(TAKE(m->usage));
 		if (!m->record || jo(m->record, "Seen.ID"))
 			data_name(&rm->cl, m, rm->each.purge || m->record, !rm->each.last);
 	}
@@ -275,6 +276,8 @@ static int work(struct cli *c, struct rm *rm, struct mesh_err *err)
 		give_back_look(&rm->fleet);
 	if (!rc && !c->nargs)
 		leave_out_foreign(rm);
+	if (!rc)
+		data_ask_managers(&rm->cl, rm->fleet.all.data, rm->fleet.all.len);
 	if (!rc && !rm->fleet.all.len) {
 		puts("There are no created machines.");
 		return 0;
@@ -323,7 +326,7 @@ const struct command cmd_machine_rm = {
 		"unless --purge is given.\n"
 		"\n"
 		"A machine of `machine create` goes back to its provider, with its disk. That needs --purge if\n"
-		"the disk has the only copy of a volume. With --all its cluster may end.",
+		"the disk has data that no other node has, or cannot be asked. With --all its cluster may end.",
 	.example = "  meshctl machine rm n3\n"
 		   "  meshctl machine rm --purge --yes n2 n3\n"
 		   "  meshctl machine rm --all",

@@ -2,7 +2,6 @@
 #include "cli/machine/created/give_back.h"
 
 #include "cli/core/api.h"
-#include "cli/machine/created/only_copies.h"
 #include "cli/machine/created/record.h"
 #include "cli/machine/data.h"
 
@@ -34,25 +33,7 @@ void give_back_look(struct fleet *f)
 
 static int guard_data(const struct removal *r, bool drains, struct mesh_err *err)
 {
-	CLEAN_STRS struct str_list lost = { 0 };
-	JSON_CLEAN volumes = NULL;
-	struct buf names = { 0 };
-
-	if (r->purge || is_gone(r->m))
-		return 0;
-	int rc = r->cl->c ? api_get(r->cl->c, &volumes, err, "/_mesh/volumes") : 0;
-	if (rc && !r->m->usage)
-		return mesh_wrap(err, rc, "its data is not known, and only --purge deletes it unseen");
-	only_copies(volumes, r->m->usage, r->m->node, drains, &lost);
-	if (!lost.n)
-		return 0;
-	strs_put(&names, &lost, ", ");
-	rc = mesh_fail(
-		err, MESH_E_IN_USE,
-		"its disk has the only copy of volume%s %.400s: move or back up the data, or delete it with --purge",
-		lost.n > 1 ? "s" : "", buf_str(&names));
-	buf_fini(&names);
-	return rc;
+	return r->purge || is_gone(r->m) ? 0 : data_guard(r->m, drains, err);
 }
 
 /* With the credentials of another account, a machine that is paid for looks like one that is gone. */
@@ -61,7 +42,7 @@ static int check_unlisted(const struct removal *r, struct mesh_err *err)
 	const json_t *record = r->m->record;
 	const char *driver = js(record, "Driver");
 
-	if (r->m->usage || (is_ready(r) && !jb(record, "Removing")))
+	if (r->m->info || (is_ready(r) && !jb(record, "Removing")))
 		return mesh_fail(err, MESH_E_CONFLICT,
 		                 "it is alive, but driver %s does not list it: it has lost its tag, or the credentials "
 		                 "are of another account",
@@ -89,12 +70,10 @@ int give_back_check(const struct removal *r, struct mesh_err *err)
 		return mesh_fail(err, MESH_E_RUNTIME, "%s",
 		                 jo(m->record, "Seen") ? js(m->record, "Seen.Error")
 		                                       : "say where it is with --driver and --driver-opt");
-	if (jb(m->record, "Removing") && !is_ready(r) && !m->usage)
+	if (jb(m->record, "Removing") && !is_ready(r) && !m->info)
 		return 0;
-	bool unseen = !m->usage && !is_node && (*m->node || (!r->cl->c && !created_here));
-	if (unseen && !r->purge)
-		return mesh_fail(err, MESH_E_IN_USE,
-		                 "neither it nor a manager says what is on its disk: --purge deletes that unseen");
+	if (created_here && !jo(m->record, "NodeID") && !*m->node && !m->info)
+		return 0; /* it has never come up */
 	if (is_node && !is_ready(r) && !r->last && !r->force)
 		return mesh_fail(err, MESH_E_CLOSED, "its node is down: --force gives it back without a drain");
 	return guard_data(r, is_ready(r) && !r->last, err);
@@ -110,15 +89,17 @@ static int take_out(struct removal *r, struct mesh_err *err)
 	int rc = leave_drain(r, err);
 	if (rc)
 		return rc;
-	if (m->usage)
+	json_decref(TAKE(m->data));
+	if (m->info)
 		data_look(m);
+	data_ask_managers(r->cl, m, 1);
 	rc = guard_data(r, false, err);
 	if (rc)
 		return mesh_wrap(err, rc, "it stays, drained until `meshctl node update --availability active %s`",
 		                 m->name);
 	data_unmoved(r->cl, m, true, &r->unmoved);
 	rc = leave_demote(r, err);
-	if (rc || !m->usage || !leave_cluster(r, &why))
+	if (rc || !m->info || !leave_cluster(r, &why))
 		return rc;
 	if (!r->force)
 		return mesh_fail(err, why.code, "its daemon does not leave, and --force goes on without that: %s",

@@ -199,7 +199,7 @@ static int run_evict(struct cli *c, struct mesh_err *err)
 
 #define CREDENTIALS_HELP "Secret with the driver's environment, in lines NAME=VALUE"
 #define DOWN_HELP "Remove a machine that was not needed for so long"
-#define REPLACE_HELP "Replace a machine that was down for so long"
+#define REPLACE_HELP "Delete a machine that was down for so long and had no data; 0: never"
 
 static const struct flag create_flags[] = {
 	{ "credentials-secret", 0, F_STR, "secret", NULL, CREDENTIALS_HELP, "secret" },
@@ -212,7 +212,7 @@ static const struct flag create_flags[] = {
 	{ "label", 'l', F_LIST, "KEY=VALUE", NULL, "Label of the nodes, for constraints" },
 	{ "max", 0, F_UINT, "N", NULL, "The most machines" },
 	{ "min", 0, F_UINT, "N", "0", "The fewest machines" },
-	{ "replace-after", 0, F_DURATION, NULL, "5m", REPLACE_HELP },
+	{ "replace-after", 0, F_DURATION, NULL, NULL, REPLACE_HELP },
 };
 static const struct flag update_flags[] = {
 	{ "credentials-secret", 0, F_STR, "secret", NULL, CREDENTIALS_HELP, "secret" },

@@ -20,6 +20,7 @@ void agent_free(struct agent *a)
 	vec_fini(&a->mounts);
 	strs_clear(&a->kept_volumes);
 	strs_clear(&a->old_volumes);
+	strs_clear(&a->last_volumes);
 	strs_clear(&a->cdi_dirs);
 	free(a->plugins);
 	free(a->state_dir);

@@ -12,6 +12,7 @@
 #include "control/agent/task/oci_ctx.h"
 #include "control/agent/task/prepare.h"
 #include "control/agent/task/table.h"
+#include "control/agent/volume/binds.h"
 #include "control/agent/volume/volume_mount.h"
 #include "control/blocking/fstab.h"
 #include "control/model/labels.h"
@@ -279,6 +280,7 @@ static void configure(struct preparation *pr)
 		finish_with(pr, TK_UNMOUNTED, mount);
 		return;
 	}
+	binds_note(t->a->state_dir, &t->rec.task);
 	strs_clear(&t->rec.volumes);
 	strs_add_all(&t->rec.volumes, &p->volumes.names);
 	if (pr->plugins.volumes.n && !pr->plugins.provided) {

@@ -117,7 +117,7 @@ void agent_check_purged(struct agent *a)
 	}
 	if (!alone)
 		cgroup_remove(&a->cg, a->cgroup);
-	agent_volumes_keep(a, NULL, NULL); /* not earlier: a task would take a volume along that its service needs */
+	agent_volumes_keep(a, NULL); /* not earlier: a task would take a volume along that its service needs */
 	void (*cb)(void *arg) = a->purge_cb;
 	a->purge_cb = NULL;
 	cb(a->purge_arg);

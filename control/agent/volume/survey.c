@@ -6,20 +6,25 @@
 
 #include "base/clock.h"
 #include "control/agent/core/work.h"
+#include "control/agent/volume/binds.h"
 #include "control/agent/volume/of_plugin.h"
 #include "control/agent/volume/volume.h"
 #include "control/agent/volume/volume_disk.h"
 #include "control/agent/volume/volume_options.h"
+#include "control/image/collect.h"
+#include "control/image/images.h"
 #include "control/model/standby.h"
 #include "control/model/volumes.h"
 
-#define LOOK_EVERY 256 /* files between two looks at the clock */
+#define NEEDED_NS (120 * NS_PER_SEC) /* the leader names the images that services need more often than this */
+#define LOOK_EVERY 256               /* files between two looks at the clock */
 
 struct survey {
 	struct work w;
 	int64_t patience_ns, until;
 	struct wire_volumes found;
 	struct map of_services; /* names of the volumes of services' tasks */
+	size_t counts[WIRE_IMAGE + 1];
 	bool failed;
 	agent_survey_fn cb;
 	void *arg;
@@ -77,6 +82,23 @@ static void describe(struct survey *s, const struct agent_volume *v, struct wire
 		measure(s, v->mountpoint, w);
 }
 
+static void add_data(struct survey *s, enum wire_data_kind kind, const char *name, const char *id, bool cached)
+{
+	size_t n = ++s->counts[kind];
+	if (n <= WIRE_DATA_MAX)
+		*LIST_ADD(&s->found.data) = (struct wire_data){ kind, xstrdup(name), xstrdup(id), .cached = cached };
+	else if (n == WIRE_DATA_MAX + 1)
+		*LIST_ADD(&s->found.data) = (struct wire_data){ kind, xstrdup("(and more)") };
+}
+
+/* An anonymous volume of no service. */
+static void add_loose(struct survey *s, const struct agent_volume *v)
+{
+	if (!md_volume_options_shared(&v->options) &&
+	    (v->options.n || volume_remote(agent_of(&s->w), v->mountpoint) || !volume_empty(v->mountpoint)))
+		add_data(s, WIRE_LOOSE_VOLUME, v->name, NULL, false);
+}
+
 /* The stamp is read before the files, so a report with a generation tells of the files after that was decided. */
 static void add(struct survey *s, const char *name)
 {
@@ -89,8 +111,10 @@ static void add(struct survey *s, const char *name)
 		s->found.partial = true;
 		return;
 	}
-	if (smap_get(&v.labels, VOLUME_ANONYMOUS) && !w.stamp.generation && !map_has(&s->of_services, name))
+	if (smap_get(&v.labels, VOLUME_ANONYMOUS) && !w.stamp.generation && !map_has(&s->of_services, name)) {
+		add_loose(s, &v);
 		return;
+	}
 	if (!w.missing)
 		describe(s, &v, &w);
 	sch_copy(&wire_volume_schema, LIST_ADD(&s->found.volumes), &w);
@@ -107,10 +131,26 @@ static void run(struct work *w)
 			s->found.partial = true;
 		else
 			add(s, names.v[i]);
+	if (!binds_list(agent_of(w)->state_dir, &s->found))
+		s->found.partial = true;
 }
 
-static void add_containers(const struct agent *a, struct wire_volumes *found)
+/* Those that no registry has. One without a name is left of a build or a pull, unless a service needs it. */
+static void add_images(struct agent *a, struct survey *s)
 {
+	const struct image *const *all;
+	size_t n = a->images ? images_list(a->images, &all) : 0;
+	for (size_t i = 0; i < n; i++) {
+		struct image_facts f = images_facts(NULL, all[i]);
+		bool needed = f.needed_at && clock_wall_ns() - f.needed_at < NEEDED_NS;
+		if (!f.in_registry && (f.named || needed))
+			add_data(s, WIRE_IMAGE, f.named ? all[i]->tags.v[0] : all[i]->spare_of ?: f.id, f.id, f.fetched && !needed);
+	}
+}
+
+static void add_containers(const struct agent *a, struct survey *s)
+{
+	struct wire_volumes *found = &s->found;
 	CLEAN_MAP struct map by = { 0 };
 	for (size_t i = 0; i < found->volumes.n; i++)
 		map_put(&by, found->volumes.v[i].name, &found->volumes.v[i]);
@@ -118,6 +158,7 @@ static void add_containers(const struct agent *a, struct wire_volumes *found)
 		const struct atask *t = e->value;
 		if (!atask_standalone(t) || t->rec.removed || t->forget || t->replaced)
 			continue;
+		add_data(s, WIRE_CONTAINER, t->name, NULL, false);
 		if (!found->standalone)
 			found->standalone = xstrdup(t->name);
 		for (size_t i = 0; i < t->rec.volumes.n; i++) {
@@ -160,7 +201,8 @@ static void done(struct work *w, int status)
 	CLEAN_FREE struct survey *s = CONTAINER_OF(w, struct survey, w);
 	s->failed |= status != 0;
 	add_of_plugins(agent_of(w), &s->found);
-	add_containers(agent_of(w), &s->found);
+	add_containers(agent_of(w), s);
+	add_images(agent_of(w), s);
 	s->cb(s->arg, s->failed ? NULL : &s->found);
 	sch_clear(&wire_volumes_schema, &s->found);
 	map_fini(&s->of_services);
@@ -172,9 +214,12 @@ void agent_survey_volumes(struct agent *a, int64_t patience_ns, agent_survey_fn 
 	*s = (struct survey){ .patience_ns = patience_ns, .cb = cb, .arg = arg };
 	MAP_FOREACH(&a->tasks, e) {
 		const struct atask *t = e->value;
+		if (!a->binds_noted) /* an earlier release may have started it */
+			binds_note(a->state_dir, &t->rec.task);
 		for (size_t i = 0; !atask_standalone(t) && i < t->rec.volumes.n; i++)
 			map_put(&s->of_services, t->rec.volumes.v[i], s);
 	}
+	a->binds_noted = true;
 	/* A move may bring the volume of a sleeping service to a node where it has never had a task. */
 	for (size_t i = 0; i < a->kept_volumes.n; i++)
 		map_put(&s->of_services, a->kept_volumes.v[i], s);

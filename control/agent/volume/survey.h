@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Role: lists this node's named volumes for the managers, and measures them. The disk is read on a thread. */
+/* Role: lists this node's volumes and other data for the managers, and measures the volumes. The disk is read on a thread. */
 #pragma once
 
 #include "control/agent/agent.h"

@@ -44,12 +44,13 @@ static char *as_text(const struct str_list *names)
 	return buf_take_str(&b);
 }
 
-void agent_volumes_keep(struct agent *a, const struct str_list *kept, const struct str_list *old)
+void agent_volumes_keep(struct agent *a, const struct wire_moves *said)
 {
 	CLEAN_FREE char *before = as_text(&a->kept_volumes), *path = kept_path(a);
 	struct mesh_err err = { 0 };
-	set_names(&a->kept_volumes, kept);
-	set_names(&a->old_volumes, old);
+	set_names(&a->kept_volumes, said ? &said->kept : NULL);
+	set_names(&a->old_volumes, said ? &said->old : NULL);
+	set_names(&a->last_volumes, said ? &said->last : NULL);
 	CLEAN_FREE char *text = as_text(&a->kept_volumes);
 	if (!streq(before, text) && fs_write(path, text, strlen(text), 0600, FS_CACHED, &err))
 		log_warn("cannot store which volumes services need reason=\"%s\"", err.msg);
@@ -58,4 +59,9 @@ void agent_volumes_keep(struct agent *a, const struct str_list *kept, const stru
 bool agent_volume_old(const struct agent *a, const char *name)
 {
 	return strs_has(&a->old_volumes, name);
+}
+
+bool agent_volume_last(const struct agent *a, const char *name)
+{
+	return strs_has(&a->last_volumes, name);
 }

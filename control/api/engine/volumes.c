@@ -6,6 +6,7 @@
 #include "control/agent/plugin/plugins.h"
 #include "control/agent/plugin/volumes.h"
 #include "control/agent/volume/volume.h"
+#include "control/agent/volume/volume_keep.h"
 #include "control/api/common/filters.h"
 #include "control/api/engine/containers.h"
 #include "control/api/engine/volume_node.h"
@@ -235,6 +236,34 @@ static void remove_volume(void *arg, int code, const struct mesh_err *err)
 		driver_volume_remove(api_agent(r->api), r->arg[0], req_flag(r, "force"), on_removed, req_ref(r));
 }
 
+static void remove_old_copy(void *arg, int code, const struct mesh_err *err)
+{
+	CLEAN_REQ struct req *r = arg;
+	(void)err;
+	if (!req_live(r))
+		return;
+	if (code || agent_volume_last(api_agent(r->api), r->arg[0]))
+		req_error(r, code ? 503 : 409,
+		          "remove %.200s: this may be its last copy, because %s. --force removes it", r->arg[0],
+		          code ? "no manager vouches for the one in use" : "the one in use is missing or out of reach");
+	else
+		remove_volume(req_ref(r), 0, NULL);
+}
+
+/* Whoever removes an old copy relies on the one in use. True: the managers are asked about that first. */
+static bool asks_about_copy(struct req *r)
+{
+	SCH_LOCAL(agent_volume, v);
+	const struct api *a = r->api;
+	if (req_flag(r, "force") || !a->ops->sync_volumes || agent_volume_get(api_agent(r->api), r->arg[0], &v, NULL) ||
+	    !v.stamp.old)
+		return false;
+	if (a->ops->sync_volumes(a->arg, remove_old_copy, req_ref(r)))
+		return true;
+	req_unref(r);
+	return false;
+}
+
 /* A plugin deletes the data for all nodes, and only the managers know who uses it there. */
 static void ask_for_users(void *arg)
 {
@@ -249,10 +278,10 @@ void api_volume_remove(struct req *r)
 	struct agent *agent = api_agent(r->api);
 	if (!agent)
 		reply_no_volume(r);
-	else if (volume_is_local(agent, r->arg[0]))
-		remove_volume(req_ref(r), 0, NULL);
-	else
+	else if (!volume_is_local(agent, r->arg[0]))
 		plugins_refresh(agent, ask_for_users, req_ref(r));
+	else if (!asks_about_copy(r))
+		remove_volume(req_ref(r), 0, NULL);
 }
 
 /* ---- the same for any node ---- */
@@ -301,7 +330,7 @@ struct pruning {
 /* One that a sleeping service has kept counts as named, also after the node has left its swarm. */
 static bool is_anonymous(const struct agent_volume *v)
 {
-	return smap_get(&v->labels, VOLUME_ANONYMOUS) && !v->stamp.services.n;
+	return smap_get(&v->labels, VOLUME_ANONYMOUS) && !v->stamp.services.n && (!v->stamp.old || v->stamp.moved);
 }
 
 /* Prune removes anonymous volumes; named ones only with all=1. As the engine since 23.0. */

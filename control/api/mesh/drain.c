@@ -3,7 +3,6 @@
 #include "control/features/volumes/moves/drain.h"
 
 #include "base/clock.h"
-#include "base/path.h"
 #include "control/api/mesh/handlers.h"
 #include "control/features/volumes/copies/users.h"
 
@@ -42,18 +41,6 @@ static void write_left(struct jw *w, const char *type, const char *source, const
 	jw_close(w, '}');
 }
 
-/* A global service starts no task elsewhere for the one that ends, and sockets and the kernel's files are no data. */
-static bool is_left_behind(const struct md_task *t, const struct md_mount *m)
-{
-	static const char *const no_data[] = { "/dev", "/proc", "/run", "/sys", "/var/run" };
-	if (!t->slot || m->type != MD_MOUNT_BIND || m->read_only || !m->source)
-		return false;
-	for (size_t i = 0; i < ARRAY_SIZE(no_data); i++)
-		if (path_below(m->source, no_data[i]))
-			return false;
-	return true;
-}
-
 /* A service that sleeps has only tasks that have ended. */
 static void write_binds(struct jw *w, const struct store *s, const struct md_node *n)
 {
@@ -67,7 +54,7 @@ static void write_binds(struct jw *w, const struct store *s, const struct md_nod
 			continue;
 		strs_add(&seen, t->service.s);
 		LIST_EACH(&t->spec.container->mounts, const struct md_mount, m)
-			if (is_left_behind(t, m))
+			if (t->slot && md_mount_leaves_files(m)) /* a global service starts no task elsewhere */
 				write_left(w, "bind", m->source, t->service_name);
 	}
 }

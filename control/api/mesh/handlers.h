@@ -20,6 +20,13 @@ api_handler api_mesh_volume_list, api_mesh_volume_forget, api_mesh_volume_use, a
 api_handler api_mesh_move_list, api_mesh_move_inspect, api_mesh_volume_move, api_mesh_volume_move_cancel,
 	api_mesh_volume_prune;
 
+/* ---- data.c ---- */
+
+api_handler api_mesh_data, api_mesh_node_data;
+/* Fills disks with node id -> struct wire_volumes, from the answers to WIRE_VOLUMES_CALL. */
+void api_disks_init(struct map *disks, const struct map *records);
+void api_disks_fini(struct map *disks);
+
 /* ---- stats.c: one question to all nodes ---- */
 
 /* Writes the whole answer. records: node id -> its JSON text; errors: node id -> why it has none. */
@@ -28,6 +35,9 @@ typedef void (*api_collected)(struct jw *w, const struct store *s, const struct 
 void api_collect(struct req *r, const char *what, const struct str_list *args, api_collected write);
 /* The same with another limit. */
 void api_collect_for(struct req *r, uint64_t ms, const char *what, const struct str_list *args, api_collected write);
+/* The same for a function that needs the request, and answers it. */
+typedef void (*api_collected_for)(struct req *r, const struct store *s, const struct map *records);
+void api_collect_then(struct req *r, uint64_t ms, const char *what, api_collected_for answer);
 /* Writes {"Nodes":[...]}: for each node its ID, its Hostname, and an Error or its record under key. */
 void api_collect_write(struct jw *w, const struct store *s, const struct map *records, const struct map *errors,
                        const char *key);

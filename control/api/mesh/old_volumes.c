@@ -23,7 +23,7 @@ static void write_node(struct jw *w, const struct store *s, const struct md_node
 		jw_kstr(w, "Error", error);
 		jw_kopen(w, "Left", '[');
 		STORE_EACH(s, STORE_VOLUME, struct md_volume, v)
-			if (move_copy_spare(s, v, md_volume_copy_on(v, n->meta.id)))
+			if (move_copy_spare(&(struct evidence){ s }, v, md_volume_copy_on(v, n->meta.id), true))
 				jw_str(w, v->name);
 		jw_close(w, ']');
 	} else {
@@ -42,30 +42,38 @@ static void write_nodes(struct jw *w, const struct store *s, const struct map *r
 	jw_close(w, '}');
 }
 
-/* A copy that may have writes which nobody has given up goes only by its name. */
-static void add_copies(struct str_list *args, const struct store *s, const struct md_volume *v, bool named)
+static void add_copies(struct str_list *args, const struct evidence *e, const struct md_volume *v, bool named)
 {
 	LIST_EACH(&v->copies, const struct md_volume_copy, c) {
 		CLEAN_FREE char *arg = xasprintf("@%s %s %lld %llu", c->node.s, v->name, (long long)c->created_at,
 		                                 (unsigned long long)c->generation);
-		if (move_copy_spare(s, v, c) && (named || !c->diverged) &&
-		    can_check(s, store_get(s, STORE_NODE, c->node.s)))
+		if (move_copy_spare(e, v, c, named) && can_check(e->s, store_get(e->s, STORE_NODE, c->node.s)))
 			strs_add(args, arg);
 	}
 }
 
-void api_mesh_volume_prune(struct req *r)
+static void prune(struct req *r, const struct store *s, const struct map *records)
 {
 	CLEAN_STRS struct str_list names = { 0 }, args = { 0 };
-	const char *unknown = NULL;
+	struct map disks = { 0 };
+	req_query_all(r, "name", &names);
+	api_disks_init(&disks, records);
+	STORE_EACH(s, STORE_VOLUME, struct md_volume, v)
+		if (!names.n || strs_has(&names, v->name))
+			add_copies(&args, &(struct evidence){ s, &disks }, v, names.n);
+	api_disks_fini(&disks);
+	api_collect_for(r, NODES_MS, "prune-volumes", &args, write_nodes);
+}
+
+/* All nodes look at their disks first, because a copy in use may just have gone missing. */
+void api_mesh_volume_prune(struct req *r)
+{
+	CLEAN_STRS struct str_list names = { 0 };
 	req_query_all(r, "name", &names);
 	for (size_t i = 0; i < names.n; i++)
-		unknown = store_by_name(r->store, STORE_VOLUME, names.v[i]) ? unknown : names.v[i];
-	STORE_EACH(r->store, STORE_VOLUME, struct md_volume, v)
-		if (!names.n || strs_has(&names, v->name))
-			add_copies(&args, r->store, v, names.n);
-	if (unknown)
-		req_error(r, 404, "volume %.200s not found", unknown);
-	else
-		api_collect_for(r, NODES_MS, "prune-volumes", &args, write_nodes);
+		if (!store_by_name(r->store, STORE_VOLUME, names.v[i])) {
+			req_error(r, 404, "volume %.200s not found", names.v[i]);
+			return;
+		}
+	api_collect_then(r, NODES_MS / 2, WIRE_VOLUMES_CALL, prune);
 }

@@ -13,12 +13,14 @@ struct collect {
 	struct map records;  /* node id -> JSON text */
 	struct map errors;   /* node id -> text */
 	api_collected write;
+	api_collected_for answer; /* in place of write */
 };
 
 static void collect_free(void *arg)
 {
 	CLEAN_FREE struct collect *c = arg;
-	req_own(c->r, NULL, NULL);
+	if (c->r)
+		req_own(c->r, NULL, NULL);
 	rpc_ask_cancel(c->ask);
 	MAP_FOREACH(&c->records, e)
 		free(e->value);
@@ -36,7 +38,10 @@ static void on_end(void *arg)
 	struct mesh_err err = { 0 };
 	struct jw w = { 0 };
 	c->ask = NULL;
-	if (s) {
+	if (s && c->answer) {
+		req_own(c->r, NULL, NULL); /* it may ask another question */
+		c->answer(TAKE(c->r), s, &c->records);
+	} else if (s) {
 		c->write(&w, s, &c->records, &c->errors);
 		req_reply_json(c->r, 200, &w);
 	} else {
@@ -68,7 +73,7 @@ static void on_node_end(void *arg, const char *node, int code, const struct mesh
 		free(map_put(&c->errors, node, xstrdup(mesh_err_text(err, code))));
 }
 
-void api_collect_for(struct req *r, uint64_t ms, const char *what, const struct str_list *args, api_collected write)
+static void collect(struct req *r, const struct rpc_question *q, api_collected write, api_collected_for answer)
 {
 	static const struct rpc_ask_ops ops = { on_record, on_node_end, on_end };
 	struct api *a = r->api;
@@ -80,7 +85,18 @@ void api_collect_for(struct req *r, uint64_t ms, const char *what, const struct 
 	c->r = r;
 	req_own(r, collect_free, c);
 	c->write = write;
-	c->ask = a->ops->ask(a->arg, &(struct rpc_question){ what, *args, ms }, &ops, c);
+	c->answer = answer;
+	c->ask = a->ops->ask(a->arg, q, &ops, c);
+}
+
+void api_collect_for(struct req *r, uint64_t ms, const char *what, const struct str_list *args, api_collected write)
+{
+	collect(r, &(struct rpc_question){ what, *args, ms }, write, NULL);
+}
+
+void api_collect_then(struct req *r, uint64_t ms, const char *what, api_collected_for answer)
+{
+	collect(r, &(struct rpc_question){ what, .timeout_ms = ms }, NULL, answer);
 }
 
 void api_collect(struct req *r, const char *what, const struct str_list *args, api_collected write)

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "control/api/mesh/handlers.h"
 #include "control/features/volumes/copies/copies.h"
+#include "control/features/volumes/moves/loss.h"
 #include "control/manager/scheduler/scheduler.h"
 #include "control/model/wire.h"
 
@@ -34,13 +35,7 @@ static void note_user(struct listing *l, const struct md_task *t, const char *vo
 
 static void listing_open(struct listing *l, const struct map *records)
 {
-	MAP_FOREACH(records, e) {
-		struct wire_volumes *w = sch_new(&wire_volumes_schema);
-		if (md_json_decode(&wire_volumes_schema, w, e->value, strlen(e->value), NULL, NULL))
-			sch_free(&wire_volumes_schema, w);
-		else
-			map_put(&l->fresh, e->key, w);
-	}
+	api_disks_init(&l->fresh, records);
 	STORE_EACH(l->s, STORE_TASK, struct md_task, t) {
 		bool uses = md_task_wanted(t) && !ID_EMPTY(t->node) && !*t->move && md_task_has_volumes(t);
 		const struct md_service *svc = uses ? store_get(l->s, STORE_SERVICE, t->service.s) : NULL;
@@ -55,13 +50,11 @@ static void listing_open(struct listing *l, const struct map *records)
 
 static void listing_close(struct listing *l)
 {
-	MAP_FOREACH(&l->fresh, e)
-		sch_free(&wire_volumes_schema, e->value);
 	MAP_FOREACH(&l->users, e) {
 		strs_clear(e->value);
 		free(e->value);
 	}
-	map_fini(&l->fresh);
+	api_disks_fini(&l->fresh);
 	map_fini(&l->users);
 }
 
@@ -120,6 +113,9 @@ static void write_copy(struct jw *w, const struct listing *l, const char *volume
 	jw_kstr(w, "State", state_of(c, fresh ? fresh->missing : c->missing, services.n || containers->n));
 	jw_kint(w, "Generation", (int64_t)c->generation);
 	jw_kbool(w, "Diverged", c->diverged);
+	jw_kbool(w, "OwnWrites",
+	         loss_of_copy(&(struct evidence){ l->s, &l->fresh }, store_by_name(l->s, STORE_VOLUME, volume), c) ==
+	                 COPY_REPLACED);
 	if (c->standby && c->taken_at) {
 		int64_t taken_at = fresh && fresh->taken_at ? fresh->taken_at : c->taken_at;
 		jw_ktime(w, "TakenAt", taken_at);

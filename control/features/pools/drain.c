@@ -168,7 +168,7 @@ bool drain_survey(struct pool *p, struct md_machine *m, struct machine_memory *m
 		return false;
 	free(mem->found);
 	mem->found = r->error ? xasprintf("it does not say what its disk has: %s", r->error)
-	                      : keep_for_disk(p->all->orch->s, pool_node(p, m), &r->disk);
+	                      : keep_for_data(p->all->orch, pool_node(p, m), &r->disk, DESPITE_NOTHING);
 	pool_drop_job(p, &mem->job);
 	if (mem->found) {
 		mem->needed = p->all->clock;
@@ -182,7 +182,8 @@ static void step_stopping(struct pool *p, struct md_machine *m, struct machine_m
 	const struct store *s = p->all->orch->s;
 	int64_t clock = p->all->clock;
 	bool forced = m->removal == MD_REMOVAL_FORCED;
-	CLEAN_FREE char *waits = (forced ? NULL : keep_for_data(s, pool_node(p, m))) ?: in_use(s, m->node.s);
+	CLEAN_FREE char *waits = (forced ? NULL : keep_for_data(p->all->orch, pool_node(p, m), NULL, DESPITE_NO_ANSWER))
+	                                 ?: in_use(s, m->node.s);
 	str_set(&m->reason, waits ?: mem->found);
 	if (forced) {
 		if (!waits || clock - mem->since >= FORCED_PATIENCE)
@@ -208,7 +209,7 @@ static char *why_cancel(const struct pool *p, const struct md_machine *m, const 
 		return xstrdup("the pool has its minimum");
 	if (p->all->clock - mem->since >= PATIENCE)
 		return xasprintf("its drain did not end: %s", m->reason ?: "");
-	return xstrdup(mem->found) ?: keep_for_data(p->all->orch->s, n);
+	return xstrdup(mem->found) ?: keep_for_data(p->all->orch, n, NULL, DESPITE_NO_ANSWER);
 }
 
 void drain_step(struct pool *p, struct md_machine *m, struct machine_memory *mem)

@@ -55,7 +55,7 @@ static bool lacks_minimum(const struct pool *p)
 	size_t n = 0;
 	LIST_EACH(&p->md->machines, const struct md_machine, m) {
 		const struct machine_memory *mem = pool_memory(p, m);
-		bool may_return = !mem || p->all->clock - mem->since < p->md->spec.replace_after;
+		bool may_return = !mem || p->all->clock - mem->since < (p->md->spec.replace_after ?: POOL_REBOOT);
 		n += !m->removal && (m->state <= MD_MACHINE_STOPPING || (m->state == MD_MACHINE_DOWN && may_return));
 	}
 	return n < p->md->spec.min;

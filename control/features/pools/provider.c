@@ -160,7 +160,7 @@ static void activate(struct pool *p, struct md_machine *m)
 static void give_up_joining(struct pool *p, struct md_machine *m, const char *why)
 {
 	const struct md_node *n = store_by_name(p->all->orch->s, STORE_NODE, m->instance.name);
-	CLEAN_FREE char *kept = n ? keep_for_data(p->all->orch->s, n) : NULL;
+	CLEAN_FREE char *kept = n ? keep_for_data(p->all->orch, n, NULL, DESPITE_NO_ANSWER) : NULL;
 	mesh_id_set(m->node.s, n ? n->meta.id : "");
 	if (kept || (n && n->spec.availability == MD_AVAIL_ACTIVE))
 		activate(p, m);
@@ -200,12 +200,20 @@ static bool step_removing(struct pool *p, struct md_machine *m, struct machine_m
 	return !r || r->error;
 }
 
+/* With a time for replacements the user has said that the disk's last answer counts. */
+static char *keep_while_down(struct pool *p, const struct md_node *n, const struct machine_memory *mem)
+{
+	if (mem->gone)
+		return keep_for_data(p->all->orch, n, NULL, DESPITE_NO_ANSWER);
+	return keep_for_data(p->all->orch, n, NULL, p->md->spec.replace_after ? DESPITE_SILENCE : DESPITE_NOTHING);
+}
+
 /* The fault may be that of the managers' network, so machines that still run go one by one. */
 static bool step_down(struct pool *p, struct md_machine *m, const struct machine_memory *mem)
 {
 	const struct md_node *n = pool_node(p, m);
 	int64_t clock = p->all->clock, after = p->md->spec.replace_after;
-	CLEAN_FREE char *kept = m->removal == MD_REMOVAL_FORCED ? keep_for_role(n) : keep_for_data(p->all->orch->s, n);
+	CLEAN_FREE char *kept = m->removal == MD_REMOVAL_FORCED ? keep_for_role(n) : keep_while_down(p, n, mem);
 	str_set(&m->reason, kept);
 	if (kept)
 		return !mem->gone || p->md->list_error;

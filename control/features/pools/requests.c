@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "control/features/pools/keep.h"
+#include "control/features/pools/state.h"
 #include "control/manager/store/secret_text.h"
 
 #define SPEC_MAX (32u << 10)
@@ -44,12 +45,14 @@ static int check_spec(const struct store *s, const struct md_pool_spec *spec, st
 }
 
 /* Sets the fields that an update may change. */
-static void set_limits(struct md_pool_spec *to, const struct md_pool_spec *from)
+static void set_limits(const struct store *s, struct md_pool_spec *to, const struct md_pool_spec *from)
 {
 	to->min = from->min;
 	to->max = from->max;
 	to->down = from->down ?: 600 * NS_PER_SEC;
-	to->replace_after = from->replace_after ?: 300 * NS_PER_SEC;
+	to->replace_after = from->replace_after;
+	if (!to->replace_after && store_level(s) < MD_PROOF_LEVEL) /* an earlier leader would take 0 for at once */
+		to->replace_after = POOL_REBOOT;
 	to->paused = from->paused;
 	str_set(&to->credentials, from->credentials);
 }
@@ -77,7 +80,7 @@ int pool_create(struct store_tx *tx, const char *id, const struct md_pool_spec *
 		                 spec->name);
 	struct md_pool *p = store_tx_create(tx, STORE_POOL, id);
 	sch_copy(&md_pool_spec_schema, &p->spec, spec);
-	set_limits(&p->spec, spec);
+	set_limits(store_tx_base(tx), &p->spec, spec);
 	p->tag = xstrdup(tag_of_managers(s));
 	return 0;
 }
@@ -100,7 +103,7 @@ int pool_update(struct store_tx *tx, const struct md_pool *old, const struct md_
 		return INVALID("the name, driver, options and labels of a pool cannot change: create another pool, and "
 		               "remove this one");
 	struct md_pool *p = store_tx_edit(tx, STORE_POOL, old->meta.id);
-	set_limits(&p->spec, spec);
+	set_limits(store_tx_base(tx), &p->spec, spec);
 	p->retry_at = 0;
 	p->removal = MD_REMOVAL_NONE;
 	free(TAKE(p->error));
@@ -117,11 +120,14 @@ int pool_update(struct store_tx *tx, const struct md_pool *old, const struct md_
 }
 
 /* Refuses what no waiting would end. */
-static int check_removal(const struct store *s, const struct md_machine *m, bool force, struct mesh_err *err)
+static int check_removal(const struct store *s, const struct md_pool *p, const struct md_machine *m, bool force,
+                         struct mesh_err *err)
 {
 	const struct md_node *n = store_get(s, STORE_NODE, m->node.s);
 	CLEAN_FREE char *role = n ? keep_for_role(n) : NULL;
-	CLEAN_FREE char *data = n && m->state == MD_MACHINE_DOWN ? keep_for_data(s, n) : NULL;
+	enum keep_despite despite = p->spec.replace_after ? DESPITE_NO_ANSWER : DESPITE_NOTHING;
+	CLEAN_FREE char *data =
+		n && m->state == MD_MACHINE_DOWN ? keep_for_loss(&(struct evidence){ s }, n, despite) : NULL;
 	if (role)
 		return mesh_fail(err, MESH_E_CONFLICT, "machine %s is a manager: demote it first", m->instance.name);
 	if (!force && (data || m->state == MD_MACHINE_UNKNOWN))
@@ -139,7 +145,7 @@ int pool_remove(struct store_tx *tx, const struct md_pool *old, const char *mach
 	LIST_EACH(&p->machines, struct md_machine, m) {
 		if (machine && !streq(m->instance.name, machine))
 			continue;
-		int rc = check_removal(store_tx_base(tx), m, force, err);
+		int rc = check_removal(store_tx_base(tx), p, m, force, err);
 		if (rc)
 			return rc;
 		m->removal = removal;

@@ -50,7 +50,7 @@ static char *add_tasks(struct trial *tr, const struct md_node *n)
 	for (size_t i = 0; i < tasks.n && !why; i++) {
 		const struct md_task *t = tasks.v[i];
 		const struct md_service *svc = drain_tenant(tr->orch->s, t);
-		if (svc && md_task_wanted(t) && !(why = keep_for_task(svc, t)))
+		if (svc && md_task_wanted(t) && !(why = keep_for_task(svc)))
 			(void)trial_add(tr, t);
 	}
 	return why;
@@ -92,7 +92,7 @@ static char *why_needed(struct trial *tr, const struct candidate *c, const struc
 		return xstrdup("the pool has its minimum");
 	if (md->waiting.n)
 		return xstrdup("tasks wait for room");
-	return keep_for_data(tr->orch->s, n) ?: do_without(tr, n);
+	return keep_for_data(tr->orch, n, NULL, DESPITE_NO_ANSWER) ?: do_without(tr, n);
 }
 
 static void review(struct pools *all, struct candidates *v)

@@ -10,6 +10,7 @@
 #include "control/manager/orchestrator/state.h"
 
 #define POOL_LIST_LAG (120 * NS_PER_SEC) /* for so long a provider's list may lack a change */
+#define POOL_REBOOT (300 * NS_PER_SEC)   /* for so long a machine that is down may be rebooting */
 
 /* Of one md_machine.turn that is committed. */
 struct machine_memory {

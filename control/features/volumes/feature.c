@@ -19,6 +19,7 @@ struct volumes {
 	struct placement placement;
 	struct mover mover;
 	struct standbys standbys;
+	struct map disks; /* node id -> struct wire_volumes */
 };
 
 /* Says that updates will not keep to their order, unless the request only changes a number or a label. */
@@ -46,6 +47,11 @@ static void volumes_open(struct feature_ctx *c)
 	mover_retry(&v->mover);
 }
 
+static void disk_free(struct wire_volumes *disk)
+{
+	sch_free(&wire_volumes_schema, disk);
+}
+
 static void volumes_close(struct feature_ctx *c)
 {
 	struct volumes *v = c->data;
@@ -53,6 +59,7 @@ static void volumes_close(struct feature_ctx *c)
 	placement_fini(&v->placement);
 	mover_fini(&v->mover);
 	standbys_fini(&v->standbys);
+	map_fini_with(&v->disks, disk_free);
 }
 
 static void retry(struct feature_ctx *c)
@@ -102,6 +109,8 @@ static void on_node(struct volumes *v, const struct md_node *was, const struct m
 {
 	if (was && (!is || !was->volumes_known || is->spec.availability == MD_AVAIL_DRAIN))
 		placement_review(&v->placement, NULL);
+	if (was && !is)
+		disk_free(map_del(&v->disks, was->meta.id));
 }
 
 static void restored(struct store_tx *tx, const char *self)
@@ -151,7 +160,14 @@ void volumes_report(struct orch *orch, const char *node, const struct wire_volum
 {
 	struct feature_ctx *c = orch_feature(orch, &volumes_feature);
 	volume_reports_put(((struct volumes *)c->data)->reports, node, report);
+	if (store_get(orch->s, STORE_NODE, node))
+		disk_free(map_put(&((struct volumes *)c->data)->disks, node, sch_dup(&wire_volumes_schema, report)));
 	update_due(c);
+}
+
+const struct map *volumes_disks(struct orch *orch)
+{
+	return &((struct volumes *)orch_feature(orch, &volumes_feature)->data)->disks;
 }
 
 void volumes_confirm(struct orch *orch, void (*fn)(void *arg, const char *node, uint64_t number), void *arg)

@@ -14,5 +14,7 @@ void volumes_connected(struct orch *orch, const char *node);
 void volumes_report(struct orch *orch, const char *node, const struct wire_volumes *report);
 /* As volume_reports_confirm. */
 void volumes_confirm(struct orch *orch, void (*fn)(void *arg, const char *node, uint64_t number), void *arg);
+/* node id -> the last struct wire_volumes that this leader has got from it. Borrowed. */
+const struct map *volumes_disks(struct orch *orch);
 /* A pass of a move or standby. now: on the clock of the steps. */
 void volumes_moved(struct orch *orch, const char *node, const struct wire_moved *r, int64_t now);

@@ -13,7 +13,8 @@
  * 10: macvlan and ipvlan networks; addresses for the way out; bandwidth limits; virtual IPs that prefer near tasks.
  * 11: releases of stacks, and the repositories that stacks follow; the options of routes and of the front door.
  * 12: pools of machines.
- * 13: TLS from the front door to tasks; the passes of standbys, their takeovers, and the fences of nodes.
+ * 13: TLS from the front door to tasks; the passes of standbys, their takeovers, and the fences of nodes;
+ *     pools without a time for replacements.
  */
 #include "control/manager/store/store_impl.h"
 

@@ -255,7 +255,7 @@ static void on_stamped(struct agent *a, void *arg)
 static void on_moves(struct session *s, const struct wire_moves *m)
 {
 	s->m->leader.takes |= 1u << WIRE_MOVED;
-	agent_volumes_keep(s->m->agent, &m->kept, &m->old);
+	agent_volumes_keep(s->m->agent, m);
 	transfers_follow(s->m->transfers, m);
 	if (m->stamps.n)
 		volumes_stamp(s->m->agent, &m->stamps, on_stamped, s->m);

@@ -249,7 +249,7 @@ int volume_use(struct store_tx *tx, const char *name, const struct md_node *node
 	if (has && (has->missing || (has->standby && !has->reported)))
 		return mesh_fail(err, MESH_E_CONFLICT, "volume %s: the copy on %s %s", name, has->hostname,
 		                 has->missing ? "is missing from its disk" : "is not whole yet");
-	enum copy_role role = has && has->standby ? COPY_DIVERGED : COPY_GIVEN_UP;
+	enum copy_role role = has && (has->standby || has->diverged) ? COPY_DIVERGED : COPY_GIVEN_UP;
 	struct md_volume *v = volume_edit(tx, name);
 	int rc = check_request(tx, v, from, node->meta.id, err);
 	if (rc)

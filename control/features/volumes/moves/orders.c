@@ -50,12 +50,20 @@ static void add_order(struct wire_moves *l, const struct store *s, const struct 
 	}
 }
 
-/* A plain prune takes the old copy of a needed volume only if the one in use has all of its data. */
+/* A plain prune takes what nobody needs, and of needed volumes what a move has left. What a user has given up stays. */
 static bool is_kept(const struct store *s, const struct md_volume *v, const struct md_volume_copy *c)
 {
-	if (c->refresh_ns || c->diverged || generations_awaited(s, v, NULL))
+	bool given_up = c->old && !c->moved && !c->standby && !c->empty;
+	if (c->refresh_ns || c->diverged || given_up || generations_awaited(s, v, NULL))
 		return true;
-	return !(c->moved && move_copy_spare(s, v, c)) && volume_needed(s, v->name, c);
+	return !move_copy_spare(&(struct evidence){ s }, v, c, false) && volume_needed(s, v->name, c);
+}
+
+/* A user who removes such a copy by its name relies on the one in use. */
+static bool may_be_last(const struct store *s, const struct md_volume *v, const struct md_volume_copy *c)
+{
+	return !c->empty && !c->missing && loss_of_copy(&(struct evidence){ s }, v, c) == COPY_UNPROVEN &&
+	       !move_of(s, v->name, NULL);
 }
 
 static void add_standby(struct map *orders, const struct store *s, const struct md_volume *v,
@@ -122,6 +130,8 @@ void move_orders_init(struct map *out, const struct store *s)
 				strs_add(&list_of(out, c->node.s)->kept, v->name);
 			if (c->old)
 				strs_add(&list_of(out, c->node.s)->old, v->name);
+			if (may_be_last(s, v, c))
+				strs_add(&list_of(out, c->node.s)->last, v->name);
 			add_stamp(out, s, v, c);
 			if (c->anonymous && c->services.n)
 				keep_unreported(out, s, v);
@@ -173,11 +183,7 @@ bool move_orders_affected(const struct store_event *ev)
 	return ev->object == STORE_MOVE || ev->object == STORE_VOLUME;
 }
 
-bool move_copy_spare(const struct store *s, const struct md_volume *v, const struct md_volume_copy *c)
+bool move_copy_spare(const struct evidence *e, const struct md_volume *v, const struct md_volume_copy *c, bool named)
 {
-	const struct md_volume_copy *used = c && c->old && !c->standby ? md_volume_current(v) : NULL;
-	const struct md_node *n = used ? store_get(s, STORE_NODE, used->node.s) : NULL;
-	return n && n->status.state == MD_NODE_READY && used->reported && !used->missing &&
-	       (!c->moved || used->created_at == c->created_at) && !move_of(s, v->name, NULL) &&
-	       !generations_awaited(s, v, NULL);
+	return c && !c->standby && loss_of_copy(e, v, c) >= (named ? COPY_REPLACED : COPY_REDUNDANT);
 }

@@ -2,6 +2,7 @@
 /* Role: what the leader tells nodes about their volumes: the orders of moves, and what a prune may take. Pure. */
 #pragma once
 
+#include "control/features/volumes/moves/loss.h"
 #include "control/manager/store/store.h"
 #include "control/model/move.h"
 #include "control/model/volumes.h"
@@ -11,5 +12,5 @@ void move_orders_init(struct map *out, const struct store *s);
 void move_orders_fini(struct map *orders);
 /* Can this change of the store change any node's list? */
 bool move_orders_affected(const struct store_event *ev);
-/* Is the copy, which may be NULL, an old one that can go? Not while the one in use is out of reach or moves. */
-bool move_copy_spare(const struct store *s, const struct md_volume *v, const struct md_volume_copy *c);
+/* May a prune take the copy, which may be NULL? named: the user has named its volume, and so gives up its own writes. */
+bool move_copy_spare(const struct evidence *e, const struct md_volume *v, const struct md_volume_copy *c, bool named);

@@ -371,16 +371,16 @@ static void test_volumes_that_are_kept_or_old(void **state)
 	(void)run_to_end(f, t);
 	assert_true(agent_volume_in_use(f->a, "vol1"));
 	/* A task that has ended does not hold an old copy, unless a move needs that. */
-	agent_volumes_keep(f->a, NULL, &one);
+	agent_volumes_keep(f->a, &(struct wire_moves){ .old = one });
 	assert_false(agent_volume_in_use(f->a, "vol1"));
-	agent_volumes_keep(f->a, &one, &one);
+	agent_volumes_keep(f->a, &(struct wire_moves){ .kept = one, .old = one });
 	assert_true(agent_volume_in_use(f->a, "vol1"));
 	/* A service without a task needs it, also after a restart of the daemon. */
 	remove_all(f);
 	close_agent(f);
 	open_agent(f);
 	assert_true(agent_volume_in_use(f->a, "vol1"));
-	agent_volumes_keep(f->a, NULL, NULL);
+	agent_volumes_keep(f->a, NULL);
 	assert_false(agent_volume_in_use(f->a, "vol1"));
 	strs_clear(&one);
 	task_free(t);

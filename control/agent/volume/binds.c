@@ -1,0 +1,80 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/agent/volume/binds.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <limits.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/log.h"
+#include "base/map.h"
+#include "base/mem.h"
+#include "control/agent/volume/volume_disk.h"
+#include "control/blocking/remote.h"
+#include "control/model/volumes.h"
+
+#define ABSENT_MAX 32 /* sources that are remembered while they are gone, because their disk may come back */
+
+static void note(const char *state_dir, const char *service, const char *source)
+{
+	CLEAN_FREE char *dir = xasprintf("%s/binds", state_dir), *text = xasprintf("%s:%s", service, source);
+	CLEAN_FREE char *link = xasprintf("%s/%016llx", dir, (unsigned long long)hash64(text, strlen(text)));
+
+	(void)mkdir(dir, 0700); /* the link fails without it */
+	if (symlink(text, link) && errno != EEXIST)
+		log_warn("cannot remember a bind mount source=%s reason=\"%s\"", source, strerror(errno));
+}
+
+void binds_note(const char *state_dir, const struct md_task *t)
+{
+	if (!t->spec.container || md_labels_replaceable(&t->service_labels))
+		return;
+	LIST_EACH(&t->spec.container->mounts, const struct md_mount, m)
+		if (md_mount_leaves_files(m))
+			note(state_dir, md_task_standalone(t) ? "" : t->service_name ?: "", m->source);
+}
+
+enum source { SOURCE_ABSENT, SOURCE_EMPTY, SOURCE_FILES };
+
+/* A share is not touched, because it may not answer. Local files may be beside it. */
+static enum source look_at(const char *path)
+{
+	struct stat st;
+
+	if (remote_path(getpid(), "", path) || remote_link(path))
+		return SOURCE_FILES;
+	if (stat(path, &st))
+		return errno == ENOENT ? SOURCE_ABSENT : SOURCE_FILES;
+	if (S_ISDIR(st.st_mode))
+		return volume_empty(path) ? SOURCE_EMPTY : SOURCE_FILES;
+	return S_ISREG(st.st_mode) && st.st_size ? SOURCE_FILES : SOURCE_EMPTY;
+}
+
+bool binds_list(const char *state_dir, struct wire_volumes *out)
+{
+	CLEAN_FREE char *path = xasprintf("%s/binds", state_dir);
+	DIR *dir = opendir(path);
+	size_t listed = 0, absent = 0;
+
+	if (!dir)
+		return errno == ENOENT;
+	for (const struct dirent *e; listed <= WIRE_DATA_MAX && (e = readdir(dir));) {
+		char text[PATH_MAX] = "";
+		char *source = readlinkat(dirfd(dir), e->d_name, text, sizeof(text) - 1) > 0 ? strchr(text, ':') : NULL;
+		if (!source)
+			continue;
+		*source++ = '\0';
+
+		enum source has = look_at(source);
+		if (has == SOURCE_ABSENT && ++absent > ABSENT_MAX)
+			(void)unlinkat(dirfd(dir), e->d_name, 0); /* else the next listing does it */
+		if (has != SOURCE_FILES)
+			continue;
+		bool named = ++listed <= WIRE_DATA_MAX && *text;
+		*LIST_ADD(&out->data) =
+			(struct wire_data){ WIRE_BIND, xstrdup(source), .service = xstrdup(named ? text : NULL) };
+	}
+	closedir(dir);
+	return true;
+}

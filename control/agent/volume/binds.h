@@ -1,0 +1,13 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role:   remembers the sources of writable bind mounts after their tasks are gone. STATE/binds has a symbolic link for
+ *         each, whose text is "SERVICE:SOURCE".
+ * Blocks: binds_list, on the disks of the sources. Any thread may call it.
+ */
+#pragma once
+
+#include "control/model/wire.h"
+
+void binds_note(const char *state_dir, const struct md_task *t);
+/* Adds the sources that may have files. False: they cannot be listed. */
+bool binds_list(const char *state_dir, struct wire_volumes *out);

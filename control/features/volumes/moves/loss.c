@@ -1,0 +1,236 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/features/volumes/moves/loss.h"
+
+#include "base/mem.h"
+#include "control/features/volumes/copies/generations.h"
+#include "control/features/volumes/moves/group.h"
+
+const char *const loss_kind_names[LOSS_KIND_MAX] = {
+#define X(id, text) text,
+	LOSS_KINDS(X)
+#undef X
+};
+
+static const struct wire_volume *listed(const struct wire_volumes *disk, const char *name)
+{
+	for (size_t i = 0; disk && i < disk->volumes.n; i++)
+		if (streq(disk->volumes.v[i].name, name))
+			return &disk->volumes.v[i];
+	return NULL;
+}
+
+static bool is_ready(const struct store *s, const char *node)
+{
+	const struct md_node *n = store_get(s, STORE_NODE, node);
+	return n && n->status.state == MD_NODE_READY;
+}
+
+/* ---- one copy ---- */
+
+enum copy_verdict loss_of_copy(const struct evidence *e, const struct md_volume *v, const struct md_volume_copy *c)
+{
+	const struct md_volume_copy *used = c && c->old ? md_volume_current(v) : NULL;
+	if (!used)
+		return COPY_ONLY;
+
+	if (!is_ready(e->s, used->node.s) || !used->reported || used->missing || move_of(e->s, v->name, NULL) ||
+	    generations_awaited(e->s, v, NULL))
+		return COPY_UNPROVEN;
+	const struct wire_volume *seen = e->disks ? listed(map_get(e->disks, used->node.s), v->name) : NULL;
+	if (e->disks && (!seen || seen->missing || seen->created_at != used->created_at))
+		return COPY_UNPROVEN;
+
+	bool emptied = (seen ? seen->empty : used->empty) && !c->empty;
+	if (c->diverged || (!c->moved && !c->standby) || used->created_at != c->created_at || emptied ||
+	    md_volume_copy_ahead(c, used))
+		return COPY_REPLACED;
+	return COPY_REDUNDANT;
+}
+
+/* ---- a node ---- */
+
+struct inquiry {
+	const struct evidence *e;
+	const struct md_node *node;
+	const struct wire_volumes *disk; /* may be NULL */
+	bool unseen;                     /* the disk may have got files that it has not told of */
+	struct losses *out;
+	size_t first; /* of out */
+};
+
+static void loss_fini(struct loss *l)
+{
+	free(l->name);
+	free(l->reason);
+}
+
+void losses_fini(struct losses *l)
+{
+	vec_fini_with(l, loss_fini);
+}
+
+/* Takes reason. */
+static void add(struct inquiry *q, struct loss l, const char *name, char *reason)
+{
+	for (size_t i = q->first; i < q->out->len; i++)
+		if (q->out->data[i].kind == l.kind && streq(q->out->data[i].name, name)) {
+			free(reason);
+			return;
+		}
+	l.name = xstrdup(name);
+	l.reason = reason;
+	vec_push(q->out, l);
+}
+
+static void add_plain(struct inquiry *q, enum loss_kind kind, const char *name, char *reason)
+{
+	add(q, (struct loss){ kind, .size = -1 }, name, reason);
+}
+
+static const struct md_volume *stored(const struct inquiry *q, const char *name)
+{
+	return q->node ? store_by_name(q->e->s, STORE_VOLUME, name) : NULL;
+}
+
+static bool is_disposable(const struct volume_services *users)
+{
+	for (size_t i = 0; i < users->len; i++)
+		if (!streq(smap_get(&users->data[i]->spec.labels, MD_LABEL_VOLUMES), MD_VOLUMES_DISPOSABLE))
+			return false;
+	return users->len;
+}
+
+static void add_volume(struct inquiry *q, enum loss_kind kind, const char *name, int64_t size)
+{
+	const struct md_volume *v = stored(q, name);
+	const struct md_volume_copy *c = q->node ? md_volume_copy_on(v, q->node->meta.id) : NULL;
+	CLEAN_VEC struct volume_services users = { 0 };
+	if (q->node)
+		volume_services(q->e->s, name, q->node, &users);
+	if (is_disposable(&users) || loss_of_copy(q->e, v, c) == COPY_REDUNDANT)
+		return;
+
+	bool moves = c && !c->old && volume_bound_services(q->e->s, c);
+	add(q, (struct loss){ kind, .size = size, .moves = moves }, name,
+	    xasprintf("it has data of volume %.100s", name));
+}
+
+static void add_volumes(struct inquiry *q)
+{
+	for (size_t i = 0; q->disk && i < q->disk->volumes.n; i++) {
+		const struct wire_volume *w = &q->disk->volumes.v[i];
+		if (w->name && !w->empty && !w->shared)
+			add_volume(q, w->anonymous && q->node && !stored(q, w->name) ? LOSS_TASK_VOLUME : LOSS_VOLUME,
+			           w->name, w->size);
+	}
+	if (!q->node)
+		return;
+
+	STORE_EACH(q->e->s, STORE_VOLUME, struct md_volume, v) {
+		const struct md_volume_copy *c = md_volume_copy_on(v, q->node->meta.id);
+		if (!c || c->shared)
+			continue;
+		bool filled = !c->empty && !listed(q->disk, v->name);
+		if (q->unseen || filled || volume_bound_services(q->e->s, c))
+			add_volume(q, LOSS_VOLUME, v->name, c->empty ? -1 : c->size);
+	}
+}
+
+static void add_bind(struct inquiry *q, const char *service, const char *source, const char *does)
+{
+	const struct md_service *svc = service && q->node ? store_by_name(q->e->s, STORE_SERVICE, service) : NULL;
+	if (svc && md_labels_replaceable(&svc->spec.labels))
+		return;
+	add_plain(q, LOSS_BIND, source,
+	          xasprintf("%s%.100s %s %.100s on it", service ? "service " : "a container", service ?: "", does,
+	                    source));
+}
+
+/* A task may write what its node has not reported yet. */
+static void add_mounts(struct inquiry *q, const struct md_task *t)
+{
+	bool alive = !md_task_ended(t) || t->status.state == MD_TASK_ORPHANED;
+	bool lists_binds = !q->unseen && q->disk && q->node->description.level >= MD_PROOF_LEVEL;
+	if (!t->spec.container || md_task_standalone(t))
+		return;
+
+	LIST_EACH(&t->spec.container->mounts, const struct md_mount, m)
+		if (md_mount_leaves_files(m) && (alive || !lists_binds) && !md_labels_replaceable(&t->service_labels))
+			add_bind(q, t->service_name, m->source, alive ? "may write to" : "may have left files in");
+
+	CLEAN_STRS struct str_list names = { 0 };
+	if (alive && q->unseen)
+		md_task_volumes(t, true, &names);
+	for (size_t i = 0; i < names.n; i++)
+		if (!md_volume_copy_on(stored(q, names.v[i]), q->node->meta.id))
+			add_volume(q, LOSS_VOLUME, names.v[i], -1);
+}
+
+static bool has_image(const struct wire_volumes *disk, const char *id)
+{
+	LIST_EACH(&disk->data, const struct wire_data, d)
+		if (d->kind == WIRE_IMAGE && streq(d->id, id))
+			return true;
+	return false;
+}
+
+static bool has_second_copy(const struct inquiry *q, const char *id)
+{
+	if (!id || !q->node || !q->e->disks)
+		return false;
+	MAP_FOREACH(q->e->disks, other)
+		if (!streq(other->key, q->node->meta.id) && !strs_has(&q->e->going, other->key) &&
+		    is_ready(q->e->s, other->key) && has_image(other->value, id))
+			return true;
+	return false;
+}
+
+static void add_container(struct inquiry *q, const char *name)
+{
+	add_plain(q, LOSS_CONTAINER, name, xasprintf("it has the standalone container %.100s", name));
+}
+
+static void add_data(struct inquiry *q, const struct wire_data *d)
+{
+	const char *name = d->name ?: "";
+	if (d->kind == WIRE_CONTAINER)
+		add_container(q, name);
+	else if (d->kind == WIRE_LOOSE_VOLUME)
+		add_volume(q, LOSS_VOLUME, name, -1);
+	else if (d->kind == WIRE_BIND)
+		add_bind(q, d->service, name, "has left files in");
+	else if (d->kind != WIRE_IMAGE)
+		add_plain(q, LOSS_UNKNOWN, NULL, xstrdup("it has data that only a later release knows"));
+	else if (!d->cached && !has_second_copy(q, d->id))
+		add_plain(q, LOSS_IMAGE, name, xasprintf("it has the only copy of image %.100s", name));
+}
+
+static void add_doubts(struct inquiry *q)
+{
+	const struct md_node *n = q->node;
+	if (n && !n->volumes_known && n->meta.created_at <= store_cluster(q->e->s)->volumes_since)
+		add_plain(q, LOSS_UNKNOWN, NULL,
+		          xstrdup("it has not reported its volumes since the swarm was restored, and may serve the "
+		                  "original"));
+	if (q->disk && q->disk->partial)
+		add_plain(q, LOSS_UNKNOWN, NULL, xstrdup("it cannot list all its volumes"));
+	if (!q->disk || q->unseen)
+		add_plain(q, q->disk ? LOSS_SILENT : LOSS_UNASKED, NULL, xstrdup("its disk cannot be asked"));
+}
+
+void loss_of_node(const struct evidence *e, const struct md_node *n, struct losses *out)
+{
+	struct inquiry q = { e, n, e->own, n && n->status.state != MD_NODE_READY, out, out->len };
+	if (!q.disk && n && e->disks)
+		q.disk = map_get(e->disks, n->meta.id);
+
+	add_volumes(&q);
+	struct store_list tasks = n ? store_tasks_of_node(e->s, n->meta.id) : (struct store_list){ 0 };
+	for (size_t i = 0; i < tasks.n; i++)
+		add_mounts(&q, tasks.v[i]);
+	if (q.disk && q.disk->standalone) /* an earlier release names only this one */
+		add_container(&q, q.disk->standalone);
+	for (size_t i = 0; q.disk && i < q.disk->data.n; i++)
+		add_data(&q, &q.disk->data.v[i]);
+	add_doubts(&q);
+}

@@ -1,0 +1,59 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role: what would be lost with a copy of a volume, or with a node's disk. Every deletion that relies on another copy asks
+ *       here. Data counts unless there is proof that it is kept elsewhere, and what is not known counts as data.
+ * Pure: no state.
+ */
+#pragma once
+
+#include "control/manager/store/store.h"
+#include "control/model/volumes.h"
+#include "control/model/wire.h"
+
+struct evidence {
+	const struct store *s; /* NULL: no manager can be asked */
+	/* node id -> struct wire_volumes, as its disk has said it last. NULL: the stored reports stand for them. */
+	const struct map *disks;
+	const struct wire_volumes *own; /* if not NULL, a later answer of the node in question */
+	struct str_list going;          /* ids of nodes that go too, so that their copies prove nothing */
+};
+
+enum copy_verdict {
+	COPY_ONLY,      /* it is no old copy, or no other one is in use */
+	COPY_UNPROVEN,  /* the copy in use is out of reach, or is changing */
+	COPY_REPLACED,  /* the copy in use is well, but may lack files of this one */
+	COPY_REDUNDANT, /* the copy in use is well, and has gone on from this one's files */
+};
+/* c may be NULL. */
+enum copy_verdict loss_of_copy(const struct evidence *e, const struct md_volume *v, const struct md_volume_copy *c);
+
+#define LOSS_KINDS(X)                                                                                                  \
+	X(VOLUME, "volume")                                                                                            \
+	X(TASK_VOLUME, "task volume") /* an anonymous one that ends with its task */                                   \
+	X(BIND, "bind")                                                                                                \
+	X(CONTAINER, "container")                                                                                      \
+	X(IMAGE, "image")                                                                                              \
+	X(UNKNOWN, "unknown") /* the node has said too little for a list */                                            \
+	X(UNASKED, "unasked") /* only the stored reports are known of its disk */                                      \
+	X(SILENT, "silent")   /* its disk has answered, and cannot be asked any more */
+enum loss_kind {
+#define X(id, text) LOSS_##id,
+	LOSS_KINDS(X)
+#undef X
+		LOSS_KIND_MAX
+};
+extern const char *const loss_kind_names[LOSS_KIND_MAX];
+
+struct loss {
+	enum loss_kind kind;
+	char *name;   /* NULL if nothing is known */
+	char *reason; /* "it has data of volume rows" */
+	int64_t size; /* -1: not known */
+	bool moves;   /* a drain tries to move it */
+};
+struct losses VEC(struct loss);
+void losses_fini(struct losses *l);
+#define CLEAN_LOSSES __attribute__((cleanup(losses_fini)))
+
+/* Adds all that would be lost with the node's disk, and last what is not known. Without a store, n is NULL. */
+void loss_of_node(const struct evidence *e, const struct md_node *n, struct losses *out);
