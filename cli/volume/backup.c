@@ -12,7 +12,7 @@
 #include "cli/core/api.h"
 #include "cli/core/units.h"
 #include "cli/volume/commands.h"
-#include "cli/volume/parts.h"
+#include "cli/volume/stack_parts.h"
 
 #define TAR_END_BYTES 1024 /* the zeros that end an archive */
 #define ATTEMPTS_MAX 3
@@ -226,15 +226,28 @@ static int take_together(struct cli *c, struct parts *parts, int64_t *frozen_ms,
 	}
 }
 
+/* An archive that lacks data must not take the place of a whole one. */
+static int output_set_aside(struct output *o, struct mesh_err *err)
+{
+	if (!o->path)
+		return mesh_fail(err, MESH_E_CLOSED,
+		                 "the backup would be incomplete: name a file to save the other volumes");
+	CLEAN_FREE char *whole = o->path;
+	o->name = o->path = xasprintf("%s.incomplete", whole);
+	return 0;
+}
+
+/* Returns 1 if the backup is incomplete. */
 static int save(struct cli *c, struct output *o, struct mesh_err *err)
 {
 	const char *stack = flag_str(c, "stack");
 	CLEAN_PARTS struct parts parts = { 0 };
 	int64_t frozen_ms = 0;
+	size_t unreachable = 0;
 
 	if (!*stack)
 		parts_add(&parts, c->args[0], flag_str(c, "node"), "");
-	else if (parts_of_stack(c, stack, &parts, err))
+	else if (parts_of_stack(c, stack, &parts, &unreachable, err) || (unreachable && output_set_aside(o, err)))
 		return err->code;
 	if (isatty(2))
 		fprintf(stderr, "Taking a snapshot of %s...", *stack ? stack : c->args[0]);
@@ -248,7 +261,10 @@ static int save(struct cli *c, struct output *o, struct mesh_err *err)
 		print_stack_saved(c, o, &parts, frozen_ms);
 	else
 		print_saved(c, o, &parts.v->headers);
-	return 0;
+	if (unreachable)
+		fprintf(stderr, "The backup lacks %zu volume%s with data, so it does not replace an earlier one.\n",
+		        unreachable, unreachable > 1 ? "s" : "");
+	return unreachable > 0;
 }
 
 static int run_backup(struct cli *c, struct mesh_err *err)
@@ -261,7 +277,7 @@ static int run_backup(struct cli *c, struct mesh_err *err)
 	if (stack && (*flag_str(c, "node") || flag_bool(c, "no-snapshot")))
 		return mesh_fail(err, MESH_E_USAGE, "--node and --no-snapshot are for one volume, not for --stack");
 	int rc = output_open(&o, c->args[c->nargs - 1], err);
-	if (!rc && (rc = save(c, &o, err)))
+	if (!rc && (rc = save(c, &o, err)) < 0)
 		output_spoil(&o);
 	if (o.fd >= 0)
 		close(o.fd);
@@ -329,28 +345,63 @@ static int restore_part(struct cli *c, struct part *p, int in, struct mesh_err *
 	return 0;
 }
 
-static int restore(struct cli *c, int in, struct mesh_err *err)
+static void leave_out(struct part *p, const char *why)
+{
+	p->failed = true;
+	fprintf(stderr, "Folder %s is not restored: %s\n", p->folder, why);
+}
+
+/*
+ * A refusal of the real request would be read only after the whole archive was sent. While one volume is in use, --force
+ * replaces none: the stack may be running.
+ */
+static int check_parts(struct cli *c, struct parts *parts, struct mesh_err *err)
+{
+	LIST_EACH(parts, struct part, p) {
+		int rc = p->homeless ? 0 : restore_part(c, p, -1, err);
+		if (rc == MESH_E_CONFLICT && flag_bool(c, "force") && !p->lost)
+			return rc;
+		if (rc)
+			leave_out(p, err->msg);
+		if (p->homeless)
+			leave_out(p, "its node is gone, and each other node has a copy of its own");
+	}
+	return 0;
+}
+
+static int restore_all(struct cli *c, int in, struct mesh_err *err)
 {
 	CLEAN_PARTS struct parts parts = { 0 };
 	JSON_CLEAN checked = NULL;
+	size_t restored = 0;
 
-	if (!flag_bool(c, "all"))
-		parts_add(&parts, c->args[0], "", flag_str(c, "folder"));
-	else if (put(c, (struct http_request){ .path = "/_mesh/volumes/archive" }, in, &checked, err) ||
-	         parts_of_folders(jo(checked, "Folders"), &parts, err))
+	if (put(c, (struct http_request){ .path = "/_mesh/volumes/archive" }, in, &checked, err) ||
+	    parts_of_folders(jo(checked, "Folders"), &parts, err))
 		return err->code;
-	/* A refusal of the real request would be read only after the whole archive was sent. */
+	parts_place(c, &parts, flag_str(c, "node"));
+	if (check_parts(c, &parts, err))
+		return err->code;
+
 	LIST_EACH(&parts, struct part, p) {
-		if (!*p->node)
-			str_set(&p->node, flag_str(c, "node"));
-		if (restore_part(c, p, -1, err))
-			return err->code;
+		if (!p->failed && restore_part(c, p, in, err))
+			leave_out(p, err->msg);
+		restored += !p->failed;
 	}
-	for (size_t i = 0; i < parts.n; i++)
-		if (restore_part(c, &parts.v[i], in, err))
-			return i ? mesh_wrap(err, err->code, "only %zu of %zu volumes were restored", i, parts.n)
-			         : err->code;
-	return 0;
+	if (restored == parts.n)
+		return 0;
+	return mesh_fail(
+		err, MESH_E_RUNTIME,
+		"only %zu of %zu volumes were restored. For a single one: meshctl volume restore --folder FOLDER "
+		"--node NODE VOLUME FILE",
+		restored, parts.n);
+}
+
+static int restore_one(struct cli *c, int in, struct mesh_err *err)
+{
+	CLEAN_PARTS struct parts parts = { 0 };
+
+	parts_add(&parts, c->args[0], flag_str(c, "node"), flag_str(c, "folder"));
+	return restore_part(c, parts.v, -1, err) ?: restore_part(c, parts.v, in, err);
 }
 
 static int run_restore(struct cli *c, struct mesh_err *err)
@@ -369,7 +420,7 @@ static int run_restore(struct cli *c, struct mesh_err *err)
 		                 strcmp(path, "-") ? path : "the input",
 		                 S_ISDIR(st.st_mode) ? "a directory" : "a terminal");
 	total_bytes = S_ISREG(st.st_mode) ? (double)st.st_size : 0;
-	return restore(c, in, err);
+	return flag_bool(c, "all") ? restore_all(c, in, err) : restore_one(c, in, err);
 }
 
 static const struct flag backup_flags[] = {

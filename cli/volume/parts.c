@@ -8,63 +8,6 @@ void parts_add(struct parts *l, const char *volume, const char *node, const char
 	*LIST_ADD(l) = (struct part){ xstrdup(volume), xstrdup(node), .folder = xstrdup(folder) };
 }
 
-static bool is_used_by(const json_t *copy, const json_t *services)
-{
-	json_t *user, *service;
-	size_t i, k;
-
-	if (streq(js(copy, "State"), "old") || streq(js(copy, "State"), "standby"))
-		return false;
-	json_array_foreach(jo(copy, "Services"), i, user)
-		json_array_foreach(services, k, service)
-			if (json_equal(user, jo(service, "Spec.Name")))
-				return true;
-	return false;
-}
-
-static void add_volume(struct parts *out, const json_t *volume, const json_t *services)
-{
-	const char *name = js(volume, "Name");
-	size_t i, first = out->n;
-	bool left_out = false;
-	json_t *copy;
-
-	json_array_foreach(jo(volume, "Copies"), i, copy) {
-		CLEAN_FREE char *folder = xasprintf("%s@%s", name, js(copy, "Hostname"));
-		if (!is_used_by(copy, services))
-			continue;
-		if (jb(copy, "Shared") || (*js(copy, "Driver") && !streq(js(copy, "Driver"), "local")))
-			left_out = true;
-		else
-			parts_add(out, name, js(copy, "NodeID"), folder);
-	}
-	if (out->n == first + 1)
-		str_set(&out->v[first].folder, name);
-	if (left_out)
-		fprintf(stderr, "WARNING: volume %s is left out: it is a share, a tmpfs or a plugin's.\n", name);
-}
-
-int parts_of_stack(struct cli *c, const char *stack, struct parts *out, struct mesh_err *err)
-{
-	CLEAN_FREE char *label = xasprintf("com.docker.stack.namespace=%s", stack);
-	CLEAN_FREE char *filter = api_filter1("label", label);
-	JSON_CLEAN services = NULL;
-	JSON_CLEAN all = NULL;
-	json_t *item;
-	size_t i;
-
-	if (api_get(c, &services, err, "/services?filters=%s", filter) || api_get(c, &all, err, "/_mesh/volumes"))
-		return err->code;
-	if (!json_array_size(services))
-		return mesh_fail(err, MESH_E_NOT_FOUND, "nothing found in stack: %s", stack);
-	json_array_foreach(jo(all, "Warnings"), i, item)
-		if (json_is_string(item))
-			fprintf(stderr, "WARNING: %s\n", json_string_value(item));
-	json_array_foreach(jo(all, "Volumes"), i, item)
-		add_volume(out, item, services);
-	return out->n ? 0 : mesh_fail(err, MESH_E_NOT_FOUND, "stack %s has no volume to save", stack);
-}
-
 int parts_of_folders(const json_t *folders, struct parts *out, struct mesh_err *err)
 {
 	json_t *item;
@@ -82,6 +25,94 @@ int parts_of_folders(const json_t *folders, struct parts *out, struct mesh_err *
 	              : mesh_fail(
 				err, MESH_E_INVALID,
 				"the archive does not have a folder for each volume: name a volume in place of --all");
+}
+
+/* ---- where they are restored ---- */
+
+/* ref: an id or a host name. A machine that has joined again has its name twice. */
+static const json_t *find_node(const json_t *nodes, const char *ref)
+{
+	const json_t *found = NULL, *n;
+	size_t i;
+
+	json_array_foreach(nodes, i, n)
+		if ((streq(js(n, "ID"), ref) || streq(js(n, "Description.Hostname"), ref)) &&
+		    !streq(js(found, "Status.State"), "ready"))
+			found = n;
+	return found;
+}
+
+static const json_t *copies_of(const json_t *list, const char *volume)
+{
+	const json_t *v;
+	size_t i;
+
+	json_array_foreach(jo(list, "Volumes"), i, v)
+		if (streq(js(v, "Name"), volume))
+			return jo(v, "Copies");
+	return NULL;
+}
+
+/* --force replaces the files of the node that a folder names, and never those of another one. */
+static bool can_stand_in(const struct parts *l, const struct part *p, const json_t *node, const json_t *copies)
+{
+	const json_t *copy;
+	size_t i;
+
+	LIST_EACH(l, const struct part, other)
+		if (streq(other->volume, p->volume) && streq(other->node, js(node, "ID")))
+			return false;
+	json_array_foreach(copies, i, copy)
+		if (streq(js(copy, "NodeID"), js(node, "ID")) && !jb(copy, "Empty"))
+			return false;
+	return streq(js(node, "Status.State"), "ready") && streq(js(node, "Spec.Availability"), "active");
+}
+
+static void replace_node(const struct parts *l, struct part *p, const json_t *nodes, const json_t *wish,
+                         const json_t *copies)
+{
+	const json_t *chosen = wish && can_stand_in(l, p, wish, copies) ? wish : NULL, *n;
+	size_t i;
+
+	json_array_foreach(nodes, i, n)
+		if (!chosen && can_stand_in(l, p, n, copies))
+			chosen = n;
+	p->homeless = !chosen;
+	if (chosen)
+		str_set(&p->node, js(chosen, "ID"));
+}
+
+static bool is_lost(const json_t *copies)
+{
+	const json_t *copy;
+	size_t i;
+
+	json_array_foreach(copies, i, copy)
+		if (!streq(js(copy, "NodeState"), "removed") && !streq(js(copy, "State"), "old") &&
+		    !streq(js(copy, "State"), "standby"))
+			return false;
+	return json_array_size(copies);
+}
+
+void parts_place(struct cli *c, struct parts *l, const char *node)
+{
+	JSON_CLEAN nodes = NULL;
+	JSON_CLEAN list = NULL;
+	struct mesh_err ignored = { 0 }; /* a daemon that is no manager refuses other nodes itself */
+	bool is_manager = !api_get(c, &nodes, &ignored, "/nodes") && !api_get(c, &list, &ignored, "/_mesh/volumes");
+
+	LIST_EACH(l, struct part, p)
+		if (*p->node && find_node(nodes, p->node))
+			str_set(&p->node, js(find_node(nodes, p->node), "ID"));
+	LIST_EACH(l, struct part, p) {
+		const json_t *copies = copies_of(list, p->volume);
+		if (!*p->node) {
+			str_set(&p->node, node);
+			p->lost = !*node && is_lost(copies);
+		} else if (is_manager && !find_node(nodes, p->node)) {
+			replace_node(l, p, nodes, find_node(nodes, node), copies);
+		}
+	}
 }
 
 void parts_hang_up(struct parts *l)

@@ -9,6 +9,9 @@ struct part {
 	char *volume, *node, *folder; /* "": the daemon chooses the node; the whole archive */
 	struct http *http;            /* of its backup */
 	struct str_map headers;       /* of the last answer */
+	bool homeless;                /* its folder names a node that is gone, and no other one is left for it */
+	bool lost;                    /* no node of the cluster has the copy in use */
+	bool failed;
 };
 struct parts {
 	struct part *v;
@@ -16,10 +19,10 @@ struct parts {
 };
 
 void parts_add(struct parts *l, const char *volume, const char *node, const char *folder);
-/* Adds the copies that the stack's services use, and warns of those that no backup takes. */
-int parts_of_stack(struct cli *c, const char *stack, struct parts *out, struct mesh_err *err) MESH_MUST_CHECK;
 /* Adds the volume for each of an archive's top folders. */
 int parts_of_folders(const json_t *folders, struct parts *out, struct mesh_err *err) MESH_MUST_CHECK;
+/* Chooses their nodes for a restore. node: the user's choice, or "". */
+void parts_place(struct cli *c, struct parts *l, const char *node);
 /* Closes their connections, which ends their backups. */
 void parts_hang_up(struct parts *l);
 void parts_fini(struct parts *l);

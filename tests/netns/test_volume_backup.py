@@ -202,6 +202,44 @@ def test_a_stack_on_two_nodes_is_saved_at_one_moment(managers: Lab, tmp_path: Pa
     assert [(data(l, k, "shop_own") / "name").read_text() for k in (1, 3)] == ["a\n", "z\n"]
 
 
+def test_a_stack_is_saved_and_restored_without_one_of_its_nodes(fresh_lab: Any, tmp_path: Path) -> None:
+    l, file, uploads, disk = fresh_lab(nodes=2, plane="nft"), tmp_path / "shop.tar", tmp_path / "uploads", tmp_path / "disk"
+    uploads.mkdir()
+    disk.mkdir()
+    shop = ("--label", "com.docker.stack.namespace=shop", "--stop-signal", "KILL")
+    on_disk = f"src=mail,dst=/mail,volume-opt=type=none,volume-opt=o=bind,volume-opt=device={disk}"
+    l.create("--name", "db", *shop, "--constraint", "node.hostname==n2", "--mount", "src=rows,dst=/data", "--mount", "dst=/data/db", IMAGE)
+    l.create("--name", "imap", *shop, "--constraint", "node.hostname==n1", "--mount", on_disk, "--mount", f"type=bind,src={uploads},dst=/up", IMAGE)
+    l.create("--name", "web", *shop, "--mode", "global", "--mount", "src=cache,dst=/cache", IMAGE, n=2)
+    for folder in data(l, 2, "rows"), data(l, 1, "cache"), data(l, 2, "cache"), disk:
+        (folder / "a").write_text(str(folder))
+    said = l.meshctl(1, "volume", "backup", "--stack", "shop", str(file)).stderr
+    assert "/data/db of service db is left out" in said and f"bind mount {uploads} of service imap is left out" in said
+    assert said.count("left out") == 2
+    whole = file.read_bytes()
+
+    l.meshctl(2, "swarm", "leave")
+    wait_for(lambda: l.get(1, "/nodes/n2")["Status"]["State"] == "down", 30, "n2 to be down")
+    assert "volume rows of node n2 is left out" in l.meshctl(1, "volume", "backup", "--stack", "shop", str(file), rc=1).stderr
+    with tarfile.open(f"{file}.incomplete") as tar:
+        assert file.read_bytes() == whole and {"./mail/a", "./cache@n1/a"} <= set(tar.getnames())
+
+    l.meshctl(1, "node", "rm", "n2")
+    l.meshctl(1, "stack", "rm", "shop")
+    said = l.meshctl(1, "volume", "restore", "-f", "--all", str(file), rc=1).stderr
+    assert "Folder cache@n2 is not restored" in said and "empty it" in said and "only 2 of 4" in said
+    assert (data(l, 1, "rows") / "a").read_text() == str(data(l, 2, "rows"))
+    (disk / "a").unlink()
+    l.meshctl(1, "volume", "restore", "--folder", "mail", "mail", str(file))
+    assert os.listdir(disk) == ["a"]
+
+    # A node with another name stands in for n2.
+    with tarfile.open(file, "w") as tar:
+        tar.add(disk, "notes@n7")
+    l.meshctl(1, "volume", "restore", "--all", str(file))
+    assert os.listdir(data(l, 1, "notes")) == ["a"]
+
+
 def test_tasks_stay_frozen_between_the_steps_but_not_without_a_client(managers: Lab) -> None:
     l = managers
     task = writer(l, "steps")

@@ -82,6 +82,8 @@ int volume_main(int argc, char **argv)
 		archive_pack(argv[2], !strcmp(argv[3], "still"), argv[4]);
 	else if (argc >= 3 && !strcmp(verb, "unpack"))
 		archive_unpack(argv[2], argv[3]);
+	else if (argc >= 3 && !strcmp(verb, "fill"))
+		archive_fill(argv[2], argv[3]);
 	else if (argc == 2 && !strcmp(verb, "list"))
 		archive_list();
 	else

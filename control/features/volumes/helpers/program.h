@@ -12,6 +12,7 @@
  *   pack DATA live|still [FOLDER]  writes a tar archive to standard output, with all names below FOLDER
  *   unpack WORK [FOLDER]           unpacks a tar archive from standard input, or that folder of it, into WORK/_data,
  *                                  and waits for the disk. If all entries are in top folders, it prints these, each with NUL.
+ *   fill DIRECTORY [FOLDER]        the same into an empty directory, which gets the files when all are there
  *   list                           only checks the archive, and prints the same
  *   thaw SECONDS FROZEN [FILE TEXT LISTED]...
  *                                  writes each TEXT to its FILE when its input ends or the time is over, unless a byte

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Unpacks a tar archive as the contents of a volume. The new directory is the root meanwhile, so no link leads outside. */
+#include <fcntl.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
@@ -198,4 +199,50 @@ void archive_unpack(const char *work, const char *folder)
 	if (syncfs(top))
 		tree_fail("write to the disk");
 	tree_progress((uint64_t)rules.bytes, 0, 0);
+}
+
+/* ---- a directory that cannot be exchanged ---- */
+
+#define FILL_WORK ".mesh-restore"
+
+static void check_empty(int dir, const char *path)
+{
+	struct tree_names names = tree_list(dir);
+	for (size_t i = 0; i < names.n; i++)
+		if (strcmp(names.v[i], FILL_WORK) && strcmp(names.v[i], "lost+found"))
+			tree_stop(VOLUME_EXIT_FAILED,
+			          "%.200s has files, and a directory of the machine is never replaced: empty it, or "
+			          "restore under another name",
+			          path);
+	tree_names_free(&names);
+}
+
+static void copy_owner_and_mode(int from, int to)
+{
+	struct stat st;
+	if (fstat(from, &st) || fchown(to, st.st_uid, st.st_gid) || fchmod(to, st.st_mode & 07777))
+		tree_fail("set the owner");
+}
+
+void archive_fill(const char *path, const char *folder)
+{
+	int dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (dir < 0 || fchdir(dir))
+		tree_fail(path);
+	check_empty(dir, path);
+
+	tree_remove(dir, FILL_WORK); /* of a restore that has failed */
+	int work = tree_make_dir(dir, FILL_WORK);
+	copy_owner_and_mode(dir, tree_make_dir(work, VOLUME_TREE));
+	archive_unpack(FILL_WORK, folder);
+
+	check_empty(dir, path);
+	struct tree_names names = tree_list(top);
+	for (size_t i = 0; i < names.n; i++)
+		if (renameat(top, names.v[i], dir, names.v[i]))
+			tree_fail("rename");
+	tree_names_free(&names);
+	copy_owner_and_mode(top, dir);
+	if (unlinkat(work, VOLUME_TREE, AT_REMOVEDIR) || unlinkat(dir, FILL_WORK, AT_REMOVEDIR) || syncfs(dir))
+		tree_fail("write to the disk");
 }

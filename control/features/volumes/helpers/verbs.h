@@ -20,4 +20,5 @@ void copy_receive_move(const char *work, const char *seed);
 void copy_receive_standby(const char *work, const char *spare, const char *current);
 void archive_pack(const char *data, bool still, const char *folder);
 void archive_unpack(const char *work, const char *folder);
+void archive_fill(const char *path, const char *folder);
 void archive_list(void);

@@ -28,6 +28,8 @@ int staging_check_names(const char *id, const char *name, struct mesh_err *err) 
 void staging_discard(struct agent *a, const char *path);
 /* Discards all folders with this prefix, but those whose id is in keep. */
 void staging_discard_all(struct agent *a, const char *prefix, const struct str_list *keep);
+/* MESH_E_CONFLICT: a container runs with the volume. */
+int staging_check_stopped(struct agent *a, const char *name, struct mesh_err *err) MESH_MUST_CHECK;
 /* The files that a copy may replace. */
 enum replace {
 	REPLACE_NONE,

@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "control/agent/volume/holds.h"
 #include "control/agent/volume/volume_disk.h"
+#include "control/agent/volume/volume_options.h"
 #include "control/features/volumes/node/copy_int.h"
 
 #define QUEUE_FULL (512u << 10)
@@ -15,7 +16,7 @@ struct volume_restore {
 	const struct volume_restore_ops *ops;
 	void *arg;
 	struct agent_volume meta;
-	char *folder;
+	char *folder; /* NULL: the program needs none */
 	struct volume_job *job;
 	enum replace replace;
 	bool full;
@@ -66,7 +67,7 @@ static void on_unpacked(void *arg, int code, const struct mesh_err *err)
 	struct mesh_err why = *err;
 	r->job = NULL;
 	volume_holds_drop(r->a, r);
-	if (code || !r->meta.name || (code = check_free(r->a, r->meta.name, &why))) {
+	if (code || !r->folder || (code = check_free(r->a, r->meta.name, &why))) {
 		end(r, code, &why);
 		return;
 	}
@@ -118,6 +119,16 @@ static int make_top(const char *work, const char *old, struct mesh_err *err)
 
 static const struct volume_job_ops job_ops = { on_folders, on_written, on_progress, .on_end = on_unpacked };
 
+/* The volume is a directory of the machine. */
+static int start_fill(struct volume_restore *r, const char *folder, struct mesh_err *err)
+{
+	const char *args[] = { "fill", smap_get(&r->meta.options, "device"), folder, NULL };
+	if (check_free(r->a, r->meta.name, err) || staging_check_stopped(r->a, r->meta.name, err))
+		return err->code;
+	volume_hold(r->a, r, r->meta.name, "is being restored", false);
+	return volume_job_start(r->a, args, &job_ops, r, &r->job, err);
+}
+
 static int start(struct volume_restore *r, const struct volume_restore_spec *spec, struct mesh_err *err)
 {
 	if (!spec->name)
@@ -128,6 +139,12 @@ static int start(struct volume_restore *r, const struct volume_restore_spec *spe
 		r->meta = (struct agent_volume){ .name = xstrdup(spec->name),
 			                         .driver = xstrdup("local"),
 			                         .created_at = clock_wall_ns() };
+	if (volume_kind_of(&r->meta.options) == VOLUME_BIND)
+		return start_fill(r, spec->folder, err);
+	if (volume_kind_of(&r->meta.options) == VOLUME_MOUNTED)
+		return mesh_fail(err, MESH_E_UNSUPPORTED,
+		                 "volume %s is a mount of %s, which is not replaced: restore under another name",
+		                 spec->name, smap_get(&r->meta.options, "device"));
 	if (check_free(r->a, spec->name, err) || staging_may_install(r->a, &r->meta, r->replace, err))
 		return err->code;
 	r->folder = staging_make(r->a, STAGING_RESTORE, NULL, err);

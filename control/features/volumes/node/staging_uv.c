@@ -73,17 +73,22 @@ static int check_left_by_move(const struct agent *a, const struct agent_volume *
 	return md_copy_replaceable(found, copy->created_at, &copy->stamp, &copy->passes, err);
 }
 
+int staging_check_stopped(struct agent *a, const char *name, struct mesh_err *err)
+{
+	const struct atask *t = volume_mounted_by(a, name, true);
+	if (!t)
+		return 0;
+	return mesh_fail(err, MESH_E_CONFLICT, "volume %s is in use by the running container %s: stop that first", name,
+	                 t->name);
+}
+
 int staging_may_install(struct agent *a, const struct agent_volume *copy, enum replace replace, struct mesh_err *err)
 {
 	const char *name = copy->name;
 	struct agent_volume v;
-	const struct atask *t = volume_mounted_by(a, name, true);
 	int rc = 0;
-	if (volume_check_local(a, name, err))
+	if (volume_check_local(a, name, err) || staging_check_stopped(a, name, err))
 		return MESH_E_CONFLICT;
-	if (t)
-		return mesh_fail(err, MESH_E_CONFLICT,
-		                 "volume %s is in use by the running container %s: stop that first", name, t->name);
 	if (replace == REPLACE_STANDBY && volume_held_still(a, name))
 		return mesh_fail(err, MESH_E_CONFLICT, "volume %s %s", name, volume_held_still(a, name));
 	if (volume_read(a->volumes_dir, name, &v))

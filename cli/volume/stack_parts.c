@@ -1,0 +1,225 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "cli/volume/stack_parts.h"
+
+#include "base/mem.h"
+#include "base/path.h"
+
+struct choice {
+	struct cli *c;
+	json_t *services;
+	json_t *mounted; /* "NODE/VOLUME" -> true, for the named volumes of the tasks */
+	struct parts *parts;
+	struct str_list known; /* "NODE/VOLUME" of the copies that are saved or named */
+	struct str_list warnings;
+	size_t unreachable;
+};
+
+static void warn(struct choice *x, char *text)
+{
+	strs_add_once(&x->warnings, text);
+	free(text);
+}
+
+/* ---- the copies that the managers know ---- */
+
+static bool is_label(const json_t *service, const char *value)
+{
+	return streq(json_string_value(json_object_get(jo(service, "Spec.Labels"), "mesh.volumes")), value);
+}
+
+/* The first service of the stack that uses the copy and needs its files, else any that uses it; NULL: none. */
+static const json_t *user_of(const struct choice *x, const json_t *copy)
+{
+	const json_t *found = NULL, *user, *service;
+	size_t i, k;
+
+	if (streq(js(copy, "State"), "old") || streq(js(copy, "State"), "standby"))
+		return NULL;
+	json_array_foreach(jo(copy, "Services"), i, user)
+		json_array_foreach(x->services, k, service)
+			if (json_equal(user, jo(service, "Spec.Name")) && (!found || is_label(found, "disposable")))
+				found = service;
+	return found;
+}
+
+static bool is_used(const struct choice *x, const char *volume, const json_t *copy)
+{
+	CLEAN_FREE char *key = xasprintf("%s/%s", js(copy, "NodeID"), volume);
+
+	return user_of(x, copy) || json_object_get(x->mounted, key);
+}
+
+static char *folder_of(const struct choice *x, const json_t *volume, const json_t *copy)
+{
+	const char *name = js(volume, "Name");
+	size_t i, used = 0, namesakes = 0;
+	const json_t *other;
+
+	json_array_foreach(jo(volume, "Copies"), i, other)
+		if (is_used(x, name, other)) {
+			used++;
+			namesakes += streq(js(other, "Hostname"), js(copy, "Hostname"));
+		}
+	if (used == 1)
+		return xstrdup(name);
+	return xasprintf("%s@%s", name, js(copy, namesakes > 1 ? "NodeID" : "Hostname"));
+}
+
+static void add_copy(struct choice *x, const json_t *volume, const json_t *copy)
+{
+	const char *name = js(volume, "Name"), *state = js(copy, "NodeState");
+	bool missing = streq(js(copy, "State"), "missing");
+
+	strs_addf(&x->known, "%s/%s", js(copy, "NodeID"), name);
+	if (jb(copy, "Shared") || (*js(copy, "Driver") && !streq(js(copy, "Driver"), "local"))) {
+		warn(x, xasprintf("volume %s is left out: it is a share, a tmpfs or a plugin's.", name));
+		return;
+	}
+	if (!missing && streq(state, "ready")) {
+		CLEAN_FREE char *folder = folder_of(x, volume, copy);
+		parts_add(x->parts, name, js(copy, "NodeID"), folder);
+		return;
+	}
+
+	warn(x, xasprintf("volume %s of node %s is left out: %s.", name, js(copy, "Hostname"),
+	                  missing ? "it is missing from the disk" : "the node does not answer"));
+	/* The only copy may have got files since its last report. */
+	bool empty_replica = jb(copy, "Empty") && json_array_size(jo(volume, "Copies")) > 1 &&
+	                     ji(user_of(x, copy), "Spec.Mode.Replicated.Replicas") != 1;
+	x->unreachable += !empty_replica && !is_label(user_of(x, copy), "disposable");
+}
+
+/* ---- mounts ---- */
+
+static void warn_of_bind(struct choice *x, const char *service, const char *source)
+{
+	if (path_keeps_data(source))
+		warn(x, xasprintf("bind mount %s of service %s is left out: only volumes are saved.", source, service));
+}
+
+static void warn_of_anonymous(struct choice *x, const char *service, const char *target)
+{
+	warn(x, xasprintf("%s of service %s is left out: it is an anonymous volume, which ends with its task. Mount a "
+	                  "named volume at exactly this path.",
+	                  target, service));
+}
+
+/* A service without a task has only its spec. */
+static void check_spec(struct choice *x, const json_t *service)
+{
+	const json_t *m;
+	size_t i;
+
+	json_array_foreach(jo(service, "Spec.TaskTemplate.ContainerSpec.Mounts"), i, m)
+		if (streq(js(m, "Type"), "bind") && !jb(m, "ReadOnly"))
+			warn_of_bind(x, js(service, "Spec.Name"), js(m, "Source"));
+}
+
+static bool is_anonymous(const char *volume)
+{
+	return strlen(volume) == 64 && strspn(volume, "0123456789abcdef") == 64;
+}
+
+/* Only a task's node knows the volumes that its image declares. Adds {"Service","NodeID","Mount"} for each mount. */
+static void inspect_task(struct choice *x, const json_t *service, const json_t *task, json_t *mounts)
+{
+	CLEAN_FREE char *id = url_dup(js(task, "Status.ContainerStatus.ContainerID"));
+	JSON_CLEAN container = NULL;
+	struct mesh_err err = { 0 };
+	json_t *m;
+	size_t i;
+
+	if (api_get(x->c, &container, &err, "/containers/%s/json", id))
+		warn(x, xasprintf("a task of service %s does not say what it mounts, so more may be left out: %s",
+		                  js(service, "Spec.Name"), err.msg));
+	json_array_foreach(jo(container, "Mounts"), i, m) {
+		CLEAN_FREE char *key = xasprintf("%s/%s", js(task, "NodeID"), js(m, "Name"));
+		json_array_append_new(mounts, json_pack("{s:s,s:s,s:O}", "Service", js(service, "Spec.Name"), "NodeID",
+		                                        js(task, "NodeID"), "Mount", m));
+		if (*js(m, "Name") && !is_anonymous(js(m, "Name")))
+			json_object_set_new(x->mounted, key, json_true());
+	}
+}
+
+static int inspect_tasks(struct choice *x, const json_t *service, json_t *mounts, struct mesh_err *err)
+{
+	CLEAN_FREE char *filter = api_filter1("service", js(service, "ID"));
+	JSON_CLEAN tasks = NULL;
+	const json_t *task;
+	size_t i;
+	int rc = api_get(x->c, &tasks, err, "/tasks?filters=%s", filter);
+
+	json_array_foreach(tasks, i, task)
+		if (streq(js(task, "Status.State"), "running") && streq(js(task, "DesiredState"), "running"))
+			inspect_task(x, service, task, mounts);
+	return rc;
+}
+
+static void check_mount(struct choice *x, const json_t *item)
+{
+	const char *service = js(item, "Service"), *name = js(item, "Mount.Name");
+	CLEAN_FREE char *key = xasprintf("%s/%s", js(item, "NodeID"), name);
+
+	if (streq(js(item, "Mount.Type"), "bind") && jb(item, "Mount.RW"))
+		warn_of_bind(x, service, js(item, "Mount.Source"));
+	if (!*name || strs_has(&x->known, key))
+		return;
+	if (is_anonymous(name))
+		warn_of_anonymous(x, service, js(item, "Mount.Destination"));
+	else
+		warn(x, xasprintf("volume %s of service %s is left out: the managers do not list it.", name, service));
+}
+
+/* ---- all of them ---- */
+
+static int choose(struct choice *x, struct mesh_err *err)
+{
+	JSON_CLEAN mounts = json_array();
+	JSON_CLEAN all = NULL;
+	const json_t *item, *copy;
+	size_t i, k;
+
+	json_array_foreach(x->services, i, item) {
+		check_spec(x, item);
+		if (inspect_tasks(x, item, mounts, err))
+			return err->code;
+	}
+	if (api_get(x->c, &all, err, "/_mesh/volumes"))
+		return err->code;
+
+	json_array_foreach(jo(all, "Warnings"), i, item)
+		warn(x, xstrdup(json_string_value(item) ?: ""));
+	json_array_foreach(jo(all, "Volumes"), i, item)
+		json_array_foreach(jo(item, "Copies"), k, copy)
+			if (is_used(x, js(item, "Name"), copy))
+				add_copy(x, item, copy);
+	json_array_foreach(mounts, i, item)
+		check_mount(x, item);
+	return 0;
+}
+
+int parts_of_stack(struct cli *c, const char *stack, struct parts *out, size_t *unreachable, struct mesh_err *err)
+{
+	CLEAN_FREE char *label = xasprintf("com.docker.stack.namespace=%s", stack);
+	CLEAN_FREE char *filter = api_filter1("label", label);
+	JSON_CLEAN services = NULL;
+	JSON_CLEAN mounted = json_object();
+
+	if (api_get(c, &services, err, "/services?filters=%s", filter))
+		return err->code;
+	if (!json_array_size(services))
+		return mesh_fail(err, MESH_E_NOT_FOUND, "nothing found in stack: %s", stack);
+
+	struct choice x = { c, services, mounted, out };
+	int rc = choose(&x, err);
+	for (size_t i = 0; i < x.warnings.n; i++)
+		fprintf(stderr, "WARNING: %s\n", x.warnings.v[i]);
+	strs_clear(&x.warnings);
+	strs_clear(&x.known);
+
+	*unreachable = x.unreachable;
+	if (!rc && !out->n)
+		return mesh_fail(err, MESH_E_NOT_FOUND, "stack %s has no volume %s", stack,
+		                 x.unreachable ? "within reach" : "to save");
+	return rc;
+}
