@@ -285,12 +285,21 @@ STORY(a_restored_swarm_touches_no_machine)
 {
 	begin_full(2, 4);
 	struct store_tx *tx = store_tx_new(cloud.w.s, cloud.w.now);
+	struct md_cluster *c = store_tx_edit(tx, STORE_CLUSTER, store_cluster(cloud.w.s)->meta.id);
+	strs_add(&c->epochs, "restored");
 	pools_feature.restored(tx, "");
 	MUST(!world_commit(&cloud.w, tx));
 	set_dead(SERVER(0), true);
 	set_dead(SERVER(1), true);
 	run(300);
 	MUST(cloud.creates == 2 && !cloud.removals && strstr(pool_named("p")->message, "restored"));
+
+	MUST(ask_removal("p", NULL, true) == MESH_E_CONFLICT);
+	WORLD_EDIT(&cloud.w, STORE_POOL, pool_named("p")->meta.id, struct md_pool, p, p->spec.paused = false);
+	set_dead(SERVER(0), false);
+	run(1000);
+	MUST(!cloud.removals && in_state("p", MD_MACHINE_UNKNOWN) == 1);
+	MUST(!ask_removal("p", SERVER(0)->name, false) && ask_removal("p", SERVER(1)->name, true) == MESH_E_CONFLICT);
 }
 
 /* ---- shrinking ---- */

@@ -85,6 +85,21 @@ static void delete_machine(struct md_pool *md, size_t i)
 	memmove(&md->machines.v[i], &md->machines.v[i + 1], (--md->machines.n - i) * sizeof(*md->machines.v));
 }
 
+/* The machine is the pool's again when its node has reported to this swarm. */
+static void doubt_machine(struct store_tx *tx, struct md_pool *md, struct md_machine *m)
+{
+	struct md_node *n = store_tx_edit(tx, STORE_NODE, m->node.s);
+	if (n && n->status.state == MD_NODE_READY)
+		n->status.state = MD_NODE_UNKNOWN;
+	if (n && (m->state == MD_MACHINE_DRAINING || m->state == MD_MACHINE_STOPPING))
+		n->spec.availability = MD_AVAIL_ACTIVE;
+
+	m->state = MD_MACHINE_UNKNOWN;
+	m->since = store_tx_now(tx);
+	m->turn = ++md->turns;
+	str_set(&m->reason, "it has not followed this swarm since the restore");
+}
+
 /* The machines may be serving the swarm from which the backup came, and those on their way may have got data since. */
 static void restored(struct store_tx *tx, const char *self)
 {
@@ -95,9 +110,12 @@ static void restored(struct store_tx *tx, const char *self)
 		md->removal = MD_REMOVAL_NONE;
 		str_set(&md->message, "it is paused because the swarm was restored");
 		for (size_t i = md->machines.n; i-- > 0;) {
-			md->machines.v[i].removal = MD_REMOVAL_NONE;
-			if (md->machines.v[i].state < MD_MACHINE_READY)
+			struct md_machine *m = &md->machines.v[i];
+			m->removal = MD_REMOVAL_NONE;
+			if (m->state < MD_MACHINE_READY || m->state == MD_MACHINE_FAILED)
 				delete_machine(md, i);
+			else if (m->state != MD_MACHINE_REMOVING)
+				doubt_machine(tx, md, m);
 		}
 	}
 }
@@ -109,7 +127,8 @@ static bool follow_node(struct pool *p, struct md_machine *m)
 {
 	const struct md_node *n = pool_node(p, m);
 	bool drains = m->state == MD_MACHINE_DRAINING || m->state == MD_MACHINE_STOPPING;
-	if (m->state == MD_MACHINE_UNKNOWN && (n = store_by_name(p->all->orch->s, STORE_NODE, m->instance.name))) {
+	if (m->state == MD_MACHINE_UNKNOWN && (n = store_by_name(p->all->orch->s, STORE_NODE, m->instance.name)) &&
+	    n->status.state == MD_NODE_READY) {
 		mesh_id_set(m->node.s, n->meta.id);
 		pool_enter(p, m, MD_MACHINE_READY, "it has joined again");
 	} else if (!drains && m->state != MD_MACHINE_READY && m->state != MD_MACHINE_DOWN) {

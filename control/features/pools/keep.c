@@ -10,6 +10,12 @@ char *keep_for_role(const struct md_node *n)
 	return n->spec.role == MD_ROLE_MANAGER || n->manager ? xstrdup("it is a manager") : NULL;
 }
 
+/* A backup copies the pool's tag and records. */
+bool keep_for_original(const struct store *s, const struct md_machine *m)
+{
+	return m->state == MD_MACHINE_UNKNOWN && store_cluster(s)->epochs.n;
+}
+
 /* A standby is not given up while it can do its job. */
 static char *keep_for_copies(const struct store *s, const struct md_node *n)
 {

@@ -4,6 +4,7 @@
 
 #include "control/features/volumes/moves/loss.h"
 #include "control/manager/orchestrator/state.h"
+#include "control/model/pool.h"
 
 /* What the caller does not count as a reason. */
 enum keep_despite {
@@ -14,6 +15,8 @@ enum keep_despite {
 
 /* Nothing overrules this one. */
 char *keep_for_role(const struct md_node *n);
+/* May it serve the swarm of which this one is a copy? Nothing overrules this one either. */
+bool keep_for_original(const struct store *s, const struct md_machine *m);
 /* It includes the role. */
 char *keep_for_loss(const struct evidence *e, const struct md_node *n, enum keep_despite despite);
 /* The same by what the leader knows. disk, if not NULL, is what the node has just found. */

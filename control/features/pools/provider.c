@@ -238,7 +238,7 @@ bool provider_step(struct pool *p, struct md_machine *m, struct machine_memory *
 	case MD_MACHINE_DOWN:
 		return step_down(p, m, mem);
 	case MD_MACHINE_UNKNOWN:
-		if (m->removal == MD_REMOVAL_FORCED)
+		if (m->removal == MD_REMOVAL_FORCED && !keep_for_original(p->all->orch->s, m))
 			pool_give_back(p, m, NULL);
 		return !mem->gone;
 	default:

@@ -130,6 +130,12 @@ static int check_removal(const struct store *s, const struct md_pool *p, const s
 		n && m->state == MD_MACHINE_DOWN ? keep_for_loss(&(struct evidence){ s }, n, despite) : NULL;
 	if (role)
 		return mesh_fail(err, MESH_E_CONFLICT, "machine %s is a manager: demote it first", m->instance.name);
+	if (keep_for_original(s, m))
+		return mesh_fail(
+			err, MESH_E_CONFLICT,
+			"machine %s does not follow this swarm, which was restored, and may serve the original. If "
+			"it does not, delete it at the provider: the pool then forgets it",
+			m->instance.name);
 	if (!force && (data || m->state == MD_MACHINE_UNKNOWN))
 		return mesh_fail(err, MESH_E_CONFLICT,
 		                 "machine %s does not answer, and %s: --force deletes it with its disk",
