@@ -64,17 +64,23 @@ static const struct md_config *config_of(const struct agent_deps *d, const char 
 struct quotable {
 	const struct md_container_spec *c;
 	const struct agent_deps *d;
+	const struct tmpl_vars *vars;
+	char *value; /* of the variable that was asked for last */
 };
 
-static bool find_env(const struct quotable *q, const char *name, struct bytes *out)
+/* A variable may be a template too. If that is faulty, the task fails when its environment is made. */
+static bool find_env(struct quotable *q, const char *name, struct bytes *out)
 {
 	size_t n = strlen(name);
 	for (size_t i = 0; i < q->c->env.n; i++) {
-		char *at = q->c->env.v[i];
-		if (!strncmp(at, name, n) && at[n] == '=') {
-			*out = (struct bytes){ (uint8_t *)at + n + 1, strlen(at + n + 1) };
-			return true;
-		}
+		const char *at = q->c->env.v[i];
+		if (strncmp(at, name, n) || at[n] != '=')
+			continue;
+		free(TAKE(q->value));
+		if (tmpl_expand_str(q->vars, at + n + 1, &q->value, NULL))
+			return false;
+		*out = (struct bytes){ (uint8_t *)q->value, strlen(q->value) };
+		return true;
 	}
 	return false;
 }
@@ -103,7 +109,7 @@ static bool find_config(const struct quotable *q, const char *target, struct byt
 
 static bool find_quoted(void *arg, enum tmpl_what what, const char *name, struct bytes *out)
 {
-	const struct quotable *q = arg;
+	struct quotable *q = arg;
 	return what == TMPL_ENV      ? find_env(q, name, out)
 	       : what == TMPL_SECRET ? find_secret(q, name, out)
 	                             : find_config(q, name, out);
@@ -120,12 +126,13 @@ static int put_contents(struct atask *t, size_t index, const struct md_file_targ
 	int rc = tmpl_check(driver->name, data, err);
 	if (rc)
 		return rc;
-	struct quotable q = { t->rec.task.spec.container, d };
-	const struct tmpl_sources sources = { find_quoted, &q };
 	struct oci_ctx ctx;
+	struct quotable q = { t->rec.task.spec.container, d, &ctx.vars, NULL };
+	const struct tmpl_sources sources = { find_quoted, &q };
 	struct buf text = { 0 };
 	oci_ctx_init(&ctx, t, NULL, "/nonexistent");
 	rc = tmpl_expand(&ctx.vars, &sources, data->p, data->n, &text, err);
+	free(q.value);
 	oci_ctx_fini(&ctx);
 	if (!rc)
 		put_file(&t->files, index, f, text.data, text.len);
