@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 from advice import remedy
 from machines import Machine, Network, Task, run
-from meshlab import ROOT, wait_for
+from meshlab import IMAGE, ROOT, wait_for
 
 OUTSIDE, PORT = ("203.0.113.9", "2001:db8:2::9"), 443
 RESTORED = "somebody has changed what is ours"
@@ -278,3 +278,18 @@ def test_beside_firewalld_until_the_nodes_leave(network: Network) -> None:
         wait_for(lambda: "mesh" not in m.nft("list ruleset"), 30, "the rules to go")
         left = {heading: {name for name, _ in have - before[heading]} - {"firewalld"} for heading, have in inventory(m).items() if heading != "Sysctls"}
         assert not any(left.values()), left
+
+
+def test_beside_a_vpn_that_routes_all_private_ranges(network: Network) -> None:
+    m, _, client = network.lan(1)
+    private, spare = ("172.16.0.0/12", "192.168.0.0/16", "0.0.0.0/1", "128.0.0.0/1"), ("100.64.0.0/10", "198.18.0.0/15")
+    m.ip(*(f"route add {subnet} via 192.0.2.1" for subnet in private + spare))
+    cluster = network.cluster({m: "192.0.2.11"}, driver="nft")
+    cluster.service("a", m, "-p", "8001:8000")
+    assert client.wait_answer("192.0.2.11", 8001).host == "a"
+    assert "network create -d bridge --subnet" in m.meshctl("run", "--rm", IMAGE, "true", rc=1).stderr
+    m.meshctl("network", "create", "-d", "bridge", "--subnet", "10.99.0.0/24", "own")
+    m.meshctl("run", "--rm", "--network", "own", IMAGE, "true")
+
+    m.ip(*(f"route del {subnet}" for subnet in spare))
+    assert " 100.124.0.2/20 " in m.meshctl("run", "--rm", IMAGE, "ip", "addr").stdout

@@ -188,6 +188,7 @@ void standalone_leave(struct atask *t)
 	struct mesh_err err = { 0 };
 	if (!leases_leave(t) || t->rec.task.spec.networks.n)
 		return;
-	if (connect_on_node(t, agent_find_network(t->a, "bridge"), &(struct md_network_config){ 0 }, &err))
+	if (networks_need_bridge(t->a, &err) ||
+	    connect_on_node(t, agent_find_network(t->a, "bridge"), &(struct md_network_config){ 0 }, &err))
 		log_warn("a container goes on without a network name=%s reason=\"%s\"", t->name, err.msg);
 }

@@ -30,9 +30,6 @@ static void bind_ports(const struct md_network *n, struct md_task *t)
 
 static int resolve_networks(struct agent *a, struct md_task *t, struct mesh_err *err)
 {
-	struct md_attachment_spec *at = t->spec.attachment;
-	if (!t->spec.networks.n && !at->no_network && !*md_task_network_of(t))
-		LIST_ADD(&t->spec.networks)->target = xstrdup("bridge");
 	for (size_t i = 0; i < t->spec.networks.n; i++) {
 		struct md_network_config *c = &t->spec.networks.v[i];
 		const struct md_network *n = streq(c->target, "host") ? NULL : agent_find_network(a, c->target);
@@ -274,12 +271,25 @@ static void create(void *arg, int code, const struct mesh_err *err)
 	}
 }
 
+/* A container that names no network is on "bridge". */
+static int use_bridge(struct agent *a, struct md_task *t, struct mesh_err *err)
+{
+	if (!t->spec.networks.n && !t->spec.attachment->no_network && !*md_task_network_of(t))
+		LIST_ADD(&t->spec.networks)->target = xstrdup("bridge");
+	return md_task_network(t, "bridge") ? networks_need_bridge(a, err) : 0;
+}
+
 void standalone_create(struct agent *a, const struct md_task *t, agent_done_fn cb, void *arg)
 {
+	struct mesh_err err = { 0 };
 	struct pending *p = pending_new(a, t->spec.attachment->container_id, cb, arg);
 	sch_copy(&md_task_schema, &p->want, t);
 	p->want.desired_state = MD_TASK_READY;
 	p->want.spec.attachment->local = true;
+	if (use_bridge(a, &p->want, &err)) {
+		answer(p, err.code, &err);
+		return;
+	}
 	leases_from_spec(a, &p->want);
 	create(p, 0, NULL);
 }

@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "base/io.h"
+#include "base/log.h"
 #include "base/net/cidr.h"
 #include "control/agent/core/record.h"
 #include "control/agent/standalone/addresses.h"
@@ -85,7 +86,10 @@ void agent_networks_describe(const struct agent *a, struct md_node_description *
 
 /* ---- subnets ---- */
 
-/* Does c overlap with a route of this machine? Its destinations could not be reached any more. */
+/*
+ * Does c overlap with a route of this machine? Its destinations could not be reached any more. A route wider than /8, such as a
+ * VPN's 128.0.0.0/1, stands for the default route.
+ */
 static bool is_routed(struct cidr c)
 {
 	char line[256];
@@ -93,10 +97,10 @@ static bool is_routed(struct cidr c)
 	bool hit = false;
 	CLEAN_FILE FILE *f = fopen("/proc/net/route", "re");
 	while (f && !hit && fgets(line, sizeof(line), f)) {
-		if (sscanf(line, "%*s %x %*x %*x %*d %*d %*d %x", &dst, &mask) != 2 || !mask)
+		if (sscanf(line, "%*s %x %*x %*x %*d %*d %*d %x", &dst, &mask) != 2)
 			continue;
 		struct cidr r = { __builtin_bswap32(dst), (unsigned)__builtin_popcount(mask) };
-		hit = cidr_overlap(c, r);
+		hit = r.bits >= 8 && cidr_overlap(c, r);
 	}
 	return hit;
 }
@@ -112,16 +116,32 @@ static const struct md_network *overlapping(const struct agent *a, struct cidr c
 	return NULL;
 }
 
-/* Docker's default address pools except 172.18.0.0/16, where tasks without a network have their addresses. */
+/*
+ * Docker's default address pools except 172.18.0.0/16, where tasks without a network have their addresses. The last two are for
+ * machines that route all of these, and from the address spaces of carriers (RFC 6598) and of benchmarks (RFC 2544).
+ */
+static const struct {
+	struct cidr first;
+	unsigned count;
+} pools[] = {
+	{ { 0xac110000, 16 }, 1 },  /* 172.17.0.0 */
+	{ { 0xac130000, 16 }, 13 }, /* 172.19.0.0 */
+	{ { 0xc0a80000, 20 }, 16 }, /* 192.168.0.0 */
+	{ { 0x647c0000, 20 }, 16 }, /* 100.124.0.0 */
+	{ { 0xc6130000, 20 }, 16 }, /* 198.19.0.0 */
+};
+
 static int choose_subnet(const struct agent *a, struct cidr *out, struct mesh_err *err)
 {
-	for (unsigned i = 17; i < 32 + 16; i++) {
-		*out = i < 32 ? (struct cidr){ 0xac000000u | i << 16, 16 }
-		              : (struct cidr){ 0xc0a80000u | (i - 32) << 12, 20 };
-		if (i != 18 && !overlapping(a, *out) && !is_routed(*out))
-			return 0;
+	for (size_t i = 0; i < ARRAY_SIZE(pools); i++) {
+		*out = pools[i].first;
+		for (unsigned k = 0; k < pools[i].count; k++, out->base += (uint32_t)cidr_size(*out))
+			if (!overlapping(a, *out) && !is_routed(*out))
+				return 0;
 	}
-	return mesh_fail(err, MESH_E_EXHAUSTED, "all predefined address pools have been fully subnetted");
+	return mesh_fail(err, MESH_E_EXHAUSTED,
+	                 "all predefined address pools have been fully subnetted: networks or routes of this machine "
+	                 "have them. Make a network with `network create -d bridge --subnet`");
 }
 
 static int read_ipam(const struct agent *a, const struct md_network_spec *spec, struct md_network *n,
@@ -286,6 +306,15 @@ int agent_network_create(struct agent *a, const struct md_network_spec *spec, co
 	return 0;
 }
 
+static const struct md_network_spec bridge_spec = { .name = (char *)(uintptr_t)BRIDGE };
+
+int networks_need_bridge(struct agent *a, struct mesh_err *err)
+{
+	const struct md_network *n = agent_find_network(a, BRIDGE);
+	int rc = n ? 0 : agent_network_create(a, &bridge_spec, &n, err);
+	return rc ? mesh_wrap(err, rc, "network " BRIDGE) : 0;
+}
+
 /* Stopped containers keep a removed network by its name, so that a new one of that name takes its place. */
 static void refer_by_name(struct agent *a, const struct md_network *n)
 {
@@ -375,11 +404,14 @@ int networks_open(struct agent *a, struct mesh_err *err)
 	for (size_t i = 0; i < all.len; i++)
 		map_put(&a->networks, all.data[i]->meta.id, all.data[i]);
 	vec_fini(&all);
-	struct md_network_spec bridge = { .name = (char *)(uintptr_t)BRIDGE };
 	struct md_network *n;
-	if (!rc && !agent_find_network(a, BRIDGE))
-		rc = make(a, &bridge, &n, err);
-	return rc;
+	if (rc || agent_find_network(a, BRIDGE))
+		return rc;
+	rc = make(a, &bridge_spec, &n, err);
+	if (rc != MESH_E_EXHAUSTED)
+		return rc;
+	log_warn("routes of this machine leave no subnet for the network bridge: standalone containers need another");
+	return 0;
 }
 
 void networks_close(struct agent *a)

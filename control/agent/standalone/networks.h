@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role:  the networks of this node alone: "bridge", which always exists, and those that users create.
+ * Role:  the networks of this node alone: "bridge", which exists once a subnet is free for it, and those that users create.
  * Files: STATE/networks/<id>, an encoded md_network.
  */
 #pragma once
@@ -12,6 +12,8 @@
 
 int networks_open(struct agent *a, struct mesh_err *err) MESH_MUST_CHECK;
 void networks_close(struct agent *a);
+/* Makes "bridge" if no subnet was free at the start. MESH_E_EXHAUSTED: there still is none. */
+int networks_need_bridge(struct agent *a, struct mesh_err *err) MESH_MUST_CHECK;
 
 void agent_each_network(struct agent *a, bool (*fn)(void *arg, const struct md_network *n), void *arg);
 /* ref: name, id, or unique prefix of an id (4 digits or more). NULL: not found. */
