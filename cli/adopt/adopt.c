@@ -20,7 +20,7 @@ static void print_json(const struct adoption *a, int rc, const struct mesh_err *
 
 static void adoption_fini(struct adoption *a)
 {
-	json_t *owned[] = { a->record, a->record_back, a->survey, a->plan, a->secrets, a->tokens };
+	json_t *owned[] = { a->record, a->record_back, a->survey, a->plan, a->probes, a->secrets, a->tokens };
 
 	hosts_fini(a);
 	fleet_fini(&a->fleet);
@@ -40,6 +40,8 @@ static int run_adopt(struct cli *c, struct mesh_err *err)
 	int rc = packages_check(&a.fleet.packages, &a.fleet.release, err) ?: observe_hosts(&a, err);
 	if (!rc)
 		rc = flag_bool(c, "undo") ? adopt_undo(&a, err) : adopt_forward(&a, err);
+	if (rc && a.late.code)
+		fprintf(stderr, "%s\n", a.late.msg);
 	if (!rc && a.late.code) {
 		*err = a.late;
 		rc = err->code;
@@ -75,11 +77,13 @@ const struct command sub_swarm_adopt = {
 	.usage = "ssh://[user@]manager[:port]",
 	.summary = "Move a running Docker swarm to meshd, on the same machines",
 	.more = "First prints a plan, without changing anything: what comes along, what cannot, and how long\n"
-		"each service is away. Then it asks.\n"
+		"each service is away. Then it asks whether to set up meshd, which tries all specs, and after\n"
+		"that whether to move.\n"
 		"\n"
-		"While the services run, each machine gets meshd and copies of its images and volumes, and\n"
-		"all specs are tried. Then the services stop, the machines change clusters, and the services\n"
-		"start with their networks, secrets, configs and data. Docker keeps its volumes and images.\n"
+		"While the services run, each machine gets copies of its images and volumes. Then the services\n"
+		"stop, the machines change clusters, and the services start with their networks, secrets,\n"
+		"configs and data. Docker keeps its volumes and images. A published TCP port that has opened\n"
+		"or closed by then is a failure.\n"
 		"\n"
 		"It logs in to all nodes by ssh, as `machine add` does. After an interruption the same command\n"
 		"does what is left, and --undo returns to Swarm from any step.",

@@ -136,20 +136,36 @@ int services_await(struct adoption *a, enum engine e, struct mesh_err *err)
 
 /* ---- volumes ---- */
 
+/* meshd would take a volume of the same name on another node for a copy. */
+static void list_claimed(const struct host *h, enum engine to, struct str_list *words)
+{
+	strs_add(words, clients[to]);
+	EACH(v, jo(h->a->plan, "Volumes"))
+		if (jb(v, "Copy") && (streq(js(v, "Node"), host_name(h)) || to == MESHD))
+			strs_add(words, js(v, "Name"));
+}
+
+void volumes_check(struct host *h, enum engine to)
+{
+	CLEAN_STRS struct str_list claimed = { 0 };
+	struct mesh_err why;
+
+	list_claimed(h, to, &claimed);
+	if (claimed.n > 1 && host_step(h, "check_claim", &claimed, NULL, &why))
+		plan_error(h->a->plan, "machine %s: %s", host_name(h), why.msg);
+}
+
 int volumes_create(struct host *h, enum engine from, enum engine to, struct mesh_err *err)
 {
 	CLEAN_STRS struct str_list claimed = { 0 }, own = { 0 }, anonymous = { 0 };
 
-	strs_add(&claimed, clients[to]);
+	list_claimed(h, to, &claimed);
 	strs_add(&anonymous, clients[from]);
 	EACH(v, jo(h->a->plan, "Volumes")) {
-		bool here = streq(js(v, "Node"), host_name(h));
-		/* meshd would take a volume of the same name on another node for a copy. */
-		if (jb(v, "Copy") && (here || to == MESHD))
-			strs_add(&claimed, js(v, "Name"));
-		if (here)
-			strs_add(&own, js(v, "Name"));
-		if (here && jb(v, "Anonymous"))
+		if (!streq(js(v, "Node"), host_name(h)))
+			continue;
+		strs_add(&own, js(v, "Name"));
+		if (jb(v, "Anonymous"))
 			strs_add(&anonymous, js(v, "From"));
 	}
 	int rc = to == MESHD ? host_step(h, "discard", &own, NULL, err) : 0;

@@ -18,6 +18,8 @@ double swarm_stop_seconds(const struct adoption *a);
 /* Waits until as many tasks run as the plan says, and gives each such service MeasuredSeconds. a->late names the others. */
 int services_await(struct adoption *a, enum engine e, struct mesh_err *err) MESH_MUST_CHECK;
 
+/* Adds an error to the plan if the engine has a volume that the plan's cannot replace. */
+void volumes_check(struct host *h, enum engine to);
 /* Creates the plan's volumes of this machine, and protects their anonymous sources. */
 int volumes_create(struct host *h, enum engine from, enum engine to, struct mesh_err *err) MESH_MUST_CHECK;
 /* last: no task may run any more. */

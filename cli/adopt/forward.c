@@ -4,6 +4,7 @@
 #include "cli/adopt/directions.h"
 #include "cli/adopt/objects.h"
 #include "cli/adopt/observe.h"
+#include "cli/adopt/ports.h"
 #include "cli/adopt/prepare.h"
 #include "cli/core/units.h"
 #include "cli/machine/join.h"
@@ -15,12 +16,14 @@
 static int free_ports(struct host *h, struct mesh_err *err)
 {
 	CLEAN_FREE char *call = xasprintf("free_ports %.0f", jf(h->a->plan, "Init.DataPathPort") ?: 4789);
+	const json_t *machine = list_find(jo(h->a->survey, "Machines"), "Name", host_name(h));
 	CLEAN_BUF struct buf ports = { 0 };
 
 	buf_puts(&ports, "2377|7946");
 	EACH(s, jo(h->a->survey, "Services"))
 		EACH(p, jo(s, "Endpoint.Ports"))
-			buf_printf(&ports, "|%.0f", jf(p, "PublishedPort"));
+			if (!standalone_with_port(machine, ji(p, "PublishedPort"), NULL))
+				buf_printf(&ports, "|%.0f", jf(p, "PublishedPort"));
 	return host_do(h, call, buf_str(&ports), err);
 }
 
@@ -75,7 +78,7 @@ static int stop_swarm(struct adoption *a, struct mesh_err *err)
 static int join(struct host *h, struct mesh_err *err)
 {
 	struct machine *m = host_machine(h);
-	JSON_CLEAN body = prepare_node_request(h);
+	JSON_CLEAN body = host_node_request(h);
 
 	if (m->node)
 		return 0;
@@ -172,11 +175,15 @@ static int start_services(struct adoption *a, struct mesh_err *err)
 
 static int begin(struct adoption *a, struct mesh_err *err)
 {
-	int rc = prepare_plan(a, err) ?: adoption_confirm(a, "Move this swarm to meshd?", err);
+	int rc = prepare_plan(a, err) ?: adoption_confirm(a, "Set up meshd and try it? No service is stopped.", err);
 
 	if (rc)
 		return rc;
 	a->on_failure = "No service was stopped. The same command tries again, and --undo removes the copies.";
+	rc = prepare_install(a, err) ?: adoption_ask(a, "meshd takes the swarm. Move it now?", "the swarm stays", err);
+	if (rc)
+		return rc;
+
 	adoption_say(a, "Preparing, while the services run");
 	rc = prepare_all(a, err);
 	a->stopped_ns = clock_wall_ns();
@@ -191,6 +198,14 @@ static int resume(struct adoption *a, struct mesh_err *err)
 	return adoption_confirm(a, "Go on?", err);
 }
 
+static int compare(struct adoption *a, struct mesh_err *err)
+{
+	a->on_failure =
+		"The services are in meshd. The same command compares the ports again, as after a change of the "
+		"firewall, and --undo returns to Swarm.";
+	return ports_compare(a, err);
+}
+
 int adopt_forward(struct adoption *a, struct mesh_err *err)
 {
 	bool stopping;
@@ -199,7 +214,8 @@ int adopt_forward(struct adoption *a, struct mesh_err *err)
 		return mesh_fail(err, MESH_E_CONFLICT, "the way back has begun: finish it with --undo first");
 	if (hosts_marked(a, MARK_DONE)) {
 		adoption_say(a, "This swarm has been adopted already.");
-		return 0;
+		a->plan = json_object();
+		return compare(a, err);
 	}
 	int rc = observe_stopping(a, &stopping, err);
 	rc = rc ?: stopping ? resume(a, err) : begin(a, err);
@@ -209,6 +225,7 @@ int adopt_forward(struct adoption *a, struct mesh_err *err)
 	rc = stop_swarm(a, err);
 	rc = rc ?: form_cluster(a, err);
 	rc = rc ?: start_services(a, err);
+	rc = rc ?: compare(a, err);
 	if (!rc)
 		adoption_say(a,
 		             "\nThe swarm is adopted; --undo is the way back. To use the cluster from here:\n  export "

@@ -12,11 +12,12 @@
 #define OUTPUT_MAX (256u << 20)
 #define OUTPUT_BEGINS "mesh-adopt-output" /* a login shell may print something before it */
 
-extern const char steps_common[], steps_volumes[], steps_docker[], steps_meshd[];
+extern const char steps_common[], steps_volumes[], steps_docker[], steps_meshd[], steps_machine[];
 SCRIPT(steps_common, "cli/adopt/steps/common.sh");
 SCRIPT(steps_volumes, "cli/adopt/steps/volumes.sh");
 SCRIPT(steps_docker, "cli/adopt/steps/docker.sh");
 SCRIPT(steps_meshd, "cli/adopt/steps/meshd.sh");
+SCRIPT(steps_machine, "cli/adopt/steps/machine.sh");
 
 /* ---- machines ---- */
 
@@ -63,9 +64,29 @@ const char *host_name(const struct host *h)
 	return machine_name(host_machine(h));
 }
 
+struct host *host_find(const struct adoption *a, const char *name)
+{
+	for (size_t i = 0; i < a->hosts.len; i++)
+		if (streq(host_name(a->hosts.data[i]), name))
+			return a->hosts.data[i];
+	return NULL;
+}
+
 const json_t *host_node(const struct host *h)
 {
 	return list_find(jo(h->a->survey, "Nodes"), "Description.Hostname", host_name(h));
+}
+
+json_t *host_node_request(const struct host *h)
+{
+	const json_t *machine = list_find(jo(h->a->survey, "Machines"), "Name", host_name(h));
+	const char *advertised = js(machine, "Info.Swarm.NodeAddr");
+	CLEAN_FREE char *seen = node_address(host_node(h));
+	json_t *body = h->index ? json_object() : json_deep_copy(jo(h->a->plan, "Init"));
+
+	json_object_update(body, jo(machine, "Joined"));
+	jset(body, "AdvertiseAddr", json_string(*advertised ? advertised : seen));
+	return body;
 }
 
 bool host_in_swarm(const struct host *h)
@@ -124,22 +145,28 @@ int host_look(struct host *h, struct mesh_err *err)
 	return rc;
 }
 
-/* Keeps other adoptions away until this process ends. One may have run while the user read the plan. */
-static int lock(struct host *h, struct mesh_err *err)
+int host_lock(struct host *h, struct mesh_err *err)
 {
-	JSON_CLEAN marks = json_incref(jo(h->look, "Marks"));
-	bool in_swarm = host_in_swarm(h);
 	char echo = 0;
 
+	if (h->lock >= 0)
+		return 0;
 	h->lock = remote_dial(&host_machine(h)->at, "flock -w 5 /run/mesh-adopt.lock cat", err);
 	if (h->lock < 0)
 		return h->lock;
 	if (write(h->lock, "\1", 1) == 1)
 		while (read(h->lock, &echo, 1) == 1 && echo != 1)
 			;
-	if (echo != 1)
-		return mesh_fail(err, MESH_E_CONFLICT, "another `swarm adopt` is at work there");
-	int rc = host_look(h, err);
+	return echo == 1 ? 0 : mesh_fail(err, MESH_E_CONFLICT, "another `swarm adopt` is at work there");
+}
+
+/* Another adoption may have run while the user read the plan. */
+static int take(struct host *h, struct mesh_err *err)
+{
+	JSON_CLEAN marks = json_incref(jo(h->look, "Marks"));
+	bool in_swarm = host_in_swarm(h);
+	int rc = host_lock(h, err) ?: host_look(h, err);
+
 	if (!rc && (!json_equal(marks, jo(h->look, "Marks")) || in_swarm != host_in_swarm(h)))
 		rc = mesh_fail(err, MESH_E_CONFLICT, "it has changed since the plan was made: run the command again");
 	return rc ?: host_do(h, "begin", host_name(h->a->hosts.data[0]), err);
@@ -187,34 +214,57 @@ void host_disconnect(struct host *h, enum engine e)
 
 /* ---- steps ---- */
 
+static void put_step(const char *call, const struct str_list *words, struct buf *settings, struct buf *script)
+{
+	buf_printf(script, "echo " OUTPUT_BEGINS "\n%s", call);
+	for (size_t i = 0; words && i < words->n; i++) {
+		CLEAN_FREE char *name = xasprintf("word%zu", i);
+		shell_set(settings, name, words->v[i]);
+		buf_printf(script, " \"$%s\"", name);
+	}
+}
+
 static int run_step(struct host *h, const char *call, const struct str_list *words, struct remote_run *run,
                     struct mesh_err *err)
 {
 	CLEAN_BUF struct buf settings = { 0 }, script = { 0 };
 
-	buf_printf(&script, "%s%s%s%senter\necho " OUTPUT_BEGINS "\n%s", steps_common, steps_volumes, steps_docker,
-	           steps_meshd, call);
 	shell_set(&settings, "docker_root", js(h->info, "DockerRootDir"));
-	for (size_t i = 0; words && i < words->n; i++) {
-		CLEAN_FREE char *name = xasprintf("word%zu", i);
-		shell_set(&settings, name, words->v[i]);
-		buf_printf(&script, " \"$%s\"", name);
-	}
+	buf_printf(&script, "%s%s%s%s%senter\n", steps_common, steps_volumes, steps_docker, steps_meshd, steps_machine);
+	put_step(call, words, &settings, &script);
 	run->settings = buf_str(&settings);
 	run->script = buf_str(&script);
 	return remote_run(&host_machine(h)->at, run, err);
 }
 
+static int read_answer(const char *call, struct buf *said, json_t **out, struct mesh_err *err)
+{
+	const char *text = strstr(buf_str(said), OUTPUT_BEGINS);
+
+	if (!text || (out && !(*out = json_loads(text + strlen(OUTPUT_BEGINS), 0, NULL))))
+		return mesh_fail(err, MESH_E_PROTOCOL, "the answer to '%s' is not whole", call);
+	return 0;
+}
+
 int host_step(struct host *h, const char *call, const struct str_list *words, json_t **out, struct mesh_err *err)
 {
 	struct remote_run run = { .out_max = OUTPUT_MAX };
-	int rc = run_step(h, call, words, &run, err);
-	const char *text = strstr(buf_str(&run.out), OUTPUT_BEGINS);
+	int rc = run_step(h, call, words, &run, err) ?: read_answer(call, &run.out, out, err);
 
-	if (!rc && (!text || (out && !(*out = json_loads(text + strlen(OUTPUT_BEGINS), 0, NULL)))))
-		rc = mesh_fail(err, MESH_E_PROTOCOL, "the answer to '%s' is not whole", call);
 	buf_fini_secret(&run.out);
 	return rc;
+}
+
+int local_step(const char *call, const struct str_list *words, json_t **out, struct mesh_err *err)
+{
+	CLEAN_BUF struct buf input = { 0 }, script = { 0 }, said = { 0 };
+
+	put_step(call, words, &input, &script);
+	buf_printf(&input, "%s%s%s\n", steps_common, steps_machine, buf_str(&script));
+	int rc = program_run((const char *const[]){ "sh", NULL }, &input, false, &said, err);
+	if (rc > 0)
+		return mesh_fail(err, MESH_E_RUNTIME, "the step '%s' fails on this computer", call);
+	return rc ?: read_answer(call, &said, out, err);
 }
 
 int host_do(struct host *h, const char *call, const char *word, struct mesh_err *err)
@@ -268,10 +318,14 @@ int adoption_confirm(struct adoption *a, const char *question, struct mesh_err *
 		return 1;
 	if (!flag_bool(a->c, "yes") && (!isatty(0) || a->json))
 		return mesh_fail(err, MESH_E_USAGE, "nothing was changed: add --yes to go on without a question");
-	if (!flag_bool(a->c, "yes") && !confirm(question))
-		return mesh_fail(err, MESH_E_RUNTIME, "nothing was changed");
 	a->fleet.screen.quiet = a->json;
-	return hosts_each(a, lock, err);
+	return adoption_ask(a, question, "nothing was changed", err) ?: hosts_each(a, take, err);
+}
+
+int adoption_ask(struct adoption *a, const char *question, const char *refused, struct mesh_err *err)
+{
+	screen_free(&a->fleet.screen);
+	return flag_bool(a->c, "yes") || confirm(question) ? 0 : mesh_fail(err, MESH_E_RUNTIME, "%s", refused);
 }
 
 int adoption_await(struct adoption *a, double seconds, int (*check)(struct adoption *, void *, struct mesh_err *),

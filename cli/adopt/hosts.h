@@ -14,6 +14,7 @@
 #define MARK_RETURNED "returned" /* Docker's again */
 #define MARK_DONE "done"         /* the adoption has ended */
 #define RECORD_SURVEY "survey.json"
+#define RECORD_PORTS "ports.json"
 #define RECORD_BACK "back.json"
 
 enum engine { DOCKER, MESHD, TRIAL, ENGINE_MAX };
@@ -37,11 +38,13 @@ struct adoption {
 	int (*each)(struct host *h, struct mesh_err *err);
 	json_t *record, *record_back; /* NULL: there is none */
 	json_t *survey, *plan;
+	json_t *probes;  /* plan/probes.h */
 	json_t *secrets; /* {id: base64} */
 	json_t *tokens;
 	struct cli *meshd_manager; /* the one that answered observe_meshd, or NULL; borrowed */
 	int64_t stopped_ns;        /* when this run began to stop services; 0: it did not */
 	struct mesh_err late;      /* names the services that did not run in time */
+	bool tried;                /* a trial has judged the plan's objects */
 	bool json;
 	const char *on_failure; /* what the user must know if the present step fails */
 };
@@ -50,14 +53,20 @@ int host_add(struct adoption *a, const char *target, struct mesh_err *err) MESH_
 void hosts_fini(struct adoption *a);
 struct machine *host_machine(const struct host *h);
 const char *host_name(const struct host *h);
+/* NULL: no machine has this name. */
+struct host *host_find(const struct adoption *a, const char *name);
 /* Its node in the swarm's survey. */
 const json_t *host_node(const struct host *h);
+/* The body of a request that makes the machine a node at its address in the swarm. */
+json_t *host_node_request(const struct host *h);
 bool host_in_swarm(const struct host *h);
 /* Runs fn for all machines at once. The error is that of the first which failed. */
 int hosts_each(struct adoption *a, int (*fn)(struct host *, struct mesh_err *), struct mesh_err *err) MESH_MUST_CHECK;
 size_t hosts_in_swarm(const struct adoption *a);
 size_t hosts_marked(const struct adoption *a, const char *mark);
 int host_look(struct host *h, struct mesh_err *err) MESH_MUST_CHECK;
+/* Keeps other adoptions away from the machine until this process ends. */
+int host_lock(struct host *h, struct mesh_err *err) MESH_MUST_CHECK;
 
 /* A client of one of the machine's daemons. */
 struct cli *host_api(struct host *h, enum engine e);
@@ -70,11 +79,15 @@ int host_step(struct host *h, const char *call, const struct str_list *words, js
               struct mesh_err *err) MESH_MUST_CHECK;
 /* The same with one word, or NULL. */
 int host_do(struct host *h, const char *call, const char *word, struct mesh_err *err) MESH_MUST_CHECK;
+/* As host_step, on this computer. */
+int local_step(const char *call, const struct str_list *words, json_t **out, struct mesh_err *err) MESH_MUST_CHECK;
 int record_store(struct adoption *a, const char *name, const json_t *value, struct mesh_err *err) MESH_MUST_CHECK;
 
 void adoption_say(struct adoption *a, const char *fmt, ...) MESH_PRINTF(2, 3);
 /* Prints the plan and asks, then locks the machines. Returns 1 if the command ends here without an error. */
 int adoption_confirm(struct adoption *a, const char *question, struct mesh_err *err) MESH_MUST_CHECK;
+/* Only asks. Fails with the words of `refused` unless the user agrees. */
+int adoption_ask(struct adoption *a, const char *question, const char *refused, struct mesh_err *err) MESH_MUST_CHECK;
 /* Calls check until it returns 0. After that many seconds its last error counts. */
 int adoption_await(struct adoption *a, double seconds, int (*check)(struct adoption *, void *, struct mesh_err *),
                    void *arg, struct mesh_err *err) MESH_MUST_CHECK;

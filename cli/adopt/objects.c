@@ -60,8 +60,7 @@ int secrets_read(struct adoption *a, struct mesh_err *err)
 	if (rc || !jo(a->plan, "Secrets"))
 		return rc;
 	if (!h)
-		return mesh_fail(err, MESH_E_INVALID,
-		                 "only a task can read the secrets, and no node of the swarm is active");
+		return mesh_fail(err, MESH_E_CONFLICT, "no node of the swarm is active any more");
 	machine_say(host_machine(h), "reading the secrets");
 	rc = host_do(h, "helper_image docker", NULL, err);
 	rc = rc ?: api_get(host_api(h, DOCKER), &image, err, "/images/" ADOPT_HELPER "/json");

@@ -121,6 +121,17 @@ static int read_list(struct cli *c, const char *path, const char *members, json_
 
 #define NETWORK "Name Id Driver Scope Labels Attachable EnableIPv6 IPAM Internal Ingress Options ConfigFrom ConfigOnly"
 
+/* Adds the answer of a step to the machine's part of the survey. */
+static int add_step(struct host *h, const char *member, const char *call, const struct str_list *words,
+                    struct mesh_err *err)
+{
+	json_t *answer = NULL;
+	int rc = host_step(h, call, words, &answer, err);
+
+	jset(h->result, member, answer);
+	return rc;
+}
+
 static int read_engine(struct host *h, enum engine e, struct mesh_err *err)
 {
 	struct cli *c = host_api(h, e);
@@ -128,11 +139,14 @@ static int read_engine(struct host *h, enum engine e, struct mesh_err *err)
 
 	json_decref(h->result);
 	h->result = m;
-	jset(m, "Info", jpick(h->info, "DockerRootDir LoggingDriver DefaultRuntime SecurityOptions Swarm.NodeAddr"));
-	json_object_set(m, "Listening", jo(h->look, "Listening"));
+	jset(m, "Info",
+	     jpick(h->info,
+	           "DockerRootDir ServerVersion SecurityOptions Swarm.NodeAddr RegistryConfig.InsecureRegistryCIDRs"));
+	jset(m, "Proxy", json_boolean(*js(h->info, "HttpProxy") || *js(h->info, "HttpsProxy")));
+	json_object_update_new(m, jpick(h->look, "Listening Reserved Proxied6 Run"));
 	json_object_set(m, "Routes", jo(host_machine(h)->facts, "route"));
 	int rc = read_list(c, "/containers/json?all=1",
-	                   "Id Names ImageID Created Labels State Status Mounts NetworkSettings",
+	                   "Id Names ImageID Created Labels State Status Mounts Ports NetworkSettings",
 	                   jarray(m, "Containers"), err);
 	rc = rc ?: read_list(c, "/volumes", "Name Driver Labels Mountpoint Options", jarray(m, "Volumes"), err);
 	if (rc || e != DOCKER)
@@ -140,6 +154,7 @@ static int read_engine(struct host *h, enum engine e, struct mesh_err *err)
 	JSON_CLEAN joined = NULL;
 	rc = host_step(h, "joined", NULL, &joined, err);
 	jset(m, "Joined", jpick(joined, "ListenAddr DataPathAddr"));
+	rc = rc ?: add_step(h, "Addresses", "addresses", NULL, err);
 	rc = rc ?: read_list(c, "/images/json?all=1", "Id RepoTags RepoDigests Size", jarray(m, "Images"), err);
 	return rc ?: read_list(c, "/networks", NETWORK, jarray(m, "Networks"), err);
 }
@@ -159,7 +174,6 @@ static int read_meshd(struct host *h, struct mesh_err *err)
 static int measure_volumes(struct host *h, struct mesh_err *err)
 {
 	CLEAN_STRS struct str_list words = { 0 };
-	json_t *disk = NULL;
 
 	strs_add(&words, flag_bool(h->a->c, "undo") ? "docker" : "meshctl");
 	EACH(v, jo(h->result, "Volumes"))
@@ -167,9 +181,12 @@ static int measure_volumes(struct host *h, struct mesh_err *err)
 			strs_add(&words, js(v, "Name"));
 			strs_add(&words, js(v, "Mountpoint"));
 		}
-	int rc = host_step(h, "measure", &words, &disk, err);
-	jset(h->result, "Disk", disk);
-	return rc;
+	return add_step(h, "Disk", "measure", &words, err);
+}
+
+static int read_setup(struct host *h, struct mesh_err *err)
+{
+	return add_step(h, "Setup", "setup", NULL, err);
 }
 
 static int read_machines(struct adoption *a, enum engine e, bool measure, json_t *survey, struct mesh_err *err)
@@ -178,6 +195,8 @@ static int read_machines(struct adoption *a, enum engine e, bool measure, json_t
 
 	if (!rc && measure)
 		rc = hosts_each(a, measure_volumes, err);
+	if (!rc && measure && e == DOCKER)
+		rc = hosts_each(a, read_setup, err);
 	for (size_t i = 0; i < a->hosts.len; i++)
 		json_array_append_new(jarray(survey, "Machines"), TAKE(a->hosts.data[i]->result));
 	return rc;

@@ -6,7 +6,7 @@
 
 /* Connects to all machines and reads the records. a->survey then has the swarm's nodes at least. */
 int observe_hosts(struct adoption *a, struct mesh_err *err) MESH_MUST_CHECK;
-/* Replaces a->survey and a->plan. Without measure the plan lacks the sizes of volumes. */
+/* Replaces a->survey and a->plan. Without measure the plan lacks the sizes of volumes, and most of its Setup. */
 int observe_swarm(struct adoption *a, bool measure, struct mesh_err *err) MESH_MUST_CHECK;
 /* The survey has no Nodes and Services if no manager answers. */
 int observe_meshd(struct adoption *a, bool measure, json_t **out, struct mesh_err *err) MESH_MUST_CHECK;

@@ -4,6 +4,8 @@
 #include "cli/adopt/cluster.h"
 #include "cli/adopt/objects.h"
 #include "cli/adopt/observe.h"
+#include "cli/adopt/ports.h"
+#include "cli/adopt/trial.h"
 #include "cli/image/image.h"
 #include "cli/machine/facts.h"
 
@@ -46,7 +48,18 @@ int prepare_plan(struct adoption *a, struct mesh_err *err)
 
 	for (size_t i = 0; !rc && i < a->hosts.len; i++)
 		assess(a->hosts.data[i]);
-	return rc;
+	if (rc || json_array_size(jo(a->plan, "Errors")))
+		return rc;
+
+	for (size_t i = 0; i < a->hosts.len; i++)
+		if (streq(js(a->hosts.data[i]->look, "Mesh"), "inactive"))
+			volumes_check(a->hosts.data[i], MESHD);
+	if (a->fleet.all.data[0].work & WORK_INSTALL)
+		plan_note(a->plan, "only meshd can check the specs. It is installed for that, before the question "
+		                   "whether to move");
+	else
+		rc = trial_run(a, err);
+	return rc ?: ports_describe(a, err);
 }
 
 /* ---- each machine ---- */
@@ -68,14 +81,25 @@ static void list_settings(const struct host *h, struct str_list *lines)
 	}
 }
 
+static void list_insecure(const struct host *h, struct str_list *registries)
+{
+	const char *name;
+	json_t *index;
+
+	json_object_foreach(jo(h->info, "RegistryConfig.IndexConfigs"), name, index)
+		if (json_is_false(jo(index, "Secure")))
+			strs_add(registries, name);
+}
+
 static int install(struct host *h, struct mesh_err *err)
 {
-	CLEAN_STRS struct str_list lines = { 0 };
+	CLEAN_STRS struct str_list lines = { 0 }, insecure = { 0 };
 	int rc = machine_install(host_machine(h), err);
 
 	list_settings(h, &lines);
+	list_insecure(h, &insecure);
 	rc = rc ?: host_step(h, "check_target meshctl; install_rsync; configure", &lines, NULL, err);
-	rc = rc ?: host_do(h, "try_container; save_swarm", NULL, err);
+	rc = rc ?: host_step(h, "try_container; save_swarm; trust_registries", &insecure, NULL, err);
 	return rc ?: objects_create_local(h, host_api(h, MESHD), err);
 }
 
@@ -139,39 +163,6 @@ static int copy_first(struct host *h, struct mesh_err *err)
 
 /* ---- the whole ---- */
 
-json_t *prepare_node_request(const struct host *h)
-{
-	const json_t *machine = list_find(jo(h->a->survey, "Machines"), "Name", host_name(h));
-	const char *advertised = js(machine, "Info.Swarm.NodeAddr");
-	CLEAN_FREE char *seen = node_address(host_node(h));
-	json_t *body = h->index ? json_object() : json_deep_copy(jo(h->a->plan, "Init"));
-
-	json_object_update(body, jo(machine, "Joined"));
-	jset(body, "AdvertiseAddr", json_string(*advertised ? advertised : seen));
-	return body;
-}
-
-/* Only a manager can say whether it takes a spec. This one is drained, so it runs nothing. */
-static int try_specs(struct adoption *a, struct mesh_err *err)
-{
-	struct host *h = a->hosts.data[0];
-	JSON_CLEAN init = prepare_node_request(h);
-	struct mesh_err second;
-
-	machine_say(host_machine(h), "trying the specs");
-	jdel(init, "DataPathAddr"); /* the trial has only the advertised address */
-	jset(init, "ListenAddr", json_string("0.0.0.0:2377"));
-	jset(init, "Availability", json_string("drain"));
-	int rc = host_do(h, "start_trial", js(init, "AdvertiseAddr"), err);
-	rc = rc ?: api_post(host_api(h, TRIAL), init, NULL, err, "/swarm/init");
-	rc = rc ?: objects_create_local(h, host_api(h, TRIAL), err);
-	if (!rc && (rc = objects_create(a, host_api(h, TRIAL), err)))
-		mesh_wrap(err, rc, "meshd would refuse");
-	host_disconnect(h, TRIAL);
-	int stopped = host_do(h, "stop_trial", NULL, rc ? &second : err);
-	return rc ?: stopped;
-}
-
 /* No task moves while the nodes are paused, so a survey made then stays true. */
 static int freeze(struct adoption *a, struct mesh_err *err)
 {
@@ -189,6 +180,8 @@ static int freeze(struct adoption *a, struct mesh_err *err)
 	EACH(s, jo(a->plan, "Services"))
 		json_object_set(s, "AwaySeconds",
 		                jo(list_find(jo(prepared, "Services"), "Name", js(s, "Name")), "AwaySeconds"));
+	json_object_set(a->plan, "Setup", jo(prepared, "Setup"));
+	rc = rc ?: ports_record(a, err);
 	return rc ?: record_store(a, RECORD_SURVEY, a->survey, err);
 }
 
@@ -201,16 +194,25 @@ static int thaw(struct adoption *a, struct mesh_err *err)
 	               ?: host_do(a->hosts.data[0], "unmark", RECORD_SURVEY, err);
 }
 
+int prepare_install(struct adoption *a, struct mesh_err *err)
+{
+	int rc = thaw(a, err) ?: hosts_each(a, install, err);
+
+	for (size_t i = 0; !rc && i < a->hosts.len; i++)
+		volumes_check(a->hosts.data[i], MESHD);
+	if (!rc && !a->tried)
+		rc = trial_run(a, err);
+	CLEAN_FREE char *errors = jjoin(jo(a->plan, "Errors"), "");
+	return rc || !*errors ? rc : mesh_fail(err, MESH_E_INVALID, "%s", errors);
+}
+
 int prepare_all(struct adoption *a, struct mesh_err *err)
 {
 	struct mesh_err second;
-	int rc = thaw(a, err);
+	int rc = bring_images(a, err);
 
-	rc = rc ?: hosts_each(a, install, err);
-	rc = rc ?: bring_images(a, err);
 	rc = rc ?: secrets_read(a, err);
 	rc = rc ?: secrets_fetch(a, err);
-	rc = rc ?: try_specs(a, err);
 	rc = rc ?: hosts_each(a, copy_first, err);
 	rc = rc ?: hosts_each(a, copy_again, err); /* the first copy may have taken hours */
 	rc = rc ?: freeze(a, err);

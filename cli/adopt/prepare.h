@@ -6,7 +6,7 @@
 
 /* Makes the plan, with the findings of `machine add`. It changes nothing. */
 int prepare_plan(struct adoption *a, struct mesh_err *err) MESH_MUST_CHECK;
-/* Installs, copies and tries all that it can. Then the nodes are paused, and the record says where each task is. */
+/* Installs meshd, and makes the checks that need it. Nothing is refused after this. */
+int prepare_install(struct adoption *a, struct mesh_err *err) MESH_MUST_CHECK;
+/* Copies all that it can. Then the nodes are paused, and the records say where each task is and which ports are open. */
 int prepare_all(struct adoption *a, struct mesh_err *err) MESH_MUST_CHECK;
-/* The body of a request that makes the machine a node at its address in the swarm. */
-json_t *prepare_node_request(const struct host *h);

@@ -250,6 +250,8 @@ static int begin(struct adoption *a, struct mesh_err *err)
 	int rc = hosts_each(a, check_saved, err);
 
 	rc = rc ?: plan_back(a, true, &now, err);
+	for (size_t i = 0; !rc && now && i < a->hosts.len; i++)
+		volumes_check(a->hosts.data[i], DOCKER);
 	rc = rc ?: adoption_confirm(a, "Return to Swarm?", err);
 	if (!rc && now) {
 		a->on_failure = "No service of meshd was stopped. The same command tries again.";

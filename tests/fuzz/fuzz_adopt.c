@@ -17,6 +17,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	JSON_CLEAN back = adopt_plan_back(survey, size & 1 ? survey : NULL);
 	JSON_CLEAN summary = adopt_plan_summary(plan);
 	assert(summary && json_equal(survey, original) && !adopt_plan_differs(plan, plan));
+	JSON_CLEAN probes = probes_plan(survey, plan);
+	JSON_CLEAN changed = probes_changed(jo(survey, "Probes"), probes);
+	probes_describe(jo(survey, "Probes") ?: probes, plan);
+	EACH(p, changed)
+		free(probe_change_format(p));
 	adopt_plan_format(plan, &text);
 	adopt_plan_format(back, &text);
 	EACH(n, jo(survey, "Nodes"))

@@ -31,13 +31,16 @@ class Swarm(Machines):  # type: ignore[misc]
         self.package = package
         Path(self.home, "bin/ssh").write_text(SSH)
 
-    def form(self, managers: int) -> None:
+    def form(self, managers: int, ipv6: bool) -> None:
+        """Docker takes no link with a global IPv6 address for its data path."""
+        for place, link, host in [("client", "br0", 254), *((f"n{k}", "eth0", k) for k in self.all)] if ipv6 else []:
+            self.sh(f"ip -n mesh-{self.name}-{place} addr add 2001:db8::{host}/64 dev {link} nodad")
         for k in self.all:
             self.on(k, f"{SUPPORT}/docker_engine.sh {ENGINE} mesh-{self.name}-n{k}; docker load -i {IMAGES}")
         self.on(1, "docker swarm init --default-addr-pool 10.20.0.0/16 --task-history-limit 1 --snapshot-interval 20")
         for k in self.all[1:]:
             token = self.on(1, f"docker swarm join-token -q {'manager' if k <= managers else 'worker'}")
-            self.on(k, f"docker swarm join --token {token} --listen-addr 10.0.0.{k} --data-path-addr eth0 10.0.0.1")
+            self.on(k, f"docker swarm join --token {token} --listen-addr 10.0.0.{k} {'' if ipv6 else '--data-path-addr eth0'} 10.0.0.1")
 
     def on(self, k: int, script: str) -> str:
         return str(self.node(k, "set -e\n" + script)).strip()
@@ -79,3 +82,14 @@ class Swarm(Machines):  # type: ignore[misc]
         print("$ swarm adopt", *flags, at or at_line or "", "\n" + said, flush=True)
         assert p.returncode == (-signal.SIGKILL if at_line or (at and not then) else rc)
         return said
+
+    def adopt_asked(self, answers: str) -> str:
+        """At a terminal, with one answer on each line. Returns all that it prints."""
+        keyboard, terminal = os.openpty()
+        try:
+            os.write(keyboard, answers.encode())
+            p = self.start("swarm", "adopt", "--package", self.package, "ssh://root@10.0.0.1", stdin=terminal)
+            return "".join(p.communicate(timeout=300 * SLOW))
+        finally:
+            os.close(keyboard)
+            os.close(terminal)

@@ -18,7 +18,7 @@ import pytest
 from docker_swarm import Swarm
 from meshlab import IMAGE, IMAGE2, MESHCTL, SUPPORT, wait_for
 
-Form = Callable[[int, int], Swarm]
+Form = Callable[..., Swarm]
 CREATE = "docker service create -d --no-resolve-image"
 STACK = """
 version: "3.8"
@@ -69,9 +69,9 @@ SHOP = ("shop_db.1", "shop_writer.1", "shop_web.1", "shop_web.2")
 def form(machine: Any, deb: str) -> Iterator[Form]:
     made: list[Swarm] = []
 
-    def make(n: int, managers: int) -> Swarm:
+    def make(n: int, managers: int, ipv6: bool = False) -> Swarm:
         made.append(Swarm(n, deb))
-        made[0].form(managers)
+        made[0].form(managers, ipv6)
         return made[0]
     yield make
     for s in made:
@@ -118,11 +118,13 @@ def tree(s: Swarm, function: str, root: str) -> str:
 
 
 def test_no_data_is_lost_there_and_back(form: Form) -> None:
-    """The task writes a last line when it is stopped, after the first copies of its volume."""
-    s = form(1, 1)
-    script = "echo started >>/data/log; trap 'echo stopped >>/data/log; exit' TERM; sleep 1000 & wait"
+    """The task writes a last line when it is stopped, after the first copies of its volume. A rule that names Docker's bridge closes its port."""
+    s = form(1, 1, ipv6=True)
+    script = "echo started >>/data/log; trap 'echo stopped >>/data/log; exit' TERM; httpd -f -p 80 & wait"
     s.on(1, f"""openssl rand -hex 16 >/run/password; docker secret create password /run/password
-        {CREATE} --name db --secret password --mount src=rows,dst=/data {IMAGE} sh -c "{script}" """)
+        docker network create -d overlay back; iptables -I DOCKER-USER -i eth0 -o docker_gwbridge -j REJECT
+        {CREATE} --name db --secret password --mount src=rows,dst=/data --network back --endpoint-mode dnsrr \
+            -p mode=host,published=5432,target=80 {IMAGE} sh -c "{script}" """)
 
     def wait_log(client: str, words: str) -> None:
         wait_for(lambda: s.inside(client, s.tasks(client)["db.1"], "cat /data/log").split() == words.split(), 60, f"the log {words!r}", every=0.5)
@@ -133,6 +135,13 @@ def test_no_data_is_lost_there_and_back(form: Form) -> None:
     assert "container backup shares" in s.adopt("--yes", rc=1) and s.tasks("docker") == before
     s.on(1, "docker rm backup")
 
+    said = s.adopt("--yes", rc=1)
+    lost = said.split("Not carried over:\n")[1].split("\n\n")[0]
+    assert re.findall("m1: rule (.*?):", lost) == ["iptables -t filter -A DOCKER-USER -i eth0 -o docker_gwbridge -j REJECT --reject-with icmp-port-unreachable"]
+    assert "daemon.json dns-search" in lost and "its volumes move to another disk" in lost
+    assert re.findall("port .* has .*", said) == ["port 5432 of service db has opened on m1: at 10.0.0.1, from this computer"]
+    assert "--undo returns to Swarm" in said.splitlines()[-1]
+    s.on(1, "grep -x 10.0.0.254:5000 /etc/mesh/insecure-registries; iptables -I DOCKER-USER -i eth0 -j REJECT")
     s.adopt("--yes")
     wait_log("meshctl", "started stopped started")
     assert s.inside("meshctl", s.tasks("meshctl")["db.1"], "cat /run/secrets/password") == s.on(1, "cat /run/password")
@@ -141,6 +150,8 @@ def test_no_data_is_lost_there_and_back(form: Form) -> None:
 
     s.adopt("--undo", "--yes")
     wait_log("docker", "started stopped started stopped started")
+    s.on(1, "docker service update -d --label-add mesh.unknown=1 db")
+    assert re.search("Errors:\n  meshd would refuse: service db: .*mesh.unknown", s.adopt("--dry-run", rc=1))
 
 
 @pytest.mark.long
@@ -349,3 +360,45 @@ def test_one_machine_with_odd_files_and_images(form: Form) -> None:
     s.adopt("--undo", "--yes")
     assert tree(s, "describe", "/srv/docker") == described
     s.on(1, "curl -fsm 20 10.0.0.1:80")
+
+
+@pytest.mark.long
+def test_two_machines_are_compared(form: Form) -> None:
+    """The program listens only some time after its start. One rule lets in what goes to Docker's bridge, and one closes a port by IPv6
+    where docker-proxy takes it."""
+    s = form(2, 1, ipv6=True)
+    s.on(1, f"""docker network create -d overlay back
+        {CREATE} --name db --constraint node.hostname==m2 --mount src=rows,dst=/data --network back --endpoint-mode dnsrr --stop-grace-period 1s \
+            -p mode=host,published=81,target=80 -p mode=host,published=82,target=80 -p mode=host,published=83,target=443 \
+            {IMAGE} sh -c '[ ! -e /data/ran ] || sleep 15; touch /data/ran; httpd -f -p 80'""")
+    s.await_tasks("docker", "db.1")
+    s.on(2, """iptables -I DOCKER-USER -i eth0 -p tcp -m conntrack --ctorigdstport 81 --ctdir ORIGINAL ! -o docker_gwbridge -j DROP
+        ip6tables -I INPUT -s 2001:db8::1 -p tcp --dport 82 -j DROP
+        nft 'table inet own { chain input { type filter hook input priority 0; iifname "docker0" drop; }; }'
+        mkdir /srv/shown; mount --bind /srv/docker/volumes/rows/_data /srv/shown""")
+
+    def setup(node: str) -> dict[tuple[str, str], bool]:
+        plan = json.loads(s.adopt("--dry-run", "--format", "json"))
+        assert [(p["Port"], p["FromNodes"]) for p in sorted(plan["Ports"], key=lambda p: p["Port"])] == [(81, ["IPv4", "IPv6"]), (82, ["IPv4"]), (83, [])]
+        return {(row["Kind"], row["Name"].split()[0]): row["Carried"] for row in plan["Setup"] if node in row["Nodes"] and row["Kind"] != "daemon.json"}
+    assert setup("m2") == {("rule", "iptables"): False, ("rule", "nft"): False, ("mount", "/srv/shown"): False, ("disk", "srv"): False}
+    s.write(2, "/run/meshd.conf", 'state = "/srv/mesh"  # the large disk\n')
+    s.on(2, "install -D /run/meshd.conf /etc/mesh/meshd.conf")
+    assert setup("m2")["disk", "srv"]
+
+    before = s.tasks("docker")
+    assert "nothing was changed" in s.adopt_asked("n\n") and s.on(2, "ls /usr/bin/meshd || true") == ""
+    assert "the swarm stays" in s.adopt_asked("y\nn\n") and s.tasks("docker") == before and s.on(2, "meshctl volume ls -q") == ""
+    s.on(2, f"docker save {IMAGE} | meshctl load; meshctl create --name early -v rows:/data {IMAGE}")
+    assert "has a volume rows already" in s.adopt("--dry-run", rc=1)
+    s.on(2, "meshctl rm early")
+
+    def changed() -> set[tuple[int, str, str, bool]]:
+        result, _ = json.JSONDecoder().raw_decode(s.adopt("--yes", "--format", "json", rc=1))
+        return {(p["Port"], p["Address"], p["From"], p["Open"]) for p in result["ChangedPorts"]}
+    closed = {(81, "10.0.0.2", "m1", False), (81, "10.0.0.2", "", False)}
+    assert (82, "2001:db8::2", "m1", True) in changed()
+    s.on(2, "ip6tables -I FORWARD -s 2001:db8::1 -p tcp -m conntrack --ctorigdstport 82 -j DROP")
+    assert changed() == closed
+    s.on(2, "iptables -D DOCKER-USER 1")
+    assert "as before" in s.adopt("--yes")

@@ -54,10 +54,10 @@ class Machines:
     def sh(self, script):
         subprocess.run(["sh", "-ec", script], check=True)
 
-    def start(self, *args, env=None, **kw):
+    def start(self, *args, env=None, stdin=subprocess.DEVNULL, **kw):
         """meshctl on the client, where no daemon runs."""
         return subprocess.Popen(["ip", "netns", "exec", f"mesh-{self.name}-client", "sh", "-c", 'mount -t tmpfs t /run; exec "$@"', "sh", MESHCTL, *args],
-                                env={**self.env, **(env or {})}, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, **kw)
+                                env={**self.env, **(env or {})}, stdin=stdin, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, **kw)
 
     def __call__(self, *args, rc=0, env=None):
         p = self.start(*args, env=env)

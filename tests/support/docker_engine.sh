@@ -11,7 +11,8 @@ rm -rf /etc/resolv.conf /etc/docker /root/.docker
 echo 'nameserver 127.0.0.1' >/etc/resolv.conf
 mkdir /etc/docker
 cat >/etc/docker/daemon.json <<JSON
-{"data-root": "/srv/docker", "cgroup-parent": "/$2", "exec-opts": ["native.cgroupdriver=cgroupfs"], "labels": ["rack=$(hostname)"]}
+{"data-root": "/srv/docker", "cgroup-parent": "/$2", "exec-opts": ["native.cgroupdriver=cgroupfs"], "labels": ["rack=$(hostname)"],
+ "dns-search": ["corp.example"], "insecure-registries": ["10.0.0.254:5000"]}
 JSON
 sed -i 's/docker-socket = off..//' /usr/bin/systemctl # meshd's default is what meets Docker
 cat >/usr/local/bin/systemctl <<'SYSTEMCTL'

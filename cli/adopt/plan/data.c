@@ -354,8 +354,10 @@ double data_check_room(const json_t *machines, json_t *plan)
 		format_size(bytes, 3, needed, sizeof(needed));
 		format_size(jf(m, "Disk.Room"), 3, room, sizeof(room));
 		if (jo(m, "Disk") && bytes > jf(m, "Disk.Room"))
-			plan_error(plan, "machine %s: the copies need %s, but its disk has room for %s", js(m, "Name"),
-			           needed, room);
+			plan_error(plan,
+			           "machine %s: the copies need %s, but the disk of %s has room for %s. Free some, or "
+			           "give that engine another directory (meshd: `state` in /etc/mesh/meshd.conf)",
+			           js(m, "Name"), needed, js(m, "Disk.Directory"), room);
 		slowest = seconds > slowest ? seconds : slowest;
 	}
 	return slowest;

@@ -29,6 +29,14 @@ static void put_copy(const json_t *o, struct buf *out)
 	buf_printf(out, "%.*s\t%s\t%s\n", (int)strcspn(js(o, "Name"), "@"), js(o, "Name"), js(o, "Node"), size);
 }
 
+static void put_port(const json_t *p, struct buf *out)
+{
+	CLEAN_FREE char *here = jjoin(jo(p, "FromHere"), "");
+	CLEAN_FREE char *nodes = jjoin(jo(p, "FromNodes"), "");
+
+	buf_printf(out, "%.0f\t%s\t%s\t%s\n", jf(p, "Port"), js(p, "Of"), *here ? here : "-", *nodes ? nodes : "-");
+}
+
 static void put_table(const json_t *rows, const char *header, void (*put)(const json_t *, struct buf *),
                       struct buf *out)
 {
@@ -53,6 +61,19 @@ static void put_lines(const json_t *lines, const char *title, struct buf *out)
 	buf_puts(out, "\n");
 }
 
+static void put_setup(const json_t *setup, bool carried, struct buf *out)
+{
+	JSON_CLEAN lines = json_array();
+
+	EACH(row, setup) {
+		CLEAN_FREE char *nodes = jjoin(jo(row, "Nodes"), "");
+		if (jb(row, "Carried") == carried)
+			json_array_append_new(lines, json_sprintf("%s: %s %s: %s", nodes, js(row, "Kind"),
+			                                          js(row, "Name"), js(row, "Text")));
+	}
+	put_lines(lines, carried ? "Carried over" : "Not carried over", out);
+}
+
 void adopt_plan_format(const json_t *plan, struct buf *out)
 {
 	static const char *const kinds[] = { "Networks", "Secrets", "Configs" };
@@ -61,6 +82,7 @@ void adopt_plan_format(const json_t *plan, struct buf *out)
 	put_table(jo(plan, "Services"), "SERVICE\tTASKS\tNODES\tAWAY\n", put_service, out);
 	put_table(jo(plan, "Volumes"), "VOLUME\tNODE\tSIZE\n", put_copy, out);
 	put_table(jo(plan, "Images"), "IMAGE\tNODE\tSIZE\n", put_copy, out);
+	put_table(jo(plan, "Ports"), "TCP PORT\tOF\tOPEN FROM HERE\tOPEN FROM NODES\n", put_port, out);
 	size_t before = out->len;
 	for (size_t i = 0; i < ARRAY_SIZE(kinds); i++) {
 		CLEAN_FREE char *names = jjoin(jo(plan, kinds[i]), "Name");
@@ -68,6 +90,8 @@ void adopt_plan_format(const json_t *plan, struct buf *out)
 			buf_printf(out, "%s: %s\n", kinds[i], names);
 	}
 	buf_puts(out, out->len > before ? "\n" : "");
+	put_setup(jo(plan, "Setup"), true, out);
+	put_setup(jo(plan, "Setup"), false, out);
 	put_lines(jo(plan, "Notes"), "Notes", out);
 	put_lines(jo(plan, "Errors"), "Errors", out);
 }
@@ -80,7 +104,7 @@ json_t *adopt_plan_summary(const json_t *plan)
 		                                { "Networks", "Name" },
 		                                { "Secrets", "Name" },
 		                                { "Configs", "Name" } };
-	json_t *summary = jpick(plan, "Errors Notes Machines");
+	json_t *summary = jpick(plan, "Errors Notes Machines Setup Ports ChangedPorts");
 
 	for (size_t i = 0; i < ARRAY_SIZE(shown); i++) {
 		json_t *list = jarray(summary, shown[i][0]);

@@ -3,6 +3,7 @@
 
 #include "cli/adopt/plan/data.h"
 #include "cli/adopt/plan/services.h"
+#include "cli/adopt/plan/setup.h"
 #include "cli/machine/facts.h"
 
 /* From the stop of the tasks to their start, without the last copy and without health checks. */
@@ -57,19 +58,19 @@ static void check_nodes(const json_t *survey, json_t *plan)
 /* Returns whether standalone containers run there. */
 static bool check_engine(const json_t *m, json_t *plan)
 {
-	const char *name = js(m, "Name"), *log = js(m, "Info.LoggingDriver"), *runtime = js(m, "Info.DefaultRuntime");
+	const char *name = js(m, "Name");
 	JSON_CLEAN standalone = json_array();
 
 	if (list_find(jo(m, "Info.SecurityOptions"), "", "name=userns"))
 		plan_error(plan,
 		           "machine %s: Docker has userns-remap, so its files have owners that meshd's tasks lack",
 		           name);
-	if (*log && !streq(log, "json-file") && !streq(log, "local"))
-		plan_note(plan, "machine %s: Docker's default log driver %s does not apply to meshd's tasks", name,
-		          log);
-	if (*runtime && !streq(runtime, "runc") && !streq(runtime, "crun"))
-		plan_note(plan, "machine %s: Docker's default runtime %s does not apply to meshd's tasks", name,
-		          runtime);
+	EACH(n, strverscmp(js(m, "Info.ServerVersion"), "29") >= 0 ? jo(m, "Networks") : NULL)
+		if (jb(n, "ConfigOnly") && !*js(json_array_get(jo(n, "IPAM.Config"), 0), "Gateway"))
+			plan_note(plan,
+			          "network %s has no gateway in Docker, but meshd takes its subnet's first address for "
+			          "one",
+			          js(n, "Name"));
 	EACH(c, jo(m, "Containers")) {
 		if (*container_service(c))
 			continue;
@@ -103,6 +104,18 @@ static bool hides_a_route(const json_t *survey, json_t *network)
 	return false;
 }
 
+/* docker-proxy takes IPv6 clients to ports in host mode, and since Docker 29.8 to those of the routing mesh. */
+static bool serves_ipv6(const json_t *survey)
+{
+	EACH(m, jo(survey, "Machines")) {
+		CLEAN_FREE char *addresses = jjoin(jo(m, "Addresses"), "");
+		EACH(port, strchr(addresses, ':') ? jo(m, "Proxied6") : NULL)
+			if (!standalone_with_port(m, strtol(js(port, ""), NULL, 10), NULL))
+				return true;
+	}
+	return false;
+}
+
 static void plan_network(const json_t *survey, json_t *n, json_t *plan)
 {
 	const char *name = js(n, "Name"), *driver = js(n, "Driver"), *ipam = js(n, "IPAM.Driver");
@@ -125,6 +138,8 @@ static void plan_network(const json_t *survey, json_t *n, json_t *plan)
 		plan_note(plan, "network %s gets another subnet, because its own overlaps a network of the machines",
 		          name);
 	}
+	if (jb(n, "Ingress") && serves_ipv6(survey)) /* in meshd this decides for all published ports */
+		jset(body, "EnableIPv6", json_true());
 	if (jo(body, "Options.encrypted"))
 		plan_note(plan, "network %s is encrypted: open 4790/udp and 4793/udp between the machines first", name);
 	/* A network without a subnet comes last, so it cannot take that of another. */
@@ -149,6 +164,18 @@ static void plan_files(const json_t *survey, json_t *plan)
 		json_array_append_new(jarray(plan, "Configs"), jpick(jo(c, "Spec"), "Name Labels Data Templating"));
 }
 
+/* A task reads the secrets, and they wait in /run. */
+static void check_reader(const json_t *survey, json_t *plan)
+{
+	if (!jo(plan, "Secrets"))
+		return;
+	if (!list_find(jo(survey, "Nodes"), "Spec.Availability", "active"))
+		plan_error(plan, "only a task can read the secrets, and no node of the swarm is active");
+	EACH(m, jo(survey, "Machines"))
+		if (*js(m, "Run") && !streq(js(m, "Run"), "tmpfs"))
+			plan_error(plan, "machine %s: /run is on a disk, so it cannot hold secrets", js(m, "Name"));
+}
+
 json_t *adopt_plan(const json_t *survey)
 {
 	json_t *plan = plan_new();
@@ -160,6 +187,7 @@ json_t *adopt_plan(const json_t *survey)
 	EACH(n, jo(survey, "Networks"))
 		plan_network(survey, n, plan);
 	plan_files(survey, plan);
+	check_reader(survey, plan);
 	adopt_plan_services(survey, plan);
 	EACH(m, jo(survey, "Machines")) {
 		json_t *machine = jpick(m, "Name Target");
@@ -169,6 +197,9 @@ json_t *adopt_plan(const json_t *survey)
 		json_array_append_new(jarray(plan, "Machines"), machine);
 		jset(machine, "Standalone", json_boolean(check_engine(m, plan)));
 		seconds += jb(machine, "Standalone") * LEAVE_SECONDS;
+		adopt_plan_settings(m, plan);
+		adopt_plan_rules(m, plan);
+		adopt_plan_mounts(m, plan);
 	}
 	estimate(plan, seconds + data_check_room(jo(survey, "Machines"), plan));
 	return plan;

@@ -7,6 +7,8 @@
  *          Volumes         [{Node, Name, From, Path, Copy, Anonymous, Create, Bytes, Files, Changed}]
  *          Images          [{Node, ID, Name, Tag, Bytes}]. A name with a digest is pulled, any other is copied.
  *          Networks, Secrets, Configs, Init     bodies of requests
+ *          Setup           [{Kind, Name, Nodes, Carried, Text}]: settings, rules, mounts and disks around Docker
+ *          Ports           [{Port, Of, FromHere, FromNodes}] and ChangedPorts are added once the ports are probed (probes.h)
  * Owner: results are new references.
  */
 #pragma once

@@ -22,6 +22,9 @@ static void check_mount(const json_t *spec, const json_t *m, const json_t *holde
 
 	if (streq(js(m, "Type"), "cluster") || (*driver && !streq(driver, "local")))
 		refuse(plan, spec, "a plugin provides its volume ", source);
+	if (json_array_size(jo(m, "TmpfsOptions.Options")))
+		plan_note(plan, "service %s: its tmpfs at %s keeps size and mode, but loses options such as exec",
+		          js(spec, "Name"), js(m, "Target"));
 	if (!strstr(source, "{{"))
 		return;
 	if (strstr(source, ".ID") || strstr(source, ".Task.Name"))
@@ -63,6 +66,8 @@ static void check_service(const json_t *service, const json_t *holders, json_t *
 		refuse(plan, spec, "finish its update or roll it back first; its state is ", update);
 	EACH(m, jo(spec, SPEC_MOUNTS))
 		check_mount(spec, m, holders, plan);
+	if (jo(spec, "TaskTemplate.Resources.SwapBytes") || jo(spec, "TaskTemplate.Resources.MemorySwappiness"))
+		plan_note(plan, "service %s loses its settings of swap, also on the way back", js(spec, "Name"));
 	if (json_object_get(jo(spec, "Labels"), "swarm.cronjob.enable"))
 		plan_note(plan, "service %s: replace the labels of swarm-cronjob by mesh.cron", js(spec, "Name"));
 }
@@ -128,7 +133,9 @@ static void keep_ports(const json_t *survey, const json_t *service, json_t *spec
 	EACH(p, ports) {
 		if (streq(js(p, "PublishMode"), "host")) {
 			if (!jf(p, "PublishedPort"))
-				plan_note(plan, "service %s: each new task gets another host port, as in Swarm",
+				plan_note(plan,
+				          "service %s: each new task gets another host port, as in Swarm, so that port "
+				          "is not compared",
 				          js(spec, "Name"));
 			continue;
 		}
@@ -141,7 +148,8 @@ static void keep_ports(const json_t *survey, const json_t *service, json_t *spec
 			}
 		CLEAN_FREE char *port = xasprintf("%.0f/%s", jf(p, "PublishedPort"), js(p, "Protocol"));
 		EACH(m, jo(survey, "Machines"))
-			if (list_find(jo(m, "Listening"), "", port))
+			if (list_find(jo(m, "Listening"), "", port) ||
+			    standalone_with_port(m, ji(p, "PublishedPort"), js(p, "Protocol")))
 				plan_error(plan, "service %s: another program on %s listens on its port %s",
 				           js(spec, "Name"), js(m, "Name"), port);
 	}

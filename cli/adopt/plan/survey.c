@@ -3,6 +3,8 @@
 
 #include <stdarg.h>
 
+#include "base/net/ip_addr.h"
+
 json_t *jarray(json_t *o, const char *path)
 {
 	if (!json_is_array(jo(o, path)))
@@ -53,6 +55,25 @@ bool container_runs(const json_t *container)
 	return streq(js(container, "State"), "running") || streq(js(container, "State"), "paused");
 }
 
+const json_t *standalone_with_port(const json_t *machine, int64_t port, const char *protocol)
+{
+	EACH(c, jo(machine, "Containers"))
+		EACH(p, *container_service(c) ? NULL : jo(c, "Ports"))
+			if (port && ji(p, "PublicPort") == port &&
+			    (!protocol || (streq(js(p, "Type"), protocol) && !ip_text_is_loopback(js(p, "IP")))))
+				return c;
+	return NULL;
+}
+
+char *network_bridge(const json_t *network)
+{
+	const char *name = js(json_object_get(jo(network, "Options"), "com.docker.network.bridge.name"), "");
+
+	if (!streq(js(network, "Driver"), "bridge"))
+		return NULL;
+	return *name ? xstrdup(name) : xasprintf("br-%.12s", js(network, "Id"));
+}
+
 bool task_has_ended(const json_t *task)
 {
 	static const char *const ends[] = { "complete", "shutdown", "failed", "rejected", "remove", "orphaned" };
@@ -101,4 +122,25 @@ void plan_note(json_t *plan, const char *fmt, ...)
 	va_start(ap, fmt);
 	add_line(jarray(plan, "Notes"), fmt, ap);
 	va_end(ap);
+}
+
+void plan_setup(json_t *plan, const json_t *machine, const char *kind, const char *name, bool carried, const char *fmt,
+                ...)
+{
+	json_t *found = NULL;
+	va_list ap;
+
+	va_start(ap, fmt);
+	JSON_CLEAN text = json_vsprintf(fmt, ap);
+	va_end(ap);
+	EACH(row, jo(plan, "Setup"))
+		if (streq(js(row, "Kind"), kind) && streq(js(row, "Name"), name) &&
+		    streq(js(row, "Text"), js(text, "")))
+			found = row;
+	if (!found) {
+		found = json_pack("{s:s,s:b,s:s}", "Kind", kind, "Carried", carried, "Text", js(text, ""));
+		jset(found, "Name", json_string(name));
+		json_array_append_new(jarray(plan, "Setup"), found);
+	}
+	jadd_once(jarray(found, "Nodes"), js(machine, "Name"));
 }

@@ -28,7 +28,7 @@ has_left() {
 	fi
 }
 tasks_have_ended() { running=$("$1" ps -q --filter label=$task_label) && [ -z "$running" ]; }
-json_list() { sed 's/.*/"&"/' | paste -sd, -; }
+json_list() { iconv -c -f UTF-8 -t UTF-8 | sed 's/[\\"]/\\&/g; s/[[:cntrl:]]/ /g; s/.*/"&"/' | paste -sd, -; }
 
 # await SECONDS COMMAND...
 await() {
@@ -65,14 +65,18 @@ load() { cat "$state/$1"; }
 mark() { store "$1" </dev/null; }
 unmark() { rm -f "$state/$1"; }
 
+ports_of() { awk '$5 !~ /^(127\.|\[::1\])/ { n = split($5, at, ":"); print at[n] "/" $1 }' | json_list; }
 look() {
 	env docker --version >/dev/null 2>&1 || fail "Docker is not installed there"
 	mesh='"Mesh":"absent"'
 	! command -v meshd >/dev/null ||
 		mesh=$(meshctl info --format '"Mesh":"{{.Swarm.LocalNodeState}}","MeshID":"{{.Swarm.NodeID}}"') || mesh='"Mesh":"stopped"'
-	listening=$(ss -Hlntup | awk '!/"(dockerd|meshd)"/ && $5 !~ /^(127\.|\[::1\])/ { n = split($5, at, ":"); print at[n] "/" $1 }' | json_list)
+	listening=$(ss -Hlntup | grep -vE '"(dockerd|docker-proxy|meshd)"' | ports_of)
+	reserved=$(ss -Hlntup | grep '"dockerd"' | ports_of)
+	proxied6=$(ss -6 -Hlntup | grep '"docker-proxy"' | ports_of)
 	marks=$([ ! -d $state ] || find $state -mindepth 1 -maxdepth 1 -printf '%f\n' | json_list)
-	echo "{$mesh,\"Listening\":[$listening],\"Marks\":[$marks],\"Home\":\"$(cat $state/home 2>/dev/null)\"}"
+	echo "{$mesh,\"Listening\":[$listening],\"Reserved\":[$reserved],\"Marks\":[$marks],\"Home\":\"$(cat $state/home 2>/dev/null)\","
+	echo "\"Proxied6\":[$proxied6],\"Client\":\"$(echo "${login:-}" | cut -s -d ' ' -f 2)\",\"Run\":\"$(stat -f -c %T /run)\"}"
 }
 
 joined() { cat "$docker_root/swarm/docker-state.json"; }

@@ -68,7 +68,8 @@ start_docker() {
 	unmark containers
 }
 
-ports_are_free() { [ -z "$(ss -Hlnu "sport = :$1")" ] && ! ss -Hlntup | grep '"dockerd"' | grep -qE ":($2) "; }
+# Since Docker 29.8 a docker-proxy has each port of the routing mesh, and there is no chain DOCKER-INGRESS.
+ports_are_free() { [ -z "$(ss -Hlnu "sport = :$1")" ] && ! ss -Hlntup | grep -E '"(dockerd|docker-proxy)"' | grep -qE ":($2) "; }
 # free_ports VXLAN-PORT PORT|PORT|... Docker keeps 7946 until it restarts if no peer has heard that it leaves.
 free_ports() {
 	patience=2

@@ -25,6 +25,13 @@ configure() {
 	unmark reconfigured
 }
 
+# trust_registries HOST:PORT...
+trust_registries() {
+	for registry; do
+		grep -qsxF "$registry" /etc/mesh/insecure-registries || printf '\n%s\n' "$registry" >>/etc/mesh/insecure-registries
+	done
+}
+
 try_container() {
 	helper_image meshctl
 	said=$(meshctl run --rm --network none "$helper" /sleep 0 2>&1) || fail "meshd cannot run containers: $(echo "$said" | head -n 1)"
@@ -57,7 +64,7 @@ stop_trial() {
 # start_trial ADDRESS
 start_trial() {
 	stop_trial
-	mkdir "$memory/trial"
+	install -d -m 700 "$memory" "$memory/trial"
 	# shellcheck disable=SC2016 # the inner shell expands them
 	setsid flock -o "$memory/trial" unshare --net --mount sh -ec '
 		echo $$ >"$1/pid"

@@ -4,24 +4,37 @@
 # $state/TO/NAME exists for each volume that this adoption may overwrite.
 # shellcheck disable=SC2154 # common.sh has the variables
 
-# The bytes that copies may take. meshd gives a node no tasks if less than 5 % or 5 GB are free.
-room() {
-	dir=$(root_of "$1" 2>/dev/null) || dir=/var/lib/mesh
-	dir=$dir/volumes
+# The directory of an engine. meshd may not run yet, or not be installed.
+home_of() {
+	root_of "$1" 2>/dev/null && return
+	dir=$(sed -n "s/[ 	]#.*//; s/^[ 	]*state[ 	]*=[ 	]*[\"']\\?\([^\"']*[^\"' 	\r]\).*/\1/p" "$conf" 2>/dev/null | tail -n 1)
+	echo "${dir:-/var/lib/mesh}"
+}
+# The directory for its volumes, or the nearest above it that exists.
+place_of() {
+	dir=$(home_of "$1")/volumes
 	while [ ! -d "$dir" ]; do dir=$(dirname "$dir"); done
-	df -Pk "$dir" | awk 'NR == 2 { keep = $2 / 20; if (keep > 5e6) keep = 5e6; printf "%.0f\n", ($4 - keep) * 1024 }'
+	echo "$dir"
+}
+# The bytes that copies may take. meshd gives a node no tasks if less than 5 % or 5 GB are free.
+room() { df -Pk "$(place_of "$1")" | awk 'NR == 2 { keep = $2 / 20; if (keep > 5e6) keep = 5e6; printf "%.0f\n", ($4 - keep) * 1024 }'; }
+# Device also tells the subvolumes of btrfs apart, which have their own snapshots.
+disk_of() {
+	name=$(df --output=source,target "$1/" 2>/dev/null | sed -n '2s/  */ at /p' | json_list)
+	printf '"Device":"%s","Name":%s' "$(stat -c %d "$1/" 2>/dev/null)" "${name:-null}"
 }
 
 # measure TO [NAME PATH]... Changed counts the files that were written in the last ten minutes.
 measure() {
 	copied=$(cat "$state/$1"/*/path 2>/dev/null | xargs -r -d '\n' du -sk 2>/dev/null | awk '{ n += $1 } END { printf "%.0f", n * 1024 }')
-	printf '{"Room":%s,"Volumes":{"":{}' $(($(room "$1") + copied))
+	printf '{"Directory":%s,%s,' "$(home_of "$1" | json_list)" "$(disk_of "$(place_of "$1")")"
+	printf '"Room":%s,"Volumes":{"":{}' $(($(room "$1") + copied))
 	shift
 	while [ $# -gt 0 ]; do
-		printf ',"%s":' "$1"
+		printf ',"%s":{%s,' "$1" "$(disk_of "$2")"
 		find "$2/" -printf '%k %C@ %n %y\n' 2>/dev/null | awk -v since=$(($(date +%s) - 600)) '
 			{ size = $1 * 1024 / ($4 == "d" || !$3 ? 1 : $3); all += size; if ($2 > since) changed += size }
-			END { printf "{\"Bytes\":%.0f,\"Files\":%d,\"Changed\":%.0f}", all, NR, changed }'
+			END { printf "\"Bytes\":%.0f,\"Files\":%d,\"Changed\":%.0f}", all, NR, changed }'
 		shift 2
 	done
 	echo '}}'
@@ -43,21 +56,30 @@ check_unused() {
 }
 path_of() { "$1" volume inspect --format '{{.Mountpoint}}' "$2"; }
 
-# claim TO NAME... What a volume of such a name has already is moved to replaced-volumes.
-claim() {
+is_unclaimed() { [ ! -d "$state/$to/$1" ] && echo "$existing" | grep -qxF "$1"; }
+# check_claim TO NAME... fails if one of these volumes exists, and cannot be replaced.
+check_claim() {
 	to=$1
 	shift
-	check_target "$to"
-	aside=$(root_of "$to")/replaced-volumes/$(date -u +%Y%m%dT%H%M%SZ)
 	existing=$("$to" volume ls -q)
 	for name; do
-		[ ! -d "$state/$to/$name" ] || continue
-		if echo "$existing" | grep -qxF "$name"; then
-			check_unused "$to" "$name"
-			case $("$to" volume inspect --format '{{json .Options}}' "$name") in
-			*'"device"'*) fail "volume $name exists with driver options: $to volume rm $name" ;;
-			esac
-			[ "$to" = docker ] || [ -z "$(meshctl ps -aq --filter "volume=$name")" ] || fail "a container of meshd has a volume $name already"
+		is_unclaimed "$name" || continue
+		check_unused "$to" "$name"
+		case $("$to" volume inspect --format '{{json .Options}}' "$name") in
+		*'"device"'*) fail "volume $name exists with driver options: $to volume rm $name" ;;
+		esac
+		[ "$to" = docker ] || [ -z "$(meshctl ps -aq --filter "volume=$name")" ] || fail "a container of meshd has a volume $name already"
+	done
+}
+
+# claim TO NAME... What a volume of such a name has already is moved to replaced-volumes.
+claim() {
+	check_target "$1"
+	check_claim "$@"
+	shift
+	aside=$(root_of "$to")/replaced-volumes/$(date -u +%Y%m%dT%H%M%SZ)
+	for name; do
+		if is_unclaimed "$name"; then
 			path=$(path_of "$to" "$name")
 			install -d -m 700 "$aside" "$aside/$name"
 			find "${path:?}/" -mindepth 1 -maxdepth 1 -exec mv -t "$aside/$name" {} +

@@ -246,6 +246,194 @@ static void a_task_that_moves_changes_both_plans(void **state)
 	assert_says("Errors", "node d was not in the swarm");
 }
 
+/* The names of the plan's Setup that are carried over, or not. */
+static void assert_setup(bool carried, const char *want)
+{
+	JSON_CLEAN rows = json_array();
+
+	planned("");
+	EACH(row, jo(made, "Setup"))
+		if (jb(row, "Carried") == carried)
+			json_array_append(rows, row);
+	assert_joined(rows, "Name", want);
+}
+
+static void add_line_of(const char *node, const char *list, const char *line)
+{
+	json_array_append_new(jarray(on(node), list), json_string(line));
+}
+
+static void each_setting_is_listed_without_its_value(void **state)
+{
+	CLEAN_BUF struct buf text = { 0 };
+
+	(void)state;
+	add_line_of("a", "Setup.File", "\xef\xbb\xbf{\"labels\": [], \"dns\": [],");
+	add_line_of("a", "Setup.File", "\"new-in-30\": \"hunter2\"}");
+	add_line_of("b", "Setup.File", "{\"dns\": []}");
+	SET(on("c"), "Setup.Arguments", "['-Hfd://','--insecure-registry','10.1.0.0/16','--http-proxy=u:hunter2@p']");
+	SET(on("c"), "Info.RegistryConfig.InsecureRegistryCIDRs", "['127.0.0.0/8','::1/128','10.1.0.0/16']");
+	assert_setup(true, "labels, --insecure-registry");
+	assert_setup(false, "dns, new-in-30, -H, --http-proxy, 10.1.0.0/16");
+	adopt_plan_format(made, &text);
+	assert_non_null(strstr(buf_str(&text), "a, b: daemon.json dns: "));
+	assert_null(strstr(buf_str(&text), "hunter2"));
+
+	add_line_of("b", "Setup.File", ",");
+	planned("");
+	assert_says("Errors", "b: daemon.json is not valid");
+}
+
+static void only_rules_of_the_user_are_listed(void **state)
+{
+	static const char *const listed[] = {
+		"iptables -t filter -A FORWARD -i eth0 -o docker_gwbridge -j DROP",
+		"iptables -t filter -A DOCKER-USER -o docker+ -j DROP",
+		"iptables -t filter -A DOCKER-USER ! -i br-0123456789ab -j DROP",
+		"iptables -t filter -A ufw-user-input -s 172.18.0.0/16 -p tcp -m tcp --dport 5432 -j ACCEPT",
+		"iptables -t nat -A PREROUTING -p tcp -j DNAT --to-destination 172.18.0.3:80",
+		"ip6tables -t filter -A INPUT -s fd00:1::7/128 -j ACCEPT",
+		"nft inet filter forward oifname { \"lo\", \"br-*\" } drop",
+	}, *const others[] = {
+		"iptables -t filter -A DOCKER-USER -d 172.16.0.0/12 -j DROP",
+		"iptables -t filter -A DOCKER-USER -i eth0 -d 172.19.0.1/32 -j DROP",
+		"iptables -t filter -A FORWARD -i docker_gwbridge ! -o docker_gwbridge -j ACCEPT",
+		"iptables -t filter -A FORWARD -o br-0123456789ab -j DOCKER",
+		"iptables -t filter -A DOCKER ! -i docker_gwbridge -o docker_gwbridge -j DROP",
+		"iptables -t filter -A DOCKER-CT -o docker_gwbridge -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT",
+		"iptables -t raw -A PREROUTING -d 172.18.0.2/32 ! -i docker_gwbridge -j DROP",
+		"iptables -t nat -A POSTROUTING -s 172.18.0.0/16 ! -o docker_gwbridge -j MASQUERADE",
+		"nft ip docker-bridges raw-PREROUTING ip daddr 172.18.0.2 iifname != \"docker_gwbridge\" drop",
+		"nft inet firewalld filter_FORWARD_ZONES iifname \"docker_gwbridge\" goto filter_FWD_docker",
+	};
+
+	(void)state;
+	SET(on("a"), "Networks",
+	    "[{'Driver':'bridge','Options':{'com.docker.network.bridge.name':'docker_gwbridge'},"
+	    "'IPAM':{'Config':[{'Subnet':'172.18.0.0/16'},{'Subnet':'fd00:1::/64'}]}},"
+	    "{'Driver':'bridge','Id':'" RANDOM "'}]");
+	for (size_t i = 0; i < ARRAY_SIZE(others); i++)
+		add_line_of("a", "Setup.Rules", others[i]);
+	assert_setup(false, "");
+	for (size_t i = 0; i < ARRAY_SIZE(listed); i++) {
+		jdel(on("a"), "Setup");
+		add_line_of("a", "Setup.Rules", listed[i]);
+		assert_setup(false, listed[i]);
+	}
+}
+
+static void mounts_of_dockers_directories_are_listed(void **state)
+{
+	(void)state;
+	ran("a", 1, "running", "");
+	SET(on("a"), "Info.DockerRootDir", "'/data/docker'");
+	SET(on("a"), "Volumes", "[{'Name':'nfs','Options':{'device':':/export'}}]");
+	SET(on("a"), "Setup",
+	    "{'Root':'/data/docker','Mounts':['8:1 / /','8:2 /sub /data','0:9 / /data/docker/overlay2/x/merged',"
+	    "'0:7 / /data/docker/volumes/nfs/_data','8:3 / /data/docker/volumes/big','8:1 /sub/docker/volumes /other',"
+	    "'8:2 /sub/docker/volumes/web/_data /srv/www']}");
+	SET(db, "Spec." SPEC_MOUNTS,
+	    "[{'Source':'/data/docker/containers'},{'Source':'/data/dockerfiles'},{'Source':'/var/lib/docker/volumes/"
+	    "'}]");
+	assert_setup(false, "/data/docker/containers of service db, /var/lib/docker/volumes/ of service db, "
+	                    "/data/docker/volumes/big, /srv/www");
+	PUSH(db, "Spec." SPEC_MOUNTS, "{'Source':'/var/run/docker.sock'}");
+	assert_setup(true, "/var/lib/docker/volumes/ of service db, /var/run/docker.sock of service db");
+}
+
+static void a_volume_that_leaves_its_disk_is_listed(void **state)
+{
+	(void)state;
+	ran("a", 1, "running", "rows");
+	ran("a", 2, "running", "files");
+	SET(on("a"), "Disk",
+	    "{'Directory':'/var/lib/mesh','Device':'1','Name':'sda','Room':9,'Volumes':"
+	    "{'rows':{'Device':'2','Name':'sdb','Bytes':10},'files':{'Device':'1','Name':'sda'}}}");
+	assert_setup(true, "sda");
+	assert_setup(false, "sdb");
+	assert_says("Errors", "the disk of /var/lib/mesh has room for");
+}
+
+static void only_ports_that_docker_serves_by_ipv6_turn_it_on(void **state)
+{
+	(void)state;
+	PUSH(swarm, "Networks", "{'Name':'ingress','Scope':'swarm','Driver':'overlay','Ingress':true}");
+	SET(on("b"), "Addresses", "['eth0 2001:db8::2']");
+	SET(on("b"), "Containers", "[{'Ports':[{'PublicPort':9000,'Type':'tcp','IP':'::'}]}]");
+	SET(on("b"), "Proxied6", "['9000/tcp']");
+	planned("");
+	assert_false(jb(json_array_get(jo(made, "Networks"), 0), "EnableIPv6"));
+	PUSH(on("b"), "Proxied6", "'80/tcp'");
+	planned("");
+	assert_true(jb(json_array_get(jo(made, "Networks"), 0), "EnableIPv6"));
+
+	SET(db, "Spec.EndpointSpec.Ports", "[{'Protocol':'tcp','PublishedPort':9000}]");
+	planned("");
+	assert_says("Errors", "on b listens");
+}
+
+static void each_port_is_probed_from_elsewhere(void **state)
+{
+	(void)state;
+	ran("a", 1, "running", "");
+	SET(db, "Spec.EndpointSpec.Ports",
+	    "[{'Protocol':'tcp','PublishedPort':80},{'Protocol':'udp','PublishedPort':53},"
+	    "{'Protocol':'tcp','PublishMode':'host','PublishedPort':81},{'Protocol':'tcp','PublishMode':'host'}]");
+	SET(json_array_get(jo(on("a"), "Containers"), 0), "Ports",
+	    "[{'PublicPort':81,'Type':'tcp'},{'PublicPort':81,'Type':'tcp','IP':'::'},{'PublicPort':40000,'Type':'tcp'}"
+	    "]");
+	SET(on("a"), "Networks", "[{'Driver':'bridge','Options':{'com.docker.network.bridge.name':'docker0'}}]");
+	SET(on("a"), "Addresses", "['eth0 10.0.0.1','eth0 2001:db8::1','docker0 172.17.0.1']");
+	SET(on("a"), "Dialed", "['203.0.113.1']");
+	planned("");
+	JSON_CLEAN probes = probes_plan(swarm, made);
+	assert_joined(probes, "From", "a, b, b, , , a, b, b, , ");
+	assert_joined(probes, "Address",
+	              "10.0.0.1, 10.0.0.1, 2001:db8::1, 2001:db8::1, 203.0.113.1, "
+	              "10.0.0.1, 10.0.0.1, 2001:db8::1, 2001:db8::1, 203.0.113.1");
+	assert_int_equal(ji(json_array_get(probes, 9), "Port"), 81);
+	assert_says("Notes", "UDP");
+}
+
+static void ports_that_have_opened_or_closed(void **state)
+{
+	/* What IPv4 and IPv6 answer: o is open, - closed, r reserved. */
+	static const char *const cases[][4] = {
+		{ "b", "oo", "oo", "" },         { "b", "--", "--", "" },        { "b", "-o", "oo", "10.0.0.1" },
+		{ "b", "o-", "oo", "fd00::1" },  { "", "oo", "o-", "fd00::1" },  { "b", "or", "oo", "" },
+		{ "b", "or", "o-", "" },         { "b", "-r", "-o", "fd00::1" }, { "a", "--", "oo", "" },
+		{ "a", "oo", "-o", "10.0.0.1" },
+	};
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+		JSON_CLEAN both = json_object();
+		for (int later = 0; later < 2; later++)
+			for (int six = 0; six < 2; six++) {
+				char answer = cases[i][1 + later][six];
+				PUSH(both, later ? "Now" : "Before",
+				     "{'Port':80,'Machine':'a','From':'%s','Address':'%s','Open':%s,'Reserved':%s}",
+				     cases[i][0], six ? "fd00::1" : "10.0.0.1", answer == '-' ? "false" : "true",
+				     answer == 'r' ? "true" : "false");
+			}
+		JSON_CLEAN changed = probes_changed(jo(both, "Before"), jo(both, "Now"));
+		assert_joined(changed, "Address", cases[i][3]);
+	}
+}
+
+static void what_docker_27_to_29_added_gets_a_note(void **state)
+{
+	(void)state;
+	SET(db, "Spec.TaskTemplate.Resources.SwapBytes", "0");
+	SET(db, "Spec." SPEC_MOUNTS, "[{'Target':'/t','TmpfsOptions':{'Options':[['exec']]}}]");
+	SET(on("a"), "Info.ServerVersion", "'29.0.0'");
+	SET(on("a"), "Networks", "[{'Name':'lan','ConfigOnly':true}]");
+	planned("");
+	assert_says("Notes", "swap");
+	assert_says("Notes", "tmpfs at /t");
+	assert_says("Notes", "lan has no gateway");
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 int main(void)
 {
@@ -259,6 +447,14 @@ int main(void)
 		TEST(refusals),
 		TEST(a_subnet_of_the_machines_is_given_up),
 		TEST(a_task_that_moves_changes_both_plans),
+		TEST(each_setting_is_listed_without_its_value),
+		TEST(only_rules_of_the_user_are_listed),
+		TEST(mounts_of_dockers_directories_are_listed),
+		TEST(a_volume_that_leaves_its_disk_is_listed),
+		TEST(only_ports_that_docker_serves_by_ipv6_turn_it_on),
+		TEST(each_port_is_probed_from_elsewhere),
+		TEST(ports_that_have_opened_or_closed),
+		TEST(what_docker_27_to_29_added_gets_a_note),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
