@@ -68,3 +68,23 @@ bool ip_addr_same_prefix(const struct ip_addr *a, const struct ip_addr *b, unsig
 		return false;
 	return !(bits % 8) || ((a->b[bits / 8] ^ b->b[bits / 8]) & 0xff00 >> bits % 8 & 0xff) == 0;
 }
+
+bool ip_addr_in_subnet(const struct ip_addr *ip, const char *subnet)
+{
+	struct ip_addr base;
+	unsigned bits;
+
+	return !ip_addr_parse(subnet, &base, &bits) &&
+	       ip_addr_same_prefix(ip, &base, bits + (ip_addr_is_v4(&base) ? 96 : 0));
+}
+
+bool ip_addr_is_private(const struct ip_addr *ip)
+{
+	static const char *const ranges[] = { "10.0.0.0/8",     "100.64.0.0/10", "169.254.0.0/16", "172.16.0.0/12",
+		                              "192.168.0.0/16", "fc00::/7",      "fe80::/10" };
+
+	for (size_t i = 0; i < sizeof(ranges) / sizeof(*ranges); i++)
+		if (ip_addr_in_subnet(ip, ranges[i]))
+			return true;
+	return false;
+}

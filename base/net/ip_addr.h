@@ -53,6 +53,10 @@ static inline bool ip_text_is_loopback(const char *text)
 int ip_addr_parse_net6(const char *subnet6, struct ip_addr *net6, unsigned *bits) MESH_MUST_CHECK;
 /* Are the first bits of both the same? */
 bool ip_addr_same_prefix(const struct ip_addr *a, const struct ip_addr *b, unsigned bits);
+/* subnet: "10.0.0.0/8". False also for a text that is none. */
+bool ip_addr_in_subnet(const struct ip_addr *ip, const char *subnet);
+/* Does the Internet not route it? That includes the addresses of carriers' NAT and of links. */
+bool ip_addr_is_private(const struct ip_addr *ip);
 static inline bool ip_addr_is_none(const struct ip_addr *ip)
 {
 	static const struct ip_addr none;

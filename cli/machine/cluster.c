@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "cli/machine/cluster.h"
 
+#include <fnmatch.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -153,15 +154,20 @@ int cluster_through_book(struct cluster *cl, const char *id, struct mesh_err *er
 		tried, last.msg);
 }
 
+bool host_is_lab(const char *host)
+{
+	return !fnmatch("unix:///run/mesh/*/n*.sock", host, FNM_PATHNAME);
+}
+
 /* *out: a node of the book, or NULL. All of them must be of one cluster. */
-static int first_node(const json_t *book, const json_t **out, struct mesh_err *err)
+static int first_node(const json_t *book, bool with_labs, const json_t **out, struct mesh_err *err)
 {
 	const json_t *m;
 	size_t i;
 
 	*out = NULL;
 	json_array_foreach(book, i, m) {
-		if (!*js(m, "Cluster"))
+		if (!*js(m, "Cluster") || (!with_labs && host_is_lab(js(m, "Target"))))
 			continue;
 		if (*out && !streq(js(m, "Cluster"), js(*out, "Cluster"))) {
 			CLEAN_FREE char *one = remote_url(js(*out, "Target")), *other = remote_url(js(m, "Target"));
@@ -180,22 +186,21 @@ bool cluster_is_chosen(const struct cli *c)
 	return !streq(c->host, LOCAL);
 }
 
-int cluster_open(struct cli *c, struct cluster *cl, struct mesh_err *err)
+int cluster_find(struct cli *c, bool with_labs, struct cluster *cl, struct mesh_err *err)
 {
 	struct mesh_err ignored = { 0 };
 	JSON_CLEAN info = NULL;
-	bool chosen = cluster_is_chosen(c);
+	bool asked = with_labs || !host_is_lab(c->host), chosen = asked && cluster_is_chosen(c);
 	const json_t *known;
 	int rc = book_read(&cl->book, err);
 
 	if (rc)
 		return rc;
-	rc = api_get(c, &info, chosen ? err : &ignored, "/info");
-	bool in_swarm =
-		!rc && *js(info, "Swarm.LocalNodeState") && strcmp(js(info, "Swarm.LocalNodeState"), "inactive");
+	rc = asked ? api_get(c, &info, chosen ? err : &ignored, "/info") : 0;
 	if (rc && chosen)
 		return rc;
-	if (in_swarm) {
+	const char *state = rc ? "" : js(info, "Swarm.LocalNodeState");
+	if (*state && !streq(state, "inactive")) {
 		cl->c = c;
 		return cluster_refresh(cl, err);
 	}
@@ -203,16 +208,23 @@ int cluster_open(struct cli *c, struct cluster *cl, struct mesh_err *err)
 		return mesh_fail(err, MESH_E_INVALID,
 		                 "the daemon at %s is in no cluster: begin one there with `meshctl swarm init`",
 		                 c->host);
-	if (first_node(cl->book, &known, err))
+
+	cl->idle_here = asked && !rc;
+	if (first_node(cl->book, with_labs, &known, err))
 		return MESH_E_USAGE;
-	if (known)
-		return cluster_through_book(cl, js(known, "Cluster"), err);
-	if (!rc)
-		return mesh_fail(err, MESH_E_INVALID,
-		                 "this machine runs meshd, but is in no cluster. To make it the first node: meshctl "
-		                 "swarm init. To begin a cluster on another machine: meshctl machine add --init "
-		                 "[user@]host");
-	return 0;
+	return known ? cluster_through_book(cl, js(known, "Cluster"), err) : 0;
+}
+
+int cluster_open(struct cli *c, struct cluster *cl, struct mesh_err *err)
+{
+	int rc = cluster_find(c, true, cl, err);
+
+	if (rc || cl->c || !cl->idle_here)
+		return rc;
+	return mesh_fail(err, MESH_E_INVALID,
+	                 "this machine runs meshd, but is in no cluster. To make it the first node: meshctl "
+	                 "swarm init. To begin a cluster on another machine: meshctl machine add --init "
+	                 "[user@]host");
 }
 
 void cluster_close(struct cluster *cl)

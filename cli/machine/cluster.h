@@ -18,13 +18,18 @@ struct cluster {
 	json_t *nodes; /* sorted: workers first, the leader last */
 	json_t *networks;
 	int64_t ahead, error; /* its clock is ahead of this machine's, in ns */
+	bool idle_here;       /* this machine's daemon answers, and is in no cluster */
 };
-/* May answer without a cluster: then c is NULL. */
+/* May answer without a cluster: then c is NULL. Without with_labs, the daemons and machines of labs do not count. */
+int cluster_find(struct cli *c, bool with_labs, struct cluster *out, struct mesh_err *err) MESH_MUST_CHECK;
+/* The same with labs. It fails if there is no cluster and this machine's daemon could begin one. */
 int cluster_open(struct cli *c, struct cluster *out, struct mesh_err *err) MESH_MUST_CHECK;
 /* Asks this machine's daemon from now on, over the connection of r. It must be a manager. */
 int cluster_through(const struct remote *r, struct cluster *out, struct mesh_err *err) MESH_MUST_CHECK;
 /* Asks the first manager of the cluster with this id that the book has and that answers. */
 int cluster_through_book(struct cluster *cl, const char *id, struct mesh_err *err) MESH_MUST_CHECK;
+/* Is this the socket of a lab's node? host: as -H takes it. */
+bool host_is_lab(const char *host);
 /* Has the user named a daemon, by a flag, a variable or a context? */
 bool cluster_is_chosen(const struct cli *c);
 int cluster_refresh(struct cluster *cl, struct mesh_err *err) MESH_MUST_CHECK;

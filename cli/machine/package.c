@@ -66,6 +66,53 @@ static bool differ(const char *a, const char *b)
 	return *a && *b && !streq(a, b);
 }
 
+/* The release of glibc in a distribution, or "" if it is not known. */
+static const char *libc_of(const char *distribution)
+{
+	static const char *const known[][2] = {
+		{ "debian 11", "2.31" },    { "debian 12", "2.36" },    { "debian 13", "2.41" },
+		{ "ubuntu 20.04", "2.31" }, { "ubuntu 22.04", "2.35" }, { "ubuntu 24.04", "2.39" },
+		{ "ubuntu 25.04", "2.41" }, { "ubuntu 25.10", "2.42" }, { "ubuntu 26.04", "2.43" },
+		{ "fedora 41", "2.40" },    { "fedora 42", "2.41" },    { "fedora 43", "2.42" },
+		{ "almalinux 8", "2.28" },  { "almalinux 9", "2.34" },  { "almalinux 10", "2.39" },
+		{ "rocky 8", "2.28" },      { "rocky 9", "2.34" },      { "rocky 10", "2.39" },
+		{ "centos 9", "2.34" },     { "centos 10", "2.39" },
+	};
+
+	for (size_t i = 0; i < ARRAY_SIZE(known); i++) {
+		size_t n = strlen(known[i][0]);
+		if (starts_with(distribution, known[i][0]) && (!distribution[n] || distribution[n] == '.'))
+			return known[i][1];
+	}
+	return "";
+}
+
+json_t *package_image_facts(const char *distribution, const char *arch)
+{
+	static const char *const without_dpkg[] = { "almalinux", "centos", "fedora", "opensuse", "rhel", "rocky" };
+	const char *deb = streq(arch, "aarch64") ? "arm64" : streq(arch, "x86_64") ? "amd64" : arch;
+
+	for (size_t i = 0; i < ARRAY_SIZE(without_dpkg); i++)
+		if (starts_with(distribution, without_dpkg[i]))
+			deb = "";
+	return json_pack("{s:b,s:s,s:s,s:s,s:s,s:s}", "image", true, "arch", arch, "deb", deb, "distribution",
+	                 distribution, "libc", libc_of(distribution), "os",
+	                 *distribution ? distribution : "these machines");
+}
+
+/*
+ * A Debian package names the libraries of the release that built it. On a machine that exists apt decides, and an archive
+ * can follow. An image must be of that release, which a derivative such as Mint shows by its glibc.
+ */
+static bool is_for_another_image(const json_t *built_for, const json_t *facts)
+{
+	const char *built_on = js(built_for, "distribution");
+
+	if (!jb(facts, "image") || !differ(built_on, js(facts, "distribution")))
+		return false;
+	return *libc_of(built_on) || !streq(js(built_for, "libc"), js(facts, "libc"));
+}
+
 int package_fits(const char *name, const json_t *built_for, const json_t *facts, struct mesh_err *err)
 {
 	const char *base = strrchr(name, '/') ? strrchr(name, '/') + 1 : name;
@@ -79,6 +126,9 @@ int package_fits(const char *name, const json_t *built_for, const json_t *facts,
 	if (deb && differ(debian_release(built_for), debian_release(facts)))
 		return mesh_fail(err, MESH_E_INVALID, "%s is for Debian %s and does not install on %s", base,
 		                 debian_release(built_for), debian_release(facts));
+	if (deb && is_for_another_image(built_for, facts))
+		return mesh_fail(err, MESH_E_INVALID, "%s needs the libraries of %s", base,
+		                 js(built_for, "distribution"));
 	if (!deb && *js(facts, "libc") && strverscmp(js(built_for, "libc"), js(facts, "libc")) > 0)
 		return mesh_fail(err, MESH_E_INVALID, "%s needs glibc %s, not %s", base, js(built_for, "libc"),
 		                 js(facts, "libc"));
@@ -222,6 +272,9 @@ static char *how_to_make(const json_t *facts)
 	if (streq(release, "12") || streq(release, "13"))
 		return xasprintf("make one with `make deb DEBIAN=%s ARCH=%s` and name it with --package", release,
 		                 arch);
+	if (*js(facts, "libc") && strverscmp(js(facts, "libc"), libc_of("debian 12")) < 0)
+		return xstrdup(
+			"its glibc is older than Debian 12's: choose a later system, or build meshd on this one");
 	return xasprintf("make an archive with `make tarball DEBIAN=12 ARCH=%s` and name it with --package", arch);
 }
 

@@ -18,6 +18,8 @@ struct packages {
 int packages_check(struct packages *p, const char **release, struct mesh_err *err) MESH_MUST_CHECK;
 /* Does a file that was built for this run on a machine with these facts? What is not known fits. Pure. */
 int package_fits(const char *name, const json_t *built_for, const json_t *facts, struct mesh_err *err) MESH_MUST_CHECK;
+/* The facts of machines that do not exist yet. distribution: "debian 12", or "". Pure; a new reference. */
+json_t *package_image_facts(const char *distribution, const char *arch);
 /* The name that suits a machine with these facts: a .deb for Debian, else an archive. NULL: none. Pure. */
 const char *package_pick(const struct str_list *names, const json_t *facts);
 /* The archive for this machine, which brings its own libraries. NULL: none. */

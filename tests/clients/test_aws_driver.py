@@ -79,7 +79,7 @@ def test_options_and_credentials(cloud: EC2) -> None:
     (cloud.home / ".aws/config").write_text(f"[default]\nregion = {REGION}\noutput = table\n")
     options = {"type": "t4g.small", "image": "debian-12"}
     assert cloud.call("list", options, Describe=True) == {
-        "Distribution": "debian 12",
+        "Distribution": "debian 12", "PrivateRanges": [],
         "Machines": [], "Size": {"CPUs": 2, "MemoryBytes": 2 << 30, "Architecture": "aarch64"}, "Options": {**options, "region": REGION}}
     cloud.env["AWS_SESSION_TOKEN"] = SECRET + "\r"  # aws quotes the header that it cannot send
     assert "***" in cloud.create("a", rc=REFUSED)
@@ -95,6 +95,8 @@ def test_a_subnet_of_another_vpc(cloud: EC2) -> None:
     cloud.ask("CreateInstanceProfile", "iam", InstanceProfileName="managers")
     made = cloud.create("a", {"subnet": subnet, "security-group": mine, "instance-profile": "managers", "type": "t4g.small", "image": "debian-12", "user": "me"})
     [instance] = cloud.instances()
+    assert "PrivateRanges" not in cloud.call("list", {"subnet": subnet}, Describe=True)
+    assert "172.31.0.0/20" in cloud.call("list", Describe=True)["PrivateRanges"]
     assert made["Address"] == made["PrivateAddress"] and made["Address"].startswith("10.9.1.") and made["User"] == "me"
     assert instance.findtext("iamInstanceProfile/arn", "").endswith("/managers") and instance.findtext("imageId") == "ami-00000003"
     assert {g.text for g in instance.findall("groupSet/item/groupId")} == {g.findtext("groupId") for g in cloud.groups() if g.findtext("vpcId") == vpc}

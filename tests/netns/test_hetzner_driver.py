@@ -83,7 +83,7 @@ def test_credentials(cloud: Hetzner) -> None:
 def test_types_images_and_locations(cloud: Hetzner) -> None:
     options = {"type": "cax11", "image": "debian-13"}
     assert cloud.call("list", options, Describe=True) == {
-        "Distribution": "debian 13",
+        "Distribution": "debian 13", "PrivateRanges": [],
         "Machines": [], "Size": {"CPUs": 2, "MemoryBytes": 4 << 30, "Architecture": "aarch64"}, "Options": {**options, "location": "nbg1"}}
     for option, value, text in [("type", "cx11", "no server type"), ("location", "ash", "ash has no server type cx23"), ("location", "moon", "no location"),
                                 ("image", "debian-3", "no image"), ("network", "mine", "not found")]:
@@ -134,6 +134,16 @@ def test_an_error_after_the_request_is_no_refusal(cloud: Hetzner) -> None:
     assert [m["Name"] for m in cloud.call("list")["Machines"]] == ["a", "b"]
 
 
+def test_a_repeat_finishes_the_actions_that_failed(cloud: Hetzner) -> None:
+    cloud.next_actions_fail = True
+    assert "action_failed" in cloud.create("a", rc=UNKNOWN)
+    [server] = cloud.servers
+    server["created"] = "2020-01-01T00:00:00+00:00"
+    cloud.operations.clear()
+    assert cloud.create("a")["PrivateAddress"] == "172.16.0.2"
+    assert [o.split("/")[-1] for o in cloud.operations if o.startswith("POST")] == ["apply_to_resources", "attach_to_network", "poweron"]
+
+
 @long
 def test_states(cloud: Hetzner) -> None:
     made = cloud.create("a")
@@ -141,9 +151,9 @@ def test_states(cloud: Hetzner) -> None:
     attached = server["private_net"]
     server.update(status="off", private_net=[])
     cloud.after_list = [lambda: None, lambda: server.update(status="running"), lambda: server.update(private_net=attached)]
-    assert cloud.create("a") == made
+    assert cloud.create("a", ID=made["ID"]) == made
     server.update(status="off", created="2020-01-01T00:00:00+00:00")
-    assert "is stopped" in cloud.create("a", rc=UNKNOWN)
+    assert "is stopped" in cloud.create("a", rc=UNKNOWN, ID=made["ID"])
     server.update(status="deleting")
     cloud.after_list = [lambda: cloud.drop(server)]
     assert cloud.create("a", Token="2" * 32)["ID"] != made["ID"]

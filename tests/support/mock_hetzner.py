@@ -38,6 +38,7 @@ class Hetzner(Cloud):
         self.servers = self.all["servers"]
         self.lag = 0  # so many lists of servers are empty
         self.action_error = ""
+        self.next_actions_fail = False  # a new server stays off, without firewall and network
         self.after_list: list[Callable[[], object]] = []  # one is called after each page of servers
         for name, zone in ("nbg1", "eu-central"), ("ash", "us-east"):
             self.add("locations", name=name, network_zone=zone)
@@ -113,6 +114,15 @@ class Hetzner(Cloud):
         elif request.method == "DELETE":
             require(all({"firewall": found["id"]} not in s.get("request", {}).get("firewalls", []) for s in self.servers), "resource_in_use")
             self.all[kind].remove(found)
+        elif request.path.endswith("/attach_to_network"):
+            require(not found["private_net"], "server_already_attached")
+            self.attach(found, self.get("networks", json.loads(request.body)["network"]))
+        elif request.path.endswith("/poweron"):
+            found["status"] = "running"
+        elif request.path.endswith("/apply_to_resources"):
+            for resource in json.loads(request.body)["apply_to"]:
+                self.get("servers", resource["server"]["id"])["public_net"]["firewalls"].append({"id": found["id"], "status": "applied"})
+            return {"actions": [self.action()]}
         elif request.path.endswith("/add_subnet"):
             require(not found["subnets"])
             found["subnets"].append(json.loads(request.body))
@@ -130,7 +140,8 @@ class Hetzner(Cloud):
         require(all(o["name"] != body["name"] for o in self.all[kind]), "uniqueness_error")
         require(all(re.fullmatch(r"([a-zA-Z0-9]([\w.-]{0,61}[a-zA-Z0-9])?)?", text) for pair in body["labels"].items() for text in pair))
         if kind == "servers":
-            return {"server": self.new_server(body), "action": self.action(self.action_error), "next_actions": [], "root_password": None}
+            return {"server": self.new_server(body), "action": self.action(self.action_error), "root_password": None,
+                    "next_actions": [self.action("action_failed")] if self.next_actions_fail else []}
         if kind == "ssh_keys":
             require(all(o["public_key"].split()[1] != body["public_key"].split()[1] for o in self.all[kind]), "uniqueness_error")
         elif kind == "networks":
@@ -145,14 +156,20 @@ class Hetzner(Cloud):
         require(self.get("images", body["image"])["architecture"] == size["architecture"])
         require([s for s in network["subnets"] if s["network_zone"] == self.get("locations", body["location"])["network_zone"]], "no_subnet_available")
         host = next(k for k in itertools.count(2) if all(s.get("host") != k for s in self.servers))  # addresses are used again
-        server = self.add("servers", name=body["name"], labels=body["labels"], status="running", server_type=size, request=body, host=host,
-                          public_net={"ipv4": {"ip": f"203.0.113.{host}"}, "ipv6": {"ip": f"2001:db8:{host}::/64"}},
-                          private_net=[{"network": network["id"], "ip": str(ip_network(network["ip_range"])[host])}])
-        network["servers"].append(server["id"])
+        server = self.add("servers", name=body["name"], labels=body["labels"], status="off", server_type=size, request=body, host=host, private_net=[],
+                          public_net={"ipv4": {"ip": f"203.0.113.{host}"}, "ipv6": {"ip": f"2001:db8:{host}::/64"}, "firewalls": []})
         for family in "ipv4", "ipv6":
             self.add("primary_ips", type=family, assignee_id=server["id"], auto_delete=not body["public_net"].get(family))
-        self.boot(server, keys)
+        if not self.next_actions_fail:
+            server["public_net"]["firewalls"] = [{"id": f["firewall"], "status": "applied"} for f in body["firewalls"]]
+            self.attach(server, network)
+            server["status"] = "running"
+            self.boot(server, keys)
         return server
+
+    def attach(self, server: Object, network: Object) -> None:
+        server["private_net"] = [{"network": network["id"], "ip": str(ip_network(network["ip_range"])[server["host"]])}]
+        network["servers"].append(server["id"])
 
     def drop(self, server: Object) -> None:
         self.halt(server)

@@ -5,20 +5,6 @@
 
 /* ---- what is probed ---- */
 
-static bool is_public(const struct ip_addr *ip)
-{
-	static const char *const others[] = { "10.0.0.0/8",    "100.64.0.0/10",  "169.254.0.0/16",
-		                              "172.16.0.0/12", "192.168.0.0/16", "fc00::/7" };
-	struct ip_addr range;
-	unsigned bits;
-
-	for (size_t i = 0; i < ARRAY_SIZE(others); i++)
-		if (!ip_addr_parse(others[i], &range, &bits) &&
-		    ip_addr_same_prefix(ip, &range, bits + (ip_addr_is_v4(&range) ? 96 : 0)))
-			return false;
-	return true;
-}
-
 static bool is_link_of_containers(const json_t *machine, const char *link)
 {
 	EACH(n, jo(machine, "Networks")) {
@@ -37,7 +23,7 @@ static json_t *addresses_of(const json_t *machine, bool only_public)
 
 	EACH(line, jo(machine, "Addresses"))
 		if (sscanf(js(line, ""), "%31s %45s", link, text) == 2 && !ip_addr_parse(text, &ip, NULL) &&
-		    !is_link_of_containers(machine, link) && (!only_public || is_public(&ip)))
+		    !is_link_of_containers(machine, link) && (!only_public || !ip_addr_is_private(&ip)))
 			jadd_once(all, ip_addr_format(&ip, text));
 	return all;
 }

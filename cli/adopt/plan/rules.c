@@ -48,7 +48,7 @@ static bool names_address_of(const char *word, const json_t *network)
 		return false;
 	EACH(config, jo(network, "IPAM.Config"))
 		if (!ip_addr_parse(js(config, "Subnet"), &subnet, &bits) && named_bits >= bits &&
-		    ip_addr_same_prefix(&named, &subnet, bits + (ip_addr_is_v4(&subnet) ? 96 : 0)))
+		    ip_addr_in_subnet(&named, js(config, "Subnet")))
 			return true;
 	return false;
 }

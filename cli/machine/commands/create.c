@@ -37,7 +37,8 @@ static int request(struct machine *m, json_t **made, struct mesh_err *err)
 	int rc = book_put(m->record, err);
 	if (!rc && !jb(cr->description, "Installed"))
 		rc = record_public_key(m->record, &key, err);
-	const struct driver_request r = { m->name, js(m->record, "Token"), .public_key = buf_str(&key) };
+	const struct driver_request r = { m->name, js(m->record, "Token"), .public_key = buf_str(&key),
+		                          .id = js(m->record, "ID") };
 	rc = rc ? DRIVER_REFUSED : driver_create(&d, &r, made, err);
 	buf_fini(&key);
 	if (!rc && !streq(js(*made, "Token"), r.token))

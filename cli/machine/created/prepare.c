@@ -5,6 +5,7 @@
 #include "cli/core/api.h"
 #include "cli/machine/created/inventory.h"
 #include "cli/machine/driver/enroll.h"
+#include "cli/machine/driver/reach.h"
 
 int creation_check_arguments(struct cli *c, struct creation *cr, struct mesh_err *err)
 {
@@ -37,13 +38,13 @@ int creation_check_arguments(struct cli *c, struct creation *cr, struct mesh_err
 
 /* ---- which cluster ------------------------------------------------------------------------------- */
 
-static const char *first_unjoined_tag(const json_t *book)
+static const char *first_unjoined_tag(const json_t *book, const char *driver)
 {
 	const json_t *e;
 	size_t i;
 
 	json_array_foreach(book, i, e)
-		if (jo(e, "RequestedAt") && !*js(e, "Cluster"))
+		if (jo(e, "RequestedAt") && !*js(e, "Cluster") && streq(js(e, "Driver"), "lab") == streq(driver, "lab"))
 			return js(e, "Tag");
 	return "";
 }
@@ -54,14 +55,31 @@ static const char *unfinished_tag(const struct cli *c, const json_t *book)
 	for (int i = 0; i < c->nargs; i++)
 		if (record_find(book, "Name", c->args[i]))
 			return js(record_find(book, "Name", c->args[i]), "Tag");
-	return flag_bool(c, "init") ? "" : first_unjoined_tag(book);
+	return flag_bool(c, "init") ? "" : first_unjoined_tag(book, flag_str(c, "driver"));
+}
+
+static bool is_for_lab(const struct cli *c, const struct creation *cr)
+{
+	return streq(flag_str(c, "driver"), "lab") || jo(cr->options, "lab");
+}
+
+/* No other machine reaches a lab. So a lab that the environment still names is passed over, and one that -H names is an error. */
+static int find_cluster(struct cli *c, struct creation *cr, struct mesh_err *err)
+{
+	if (is_for_lab(c, cr) || !host_is_lab(c->host))
+		return cluster_find(c, is_for_lab(c, cr), &cr->cl, err);
+	if (!streq(c->host, getenv("MESH_HOST")) && !streq(c->host, getenv("DOCKER_HOST")))
+		return mesh_fail(err, MESH_E_INVALID, "%s is a lab, which only machines of the driver lab reach",
+		                 c->host);
+	fprintf(stderr, "The machines do not join the lab at %s, because they could not reach it.\n", c->host);
+	return cluster_find(c, false, &cr->cl, err);
 }
 
 static int choose_cluster(struct cli *c, struct creation *cr, struct mesh_err *err)
 {
 	char fresh[MESH_ID_LEN + 1];
 	struct mesh_rng rng;
-	int rc = flag_bool(c, "init") ? book_read(&cr->cl.book, err) : cluster_open(c, &cr->cl, err);
+	int rc = flag_bool(c, "init") ? book_read(&cr->cl.book, err) : find_cluster(c, cr, err);
 
 	if (rc) {
 		struct mesh_err why = *err;
@@ -134,7 +152,10 @@ static int check_resumed(const struct creation *cr, const json_t *record, const 
 
 	json_object_update(wanted, cr->options);
 	if (!streq(d.tag, cr->tag))
-		return mesh_fail(err, MESH_E_CONFLICT, "a machine of another cluster has this name (tag %s)", d.tag);
+		return mesh_fail(
+			err, MESH_E_CONFLICT,
+			"a machine of another cluster has this name (tag %s): choose another, or remove that one",
+			d.tag);
 	if (jb(record, "Removing") || !jo(record, "RequestedAt"))
 		return mesh_fail(err, MESH_E_CONFLICT,
 		                 "its removal or that of its cluster has begun: finish that with `meshctl machine rm`");
@@ -184,6 +205,28 @@ static int check_may_join(struct cluster *cl, struct mesh_err *err)
 	return mesh_fail(err, MESH_E_FORBIDDEN, "this user may not read the cluster's join tokens");
 }
 
+/* Machines that exist already are finished, or fail at the check that they make themselves. */
+static int check_reach(const struct cli *c, const struct creation *cr, struct mesh_err *err)
+{
+	struct mesh_err why;
+	bool orders = false;
+
+	VEC_EACH(&cr->fleet.all, const struct machine, m)
+		orders |= !*js(m->record, "ID");
+	switch (orders ? reach_judge(cr->description, cr->cl.info, cr->cl.nodes, &why) : REACH_YES) {
+	case REACH_NO:
+		return mesh_fail(err, MESH_E_INVALID,
+		                 "%s.\nNothing was created. Put them into the managers' network with --driver-opt "
+		                 "(docs/operations/clouds.md), or begin a new cluster with --init.",
+		                 why.msg);
+	case REACH_UNKNOWN:
+		fprintf(stderr, "WARNING: driver %s: %s\n", flag_str(c, "driver"), why.msg);
+		return 0;
+	default:
+		return 0;
+	}
+}
+
 int creation_prepare(struct cli *c, struct creation *cr, struct mesh_err *err)
 {
 	int rc = choose_cluster(c, cr, err);
@@ -199,6 +242,7 @@ int creation_prepare(struct cli *c, struct creation *cr, struct mesh_err *err)
 	for (int i = 0; !rc && i < c->nargs; i++)
 		rc = add_machine(c, cr, i, err);
 	if (!rc)
-		rc = cr->cl.c ? check_may_join(&cr->cl, err) : put_founder_first(cr, known, err);
+		rc = cr->cl.c ? check_may_join(&cr->cl, err) ?: check_reach(c, cr, err)
+		              : put_founder_first(cr, known, err);
 	return rc ? rc : enroll_possible(cr->description, &cr->fleet.packages, err);
 }

@@ -161,6 +161,9 @@ int driver_create(const struct driver *d, const struct driver_request *r, json_t
 	JSON_CLEAN request = json_pack("{s:s,s:s,s:s,s:s}", "Name", r->name, "Pool", r->pool ?: "", "Token", r->token,
 	                               "PublicKey", r->public_key ?: "");
 	struct buf text = { 0 };
+
+	if (r->id && *r->id)
+		jset(request, "ID", json_string(r->id));
 	int rc = call(d, "create", request, &text, err);
 
 	return finish(d, rc ? rc : answer_parse_machine(&text, d->tag, machine, err), &text, err);

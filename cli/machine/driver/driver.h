@@ -26,6 +26,7 @@ struct driver {
 struct driver_request {
 	const char *name, *token;
 	const char *pool, *public_key; /* may be NULL */
+	const char *id;                /* from an earlier answer; NULL or "": there was none */
 };
 
 /* *machine has another Token if one with this name existed before. */

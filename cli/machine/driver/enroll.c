@@ -129,11 +129,7 @@ int enroll_possible(const json_t *description, struct packages *p, struct mesh_e
 	buf_fini(&said);
 	if (rc < 0)
 		return mesh_wrap(err, rc, "OpenSSH's client is needed");
-	JSON_CLEAN facts = json_pack("{s:s,s:s,s:s,s:s}", "arch", arch, "deb",
-	                             streq(arch, "aarch64")  ? "arm64"
-	                             : streq(arch, "x86_64") ? "amd64"
-	                                                     : arch,
-	                             "distribution", system, "os", *system ? system : "these machines");
+	JSON_CLEAN facts = package_image_facts(system, arch);
 	return package_find(p, facts, &package, err);
 }
 

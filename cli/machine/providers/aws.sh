@@ -51,7 +51,7 @@ read_image() {
 	[ "$image" ] || fail "$region has no image $opt_image for $arch: name one with the option image=ami-..."
 }
 
-# Sets $vpc, and $public to whether machines get a public address.
+# Sets $vpc, $subnets to their ranges, and $public to whether machines get a public address.
 read_network() {
 	if [ "$opt_subnet" ]; then
 		ec2 describe-subnets --subnet-ids "$opt_subnet"
@@ -59,6 +59,7 @@ read_network() {
 		ec2 describe-subnets --filters Name=default-for-az,Values=true
 	fi
 	vpc=$(query "$answer" '.Subnets[0].VpcId // empty')
+	subnets=$(query "$answer" '[.Subnets[].CidrBlock]')
 	public=$(query "$answer" '.Subnets | all(.MapPublicIpOnLaunch)')
 	[ "$vpc" ] || fail "$region has no default VPC: name a subnet with the option subnet=subnet-..."
 }
@@ -127,6 +128,7 @@ launch() {
 check_running() {
 	read_machines
 	find_machine
+	check_not_stopped
 	case $state in
 	running) ready=$(query "$machine" --argjson public "$public" 'select(.Address != .PrivateAddress or ($public | not)) | .Address') ;;
 	removing | gone) refuse "the instance of $name was terminated: $(query "$machine" '.Reason // "EC2 gives no reason"')" ;;
@@ -143,6 +145,17 @@ create() {
 	query "$machine" 'del(.Reason)'
 }
 
+# Without a second group only the cluster's machines may send to a new one. A subnet of the user's may have any routes.
+private_ranges() {
+	if [ -z "$opt_security_group" ] && [ "$(query "$machines" 'all(.State == "gone")')" = true ]; then
+		echo '[]'
+	elif [ "$opt_subnet" ]; then
+		echo null
+	else
+		echo "$subnets"
+	fi
+}
+
 list() {
 	description='{}'
 	if [ "$describe" = true ]; then
@@ -150,9 +163,9 @@ list() {
 		read_size
 		read_image
 		read_network
-		description=$(describe_offer "$size" "$opt_image" region "$region")
 	fi
 	read_machines
+	[ "$describe" != true ] || description=$(describe_offer "$size" "$(query "$image" '.Name // ""')" "$(private_ranges)" region "$region")
 	query "$machines" --argjson description "$description" '{Machines: map(select(.State != "gone") | del(.Reason))} + $description'
 }
 

@@ -74,11 +74,12 @@ read_offer() {
 	arch=$(query "$found" .architecture)
 }
 
-# Sets $image to an ID. Images of both architectures have one name, and hcloud 1.30 would take the first.
+# Sets $image to an ID, and $system. Images of both architectures have one name, and hcloud 1.30 would take the first.
 read_image() {
 	hetzner image list -o json
 	for image in $(query "$answer" --arg image "$opt_image" '.[]? | select(.name == $image or (.id | tostring) == $image) | .id'); do
 		look_up image "$image"
+		system=$(query "$found" '"\(.os_flavor)-\(.os_version) \(.name)"')
 		[ "$(query "$found" .architecture)" != "$arch" ] || return 0
 	done
 	fail "there is no image $opt_image for $arch: give the option image, with one of 'hcloud image list'"
@@ -159,7 +160,7 @@ launch() {
 	say "creating a $opt_type in $opt_location from $opt_image"
 	outcome=$UNKNOWN
 	attempt hcloud server create --name "$name" --type "$opt_type" --location "$opt_location" --image "$image" --allow-deprecated-image \
-		--ssh-key "$key_id" --network "${opt_network:-$shared}" --firewall "$shared" --label "$labels,mesh.key=$key_id" && return
+		--ssh-key "$key_id" --network "${opt_network:-$shared}" --firewall "$shared" --label "$labels,mesh.key=$key_id" && finished=yes && return
 	if error_is uniqueness_error; then
 		look_up_own server "$name"
 		return
@@ -175,25 +176,63 @@ launch() {
 	fail "$refusal"
 }
 
+# Hetzner applies the firewall, attaches the network and starts a server in actions after its creation, and each may fail.
+# Actions that are still under way lock the server, so these requests wait for them.
+finish_server() {
+	look_up_own server "$name"
+	server=$found
+	[ "$server" ] || return 0
+	# What has changed since a request was answered with this ID is the user's doing, and stays.
+	if [ "$(query "$server" '.labels["mesh.token"]')" != "$token" ] || [ "$(query "$server" .id)" = "$id" ]; then
+		ready=yes
+		return
+	fi
+	case $(query "$server" .status) in running | off) ;; *) return 0 ;; esac
+
+	if [ "$(query "$server" '.public_net.firewalls | length')" = 0 ]; then
+		say "applying the firewall $shared"
+		attempt hcloud firewall apply-to-resource "$shared" --type server --server "$name" || error_is already_applied || fail "$error"
+	fi
+	if [ "$(query "$server" '.private_net | length')" = 0 ]; then
+		say "attaching the network ${opt_network:-$shared}"
+		attempt hcloud server attach-to-network --network "${opt_network:-$shared}" "$name" || error_is already_attached || fail "$error"
+	fi
+	if [ "$(query "$server" .status)" = off ]; then
+		say "starting the server"
+		hetzner server poweron "$name"
+	fi
+	ready=yes
+}
+
 check_running() {
 	read_machines
 	find_machine
+	check_not_stopped
 	ready=$(query "$machine" 'select(.State == "running" and .Address != "") | .PrivateAddress')
 }
 
 create() {
+	finished=
 	await "an earlier server $name to be deleted" check_name_free
 	find_machine
 	[ "$machine" ] || launch
+	[ "$finished" ] || await "the server to be created" finish_server
 	await "the server to run in the private network" check_running
 	printf '%s\n' "$machine"
+}
+
+# Sets $ranges. A network that does not exist yet has no manager.
+read_ranges() {
+	look_up network "${opt_network:-$shared}"
+	ranges=$(query "${found:-null}" '[.ip_range // empty, .routes[]?.destination]')
 }
 
 list() {
 	description='{}'
 	if [ "$describe" = true ]; then
 		check_options
-		description=$(describe_offer "$size" "$opt_image" location "$opt_location")
+		read_ranges
+		description=$(describe_offer "$size" "$system" "$ranges" location "$opt_location")
 	fi
 	read_machines
 	query "$machines" --argjson description "$description" '{Machines: .} + $description'

@@ -108,8 +108,8 @@ find_machine() {
 		map(select(.Token == $token)) + map(select(.Name == $name and .State != "removing" and .State != "gone")) | .[0] // empty')
 	state=$(query "$machine" .State)
 	[ -z "$machine" ] || outcome=$UNKNOWN
-	[ "$state" != stopped ] || fail "the machine $name exists and is stopped: start it at the provider, or remove it"
 }
+check_not_stopped() { [ "$state" != stopped ] || fail "the machine $name exists and is stopped: start it at the provider, or remove it"; }
 
 # public_rules NEW prints what is open to the Internet, as [{protocol, low, high, source}].
 # The defaults apply only if the firewall is new, so a later machine never opens what the first one kept closed.
@@ -130,10 +130,13 @@ check_ports() {
 	[ -z "$problem" ] || fail "invalid option ports: $problem"
 }
 
-# describe_offer SIZE IMAGE OPTION VALUE prints the answer to "Describe". The option says where the machines are.
+# describe_offer SIZE SYSTEM RANGES OPTION VALUE prints the answer to "Describe". SYSTEM is a name such as debian-12, and RANGES
+# may be null. The option says where the machines are.
 describe_offer() {
-	query "$options" --argjson size "$1" --arg image "$2" --arg option "$3" --arg value "$4" '{Size: $size, Options: (. + {($option): $value})} +
-		if $image | test("^(debian|ubuntu)-[0-9.]+$") then {Distribution: ($image | sub("-"; " "))} else {} end'
+	query "$options" --argjson size "$1" --arg system "$2" --argjson ranges "$3" --arg option "$4" --arg value "$5" '
+		{Size: $size, Options: (. + {($option): $value}), PrivateRanges: $ranges,
+		 Distribution: ([$system | capture("(?<id>debian|ubuntu|fedora|centos|rocky|alma|opensuse)(-[a-z]+)?-(?<release>[0-9]{1,2}(\\.[0-9]+)?)\\b") |
+			"\(.id | sub("alma"; "almalinux")) \(.release)"][0])} | with_entries(select(.value))'
 }
 
 remove() {

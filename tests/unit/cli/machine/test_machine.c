@@ -3,6 +3,7 @@
 #include "tests/support/test.h"
 #include "cli/core/api.c"
 #include "cli/core/http.c"
+#include "cli/machine/driver/reach.c"
 #include "cli/machine/facts.c"
 #include "cli/machine/package.c"
 #include "cli/machine/remote.c"
@@ -239,6 +240,62 @@ static void packages_for_other_machines(void **state)
 	}
 }
 
+static void packages_for_images(void **state)
+{
+	static const char *const rows[][5] = {
+		{ "m.deb", "debian 12", "2.36", "debian 12", "" },
+		{ "m.deb", "debian 12", "2.36", "", "" },
+		{ "m.deb", "linuxmint 22", "2.39", "ubuntu 24.04", "" },
+		{ "m.deb", "debian 12", "2.36", "ubuntu 24.04", "m.deb needs the libraries of debian 12" },
+		{ "m.deb", "ubuntu 25.04", "2.41", "debian 13", "m.deb needs the libraries of ubuntu 25.04" },
+		{ "m.deb", "linuxmint 22", "2.39", "debian 13", "m.deb needs the libraries of linuxmint 22" },
+		{ "m.deb", "debian 12", "2.36", "fedora 44", "m.deb needs dpkg" },
+		{ "m.tar.gz", "debian 12", "2.36", "ubuntu 24.04", "" },
+		{ "m.tar.gz", "fedora 43", "2.42", "debian 13", "m.tar.gz needs glibc 2.42, not 2.41" },
+		{ "m.tar.gz", "debian 12", "2.36", "rocky 9.4", "m.tar.gz needs glibc 2.36, not 2.34" },
+	};
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+		struct mesh_err err = { 0 };
+		JSON_CLEAN built = json_pack("{s:s,s:s}", "distribution", rows[i][1], "libc", rows[i][2]);
+		JSON_CLEAN image = package_image_facts(rows[i][3], "x86_64");
+		assert_int_equal(package_fits(rows[i][0], built, image, &err), *rows[i][4] ? MESH_E_INVALID : 0);
+		assert_string_equal(err.msg, rows[i][4]);
+	}
+}
+
+static void reaching_the_managers(void **state)
+{
+	static const struct {
+		const char *description, *manager;
+		enum reach is;
+	} rows[] = {
+		{ "{\"PrivateRanges\":[]}", "192.168.1.5:2377", REACH_NO },
+		{ "{\"PrivateRanges\":[\"172.16.0.0/16\"]}", "[fd00::1]:2377", REACH_NO },
+		{ "{\"PrivateRanges\":[\"172.16.0.0/16\"]}", "172.16.0.2:2377", REACH_YES },
+		{ "{\"PrivateRanges\":[]}", "[2001:db8::1]:2377", REACH_YES },
+		{ "{\"PrivateRanges\":[],\"Machines\":[{\"ID\":\"7\"}]}", "10.0.0.1:2377", REACH_YES },
+		{ "{\"PrivateRanges\":[],\"Machines\":[{\"ID\":\"8\"}]}", "10.0.0.1:2377", REACH_NO },
+		{ "{\"PrivateRanges\":[]}", "manager.example:2377", REACH_UNKNOWN },
+		{ "{}", "10.0.0.1:2377", REACH_UNKNOWN },
+		{ "{}", "127.0.0.1:2377", REACH_NO },
+		{ "{\"Installed\":true}", "10.0.0.1:2377", REACH_YES },
+	};
+	JSON_CLEAN nodes = json_pack("[{s:{s:{s:s}},s:{s:s}}]", "Spec", "Labels", LABEL_MACHINE_ID, "7", "Status",
+	                             "State", "ready");
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+		struct mesh_err why = { 0 };
+		JSON_CLEAN description = json_loads(rows[i].description, 0, NULL);
+		JSON_CLEAN info = json_pack("{s:{s:[{s:s},{s:s}]}}", "Swarm", "RemoteManagers", "Addr", rows[i].manager,
+		                            "Addr", "203.0.113.1:2377");
+		assert_int_equal(reach_judge(description, info, nodes, &why), rows[i].is);
+		assert_int_equal(!strstr(why.msg, rows[i].manager), rows[i].is == REACH_YES);
+	}
+}
+
 static void drivers(void **state)
 {
 	static const char *const rows[][2] = {
@@ -261,10 +318,16 @@ static void drivers(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(answers),   cmocka_unit_test(findings),
-		cmocka_unit_test(addresses), cmocka_unit_test(drivers),
-		cmocka_unit_test(targets),   cmocka_unit_test(settings),
-		cmocka_unit_test(packages),  cmocka_unit_test(packages_for_other_machines),
+		cmocka_unit_test(answers),
+		cmocka_unit_test(findings),
+		cmocka_unit_test(addresses),
+		cmocka_unit_test(drivers),
+		cmocka_unit_test(targets),
+		cmocka_unit_test(settings),
+		cmocka_unit_test(packages),
+		cmocka_unit_test(packages_for_other_machines),
+		cmocka_unit_test(packages_for_images),
+		cmocka_unit_test(reaching_the_managers),
 	};
 	return cmocka_run_group_tests_name("cli_machine", tests, NULL, NULL);
 }
