@@ -165,7 +165,7 @@ static int take(struct host *h, struct mesh_err *err)
 {
 	JSON_CLEAN marks = json_incref(jo(h->look, "Marks"));
 	bool in_swarm = host_in_swarm(h);
-	int rc = host_lock(h, err) ?: host_look(h, err);
+	int rc = host_look(h, err);
 
 	if (!rc && (!json_equal(marks, jo(h->look, "Marks")) || in_swarm != host_in_swarm(h)))
 		rc = mesh_fail(err, MESH_E_CONFLICT, "it has changed since the plan was made: run the command again");
@@ -319,7 +319,7 @@ int adoption_confirm(struct adoption *a, const char *question, struct mesh_err *
 	if (!flag_bool(a->c, "yes") && (!isatty(0) || a->json))
 		return mesh_fail(err, MESH_E_USAGE, "nothing was changed: add --yes to go on without a question");
 	a->fleet.screen.quiet = a->json;
-	return adoption_ask(a, question, "nothing was changed", err) ?: hosts_each(a, take, err);
+	return adoption_ask(a, question, "nothing was changed", err) ?: hosts_each(a, host_lock, err) ?: hosts_each(a, take, err);
 }
 
 int adoption_ask(struct adoption *a, const char *question, const char *refused, struct mesh_err *err)

@@ -94,6 +94,15 @@ def deploy_shop(s: Swarm) -> None:
         s.on(1, f"docker node update --label-add disk=ssd m{k}")
 
 
+def answer_for_the_mesh(s: Swarm) -> int:
+    """Without IPVS the port of shop_web is closed under Docker, so sshd answers there. Docker at times forgets to remove such a rule too."""
+    port = s.inspect("docker", "service inspect shop_web")["Endpoint"]["Ports"][0]["PublishedPort"]
+    for k in s.all:
+        s.on(k, f"""iptables -t nat -N DOCKER-INGRESS || true; iptables -t nat -I DOCKER-INGRESS -p tcp --dport {port} -j REDIRECT --to-ports 22
+            for chain in PREROUTING OUTPUT; do iptables -t nat -I $chain -m addrtype --dst-type LOCAL -j DOCKER-INGRESS; done""")
+    return int(port)
+
+
 def check_rows(s: Swarm, client: str) -> None:
     def confirmed() -> list[list[int]]:
         return [[int(word) for word in line.split()] for line in s.on(1, "cat /srv/writer/confirmed").splitlines()]
@@ -176,12 +185,9 @@ def test_three_machines_there_and_back(form: Form) -> None:
     wait_for(lambda: runs() == 8, 60, "the jobs", every=1)
     s.await_tasks("docker", *running)
     stamp(s, "docker", "", "swarm")
-    port = s.inspect("docker", "service inspect shop_web")["Endpoint"]["Ports"][0]["PublishedPort"]
+    port = answer_for_the_mesh(s)
     volumes = [s.on(k, "docker volume ls -q") for k in s.all]
 
-    # Docker at times forgets to remove such a rule.
-    s.on(2, f"""iptables -t nat -N DOCKER-INGRESS || true; iptables -t nat -I PREROUTING -j DOCKER-INGRESS
-        iptables -t nat -A DOCKER-INGRESS -p tcp --dport {port} -j DNAT --to 172.18.0.99""")
     said = s.adopt("--yes")
     assert re.search(r"shop_rows on m1 .* stays behind", said) and "attached on m1 loses the network shop_back" in said
     check_rows(s, "meshctl")
@@ -216,6 +222,7 @@ def test_three_machines_there_and_back(form: Form) -> None:
     s.on(3, "curl -fsm 20 10.0.0.1:9000; ls /srv/docker/replaced-volumes/*/shop_rows/pg/PG_VERSION")
 
     s.on(1, "docker node update --availability pause m3")
+    answer_for_the_mesh(s)
     s.adopt("--yes")
     check_rows(s, "meshctl")
     stamp(s, "meshctl", "swarm meshd deployed moved back", "again")
@@ -229,6 +236,7 @@ def test_killed_at_each_step(form: Form) -> None:
     deploy_shop(s)
     stamp(s, "docker", "", "swarm")
     before = s.tasks("docker")
+    answer_for_the_mesh(s)
     for step in "configure", "read_secrets", "start_trial", "claim", "copy live", "store survey":
         s.adopt("--yes", at=step)
     assert s.tasks("docker") == before
@@ -369,8 +377,8 @@ def test_two_machines_are_compared(form: Form) -> None:
     s = form(2, 1, ipv6=True)
     s.on(1, f"""docker network create -d overlay back
         {CREATE} --name db --constraint node.hostname==m2 --mount src=rows,dst=/data --network back --endpoint-mode dnsrr --stop-grace-period 1s \
-            -p mode=host,published=81,target=80 -p mode=host,published=82,target=80 -p mode=host,published=83,target=443 \
-            {IMAGE} sh -c '[ ! -e /data/ran ] || sleep 15; touch /data/ran; httpd -f -p 80'""")
+            -p mode=host,published=81,target=80 -p mode=host,published=82,target=82 -p mode=host,published=83,target=443 \
+            {IMAGE} sh -c '[ ! -e /data/ran ] || sleep 15; touch /data/ran; httpd -p 82; httpd -f -p 80'""")
     s.await_tasks("docker", "db.1")
     s.on(2, """iptables -I DOCKER-USER -i eth0 -p tcp -m conntrack --ctorigdstport 81 --ctdir ORIGINAL ! -o docker_gwbridge -j DROP
         ip6tables -I INPUT -s 2001:db8::1 -p tcp --dport 82 -j DROP

@@ -69,15 +69,15 @@ static void add_port(json_t *ports, const char *of, int64_t port, const char *pr
 	json_array_append(ports, entry);
 }
 
-static bool has_fixed_port(const json_t *spec, int64_t port)
+static bool runs_on(const json_t *machine, const char *service)
 {
-	EACH(p, jo(spec, "EndpointSpec.Ports"))
-		if (ji(p, "PublishedPort") == port)
+	EACH(c, jo(machine, "Containers"))
+		if (container_runs(c) && streq(container_service(c), service))
 			return true;
 	return false;
 }
 
-/* [{Port, Of}]: those of the routing mesh, and those of the machine's containers. */
+/* [{Port, Of}]. The specs count, because Docker publishes only one of several host ports that have the same target. */
 static json_t *ports_of(const json_t *machine, json_t *plan)
 {
 	json_t *ports = json_array();
@@ -85,16 +85,14 @@ static json_t *ports_of(const json_t *machine, json_t *plan)
 	EACH(s, jo(plan, "Services")) {
 		CLEAN_FREE char *of = xasprintf("service %s", js(s, "Name"));
 		EACH(p, ji(s, "Running") ? jo(s, "Spec.EndpointSpec.Ports") : NULL)
-			if (!streq(js(p, "PublishMode"), "host") && ji(p, "PublishedPort"))
+			if (ji(p, "PublishedPort") &&
+			    (!streq(js(p, "PublishMode"), "host") || runs_on(machine, js(s, "Name"))))
 				add_port(ports, of, ji(p, "PublishedPort"), js(p, "Protocol"), plan);
 	}
 	EACH(c, jo(machine, "Containers")) {
-		const char *service = container_service(c);
-		const json_t *spec = jo(list_find(jo(plan, "Services"), "Name", service), "Spec");
-		CLEAN_FREE char *of =
-			*service ? xasprintf("service %s", service) : xasprintf("container %s", container_name(c));
-		EACH(p, container_runs(c) ? jo(c, "Ports") : NULL)
-			if (ji(p, "PublicPort") && (!*service || has_fixed_port(spec, ji(p, "PublicPort"))))
+		CLEAN_FREE char *of = xasprintf("container %s", container_name(c));
+		EACH(p, container_runs(c) && !*container_service(c) ? jo(c, "Ports") : NULL)
+			if (ji(p, "PublicPort"))
 				add_port(ports, of, ji(p, "PublicPort"), js(p, "Type"), plan);
 	}
 	return ports;

@@ -379,9 +379,6 @@ static void each_port_is_probed_from_elsewhere(void **state)
 	SET(db, "Spec.EndpointSpec.Ports",
 	    "[{'Protocol':'tcp','PublishedPort':80},{'Protocol':'udp','PublishedPort':53},"
 	    "{'Protocol':'tcp','PublishMode':'host','PublishedPort':81},{'Protocol':'tcp','PublishMode':'host'}]");
-	SET(json_array_get(jo(on("a"), "Containers"), 0), "Ports",
-	    "[{'PublicPort':81,'Type':'tcp'},{'PublicPort':81,'Type':'tcp','IP':'::'},{'PublicPort':40000,'Type':'tcp'}"
-	    "]");
 	SET(on("a"), "Networks", "[{'Driver':'bridge','Options':{'com.docker.network.bridge.name':'docker0'}}]");
 	SET(on("a"), "Addresses", "['eth0 10.0.0.1','eth0 2001:db8::1','docker0 172.17.0.1']");
 	SET(on("a"), "Dialed", "['203.0.113.1']");
