@@ -657,7 +657,7 @@ static void daemon_start(struct machine *mc, void (*begin)(struct daemon *d))
 	d->p.skew = &mc->skew;
 	d->opt.hostname = mc->name;
 	d->opt.state = mc->name;
-	d->opt.socket = "";
+	d->opt.socket = d->opt.config = "";
 	d->m.loop = &d->p.loop;
 	d->m.opt = &d->opt;
 	cluster_set_callbacks(&d->m);
