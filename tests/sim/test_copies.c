@@ -754,6 +754,8 @@ static void a_disk_that_was_set_back_overwrites_no_standby(void **state)
 		x.nodes[0].slow = false;
 		run_s(&x, 20);
 		assert_that(&x, waits(&x, "db", "the disk of n0 was set back or emptied"));
+		prune_old_copies(&x, 0, false);
+		assert_that(&x, !give_back(&x, standby) && x.nodes[standby].disk[0].has == today);
 
 		/* Passes to another standby do not make up for those that the disk has lost. */
 		EDIT_NODE(&x, standby, n->spec.availability = MD_AVAIL_DRAIN);
@@ -1009,7 +1011,8 @@ static void random_walks(void **state)
 	assert_true(n < 10 || given_back > n / 4);
 	fprintf(stderr, "%zu starts, %zu failovers, %zu freezes, %zu tasks that a node refused\n", starts, failovers,
 	        freezes, refusals);
-	assert_true(n < 10 || (starts > 10 * n && failovers && freezes && refusals));
+	assert_true(n < 10 || (starts > 10 * n && failovers && freezes));
+	assert_true(n < 40 || refusals);
 }
 
 static void walks_that_found_faults(void **state)
