@@ -27,6 +27,7 @@ void orch_service_free(struct service_state *v)
 	map_fini_with(&v->slots, restarts_free);
 	map_fini(&v->up);
 	map_fini(&v->failed);
+	map_fini(&v->unreached);
 	free(v->alloc_error);
 	free(v);
 }
