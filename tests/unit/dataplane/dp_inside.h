@@ -7,33 +7,27 @@
 
 /* ---- interfaces ---------------------------------------------------------------------------------- */
 
-struct iface_check {
-	const char *name, *addr, *gateway;
-	bool is_default;
-	int ifindex;
-};
-static inline int check_iface(void *arg)
+static inline void expect_iface(unsigned task, const char *name, const char *address, const char *gateway,
+                                bool is_default)
 {
-	const struct iface_check *c = arg;
-	struct kern *k;
+	struct kern *k = kern_of(w.task[task]);
 	struct kern_link l, lo;
-	struct kern_addrs addrs = { 0 };
-	struct kern_routes routes = { 0 };
-	struct kern_neighs neighs = { 0 };
-	struct ip_addr ip, gw;
+	CLEAN_VEC struct kern_addrs addrs = { 0 };
+	CLEAN_VEC struct kern_routes routes = { 0 };
+	CLEAN_VEC struct kern_neighs neighs = { 0 };
+	struct ip_addr ip = ip_of(address), gw = ip_of(gateway);
 	uint8_t mac[6];
-	if (ip_addr_parse(c->addr, &ip, NULL) != 0 || ip_addr_parse(c->gateway, &gw, NULL) != 0 ||
-	    kern_open(&k, NULL) != 0)
-		return 1;
-	if (kern_link_get(k, c->name, &l) != 0 || !l.up || l.mtu != 1450)
-		return 2;
+
+	assert_int_equal(kern_link_get(k, name, &l), 0);
+	assert_int_equal(kern_link_get(k, "lo", &lo), 0);
+	assert_int_equal(kern_addrs(k, &addrs) | kern_routes(k, &routes) | kern_neighs(k, &neighs), 0);
+	kern_close(k);
+
+	assert_true(l.up && lo.up);
+	assert_int_equal(l.mtu, 1450);
 	dp_mac_of(&ip, mac);
-	if (memcmp(mac, l.mac, 6) != 0)
-		return 3;
-	if (kern_link_get(k, "lo", &lo) != 0 || !lo.up)
-		return 4;
-	if (kern_addrs(k, &addrs) != 0 || kern_routes(k, &routes) != 0 || kern_neighs(k, &neighs) != 0)
-		return 5;
+	assert_memory_equal(mac, l.mac, 6);
+
 	bool addr = false, route = false, neigh = false;
 	for (size_t i = 0; i < addrs.len; i++)
 		addr |= addrs.data[i].ifindex == l.ifindex && addrs.data[i].prefix == 24 &&
@@ -43,7 +37,8 @@ static inline int check_iface(void *arg)
 		         memcmp(&routes.data[i].via, &gw, sizeof(gw)) == 0;
 	for (size_t i = 0; i < neighs.len; i++)
 		neigh |= neighs.data[i].ifindex == l.ifindex && memcmp(&neighs.data[i].ip, &gw, sizeof(gw)) == 0;
-	return !addr ? 6 : route != c->is_default ? 7 : !neigh ? 8 : 0;
+	assert_true(addr && neigh);
+	assert_int_equal(route, is_default);
 }
 
 struct query {

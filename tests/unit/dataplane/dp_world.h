@@ -199,7 +199,23 @@ static inline void kill_ns(pid_t *pid)
 	*pid = 0;
 }
 
-/* Runs fn in a child in the namespace of pid (0: ours). Returns what fn returned, 0..100. */
+/* Opens netlink in the namespace of pid (0: ours). */
+static inline struct kern *kern_of(pid_t pid)
+{
+	struct kern *k;
+	int ns = netns_open(pid ?: getpid(), NULL), prev = netns_enter(ns, NULL);
+	assert_true(prev >= 0);
+	int rc = kern_open(&k, NULL);
+	netns_leave(prev);
+	close(ns);
+	assert_int_equal(rc, 0);
+	return k;
+}
+
+/*
+ * Runs fn in a child in the namespace of pid. Returns what fn returned, 0..100. fn must not allocate: the child may inherit
+ * a lock of the sanitizer's allocator that the data plane's thread held.
+ */
 typedef int (*ns_fn)(void *arg);
 static inline int in_ns(pid_t pid, ns_fn fn, void *arg)
 {
@@ -207,8 +223,8 @@ static inline int in_ns(pid_t pid, ns_fn fn, void *arg)
 	assert_true(child >= 0);
 	if (!child) {
 		alarm(10);
-		int ns = pid ? netns_open(pid, NULL) : -1;
-		if (pid && (ns < 0 || setns(ns, CLONE_NEWNET) < 0))
+		int ns = netns_open(pid, NULL);
+		if (ns < 0 || setns(ns, CLONE_NEWNET) < 0)
 			_exit(101);
 		_exit(fn(arg));
 	}

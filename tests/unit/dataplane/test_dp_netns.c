@@ -36,10 +36,8 @@ static void test_wired_inside(void **state)
 		char ing[32], blue[32];
 		snprintf(ing, sizeof(ing), "10.77.0.%u", 11 + i);
 		snprintf(blue, sizeof(blue), "10.77.1.%u", 11 + i);
-		struct iface_check eth0 = { "eth0", ing, "10.77.0.1", false, 0 };
-		struct iface_check eth1 = { "eth1", blue, "10.77.1.1", true, 0 };
-		assert_int_equal(in_ns(w.task[i], check_iface, &eth0), 0);
-		assert_int_equal(in_ns(w.task[i], check_iface, &eth1), 0);
+		expect_iface(i, "eth0", ing, "10.77.0.1", false);
+		expect_iface(i, "eth1", blue, "10.77.1.1", true);
 	}
 }
 

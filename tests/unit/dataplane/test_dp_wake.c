@@ -49,27 +49,22 @@ static void set_serving(bool serving)
 		(void)wait_report(DP_APPLIED, NULL, w.version);
 }
 
-struct six {
-	const char *device, *addr;
-};
-static int add_six(void *arg)
+static void add_six(pid_t ns, const char *device, const char *addr)
 {
-	const struct six *s = arg;
-	struct ip_addr ip = ip_of(s->addr);
+	struct ip_addr ip = ip_of(addr);
 	struct kern_link l;
-	struct kern *k;
-	if (kern_open(&k, NULL) || kern_link_get(k, s->device, &l))
-		return 1;
-	return kern_addr_set(k, l.ifindex, &ip, 64) ? 2 : 0;
+	struct kern *k = kern_of(ns);
+	assert_int_equal(kern_link_get(k, device, &l), 0);
+	assert_int_equal(kern_addr_set(k, l.ifindex, &ip, 64), 0);
+	kern_close(k);
 }
 
 /* Task 0 is a client, task 1 the service's only one. */
 static void test_open(void **state)
 {
 	(void)state;
-	struct six node = { "up0", NODE6 }, client = { "cl0", CLIENT6 };
-	assert_int_equal(in_ns(0, add_six, &node), 0);
-	assert_int_equal(in_ns(w.client, add_six, &client), 0);
+	add_six(0, "up0", NODE6);
+	add_six(w.client, "cl0", CLIENT6);
 	open_or_fail();
 	struct dp_delta *d = delta_new(true);
 	struct dp_node *n = change(d, DP_NODE)->node = XNEW(struct dp_node);
