@@ -165,6 +165,8 @@ def make(level):
         if level >= 13:
             ctl("volume", "create", "--label", "mesh.copies=2", "--label", "mesh.copies.every=1m", "--label", "mesh.copies.failover=auto",
                 "--label", "mesh.copies.max-age=10m", "recent")
+            ctl("service", "create", "-d", "--name", "vault", "--replicas", "0", "--no-resolve-image", "--label", "mesh.http.host=vault.test",
+                "--label", "mesh.http.issuer=cluster", "--label", "mesh.http.port=8200", "--label", "mesh.http.backend.tls=insecure", "kept:1")
         with open(f"{STATE}/level-{level}.json", "w") as f:
             json.dump(kept(lab), f, indent=1, sort_keys=True)
             f.write("\n")
