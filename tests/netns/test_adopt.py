@@ -387,7 +387,7 @@ def test_two_machines_are_compared(form: Form) -> None:
 
     def setup(node: str) -> dict[tuple[str, str], bool]:
         plan = json.loads(s.adopt("--dry-run", "--format", "json"))
-        assert [(p["Port"], p["FromNodes"]) for p in sorted(plan["Ports"], key=lambda p: p["Port"])] == [(81, ["IPv4", "IPv6"]), (82, ["IPv4"]), (83, [])]
+        assert sorted((p["Port"], p["FromNodes"]) for p in plan["Ports"]) == [(81, ["IPv4", "IPv6"]), (82, ["IPv4"]), (83, [])]
         return {(row["Kind"], row["Name"].split()[0]): row["Carried"] for row in plan["Setup"] if node in row["Nodes"] and row["Kind"] != "daemon.json"}
     assert setup("m2") == {("rule", "iptables"): False, ("rule", "nft"): False, ("mount", "/srv/shown"): False, ("disk", "srv"): False}
     s.write(2, "/run/meshd.conf", 'state = "/srv/mesh"  # the large disk\n')
