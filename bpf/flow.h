@@ -142,7 +142,8 @@ static __always_inline void end_handshake(struct abi_flow *f, __u8 state, __be16
 
 static __always_inline void next_state(struct abi_flow *f, const struct packet *p, bool from_task, __be16 port)
 {
-	__u8 state = f->state, flags = f->flags, old = flags, fin = from_task ? FLOW_FIN_TASK : FLOW_FIN_CLIENT;
+	__u8 state = f->state, was = state, flags = f->flags, old = flags;
+	__u8 fin = from_task ? FLOW_FIN_TASK : FLOW_FIN_CLIENT;
 
 	if (!from_task && is_new(p)) {
 		if (state == FLOW_OPEN)
@@ -157,12 +158,12 @@ static __always_inline void next_state(struct abi_flow *f, const struct packet *
 		flags = flow_mark(f, fin);
 	if ((p->tcp & TCP_RST) || (flags & (FLOW_FIN_CLIENT | FLOW_FIN_TASK)) == (FLOW_FIN_CLIENT | FLOW_FIN_TASK))
 		state = FLOW_CLOSED;
-	if (state == f->state && flags == old)
+	if (state == was && flags == old)
 		return;
 	__u64 now = bpf_ktime_get_coarse_ns();
 	if (f->state == FLOW_SYN && state != FLOW_SYN)
 		end_handshake(f, state, port, now);
-	if (state != f->state)
+	if (state != was) /* another CPU may have closed the flow meanwhile */
 		f->state = state;
 	f->seen_ns = now;
 }
