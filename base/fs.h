@@ -27,6 +27,9 @@ int fs_sync_dir(const char *path, struct mesh_err *err);
 int fs_read(const char *path, size_t max, struct buf *out, struct mesh_err *err) MESH_MUST_CHECK;
 /* Creates path with mode, and missing parents with 0755. Existing directories keep their mode. */
 int fs_make_dirs(const char *path, unsigned mode, struct mesh_err *err) MESH_MUST_CHECK;
+struct str_list;
+/* Appends the mount points at and below dir, the deepest last. They begin with dir as given, also behind a link. */
+void fs_mounts_below(const char *dir, struct str_list *out);
 /* Removes what it can and reports no errors. It stays within the file system. */
 void fs_remove_tree(const char *path);
 /*

@@ -16,6 +16,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/fs.h"
 #include "base/map.h"
 #include "base/mem.h"
 #include "cli/lab/lab.h"
@@ -264,27 +265,12 @@ static int kill_all(const char *name, const struct str_list *groups, const struc
 	return mesh_fail(err, MESH_E_TIMEOUT, "processes of lab '%s' do not die", name);
 }
 
-/* Mount points below a directory, in the order of mountinfo, so the deepest come last. \040 is not decoded. */
-static void list_mounts(const char *below, struct str_list *out)
-{
-	FILE *f = fopen("/proc/self/mountinfo", "re");
-	char line[4096], at[2048];
-	size_t n = strlen(below);
-
-	while (f && fgets(line, sizeof(line), f))
-		if (sscanf(line, "%*d %*d %*s %*s %2047s", at) == 1 && !strncmp(at, below, n) &&
-		    (at[n] == '/' || !at[n]))
-			strs_add(out, at);
-	if (f)
-		fclose(f);
-}
-
 static int unmount_below(const char *dir, struct mesh_err *err)
 {
 	struct str_list mounts = { 0 };
 	int rc = 0;
 
-	list_mounts(dir, &mounts);
+	fs_mounts_below(dir, &mounts);
 	for (size_t i = mounts.n; i-- > 0 && !rc;)
 		if (umount2(mounts.v[i], 0) < 0 && umount2(mounts.v[i], MNT_DETACH) < 0 && errno != EINVAL)
 			rc = mesh_fail(err, -errno, "unmounting %s", mounts.v[i]);
@@ -307,7 +293,7 @@ static int remove_tree(const char *path, struct mesh_err *err)
 		return 0;
 	/* FTW_MOUNT cannot tell this: on overlayfs, files have another device number than their directory. */
 	struct str_list mounts = { 0 };
-	list_mounts(path, &mounts);
+	fs_mounts_below(path, &mounts);
 	size_t mounted = mounts.n;
 	strs_clear(&mounts);
 	if (mounted)

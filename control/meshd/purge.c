@@ -19,6 +19,7 @@
 #include "control/agent/core/cgroup.h"
 #include "control/agent/core/record.h"
 #include "control/agent/core/task_dir.h"
+#include "control/blocking/fstab.h"
 #include "control/features/door/node/door.h"
 #include "control/meshd/purge.h"
 #include "control/meshd/worker/network.h"
@@ -199,18 +200,11 @@ static int end_containers(const struct options *o, struct mesh_err *err)
 /* Unmounts what is mounted below dir: volumes of network file systems, whose files stay. */
 static void unmount_below(const char *dir)
 {
-	struct str_list at = { 0 };
-	FILE *f = fopen("/proc/self/mountinfo", "re");
-	char line[4096], path[2048];
-	size_t n = strlen(dir);
-	while (f && fgets(line, sizeof(line), f))
-		if (sscanf(line, "%*s %*s %*s %*s %2047s", path) == 1 && !strncmp(path, dir, n) && path[n] == '/')
-			strs_add(&at, path);
-	if (f)
-		fclose(f);
-	while (at.n--)
-		if (umount2(at.v[at.n], MNT_DETACH))
-			log_warn("cannot unmount path=%s error=%s", at.v[at.n], mesh_code_text(-errno));
+	CLEAN_STRS struct str_list at = { 0 };
+	fs_mounts_below(dir, &at);
+	for (size_t i = at.n; i-- > 0;)
+		if (!streq(at.v[i], dir) && umount2(at.v[i], MNT_DETACH))
+			log_warn("cannot unmount path=%s error=%s", at.v[i], mesh_code_text(-errno));
 }
 
 static void remove_named(const char *dir, const char *const *names, size_t n)
@@ -233,6 +227,13 @@ static void remove_engine_link(const char *socket_path)
 int purge(struct meshd *m, struct mesh_err *err)
 {
 	const struct options *o = m->opt;
+	CLEAN_FREE char *mount = fstab_missing(o->state, false);
+	if (mount)
+		return mesh_fail(
+			err, MESH_E_CONFLICT,
+			"the state directory %s is on %s, which is not mounted: mount it, or give it the option "
+			"noauto in " FSTAB,
+			o->state, mount);
 	if (access(o->state, F_OK) && access(o->run, F_OK))
 		return end_containers(o, err);
 	int rc = state_open(o->state, err);

@@ -3,6 +3,7 @@
 import os
 import shutil
 import subprocess
+from pathlib import Path
 
 from meshlab import IMAGE, MESHD
 
@@ -28,6 +29,22 @@ def test_purge_leaves_nothing(fresh_lab):
     assert subprocess.run(["find", "/sys/fs/cgroup", "-name", f"mesh-{l.name}-n9"], capture_output=True).stdout, "the user's cgroup"
     assert "mesh" not in l.node_exec(1, "sh", "-c", "ip -br link; ip route; nft list tables; bpftool net").stdout
     l.node_exec(1, *daemon)  # again: nothing to do
+
+
+def test_files_of_others_stay(machine: None, tmp_path: Path) -> None:
+    """A directory that never was the daemon's is refused. One that is, has a space in its name and a mount of the owner's."""
+    state, photos = tmp_path / "mesh data", tmp_path / "photos"
+    purge = ["unshare", "-mn", "sh", "-ec", '[ ! -e "$1/format" ] || mount --bind "$2" "$1/volumes/v/_data"; "$0" --name "t$$" --state "$1" --run "$1/run" '
+             '--socket "$1/sock" --purge', MESHD, str(state), str(photos)]
+    for folder in state / "volumes" / "v" / "_data", state / "images", photos:
+        folder.mkdir(parents=True)
+        (folder / "cat.jpg").touch()
+    refused = subprocess.run(purge, capture_output=True, text=True)
+    assert refused.returncode and "would delete 'images/cat.jpg'" in refused.stderr and (state / "images" / "cat.jpg").exists()
+
+    (state / "format").touch()
+    subprocess.run(purge, check=True)
+    assert not (state / "volumes").exists() and (photos / "cat.jpg").exists()
 
 
 def test_purge_ends_what_no_directory_has(fresh_lab):

@@ -346,17 +346,7 @@ bool volume_empty(const char *path)
 
 bool volume_mounted(const char *path)
 {
-	CLEAN_FILE FILE *f = fopen("/proc/self/mountinfo", "re");
-	char *line = NULL;
-	size_t cap = 0;
-	bool found = false;
-	/* "ID PARENT MAJOR:MINOR ROOT MOUNTPOINT ..."; volume names have no characters that are escaped there */
-	while (f && !found && getline(&line, &cap, f) > 0) {
-		char *save = NULL, *word = strtok_r(line, " ", &save);
-		for (int i = 0; i < 4 && word; i++)
-			word = strtok_r(NULL, " ", &save);
-		found = streq(word, path);
-	}
-	free(line);
-	return found;
+	CLEAN_STRS struct str_list points = { 0 };
+	fs_mounts_below(path, &points);
+	return strs_has(&points, path);
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/meshd/node/state.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -149,9 +150,49 @@ static int check_format(const char *dir, const char *text, struct mesh_err *err)
 	return 0;
 }
 
+static bool has(const char *dir, const char *name)
+{
+	CLEAN_FREE char *path = xasprintf("%s/%s", dir, name);
+	return access(path, F_OK) == 0;
+}
+
+/* Images and volumes may be on disks of their own, which outlive the rest. */
+static bool is_foreign(const char *dir, const char *folder, const char *entry)
+{
+	CLEAN_FREE char *data = xasprintf("%s/%s/_data", folder, entry);
+	if (entry[0] == '.' || streq(entry, "lost+found"))
+		return false;
+	if (streq(folder, "images"))
+		return !has(dir, "images/index");
+	return !streq(folder, "volumes") || !has(dir, data);
+}
+
+/* The daemon deletes from these folders what it does not know. */
+static int check_unused(const char *dir, struct mesh_err *err)
+{
+	static const char *const folders[] = { "containers", "images", "networks", "tasks", "volumes" };
+	if (has(dir, "format") || has(dir, "lock") || has(dir, "swarm"))
+		return 0;
+
+	for (size_t i = 0; i < ARRAY_SIZE(folders); i++) {
+		CLEAN_FREE char *path = xasprintf("%s/%s", dir, folders[i]);
+		CLEAN_DIR DIR *d = opendir(path);
+		for (const struct dirent *e; d && (e = readdir(d));)
+			if (is_foreign(dir, folders[i], e->d_name))
+				return mesh_fail(
+					err, MESH_E_CONFLICT,
+					"'%s' is no state directory of meshd, which would delete '%s/%s' there: "
+					"name a new directory with --state. If it is one, run \"touch '%s/format'\"",
+					dir, folders[i], e->d_name, dir);
+	}
+	return 0;
+}
+
 int state_open(const char *dir, struct mesh_err *err)
 {
-	int rc = fs_make_dirs(dir, 0700, err);
+	int rc = check_unused(dir, err);
+	if (!rc)
+		rc = fs_make_dirs(dir, 0700, err);
 	if (rc)
 		return rc;
 	rc = take_lock(dir, err);
