@@ -4,6 +4,7 @@
 
 #include "control/doctor/planner.h"
 #include "control/model/labels.h"
+#include "control/model/pod.h"
 
 /* Such a task may have a firewall of its own. */
 static bool rules_its_network(const struct md_task *t)
@@ -102,6 +103,12 @@ static bool vip_of(const struct md_service *v, const struct md_network *net, str
 	return false;
 }
 
+/* Does a task of to's service have the network namespace of from? */
+static bool shares_address(const struct md_task *from, const struct md_task *to)
+{
+	return ID_EQ(from->service, to->service) || md_pod_same(&from->service_labels, &to->service_labels);
+}
+
 /* The daemon's socket is not in the caller's cgroup, without which no task reaches itself by a virtual IP. */
 static void add_vip(struct planner *pl, const struct md_network *net, const struct md_task *from,
                     const struct md_task *to)
@@ -110,7 +117,7 @@ static void add_vip(struct planner *pl, const struct md_network *net, const stru
 	struct planner_tasks backends = { 0 };
 	struct ip_addr vip, ip;
 	char text[IP_ADDR_TEXT_MAX];
-	if (!ID_EQ(from->service, to->service) && vip_of(v, net, &vip) && backends_of(pl->s, v, net, &backends)) {
+	if (!shares_address(from, to) && vip_of(v, net, &vip) && backends_of(pl->s, v, net, &backends)) {
 		size_t first = pl->out->attempts.len;
 		for (size_t i = 0; i < backends.len; i++)
 			if (!ip_addr_parse(md_task_attachment(backends.data[i], net->meta.id)->addresses.v[0], &ip,

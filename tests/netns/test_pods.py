@@ -118,6 +118,7 @@ def test_pods_with_ipv6(lab):
                                                               IMAGE, "httpd", "-f", "-p", {"one": "81", "two": "82"}[name], "-h", "/etc", n=3)]
     at = [next(a for a in addresses(t) if ":" in a) for t in tasks]
     assert len(set(at)) == 6
+    assert "from task" not in "".join(line for line in lab.meshctl(1, "doctor", rc=None).stdout.splitlines() if "ERROR" in line)
     for t, own in zip(tasks, at):
         for i, addr in enumerate(at):
             get = ["curl", "-gsSm4", "--interface", own, f"http://[{addr}]:{81 + i // 3}/passwd"]
