@@ -37,14 +37,16 @@ static int step_aside(struct cluster *cl, const char *node, struct mesh_err *err
 	                 "it is the manager that meshctl asks: choose another one with -H ssh://USER@HOST");
 }
 
-static int set_node(struct cluster *cl, const char *node, const char *field, const char *value, struct mesh_err *err)
+/* stops: a drain also stops the tasks whose data cannot leave. */
+static int set_node(struct cluster *cl, const char *node, const char *field, const char *value, bool stops,
+                    struct mesh_err *err)
 {
 	JSON_CLEAN n = NULL;
 	int rc = api_get(cl->c, &n, err, "/nodes/%s", node);
 
 	if (rc || (!streq(value, "drain") && streq(js(jo(n, "Spec"), field), value)))
 		return rc;
-	drain_set_stops(jo(n, "Spec"), true); /* the machine goes */
+	drain_set_stops(jo(n, "Spec"), stops);
 	json_object_set_new(jo(n, "Spec"), field, json_string(value));
 	return api_post(cl->c, jo(n, "Spec"), NULL, err, "/nodes/%s/update?version=%lld", node,
 	                (long long)ji(n, "Version.Index"));
@@ -65,13 +67,22 @@ static int count_tasks(struct cluster *cl, const char *node, size_t *out, struct
 	return rc;
 }
 
+int leave_move_data(struct removal *r, struct mesh_err *err)
+{
+	int rc = step_aside(r->cl, r->m->node, err);
+
+	if (!rc)
+		rc = set_node(r->cl, r->m->node, "Availability", "drain", false, err);
+	return rc ?: data_await_moves(r->cl, r->m, r->force, err);
+}
+
 int leave_drain(struct removal *r, struct mesh_err *err)
 {
 	size_t left;
 	int rc = step_aside(r->cl, r->m->node, err);
 
 	if (!rc)
-		rc = set_node(r->cl, r->m->node, "Availability", "drain", err);
+		rc = set_node(r->cl, r->m->node, "Availability", "drain", true, err);
 	if (r->force && r->m->rc < 0 && !streq(js(cluster_node(r->cl, r->m->node), "Status.State"), "ready"))
 		return rc; /* a dead node never reports the end of its tasks */
 	if (!rc && r->m->rc >= 0)
@@ -92,7 +103,7 @@ int leave_drain(struct removal *r, struct mesh_err *err)
 int leave_demote(struct removal *r, struct mesh_err *err)
 {
 	int64_t end = clock_wall_ns() + DRAIN_NS;
-	int rc = set_node(r->cl, r->m->node, "Role", "worker", err);
+	int rc = set_node(r->cl, r->m->node, "Role", "worker", true, err);
 
 	for (; !rc; nanosleep(&pause_, NULL)) {
 		int unanswered = cluster_refresh(r->cl, err); /* an election follows if it was the leader */

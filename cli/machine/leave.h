@@ -15,6 +15,8 @@ struct removal {
 	struct buf unmoved; /* warnings, for when the machine is removed */
 };
 
+/* Begins a drain, and waits for the volumes that can move. Tasks whose data cannot leave go on. */
+int leave_move_data(struct removal *r, struct mesh_err *err) MESH_MUST_CHECK;
 /* Moves its tasks and their volumes away. If the cluster is asked through this machine, another manager takes over. */
 int leave_drain(struct removal *r, struct mesh_err *err) MESH_MUST_CHECK;
 int leave_demote(struct removal *r, struct mesh_err *err) MESH_MUST_CHECK;

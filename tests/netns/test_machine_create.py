@@ -211,6 +211,19 @@ def test_another_computer_finds_what_has_the_tag(here: Computer) -> None:
 
 
 @pytest.mark.long
+def test_a_removal_that_is_refused_stops_no_database(here: Computer) -> None:
+    here(*here.creation(), "--init", "m1", "w1")
+    for name in "m1", "w1":
+        here.on(name, "load", "-q", "-i", IMAGES)
+    here.on("m1", "service", "create", "--name", "db", "--constraint", "node.role==worker", "--mount", "src=rows,dst=/d", IMAGE)
+    [container] = here.on("w1", "ps", "-q").split()
+    here.on("w1", "exec", container, "sh", "-c", "echo row >/d/a")
+    assert "only copy of volume rows" in here.rm("w1", rc=1)
+    assert here.on("w1", "ps", "-q").split() == [container]
+    here.rm("--all", "--purge")
+
+
+@pytest.mark.long
 @pytest.mark.parametrize("then", ["repeat", "remove"])
 def test_create_is_killed_after_each_line(here: Computer, then: str) -> None:
     for lines in range(6, 14):

@@ -79,6 +79,34 @@ int give_back_check(const struct removal *r, struct mesh_err *err)
 	return guard_data(r, is_ready(r) && !r->last, err);
 }
 
+static int guard_again(struct removal *r, struct mesh_err *err)
+{
+	struct machine *m = r->m;
+
+	json_decref(TAKE(m->data));
+	if (m->info)
+		data_look(m);
+	data_ask_managers(r->cl, m, 1);
+	int rc = guard_data(r, false, err);
+	return rc ? mesh_wrap(err, rc, "it stays, drained until `meshctl node update --availability active %s`",
+	                      m->name)
+	          : 0;
+}
+
+/* A service whose volume has not moved is not stopped for a removal that is refused. */
+static int move_data(struct removal *r, struct mesh_err *err)
+{
+	CLEAN_BUF struct buf unmoved = { 0 };
+	if (r->purge || !is_ready(r))
+		return 0;
+
+	int rc = leave_move_data(r, err);
+	if (rc)
+		return rc;
+	data_unmoved(r->cl, r->m, false, &unmoved);
+	return unmoved.len ? guard_again(r, err) : 0;
+}
+
 static int take_out(struct removal *r, struct mesh_err *err)
 {
 	struct machine *m = r->m;
@@ -86,17 +114,13 @@ static int take_out(struct removal *r, struct mesh_err *err)
 
 	machine_say(m, "draining");
 	m->rc = is_ready(r) ? 0 : MESH_E_CLOSED;
-	int rc = leave_drain(r, err);
+	int rc = move_data(r, err);
+	if (!rc)
+		rc = leave_drain(r, err);
+	if (!rc)
+		rc = guard_again(r, err);
 	if (rc)
 		return rc;
-	json_decref(TAKE(m->data));
-	if (m->info)
-		data_look(m);
-	data_ask_managers(r->cl, m, 1);
-	rc = guard_data(r, false, err);
-	if (rc)
-		return mesh_wrap(err, rc, "it stays, drained until `meshctl node update --availability active %s`",
-		                 m->name);
 	data_unmoved(r->cl, m, true, &r->unmoved);
 	rc = leave_demote(r, err);
 	if (rc || !m->info || !leave_cluster(r, &why))
