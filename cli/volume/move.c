@@ -109,10 +109,9 @@ static int follow(struct cli *c, const json_t *begun, struct mesh_err *err)
 		answered = clock_mono_ns();
 		show(&s, m);
 		rc = verdict(c, m, ji(begun, "Failures"), err);
-		CLEAN_FREE char *volumes = volumes_text(m, " ");
 		if (!rc && !s.quiet)
-			printf("The old copy stays on %s until it is pruned: meshctl volume prune --old %s\n",
-			       js(m, "FromHostname"), volumes);
+			printf("The old copy stays on %s until it is pruned: meshctl volume prune --old\n",
+			       js(m, "FromHostname"));
 	}
 	screen_free(&s);
 	return rc;

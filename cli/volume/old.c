@@ -46,8 +46,8 @@ static void tell_own_writes(const json_t *list)
 			if (jb(copy, "Diverged") || (jb(copy, "OwnWrites") && streq(js(copy, "State"), "old")))
 				fprintf(stderr,
 				        "%s stays on %s: it may have writes that no other copy has. To remove it: "
-				        "meshctl volume prune --old %s\n",
-				        js(v, "Name"), js(copy, "Hostname"), js(v, "Name"));
+				        "meshctl volume rm --node %s %s\n",
+				        js(v, "Name"), js(copy, "Hostname"), js(copy, "Hostname"), js(v, "Name"));
 }
 
 int volume_prune_old(struct cli *c, struct mesh_err *err)
@@ -60,7 +60,9 @@ int volume_prune_old(struct cli *c, struct mesh_err *err)
 	if (flag_bool(c, "all") || flag_given(c, "filter"))
 		return mesh_fail(err, MESH_E_USAGE, "--old goes with neither --all nor --filter");
 	if (!flag_bool(c, "force") &&
-	    !confirm(c->nargs ? "WARNING! This will remove the old copies of these volumes from all nodes.\n"
+	    !confirm(c->nargs ? "WARNING! This will remove the old copies of these volumes from all nodes, also "
+	                        "diverged ones, "
+	                        "whose writes no other copy has.\n"
 	                        "Are you sure you want to continue?"
 	                      : "WARNING! This will remove the copies that 'meshctl volume ls' calls old from all "
 	                        "nodes.\n"

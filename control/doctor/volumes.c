@@ -158,7 +158,9 @@ static void find_standby(void *arg, const struct md_volume *v, const struct md_s
 	                          : xasprintf("volume %s has no whole standby yet", v->name);
 	if (why && search->warnings++ < SAID_MAX)
 		add(out, DOCTOR_WARNING, c ? c->hostname : NULL, xasprintf("%s: %s", fact, why),
-		    xstrdup("meshctl volume ls shows its copies; the next pass follows by itself"));
+		    xstrdup(md_volume_refusing(v)
+		                    ? "meshctl why says how to choose between the two copies"
+		                    : "meshctl volume ls shows its copies; the next pass follows by itself"));
 	else if (!why && search->notes++ < SAID_MAX)
 		add(out, DOCTOR_INFO, c ? c->hostname : NULL, TAKE(fact), NULL);
 }

@@ -158,6 +158,12 @@ const struct md_volume_copy *md_volume_ahead(const struct md_volume *v, const st
 	return NULL;
 }
 
+const struct md_volume_copy *md_volume_refusing(const struct md_volume *v)
+{
+	const struct md_volume_copy *c = md_volume_ahead(v, md_volume_current(v));
+	return c && c->error && !c->takeover ? c : NULL;
+}
+
 const struct md_volume_copy *md_volume_follower(const struct md_volume *v, const struct md_volume_copy *of)
 {
 	const struct md_volume_copy *best = NULL;

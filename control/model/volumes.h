@@ -92,6 +92,8 @@ const struct md_volume_copy *md_volume_standby(const struct md_volume *v);
 bool md_volume_copy_ahead(const struct md_volume_copy *c, const struct md_volume_copy *of);
 /* A copy of v that is ahead of `of`, or NULL. */
 const struct md_volume_copy *md_volume_ahead(const struct md_volume *v, const struct md_volume_copy *of);
+/* The standby that is ahead of the copy in use, and whose pass has failed. That rules out a late report. NULL: none is. */
+const struct md_volume_copy *md_volume_refusing(const struct md_volume *v);
 /* The standby or former standby of `of` with files of the latest series, or NULL. */
 const struct md_volume_copy *md_volume_follower(const struct md_volume *v, const struct md_volume_copy *of);
 /* May it have writes that were left behind, and that a user has yet to save or remove? */

@@ -108,6 +108,12 @@ static struct why_finding *no_mount(struct inquiry *q, int severity, const struc
 		why_update(q, f, "--constraint-add node.hostname==NODE");
 		return f;
 	}
+	if (starts_with(t->status.err, "volume ") && strstr(t->status.err, "meshctl volume ")) {
+		f = why_add(q, severity, "mount", "%s refuses its copy of a volume", host);
+		why_mend(f, "leave the mount as it is, and see which copy has the data");
+		why_command(f, "meshctl volume ls");
+		return f;
+	}
 	f = why_add(q, severity, "mount", "%s cannot make the mount%s%s", host, m && m->target ? " at " : "s",
 	            m && m->target ? m->target : "");
 	why_mend(f, "correct what the error names: the mount's source, target or options, or its server");

@@ -48,7 +48,7 @@ def test_a_volume_moves_with_its_pod_and_the_old_copy_stays(lab: Any) -> None:
     assert "container peek" in refused.stdout + refused.stderr and lab.running("db")[0]["ID"] == before
     lab.meshctl(here, "rm", "-f", "peek")
     out = lab.meshctl(1, "volume", "move", "moved", f"n{there}").stdout
-    assert f"moved: n{here} -> n{there}: done: its tasks were away for" in out and "meshctl volume prune --old moved" in out
+    assert f"moved: n{here} -> n{there}: done: its tasks were away for" in out and "meshctl volume prune --old\n" in out
     assert_whole(lab, "db", "moved", there)
     assert lab.node_number(lab.wait_running("side", 1)[0]) == there
     wait_for(lambda: copies(lab, "moved") == {here: "old", there: "in use"}, 20, "both copies to be reported")

@@ -528,6 +528,40 @@ static void only_a_copy_that_another_has_gone_on_from_is_deleted_unasked(void **
 	moves_close(&x);
 }
 
+static void a_failover_by_hand_is_led_to_its_second_volume(void **state)
+{
+	(void)state;
+	for (int first = 0; first < 2; first++) {
+		struct moves x;
+		int standby = with_standby(&x, "manual");
+		CLEAN_FREE char *advice = xasprintf("meshctl volume use %s n%d", volume_names[!first], standby);
+		lose_machine(&x, 0);
+		run_s(&x, 20);
+		assert_int_equal(choose(&x, volume_names[first], standby), 0);
+		run_s(&x, 5);
+		assert_that(&x, waits(&x, "db", advice) && !waits(&x, "db", "volume move"));
+		moves_close(&x);
+	}
+}
+
+static void no_prune_takes_the_standby_of_a_node_that_was_removed(void **state)
+{
+	struct moves x;
+	(void)state;
+	int standby = with_standby(&x, "manual");
+	lose_machine(&x, 0);
+	remove_service(&x, "db");
+	remove_service(&x, "proxy");
+	run_s(&x, 5);
+	struct store_tx *tx = store_tx_new(x.w.s, x.w.now);
+	store_tx_delete(tx, STORE_NODE, x.nodes[0].id);
+	assert_int_equal(world_commit(&x.w, tx), 0);
+	run_s(&x, 5);
+	prune(&x, standby);
+	assert_that(&x, x.nodes[standby].disk[0].has > EMPTY);
+	moves_close(&x);
+}
+
 static void a_frozen_task_goes_on_if_nothing_has_taken_its_place(void **state)
 {
 	struct moves x;
@@ -1051,6 +1085,8 @@ int main(void)
 		cmocka_unit_test(a_drain_does_what_its_plan_says),
 		cmocka_unit_test(a_standby_takes_over_and_the_lost_copy_is_kept),
 		cmocka_unit_test(only_a_copy_that_another_has_gone_on_from_is_deleted_unasked),
+		cmocka_unit_test(a_failover_by_hand_is_led_to_its_second_volume),
+		cmocka_unit_test(no_prune_takes_the_standby_of_a_node_that_was_removed),
 		cmocka_unit_test(a_frozen_task_goes_on_if_nothing_has_taken_its_place),
 		cmocka_unit_test(only_a_machine_that_is_gone_is_replaced),
 		cmocka_unit_test(nothing_fails_over_without_a_fence),

@@ -280,6 +280,26 @@ static bool several_in_use(const struct ask *a)
 	return n > 1;
 }
 
+/* The volume is on node, and the task's other volumes are elsewhere. */
+static char *why_apart(const struct volume_plan *p, const struct ask *a, const char *node)
+{
+	const char *name = a->name, *host = hostname_of(a->tx, a->v, node), *other = p->volumes.v[0];
+	const struct md_volume_copy *here = md_volume_copy_on(a->v, p->node.s),
+				    *there = md_volume_copy_on(volume_get(a->tx, other), node);
+	struct buf b = { 0 };
+
+	buf_printf(&b, MD_VOLUME_WAITS " %s: it is on %s, but volume %s is on %s", name, host, other, p->hostname);
+	/* Half of a failover by hand: a move would join files of two moments. */
+	if (here && here->standby)
+		buf_printf(&b, ". To go on with its standby there: meshctl volume use %s %s", name, p->hostname);
+	else if (there && there->standby)
+		buf_printf(&b, ". To go on with the standby of %s: meshctl volume use %s %s", other, other, host);
+	else
+		buf_printf(&b, ". To bring them together: meshctl volume move %s %s", name, p->hostname);
+	buf_printf(&b, ". To start empty: meshctl volume forget %s", name);
+	return buf_take_str(&b);
+}
+
 static void require(struct volume_plan *p, const struct ask *a, const char *node)
 {
 	const char *host = hostname_of(a->tx, a->v, node);
@@ -292,10 +312,7 @@ static void require(struct volume_plan *p, const struct ask *a, const char *node
 	if (ahead)
 		set_why(p, why_behind(a->name, host, ahead));
 	if (!ID_EMPTY(p->node) && !streq(p->node.s, node)) {
-		set_why(p, xasprintf(MD_VOLUME_WAITS
-		                     " %s: it is on %s, but volume %s is on %s. To bring them together: meshctl volume "
-		                     "move %s %s. To start empty: meshctl volume forget %s",
-		                     a->name, host, p->volumes.v[0], p->hostname, a->name, p->hostname, a->name));
+		set_why(p, why_apart(p, a, node));
 		return;
 	}
 	mesh_id_set(p->node.s, node);
@@ -346,6 +363,25 @@ void volume_plan_check(const struct volume_plan *p, struct store_tx *tx, struct 
 	}
 }
 
+static bool is_later(const struct md_volume_copy *a, const struct md_volume_copy *b)
+{
+	if (a->standby != b->standby)
+		return a->standby;
+	return a->standby ? a->taken_at > b->taken_at : a->generation > b->generation;
+}
+
+/* Returns NULL if no node has one with data. */
+static const struct md_volume_copy *latest_old_copy(const struct ask *a)
+{
+	const struct md_volume_copy *best = NULL;
+	for (size_t i = 0; i < n_copies(a); i++) {
+		const struct md_volume_copy *c = &a->v->copies.v[i];
+		if (c->old && md_volume_copy_has_data(c) && node_of(a->tx, c->node.s) && (!best || is_later(c, best)))
+			best = c;
+	}
+	return best;
+}
+
 /* No copy is in use. An old one with data must not be passed over without the user's word. */
 static void mind_old_copies(struct volume_plan *p, const struct ask *a)
 {
@@ -353,16 +389,12 @@ static void mind_old_copies(struct volume_plan *p, const struct ask *a)
 	bool allowed = md_volume_copy_of(a->v, a->c->service->spec.name);
 	for (size_t i = 0; i < n_copies(a); i++)
 		allowed = allowed || (!a->v->copies.v[i].old && used_by_another(a, &a->v->copies.v[i]));
-	for (size_t i = 0; i < n_copies(a); i++) {
-		const struct md_volume_copy *c = &a->v->copies.v[i];
-		if (!c->old || !md_volume_copy_has_data(c) || !node_of(a->tx, c->node.s))
-			continue;
-		if (!a->v->forgotten && !allowed)
-			set_why(p, xasprintf(MD_VOLUME_WAITS
-			                     " %s: the copy in use is gone, and %s has an old one. To go on with that: "
-			                     "meshctl volume use %s %s. To start empty: meshctl volume forget %s",
-			                     a->name, c->hostname, a->name, c->hostname, a->name));
-	}
+	const struct md_volume_copy *c = latest_old_copy(a);
+	if (c && !a->v->forgotten && !allowed)
+		set_why(p, xasprintf(MD_VOLUME_WAITS
+		                     " %s: the copy in use is gone, and %s has an old one. To go on with that: "
+		                     "meshctl volume use %s %s. To start empty: meshctl volume forget %s",
+		                     a->name, c->hostname, a->name, c->hostname, a->name));
 }
 
 static bool is_unknown(const struct ask *a, const struct md_node *n)

@@ -50,20 +50,22 @@ static void add_order(struct wire_moves *l, const struct store *s, const struct 
 	}
 }
 
-/* A plain prune takes what nobody needs, and of needed volumes what a move has left. What a user has given up stays. */
-static bool is_kept(const struct store *s, const struct md_volume *v, const struct md_volume_copy *c)
-{
-	bool given_up = c->old && !c->moved && !c->standby && !c->empty;
-	if (c->refresh_ns || c->diverged || given_up || generations_awaited(s, v, NULL))
-		return true;
-	return !move_copy_spare(&(struct evidence){ s }, v, c, false) && volume_needed(s, v->name, c);
-}
-
 /* A user who removes such a copy by its name relies on the one in use. */
 static bool may_be_last(const struct store *s, const struct md_volume *v, const struct md_volume_copy *c)
 {
 	return !c->empty && !c->missing && loss_of_copy(&(struct evidence){ s }, v, c) == COPY_UNPROVEN &&
 	       !move_of(s, v->name, NULL);
+}
+
+/* A plain prune takes what nobody needs, and of needed volumes what a move has left. What a user has given up stays. */
+static bool is_kept(const struct store *s, const struct md_volume *v, const struct md_volume_copy *c)
+{
+	bool given_up = c->old && !c->moved && !c->standby && !c->empty;
+	bool last = c->standby ? !c->empty && loss_of_copy(&(struct evidence){ s }, v, c) != COPY_REDUNDANT
+	                       : may_be_last(s, v, c);
+	if (c->refresh_ns || c->diverged || given_up || last || generations_awaited(s, v, NULL))
+		return true;
+	return !move_copy_spare(&(struct evidence){ s }, v, c, false) && volume_needed(s, v->name, c);
 }
 
 static void add_standby(struct map *orders, const struct store *s, const struct md_volume *v,

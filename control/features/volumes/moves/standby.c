@@ -342,7 +342,9 @@ static void decide(struct pass *p, const struct md_volume *v)
 		return;
 	}
 
-	bool spare = !wanted && source && (!standby || standby->created_at == source->created_at);
+	const struct md_node *n = source ? store_tx_get(p->tx, STORE_NODE, source->node.s) : NULL;
+	bool spare = !wanted && n && n->status.state == MD_NODE_READY &&
+	             (!standby || standby->created_at == source->created_at);
 	if ((!heir || heir->takeover == MD_TAKEOVER_ALLOWED) && !generations_awaited(p->mv->s, v, NULL))
 		retire(p, v->name, "", spare);
 }
