@@ -108,7 +108,7 @@ static struct why_finding *no_mount(struct inquiry *q, int severity, const struc
 		why_update(q, f, "--constraint-add node.hostname==NODE");
 		return f;
 	}
-	if (starts_with(t->status.err, "volume ") && strstr(t->status.err, "meshctl volume ")) {
+	if (starts_with(t->status.err, "volume ") && strstr(t->status.err, "see meshctl volume ls")) {
 		f = why_add(q, severity, "mount", "%s refuses its copy of a volume", host);
 		why_mend(f, "leave the mount as it is, and see which copy has the data");
 		why_command(f, "meshctl volume ls");

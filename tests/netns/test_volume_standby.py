@@ -7,6 +7,7 @@ import os
 import re
 import shutil
 import signal
+import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -157,6 +158,8 @@ def test_a_disk_that_has_lost_files_overwrites_no_standby(lab: Lab, tmp_path: Pa
         wait_for(lambda: lab.log(3).count(f"Choose one of them: meshctl volume use {name} NODE") > 1, 30, "two refused passes")
         waits_for(lab, name, f"was set back or emptied, and the standby on n3 has later files. To go on with those: meshctl volume use {name} n3")
     wait_for(lambda: "has later files than the copy in use" in lab.meshctl(1, "why", "back", rc=1).stdout, 30, "why to name the standby")
+    lab.meshctl(1, "volume", "backup", "--node", "n3", "back", str(tmp_path / "standby.tar"))
+    assert b"today" in subprocess.run(["tar", "-tf", tmp_path / "standby.tar"], capture_output=True, check=True).stdout
 
     for name, k in zip(names, (3, 2)):
         lab.meshctl(1, "volume", "use", name, f"n{k}")
