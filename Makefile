@@ -45,7 +45,7 @@ DP_SRC      := $(call under,dataplane,*.c)
 HELPER_SRC  := $(call under,control/helpers $(wildcard control/features/*/helpers),*.c)
 CONTROL_SRC := $(filter-out control/meshd/main.c $(HELPER_SRC),$(call under,control,*.c)) $(wildcard control/helpers/shared/*.c)
 REGISTRY_SRC := $(wildcard control/helpers/registry/*.c)
-PROBER_SRC  := dataplane/alive/prober.c dataplane/alive/packet.c base/net/ip_addr.c base/net/underlay.c base/buf.c base/map.c base/mem.c
+PROBER_SRC  := dataplane/probe/prober.c dataplane/probe/packet.c base/net/ip_addr.c base/net/underlay.c base/buf.c base/map.c base/mem.c
 SHIM_SRC    := $(filter-out control/helpers/registry/%,$(HELPER_SRC)) base/clock.c base/err.c base/io.c base/sandbox_root.c base/utf8.c \
                $(PROBER_SRC)
 CLI_SRC     := $(call under,cli,*.c)

@@ -25,7 +25,7 @@
 
 #include "base/mem.h"
 #include "bench/measure.h"
-#include "dataplane/dns/server.h"
+#include "dataplane/parts/dns/server.h"
 #include "tests/support/dns_query.h"
 
 #define NAMES 10000

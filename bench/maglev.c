@@ -13,7 +13,7 @@
 #include "base/id.h"
 #include "base/mem.h"
 #include "bench/measure.h"
-#include "dataplane/ebpf/maglev.h"
+#include "dataplane/drivers/ebpf/maglev.h"
 
 #define N_MAX 1001
 #define SIZE_MAX_ 65537

@@ -36,7 +36,7 @@
 #include "bench/machine.h"
 #include "bench/measure.h"
 #include "dataplane/dp.h"
-#include "dataplane/ebpf/internal.h"
+#include "dataplane/drivers/ebpf/internal.h"
 #include "wrap.skel.h"
 
 #define BACKENDS 10

@@ -4,7 +4,7 @@
  *         includes no other file of bpf/.
  * Order:  addresses and ports are in network byte order, everything else in host order.
  * Layout: ABI_LAYOUT is part of the name of the directory that maps are pinned in. Raise it with any change of a struct
- *         here: meshd then makes new maps and copies the old ones field by field, by name (dataplane/ebpf/handover.h).
+ *         here: meshd then makes new maps and copies the old ones field by field, by name (dataplane/drivers/ebpf/handover.h).
  *         So a field is renamed when its meaning or kind changes, and only then (tests/layouts.py).
  * IPv6:   addresses take 16 bytes, IPv4 as ::ffff:a.b.c.d. On a network with IPv6 a task's IPv6 address is the
  *         network's prefix and then its IPv4 address. So the last 4 bytes name a task for both protocols, in these
@@ -757,7 +757,7 @@ _Static_assert(EVENT_MAX <= 32, "notes");
 
 /*
  * A probe between two nodes: a tunnelled packet of a VNI that no network has, with struct abi_probe behind the inner UDP
- * header. The other node's programs return it, cut to its minimum length (dataplane/alive/probe.h).
+ * header. The other node's programs return it, cut to its minimum length (dataplane/probe/probe.h).
  */
 #define ABI_PROBE_PORT 9 /* inner destination; the source port is 0 */
 #define ABI_PROBE_VNI 1

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Role: packets of mesh.egress that another node has sent. The stack forwards them (dataplane/egress/plan.h). */
+/* Role: packets of mesh.egress that another node has sent. The stack forwards them (dataplane/parts/egress/plan.h). */
 #pragma once
 
 #include "bpf/encap.h"

@@ -9,7 +9,7 @@
 #include "bpf/names6.h"
 #include "bpf/tc.h"
 
-/* The mark keeps the packet out of conntrack, which has not seen the client's side (dataplane/nft/nft.h). */
+/* The mark keeps the packet out of conntrack, which has not seen the client's side (dataplane/nftables/nft.h). */
 static __always_inline int to_stack(struct __sk_buff *skb)
 {
 	if (set_macs(skb, zero_mac, zero_mac))

@@ -54,7 +54,7 @@ static __always_inline __u32 first_ttl(const struct abi_service *s)
 
 /*
  * May a packet to a port in host mode be for the task of a former holder? Then it is left to the stack, which passes it
- * there (dataplane/address/passing.h).
+ * there (dataplane/parts/addresses/passing.h).
  */
 GLOBAL_SUBPROG int is_for_former_holder(const struct packet *p, __be16 port)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role: UDP that a task sends first, from a port that this node publishes. The host masquerades it to the published
- *       port (dataplane/task/senders.h). The peer's answers are left to the host too, whose connection tracking knows
+ *       port (dataplane/parts/segments/senders.h). The peer's answers are left to the host too, whose connection tracking knows
  *       the task: for the programs they would be a new client's packets, for any task of the service.
  * Cost: none until a task does that. Then a lookup for each datagram to that port, and to one in 64 of the others.
  */

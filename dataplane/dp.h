@@ -16,9 +16,11 @@
 #include <sys/types.h>
 
 #include "base/map.h"
-#include "dataplane/alive/probe.h"
-#include "dataplane/stats.h"
-#include "dataplane/trace.h"
+#include "dataplane/probe/probe.h"
+#include "dataplane/report/queues.h"
+#include "dataplane/report/stats.h"
+#include "dataplane/report/trace.h"
+#include "dataplane/state/outcomes.h"
 
 struct dp;
 
@@ -271,7 +273,7 @@ void dp_detach_task(struct dp *d, task_id task);
 /* After a restart: every task that is still wanted has been attached again; the rest may go. */
 void dp_attach_done(struct dp *d);
 /*
- * Sends DP_LISTENING when the task may take clients (dataplane/task/ready.h), and whenever the ports that it listens on
+ * Sends DP_LISTENING when the task may take clients (dataplane/parts/listeners/ready.h), and whenever the ports that it listens on
  * change: for ten minutes, and as long as a published one is silent.
  */
 void dp_watch_listen(struct dp *d, task_id task, const struct dp_port *ports, size_t n);
@@ -294,13 +296,13 @@ void dp_unwatch(struct dp *d, unsigned watcher);
  * milliseconds.
  */
 struct dp_machine {
-	bool forwarding;                /* net.ipv4.ip_forward */
-	unsigned forwarding_lost;       /* how often somebody turned it off since the start */
-	bool pins_end;                  /* the eBPF driver's tables go when the daemon ends (dataplane/pins.h) */
-	bool has_legacy;                /* iptables-legacy has a table "filter" */
-	bool subnet_taken;              /* another program routes the subnet in which tasks on no network run */
-	pid_t leaves[2];                /* a task that this node's stack leads out, by IPv4 and IPv6; 0: none */
-	unsigned mtu;                   /* of the narrowest route to another node */
+	bool forwarding;          /* net.ipv4.ip_forward */
+	unsigned forwarding_lost; /* how often somebody turned it off since the start */
+	bool pins_end;            /* the eBPF driver's tables go when the daemon ends (dataplane/drivers/pins.h) */
+	bool has_legacy;          /* iptables-legacy has a table "filter" */
+	bool subnet_taken;        /* another program routes the subnet in which tasks on no network run */
+	pid_t leaves[2];          /* a task that this node's stack leads out, by IPv4 and IPv6; 0: none */
+	unsigned mtu;             /* of the narrowest route to another node */
 	unsigned ports, ports_reserved; /* ephemeral ports, and how many of them are reserved */
 };
 void dp_machine_get(const struct dp *d, struct dp_machine *out);
@@ -325,6 +327,9 @@ int dp_prober_open(const struct dp *d, struct prober **out, struct mesh_err *err
 /* What another process needs for such a prober: "SOURCE SELF PORT DEVICE". */
 #define DP_TUNNEL_TEXT_MAX 160
 void dp_tunnel_format(const struct dp *d, char out[DP_TUNNEL_TEXT_MAX]);
+
+/* Copies the calls and the unresolved names, of an open data plane. Any thread. */
+void dp_outcomes_get(struct dp *d, struct node_outcomes *out);
 
 /* Statistics. Thread-safe; waits half a second at most, then gives the last figures. out must be cleared. */
 void dp_stats_get(struct dp *d, struct dp_stats *out);

@@ -16,14 +16,14 @@ ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 
 def meshd(*folders: str) -> list[str]:
     """All that is below the daemon, and these of its folders."""
-    below = [f"control/{d}/" for d in os.listdir(os.path.join(ROOT, "control")) if d != "meshd"]
-    return ["base/", "dataplane/dp.h", "dataplane/queues.h", "dataplane/state/state.h", "dataplane/state/listener.h", "dataplane/firewall/tracer.h",
-            "dataplane/dp_outcomes.h", "dataplane/state/outcomes.h", *below, *(f"control/meshd/{f}" for f in folders)]
+    others = [f"control/{d}/" for d in os.listdir(os.path.join(ROOT, "control")) if d != "meshd"]
+    return ["base/", "dataplane/dp.h", "dataplane/state/state.h", "dataplane/state/listener.h", "dataplane/parts/firewall/tracer.h",
+            "dataplane/state/outcomes.h", *others, *(f"control/meshd/{f}" for f in folders)]
 
 
 # Each folder of control/api may include those before it; "" is the router.
 API = ["http/", "access/", "common/", "swarm/", "mesh/", "engine/", "images/", "system/", "stacks/", ""]
-BELOW_API = ["base/", "control/rpc/ask.h", "control/model/", "control/manager/", "control/features/", "control/process/", "control/blocking/", "control/loop/", "control/image/", "control/doctor/", "control/why/", "control/agent/", "dataplane/dp.h", "dataplane/queues.h"]
+BELOW_API = ["base/", "control/rpc/ask.h", "control/model/", "control/manager/", "control/features/", "control/process/", "control/blocking/", "control/loop/", "control/image/", "control/doctor/", "control/why/", "control/agent/", "dataplane/dp.h"]
 
 # What each feature needs of the others. None includes the daemon or the API's handlers.
 FEATURES: dict[str, list[str]] = {"addresses": [], "autoscale": ["control/features/door/meter/"], "door": [], "images": ["control/doctor/findings.h"],
@@ -33,14 +33,37 @@ BELOW_FEATURES = ["base/", "dataplane/dp.h", "dataplane/state/",
                   *(f"control/{d}/" for d in ("model", "net", "manager", "rpc", "loop", "blocking", "process", "distribution", "image", "agent"))]
 # What the static mesh-shim has.
 SHIM_FOLDERS = ["control/helpers", "control/features/door/helpers", "control/features/volumes/helpers"]
-SHIM = ["base/clock.h", "base/io.h", "base/sandbox_root.h", "base/utf8.h", "dataplane/state/proxy_fds.h", "dataplane/alive/probe.h",
+SHIM = ["base/clock.h", "base/io.h", "base/sandbox_root.h", "base/utf8.h", "dataplane/state/proxy_fds.h", "dataplane/probe/probe.h",
         "control/features/door/haproxy/layout.h", *SHIM_FOLDERS]
+
+# The layers of the data plane below its drivers and parts. Each may include those before it.
+LAYERS = ["state/", "probe/", "report/", "netlink/", "nftables/", "sockets/", "wire/", "plan/", "node/"]
+PARTS = sorted(e.name for e in os.scandir(os.path.join(ROOT, "dataplane/parts")) if e.is_dir())
+# A part shows the others only its part.h. These few also use tables that only one driver has, or a format of another part.
+PART_HEADERS = ["dataplane/parts/part.h", *(f"dataplane/parts/{name}/part.h" for name in PARTS)]
+PARTS_MORE = {"addresses": ["parts/nat/hello.h"], "egress": ["drivers/nft/rules.h"], "firewall": ["parts/nat/hello.h"],
+              "outcomes": ["drivers/ebpf/handshakes.h"], "segments": ["drivers/ebpf/tasks.h"], "shortcut": ["drivers/ebpf/shortcuts.h"]}
+
+
+def below(layer: str) -> list[str]:
+    """That layer of the data plane, and those below it."""
+    layers = [f"dataplane/{name}" for name in LAYERS[:LAYERS.index(layer) + 1]]
+    return ["base/", "bpf/abi.h", "bpf/outcomes/abi.h", "dataplane/dp.h", *layers, *(["dataplane/drivers/driver.h"] if layer == "node/" else [])]
+
 
 # Folder -> prefixes that its files may include. The longest matching folder counts.
 MAY = {
     "base": ["base/"],
     "bpf": ["bpf/"],
-    "dataplane": ["base/", "dataplane/", "bpf/abi.h", "bpf/outcomes/abi.h"],
+    "dataplane": below("report/"),
+    **{f"dataplane/{layer}".rstrip("/"): below(layer) for layer in LAYERS},
+    "dataplane/plan": [*below("plan/"), "dataplane/drivers/ebpf/ebpf.h"],  # the types of the tables' entries
+    "dataplane/drivers": [*below("node/"), "dataplane/drivers/pins.h"],
+    **{f"dataplane/drivers/{name}": [*below("node/"), f"dataplane/drivers/{name}/"] for name in ("ebpf", "nft")},
+    "dataplane/parts": [*below("node/"), "dataplane/parts/part.h"],
+    **{f"dataplane/parts/{name}": [*below("node/"), *PART_HEADERS, f"dataplane/parts/{name}/", *(f"dataplane/{h}" for h in PARTS_MORE.get(name, []))]
+       for name in PARTS},
+    "dataplane/thread": [*below("node/"), *PART_HEADERS, "dataplane/drivers/pins.h", "dataplane/thread/"],
     "control/model": ["base/", "control/model/", "dataplane/state/state.h", "dataplane/state/listener.h"],
     "control/net": ["base/", "control/loop/", "control/model/", "control/net/"],
     "control/manager": ["base/", "control/model/", "control/net/", "control/blocking/", "control/manager/", "dataplane/state/state.h"],
@@ -58,7 +81,7 @@ MAY = {
     "control/image": ["base/", "control/model/", "control/distribution/", "control/helpers/", "control/process/", "control/blocking/", "control/image/"],
     "control/doctor": ["base/", "control/model/", "control/manager/", "control/features/", "control/doctor/", "dataplane/dp.h", "dataplane/state/substitutes.h"],
     "control/why": ["base/", "control/model/", "control/manager/", "control/features/", "control/doctor/findings.h", "control/doctor/checked.h", "dataplane/state/substitutes.h", "control/why/", "dataplane/state/egress.h", "dataplane/state/outcomes.h"],
-    "control/agent": ["base/", "control/loop/", "control/model/", "control/helpers/", "control/process/", "control/blocking/", "control/image/", "control/agent/", "dataplane/dp.h", "dataplane/queues.h", "dataplane/state/outcomes.h"],
+    "control/agent": ["base/", "control/loop/", "control/model/", "control/helpers/", "control/process/", "control/blocking/", "control/image/", "control/agent/", "dataplane/dp.h", "dataplane/state/outcomes.h"],
     **{f"control/api/{folder}".rstrip("/"): [*BELOW_API, *(f"control/api/{f}" for f in API[:i + 1])] for i, folder in enumerate(API)},
     "control/meshd/config": meshd("config/"),
     "control/meshd/node": meshd("config/", "node/"),
@@ -70,11 +93,11 @@ MAY = {
 }
 # A library's headers may only be included by its owners.
 OWNER = {
-    r"uv\.h": r"control/(.*_uv\.[ch]|meshd/|api/|agent/|image/|net/|features/\w+/(node|transfer)/|rpc/|manager/raft/raft_node\.h)|dataplane/dns/.*_uv\.[ch]",
+    r"uv\.h": r"control/(.*_uv\.[ch]|meshd/|api/|agent/|image/|net/|features/\w+/(node|transfer)/|rpc/|manager/raft/raft_node\.h)",
     r"netlink/.*": r"dataplane/netlink/",
-    r"libmnl/.*|libnftnl/.*": r"dataplane/(netlink|nft)/",
+    r"libmnl/.*|libnftnl/.*": r"dataplane/(netlink|nftables|drivers/nft)/",
     r"nftables/.*": r"(?!)",  # nobody: docs/decisions/dependencies.md
-    r"bpf/(libbpf|bpf|btf)\.h": r"dataplane/ebpf/",
+    r"bpf/(libbpf|bpf|btf)\.h": r"dataplane/drivers/ebpf/",
     r"wolfssl/.*": r"control/net/|control/features/door/x509/|control/agent/logs/connection\.c|cli/core/tls\.c",
     r"nettle/.*": r"base/(sha256|net/websocket)\.c|control/(features/\w+/)?helpers/",
     r"z(lib|std)\.h": r"control/(image|helpers|features/volumes/helpers|distribution)/|control/agent/logs/message\.c",
@@ -87,7 +110,7 @@ OWNER = {
 }
 # Pure folders must not include headers for I/O, time or randomness.
 PURE = ["base/schema", "control/model/model", "control/manager/store/", "control/manager/admission/", "control/manager/allocator/", "control/manager/scheduler/",
-        "control/manager/orchestrator/", "control/manager/dispatcher/", "control/manager/feature/", "control/features/", "control/why/", "control/manager/raft/raft.", "dataplane/state/", "dataplane/shortcut/"]
+        "control/manager/orchestrator/", "control/manager/dispatcher/", "control/manager/feature/", "control/features/", "control/why/", "control/manager/raft/raft.", "dataplane/state/", "dataplane/parts/shortcut/offers"]
 EFFECTS = r".*_uv\.[ch]|control/features/\w+/(node|transfer|helpers|haproxy|meter|x509)/.*"  # the exceptions in them
 IMPURE = r"uv\.h|sys/socket\.h|time\.h|sys/random\.h|jansson\.h|unistd\.h|sys/epoll\.h"
 

@@ -13,7 +13,7 @@
 
 #include "bench/bpf/wrap.h"
 #include "bench/calls.h"
-#include "dataplane/ebpf/internal.h"
+#include "dataplane/drivers/ebpf/internal.h"
 
 enum { SYN = 2, ACK = 16 };
 enum { TCP = IPPROTO_TCP, UDP = IPPROTO_UDP };

@@ -8,7 +8,7 @@
 
 #include "bench/path/path.h"
 #include "bpf/abi.h"
-#include "dataplane/ebpf/handshakes.h"
+#include "dataplane/drivers/ebpf/handshakes.h"
 #include "dataplane/netlink/wireguard.h"
 
 /*

@@ -19,7 +19,7 @@
 
 #include "base/mem.h"
 #include "bench/calls.h"
-#include "dataplane/ebpf/ebpf.h"
+#include "dataplane/drivers/ebpf/ebpf.h"
 
 enum op { CRR, RR, BULK, UDP, OP_MAX };
 #define ROUNDS_MAX 31

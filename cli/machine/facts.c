@@ -371,7 +371,7 @@ bool facts_assess(const json_t *facts, const struct wanted *w, json_t *findings)
 	return ok;
 }
 
-/* dataplane/dp_choose.c writes "nft: eBPF does not start (REASON); cannot ...". */
+/* dataplane/drivers/choose.c writes "nft: eBPF does not start (REASON); cannot ...". */
 int facts_assess_driver(const char *driver, struct mesh_err *err)
 {
 	const char *why = strchr(driver, '(');

@@ -12,7 +12,7 @@
 #include "base/clock.h"
 #include "base/io.h"
 #include "base/mem.h"
-#include "dataplane/queues.h"
+#include "dataplane/dp.h"
 
 const char *proc_text(char *out, size_t n, const char *fmt, ...)
 {

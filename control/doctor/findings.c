@@ -111,7 +111,7 @@ static void clock_of(struct survey *sv, const struct doctor_node *d)
 	    "its clock is %.1f s %s the manager's", (double)off / 1e9, way);
 }
 
-/* The advice follows from the reason in the driver's text (dataplane/dp_choose.c). */
+/* The advice follows from the reason in the driver's text (dataplane/drivers/choose.c). */
 static const char *mend_of_nft(const char *driver)
 {
 	static const char *const all[][2] = {

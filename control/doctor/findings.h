@@ -8,7 +8,7 @@
 
 #include "control/model/model.h"
 
-#define DOCTOR_NAT_PORT 3 /* added to the tunnel's port: that of nodes behind NAT (dataplane/nat/) */
+#define DOCTOR_NAT_PORT 3 /* added to the tunnel's port: that of nodes behind NAT (dataplane/parts/nat/) */
 
 /* The connection from a node to another one. */
 struct doctor_peer {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role: an address of the cluster, as it is stored (docs/operations/addresses.md). The leader keeps the order of its nodes
- *       (control/features/addresses/), and the nodes decide which of them holds it (dataplane/address/).
+ *       (control/features/addresses/), and the nodes decide which of them holds it (dataplane/parts/addresses/).
  */
 #pragma once
 

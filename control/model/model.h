@@ -166,7 +166,7 @@ struct md_node_description {
 	uint32_t level;         /* internal: of the stored state that its meshd understands; 0: 2 at most */
 	struct bytes wireguard; /* internal: public key of its device that encrypts; empty: it cannot encrypt */
 	char *clear_why;        /* internal: why it cannot */
-	/* Internal, of the renewal of its keys (dataplane/rekey.h). */
+	/* Internal, of the renewal of its keys (dataplane/parts/wireguard/rekey.h). */
 	struct bytes second_key;
 	uint32_t key_turn, key_step;    /* key_step: one more; 0: its release cannot */
 	int64_t key_made, key_since;    /* when the key was made, and the step began */

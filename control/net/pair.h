@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Role: a secret for each pair of nodes, from one key of each (X25519). It signs their hellos (dataplane/nat/hello.h). */
+/* Role: a secret for each pair of nodes, from one key of each (X25519). It signs their hellos (dataplane/parts/nat/hello.h). */
 #pragma once
 
 #include "base/schema.h"

@@ -14,6 +14,8 @@
 
 #include "base/err.h"
 
+enum fw_protocols { FW_IPV4 = 1, FW_IPV6 = 2 };
+
 struct nfnl;
 
 int nfnl_open(struct nfnl **out, struct mesh_err *err) MESH_MUST_CHECK;

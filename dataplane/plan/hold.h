@@ -18,8 +18,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/net/ip_addr.h"
 #include "base/map.h"
+#include "base/net/ip_addr.h"
 
 #define HOLD_MAX 1024
 #define HOLD_SERVICE_MAX 256

@@ -53,7 +53,7 @@ static bool overlap(const struct ebpf_network *n, const struct kern_route *r)
 struct use {
 	bool foreign; /* another program has a route there */
 	bool tasks;   /* a task from before a restart has an address in it */
-	bool claimed; /* it has our route to its own address (dp_subnets.c) */
+	bool claimed; /* it has our route to its own address (parts/subnets) */
 };
 
 static struct use use_of(const struct kern_routes *routes, uint8_t own, const struct ebpf_network *n)

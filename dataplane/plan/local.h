@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "dataplane/ebpf/ebpf.h"
+#include "dataplane/drivers/ebpf/ebpf.h"
 #include "dataplane/netlink/kern.h"
 
 /* "172.18.0.0/16", /8 to /29; its first address is the gateway. MESH_E_INVALID. */

@@ -10,9 +10,9 @@
 #pragma once
 
 #include "base/net/underlay.h"
-#include "dataplane/state/desired.h"
-#include "dataplane/ebpf/ebpf.h"
+#include "dataplane/drivers/ebpf/ebpf.h"
 #include "dataplane/plan/own.h"
+#include "dataplane/state/desired.h"
 
 enum item_kind {
 	ITEM_HOST_ADDR,

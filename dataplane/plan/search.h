@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "dataplane/ebpf/ebpf.h"
+#include "dataplane/drivers/ebpf/ebpf.h"
 
 /* Where node self passes a packet. b: the tasks on nodes that are not lost, in any order. */
 struct ebpf_search search_from(const struct ip_addr *self, const struct ebpf_backend *b, size_t n);

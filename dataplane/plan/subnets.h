@@ -2,7 +2,7 @@
 /* Role: which addresses of a network are those of tasks and services, and which is the machine's. Pure. */
 #pragma once
 
-#include "dataplane/ebpf/ebpf.h"
+#include "dataplane/drivers/ebpf/ebpf.h"
 
 struct subnet {
 	struct ip_addr ip;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Role: what the data plane (dataplane/proxy/) gives to mesh-proxy (control/helpers/proxy/) when it starts it. */
+/* Role: what the data plane (sockets/port_proxy.h) gives to mesh-proxy (control/helpers/proxy/) when it starts it. */
 #pragma once
 
 #define PROXY_PROGRAM "mesh-proxy" /* argv[0] of mesh-shim; argv[1] is the task's IPv4 address */

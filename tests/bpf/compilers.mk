@@ -9,7 +9,7 @@ $(B)/$(1)/gen/%.skel.h: $(B)/$(1)/bpf/%.bpf.o
 	@mkdir -p $$(@D)
 	$(Q)$$(call skeleton,$$<,$$*,$$@)
 .SECONDARY: $(BPF_SRC:bpf/%.c=$(B)/$(1)/bpf/%.o)
-$(B)/$(1)/load.o: dataplane/ebpf/load.c $(call obj,dataplane/ebpf/load.c) $(BPF_SRC:bpf/%.bpf.c=$(B)/$(1)/gen/%.skel.h)
+$(B)/$(1)/load.o: dataplane/drivers/ebpf/load.c $(call obj,dataplane/drivers/ebpf/load.c) $(BPF_SRC:bpf/%.bpf.c=$(B)/$(1)/gen/%.skel.h)
 	$(Q)$$(CC) -I$(B)/$(1)/gen $$(ALL_CFLAGS) -c -o $$@ $$<
 $(B)/$(1)/test_%: $(B)/obj/tests/bpf/test_%.o $(B)/$(1)/load.o $(LIBS)
 	@echo "  LINK  $$@"

@@ -14,7 +14,7 @@
 #include <sys/mount.h>
 #include <bpf/bpf.h>
 
-#include "dataplane/ebpf/internal.h"
+#include "dataplane/drivers/ebpf/internal.h"
 #include "tests/bpf/programs/frame.h"
 #include "tests/support/bpf_calls.h"
 

@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 #include <bpf/btf.h>
 
-#include "dataplane/ebpf/handover.h"
+#include "dataplane/drivers/ebpf/handover.h"
 #include "dataplane/state/bans.h"
 #include "tests/bpf/programs/node.h"
 

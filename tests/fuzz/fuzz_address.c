@@ -2,8 +2,8 @@
 /* What the holder of addresses reads: ARP, neighbour discovery, and heartbeats as they are and signed as by a node. */
 #include <stdlib.h>
 
-#include "dataplane/address/election.h"
-#include "dataplane/address/neighbour.h"
+#include "dataplane/parts/addresses/election.h"
+#include "dataplane/wire/neighbour.h"
 
 static const struct ip_addr address = { { [10] = 0xff, 0xff, 192, 0, 2, 50 } };
 

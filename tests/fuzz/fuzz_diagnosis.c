@@ -11,7 +11,7 @@
 #include "control/doctor/firewall.h"
 #include "control/meshd/scrape.h"
 #include "control/model/json.h"
-#include "dataplane/ebpf/ebpf.h"
+#include "dataplane/drivers/ebpf/ebpf.h"
 
 static void event(const uint8_t *p, size_t n)
 {

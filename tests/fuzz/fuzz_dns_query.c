@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "dataplane/dns/dns.h"
+#include "dataplane/parts/dns/dns.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);
 

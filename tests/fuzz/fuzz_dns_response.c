@@ -7,8 +7,8 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "dataplane/dns/cache.h"
-#include "dataplane/dns/upstream.h"
+#include "dataplane/parts/dns/cache.h"
+#include "dataplane/parts/dns/upstream.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);
 

@@ -2,7 +2,7 @@
 /* An IPv4 packet at the port of the NAT device: as it is, and signed as by a node of the cluster. Also saved paths. */
 #include <stdlib.h>
 
-#include "dataplane/nat/paths.h"
+#include "dataplane/parts/nat/paths.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)

@@ -7,8 +7,8 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "dataplane/nft/compile.h"
-#include "dataplane/nft/rules.h"
+#include "dataplane/nftables/compile.h"
+#include "dataplane/drivers/nft/rules.h"
 
 static const char declared[] = "table ip t {\n"
 			       "set a { type ipv4_addr; flags interval; }\n"

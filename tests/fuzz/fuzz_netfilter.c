@@ -9,18 +9,18 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "dataplane/firewall/survey.h"
-#include "dataplane/firewall/traced.h"
+#include "dataplane/parts/firewall/survey.h"
+#include "dataplane/parts/firewall/traced.h"
 #include "dataplane/netlink/conntrack.h"
 #include "dataplane/netlink/kern.h"
 #include "dataplane/netlink/legacy.h"
 #include "dataplane/netlink/fib.h"
 #include "dataplane/netlink/policy_routes.h"
 #include "dataplane/netlink/wireguard.h"
-#include "dataplane/nft/batch.h"
-#include "dataplane/nft/compare.h"
-#include "dataplane/nft/foreign.h"
-#include "dataplane/nft/read.h"
+#include "dataplane/nftables/batch.h"
+#include "dataplane/nftables/compare.h"
+#include "dataplane/nftables/foreign.h"
+#include "dataplane/nftables/read.h"
 
 #define SEQ 7
 

@@ -2,7 +2,7 @@
 /* Frames that the prober reads at the VXLAN device. */
 #include <stdint.h>
 
-#include "dataplane/alive/probe.h"
+#include "dataplane/probe/probe.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);
 

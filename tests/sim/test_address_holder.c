@@ -7,7 +7,7 @@
 #include <stdio.h>
 
 #include "base/id.h"
-#include "dataplane/address/election.h"
+#include "dataplane/parts/addresses/election.h"
 #include "tests/support/test.h"
 
 #define MS NS_PER_MS

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "base/err.h"
-#include "dataplane/ebpf/ebpf.h"
+#include "dataplane/drivers/ebpf/ebpf.h"
 #include "tests/support/ip.h"
 #include "tests/support/test.h"
 

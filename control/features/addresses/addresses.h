@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role:   what managers decide about addresses of the cluster: which are admitted, which nodes may hold one and in which
- *         order, and planned moves. The nodes take an address over without them (dataplane/address/).
+ *         order, and planned moves. The nodes take an address over without them (dataplane/parts/addresses/).
  * Pure:   (store, request or time) -> changes in a transaction. Nothing is kept outside the store.
  * Errors: after one, the caller drops the transaction.
  */

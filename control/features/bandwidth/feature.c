@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The hooks of mesh.bandwidth.*. Each node gives its tasks queues for them (dataplane/task/shaping.h). */
+/* The hooks of mesh.bandwidth.*. Each node gives its tasks queues for them (dataplane/parts/bandwidth/part.h). */
 #include "base/mem.h"
 #include "control/manager/admission/admission.h"
 #include "control/manager/dispatcher/dispatcher.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Role: what the data plane needs for paths to nodes behind NAT, and what users see of them (dataplane/nat/nat.h). */
+/* Role: what the data plane needs for paths to nodes behind NAT, and what users see of them (dataplane/parts/nat/nat.h). */
 #pragma once
 
 #include "control/meshd/node/state.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * "meshctl doctor" on one node: checks this host, connects to managers' control ports, and finds the largest packet
- * that passes the tunnel port to each node, whose kernel answers probes (dataplane/alive/probe.h).
+ * that passes the tunnel port to each node, whose kernel answers probes (dataplane/probe/probe.h).
  */
 #include <errno.h>
 #include <dirent.h>

@@ -25,7 +25,7 @@
 #include "control/model/pod.h"
 #include "control/model/publish.h"
 #include "control/net/pair.h"
-#include "dataplane/dp_outcomes.h"
+#include "dataplane/dp.h"
 #include "dataplane/state/listener.h"
 
 #define CGROUP2_MAGIC 0x63677270

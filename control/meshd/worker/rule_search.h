@@ -7,7 +7,7 @@
 #pragma once
 
 #include "control/doctor/findings.h"
-#include "dataplane/firewall/tracer.h"
+#include "dataplane/parts/firewall/tracer.h"
 
 struct meshd;
 struct rule_search;

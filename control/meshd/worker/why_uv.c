@@ -12,7 +12,7 @@
 #include "control/meshd/worker/outcomes.h"
 #include "control/meshd/worker/rule_search.h"
 #include "control/why/digest.h"
-#include "dataplane/queues.h"
+#include "dataplane/dp.h"
 
 struct seen {
 	struct why_probe *look;

@@ -28,7 +28,7 @@
 
 #include "base/mem.h"
 #include "bpf/abi.h"
-#include "dataplane/ebpf/ebpf.h"
+#include "dataplane/drivers/ebpf/ebpf.h"
 #include "tests/support/bpf_calls.h"
 #include "tests/support/test.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role: a socket that was connected to a task which ended before it answered moves to another one
- *       (dataplane/ebpf/detour.c).
+ *       (dataplane/drivers/ebpf/detour.c).
  */
 #pragma once
 

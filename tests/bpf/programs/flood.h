@@ -2,7 +2,7 @@
 /* Role: floods of SYNs do not displace the state of connections. */
 #pragma once
 
-#include "dataplane/stats.h"
+#include "dataplane/report/stats.h"
 #include "tests/bpf/programs/changes.h"
 
 /* Packets in each direction: six times the capacity of the SYN tables, a hundred times that of the others. */

@@ -2,7 +2,7 @@
 /* Role: routers, multicast, addresses that tasks have left, and UDP that a task sends from a published port. */
 #pragma once
 
-#include "dataplane/ebpf/tasks.h"
+#include "dataplane/drivers/ebpf/tasks.h"
 #include "tests/bpf/programs/policy.h"
 #include "tests/bpf/programs/task.h"
 

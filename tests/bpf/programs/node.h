@@ -15,7 +15,7 @@
 #include <time.h>
 #include <bpf/bpf.h>
 
-#include "dataplane/ebpf/internal.h"
+#include "dataplane/drivers/ebpf/internal.h"
 #include "tests/bpf/programs/frame.h"
 #include "tests/support/bpf_calls.h"
 

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "base/clock.h"
-#include "dataplane/ebpf/ended.h"
+#include "dataplane/drivers/ebpf/ended.h"
 #include "tests/bpf/programs/traffic.h"
 
 #define QUIET 2000 /* the first port of connections that stay open */

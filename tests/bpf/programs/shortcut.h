@@ -2,8 +2,8 @@
 /* Role: TCP shortcuts: which segments take one, what they look like on the wire, and who may send them. */
 #pragma once
 
-#include "dataplane/alive/probe.h"
-#include "dataplane/ebpf/shortcuts.h"
+#include "dataplane/probe/probe.h"
+#include "dataplane/drivers/ebpf/shortcuts.h"
 #include "tests/bpf/programs/node.h"
 
 enum { LABEL_PORT = 40000, LABEL_TAG = 0x1234, PAYLOAD = 32 };

@@ -3,7 +3,7 @@
 #include "base/mem.h"
 #include "base/prom.h"
 #include "control/meshd/scrape.h"
-#include "dataplane/stats.h"
+#include "dataplane/report/stats.h"
 #include "tests/support/prom_check.h"
 #include "tests/support/test.h"
 

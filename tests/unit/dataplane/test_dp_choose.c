@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include <errno.h>
 
-#include "dataplane/dp_int.h"
+#include "dataplane/drivers/driver.h"
 #include "tests/support/test.h"
 
 static void test_choice(void **state)
@@ -12,31 +12,29 @@ static void test_choice(void **state)
 		int probed;
 		bool tried;
 		int rc;
-		const struct dp_driver *drv;
+		const struct driver *drv;
 		const char *says;
 	} all[] = {
-		{ "auto", 0, false, 0, &dp_driver_ebpf, "ebpf: kernel 6.1.0 has all it needs" },
-		{ NULL, 0, false, 0, &dp_driver_ebpf, "ebpf: " },
-		{ "", 0, false, 0, &dp_driver_ebpf, "ebpf: " },
-		{ "ebpf", 0, false, 0, &dp_driver_ebpf, "ebpf: " },
-		{ "nft", 0, false, 0, &dp_driver_nft, "nft: as configured; cannot " },
-		{ "auto", MESH_E_UNSUPPORTED, false, 0, &dp_driver_nft,
-		  "nft: no eBPF (this kernel lacks it); cannot " },
-		{ "auto", -EPERM, false, 0, &dp_driver_nft, "nft: no eBPF (this kernel lacks it); cannot " },
-		{ "nft", MESH_E_UNSUPPORTED, false, 0, &dp_driver_nft, "nft: as configured; cannot " },
+		{ "auto", 0, false, 0, &driver_ebpf, "ebpf: kernel 6.1.0 has all it needs" },
+		{ NULL, 0, false, 0, &driver_ebpf, "ebpf: " },
+		{ "", 0, false, 0, &driver_ebpf, "ebpf: " },
+		{ "ebpf", 0, false, 0, &driver_ebpf, "ebpf: " },
+		{ "nft", 0, false, 0, &driver_nft, "nft: as configured; cannot " },
+		{ "auto", MESH_E_UNSUPPORTED, false, 0, &driver_nft, "nft: no eBPF (this kernel lacks it); cannot " },
+		{ "auto", -EPERM, false, 0, &driver_nft, "nft: no eBPF (this kernel lacks it); cannot " },
+		{ "nft", MESH_E_UNSUPPORTED, false, 0, &driver_nft, "nft: as configured; cannot " },
 		{ "ebpf", MESH_E_UNSUPPORTED, false, MESH_E_UNSUPPORTED, NULL, "driver ebpf: this kernel lacks it" },
 		/* the kernel has all features, but its verifier refuses the programs */
-		{ "auto", -EACCES, true, 0, &dp_driver_nft,
-		  "nft: eBPF does not start (this kernel lacks it); cannot " },
+		{ "auto", -EACCES, true, 0, &driver_nft, "nft: eBPF does not start (this kernel lacks it); cannot " },
 		{ "ebpf", -EACCES, true, -EACCES, NULL,
 		  "driver ebpf does not start: this kernel lacks it; meshd --data-plane auto takes nft instead" },
 		{ "bridge", 0, false, MESH_E_INVALID, NULL, "driver 'bridge': one of auto, ebpf, nft" },
 	};
 	for (size_t i = 0; i < ARRAY_SIZE(all); i++) {
-		struct dp_probed probed = { all[i].probed, all[i].tried, "this kernel lacks it", "6.1.0" };
-		struct dp_choice c = { 0 };
+		struct driver_probed probed = { all[i].probed, all[i].tried, "this kernel lacks it", "6.1.0" };
+		struct driver_choice c = { 0 };
 		struct mesh_err err = { 0 };
-		assert_int_equal(dp_choose(all[i].want, &probed, &c, &err), all[i].rc);
+		assert_int_equal(driver_decide(all[i].want, &probed, &c, &err), all[i].rc);
 		assert_ptr_equal(c.drv, all[i].drv);
 		assert_non_null(strstr(all[i].rc ? err.msg : c.text, all[i].says));
 	}
@@ -46,12 +44,12 @@ static void test_choice(void **state)
 static void test_all_is_said(void **state)
 {
 	(void)state;
-	struct dp_probed probed = { .code = -EPERM, .tried = true, .kernel = "6" };
+	struct driver_probed probed = { .code = -EPERM, .tried = true, .kernel = "6" };
 	char why[300] = "";
 	memset(why, 'w', sizeof(why) - 1);
 	probed.why = why;
-	struct dp_choice c = { 0 };
-	assert_int_equal(dp_choose("auto", &probed, &c, NULL), 0);
+	struct driver_choice c = { 0 };
+	assert_int_equal(driver_decide("auto", &probed, &c, NULL), 0);
 	assert_string_equal(c.text + strlen(c.text) - 6, "serves");
 }
 

@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
-#include "dataplane/pins.h"
+#include "dataplane/drivers/pins.h"
 #include "tests/support/test.h"
 
 #define CHECK(cond) ((cond) ? (void)0 : (fprintf(stderr, "line %d: %s\n", __LINE__, #cond), _exit(1)))

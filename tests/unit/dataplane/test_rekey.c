@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/id.h"
-#include "dataplane/rekey.h"
+#include "dataplane/parts/wireguard/rekey.h"
 #include "tests/support/test.h"
 
 #define NODES 5

@@ -5,8 +5,8 @@
 #include "base/mem.h"
 #include "dataplane/plan/local.h"
 #include "dataplane/netlink/netns.h"
-#include "dataplane/nft/sources.h"
-#include "dataplane/reserve.h"
+#include "dataplane/nftables/sources.h"
+#include "dataplane/netlink/reserve.h"
 #include "tests/support/test.h"
 
 static void test_text(void **state)

@@ -4,7 +4,7 @@
 #include <linux/wireguard.h>
 #include <netinet/in.h>
 
-#include "dataplane/dp_int.h"
+#include "dataplane/parts/wireguard/devices.h"
 #include "tests/support/test.h"
 
 static struct wg_peer peer(uint8_t key, uint8_t addr, uint16_t port)
@@ -87,8 +87,8 @@ static void put_service(struct dp_delta *d, bool encrypted)
 
 static void look(const struct desired *s, struct wg_peers *out)
 {
-	if (dp_wireguard_needed(s))
-		dp_wireguard_want(s, 0, 4790, out);
+	if (node_needs_encryption(s))
+		wireguard_want(s, 0, 4790, out);
 }
 
 static void a_node_that_takes_clients_in_needs_peers(void **state)
@@ -150,7 +150,7 @@ static void only_an_encrypted_network_needs_peers(void **state)
 	look(&s, &want);
 	assert_int_equal(want.data[0].key[0], 3);
 	want.len = 0;
-	dp_wireguard_want(&s, 1, 4793, &want);
+	wireguard_want(&s, 1, 4793, &want);
 	assert_int_equal(want.len, 1);
 	assert_int_equal(want.data[0].key[0], 4);
 	/* Its key goes with the node. */

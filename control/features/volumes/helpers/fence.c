@@ -16,7 +16,7 @@
 
 #include "base/io.h"
 #include "control/helpers/shared/fence.h"
-#include "dataplane/alive/probe.h"
+#include "dataplane/probe/probe.h"
 
 #define WITNESS_BITS 8 /* of a token; the others are the time of sending, in milliseconds */
 

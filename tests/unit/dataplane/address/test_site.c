@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The link of an address, on a machine with two cards, a VPN and a device of ours. */
-#include "dataplane/address/site.h"
+#include "dataplane/parts/addresses/site.h"
 #include "dataplane/netlink/held.h"
 #include "tests/support/test.h"
 

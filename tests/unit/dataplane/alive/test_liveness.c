@@ -2,7 +2,7 @@
 /* Probes of one node in virtual time, over links that are slow, lossy or cut, by a prober that is not always scheduled. */
 #include "base/id.h"
 #include "base/map.h"
-#include "dataplane/alive/liveness.h"
+#include "dataplane/probe/liveness.h"
 #include "tests/support/test.h"
 
 #define MS NS_PER_MS

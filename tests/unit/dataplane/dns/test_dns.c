@@ -4,9 +4,9 @@
 
 #include <ldns/ldns.h>
 
-#include "dataplane/dns/cache.h"
-#include "dataplane/dns/dns.h"
-#include "dataplane/dns/upstream.h"
+#include "dataplane/parts/dns/cache.h"
+#include "dataplane/parts/dns/dns.h"
+#include "dataplane/parts/dns/upstream.h"
 #include "tests/support/ip.h"
 #include "tests/support/test.h"
 

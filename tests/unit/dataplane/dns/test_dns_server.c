@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "dataplane/dns/server.h"
+#include "dataplane/parts/dns/server.h"
 #include "tests/support/dns_query.h"
 #include "tests/support/test.h"
 

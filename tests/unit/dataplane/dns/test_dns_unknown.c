@@ -2,7 +2,7 @@
 /* The table of names that tasks have asked for in vain. */
 #include <stdio.h>
 
-#include "dataplane/dns/unknown.h"
+#include "dataplane/parts/dns/unknown.h"
 #include "tests/support/test.h"
 
 static bool has(const struct dns_unknowns *all, const char *task, const char *name)

@@ -4,7 +4,7 @@
 
 #include "base/id.h"
 #include "base/mem.h"
-#include "dataplane/ebpf/maglev.h"
+#include "dataplane/drivers/ebpf/maglev.h"
 #include "tests/support/test.h"
 
 #define MAX 1000

@@ -2,7 +2,7 @@
 /* Which rules concern clients, and where ours belong. */
 #include <stdio.h>
 
-#include "dataplane/firewall/ruleset.h"
+#include "dataplane/parts/firewall/ruleset.h"
 #include "tests/support/test.h"
 
 /* "[?][DEVICE>]ACTION": "?" is a condition; an action that is no verdict is a chain. */

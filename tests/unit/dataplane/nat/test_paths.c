@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Nodes that exchange hellos through routers, in virtual time. A router lets in what answers a datagram of its node. */
 #include "base/mem.h"
-#include "dataplane/nat/filter.h"
-#include "dataplane/nat/paths.h"
-#include "dataplane/nft/compile.h"
+#include "dataplane/parts/nat/filter.h"
+#include "dataplane/parts/nat/paths.h"
+#include "dataplane/nftables/compile.h"
 #include "tests/support/test.h"
 
 #define PORT 4792

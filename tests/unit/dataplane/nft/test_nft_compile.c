@@ -8,9 +8,9 @@
 #include <stdio.h>
 #include <sys/resource.h>
 
-#include "dataplane/nft/compare.h"
-#include "dataplane/nft/compile.h"
-#include "dataplane/nft/rules.h"
+#include "dataplane/nftables/compare.h"
+#include "dataplane/nftables/compile.h"
+#include "dataplane/drivers/nft/rules.h"
 #include "tests/support/ip.h"
 #include "tests/support/test.h"
 

@@ -2,7 +2,7 @@
 #include <netinet/in.h>
 #include <stdio.h>
 
-#include "dataplane/nft/rules.h"
+#include "dataplane/drivers/nft/rules.h"
 #include "tests/support/ip.h"
 #include "tests/support/test.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Which tasks get a service's connections: splits, tasks of this node, and silent nodes. */
-#include "dataplane/alive/names.h"
+#include "dataplane/parts/dns/avoid.h"
 #include "dataplane/state/silence.h"
 #include "tests/unit/dataplane/plan/plan_world.h"
 

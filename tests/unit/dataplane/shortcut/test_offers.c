@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Offers of TCP shortcuts in virtual time, to one node behind a network that may drop packets. */
-#include "dataplane/shortcut/offers.h"
+#include "dataplane/parts/shortcut/offers.h"
 #include "tests/support/test.h"
 
 #define NODE 7

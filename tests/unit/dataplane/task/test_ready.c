@@ -3,7 +3,7 @@
 #include <netinet/in.h>
 
 #include "base/mem.h"
-#include "dataplane/task/ready.h"
+#include "dataplane/parts/listeners/ready.h"
 #include "tests/support/test.h"
 
 static void test_listeners_are_sorted_and_bounded(void **state)

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The decisions of dataplane/task/. tests/netns/test_in_tasks.py shows their effects. */
+/* The decisions of dataplane/parts/segments/. tests/netns/test_in_tasks.py shows their effects. */
 #include <netinet/in.h>
 
 #include "dataplane/plan/subnets.h"
-#include "dataplane/task/gone.h"
-#include "dataplane/task/senders.h"
+#include "dataplane/plan/gone.h"
+#include "dataplane/parts/segments/senders.h"
 #include "tests/support/ip.h"
 #include "tests/support/test.h"
 

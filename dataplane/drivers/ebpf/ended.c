@@ -1,0 +1,141 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "dataplane/drivers/ebpf/ended.h"
+
+#include <netinet/in.h>
+
+#include <bpf/bpf.h>
+
+#include "base/clock.h"
+#include "dataplane/drivers/ebpf/internal.h"
+
+#define EVERY_NS (60 * NS_PER_SEC)
+#define WORK_NS (50 * NS_PER_MS) /* after it, the other tasks wait for the next call */
+/* How long the state of an entry must have been the same: if its task has no such socket, and if that is not known. */
+#define NO_SOCKET_NS (2 * NS_PER_SEC)
+#define UNKNOWN_NS (5 * 24 * 3600 * NS_PER_SEC)
+
+struct entry {
+	struct abi_flow_key key;
+	uint64_t seen_ns;
+	bool open;
+};
+struct entries VEC(struct entry);
+
+static void on_entry(void *arg, const void *key, const void *value)
+{
+	const struct abi_flow *f = value;
+
+	vec_push((struct entries *)arg,
+	         ((struct entry){ *(const struct abi_flow_key *)key, f->seen_ns, f->state == FLOW_OPEN }));
+}
+
+static int by_task(const void *a, const void *b)
+{
+	const struct entry *x = a, *y = b;
+
+	return (x->key.task > y->key.task) - (x->key.task < y->key.task);
+}
+
+static int by_number(const void *a, const void *b)
+{
+	const uint64_t *x = a, *y = b;
+
+	return (*x > *y) - (*x < *y);
+}
+
+/* Keys have only a hash of a client's IPv6 address, so peer is zero for those. */
+static uint64_t number_of(__be32 peer, uint16_t port, uint16_t peer_port)
+{
+	return (uint64_t)peer << 32 | (uint32_t)port << 16 | peer_port;
+}
+
+/* Sorted; the caller frees. */
+static uint64_t *numbers_of(const struct sd_socks *socks)
+{
+	uint64_t *all = xcalloc(socks->len + 1, sizeof(*all));
+
+	for (size_t i = 0; i < socks->len; i++) {
+		const struct sd_sock *s = &socks->data[i];
+		all[i] = number_of(ip_addr_is_v4(&s->peer) ? ebpf_addr(&s->peer).w[3] : 0, s->port, s->peer_port);
+	}
+	qsort(all, socks->len, sizeof(*all), by_number);
+	return all;
+}
+
+/* The entry is read again, because a new connection may have taken it. */
+static bool delete_older(const struct ebpf *e, const struct entry *x, int64_t than)
+{
+	int fd = e->table_fd[TABLE_FLOWS];
+	struct abi_flow f;
+
+	return (int64_t)x->seen_ns < than && !bpf_map_lookup_elem(fd, &x->key, &f) && f.seen_ns == x->seen_ns &&
+	       !bpf_map_delete_elem(fd, &x->key);
+}
+
+/* Returns how many of one task's entries it has deleted. */
+static size_t check_task(const struct ebpf *e, const struct entry *of, size_t n, int64_t now, ebpf_sockets_fn sockets,
+                         void *arg)
+{
+	struct ip_addr task = { { [10] = 0xff, 0xff } };
+	struct sd_socks socks = { 0 };
+	size_t deleted = 0;
+
+	memcpy(task.b + 12, &of->key.task, 4);
+	bool known = sockets(arg, &task, &socks);
+	CLEAN_FREE uint64_t *open = numbers_of(&socks);
+
+	for (const struct entry *x = of; x < of + n; x++) {
+		uint64_t number = number_of(x->key.v6 ? 0 : x->key.peer, ntohs(x->key.tport), ntohs(x->key.pport));
+		if (!bsearch(&number, open, socks.len, sizeof(*open), by_number))
+			deleted += delete_older(e, x, now - (known || !x->open ? NO_SOCKET_NS : UNKNOWN_NS));
+	}
+	vec_fini(&socks);
+	return deleted;
+}
+
+/* Goes on at e->ended_task, and leaves it zero when all tasks are done. */
+static size_t check_tasks(struct ebpf *e, struct entries *all, int64_t now, ebpf_sockets_fn sockets, void *arg)
+{
+	int64_t until = clock_mono_ns() + WORK_NS;
+	size_t deleted = 0, first = 0;
+
+	qsort(all->data, all->len, sizeof(*all->data), by_task);
+	while (first < all->len && all->data[first].key.task < e->ended_task)
+		first++;
+	for (bool late = false; first < all->len && !late; late = clock_mono_ns() > until) {
+		size_t n = 1;
+		while (first + n < all->len && !by_task(&all->data[first], &all->data[first + n]))
+			n++;
+		deleted += check_task(e, &all->data[first], n, now, sockets, arg);
+		first += n;
+	}
+	e->ended_task = first < all->len ? all->data[first].key.task : 0;
+	return deleted;
+}
+
+void ebpf_delete_ended(struct ebpf *e, int64_t now, ebpf_sockets_fn sockets, void *arg)
+{
+	struct entries all = { 0 };
+	int64_t began = clock_mono_ns();
+
+	if (now < e->ended_at + (e->ended_task || ebpf_flows_full(e) ? 0 : EVERY_NS))
+		return;
+	int rc = map_each(e->table_fd[TABLE_FLOWS], sizeof(struct abi_flow_key), sizeof(struct abi_flow), on_entry,
+	                  &all);
+	size_t used = all.len;
+
+	if (used >= flows_size(e) / 2)
+		used -= check_tasks(e, &all, now, sockets, arg);
+	else
+		e->ended_task = 0;
+	if (!rc && used < flows_size(e))
+		e->runtime->flows_full = 0;
+	vec_fini(&all);
+	/* A full table gets a tenth of the thread's time. */
+	e->ended_at = now + 10 * (clock_mono_ns() - began);
+}
+
+bool ebpf_flows_full(const struct ebpf *e)
+{
+	return __atomic_load_n(&e->runtime->flows_full, __ATOMIC_RELAXED);
+}

@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role:   reads back a table of ours: names of its chains, how many rules each has, its counters, the counters in sets
+ *         of addresses, and the elements of other sets. What other programs stored with them is not looked at.
+ * Owner, thread, errors: dataplane/netlink/nfnl.h. A struct nft_found owns its values. What is not there is empty.
+ */
+#pragma once
+
+#include "base/map.h"
+#include "dataplane/netlink/nfnl.h"
+#include "dataplane/nftables/listed.h"
+
+struct nft_count {
+	uint64_t packets, bytes;
+};
+struct nft_found {
+	struct map chains;   /* names */
+	struct map rules;    /* chain -> size_t, how many */
+	struct map counters; /* name -> struct nft_count */
+	struct map elems;    /* "set\naddress" -> struct nft_count */
+	struct map devices;  /* those on which a chain has its hook */
+	bool stamped;        /* a rule was written by meshd, and is no copy (compare.h) */
+};
+void nft_found_fini(struct nft_found *f);
+
+/* All add to out. six: of table ip6. */
+int nft_read_chains(struct nfnl *l, bool six, const char *table, struct nft_found *out) MESH_MUST_CHECK;
+int nft_read_rules(struct nfnl *l, bool six, const char *table, struct nft_found *out) MESH_MUST_CHECK;
+int nft_read_counters(struct nfnl *l, bool six, const char *table, struct nft_found *out) MESH_MUST_CHECK;
+int nft_read_elems(struct nfnl *l, bool six, const char *table, const char *set, struct nft_found *out) MESH_MUST_CHECK;
+/* Adds the chains and rules of a table netdev. */
+int nft_read_netdev(struct nfnl *l, const char *table, struct nft_found *out) MESH_MUST_CHECK;
+/* Adds the elements of a set to elems, as struct rules has them. MESH_E_PROTOCOL: one is not of this type. */
+int nft_read_listed(struct nfnl *l, bool six, const char *table, const char *set, const struct set_type *type,
+                    struct map *elems) MESH_MUST_CHECK;
+
+/* The nfnl_fn of these dumps. */
+struct nft_reading {
+	const char *table;
+	struct nft_found *out;
+	struct listed *listed; /* if not NULL, it gets the elements */
+};
+void nft_found_take(void *arg, int type, const void *p, size_t n);

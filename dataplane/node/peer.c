@@ -1,0 +1,98 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "dataplane/node/peer.h"
+
+#include <stdio.h>
+
+const struct dp_service *peer_service(const struct node *node, const service_id *s, const network_id *n)
+{
+	char key[2 * (MESH_ID_LEN + 1)];
+	snprintf(key, sizeof(key), "%s/%s", s->s, n->s);
+	return map_get(&node->desired.services, key);
+}
+
+const struct dp_endpoint *peer_endpoint(const struct node *node, const task_id *t, const network_id *n)
+{
+	char key[2 * (MESH_ID_LEN + 1)];
+	snprintf(key, sizeof(key), "%s/%s", t->s, n->s);
+	return map_get(&node->desired.endpoints, key);
+}
+
+struct ip_addr peer_plain(const struct dp_network *net, const struct ip_addr *ip)
+{
+	struct ip_addr net6, v4;
+	return !ip_addr_is_v4(ip) && !ip_addr_parse_net6(net->subnet6, &net6, NULL) && ip_addr_from6(&net6, ip, &v4)
+	               ? v4
+	               : *ip;
+}
+
+struct dp_policy_end peer_at(const struct node *node, const struct dp_network *net, const struct ip_addr *ip)
+{
+	char key[DESIRED_KEY_MAX], text[IP_ADDR_TEXT_MAX];
+	struct ip_addr at = peer_plain(net, ip);
+
+	snprintf(key, sizeof(key), "e %s %s", net->id.s, ip_addr_format(&at, text));
+	const struct desired_entry *e = desired_entry(&node->desired, key);
+	const struct dp_endpoint *task = e ? e->by[0] : NULL;
+	if (task)
+		return (struct dp_policy_end){ .service = peer_service(node, &task->service, &net->id),
+			                       .proxy = task->proxy };
+
+	snprintf(key, sizeof(key), "v %s", text);
+	e = desired_entry(&node->desired, key);
+	return e ? (struct dp_policy_end){ .service = e->by[0] } : (struct dp_policy_end){ .addr = *ip };
+}
+
+bool peer_has_policy(const struct node *node, const task_id *task, const struct dp_network *net)
+{
+	const struct dp_endpoint *e = peer_endpoint(node, task, &net->id);
+	const struct dp_service *s = e ? peer_service(node, &e->service, &net->id) : NULL;
+	return net->closed || (s && s->policy);
+}
+
+/* ---- addresses without an owner ------------------------------------------------------------------- */
+
+static bool in_subnet(const struct ebpf_network *n, const struct ip_addr *ip)
+{
+	return ip_addr_same_prefix(&n->subnet, ip, ip_addr_is_v4(&n->subnet) ? 96 + n->prefix : n->prefix);
+}
+
+static bool nobody_has(const struct node *node, uint32_t vni, const struct ip_addr *ip)
+{
+	struct item net = { .kind = ITEM_NETWORK, .network.vni = vni };
+	struct item ep = { .kind = ITEM_ENDPOINT, .endpoint = { .vni = vni, .ip = *ip } };
+	struct item vip = { .kind = ITEM_VIP, .addr = *ip };
+	const struct item *n = plan_table_get(&node->have, &net);
+	if (n && !ip_addr_is_v4(ip)) {
+		struct ip_addr v4;
+		return ip_addr_from6(&n->network.net6, ip, &v4) && nobody_has(node, vni, &v4);
+	}
+	return n && in_subnet(&n->network, ip) && memcmp(&n->network.gateway, ip, sizeof(*ip)) != 0 &&
+	       !plan_table_get(&node->have, &ep) && !plan_table_get(&node->have, &vip);
+}
+
+void peer_nets(const struct node *node, struct peer_nets *out)
+{
+	MAP_FOREACH(&node->have.items, e) {
+		const struct item *i = e->value;
+		if (i->kind == ITEM_NETWORK)
+			vec_push(out, &i->network);
+	}
+}
+
+bool peer_is_nobody(const struct node *node, const struct peer_nets *nets, const struct ip_addr *ip)
+{
+	for (size_t i = 0; i < nets->len; i++)
+		if (nobody_has(node, nets->data[i]->vni, ip))
+			return true;
+	return false;
+}
+
+uint32_t peer_gone_from(const struct node *node, const struct dp_task *t, const struct ip_addr *peer)
+{
+	for (size_t i = 0; i < t->nets.n; i++) {
+		uint32_t v = t->nets.v[i].vni;
+		if (v && nobody_has(node, v, peer))
+			return v;
+	}
+	return 0;
+}

@@ -1,0 +1,81 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "dataplane/node/way_out.h"
+
+static bool has_label(const struct dp_task *t)
+{
+	return !ip_addr_is_none(&t->egress.by[0]) || !ip_addr_is_none(&t->egress.by[1]);
+}
+
+const struct dp_egress *way_out_egress(const struct node *node, const struct dp_task *t)
+{
+	if (has_label(t))
+		return &t->egress;
+	if (!t->shared)
+		return NULL;
+
+	MAP_FOREACH(&node->tasks, e) {
+		const struct dp_task *mate = e->value;
+		if (mate->shared && mate->netns == t->netns && has_label(mate))
+			return &mate->egress;
+	}
+	return NULL;
+}
+
+/* In Docker, tasks of overlays leave by the node's own network of this name, so its options are theirs. */
+static const struct dp_network *gateway_bridge(const struct node *node)
+{
+	MAP_FOREACH(&node->desired.networks, e) {
+		const struct dp_network *n = e->value;
+		if (n->vni > VNI_MAX && streq(n->name, "docker_gwbridge"))
+			return n;
+	}
+	return NULL;
+}
+
+/* way: the interface by which a task leaves. bridge may be NULL. */
+static void want_way_out(const struct node *node, const struct dp_tnet *way, const struct dp_network *bridge,
+                         struct nft_tasks *out)
+{
+	const struct dp_network *net = way->vni > VNI_MAX ? map_get(&node->desired.networks, way->network.s) : bridge;
+	struct nft_snat x = { .task = way->wire.ip };
+	vec_push(&out->all, x.task);
+	if (net && net->source && ip_addr_parse(net->source, &x.as, NULL) == 0 && ip_addr_is_v4(&x.as) &&
+	    !streq(net->source, "0.0.0.0"))
+		vec_push(&out->snats, x);
+}
+
+/* The driver leaves the source as it is. So the task never gets this node's address, even without the rules of the part "egress". */
+static void want_egress(const struct dp_task *t, struct nft_tasks *out)
+{
+	LIST_EACH(&t->nets, const struct dp_tnet, n) {
+		if (task_net_leads_out(n)) {
+			vec_push(&out->all, n->wire.ip);
+			vec_push(&out->snats, ((struct nft_snat){ n->wire.ip, n->wire.ip }));
+		}
+		if (n->wire.out6) {
+			vec_push(&out->all, n->wire.ip6);
+			vec_push(&out->routed, n->wire.ip6);
+		}
+	}
+}
+
+void way_out_tasks(const struct node *node, struct nft_tasks *out)
+{
+	const struct dp_network *bridge = gateway_bridge(node);
+	MAP_FOREACH(&node->tasks, e) {
+		const struct dp_task *t = e->value;
+		if (way_out_egress(node, t)) {
+			want_egress(t, out);
+			continue;
+		}
+		if (t->way_out < t->nets.n && !t->nets.v[t->way_out].ingress)
+			want_way_out(node, &t->nets.v[t->way_out], bridge, out);
+		for (size_t i = 0; i < t->nets.n; i++) {
+			const struct dp_tnet *n = &t->nets.v[i];
+			if (n->wire.out6)
+				vec_push(&out->all, n->wire.ip6);
+			if (n->wire.out6 && n->routed)
+				vec_push(&out->routed, n->wire.ip6);
+		}
+	}
+}

@@ -1,0 +1,50 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* What the resolver's loop waits for, and answers to clients that asked over TCP. */
+#include <errno.h>
+#include <sys/epoll.h>
+#include <sys/socket.h>
+
+#include "base/log.h"
+#include "dataplane/parts/dns/server_int.h"
+
+void dns_watch(struct dns_server *s, struct src *src, uint32_t events, int op)
+{
+	struct epoll_event ev = { .events = events, .data.ptr = src };
+	if (epoll_ctl(s->epfd, op, src->fd, &ev) < 0)
+		log_debug("dns: epoll_ctl error=%s", strerror(errno));
+}
+
+void dns_src_close(struct src *src)
+{
+	if (src->fd >= 0)
+		close(src->fd); /* leaves the epoll set: we hold the only descriptor, or the shim keeps its own */
+	src->fd = -1;
+}
+
+void dns_conn_flush(struct dns_server *s, struct conn *c)
+{
+	while (c->out.len) {
+		ssize_t n = send(c->src.fd, c->out.data, c->out.len, MSG_NOSIGNAL | MSG_DONTWAIT);
+		if (n < 0 && errno == EINTR)
+			continue;
+		if (n < 0 && errno != EAGAIN) {
+			c->closing = true;
+			return;
+		}
+		if (n < 0)
+			break;
+		buf_consume(&c->out, (size_t)n);
+	}
+	/* A client that does not read its answers is not read from either. */
+	uint32_t in = c->out.len > DNS_TCP_MAX ? 0 : EPOLLIN;
+	dns_watch(s, &c->src, in | (c->out.len ? EPOLLOUT : 0), EPOLL_CTL_MOD);
+}
+
+void dns_conn_send(struct dns_server *s, struct conn *c, const uint8_t *msg, size_t n)
+{
+	uint8_t head[2];
+	dns_put16(head, (unsigned)n);
+	buf_put(&c->out, head, 2);
+	buf_put(&c->out, msg, n);
+	dns_conn_flush(s, c);
+}

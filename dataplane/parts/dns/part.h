@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: builds the zones of the networks, and gives each task its resolver (server.h). */
+#pragma once
+
+#include "dataplane/parts/dns/unknown.h"
+#include "dataplane/parts/part.h"
+
+extern const struct part dns_part;
+
+/* Builds the zones of the networks that changed, and swaps them under the resolver. */
+void dns_apply_names(struct dns_part *self);
+/* Answers the queries of t, whose namespace is ns. */
+int dns_attach(struct dns_part *self, const struct dp_attach *a, const struct dp_task *t, int ns,
+               struct mesh_err *err) MESH_MUST_CHECK;
+/* Does that for a task that waits to be attached, if its shim has the sockets. Its networks must be known. */
+void dns_attach_early(struct dns_part *self, const struct dp_attach *a);
+/* The task has other networks now. */
+void dns_reattach(struct dns_part *self, const struct dp_attach *a, const struct dp_task *t);
+void dns_detach(struct dns_part *self, const task_id *task);
+/* Copies the names that were not found. Any thread. */
+void dns_unknowns_get(struct dns_part *self, struct dns_unknowns *out);

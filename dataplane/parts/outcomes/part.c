@@ -1,0 +1,155 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "dataplane/parts/outcomes/part.h"
+
+#include <pthread.h>
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "dataplane/drivers/ebpf/handshakes.h"
+#include "dataplane/parts/dns/part.h"
+#include "dataplane/parts/outcomes/describe.h"
+
+#define ENDED_MAX 64 /* A task often ends because a call has failed, so the outcomes of so many stay. */
+
+struct outcomes_part {
+	struct node *node;
+	struct dns_part *dns;
+	struct handshakes *kernel; /* NULL: error says why */
+	char *error;
+	pthread_mutex_t lock; /* of tasks */
+	struct map tasks;     /* id -> struct task_outcomes */
+};
+
+static const struct dp_task *task_in(const struct node *node, uint64_t netns)
+{
+	MAP_FOREACH(&node->tasks, e) {
+		const struct dp_task *t = e->value;
+		if (t->netns == netns)
+			return t;
+	}
+	return NULL;
+}
+
+static void on_count(void *arg, const struct handshake_count *c)
+{
+	struct outcomes_part *self = arg;
+	const struct node *node = self->node;
+	const struct dp_task *t = task_in(node, c->netns);
+	struct outcome_event e = c->event;
+	char text[IP_ADDR_TEXT_MAX];
+	if (!t || streq(t->id.s, node->desired.self.s)) /* the node's proxy is no task */
+		return;
+
+	describe_call(node, t, &c->peer, &e);
+	if (e.kind == OUTCOME_ADDRESS)
+		e.peer = ip_addr_format(&c->peer, text);
+	struct task_outcomes *own = MAP_ENSURE(&self->tasks, t->id.s, struct task_outcomes);
+	own->task = t->id;
+	own->ended_ms = 0; /* a container may start again */
+	outcomes_add(own, &e);
+}
+
+void outcomes_take(struct outcomes_part *self)
+{
+	if (!self->kernel || !self->node->tasks.count)
+		return;
+	pthread_mutex_lock(&self->lock);
+	handshakes_take(self->kernel, on_count, self);
+	pthread_mutex_unlock(&self->lock);
+}
+
+/* NULL: there is room for all that have ended. */
+static struct task_outcomes *surplus(const struct outcomes_part *o)
+{
+	struct task_outcomes *oldest = NULL;
+	size_t ended = 0;
+
+	MAP_FOREACH(&o->tasks, e) {
+		struct task_outcomes *t = e->value;
+		ended += t->ended_ms != 0;
+		if (t->ended_ms && (!oldest || t->ended_ms < oldest->ended_ms))
+			oldest = t;
+	}
+	return ended > ENDED_MAX ? oldest : NULL;
+}
+
+void outcomes_end_task(struct outcomes_part *self, const task_id *task)
+{
+	struct task_outcomes *t = map_get(&self->tasks, task->s);
+	if (!t || t->ended_ms)
+		return;
+
+	pthread_mutex_lock(&self->lock);
+	t->ended_ms = (uint64_t)(clock_mono_ns() / NS_PER_MS);
+	const struct task_outcomes *gone = outcomes_have_failure(t) ? surplus(self) : t;
+	if (gone)
+		sch_free(&task_outcomes_schema, map_del(&self->tasks, gone->task.s));
+	pthread_mutex_unlock(&self->lock);
+}
+
+void outcomes_copy(struct outcomes_part *self, struct node_outcomes *out)
+{
+	CLEAN_FREE struct dns_unknowns *names = XNEW(struct dns_unknowns);
+	str_set(&out->error, self->error);
+	pthread_mutex_lock(&self->lock);
+	MAP_FOREACH(&self->tasks, e)
+		sch_copy(&task_outcomes_schema, LIST_ADD(&out->tasks), e->value);
+	pthread_mutex_unlock(&self->lock);
+	dns_unknowns_get(self->dns, names);
+	for (const struct dns_unknown *u = names->v; u < names->v + names->n; u++) {
+		struct task_outcomes *t = outcomes_ensure(out, u->task.s);
+		*LIST_ADD(&t->names) =
+			(struct outcome_name){ xstrdup(u->name), u->count, (uint64_t)(u->at / NS_PER_MS) };
+	}
+}
+
+/* ---- the part ------------------------------------------------------------------------------------- */
+
+static int on_open(void *arg, const struct parts *others, struct mesh_err *err)
+{
+	struct outcomes_part *self = arg;
+	const char *cgroup = self->node->config.cgroup;
+	struct mesh_err why = { 0 };
+	(void)err;
+
+	self->dns = others->dns;
+	pthread_mutex_init(&self->lock, NULL);
+	int rc = cgroup ? handshakes_open(cgroup, self->node->ebpf != NULL, &self->kernel, &why)
+	                : mesh_fail(&why, MESH_E_UNSUPPORTED, "the machine has no cgroup v2");
+	if (rc) {
+		self->error = xstrdup(mesh_err_text(&why, rc));
+		log_info("the connections of tasks are not counted reason=\"%s\"", self->error);
+	}
+	return 0;
+}
+
+static void on_poll(void *arg, const struct turn *turn)
+{
+	if (turn->second)
+		outcomes_take(arg);
+}
+
+static void on_report(void *arg, struct dp_stats *out)
+{
+	(void)out;
+	outcomes_take(arg);
+}
+
+static void on_close(void *arg)
+{
+	struct outcomes_part *self = arg;
+	handshakes_close(self->kernel);
+	MAP_FOREACH(&self->tasks, e)
+		sch_free(&task_outcomes_schema, e->value);
+	map_fini(&self->tasks);
+	pthread_mutex_destroy(&self->lock);
+	free(self->error);
+}
+
+const struct part outcomes_part = {
+	.size = sizeof(struct outcomes_part),
+	.open = on_open,
+	.poll = on_poll,
+	.report = on_report,
+	.close = on_close,
+};

@@ -1,0 +1,11 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: reports watched packets, with the names of tasks, services, nodes and networks. */
+#pragma once
+
+#include "dataplane/parts/part.h"
+
+extern const struct part trace_part;
+
+/* These do the work of dp_watch() and dp_unwatch(). */
+void trace_watch(struct trace_part *self, unsigned watcher, struct dp_filter *f);
+void trace_unwatch(struct trace_part *self, unsigned watcher);

@@ -1,0 +1,80 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "dataplane/parts/uplinks/part.h"
+
+#include "base/log.h"
+#include "dataplane/wire/wire_lan.h"
+
+static bool has_int(const int *v, size_t n, int x)
+{
+	for (size_t i = 0; i < n; i++)
+		if (v[i] == x)
+			return true;
+	return false;
+}
+
+static bool has_clients(const struct dump *l, int ifindex)
+{
+	for (size_t i = 0; i < l->addrs.len; i++)
+		if (l->addrs.data[i].ifindex == ifindex && own_is_for_clients(&l->addrs.data[i].ip))
+			return true;
+	return false;
+}
+
+/*
+ * Clients may come in by any link, whichever has the address that they dial. What a port of a bridge or bond receives
+ * comes in again by its master. The pair for packets that wait has our mark and no address.
+ */
+static bool is_uplink(const struct node *node, const struct dump *l, const struct kern_link *k)
+{
+	if (!k->up || strcmp(k->name, "lo") == 0 || wire_is_own(&node->wire, k->name))
+		return false;
+	return has_clients(l, k->ifindex) || (!k->master && !wire_is_own_vlan(&node->wire, k) &&
+	                                      strncmp(k->name, node->mark, strlen(node->mark)) != 0);
+}
+
+/* ---- the part ------------------------------------------------------------------------------------- */
+
+static void on_observe(void *arg, struct dump *l)
+{
+	struct node *node = arg;
+	struct VEC(int) want = { 0 };
+
+	for (size_t i = 0; i < l->links.len; i++) {
+		const struct kern_link *k = &l->links.data[i];
+		if (is_uplink(node, l, k))
+			vec_push(&want, k->ifindex);
+	}
+
+	for (size_t i = 0; i < node->uplinks.len; i++)
+		if (node->driver->detach_uplink && !has_int(want.data, want.len, node->uplinks.data[i]))
+			node->driver->detach_uplink(node, node->uplinks.data[i]);
+	for (size_t i = 0; node->driver->attach_uplink && i < want.len;) {
+		struct mesh_err err = { 0 };
+		int rc = has_int(node->uplinks.data, node->uplinks.len, want.data[i])
+		                 ? 0
+		                 : node->driver->attach_uplink(node, want.data[i], &err);
+		if (!rc) {
+			i++;
+			continue;
+		}
+		log_warn("cannot attach to a link, published ports do not work on it ifindex=%d error=%s", want.data[i],
+		         mesh_err_text(&err, rc));
+		node->observe_again = true;
+		vec_remove(&want, i);
+	}
+	vec_fini(&node->uplinks);
+	node->uplinks.data = want.data;
+	node->uplinks.len = want.len;
+	node->uplinks.cap = want.cap;
+}
+
+static void on_close(void *arg)
+{
+	struct node *node = arg;
+	vec_fini(&node->uplinks);
+}
+
+const struct part uplinks_part = {
+	.observe = on_observe,
+	.close = on_close,
+};

@@ -1,0 +1,116 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Collects this node's statistics, with names. */
+#include <stdio.h>
+
+#include "base/clock.h"
+#include "dataplane/thread/thread.h"
+
+static void add_backend(struct node *node, struct dp_service_stats *s, const struct dp_endpoint *e)
+{
+	struct dp_counters c = { 0 };
+	struct ip_addr ip;
+	if (ip_addr_parse(e->addr, &ip, NULL))
+		return;
+
+	(void)node->driver->backend_stats(node, plan_service_key(&e->service, &e->network), &ip,
+	                                  &c); /* none yet: zero */
+	struct dp_backend_stats *b = LIST_ADD(&s->backends);
+	*b = (struct dp_backend_stats){ .task = e->task,
+		                        .name = xstrdup(e->names.n ? e->names.v[0] : e->task.s),
+		                        .addr = xstrdup(e->addr),
+		                        .node = e->node,
+		                        .local = desired_is_here(&node->desired, e),
+		                        .state = e->state,
+		                        .counters = c };
+}
+
+static void add_service(struct node *node, struct dp_stats *out, const struct dp_service *s)
+{
+	const struct dp_network *n = map_get(&node->desired.networks, s->network.s);
+	struct dp_service_stats *t = LIST_ADD(&out->services);
+	*t = (struct dp_service_stats){ .id = s->id,
+		                        .name = xstrdup(s->name ? s->name : s->id.s),
+		                        .network = xstrdup(n && n->name ? n->name : s->network.s) };
+	t->refused = node->driver->refused(node, plan_service_key(&s->id, &s->network));
+}
+
+/*
+ * A client is served if a task takes new flows from this node. A sleeping service takes it too, also under
+ * DP_LOCAL_REQUIRE: no other client would ever wake it.
+ */
+static void add_port(const struct node *node, struct dp_stats *out, const struct ebpf_port *port, uint64_t service)
+{
+	struct item like = { .kind = ITEM_SERVICE, .svc.key = service };
+	const struct item *svc = !service ? NULL : plan_table_get(&node->have, &like);
+	struct dp_port_stats *p = LIST_ADD(&out->ports);
+	bool taken = !service; /* by a task in host mode */
+
+	*p = (struct dp_port_stats){ .port = port->published, .protocol = port->proto, .serving = taken };
+	for (size_t i = 0; svc && i < svc->backends.len; i++) {
+		const struct ebpf_backend *b = &svc->backends.data[i];
+		p->serving += b->state == DP_SERVING;
+		taken |= b->state == DP_SERVING && !b->spare;
+	}
+	p->open = !port->closed_here && (taken || (svc && svc->svc.wake && !p->serving));
+}
+
+static void add_ports(const struct node *node, struct dp_stats *out)
+{
+	MAP_FOREACH(&node->have.items, e) {
+		const struct item *i = e->value;
+		if (i->kind != ITEM_PORT)
+			continue;
+		if (i->port.service || i->port.host_mode)
+			add_port(node, out, &i->port, i->port.service);
+		for (size_t k = 0; k < i->bound.len; k++)
+			if (!k || i->bound.data[k].service != i->bound.data[k - 1].service)
+				add_port(node, out, &i->port, i->bound.data[k].service);
+	}
+}
+
+static void add_services(struct node *node, struct dp_stats *out)
+{
+	struct map at = { 0 }; /* "service/network" -> place in out, from 1 */
+	MAP_FOREACH(&node->desired.services, e) {
+		add_service(node, out, e->value);
+		map_put(&at, e->key, (void *)(uintptr_t)out->services.n);
+	}
+
+	MAP_FOREACH(&node->desired.endpoints, e) {
+		const struct dp_endpoint *p = e->value;
+		char key[2 * MESH_ID_LEN + 2];
+		snprintf(key, sizeof(key), "%s/%s", p->service.s, p->network.s);
+		uintptr_t i = (uintptr_t)map_get(&at, key);
+		if (i)
+			add_backend(node, &out->services.v[i - 1], p);
+	}
+	map_fini(&at);
+}
+
+void stats_collect(struct dp *d)
+{
+	struct node *node = &d->node;
+	struct dp_stats s = { .time = clock_wall_ns(),
+		              .driver = xstrdup(node->driver_text),
+		              .handshakes = node->driver->sees_handshakes,
+		              .version = d->applied,
+		              .tasks = node->tasks.count -
+		                       map_has(&node->tasks, node->desired.self.s), /* without the proxy */
+		              .passes = node->passes,
+		              .ops = d->ops,
+		              .failures = d->op_failures,
+		              .sockets_closed = node->sockets_closed };
+
+	node->driver->stats(node, &s);
+	PARTS_EACH(d, row)
+	if (row->part->report)
+		row->part->report(row->self, &s);
+	add_services(node, &s);
+	add_ports(node, &s);
+	pthread_mutex_lock(&d->lock);
+	sch_clear(&dp_stats_schema, &d->stats);
+	d->stats = s;
+	d->stats_round++;
+	pthread_cond_broadcast(&d->changed);
+	pthread_mutex_unlock(&d->lock);
+}
