@@ -49,14 +49,15 @@ PROBER_SRC  := dataplane/probe/prober.c dataplane/probe/packet.c base/net/ip_add
 SHIM_SRC    := $(filter-out control/helpers/registry/%,$(HELPER_SRC)) base/clock.c base/err.c base/io.c base/sandbox_root.c base/utf8.c \
                $(PROBER_SRC)
 CLI_SRC     := $(call under,cli,*.c)
-BPF_SRC     := $(wildcard bpf/*.bpf.c)
+BPF_SRC     := $(wildcard bpf/programs/*.bpf.c)
+BPF_HEADERS := $(call under,bpf,*.h)
 TEST_SRC    := $(call under,tests,test_*.c)
 FUZZ_SRC    := $(wildcard tests/fuzz/fuzz_*.c)
 BENCH_SRC   := $(wildcard bench/*.c)
 TOOL_SRC    := tests/support/peer.c tests/support/door_driver.c
 
 obj = $(patsubst %.c,$(B)/obj/%.o,$(1))
-SKELS := $(patsubst bpf/%.bpf.c,$(B)/gen/%.skel.h,$(BPF_SRC))
+SKELS := $(patsubst bpf/programs/%.bpf.c,$(B)/gen/%.skel.h,$(BPF_SRC))
 # The program of a test is $(B)/tests/RING/NAME, in whichever folder of the ring its source is.
 program = $(B)/tests/$(word 2,$(subst /, ,$(1)))/$(basename $(notdir $(1)))
 TESTS := $(foreach s,$(TEST_SRC),$(call program,$(s)))
@@ -83,7 +84,7 @@ install_missing = for p in $(1); do dpkg-query -W -f='$${Status}' $$p 2>/dev/nul
 .PHONY: all check check-san check-vm vm-deps clean deb demo demo-down deps fuzz golden-update help images includes install install-files man lint run-lint model mutations sim soak tarball tests uninstall \
         bench-scheduler bench-tasks bench-update $(addprefix run-,check check-san check-vm demo soak fuzz bench-scheduler bench-tasks bench-update)
 .DEFAULT_GOAL := all
-.SECONDARY: $(patsubst bpf/%.bpf.c,$(B)/bpf/%.bpf.o,$(BPF_SRC))
+.SECONDARY: $(patsubst bpf/programs/%.bpf.c,$(B)/bpf/%.bpf.o,$(BPF_SRC))
 all: $(B)/meshd $(B)/meshctl $(B)/mesh-shim $(B)/mesh-registry ## build meshd, meshctl and their helpers into build/
 
 $(B)/meshd: $(call obj,control/meshd/main.c) $(LIBS)
@@ -142,7 +143,7 @@ include cli/dashboard/dashboard.mk cli/machine/providers/providers.mk
 # ---- BPF -----------------------------------------------------------------------------------------
 MULTIARCH := $(shell $(CC) -print-multiarch 2>/dev/null)
 $(B)/bpf/outcomes.bpf.o: bpf/outcomes/abi.h
-$(B)/bpf/%.bpf.o: bpf/%.bpf.c $(wildcard bpf/*.h)
+$(B)/bpf/%.bpf.o: bpf/programs/%.bpf.c $(BPF_HEADERS)
 	@echo "  BPF   $<"; mkdir -p $(@D)
 	$(Q)$(CLANG) -O2 -g -target bpf -mcpu=v3 -I. -I/usr/include/$(MULTIARCH) -Wall -Werror -c -o $@ $<
 # "gen object" leaves out what only a debugger reads: half of the bytes.
@@ -156,15 +157,15 @@ N := $(B)/next
 $(N)/bpf/abi.h: bpf/abi.h tests/support/next_abi.sed
 	@mkdir -p $(@D)
 	$(Q)sed -f tests/support/next_abi.sed $< > $@
-$(N)/bpf/%.bpf.o: bpf/%.bpf.c $(wildcard bpf/*.h) $(N)/bpf/abi.h
+$(N)/bpf/%.bpf.o: bpf/programs/%.bpf.c $(BPF_HEADERS) $(N)/bpf/abi.h
 	@echo "  BPF   $@"; mkdir -p $(@D)
 	$(Q)$(CLANG) -O2 -g -target bpf -mcpu=v3 -I$(N) -I. -I/usr/include/$(MULTIARCH) -Wall -Werror -c -o $@ $<
 $(N)/gen/%.skel.h: $(N)/bpf/%.bpf.o
 	@mkdir -p $(@D)
 	$(Q)$(call skeleton,$<,$*,$@)
-.SECONDARY: $(patsubst bpf/%.bpf.c,$(N)/bpf/%.bpf.o,$(BPF_SRC))
+.SECONDARY: $(patsubst bpf/programs/%.bpf.c,$(N)/bpf/%.bpf.o,$(BPF_SRC))
 NEXT_OBJ := $(patsubst %.c,$(N)/obj/%.o,$(DP_SRC))
-$(NEXT_OBJ): | $(patsubst bpf/%.bpf.c,$(N)/gen/%.skel.h,$(BPF_SRC))
+$(NEXT_OBJ): | $(patsubst bpf/programs/%.bpf.c,$(N)/gen/%.skel.h,$(BPF_SRC))
 $(N)/obj/%.o: %.c
 	@echo "  CC    $@"; mkdir -p $(@D)
 	$(Q)$(CC) $(subst -I. -I$(B)/gen,-I$(N) -I. -I$(N)/gen,$(ALL_CFLAGS)) -c -o $@ $<

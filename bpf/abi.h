@@ -125,10 +125,10 @@ struct abi_config {
 	__u32 lo_ifindex;
 	__u32 zero_csum;    /* outer UDP checksum left zero */
 	__u32 test_tunnel;  /* tests only: tunnel key from skb->mark (VNI) and skb->priority (IPv4, host order) */
-	__u32 handover;     /* these programs run during a hand-over, see bpf/handover.h */
+	__u32 handover;     /* these programs run during a hand-over, see bpf/maps/handover.h */
 	__be16 tunnel_port; /* VXLAN's; tasks may not send there: other nodes would take it for this node's */
 	__u16 test_room;    /* benchmarks only: make room for outer headers without setting skb->encapsulation */
-	__u32 closed_max;   /* entries of closed connections that a table keeps (bpf/closed.h); an even number */
+	__u32 closed_max;   /* entries of closed connections that a table keeps (bpf/maps/closed.h); an even number */
 };
 _Static_assert(sizeof(struct abi_config) == 76, "config");
 
@@ -179,13 +179,13 @@ struct abi_link {
 };
 _Static_assert(sizeof(struct abi_link) == 8, "link");
 
-/* The tc programs that are attached to devices. "before": PROG_ARRAY by these, see bpf/handover.h. */
+/* The tc programs that are attached to devices. "before": PROG_ARRAY by these, see bpf/maps/handover.h. */
 enum abi_entry { ENTRY_UPLINK, ENTRY_LO, ENTRY_VXLAN, ENTRY_TASK, ENTRY_WIREGUARD, ENTRY_MAX };
 
 /* "bare_links": HASH, ifindex -> u32: uplinks whose packets have no Ethernet header. */
 #define ABI_BARE_BIT(ifindex) (1ULL << ((ifindex) % 64))
 
-/* Marks an answer to a client that the stack is to forward from lo (bpf/route.h). The same as DP_FORWARD_MARK. */
+/* Marks an answer to a client that the stack is to forward from lo (bpf/packet/route.h). The same as DP_FORWARD_MARK. */
 #define ABI_STACK_MARK 0x6d000000U
 
 /*
@@ -217,12 +217,12 @@ struct abi_runtime {
 	__u32 rules;             /* raised with every change of "rules"; 0: there has been none */
 	__u64 bans;              /* nonzero: "bans" has entries */
 	__u64 bridges;           /* with firewall: bit (ifindex % 64) of each bridge */
-	__u64 sent_from;  /* kernel: bit (port % 64) of the published ports that tasks sent from, see bpf/senders.h */
+	__u64 sent_from; /* kernel: bit (port % 64) of the published ports that tasks sent from, see bpf/published/senders.h */
 	__u32 ipsec;      /* nonzero: the machine has IPsec policies, so the stack sends the answers to clients */
 	__u32 flows_full; /* kernel: "flows" had no room when it was last tried */
 	__u64 bare;       /* ABI_BARE_BIT of each entry of "bare_links" */
 	__u32 shortcuts_out, shortcuts_in; /* nonzero: this node sends by TCP shortcuts; it accepts offers of them */
-	__u64 names[ABI_NAMES];            /* secret random numbers, set once: see bpf/names6.h */
+	__u64 names[ABI_NAMES];            /* secret random numbers, set once: see bpf/maps/names6.h */
 	__u64 removed[TABLE_MAX];          /* kernel and userspace: entries deleted from the LRU tables */
 };
 _Static_assert(sizeof(struct abi_runtime) == 152 + 8 * (ABI_NAMES + TABLE_MAX), "runtime");
@@ -243,7 +243,7 @@ enum abi_policy {
 enum abi_iface_flags {
 	IFACE_INTERNAL = 1, /* packets that leave its networks are dropped */
 	IFACE_OUT6 = 2,     /* but those of IPv6 have a way out here */
-	IFACE_ROUTER = 4,   /* the task may be the gateway of others, see bpf/segment.h */
+	IFACE_ROUTER = 4,   /* the task may be the gateway of others, see bpf/overlay/segment.h */
 };
 struct abi_iface {
 	struct abi_addr ip, gateway, net, mask;
@@ -268,7 +268,7 @@ struct abi_endpoint_key {
 };
 _Static_assert(sizeof(struct abi_endpoint_key) == 20, "endpoint key");
 
-/* Among the flags of an abi_iface and of an abi_endpoint, on the ingress network (bpf/proxy.h). */
+/* Among the flags of an abi_iface and of an abi_endpoint, on the ingress network (bpf/overlay/proxy.h). */
 enum abi_proxy_flags {
 	PROXY_ITSELF = 0x10, /* the proxy of a node */
 	PROXY_ONLY = 0x20,   /* a task that exchanges packets with proxies alone */
@@ -339,7 +339,7 @@ struct abi_service {
 	__u64 refused;       /* kernel: packets and sockets that found no serving task */
 };
 _Static_assert(sizeof(struct abi_service) == 64, "service");
-#define ABI_SEARCH_TTL 8 /* a search (bpf/search.h) passes on no packet with less */
+#define ABI_SEARCH_TTL 8 /* a search (bpf/published/search.h) passes on no packet with less */
 
 /* Destination MAC address of a packet that goes to the daemon: these two bytes, then the device it came in by. */
 #define ABI_HOLD_MAC 0x0248
@@ -503,7 +503,7 @@ struct abi_flow {
 	__u8 state, flags;
 	/*
 	 * Kernel. UDP: jiffies when the clock was last read for seen_ns. With FLOW_HALF: the upper half of the task's
-	 * last sequence number. Other connections: the mark of bpf/closed.h.
+	 * last sequence number. Other connections: the mark of bpf/maps/closed.h.
 	 */
 	__u16 tick;
 	__u32 answered_by;    /* kernel, UDP: ifindex of the task's interface whose address answered; 0: key.task did */
@@ -524,7 +524,7 @@ struct abi_choice_key {
 };
 struct abi_choice {
 	__u32 backend, uid;
-	__u16 closed; /* the mark of bpf/closed.h */
+	__u16 closed; /* the mark of bpf/maps/closed.h */
 	__u16 pad;
 };
 
@@ -697,11 +697,11 @@ struct abi_stats {
 };
 
 /*
- * PROG_ARRAYs of one. "inbound_prog" has the program of bpf/inbound.h. "clients6" has that of bpf/clients6.bpf.c, while
+ * PROG_ARRAYs of one. "inbound_prog" has the program of bpf/programs/inbound.h. "clients6" has that of bpf/programs/clients6.bpf.c, while
  * published ports have IPv6.
  */
 
-/* "xdp6": PROG_ARRAY, the same for XDP (bpf/xdp6.bpf.c). */
+/* "xdp6": PROG_ARRAY, the same for XDP (bpf/programs/xdp6.bpf.c). */
 enum abi_xdp6 { XDP6_CLIENT, XDP6_ANSWER, XDP6_MAX };
 
 /* ---- watching ---- */

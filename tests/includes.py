@@ -36,6 +36,9 @@ SHIM_FOLDERS = ["control/helpers", "control/features/door/helpers", "control/fea
 SHIM = ["base/clock.h", "base/io.h", "base/sandbox_root.h", "base/utf8.h", "dataplane/state/proxy_fds.h", "dataplane/probe/probe.h",
         "control/features/door/haproxy/layout.h", *SHIM_FOLDERS]
 
+# Only the programs include programs.
+BPF_FOLDERS = ["balance", "maps", "observe", "outcomes", "outside", "overlay", "packet", "published", "tunnel"]
+BPF_SUBJECTS = ["bpf/abi.h", *(f"bpf/{name}/" for name in BPF_FOLDERS)]
 # The layers of the data plane below its drivers and parts. Each may include those before it.
 LAYERS = ["state/", "probe/", "report/", "netlink/", "nftables/", "sockets/", "wire/", "plan/", "node/"]
 PARTS = sorted(e.name for e in os.scandir(os.path.join(ROOT, "dataplane/parts")) if e.is_dir())
@@ -54,7 +57,9 @@ def below(layer: str) -> list[str]:
 # Folder -> prefixes that its files may include. The longest matching folder counts.
 MAY = {
     "base": ["base/"],
-    "bpf": ["bpf/"],
+    "bpf": ["bpf/abi.h"],
+    **{f"bpf/{name}": BPF_SUBJECTS for name in BPF_FOLDERS},
+    "bpf/programs": ["bpf/"],
     "dataplane": below("report/"),
     **{f"dataplane/{layer}".rstrip("/"): below(layer) for layer in LAYERS},
     "dataplane/plan": [*below("plan/"), "dataplane/drivers/ebpf/ebpf.h"],  # the types of the tables' entries

@@ -113,7 +113,7 @@ static int set_class(struct nl_sock *sk, int ifindex, uint64_t bytes_per_s)
 	return rc;
 }
 
-/* tbf would segment large packets, which fails for those that still have the marks of the tunnel (bpf/encap.h). */
+/* tbf would segment large packets, which fails for those that still have the marks of the tunnel (bpf/tunnel/encap.h). */
 static int set_rate(struct nl_sock *sk, int ifindex, uint64_t bytes_per_s)
 {
 	struct rtnl_qdisc *q = placed(rtnl_qdisc_alloc(), "htb", ifindex, TC_H_ROOT, ROOT);

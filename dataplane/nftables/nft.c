@@ -417,7 +417,7 @@ static void match_meta(struct nftnl_rule *r, uint32_t key, uint32_t value)
 	nftnl_expr_set(e, NFTNL_EXPR_CMP_DATA, &value, 4);
 }
 
-/* meta mark ABI_STACK_MARK iif lo: an answer to a client that the programs left to the stack (bpf/route.h) */
+/* meta mark ABI_STACK_MARK iif lo: an answer to a client that the programs left to the stack (bpf/packet/route.h) */
 static struct nftnl_rule *rule_for_answers(struct writer *b, const char *chain)
 {
 	struct nftnl_rule *r = rule_new(b, chain);

@@ -10,7 +10,7 @@ enum { SYN = 2, RST = 4, ACK = 16 };
 #define IP_HEAD 20
 #define IP6_HEAD 40
 #define TCP_HEAD 20
-#define EXTENSIONS_MAX 4 /* IPv6, as in bpf/extension6.h */
+#define EXTENSIONS_MAX 4 /* IPv6, as in bpf/packet/extension6.h */
 /* A connection tracker on the way takes acknowledgements of this many bytes before the SYN. */
 #define WRONG_BY 60000
 #define SEEN 4096

@@ -50,7 +50,7 @@ static int open_out(struct prober *p)
 	int fd = p->out = socket(from.any.sa_family, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 	if (fd < 0)
 		return -errno;
-	/* Without a checksum a probe takes the way of the tunnel's other packets: see is_outer() in bpf/tunnel.h. */
+	/* Without a checksum a probe takes the way of the tunnel's other packets: see is_outer() in bpf/tunnel/tunnel.h. */
 	bool failed = ip_addr_is_v4(&p->c.source) ? set_int(fd, SOL_SOCKET, SO_NO_CHECK, !p->c.by_stack) ||
 	                                                    set_int(fd, IPPROTO_IP, IP_MTU_DISCOVER, IP_PMTUDISC_PROBE)
 	                                          : set_int(fd, IPPROTO_IPV6, IPV6_MTU_DISCOVER, IPV6_PMTUDISC_PROBE);

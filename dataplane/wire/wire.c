@@ -142,8 +142,9 @@ void wire_sysctls(const struct wire *w)
 	conf("ipv4", "lo", "accept_local", "1");
 	conf("ipv4", "lo", "route_localnet", "1");
 	conf("ipv4", "lo", "rp_filter", "2");
-	conf("ipv4", "lo", "forwarding", "1"); /* bpf/route.h looks up routes with it, and hands answers in there */
-	conf("ipv6", w->vxlan_name, "forwarding", "1"); /* to_client6() in bpf/route.h looks up routes with it */
+	conf("ipv4", "lo", "forwarding",
+	     "1"); /* bpf/packet/route.h looks up routes with it, and hands answers in there */
+	conf("ipv6", w->vxlan_name, "forwarding", "1"); /* to_client6() in bpf/packet/route.h looks up routes with it */
 	conf("ipv4", w->vxlan_name, "rp_filter", "2");
 }
 

@@ -2,20 +2,20 @@
 # The verifier judges what a compiler made of the programs. So tests of the bpf ring are also linked with the programs of each
 # supported release's clang, as build/clang-N/test_*. Only load.c has the programs' bytes.
 define with_compiler
-$(B)/$(1)/bpf/%.bpf.o: bpf/%.bpf.c $(wildcard bpf/*.h)
+$(B)/$(1)/bpf/%.bpf.o: bpf/programs/%.bpf.c $(BPF_HEADERS)
 	@echo "  BPF   $$@"; mkdir -p $$(@D)
 	$(Q)$(1) -O2 -g -target bpf -mcpu=v3 -I. -I/usr/include/$(MULTIARCH) -Wall -Werror -c -o $$@ $$<
 $(B)/$(1)/gen/%.skel.h: $(B)/$(1)/bpf/%.bpf.o
 	@mkdir -p $$(@D)
 	$(Q)$$(call skeleton,$$<,$$*,$$@)
-.SECONDARY: $(BPF_SRC:bpf/%.c=$(B)/$(1)/bpf/%.o)
-$(B)/$(1)/load.o: dataplane/drivers/ebpf/load.c $(call obj,dataplane/drivers/ebpf/load.c) $(BPF_SRC:bpf/%.bpf.c=$(B)/$(1)/gen/%.skel.h)
+.SECONDARY: $(BPF_SRC:bpf/programs/%.c=$(B)/$(1)/bpf/%.o)
+$(B)/$(1)/load.o: dataplane/drivers/ebpf/load.c $(call obj,dataplane/drivers/ebpf/load.c) $(BPF_SRC:bpf/programs/%.bpf.c=$(B)/$(1)/gen/%.skel.h)
 	$(Q)$$(CC) -I$(B)/$(1)/gen $$(ALL_CFLAGS) -c -o $$@ $$<
 $(B)/$(1)/test_%: $(B)/obj/tests/bpf/test_%.o $(B)/$(1)/load.o $(LIBS)
 	@echo "  LINK  $$@"
 	$(Q)$$(CC) $$(LDFLAGS) -o $$@ $$< $(B)/$(1)/load.o -Wl,--start-group $(LIBS) -Wl,--end-group $$(LIBS_ALL) -lcmocka
 .PHONY: stack-$(1)
-stack-$(1): $(BPF_SRC:bpf/%.c=$(B)/$(1)/bpf/%.o)
+stack-$(1): $(BPF_SRC:bpf/programs/%.c=$(B)/$(1)/bpf/%.o)
 	$(Q)/usr/bin/python3 tests/bpf_stack.py $$^
 tests: $(B)/$(1)/test_programs $(B)/$(1)/test_handover
 c-programs: $(B)/$(1)/test_programs

@@ -355,7 +355,7 @@ def test_connections_keep_their_task(lab):
         tcp, udp = ([c for c in changed if c[1] == kind] for kind in ("SOCK_STREAM", "SOCK_DGRAM"))
         assert tcp and all(c[0] == "lost" and c[2] == host for c in tcp), tcp
         # On an ebpf node, a datagram flow that began within a minute after a change may still depend on the task that
-        # had its slot before (bpf/lb.h), and then moves with that one.
+        # had its slot before (bpf/balance/lb.h), and then moves with that one.
         known = [c for c in udp if c[2] == host or lab.drivers[lab.addresses.index(a)] == "nft"]
         assert all(c[0] == "moved" for c in udp) and all(c[2] == host for c in known), udp
 

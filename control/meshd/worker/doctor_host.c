@@ -62,7 +62,7 @@ static bool runs_ebpf(const struct meshd *m)
 	return strncmp(network_driver(m->network), "ebpf", 4) == 0;
 }
 
-/* The programs read packets with an Ethernet header or with none (bpf/bare.h). */
+/* The programs read packets with an Ethernet header or with none (bpf/published/bare.h). */
 static void check_links(struct doctor_report *r)
 {
 	struct ifaddrs *all = NULL;

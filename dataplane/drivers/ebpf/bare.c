@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
-/* Tells the programs which uplinks have no Ethernet header (bpf/bare.h). */
+/* Tells the programs which uplinks have no Ethernet header (bpf/published/bare.h). */
 #include <errno.h>
 #include <net/if.h>
 #include <net/if_arp.h>

@@ -93,7 +93,7 @@ void ebpf_set_hold(struct ebpf *e, unsigned ifindex);
 
 /*
  * First packets of clients of these protocols are left to the stack, and come back by the device ifindex
- * (bpf/firewall.h). bridges: bit (ifindex % 64) of each bridge.
+ * (bpf/published/firewall.h). bridges: bit (ifindex % 64) of each bridge.
  */
 void ebpf_set_firewall(struct ebpf *e, bool ipv4, bool ipv6, unsigned ifindex);
 void ebpf_set_bridges(struct ebpf *e, uint64_t bridges);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 /*
- * A table that is replaced by one of another size while programs use it (bpf/tables.h). The table in use is also pinned
+ * A table that is replaced by one of another size while programs use it (bpf/maps/tables.h). The table in use is also pinned
  * under its plain name, with its types, where a hand-over looks for it.
  */
 #include <errno.h>

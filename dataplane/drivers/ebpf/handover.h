@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role:   replaces the maps and programs of another layout by ours while packets flow (phases: bpf/handover.h). Entries
+ * Role:   replaces the maps and programs of another layout by ours while packets flow (phases: bpf/maps/handover.h). Entries
  *         are converted field by field. Services and backends get new indexes, also where flows, choices, sockets and
  *         tables refer to them. Counters of drops and events begin at zero.
  * Owner:  the new maps are pinned at MAP_DIR_new, which is renamed to MAP_DIR when the hooks change over. After a crash

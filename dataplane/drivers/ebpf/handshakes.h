@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role:   loads bpf/outcomes.bpf.c, and takes what it has counted. It needs nothing of the ebpf driver.
+ * Role:   loads bpf/programs/outcomes.bpf.c, and takes what it has counted. It needs nothing of the ebpf driver.
  * Owner:  nothing is pinned, so the programs end with handshakes_close or with the process.
  * Thread: one at a time.
  */

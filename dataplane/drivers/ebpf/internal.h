@@ -222,7 +222,7 @@ typedef void (*entry_fn)(void *arg, const void *key, const void *value);
 int map_each(int fd, size_t key_size, size_t value_size, entry_fn fn, void *arg) MESH_MUST_CHECK;
 /* Puts maps into a map of maps, with one call where the kernel can: each call waits for an RCU grace period. */
 int map_put_maps(int fd, const uint32_t *keys, const int *fds, uint32_t n) MESH_MUST_CHECK;
-/* Is it a NAME_def of bpf/tables.h? */
+/* Is it a NAME_def of bpf/maps/tables.h? */
 bool growing_is_definition(const struct bpf_map *m);
 /* o is loaded. False: it has no such table. */
 bool growing_init(struct growing *g, const struct bpf_object *o, const char *dir, const char *name) MESH_MUST_CHECK;

@@ -135,7 +135,7 @@ static int pin_maps(struct ebpf *e, struct bpf_object *o)
 	return 0;
 }
 
-/* Every tc and XDP program is there twice, see bpf/handover.h. */
+/* Every tc and XDP program is there twice, see bpf/maps/handover.h. */
 static void choose_programs(struct bpf_object *o, bool handover)
 {
 	struct bpf_program *p;
@@ -163,7 +163,7 @@ static struct abi_config abi_config_of(const struct ebpf_config *c, bool handove
 	};
 }
 
-/* two_kinds: the object also has programs for a hand-over. Those for IPv6 clients have none (keeps_to_before() in bpf/tc.h). */
+/* two_kinds: the object also has programs for a hand-over. Those for IPv6 clients have none (keeps_to_before() in bpf/packet/tc.h). */
 #define LOAD_OF(e, field, name, two_kinds)                                                                             \
 	({                                                                                                             \
 		int _rc = 0;                                                                                           \
@@ -344,7 +344,7 @@ static int open_tables(struct ebpf *e)
 	return 0;
 }
 
-/* Types and sizes as in bpf/maps.h: libbpf does not keep those of inner maps. */
+/* Types and sizes as in bpf/maps/maps.h: libbpf does not keep those of inner maps. */
 static int open_segments(struct ebpf *e)
 {
 	struct {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Role: the driver's tables for TCP shortcuts (bpf/shortcut.h). Thread: dataplane/drivers/ebpf/ebpf.h. */
+/* Role: the driver's tables for TCP shortcuts (bpf/tunnel/shortcut.h). Thread: dataplane/drivers/ebpf/ebpf.h. */
 #pragma once
 
 #include "bpf/abi.h"

@@ -70,7 +70,7 @@ static void loosen_filter(struct node *node)
 	conf("conf", node->wire.vxlan_name, "route_localnet", "1"); /* answers to 127.0.0.1 */
 }
 
-/* The device's MAC tells other nodes at which node a client's packet came in (bpf/dial.h). */
+/* The device's MAC tells other nodes at which node a client's packet came in (bpf/published/dial.h). */
 static int attach_vxlan(struct node *node, struct mesh_err *err)
 {
 	uint8_t mac[6] = { 0x02, 0x4c };

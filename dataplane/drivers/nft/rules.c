@@ -12,7 +12,7 @@
 #define MARK_MASQ 0x80000000u
 #define TUNNEL_VNI_MAX 0xffffffu /* networks above are the node's own */
 
-static const uint8_t reply_mac[6] = { 0x02, 0x50, 0, 0, 0, 1 }; /* bpf/tunnel.h */
+static const uint8_t reply_mac[6] = { 0x02, 0x50, 0, 0, 0, 1 }; /* bpf/tunnel/tunnel.h */
 enum { MAC_MARK = 0x4c, MAC_MASQ = 2, MAC_VARIANTS = 4 };
 
 static struct rules_ip_text mac_text(const uint8_t *m)
@@ -210,7 +210,7 @@ static void network(struct rules *r, const struct ebpf_network *n)
 	rules_elem(r, "", "pings\n%s", IP(&n->gateway));
 }
 
-/* The ends of the front door on the ingress network (bpf/proxy.h). */
+/* The ends of the front door on the ingress network (bpf/overlay/proxy.h). */
 static void endpoint(struct rules *r, const struct rules_in *in, const struct ebpf_endpoint *e)
 {
 	if ((e->proxy || e->proxy_only) && rules_has(in, &e->ip))

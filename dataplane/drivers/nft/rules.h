@@ -8,7 +8,7 @@
  *          virtual address, "p_": its published ports, "o_": those for this host's own connections, "f_" and "g_": the
  *          former addresses of its tasks that stop and have ended, "s_": the clients of its split ranges) or of a backend
  *          ("r_": on another node, "l_": here).
- * Wire:    as in bpf/dial.h: a client's packet for a task on another node leaves unchanged, in a frame for the task's
+ * Wire:    as in bpf/published/dial.h: a client's packet for a task on another node leaves unchanged, in a frame for the task's
  *          MAC. "dup" sends it there; the original is dropped.
  * Change:  a packet may meet a rule whose own map ("vmap { ... }") the kernel has not filled yet, or has emptied
  *          already with a rule that goes. So "v_", "p_" and "o_" only jump to a chain that is named by a hash of its

@@ -511,7 +511,7 @@ static void search_entry(struct rules *r)
 	rules_chain(r, RULES_SEARCH, &body);
 }
 
-/* The TTL counts the steps, as in bpf/search.h: "dup" takes one from it. */
+/* The TTL counts the steps, as in bpf/published/search.h: "dup" takes one from it. */
 const char *rules_search(struct rules *r, const struct item *svc, char name[32])
 {
 	const struct ebpf_search *to = &svc->svc.search;

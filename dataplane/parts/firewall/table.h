@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role:   the tables "ip <mark>_fw" and "ip6 <mark>_fw" of the ebpf driver. They forward the packets that
- *         bpf/firewall.h leaves to the stack: translated to a stand-in address as Docker translates them to a
+ *         bpf/published/firewall.h leaves to the stack: translated to a stand-in address as Docker translates them to a
  *         container's, and as they came once they have passed the rules of others.
  * Thread: one at a time; blocks for a few kernel round trips.
  */

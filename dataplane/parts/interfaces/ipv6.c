@@ -32,7 +32,7 @@ static void of_network(const struct node *node, struct dp_tnet *n)
 	    (n->ingress && !may_have_ipv6(node, &n->wire)))
 		net6 = (struct ip_addr){ 0 };
 	set_prefix(node, &n->wire, &net6, n->ingress ? IP_ADDR_NET6_BITS : bits);
-	/* Answers to clients leave by it, also to what stands for ::1 (bpf/client6.h). */
+	/* Answers to clients leave by it, also to what stands for ::1 (bpf/published/client6.h). */
 	n->wire.default6 = n->ingress && !ip_addr_is_none(&net6);
 }
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role: the networks on which a frame's MAC address counts: those with multicast, and those with a router, which is a
- *       task with NET_ADMIN. Pure. bpf/segment.h is the ebpf driver's side.
+ *       task with NET_ADMIN. Pure. bpf/overlay/segment.h is the ebpf driver's side.
  * Nft:  table "ip <mark>_seg" sends such packets with "dup", as for published ports (docs/internals/nft.md).
  *       The host answers all ARP with its own MAC address, so the tasks get fixed neighbour entries for the routers, and
  *       table "netdev <mark>_seg" makes the host take frames to them.

@@ -82,7 +82,7 @@ static void edges(void **state)
 	RUN(rows);
 }
 
-/* The client port that the programs try after its own, computed as in bpf/ingress.h. */
+/* The client port that the programs try after its own, computed as in bpf/published/ingress.h. */
 static uint16_t probe(const char *client, const char *dst, uint16_t sport, uint16_t dport, uint32_t i)
 {
 	struct in_addr s, d;
@@ -230,7 +230,7 @@ static uint16_t run_for_port(const struct row *r)
 	return (uint16_t)(h[0] << 8 | h[1]);
 }
 
-/* Two IPv6 clients that have one name in the tables (bpf/names6.h) and use one port: each gets its own answers. */
+/* Two IPv6 clients that have one name in the tables (bpf/maps/names6.h) and use one port: each gets its own answers. */
 static void clients_of_one_name(void **state)
 {
 	static const char *const clients[] = { CLIENT, "172.31.9.12" };

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Role: the tests must have hit exactly the pairs of program and drop reason that bpf/reach.h lists. */
+/* Role: the tests must have hit exactly the pairs of program and drop reason that bpf/observe/reach.h lists. */
 #pragma once
 
-#include "bpf/reach.h"
+#include "bpf/observe/reach.h"
 #include "tests/bpf/programs/node.h"
 
 static const char *const prog_texts[PROG_MAX] = { "from_uplink", "from_lo",        "from_vxlan",
@@ -39,8 +39,8 @@ static void every_drop_reason_was_hit(void **state)
 				continue;
 			assert_true(ebpf_drop(e, (unsigned)r, &id, &text, &packets));
 			print_error("%s: drop reason '%s' %s\n", prog_texts[p], id,
-			            hits[p][r] ? "was hit, and bpf/reach.h does not know it"
-			                       : "is in bpf/reach.h, and no row hits it");
+			            hits[p][r] ? "was hit, and bpf/observe/reach.h does not know it"
+			                       : "is in bpf/observe/reach.h, and no row hits it");
 			wrong++;
 		}
 	assert_int_equal(wrong, 0);

@@ -69,7 +69,7 @@ static void both_services_decide(void **state)
 	sch_free(&dp_service_schema, web);
 }
 
-/* bpf/policy.h: an entry for the port or for all. */
+/* bpf/overlay/policy.h: an entry for the port or for all. */
 static bool in_table(const struct ebpf_policy *r, bool to, uint64_t who, uint16_t port)
 {
 	for (size_t i = 0; i < r->n; i++)

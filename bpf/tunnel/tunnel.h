@@ -1,0 +1,256 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role:  writes and recognises outer Ethernet, IPv4, UDP and VXLAN headers. Making room for them and sending differ:
+ *        bpf/tunnel/encap.h for tc, bpf/published/xdp.h for XDP.
+ * Route: device and next hop are in the node's entry in "nodes", which userspace keeps current. What exceeds the
+ *        route's MTU goes through the VXLAN device, which can fragment; its frames look the same on the wire.
+ */
+#pragma once
+
+#include "bpf/packet/packet.h"
+
+struct vxlan_head {
+	__be32 flags, vni;
+};
+#define VXLAN_HAS_VNI bpf_htonl(0x08000000)
+
+enum {
+	OUTER_UDP = IP_OFF + sizeof(struct iphdr),
+	OUTER_VXLAN = OUTER_UDP + sizeof(struct udphdr),
+	OUTER_LEN = OUTER_VXLAN + sizeof(struct vxlan_head), /* the inner frame begins here */
+};
+_Static_assert(OUTER_LEN == 50, "outer headers");
+
+/* Inner MAC addresses between ingress and task node, see "Wire" in bpf/published/dial.h. */
+enum { MAC_MARK = 0x4c, MAC_HOP = 1, MAC_MASQ = 2 };
+static const __u8 reply_mac[ETH_ALEN] MAC = { 0x02, 0x50, 0, 0, 0, 1 };
+
+static __always_inline bool is_answer_mac(const __u8 *mac)
+{
+	return mac[0] == reply_mac[0] && mac[1] == reply_mac[1];
+}
+
+enum { ECN_MASK = 3, ECN_ECT0 = 2, ECN_CE = 3 };
+
+static __always_inline __u32 ingress_vni(void)
+{
+	return runtime_of()->ingress_vni;
+}
+
+/* Of published ports' packets between nodes. The tables know the ingress network by its own VNI alone. */
+static __always_inline __u32 published_vni(bool secret)
+{
+	return ingress_vni() | (secret ? ABI_VNI_ENCRYPTED : 0);
+}
+
+static __always_inline struct abi_node *node_of(__be32 a)
+{
+	__u32 i = ABI_NODE_CACHE_SLOT(a);
+	struct abi_node *n = bpf_map_lookup_elem(&node_cache, &i);
+
+	if (n && n->addr == a && a)
+		return n;
+	struct abi_addr key = addr4(a);
+	return bpf_map_lookup_elem(&nodes, &key);
+}
+
+static __always_inline bool is_node(__be32 a)
+{
+	return node_of(a) != 0;
+}
+
+/* Do other nodes know this one by an address that a router translates? Known when the program is loaded. */
+static __always_inline bool is_translated(void)
+{
+	return config.source.w[3] != config.self.w[3];
+}
+
+/* ---- out ---- */
+
+/* What write_outer() needs of the inner frame. */
+struct inner {
+	struct eth_words eth;
+	__u8 tos;    /* DSCP and ECN */
+	__u16 heads; /* length of the headers that GSO repeats in every segment */
+	__u32 hash;
+};
+
+static __always_inline __u8 traffic_class(const struct ipv6hdr *ip)
+{
+	return (__u8)(bpf_ntohl(*(const __be32 *)ip) >> 20);
+}
+
+/* The rest of read_inner() for an IPv6 packet. */
+static __always_inline int read_inner6(const struct ipv6hdr *ip, const void *end, struct inner *in)
+{
+	const __u32 *w = (const void *)&ip->saddr;
+	const __u8 *l4 = (const void *)(ip + 1);
+
+	if ((const void *)l4 > end)
+		return -1;
+	in->tos = traffic_class(ip);
+	in->hash = (w[0] ^ w[1] ^ w[2] ^ w[3]) * 0x9e3779b1U ^ (w[4] ^ w[5] ^ w[6] ^ w[7]) * 0x85ebca77U;
+	in->heads = IP_OFF + sizeof(*ip) + sizeof(struct udphdr);
+	if ((ip->nexthdr == IPPROTO_TCP || ip->nexthdr == IPPROTO_UDP) && (const void *)(l4 + 13) <= end) {
+		in->hash ^= *(const __u32 *)l4 * 0xc2b2ae3dU;
+		if (ip->nexthdr == IPPROTO_TCP)
+			in->heads = IP_OFF + sizeof(*ip) + (l4[12] >> 4) * 4;
+	}
+	in->hash *= 0x9e3779b1U;
+	return 0;
+}
+
+static __always_inline int read_inner(ctx_t *ctx, struct inner *in)
+{
+	void *data = data_of(ctx), *end = end_of(ctx);
+	struct iphdr *ip = data + IP_OFF;
+	__u8 *l4 = (void *)(ip + 1);
+
+	if ((void *)l4 > end)
+		return -1;
+	if (!ETH_STAYS)
+		copy_eth(&in->eth, data);
+	if (ip->version == 6)
+		return read_inner6((const void *)ip, end, in);
+	in->tos = ip->tos;
+	in->hash = ip->saddr * 0x9e3779b1U ^ ip->daddr * 0x85ebca77U;
+	in->heads = IP_OFF + ip->ihl * 4 + sizeof(struct udphdr);
+	if (ip->ihl == 5 && (ip->protocol == IPPROTO_TCP || ip->protocol == IPPROTO_UDP) &&
+	    !(ip->frag_off & bpf_htons(0x3fff)) && (void *)(l4 + 13) <= end) {
+		in->hash ^= *(__u32 *)l4 * 0xc2b2ae3dU;
+		if (ip->protocol == IPPROTO_TCP)
+			in->heads = IP_OFF + sizeof(*ip) + (l4[12] >> 4) * 4;
+	}
+	in->hash *= 0x9e3779b1U;
+	return 0;
+}
+
+/* Does the packet, or each segment of a GSO packet, fit the route with outer headers? heads: as in struct inner. */
+static __always_inline bool fits(const ctx_t *ctx, const struct abi_node *route, __u32 heads)
+{
+	__u32 len = len_of(ctx) + OUTER_LEN - ETH_HLEN;
+
+	if (len > 0xffff)
+		return false;
+	if (len <= route->mtu)
+		return true;
+	return segment_of(ctx) && segment_of(ctx) + heads + OUTER_LEN - ETH_HLEN <= route->mtu;
+}
+
+/* Counts the packet and derives the outer IP id from the counter: it matters only when a router fragments. */
+static __always_inline __u16 next_id(const ctx_t *ctx, struct abi_events *ev)
+{
+	if (!ev)
+		return 0;
+	ev->n[EVENT_ENCAP] += packets_of(ctx);
+	return (__u16)(ev->n[EVENT_ENCAP] + bpf_get_smp_processor_id() * 0x3d09);
+}
+
+/* The headers are put together in registers, and each word is written once. */
+static __always_inline int write_outer(ctx_t *ctx, const struct inner *in, __be32 node, __u32 vni, __u16 id)
+{
+	void *data = data_of(ctx), *end = end_of(ctx);
+	__be32 *ip = data + IP_OFF, *udp = data + OUTER_UDP;
+	struct vxlan_head *vx = data + OUTER_VXLAN;
+	__u16 len = (__u16)(len_of(ctx) - ETH_HLEN);
+
+	if (data + OUTER_LEN + ETH_HLEN > end)
+		return -1;
+	/* A congestion mark stays inside, as with the VXLAN device (RFC 3168, 9.1.1). */
+	__u8 tos = (in->tos & ECN_MASK) == ECN_CE ? (in->tos & ~ECN_MASK) | ECN_ECT0 : in->tos;
+	/* Inside the encryption no router translates the source. */
+	__be32 source = is_translated() && (vni & ABI_VNI_ENCRYPTED) ? config.self.w[3] : config.source.w[3];
+	const __u32 ttl_and_protocol = 64U << 24 | IPPROTO_UDP << 16;
+
+	ip[0] = bpf_htonl(0x45000000U | (__u32)tos << 16 | len);
+	ip[1] = bpf_htonl((__u32)id << 16);
+	__be16 check = (__u16)~fold16((__u64)ip[0] + ip[1] + bpf_htonl(ttl_and_protocol) + source + node);
+	ip[2] = bpf_htonl(ttl_and_protocol | bpf_ntohs(check));
+	ip[3] = source;
+	ip[4] = node;
+	udp[0] = bpf_htonl((0x8000 | in->hash >> 17) << 16 | bpf_ntohs(config.tunnel_port));
+	udp[1] = bpf_htonl((__u32)(len - sizeof(struct iphdr)) << 16);
+	vx->flags = VXLAN_HAS_VNI;
+	vx->vni = bpf_htonl(vni << 8);
+	if (ETH_STAYS)
+		return 0;
+	/* CHECKSUM_COMPLETE covers the added bytes, too. The IP header is left out: it sums to zero. */
+	__u64 sum = (__u64)udp[0] + udp[1] + vx->flags + vx->vni + in->eth.macs[0] + in->eth.macs[1] + in->eth.macs[2] +
+	            in->eth.type;
+	copy_eth(data + OUTER_LEN, &in->eth);
+	grown(ctx, fold32(sum));
+	return 0;
+}
+
+static __always_inline __u32 tunnel_mtu(void)
+{
+	return runtime_of()->tunnel_mtu;
+}
+
+/* Do nodes reach each other by IPv6? Known when the program is loaded, so the other way costs nothing. */
+static __always_inline bool is_underlay6(void)
+{
+	return config.underlay6.w[0];
+}
+
+/* The kernel fragments tunnelled packets over IPv4 only. */
+static __always_inline bool must_fit(const struct packet *p)
+{
+	return p->df || is_underlay6();
+}
+
+/* Of a GSO packet the size of each segment counts. */
+static __always_inline bool too_big(ctx_t *ctx, const struct packet *p, __u32 mtu)
+{
+	__u32 size = segment_of(ctx);
+
+	if (!must_fit(p) || len_of(ctx) <= mtu + ETH_HLEN)
+		return false;
+	size = size ? size + L4_OFF(p) + (p->proto == IPPROTO_TCP ? 20 : 8) : len_of(ctx);
+	return mtu && size > mtu + ETH_HLEN;
+}
+
+/* ---- in ---- */
+
+static __always_inline bool is_outer(const ctx_t *ctx, const struct iphdr *ip, const struct udphdr *udp,
+                                     const struct vxlan_head *vx)
+{
+	const __be32 *w = (const void *)ip;
+	__u16 len = bpf_ntohs(ip->tot_len);
+
+	/* 0x45: no IP options. Fragments and ECN congestion marks are left to the stack. */
+	if (*(const __u8 *)ip != 0x45 || ip->protocol != IPPROTO_UDP || udp->dest != config.tunnel_port ||
+	    (ip->daddr != config.source.w[3] && ip->daddr != config.self.w[3]))
+		return false;
+	if ((ip->frag_off & bpf_htons(0x3fff)) || (ip->tos & ECN_MASK) == ECN_CE || udp->check ||
+	    len + ETH_HLEN != len_of(ctx) || bpf_ntohs(udp->len) + sizeof(*ip) != len)
+		return false;
+	if (vx->flags != VXLAN_HAS_VNI || (vx->vni & bpf_htonl(0xff)) || vx->vni == bpf_htonl(ABI_EGRESS_VNI << 8))
+		return false;
+	return fold16((__u64)w[0] + w[1] + w[2] + w[3] + w[4]) == 0xffff;
+}
+
+struct arrival {
+	__be32 node;
+	__u32 vni;
+	bool secret;   /* it came out of the WireGuard device */
+	bool shortcut; /* it came by a TCP shortcut */
+};
+
+/* Is it a packet of an encrypted network that anybody on the way could have read or written? */
+static __always_inline bool in_clear(const struct arrival *a)
+{
+	return (a->vni & ABI_VNI_ENCRYPTED) && !a->secret;
+}
+
+/* A cheap test for every incoming packet; is_outer() checks the rest. */
+static __always_inline bool is_tunnelled(ctx_t *ctx)
+{
+	pull(ctx, OUTER_VXLAN);
+	void *data = data_of(ctx), *end = end_of(ctx);
+	struct iphdr *ip = data + IP_OFF;
+	struct udphdr *udp = data + OUTER_UDP;
+
+	return (void *)(udp + 1) <= end && ip->protocol == IPPROTO_UDP && udp->dest == config.tunnel_port &&
+	       protocol_of(ctx) == bpf_htons(ETH_P_IP);
+}
