@@ -33,6 +33,17 @@ static void advise_login(struct inquiry *q, struct why_finding *f, const char *r
 	why_update(q, f, "--with-registry-auth --force");
 }
 
+/* The words behind this are the registry's, and say nothing about the node. */
+#define SERVER_FAILED ": HTTP status 5"
+
+static struct why_finding *registry_fails(struct inquiry *q, int severity, const struct md_task *t)
+{
+	struct why_finding *f =
+		why_add(q, severity, "registry", "the registry of %s answers with an error", image_of(q, t));
+	why_mend(f, "mend what the registry says; or load the image on a manager");
+	return f;
+}
+
 static struct why_finding *no_image(struct inquiry *q, int severity, const struct md_task *t)
 {
 	const char *image = image_of(q, t), *registry = registry_of(q, image), *host = why_host(q, t->node.s);
@@ -61,7 +72,7 @@ static struct why_finding *no_image(struct inquiry *q, int severity, const struc
 		why_mend(f, "install the registry's root certificate on the nodes; one without TLS must be in "
 		            "MESH_INSECURE_REGISTRIES");
 		why_command(f, "meshctl pull %s   # on %s", why_quote(q, image), host);
-	} else if (why_says(err, "resolve|connect|timed out|timeout|unreachable|status 5")) {
+	} else if (why_says(err, "resolve|connect|timed out|timeout|unreachable")) {
 		f = why_add(q, severity, "registry", "no node has image %s, and %s does not reach its registry", image,
 		            host);
 		why_mend(f,
@@ -198,6 +209,8 @@ struct why_finding *why_not_started(struct inquiry *q, int severity, const struc
 	struct why_finding *f = no_secret_or_config(q, severity, t->spec.container, err);
 	if (f)
 		return f;
+	if (t->status.state == MD_TASK_REJECTED && strstr(err, SERVER_FAILED))
+		return registry_fails(q, severity, t);
 	if (why_says(err, "no space left|disk is full|disk quota")) {
 		f = why_add(q, severity, "disk", "the node's disk is full");
 		why_make_room(f, host);

@@ -228,6 +228,8 @@ static void errors_of_nodes_are_told_apart(void **state)
 		{ "toomanyrequests: slow down", "error registry: the registry limits" },
 		{ "no matching manifest for linux/arm64 in the manifest list entries", "error platform" },
 		{ "cannot pull r.test/tls-connect:1: write: No space left on device", "error disk" },
+		{ "registry r.test: HTTP status 500: mkdir: no space left on device",
+		  "error registry: the registry of" },
 		{ "volume data: cannot mount :/export (nfs) on this node: Connection refused", "error mount" },
 		{ "unable to find group staff: no matching entries in group file", "error user" },
 		{ "something that nobody has foreseen", "error start: n1 cannot start the task" },
