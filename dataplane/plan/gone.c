@@ -3,6 +3,8 @@
 
 static void tell(const struct gone_sink *to, const struct gone_address *a, bool on)
 {
+	if (!to->refuse)
+		return;
 	to->refuse(to->arg, &a->ip, on);
 	if (!ip_addr_is_none(&a->ip6))
 		to->refuse(to->arg, &a->ip6, on);

@@ -20,13 +20,13 @@ struct order {
 };
 static struct {
 	struct VEC(struct order *) all;
-	struct map outcome; /* number of a write -> enum outcome */
+	struct map outcome; /* number of a write -> enum order_outcome */
 	uint64_t known;     /* newest revision of the register that an answer has shown */
 	unsigned services;
 	size_t reads, writes, refused;
 	bool keep_roles; /* a demotion could leave those with a whole log without a majority */
 } orders;
-enum outcome { UNKNOWN, TAKEN, REFUSED };
+enum order_outcome { UNKNOWN, TAKEN, REFUSED };
 
 static struct store *store_of(const struct order *o)
 {
