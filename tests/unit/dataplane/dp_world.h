@@ -213,8 +213,8 @@ static inline struct kern *kern_of(pid_t pid)
 }
 
 /*
- * Runs fn in a child in the namespace of pid. Returns what fn returned, 0..100. fn must not allocate: the child may inherit
- * a lock of the sanitizer's allocator that the data plane's thread held.
+ * Runs fn in a child in the namespace of pid (0: ours). Returns what fn returned, 0..100. fn must not allocate: the child
+ * may inherit a lock of the sanitizer's allocator that the data plane's thread held.
  */
 typedef int (*ns_fn)(void *arg);
 static inline int in_ns(pid_t pid, ns_fn fn, void *arg)
@@ -223,8 +223,8 @@ static inline int in_ns(pid_t pid, ns_fn fn, void *arg)
 	assert_true(child >= 0);
 	if (!child) {
 		alarm(10);
-		int ns = netns_open(pid, NULL);
-		if (ns < 0 || setns(ns, CLONE_NEWNET) < 0)
+		int ns = pid ? netns_open(pid, NULL) : -1;
+		if (pid && (ns < 0 || setns(ns, CLONE_NEWNET) < 0))
 			_exit(101);
 		_exit(fn(arg));
 	}
