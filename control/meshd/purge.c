@@ -32,7 +32,7 @@
 
 static const char *const of_state[] = { "containers", "dataplane.state", "identity",  "images", "networks", "raft",
 	                                "raft.mark",  "raft.damaged",    "forgotten", "swarm",  "tasks",    "ties",
-	                                "volumes",    "volumes.known",   "plugins" };
+	                                "volumes",    "volumes.known",   "plugins",   "binds" };
 static const char *const of_run[] = { "api.keep",    "bpf",         "checkout", "crun",     "exec",      "fence",
 	                              "forwarding4", "forwarding6", "moves",    "overlays", "tasks.sock" };
 

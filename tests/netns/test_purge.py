@@ -8,13 +8,13 @@ from pathlib import Path
 from meshlab import IMAGE, MESHD
 
 
-def test_purge_leaves_nothing(fresh_lab):
+def test_purge_leaves_nothing(fresh_lab, tmp_path):
     """A manager with a service, a volume, and standalone containers, one of them paused. What is not the node's stays."""
     l = fresh_lab(nodes=1)
     run, state, mark = f"/run/mesh/{l.name}/n1", f"/var/lib/mesh/{l.name}/n1", f"mesh-{l.name}-n1"
     daemon = [MESHD, "--name", mark, "--state", state, "--run", run, "--socket", l.sock(1), "--purge"]
     l.create("--name", "web", "-p", "8080:8000", "--mount", "type=volume,source=v,target=/v", IMAGE, n=1)
-    l.meshctl(1, "run", "-d", IMAGE)
+    l.meshctl(1, "run", "-d", "-v", f"{tmp_path}:/files", IMAGE)
     l.docker(1, "pause", l.meshctl(1, "run", "-d", "-p", "81:8000", IMAGE).stdout.strip())
     l.docker(1, "run", "-d", "--cgroup-parent", "a/b", IMAGE)
     outside = l.docker(1, "run", "-d", "--cgroup-parent", f"/mesh-{l.name}-n9", IMAGE).stdout.strip()
