@@ -2,7 +2,7 @@
 """macvlan and ipvlan networks.
 
     n1 (ebpf), n2 (nft) eth0 ── switch ── router ── client
-    n1 side1, n2 side2 ──────── side ──── device
+    n1 side1, n2 side2, late2 ─ side ──── device
 
 The network `lan` is on eth0, from a config-only network that is the same on both nodes.
 """
@@ -65,8 +65,9 @@ def w() -> Iterator[World]:
         n1, n2, router, client = network.lan(six=True)
         need(n1, "macvlan")
         side, device = network.switch("side"), network.machine("device")
-        for m, link, address in (n1, "side1", ""), (n2, "side2", ""), (device, "eth0", f"{DEVICE}/24"):
+        for m, link, address in (n1, "side1", ""), (n2, "side2", ""), (n2, "late2", ""), (device, "eth0", f"{DEVICE}/24"):
             network.plug(m, link, address, side)
+        n2.ip("link set late2 down")  # A manager would learn of a later change only with the node's next report.
         for node, driver in zip((n1, n2), DRIVERS):
             node.start(driver=driver, wait=False)
         cluster = network.cluster({n1: "192.0.2.11", n2: "192.0.2.12"})
@@ -118,10 +119,9 @@ def test_one_lan_address_follows_a_service_with_its_volume(w: World) -> None:
     w.n1.meshctl("service", "create", "-d", "--name", "hole", "--network", "one", "--hostname", "{{.Node.Hostname}}", "--stop-grace-period", "1s",
                  "--mount", "src=hole,dst=/data", IMAGE, *SERVERS)
     w.wait_why("hole", "the config-only network one-config is missing")
-    w.n2.ip("link set side2 down")
-    configure(w.n2, "side2")
-    w.wait_why("hole", "n2: network one: the parent link side2 is missing")
-    w.n2.ip("link set side2 up")
+    configure(w.n2, "late2")
+    w.wait_why("hole", "n2: network one: the parent link late2 is missing")
+    w.n2.ip("link set late2 up")
     assert w.device.wait_answer("198.51.100.53", 8000).host == "n2"
     w.cluster.task("hole").exec("touch", "/data/kept")
     configure(w.n1, "side1")
