@@ -152,6 +152,8 @@ while True:
 def test_a_connected_socket_follows_its_service(worlds: dict[str, World]) -> None:
     w = worlds["ebpf"]
     w.cluster.service("stats", w.there.node, "--network", "net", "-e", "VERSION=1", "-e", "LISTEN_DELAY_MS=200", command=["echo-server"])
+    # A new task waits only for ports that the leader knows of.
+    wait_for(lambda: w.cluster.manager.get("/_mesh/services/stats")["Tasks"][0].get("Listens"), 30, "the leader to know the port")
     vips = [w.cluster.vip("stats", "net", six) for six in (False, True)]
     senders = []
     for side in w.here, w.there:
