@@ -44,6 +44,7 @@ BASE_SRC    := $(call under,base,*.c)
 DP_SRC      := $(call under,dataplane,*.c)
 HELPER_SRC  := $(call under,control/helpers $(wildcard control/features/*/helpers),*.c)
 CONTROL_SRC := $(filter-out control/meshd/main.c $(HELPER_SRC),$(call under,control,*.c)) $(wildcard control/helpers/shared/*.c)
+MESHD_SRC   := control/meshd/main.c $(CONTROL_SRC) $(DP_SRC) $(BASE_SRC)
 REGISTRY_SRC := $(wildcard control/helpers/registry/*.c)
 PROBER_SRC  := dataplane/probe/prober.c dataplane/probe/packet.c base/net/ip_addr.c base/net/underlay.c base/buf.c base/map.c base/mem.c
 SHIM_SRC    := $(filter-out control/helpers/registry/%,$(HELPER_SRC)) base/clock.c base/err.c base/io.c base/sandbox_root.c base/utf8.c \
@@ -175,6 +176,14 @@ $(N)/meshd: $(call obj,control/meshd/main.c) $(N)/libdataplane.a $(LIBS) | $(B)/
 	$(Q)$(CC) $(LDFLAGS) -o $@ $< -Wl,--start-group $(B)/libcontrol.a $(N)/libdataplane.a $(B)/libbase.a -Wl,--end-group $(LIBS_ALL)
 	$(Q)ln -sf ../mesh-shim ../mesh-registry $(@D)/
 
+# A daemon without one feature's folder, and without its row in the table.
+WITHOUT := $(foreach f,follow pools door,$(B)/without-$(f)/meshd)
+$(WITHOUT): $(B)/without-%/meshd: control/features/table.c $(B)/meshd
+	@echo "  LINK  $@"; mkdir -p $(@D)
+	$(Q)sed 's/\tX($*)//' $< | $(CC) $(ALL_CFLAGS) -MF /dev/null -xc - -xnone $(LDFLAGS) -fuse-ld=lld -s -o $@ \
+	  $(call obj,$(filter-out $< control/features/$*/%,$(MESHD_SRC))) $(LIBS_ALL)
+	$(Q)ln -sf ../mesh-shim $(@D)/mesh-shim
+
 # A daemon of an earlier level, as managers meet it during an upgrade (control/manager/store/level.c).
 $(B)/before/level.o: control/manager/store/level.c
 	@mkdir -p $(@D)
@@ -217,7 +226,7 @@ include tests/sanitized.mk
 # CHECK has options and rings for tests/run.py. That builds the tests in C while the live rings wait.
 RUN_TESTS := /usr/bin/python3 tests/run.py --build $(B)
 .PHONY: quick live-programs c-programs
-live-programs: all images $(TOOLS) $(B)/bench/loadgen $(N)/meshd $(B)/before/meshd
+live-programs: all images $(TOOLS) $(B)/bench/loadgen $(N)/meshd $(B)/before/meshd $(WITHOUT)
 c-programs: $(filter $(B)/tests/sim/%,$(TESTS)) $(call sanitized,$(TESTS))
 quick: all images includes $(filter-out $(B)/tests/fuzz/%,$(TESTS)) ## includes, unit, golden, most of bpf, and a few seeds of the simulators
 	$(Q)$(RUN_TESTS) --scope quick $(or $(CHECK),unit golden bpf sim)
@@ -286,7 +295,6 @@ check-vm: deps vm-deps ## on Debian's stock kernel in qemu, a guest for each of 
 	$(THEN) run-check-vm
 run-check-vm: live-programs $(filter $(B)/tests/bpf/%,$(TESTS)) run-deb-before
 	$(Q)tests/vm/check.sh $(B) $(VM_SECONDS)
-MESHD_SRC := control/meshd/main.c $(CONTROL_SRC) $(DP_SRC) $(BASE_SRC)
 includes: $(call obj,$(MESHD_SRC) $(CLI_SRC) $(SHIM_SRC) $(REGISTRY_SRC)) ## check that includes and calls only point where docs/architecture.md says they may
 	$(Q)/usr/bin/python3 -B -m pytest -qq --noconftest -p no:cacheprovider tests/test_calls.py tests/test_runner.py
 	$(Q)/usr/bin/python3 tests/calls.py $(B)/obj '$(MESHD_SRC)' '$(CLI_SRC) $(BASE_SRC)' '$(SHIM_SRC)' '$(REGISTRY_SRC) $(CONTROL_SRC) $(BASE_SRC)'

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "base/err.h"
 
+#include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -52,6 +53,14 @@ int mesh_fail(struct mesh_err *err, int code, const char *fmt, ...)
 	if (code > -1000 && code < 0 && n >= 0 && (size_t)n < sizeof(err->msg))
 		snprintf(err->msg + n, sizeof(err->msg) - (size_t)n, ": %s", mesh_code_text(code));
 	err->code = code;
+	err->cause = code == -ENOSPC || code == -EDQUOT ? CAUSE_DISK_FULL : CAUSE_NONE;
+	return code;
+}
+
+int mesh_because(struct mesh_err *err, enum cause cause, int code)
+{
+	if (err && code && !err->cause)
+		err->cause = cause;
 	return code;
 }
 

@@ -12,6 +12,8 @@
 
 #include <stddef.h>
 
+#include "base/cause.h"
+
 #define MESH_MUST_CHECK __attribute__((warn_unused_result))
 #define MESH_PRINTF(f, a) __attribute__((format(printf, f, a)))
 
@@ -47,6 +49,7 @@ enum mesh_code {
 struct mesh_err {
 	int code;      /* 0, or the negative code that was returned */
 	char msg[760]; /* one line, without a newline or a full stop at the end */
+	enum cause cause;
 };
 
 /* The text of a code alone ("not found", strerror for -errno). Never NULL. */
@@ -55,8 +58,11 @@ const char *mesh_code_text(int code);
 int mesh_code_http(int code);
 int mesh_code_exit(int code);
 
-/* Fills err (may be NULL) and returns code. Appends ": <text of code>" for -errno codes only. */
+/* Fills err (may be NULL) and returns code. Appends ": <text of code>" for -errno codes only. A full disk is its own cause. */
 int mesh_fail(struct mesh_err *err, int code, const char *fmt, ...) MESH_PRINTF(3, 4);
+/* Gives err (may be NULL) the cause if code is an error and it has none yet. Returns code. */
+int mesh_because(struct mesh_err *err, enum cause cause, int code);
+#define mesh_fail_as(err, cause, ...) mesh_because(err, cause, mesh_fail(err, __VA_ARGS__))
 /* The same as a value: struct mesh_err err = MESH_ERR(MESH_E_TIMEOUT, "no answer from %s", name); */
 #define MESH_ERR(...)                                                                                                  \
 	({                                                                                                             \

@@ -22,6 +22,15 @@ char *xstrndup(const char *s, size_t n);
 void *xmemdup(const void *p, size_t n);
 char *xasprintf(const char *fmt, ...) MESH_PRINTF(1, 2);
 char *xvasprintf(const char *fmt, va_list ap) MESH_PRINTF(1, 0);
+/* In a function whose last parameters are fmt and "...": their text. The caller frees it. */
+#define FORMATTED(fmt)                                                                                                 \
+	({                                                                                                             \
+		va_list ap_;                                                                                           \
+		va_start(ap_, fmt);                                                                                    \
+		char *text_ = xvasprintf(fmt, ap_);                                                                    \
+		va_end(ap_);                                                                                           \
+		text_;                                                                                                 \
+	})
 /* Overwrites a key or token. The compiler cannot optimise this away. */
 void mesh_wipe(void *p, size_t n);
 /* Overwrites a string and frees it. NULL is allowed. */

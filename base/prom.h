@@ -24,3 +24,9 @@ struct prom_times {
 };
 void prom_times_add(struct prom_times *t, int64_t ns);
 void prom_times(struct buf *b, const char *name, const char *help, const struct prom_times *t);
+
+/* Whole seconds of a time or a duration; 0 for a negative one. */
+static inline uint64_t prom_seconds(int64_t ns)
+{
+	return ns > 0 ? (uint64_t)(ns / 1000000000) : 0;
+}

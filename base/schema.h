@@ -111,31 +111,38 @@ struct schema {
 };
 
 /*
- * A table is written with  #define T struct md_x  and one line for each field:
- *   SF(1, STR, "Name", name, SCH_ALWAYS), SF_OBJ(2, "Spec", spec, &md_spec_schema, 0), ...
+ * The table of struct md_x is written with  #define T md_x  and one line for each field:
+ *   SCHEMA(SF(1, STR, "Name", name, SCH_ALWAYS), SF_OBJ(2, "Spec", spec, &md_spec_schema, 0), ...);
  */
 #define SF(tag_, type_, json_, member_, flags_)                                                                        \
 	{                                                                                                              \
-		.tag = (tag_), .type = SCH_##type_, .flags = (flags_), .name = (json_), .off = offsetof(T, member_)    \
+		.tag = (tag_), .type = SCH_##type_, .flags = (flags_), .name = (json_),                                \
+		.off = offsetof(struct T, member_)                                                                     \
 	}
 #define SF_ENUM(tag_, json_, member_, names_, flags_)                                                                  \
 	{                                                                                                              \
-		.tag = (tag_), .type = SCH_ENUM, .flags = (flags_), .name = (json_), .off = offsetof(T, member_),      \
-		.names = (names_)                                                                                      \
+		.tag = (tag_), .type = SCH_ENUM, .flags = (flags_), .name = (json_),                                   \
+		.off = offsetof(struct T, member_), .names = (names_)                                                  \
 	}
 #define SF_SUB(tag_, type_, json_, member_, sub_, flags_)                                                              \
 	{                                                                                                              \
-		.tag = (tag_), .type = SCH_##type_, .flags = (flags_), .name = (json_), .off = offsetof(T, member_),   \
-		.sub = (sub_)                                                                                          \
+		.tag = (tag_), .type = SCH_##type_, .flags = (flags_), .name = (json_),                                \
+		.off = offsetof(struct T, member_), .sub = (sub_)                                                      \
 	}
 #define SF_OBJ(tag_, json_, member_, sub_, flags_) SF_SUB(tag_, OBJ, json_, member_, sub_, flags_)
 #define SF_PTR(tag_, json_, member_, sub_, flags_) SF_SUB(tag_, PTR, json_, member_, sub_, flags_)
 #define SF_LIST(tag_, json_, member_, sub_, flags_) SF_SUB(tag_, LIST_OF, json_, member_, sub_, flags_)
-#define SCHEMA(var_, type_, fields_)                                                                                   \
-	const struct schema var_ = { .name = #type_,                                                                   \
-		                     .size = sizeof(struct type_),                                                     \
-		                     .fields = (fields_),                                                              \
-		                     .n = sizeof(fields_) / sizeof((fields_)[0]) }
+/* These define the schema of struct T from its fields. The first names it T_schema. */
+#define SCHEMA(...) SCHEMA_AS(SCH_NAME(T), __VA_ARGS__)
+#define SCHEMA_AS(var_, ...)                                                                                           \
+	const struct schema var_ = { .name = SCH_TEXT(T),                                                              \
+		                     .size = sizeof(struct T),                                                         \
+		                     .fields = (const struct sch_field[]){ __VA_ARGS__ },                              \
+		                     .n = sizeof((struct sch_field[]){ __VA_ARGS__ }) / sizeof(struct sch_field) }
+#define SCH_NAME(type_) SCH_NAME_(type_)
+#define SCH_NAME_(type_) type_##_schema
+#define SCH_TEXT(type_) SCH_TEXT_(type_)
+#define SCH_TEXT_(type_) #type_
 
 /* sch_new allocates a zeroed object. sch_free clears and frees it; NULL is allowed. */
 void *sch_new(const struct schema *s);

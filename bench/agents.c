@@ -19,7 +19,7 @@
 #include "base/mem.h"
 #include "base/version.h"
 #include "control/net/ca.h"
-#include "control/model/wire.h"
+#include "control/model/wire/wire.h"
 
 enum { JOINS_AT_ONCE = 8, LINE_MAX_BYTES = 64 };
 

@@ -57,6 +57,11 @@ struct dp_keys {
 	uint32_t turn, step;           /* of their renewal */
 	int64_t made, since;           /* when the first one was made, and the step began; ns since 1970 */
 };
+static inline bool dp_keys_exist(const struct dp_keys *k)
+{
+	static const uint8_t none[sizeof(k->first)];
+	return memcmp(k->first, none, sizeof(none)) != 0;
+}
 /* How a node behind NAT reaches another: at addr and port, or through relay. Neither: nothing answers. */
 struct dp_path {
 	node_id node, relay;
@@ -206,6 +211,8 @@ void dp_destroy(struct dp *d);
 /* Of an open one: "ebpf" or "nft", why, and what it cannot do; valid as long as d, shorter than DP_DRIVER_TEXT. */
 #define DP_DRIVER_TEXT 448
 const char *dp_driver_text(const struct dp *d);
+/* Why it is not the ebpf driver. */
+enum cause dp_driver_cause(const struct dp *d);
 
 /* Takes delta. Several queued deltas may be applied in one pass; the last version is reported. */
 void dp_submit(struct dp *d, struct dp_delta *delta);

@@ -13,7 +13,9 @@ import sys
 from collections import defaultdict
 from pathlib import Path
 
-FEATURE_TABLE = "features"  # the core calls upwards through it, and in no other way
+# Calls go upwards through the table of features and their tables of hooks, and in no other way.
+HOOKS = "features"
+HOOK_TABLES = r"\w+_(routes|findings|jobs|node|session)"
 
 Calls = dict[tuple[str, str], set[str]]  # (calling folder, called folder) -> "file: symbol"
 
@@ -42,7 +44,8 @@ def add_calls(objects: Path, sources: list[str], calls: Calls, refused: set[str]
         for symbols, owners, instead in ONLY:
             if re.fullmatch(symbols, symbol) and not re.match(owners, str(source)) and not re.match(OTHER_PROGRAMS, str(source)):
                 refused.add(f"{source} may not call {symbol}: use {instead}")
-        if symbol != FEATURE_TABLE and defined.get(symbol, source.parent) != source.parent:
+        is_hook = symbol == HOOKS or (source.name == "feature.c" and re.fullmatch(HOOK_TABLES, symbol))
+        if not is_hook and defined.get(symbol, source.parent) != source.parent:
             calls[str(source.parent), str(defined[symbol])].add(f"{source.name}: {symbol}")
 
 

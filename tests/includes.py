@@ -3,7 +3,7 @@
 """Checks the include arrows: which folder may include which, and which folder owns each library.
 
   cli -> HTTP API     control -> dataplane -> bpf/abi.h     everyone -> base
-  in control/:  model <- net <- manager <- features     agent <- api <- meshd
+  in control/:  model <- net <- manager <- doctor, why <- api <- features <- meshd
 
 tests/calls.py checks the calls between all folders, by the built objects.
 """
@@ -16,24 +16,26 @@ ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 
 def meshd(*folders: str) -> list[str]:
     """All that is below the daemon, and these of its folders."""
-    others = [f"control/{d}/" for d in os.listdir(os.path.join(ROOT, "control")) if d != "meshd"]
+    others = [f"control/{d}/" for d in os.listdir(os.path.join(ROOT, "control")) if d not in ("meshd", "features")]
+    others += [f"control/features/{d}/" for d in ("addresses", "autoscale", "images", "usage", "volumes")]
     return ["base/", "dataplane/dp.h", "dataplane/state/state.h", "dataplane/state/listener.h", "dataplane/parts/firewall/tracer.h",
             "dataplane/state/outcomes.h", *others, *(f"control/meshd/{f}" for f in folders)]
 
 
 # Each folder of control/api may include those before it; "" is the router.
-API = ["http/", "access/", "common/", "swarm/", "mesh/", "engine/", "images/", "system/", "stacks/", ""]
-BELOW_API = ["base/", "control/rpc/ask.h", "control/model/", "control/manager/", "control/features/", "control/process/", "control/blocking/", "control/loop/", "control/image/", "control/doctor/", "control/why/", "control/agent/", "dataplane/dp.h"]
+API = ["http/", "access/", "common/", "swarm/", "mesh/", "engine/", "images/", "system/", ""]
+BELOW_API = ["base/", "control/rpc/ask.h", "control/model/", "control/manager/", "control/findings/", "control/process/", "control/blocking/", "control/loop/", "control/image/", "control/doctor/", "control/why/", "control/agent/", "dataplane/dp.h"]
 
-# What each feature needs of the others. None includes the daemon or the API's handlers.
-FEATURES: dict[str, list[str]] = {"addresses": [], "autoscale": ["control/features/door/meter/"], "door": [], "images": ["control/doctor/findings.h"],
-                                  "policy": ["control/features/door/routes/port.h"], "bandwidth": [], "follow": [], "near": [], "releases": [], "splits": [], "usage": [], "volumes": ["control/helpers/shared/fence.h"],
+# What each feature needs of the others. None includes the daemon, and nothing includes follow, pools or the door.
+FEATURES: dict[str, list[str]] = {"addresses": [], "autoscale": [], "door": [], "images": [],
+                                  "policy": [], "bandwidth": [], "follow": [], "near": [], "releases": [], "splits": [], "usage": [], "volumes": ["control/helpers/shared/fence.h"],
                                   "pools": ["control/features/autoscale/autoscaler.h", "control/features/volumes/feature.h", "control/features/volumes/moves/loss.h"]}
 BELOW_FEATURES = ["base/", "dataplane/dp.h", "dataplane/state/",
-                  *(f"control/{d}/" for d in ("model", "net", "manager", "rpc", "loop", "blocking", "process", "distribution", "image", "agent"))]
+                  *(f"control/{d}/" for d in ("model", "net", "manager", "rpc", "loop", "blocking", "process", "distribution", "image", "agent",
+                                             "effects", "findings", "doctor", "why", "api"))]
 # What the static mesh-shim has.
 SHIM_FOLDERS = ["control/helpers", "control/features/door/helpers", "control/features/volumes/helpers"]
-SHIM = ["base/clock.h", "base/io.h", "base/sandbox_root.h", "base/utf8.h", "dataplane/state/proxy_fds.h", "dataplane/probe/probe.h",
+SHIM = ["base/cause.h", "base/clock.h", "base/io.h", "base/sandbox_root.h", "base/utf8.h", "dataplane/state/proxy_fds.h", "dataplane/probe/probe.h",
         "control/features/door/haproxy/layout.h", *SHIM_FOLDERS]
 
 # Only the programs include programs.
@@ -73,6 +75,8 @@ MAY = {
     "control/net": ["base/", "control/loop/", "control/model/", "control/net/"],
     "control/manager": ["base/", "control/model/", "control/net/", "control/blocking/", "control/manager/", "dataplane/state/state.h"],
     "control/manager/admission": ["base/", "control/model/", "control/manager/", "control/distribution/ref.h"],
+    "control/findings": ["base/", "control/findings/", "control/manager/feature/"],
+    "control/effects": ["base/", "dataplane/dp.h", *(f"control/{d}/" for d in ("model", "manager/feature", "rpc", "process", "findings", "effects"))],
     "control/features": ["control/manager/feature/"],
     **{f"control/features/{name}": [*BELOW_FEATURES, f"control/features/{name}/", *more] for name, more in FEATURES.items()},
     "control/rpc": ["base/", "control/loop/", "control/model/", "control/net/", "control/rpc/", "control/manager/store/store.h"],
@@ -84,8 +88,8 @@ MAY = {
     "control/loop": ["base/", "control/loop/"],
     "control/process": ["base/", "control/loop/", "control/process/"],
     "control/image": ["base/", "control/model/", "control/distribution/", "control/helpers/", "control/process/", "control/blocking/", "control/image/"],
-    "control/doctor": ["base/", "control/model/", "control/manager/", "control/features/", "control/doctor/", "dataplane/dp.h", "dataplane/state/substitutes.h"],
-    "control/why": ["base/", "control/model/", "control/manager/", "control/features/", "control/doctor/findings.h", "control/doctor/checked.h", "dataplane/state/substitutes.h", "control/why/", "dataplane/state/egress.h", "dataplane/state/outcomes.h"],
+    "control/doctor": ["base/", "control/model/", "control/manager/", "control/findings/", "control/doctor/", "dataplane/dp.h", "dataplane/state/substitutes.h"],
+    "control/why": ["base/", "control/model/", "control/manager/", "control/findings/", "control/doctor/checked.h", "dataplane/state/substitutes.h", "control/why/", "dataplane/state/egress.h", "dataplane/state/outcomes.h"],
     "control/agent": ["base/", "control/loop/", "control/model/", "control/helpers/", "control/process/", "control/blocking/", "control/image/", "control/agent/", "dataplane/dp.h", "dataplane/state/outcomes.h"],
     **{f"control/api/{folder}".rstrip("/"): [*BELOW_API, *(f"control/api/{f}" for f in API[:i + 1])] for i, folder in enumerate(API)},
     "control/meshd/config": meshd("config/"),
@@ -98,7 +102,7 @@ MAY = {
 }
 # A library's headers may only be included by its owners.
 OWNER = {
-    r"uv\.h": r"control/(.*_uv\.[ch]|meshd/|api/|agent/|image/|net/|features/\w+/(node|transfer)/|rpc/|manager/raft/raft_node\.h)",
+    r"uv\.h": r"control/(.*_uv\.[ch]|meshd/|api/|agent/|image/|net/|features/\w+/(node|transfer)/|rpc/|effects/|manager/raft/raft_node\.h)",
     r"netlink/.*": r"dataplane/netlink/",
     r"libmnl/.*|libnftnl/.*": r"dataplane/(netlink|nftables|drivers/nft)/",
     r"nftables/.*": r"(?!)",  # nobody: docs/decisions/dependencies.md
@@ -115,7 +119,7 @@ OWNER = {
 }
 # Pure folders must not include headers for I/O, time or randomness.
 PURE = ["base/schema", "control/model/model", "control/manager/store/", "control/manager/admission/", "control/manager/allocator/", "control/manager/scheduler/",
-        "control/manager/orchestrator/", "control/manager/dispatcher/", "control/manager/feature/", "control/features/", "control/why/", "control/manager/raft/raft.", "dataplane/state/", "dataplane/parts/shortcut/offers"]
+        "control/manager/orchestrator/", "control/manager/dispatcher/", "control/manager/feature/", "control/features/", "control/why/", "control/findings/", "control/manager/raft/raft.", "dataplane/state/", "dataplane/parts/shortcut/offers"]
 EFFECTS = r".*_uv\.[ch]|control/features/\w+/(node|transfer|helpers|haproxy|meter|x509)/.*"  # the exceptions in them
 IMPURE = r"uv\.h|sys/socket\.h|time\.h|sys/random\.h|jansson\.h|unistd\.h|sys/epoll\.h"
 

@@ -14,10 +14,10 @@ def main():
     bad, tables = [], 0
     for path in subprocess.check_output(["git", "ls-files", "*.c"], cwd=ROOT, text=True).split():
         text = open(os.path.join(ROOT, path), encoding="utf-8").read()
-        for m in re.finditer(r"(?:sch_field (\w+)\[\] = |FIELDS\((\w+)\)\s*)\{(.*?)\n?\};", text, re.S):
-            tags = re.findall(r"\bSF(?:_[A-Z]+)?\(\s*(\d+)\s*,", m[3])
+        for m in re.finditer(r"(?:\bSCHEMA(?:_AS)?\(|sch_field \w+\[\] = \{)(.*?)[)}];", text, re.S):
+            tags = re.findall(r"\bSF(?:_[A-Z]+)?\(\s*(\d+)\s*,", m[1])
             tables += bool(tags)
-            bad += [f"{path}: {m[1] or m[2]}: tag {t} twice" for t in sorted(set(tags)) if tags.count(t) > 1]
+            bad += [f"{path}: line {text.count(chr(10), 0, m.start()) + 1}: tag {t} twice" for t in sorted(set(tags)) if tags.count(t) > 1]
     print("\n".join(bad) if bad else f"schema tags: ok ({tables} tables)")
     sys.exit(1 if bad or not tables else 0)
 

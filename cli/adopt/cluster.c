@@ -22,7 +22,7 @@ int object_update(struct cli *c, const char *kind, const char *id, json_t *membe
 			return rc;
 		rc = api_post(c, spec, NULL, err, "/%s/%s/update?version=%lld", kind, escaped,
 		              (long long)ji(o, "Version.Index"));
-		if (!rc || tries == UPDATE_TRIES || !strstr(err->msg, "out of sequence"))
+		if (!rc || tries == UPDATE_TRIES || err->cause != CAUSE_OUT_OF_SEQUENCE)
 			return rc;
 	}
 }

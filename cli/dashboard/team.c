@@ -23,7 +23,7 @@ static char *origin_of(const char *host)
 
 static int explain_missing(int rc, struct mesh_err *err)
 {
-	return rc == MESH_E_NOT_FOUND && strstr(err->msg, "page not found")
+	return rc && err->cause == CAUSE_NO_ROUTE
 	               ? mesh_fail(err, rc, "this daemon cannot let a team into a dashboard: upgrade it")
 	               : rc;
 }

@@ -77,7 +77,7 @@ int target_open(struct target *t, struct cli *c, const char *name, struct mesh_e
 	*t = (struct target){ c, name, service != NULL, jo(service, "Autoscale") && !ji(service, "Autoscale.Min") };
 	sem_init(&t->logins, 0, LOGINS);
 	rc = check(t, c, err);
-	if (rc == MESH_E_NOT_FOUND && strstr(err->msg, "page not found"))
+	if (rc && err->cause == CAUSE_NO_ROUTE)
 		return mesh_fail(err, MESH_E_UNSUPPORTED,
 		                 "the daemon at %s runs a version without port-forward: upgrade it", c->host);
 	if (rc || !t->sleeps)

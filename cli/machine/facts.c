@@ -380,7 +380,7 @@ int facts_assess_driver(const char *driver, struct mesh_err *err)
 		return mesh_fail(err, MESH_E_RUNTIME,
 		                 "it is a node, but has no data plane: %s. See `journalctl -u meshd` there",
 		                 driver + 6);
-	if (!why || !strstr(why++, "the verifier refuses "))
+	if (!why++ || legacy_driver_cause(driver) != CAUSE_BPF_VERIFIER)
 		return 0;
 	const char *end = strstr(why, "); cannot ");
 	return mesh_fail(err, MESH_E_RUNTIME,

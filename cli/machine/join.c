@@ -225,7 +225,7 @@ static void await_ready(struct fleet *f, struct cluster *cl)
 			if (!rc && n && !strcmp(js(n, "Status.State"), "ready")) {
 				m->rc = cluster_label(cl, m->node, &m->labels, &m->why);
 				/* A new node's reports change its version. */
-				bool again = m->rc && strstr(m->why.msg, "out of sequence") && clock_wall_ns() < end;
+				bool again = m->rc && m->why.cause == CAUSE_OUT_OF_SEQUENCE && clock_wall_ns() < end;
 				m->rc = again ? 0 : m->rc ? m->rc : 1;
 				if (m->rc < 0)
 					machine_say(m, "failed: %s", m->why.msg);

@@ -84,11 +84,11 @@ static int ask(struct cli *c, json_t **answer, struct mesh_err *err)
 	if (!rc)
 		rc = api_get(c, answer, err, "/_mesh/why?name=%s&kind=%s&connect=%d", name, kind,
 		             !flag_bool(c, "no-connect"));
-	if (rc == MESH_E_NOT_FOUND && strstr(err->msg, "page not found"))
+	if (rc && err->cause == CAUSE_NO_ROUTE)
 		return mesh_fail(err, rc, "this daemon cannot explain: it is no meshd, or an older one");
 	if (rc != MESH_E_RUNTIME)
 		return rc;
-	if (strstr(err->msg, "does not have a leader"))
+	if (err->cause == CAUSE_NO_LEADER)
 		*answer = own_answer(
 			"quorum", "the managers have no leader, because half of them or more do not answer", err->msg,
 			"bring managers back; only if they are lost for good, go on from this one alone",

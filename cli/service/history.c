@@ -47,7 +47,7 @@ char *change_text(const json_t *change)
 
 static int explain_missing(int rc, struct mesh_err *err)
 {
-	return rc == MESH_E_NOT_FOUND && strstr(err->msg, "page not found")
+	return rc && err->cause == CAUSE_NO_ROUTE
 	               ? mesh_fail(err, rc, "this daemon keeps no history of services: upgrade it")
 	               : rc;
 }

@@ -13,7 +13,7 @@
 
 static int explain(int rc, struct mesh_err *err)
 {
-	if (rc == MESH_E_NOT_FOUND && strstr(err->msg, "page not found"))
+	if (rc && err->cause == CAUSE_NO_ROUTE)
 		return mesh_fail(err, rc, "this daemon cannot follow repositories or post releases: upgrade it");
 	return rc;
 }

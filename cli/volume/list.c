@@ -245,7 +245,7 @@ static int run(struct cli *c, struct mesh_err *err)
 	if (all)
 		return rc;
 	/* A worker, a node outside a cluster, or an earlier release knows its own volumes only. */
-	if (rc != MESH_E_NOT_FOUND && !strstr(err->msg, "not a swarm manager"))
+	if (rc != MESH_E_NOT_FOUND && err->cause != CAUSE_NOT_MANAGER)
 		fprintf(stderr, "Only this node's volumes are listed. %s\n", err->msg);
 	*err = (struct mesh_err){ 0 };
 	return list_local(c, err);

@@ -22,7 +22,7 @@
 #include "control/agent/oci/engine_socket.h"
 #include "control/agent/task/assign.h"
 #include "control/image/images.h"
-#include "control/model/wire.h"
+#include "control/model/wire/wire.h"
 #include "dataplane/dp.h"
 
 struct agent_config {

@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "control/agent/core/record.h"
-#include "control/agent/core/work.h"
 #include "control/agent/standalone/containers.h"
 #include "control/agent/standalone/restart_uv.h"
 #include "control/agent/task/actions.h"

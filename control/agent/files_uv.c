@@ -14,7 +14,7 @@
 #include "control/agent/task/events.h"
 #include "control/agent/task/oci_ctx.h"
 #include "control/agent/task/table.h"
-#include "control/model/plugins.h"
+#include "control/model/volumes/plugins.h"
 #include "control/process/child_uv.h"
 
 #define HEAD_MAX (3 * 4096)

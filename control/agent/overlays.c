@@ -6,16 +6,11 @@
 
 #define FILE_MAX (64u << 20)
 
-#define T struct overlay
-static const struct sch_field overlay_fields[] = {
-	SF_OBJ(1, "network", network, &md_network_schema, 0),
-	SF(2, BOOL, "left", left, 0),
-};
-static SCHEMA(overlay_schema, overlay, overlay_fields);
+#define T overlay
+static SCHEMA(SF_OBJ(1, "network", network, &md_network_schema, 0), SF(2, BOOL, "left", left, 0));
 #undef T
-#define T struct overlays
-static const struct sch_field overlays_fields[] = { SF_LIST(1, "all", all, &overlay_schema, 0) };
-static SCHEMA(overlays_schema, overlays, overlays_fields);
+#define T overlays
+static SCHEMA(SF_LIST(1, "all", all, &overlay_schema, 0));
 #undef T
 
 void overlays_open(struct agent *a)

@@ -9,16 +9,14 @@
 #include "control/api/api.h"
 #include "control/api/engine/handlers.h"
 #include "control/api/images/handlers.h"
-#include "control/api/mesh/follow.h"
 #include "control/api/mesh/handlers.h"
-#include "control/api/mesh/pools.h"
 #include "control/api/mesh/why.h"
 #include "control/api/router.h"
-#include "control/api/stacks/handlers.h"
 #include "control/api/swarm/handlers.h"
 #include "control/api/system/handlers.h"
+#include "control/manager/feature/feature.h"
 
-/* The first match wins. Where a path matches two patterns of a method, the more special one stands first. */
+/* The features' routes follow these. The first match wins. Where a path matches two patterns of a method, the more special one stands first. */
 static const struct route routes[] = {
 	{ "GET", "/_ping", api_ping, R_READ_ONLY },
 	{ "GET", "/version", api_version, R_READ_ONLY },
@@ -34,90 +32,28 @@ static const struct route routes[] = {
 	{ "POST", "/grpc", api_no_grpc, 0 },
 	{ "GET", "/metrics", api_metrics, R_READ_ONLY },
 	{ "GET", "/_mesh/node", api_mesh_node, R_READ_ONLY },
-	{ "GET", "/_mesh/node/data", api_mesh_node_data, 0 },
-	{ "GET", "/_mesh/data", api_mesh_data, R_MANAGER },
 	{ "GET", "/_mesh/stats", api_mesh_stats, R_MANAGER | R_READ_ONLY },
 	{ "GET", "/_mesh/trace", api_mesh_trace, R_MANAGER | R_READ_ONLY },
 	{ "GET", "/_mesh/doctor", api_mesh_doctor, R_MANAGER | R_READ_ONLY },
 	{ "GET", "/_mesh/why", api_mesh_why, R_MANAGER | R_READ_ONLY },
-	{ "GET", "/_mesh/policy", api_mesh_policy, R_MANAGER | R_READ_ONLY },
-	{ "GET", "/_mesh/policy/test", api_mesh_policy_test, R_MANAGER | R_READ_ONLY },
-	{ "GET", "/_mesh/policy/seen", api_mesh_policy_seen, R_MANAGER | R_READ_ONLY },
 	{ "GET", "/_mesh/tasks", api_mesh_task_list, R_MANAGER | R_READ_ONLY },
 	{ "GET", "/_mesh/images", api_mesh_images_of_nodes, R_MANAGER | R_READ_ONLY },
 	{ "GET", "/_mesh/nodes/{}", api_mesh_node_inspect, R_MANAGER | R_READ_ONLY },
 	{ "GET", "/_mesh/services/{}", api_mesh_service_inspect, R_MANAGER | R_READ_ONLY },
-	{ "GET", "/_mesh/usage", api_mesh_usage, R_MANAGER | R_READ_ONLY },
-	{ "GET", "/_mesh/usage/nodes/{}", api_mesh_node_usage, R_MANAGER | R_READ_ONLY },
-	{ "GET", "/_mesh/usage/services/{}", api_mesh_service_usage, R_MANAGER | R_READ_ONLY },
 	{ "GET", "/_mesh/services/{}/history", api_mesh_service_history, R_MANAGER | R_READ_ONLY },
 	{ "POST", "/_mesh/services/{}/rollback", api_mesh_service_rollback, R_MANAGER },
 	{ "POST", "/_mesh/services/{}/rebalance", api_mesh_service_rebalance, R_MANAGER },
-	{ "POST", "/_mesh/services/{}/wake", api_mesh_service_wake, R_MANAGER },
 	{ "POST", "/_mesh/containers/{}/connect", api_container_connect, R_STARTED },
 	{ "POST", "/_mesh/networks/{}/update", api_mesh_network_update, R_MANAGER },
 	{ "GET", "/_mesh/swarm/backup", api_mesh_backup, R_MANAGER },
 	{ "POST", "/_mesh/swarm/restore", api_mesh_restore, R_BODY },
 
-	{ "GET", "/_mesh/stacks/{}", api_mesh_stack_inspect, R_MANAGER | R_READ_ONLY },
-	{ "DELETE", "/_mesh/stacks/{}", api_mesh_stack_remove, R_MANAGER },
-	{ "POST", "/_mesh/stacks/{}/releases", api_mesh_release_create, R_MANAGER },
-	{ "GET", "/_mesh/stacks/{}/status", api_mesh_stack_release, R_MANAGER | R_READ_ONLY },
-	{ "GET", "/_mesh/stacks/{}/plan", api_mesh_stack_plan, R_MANAGER },
-	{ "GET", "/_mesh/stacks/{}/source", api_mesh_stack_source, R_MANAGER },
-
 	{ "POST", "/_mesh/images/load", api_mesh_image_load, 0 },
-	{ "GET", "/_mesh/volumes/{}/backup", api_volume_backup, R_FRESH },
-	{ "POST", "/_mesh/volumes/{}/backup", api_volume_backup_step, 0 },
-	{ "PUT", "/_mesh/volumes/archive", api_volume_archive_check, R_BODY },
-	{ "PUT", "/_mesh/volumes/{}/restore", api_volume_restore, R_FRESH | R_BODY },
 	{ "POST", "/_mesh/images/prune", api_mesh_image_prune, R_MANAGER },
 
-	{ "GET", "/_mesh/volumes", api_mesh_volume_list, R_MANAGER | R_READ_ONLY },
-	{ "POST", "/_mesh/volumes/{}/forget", api_mesh_volume_forget, R_MANAGER },
-	{ "POST", "/_mesh/volumes/{}/use", api_mesh_volume_use, R_MANAGER },
-	{ "GET", "/_mesh/moves", api_mesh_move_list, R_MANAGER | R_READ_ONLY },
-	{ "GET", "/_mesh/moves/{}", api_mesh_move_inspect, R_MANAGER | R_READ_ONLY },
-	{ "POST", "/_mesh/volumes/{}/move", api_mesh_volume_move, R_MANAGER },
-	{ "DELETE", "/_mesh/volumes/{}/move", api_mesh_volume_move_cancel, R_MANAGER },
-	{ "POST", "/_mesh/volumes/prune", api_mesh_volume_prune, R_MANAGER },
 	{ "GET", "/_mesh/volumes/{}", api_volume_inspect_anywhere, R_FRESH },
 	{ "DELETE", "/_mesh/volumes/{}", api_volume_remove_anywhere, R_FRESH },
-	{ "GET", "/_mesh/nodes/{}/drain", api_mesh_drain_plan, R_MANAGER | R_READ_ONLY },
 
-	{ "GET", "/_mesh/pools", api_pool_list, R_MANAGER | R_READ_ONLY },
-	{ "GET", "/_mesh/pools/{}", api_pool_inspect, R_MANAGER | R_READ_ONLY },
-	{ "POST", "/_mesh/pools/create", api_pool_create, R_MANAGER },
-	{ "POST", "/_mesh/pools/{}/update", api_pool_update, R_MANAGER },
-	{ "DELETE", "/_mesh/pools/{}", api_pool_remove, R_MANAGER },
-	{ "DELETE", "/_mesh/pools/{}/machines/{}", api_pool_evict, R_MANAGER },
-
-	{ "GET", "/_mesh/follows", api_follow_list, R_MANAGER | R_READ_ONLY },
-	{ "GET", "/_mesh/follows/{}", api_follow_inspect, R_MANAGER | R_READ_ONLY },
-	{ "POST", "/_mesh/follows/{}/repository", api_follow_repository, R_MANAGER },
-	{ "DELETE", "/_mesh/follows/{}/repository", api_follow_repository, R_MANAGER },
-	{ "POST", "/_mesh/follows/{}/resume", api_follow_resume, R_MANAGER },
-	{ "POST", "/_mesh/follows/{}/notify", api_follow_notify, R_MANAGER },
-	{ "DELETE", "/_mesh/follows/{}/notify", api_follow_notify, R_MANAGER },
-	{ "POST", MD_PUSH_PATH "{}", api_follow_push, 0 },
-
-	{ "GET", "/_mesh/routes", api_mesh_route_list, R_MANAGER | R_READ_ONLY },
-	{ "GET", "/_mesh/routes/settings", api_mesh_door_inspect, R_MANAGER },
-	{ "POST", "/_mesh/routes/settings", api_mesh_door_update, R_MANAGER },
-	{ "GET", "/_mesh/addresses", api_mesh_address_list, R_MANAGER | R_READ_ONLY },
-	{ "POST", "/_mesh/addresses", api_mesh_address_create, R_MANAGER },
-	{ "GET", "/_mesh/addresses/{}", api_mesh_address_inspect, R_MANAGER | R_READ_ONLY },
-	{ "POST", "/_mesh/addresses/{}/move", api_mesh_address_move, R_MANAGER },
-	{ "DELETE", "/_mesh/addresses/{}", api_mesh_address_remove, R_MANAGER },
-	{ "GET", "/_mesh/certificates", api_mesh_certificate_list, R_MANAGER | R_READ_ONLY },
-	{ "POST", "/_mesh/certificates/renew", api_mesh_certificate_renew, R_MANAGER },
-	{ "GET", "/_mesh/certificates/root", api_mesh_certificate_root, R_MANAGER | R_READ_ONLY },
-	{ "POST", "/_mesh/certificates/root/rotate", api_mesh_certificate_rotate, R_MANAGER },
-	{ "GET", "/_mesh/certificates/acme", api_mesh_acme_inspect, R_MANAGER },
-	{ "POST", "/_mesh/certificates/acme", api_mesh_acme_update, R_MANAGER },
-	{ "GET", "/_mesh/bans", api_mesh_ban_list, R_MANAGER | R_READ_ONLY },
-	{ "POST", "/_mesh/bans", api_mesh_ban_add, R_MANAGER },
-	{ "POST", "/_mesh/bans/remove", api_mesh_ban_remove, R_MANAGER },
 	{ "GET", "/_mesh/users", api_mesh_user_list, R_MANAGER | R_READ_ONLY },
 	{ "POST", "/_mesh/users/{}", api_mesh_user_add, R_MANAGER },
 	{ "DELETE", "/_mesh/users/{}", api_mesh_user_remove, R_MANAGER },
@@ -225,7 +161,15 @@ static const struct route routes[] = {
 
 const struct route *api_route_at(size_t i)
 {
-	return i < ARRAY_SIZE(routes) ? &routes[i] : NULL;
+	if (i < ARRAY_SIZE(routes))
+		return &routes[i];
+
+	i -= ARRAY_SIZE(routes);
+	FEATURE_EACH(f, routes)
+		for (const struct route *row = f->routes; row->fn; row++)
+			if (!i--)
+				return row;
+	return NULL;
 }
 
 int api_path_split(const char *url, int *minor, const char **path, struct mesh_err *err)
@@ -276,17 +220,18 @@ const struct route *api_route_find(const char *method, const char *path, char *a
 	if (strcmp(method, "HEAD") == 0)
 		method = "GET";
 	*known = false;
-	for (size_t i = 0; i < ARRAY_SIZE(routes); i++) {
+	const struct route *row;
+	for (size_t i = 0; (row = api_route_at(i)); i++) {
 		const char *from[REQ_ARGS] = { NULL };
 		size_t len[REQ_ARGS] = { 0 };
-		if (!match(routes[i].pattern, path, from, len))
+		if (!match(row->pattern, path, from, len))
 			continue;
 		*known = true;
-		if (strcmp(routes[i].method, method) != 0)
+		if (strcmp(row->method, method) != 0)
 			continue;
 		for (size_t k = 0; k < REQ_ARGS; k++)
 			arg[k] = from[k] ? xstrndup(from[k], len[k]) : NULL;
-		return &routes[i];
+		return row;
 	}
 	return NULL;
 }
@@ -309,7 +254,7 @@ static void route(struct req *r, const char *method, const char *url)
 		r->path[--n] = 0;
 	r->route = api_route_find(method, r->path, r->arg, &known);
 	bool anybody = r->client && r->client->webhook;
-	if (anybody && r->route && r->route->fn != api_follow_push)
+	if (anybody && r->route && !(r->route->flags & R_WEBHOOK))
 		r->route = NULL;
 	if (!r->route)
 		req_error(r, known ? 405 : 404, known ? "method %s not allowed for %.200s" : "page not found", method,
@@ -385,7 +330,7 @@ static bool may_try(const struct req *r)
 static void dispatch_when_ready(struct req *r)
 {
 	struct api *a = r->api;
-	if (refuse_parameter(r) || (r->route->fn != api_follow_push && api_parse_aside(r, dispatch_when_ready)) ||
+	if (refuse_parameter(r) || (!(r->route->flags & R_WEBHOOK) && api_parse_aside(r, dispatch_when_ready)) ||
 	    await_start(r))
 		return;
 	/* Wait until the store holds all writes that any manager has acknowledged. */

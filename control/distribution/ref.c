@@ -59,7 +59,8 @@ int image_ref_normalize(const char *ref, char out[512], struct mesh_err *err)
 {
 	char copy[512], *tag = NULL, *digest;
 	if (!ref || !*ref || strlen(ref) >= 400)
-		return mesh_fail(err, MESH_E_INVALID, "invalid reference format: '%.60s'", ref ? ref : "");
+		return mesh_fail_as(err, CAUSE_NO_IMAGE, MESH_E_INVALID, "invalid reference format: '%.60s'",
+		                    ref ? ref : "");
 	snprintf(copy, sizeof(copy), "%s", ref);
 	digest = strchr(copy, '@');
 	if (digest)
@@ -85,13 +86,13 @@ int image_ref_normalize(const char *ref, char out[512], struct mesh_err *err)
 	if (streq(domain, "index.docker.io"))
 		domain = HUB;
 	if (!domain_ok(domain, strlen(domain)) || (tag && !tag_ok(tag)) || (digest && !digest_ok(digest)))
-		return mesh_fail(err, MESH_E_INVALID, "invalid reference format: '%s'", ref);
+		return mesh_fail_as(err, CAUSE_NO_IMAGE, MESH_E_INVALID, "invalid reference format: '%s'", ref);
 	for (const char *p = path; *p; p++)
 		if (isupper((unsigned char)*p))
 			return mesh_fail(err, MESH_E_INVALID,
 			                 "invalid reference format: repository name (%s) must be lowercase", path);
 	if (!path_ok(path, strlen(path)))
-		return mesh_fail(err, MESH_E_INVALID, "invalid reference format: '%s'", ref);
+		return mesh_fail_as(err, CAUSE_NO_IMAGE, MESH_E_INVALID, "invalid reference format: '%s'", ref);
 	const char *library = streq(domain, HUB) && !strchr(path, '/') ? "library/" : "";
 	int n = snprintf(out, 512, "%s/%s%s", domain, library, path);
 	if (tag || !digest)

@@ -32,7 +32,7 @@ void doctor_checked_make(const struct doctor_plan *p, const struct doctor_node *
 		for (size_t k = 0; k < c->services.n; k++) {
 			struct doctor_checked *of = MAP_ENSURE(out, c->services.v[k], struct doctor_checked);
 			tell(c, &tallies[i], of);
-			if (tallies[i].failed && !of->failed.list.n)
+			if (tallies[i].failed && !of->failed.n)
 				doctor_plan_steps(p, c->services.v[k], nodes, n, port, &of->failed);
 		}
 	}
@@ -42,7 +42,7 @@ void doctor_checked_fini(struct map *all)
 {
 	MAP_FOREACH(all, e) {
 		struct doctor_checked *of = e->value;
-		sch_clear(&doctor_findings_schema, &of->failed);
+		findings_fini(&of->failed);
 		strs_clear(&of->passed);
 		strs_clear(&of->untried);
 	}

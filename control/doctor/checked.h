@@ -6,7 +6,7 @@
 #include "control/doctor/findings.h"
 
 struct doctor_checked {
-	struct doctor_findings failed;
+	struct findings failed;
 	struct str_list passed;  /* "published port 8080/tcp: 5 connections" */
 	struct str_list untried; /* "published ports: it may sleep, ..." */
 };

@@ -82,8 +82,8 @@ void doctor_plan_args(const struct doctor_plan *p, struct str_list *connect, str
 void doctor_plan_note(struct doctor_plan *p, const char *node, const struct doctor_news *news);
 /* Adds to the findings of doctor_find, and removes the "ok" of nodes that get one. Arguments as there. */
 void doctor_plan_find(const struct doctor_plan *p, const struct doctor_node *nodes, size_t n, uint32_t port,
-                      struct doctor_findings *out);
+                      struct findings *out);
 /* The same without the counts. service: an id, or NULL for all connections. */
 void doctor_plan_steps(const struct doctor_plan *p, const char *service, const struct doctor_node *nodes, size_t n,
-                       uint32_t port, struct doctor_findings *out);
+                       uint32_t port, struct findings *out);
 bool doctor_has_failed(const struct doctor_attempt *a);

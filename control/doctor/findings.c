@@ -2,100 +2,52 @@
 #include <stdio.h>
 
 #include "base/clock.h"
-#include "base/io.h"
 #include "base/mem.h"
 #include "control/doctor/findings.h"
 
 #define CLOCK_WARN_NS (500 * NS_PER_MS)
 #define CLOCK_BAD_NS (5 * NS_PER_SEC)
 
-#define T struct doctor_peer
-static const struct sch_field peer_fields[] = {
-	SF(1, ID, "NodeID", node, SCH_ALWAYS),           SF(2, STR, "Control", control, SCH_ALWAYS),
-	SF(3, STR, "Tunnel", tunnel, SCH_ALWAYS),        SF(4, U32, "SizeMax", size_max, SCH_ALWAYS),
-	SF(5, U32, "SizeTried", size_tried, SCH_ALWAYS), SF(6, U64, "RTTNanoseconds", rtt_ns, SCH_ALWAYS),
-	SF(7, STR, "Images", images, SCH_ALWAYS),        SF(8, STR, "Encryption", encryption, SCH_ALWAYS),
-};
-static SCHEMA(doctor_peer_schema, doctor_peer, peer_fields);
+#define T doctor_peer
+static SCHEMA(SF(1, ID, "NodeID", node, SCH_ALWAYS),
+              SF(2, STR, "Control", control, SCH_ALWAYS),
+              SF(3, STR, "Tunnel", tunnel, SCH_ALWAYS),
+              SF(4, U32, "SizeMax", size_max, SCH_ALWAYS),
+              SF(5, U32, "SizeTried", size_tried, SCH_ALWAYS),
+              SF(6, U64, "RTTNanoseconds", rtt_ns, SCH_ALWAYS),
+              SF(7, STR, "Images", images, SCH_ALWAYS),
+              SF(8, STR, "Encryption", encryption, SCH_ALWAYS));
 #undef T
-#define T struct doctor_rule
-static const struct sch_field rule_fields[] = {
-	SF(1, STR, "What", what, SCH_ALWAYS), SF(2, STR, "Where", where, SCH_ALWAYS),
-	SF(3, STR, "Text", text, SCH_ALWAYS), SF(4, BOOL, "Maybe", maybe, SCH_ALWAYS),
-	SF(5, STRS, "Peers", peers, 0),
-};
-static SCHEMA(doctor_rule_schema, doctor_rule, rule_fields);
+#define T doctor_rule
+static SCHEMA(SF(1, STR, "What", what, SCH_ALWAYS),
+              SF(2, STR, "Where", where, SCH_ALWAYS),
+              SF(3, STR, "Text", text, SCH_ALWAYS),
+              SF(4, BOOL, "Maybe", maybe, SCH_ALWAYS),
+              SF(5, STRS, "Peers", peers, 0));
 #undef T
-static const char *const severity_text[] = { "ok", "info", "warning", "error" };
-static const struct sch_enum severity_names = { severity_text, DOCTOR_SEVERITY_MAX };
-#define T struct doctor_problem
-static const struct sch_field problem_fields[] = {
-	SF_ENUM(1, "Severity", severity, &severity_names, SCH_ALWAYS),
-	SF(2, STR, "Check", check, SCH_ALWAYS),
-	SF(3, STR, "Text", text, SCH_ALWAYS),
-	SF(4, STR, "Mend", mend, SCH_ALWAYS),
-};
-static SCHEMA(doctor_problem_schema, doctor_problem, problem_fields);
-#undef T
-#define T struct doctor_report
-static const struct sch_field report_fields[] = {
-	SF(1, TIME, "Time", time, SCH_ALWAYS),
-	SF(2, STR, "Version", version, SCH_ALWAYS),
-	SF(3, STR, "Kernel", kernel, SCH_ALWAYS),
-	SF(4, STR, "Driver", driver, SCH_ALWAYS),
-	SF(5, STR, "Cgroup", cgroup, SCH_ALWAYS),
-	SF(6, STR, "Device", device, SCH_ALWAYS),
-	SF(7, U32, "MTU", mtu, SCH_ALWAYS),
-	SF(8, STRS, "Leftovers", leftovers, SCH_ALWAYS),
-	SF_LIST(9, "Peers", peers, &doctor_peer_schema, SCH_ALWAYS),
-	SF_LIST(10, "Rules", rules, &doctor_rule_schema, SCH_ALWAYS),
-	SF(11, STR, "Listen", listen, 0),
-	SF_LIST(12, "Problems", problems, &doctor_problem_schema, SCH_ALWAYS),
-	SF(13, STRS, "Strangers", strangers, 0),
-};
-SCHEMA(doctor_report_schema, doctor_report, report_fields);
-#undef T
-#define T struct doctor_finding
-static const struct sch_field finding_fields[] = {
-	SF_ENUM(1, "Severity", severity, &severity_names, SCH_ALWAYS),
-	SF(2, STR, "Check", check, SCH_ALWAYS),
-	SF(3, STR, "Node", node, SCH_ALWAYS),
-	SF(4, STR, "Peer", peer, SCH_ALWAYS),
-	SF(5, STR, "Text", text, SCH_ALWAYS),
-	SF(6, STR, "Mend", mend, SCH_ALWAYS),
-};
-SCHEMA(doctor_finding_schema, doctor_finding, finding_fields);
-#undef T
-#define T struct doctor_findings
-static const struct sch_field findings_fields[] = {
-	SF_LIST(1, "Findings", list, &doctor_finding_schema, SCH_ALWAYS),
-};
-SCHEMA(doctor_findings_schema, doctor_findings, findings_fields);
+#define T doctor_report
+SCHEMA(SF(1, TIME, "Time", time, SCH_ALWAYS),
+       SF(2, STR, "Version", version, SCH_ALWAYS),
+       SF(3, STR, "Kernel", kernel, SCH_ALWAYS),
+       SF(4, STR, "Driver", driver, SCH_ALWAYS),
+       SF(5, STR, "Cgroup", cgroup, SCH_ALWAYS),
+       SF(6, STR, "Device", device, SCH_ALWAYS),
+       SF(7, U32, "MTU", mtu, SCH_ALWAYS),
+       SF(8, STRS, "Leftovers", leftovers, SCH_ALWAYS),
+       SF_LIST(9, "Peers", peers, &doctor_peer_schema, SCH_ALWAYS),
+       SF_LIST(10, "Rules", rules, &doctor_rule_schema, SCH_ALWAYS),
+       SF(11, STR, "Listen", listen, 0),
+       SF_LIST(12, "Problems", problems, &node_finding_schema, SCH_ALWAYS),
+       SF(13, STRS, "Strangers", strangers, 0),
+       SF(14, U32, "DriverCause", driver_cause, 0));
 #undef T
 
 struct survey {
 	const struct doctor_node *v;
 	size_t n;
 	uint32_t port;
-	struct doctor_findings *out;
+	struct findings *out;
 };
-
-/* Adds a finding. Its text comes from fmt; mend may be NULL. */
-static struct doctor_finding *add(struct survey *sv, int severity, const char *check, const struct doctor_node *node,
-                                  const char *mend, const char *fmt, ...) MESH_PRINTF(6, 7);
-static struct doctor_finding *add(struct survey *sv, int severity, const char *check, const struct doctor_node *node,
-                                  const char *mend, const char *fmt, ...)
-{
-	struct doctor_finding *f = LIST_ADD(&sv->out->list);
-	char text[1024];
-	FORMAT_ARGS(text, fmt);
-	*f = (struct doctor_finding){ .severity = severity,
-		                      .check = xstrdup(check),
-		                      .node = xstrdup(node->hostname),
-		                      .text = xstrdup(text),
-		                      .mend = xstrdup(mend ? mend : "") };
-	return f;
-}
 
 /* ---- one node ------------------------------------------------------------------------------------ */
 
@@ -106,26 +58,25 @@ static void clock_of(struct survey *sv, const struct doctor_node *d)
 	/* The measured offset may be wrong by error_ns: report only what is beyond that. */
 	if (off - d->error_ns <= CLOCK_WARN_NS)
 		return;
-	add(sv, off - d->error_ns > CLOCK_BAD_NS ? DOCTOR_ERROR : DOCTOR_WARNING, "clock", d,
-	    "let chrony, systemd-timesyncd or ntpd set the clock: certificates and the order of logs depend on it",
-	    "its clock is %.1f s %s the manager's", (double)off / 1e9, way);
+	finding_add(
+		sv->out, off - d->error_ns > CLOCK_BAD_NS ? FINDING_ERROR : FINDING_WARNING, "clock", d->hostname,
+		"let chrony, systemd-timesyncd or ntpd set the clock: certificates and the order of logs depend on it",
+		"its clock is %.1f s %s the manager's", (double)off / 1e9, way);
 }
 
-/* The advice follows from the reason in the driver's text (dataplane/drivers/choose.c). */
-static const char *mend_of_nft(const char *driver)
+static const char *mend_of_nft(enum cause cause)
 {
-	static const char *const all[][2] = {
-		{ "nft: as configured", "if it is not meant to: meshd --data-plane auto" },
-		{ "nft: eBPF does not start",
-		  "the kernel refuses the programs: see that no security module or lockdown "
-		  "forbids bpf() to meshd, else try another kernel; meshd tries "
-		  "again when it is restarted" },
-		{ "nft: no eBPF (eBPF needs CAP", "start meshd as root, or with these capabilities" },
-	};
-	for (size_t i = 0; i < ARRAY_SIZE(all); i++)
-		if (starts_with(driver, all[i][0]))
-			return all[i][1];
-	return "a kernel that has it (Debian 12's 6.1 does)";
+	switch (cause) {
+	case CAUSE_NFT_CONFIGURED:
+		return "if it is not meant to: meshd --data-plane auto";
+	case CAUSE_BPF_REFUSED:
+		return "the kernel refuses the programs: see that no security module or lockdown forbids bpf() to "
+		       "meshd, else try another kernel; meshd tries again when it is restarted";
+	case CAUSE_BPF_RIGHTS:
+		return "start meshd as root, or with these capabilities";
+	default:
+		return "a kernel that has it (Debian 12's 6.1 does)";
+	}
 }
 
 /*
@@ -146,10 +97,10 @@ static void subnets_of(struct survey *sv, const struct doctor_node *d)
 			snprintf(mend, sizeof(mend),
 			         "remove the network and create it again, without --subnet or with one that no machine "
 			         "has");
-		add(sv, DOCTOR_ERROR, "subnet", d, mend, "its own %s overlaps %s of network '%s': %s", o->range,
-		    o->subnet, o->network,
-		    o->ingress ? "published ports do not answer there"
-		               : "tasks and machines there do not reach each other");
+		finding_add(sv->out, FINDING_ERROR, "subnet", d->hostname, mend,
+		            "its own %s overlaps %s of network '%s': %s", o->range, o->subnet, o->network,
+		            o->ingress ? "published ports do not answer there"
+		                       : "tasks and machines there do not reach each other");
 	}
 }
 
@@ -176,9 +127,10 @@ static void announced_port(struct survey *sv, const struct doctor_node *d)
 	         "forward port %s there to %s, or let the node leave and join again. If it is the only manager: "
 	         "meshctl swarm init --force-new-cluster --listen-addr %s --advertise-addr %.*s%s",
 	         announces + 1, listens + 1, d->report.listen, (int)(announces - d->announced), d->announced, listens);
-	add(sv, is_reached(sv, &d->id) ? DOCTOR_WARNING : DOCTOR_ERROR, "control", d, mend,
-	    "it announces %s to the others, but listens on port %s: they reach it only where something forwards",
-	    d->announced, listens + 1);
+	finding_add(
+		sv->out, is_reached(sv, &d->id) ? FINDING_WARNING : FINDING_ERROR, "control", d->hostname, mend,
+		"it announces %s to the others, but listens on port %s: they reach it only where something forwards",
+		d->announced, listens + 1);
 }
 
 /* All nodes wait for the same one, so one of them is reported. */
@@ -198,46 +150,52 @@ static void renewal(struct survey *sv, const struct doctor_node *d)
 	         "open "
 	         "UDP port %u between all nodes",
 	         sv->port + 4);
-	add(sv, DOCTOR_WARNING, "encrypt", d, mend,
-	    "the keys of encrypted networks are old, and new ones wait for a node");
+	finding_add(sv->out, FINDING_WARNING, "encrypt", d->hostname, mend,
+	            "the keys of encrypted networks are old, and new ones wait for a node");
 }
 
 static void itself(struct survey *sv, const struct doctor_node *d)
 {
 	const struct doctor_report *r = &d->report;
 	if (!streq(r->version, sv->v[0].report.version) && sv->v[0].report.version)
-		add(sv, DOCTOR_WARNING, "version", d, "upgrade the older one; versions mix while you do",
-		    "meshd %s, the manager runs %s", r->version, sv->v[0].report.version);
+		finding_add(sv->out, FINDING_WARNING, "version", d->hostname,
+		            "upgrade the older one; versions mix while you do", "meshd %s, the manager runs %s",
+		            r->version, sv->v[0].report.version);
 	clock_of(sv, d);
-	if (r->driver && starts_with(r->driver, "nft") && strstr(r->driver, "(the verifier refuses "))
-		add(sv, DOCTOR_ERROR, "driver", d,
-		    "this is a fault of this build of meshd: install another build, and report the verifier's line",
-		    "our eBPF programs were refused, so the fallback driver runs: %s", r->driver);
-	else if (r->driver && starts_with(r->driver, "nft"))
-		add(sv, DOCTOR_WARNING, "driver", d, mend_of_nft(r->driver),
-		    "the fallback driver runs, on kernel %s: %s", r->kernel, r->driver);
+
+	enum cause fallback = r->driver_cause ?: legacy_driver_cause(r->driver);
+	if (fallback == CAUSE_BPF_VERIFIER)
+		finding_add(
+			sv->out, FINDING_ERROR, "driver", d->hostname,
+			"this is a fault of this build of meshd: install another build, and report the verifier's line",
+			"our eBPF programs were refused, so the fallback driver runs: %s", r->driver);
+	else if (fallback)
+		finding_add(sv->out, FINDING_WARNING, "driver", d->hostname, mend_of_nft(fallback),
+		            "the fallback driver runs, on kernel %s: %s", r->kernel, r->driver);
 	else if (!r->driver || !*r->driver)
-		add(sv, DOCTOR_WARNING, "driver", d,
-		    "ask again in some seconds; if it stays, see the log of meshd there", "its data plane is starting");
+		finding_add(sv->out, FINDING_WARNING, "driver", d->hostname,
+		            "ask again in some seconds; if it stays, see the log of meshd there",
+		            "its data plane is starting");
 	else if (!starts_with(r->driver, "ebpf"))
-		add(sv, DOCTOR_ERROR, "driver", d, "see the log of meshd there", "no data plane: %s", r->driver);
+		finding_add(sv->out, FINDING_ERROR, "driver", d->hostname, "see the log of meshd there",
+		            "no data plane: %s", r->driver);
 	for (size_t i = 0; i < r->leftovers.n; i++)
-		add(sv, DOCTOR_WARNING, "leftover", d, NULL, "%s", r->leftovers.v[i]);
+		finding_add(sv->out, FINDING_WARNING, "leftover", d->hostname, NULL, "%s", r->leftovers.v[i]);
 	for (size_t i = 0; i < r->problems.n; i++)
-		add(sv, r->problems.v[i].severity, r->problems.v[i].check, d, r->problems.v[i].mend, "%s",
-		    r->problems.v[i].text);
+		finding_add(sv->out, r->problems.v[i].severity, r->problems.v[i].cause, d->hostname,
+		            r->problems.v[i].mend, "%s", r->problems.v[i].text);
 	for (size_t i = 0; i < d->shadowed.n; i++)
-		add(sv, DOCTOR_WARNING, "port", d, "stop that process, or publish another port",
-		    "published port %s: this node's own addresses do not take it", d->shadowed.v[i]);
+		finding_add(sv->out, FINDING_WARNING, "port", d->hostname, "stop that process, or publish another port",
+		            "published port %s: this node's own addresses do not take it", d->shadowed.v[i]);
 	for (size_t i = 0; i < d->silent.n; i++)
-		add(sv, DOCTOR_WARNING, "port", d,
-		    "let the program listen there, on all addresses; or do not publish the port",
-		    "published port of %s", d->silent.v[i]);
+		finding_add(sv->out, FINDING_WARNING, "port", d->hostname,
+		            "let the program listen there, on all addresses; or do not publish the port",
+		            "published port of %s", d->silent.v[i]);
 	if (d->clear_why)
-		add(sv, DOCTOR_WARNING, "encrypt", d,
-		    "a kernel with WireGuard, and the eBPF driver; until then tasks of encrypted networks run "
-		    "elsewhere",
-		    "it cannot encrypt: %s", d->clear_why);
+		finding_add(sv->out, FINDING_WARNING, "encrypt", d->hostname,
+		            "a kernel with WireGuard, and the eBPF driver; until then tasks of encrypted networks run "
+		            "elsewhere",
+		            "it cannot encrypt: %s", d->clear_why);
 	if (d->keys_wait && first_waiting(sv) == d)
 		renewal(sv, d);
 	subnets_of(sv, d);
@@ -307,12 +265,12 @@ static void control_way(struct survey *sv, const struct doctor_node *d, const st
 	if (!p->control || !*p->control || streq(p->control, "ok"))
 		return;
 	blame_control(&b, d, to, is_refusal(p->control));
-	struct doctor_finding *f = add(sv, DOCTOR_ERROR, "control", d,
-	                               is_refusal(p->control) && !b.len
-	                                       ? "see that meshd runs on the manager and listens at that address, and "
-	                                         "that a router before it forwards the port"
-	                                       : "open the port (2377/tcp unless chosen otherwise) between all nodes",
-	                               "cannot reach the manager's control port: %s%s", p->control, buf_str(&b));
+	struct finding *f = finding_add(sv->out, FINDING_ERROR, "control", d->hostname,
+	                                is_refusal(p->control) && !b.len
+	                                        ? "see that meshd runs on the manager and listens at that address, and "
+	                                          "that a router before it forwards the port"
+	                                        : "open the port (2377/tcp unless chosen otherwise) between all nodes",
+	                                "cannot reach the manager's control port: %s%s", p->control, buf_str(&b));
 	str_set(&f->peer, to->hostname);
 }
 
@@ -324,12 +282,12 @@ static void images_way(struct survey *sv, const struct doctor_node *d, const str
 		return; /* cut: reported as such */
 	CLEAN_BUF struct buf b = { 0 };
 	blame_both(&b, d, to, "TCP port 7946 out", "TCP port 7946 in");
-	struct doctor_finding *f =
-		add(sv, DOCTOR_WARNING, "images", d,
-	            is_refusal(p->images) && !b.len ? "see in the other node's log whether meshd listens on "
-	                                              "port 7946/tcp; a router before it must forward the port"
-	                                            : "open port 7946/tcp between all nodes",
-	            "cannot fetch images from the other node, only from registries: %s%s", p->images, buf_str(&b));
+	struct finding *f = finding_add(
+		sv->out, FINDING_WARNING, "images", d->hostname,
+		is_refusal(p->images) && !b.len ? "see in the other node's log whether meshd listens on "
+						  "port 7946/tcp; a router before it must forward the port"
+						: "open port 7946/tcp between all nodes",
+		"cannot fetch images from the other node, only from registries: %s%s", p->images, buf_str(&b));
 	str_set(&f->peer, to->hostname);
 }
 
@@ -351,8 +309,9 @@ static void closed_port(struct survey *sv, const char *check, const struct docto
 	doctor_blame(&b, d, to, what);
 	snprintf(mend, sizeof(mend), "let UDP port %u pass between the two, both ways%s", port,
 	         b.len ? "" : "; no rule that drops it was found on either: look at what is between them");
-	struct doctor_finding *f = add(sv, DOCTOR_ERROR, check, d, mend,
-	                               "no packet to UDP port %u gets there and back: %s%s", port, effect, buf_str(&b));
+	struct finding *f =
+		finding_add(sv->out, FINDING_ERROR, check, d->hostname, mend,
+	                    "no packet to UDP port %u gets there and back: %s%s", port, effect, buf_str(&b));
 	str_set(&f->peer, to->hostname);
 }
 
@@ -363,17 +322,19 @@ static bool wrong_source(struct survey *sv, const struct doctor_node *d, const s
 		"let the node leave and join again: behind a home router without --data-path-addr; with "
 		"--advertise-addr set to that "
 		"address if the router forwards all its ports. Or keep the router from translating between nodes";
-	struct doctor_finding *f;
+	struct finding *f;
 	if (d->report.strangers.n)
-		f = add(sv, DOCTOR_ERROR, "tunnel", d, mend,
-		        "tasks of the two cannot talk: probes of the tunnel get no answer, and %s drops probes from "
-		        "%.64s, which is no node's address",
-		        d->hostname, d->report.strangers.v[0]);
+		f = finding_add(
+			sv->out, FINDING_ERROR, "tunnel", d->hostname, mend,
+			"tasks of the two cannot talk: probes of the tunnel get no answer, and %s drops probes from "
+			"%.64s, which is no node's address",
+			d->hostname, d->report.strangers.v[0]);
 	else if (from->seen_at)
-		f = add(sv, DOCTOR_ERROR, "tunnel", d, mend,
-		        "tasks of the two cannot talk: probes of the tunnel get no answer, and %s comes from %.64s, "
-		        "which it neither has nor advertises",
-		        from->hostname, from->seen_at);
+		f = finding_add(
+			sv->out, FINDING_ERROR, "tunnel", d->hostname, mend,
+			"tasks of the two cannot talk: probes of the tunnel get no answer, and %s comes from %.64s, "
+			"which it neither has nor advertises",
+			from->hostname, from->seen_at);
 	else
 		return false;
 	str_set(&f->peer, from->hostname);
@@ -389,10 +350,10 @@ static void no_path(struct survey *sv, const struct doctor_node *d, const struct
 	                                  "upgrade nodes of older releases",
 	                                  what);
 	doctor_blame(&b, d, to, what);
-	struct doctor_finding *f = add(sv, DOCTOR_ERROR, "tunnel", d, mend,
-	                               "tasks of the two cannot talk: %s is behind NAT, and gets no answer at %s from "
-	                               "%s, neither directly nor through another node%s",
-	                               d->hostname, what, to->hostname, buf_str(&b));
+	struct finding *f = finding_add(sv->out, FINDING_ERROR, "tunnel", d->hostname, mend,
+	                                "tasks of the two cannot talk: %s is behind NAT, and gets no answer at %s from "
+	                                "%s, neither directly nor through another node%s",
+	                                d->hostname, what, to->hostname, buf_str(&b));
 	str_set(&f->peer, to->hostname);
 }
 
@@ -434,11 +395,11 @@ static void mtu_way(struct survey *sv, const struct doctor_node *d, const struct
 	         "ip link set dev %s mtu %u on %s (networks follow), or let the link between them carry %u",
 	         d->report.device && *d->report.device && !streq(d->report.device, "lo") ? d->report.device : "DEV",
 	         p->size_max, d->hostname, p->size_tried);
-	struct doctor_finding *f =
-		add(sv, DOCTOR_ERROR, "mtu", d, mend,
-	            "a black hole: its link says %u bytes, but packets of more than %u do not arrive, "
-	            "and nobody says so",
-	            p->size_tried, p->size_max);
+	struct finding *f =
+		finding_add(sv->out, FINDING_ERROR, "mtu", d->hostname, mend,
+	                    "a black hole: its link says %u bytes, but packets of more than %u do not arrive, "
+	                    "and nobody says so",
+	                    p->size_tried, p->size_max);
 	str_set(&f->peer, to->hostname);
 }
 
@@ -456,31 +417,34 @@ static void ways(struct survey *sv, const struct doctor_node *d)
 		else if (streq(p->tunnel, "ok"))
 			mtu_way(sv, d, to, p);
 		else if (p->tunnel && *p->tunnel) {
-			struct doctor_finding *f = add(sv, DOCTOR_INFO, "tunnel", d, NULL, "%s", p->tunnel);
+			struct finding *f =
+				finding_add(sv->out, FINDING_INFO, "tunnel", d->hostname, NULL, "%s", p->tunnel);
 			str_set(&f->peer, to->hostname);
 		}
 	}
 }
 
-void doctor_find(const struct doctor_node *nodes, size_t n, uint32_t port, struct doctor_findings *out)
+void doctor_find(const struct doctor_node *nodes, size_t n, uint32_t port, struct findings *out)
 {
 	struct survey sv = { nodes, n, port, out };
 	for (size_t i = 0; i < n; i++) {
-		size_t before = out->list.n;
+		size_t before = out->n;
 		if (nodes[i].error) {
-			add(&sv, DOCTOR_ERROR, "node", &nodes[i],
-			    "see that meshd runs there and reaches a manager (its log), and that its clock is right",
-			    "did not answer: %s", nodes[i].error);
+			finding_add(out, FINDING_ERROR, "node", nodes[i].hostname,
+			            "see that meshd runs there and reaches a manager (its log), and that its clock is "
+			            "right",
+			            "did not answer: %s", nodes[i].error);
 			continue;
 		}
 		itself(&sv, &nodes[i]);
 		ways(&sv, &nodes[i]);
-		if (out->list.n == before)
-			add(&sv, DOCTOR_OK, "node", &nodes[i], NULL,
-			    "meshd %s, kernel %s, %s, cgroup %s, %s mtu %u; ways to %zu other nodes",
-			    nodes[i].report.version, nodes[i].report.kernel, nodes[i].report.driver,
-			    nodes[i].report.cgroup,
-			    nodes[i].report.device && *nodes[i].report.device ? nodes[i].report.device : "underlay",
-			    nodes[i].report.mtu, nodes[i].report.peers.n);
+		if (out->n == before)
+			finding_add(out, FINDING_OK, "node", nodes[i].hostname, NULL,
+			            "meshd %s, kernel %s, %s, cgroup %s, %s mtu %u; ways to %zu other nodes",
+			            nodes[i].report.version, nodes[i].report.kernel, nodes[i].report.driver,
+			            nodes[i].report.cgroup,
+			            nodes[i].report.device && *nodes[i].report.device ? nodes[i].report.device
+			                                                              : "underlay",
+			            nodes[i].report.mtu, nodes[i].report.peers.n);
 	}
 }

@@ -6,6 +6,7 @@
  */
 #pragma once
 
+#include "control/findings/finding.h"
 #include "control/model/model.h"
 
 #define DOCTOR_NAT_PORT 3 /* added to the tunnel's port: that of nodes behind NAT (dataplane/parts/nat/) */
@@ -29,22 +30,17 @@ struct doctor_rule {
 	bool maybe;            /* only from older nodes, which guess from the text of rules */
 	struct str_list peers; /* ids of the nodes whose packets it drops; none: not known */
 };
-enum doctor_severity { DOCTOR_OK, DOCTOR_INFO, DOCTOR_WARNING, DOCTOR_ERROR, DOCTOR_SEVERITY_MAX };
-/* A problem that a node finds with itself (control/meshd/worker/doctor_host.c). */
-struct doctor_problem {
-	int severity;              /* enum doctor_severity */
-	char *check, *text, *mend; /* as in struct doctor_finding */
-};
 struct doctor_report {
 	int64_t time; /* ns since 1970, when the node received the question */
 	char *version, *kernel, *driver, *cgroup;
-	char *device; /* the link that carries the data path */
+	uint32_t driver_cause; /* enum cause; older nodes send none */
+	char *device;          /* the link that carries the data path */
 	uint32_t mtu;
 	struct str_list leftovers;
 	SCH_LIST(struct doctor_peer) peers;
 	SCH_LIST(struct doctor_rule) rules;
-	char *listen; /* managers: the address the control port listens on, "0.0.0.0:2377" */
-	SCH_LIST(struct doctor_problem) problems;
+	char *listen;              /* managers: the address the control port listens on, "0.0.0.0:2377" */
+	struct findings problems;  /* that the node finds with itself */
 	struct str_list strangers; /* addresses of no node, from which tunnel packets came during the check */
 };
 extern const struct schema doctor_report_schema;
@@ -77,19 +73,8 @@ struct doctor_node {
 		*seen_at; /* the source of its connection, if that is no address that it has or advertises; else NULL */
 };
 
-struct doctor_finding {
-	int severity;
-	char *check; /* "tunnel", "mtu", ... */
-	char *node, *peer;
-	char *text, *mend;
-};
-struct doctor_findings {
-	SCH_LIST(struct doctor_finding) list;
-};
-extern const struct schema doctor_finding_schema, doctor_findings_schema;
-
 /* nodes[0] is the manager that asks; versions are compared with its own. port: the tunnel's UDP port. */
-void doctor_find(const struct doctor_node *nodes, size_t n, uint32_t port, struct doctor_findings *out);
+void doctor_find(const struct doctor_node *nodes, size_t n, uint32_t port, struct findings *out);
 
 /* What d reports of its way to another node; NULL: nothing. */
 const struct doctor_peer *doctor_peer_of(const struct doctor_node *d, const node_id *to);

@@ -4,8 +4,8 @@
 
 #include "control/doctor/findings.h"
 #include "control/manager/store/store.h"
-#include "control/model/idle_labels.h"
+#include "control/model/labels/idle_labels.h"
 
-void doctor_labels_find(const struct store *s, struct doctor_findings *out);
+void doctor_labels_find(const struct store *s, struct findings *out);
 /* Adds those of an object that only its node knows, and empties idle. kind: "container". */
 void doctor_labels_report(const char *kind, const char *name, struct md_idle_labels *idle, struct doctor_report *out);

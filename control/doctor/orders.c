@@ -8,31 +8,22 @@ static const struct sch_enum verb_names = { verb_text, DOCTOR_VERB_MAX };
 static const char *const end_text[] = { "untried", "opened", "refused", "silent", "stalled", "failed" };
 const struct sch_enum doctor_end_names = { end_text, DOCTOR_END_MAX };
 
-#define T struct doctor_result
-static const struct sch_field result_fields[] = {
-	SF(1, U32, "Number", number, 0),
-	SF_ENUM(2, "End", end, &doctor_end_names, SCH_ALWAYS),
-	SF(3, STR, "Error", error, 0),
-	SF(4, STR, "Local", local, 0),
-};
-static SCHEMA(doctor_result_schema, doctor_result, result_fields);
+#define T doctor_result
+static SCHEMA(SF(1, U32, "Number", number, 0),
+              SF_ENUM(2, "End", end, &doctor_end_names, SCH_ALWAYS),
+              SF(3, STR, "Error", error, 0),
+              SF(4, STR, "Local", local, 0));
 #undef T
-#define T struct doctor_drop
-static const struct sch_field drop_fields[] = {
-	SF(1, STR, "From", from, 0),
-	SF(2, STR, "To", to, 0),
-	SF(3, STR, "Reason", reason, 0),
-	SF(4, STR, "Text", text, 0),
-};
-static SCHEMA(doctor_drop_schema, doctor_drop, drop_fields);
+#define T doctor_drop
+static SCHEMA(SF(1, STR, "From", from, 0),
+              SF(2, STR, "To", to, 0),
+              SF(3, STR, "Reason", reason, 0),
+              SF(4, STR, "Text", text, 0));
 #undef T
-#define T struct doctor_news
-static const struct sch_field news_fields[] = {
-	SF(1, BOOL, "Done", done, 0),
-	SF_LIST(2, "Results", results, &doctor_result_schema, 0),
-	SF_LIST(3, "Drops", drops, &doctor_drop_schema, 0),
-};
-SCHEMA(doctor_news_schema, doctor_news, news_fields);
+#define T doctor_news
+SCHEMA(SF(1, BOOL, "Done", done, 0),
+       SF_LIST(2, "Results", results, &doctor_result_schema, 0),
+       SF_LIST(3, "Drops", drops, &doctor_drop_schema, 0));
 #undef T
 
 void doctor_order_format(const struct doctor_order *o, struct buf *out)

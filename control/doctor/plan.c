@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Which connections doctor and why open. Each would succeed in a healthy cluster, and none starts a task. */
 #include "control/doctor/planner.h"
+#include "control/findings/hooks.h"
 
 static void choose_nodes(struct planner *pl)
 {
@@ -17,7 +18,8 @@ static void choose_nodes(struct planner *pl)
 static void add_services(struct planner *pl)
 {
 	planner_ports(pl);
-	planner_names(pl);
+	FINDERS_EACH(f, plan)
+		f->findings->plan(pl);
 	planner_inner_ports(pl);
 }
 

@@ -2,8 +2,8 @@
 /* Plans the connections to the ports of nodes. */
 #include "base/net/underlay.h"
 #include "control/doctor/planner.h"
-#include "control/model/labels.h"
-#include "control/model/publish.h"
+#include "control/model/labels/labels.h"
+#include "control/model/labels/publish.h"
 #include "dataplane/state/substitutes.h"
 
 #define CONTAINER "container '" /* begins the process of a standalone container's port (agent_describe) */

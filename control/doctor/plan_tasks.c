@@ -3,8 +3,8 @@
 #include <strings.h>
 
 #include "control/doctor/planner.h"
-#include "control/model/labels.h"
-#include "control/model/pod.h"
+#include "control/model/labels/labels.h"
+#include "control/model/labels/pod.h"
 
 /* Such a task may have a firewall of its own. */
 static bool rules_its_network(const struct md_task *t)

@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "control/model/labels.h"
+#include "control/model/labels/labels.h"
 
 size_t planner_at_most(struct planner *pl, size_t n, size_t max)
 {

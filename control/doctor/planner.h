@@ -53,10 +53,6 @@ void planner_containers(struct planner *pl, size_t k);
 void planner_door_port(struct planner *pl, uint16_t port, size_t k);
 bool planner_ingress_address(const struct store *s, const struct md_task *t, struct ip_addr *out);
 
-/* ---- plan_names.c ---- */
-
-void planner_names(struct planner *pl);
-
 /* ---- plan_tasks.c ---- */
 
 /* Between some tasks of each network; to the tasks of each service. */

@@ -323,27 +323,28 @@ static void add_step(const struct inquiry *q, const struct doctor_attempt *a, st
 	vec_push(all, s);
 }
 
-static void add_finding(struct doctor_findings *out, int severity, const char *node, const char *peer, const char *mend,
+/* Takes text. */
+static void add_finding(struct findings *out, int severity, const char *node, const char *peer, const char *mend,
                         char *text)
 {
-	*LIST_ADD(&out->list) = (struct doctor_finding){ severity, xstrdup("connect"), xstrdup(node), xstrdup(peer),
-		                                         text,     xstrdup(mend) };
+	finding_add(out, severity, "connect", node, mend, "%s", text)->peer = xstrdup(peer);
+	free(text);
 }
 
-static void remove_ok(struct doctor_findings *all, const char *node)
+static void remove_ok(struct findings *all, const char *node)
 {
 	size_t n = 0;
-	for (size_t i = 0; i < all->list.n; i++) {
-		struct doctor_finding *f = &all->list.v[i];
-		if (f->severity == DOCTOR_OK && streq(f->node, node))
+	for (size_t i = 0; i < all->n; i++) {
+		struct finding *f = &all->v[i];
+		if (f->severity == FINDING_OK && streq(f->name, node))
 			sch_clear(&doctor_finding_schema, f);
 		else
-			all->list.v[n++] = *f;
+			all->v[n++] = *f;
 	}
-	all->list.n = n;
+	all->n = n;
 }
 
-static void report_step(const struct inquiry *q, struct step *s, struct doctor_findings *out)
+static void report_step(const struct inquiry *q, struct step *s, struct findings *out)
 {
 	static const char *const how[DOCTOR_END_MAX] = { [DOCTOR_REFUSED] = "is refused",
 		                                         [DOCTOR_SILENT] = "gets no answer",
@@ -361,8 +362,8 @@ static void report_step(const struct inquiry *q, struct step *s, struct doctor_f
 	/* A program may listen later, and a firewall may keep nodes out on purpose. */
 	add_finding(out,
 	            is_inside(a) || a->kind == DOCTOR_LISTENER || a->kind == DOCTOR_OTHER || is_standalone(q, a)
-	                    ? DOCTOR_WARNING
-	                    : DOCTOR_ERROR,
+	                    ? FINDING_WARNING
+	                    : FINDING_ERROR,
 	            from, ID_EQ(a->from, a->to) ? "" : to, s->mend, buf_take_str(&b));
 }
 
@@ -389,7 +390,7 @@ static void put_own_only(const struct inquiry *q, struct buf *b)
 	buf_puts(b, names.n == ADDRESSES_SHOWN ? ", ..." : "");
 }
 
-static void report_counts(const struct inquiry *q, bool well, struct doctor_findings *out)
+static void report_counts(const struct inquiry *q, bool well, struct findings *out)
 {
 	size_t ports = 0, tasks = 0, names = 0, untried = 0;
 	CLEAN_BUF struct buf b = { 0 };
@@ -412,7 +413,7 @@ static void report_counts(const struct inquiry *q, bool well, struct doctor_find
 		buf_puts(&b, "; these are a part of all, and the next run takes another");
 	put_names(&b, "; not tried, because they may sleep: ", &q->plan->sleepers);
 	put_names(&b, "; not tried, because they admit only some clients: ", &q->plan->guarded);
-	int severity = well && !b.len ? DOCTOR_OK : DOCTOR_INFO;
+	int severity = well && !b.len ? FINDING_OK : FINDING_INFO;
 	put_own_only(q, &b);
 	if (q->plan->ipv4_only)
 		buf_puts(&b, "; ports are not published at the nodes' IPv6 addresses: meshctl network update --ipv6 "
@@ -425,7 +426,7 @@ static void report_counts(const struct inquiry *q, bool well, struct doctor_find
 }
 
 /* Returns whether there was none. */
-static bool report_steps(const struct inquiry *q, const char *service, struct doctor_findings *out)
+static bool report_steps(const struct inquiry *q, const char *service, struct findings *out)
 {
 	CLEAN_VEC struct steps all = { 0 };
 	VEC_EACH(&q->plan->attempts, const struct doctor_attempt, a)
@@ -440,13 +441,13 @@ static bool report_steps(const struct inquiry *q, const char *service, struct do
 }
 
 void doctor_plan_steps(const struct doctor_plan *p, const char *service, const struct doctor_node *nodes, size_t n,
-                       uint32_t port, struct doctor_findings *out)
+                       uint32_t port, struct findings *out)
 {
 	report_steps(&(struct inquiry){ p, nodes, n, port }, service, out);
 }
 
 void doctor_plan_find(const struct doctor_plan *p, const struct doctor_node *nodes, size_t n, uint32_t port,
-                      struct doctor_findings *out)
+                      struct findings *out)
 {
 	const struct inquiry q = { p, nodes, n, port };
 	bool well = report_steps(&q, NULL, out);

@@ -2,20 +2,23 @@
 /* The features of meshd. Each is defined in feature.c of its folder. */
 #include "control/manager/feature/feature.h"
 
-extern const struct feature policy_feature, door_feature, splits_feature, volumes_feature, autoscale_feature,
-	addresses_feature, bandwidth_feature, near_feature, releases_feature, pools_feature;
-
 /* The door reads what policy has added to a service, and autoscale what the door and splits have. */
-const struct feature *const features[] = {
-	&policy_feature,
-	&door_feature,
-	&splits_feature,
-	&volumes_feature,
-	&autoscale_feature,
-	&addresses_feature,
-	&bandwidth_feature,
-	&near_feature,
-	&releases_feature,
-	&pools_feature,
-	NULL,
-};
+#define FEATURES(X)                                                                                                    \
+	X(policy)                                                                                                      \
+	X(door)                                                                                                        \
+	X(splits)                                                                                                      \
+	X(volumes)                                                                                                     \
+	X(autoscale)                                                                                                   \
+	X(addresses)                                                                                                   \
+	X(bandwidth)                                                                                                   \
+	X(near)                                                                                                        \
+	X(releases)                                                                                                    \
+	X(follow)                                                                                                      \
+	X(pools)                                                                                                       \
+	X(images)                                                                                                      \
+	X(usage)
+
+#define DECLARE(name) extern const struct feature name##_feature;
+#define ADDRESS(name) &name##_feature,
+FEATURES(DECLARE)
+const struct feature *const features[] = { FEATURES(ADDRESS) NULL };

@@ -2,8 +2,10 @@
 /* The static binary mesh-shim is several programs, chosen by argv[0]. mesh-registry is a binary of its own. */
 #include <string.h>
 
+#if __has_include("control/features/door/helpers/supervisor/door.h")
 #include "control/features/door/helpers/acme/acme.h"
 #include "control/features/door/helpers/supervisor/door.h"
+#endif
 #include "control/features/volumes/helpers/fence.h"
 #include "control/features/volumes/helpers/program.h"
 #include "control/helpers/build/build.h"
@@ -28,8 +30,6 @@ int main(int argc, char **argv)
 		return layer_main(argc, argv);
 	if (!strcmp(base, BUILD_PROGRAM))
 		return build_main(argc, argv);
-	if (!strcmp(base, ACME_PROGRAM))
-		return acme_main(argc, argv);
 	if (!strcmp(base, VOLUME_PROGRAM))
 		return volume_main(argc, argv);
 	if (argc == 2 && !strcmp(base, FENCE_PROGRAM))
@@ -38,7 +38,11 @@ int main(int argc, char **argv)
 		return keep_main(argv[1]);
 	if (argc == 2 && !strcmp(base, PROXY_PROGRAM))
 		return proxy_main(argv[1]);
+#ifdef DOOR_PROGRAM
+	if (!strcmp(base, ACME_PROGRAM))
+		return acme_main(argc, argv);
 	if (!strcmp(base, DOOR_PROGRAM))
 		return door_main(argc, argv);
+#endif
 	return shim_main();
 }

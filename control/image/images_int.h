@@ -135,7 +135,8 @@ void job_queue_remote(struct job *j, const char *ref, const char *auth, void (*s
 /* Calls start from the loop, without waiting for a place. */
 void job_soon(struct job *j, void (*start)(struct job *j));
 void job_end(struct job *j, int code, const struct image *image, const struct mesh_err *err);
-void job_fail(struct job *j, int code, const char *fmt, ...) MESH_PRINTF(3, 4);
+void job_fail_as(struct job *j, enum cause cause, int code, const char *fmt, ...) MESH_PRINTF(4, 5);
+#define job_fail(j, ...) job_fail_as(j, CAUSE_NONE, __VA_ARGS__)
 void job_say(struct job *j, const char *fmt, ...) MESH_PRINTF(2, 3); /* sends a line of progress to all waiters */
 /* Renames a directory at once, then deletes it on a thread. */
 void image_discard(struct images *im, const char *dir);
@@ -185,6 +186,8 @@ void layers_ready(const struct images *im, struct str_list *out);
 int registry_run(struct job *j, const char *verb, const struct str_list *more, child_line line, child_done done);
 /* A child_line that passes progress on to the job's waiters. */
 void registry_say(void *job, const char *line);
+/* Does the line belong to the error with which mesh-registry ends? */
+bool registry_is_error(const char *line);
 /* Fails the job with the code and text of the program's last line. */
 void registry_failed(struct job *j, int code, struct buf *errout);
 /* Starts a job at once that asks for the digest of ref, a complete name. cb may be called before this returns. */

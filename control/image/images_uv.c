@@ -127,9 +127,9 @@ void job_end(struct job *j, int code, const struct image *image, const struct me
 	maybe_closed(im);
 }
 
-void job_fail(struct job *j, int code, const char *fmt, ...)
+void job_fail_as(struct job *j, enum cause cause, int code, const char *fmt, ...)
 {
-	struct mesh_err err = { .code = code };
+	struct mesh_err err = { .code = code, .cause = code == -ENOSPC ? CAUSE_DISK_FULL : cause };
 	FORMAT_ARGS(err.msg, fmt);
 	if (j->im->closing)
 		err = (struct mesh_err){ MESH_E_CLOSED, "meshd is stopping" };

@@ -14,7 +14,6 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "base/fs.h"
 #include "control/helpers/layer/layer.h"
 #include "control/image/parents.h"
 

@@ -36,7 +36,7 @@ static void announce_source(struct job *j)
 
 static void on_line(void *job, const char *line)
 {
-	if (strncmp(line, REGISTRY_ERROR " ", sizeof(REGISTRY_ERROR)))
+	if (!registry_is_error(line))
 		announce_source(job);
 	if (streq(line, REGISTRY_READY))
 		open_layout(&pull_of(job)->unpack);
@@ -74,7 +74,7 @@ static int write_have(struct job *j, const char *path)
 	int rc = fs_write(path, b.data, b.len, 0600, FS_CACHED, &err);
 	buf_fini(&b);
 	if (rc)
-		job_fail(j, rc, "%s", err.msg);
+		job_fail_as(j, err.cause, rc, "%s", err.msg);
 	return rc;
 }
 
@@ -116,8 +116,8 @@ static int check_image(struct unpack *u, const struct image_config *c, struct me
 	want[2][0] = '\0'; /* struct image_config has no variant */
 	/* If a name has no manifest list, a registry returns its image whatever platform is asked for. */
 	if (*want[0] && image_platform_rank(want, c->os, c->architecture, NULL) < 0)
-		return mesh_fail(
-			err, MESH_E_NOT_FOUND,
+		return mesh_fail_as(
+			err, CAUSE_PLATFORM, MESH_E_NOT_FOUND,
 			"image with reference %s was found but does not match the specified platform: wanted %s, "
 			"actual: %s/%s",
 			u->job.ref, p->platform, c->os ? c->os : "", c->architecture ? c->architecture : "");
@@ -199,7 +199,7 @@ static void find(struct job *j)
 	if (here)
 		job_end(j, 0, here, NULL);
 	else
-		job_fail(j, MESH_E_NOT_FOUND, "No such image: %s", j->ref);
+		job_fail_as(j, CAUSE_NO_IMAGE, MESH_E_NOT_FOUND, "No such image: %s", j->ref);
 }
 
 /* A pull that asks no registry yet takes the login of the caller that joins it. */

@@ -92,14 +92,21 @@ int registry_run(struct job *j, const char *verb, const struct str_list *more, c
 	return 0;
 }
 
+bool registry_is_error(const char *line)
+{
+	return starts_with(line, REGISTRY_ERROR " ") || starts_with(line, CAUSE_LINE);
+}
+
 void registry_say(void *job, const char *line)
 {
-	if (strncmp(line, REGISTRY_ERROR " ", sizeof(REGISTRY_ERROR)))
+	if (!registry_is_error(line))
 		job_say(job, "%s", line);
 }
 
 void registry_failed(struct job *j, int code, struct buf *errout)
 {
+	enum cause cause = cause_in_output(buf_str(errout));
+
 	char *text = (char *)(uintptr_t)child_complaint(errout), *end = text;
 	long said = strncmp(text, REGISTRY_ERROR " ", sizeof(REGISTRY_ERROR))
 	                    ? 0
@@ -107,7 +114,7 @@ void registry_failed(struct job *j, int code, struct buf *errout)
 	if (said == -ENOSPC)
 		job_fail(j, -ENOSPC, NO_SPACE, j->im->dir);
 	else if (said < 0)
-		job_fail(j, (int)said, "%s", end + strspn(end, " "));
+		job_fail_as(j, cause, (int)said, "%s", end + strspn(end, " "));
 	else
 		job_fail(j, MESH_E_RUNTIME, "mesh-registry failed with status %d: %s", code, text);
 }

@@ -33,27 +33,29 @@ struct index_file {
 	SCH_LIST(struct record) images;
 	SCH_LIST(struct layer_record) layers;
 };
-#define T struct record
-static const struct sch_field record_fields[] = {
-	SF(1, STR, "id", id, 0),        SF(2, STRS, "tags", tags, 0),          SF(3, STRS, "digests", digests, 0),
-	SF(4, I64, "size", size, 0),    SF(5, BOOL, "removed", removed, 0),    SF(6, BOOL, "fetched", fetched, 0),
-	SF(7, ID, "origin", origin, 0), SF(8, TIME, "neededAt", needed_at, 0), SF(9, STR, "spareOf", spare_of, 0),
-};
-static SCHEMA(record_schema, record, record_fields);
+#define T record
+static SCHEMA(SF(1, STR, "id", id, 0),
+              SF(2, STRS, "tags", tags, 0),
+              SF(3, STRS, "digests", digests, 0),
+              SF(4, I64, "size", size, 0),
+              SF(5, BOOL, "removed", removed, 0),
+              SF(6, BOOL, "fetched", fetched, 0),
+              SF(7, ID, "origin", origin, 0),
+              SF(8, TIME, "neededAt", needed_at, 0),
+              SF(9, STR, "spareOf", spare_of, 0));
 #undef T
-#define T struct layer_record
-static const struct sch_field layer_fields[] = {
-	SF(1, STR, "hash", hash, 0), SF(2, U32, "number", number, 0),      SF(3, I64, "size", size, 0),
-	SF(4, STR, "blob", blob, 0), SF(5, I64, "blobSize", blob_size, 0),
-};
-static SCHEMA(layer_schema, layer_record, layer_fields);
+#define T layer_record
+static SCHEMA_AS(layer_schema,
+                 SF(1, STR, "hash", hash, 0),
+                 SF(2, U32, "number", number, 0),
+                 SF(3, I64, "size", size, 0),
+                 SF(4, STR, "blob", blob, 0),
+                 SF(5, I64, "blobSize", blob_size, 0));
 #undef T
-#define T struct index_file
-static const struct sch_field index_fields[] = {
-	SF_LIST(1, "images", images, &record_schema, 0),
-	SF_LIST(2, "layers", layers, &layer_schema, 0),
-};
-static SCHEMA(index_schema, index_file, index_fields);
+#define T index_file
+static SCHEMA_AS(index_schema,
+                 SF_LIST(1, "images", images, &record_schema, 0),
+                 SF_LIST(2, "layers", layers, &layer_schema, 0));
 #undef T
 
 char *image_dir(const struct images *im, const char *id)

@@ -185,7 +185,7 @@ void unpack_resume(struct job *j)
 	if (u->children || u->downloading)
 		return;
 	if (u->why.code) {
-		job_fail(j, u->why.code, "%s", u->why.msg);
+		job_fail_as(j, u->why.cause, u->why.code, "%s", u->why.msg);
 	} else if (all) {
 		on_whole(u, true);
 		unpack_images(u);
@@ -263,7 +263,7 @@ void unpack_rest(struct unpack *u)
 	if (u->needs.len)
 		unpack_resume(&u->job);
 	else if (u->why.code)
-		job_fail(&u->job, u->why.code, "%s", u->why.msg);
+		job_fail_as(&u->job, u->why.cause, u->why.code, "%s", u->why.msg);
 	else
 		unpack_images(u);
 }

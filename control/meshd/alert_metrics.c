@@ -6,10 +6,6 @@
 #include "base/map.h"
 #include "base/prom.h"
 #include "control/api/swarm/view.h"
-#include "control/features/door/certs/stored.h"
-#include "control/features/volumes/moves/standby.h"
-#include "control/model/pool.h"
-#include "control/model/certificate.h"
 #include "control/net/ca.h"
 #include "control/net/x509.h"
 
@@ -81,11 +77,6 @@ static int update_state(const struct md_service *v)
 	return state > 0 && state < MD_UPDATE_STATE_MAX ? state : MD_UPDATE_NONE;
 }
 
-static uint64_t seconds(int64_t ns)
-{
-	return ns > 0 ? (uint64_t)(ns / NS_PER_SEC) : 0;
-}
-
 void alert_metrics_services(struct buf *out, const struct store *s)
 {
 	prom_family(out, "mesh_service_tasks_missing", "gauge", "Tasks that a replicated or global service lacks.");
@@ -108,7 +99,7 @@ void alert_metrics_services(struct buf *out, const struct store *s)
 	STORE_EACH(s, STORE_SERVICE, struct md_service, v)
 		if (update_state(v) == MD_UPDATE_ROLLBACK_COMPLETED)
 			prom_u64(out, "mesh_service_rollback_timestamp_seconds",
-			         seconds(v->update_status->completed_at), "service", v->spec.name, PROM_END);
+			         prom_seconds(v->update_status->completed_at), "service", v->spec.name, PROM_END);
 }
 
 /* ---- managers and certificates ---- */
@@ -122,90 +113,21 @@ void alert_metrics_managers(struct buf *out, const struct store *s)
 			         n->description.hostname, "id", n->meta.id, PROM_END);
 }
 
-void alert_metrics_pools(struct buf *out, const struct store *s)
-{
-	prom_family(out, "mesh_pool_machines", "gauge", "Machines of a pool.");
-	STORE_EACH(s, STORE_POOL, struct md_pool, p) {
-		uint64_t n[MD_MACHINE_STATE_MAX] = { 0 };
-		LIST_EACH(&p->machines, const struct md_machine, m)
-			n[m->state]++;
-		for (size_t i = 0; i < ARRAY_SIZE(n); i++)
-			prom_u64(out, "mesh_pool_machines", n[i], "pool", p->spec.name, "state",
-			         md_machine_state_names.names[i], PROM_END);
-	}
-	prom_family(out, "mesh_pool_blocked", "gauge",
-	            "Does its provider, its maximum or a restore keep the pool from growing?");
-	STORE_EACH(s, STORE_POOL, struct md_pool, p)
-		prom_u64(out, "mesh_pool_blocked", p->error || p->list_error || p->message, "pool", p->spec.name,
-		         PROM_END);
-}
-
-void alert_metrics_names(struct buf *out, const struct store *s)
-{
-	static const char expiry[] = "mesh_http_certificate_expiry_timestamp_seconds";
-	static const char failing[] = "mesh_http_certificate_failing";
-	prom_family(out, expiry, "gauge", "When the certificate of a name ends.");
-	STORE_EACH(s, STORE_SECRET, struct md_secret, v)
-		if (md_certificate_served(v)) {
-			const struct md_certificate *presented = certs_presented(s, v)->certificate;
-			prom_u64(out, expiry, seconds(presented->not_after), "name", v->certificate->host, "source",
-			         md_cert_source_names.names[presented->source], PROM_END);
-		}
-	prom_family(out, failing, "gauge", "Has the last attempt to get or renew the certificate of a name failed?");
-	STORE_EACH(s, STORE_SECRET, struct md_secret, v)
-		if (v->certificate && !v->certificate->unused)
-			prom_u64(out, failing, v->certificate->error != NULL, "name", v->certificate->host, PROM_END);
-}
-
 void alert_metrics_certificates(struct buf *out, const struct net_peer *self, const struct md_cluster *cluster)
 {
 	static const char expiry[] = "mesh_certificate_expiry_timestamp_seconds";
 	static const char renewal[] = "mesh_certificate_renewal_timestamp_seconds";
 	struct x509_info root;
 	prom_family(out, renewal, "gauge", "When this node's certificate is due for renewal.");
-	prom_u64(out, renewal, seconds(ca_renew_at(self->not_before, self->not_after)), PROM_END);
+	prom_u64(out, renewal, prom_seconds(ca_renew_at(self->not_before, self->not_after)), PROM_END);
 	prom_family(out, expiry, "gauge", "When a certificate ends: this node's, the root's, or a user's.");
-	prom_u64(out, expiry, seconds(self->not_after), "kind", "node", PROM_END);
+	prom_u64(out, expiry, prom_seconds(self->not_after), "kind", "node", PROM_END);
 	if (!cluster)
 		return;
 	struct bytes signer = ca_root_at(&cluster->root_cert, 0);
 	if (!x509_parse(signer.p, signer.n, &root, NULL))
-		prom_u64(out, expiry, seconds(root.not_after), "kind", "root", PROM_END);
+		prom_u64(out, expiry, prom_seconds(root.not_after), "kind", "root", PROM_END);
 	for (size_t i = 0; i < cluster->users.n; i++)
-		prom_u64(out, expiry, seconds(cluster->users.v[i].expires_at), "kind", "user", "user",
+		prom_u64(out, expiry, prom_seconds(cluster->users.v[i].expires_at), "kind", "user", "user",
 		         cluster->users.v[i].name, PROM_END);
-}
-
-/* ---- volumes ---- */
-
-static void put_interval(void *out, const struct md_volume *v, const struct md_standby *wish)
-{
-	prom_u64(out, "mesh_volume_standby_interval_seconds", seconds(wish->every_ns), "volume", v->name, PROM_END);
-}
-
-void alert_metrics_volumes(struct buf *out, const struct store *s, int64_t now)
-{
-	prom_family(out, "mesh_volume_standby_interval_seconds", "gauge",
-	            "How often a volume asks for its standby to be refreshed.");
-	standby_each_wish(s, put_interval, out);
-	prom_family(out, "mesh_volume_standby_age_seconds", "gauge", "The age of the files in a volume's standby.");
-	STORE_EACH(s, STORE_VOLUME, struct md_volume, v) {
-		const struct md_volume_copy *c = md_volume_standby(v);
-		if (c)
-			prom_u64(out, "mesh_volume_standby_age_seconds", seconds(MAX(now - c->taken_at, 0)), "volume",
-			         v->name, "node", c->hostname, PROM_END);
-	}
-	prom_family(out, "mesh_volume_missing", "gauge",
-	            "A copy that no command has removed is not on its disk; always 1.");
-	STORE_EACH(s, STORE_VOLUME, struct md_volume, v)
-		LIST_EACH(&v->copies, const struct md_volume_copy, c)
-			if (c->missing)
-				prom_u64(out, "mesh_volume_missing", 1, "volume", v->name, "node", c->hostname, "id",
-				         c->node.s, PROM_END);
-	prom_family(out, "mesh_volume_diverged", "gauge", "An old copy may have writes that no task sees; always 1.");
-	STORE_EACH(s, STORE_VOLUME, struct md_volume, v)
-		LIST_EACH(&v->copies, const struct md_volume_copy, c)
-			if (md_volume_copy_diverged(c))
-				prom_u64(out, "mesh_volume_diverged", 1, "volume", v->name, "node", c->hostname, "id",
-				         c->node.s, PROM_END);
 }

@@ -7,10 +7,5 @@
 
 void alert_metrics_services(struct buf *out, const struct store *s);
 void alert_metrics_managers(struct buf *out, const struct store *s);
-void alert_metrics_names(struct buf *out, const struct store *s);
 /* self: this node's certificate. cluster: NULL on a worker. */
 void alert_metrics_certificates(struct buf *out, const struct net_peer *self, const struct md_cluster *cluster);
-
-/* Standbys, and copies that are missing. */
-void alert_metrics_volumes(struct buf *out, const struct store *s, int64_t now);
-void alert_metrics_pools(struct buf *out, const struct store *s);

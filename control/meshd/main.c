@@ -14,7 +14,6 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/version.h"
-#include "control/features/door/node/door.h"
 #include "control/features/images/node/share.h"
 #include "control/features/usage/sampler_uv.h"
 #include "control/features/volumes/node/copy.h"
@@ -378,8 +377,9 @@ static int start(struct meshd *m, struct mesh_err *err)
 		                   .engine_socket = o->engine_socket };
 	/* Before agent_open: tasks that still run attach to the swarm's networks. */
 	rc = cluster_resume(m, err);
-	if (!rc && !m->in_swarm)
-		door_end(m->door); /* of a cluster that was forgotten while no daemon ran */
+	NODE_PARTS_EACH(&m->parts, p, alone)
+		if (!rc && !m->in_swarm) /* its cluster may have been forgotten while no daemon ran */
+			p->hooks->alone(p->self);
 	if (!rc)
 		rc = agent_open(m->loop, &ac, &agent_ops_, m, &m->agent, err);
 	if (!rc) {

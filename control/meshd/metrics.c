@@ -5,8 +5,7 @@
 #include "base/version.h"
 #include "control/agent/logs/status.h"
 #include "control/features/addresses/node/addresses.h"
-#include "control/features/autoscale/node/load.h"
-#include "control/features/door/node/door.h"
+#include "control/manager/feature/feature.h"
 #include "control/meshd/alert_metrics.h"
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/peers.h"
@@ -120,9 +119,8 @@ static void cluster(struct buf *b, struct manager *mgr)
 	nodes(b, s);
 	alert_metrics_services(b, s);
 	alert_metrics_managers(b, s);
-	alert_metrics_names(b, s);
-	alert_metrics_pools(b, s);
-	alert_metrics_volumes(b, s, clock_wall_ns());
+	FEATURE_EACH(f, prom)
+		f->prom(s, clock_wall_ns(), b);
 	if (!manager_leads(mgr))
 		return;
 	prom_family(b, "mesh_node_version_behind", "gauge",
@@ -152,8 +150,8 @@ void metrics_write(struct meshd *m, struct buf *out)
 	SCH_LOCAL(node_outcomes, outcomes);
 	outcomes_get(m, &outcomes);
 	outcomes_prom(&outcomes, out);
-	if (m->loads)
-		loads_prom(m->loads, out);
+	NODE_PARTS_EACH(&m->parts, p, prom)
+		p->hooks->prom(p->self, out);
 	if (m->in_swarm && m->identity)
 		alert_metrics_certificates(out, net_identity_self(m->identity),
 		                           m->manager ? store_cluster(manager_store(m->manager)) : NULL);
@@ -176,32 +174,21 @@ static bool port_health(const struct dp_stats *s, unsigned port, struct buf *out
 	return well;
 }
 
-static bool door_health(const struct door *d, unsigned port, struct buf *out)
-{
-	const char *why = door_why_dead(d);
-	buf_printf(out, "port %u: %s\n", port, why ? why : "ok");
-	return !why;
-}
-
-static bool is_door_port(const struct door *d, unsigned port)
-{
-	const struct dp_host_port p = { .port = (uint16_t)port, .protocol = IPPROTO_TCP };
-	return d && (port == DOOR_HTTP_PORT || port == DOOR_HTTPS_PORT) &&
-	       (door_state_get(d)->routes.count || door_has_port(d, &p));
-}
-
 bool metrics_health(struct meshd *m, unsigned port, struct buf *out)
 {
 	struct dp_stats s;
 	bool well = network_stats(m->network, &s);
-	if (!well)
+	const char *of_proxy = NODE_PARTS_FIRST(&m->parts, health, port);
+	if (!well) {
 		buf_puts(out, "no data plane runs on this node\n");
-	else if (is_door_port(m->door, port))
-		well = door_health(m->door, port, out);
-	else if (port)
+	} else if (of_proxy) {
+		well = !*of_proxy;
+		buf_printf(out, "port %u: %s\n", port, well ? "ok" : of_proxy);
+	} else if (port) {
 		well = port_health(&s, port, out);
-	else
+	} else {
 		buf_puts(out, "ok\n"); /* it forwards without a manager too */
+	}
 	sch_clear(&dp_stats_schema, &s);
 	return well;
 }

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "base/mem.h"
-#include "control/features/door/node/door.h"
 #include "control/features/usage/sampler_uv.h"
 #include "control/features/volumes/node/inventory.h"
 #include "control/manager/orchestrator/recovery.h"
@@ -17,8 +16,9 @@
 #include "control/meshd/worker/disk.h"
 #include "control/meshd/worker/network.h"
 #include "control/meshd/worker/session.h"
-#include "control/model/publish.h"
-#include "control/model/replace.h"
+#include "control/model/labels/publish.h"
+#include "control/model/nodes/replace.h"
+#include "control/model/routes/state.h"
 #include "control/net/users/users.h"
 #include "control/rpc/streams/logs.h"
 #include "control/rpc/streams/pipe.h"
@@ -242,7 +242,7 @@ static void op_wake(void *arg, const char *service)
 static const char *op_webhook_secret(void *arg, const char *stack)
 {
 	const struct meshd *m = arg;
-	return smap_get(&door_state_get(m->door)->settings.webhooks, stack);
+	return smap_get(&node_routes(&m->parts)->settings.webhooks, stack);
 }
 
 static bool op_pushed(void *arg, const char *stack)

@@ -20,10 +20,10 @@
 #include "control/agent/core/record.h"
 #include "control/agent/core/task_dir.h"
 #include "control/blocking/fstab.h"
-#include "control/features/door/node/door.h"
+#include "control/manager/feature/feature.h"
 #include "control/meshd/purge.h"
 #include "control/meshd/worker/network.h"
-#include "control/model/host_config.h"
+#include "control/model/container/host_config.h"
 
 #define KILL_MS 10000
 #define SHIM_WAIT_S 10
@@ -239,7 +239,9 @@ int purge(struct meshd *m, struct mesh_err *err)
 	int rc = state_open(o->state, err);
 	if (rc)
 		return rc;
-	door_purge(o->run);
+	FEATURE_EACH(f, node)
+		if (f->node->purge)
+			f->node->purge(o->run);
 	rc = end_containers(o, err);
 	if (!rc)
 		rc = network_purge(m, err);

@@ -14,7 +14,6 @@
 #include "control/agent/halt.h"
 #include "control/blocking/work_uv.h"
 #include "control/features/addresses/node/addresses.h"
-#include "control/features/door/node/door.h"
 #include "control/meshd/last_work.h"
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/shutdown.h"
@@ -149,9 +148,10 @@ static void look(uv_timer_t *t)
 	struct shutdown *s = CONTAINER_OF(t, struct shutdown, timer);
 	if (s->machine)
 		keep_in_touch(s);
-	if (s->machine && !s->dismissed && s->m->door && addresses_passed(network_addresses(s->m->network))) {
+	if (s->machine && !s->dismissed && addresses_passed(network_addresses(s->m->network))) {
 		s->dismissed = true;
-		door_dismiss_clients(s->m->door);
+		NODE_PARTS_EACH(&s->m->parts, p, dismiss)
+			p->hooks->dismiss(p->self);
 	}
 
 	while (s->stage != SHUTDOWN_OVER) {

@@ -4,8 +4,7 @@
 
 #include "base/net/ip_addr.h"
 #include "base/mem.h"
-#include "control/model/egress.h"
-#include "control/model/labels.h"
+#include "control/model/model.h"
 
 enum md_service_mode md_service_mode_of(const struct md_service_spec *s)
 {
@@ -44,12 +43,6 @@ bool md_endpoint_equal(const struct md_endpoint_spec *a, const struct md_endpoin
 {
 	static const struct md_endpoint_spec none;
 	return sch_equal(&md_endpoint_spec_schema, a ? a : &none, b ? b : &none);
-}
-
-bool md_template_equal(const struct md_service_spec *a, const struct md_service_spec *b)
-{
-	return sch_equal(&md_task_spec_schema, &a->task, &b->task) && md_endpoint_equal(a->endpoint, b->endpoint) &&
-	       md_service_on_ingress(a) == md_service_on_ingress(b) && md_egress_same(&a->labels, &b->labels);
 }
 
 int md_ip_protocol(int protocol)
@@ -172,4 +165,16 @@ const struct md_network_config *md_service_network(const struct md_service *svc,
 		if (streq(svc->spec.task.networks.v[i].target, network))
 			return &svc->spec.task.networks.v[i];
 	return NULL;
+}
+
+enum cause md_task_cause(const struct md_task *t)
+{
+	const char *image = t->spec.container ? t->spec.container->image : NULL;
+	return t->status.cause ?: legacy_task_cause(t->status.err, t->status.message, image ?: "");
+}
+
+bool md_task_exited(const struct md_task *t)
+{
+	enum cause cause = md_task_cause(t);
+	return cause == CAUSE_EXIT || cause == CAUSE_OUT_OF_MEMORY || cause == CAUSE_UNHEALTHY;
 }

@@ -85,7 +85,7 @@ void jw_key(struct jw *w, const char *key)
 	w->comma = false;
 }
 
-void jw_strn(struct jw *w, const char *s, size_t n)
+static void jw_strn(struct jw *w, const char *s, size_t n)
 {
 	separate(w);
 	put_text(&w->b, s, n);
@@ -131,7 +131,7 @@ void jw_f64(struct jw *w, double v)
 	jw_raw(w, text);
 }
 
-void jw_bool(struct jw *w, bool v)
+static void jw_bool(struct jw *w, bool v)
 {
 	jw_raw(w, v ? "true" : "false");
 }
@@ -141,7 +141,7 @@ void jw_null(struct jw *w)
 	jw_raw(w, "null");
 }
 
-void jw_time(struct jw *w, int64_t ns)
+static void jw_time(struct jw *w, int64_t ns)
 {
 	char text[CLOCK_TEXT_MAX];
 	jw_str(w, clock_format(ns, text));

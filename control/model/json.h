@@ -28,13 +28,10 @@ struct jw jw_begin(char bracket);         /* a new writer, with that open */
 void jw_close(struct jw *w, char bracket);
 void jw_key(struct jw *w, const char *key);
 void jw_str(struct jw *w, const char *s); /* NULL as "" */
-void jw_strn(struct jw *w, const char *s, size_t n);
 void jw_int(struct jw *w, int64_t v);
 void jw_uint(struct jw *w, uint64_t v);
 void jw_f64(struct jw *w, double v);
-void jw_bool(struct jw *w, bool v);
 void jw_null(struct jw *w);
-void jw_time(struct jw *w, int64_t ns);
 void jw_base64(struct jw *w, const void *p, size_t n);
 void jw_raw(struct jw *w, const char *json);
 void jw_strs(struct jw *w, const struct str_list *l);

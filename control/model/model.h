@@ -242,6 +242,7 @@ struct md_ipam_options {
 #define MD_NETWORKING_LEVEL 10 /* of the store and the nodes that know macvlan, egress, bandwidth and near tasks */
 #define MD_RELEASES_LEVEL 11   /* of the store and the nodes that know releases, and the options of routes */
 #define MD_PROOF_LEVEL 13      /* of the store and the nodes that know what control/manager/store/level.c lists */
+#define MD_CAUSES_LEVEL 14     /* of the store that has the causes of errors */
 struct md_network_spec {
 	char *name;
 	struct str_map labels;
@@ -496,7 +497,7 @@ struct md_update_status {
 	int64_t started_at, completed_at;
 	char *message;
 };
-/* internal: has the job a label mesh.cron (control/model/cron.h), and has its present iteration begun? */
+/* internal: has the job a label mesh.cron (control/model/labels/cron.h), and has its present iteration begun? */
 enum md_job_clock { MD_JOB_UNTIMED, MD_JOB_RESTS, MD_JOB_RUNS };
 struct md_job_status {
 	struct md_version iteration;
@@ -570,6 +571,7 @@ struct md_task_status {
 	SCH_LIST(struct md_port) listens; /* internal: protocol and target of the ports that it listens on */
 	/* Internal, behind the front door: the TCP ports of its ingress address, like silent, or "none". NULL: not known. */
 	char *ingress_ports;
+	uint32_t cause; /* internal: enum cause, of err or of its wait; read it with md_task_cause */
 };
 struct dp_lan;
 struct md_attachment { /* a task's attachment to one network, from the allocator */
@@ -791,9 +793,11 @@ uint64_t md_service_wanted(const struct md_service *s);
 /* Does any port use the routing mesh? */
 bool md_endpoint_has_ingress(const struct md_endpoint_spec *e);
 /* Are the endpoint specs equal? NULL is an empty one. */
+/* Why the task has failed or waits, also if an older release has said so. */
+enum cause md_task_cause(const struct md_task *t);
+/* Has it failed with an exit code of its program? */
+bool md_task_exited(const struct md_task *t);
 bool md_endpoint_equal(const struct md_endpoint_spec *a, const struct md_endpoint_spec *b);
-/* Do both specs make the same tasks? Compares task templates and endpoints. */
-bool md_template_equal(const struct md_service_spec *a, const struct md_service_spec *b);
 /* IPPROTO_TCP, IPPROTO_UDP or IPPROTO_SCTP; TCP if unset. */
 int md_ip_protocol(int protocol);
 /* A port as a number: protocol << 16 | port; TCP if unset. */

@@ -4,7 +4,6 @@
 #include <sys/stat.h>
 
 #include "base/fs.h"
-#include "base/io.h"
 #include "base/mem.h"
 #include "control/net/crypto.h"
 #include "control/net/identity.h"

@@ -11,25 +11,22 @@
 #define ADDR_MAX 255
 #define ROOTS_MAX_BYTES (4 * X509_MAX_BYTES)
 
-#define T struct ca_csr_msg
-static const struct sch_field csr_fields[] = {
-	SF(1, STR, "Token", token, SCH_SECRET),
-	SF(2, BYTES, "CSR", csr, 0),
-	SF(3, STR, "AdvertiseAddr", advertise_addr, 0),
-	SF(4, STR, "DataPathAddr", data_path_addr, 0),
-};
+#define T ca_csr_msg
+SCHEMA(SF(1, STR, "Token", token, SCH_SECRET),
+       SF(2, BYTES, "CSR", csr, 0),
+       SF(3, STR, "AdvertiseAddr", advertise_addr, 0),
+       SF(4, STR, "DataPathAddr", data_path_addr, 0));
 #undef T
-SCHEMA(ca_csr_msg_schema, ca_csr_msg, csr_fields);
 
-#define T struct ca_cert_msg
-static const struct sch_field cert_fields[] = {
-	SF(1, ID, "NodeID", node, 0),         SF(2, ID, "ClusterID", cluster, 0),
-	SF(3, BOOL, "Manager", manager, 0),   SF(4, BYTES, "Root", root, 0),
-	SF(5, BYTES, "Certificate", cert, 0), SF(6, STR, "DataPathAddr", data_path_addr, 0),
-	SF(7, STR, "Seen", seen, 0),
-};
+#define T ca_cert_msg
+SCHEMA(SF(1, ID, "NodeID", node, 0),
+       SF(2, ID, "ClusterID", cluster, 0),
+       SF(3, BOOL, "Manager", manager, 0),
+       SF(4, BYTES, "Root", root, 0),
+       SF(5, BYTES, "Certificate", cert, 0),
+       SF(6, STR, "DataPathAddr", data_path_addr, 0),
+       SF(7, STR, "Seen", seen, 0));
 #undef T
-SCHEMA(ca_cert_msg_schema, ca_cert_msg, cert_fields);
 
 static bool too_long(const char *s, size_t max)
 {

@@ -5,7 +5,6 @@
  *       the signing request. Renewal is this last step, with the node's present certificate.
  */
 
-#include "base/log.h"
 #include "base/mem.h"
 #include "control/net/ca.h"
 #include "control/net/join_msg.h"

@@ -32,9 +32,9 @@ enum net_type {
 	NET_ERROR,           /* u32 code, text: the reason before a close, or the end of a stream */
 	NET_RENEW_CSR,       /* as JOIN_CSR, authenticated by the current certificate */
 	NET_HELLO, /* both ways, first: certificate accepted; u16 min, u16 max version; managers: u64 Unix time */
-	NET_SESSION = 32, /* agent <-> dispatcher: control/model/wire.h */
+	NET_SESSION = 32, /* agent <-> dispatcher: control/model/wire/wire.h */
 	NET_RAFT = 48,    /* manager <-> manager: Raft's messages */
-	NET_PEER,         /* manager <-> manager, all else: control/model/peer.h */
+	NET_PEER,         /* manager <-> manager, all else: control/model/wire/peer.h */
 	NET_CALL = 64,    /* a request on its own stream: logs, exec, forwarded API calls */
 	NET_DATA,         /* bytes of a stream */
 	NET_END,          /* end of a stream: empty, or u32 code and text */

@@ -30,13 +30,13 @@ struct seal_key {
 	struct bytes kept;   /* encrypted in the file */
 	struct bytes unlock; /* encrypts key in the file; empty: nothing does */
 };
-#define T struct seal_key
-static const struct sch_field seal_key_fields[] = {
-	SF(1, BYTES, "id", id, 0),          SF(2, BYTES, "key", key, SCH_SECRET),   SF(3, U32, "wrap", wrap, 0),
-	SF(4, BOOL, "settled", settled, 0), SF(5, BYTES, "kept", kept, SCH_SECRET),
-};
+#define T seal_key
+static SCHEMA(SF(1, BYTES, "id", id, 0),
+              SF(2, BYTES, "key", key, SCH_SECRET),
+              SF(3, U32, "wrap", wrap, 0),
+              SF(4, BOOL, "settled", settled, 0),
+              SF(5, BYTES, "kept", kept, SCH_SECRET));
 #undef T
-static SCHEMA(seal_key_schema, seal_key, seal_key_fields);
 
 static void random_bytes(void *p, size_t n)
 {

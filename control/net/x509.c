@@ -297,14 +297,14 @@ int x509_check_node(const struct x509_trust *t, const void *der, size_t n, const
 	if (v == X509_FOREIGN)
 		return foreign(&info, cluster, err);
 	if (now_ns > info.not_after)
-		return mesh_fail(
-			err, MESH_E_TLS,
+		return mesh_fail_as(
+			err, CAUSE_CLOCK, MESH_E_TLS,
 			"certificate expired at %s (the clock here says %s); set the clock if it is wrong, else "
 			"its node must leave the swarm and join again",
 			clock_format(info.not_after, when), clock_format(now_ns / NS_PER_SEC * NS_PER_SEC, now));
 	if (now_ns < info.not_before)
-		return mesh_fail(
-			err, MESH_E_TLS,
+		return mesh_fail_as(
+			err, CAUSE_CLOCK, MESH_E_TLS,
 			"certificate is not valid before %s (the clock here says %s); set the clock that is wrong",
 			clock_format(info.not_before, when), clock_format(now_ns / NS_PER_SEC * NS_PER_SEC, now));
 	return check_subject(&info, cluster, out, err);

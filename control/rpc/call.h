@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "control/model/wire.h"
+#include "control/model/wire/wire.h"
 #include "control/net/net.h"
 #include "control/rpc/pending.h"
 

@@ -7,7 +7,7 @@
 
 #include "base/map.h"
 #include "control/rpc/mux.h"
-#include "control/model/peer.h"
+#include "control/model/wire/peer.h"
 #include "control/net/net.h"
 
 struct relay {

@@ -4,8 +4,8 @@
 #include <strings.h>
 
 #include "base/text.h"
-#include "control/model/labels.h"
-#include "control/why/outcomes.h"
+#include "control/model/labels/labels.h"
+#include "control/why/inquiry.h"
 
 #define ASKED_NS (600 * NS_PER_SEC) /* a task that runs on without the name for so long does not need it */
 #define LASTS_NS (70 * NS_PER_SEC)  /* a task that runs on without asking again causes no alarm */
@@ -112,25 +112,25 @@ static const char *line_with(const struct str_list *lines, const char *name)
 
 /* ---- findings ---- */
 
-static struct why_finding *tell_apart(struct inquiry *q, int severity, const char *name, const struct owner *o)
+static struct finding *tell_apart(struct inquiry *q, int severity, const char *name, const struct owner *o)
 {
 	const char *other = o->service->spec.name;
 	struct why_networks own = { 0 };
-	struct why_finding *f =
+	struct finding *f =
 		why_add(q, severity, "network", "it calls %s, but shares no network with service %s", name, other);
-	why_evidence(f, "%s is on %s; %s is on %s", q->service->spec.name, why_network_names(q, q->service), other,
-	             why_network_names(q, o->service));
-	why_mend(f, "put both on one network");
+	finding_evidence(f, "%s is on %s; %s is on %s", q->service->spec.name, why_network_names(q, q->service), other,
+	                 why_network_names(q, o->service));
+	finding_mend(f, "put both on one network");
 	why_networks_of(q->s, q->service, &own);
 	if (o->network) {
 		why_update(q, f, "--network-add %s", o->network->spec.name);
 	} else {
 		if (!own.len) {
-			why_command(f, "meshctl network create --driver overlay %s-net", other);
+			finding_command(f, "meshctl network create --driver overlay %s-net", other);
 			why_update(q, f, "--network-add %s-net", other);
 		}
-		why_command(f, "meshctl service update --network-add %s %s",
-		            own.len ? own.data[0]->spec.name : why_text(q, "%s-net", other), other);
+		finding_command(f, "meshctl service update --network-add %s %s",
+		                own.len ? own.data[0]->spec.name : why_text(q, "%s-net", other), other);
 	}
 	vec_fini(&own);
 	return f;
@@ -147,17 +147,17 @@ static bool has_way_out(const struct inquiry *q)
 	return open;
 }
 
-static struct why_finding *tell_outer_name(struct inquiry *q, int severity, const char *name)
+static struct finding *tell_outer_name(struct inquiry *q, int severity, const char *name)
 {
-	struct why_finding *f;
+	struct finding *f;
 	if (has_way_out(q)) {
 		f = why_add(q, severity, "name", "it asks for the name %s, which does not resolve", name);
-		why_mend(f, "correct the name, or give it a DNS server that knows it");
+		finding_mend(f, "correct the name, or give it a DNS server that knows it");
 		why_update(q, f, "--dns-add ADDRESS");
 		return f;
 	}
 	f = why_add(q, severity, "internal", "it asks for the name %s, but has only internal networks", name);
-	why_mend(f, "give it a network that is not internal, too");
+	finding_mend(f, "give it a network that is not internal, too");
 	why_update(q, f, "--network-add NETWORK");
 	return f;
 }
@@ -179,7 +179,7 @@ static bool assess_name(struct inquiry *q, const struct md_task *t, const struct
 	const char *logged = line_with(&why_facts_of(q, t)->log, name), *similar = NULL;
 	bool named = line_with(&q->spec->env, name) || line_with(&q->spec->args, name);
 	struct owner o = owner_of(q, name);
-	struct why_finding *f;
+	struct finding *f;
 	if (!logged && !has_search_domain(q, asked)) /* many programs log the error without the name */
 		logged = why_log_says(q, t, LOOKUP_ERROR);
 	if (o.shared || o.service == q->service || (!o.service && !logged && !named))
@@ -187,20 +187,20 @@ static bool assess_name(struct inquiry *q, const struct md_task *t, const struct
 	if (o.service) {
 		f = tell_apart(q, severity, name, &o);
 	} else if (strchr(name, '.')) {
-		f = tell_outer_name(q, logged && why_says(logged, UNKNOWN_NAME) ? severity : DOCTOR_INFO, name);
+		f = tell_outer_name(q, logged && text_has_any(logged, UNKNOWN_NAME) ? severity : FINDING_INFO, name);
 	} else {
 		similar = similar_name(q, name);
-		f = why_add(q, similar || (logged && why_says(logged, UNKNOWN_NAME)) ? severity : DOCTOR_INFO, "name",
-		            "it asks for the name %s, which no service has", name);
+		f = why_add(q, similar || (logged && text_has_any(logged, UNKNOWN_NAME)) ? severity : FINDING_INFO,
+		            "name", "it asks for the name %s, which no service has", name);
 		if (similar)
-			why_mend(f, "did you mean %s? Correct the name in its variables or arguments", similar);
+			finding_mend(f, "did you mean %s? Correct the name in its variables or arguments", similar);
 		else
-			why_mend(f, "correct the name, or create that service on a network of this one");
-		why_command(f, "meshctl service ls");
+			finding_mend(f, "correct the name, or create that service on a network of this one");
+		finding_command(f, "meshctl service ls");
 	}
-	why_evidence(f, "%s asked for it %s ago", why_task_name(q, t), why_span(q, asked->age_ns));
+	finding_evidence(f, "%s asked for it %s ago", why_task_name(q, t), why_span(q, asked->age_ns));
 	if (logged)
-		why_evidence(f, "log: %s", logged);
+		finding_evidence(f, "log: %s", logged);
 	return true;
 }
 
@@ -219,9 +219,9 @@ static void assess_names(struct inquiry *q, bool failing, struct str_list *told)
 			                       : t->desired_state <= MD_TASK_COMPLETE &&
 			                                 t->desired_state != MD_TASK_SHUTDOWN &&
 			                                 asked->age_ns < ASKED_NS;
-			int severity = failing && !q->running.len ? DOCTOR_ERROR : DOCTOR_WARNING;
+			int severity = failing && !q->running.len ? FINDING_ERROR : FINDING_WARNING;
 			if (current &&
-			    assess_name(q, t, asked, failing || asked->age_ns < LASTS_NS ? severity : DOCTOR_INFO))
+			    assess_name(q, t, asked, failing || asked->age_ns < LASTS_NS ? severity : FINDING_INFO))
 				strs_add(told, asked->name);
 		}
 }
@@ -236,11 +236,11 @@ static void assess_no_route(struct inquiry *q)
 	const char *line = t && !has_way_out(q) ? why_log_says(q, t, "network is unreachable|ENETUNREACH") : NULL;
 	if (!line)
 		return;
-	int severity = q->running.len ? DOCTOR_WARNING : DOCTOR_ERROR;
-	struct why_finding *f = why_add(q, failing ? severity : DOCTOR_INFO, "internal",
-	                                "it seems to call the outside, but has only internal networks");
-	why_evidence(f, "log: %s", line);
-	why_mend(f, "give it a network that is not internal, too");
+	int severity = q->running.len ? FINDING_WARNING : FINDING_ERROR;
+	struct finding *f = why_add(q, failing ? severity : FINDING_INFO, "internal",
+	                            "it seems to call the outside, but has only internal networks");
+	finding_evidence(f, "log: %s", line);
+	finding_mend(f, "give it a network that is not internal, too");
 	why_update(q, f, "--network-add NETWORK");
 }
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "control/why/checked.h"
+/* What the doctor's connections have shown of a service (control/doctor/checked.h). */
+#include "control/why/inquiry.h"
 
 #include "control/doctor/checked.h"
 
@@ -14,8 +15,8 @@ static const struct doctor_checked *checked_of(const struct inquiry *q)
 
 static bool is_explained(struct inquiry *q)
 {
-	LIST_EACH(&q->out->findings, const struct why_finding, f)
-		if (f->severity == DOCTOR_ERROR &&
+	LIST_EACH(&q->out->findings, const struct finding, f)
+		if (f->severity == FINDING_ERROR &&
 		    strstr(" crash memory ends health listen port loopback ", why_text(q, " %s ", f->cause)))
 			return true;
 	return false;
@@ -25,11 +26,11 @@ void why_assess_checked(struct inquiry *q)
 {
 	if (is_explained(q))
 		return;
-	LIST_EACH(&checked_of(q)->failed.list, const struct doctor_finding, d) {
-		struct why_finding *f = why_add(q, d->severity, d->check, "%s", d->text);
-		why_evidence(f, "%s has tried it just now", d->node);
-		why_mend(f, "%s", d->mend);
-		why_command(f, "meshctl doctor");
+	LIST_EACH(&checked_of(q)->failed, const struct finding, d) {
+		struct finding *f = why_add(q, d->severity, d->cause, "%s", d->text);
+		finding_evidence(f, "%s has tried it just now", d->name);
+		finding_mend(f, "%s", d->mend);
+		finding_command(f, "meshctl doctor");
 	}
 }
 

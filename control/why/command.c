@@ -53,13 +53,13 @@ static const struct flag *flag_at(struct inquiry *q, const struct str_list *args
 }
 
 /* Returns NULL if no flag is in the wrong place. sure: the first argument was taken for the program. */
-static struct why_finding *misplaced_flags(struct inquiry *q, int severity, const struct str_list *args, bool sure)
+static struct finding *misplaced_flags(struct inquiry *q, int severity, const struct str_list *args, bool sure)
 {
 	CLEAN_STRS struct str_list rest = { 0 };
 	const char *moved = "", *first = sure ? args->v[0] : NULL, *value;
 	for (size_t i = 0, used; i < args->n; i += used) {
 		const struct flag *f = flag_at(q, args, i, &value, &used);
-		if (f && (f->telling || (first && !rest.n) || (!i && severity > DOCTOR_INFO))) {
+		if (f && (f->telling || (first && !rest.n) || (!i && severity > FINDING_INFO))) {
 			first = first ? first : args->v[i];
 			if (f->update)
 				moved = why_text(q, "%s%s %s%s", moved, f->update, value ? why_quote(q, value) : "",
@@ -69,12 +69,12 @@ static struct why_finding *misplaced_flags(struct inquiry *q, int severity, cons
 			strs_add(&rest, args->v[i]);
 		}
 	}
-	struct why_finding *f = NULL;
+	struct finding *f = NULL;
 	if (first) {
 		f = why_add(q, severity, "flags",
 		            "`%s` stands after the image, so it went to the container and not to meshctl", first);
-		why_evidence(f, "the container's arguments: %.*s", WHY_LINE_MAX, why_words(q, args, 0));
-		why_mend(f, "put the flags of meshctl before the image");
+		finding_evidence(f, "the container's arguments: %.*s", WHY_LINE_MAX, why_words(q, args, 0));
+		finding_mend(f, "put the flags of meshctl before the image");
 		if (sure && rest.n && *rest.v[0] == '-')
 			why_update(q, f, "%s--args %s", moved,
 			           why_quote(q, why_text(q, "PROGRAM %s", why_words(q, &rest, 0))));
@@ -85,17 +85,17 @@ static struct why_finding *misplaced_flags(struct inquiry *q, int severity, cons
 }
 
 /* The first argument is a flag, and was taken for the program. */
-static struct why_finding *flags_for_program(struct inquiry *q, int severity, const struct md_task *t)
+static struct finding *flags_for_program(struct inquiry *q, int severity, const struct md_task *t)
 {
 	const struct str_list *args = &t->spec.container->args, *own = &why_facts_of(q, t)->cmd;
 	const char *value;
 	size_t used;
 	if (flag_at(q, args, 0, &value, &used))
 		return misplaced_flags(q, severity, args, true);
-	struct why_finding *f = why_add(q, severity, "flags",
-	                                "`%.80s` stands after the image, where the program's name belongs", args->v[0]);
-	why_evidence(f, "the container's arguments: %.*s", WHY_LINE_MAX, why_words(q, args, 0));
-	why_mend(f, "a flag of meshctl goes before the image; one of the program goes after the program's name");
+	struct finding *f = why_add(q, severity, "flags",
+	                            "`%.80s` stands after the image, where the program's name belongs", args->v[0]);
+	finding_evidence(f, "the container's arguments: %.*s", WHY_LINE_MAX, why_words(q, args, 0));
+	finding_mend(f, "a flag of meshctl goes before the image; one of the program goes after the program's name");
 	why_update(q, f, "--args %s",
 	           why_quote(q, why_text(q, "%s %s", own->n ? why_quote(q, own->v[0]) : "PROGRAM",
 	                                 why_words(q, args, 0))));
@@ -117,8 +117,7 @@ static const struct str_list *program_words(const struct md_container_spec *c, c
 	return c->args.n ? &c->args : &facts->cmd;
 }
 
-static void mend_program(struct inquiry *q, struct why_finding *f, const struct md_task *t,
-                         const struct str_list *words)
+static void mend_program(struct inquiry *q, struct finding *f, const struct md_task *t, const struct str_list *words)
 {
 	const char *program = words->n ? words->v[0] : "";
 	const struct md_container_spec *c = t->spec.container;
@@ -126,28 +125,28 @@ static void mend_program(struct inquiry *q, struct why_finding *f, const struct 
 	const char *flag = words == &c->command || words == &facts->entrypoint ? "--entrypoint" : "--args";
 	const char *rest = words->n > 1 ? why_text(q, " %s", why_words(q, words, 1)) : "";
 	if (strchr(program, ' ')) {
-		why_mend(f, "the program and its arguments were given as one word: take the quotes away");
+		finding_mend(f, "the program and its arguments were given as one word: take the quotes away");
 		why_update(q, f, "%s %s", flag, why_quote(q, why_text(q, "%s%s", program, rest)));
 	} else if (facts->similar) {
-		why_mend(f, "did you mean %.64s?", facts->similar);
+		finding_mend(f, "did you mean %.64s?", facts->similar);
 		why_update(q, f, "%s %s", flag, why_quote(q, why_text(q, "%s%s", why_quote(q, facts->similar), rest)));
 	} else {
-		why_mend(f, "name a program that the image has");
+		finding_mend(f, "name a program that the image has");
 		why_update(q, f, "%s %s", flag, why_quote(q, why_text(q, "PROGRAM%s", rest)));
 	}
 	if (words != &facts->entrypoint && words != &facts->cmd && facts->entrypoint.n + facts->cmd.n)
-		why_evidence(f, "the image's own command: %.120s%s%.120s", why_words(q, &facts->entrypoint, 0),
-		             facts->entrypoint.n && facts->cmd.n ? " " : "", why_words(q, &facts->cmd, 0));
+		finding_evidence(f, "the image's own command: %.120s%s%.120s", why_words(q, &facts->entrypoint, 0),
+		                 facts->entrypoint.n && facts->cmd.n ? " " : "", why_words(q, &facts->cmd, 0));
 }
 
 /* A shell, an entrypoint or --init ends with 127 and "sh: x: not found" or "exec x: No such file or directory". */
-static struct why_finding *missed_by_shell(struct inquiry *q, int severity, const struct md_task *t)
+static struct finding *missed_by_shell(struct inquiry *q, int severity, const struct md_task *t)
 {
 	const struct md_container_spec *c = t->spec.container;
 	const struct str_list *log = &why_facts_of(q, t)->log;
 	const char *line = log->n ? log->v[log->n - 1] : "", *end = strrchr(line, ':'), *name = end;
-	if (!t->status.container || t->status.container->exit_code != 127 || !why_says(end, "not found|no such file") ||
-	    why_says(line, "shared"))
+	if (!t->status.container || t->status.container->exit_code != 127 ||
+	    !text_has_any(end, "not found|no such file") || text_has_any(line, "shared"))
 		return NULL;
 	while (name > line && name[-1] != ' ')
 		name--;
@@ -155,39 +154,38 @@ static struct why_finding *missed_by_shell(struct inquiry *q, int severity, cons
 	const struct str_list *words = has_entrypoint(c) && streq(c->command.v[0], name) ? &c->command : &c->args;
 	if (*name == '-' && c->args.n && streq(c->args.v[0], name))
 		return flags_for_program(q, severity, t);
-	struct why_finding *f =
-		why_add(q, severity, "command", "the image has no program `%.80s` (exit code 127)", name);
+	struct finding *f = why_add(q, severity, "command", "the image has no program `%.80s` (exit code 127)", name);
 	if (words->n && streq(words->v[0], name)) {
 		mend_program(q, f, t, words);
 	} else {
-		why_mend(f, "correct the command or script that calls it, or use an image that has it");
+		finding_mend(f, "correct the command or script that calls it, or use an image that has it");
 		why_update(q, f, "--args 'PROGRAM ARGUMENTS'");
 	}
 	return f;
 }
 
-struct why_finding *why_bad_command(struct inquiry *q, int severity, const struct md_task *t)
+struct finding *why_bad_command(struct inquiry *q, int severity, const struct md_task *t)
 {
 	const struct md_container_spec *c = t->spec.container;
-	const char *err = t->status.err;
-	if (!c || t->status.state == MD_TASK_REJECTED || why_says(err, "out of memory|unhealthy"))
+	enum cause cause = md_task_cause(t);
+	if (!c || t->status.state == MD_TASK_REJECTED || cause == CAUSE_OUT_OF_MEMORY)
 		return NULL;
 	const struct str_list *words = program_words(c, why_facts_of(q, t));
 	const char *program = words->n ? words->v[0] : "";
-	bool exec = why_says(err, "executable|exec:|exec container process");
-	struct why_finding *f = exec ? NULL : missed_by_shell(q, severity, t);
+	bool exec = cause == CAUSE_NO_PROGRAM || cause == CAUSE_NOT_EXECUTABLE;
+	struct finding *f = exec ? NULL : missed_by_shell(q, severity, t);
 	if (f)
 		return f;
 	if (!exec)
-		return why_says(err, "starting container failed") || why_facts_of(q, t)->ran_ns > 5 * NS_PER_SEC
+		return (cause && cause != CAUSE_EXIT) || why_facts_of(q, t)->ran_ns > 5 * NS_PER_SEC
 		               ? NULL
 		               : misplaced_flags(q, severity, &c->args, false);
 	if (*program == '-' && words == &c->args)
 		return flags_for_program(q, severity, t);
-	if (why_says(err, "permission denied|not permitted|is a directory")) {
+	if (cause == CAUSE_NOT_EXECUTABLE) {
 		f = why_add(q, severity, "command", "`%.80s` is in the image, but is no program that may be run",
 		            program);
-		why_mend(f, "make it executable in the image (chmod +x), or run it through its interpreter");
+		finding_mend(f, "make it executable in the image (chmod +x), or run it through its interpreter");
 		why_update(q, f, "--entrypoint sh --args %s", why_quote(q, why_words(q, words, 0)));
 	} else {
 		f = why_add(q, severity, "command", "the image has no program `%.80s`", program);
@@ -206,7 +204,7 @@ void why_assess_arguments(struct inquiry *q)
 		misplaced_flags(q,
 		                first && first->telling && !q->service->endpoint.ports.n &&
 		                                streq(first->update, "--publish-add")
-		                        ? DOCTOR_WARNING
-		                        : DOCTOR_INFO,
+		                        ? FINDING_WARNING
+		                        : FINDING_INFO,
 		                &q->spec->args, false);
 }

@@ -4,8 +4,6 @@
 #include <ctype.h>
 #include <stdio.h>
 
-#include "control/why/inquiry.h"
-
 #define DIGITS "0123456789"
 #define MESSAGE_LINES 12 /* that an error may have above its frames */
 #define LIBRARIES                                                                                                      \
@@ -102,7 +100,7 @@ static void begin_frames(struct why_digest *d, enum why_trace trace, int64_t age
 	const struct str_list *log = &d->facts->log;
 	const char *words = trace == WHY_TRACE_GO ? "panic|fatal error|SIGABRT" : "error|exception";
 	size_t up = 1;
-	while (up <= d->fresh && !why_says(log->v[log->n - up], words))
+	while (up <= d->fresh && !text_has_any(log->v[log->n - up], words))
 		up++;
 	if (up <= d->fresh) {
 		struct why_error *e = add_error(d->facts, log->v[log->n - up], age_ns);
@@ -117,7 +115,7 @@ static void begin_frames(struct why_digest *d, enum why_trace trace, int64_t age
 /* The first frame outside of libraries is where the user can look. */
 static void add_frame(struct why_digest *d, const char *frame)
 {
-	if (d->placed || why_says(frame, LIBRARIES))
+	if (d->placed || text_has_any(frame, LIBRARIES))
 		return;
 	str_set(&d->facts->errors.v[d->facts->errors.n - 1].place, frame);
 	d->placed = true;
@@ -128,7 +126,7 @@ static void add_frame(struct why_digest *d, const char *frame)
 static bool read_python(struct why_digest *d, const char *text, bool indented, int64_t age_ns)
 {
 	bool frame = indented && starts_with(text, "File \"") && strstr(text, "\", line ");
-	if (frame && !why_says(text, LIBRARIES))
+	if (frame && !text_has_any(text, LIBRARIES))
 		snprintf(d->place, sizeof(d->place), "%s", text + strlen("File "));
 	if (frame) {
 		d->trace = WHY_TRACE_PYTHON;

@@ -1,49 +1,57 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Assesses the packets that nodes have dropped while they watched. */
-#include "control/features/policy/check.h"
-#include "control/model/labels.h"
+#include "control/model/labels/labels.h"
 #include "control/why/inquiry.h"
 
 #define TOLD_MAX 4
 #define PASSING "unknown_dst|unknown_src|arp_unknown|not_local|no_port|refusal" /* normal for a moment after a change */
 
-void why_allow(struct inquiry *q, struct why_finding *f, const struct md_service *from, const struct md_service *to,
+void why_allow(struct inquiry *q, struct finding *f, const struct md_service *from, const struct md_service *to,
                bool outbound)
 {
 	const struct md_service *own = outbound ? from : to, *peer = outbound ? to : from;
 	const char *label = outbound ? MD_LABEL_ALLOW_TO : MD_LABEL_ALLOW_FROM;
 	const char *has = own ? smap_get(&own->spec.labels, label) : NULL;
-	why_mend(f, "if the call is meant to be, allow it");
+	finding_mend(f, "if the call is meant to be, allow it");
 	if (!own) {
-		why_command(f, "meshctl policy ls");
+		finding_command(f, "meshctl policy ls");
 		return;
 	}
 	bool some = has && *has && !streq(has, "none");
-	why_command(f, "meshctl service update --label-add %s %s",
-	            why_quote(q, why_text(q, "%s=%s%s%s", label, some ? has : "", some ? "," : "",
-	                                  peer ? peer->spec.name : "SERVICE")),
-	            own->spec.name);
+	finding_command(f, "meshctl service update --label-add %s %s",
+	                why_quote(q, why_text(q, "%s=%s%s%s", label, some ? has : "", some ? "," : "",
+	                                      peer ? peer->spec.name : "SERVICE")),
+	                own->spec.name);
 }
 
 /* name: "shop_db" or "shop_db.1" */
-static const struct md_service *service_of(struct inquiry *q, const char *name)
+static const struct md_service *service_of(const struct store *s, const char *name)
 {
-	return store_by_name(q->s, STORE_SERVICE, why_text(q, "%.*s", (int)strcspn(name, "."), name));
+	CLEAN_FREE char *service = xstrndup(name, strcspn(name, "."));
+	return store_by_name(s, STORE_SERVICE, service);
 }
 
 /* Clients of published ports call a node. */
-static const struct md_service *called_service(struct inquiry *q, const struct why_drop *d)
+static const struct md_service *called_service(const struct store *s, const struct why_drop *d)
 {
-	const struct md_service *named = service_of(q, *d->target ? d->target : d->to_name);
+	const struct md_service *named = service_of(s, *d->target ? d->target : d->to_name);
 	const char *colon = strrchr(d->to, ':');
 	unsigned long port = colon ? strtoul(colon + 1, NULL, 10) : 0;
-	if (named || (*d->from_name && !store_by_name(q->s, STORE_NODE, d->to_name)))
+	if (named || (*d->from_name && !store_by_name(s, STORE_NODE, d->to_name)))
 		return named;
-	STORE_EACH(q->s, STORE_SERVICE, struct md_service, v)
+
+	STORE_EACH(s, STORE_SERVICE, struct md_service, v)
 		for (size_t i = 0; port && i < v->endpoint.ports.n; i++)
 			if (v->endpoint.ports.v[i].published == port)
 				return v;
 	return NULL;
+}
+
+char *why_rule_of_drop(const struct store *s, const struct why_drop *d)
+{
+	const struct md_service *own =
+		streq(d->reason, "allow_to") ? service_of(s, d->from_name) : called_service(s, d);
+	return FINDERS_FIRST(denying_rule, s, d->reason, own, store_by_name(s, STORE_NETWORK, d->network));
 }
 
 static const char *end_text(struct inquiry *q, const char *name, const char *place)
@@ -51,55 +59,51 @@ static const char *end_text(struct inquiry *q, const char *name, const char *pla
 	return *name && *place ? why_text(q, "%.80s (%.60s)", name, place) : why_text(q, "%.80s", *name ? name : place);
 }
 
-static void mend_drop(struct inquiry *q, struct why_finding *f, const struct why_drop *d, const struct md_service *from,
+static void mend_drop(struct inquiry *q, struct finding *f, const struct why_drop *d, const struct md_service *from,
                       const struct md_service *to)
 {
 	bool outbound = streq(d->reason, "allow_to");
 	if (outbound || streq(d->reason, "allow_from") || streq(d->reason, "default_deny")) {
-		enum dp_verdict verdict = outbound                         ? DP_DENY_TO
-		                          : streq(d->reason, "allow_from") ? DP_DENY_FROM
-		                                                           : DP_DENY_DEFAULT;
-		CLEAN_FREE char *rule = policy_denying_rule(q->s, verdict, outbound ? from : to,
-		                                            store_by_name(q->s, STORE_NETWORK, d->network));
+		CLEAN_FREE char *rule = why_rule_of_drop(q->s, d);
 		if (rule)
-			why_evidence(f, "the rule: %s", rule);
+			finding_evidence(f, "the rule: %s", rule);
 		why_allow(q, f, from, to, outbound);
 	} else if (streq(d->reason, "source") && to) {
 		const char *has = smap_get(&to->spec.labels, "mesh.publish.sources");
-		why_mend(f, "if that client may call, add its address");
-		why_command(f, "meshctl service update --label-add %s %s",
-		            why_quote(q, why_text(q, "mesh.publish.sources=%s,ADDRESS", has ? has : "")),
-		            to->spec.name);
+		finding_mend(f, "if that client may call, add its address");
+		finding_command(f, "meshctl service update --label-add %s %s",
+		                why_quote(q, why_text(q, "mesh.publish.sources=%s,ADDRESS", has ? has : "")),
+		                to->spec.name);
 	} else if (streq(d->reason, "banned")) {
-		why_mend(f, "if that client may call, lift its ban");
-		why_command(f, "meshctl ban rm ADDRESS");
-	} else if (why_says(d->reason, "isolated|internal") && from) {
-		why_mend(f, "give the caller %s",
-		         streq(d->reason, "internal") ? "a network that is not internal"
-		                                      : "the network of that address");
-		why_command(f, "meshctl service update --network-add NETWORK %s", from->spec.name);
-	} else if (why_says(d->reason, "no_backend|wake_late|refusal") && to && to != q->service) {
-		why_mend(f, "mend the service that is called");
-		why_command(f, "meshctl why %s", to->spec.name);
-	} else if (why_says(d->reason, "unknown_dst|arp_unknown")) {
-		why_mend(f, "call services by their names: the addresses of tasks change");
-		why_command(f, "meshctl drops -f");
+		finding_mend(f, "if that client may call, lift its ban");
+		finding_command(f, "meshctl ban rm ADDRESS");
+	} else if (text_has_any(d->reason, "isolated|internal") && from) {
+		finding_mend(f, "give the caller %s",
+		             streq(d->reason, "internal") ? "a network that is not internal"
+		                                          : "the network of that address");
+		finding_command(f, "meshctl service update --network-add NETWORK %s", from->spec.name);
+	} else if (text_has_any(d->reason, "no_backend|wake_late|refusal") && to && to != q->service) {
+		finding_mend(f, "mend the service that is called");
+		finding_command(f, "meshctl why %s", to->spec.name);
+	} else if (text_has_any(d->reason, "unknown_dst|arp_unknown")) {
+		finding_mend(f, "call services by their names: the addresses of tasks change");
+		finding_command(f, "meshctl drops -f");
 	} else {
-		why_mend(f, "look the reason up in the manual's table of drops, and watch whether it lasts");
-		why_command(f, "meshctl drops -f");
+		finding_mend(f, "look the reason up in the manual's table of drops, and watch whether it lasts");
+		finding_command(f, "meshctl drops -f");
 	}
 }
 
 static bool was_told(const struct inquiry *q, const struct why_drop *d)
 {
-	const char *cause = why_says(d->reason, "allow_|default_deny") ? "policy" : d->reason;
-	if (why_says(d->reason, "no_backend|refusal|unknown_dst|arp_unknown"))
+	const char *cause = text_has_any(d->reason, "allow_|default_deny") ? "policy" : d->reason;
+	if (text_has_any(d->reason, "no_backend|refusal|unknown_dst|arp_unknown"))
 		cause = "callee";
 	else if (streq(d->reason, "isolated"))
 		cause = "network";
 	/* The finding about a callee also knows whether that is only starting. */
-	LIST_EACH(&q->out->findings, const struct why_finding, f)
-		if (streq(f->cause, cause) && (f->severity > DOCTOR_INFO || streq(cause, "callee")))
+	LIST_EACH(&q->out->findings, const struct finding, f)
+		if (streq(f->cause, cause) && (f->severity > FINDING_INFO || streq(cause, "callee")))
 			return true;
 	return false;
 }
@@ -136,15 +140,14 @@ static void assess_totals(struct inquiry *q, const char *node)
 	for (size_t i = 0; i < q->facts->totals.n && told.n < TOLD_MAX; i++) {
 		const struct why_drop *d = &q->facts->totals.v[i];
 		if (strs_has(&told, d->reason) || was_seen(q, d->reason) || (!node && was_told(q, d)) ||
-		    (node ? !streq(d->node.s, node) || why_says(d->reason, PASSING) : !may_cause(q, d->reason)))
+		    (node ? !streq(d->node.s, node) || text_has_any(d->reason, PASSING) : !may_cause(q, d->reason)))
 			continue;
 		strs_add(&told, d->reason);
-		struct why_finding *f =
-			why_add(q, DOCTOR_INFO, "drops", "%s has dropped %llu packets earlier%s: %.200s",
-		                why_host(q, d->node.s), (unsigned long long)d->count,
-		                node ? "" : ", perhaps of this service", d->text);
+		struct finding *f = why_add(q, FINDING_INFO, "drops", "%s has dropped %llu packets earlier%s: %.200s",
+		                            why_host(q, d->node.s), (unsigned long long)d->count,
+		                            node ? "" : ", perhaps of this service", d->text);
 		bool outbound = streq(d->reason, "allow_to");
-		why_evidence(f, "to see whose they are, repeat the call that fails while this command runs");
+		finding_evidence(f, "to see whose they are, repeat the call that fails while this command runs");
 		mend_drop(q, f, d, outbound ? q->service : NULL, outbound ? NULL : q->service);
 	}
 }
@@ -154,25 +157,25 @@ void why_assess_drops(struct inquiry *q, const char *node)
 	CLEAN_STRS struct str_list told = { 0 };
 	for (size_t i = 0; i < q->facts->drops.n && told.n < TOLD_MAX; i++) {
 		const struct why_drop *d = &q->facts->drops.v[i];
-		const struct md_service *from = service_of(q, d->from_name), *to = called_service(q, d);
+		const struct md_service *from = service_of(q->s, d->from_name), *to = called_service(q->s, d);
 		if (node ? !streq(d->node.s, node) : from != q->service && to != q->service)
 			continue;
 		/* That a service without tasks gets no packets is no news. */
 		if (!node &&
-		    (was_told(q, d) || (to == q->service && why_says(d->reason, "no_backend|refusal|wake_late"))))
+		    (was_told(q, d) || (to == q->service && text_has_any(d->reason, "no_backend|refusal|wake_late"))))
 			continue;
 		const char *key = why_text(q, "%s %s %s", d->reason, from ? from->meta.id : "", to ? to->meta.id : "");
 		if (strs_has(&told, key))
 			continue;
 		strs_add(&told, key);
-		bool harmless = node || why_says(d->reason, "banned|" PASSING);
-		struct why_finding *f = why_add(q, harmless ? DOCTOR_INFO : DOCTOR_WARNING, "drops",
-		                                "packets from %s to %s are dropped: %.200s",
-		                                from ? from->spec.name : end_text(q, d->from_name, d->from),
-		                                to ? to->spec.name : end_text(q, d->to_name, d->to), d->text);
-		why_evidence(f, "%s dropped %llu just now, from %s to %s, for the reason %.32s", why_host(q, d->node.s),
-		             (unsigned long long)d->count, end_text(q, d->from_name, d->from),
-		             end_text(q, d->to_name, d->to), d->reason);
+		bool harmless = node || text_has_any(d->reason, "banned|" PASSING);
+		struct finding *f = why_add(q, harmless ? FINDING_INFO : FINDING_WARNING, "drops",
+		                            "packets from %s to %s are dropped: %.200s",
+		                            from ? from->spec.name : end_text(q, d->from_name, d->from),
+		                            to ? to->spec.name : end_text(q, d->to_name, d->to), d->text);
+		finding_evidence(f, "%s dropped %llu just now, from %s to %s, for the reason %.32s",
+		                 why_host(q, d->node.s), (unsigned long long)d->count,
+		                 end_text(q, d->from_name, d->from), end_text(q, d->to_name, d->to), d->reason);
 		mend_drop(q, f, d, from, to);
 	}
 	if (!told.n)

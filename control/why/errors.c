@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "control/why/errors.h"
+/* Assesses the errors that a running program logs again and again. */
+#include "control/why/inquiry.h"
 
 #define START_NS (30 * NS_PER_SEC) /* programs wait for each other at first */
 #define LINES_PER_ERROR 8          /* with more, the program also does other work */
@@ -16,16 +17,16 @@ static bool goes_on(const struct why_error *e)
 /* Servers also log the mistakes of their clients as errors, such as a wrong password or a missing page. */
 static bool is_own_failure(const struct why_error *e)
 {
-	if (why_says(e->text, "refused")) /* the outcomes know whether that is over, or the callee still starts */
+	if (text_has_any(e->text, "refused")) /* the outcomes know whether that is over, or the callee still starts */
 		return false;
 	return e->lines / LINES_PER_ERROR < e->count &&
-	       (e->traced || why_says(e->text, "critical|emerg|panic|upstream|connection to|connect to|retry"));
+	       (e->traced || text_has_any(e->text, "critical|emerg|panic|upstream|connection to|connect to|retry"));
 }
 
 static bool is_explained(const struct inquiry *q)
 {
-	LIST_EACH(&q->out->findings, const struct why_finding, f)
-		if (f->severity != DOCTOR_INFO && streq(f->name, q->name))
+	LIST_EACH(&q->out->findings, const struct finding, f)
+		if (f->severity != FINDING_INFO && streq(f->name, q->name))
 			return true;
 	return false;
 }
@@ -45,13 +46,13 @@ void why_assess_errors(struct inquiry *q)
 	if (!worst || is_explained(q))
 		return;
 	bool own = is_own_failure(worst);
-	struct why_finding *f = why_add(q, own ? DOCTOR_WARNING : DOCTOR_INFO, "log",
-	                                "the program runs, but logs the same error again and again");
+	struct finding *f = why_add(q, own ? FINDING_WARNING : FINDING_INFO, "log",
+	                            "the program runs, but logs the same error again and again");
 	why_show_error(f, worst);
-	why_evidence(f, "%u times in the last %s, in %s", worst->count, why_span(q, worst->first_ns),
-	             why_task_name(q, task));
-	why_mend(f, "%s",
-	         own ? "mend what the log says, in this service or in the one that it calls"
-	             : "nothing, if the mistake is a client's or will pass");
-	why_command(f, "meshctl service logs --tail 100 %s", q->service->spec.name);
+	finding_evidence(f, "%u times in the last %s, in %s", worst->count, why_span(q, worst->first_ns),
+	                 why_task_name(q, task));
+	finding_mend(f, "%s",
+	             own ? "mend what the log says, in this service or in the one that it calls"
+	                 : "nothing, if the mistake is a client's or will pass");
+	finding_command(f, "meshctl service logs --tail 100 %s", q->service->spec.name);
 }

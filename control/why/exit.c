@@ -3,7 +3,6 @@
 #include <ctype.h>
 
 #include "control/why/inquiry.h"
-#include "control/why/limits.h"
 
 static const char *meaning_of(int64_t code)
 {
@@ -33,26 +32,26 @@ static const char *meaning_of(int64_t code)
 	return "an error of the program itself";
 }
 
-static struct why_finding *has_finished(struct inquiry *q, int severity, const struct md_task *t)
+static struct finding *has_finished(struct inquiry *q, int severity, const struct md_task *t)
 {
 	const struct why_task *facts = why_facts_of(q, t);
 	const struct md_container_spec *c = t->spec.container ? t->spec.container : q->spec;
 	const struct str_list *words = c->args.n || c->command.n ? &c->args : &facts->cmd;
 	const char *program =
 		words->n == 1 ? strrchr(words->v[0], '/') ? strrchr(words->v[0], '/') + 1 : words->v[0] : "";
-	struct why_finding *f =
+	struct finding *f =
 		why_add(q, severity, "ends", "the program ends %swith exit code 0, but a service has to keep running",
 	                facts->ran_ns > 0 && facts->ran_ns < 2 * NS_PER_SEC ? "at once " : "");
 	if (c->command.n + words->n)
-		why_evidence(f, "its command: %.120s%s%.120s", why_words(q, &c->command, 0), c->command.n ? " " : "",
-		             why_words(q, words, 0));
+		finding_evidence(f, "its command: %.120s%s%.120s", why_words(q, &c->command, 0),
+		                 c->command.n ? " " : "", why_words(q, words, 0));
 	if (strstr(" sh bash ash python python3 node irb ", why_text(q, " %s ", program)))
-		why_mend(f, "%s ends when it has no input: give the service a program that keeps running", program);
+		finding_mend(f, "%s ends when it has no input: give the service a program that keeps running", program);
 	else
-		why_mend(f, "keep a server in the foreground, not as a daemon; work that ends is a job");
+		finding_mend(f, "keep a server in the foreground, not as a daemon; work that ends is a job");
 	why_update(q, f, "--args 'PROGRAM ARGUMENTS'");
-	why_command(f, "meshctl service update --restart-condition on-failure %s   # if it is meant to end",
-	            q->service->spec.name);
+	finding_command(f, "meshctl service update --restart-condition on-failure %s   # if it is meant to end",
+	                q->service->spec.name);
 	return f;
 }
 
@@ -88,99 +87,101 @@ static const char *directory_in(struct inquiry *q, const char *line)
 }
 
 /* Each hint sets the remedy if the line explains the failure. */
-typedef bool hint_fn(struct inquiry *q, struct why_finding *f, const struct md_task *t, const char *line);
+typedef bool hint_fn(struct inquiry *q, struct finding *f, const struct md_task *t, const char *line);
 
-static bool needs_variable(struct inquiry *q, struct why_finding *f, const struct md_task *t, const char *line)
+static bool needs_variable(struct inquiry *q, struct finding *f, const struct md_task *t, const char *line)
 {
 	const char *name = variable_in(q, line);
 	(void)t;
 	if (!name)
 		return false;
-	why_mend(f, "the log names the variable %s: set it", name);
+	finding_mend(f, "the log names the variable %s: set it", name);
 	why_update(q, f, "--env-add %s=VALUE", name);
 	return true;
 }
 
-static bool needs_to_write(struct inquiry *q, struct why_finding *f, const struct md_task *t, const char *line)
+static bool needs_to_write(struct inquiry *q, struct finding *f, const struct md_task *t, const char *line)
 {
 	const char *dir = directory_in(q, line);
 	if (!t->spec.container->read_only) {
-		why_mend(f, "it writes to a mount that is read-only: mount that without readonly");
+		finding_mend(f, "it writes to a mount that is read-only: mount that without readonly");
 		why_update(q, f, "--mount-rm TARGET --mount-add MOUNT");
 		return true;
 	}
-	why_mend(f, "the service has --read-only: give the program a place to write");
+	finding_mend(f, "the service has --read-only: give the program a place to write");
 	why_update(q, f, "--mount-add %s", why_quote(q, why_text(q, "type=tmpfs,target=%s", dir)));
 	return true;
 }
 
-static bool needs_rights(struct inquiry *q, struct why_finding *f, const struct md_task *t, const char *line)
+static bool needs_rights(struct inquiry *q, struct finding *f, const struct md_task *t, const char *line)
 {
 	const char *user = t->spec.container->user && *t->spec.container->user ? t->spec.container->user
 	                                                                       : why_facts_of(q, t)->user;
 	(void)line;
 	if (!user || !*user || streq(user, "root") || streq(user, "0"))
 		return false;
-	why_mend(f,
-	         "it runs as user %.64s, who may not do that: give that user the files (chown), or run it as another",
-	         user);
+	finding_mend(
+		f, "it runs as user %.64s, who may not do that: give that user the files (chown), or run it as another",
+		user);
 	why_update(q, f, "--user UID");
 	return true;
 }
 
-static bool needs_capability(struct inquiry *q, struct why_finding *f, const struct md_task *t, const char *line)
+static bool needs_capability(struct inquiry *q, struct finding *f, const struct md_task *t, const char *line)
 {
 	(void)t;
-	why_mend(
+	finding_mend(
 		f,
 		"the kernel refuses something that may need a capability: add the one that the program's manual names");
-	why_update(q, f, "--cap-add %s", why_says(line, "RTNETLINK|SIOC|iptables|nft") ? "NET_ADMIN" : "CAPABILITY");
+	why_update(q, f, "--cap-add %s",
+	           text_has_any(line, "RTNETLINK|SIOC|iptables|nft") ? "NET_ADMIN" : "CAPABILITY");
 	return true;
 }
 
-static bool needs_processes(struct inquiry *q, struct why_finding *f, const struct md_task *t, const char *line)
+static bool needs_processes(struct inquiry *q, struct finding *f, const struct md_task *t, const char *line)
 {
 	(void)line;
 	return why_raise_pids(q, f, t);
 }
 
-static bool needs_file(struct inquiry *q, struct why_finding *f, const struct md_task *t, const char *line)
+static bool needs_file(struct inquiry *q, struct finding *f, const struct md_task *t, const char *line)
 {
 	const char *path = path_in(q, line);
 	int64_t code = t->status.container ? t->status.container->exit_code : 0;
 	if (!path || code == 127)
 		return false;
 	if (starts_with(path, "/run/secrets/")) {
-		why_mend(f, "it reads a secret that the service does not have: add it");
+		finding_mend(f, "it reads a secret that the service does not have: add it");
 		why_update(q, f, "--secret-add %s", why_quote(q, path + 13));
 	} else {
-		why_mend(f, "it misses %s: correct the path, or bring the file by a config or a mount", path);
+		finding_mend(f, "it misses %s: correct the path, or bring the file by a config or a mount", path);
 		why_update(q, f, "--config-add %s", why_quote(q, why_text(q, "source=CONFIG,target=%s", path)));
 	}
 	return true;
 }
 
-static bool calls_itself(struct inquiry *q, struct why_finding *f, const struct md_task *t, const char *line)
+static bool calls_itself(struct inquiry *q, struct finding *f, const struct md_task *t, const char *line)
 {
 	(void)t;
-	if (!why_says(line, "127.0.0.1|localhost|::1"))
+	if (!text_has_any(line, "127.0.0.1|localhost|::1"))
 		return false;
-	why_mend(f, "it calls localhost, which in a task is the task itself: call the other service by its name, on a "
-	            "shared network");
+	finding_mend(f,
+	             "it calls localhost, which in a task is the task itself: call the other service by its name, on a "
+	             "shared network");
 	why_update(q, f, "--env-add VARIABLE=SERVICE");
 	return true;
 }
 
 /* A size on the command line overrides that of NODE_OPTIONS. */
-static bool needs_node_heap(struct inquiry *q, struct why_finding *f, const struct md_task *t, const char *line)
+static bool needs_node_heap(struct inquiry *q, struct finding *f, const struct md_task *t, const char *line)
 {
 	const struct md_container_spec *c = t->spec.container;
 	const struct why_task *image = why_facts_of(q, t);
 	const char *args = why_words(q, c->args.n || c->command.n ? &c->args : &image->cmd, 0);
 	const char *size = strstr(args, "old-space-size=") ?: strstr(args, "old_space_size=");
 	(void)line;
-	why_mend(f, "Node's heap is full: allow a larger one, or find what the program keeps%s",
-	         size ? "" : "; a size in an entrypoint or script overrides this variable");
+	finding_mend(f, "Node's heap is full: allow a larger one, or find what the program keeps%s",
+	             size ? "" : "; a size in an entrypoint or script overrides this variable");
 	if (!size) {
 		why_update(q, f, "--env-add NODE_OPTIONS=--max-old-space-size=MEGABYTES");
 		return true;
@@ -236,30 +237,30 @@ static const struct {
 	  "the program does not accept its arguments: correct them", "--args 'PROGRAM ARGUMENTS'" },
 };
 
-static bool take_hint(struct inquiry *q, struct why_finding *f, const struct md_task *t)
+static bool take_hint(struct inquiry *q, struct finding *f, const struct md_task *t)
 {
 	for (size_t i = 0; t->spec.container && i < ARRAY_SIZE(hints); i++) {
 		const char *line = why_log_says(q, t, hints[i].says);
 		if (!line || (hints[i].fn && !hints[i].fn(q, f, t, line)))
 			continue;
 		if (!hints[i].fn) {
-			why_mend(f, "%s", hints[i].mend);
+			finding_mend(f, "%s", hints[i].mend);
 			why_update(q, f, "%s", hints[i].flags);
 		}
 		why_show_log(q, f, t);
-		why_evidence(f, "log: %s", line);
+		finding_evidence(f, "log: %s", line);
 		return true;
 	}
 	return false;
 }
 
-struct why_finding *why_exited(struct inquiry *q, int severity, const struct md_task *t)
+struct finding *why_exited(struct inquiry *q, int severity, const struct md_task *t)
 {
 	int64_t code = t->status.container ? t->status.container->exit_code : 0;
-	struct why_finding *f;
+	struct finding *f;
 	if (t->status.state == MD_TASK_COMPLETE) {
 		f = has_finished(q, severity, t);
-	} else if (why_says(t->status.err, "out of memory")) {
+	} else if (md_task_cause(t) == CAUSE_OUT_OF_MEMORY) {
 		f = why_out_of_memory(q, severity, t);
 	} else {
 		/* The first process of a container ignores SIGABRT, so abort() ends it by a fault. */
@@ -267,13 +268,14 @@ struct why_finding *why_exited(struct inquiry *q, int severity, const struct md_
 		f = why_add(q, severity, "crash", "the program fails with exit code %lld (%s)", (long long)code,
 		            aborted ? "it has aborted itself" : meaning_of(code));
 		if (!take_hint(q, f, t)) {
-			why_mend(f, "%s",
-			         code == 137 || code == 143 ? "find out who sends the signal: a user, or a program on "
-			                                      "the node or in the task"
-			         : why_facts_of(q, t)->log.n
-			                 ? "mend what the log says, in the service's variables, arguments or image"
-			                 : "check the program's arguments, variables and log");
-			why_command(f, "meshctl service logs %s", q->service->spec.name);
+			finding_mend(f, "%s",
+			             code == 137 || code == 143
+			                     ? "find out who sends the signal: a user, or a program on "
+			                       "the node or in the task"
+			             : why_facts_of(q, t)->log.n
+			                     ? "mend what the log says, in the service's variables, arguments or image"
+			                     : "check the program's arguments, variables and log");
+			finding_command(f, "meshctl service logs %s", q->service->spec.name);
 		}
 	}
 	why_show_log(q, f, t);

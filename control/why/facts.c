@@ -6,88 +6,82 @@
 #define RECORD_MAX (256u << 10)
 #define ALL_MAX 16384 /* names, drops, outcomes and silent nodes of all nodes, each */
 
-#define T struct why_socket
-static const struct sch_field socket_fields[] = {
-	SF_ENUM(1, "Protocol", protocol, &md_protocol_names, 0),
-	SF(2, STR, "Addr", addr, 0),
-	SF(3, U16, "Port", port, 0),
-	SF(4, BOOL, "V6Only", v6only, 0),
-};
-static SCHEMA(socket_schema, why_socket, socket_fields);
+#define T why_socket
+static SCHEMA_AS(socket_schema,
+                 SF_ENUM(1, "Protocol", protocol, &md_protocol_names, 0),
+                 SF(2, STR, "Addr", addr, 0),
+                 SF(3, U16, "Port", port, 0),
+                 SF(4, BOOL, "V6Only", v6only, 0));
 #undef T
 
-#define T struct why_queue
-static const struct sch_field queue_fields[] = {
-	SF(1, U64, "BitsPerSecond", bits_per_s, 0),
-	SF(2, U64, "Bytes", bytes, 0),
-	SF(3, U64, "Drops", drops, 0),
-};
-static SCHEMA(queue_schema, why_queue, queue_fields);
+#define T why_queue
+static SCHEMA_AS(queue_schema,
+                 SF(1, U64, "BitsPerSecond", bits_per_s, 0),
+                 SF(2, U64, "Bytes", bytes, 0),
+                 SF(3, U64, "Drops", drops, 0));
 #undef T
 
-#define T struct why_error
-static const struct sch_field error_fields[] = {
-	SF(1, STR, "Text", text, 0),      SF(2, STR, "Place", place, 0),  SF(3, U32, "Count", count, 0),
-	SF(4, I64, "First", first_ns, 0), SF(5, I64, "Last", last_ns, 0), SF(6, U32, "Lines", lines, 0),
-	SF(7, BOOL, "Traced", traced, 0),
-};
-static SCHEMA(error_schema, why_error, error_fields);
+#define T why_error
+static SCHEMA_AS(error_schema,
+                 SF(1, STR, "Text", text, 0),
+                 SF(2, STR, "Place", place, 0),
+                 SF(3, U32, "Count", count, 0),
+                 SF(4, I64, "First", first_ns, 0),
+                 SF(5, I64, "Last", last_ns, 0),
+                 SF(6, U32, "Lines", lines, 0),
+                 SF(7, BOOL, "Traced", traced, 0));
 #undef T
 
-#define T struct why_task
-static const struct sch_field task_fields[] = {
-	SF(1, ID, "ID", id, 0),
-	SF(2, I64, "Ran", ran_ns, 0),
-	SF(3, BOOL, "Paused", paused, 0),
-	SF(4, STRS, "Log", log, 0),
-	SF(5, STRS, "Entrypoint", entrypoint, 0),
-	SF(6, STRS, "Cmd", cmd, 0),
-	SF(7, STRS, "Exposed", exposed, 0),
-	SF(8, STRS, "HealthTest", health_test, 0),
-	SF(9, STR, "User", user, 0),
-	SF(10, STR, "Similar", similar, 0),
-	SF(11, U32, "FailedChecks", failed_checks, 0),
-	SF(12, I64, "CheckCode", check_code, 0),
-	SF(13, STR, "CheckOutput", check_output, 0),
-	SF(14, BOOL, "SocketsKnown", sockets_known, 0),
-	SF_LIST(15, "Sockets", sockets, &socket_schema, 0),
-	SF(16, STR, "LogTrouble", log_trouble, 0),
-	SF(17, BOOL, "Ended", ended, 0),
-	SF_PTR(18, "QueueIn", queue_in, &queue_schema, 0),
-	SF_PTR(19, "QueueOut", queue_out, &queue_schema, 0),
-	SF(20, STR, "Blocked", blocked, 0),
-	SF(21, STR, "Unblock", unblock, 0),
-	SF(22, STR, "Uncounted", uncounted, 0),
-	SF_LIST(23, "Errors", errors, &error_schema, 0),
-};
-SCHEMA(why_task_schema, why_task, task_fields);
+#define T why_task
+SCHEMA(SF(1, ID, "ID", id, 0),
+       SF(2, I64, "Ran", ran_ns, 0),
+       SF(3, BOOL, "Paused", paused, 0),
+       SF(4, STRS, "Log", log, 0),
+       SF(5, STRS, "Entrypoint", entrypoint, 0),
+       SF(6, STRS, "Cmd", cmd, 0),
+       SF(7, STRS, "Exposed", exposed, 0),
+       SF(8, STRS, "HealthTest", health_test, 0),
+       SF(9, STR, "User", user, 0),
+       SF(10, STR, "Similar", similar, 0),
+       SF(11, U32, "FailedChecks", failed_checks, 0),
+       SF(12, I64, "CheckCode", check_code, 0),
+       SF(13, STR, "CheckOutput", check_output, 0),
+       SF(14, BOOL, "SocketsKnown", sockets_known, 0),
+       SF_LIST(15, "Sockets", sockets, &socket_schema, 0),
+       SF(16, STR, "LogTrouble", log_trouble, 0),
+       SF(17, BOOL, "Ended", ended, 0),
+       SF_PTR(18, "QueueIn", queue_in, &queue_schema, 0),
+       SF_PTR(19, "QueueOut", queue_out, &queue_schema, 0),
+       SF(20, STR, "Blocked", blocked, 0),
+       SF(21, STR, "Unblock", unblock, 0),
+       SF(22, STR, "Uncounted", uncounted, 0),
+       SF_LIST(23, "Errors", errors, &error_schema, 0));
 #undef T
 
-#define T struct why_name
-static const struct sch_field name_fields[] = {
-	SF(1, ID, "Task", task, 0),
-	SF(2, STR, "Name", name, 0),
-	SF(3, I64, "Age", age_ns, 0),
-};
-static SCHEMA(name_schema, why_name, name_fields);
+#define T why_name
+static SCHEMA_AS(name_schema, SF(1, ID, "Task", task, 0), SF(2, STR, "Name", name, 0), SF(3, I64, "Age", age_ns, 0));
 #undef T
 
-#define T struct why_drop
-static const struct sch_field drop_fields[] = {
-	SF(1, STR, "Reason", reason, 0),      SF(2, STR, "Text", text, 0),       SF(3, STR, "From", from, 0),
-	SF(4, STR, "FromName", from_name, 0), SF(5, STR, "To", to, 0),           SF(6, STR, "ToName", to_name, 0),
-	SF(7, STR, "Target", target, 0),      SF(8, STR, "Network", network, 0), SF(9, U64, "Count", count, 0),
-};
-static SCHEMA(drop_schema, why_drop, drop_fields);
+#define T why_drop
+static SCHEMA_AS(drop_schema,
+                 SF(1, STR, "Reason", reason, 0),
+                 SF(2, STR, "Text", text, 0),
+                 SF(3, STR, "From", from, 0),
+                 SF(4, STR, "FromName", from_name, 0),
+                 SF(5, STR, "To", to, 0),
+                 SF(6, STR, "ToName", to_name, 0),
+                 SF(7, STR, "Target", target, 0),
+                 SF(8, STR, "Network", network, 0),
+                 SF(9, U64, "Count", count, 0));
 #undef T
 
-#define T struct why_record
-static const struct sch_field record_fields[] = {
-	SF_PTR(1, "Task", task, &why_task_schema, 0),  SF_LIST(2, "Names", names, &name_schema, 0),
-	SF_LIST(3, "Drops", drops, &drop_schema, 0),   SF(4, STRS, "Silent", silent, 0),
-	SF_LIST(5, "Totals", totals, &drop_schema, 0), SF_PTR(6, "Outcomes", outcomes, &task_outcomes_schema, 0),
-};
-SCHEMA(why_record_schema, why_record, record_fields);
+#define T why_record
+SCHEMA(SF_PTR(1, "Task", task, &why_task_schema, 0),
+       SF_LIST(2, "Names", names, &name_schema, 0),
+       SF_LIST(3, "Drops", drops, &drop_schema, 0),
+       SF(4, STRS, "Silent", silent, 0),
+       SF_LIST(5, "Totals", totals, &drop_schema, 0),
+       SF_PTR(6, "Outcomes", outcomes, &task_outcomes_schema, 0));
 #undef T
 
 static void fill(char **text)

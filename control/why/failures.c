@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Assesses a service by its tasks that have failed: do they still fail, since when, and what has that done to an update? */
-#include "control/model/pod.h"
 #include "control/why/inquiry.h"
 
 #define RECENT_NS (3600 * NS_PER_SEC)  /* older failures of a service that runs again are not told */
@@ -8,16 +7,18 @@
 #define RECOVERED_NS (10 * NS_PER_SEC) /* beyond twice the life of the task that failed last */
 #define UNDONE_NS (300 * NS_PER_SEC)   /* after which an update that was rolled back is only a note */
 
-struct why_finding *why_failed(struct inquiry *q, int severity, const struct md_task *t)
+struct finding *why_failed(struct inquiry *q, int severity, const struct md_task *t)
 {
-	const char *err = t->status.err;
-	bool exited = t->status.state == MD_TASK_COMPLETE || (err && starts_with(err, "task: non-zero exit"));
-	if (t->status.state == MD_TASK_FAILED && why_says(err, "unhealthy container"))
+	if (md_task_cause(t) == CAUSE_UNHEALTHY)
 		return why_unhealthy(q, severity, t);
-	struct why_finding *f = why_bad_command(q, severity, t);
-	if (f && exited)
+
+	bool exited = t->status.state == MD_TASK_COMPLETE || md_task_exited(t);
+	struct finding *f = why_bad_command(q, severity, t);
+	if (!f)
+		return exited ? why_exited(q, severity, t) : why_not_started(q, severity, t);
+	if (exited)
 		why_show_log(q, f, t);
-	return f ? f : exited ? why_exited(q, severity, t) : why_not_started(q, severity, t);
+	return f;
 }
 
 static const char *error_of(const struct md_task *t)
@@ -39,16 +40,16 @@ static int64_t ended_at(const struct md_task *t)
 	return said >= t->meta.created_at ? said : t->meta.created_at;
 }
 
-static void show_error(struct inquiry *q, struct why_finding *f, const char *which, const struct md_task *t)
+static void show_error(struct inquiry *q, struct finding *f, const char *which, const struct md_task *t)
 {
-	why_evidence(f, "%s, %s ago, of %s: %s", which, why_span(q, q->now - ended_at(t)), why_task_name(q, t),
-	             error_of(t));
+	finding_evidence(f, "%s, %s ago, of %s: %s", which, why_span(q, q->now - ended_at(t)), why_task_name(q, t),
+	                 error_of(t));
 	char *line = f->evidence.v[f->evidence.n - 1];
 	memmove(f->evidence.v + 1, f->evidence.v, (f->evidence.n - 1) * sizeof(line));
 	f->evidence.v[0] = line;
 }
 
-static void show_first(struct inquiry *q, struct why_finding *f, const struct md_task *last)
+static void show_first(struct inquiry *q, struct finding *f, const struct md_task *last)
 {
 	const struct why_first *first =
 		q->facts->firsts && !q->only ? map_get(q->facts->firsts, q->service->meta.id) : NULL;
@@ -58,8 +59,8 @@ static void show_first(struct inquiry *q, struct why_finding *f, const struct md
 		return;
 	const char *text = known ? first->text : last_words(q, oldest);
 	const char *ago = why_span(q, q->now - (known ? first->time : ended_at(oldest)));
-	why_evidence(f, "%s error, %s ago: %s", known && first->sure ? "first" : "oldest known", ago,
-	             streq(text, last_words(q, last)) ? "the same" : text);
+	finding_evidence(f, "%s error, %s ago: %s", known && first->sure ? "first" : "oldest known", ago,
+	                 streq(text, last_words(q, last)) ? "the same" : text);
 }
 
 /* How many tasks of a slot the store keeps. */
@@ -165,12 +166,12 @@ static enum course course_of(const struct inquiry *q, const struct slot *s)
 static void tell_given_up(struct inquiry *q, int severity, const struct md_task *t)
 {
 	const struct md_restart_policy *p = t->spec.restart;
-	struct why_finding *f = why_add(q, severity, "restarts", "its restart policy starts no other task");
+	struct finding *f = why_add(q, severity, "restarts", "its restart policy starts no other task");
 	if (p && p->max_attempts.v)
-		why_evidence(f, "it has used its %llu attempts", (unsigned long long)p->max_attempts.v);
+		finding_evidence(f, "it has used its %llu attempts", (unsigned long long)p->max_attempts.v);
 	else if (p && p->condition)
-		why_evidence(f, "its condition is %s", md_restart_condition_names.names[p->condition]);
-	why_mend(f, "when the cause is mended, start it again");
+		finding_evidence(f, "its condition is %s", md_restart_condition_names.names[p->condition]);
+	finding_mend(f, "when the cause is mended, start it again");
 	why_update(q, f, "--force");
 }
 
@@ -178,12 +179,12 @@ static void tell_recovered(struct inquiry *q, const struct md_task *t)
 {
 	if (q->now - ended_at(t) >= RECENT_NS || (q->job && q->complete >= q->wanted))
 		return;
-	struct why_finding *f = why_failed(q, DOCTOR_INFO, t);
+	struct finding *f = why_failed(q, FINDING_INFO, t);
 	CLEAN_FREE char *text = f->text;
 	f->text = xasprintf("a task failed %s ago and was replaced: %s", why_span(q, q->now - ended_at(t)), text);
 	show_error(q, f, "last error", t);
 	if (f->mend)
-		why_mend(f, "nothing now; if it happens again: %s", f->mend);
+		finding_mend(f, "nothing now; if it happens again: %s", f->mend);
 	strs_clear(&f->commands);
 }
 
@@ -234,7 +235,7 @@ void why_assess_failures(struct inquiry *q)
 	worst.last = with_facts(q, worst.last);
 	if (!q->wanted) {
 		if (q->service->scale && worst.failures && !was_overcome(q, worst.last))
-			show_error(q, why_failed(q, DOCTOR_WARNING, worst.last), "the error of its last wake",
+			show_error(q, why_failed(q, FINDING_WARNING, worst.last), "the error of its last wake",
 			           worst.last);
 		return;
 	}
@@ -242,9 +243,9 @@ void why_assess_failures(struct inquiry *q)
 		tell_recovered(q, worst.last);
 		return;
 	}
-	int severity = q->running.len && (course != SHAKY || q->running.len > 1 || worst.failures < 3) ? DOCTOR_WARNING
-	                                                                                               : DOCTOR_ERROR;
-	struct why_finding *f = why_failed(q, severity, worst.last);
+	int severity = q->running.len && (course != SHAKY || q->running.len > 1 || worst.failures < 3) ? FINDING_WARNING
+	                                                                                               : FINDING_ERROR;
+	struct finding *f = why_failed(q, severity, worst.last);
 	show_error(q, f, "last error", worst.last);
 	show_first(q, f, worst.last);
 	if (course == GIVEN_UP)
@@ -286,10 +287,9 @@ static void tell_rolled_back(struct inquiry *q, const struct md_update_status *u
 	const struct md_task *t = why_failure_rolled_back(q);
 	int severity = u->state == MD_UPDATE_ROLLBACK_STARTED ||
 	                               q->now - (u->completed_at ? u->completed_at : u->started_at) < UNDONE_NS
-	                       ? DOCTOR_WARNING
-	                       : DOCTOR_INFO;
-	struct why_finding *f =
-		t ? why_failed(q, severity, t) : why_add(q, severity, "update", "a new task has failed");
+	                       ? FINDING_WARNING
+	                       : FINDING_INFO;
+	struct finding *f = t ? why_failed(q, severity, t) : why_add(q, severity, "update", "a new task has failed");
 	CLEAN_FREE char *text = f->text;
 	f->text = xasprintf("the update of %s ago failed and %s rolled back: %s", why_span(q, q->now - u->started_at),
 	                    u->state == MD_UPDATE_ROLLBACK_STARTED ? "is being" : "was", text);
@@ -297,9 +297,9 @@ static void tell_rolled_back(struct inquiry *q, const struct md_update_status *u
 	if (t)
 		show_error(q, f, "error", t);
 	const char *remedy = f->mend ? why_text(q, " (%s)", f->mend) : "";
-	why_mend(f, "the service has its earlier spec again: send the update again, corrected%s", remedy);
+	finding_mend(f, "the service has its earlier spec again: send the update again, corrected%s", remedy);
 	if (!f->commands.n)
-		why_command(f, "meshctl service ps --no-trunc %s", q->service->spec.name);
+		finding_command(f, "meshctl service ps --no-trunc %s", q->service->spec.name);
 }
 
 static void tell_no_room(struct inquiry *q, bool updating)
@@ -314,44 +314,44 @@ static void tell_no_room(struct inquiry *q, bool updating)
 		}
 	if (!reason)
 		return;
-	struct why_finding *f = why_add(
-		q, updating ? DOCTOR_WARNING : DOCTOR_INFO, "stop-first",
+	struct finding *f = why_add(
+		q, updating ? FINDING_WARNING : FINDING_INFO, "stop-first",
 		"replicas %s updated stop-first, one at a time: there is no room for a new task beside the old one",
 		updating ? "are" : "were");
-	why_evidence(f, "%s", reason);
-	why_mend(f, "start-first needs room for one more task; or set the order stop-first");
+	finding_evidence(f, "%s", reason);
+	finding_mend(f, "start-first needs room for one more task; or set the order stop-first");
 }
 
 void why_assess_update(struct inquiry *q)
 {
 	const struct md_update_status *u = q->service->update_status;
 	int state = u ? u->state : MD_UPDATE_NONE;
-	struct why_finding *f;
+	struct finding *f;
 	tell_no_room(q, state == MD_UPDATE_UPDATING || state == MD_UPDATE_ROLLBACK_STARTED);
 	bool paused = state == MD_UPDATE_PAUSED || state == MD_UPDATE_ROLLBACK_PAUSED;
 	if (paused && has_caught_up(q)) {
-		why_add(q, DOCTOR_INFO, "update",
+		why_add(q, FINDING_INFO, "update",
 		        "the update was paused when a task ended, but all have its spec by now");
 	} else if (paused) {
-		f = why_add(q, DOCTOR_WARNING, "update", "the %s is paused, because a new task has failed",
+		f = why_add(q, FINDING_WARNING, "update", "the %s is paused, because a new task has failed",
 		            state == MD_UPDATE_PAUSED ? "update" : "rollback");
-		why_evidence(f, "%zu of %llu tasks run with the new spec, %zu with the one before", count_current(q),
-		             (unsigned long long)q->wanted, q->running.len - count_current(q));
+		finding_evidence(f, "%zu of %llu tasks run with the new spec, %zu with the one before",
+		                 count_current(q), (unsigned long long)q->wanted, q->running.len - count_current(q));
 		bool back = state == MD_UPDATE_PAUSED && q->service->previous_spec;
-		why_mend(f, "%san update that mends the cause goes on",
-		         back ? "return to the spec before; or else " : "");
+		finding_mend(f, "%san update that mends the cause goes on",
+		             back ? "return to the spec before; or else " : "");
 		if (back)
-			why_command(f, "meshctl service rollback %s", q->service->spec.name);
+			finding_command(f, "meshctl service rollback %s", q->service->spec.name);
 		else
 			why_update(q, f, "--force");
 	} else if ((state == MD_UPDATE_ROLLBACK_STARTED || state == MD_UPDATE_ROLLBACK_COMPLETED) &&
 	           !q->service->previous_spec) {
 		tell_rolled_back(q, u); /* a rollback that a user has asked for leaves a previous spec */
 	} else if (state == MD_UPDATE_UPDATING || state == MD_UPDATE_ROLLBACK_STARTED) {
-		f = why_add(q, DOCTOR_INFO, "updating", "%s has been running for %s",
+		f = why_add(q, FINDING_INFO, "updating", "%s has been running for %s",
 		            state == MD_UPDATE_UPDATING ? "an update" : "a rollback",
 		            why_span(q, q->now - u->started_at));
-		why_evidence(f, "%zu of %llu tasks run with the new spec", count_current(q),
-		             (unsigned long long)q->wanted);
+		finding_evidence(f, "%zu of %llu tasks run with the new spec", count_current(q),
+		                 (unsigned long long)q->wanted);
 	}
 }

@@ -23,7 +23,7 @@ static const char *test_of(struct inquiry *q, const struct md_task *t)
 static bool cannot_run(const struct why_task *t)
 {
 	return t->check_code == 126 || t->check_code == 127 ||
-	       why_says(t->check_output, "executable file|syntax error|unrecognized option|invalid option");
+	       text_has_any(t->check_output, "executable file|syntax error|unrecognized option|invalid option");
 }
 
 /* Finds ":8000" after a host name. Returns its digits. */
@@ -60,55 +60,56 @@ static const char *with_right_port(struct inquiry *q, const char *test, const st
 	return other ? why_text(q, "%.*s%u%s", (int)(digits - test), test, other->port, end) : NULL;
 }
 
-static void show_output(struct why_finding *f, const char *output)
+static void show_output(struct finding *f, const char *output)
 {
 	for (int lines = 0; lines < 3 && *(output += strspn(output, "\r\n")); lines++) {
 		size_t n = strcspn(output, "\r\n");
-		why_evidence(f, "its output: %.*s", n < WHY_LINE_MAX ? (int)n : WHY_LINE_MAX, output);
+		finding_evidence(f, "its output: %.*s", n < WHY_LINE_MAX ? (int)n : WHY_LINE_MAX, output);
 		output += n;
 	}
 }
 
-struct why_finding *why_unhealthy(struct inquiry *q, int severity, const struct md_task *t)
+struct finding *why_unhealthy(struct inquiry *q, int severity, const struct md_task *t)
 {
 	const struct why_task *facts = why_facts_of(q, t), *live = with_sockets(q, t);
 	const char *test = test_of(q, t), *right = with_right_port(q, test, live);
-	struct why_finding *f;
+	struct finding *f;
 	if (cannot_run(facts)) {
 		f = why_add(q, severity, "health",
 		            "the health check cannot run: its command is mistyped, or not in the image");
-		why_mend(f, "correct the check, with a program that the image has");
+		finding_mend(f, "correct the check, with a program that the image has");
 		why_update(q, f, "--health-cmd 'COMMAND'");
-	} else if (why_says(facts->check_output, "exceeded timeout")) {
+	} else if (text_has_any(facts->check_output, "exceeded timeout")) {
 		int64_t timeout = health_of(t)->timeout > 0 ? health_of(t)->timeout : 30 * NS_PER_SEC;
 		f = why_add(q, severity, "health", "the health check takes longer than its timeout");
-		why_mend(f, "give it more time, or use a check that ends sooner");
+		finding_mend(f, "give it more time, or use a check that ends sooner");
 		why_update(q, f, "--health-timeout %llds", (long long)(timeout / NS_PER_SEC * 2 + 5));
 	} else if (right) {
 		f = why_add(q, severity, "health", "the health check asks a port on which the program does not listen");
-		why_mend(f, "let it ask the program's port");
+		finding_mend(f, "let it ask the program's port");
 		why_update(q, f, "--health-cmd %s", why_quote(q, right));
 	} else if (t->status.state == MD_TASK_STARTING && facts->ran_ns < health_of(t)->start_period) {
 		f = why_add(q, severity, "health", "the health check does not pass yet, so the task gets no traffic");
-		why_mend(f, "wait: its start period lasts another %s",
-		         why_span(q, health_of(t)->start_period - facts->ran_ns));
+		finding_mend(f, "wait: its start period lasts another %s",
+		             why_span(q, health_of(t)->start_period - facts->ran_ns));
 	} else {
 		f = why_add(q, severity, "health", "the health check fails, so %s",
 		            md_task_ended(t)                     ? "the task was stopped"
 		            : t->status.state == MD_TASK_RUNNING ? "the task may be stopped soon"
 		                                                 : "the task gets no traffic");
-		why_mend(f, "correct the check or what it finds; if the program only starts slowly, give it time");
+		finding_mend(f, "correct the check or what it finds; if the program only starts slowly, give it time");
 		why_update(q, f, "--health-cmd 'COMMAND'");
 		why_update(q, f, "--health-start-period %llds",
 		           (long long)(health_of(t)->start_period / NS_PER_SEC * 2 + 60));
 	}
 	if (*test)
-		why_evidence(f, "the check: %.*s", WHY_LINE_MAX, test);
+		finding_evidence(f, "the check: %.*s", WHY_LINE_MAX, test);
 	if (facts->failed_checks && facts->check_code > 0)
-		why_evidence(f, "it ends with exit code %lld in %s", (long long)facts->check_code, why_task_name(q, t));
+		finding_evidence(f, "it ends with exit code %lld in %s", (long long)facts->check_code,
+		                 why_task_name(q, t));
 	show_output(f, facts->check_output);
 	if (live->sockets_known && !cannot_run(facts))
-		why_evidence(f, "the program listens on %s", why_sockets(q, live));
+		finding_evidence(f, "the program listens on %s", why_sockets(q, live));
 	if (!cannot_run(facts) && !right)
 		why_show_log(q, f, t);
 	return f;
@@ -117,7 +118,7 @@ struct why_finding *why_unhealthy(struct inquiry *q, int severity, const struct 
 static bool has_health_finding(const struct inquiry *q)
 {
 	for (size_t i = 0; i < q->out->findings.n; i++)
-		if (streq(q->out->findings.v[i].cause, "health") && q->out->findings.v[i].severity > DOCTOR_INFO)
+		if (streq(q->out->findings.v[i].cause, "health") && q->out->findings.v[i].severity > FINDING_INFO)
 			return true;
 	return false;
 }
@@ -136,9 +137,9 @@ void why_assess_health(struct inquiry *q)
 			                     ? facts->failed_checks < 2
 			                     : facts->ran_ns < patience || facts->ran_ns < health_of(t)->start_period;
 			why_unhealthy(q,
-			              cannot_run(facts) && !q->running.len ? DOCTOR_ERROR
-			              : early && !cannot_run(facts)        ? DOCTOR_INFO
-			                                                   : DOCTOR_WARNING,
+			              cannot_run(facts) && !q->running.len ? FINDING_ERROR
+			              : early && !cannot_run(facts)        ? FINDING_INFO
+			                                                   : FINDING_WARNING,
 			              t);
 			return;
 		}

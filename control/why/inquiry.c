@@ -2,10 +2,9 @@
 #include "control/why/inquiry.h"
 
 #include <stdarg.h>
-#include <stdio.h>
 
-#include "control/model/labels.h"
-#include "control/model/replace.h"
+#include "control/model/labels/labels.h"
+#include "control/model/nodes/replace.h"
 
 #define PERIOD_NS (60 * NS_PER_SEC) /* work that starts again no more often is meant to end */
 
@@ -173,23 +172,6 @@ void why_networks_of(const struct store *s, const struct md_service *service, st
 
 /* ---- texts ---- */
 
-MESH_PRINTF(1, 0) static char *format(const char *fmt, va_list ap)
-{
-	char *text;
-	if (vasprintf(&text, fmt, ap) < 0)
-		abort();
-	return text;
-}
-
-#define FORMATTED(fmt)                                                                                                 \
-	({                                                                                                             \
-		va_list ap_;                                                                                           \
-		va_start(ap_, fmt);                                                                                    \
-		char *text_ = format(fmt, ap_);                                                                        \
-		va_end(ap_);                                                                                           \
-		text_;                                                                                                 \
-	})
-
 static const char *keep(struct inquiry *q, char *text)
 {
 	vec_push(&q->texts, text);
@@ -269,18 +251,6 @@ const char *why_network_names(struct inquiry *q, const struct md_service *v)
 	return text;
 }
 
-bool why_says(const char *text, const char *parts)
-{
-	while (text && *parts) {
-		size_t n = strcspn(parts, "|");
-		CLEAN_FREE char *part = xstrndup(parts, n);
-		if (strcasestr(text, part))
-			return true;
-		parts += n + (parts[n] == '|');
-	}
-	return false;
-}
-
 const struct why_error *why_last_error(const struct inquiry *q, const struct md_task *t, size_t i)
 {
 	const struct why_task *facts = why_facts_of(q, t);
@@ -293,64 +263,41 @@ const char *why_log_says(const struct inquiry *q, const struct md_task *t, const
 	const struct str_list *log = &why_facts_of(q, t)->log;
 	const struct why_error *e;
 	for (size_t i = 0; (e = why_last_error(q, t, i)); i++)
-		if (why_says(e->text, parts))
+		if (text_has_any(e->text, parts))
 			return e->text;
 	for (size_t i = log->n; i-- > 0;)
-		if (why_says(log->v[i], parts))
+		if (text_has_any(log->v[i], parts))
 			return log->v[i];
 	return NULL;
 }
 
 /* ---- findings ---- */
 
-struct why_finding *why_add(struct inquiry *q, int severity, const char *cause, const char *fmt, ...)
+struct finding *why_add(struct inquiry *q, int severity, const char *cause, const char *fmt, ...)
 {
-	struct why_finding *f = LIST_ADD(&q->out->findings);
-	*f = (struct why_finding){ .severity = severity,
-		                   .cause = xstrdup(cause),
-		                   .kind = q->kind,
-		                   .name = xstrdup(q->name),
-		                   .text = FORMATTED(fmt) };
+	struct finding *f = LIST_ADD(&q->out->findings);
+	*f = (struct finding){ .severity = severity,
+		               .cause = xstrdup(cause),
+		               .kind = q->kind,
+		               .name = xstrdup(q->name),
+		               .text = FORMATTED(fmt) };
 	return f;
 }
 
-static void add_once(struct str_list *l, char *text)
-{
-	strs_add_once(l, text);
-	free(text);
-}
-
-void why_evidence(struct why_finding *f, const char *fmt, ...)
-{
-	add_once(&f->evidence, FORMATTED(fmt));
-}
-
-void why_mend(struct why_finding *f, const char *fmt, ...)
-{
-	char *text = FORMATTED(fmt);
-	free(f->mend);
-	f->mend = text;
-}
-
-void why_command(struct why_finding *f, const char *fmt, ...)
-{
-	add_once(&f->commands, FORMATTED(fmt));
-}
-
-void why_update(struct inquiry *q, struct why_finding *f, const char *flags, ...)
+void why_update(struct inquiry *q, struct finding *f, const char *flags, ...)
 {
 	CLEAN_FREE char *text = FORMATTED(flags);
-	why_command(f, "meshctl service update %s %s", text, q->service->spec.name);
+	finding_command(f, "meshctl service update %s %s", text, q->service->spec.name);
 }
 
-void why_show_error(struct why_finding *f, const struct why_error *e)
+void why_show_error(struct finding *f, const struct why_error *e)
 {
-	why_evidence(f, "log: %s", e->text);
+	finding_evidence(f, "log: %s", e->text);
 	if (e->place)
-		why_evidence(f, "     at %s", e->place);
+		finding_evidence(f, "     at %s", e->place);
 }
 
-void why_show_log(struct inquiry *q, struct why_finding *f, const struct md_task *t)
+void why_show_log(struct inquiry *q, struct finding *f, const struct md_task *t)
 {
 	const struct str_list *log = &why_facts_of(q, t)->log;
 	const char *error = map_get(&q->facts->errors, t->node.s);
@@ -363,7 +310,7 @@ void why_show_log(struct inquiry *q, struct why_finding *f, const struct md_task
 			why_show_error(f, e);
 	}
 	for (size_t i = log->n > lines ? log->n - lines : 0; i < log->n; i++)
-		why_evidence(f, "log: %s", log->v[i]);
+		finding_evidence(f, "log: %s", log->v[i]);
 	if (!log->n && error)
-		why_evidence(f, "%s has not sent the log: %s", why_host(q, t->node.s), error);
+		finding_evidence(f, "%s has not sent the log: %s", why_host(q, t->node.s), error);
 }

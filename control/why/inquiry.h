@@ -7,9 +7,11 @@
 #pragma once
 
 #include "base/clock.h"
+#include "control/findings/hooks.h"
 #include "control/why/why.h"
 
-#define WHY_LOG_SHOWN 4 /* lines of a log in a finding */
+#define WHY_LATE_NS (5 * NS_PER_SEC) /* until a program that listens elsewhere is worth a warning */
+#define WHY_LOG_SHOWN 4              /* lines of a log in a finding */
 
 struct why_tasks VEC(const struct md_task *);
 
@@ -40,17 +42,14 @@ void inquiry_init(struct inquiry *q, const struct store *s, const struct why_fac
 void inquiry_of_service(struct inquiry *q, const struct md_service *service, const struct md_task *only);
 void inquiry_fini(struct inquiry *q);
 
-struct why_finding *why_add(struct inquiry *q, int severity, const char *cause, const char *fmt, ...) MESH_PRINTF(4, 5);
-void why_evidence(struct why_finding *f, const char *fmt, ...) MESH_PRINTF(2, 3);
-void why_mend(struct why_finding *f, const char *fmt, ...) MESH_PRINTF(2, 3);
-void why_command(struct why_finding *f, const char *fmt, ...) MESH_PRINTF(2, 3);
+struct finding *why_add(struct inquiry *q, int severity, const char *cause, const char *fmt, ...) MESH_PRINTF(4, 5);
 /* Adds "meshctl service update FLAGS NAME" for the inquiry's service. */
-void why_update(struct inquiry *q, struct why_finding *f, const char *flags, ...) MESH_PRINTF(3, 4);
+void why_update(struct inquiry *q, struct finding *f, const char *flags, ...) MESH_PRINTF(3, 4);
 /* Error number i from the end of the task's log, if it came in the task's last seconds; else NULL. */
 const struct why_error *why_last_error(const struct inquiry *q, const struct md_task *t, size_t i);
-void why_show_error(struct why_finding *f, const struct why_error *e);
+void why_show_error(struct finding *f, const struct why_error *e);
 /* Adds those errors and the log's last lines; after a stack trace only one. */
-void why_show_log(struct inquiry *q, struct why_finding *f, const struct md_task *t);
+void why_show_log(struct inquiry *q, struct finding *f, const struct md_task *t);
 
 const char *why_text(struct inquiry *q, const char *fmt, ...) MESH_PRINTF(2, 3);
 /* The text as one word of a shell; the words from number "from" on, each as one word. */
@@ -68,41 +67,42 @@ const struct why_task *why_facts_of(const struct inquiry *q, const struct md_tas
 int64_t why_uptime(const struct inquiry *q, const struct md_task *t);
 /* Has the task ended without an order to stop, and is that a failure for its kind of service? */
 bool why_has_failed(const struct md_task *t);
-/* Does the text contain one of the parts of "a|b|c"? Case does not count. */
-bool why_says(const char *text, const char *parts);
-/* One of the last errors, or else the last line of the task's log, that does; NULL: none. */
+/* One of the last errors, or else the last line of the task's log, that has one of the parts; NULL: none. */
 const char *why_log_says(const struct inquiry *q, const struct md_task *t, const char *parts);
 /* The service's networks without ingress. */
 struct why_networks VEC(const struct md_network *);
 void why_networks_of(const struct store *s, const struct md_service *service, struct why_networks *out);
 const char *why_network_names(struct inquiry *q, const struct md_service *v);
 
-/* ---- the parts, each of which calls only those above it ---- */
+/* ---- the parts ---- */
 
 /* sockets.c: "127.0.0.1:80, 0.0.0.0:53/udp", or "nothing". */
 const char *why_sockets(struct inquiry *q, const struct why_task *t);
 /* The socket that takes connections of other tasks to a port; loopback: one that takes only its own. NULL: none. */
 const struct why_socket *why_socket_at(const struct why_task *t, int protocol, uint32_t port, bool loopback);
+const char *why_socket_text(struct inquiry *q, const struct why_socket *s);
+void why_mend_address(struct inquiry *q, struct finding *f, const struct why_socket *s);
+int why_severity_by_age(int64_t up, bool elsewhere);
 void why_assess_sockets(struct inquiry *q);
 
 /* health.c */
-struct why_finding *why_unhealthy(struct inquiry *q, int severity, const struct md_task *t);
+struct finding *why_unhealthy(struct inquiry *q, int severity, const struct md_task *t);
 void why_assess_health(struct inquiry *q);
 
 /* command.c: NULL if the task has not failed for its command line. */
-struct why_finding *why_bad_command(struct inquiry *q, int severity, const struct md_task *t);
+struct finding *why_bad_command(struct inquiry *q, int severity, const struct md_task *t);
 void why_assess_arguments(struct inquiry *q);
 
 /* start.c: a task whose program never ran. */
-struct why_finding *why_not_started(struct inquiry *q, int severity, const struct md_task *t);
+struct finding *why_not_started(struct inquiry *q, int severity, const struct md_task *t);
 /* Sets the remedy for a full disk. */
-void why_make_room(struct why_finding *f, const char *host);
+void why_make_room(struct finding *f, const char *host);
 
 /* exit.c: a task whose program has ended. */
-struct why_finding *why_exited(struct inquiry *q, int severity, const struct md_task *t);
+struct finding *why_exited(struct inquiry *q, int severity, const struct md_task *t);
 
 /* failures.c */
-struct why_finding *why_failed(struct inquiry *q, int severity, const struct md_task *t);
+struct finding *why_failed(struct inquiry *q, int severity, const struct md_task *t);
 /* The task that why_assess_failures explains, and the newest that failed with a spec that was rolled back. NULL: none. */
 const struct md_task *why_worst_failure(struct inquiry *q);
 const struct md_task *why_failure_rolled_back(const struct inquiry *q);
@@ -112,25 +112,14 @@ void why_assess_update(struct inquiry *q);
 /* placement.c */
 void why_assess_placement(struct inquiry *q);
 
-/* volumes.c */
-void why_assess_volumes(struct inquiry *q);
-
 /* drops.c: those of the inquiry's service, or else of the node. */
 void why_assess_drops(struct inquiry *q, const char *node);
 /* Sets the remedy for a call that mesh.allow.to (outbound) or another rule forbids. from and to may be NULL. */
-void why_allow(struct inquiry *q, struct why_finding *f, const struct md_service *from, const struct md_service *to,
+void why_allow(struct inquiry *q, struct finding *f, const struct md_service *from, const struct md_service *to,
                bool outbound);
 
 /* calls.c */
 void why_assess_calls(struct inquiry *q);
-
-/* certificates.c */
-void why_assess_certificates(struct inquiry *q);
-
-/* routes.c */
-void why_assess_routes(struct inquiry *q);
-/* Returns how many routes lead to the service. */
-size_t why_tell_routes(struct inquiry *q);
 
 /* traffic.c */
 void why_assess_paths(struct inquiry *q);
@@ -139,4 +128,39 @@ void why_tell_traffic(struct inquiry *q);
 void why_tell_entries(struct inquiry *q, struct str_list *out);
 
 /* node.c */
-void why_assess_node(struct inquiry *q, const struct md_node *n, const struct doctor_findings *doctor);
+void why_assess_node(struct inquiry *q, const struct md_node *n, const struct findings *doctor);
+
+/* checked.c */
+/* Adds the connections that have failed, unless a finding so far explains them. */
+void why_assess_checked(struct inquiry *q);
+/* Says in out what was checked of the service, and what was not. */
+void why_tell_checked(struct inquiry *q, struct why_answer *out);
+/* The same for the subject as a whole, before its services. */
+void why_tell_checked_subject(struct inquiry *q);
+
+/* errors.c */
+/* Adds nothing if an earlier finding about the service is a warning or an error. */
+void why_assess_errors(struct inquiry *q);
+
+/* finished.c */
+bool why_has_finished(const struct inquiry *q);
+void why_tell_finished(struct inquiry *q);
+
+/* labels.c */
+void why_assess_labels(struct inquiry *q);
+
+/* limits.c */
+struct finding *why_out_of_memory(struct inquiry *q, int severity, const struct md_task *t);
+/* Sets the remedy. False: the task has no limit of processes. */
+bool why_raise_pids(struct inquiry *q, struct finding *f, const struct md_task *t);
+/* Assesses the tasks that live on. */
+void why_assess_limits(struct inquiry *q);
+
+/* outcomes.c */
+/* NULL: the store has no such task on the node that has reported it. */
+const struct md_task *why_outcomes_task(const struct inquiry *q, const struct why_outcomes *o);
+/* Has a finding so far said that the program fails? */
+bool why_is_failing(const struct inquiry *q);
+void why_assess_connections(struct inquiry *q);
+/* Adds to the traffic whom the tasks have called, and who has called them. */
+void why_tell_connections(struct inquiry *q);

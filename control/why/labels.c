@@ -1,19 +1,20 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "control/why/labels.h"
+/* The labels of a service, its containers and its networks that have no effect where they are. */
+#include "control/why/inquiry.h"
 
-#include "control/model/idle_labels.h"
+#include "control/model/labels/idle_labels.h"
 
 /* network: the one that has the label; may be NULL. */
 static void tell(struct inquiry *q, const struct md_idle_label *l, const struct md_network *network)
 {
 	const char *of = network ? why_text(q, "network %s: ", network->spec.name) : "";
-	struct why_finding *f = why_add(q, l->open ? DOCTOR_ERROR : DOCTOR_INFO, "label", "%s%s", of, l->text);
+	struct finding *f = why_add(q, l->open ? FINDING_ERROR : FINDING_INFO, "label", "%s%s", of, l->text);
 
 	if (network) {
-		why_mend(f, "create the network again without that label, because it cannot be changed");
+		finding_mend(f, "create the network again without that label, because it cannot be changed");
 		return;
 	}
-	why_mend(f, "move the label%s", l->open ? ": until then it guards nothing" : "");
+	finding_mend(f, "move the label%s", l->open ? ": until then it guards nothing" : "");
 	if (l->place == LABEL_CONTAINER && label_belongs(l->key, LABEL_SERVICE))
 		why_update(q, f, "--container-label-rm %s --label-add %s", why_quote(q, l->key),
 		           why_quote(q, why_text(q, "%s=%s", l->key, l->value)));

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "control/why/limits.h"
-
-#include "control/why/outcomes.h"
+/* Assesses the limits that tasks have reached. */
+#include "control/why/inquiry.h"
 
 #define MIB (1LL << 20)
 #define EARLIER_NS (3600 * NS_PER_SEC) /* an older event is not mentioned */
@@ -22,43 +21,43 @@ static const struct md_limit *limits_of(const struct md_task *t)
 	return t->spec.resources && t->spec.resources->limits ? t->spec.resources->limits : &none;
 }
 
-struct why_finding *why_out_of_memory(struct inquiry *q, int severity, const struct md_task *t)
+struct finding *why_out_of_memory(struct inquiry *q, int severity, const struct md_task *t)
 {
 	long long limit = limits_of(t)->memory_bytes / MIB;
-	struct why_finding *f;
+	struct finding *f;
 	if (limits_of(t)->memory_bytes) {
 		f = why_add(q, severity, "memory",
 		            "the program runs out of memory, and is killed at its limit of %lld MiB", limit);
-		why_mend(f, "raise the limit, or make the program use less");
+		finding_mend(f, "raise the limit, or make the program use less");
 		why_update(q, f, "--limit-memory %lldM", limit < 32 ? 64 : 2 * limit);
 	} else {
 		f = why_add(q, severity, "memory", "%s ran out of memory, and its kernel killed the program",
 		            why_host(q, t->node.s));
-		why_mend(f, "reserve what the program needs, so that it gets a node with room");
+		finding_mend(f, "reserve what the program needs, so that it gets a node with room");
 		why_update(q, f, "--reserve-memory SIZE");
 	}
 	return f;
 }
 
-bool why_raise_pids(struct inquiry *q, struct why_finding *f, const struct md_task *t)
+bool why_raise_pids(struct inquiry *q, struct finding *f, const struct md_task *t)
 {
 	if (limits_of(t)->pids <= 0)
 		return false;
-	why_mend(f, "it has reached its limit of %lld processes: raise that", (long long)limits_of(t)->pids);
+	finding_mend(f, "it has reached its limit of %lld processes: raise that", (long long)limits_of(t)->pids);
 	why_update(q, f, "--limit-pids %lld", (long long)limits_of(t)->pids % 1000000 * 2 + 100);
 	return true;
 }
 
 static int severity_of(const struct reached *r, uint64_t quiet_ms)
 {
-	return outcome_series_lasts(&r->limit->reached, r->of->now_ms, quiet_ms) ? DOCTOR_WARNING : DOCTOR_INFO;
+	return outcome_series_lasts(&r->limit->reached, r->of->now_ms, quiet_ms) ? FINDING_WARNING : FINDING_INFO;
 }
 
-static struct why_finding *tell_memory(struct inquiry *q, const struct reached *r)
+static struct finding *tell_memory(struct inquiry *q, const struct reached *r)
 {
-	struct why_finding *f = why_out_of_memory(q, severity_of(r, KILLED_QUIET_MS), r->task);
-	why_evidence(f, "the task runs on, but the kernel has killed %llu of its processes",
-	             (unsigned long long)r->limit->count);
+	struct finding *f = why_out_of_memory(q, severity_of(r, KILLED_QUIET_MS), r->task);
+	finding_evidence(f, "the task runs on, but the kernel has killed %llu of its processes",
+	                 (unsigned long long)r->limit->count);
 	return f;
 }
 
@@ -71,43 +70,43 @@ static bool has_clients(const struct task_outcomes *o)
 }
 
 /* A worker that uses all of its limit keeps nobody waiting. */
-static struct why_finding *tell_cpu(struct inquiry *q, const struct reached *r)
+static struct finding *tell_cpu(struct inquiry *q, const struct reached *r)
 {
 	const struct outcome_series *s = &r->limit->reached;
 	double cpus = (double)limits_of(r->task)->nano_cpus / 1e9;
 	bool harms = s->last_ms - s->first_ms >= THROTTLED_MS && (has_clients(r->of) || why_is_failing(q));
-	struct why_finding *f = why_add(q, harms ? DOCTOR_WARNING : DOCTOR_INFO, "throttled",
-	                                "the program is slowed down by its limit of %g CPUs", cpus);
-	why_evidence(f, "it was throttled in %llu %% of the periods in which it ran",
-	             (unsigned long long)r->limit->value);
-	why_mend(f, "unless that is meant, raise the limit");
+	struct finding *f = why_add(q, harms ? FINDING_WARNING : FINDING_INFO, "throttled",
+	                            "the program is slowed down by its limit of %g CPUs", cpus);
+	finding_evidence(f, "it was throttled in %llu %% of the periods in which it ran",
+	                 (unsigned long long)r->limit->value);
+	finding_mend(f, "unless that is meant, raise the limit");
 	why_update(q, f, "--limit-cpu %g", cpus < 0.5 ? 1 : 2 * cpus);
 	return f;
 }
 
-static struct why_finding *tell_pids(struct inquiry *q, const struct reached *r)
+static struct finding *tell_pids(struct inquiry *q, const struct reached *r)
 {
-	struct why_finding *f =
+	struct finding *f =
 		why_add(q, severity_of(r, QUIET_MS), "pids", "the program could not start a process or thread");
-	why_evidence(f, "the kernel has refused that %llu times", (unsigned long long)r->limit->count);
+	finding_evidence(f, "the kernel has refused that %llu times", (unsigned long long)r->limit->count);
 	if (!why_raise_pids(q, f, r->task))
-		why_mend(f, "the service has no limit of processes: raise pids.max of the cgroups above its tasks");
+		finding_mend(f, "the service has no limit of processes: raise pids.max of the cgroups above its tasks");
 	return f;
 }
 
-static struct why_finding *tell_files(struct inquiry *q, const struct reached *r)
+static struct finding *tell_files(struct inquiry *q, const struct reached *r)
 {
 	unsigned long long limit = r->limit->value;
-	struct why_finding *f = why_add(q, severity_of(r, QUIET_MS), "files",
-	                                "the program has reached its limit of %llu open files", limit);
-	why_mend(f, "raise the limit, unless the program forgets to close files or connections");
+	struct finding *f = why_add(q, severity_of(r, QUIET_MS), "files",
+	                            "the program has reached its limit of %llu open files", limit);
+	finding_mend(f, "raise the limit, unless the program forgets to close files or connections");
 	why_update(q, f, "--ulimit-add nofile=%llu", limit < 1024 ? 4096 : 4 * limit);
 	return f;
 }
 
 void why_assess_limits(struct inquiry *q)
 {
-	static struct why_finding *(*const tell[OUTCOME_RESOURCE_MAX])(struct inquiry * q, const struct reached *r) = {
+	static struct finding *(*const tell[OUTCOME_RESOURCE_MAX])(struct inquiry * q, const struct reached *r) = {
 		[OUTCOME_MEMORY] = tell_memory,
 		[OUTCOME_CPU] = tell_cpu,
 		[OUTCOME_PIDS] = tell_pids,
@@ -128,6 +127,6 @@ void why_assess_limits(struct inquiry *q)
 	}
 	for (int i = 0; i < OUTCOME_RESOURCE_MAX; i++)
 		if (newest[i].task)
-			why_evidence(tell[i](q, &newest[i]), "last seen %s ago, in %s", why_span(q, newest[i].age_ns),
-			             why_task_name(q, newest[i].task));
+			finding_evidence(tell[i](q, &newest[i]), "last seen %s ago, in %s",
+			                 why_span(q, newest[i].age_ns), why_task_name(q, newest[i].task));
 }

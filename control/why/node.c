@@ -1,56 +1,57 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Assesses a node by its state in the store and by the doctor's findings about it. */
-#include "control/model/replace.h"
+#include "control/model/nodes/replace.h"
 #include "control/why/inquiry.h"
 
 static void assess_presence(struct inquiry *q, const struct md_node *n)
 {
 	const char *host = why_quote(q, q->name);
-	struct why_finding *f;
+	struct finding *f;
 	if (n->status.state != MD_NODE_READY) {
-		f = why_add(q, DOCTOR_ERROR, "down", "the leader does not hear the node's daemon");
+		f = why_add(q, FINDING_ERROR, "down", "the leader does not hear the node's daemon");
 		if (n->status.message && *n->status.message)
-			why_evidence(f, "the leader: %s", n->status.message);
+			finding_evidence(f, "the leader: %s", n->status.message);
 		if (n->status.addr && *n->status.addr)
-			why_evidence(f, "it last connected from %s", n->status.addr);
-		why_mend(f, "start the machine and its daemon, and check its way to port 2377 of the managers; remove "
-		            "a node that is gone for good");
-		why_command(f, "systemctl start meshd   # on %s", host);
+			finding_evidence(f, "it last connected from %s", n->status.addr);
+		finding_mend(f,
+		             "start the machine and its daemon, and check its way to port 2377 of the managers; remove "
+		             "a node that is gone for good");
+		finding_command(f, "systemctl start meshd   # on %s", host);
 		if (n->spec.role == MD_ROLE_MANAGER)
-			why_command(f, "meshctl node demote %s", host);
-		why_command(f, "meshctl node rm %s", host);
+			finding_command(f, "meshctl node demote %s", host);
+		finding_command(f, "meshctl node rm %s", host);
 	} else if (n->manager && n->manager->reachability == MD_REACH_UNREACHABLE) {
-		f = why_add(q, DOCTOR_ERROR, "control", "the other managers do not reach this one at %s",
+		f = why_add(q, FINDING_ERROR, "control", "the other managers do not reach this one at %s",
 		            n->manager->addr ? n->manager->addr : "");
-		why_mend(f, "open that port between the managers");
-		why_command(f, "meshctl doctor");
+		finding_mend(f, "open that port between the managers");
+		finding_command(f, "meshctl doctor");
 	}
 	if (n->description.leaving) {
-		why_add(q, DOCTOR_INFO, "availability",
+		why_add(q, FINDING_INFO, "availability",
 		        "the machine is shutting down, and takes tasks again when it is back");
 	} else if (n->spec.availability != MD_AVAIL_ACTIVE) {
-		f = why_add(q, DOCTOR_WARNING, "availability", "it is %s, so it gets no %stasks",
+		f = why_add(q, FINDING_WARNING, "availability", "it is %s, so it gets no %stasks",
 		            n->spec.availability == MD_AVAIL_DRAIN ? "drained" : "paused",
 		            n->spec.availability == MD_AVAIL_DRAIN ? "" : "new ");
-		why_mend(f, "unless that is meant, let it take tasks again");
-		why_command(f, "meshctl node update --availability active %s", host);
+		finding_mend(f, "unless that is meant, let it take tasks again");
+		finding_command(f, "meshctl node update --availability active %s", host);
 	}
 }
 
-static void take_from_doctor(struct inquiry *q, const struct doctor_findings *doctor)
+static void take_from_doctor(struct inquiry *q, const struct findings *doctor)
 {
-	for (size_t i = 0; doctor && i < doctor->list.n; i++) {
-		const struct doctor_finding *d = &doctor->list.v[i];
-		if (d->severity == DOCTOR_OK || (!streq(d->node, q->name) && !streq(d->peer, q->name)))
+	for (size_t i = 0; doctor && i < doctor->n; i++) {
+		const struct finding *d = &doctor->v[i];
+		if (d->severity == FINDING_OK || (!streq(d->name, q->name) && !streq(d->peer, q->name)))
 			continue;
-		const char *pair = d->peer && *d->peer ? why_text(q, "%s and %s: ", d->node, d->peer) : "";
-		struct why_finding *f = why_add(q, d->severity, d->check, "%s%s", pair, d->text);
+		const char *pair = d->peer && *d->peer ? why_text(q, "%s and %s: ", d->name, d->peer) : "";
+		struct finding *f = why_add(q, d->severity, d->cause, "%s%s", pair, d->text);
 		if (d->mend)
-			why_mend(f, "%s", d->mend);
+			finding_mend(f, "%s", d->mend);
 	}
 }
 
-void why_assess_node(struct inquiry *q, const struct md_node *n, const struct doctor_findings *doctor)
+void why_assess_node(struct inquiry *q, const struct md_node *n, const struct findings *doctor)
 {
 	struct store_list l = store_tasks_of_node(q->s, n->meta.id);
 	size_t running = 0;

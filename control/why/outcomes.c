@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "control/why/outcomes.h"
+/* Assesses the connections of a service's tasks by how they have ended (dataplane/state/outcomes.h). */
+#include "control/why/inquiry.h"
 
-#include "control/features/policy/check.h"
-#include "control/model/labels.h"
-#include "control/model/pod.h"
+#include "control/model/labels/labels.h"
+#include "control/model/labels/pod.h"
 #include "control/why/split.h"
 
 #define TOLD_MAX 4
@@ -30,8 +30,8 @@ const struct md_task *why_outcomes_task(const struct inquiry *q, const struct wh
 
 bool why_is_failing(const struct inquiry *q)
 {
-	LIST_EACH(&q->out->findings, const struct why_finding, f)
-		if (f->severity > DOCTOR_INFO && why_says(f->cause, "crash|health|listen|ends"))
+	LIST_EACH(&q->out->findings, const struct finding, f)
+		if (f->severity > FINDING_INFO && text_has_any(f->cause, "crash|health|listen|ends"))
 			return true;
 	return false;
 }
@@ -65,24 +65,24 @@ static bool goes_on(const struct task_outcomes *o, const struct outcome_call *c)
 	       outcome_series_lasts(&c->failures, o->now_ms, QUIET_MS);
 }
 
-/* DOCTOR_OK: the failure is not worth a word. */
+/* FINDING_OK: the failure is not worth a word. */
 static int severity_of(const struct inquiry *q, const struct failure *x, bool failing)
 {
 	const struct outcome_call *c = x->call;
 	if (!c->failures.count || c->kind == OUTCOME_OTHERS)
-		return DOCTOR_OK;
+		return FINDING_OK;
 	if (md_task_ended(x->task)) {
 		bool fatal = failing && why_has_failed(x->task) &&
 		             x->task->spec_version.index == q->service->spec_version.index &&
 		             outcome_series_lasts(&c->failures, x->of->ended_ms, QUIET_MS) &&
 		             !has_fallen_back(x->of, c);
 		if (!fatal)
-			return DOCTOR_OK;
-		return q->running.len ? DOCTOR_WARNING : DOCTOR_ERROR;
+			return FINDING_OK;
+		return q->running.len ? FINDING_WARNING : FINDING_ERROR;
 	}
 	if (!md_task_wanted(x->task) || outcome_age_ns(x->of, c->failures.last_ms) > EARLIER_NS)
-		return DOCTOR_OK;
-	return goes_on(x->of, c) && !has_fallen_back(x->of, c) ? DOCTOR_WARNING : DOCTOR_INFO;
+		return FINDING_OK;
+	return goes_on(x->of, c) && !has_fallen_back(x->of, c) ? FINDING_WARNING : FINDING_INFO;
 }
 
 /* ---- findings ---- */
@@ -99,33 +99,26 @@ static const char *failure_text(const struct outcome_call *c)
 	return texts[c->failure];
 }
 
-static struct why_finding *add(struct inquiry *q, const struct failure *x, const char *cause, const char *rest)
+static struct finding *add(struct inquiry *q, const struct failure *x, const char *cause, const char *rest)
 {
 	const struct outcome_call *c = x->call;
-	struct why_finding *f =
+	struct finding *f =
 		why_add(q, x->severity, cause, "%s %s %s, %s", md_pod_name(&q->service->spec.labels) ? "its pod" : "it",
-	                x->severity > DOCTOR_INFO ? "calls" : "has called", peer_text(q, c), rest);
-	why_evidence(f, "%s: %llu connection%s of %s, the last one %s ago; %s", failure_text(c),
-	             (unsigned long long)c->failures.count, c->failures.count == 1 ? "" : "s",
-	             why_task_name(q, x->task), why_span(q, outcome_age_ns(x->of, c->failures.last_ms)),
-	             c->answered_ms ? why_text(q, "the last answer came %s ago",
-	                                       why_span(q, outcome_age_ns(x->of, c->answered_ms)))
-	                            : "none was answered");
+	                x->severity > FINDING_INFO ? "calls" : "has called", peer_text(q, c), rest);
+	finding_evidence(f, "%s: %llu connection%s of %s, the last one %s ago; %s", failure_text(c),
+	                 (unsigned long long)c->failures.count, c->failures.count == 1 ? "" : "s",
+	                 why_task_name(q, x->task), why_span(q, outcome_age_ns(x->of, c->failures.last_ms)),
+	                 c->answered_ms ? why_text(q, "the last answer came %s ago",
+	                                           why_span(q, outcome_age_ns(x->of, c->answered_ms)))
+	                                : "none was answered");
 	return f;
 }
 
 /* Returns the rule that forbids the call now; NULL: none does. */
 static const char *forbids(struct inquiry *q, const struct md_service *callee, uint32_t port)
 {
-	const struct policy_end from = { .service = q->service }, to = { .service = callee };
-	struct policy_verdicts v = { .brief = true };
-	bool allowed = false;
-	policy_check(q->s, &from, &to, port, &v);
-	for (size_t i = 0; i < v.on.n; i++)
-		allowed |= v.on.v[i].allowed;
-	const char *rule = allowed || !v.on.n ? NULL : why_text(q, "%s", v.on.v[0].rule ? v.on.v[0].rule : "");
-	policy_verdicts_fini(&v);
-	return rule;
+	CLEAN_FREE char *rule = FINDERS_FIRST(forbidding_rule, q->s, q->service, callee, port);
+	return rule ? why_text(q, "%s", rule) : NULL;
 }
 
 static void tell_forbidden(struct inquiry *q, const struct failure *x, const struct md_service *callee)
@@ -140,14 +133,14 @@ static void tell_forbidden(struct inquiry *q, const struct failure *x, const str
 		rule = why_text(q, MD_LABEL_ALLOW_TO "=%s", to);
 	if (!rule)
 		return;
-	struct why_finding *f = add(q, x, "policy", "which a rule forbids");
-	why_evidence(f, "the rule: %s", rule);
+	struct finding *f = add(q, x, "policy", "which a rule forbids");
+	finding_evidence(f, "the rule: %s", rule);
 	if (callee || !outbound) {
 		why_allow(q, f, q->service, callee, outbound);
 		return;
 	}
 	bool some = *to && !streq(to, "none");
-	why_mend(f, "if the call is meant to be, allow it");
+	finding_mend(f, "if the call is meant to be, allow it");
 	why_update(q, f, "--label-add %s",
 	           why_quote(q, why_text(q, MD_LABEL_ALLOW_TO "=%s%s%.80s", some ? to : "", some ? "," : "",
 	                                 x->call->peer)));
@@ -155,19 +148,20 @@ static void tell_forbidden(struct inquiry *q, const struct failure *x, const str
 
 static void tell_dropped(struct inquiry *q, const struct failure *x, const struct md_service *callee)
 {
-	struct why_finding *f;
+	struct finding *f;
 	if (streq(x->call->reason, "internal")) {
 		f = add(q, x, "internal", "but has only internal networks");
-		why_mend(f, "give it a network that is not internal, too");
+		finding_mend(f, "give it a network that is not internal, too");
 		why_update(q, f, "--network-add NETWORK");
 	} else if (streq(x->call->reason, "isolated")) {
 		f = add(q, x, "network", "at an address of a network that it is not on");
-		why_mend(f, "give it that network, and call services by their names");
+		finding_mend(f, "give it that network, and call services by their names");
 		why_update(q, f, "--network-add NETWORK");
 	} else if (streq(x->call->reason, "unknown_dst")) {
 		f = add(q, x, "callee", "an address that no task has");
-		why_mend(f, "call services by their names: the addresses of tasks change. A restart makes it look them "
-		            "up again");
+		finding_mend(
+			f, "call services by their names: the addresses of tasks change. A restart makes it look them "
+			   "up again");
 		why_update(q, f, "--force");
 	} else {
 		tell_forbidden(q, x, callee);
@@ -183,29 +177,30 @@ static void tell_wrong_port(struct inquiry *q, const struct failure *x, const st
 	const char *shared =
 		split ? why_text(q, "a split divides the calls to %s:%u", split->spec.name, x->call->port) : NULL;
 	/* The services of a split share one finding. */
-	LIST_EACH(&q->out->findings, struct why_finding, told)
+	LIST_EACH(&q->out->findings, struct finding, told)
 		if (shared && strs_has(&told->evidence, shared)) {
 			if (!strstr(told->text, why_text(q, "but %s", listens)))
-				why_evidence(told, "%s", listens);
+				finding_evidence(told, "%s", listens);
 			return;
 		}
-	struct why_finding *f = add(q, x, "callee", why_text(q, "but %s", listens));
+	struct finding *f = add(q, x, "callee", why_text(q, "but %s", listens));
 	if (shared)
-		why_evidence(f, "%s", shared);
+		finding_evidence(f, "%s", shared);
 	if (!facts->sockets.n || why_socket_at(facts, MD_PROTO_TCP, x->call->port, true)) {
-		why_mend(f, "make %s listen on 0.0.0.0:%u", name, x->call->port);
-		why_command(f, "meshctl why %s", name);
+		finding_mend(f, "make %s listen on 0.0.0.0:%u", name, x->call->port);
+		finding_command(f, "meshctl why %s", name);
 		return;
 	}
-	why_mend(f,
-	         "call the port on which it listens: correct the address in the variables, arguments or configs of %s",
-	         q->service->spec.name);
+	finding_mend(
+		f,
+		"call the port on which it listens: correct the address in the variables, arguments or configs of %s",
+		q->service->spec.name);
 	for (size_t i = 0; i < callee->endpoint.ports.n; i++)
 		if (callee->endpoint.ports.v[i].published == x->call->port &&
 		    callee->endpoint.ports.v[i].target != x->call->port)
-			why_mend(f, "%u is its published port, for clients outside: services call %s:%u", x->call->port,
-			         name, callee->endpoint.ports.v[i].target);
-	why_command(f, "meshctl service inspect --pretty %s", q->service->spec.name);
+			finding_mend(f, "%u is its published port, for clients outside: services call %s:%u",
+			             x->call->port, name, callee->endpoint.ports.v[i].target);
+	finding_command(f, "meshctl service inspect --pretty %s", q->service->spec.name);
 }
 
 /* facts: of a task that runs; NULL: none does. A service that sleeps starts with the call. */
@@ -252,27 +247,27 @@ static void tell_callee(struct inquiry *q, struct failure x, const struct inquir
 	if (refused && tell_split(q, &x, other->service))
 		return;
 	if (is_starting(other, facts)) {
-		x.severity = DOCTOR_INFO;
+		x.severity = FINDING_INFO;
 		rest = "which is still starting";
 	} else if (listens && ((refused && age_ns > FRESH_NS) || age_ns > facts->ran_ns)) {
-		x.severity = DOCTOR_INFO;
+		x.severity = FINDING_INFO;
 		rest = "which was not ready then, and listens now";
 	} else if (refused && known && !listens) {
 		tell_wrong_port(q, &x, other->service, facts);
 		return;
 	} else if (!facts && other->service == q->service) {
-		struct why_finding *own = add(q, &x, "callee", "which is this service itself");
-		why_mend(own, "correct the name, or let it listen before it calls itself");
-		why_command(own, "meshctl service inspect --pretty %s", name);
+		struct finding *own = add(q, &x, "callee", "which is this service itself");
+		finding_mend(own, "correct the name, or let it listen before it calls itself");
+		finding_command(own, "meshctl service inspect --pretty %s", name);
 		return;
 	} else if (!facts && !smap_get(&other->service->spec.labels, MD_LABEL_SPLIT)) {
 		rest = why_text(q, "but no task of %s runs", name);
 	}
-	struct why_finding *f = add(q, &x, "callee", rest);
-	why_mend(f, "%s",
-	         x.severity > DOCTOR_INFO ? "mend that service first"
-	                                  : "let the program try again until that service answers");
-	why_command(f, "meshctl why %s", name);
+	struct finding *f = add(q, &x, "callee", rest);
+	finding_mend(f, "%s",
+	             x.severity > FINDING_INFO ? "mend that service first"
+	                                       : "let the program try again until that service answers");
+	finding_command(f, "meshctl why %s", name);
 }
 
 /* Health checks call localhost while the program starts, and have findings of their own. */
@@ -283,22 +278,20 @@ static void tell_localhost(struct inquiry *q, const struct failure *x)
 	    why_socket_at(facts, MD_PROTO_TCP, x->call->port, false) ||
 	    why_socket_at(facts, MD_PROTO_TCP, x->call->port, true))
 		return;
-	struct why_finding *f =
-		add(q, x, "localhost", "where nothing listens: in a task, localhost is the task itself");
-	why_mend(f, "if it means another service, call that by its name");
-	why_command(f, "meshctl service ls");
+	struct finding *f = add(q, x, "localhost", "where nothing listens: in a task, localhost is the task itself");
+	finding_mend(f, "if it means another service, call that by its name");
+	finding_command(f, "meshctl service ls");
 }
 
 static void tell_outside(struct inquiry *q, const struct failure *x)
 {
 	bool refused = x->call->failure == OUTCOME_REFUSED;
-	struct why_finding *f =
-		add(q, x, "outside", refused ? "which refuses the connection" : "which does not answer");
-	why_mend(f, "check the address, and %s",
-	         refused ? "that a server listens there on that port"
-	                 : "the routes and firewalls between the node and it");
+	struct finding *f = add(q, x, "outside", refused ? "which refuses the connection" : "which does not answer");
+	finding_mend(f, "check the address, and %s",
+	             refused ? "that a server listens there on that port"
+	                     : "the routes and firewalls between the node and it");
 	if (!refused)
-		why_command(f, "meshctl doctor");
+		finding_command(f, "meshctl doctor");
 }
 
 static void tell(struct inquiry *q, const struct failure *x)
@@ -329,7 +322,7 @@ static void collect(struct inquiry *q, const struct md_task *t, const struct tas
 	LIST_EACH(&o->calls, const struct outcome_call, c) {
 		struct failure x = { t, o, c };
 		x.severity = severity_of(q, &x, failing);
-		if (x.severity == DOCTOR_OK)
+		if (x.severity == FINDING_OK)
 			continue;
 		struct failure *has = MAP_ENSURE(worst, peer_text(q, c), struct failure);
 		if (x.severity > has->severity ||
@@ -348,10 +341,10 @@ static void tell_caller(struct inquiry *q, const struct md_task *t, const struct
 		    told->n == TOLD_MAX || strs_has(told, t->service_name))
 			continue;
 		strs_add(told, t->service_name);
-		struct why_finding *f = why_add(q, DOCTOR_INFO, "caller", "calls of %s to its port %u fail: %s",
-		                                t->service_name, c->port, failure_text(c));
-		why_mend(f, "ask about the caller");
-		why_command(f, "meshctl why %s", t->service_name);
+		struct finding *f = why_add(q, FINDING_INFO, "caller", "calls of %s to its port %u fail: %s",
+		                            t->service_name, c->port, failure_text(c));
+		finding_mend(f, "ask about the caller");
+		finding_command(f, "meshctl why %s", t->service_name);
 	}
 }
 
@@ -367,7 +360,7 @@ void why_assess_connections(struct inquiry *q)
 			tell_caller(q, t, &o->of, &callers);
 	}
 	size_t most = q->out->findings.n + TOLD_MAX;
-	for (int severity = DOCTOR_ERROR; severity > DOCTOR_OK; severity--)
+	for (int severity = FINDING_ERROR; severity > FINDING_OK; severity--)
 		MAP_FOREACH(&worst, e) {
 			const struct failure *x = e->value;
 			if (x->severity == severity && q->out->findings.n < most)

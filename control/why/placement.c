@@ -3,8 +3,9 @@
 #include "control/manager/orchestrator/orchestrator.h"
 #include "control/manager/scheduler/constraint.h"
 #include "control/manager/scheduler/scheduler.h"
-#include "control/model/replace.h"
-#include "control/model/volumes.h"
+#include "control/model/labels/pod.h"
+#include "control/model/nodes/replace.h"
+#include "control/model/volumes/volumes.h"
 #include "control/why/inquiry.h"
 
 #define TRIED_MAX 8 /* nodes whose tasks are added up, which takes long on a large cluster */
@@ -75,9 +76,9 @@ static void assess_node(struct inquiry *q, const struct md_task *t, const struct
 	if (constraint) {
 		const char *key = key_of(q, constraint), *value = node_attribute(n, key);
 		reason = why_text(q, "the constraint %s is not met%s", constraint,
-		                  why_says(key, "node.hostname|node.id|node.ip") ? ""
-		                  : value && *value                              ? why_text(q, ": it has %s", value)
-		                                                                 : ": it has no such label");
+		                  text_has_any(key, "node.hostname|node.id|node.ip") ? ""
+		                  : value && *value                                  ? why_text(q, ": it has %s", value)
+		                                                                     : ": it has no such label");
 		f = SCHED_CONSTRAINT;
 		rank = 1;
 	} else if (!sched_node_matches(spec, n)) {
@@ -104,23 +105,23 @@ static void assess_node(struct inquiry *q, const struct md_task *t, const struct
 		*r = (struct refusals){ r->hosts, r->tried, n, f, rank, constraint };
 }
 
-static void mend_constraint(struct inquiry *q, struct why_finding *f, const struct refusals *r)
+static void mend_constraint(struct inquiry *q, struct finding *f, const struct refusals *r)
 {
 	const char *key = key_of(q, r->constraint), *equals = strstr(r->constraint, "==");
 	bool label = equals && starts_with(key, "node.labels.");
-	why_mend(f, "%sremove or correct the constraint", label ? "give a node the label, or " : "");
+	finding_mend(f, "%sremove or correct the constraint", label ? "give a node the label, or " : "");
 	if (label)
-		why_command(f, "meshctl node update --label-add %s %s",
-		            why_quote(q, why_text(q, "%s=%s", key + 12, equals + 2 + strspn(equals + 2, " "))),
-		            why_quote(q, why_host(q, r->node->meta.id)));
+		finding_command(f, "meshctl node update --label-add %s %s",
+		                why_quote(q, why_text(q, "%s=%s", key + 12, equals + 2 + strspn(equals + 2, " "))),
+		                why_quote(q, why_host(q, r->node->meta.id)));
 	why_update(q, f, "--constraint-rm %s", why_quote(q, r->constraint));
 }
 
-static void mend_resources(struct inquiry *q, struct why_finding *f)
+static void mend_resources(struct inquiry *q, struct finding *f)
 {
 	const struct md_resource_requirements *r = q->service->spec.task.resources;
 	const char *said = why_join(q, &f->evidence);
-	why_mend(f, "reserve less, or add a node with room");
+	finding_mend(f, "reserve less, or add a node with room");
 	if (strstr(said, "cpu: "))
 		why_update(q, f, "--reserve-cpu CPUS");
 	if (strstr(said, "memory: "))
@@ -132,7 +133,7 @@ static void mend_resources(struct inquiry *q, struct why_finding *f)
 		                                : "KIND"));
 }
 
-static void mend_placement(struct inquiry *q, struct why_finding *f, const struct refusals *r)
+static void mend_placement(struct inquiry *q, struct finding *f, const struct refusals *r)
 {
 	const char *host = r->node ? why_quote(q, why_host(q, r->node->meta.id)) : "NODE";
 	if (r->filter == SCHED_CONSTRAINT) {
@@ -140,40 +141,40 @@ static void mend_placement(struct inquiry *q, struct why_finding *f, const struc
 	} else if (r->filter == SCHED_RESOURCES) {
 		mend_resources(q, f);
 	} else if (r->filter == SCHED_NOT_READY && r->node && r->node->status.state == MD_NODE_READY) {
-		why_mend(f, "let a node take tasks again");
-		why_command(f, "meshctl node update --availability active %s", host);
+		finding_mend(f, "let a node take tasks again");
+		finding_command(f, "meshctl node update --availability active %s", host);
 	} else if (r->filter == SCHED_PLATFORM) {
-		why_mend(f, "use an image for the nodes' platform");
+		finding_mend(f, "use an image for the nodes' platform");
 		why_update(q, f, "--image IMAGE");
 	} else if (r->filter == SCHED_DISK) {
 		why_make_room(f, host);
 	} else if (r->filter == SCHED_PLUGIN) {
-		why_mend(f, "start the volume plugin on a node, with its socket in /run/docker/plugins");
-		why_command(f, "meshctl info   # on %s", host);
+		finding_mend(f, "start the volume plugin on a node, with its socket in /run/docker/plugins");
+		finding_command(f, "meshctl info   # on %s", host);
 	} else if (r->filter == SCHED_PLUGIN_VOLUME) {
-		why_mend(f, "create the volume with its plugin on a node that has no local volume of that name");
-		why_command(f, "meshctl volume ls --all-nodes");
+		finding_mend(f, "create the volume with its plugin on a node that has no local volume of that name");
+		finding_command(f, "meshctl volume ls --all-nodes");
 	} else if (r->filter == SCHED_LAN) {
-		why_mend(f, "give a node what the network needs: its parent link, its config-only network, the "
-		            "kernel's driver and a current meshd");
-		why_command(f, "meshctl network ls   # on %s", host);
+		finding_mend(f, "give a node what the network needs: its parent link, its config-only network, the "
+		                "kernel's driver and a current meshd");
+		finding_command(f, "meshctl network ls   # on %s", host);
 	} else if (r->filter == SCHED_MAX_REPLICAS) {
-		why_mend(f, "allow more tasks on a node, or ask for fewer");
+		finding_mend(f, "allow more tasks on a node, or ask for fewer");
 		why_update(q, f, "--replicas-max-per-node 0");
 	} else if (r->filter == SCHED_HOST_PORT) {
-		why_mend(f, "a port in host mode is there once on each node: ask for fewer tasks, or publish it "
-		            "without mode=host");
+		finding_mend(f, "a port in host mode is there once on each node: ask for fewer tasks, or publish it "
+		                "without mode=host");
 		if (q->running.len && md_service_mode_of(&q->service->spec) == MD_MODE_REPLICATED)
-			why_command(f, "meshctl service scale %s=%zu", q->service->spec.name, q->running.len);
+			finding_command(f, "meshctl service scale %s=%zu", q->service->spec.name, q->running.len);
 		why_update(q, f, "--publish-rm PORT --publish-add PUBLISHED:TARGET");
 	} else {
-		why_mend(f, "mend the node, or add one");
-		why_command(f, r->node ? "meshctl why %s" : "meshctl doctor%.0s", host);
+		finding_mend(f, "mend the node, or add one");
+		finding_command(f, r->node ? "meshctl why %s" : "meshctl doctor%.0s", host);
 	}
 }
 
 /* t: NULL for a global service without tasks. */
-static void tell_nodes(struct inquiry *q, struct why_finding *f, const struct md_task *t)
+static void tell_nodes(struct inquiry *q, struct finding *f, const struct md_task *t)
 {
 	struct refusals r = { 0 };
 	size_t shown = 0;
@@ -182,12 +183,12 @@ static void tell_nodes(struct inquiry *q, struct why_finding *f, const struct md
 			assess_node(q, t, n, &r);
 	MAP_FOREACH(&r.hosts, e) {
 		if (shown++ < REASONS_MAX)
-			why_evidence(f, "%s: %s", why_join(q, e->value), e->key);
+			finding_evidence(f, "%s: %s", why_join(q, e->value), e->key);
 		strs_clear(e->value);
 		free(e->value);
 	}
-	if (t && (!shown || r.tried > TRIED_MAX || why_says(t->status.message, "pod")))
-		why_evidence(f, "the scheduler: %s; %s", t->status.err, t->status.message ? t->status.message : "");
+	if (t && (!shown || r.tried > TRIED_MAX || md_pod_name(&t->service_labels)))
+		finding_evidence(f, "the scheduler: %s; %s", t->status.err, t->status.message ? t->status.message : "");
 	mend_placement(q, f, &r);
 	map_fini(&r.hosts);
 }
@@ -196,54 +197,55 @@ static void tell_nodes(struct inquiry *q, struct why_finding *f, const struct md
 static void tell_volume(struct inquiry *q, int severity, const struct md_task *t)
 {
 	const char *err = t->status.err, *next = strstr(err, ". To ");
-	struct why_finding *f = why_add(q, severity, "volume", "%s %.*s", why_task_name(q, t),
-	                                (int)(next ? (size_t)(next - err) : strlen(err)), err);
-	why_mend(f, "%s", next ? why_text(q, "t%s", next + 3) : "wait until the move has ended");
+	struct finding *f = why_add(q, severity, "volume", "%s %.*s", why_task_name(q, t),
+	                            (int)(next ? (size_t)(next - err) : strlen(err)), err);
+	finding_mend(f, "%s", next ? why_text(q, "t%s", next + 3) : "wait until the move has ended");
 	for (size_t i = 0; next && strstr(next, "volume forget") && i < q->running.len; i++)
 		if (md_task_same_slot(q->running.data[i], t)) {
-			why_mend(f,
-			         "%s. A task still uses the volume, so scale the service to 0 before that, and up "
-			         "afterwards",
-			         f->mend);
+			finding_mend(f,
+			             "%s. A task still uses the volume, so scale the service to 0 before that, and up "
+			             "afterwards",
+			             f->mend);
 			break;
 		}
 	if (!next)
-		why_command(f, "meshctl volume ls --all-nodes");
+		finding_command(f, "meshctl volume ls --all-nodes");
 }
 
-static void tell_lan_full(struct inquiry *q, struct why_finding *f, const struct md_task *t)
+static void tell_lan_full(struct inquiry *q, struct finding *f, const struct md_task *t)
 {
 	struct store_list all = store_tasks_of_service(q->s, t->service.s);
-	why_evidence(f, "%s", t->status.message ? t->status.message : t->status.err);
+	finding_evidence(f, "%s", t->status.message ? t->status.message : t->status.err);
 	for (size_t i = 0; i < all.n; i++) {
 		const struct md_task *old = all.v[i];
 		const struct md_node *n = store_get(q->s, STORE_NODE, old->node.s);
 		if (!n || !md_node_absent(n) || md_task_ended(old) || old->status.state < MD_TASK_ASSIGNED)
 			continue;
-		why_evidence(f, "%s may still run, and keeps its address", why_task_name(q, old));
-		why_mend(f, "bring its node back, or remove the node once you know that it is off");
-		why_command(f, "meshctl node rm %s", why_quote(q, why_host(q, n->meta.id)));
+		finding_evidence(f, "%s may still run, and keeps its address", why_task_name(q, old));
+		finding_mend(f, "bring its node back, or remove the node once you know that it is off");
+		finding_command(f, "meshctl node rm %s", why_quote(q, why_host(q, n->meta.id)));
 		return;
 	}
-	why_mend(f, "ask for fewer tasks, update with the order stop-first, or use a network with a wider --ip-range");
+	finding_mend(f,
+	             "ask for fewer tasks, update with the order stop-first, or use a network with a wider --ip-range");
 }
 
 static void tell_pending(struct inquiry *q, const struct md_task *t, size_t count)
 {
 	const char *err = t->status.err;
 	const char *who = count > 1 ? why_text(q, "%zu tasks", count) : why_task_name(q, t);
-	int severity = q->running.len ? DOCTOR_WARNING : DOCTOR_ERROR;
-	if (starts_with(err, MD_VOLUME_WAITS)) {
-		tell_volume(q, why_says(err, "which is moving") ? DOCTOR_INFO : severity, t);
-	} else if (t->status.state == MD_TASK_PENDING && why_says(err, "no free address")) {
+	int severity = q->running.len ? FINDING_WARNING : FINDING_ERROR;
+	if (md_task_awaits_volume(t)) {
+		tell_volume(q, md_task_cause(t) == CAUSE_AWAITS_MOVE ? FINDING_INFO : severity, t);
+	} else if (md_task_cause(t) == CAUSE_AWAITS_LAN_ADDRESS) {
 		tell_lan_full(q, why_add(q, severity, "addresses", "there is no address for %s", who), t);
 	} else if (t->status.state == MD_TASK_PENDING) {
 		tell_nodes(q, why_add(q, severity, "placement", "no node can take %s", who), t);
 	} else {
-		struct why_finding *f = why_add(q, severity, "addresses", "there is no address or port for %s", who);
-		why_evidence(f, "%s", err);
-		why_mend(f, "free what the error names, or move the service to a larger network");
-		why_command(f, "meshctl network create --driver overlay --subnet SUBNET NETWORK");
+		struct finding *f = why_add(q, severity, "addresses", "there is no address or port for %s", who);
+		finding_evidence(f, "%s", err);
+		finding_mend(f, "free what the error names, or move the service to a larger network");
+		finding_command(f, "meshctl network create --driver overlay --subnet SUBNET NETWORK");
 		why_update(q, f, "--network-rm OLD --network-add NETWORK");
 	}
 }
@@ -270,11 +272,11 @@ static void assess_away(struct inquiry *q)
 	if (!n)
 		return;
 	CLEAN_FREE char *reason = md_replace_why(q->service, t, n);
-	struct why_finding *f = why_add(q, q->running.len ? DOCTOR_WARNING : DOCTOR_ERROR, "down",
-	                                "the node of %s does not answer", why_task_name(q, t));
-	why_evidence(f, "%s", reason);
-	why_mend(f, "bring the node back");
-	why_command(f, "meshctl why %s", why_quote(q, why_host(q, t->node.s)));
+	struct finding *f = why_add(q, q->running.len ? FINDING_WARNING : FINDING_ERROR, "down",
+	                            "the node of %s does not answer", why_task_name(q, t));
+	finding_evidence(f, "%s", reason);
+	finding_mend(f, "bring the node back");
+	finding_command(f, "meshctl why %s", why_quote(q, why_host(q, t->node.s)));
 }
 
 static void assess_slow(struct inquiry *q)
@@ -284,30 +286,32 @@ static void assess_slow(struct inquiry *q)
 		const char *after = smap_get(&t->service_labels, "mesh.pod.after");
 		int64_t waited = q->now - t->meta.created_at;
 		bool pulls = t->status.state <= MD_TASK_PREPARING;
-		if (waited >= SLOW_NS && t->status.err && starts_with(t->status.err, "waiting for /")) {
-			why_mend(why_add(q, DOCTOR_WARNING, "slow", "%s is %s", why_task_name(q, t), t->status.err),
-			         "check the file server or disk behind it");
+		if (waited >= SLOW_NS && md_task_cause(t) == CAUSE_AWAITS_PATH) {
+			finding_mend(
+				why_add(q, FINDING_WARNING, "slow", "%s is %s", why_task_name(q, t), t->status.err),
+				"check the file server or disk behind it");
 			return;
 		}
-		if (streq(t->status.err, "waiting for a volume plugin")) {
-			why_mend(why_add(q, DOCTOR_WARNING, "slow", "%s is %s", why_task_name(q, t), t->status.err),
-			         "read the plugin's log on %s", why_host(q, t->node.s));
+		if (md_task_cause(t) == CAUSE_AWAITS_PLUGIN) {
+			finding_mend(
+				why_add(q, FINDING_WARNING, "slow", "%s is %s", why_task_name(q, t), t->status.err),
+				"read the plugin's log on %s", why_host(q, t->node.s));
 			return;
 		}
 		if (waited < SLOW_NS || q->failed.len || (!pulls && !(after && t->status.state == MD_TASK_READY)))
 			continue;
-		struct why_finding *f = why_add(q, DOCTOR_WARNING, "slow", "%s has been %s for %s", why_task_name(q, t),
-		                                pulls ? "getting its image and mounts"
-		                                      : why_text(q, "waiting for %s of its pod", after),
-		                                why_span(q, waited));
-		why_mend(f, "%s",
-		         pulls ? "a large image takes its time; a pull on that node shows how it gets on"
-		               : "mend the service that it waits for");
+		struct finding *f = why_add(q, FINDING_WARNING, "slow", "%s has been %s for %s", why_task_name(q, t),
+		                            pulls ? "getting its image and mounts"
+		                                  : why_text(q, "waiting for %s of its pod", after),
+		                            why_span(q, waited));
+		finding_mend(f, "%s",
+		             pulls ? "a large image takes its time; a pull on that node shows how it gets on"
+		                   : "mend the service that it waits for");
 		if (pulls)
-			why_command(f, "meshctl pull %s   # on %s", why_quote(q, q->spec->image),
-			            why_host(q, t->node.s));
+			finding_command(f, "meshctl pull %s   # on %s", why_quote(q, q->spec->image),
+			                why_host(q, t->node.s));
 		else
-			why_command(f, "meshctl why");
+			finding_command(f, "meshctl why");
 		return;
 	}
 }
@@ -326,7 +330,7 @@ void why_assess_placement(struct inquiry *q)
 	if (md_service_mode_of(&q->service->spec) == MD_MODE_GLOBAL && !q->wanted && !any_node_fits(q))
 		tell_nodes(
 			q,
-			why_add(q, DOCTOR_WARNING, "placement", "no node fits this global service, so it has no task"),
+			why_add(q, FINDING_WARNING, "placement", "no node fits this global service, so it has no task"),
 			NULL);
 	assess_pending(q);
 	assess_away(q);

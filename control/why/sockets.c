@@ -1,15 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Compares the published ports, and the one that the proxy calls, with the sockets that listen in the tasks. */
+/* Compares the published ports with the sockets that listen in the tasks. */
 
 #include "base/net/ip_addr.h"
-#include "control/features/door/routes/port.h"
-#include "control/model/labels.h"
-#include "control/model/pod.h"
-#include "control/model/publish.h"
+#include "control/model/labels/labels.h"
+#include "control/model/labels/pod.h"
+#include "control/model/labels/publish.h"
 #include "control/why/inquiry.h"
 #include "dataplane/state/substitutes.h"
 
-#define LATE_NS (5 * NS_PER_SEC)       /* until a program that listens elsewhere is worth a warning */
 #define ELSEWHERE_NS (15 * NS_PER_SEC) /* until one that listens elsewhere is not taken to be starting */
 #define NEVER_NS (60 * NS_PER_SEC)     /* the same for any other; its node waits as long */
 
@@ -23,7 +21,7 @@ static const char *protocol_name(int protocol)
 	return md_protocol_names.names[protocol_of(protocol)];
 }
 
-static const char *socket_text(struct inquiry *q, const struct why_socket *s)
+const char *why_socket_text(struct inquiry *q, const struct why_socket *s)
 {
 	bool six = strchr(s->addr, ':');
 	return why_text(q, "%s%.46s%s:%u%s%s", six ? "[" : "", s->addr, six ? "]" : "", s->port,
@@ -35,7 +33,7 @@ const char *why_sockets(struct inquiry *q, const struct why_task *t)
 {
 	CLEAN_STRS struct str_list all = { 0 };
 	for (size_t i = 0; i < t->sockets.n; i++)
-		strs_add_once(&all, socket_text(q, &t->sockets.v[i]));
+		strs_add_once(&all, why_socket_text(q, &t->sockets.v[i]));
 	const char *text = all.n ? why_join(q, &all) : "nothing";
 	return text;
 }
@@ -91,11 +89,11 @@ static const struct why_socket *meant_socket(const struct md_task *t, const stru
 	return best;
 }
 
-static void mend_address(struct inquiry *q, struct why_finding *f, const struct why_socket *s)
+void why_mend_address(struct inquiry *q, struct finding *f, const struct why_socket *s)
 {
 	const char *addr = ip_text_is_loopback(s->addr) ? s->addr : "[::]";
 	const char *names[] = { why_text(q, "[%s]", addr), addr, "localhost" };
-	why_mend(f, "make the program listen on 0.0.0.0, by its flag, variable or configuration file");
+	finding_mend(f, "make the program listen on 0.0.0.0, by its flag, variable or configuration file");
 	for (size_t k = 0; k < ARRAY_SIZE(names) && !f->commands.n; k++) {
 		const char *args = why_words(q, &q->spec->args, 0), *at = strstr(args, names[k]);
 		if (at && !strstr(at + 1, names[k]))
@@ -105,7 +103,7 @@ static void mend_address(struct inquiry *q, struct why_finding *f, const struct 
 		for (size_t i = 0; !at && i < q->spec->env.n; i++) {
 			const char *line = q->spec->env.v[i], *value = strchr(line, '=');
 			const char *key = why_text(q, "%.*s", (int)strcspn(line, "="), line);
-			bool own = why_says(key, "listen|bind") || streq(key, "HOST") || streq(key, "HOSTNAME") ||
+			bool own = text_has_any(key, "listen|bind") || streq(key, "HOST") || streq(key, "HOSTNAME") ||
 			           streq(key, "ADDR");
 			if (value && own && starts_with(value + 1, names[k]))
 				why_update(
@@ -148,25 +146,25 @@ static const char *new_port_flag(struct inquiry *q, const struct md_port *old, c
 	return flag;
 }
 
-static void mend_port(struct inquiry *q, struct why_finding *f, const struct md_port *p, const struct why_socket *s)
+static void mend_port(struct inquiry *q, struct finding *f, const struct md_port *p, const struct why_socket *s)
 {
 	struct md_port right = *p;
 	if (s->port == p->published && s->port != p->target) {
 		right.published = p->target;
-		why_evidence(f, "--publish takes the port of the nodes first, then the port of the program");
+		finding_evidence(f, "--publish takes the port of the nodes first, then the port of the program");
 	}
-	why_mend(f, "publish the port on which the program listens%s",
-	         ip_text_is_loopback(s->addr) ? ", and make it listen on 0.0.0.0" : "");
+	finding_mend(f, "publish the port on which the program listens%s",
+	             ip_text_is_loopback(s->addr) ? ", and make it listen on 0.0.0.0" : "");
 	why_update(q, f, "--publish-rm %s --publish-add %s", port_flag(q, p, p->protocol, p->target),
 	           new_port_flag(q, p, &right, s));
 }
 
 /* A program that listens on nothing yet may just start slowly. */
-static int severity_by_age(int64_t up, bool elsewhere)
+int why_severity_by_age(int64_t up, bool elsewhere)
 {
 	if (up >= (elsewhere ? ELSEWHERE_NS : NEVER_NS))
-		return DOCTOR_ERROR;
-	return elsewhere && up >= LATE_NS ? DOCTOR_WARNING : DOCTOR_INFO;
+		return FINDING_ERROR;
+	return elsewhere && up >= WHY_LATE_NS ? FINDING_WARNING : FINDING_INFO;
 }
 
 /* all: no published port of the task has a listener. */
@@ -176,11 +174,11 @@ static int severity_of(struct inquiry *q, const struct md_task *t, const struct 
 	bool expected =
 		strs_has(&why_facts_of(q, t)->exposed, why_text(q, "%u/%s", p->target, protocol_name(p->protocol))) &&
 		!why_socket_at(why_facts_of(q, t), p->protocol, p->target, true);
-	int severity = severity_by_age(up, (elsewhere || !all) && !expected);
-	if (severity == DOCTOR_INFO && elsewhere && up >= ELSEWHERE_NS)
-		return DOCTOR_WARNING;
+	int severity = why_severity_by_age(up, (elsewhere || !all) && !expected);
+	if (severity == FINDING_INFO && elsewhere && up >= ELSEWHERE_NS)
+		return FINDING_WARNING;
 	/* A router may forward the port without a socket. */
-	return severity == DOCTOR_ERROR && (!all || md_task_is_router(t)) ? DOCTOR_WARNING : severity;
+	return severity == FINDING_ERROR && (!all || md_task_is_router(t)) ? FINDING_WARNING : severity;
 }
 
 static void tell_silent(struct inquiry *q, const struct md_task *t, const struct md_port *p, bool all)
@@ -192,28 +190,29 @@ static void tell_silent(struct inquiry *q, const struct md_task *t, const struct
 	const struct why_socket *other = same || md_pod_name(&t->service_labels) ? NULL : meant_socket(t, facts, p);
 	const char *port = why_text(q, "%u/%s", p->target, protocol_name(p->protocol));
 	int severity = severity_of(q, t, p, all, same || other);
-	struct why_finding *f;
+	struct finding *f;
 	if (same) {
 		f = why_add(q, severity, all ? "loopback" : "some-ports",
-		            "the program listens on %s, where clients cannot reach it", socket_text(q, same));
-		mend_address(q, f, same);
+		            "the program listens on %s, where clients cannot reach it", why_socket_text(q, same));
+		why_mend_address(q, f, same);
 	} else if (other) {
 		f = why_add(q, severity, all ? "port" : "some-ports",
 		            "the published port leads to %s, but the program listens on %s%s", port,
-		            socket_text(q, other),
+		            why_socket_text(q, other),
 		            p->protocol == MD_PROTO_UDP && other->protocol != MD_PROTO_UDP ? "/tcp" : "");
 		mend_port(q, f, p, other);
 	} else {
 		f = why_add(q, severity, all ? "listen" : "some-ports", "nothing listens on the published port %s%s",
-		            port, severity == DOCTOR_ERROR || !all ? "" : " yet");
-		why_mend(f, "the log may say what the program waits for; if it starts slowly, give it a health check; "
-		            "if it is no server for that port, do not publish it");
-		why_command(f, "meshctl service logs %s", q->service->spec.name);
+		            port, severity == FINDING_ERROR || !all ? "" : " yet");
+		finding_mend(f,
+		             "the log may say what the program waits for; if it starts slowly, give it a health check; "
+		             "if it is no server for that port, do not publish it");
+		finding_command(f, "meshctl service logs %s", q->service->spec.name);
 		why_update(q, f, "--publish-rm %s", port_flag(q, p, p->protocol, p->target));
 	}
 	if (facts->sockets_known)
-		why_evidence(f, "%s has run for %s and listens on %s", why_task_name(q, t),
-		             why_span(q, why_uptime(q, t)), why_sockets(q, facts));
+		finding_evidence(f, "%s has run for %s and listens on %s", why_task_name(q, t),
+		                 why_span(q, why_uptime(q, t)), why_sockets(q, facts));
 	if (!same && !other)
 		why_show_log(q, f, t);
 }
@@ -255,134 +254,33 @@ static void assess_unpublished(struct inquiry *q, const struct md_task *t)
 	}
 	if (!local || md_pod_name(&t->service_labels))
 		return;
-	bool meant = why_uptime(q, t) >= LATE_NS && (strs_has(&facts->exposed, why_text(q, "%u/tcp", local->port)) ||
-	                                             is_called_in_vain(q, local->port));
-	struct why_finding *f =
-		why_add(q, meant ? DOCTOR_WARNING : DOCTOR_INFO, "loopback-only",
+	bool meant =
+		why_uptime(q, t) >= WHY_LATE_NS &&
+		(strs_has(&facts->exposed, why_text(q, "%u/tcp", local->port)) || is_called_in_vain(q, local->port));
+	struct finding *f =
+		why_add(q, meant ? FINDING_WARNING : FINDING_INFO, "loopback-only",
 	                "the program listens only on %s, where other services cannot reach it", why_sockets(q, facts));
-	mend_address(q, f, local);
-}
-
-/* Its first TCP socket that others can reach, or else its first one on loopback. It skips those that calls claim. */
-static const struct why_socket *first_tcp_socket(const struct why_task *facts, const struct route_calls *calls)
-{
-	const struct why_socket *found = NULL;
-	LIST_EACH(&facts->sockets, const struct why_socket, s)
-		if (s->protocol != MD_PROTO_UDP && !route_calls_claim(calls, s->port) &&
-		    (!found || (ip_text_is_loopback(found->addr) && !ip_text_is_loopback(s->addr))))
-			found = s;
-	return found;
-}
-
-static bool listens_on_several(const struct md_task *t, const struct route_calls *calls)
-{
-	size_t n = 0;
-	LIST_EACH(&t->status.listens, const struct md_port, p)
-		n += p->protocol != MD_PROTO_UDP && !route_calls_claim(calls, p->target);
-	return n > 1;
-}
-
-static struct why_finding *tell_http_port(struct inquiry *q, const struct md_task *t, uint32_t port,
-                                          const struct route_calls *calls)
-{
-	const struct why_task *facts = why_facts_of(q, t);
-	const struct why_socket *local = port ? why_socket_at(facts, MD_PROTO_TCP, port, true) : NULL;
-	const struct why_socket *other = local ? local : first_tcp_socket(facts, calls);
-	int64_t up = why_uptime(q, t);
-	int severity = severity_by_age(up, other);
-	struct why_finding *f;
-	CLEAN_FREE char *unreached = port || other ? NULL : route_task_unreached(q->s, q->service, t);
-	bool all_claimed = unreached && t->status.listens.n;
-	if (all_claimed || (!port && listens_on_several(t, calls))) {
-		f = why_add(q, up < LATE_NS ? DOCTOR_INFO : DOCTOR_ERROR, "which-port", "%s",
-		            all_claimed
-		                    ? unreached
-		                    : "the program listens on several ports, and no label names the one for requests");
-		why_mend(f, "name the port");
-		why_update(q, f, "--label-add " MD_LABEL_HTTP_PORT "=PORT");
-	} else if (other && ip_text_is_loopback(other->addr) && (local || !port)) {
-		f = why_add(q, severity, "loopback", "the program listens on %s, where the proxy cannot reach it",
-		            socket_text(q, other));
-		mend_address(q, f, other);
-	} else if (other && port && !md_pod_name(&t->service_labels)) {
-		f = why_add(q, severity, "port", "requests go to port %u, but the program listens on %s", port,
-		            socket_text(q, other));
-		why_mend(f, "name the port on which the program listens");
-		why_update(q, f, "--label-add " MD_LABEL_HTTP_PORT "=%u", other->port);
-	} else {
-		f = why_add(q, severity, "listen", "nothing listens for requests%s%s",
-		            port ? why_text(q, " on port %u", port) : "", severity == DOCTOR_ERROR ? "" : " yet");
-		why_mend(f, "the log may say what the program waits for");
-		why_command(f, "meshctl service logs %s", q->service->spec.name);
-		why_show_log(q, f, t);
-	}
-	return f;
-}
-
-/* The task listens, but on the address of another network, or not for all routes. */
-static bool assess_unreached(struct inquiry *q, const struct md_task *t)
-{
-	CLEAN_FREE char *why = t->status.ingress_ports && why_uptime(q, t) >= LATE_NS
-	                               ? route_task_unreached(q->s, q->service, t)
-	                               : NULL;
-	if (!why)
-		return false;
-	struct why_finding *f =
-		why_add(q,
-	                severity_by_age(why_uptime(q, t),
-	                                !streq(t->status.ingress_ports, "none") ||
-	                                        first_tcp_socket(why_facts_of(q, t), &(struct route_calls){ 0 })),
-	                "port", "requests do not reach %s: %s", why_task_name(q, t), why);
-	why_mend(f, "let the program listen on 0.0.0.0, at the port of each route");
-	return true;
-}
-
-/* False: the proxy of the front door finds a listener in the task, or that is not known. */
-static bool assess_http_port(struct inquiry *q, const struct md_task *t)
-{
-	const struct why_task *facts = why_facts_of(q, t);
-	bool known = facts->sockets_known && facts->sockets.n < WHY_SOCKETS_MAX;
-	if (!md_behind_door(&q->service->spec.labels) || !md_task_on_ingress(t))
-		return false;
-
-	CLEAN_VEC struct route_calls calls = { 0 };
-	route_task_calls(q->s, q->service, t, &calls);
-	uint32_t port = route_task_port(q->s, q->service, t);
-	if (port ? !known || why_socket_at(facts, MD_PROTO_TCP, port, false) : !known && !listens_on_several(t, &calls))
-		return assess_unreached(q, t);
-	struct why_finding *f = tell_http_port(q, t, port, &calls);
-	if (facts->sockets_known)
-		why_evidence(f, "%s has run for %s and listens on %s", why_task_name(q, t),
-		             why_span(q, why_uptime(q, t)), why_sockets(q, facts));
-	return true;
-}
-
-static bool assess_http_ports(struct inquiry *q, const struct md_task *starting)
-{
-	for (size_t i = 0; i < q->running.len; i++)
-		if (assess_http_port(q, q->running.data[i]))
-			return true;
-	return starting && assess_http_port(q, starting);
+	why_mend_address(q, f, local);
 }
 
 /* A task that follows others is starting until it listens as they did. */
 static bool waits_to_listen(const struct md_task *t)
 {
-	return t->awaited.n && why_says(t->status.message, "until it listens");
+	return t->awaited.n && md_task_cause(t) == CAUSE_AWAITS_LISTENER;
 }
 
 static void tell_awaited(struct inquiry *q, const struct md_task *t)
 {
 	uint32_t port = t->awaited.v[0].target;
-	struct why_finding *f =
-		why_add(q, DOCTOR_INFO, "slow", "%s is starting until it listens on %s, as the tasks before it did",
+	struct finding *f =
+		why_add(q, FINDING_INFO, "slow", "%s is starting until it listens on %s, as the tasks before it did",
 	                why_task_name(q, t), port ? why_text(q, "port %u", port) : "a port");
-	why_evidence(f, "it has run for %s and listens on %s", why_span(q, why_uptime(q, t)),
-	             why_sockets(q, why_facts_of(q, t)));
+	finding_evidence(f, "it has run for %s and listens on %s", why_span(q, why_uptime(q, t)),
+	                 why_sockets(q, why_facts_of(q, t)));
 	why_show_log(q, f, t);
-	why_mend(f, "after %u s it counts as running all the same; the log may say what the program waits for",
-	         t->awaited_s);
-	why_command(f, "meshctl service logs %s", q->service->spec.name);
+	finding_mend(f, "after %u s it counts as running all the same; the log may say what the program waits for",
+	             t->awaited_s);
+	finding_command(f, "meshctl service logs %s", q->service->spec.name);
 }
 
 /* Do the clients of the service's ports go to other services only? */
@@ -420,7 +318,7 @@ void why_assess_sockets(struct inquiry *q)
 	}
 	if (worst)
 		tell_silent(q, worst, port, none);
-	else if (assess_http_ports(q, awaited))
+	else if (FINDERS_FIRST(of_listeners, q, awaited))
 		return;
 	else if (awaited)
 		tell_awaited(q, awaited);

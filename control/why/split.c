@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/why/split.h"
 
-#include "control/model/labels.h"
+#include "control/model/labels/labels.h"
 
 void why_split_members(const struct store *s, const struct md_service *v, struct why_services *out)
 {

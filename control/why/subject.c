@@ -1,12 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Finds what a question is about, and the tasks that the nodes should report on. */
 #include "base/text.h"
-#include "control/model/labels.h"
+#include "control/model/labels/labels.h"
 #include "control/why/inquiry.h"
 #include "control/why/split.h"
-
-static const char *const kind_names[] = { "cluster", "service", "task", "stack", "node" };
-const struct sch_enum why_kind_names = { kind_names, WHY_KIND_MAX };
 
 static bool found(struct why_subject *out, enum why_kind kind, const char *name, const char *id)
 {
@@ -133,7 +130,7 @@ int why_subject_find(const struct store *s, const char *name, enum why_kind kind
 				return 0;
 	const char *similar = similar_name(s, name);
 	return mesh_fail(err, MESH_E_NOT_FOUND, "no %s is called %.80s%s%s%s",
-	                 kind ? kind_names[kind] : "service, task, stack or node", name,
+	                 kind ? why_kind_names.names[kind] : "service, task, stack or node", name,
 	                 similar ? ". Did you mean " : "", similar ? similar : "", similar ? "?" : "");
 }
 

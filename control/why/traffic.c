@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Says how traffic reaches a service, and what is in its way on the nodes. */
-#include "control/model/labels.h"
-#include "control/model/lan.h"
-#include "control/model/publish.h"
+#include "control/model/labels/labels.h"
+#include "control/model/network/lan.h"
+#include "control/model/labels/publish.h"
 #include "control/why/inquiry.h"
 
 #define PORTS_MAX 6
@@ -19,12 +19,12 @@ static void assess_taken_ports(struct inquiry *q)
 			const struct md_host_port *h = md_service_port_listener(&n->description, q->service, p);
 			if (!h || p->mode == MD_PUBLISH_HOST)
 				continue;
-			struct why_finding *f = why_add(
-				q, DOCTOR_WARNING, "port-taken",
-				"on %s, %s has the published port %u/%s, and gets its clients", why_host(q, n->meta.id),
-				h->process && *h->process ? h->process : "a program of the host", p->published,
-				protocol_name(p));
-			why_mend(f, "stop that program, or publish another port");
+			struct finding *f = why_add(q, FINDING_WARNING, "port-taken",
+			                            "on %s, %s has the published port %u/%s, and gets its clients",
+			                            why_host(q, n->meta.id),
+			                            h->process && *h->process ? h->process : "a program of the host",
+			                            p->published, protocol_name(p));
+			finding_mend(f, "stop that program, or publish another port");
 			why_update(q, f, "--publish-rm %u/%s --publish-add PORT:%u/%s", p->target, protocol_name(p),
 			           p->target, protocol_name(p));
 			return;
@@ -38,14 +38,14 @@ static void assess_log_driver(struct inquiry *q)
 		const char *trouble = why_facts_of(q, q->running.data[i])->log_trouble;
 		if (!trouble)
 			continue;
-		struct why_finding *f =
-			why_add(q, DOCTOR_WARNING, "log-driver", "the receiver of the log of %s takes nothing",
+		struct finding *f =
+			why_add(q, FINDING_WARNING, "log-driver", "the receiver of the log of %s takes nothing",
 		                why_task_name(q, q->running.data[i]));
-		why_evidence(f, "%.*s", WHY_LINE_MAX, trouble);
+		finding_evidence(f, "%.*s", WHY_LINE_MAX, trouble);
 		const struct md_driver *log = q->running.data[i]->spec.log_driver;
 		bool has_address = !log || !streq(log->name, "journald");
-		why_mend(f, "start the receiver, %sor keep the log on the node",
-		         has_address ? "correct its address, " : "");
+		finding_mend(f, "start the receiver, %sor keep the log on the node",
+		             has_address ? "correct its address, " : "");
 		if (has_address)
 			why_update(q, f, "--log-driver DRIVER --log-opt DRIVER-address=ADDRESS");
 		why_update(q, f, "--log-driver json-file");
@@ -60,9 +60,9 @@ static void assess_firewall(struct inquiry *q)
 		const struct why_task *facts = why_facts_of(q, t);
 		if (!facts->blocked || !facts->unblock)
 			continue;
-		struct why_finding *f =
-			why_add(q, DOCTOR_WARNING, "firewall", "%s: %s", why_host(q, t->node.s), facts->blocked);
-		why_mend(f, "%s", facts->unblock);
+		struct finding *f =
+			why_add(q, FINDING_WARNING, "firewall", "%s: %s", why_host(q, t->node.s), facts->blocked);
+		finding_mend(f, "%s", facts->unblock);
 		return;
 	}
 }
@@ -76,28 +76,28 @@ void why_assess_paths(struct inquiry *q)
 	for (size_t i = 0; i < q->running.len; i++) {
 		const struct md_task *t = q->running.data[i];
 		if (!paused && why_facts_of(q, t)->paused && t->status.container) {
-			struct why_finding *f = why_add(q, DOCTOR_WARNING, "paused", "%s is paused, and answers nobody",
-			                                why_task_name(q, t));
-			why_mend(f, "let it run again");
-			why_command(f, "docker -H unix:///run/mesh/mesh.sock unpause %s   # on %s",
-			            why_quote(q, why_text(q, "%.12s",
-			                                  t->status.container->container_id
-			                                          ? t->status.container->container_id
-			                                          : "")),
-			            why_host(q, t->node.s));
+			struct finding *f = why_add(q, FINDING_WARNING, "paused", "%s is paused, and answers nobody",
+			                            why_task_name(q, t));
+			finding_mend(f, "let it run again");
+			finding_command(f, "docker -H unix:///run/mesh/mesh.sock unpause %s   # on %s",
+			                why_quote(q, why_text(q, "%.12s",
+			                                      t->status.container->container_id
+			                                              ? t->status.container->container_id
+			                                              : "")),
+			                why_host(q, t->node.s));
 			paused = true;
 		}
 		for (size_t k = 0; !silent && k < q->facts->silences.n; k++) {
 			const struct why_silence *s = &q->facts->silences.v[k];
 			if (!ID_EQ(s->to, t->node))
 				continue;
-			struct why_finding *f =
-				why_add(q, DOCTOR_WARNING, "tunnel",
-			                "%s does not reach %s: its probes through the tunnel get no answer",
-			                why_host(q, s->from.s), why_task_name(q, t));
-			why_mend(f, "open the tunnel's UDP port between the nodes; the doctor looks for the rule that "
-			            "drops it");
-			why_command(f, "meshctl doctor");
+			struct finding *f = why_add(q, FINDING_WARNING, "tunnel",
+			                            "%s does not reach %s: its probes through the tunnel get no answer",
+			                            why_host(q, s->from.s), why_task_name(q, t));
+			finding_mend(f,
+			             "open the tunnel's UDP port between the nodes; the doctor looks for the rule that "
+			             "drops it");
+			finding_command(f, "meshctl doctor");
 			silent = true;
 		}
 	}
@@ -140,7 +140,7 @@ static void tell_port(struct inquiry *q, const struct md_labels *l, size_t i)
 static void tell_ports(struct inquiry *q, const struct md_labels *l)
 {
 	const struct md_endpoint *e = &q->service->endpoint;
-	size_t routes = why_tell_routes(q);
+	size_t routes = FINDERS_FIRST(tell_ways_in, q);
 	for (size_t i = 0; i < e->ports.n && i < PORTS_MAX; i++)
 		tell_port(q, l, i);
 	if (e->ports.n > PORTS_MAX)

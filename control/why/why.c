@@ -1,84 +1,53 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Puts the parts together: the findings of each service of a subject, and a summary. */
-#include "control/model/labels.h"
-#include "control/why/checked.h"
-#include "control/why/egress.h"
-#include "control/why/errors.h"
-#include "control/why/finished.h"
-#include "control/why/follow.h"
-#include "control/why/pools.h"
+#include "control/model/labels/labels.h"
 #include "control/why/inquiry.h"
-#include "control/why/labels.h"
-#include "control/why/limits.h"
-#include "control/why/outcomes.h"
-#include "control/why/release.h"
-#include "control/why/shaping.h"
 
-static const char *const severities[] = { "ok", "info", "warning", "error" };
-static const struct sch_enum severity_names = { severities, DOCTOR_SEVERITY_MAX };
-
-#define T struct why_finding
-static const struct sch_field finding_fields[] = {
-	SF_ENUM(1, "Severity", severity, &severity_names, SCH_ALWAYS),
-	SF(2, STR, "Cause", cause, SCH_ALWAYS),
-	SF_ENUM(3, "Kind", kind, &why_kind_names, SCH_ALWAYS),
-	SF(4, STR, "Name", name, SCH_ALWAYS),
-	SF(5, STR, "Text", text, SCH_ALWAYS),
-	SF(6, STRS, "Evidence", evidence, SCH_ALWAYS),
-	SF(7, STR, "Mend", mend, SCH_ALWAYS),
-	SF(8, STRS, "Commands", commands, SCH_ALWAYS),
-};
-static SCHEMA(finding_schema, why_finding, finding_fields);
-#undef T
-
-#define T struct why_answer
-static const struct sch_field answer_fields[] = {
-	SF_ENUM(1, "Kind", kind, &why_kind_names, SCH_ALWAYS),
-	SF(2, STR, "Name", name, SCH_ALWAYS),
-	SF(3, STR, "ID", id, SCH_ALWAYS),
-	SF(4, BOOL, "Well", well, SCH_ALWAYS),
-	SF(5, STR, "Summary", summary, SCH_ALWAYS),
-	SF_LIST(6, "Findings", findings, &finding_schema, SCH_ALWAYS),
-	SF(7, STRS, "Traffic", traffic, SCH_ALWAYS),
-	SF(8, STRS, "Checked", checked, SCH_ALWAYS),
-	SF(9, STRS, "Untried", untried, SCH_ALWAYS),
-};
-SCHEMA(why_answer_schema, why_answer, answer_fields);
+#define T why_answer
+SCHEMA(SF_ENUM(1, "Kind", kind, &why_kind_names, SCH_ALWAYS),
+       SF(2, STR, "Name", name, SCH_ALWAYS),
+       SF(3, STR, "ID", id, SCH_ALWAYS),
+       SF(4, BOOL, "Well", well, SCH_ALWAYS),
+       SF(5, STR, "Summary", summary, SCH_ALWAYS),
+       SF_LIST(6, "Findings", findings, &why_finding_schema, SCH_ALWAYS),
+       SF(7, STRS, "Traffic", traffic, SCH_ALWAYS),
+       SF(8, STRS, "Checked", checked, SCH_ALWAYS),
+       SF(9, STRS, "Untried", untried, SCH_ALWAYS));
 #undef T
 
 /* A crash or a failed check is often the effect of a call that fails, so the call comes first. */
-static int weight_of(const struct why_finding *f)
+static int weight_of(const struct finding *f)
 {
-	return 2 * f->severity + why_says(f->cause, "network|name|internal|callee|policy");
+	return 2 * f->severity + text_has_any(f->cause, "network|name|internal|callee|policy");
 }
 
 /* The worst come first, and equal ones keep their order. */
 static void sort_findings(struct why_answer *a)
 {
-	struct why_finding *sorted = xcalloc(a->findings.n + 1, sizeof(*sorted));
+	struct finding *sorted = xcalloc(a->findings.n + 1, sizeof(*sorted));
 	size_t n = 0;
-	for (int weight = 2 * DOCTOR_SEVERITY_MAX; weight >= 0; weight--)
+	for (int weight = 2 * FINDING_SEVERITY_MAX; weight >= 0; weight--)
 		for (size_t i = 0; i < a->findings.n; i++)
 			if (weight_of(&a->findings.v[i]) == weight)
 				sorted[n++] = a->findings.v[i];
 	if (n)
 		memcpy(a->findings.v, sorted, n * sizeof(*sorted));
 	free(sorted);
-	a->well = !n || a->findings.v[0].severity < DOCTOR_WARNING;
+	a->well = !n || a->findings.v[0].severity < FINDING_WARNING;
 }
 
 static void assess_job(struct inquiry *q)
 {
 	const struct md_job_status *j = q->service->job_status;
-	struct why_finding *f;
+	struct finding *f;
 	if (j && j->error) {
-		f = why_add(q, DOCTOR_ERROR, "schedule", "the job has no next time: %s", j->error);
-		why_mend(f, "install the package tzdata on every manager, or give the times in UTC");
+		f = why_add(q, FINDING_ERROR, "schedule", "the job has no next time: %s", j->error);
+		finding_mend(f, "install the package tzdata on every manager, or give the times in UTC");
 		why_update(q, f, "--label-add mesh.cron.zone=UTC");
 	} else if (j && j->missed && j->last_missed >= j->last_execution) {
-		f = why_add(q, DOCTOR_INFO, "schedule", "the job missed its time %s ago: %s",
+		f = why_add(q, FINDING_INFO, "schedule", "the job missed its time %s ago: %s",
 		            why_span(q, q->now - j->last_missed), j->missed_reason ? j->missed_reason : "");
-		why_mend(f, "run it now, if it cannot wait");
+		finding_mend(f, "run it now, if it cannot wait");
 		why_update(q, f, "--force");
 	}
 }
@@ -93,9 +62,9 @@ static void assess_count(struct inquiry *q)
 	if (q->wanted || sleeps(q) || md_service_mode_of(&q->service->spec) != MD_MODE_REPLICATED ||
 	    smap_get(&q->service->spec.labels, MD_LABEL_SPLIT))
 		return;
-	struct why_finding *f = why_add(q, DOCTOR_INFO, "scaled", "it is scaled to 0 tasks, so nothing answers");
-	why_mend(f, "unless that is meant, scale it up");
-	why_command(f, "meshctl service scale %s=1", q->service->spec.name);
+	struct finding *f = why_add(q, FINDING_INFO, "scaled", "it is scaled to 0 tasks, so nothing answers");
+	finding_mend(f, "unless that is meant, scale it up");
+	finding_command(f, "meshctl service scale %s=1", q->service->spec.name);
 }
 
 static void assess_withheld(struct inquiry *q)
@@ -103,10 +72,10 @@ static void assess_withheld(struct inquiry *q)
 	const struct md_scale *scale = q->service->scale;
 	if (!scale || !scale->withheld)
 		return;
-	struct why_finding *f =
-		why_add(q, DOCTOR_WARNING, "kept-connections", "it is not scaled up: %s", scale->withheld);
-	why_mend(f, "let HTTP clients call it by a name of the front door, which balances each request, or let them "
-	            "renew their connections; if they find new tasks by themselves, say so");
+	struct finding *f = why_add(q, FINDING_WARNING, "kept-connections", "it is not scaled up: %s", scale->withheld);
+	finding_mend(f,
+	             "let HTTP clients call it by a name of the front door, which balances each request, or let them "
+	             "renew their connections; if they find new tasks by themselves, say so");
 	if (!md_has_names(&q->service->spec.labels))
 		why_update(q, f, "--label-add " MD_LABEL_HTTP_HOST "=NAME");
 	why_update(q, f, "--label-add " MD_LABEL_BALANCED "=true");
@@ -134,11 +103,11 @@ static void mention_stack(struct inquiry *q)
 {
 	const char *stack = smap_get(&q->service->spec.labels, MD_LABEL_STACK);
 	for (size_t i = 0; stack && i < q->out->findings.n; i++) {
-		struct why_finding *f = &q->out->findings.v[i];
+		struct finding *f = &q->out->findings.v[i];
 		const char *first = f->commands.n ? f->commands.v[0] : "";
 		if (f->mend && strstr(first, "service update") && !strstr(first, "--force"))
-			why_mend(f, "%s (also in the file of stack %s, or its next deploy undoes that)", f->mend,
-			         stack);
+			finding_mend(f, "%s (also in the file of stack %s, or its next deploy undoes that)", f->mend,
+			             stack);
 	}
 }
 
@@ -148,13 +117,15 @@ static void assess_service(struct inquiry *q)
 	if (why_has_finished(q)) {
 		why_tell_finished(q);
 		why_assess_placement(q);
-		why_assess_volumes(q);
+		FINDERS_EACH(f, of_data)
+			f->findings->of_data(q);
 		why_assess_update(q);
 		return;
 	}
 	why_assess_failures(q);
 	why_assess_placement(q);
-	why_assess_volumes(q);
+	FINDERS_EACH(f, of_data)
+		f->findings->of_data(q);
 	why_assess_health(q);
 	why_assess_arguments(q);
 	why_assess_sockets(q);
@@ -163,10 +134,8 @@ static void assess_service(struct inquiry *q)
 	why_assess_limits(q);
 	why_assess_drops(q, NULL);
 	why_assess_paths(q);
-	why_assess_egress(q);
-	why_assess_shaping(q);
-	why_assess_routes(q);
-	why_assess_certificates(q);
+	FINDERS_EACH(f, of_service)
+		f->findings->of_service(q);
 	why_assess_update(q);
 	assess_job(q);
 	assess_count(q);
@@ -179,18 +148,17 @@ static char *assess_task(struct inquiry *q, const struct md_task *t)
 {
 	const char *state = md_task_state_names.names[t->status.state];
 	if (why_has_failed(t)) {
-		struct why_finding *f = why_failed(q, DOCTOR_ERROR, t);
+		struct finding *f = why_failed(q, FINDING_ERROR, t);
 		if (t->status.err && *t->status.err)
-			why_evidence(f, "error: %s", t->status.err);
+			finding_evidence(f, "error: %s", t->status.err);
 	} else if (md_task_ended(t) && t->status.state != MD_TASK_COMPLETE) {
 		const struct md_node *n = store_get(q->s, STORE_NODE, t->node.s);
-		struct why_finding *f =
-			why_add(q, DOCTOR_INFO, "stopped", "it was stopped%s",
-		                t->spec_version.index != q->service->spec_version.index ? " for an update"
-		                : n && md_node_available(n) == MD_AVAIL_DRAIN           ? ", and its node is drained"
-		                                                                        : "");
+		struct finding *f = why_add(q, FINDING_INFO, "stopped", "it was stopped%s",
+		                            t->spec_version.index != q->service->spec_version.index ? " for an update"
+		                            : n && md_node_available(n) == MD_AVAIL_DRAIN ? ", and its node is drained"
+		                                                                          : "");
 		if (t->status.err && *t->status.err)
-			why_evidence(f, "error: %s", t->status.err);
+			finding_evidence(f, "error: %s", t->status.err);
 	} else if (!md_task_ended(t)) {
 		assess_service(q);
 	}
@@ -198,7 +166,7 @@ static char *assess_task(struct inquiry *q, const struct md_task *t)
 }
 
 /* Both ends of a dropped call have the same finding, and all services with names that of a proxy. */
-static bool is_repeated(const struct why_answer *a, const struct why_finding *f)
+static bool is_repeated(const struct why_answer *a, const struct finding *f)
 {
 	for (size_t i = 0;
 	     (streq(f->cause, "drops") || streq(f->cause, "proxy") || streq(f->cause, "connect")) && i < a->findings.n;
@@ -215,7 +183,7 @@ static void take_findings(struct why_answer *out, struct why_answer *from, int l
 		if (from->findings.v[i].severity < least || is_repeated(out, &from->findings.v[i]))
 			continue;
 		*LIST_ADD(&out->findings) = from->findings.v[i];
-		from->findings.v[i] = (struct why_finding){ 0 };
+		from->findings.v[i] = (struct finding){ 0 };
 	}
 }
 
@@ -243,7 +211,8 @@ static bool add_service(const struct inquiry *all, const struct why_subject *sub
 		why_tell_traffic(&q);
 	if (single) {
 		why_tell_connections(&q);
-		why_tell_egress(&q);
+		FINDERS_EACH(f, tell_ways_out)
+			f->findings->tell_ways_out(&q);
 	}
 	if (subject->kind == WHY_SERVICE)
 		all->out->summary = summary_of(&q);
@@ -251,14 +220,14 @@ static bool add_service(const struct inquiry *all, const struct why_subject *sub
 		why_tell_entries(&q, &all->out->traffic);
 	why_tell_checked(&q, all->out);
 	strs_add_all(&all->out->traffic, &one.traffic);
-	take_findings(all->out, &one, single || subject->kind == WHY_STACK ? DOCTOR_INFO : DOCTOR_WARNING);
+	take_findings(all->out, &one, single || subject->kind == WHY_STACK ? FINDING_INFO : FINDING_WARNING);
 	bool well = one.well;
 	inquiry_fini(&q);
 	return well;
 }
 
 void why_assess(const struct store *s, const struct why_subject *subject, const struct why_facts *facts,
-                const struct doctor_findings *doctor, int64_t now, struct why_answer *out)
+                const struct findings *doctor, int64_t now, struct why_answer *out)
 {
 	const struct md_node *node = subject->kind == WHY_NODE ? store_get(s, STORE_NODE, subject->id) : NULL;
 	size_t count = 0, well = 0;
@@ -266,8 +235,9 @@ void why_assess(const struct store *s, const struct why_subject *subject, const 
 	*out = (struct why_answer){ .kind = subject->kind, .name = xstrdup(subject->name), .id = xstrdup(subject->id) };
 	inquiry_init(&q, s, facts, now, out);
 	why_tell_checked_subject(&q);
-	if (subject->kind == WHY_STACK)
-		why_assess_release(&q, subject->name);
+	FINDERS_EACH(f, of_stack)
+		if (subject->kind == WHY_STACK)
+			f->findings->of_stack(&q, subject->name);
 	if (node)
 		why_assess_node(&q, node, doctor);
 	for (size_t i = 0; i < subject->services.n; i++) {
@@ -275,8 +245,8 @@ void why_assess(const struct store *s, const struct why_subject *subject, const 
 		count += v != NULL;
 		well += v && add_service(&q, subject, v);
 	}
-	why_assess_following(&q, subject);
-	why_assess_pools(&q, subject);
+	FINDERS_EACH(f, of_subject)
+		f->findings->of_subject(&q, subject);
 	if (!out->summary)
 		out->summary = subject->kind != WHY_CLUSTER && subject->kind != WHY_STACK
 		                       ? xstrdup("it was removed just now")
@@ -296,21 +266,16 @@ bool why_is_starting(const struct store *s, const struct md_service *service)
 	return starting;
 }
 
-void why_tell_doctor(const struct why_answer *a, struct doctor_findings *out)
+void why_tell_doctor(const struct why_answer *a, struct findings *out)
 {
 	CLEAN_MAP struct map told = { 0 };
-	LIST_EACH(&a->findings, const struct why_finding, f) {
+	LIST_EACH(&a->findings, const struct finding, f) {
 		/* The doctor's own checks tell these. */
 		if (streq(f->cause, "volume") || streq(f->cause, "port-taken") || streq(f->cause, "proxy") ||
 		    streq(f->cause, "label") || map_has(&told, f->name))
 			continue;
 		map_put(&told, f->name, NULL);
-		*LIST_ADD(&out->list) = (struct doctor_finding){
-			.severity = f->severity,
-			.check = xstrdup("service"),
-			.node = xstrdup(""),
-			.text = xasprintf("%s: %s", f->name, f->text),
-			.mend = xasprintf("%s; more: meshctl why %s", f->mend ? f->mend : "", f->name),
-		};
+		finding_mend(finding_add(out, f->severity, "service", NULL, NULL, "%s: %s", f->name, f->text),
+		             "%s; more: meshctl why %s", f->mend ?: "", f->name);
 	}
 }

@@ -7,29 +7,16 @@
  */
 #pragma once
 
-#include "control/doctor/findings.h"
+#include "control/findings/finding.h"
 #include "control/manager/store/store.h"
 #include "control/why/facts.h"
 
-enum why_kind { WHY_CLUSTER, WHY_SERVICE, WHY_TASK, WHY_STACK, WHY_NODE, WHY_KIND_MAX };
-extern const struct sch_enum why_kind_names;
-
-struct why_finding {
-	int severity; /* enum doctor_severity */
-	char *cause;  /* a word for programs: "crash", "port" ... (docs/operations/why.md) */
-	int kind;     /* enum why_kind, of what it is about ... */
-	char *name;   /* ... and its name */
-	char *text;
-	struct str_list evidence;
-	char *mend;
-	struct str_list commands;
-};
 struct why_answer {
 	int kind; /* enum why_kind */
 	char *name, *id;
 	bool well; /* no finding is a warning or an error */
 	char *summary;
-	SCH_LIST(struct why_finding) findings; /* the worst first */
+	struct findings findings; /* the worst first */
 	struct str_list traffic;
 	struct str_list checked, untried;
 };
@@ -57,14 +44,17 @@ void why_choose_callees(const struct store *s, const struct why_facts *facts, st
 
 /* doctor: the findings of the doctor, of which those about the subject's node are taken over; may be NULL. */
 void why_assess(const struct store *s, const struct why_subject *subject, const struct why_facts *facts,
-                const struct doctor_findings *doctor, int64_t now, struct why_answer *out);
+                const struct findings *doctor, int64_t now, struct why_answer *out);
 
 /* The oldest failure of the service's present spec in the store. False: there is none. The caller frees out->text. */
 bool why_first_failure(const struct store *s, const struct md_service *service, const struct why_facts *facts,
                        struct why_first *out);
 
+/* The rule of a policy that has caused the drop; NULL: none has. The caller frees it. */
+char *why_rule_of_drop(const struct store *s, const struct why_drop *d);
+
 /* Has the service a task that its node is still preparing or starting? */
 bool why_is_starting(const struct store *s, const struct md_service *service);
 
 /* Adds the worst finding of each service to those of the doctor. */
-void why_tell_doctor(const struct why_answer *a, struct doctor_findings *out);
+void why_tell_doctor(const struct why_answer *a, struct findings *out);

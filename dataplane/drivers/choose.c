@@ -17,6 +17,7 @@ int driver_decide(const char *want, const struct driver_probed *probed, struct d
 
 	if (!is_auto && !forced) {
 		out->drv = &driver_nft;
+		out->cause = CAUSE_NFT_CONFIGURED;
 		snprintf(out->text, sizeof(out->text), "nft: as configured; " NFT_LIMITS);
 	} else if (!probed->code) {
 		out->drv = &driver_ebpf;
@@ -26,6 +27,7 @@ int driver_decide(const char *want, const struct driver_probed *probed, struct d
 		                 probed->tried ? " does not start" : "", probed->why);
 	} else {
 		out->drv = &driver_nft;
+		out->cause = probed->cause ?: probed->tried ? CAUSE_BPF_REFUSED : CAUSE_BPF_LACKING;
 		snprintf(out->text, sizeof(out->text), "nft: %s (%.160s); " NFT_LIMITS,
 		         probed->tried ? "eBPF does not start" : "no eBPF", probed->why);
 	}

@@ -36,11 +36,13 @@ int driver_choose(struct node *node, struct mesh_err *err)
 	if (!probed.code && (!want || strcmp(want, "nft") != 0))
 		probed.code = mount_bpffs(node, &why);
 	probed.why = mesh_err_text(&why, probed.code);
+	probed.cause = why.cause;
 	int rc = driver_decide(want, &probed, &choice, err);
 	if (rc)
 		return rc;
 
 	node->driver = choice.drv;
+	node->driver_cause = choice.cause;
 	memcpy(node->driver_text, choice.text, sizeof(node->driver_text));
 	return 0;
 }
@@ -49,7 +51,9 @@ int driver_choose(struct node *node, struct mesh_err *err)
 static int choose_again(struct node *node, int code, struct mesh_err *err)
 {
 	struct mesh_err why = *err;
-	struct driver_probed probed = { .code = code, .tried = true, .why = mesh_err_text(&why, code) };
+	struct driver_probed probed = {
+		.code = code, .tried = true, .why = mesh_err_text(&why, code), .cause = why.cause
+	};
 	struct driver_choice choice = { 0 };
 
 	int rc = driver_decide(node->config.driver, &probed, &choice, err);
@@ -59,6 +63,7 @@ static int choose_again(struct node *node, int code, struct mesh_err *err)
 	log_warn("the ebpf driver does not start, the nft driver takes its place reason=\"%s\"", probed.why);
 	node->driver->close(node);
 	node->driver = choice.drv;
+	node->driver_cause = choice.cause;
 	memcpy(node->driver_text, choice.text, sizeof(node->driver_text));
 	*err = (struct mesh_err){ 0 };
 	return 0;

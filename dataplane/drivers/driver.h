@@ -76,10 +76,12 @@ struct driver_probed {
 	int code;   /* 0: it has all */
 	bool tried; /* the kernel has all, but the driver failed to start: code and why are of that */
 	const char *why, *kernel;
+	enum cause cause; /* of why, if it has one */
 };
 struct driver_choice {
 	const struct driver *drv;
 	char text[DP_DRIVER_TEXT]; /* for the node's status: which driver, why, what it cannot do */
+	enum cause cause;          /* why it is not the ebpf driver */
 };
 int driver_decide(const char *want, const struct driver_probed *probed, struct driver_choice *out,
                   struct mesh_err *err) MESH_MUST_CHECK;

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "dataplane/netlink/marked.h"
 
-#include <errno.h>
 #include <linux/fib_rules.h>
 #include <netlink/attr.h>
 #include <netlink/errno.h>

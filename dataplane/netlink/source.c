@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "dataplane/netlink/source.h"
 
-#include <errno.h>
 #include <linux/fib_rules.h>
 #include <net/if.h>
 #include <netlink/attr.h>
@@ -13,7 +12,6 @@
 #include <stdlib.h>
 
 #include "base/map.h"
-#include "base/mem.h"
 #include "dataplane/netlink/netns.h"
 
 #define TABLE 1000    /* and the device's index: the table of its routes */

@@ -58,13 +58,13 @@ static void scan_table(struct parser *p)
 	p->table = scan_name(p);
 }
 
-static void put_table(struct parser *p, int type)
+static void put_table(struct parser *p, int type, int flags)
 {
 	struct nftnl_table *t = compile_allocated(nftnl_table_alloc());
 	nftnl_table_set_str(t, NFTNL_TABLE_NAME, p->table.s);
 	if (scan_take(p, "{ flags owner ; }"))
 		nftnl_table_set_u32(t, NFTNL_TABLE_FLAGS, NFT_TABLE_F_OWNER);
-	nftnl_table_nlmsg_build_payload(compile_message(p, type, type == NFT_MSG_NEWTABLE ? NLM_F_CREATE : 0), t);
+	nftnl_table_nlmsg_build_payload(compile_message(p, type, flags), t);
 	nftnl_table_free(t);
 }
 
@@ -209,7 +209,7 @@ static void fill_chain(struct parser *p)
 static void table_block(struct parser *p)
 {
 	scan_table(p);
-	put_table(p, NFT_MSG_NEWTABLE);
+	put_table(p, NFT_MSG_NEWTABLE, NLM_F_CREATE);
 	scan_need(p, "{ \n");
 	struct parser first = *p;
 	while (!first.code && !scan_at(&first, "}"))
@@ -287,11 +287,13 @@ static void command(struct parser *p)
 	else if (is_command(p, "delete set"))
 		compile_delete_set(p);
 	else if (is_command(p, "add table"))
-		put_table(p, NFT_MSG_NEWTABLE);
+		put_table(p, NFT_MSG_NEWTABLE, NLM_F_CREATE);
+	else if (is_command(p, "create table"))
+		put_table(p, NFT_MSG_NEWTABLE, NLM_F_CREATE | NLM_F_EXCL);
 	else if (is_command(p, "flush table"))
 		delete_rules(p, NULL, 0);
 	else if (is_command(p, "delete table"))
-		put_table(p, NFT_MSG_DELTABLE);
+		put_table(p, NFT_MSG_DELTABLE, 0);
 	else
 		scan_fail(p, "a command");
 	scan_need(p, "\n");

@@ -435,39 +435,66 @@ static struct value_type address_type(const struct rule *r)
 	                                    : (struct value_type){ VALUE_IPV4, 4 };
 }
 
+/* "PORT[-PORT]", or "FIELD map @MAP" of a map whose data are two ports. Returns the place of the second port. */
+static size_t load_ports(struct rule *r)
+{
+	struct field f;
+	if (!scan_field(r->p, &f)) {
+		struct value range = scan_value(r->p, (struct value_type){ VALUE_PORT, 2 });
+		immediate(r, SECOND, range.low, 2);
+		immediate(r, 2 * SECOND, range.range ? range.high : range.low, 2);
+		return 2 * SECOND;
+	}
+
+	(void)load_fields(r, &f, r->key_at = SECOND);
+	scan_need(r->p, "map");
+	struct set_ref map = compile_named_set(r->p);
+	nftnl_expr_set_u32(lookup(r, &map), NFTNL_EXPR_LOOKUP_DREG, reg(SECOND));
+	return SECOND + NFT_REG32_SIZE;
+}
+
 static void translate(struct rule *r, uint32_t type)
 {
 	(void)scan_take(r->p, r->p->family == NFPROTO_IPV6 ? "ip6" : "ip"); /* says nothing in a table of one family */
 	scan_need(r->p, "to");
 	struct tuple to = load_argument(r, address_type(r));
-	bool ports = scan_take(r->p, ":");
-	if (ports) {
-		struct value range = scan_value(r->p, (struct value_type){ VALUE_PORT, 2 });
-		immediate(r, SECOND, range.low, 2);
-		immediate(r, 2 * SECOND, range.range ? range.high : range.low, 2);
-	}
+	size_t last_port = scan_take(r->p, ":") ? load_ports(r) : 0;
 	struct nftnl_expr *e = expr(r, "nat");
 	nftnl_expr_set_u32(e, NFTNL_EXPR_NAT_TYPE, type);
 	nftnl_expr_set_u32(e, NFTNL_EXPR_NAT_FAMILY, (uint32_t)r->p->family);
 	nftnl_expr_set_u32(e, NFTNL_EXPR_NAT_REG_ADDR_MIN, NFT_REG_1);
 	if (to.n > 1)
 		nftnl_expr_set_u32(e, NFTNL_EXPR_NAT_REG_PROTO_MIN, reg(tuple_offset(&to, 1)));
-	if (!ports)
+	if (!last_port)
 		return;
 	nftnl_expr_set_u32(e, NFTNL_EXPR_NAT_REG_PROTO_MIN, reg(SECOND));
-	nftnl_expr_set_u32(e, NFTNL_EXPR_NAT_REG_PROTO_MAX, reg(2 * SECOND));
+	nftnl_expr_set_u32(e, NFTNL_EXPR_NAT_REG_PROTO_MAX, reg(last_port));
 }
 
 static void masquerade(struct rule *r)
 {
 	bool port = scan_take(r->p, "to :");
-	if (port)
-		(void)load_argument(r, (struct value_type){ VALUE_PORT, 2 }); /* the kernel checks the length */
+	size_t ports = port ? load_argument(r, (struct value_type){ VALUE_PORT, 2 }).n : 0; /* a map may have a range */
 	struct nftnl_expr *e = expr(r, "masq");
 	if (!port)
 		return;
 	nftnl_expr_set_u32(e, NFTNL_EXPR_MASQ_FLAGS, NF_NAT_RANGE_PROTO_SPECIFIED);
 	nftnl_expr_set_u32(e, NFTNL_EXPR_MASQ_REG_PROTO_MIN, NFT_REG_1);
+	if (ports > 1)
+		nftnl_expr_set_u32(e, NFTNL_EXPR_MASQ_REG_PROTO_MAX, reg(NFT_REG32_SIZE));
+}
+
+/* "ADDRESS : PORT" */
+static void divert(struct rule *r)
+{
+	(void)load_argument(r, address_type(r));
+	scan_need(r->p, ":");
+	immediate(r, SECOND, scan_value(r->p, (struct value_type){ VALUE_PORT, 2 }).low, 2);
+
+	struct nftnl_expr *e = expr(r, "tproxy");
+	nftnl_expr_set_u32(e, NFTNL_EXPR_TPROXY_FAMILY, (uint32_t)r->p->family);
+	nftnl_expr_set_u32(e, NFTNL_EXPR_TPROXY_REG_ADDR, NFT_REG_1);
+	nftnl_expr_set_u32(e, NFTNL_EXPR_TPROXY_REG_PORT, reg(SECOND));
 }
 
 static void duplicate(struct rule *r)
@@ -607,6 +634,8 @@ static void statement(struct rule *r)
 		translate(r, NFT_NAT_SNAT);
 	else if (scan_take(p, "masquerade"))
 		masquerade(r);
+	else if (scan_take(p, "tproxy to"))
+		divert(r);
 	else if (scan_take(p, "notrack"))
 		expr(r, "notrack");
 	else if (scan_take(p, "dup to"))

@@ -4,8 +4,6 @@
 #include <arpa/inet.h>
 #include <linux/netfilter/nf_tables.h>
 
-#include "base/mem.h"
-
 #define CHAIN_LETTERS "abcdefghijklmnopqrstuvwxyz0123456789_"
 
 struct listed_elem {

@@ -34,6 +34,7 @@ struct node {
 	struct ebpf *ebpf; /* the tables of the ebpf driver; NULL with the other */
 	char *pin_dir;
 	char driver_text[DP_DRIVER_TEXT];
+	enum cause driver_cause;
 	const char *driver_problem; /* static; NULL: there is none */
 
 	struct desired desired;

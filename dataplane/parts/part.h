@@ -87,3 +87,6 @@ struct part {
 	/* Leaves the kernel as it is. It also follows an open that has failed. */
 	void (*close)(void *self);
 };
+#define X(name) extern const struct part name##_part;
+PARTS(X)
+#undef X

@@ -4,102 +4,76 @@
 #include "base/mem.h"
 #include "base/prom.h"
 
-#define T struct dp_counters
-static const struct sch_field counters_fields[] = {
-	SF(1, U64, "PacketsIn", packets_in, SCH_ALWAYS),
-	SF(2, U64, "BytesIn", bytes_in, SCH_ALWAYS),
-	SF(3, U64, "PacketsOut", packets_out, SCH_ALWAYS),
-	SF(4, U64, "BytesOut", bytes_out, SCH_ALWAYS),
-	SF(5, U64, "NetworkPacketsIn", net_packets_in, SCH_ALWAYS),
-	SF(6, U64, "NetworkBytesIn", net_bytes_in, SCH_ALWAYS),
-	SF(7, U64, "NetworkPacketsOut", net_packets_out, SCH_ALWAYS),
-	SF(8, U64, "NetworkBytesOut", net_bytes_out, SCH_ALWAYS),
-	SF(9, U64, "Connections", conns, SCH_ALWAYS),
-	SF(10, U64, "Failed", failed, SCH_ALWAYS),
-	SF(11, U64, "Opened", opened, SCH_ALWAYS),
-	SF(12, U64, "OpenNanoseconds", open_ns, SCH_ALWAYS),
-	SF(13, U64, "ResetsByTask", resets_task, SCH_ALWAYS),
-	SF(14, U64, "ResetsByPeer", resets_peer, SCH_ALWAYS),
-};
-static SCHEMA(dp_counters_schema, dp_counters, counters_fields);
+#define T dp_counters
+static SCHEMA(SF(1, U64, "PacketsIn", packets_in, SCH_ALWAYS),
+              SF(2, U64, "BytesIn", bytes_in, SCH_ALWAYS),
+              SF(3, U64, "PacketsOut", packets_out, SCH_ALWAYS),
+              SF(4, U64, "BytesOut", bytes_out, SCH_ALWAYS),
+              SF(5, U64, "NetworkPacketsIn", net_packets_in, SCH_ALWAYS),
+              SF(6, U64, "NetworkBytesIn", net_bytes_in, SCH_ALWAYS),
+              SF(7, U64, "NetworkPacketsOut", net_packets_out, SCH_ALWAYS),
+              SF(8, U64, "NetworkBytesOut", net_bytes_out, SCH_ALWAYS),
+              SF(9, U64, "Connections", conns, SCH_ALWAYS),
+              SF(10, U64, "Failed", failed, SCH_ALWAYS),
+              SF(11, U64, "Opened", opened, SCH_ALWAYS),
+              SF(12, U64, "OpenNanoseconds", open_ns, SCH_ALWAYS),
+              SF(13, U64, "ResetsByTask", resets_task, SCH_ALWAYS),
+              SF(14, U64, "ResetsByPeer", resets_peer, SCH_ALWAYS));
 #undef T
-#define T struct dp_backend_stats
-static const struct sch_field backend_fields[] = {
-	SF(1, ID, "TaskID", task, 0),
-	SF(2, STR, "Task", name, 0),
-	SF(3, STR, "Addr", addr, 0),
-	SF(4, ID, "NodeID", node, 0),
-	SF(5, BOOL, "Local", local, SCH_ALWAYS),
-	SF_ENUM(6, "State", state, &dp_backend_state_names, SCH_ALWAYS),
-	SF_OBJ(7, "Counters", counters, &dp_counters_schema, SCH_INLINE),
-};
-static SCHEMA(dp_backend_stats_schema, dp_backend_stats, backend_fields);
+#define T dp_backend_stats
+static SCHEMA(SF(1, ID, "TaskID", task, 0),
+              SF(2, STR, "Task", name, 0),
+              SF(3, STR, "Addr", addr, 0),
+              SF(4, ID, "NodeID", node, 0),
+              SF(5, BOOL, "Local", local, SCH_ALWAYS),
+              SF_ENUM(6, "State", state, &dp_backend_state_names, SCH_ALWAYS),
+              SF_OBJ(7, "Counters", counters, &dp_counters_schema, SCH_INLINE));
 #undef T
-#define T struct dp_service_stats
-static const struct sch_field service_fields[] = {
-	SF(1, ID, "ID", id, 0),
-	SF(2, STR, "Name", name, 0),
-	SF(3, STR, "Network", network, 0),
-	SF(4, U64, "Refused", refused, SCH_ALWAYS),
-	SF_LIST(5, "Backends", backends, &dp_backend_stats_schema, SCH_ALWAYS),
-};
-static SCHEMA(dp_service_stats_schema, dp_service_stats, service_fields);
+#define T dp_service_stats
+static SCHEMA(SF(1, ID, "ID", id, 0),
+              SF(2, STR, "Name", name, 0),
+              SF(3, STR, "Network", network, 0),
+              SF(4, U64, "Refused", refused, SCH_ALWAYS),
+              SF_LIST(5, "Backends", backends, &dp_backend_stats_schema, SCH_ALWAYS));
 #undef T
-#define T struct dp_count
-static const struct sch_field count_fields[] = {
-	SF(1, STR, "ID", id, 0),
-	SF(2, STR, "Text", text, 0),
-	SF(3, U64, "Count", n, SCH_ALWAYS),
-};
-static SCHEMA(dp_count_schema, dp_count, count_fields);
+#define T dp_count
+static SCHEMA(SF(1, STR, "ID", id, 0), SF(2, STR, "Text", text, 0), SF(3, U64, "Count", n, SCH_ALWAYS));
 #undef T
-#define T struct dp_table_stats
-static const struct sch_field table_fields[] = {
-	SF(1, STR, "Name", name, 0),
-	SF(2, U64, "Used", used, SCH_ALWAYS),
-	SF(3, U64, "Max", max, SCH_ALWAYS),
-	SF(4, U64, "Evicted", evicted, SCH_ALWAYS),
-};
-static SCHEMA(dp_table_stats_schema, dp_table_stats, table_fields);
+#define T dp_table_stats
+static SCHEMA(SF(1, STR, "Name", name, 0),
+              SF(2, U64, "Used", used, SCH_ALWAYS),
+              SF(3, U64, "Max", max, SCH_ALWAYS),
+              SF(4, U64, "Evicted", evicted, SCH_ALWAYS));
 #undef T
-#define T struct dp_port_stats
-static const struct sch_field port_fields[] = {
-	SF(1, U32, "Port", port, SCH_ALWAYS),
-	SF_ENUM(2, "Protocol", protocol, &dp_protocol_names, SCH_ALWAYS),
-	SF(3, U64, "Serving", serving, SCH_ALWAYS),
-	SF(4, BOOL, "Open", open, SCH_ALWAYS),
-};
-static SCHEMA(dp_port_stats_schema, dp_port_stats, port_fields);
+#define T dp_port_stats
+static SCHEMA(SF(1, U32, "Port", port, SCH_ALWAYS),
+              SF_ENUM(2, "Protocol", protocol, &dp_protocol_names, SCH_ALWAYS),
+              SF(3, U64, "Serving", serving, SCH_ALWAYS),
+              SF(4, BOOL, "Open", open, SCH_ALWAYS));
 #undef T
-#define T struct dp_peer_stats
-static const struct sch_field peer_fields[] = {
-	SF(1, ID, "NodeID", node, SCH_ALWAYS),
-	SF(2, STR, "Hostname", hostname, SCH_ALWAYS),
-	SF(3, BOOL, "Silent", silent, SCH_ALWAYS),
-	SF(4, U64, "RoundTripNanoseconds", rtt_ns, SCH_ALWAYS),
-};
-static SCHEMA(dp_peer_stats_schema, dp_peer_stats, peer_fields);
+#define T dp_peer_stats
+static SCHEMA(SF(1, ID, "NodeID", node, SCH_ALWAYS),
+              SF(2, STR, "Hostname", hostname, SCH_ALWAYS),
+              SF(3, BOOL, "Silent", silent, SCH_ALWAYS),
+              SF(4, U64, "RoundTripNanoseconds", rtt_ns, SCH_ALWAYS));
 #undef T
-#define T struct dp_stats
-static const struct sch_field stats_fields[] = {
-	SF(1, TIME, "Time", time, SCH_ALWAYS),
-	SF(2, STR, "Driver", driver, SCH_ALWAYS),
-	SF(16, BOOL, "Handshakes", handshakes, SCH_ALWAYS),
-	SF(4, U64, "Version", version, SCH_ALWAYS),
-	SF(5, U64, "Tasks", tasks, SCH_ALWAYS),
-	SF(6, U64, "Passes", passes, SCH_ALWAYS),
-	SF(7, U64, "Operations", ops, SCH_ALWAYS),
-	SF(8, U64, "Failures", failures, SCH_ALWAYS),
-	SF(15, U64, "SocketsClosed", sockets_closed, SCH_ALWAYS),
-	SF_LIST(9, "Services", services, &dp_service_stats_schema, SCH_ALWAYS),
-	SF_LIST(10, "Drops", drops, &dp_count_schema, SCH_ALWAYS),
-	SF_LIST(11, "Events", events, &dp_count_schema, SCH_ALWAYS),
-	SF_LIST(12, "DNS", dns, &dp_count_schema, SCH_ALWAYS),
-	SF_LIST(14, "Ports", ports, &dp_port_stats_schema, SCH_ALWAYS),
-	SF_LIST(13, "Tables", tables, &dp_table_stats_schema, SCH_ALWAYS),
-	SF_LIST(17, "Peers", peers, &dp_peer_stats_schema, 0),
-};
-SCHEMA(dp_stats_schema, dp_stats, stats_fields);
+#define T dp_stats
+SCHEMA(SF(1, TIME, "Time", time, SCH_ALWAYS),
+       SF(2, STR, "Driver", driver, SCH_ALWAYS),
+       SF(16, BOOL, "Handshakes", handshakes, SCH_ALWAYS),
+       SF(4, U64, "Version", version, SCH_ALWAYS),
+       SF(5, U64, "Tasks", tasks, SCH_ALWAYS),
+       SF(6, U64, "Passes", passes, SCH_ALWAYS),
+       SF(7, U64, "Operations", ops, SCH_ALWAYS),
+       SF(8, U64, "Failures", failures, SCH_ALWAYS),
+       SF(15, U64, "SocketsClosed", sockets_closed, SCH_ALWAYS),
+       SF_LIST(9, "Services", services, &dp_service_stats_schema, SCH_ALWAYS),
+       SF_LIST(10, "Drops", drops, &dp_count_schema, SCH_ALWAYS),
+       SF_LIST(11, "Events", events, &dp_count_schema, SCH_ALWAYS),
+       SF_LIST(12, "DNS", dns, &dp_count_schema, SCH_ALWAYS),
+       SF_LIST(14, "Ports", ports, &dp_port_stats_schema, SCH_ALWAYS),
+       SF_LIST(13, "Tables", tables, &dp_table_stats_schema, SCH_ALWAYS),
+       SF_LIST(17, "Peers", peers, &dp_peer_stats_schema, 0));
 #undef T
 
 /* ---- Prometheus ---------------------------------------------------------------------------------- */

@@ -2,41 +2,36 @@
 #include "dataplane/report/trace.h"
 
 #include "base/clock.h"
-#include "base/mem.h"
 
-#define T struct dp_event
-static const struct sch_field event_fields[] = {
-	SF(1, TIME, "Time", time, SCH_ALWAYS),
-	SF(2, STR, "Hook", hook, SCH_ALWAYS),
-	SF(3, STR, "Verdict", verdict, SCH_ALWAYS),
-	SF(4, STR, "Reason", reason, 0),
-	SF(5, STR, "ReasonText", text, 0),
-	SF(6, STR, "Protocol", protocol, SCH_ALWAYS),
-	SF(7, STR, "Flags", flags, 0),
-	SF(8, STR, "From", from, SCH_ALWAYS),
-	SF(9, STR, "To", to, SCH_ALWAYS),
-	SF(10, STR, "NewFrom", new_from, 0),
-	SF(11, STR, "NewTo", new_to, 0),
-	SF(12, STR, "FromName", from_name, 0),
-	SF(13, STR, "ToName", to_name, 0),
-	SF(14, STR, "Target", target, 0),
-	SF(15, STR, "Peer", peer, 0),
-	SF(16, STR, "Device", device, 0),
-	SF(17, STR, "OutDevice", out_device, 0),
-	SF(18, STR, "Network", network, 0),
-	SF(19, U32, "VNI", vni, 0),
-	SF(20, U32, "Length", length, SCH_ALWAYS),
-	SF(21, U32, "TTL", ttl, 0),
-	SF(22, STRS, "Notes", notes, 0),
-	SF(23, U32, "Watchers", watchers, SCH_INTERNAL),
-	SF(24, U64, "Lost", lost, 0),
-	SF(25, BOOL, "Encrypted", encrypted, 0),
-};
-SCHEMA(dp_event_schema, dp_event, event_fields);
+#define T dp_event
+SCHEMA(SF(1, TIME, "Time", time, SCH_ALWAYS),
+       SF(2, STR, "Hook", hook, SCH_ALWAYS),
+       SF(3, STR, "Verdict", verdict, SCH_ALWAYS),
+       SF(4, STR, "Reason", reason, 0),
+       SF(5, STR, "ReasonText", text, 0),
+       SF(6, STR, "Protocol", protocol, SCH_ALWAYS),
+       SF(7, STR, "Flags", flags, 0),
+       SF(8, STR, "From", from, SCH_ALWAYS),
+       SF(9, STR, "To", to, SCH_ALWAYS),
+       SF(10, STR, "NewFrom", new_from, 0),
+       SF(11, STR, "NewTo", new_to, 0),
+       SF(12, STR, "FromName", from_name, 0),
+       SF(13, STR, "ToName", to_name, 0),
+       SF(14, STR, "Target", target, 0),
+       SF(15, STR, "Peer", peer, 0),
+       SF(16, STR, "Device", device, 0),
+       SF(17, STR, "OutDevice", out_device, 0),
+       SF(18, STR, "Network", network, 0),
+       SF(19, U32, "VNI", vni, 0),
+       SF(20, U32, "Length", length, SCH_ALWAYS),
+       SF(21, U32, "TTL", ttl, 0),
+       SF(22, STRS, "Notes", notes, 0),
+       SF(23, U32, "Watchers", watchers, SCH_INTERNAL),
+       SF(24, U64, "Lost", lost, 0),
+       SF(25, BOOL, "Encrypted", encrypted, 0));
 #undef T
-#define T struct dp_events
-static const struct sch_field events_fields[] = { SF_LIST(1, "Events", list, &dp_event_schema, SCH_ALWAYS) };
-SCHEMA(dp_events_schema, dp_events, events_fields);
+#define T dp_events
+SCHEMA(SF_LIST(1, "Events", list, &dp_event_schema, SCH_ALWAYS));
 #undef T
 
 void dp_event_set_lost(struct dp_event *e, uint64_t n, const char *reason, const char *text)

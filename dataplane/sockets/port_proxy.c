@@ -34,8 +34,9 @@ static bool has_target(const struct dp_ports *ports, const struct dp_port *p)
 	return false;
 }
 
-void port_proxy_plan(const struct port_proxy_task *t, const struct dp_ports *published,
-                     const struct sd_socks *listening, struct dp_ports *out)
+/* Appends those of the published ports whose target has a listener on IPv4 and none on IPv6, each target once. Pure. */
+static void port_proxy_plan(const struct port_proxy_task *t, const struct dp_ports *published,
+                            const struct sd_socks *listening, struct dp_ports *out)
 {
 	for (size_t i = 0; i < published->len; i++) {
 		struct dp_port p = { .protocol = published->data[i].protocol, .target = published->data[i].target };

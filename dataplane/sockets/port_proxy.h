@@ -29,9 +29,6 @@ struct port_proxy {
 	struct dp_ports ports; /* only protocol and target are set */
 };
 
-/* Appends those of the published ports whose target has a listener on IPv4 and none on IPv6, each target once. Pure. */
-void port_proxy_plan(const struct port_proxy_task *t, const struct dp_ports *published,
-                     const struct sd_socks *listening, struct dp_ports *out);
 /* Makes mesh-proxy serve the ports that need it, and no others. */
 int port_proxy_apply(struct port_proxy *have, const struct port_proxy_task *t, const struct dp_ports *published,
                      const struct sd_socks *listening, struct mesh_err *err) MESH_MUST_CHECK;

@@ -16,74 +16,59 @@ static const struct sch_enum outcome_names = { outcomes, OUTCOME_MAX };
 static const struct sch_enum peer_names = { peers, OUTCOME_PEER_MAX };
 static const struct sch_enum resource_names = { resources, OUTCOME_RESOURCE_MAX };
 
-#define T struct outcome_series
-static const struct sch_field series_fields[] = {
-	SF(1, U64, "Count", count, 0),
-	SF(2, U64, "First", first_ms, 0),
-	SF(3, U64, "Last", last_ms, 0),
-	SF(4, U64, "Gap", gap_ms, 0),
-};
-static SCHEMA(series_schema, outcome_series, series_fields);
+#define T outcome_series
+static SCHEMA_AS(series_schema,
+                 SF(1, U64, "Count", count, 0),
+                 SF(2, U64, "First", first_ms, 0),
+                 SF(3, U64, "Last", last_ms, 0),
+                 SF(4, U64, "Gap", gap_ms, 0));
 #undef T
 
-#define T struct outcome_call
-static const struct sch_field call_fields[] = {
-	SF(1, BOOL, "Inbound", inbound, SCH_ALWAYS),
-	SF_ENUM(2, "Kind", kind, &peer_names, SCH_ALWAYS),
-	SF(3, STR, "Peer", peer, SCH_ALWAYS),
-	SF(4, U16, "Port", port, SCH_ALWAYS),
-	SF(5, U64, "Answered", n[OUTCOME_ANSWERED], 0),
-	SF(6, U64, "Refused", n[OUTCOME_REFUSED], 0),
-	SF(7, U64, "TimedOut", n[OUTCOME_TIMED_OUT], 0),
-	SF(8, U64, "Aborted", n[OUTCOME_ABORTED], 0),
-	SF(9, U64, "Dropped", n[OUTCOME_DROPPED], 0),
-	SF(10, U64, "LastAnswer", answered_ms, 0),
-	SF_OBJ(11, "Failures", failures, &series_schema, 0),
-	SF_ENUM(12, "Failure", failure, &outcome_names, 0),
-	SF(13, STR, "Reason", reason, 0),
-};
-static SCHEMA(call_schema, outcome_call, call_fields);
+#define T outcome_call
+static SCHEMA_AS(call_schema,
+                 SF(1, BOOL, "Inbound", inbound, SCH_ALWAYS),
+                 SF_ENUM(2, "Kind", kind, &peer_names, SCH_ALWAYS),
+                 SF(3, STR, "Peer", peer, SCH_ALWAYS),
+                 SF(4, U16, "Port", port, SCH_ALWAYS),
+                 SF(5, U64, "Answered", n[OUTCOME_ANSWERED], 0),
+                 SF(6, U64, "Refused", n[OUTCOME_REFUSED], 0),
+                 SF(7, U64, "TimedOut", n[OUTCOME_TIMED_OUT], 0),
+                 SF(8, U64, "Aborted", n[OUTCOME_ABORTED], 0),
+                 SF(9, U64, "Dropped", n[OUTCOME_DROPPED], 0),
+                 SF(10, U64, "LastAnswer", answered_ms, 0),
+                 SF_OBJ(11, "Failures", failures, &series_schema, 0),
+                 SF_ENUM(12, "Failure", failure, &outcome_names, 0),
+                 SF(13, STR, "Reason", reason, 0));
 #undef T
 
-#define T struct outcome_name
-static const struct sch_field name_fields[] = {
-	SF(1, STR, "Name", name, SCH_ALWAYS),
-	SF(2, U64, "Count", count, SCH_ALWAYS),
-	SF(3, U64, "Last", last_ms, 0),
-};
-static SCHEMA(name_schema, outcome_name, name_fields);
+#define T outcome_name
+static SCHEMA_AS(name_schema,
+                 SF(1, STR, "Name", name, SCH_ALWAYS),
+                 SF(2, U64, "Count", count, SCH_ALWAYS),
+                 SF(3, U64, "Last", last_ms, 0));
 #undef T
 
-#define T struct outcome_limit
-static const struct sch_field limit_fields[] = {
-	SF_ENUM(1, "Resource", resource, &resource_names, SCH_ALWAYS),
-	SF(2, U64, "Count", count, SCH_ALWAYS),
-	SF(3, U64, "Value", value, 0),
-	SF_OBJ(4, "Reached", reached, &series_schema, 0),
-};
-static SCHEMA(limit_schema, outcome_limit, limit_fields);
+#define T outcome_limit
+static SCHEMA_AS(limit_schema,
+                 SF_ENUM(1, "Resource", resource, &resource_names, SCH_ALWAYS),
+                 SF(2, U64, "Count", count, SCH_ALWAYS),
+                 SF(3, U64, "Value", value, 0),
+                 SF_OBJ(4, "Reached", reached, &series_schema, 0));
 #undef T
 
-#define T struct task_outcomes
-static const struct sch_field task_fields[] = {
-	SF(1, ID, "TaskID", task, 0),
-	SF(2, STR, "Task", name, 0),
-	SF(3, STR, "Service", service, 0),
-	SF(4, U64, "Now", now_ms, SCH_ALWAYS),
-	SF(5, U64, "Ended", ended_ms, 0),
-	SF_LIST(6, "Calls", calls, &call_schema, 0),
-	SF_LIST(7, "Names", names, &name_schema, 0),
-	SF_LIST(8, "Limits", limits, &limit_schema, 0),
-};
-SCHEMA(task_outcomes_schema, task_outcomes, task_fields);
+#define T task_outcomes
+SCHEMA(SF(1, ID, "TaskID", task, 0),
+       SF(2, STR, "Task", name, 0),
+       SF(3, STR, "Service", service, 0),
+       SF(4, U64, "Now", now_ms, SCH_ALWAYS),
+       SF(5, U64, "Ended", ended_ms, 0),
+       SF_LIST(6, "Calls", calls, &call_schema, 0),
+       SF_LIST(7, "Names", names, &name_schema, 0),
+       SF_LIST(8, "Limits", limits, &limit_schema, 0));
 #undef T
 
-#define T struct node_outcomes
-static const struct sch_field node_fields[] = {
-	SF_LIST(1, "Outcomes", tasks, &task_outcomes_schema, SCH_ALWAYS),
-	SF(2, STR, "OutcomesError", error, 0),
-};
-SCHEMA(node_outcomes_schema, node_outcomes, node_fields);
+#define T node_outcomes
+SCHEMA(SF_LIST(1, "Outcomes", tasks, &task_outcomes_schema, SCH_ALWAYS), SF(2, STR, "OutcomesError", error, 0));
 #undef T
 
 struct task_outcomes *outcomes_ensure(struct node_outcomes *all, const char *task)

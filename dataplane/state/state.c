@@ -13,216 +13,171 @@ static const char *const kind_text[] = { "node", "network", "service", "endpoint
 	                                 "bans", "former",  "address", "bandwidth" };
 static const struct sch_enum kind_names = { kind_text, DP_KIND_MAX };
 
-#define T struct dp_node
-static const struct sch_field node_fields[] = {
-	SF(1, ID, "id", id, 0),
-	SF(2, STR, "hostname", hostname, 0),
-	SF(3, STR, "addr", addr, 0),
-	SF(4, BYTES, "wireguard", wireguard, 0),
-	SF(5, BYTES, "second", second, 0),
-	SF(6, U32, "turn", turn, 0),
-	SF(7, U32, "step", step, 0),
-	SF(8, BYTES, "hello_key", hello_key, 0),
-	SF(9, BYTES, "secret", secret, SCH_SECRET),
-	SF(10, BOOL, "missed", missed, 0),
-	SF(11, MAP, "labels", labels, 0),
-	SF(13, BOOL, "answers", answers, 0),
-};
-SCHEMA(dp_node_schema, dp_node, node_fields);
+#define T dp_node
+SCHEMA(SF(1, ID, "id", id, 0),
+       SF(2, STR, "hostname", hostname, 0),
+       SF(3, STR, "addr", addr, 0),
+       SF(4, BYTES, "wireguard", wireguard, 0),
+       SF(5, BYTES, "second", second, 0),
+       SF(6, U32, "turn", turn, 0),
+       SF(7, U32, "step", step, 0),
+       SF(8, BYTES, "hello_key", hello_key, 0),
+       SF(9, BYTES, "secret", secret, SCH_SECRET),
+       SF(10, BOOL, "missed", missed, 0),
+       SF(11, MAP, "labels", labels, 0),
+       SF(13, BOOL, "answers", answers, 0));
 #undef T
-#define T struct dp_lan
-static const struct sch_field lan_fields[] = {
-	SF(1, STR, "driver", driver, 0),      SF(2, STR, "parent", parent, 0),   SF(3, STR, "mode", mode, 0),
-	SF(4, STR, "flag", flag, 0),          SF(5, STR, "gateway", gateway, 0), SF(6, STR, "gateway6", gateway6, 0),
-	SF(7, BOOL, "internal", internal, 0),
-};
-SCHEMA(dp_lan_schema, dp_lan, lan_fields);
+#define T dp_lan
+SCHEMA(SF(1, STR, "driver", driver, 0),
+       SF(2, STR, "parent", parent, 0),
+       SF(3, STR, "mode", mode, 0),
+       SF(4, STR, "flag", flag, 0),
+       SF(5, STR, "gateway", gateway, 0),
+       SF(6, STR, "gateway6", gateway6, 0),
+       SF(7, BOOL, "internal", internal, 0));
 #undef T
-#define T struct dp_network
-static const struct sch_field network_fields[] = {
-	SF(1, ID, "id", id, 0),
-	SF(2, STR, "name", name, 0),
-	SF(3, U32, "vni", vni, 0),
-	SF(4, STR, "subnet", subnet, 0),
-	SF(5, STR, "gateway", gateway, 0),
-	SF(6, BOOL, "internal", internal, 0),
-	SF(7, BOOL, "ingress", ingress, 0),
-	SF(8, U32, "mtu", mtu, 0),
-	SF(9, STR, "subnet6", subnet6, 0),
-	SF(10, BOOL, "closed", closed, 0),
-	SF(11, BOOL, "ipv6_only", ipv6_only, 0),
-	SF(12, BOOL, "routed", routed, 0),
-	SF(13, STR, "source", source, 0),
-	SF(14, BOOL, "multicast", multicast, 0),
-	SF(15, BYTES, "object", object, 0),
-	SF(16, BOOL, "lan", lan, 0),
-};
-SCHEMA(dp_network_schema, dp_network, network_fields);
+#define T dp_network
+SCHEMA(SF(1, ID, "id", id, 0),
+       SF(2, STR, "name", name, 0),
+       SF(3, U32, "vni", vni, 0),
+       SF(4, STR, "subnet", subnet, 0),
+       SF(5, STR, "gateway", gateway, 0),
+       SF(6, BOOL, "internal", internal, 0),
+       SF(7, BOOL, "ingress", ingress, 0),
+       SF(8, U32, "mtu", mtu, 0),
+       SF(9, STR, "subnet6", subnet6, 0),
+       SF(10, BOOL, "closed", closed, 0),
+       SF(11, BOOL, "ipv6_only", ipv6_only, 0),
+       SF(12, BOOL, "routed", routed, 0),
+       SF(13, STR, "source", source, 0),
+       SF(14, BOOL, "multicast", multicast, 0),
+       SF(15, BYTES, "object", object, 0),
+       SF(16, BOOL, "lan", lan, 0));
 #undef T
-#define T struct dp_endpoint
-static const struct sch_field endpoint_fields[] = {
-	SF(1, ID, "task", task, 0),
-	SF(2, ID, "network", network, 0),
-	SF(3, ID, "service", service, 0),
-	SF(4, ID, "node", node, 0),
-	SF(5, STR, "addr", addr, 0),
-	SF_ENUM(6, "state", state, &dp_backend_state_names, 0),
-	SF(7, U32, "weight", weight, 0),
-	SF(8, STRS, "names", names, 0),
-	SF(9, BOOL, "runs", runs, 0),
-	SF(10, STR, "silent", silent, 0),
-	SF(11, STR, "hostname", hostname, 0),
-	SF(12, BOOL, "router", router, 0),
-	SF(13, U32, "http_port", http_port, 0),
-	SF(14, BOOL, "proxy", proxy, 0),
-	SF(15, BOOL, "proxy_only", proxy_only, 0),
-	SF(16, BOOL, "encrypted", encrypted, 0),
-	SF(20, BOOL, "suspected", suspected, 0),
-	SF(21, STR, "addr6", addr6, 0),
-};
-SCHEMA(dp_endpoint_schema, dp_endpoint, endpoint_fields);
+#define T dp_endpoint
+SCHEMA(SF(1, ID, "task", task, 0),
+       SF(2, ID, "network", network, 0),
+       SF(3, ID, "service", service, 0),
+       SF(4, ID, "node", node, 0),
+       SF(5, STR, "addr", addr, 0),
+       SF_ENUM(6, "state", state, &dp_backend_state_names, 0),
+       SF(7, U32, "weight", weight, 0),
+       SF(8, STRS, "names", names, 0),
+       SF(9, BOOL, "runs", runs, 0),
+       SF(10, STR, "silent", silent, 0),
+       SF(11, STR, "hostname", hostname, 0),
+       SF(12, BOOL, "router", router, 0),
+       SF(13, U32, "http_port", http_port, 0),
+       SF(14, BOOL, "proxy", proxy, 0),
+       SF(15, BOOL, "proxy_only", proxy_only, 0),
+       SF(16, BOOL, "encrypted", encrypted, 0),
+       SF(20, BOOL, "suspected", suspected, 0),
+       SF(21, STR, "addr6", addr6, 0));
 #undef T
 static const char *const proto_text[IPPROTO_SCTP + 1] = {
 	[0] = "", [IPPROTO_TCP] = "tcp", [IPPROTO_UDP] = "udp", [IPPROTO_SCTP] = "sctp"
 };
 const struct sch_enum dp_protocol_names = { proto_text, IPPROTO_SCTP + 1 };
-#define T struct dp_port
-static const struct sch_field dp_port_fields[] = {
-	SF(1, U32, "published", published, 0),
-	SF(2, U32, "target", target, 0),
-	SF_ENUM(3, "protocol", protocol, &dp_protocol_names, 0),
-	SF(4, STRS, "addresses", addresses, 0),
-};
-static SCHEMA(dp_port_schema, dp_port, dp_port_fields);
+#define T dp_port
+static SCHEMA(SF(1, U32, "published", published, 0),
+              SF(2, U32, "target", target, 0),
+              SF_ENUM(3, "protocol", protocol, &dp_protocol_names, 0),
+              SF(4, STRS, "addresses", addresses, 0));
 #undef T
 static const char *const local_text[] = { "off", "prefer", "require" };
 const struct sch_enum dp_local_names = { local_text, DP_LOCAL_MAX };
 static const char *const wake_text[DP_WAKE_MAX] = { "off", "handshake", "syn", "lookup" };
 const struct sch_enum dp_wake_names = { wake_text, DP_WAKE_MAX };
-#define T struct dp_share
-static const struct sch_field share_fields[] = {
-	SF(1, ID, "service", service, 0),
-	SF(2, U32, "weight", weight, 0),
-};
-static SCHEMA(dp_share_schema, dp_share, share_fields);
+#define T dp_share
+static SCHEMA(SF(1, ID, "service", service, 0), SF(2, U32, "weight", weight, 0));
 #undef T
-#define T struct dp_split_range
-static const struct sch_field split_range_fields[] = {
-	SF(1, STR, "range", range, 0),
-	SF(2, ID, "service", service, 0),
-	SF(3, BOOL, "ended", ended, 0),
-};
-static SCHEMA(dp_split_range_schema, dp_split_range, split_range_fields);
+#define T dp_split_range
+static SCHEMA(SF(1, STR, "range", range, 0), SF(2, ID, "service", service, 0), SF(3, BOOL, "ended", ended, 0));
 #undef T
-#define T struct dp_rule
-static const struct sch_field rule_fields[] = {
-	SF(1, BOOL, "to", to, 0),
-	SF(2, ID, "service", service, 0),
-	SF(3, STR, "range", range, 0),
-	SF(4, U32, "port", port, 0),
-};
-static SCHEMA(dp_rule_schema, dp_rule, rule_fields);
+#define T dp_rule
+static SCHEMA(SF(1, BOOL, "to", to, 0),
+              SF(2, ID, "service", service, 0),
+              SF(3, STR, "range", range, 0),
+              SF(4, U32, "port", port, 0));
 #undef T
-#define T struct dp_service
-static const struct sch_field service_fields[] = {
-	SF(1, ID, "id", id, 0),
-	SF(2, ID, "network", network, 0),
-	SF(3, STR, "name", name, 0),
-	SF(4, STRS, "aliases", aliases, 0),
-	SF(5, STR, "vip", vip, 0),
-	SF_LIST(6, "ports", ports, &dp_port_schema, 0),
-	SF(7, BOOL, "direct_return", direct_return, 0),
-	SF(8, U32, "affinity_s", affinity_s, 0),
-	SF_ENUM(9, "local", local, &dp_local_names, 0),
-	SF(10, STRS, "sources", sources, 0),
-	SF(11, STRS, "addresses", addresses, 0),
-	SF_LIST(12, "split", split, &dp_share_schema, 0),
-	SF_ENUM(13, "wake", wake, &dp_wake_names, 0),
-	SF(14, U32, "measured", measured, 0),
-	SF(15, BOOL, "encrypted", encrypted, 0),
-	SF(16, U32, "ruled", policy, 0),
-	SF_LIST(17, "rules", rules, &dp_rule_schema, 0),
-	SF(18, BOOL, "stopped", stopped, 0),
-	SF_LIST(19, "split_ranges", split_ranges, &dp_split_range_schema, 0),
-	SF(20, STRS, "near", near, 0),
-	SF(21, STR, "stack", stack, 0),
-};
-SCHEMA(dp_service_schema, dp_service, service_fields);
+#define T dp_service
+SCHEMA(SF(1, ID, "id", id, 0),
+       SF(2, ID, "network", network, 0),
+       SF(3, STR, "name", name, 0),
+       SF(4, STRS, "aliases", aliases, 0),
+       SF(5, STR, "vip", vip, 0),
+       SF_LIST(6, "ports", ports, &dp_port_schema, 0),
+       SF(7, BOOL, "direct_return", direct_return, 0),
+       SF(8, U32, "affinity_s", affinity_s, 0),
+       SF_ENUM(9, "local", local, &dp_local_names, 0),
+       SF(10, STRS, "sources", sources, 0),
+       SF(11, STRS, "addresses", addresses, 0),
+       SF_LIST(12, "split", split, &dp_share_schema, 0),
+       SF_ENUM(13, "wake", wake, &dp_wake_names, 0),
+       SF(14, U32, "measured", measured, 0),
+       SF(15, BOOL, "encrypted", encrypted, 0),
+       SF(16, U32, "ruled", policy, 0),
+       SF_LIST(17, "rules", rules, &dp_rule_schema, 0),
+       SF(18, BOOL, "stopped", stopped, 0),
+       SF_LIST(19, "split_ranges", split_ranges, &dp_split_range_schema, 0),
+       SF(20, STRS, "near", near, 0),
+       SF(21, STR, "stack", stack, 0));
 #undef T
-#define T struct dp_bandwidth
-static const struct sch_field bandwidth_fields[] = {
-	SF(1, ID, "service", service, 0),
-	SF(2, U64, "in", bits_per_s[DP_IN], 0),
-	SF(3, U64, "out", bits_per_s[DP_OUT], 0),
-};
-SCHEMA(dp_bandwidth_schema, dp_bandwidth, bandwidth_fields);
+#define T dp_bandwidth
+SCHEMA(SF(1, ID, "service", service, 0),
+       SF(2, U64, "in", bits_per_s[DP_IN], 0),
+       SF(3, U64, "out", bits_per_s[DP_OUT], 0));
 #undef T
-#define T struct dp_bans
-static const struct sch_field bans_fields[] = {
-	SF(1, ID, "id", id, 0),
-	SF(2, STRS, "addresses", addresses, 0),
-};
-SCHEMA(dp_bans_schema, dp_bans, bans_fields);
+#define T dp_bans
+SCHEMA(SF(1, ID, "id", id, 0), SF(2, STRS, "addresses", addresses, 0));
 #undef T
-#define T struct dp_former
-static const struct sch_field former_fields[] = {
-	SF(1, ID, "task", task, 0),  SF(2, ID, "network", network, 0), SF(3, ID, "service", service, 0),
-	SF(4, STR, "addr", addr, 0), SF(5, I64, "until", until, 0),
-};
-SCHEMA(dp_former_schema, dp_former, former_fields);
+#define T dp_former
+SCHEMA(SF(1, ID, "task", task, 0),
+       SF(2, ID, "network", network, 0),
+       SF(3, ID, "service", service, 0),
+       SF(4, STR, "addr", addr, 0),
+       SF(5, I64, "until", until, 0));
 #undef T
-#define T struct dp_address
-static const struct sch_field address_fields[] = {
-	SF(1, ID, "id", id, 0),
-	SF(2, STR, "addr", addr, 0),
-	SF(3, STRS, "nodes", nodes, 0),
-	SF(4, U64, "turn", turn, 0),
-	SF(5, BOOL, "checking", checking, 0),
-	SF(6, BOOL, "routed", routed, 0),
-	SF(7, STRS, "senders", senders, 0),
-};
-SCHEMA(dp_address_schema, dp_address, address_fields);
+#define T dp_address
+SCHEMA(SF(1, ID, "id", id, 0),
+       SF(2, STR, "addr", addr, 0),
+       SF(3, STRS, "nodes", nodes, 0),
+       SF(4, U64, "turn", turn, 0),
+       SF(5, BOOL, "checking", checking, 0),
+       SF(6, BOOL, "routed", routed, 0),
+       SF(7, STRS, "senders", senders, 0));
 #undef T
 static const char *const address_text[DP_ADDRESS_STATE_MAX] = { "off-link", "checking", "standby",
 	                                                        "held",     "passing",  "conflict" };
 const struct sch_enum dp_address_state_names = { address_text, DP_ADDRESS_STATE_MAX };
-#define T struct dp_address_status
-static const struct sch_field address_status_fields[] = {
-	SF(1, ID, "id", id, 0),
-	SF_ENUM(2, "state", state, &dp_address_state_names, 0),
-	SF(3, U64, "turn", turn, 0),
-	SF(4, STR, "link", link, 0),
-	SF(5, STR, "detail", detail, 0),
-	SF(6, U64, "claims", claims, 0),
-	SF(7, STR, "addr", addr, 0),
-	SF(8, BOOL, "routed", routed, 0),
-	SF(9, U32, "fault", fault, SCH_SINCE(11)),
-};
-SCHEMA(dp_address_status_schema, dp_address_status, address_status_fields);
+#define T dp_address_status
+SCHEMA(SF(1, ID, "id", id, 0),
+       SF_ENUM(2, "state", state, &dp_address_state_names, 0),
+       SF(3, U64, "turn", turn, 0),
+       SF(4, STR, "link", link, 0),
+       SF(5, STR, "detail", detail, 0),
+       SF(6, U64, "claims", claims, 0),
+       SF(7, STR, "addr", addr, 0),
+       SF(8, BOOL, "routed", routed, 0),
+       SF(9, U32, "fault", fault, SCH_SINCE(11)));
 #undef T
-#define T struct dp_change
-static const struct sch_field change_fields[] = {
-	SF_ENUM(1, "kind", kind, &kind_names, 0),
-	SF(2, BOOL, "del", del, 0),
-	SF_PTR(3, "node", node, &dp_node_schema, 0),
-	SF_PTR(4, "network", network, &dp_network_schema, 0),
-	SF_PTR(5, "service", service, &dp_service_schema, 0),
-	SF_PTR(6, "endpoint", endpoint, &dp_endpoint_schema, 0),
-	SF_PTR(7, "bans", bans, &dp_bans_schema, 0),
-	SF_PTR(8, "former", former, &dp_former_schema, 0),
-	SF_PTR(9, "address", address, &dp_address_schema, 0),
-	SF_PTR(10, "bandwidth", bandwidth, &dp_bandwidth_schema, 0),
-};
-SCHEMA(dp_change_schema, dp_change, change_fields);
+#define T dp_change
+SCHEMA(SF_ENUM(1, "kind", kind, &kind_names, 0),
+       SF(2, BOOL, "del", del, 0),
+       SF_PTR(3, "node", node, &dp_node_schema, 0),
+       SF_PTR(4, "network", network, &dp_network_schema, 0),
+       SF_PTR(5, "service", service, &dp_service_schema, 0),
+       SF_PTR(6, "endpoint", endpoint, &dp_endpoint_schema, 0),
+       SF_PTR(7, "bans", bans, &dp_bans_schema, 0),
+       SF_PTR(8, "former", former, &dp_former_schema, 0),
+       SF_PTR(9, "address", address, &dp_address_schema, 0),
+       SF_PTR(10, "bandwidth", bandwidth, &dp_bandwidth_schema, 0));
 #undef T
-#define T struct dp_delta
-static const struct sch_field delta_fields[] = {
-	SF(1, U64, "version", version, 0),
-	SF(2, BOOL, "snapshot", snapshot, 0),
-	SF(3, ID, "self", self, 0),
-	SF_LIST(4, "changes", changes, &dp_change_schema, 0),
-};
-SCHEMA(dp_delta_schema, dp_delta, delta_fields);
+#define T dp_delta
+SCHEMA(SF(1, U64, "version", version, 0),
+       SF(2, BOOL, "snapshot", snapshot, 0),
+       SF(3, ID, "self", self, 0),
+       SF_LIST(4, "changes", changes, &dp_change_schema, 0));
 #undef T
 
 void dp_mac_of(const struct ip_addr *ip, uint8_t mac[6])

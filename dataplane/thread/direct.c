@@ -12,6 +12,11 @@
 #include "dataplane/parts/outcomes/part.h"
 #include "dataplane/thread/thread.h"
 
+enum cause dp_driver_cause(const struct dp *d)
+{
+	return d->node.driver_cause;
+}
+
 const char *dp_driver_text(const struct dp *d)
 {
 	return d->node.driver_text;

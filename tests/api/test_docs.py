@@ -58,8 +58,8 @@ def test_commands_of_the_docs_exist():
 
 def test_the_api_page_has_every_route():
     """docs/reference/api.md has a section for each route that begins with /_mesh/, and no other."""
-    with open(os.path.join(ROOT, "control", "api", "router.c"), encoding="utf-8") as f:
-        routes = re.findall(r'\{ "([A-Z]+)", "(/_mesh/[^"]*)"', f.read())
+    sources = [Path(ROOT, "control/api/router.c"), *Path(ROOT, "control/features").rglob("*.c")]
+    routes = [row for path in sources for row in re.findall(r'\{ "([A-Z]+)", "(/_mesh/[^"]*)"', path.read_text(encoding="utf-8"))]
     with open(os.path.join(ROOT, "docs", "reference", "api.md"), encoding="utf-8") as f:
         sections = re.findall(r"^## `([A-Z]+) (/_mesh/[^`]*)`$", f.read(), re.M)
     assert len(routes) > 5 and sorted(routes) == sorted((method, re.sub(r"\{\w+\}", "{}", path)) for method, path in sections)

@@ -52,7 +52,7 @@ static void results(const uint8_t *p, size_t n)
 	const struct doctor_node node = { .id = { "a" }, .hostname = "n1" };
 	struct doctor_plan plan = { 0 };
 	struct doctor_news news = { 0 };
-	struct doctor_findings all = { 0 };
+	struct findings all = { 0 };
 	vec_push(&plan.ports, (struct doctor_port){ 0 });
 	vec_push(&plan.attempts,
 	         ((struct doctor_attempt){
@@ -61,7 +61,7 @@ static void results(const uint8_t *p, size_t n)
 		doctor_plan_note(&plan, node.id.s, &news);
 		doctor_plan_find(&plan, &node, 1, 4789, &all);
 	}
-	sch_clear(&doctor_findings_schema, &all);
+	findings_fini(&all);
 	sch_clear(&doctor_news_schema, &news);
 	doctor_plan_fini(&plan);
 }

@@ -4,7 +4,7 @@
 #include "base/spec/routes/budget.h"
 #include "base/spec/routes/route.h"
 #include "control/manager/admission/checks.h"
-#include "control/model/publish.h"
+#include "control/model/labels/publish.h"
 #include "tests/support/check_spec.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);

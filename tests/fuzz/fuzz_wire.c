@@ -4,11 +4,11 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "control/model/busy.h"
-#include "control/model/peer.h"
+#include "control/model/wire/busy.h"
+#include "control/model/wire/peer.h"
 #include "control/model/routes/state.h"
-#include "control/model/usage.h"
-#include "control/model/wire.h"
+#include "control/model/wire/usage.h"
+#include "control/model/wire/wire.h"
 
 /* The second time, each change meets the objects of the first. */
 static void follow(const struct wire_assign *a)

@@ -252,5 +252,5 @@ def test_a_manager_without_uacme_says_what_to_install(machine: None, tmp_path: P
         (tmp_path / name).write_text("x")
     p = subprocess.run(["mesh-acme", str(tmp_path), "a.test", "https://127.0.0.1:1/", "", ""], executable=os.path.join(BUILD, "mesh-shim"),
                        env={"PATH": "/nonexistent"}, capture_output=True, text=True)
-    assert (p.returncode, p.stderr) == (1, "mesh-acme: uacme is not installed on the leader: apt-get install uacme, on every manager\n")
+    assert (p.returncode, p.stderr.splitlines()[-1]) == (1, "mesh-acme: uacme is not installed on the leader: apt-get install uacme, on every manager")
     assert os.listdir(tmp_path) == ["order.csr"]

@@ -9,9 +9,10 @@ import os
 import shutil
 import subprocess
 import sys
+from collections.abc import Callable
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../support"))
-from meshlab import IMAGE, Lab, wait_for  # noqa: E402
+from meshlab import BUILD, IMAGE, MESHD, Lab, wait_for  # noqa: E402
 
 STATE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../state")
 KEPT = {"networks": ("Name", "Id", "IPAM", "Labels", "Options", "ConfigFrom"), "services": ("ID", "Spec", "PreviousSpec"), "secrets": ("ID", "Spec"),
@@ -66,6 +67,31 @@ def same(want, have):
     return want == have
 
 
+def restart(lab: Lab, meshd: str = MESHD, archive: str = "") -> None:
+    lab.verb("stop", 1)
+    if archive:
+        shutil.rmtree(lab.state(1))
+        os.mkdir(lab.state(1), 0o700)
+        lab.run(["tar", "-C", lab.state(1), "-xf", archive])
+    lab.env["MESHD"] = meshd
+    lab.verb("start", 1)
+    wait_for(lambda: lab.raw(1, "GET", "/services")[0] == 200, 30, f"{meshd} to lead with {archive}")
+
+
+def test_a_daemon_without_a_feature_keeps_what_that_has_stored(fresh_lab: Callable[..., Lab]) -> None:
+    lab = fresh_lab(nodes=1, init=False, images=False)
+    archive = f"{STATE}/level-13.tar.xz"
+    for feature, route in ("follow", "follows"), ("pools", "pools"), ("door", "routes"):
+        restart(lab, f"{BUILD}/without-{feature}/meshd", archive if feature == "follow" else "")
+        assert [lab.raw(1, "GET", f"/_mesh/{r}")[0] for r in (route, "volumes", "why?name=web", "doctor?noconnect=1")] == [404, 200, 200, 200]
+        lab.meshctl(1, "config", "create", feature, "-", stdin="it can be changed")
+        lab.meshctl(1, "config", "rm", feature)
+
+    restart(lab)
+    with open(archive.replace(".tar.xz", ".json")) as f:
+        assert same(json.load(f), kept(lab))
+
+
 def test_a_state_of_each_level_opens(fresh_lab):
     lab = fresh_lab(nodes=1, init=False, images=False)
     archives = sorted(glob.glob(f"{STATE}/level-*.tar.xz"))
@@ -73,12 +99,7 @@ def test_a_state_of_each_level_opens(fresh_lab):
     for archive in archives:
         with open(archive.replace(".tar.xz", ".json")) as f:
             want = json.load(f)
-        lab.verb("stop", 1)
-        shutil.rmtree(lab.state(1))
-        os.mkdir(lab.state(1), 0o700)
-        lab.run(["tar", "-C", lab.state(1), "-xf", archive])
-        lab.verb("start", 1)
-        wait_for(lambda: lab.raw(1, "GET", "/services")[0] == 200, 30, f"a leader with {archive}")
+        restart(lab, archive=archive)
         have = kept(lab)
         for kind, objects in want.items():
             assert same(objects, have[kind]), (archive, kind, objects, have[kind])
@@ -167,6 +188,9 @@ def make(level):
                 "--label", "mesh.copies.max-age=10m", "recent")
             ctl("service", "create", "-d", "--name", "vault", "--replicas", "0", "--no-resolve-image", "--label", "mesh.http.host=vault.test",
                 "--label", "mesh.http.issuer=cluster", "--label", "mesh.http.port=8200", "--label", "mesh.http.backend.tls=insecure", "kept:1")
+        if level >= 14:
+            ctl("service", "create", "-d", "--name", "nobody", "--restart-condition", "none", "--user", "absent", IMAGE)
+            wait_for(lambda: "does not have the service's user" in ctl("why", "nobody", rc=None).stdout, 30, "the cause of its error")
         with open(f"{STATE}/level-{level}.json", "w") as f:
             json.dump(kept(lab), f, indent=1, sort_keys=True)
             f.write("\n")

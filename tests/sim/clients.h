@@ -2,14 +2,7 @@
 /* The clients of the services, and what nodes tell the leader of them: calls for sleeping services, and loads. */
 #pragma once
 
-#include "control/features/autoscale/node/load.h"
 #include "tests/sim/properties.h"
-
-/* Takes the place of the daemon's own, which would look for processes. */
-void loads_follow(struct loads *l, const struct wire_assign *a)
-{
-	(void)l, (void)a;
-}
 
 /* Makes the machine's daemon the one that runs; NULL: it is dead, stands still or has no session. */
 static struct session *session_of(const struct machine *mc)

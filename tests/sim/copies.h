@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The simulated nodes list their volumes for the leader, and carry out its orders to move them (control/model/move.h). */
+/* The simulated nodes list their volumes for the leader, and carry out its orders to move them (control/model/volumes/move.h). */
 #pragma once
 
 #include "control/features/volumes/node/inventory.h"

@@ -2,8 +2,8 @@
 /* The services of a stack file, drawn at random with all features at once, and the specs that a deploy sends for them. */
 #pragma once
 
-#include "control/model/cron.h"
-#include "control/model/pod.h"
+#include "control/model/labels/cron.h"
+#include "control/model/labels/pod.h"
 #include "tests/sim/cluster.h"
 
 #define FILES_MAX 8

@@ -330,6 +330,18 @@ void network_submit(struct network *n, struct dp_delta *d)
 	later(sim.running, n->last - sim.now, in_kernel, s, 0);
 }
 
+/* The features' parts would look for processes. */
+void node_parts_open(struct node_parts *all, const struct node_env *env, bool of_session)
+{
+	(void)all, (void)env, (void)of_session;
+}
+
+const struct node_env *network_env(const struct network *n)
+{
+	(void)n;
+	return NULL;
+}
+
 void network_start(struct network *n)
 {
 	(void)n;

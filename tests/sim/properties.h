@@ -2,8 +2,8 @@
 /* What must hold for services with all features, checked against the programs and volumes of the machines. */
 #pragma once
 
-#include "control/model/move.h"
-#include "control/model/volumes.h"
+#include "control/model/volumes/move.h"
+#include "control/model/volumes/volumes.h"
 #include "tests/sim/programs.h"
 
 /* How often the draws have met each case. A property proves nothing about a case that they never meet. */

@@ -193,7 +193,7 @@ static void report_disk(struct server *s)
 static void serve(const struct request *q)
 {
 	struct server *s = q->job.machine.id ? &cloud.servers.data[atoi(q->job.machine.id)] : NULL;
-	bool wanted = q->leader == cloud.leader && map_has(pools_jobs(cloud.w.b), q->job.key);
+	bool wanted = q->leader == cloud.leader && map_has(pools_wanted(cloud.w.b), q->job.key);
 	SCH_LOCAL(pool_result, r);
 	if (q->job.verb == POOL_CREATE)
 		serve_create(q, &r);
@@ -215,7 +215,7 @@ static void serve(const struct request *q)
 
 static void start_jobs(void)
 {
-	MAP_FOREACH(pools_jobs(cloud.w.b), e) {
+	MAP_FOREACH(pools_wanted(cloud.w.b), e) {
 		const struct pool_job *job = e->value;
 		bool runs = false;
 		VEC_EACH(&cloud.requests, const struct request, q)

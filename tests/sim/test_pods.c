@@ -2,7 +2,7 @@
 /* Pods: the n-th tasks of their services stay on one node, through lost and drained nodes, updates and new leaders. */
 #include "control/manager/admission/checks.h"
 #include "control/manager/dispatcher/world.h"
-#include "control/model/pod.h"
+#include "control/model/labels/pod.h"
 #include "tests/support/orch_services.h"
 #include "tests/support/test.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Pools of machines over a simulated provider: single stories, then random schedules of load and faults. */
 #include "control/features/autoscale/autoscaler.h"
-#include "control/model/pod.h"
+#include "control/model/labels/pod.h"
 #include "tests/sim/provider.h"
 
 #define STORY(name) static void name(void **state __attribute__((unused)))

@@ -3,7 +3,7 @@
  * Jobs that run by the clock, in virtual time: each time makes one run, over changes of the leader, refused
  * transactions, clocks that are set, and hours without any manager.
  */
-#include "control/model/cron.h"
+#include "control/model/labels/cron.h"
 #include "tests/support/orch_services.h"
 #include "tests/support/test.h"
 

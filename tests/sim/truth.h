@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "control/manager/orchestrator/task_moves.h"
+#include "tests/support/task_moves.h"
 #include "tests/sim/holdings.h"
 #include "tests/sim/machine.h"
 

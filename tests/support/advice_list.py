@@ -8,7 +8,7 @@ from pathlib import Path
 
 TOP = Path(__file__).resolve().parents[2]
 # Adjacent string literals and macros are one text. Comments and characters are matched to be passed over.
-TEXT = re.compile(r'''/\*.*?\*/|'(?:\\.|[^'])'|(why_command\(\s*\w+,\s*|why_update\(\s*\w+,\s*\w+,\s*)?("(?:\\.|[^"])*"(?:\s*(?:"(?:\\.|[^"])*"|[A-Z_]+))*)''', re.S)
+TEXT = re.compile(r'''/\*.*?\*/|'(?:\\.|[^'])'|(finding_command\(\s*\w+,\s*|why_update\(\s*\w+,\s*\w+,\s*)?("(?:\\.|[^"])*"(?:\s*(?:"(?:\\.|[^"])*"|[A-Z_]+))*)''', re.S)
 COMMAND = re.compile(r"(meshctl|sudo|systemctl) |--[a-z][a-z-]+ (?!takes)")
 SHOWS = re.compile(r"meshctl (why|doctor|info|drops|\w+ (ls|ps|logs|inspect|history|following))\b")
 
@@ -16,10 +16,11 @@ SHOWS = re.compile(r"meshctl (why|doctor|info|drops|\w+ (ls|ps|logs|inspect|hist
 def in_source() -> list[tuple[str, str]]:
     """Returns the file and the format of each. One without a program has the flags of `service update`."""
     found = []
-    for path in [*sorted(TOP.glob("control/why/**/*.c")), TOP / "cli/observe/why.c"]:
+    for path in [*sorted(TOP.glob("control/why/*.c")), *sorted(TOP.glob("control/features/**/*findings*.c")),
+                 *sorted(TOP.glob("control/features/*/findings/*.c")), TOP / "cli/observe/why.c"]:
         for call, literals in TEXT.findall(path.read_text()):
             text = re.sub(r'"\s*"|"', "", literals)
-            if COMMAND.match(text) or call and text != "%s":
+            if call and text != "%s" or COMMAND.match(text) and "features" not in path.parts:
                 found.append((str(path.relative_to(TOP)), " ".join(text.partition(" # ")[0].split())))
     return found
 

@@ -17,14 +17,14 @@ struct order {
 	bool reloaded, started;
 	char *failure;
 };
-#define T struct order
-static const struct sch_field order_fields[] = {
-	SF_OBJ(1, "net", net, &dp_delta_schema, 0), SF_OBJ(2, "door", door, &door_delta_schema, 0),
-	SF(3, STRS, "silent", silent, 0),           SF(4, BOOL, "reloaded", reloaded, 0),
-	SF(5, BOOL, "started", started, 0),         SF(6, STR, "failure", failure, 0),
-};
+#define T order
+static SCHEMA(SF_OBJ(1, "net", net, &dp_delta_schema, 0),
+              SF_OBJ(2, "door", door, &door_delta_schema, 0),
+              SF(3, STRS, "silent", silent, 0),
+              SF(4, BOOL, "reloaded", reloaded, 0),
+              SF(5, BOOL, "started", started, 0),
+              SF(6, STR, "failure", failure, 0));
 #undef T
-static SCHEMA(order_schema, order, order_fields);
 
 static struct door_proxy *proxy;
 static struct door_state state;

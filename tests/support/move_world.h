@@ -1,28 +1,30 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * For tests of volumes: a world (orch_world.h) whose nodes have disks and containers, and follow the leader's orders by the
- * rules of control/model/stamp.h. Every running container writes, and write_history.h checks each start and each deletion.
+ * rules of control/model/volumes/stamp.h. Every running container writes, and write_history.h checks each start and each deletion.
  * A node's state in the store is the test's to set: one that is only DOWN there has a stopped daemon.
  */
 #pragma once
 
 #include <sys/param.h>
 
-#include "control/doctor/volumes.h"
 #include "control/features/volumes/copies/copies.h"
 #include "control/features/volumes/feature.h"
 #include "control/features/volumes/moves/orders.h"
 #include "control/features/volumes/moves/requests.h"
+#include "control/findings/hooks.h"
 #include "control/helpers/shared/fence.h"
 #include "control/manager/dispatcher/presence.h"
 #include "control/manager/orchestrator/lost.h"
 #include "control/manager/orchestrator/state.h"
-#include "control/model/labels.h"
-#include "control/model/pod.h"
-#include "control/model/stamp.h"
-#include "control/model/standby.h"
+#include "control/model/labels/labels.h"
+#include "control/model/labels/pod.h"
+#include "control/model/volumes/stamp.h"
+#include "control/model/volumes/standby.h"
 #include "tests/support/orch_services.h"
 #include "tests/support/write_history.h"
+
+extern const struct feature_findings volumes_findings;
 
 #define NODES 4
 #define VOLUMES 8
@@ -866,12 +868,12 @@ static inline const char *told_about(const struct moves *x, int node, const char
 
 static inline bool doctor_says(const struct moves *x, const char *text)
 {
-	struct doctor_findings found = { 0 };
+	struct findings found = { 0 };
 	bool said = false;
-	doctor_volumes_find(x->w.s, x->w.now, &found);
-	for (size_t i = 0; i < found.list.n; i++)
-		said = said || strstr(found.list.v[i].text, text);
-	sch_clear(&doctor_findings_schema, &found);
+	volumes_findings.of_cluster(x->w.s, x->w.now, &found);
+	for (size_t i = 0; i < found.n; i++)
+		said = said || strstr(found.v[i].text, text);
+	findings_fini(&found);
 	return said;
 }
 

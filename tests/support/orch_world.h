@@ -11,7 +11,7 @@
 #include "base/clock.h"
 #include "control/manager/orchestrator/bootstrap.h"
 #include "control/manager/orchestrator/orchestrator.h"
-#include "control/manager/orchestrator/task_moves.h"
+#include "tests/support/task_moves.h"
 
 struct world {
 	struct store *s;

@@ -23,8 +23,8 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/version.h"
-#include "control/model/peer.h"
-#include "control/model/wire.h"
+#include "control/model/wire/peer.h"
+#include "control/model/wire/wire.h"
 #include "control/net/ca.h"
 
 #define PATIENCE_MS 20000 /* not for hold */

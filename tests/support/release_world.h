@@ -2,7 +2,7 @@
 /* For tests of releases: sends requests to a world without HTTP, in the world's time. */
 #pragma once
 
-#include "control/api/stacks/releases.c"
+#include "control/features/releases/api/releases.c"
 #include "tests/support/orch_world.h"
 
 static struct store *store_of_world(void *w)

@@ -10,7 +10,7 @@
 #define GIT_CHECKOUT SANDBOX_HOME "/checkout"
 
 /*
- * job and result are those of control/features/follow/job.h; it sets Commit and HostKeys. It changes the working
+ * job and result are those of control/features/follow/fetch.h; it sets Commit and HostKeys. It changes the working
  * directory, below which GIT_CHECKOUT then has the files. A process calls it once.
  */
 int git_fetch(const json_t *job, bool files, json_t *result, struct mesh_err *err) MESH_MUST_CHECK;

@@ -133,7 +133,7 @@ static int post_update(struct steps *d, json_t *spec, const json_t *old, const c
 		CLEAN_FREE char *path = xasprintf("/services/%s/update?%sversion=%lld", js(old, "ID"),
 		                                  headers ? "" : "registryAuthFrom=spec&", (long long)version);
 		rc = post_spec(d, path, spec, headers, &answer, err);
-		if (rc >= 0 || attempt == UPDATE_TRIES || !err || !strstr(err->msg, "out of sequence"))
+		if (rc >= 0 || attempt == UPDATE_TRIES || !err || err->cause != CAUSE_OUT_OF_SEQUENCE)
 			break;
 		json_decref(now);
 		now = NULL;

@@ -58,9 +58,9 @@ static int compare(struct steps *s, const struct kind *k, const json_t *old, con
 	json_object_set_new(spec, "Name", json_sprintf("%s-", js(old, "Spec.Name")));
 	int rc = api_post(s->c, spec, NULL, err, "/%s/%s/update?version=%lld", k->path, js(old, "ID"),
 	                  (long long)ji(old, "Version.Index"));
-	if (rc && !strstr(err->msg, "only updates to Labels are allowed"))
+	if (rc && err->cause != CAUSE_IMMUTABLE && err->cause != CAUSE_CONTENT_DIFFERS)
 		return mesh_wrap(err, rc, "cannot compare %s %s", k->noun, js(old, "Spec.Name"));
-	*same = !strstr(err->msg, "the content of");
+	*same = !rc || err->cause != CAUSE_CONTENT_DIFFERS;
 	*err = (struct mesh_err){ 0 };
 	return 0;
 }

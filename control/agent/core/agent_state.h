@@ -130,6 +130,7 @@ struct atask {
 	struct tk sm;
 	char *dir, *cg, *name;
 	struct buf files; /* secrets and configs for the shim, wiped once sent; without files_set: why there are none */
+	enum cause files_cause; /* why they are not set */
 	bool files_set;
 	char *paths;   /* those of its user that it mounts, as a text; NULL: none */
 	char *awaited; /* see atask_await */

@@ -7,36 +7,33 @@
 
 #include "base/log.h"
 
-#define T struct task_rec
-static const struct sch_field task_rec_fields[] = {
-	SF_OBJ(1, "task", task, &md_task_schema, 0),
-	SF(2, STR, "container_id", container_id, 0),
-	SF(3, STR, "image_id", image_id, 0),
-	SF(4, STR, "node_id", node_id, 0),
-	SF(5, STR, "node_hostname", node_hostname, 0),
-	SF(6, STR, "boot_id", boot_id, 0),
-	SF(7, TIME, "created_at", created_at, 0),
-	SF(8, TIME, "started_at", started_at, 0),
-	SF(9, TIME, "finished_at", finished_at, 0),
-	SF(10, I64, "exit_code", exit_code, 0),
-	SF(11, I64, "pid", pid, 0),
-	SF(12, BOOL, "oom", oom, 0),
-	SF(13, BOOL, "spawned", spawned, 0),
-	SF(14, BOOL, "ended", ended, 0),
-	SF(15, BOOL, "removed", removed, 0),
-	SF(16, BOOL, "host_network", host_network, 0),
-	SF(17, BOOL, "health", health, 0),
-	SF(18, BOOL, "stopped", stopped, 0),
-	SF(19, BOOL, "again", again, 0),
-	SF(20, U32, "restarts", restarts, 0),
-	SF(23, BOOL, "wired", wired, 0),
-	SF(21, STRS, "volumes", volumes, 0),
-	SF(22, STR, "node_addr", node_addr, 0),
-	SF(24, STR, "local_addr", local_addr, 0),
-	SF_OBJ(25, "chosen", chosen, &md_endpoint_spec_schema, 0),
-};
+#define T task_rec
+SCHEMA(SF_OBJ(1, "task", task, &md_task_schema, 0),
+       SF(2, STR, "container_id", container_id, 0),
+       SF(3, STR, "image_id", image_id, 0),
+       SF(4, STR, "node_id", node_id, 0),
+       SF(5, STR, "node_hostname", node_hostname, 0),
+       SF(6, STR, "boot_id", boot_id, 0),
+       SF(7, TIME, "created_at", created_at, 0),
+       SF(8, TIME, "started_at", started_at, 0),
+       SF(9, TIME, "finished_at", finished_at, 0),
+       SF(10, I64, "exit_code", exit_code, 0),
+       SF(11, I64, "pid", pid, 0),
+       SF(12, BOOL, "oom", oom, 0),
+       SF(13, BOOL, "spawned", spawned, 0),
+       SF(14, BOOL, "ended", ended, 0),
+       SF(15, BOOL, "removed", removed, 0),
+       SF(16, BOOL, "host_network", host_network, 0),
+       SF(17, BOOL, "health", health, 0),
+       SF(18, BOOL, "stopped", stopped, 0),
+       SF(19, BOOL, "again", again, 0),
+       SF(20, U32, "restarts", restarts, 0),
+       SF(23, BOOL, "wired", wired, 0),
+       SF(21, STRS, "volumes", volumes, 0),
+       SF(22, STR, "node_addr", node_addr, 0),
+       SF(24, STR, "local_addr", local_addr, 0),
+       SF_OBJ(25, "chosen", chosen, &md_endpoint_spec_schema, 0));
 #undef T
-SCHEMA(task_rec_schema, task_rec, task_rec_fields);
 
 void atask_save(struct atask *t)
 {

@@ -5,7 +5,6 @@
 #include <sys/param.h>
 
 #include "base/io.h"
-#include "base/mem.h"
 
 static struct tk_action *act(struct tk_actions *out, enum tk_action_kind kind)
 {
@@ -19,8 +18,9 @@ static void timer(struct tk_actions *out, int64_t ms)
 	act(out, TK_A_TIMER)->ms = ms;
 }
 
-MESH_PRINTF(5, 6)
-static void status(struct tk *t, struct tk_actions *out, int state, const char *msg, const char *fmt, ...)
+MESH_PRINTF(6, 7)
+static void report(struct tk *t, struct tk_actions *out, int state, const char *msg, enum cause cause, const char *fmt,
+                   ...)
 {
 	/*
 	 * After a restart of meshd the first steps run again, and were reported before. Only the first final state is
@@ -36,6 +36,12 @@ static void status(struct tk *t, struct tk_actions *out, int state, const char *
 	a->traffic = t->traffic;
 	snprintf(a->msg, sizeof(a->msg), "%s", msg);
 	FORMAT_ARGS(a->err, fmt);
+	a->cause = !cause && *a->err ? CAUSE_OTHER : cause;
+}
+
+static void status(struct tk *t, struct tk_actions *out, int state, const char *msg)
+{
+	report(t, out, state, msg, CAUSE_NONE, "%s", "");
 }
 
 static void end(struct tk *t, struct tk_actions *out)
@@ -46,9 +52,9 @@ static void end(struct tk *t, struct tk_actions *out)
 		act(out, TK_A_FORGET);
 }
 
-static void reject(struct tk *t, struct tk_actions *out, const char *text)
+static void reject(struct tk *t, struct tk_actions *out, enum cause cause, const char *text)
 {
-	status(t, out, MD_TASK_REJECTED, "preparing", "%s", text ? text : "");
+	report(t, out, MD_TASK_REJECTED, "preparing", cause, "%s", text ? text : "");
 	end(t, out);
 }
 
@@ -63,7 +69,7 @@ static void begin_start(struct tk *t, struct tk_actions *out)
 		return;
 	}
 	t->phase = TK_CREATE;
-	status(t, out, MD_TASK_STARTING, "starting", "%s", "");
+	status(t, out, MD_TASK_STARTING, "starting");
 	timer(out, TK_CREATE_MS);
 	act(out, TK_A_SPAWN);
 }
@@ -97,7 +103,7 @@ static void want_end(struct tk *t, struct tk_actions *out)
 	case TK_IMAGE:
 	case TK_PREPARE:
 	case TK_READY:
-		status(t, out, MD_TASK_SHUTDOWN, "shutdown", "%s", "");
+		status(t, out, MD_TASK_SHUTDOWN, "shutdown");
 		end(t, out);
 		return;
 	case TK_CREATE:
@@ -159,12 +165,12 @@ static void on_assign(struct tk *t, const struct tk_event *e, struct tk_actions 
 	if (t->desired > MD_TASK_RUNNING) {
 		want_end(t, out);
 	} else if (t->phase == TK_NEW && e->text) { /* why it must not be started */
-		status(t, out, MD_TASK_ORPHANED, "orphaned", "%s", e->text);
+		report(t, out, MD_TASK_ORPHANED, "orphaned", CAUSE_NONE, "%s", e->text);
 		end(t, out);
 	} else if (t->phase == TK_NEW) {
 		t->phase = TK_IMAGE;
-		status(t, out, MD_TASK_ACCEPTED, "accepted", "%s", "");
-		status(t, out, MD_TASK_PREPARING, "preparing", "%s", "");
+		status(t, out, MD_TASK_ACCEPTED, "accepted");
+		status(t, out, MD_TASK_PREPARING, "preparing");
 		act(out, TK_A_PULL);
 	} else if (t->phase == TK_READY && t->desired == MD_TASK_RUNNING) {
 		begin_start(t, out);
@@ -184,17 +190,17 @@ static void on_started(struct tk *t, struct tk_actions *out)
 	if (tk_gated(t) && !again) {
 		t->phase = TK_HEALTH;
 		t->traffic = MD_TRAFFIC_STARTING;
-		status(t, out, MD_TASK_STARTING, "starting: waiting for the health check", "%s", "");
+		status(t, out, MD_TASK_STARTING, "starting: waiting for the health check");
 	} else if (t->awaited_ms && !again) {
 		/* Proxies dial every task that is running. */
 		t->phase = TK_HEALTH;
 		t->traffic = MD_TRAFFIC_STARTING;
-		status(t, out, MD_TASK_STARTING, WAITS, "%s", "");
+		report(t, out, MD_TASK_STARTING, WAITS, CAUSE_AWAITS_LISTENER, "%s", "");
 		timer(out, t->awaited_ms);
 	} else if (!again) {
 		t->phase = TK_RUN;
 		t->traffic = t->has_ports ? MD_TRAFFIC_STARTING : MD_TRAFFIC_SERVING;
-		status(t, out, MD_TASK_RUNNING, "started", "%s", "");
+		status(t, out, MD_TASK_RUNNING, "started");
 	}
 	if (t->has_health)
 		act(out, TK_A_HEALTH);
@@ -213,7 +219,7 @@ static void serve(struct tk *t, struct tk_actions *out, const char *msg)
 	t->phase = TK_RUN;
 	t->traffic = MD_TRAFFIC_SERVING;
 	timer(out, 0);
-	status(t, out, MD_TASK_RUNNING, msg, "%s", t->silent);
+	report(t, out, MD_TASK_RUNNING, msg, CAUSE_NONE, "%s", t->silent);
 }
 
 /*
@@ -229,7 +235,8 @@ static void on_listening(struct tk *t, const struct tk_event *e, struct tk_actio
 	if (e->serves && t->traffic == MD_TRAFFIC_STARTING && !tk_gated(t))
 		serve(t, out, "started");
 	else
-		status(t, out, t->state, waits ? WAITS : "started", "%s", t->silent);
+		report(t, out, t->state, waits ? WAITS : "started", waits ? CAUSE_AWAITS_LISTENER : CAUSE_NONE, "%s",
+		       t->silent);
 }
 
 /* A task runs all the same if it does not listen. Published ports get their whole time. */
@@ -237,7 +244,7 @@ static void stop_waiting(struct tk *t, struct tk_actions *out)
 {
 	if (t->has_ports && t->phase == TK_HEALTH && t->awaited_ms < TK_LISTEN_MS) {
 		t->phase = TK_RUN;
-		status(t, out, MD_TASK_RUNNING, "started", "%s", t->silent);
+		report(t, out, MD_TASK_RUNNING, "started", CAUSE_NONE, "%s", t->silent);
 		timer(out, TK_LISTEN_MS - t->awaited_ms);
 	} else if (t->has_ports) {
 		serve(t, out, "started; warning: nothing listens on the target port after 60 s");
@@ -275,7 +282,7 @@ static void on_ended(struct tk *t, struct tk_actions *out)
 		timer(out, MAX(t->grace_ms, TK_DELIVER_MS));
 	if (t->traffic == MD_TRAFFIC_SERVING && !t->drained) {
 		t->traffic = MD_TRAFFIC_STARTING;
-		status(t, out, t->state, "ended, delivering its last data", "%s", "");
+		status(t, out, t->state, "ended, delivering its last data");
 	}
 	act(out, TK_A_DELIVER);
 }
@@ -325,24 +332,26 @@ static void on_timeout(struct tk *t, struct tk_actions *out)
 
 static void exit_status(struct tk *t, const struct tk_event *e, struct tk_actions *out)
 {
-	const char *text = e->text ? e->text : "";
+	const char *text = e->text ?: "";
 	if (t->ordered)
-		status(t, out, MD_TASK_SHUTDOWN, "shutdown", "%s", "");
+		status(t, out, MD_TASK_SHUTDOWN, "shutdown");
 	else if (t->unhealthy && e->code > 0)
-		status(t, out, MD_TASK_FAILED, "started", "task: non-zero exit (%d): dockerexec: unhealthy container",
-		       e->code);
+		report(t, out, MD_TASK_FAILED, "started", CAUSE_UNHEALTHY,
+		       "task: non-zero exit (%d): dockerexec: unhealthy container", e->code);
 	else if (t->unhealthy)
-		status(t, out, MD_TASK_FAILED, "started", "dockerexec: unhealthy container");
+		report(t, out, MD_TASK_FAILED, "started", CAUSE_UNHEALTHY, "dockerexec: unhealthy container");
 	else if (t->timed_out)
-		status(t, out, MD_TASK_FAILED, "starting", "starting container failed: timed out");
+		report(t, out, MD_TASK_FAILED, "starting", CAUSE_OTHER, "starting container failed: timed out");
+	else if (e->code < 0 && t->state >= MD_TASK_RUNNING)
+		report(t, out, MD_TASK_FAILED, "started", CAUSE_OTHER, "%s", text);
 	else if (e->code < 0)
-		status(t, out, MD_TASK_FAILED, t->state >= MD_TASK_RUNNING ? "started" : "starting", "%s%s",
-		       t->state >= MD_TASK_RUNNING ? "" : "starting container failed: ", text);
+		report(t, out, MD_TASK_FAILED, "starting", cause_of_runtime(text), "starting container failed: %s",
+		       text);
 	else if (e->code == 0)
-		status(t, out, MD_TASK_COMPLETE, "finished", "%s", "");
+		status(t, out, MD_TASK_COMPLETE, "finished");
 	else
-		status(t, out, MD_TASK_FAILED, "started", "task: non-zero exit (%d)%s", e->code,
-		       e->oom ? ": out of memory" : "");
+		report(t, out, MD_TASK_FAILED, "started", e->oom ? CAUSE_OUT_OF_MEMORY : CAUSE_EXIT,
+		       "task: non-zero exit (%d)%s", e->code, e->oom ? ": out of memory" : "");
 }
 
 static void on_exit_(struct tk *t, const struct tk_event *e, struct tk_actions *out)
@@ -370,7 +379,7 @@ static void on_remove(struct tk *t, struct tk_actions *out)
 		act(out, TK_A_HEALTH_STOP);
 		begin_kill(t, out);
 	} else {
-		status(t, out, MD_TASK_SHUTDOWN, "shutdown", "%s", "");
+		status(t, out, MD_TASK_SHUTDOWN, "shutdown");
 		end(t, out);
 	}
 }
@@ -383,12 +392,12 @@ static void on_unmounted(struct tk *t, const struct tk_event *e, struct tk_actio
 		return;
 	snprintf(why, sizeof(why), "%.300s is in /etc/fstab, and is not mounted", e->text ? e->text : "");
 	if (t->standalone) {
-		reject(t, out, why);
+		reject(t, out, e->cause, why);
 		return;
 	}
 
 	if (!t->awaits_mount)
-		status(t, out, t->state, "preparing", "waiting for a mount: %s", why);
+		report(t, out, t->state, "preparing", CAUSE_NONE, "waiting for a mount: %s", why);
 	t->awaits_mount = true;
 	timer(out, TK_MOUNT_MS);
 }
@@ -404,7 +413,7 @@ static void on_attached(struct tk *t, const struct tk_event *e, struct tk_action
 	}
 	act(out, TK_A_DETACH);
 	t->attached = false;
-	status(t, out, MD_TASK_FAILED, "starting", "network: %s", e->text ? e->text : "failed");
+	report(t, out, MD_TASK_FAILED, "starting", CAUSE_NONE, "network: %s", e->text ? e->text : "failed");
 	begin_kill(t, out);
 }
 
@@ -423,24 +432,24 @@ void tk_step(struct tk *t, const struct tk_event *e, struct tk_actions *out)
 		break;
 	case TK_IMAGE_FAILED:
 		if (t->phase == TK_IMAGE)
-			reject(t, out, e->text);
+			reject(t, out, e->cause, e->text);
 		break;
 	case TK_PREPARED:
 		if (t->phase != TK_PREPARE)
 			break;
 		t->phase = TK_READY;
-		status(t, out, MD_TASK_READY, "prepared", "%s", "");
+		status(t, out, MD_TASK_READY, "prepared");
 		if (t->desired == MD_TASK_RUNNING)
 			begin_start(t, out);
 		break;
 	case TK_PREPARE_FAILED:
 		if (t->phase == TK_PREPARE)
-			reject(t, out, e->text);
+			reject(t, out, e->cause, e->text);
 		break;
 	case TK_SLOW:
 		if (!t->standalone && (t->phase == TK_PREPARE || t->phase == TK_CREATE))
-			status(t, out, t->state, t->phase == TK_CREATE ? "starting" : "preparing", "waiting for %s",
-			       e->text ? e->text : "");
+			report(t, out, t->state, t->phase == TK_CREATE ? "starting" : "preparing", e->cause,
+			       "waiting for %s", e->text ? e->text : "");
 		break;
 	case TK_UNMOUNTED:
 		on_unmounted(t, e, out);
@@ -469,7 +478,7 @@ void tk_step(struct tk *t, const struct tk_event *e, struct tk_actions *out)
 			break;
 		t->unhealthy = true;
 		t->traffic = MD_TRAFFIC_STARTING;
-		status(t, out, t->state, "unhealthy, stopping", "%s", "");
+		status(t, out, t->state, "unhealthy, stopping");
 		begin_stop(t, out, t->grace_ms);
 		break;
 	case TK_LISTENING:

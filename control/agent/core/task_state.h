@@ -64,11 +64,12 @@ struct tk_event {
 	int code;
 	bool oom;
 	int64_t ms;
+	enum cause cause; /* of text */
 	const char *text;
 };
 
 enum tk_action_kind {
-	TK_A_STATUS, /* state, traffic, msg, err */
+	TK_A_STATUS, /* state, traffic, cause, msg, err */
 	TK_A_PULL,
 	TK_A_PREPARE,
 	TK_A_SPAWN,
@@ -91,6 +92,7 @@ struct tk_action {
 	enum tk_action_kind kind;
 	int state, traffic;
 	int64_t ms;
+	enum cause cause;
 	char msg[160], err[512];
 };
 struct tk_actions {

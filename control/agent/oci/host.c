@@ -21,8 +21,9 @@ int oci_limits_check(const struct oci_host *h, const struct md_limit *lim, const
                      struct mesh_err *err)
 {
 	const char *what = oci_limit_lacking(h, lim, more);
-	return what ? mesh_fail(err, MESH_E_UNSUPPORTED,
-	                        "the cgroups of this node cannot limit %s: remove the limit, or " CONTROLLER_MEND, what)
+	return what ? mesh_fail_as(err, CAUSE_LIMITS, MESH_E_UNSUPPORTED,
+	                           "the cgroups of this node cannot limit %s: remove the limit, or " CONTROLLER_MEND,
+	                           what)
 	            : 0;
 }
 

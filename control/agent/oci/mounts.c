@@ -98,7 +98,8 @@ static int expand_map(const struct tmpl_vars *vars, const struct str_map *in, st
 	return rc;
 }
 
-void oci_anonymous_volume(const char *container_id, const char *target, char out[65])
+/* The name of an anonymous volume at target: the same in each run of the container. */
+static void oci_anonymous_volume(const char *container_id, const char *target, char out[65])
 {
 	for (int i = 0; i < 4; i++) {
 		CLEAN_FREE char *seed = xasprintf("%d/%s/%s", i, container_id ? container_id : "", target);
@@ -257,7 +258,8 @@ static int mount_one(struct mounts *ms, const struct md_mount *m, struct mesh_er
 	}
 }
 
-char *oci_file_path(const struct md_file_target *f, const char *name, const char *dir)
+/* Path inside the container of a secret ("/run/secrets/x") or config ("/x"). Caller frees. */
+static char *oci_file_path(const struct md_file_target *f, const char *name, const char *dir)
 {
 	const char *path = f && f->name && *f->name ? f->name : name ? name : "";
 	return path[0] == '/' ? xstrdup(path) : xasprintf("%s/%s", dir, path);

@@ -2,7 +2,6 @@
 /* Role: names of capabilities and signals, and what this machine supports. */
 #include <ctype.h>
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>

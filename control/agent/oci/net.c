@@ -5,8 +5,8 @@
 #include "base/net/ip_addr.h"
 #include "base/mem.h"
 #include "control/agent/oci/parts.h"
-#include "control/model/container_values.h"
-#include "control/model/labels.h"
+#include "control/model/container/container_values.h"
+#include "control/model/labels/labels.h"
 
 static void put_text(struct buf *b, const char *before, const char *text, const char *after)
 {

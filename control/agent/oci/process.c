@@ -7,7 +7,7 @@
 
 #include "base/mem.h"
 #include "control/agent/oci/parts.h"
-#include "control/model/container_values.h"
+#include "control/model/container/container_values.h"
 
 #define DEFAULT_PATH "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
@@ -191,7 +191,7 @@ static int args_make(const struct oci_in *in, json_t **out, struct mesh_err *err
 	                                              : &none;
 	const struct str_list *cmd = c->args.n || c->command.n ? &c->args : in->image ? &in->image->cmd : &none;
 	if (!entry->n && !cmd->n)
-		return mesh_fail(err, MESH_E_INVALID, "no command specified");
+		return mesh_fail_as(err, CAUSE_NO_COMMAND, MESH_E_INVALID, "no command specified");
 	json_t *a = json_array();
 	if (c->init.set && c->init.v) {
 		json_array_append_new(a, jstr("/sbin/docker-init"));

@@ -7,7 +7,7 @@
 #include "base/mem.h"
 #include "control/agent/oci/parts.h"
 #include "control/model/log/driver.h"
-#include "control/model/container_values.h"
+#include "control/model/container/container_values.h"
 
 /* ---- json ---- */
 
@@ -385,11 +385,11 @@ static int refuse_unsupported(const struct oci_in *in, struct mesh_err *err)
 	if (p && p->credential_spec)
 		return mesh_fail(err, MESH_E_UNSUPPORTED, "credential specs are for Windows containers");
 	if (stop && *stop && !oci_signal_parse(stop))
-		return mesh_fail(err, MESH_E_INVALID, "invalid stop signal: %.60s", stop);
+		return mesh_fail_as(err, CAUSE_STOP_SIGNAL, MESH_E_INVALID, "invalid stop signal: %.60s", stop);
 	if (dir && *dir && *dir != '/')
-		return mesh_fail(err, MESH_E_INVALID,
-		                 "the working directory '%.200s' is invalid, it needs to be an absolute path", dir);
-	if (md_log_usable(d, err))
+		return mesh_fail_as(err, CAUSE_WORKDIR, MESH_E_INVALID,
+		                    "the working directory '%.200s' is invalid, it needs to be an absolute path", dir);
+	if (mesh_because(err, CAUSE_LOG_DRIVER, md_log_usable(d, err)))
 		return MESH_E_INVALID;
 	const struct md_resource_requirements *r = in->task->spec.resources;
 	return r && r->limits && !in->accepted ? oci_limits_check(in->host, r->limits, oci_privileges(in), err) : 0;
@@ -405,11 +405,11 @@ int oci_spec_make(const struct oci_in *in, struct oci_out *out, struct mesh_err 
 	if (!rc)
 		rc = oci_hostname(in, &out->hostname, err);
 	if (!rc)
-		rc = oci_caps_of(in, &caps, err);
+		rc = mesh_because(err, CAUSE_CAPABILITY, oci_caps_of(in, &caps, err));
 	if (!rc)
 		rc = oci_process_make(in, out->hostname, caps, &process, err);
 	if (!rc)
-		rc = oci_mounts_make(in, out, &mounts, err);
+		rc = mesh_because(err, CAUSE_MOUNT, oci_mounts_make(in, out, &mounts, err));
 	if (!rc)
 		rc = linux_make(in, caps, &lin, err);
 	if (rc) {

@@ -13,8 +13,8 @@
 #include "control/agent/oci/user.h"
 #include "control/agent/task/exec.h"
 #include "control/image/images.h"
-#include "control/model/host_config.h"
-#include "control/model/tmpl.h"
+#include "control/model/container/host_config.h"
+#include "control/model/container/tmpl.h"
 
 struct oci_host {                     /* what this machine can do */
 	uint64_t caps;                /* meshd's bounding set */
@@ -144,12 +144,8 @@ const char *oci_apparmor(const struct oci_host *h, const struct md_task *t);
 bool oci_health(const struct md_health *spec, const struct md_health *image, struct md_health *h);
 /* "SIGTERM", "term", "15", "SIGRTMIN+3"; 0: not a signal. */
 int oci_signal_parse(const char *s);
-/* The name of an anonymous volume at target: the same in each run of the container. */
-void oci_anonymous_volume(const char *container_id, const char *target, char out[65]);
 /* The same, unless the task takes one over from its slot. */
 void oci_task_volume(const struct md_task *t, const char *container_id, const char *target, char out[65]);
-/* Path inside the container of a secret ("/run/secrets/x") or config ("/x"). Caller frees. */
-char *oci_file_path(const struct md_file_target *f, const char *name, const char *dir);
 
 /* ---- seccomp.c ---- */
 

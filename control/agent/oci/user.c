@@ -58,7 +58,7 @@ static int check_range(const char *s, size_t n, struct mesh_err *err)
 	uint32_t v;
 	if (n <= sign || strspn(s + sign, "0123456789") < n - sign || number(s, n, &v))
 		return 0;
-	return mesh_fail(err, MESH_E_INVALID, "uids and gids must be in range 0-%u", UINT32_MAX - 1);
+	return mesh_fail_as(err, CAUSE_USER, MESH_E_INVALID, "uids and gids must be in range 0-%u", UINT32_MAX - 1);
 }
 
 static bool is(const struct row *r, size_t i, const char *s, size_t n)
@@ -95,8 +95,9 @@ static int find_user(const char *name, size_t n, const char *passwd, struct oci_
 		return 0;
 	}
 	if (!numeric)
-		return mesh_fail(err, MESH_E_INVALID, "unable to find user %.*s: no matching entries in passwd file",
-		                 (int)(n < 100 ? n : 100), name);
+		return mesh_fail_as(err, CAUSE_USER, MESH_E_INVALID,
+		                    "unable to find user %.*s: no matching entries in passwd file",
+		                    (int)(n < 100 ? n : 100), name);
 	u->uid = uid;
 	return 0;
 }
@@ -108,8 +109,9 @@ static int find_group(const char *name, size_t n, const char *group, uint32_t *g
 	for (struct row r; next_row(&group, &r);)
 		if (r.n >= 3 && is(&r, 0, name, n) && number(r.f[2], r.len[2], gid))
 			return 0;
-	return mesh_fail(err, MESH_E_INVALID, "unable to find group %.*s: no matching entries in group file",
-	                 (int)(n < 100 ? n : 100), name);
+	return mesh_fail_as(err, CAUSE_USER, MESH_E_INVALID,
+	                    "unable to find group %.*s: no matching entries in group file", (int)(n < 100 ? n : 100),
+	                    name);
 }
 
 /* Is name one of the comma separated members? */

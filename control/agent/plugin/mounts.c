@@ -16,17 +16,18 @@ struct stored {
 	SCH_LIST(struct plugin_mount) mounts;
 };
 
-#define T struct plugin_mount
-static const struct sch_field mount_fields[] = {
-	SF(1, STR, "id", id, 0),         SF(2, STR, "task", task, 0),       SF(3, STR, "volume", volume, 0),
-	SF(4, STR, "driver", driver, 0), SF(5, STR, "boot_id", boot_id, 0), SF(6, STR, "path", path, 0),
-	SF(7, BOOL, "owed", owed, 0),    SF(8, BOOL, "unsure", unsure, 0),
-};
-static SCHEMA(plugin_mount_schema, plugin_mount, mount_fields);
+#define T plugin_mount
+static SCHEMA(SF(1, STR, "id", id, 0),
+              SF(2, STR, "task", task, 0),
+              SF(3, STR, "volume", volume, 0),
+              SF(4, STR, "driver", driver, 0),
+              SF(5, STR, "boot_id", boot_id, 0),
+              SF(6, STR, "path", path, 0),
+              SF(7, BOOL, "owed", owed, 0),
+              SF(8, BOOL, "unsure", unsure, 0));
 #undef T
-#define T struct stored
-static const struct sch_field stored_fields[] = { SF_LIST(1, "mounts", mounts, &plugin_mount_schema, 0) };
-static SCHEMA(stored_schema, stored, stored_fields);
+#define T stored
+static SCHEMA(SF_LIST(1, "mounts", mounts, &plugin_mount_schema, 0));
 #undef T
 
 /* ---- the file ---- */

@@ -8,7 +8,7 @@
 #include "control/agent/plugin/call.h"
 #include "control/agent/plugin/mounts.h"
 #include "control/agent/plugin/table.h"
-#include "control/model/plugins.h"
+#include "control/model/volumes/plugins.h"
 
 #define LIST_EVERY_MS 30000
 #define LIST_MS 30000

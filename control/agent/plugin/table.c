@@ -9,17 +9,13 @@ struct stored {
 	SCH_LIST(struct plugin_volume) volumes;
 };
 
-#define T struct plugin_volume
-static const struct sch_field volume_fields[] = {
-	SF_OBJ(1, "volume", v, &agent_volume_schema, 0),
-	SF(2, BOOL, "global", global, 0),
-	SF(3, BOOL, "created", created, 0),
-};
-static SCHEMA(plugin_volume_schema, plugin_volume, volume_fields);
+#define T plugin_volume
+static SCHEMA(SF_OBJ(1, "volume", v, &agent_volume_schema, 0),
+              SF(2, BOOL, "global", global, 0),
+              SF(3, BOOL, "created", created, 0));
 #undef T
-#define T struct stored
-static const struct sch_field stored_fields[] = { SF_LIST(1, "volumes", volumes, &plugin_volume_schema, 0) };
-static SCHEMA(stored_schema, stored, stored_fields);
+#define T stored
+static SCHEMA(SF_LIST(1, "volumes", volumes, &plugin_volume_schema, 0));
 #undef T
 
 static void volume_free(struct plugin_volume *v)

@@ -11,8 +11,8 @@
 #include "control/agent/plugin/table.h"
 #include "control/agent/plugin/volumes.h"
 #include "control/agent/volume/volume_options.h"
-#include "control/model/host_config.h"
-#include "control/model/plugins.h"
+#include "control/model/container/host_config.h"
+#include "control/model/volumes/plugins.h"
 
 #define UNMOUNT_SHORT_MS 10000 /* for a container that has no successor on another node */
 

@@ -7,8 +7,8 @@
 #include "control/agent/plugin/table.h"
 #include "control/agent/volume/holds.h"
 #include "control/agent/volume/volume_options.h"
-#include "control/model/plugins.h"
-#include "control/model/standby.h"
+#include "control/model/volumes/plugins.h"
+#include "control/model/volumes/standby.h"
 
 struct request {
 	struct agent *a;

@@ -6,9 +6,9 @@
 #include "base/net/cidr.h"
 #include "control/agent/core/agent_state.h"
 #include "control/agent/standalone/leases.h"
-#include "control/model/ipam.h"
-#include "control/model/lan.h"
-#include "control/model/publish.h"
+#include "control/model/network/ipam.h"
+#include "control/model/network/lan.h"
+#include "control/model/labels/publish.h"
 
 /* ---- ports ---- */
 

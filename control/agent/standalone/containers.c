@@ -13,7 +13,7 @@
 #include "control/agent/task/assign.h"
 #include "control/agent/task/events.h"
 #include "control/agent/task/table.h"
-#include "control/model/publish.h"
+#include "control/model/labels/publish.h"
 
 /* ---- runs ---- */
 
@@ -295,7 +295,7 @@ void standalone_create(struct agent *a, const struct md_task *t, agent_done_fn c
 }
 
 /* Docker's client chooses its exit status (127, 126) by the engine's words, which are in lower case. */
-static int start_failed(const char *why, struct mesh_err *err)
+static int start_failed(enum cause cause, const char *why, struct mesh_err *err)
 {
 	static const char *const words[][2] = {
 		{ "executable file", ": executable file not found in $PATH" },
@@ -309,7 +309,7 @@ static int start_failed(const char *why, struct mesh_err *err)
 	const char *more = "";
 	for (size_t i = 0; i < ARRAY_SIZE(words) && !*more; i++)
 		more = strstr(why, words[i][0]) ? words[i][1] : "";
-	return mesh_fail(err, strstr(why, "failed to join") ? MESH_E_RUNTIME : MESH_E_INVALID,
+	return mesh_fail(err, cause == CAUSE_OTHER_CONTAINER ? MESH_E_RUNTIME : MESH_E_INVALID,
 	                 "failed to create task for container: %s%s", why, more);
 }
 
@@ -324,7 +324,13 @@ static void on_started(void *arg, int code, const struct mesh_err *err)
 	else if (t->sm.phase != TK_END) /* its shim is being killed */
 		vec_push(&t->waiters, ((struct waiter){ on_started, p }));
 	else
-		answer(p, start_failed(text ? text : t->sm.remove ? "it was removed" : "unknown", &why), &why);
+		answer(p,
+		       start_failed(t->rec.task.status.cause,
+		                    text           ? text
+		                    : t->sm.remove ? "it was removed"
+		                                   : "unknown",
+		                    &why),
+		       &why);
 }
 
 static int run_first(struct atask *t, struct pending *p, struct mesh_err *err)
@@ -333,6 +339,7 @@ static int run_first(struct atask *t, struct pending *p, struct mesh_err *err)
 	if (!rc)
 		rc = addresses_take(t->a, &t->rec.task, NULL, err);
 	str_set(&t->rec.task.status.err, rc ? mesh_err_text(err, rc) : NULL);
+	t->rec.task.status.cause = rc ? CAUSE_OTHER : CAUSE_NONE;
 	if (rc)
 		return rc;
 	t->rec.task.desired_state = MD_TASK_RUNNING;

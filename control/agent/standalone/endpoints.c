@@ -4,8 +4,8 @@
 #include "control/agent/core/record.h"
 #include "control/agent/standalone/networks.h"
 #include "control/agent/task/actions.h"
-#include "control/model/lan.h"
-#include "control/model/publish.h"
+#include "control/model/network/lan.h"
+#include "control/model/labels/publish.h"
 
 /* The port of s with the number of p; a new one if it has none. */
 static struct dp_port *port_like(struct dp_service *s, const struct md_port *p)

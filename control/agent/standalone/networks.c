@@ -10,7 +10,7 @@
 #include "control/agent/core/record.h"
 #include "control/agent/standalone/addresses.h"
 #include "control/agent/standalone/stored.h"
-#include "control/model/lan.h"
+#include "control/model/network/lan.h"
 
 #define BRIDGE "bridge"
 #define FOLDER "networks"

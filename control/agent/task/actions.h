@@ -13,3 +13,4 @@ void atask_await(struct atask *t, const char *paths);
 void atask_report(struct atask *t);
 /* t has ended: has the plugins unmount its volumes, and then tells those who wait for its end. */
 void atask_unmount(struct atask *t);
+#define AWAITED_PLUGIN "a volume plugin" /* for atask_await, instead of paths */

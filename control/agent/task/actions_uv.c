@@ -20,7 +20,6 @@
 #include "control/agent/task/task_image.h"
 #include "control/agent/volume/volume.h"
 #include "control/helpers/shim/shim.h"
-#include "control/model/labels.h"
 
 #define SLOW_MS 3000
 
@@ -50,7 +49,10 @@ static void on_slow(uv_timer_t *timer)
 {
 	struct atask *t = timer->data;
 	shim_make_room(t);
-	atask_event(t, &(struct tk_event){ .kind = TK_SLOW, .text = t->awaited });
+	enum cause cause = streq(t->awaited, AWAITED_PLUGIN) ? CAUSE_AWAITS_PLUGIN : CAUSE_OTHER;
+	if (t->awaited && *t->awaited == '/')
+		cause = CAUSE_AWAITS_PATH;
+	atask_event(t, &(struct tk_event){ .kind = TK_SLOW, .cause = cause, .text = t->awaited });
 }
 
 void atask_await(struct atask *t, const char *paths)
@@ -121,6 +123,7 @@ static void report_status(struct atask *t, const struct tk_action *act)
 		s->timestamp = clock_wall_ns();
 	s->state = act->state;
 	s->traffic = act->traffic;
+	s->cause = act->cause;
 	str_set(&s->message, act->msg);
 	str_set(&s->err, act->err[0] ? act->err : NULL);
 	/* Clients count on it from STARTING on, and use the container as soon as it has a name. */

@@ -18,9 +18,9 @@
 #include "control/agent/task/oci_ctx.h"
 #include "control/agent/task/table.h"
 #include "control/helpers/shim/shim.h"
-#include "control/model/host_config.h"
+#include "control/model/container/host_config.h"
 #include "base/fs.h"
-#include "control/model/stamp.h"
+#include "control/model/volumes/stamp.h"
 
 static void make_ids(struct atask *t)
 {
@@ -148,19 +148,19 @@ static int gather(struct atask *t, const struct agent_deps *d, struct mesh_err *
 		const struct md_secret_ref *r = &c->secrets.v[i];
 		const struct md_secret *s = secret_of(d, r->secret.s);
 		if (!s)
-			return mesh_fail(err, MESH_E_NOT_FOUND, "secret %s not found", r->secret_name);
+			return mesh_fail_as(err, CAUSE_SECRET, MESH_E_NOT_FOUND, "secret %s not found", r->secret_name);
 		int rc = put_contents(t, n, r->file, s->spec.templating, &s->spec.data, d, err);
 		if (rc)
-			return mesh_wrap(err, rc, "secret %s", r->secret_name);
+			return mesh_because(err, CAUSE_SECRET, mesh_wrap(err, rc, "secret %s", r->secret_name));
 	}
 	for (size_t i = 0; c && i < c->configs.n; i++, n++) {
 		const struct md_config_ref *r = &c->configs.v[i];
 		const struct md_config *s = config_of(d, r->config.s);
 		if (!s)
-			return mesh_fail(err, MESH_E_NOT_FOUND, "config %s not found", r->config_name);
+			return mesh_fail_as(err, CAUSE_CONFIG, MESH_E_NOT_FOUND, "config %s not found", r->config_name);
 		int rc = put_contents(t, n, r->file, s->spec.templating, &s->spec.data, d, err);
 		if (rc)
-			return mesh_wrap(err, rc, "config %s", r->config_name);
+			return mesh_because(err, CAUSE_CONFIG, mesh_wrap(err, rc, "config %s", r->config_name));
 	}
 	return 0;
 }
@@ -182,6 +182,7 @@ static void take_deps(struct atask *t, const struct agent_deps *d)
 	mesh_wipe(t->files.data, t->files.cap);
 	buf_clear(&t->files);
 	buf_puts(&t->files, err.msg);
+	t->files_cause = err.cause;
 }
 
 void atask_configure(struct atask *t)

@@ -30,7 +30,7 @@ static int join_namespace(struct agent *a, const char *mode, const char *what, i
 		return 0;
 	int rc = running(a, mode + 10, what, &t, err);
 	*pid = rc ? 0 : (int)t->rec.pid;
-	return rc ? mesh_wrap(err, rc, "failed to join %s", what) : 0;
+	return rc ? mesh_because(err, CAUSE_OTHER_CONTAINER, mesh_wrap(err, rc, "failed to join %s", what)) : 0;
 }
 
 /* A container created with --ipc private or none keeps its namespace to itself. */

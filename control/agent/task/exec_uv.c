@@ -26,22 +26,19 @@
 #define BEGUN_EVERY_MS 5
 #define RUNTIME_ERR_MAX 4096
 
-#define T struct agent_exec_spec
-static const struct sch_field agent_exec_spec_fields[] = {
-	SF(1, STRS, "Cmd", cmd, 0),
-	SF(2, STRS, "Env", env, 0),
-	SF(3, STR, "User", user, 0),
-	SF(4, STR, "WorkingDir", dir, 0),
-	SF(5, BOOL, "Tty", tty, 0),
-	SF(6, BOOL, "AttachStdin", stdin_, 0),
-	SF(7, BOOL, "AttachStdout", stdout_, 0),
-	SF(8, BOOL, "AttachStderr", stderr_, 0),
-	SF(9, BOOL, "Privileged", privileged, 0),
-	SF(10, U16, "rows", rows, SCH_INTERNAL),
-	SF(11, U16, "cols", cols, SCH_INTERNAL),
-};
+#define T agent_exec_spec
+SCHEMA(SF(1, STRS, "Cmd", cmd, 0),
+       SF(2, STRS, "Env", env, 0),
+       SF(3, STR, "User", user, 0),
+       SF(4, STR, "WorkingDir", dir, 0),
+       SF(5, BOOL, "Tty", tty, 0),
+       SF(6, BOOL, "AttachStdin", stdin_, 0),
+       SF(7, BOOL, "AttachStdout", stdout_, 0),
+       SF(8, BOOL, "AttachStderr", stderr_, 0),
+       SF(9, BOOL, "Privileged", privileged, 0),
+       SF(10, U16, "rows", rows, SCH_INTERNAL),
+       SF(11, U16, "cols", cols, SCH_INTERNAL));
 #undef T
-SCHEMA(agent_exec_spec_schema, agent_exec_spec, agent_exec_spec_fields);
 
 /* Reads the container's users from a share, before the runtime starts. */
 struct users {

@@ -97,9 +97,10 @@ static int make_task_dirs(const struct prep *p, struct mesh_err *err)
 	}
 	for (size_t i = 0; i < p->out.sources.n; i++)
 		if (stat(p->out.sources.v[i], &st))
-			return mesh_fail(err, MESH_E_INVALID,
-			                 "invalid mount config for type \"bind\": bind source path does not exist: %s",
-			                 p->out.sources.v[i]);
+			return mesh_fail_as(
+				err, CAUSE_BIND_SOURCE, MESH_E_INVALID,
+				"invalid mount config for type \"bind\": bind source path does not exist: %s",
+				p->out.sources.v[i]);
 	return 0;
 }
 
@@ -150,7 +151,7 @@ int prep_await_path(const char *path)
 void prep_run(struct prep *p, const struct work *w)
 {
 	for (size_t i = 0; i < p->volumes.make.n && !p->rc; i++)
-		p->rc = volume_make(p->volumes_dir, &p->volumes.make.v[i], &p->err);
+		p->rc = mesh_because(&p->err, CAUSE_MOUNT, volume_make(p->volumes_dir, &p->volumes.make.v[i], &p->err));
 	if (!p->rc)
 		p->rc = make_task_dirs(p, &p->err);
 	if (!p->rc)
@@ -162,11 +163,13 @@ void prep_run(struct prep *p, const struct work *w)
 		p->rc = write_files(p, &p->err);
 	}
 	for (size_t i = 0; i < p->out.copies.n && !p->rc; i++)
-		p->rc = work_cancelled(w) ? MESH_E_CLOSED : copy_up(p, &p->out.copies.v[i], &p->err);
+		p->rc = work_cancelled(w)
+		                ? MESH_E_CLOSED
+		                : mesh_because(&p->err, CAUSE_MOUNT, copy_up(p, &p->out.copies.v[i], &p->err));
 	if (!p->rc && p->check_kinds)
 		p->rc = mount_check_kinds(p->out.json, p->dir, p->rootfs, &p->err);
 	if (!p->rc && p->check_subpaths)
-		p->rc = mount_check_subpaths(&p->out.subpaths, &p->err);
+		p->rc = mesh_because(&p->err, CAUSE_MOUNT, mount_check_subpaths(&p->out.subpaths, &p->err));
 	/* Kill processes of an earlier run that are still in the cgroup. */
 	int one;
 	if (!p->rc && cgroup_pids(&p->host, p->cg, &one, 1) && cgroup_kill_wait(&p->host, p->cg, 10000))

@@ -15,8 +15,7 @@
 #include "control/agent/volume/binds.h"
 #include "control/agent/volume/volume_mount.h"
 #include "control/blocking/fstab.h"
-#include "control/model/labels.h"
-#include "control/model/pod.h"
+#include "control/model/labels/pod.h"
 
 #define FILES_MS (60 * 60000) /* a volume may get many files of the image */
 #define FILES_GRACE_MS 5000
@@ -62,20 +61,19 @@ static void unref(struct preparation *pr)
 	free(pr);
 }
 
-static void finish_with(struct preparation *pr, enum tk_event_kind kind, const char *text)
+static void finish_with(struct preparation *pr, enum tk_event_kind kind, enum cause cause, const char *text)
 {
 	struct atask *t = pr->t;
 	atask_await(t, NULL);
-	atask_event(t, &(struct tk_event){ .kind = kind, .text = text });
+	atask_event(t, &(struct tk_event){ .kind = kind, .cause = cause, .text = text });
 	t->works--; /* not earlier: atask_event would free a removed task */
 	atask_maybe_gone(t);
 	unref(pr);
 }
 
-/* why: NULL after success. */
-static void finish(struct preparation *pr, const char *why)
+static void fail(struct preparation *pr, enum cause cause, const char *why)
 {
-	finish_with(pr, why ? TK_PREPARE_FAILED : TK_PREPARED, why);
+	finish_with(pr, TK_PREPARE_FAILED, cause, why);
 }
 
 /* ---- steps ---- */
@@ -98,15 +96,16 @@ static void on_step(struct work *w, int status)
 	int rc = status ? status : pr->p.rc;
 	pr->t->preparing = NULL;
 	if (rc == MESH_E_TIMEOUT && pr->t->awaited)
-		(void)mesh_fail(&err, rc,
-		                "cannot mount %.300s: no answer on this node; check the file server or disk behind it",
-		                pr->t->awaited);
+		(void)mesh_fail_as(
+			&err, CAUSE_MOUNT, rc,
+			"cannot mount %.300s: no answer on this node; check the file server or disk behind it",
+			pr->t->awaited);
 	else if (status)
 		(void)work_fail(&err, rc, "preparing the task");
 	else
 		err = pr->p.err;
 	if (rc)
-		finish(pr, mesh_err_text(&err, rc));
+		fail(pr, err.cause, mesh_err_text(&err, rc));
 	else
 		CONTAINER_OF(w, struct step, w)->next(pr);
 }
@@ -121,7 +120,7 @@ static void step_start(struct preparation *pr, struct step settings, work_fn run
 {
 	struct atask *t = pr->t;
 	if (!is_wanted(t)) {
-		finish(pr, "cancelled");
+		fail(pr, CAUSE_OTHER, "cancelled");
 		return;
 	}
 	struct step *s = xmemdup(&settings, sizeof(settings));
@@ -150,7 +149,7 @@ static void on_files(struct preparation *pr)
 	if (t->rec.task.status.state < MD_TASK_READY && !runs_again)
 		agent_emit(t, "create", NULL, NULL);
 	volumes_made(t->a, &pr->p.volumes);
-	finish(pr, NULL);
+	finish_with(pr, TK_PREPARED, CAUSE_NONE, NULL);
 }
 
 static void write_files(struct preparation *pr)
@@ -179,7 +178,7 @@ static void next_path(struct preparation *pr)
 static void on_mounted(void *arg, int code, const struct mesh_err *err)
 {
 	if (code)
-		finish(arg, mesh_err_text(err, code));
+		fail(arg, CAUSE_MOUNT, mesh_err_text(err, code));
 	else
 		next_path(arg);
 }
@@ -225,7 +224,7 @@ static int make_spec(struct preparation *pr, struct mesh_err *err)
 	if (!rootfs)
 		return err->code;
 	if (!t->files_set)
-		return mesh_fail(err, MESH_E_NOT_FOUND, "%s", (const char *)buf_str(&t->files));
+		return mesh_fail_as(err, t->files_cause, MESH_E_NOT_FOUND, "%s", (const char *)buf_str(&t->files));
 	int rc = pr->plugins.provided ? 0 : joined_find(t, &pr->joined, err);
 	if (rc)
 		return rc;
@@ -251,7 +250,7 @@ static void configure(struct preparation *pr);
 static void on_provided(void *arg, int code, const struct mesh_err *err)
 {
 	if (code)
-		finish(arg, mesh_err_text(err, code));
+		fail(arg, CAUSE_MOUNT, mesh_err_text(err, code));
 	else
 		configure(arg);
 }
@@ -263,7 +262,7 @@ static void ask_plugins(struct preparation *pr)
 	volume_needs_clear(&pr->p.volumes);
 	oci_out_fini(&pr->p.out);
 	pr->p.out = (struct oci_out){ 0 };
-	atask_await(pr->t, "a volume plugin");
+	atask_await(pr->t, AWAITED_PLUGIN);
 	plugin_needs_provide(pr->t, &pr->plugins, on_provided, pr);
 }
 
@@ -272,12 +271,12 @@ static void configure(struct preparation *pr)
 	struct atask *t = pr->t;
 	struct prep *p = &pr->p;
 	if (!is_wanted(t) || make_spec(pr, &p->err)) {
-		finish(pr, p->err.msg);
+		fail(pr, p->err.cause, p->err.msg);
 		return;
 	}
 	CLEAN_FREE char *mount = missing_mount(pr);
 	if (mount) {
-		finish_with(pr, TK_UNMOUNTED, mount);
+		finish_with(pr, TK_UNMOUNTED, CAUSE_MOUNT, mount);
 		return;
 	}
 	binds_note(t->a->state_dir, &t->rec.task);

@@ -28,7 +28,7 @@
 #include "control/agent/volume/holds.h"
 #include "control/agent/volume/stamps.h"
 #include "control/helpers/shim/shim.h"
-#include "control/model/pod.h"
+#include "control/model/labels/pod.h"
 #include "control/process/child_uv.h"
 #include "dataplane/dp.h"
 

@@ -6,7 +6,7 @@
 #include "base/log.h"
 #include "control/agent/task/actions.h"
 #include "control/agent/task/table.h"
-#include "control/model/labels.h"
+#include "control/model/labels/labels.h"
 
 #define RESUMED_MAX 4096
 #define KEY_MAX 128
@@ -78,8 +78,10 @@ static void work_end(struct atask *t, int code, const struct image *im, const st
 	if (im)
 		use_image(t, im);
 	else
-		atask_event(t, &(struct tk_event){
-				       .kind = TK_IMAGE_FAILED, .code = code, .text = mesh_err_text(err, code) });
+		atask_event(t, &(struct tk_event){ .kind = TK_IMAGE_FAILED,
+		                                   .code = code,
+		                                   .cause = err ? err->cause : CAUSE_NONE,
+		                                   .text = mesh_err_text(err, code) });
 	t->works--;
 	atask_maybe_gone(t);
 }

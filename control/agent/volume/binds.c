@@ -12,7 +12,7 @@
 #include "base/mem.h"
 #include "control/agent/volume/volume_disk.h"
 #include "control/blocking/remote.h"
-#include "control/model/volumes.h"
+#include "control/model/volumes/volumes.h"
 
 #define ABSENT_MAX 32 /* sources that are remembered while they are gone, because their disk may come back */
 

@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "control/model/wire.h"
+#include "control/model/wire/wire.h"
 
 void binds_note(const char *state_dir, const struct md_task *t);
 /* Adds the sources that may have files. False: they cannot be listed. */

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/agent/volume/holds.h"
-#include "control/model/stamp.h"
 
 struct volume_hold {
 	const void *owner;

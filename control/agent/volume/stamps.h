@@ -3,7 +3,7 @@
 #pragma once
 
 #include "control/agent/core/callback.h"
-#include "control/model/stamp.h"
+#include "control/model/volumes/stamp.h"
 
 /* Writes them on a thread, and then calls done. */
 void volumes_stamp(struct agent *a, const struct md_stamps *stamps, void (*done)(struct agent *a, void *arg),

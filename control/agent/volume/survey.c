@@ -13,8 +13,8 @@
 #include "control/agent/volume/volume_options.h"
 #include "control/image/collect.h"
 #include "control/image/images.h"
-#include "control/model/standby.h"
-#include "control/model/volumes.h"
+#include "control/model/volumes/standby.h"
+#include "control/model/volumes/volumes.h"
 
 #define NEEDED_NS (120 * NS_PER_SEC) /* the leader names the images that services need more often than this */
 #define LOOK_EVERY 256               /* files between two looks at the clock */

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "control/agent/agent.h"
-#include "control/model/wire.h"
+#include "control/model/wire/wire.h"
 
 /* found is borrowed and sorted by name; NULL: the directory of the volumes cannot be read. */
 typedef void (*agent_survey_fn)(void *arg, const struct wire_volumes *found);

@@ -13,7 +13,7 @@
 #include "control/agent/volume/volume_keep.h"
 #include "control/agent/volume/volume_options.h"
 #include "control/blocking/remote.h"
-#include "control/model/standby.h"
+#include "control/model/volumes/standby.h"
 
 /* ---- users ------------------------------------------------------------------------------------ */
 

@@ -21,21 +21,18 @@
 #define BLOCK_MIN 1024
 #define KNOWN ".known"
 
-#define T struct agent_volume
-static const struct sch_field agent_volume_fields[] = {
-	SF(1, STR, "Name", name, 0),
-	SF(2, STR, "Driver", driver, 0),
-	SF(3, MAP, "Labels", labels, 0),
-	SF(4, MAP, "Options", options, 0),
-	SF(5, TIME, "CreatedAt", created_at, 0),
-	SF(6, STR, "Mountpoint", mountpoint, SCH_READONLY),
-	SF_OBJ(7, "stamp", stamp, &md_stamp_schema, SCH_INTERNAL),
-	SF(8, I64, "taken_at", taken_at, SCH_INTERNAL),
-	SF_OBJ(9, "pass", pass, &md_pass_schema, SCH_INTERNAL),
-	SF_LIST(10, "passes", passes, &md_pass_schema, SCH_INTERNAL),
-};
+#define T agent_volume
+SCHEMA(SF(1, STR, "Name", name, 0),
+       SF(2, STR, "Driver", driver, 0),
+       SF(3, MAP, "Labels", labels, 0),
+       SF(4, MAP, "Options", options, 0),
+       SF(5, TIME, "CreatedAt", created_at, 0),
+       SF(6, STR, "Mountpoint", mountpoint, SCH_READONLY),
+       SF_OBJ(7, "stamp", stamp, &md_stamp_schema, SCH_INTERNAL),
+       SF(8, I64, "taken_at", taken_at, SCH_INTERNAL),
+       SF_OBJ(9, "pass", pass, &md_pass_schema, SCH_INTERNAL),
+       SF_LIST(10, "passes", passes, &md_pass_schema, SCH_INTERNAL));
 #undef T
-SCHEMA(agent_volume_schema, agent_volume, agent_volume_fields);
 
 bool volume_name_ok(const char *name)
 {

@@ -10,7 +10,7 @@
 #pragma once
 
 #include "control/agent/core/callback.h"
-#include "control/model/stamp.h"
+#include "control/model/volumes/stamp.h"
 
 struct agent_volume {
 	char *name, *driver; /* driver: "local" in these files */

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "control/agent/core/callback.h"
-#include "control/model/move.h"
+#include "control/model/volumes/move.h"
 
 /*
  * What the leader says; NULL: none. Services need the kept volumes, also while they have no task. Another node's copy has

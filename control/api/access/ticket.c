@@ -7,13 +7,13 @@
 
 #define TEXT_MAX 1024
 
-#define T struct ticket
-static const struct sch_field ticket_fields[] = {
-	SF(1, STR, "dashboard", dashboard, 0), SF(2, STR, "user", user, 0),   SF(3, BOOL, "read_only", read_only, 0),
-	SF(4, I64, "made_at", made_at, 0),     SF(5, U64, "nonce", nonce, 0),
-};
+#define T ticket
+static SCHEMA(SF(1, STR, "dashboard", dashboard, 0),
+              SF(2, STR, "user", user, 0),
+              SF(3, BOOL, "read_only", read_only, 0),
+              SF(4, I64, "made_at", made_at, 0),
+              SF(5, U64, "nonce", nonce, 0));
 #undef T
-static const SCHEMA(ticket_schema, ticket, ticket_fields);
 
 void ticket_clear(struct ticket *t)
 {

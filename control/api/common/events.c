@@ -12,11 +12,11 @@
 #include "base/loop_time.h"
 #include "control/api/common/filters.h"
 #include "control/api/common/handler.h"
-#include "control/model/replace.h"
-#include "control/model/address.h"
-#include "control/model/move.h"
-#include "control/model/pool.h"
-#include "control/model/volumes.h"
+#include "control/model/nodes/replace.h"
+#include "control/model/network/address.h"
+#include "control/model/volumes/move.h"
+#include "control/model/nodes/pool.h"
+#include "control/model/volumes/volumes.h"
 
 #define HISTORY_MAX 65536 /* a power of two */
 #define HISTORY_BYTES (8u << 20)

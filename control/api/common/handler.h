@@ -12,7 +12,8 @@ enum {
 	R_FRESH = R_MANAGER << 1,     /* reads the store if this node has one: waits until it is fresh */
 	/* A change that depends on no other object: tried on the store as it is, refused only on a fresh one. */
 	R_TRY = R_FRESH << 1,
-	R_STARTED = R_TRY << 1, /* waits while the container of its path is being made or started */
+	R_STARTED = R_TRY << 1,     /* waits while the container of its path is being made or started */
+	R_WEBHOOK = R_STARTED << 1, /* anybody may call it, on any node; its body is not parsed */
 };
 
 api_handler api_events, api_service_logs, api_task_logs;

@@ -366,7 +366,8 @@ static void on_look(uv_timer_t *t)
 		stop_looking(lr); /* the open logs are read to their end */
 }
 
-void logs_of_tasks(struct req *r, const struct log_request *q, const char *const *tasks, size_t n)
+/* Answers r with the logs of these tasks. */
+static void logs_of_tasks(struct req *r, const struct log_request *q, const char *const *tasks, size_t n)
 {
 	struct logread *lr = logread_new(r, q);
 	if (q->opts.follow && !uv_timer_init(lr->api->loop, &lr->look)) {

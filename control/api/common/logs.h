@@ -18,8 +18,6 @@ struct log_request {
 };
 /* Reads the query's parameters. MESH_E_INVALID. */
 int log_request_parse(struct req *r, struct log_request *out, struct mesh_err *err) MESH_MUST_CHECK;
-/* Answers r with the logs of these tasks. */
-void logs_of_tasks(struct req *r, const struct log_request *q, const char *const *tasks, size_t n);
 /* Answers r with the log of this node's container. */
 void logs_of_container(struct req *r, const struct log_request *q, const struct agent_container *c);
 /*

@@ -10,7 +10,7 @@
 #include "control/agent/task/log.h"
 #include "control/image/images.h"
 #include "control/manager/store/store.h"
-#include "control/model/wire.h"
+#include "control/model/wire/wire.h"
 #include "control/rpc/ask.h"
 
 typedef void (*api_done)(void *arg, int code, const char *text, const struct mesh_err *err);

@@ -10,7 +10,7 @@
 #include "control/agent/standalone/networks.h"
 #include "control/agent/task/oci_ctx.h"
 #include "control/api/engine/containers.h"
-#include "control/model/host_config.h"
+#include "control/model/container/host_config.h"
 
 static void write_health(struct jw *w, const struct agent_container *c)
 {
@@ -35,7 +35,7 @@ static void write_health(struct jw *w, const struct agent_container *c)
 static const char *start_error(const struct agent_container *c)
 {
 	const char *err = c->task->status.err;
-	return c->pid > 0 || !err || starts_with(err, "task: non-zero exit") ? "" : err;
+	return c->pid > 0 || !err || md_task_exited(c->task) ? "" : err;
 }
 
 static void write_state(struct jw *w, const struct agent_container *c)

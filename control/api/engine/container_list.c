@@ -9,8 +9,8 @@
 #include "control/agent/standalone/networks.h"
 #include "control/api/common/filters.h"
 #include "control/api/engine/containers.h"
-#include "control/model/builtin_networks.h"
-#include "control/model/host_config.h"
+#include "control/model/network/builtin_networks.h"
+#include "control/model/container/host_config.h"
 
 /* The facts that filters are compared with. */
 struct facts {

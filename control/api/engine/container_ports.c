@@ -5,7 +5,7 @@
 
 #include "base/mem.h"
 #include "control/api/engine/containers.h"
-#include "control/model/host_config.h"
+#include "control/model/container/host_config.h"
 
 static const char *proto(const struct md_port *p)
 {

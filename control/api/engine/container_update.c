@@ -6,7 +6,7 @@
 #include "control/api/engine/containers.h"
 #include "control/api/engine/run_limits.h"
 #include "control/api/engine/run_spec.h"
-#include "control/model/host_config.h"
+#include "control/model/container/host_config.h"
 
 static void on_updated(void *arg, int code, const struct mesh_err *err)
 {

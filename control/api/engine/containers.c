@@ -12,8 +12,8 @@
 #include "control/agent/task/pause.h"
 #include "control/api/common/logs.h"
 #include "control/api/engine/containers.h"
-#include "control/model/host_config.h"
-#include "control/model/lan.h"
+#include "control/model/container/host_config.h"
+#include "control/model/network/lan.h"
 
 bool req_container(struct req *r, struct agent_container *out)
 {

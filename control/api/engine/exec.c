@@ -163,21 +163,19 @@ struct exec_create {
 	char *keys, *user, *dir;
 	struct str_list env, cmd;
 };
-#define T struct exec_create
-static const struct sch_field create_fields[] = {
-	SF(1, BOOL, "AttachStdin", in, 0),
-	SF(2, BOOL, "AttachStdout", out, 0),
-	SF(3, BOOL, "AttachStderr", err, 0),
-	SF(4, BOOL, "Tty", tty, 0),
-	SF(5, BOOL, "Privileged", privileged, 0),
-	SF(6, STR, "DetachKeys", keys, 0),
-	SF(7, STR, "User", user, 0),
-	SF(8, STR, "WorkingDir", dir, 0),
-	SF(9, STRS, "Env", env, 0),
-	SF(10, STRS, "Cmd", cmd, 0),
-	SF(11, BOOL, "Detach", detach, 0),
-};
-static SCHEMA(create_schema, exec_create, create_fields);
+#define T exec_create
+static SCHEMA_AS(create_schema,
+                 SF(1, BOOL, "AttachStdin", in, 0),
+                 SF(2, BOOL, "AttachStdout", out, 0),
+                 SF(3, BOOL, "AttachStderr", err, 0),
+                 SF(4, BOOL, "Tty", tty, 0),
+                 SF(5, BOOL, "Privileged", privileged, 0),
+                 SF(6, STR, "DetachKeys", keys, 0),
+                 SF(7, STR, "User", user, 0),
+                 SF(8, STR, "WorkingDir", dir, 0),
+                 SF(9, STRS, "Env", env, 0),
+                 SF(10, STRS, "Cmd", cmd, 0),
+                 SF(11, BOOL, "Detach", detach, 0));
 #undef T
 
 /* Reads [rows, columns] and removes it, so that it is not reported as unknown. */

@@ -24,8 +24,7 @@ void execs_elsewhere(struct execs *all, const char *id, const char *node);
 
 /* ---- forward.c: containers of other nodes, on a manager ---- */
 
-api_handler api_volume_backup, api_volume_backup_step, api_volume_archive_check, api_volume_restore,
-	api_volume_inspect_anywhere, api_volume_remove_anywhere; /* under /_mesh/ */
+api_handler api_volume_inspect_anywhere, api_volume_remove_anywhere; /* under /_mesh/ */
 
 /* Sends r to the API of another node, under path (not escaped), and answers with the reply. */
 void forward_to(struct req *r, const char *node, const char *path);

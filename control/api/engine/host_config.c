@@ -7,7 +7,7 @@
 #include "base/path.h"
 #include "control/agent/oci/spec.h"
 #include "control/api/engine/containers.h"
-#include "control/model/container_values.h"
+#include "control/model/container/container_values.h"
 
 static const struct {
 	const char *key, *value; /* value is JSON; in the engine's order */

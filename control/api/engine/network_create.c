@@ -8,11 +8,11 @@
 #include "control/manager/admission/checks.h"
 #include "control/manager/admission/service_spec.h"
 #include "control/manager/admission/spec_faults.h"
-#include "control/model/builtin_networks.h"
-#include "control/model/idle_labels.h"
-#include "control/model/ipam.h"
-#include "control/model/labels.h"
-#include "control/model/lan.h"
+#include "control/model/network/builtin_networks.h"
+#include "control/model/labels/idle_labels.h"
+#include "control/model/network/ipam.h"
+#include "control/model/labels/labels.h"
+#include "control/model/network/lan.h"
 
 struct net_ipam_config {
 	char *subnet, *ip_range, *gateway;
@@ -35,45 +35,37 @@ struct net_create {
 	struct str_map options, labels;
 	char id[65];
 };
-#define T struct net_ipam_config
-static const struct sch_field ipam_config_fields[] = {
-	SF(1, STR, "Subnet", subnet, 0),
-	SF(2, STR, "IPRange", ip_range, 0),
-	SF(3, STR, "Gateway", gateway, 0),
-	SF(4, MAP, "AuxiliaryAddresses", aux, 0),
-};
-static SCHEMA(ipam_config_schema, net_ipam_config, ipam_config_fields);
+#define T net_ipam_config
+static SCHEMA_AS(ipam_config_schema,
+                 SF(1, STR, "Subnet", subnet, 0),
+                 SF(2, STR, "IPRange", ip_range, 0),
+                 SF(3, STR, "Gateway", gateway, 0),
+                 SF(4, MAP, "AuxiliaryAddresses", aux, 0));
 #undef T
-#define T struct net_ipam
-static const struct sch_field ipam_fields[] = {
-	SF(1, STR, "Driver", driver, 0),
-	SF(2, MAP, "Options", options, 0),
-	SF_LIST(3, "Config", config, &ipam_config_schema, 0),
-};
-static SCHEMA(ipam_schema, net_ipam, ipam_fields);
+#define T net_ipam
+static SCHEMA_AS(ipam_schema,
+                 SF(1, STR, "Driver", driver, 0),
+                 SF(2, MAP, "Options", options, 0),
+                 SF_LIST(3, "Config", config, &ipam_config_schema, 0));
 #undef T
-#define T struct net_config_from
-static const struct sch_field config_from_fields[] = { SF(1, STR, "Network", network, 0) };
-static SCHEMA(config_from_schema, net_config_from, config_from_fields);
+#define T net_config_from
+static SCHEMA_AS(config_from_schema, SF(1, STR, "Network", network, 0));
 #undef T
-#define T struct net_create
-static const struct sch_field create_fields[] = {
-	SF(1, STR, "Name", name, 0),
-	SF(2, BOOL, "CheckDuplicate", check_duplicate, 0),
-	SF(3, STR, "Driver", driver, 0),
-	SF(4, STR, "Scope", scope, 0),
-	SF(5, BOOL, "EnableIPv6", ipv6, 0),
-	SF_PTR(6, "IPAM", ipam, &ipam_schema, 0),
-	SF(7, BOOL, "Internal", internal, 0),
-	SF(8, BOOL, "Attachable", attachable, 0),
-	SF(9, BOOL, "Ingress", ingress, 0),
-	SF(10, BOOL, "ConfigOnly", config_only, 0),
-	SF_PTR(11, "ConfigFrom", config_from, &config_from_schema, 0),
-	SF(12, MAP, "Options", options, 0),
-	SF(13, MAP, "Labels", labels, 0),
-	SF(14, OPT_BOOL, "EnableIPv4", ipv4, 0),
-};
-static SCHEMA(net_create_schema, net_create, create_fields);
+#define T net_create
+static SCHEMA(SF(1, STR, "Name", name, 0),
+              SF(2, BOOL, "CheckDuplicate", check_duplicate, 0),
+              SF(3, STR, "Driver", driver, 0),
+              SF(4, STR, "Scope", scope, 0),
+              SF(5, BOOL, "EnableIPv6", ipv6, 0),
+              SF_PTR(6, "IPAM", ipam, &ipam_schema, 0),
+              SF(7, BOOL, "Internal", internal, 0),
+              SF(8, BOOL, "Attachable", attachable, 0),
+              SF(9, BOOL, "Ingress", ingress, 0),
+              SF(10, BOOL, "ConfigOnly", config_only, 0),
+              SF_PTR(11, "ConfigFrom", config_from, &config_from_schema, 0),
+              SF(12, MAP, "Options", options, 0),
+              SF(13, MAP, "Labels", labels, 0),
+              SF(14, OPT_BOOL, "EnableIPv4", ipv4, 0));
 #undef T
 
 /* Has it the settings of a macvlan or ipvlan network? */

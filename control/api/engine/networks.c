@@ -8,20 +8,16 @@
 #include "base/mem.h"
 #include "control/agent/containers.h"
 #include "control/agent/overlays.h"
-#include "control/agent/standalone/addresses.h"
 #include "control/agent/standalone/connect.h"
 #include "control/agent/standalone/networks.h"
 #include "control/api/common/body.h"
 #include "control/api/common/filters.h"
-#include "control/api/engine/containers.h"
 #include "control/api/engine/network_create.h"
 #include "control/api/engine/run_networks.h"
 #include "control/api/engine/standalone_networks.h"
 #include "control/api/swarm/view.h"
-#include "control/model/builtin_networks.h"
-#include "control/model/ipam.h"
-#include "control/model/labels.h"
-#include "control/model/lan.h"
+#include "control/model/network/builtin_networks.h"
+#include "control/model/labels/labels.h"
 
 /* ---- built-in names -------------------------------------------------------------------------- */
 

@@ -16,8 +16,8 @@
 #include "control/api/engine/run_more.h"
 #include "control/api/engine/run_spec.h"
 #include "control/manager/scheduler/constraint.h"
-#include "control/model/host_config.h"
-#include "control/model/idle_labels.h"
+#include "control/model/container/host_config.h"
+#include "control/model/labels/idle_labels.h"
 
 #define SETTLE_STEP_MS 10
 #define SETTLE_MS 3000

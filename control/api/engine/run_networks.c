@@ -9,8 +9,8 @@
 #include "control/agent/standalone/addresses.h"
 #include "control/api/common/body.h"
 #include "control/manager/admission/spec_faults.h"
-#include "control/model/builtin_networks.h"
-#include "control/model/publish.h"
+#include "control/model/network/builtin_networks.h"
+#include "control/model/labels/publish.h"
 
 /* ---- networks ---- */
 

@@ -8,7 +8,7 @@
 #include "base/mem.h"
 #include "control/api/common/body.h"
 #include "control/manager/admission/spec_faults.h"
-#include "control/model/host_config.h"
+#include "control/model/container/host_config.h"
 #include "control/model/log/driver.h"
 
 #define UNSUPPORTED(err, ...) mesh_fail(err, MESH_E_UNSUPPORTED, __VA_ARGS__)

@@ -15,7 +15,7 @@
 #include "control/api/engine/run_refuse.h"
 #include "control/manager/admission/service_spec.h"
 #include "control/manager/admission/spec_faults.h"
-#include "control/model/host_config.h"
+#include "control/model/container/host_config.h"
 #include "control/model/json.h"
 
 #define AUTO __attribute__((cleanup(json_drop))) json_t *

@@ -8,7 +8,7 @@
 #include "control/agent/overlays.h"
 #include "control/agent/standalone/networks.h"
 #include "control/api/swarm/view.h"
-#include "control/model/lan.h"
+#include "control/model/network/lan.h"
 
 struct on {
 	struct jw *w;

@@ -4,7 +4,6 @@
 
 #include "base/mem.h"
 #include "control/api/engine/containers.h"
-#include "dataplane/dp.h"
 
 static void write_cpu(struct jw *w, const char *key, const struct proc_stats *s)
 {

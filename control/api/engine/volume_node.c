@@ -2,9 +2,9 @@
 #include "control/api/engine/volume_node.h"
 
 #include "base/mem.h"
-#include "control/model/plugins.h"
-#include "control/model/replace.h"
-#include "control/model/volumes.h"
+#include "control/model/volumes/plugins.h"
+#include "control/model/nodes/replace.h"
+#include "control/model/volumes/volumes.h"
 
 static int refuse_unclear(const struct md_volume *v, struct mesh_err *err)
 {

@@ -10,7 +10,7 @@
 #include "control/api/common/filters.h"
 #include "control/api/engine/containers.h"
 #include "control/api/engine/volume_node.h"
-#include "control/model/volumes.h"
+#include "control/model/volumes/volumes.h"
 
 static void write_map_or_null(struct jw *w, const char *key, const struct str_map *m)
 {
@@ -165,19 +165,16 @@ struct volume_create {
 	struct str_map options, labels;
 	struct cluster_volume *cluster; /* cluster volumes are refused */
 };
-#define T struct cluster_volume
-static const struct sch_field cluster_fields[] = { SF(1, STR, "Group", group, 0) };
-static SCHEMA(cluster_schema, cluster_volume, cluster_fields);
+#define T cluster_volume
+static SCHEMA_AS(cluster_schema, SF(1, STR, "Group", group, 0));
 #undef T
-#define T struct volume_create
-static const struct sch_field create_fields[] = {
-	SF(1, STR, "Name", name, 0),
-	SF(2, STR, "Driver", driver, 0),
-	SF(3, MAP, "DriverOpts", options, 0),
-	SF(4, MAP, "Labels", labels, 0),
-	SF_PTR(5, "ClusterVolumeSpec", cluster, &cluster_schema, 0),
-};
-static SCHEMA(create_schema, volume_create, create_fields);
+#define T volume_create
+static SCHEMA_AS(create_schema,
+                 SF(1, STR, "Name", name, 0),
+                 SF(2, STR, "Driver", driver, 0),
+                 SF(3, MAP, "DriverOpts", options, 0),
+                 SF(4, MAP, "Labels", labels, 0),
+                 SF_PTR(5, "ClusterVolumeSpec", cluster, &cluster_schema, 0));
 #undef T
 
 static void on_created(void *arg, int code, const struct agent_volume *v, const struct mesh_err *err)

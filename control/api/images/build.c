@@ -7,12 +7,11 @@
 #include "base/io.h"
 #include "base/mem.h"
 #include "control/agent/containers.h"
-#include "control/agent/oci/spec.h"
 #include "control/api/common/body.h"
 #include "control/api/common/buildkit.h"
 #include "control/api/images/images.h"
 #include "control/manager/admission/spec_faults.h"
-#include "control/model/container_values.h"
+#include "control/model/container/container_values.h"
 
 struct building {
 	struct req *r; /* a reference, which keeps the uploaded context */

@@ -6,7 +6,6 @@
 #include "base/mem.h"
 #include "control/agent/containers.h"
 #include "control/api/common/buildkit.h"
-#include "control/api/engine/containers.h"
 #include "control/api/images/images.h"
 
 struct images *api_images(struct api *a)

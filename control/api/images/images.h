@@ -20,7 +20,7 @@ void image_event(struct api *a, const char *action, const char *id, const char *
  */
 void images_gone_write(struct jw *w, struct api *a, const struct images_gone *g, const char *id);
 
-/* A manager's call "prune-images" (control/model/wire.h) on this node. w gets the answer of /images/prune. */
+/* A manager's call "prune-images" (control/model/wire/wire.h) on this node. w gets the answer of /images/prune. */
 int api_images_prune_call(struct api *a, const struct str_list *args, struct jw *w,
                           struct mesh_err *err) MESH_MUST_CHECK;
 

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The image list and its filters. */
-#include "base/clock.h"
 #include "control/api/common/filters.h"
 #include "control/api/images/images.h"
 

@@ -6,7 +6,7 @@
 #include "control/api/common/filters.h"
 #include "control/api/images/images.h"
 #include "control/api/mesh/handlers.h"
-#include "control/features/images/needed.h"
+#include "control/manager/store/needed_images.h"
 
 #define NODES_MS 30000
 #define NO_ANSWER                                                                                                      \

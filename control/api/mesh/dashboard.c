@@ -11,13 +11,14 @@ struct asked {
 	struct bytes key;
 	struct str_list names;
 };
-#define T struct asked
-static const struct sch_field asked_fields[] = {
-	SF(1, STR, "Dashboard", dashboard, 0), SF(2, STR, "User", user, 0),       SF(3, STR, "Ticket", ticket, 0),
-	SF(4, BOOL, "ReadOnly", read_only, 0), SF(5, BYTES, "PublicKey", key, 0), SF(6, STRS, "Names", names, 0),
-};
+#define T asked
+static SCHEMA(SF(1, STR, "Dashboard", dashboard, 0),
+              SF(2, STR, "User", user, 0),
+              SF(3, STR, "Ticket", ticket, 0),
+              SF(4, BOOL, "ReadOnly", read_only, 0),
+              SF(5, BYTES, "PublicKey", key, 0),
+              SF(6, STRS, "Names", names, 0));
 #undef T
-static const SCHEMA(asked_schema, asked, asked_fields);
 
 static void reply_text(struct req *r, const char *key, const char *text)
 {

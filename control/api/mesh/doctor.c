@@ -6,15 +6,13 @@
 #include "base/mem.h"
 #include "base/net/underlay.h"
 #include "control/doctor/labels.h"
+#include "control/findings/hooks.h"
 #include "control/manager/allocator/allocator.h"
 #include "control/api/mesh/handlers.h"
 #include "control/api/mesh/why.h"
-#include "control/doctor/addresses.h"
 #include "control/doctor/checked.h"
-#include "control/doctor/routes.h"
-#include "control/doctor/volumes.h"
-#include "control/model/publish.h"
-#include "control/model/replace.h"
+#include "control/model/labels/publish.h"
+#include "control/model/nodes/replace.h"
 
 #define DOCTOR_MS 20000
 #define SERVICES_MS 9000 /* for the connections of why, which a node that hangs must not hold up for long */
@@ -30,7 +28,7 @@ struct visit {
 	struct VEC(struct doctor_node) nodes;
 	struct VEC(char *) texts; /* strings that the nodes point to */
 	uint32_t port;
-	void (*done)(struct req *r, const struct doctor_findings *all); /* NULL: the findings are the answer */
+	void (*done)(struct req *r, const struct findings *all); /* NULL: the findings are the answer */
 	struct why_answer services;
 	uint64_t turn;
 	bool connects, checks_nodes;
@@ -86,7 +84,7 @@ static void visit_free(void *arg)
 
 static void answer(struct visit *v)
 {
-	struct doctor_findings all = { 0 };
+	CLEAN_FINDINGS struct findings all = { 0 };
 	bool well = true;
 	doctor_find(v->nodes.data, v->nodes.len, v->port, &all);
 	if (v->done)
@@ -95,22 +93,23 @@ static void answer(struct visit *v)
 		doctor_plan_find(&v->plan, v->nodes.data, v->nodes.len, v->port, &all);
 	const struct store *store = v->api->ops->store(v->api->arg);
 	if (store) {
-		doctor_volumes_find(store, clock_wall_ns(), &all);
-		doctor_addresses_find(store, clock_wall_ns(), &all);
-		doctor_routes_find(store, &all);
+		FINDERS_EACH(f, of_cluster)
+			f->findings->of_cluster(store, clock_wall_ns(), &all);
 		doctor_labels_find(store, &all);
 	}
 	why_tell_doctor(&v->services, &all);
 	if (v->done) {
 		v->done(v->r, &all);
-		sch_clear(&doctor_findings_schema, &all);
 		return;
 	}
-	for (size_t i = 0; i < all.list.n; i++)
-		well &= all.list.v[i].severity < DOCTOR_ERROR;
+	for (size_t i = 0; i < all.n; i++)
+		well &= all.v[i].severity < FINDING_ERROR;
 	struct jw w = jw_begin('{');
 	jw_kbool(&w, "Well", well);
-	md_json_members(&w, &doctor_findings_schema, &all, 0, doctor_findings_schema.n);
+	jw_kopen(&w, "Findings", '[');
+	LIST_EACH(&all, const struct finding, f)
+		md_json_write(&w, &doctor_finding_schema, f);
+	jw_close(&w, ']');
 	jw_kopen(&w, "Reports", '[');
 	for (size_t i = 0; i < v->nodes.len; i++) {
 		jw_open(&w, '{');
@@ -123,7 +122,6 @@ static void answer(struct visit *v)
 	}
 	jw_close(&w, ']');
 	jw_close(&w, '}');
-	sch_clear(&doctor_findings_schema, &all);
 	req_reply_json(v->r, 200, &w);
 }
 
@@ -391,13 +389,13 @@ static void start_visit(struct visit what, struct store *s)
 		finish(v);
 }
 
-void doctor_visit(struct req *r, bool connect, void (*done)(struct req *r, const struct doctor_findings *all))
+void doctor_visit(struct req *r, bool connect, void (*done)(struct req *r, const struct findings *all))
 {
 	start_visit((struct visit){ .r = r, .done = done, .connects = connect, .checks_nodes = true }, r->store);
 }
 
 void doctor_connect(struct req *r, const struct str_list *ids, struct map *checked,
-                    void (*done)(struct req *r, const struct doctor_findings *none))
+                    void (*done)(struct req *r, const struct findings *none))
 {
 	start_visit((struct visit){ .r = r, .done = done, .ids = ids, .checked = checked }, r->store);
 }

@@ -4,28 +4,12 @@
 
 #include "control/api/common/handler.h"
 
-api_handler api_mesh_stats, api_mesh_trace, api_mesh_doctor, api_mesh_policy, api_mesh_policy_test,
-	api_mesh_policy_seen, api_mesh_network_update, api_mesh_node, api_mesh_node_inspect, api_mesh_service_inspect,
-	api_mesh_backup, api_mesh_restore, api_mesh_user_list, api_mesh_user_add, api_mesh_user_remove,
-	api_mesh_ban_list, api_mesh_ban_add, api_mesh_ban_remove;
-api_handler api_mesh_why, api_mesh_route_list, api_mesh_service_wake;
-api_handler api_mesh_address_list, api_mesh_address_create, api_mesh_address_inspect, api_mesh_address_move,
-	api_mesh_address_remove;
-api_handler api_mesh_certificate_list, api_mesh_certificate_renew, api_mesh_certificate_root,
-	api_mesh_certificate_rotate, api_mesh_acme_inspect, api_mesh_acme_update, api_mesh_door_inspect,
-	api_mesh_door_update;
+api_handler api_mesh_stats, api_mesh_trace, api_mesh_doctor, api_mesh_network_update, api_mesh_node,
+	api_mesh_node_inspect, api_mesh_service_inspect, api_mesh_backup, api_mesh_restore, api_mesh_user_list,
+	api_mesh_user_add, api_mesh_user_remove;
+api_handler api_mesh_why;
 api_handler api_mesh_dashboard_certificate, api_mesh_ticket_create, api_mesh_ticket_check;
-api_handler api_mesh_service_history, api_mesh_usage, api_mesh_node_usage, api_mesh_service_usage;
-api_handler api_mesh_volume_list, api_mesh_volume_forget, api_mesh_volume_use, api_mesh_drain_plan;
-api_handler api_mesh_move_list, api_mesh_move_inspect, api_mesh_volume_move, api_mesh_volume_move_cancel,
-	api_mesh_volume_prune;
-
-/* ---- data.c ---- */
-
-api_handler api_mesh_data, api_mesh_node_data;
-/* Fills disks with node id -> struct wire_volumes, from the answers to WIRE_VOLUMES_CALL. */
-void api_disks_init(struct map *disks, const struct map *records);
-void api_disks_fini(struct map *disks);
+api_handler api_mesh_service_history;
 
 /* ---- stats.c: one question to all nodes ---- */
 
@@ -50,8 +34,3 @@ api_handler api_mesh_task_list, api_mesh_images_of_nodes;
 /* Writes a node's part of GET /_mesh/images. im may be NULL. */
 struct images;
 void api_images_tell(struct images *im, struct jw *w);
-
-/* ---- policy.c ---- */
-
-/* The rule that dropped the packet of an event of /_mesh/trace; NULL: none did. The caller frees it. */
-char *api_policy_rule(const struct store *s, const json_t *event);

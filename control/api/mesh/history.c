@@ -4,7 +4,7 @@
 #include "base/spec/changes.h"
 #include "control/api/access/mask.h"
 #include "control/api/mesh/handlers.h"
-#include "control/model/history.h"
+#include "control/model/stacks/history.h"
 #include "control/model/implied.h"
 
 /* The changes repeat values under other keys, so a read-only user's specs are masked before they are compared. */

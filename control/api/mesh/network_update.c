@@ -6,9 +6,8 @@
 struct network_update {
 	struct opt_bool ipv6;
 };
-#define T struct network_update
-static const struct sch_field update_fields[] = { SF(1, OPT_BOOL, "EnableIPv6", ipv6, 0) };
-static SCHEMA(update_schema, network_update, update_fields);
+#define T network_update
+static SCHEMA_AS(update_schema, SF(1, OPT_BOOL, "EnableIPv6", ipv6, 0));
 #undef T
 
 static void set_ipv6(const struct store *s, struct md_network *n, bool on)

@@ -10,7 +10,8 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "control/api/mesh/handlers.h"
-#include "control/model/address.h"
+#include "control/model/network/address.h"
+#include "control/why/why.h"
 
 /* How long events are held back for older ones of slower nodes. */
 #define MERGE_MS 200
@@ -291,6 +292,17 @@ static void begin_line(struct trace *t, struct jw *w, const char *node)
 	jw_kstr(w, "Hostname", n ? n->description.hostname : "");
 }
 
+static char *rule_of(const struct store *s, const json_t *event)
+{
+	const struct why_drop d = { .reason = (char *)md_json_text(event, "Reason"),
+		                    .from_name = (char *)md_json_text(event, "FromName"),
+		                    .to = (char *)md_json_text(event, "To"),
+		                    .to_name = (char *)md_json_text(event, "ToName"),
+		                    .target = (char *)md_json_text(event, "Target"),
+		                    .network = (char *)md_json_text(event, "Network") };
+	return *d.reason ? why_rule_of_drop(s, &d) : NULL;
+}
+
 static void on_record(void *arg, const char *node, const char *json, size_t n)
 {
 	struct trace *t = arg;
@@ -303,7 +315,7 @@ static void on_record(void *arg, const char *node, const char *json, size_t n)
 	begin_line(t, &w, node);
 	if (json_object_size(j)) {
 		const struct store *store = t->api->ops->store(t->api->arg);
-		CLEAN_FREE char *rule = store ? api_policy_rule(store, j) : NULL;
+		CLEAN_FREE char *rule = store ? rule_of(store, j) : NULL;
 		if (rule)
 			(void)json_object_set_new(j, "Rule", json_string(rule));
 		char *text = json_dumps(j, JSON_COMPACT);

@@ -13,14 +13,12 @@ void api_mesh_user_list(struct req *r)
 	req_reply_close(r, 200, &w);
 }
 
-#define T struct api_user_request
-static const struct sch_field request_fields[] = {
-	SF(1, BYTES, "PublicKey", key, 0),
-	SF(2, BOOL, "ReadOnly", read_only, 0),
-	SF(3, I64, "Expiry", valid_ns, 0),
-};
+#define T api_user_request
+static SCHEMA_AS(request_schema,
+                 SF(1, BYTES, "PublicKey", key, 0),
+                 SF(2, BOOL, "ReadOnly", read_only, 0),
+                 SF(3, I64, "Expiry", valid_ns, 0));
 #undef T
-static const SCHEMA(request_schema, api_user_request, request_fields);
 
 struct adding {
 	struct api_user_request request;

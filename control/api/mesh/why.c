@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* /_mesh/why: what is wrong with a service, task, stack or node. */
 #include "control/api/mesh/why.h"
-#include "control/why/follow.h"
 
 #include "control/api/mesh/handlers.h"
 #include "control/doctor/checked.h"
-#include "control/model/replace.h"
+#include "control/findings/hooks.h"
+#include "control/model/nodes/replace.h"
 
 struct question {
 	struct why_subject subject;
-	struct doctor_findings doctor;
+	struct findings doctor;
 	struct map checked; /* of doctor_checked_make */
 	bool watch, connect;
 };
@@ -18,7 +18,7 @@ static void question_free(void *data)
 {
 	struct question *q = data;
 	why_subject_fini(&q->subject);
-	sch_clear(&doctor_findings_schema, &q->doctor);
+	findings_fini(&q->doctor);
 	doctor_checked_fini(&q->checked);
 	free(q);
 }
@@ -40,8 +40,9 @@ static void on_facts(void *arg, const struct store *s, struct why_facts *facts)
 			why_facts_hide_files(facts);
 		facts->checked = q->connect ? &q->checked : NULL;
 		why_answer_of(r->api, s, &q->subject, facts, &q->doctor, &answer);
-		if (r->read_only_user)
-			why_hide_builds(&answer);
+		for (size_t i = 0; r->read_only_user && i < answer.findings.n; i++)
+			FINDERS_EACH(f, hide)
+				f->findings->hide(&answer.findings.v[i]);
 		md_json_write(&w, &why_answer_schema, &answer);
 		sch_clear(&why_answer_schema, &answer);
 		req_reply_json(r, 200, &w);
@@ -50,12 +51,12 @@ static void on_facts(void *arg, const struct store *s, struct why_facts *facts)
 	}
 }
 
-static void ask(struct req *r, const struct doctor_findings *doctor)
+static void ask(struct req *r, const struct findings *doctor)
 {
 	struct question *q = r->data;
 	const struct store *s = r->api->ops->store(r->api->arg);
-	if (doctor)
-		sch_copy(&doctor_findings_schema, &q->doctor, doctor);
+	for (size_t i = 0; doctor && i < doctor->n; i++)
+		sch_copy(&doctor_finding_schema, LIST_ADD(&q->doctor), &doctor->v[i]);
 	if (s)
 		why_ask_start(r->api, s, &q->subject, q->watch, on_facts, req_ref(r));
 	else

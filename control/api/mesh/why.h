@@ -17,7 +17,7 @@ void why_ask_start(struct api *a, const struct store *s, const struct why_subjec
                    void *arg);
 /* why_assess for a client: with the first failures that this manager remembers, and without passwords. */
 void why_answer_of(struct api *a, const struct store *s, const struct why_subject *subject, struct why_facts *facts,
-                   const struct doctor_findings *doctor, struct why_answer *out);
+                   const struct findings *doctor, struct why_answer *out);
 
 /* ---- why_events.c ---- */
 
@@ -31,7 +31,7 @@ const struct map *why_events_firsts(const struct api *a);
 /* ---- doctor.c ---- */
 
 /* Each calls done once, unless r has ended by then. This one has the findings of all checks of nodes. */
-void doctor_visit(struct req *r, bool connect, void (*done)(struct req *r, const struct doctor_findings *all));
+void doctor_visit(struct req *r, bool connect, void (*done)(struct req *r, const struct findings *all));
 /* Opens the connections of some services. ids and checked (doctor_checked_make) must live as long as r. */
 void doctor_connect(struct req *r, const struct str_list *ids, struct map *checked,
-                    void (*done)(struct req *r, const struct doctor_findings *none));
+                    void (*done)(struct req *r, const struct findings *none));

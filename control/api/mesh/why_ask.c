@@ -2,7 +2,7 @@
 #include "base/clock.h"
 #include "control/api/access/mask.h"
 #include "control/api/mesh/why.h"
-#include "control/model/replace.h"
+#include "control/model/nodes/replace.h"
 
 #define ASK_MS 3000 /* a node that needs longer is named as one that has not answered */
 
@@ -135,7 +135,7 @@ void why_ask_start(struct api *a, const struct store *s, const struct why_subjec
 }
 
 /* Errors of tasks may repeat an address with a password. Events have no user, so nobody is shown those. */
-static void hide_passwords(struct why_finding *f)
+static void hide_passwords(struct finding *f)
 {
 	mask_text(&f->text);
 	mask_text(&f->mend);
@@ -144,7 +144,7 @@ static void hide_passwords(struct why_finding *f)
 }
 
 void why_answer_of(struct api *a, const struct store *s, const struct why_subject *subject, struct why_facts *facts,
-                   const struct doctor_findings *doctor, struct why_answer *out)
+                   const struct findings *doctor, struct why_answer *out)
 {
 	facts->firsts = why_events_firsts(a);
 	why_assess(s, subject, facts, doctor, clock_wall_ns(), out);

@@ -3,7 +3,6 @@
  * The events "problem" and "well" of services. A service is assessed soon after one of its tasks has failed, once when its
  * tasks have run for a while, and again and again while it has a problem. A cluster at rest is asked nothing.
  */
-#include "base/clock.h"
 #include "control/api/mesh/why.h"
 
 #define TICK_MS 500
@@ -61,13 +60,13 @@ static void remember_first(struct why_events *e, const struct store *s, const st
 }
 
 /* f: NULL if the service is well. */
-static void emit(struct api *a, const struct md_service *v, const struct why_finding *f)
+static void emit(struct api *a, const struct md_service *v, const struct finding *f)
 {
 	CLEAN_SMAP struct str_map attrs = { 0 };
 	smap_set(&attrs, "name", v->spec.name);
 	if (f) {
 		smap_set(&attrs, "cause", f->cause);
-		smap_set(&attrs, "severity", f->severity == DOCTOR_ERROR ? "error" : "warning");
+		smap_set(&attrs, "severity", f->severity == FINDING_ERROR ? "error" : "warning");
 		smap_set(&attrs, "reason", f->text);
 		smap_set(&attrs, "mend", f->mend ? f->mend : "");
 	}
@@ -77,7 +76,7 @@ static void emit(struct api *a, const struct md_service *v, const struct why_fin
 /* Such a note becomes an error if the program does not open its port in time. */
 static bool awaits_port(const struct why_answer *a)
 {
-	LIST_EACH(&a->findings, const struct why_finding, f)
+	LIST_EACH(&a->findings, const struct finding, f)
 		if (streq(f->cause, "listen") || streq(f->cause, "port") || streq(f->cause, "some-ports"))
 			return true;
 	return false;
@@ -92,7 +91,7 @@ static void assess(struct why_events *e, const struct store *s, const struct md_
 	if (!w)
 		return;
 	why_answer_of(e->api, s, &subject, facts, NULL, &answer);
-	const struct why_finding *f = answer.well ? NULL : &answer.findings.v[0];
+	const struct finding *f = answer.well ? NULL : &answer.findings.v[0];
 	if (!streq(w->cause, f ? f->cause : NULL)) {
 		emit(e->api, v, f);
 		str_set(&w->cause, f ? f->cause : NULL);

@@ -6,11 +6,9 @@
 #include "control/api/common/filters.h"
 #include "control/api/swarm/handlers.h"
 #include "control/api/swarm/secrets.h"
-#include "control/features/door/certs/own.h"
-#include "control/features/door/certs/requests.h"
-#include "control/features/follow/requests.h"
-#include "control/features/pools/requests.h"
-#include "control/model/tmpl.h"
+#include "control/manager/feature/feature.h"
+#include "control/model/container/tmpl.h"
+#include "control/model/routes/certificate.h"
 
 #define SECRET_MAX (500u << 10)
 #define CONFIG_MAX (1000u << 10)
@@ -250,7 +248,7 @@ static void update(struct req *r, enum store_kind k)
 		req_change(r, build_update, req_reply_ok);
 }
 
-static bool service_uses(const struct md_service *sv, enum store_kind k, const char *id)
+static bool service_uses(const struct store *s, const struct md_service *sv, enum store_kind k, const char *id)
 {
 	const struct md_container_spec *c = sv->spec.task.container;
 	for (size_t i = 0; c && is_secret(k) && i < c->secrets.n; i++)
@@ -258,6 +256,9 @@ static bool service_uses(const struct md_service *sv, enum store_kind k, const c
 			return true;
 	for (size_t i = 0; c && !is_secret(k) && i < c->configs.n; i++)
 		if (streq(c->configs.v[i].config.s, id))
+			return true;
+	FEATURE_EACH(f, uses_secret)
+		if (is_secret(k) && f->uses_secret(s, sv, id))
 			return true;
 	return false;
 }
@@ -267,7 +268,7 @@ static int check_unused(const struct store *s, enum store_kind k, const struct m
 	CLEAN_BUF struct buf names = { 0 };
 	size_t n = 0;
 	STORE_EACH(s, STORE_SERVICE, struct md_service, sv)
-		if ((service_uses(sv, k, o->meta.id) || (is_secret(k) && own_is_used(s, sv, o->meta.id))) && n++ < 20)
+		if (service_uses(s, sv, k, o->meta.id) && n++ < 20)
 			buf_printf(&names, "%s%s", names.len ? ", " : "", sv->spec.name);
 	int rc = 0;
 	if (n)
@@ -280,9 +281,10 @@ static int check_unused(const struct store *s, enum store_kind k, const struct m
 int api_secret_check_removal(const struct store *s, enum store_kind k, const void *o, struct mesh_err *err)
 {
 	int rc = check_unused(s, k, o, err);
-	if (!rc && is_secret(k))
-		rc = follow_check_unused(s, store_name_of(k, o), err) ?: pool_check_unused(s, store_name_of(k, o), err);
-	return rc || !is_secret(k) ? rc : certs_check_removal(s, o, err);
+	FEATURE_EACH(f, check_secret_removal)
+		if (!rc && is_secret(k))
+			rc = f->check_secret_removal(s, o, err);
+	return rc;
 }
 
 static int remove_object(struct req *r, struct store_tx *tx, enum store_kind k, struct mesh_err *err)

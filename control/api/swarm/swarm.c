@@ -11,32 +11,28 @@
 #include "control/manager/orchestrator/quorum.h"
 #include "control/manager/orchestrator/tuning.h"
 
-#define T struct api_init_request
-static const struct sch_field init_fields[] = {
-	SF(1, STR, "ListenAddr", listen_addr, 0),
-	SF(2, STR, "AdvertiseAddr", advertise_addr, 0),
-	SF(3, STR, "DataPathAddr", data_path_addr, 0),
-	SF(4, U32, "DataPathPort", data_path_port, 0),
-	SF(5, U32, "SubnetSize", subnet_size, 0),
-	SF(6, STRS, "DefaultAddrPool", default_addr_pool, 0),
-	SF(7, BOOL, "ForceNewCluster", force_new_cluster, 0),
-	SF(8, BOOL, "AutoLockManagers", autolock, 0),
-	SF_ENUM(9, "Availability", availability, &md_availability_names, 0),
-	SF_OBJ(10, "Spec", spec, &md_cluster_spec_schema, 0),
-	SF(11, BOOL, "AcceptDataLoss", accept_data_loss, 0),
-};
-static SCHEMA(init_schema, api_init_request, init_fields);
+#define T api_init_request
+static SCHEMA_AS(init_schema,
+                 SF(1, STR, "ListenAddr", listen_addr, 0),
+                 SF(2, STR, "AdvertiseAddr", advertise_addr, 0),
+                 SF(3, STR, "DataPathAddr", data_path_addr, 0),
+                 SF(4, U32, "DataPathPort", data_path_port, 0),
+                 SF(5, U32, "SubnetSize", subnet_size, 0),
+                 SF(6, STRS, "DefaultAddrPool", default_addr_pool, 0),
+                 SF(7, BOOL, "ForceNewCluster", force_new_cluster, 0),
+                 SF(8, BOOL, "AutoLockManagers", autolock, 0),
+                 SF_ENUM(9, "Availability", availability, &md_availability_names, 0),
+                 SF_OBJ(10, "Spec", spec, &md_cluster_spec_schema, 0),
+                 SF(11, BOOL, "AcceptDataLoss", accept_data_loss, 0));
 #undef T
-#define T struct api_join_request
-static const struct sch_field join_fields[] = {
-	SF(1, STR, "ListenAddr", listen_addr, 0),
-	SF(2, STR, "AdvertiseAddr", advertise_addr, 0),
-	SF(3, STR, "DataPathAddr", data_path_addr, 0),
-	SF(4, STR, "JoinToken", token, 0),
-	SF(5, STRS, "RemoteAddrs", remote_addrs, 0),
-	SF_ENUM(6, "Availability", availability, &md_availability_names, 0),
-};
-static SCHEMA(join_schema, api_join_request, join_fields);
+#define T api_join_request
+static SCHEMA_AS(join_schema,
+                 SF(1, STR, "ListenAddr", listen_addr, 0),
+                 SF(2, STR, "AdvertiseAddr", advertise_addr, 0),
+                 SF(3, STR, "DataPathAddr", data_path_addr, 0),
+                 SF(4, STR, "JoinToken", token, 0),
+                 SF(5, STRS, "RemoteAddrs", remote_addrs, 0),
+                 SF_ENUM(6, "Availability", availability, &md_availability_names, 0));
 #undef T
 
 void api_swarm_inspect(struct req *r)

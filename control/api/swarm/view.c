@@ -7,9 +7,9 @@
 #include "base/mem.h"
 #include "control/manager/allocator/allocator.h"
 #include "control/model/implied.h"
-#include "control/model/labels.h"
-#include "control/model/ipam.h"
-#include "control/model/replace.h"
+#include "control/model/labels/labels.h"
+#include "control/model/network/ipam.h"
+#include "control/model/nodes/replace.h"
 
 /* ---- services --------------------------------------------------------------------------------- */
 

@@ -9,7 +9,7 @@
 
 #include "base/clock.h"
 #include "control/manager/store/store.h"
-#include "control/model/address.h"
+#include "control/model/network/address.h"
 
 #define ADDRESS_NODES_MAX 32                 /* of one address; each node gets the list */
 #define ADDRESS_CHECK_NS (15 * NS_PER_SEC)   /* until one node must have checked a new address */

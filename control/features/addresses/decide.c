@@ -2,7 +2,7 @@
 /* The leader's step: ends checks and moves, notes who holds each address, and takes it from nodes that are drained. */
 #include "base/mem.h"
 #include "control/features/addresses/addresses.h"
-#include "control/model/replace.h"
+#include "control/model/nodes/replace.h"
 
 struct step {
 	struct store_tx *tx;

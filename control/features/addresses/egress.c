@@ -3,9 +3,9 @@
 
 #include "base/mem.h"
 #include "control/features/addresses/addresses.h"
-#include "control/model/egress.h"
-#include "control/model/labels.h"
-#include "control/model/pod.h"
+#include "control/model/labels/egress.h"
+#include "control/model/labels/labels.h"
+#include "control/model/labels/pod.h"
 #include "dataplane/state/egress.h"
 
 #define LABEL "label " MD_LABEL_EGRESS ": "

@@ -1,10 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The hooks of the cluster's addresses. */
+#include "control/api/http/http.h"
 #include "control/features/addresses/addresses.h"
 #include "control/features/addresses/egress.h"
 #include "control/manager/dispatcher/dispatcher.h"
 #include "control/manager/dispatcher/world.h"
 #include "control/manager/orchestrator/state.h"
+#include "control/model/labels/egress.h"
+#include "control/model/labels/labels.h"
 
 struct state {
 	bool senders_agree; /* with the tasks */
@@ -68,6 +71,19 @@ static void mark(struct disp *d, const struct store_event *ev)
 	disp_mark_stored(d, 'a', STORE_ADDRESS, ev);
 }
 
+static bool outdates(const struct str_map *new, const struct str_map *labels)
+{
+	return !md_egress_same(new, labels);
+}
+
+static unsigned level_of(const char *key)
+{
+	return streq(key, MD_LABEL_EGRESS) ? MD_NETWORKING_LEVEL : 0;
+}
+
+extern const struct route addresses_routes[];
+extern const struct feature_findings addresses_findings;
+
 const struct feature addresses_feature = {
 	.admit_network = address_check_network,
 	.admit_service = egress_admit,
@@ -77,4 +93,8 @@ const struct feature addresses_feature = {
 	.step = step,
 	.kinds = kinds,
 	.mark = mark,
+	.outdates = outdates,
+	.label_level = level_of,
+	.routes = addresses_routes,
+	.findings = &addresses_findings,
 };

@@ -5,10 +5,10 @@
 #include "control/features/addresses/addresses.h"
 #include "control/manager/admission/checks.h"
 #include "control/manager/scheduler/constraint.h"
-#include "control/model/egress.h"
-#include "control/model/labels.h"
-#include "control/model/lan.h"
-#include "control/model/publish.h"
+#include "control/model/labels/egress.h"
+#include "control/model/labels/labels.h"
+#include "control/model/network/lan.h"
+#include "control/model/labels/publish.h"
 
 int address_find(const struct store *s, const char *ref, const struct md_address **out, struct mesh_err *err)
 {

@@ -11,8 +11,8 @@
  */
 #pragma once
 
-#include "control/model/labels.h"
-#include "control/model/wire.h"
+#include "control/model/labels/labels.h"
+#include "control/model/wire/wire.h"
 
 /* Reports that are older do not count. Nodes send one every WIRE_LOAD_EVERY even if nothing changes. */
 #define AUTOSCALE_FRESH (2 * WIRE_LOAD_EVERY + 2 * NS_PER_SEC)

@@ -6,7 +6,7 @@
 #pragma once
 
 #include "control/manager/feature/feature.h"
-#include "control/model/wire.h"
+#include "control/model/wire/wire.h"
 
 struct autoscaler {
 	struct map services; /* id -> struct scaled */

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The hooks of autoscaling and of sleep. */
+#include "control/api/http/http.h"
 #include "control/features/autoscale/autoscaler.h"
 #include "control/features/autoscale/resting.h"
 #include "control/features/autoscale/scale.h"
 #include "control/manager/admission/admission.h"
 #include "control/manager/dispatcher/dispatcher.h"
+#include "control/model/labels/labels.h"
 
 static int check_autoscale(const struct md_service_spec *spec, const struct md_autoscale *a, struct mesh_err *err)
 {
@@ -115,6 +117,9 @@ static void extend_service(const struct store *s, const struct md_service *svc, 
 			o->wake = scale_wake(store_get(s, STORE_SERVICE, o->split.v[i].service.s));
 }
 
+extern const struct route autoscale_routes[];
+extern const struct node_hooks autoscale_session;
+
 const struct feature autoscale_feature = {
 	.admit_service = admit_service,
 	.before_update = before_update,
@@ -129,4 +134,6 @@ const struct feature autoscale_feature = {
 	.service_is = has_trait,
 	.mark = mark,
 	.extend_service = extend_service,
+	.routes = autoscale_routes,
+	.session = &autoscale_session,
 };

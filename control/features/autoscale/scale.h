@@ -6,7 +6,7 @@
 #pragma once
 
 #include "base/clock.h"
-#include "control/model/labels.h"
+#include "control/model/labels/labels.h"
 #include "dataplane/state/state.h"
 
 /* The level of the store that has struct md_scale. */

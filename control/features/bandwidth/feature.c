@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The hooks of mesh.bandwidth.*. Each node gives its tasks queues for them (dataplane/parts/bandwidth/part.h). */
+/* The hooks of mesh.bandwidth.*. Each node gives its tasks queues for them (dataplane/parts/bandwidth/part.c). */
 #include "base/mem.h"
 #include "control/manager/admission/admission.h"
 #include "control/manager/dispatcher/dispatcher.h"
 #include "control/manager/dispatcher/world.h"
 #include "control/manager/feature/feature.h"
-#include "control/model/labels.h"
+#include "control/model/labels/labels.h"
 
 /* Tasks that run stay where they are when a label changes. */
 static int check_nodes(const struct store *s, const struct md_service *svc, struct mesh_err *err)
@@ -68,8 +68,17 @@ static void mark(struct disp *d, const struct store_event *ev)
 	disp_mark_stored(d, 'w', STORE_SERVICE, ev);
 }
 
+static unsigned level_of(const char *key)
+{
+	return starts_with(key, "mesh.bandwidth.") ? MD_NETWORKING_LEVEL : 0;
+}
+
+extern const struct feature_findings bandwidth_findings;
+
 const struct feature bandwidth_feature = {
 	.admit_service = admit_service,
 	.kinds = kinds,
 	.mark = mark,
+	.label_level = level_of,
+	.findings = &bandwidth_findings,
 };

@@ -9,9 +9,8 @@
 #include "control/features/door/roots.h"
 #include "control/features/door/routes/clash.h"
 #include "control/manager/admission/rpc_error.h"
-#include "control/model/certificate.h"
-#include "control/model/labels.h"
-#include "control/model/replace.h"
+#include "control/model/routes/certificate.h"
+#include "control/model/nodes/replace.h"
 
 #define NEEDS_PORTS "names need the ports 80 and 443 of every node"
 

@@ -6,7 +6,7 @@
 #include "base/spec/routes/options.h"
 #include "control/features/door/certs/own.h"
 #include "control/features/door/routes/calls.h"
-#include "control/model/labels.h"
+#include "control/model/labels/labels.h"
 
 #define BASIC "label " MD_LABEL_HTTP DOOR_AUTH_BASIC
 #define FORWARD "label " MD_LABEL_HTTP DOOR_AUTH_FORWARD

@@ -2,13 +2,18 @@
 /* The hooks of the front door. */
 #include <netinet/in.h>
 
+#include "base/prom.h"
+#include "control/api/http/http.h"
 #include "control/features/door/admit.h"
+#include "control/features/door/certs/own.h"
+#include "control/features/door/certs/requests.h"
+#include "control/features/door/certs/stored.h"
 #include "control/features/door/marks.h"
 #include "control/features/door/objects.h"
 #include "control/features/door/proxies.h"
 #include "control/features/door/routes/port.h"
 #include "control/manager/orchestrator/tasks.h"
-#include "control/model/labels.h"
+#include "control/model/labels/labels.h"
 
 static bool has_tcp_port(const struct dp_listeners *l, uint32_t port)
 {
@@ -85,6 +90,35 @@ static void extend_endpoint(const struct store *s, const struct md_task *t, stru
 		o->http_port = 0;
 }
 
+static uint32_t proxied_port(const struct store *s, const struct md_service *svc)
+{
+	return md_has_names(&svc->spec.labels) ? route_service_port(s, svc) : 0;
+}
+
+static void prom(const struct store *s, int64_t now, struct buf *out)
+{
+	(void)now;
+	static const char expiry[] = "mesh_http_certificate_expiry_timestamp_seconds";
+	static const char failing[] = "mesh_http_certificate_failing";
+	prom_family(out, expiry, "gauge", "When the certificate of a name ends.");
+	STORE_EACH(s, STORE_SECRET, struct md_secret, v)
+		if (md_certificate_served(v)) {
+			const struct md_certificate *presented = certs_presented(s, v)->certificate;
+			prom_u64(out, expiry, prom_seconds(presented->not_after), "name", v->certificate->host,
+			         "source", md_cert_source_names.names[presented->source], PROM_END);
+		}
+	prom_family(out, failing, "gauge", "Has the last attempt to get or renew the certificate of a name failed?");
+	STORE_EACH(s, STORE_SECRET, struct md_secret, v)
+		if (v->certificate && !v->certificate->unused)
+			prom_u64(out, failing, v->certificate->error != NULL, "name", v->certificate->host, PROM_END);
+}
+
+extern const struct route door_routes[];
+extern const struct feature_findings door_findings;
+extern const struct feature_jobs door_jobs;
+extern const struct node_hooks door_node;
+extern const struct node_hooks door_session;
+
 const struct feature door_feature = {
 	.admit_service = door_admit,
 	.size = sizeof(struct proxies),
@@ -96,4 +130,13 @@ const struct feature door_feature = {
 	.mark = door_mark_objects,
 	.extend_service = extend_service,
 	.extend_endpoint = extend_endpoint,
+	.uses_secret = own_is_used,
+	.check_secret_removal = certs_check_removal,
+	.proxied_port = proxied_port,
+	.prom = prom,
+	.routes = door_routes,
+	.findings = &door_findings,
+	.jobs = &door_jobs,
+	.node = &door_node,
+	.session = &door_session,
 };

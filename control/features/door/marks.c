@@ -6,8 +6,8 @@
 #include "control/features/door/routes/calls.h"
 #include "control/features/door/routes/clash.h"
 #include "control/manager/feature/feature.h"
-#include "control/model/certificate.h"
-#include "control/model/labels.h"
+#include "control/model/routes/certificate.h"
+#include "control/model/labels/labels.h"
 
 /* Any service whose labels name others may have svc as a target. */
 static void mark_routes_to(struct disp *d, const struct md_service *svc)

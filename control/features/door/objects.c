@@ -10,8 +10,8 @@
 #include "control/features/door/setup.h"
 #include "control/manager/feature/feature.h"
 #include "control/manager/store/secret_text.h"
-#include "control/model/follow.h"
-#include "control/model/labels.h"
+#include "control/model/stacks/follow.h"
+#include "control/model/labels/labels.h"
 
 /* A service as the data plane has it on the ingress network; NULL: it is not there. Free it with sch_free. */
 static struct dp_service *on_ingress(const struct store *s, const struct md_service *svc)

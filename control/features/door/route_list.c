@@ -9,66 +9,59 @@
 #include "control/features/door/routes/clash.h"
 #include "control/features/door/routes/port.h"
 #include "control/features/door/setup.h"
-#include "control/model/certificate.h"
-#include "control/model/labels.h"
-#include "control/model/replace.h"
+#include "control/model/routes/certificate.h"
+#include "control/model/labels/labels.h"
+#include "control/model/nodes/replace.h"
 
 static const char *const state_text[] = { "serving", "asleep", "no tasks", "no port", "taken", "closed" };
 static const struct sch_enum state_names = { state_text, ROUTE_STATE_MAX };
 
-#define T struct route_target
-static const struct sch_field target_fields[] = {
-	SF(1, ID, "ServiceID", service, SCH_ALWAYS), SF(2, STR, "Service", name, SCH_ALWAYS),
-	SF(3, U32, "Weight", weight, SCH_ALWAYS),    SF(4, U32, "Tasks", tasks, SCH_ALWAYS),
-	SF(5, U32, "TasksWithoutPort", portless, 0), SF(6, U32, "Port", port, 0),
-	SF(7, BOOL, "CanSleep", sleeps, 0),          SF(8, BOOL, "ByRule", by_rule, 0),
-};
-static SCHEMA(target_schema, route_target, target_fields);
+#define T route_target
+static SCHEMA_AS(target_schema,
+                 SF(1, ID, "ServiceID", service, SCH_ALWAYS),
+                 SF(2, STR, "Service", name, SCH_ALWAYS),
+                 SF(3, U32, "Weight", weight, SCH_ALWAYS),
+                 SF(4, U32, "Tasks", tasks, SCH_ALWAYS),
+                 SF(5, U32, "TasksWithoutPort", portless, 0),
+                 SF(6, U32, "Port", port, 0),
+                 SF(7, BOOL, "CanSleep", sleeps, 0),
+                 SF(8, BOOL, "ByRule", by_rule, 0));
 #undef T
-#define T struct route_certificate
-static const struct sch_field certificate_fields[] = {
-	SF_ENUM(1, "Source", source, &md_cert_source_names, SCH_ALWAYS),
-	SF(2, BOOL, "StandsIn", stands_in, 0),
-	SF(3, TIME, "NotAfter", not_after, 0),
-	SF(4, TIME, "RenewAt", renew_at, 0),
-	SF(5, STR, "Error", error, 0),
-};
-static SCHEMA(certificate_schema, route_certificate, certificate_fields);
+#define T route_certificate
+static SCHEMA_AS(certificate_schema,
+                 SF_ENUM(1, "Source", source, &md_cert_source_names, SCH_ALWAYS),
+                 SF(2, BOOL, "StandsIn", stands_in, 0),
+                 SF(3, TIME, "NotAfter", not_after, 0),
+                 SF(4, TIME, "RenewAt", renew_at, 0),
+                 SF(5, STR, "Error", error, 0));
 #undef T
-#define T struct route_row
-static const struct sch_field row_fields[] = {
-	SF(1, STR, "Host", host, SCH_ALWAYS),
-	SF(2, STR, "Path", path, SCH_ALWAYS),
-	SF(3, STR, "URL", url, SCH_ALWAYS),
-	SF(4, ID, "ServiceID", service, SCH_ALWAYS),
-	SF(5, STR, "Service", service_name, SCH_ALWAYS),
-	SF_ENUM(6, "TLS", tls, &door_tls_names, SCH_ALWAYS),
-	SF_ENUM(7, "Protocol", protocol, &door_protocol_names, SCH_ALWAYS),
-	SF_ENUM(8, "State", state, &state_names, SCH_ALWAYS),
-	SF(9, STR, "Message", message, 0),
-	SF_LIST(10, "Targets", targets, &target_schema, SCH_ALWAYS),
-	SF_PTR(11, "Certificate", certificate, &certificate_schema, 0),
-	SF(20, STR, "Route", route, 0),
-	SF(21, STR, "Rules", rules, 0),
-	SF(22, STRS, "Options", options, 0),
-	SF_PTR(23, "Login", login, &target_schema, 0),
-};
-static SCHEMA(row_schema, route_row, row_fields);
+#define T route_row
+static SCHEMA_AS(row_schema,
+                 SF(1, STR, "Host", host, SCH_ALWAYS),
+                 SF(2, STR, "Path", path, SCH_ALWAYS),
+                 SF(3, STR, "URL", url, SCH_ALWAYS),
+                 SF(4, ID, "ServiceID", service, SCH_ALWAYS),
+                 SF(5, STR, "Service", service_name, SCH_ALWAYS),
+                 SF_ENUM(6, "TLS", tls, &door_tls_names, SCH_ALWAYS),
+                 SF_ENUM(7, "Protocol", protocol, &door_protocol_names, SCH_ALWAYS),
+                 SF_ENUM(8, "State", state, &state_names, SCH_ALWAYS),
+                 SF(9, STR, "Message", message, 0),
+                 SF_LIST(10, "Targets", targets, &target_schema, SCH_ALWAYS),
+                 SF_PTR(11, "Certificate", certificate, &certificate_schema, 0),
+                 SF(20, STR, "Route", route, 0),
+                 SF(21, STR, "Rules", rules, 0),
+                 SF(22, STRS, "Options", options, 0),
+                 SF_PTR(23, "Login", login, &target_schema, 0));
 #undef T
-#define T struct route_problem
-static const struct sch_field problem_fields[] = {
-	SF(1, ID, "NodeID", node, SCH_ALWAYS),
-	SF(2, STR, "Hostname", hostname, SCH_ALWAYS),
-	SF(3, STR, "Text", text, SCH_ALWAYS),
-};
-static SCHEMA(problem_schema, route_problem, problem_fields);
+#define T route_problem
+static SCHEMA_AS(problem_schema,
+                 SF(1, ID, "NodeID", node, SCH_ALWAYS),
+                 SF(2, STR, "Hostname", hostname, SCH_ALWAYS),
+                 SF(3, STR, "Text", text, SCH_ALWAYS));
 #undef T
-#define T struct route_list
-static const struct sch_field list_fields[] = {
-	SF_LIST(1, "Routes", routes, &row_schema, SCH_ALWAYS),
-	SF_LIST(2, "Problems", problems, &problem_schema, SCH_ALWAYS),
-};
-SCHEMA(route_list_schema, route_list, list_fields);
+#define T route_list
+SCHEMA(SF_LIST(1, "Routes", routes, &row_schema, SCH_ALWAYS),
+       SF_LIST(2, "Problems", problems, &problem_schema, SCH_ALWAYS));
 #undef T
 
 static bool serves_on_ingress(const struct store *s, const struct md_task *t)

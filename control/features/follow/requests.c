@@ -5,7 +5,7 @@
 
 #include "base/clock.h"
 #include "control/manager/store/secret_text.h"
-#include "control/model/release.h"
+#include "control/model/stacks/release.h"
 
 #define SETTINGS_MAX (64u << 10)
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-"
@@ -78,8 +78,9 @@ static int check_stack(const struct store *s, const char *stack, struct mesh_err
 	return 0;
 }
 
-int follow_check_unused(const struct store *s, const char *secret, struct mesh_err *err)
+int follow_check_unused(const struct store *s, const struct md_secret *o, struct mesh_err *err)
 {
+	const char *secret = o->spec.name;
 	STORE_EACH(s, STORE_FOLLOW, struct md_follow, f) {
 		const struct md_repository *r = f->repository;
 		if ((r && (streq(r->key_secret, secret) || streq(r->registry_secret, secret) ||

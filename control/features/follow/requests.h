@@ -3,7 +3,7 @@
 #pragma once
 
 #include "control/manager/store/store.h"
-#include "control/model/follow.h"
+#include "control/model/stacks/follow.h"
 
 /* These two replace the settings; NULL removes them. id: for the stack's object, if it has none yet. */
 int follow_set_repository(struct store_tx *tx, const char *stack, const char *id, const struct md_repository *r,
@@ -19,6 +19,6 @@ void follow_remove(struct store_tx *tx, const char *stack);
 void follow_first_release(struct store_tx *tx, const char *stack);
 
 /* MESH_E_IN_USE: the settings of a stack name this secret. */
-int follow_check_unused(const struct store *s, const char *secret, struct mesh_err *err) MESH_MUST_CHECK;
+int follow_check_unused(const struct store *s, const struct md_secret *o, struct mesh_err *err) MESH_MUST_CHECK;
 /* Begins a state, and forgets the problems of the last one. */
 void follow_enter(struct md_follow_status *st, enum md_follow_state state, int64_t now);

@@ -3,10 +3,9 @@
 
 #include "base/io.h"
 #include "base/sha256.h"
-#include "control/features/follow/requests.h"
 #include "control/manager/store/secret_text.h"
 #include "control/model/json.h"
-#include "control/model/release.h"
+#include "control/model/stacks/release.h"
 
 #define PREFIX "sha256="
 

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "control/manager/store/store.h"
-#include "control/model/follow.h"
+#include "control/model/stacks/follow.h"
 
 #define WEBHOOK_ATTEMPTS 6 /* of one post */
 

@@ -2,7 +2,7 @@
 /* Role: chooses the node for a second copy of an image that services need and no registry has. Pure. */
 #pragma once
 
-#include "control/model/wire.h"
+#include "control/model/wire/wire.h"
 
 /* A node that has answered the call "holdings". */
 struct spare_node {

@@ -4,7 +4,7 @@
 #include "control/manager/admission/admission.h"
 #include "control/manager/dispatcher/dispatcher.h"
 #include "control/manager/feature/feature.h"
-#include "control/model/labels.h"
+#include "control/model/labels/labels.h"
 
 static const char *near_of(const struct md_service *svc)
 {
@@ -93,9 +93,12 @@ static void extend_node(const struct store *s, const struct md_node *n, struct d
 			put_labels(svc, n, o);
 }
 
+extern const struct feature_findings near_findings;
+
 const struct feature near_feature = {
 	.admit_service = admit_service,
 	.mark = mark,
 	.extend_service = extend_service,
 	.extend_node = extend_node,
+	.findings = &near_findings,
 };

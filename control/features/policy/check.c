@@ -4,12 +4,12 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "control/features/door/routes/port.h"
 #include "control/features/policy/rules.h"
-#include "control/model/address.h"
-#include "control/model/labels.h"
-#include "control/model/lan.h"
-#include "control/model/publish.h"
+#include "control/manager/feature/feature.h"
+#include "control/model/network/address.h"
+#include "control/model/labels/labels.h"
+#include "control/model/network/lan.h"
+#include "control/model/labels/publish.h"
 
 /* "outside" stands for everybody there, so it is an address that no narrower range has. */
 #define ANYBODY "4000::1"
@@ -359,8 +359,9 @@ static bool in_sources(const struct md_service *svc, const struct policy_end *cl
 static bool door_port(const struct store *s, const struct md_service *svc, struct md_port *out)
 {
 	*out = (struct md_port){ .published = DOOR_HTTPS_PORT };
-	if (svc && md_has_names(&svc->spec.labels))
-		out->target = route_service_port(s, svc);
+	FEATURE_EACH(f, proxied_port)
+		if (svc && !out->target)
+			out->target = f->proxied_port(s, svc);
 	return out->target;
 }
 

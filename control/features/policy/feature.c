@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The hooks of rules between services, and of bans. */
 #include "base/net/ip_addr.h"
+#include "control/api/http/http.h"
 #include "control/features/policy/bans.h"
+#include "control/features/policy/check.h"
 #include "control/features/policy/rules.h"
+#include "control/findings/hooks.h"
 #include "control/manager/admission/admission.h"
 #include "control/manager/dispatcher/dispatcher.h"
 #include "control/manager/orchestrator/state.h"
-#include "control/model/pod.h"
+#include "control/model/labels/pod.h"
 
 /* ---- rules ---- */
 
@@ -154,6 +157,35 @@ static void mark(struct disp *d, const struct store_event *ev)
 	disp_mark_stored(d, 'b', STORE_BANS, ev);
 }
 
+static char *denying_rule(const struct store *s, const char *reason, const struct md_service *own,
+                          const struct md_network *net)
+{
+	static const char *const reasons[] = {
+		[DP_DENY_FROM] = "allow_from", [DP_DENY_TO] = "allow_to", [DP_DENY_DEFAULT] = "default_deny"
+	};
+	for (enum dp_verdict why = DP_ALLOW + 1; why < ARRAY_SIZE(reasons); why++)
+		if (streq(reasons[why], reason))
+			return policy_denying_rule(s, why, own, net);
+	return NULL;
+}
+
+static char *forbidding_rule(const struct store *s, const struct md_service *from, const struct md_service *to,
+                             uint32_t port)
+{
+	struct policy_verdicts v = { .brief = true };
+	bool allowed = false;
+	policy_check(s, &(struct policy_end){ .service = from }, &(struct policy_end){ .service = to }, port, &v);
+	for (size_t i = 0; i < v.on.n; i++)
+		allowed |= v.on.v[i].allowed;
+
+	char *rule = allowed || !v.on.n ? NULL : xstrdup(v.on.v[0].rule ?: "");
+	policy_verdicts_fini(&v);
+	return rule;
+}
+
+static const struct feature_findings findings = { .denying_rule = denying_rule, .forbidding_rule = forbidding_rule };
+extern const struct route policy_routes[];
+
 const struct feature policy_feature = {
 	.admit_service = admit_service,
 	.admit_network = admit_network,
@@ -162,4 +194,6 @@ const struct feature policy_feature = {
 	.kinds = kinds,
 	.mark = mark,
 	.extend_service = extend_service,
+	.routes = policy_routes,
+	.findings = &findings,
 };

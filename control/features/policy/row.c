@@ -4,7 +4,7 @@
 #include "base/mem.h"
 #include "control/features/policy/check.h"
 #include "control/features/policy/rules.h"
-#include "control/model/labels.h"
+#include "control/model/labels/labels.h"
 
 /* One direction of a service's rules, and where its words go. */
 struct side {

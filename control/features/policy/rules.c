@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/policy/rules.h"
 
-#include "control/model/pod.h"
+#include "control/model/labels/pod.h"
 
 static void put_rule(struct dp_service *o, bool to, const struct md_policy_rule *a, const char *service)
 {

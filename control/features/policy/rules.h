@@ -3,7 +3,7 @@
 #pragma once
 
 #include "control/manager/dispatcher/world.h"
-#include "control/model/labels.h"
+#include "control/model/labels/labels.h"
 
 uint32_t policy_flags_of(const struct str_map *labels); /* enum dp_policy */
 /* Adds the rules that follow from one part of a label of svc to o. A service that does not exist gives none. */

@@ -4,8 +4,8 @@
 #include "control/features/pools/keep.h"
 #include "control/manager/orchestrator/edit.h"
 #include "control/manager/orchestrator/pods.h"
-#include "control/model/address.h"
-#include "control/model/pod.h"
+#include "control/model/network/address.h"
+#include "control/model/labels/pod.h"
 
 #define PATIENCE (1800 * NS_PER_SEC)
 #define FORCED_PATIENCE (30 * NS_PER_SEC)

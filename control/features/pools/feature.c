@@ -1,16 +1,19 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/pools/feature.h"
 
+#include "base/prom.h"
+#include "control/api/http/http.h"
 #include "control/features/pools/drain.h"
 #include "control/features/pools/grow.h"
 #include "control/features/pools/keep.h"
 #include "control/features/pools/provider.h"
+#include "control/features/pools/requests.h"
 #include "control/features/pools/shrink.h"
 #include "control/manager/orchestrator/agenda.h"
 
 #define TICK NS_PER_SEC
 
-const struct map *pools_jobs(struct orch *orch)
+const struct map *pools_wanted(struct orch *orch)
 {
 	return &((struct pools *)orch_feature(orch, &pools_feature)->data)->jobs;
 }
@@ -205,6 +208,29 @@ static void after_step(struct feature_ctx *c)
 	shrink_decide(all);
 }
 
+static void prom(const struct store *s, int64_t now, struct buf *out)
+{
+	(void)now;
+	prom_family(out, "mesh_pool_machines", "gauge", "Machines of a pool.");
+	STORE_EACH(s, STORE_POOL, struct md_pool, p) {
+		uint64_t n[MD_MACHINE_STATE_MAX] = { 0 };
+		LIST_EACH(&p->machines, const struct md_machine, m)
+			n[m->state]++;
+		for (size_t i = 0; i < ARRAY_SIZE(n); i++)
+			prom_u64(out, "mesh_pool_machines", n[i], "pool", p->spec.name, "state",
+			         md_machine_state_names.names[i], PROM_END);
+	}
+	prom_family(out, "mesh_pool_blocked", "gauge",
+	            "Does its provider, its maximum or a restore keep the pool from growing?");
+	STORE_EACH(s, STORE_POOL, struct md_pool, p)
+		prom_u64(out, "mesh_pool_blocked", p->error || p->list_error || p->message, "pool", p->spec.name,
+		         PROM_END);
+}
+
+extern const struct route pools_routes[];
+extern const struct feature_findings pools_findings;
+extern const struct feature_jobs pools_jobs;
+
 const struct feature pools_feature = {
 	.size = sizeof(struct pools),
 	.open = pools_open,
@@ -214,4 +240,9 @@ const struct feature pools_feature = {
 	.restored = restored,
 	.step = step,
 	.after_step = after_step,
+	.check_secret_removal = pool_check_unused,
+	.prom = prom,
+	.routes = pools_routes,
+	.findings = &pools_findings,
+	.jobs = &pools_jobs,
 };

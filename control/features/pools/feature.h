@@ -8,6 +8,6 @@
 extern const struct feature pools_feature;
 
 /* key -> struct pool_job: those that should run after a step. They act only on what is committed. Borrowed. */
-const struct map *pools_jobs(struct orch *orch);
+const struct map *pools_wanted(struct orch *orch);
 /* Copies the result, unless the job is not wanted any more. A step is due then. */
 void pools_job_ended(struct orch *orch, const char *key, const struct pool_result *r);

@@ -9,7 +9,7 @@
 #include "control/features/pools/trial.h"
 #include "control/manager/orchestrator/agenda.h"
 #include "control/manager/orchestrator/tasks.h"
-#include "control/model/volumes.h"
+#include "control/model/volumes/volumes.h"
 
 #define WAITED (2 * NS_PER_SEC) /* a task that has waited for less may get the room of one that stops */
 #define AT_ONCE 10              /* machines of a pool that are on their way */
@@ -67,7 +67,7 @@ static bool waits_for_room(struct orch *orch, const struct md_task *t)
 {
 	const struct md_service *svc = t ? store_get(orch->s, STORE_SERVICE, t->service.s) : NULL;
 	return svc && md_task_wanted(t) && t->status.state == MD_TASK_PENDING && ID_EMPTY(t->node) && !*t->move &&
-	       llabs(orch->now - t->meta.created_at) >= WAITED && !starts_with(t->status.err ?: "", MD_VOLUME_WAITS) &&
+	       llabs(orch->now - t->meta.created_at) >= WAITED && !md_task_awaits_volume(t) &&
 	       !task_is(orch, svc, t, TASK_BOUND);
 }
 

@@ -8,8 +8,8 @@
 #pragma once
 
 #include "control/manager/store/store.h"
-#include "control/model/pool.h"
-#include "control/model/wire.h"
+#include "control/model/nodes/pool.h"
+#include "control/model/wire/wire.h"
 
 enum pool_verb {
 	POOL_LIST,

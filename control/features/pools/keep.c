@@ -3,7 +3,7 @@
 
 #include "control/features/volumes/feature.h"
 #include "control/manager/feature/feature.h"
-#include "control/model/move.h"
+#include "control/model/volumes/move.h"
 
 char *keep_for_role(const struct md_node *n)
 {

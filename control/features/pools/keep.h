@@ -4,7 +4,7 @@
 
 #include "control/features/volumes/moves/loss.h"
 #include "control/manager/orchestrator/state.h"
-#include "control/model/pool.h"
+#include "control/model/nodes/pool.h"
 
 /* What the caller does not count as a reason. */
 enum keep_despite {

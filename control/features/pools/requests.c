@@ -165,8 +165,9 @@ int pool_remove(struct store_tx *tx, const struct md_pool *old, const char *mach
 	return found ? 0 : mesh_fail(err, MESH_E_NOT_FOUND, "pool %s has no machine %.100s", p->spec.name, machine);
 }
 
-int pool_check_unused(const struct store *s, const char *secret, struct mesh_err *err)
+int pool_check_unused(const struct store *s, const struct md_secret *o, struct mesh_err *err)
 {
+	const char *secret = o->spec.name;
 	STORE_EACH(s, STORE_POOL, struct md_pool, p)
 		if (streq(p->spec.credentials, secret))
 			return mesh_fail(err, MESH_E_IN_USE, "secret '%s' is in use by pool %s", secret, p->spec.name);

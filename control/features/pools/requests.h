@@ -3,7 +3,7 @@
 #pragma once
 
 #include "control/manager/store/store.h"
-#include "control/model/pool.h"
+#include "control/model/nodes/pool.h"
 
 int pool_create(struct store_tx *tx, const char *id, const struct md_pool_spec *spec,
                 struct mesh_err *err) MESH_MUST_CHECK;
@@ -14,4 +14,4 @@ int pool_update(struct store_tx *tx, const struct md_pool *old, const struct md_
 int pool_remove(struct store_tx *tx, const struct md_pool *old, const char *machine, bool force,
                 struct mesh_err *err) MESH_MUST_CHECK;
 /* MESH_E_IN_USE: a pool has its credentials in this secret. */
-int pool_check_unused(const struct store *s, const char *secret, struct mesh_err *err) MESH_MUST_CHECK;
+int pool_check_unused(const struct store *s, const struct md_secret *o, struct mesh_err *err) MESH_MUST_CHECK;

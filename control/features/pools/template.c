@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/pools/template.h"
 
-#include "base/mem.h"
 #include "control/manager/store/store.h"
 
 struct md_node_description *template_learn(const struct md_node_description *d)

@@ -2,7 +2,7 @@
 /* Role: what the scheduler may expect of a machine that does not exist yet. The caller frees the results. Pure. */
 #pragma once
 
-#include "control/model/pool.h"
+#include "control/model/nodes/pool.h"
 
 /* From the size that the driver names. It assumes a kernel that can do everything. */
 struct md_node_description *template_guess(const struct md_node_description *size);

@@ -6,7 +6,7 @@
 #include "control/manager/orchestrator/agenda.h"
 #include "control/manager/orchestrator/pods.h"
 #include "control/manager/orchestrator/tasks.h"
-#include "control/model/pod.h"
+#include "control/model/labels/pod.h"
 
 static struct md_task *take(struct trial *tr, struct md_task *t)
 {

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "control/features/releases/batch.h"
-#include "control/model/release.h"
+#include "control/model/stacks/release.h"
 
 /* The caller fills in both: the release's stack, origin and steps, and a spec for each step that creates or updates. */
 struct release_draft {

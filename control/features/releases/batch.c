@@ -3,7 +3,7 @@
 
 #include "control/features/releases/history.h"
 #include "control/manager/admission/service_spec.h"
-#include "control/model/labels.h"
+#include "control/model/labels/labels.h"
 
 struct stage stage_try(const struct stage *below)
 {

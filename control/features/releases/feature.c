@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The leader drives each release to its end. */
+#include "control/api/http/http.h"
 #include "control/features/releases/history.h"
 #include "control/features/releases/progress.h"
 #include "control/features/releases/start.h"
@@ -98,6 +99,9 @@ static void after_step(struct feature_ctx *c)
 	store_draft_free(draft);
 }
 
+extern const struct route releases_routes[];
+extern const struct feature_findings releases_findings;
+
 const struct feature releases_feature = {
 	.size = sizeof(struct driver),
 	.open = sweep_soon,
@@ -106,4 +110,6 @@ const struct feature releases_feature = {
 	.retry = sweep_soon,
 	.step = step,
 	.after_step = after_step,
+	.routes = releases_routes,
+	.findings = &releases_findings,
 };

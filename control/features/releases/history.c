@@ -5,9 +5,9 @@
 #include <stdio.h>
 
 #include "base/spec/secret_labels.h"
-#include "control/model/history.h"
+#include "control/model/stacks/history.h"
 #include "control/model/implied.h"
-#include "control/model/labels.h"
+#include "control/model/labels/labels.h"
 
 static int by_number(const void *a, const void *b)
 {

@@ -6,7 +6,7 @@
 #pragma once
 
 #include "control/manager/store/store.h"
-#include "control/model/release.h"
+#include "control/model/stacks/release.h"
 
 #define RELEASES_KEPT 10
 #define STACK_VERSION_LEN 16

@@ -4,7 +4,6 @@
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
-#include <sys/param.h>
 
 #include "base/clock.h"
 #include "control/features/releases/history.h"

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "control/manager/store/store.h"
-#include "control/model/release.h"
+#include "control/model/stacks/release.h"
 
 /* Drops the dependencies that are met now. */
 void release_meet(const struct store *s, struct md_release *r);

@@ -5,9 +5,9 @@
 #include <sys/param.h>
 
 #include "control/manager/feature/feature.h"
-#include "control/model/cron.h"
-#include "control/model/release.h"
-#include "control/model/replace.h"
+#include "control/model/labels/cron.h"
+#include "control/model/stacks/release.h"
+#include "control/model/nodes/replace.h"
 
 static bool is_current(const struct rollout *o, const struct md_service *svc, const struct md_task *t)
 {

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "control/features/releases/batch.h"
-#include "control/model/release.h"
+#include "control/model/stacks/release.h"
 
 /*
  * Services are removed with the last of the other steps, or earlier if one needs their port, name or volume. A step that the

@@ -2,7 +2,7 @@
 #include "control/features/splits/admit.h"
 
 #include "base/mem.h"
-#include "control/model/labels.h"
+#include "control/model/labels/labels.h"
 
 /* NULL for the service itself and for a missing one. That is allowed, since a stack creates its services one by one. */
 static const struct md_service *other_named(const struct store *s, const struct md_service_spec *spec, const char *name)

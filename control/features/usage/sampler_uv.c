@@ -3,7 +3,7 @@
 
 #include "control/features/usage/usage.h"
 #include "control/loop/handle_uv.h"
-#include "control/model/replace.h"
+#include "control/model/nodes/replace.h"
 
 #define TICK_MS 2000
 #define NODES_A_STEP 500 /* so many are asked in SERIES_STEP */

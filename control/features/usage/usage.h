@@ -11,7 +11,7 @@
 #include "base/map.h"
 #include "control/features/usage/series.h"
 #include "control/manager/store/store.h"
-#include "control/model/usage.h"
+#include "control/model/wire/usage.h"
 
 #define USAGE_SERIES_MAX 1000 /* so many services have an hour, and so many nodes; the others only their present */
 

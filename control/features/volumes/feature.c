@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/volumes/feature.h"
 
+#include "base/prom.h"
+#include "control/api/http/http.h"
 #include "control/features/volumes/anonymous.h"
 #include "control/features/volumes/copies/generations.h"
 #include "control/features/volumes/copies/reports.h"
@@ -12,7 +14,8 @@
 #include "control/manager/orchestrator/agenda.h"
 #include "control/manager/orchestrator/edit.h"
 #include "control/manager/orchestrator/place.h"
-#include "control/model/volumes.h"
+#include "control/model/labels/labels.h"
+#include "control/model/volumes/volumes.h"
 
 struct volumes {
 	struct volume_reports *reports;
@@ -263,9 +266,9 @@ static bool waits_for_move(struct orch *orch, struct volumes *v, const struct md
 	const struct md_move *m = mover_holds(&v->mover, t);
 	if (!m)
 		return false;
-	CLEAN_FREE char *why = xasprintf("waits for volume %s, which is moving to %s", m->volumes.v[0],
+	CLEAN_FREE char *why = xasprintf(MD_VOLUME_WAITS " %s, which is moving to %s", m->volumes.v[0],
 	                                 store_node_name(orch->s, m->to.s));
-	place_wait(orch, t, MD_TASK_PENDING, "pending task scheduling", why);
+	place_wait(orch, t, MD_TASK_PENDING, "pending task scheduling", CAUSE_AWAITS_MOVE, why);
 	return true;
 }
 
@@ -276,17 +279,18 @@ static bool waits_for_writer(struct orch *orch, struct volumes *v, const struct 
 	if (!writer)
 		return false;
 	CLEAN_FREE char *message = xasprintf("pending task scheduling: task %s still has its volume", writer->meta.id);
-	place_wait(orch, t, MD_TASK_PENDING, message, NULL);
+	place_wait(orch, t, MD_TASK_PENDING, message, CAUSE_NONE, NULL);
 	return true;
 }
 
 static void place_near_data(struct orch *orch, struct volumes *v, struct md_task *t)
 {
 	CLEAN_FREE char *why = NULL;
-	if (placement_assign(&v->placement, t, &why))
+	enum cause cause = placement_assign(&v->placement, t, &why);
+	if (!cause)
 		place_assigned(orch, t, "scheduler assigned task to node");
 	else
-		place_wait(orch, t, MD_TASK_PENDING, "pending task scheduling", why);
+		place_wait(orch, t, MD_TASK_PENDING, "pending task scheduling", cause, why);
 }
 
 static bool place(struct feature_ctx *c, const struct md_task *t)
@@ -308,6 +312,42 @@ static void extend_node(const struct store *s, const struct md_node *n, struct d
 	o->answers = n->fence.volumes.n && n->fence.armed;
 }
 
+static void put_interval(void *out, const struct md_volume *v, const struct md_standby *wish)
+{
+	prom_u64(out, "mesh_volume_standby_interval_seconds", prom_seconds(wish->every_ns), "volume", v->name,
+	         PROM_END);
+}
+
+static void prom(const struct store *s, int64_t now, struct buf *out)
+{
+	prom_family(out, "mesh_volume_standby_interval_seconds", "gauge",
+	            "How often a volume asks for its standby to be refreshed.");
+	standby_each_wish(s, put_interval, out);
+	prom_family(out, "mesh_volume_standby_age_seconds", "gauge", "The age of the files in a volume's standby.");
+	STORE_EACH(s, STORE_VOLUME, struct md_volume, v) {
+		const struct md_volume_copy *c = md_volume_standby(v);
+		if (c)
+			prom_u64(out, "mesh_volume_standby_age_seconds", prom_seconds(MAX(now - c->taken_at, 0)),
+			         "volume", v->name, "node", c->hostname, PROM_END);
+	}
+	prom_family(out, "mesh_volume_missing", "gauge",
+	            "A copy that no command has removed is not on its disk; always 1.");
+	STORE_EACH(s, STORE_VOLUME, struct md_volume, v)
+		LIST_EACH(&v->copies, const struct md_volume_copy, c)
+			if (c->missing)
+				prom_u64(out, "mesh_volume_missing", 1, "volume", v->name, "node", c->hostname, "id",
+				         c->node.s, PROM_END);
+	prom_family(out, "mesh_volume_diverged", "gauge", "An old copy may have writes that no task sees; always 1.");
+	STORE_EACH(s, STORE_VOLUME, struct md_volume, v)
+		LIST_EACH(&v->copies, const struct md_volume_copy, c)
+			if (md_volume_copy_diverged(c))
+				prom_u64(out, "mesh_volume_diverged", 1, "volume", v->name, "node", c->hostname, "id",
+				         c->node.s, PROM_END);
+}
+
+extern const struct route volumes_routes[];
+extern const struct feature_findings volumes_findings;
+
 const struct feature volumes_feature = {
 	.admit_service = admit_service,
 	.size = sizeof(struct volumes),
@@ -324,4 +364,7 @@ const struct feature volumes_feature = {
 	.task_is = task_has,
 	.place = place,
 	.extend_node = extend_node,
+	.prom = prom,
+	.routes = volumes_routes,
+	.findings = &volumes_findings,
 };

@@ -3,8 +3,8 @@
 #pragma once
 
 #include "control/manager/feature/feature.h"
-#include "control/model/move.h"
-#include "control/model/wire.h"
+#include "control/model/volumes/move.h"
+#include "control/model/wire/wire.h"
 
 extern const struct feature volumes_feature;
 

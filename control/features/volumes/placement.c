@@ -8,8 +8,8 @@
 #include "control/features/volumes/sharing.h"
 #include "control/manager/orchestrator/agenda.h"
 #include "control/manager/orchestrator/pods.h"
-#include "control/model/plugins.h"
-#include "control/model/pod.h"
+#include "control/model/volumes/plugins.h"
+#include "control/model/labels/pod.h"
 
 struct tasks VEC(const void *);
 
@@ -352,8 +352,8 @@ static bool place_anew(struct orch *orch, struct md_task *t, const struct volume
 	       place_among(orch, t, NULL, &p->avoid, why);
 }
 
-static bool place_by_plan(struct placement *pl, struct md_task *t, struct volume_plan *p, const struct md_task *moving,
-                          char **why)
+static enum cause place_by_plan(struct placement *pl, struct md_task *t, struct volume_plan *p,
+                                const struct md_task *moving, char **why)
 {
 	struct orch *orch = pl->orch;
 	char refusal[SCHED_TEXT_MAX] = "";
@@ -361,10 +361,11 @@ static bool place_by_plan(struct placement *pl, struct md_task *t, struct volume
 		*why = TAKE(p->why);
 	} else if (p->unchecked.n) {
 		if (place_unchecked(orch, t, p))
-			return true;
+			return CAUSE_NONE;
 		volume_plan_check(p, orch->tx, t);
 		*why = xasprintf("tries another node if %s finds volume %s still empty",
 		                 store_node_name(orch->s, p->unchecked_on.v[0]), p->unchecked.v[0]);
+		return CAUSE_OTHER;
 	} else if (!ID_EMPTY(p->node) && strs_has(&p->avoid, p->node.s)) {
 		strs_clear(&p->avoid);
 		strs_add(&p->avoid, p->node.s);
@@ -375,33 +376,38 @@ static bool place_by_plan(struct placement *pl, struct md_task *t, struct volume
 	} else if (moving || !place_preferred(orch, t, p)) {
 		if (moving && md_task_wanted(moving))
 			strs_add(&p->avoid, moving->node.s);
-		if (!place_anew(orch, t, p, refusal))
-			*why = p->old ? volume_plan_why_avoided(p, orch->tx, "no suitable node") : xstrdup(refusal);
+		if (place_anew(orch, t, p, refusal))
+			return CAUSE_NONE;
+		*why = p->old ? volume_plan_why_avoided(p, orch->tx, "no suitable node") : xstrdup(refusal);
+		return p->old ? CAUSE_AWAITS_VOLUME : CAUSE_OTHER;
 	}
-	return !*why;
+	return *why ? CAUSE_AWAITS_VOLUME : CAUSE_NONE;
 }
 
-bool placement_assign(struct placement *pl, struct md_task *t, char **why)
+enum cause placement_assign(struct placement *pl, struct md_task *t, char **why)
 {
 	struct orch *orch = pl->orch;
 	const struct md_service *svc = store_tx_get(orch->tx, STORE_SERVICE, t->service.s);
 	bool stored = store_level(orch->s) >= MD_VOLUMES_LEVEL;
 	struct volume_plan p = { 0 };
-	if ((*why = sharing_gather(pl->mover, svc, t)))
-		return false;
+	enum cause cause = sharing_gather(pl->mover, svc, t, why);
+	if (cause)
+		return cause;
+
 	if (stored)
 		volume_plan_add(&p, orch->tx, &(struct volume_claim){ svc, t, earlier_tasks(pl, svc, t->slot) });
 	if (stored && md_pod_name(&t->service_labels))
 		plan_mates(pl, t, &p);
-	bool placed = place_by_plan(pl, t, &p, moving_task(pl, svc, t), why);
+	cause = place_by_plan(pl, t, &p, moving_task(pl, svc, t), why);
 	volume_plan_fini(&p);
-	if (!placed || !stored)
-		return placed;
+	if (cause || !stored)
+		return cause;
+
 	free(t->volume_note);
 	t->volume_note = volume_plan_note(orch->tx, &(struct volume_claim){ svc, t, earlier_tasks(pl, svc, t->slot) });
 	volume_plan_take(orch->tx, svc, t, true);
 	volume_plan_expect(orch->tx, t);
-	return true;
+	return CAUSE_NONE;
 }
 
 /* ---- running tasks ---- */

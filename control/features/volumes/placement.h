@@ -27,8 +27,8 @@ void placement_begin(struct placement *pl);
 const struct md_task *placement_writer(struct placement *pl, const struct md_task *t);
 /* Does a volume of the task, or of its pod, have a say in where it runs? */
 bool placement_matters(struct orch *orch, const struct md_task *t);
-/* Gives such a task its node and records it. False: *why says what it waits for; the caller frees it. */
-bool placement_assign(struct placement *pl, struct md_task *t, char **why);
+/* Gives such a task its node and records it. Else returns why it waits, with a text that the caller frees. */
+enum cause placement_assign(struct placement *pl, struct md_task *t, char **why);
 /* Binds the service to the copies that its running tasks have: after an upgrade, or after it was scaled down to one. */
 void placement_adopt(struct placement *pl, struct reconcile *rec);
 /* Is the task on a copy that its service is bound to or, if there is none, on one with data? */

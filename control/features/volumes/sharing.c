@@ -3,7 +3,7 @@
 
 #include "control/features/volumes/copies/copies.h"
 #include "control/features/volumes/moves/requests.h"
-#include "control/model/labels.h"
+#include "control/model/labels/labels.h"
 
 struct nodes VEC(const struct md_node *);
 
@@ -131,7 +131,7 @@ static bool was_cancelled(const struct mover *mv, const char *name, const struct
 	return false;
 }
 
-char *sharing_gather(struct mover *mv, const struct md_service *svc, const struct md_task *t)
+enum cause sharing_gather(struct mover *mv, const struct md_service *svc, const struct md_task *t, char **why)
 {
 	CLEAN_STRS struct str_list names = { 0 };
 	const struct md_node *to = NULL;
@@ -139,7 +139,7 @@ char *sharing_gather(struct mover *mv, const struct md_service *svc, const struc
 	double least = 0;
 	add_binding(svc, t->slot, &names);
 	if (are_usable(mv->tx, svc, &names))
-		return NULL;
+		return CAUSE_NONE;
 	STORE_EACH(mv->s, STORE_NODE, struct md_node, n) {
 		const char *first = NULL;
 		bool takes = n->status.state == MD_NODE_READY && md_node_available(n) == MD_AVAIL_ACTIVE &&
@@ -152,16 +152,20 @@ char *sharing_gather(struct mover *mv, const struct md_service *svc, const struc
 		}
 	}
 	if (!to || was_cancelled(mv, name, t))
-		return NULL;
+		return CAUSE_NONE;
 	struct mesh_err err = { 0 };
 	if (!mover_moving(mv, name)) {
 		struct mover_id id = { 0 };
 		mesh_id_make(mv->orch->rng, id.s);
-		if (move_request(mv->tx, name, to, id.s, &err))
-			return xasprintf(MD_VOLUME_WAITS " %s, which it shares with other services: %s", name, err.msg);
+		if (move_request(mv->tx, name, to, id.s, &err)) {
+			*why = xasprintf(MD_VOLUME_WAITS " %s, which it shares with other services: %s", name, err.msg);
+			return CAUSE_AWAITS_VOLUME;
+		}
 		vec_push(&mv->ids, id);
 	}
+
 	const struct md_move *m = mover_moving(mv, name);
-	return m ? xasprintf(MD_VOLUME_WAITS " %s, which is moving to %s", name, store_node_name(mv->s, m->to.s))
-	         : NULL;
+	if (m)
+		*why = xasprintf(MD_VOLUME_WAITS " %s, which is moving to %s", name, store_node_name(mv->s, m->to.s));
+	return m ? CAUSE_AWAITS_MOVE : CAUSE_NONE;
 }

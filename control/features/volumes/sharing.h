@@ -9,6 +9,6 @@ void sharing_unsuited(const struct store_tx *tx, const struct md_service *svc, c
                       struct str_list *out);
 /*
  * If services that came earlier have put the task's volumes where it cannot use them, moves these to a node that suits
- * all. Returns what the task waits for, which the caller frees, or NULL.
+ * all. Returns why the task waits, with a text that the caller frees.
  */
-char *sharing_gather(struct mover *mv, const struct md_service *svc, const struct md_task *t);
+enum cause sharing_gather(struct mover *mv, const struct md_service *svc, const struct md_task *t, char **why);

@@ -329,6 +329,13 @@ static char *server_of(const struct attempt *a, const char *url)
 	              : xasprintf("registry %s", a->client->host);
 }
 
+static enum cause cause_of(CURLcode rc)
+{
+	bool tls = rc == CURLE_UNSUPPORTED_PROTOCOL || rc == CURLE_SSL_CONNECT_ERROR ||
+	           rc == CURLE_PEER_FAILED_VERIFICATION || rc == CURLE_SSL_CACERT_BADFILE;
+	return tls ? CAUSE_REGISTRY_TLS : CAUSE_REGISTRY_UNREACHABLE;
+}
+
 static int unreachable(const struct attempt *a, CURL *h, CURLcode rc, const char *who, struct mesh_err *err)
 {
 	long number = 0;
@@ -345,8 +352,9 @@ static int unreachable(const struct attempt *a, CURL *h, CURLcode rc, const char
 	                           ? "; if it speaks plain HTTP, name it in /etc/mesh/insecure-registries"
 	                           : "";
 	if (a->proxy && !plain)
-		return mesh_fail(err, MESH_E_NOT_FOUND, "%s, through the proxy in %s: %s%s", who, a->proxy, text, hint);
-	return mesh_fail(err, MESH_E_NOT_FOUND, "%s: %s%s", who, text, hint);
+		return mesh_fail_as(err, cause_of(rc), MESH_E_NOT_FOUND, "%s, through the proxy in %s: %s%s", who,
+		                    a->proxy, text, hint);
+	return mesh_fail_as(err, cause_of(rc), MESH_E_NOT_FOUND, "%s: %s%s", who, text, hint);
 }
 
 /* Describes a request that broke off, or whose status is an error. */
@@ -402,7 +410,7 @@ static int again(struct attempt *a, struct mesh_err *err)
 	a->paused_ms = (a->failed ? a->paused_ms : 0) + a->after_ms;
 	if (a->failed >= p.tries || a->paused_ms > p.ms) {
 		a->failed = p.tries;
-		return mesh_fail(err, a->cause.code, "%s", a->cause.msg);
+		return mesh_fail_as(err, a->cause.cause, a->cause.code, "%s", a->cause.msg);
 	}
 	a->failed++;
 	attempt_rewind(a);
@@ -516,7 +524,7 @@ static int fetch_token(struct attempt *a, struct token_request *t, struct mesh_e
 	if (!rc)
 		return 1;
 	a->logged_in = false;
-	return t->may_pass ? again(a, err) : mesh_fail(err, rc, "%s", a->cause.msg);
+	return t->may_pass ? again(a, err) : mesh_fail_as(err, a->cause.cause, rc, "%s", a->cause.msg);
 }
 
 static char *scope_of(const struct client *c)
@@ -622,7 +630,8 @@ int client_assess(struct attempt *a, CURL *h, CURLcode rc, struct mesh_err *err)
 		return missing(a, err);
 	CLEAN_FREE char *who = server_of(a, url);
 	int code = failure(a, h, rc, who, &a->cause);
-	return c->reached && may_pass(rc, status) ? again(a, err) : mesh_fail(err, code, "%s", a->cause.msg);
+	return c->reached && may_pass(rc, status) ? again(a, err)
+	                                          : mesh_fail_as(err, a->cause.cause, code, "%s", a->cause.msg);
 }
 
 static void pause_before(const struct attempt *a)

@@ -351,6 +351,22 @@ static int login(const char *digest, const char *tag, struct mesh_err *err)
 
 /* ---- command line ----------------------------------------------------------------------------- */
 
+static enum cause cause_of(int code, const struct mesh_err *err)
+{
+	switch (code) {
+	case MESH_E_UNAUTHORIZED:
+		return CAUSE_REGISTRY_LOGIN;
+	case MESH_E_EXHAUSTED:
+		return CAUSE_REGISTRY_LIMIT;
+	case MESH_E_VERSION:
+		return CAUSE_PLATFORM;
+	case CLIENT_MISSING:
+		return CAUSE_NO_IMAGE;
+	default:
+		return err->cause ?: code <= MESH_E_NOT_FOUND ? CAUSE_REGISTRY_ERROR : CAUSE_OTHER;
+	}
+}
+
 /* Docker's text for what went wrong. */
 static int complain(const char *ref, bool logs_in, int code, const struct mesh_err *err)
 {
@@ -373,6 +389,7 @@ static int complain(const char *ref, bool logs_in, int code, const struct mesh_e
 		snprintf(text, sizeof(text), "cannot pull %s: %s", name, err->msg);
 	else
 		snprintf(text, sizeof(text), "%s", mesh_err_text(err, code));
+	fprintf(stderr, CAUSE_LINE "%d\n", cause_of(code, err));
 	if (code == MESH_E_EXHAUSTED) /* a registry's limit is no fault of the request */
 		code = MESH_E_RUNTIME;
 	fprintf(stderr, REGISTRY_ERROR " %d %s%s%s\n",

@@ -11,7 +11,6 @@
 #include "base/fs.h"
 #include "base/mem.h"
 #include "base/sha256.h"
-#include "control/distribution/manifest.h"
 
 #define MAX_CONFIG (4u << 20)
 #define MAX_REFUSAL (64u << 10) /* bytes of an answer that asks for credentials */

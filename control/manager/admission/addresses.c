@@ -3,8 +3,8 @@
 #include "base/mem.h"
 #include "control/manager/admission/checks.h"
 #include "control/manager/allocator/allocator.h"
-#include "control/model/labels.h"
-#include "control/model/publish.h"
+#include "control/model/labels/labels.h"
+#include "control/model/labels/publish.h"
 
 static bool on_network(const struct md_service_spec *s, const struct md_network *n)
 {

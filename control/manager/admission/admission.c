@@ -10,13 +10,13 @@
 #include "control/manager/admission/service_spec.h"
 #include "control/manager/admission/spec_faults.h"
 #include "control/manager/feature/feature.h"
-#include "control/model/cron.h"
-#include "control/model/history.h"
-#include "control/model/idle_labels.h"
+#include "control/model/labels/cron.h"
+#include "control/model/stacks/history.h"
+#include "control/model/labels/idle_labels.h"
 #include "control/model/implied.h"
-#include "control/model/labels.h"
-#include "control/model/pod.h"
-#include "control/model/publish.h"
+#include "control/model/labels/labels.h"
+#include "control/model/labels/pod.h"
+#include "control/model/labels/publish.h"
 
 /* Has this machine the time zone of mesh.cron? */
 static int check_zone(const struct admission *a, const struct md_service_spec *spec, struct mesh_err *err)

@@ -30,7 +30,7 @@ int admission_update_service(const struct admission *a, const struct md_service 
                              struct mesh_err *err) MESH_MUST_CHECK;
 int admission_rollback_service(const struct admission *a, const struct md_service *old,
                                struct mesh_err *err) MESH_MUST_CHECK;
-/* number: of a spec in the service's history (control/model/history.h). If that spec is in force, nothing changes. */
+/* number: of a spec in the service's history (control/model/stacks/history.h). If that spec is in force, nothing changes. */
 int admission_rollback_service_to(const struct admission *a, const struct md_service *old, uint64_t number,
                                   struct mesh_err *err) MESH_MUST_CHECK;
 /* Adds the errors of all checks that do not depend on each other. old: NULL for a new service. */

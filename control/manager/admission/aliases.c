@@ -2,7 +2,7 @@
 #include "control/manager/admission/aliases.h"
 
 #include "base/map.h"
-#include "control/model/labels.h"
+#include "control/model/labels/labels.h"
 
 #define WARNINGS_MAX 3 /* for one service */
 

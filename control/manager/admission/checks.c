@@ -7,12 +7,12 @@
 #include "control/manager/allocator/allocator.h"
 #include "control/manager/feature/feature.h"
 #include "control/manager/scheduler/constraint.h"
-#include "control/model/container_values.h"
-#include "control/model/cron.h"
-#include "control/model/labels.h"
-#include "control/model/lan.h"
-#include "control/model/publish.h"
-#include "control/model/replace.h"
+#include "control/model/container/container_values.h"
+#include "control/model/labels/cron.h"
+#include "control/model/labels/labels.h"
+#include "control/model/network/lan.h"
+#include "control/model/labels/publish.h"
+#include "control/model/nodes/replace.h"
 
 int admission_check_constraints(const struct str_list *constraints, struct mesh_err *err)
 {

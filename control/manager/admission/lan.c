@@ -2,9 +2,9 @@
 #include "control/manager/admission/lan.h"
 
 #include "base/mem.h"
-#include "control/model/labels.h"
-#include "control/model/lan.h"
-#include "control/model/pod.h"
+#include "control/model/labels/labels.h"
+#include "control/model/network/lan.h"
+#include "control/model/labels/pod.h"
 
 int admission_check_lan(const struct store *s, const struct md_network_spec *spec, struct mesh_err *err)
 {
@@ -25,25 +25,6 @@ int admission_check_lan(const struct store *s, const struct md_network_spec *spe
 			                 spec->name, cidr_format(other, text), n->spec.name);
 	}
 	return 0;
-}
-
-/* The first label that cannot hold for a service on a LAN, or NULL. balanced: it is on another network too. */
-static const char *label_in_the_way(const struct md_service_spec *spec, const char *driver, bool balanced)
-{
-	static const char *const limits[] = { MD_LABEL_ALLOW_FROM, MD_LABEL_ALLOW_TO, MD_LABEL_EGRESS,
-		                              "mesh.publish.sources" };
-	static const char *const balancing[] = { MD_LABEL_SPLIT, MD_LABEL_NEAR, "mesh.affinity" };
-	struct md_autoscale scale;
-	for (size_t i = 0; i < ARRAY_SIZE(limits); i++)
-		if (smap_get(&spec->labels, limits[i]))
-			return limits[i];
-	for (size_t i = 0; i < ARRAY_SIZE(balancing) && !balanced; i++)
-		if (smap_get(&spec->labels, balancing[i]))
-			return balancing[i];
-	/* In mode l3s, which a node may choose, packets come in without passing the filters of the interface. */
-	if (streq(driver, "ipvlan") && md_has_bandwidth(&spec->labels))
-		return "mesh.bandwidth.*";
-	return md_autoscale_of(spec, &scale) && !scale.min ? MD_LABEL_AUTOSCALE " with a minimum of 0" : NULL;
 }
 
 static bool publishes_udp(const struct md_endpoint_spec *e)
@@ -69,7 +50,7 @@ static int check_labels(const struct store *s, const struct md_service_spec *spe
 	}
 	if (!lan)
 		return 0;
-	const char *label = label_in_the_way(spec, lan->driver.name, balanced);
+	const char *label = md_lan_label_in_the_way(spec, lan->driver.name, balanced);
 	if (label)
 		return mesh_fail(err, MESH_E_INVALID,
 		                 "label %s cannot hold on %s network '%s', whose packets go straight to the LAN: "

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Role: what cannot be combined with a macvlan or ipvlan network (control/model/lan.h). Pure. */
+/* Role: what cannot be combined with a macvlan or ipvlan network (control/model/network/lan.h). Pure. */
 #pragma once
 
 #include "control/manager/store/store.h"

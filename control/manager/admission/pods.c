@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* What cannot be combined with a pod (control/model/pod.h). */
+/* What cannot be combined with a pod (control/model/labels/pod.h). */
 #include "base/mem.h"
 #include "control/manager/admission/checks.h"
-#include "control/model/pod.h"
+#include "control/model/labels/pod.h"
 
 static int check_alone(const struct store *s, const struct md_service_spec *spec, struct mesh_err *err)
 {

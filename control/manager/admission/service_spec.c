@@ -10,9 +10,9 @@
 #include "control/distribution/ref.h"
 #include "control/manager/admission/rpc_error.h"
 #include "control/manager/scheduler/constraint.h"
-#include "control/model/builtin_networks.h"
+#include "control/model/network/builtin_networks.h"
 #include "control/model/log/driver.h"
-#include "control/model/tmpl.h"
+#include "control/model/container/tmpl.h"
 
 #define MIN_NANO_CPUS 1000000
 #define MIN_MEMORY (4 << 20)

@@ -8,10 +8,10 @@
 #include "base/io.h"
 #include "base/mem.h"
 #include "base/spec/label_places.h"
-#include "control/model/container_values.h"
-#include "control/model/labels.h"
+#include "control/model/container/container_values.h"
+#include "control/model/labels/labels.h"
 #include "control/model/log/driver.h"
-#include "control/model/tmpl.h"
+#include "control/model/container/tmpl.h"
 
 /* ---- lists of faults ---- */
 

@@ -3,8 +3,8 @@
 #include <stdio.h>
 
 #include "control/manager/allocator/books.h"
-#include "control/model/labels.h"
-#include "control/model/publish.h"
+#include "control/model/labels/labels.h"
+#include "control/model/labels/publish.h"
 
 static const char *proto_text(int protocol)
 {

@@ -4,8 +4,8 @@
 
 #include <stdio.h>
 
-#include "control/model/ipam.h"
-#include "control/model/lan.h"
+#include "control/model/network/ipam.h"
+#include "control/model/network/lan.h"
 
 struct alloc *alloc_new(void)
 {

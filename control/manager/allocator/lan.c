@@ -2,7 +2,7 @@
 #include "control/manager/allocator/lan.h"
 
 #include "control/manager/allocator/books.h"
-#include "control/model/lan.h"
+#include "control/model/network/lan.h"
 
 struct search {
 	const struct alloc *a;

@@ -4,8 +4,8 @@
 #include "control/manager/allocator/former.h"
 #include "control/manager/dispatcher/dispatcher_int.h"
 #include "control/manager/feature/feature.h"
-#include "control/model/labels.h"
-#include "control/model/pod.h"
+#include "control/model/labels/labels.h"
+#include "control/model/labels/pod.h"
 
 /* ---- helpers ---- */
 

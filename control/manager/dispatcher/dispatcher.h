@@ -18,8 +18,8 @@
  */
 #pragma once
 
-#include "control/model/replace.h"
-#include "control/model/wire.h"
+#include "control/model/nodes/replace.h"
+#include "control/model/wire/wire.h"
 #include "control/manager/store/store.h"
 
 struct disp;

@@ -7,11 +7,11 @@
 #include "base/mem.h"
 #include "control/manager/allocator/former.h"
 #include "control/manager/feature/feature.h"
-#include "control/model/labels.h"
-#include "control/model/lan.h"
-#include "control/model/pod.h"
-#include "control/model/publish.h"
-#include "control/model/tmpl.h"
+#include "control/model/labels/labels.h"
+#include "control/model/network/lan.h"
+#include "control/model/labels/pod.h"
+#include "control/model/labels/publish.h"
+#include "control/model/container/tmpl.h"
 
 void world_key(char out[WORLD_KEY_MAX], char kind, const char *id, const char *network)
 {

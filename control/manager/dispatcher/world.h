@@ -7,7 +7,7 @@
 #pragma once
 
 #include "control/manager/store/store.h"
-#include "control/model/wire.h"
+#include "control/model/wire/wire.h"
 
 #define WORLD_KEY_MAX (2 + MESH_ID_LEN + 1 + MESH_ID_LEN + 1)
 

@@ -4,7 +4,6 @@
 #include "control/manager/allocator/former.h"
 #include "control/manager/dispatcher/dispatcher_int.h"
 #include "control/manager/feature/feature.h"
-#include "control/model/labels.h"
 
 /* Counts the nodes that the leader misses, and decides whether it suspects itself. */
 static struct presence_now survey(struct disp *d, int64_t now)
@@ -131,6 +130,8 @@ static void write_status(const struct pending_status *p, struct store_tx *tx)
 		sch_clear(&md_port_schema, &e->status.listens.v[--e->status.listens.n]);
 	if (store_level(store_tx_base(tx)) < MD_RELEASES_LEVEL)
 		free(TAKE(e->status.ingress_ports));
+	if (store_level(store_tx_base(tx)) < MD_CAUSES_LEVEL)
+		e->status.cause = CAUSE_NONE;
 	if (md_task_ended(e))
 		former_keep(tx, e);
 	fill_host_ports(e);

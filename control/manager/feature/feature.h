@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role:  all that the manager's core knows of features. Each fills in the hooks that it needs and leaves the others NULL.
- *        The core calls a hook of all features in the order of their table.
- * Pure:  so are the hooks. What a feature stores and sends is part of control/model, so every build reads all of it.
+ * Role:  all that the daemon knows of features. Each fills in the hooks that it needs and leaves the others NULL.
+ *        A hook of all features is called in the order of their table.
+ * Pure:  so are the functions here. What a feature stores and sends is part of control/model, so every build reads all of it.
  */
 #pragma once
 
@@ -47,6 +47,8 @@ enum task_trait {
 	TASK_BOUND,          /* only one node will do, even if its disk is nearly full */
 };
 
+enum stack_event { STACK_FIRST_RELEASE, STACK_ROLLED_BACK, STACK_REMOVED };
+
 struct feature {
 	/* Admit a spec, after the core's checks. old: NULL for a new service. */
 	int (*admit_service)(const struct admission *a, const struct md_service_spec *spec,
@@ -66,6 +68,13 @@ struct feature {
 	/* The last step was refused, or the clock was set back: what the feature remembers of its decisions is void. */
 	void (*retry)(struct feature_ctx *c);
 
+	/* A request does this to a stack. */
+	void (*on_stack)(struct store_tx *tx, const char *stack, enum stack_event event);
+
+	/* Keep a secret: one that a service uses beside those of its spec, and one that the feature itself needs. */
+	bool (*uses_secret)(const struct store *s, const struct md_service *svc, const char *secret_id);
+	int (*check_secret_removal)(const struct store *s, const struct md_secret *secret, struct mesh_err *err);
+
 	/* The swarm goes on from a state that may be behind its nodes. self: the only manager. */
 	void (*restored)(struct store_tx *tx, const char *self);
 
@@ -81,6 +90,13 @@ struct feature {
 	/* Why clients do not reach a task that runs, which then is not up; NULL: they do. The caller frees it. */
 	char *(*unreached)(const struct store *s, const struct md_service *svc, const struct md_task *t);
 
+	/* Must a task with these labels be replaced to get the new ones? */
+	bool (*outdates)(const struct str_map *new, const struct str_map *labels);
+	/* The port at which clients from outside reach the service's tasks without a published one; 0: none. */
+	uint32_t (*proxied_port)(const struct store *s, const struct md_service *svc);
+
+	/* The level that a node needs for a task with this label; 0: any. */
+	unsigned (*label_level)(const char *key);
 	/* Constrain a placement. place returns true if it has assigned the task or has it wait. */
 	bool (*service_is)(const struct md_service *svc, enum service_trait trait);
 	bool (*task_is)(struct feature_ctx *c, const struct md_service *svc, const struct md_task *t,
@@ -96,6 +112,14 @@ struct feature {
 	                       const struct md_labels *labels, struct dp_service *o);
 	void (*extend_endpoint)(const struct store *s, const struct md_task *t, struct dp_endpoint *o);
 	void (*extend_node)(const struct store *s, const struct md_node *n, struct dp_node *o);
+
+	/* The layers above the core call these. */
+	void (*prom)(const struct store *s, int64_t now, struct buf *out); /* the metrics of a manager */
+	const struct route *routes;              /* of the API; a zeroed one ends them (control/api/http/http.h) */
+	const struct feature_findings *findings; /* control/findings/hooks.h */
+	const struct feature_jobs *jobs;         /* on the leader (control/effects/jobs.h) */
+	const struct node_hooks *node,
+		*session; /* while the daemon runs; while it is in a cluster (control/effects/node.h) */
 };
 
 /* The program that links the core defines it, and ends it with NULL. meshd's is control/features/table.c. */
@@ -112,6 +136,20 @@ static inline bool service_is(const struct md_service *svc, enum service_trait t
 		if (f->service_is(svc, trait))
 			return true;
 	return false;
+}
+
+static inline void stack_tell(struct store_tx *tx, const char *stack, enum stack_event event)
+{
+	FEATURE_EACH(f, on_stack)
+		f->on_stack(tx, stack, event);
+}
+
+static inline unsigned label_level(const char *key)
+{
+	unsigned level = 0;
+	FEATURE_EACH(f, label_level)
+		level = level ?: f->label_level(key);
+	return level;
 }
 
 /* The first reason that a feature gives, or NULL. The caller frees it. */

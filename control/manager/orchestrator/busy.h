@@ -3,7 +3,7 @@
 #pragma once
 
 #include "control/manager/orchestrator/orchestrator.h"
-#include "control/model/busy.h"
+#include "control/model/wire/busy.h"
 
 struct reconcile;
 

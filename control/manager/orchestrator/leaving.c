@@ -2,8 +2,8 @@
 #include "control/manager/orchestrator/leaving.h"
 
 #include "control/manager/orchestrator/tasks.h"
-#include "control/model/pod.h"
-#include "control/model/replace.h"
+#include "control/model/labels/pod.h"
+#include "control/model/nodes/replace.h"
 
 const struct md_task *leaving_task(const struct slot *s)
 {

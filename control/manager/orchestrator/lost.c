@@ -6,7 +6,7 @@
 #include "control/manager/orchestrator/restart.h"
 #include "control/manager/orchestrator/slots.h"
 #include "control/manager/orchestrator/tasks.h"
-#include "control/model/pod.h"
+#include "control/model/labels/pod.h"
 
 #define NODE_REMOVED "node removed" /* the status message of a task that may not be replaced */
 
@@ -159,6 +159,7 @@ bool lost_keep_history(struct reconcile *rec, struct slot *s, struct view *v)
 	e->status.timestamp = e->meta.updated_at = rec->orch->now;
 	e->desired_state = MD_TASK_SHUTDOWN;
 	str_set(&e->status.message, NODE_REMOVED);
+	e->status.cause = CAUSE_NONE;
 	str_set(&e->status.err, "outcome unknown: its node was removed, and its restart policy allows no other task");
 	v->t = e;
 	return true;

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "control/manager/orchestrator/orchestrator.h"
-#include "control/model/replace.h"
+#include "control/model/nodes/replace.h"
 
 struct reconcile;
 struct slot;

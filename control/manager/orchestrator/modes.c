@@ -7,11 +7,10 @@
 #include "control/manager/orchestrator/lost.h"
 #include "control/manager/orchestrator/rebalance.h"
 #include "control/manager/orchestrator/recovery.h"
-#include "control/manager/orchestrator/restart.h"
 #include "control/manager/orchestrator/tasks.h"
 #include "control/manager/orchestrator/timed.h"
 #include "control/manager/orchestrator/updater.h"
-#include "control/model/pod.h"
+#include "control/model/labels/pod.h"
 
 /* ---- replicated ---- */
 

@@ -14,9 +14,9 @@
 #include "control/manager/orchestrator/standalone.h"
 #include "control/manager/orchestrator/tasks.h"
 #include "control/manager/orchestrator/updater.h"
-#include "control/model/labels.h"
-#include "control/model/pod.h"
-#include "control/model/replace.h"
+#include "control/model/labels/labels.h"
+#include "control/model/labels/pod.h"
+#include "control/model/nodes/replace.h"
 
 /* ---- following the store ---- */
 

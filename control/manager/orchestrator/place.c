@@ -10,7 +10,7 @@
 #include "control/manager/orchestrator/tasks.h"
 #include "control/manager/orchestrator/updater.h"
 #include "control/manager/scheduler/last_resort.h"
-#include "control/model/pod.h"
+#include "control/model/labels/pod.h"
 
 #define TRIES 5000 /* tasks that one step tries to place, so that it ends soon; the rest waits for the next one */
 
@@ -56,7 +56,8 @@ static void set_waiting(struct orch *orch, const char *id)
 	ids_add(&orch->waiting, id);
 }
 
-void place_wait(struct orch *orch, const struct md_task *t, int state, const char *message, const char *why)
+void place_wait(struct orch *orch, const struct md_task *t, int state, const char *message, enum cause cause,
+                const char *why)
 {
 	set_waiting(orch, t->meta.id);
 	if (t->status.state >= state && streq(t->status.err, why) && streq(t->status.message, message))
@@ -66,6 +67,7 @@ void place_wait(struct orch *orch, const struct md_task *t, int state, const cha
 	if (e->status.state < state)
 		e->status.state = state;
 	str_set(&e->status.err, why);
+	e->status.cause = store_level(orch->s) >= MD_CAUSES_LEVEL ? cause : CAUSE_NONE;
 	str_set(&e->status.message, said);
 	e->status.timestamp = orch->now;
 }
@@ -77,6 +79,7 @@ void place_assigned(struct orch *orch, struct md_task *t, const char *message)
 	t->status.state = MD_TASK_ASSIGNED;
 	t->status.timestamp = orch->now;
 	str_set(&t->status.err, NULL);
+	t->status.cause = CAUSE_NONE;
 	str_set(&t->status.message, message);
 	map_del(&orch->fresh, t->meta.id);
 	map_del(&orch->waiting, t->meta.id);
@@ -87,7 +90,7 @@ static bool allocate(struct orch *orch, const struct md_task *t)
 {
 	struct service_state *v = orch_service(orch, t->service.s);
 	if (v->alloc_error) {
-		place_wait(orch, t, MD_TASK_NEW, t->status.message, v->alloc_error);
+		place_wait(orch, t, MD_TASK_NEW, t->status.message, CAUSE_OTHER, v->alloc_error);
 		return false;
 	}
 	if (t->status.state >= MD_TASK_PENDING)
@@ -100,22 +103,23 @@ static bool allocate(struct orch *orch, const struct md_task *t)
 	struct mesh_err err = { 0 };
 	struct md_task *e = orch_edit_task(orch, t->meta.id);
 	if (alloc_task(orch->alloc, e, &err)) {
-		place_wait(orch, e, MD_TASK_NEW, e->status.message, err.msg);
+		place_wait(orch, e, MD_TASK_NEW, e->status.message, CAUSE_OTHER, err.msg);
 		return false;
 	}
 	e->status.state = MD_TASK_PENDING;
 	e->status.timestamp = orch->now;
 	str_set(&e->status.message, "pending task scheduling");
 	str_set(&e->status.err, NULL);
+	e->status.cause = CAUSE_NONE;
 	return true;
 }
 
 static void explain_node(struct orch *orch, const struct md_task *t)
 {
 	char text[SCHED_TEXT_MAX], detail[SCHED_TEXT_MAX];
-	sched_explain(orch->sched, t, text, detail);
+	enum cause cause = sched_explain(orch->sched, t, text, detail);
 	CLEAN_FREE char *message = xasprintf("pending task scheduling%s%s", detail[0] ? ": " : "", detail);
-	place_wait(orch, t, MD_TASK_PENDING, message, text);
+	place_wait(orch, t, MD_TASK_PENDING, message, cause, text);
 }
 
 static void confirm(struct orch *orch, const struct md_task *t)
@@ -140,6 +144,7 @@ static void place_group(struct orch *orch, const struct pick *v, size_t n)
 {
 	struct sched_batch *batch = NULL;
 	bool full = false;
+	enum cause cause = CAUSE_OTHER;
 	char text[SCHED_TEXT_MAX] = "", detail[SCHED_TEXT_MAX] = "";
 	CLEAN_FREE char *message = NULL;
 	for (size_t i = 0; i < n && orch->budget > 0; i++) {
@@ -161,7 +166,8 @@ static void place_group(struct orch *orch, const struct pick *v, size_t n)
 				place_assigned(orch, e, "scheduler assigned task to the node of its pod");
 			else
 				place_wait(orch, e, MD_TASK_PENDING,
-				           "pending task scheduling: all tasks of a pod need one node", text);
+				           "pending task scheduling: all tasks of a pod need one node", CAUSE_OTHER,
+				           text);
 			continue;
 		}
 		if (!full) {
@@ -173,10 +179,10 @@ static void place_group(struct orch *orch, const struct pick *v, size_t n)
 				continue;
 			}
 			full = true;
-			sched_explain(orch->sched, e, text, detail);
+			cause = sched_explain(orch->sched, e, text, detail);
 			message = xasprintf("pending task scheduling%s%s", detail[0] ? ": " : "", detail);
 		}
-		place_wait(orch, store_tx_get(orch->tx, STORE_TASK, id), MD_TASK_PENDING, message, text);
+		place_wait(orch, store_tx_get(orch->tx, STORE_TASK, id), MD_TASK_PENDING, message, cause, text);
 	}
 	sched_batch_free(batch);
 }

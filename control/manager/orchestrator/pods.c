@@ -3,10 +3,10 @@
 
 #include "control/manager/orchestrator/agenda.h"
 #include "control/manager/orchestrator/edit.h"
-#include "control/model/pod.h"
+#include "control/model/labels/pod.h"
 
 #include "base/mem.h"
-#include "control/model/labels.h"
+#include "control/model/labels/labels.h"
 
 static bool in_pod(const struct md_service *s, const struct md_task *t)
 {
@@ -114,7 +114,7 @@ void pod_add_needs(struct md_task *sum, const struct md_service *s)
 		if (s->spec.endpoint->ports.v[i].mode == MD_PUBLISH_HOST)
 			sch_copy(&md_port_schema, LIST_ADD(&sum->endpoint.ports), &s->spec.endpoint->ports.v[i]);
 	for (size_t i = 0; i < s->spec.labels.n; i++)
-		if (starts_with(s->spec.labels.v[i].key, "mesh.bandwidth."))
+		if (label_level(s->spec.labels.v[i].key))
 			smap_set(&sum->service_labels, s->spec.labels.v[i].key, s->spec.labels.v[i].value);
 }
 

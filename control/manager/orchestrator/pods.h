@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role: pods (control/model/pod.h). The first task of a pod's slot to be placed needs a node with room for all of them; the
+ * Role: pods (control/model/labels/pod.h). The first task of a pod's slot to be placed needs a node with room for all of them; the
  * others follow it. If one cannot, all move, provided that some node takes them together.
  */
 #pragma once

@@ -5,7 +5,7 @@
 #include "control/manager/orchestrator/edit.h"
 #include "control/manager/orchestrator/modes.h"
 #include "control/manager/orchestrator/slots.h"
-#include "control/model/pod.h"
+#include "control/model/labels/pod.h"
 
 struct place {
 	const struct md_node *node;

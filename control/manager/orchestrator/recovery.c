@@ -17,6 +17,7 @@ void alone_orphan(struct md_task *t, int64_t now)
 	t->status.state = MD_TASK_ORPHANED;
 	t->status.timestamp = now;
 	str_set(&t->status.message, "orphaned");
+	t->status.cause = CAUSE_NONE;
 	str_set(&t->status.err,
 	        "outcome unknown: it may have run after the state was saved from which the swarm went on");
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/manager/orchestrator/lost.h"
 #include "control/manager/orchestrator/restart.h"
-#include "control/model/cron.h"
+#include "control/model/labels/cron.h"
 
 int64_t orch_task_ended_at(const struct md_task *t)
 {

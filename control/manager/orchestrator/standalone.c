@@ -3,7 +3,7 @@
 
 #include "control/manager/orchestrator/edit.h"
 #include "control/manager/orchestrator/state.h"
-#include "control/model/labels.h"
+#include "control/model/labels/labels.h"
 
 #define CONTAINERS_MAX 5000 /* on one node */
 

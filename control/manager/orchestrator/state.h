@@ -18,7 +18,7 @@
 #include "control/manager/orchestrator/orchestrator.h"
 #include "control/manager/scheduler/scheduler.h"
 #include "control/manager/store/store.h"
-#include "control/model/labels.h"
+#include "control/model/labels/labels.h"
 
 /* Objects that one step may change, to keep commands small; the rest waits for the next step. */
 #define STEP_BUDGET 1000

@@ -6,9 +6,8 @@
 #include "control/manager/orchestrator/agenda.h"
 #include "control/manager/orchestrator/edit.h"
 #include "control/manager/orchestrator/pods.h"
-#include "control/model/egress.h"
-#include "control/model/labels.h"
-#include "control/model/pod.h"
+#include "control/model/labels/labels.h"
+#include "control/model/labels/pod.h"
 
 #define AWAITED_OTHER_S 15 /* another command may be another kind of program */
 
@@ -128,9 +127,12 @@ bool orch_task_current(const struct orch *orch, const struct md_service *svc, co
 	if (svc->spec_version.index && t->spec_version.index == svc->spec_version.index)
 		return true;
 	if (!md_endpoint_equal(svc->spec.endpoint, &t->endpoint) ||
-	    md_service_on_ingress(&svc->spec) != md_task_on_ingress(t) ||
-	    !md_egress_same(&svc->spec.labels, &t->service_labels))
+	    md_service_on_ingress(&svc->spec) != md_task_on_ingress(t))
 		return false;
+	FEATURE_EACH(f, outdates)
+		if (f->outdates(&svc->spec.labels, &t->service_labels))
+			return false;
+
 	/* Compare with the template that a new task would get; its lists are borrowed. */
 	struct md_task_spec want = svc->spec.task;
 	if (!want.networks.n) {

@@ -6,7 +6,7 @@
 #pragma once
 
 #include "control/manager/orchestrator/slots.h"
-#include "control/model/cron.h"
+#include "control/model/labels/cron.h"
 
 /* Begins a run of a job with mesh.cron if its time has come. busy: the last run still goes on. */
 void timed_decide(struct reconcile *rec, const struct md_cron *c, bool busy);

@@ -8,7 +8,7 @@
 #include "control/manager/orchestrator/overlap.h"
 #include "control/manager/orchestrator/restart.h"
 #include "control/manager/orchestrator/tasks.h"
-#include "control/model/history.h"
+#include "control/model/stacks/history.h"
 
 #define UNREACHED_NS (30 * NS_PER_SEC) /* or the monitor period, if that is longer */
 #define ENDED "failure or early termination of task %s"

@@ -38,7 +38,8 @@ void raft_election_reset(struct raft *r)
 	r->election_due = r->now + ms + (int64_t)mesh_rng_below(&r->rng, (uint64_t)ms / 2);
 }
 
-void raft_election_again(struct raft *r)
+/* The next campaign: soon while in a hurry, else after the full time. */
+static void raft_election_again(struct raft *r)
 {
 	raft_election_reset(r);
 	if (r->now < r->hurry_until)

@@ -122,8 +122,6 @@ void raft_log_drop_to(struct raft *r, uint64_t index);
 
 /* ---- election.c ---- */
 void raft_election_reset(struct raft *r);
-/* The next campaign: soon while in a hurry, else after the full time. */
-void raft_election_again(struct raft *r);
 void raft_become_follower(struct raft *r, uint64_t term, uint64_t leader);
 void raft_campaign(struct raft *r, bool pre, bool transfer);
 void raft_count_own_vote(struct raft *r);

@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Which nodes can take a task, and explanations why others cannot. */
 #include <stdio.h>
+#include <sys/param.h>
 #include <strings.h>
 
+#include "control/manager/feature/feature.h"
 #include "control/manager/scheduler/nodes.h"
-#include "control/model/container_values.h"
-#include "control/model/labels.h"
-#include "control/model/lan.h"
+#include "control/model/container/container_values.h"
+#include "control/model/labels/labels.h"
+#include "control/model/network/lan.h"
 
 bool sched_enforces_policy(const struct md_node *node)
 {
@@ -69,11 +71,11 @@ void ask_init(struct ask *a, struct sched *s, const struct md_task *like)
 		           .secret = any_network(s, like, md_network_encrypted),
 		           .lan = any_network(s, like, md_network_lan),
 		           .devices = md_devices(&like->spec) != NULL,
-		           .networking = md_has_bandwidth(&like->service_labels) ||
-		                         smap_get(&like->service_labels, MD_LABEL_EGRESS),
 		           .disk = (uint8_t)disk_accepted(s, like),
 		           .fit = fit_ref(s, p, has_policy(s, like)),
 		           .service = sched_service(s, like->service.s) };
+	for (size_t i = 0; i < like->service_labels.n; i++)
+		a->level = MAX(a->level, label_level(like->service_labels.v[i].key));
 	driver_needs_of(like, s->volume, s->volume_arg, &a->drivers);
 }
 
@@ -231,7 +233,7 @@ enum sched_filter ask_dynamic(const struct ask *a, const struct snode *n, uint32
 		return SCHED_ENCRYPTION;
 	if (a->devices && n->node->description.level < MD_DEVICES_LEVEL)
 		return SCHED_DEVICES;
-	if (a->networking && n->node->description.level < MD_NETWORKING_LEVEL)
+	if (a->level && n->node->description.level < a->level)
 		return SCHED_NETWORKING;
 	enum sched_filter lack = a->drivers.len ? driver_needs_check(&a->drivers, n->node, NULL) : SCHED_OK;
 	if (lack != SCHED_OK)
@@ -367,7 +369,8 @@ static void add_detail(const struct ask *a, const struct snode *n, enum sched_fi
 	}
 }
 
-void sched_explain(struct sched *s, const struct md_task *t, char text[SCHED_TEXT_MAX], char detail[SCHED_TEXT_MAX])
+enum cause sched_explain(struct sched *s, const struct md_task *t, char text[SCHED_TEXT_MAX],
+                         char detail[SCHED_TEXT_MAX])
 {
 	size_t by[SCHED_FILTER_MAX] = { 0 };
 	struct ask a;
@@ -382,6 +385,8 @@ void sched_explain(struct sched *s, const struct md_task *t, char text[SCHED_TEX
 			add_detail(&a, n, f, detail);
 	}
 	ask_fini(&a);
+
+	enum cause cause = by[SCHED_ADDRESSES] ? CAUSE_AWAITS_LAN_ADDRESS : CAUSE_OTHER;
 	size_t len = (size_t)snprintf(text, SCHED_TEXT_MAX, "no suitable node");
 	bool first = true;
 	for (;;) { /* most frequent first, like the engine */
@@ -400,4 +405,5 @@ void sched_explain(struct sched *s, const struct md_task *t, char text[SCHED_TEX
 	}
 	if (!first && len < SCHED_TEXT_MAX - 1)
 		snprintf(text + len, SCHED_TEXT_MAX - len, ")");
+	return cause;
 }

@@ -34,7 +34,7 @@ static void counts_grow(struct counts *c)
 	*c = bigger;
 }
 
-void counts_add(struct counts *c, uint32_t key, int32_t delta)
+static void counts_add(struct counts *c, uint32_t key, int32_t delta)
 {
 	if ((c->used + 1) * 4 > c->cap * 3)
 		counts_grow(c);
@@ -46,7 +46,7 @@ void counts_add(struct counts *c, uint32_t key, int32_t delta)
 	c->slots[i].value = (uint32_t)((int32_t)c->slots[i].value + delta);
 }
 
-void counts_fini(struct counts *c)
+static void counts_fini(struct counts *c)
 {
 	free(c->slots);
 	*c = (struct counts){ 0 };

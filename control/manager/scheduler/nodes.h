@@ -17,8 +17,6 @@ struct counts {
 	uint32_t cap, used;
 };
 uint32_t counts_get(const struct counts *c, uint32_t key);
-void counts_add(struct counts *c, uint32_t key, int32_t delta);
-void counts_fini(struct counts *c);
 
 struct snode {
 	struct md_node *node; /* NULL: removed; the entry stays for its tasks */
@@ -116,12 +114,12 @@ struct ask {
 	struct fit *fit;
 	int64_t cpu, memory;
 	uint64_t max_replicas;
-	bool rare;       /* needs generic resources or host ports */
-	bool devices;    /* has the label mesh.devices, which earlier releases ignore */
-	bool networking; /* has a setting that nodes below MD_NETWORKING_LEVEL ignore */
-	bool lan;        /* is on a macvlan or ipvlan network */
-	bool secret;     /* is on an encrypted network */
-	uint8_t disk;    /* the worst enum md_disk_state that it accepts */
+	bool rare;      /* needs generic resources or host ports */
+	bool devices;   /* has the label mesh.devices, which earlier releases ignore */
+	unsigned level; /* nodes below it ignore one of its labels */
+	bool lan;       /* is on a macvlan or ipvlan network */
+	bool secret;    /* is on an encrypted network */
+	uint8_t disk;   /* the worst enum md_disk_state that it accepts */
 	struct driver_needs drivers;
 	struct sservice *service;
 };

@@ -108,7 +108,8 @@ enum sched_filter sched_confirm(struct sched *s, struct md_task *t);
  * Why no node fits. text like the engine's: "no suitable node (insufficient resources on 3 nodes)"; detail names the
  * constraint or resource, "" if there is nothing to add.
  */
-void sched_explain(struct sched *s, const struct md_task *t, char text[SCHED_TEXT_MAX], char detail[SCHED_TEXT_MAX]);
+enum cause sched_explain(struct sched *s, const struct md_task *t, char text[SCHED_TEXT_MAX],
+                         char detail[SCHED_TEXT_MAX]);
 
 /* Do the constraints and platform of the spec match this node? */
 bool sched_node_matches(const struct md_task_spec *spec, const struct md_node *node);

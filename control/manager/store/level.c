@@ -15,11 +15,12 @@
  * 12: pools of machines.
  * 13: TLS from the front door to tasks; the passes of standbys, their takeovers, and the fences of nodes;
  *     pools without a time for replacements.
+ * 14: the causes of the errors of tasks and certificates.
  */
 #include "control/manager/store/store_impl.h"
 
 #ifndef STORE_LEVEL /* tests build a program of an earlier level */
-#define STORE_LEVEL 13
+#define STORE_LEVEL 14
 #endif
 
 const unsigned store_level_known = STORE_LEVEL;

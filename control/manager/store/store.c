@@ -4,14 +4,14 @@
 #include <assert.h>
 
 #include "base/mem.h"
-#include "control/model/address.h"
-#include "control/model/follow.h"
-#include "control/model/labels.h"
-#include "control/model/pool.h"
-#include "control/model/release.h"
-#include "control/model/replace.h"
-#include "control/model/move.h"
-#include "control/model/volumes.h"
+#include "control/model/network/address.h"
+#include "control/model/stacks/follow.h"
+#include "control/model/labels/labels.h"
+#include "control/model/nodes/pool.h"
+#include "control/model/stacks/release.h"
+#include "control/model/nodes/replace.h"
+#include "control/model/volumes/move.h"
+#include "control/model/volumes/volumes.h"
 
 #define NAMING "naming"
 

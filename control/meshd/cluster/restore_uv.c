@@ -17,7 +17,7 @@
 #include "control/meshd/cluster/restore.h"
 #include "control/meshd/manager/backup.h"
 #include "control/meshd/worker/network.h"
-#include "control/model/pool.h"
+#include "control/model/nodes/pool.h"
 #include "control/net/sealed_file.h"
 
 struct api_restore {

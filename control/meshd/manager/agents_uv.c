@@ -9,8 +9,8 @@
 #include "base/log.h"
 #include "base/loop_time.h"
 #include "base/mem.h"
+#include "control/effects/jobs.h"
 #include "control/features/autoscale/autoscaler.h"
-#include "control/features/follow/follower_uv.h"
 #include "control/features/volumes/feature.h"
 #include "control/manager/orchestrator/recovery.h"
 #include "control/meshd/manager/clones.h"
@@ -203,7 +203,7 @@ static int on_session_message(struct agent_session *s, const uint8_t *p, size_t 
 		case WIRE_STATUS:
 			disp_status(mgr->disp, s->node.s, &msg.status);
 			disp_probed(mgr->disp, s->node.s, &msg.status, now);
-			follower_pushed(mgr->follower, &msg.status.pushed);
+			jobs_status(mgr->jobs, &msg.status);
 			if (msg.status.called.n) {
 				autoscaler_wake(mgr->orch, &msg.status.called, clock_wall_ns());
 				manager_kick(mgr);

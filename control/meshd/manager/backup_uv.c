@@ -33,13 +33,13 @@ struct api_backup {
 	bool working, waits, closed;
 };
 
-#define T struct backup_about
-static const struct sch_field about_fields[] = {
-	SF(1, ID, "cluster", cluster, 0),    SF(2, U64, "index", index, 0),
-	SF(3, U64, "term", term, 0),         SF(4, I64, "made_at", made_at, 0),
-	SF(5, STR, "hostname", hostname, 0), SF(6, STR, "meshd_version", meshd_version, 0),
-};
-SCHEMA(backup_about_schema, backup_about, about_fields);
+#define T backup_about
+SCHEMA(SF(1, ID, "cluster", cluster, 0),
+       SF(2, U64, "index", index, 0),
+       SF(3, U64, "term", term, 0),
+       SF(4, I64, "made_at", made_at, 0),
+       SF(5, STR, "hostname", hostname, 0),
+       SF(6, STR, "meshd_version", meshd_version, 0));
 #undef T
 
 int backup_about_take(struct backup_about *a, struct buf *b, struct mesh_err *err)

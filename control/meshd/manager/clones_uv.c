@@ -6,7 +6,6 @@
 #include "base/loop_time.h"
 #include "base/mem.h"
 #include "control/meshd/manager/clones.h"
-#include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/manager_int.h"
 
 #define LOOK_MS 50
@@ -79,11 +78,11 @@ static void refuse(struct agent_session *s, const struct wire_hello *h, const ch
 
 void clones_report(const struct meshd *m, struct doctor_report *r)
 {
-	for (size_t i = 0; i < ARRAY_SIZE(m->clones); i++)
-		if (recent(m, &m->clones[i]))
-			*LIST_ADD(&r->problems) =
-				(struct doctor_problem){ DOCTOR_ERROR, xstrdup("clone"), clone_text(&m->clones[i]),
-				                         xstrdup(WAY_OUT) };
+	for (size_t i = 0; i < ARRAY_SIZE(m->clones); i++) {
+		CLEAN_FREE char *text = recent(m, &m->clones[i]) ? clone_text(&m->clones[i]) : NULL;
+		if (text)
+			finding_add(&r->problems, FINDING_ERROR, "clone", NULL, WAY_OUT, "%s", text);
+	}
 }
 
 /* ---- a second connection of a node ---- */

@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "control/model/wire.h"
+#include "control/model/wire/wire.h"
 
 #define HOLDERS_MAX 8 /* named to one who asks */
 

@@ -4,7 +4,7 @@
  * If none has it, the first who asked gets it from the registry, and the others wait for that node.
  */
 #include "base/mem.h"
-#include "control/features/images/needed.h"
+#include "control/manager/store/needed_images.h"
 #include "control/meshd/manager/finds.h"
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/manager_int.h"

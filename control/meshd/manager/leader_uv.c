@@ -8,10 +8,7 @@
 #include "base/log.h"
 #include "base/loop_time.h"
 #include "base/mem.h"
-#include "control/features/door/orders_uv.h"
-#include "control/features/follow/follower_uv.h"
-#include "control/features/images/spares_uv.h"
-#include "control/features/pools/runner_uv.h"
+#include "control/effects/jobs.h"
 #include "control/manager/orchestrator/busy.h"
 #include "control/manager/orchestrator/lost.h"
 #include "control/manager/orchestrator/room.h"
@@ -97,8 +94,7 @@ static void on_committed(void *arg, int status, uint64_t index, const struct mes
 	if (!mgr->disp)
 		return;
 	disp_settled(mgr->disp, status == 0);
-	certs_settled(mgr->certs, status == 0);
-	follower_settled(mgr->follower, status == 0);
+	jobs_settled(mgr->jobs, status == 0);
 	if (status == 0) {
 		flush(mgr);
 		arm(mgr);
@@ -160,16 +156,11 @@ static void decide(struct manager *mgr)
 	step_dispatcher(mgr, tx);
 	mgr->orch_at = orch_step(mgr->orch, tx);
 	busy_ask(mgr);
-	pool_runner_sync(mgr->pools);
 	if (mgr->members_at <= turns_now())
 		members_pass(mgr, tx);
 	roots_pass(mgr, tx);
-	int64_t certs_at = certs_pass(mgr->certs, tx);
-	if (certs_at < mgr->orch_at)
-		mgr->orch_at = certs_at;
-	int64_t follower_at = follower_pass(mgr->follower, tx);
-	if (follower_at < mgr->orch_at)
-		mgr->orch_at = follower_at;
+	int64_t jobs_at = jobs_pass(mgr->jobs, tx);
+	mgr->orch_at = MIN(mgr->orch_at, jobs_at);
 	if (store_tx_changes(tx)) {
 		CLEAN_BUF struct buf cmd = { 0 };
 		store_tx_encode(tx, &cmd);
@@ -177,8 +168,7 @@ static void decide(struct manager *mgr)
 		raft_node_propose(mgr->raft, cmd.data, cmd.len, on_committed, mgr);
 	} else {
 		disp_settled(mgr->disp, true);
-		certs_settled(mgr->certs, true);
-		follower_settled(mgr->follower, true);
+		jobs_settled(mgr->jobs, true);
 	}
 	store_tx_free(tx);
 	turn_end(&piece);
@@ -265,9 +255,9 @@ bool manager_network_usage(const struct manager *mgr, const char *id, size_t *us
 	return mgr->orch && orch_network_usage(mgr->orch, id, used, total);
 }
 
-const struct spares *manager_spares(const struct manager *mgr)
+void manager_check(const struct manager *mgr, struct findings *out)
 {
-	return mgr ? mgr->spares : NULL;
+	jobs_check(mgr ? mgr->jobs : NULL, out);
 }
 
 struct listing {
@@ -307,26 +297,12 @@ static void on_feature_due(void *mgr, int64_t at)
 	manager_wake_at(mgr, at);
 }
 
-static struct certs *open_certs(struct manager *mgr)
+static struct jobs *open_jobs(struct manager *mgr)
 {
 	const struct options *opt = mgr->m->opt;
-	return certs_open(&(struct certs_config){ mgr->m->loop, mgr->store, mgr->disp, &mgr->m->rng, opt->run,
-	                                          opt->shim, opt->acme_dns_program, opt->public_acme, on_feature_due,
-	                                          mgr });
-}
-
-static struct follower *open_follower(struct manager *mgr)
-{
-	const struct options *opt = mgr->m->opt;
-	return follower_open(&(struct follower_config){ mgr->m->loop, mgr->store, opt->run, opt->shim, opt->socket,
-	                                                on_feature_due, mgr });
-}
-
-static struct pool_runner *open_pools(struct manager *mgr)
-{
-	const struct options *opt = mgr->m->opt;
-	return pool_runner_open(&(struct pool_runner_config){ mgr->m->loop, mgr->store, mgr->orch, mgr->mux, opt->shim,
-	                                                      opt->socket, on_feature_due, mgr });
+	return jobs_open(&(struct jobs_env){ mgr->m->loop, mgr->store, mgr->orch, mgr->disp, mgr->mux, &mgr->m->rng,
+	                                     opt->run, opt->shim, opt->socket, opt->acme_dns_program, opt->public_acme,
+	                                     on_feature_due, mgr });
 }
 
 void leader_set(struct manager *mgr, bool leads)
@@ -339,10 +315,7 @@ void leader_set(struct manager *mgr, bool leads)
 		orch_may_ask(mgr->orch);
 		mgr->knows = mgr->tells = false;
 		store_watch(mgr->store, on_store, mgr);
-		mgr->spares = spares_open(mgr->m->loop, mgr->store, mgr->mux);
-		mgr->certs = open_certs(mgr);
-		mgr->follower = open_follower(mgr);
-		mgr->pools = open_pools(mgr);
+		mgr->jobs = open_jobs(mgr);
 		manager_set_synced(mgr);
 		mgr->members_at = 0;
 		mgr->silent.len = 0;
@@ -353,10 +326,7 @@ void leader_set(struct manager *mgr, bool leads)
 			mgr->m->manager_ops->on_leads(mgr->m);
 	} else if (!leads && mgr->orch) {
 		store_unwatch(mgr->store, on_store, mgr);
-		spares_close(TAKE(mgr->spares));
-		certs_close(TAKE(mgr->certs));
-		follower_close(TAKE(mgr->follower));
-		pool_runner_close(TAKE(mgr->pools));
+		jobs_close(TAKE(mgr->jobs));
 		orch_free(TAKE(mgr->orch));
 		disp_free(TAKE(mgr->disp));
 		log_warn("this node does not lead the swarm any more");

@@ -45,8 +45,8 @@ bool manager_votes(const struct manager *mgr, uint64_t member);
 bool manager_sync(struct manager *mgr, api_done done, void *arg);
 /* On the leader: addresses of a network in use and in total. */
 bool manager_network_usage(const struct manager *mgr, const char *id, size_t *used, size_t *total);
-/* NULL unless it leads. mgr may be NULL. */
-const struct spares *manager_spares(const struct manager *mgr);
+/* Adds what the jobs of the leader have found. mgr may be NULL. */
+void manager_check(const struct manager *mgr, struct findings *out);
 void manager_set_synced(struct manager *mgr);
 /* Transfers leadership to another manager; false when none is connected. True at once when this one does not lead. */
 bool manager_hand_over(struct manager *mgr);

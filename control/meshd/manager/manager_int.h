@@ -28,13 +28,10 @@ struct manager {
 	struct meshd *m;
 	struct store *store;
 	struct raft_node *raft;
-	struct seal_key *key;      /* seals the log */
-	struct orch *orch;         /* while leading */
-	struct disp *disp;         /* while leading */
-	struct spares *spares;     /* while leading */
-	struct pool_runner *pools; /* while leading */
-	struct follower *follower; /* while it leads */
-	struct certs *certs;       /* while leading */
+	struct seal_key *key; /* seals the log */
+	struct orch *orch;    /* while leading */
+	struct disp *disp;    /* while leading */
+	struct jobs *jobs;    /* while leading */
 	struct net_listener *listener;
 	struct ca_server *ca;
 	struct peers *peers;

@@ -6,10 +6,7 @@
 #include "base/loop_time.h"
 #include "base/mem.h"
 #include "control/api/mesh/why.h"
-#include "control/features/door/orders_uv.h"
-#include "control/features/follow/follower_uv.h"
-#include "control/features/images/spares_uv.h"
-#include "control/features/pools/runner_uv.h"
+#include "control/effects/jobs.h"
 #include "control/manager/orchestrator/tuning.h"
 #include "control/meshd/manager/backup.h"
 #include "control/meshd/manager/finds.h"
@@ -353,10 +350,7 @@ static void on_timer_closed(uv_handle_t *h)
 	void (*cb)(void *) = mgr->closed;
 	void *arg = mgr->closed_arg;
 	finds_close(mgr);
-	spares_close(mgr->spares);
-	certs_close(mgr->certs);
-	follower_close(mgr->follower);
-	pool_runner_close(mgr->pools);
+	jobs_close(mgr->jobs);
 	busy_close(mgr);
 	mux_free(mgr->mux, "this node is no manager any more");
 	backups_manager_gone(mgr);
@@ -414,7 +408,7 @@ void manager_close(struct manager *mgr, void (*cb)(void *arg), void *arg)
 	mgr->closed_arg = arg;
 	uv_timer_stop(&mgr->timer);
 	tours_close(mgr);
-	spares_close(TAKE(mgr->spares));
+	jobs_close(TAKE(mgr->jobs));
 	mgr->m->manager_ops->on_closing(mgr->m);
 	for (size_t i = mgr->open.len; i-- > 0;)
 		if (mgr->open.data[i]->conn)

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Sends nodes their lists of moves (control/model/move.h) when these change, and logs what becomes of moves. */
+/* Sends nodes their lists of moves (control/model/volumes/move.h) when these change, and logs what becomes of moves. */
 #include "base/log.h"
 #include "control/features/volumes/feature.h"
-#include "control/features/volumes/moves/group.h"
 #include "control/features/volumes/moves/orders.h"
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/manager_int.h"

@@ -7,7 +7,7 @@
 #pragma once
 
 #include "control/meshd/node/meshd.h"
-#include "control/model/peer.h"
+#include "control/model/wire/peer.h"
 #include "control/manager/raft/raft_node.h"
 
 /* ---- peers_uv.c ---- */

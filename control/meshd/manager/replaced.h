@@ -3,7 +3,7 @@
 #pragma once
 
 #include "control/meshd/node/meshd.h"
-#include "control/model/peer.h"
+#include "control/model/wire/peer.h"
 
 /* Puts the epochs that this manager knows into its first message. Borrowed. */
 void replaced_fill_hello(const struct manager *mgr, struct peer_hello *h);

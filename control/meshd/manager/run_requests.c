@@ -6,7 +6,7 @@
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/manager_int.h"
 #include "control/meshd/manager/run_requests.h"
-#include "control/model/wire.h"
+#include "control/model/wire/wire.h"
 
 #define TRIES 32
 

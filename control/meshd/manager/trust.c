@@ -4,7 +4,6 @@
 #include "base/log.h"
 #include "base/loop_time.h"
 #include "base/mem.h"
-#include "control/manager/orchestrator/members.h"
 #include "control/meshd/manager/rate_limit.h"
 
 #define CONNECTIONS_MAX 16 /* per node; a manager needs three */

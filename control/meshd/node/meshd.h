@@ -9,9 +9,10 @@
 
 #include "control/agent/agent.h"
 #include "control/api/api.h"
+#include "control/effects/node.h"
 #include "control/net/ca.h"
 #include "control/meshd/config/options.h"
-#include "control/model/wire.h"
+#include "control/model/wire/wire.h"
 #include "control/meshd/node/state.h"
 #include "control/rpc/leader.h"
 #include "control/rpc/port.h"
@@ -19,10 +20,8 @@
 struct manager;
 struct session;
 struct network;
-struct door;
 struct share;
 struct inventory;
-struct loads;
 struct disk;
 struct tls_listener;
 
@@ -42,7 +41,7 @@ struct meshd {
 	struct api *api;
 	struct agent *agent;
 	struct network *network;   /* the data plane; never NULL while the loop runs */
-	struct door *door;         /* the front door; it belongs to network */
+	struct node_parts parts;   /* of features */
 	struct disk *disk;         /* NULL while the daemon starts and stops */
 	struct sampler *sampler;   /* the same; it works on managers */
 	struct outcomes *outcomes; /* NULL while the daemon starts and stops */
@@ -58,7 +57,6 @@ struct meshd {
 	struct transfers *transfers; /* volumes from and for other nodes */
 	struct fence *fence;
 	struct share *share;         /* images from and for other nodes */
-	struct loads *loads;         /* while there is a session */
 	struct inventory *inventory; /* of the volumes; while there is a session */
 	bool locked;                 /* a manager that needs the unlock key; lock.c */
 	struct bytes unlock;         /* the unlock key of data.key; empty: none is needed or known */

@@ -18,36 +18,29 @@
 #define FORMAT "meshd state %u\n"
 #define MAGIC 0x6d657368u /* "mesh" */
 
-#define T struct wire_manager
-static const struct sch_field manager_fields[] = {
-	SF(1, ID, "node", node, 0),
-	SF(2, STR, "addr", addr, 0),
-};
-static SCHEMA(manager_schema, wire_manager, manager_fields);
+#define T wire_manager
+static SCHEMA_AS(manager_schema, SF(1, ID, "node", node, 0), SF(2, STR, "addr", addr, 0));
 #undef T
-#define T struct node_state
-static const struct sch_field node_state_fields[] = {
-	SF(1, ID, "node", node, 0),
-	SF(2, ID, "cluster", cluster, 0),
-	SF(3, BOOL, "manager", manager, 0),
-	SF(4, STR, "advertise_addr", advertise_addr, 0),
-	SF(5, STR, "listen_addr", listen_addr, 0),
-	SF(6, STR, "data_path_addr", data_path_addr, 0),
-	SF(7, U32, "data_path_port", data_path_port, 0),
-	SF_LIST(8, "managers", managers, &manager_schema, 0),
-	SF_ENUM(9, "availability", availability, &md_availability_names, 0),
-	SF(10, U64, "member", member, 0),
-	SF(11, STR, "announced", announced, 0),
-	SF_LIST(12, "nodes", nodes, &manager_schema, 0),
-	SF(13, STR, "advertise_home", advertise_home.addr, 0),
-	SF(14, STR, "advertise_link", advertise_home.link, 0),
-	SF(15, STR, "data_path_home", data_path_home.addr, 0),
-	SF(16, STR, "data_path_link", data_path_home.link, 0),
-	SF(17, BOOL, "moved", moved, 0),
-	SF(18, STRS, "translated", translated, 0),
-	SF(19, BYTES, "hello_key", hello_key, SCH_SECRET),
-};
-SCHEMA(node_state_schema, node_state, node_state_fields);
+#define T node_state
+SCHEMA(SF(1, ID, "node", node, 0),
+       SF(2, ID, "cluster", cluster, 0),
+       SF(3, BOOL, "manager", manager, 0),
+       SF(4, STR, "advertise_addr", advertise_addr, 0),
+       SF(5, STR, "listen_addr", listen_addr, 0),
+       SF(6, STR, "data_path_addr", data_path_addr, 0),
+       SF(7, U32, "data_path_port", data_path_port, 0),
+       SF_LIST(8, "managers", managers, &manager_schema, 0),
+       SF_ENUM(9, "availability", availability, &md_availability_names, 0),
+       SF(10, U64, "member", member, 0),
+       SF(11, STR, "announced", announced, 0),
+       SF_LIST(12, "nodes", nodes, &manager_schema, 0),
+       SF(13, STR, "advertise_home", advertise_home.addr, 0),
+       SF(14, STR, "advertise_link", advertise_home.link, 0),
+       SF(15, STR, "data_path_home", data_path_home.addr, 0),
+       SF(16, STR, "data_path_link", data_path_home.link, 0),
+       SF(17, BOOL, "moved", moved, 0),
+       SF(18, STRS, "translated", translated, 0),
+       SF(19, BYTES, "hello_key", hello_key, SCH_SECRET));
 #undef T
 
 const char *state_data_path(const struct node_state *st)

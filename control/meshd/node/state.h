@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "control/model/wire.h"
+#include "control/model/wire/wire.h"
 
 /* It is in identity/, so that an earlier version which leaves the swarm removes it too. */
 #define STATE_SWARM_COPY "identity/swarm.copy"

@@ -10,8 +10,6 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "control/agent/containers.h"
-#include "control/features/door/node/door.h"
-#include "control/features/door/node/probe.h"
 #include "control/loop/handle_uv.h"
 #include "control/meshd/worker/network.h"
 
@@ -81,7 +79,7 @@ static pid_t process_of(const struct meshd *m, const char *container)
 {
 	struct agent_container task;
 	if (streq(container, DOCTOR_PROXY))
-		return m->door ? door_namespace(m->door) : 0;
+		return NODE_PARTS_FIRST(&m->parts, process);
 	return m->agent && !agent_find_container(m->agent, container, &task, NULL) ? task.pid : 0;
 }
 
@@ -223,16 +221,16 @@ static void look(struct attempt *a, int64_t now)
 
 static void ask_proxy(const struct connector *c, struct attempt *a)
 {
-	a->fd = c->m->door ? door_ask_route(c->m->door, a->order.route) : -1;
+	a->fd = NODE_PARTS_FIRST(&c->m->parts, ask_route, a->order.route) ?: -1;
 	if (a->fd < 0)
 		finish(a, DOCTOR_UNTRIED);
 }
 
-static void hear_proxy(struct attempt *a, int64_t now)
+static void hear_proxy(const struct connector *c, struct attempt *a, int64_t now)
 {
-	int rc = door_probe_route_result(a->fd);
-	if (!rc || rc == -ENOTSUP)
-		finish(a, rc ? DOCTOR_UNTRIED : DOCTOR_OPENED);
+	int rc = NODE_PARTS_FIRST(&c->m->parts, route_answer, a->fd) ?: -ENOTSUP;
+	if (rc > 0 || rc == -ENOTSUP)
+		finish(a, rc > 0 ? DOCTOR_OPENED : DOCTOR_UNTRIED);
 	else if (rc != -EAGAIN)
 		on_error(a, rc == -ENOENT ? ECONNREFUSED : -rc, now);
 	else if (now - a->began > DOCTOR_WAIT_S * NS_PER_SEC)
@@ -250,7 +248,7 @@ static void on_tick(uv_timer_t *t)
 		if (a->fd >= 0 && a->order.verb == DOCTOR_LISTEN) {
 			serve(a, now);
 		} else if (a->fd >= 0 && a->order.verb == DOCTOR_ASK) {
-			hear_proxy(a, now);
+			hear_proxy(c, a, now);
 		} else if (a->fd >= 0) {
 			look(a, now);
 		} else if (!a->over && (a->began ? now >= a->again : starts++ < STARTS_A_TICK)) {

@@ -212,12 +212,10 @@ void disk_report(struct disk *d, struct doctor_report *r)
 	if (!p->verdict.state)
 		return;
 	CLEAN_FREE char *why = disk_explain(&p->usage, &p->verdict, p->path);
-	*LIST_ADD(&r->problems) = (struct doctor_problem){
-		full ? DOCTOR_ERROR : DOCTOR_WARNING, xstrdup("disk"),
-		xasprintf("its disk is %s, so it gets no %s: %s", md_disk_state_names.names[p->verdict.state],
-		          full ? "tasks" : "new tasks", why),
-		xstrdup("free some space: `docker system df` there shows what takes it, and `meshctl image prune -a "
-		        "--all-nodes` also removes unused images that were loaded or built. meshd --min-free sets the "
-		        "limit")
-	};
+	finding_add(
+		&r->problems, full ? FINDING_ERROR : FINDING_WARNING, "disk", NULL,
+		"free some space: `docker system df` there shows what takes it, and `meshctl image prune -a "
+		"--all-nodes` also removes unused images that were loaded or built. meshd --min-free sets the limit",
+		"its disk is %s, so it gets no %s: %s", md_disk_state_names.names[p->verdict.state],
+		full ? "tasks" : "new tasks", why);
 }

@@ -2,17 +2,14 @@
 /* "meshctl doctor" on one node: settings of the host and other programs that block tasks or published ports. */
 #include <ifaddrs.h>
 #include <linux/if_arp.h>
-#include <stdio.h>
 
 #include "base/fs.h"
-#include "base/io.h"
 #include "base/mem.h"
 #include "control/agent/containers.h"
 #include "control/agent/oci/spec.h"
 #include "control/agent/standalone/networks.h"
 #include "control/agent/volume/volume.h"
 #include "control/doctor/labels.h"
-#include "control/features/door/node/door.h"
 #include "control/meshd/manager/lost_log.h"
 #include "control/meshd/worker/doctor.h"
 #include "control/meshd/worker/network.h"
@@ -21,40 +18,34 @@
 #define FIGHT 3             /* ip_forward turned off this often: another program keeps doing it */
 #define PORTS_LEFT_MIN 4096 /* ephemeral ports the host itself needs */
 
-static void add(struct doctor_report *r, int severity, const char *check, const char *mend, const char *fmt, ...)
-	MESH_PRINTF(5, 6);
-static void add(struct doctor_report *r, int severity, const char *check, const char *mend, const char *fmt, ...)
-{
-	char text[512];
-	FORMAT_ARGS(text, fmt);
-	*LIST_ADD(&r->problems) = (struct doctor_problem){ severity, xstrdup(check), xstrdup(text), xstrdup(mend) };
-}
-
 static void check_forwarding(struct doctor_report *r, const struct dp_machine *k)
 {
 	static const char mend[] = "find what sets it (grep -r ip_forward /etc/sysctl.conf /etc/sysctl.d "
 				   "/usr/lib/sysctl.d) and let it be 1";
 	if (!k->forwarding)
-		add(r, DOCTOR_ERROR, "forwarding", mend,
-		    "net.ipv4.ip_forward is off and meshd cannot turn it on: published ports and the tasks' way out "
-		    "are dead");
+		finding_add(&r->problems, FINDING_ERROR, "forwarding", NULL, mend,
+		            "net.ipv4.ip_forward is off and meshd cannot turn it on: published ports and the tasks' "
+		            "way out "
+		            "are dead");
 	else if (k->forwarding_lost >= FIGHT)
-		add(r, DOCTOR_WARNING, "forwarding", mend,
-		    "net.ipv4.ip_forward was turned off %u times since meshd began, and turned on again: each time "
-		    "published ports were dead for a moment",
-		    k->forwarding_lost);
+		finding_add(
+			&r->problems, FINDING_WARNING, "forwarding", NULL, mend,
+			"net.ipv4.ip_forward was turned off %u times since meshd began, and turned on again: each time "
+			"published ports were dead for a moment",
+			k->forwarding_lost);
 }
 
 static void check_ports(struct doctor_report *r, const struct dp_machine *k)
 {
 	if (!k->ports || k->ports - k->ports_reserved >= PORTS_LEFT_MIN)
 		return;
-	add(r, k->ports == k->ports_reserved ? DOCTOR_ERROR : DOCTOR_WARNING, "source_ports",
-	    "publish ports outside of net.ipv4.ip_local_port_range, or widen that range",
-	    "of %u ports for the machine's own connections %u are published or reserved: connections fail when the "
-	    "rest is "
-	    "in use",
-	    k->ports, k->ports_reserved);
+	finding_add(
+		&r->problems, k->ports == k->ports_reserved ? FINDING_ERROR : FINDING_WARNING, "source_ports", NULL,
+		"publish ports outside of net.ipv4.ip_local_port_range, or widen that range",
+		"of %u ports for the machine's own connections %u are published or reserved: connections fail when the "
+		"rest is "
+		"in use",
+		k->ports, k->ports_reserved);
 }
 
 static bool runs_ebpf(const struct meshd *m)
@@ -74,9 +65,11 @@ static void check_links(struct doctor_report *r)
 			continue;
 		if (l->sll_hatype == ARPHRD_IPGRE || l->sll_hatype == ARPHRD_IP6GRE ||
 		    l->sll_hatype == ARPHRD_INFINIBAND)
-			add(r, DOCTOR_WARNING, "link", "if clients come that way: meshd --data-plane nft",
-			    "the eBPF driver does not serve clients of published ports on %s, a link of the type %s",
-			    a->ifa_name, l->sll_hatype == ARPHRD_INFINIBAND ? "InfiniBand" : "GRE");
+			finding_add(&r->problems, FINDING_WARNING, "link", NULL,
+			            "if clients come that way: meshd --data-plane nft",
+			            "the eBPF driver does not serve clients of published ports on %s, a link of the "
+			            "type %s",
+			            a->ifa_name, l->sll_hatype == ARPHRD_INFINIBAND ? "InfiniBand" : "GRE");
 	}
 	freeifaddrs(all);
 }
@@ -89,46 +82,40 @@ static void check_saved(struct doctor_report *r)
 		CLEAN_BUF struct buf text = { 0 };
 		if (!fs_read(files[i], SAVED_MAX, &text, NULL) &&
 		    strstr(buf_str(&text), "table netdev " NETWORK_MARK "_"))
-			add(r, DOCTOR_WARNING, "firewall",
-			    "remove the tables 'netdev " NETWORK_MARK "_*' from the file",
-			    "%s has tables for links of meshd: before Linux 6.16 the whole file does not load at boot",
-			    files[i]);
+			finding_add(&r->problems, FINDING_WARNING, "firewall", NULL,
+			            "remove the tables 'netdev " NETWORK_MARK "_*' from the file",
+			            "%s has tables for links of meshd: before Linux 6.16 the whole file does not load "
+			            "at boot",
+			            files[i]);
 	}
 }
 
 static void check_subnet(struct doctor_report *r, const struct dp_machine *k)
 {
 	if (k->subnet_taken)
-		add(r, DOCTOR_WARNING, "subnet",
-		    "give the other network another subnet; or drain the node until this finding is gone, then its "
-		    "tasks get another",
-		    "another program has a route within the subnet of the tasks that are on no network: an address "
-		    "that both use leads to the task");
+		finding_add(
+			&r->problems, FINDING_WARNING, "subnet", NULL,
+			"give the other network another subnet; or drain the node until this finding is gone, then its "
+			"tasks get another",
+			"another program has a route within the subnet of the tasks that are on no network: an address "
+			"that both use leads to the task");
 }
 
 static void check_pins(struct doctor_report *r, const struct dp_machine *k)
 {
 	if (k->pins_end)
-		add(r, DOCTOR_ERROR, "pins",
-		    "start meshd without PrivateTmp= and the like, or mount a bpffs there before",
-		    "the BPF filesystem in the daemon's run directory is in a mount namespace of its own: published "
-		    "ports "
-		    "stop when it restarts");
-}
-
-static void check_haproxy(struct doctor_report *r, const struct meshd *m)
-{
-	if (door_haproxy_major(m->door) == 2)
-		add(r, DOCTOR_INFO, "haproxy",
-		    "if a service needs that: HAProxy 3.0, as Debian 13 has it, or a published port",
-		    "with HTTP/2, HAProxy 2 cancels a gRPC call or an upload that is answered before its end, and "
-		    "passes "
-		    "an answer that breaks off as whole unless it has a length; it does not compress streams");
+		finding_add(&r->problems, FINDING_ERROR, "pins", NULL,
+		            "start meshd without PrivateTmp= and the like, or mount a bpffs there before",
+		            "the BPF filesystem in the daemon's run directory is in a mount namespace of its own: "
+		            "published "
+		            "ports "
+		            "stop when it restarts");
 }
 
 static void add_lack(void *report, const struct oci_lack *l)
 {
-	add(report, l->fatal ? DOCTOR_ERROR : DOCTOR_WARNING, l->check, l->mend, "%s", l->text);
+	finding_add(&((struct doctor_report *)report)->problems, l->fatal ? FINDING_ERROR : FINDING_WARNING, l->check,
+	            NULL, l->mend, "%s", l->text);
 }
 
 /* ---- labels of the objects that managers do not know ---- */
@@ -170,13 +157,14 @@ void checks_run(const struct meshd *m, struct doctor_report *r)
 {
 	struct dp_machine k;
 	if (lost_log_uncertified(m))
-		add(r, DOCTOR_ERROR, "log", LOST_LOG_CERTIFY, LOST_LOG_UNCERTIFIED);
+		finding_add(&r->problems, FINDING_ERROR, "log", NULL, LOST_LOG_CERTIFY, LOST_LOG_UNCERTIFIED);
 	if (lost_log(m->manager))
-		add(r, DOCTOR_ERROR, "log", lost_log_advice(m->manager),
-		    "this manager's log is gone or shorter than what it has acknowledged, so it does not vote");
+		finding_add(&r->problems, FINDING_ERROR, "log", NULL, lost_log_advice(m->manager),
+		            "this manager's log is gone or shorter than what it has acknowledged, so it does not vote");
 	if (m->agent)
 		check_agent(r, m->agent);
-	check_haproxy(r, m);
+	NODE_PARTS_EACH(&m->parts, p, check)
+		p->hooks->check(p->self, &r->problems);
 	if (!network_machine(m->network, &k))
 		return;
 	check_forwarding(r, &k);

@@ -403,6 +403,7 @@ static void look_at_self(struct doctor *d, const struct sockaddr_storage *addr)
 	r->version = xstrdup(mesh_version);
 	r->kernel = xstrdup(u.release);
 	r->driver = xstrdup(network_driver(d->m->network));
+	r->driver_cause = network_driver_cause(d->m->network);
 	r->cgroup = xstrdup(access("/sys/fs/cgroup/cgroup.controllers", F_OK) == 0 ? "v2" : "hybrid");
 	if (d->m->manager)
 		str_set(&r->listen, d->m->st.listen_addr);
@@ -480,8 +481,7 @@ static void on_rule(void *arg, const struct traced_packet *p, const char *where,
 static void on_problem(void *arg, int severity, const char *check, const char *text, const char *mend)
 {
 	struct doctor *d = arg;
-	*LIST_ADD(&d->report.problems) =
-		(struct doctor_problem){ severity, xstrdup(check), xstrdup(text), xstrdup(mend) };
+	finding_add(&d->report.problems, severity, check, NULL, mend, "%s", text);
 }
 
 static void on_searched(void *arg)

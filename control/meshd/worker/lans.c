@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/meshd/worker/lans.h"
 
-#include "control/model/lan.h"
-#include "control/model/publish.h"
+#include "control/model/network/lan.h"
+#include "control/model/labels/publish.h"
 
 void lans_describe(const struct dp_host *host, struct md_node_description *out)
 {

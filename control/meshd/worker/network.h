@@ -4,7 +4,9 @@
 
 #include "control/meshd/node/meshd.h"
 
+/* It also opens the features' parts. */
 struct network *network_new(struct meshd *m);
+const struct node_env *network_env(const struct network *n);
 /*
  * Opens the data plane: in a swarm, or when the first standalone container needs it. If the node's data path address
  * or port has changed, closes and reopens it; traffic goes on as over a restart of the daemon. A failure is logged and
@@ -33,6 +35,7 @@ void network_resign(struct network *n, bool machine);
 const struct addresses *network_addresses(const struct network *n);
 #define NETWORK_MARK "mesh" /* prefix of our devices, tables and chains */
 const char *network_driver(const struct network *n);
+enum cause network_driver_cause(const struct network *n);
 /* Is the port published by a service, or open in a process of the host? Writes which into who. */
 bool network_port_taken(const struct network *n, const struct md_port *p, char who[96]);
 /* Fails while the data plane is not open. */

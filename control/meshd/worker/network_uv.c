@@ -15,15 +15,14 @@
 #include "control/agent/standalone/endpoints.h"
 #include "control/agent/standalone/leases.h"
 #include "control/features/addresses/node/addresses.h"
-#include "control/features/door/node/door.h"
 #include "control/meshd/node/address.h"
 #include "control/meshd/worker/behind_nat.h"
 #include "control/meshd/worker/lans.h"
 #include "control/meshd/worker/network.h"
 #include "control/meshd/worker/session.h"
-#include "control/model/egress.h"
-#include "control/model/pod.h"
-#include "control/model/publish.h"
+#include "control/model/labels/egress.h"
+#include "control/model/labels/pod.h"
+#include "control/model/labels/publish.h"
 #include "control/net/pair.h"
 #include "dataplane/dp.h"
 #include "dataplane/state/listener.h"
@@ -37,6 +36,7 @@ struct network {
 	bool open, stop, destroy; /* stop and destroy: a stop was requested before dp was open */
 	bool adopted;             /* the agent has found the tasks of the daemon before */
 	struct dp_config config;
+	struct node_env env;
 	char why_not[400]; /* why dp is NULL, for error messages */
 	char driver[DP_DRIVER_TEXT];
 	char run_dir[PATH_MAX], cgroup[PATH_MAX], underlay[64], public_addr[64];
@@ -63,8 +63,6 @@ static void on_dp_thread(void *arg, struct dp_report *r)
 	uv_async_send(&n->wake);
 }
 
-/* ---- the front door ---- */
-
 static task_id id_of(const char *task)
 {
 	task_id id;
@@ -72,77 +70,19 @@ static task_id id_of(const char *task)
 	return id;
 }
 
-static void attach_proxy(void *arg, const struct door_place *at, pid_t pid)
-{
-	struct network *n = arg;
-	if (!n->dp) {
-		(void)door_attached(n->m->door, at->node.s, n->why_not);
-		return;
-	}
-	struct dp_attach *a = XNEW(struct dp_attach);
-	*a = (struct dp_attach){ .task = id_of(at->node.s), .pid = pid, .dns_udp_fd = -1, .dns_tcp_fd = -1 };
-	*LIST_ADD(&a->nets) = (struct dp_attach_net){ .network = at->network, .addr = xstrdup(at->addr) };
-	dp_attach_task(n->dp, a);
-}
-
-static void detach_proxy(void *arg, const struct door_place *at)
-{
-	network_detach(arg, at->node.s);
-}
-
-static void on_in_force(void *arg, uint64_t version)
+static void acknowledge(void *arg, uint64_t version)
 {
 	const struct network *n = arg;
 	if (n->m->session)
 		session_applied(n->m->session, version);
 }
 
-static void tell_fault(const struct network *n)
+static bool read_stats(void *network, struct dp_stats *out)
 {
-	bool certain;
-	enum dp_fault fault = door_fault(n->m->door, &certain);
-	if (n->dp)
-		dp_addresses_proxy_fault(n->dp, fault, certain, door_is_unknown(n->m->door));
+	return network_stats(network, out);
 }
-
-static void on_door_changed(void *arg)
-{
-	const struct network *n = arg;
-	tell_fault(n);
-	if (n->m->session)
-		session_describe(n->m->session);
-}
-
-static const char *listener_at(void *arg, unsigned port)
-{
-	const struct network *n = arg;
-	for (size_t i = 0; n->host && i < n->host->ports.len; i++) {
-		const struct dp_host_port *p = &n->host->ports.data[i];
-		if (p->protocol == IPPROTO_TCP && p->port == port && p->process[0])
-			return p->process;
-	}
-	return NULL;
-}
-
-static void serve_webhook(void *arg, int fd)
-{
-	const struct network *n = arg;
-	if (n->m->api)
-		api_serve(n->m->api, fd, &(struct api_client){ .webhook = true });
-	else
-		close(fd);
-}
-
-static const struct door_ops door_ops = { attach_proxy,    detach_proxy, on_in_force,
-	                                  on_door_changed, listener_at,  serve_webhook };
 
 /* ---- reports ---- */
-
-static bool has_key(const struct dp_keys *k)
-{
-	static const uint8_t no_key[sizeof(k->first)];
-	return memcmp(k->first, no_key, sizeof(no_key)) != 0;
-}
 
 static void describe_again(void *arg)
 {
@@ -151,23 +91,13 @@ static void describe_again(void *arg)
 		session_describe(n->m->session);
 }
 
-static const char *deaf_link(const struct dp_host *host)
-{
-	LIST_EACH(&host->addresses, const struct dp_address_status, st)
-		if (st->fault == DP_FAULT_LINK_DEAF)
-			return st->link;
-	return NULL;
-}
-
 static void on_host(struct network *n, struct dp_host *host)
 {
-	door_node_encrypts(n->m->door, has_key(&host->keys));
 	if (n->host)
 		dp_host_free(n->host);
 	n->host = host;
 	/* A report may come after the node has left its cluster. */
 	addresses_follow(n->addresses, host->addresses.v, n->dp ? host->addresses.n : 0);
-	door_link_deaf(n->m->door, deaf_link(host));
 	describe_again(n);
 }
 
@@ -217,6 +147,8 @@ static void on_report(struct network *n, struct dp_report *r)
 	               r->kind == DP_FLOWS_ENDED || r->kind == DP_DELIVERED;
 	if (of_task && !m->agent) /* the daemon stops; the next one asks again */
 		return;
+
+	bool taken = NODE_PARTS_FIRST(&m->parts, report, r);
 	switch (r->kind) {
 	case DP_OPENED:
 		if (m->session)
@@ -226,10 +158,11 @@ static void on_report(struct network *n, struct dp_report *r)
 	case DP_APPLIED:
 		if (r->code)
 			log_warn("a change of the network state is not whole in the kernel yet reason=\"%s\"", r->text);
-		door_kernel_applied(m->door, r->version);
+		if (!taken)
+			acknowledge(n, r->version);
 		break;
 	case DP_ATTACHED:
-		if (!door_attached(m->door, r->task.s, r->code ? r->text : NULL))
+		if (!taken)
 			agent_network_attached(m->agent, r->task.s, r->code, r->text);
 		break;
 	case DP_LISTENING:
@@ -252,12 +185,6 @@ static void on_report(struct network *n, struct dp_report *r)
 		if (m->session)
 			session_probed(m->session, r->node.s, r->probed);
 		break;
-	case DP_SILENT:
-		if (r->probed == DP_ANSWER_NONE)
-			door_node_silent(m->door, &r->node, r->late ? SILENCE_LONG : SILENCE_SHORT);
-		else
-			door_node_silent(m->door, &r->node, SILENCE_NONE);
-		break;
 	case DP_HOST:
 		on_host(n, r->host);
 		break;
@@ -271,6 +198,7 @@ static void on_report(struct network *n, struct dp_report *r)
 	case DP_EVENTS:
 		on_events(n, r);
 		break;
+	case DP_SILENT:
 	case DP_DETACHED:
 		break;
 	}
@@ -309,9 +237,17 @@ struct network *network_new(struct meshd *m)
 	n->addresses = addresses_open(m->loop, m->opt->address_program, describe_again, n);
 	uv_mutex_init(&n->lock);
 	uv_async_init(m->loop, &n->wake, on_wake);
-	const struct door_config door = { m->opt->run, m->opt->shim, m->opt->haproxy };
-	m->door = door_open(m->loop, &door, &door_ops, n);
+
+	n->env = (struct node_env){ m->loop,    m->opt->run, m->opt->shim,   m->opt->haproxy, &m->parts,
+		                    &m->leader, &m->agent,   &m->api,        &n->dp,          n->why_not,
+		                    &n->host,   read_stats,  describe_again, acknowledge,     n };
+	node_parts_open(&m->parts, &n->env, false);
 	return n;
+}
+
+const struct node_env *network_env(const struct network *n)
+{
+	return &n->env;
 }
 
 /* The cgroup v2 directory of all tasks: in the pure v2 hierarchy, or in the v2 part of a hybrid one. */
@@ -452,8 +388,8 @@ void network_start(struct network *n)
 	}
 	if (m->agent)
 		network_local(n, standalone_networks(m));
-	door_network_opens(m->door);
-	tell_fault(n);
+	NODE_PARTS_EACH(&m->parts, p, dp_opens)
+		p->hooks->dp_opens(p->self);
 	/* Every new data plane has to hear which tasks run, and that there are no others. */
 	if (again || n->adopted)
 		agent_network_reattach(m->agent);
@@ -469,7 +405,8 @@ static void go_alone(struct network *n)
 void network_alone(struct network *n)
 {
 	addresses_follow(n->addresses, NULL, 0);
-	door_end(n->m->door);
+	NODE_PARTS_EACH(&n->m->parts, p, alone)
+		p->hooks->alone(p->self);
 	access_log_remove(n->m->agent);
 	agent_overlays_take(n->m->agent, &(struct dp_delta){ .snapshot = true });
 	if (standalone_any_runs(n->m->agent))
@@ -554,7 +491,7 @@ static void on_freed(uv_handle_t *h)
 
 void network_free(struct network *n, void (*cb)(void *arg), void *arg)
 {
-	door_close(TAKE(n->m->door));
+	node_parts_close(&n->m->parts, false);
 	stop_dp(n, false);
 	addresses_close(TAKE(n->addresses));
 	n->freed = cb;
@@ -578,9 +515,9 @@ static void submit(struct network *n, struct dp_delta *delta)
 		return;
 	}
 	/* Without a data plane no packet reaches a task from here, so the version is acknowledged at once. */
-	uint64_t version = delta->version;
+	struct dp_report applied = { .kind = DP_APPLIED, .version = delta->version };
 	dp_delta_free(delta);
-	door_kernel_applied(n->m->door, version);
+	on_report(n, &applied);
 }
 
 /* Remembers which services publish ports on every node; standalone containers may not use those ports. */
@@ -602,8 +539,10 @@ bool network_port_taken(const struct network *n, const struct md_port *want, cha
 {
 	int proto = md_ip_protocol(want->protocol);
 	uint32_t port = want->published;
-	if (door_has_port(n->m->door, &(struct dp_host_port){ .port = (uint16_t)port, .protocol = (uint8_t)proto })) {
-		snprintf(who, 96, "the front door");
+	const struct dp_host_port at = { .port = (uint16_t)port, .protocol = (uint8_t)proto };
+	const char *own = NODE_PARTS_FIRST(&n->m->parts, listener, &at);
+	if (own) {
+		snprintf(who, 96, "%s", own);
 		return true;
 	}
 	MAP_FOREACH(&n->published, e) {
@@ -753,6 +692,11 @@ const struct addresses *network_addresses(const struct network *n)
 	return n->addresses;
 }
 
+enum cause network_driver_cause(const struct network *n)
+{
+	return n->open ? dp_driver_cause(n->dp) : CAUSE_NONE;
+}
+
 const char *network_driver(const struct network *n)
 {
 	return n->driver;
@@ -788,7 +732,8 @@ void network_describe(struct network *n, struct md_node_description *d)
 	struct mesh_err err = { 0 };
 	str_set(&d->data_plane, n->driver);
 	addresses_describe(n->addresses, d);
-	str_set(&d->proxy_problem, door_problem(n->m->door));
+	NODE_PARTS_EACH(&n->m->parts, p, describe)
+		p->hooks->describe(p->self, d);
 	/* At init the data plane is not open yet, but the ingress subnet must avoid this host's subnets. */
 	int rc = n->host ? 0 : dp_host_read(NETWORK_MARK, &n->host, &err);
 	if (rc) {
@@ -798,7 +743,7 @@ void network_describe(struct network *n, struct md_node_description *d)
 	behind_nat_describe(&n->m->st, &n->host->paths, d);
 	lans_describe(n->host, d);
 	const struct dp_keys *k = &n->host->keys;
-	bool encrypts = has_key(k);
+	bool encrypts = dp_keys_exist(k);
 	bytes_set(&d->wireguard, k->first, encrypts ? sizeof(no_key) : 0);
 	bytes_set(&d->second_key, k->second, memcmp(k->second, no_key, sizeof(no_key)) ? sizeof(no_key) : 0);
 	d->key_turn = k->turn;
@@ -810,7 +755,7 @@ void network_describe(struct network *n, struct md_node_description *d)
 	strs_add_all(&d->host_addrs, &n->host->addrs);
 	strs_add_all(&d->underlay, &n->host->subnets);
 	VEC_EACH(&n->host->ports, const struct dp_host_port, p) {
-		if (door_has_port(n->m->door, p))
+		if (NODE_PARTS_FIRST(&n->m->parts, listener, p))
 			continue;
 		struct md_host_port *out = LIST_ADD(&d->host_ports);
 		*out = (struct md_host_port){ .port = p->port,

@@ -4,8 +4,8 @@
 #include <inttypes.h>
 
 #include "control/doctor/firewall.h"
-#include "control/features/door/node/door.h"
 #include "control/meshd/worker/network.h"
+#include "control/model/routes/state.h"
 #include "control/process/child_uv.h"
 
 #define TICK_MS 25
@@ -54,7 +54,7 @@ static void tell_way_out(struct rule_search *s, const struct traced_drop *d, con
 	CLEAN_FREE char *text = xasprintf("tasks have no way out%s (tried: %s port %u, from %s): on it %s drops it: %s",
 	                                  six ? " by IPv6" : "", d->packet.protocol == IPPROTO_TCP ? "tcp" : "udp",
 	                                  d->packet.port, ip_addr_format(&d->packet.from, from), where, rule);
-	s->ops->on_problem(s->arg, six ? DOCTOR_WARNING : DOCTOR_ERROR, "way_out", text, mend);
+	s->ops->on_problem(s->arg, six ? FINDING_WARNING : FINDING_ERROR, "way_out", text, mend);
 }
 
 /* Unlike published ports, the proxy is a program of the machine, so the rules of the input hook hold for it. */
@@ -67,7 +67,7 @@ static void tell_door(struct rule_search *s, const struct traced_drop *d, const 
 		xasprintf("clients do not reach the front door at port %u: on the node %s drops them: %s",
 	                  d->packet.port, where, rule);
 	s->ops->on_problem(
-		s->arg, DOCTOR_WARNING, "door_firewall", text,
+		s->arg, FINDING_WARNING, "door_firewall", text,
 		is_of_firewalld(d)
 			? "firewall-cmd --permanent --add-service=http --add-service=https && firewall-cmd --reload"
 			: "open the TCP ports 80 and 443 for your clients; with ufw: ufw allow mesh-door");
@@ -122,7 +122,7 @@ static void tell_no_listing(const struct rule_search *s, int code, struct buf *e
 {
 	CLEAN_FREE char *why = nft_failure(code, errout);
 	CLEAN_FREE char *text = xasprintf("its firewall rules are named only by their handles: %s", why);
-	s->ops->on_problem(s->arg, DOCTOR_WARNING, "firewall", text,
+	s->ops->on_problem(s->arg, FINDING_WARNING, "firewall", text,
 	                   code == UV_ENOENT ? "install the package nftables"
 	                   : code > 128 ? "upgrade nftables: older versions crash on sets that newer ones have written"
 	                                : "see what 'nft list ruleset' says there");
@@ -172,7 +172,7 @@ static void on_tick(uv_timer_t *timer)
 	if (s->tracer)
 		tracer_close(TAKE(s->tracer), &s->drops);
 	else
-		s->ops->on_problem(s->arg, DOCTOR_WARNING, "firewall", s->failure.msg,
+		s->ops->on_problem(s->arg, FINDING_WARNING, "firewall", s->failure.msg,
 		                   "tracing needs nftables, and Linux 5.12 or later");
 	if (s->drops.len)
 		list_ruleset(s);
@@ -188,7 +188,7 @@ static void send_probes(struct rule_search *s, const struct meshd *m)
 	s->legacy = k.has_legacy;
 	for (int six = 0; six < 2; six++)
 		tracer_probe_out(s->tracer, k.leaves[six], six);
-	if (!door_state_get(m->door)->routes.count)
+	if (!node_routes(&m->parts)->routes.count)
 		return;
 	tracer_probe_in(s->tracer, DOOR_HTTPS_PORT);
 	tracer_probe_in(s->tracer, DOOR_HTTP_PORT);

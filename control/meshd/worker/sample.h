@@ -6,6 +6,6 @@
 #pragma once
 
 #include "control/rpc/call.h"
-#include "control/model/usage.h"
+#include "control/model/wire/usage.h"
 
 void sample_serve(struct rpc_call *call);

@@ -4,10 +4,8 @@
 #include "control/agent/volume/volume.h"
 #include "control/api/images/images.h"
 #include "control/api/mesh/handlers.h"
-#include "control/features/autoscale/node/load.h"
 #include "control/features/images/node/holdings.h"
 #include "control/features/images/node/share.h"
-#include "control/features/images/spares_uv.h"
 #include "control/features/volumes/node/inventory.h"
 #include "control/features/volumes/transfer/transfer.h"
 #include "control/meshd/manager/clones.h"
@@ -55,8 +53,8 @@ static void serve_stats(struct rpc_call *call)
 		md_json_members(&w, &dp_stats_schema, &st, 0, dp_stats_schema.n);
 		outcomes_get(m, &outcomes);
 		md_json_members(&w, &node_outcomes_schema, &outcomes, 0, node_outcomes_schema.n);
-		if (m->loads)
-			loads_write(m->loads, &w);
+		NODE_PARTS_EACH(&m->parts, p, stats)
+			p->hooks->stats(p->self, &w);
 		jw_close(&w, '}');
 		rpc_answer_json(call, &w);
 	} else {
@@ -250,7 +248,7 @@ static void on_checked(void *arg, const struct doctor_report *r)
 	struct doctor_report *all = sch_dup(&doctor_report_schema, r);
 	clones_report(m, all);
 	disk_report(m->disk, all);
-	spares_report(manager_spares(m->manager), all);
+	manager_check(m->manager, &all->problems);
 	rpc_answer(call, all);
 	sch_free(&doctor_report_schema, all);
 }

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "control/meshd/node/meshd.h"
-#include "control/model/move.h"
+#include "control/model/volumes/move.h"
 #include "dataplane/dp.h"
 
 /* What a session tells the daemon when a manager welcomes it, in this order. */

@@ -11,8 +11,6 @@
 #include "base/version.h"
 #include "control/agent/volume/stamps.h"
 #include "control/agent/volume/volume_keep.h"
-#include "control/features/autoscale/node/load.h"
-#include "control/features/door/node/door.h"
 #include "control/features/volumes/node/inventory.h"
 #include "control/features/volumes/transfer/transfer.h"
 #include "control/manager/store/store.h"
@@ -39,6 +37,7 @@ struct session {
 	struct net_conn *conn;
 	struct mux *mux; /* the streams of conn, once it is open */
 	bool welcomed, ever_welcomed, closing;
+	bool by_clock; /* the last attempt has failed for the clock */
 	unsigned attempt;
 	node_id leader;             /* named by a manager that does not lead */
 	cluster_id epoch;           /* of the last welcome */
@@ -200,18 +199,16 @@ static void finish_assign(struct session *s)
 {
 	struct wire_assign a = s->pending;
 	s->pending = (struct wire_assign){ 0 };
-	if (s->m->loads)
-		loads_follow(s->m->loads, &a);
-	struct dp_delta *d = XNEW(struct dp_delta);
-	*d = a.net;
+	a.net.version = a.version;
+	a.net.snapshot = a.snapshot;
+	a.net.self = s->m->st.node;
+	NODE_PARTS_EACH(&s->m->parts, p, follow)
+		p->hooks->follow(p->self, &a);
+
+	struct dp_delta *d = xmemdup(&a.net, sizeof(a.net));
 	a.net = (struct dp_delta){ 0 };
-	d->version = a.version;
-	d->snapshot = a.snapshot;
-	d->self = s->m->st.node;
 	rpc_port_follow(&s->m->port, d);
 	discover_follow(s->m, d);
-	if (s->m->door)
-		door_follow(s->m->door, d, &a.door);
 	/* Networks before tasks: tasks attach to them. */
 	network_submit(s->m->network, d);
 	apply_tasks(s, &a);
@@ -370,13 +367,6 @@ static void schedule_retry(struct session *s)
 	uv_timer_start(&s->retry, on_timer, ms, 0);
 }
 
-/* The time in a refusal of a certificate changes with each attempt. */
-static bool same_reason(const char *a, const char *b)
-{
-	const char *time = strstr(a, "(the clock here says");
-	return time ? strncmp(a, b, (size_t)(time - a)) == 0 : streq(a, b);
-}
-
 static void on_conn_closed(void *arg, struct net_conn *c, const struct mesh_err *err)
 {
 	struct session *s = arg;
@@ -403,7 +393,11 @@ static void on_conn_closed(void *arg, struct net_conn *c, const struct mesh_err 
 		schedule_retry(s);
 		return;
 	}
-	if (s->welcomed || s->attempt == 0 || !same_reason(why, s->m->error))
+
+	/* The text about a clock has the time, which changes with each attempt. */
+	bool by_clock = err && err->cause == CAUSE_CLOCK, same = (by_clock && s->by_clock) || streq(why, s->m->error);
+	s->by_clock = by_clock;
+	if (s->welcomed || s->attempt == 0 || !same)
 		log_warn("lost the manager; tasks and traffic stay as they are, trying again reason=\"%s\"", why);
 	snprintf(s->m->error, sizeof(s->m->error), "%s", s->welcomed ? "" : why);
 	s->welcomed = false;
@@ -509,18 +503,12 @@ void session_move(struct session *s, const node_id *to, const struct mesh_err *w
 		net_give_up(s->conn, why);
 }
 
-static bool read_stats(void *network, struct dp_stats *out)
-{
-	return network_stats(network, out);
-}
-
 /* A daemon that starts opens its agent after the session, and before the loop runs. */
 static void on_start(uv_timer_t *t)
 {
 	struct session *s = t->data;
 	struct meshd *m = s->m;
-	m->loads = loads_open(&(struct loads_env){ m->loop, m->agent, &m->leader, m->opt->run, read_stats, m->network,
-	                                           door_state_get(m->door) });
+	node_parts_open(&m->parts, network_env(m->network), true);
 	m->inventory = inventory_open(&(struct inventory_env){ m->loop, m->agent, &m->leader });
 	try_connect(s);
 }
@@ -571,8 +559,7 @@ void session_close(struct session *s, bool say_leave, void (*cb)(void *arg), voi
 	s->closing = true;
 	if (s->mux)
 		mux_lost(s->mux, NULL);
-	if (s->m->loads)
-		loads_close(TAKE(s->m->loads));
+	node_parts_close(&s->m->parts, true);
 	if (s->m->inventory)
 		inventory_close(TAKE(s->m->inventory));
 	s->closed = cb;

@@ -9,24 +9,23 @@ const struct sch_enum door_match_names = { match_text, DOOR_MATCH_MAX };
 static const char *const kind_text[] = { "route", "cert", "settings" };
 static const struct sch_enum kind_names = { kind_text, DOOR_KIND_MAX };
 
-#define T struct door_target
-static const struct sch_field target_fields[] = {
-	SF(1, ID, "service", service, 0), SF(2, STR, "name", name, 0),        SF(3, U32, "weight", weight, 0),
-	SF(4, STR, "vip", vip, 0),        SF(5, BOOL, "sleeps", sleeps, 0),   SF(6, U32, "port", port, 0),
-	SF(7, BOOL, "closed", closed, 0), SF(8, STRS, "clients", clients, 0),
-};
-SCHEMA(door_target_schema, door_target, target_fields);
+#define T door_target
+SCHEMA(SF(1, ID, "service", service, 0),
+       SF(2, STR, "name", name, 0),
+       SF(3, U32, "weight", weight, 0),
+       SF(4, STR, "vip", vip, 0),
+       SF(5, BOOL, "sleeps", sleeps, 0),
+       SF(6, U32, "port", port, 0),
+       SF(7, BOOL, "closed", closed, 0),
+       SF(8, STRS, "clients", clients, 0));
 #undef T
-#define T struct door_rule
-static const struct sch_field rule_fields[] = {
-	SF_ENUM(1, "match", match, &door_match_names, 0),
-	SF(2, STR, "name", name, 0),
-	SF(3, STR, "value", value, 0),
-	SF(4, ID, "service", service, 0),
-};
-SCHEMA(door_rule_schema, door_rule, rule_fields);
+#define T door_rule
+SCHEMA(SF_ENUM(1, "match", match, &door_match_names, 0),
+       SF(2, STR, "name", name, 0),
+       SF(3, STR, "value", value, 0),
+       SF(4, ID, "service", service, 0));
 #undef T
-#define T struct door_route
+#define T door_route
 static const struct schema inner_route_schema;
 static const struct sch_field route_fields[] = {
 	SF(1, ID, "service", service, 0),
@@ -51,38 +50,28 @@ static const struct sch_field route_fields[] = {
 	SF(26, STR, "roots", roots, 0),
 	SF_LIST(25, "routes", routes, &inner_route_schema, 0), /* stays the last row */
 };
-SCHEMA(door_route_schema, door_route, route_fields);
+const struct schema door_route_schema = { "door_route", sizeof(struct T), route_fields, ARRAY_SIZE(route_fields) };
 /* It lacks the last field, so a message cannot nest routes deeper. */
-static const struct schema inner_route_schema = { "door_inner_route", sizeof(T), route_fields,
+static const struct schema inner_route_schema = { "door_inner_route", sizeof(struct T), route_fields,
 	                                          ARRAY_SIZE(route_fields) - 1 };
 #undef T
-#define T struct door_cert
-static const struct sch_field cert_fields[] = {
-	SF(1, ID, "id", id, 0),
-	SF(2, STRS, "hosts", hosts, 0),
-	SF(3, BYTES, "pem", pem, SCH_SECRET),
-};
-SCHEMA(door_cert_schema, door_cert, cert_fields);
+#define T door_cert
+SCHEMA(SF(1, ID, "id", id, 0), SF(2, STRS, "hosts", hosts, 0), SF(3, BYTES, "pem", pem, SCH_SECRET));
 #undef T
-#define T struct door_settings
-static const struct sch_field settings_fields[] = {
-	SF(1, STR, "thumbprint", thumbprint, 0),      SF_PTR(2, "setup", setup, &md_door_setup_schema, 0),
-	SF(3, MAP, "webhooks", webhooks, SCH_SECRET), SF(4, STRS, "tokens", tokens, 0),
-	SF(5, BOOL, "only_tokens", only_tokens, 0),
-};
-SCHEMA(door_settings_schema, door_settings, settings_fields);
+#define T door_settings
+SCHEMA(SF(1, STR, "thumbprint", thumbprint, 0),
+       SF_PTR(2, "setup", setup, &md_door_setup_schema, 0),
+       SF(3, MAP, "webhooks", webhooks, SCH_SECRET),
+       SF(4, STRS, "tokens", tokens, 0),
+       SF(5, BOOL, "only_tokens", only_tokens, 0));
 #undef T
-#define T struct door_change
-static const struct sch_field change_fields[] = {
-	SF_ENUM(1, "kind", kind, &kind_names, 0),
-	SF(2, BOOL, "del", del, 0),
-	SF_PTR(3, "route", route, &door_route_schema, 0),
-	SF_PTR(4, "cert", cert, &door_cert_schema, 0),
-	SF_PTR(5, "settings", settings, &door_settings_schema, 0),
-};
-SCHEMA(door_change_schema, door_change, change_fields);
+#define T door_change
+SCHEMA(SF_ENUM(1, "kind", kind, &kind_names, 0),
+       SF(2, BOOL, "del", del, 0),
+       SF_PTR(3, "route", route, &door_route_schema, 0),
+       SF_PTR(4, "cert", cert, &door_cert_schema, 0),
+       SF_PTR(5, "settings", settings, &door_settings_schema, 0));
 #undef T
-#define T struct door_delta
-static const struct sch_field delta_fields[] = { SF_LIST(1, "changes", changes, &door_change_schema, 0) };
-SCHEMA(door_delta_schema, door_delta, delta_fields);
+#define T door_delta
+SCHEMA(SF_LIST(1, "changes", changes, &door_change_schema, 0));
 #undef T

@@ -6,18 +6,14 @@
 #include "control/model/log/driver.h"
 
 /* control/model calls this folder, so this folder cannot use its md_driver_schema. */
-#define T struct md_driver
-static const struct sch_field log_fields[] = { SF(1, STR, "Name", name, 0), SF(2, MAP, "Options", options, 0) };
-static const SCHEMA(log_schema, md_driver, log_fields);
+#define T md_driver
+static SCHEMA_AS(log_schema, SF(1, STR, "Name", name, 0), SF(2, MAP, "Options", options, 0));
 #undef T
-#define T struct md_door_setup
-static const struct sch_field setup_fields[] = {
-	SF(1, STRS, "TrustedProxies", trusted_proxies, 0),
-	SF(2, STRS, "ProxyProtocolFrom", proxy_protocol, 0),
-	SF_PTR(3, "AccessLog", access_log, &log_schema, 0),
-	SF(4, U32, "MaxHeaderBytes", header_bytes, 0),
-};
-SCHEMA(md_door_setup_schema, md_door_setup, setup_fields);
+#define T md_door_setup
+SCHEMA(SF(1, STRS, "TrustedProxies", trusted_proxies, 0),
+       SF(2, STRS, "ProxyProtocolFrom", proxy_protocol, 0),
+       SF_PTR(3, "AccessLog", access_log, &log_schema, 0),
+       SF(4, U32, "MaxHeaderBytes", header_bytes, 0));
 #undef T
 
 static int tidy_ranges(struct str_list *ranges, const char *what, struct mesh_err *err)

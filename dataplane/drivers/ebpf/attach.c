@@ -15,7 +15,6 @@
 #include <bpf/bpf.h>
 #include <bpf/libbpf.h>
 
-#include "base/log.h"
 #include "dataplane/drivers/ebpf/internal.h"
 #include "sock.skel.h"
 

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 /* A struct ebpf: made with the maps of one directory, and freed. */
-#include <stdio.h>
 
 #include "dataplane/drivers/ebpf/internal.h"
 

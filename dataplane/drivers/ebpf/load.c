@@ -1,3 +1,4 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
 // SPDX-License-Identifier: GPL-2.0-or-later
 /* Loading: objects that share their maps through the pin directory. */
 #include <arpa/inet.h>
@@ -21,6 +22,7 @@
 
 /* libbpf's first warning of a load that fails, for the error: the others follow from it. One thread loads. */
 static _Thread_local char first_warning[200];
+static _Thread_local bool verifier_refused;
 
 /*
  * text: libbpf's warning "prog 'NAME': -- BEGIN PROG LOAD LOG --" with the verifier's log. The verifier gives its reason
@@ -35,7 +37,8 @@ static void note_refusal(char *text)
 		reason[0] = is_code ? "" : reason[1];
 		reason[1] = is_code ? "" : line;
 	}
-	if (name && *reason[1])
+	verifier_refused = name && *reason[1];
+	if (verifier_refused)
 		snprintf(first_warning, sizeof(first_warning), "the verifier refuses %.*s: %s%s%s",
 		         (int)strcspn(name + 1, "'"), name + 1, reason[0], *reason[0] ? "; " : "", reason[1]);
 }
@@ -88,7 +91,8 @@ int ebpf_probe(struct mesh_err *err)
 	ebpf_log_libbpf();
 	int rc = libbpf_probe_bpf_map_type(BPF_MAP_TYPE_ARRAY, NULL);
 	if (rc == -EPERM || (rc == 0 && geteuid() != 0))
-		return mesh_fail(err, -EPERM, "eBPF needs CAP_BPF, CAP_NET_ADMIN and CAP_SYS_ADMIN");
+		return mesh_fail_as(err, CAUSE_BPF_RIGHTS, -EPERM,
+		                    "eBPF needs CAP_BPF, CAP_NET_ADMIN and CAP_SYS_ADMIN");
 	if (rc <= 0)
 		return mesh_fail(err, MESH_E_UNSUPPORTED, "this kernel has no bpf() system call");
 	if (libbpf_probe_bpf_prog_type(BPF_PROG_TYPE_SCHED_CLS, NULL) <= 0)
@@ -167,6 +171,7 @@ static struct abi_config abi_config_of(const struct ebpf_config *c, bool handove
 #define LOAD_OF(e, field, name, two_kinds)                                                                             \
 	({                                                                                                             \
 		int _rc = 0;                                                                                           \
+		verifier_refused = false;                                                                              \
 		first_warning[0] = '\0';                                                                               \
 		(e)->field = name##__open();                                                                           \
 		if (!(e)->field) {                                                                                     \
@@ -431,7 +436,8 @@ int ebpf_load(struct ebpf *e, const struct ebpf_config *c, struct mesh_err *err)
 	e->config.closed_max = e->flows_max / 8 * 2;
 	rc = load_all(e);
 	if (rc)
-		return mesh_fail(err, rc, "loading the BPF programs (%s)", first_warning);
+		return mesh_fail_as(err, verifier_refused ? CAUSE_BPF_VERIFIER : CAUSE_NONE, rc,
+		                    "loading the BPF programs (%s)", first_warning);
 	rc = open_maps(e);
 	if (rc)
 		return mesh_fail(err, rc, "opening the BPF maps");

@@ -1,12 +1,10 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 /* The tables of flows, choices and sockets. The programs fill them; here they are read and purged. */
-#include <errno.h>
 #include <netinet/in.h>
 #include <time.h>
 
 #include <bpf/bpf.h>
 
-#include "base/log.h"
 #include "dataplane/drivers/ebpf/internal.h"
 #include "dataplane/report/stats.h"
 

@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <netinet/in.h>
 #include <poll.h>
-#include <stdio.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
 
@@ -65,7 +64,7 @@ static void wake(int fd)
 	(void)!write(fd, &one, sizeof(one)); /* a full counter wakes as well */
 }
 
-void holder_view_free(struct holder_view *v)
+static void holder_view_free(struct holder_view *v)
 {
 	if (!v)
 		return;

@@ -36,7 +36,6 @@ struct holder_view {
 	struct VEC(struct contact_config) contacts;
 	struct holder_addresses addresses;
 };
-void holder_view_free(struct holder_view *v); /* NULL is fine */
 
 struct holder_config {
 	const char *mark, *run_dir; /* borrowed until holder_stop() */

@@ -8,8 +8,6 @@
 
 #include "dataplane/parts/part.h"
 
-extern const struct part addresses_part;
-
 /* Have the addresses changed, so that the next pass needs a look at the machine first? */
 bool addresses_need_look(const struct addresses_part *self);
 /* True: this node holds it. Else end is the tunnel's end at the holder, or none if that is not known. */

@@ -37,7 +37,8 @@ static void put_rule(struct buf *out, const char *table, const struct passing_ru
 	buf_printf(out, "%s drop\n", head);
 }
 
-void passing_text(const char *mark, bool six, const struct passing_rules *rules, struct buf *out)
+/* The transaction that replaces the rules of one protocol. Pure. */
+static void passing_text(const char *mark, bool six, const struct passing_rules *rules, struct buf *out)
 {
 	CLEAN_FREE char *table = xasprintf("%s %s_addr", six ? "ip6" : "ip", mark);
 	size_t n = 0;

@@ -23,9 +23,6 @@ struct passing_rule {
 };
 struct passing_rules VEC(struct passing_rule);
 
-/* The transaction that replaces the rules of one protocol. Pure. */
-void passing_text(const char *mark, bool six, const struct passing_rules *rules, struct buf *out);
-
 struct passing;
 int passing_open(const char *mark, struct passing **out, struct mesh_err *err) MESH_MUST_CHECK;
 /* The tables stay. NULL is fine. */

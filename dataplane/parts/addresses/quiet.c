@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "dataplane/parts/addresses/quiet.h"
 
-#include <stdio.h>
-
 #include "base/mem.h"
 #include "dataplane/netlink/netns.h"
 #include "dataplane/parts/addresses/memo.h"

@@ -1,5 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "dataplane/parts/bandwidth/part.h"
+/*
+ * Gives each task the queues that the limits of its service ask for. The tasks of a pod use each other's
+ * interfaces, so they share the lowest limit among them.
+ */
+#include "dataplane/parts/part.h"
 
 #include <errno.h>
 #include <linux/sockios.h>

@@ -5,8 +5,6 @@
 #include "dataplane/parts/dns/unknown.h"
 #include "dataplane/parts/part.h"
 
-extern const struct part dns_part;
-
 /* Builds the zones of the networks that changed, and swaps them under the resolver. */
 void dns_apply_names(struct dns_part *self);
 /* Answers the queries of t, whose namespace is ns. */

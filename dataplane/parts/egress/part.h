@@ -8,8 +8,6 @@
 
 #include "dataplane/parts/part.h"
 
-extern const struct part egress_part;
-
 /* The address from which a packet of a task here leaves, by the rules in force; NULL: they do not translate it. */
 const struct ip_addr *egress_source(const struct egress_part *self, const struct ip_addr *from,
                                     const struct ip_addr *to);

@@ -1,5 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "dataplane/parts/firewall/part.h"
+/*
+ * Follows the machine's firewall, and has the driver lead the first packets of clients through it while it has rules
+ * that could concern them (docs/internals/filtering.md).
+ */
+#include "dataplane/parts/part.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -7,7 +11,6 @@
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "dataplane/netlink/netns.h"
 #include "dataplane/nftables/foreign.h"
 #include "dataplane/parts/firewall/private.h"
 #include "dataplane/parts/firewall/survey.h"

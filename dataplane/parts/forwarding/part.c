@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "dataplane/parts/forwarding/part.h"
+/* Keeps the kernel's forwarding on, and limited to containers (forwarding.h). */
+#include "dataplane/parts/part.h"
 
 #include "base/log.h"
 #include "dataplane/netlink/netns.h"

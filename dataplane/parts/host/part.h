@@ -4,8 +4,6 @@
 
 #include "dataplane/parts/part.h"
 
-extern const struct part host_part;
-
 /* Looks at the listening ports now. Reports DP_HOST if anything of the host has changed. */
 void host_look_ports(struct host_part *self);
 /* As taken in struct plan_in; arg is the node. */

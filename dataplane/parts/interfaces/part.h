@@ -4,8 +4,6 @@
 
 #include "dataplane/parts/part.h"
 
-extern const struct part interfaces_part;
-
 /* Fills t->nets and t->way_out, for a task whose namespace is ns. */
 int interfaces_resolve(struct interfaces_part *self, int ns, const struct dp_attach *a, struct dp_task *t,
                        struct mesh_err *err) MESH_MUST_CHECK;

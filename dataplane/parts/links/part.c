@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "dataplane/parts/links/part.h"
+/* Keeps the links, routes and sysctls that meshd has set (docs/reference/host.md) as they are. */
+#include "dataplane/parts/part.h"
 
 #include "base/log.h"
 #include "dataplane/netlink/kept.h"

@@ -4,8 +4,6 @@
 
 #include "dataplane/parts/part.h"
 
-extern const struct part listeners_part;
-
 /* These do the work of dp_watch_listen(), dp_watch_flows() and dp_deliver(). */
 void listeners_watch(struct node *node, const task_id *task, const struct dp_port *ports, size_t n, int64_t now);
 void listeners_watch_flows(struct node *node, const task_id *task, int64_t now);

@@ -7,8 +7,6 @@
 
 #include "dataplane/parts/part.h"
 
-extern const struct part liveness_part;
-
 /* Returns NULL if it cannot be opened. */
 struct prober *liveness_prober(struct liveness_part *self);
 /* hear gets the answers to all other kinds of probes. */

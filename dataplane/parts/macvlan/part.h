@@ -4,8 +4,6 @@
 
 #include "dataplane/parts/part.h"
 
-extern const struct part macvlan_part;
-
 bool macvlan_same(const struct dp_task_lans *l, const struct dp_attach *a);
 /* Gives the task the interfaces that a names, and no others. On an error it has those of before. */
 int macvlan_attach(struct node *node, struct dp_task *t, int ns, const struct dp_attach *a,

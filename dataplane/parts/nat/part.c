@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "dataplane/parts/nat/part.h"
+/* Finds and keeps the paths to nodes behind NAT (nat.h). */
+#include "dataplane/parts/part.h"
 
 #include "dataplane/parts/nat/nat.h"
 

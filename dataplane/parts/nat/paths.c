@@ -57,7 +57,8 @@ struct nat_peer *paths_peer(const struct paths *p, uint32_t node)
 	return map_get(&p->peers, key_of(node, key));
 }
 
-bool paths_greets(const struct paths *p, const struct nat_peer *peer)
+/* Do the two exchange hellos? Nodes that are not behind NAT reach each other at their addresses. */
+static bool paths_greets(const struct paths *p, const struct nat_peer *peer)
 {
 	return is_behind_nat(p->self) || is_behind_nat(peer->route.node);
 }

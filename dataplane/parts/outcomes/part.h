@@ -4,8 +4,6 @@
 
 #include "dataplane/parts/part.h"
 
-extern const struct part outcomes_part;
-
 /* Takes the kernel's counts. That has to precede the detaching of tasks. */
 void outcomes_take(struct outcomes_part *self);
 void outcomes_end_task(struct outcomes_part *self, const task_id *task);

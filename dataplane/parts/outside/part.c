@@ -1,5 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "dataplane/parts/outside/part.h"
+/*
+ * Gives tasks their way to the outside. The host masquerades what they send, except IPv6 of routed networks. For such
+ * tasks it answers neighbour discovery on the link between the nodes, so that a router sends answers to the right node.
+ */
+#include "dataplane/parts/part.h"
 
 #include <errno.h>
 

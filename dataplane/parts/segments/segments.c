@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "dataplane/parts/segments/segments.h"
 
-#include <stdio.h>
-
 static int by_address(const void *a, const void *b)
 {
 	return memcmp(&((const struct segment_member *)a)->ip, &((const struct segment_member *)b)->ip,

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "dataplane/parts/shortcut/part.h"
+/* Connects the decisions about TCP shortcuts (offers.h) with the programs and the prober. */
+#include "dataplane/parts/part.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -7,7 +7,5 @@
 
 #include "dataplane/parts/part.h"
 
-extern const struct part sleep_part;
-
 /* Is t of a service that may sleep and that no client waits for? Then its end delays nobody. */
 bool sleep_takes(const struct sleep_part *self, const struct dp_task *t);

@@ -1,5 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "dataplane/parts/stuck/part.h"
+/*
+ * Closes the sockets of tasks that nothing would ever answer: their peer's address has no owner any more, or a change
+ * of policy (dataplane/state/policy.h) forbids them.
+ */
+#include "dataplane/parts/part.h"
 
 #include <netinet/in.h>
 #include <sys/param.h>

@@ -1,5 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "dataplane/parts/subnets/part.h"
+/*
+ * Keeps the subnets of this node's own networks apart from those of dockerd and others. They give a new network a
+ * range in which the machine has no route, so each of ours has one, to its first address.
+ */
+#include "dataplane/parts/part.h"
 
 #include "base/fs.h"
 #include "base/log.h"

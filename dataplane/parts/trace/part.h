@@ -4,8 +4,6 @@
 
 #include "dataplane/parts/part.h"
 
-extern const struct part trace_part;
-
 /* These do the work of dp_watch() and dp_unwatch(). */
 void trace_watch(struct trace_part *self, unsigned watcher, struct dp_filter *f);
 void trace_unwatch(struct trace_part *self, unsigned watcher);

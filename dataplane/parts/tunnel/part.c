@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "dataplane/parts/tunnel/part.h"
+/* Keeps the VXLAN device. Its MTU and that of tasks follow the narrowest route to another node. */
+#include "dataplane/parts/part.h"
 
 #include "base/log.h"
 #include "dataplane/netlink/fib.h"

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "dataplane/parts/underlay/part.h"
+/* Finds the address of this machine at which tunnels end. */
+#include "dataplane/parts/part.h"
 
 #include <stdio.h>
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "dataplane/parts/uplinks/part.h"
+/* Finds the links by which clients may come in, and attaches the driver to them. */
+#include "dataplane/parts/part.h"
 
 #include "base/log.h"
 #include "dataplane/wire/wire_lan.h"

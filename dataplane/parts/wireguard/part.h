@@ -8,8 +8,6 @@
 
 #include "dataplane/parts/part.h"
 
-extern const struct part wireguard_part;
-
 /*
  * Reads the keys of the devices that an earlier daemon left; out stays as it is if there are none. Without them the others
  * would forget this node's keys while its data plane opens. Any thread.

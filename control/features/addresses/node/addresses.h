@@ -8,7 +8,7 @@
 
 #include <uv.h>
 
-#include "control/model/address.h"
+#include "control/model/network/address.h"
 
 /* program: NULL for none; borrowed. changed is called when addresses_describe has news from the program. */
 struct addresses *addresses_open(uv_loop_t *loop, const char *program, void (*changed)(void *arg), void *arg);

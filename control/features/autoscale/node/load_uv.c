@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Measures this node's tasks of autoscaled services once a second, and reports notable changes to the manager. */
 /* A node without tasks of autoscaled services measures nothing. */
 #include <time.h>
 #include <unistd.h>
@@ -9,9 +10,8 @@
 #include "control/agent/containers.h"
 #include "control/agent/procfs.h"
 #include "control/blocking/work_uv.h"
-#include "control/features/autoscale/node/load.h"
-#include "control/features/autoscale/node/requests.h"
-#include "control/model/labels.h"
+#include "control/effects/node.h"
+#include "control/model/labels/labels.h"
 
 #define EVERY_MS 1000
 #define COUNT_EVERY (3 * NS_PER_SEC)
@@ -58,10 +58,9 @@ struct sent {
 };
 
 struct loads {
-	struct loads_env env;
+	const struct node_env *env;
 	uv_timer_t timer;
 	struct work work;
-	struct requests *requests;
 	bool working, closing, closed;
 	bool labelled;       /* a task had the label when it was created; it may be on no network */
 	struct map services; /* "SERVICE NETWORK" -> enum dp_measure, as a pointer */
@@ -101,9 +100,9 @@ static void follow_split(struct loads *l, const struct dp_change *c)
 	}
 }
 
-void loads_follow(struct loads *l, const struct wire_assign *a)
+static void loads_follow(void *self, const struct wire_assign *a)
 {
-	requests_follow(l->requests, a);
+	struct loads *l = self;
 	if (a->snapshot) {
 		map_fini(&l->services);
 		map_fini(&l->sharers);
@@ -217,7 +216,7 @@ static void look_at_connects(struct loads *l)
 {
 	struct dp_stats st;
 	struct map sums = { 0 };
-	if (l->env.stats(l->env.arg, &st) && st.handshakes)
+	if (l->env->stats(l->env->arg, &st) && st.handshakes)
 		for (size_t i = 0; i < st.services.n; i++)
 			if (measured(l, st.services.v[i].id.s) & DP_MEASURE_CONNECT)
 				count_connects(l, &st.services.v[i], &sums);
@@ -279,7 +278,7 @@ static void report(struct loads *l, int64_t now)
 		*s = (struct sent){ *load, now };
 		*LIST_ADD(&news.services) = *load;
 	}
-	if (news.services.n && !rpc_leader_send(l->env.leader, WIRE_LOAD, &news))
+	if (news.services.n && !rpc_leader_send(l->env->leader, WIRE_LOAD, &news))
 		MAP_FOREACH(&l->sent, e) /* nobody listens: a new manager is told all */
 			((struct sent *)e->value)->at = 0;
 }
@@ -349,13 +348,13 @@ static void add_up(struct loads *l)
 		l->last.services.v[i].connect_ns = time_to_connect(l, &l->last.services.v[i].service);
 }
 
-void loads_write(const struct loads *l, struct jw *w)
+static void loads_write(void *self, struct jw *w)
 {
+	struct loads *l = self;
 	jw_kopen(w, "Loads", '[');
 	for (size_t i = 0; i < l->last.services.n; i++)
 		md_json_write(w, &wire_load_schema, &l->last.services.v[i]);
 	jw_close(w, ']');
-	requests_write(l->requests, w);
 }
 
 static void family(struct buf *b, const struct loads *l, const char *name, const char *help, size_t field, double unit)
@@ -368,15 +367,15 @@ static void family(struct buf *b, const struct loads *l, const char *name, const
 	}
 }
 
-void loads_prom(const struct loads *l, struct buf *out)
+static void loads_prom(void *self, struct buf *out)
 {
+	struct loads *l = self;
 	family(out, l, "mesh_autoscale_open_connections",
 	       "Open TCP connections of this node's tasks of an autoscaled service.", offsetof(struct wire_load, open),
 	       1);
 	family(out, l, "mesh_autoscale_connections_per_second", "New TCP connections to them.",
 	       offsetof(struct wire_load, rate), 1000);
 	family(out, l, "mesh_autoscale_cpus", "CPUs that they use.", offsetof(struct wire_load, cpu), 1000);
-	requests_prom(l->requests, out);
 }
 
 /* ---- looks ---- */
@@ -473,7 +472,7 @@ static void on_timer(uv_timer_t *t)
 	struct listing now = { .l = l };
 	if (l->working)
 		return;
-	agent_each_container(l->env.agent, false, on_container, &now);
+	agent_each_container(*l->env->agent, false, on_container, &now);
 	vec_fini(&l->tasks);
 	l->tasks.data = now.tasks.data;
 	l->tasks.len = now.tasks.len;
@@ -488,11 +487,10 @@ static void on_timer(uv_timer_t *t)
 	work_start(t->loop, &l->work, WORK_CPU, on_work, on_worked);
 }
 
-struct loads *loads_open(const struct loads_env *env)
+static void *loads_open(const struct node_env *env)
 {
 	struct loads *l = XNEW(struct loads);
-	l->env = *env;
-	l->requests = requests_open(env, is_autoscaled, l);
+	l->env = env;
 	uv_timer_init(env->loop, &l->timer);
 	return l;
 }
@@ -504,10 +502,13 @@ static void on_closed(uv_handle_t *h)
 	free_when_done(l);
 }
 
-void loads_close(struct loads *l)
+static void loads_close(void *self)
 {
+	struct loads *l = self;
 	l->closing = true;
 	work_cancel(&l->work);
-	requests_close(TAKE(l->requests));
 	uv_close((uv_handle_t *)&l->timer, on_closed);
 }
+
+const struct node_hooks autoscale_session = { loads_open,         loads_close,          .follow = loads_follow,
+	                                      .prom = loads_prom, .stats = loads_write, .measures = is_autoscaled };

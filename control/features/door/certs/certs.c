@@ -9,7 +9,7 @@
 #include "control/features/door/certs/stored.h"
 #include "control/features/door/certs/wishes.h"
 #include "control/features/door/x509/authority.h"
-#include "control/model/labels.h"
+#include "control/model/labels/labels.h"
 
 #define MINUTE (60 * NS_PER_SEC)
 #define HOUR (60 * MINUTE)
@@ -58,6 +58,12 @@ struct name {
 	struct md_certificate c;        /* what shall be stored */
 	struct bytes pem;               /* new data; empty: the stored data stays */
 };
+
+static void set_error(const struct store *s, struct md_certificate *c, enum cause cause, const char *text)
+{
+	str_set(&c->error, text);
+	c->cause = text && store_level(s) >= MD_CAUSES_LEVEL ? cause ?: CAUSE_OTHER : CAUSE_NONE;
+}
 
 static void wake_at(struct step *st, int64_t at)
 {
@@ -119,13 +125,13 @@ static void take_own(struct step *st, struct name *n)
 	struct mesh_err err;
 	struct bundle b;
 	if (n->wish->error) {
-		str_set(&n->c.error, n->wish->error);
+		set_error(st->s, &n->c, CAUSE_NONE, n->wish->error);
 		return;
 	}
 	CLEAN_FREE char *origin = xasprintf("%s %s", own->v[0]->meta.id, own->v[1] ? own->v[1]->meta.id : "");
 	bool keeps_names = store_level(st->s) >= MD_RELEASES_LEVEL;
 	if (n->c.source == MD_CERT_SECRET && streq(n->c.origin, origin) && (n->c.names.n || !keeps_names)) {
-		str_set(&n->c.error, NULL);
+		set_error(st->s, &n->c, CAUSE_NONE, NULL);
 		return;
 	}
 	/* Secrets that have failed before do not count, or enough of them would keep all later names waiting. */
@@ -135,7 +141,7 @@ static void take_own(struct step *st, struct name *n)
 	if (!failed && !streq(n->c.origin, origin) && is_worse(&b, &n->c, st->now))
 		failed = mesh_fail(&err, MESH_E_INVALID, "secret %s: its certificate is not valid now",
 		                   own->v[0]->spec.name);
-	str_set(&n->c.error, failed ? err.msg : NULL);
+	set_error(st->s, &n->c, CAUSE_NONE, failed ? err.msg : NULL);
 	if (!failed) {
 		set_data(&n->c, MD_CERT_SECRET, origin, b.not_before, b.not_after);
 		bytes_set(&n->pem, b.pem.p, b.pem.n);
@@ -191,14 +197,14 @@ static void sign_if_due(struct step *st, struct name *n)
 		return;
 	if (need_authority(st, &err) || authority_sign(&st->authority->spec.data, n->host, now - CLUSTER_EARLY,
 	                                               now + CLUSTER_LIFE, &n->pem, &err)) {
-		str_set(&n->c.error, err.msg);
+		set_error(st->s, &n->c, CAUSE_NONE, err.msg);
 		st->keys--; /* so that the next step does not follow at once */
 		wake_at(st, st->now + PAUSE_FIRST);
 		return;
 	}
 	set_data(&n->c, MD_CERT_CLUSTER, st->authority->meta.id, now - CLUSTER_EARLY, now + CLUSTER_LIFE);
 	if (n->c.wanted == MD_CERT_CLUSTER)
-		str_set(&n->c.error, NULL);
+		set_error(st->s, &n->c, CAUSE_NONE, NULL);
 	wake_at(st, n->c.renew_at);
 }
 
@@ -221,7 +227,7 @@ static void need_account(struct step *st, struct name *n)
 		return;
 	st->has_account = true;
 	if (authority_account(&key, &thumbprint, &err)) {
-		str_set(&n->c.error, err.msg);
+		set_error(st->s, &n->c, CAUSE_NONE, err.msg);
 		wake_at(st, st->now + PAUSE_FIRST);
 		return;
 	}
@@ -251,17 +257,23 @@ static bool would_lose_trust(const struct step *st, const struct md_certificate 
 	return trust_of_directory(st->directory) < trust_of(c, st->now);
 }
 
-static const char *obstacle(const struct step *st, const struct md_certificate *c)
+static enum cause obstacle(const struct step *st, const struct md_certificate *c, const char **text)
 {
 	const struct md_acme_settings *settings = certs_settings(st->s);
-	if (!st->directory)
-		return "ACME is switched off: meshctl certificate configure --directory URL";
-	if (dns01_proves(settings, c->host) && !settings->dns_provider && !st->leader->has_dns_program)
-		return "it must be proven by DNS, but no DNS provider is set, and the leader's meshd.conf has no "
-		       "acme-dns-program";
-	if (would_lose_trust(st, c) && st->now >= c->renew_at)
-		return "a staging server does not replace a certificate that clients trust";
-	return NULL;
+	if (!st->directory) {
+		*text = "ACME is switched off: meshctl certificate configure --directory URL";
+		return CAUSE_ACME_OFF;
+	}
+	if (dns01_proves(settings, c->host) && !settings->dns_provider && !st->leader->has_dns_program) {
+		*text = "it must be proven by DNS, but no DNS provider is set, and the leader's meshd.conf has no "
+			"acme-dns-program";
+		return CAUSE_DNS_NO_PROVIDER;
+	}
+	if (would_lose_trust(st, c) && st->now >= c->renew_at) {
+		*text = "a staging server does not replace a certificate that clients trust";
+		return CAUSE_ACME_STAGING;
+	}
+	return CAUSE_NONE;
 }
 
 static int64_t order_due(const struct step *st, const struct md_certificate *c)
@@ -275,17 +287,18 @@ static int64_t order_due(const struct step *st, const struct md_certificate *c)
 
 static void note_if_due(struct step *st, struct name *n)
 {
-	const char *why_not = obstacle(st, &n->c);
+	const char *why_not = NULL;
+	enum cause cause = obstacle(st, &n->c, &why_not);
 	int64_t spared = cover_spares_order(st->s, &n->c);
 	if (n->c.ordering)
 		return;
 	if (spared > st->now) {
-		str_set(&n->c.error, NULL);
+		set_error(st->s, &n->c, CAUSE_NONE, NULL);
 		wake_at(st, spared);
 		return;
 	}
 	if (why_not || !n->c.attempts)
-		str_set(&n->c.error, why_not);
+		set_error(st->s, &n->c, cause, why_not);
 	if (why_not)
 		return;
 	need_account(st, n);
@@ -397,10 +410,11 @@ static void step_name(struct step *st, const char *host, const struct wish *wish
 		sch_copy(&md_certificate_schema, &n.c, n.stored->certificate);
 	if (n.c.ordering && !map_has(st->leader->orders, host)) {
 		n.c.ordering = false;
-		str_set(&n.c.error, "the order was interrupted, because its leader was lost or restarted");
+		set_error(st->s, &n.c, CAUSE_ACME_INTERRUPTED,
+		          "the order was interrupted, because its leader was lost or restarted");
 	}
 	if (n.c.wanted != wish->source)
-		str_set(&n.c.error, NULL);
+		set_error(st->s, &n.c, CAUSE_NONE, NULL);
 	str_set(&n.c.host, host);
 	n.c.wanted = wish->source;
 	n.c.unused = false;
@@ -500,8 +514,9 @@ bool certs_concerns(const struct store_event *ev)
 
 /* ---- the end of an order ---- */
 
-static void fail(struct md_certificate *c, const char *words, int64_t now)
+static void fail(struct md_certificate *c, const char *words, const struct store_tx *tx)
 {
+	int64_t now = store_tx_now(tx);
 	struct failure f;
 	failure_read(words, &f);
 	int64_t pause = pause_after(c->attempts), quarter = c->not_after / 4 - now / 4;
@@ -510,10 +525,10 @@ static void fail(struct md_certificate *c, const char *words, int64_t now)
 		pause = quarter > PAUSE_LIMITED ? quarter : PAUSE_LIMITED;
 	if (f.retry_at > now)
 		pause = f.retry_at - now < PAUSE_NAMED_MAX - MINUTE ? f.retry_at - now + MINUTE : PAUSE_NAMED_MAX;
-	else if (f.limited && pause < PAUSE_LIMITED)
+	else if (f.cause == CAUSE_ACME_LIMIT && pause < PAUSE_LIMITED)
 		pause = PAUSE_LIMITED;
 	c->retry_at = now + pause;
-	str_set(&c->error, f.text);
+	set_error(store_tx_base(tx), c, f.cause, f.text);
 }
 
 static void succeed(struct store_tx *tx, struct md_secret *secret, const struct certs_result *r, const struct bundle *b)
@@ -524,12 +539,12 @@ static void succeed(struct store_tx *tx, struct md_secret *secret, const struct 
 	store_tx_touch_version(tx, secret);
 	/* Without a pause, a wrong clock would make the leader order again and again. */
 	if (c->renew_at <= store_tx_now(tx)) {
-		fail(c, "the new certificate is due for renewal already: check the leader's clock", store_tx_now(tx));
+		fail(c, "the new certificate is due for renewal already: check the leader's clock", tx);
 		return;
 	}
 	c->attempts = 0;
 	c->retry_at = 0;
-	str_set(&c->error, NULL);
+	set_error(store_tx_base(tx), c, CAUSE_NONE, NULL);
 }
 
 const char *certs_finish(struct store_tx *tx, const struct certs_result *r)
@@ -548,14 +563,14 @@ const char *certs_finish(struct store_tx *tx, const struct certs_result *r)
 		c->attempts = 0;
 		c->retry_at = 0;
 	} else if (!r->pem.n) {
-		fail(c, r->words, store_tx_now(tx));
+		fail(c, r->words, tx);
 	} else if (bundle_read(r->pem.p, r->pem.n, &b, &err)) {
 		mesh_wrap(&err, MESH_E_INVALID, "the server's answer is of no use");
-		fail(c, err.msg, store_tx_now(tx));
+		fail(c, err.msg, tx);
 	} else if (!strs_has(&b.names, r->host)) {
-		fail(c, "the server has sent a certificate for another name", store_tx_now(tx));
+		fail(c, "the server has sent a certificate for another name", tx);
 	} else if (is_worse(&b, c, store_tx_now(tx))) {
-		fail(c, "the new certificate is not valid now: check the leader's clock", store_tx_now(tx));
+		fail(c, "the new certificate is not valid now: check the leader's clock", tx);
 	} else {
 		succeed(tx, secret, r, &b);
 	}

@@ -9,7 +9,7 @@
 
 #include "base/clock.h"
 #include "control/manager/store/store.h"
-#include "control/model/certificate.h"
+#include "control/model/routes/certificate.h"
 
 #define CERTS_ORDERS_MAX 4                  /* at a time */
 #define CERTS_ROUTES_LOOK (250 * NS_PER_MS) /* between two calls of has_routes */

@@ -6,7 +6,7 @@
 #pragma once
 
 #include "control/manager/store/store.h"
-#include "control/model/certificate.h"
+#include "control/model/routes/certificate.h"
 
 enum trust { TRUST_NONE, TRUST_CLUSTER, TRUST_STAGING, TRUST_FULL };
 /* A certificate counts as ended shortly before it expires, so that the nodes have the next one in time. */

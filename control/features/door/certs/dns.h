@@ -3,7 +3,7 @@
 #pragma once
 
 #include "control/manager/store/store.h"
-#include "control/model/certificate.h"
+#include "control/model/routes/certificate.h"
 
 /* MESH_E_INVALID: a setting is wrong, or its secret is missing or damaged. */
 int dns01_check(const struct store *s, const struct md_acme_settings *settings, struct mesh_err *err) MESH_MUST_CHECK;

@@ -52,6 +52,18 @@ static const char *last_line(const char *words)
 	return !starts_with(last, "uacme: ") ? last : last + strlen("uacme: ");
 }
 
+/* By the type of a problem document. */
+static const struct cause_rule problems[] = {
+	{ "^rateLimited:", CAUSE_ACME_LIMIT },
+	{ "^invalidContact:|^unsupportedContact:", CAUSE_ACME_CONTACT },
+	{ "^externalAccountRequired:|external account", CAUSE_ACME_BINDING },
+	{ "^caa:", CAUSE_ACME_CAA },
+	{ "^rejectedIdentifier:", CAUSE_ACME_NAME },
+	{ " TXT ", CAUSE_DNS_RECORD },
+	{ "^dns:|^connection:|^unauthorized:|^incorrectResponse:", CAUSE_ACME_CHALLENGE },
+	{ NULL, CAUSE_OTHER },
+};
+
 void failure_read(const char *words, struct failure *out)
 {
 	const char *type = behind(words, TYPE), *detail = behind(words, DETAIL);
@@ -61,17 +73,21 @@ void failure_read(const char *words, struct failure *out)
 		call = behind(words, "curl_post: POST ");
 	if (own) {
 		append(out, own, false);
+		out->cause = cause_in_output(words);
 	} else if (strstr(words, "requires external credentials")) {
 		append(out, "the server requires an external account binding", false);
+		out->cause = CAUSE_ACME_BINDING;
 	} else if (type) {
 		size_t n = strspn(type, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ");
 		snprintf(out->text, sizeof(out->text), "%.*s: ", (int)(n < TYPE_MAX ? n : TYPE_MAX), type);
-		out->limited = streq(out->text, "rateLimited: ");
-		out->retry_at = detail && out->limited ? named_time(detail) : 0;
 		append(out, detail ? detail : "the server gave no reason", true);
+		out->cause = cause_by_rules(out->text, problems);
+		out->retry_at = detail && out->cause == CAUSE_ACME_LIMIT ? named_time(detail) : 0;
 	} else if (call) {
 		append(out, "the call to ", false);
 		append(out, call, false);
+		out->cause = text_has_any(out->text, "SSL peer certificate|CA cert") ? CAUSE_ACME_TLS
+		                                                                     : CAUSE_ACME_UNREACHABLE;
 	} else {
 		append(out, last_line(words), false);
 	}

@@ -5,9 +5,11 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/cause.h"
+
 struct failure {
-	char text[400];   /* one line of printable ASCII, never empty */
-	bool limited;     /* the server's rate limit was reached */
+	char text[400]; /* one line of printable ASCII, never empty */
+	enum cause cause;
 	int64_t retry_at; /* the time that the server has named, ns since 1970; else 0 */
 };
 void failure_read(const char *words, struct failure *out);

@@ -5,7 +5,7 @@
 #include "base/spec/routes/further.h"
 #include "base/spec/routes/options.h"
 #include "base/spec/secret_labels.h"
-#include "control/model/labels.h"
+#include "control/model/labels/labels.h"
 
 #define NAMES_SHOWN 5
 

@@ -6,7 +6,7 @@
 #pragma once
 
 #include "control/manager/store/store.h"
-#include "control/model/certificate.h"
+#include "control/model/routes/certificate.h"
 
 /* Replaces the settings of ACME. An account binding that keeps its id may omit its key. Failed orders are due again. */
 int certs_configure(struct store_tx *tx, const struct md_acme_settings *settings, struct mesh_err *err) MESH_MUST_CHECK;

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "control/manager/store/store.h"
-#include "control/model/certificate.h"
+#include "control/model/routes/certificate.h"
 
 #define CERTS_NO_AUTHORITY                                                                                             \
 	"the cluster has no authority yet: it gets one with the first service that has the label mesh.http.host"

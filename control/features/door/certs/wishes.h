@@ -3,7 +3,7 @@
 #pragma once
 
 #include "control/features/door/certs/own.h"
-#include "control/model/certificate.h"
+#include "control/model/routes/certificate.h"
 
 struct wish {
 	int source;             /* enum md_cert_source */

@@ -4,7 +4,6 @@
 #include <ctype.h>
 #include <inttypes.h>
 
-#include "base/clock.h"
 #include "base/spec/routes/htpasswd.h"
 #include "base/spec/routes/options.h"
 #include "control/features/door/haproxy/layout.h"

@@ -2,7 +2,7 @@
 /* Role: the lines by which HAProxy hands webhooks of pushes to the daemon. It has them only while a stack takes any. */
 #pragma once
 
-#include "control/model/follow.h"
+#include "control/model/stacks/follow.h"
 
 #define DOOR_WEBHOOK_SOCKET "webhook.sock" /* in its working directory */
 

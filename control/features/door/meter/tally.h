@@ -10,7 +10,7 @@
 #include "base/map.h"
 #include "control/features/door/meter/line.h"
 #include "control/model/json.h"
-#include "control/model/wire.h"
+#include "control/model/wire/wire.h"
 
 /* Further pairs of name and service are counted as requests for no name. */
 #define TALLY_ROWS_MAX 50000

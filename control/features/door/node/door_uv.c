@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
+ * This node's front door keeps its state, has a proxy run while that has a route, and says which version of the leader's
+ * messages is in force (docs/internals/front-door.md). The proxy outlives the daemon, and the next one adopts it.
+ *
  * The steps to a running proxy: the ports are opened and given to mesh-door, its network namespace is attached, and
  * control/features/door/haproxy/proxy_uv.h writes the files and asks for a process. What fails is tried again at each look.
  */
-#include "control/features/door/node/door.h"
-
 #include <errno.h>
 #include <netinet/in.h>
 #include <unistd.h>
@@ -12,15 +13,19 @@
 #include "base/fs.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "control/api/http/server.h"
+#include "control/effects/node.h"
 #include "control/features/door/haproxy/proxy_uv.h"
 #include "control/features/door/helpers/supervisor/door.h"
 #include "control/features/door/meter/pipe.h"
 #include "control/features/door/node/ack.h"
 #include "control/features/door/node/hung.h"
 #include "control/features/door/node/probe.h"
+#include "control/features/door/node/saved.h"
 #include "control/features/door/node/supervisor.h"
 #include "control/features/door/node/webhooks.h"
 #include "control/features/door/node/verdict.h"
+#include "dataplane/state/silence.h"
 
 #define LOOK_MS 1000
 #define HUNG_LOOKS 10 /* for so long after a missed answer, hung processes are looked for */
@@ -41,9 +46,7 @@ enum problem {
 
 struct door {
 	uv_loop_t *loop;
-	struct door_config config;
-	const struct door_ops *ops;
-	void *arg;
+	const struct node_env *env;
 	char *dir;
 	struct door_state state;
 	bool saved; /* the directory has this state */
@@ -71,10 +74,12 @@ struct door {
 };
 
 static void reconcile(struct door *d);
+static void on_attached(struct door *d, const char *why);
 
 /* ---- what the daemon is told ---- */
 
-const char *door_problem(const struct door *d)
+/* Why the proxy does not answer as it should, and what to do; NULL: it does, or no service has a route. */
+static const char *door_problem(const struct door *d)
 {
 	for (size_t i = 0; i < PROBLEM_MAX; i++)
 		if (d->problems[i])
@@ -82,22 +87,9 @@ const char *door_problem(const struct door *d)
 	return NULL;
 }
 
-unsigned door_haproxy_major(const struct door *d)
-{
-	return d ? door_proxy_major(d->proxy) : 0;
-}
-
-const char *door_why_dead(const struct door *d)
-{
-	if (d->verdict.serves)
-		return d->problems[PROBLEM_LINK];
-	return door_problem(d) ? door_problem(d) : "the proxy starts";
-}
-
 /* The data plane knows itself which addresses a deaf link concerns. */
-enum dp_fault door_fault(const struct door *d, bool *certain)
+static enum dp_fault fault_of(const struct door *d)
 {
-	*certain = d->verdict.certain;
 	if (d->verdict.silent)
 		return DP_FAULT_PROXY_SILENT;
 	for (size_t i = 0; i < PROBLEM_MAX; i++)
@@ -106,31 +98,22 @@ enum dp_fault door_fault(const struct door *d, bool *certain)
 	return DP_FAULT_NONE;
 }
 
-bool door_is_unknown(const struct door *d)
+/* No proxy runs, and no manager has said whether one should, as after a boot. */
+static bool is_unknown(const struct door *d)
 {
 	return !d->state.whole && !d->supervisor;
 }
 
-bool door_has_port(const struct door *d, const struct dp_host_port *p)
+static void tell_fault(const struct door *d)
 {
-	return p->protocol == IPPROTO_TCP && (p->port == DOOR_HTTP_PORT || p->port == DOOR_HTTPS_PORT) &&
-	       (d->supervisor || streq(p->process, DOOR_PROGRAM));
+	if (*d->env->dp)
+		dp_addresses_proxy_fault(*d->env->dp, fault_of(d), d->verdict.certain, is_unknown(d));
 }
 
-pid_t door_namespace(const struct door *d)
+static void tell_changed(const struct door *d)
 {
-	return d->wiring == WIRING_DONE ? d->pid : 0;
-}
-
-int door_ask_route(const struct door *d, const char *route)
-{
-	return door_probe_route(d->dir, route);
-}
-
-const struct door_state *door_state_get(const struct door *d)
-{
-	static const struct door_state none;
-	return d ? &d->state : &none;
+	tell_fault(d);
+	d->env->changed(d->env->arg);
 }
 
 static void set_problem(struct door *d, enum problem kind, const char *text)
@@ -147,7 +130,7 @@ static void set_problem(struct door *d, enum problem kind, const char *text)
 		log_error("the front door has a problem on this node reason=\"%s\"", line);
 	else if (!door_problem(d) && d->runs)
 		log_info("the front door works again");
-	d->ops->changed(d->arg);
+	tell_changed(d);
 }
 
 /* Can this node's proxy send requests to tasks, now or in a moment? */
@@ -167,7 +150,7 @@ static void acknowledge(struct door *d)
 	if (version <= d->acknowledged)
 		return;
 	d->acknowledged = version;
-	d->ops->applied(d->arg, version);
+	d->env->applied(d->env->arg, version);
 }
 
 /* ---- what HAProxy is told ---- */
@@ -175,9 +158,9 @@ static void acknowledge(struct door *d)
 static void on_reload(void *arg)
 {
 	struct door *d = arg;
-	CLEAN_FREE char *program = door_program_find(d->config.haproxy, NULL);
+	CLEAN_FREE char *program = door_program_find(d->env->haproxy, NULL);
 	/* The supervisor refuses a program that was removed, and says so. */
-	supervisor_load(d->supervisor, program ? program : d->config.haproxy);
+	supervisor_load(d->supervisor, program ? program : d->env->haproxy);
 }
 
 /* HAProxy refuses new connections and requests. This ends the others, such as WebSockets, in old processes too. */
@@ -204,12 +187,21 @@ static void on_proxy_problem(void *arg, const char *text)
 	set_problem(arg, PROBLEM_STATE, text);
 }
 
+static void serve_webhook(void *arg, int fd)
+{
+	const struct door *d = arg;
+	if (*d->env->api)
+		api_serve(*d->env->api, fd, &(struct api_client){ .webhook = true });
+	else
+		close(fd);
+}
+
 static void update_proxy(struct door *d, unsigned changed)
 {
 	if (changed & DOOR_CHANGED_BANS)
 		d->bans_version = d->state.version;
 	if (d->proxy && d->state.settings.webhooks.n && !d->webhooks &&
-	    !(d->webhooks = door_webhooks_open(d->loop, d->dir, d->ops->webhook, d->arg)))
+	    !(d->webhooks = door_webhooks_open(d->loop, d->dir, serve_webhook, d)))
 		log_warn("this node takes no webhooks reason=\"%s\"", strerror(errno));
 	if (d->proxy)
 		door_proxy_update(d->proxy, &d->state, changed, &d->node);
@@ -311,12 +303,14 @@ static void stop(struct door *d)
 	door_webhooks_close(TAKE(d->webhooks));
 	supervisor_close(TAKE(d->supervisor));
 	supervisor_end(d->dir);
-	if (d->pid)
-		d->ops->detach(d->arg, &d->place);
+	task_id task;
+	mesh_id_set(task.s, d->place.node.s);
+	if (d->pid && *d->env->dp)
+		dp_detach_task(*d->env->dp, task);
 	d->pid = 0;
 	d->wiring = WIRING_NONE;
 	d->heard = d->runs = d->ever_ran = false;
-	d->ops->changed(d->arg);
+	tell_changed(d);
 }
 
 static void on_gone(struct door *d)
@@ -349,7 +343,7 @@ static void on_up(struct door *d)
 /* The proxy outlives a daemon, and the next one may have another --haproxy. */
 static void follow_program(struct door *d)
 {
-	if (!d->supervisor || !door_program_note(d->dir, d->config.haproxy) || !d->runs)
+	if (!d->supervisor || !door_program_note(d->dir, d->env->haproxy) || !d->runs)
 		return;
 	if (d->proxy)
 		door_proxy_renew(d->proxy);
@@ -388,7 +382,14 @@ static int open_ports(const struct door *d, int ports[DOOR_PORT_SOCKETS], struct
 	int rc = door_ports_open(ports, &port, err);
 	if (rc != -EADDRINUSE)
 		return rc;
-	const char *who = d->ops->listener(d->arg, port);
+
+	const struct dp_host *host = *d->env->host;
+	const char *who = NULL;
+	for (size_t i = 0; host && !who && i < host->ports.len; i++) {
+		const struct dp_host_port *p = &host->ports.data[i];
+		if (p->protocol == IPPROTO_TCP && p->port == port && p->process[0])
+			who = p->process;
+	}
 	*err = (struct mesh_err){ 0 };
 	return mesh_fail(err, MESH_E_IN_USE, "port %u is in use by %s on this node: stop it, or give it another port",
 	                 port, who ? who : "another program");
@@ -397,8 +398,8 @@ static int open_ports(const struct door *d, int ports[DOOR_PORT_SOCKETS], struct
 static int start(struct door *d, const struct door_place *at, struct mesh_err *err)
 {
 	int ports[DOOR_PORT_SOCKETS];
-	struct supervisor_setup s = { .dir = d->dir, .shim = d->config.shim, .ports = ports };
-	CLEAN_FREE char *program = door_program_find(d->config.haproxy, err);
+	struct supervisor_setup s = { .dir = d->dir, .shim = d->env->shim, .ports = ports };
+	CLEAN_FREE char *program = door_program_find(d->env->haproxy, err);
 	if (!program)
 		return MESH_E_NOT_FOUND;
 	supervisor_end(d->dir); /* one that could not be adopted */
@@ -412,7 +413,7 @@ static int start(struct door *d, const struct door_place *at, struct mesh_err *e
 	rc = open_ports(d, ports, err);
 	if (rc)
 		return rc;
-	CLEAN_CLOSE int requests = s.requests = door_requests_open(d->config.run_dir);
+	CLEAN_CLOSE int requests = s.requests = door_requests_open(d->env->run_dir);
 	rc = supervisor_spawn(d->loop, &s, err);
 	door_ports_close(ports);
 	if (rc)
@@ -421,14 +422,23 @@ static int start(struct door *d, const struct door_place *at, struct mesh_err *e
 	d->supervisor = supervisor_open(d->loop, d->dir, on_supervisor, d);
 	if (!d->supervisor)
 		return mesh_fail(err, MESH_E_RUNTIME, "the proxy's supervisor, mesh-door, has ended at once");
-	d->ops->changed(d->arg);
+	tell_changed(d);
 	return 0;
 }
 
 static void attach(struct door *d)
 {
 	d->wiring = WIRING_ASKED;
-	d->ops->attach(d->arg, &d->place, d->pid);
+	if (!*d->env->dp) {
+		on_attached(d, d->env->why_no_dp);
+		return;
+	}
+
+	struct dp_attach *a = XNEW(struct dp_attach);
+	*a = (struct dp_attach){ .pid = d->pid, .dns_udp_fd = -1, .dns_tcp_fd = -1 };
+	mesh_id_set(a->task.s, d->place.node.s);
+	*LIST_ADD(&a->nets) = (struct dp_attach_net){ .network = d->place.network, .addr = xstrdup(d->place.addr) };
+	dp_attach_task(*d->env->dp, a);
 }
 
 /* ---- want and have ---- */
@@ -520,10 +530,12 @@ static void keep_looking(struct door *d)
 
 /* ---- news ---- */
 
-void door_follow(struct door *d, const struct dp_delta *net, const struct door_delta *changes)
+static void follow(void *self, const struct wire_assign *a)
 {
-	bool was_unknown = door_is_unknown(d);
-	unsigned changed = door_state_apply(&d->state, net, changes);
+	struct door *d = self;
+	const struct dp_delta *net = &a->net;
+	bool was_unknown = is_unknown(d);
+	unsigned changed = door_state_apply(&d->state, net, &a->door);
 	d->node.self = net->self;
 	if (net->snapshot)
 		d->acknowledged = 0;
@@ -537,69 +549,139 @@ void door_follow(struct door *d, const struct dp_delta *net, const struct door_d
 	if (changed)
 		update_proxy(d, changed);
 	if (was_unknown)
-		d->ops->changed(d->arg);
+		tell_changed(d);
 	keep_looking(d);
 	acknowledge(d);
 }
 
-void door_kernel_applied(struct door *d, uint64_t version)
+static void on_dp_opens(void *self)
 {
-	door_ack_kernel(&d->ack, version);
-	acknowledge(d);
-}
-
-void door_network_opens(struct door *d)
-{
+	struct door *d = self;
 	if (d->silent.count) {
 		map_fini(&d->silent);
 		update_proxy(d, 0);
 	}
 	if (d->pid)
 		attach(d);
+	tell_fault(d);
 }
 
-bool door_attached(struct door *d, const char *task, const char *why)
+/* why: NULL, or what went wrong. */
+static void on_attached(struct door *d, const char *why)
 {
-	if (!streq(task, d->place.node.s))
-		return false;
 	if (!d->pid)
-		return true;
+		return;
 	CLEAN_FREE char *text = why ? xasprintf("the proxy has no way to tasks: %s", why) : NULL;
 	d->wiring = why ? WIRING_NONE : WIRING_DONE;
 	set_problem(d, PROBLEM_NETWORK, text);
+
 	/* Clients would wait in vain. A proxy that runs may still have the interface that an earlier daemon gave it. */
 	if (why && d->heard && !d->runs)
 		stop(d);
 	if (!why)
 		reconcile(d);
 	acknowledge(d);
-	return true;
 }
 
-void door_node_silent(struct door *d, const node_id *node, enum silence how)
+static void on_host(struct door *d, const struct dp_host *host)
 {
-	silence_set(&d->silent, node, how);
-	update_proxy(d, 0);
+	if (dp_keys_exist(&host->keys) != d->node.encrypts) {
+		d->node.encrypts = !d->node.encrypts;
+		update_proxy(d, 0);
+	}
+
+	const char *deaf = NULL;
+	LIST_EACH(&host->addresses, const struct dp_address_status, st)
+		if (!deaf && st->fault == DP_FAULT_LINK_DEAF)
+			deaf = st->link;
+	str_set(&d->deaf_link, deaf);
+	tell_link(d);
 }
 
-void door_dismiss_clients(struct door *d)
+static bool on_report(void *self, const struct dp_report *r)
 {
+	struct door *d = self;
+	bool own = r->kind == DP_ATTACHED && streq(r->task.s, d->place.node.s);
+	if (own) {
+		on_attached(d, r->code ? r->text : NULL);
+	} else if (r->kind == DP_APPLIED) {
+		door_ack_kernel(&d->ack, r->version);
+		acknowledge(d);
+	} else if (r->kind == DP_HOST) {
+		on_host(d, r->host);
+	} else if (r->kind == DP_SILENT) {
+		enum silence how = r->late ? SILENCE_LONG : SILENCE_SHORT;
+		silence_set(&d->silent, &r->node, r->probed == DP_ANSWER_NONE ? how : SILENCE_NONE);
+		update_proxy(d, 0);
+	}
+	return own || r->kind == DP_APPLIED;
+}
+
+/* Clients with kept connections connect again, without a failed request. */
+static void dismiss(void *self)
+{
+	struct door *d = self;
 	if (d->proxy)
 		door_proxy_renew(d->proxy);
 }
 
-void door_node_encrypts(struct door *d, bool encrypts)
+/* ---- questions ---- */
+
+static void describe(void *self, struct md_node_description *out)
 {
-	if (encrypts == d->node.encrypts)
-		return;
-	d->node.encrypts = encrypts;
-	update_proxy(d, 0);
+	str_set(&out->proxy_problem, door_problem(self));
 }
 
-void door_link_deaf(struct door *d, const char *link)
+static void check(void *self, struct findings *out)
 {
-	str_set(&d->deaf_link, link);
-	tell_link(d);
+	if (door_proxy_major(((struct door *)self)->proxy) == 2)
+		finding_add(
+			out, FINDING_INFO, "haproxy", NULL,
+			"if a service needs that: HAProxy 3.0, as Debian 13 has it, or a published port",
+			"with HTTP/2, HAProxy 2 cancels a gRPC call or an upload that is answered before its end, and "
+			"passes an answer that breaks off as whole unless it has a length; it does not compress "
+			"streams");
+}
+
+static const char *listener(void *self, const struct dp_host_port *p)
+{
+	bool ours = ((struct door *)self)->supervisor || streq(p->process, DOOR_PROGRAM);
+	return ours && p->protocol == IPPROTO_TCP && (p->port == DOOR_HTTP_PORT || p->port == DOOR_HTTPS_PORT)
+	               ? "the front door"
+	               : NULL;
+}
+
+static const char *health(void *self, unsigned port)
+{
+	const struct door *d = self;
+	if ((port != DOOR_HTTP_PORT && port != DOOR_HTTPS_PORT) || (!d->state.routes.count && !d->supervisor))
+		return NULL;
+	if (d->verdict.serves)
+		return d->problems[PROBLEM_LINK] ?: "";
+	return door_problem(d) ?: "the proxy starts";
+}
+
+static const struct door_state *routes(void *self)
+{
+	return &((struct door *)self)->state;
+}
+
+static pid_t process(void *self)
+{
+	const struct door *d = self;
+	return d->wiring == WIRING_DONE ? d->pid : 0;
+}
+
+static int ask_route(void *self, const char *route)
+{
+	int fd = door_probe_route(((struct door *)self)->dir, route);
+	return MAX(fd, 0);
+}
+
+static int route_answer(void *self, int fd)
+{
+	(void)self;
+	return door_probe_route_result(fd) ?: 1;
 }
 
 /* ---- life ---- */
@@ -609,10 +691,11 @@ static char *dir_of(const char *run_dir)
 	return xasprintf("%s/door", run_dir);
 }
 
-struct door *door_open(uv_loop_t *loop, const struct door_config *c, const struct door_ops *ops, void *arg)
+static void *door_open(const struct node_env *env)
 {
+	uv_loop_t *loop = env->loop;
 	struct door *d = XNEW(struct door);
-	*d = (struct door){ .loop = loop, .config = *c, .ops = ops, .arg = arg, .dir = dir_of(c->run_dir) };
+	*d = (struct door){ .loop = loop, .env = env, .dir = dir_of(env->run_dir) };
 	/* Until the data plane says otherwise, no task is left out. The kernel sends nothing in clear that must not be. */
 	d->node = (struct door_node){ .silent = &d->silent, .encrypts = true };
 	uv_timer_init(loop, &d->look);
@@ -626,14 +709,15 @@ struct door *door_open(uv_loop_t *loop, const struct door_config *c, const struc
 	return d;
 }
 
-void door_end(struct door *d)
+static void door_end(void *self)
 {
+	struct door *d = self;
 	shut(d);
 	door_state_fini(&d->state);
 	d->ack = (struct door_ack){ 0 };
 }
 
-void door_purge(const char *run_dir)
+static void door_purge(const char *run_dir)
 {
 	CLEAN_FREE char *dir = dir_of(run_dir), *requests = xasprintf("%s/" DOOR_REQUESTS_FILE, run_dir);
 	supervisor_end(dir);
@@ -652,8 +736,9 @@ static void on_closed(uv_handle_t *h)
 	free(d->dir);
 }
 
-void door_close(struct door *d)
+static void door_close(void *self)
 {
+	struct door *d = self;
 	save(d);
 	door_probe_close(&d->probe);
 	door_proxy_close(d->proxy);
@@ -661,3 +746,22 @@ void door_close(struct door *d)
 	supervisor_close(d->supervisor);
 	uv_close((uv_handle_t *)&d->look, on_closed);
 }
+
+const struct node_hooks door_node = {
+	.open = door_open,
+	.close = door_close,
+	.alone = door_end,
+	.purge = door_purge,
+	.dismiss = dismiss,
+	.follow = follow,
+	.dp_opens = on_dp_opens,
+	.report = on_report,
+	.describe = describe,
+	.check = check,
+	.listener = listener,
+	.health = health,
+	.routes = routes,
+	.process = process,
+	.ask_route = ask_route,
+	.route_answer = route_answer,
+};

@@ -7,7 +7,7 @@
 
 #include "base/fs.h"
 #include "base/mem.h"
-#include "control/model/wire.h"
+#include "control/model/wire/wire.h"
 
 #define PLACE "%s/place"
 #define PROGRAM "%s/program"

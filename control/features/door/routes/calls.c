@@ -4,9 +4,9 @@
 
 #include "base/spec/routes/further.h"
 #include "base/spec/routes/options.h"
-#include "control/model/labels.h"
-#include "control/model/pod.h"
-#include "control/model/publish.h"
+#include "control/model/labels/labels.h"
+#include "control/model/labels/pod.h"
+#include "control/model/labels/publish.h"
 
 /* 0: the label is not the port of a further route. */
 static uint32_t further_port(const struct str_pair *label)

@@ -6,5 +6,5 @@
 
 /* Fills out->images, and records that the images are needed. */
 void holdings_tell(struct agent *agent, const struct str_list *images, struct wire_holdings *out);
-/* The call "spare" (control/model/wire.h). */
+/* The call "spare" (control/model/wire/wire.h). */
 void holdings_add(struct agent *agent, const struct str_list *orders);

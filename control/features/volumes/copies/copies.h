@@ -20,7 +20,7 @@ void volume_copy_drop(struct store_tx *tx, struct md_volume *v, const char *node
 /* The node's copy, or NULL. */
 struct md_volume_copy *volume_copy_edit(struct md_volume *v, const char *node);
 
-/* ---- generations (control/model/stamp.h). Below MD_STAMPS_LEVEL they stay 0. ---- */
+/* ---- generations (control/model/volumes/stamp.h). Below MD_STAMPS_LEVEL they stay 0. ---- */
 
 /* One that is later than those of all copies of v. It counts milliseconds, so it is later than forgotten ones too. */
 uint64_t volume_next_generation(const struct store_tx *tx, const struct md_volume *v);

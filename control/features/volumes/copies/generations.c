@@ -5,7 +5,7 @@
 
 #include "base/mem.h"
 #include "control/manager/scheduler/scheduler.h"
-#include "control/model/replace.h"
+#include "control/model/nodes/replace.h"
 
 /* They are earlier than all that a leader gives, so the disks also correct a backup of an earlier level. */
 enum { MIGRATED_OLD = 1, MIGRATED_CURRENT };

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role:  corrects the store by the stamps that nodes find on their disks (control/model/stamp.h), and says whose reports
+ * Role:  corrects the store by the stamps that nodes find on their disks (control/model/volumes/stamp.h), and says whose reports
  *        are lacking after the swarm was restored.
  * Pure:  changes in a transaction.
  */
 #pragma once
 
 #include "control/features/volumes/copies/copies.h"
-#include "control/model/wire.h"
+#include "control/model/wire/wire.h"
 
 /* Takes what the disk says of a copy that is not missing. c has the fields of the last report. */
 void generations_merge(struct store_tx *tx, struct md_volume *v, struct md_volume_copy *c, const struct wire_volume *w);

@@ -7,8 +7,8 @@
 #include "base/mem.h"
 #include "control/features/volumes/copies/generations.h"
 #include "control/manager/scheduler/scheduler.h"
-#include "control/model/plugins.h"
-#include "control/model/stamp.h"
+#include "control/model/volumes/plugins.h"
+#include "control/model/volumes/stamp.h"
 
 #define FAILURES_MAX 3 /* of a slot on one node, after which a preference for that node ends */
 

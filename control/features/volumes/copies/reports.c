@@ -5,8 +5,8 @@
 
 #include "base/mem.h"
 #include "control/features/volumes/copies/generations.h"
-#include "control/model/stamp.h"
-#include "control/model/standby.h"
+#include "control/model/volumes/stamp.h"
+#include "control/model/volumes/standby.h"
 
 #define CHANGES_MAX 1000 /* copies that one transaction changes; a report is never split */
 #define NUMBERS_MAX 1024

@@ -9,7 +9,7 @@
 
 #include "base/clock.h"
 #include "control/manager/store/store.h"
-#include "control/model/wire.h"
+#include "control/model/wire/wire.h"
 
 #define VOLUME_STORE_SOON (60 * NS_PER_SEC)
 #define VOLUME_STORE_LATE (3600 * NS_PER_SEC)

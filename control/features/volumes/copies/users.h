@@ -7,7 +7,7 @@
 #pragma once
 
 #include "control/manager/store/store.h"
-#include "control/model/volumes.h"
+#include "control/model/volumes/volumes.h"
 
 struct volume_services VEC(const struct md_service *);
 

@@ -6,8 +6,8 @@
 #include "base/mem.h"
 #include "control/features/volumes/copies/generations.h"
 #include "control/manager/scheduler/scheduler.h"
-#include "control/model/plugins.h"
-#include "control/model/pod.h"
+#include "control/model/volumes/plugins.h"
+#include "control/model/labels/pod.h"
 
 static bool is_global(const struct md_service *s)
 {
@@ -240,7 +240,8 @@ static bool is_earlier_state(const struct md_volume_copy *c, const struct md_vol
 	return c && of && (c->moved || c->standby) && !c->missing && (c->created_at == of->created_at || !of->reported);
 }
 
-int64_t move_group_reused(const struct move_group *g, const struct store_tx *tx, const char *node)
+/* Bytes of the node's copies that are earlier states of the group's volumes. A move begins with these. */
+static int64_t move_group_reused(const struct move_group *g, const struct store_tx *tx, const char *node)
 {
 	int64_t sum = 0;
 	for (size_t i = 0; i < g->volumes.n; i++) {

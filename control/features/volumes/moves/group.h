@@ -7,7 +7,7 @@
 #pragma once
 
 #include "control/manager/store/store.h"
-#include "control/model/move.h"
+#include "control/model/volumes/move.h"
 
 struct move_slot {
 	const struct md_service *service;
@@ -34,8 +34,6 @@ int move_group_fits(const struct move_group *g, const struct store_tx *tx, const
 /* MESH_E_CONFLICT: the node's disk has no room for it beside the bytes that are arriving from other moves. */
 int move_group_space(const struct move_group *g, const struct store_tx *tx, const struct md_node *to, int64_t arriving,
                      struct mesh_err *err) MESH_MUST_CHECK;
-/* Bytes of the node's copies that are earlier states of the group's volumes. A move begins with these. */
-int64_t move_group_reused(const struct move_group *g, const struct store_tx *tx, const char *node);
 /* Bytes that a move, which may be NULL, has yet to bring to a node. */
 int64_t move_arriving(const struct store_tx *tx, const struct md_move *m, const char *node);
 

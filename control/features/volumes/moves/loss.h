@@ -7,8 +7,8 @@
 #pragma once
 
 #include "control/manager/store/store.h"
-#include "control/model/volumes.h"
-#include "control/model/wire.h"
+#include "control/model/volumes/volumes.h"
+#include "control/model/wire/wire.h"
 
 struct evidence {
 	const struct store *s; /* NULL: no manager can be asked */

@@ -9,7 +9,7 @@
 #pragma once
 
 #include "control/manager/orchestrator/state.h"
-#include "control/model/move.h"
+#include "control/model/volumes/move.h"
 
 struct mover_id {
 	char s[MESH_ID_LEN + 1];

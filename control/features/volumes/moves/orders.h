@@ -4,8 +4,8 @@
 
 #include "control/features/volumes/moves/loss.h"
 #include "control/manager/store/store.h"
-#include "control/model/move.h"
-#include "control/model/volumes.h"
+#include "control/model/volumes/move.h"
+#include "control/model/volumes/volumes.h"
 
 /* Fills out with node id -> struct wire_moves, for the nodes whose list is not empty. */
 void move_orders_init(struct map *out, const struct store *s);

@@ -3,7 +3,7 @@
 
 #include "base/mem.h"
 #include "control/features/volumes/copies/copies.h"
-#include "control/model/plugins.h"
+#include "control/model/volumes/plugins.h"
 
 struct md_move *move_create(struct store_tx *tx, const char *id, const struct move_group *g, const struct md_node *to)
 {

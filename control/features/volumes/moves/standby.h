@@ -7,8 +7,8 @@
 #pragma once
 
 #include "control/features/volumes/moves/mover.h"
-#include "control/model/standby.h"
-#include "control/model/volumes.h"
+#include "control/model/volumes/standby.h"
+#include "control/model/volumes/volumes.h"
 
 struct standbys {
 	int64_t due;       /* of the next look at all volumes; 0: now */

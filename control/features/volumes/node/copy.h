@@ -10,7 +10,7 @@
 
 #include "control/agent/agent.h"
 #include "control/agent/volume/volume_disk.h"
-#include "control/model/move.h"
+#include "control/model/volumes/move.h"
 
 /* ---- a run of mesh-volume (job_uv.c) ---- */
 

@@ -7,7 +7,7 @@
 #pragma once
 
 #include "control/features/volumes/node/inventory.h"
-#include "control/model/move.h"
+#include "control/model/volumes/move.h"
 #include "dataplane/dp.h"
 
 struct fence_env {

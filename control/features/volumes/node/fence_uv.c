@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/volumes/node/fence.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 
@@ -10,7 +9,7 @@
 #include "control/agent/volume/fenced.h"
 #include "control/agent/volume/volume_disk.h"
 #include "control/helpers/shared/fence.h"
-#include "control/model/replace.h"
+#include "control/model/nodes/replace.h"
 #include "control/process/child_uv.h"
 
 #define LOOK_MS 250

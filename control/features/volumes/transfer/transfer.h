@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role:  the nodes' side of moves and standbys (control/model/move.h). For each volume of a pass, the receiving node opens a
+ * Role:  the nodes' side of moves and standbys (control/model/volumes/move.h). For each volume of a pass, the receiving node opens a
  *        connection to the sending one, at the node port:
  *
  *   receiver -> sender   NET_CALL "volume", with the move's id and the volume; since = the pass
@@ -18,7 +18,7 @@
 
 #include "control/agent/agent.h"
 #include "control/features/volumes/node/fence.h"
-#include "control/model/move.h"
+#include "control/model/volumes/move.h"
 #include "control/rpc/leader.h"
 #include "control/rpc/port.h"
 

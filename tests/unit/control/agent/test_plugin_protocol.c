@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "base/mem.h"
 #include "control/agent/plugin/protocol.h"
-#include "control/model/plugins.h"
+#include "control/model/volumes/plugins.h"
 #include "tests/support/test.h"
 
 static void spec_files_give_addresses(void **state)

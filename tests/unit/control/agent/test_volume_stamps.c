@@ -8,7 +8,7 @@
 #include "base/mem.h"
 #include "control/agent/volume/fill.h"
 #include "control/agent/volume/volume_disk.h"
-#include "control/model/standby.h"
+#include "control/model/volumes/standby.h"
 #include "tests/support/test.h"
 
 #define VOLUMES "volumes"

@@ -66,17 +66,17 @@ static int teardown(void **state)
 /* Findings above "ok", as lines "severity check node peer". all gets their texts. */
 static char *found(char **all)
 {
-	struct doctor_findings f = { 0 };
+	struct findings f = { 0 };
 	struct buf b = { 0 }, text = { 0 };
 	doctor_find(nodes, ARRAY_SIZE(nodes), 4789, &f);
-	for (size_t i = 0; i < f.list.n; i++) {
-		const struct doctor_finding *x = &f.list.v[i];
+	for (size_t i = 0; i < f.n; i++) {
+		const struct finding *x = &f.v[i];
 		static const char *const names[] = { "ok", "info", "warning", "error" };
-		if (x->severity != DOCTOR_OK)
-			buf_printf(&b, "%s %s %s %s\n", names[x->severity], x->check, x->node, x->peer ? x->peer : "-");
+		if (x->severity != FINDING_OK)
+			buf_printf(&b, "%s %s %s %s\n", names[x->severity], x->cause, x->name, x->peer ? x->peer : "-");
 		buf_printf(&text, "%s | %s\n", x->text, x->mend);
 	}
-	sch_clear(&doctor_findings_schema, &f);
+	findings_fini(&f);
 	if (all)
 		*all = buf_take_str(&text);
 	buf_fini(&text);
@@ -283,8 +283,8 @@ static void own_problems(void **state)
 	CLEAN_FREE char *all = NULL;
 	(void)state;
 	*LIST_ADD(&nodes[1].report.problems) =
-		(struct doctor_problem){ DOCTOR_ERROR, xstrdup("way_out"), xstrdup("tasks have no way out"),
-		                         xstrdup("let them") };
+		(struct finding){ FINDING_ERROR, xstrdup("way_out"), .text = xstrdup("tasks have no way out"),
+		                  .mend = xstrdup("let them") };
 	CLEAN_FREE char *got = found(&all);
 	assert_string_equal(got, "error way_out n2 -\n");
 	assert_non_null(strstr(all, "tasks have no way out | let them"));

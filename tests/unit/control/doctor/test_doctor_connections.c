@@ -139,15 +139,15 @@ static struct doctor_attempt *end_as(int end, int kind, const char *words)
 /* There are n findings besides the last one, which has the counts, and one of all has the words. */
 static void expect(size_t n, const char *words)
 {
-	struct doctor_findings all = { 0 };
+	struct findings all = { 0 };
 	struct buf b = { 0 };
 	doctor_plan_find(&plan, nodes, ARRAY_SIZE(nodes), 4789, &all);
-	for (size_t i = 0; i < all.list.n; i++)
-		buf_printf(&b, "%s\n", all.list.v[i].text);
-	if (all.list.n != n + 1 || !strstr(buf_str(&b), words))
+	for (size_t i = 0; i < all.n; i++)
+		buf_printf(&b, "%s\n", all.v[i].text);
+	if (all.n != n + 1 || !strstr(buf_str(&b), words))
 		fail_msg("not %zu findings with \"%s\":\n%s", n, words, buf_str(&b));
 	buf_fini(&b);
-	sch_clear(&doctor_findings_schema, &all);
+	findings_fini(&all);
 }
 
 /* ---- the plan ---- */
@@ -439,9 +439,9 @@ static void expect_checked(size_t passed, size_t untried, const char *failure)
 	assert_int_equal(all.count, 1);
 	assert_int_equal(c->passed.n, passed);
 	assert_int_equal(c->untried.n, untried);
-	assert_int_equal(c->failed.list.n, failure != NULL);
+	assert_int_equal(c->failed.n, failure != NULL);
 	if (failure)
-		assert_non_null(strstr(c->failed.list.v[0].text, failure));
+		assert_non_null(strstr(c->failed.v[0].text, failure));
 	doctor_checked_fini(&all);
 }
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Releases from their request to their end, with simulated nodes in virtual time. */
-#include "control/features/images/needed.h"
+#include "control/manager/store/needed_images.h"
 #include "tests/support/release_world.h"
 #include "tests/support/test.h"
 

@@ -5,7 +5,7 @@
 #include "control/manager/admission/admission.h"
 #include "control/manager/dispatcher/world.h"
 #include "control/manager/feature/feature.h"
-#include "control/model/labels.h"
+#include "control/model/labels/labels.h"
 
 extern const struct feature bandwidth_feature, near_feature;
 

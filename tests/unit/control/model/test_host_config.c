@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "base/mem.h"
-#include "control/model/host_config.h"
+#include "control/model/container/host_config.h"
 #include "tests/support/test.h"
 
 static void stored_text_becomes_fields(void **state)

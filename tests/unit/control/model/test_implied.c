@@ -2,6 +2,7 @@
 #include "base/mem.h"
 #include "control/model/implied.h"
 #include "control/model/json.h"
+#include "control/model/labels/labels.h"
 #include "tests/support/test.h"
 
 /* Texts have ' for ". */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "base/mem.h"
-#include "control/model/publish.h"
+#include "control/model/labels/publish.h"
 #include "dataplane/state/state.h"
 #include "tests/support/test.h"
 

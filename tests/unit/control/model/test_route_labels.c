@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The labels mesh.http.*, and the syntax of names and paths. */
 #include "base/mem.h"
-#include "control/model/labels.h"
+#include "control/model/labels/labels.h"
 #include "tests/support/test.h"
 
 #define HOST MD_LABEL_HTTP_HOST "=shop.test;"

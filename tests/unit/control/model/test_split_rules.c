@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The labels that give chosen clients to a service. */
 #include "base/mem.h"
-#include "control/model/labels.h"
+#include "control/model/labels/labels.h"
 #include "tests/support/test.h"
 
 static void rules_come_in_the_order_in_which_they_decide(void **state)

@@ -3,7 +3,7 @@
 #include "tests/support/test.h"
 
 #include "base/mem.h"
-#include "control/model/volumes.h"
+#include "control/model/volumes/volumes.h"
 
 enum mode { REPLICAS, GLOBAL, JOB };
 struct row {

@@ -130,7 +130,7 @@ static const char *assess(const char *name)
 	why_assess(store, &subject, &facts, NULL, NOW, &answer);
 	why_subject_fini(&subject);
 	buf_clear(&text);
-	for (const struct why_finding *f = answer.findings.v; f < answer.findings.v + answer.findings.n; f++) {
+	for (const struct finding *f = answer.findings.v; f < answer.findings.v + answer.findings.n; f++) {
 		buf_printf(&text, "%s %s: %s", severities[f->severity], f->cause, f->text);
 		for (size_t i = 0; i < f->evidence.n; i++)
 			buf_printf(&text, "|%s", f->evidence.v[i]);
@@ -240,6 +240,17 @@ static void errors_of_nodes_are_told_apart(void **state)
 		add_task(web, MD_TASK_REJECTED, 2)->status.err = xstrdup(rows[i][0]);
 		expect("web", rows[i][1], rows[i][0]);
 	}
+}
+
+/* Pruning images would delete those that no registry has. */
+static void the_cause_counts_and_not_the_words(void **state)
+{
+	(void)state;
+	web = add_service(1, "web", "'ContainerSpec':{'Image':'r.test/app:1'}");
+	struct md_task *t = add_task(web, MD_TASK_REJECTED, 2);
+	t->status.err = xstrdup("volume plugin far: VolumeDriver.Mount: no space left on device");
+	t->status.cause = CAUSE_MOUNT;
+	expect("web", "error mount", "no space left");
 }
 
 static void flags_behind_an_image_with_an_entrypoint(void **state)
@@ -721,6 +732,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(the_log_chooses_the_remedy),
 		TEST(errors_of_nodes_are_told_apart),
+		TEST(the_cause_counts_and_not_the_words),
 		TEST(flags_behind_an_image_with_an_entrypoint),
 		TEST(a_program_that_an_entrypoint_misses),
 		TEST(a_task_that_fails_while_its_node_answers_does_not_hide_the_log),

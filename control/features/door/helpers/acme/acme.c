@@ -128,8 +128,10 @@ static _Noreturn void exec_uacme(const struct order *o, const char *const *argv,
 		exempt_loopback();
 	execvp(argv[0], (char *const *)argv);
 	/* EACCES also means a folder in PATH that this user may not search. */
-	if (errno == ENOENT || errno == EACCES)
+	if (errno == ENOENT || errno == EACCES) {
+		acme_blame(CAUSE_ACME_NO_CLIENT);
 		acme_fail("uacme is not installed on the leader: apt-get install uacme, on every manager");
+	}
 	acme_fail("cannot start uacme: %s", strerror(errno));
 }
 

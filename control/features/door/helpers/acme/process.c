@@ -24,6 +24,11 @@ void acme_fail(const char *fmt, ...)
 	_exit(1);
 }
 
+void acme_blame(enum cause cause)
+{
+	fprintf(stderr, CAUSE_LINE "%d\n", cause);
+}
+
 void acme_must(bool done, const char *what)
 {
 	if (!done)

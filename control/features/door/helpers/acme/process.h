@@ -5,6 +5,8 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
+#include "base/cause.h"
+
 _Noreturn __attribute__((format(printf, 1, 2))) void acme_fail(const char *fmt, ...);
 /* Fails with "cannot WHAT" and errno, unless done. */
 void acme_must(bool done, const char *what);
@@ -14,3 +16,5 @@ int acme_wait_for(pid_t pid);
 void acme_end_with(pid_t parent);
 /* The same, after giving up all privileges, and all variables but PATH and those of proxies. */
 void acme_become(uid_t user, pid_t parent);
+/* Names the cause of the failure that follows. */
+void acme_blame(enum cause cause);

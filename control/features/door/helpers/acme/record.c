@@ -19,13 +19,13 @@
  * Takes PROVIDER, add or rm, RECORD and VALUE. The scripts need the functions of acme.sh, which runs its arguments as a
  * command when it has defined them.
  */
-static const char provider_script[] = "mesh_fail() { echo \"" ACME_PROGRAM ": $*\"; exit 1; }\n"
+static const char provider_script[] = "mesh_fail() { echo \"" ACME_PROGRAM ": $1\"; exit $2; }\n"
 				      "mesh_main=$(command -v acme.sh) ||\n"
-				      "  mesh_fail 'DNS providers need the package acme.sh on every manager'\n"
+				      "  mesh_fail 'DNS providers need the package acme.sh on every manager' 127\n"
 				      "mesh_scripts=$(dirname \"$(readlink -f \"$mesh_main\")\")/dnsapi\n"
 				      "mesh_name=dns_${1#dns_} mesh_verb=$2 mesh_record=$3 mesh_value=$4\n"
 				      "[ -f \"$mesh_scripts/$mesh_name.sh\" ] ||\n"
-				      "  mesh_fail \"there is no DNS provider $1: see $mesh_scripts\"\n"
+				      "  mesh_fail \"there is no DNS provider $1: see $mesh_scripts\" 1\n"
 				      "export HOME=. TMPDIR=. LE_WORKING_DIR=. DOMAIN_CONF=./domain.conf\n"
 				      "touch account.conf domain.conf\n"
 				      "set -- _initpath\n"
@@ -71,6 +71,10 @@ void record_set(const struct record_setter *by, const char *host, const char *va
 	acme_must(is_program(by) || (!mkdir(HOME, 0700) && !lchown(HOME, USER, USER)),
 	          "make a folder for the DNS provider");
 	int status = call(by, true, host, value);
+	if (status)
+		acme_blame(is_program(by)  ? CAUSE_DNS_PROGRAM
+		           : status == 127 ? CAUSE_DNS_NO_SCRIPTS
+		                           : CAUSE_DNS_PROVIDER);
 	if (status && is_program(by))
 		acme_fail("%s present _acme-challenge.%s. has ended with status %d", by->name, host, status);
 	if (status)

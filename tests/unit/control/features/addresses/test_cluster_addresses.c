@@ -1,13 +1,16 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* What managers decide about addresses of the cluster. The test makes the nodes' reports. */
-#include "control/doctor/addresses.h"
+#include "control/features/addresses/findings.h"
 #include "control/features/addresses/addresses.h"
 #include "control/features/addresses/egress.h"
+#include "control/findings/hooks.h"
 #include "control/manager/admission/checks.h"
-#include "control/model/egress.h"
-#include "control/model/publish.h"
+#include "control/model/labels/egress.h"
+#include "control/model/labels/publish.h"
 #include "dataplane/state/egress.h"
 #include "tests/support/orch_services.h"
+
+extern const struct feature_findings addresses_findings;
 
 #define VIP "192.0.2.50"
 
@@ -161,13 +164,13 @@ static void assert_has(const char *text, const char *part)
 /* part NULL: doctor finds nothing. */
 static void assert_finding(const char *part)
 {
-	struct doctor_findings f = { 0 };
-	doctor_addresses_find(w.s, w.now, &f);
+	struct findings f = { 0 };
+	addresses_findings.of_cluster(w.s, w.now, &f);
 	if (part)
-		assert_has(f.list.n ? f.list.v[0].text : NULL, part);
-	else if (f.list.n)
-		fail_msg("%s", f.list.v[0].text);
-	sch_clear(&doctor_findings_schema, &f);
+		assert_has(f.n ? f.v[0].text : NULL, part);
+	else if (f.n)
+		fail_msg("%s", f.v[0].text);
+	findings_fini(&f);
 }
 
 static void test_what_cannot_be_an_address_is_refused(void **state)

@@ -6,7 +6,7 @@
 #include "control/features/autoscale/sleep.h"
 #include "control/features/volumes/feature.h"
 #include "control/manager/admission/admission.h"
-#include "control/model/volumes.h"
+#include "control/model/volumes/volumes.h"
 #include "tests/support/orch_world.h"
 #include "tests/support/test.h"
 

@@ -11,7 +11,7 @@
 #include "control/features/door/certs/wishes.h"
 #include "control/features/door/objects.h"
 #include "control/features/door/x509/authority.h"
-#include "control/model/labels.h"
+#include "control/model/labels/labels.h"
 #include "control/why/why.h"
 #include "tests/support/commit.h"
 
@@ -255,7 +255,7 @@ static void assert_why(const char *service, int severity, const char *text, cons
 	why_assess(w.s, &subject, NULL, NULL, w.now, &a);
 	while (i < a.findings.n && !streq(a.findings.v[i].cause, "certificate"))
 		i++;
-	assert_int_equal(i < a.findings.n ? a.findings.v[i].severity : DOCTOR_OK, severity);
+	assert_int_equal(i < a.findings.n ? a.findings.v[i].severity : FINDING_OK, severity);
 	if (text)
 		assert_has(a.findings.v[i].text, text);
 	if (mend)
@@ -306,7 +306,7 @@ static void test_a_leader_without_public_acme_orders_nothing(void **state)
 	assert_is(SHOP, MD_CERT_CLUSTER, "valid");
 	set_label("shop", MD_LABEL_HTTP_ISSUER, "acme");
 	run(DAY);
-	assert_why("shop", DOCTOR_WARNING, "ACME is switched off", "name a directory");
+	assert_why("shop", FINDING_WARNING, "ACME is switched off", "name a directory");
 	assert_int_equal(w.begun, 0);
 }
 
@@ -348,13 +348,13 @@ static void test_an_order_waits_for_the_nodes_and_the_authority_stands_in(void *
 	assert_true(nodes_get(SHOP));
 	assert_int_equal(strlen(certs_thumbprint(w.s)), 43);
 	assert_int_equal(w.begun, 0);
-	assert_why("shop", DOCTOR_INFO, "is being ordered", NULL);
+	assert_why("shop", FINDING_INFO, "is being ordered", NULL);
 	w.has_routes = true;
 	assert_true(await_order() < NS_PER_SEC);
 	run(5 * MINUTE);
 	grant(SHOP);
 	assert_is(SHOP, MD_CERT_ACME, "valid");
-	assert_why("shop", DOCTOR_OK, NULL, NULL);
+	assert_why("shop", FINDING_OK, NULL, NULL);
 	assert_int_equal(w.begun, 1);
 	assert_in_range(await_order(), 60 * DAY - NS_PER_SEC, 60 * DAY);
 }
@@ -370,7 +370,7 @@ static void test_failures_back_off_until_a_user_asks(void **state)
 	}
 	refuse(SHOP, REFUSED);
 	assert_is(SHOP, MD_CERT_CLUSTER, "failed");
-	assert_why("shop", DOCTOR_WARNING, "connection: Get \"http://shop/\": connection refused", "port 80");
+	assert_why("shop", FINDING_WARNING, "connection: Get \"http://shop/\": connection refused", "port 80");
 	assert_int_equal(REQUEST(certs_renew(tx, SHOP, &w.err)), 0);
 	refuse(SHOP, REFUSED);
 	assert_int_equal(CONFIGURE(.email = TEXT("a@example.com")), 0);
@@ -416,10 +416,10 @@ static void test_a_failing_renewal_keeps_the_certificate_and_is_told(void **stat
 	uint64_t granted = version(SHOP);
 	await_order();
 	refuse(SHOP, "uacme: curl_get: GET https://ca.test/ failed: Timeout\nuacme: failed to fetch directory\n");
-	assert_why("shop", DOCTOR_WARNING, "ends in 30 days, and its renewal has failed: the call to https://ca.test/",
+	assert_why("shop", FINDING_WARNING, "ends in 30 days, and its renewal has failed: the call to https://ca.test/",
 	           "reach");
 	run(31 * DAY);
-	assert_why("shop", DOCTOR_ERROR, "expired 24 h ago", NULL);
+	assert_why("shop", FINDING_ERROR, "expired 24 h ago", NULL);
 	assert_int_equal(version(SHOP), granted);
 	grant(SHOP);
 	assert_is(SHOP, MD_CERT_ACME, "valid");
@@ -433,7 +433,7 @@ static void test_a_missing_binding_is_told(void **state)
 	await_order();
 	refuse(SHOP, "uacme: this ACME server requires external credentials, please supply them with -e KEYID:KEY\n"
 	             "uacme: no account associated with ./private/key.pem found at https://ca.test/\n");
-	assert_why("shop", DOCTOR_WARNING, "requires an external account binding", "--eab-id");
+	assert_why("shop", FINDING_WARNING, "requires an external account binding", "--eab-id");
 }
 
 static void test_useless_answers_are_failures(void **state)
@@ -538,7 +538,7 @@ static void test_a_wildcard_needs_a_program_for_dns(void **state)
 	(void)state;
 	route("shop", "*.meshd.org");
 	assert_is("*.meshd.org", MD_CERT_CLUSTER, "failed");
-	assert_why("shop", DOCTOR_WARNING, "acme-dns-program", "your own certificate");
+	assert_why("shop", FINDING_WARNING, "acme-dns-program", "your own certificate");
 	assert_int_equal(w.begun, 0);
 	w.leader.has_dns_program = true;
 	w.next = 0;
@@ -619,9 +619,9 @@ static void test_an_own_certificate_is_served_and_its_end_is_told(void **state)
 	assert_int_equal(store_count(w.s, STORE_SECRET), 3);
 	assert_int_equal(REQUEST(certs_renew(tx, SHOP, &w.err)), MESH_E_INVALID);
 	run(75 * DAY);
-	assert_why("shop", DOCTOR_OK, NULL, NULL);
+	assert_why("shop", FINDING_OK, NULL, NULL);
 	run(2 * DAY);
-	assert_why("shop", DOCTOR_WARNING, "ends in 13 days", "create a secret");
+	assert_why("shop", FINDING_WARNING, "ends in 13 days", "create a secret");
 	run(14 * DAY);
 	assert_is(SHOP, MD_CERT_SECRET, "expired");
 	add_secret("new", foreign(SHOP, 0, 90 * DAY));
@@ -642,7 +642,7 @@ static void test_a_label_whose_secret_is_gone_leaves_no_name_without_a_certifica
 	set_label("shop", MD_LABEL_HTTP_CERTIFICATE, "tls");
 	route("shop", "a.test");
 	assert_is("a.test", MD_CERT_CLUSTER, "failed");
-	assert_why("shop", DOCTOR_WARNING, "secret tls not found", NULL);
+	assert_why("shop", FINDING_WARNING, "secret tls not found", NULL);
 	add_secret("tls", foreign("a.test", 0, DAY));
 	run(0);
 	assert_is("a.test", MD_CERT_SECRET, "valid");
@@ -702,7 +702,7 @@ static void test_a_wildcard_serves_the_names_under_it_without_orders(void **stat
 	route("shop", SHOP);
 	assert_true(served_with(SHOP, WILDCARD) && served_with("first.meshd.org", WILDCARD) &&
 	            nodes_get("lan.meshd.org"));
-	assert_why("shop", DOCTOR_OK, NULL, NULL);
+	assert_why("shop", FINDING_OK, NULL, NULL);
 	assert_int_equal(REQUEST(certs_renew(tx, SHOP, &w.err)), MESH_E_INVALID);
 	uint64_t hash = cert(SHOP)->cover_hash;
 	await_order();
@@ -713,7 +713,7 @@ static void test_a_wildcard_serves_the_names_under_it_without_orders(void **stat
 	remove_service("all");
 	refuse(SHOP, REFUSED);
 	assert_true(served_with(SHOP, WILDCARD));
-	assert_why("shop", DOCTOR_WARNING, "clients get that of " WILDCARD, NULL);
+	assert_why("shop", FINDING_WARNING, "clients get that of " WILDCARD, NULL);
 	assert_int_equal(certs_check_removal(w.s, certs_of(w.s, WILDCARD), &w.err), MESH_E_IN_USE);
 	await_order();
 	grant(SHOP);
@@ -756,7 +756,7 @@ static void test_a_trusted_certificate_is_not_exchanged_for_a_worse_one(void **s
 	assert_int_equal(CONFIGURE(.directory = TEXT(STAGING)), 0);
 	run(61 * DAY);
 	assert_int_equal(w.begun, 1);
-	assert_why("shop", DOCTOR_WARNING, "staging", "--directory");
+	assert_why("shop", FINDING_WARNING, "staging", "--directory");
 	assert_int_equal(CONFIGURE(.directory = NULL), 0);
 	answer(SHOP, foreign(SHOP, DAY, 90 * DAY));
 	await_order();
@@ -783,7 +783,7 @@ static void test_six_days_are_renewed_after_three_and_tried_until_the_end(void *
 	(void)state;
 	route("shop", SHOP);
 	answer(SHOP, foreign(SHOP, 0, 6 * DAY));
-	assert_why("shop", DOCTOR_OK, NULL, NULL);
+	assert_why("shop", FINDING_OK, NULL, NULL);
 	int64_t pause = await_order();
 	assert_int_equal(pause, 3 * DAY);
 	while (w.now < START + 6 * DAY) {

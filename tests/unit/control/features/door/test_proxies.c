@@ -3,7 +3,7 @@
 #include "base/mem.h"
 #include "control/features/policy/check.h"
 #include "control/manager/dispatcher/world.h"
-#include "control/model/labels.h"
+#include "control/model/labels/labels.h"
 #include "tests/support/orch_world.h"
 #include "tests/support/test.h"
 

@@ -5,7 +5,7 @@
 #include "control/features/door/setup.h"
 #include "control/manager/admission/admission.h"
 #include "control/manager/dispatcher/dispatcher.h"
-#include "control/model/labels.h"
+#include "control/model/labels/labels.h"
 #include "control/model/routes/state.h"
 #include "tests/support/orch_services.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "control/features/follow/job.h"
+#include "control/features/follow/fetch.h"
 #include "control/features/follow/requests.h"
 #include "control/features/follow/webhook.h"
 #include "tests/support/commit.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Which node gets the second copy of an image, and which images the cluster needs. */
-#include "control/features/images/needed.h"
+#include "control/manager/store/needed_images.h"
 #include "control/features/images/spare.h"
 #include "tests/support/orch_services.h"
 

@@ -4,7 +4,7 @@
 
 #include "control/features/splits/admit.h"
 #include "control/manager/dispatcher/world.h"
-#include "control/model/labels.h"
+#include "control/model/labels/labels.h"
 
 static void behind_door(struct md_service_spec *s)
 {

@@ -2,11 +2,13 @@
 /* A task goes where its volume is, or waits for it; two tasks of a slot never write one volume. */
 #include "tests/support/orch_services.h"
 
-#include "control/doctor/volumes.h"
 #include "control/features/volumes/copies/copies.h"
 #include "control/features/volumes/copies/reports.h"
 #include "control/features/volumes/feature.h"
+#include "control/findings/hooks.h"
 #include "control/manager/orchestrator/rebalance.h"
+
+extern const struct feature_findings volumes_findings;
 
 #define MB (INT64_C(1) << 20)
 
@@ -260,7 +262,7 @@ static void a_task_stays_with_its_volume(void **state)
 static void it_waits_for_a_lost_node_until_the_user_gives_it_up(void **state)
 {
 	struct world w;
-	struct doctor_findings f = { 0 };
+	struct findings f = { 0 };
 	(void)state;
 	cluster(&w);
 	db_on_n0(&w, rows);
@@ -271,12 +273,12 @@ static void it_waits_for_a_lost_node_until_the_user_gives_it_up(void **state)
 	world_run_for(&w, 3600 * NS_PER_SEC);
 	assert_string_equal(where(&w, "db", 0),
 	                    "waits for volume rows on n0, which is down. To start empty: meshctl volume forget rows");
-	doctor_volumes_find(w.s, w.now, &f);
-	assert_int_equal(f.list.n, 1);
-	assert_string_equal(f.list.v[0].node, "n0");
-	assert_string_equal(f.list.v[0].text, "task db.1 waits for volume rows on n0, which is down");
-	assert_string_equal(f.list.v[0].mend, "to start empty: meshctl volume forget rows");
-	sch_clear(&doctor_findings_schema, &f);
+	volumes_findings.of_cluster(w.s, w.now, &f);
+	assert_int_equal(f.n, 1);
+	assert_string_equal(f.v[0].name, "n0");
+	assert_string_equal(f.v[0].text, "task db.1 waits for volume rows on n0, which is down");
+	assert_string_equal(f.v[0].mend, "to start empty: meshctl volume forget rows");
+	findings_fini(&f);
 
 	/* The node comes back with the old task still running. */
 	WORLD_EDIT(&w, STORE_NODE, world_node(&w, "n0")->meta.id, struct md_node, n, n->status.state = MD_NODE_READY);
@@ -620,7 +622,7 @@ static void an_old_copy_is_neither_used_nor_passed_over(void **state)
 static void an_upgrade_keeps_a_running_task_on_its_copy(void **state)
 {
 	struct world w;
-	struct doctor_findings f = { 0 };
+	struct findings f = { 0 };
 	(void)state;
 	three_nodes(&w);
 	set_level(&w, 5, false);
@@ -633,11 +635,11 @@ static void an_upgrade_keeps_a_running_task_on_its_copy(void **state)
 	scale(&w, "db", 0);
 	scale(&w, "db", 1);
 	assert_string_equal(where(&w, "db", 0), "n0");
-	doctor_volumes_find(w.s, w.now, &f);
-	assert_int_equal(f.list.n, 1);
-	assert_string_equal(f.list.v[0].node, "n1");
-	assert_says(f.list.v[0].mend, "meshctl volume use rows n1");
-	sch_clear(&doctor_findings_schema, &f);
+	volumes_findings.of_cluster(w.s, w.now, &f);
+	assert_int_equal(f.n, 1);
+	assert_string_equal(f.v[0].name, "n1");
+	assert_says(f.v[0].mend, "meshctl volume use rows n1");
+	findings_fini(&f);
 	world_close(&w);
 }
 

@@ -8,8 +8,8 @@
 #include "control/features/policy/rules.h"
 #include "control/manager/dispatcher/dispatcher.h"
 #include "control/manager/dispatcher/world.h"
-#include "control/model/certificate.h"
-#include "control/model/labels.h"
+#include "control/model/routes/certificate.h"
+#include "control/model/labels/labels.h"
 #include "tests/support/commit.h"
 #include "tests/support/test.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The last specs of a service, and the way back to one of them. */
 #include "control/manager/admission/admission.h"
-#include "control/model/history.h"
+#include "control/model/stacks/history.h"
 #include "tests/support/orch_services.h"
 
 static void open_at(struct world *w, unsigned level)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The tasks of a machine that shuts down. */
-#include "control/model/pod.h"
+#include "control/model/labels/pod.h"
 #include "tests/support/orch_services.h"
 
 static void shut_down(struct world *w, const char *node)

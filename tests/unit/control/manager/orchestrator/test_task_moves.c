@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Task states: which changes the manager and the node may make. */
-#include "control/manager/orchestrator/task_moves.h"
+#include "tests/support/task_moves.h"
 #include "tests/support/test.h"
 
 static void test_only_forward(void **state)

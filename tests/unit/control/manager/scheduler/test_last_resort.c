@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Which tasks go to a node whose disk is nearly full. */
-#include "control/model/volumes.h"
+#include "control/model/volumes/volumes.h"
 #include "tests/support/orch_services.h"
 
 static void set_disk(struct world *w, const char *node, enum md_disk_state state)

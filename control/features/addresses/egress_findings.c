@@ -1,0 +1,75 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/features/addresses/findings.h"
+
+#include "control/model/network/address.h"
+#include "control/model/labels/egress.h"
+#include "control/model/nodes/replace.h"
+#include "dataplane/state/egress.h"
+
+/* The service's address of one protocol; NULL: it names none. */
+static const char *address_of(struct inquiry *q, bool six)
+{
+	const struct dp_egress e = md_egress_of(&q->service->spec.labels);
+	char text[IP_ADDR_TEXT_MAX];
+	return ip_addr_is_none(&e.by[six]) ? NULL : why_text(q, "%s", ip_addr_format(&e.by[six], text));
+}
+
+/* a may be NULL. NULL: no node passes packets of tasks on. */
+static const struct md_node *holder_of(const struct inquiry *q, const struct md_address *a)
+{
+	const struct md_node *n = a ? store_get(q->s, STORE_NODE, a->holder.s) : NULL;
+	const struct dp_address_status *st = n && !md_node_absent(n) ? md_address_status(n, a) : NULL;
+	return st && st->state == DP_ADDRESS_HELD && n->description.level >= MD_NETWORKING_LEVEL ? n : NULL;
+}
+
+static void assess_tasks(struct inquiry *q, const struct md_address *a)
+{
+	for (size_t i = 0; i < q->running.len; i++) {
+		const struct md_task *t = q->running.data[i];
+		if (!md_egress_names(&t->service_labels, a->addr)) {
+			finding_mend(why_add(q, FINDING_WARNING, "egress", "%s does not leave from %s yet",
+			                     why_task_name(q, t), a->addr),
+			             "let the update finish: mesh.egress holds for new tasks");
+			return;
+		}
+		if (a->senders.n == EGRESS_SENDERS_MAX && !strs_has(&a->senders, t->node.s)) {
+			finding_mend(why_add(q, FINDING_ERROR, "egress",
+			                     "%s has no way out: other nodes have all ports of %s", why_task_name(q, t),
+			                     a->addr),
+			             "run the tasks that leave from it on %d nodes at most", EGRESS_SENDERS_MAX);
+			return;
+		}
+	}
+}
+
+void why_assess_egress(struct inquiry *q)
+{
+	for (int six = 0; six < 2 && q->running.len; six++) {
+		const char *addr = address_of(q, six);
+		if (!addr)
+			continue;
+		const struct md_address *a = store_by_name(q->s, STORE_ADDRESS, addr);
+		if (a && holder_of(q, a)) {
+			assess_tasks(q, a);
+			continue;
+		}
+		struct finding *f =
+			why_add(q, FINDING_ERROR, "egress", "its tasks have no way out: %s (mesh.egress) %s", addr,
+		                a ? "has no holder that passes their packets on" : "is no address of the cluster");
+		finding_mend(f, "%s", a ? "see what keeps each node from the address" : "create it again");
+		finding_command(f, "meshctl address %s %s", a ? "inspect" : "create", addr);
+	}
+}
+
+void why_tell_egress(struct inquiry *q)
+{
+	for (int six = 0; six < 2; six++) {
+		const char *addr = address_of(q, six);
+		const struct md_node *n = addr ? holder_of(q, store_by_name(q->s, STORE_ADDRESS, addr)) : NULL;
+		const char *only = six ? ", and not by IPv4" : ", and not by IPv6";
+		if (n)
+			strs_add(&q->out->traffic,
+			         why_text(q, "its tasks reach the outside from %s through %s%s (mesh.egress)", addr,
+			                  md_node_name(n), address_of(q, !six) ? "" : only));
+	}
+}

@@ -1,0 +1,9 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: the hooks for door_findings in routes.c. Pure. */
+#pragma once
+
+#include "control/why/inquiry.h"
+
+void why_assess_certificates(struct inquiry *q);
+bool why_assess_http_ports(struct inquiry *q, const struct md_task *starting);
+void planner_names(struct planner *pl);

@@ -1,0 +1,221 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Counts the requests of this node's proxy, passes them to the access log, and tells the manager the rates of autoscaled
+ * services. Nothing runs on a node that has no route and never had one.
+ */
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "control/agent/logs/access.h"
+#include "control/effects/node.h"
+#include "control/features/door/meter/pipe.h"
+#include "control/features/door/meter/tally.h"
+#include "control/model/routes/setup.h"
+#include "control/model/routes/state.h"
+
+/* While lines come, a timer reads them: a wake-up for each line would cost as much as its request. */
+#define READ_EVERY_MS 50
+#define LOOK_EVERY_MS 1000
+
+struct sent {
+	struct wire_requests requests;
+	int64_t at;
+};
+
+struct requests {
+	const struct node_env *env;
+	int fd; /* of the pipe; -1: it is not open */
+	bool warned;
+	uv_poll_t poll; /* while fd is open */
+	uv_timer_t read, look;
+	unsigned handles;
+	struct tally tally;
+	struct access_log *log;
+	struct map sent;        /* service id -> struct sent */
+	struct wire_loads last; /* the rates of the last look */
+};
+
+/* A daemon that has not heard its settings yet keeps as many lines as the pipe would. */
+static void write_access_log(struct requests *r)
+{
+	const struct door_state *door = node_routes(r->env->parts);
+	const struct md_door_setup *setup = door->settings.setup;
+	if (door->whole)
+		access_log_write(r->log, setup ? setup->access_log : NULL, &r->tally.access);
+	if (door->whole || r->tally.access.len > DOOR_REQUESTS_BYTES)
+		buf_fini(&r->tally.access);
+}
+
+/* Reads at most what the pipe holds, so that a fast proxy cannot keep the loop here. False: nothing had come. */
+static bool read_lines(struct requests *r)
+{
+	char bytes[1 << 16];
+	size_t all = 0;
+	ssize_t n;
+	while (r->fd >= 0 && all < DOOR_REQUESTS_BYTES && (n = read(r->fd, bytes, sizeof(bytes))) > 0) {
+		tally_feed(&r->tally, bytes, (size_t)n);
+		all += (size_t)n;
+	}
+	write_access_log(r);
+	return all > 0;
+}
+
+static void on_readable(uv_poll_t *p, int status, int events);
+
+static void on_read_timer(uv_timer_t *t)
+{
+	struct requests *r = t->data;
+	if (read_lines(r))
+		return;
+	uv_timer_stop(t);
+	uv_poll_start(&r->poll, UV_READABLE, on_readable);
+}
+
+static void on_readable(uv_poll_t *p, int status, int events)
+{
+	struct requests *r = p->data;
+	(void)status, (void)events;
+	uv_poll_stop(p);
+	uv_timer_start(&r->read, on_read_timer, READ_EVERY_MS, READ_EVERY_MS);
+}
+
+/* ---- reports ---- */
+
+static bool worth_saying(const struct sent *s, const struct wire_requests *is, int64_t now)
+{
+	return !s || !is->rate || now - s->at >= WIRE_LOAD_EVERY || loads_notable(s->requests.rate, is->rate, 1000) ||
+	       loads_notable(s->requests.answer_ns, is->answer_ns, NS_PER_MS);
+}
+
+static void report(struct requests *r, int64_t now)
+{
+	SCH_LOCAL(wire_loads, news);
+	LIST_EACH(&r->last.requests, const struct wire_requests, is) {
+		struct sent *s = map_get(&r->sent, is->service.s);
+		if (!worth_saying(s, is, now))
+			continue;
+		*LIST_ADD(&news.requests) = *is;
+		free(map_del(&r->sent, is->service.s));
+		if (!is->rate)
+			continue;
+		s = XNEW(struct sent);
+		*s = (struct sent){ *is, now };
+		map_put(&r->sent, is->service.s, s);
+	}
+	if (news.requests.n && !rpc_leader_send(r->env->leader, WIRE_LOAD, &news))
+		MAP_FOREACH(&r->sent, e) /* nobody listens: a new manager is told all */
+			((struct sent *)e->value)->at = 0;
+}
+
+static void on_look(uv_timer_t *t)
+{
+	struct requests *r = t->data;
+	struct wire_loads all = { 0 };
+	int64_t now = clock_mono_ns();
+	(void)read_lines(r);
+	tally_report(&r->tally, now, &all);
+	sch_clear(&wire_loads_schema, &r->last);
+	for (size_t i = 0; i < all.requests.n; i++) {
+		const char *service = all.requests.v[i].service.s;
+		if (NODE_PARTS_FIRST(r->env->parts, measures, service))
+			*LIST_ADD(&r->last.requests) = all.requests.v[i];
+		else
+			free(map_del(&r->sent, service));
+	}
+	sch_clear(&wire_loads_schema, &all);
+	report(r, now);
+	if (r->tally.whole && !r->tally.routes.count && !r->tally.demands.count)
+		uv_timer_stop(t);
+}
+
+/* ---- life ---- */
+
+static void start(struct requests *r)
+{
+	if (r->fd < 0) {
+		CLEAN_CLOSE int fd = door_requests_open(r->env->run_dir);
+		int rc = fd < 0 ? fd : uv_poll_init(r->env->loop, &r->poll, fd);
+		if (rc && !r->warned)
+			log_warn("the proxy's requests are not counted file=%s/%s error=\"%s\"", r->env->run_dir,
+			         DOOR_REQUESTS_FILE, strerror(-rc));
+		r->warned = rc;
+		if (rc)
+			return;
+		r->fd = TAKE_FD(fd);
+		r->poll.data = r;
+		r->handles++;
+		uv_poll_start(&r->poll, UV_READABLE, on_readable);
+	}
+	if (uv_is_active((uv_handle_t *)&r->look))
+		return;
+	r->tally.looked_at = 0; /* lines that have waited in the pipe are no rate */
+	uv_timer_start(&r->look, on_look, 0, LOOK_EVERY_MS);
+}
+
+static void requests_follow(void *self, const struct wire_assign *a)
+{
+	struct requests *r = self;
+	tally_follow(&r->tally, a->snapshot, &a->door);
+	if (r->tally.routes.count)
+		start(r);
+}
+
+static void requests_write(void *self, struct jw *w)
+{
+	struct requests *r = self;
+	(void)read_lines(r);
+	jw_key(w, "Names");
+	tally_write(&r->tally, w);
+	jw_kopen(w, "Requests", '[');
+	for (size_t i = 0; i < r->last.requests.n; i++)
+		md_json_write(w, &wire_requests_schema, &r->last.requests.v[i]);
+	jw_close(w, ']');
+}
+
+static void requests_prom(void *self, struct buf *out)
+{
+	struct requests *r = self;
+	(void)read_lines(r);
+	tally_prom(&r->tally, out);
+}
+
+static void *requests_open(const struct node_env *env)
+{
+	struct requests *r = XNEW(struct requests);
+	*r = (struct requests){ .env = env, .fd = -1, .handles = 2 };
+	r->log = access_log_open(*env->agent);
+	uv_timer_init(env->loop, &r->read);
+	uv_timer_init(env->loop, &r->look);
+	r->read.data = r->look.data = r;
+	if (door_requests_exist(env->run_dir))
+		start(r); /* a proxy has outlived the last daemon, and no manager may answer */
+	return r;
+}
+
+static void on_closed(uv_handle_t *h)
+{
+	struct requests *r = h->data;
+	if (--r->handles)
+		return;
+	if (r->fd >= 0)
+		close(r->fd);
+	map_free_values(&r->sent);
+	sch_clear(&wire_loads_schema, &r->last);
+	tally_fini(&r->tally);
+	free(r);
+}
+
+static void requests_close(void *self)
+{
+	struct requests *r = self;
+	access_log_close(TAKE(r->log));
+	if (r->fd >= 0)
+		uv_close((uv_handle_t *)&r->poll, on_closed);
+	uv_close((uv_handle_t *)&r->read, on_closed);
+	uv_close((uv_handle_t *)&r->look, on_closed);
+}
+
+const struct node_hooks door_session = { requests_open, requests_close, .follow = requests_follow,
+	                                 .prom = requests_prom, .stats = requests_write };

@@ -1,0 +1,141 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The routes of following, and the one for webhooks of pushes. */
+#include "base/spec/routes/route.h"
+#include "control/api/common/handler.h"
+#include "control/features/follow/requests.h"
+#include "control/features/follow/webhook.h"
+#include "control/model/labels/labels.h"
+
+/* The URL at a name of the stack, or else of any service. NULL: the front door has no such name. */
+static char *webhook_url(const struct store *s, const char *stack)
+{
+	char *url = NULL;
+	STORE_EACH(s, STORE_SERVICE, struct md_service, v) {
+		struct md_http h = { 0 };
+		if (!md_has_names(&v->spec.labels) || (url && !streq(smap_get(&v->spec.labels, MD_LABEL_STACK), stack)))
+			continue;
+		if (!md_http_parse(&v->spec.labels, &h, NULL) && h.hosts.n && *h.hosts.v[0] != '*' &&
+		    h.tls != DOOR_TLS_PASSTHROUGH) {
+			free(url);
+			url = xasprintf("http%s://%s" MD_PUSH_PATH "%s", h.tls == DOOR_TLS_OFF ? "" : "s", h.hosts.v[0],
+			                stack);
+		}
+		md_http_fini(&h);
+	}
+	return url;
+}
+
+/* Logs and messages may quote files, which a read-only user does not see. */
+static void write_follow(struct jw *w, const struct req *r, const struct md_follow *f)
+{
+	struct md_follow shown = *f;
+	struct md_notify notify = f->notify ? *f->notify : (struct md_notify){ 0 };
+	CLEAN_FREE char *origin = f->notify ? webhook_origin(notify.url) : NULL;
+	CLEAN_FREE char *webhook =
+		f->repository && !streq(f->repository->webhook_secret, "") ? webhook_url(r->store, f->stack) : NULL;
+	char hidden[] = "only users with full rights see why";
+	notify.url = origin;
+	shown.notify = f->notify ? &notify : NULL;
+	if (r->read_only_user)
+		shown.status.log = NULL;
+	if (r->read_only_user && f->status.state == MD_FOLLOW_FAILED)
+		shown.status.message = hidden;
+	jw_open(w, '{');
+	md_json_members(w, &md_follow_schema, &shown, 0, md_follow_schema.n);
+	jw_kstr(w, "Webhook", webhook);
+	jw_close(w, '}');
+}
+
+static void api_follow_list(struct req *r)
+{
+	struct jw w = jw_begin('[');
+	STORE_EACH(r->store, STORE_FOLLOW, struct md_follow, f)
+		write_follow(&w, r, f);
+	req_reply_close(r, 200, &w);
+}
+
+static void api_follow_inspect(struct req *r)
+{
+	const struct md_follow *f = store_by_name(r->store, STORE_FOLLOW, r->arg[0]);
+	struct jw w = { 0 };
+	if (!f) {
+		req_error(r, 404, "stack %.80s follows no repository", r->arg[0]);
+		return;
+	}
+	write_follow(&w, r, f);
+	req_reply_json(r, 200, &w);
+}
+
+static int set_repository(struct req *r, struct store_tx *tx, struct mesh_err *err)
+{
+	char id[MESH_ID_LEN + 1];
+	api_new_id(r->api, id);
+	return follow_set_repository(tx, r->arg[0], id, r->data, err);
+}
+
+static void reply_warnings(struct req *r)
+{
+	struct jw w = jw_begin('{');
+	jw_kstrs(&w, "Warnings", &r->warnings);
+	req_reply_close(r, 200, &w);
+}
+
+static void api_follow_repository(struct req *r)
+{
+	if (streq(r->method, "POST") && !req_decode_data(r, &md_repository_schema))
+		return;
+	const struct md_repository *given = r->data;
+	STORE_EACH(r->store, STORE_NODE, struct md_node, n)
+		if (given && !streq(given->webhook_secret, "") && n->description.level < MD_RELEASES_LEVEL)
+			strs_addf(&r->warnings, "node %s runs a version that takes no webhooks: upgrade it",
+			          md_node_name(n));
+	req_change(r, set_repository, reply_warnings);
+}
+
+static int set_notify(struct req *r, struct store_tx *tx, struct mesh_err *err)
+{
+	char id[MESH_ID_LEN + 1];
+	api_new_id(r->api, id);
+	return follow_set_notify(tx, r->arg[0], id, r->data, err);
+}
+
+static void api_follow_notify(struct req *r)
+{
+	if (!streq(r->method, "POST") || req_decode_data(r, &md_notify_schema))
+		req_change(r, set_notify, reply_warnings);
+}
+
+static int resume(struct req *r, struct store_tx *tx, struct mesh_err *err)
+{
+	return follow_resume(tx, r->arg[0], err);
+}
+
+static void api_follow_resume(struct req *r)
+{
+	req_change(r, resume, req_reply_ok);
+}
+
+static void api_follow_push(struct req *r)
+{
+	const struct api_ops *ops = r->api->ops;
+	const struct webhook_proof proof = { req_header(r, "X-Hub-Signature-256"), req_header(r, "X-Gitea-Signature"),
+		                             req_header(r, "X-Gitlab-Token") };
+	if (!ops->webhook_secret || !webhook_is_signed(ops->webhook_secret(r->api->arg, r->arg[0]), &proof, &r->body))
+		req_error(r, 403, "the signature is wrong, or no stack of this name takes webhooks");
+	else if (!ops->pushed(r->api->arg, r->arg[0]))
+		req_error(r, 503, "this node reaches no leader; the next poll finds the push");
+	else
+		req_reply_empty(r, 202);
+}
+
+const struct route follow_routes[] = {
+	{ "GET", "/_mesh/follows", api_follow_list, R_MANAGER | R_READ_ONLY },
+	{ "GET", "/_mesh/follows/{}", api_follow_inspect, R_MANAGER | R_READ_ONLY },
+	{ "POST", "/_mesh/follows/{}/repository", api_follow_repository, R_MANAGER },
+	{ "DELETE", "/_mesh/follows/{}/repository", api_follow_repository, R_MANAGER },
+	{ "POST", "/_mesh/follows/{}/resume", api_follow_resume, R_MANAGER },
+	{ "POST", "/_mesh/follows/{}/notify", api_follow_notify, R_MANAGER },
+	{ "DELETE", "/_mesh/follows/{}/notify", api_follow_notify, R_MANAGER },
+	{ "POST", MD_PUSH_PATH "{}", api_follow_push, R_WEBHOOK },
+	{ 0 },
+};

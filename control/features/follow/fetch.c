@@ -1,0 +1,83 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/features/follow/fetch.h"
+
+#include "control/features/follow/requests.h"
+#include "control/manager/store/secret_text.h"
+#include "control/model/json.h"
+#include "control/model/labels/labels.h"
+
+#define T follow_result
+SCHEMA(SF(1, STR, "Commit", commit, 0),
+       SF(2, STR, "HostKeys", host_keys, 0),
+       SF(3, STR, "Error", error, 0),
+       SF(4, BOOL, "Final", final, 0),
+       SF(5, STR, "log", log, SCH_INTERNAL));
+#undef T
+
+static int put_secret(struct jw *w, const char *key, const struct store *s, const char *name, struct mesh_err *err)
+{
+	char *text;
+	int rc = secret_text(s, name, &text, err);
+	jw_kstr(w, key, text);
+	free_secret(text);
+	return rc;
+}
+
+int follow_job_input(const struct store *s, const struct md_follow *f, const char *folder, struct buf *out,
+                     struct mesh_err *err)
+{
+	const struct md_repository *r = f->repository;
+	struct jw w = jw_begin('{');
+	md_json_members(&w, &md_repository_schema, r, 0, md_repository_schema.n);
+	jw_kstrs(&w, "Env", &r->env);
+	jw_kstr(&w, "Stack", f->stack);
+	jw_kstr(&w, "Folder", folder);
+	jw_kstr(&w, "HostKeys", f->status.host_keys);
+	jw_kbool(&w, "Deploy", f->status.state == MD_FOLLOW_DEPLOYING);
+	int rc = put_secret(&w, "Key", s, r->key_secret, err);
+	if (!rc)
+		rc = put_secret(&w, "Logins", s, r->registry_secret, err);
+	jw_close(&w, '}');
+	*out = w.b;
+	return rc;
+}
+
+static bool has_services(const struct store *s, const char *stack)
+{
+	STORE_EACH(s, STORE_SERVICE, struct md_service, v)
+		if (streq(smap_get(&v->spec.labels, MD_LABEL_STACK), stack))
+			return true;
+	return false;
+}
+
+static const char *end_of(const char *log)
+{
+	if (!log || strlen(log) <= FOLLOW_LOG_MAX)
+		return log;
+	log += strlen(log) - FOLLOW_LOG_MAX;
+	const char *line = strchr(log, '\n');
+	return line && line[1] ? line + 1 : log;
+}
+
+void follow_job_ended(struct store_tx *tx, const struct md_follow *f, const struct follow_result *r)
+{
+	struct md_follow_status *st = &((struct md_follow *)store_tx_edit(tx, STORE_FOLLOW, f->meta.id))->status;
+	if (r->host_keys)
+		str_set(&st->host_keys, r->host_keys);
+	str_set(&st->fetch_error, r->error);
+	if (r->error && !r->final)
+		return;
+	if (st->state == MD_FOLLOW_DEPLOYING) {
+		follow_enter(st, r->error ? MD_FOLLOW_FAILED : MD_FOLLOW_DEPLOYED, store_tx_now(tx));
+		st->message = xstrdup(r->error);
+		st->log = xstrdup(end_of(r->log));
+	} else if (st->state == MD_FOLLOW_DEPLOYED && !has_services(store_tx_base(tx), f->stack)) {
+		/* "docker stack rm" removes the services one by one, and names no stack. */
+		follow_suspend(tx, f->stack, "all its services were removed");
+		return;
+	} else if (st->state == MD_FOLLOW_PENDING || !streq(st->commit, r->commit)) {
+		follow_enter(st, MD_FOLLOW_DEPLOYING, store_tx_now(tx));
+	}
+	if (r->commit)
+		str_set(&st->commit, r->commit);
+}

@@ -1,0 +1,82 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* What why says about the repository and the webhook of a stack. */
+#include "control/model/stacks/follow.h"
+#include "control/model/labels/labels.h"
+#include "control/why/inquiry.h"
+
+#define BUILD "build"
+#define LINES_SHOWN 20
+
+static void show_log(struct finding *f, const char *log)
+{
+	CLEAN_FREE char *copy = xstrdup(log);
+	CLEAN_STRS struct str_list lines = { 0 };
+	for (char *rest = copy, *line; (line = strsep(&rest, "\r\n"));)
+		if (*line)
+			strs_add(&lines, line);
+	for (size_t i = lines.n > LINES_SHOWN ? lines.n - LINES_SHOWN : 0; i < lines.n; i++)
+		finding_evidence(f, "log: %.300s", lines.v[i]);
+}
+
+static void assess_repository(struct inquiry *q, const struct md_follow *o)
+{
+	const struct md_follow_status *st = &o->status;
+	const char *commit = st->commit ?: "", *age = why_span(q, q->now - st->since);
+	struct finding *f;
+	if (st->fetch_error) {
+		f = why_add(q, FINDING_WARNING, "repository", "the leader cannot fetch %s: %s", o->repository->url,
+		            st->fetch_error);
+		finding_mend(f, "check the URL, the branch and the key; the leader tries again within a minute");
+	} else if (st->state == MD_FOLLOW_DEPLOYING) {
+		why_add(q, FINDING_INFO, "repository", "the leader has been building commit %.12s for %s", commit, age);
+	}
+	if (st->state == MD_FOLLOW_FAILED) {
+		f = why_add(q, FINDING_ERROR, BUILD, "commit %.12s failed %s ago, and has changed nothing", commit,
+		            age);
+		finding_evidence(f, "error: %s", st->message ?: "");
+		show_log(f, st->log);
+		finding_mend(f, "push a commit that mends it; these show more of the log, and try this commit again");
+		finding_command(f, "meshctl stack following --log %s", o->stack);
+		finding_command(f, "meshctl stack follow %s", o->stack);
+	} else if (st->state == MD_FOLLOW_SUSPENDED) {
+		f = why_add(q, FINDING_INFO, "repository", "pushes have not been deployed for %s: %s", age,
+		            st->message ?: "");
+		finding_mend(f, "when the branch is right, follow it again");
+		finding_command(f, "meshctl stack follow %s", o->stack);
+	}
+}
+
+static void assess_notify(struct inquiry *q, const struct md_follow *o)
+{
+	struct finding *f = why_add(q, FINDING_WARNING, "webhook", "the end of a release was not posted%s: %s",
+	                            o->notify->attempts ? " yet" : "", o->notify->error);
+	finding_mend(f, "let the leader reach the webhook, or name another one");
+	finding_command(f, "meshctl stack notify URL %s", o->stack);
+}
+
+static void of_subject(struct inquiry *q, const struct why_subject *subject)
+{
+	const struct md_service *v = subject->kind == WHY_SERVICE ? store_get(q->s, STORE_SERVICE, subject->id) : NULL;
+	const char *stack = v                            ? smap_get(&v->spec.labels, MD_LABEL_STACK)
+	                    : subject->kind == WHY_STACK ? subject->name
+	                                                 : NULL;
+	STORE_EACH(q->s, STORE_FOLLOW, struct md_follow, o) {
+		if (subject->kind != WHY_CLUSTER && !streq(o->stack, stack))
+			continue;
+		q->kind = WHY_STACK;
+		q->name = o->stack;
+		if (o->repository)
+			assess_repository(q, o);
+		if (o->notify && o->notify->error)
+			assess_notify(q, o);
+	}
+}
+
+/* The log of a build may quote files. */
+static void hide(struct finding *f)
+{
+	if (streq(f->cause, BUILD))
+		strs_clear(&f->evidence);
+}
+
+const struct feature_findings follow_findings = { .of_subject = of_subject, .hide = hide };

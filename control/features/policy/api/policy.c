@@ -1,0 +1,94 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* /_mesh/policy: who may begin a connection with whom. */
+#include "control/features/policy/api/handlers.h"
+#include "control/features/policy/check.h"
+#include "control/features/policy/row.h"
+
+static void write_strs(struct jw *w, const char *key, const struct str_list *l)
+{
+	jw_kstrs(w, key, l);
+}
+
+static void write_row(struct jw *w, const struct store *s, const void *service, uint64_t how)
+{
+	const struct md_service *svc = service;
+	struct policy_row r;
+	(void)how;
+	policy_row(s, svc, &r);
+	jw_open(w, '{');
+	jw_kstr(w, "ID", svc->meta.id);
+	jw_kstr(w, "Name", svc->spec.name);
+	jw_kbool(w, "Ruled", r.has_policy);
+	write_strs(w, "CalledBy", &r.callers);
+	write_strs(w, "Calls", &r.called);
+	write_strs(w, "WithoutEffect", &r.idle);
+	jw_close(w, '}');
+	policy_row_fini(&r);
+}
+
+static void api_mesh_policy(struct req *r)
+{
+	struct list *l = list_new(STORE_SERVICE, write_row, 0);
+	STORE_EACH(r->store, STORE_SERVICE, struct md_service, svc)
+		list_add(l, svc);
+	req_reply_list(r, l);
+}
+
+static int read_ends(struct req *r, struct policy_end *from, struct policy_end *to, uint32_t *port,
+                     struct mesh_err *err)
+{
+	const char *a = req_query(r, "from"), *b = req_query(r, "to");
+	uint32_t ignored = 0;
+	if (!a || !b)
+		return mesh_fail(err, MESH_E_INVALID, "needs the parameters from and to");
+	int rc = policy_end_parse(r->store, a, from, &ignored, err);
+	if (!rc && ignored)
+		rc = mesh_fail(err, MESH_E_INVALID, "%.80s: only the called end has a port", a);
+	if (!rc)
+		rc = policy_end_parse(r->store, b, to, port, err);
+	if (!rc && !ip_addr_is_none(&from->outside) && !ip_addr_is_none(&to->outside))
+		rc = mesh_fail(err, MESH_E_INVALID, "%.80s and %.80s are both outside: one must be a service or a task",
+		               a, b);
+	return rc;
+}
+
+static void api_mesh_policy_test(struct req *r)
+{
+	struct mesh_err err = { 0 };
+	struct policy_end from, to;
+	struct policy_verdicts v = { 0 };
+	uint32_t port = 0;
+	bool allowed = false;
+	int rc = read_ends(r, &from, &to, &port, &err);
+	if (rc) {
+		req_fail(r, rc, &err);
+		return;
+	}
+	policy_check(r->store, &from, &to, port, &v);
+	for (size_t i = 0; i < v.on.n; i++)
+		allowed |= v.on.v[i].allowed;
+	struct jw w = jw_begin('{');
+	jw_kbool(&w, "Allowed", allowed);
+	jw_kopen(&w, "Verdicts", '[');
+	for (size_t i = 0; i < v.on.n; i++) {
+		jw_open(&w, '{');
+		jw_kbool(&w, "Allowed", v.on.v[i].allowed);
+		jw_kstr(&w, "Network", v.on.v[i].network);
+		jw_kstr(&w, "Rule", v.on.v[i].rule);
+		jw_close(&w, '}');
+	}
+	jw_close(&w, ']');
+	jw_close(&w, '}');
+	policy_verdicts_fini(&v);
+	req_reply_json(r, 200, &w);
+}
+
+const struct route policy_routes[] = {
+	{ "GET", "/_mesh/policy", api_mesh_policy, R_MANAGER | R_READ_ONLY },
+	{ "GET", "/_mesh/policy/test", api_mesh_policy_test, R_MANAGER | R_READ_ONLY },
+	{ "GET", "/_mesh/policy/seen", api_mesh_policy_seen, R_MANAGER | R_READ_ONLY },
+	{ "GET", "/_mesh/bans", api_mesh_ban_list, R_MANAGER | R_READ_ONLY },
+	{ "POST", "/_mesh/bans", api_mesh_ban_add, R_MANAGER },
+	{ "POST", "/_mesh/bans/remove", api_mesh_ban_remove, R_MANAGER },
+	{ 0 },
+};

@@ -1,0 +1,136 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* /_mesh/policy/seen: which services are connected with which, from the sockets of all tasks. */
+#include "base/mem.h"
+#include "control/features/policy/api/handlers.h"
+
+/* Who has which IPv4 address of the cluster's networks. */
+struct owners {
+	const struct store *s;
+	struct map by_addr; /* -> struct md_service, borrowed, or standalone */
+};
+static const struct md_service standalone; /* stands for a container that no rule can name */
+
+static void own(struct owners *o, const char *addr, const struct md_service *svc)
+{
+	CLEAN_FREE char *ip = md_addr4(addr);
+	map_put(&o->by_addr, ip, (void *)(uintptr_t)svc);
+}
+
+/* Connections outlast their tasks by a minute, unless somebody else has got the address. */
+static void find_owners(struct owners *o)
+{
+	for (int live = 0; live <= 1; live++)
+		STORE_EACH(o->s, STORE_TASK, struct md_task, t) {
+			const struct md_service *svc =
+				ID_EMPTY(t->service) ? &standalone : store_get(o->s, STORE_SERVICE, t->service.s);
+			for (size_t i = 0; svc && md_task_ended(t) == !live && i < t->attachments.n; i++)
+				if (t->attachments.v[i].addresses.n)
+					own(o, t->attachments.v[i].addresses.v[0], svc);
+		}
+	STORE_EACH(o->s, STORE_SERVICE, struct md_service, svc)
+		for (size_t i = 0; i < svc->endpoint.vips.n; i++)
+			if (svc->endpoint.vips.v[i].addr)
+				own(o, svc->endpoint.vips.v[i].addr, svc);
+}
+
+/* text: an address of a network of the cluster. NULL: nobody has it. */
+static const struct md_service *owner(const struct owners *o, const char *text)
+{
+	struct ip_addr ip, net6, v4;
+	char plain[IP_ADDR_TEXT_MAX];
+	if (ip_addr_parse(text, &ip, NULL))
+		return NULL;
+	STORE_EACH(o->s, STORE_NETWORK, struct md_network, n)
+		if (!ip_addr_is_v4(&ip) && !ip_addr_parse_net6(md_network_subnet6(n), &net6, NULL) &&
+		    ip_addr_from6(&net6, &ip, &v4))
+			ip = v4;
+	return map_get(&o->by_addr, ip_addr_format(&ip, plain));
+}
+
+/* "outside" for the empty address; NULL: nobody. */
+static const char *name_at(const struct owners *o, const char *addr)
+{
+	const struct md_service *svc = *addr ? owner(o, addr) : NULL;
+	return !*addr ? "outside" : svc == &standalone ? addr : svc ? svc->spec.name : NULL;
+}
+
+/* Adds a node's calls to seen. A key is a call as JSON without the closing brace; its value is the number of sockets. */
+static void add_calls(const struct owners *o, const json_t *calls, struct map *seen)
+{
+	const json_t *c;
+	size_t i;
+	json_array_foreach(calls, i, c) {
+		const char *from = name_at(o, md_json_text(c, "From")), *to = name_at(o, md_json_text(c, "To"));
+		if (!from || !to)
+			continue;
+		struct jw w = jw_begin('{');
+		jw_kstr(&w, "From", from);
+		jw_kstr(&w, "To", to);
+		jw_kint(&w, "Port", json_integer_value(json_object_get(c, "Port")));
+		/* Nodes of the previous release do not count. */
+		json_int_t told = json_integer_value(json_object_get(c, "Sockets"));
+		uintptr_t sockets = told > 0 && told <= INT32_MAX ? (uintptr_t)told : 1;
+		map_put(seen, buf_str(&w.b), (void *)((uintptr_t)map_get(seen, buf_str(&w.b)) + sockets));
+		buf_fini(&w.b);
+	}
+}
+
+static void write_calls(struct jw *w, const struct store *s, const struct map *records, const struct map *errors,
+                        bool counted)
+{
+	struct owners o = { .s = s };
+	CLEAN_MAP struct map seen = { 0 };
+	find_owners(&o);
+	jw_open(w, '{');
+	jw_kopen(w, "Errors", '[');
+	STORE_EACH(s, STORE_NODE, struct md_node, n) {
+		const char *error = api_collect_error(records, errors, n->meta.id),
+			   *text = map_get(records, n->meta.id);
+		json_t *j = NULL;
+		if (!error && md_json_parse(text, strlen(text), &j, NULL))
+			error = "its answer is no JSON";
+		add_calls(&o, json_object_get(j, "Calls"), &seen);
+		if (json_is_true(json_object_get(j, "More")))
+			error = "has more connections than it lists";
+		json_decref(j);
+		if (!error)
+			continue;
+		jw_open(w, '{');
+		jw_kstr(w, "Node", n->description.hostname);
+		jw_kstr(w, "Error", error);
+		jw_close(w, '}');
+	}
+	jw_close(w, ']');
+	jw_kopen(w, "Calls", '[');
+	MAP_FOREACH(&seen, e) {
+		CLEAN_FREE char *call = counted ? xasprintf("%s,\"Sockets\":%zu}", e->key, (size_t)(uintptr_t)e->value)
+		                                : xasprintf("%s}", e->key);
+		jw_raw(w, call);
+	}
+	jw_close(w, ']');
+	jw_close(w, '}');
+	map_fini(&o.by_addr);
+}
+
+static void write_seen(struct jw *w, const struct store *s, const struct map *records, const struct map *errors)
+{
+	write_calls(w, s, records, errors, false);
+}
+
+static void write_counted(struct jw *w, const struct store *s, const struct map *records, const struct map *errors)
+{
+	write_calls(w, s, records, errors, true);
+}
+
+void api_mesh_policy_seen(struct req *r)
+{
+	CLEAN_STRS struct str_list subnets = { 0 };
+	STORE_EACH(r->store, STORE_NETWORK, struct md_network, n) {
+		const char *six = md_network_subnet6(n);
+		if (n->ipam.configs.n)
+			strs_add(&subnets, n->ipam.configs.v[0].subnet);
+		if (six)
+			strs_add(&subnets, six);
+	}
+	api_collect(r, "calls", &subnets, req_flag(r, "count") ? write_counted : write_seen);
+}

@@ -1,0 +1,116 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* What the cluster keeps of a stack. */
+#include "control/features/releases/api/handlers.h"
+#include "control/features/releases/history.h"
+#include "control/manager/feature/feature.h"
+
+/* A service that the release has not reached yet is no drift. */
+static void write_drift(struct jw *w, const struct store *s, const struct md_release *newest)
+{
+	CLEAN_STRS struct str_list drift = { 0 };
+	if (newest)
+		stack_drift(s, newest->stack, release_plan(s, newest), &drift);
+	jw_kopen(w, "Drift", '[');
+	for (size_t i = 0; i < drift.n; i++) {
+		const struct md_release_step *step = md_release_step(newest, drift.v[i]);
+		if (!step || step->state != MD_STEP_WAITING)
+			jw_str(w, drift.v[i]);
+	}
+	jw_close(w, ']');
+}
+
+static void api_mesh_stack_inspect(struct req *r)
+{
+	CLEAN_VEC struct releases all = { 0 };
+	char version[STACK_VERSION_LEN + 1];
+	releases_of(r->store, r->arg[0], &all);
+	stack_version(r->store, r->arg[0], version);
+	struct jw w = jw_begin('{');
+	jw_kstr(&w, "Name", r->arg[0]);
+	jw_kstr(&w, "Version", version);
+	jw_kbool(&w, "KeepsReleases", store_level(r->store) >= MD_RELEASES_LEVEL);
+	write_drift(&w, r->store, all.len ? all.data[all.len - 1] : NULL);
+	jw_kopen(&w, "Releases", '[');
+	for (size_t i = all.len; i--;)
+		md_json_write(&w, &md_release_schema, all.data[i]);
+	jw_close(&w, ']');
+	req_reply_close(r, 200, &w);
+}
+
+/* The release of ?release=N, or the newest. NULL: it has answered. */
+static const struct md_release *need_release(struct req *r)
+{
+	struct mesh_err err = { 0 };
+	int64_t number;
+	if (!req_goes_on(r, req_number(r, "release", 0, &number, &err), &err))
+		return NULL;
+	const struct md_release *found = release_find(r->store, r->arg[0], (uint64_t)number);
+	if (!found && number)
+		req_error(r, 404, "stack %.80s has no release %lld: see meshctl stack history %.80s", r->arg[0],
+		          (long long)number, r->arg[0]);
+	else if (!found)
+		req_error(r, 404, "stack %.80s has no releases: meshctl stack deploy makes one", r->arg[0]);
+	return found;
+}
+
+static void api_mesh_stack_release(struct req *r)
+{
+	const struct md_release *found = need_release(r);
+	struct jw w = { 0 };
+	if (!found)
+		return;
+	md_json_write(&w, &md_release_schema, found);
+	req_reply_json(r, 200, &w);
+}
+
+static void api_mesh_stack_plan(struct req *r)
+{
+	const struct md_release *found = need_release(r);
+	if (!found)
+		return;
+	const struct md_release_plan *plan = release_plan(r->store, found);
+	struct jw w = jw_begin('{');
+	md_json_members(&w, &md_release_plan_schema, plan, 0, md_release_plan_schema.n);
+	jw_kopen(&w, "Networks", '[');
+	for (size_t i = 0; i < plan->networks.n; i++)
+		jw_raw(&w, plan->networks.v[i]);
+	jw_close(&w, ']');
+	req_reply_close(r, 200, &w);
+}
+
+static void api_mesh_stack_source(struct req *r)
+{
+	const struct md_release *found = need_release(r);
+	const char *source = found ? release_plan(r->store, found)->source : NULL;
+	struct jw w = { 0 };
+	if (found && !source)
+		req_error(r, 404, "release %llu of stack %s was made from no file that the cluster has",
+		          (unsigned long long)found->number, found->stack);
+	if (!source)
+		return;
+	jw_raw(&w, source);
+	req_reply_json(r, 200, &w);
+}
+
+static int build_remove(struct req *r, struct store_tx *tx, struct mesh_err *err)
+{
+	(void)err;
+	releases_forget(tx, r->arg[0]);
+	stack_tell(tx, r->arg[0], STACK_REMOVED);
+	return 0;
+}
+
+static void api_mesh_stack_remove(struct req *r)
+{
+	req_change(r, build_remove, req_reply_no_content);
+}
+
+const struct route releases_routes[] = {
+	{ "GET", "/_mesh/stacks/{}", api_mesh_stack_inspect, R_MANAGER | R_READ_ONLY },
+	{ "DELETE", "/_mesh/stacks/{}", api_mesh_stack_remove, R_MANAGER },
+	{ "POST", "/_mesh/stacks/{}/releases", api_mesh_release_create, R_MANAGER },
+	{ "GET", "/_mesh/stacks/{}/status", api_mesh_stack_release, R_MANAGER | R_READ_ONLY },
+	{ "GET", "/_mesh/stacks/{}/plan", api_mesh_stack_plan, R_MANAGER },
+	{ "GET", "/_mesh/stacks/{}/source", api_mesh_stack_source, R_MANAGER },
+	{ 0 },
+};

@@ -1,0 +1,79 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Removes the old copies of volumes from all nodes. */
+#include "base/mem.h"
+#include "control/features/volumes/api/handlers.h"
+#include "control/features/volumes/moves/orders.h"
+
+#define NODES_MS 10000
+
+static bool can_check(const struct store *s, const struct md_node *n)
+{
+	return n && n->description.level >= MD_STAMPS_LEVEL && store_level(s) >= MD_STAMPS_LEVEL;
+}
+
+static void write_node(struct jw *w, const struct store *s, const struct md_node *n, const struct map *records,
+                       const struct map *errors)
+{
+	const char *error = can_check(s, n) ? api_collect_error(records, errors, n->meta.id)
+	                                    : "copies can be checked once that node and all managers are upgraded";
+	jw_open(w, '{');
+	jw_kstr(w, "ID", n->meta.id);
+	jw_kstr(w, "Hostname", n->description.hostname);
+	if (error) {
+		jw_kstr(w, "Error", error);
+		jw_kopen(w, "Left", '[');
+		STORE_EACH(s, STORE_VOLUME, struct md_volume, v)
+			if (move_copy_spare(&(struct evidence){ s }, v, md_volume_copy_on(v, n->meta.id), true))
+				jw_str(w, v->name);
+		jw_close(w, ']');
+	} else {
+		jw_kraw(w, "Pruned", map_get(records, n->meta.id));
+	}
+	jw_close(w, '}');
+}
+
+static void write_nodes(struct jw *w, const struct store *s, const struct map *records, const struct map *errors)
+{
+	jw_open(w, '{');
+	jw_kopen(w, "Nodes", '[');
+	STORE_EACH(s, STORE_NODE, struct md_node, n)
+		write_node(w, s, n, records, errors);
+	jw_close(w, ']');
+	jw_close(w, '}');
+}
+
+static void add_copies(struct str_list *args, const struct evidence *e, const struct md_volume *v, bool named)
+{
+	LIST_EACH(&v->copies, const struct md_volume_copy, c) {
+		CLEAN_FREE char *arg = xasprintf("@%s %s %lld %llu", c->node.s, v->name, (long long)c->created_at,
+		                                 (unsigned long long)c->generation);
+		if (move_copy_spare(e, v, c, named) && can_check(e->s, store_get(e->s, STORE_NODE, c->node.s)))
+			strs_add(args, arg);
+	}
+}
+
+static void prune(struct req *r, const struct store *s, const struct map *records)
+{
+	CLEAN_STRS struct str_list names = { 0 }, args = { 0 };
+	struct map disks = { 0 };
+	req_query_all(r, "name", &names);
+	api_disks_init(&disks, records);
+	STORE_EACH(s, STORE_VOLUME, struct md_volume, v)
+		if (!names.n || strs_has(&names, v->name))
+			add_copies(&args, &(struct evidence){ s, &disks }, v, names.n);
+	api_disks_fini(&disks);
+	api_collect_for(r, NODES_MS, "prune-volumes", &args, write_nodes);
+}
+
+/* All nodes look at their disks first, because a copy in use may just have gone missing. */
+void api_mesh_volume_prune(struct req *r)
+{
+	CLEAN_STRS struct str_list names = { 0 };
+	req_query_all(r, "name", &names);
+	for (size_t i = 0; i < names.n; i++)
+		if (!store_by_name(r->store, STORE_VOLUME, names.v[i])) {
+			req_error(r, 404, "volume %.200s not found", names.v[i]);
+			return;
+		}
+	api_collect_then(r, NODES_MS / 2, WIRE_VOLUMES_CALL, prune);
+}

@@ -1,0 +1,216 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* What doctor and why say about volumes. */
+#include "base/mem.h"
+#include "control/features/volumes/copies/users.h"
+#include "control/features/volumes/moves/group.h"
+#include "control/features/volumes/moves/standby.h"
+#include "control/model/volumes/volumes.h"
+#include "control/why/inquiry.h"
+
+#define CAUSE "volume"
+#define SAID_MAX 20 /* findings of each kind; a lost node may have hundreds of volumes */
+
+/* The name of the node with a copy that the task is bound to, or NULL. */
+static const char *awaited_node(const struct store *s, const struct md_task *t)
+{
+	const struct md_service *svc = store_get(s, STORE_SERVICE, t->service.s);
+	const struct md_volume_copy *c = NULL;
+	struct md_volume_uses u = { 0 };
+	if (svc)
+		md_task_volume_uses(svc, t, &u);
+	for (size_t i = 0; i < u.use.n && !c; i++)
+		c = md_volume_copy_of(store_by_name(s, STORE_VOLUME, u.use.v[i].name), t->service_name);
+	md_volume_uses_fini(&u);
+	return c ? c->hostname : NULL;
+}
+
+/* A task's reason is the fact, and then sentences that say what to do. */
+static void find_waiting(const struct store *s, struct findings *out)
+{
+	size_t n = 0;
+	STORE_EACH(s, STORE_TASK, struct md_task, t) {
+		const char *why = t->status.err;
+		if (!md_task_wanted(t) || !why || !md_task_awaits_volume(t) || n++ >= SAID_MAX)
+			continue;
+		const char *mend = strstr(why, ". To ");
+		CLEAN_FREE char *advice = mend ? xasprintf("t%s", mend + strlen(". T")) : NULL;
+		int fact = (int)(mend ? (size_t)(mend - why) : strlen(why));
+		finding_add(out, FINDING_ERROR, CAUSE, awaited_node(s, t), advice, "task %s.%llu %.*s", t->service_name,
+		            (unsigned long long)t->slot, fact, why);
+	}
+	if (n > SAID_MAX)
+		finding_add(out, FINDING_ERROR, CAUSE, NULL, "meshctl service ps SERVICE says for which",
+		            "%zu more tasks wait for a volume", n - SAID_MAX);
+}
+
+/* Returns how many findings it has added. */
+static size_t find_strays(const struct store *s, const struct md_volume *v, struct findings *out)
+{
+	const struct md_volume_copy *home = md_volume_current(v);
+	const char *service = home ? volume_tied_service(s, home) : NULL;
+	for (size_t i = 0; service && i < v->copies.n; i++) {
+		const struct md_volume_copy *c = &v->copies.v[i];
+		if (c == home || c->moved || c->standby || c->diverged || c->missing || !c->reported ||
+		    !md_volume_copy_has_data(c) || c->containers.n || volume_wanted_user(s, v->name, c->node.s))
+			continue;
+		finding_mend(finding_add(out, c->old ? FINDING_INFO : FINDING_WARNING, CAUSE, c->hostname, NULL,
+		                         "it has data in volume %s that no task sees: service %s uses the copy on %s",
+		                         v->name, service, home->hostname),
+		             "if this copy is the right one: meshctl service scale %s=0, meshctl volume use %s %s, and "
+		             "scale it up again. If not: meshctl volume rm %s, on %s",
+		             service, v->name, c->hostname, v->name, c->hostname);
+		return 1;
+	}
+	return 0;
+}
+
+static size_t find_diverged(const struct md_volume *v, struct findings *out)
+{
+	size_t had = out->n;
+	LIST_EACH(&v->copies, const struct md_volume_copy, c)
+		if (md_volume_copy_diverged(c))
+			finding_mend(
+				finding_add(out, FINDING_WARNING, CAUSE, c->hostname, NULL,
+			                    "its copy of volume %s is diverged: it may have writes that no task sees",
+			                    v->name),
+				"save them with meshctl volume backup --node %s %s FILE, and remove the copy: "
+				"meshctl "
+				"volume rm --node %s %s. To go back to it: scale its services to 0, and meshctl "
+				"volume use %s %s",
+				c->hostname, v->name, c->hostname, v->name, v->name, c->hostname);
+	return out->n - had;
+}
+
+static void find_failing_moves(const struct store *s, struct findings *out)
+{
+	size_t n = 0;
+	STORE_EACH(s, STORE_MOVE, struct md_move, m) {
+		if (!md_move_open(m) || !m->error || n++ >= SAID_MAX)
+			continue;
+		const char *to = store_node_name(s, m->to.s);
+		finding_mend(finding_add(out, FINDING_WARNING, CAUSE, store_node_name(s, m->from.s), NULL,
+		                         "volume %s has not moved to %s: %s", m->volumes.v[0], to, m->error),
+		             "mend that, and go on with meshctl volume move %s %s", m->volumes.v[0], to);
+	}
+}
+
+/* A service that sleeps has no task that would say so. Returns how many findings it has added. */
+static size_t find_left_behind(const struct store *s, const struct md_volume *v, struct findings *out)
+{
+	const struct md_volume_copy *home = md_volume_current(v);
+	const struct md_node *n = home && home->reported ? store_get(s, STORE_NODE, home->node.s) : NULL;
+	if (!n || n->spec.availability != MD_AVAIL_DRAIN || home->shared || !volume_tied_service(s, home) ||
+	    move_of(s, v->name, NULL))
+		return 0;
+	finding_mend(finding_add(out, FINDING_WARNING, CAUSE, home->hostname, NULL,
+	                         "it is drained, and volume %s of service %s cannot leave it", v->name,
+	                         volume_tied_service(s, home)),
+	             "meshctl volume move %s NODE says what a node lacks", v->name);
+	return 1;
+}
+
+static size_t find_missing(const struct md_volume *v, struct findings *out)
+{
+	size_t had = out->n;
+	LIST_EACH(&v->copies, const struct md_volume_copy, c)
+		if (c->missing)
+			finding_mend(finding_add(out, c->old ? FINDING_WARNING : FINDING_ERROR, CAUSE, c->hostname,
+			                         NULL,
+			                         "volume %s is missing from its disk, and no command has removed it",
+			                         v->name),
+			             "mount that disk. If the data is gone for good: meshctl volume rm --node %s %s",
+			             c->hostname, v->name);
+	return out->n - had;
+}
+
+struct standby_search {
+	struct store_tx *tx;
+	struct findings *out;
+	size_t warnings, notes;
+};
+
+/* A standby is late if it has missed two passes, and a minute for the third. */
+static void find_standby(void *arg, const struct md_volume *v, const struct md_standby *wish)
+{
+	struct standby_search *search = arg;
+	struct findings *out = search->out;
+	const struct store_tx *tx = search->tx;
+	const struct md_volume_copy *c = md_volume_standby(v);
+	int64_t age = c ? MAX(store_tx_now(tx) - c->taken_at, 0) : 0;
+	struct mesh_err err = { 0 };
+	char text[CLOCK_TEXT_MAX];
+	const char *why = standby_check(tx, v, &err) ? err.msg : NULL;
+	LIST_EACH(&v->copies, const struct md_volume_copy, o)
+		why = o->error ? o->error : why;
+	if (!why && age > 2 * wish->every_ns + 60 * NS_PER_SEC)
+		why = "its passes are late";
+	if (!why && wish->failover && age > md_standby_max_age(wish))
+		why = "it is too old to take over by itself (" MD_LABEL_COPIES_MAX_AGE ")";
+	CLEAN_FREE char *fact = c ? xasprintf("the standby of volume %s is %s old", v->name,
+	                                      duration_format(age - age % NS_PER_SEC, text))
+	                          : xasprintf("volume %s has no whole standby yet", v->name);
+	if (why && search->warnings++ < SAID_MAX)
+		finding_add(out, FINDING_WARNING, CAUSE, c ? c->hostname : NULL,
+		            md_volume_refusing(v)
+		                    ? "meshctl why says how to choose between the two copies"
+		                    : "meshctl volume ls shows its copies; the next pass follows by itself",
+		            "%s: %s", fact, why);
+	else if (!why && search->notes++ < SAID_MAX)
+		finding_add(out, FINDING_INFO, CAUSE, c ? c->hostname : NULL, NULL, "%s", fact);
+}
+
+static void of_cluster(const struct store *s, int64_t now, struct findings *out)
+{
+	size_t n = 0;
+	find_waiting(s, out);
+	find_failing_moves(s, out);
+	STORE_EACH(s, STORE_VOLUME, struct md_volume, v)
+		if (n < SAID_MAX)
+			n += find_strays(s, v, out) + find_diverged(v, out) + find_left_behind(s, v, out) +
+			     find_missing(v, out);
+	struct standby_search search = { store_tx_new(s, now), .out = out };
+	standby_each_wish(s, find_standby, &search);
+	store_tx_free(search.tx);
+}
+
+/* ---- the volumes of one service ---- */
+
+static void tell_diverged(struct inquiry *q, const struct md_volume *v, const struct md_volume_copy *c)
+{
+	const char *host = why_quote(q, c->hostname);
+	struct finding *f =
+		why_add(q, FINDING_WARNING, "volume",
+	                "the copy of volume %s on %s is diverged: it may have writes that the service does not see",
+	                v->name, c->hostname);
+	finding_mend(f, "save what you need of it, and remove it");
+	finding_command(f, "meshctl volume backup --node %s %s FILE", host, v->name);
+	finding_command(f, "meshctl volume rm --node %s %s", host, v->name);
+}
+
+static void tell_ahead(struct inquiry *q, const struct md_volume *v, const struct md_volume_copy *c)
+{
+	struct finding *f = why_add(q, FINDING_ERROR, "volume",
+	                            "the standby of volume %s on %s has later files than the copy in use, whose "
+	                            "disk was set back or emptied",
+	                            v->name, c->hostname);
+	finding_mend(f, "save the standby. Then scale the service to 0, and choose a copy");
+	finding_command(f, "meshctl volume backup --node %s %s FILE", why_quote(q, c->hostname), v->name);
+	finding_command(f, "meshctl volume use %s NODE", v->name);
+}
+
+static void of_data(struct inquiry *q)
+{
+	STORE_EACH(q->s, STORE_VOLUME, struct md_volume, v) {
+		if (!md_volume_copy_of(v, q->service->spec.name))
+			continue;
+		LIST_EACH(&v->copies, const struct md_volume_copy, c)
+			if (md_volume_copy_diverged(c))
+				tell_diverged(q, v, c);
+
+		const struct md_volume_copy *ahead = md_volume_refusing(v);
+		if (ahead)
+			tell_ahead(q, v, ahead);
+	}
+}
+
+const struct feature_findings volumes_findings = { .of_data = of_data, .of_cluster = of_cluster };

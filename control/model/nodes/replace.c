@@ -1,0 +1,63 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/model/nodes/replace.h"
+
+#include "base/clock.h"
+#include "base/mem.h"
+#include "control/model/labels/pod.h"
+#include "control/model/volumes/volumes.h"
+
+int64_t md_replace_after(const struct str_map *labels)
+{
+	const char *text = smap_get(labels, MD_LABEL_REPLACE_AFTER);
+	int64_t ns;
+	if (streq(text, "never"))
+		return MD_REPLACE_NEVER;
+	return text && !duration_parse(text, &ns, NULL) && ns > 0 ? ns : 0;
+}
+
+bool md_keeps_data(const struct md_service_spec *s)
+{
+	const struct md_container_spec *c = s->task.container;
+	bool disposable = streq(smap_get(&s->labels, MD_LABEL_VOLUMES), MD_VOLUMES_DISPOSABLE);
+	for (size_t i = 0; c && i < c->mounts.n; i++) {
+		const struct md_mount *m = &c->mounts.v[i];
+		if (!m->read_only && m->type != MD_MOUNT_TMPFS && !(m->type == MD_MOUNT_VOLUME && disposable))
+			return true;
+	}
+	return false;
+}
+
+/* The reason and the way out, after the node's name and state. */
+static char *reason(const struct md_service *s, const struct md_task *t, const struct md_node *n, const char *host)
+{
+	const struct md_restart_policy *p = t->spec.restart;
+	const char *label = smap_get(&s->spec.labels, MD_LABEL_REPLACE_AFTER);
+	bool down = n->status.state == MD_NODE_DOWN, none = p && p->condition == MD_RESTART_NONE;
+	if (!t->slot && !label)
+		return xstrdup("the task may still run");
+	if (!t->slot)
+		return xasprintf("the task may still run, and is kept (" MD_LABEL_REPLACE_AFTER "=%s)", label);
+	if (none || (down && !label && !md_pod_name(&s->spec.labels)))
+		return xasprintf(
+			"the task may still run, and its restart policy allows no other; if the node is gone for "
+			"good: meshctl node rm %s",
+			host);
+	if (streq(label, "never"))
+		return xasprintf("the task waits for it (" MD_LABEL_REPLACE_AFTER
+		                 "=never); to replace it: meshctl node update --availability drain %s",
+		                 host);
+	if (label)
+		return xasprintf("the task is replaced after %s of silence (" MD_LABEL_REPLACE_AFTER ")", label);
+	if (down)
+		return xstrdup("the task waits for it, by its restart policy or with its pod");
+	return xstrdup("the task is replaced when the node is down");
+}
+
+char *md_replace_why(const struct md_service *s, const struct md_task *t, const struct md_node *n)
+{
+	const char *host = md_node_name(n);
+	CLEAN_FREE char *rest = reason(s, t, n, host);
+	if (n->status.state == MD_NODE_DOWN)
+		return xasprintf("node %s is down: %s", host, rest);
+	return xasprintf("node %s is disconnected (%s): %s", host, n->status.message ? n->status.message : "", rest);
+}

@@ -1,0 +1,464 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/model/volumes/volumes.h"
+
+#include <fnmatch.h>
+#include <stdio.h>
+
+#include "base/mem.h"
+#include "base/path.h"
+#include "base/sha256.h"
+#include "control/model/labels/labels.h"
+#include "control/model/volumes/plugins.h"
+#include "control/model/volumes/stamp.h"
+#include "control/model/container/tmpl.h"
+
+static const char *const takeovers[] = { "", "allowed", "tried", "stopping", "asked" };
+static const struct sch_enum takeover_names = { takeovers, ARRAY_SIZE(takeovers) };
+
+#define T md_volume_copy
+SCHEMA(SF(1, ID, "NodeID", node, SCH_ALWAYS),
+       SF(2, STR, "Hostname", hostname, SCH_ALWAYS),
+       SF(3, STRS, "Bound", services, SCH_ALWAYS),
+       SF(4, BOOL, "Old", old, SCH_ALWAYS),
+       SF(5, BOOL, "reported", reported, SCH_INTERNAL),
+       SF(6, BOOL, "Empty", empty, SCH_ALWAYS),
+       SF(7, BOOL, "Shared", shared, SCH_ALWAYS),
+       SF(8, I64, "Size", size, SCH_ALWAYS),
+       SF(9, TIME, "CreatedAt", created_at, 0),
+       SF(10, TIME, "WrittenAt", written_at, 0),
+       SF(11, STRS, "Containers", containers, SCH_ALWAYS),
+       SF(12, I64, "stored_at", stored_at, SCH_INTERNAL),
+       SF(20, BOOL, "moved", moved, SCH_INTERNAL),
+       SF(21, BOOL, "standby", standby, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
+       SF(22, BOOL, "diverged", diverged, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
+       SF(23, U64, "generation", generation, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
+       SF(24, STR, "group", group, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
+       SF(25, I64, "refresh_ns", refresh_ns, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
+       SF(26, STR, "error", error, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
+       SF(27, BOOL, "missing", missing, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
+       SF(28, BOOL, "anonymous", anonymous, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
+       SF(29, U64, "on_disk", on_disk, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
+       SF(30, STR, "driver", driver, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
+       SF(31, I64, "used", used, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
+       SF(32, I64, "taken_at", taken_at, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
+       SF(33, I64, "every_ns", every_ns, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
+       SF(34, BOOL, "failover", failover, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
+       SF(35, BOOL, "unseen", unseen, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
+       SF_OBJ(36, "pass", pass, &md_pass_schema, SCH_INTERNAL | SCH_SINCE(MD_PROOF_LEVEL)),
+       SF_LIST(37, "passes", passes, &md_pass_schema, SCH_INTERNAL | SCH_SINCE(MD_PROOF_LEVEL)),
+       SF_ENUM(38, "takeover", takeover, &takeover_names, SCH_INTERNAL | SCH_SINCE(MD_PROOF_LEVEL)),
+       SF(39, STR, "no_failover", no_failover, SCH_INTERNAL | SCH_SINCE(MD_PROOF_LEVEL)),
+       SF(40, I64, "seen_at", seen_at, SCH_INTERNAL | SCH_SINCE(MD_PROOF_LEVEL)),
+       SF(41, I64, "max_age_ns", max_age_ns, SCH_INTERNAL | SCH_SINCE(MD_PROOF_LEVEL)));
+#undef T
+#define T md_volume
+SCHEMA(SF_OBJ(1, "", meta, &md_meta_schema, SCH_INLINE | SCH_READONLY),
+       SF(2, STR, "Name", name, SCH_ALWAYS | SCH_SINCE(MD_VOLUMES_LEVEL)),
+       SF_LIST(3, "Copies", copies, &md_volume_copy_schema, SCH_ALWAYS),
+       SF(4, BOOL, "forgotten", forgotten, SCH_INTERNAL),
+       SF(5, U64, "chosen", chosen, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
+       SF(13, U64, "chosen_before", chosen_before, SCH_INTERNAL | SCH_SINCE(MD_PROOF_LEVEL)));
+#undef T
+
+/* ---- copies ---- */
+
+void md_volume_id(const char *name, char out[MESH_ID_LEN + 1])
+{
+	char digest[72];
+	sha256_text(name, strlen(name), digest);
+	mesh_id_set(out, digest + strlen("sha256:"));
+}
+
+const struct md_volume_copy *md_volume_copy_on(const struct md_volume *v, const char *node)
+{
+	for (size_t i = 0; v && i < v->copies.n; i++)
+		if (streq(v->copies.v[i].node.s, node))
+			return &v->copies.v[i];
+	return NULL;
+}
+
+const struct md_volume_copy *md_volume_copy_of(const struct md_volume *v, const char *service)
+{
+	for (size_t i = 0; v && i < v->copies.n; i++)
+		if (strs_has(&v->copies.v[i].services, service))
+			return &v->copies.v[i];
+	return NULL;
+}
+
+bool md_volume_copy_diverged(const struct md_volume_copy *c)
+{
+	return c->diverged && !c->missing && !c->shared;
+}
+
+bool md_volume_copy_has_data(const struct md_volume_copy *c)
+{
+	return !c->shared && (c->services.n || !c->empty);
+}
+
+const struct md_volume_copy *md_volume_current(const struct md_volume *v)
+{
+	const struct md_volume_copy *best = NULL;
+	int best_rank = 0, equals = 0;
+	for (size_t i = 0; v && i < v->copies.n; i++) {
+		const struct md_volume_copy *c = &v->copies.v[i];
+		int rank = c->services.n ? 3 : c->empty ? 1 : 2;
+		if (c->old || rank < best_rank)
+			continue;
+		equals = rank == best_rank ? equals + 1 : 1;
+		best = c;
+		best_rank = rank;
+	}
+	return equals == 1 ? best : NULL;
+}
+
+const struct md_volume_copy *md_volume_heir(const struct md_volume *v)
+{
+	for (size_t i = 0; v && i < v->copies.n; i++)
+		if (v->copies.v[i].takeover)
+			return &v->copies.v[i];
+	return NULL;
+}
+
+const struct md_volume_copy *md_volume_standby(const struct md_volume *v)
+{
+	const struct md_volume_copy *best = NULL;
+	for (size_t i = 0; v && i < v->copies.n; i++) {
+		const struct md_volume_copy *c = &v->copies.v[i];
+		if (c->standby && !c->missing && c->taken_at > (best ? best->taken_at : 0))
+			best = c;
+	}
+	return best;
+}
+
+/* An empty standby has nothing to lose. */
+static bool follows(const struct md_volume_copy *c, const struct md_volume_copy *of)
+{
+	return of && c != of && (c->standby || c->moved) && c->pass.number && !c->empty &&
+	       c->created_at == of->created_at;
+}
+
+bool md_volume_copy_ahead(const struct md_volume_copy *c, const struct md_volume_copy *of)
+{
+	if (c != of && c->takeover >= MD_TAKEOVER_TRIED)
+		return true;
+	return follows(c, of) && !md_passes_include(&of->passes, c->pass);
+}
+
+const struct md_volume_copy *md_volume_ahead(const struct md_volume *v, const struct md_volume_copy *of)
+{
+	for (size_t i = 0; v && i < v->copies.n; i++)
+		if (md_volume_copy_ahead(&v->copies.v[i], of))
+			return &v->copies.v[i];
+	return NULL;
+}
+
+const struct md_volume_copy *md_volume_refusing(const struct md_volume *v)
+{
+	const struct md_volume_copy *c = md_volume_ahead(v, md_volume_current(v));
+	return c && c->error && !c->takeover ? c : NULL;
+}
+
+const struct md_volume_copy *md_volume_follower(const struct md_volume *v, const struct md_volume_copy *of)
+{
+	const struct md_volume_copy *best = NULL;
+	for (size_t i = 0; v && i < v->copies.n; i++) {
+		const struct md_volume_copy *c = &v->copies.v[i];
+		if (follows(c, of) && (!best || c->pass.series > best->pass.series))
+			best = c;
+	}
+	return best;
+}
+
+/* ---- mounts ---- */
+
+static bool is_named(const struct md_mount *m)
+{
+	return (m->type == MD_MOUNT_VOLUME || m->type == MD_MOUNT_UNSET) && m->source && *m->source;
+}
+
+static const char *type_of(const struct str_map *options)
+{
+	const char *type = smap_get(options, "type");
+	return type ? type : "";
+}
+
+static bool in_memory(const struct str_map *options)
+{
+	return streq(type_of(options), "tmpfs") || streq(type_of(options), "ramfs");
+}
+
+bool md_volume_options_shared(const struct str_map *options)
+{
+	static const char *const remote[] = { "nfs", "nfs4",   "cifs",     "smb3",  "ceph",  "glusterfs",
+		                              "9p",  "lustre", "virtiofs", "davfs", "sshfs", "fuse.sshfs" };
+	for (size_t i = 0; i < ARRAY_SIZE(remote); i++)
+		if (streq(type_of(options), remote[i]))
+			return true;
+	return in_memory(options);
+}
+
+/* Whose mount it is. */
+struct owner {
+	const char *id, *name;
+	const struct str_map *labels;
+};
+
+/* The mount's name for a slot, with `other` for all that tells of the task or its node. NULL: the template is wrong. */
+static char *expand(const struct owner *o, const struct md_mount *m, uint64_t slot, const char *other)
+{
+	char number[24], *name = NULL;
+	if (!strstr(m->source, "{{"))
+		return xstrdup(m->source);
+	snprintf(number, sizeof(number), "%llu", (unsigned long long)slot);
+	const struct tmpl_vars vars = { .service_id = o->id,
+		                        .service_name = o->name,
+		                        .service_labels = o->labels,
+		                        .node_id = other,
+		                        .node_hostname = other,
+		                        .node_os = "linux",
+		                        .node_arch = other,
+		                        .task_id = other,
+		                        .task_name = other,
+		                        .task_slot = slot ? number : other };
+	return tmpl_expand_str(&vars, m->source, &name, NULL) ? NULL : name;
+}
+
+/* The name of a volume that all tasks of the slot have, on any node; else NULL. Caller frees. */
+static char *name_of(const struct owner *o, const struct md_mount *m, uint64_t slot)
+{
+	if (!is_named(m))
+		return NULL;
+	CLEAN_FREE char *a = expand(o, m, slot, "a");
+	CLEAN_FREE char *b = expand(o, m, slot, "b");
+	return a && *a && streq(a, b) ? TAKE(a) : NULL;
+}
+
+bool md_service_runs_alone(const struct md_service_spec *s)
+{
+	const struct md_replicated_job *j = s->mode.replicated_job;
+	struct md_autoscale scale;
+	if (j && j->total_completions.set && j->total_completions.v <= 1)
+		return true;
+	if (j)
+		return j->max_concurrent.set && j->max_concurrent.v ? j->max_concurrent.v == 1
+		                                                    : !j->total_completions.set;
+	if (md_service_mode_of(s) != MD_MODE_REPLICATED)
+		return false;
+	return md_autoscale_of(s, &scale) ? scale.max <= 1 : md_service_replicas(s) <= 1;
+}
+
+/* Those of the driver "local". */
+static const struct str_map *options_of(const struct md_mount *m)
+{
+	static const struct str_map none;
+	return m->volume && m->volume->driver && !md_mount_plugin(m) ? &m->volume->driver->options : &none;
+}
+
+/* own: no other slot has a volume of this name. */
+static bool is_exclusive(const struct md_service_spec *s, const struct md_mount *m, bool own)
+{
+	if (m->read_only || in_memory(options_of(m)) ||
+	    streq(smap_get(&s->labels, MD_LABEL_VOLUMES), MD_VOLUMES_SHARED))
+		return false;
+	/* All replicas write a volume on a server at once anyway. */
+	return own || !md_volume_options_shared(options_of(m));
+}
+
+static enum md_affinity affinity_of(const struct md_service_spec *s, const struct md_mount *m, bool own)
+{
+	const char *label = smap_get(&s->labels, MD_LABEL_VOLUMES);
+	if (s->mode.global || s->mode.global_job || md_mount_plugin(m) || md_volume_options_shared(options_of(m)) ||
+	    streq(label, MD_VOLUMES_SHARED))
+		return MD_AFFINITY_NONE;
+	return own && !streq(label, MD_VOLUMES_DISPOSABLE) ? MD_AFFINITY_REQUIRED : MD_AFFINITY_PREFERRED;
+}
+
+static struct md_volume_use *use_named(struct md_volume_uses *u, const char *name)
+{
+	for (size_t i = 0; i < u->use.n; i++)
+		if (streq(u->use.v[i].name, name))
+			return &u->use.v[i];
+	struct md_volume_use *use = LIST_ADD(&u->use);
+	use->name = xstrdup(name);
+	use->affinity = MD_AFFINITY_REQUIRED;
+	return use;
+}
+
+static void list_uses(const struct md_service_spec *s, const struct owner *o, const struct md_container_spec *c,
+                      uint64_t slot, struct md_volume_uses *out)
+{
+	*out = (struct md_volume_uses){ 0 };
+	for (size_t i = 0; c && i < c->mounts.n; i++) {
+		const struct md_mount *m = &c->mounts.v[i];
+		CLEAN_FREE char *name = name_of(o, m, slot);
+		if (!name)
+			continue;
+		CLEAN_FREE char *next = slot ? name_of(o, m, slot + 1) : NULL;
+		struct md_volume_use *use = use_named(out, name);
+		use->by_slot = slot && !streq(name, next);
+		bool own = use->own = use->by_slot || md_service_runs_alone(s);
+		enum md_affinity affinity = affinity_of(s, m, own);
+		/* One mount with the options of a server is enough to make the volume one. */
+		use->affinity = affinity < use->affinity ? affinity : use->affinity;
+		use->exclusive = use->exclusive || is_exclusive(s, m, own);
+	}
+}
+
+/* The anonymous volumes that a slot keeps through sleep count like volumes that are named by slot. */
+static void add_slot_volumes(const struct md_service *s, uint64_t slot, struct md_volume_uses *out)
+{
+	for (size_t i = 0; i < s->slot_volumes.n; i++) {
+		if (s->slot_volumes.v[i].slot != slot)
+			continue;
+		struct md_volume_use *use = use_named(out, s->slot_volumes.v[i].name);
+		use->own = use->by_slot = use->exclusive = true;
+	}
+}
+
+void md_volume_uses(const struct md_service *s, uint64_t slot, struct md_volume_uses *out)
+{
+	const struct owner o = { s->meta.id, s->spec.name, &s->spec.labels };
+	list_uses(&s->spec, &o, s->spec.task.container, slot, out);
+	add_slot_volumes(s, slot, out);
+}
+
+void md_task_volume_uses(const struct md_service *s, const struct md_task *t, struct md_volume_uses *out)
+{
+	const struct owner o = { t->service.s, t->service_name, &t->service_labels };
+	list_uses(&s->spec, &o, t->spec.container, t->slot, out);
+	add_slot_volumes(s, t->slot, out);
+}
+
+void md_volume_uses_fini(struct md_volume_uses *u)
+{
+	for (size_t i = 0; i < u->use.n; i++)
+		free(u->use.v[i].name);
+	free(u->use.v);
+	*u = (struct md_volume_uses){ 0 };
+}
+
+bool md_spec_has_volumes(const struct md_task_spec *spec)
+{
+	for (size_t i = 0; spec->container && i < spec->container->mounts.n; i++)
+		if (is_named(&spec->container->mounts.v[i]))
+			return true;
+	return false;
+}
+
+bool md_task_has_volumes(const struct md_task *t)
+{
+	return md_spec_has_volumes(&t->spec) || t->anonymous.n || t->status.anonymous.n;
+}
+
+/* The strongest of each property among the service's volumes, without a name. */
+static struct md_volume_use strongest(const struct md_service *s)
+{
+	struct md_volume_use all = { 0 };
+	struct md_volume_uses u;
+	uint64_t slot = s->slot_volumes.n ? s->slot_volumes.v[0].slot : 1;
+	md_volume_uses(s, s->spec.mode.global || s->spec.mode.global_job ? 0 : slot, &u);
+	for (size_t i = 0; i < u.use.n; i++) {
+		all.affinity = u.use.v[i].affinity > all.affinity ? u.use.v[i].affinity : all.affinity;
+		all.own = all.own || (u.use.v[i].own && u.use.v[i].exclusive);
+		all.by_slot = all.by_slot || u.use.v[i].by_slot;
+		all.exclusive = all.exclusive || u.use.v[i].exclusive;
+	}
+	md_volume_uses_fini(&u);
+	return all;
+}
+
+bool md_service_bound(const struct md_service *s)
+{
+	return strongest(s).affinity == MD_AFFINITY_REQUIRED;
+}
+
+bool md_service_by_slot(const struct md_service *s)
+{
+	return strongest(s).by_slot;
+}
+
+bool md_service_one_writer(const struct md_service *s)
+{
+	return strongest(s).own;
+}
+
+bool md_service_exclusive(const struct md_service *s)
+{
+	const struct owner o = { s->meta.id, s->spec.name, &s->spec.labels };
+	const struct md_container_spec *c = s->spec.task.container;
+	bool global = s->spec.mode.global || s->spec.mode.global_job;
+	/* A volume that is named after its node is in no list of uses, but two tasks on that node share it. */
+	for (size_t i = 0; c && i < c->mounts.n; i++) {
+		const struct md_mount *m = &c->mounts.v[i];
+		CLEAN_FREE char *name = name_of(&o, m, global ? 0 : 1);
+		bool of_task = is_named(m) && (strstr(m->source, ".Task.ID") || strstr(m->source, ".Task.Name"));
+		if (is_named(m) && !name && !of_task && is_exclusive(&s->spec, m, true))
+			return true;
+	}
+	return strongest(s).exclusive;
+}
+
+const struct md_mount *md_service_mount(const struct md_service *s, const struct md_node *node, const char *name)
+{
+	const struct md_container_spec *c = s->spec.task.container;
+	bool global = s->spec.mode.global || s->spec.mode.global_job;
+	/* These make a pattern of a template. No name has a slash: a later task has another id, and so another volume. */
+	const struct tmpl_vars vars = { .service_id = s->meta.id,
+		                        .service_name = s->spec.name,
+		                        .service_labels = &s->spec.labels,
+		                        .node_id = node->meta.id,
+		                        .node_hostname = node->description.hostname,
+		                        .node_os = "linux",
+		                        .node_arch = "*",
+		                        .task_id = "/",
+		                        .task_name = "/",
+		                        .task_slot = global ? node->meta.id : "[0-9]*" };
+	for (size_t i = 0; c && i < c->mounts.n; i++) {
+		const struct md_mount *m = &c->mounts.v[i];
+		CLEAN_FREE char *pattern = NULL;
+		if (!is_named(m) || strncmp(m->source, name, strcspn(m->source, "{")))
+			continue;
+		if (!tmpl_expand_str(&vars, m->source, &pattern, NULL) && !fnmatch(pattern, name, 0))
+			return m;
+	}
+	return NULL;
+}
+
+char *md_task_mount_name(const struct md_task *t, const struct md_mount *m)
+{
+	const struct owner o = { t->service.s, t->service_name, &t->service_labels };
+	return name_of(&o, m, t->slot);
+}
+
+void md_task_volumes(const struct md_task *t, bool writes, struct str_list *out)
+{
+	const struct md_container_spec *c = t->spec.container;
+	LIST_EACH(&t->anonymous, const struct str_pair, v)
+		strs_add(out, v->value);
+	LIST_EACH(&t->status.anonymous, const struct str_pair, v)
+		strs_add(out, v->value);
+	for (size_t i = 0; c && i < c->mounts.n; i++) {
+		CLEAN_FREE char *name =
+			writes && c->mounts.v[i].read_only ? NULL : md_task_mount_name(t, &c->mounts.v[i]);
+		if (name)
+			strs_add(out, name);
+	}
+}
+
+bool md_task_mounts(const struct md_task *t, const char *name, bool writes)
+{
+	CLEAN_STRS struct str_list names = { 0 };
+	md_task_volumes(t, writes, &names);
+	return strs_has(&names, name);
+}
+
+bool md_labels_replaceable(const struct str_map *labels)
+{
+	const char *value = smap_get(labels, MD_LABEL_VOLUMES);
+	return streq(value, MD_VOLUMES_DISPOSABLE) || streq(value, MD_VOLUMES_SHARED);
+}
+
+bool md_mount_leaves_files(const struct md_mount *m)
+{
+	return m->type == MD_MOUNT_BIND && !m->read_only && m->source && path_keeps_data(m->source);
+}

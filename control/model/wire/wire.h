@@ -1,0 +1,268 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role:   messages between an agent and its manager on an authenticated connection (control/net/net.h).
+ * Format: NET_SESSION frames: one byte kind, then the message by its schema. NET_CALL opens a stream with a struct
+ *         wire_call; NET_DATA carries its answer, NET_END ends it with a code and a text.
+ * Order:  assignments to one node are one ordered stream; a node acknowledges a version when its kernel has it.
+ */
+#pragma once
+
+#include "control/model/model.h"
+#include "control/model/routes/delta.h"
+#include "dataplane/state/state.h"
+
+enum wire_kind {
+	/* agent -> manager */
+	WIRE_HELLO = 1, /* struct wire_hello; first message of a session */
+	WIRE_DESCRIBE,  /* struct md_node_description, after a change */
+	WIRE_HEARTBEAT, /* empty */
+	WIRE_STATUS,    /* struct wire_status */
+	WIRE_ACK,       /* struct wire_ack */
+	WIRE_LEAVE,     /* empty: the node leaves the swarm */
+	WIRE_RUN,       /* struct wire_run: an address lease of this node */
+	WIRE_FIND,      /* struct wire_find; only to a manager whose welcome has finds */
+	WIRE_LOAD,      /* struct wire_loads; only to a manager whose welcome has loads */
+	WIRE_VOLUMES,   /* struct wire_volumes; only to a manager whose welcome has volumes */
+	WIRE_MOVED,     /* struct wire_moved (move.h); only about an order of this manager */
+	/* manager -> agent */
+	WIRE_WELCOME = 32, /* struct wire_welcome */
+	WIRE_ASSIGN,       /* struct wire_assign */
+	WIRE_RAN,          /* struct wire_ran */
+	WIRE_ELSEWHERE,    /* struct wire_welcome: this manager is not the leader; names the one that is */
+	WIRE_FOUND,        /* struct wire_found: the answer to the WIRE_FIND of the same number */
+	WIRE_MOVES,        /* struct wire_moves (move.h) */
+};
+
+struct wire_hello {
+	struct md_node_description description;
+	char *meshd_version;
+	int availability; /* enum md_availability requested at join; ignored later */
+	bool echo;        /* answer each heartbeat with one */
+	bool clone;       /* this daemon was refused as a clone */
+};
+
+struct wire_task_status {
+	task_id task;
+	struct md_task_status status;
+};
+struct wire_status {
+	SCH_LIST(struct wire_task_status) tasks;
+	struct str_list called; /* ids of services that have clients at this node and no task */
+	struct str_list pushed; /* names of stacks whose webhooks this node has accepted */
+	struct str_list reached,
+		unreached; /* ids of nodes that the leader misses: those that answer probes, and those that do not */
+};
+struct wire_ack {
+	uint64_t version;
+};
+
+struct wire_manager {
+	node_id node;
+	char *addr; /* host:port */
+};
+enum wire_role { WIRE_ROLE_UNSAID, WIRE_ROLE_WORKER, WIRE_ROLE_MANAGER };
+struct wire_welcome {
+	int64_t heartbeat_ns; /* send a heartbeat this often */
+	uint32_t data_path_port;
+	SCH_LIST(struct wire_manager) managers;
+	node_id leader;       /* with WIRE_ELSEWHERE; empty: unknown */
+	uint32_t role;        /* enum wire_role that this node should have */
+	uint64_t member;      /* Raft id, for a manager */
+	struct bytes roots;   /* root certificates to trust, DER; the first one issues certificates */
+	bool finds;           /* this manager answers WIRE_FIND */
+	bool loads;           /* this manager wants WIRE_LOAD */
+	bool volumes;         /* this manager wants WIRE_VOLUMES */
+	bool confirms;        /* and answers those that have a number */
+	int64_t cert_life_ns; /* of new certificates; 0: not said */
+	cluster_id epoch;     /* epoch_name(); empty: not said */
+	bool clone; /* another machine is this node: an empty assignment follows, then the end of the connection */
+};
+
+/* A task with its secrets and configs. */
+struct wire_task {
+	struct md_task task;
+	SCH_LIST(struct md_secret) secrets;
+	SCH_LIST(struct md_config) configs;
+};
+struct wire_assign {
+	uint64_t version;
+	bool snapshot; /* first part of a complete state: the node deletes whatever its parts do not have */
+	bool more;     /* more parts follow; they are applied together */
+	SCH_LIST(struct wire_task) tasks;
+	struct str_list removed; /* task ids */
+	struct dp_delta net;     /* its version and snapshot fields are not used */
+	struct door_delta door;
+};
+
+#define WIRE_PING "ping" /* wire_call.what; answered by NET_END at once, also by releases that do not know it */
+
+/* Opens a stream from manager to agent. */
+struct wire_call {
+	char *what; /* "logs"; "stats", "seen", "check": answered by JSON, one record per NET_DATA; "image": by a wire_has */
+	struct str_list tasks;
+	bool out, err, follow;
+	int64_t since, until, tail;
+	struct str_list args; /* for all but "logs" */
+	bool packed;          /* "image" between nodes: the asker can decompress it */
+};
+/* NET_DATA of "logs". */
+struct wire_log_line {
+	task_id task;
+	uint32_t stream;
+	int64_t time_ns;
+	struct bytes text;
+	bool open; /* no newline follows */
+};
+/* NET_END. */
+struct wire_end {
+	int64_t code;
+	char *text;
+};
+
+/*
+ * What a node asks of the store for an address lease. The manager answers each with a WIRE_RAN of the same number:
+ * CREATE once the task has its addresses and its node has been confirmed. Nodes of earlier releases also ask for whole
+ * containers, and only they send START.
+ */
+enum wire_run_op { WIRE_RUN_CREATE, WIRE_RUN_START, WIRE_RUN_RENAME, WIRE_RUN_REMOVE, WIRE_RUN_MAX };
+struct wire_run {
+	uint64_t number;
+	uint32_t op;
+	struct md_task task; /* CREATE: whole; RENAME: id and name; else the id */
+};
+struct wire_ran {
+	uint64_t number;
+	int64_t code;
+	char *text;
+};
+
+/* A node asks which others have an image, to fetch it from them instead of its registry. */
+struct wire_find {
+	uint64_t number;
+	char *image; /* as the task names it; NULL: the node asks for wire_found.needs instead */
+};
+/* What the cluster needs now (control/manager/store/needed_images.h). */
+struct wire_needs {
+	struct str_list images; /* as the specs name them */
+	struct str_list nodes;  /* ids of those that are ready */
+};
+struct wire_found {
+	uint64_t number;
+	struct str_list nodes; /* ids of nodes that have it */
+	char *id;              /* of the image, if the name has no digest that tells which it is; a manager has it */
+	bool wait;             /* another node is about to have it: ask again */
+	char *digest;   /* with id: the image's in the repository of its name; NULL: it did not come from there */
+	node_id origin; /* the node on which a user loaded, built or pulled the image; empty: not known */
+	struct wire_needs *needs; /* NULL: not asked for, or this manager cannot tell */
+};
+
+/* Answer of a node to the leader's call "image", whose first argument is the name. */
+struct wire_has {
+	char *id;       /* NULL: the node cannot give the image to others */
+	bool pulling;   /* from the registry */
+	char *digest;   /* as in wire_found */
+	node_id origin; /* as in wire_found; empty: this node */
+};
+
+/*
+ * Answer to the leader's call "holdings", whose arguments are the images that services need. The call "spare" has a node
+ * fetch its arguments: "IMAGE", or "IMAGE ID" for a copy without that name. The call "prune-images" has the arguments
+ * "filters=JSON", "all", and a wire_needs as "image=NAME" and "node=ID".
+ */
+struct wire_holding {
+	char *image;
+	char *id; /* NULL: the node does not have it */
+	uint64_t bytes;
+	bool nameless; /* it has a copy that does not have this name */
+	bool in_registry;
+	bool fetching;
+	char *error; /* why the call "spare" has failed lately */
+};
+struct wire_holdings {
+	SCH_LIST(struct wire_holding) images;
+	uint64_t room; /* bytes that images can take until the disk is nearly full */
+};
+extern const struct schema wire_needs_schema, wire_holdings_schema;
+
+/* What the tasks of an autoscaled service on a node have to do: sums, of rates in thousandths. */
+#define WIRE_LOAD_EVERY (5 * INT64_C(1000000000)) /* ns: a node reports each service at least this often */
+struct wire_load {
+	service_id service;
+	uint32_t tasks;      /* how many were measured */
+	uint64_t open;       /* open TCP connections */
+	uint64_t rate;       /* new ones a second */
+	uint64_t cpu;        /* CPUs in use */
+	uint64_t connect_ns; /* mean time to connect; 0: unknown */
+	uint64_t quiet_ns;   /* since one of them got a packet or worked for a client; for services that may sleep */
+	bool in_use;         /* that was in the last second; the node reports when it ends */
+	uint64_t ended;      /* connections that ended in a second */
+	uint64_t waiting;    /* open ones that wait for an answer; counted when tasks use all their CPU */
+	bool arrivals;       /* the node measures the following; earlier releases do not */
+	uint64_t arrived;    /* connections of clients that came since the last look */
+	bool asked;          /* clients have used their open connections in the last seconds */
+};
+/* The requests that a node's proxy sends to the tasks of an autoscaled service, wherever they run. */
+struct wire_requests {
+	service_id service;
+	uint64_t rate;      /* a second, in thousandths; 0: they have ended, and no further report follows */
+	uint64_t answer_ns; /* mean time until an answer began */
+};
+struct wire_loads {
+	SCH_LIST(struct wire_load) services;
+	SCH_LIST(struct wire_requests) requests;
+};
+
+/* All named volumes of a node. */
+#define WIRE_VOLUMES_MAX 2000
+#define WIRE_VOLUME_CONTAINERS_MAX 8
+#define WIRE_VOLUMES_CALL "volumes" /* wire_call.what; answered by the same in JSON */
+struct wire_volume {                /* see struct md_volume_copy */
+	char *name;
+	bool empty, shared, failover;
+	bool anonymous; /* of a service's task; managers store it only if a slot keeps it */
+	bool missing;   /* no command has removed it, and it is not on the disk; only name is set */
+	int64_t size, used, created_at, written_at, taken_at, every_ns, max_age_ns;
+	struct str_list containers;
+	struct md_stamp stamp;
+	struct md_pass pass;
+	struct md_passes passes;
+	char *driver;
+};
+/* What a disk has besides the volumes that managers store. */
+enum wire_data_kind { WIRE_CONTAINER, WIRE_LOOSE_VOLUME, WIRE_BIND, WIRE_IMAGE };
+#define WIRE_DATA_MAX 256 /* of each kind; one more without an id stands for the others */
+struct wire_data {
+	uint32_t kind; /* enum wire_data_kind */
+	char *name;    /* of a bind mount: its source */
+	char *id;      /* of an image */
+	char *service; /* that has had the bind mount; NULL: a standalone container */
+	bool cached;   /* the node has fetched the image by itself, and no service needs it */
+};
+struct wire_volumes {
+	SCH_LIST(struct wire_volume) volumes;
+	bool partial;    /* the node has more than these */
+	uint64_t number; /* not 0: the leader answers with WIRE_RAN when it has stored the report and sent WIRE_MOVES */
+	char *standalone;                /* the name of one of its standalone containers; NULL: it has none */
+	uint64_t armed, frozen;          /* as in struct md_fence */
+	SCH_LIST(struct wire_data) data; /* since MD_PROOF_LEVEL */
+};
+
+extern const struct schema wire_data_schema, wire_volume_schema, wire_volumes_schema;
+extern const struct schema wire_load_schema, wire_requests_schema, wire_loads_schema;
+extern const struct schema wire_run_schema, wire_ran_schema, wire_find_schema, wire_found_schema, wire_has_schema;
+extern const struct schema wire_hello_schema, wire_status_schema, wire_ack_schema, wire_welcome_schema,
+	wire_assign_schema, wire_task_schema, wire_call_schema, wire_log_line_schema, wire_end_schema;
+
+/* Kind byte and object, appended. */
+void wire_encode(enum wire_kind kind, const struct schema *s, const void *obj, struct buf *out);
+/* Schema of a kind, NULL for unknown ones; heartbeat has an empty schema. */
+const struct schema *wire_schema(enum wire_kind kind);
+/* An error code that another node sent; MESH_E_PROTOCOL if it cannot be one. */
+int wire_code(int64_t code);
+
+/* A node reports a change at once if it is a tenth of the value, and at least so much. */
+static inline bool loads_notable(uint64_t was, uint64_t is, uint64_t least)
+{
+	uint64_t d = was > is ? was - is : is - was;
+	return d >= least && d * 10 >= (was > is ? was : is);
+}
