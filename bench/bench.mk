@@ -91,6 +91,13 @@ bench-bandwidth: deps ## how close a connection comes to a task's bandwidth limi
 run-bench-bandwidth: all images
 	$(Q)MESH_BUILD=$(B) /usr/bin/python3 bench/bandwidth.py
 
+.PHONY: bench-balance
+bench-balance: deps vm-deps bench-peers ## pools, and a task that is slow, refuses or hangs, beside HAProxy's leastconn; in the guest beside IPVS
+	$(THEN) run-bench-balance
+	$(Q)tests/vm/boot.sh $(B) bench/balance.sh 1800; rc=$$?; [ $$rc = 77 ] && exit 0; exit $$rc
+run-bench-balance: all images $(B)/bench/loadgen
+	$(Q)MESH_BUILD=$(B) /usr/bin/python3 -B bench/balance.py
+
 .PHONY: bench-address
 bench-address: deps ## how long an address of the cluster is silent when its node dies or stops, beside keepalived (ROUNDS=5)
 	$(Q)$(call install_missing,keepalived)

@@ -15,7 +15,7 @@
 
 #include <linux/types.h>
 
-#define ABI_LAYOUT 24
+#define ABI_LAYOUT 25
 
 struct abi_addr {
 	__be32 w[4];
@@ -38,7 +38,7 @@ _Static_assert(sizeof(struct abi_addr) == 16, "address");
 	X(ISOLATED, "isolated", "address of another network")                                                          \
 	X(INTERNAL, "internal", "an internal network has no way out")                                                  \
 	X(NO_BACKEND, "no_backend", "the service has no serving task")                                                 \
-	X(PROTOCOL, "protocol", "a service address takes TCP, UDP and ICMP echo only")                                 \
+	X(PROTOCOL, "protocol", "a service address takes TCP, UDP, SCTP and ICMP echo only")                                 \
 	X(FRAGMENT, "fragment", "a fragment whose first part did not pass here before")                                \
 	X(TTL, "ttl", "time to live ran out")                                                                          \
 	X(UNKNOWN_NODE, "unknown_node", "tunnelled by a machine that is not of the cluster")                           \
@@ -97,7 +97,8 @@ enum abi_drop {
 	X(XDP, "xdp", "packets sent on by XDP, before the stack saw them")                                             \
 	X(HELD, "held", "packets to sleeping services, given to the daemon")                                           \
 	X(SHORTCUT_OUT, "shortcut_out", "packets (merged ones once) sent to another node without a tunnel")            \
-	X(SHORTCUT_IN, "shortcut_in", "packets (merged ones once) that came from another node without a tunnel")
+	X(SHORTCUT_IN, "shortcut_in", "packets (merged ones once) that came from another node without a tunnel") \
+	X(EJECTED, "ejected", "connections given to another task because theirs is ejected at that port")
 
 enum abi_event {
 #define X(name, id, text) EVENT_##name,
@@ -326,6 +327,7 @@ enum abi_service_flags {
 	SERVICE_ENCRYPTED = 64,  /* its published ports are encrypted between nodes: with ABI_VNI_ENCRYPTED */
 	SERVICE_SPLIT = 128,     /* "split_ranges" has clients of its published ports */
 	SERVICE_GROUP = 256,     /* the tables of such a range, whose backends take its flows even if they are spare */
+	SERVICE_EJECTS = 512,    /* "ranges" may have ejected backends, and "choices" the connections that avoided them */
 };
 struct abi_service {
 	__u64 key; /* chosen by userspace, 0 = free */
@@ -336,9 +338,14 @@ struct abi_service {
 	__u32 affinity_s;
 	__u32 search; /* first backend << 8 | steps. The list has the tasks here, and then one of the next node */
 	__u64 affinity_mask; /* key ^ affinity_mask stands for it in "affinity" */
+	__u64 turns;         /* the backends in the order of their turns: a table like cur, | length << ABI_TURNS_SHIFT */
 	__u64 refused;       /* kernel: packets and sockets that found no serving task */
+	__u64 unused[7];
 };
-_Static_assert(sizeof(struct abi_service) == 64, "service");
+_Static_assert(sizeof(struct abi_service) == 128, "no element crosses a page");
+#define ABI_TURNS_SHIFT 40
+/* "turn_counts": ARRAY of u32, by a hash of caller, service and port: its connections so far. */
+#define ABI_TURN_BITS 14
 #define ABI_SEARCH_TTL 8 /* a search (bpf/published/search.h) passes on no packet with less */
 
 /* Destination MAC address of a packet that goes to the daemon: these two bytes, then the device it came in by. */
@@ -382,8 +389,8 @@ struct abi_member_key {
 _Static_assert(sizeof(struct abi_member_key) == 16, "member key");
 
 /*
- * "ports": HASH of the published ports. "published": mmapable ARRAY of the same, read for every packet: element (UDP ?
- * 65536 : 0) + port is one word, 0 = not published.
+ * "ports": HASH of the published ports. "published": mmapable ARRAY of the same, read for every packet: element
+ * ABI_PUBLISHED_AT is one word, 0 = not published.
  */
 struct abi_port_key {
 	__u8 proto, pad;
@@ -407,7 +414,9 @@ struct abi_port {
 	__u8 flags;
 };
 _Static_assert(sizeof(struct abi_port) == 28, "port");
-#define ABI_PUBLISHED (2 * 65536)
+#define ABI_PUBLISHED (3 * 65536)
+/* The low and the high bit tell TCP (6), UDP (17) and SCTP (132) apart. */
+#define ABI_PUBLISHED_AT(proto, port) ((((proto)&1) | ((proto) >> 6 & 2)) << 16 | (port))
 struct abi_published {
 	__u32 service;
 	__be16 target;
@@ -548,8 +557,11 @@ struct abi_admitted {
 /* skb->priority of a packet for the firewall; its lower half is the port that FORWARD is to see, or 0 for its own. */
 #define ABI_FIREWALL_PRIORITY 0x6d650000U
 
-/* "ranges": LPM_TRIE, the source and destination addresses for which a service's published ports are open. */
-enum abi_range_kind { RANGE_SOURCE, RANGE_DIALLED };
+/*
+ * "ranges": LPM_TRIE, the source and destination addresses for which a service's published ports are open. An entry of
+ * RANGE_EJECTED has a TCP port in its third word, and in the fourth a backend that gets no new connections there.
+ */
+enum abi_range_kind { RANGE_SOURCE, RANGE_DIALLED, RANGE_EJECTED };
 struct abi_range_key {
 	__u32 prefix;  /* of 192 */
 	__u32 service; /* index in "services" */

@@ -27,7 +27,7 @@ API = ["http/", "access/", "common/", "swarm/", "mesh/", "engine/", "images/", "
 BELOW_API = ["base/", "control/rpc/ask.h", "control/model/", "control/manager/", "control/findings/", "control/process/", "control/blocking/", "control/loop/", "control/image/", "control/doctor/", "control/why/", "control/agent/", "dataplane/dp.h"]
 
 # What each feature needs of the others. None includes the daemon, and nothing includes follow, pools or the door.
-FEATURES: dict[str, list[str]] = {"addresses": [], "autoscale": [], "door": [], "images": [],
+FEATURES: dict[str, list[str]] = {"addresses": [], "autoscale": [], "balance": [], "door": [], "images": [],
                                   "policy": [], "bandwidth": [], "follow": [], "near": [], "releases": [], "splits": [], "usage": [], "volumes": ["control/helpers/shared/fence.h"],
                                   "pools": ["control/features/autoscale/autoscaler.h", "control/features/volumes/feature.h", "control/features/volumes/moves/loss.h"]}
 BELOW_FEATURES = ["base/", "dataplane/dp.h", "dataplane/state/",
@@ -89,7 +89,7 @@ MAY = {
     "control/process": ["base/", "control/loop/", "control/process/"],
     "control/image": ["base/", "control/model/", "control/distribution/", "control/helpers/", "control/process/", "control/blocking/", "control/image/"],
     "control/doctor": ["base/", "control/model/", "control/manager/", "control/findings/", "control/doctor/", "dataplane/dp.h", "dataplane/state/substitutes.h"],
-    "control/why": ["base/", "control/model/", "control/manager/", "control/findings/", "control/doctor/checked.h", "dataplane/state/substitutes.h", "control/why/", "dataplane/state/egress.h", "dataplane/state/outcomes.h"],
+    "control/why": ["base/", "control/model/", "control/manager/", "control/findings/", "control/doctor/checked.h", "dataplane/state/substitutes.h", "control/why/", "dataplane/state/listener.h", "dataplane/state/egress.h", "dataplane/state/outcomes.h"],
     "control/agent": ["base/", "control/loop/", "control/model/", "control/helpers/", "control/process/", "control/blocking/", "control/image/", "control/agent/", "dataplane/dp.h", "dataplane/state/outcomes.h"],
     **{f"control/api/{folder}".rstrip("/"): [*BELOW_API, *(f"control/api/{f}" for f in API[:i + 1])] for i, folder in enumerate(API)},
     "control/meshd/config": meshd("config/"),

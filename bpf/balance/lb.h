@@ -108,6 +108,51 @@ static __always_inline bool is_local(const struct abi_addr *node)
 	return node->w[3] == 0;
 }
 
+/* Is backend i ejected at this TCP port, as the client has dialled it? */
+GLOBAL_SUBPROG int is_ejected(__u32 i, __be16 port)
+{
+	const struct abi_backend *b = backend_of(i);
+
+	if (!b)
+		return false;
+	struct abi_range_key k = { 192, b->service, RANGE_EJECTED, { { 0, 0, port, b->ip.w[3] } } };
+
+	return bpf_map_lookup_elem(&ranges, &k) != 0;
+}
+
+/* The port at which a new flow avoids ejected backends; 0: it avoids none. */
+static __always_inline __be16 ejecting_port(const struct abi_service *s, __u8 proto, __be16 port)
+{
+	return (s->flags & SERVICE_EJECTS) && proto == IPPROTO_TCP ? port : 0;
+}
+
+/* The backend of this hash; 0 if that is the client itself, because no stack takes a packet from its own address. */
+GLOBAL_SUBPROG __u32 slot_unless(const struct abi_service *s, __u32 hash, __be32 client)
+{
+	if (!s)
+		return 0;
+	__u32 i = slot_of(s->cur, hash);
+	struct abi_backend *b = backend_of(i);
+
+	return b && b->ip.w[3] != client ? i : 0;
+}
+
+/*
+ * The first backend from this hash on that is neither the client nor ejected at the port; either may be 0. Of two
+ * backends, 16 tries miss the other once in 65536. Were this function static, Linux 6.1 would verify all that follows
+ * it once for each try, and reach its limit.
+ */
+GLOBAL_SUBPROG __u32 slot_of_another(const struct abi_service *s, __u32 hash, __be32 client, __be16 port)
+{
+	for (int n = 0; s && n < 16; n++) {
+		__u32 i = slot_unless(s, hash + n * 0x9e3779b1U, client);
+
+		if (i && !(port && is_ejected(i, port)))
+			return i;
+	}
+	return 0;
+}
+
 /*
  * Stores backend i for a flow. begins: the packet is a SYN. Its source may be forged, so SYNs fill a table of their
  * own. A SYN also deletes the entry of an earlier flow with the same addresses and ports.
@@ -155,7 +200,7 @@ static __always_inline bool keeps(const struct abi_backend *b, __u8 proto)
 static __always_inline __u32 recall(const struct abi_choice_key *k, const struct packet *p, bool *settles)
 {
 	struct abi_choice *c = proto_get(choices, k->proto == IPPROTO_UDP, k);
-	struct abi_choice *syn = c || k->proto != IPPROTO_TCP ? 0 : lru_get(syn_choices, k);
+	struct abi_choice *syn = c || k->proto == IPPROTO_UDP ? 0 : lru_get(syn_choices, k);
 	struct abi_backend *b;
 
 	if (c && (c->closed || closes(p)))
@@ -226,7 +271,7 @@ GLOBAL_SUBPROG int choose_changing(struct abi_service *s, const struct packet *p
 	if (!s || !p || !c)
 		return 0;
 	struct abi_choice_key k = choice_key(p);
-	bool begins = p->proto == IPPROTO_TCP && is_new(p), settles = false;
+	bool begins = p->proto != IPPROTO_UDP && is_new(p), settles = false;
 	__u32 cur = c->backend, known = begins ? 0 : recall(&k, p, &settles);
 
 	if (known) {
@@ -319,8 +364,8 @@ GLOBAL_SUBPROG int choose_affine(struct abi_service *s, const struct packet *p, 
 		c->affine = settles;
 	} else {
 		i = affine_of(s, p->saddr);
-		c->affine = i || p->proto != IPPROTO_TCP;
-		if (p->proto == IPPROTO_TCP && (!i || i != c->backend || s->prev))
+		c->affine = i || p->proto == IPPROTO_UDP;
+		if (p->proto != IPPROTO_UDP && (!i || i != c->backend || s->prev))
 			c->keep = KEEP_SYN;
 		i = i ? i : c->backend;
 	}
@@ -331,6 +376,66 @@ GLOBAL_SUBPROG int choose_affine(struct abi_service *s, const struct packet *p, 
 	}
 	c->backend = i;
 	return true;
+}
+
+/* A SYN begins a new connection, so what is stored of an earlier one with its addresses and ports goes. */
+GLOBAL_SUBPROG int forget_choice(const struct packet *p)
+{
+	if (!p)
+		return 0;
+	struct abi_choice_key k = choice_key(p);
+
+	if (lru_get(choices, &k))
+		lru_del(choices, TABLE_CHOICES, &k);
+	if (lru_get(syn_choices, &k))
+		lru_del(syn_choices, TABLE_SYN_CHOICES, &k);
+	return 0;
+}
+
+/* Chooses another backend for a SYN whose own is ejected. False: it is not, or there is no other. */
+GLOBAL_SUBPROG int avoid_ejected(struct abi_service *s, const struct packet *p, struct choice *c, __u32 own)
+{
+	if (!s || !p || !c)
+		return false;
+	__u32 other = is_ejected(own, p->dport) ? slot_of_another(s, flow_hash(p, s->flags), 0, p->dport) : 0;
+
+	if (!other) {
+		forget_choice(p);
+		return false;
+	}
+	*c = (struct choice){ .backend = other, .keep = KEEP_SYN, .event = 1 + EVENT_EJECTED };
+	return true;
+}
+
+GLOBAL_SUBPROG __u32 first_choice(const struct abi_service *s, const struct packet *p, __u32 by_hash)
+{
+	__u32 i = s && p && (s->flags & SERVICE_AFFINITY) ? affine_of(s, p->saddr) : 0;
+
+	return i ? i : by_hash;
+}
+
+/* Finds the backend of a connection that has avoided an ejected one. */
+GLOBAL_SUBPROG int choose_recalled(const struct packet *p, struct choice *c)
+{
+	if (!p || !c)
+		return false;
+	struct abi_choice_key k = choice_key(p);
+	bool settles = false;
+	__u32 known = recall(&k, p, &settles);
+
+	if (known)
+		*c = (struct choice){ .backend = known, .keep = settles ? KEEP_FLOW : KEEP_NOT };
+	return known != 0;
+}
+
+/* The tables are the same for all ports, so they keep ejected backends. True: c has another backend than theirs. */
+static __always_inline bool choose_ejecting(struct abi_service *s, const struct packet *p, struct choice *c)
+{
+	if (!ejecting_port(s, p->proto, p->dport))
+		return false;
+	if (is_new(p))
+		return avoid_ejected(s, p, c, first_choice(s, p, c->backend));
+	return !(s->flags & SERVICE_AFFINITY) && choose_recalled(p, c);
 }
 
 GLOBAL_SUBPROG int is_recalled(const struct packet *p)
@@ -346,7 +451,7 @@ GLOBAL_SUBPROG int is_recalled(const struct packet *p)
 /* During a hand-over: is the backend of this flow perhaps stored in the old maps only? */
 static __always_inline bool remembered_before(const struct abi_service *s, const struct packet *p)
 {
-	return config.handover && s->prev && may_be_older_connection(p) && !is_recalled(p);
+	return config.handover && (s->prev || (s->flags & SERVICE_EJECTS)) && may_be_older_connection(p) && !is_recalled(p);
 }
 
 /* Chooses the backend of a packet at the ingress node. c is zero. */
@@ -356,7 +461,8 @@ static __always_inline void choose(struct abi_service *s, const struct packet *p
 	__u64 old = *(volatile __u64 *)&s->prev;
 
 	c->backend = slot_of(*(volatile __u64 *)&s->cur, hash);
-	if ((flags & SERVICE_AFFINITY) && choose_affine(s, p, c))
+	if (__builtin_expect(flags & (SERVICE_AFFINITY | SERVICE_EJECTS), 0) &&
+	    (choose_ejecting(s, p, c) || ((flags & SERVICE_AFFINITY) && choose_affine(s, p, c))))
 		return;
 	__u32 prev = old ? slot_of(old, flow_hash_prev(p, flags, hash)) : 0;
 	if (prev && prev != c->backend)
@@ -429,7 +535,20 @@ GLOBAL_SUBPROG __u32 pick_other(struct abi_service *s, const struct packet *p, _
 	return cur;
 }
 
+/* Where a connection has gone whose backend at ip is ejected: it may have come in by another node then. 0: it is not. */
+GLOBAL_SUBPROG __u32 pick_substitute(const struct abi_service *s, const struct packet *p, __be32 ip)
+{
+	if (!s || !p || is_new(p) || !ejecting_port(s, p->proto, p->dport))
+		return 0;
+	__u32 i = slot_of_another(s, flow_hash(p, s->flags), 0, p->dport);
+	const struct abi_backend *b = backend_of(i);
+
+	return b && b->ip.w[3] != ip ? i : 0;
+}
+
 static __always_inline __u32 choose_other(struct abi_service *s, const struct packet *p, __be32 ip, bool takes)
 {
-	return pick_other(s, p, ip, takes);
+	__u32 other = pick_other(s, p, ip, takes);
+
+	return other || !(s->flags & SERVICE_EJECTS) || (s->flags & SERVICE_SPLIT) ? other : pick_substitute(s, p, ip);
 }

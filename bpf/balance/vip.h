@@ -18,32 +18,6 @@ static __always_inline struct abi_flow *detour_of(const struct abi_iface *i, __b
 	return f && (f->flags & FLOW_DETOUR) ? f : 0;
 }
 
-/* The backend of this hash; 0 if that is the client itself, because no stack takes a packet from its own address. */
-GLOBAL_SUBPROG __u32 slot_unless(const struct abi_service *s, __u32 hash, __be32 client)
-{
-	if (!s)
-		return 0;
-	__u32 i = slot_of(s->cur, hash);
-	struct abi_backend *b = backend_of(i);
-
-	return b && b->ip.w[3] != client ? i : 0;
-}
-
-/*
- * Of two backends, 16 tries miss the other once in 65536. Were this function static, Linux 6.1 would verify all that
- * follows it once for each try, and reach its limit.
- */
-GLOBAL_SUBPROG __u32 slot_of_another(struct abi_service *s, __u32 hash, __be32 client)
-{
-	__u32 i = 0;
-
-	if (!s)
-		return 0;
-	for (int n = 0; n < 16 && !i; n++)
-		i = slot_unless(s, hash + n * 0x9e3779b1U, client);
-	return i;
-}
-
 static __always_inline struct abi_flow_key vip_key(const struct packet *p, bool v6)
 {
 	return (struct abi_flow_key){
@@ -84,7 +58,7 @@ GLOBAL_SUBPROG int vip_flow_put(const struct packet *p, __u32 backend, __u64 soc
  */
 GLOBAL_SUBPROG __u32 vip_flow_backend(const struct packet *p, __u64 socket, bool v6)
 {
-	if (!p || (p->proto == IPPROTO_TCP && is_new(p)))
+	if (!p || (p->proto != IPPROTO_UDP && is_new(p)))
 		return 0;
 	struct abi_flow_key k = vip_key(p, v6);
 	struct abi_flow *f = proto_get(vip_flows, k.proto == IPPROTO_UDP, &k);
@@ -120,15 +94,19 @@ SUBPROG bool has_way_back(const struct packet *p, const struct abi_backend *b, b
 /* With affinity, a task's packets go where its sockets do. */
 static __always_inline __u32 vip_choose(struct abi_service *s, const struct packet *p, const struct abi_iface *i)
 {
-	__u32 other = slot_of_another(s, flow_hash(p, s->flags), p->saddr);
+	__u32 hash = flow_hash(p, s->flags);
+	__be16 port = ejecting_port(s, p->proto, p->dport);
+	__u32 other = slot_of_another(s, hash, p->saddr, port);
 
+	if (!other && port)
+		other = slot_of_another(s, hash, p->saddr, 0);
 	if (!other || !(s->flags & SERVICE_AFFINITY))
 		return other;
 	__u64 netns = p->saddr == i->ip.w[3] ? (__u64)i->netns[1] << 32 | i->netns[0] : 0;
 	__u32 own = netns ? affine_for_task(s, netns) : affine(s, p->saddr, other);
 	const struct abi_backend *b = backend_of(own);
 
-	return b && b->ip.w[3] != p->saddr ? own : other;
+	return b && b->ip.w[3] != p->saddr && !(port && is_ejected(own, port)) ? own : other;
 }
 
 /* The address of a flow's backend, chosen now for a new flow; 0 = none, NOT_KNOWN: the old program may know it. */

@@ -20,7 +20,7 @@ static __always_inline __u32 phase(void)
 /* May the old program know a flow that the new maps do not have? Not that of a SYN. */
 static __always_inline bool may_be_older(const struct packet *p)
 {
-	return !(p->proto == IPPROTO_TCP && is_new(p)) && phase() == PHASE_COPYING;
+	return !(is_connection(p) && is_new(p)) && phase() == PHASE_COPYING;
 }
 
 /*
@@ -29,7 +29,7 @@ static __always_inline bool may_be_older(const struct packet *p)
  */
 static __always_inline bool may_be_older_connection(const struct packet *p)
 {
-	return p->proto == IPPROTO_TCP && may_be_older(p);
+	return is_connection(p) && may_be_older(p);
 }
 
 /* Returns the verdict rc, or leaves the packet to the program that was at this entry before. */

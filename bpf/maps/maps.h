@@ -163,6 +163,7 @@ GROWING_LRU(udp_flows, struct abi_flow_key, struct abi_flow, 65536);
 GROWING_LRU(udp_vip_flows, struct abi_flow_key, struct abi_flow, 65536);
 GROWING_LRU(udp_choices, struct abi_choice_key, struct abi_choice, 65536);
 GROWING_LRU(udp_socks, struct abi_sock_key, struct abi_sock, 65536);
+SHARED_ARRAY(turn_counts, __u32, 1 << ABI_TURN_BITS);
 SHARED_ARRAY(udp_seen, struct abi_udp_seen, 1);
 SHARED_ARRAY(closed, union abi_closed, RING_MAX * 16384);
 SHARED_ARRAY(closed_counts, __u64, RING_MAX);

@@ -65,7 +65,7 @@ SUBPROG int watch(struct abi_trace *s)
 
 static __always_inline void read_ports(ctx_t *ctx, __u8 proto, __u32 off, __be16 ports[2], __u8 *tcp)
 {
-	if (proto != IPPROTO_TCP && proto != IPPROTO_UDP)
+	if (proto != IPPROTO_TCP && proto != IPPROTO_UDP && proto != IPPROTO_SCTP)
 		return;
 	if (ctx_load(ctx, off, ports, 4))
 		ports[0] = ports[1] = 0;

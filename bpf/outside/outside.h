@@ -9,6 +9,13 @@ static __always_inline bool is_own(const struct packet *p, const struct abi_ifac
 	return p->saddr == i->ip.w[3] && same_mac(p->smac, i->mac);
 }
 
+/* A server may connect from the address at which its client has called it, as FTP's active mode does. */
+static __always_inline bool is_from_published(const struct packet *p, const struct abi_iface *i)
+{
+	return p->saddr == i->published.w[3] && p->saddr && same_mac(p->smac, i->mac) && p->proto == IPPROTO_TCP &&
+	       !has_next_hop(p, i);
+}
+
 /* Destinations outside the task's subnet. */
 static __always_inline int to_outside(struct __sk_buff *skb, struct packet *p, const struct abi_iface *i)
 {
@@ -28,7 +35,7 @@ static __always_inline int to_outside(struct __sk_buff *skb, struct packet *p, c
 		if (!f && may_be_older(p))
 			return NOT_KNOWN;
 	}
-	if (!is_own(p, i))
+	if (!is_own(p, i) && !is_from_published(p, i))
 		return drop(DROP_SPOOF);
 	if (is_inside(p->daddr))
 		return drop(DROP_ISOLATED);

@@ -104,7 +104,15 @@ GLOBAL_SUBPROG int rewrite6(struct __sk_buff *skb, const struct packet *p, __be3
 	__u32 off = IP_OFF + sizeof(*ip) + (p->first ? sizeof(struct extension) : 0) + CHECK_OFF(p->proto);
 	__u16 *check = data + off;
 
-	if ((void *)(ip + 1) > end || (void *)(check + 1) > end)
+	if ((void *)(ip + 1) > end)
+		return -1;
+	if (is_sctp(p)) {
+		words_of(&ip->saddr)[3] = saddr;
+		words_of(&ip->daddr)[3] = daddr;
+		return 0;
+	}
+
+	if ((void *)(check + 1) > end)
 		return -1;
 	bool unfinished = segment_of(skb) || is_unfinished6(ip, *check);
 	words_of(&ip->saddr)[3] = saddr;

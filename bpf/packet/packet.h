@@ -102,9 +102,9 @@ static __always_inline bool same_mac(const void *a, const void *b)
 
 struct packet {
 	__be32 saddr, daddr;
-	__be16 sport, dport; /* zero for anything but TCP and UDP */
+	__be16 sport, dport; /* zero for anything but TCP, UDP and SCTP */
 	__u8 proto;
-	__u8 tcp; /* enum tcp_bits */
+	__u8 tcp; /* enum tcp_bits; of SCTP, those that stand for its first chunk */
 	__u8 ttl;
 	__u8 fragment; /* a later fragment: ports are unknown */
 	__u8 first;    /* the first of several fragments */
@@ -149,15 +149,32 @@ static __always_inline void goal_of(const struct packet *p, struct abi_addr *out
 #endif
 }
 
+/* XDP leaves SCTP to the tc programs: it cannot tell whether the checksum is finished. */
+static __always_inline bool is_sctp(const struct packet *p)
+{
+#ifdef MESH_XDP
+	(void)p;
+	return false;
+#else
+	return p->proto == IPPROTO_SCTP;
+#endif
+}
+
 static __always_inline bool has_ports(const struct packet *p)
 {
-	return p->proto == IPPROTO_TCP || p->proto == IPPROTO_UDP;
+	return p->proto == IPPROTO_TCP || p->proto == IPPROTO_UDP || is_sctp(p);
+}
+
+/* Do p's flows have a beginning and an end? An association of SCTP counts as a connection. */
+static __always_inline bool is_connection(const struct packet *p)
+{
+	return p->proto == IPPROTO_TCP || is_sctp(p);
 }
 
 /* A packet that may begin a flow. */
 static __always_inline bool is_new(const struct packet *p)
 {
-	return p->proto != IPPROTO_TCP || (p->tcp & (TCP_SYN | TCP_ACK)) == TCP_SYN;
+	return !is_connection(p) || (p->tcp & (TCP_SYN | TCP_ACK)) == TCP_SYN;
 }
 
 static __always_inline bool is_loopback(__be32 a)
@@ -191,6 +208,25 @@ static __always_inline enum special special(ctx_t *ctx)
 	return ip->protocol == IPPROTO_ICMP ? SPECIAL_ICMP : NOT_SPECIAL;
 }
 
+/* The common header and the head of the first chunk (RFC 9260, 3). The checksum does not cover the addresses. */
+struct sctp_head {
+	__be16 source, dest;
+	__be32 tag, check;
+	__u8 type, flags;
+	__be16 length;
+};
+enum { SCTP_INIT = 1, SCTP_INIT_ACK = 2, SCTP_ABORT = 6, SCTP_SHUTDOWN_COMPLETE = 14 };
+
+/* It has no branch, which the verifier would follow through the rest of the program. */
+static __always_inline __u8 bits_of_chunk(__u8 type)
+{
+	const __u32 begins = 1 << SCTP_INIT | 1 << SCTP_INIT_ACK, ends = 1 << SCTP_ABORT | 1 << SCTP_SHUTDOWN_COMPLETE;
+	/* Higher types count as 0, which is data. */
+	__u32 at = type & (((__u32)type - 16) >> 28);
+
+	return (begins >> at & 1) * TCP_SYN | (ends >> at & 1) * TCP_RST | (~(1U << SCTP_INIT) >> at & 1) * TCP_ACK;
+}
+
 static __always_inline int parse_ports(ctx_t *ctx, struct packet *p)
 {
 	void *data = data_of(ctx), *end = end_of(ctx);
@@ -210,6 +246,14 @@ static __always_inline int parse_ports(ctx_t *ctx, struct packet *p)
 			return -1;
 		p->sport = udp->source;
 		p->dport = udp->dest;
+	} else if (is_sctp(p)) {
+		struct sctp_head *sctp = data + L4_OFF(p);
+
+		if ((void *)(sctp + 1) > end)
+			return -1;
+		p->sport = sctp->source;
+		p->dport = sctp->dest;
+		p->tcp = bits_of_chunk(sctp->type);
 	}
 	return 0;
 }

@@ -95,6 +95,8 @@ GLOBAL_SUBPROG int rewrite(struct __sk_buff *skb, const struct packet *p, const 
 
 	if (!has_ports(p) || p->fragment)
 		return rewrite_header(skb, p, r, addrs);
+	if (is_sctp(p)) /* no helper computes its checksum */
+		return port_change ? -1 : rewrite_header(skb, p, r, addrs);
 	bool done = sum_in_place(skb, p, addr_change ? addrs : 0, port_change ? ports : 0);
 	if (rewrite_header(skb, p, r, addrs))
 		return -1;

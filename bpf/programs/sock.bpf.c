@@ -4,7 +4,7 @@
  *       first datagram, so that later packets cost nothing. AF_INET6 sockets use IPv6 or v4-mapped addresses. Service
  *       and backend differ in the last 4 bytes only, whichever the protocol.
  */
-#include "bpf/balance/lb.h"
+#include "bpf/balance/turns.h"
 
 #ifndef SOCK_PROTO_UDP
 #define SOCK_PROTO_UDP 17
@@ -32,13 +32,6 @@ static __always_inline struct abi_sock_key key_of(struct bpf_sock_addr *ctx, enu
 	return (struct abi_sock_key){ .cookie = bpf_get_socket_cookie(ctx), .addr = *addr, .port = port, .kind = kind };
 }
 
-static __always_inline __u32 pick(struct bpf_sock_addr *ctx, struct abi_service *s)
-{
-	if (!(s->flags & SERVICE_AFFINITY))
-		return slot_of(*(volatile __u64 *)&s->cur, bpf_get_prandom_u32());
-	return affine_for_task(s, bpf_get_netns_cookie(ctx));
-}
-
 static __always_inline void count_conn(__u32 backend)
 {
 	struct abi_stats *s = stats_of(backend);
@@ -61,7 +54,7 @@ static __always_inline void remember_reverse(struct bpf_sock_addr *ctx, enum abi
 
 /* The socket has no source address yet: its network namespace identifies the task. */
 static __noinline int report_socket(struct bpf_sock_addr *ctx, const struct abi_addr *dialled,
-                                    const struct abi_addr *to, __u32 verdict)
+                                    const struct abi_addr *to, __u32 verdict, __u32 notes)
 {
 	struct abi_trace *s = trace_of();
 	struct abi_runtime *rt = runtime_of();
@@ -70,6 +63,7 @@ static __noinline int report_socket(struct bpf_sock_addr *ctx, const struct abi_
 		return 0;
 	__builtin_memset(s, 0, sizeof(*s));
 	s->hook = HOOK_SOCKET;
+	s->notes = notes;
 	s->netns = bpf_get_netns_cookie(ctx);
 	s->ethertype = bpf_htons(is_mapped(dialled) ? ETH_P_IP : ETH_P_IPV6);
 	s->six[SIX_DADDR] = *dialled;
@@ -154,7 +148,8 @@ static __noinline int to_backend(struct bpf_sock_addr *ctx, struct abi_addr *a, 
 		}
 	}
 	s = service_of(vip->service);
-	i = s ? pick(ctx, s) : 0;
+	struct pick picked = s ? pick_for_socket(ctx, s, is_mapped(a)) : (struct pick){};
+	i = picked.backend;
 	b = backend_of(i);
 	/* Packets to the service's address wake it: from_task.bpf.c. */
 	if (!b && s && (waits || (s->flags & SERVICE_SLEEPS)))
@@ -164,7 +159,7 @@ static __noinline int to_backend(struct bpf_sock_addr *ctx, struct abi_addr *a, 
 			__sync_fetch_and_add(&s->refused, 1);
 		event(REFUSED);
 		if (is_traced())
-			report_socket(ctx, &dialled, a, VERDICT_REFUSE);
+			report_socket(ctx, &dialled, a, VERDICT_REFUSE, 0);
 		return 0;
 	}
 	/*
@@ -184,8 +179,10 @@ static __noinline int to_backend(struct bpf_sock_addr *ctx, struct abi_addr *a, 
 	if (ctx->protocol == SOCK_PROTO_UDP)
 		remember_reverse(ctx, SOCK_REVERSE, &dialled, i, b->uid, a, port);
 	count_conn(i);
+	if (picked.avoided)
+		event_add(EVENT_EJECTED);
 	if (is_traced())
-		report_socket(ctx, &dialled, a, VERDICT_CONNECT);
+		report_socket(ctx, &dialled, a, VERDICT_CONNECT, picked.avoided << EVENT_EJECTED);
 	return 1;
 }
 

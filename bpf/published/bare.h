@@ -33,7 +33,7 @@ static __always_inline bool may_be_published(struct __sk_buff *skb, const union 
 
 	if (!six && (h->ip.frag_off & bpf_htons(0x1fff)))
 		return true;
-	if (proto != IPPROTO_TCP && proto != IPPROTO_UDP)
+	if (proto != IPPROTO_TCP && proto != IPPROTO_UDP && proto != IPPROTO_SCTP)
 		return six || proto == IPPROTO_ICMP;
 	if (bpf_skb_load_bytes(skb, l4 + offsetof(struct udphdr, dest), &port, sizeof(port)))
 		return false;

@@ -15,7 +15,7 @@
 #include "bpf/packet/refuse6.h"
 #include "bpf/packet/route.h"
 
-/* Parses a TCP or UDP packet, or a later fragment of any. 0 or -1. */
+/* Parses a packet with ports, or a later fragment of any. 0 or -1. */
 GLOBAL_SUBPROG int parse_client6(struct __sk_buff *skb, struct packet *p)
 {
 	if (!p)
@@ -61,7 +61,16 @@ GLOBAL_SUBPROG int rewrite_all6(struct __sk_buff *skb, const struct packet *p, c
 	__be16 *ports = data + L4_OFF(p);
 	__u16 *check = data + off;
 
-	if ((void *)(ip + 1) > end || (void *)(ports + 2) > end || (void *)(check + 1) > end)
+	if ((void *)(ip + 1) > end || (void *)(ports + 2) > end)
+		return -1;
+	if (is_sctp(p)) {
+		ip->saddr = r->src;
+		ip->daddr = r->dst;
+		lower_hops(skb, ip, r->hops);
+		return ports[0] == r->sport && ports[1] == r->dport ? 0 : -1;
+	}
+
+	if ((void *)(check + 1) > end)
 		return -1;
 	__u64 was = sum_of6(&ip->saddr) + sum_of6(&ip->daddr), is = sum_of6(&r->src) + sum_of6(&r->dst);
 	__u32 addrs = fold32((__u64)(__u32)~fold32(was) + fold32(is));

@@ -87,10 +87,10 @@ union port_word {
 	struct abi_published port;
 };
 
-/* The entry of a TCP or UDP port, read as one word. With PORT_BOUND the address decides: see port_dialled(). */
+/* The entry of a port, read as one word. With PORT_BOUND the address decides: see port_dialled(). */
 static __always_inline struct abi_published port_of(__u8 proto, __be16 port)
 {
-	__u32 i = (proto == IPPROTO_UDP ? ABI_PUBLISHED / 2 : 0) + bpf_ntohs(port);
+	__u32 i = ABI_PUBLISHED_AT(proto, bpf_ntohs(port));
 	volatile __u64 *word = bpf_map_lookup_elem(&published, &i);
 	union port_word u = { .word = word ? *word : 0 };
 
@@ -193,7 +193,7 @@ static __always_inline struct abi_endpoint *host_task(__u8 proto, __be16 dport, 
 
 GLOBAL_SUBPROG int is_host_socket(ctx_t *ctx, const struct packet *p)
 {
-	if (!p)
+	if (!p || is_sctp(p))
 		return false;
 #ifdef MESH_IPV6
 	struct bpf_sock_tuple t = { .ipv6 = { .sport = p->sport, .dport = p->dport } };

@@ -24,6 +24,8 @@ static __always_inline bool is_admitted(const struct packet *p, const struct abi
 {
 	struct abi_admitted *a;
 
+	if (is_sctp(p)) /* no other chunk can pose as an INIT, and none begins an association */
+		return !is_new(p);
 	if (p->proto == IPPROTO_TCP)
 		return !is_new(p) && lru_get(admitted, k);
 	a = lru_get(admitted, k);

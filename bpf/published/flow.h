@@ -33,7 +33,7 @@ static __always_inline bool same_flow(const struct abi_flow *f, const struct pac
 
 static __always_inline struct abi_flow *flow_at(const struct abi_flow_key *k)
 {
-	if (k->proto != IPPROTO_TCP)
+	if (k->proto == IPPROTO_UDP)
 		return lru_get(udp_flows, k);
 	struct abi_flow *f = bpf_map_lookup_elem(&flows, k);
 
@@ -230,10 +230,12 @@ GLOBAL_SUBPROG int track(struct __sk_buff *skb, struct abi_flow *f, const struct
 		close_flow(&k, f);
 	if (!half || f->state == FLOW_CLOSED)
 		return 0;
-	if (!key)
-		f->tick = upper_half(skb, p, offsetof(struct tcphdr, seq));
-	return key && f->state == FLOW_OPEN &&
-	       (__u16)(upper_half(skb, p, offsetof(struct tcphdr, ack_seq)) - f->tick) <= 1;
+	/* A client of SCTP repeats the tag that follows the head of the task's INIT ACK. */
+	bool sctp = is_sctp(p);
+	if (!key && (!sctp || (p->tcp & TCP_SYN)))
+		f->tick = upper_half(skb, p, sctp ? sizeof(struct sctp_head) : offsetof(struct tcphdr, seq));
+	__u32 proof = sctp ? offsetof(struct sctp_head, tag) : offsetof(struct tcphdr, ack_seq);
+	return key && f->state == FLOW_OPEN && (__u16)(upper_half(skb, p, proof) - f->tick) <= 1;
 }
 
 /* Follows the state of f. k: as for track(). */
@@ -288,7 +290,7 @@ GLOBAL_SUBPROG int flow_put(const struct abi_flow_key *key, const struct packet 
 		.cport = p->sport,
 		.backend = t->backend,
 		.task = t->task,
-		.state = is_new(p) && p->proto == IPPROTO_TCP ? FLOW_SYN : FLOW_OPEN,
+		.state = is_new(p) && p->proto != IPPROTO_UDP ? FLOW_SYN : FLOW_OPEN,
 		.seen_ns = bpf_ktime_get_coarse_ns(),
 	};
 
@@ -356,10 +358,10 @@ static __always_inline struct abi_flow *flow_of_answer(const struct packet *p, _
 	return flow_at(&k);
 }
 
-/* A UDP socket that is bound to no address answers from that of its route's interface i, not from the published one. */
+/* A socket of UDP or SCTP that is bound to no address answers from that of its route's interface i, not from the published one. */
 static __always_inline bool may_answer_for_published(const struct abi_iface *i, const struct packet *p)
 {
-	return p->proto == IPPROTO_UDP && i->published.w[3] && p->saddr == i->ip.w[3];
+	return p->proto != IPPROTO_TCP && i->published.w[3] && p->saddr == i->ip.w[3];
 }
 
 /* If such a socket is connected, it takes datagrams at that address alone. by: as abi_flow.answered_by. */

@@ -23,7 +23,7 @@ GLOBAL_SUBPROG int has_flow(__u32 i, const struct packet *p, __be16 port)
 		.peer = p->saddr,
 		.tport = port,
 		.pport = p->sport,
-		.proto = IPPROTO_TCP,
+		.proto = p->proto,
 		.v6 = IS_IPV6,
 	};
 	const struct abi_flow *f = flow_at(&k);

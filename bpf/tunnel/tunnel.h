@@ -204,7 +204,8 @@ static __always_inline bool too_big(ctx_t *ctx, const struct packet *p, __u32 mt
 {
 	__u32 size = segment_of(ctx);
 
-	if (!must_fit(p) || len_of(ctx) <= mtu + ETH_HLEN)
+	/* The segments of SCTP differ in size, so the VXLAN device gets them. */
+	if (!must_fit(p) || len_of(ctx) <= mtu + ETH_HLEN || (size && is_sctp(p)))
 		return false;
 	size = size ? size + L4_OFF(p) + (p->proto == IPPROTO_TCP ? 20 : 8) : len_of(ctx);
 	return mtu && size > mtu + ETH_HLEN;

@@ -17,7 +17,7 @@
 #define CLOCK_BAD_NS (5 * NS_PER_SEC)
 #define DISK_MIN_KB (300 << 10)
 #define DISK_LOW_KB (3 << 20)
-#define PORTS "2377/tcp, 7946/tcp, 4789/udp, 4790/udp, 4792/udp and 4793/udp"
+#define PORTS "2377/tcp, 4789/tcp, 7946/tcp, 4789/udp, 4790/udp, 4792/udp and 4793/udp"
 
 /* ---- reading ------------------------------------------------------------------------------------- */
 

@@ -79,6 +79,7 @@ ufw) ufw allow mesh >/dev/null || fail "ufw allow mesh failed" ;;
 firewalld)
 	firewall-cmd -q --reload # it must know the new service
 	{ firewall-cmd -q --permanent --add-service=mesh && firewall-cmd -q --permanent --zone=trusted --change-interface=mesh+ &&
+		firewall-cmd -q --permanent --zone=trusted --change-interface=natmesh &&
 		firewall-cmd -q --reload; } || fail "firewall-cmd failed"
 	;;
 esac

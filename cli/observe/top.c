@@ -216,6 +216,26 @@ static void place(json_t *row, const struct samples *l)
 	json_object_set_new(row, "Network", json_string(l->network));
 }
 
+/* A task has one such row, whatever the number of its networks. */
+static void share_row(json_t *rows, const struct samples *l, const json_t *backend)
+{
+	const json_t *ejected = json_array_get(jo(backend, "Ejected"), 0), *r;
+	long long weight = ji(backend, "Weight");
+	size_t i;
+	if (!streq(js(backend, "State"), "serving") || (!ejected && (!weight || weight == 100)))
+		return;
+
+	CLEAN_FREE char *name = task_name(backend);
+	json_array_foreach(rows, i, r)
+		if (streq(js(r, "Kind"), "trouble") && streq(js(r, "Task"), name))
+			return;
+	json_t *row = row_new(rows, "trouble");
+	json_object_set_new(row, "Service", json_string(l->service));
+	json_object_set_new(row, "Task", json_string(name));
+	json_object_set_new(row, "Node", json_string(js(named(l->after, "ID", js(backend, "NodeID")), "Hostname")));
+	json_object_set_new(row, "Reason", ejected ? json_sprintf("ejected at port %lld", (long long)ji(ejected, "Port")) : json_sprintf("%lld%% of a share, by load", weight));
+}
+
 /* Adds the rows of a service. backends: all its tasks that any node knows, without duplicates. */
 static void service_rows(json_t *rows, const struct samples *l, const json_t *backends, bool services_only)
 {
@@ -237,6 +257,7 @@ static void service_rows(json_t *rows, const struct samples *l, const json_t *ba
 		json_object_set_new(row, "State", json_string(js(b, "State")));
 		json_object_set_new(row, "Node", json_string(js(named(l->after, "ID", js(b, "NodeID")), "Hostname")));
 		set_traffic(row, &t);
+		share_row(rows, l, b);
 	}
 	sum.v[ERRORS] += refusals(l);
 	set_traffic(head, &sum);

@@ -203,7 +203,7 @@ static const struct flag trace_flags[] = {
 	{ "from", 0, F_STR, "PLACE", NULL, "One side: an address, node, service or task, with or without :PORT",
 	  "service" },
 	{ "to", 0, F_STR, "PLACE", NULL, "The other side, as in --from", "service" },
-	{ "protocol", 'p', F_STR, NULL, NULL, "Only tcp, or only udp", "tcp udp" },
+	{ "protocol", 'p', F_STR, NULL, NULL, "Only tcp, udp or sctp", "tcp udp sctp" },
 	{ "drops", 0, F_BOOL, NULL, NULL, "All dropped packets; without --from and --to only these" },
 	{ "count", 'c', F_UINT, NULL, "0", "Stop after this many packets (0: when interrupted)" },
 	{ "format", 0, F_STR, NULL, NULL, "'json' or a Go template for each packet" },

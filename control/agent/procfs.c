@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "base/io.h"
 #include "base/mem.h"
+#include "base/net/snmp.h"
 #include "dataplane/dp.h"
 
 const char *proc_text(char *out, size_t n, const char *fmt, ...)
@@ -265,20 +266,6 @@ void proc_limits_read(int pid, struct proc_limits *out)
 
 /* ---- load ---- */
 
-/* The value of a column in the lines "Tcp: NAME NAME ..." and "Tcp: VALUE VALUE ...", for the row "Tcp: ". */
-static uint64_t net_count(const char *text, const char *row, const char *name)
-{
-	const char *names = strstr(text, row), *values = names ? strstr(names + 1, row) : NULL;
-	size_t n = strlen(name);
-	while (values && (names = strchr(names, ' ')) && (values = strchr(values, ' '))) {
-		names++;
-		values++;
-		if (!strncmp(names, name, n) && (names[n] == ' ' || names[n] == '\n'))
-			return strtoull(values, NULL, 10);
-	}
-	return 0;
-}
-
 static void read_interfaces(int pid, struct proc_load *out)
 {
 	char text[16384], name[32], *save;
@@ -298,19 +285,28 @@ static void read_interfaces(int pid, struct proc_load *out)
 uint64_t proc_listen_drops(int pid)
 {
 	char text[16384];
-	return net_count(proc_text(text, sizeof(text), "/proc/%d/net/netstat", pid), "TcpExt: ", "ListenDrops");
+	return snmp_count(proc_text(text, sizeof(text), "/proc/%d/net/netstat", pid), "TcpExt: ", "ListenDrops");
+}
+
+int proc_connections_read(int pid, struct proc_load *out)
+{
+	char text[4096];
+	*out = (struct proc_load){ 0 };
+	if (!*proc_text(text, sizeof(text), "/proc/%d/net/snmp", pid))
+		return -ENOENT;
+	out->open = snmp_count(text, "Tcp: ", "CurrEstab");
+	out->accepted = snmp_count(text, "Tcp: ", "PassiveOpens");
+	out->dialled = snmp_count(text, "Tcp: ", "ActiveOpens");
+	out->resets = snmp_count(text, "Tcp: ", "OutRsts");
+	return 0;
 }
 
 int proc_load_read(int pid, struct proc_load *out)
 {
-	char dir[512], text[4096];
-	*out = (struct proc_load){ 0 };
-	if (!*proc_text(text, sizeof(text), "/proc/%d/net/snmp", pid))
+	char dir[512];
+	if (proc_connections_read(pid, out))
 		return -ENOENT;
-	out->open = net_count(text, "Tcp: ", "CurrEstab");
-	out->accepted = net_count(text, "Tcp: ", "PassiveOpens");
-	out->dialled = net_count(text, "Tcp: ", "ActiveOpens");
-	out->resets = net_count(text, "Tcp: ", "OutRsts");
+
 	read_interfaces(pid, out);
 	if (cgroup_path(pid, "cpuacct", dir, sizeof(dir)))
 		out->cpu_ns = number_in(dir, "cpuacct.usage");

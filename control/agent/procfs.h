@@ -40,6 +40,7 @@ struct proc_load {
 	uint64_t bytes_in, bytes_out; /* over the same */
 	uint64_t resets;              /* TCP resets that it has sent */
 };
+int proc_connections_read(int pid, struct proc_load *out); /* only the counts of TCP */
 int proc_load_read(int pid, struct proc_load *out) MESH_MUST_CHECK;
 /* Packets of handshakes that its listening sockets have dropped so far, mostly because their queue was full. */
 uint64_t proc_listen_drops(int pid);

@@ -30,6 +30,7 @@ enum doctor_kind {
 	DOCTOR_INNER,    /* inside a task, to its own address at another port on which it has listened */
 	DOCTOR_NAME,     /* a request to a node's proxy, which answers whether it has the route */
 	DOCTOR_BACKEND,  /* from a node's proxy to the port of a route in a task */
+	DOCTOR_EGRESS,   /* from a task with mesh.egress to the holder of its address, which returns the datagram */
 	DOCTOR_KIND_MAX
 };
 /* A port, name or network, which some attempts try together. */

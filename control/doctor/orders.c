@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-static const char *const verb_text[] = { "open", "insist", "fetch", "listen", "ask" };
+static const char *const verb_text[] = { "open", "insist", "fetch", "listen", "ask", "echo" };
 static const struct sch_enum verb_names = { verb_text, DOCTOR_VERB_MAX };
 static const char *const end_text[] = { "untried", "opened", "refused", "silent", "stalled", "failed" };
 const struct sch_enum doctor_end_names = { end_text, DOCTOR_END_MAX };

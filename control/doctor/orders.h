@@ -24,6 +24,7 @@ enum doctor_verb {
 	DOCTOR_FETCH,  /* the same, and reads DOCTOR_TASK_BYTES */
 	DOCTOR_LISTEN, /* sends DOCTOR_TASK_BYTES to whoever connects */
 	DOCTOR_ASK,    /* asks the node's proxy for a route, again while it has none; has no address */
+	DOCTOR_ECHO,   /* sends datagrams until one returns */
 	DOCTOR_VERB_MAX
 };
 struct doctor_order {
@@ -43,7 +44,7 @@ enum doctor_end {
 	DOCTOR_OPENED,
 	DOCTOR_REFUSED,
 	DOCTOR_SILENT,
-	DOCTOR_STALLED, /* it was opened, but its bytes did not come */
+	DOCTOR_STALLED, /* it was opened, but its bytes did not come, or were not acknowledged */
 	DOCTOR_FAILED,  /* with another error */
 	DOCTOR_END_MAX
 };

@@ -78,7 +78,7 @@ static bool is_explained(const struct inquiry *q, const struct doctor_attempt *a
 {
 	if (a->kind == DOCTOR_TASKS || a->kind == DOCTOR_VIP)
 		return lacks_listener(q, a) || (a->kind == DOCTOR_VIP && tasks_fail_there(q, a));
-	if (a->kind == DOCTOR_LISTENER || a->kind == DOCTOR_NAME || is_inside(a))
+	if (a->kind == DOCTOR_LISTENER || a->kind == DOCTOR_NAME || a->kind == DOCTOR_EGRESS || is_inside(a))
 		return false;
 	if (!ip_addr_is_v4(&a->order.address) && sibling(q, a, DOCTOR_LISTENER, true, NULL, NULL))
 		return true;
@@ -179,6 +179,13 @@ static bool in_large_packets(const struct doctor_attempt *a, struct step *s)
 {
 	if (a->end != DOCTOR_STALLED)
 		return false;
+	if (a->kind == DOCTOR_OWN || a->kind == DOCTOR_OTHER) {
+		buf_puts(&s->text, "after its handshake: the next packet gets no answer");
+		s->mend = "a firewall on its way sees one direction only, and drops what it takes for invalid, or for "
+		          "new without a SYN: see the rules of that node and of the task's";
+		return true;
+	}
+
 	buf_puts(&s->text, "at its first large packet, after the small ones of the handshake have passed");
 	s->mend = "a link between the two nodes carries less than their routes say: lower the MTU of their links or "
 		  "routes, and networks follow";
@@ -224,6 +231,21 @@ static bool between_tasks(const struct inquiry *q, const struct doctor_attempt *
 		buf_puts(&s->text, from != to && a->end == DOCTOR_SILENT ? ", whose tunnel works" : "");
 		s->mend = "'meshctl trace' shows the way of packets between the two tasks; see the log of meshd there";
 	}
+	return true;
+}
+
+static bool before_the_holder(const struct inquiry *q, const struct doctor_attempt *a, struct step *s)
+{
+	const struct doctor_node *from = node_of(q, a->from.s), *to = node_of(q, a->to.s);
+	if (a->kind != DOCTOR_EGRESS)
+		return false;
+	if (streq(tunnel_of(from, to), "no answer")) {
+		name_tunnel(q, from, to, s);
+		return true;
+	}
+
+	buf_printf(&s->text, "on %s, or on %s, which holds the address", from->hostname, to->hostname);
+	s->mend = "see what the firewalls of the two do with packets that go into the tunnel, or come out of it";
 	return true;
 }
 
@@ -300,7 +322,7 @@ static void find_step(const struct inquiry *q, const struct doctor_attempt *a, s
 {
 	if (!in_program(a, s) && !without_address(q, a, s) && !in_data_plane(q, a, s) && !in_container(q, a, s) &&
 	    !in_firewall(q, a, s) && !in_front_door(q, a, s) && !in_large_packets(a, s) && !between_tasks(q, a, s) &&
-	    !at_the_vip(q, a, s) && !before_the_tasks_node(q, a, s))
+	    !before_the_holder(q, a, s) && !at_the_vip(q, a, s) && !before_the_tasks_node(q, a, s))
 		on_the_way(q, a, s);
 }
 
@@ -392,7 +414,7 @@ static void put_own_only(const struct inquiry *q, struct buf *b)
 
 static void report_counts(const struct inquiry *q, bool well, struct findings *out)
 {
-	size_t ports = 0, tasks = 0, names = 0, untried = 0;
+	size_t ports = 0, tasks = 0, names = 0, egress = 0, untried = 0;
 	CLEAN_BUF struct buf b = { 0 };
 	VEC_EACH(&q->plan->attempts, const struct doctor_attempt, a) {
 		bool port = a->kind == DOCTOR_OWN || a->kind == DOCTOR_OTHER,
@@ -402,6 +424,7 @@ static void report_counts(const struct inquiry *q, bool well, struct findings *o
 		names += name && a->end == DOCTOR_OPENED;
 		ports += port && !name && a->end == DOCTOR_OPENED;
 		tasks += task && a->end == DOCTOR_OPENED;
+		egress += a->kind == DOCTOR_EGRESS && a->end == DOCTOR_OPENED;
 		untried += (port || task || name) &&
 		           (a->end == DOCTOR_UNTRIED || (a->end != DOCTOR_OPENED && lacks_listener(q, a)));
 	}
@@ -419,10 +442,12 @@ static void report_counts(const struct inquiry *q, bool well, struct findings *o
 		buf_puts(&b, "; ports are not published at the nodes' IPv6 addresses: meshctl network update --ipv6 "
 		             "ingress");
 	CLEAN_FREE char *named = xasprintf(", %zu for names", names);
-	if (ports || tasks || names || b.len)
-		add_finding(out, severity, q->nodes[0].hostname, "", "",
-		            xasprintf("connections that were opened: %zu to published TCP ports, %zu between tasks%s%s",
-		                      ports, tasks, names ? named : "", buf_str(&b)));
+	CLEAN_FREE char *echoed = xasprintf(", %zu through egress addresses", egress);
+	if (ports || tasks || names || egress || b.len)
+		add_finding(
+			out, severity, q->nodes[0].hostname, "", "",
+			xasprintf("connections that were opened: %zu to published TCP ports, %zu between tasks%s%s%s",
+		                  ports, tasks, names ? named : "", egress ? echoed : "", buf_str(&b)));
 }
 
 /* Returns whether there was none. */

@@ -12,6 +12,7 @@
 	X(addresses)                                                                                                   \
 	X(bandwidth)                                                                                                   \
 	X(near)                                                                                                        \
+	X(balance)                                                                                                     \
 	X(releases)                                                                                                    \
 	X(follow)                                                                                                      \
 	X(pools)                                                                                                       \

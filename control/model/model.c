@@ -535,7 +535,8 @@ SCHEMA(SF(1, TIME, "Timestamp", timestamp, SCH_ALWAYS),
        SF(9, MAP, "anonymous", anonymous, SCH_INTERNAL | SCH_SINCE(6)),
        SF_LIST(12, "listens", listens, &md_port_schema, SCH_INTERNAL | SCH_SINCE(MD_LISTENS_LEVEL)),
        SF(13, STR, "ingress_ports", ingress_ports, SCH_INTERNAL | SCH_SINCE(MD_RELEASES_LEVEL)),
-       SF(14, U32, "cause", cause, SCH_INTERNAL | SCH_SINCE(MD_CAUSES_LEVEL)));
+       SF(14, U32, "cause", cause, SCH_INTERNAL | SCH_SINCE(MD_CAUSES_LEVEL)),
+ SF_LIST(15, "faults", faults, &dp_port_state_schema, SCH_INTERNAL | SCH_SINCE(MD_BALANCE_LEVEL)));
 #undef T
 #define T md_attachment
 SCHEMA(SF(1, ID, "NetworkID", network, 0),
@@ -587,7 +588,9 @@ SCHEMA(SF_OBJ(1, "", meta, &md_meta_schema, SCH_INLINE | SCH_READONLY),
        SF(34, U32, "awaited_s", awaited_s, SCH_INTERNAL | SCH_SINCE(MD_LISTENS_LEVEL)),
        SF_LIST(35, "copies", copies, &md_stamp_schema, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
        SF(36, STR, "no_room", no_room, SCH_INTERNAL | SCH_SINCE(MD_RELEASES_LEVEL)),
-       SF(40, U32, "earlier_http_port", earlier_http_port, SCH_INTERNAL | SCH_SINCE(MD_RELEASES_LEVEL)));
+       SF(40, U32, "earlier_http_port", earlier_http_port, SCH_INTERNAL | SCH_SINCE(MD_RELEASES_LEVEL)),
+ SF_LIST(41, "ejected", ejected, &dp_port_state_schema, SCH_INTERNAL | SCH_SINCE(MD_BALANCE_LEVEL)),
+ SF(42, U32, "weight", weight, SCH_INTERNAL | SCH_SINCE(MD_BALANCE_LEVEL)));
 #undef T
 #define T md_former
 SCHEMA(SF_OBJ(1, "", meta, &md_meta_schema, SCH_INLINE | SCH_READONLY),

@@ -11,6 +11,7 @@
 
 #include "base/id.h"
 #include "base/schema.h"
+#include "dataplane/state/port_fault.h"
 
 /* ---- enums: value, then the API's text (tables in model.c, md_*_names) ------------------------ */
 
@@ -571,7 +572,8 @@ struct md_task_status {
 	SCH_LIST(struct md_port) listens; /* internal: protocol and target of the ports that it listens on */
 	/* Internal, behind the front door: the TCP ports of its ingress address, like silent, or "none". NULL: not known. */
 	char *ingress_ports;
-	uint32_t cause; /* internal: enum cause, of err or of its wait; read it with md_task_cause */
+	uint32_t cause;               /* internal: enum cause, of err or of its wait; read it with md_task_cause */
+	struct dp_port_states faults; /* internal: the TCP ports that take no connections, as its node finds */
 };
 struct dp_lan;
 struct md_attachment { /* a task's attachment to one network, from the allocator */
@@ -637,9 +639,12 @@ struct md_task {
 	uint32_t earlier_http_port; /* on which the front door reached the task before it; 0: none */
 	struct md_stamps copies;    /* of its volumes: its node starts it only on these */
 	char *no_room;              /* why it starts after its predecessor has stopped, despite start-first; or NULL */
+	struct dp_port_states ejected; /* the faults of its status for which other tasks get its new connections */
+	uint32_t weight;               /* percent of an ordinary share, by mesh.balance; 0: 100 */
 };
-#define MD_VOLUMES_LEVEL 6 /* of the store, and of the nodes that report their volumes */
-#define MD_LISTENS_LEVEL 7 /* of the store */
+#define MD_BALANCE_LEVEL 14 /* of the store, and of the nodes that eject tasks, weigh them and carry SCTP */
+#define MD_VOLUMES_LEVEL 6  /* of the store, and of the nodes that report their volumes */
+#define MD_LISTENS_LEVEL 7  /* of the store */
 
 #define MD_FORMER_LEVEL 7 /* of the store, and of the nodes that redirect connections */
 /* The addresses of a task that was stopped on purpose (control/manager/allocator/former.h). It has the task's id. */

@@ -6,6 +6,7 @@
 #include "control/model/labels/pod.h"
 #include "control/model/labels/publish.h"
 #include "control/why/inquiry.h"
+#include "dataplane/state/listener.h"
 #include "dataplane/state/substitutes.h"
 
 #define ELSEWHERE_NS (15 * NS_PER_SEC) /* until one that listens elsewhere is not taken to be starting */
@@ -53,7 +54,9 @@ static bool is_silent(const struct inquiry *q, const struct md_task *t, const st
 {
 	const struct why_task *facts = why_facts_of(q, t);
 	const struct why_socket *s = why_socket_at(facts, p->protocol, p->target, false);
-	if (p->protocol == MD_PROTO_SCTP)
+	/* Sockets of SCTP are not listed, and the feature "balance" tells of an ejected task. */
+	if (p->protocol == MD_PROTO_SCTP ||
+	    (p->protocol != MD_PROTO_UDP && dp_port_fault_of(&t->ejected, p->target) == DP_PORT_CLOSED))
 		return false;
 	if (!facts->sockets_known || facts->sockets.n == WHY_SOCKETS_MAX || (s && s->v6only))
 		return t->status.silent &&
@@ -217,17 +220,19 @@ static void tell_silent(struct inquiry *q, const struct md_task *t, const struct
 		why_show_log(q, f, t);
 }
 
-/* Returns the first port without a listener. */
+/* Returns the first port without a listener. While another has one, those of a range may be opened on demand. */
 static const struct md_port *silent_port(const struct inquiry *q, const struct md_task *t, bool *all)
 {
-	const struct md_port *first = NULL;
+	const struct md_port *first = NULL, *single = NULL, *v = t->endpoint.ports.v;
 	*all = true;
 	LIST_EACH(&t->endpoint.ports, const struct md_port, p) {
 		bool silent = is_silent(q, t, p);
 		*all &= silent;
 		first = first || !silent ? first : p;
+		if (!single && silent && !LISTENER_IN_RANGE(v, t->endpoint.ports.n, (size_t)(p - v)))
+			single = p;
 	}
-	return first;
+	return *all ? first : single;
 }
 
 static bool is_called_in_vain(const struct inquiry *q, uint32_t port)

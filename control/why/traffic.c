@@ -217,6 +217,7 @@ void why_tell_traffic(struct inquiry *q)
 	} limits[] = {
 		{ "mesh.publish.sources", "only for clients of" },
 		{ MD_LABEL_ALLOW_FROM, "only for the callers" },
+		{ MD_LABEL_BALANCE, "new connections go to the tasks by" },
 		{ MD_LABEL_NEAR, "callers of its virtual IP prefer tasks with their own" },
 		{ MD_LABEL_BANDWIDTH_IN, "each task receives at most" },
 		{ MD_LABEL_BANDWIDTH_OUT, "each task sends at most" },

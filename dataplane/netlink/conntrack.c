@@ -35,7 +35,7 @@ static bool tuple_of(const struct nlattr *orig, struct ct_flow *f)
 	f->zoned = f->zone_of_tuple = u16_of(nfnl_in(orig, CTA_TUPLE_ZONE), &f->zone);
 	return src_of(ip, &f->src) && ip_of(ip, CTA_IP_V4_DST, CTA_IP_V6_DST, &f->dst) &&
 	       nfnl_value(nfnl_in(proto, CTA_PROTO_NUM), &f->protocol, 1) &&
-	       (f->protocol == IPPROTO_TCP || f->protocol == IPPROTO_UDP) &&
+	       (f->protocol == IPPROTO_TCP || f->protocol == IPPROTO_UDP || f->protocol == IPPROTO_SCTP) &&
 	       u16_of(nfnl_in(proto, CTA_PROTO_SRC_PORT), &f->sport) &&
 	       u16_of(nfnl_in(proto, CTA_PROTO_DST_PORT), &f->dport);
 }

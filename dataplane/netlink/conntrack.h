@@ -11,7 +11,7 @@
 
 #define CT_UNKNOWN UINT32_MAX
 struct ct_flow {
-	uint8_t protocol; /* IPPROTO_TCP, IPPROTO_UDP */
+	uint8_t protocol; /* IPPROTO_TCP, IPPROTO_UDP, IPPROTO_SCTP */
 	struct ip_addr src, dst;
 	uint16_t sport, dport;        /* as it began */
 	struct ip_addr answers;       /* who answers: the task behind dst */

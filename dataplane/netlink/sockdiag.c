@@ -13,7 +13,9 @@
 #include <stdio.h>
 #include <sys/socket.h>
 
+#include "base/fs.h"
 #include "base/mem.h"
+#include "base/net/snmp.h"
 #include "dataplane/state/proxy_fds.h"
 
 int sd_open(struct mesh_err *err)
@@ -53,6 +55,7 @@ static void push(struct sd_socks *out, uint8_t protocol, const struct nlmsghdr *
 		             .peer_port = ntohs(m->id.idiag_dport),
 		             .inode = m->idiag_inode,
 		             .unacked = m->idiag_wqueue,
+		             .queued = m->idiag_rqueue,
 		             .retransmits = m->idiag_retrans,
 		             .family = m->idiag_family };
 	_Static_assert(sizeof(s.id) == sizeof(m->id), "sockid");
@@ -69,6 +72,7 @@ static void push(struct sd_socks *out, uint8_t protocol, const struct nlmsghdr *
 		memcpy(&info, RTA_DATA(a), sizeof(info));
 		s.asked = m->idiag_rqueue ||
 		          (info.tcpi_last_data_recv < info.tcpi_last_data_sent && info.tcpi_last_data_sent < ANSWER_MS);
+		s.unsent_ms = info.tcpi_last_data_sent;
 		uint32_t segs[2] = { 0 };
 		if (RTA_PAYLOAD(a) >= DATA_SEGS_AT + sizeof(segs))
 			memcpy(segs, (const char *)RTA_DATA(a) + DATA_SEGS_AT, sizeof(segs));
@@ -165,6 +169,8 @@ static int ask(int fd, const void *req, size_t len, uint8_t protocol, struct sd_
 				               ? MESH_E_PROTOCOL
 				               : ((struct nlmsgerr *)NLMSG_DATA(h))->error;
 			push(out, protocol, h);
+			if (!(h->nlmsg_flags & NLM_F_MULTI))
+				return 0;
 		}
 	}
 }
@@ -205,6 +211,42 @@ int sd_dump(int fd, uint8_t protocol, uint32_t states, struct sd_socks *out)
 		return rc;
 	rc = dump_family(fd, AF_INET6, protocol, states, out);
 	return rc == -ENOENT ? 0 : rc; /* a kernel without IPv6 */
+}
+
+static void ip_to(__be32 raw[4], const struct ip_addr *ip)
+{
+	size_t skipped = ip_addr_is_v4(ip) ? 12 : 0;
+	memcpy(raw, ip->b + skipped, sizeof(ip->b) - skipped);
+}
+
+int sd_find(int fd, const struct ip_addr *local, uint16_t port, const struct ip_addr *peer, uint16_t peer_port,
+            struct sd_sock *out)
+{
+	CLEAN_VEC struct sd_socks found = { 0 };
+	struct {
+		struct nlmsghdr h;
+		struct inet_diag_req_v2 r;
+	} req = { .h = { sizeof(req), SOCK_DIAG_BY_FAMILY, NLM_F_REQUEST, ++seq },
+		  .r = { .sdiag_family = ip_addr_is_v4(local) ? AF_INET : AF_INET6,
+		         .sdiag_protocol = IPPROTO_TCP,
+		         .id = { htons(port), htons(peer_port),
+		                 .idiag_cookie = { INET_DIAG_NOCOOKIE, INET_DIAG_NOCOOKIE } } } };
+	ip_to(req.r.id.idiag_src, local);
+	if (peer)
+		ip_to(req.r.id.idiag_dst, peer);
+
+	int rc = ask(fd, &req, sizeof(req), IPPROTO_TCP, &found);
+	if (rc || !found.len)
+		return rc ?: MESH_E_PROTOCOL;
+	*out = found.data[0];
+	return 0;
+}
+
+uint64_t sd_resets(pid_t pid)
+{
+	CLEAN_FREE char *path = xasprintf("/proc/%d/net/snmp", (int)pid);
+	CLEAN_BUF struct buf text = { 0 };
+	return fs_read(path, 65536, &text, NULL) ? 0 : snmp_count(buf_str(&text), "Tcp: ", "OutRsts");
 }
 
 int sd_dump_open(int fd, struct sd_socks *out)

@@ -19,6 +19,8 @@ struct sd_sock {
 	struct ip_addr local, peer; /* a v6 wildcard is all zero, a v4 one ::ffff:0.0.0.0 */
 	uint32_t inode;             /* 0: the kernel's own */
 	uint32_t unacked;           /* of a TCP connection: bytes that its peer has not acknowledged, and the FIN */
+	uint32_t queued; /* of a TCP listener: connections that wait to be accepted */
+	uint32_t unsent_ms; /* of sd_dump_open: since it last sent data, or began */
 	uint8_t retransmits;        /* timeouts since its peer last answered */
 	bool asked;                 /* of sd_dump_open: something has come lately, and nothing was sent since */
 	bool unanswered;            /* of sd_dump_open: the same, however long ago it came */
@@ -35,6 +37,12 @@ int sd_open(struct mesh_err *err) MESH_MUST_CHECK;
 uint64_t sd_netns(int fd);
 /* Appends every socket of protocol whose state is in states (bits 1 << TCP_*). */
 int sd_dump(int fd, uint8_t protocol, uint32_t states, struct sd_socks *out) MESH_MUST_CHECK;
+/*
+ * Finds the TCP socket that would get a packet from peer to local, without a walk: a connection, or else a listener. With
+ * peer NULL, only a listener. -ENOENT: there is none.
+ */
+int sd_find(int fd, const struct ip_addr *local, uint16_t port, const struct ip_addr *peer, uint16_t peer_port,
+            struct sd_sock *out) MESH_MUST_CHECK;
 /* Appends the open TCP connections, with more about each. */
 int sd_dump_open(int fd, struct sd_socks *out) MESH_MUST_CHECK;
 /* How many sockets of a protocol the namespace of process pid has; -1: unknown. Closed and TIME_WAIT ones do not count. */
@@ -47,6 +55,8 @@ struct sd_inuse sd_inuse(pid_t pid);
  * listeners, not over all its connections as sd_dump does. Handshakes of others with its listeners do not count.
  */
 bool sd_connected(int fd, int tcp);
+/* The TCP resets that the namespace of process pid has sent; 0: unknown. */
+uint64_t sd_resets(pid_t pid);
 /* Listening TCP sockets and bound, unconnected UDP ones. */
 int sd_listening(int fd, struct sd_socks *out) MESH_MUST_CHECK;
 /* Is there a socket of the protocol on port among the listening ones? */

@@ -53,6 +53,7 @@ static const struct field fields[] = {
 	{ "ct original proto-dst", FIELD_CT_ORIGINAL, NFT_CT_PROTO_DST, { VALUE_PORT, 2 } },
 	{ "ct reply ip saddr", FIELD_CT_REPLY, NFT_CT_SRC_IP, { VALUE_IPV4, 4 } },
 	{ "ct reply ip6 saddr", FIELD_CT_REPLY, NFT_CT_SRC_IP6, { VALUE_IPV6, 16 } },
+	{ "ct reply ip6 daddr", FIELD_CT_REPLY, NFT_CT_DST_IP6, { VALUE_IPV6, 16 } },
 	{ "fib daddr type", FIELD_ROUTE_TYPE, 0, { VALUE_ROUTE_TYPE, 4, true } },
 };
 

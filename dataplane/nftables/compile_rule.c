@@ -249,17 +249,17 @@ static void load_hash(struct rule *r)
 	nftnl_expr_set_u32(e, NFTNL_EXPR_HASH_SEED, scan_number(r->p));
 }
 
-/* One of count numbers, beginning with first. */
-static void load_random(struct rule *r, size_t at, uint32_t first, uint32_t count)
+/* One of count numbers, beginning with first. how: NFT_NG_RANDOM or NFT_NG_INCREMENTAL. */
+static void load_number(struct rule *r, size_t at, uint32_t how, uint32_t first, uint32_t count)
 {
 	struct nftnl_expr *e = expr(r, "numgen");
-	nftnl_expr_set_u32(e, NFTNL_EXPR_NG_TYPE, NFT_NG_RANDOM);
+	nftnl_expr_set_u32(e, NFTNL_EXPR_NG_TYPE, how);
 	nftnl_expr_set_u32(e, NFTNL_EXPR_NG_DREG, reg(at));
 	nftnl_expr_set_u32(e, NFTNL_EXPR_NG_OFFSET, first);
 	nftnl_expr_set_u32(e, NFTNL_EXPR_NG_MODULUS, count);
 }
 
-/* Fields, a hash of fields, or a random number. False: none of them comes next. */
+/* Fields, a hash of fields, or a generated number. False: none of them comes next. */
 static bool load(struct rule *r, struct loaded *out)
 {
 	struct field f;
@@ -267,7 +267,9 @@ static bool load(struct rule *r, struct loaded *out)
 	if (scan_take(r->p, "jhash"))
 		load_hash(r);
 	else if (scan_take(r->p, "numgen random mod"))
-		load_random(r, 0, 0, scan_number(r->p));
+		load_number(r, 0, NFT_NG_RANDOM, 0, scan_number(r->p));
+	else if (scan_take(r->p, "numgen inc mod"))
+		load_number(r, 0, NFT_NG_INCREMENTAL, 0, scan_number(r->p));
 	else if (scan_field(r->p, &f))
 		*out = load_fields(r, &f, 0);
 	else
@@ -328,6 +330,15 @@ static struct tuple load_argument(struct rule *r, struct value_type want)
 
 /* ---- matches ------------------------------------------------------------------------------------- */
 
+static uint32_t scan_comparison(struct parser *p)
+{
+	if (scan_take(p, "!="))
+		return NFT_CMP_NEQ;
+	if (scan_take(p, "<"))
+		return NFT_CMP_LT;
+	return scan_take(p, ">") ? NFT_CMP_GT : NFT_CMP_EQ;
+}
+
 static void match_value(struct rule *r, const struct loaded *l, uint32_t op)
 {
 	struct value_type t = l->type.v[0];
@@ -353,11 +364,8 @@ static void match(struct rule *r, const struct loaded *l)
 		return;
 	}
 	bool masked = apply_mask(r, t), equal = scan_take(p, "==");
-	uint32_t op = equal                ? NFT_CMP_EQ
-	              : scan_take(p, "!=") ? NFT_CMP_NEQ
-	              : scan_take(p, "<")  ? NFT_CMP_LT
-	                                   : NFT_CMP_EQ;
-	if (op != NFT_CMP_LT && (scan_at(p, "{") || p->word.s[0] == '@')) {
+	uint32_t op = equal ? NFT_CMP_EQ : scan_comparison(p);
+	if ((op == NFT_CMP_EQ || op == NFT_CMP_NEQ) && (scan_at(p, "{") || p->word.s[0] == '@')) {
 		struct set_ref set = compile_set_ref(p, &(struct set_type){ l->type });
 		nftnl_expr_set_u32(lookup(r, &set), NFTNL_EXPR_LOOKUP_FLAGS, op == NFT_CMP_NEQ ? NFT_LOOKUP_F_INV : 0);
 	} else if (value_type_is_flags(t) && !masked && !equal && op == NFT_CMP_EQ) {
@@ -515,7 +523,7 @@ static void duplicate(struct rule *r)
 	 * nft(8) would list a constant as the device's name, and refuse that at boot, before the device exists. Its
 	 * version 1.1 also refuses a masked field of another type.
 	 */
-	load_random(r, SECOND, ifindex, 1);
+	load_number(r, SECOND, NFT_NG_RANDOM, ifindex, 1);
 	r->stamp += hash64(&ifindex, sizeof(ifindex));
 	struct nftnl_expr *e = expr(r, "dup");
 	nftnl_expr_set_u32(e, NFTNL_EXPR_DUP_SREG_ADDR, NFT_REG_1);

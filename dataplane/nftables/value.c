@@ -45,6 +45,7 @@ static const struct {
 } symbols[] = {
 	{ VALUE_PROTOCOL, "tcp", IPPROTO_TCP },
 	{ VALUE_PROTOCOL, "udp", IPPROTO_UDP },
+	{ VALUE_PROTOCOL, "sctp", IPPROTO_SCTP },
 	{ VALUE_ICMP, "echo-request", ICMP_ECHO },
 	{ VALUE_ICMP6, "echo-request", ICMP6_ECHO_REQUEST },
 	{ VALUE_TCP_FLAGS, "fin", TH_FIN },
@@ -220,8 +221,8 @@ bool value_format(struct value_type t, const uint8_t *low, const uint8_t *high, 
 		buf_printf(out, "%u", (unsigned)low[0] << 8 | low[1]);
 		return true;
 	case VALUE_PROTOCOL:
-		buf_puts(out, *low == IPPROTO_TCP ? "tcp" : "udp");
-		return *low == IPPROTO_TCP || *low == IPPROTO_UDP;
+		buf_puts(out, *low == IPPROTO_SCTP ? "sctp" : *low == IPPROTO_TCP ? "tcp" : "udp");
+		return *low == IPPROTO_TCP || *low == IPPROTO_UDP || *low == IPPROTO_SCTP;
 	default:
 		return false;
 	}

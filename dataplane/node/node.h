@@ -38,8 +38,8 @@ struct node {
 	const char *driver_problem; /* static; NULL: there is none */
 
 	struct desired desired;
-	struct plan_table have;    /* what the driver's tables hold */
-	struct port_set published; /* open on this node */
+	struct plan_table have;                   /* what the driver's tables hold */
+	struct port_set published, published_tcp; /* open on this node */
 	struct gone gone;
 	struct map tasks; /* id -> struct dp_task */
 	struct map down;  /* ids of tasks that ended here and that the manager still names */

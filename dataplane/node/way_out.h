@@ -8,3 +8,5 @@
 const struct dp_egress *way_out_egress(const struct node *node, const struct dp_task *t);
 /* Appends the addresses of the tasks that have a way out. */
 void way_out_tasks(const struct node *node, struct nft_tasks *out);
+/* With the ebpf driver a task is called at its ingress address. May it also connect from n's address, by another interface? */
+bool way_out_from_ingress(const struct node *node, const struct dp_task *t, const struct dp_tnet *n);

@@ -13,8 +13,9 @@ struct build {
 
 static bool port_valid(const struct dp_port *p)
 {
-	return (p->protocol == IPPROTO_TCP || p->protocol == IPPROTO_UDP) && p->published && p->published <= 65535 &&
-	       p->target && p->target <= 65535;
+	bool carried = p->protocol == IPPROTO_TCP || p->protocol == IPPROTO_UDP ||
+	               (p->protocol == IPPROTO_SCTP && p->published == p->target);
+	return carried && p->published && p->published <= 65535 && p->target && p->target <= 65535;
 }
 
 /* Records that who asked for the port. Returns is_free. */
@@ -76,7 +77,7 @@ static void add_service(struct build *b, const struct dp_service *s, const struc
 	if (!net || !plan_vni(b->w->in, net))
 		return;
 	if (!port_valid(p)) {
-		plan_problem(b->w, "port %u of service '%s': only TCP and UDP are balanced", p->published,
+		plan_problem(b->w, "port %u of service '%s': only TCP and UDP can lead to another port", p->published,
 		             s->name ? s->name : s->id.s);
 		return;
 	}
@@ -91,7 +92,7 @@ static void add_task(struct build *b, const struct plan_host_port *hp)
 {
 	struct ebpf_port *p = &b->it->port;
 	if (!port_valid(&hp->port)) {
-		plan_problem(b->w, "port %u: only TCP and UDP can be published", hp->port.published);
+		plan_problem(b->w, "port %u: only TCP and UDP can lead to another port", hp->port.published);
 		return;
 	}
 	char all4[] = DP_ALL_IPV4, *address = all4;

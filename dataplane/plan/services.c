@@ -94,6 +94,21 @@ static enum silence avoided_from(const struct dp_service *s)
 	return s->affinity_s || only_udp ? SILENCE_LONG : SILENCE_SHORT;
 }
 
+/* On the ingress network clients dial the published ports. */
+static void put_ejected(const struct dp_service *s, const struct dp_endpoint *ep, struct ebpf_backend *b)
+{
+	size_t n = 0;
+	LIST_EACH(&ep->ports, const struct dp_port_state, at) {
+		if (!at->fault || !at->port || at->port > UINT16_MAX)
+			continue;
+		if (!s->ports.n && n < ARRAY_SIZE(b->ejected))
+			b->ejected[n++] = (uint16_t)at->port;
+		LIST_EACH(&s->ports, const struct dp_port, p)
+			if (p->protocol == IPPROTO_TCP && p->target == at->port && n < ARRAY_SIZE(b->ejected))
+				b->ejected[n++] = (uint16_t)p->published;
+	}
+}
+
 /* Adds the tasks of a service on the network of b->s. */
 static void add_part(struct build *b, const struct plan_in *in, const service_id *whose, size_t share)
 {
@@ -116,6 +131,7 @@ static void add_part(struct build *b, const struct plan_in *in, const service_id
 			               .nearness = nearness_of(in->desired, &b->s->near, ep),
 			               .silent = silence && silence >= avoided_from(b->s),
 			               .lost = silence == SILENCE_LONG };
+		put_ejected(b->s, ep, &x.b);
 		vec_push(&b->found, x);
 	}
 }
@@ -131,7 +147,7 @@ static void keep_local(struct build *b)
 	bool here = false;
 	for (size_t i = 0; i < b->found.len; i++) {
 		const struct ebpf_backend *x = &b->found.data[i].b;
-		here |= x->local && x->state == DP_SERVING && !x->spare;
+		here |= x->local && x->state == DP_SERVING && !x->spare && !*x->ejected;
 	}
 	for (size_t i = 0; i < b->found.len; i++)
 		if (!b->found.data[i].b.local && (here || b->s->local == DP_LOCAL_REQUIRE))
@@ -144,25 +160,24 @@ static void keep_near(struct build *b)
 	CLEAN_FREE size_t *best = xcalloc(b->s->split.n + 1, sizeof(*best));
 	for (size_t i = 0; i < b->found.len; i++) {
 		const struct candidate *c = &b->found.data[i];
-		if (c->b.state == DP_SERVING && !c->silent && c->nearness > best[c->share])
+		if (c->b.state == DP_SERVING && !c->silent && !*c->b.ejected && c->nearness > best[c->share])
 			best[c->share] = c->nearness;
 	}
 	for (size_t i = 0; i < b->found.len; i++)
 		b->found.data[i].b.spare |= b->found.data[i].nearness < best[b->found.data[i].share];
 }
 
-/* Divides a service's weight among those of its tasks that take new flows. */
+/* Divides a service's weight among those of its tasks that take new flows, by their own weights. */
 static void weigh(struct build *b)
 {
-	CLEAN_FREE uint32_t *n = xcalloc(b->s->split.n + 1, sizeof(*n));
-	for (size_t i = 0; i < b->found.len; i++) {
-		const struct candidate *c = &b->found.data[i];
-		n[c->share] += c->b.state == DP_SERVING && !c->b.spare;
-	}
-	for (size_t i = 0; i < b->found.len; i++) {
-		struct candidate *c = &b->found.data[i];
-		uint32_t share = weight_of(b->s, c->share) * SHARE_SCALE;
-		c->b.weight = n[c->share] && share > n[c->share] ? share / n[c->share] : 1;
+	CLEAN_FREE uint64_t *sum = xcalloc(b->s->split.n + 1, sizeof(*sum));
+	VEC_EACH(&b->found, const struct candidate, c)
+		if (c->b.state == DP_SERVING && !c->b.spare)
+			sum[c->share] += c->b.weight;
+
+	VEC_EACH(&b->found, struct candidate, c) {
+		uint64_t share = (uint64_t)weight_of(b->s, c->share) * SHARE_SCALE * c->b.weight;
+		c->b.weight = sum[c->share] && share > sum[c->share] ? (uint32_t)(share / sum[c->share]) : 1;
 	}
 }
 
@@ -208,7 +223,9 @@ static enum rank rank_of(const struct build *b, const struct candidate *c)
 {
 	if (c->b.state != DP_SERVING || (!c->b.local && b->s->local == DP_LOCAL_REQUIRE))
 		return RANK_NONE;
-	return c->b.local && b->s->local != DP_LOCAL_OFF ? RANK_LOCAL : c->silent ? RANK_SILENT : RANK_ANY;
+	if (c->b.local && b->s->local != DP_LOCAL_OFF && (!*c->b.ejected || b->s->local == DP_LOCAL_REQUIRE))
+		return RANK_LOCAL;
+	return c->silent ? RANK_SILENT : RANK_ANY;
 }
 
 static bool can_sleep(const struct plan_in *in, const service_id *id, const network_id *network)

@@ -27,6 +27,8 @@ static SCHEMA(SF(1, ID, "TaskID", task, 0),
               SF(4, ID, "NodeID", node, 0),
               SF(5, BOOL, "Local", local, SCH_ALWAYS),
               SF_ENUM(6, "State", state, &dp_backend_state_names, SCH_ALWAYS),
+              SF(8, U32, "Weight", weight, 0),
+              SF_LIST(9, "Ejected", ejected, &dp_port_state_schema, 0),
               SF_OBJ(7, "Counters", counters, &dp_counters_schema, SCH_INLINE));
 #undef T
 #define T dp_service_stats
@@ -147,6 +149,20 @@ static void on_state(struct buf *b, const struct dp_service_stats *s, const stru
 	prom_u64(b, "mesh_backend_state", 1, OF_BACKEND(s, k), "node", k->node.s, "state", state, PROM_END);
 }
 
+static void on_weight(struct buf *b, const struct dp_service_stats *s, const struct dp_backend_stats *k)
+{
+	if (k->weight)
+		prom_f64(b, "mesh_backend_weight", k->weight / 100.0, OF_BACKEND(s, k), PROM_END);
+}
+
+static void on_ejected(struct buf *b, const struct dp_service_stats *s, const struct dp_backend_stats *k)
+{
+	LIST_EACH(&k->ejected, const struct dp_port_state, p) {
+		CLEAN_FREE char *port = xasprintf("%u", p->port);
+		prom_u64(b, "mesh_backend_ejected", 1, OF_BACKEND(s, k), "port", port, PROM_END);
+	}
+}
+
 static void handshakes(struct buf *b, const struct dp_stats *s)
 {
 	prom_family(b, "mesh_backend_connections_failed_total", "counter",
@@ -162,6 +178,10 @@ static void services(struct buf *b, const struct dp_stats *s)
 {
 	prom_family(b, "mesh_backend_state", "gauge", "Tasks this node may send to, with what they take; always 1.");
 	each_backend(b, s, on_state);
+	prom_family(b, "mesh_backend_weight", "gauge", "Of a task that is balanced by load; 1 is an ordinary share.");
+	each_backend(b, s, on_weight);
+	prom_family(b, "mesh_backend_ejected", "gauge", "Ports at which a task gets no new connections; always 1.");
+	each_backend(b, s, on_ejected);
 	prom_family(b, "mesh_backend_connections_total", "counter",
 	            "Connections begun: from outside at the task's node, to service addresses at the client's.");
 	each_backend(b, s, on_conns);

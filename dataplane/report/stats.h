@@ -26,6 +26,8 @@ struct dp_backend_stats {
 	node_id node;
 	bool local; /* the task runs here */
 	int state;  /* enum dp_backend_state */
+	uint32_t weight;             /* as in dp_endpoint */
+	struct dp_port_states ejected;
 	struct dp_counters counters;
 };
 /* A published port and how many tasks serve it, anywhere. */

@@ -26,6 +26,7 @@ int dp_accepted(pid_t pid, struct dp_accepted *out)
 	for (size_t i = 0; i < open.len; i++) {
 		bool accepted = sd_listens(&listening, IPPROTO_TCP, open.data[i].port) && !sd_is_inner(&open.data[i]);
 		out->open += accepted;
+		out->others += !accepted;
 		out->waiting += accepted && open.data[i].asked;
 		out->unanswered += accepted && open.data[i].unanswered;
 		out->in_use += accepted && open.data[i].quiet_ms < IN_USE_MS;

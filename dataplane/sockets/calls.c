@@ -56,7 +56,7 @@ static struct ip_addr address_to_call(const struct dp_listen_socket *s)
 	return memcmp(&s->addr, &any4, sizeof(any4)) == 0 ? loopback4 : s->addr;
 }
 
-static int connect_in(pid_t pid, int protocol, const struct ip_addr *ip, uint16_t port)
+int dp_connect(pid_t pid, int protocol, const struct ip_addr *ip, uint16_t port)
 {
 	struct sockaddr_in to = { .sin_family = AF_INET, .sin_port = htons(port) };
 	struct sockaddr_in6 to6 = { .sin6_family = AF_INET6, .sin6_port = htons(port) };
@@ -93,7 +93,7 @@ int dp_dial(pid_t pid, int protocol, uint16_t port, struct dp_listen_sockets *ot
 	vec_fini(&all);
 	if (rc)
 		return rc;
-	return ip_addr_is_none(&best) ? -ECONNREFUSED : connect_in(pid, protocol, &best, port);
+	return ip_addr_is_none(&best) ? -ECONNREFUSED : dp_connect(pid, protocol, &best, port);
 }
 
 int dp_calls(pid_t pid, struct dp_calls *out)

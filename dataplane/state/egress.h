@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include <stddef.h>
+#include "base/net/ip_addr.h"
 
 #define EGRESS_SENDERS_MAX 96
 
@@ -22,4 +22,21 @@ static inline struct egress_ports egress_ports_of(size_t sender)
 	if (i < 32)
 		return (struct egress_ports){ 29696 - (i - 7) * 1024, 1024 };
 	return (struct egress_ports){ 5120 - (i - 31) * 64, 64 };
+}
+
+/* An address that stands for something on the holder. No network uses 0.128.0.0/16 or 100::/64. */
+static inline struct ip_addr egress_alias(bool six, size_t high, size_t low)
+{
+	static const struct ip_addr bases[2] = { { { [10] = 0xff, 0xff, 0, 128 } }, { { 1, [9] = 1, [13] = 128 } } };
+	struct ip_addr ip = bases[six];
+	ip.b[14] = (uint8_t)high;
+	ip.b[15] = (uint8_t)low;
+	return ip;
+}
+
+/* The holder returns each datagram that another node's task sends to this address and port, for "meshctl doctor". */
+#define EGRESS_ECHO_PORT 10
+static inline struct ip_addr egress_echo(bool six)
+{
+	return egress_alias(six, 255, 253);
 }

@@ -72,7 +72,8 @@ SCHEMA(SF(1, ID, "task", task, 0),
        SF(15, BOOL, "proxy_only", proxy_only, 0),
        SF(16, BOOL, "encrypted", encrypted, 0),
        SF(20, BOOL, "suspected", suspected, 0),
-       SF(21, STR, "addr6", addr6, 0));
+       SF(21, STR, "addr6", addr6, 0),
+       SF_LIST(22, "ports", ports, &dp_port_state_schema, 0));
 #undef T
 static const char *const proto_text[IPPROTO_SCTP + 1] = {
 	[0] = "", [IPPROTO_TCP] = "tcp", [IPPROTO_UDP] = "udp", [IPPROTO_SCTP] = "sctp"

@@ -13,6 +13,7 @@
 #include "base/id.h"
 #include "base/net/ip_addr.h"
 #include "base/schema.h"
+#include "dataplane/state/port_fault.h"
 
 enum dp_backend_state {
 	DP_STARTING, /* has its address and name, gets no clients yet */
@@ -92,7 +93,7 @@ struct dp_endpoint {
 	char *addr;            /* "10.0.1.5", no prefix */
 	char *addr6;           /* on a macvlan or ipvlan network; may be NULL */
 	int state;             /* enum dp_backend_state */
-	uint32_t weight;       /* 0 = 1 */
+	uint32_t weight;       /* percent, if its service is balanced by load; else 0, which counts as 1 */
 	struct str_list names; /* names of this task alone: "web.1.<id>", container id, its own aliases */
 	bool runs;             /* its process has been started, healthy or not */
 	char *silent;          /* published ports that nothing in it listens on (dataplane/state/substitutes.h) */
@@ -103,6 +104,8 @@ struct dp_endpoint {
 	bool proxy_only; /* on the ingress network: it publishes no port, and exchanges packets with proxies alone */
 	bool encrypted;  /* on the ingress network: its packets from and to proxies are encrypted between nodes */
 	bool suspected;  /* it drains only because the leader misses its node */
+	/* The TCP ports on which it has listened. At one with a fault it is ejected: other tasks get the new connections. */
+	struct dp_port_states ports;
 };
 /* The service of a proxy's endpoint, for rules of the policy. Its task is the id of its node. */
 #define DP_PROXY_SERVICE "00000000000000000000proxy"

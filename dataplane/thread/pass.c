@@ -33,9 +33,12 @@ static void note(struct node *node, const struct item *like, const struct item *
 		plan_table_put(&node->have, item_dup(i));
 	else
 		plan_table_del(&node->have, like);
-	if (is_port)
-		port_set_put(&node->published, port.published,
-		             is_open(node, IPPROTO_TCP, port.published) || is_open(node, IPPROTO_UDP, port.published));
+	if (!is_port)
+		return;
+
+	bool tcp = is_open(node, IPPROTO_TCP, port.published);
+	port_set_put(&node->published_tcp, port.published, tcp);
+	port_set_put(&node->published, port.published, tcp || is_open(node, IPPROTO_UDP, port.published));
 }
 
 /* A failure here keeps the version from being in force. */

@@ -21,7 +21,11 @@ static void add_backend(struct node *node, struct dp_service_stats *s, const str
 		                        .node = e->node,
 		                        .local = desired_is_here(&node->desired, e),
 		                        .state = e->state,
+		                        .weight = e->weight,
 		                        .counters = c };
+	LIST_EACH(&e->ports, const struct dp_port_state, p)
+		if (p->fault)
+			*LIST_ADD(&b->ejected) = *p;
 }
 
 static void add_service(struct node *node, struct dp_stats *out, const struct dp_service *s)

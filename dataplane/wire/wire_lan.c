@@ -221,3 +221,33 @@ int wire_lan(struct wire *w, int ns, const task_id *task, const struct dp_attach
 		rc = source_routes_lan(ns, &s, err);
 	return rc ? rc : link.peer;
 }
+
+/* ---- addresses that the parent link does not reach ---- */
+
+static unsigned whole_prefix(const struct ip_addr *ip)
+{
+	return ip_addr_is_v4(ip) ? 32 : 128;
+}
+
+int wire_lan_detours(int ns, const struct wire_iface *veth, const struct ip_addrs *to, struct mesh_err *err)
+{
+	CLEAN_INSIDE struct inside in = { .ns = ns };
+	CLEAN_VEC struct kern_routes have = { 0 };
+	struct kern_link link;
+	int rc = inside_open(&in, err);
+	rc = rc ?: kern_link_get(in.k, veth->name, &link);
+	rc = rc ?: kern_routes(in.k, &have);
+
+	VEC_EACH(&have, const struct kern_route, r)
+		if (!rc && r->ifindex == link.ifindex && r->protocol == WIRE_PROTOCOL && r->has_via &&
+		    r->prefix == whole_prefix(&r->dst) && !ip_addrs_have(to, &r->dst))
+			rc = kern_route_del(in.k, r);
+
+	VEC_EACH(to, const struct ip_addr, ip) {
+		bool v4 = ip_addr_is_v4(ip);
+		if (!rc && (v4 ? !veth->ipv6_only : veth->out6))
+			rc = kern_route_set(in.k, &(struct kern_route){ link.ifindex, *ip, whole_prefix(ip), WIRE_PROTOCOL,
+			                                                true, v4 ? veth->gateway : veth->gateway6 });
+	}
+	return rc;
+}

@@ -16,3 +16,5 @@ int wire_lan(struct wire *w, int ns, const task_id *task, const struct dp_attach
 void wire_lan_delete(struct wire *w, int ns, bool (*doomed)(const void *arg, const char *task, const char *network),
                      const void *arg);
 bool wire_is_own_vlan(const struct wire *w, const struct kern_link *l);
+/* Makes these addresses the only single ones that the task in ns reaches by the gateway of its veth. */
+int wire_lan_detours(int ns, const struct wire_iface *veth, const struct ip_addrs *to, struct mesh_err *err) MESH_MUST_CHECK;

@@ -171,6 +171,13 @@ def bandwidth(r: Any, out: str) -> None:
     assert all(min(r["shares"][plane][f"20mbit {direction}"]) > 0 for plane in ("ebpf", "nft") for direction in ("in", "out"))
 
 
+@short("balance", PLANES="nft", MEASURE_S=1, SETTLE_S=0)
+def balance(r: Any, out: str) -> None:
+    positive(r["rows"].values(), "slow")
+    assert r["rows"]["nft, virtual IP, round-robin"]["pool"] == 0
+    measured_or_left_out("haproxy", r["rows"].get("HAProxy, leastconn"), out)
+
+
 @short("address", ROUNDS=1, EVENTS="dies", PLANES="nft")
 def address(r: Any, out: str) -> None:
     ours, *peers = r["rows"]

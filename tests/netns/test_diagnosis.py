@@ -269,7 +269,7 @@ def test_trace_counts_what_it_cannot_show(web):
 def test_trace_refuses_what_it_does_not_know(web):
     assert "is no address, service, node or task" in web.meshctl(1, "trace", "--to", "nobody", rc=1).stderr
     assert "is no port" in web.meshctl(1, "trace", "--to", "web:x", rc=1).stderr
-    assert "must be tcp or udp" in web.meshctl(1, "trace", "-p", "sctp", rc=1).stderr
+    assert "must be tcp, udp or sctp" in web.meshctl(1, "trace", "-p", "dccp", rc=1).stderr
     assert "not a swarm manager" in web.meshctl(2, "trace", rc=1).stderr
 
 

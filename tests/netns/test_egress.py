@@ -8,6 +8,7 @@
 """
 import contextlib
 import signal
+import socket
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
@@ -144,6 +145,58 @@ def test_only_the_holder_needs_a_route_and_errors_come_back(site: Site) -> None:
         for to in AS:
             with pytest.raises(ConnectionRefusedError):
                 task.ask(to, 9001, udp=True)
+
+
+HARDENING = """table inet hardening { chain early { type filter hook prerouting priority mangle; ct state invalid counter drop; tcp flags & (fin | syn | rst | ack) != syn ct state new counter drop; }
+    chain reverse { type filter hook prerouting priority 10; icmpv6 type > 132 accept; meta nfproto ipv6 fib saddr . mark . iif oif missing counter drop; }; }"""
+
+
+def test_ordinary_firewall_rules_let_both_directions_pass(site: Site) -> None:
+    site.move("n4")
+    for n in site.nodes.values():
+        n.nft(HARDENING)
+    try:
+        with site.connections() as pairs:
+            exchange(pairs)
+        for task in site.tasks:
+            for to in AS:
+                task.exec("ping", "-c1", to)
+        for node in "192.0.2.11", "192.0.2.14":
+            assert [site.partner.ask(node, port).host for port in (8081, 8082)] == ["e", "t"]
+    finally:
+        for n in site.nodes.values():
+            n.nft("delete table inet hardening")
+
+
+def test_doctor_exchanges_a_datagram_with_the_holder(site: Site) -> None:
+    n1, n4 = site.nodes["n1"], site.nodes["n4"]
+    site.move("n4")
+    wait_for(lambda: "4 through egress addresses" in n1.meshctl("doctor", rc=None).stdout, 10, "four answers")
+    n4.nft(f"table ip strict {{ chain c {{ type filter hook prerouting priority 0; ip saddr {AS[PARTNER]} drop; }}; }}")
+    try:
+        assert f"the outside from {AS[PARTNER]}, in task e.1, gets no answer" in " ".join(n1.meshctl("why", "e", rc=None).stdout.split())
+    finally:
+        n4.nft("delete table ip strict")
+
+
+def test_a_published_range_takes_no_way_out_and_its_ports_leave_as_themselves(site: Site) -> None:
+    n1 = site.nodes["n1"]
+    with site.partner.socket(kind=socket.SOCK_DGRAM) as partner:
+        partner.bind((PARTNER, 9100))
+        partner.settimeout(SLOW)
+        for node, first in ("n2", 61440), ("n3", 57344):  # the ranges of the first two senders
+            ports = f"{first}-{first + 4095}"
+            turn = site.cluster.service(f"turn-{node}", site.nodes[node], "-l", LABEL, "-p", f"{ports}:{ports}/udp")
+            with turn.socket(kind=socket.SOCK_DGRAM) as relay:
+                relay.bind(("", first + 7))
+                relay.settimeout(SLOW)
+                wait_for(lambda: relay.sendto(b"?", (PARTNER, 9100)) and partner.recvfrom(9)[1] == (AS[PARTNER], first + 7), 10, "its own port")
+                wait_for(lambda: partner.sendto(b"!", (AS[PARTNER], first + 7)) and relay.recv(9) == b"!", 10, "the answer")
+
+    for task in site.tasks:
+        for udp in False, True:
+            assert task.wait_answer(PARTNER, 9000, udp).client == AS[PARTNER]
+    n1.meshctl("service", "rm", "turn-n2", "turn-n3")
 
 
 def test_the_first_packet_and_the_other_protocol_do_not_leak(site: Site) -> None:

@@ -818,8 +818,3 @@ def test_five_hundred_ports(lab):
     lab.meshctl(1, "service", "rm", "big", "s0", "s1", "s2", "s3")
     for a in lab.addresses:
         wait_for(lambda: lab.curl(f"http://{a}:10299/", rc=None, m=1).returncode == 7, 20, f"{a} to refuse")
-
-
-def test_sctp_is_refused(lab, cli):
-    p = cli(lab, 1, "service", "create", "-d", "--name", "s", "-p", "9000:9000/sctp", IMAGE, rc=1)
-    assert "sctp" in p.stderr.lower() and "tcp and udp" in p.stderr.lower()

@@ -191,6 +191,8 @@ def make(level):
         if level >= 14:
             ctl("service", "create", "-d", "--name", "nobody", "--restart-condition", "none", "--user", "absent", IMAGE)
             wait_for(lambda: "does not have the service's user" in ctl("why", "nobody", rc=None).stdout, 30, "the cause of its error")
+            ctl("service", "create", "-d", "--name", "signal", "--replicas", "0", "--no-resolve-image", "--label", "mesh.balance=least-connections",
+                "--label", "mesh.eject=false", "-p", "3868:3868/sctp", "kept:1")
         with open(f"{STATE}/level-{level}.json", "w") as f:
             json.dump(kept(lab), f, indent=1, sort_keys=True)
             f.write("\n")

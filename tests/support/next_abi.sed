@@ -10,5 +10,5 @@ s/^#define ABI_LAYOUT .*/#define ABI_LAYOUT 9999/
 /^struct abi_port {/a\	__u32 one_day;
 /^struct abi_iface {/a\	__u64 one_day;
 /^struct abi_vip {/a\	__u32 one_day;
-/^struct abi_service {/a\	__u64 one_day[8];
+/^struct abi_service {/a\	__u64 one_day[16];
 /^struct abi_backend {/a\	__u64 one_day[8];

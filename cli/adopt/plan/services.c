@@ -60,8 +60,9 @@ static void check_service(const json_t *service, const json_t *holders, json_t *
 		refuse(plan, spec, "it runs no containers", "");
 	if (*log && !strstr(" json-file local none journald syslog gelf fluentd ", word))
 		refuse(plan, spec, "meshd lacks the log driver ", log);
-	if (list_find(jo(spec, "EndpointSpec.Ports"), "Protocol", "sctp"))
-		refuse(plan, spec, "meshd publishes no SCTP ports", "");
+	EACH(p, jo(spec, "EndpointSpec.Ports"))
+		if (streq(js(p, "Protocol"), "sctp") && ji(p, "PublishedPort") != ji(p, "TargetPort"))
+			refuse(plan, spec, "meshd publishes an SCTP port only under its own number", "");
 	if (*update && !strstr(update, "completed"))
 		refuse(plan, spec, "finish its update or roll it back first; its state is ", update);
 	EACH(m, jo(spec, SPEC_MOUNTS))

@@ -345,6 +345,20 @@ void agent_ingress_ports(struct agent *a, const char *task, const char *ports)
 		atask_report(t);
 }
 
+void agent_port_faults(struct agent *a, const char *task, const struct dp_port_state *faults)
+{
+	struct atask *t = map_get(&a->tasks, task);
+	if (!t || t->sm.phase > TK_RUN)
+		return;
+
+	struct dp_port_states *have = &t->rec.task.status.faults;
+	size_t n = 0;
+	while (n < DP_PORT_STATES_MAX && faults[n].port)
+		n++;
+	if (dp_port_states_set(have, faults, n) && t->rec.task.status.state == MD_TASK_RUNNING)
+		atask_report(t);
+}
+
 void agent_flows_ended(struct agent *a, const char *task)
 {
 	struct atask *t = map_get(&a->tasks, task);

@@ -558,6 +558,30 @@ static void on_volume_note(struct api *a, const struct md_task *old, const struc
 	api_event(a, "swarm", "service", "volume", t->service.s, &attrs);
 }
 
+/* Tells of each port that is in the list, and not in the other. */
+static void tell_ports(struct api *a, const struct md_task *t, const char *action, const struct dp_port_states *list,
+                       const struct dp_port_states *other)
+{
+	LIST_EACH(list, const struct dp_port_state, p) {
+		if (dp_port_fault_of(other, p->port))
+			continue;
+		CLEAN_SMAP struct str_map attrs = { 0 };
+		CLEAN_FREE char *port = xasprintf("%u", p->port);
+		smap_set(&attrs, "name", t->service_name);
+		smap_set(&attrs, "port", port);
+		smap_set(&attrs, "task", t->meta.id);
+		if (list == &t->ejected)
+			smap_set(&attrs, "reason", dp_port_fault_text(p->fault));
+		api_event(a, "swarm", "service", action, t->service.s, &attrs);
+	}
+}
+
+static void on_ejection(struct api *a, const struct md_task *old, const struct md_task *t)
+{
+	tell_ports(a, t, "eject", &t->ejected, &old->ejected);
+	tell_ports(a, t, "uneject", &old->ejected, &t->ejected);
+}
+
 /* machine: one of a pool has a new state. backoff: the pool has not got a machine. */
 static void on_pool(struct api *a, const struct md_pool *was, const struct md_pool *is)
 {
@@ -590,6 +614,8 @@ void api_on_store_event(void *api, const struct store_event *ev)
 		on_waiting(api, ev->old, ev->new);
 	if (ev->object == STORE_TASK)
 		on_volume_note(api, ev->old, ev->new);
+	if (ev->object == STORE_TASK && ev->kind == STORE_UPDATED)
+		on_ejection(api, ev->old, ev->new);
 	if (ev->object == STORE_TASK)
 		on_task_change(api);
 	if (ev->object == STORE_NETWORK)

@@ -62,6 +62,20 @@ static void put_ports(struct jw *w, const char *key, const struct md_port *v, si
 	jw_close(w, ']');
 }
 
+static void put_ejected(struct jw *w, const struct md_task *t)
+{
+	if (!t->ejected.n || !md_task_wanted(t))
+		return;
+	jw_kopen(w, "Ejected", '[');
+	LIST_EACH(&t->ejected, const struct dp_port_state, p) {
+		jw_open(w, '{');
+		jw_kint(w, "Port", p->port);
+		jw_kstr(w, "Reason", dp_port_fault_text(p->fault));
+		jw_close(w, '}');
+	}
+	jw_close(w, ']');
+}
+
 static void write_task_traffic(struct jw *w, const struct md_task *t)
 {
 	int traffic = t->status.traffic;
@@ -78,6 +92,9 @@ static void write_task_traffic(struct jw *w, const struct md_task *t)
 		put_ports(w, "Awaited", t->awaited.v, t->awaited.n);
 	if (t->status.silent)
 		jw_kstr(w, "Silent", t->status.silent);
+	put_ejected(w, t);
+	if (t->weight)
+		jw_kint(w, "Weight", t->weight);
 	jw_kbool(w, "Drained", t->drained);
 	jw_kint(w, "SpecVersion", (int64_t)t->spec_version.index);
 	jw_close(w, '}');

@@ -159,8 +159,8 @@ static int read_query(struct req *r, struct str_list *args, struct mesh_err *err
 		rc = add_side(r->store, args, "to", to, err);
 	if (!rc && protocol && *protocol) {
 		CLEAN_FREE char *text = xasprintf("protocol=%s", protocol);
-		if (!streq(protocol, "tcp") && !streq(protocol, "udp"))
-			return mesh_fail(err, MESH_E_INVALID, "protocol \"%.16s\": must be tcp or udp", protocol);
+		if (!streq(protocol, "tcp") && !streq(protocol, "udp") && !streq(protocol, "sctp"))
+			return mesh_fail(err, MESH_E_INVALID, "protocol \"%.16s\": must be tcp, udp or sctp", protocol);
 		strs_add(args, text);
 	}
 	if (drops)

@@ -83,27 +83,53 @@ bool egress_sends(const struct md_task *t)
 	return t && !ID_EMPTY(t->node) && !md_task_ended(t) && smap_get(&t->service_labels, MD_LABEL_EGRESS);
 }
 
-static void add_sender(struct str_list *senders, const char *node)
+/* Counts the published ports within the range of each sender. */
+static void count_published(const struct store *s, unsigned published[EGRESS_SENDERS_MAX])
 {
-	size_t at = 0;
-	while (at < senders->n && *senders->v[at])
-		at++;
-	if (at < senders->n)
-		str_set(&senders->v[at], node);
-	else if (at < EGRESS_SENDERS_MAX)
-		strs_add(senders, node);
+	STORE_EACH(s, STORE_SERVICE, struct md_service, svc)
+		LIST_EACH(&svc->endpoint.ports, const struct md_port, p)
+			for (size_t i = 0; i < EGRESS_SENDERS_MAX; i++)
+				published[i] += p->published - egress_ports_of(i).first < egress_ports_of(i).n;
 }
 
-static void set_senders(struct str_list *senders, const struct str_list *nodes)
+static bool is_roomy(const unsigned *published, size_t index)
 {
+	return published[index] <= egress_ports_of(index).n / 2;
+}
+
+/* A node whose range was published gets another one. It keeps the first, whose connections are still open. */
+static void add_sender(struct str_list *senders, const char *node, const unsigned *published)
+{
+	size_t best = EGRESS_SENDERS_MAX;
+	for (size_t i = EGRESS_SENDERS_MAX; i--;) {
+		const char *owner = i < senders->n ? senders->v[i] : "";
+		if (streq(owner, node) && is_roomy(published, i))
+			return;
+		if (!*owner && (is_roomy(published, i) || (best == EGRESS_SENDERS_MAX && !strs_has(senders, node))))
+			best = i;
+	}
+	if (best == EGRESS_SENDERS_MAX)
+		return;
+
+	while (senders->n <= best)
+		strs_add(senders, "");
+	str_set(&senders->v[best], node);
+}
+
+static void set_senders(const struct store *s, struct str_list *senders, const struct str_list *nodes)
+{
+	unsigned published[EGRESS_SENDERS_MAX] = { 0 };
+	if (!nodes->n) {
+		strs_clear(senders);
+		return;
+	}
+
 	for (size_t i = 0; i < senders->n; i++)
 		if (!strs_has(nodes, senders->v[i]))
 			str_set(&senders->v[i], "");
+	count_published(s, published);
 	for (size_t i = 0; i < nodes->n; i++)
-		if (!strs_has(senders, nodes->v[i]))
-			add_sender(senders, nodes->v[i]);
-	if (!nodes->n)
-		strs_clear(senders);
+		add_sender(senders, nodes->v[i], published);
 }
 
 void egress_step(struct store_tx *tx)
@@ -118,6 +144,6 @@ void egress_step(struct store_tx *tx)
 			    md_egress_names(&t->service_labels, a->addr))
 				strs_add(&nodes, t->node.s);
 		struct md_address *edit = store_tx_edit(tx, STORE_ADDRESS, a->meta.id);
-		set_senders(&edit->senders, &nodes);
+		set_senders(s, &edit->senders, &nodes);
 	}
 }

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/addresses/findings.h"
 
+#include "control/doctor/planner.h"
+#include "control/model/labels/labels.h"
 #include "control/model/network/address.h"
 #include "control/model/labels/egress.h"
 #include "control/model/nodes/replace.h"
@@ -71,5 +73,47 @@ void why_tell_egress(struct inquiry *q)
 			strs_add(&q->out->traffic,
 			         why_text(q, "its tasks reach the outside from %s through %s%s (mesh.egress)", addr,
 			                  md_node_name(n), address_of(q, !six) ? "" : only));
+	}
+}
+
+/* One task of each node is enough: all of them share the way to the holder. */
+static void plan_echoes(struct planner *pl, const struct md_service *v, const struct ip_addr *ip, size_t *spent)
+{
+	char text[IP_ADDR_TEXT_MAX];
+	const struct md_address *a = store_by_name(pl->s, STORE_ADDRESS, ip_addr_format(ip, text));
+	const struct md_node *holder = a ? store_get(pl->s, STORE_NODE, a->holder.s) : NULL;
+	if (!holder || holder->description.level < MD_BALANCE_LEVEL || smap_get(&v->spec.labels, MD_LABEL_ALLOW_TO) ||
+	    planner_may_sleep(v))
+		return;
+
+	CLEAN_VEC struct planner_tasks tasks = { 0 };
+	CLEAN_STRS struct str_list nodes = { 0 };
+	strs_add(&nodes, a->holder.s);
+	planner_serving(pl, v, &tasks);
+	for (size_t i = 0; i < tasks.len; i++) {
+		const struct md_task *t = tasks.data[i];
+		if (strs_has(&nodes, t->node.s) || !md_egress_names(&t->service_labels, a->addr))
+			continue;
+		if (nodes.n == 1 &&
+		    !planner_spend(pl, planner_check(pl, v, xasprintf("egress address %s", text)), spent))
+			return;
+		CLEAN_FREE char *name = planner_task_name(t);
+		strs_add(&nodes, t->node.s);
+		planner_add(pl, DOCTOR_EGRESS, t->node.s, a->holder.s,
+		            planner_order_in(t, DOCTOR_ECHO, egress_echo(!ip_addr_is_v4(ip)), EGRESS_ECHO_PORT),
+		            xasprintf("the outside from %s, in task %s,", text, name))
+			->port = SIZE_MAX;
+	}
+}
+
+void doctor_plan_egress(struct planner *pl)
+{
+	size_t spent = 0;
+	for (size_t i = 0; i < pl->services.len; i++) {
+		const struct md_service *v = planner_service(pl, i);
+		const struct dp_egress e = md_egress_of(&v->spec.labels);
+		for (size_t k = 0; k < ARRAY_SIZE(e.by); k++)
+			if (!ip_addr_is_none(&e.by[k]))
+				plan_echoes(pl, v, &e.by[k], &spent);
 	}
 }

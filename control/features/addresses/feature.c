@@ -19,11 +19,24 @@ static void review_senders(struct feature_ctx *c)
 	c->due = 0;
 }
 
+static bool has_other_ports(const struct md_service *was, const struct md_service *is)
+{
+	if (!was || was->endpoint.ports.n != is->endpoint.ports.n)
+		return is->endpoint.ports.n;
+	for (size_t i = 0; i < is->endpoint.ports.n; i++)
+		if (was->endpoint.ports.v[i].published != is->endpoint.ports.v[i].published)
+			return true;
+	return false;
+}
+
 static void on_event(struct feature_ctx *c, const struct store_event *ev)
 {
 	if (ev->object == STORE_NODE && store_count(c->orch->s, STORE_ADDRESS))
 		c->due = 0;
 	if (ev->object == STORE_ADDRESS || (ev->object == STORE_TASK && egress_sends(ev->old) != egress_sends(ev->new)))
+		review_senders(c);
+	if (ev->object == STORE_SERVICE && ev->new &&store_count(c->orch->s, STORE_ADDRESS) &&
+	    has_other_ports(ev->old, ev->new))
 		review_senders(c);
 	if (ev->object != STORE_ADDRESS)
 		return;

@@ -113,4 +113,5 @@ static void of_cluster(const struct store *s, int64_t now, struct findings *out)
 
 const struct feature_findings addresses_findings = { .of_service = why_assess_egress,
 	                                             .tell_ways_out = why_tell_egress,
+	                                             .plan = doctor_plan_egress,
 	                                             .of_cluster = of_cluster };

@@ -127,6 +127,7 @@ const struct feature autoscale_feature = {
 	.size = sizeof(struct autoscaler),
 	.close = autoscaler_close,
 	.on_event = autoscaler_on_event,
+	.on_loads = autoscaler_report,
 	.retry = autoscaler_retry,
 	.step = autoscaler_step,
 	.reconcile = resting_choose,

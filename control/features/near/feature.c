@@ -21,19 +21,6 @@ static bool has_virtual_ip(const struct store *s, const struct md_service_spec *
 	return false;
 }
 
-static void warn_of_nodes(const struct admission *a)
-{
-	STORE_EACH(a->store, STORE_NODE, struct md_node, n) {
-		unsigned level = n->description.level;
-		if (n->status.state != MD_NODE_READY || !level || level >= MD_NETWORKING_LEVEL)
-			continue;
-		CLEAN_FREE char *text = xasprintf("node %s runs a version without " MD_LABEL_NEAR
-		                                  ", and its callers use all tasks: upgrade it",
-		                                  md_node_name(n));
-		strs_add_once(a->warnings, text);
-	}
-}
-
 static int admit_service(const struct admission *a, const struct md_service_spec *spec, const struct md_service *old,
                          struct mesh_err *err)
 {
@@ -48,7 +35,7 @@ static int admit_service(const struct admission *a, const struct md_service_spec
 		                 "label " MD_LABEL_NEAR ": needs a virtual IP, so an overlay network and the endpoint "
 		                 "mode vip; published ports go by mesh.publish.local");
 	if (!streq(near, near_of(old)))
-		warn_of_nodes(a);
+		admission_warn_of_nodes(a, MD_NETWORKING_LEVEL, MD_LABEL_NEAR ", and its callers use all tasks");
 	return 0;
 }
 

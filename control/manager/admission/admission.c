@@ -365,3 +365,14 @@ int admission_rollback_service_to(const struct admission *a, const struct md_ser
 	md_history_fini(&h);
 	return rc;
 }
+
+void admission_warn_of_nodes(const struct admission *a, unsigned level, const char *what)
+{
+	STORE_EACH(a->store, STORE_NODE, struct md_node, n) {
+		if (n->status.state != MD_NODE_READY || !n->description.level || n->description.level >= level)
+			continue;
+		CLEAN_FREE char *text =
+			xasprintf("node %s runs a version without %s: upgrade it", md_node_name(n), what);
+		strs_add_once(a->warnings, text);
+	}
+}

@@ -132,6 +132,8 @@ static void write_status(const struct pending_status *p, struct store_tx *tx)
 		free(TAKE(e->status.ingress_ports));
 	if (store_level(store_tx_base(tx)) < MD_CAUSES_LEVEL)
 		e->status.cause = CAUSE_NONE;
+	if (store_level(store_tx_base(tx)) < MD_BALANCE_LEVEL)
+		e->status.faults.n = 0;
 	if (md_task_ended(e))
 		former_keep(tx, e);
 	fill_host_ports(e);

@@ -17,6 +17,7 @@ struct dp_node;
 struct dp_service;
 struct reconcile;
 struct md_labels;
+struct wire_loads;
 struct world_kind;
 
 /* A feature on the leader. It begins anew with each leader. */
@@ -67,6 +68,9 @@ struct feature {
 	void (*on_event)(struct feature_ctx *c, const struct store_event *ev);
 	/* The last step was refused, or the clock was set back: what the feature remembers of its decisions is void. */
 	void (*retry)(struct feature_ctx *c);
+
+	/* A node reports the load of its tasks. Returns when the feature needs a step. */
+	int64_t (*on_loads)(struct orch *orch, const char *node, const struct wire_loads *l, int64_t now);
 
 	/* A request does this to a stack. */
 	void (*on_stack)(struct store_tx *tx, const char *stack, enum stack_event event);

@@ -231,7 +231,8 @@ static int on_session_message(struct agent_session *s, const uint8_t *p, size_t 
 			manager_kick(mgr);
 			break;
 		case WIRE_LOAD:
-			manager_wake_at(mgr, autoscaler_report(mgr->orch, s->node.s, &msg.loads, clock_wall_ns()));
+			FEATURE_EACH(f, on_loads)
+				manager_wake_at(mgr, f->on_loads(mgr->orch, s->node.s, &msg.loads, clock_wall_ns()));
 			break;
 		default:
 			break;

@@ -9,6 +9,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/net/tcp_info.h"
 #include "control/agent/containers.h"
 #include "control/loop/handle_uv.h"
 #include "control/meshd/worker/network.h"
@@ -18,6 +19,8 @@
 #define ACCEPTS_A_TICK 16
 #define AGAIN_NS (200 * NS_PER_MS)
 #define TRACED_NS (700 * NS_PER_MS) /* by then the called node traces, and sees the rule that rejects */
+#define ANSWER_NS (900 * NS_PER_MS) /* the task repeats its SYN-ACK after a second */
+#define ECHO_BYTES 1000
 #define LISTEN_NS (20 * NS_PER_SEC) /* if the manager does not end the question */
 
 struct attempt {
@@ -27,6 +30,7 @@ struct attempt {
 	bool over, open;
 	uint16_t local_port; /* kept for later tries, so that the drops of all belong to it */
 	size_t got;
+	uint32_t heard;       /* segments that had come when the handshake ended */
 	int64_t began, again; /* again: when the next try is due */
 };
 struct connector {
@@ -90,7 +94,8 @@ static bool open_socket(const struct connector *c, struct attempt *a)
 	pid_t pid = *a->order.container ? process_of(c->m, a->order.container) : 0;
 	if (*a->order.container && !pid)
 		return false;
-	a->fd = dp_socket(pid, ip_addr_is_v4(&a->order.address) ? AF_INET : AF_INET6, SOCK_STREAM);
+	a->fd = dp_socket(pid, ip_addr_is_v4(&a->order.address) ? AF_INET : AF_INET6,
+	                  a->order.verb == DOCTOR_ECHO ? SOCK_DGRAM : SOCK_STREAM);
 	errno = a->fd < 0 ? -a->fd : 0;
 	return a->fd >= 0 && !setsockopt(a->fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
 }
@@ -176,7 +181,7 @@ static void dial(const struct connector *c, struct attempt *a, int64_t now)
 		finish(a, DOCTOR_UNTRIED);
 		return;
 	}
-	if (a->order.verb != DOCTOR_FETCH)
+	if (a->order.verb == DOCTOR_OPEN || a->order.verb == DOCTOR_INSIST)
 		withhold_ack(a->fd);
 	if (a->local_port)
 		(void)!bind(a->fd, &from.any, sizeof(from)); /* another port does as well */
@@ -196,6 +201,40 @@ static void read_on(struct attempt *a, int64_t now)
 		on_error(a, n ? errno : ECONNRESET, now);
 }
 
+/*
+ * The kernel sends a window probe when a socket leaves the repair mode. The other end answers it, and its program still
+ * has nothing to accept.
+ */
+static void probe(struct attempt *a)
+{
+	static const int on = TCP_REPAIR_ON, off = TCP_REPAIR_OFF;
+	a->heard = tcp_segments_in(a->fd);
+	if (setsockopt(a->fd, IPPROTO_TCP, TCP_REPAIR, &on, sizeof(on)) ||
+	    setsockopt(a->fd, IPPROTO_TCP, TCP_REPAIR, &off, sizeof(off)))
+		a->heard = 0;
+}
+
+static void await_answer(struct attempt *a, int64_t now)
+{
+	if (!a->heard || tcp_segments_in(a->fd) != a->heard)
+		finish(a, DOCTOR_OPENED);
+	else if (now - a->began > ANSWER_NS)
+		finish(a, DOCTOR_STALLED);
+}
+
+static void await_echo(struct attempt *a, int64_t now)
+{
+	uint8_t bytes[ECHO_BYTES] = { 0 };
+	if (recv(a->fd, bytes, sizeof(bytes), 0) == sizeof(bytes)) {
+		finish(a, DOCTOR_OPENED);
+	} else if (now - a->began > DOCTOR_WAIT_S * NS_PER_SEC) {
+		finish(a, DOCTOR_SILENT);
+	} else if (now >= a->again) {
+		a->again = now + AGAIN_NS;
+		(void)!send(a->fd, bytes, sizeof(bytes), 0); /* the silence is reported */
+	}
+}
+
 static void look(struct attempt *a, int64_t now)
 {
 	struct pollfd p = { .fd = a->fd, .events = POLLOUT };
@@ -210,9 +249,11 @@ static void look(struct attempt *a, int64_t now)
 		}
 		a->open = true;
 		a->began = now;
+		if (!*a->order.container)
+			probe(a);
 	}
 	if (a->open && a->order.verb != DOCTOR_FETCH)
-		finish(a, DOCTOR_OPENED);
+		await_answer(a, now);
 	else if (a->open)
 		read_on(a, now);
 	if (!a->over && a->fd >= 0 && now - a->began > DOCTOR_WAIT_S * NS_PER_SEC)
@@ -249,6 +290,8 @@ static void on_tick(uv_timer_t *t)
 			serve(a, now);
 		} else if (a->fd >= 0 && a->order.verb == DOCTOR_ASK) {
 			hear_proxy(c, a, now);
+		} else if (a->fd >= 0 && a->order.verb == DOCTOR_ECHO) {
+			await_echo(a, now);
 		} else if (a->fd >= 0) {
 			look(a, now);
 		} else if (!a->over && (a->began ? now >= a->again : starts++ < STARTS_A_TICK)) {

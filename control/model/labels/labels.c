@@ -71,6 +71,20 @@ static int on_affinity(const char *label, const char *value, struct md_labels *t
 	return client || streq(value, "none") ? 0 : none_of(label, value, "client, none", err);
 }
 
+static int on_balance(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
+{
+	(void)t;
+	if (streq(value, "round-robin") || streq(value, "least-connections"))
+		return 0;
+	return none_of(label, value, "round-robin, least-connections", err);
+}
+
+static int on_eject(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
+{
+	(void)t;
+	return streq(value, "true") || streq(value, "false") ? 0 : none_of(label, value, "true, false", err);
+}
+
 static int on_timeout(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
 {
 	int64_t ns;
@@ -436,6 +450,8 @@ static const struct {
 	{ MD_LABEL_PORTS, on_ports },
 	{ "mesh.affinity", on_affinity },
 	{ "mesh.affinity.timeout", on_timeout },
+	{ MD_LABEL_BALANCE, on_balance },
+	{ MD_LABEL_EJECT, on_eject },
 	{ MD_LABEL_NEAR, on_near },
 	{ MD_LABEL_BANDWIDTH_IN, on_bandwidth },
 	{ MD_LABEL_BANDWIDTH_OUT, on_bandwidth },
@@ -565,6 +581,11 @@ int md_labels_parse(const struct str_map *labels, struct md_labels *out, struct 
 bool md_has_bandwidth(const struct str_map *labels)
 {
 	return smap_get(labels, MD_LABEL_BANDWIDTH_IN) || smap_get(labels, MD_LABEL_BANDWIDTH_OUT);
+}
+
+bool md_by_load(const struct str_map *labels)
+{
+	return streq(smap_get(labels, MD_LABEL_BALANCE), "least-connections");
 }
 
 bool md_service_on_ingress(const struct md_service_spec *s)

@@ -23,6 +23,8 @@
 #define MD_LABEL_ALLOW_TO "mesh.allow.to"
 #define MD_LABEL_BANDWIDTH_IN "mesh.bandwidth.in"
 #define MD_LABEL_BANDWIDTH_OUT "mesh.bandwidth.out"
+#define MD_LABEL_BALANCE "mesh.balance"
+#define MD_LABEL_EJECT "mesh.eject"
 #define MD_LABEL_EGRESS "mesh.egress"
 #define MD_LABEL_NEAR "mesh.near"
 #define MD_NEAR_LABEL "node.labels." /* begins a part of mesh.near that names a label of nodes */
@@ -91,6 +93,8 @@ void md_labels_fini(struct md_labels *t);
 bool md_has_policy(const struct str_map *labels);
 /* Do they limit the bandwidth of the tasks? */
 bool md_has_bandwidth(const struct str_map *labels);
+/* Do new connections go by the load of the tasks? */
+bool md_by_load(const struct str_map *labels);
 /* Do they name other services, by mesh.split, mesh.split.* or mesh.allow.*? */
 bool md_names_services(const struct str_map *labels);
 /* Does the network deny by default: may nobody call its tasks unless mesh.allow.from names them? */

@@ -42,6 +42,7 @@ static const struct sch_field route_fields[] = {
 	SF(12, BOOL, "encrypted", encrypted, 0),
 	SF_ENUM(13, "local", local, &dp_local_names, 0),
 	SF_ENUM(30, "proxy_protocol", proxy_protocol, &door_proxy_protocol_names, 0),
+	SF(31, BOOL, "by_load", by_load, 0),
 	SF(20, STR, "route_name", route_name, 0),
 	SF(21, U32, "port", port, 0),
 	SF(22, MAP, "options", options, 0),

@@ -47,6 +47,7 @@ struct door_route {
 	bool encrypted;                       /* packets to its tasks must be encrypted between nodes */
 	int local;                            /* enum dp_local: may requests go to tasks on other nodes? */
 	int proxy_protocol;                   /* enum door_proxy_protocol; for all targets */
+	bool by_load;                         /* a request goes to the task that has the fewest */
 
 	/*
 	 * A service with options or further routes has all its routes here. The fields above then have all their hosts and

@@ -137,9 +137,13 @@ SCHEMA(SF(1, ID, "ID", service, 0),
        SF(2, U64, "MilliRequestsPerSecond", rate, SCH_ALWAYS),
        SF(3, U64, "AnswerNanoseconds", answer_ns, SCH_ALWAYS));
 #undef T
+#define T wire_task_load
+static SCHEMA(SF(1, ID, "task", task, 0), SF(2, U32, "looks", looks, 0), SF(3, U64, "open", open, 0), SF(4, U64, "arrived", arrived, 0));
+#undef T
 #define T wire_loads
 SCHEMA(SF_LIST(1, "services", services, &wire_load_schema, 0),
-       SF_LIST(2, "requests", requests, &wire_requests_schema, 0));
+       SF_LIST(2, "requests", requests, &wire_requests_schema, 0),
+ SF_LIST(3, "tasks", tasks, &wire_task_load_schema, 0));
 #undef T
 #define T wire_volume
 SCHEMA(SF(1, STR, "Name", name, 0),

@@ -207,9 +207,18 @@ struct wire_requests {
 	uint64_t rate;      /* a second, in thousandths; 0: they have ended, and no further report follows */
 	uint64_t answer_ns; /* mean time until an answer began */
 };
+/* What a task that is balanced by load has had to do since the last report, a second ago. */
+#define WIRE_TASK_LOOKS 10 /* a second */
+struct wire_task_load {
+	task_id task;
+	uint32_t looks;
+	uint64_t open;    /* the sum over those looks of its clients' open TCP connections */
+	uint64_t arrived; /* connections that have come */
+};
 struct wire_loads {
 	SCH_LIST(struct wire_load) services;
 	SCH_LIST(struct wire_requests) requests;
+	SCH_LIST(struct wire_task_load) tasks;
 };
 
 /* All named volumes of a node. */

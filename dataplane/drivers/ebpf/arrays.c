@@ -11,7 +11,7 @@
 
 static uint32_t place_of(const struct abi_port_key *k)
 {
-	return (k->proto == IPPROTO_UDP ? ABI_PUBLISHED / 2 : 0) + __builtin_bswap16(k->port);
+	return (uint32_t)ABI_PUBLISHED_AT(k->proto, __builtin_bswap16(k->port));
 }
 
 static uint64_t word_of(const struct abi_port *v)

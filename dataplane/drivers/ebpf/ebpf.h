@@ -246,6 +246,7 @@ struct ebpf_backend {
 	bool spare;                  /* gets no new flows from this node, even if it serves */
 	bool suspected;              /* it drains only because its node is silent */
 	uint64_t group; /* nonzero: it serves, and gets the new flows of the split ranges with this group */
+	uint16_t ejected[DP_PORT_STATES_MAX]; /* TCP ports, as clients dial them, whose new connections avoid it; 0: none */
 };
 /* Of IPv4 or IPv6 addresses, prefix as in ebpf_network. */
 struct ebpf_range {
@@ -299,7 +300,7 @@ struct ebpf_bound {
 };
 /* What a port leads to on all other addresses: a service, a task, or with neither of them nothing. */
 struct ebpf_port {
-	uint8_t proto;              /* IPPROTO_TCP, IPPROTO_UDP */
+	uint8_t proto;              /* IPPROTO_TCP, IPPROTO_UDP, IPPROTO_SCTP */
 	uint16_t published, target; /* host order */
 	uint64_t service;           /* routing mesh; must have been set */
 	bool host_mode;             /* straight to the local task (vni, ip) instead */

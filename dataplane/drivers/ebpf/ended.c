@@ -13,11 +13,12 @@
 /* How long the state of an entry must have been the same: if its task has no such socket, and if that is not known. */
 #define NO_SOCKET_NS (2 * NS_PER_SEC)
 #define UNKNOWN_NS (5 * 24 * 3600 * NS_PER_SEC)
+#define HALF_CLOSED_NS (120 * NS_PER_SEC) /* the same after the task's FIN, while the table has room */
 
 struct entry {
 	struct abi_flow_key key;
 	uint64_t seen_ns;
-	bool open;
+	bool open, half_closed;
 };
 struct entries VEC(struct entry);
 
@@ -26,7 +27,7 @@ static void on_entry(void *arg, const void *key, const void *value)
 	const struct abi_flow *f = value;
 
 	vec_push((struct entries *)arg,
-	         ((struct entry){ *(const struct abi_flow_key *)key, f->seen_ns, f->state == FLOW_OPEN }));
+	         ((struct entry){ *(const struct abi_flow_key *)key, f->seen_ns, f->state == FLOW_OPEN, f->flags & FLOW_FIN_TASK }));
 }
 
 static int by_task(const void *a, const void *b)
@@ -72,6 +73,16 @@ static bool delete_older(const struct ebpf *e, const struct entry *x, int64_t th
 	       !bpf_map_delete_elem(fd, &x->key);
 }
 
+/* How long an entry without a socket stays. known: the task's sockets are all its TCP connections. */
+static int64_t patience(const struct ebpf *e, const struct entry *x, bool known)
+{
+	if (!x->open || (known && x->key.proto == IPPROTO_TCP))
+		return NO_SOCKET_NS;
+	if (!x->half_closed)
+		return UNKNOWN_NS;
+	return ebpf_flows_full(e) ? NO_SOCKET_NS : HALF_CLOSED_NS;
+}
+
 /* Returns how many of one task's entries it has deleted. */
 static size_t check_task(const struct ebpf *e, const struct entry *of, size_t n, int64_t now, ebpf_sockets_fn sockets,
                          void *arg)
@@ -87,7 +98,7 @@ static size_t check_task(const struct ebpf *e, const struct entry *of, size_t n,
 	for (const struct entry *x = of; x < of + n; x++) {
 		uint64_t number = number_of(x->key.v6 ? 0 : x->key.peer, ntohs(x->key.tport), ntohs(x->key.pport));
 		if (!bsearch(&number, open, socks.len, sizeof(*open), by_number))
-			deleted += delete_older(e, x, now - (known || !x->open ? NO_SOCKET_NS : UNKNOWN_NS));
+			deleted += delete_older(e, x, now - patience(e, x, known));
 	}
 	vec_fini(&socks);
 	return deleted;

@@ -142,7 +142,7 @@ static int take_services(struct ebpf *h, const char *old, const struct btf *now,
 		rc = get_as(&m, i, to, &s);
 		if (rc || !s.key || at >= h->n_services || !service_room(h, at))
 			continue;
-		s.search = 0; /* until the service is set */
+		s.turns = s.search = 0; /* until the service is set */
 		h->services[at] = s;
 		r->service[i] = at++;
 	}

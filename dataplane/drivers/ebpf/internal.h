@@ -79,7 +79,8 @@ struct service;
 struct member {
 	struct abi_endpoint_key at;
 	uint32_t backend, weight;
-	bool wanted; /* by the set that is being applied */
+	bool wanted;  /* by the set that is being applied */
+	bool takes_over; /* it may have connections that have avoided an ejected backend */
 	struct service *service;
 	struct member *same; /* the next at the same address, of another service */
 };
@@ -402,6 +403,7 @@ static inline bool lb_prev_is_other(const struct abi_service *a)
 /* ranges.c: sets the service's flags and the address ranges of its published ports. */
 int lb_set_policy(struct ebpf *e, struct service *s, const struct ebpf_service *w,
                   struct mesh_err *err) MESH_MUST_CHECK;
+bool lb_has_ejected(const struct ebpf_service *w);
 void lb_ranges_fini(struct ebpf *e, struct service *s);
 /* The flags of w alone, and more: enum abi_service_flags. */
 void lb_set_flags(struct ebpf *e, struct service *s, const struct ebpf_service *w, uint32_t more);

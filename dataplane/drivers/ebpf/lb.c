@@ -6,6 +6,7 @@
  * often the backends have changed since. No step depends on how many services there are.
  */
 #include "dataplane/drivers/ebpf/internal.h"
+#include "dataplane/plan/turns.h"
 
 /* ---- services and members ---- */
 
@@ -154,6 +155,33 @@ int lb_rebuild(struct ebpf *e, struct service *s, const struct maglev_backend *l
 	return 0;
 }
 
+#define TURNS_TABLE(word) ((word) & ((1ULL << ABI_TURNS_SHIFT) - 1))
+
+/* Without a table of turns, as for a single backend, sockets take a random slot. */
+static void set_turns(struct ebpf *e, const struct service *s, const struct maglev_backend *list, size_t n)
+{
+	struct abi_service *a = &e->services[s->index];
+	CLEAN_FREE uint32_t *weights = n > 1 ? xcalloc(n, sizeof(*weights)) : NULL;
+	CLEAN_VEC struct turns order = { 0 };
+	uint64_t old = a->turns, table = 0;
+
+	for (size_t i = 0; weights && i < n; i++)
+		weights[i] = list[i].weight;
+	if (weights)
+		turns_order(weights, n, &order);
+
+	unsigned bits = MAGLEV_BITS_MIN;
+	while (order.len > (size_t)1 << bits)
+		bits = bits == MAGLEV_BITS_MIN ? maglev_bits(2) : bits + 2;
+	if (order.len)
+		table = lb_table_alloc(e, bits);
+	for (size_t i = 0; table && i < order.len; i++)
+		lb_table(e, table)[i] = list[order.data[i]].value;
+
+	__atomic_store_n(&a->turns, table ? table | (uint64_t)order.len << ABI_TURNS_SHIFT : 0, __ATOMIC_RELEASE);
+	lb_table_free(e, TURNS_TABLE(old));
+}
+
 static bool any_gone(struct ebpf *e, const struct service *s)
 {
 	for (size_t i = 0; i < s->members.len; i++)
@@ -234,14 +262,20 @@ int ebpf_set_service(struct ebpf *e, const struct ebpf_service *w, struct mesh_e
 		rc = member_set(e, s, &w->backends[i]);
 	if (rc)
 		return mesh_fail(err, rc, "a node holds %u backends", e->backends.per * e->backends.max - 1);
-	for (size_t i = 0; i < s->members.len; i++)
+	bool ejects = lb_has_ejected(w);
+	for (size_t i = 0; i < s->members.len; i++) {
+		s->members.data[i]->takes_over |= ejects;
 		if (!s->members.data[i]->wanted)
 			backend_at(e, s->members.data[i]->backend)->state = BACKEND_GONE;
+	}
 	set_search(e, s, w);
 	uint64_t built = s->built;
 	bool gone = any_gone(e, s);
 	CLEAN_FREE struct maglev_backend *list = xcalloc(s->members.len + 1, sizeof(*list));
-	rc = lb_rebuild(e, s, list, lb_serving(e, s, list), err);
+	size_t serving = lb_serving(e, s, list);
+	rc = lb_rebuild(e, s, list, serving, err);
+	if (rc || built != s->built)
+		set_turns(e, s, list, serving);
 	rc = rc ? rc : lb_split_update(e, s, w, gone, err);
 	if (rc)
 		return rc;
@@ -285,6 +319,7 @@ void ebpf_del_service(struct ebpf *e, uint64_t key)
 	lb_retired_release(e, false);
 	lb_split_clear(e, s);
 	e->services[s->index].search = 0;
+	set_turns(e, s, NULL, 0);
 	publish(e, s, 0, 0);
 	for (size_t i = 0; i < s->members.len; i++)
 		backend_at(e, s->members.data[i]->backend)->state = BACKEND_GONE;
@@ -311,6 +346,7 @@ static void adopt_services(struct ebpf *e, struct service **by_index)
 		s->others_unknown = true;
 		a->cur = lb_adopt_table(e, tables, a->cur) ? a->cur : 0;
 		a->prev = lb_adopt_table(e, tables, a->prev) ? a->prev : 0;
+		a->turns = lb_adopt_table(e, tables, TURNS_TABLE(a->turns)) ? a->turns : 0;
 		(void)hset_put(&e->by_key, s);
 		by_index[i] = s;
 		for (; e->free_services.next < i; e->free_services.next++)
@@ -333,7 +369,7 @@ static void adopt_backends(struct ebpf *e, struct service **by_index)
 			vec_push(&e->free_backends.free, e->free_backends.next);
 		e->free_backends.next = i + 1;
 		if (b->service < e->n_services && by_index[b->service]) {
-			(void)member_add(e, by_index[b->service], i);
+			member_add(e, by_index[b->service], i)->takes_over = e->services[b->service].flags & SERVICE_EJECTS;
 		} else {
 			b->state = BACKEND_FREE;
 			vec_push(&e->free_backends.free, i);

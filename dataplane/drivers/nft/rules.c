@@ -23,11 +23,6 @@ static struct rules_ip_text mac_text(const uint8_t *m)
 }
 #define MAC(x) (mac_text(x).s)
 
-static const char *proto_of(uint8_t proto)
-{
-	return proto == IPPROTO_TCP ? "tcp" : "udp";
-}
-
 static const struct item *network_of(const struct rules_in *in, uint32_t vni)
 {
 	struct item like = { .kind = ITEM_NETWORK, .network.vni = vni };
@@ -62,7 +57,7 @@ uint32_t rules_origin_mark(const struct ip_addr *node)
 static void targets(struct rules *r, const struct rules_in *in, const struct ebpf_port *p, const struct item *svc,
                     uint16_t target)
 {
-	const char *proto = proto_of(p->proto);
+	const char *proto = plan_proto_text(p->proto);
 	for (size_t i = 0; i < svc->backends.len; i++) {
 		const struct ebpf_backend *b = &svc->backends.data[i];
 		const struct rules_iface *f = b->local ? iface_of(in, svc->svc.vni, &b->ip) : NULL;
@@ -129,13 +124,13 @@ static void open_port(struct rules *r, const struct ebpf_port *p, const char *ma
 	if (service)
 		snprintf(verdict, sizeof(verdict), "goto %c_" SERVICE, kind, (unsigned long long)service);
 	if (bound->len) {
-		snprintf(name, sizeof(name), "a%c_%s_%u", kind, proto_of(p->proto), p->published);
+		snprintf(name, sizeof(name), "a%c_%s_%u", kind, plan_proto_text(p->proto), p->published);
 		buf_puts(bound, verdict);
 		rules_switch(r, name, bound);
 		snprintf(verdict, sizeof(verdict), "goto %s", name);
 	}
 	if (!streq(verdict, "return"))
-		rules_elem(r, verdict, "%s\n%s . %u", map, proto_of(p->proto), p->published);
+		rules_elem(r, verdict, "%s\n%s . %u", map, plan_proto_text(p->proto), p->published);
 }
 
 static void search_port(struct rules *r, const struct rules_in *in, const struct ebpf_port *p,
@@ -157,7 +152,7 @@ static void search_port(struct rules *r, const struct rules_in *in, const struct
 static void port(struct rules *r, const struct rules_in *in, const struct ebpf_port *p)
 {
 	struct port_build b = { p };
-	const char *proto = proto_of(p->proto);
+	const char *proto = plan_proto_text(p->proto);
 	bound_rules(r, in, &b, true);
 	bound_rules(r, in, &b, false);
 	uint64_t rest = !p->host_mode && port_service(r, in, &b, p->service, p->target) ? p->service : 0;
@@ -408,6 +403,7 @@ static void build(const struct rules_in *in, struct rules *out)
 	if (in->ruled) {
 		rules_elem(out, "", "ruled\ntcp");
 		rules_elem(out, "", "ruled\nudp");
+		rules_elem(out, "", "ruled\nsctp");
 	}
 	for (size_t i = 0; i < in->gone.len; i++)
 		if (rules_has(in, &in->gone.data[i]))

@@ -6,6 +6,7 @@
 #include "bpf/abi.h"
 #include "dataplane/drivers/nft/rules_int.h"
 #include "dataplane/plan/hold.h"
+#include "dataplane/plan/turns.h"
 
 #define SLOTS 128
 
@@ -18,6 +19,48 @@ static void serving(const struct rules_in *in, const struct item *svc, struct ch
 		if (b->state == DP_SERVING && !b->spare && rules_has(in, &b->ip))
 			vec_push(out, b);
 	}
+}
+
+static bool is_ejected(const struct ebpf_backend *b, uint16_t port)
+{
+	for (size_t i = 0; i < ARRAY_SIZE(b->ejected); i++)
+		if (b->ejected[i] == port)
+			return true;
+	return false;
+}
+
+/* The next port above this one at which some of c are ejected and others are not; 0: none. left gets those others. */
+static uint16_t next_ejecting(const struct choice *c, uint16_t port, struct choice *left)
+{
+	do {
+		uint16_t next = 0;
+		for (size_t i = 0; i < c->len; i++)
+			for (const uint16_t *p = c->data[i]->ejected; p < c->data[i]->ejected + DP_PORT_STATES_MAX; p++)
+				next = *p > port && (!next || *p < next) ? *p : next;
+		port = next;
+		left->len = 0;
+		for (size_t i = 0; port && i < c->len; i++)
+			if (!is_ejected(c->data[i], port))
+				vec_push(left, c->data[i]);
+	} while (port && !left->len);
+	return port;
+}
+
+/* Writes the rules that send a new flow to one of c, which is not empty. arg: of the caller. */
+typedef void (*choose_fn)(struct buf *b, const struct item *svc, const struct choice *c, const void *arg);
+
+/* Writes them once for each port at which some of c are ejected, without those, and then for all other ports. */
+static void choose_by_port(struct buf *b, const struct item *svc, const struct choice *c, choose_fn choose,
+                           const void *arg)
+{
+	CLEAN_VEC struct choice left = { 0 };
+	for (uint16_t port = 0; (port = next_ejecting(c, port, &left));) {
+		CLEAN_BUF struct buf rules = { 0 };
+		choose(&rules, svc, &left, arg);
+		for (const char *line = buf_str(&rules); *line; line += strcspn(line, "\n") + 1)
+			buf_printf(b, "tcp dport %u %.*s\n", port, (int)strcspn(line, "\n"), line);
+	}
+	choose(b, svc, c, arg);
 }
 
 static double score_of(const struct ebpf_backend *b, unsigned slot)
@@ -205,7 +248,42 @@ static void affinity(struct buf *b, const struct item *svc, const struct choice 
 	buf_printf(b, " %s", keep);
 }
 
-#define VIP_DNAT "meta l4proto { tcp, udp } dnat to "
+#define VIP_DNAT "meta l4proto { tcp, udp, sctp } dnat to "
+
+/* The callers of a node share the rule's count. It begins anew with each change, so nodes begin at different tasks. */
+static void in_turn(struct buf *b, const struct choice *c, uint32_t first)
+{
+	CLEAN_FREE uint32_t *weights = xcalloc(c->len, sizeof(*weights));
+	CLEAN_VEC struct turns order = { 0 };
+	size_t n = c->len < TURNS_BACKENDS_MAX ? c->len : TURNS_BACKENDS_MAX;
+	for (size_t i = 0; i < n; i++)
+		weights[i] = c->data[i]->weight;
+	turns_order(weights, n, &order);
+
+	buf_printf(b, VIP_DNAT "numgen inc mod %zu map { ", order.len);
+	for (size_t i = 0; i < order.len; i++)
+		buf_printf(b, "%zu : %s%s", i, IP(&c->data[order.data[(first + i) % order.len]]->ip),
+		           i + 1 < order.len ? ", " : " }\n");
+}
+
+struct vip_at {
+	const struct ip_addr *addr, *node;
+};
+
+static void choose_at_vip(struct buf *b, const struct item *svc, const struct choice *c, const void *arg)
+{
+	const struct vip_at *at = arg;
+	if (svc->svc.affinity_s) {
+		affinity(b, svc, c, at->addr, sizeof(*at->addr), VIP_DNAT "meta mark map ", addr_of_backend);
+		buf_printf(b, VIP_DNAT "jhash ip saddr mod %d seed 0x1 map ", SLOTS);
+		slots(b, c, addr_of_backend);
+		buf_puts(b, "\n");
+	} else if (c->len == 1) {
+		buf_printf(b, VIP_DNAT "%s\n", IP(&c->data[0]->ip));
+	} else {
+		in_turn(b, c, rules_v4(at->node));
+	}
+}
 
 void rules_vip(struct rules *r, const struct rules_in *in, const struct item *vip)
 {
@@ -213,7 +291,6 @@ void rules_vip(struct rules *r, const struct rules_in *in, const struct item *vi
 	struct choice c = { 0 };
 	struct buf body = { 0 };
 	char name[32];
-	uint64_t total = 0;
 	if (!svc)
 		return;
 	for (size_t i = 0; i < svc->backends.len; i++) {
@@ -223,26 +300,9 @@ void rules_vip(struct rules *r, const struct rules_in *in, const struct item *vi
 		rules_takes(r, b, &b->ip);
 	}
 	serving(in, svc, &c);
-	for (size_t i = 0; i < c.len; i++)
-		total += c.data[i]->weight ? c.data[i]->weight : 1;
-	if (c.len && svc->svc.affinity_s) {
-		affinity(&body, svc, &c, &vip->addr, sizeof(vip->addr), VIP_DNAT "meta mark map ", addr_of_backend);
-		buf_printf(&body, VIP_DNAT "jhash ip saddr mod %d seed 0x1 map ", SLOTS);
-		slots(&body, &c, addr_of_backend);
-		buf_puts(&body, "\n");
-	} else if (c.len == 1) {
-		buf_printf(&body, VIP_DNAT "%s\n", IP(&c.data[0]->ip));
-	} else if (c.len) {
-		uint64_t at = 0;
-		buf_printf(&body, VIP_DNAT "numgen random mod %llu map { ", (unsigned long long)total);
-		for (size_t i = 0; i < c.len; i++) {
-			uint64_t w = c.data[i]->weight ? c.data[i]->weight : 1;
-			range(&body, at, at + w - 1);
-			buf_printf(&body, "%s%s", IP(&c.data[i]->ip), i + 1 < c.len ? ", " : " }\n");
-			at += w;
-		}
-	}
-	if (!c.len)
+	if (c.len)
+		choose_by_port(&body, svc, &c, choose_at_vip, &(struct vip_at){ &vip->addr, &in->self });
+	else
 		wake(in, svc->svc.wake, &body);
 	refuse(r, &body, vip->service, true);
 	snprintf(name, sizeof(name), "v_" SERVICE, (unsigned long long)vip->service);
@@ -295,7 +355,7 @@ static void former_rules(struct buf *b, const struct rules_in *in, const struct 
 		buf_printf(b, VIP_DNAT "%s\n", IP(&task));
 	else if (f->waits && !svc->svc.wake && !is_served(in, svc))
 		buf_puts(b, "meta l4proto tcp counter name \"drop_no_backend\" drop\n");
-	buf_printf(b, "meta l4proto { tcp, udp } goto v_" SERVICE "\n%s", (unsigned long long)former->service, own);
+	buf_printf(b, "meta l4proto { tcp, udp, sctp } goto v_" SERVICE "\n%s", (unsigned long long)former->service, own);
 }
 
 void rules_former(struct rules *r, const struct rules_in *in, const struct item *former)
@@ -325,7 +385,7 @@ static void loopback_rules(struct buf *b, const struct choice *c)
 {
 	struct choice here = { 0 };
 	for (size_t i = 0; i < c->len; i++)
-		if (c->data[i]->local)
+		if (c->data[i]->local && !*c->data[i]->ejected)
 			vec_push(&here, c->data[i]);
 	if (!here.len)
 		buf_printf(b, "meta mark set 0x%08x", MARK_SELF);
@@ -373,14 +433,15 @@ static void by_slot(struct buf *b, const struct item *svc)
 	           svc->svc.affinity_s ? "ip saddr" : "ip saddr . th sport . ip daddr . th dport", SLOTS);
 }
 
-/* Sends a new flow to one of c, which is not empty. Clients with affinity have a task for each group. */
-static void choose(struct buf *b, const struct item *svc, const struct choice *c, uint64_t group)
+/* Clients with affinity have a task for each group. */
+static void choose_at_port(struct buf *b, const struct item *svc, const struct choice *c, const void *group)
 {
-	uint64_t way = svc->svc.key ^ group;
+	uint64_t way = svc->svc.key ^ *(const uint64_t *)group;
 	if (svc->svc.affinity_s)
 		affinity(b, svc, c, &way, sizeof(way), "meta mark vmap ", goto_backend);
 	by_slot(b, svc);
 	slots(b, c, goto_backend);
+	buf_puts(b, "\n");
 }
 
 /* The backends for a group's clients; group 0 has those that go by the weights. */
@@ -420,7 +481,7 @@ static void new_flow_rules(struct rules *r, const struct rules_in *in, const str
 	struct choice c = { 0 };
 	of_group(in, svc, group, &c);
 	if (c.len) {
-		choose(body, svc, &c, group);
+		choose_by_port(body, svc, &c, choose_at_port, &group);
 	} else {
 		wake(in, svc->svc.wake || group, body);
 		refuse(r, body, svc->svc.key, false);

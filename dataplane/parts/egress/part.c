@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "dataplane/parts/egress/part.h"
 
+#include <netinet/in.h>
+
 #include "base/log.h"
 #include "bpf/abi.h"
 #include "dataplane/drivers/nft/rules.h"
@@ -10,6 +12,8 @@
 #include "dataplane/node/way_out.h"
 #include "dataplane/parts/addresses/part.h"
 #include "dataplane/parts/egress/plan.h"
+
+#define KEPT_MAX 64 /* ports or ranges of one task that leave as they are published */
 
 /* What is in force. */
 struct egress_part {
@@ -52,16 +56,64 @@ static void add_inside(struct egress_view *v, const struct ip_addr *ip, unsigned
 		vec_push(&v->inside, ((struct own_range){ *ip, prefix }));
 }
 
-static void add_task(struct egress_view *v, const struct dp_task *t, const struct dp_egress *as)
+/* NULL unless answers to the service's published ports can reach no other task, from whichever address. */
+static const struct dp_service *served_alone(const struct node *node, const struct dp_task *t, const struct dp_tnet *n)
 {
+	CLEAN_FREE char *key = xasprintf("s %s/%s", t->service.s, n->network.s);
+	const struct dp_service *s = map_get(&node->desired.services, key + 2);
+	const struct desired_entry *tasks = desired_entry(&node->desired, key);
+	if (!s || !tasks || s->sources.n || s->addresses.n || s->split.n || s->local == DP_LOCAL_REQUIRE)
+		return NULL;
+
+	for (size_t i = 0; i < tasks->n; i++) {
+		const struct dp_endpoint *e = tasks->by[i];
+		if (e->state == DP_SERVING && !ID_EQ(e->task, t->id))
+			return NULL;
+	}
+	return s;
+}
+
+static void add_source(struct egress_view *v, const struct dp_service *alone, const struct ip_addr *ip,
+                       const struct ip_addr *as)
+{
+	size_t first = v->kept.len;
+	vec_push(&v->sources, ((struct egress_source){ *ip, *as }));
+	for (size_t i = 0; alone && i < alone->ports.n; i++) {
+		const struct dp_port *p = &alone->ports.v[i];
+		struct egress_kept *last = v->kept.len > first ? &v->kept.data[v->kept.len - 1] : NULL;
+		if (p->protocol != IPPROTO_UDP || p->addresses.n || !p->target || p->target > UINT16_MAX ||
+		    !p->published || p->published > UINT16_MAX)
+			continue;
+		if (last && last->target == last->published && p->target == p->published &&
+		    p->target == last->target + last->n)
+			last->n++;
+		else if (v->kept.len - first < KEPT_MAX)
+			vec_push(&v->kept, ((struct egress_kept){ *ip, p->target, p->published, 1 }));
+	}
+}
+
+static void add_task(struct egress_view *v, const struct node *node, const struct dp_task *t,
+                     const struct dp_egress *as)
+{
+	const struct dp_service *alone = NULL;
+	LIST_EACH(&t->nets, const struct dp_tnet, n)
+		if (n->ingress)
+			alone = served_alone(node, t, n);
+
 	LIST_EACH(&t->nets, const struct dp_tnet, n) {
 		add_inside(v, &n->wire.ip, n->wire.prefix);
 		add_inside(v, &n->wire.ip6, n->wire.prefix6);
-		if (task_net_leads_out(n))
-			vec_push(&v->sources, ((struct egress_source){ n->wire.ip, as->by[0] }));
+		if (task_net_leads_out(n) || way_out_from_ingress(node, t, n))
+			add_source(v, alone, &n->wire.ip, &as->by[0]);
 		if (n->wire.out6)
-			vec_push(&v->sources, ((struct egress_source){ n->wire.ip6, as->by[1] }));
+			add_source(v, alone, &n->wire.ip6, &as->by[1]);
 	}
+}
+
+static void widen(struct egress_ports *best, struct egress_ports other)
+{
+	if (other.n > best->n)
+		*best = other;
 }
 
 /* None if no tunnel leads to n, which may be NULL. */
@@ -82,8 +134,10 @@ static void add_address(struct egress_view *v, const struct egress_part *self, c
 	a.held = addresses_holder(self->addresses, &a.ip, &a.holder);
 	for (size_t i = 0; i < from->senders.n && i < EGRESS_SENDERS_MAX; i++) {
 		a.senders[i] = tunnel_end(node, map_get(&node->desired.nodes, from->senders.v[i]));
-		if (streq(from->senders.v[i], node->desired.self.s))
-			a.ports = egress_free_ports(egress_ports_of(i), &node->published);
+		if (!streq(from->senders.v[i], node->desired.self.s))
+			continue;
+		widen(&a.ports, egress_free_ports(egress_ports_of(i), &node->published_tcp));
+		widen(&a.udp_ports, egress_free_ports(egress_ports_of(i), &node->published));
 	}
 	vec_push(&v->addresses, a);
 }
@@ -96,7 +150,7 @@ static void fill_view(struct egress_view *v, const struct egress_part *self)
 	MAP_FOREACH(&node->tasks, e) {
 		const struct dp_egress *as = way_out_egress(node, e->value);
 		if (as)
-			add_task(v, e->value, as);
+			add_task(v, node, e->value, as);
 	}
 
 	if (!v->sources.len)
@@ -191,7 +245,9 @@ static int set_routes(struct egress_part *self, struct mesh_err *err)
 static void clear_view(struct egress_part *self)
 {
 	egress_view_fini(&self->view);
-	self->view = (struct egress_view){ .mark = self->node->mark, .tunnel = self->node->wire.vxlan_name };
+	self->view = (struct egress_view){ .mark = self->node->mark,
+		                           .tunnel = self->node->wire.vxlan_name,
+		                           .published = &self->node->published_tcp };
 }
 
 static void apply(struct egress_part *self, struct str_list *problems)

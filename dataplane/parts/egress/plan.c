@@ -13,6 +13,7 @@ void egress_view_fini(struct egress_view *v)
 {
 	vec_fini(&v->addresses);
 	vec_fini(&v->sources);
+	vec_fini(&v->kept);
 	vec_fini(&v->inside);
 	vec_fini(&v->nodes);
 }
@@ -34,19 +35,9 @@ static uint32_t mark_of(const struct ip_addr *address)
 	return MARK | (hash32(address, sizeof(*address)) & ~DP_FORWARD_MASK);
 }
 
-/* Stands for a sender of an address in "dup to". No network uses 0.128.0.0/16 or 100::/64. */
-static struct ip_addr alias_of(bool six, size_t address, size_t sender)
-{
-	static const struct ip_addr bases[2] = { { { [10] = 0xff, 0xff, 0, 128 } }, { { 1, [9] = 1, [13] = 128 } } };
-	struct ip_addr ip = bases[six];
-	ip.b[14] = (uint8_t)address;
-	ip.b[15] = (uint8_t)sender;
-	return ip;
-}
-
 struct ip_addr egress_gateway(bool six)
 {
-	return alias_of(six, 255, 254);
+	return egress_alias(six, 255, 254);
 }
 
 /* NULL: this node cannot send from the source's address. */
@@ -89,14 +80,37 @@ static void put_verdict(const struct writer *w, const char *from, const struct e
 		buf_printf(w->out, " %s drop\n", from);
 }
 
+static void put_kept(const struct writer *w, const char *from, const struct egress_source *s)
+{
+	VEC_EACH(&w->v->kept, const struct egress_kept, k) {
+		if (memcmp(&k->ip, &s->ip, sizeof(s->ip)) != 0)
+			continue;
+		/* The kernel keeps a port that is within the range. */
+		buf_printf(w->out, " %s udp sport > %u", from, k->target - 1);
+		if (k->target + k->n <= UINT16_MAX)
+			buf_printf(w->out, " udp sport < %u", k->target + k->n);
+		buf_printf(w->out, " snat to %s : %u", TEXT(&s->as), k->published);
+		if (k->n > 1)
+			buf_printf(w->out, "-%u", k->published + k->n - 1);
+		buf_put_u8(w->out, '\n');
+	}
+}
+
 /* The kernel takes the id of an echo request from the range of ports. */
 static void put_snat(const struct writer *w, const char *from, const struct egress_source *s)
 {
 	const int protocols[] = { IPPROTO_TCP, IPPROTO_UDP, w->six ? IPPROTO_ICMPV6 : IPPROTO_ICMP };
 	const struct egress_address *a = address_of(w->v, s);
-	for (size_t i = 0; a && i < ARRAY_SIZE(protocols); i++)
-		buf_printf(w->out, " %s meta l4proto %d snat to %s : %u-%u\n", from, protocols[i], TEXT(&a->ip),
-		           a->ports.first, a->ports.first + a->ports.n - 1);
+	if (!a)
+		return;
+
+	put_kept(w, from, s);
+	for (size_t i = 0; i < ARRAY_SIZE(protocols); i++) {
+		const struct egress_ports *p = protocols[i] == IPPROTO_UDP ? &a->udp_ports : &a->ports;
+		if (p->n)
+			buf_printf(w->out, " %s meta l4proto %d snat to %s : %u-%u\n", from, protocols[i], TEXT(&a->ip),
+			           p->first, p->first + p->n - 1);
+	}
 }
 
 /* Drops what was not translated, or was by a rule of others. */
@@ -106,7 +120,7 @@ static void put_guard(const struct writer *w, const char *from, const struct egr
 		buf_printf(w->out, " %s %s saddr != %s drop\n", from, w->ip, TEXT(&s->as));
 }
 
-/* A packet of a task passes these in their order. */
+/* A packet of a task passes these in their order. It gets its mark after firewalld has checked its reverse path. */
 static const struct stage {
 	const char *chain, *hook;
 	const char *of;       /* whose source address names the task: the packet's, or its connection's */
@@ -114,7 +128,7 @@ static const struct stage {
 	const char *first;    /* rules for all other packets to the outside */
 	void (*put)(const struct writer *w, const char *from, const struct egress_source *s);
 } stages[] = {
-	{ "steer", "filter hook prerouting priority -90", "", "return", " fib daddr type local return\n", put_mark },
+	{ "steer", "filter hook prerouting priority 20", "", "return", " fib daddr type local return\n", put_mark },
 	{ "admit", "filter hook forward priority -2", "", "return", " ct state invalid,untracked drop\n", put_verdict },
 	{ "leave", "nat hook postrouting priority 98", "", "masquerade", "", put_snat },
 	{ "guard", "filter hook postrouting priority 110", "ct original ", "return", "", put_guard },
@@ -185,7 +199,7 @@ static void put_senders(const struct writer *w, const char *port, size_t address
 	const struct egress_address *a = &w->v->addresses.data[address];
 	for (size_t i = 0; i < EGRESS_SENDERS_MAX && is_ours(w, &a->ip); i++) {
 		const struct egress_ports ports = egress_ports_of(i);
-		const struct ip_addr alias = alias_of(w->six, address, i);
+		const struct ip_addr alias = egress_alias(w->six, address, i);
 		if (!ip_addr_is_none(&a->senders[i]))
 			buf_printf(w->out, " %s & %u == %u %s daddr %s dup to %s device \"%s\" drop\n", port,
 			           65536 - ports.n, ports.first, w->ip, TEXT(&a->ip), TEXT(&alias), w->v->tunnel);
@@ -193,12 +207,102 @@ static void put_senders(const struct writer *w, const char *port, size_t address
 }
 
 /* A chain with one rule for each address. */
-static void put_hook(const struct writer *w, const char *hook, int priority, const char *field, const char *rest)
+static void put_hook(const struct writer *w, const char *chain, const char *hook, int priority, const char *field,
+                     const char *rest)
 {
-	buf_printf(w->out, "chain %s {\n type filter hook %s priority %d; policy accept;\n", hook, hook, priority);
+	buf_printf(w->out, "chain %s {\n type filter hook %s priority %d; policy accept;\n", chain, hook, priority);
 	for (size_t i = 0; i < w->v->addresses.len; i++)
 		if (is_ours(w, &w->v->addresses.data[i].ip))
 			buf_printf(w->out, " %s %s %s %s\n", w->ip, field, TEXT(&w->v->addresses.data[i].ip), rest);
+	buf_puts(w->out, "}\n");
+}
+
+static bool is_of_sender(const struct writer *w, unsigned port)
+{
+	VEC_EACH(&w->v->addresses, const struct egress_address, a)
+		for (size_t i = 0; i < EGRESS_SENDERS_MAX && is_ours(w, &a->ip); i++)
+			if (port - egress_ports_of(i).first < egress_ports_of(i).n && !ip_addr_is_none(&a->senders[i]))
+				return true;
+	return false;
+}
+
+/* Leaves the chain for a port that is published within the range of a sender. */
+static void put_published(const struct writer *w, const char *match, const char *field)
+{
+	for (unsigned port = 1, first = 0; port <= UINT16_MAX + 1; port++) {
+		bool in = port <= UINT16_MAX && port_set_has(w->v->published, port) && is_of_sender(w, port);
+		if (first && !in && port > UINT16_MAX)
+			buf_printf(w->out, " %s %s > %u accept\n", match, field, first - 1);
+		else if (first && !in)
+			buf_printf(w->out, " %s %s > %u %s < %u accept\n", match, field, first - 1, field, port);
+		first = in ? first ?: port : 0;
+	}
+}
+
+/*
+ * The holder does not track what it forwards, so its conntrack takes answers for invalid, or for new without a SYN.
+ * They leave before the machine's own rules see them. A datagram is as good as any new one.
+ */
+static void put_early(const struct writer *w)
+{
+	static const char not_syn[] = "tcp flags & (syn | ack) != syn";
+	const struct answer *error = &answers[ARRAY_SIZE(answers) - 1];
+	buf_printf(w->out,
+	           "chain early_answer {\n ct state established,related accept\n iifname \"%s\" accept\n"
+	           " iifname \"lo\" accept\n fib daddr type != local accept\n",
+	           w->v->tunnel);
+	put_published(w, not_syn, "th dport");
+	buf_printf(w->out, " %s goto by_port\n", not_syn);
+
+	for (const struct answer *a = &answers[1]; a <= error; a++) {
+		if (a == error)
+			put_published(w, a->match[w->six], a->port[w->six]);
+		buf_printf(w->out, " %s goto %s\n", a->match[w->six], a->chain);
+	}
+	buf_puts(w->out, "}\n");
+	put_hook(w, "early", "prerouting", -190, "daddr", "goto early_answer");
+}
+
+static void put_echo(const struct writer *w)
+{
+	const struct ip_addr echo = egress_echo(w->six);
+	buf_puts(w->out, "chain echo {\n type filter hook prerouting priority 200; policy accept;\n");
+	VEC_EACH(&w->v->addresses, const struct egress_address, a)
+		if (is_ours(w, &a->ip))
+			buf_printf(w->out,
+			           " %s daddr %s %s saddr %s udp dport %d %s saddr set %s %s daddr set %s"
+			           " udp dport set udp sport udp sport set %d goto by_port\n",
+			           w->ip, TEXT(&echo), w->ip, TEXT(&a->ip), EGRESS_ECHO_PORT, w->ip, TEXT(&echo), w->ip,
+			           TEXT(&a->ip), EGRESS_ECHO_PORT);
+	buf_puts(w->out, "}\n");
+}
+
+/*
+ * firewalld checks the reverse path of IPv6 at priority 10, and no route to these sources leads into the tunnel. For
+ * that moment a sender's packet has an alias as its source, and an answer has the mark of its address.
+ */
+static void put_reverse_path(const struct writer *w, bool before)
+{
+	buf_printf(w->out,
+	           "chain %s_check {\n type filter hook prerouting priority %d; policy accept;\n iifname != \"%s\" "
+	           "return\n",
+	           before ? "before" : "after", before ? 8 : 12, w->v->tunnel);
+	for (size_t i = 0; i < w->v->addresses.len; i++) {
+		const struct egress_address *a = &w->v->addresses.data[i];
+		size_t sender = 0;
+		if (!is_ours(w, &a->ip))
+			continue;
+		if (a->ports.n)
+			buf_printf(w->out, " ct direction reply ct reply ip6 daddr %s meta mark set 0x%08x\n",
+			           TEXT(&a->ip), before ? mark_of(&a->ip) : 0);
+
+		while (sender < EGRESS_SENDERS_MAX && ip_addr_is_none(&a->senders[sender]))
+			sender++;
+		const struct ip_addr alias = egress_alias(true, i, sender);
+		if (sender < EGRESS_SENDERS_MAX)
+			buf_printf(w->out, " ct state untracked ip6 saddr %s ip6 saddr set %s\n",
+			           TEXT(before ? &a->ip : &alias), TEXT(before ? &alias : &a->ip));
+	}
 	buf_puts(w->out, "}\n");
 }
 
@@ -220,9 +324,17 @@ static void put_holder(const struct writer *w)
 	for (size_t i = 0; i < ARRAY_SIZE(answers); i++)
 		buf_printf(w->out, " %s goto %s\n", answers[i].match[w->six], answers[i].chain);
 	buf_puts(w->out, "}\n");
-	put_hook(w, "prerouting", -300, "saddr", untrack);
-	put_hook(w, "forward", -2, "saddr", let);
-	put_hook(w, "input", -170, "daddr", "goto answer"); /* before that of dataplane/parts/addresses/passing.h */
+	put_hook(w, "prerouting", "prerouting", -300, "saddr", untrack);
+	put_hook(w, "forward", "forward", -2, "saddr", let);
+	/* It comes before that of dataplane/parts/addresses/passing.h. */
+	put_hook(w, "input", "input", -170, "daddr", "goto answer");
+
+	put_early(w);
+	put_echo(w);
+	if (w->six) {
+		put_reverse_path(w, true);
+		put_reverse_path(w, false);
+	}
 }
 
 void egress_text(const struct egress_view *v, bool six, struct buf *out)
@@ -265,12 +377,12 @@ void egress_routes(const struct egress_view *v, struct policy_routes *out)
 		if (a->ports.n)
 			route_to_holder(a, out);
 		for (size_t k = 0; k < EGRESS_SENDERS_MAX; k++) {
-			struct policy_route r = { six,           SENDERS_TABLE, 1, alias_of(six, i, k),
+			struct policy_route r = { six,           SENDERS_TABLE, 1, egress_alias(six, i, k),
 				                  POLICY_TUNNEL, a->senders[k] };
 			if (!ip_addr_is_none(&r.node))
 				vec_push(&out->routes, r);
 		}
-		struct policy_rule rule = { six, POLICY_BEFORE_MAIN, SENDERS_TABLE, .to = alias_of(six, 0, 0) };
+		struct policy_rule rule = { six, POLICY_BEFORE_MAIN, SENDERS_TABLE, .to = egress_alias(six, 0, 0) };
 		if (!ruled[six])
 			vec_push(&out->rules, rule);
 		ruled[six] = true;

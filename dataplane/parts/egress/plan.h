@@ -17,18 +17,25 @@ struct egress_address {
 	bool held;                                  /* by this node */
 	struct ip_addr holder;                      /* else the tunnel's end at the holder; none: it is not known */
 	struct ip_addr senders[EGRESS_SENDERS_MAX]; /* the same for other nodes; none: this node, or none */
-	struct egress_ports ports;                  /* of this node; n 0: it has none */
+	struct egress_ports ports, udp_ports;       /* of this node; n 0: it has none */
 };
 struct egress_source {
 	struct ip_addr ip; /* of a task here */
 	struct ip_addr as; /* none: it has no way out by this protocol */
 };
+/* Published UDP ports of a task here, from which its datagrams leave as they are published. */
+struct egress_kept {
+	struct ip_addr ip; /* of a source */
+	unsigned target, published, n;
+};
 struct egress_view {
 	const char *mark, *tunnel; /* borrowed */
 	struct VEC(struct egress_address) addresses;
 	struct VEC(struct egress_source) sources;
-	struct own_ranges inside; /* the networks of those tasks */
-	struct ip_addrs nodes;    /* they drop packets that come from an address of the cluster */
+	struct VEC(struct egress_kept) kept;
+	const struct port_set *published; /* borrowed */
+	struct own_ranges inside;         /* the networks of those tasks */
+	struct ip_addrs nodes;            /* they drop packets that come from an address of the cluster */
 };
 void egress_view_fini(struct egress_view *v);
 

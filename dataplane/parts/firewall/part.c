@@ -33,7 +33,7 @@ struct firewall_part {
 	bool unused[2];          /* by protocol: no packet is on its way through our table */
 	int ifindex, in_ifindex; /* of the two devices */
 	struct port_set targets;
-	struct zone zone;
+	struct zone zone, relay_zone;
 	int monitor;            /* -1: none */
 	int64_t at, not_before; /* the next look */
 	char problem[256];      /* "": none */
@@ -253,7 +253,9 @@ static int follow(struct firewall_part *self, struct mesh_err *err)
 		return rc;
 
 	unsigned protocols = concerned(self);
-	zone_keep(&self->zone, &self->nft, node->mark, protocols && !has_namesake(node));
+	CLEAN_FREE char *links = xasprintf("%s+", node->mark);
+	zone_keep(&self->zone, &self->nft, links, protocols && !has_namesake(node));
+	zone_keep(&self->relay_zone, &self->nft, node->wire.nat_name, if_nametoindex(node->wire.nat_name));
 	int prepared = rc = node->ebpf ? prepare_ebpf(self, protocols, err) : 0;
 	if (rc && protocols == (FW_IPV4 | FW_IPV6)) {
 		protocols = FW_IPV4; /* a kernel may lack NAT for IPv6 */
@@ -395,7 +397,9 @@ static void on_remove(void *arg)
 	rc = rc ? rc : survey(self, &err);
 	rc = rc ? rc : keep_private(self, 0, &err);
 	rc = rc ? rc : mend_shared(self, 0, false, &err);
-	zone_leave(&self->zone, &self->nft, node->mark);
+	CLEAN_FREE char *links = xasprintf("%s+", node->mark);
+	zone_leave(&self->zone, &self->nft, links);
+	zone_leave(&self->relay_zone, &self->nft, node->wire.nat_name);
 	if (rc)
 		log_warn("cannot remove our way through the machine's firewall error=%s", mesh_err_text(&err, rc));
 }
@@ -406,6 +410,7 @@ static void on_close(void *arg)
 	if (self->monitor >= 0)
 		close(self->monitor);
 	zone_fini(&self->zone);
+	zone_fini(&self->relay_zone);
 	fw_tables_fini(&self->nft);
 	fw_tables_fini(&self->legacy);
 }

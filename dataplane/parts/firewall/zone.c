@@ -56,9 +56,9 @@ static void *ask(void *arg)
 	return NULL;
 }
 
-static void start(struct zone *z, const char *mark, bool join)
+static void start(struct zone *z, const char *links, bool join)
 {
-	char *change = xasprintf("--%s-interface=%s+", join ? "add" : "remove", mark);
+	char *change = xasprintf("--%s-interface=%s", join ? "add" : "remove", links);
 	z->running = thread_start(&z->thread, ask, change) == 0;
 	if (z->running)
 		z->joined = join;
@@ -75,9 +75,8 @@ void zone_fini(struct zone *z)
 
 enum binding { NO_FIREWALLD, UNBOUND, BOUND };
 
-static enum binding binding_of(const struct fw_tables *all, const char *mark)
+static enum binding binding_of(const struct fw_tables *all, const char *links)
 {
-	CLEAN_FREE char *links = xasprintf("%s+", mark);
 	enum binding found = NO_FIREWALLD;
 	for (size_t i = 0; i < all->len && found != BOUND; i++)
 		if (streq(all->data[i]->name, "firewalld"))
@@ -85,13 +84,13 @@ static enum binding binding_of(const struct fw_tables *all, const char *mark)
 	return found;
 }
 
-void zone_keep(struct zone *z, const struct fw_tables *all, const char *mark, bool wanted)
+void zone_keep(struct zone *z, const struct fw_tables *all, const char *links, bool wanted)
 {
 	int64_t now = clock_mono_ns();
 	if (z->running && pthread_tryjoin_np(z->thread, NULL))
 		return;
 	z->running = false;
-	enum binding is = binding_of(all, mark);
+	enum binding is = binding_of(all, links);
 	bool due = wanted ? is == UNBOUND : is == BOUND && z->joined;
 	if (!due)
 		z->next_at = z->wait_ns = 0;
@@ -100,14 +99,14 @@ void zone_keep(struct zone *z, const struct fw_tables *all, const char *mark, bo
 	if (z->wait_ns < WAIT_MAX_NS)
 		z->wait_ns = 2 * z->wait_ns + NS_PER_SEC;
 	z->next_at = now + z->wait_ns;
-	start(z, mark, wanted);
+	start(z, links, wanted);
 }
 
-void zone_leave(struct zone *z, const struct fw_tables *all, const char *mark)
+void zone_leave(struct zone *z, const struct fw_tables *all, const char *links)
 {
-	bool bound = z->running || binding_of(all, mark) == BOUND;
+	bool bound = z->running || binding_of(all, links) == BOUND;
 	zone_fini(z);
 	if (bound)
-		start(z, mark, false);
+		start(z, links, false);
 	zone_fini(z);
 }

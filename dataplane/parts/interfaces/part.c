@@ -8,6 +8,7 @@
 #include "dataplane/netlink/source.h"
 #include "dataplane/node/mtu.h"
 #include "dataplane/node/peer.h"
+#include "dataplane/node/way_out.h"
 #include "dataplane/parts/interfaces/ipv6.h"
 #include "dataplane/parts/listeners/part.h"
 
@@ -210,6 +211,20 @@ static int attach_driver(struct node *node, struct dp_task *t, struct mesh_err *
 	return 0;
 }
 
+/* Without an address of its own, even a loose rp_filter drops a source whose route leads to another device. */
+static int admit_other_source(struct node *node, const struct dp_task *t, struct mesh_err *err)
+{
+	static const struct ip_addr unused = { { [10] = 0xff, 0xff, 127, WIRE_PROTOCOL, 0, 1 } };
+	LIST_EACH(&t->nets, const struct dp_tnet, n) {
+		if (!way_out_from_ingress(node, t, n))
+			continue;
+		const struct wire_iface *way = &t->nets.v[t->way_out].wire;
+		int rc = kern_host_addr(node->wire.k, way->ifindex, &unused, true);
+		return rc ? mesh_fail(err, rc, "address of %s", way->host_name) : 0;
+	}
+	return 0;
+}
+
 int interfaces_wire(struct node *node, int ns, struct dp_task *t, struct mesh_err *err)
 {
 	struct wire_iface ifaces[NETS_MAX];
@@ -232,7 +247,8 @@ int interfaces_wire(struct node *node, int ns, struct dp_task *t, struct mesh_er
 			                     .way_out = i == t->way_out && !task_lans_lead_out(&t->lans) };
 		rc = source_routes(ns, &from, err);
 	}
-	return rc ? rc : attach_driver(node, t, err);
+	rc = rc ?: admit_other_source(node, t, err);
+	return rc ?: attach_driver(node, t, err);
 }
 
 static bool same_ipv6(const struct wire_iface *a, const struct wire_iface *b)

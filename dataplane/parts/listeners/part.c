@@ -105,6 +105,19 @@ static void find_ports(const struct dp_task *t, const struct sd_socks *socks, st
 	}
 }
 
+/* Does a published port lack its listener? While another has one, those of a range may be opened on demand. */
+static bool is_missing(const struct dp_task *t, const struct sd_socks *socks, const struct ports *silent)
+{
+	bool heard = false, single = false;
+	for (size_t i = 0; silent->len && i < t->watch.ports.len; i++) {
+		const struct dp_port *p = &t->watch.ports.data[i];
+		bool listened = is_listened(t, socks, p);
+		heard |= !p->awaited && listened;
+		single |= !p->awaited && !listened && !LISTENER_IN_RANGE(t->watch.ports.data, t->watch.ports.len, i);
+	}
+	return silent->len && (single || !heard);
+}
+
 static int by_target(const void *a, const void *b)
 {
 	return (int)((const struct dp_port *)a)->target - (int)((const struct dp_port *)b)->target;
@@ -186,7 +199,7 @@ static void poll_listen(struct node *node, struct dp_task *t, int64_t now)
 	if (!t->watch.heard_at && heard)
 		t->watch.heard_at = now;
 	r.serves = t->watch.serves || may_serve(node, t, &r.listens, &silent, now);
-	r.late = silent.len && now - t->watch.watched_at >= LATE_NS;
+	r.late = now - t->watch.watched_at >= LATE_NS && is_missing(t, &socks, &silent);
 	silent_format(silent.data, silent.len, r.text);
 	t->watch.all_heard = !silent.len;
 	t->watch.eager = silent.len || ((!r.serves || missing) && now - t->watch.watched_at < EAGER_NS);

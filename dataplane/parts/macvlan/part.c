@@ -156,11 +156,53 @@ void macvlan_sweep(struct node *node)
 	delete_vlans(node, false);
 }
 
+/* ---- the node's own addresses ---- */
+
+struct macvlan_part {
+	struct node *node;
+	struct kern_addrs own; /* with those of the cluster that it holds */
+};
+
+static bool is_parent(const struct dp_task_lans *l, int ifindex)
+{
+	for (size_t i = 0; i < l->n; i++)
+		if (l->v[i].parent == ifindex)
+			return true;
+	return false;
+}
+
+/* No interface reaches the addresses of its parent, so a task that also has a veth takes that. */
+static void set_detours(const struct macvlan_part *self, struct dp_task *t)
+{
+	CLEAN_VEC struct ip_addrs to = { 0 };
+	struct mesh_err err = { 0 };
+	if (!t->lans.n || t->way_out >= t->nets.n)
+		return;
+
+	VEC_EACH(&self->own, const struct kern_addr, a)
+		if (is_parent(&t->lans, a->ifindex) && a->ip.b[0] != 0xfe)
+			vec_push(&to, a->ip);
+	const struct wire_iface *veth = &t->nets.v[t->way_out].wire;
+	uint64_t hash = (hash64(to.data ?: &veth->ip, to.len * sizeof(*to.data)) + (uint64_t)veth->ifindex * 2) | 1;
+	if (hash == t->lans.detours)
+		return;
+
+	int rc = wire_lan_detours(t->lans.ns, veth, &to, &err);
+	if (rc)
+		log_warn("a task on a LAN does not reach its node task=%s error=%s", t->id.s, mesh_err_text(&err, rc));
+	t->lans.detours = hash;
+}
+
 /* ---- the part ------------------------------------------------------------------------------------- */
 
 static void on_observe(void *arg, struct dump *l)
 {
-	struct node *node = arg;
+	struct macvlan_part *self = arg;
+	struct node *node = self->node;
+	self->own.len = 0;
+	for (size_t i = 0; i < l->addrs.len + l->held.len; i++)
+		vec_push(&self->own, i < l->addrs.len ? l->addrs.data[i] : l->held.data[i - l->addrs.len]);
+
 	/* The kernel deletes interfaces with their parent. They are made again when it is back. */
 	MAP_FOREACH(&node->tasks, e) {
 		struct dp_task *t = e->value;
@@ -178,18 +220,35 @@ static void on_observe(void *arg, struct dump *l)
 				log_warn("a task has lost its LAN task=%s reason=\"%s\"", t->id.s, err.msg);
 			}
 		}
+		set_detours(self, t);
 	}
+}
+
+static void on_apply(void *arg, struct pass *pass)
+{
+	struct macvlan_part *self = arg;
+	(void)pass;
+	MAP_FOREACH(&self->node->tasks, e)
+		set_detours(self, e->value);
+}
+
+static void on_close(void *arg)
+{
+	vec_fini(&((struct macvlan_part *)arg)->own);
 }
 
 static void on_remove(void *arg)
 {
-	struct node *node = arg;
+	struct node *node = ((struct macvlan_part *)arg)->node;
 	MAP_FOREACH(&node->tasks, e)
 		macvlan_detach(node, e->value);
 	delete_vlans(node, true);
 }
 
 const struct part macvlan_part = {
+	.size = sizeof(struct macvlan_part),
 	.observe = on_observe,
+	.apply[AFTER_TABLES] = on_apply,
 	.remove = on_remove,
+	.close = on_close,
 };

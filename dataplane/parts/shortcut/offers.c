@@ -8,6 +8,7 @@
 
 #define PORT_MIN 32768
 #define NAMED_MAX 4
+#define PAUSES_MAX 5
 
 /* An offer for a stream of tasks, or for the test of a node. */
 struct entry {
@@ -25,6 +26,8 @@ struct node {
 	bool named;           /* since the last step */
 	bool fresh;           /* it may not know this node yet, and would count a test as a drop */
 	unsigned tries, lost; /* of this test: offers, and segments without an answer */
+	unsigned failures; /* of streams; one that ends well takes one back */
+	unsigned pauses; /* since the failures were last none */
 	struct entry test;
 };
 
@@ -195,8 +198,27 @@ void offers_hear(struct offers *o, enum abi_probe_kind kind, uint64_t token, int
 	e->accepted = kind == PROBE_ACCEPTED && reached(o, &e->offer.stream);
 	if (e->accepted)
 		o->ops->set(o->arg, &e->offer, SHORTCUT_OPEN);
-	else if (n)
+	else if (n && n->way != WAY_FAILING)
 		n->test.until = now;
+}
+
+/* A test is one segment, which passes firewalls that stop a stream. Each failure costs a client a timeout. */
+static void count_failure(struct offers *o, struct node *n, int64_t now)
+{
+	n->test.failed = true;
+	n->test.until = now;
+	if (++n->failures < OFFERS_FAILURES)
+		return;
+
+	end_test(o, n, WAY_FAILING, now + (OFFERS_PAUSE_NS << n->pauses));
+	n->failures = OFFERS_FAILURES - 1;
+	n->pauses += n->pauses < PAUSES_MAX;
+}
+
+static void count_success(struct node *n)
+{
+	if (n->failures && !--n->failures)
+		n->pauses = 0;
 }
 
 /* Returns whether the entry stays. While the table is over half full, idle shortcuts make room after a second. */
@@ -210,13 +232,16 @@ static bool follow(struct offers *o, struct entry *e, int64_t now)
 	}
 	struct abi_shortcut is = o->ops->get(o->arg, &e->offer.stream);
 	if (n && is.state == SHORTCUT_FAILED) {
-		e->failed = n->test.failed = true;
+		e->failed = true;
 		e->until = now + OFFERS_KEEP_NS;
-		n->test.until = now;
+		count_failure(o, n, now);
 		return true;
 	}
 	int64_t used = is.sent_ns ? (int64_t)is.sent_ns : e->until - OFFERS_KEEP_NS;
-	return n && now - used < (o->streams.count > ABI_SHORTCUTS / 2 ? NS_PER_SEC : OFFERS_KEEP_NS);
+	bool stays = n && now - used < (o->streams.count > ABI_SHORTCUTS / 2 ? NS_PER_SEC : OFFERS_KEEP_NS);
+	if (n && !stays && is.sent_ns)
+		count_success(n);
+	return stays;
 }
 
 void offers_step(struct offers *o, int64_t now)
@@ -255,6 +280,7 @@ static void put_way(struct buf *out, enum way way, struct str_list *names, const
 		[WAY_REFUSED] = "--tcp-shortcut is off there, or IPsec is on",
 		[WAY_OFFLOADED] = "the link segments tunnels",
 		[WAY_DEVICE] = "the route needs the VXLAN device",
+		[WAY_FAILING] = "streams keep failing on the shortcut, so it pauses; a firewall may disturb TCP to port",
 	};
 	buf_printf(out, "%s%s to %s", out->len ? "; " : "", way == WAY_SHORTCUT ? "shortcut" : "tunnel",
 	           all ? all : "");
@@ -262,7 +288,7 @@ static void put_way(struct buf *out, enum way way, struct str_list *names, const
 	for (size_t i = 0; !all && i < names->n && i < NAMED_MAX; i++)
 		buf_printf(out, "%s%s", i ? ", " : "", names->v[i]);
 	buf_printf(out, "%s: %s", !all && names->n > NAMED_MAX ? " and more" : "", reasons[way]);
-	if (way == WAY_BLOCKED)
+	if (way == WAY_BLOCKED || way == WAY_FAILING)
 		buf_printf(out, " %u", port);
 }
 

@@ -3,6 +3,7 @@
 
 #include <net/if.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <stdio.h>
 
 #include "base/clock.h"
@@ -118,8 +119,8 @@ static char *protocol_text(const struct dp_packet *s)
 	default:
 		return xasprintf("0x%04x", s->ethertype);
 	}
-	if (s->protocol == IPPROTO_TCP || s->protocol == IPPROTO_UDP)
-		return xstrdup(s->protocol == IPPROTO_TCP ? "tcp" : "udp");
+	if (s->protocol == IPPROTO_TCP || s->protocol == IPPROTO_UDP || s->protocol == IPPROTO_SCTP)
+		return xstrdup(plan_proto_text(s->protocol));
 	if (s->protocol == IPPROTO_ICMP || s->protocol == IPPROTO_ICMPV6)
 		return xstrdup("icmp");
 	return xasprintf("ip %u", s->protocol);
@@ -181,6 +182,19 @@ static bool is_limited(const struct node *node, uint32_t ifindex, enum dp_direct
 	return false;
 }
 
+/* Is the task at this address weighted by its load? */
+static bool is_weighted(const struct node *node, const struct ip_addr *ip)
+{
+	char text[IP_ADDR_TEXT_MAX];
+	ip_addr_format(ip, text);
+	MAP_FOREACH(&node->desired.endpoints, e) {
+		const struct dp_endpoint *ep = e->value;
+		if (ep->weight && streq(ep->addr, text))
+			return true;
+	}
+	return false;
+}
+
 /* The programs know nothing of queues, or of why a task is in a service's table. */
 static void note_settings(const struct node *node, struct dp_event *e, const struct dp_packet *s)
 {
@@ -188,6 +202,9 @@ static void note_settings(const struct node *node, struct dp_event *e, const str
 	const struct dp_service *service = *e->new_to ? service_at(node, &to) : NULL;
 	if (service && service->near.n)
 		strs_add(&e->notes, "near");
+	struct ip_addr chosen = ip4_of(node, ip_addr_is_none(&s->target) ? &s->new_to.ip : &s->target);
+	if ((service || s->tcp == TH_SYN) && is_weighted(node, &chosen))
+		strs_add(&e->notes, "by_load");
 	if (is_limited(node, s->ifindex, DP_OUT))
 		strs_add(&e->notes, "bandwidth_out");
 	if (is_limited(node, s->out_ifindex, DP_IN))

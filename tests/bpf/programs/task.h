@@ -106,7 +106,7 @@ static void task(void **state)
 		           .dst = "10.0.1.11",
 		           .proto = ICMP,
 		           .icmp = 0 } },
-		{ "SCTP to the service", PROG_TASK, H0, { T("10.0.1.2"), .proto = 132 }, DROPS(PROTOCOL) },
+		{ "DCCP to the service", PROG_TASK, H0, { T("10.0.1.2"), .proto = 33 }, DROPS(PROTOCOL) },
 		{ "a tunnel of its own making, to a node",
 		  PROG_TASK,
 		  H0,

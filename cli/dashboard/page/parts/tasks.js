@@ -37,16 +37,29 @@ function usageColumns(usage) {
 	return [column('CPU', 'CPU', percent), column('Memory', 'Memory', memory)];
 }
 
+/** @typedef {{ID: string, Ejected?: {Port: number, Reason: string}[], Weight?: number}} TaskTraffic */
+
+/** Only tasks that get less or more than their share of new connections have a cell. @param {TaskTraffic[]} all @returns {Column[]} */
+function shareColumns(all) {
+	const odd = new Map(all.filter(t => t.Ejected || t.Weight).map(t => [t.ID, t]));
+	/** @param {TaskTraffic} t */
+	const cell = ({ Ejected, Weight }) => Ejected
+		? Ejected.map(({ Port, Reason }) => h('span', { title: `It ${Reason}` }, badge('warn', `Ejected at port ${Port}`))) : `${Weight}% of a share`;
+	return odd.size ? [{ title: 'New connections', cell: t => !isPast(t) && odd.has(t.ID) && cell(odd.get(t.ID) ?? t) }] : [];
+}
+
 /** @param {'service' | 'node'} kind @param {string} id @param {AbortSignal} signal */
 export function taskList(kind, id, signal) {
 	/** @type {import('../core/watch.js').Answer<FullTask[]>} */
 	const tasks = watch(`/tasks?filters=${encodeURIComponent(JSON.stringify({ [kind]: [id] }))}`, signal, { on: ['task'] });
 	const usage = kind === 'service' ? watch(`/_mesh/usage?service=${id}`, signal, { every: 3000 }) : undefined;
+	const traffic = usage && watch(`/_mesh/services/${id}`, signal, { on: ['task'] });
 	/** @returns {Column[]} */
 	const columns = () => [
 		{ title: 'Task', order: taskName, cell: t => usage ? h('b', { title: t.ID }, taskName(t))
 			: link(['services', cluster.services.get(t.ServiceID)?.Spec.Name ?? t.ServiceID], taskName(t)) },
 		{ title: 'State', order: t => t.Status.State, cell: t => badge(...taskState(t.Status.State, t.DesiredState)) },
+		...shareColumns(traffic?.value?.Tasks ?? []),
 		...usage ? [NODE_COLUMN] : [],
 		{ title: 'Image', cell: t => mono(imageName(t.Spec.ContainerSpec?.Image)) },
 		{ title: 'Since', order: t => -Date.parse(t.Status.Timestamp), cell: t => time(t.Status.Timestamp) },

@@ -12,7 +12,7 @@
 #define AFFINITY_MAX_S (24u * 24 * 3600) /* HAProxy counts milliseconds in 31 bits */
 
 /* Only the tasks of the best rank get requests. */
-enum rank { RANK_NEVER, RANK_DRAINING_SILENT, RANK_SILENT, RANK_DRAINING, RANK_SERVING, RANK_PREFERRED };
+enum rank { RANK_NEVER, RANK_EJECTED, RANK_DRAINING_SILENT, RANK_SILENT, RANK_DRAINING, RANK_SERVING, RANK_PREFERRED };
 
 static bool is_here(const struct dp_endpoint *e, const struct door_node *node)
 {
@@ -20,7 +20,7 @@ static bool is_here(const struct dp_endpoint *e, const struct door_node *node)
 }
 
 static enum rank rank_of(const struct dp_endpoint *e, const struct door_node *node, int local,
-                         const struct door_backend *b)
+                         const struct door_backend *b, uint32_t port)
 {
 	bool here = is_here(e, node);
 	enum dp_backend_state state = silence_own_state(e);
@@ -28,6 +28,8 @@ static enum rank rank_of(const struct dp_endpoint *e, const struct door_node *no
 	bool silent = !here && silence_at(node->silent, e) >= (b->affinity_s ? SILENCE_LONG : SILENCE_SHORT);
 	if (!here && local == DP_LOCAL_REQUIRE)
 		return RANK_NEVER;
+	if (state == DP_SERVING && dp_port_fault_of(&e->ports, port ?: e->http_port))
+		return RANK_EJECTED;
 	if (state == DP_DRAINING && !b->sleeps)
 		return silent ? RANK_DRAINING_SILENT : RANK_DRAINING;
 	if (state != DP_SERVING)
@@ -56,7 +58,7 @@ static enum door_fitness choose_servers(struct door_backend *b, const struct doo
 	bool starts = false;
 	MAP_FOREACH(door_state_tasks(s, &t->service), entry) {
 		const struct dp_endpoint *e = entry->value;
-		enum rank rank = rank_of(e, node, local, b);
+		enum rank rank = rank_of(e, node, local, b, port);
 		starts |= e->state == DP_STARTING && (local != DP_LOCAL_REQUIRE || is_here(e, node));
 		if (rank == RANK_NEVER || rank < best || !mesh_id_valid(e->task.s) ||
 		    !server_of(e->task.s, e->addr, port ? port : e->http_port, &one))
@@ -99,6 +101,7 @@ enum door_fitness door_backends_add(struct map *backends, const struct door_stat
                                     char stem[DOOR_NAME_MAX])
 {
 	struct door_backend b = { .sleeps = t->sleeps,
+		                  .by_load = r->by_load && !r->affinity_s,
 		                  .rules = xstrdup(rules),
 		                  .tls = door_options_tls(r),
 		                  .proxy_protocol = r->proxy_protocol,
@@ -117,6 +120,8 @@ enum door_fitness door_backends_add(struct map *backends, const struct door_stat
 		              b.proxy_protocol == DOOR_PROXY_V1 ? 1 : 2);
 	if (b.affinity_s)
 		snprintf(stem + n, DOOR_NAME_MAX - (size_t)n, ".affinity%u", b.affinity_s);
+	else if (b.by_load)
+		snprintf(stem + n, DOOR_NAME_MAX - (size_t)n, ".load");
 
 	enum door_fitness fitness = choose_servers(&b, s, node, t, local, r->port);
 	if (r->tls == DOOR_TLS_PASSTHROUGH) {

@@ -443,6 +443,8 @@ static void put_backend(struct buf *out, const struct door_backend *b)
 		buf_puts(out, b->rules);
 	if (b->sleeps)
 		buf_puts(out, "\ttimeout connect 15s\n\tno option srvtcpka # probes would keep it awake\n");
+	if (b->by_load)
+		rule(out, "balance", "leastconn");
 	if (b->affinity_s)
 		buf_printf(out,
 		           "\tbalance source\n"

@@ -39,7 +39,7 @@ bool door_is_spare(const char *backend)
 /* A spare has no lines of a service's own, such as those that ask for a password. */
 static bool may_borrow(const struct door_backend *b)
 {
-	return (b->mode == DOOR_MODE_HTTP || b->mode == DOOR_MODE_H2C) && !b->rules && !b->affinity_s;
+	return (b->mode == DOOR_MODE_HTTP || b->mode == DOOR_MODE_H2C) && !b->rules && !b->affinity_s && !b->by_load;
 }
 
 /* Servers come before the loan and are never deleted, so a spare without any has never been lent. */

@@ -33,7 +33,7 @@ struct door_server {
 struct door_backend {
 	char name[DOOR_NAME_MAX];
 	enum door_mode mode;
-	bool sleeps;
+	bool sleeps, by_load;
 	uint32_t affinity_s;
 	int proxy_protocol;                     /* enum door_proxy_protocol */
 	char *rules;                            /* lines for the options of its route; NULL: none */

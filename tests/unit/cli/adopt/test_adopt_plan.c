@@ -188,7 +188,7 @@ static void refusals(void **state)
 		{ "Services", "Spec." SPEC_MOUNTS, "[{'Source':'/volumes/v/_data'}]", "by name" },
 		{ "Services", "Spec." SPEC_CONTAINER ".Secrets", "[{'SecretName':'vault'}]", "secret vault" },
 		{ "Services", "Spec.Networks", "[{'Target':'weave'}]", "network weave" },
-		{ "Services", "Spec.EndpointSpec.Ports", "[{'Protocol':'sctp'}]", "SCTP" },
+		{ "Services", "Spec.EndpointSpec.Ports", "[{'Protocol':'sctp','TargetPort':9}]", "SCTP" },
 		{ "Services", "Spec.EndpointSpec.Ports", "[{'Protocol':'tcp','PublishedPort':22}]", "on c listens" },
 		{ "Services", "UpdateStatus.State", "'paused'", "its update" },
 		{ "Nodes", "Status.State", "'down'", "docker node rm ida" },

@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: decides which tasks of a service get no new connections at a port (docs/internals/load-balancing.md). Pure. */
+#pragma once
+
+#include "base/map.h"
+#include "control/model/model.h"
+
+/* A task that serves. */
+struct eject_task {
+	const struct md_task *task;
+	struct dp_port_state ejected[DP_PORT_STATES_MAX]; /* the result */
+	size_t n;
+};
+struct eject_tasks VEC(struct eject_task);
+
+void eject_decide(struct eject_tasks *all);

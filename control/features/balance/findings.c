@@ -1,0 +1,61 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* What why says about tasks that are ejected, or get less than their share. */
+#include "control/features/balance/leader.h"
+#include "control/features/balance/weights.h"
+#include "control/why/inquiry.h"
+
+#define TOLD_MAX 3 /* tasks of one service */
+
+static void tell_fault(struct inquiry *q, const struct md_task *t, const struct dp_port_state *p, bool ejected)
+{
+	const char *result = ejected ? "so it is ejected there: the other tasks get its new connections"
+	                             : "and keeps its clients, because too few other tasks answer";
+	bool standby = p->fault == DP_PORT_NEVER_OPENED;
+	struct finding *f =
+		why_add(q, standby ? FINDING_INFO : FINDING_WARNING, ejected ? "ejected" : "stalled",
+	                "%s %s at port %u, %s", why_task_name(q, t), dp_port_fault_text(p->fault), p->port, result);
+
+	why_show_log(q, f, t);
+	if (!ejected)
+		finding_mend(f, "see whether the tasks are overloaded, or wait for something that they share");
+	else if (standby)
+		finding_mend(f, "nothing, if it is a standby: it gets clients once it listens");
+	else
+		finding_mend(f, "nothing restarts it, and it gets clients again once it accepts. A health check would "
+		                "replace it");
+}
+
+static bool tell_faults(struct inquiry *q, const struct md_task *t)
+{
+	if (t->ejected.n) {
+		tell_fault(q, t, t->ejected.v, true);
+		return true;
+	}
+	LIST_EACH(&t->status.faults, const struct dp_port_state, p)
+		if (p->fault >= DP_PORT_STALLED) {
+			tell_fault(q, t, p, false);
+			return true;
+		}
+	return false;
+}
+
+static bool tell_weight(struct inquiry *q, const struct md_task *t)
+{
+	if (!t->weight || t->weight > WEIGHT_ORDINARY / 2)
+		return false;
+	finding_mend(why_add(q, FINDING_INFO, "weight",
+	                     "%s gets %u%% of an ordinary share of new connections: it has more open ones than the "
+	                     "other tasks, or keeps them longer",
+	                     why_task_name(q, t), t->weight),
+	             "if that lasts, see whether the task or its node is slow");
+	return true;
+}
+
+static void of_service(struct inquiry *q)
+{
+	size_t told = 0;
+	for (size_t i = 0; i < q->running.len && told < TOLD_MAX; i++)
+		told += tell_faults(q, q->running.data[i]) || tell_weight(q, q->running.data[i]);
+}
+
+const struct feature_findings balance_findings = { .of_service = of_service };

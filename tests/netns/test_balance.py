@@ -1,0 +1,246 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Which task gets a connection: in turn, by load, and never one that does not answer. n1 has the ebpf driver, n2 nft."""
+import contextlib
+import errno
+import socket
+import threading
+from collections import Counter
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+import pytest
+from backends import Backend, Caller, backends, name_of, running, traffic
+from machines import DRIVERS, Cluster, Machine, Network, Place, Socket, Task, family
+from meshlab import IMAGE, SLOW, wait_for
+
+PORT, OTHER_PORT = 7000, 7001
+NODES = "192.0.2.11", "192.0.2.12", "2001:db8:1::11", "2001:db8:1::12"
+Way = tuple[Place, str, int]
+
+
+@dataclass
+class Site:
+    cluster: Cluster
+    client: Machine
+    callers: list[Task]
+
+    def vips(self, service: str, port: int = PORT) -> list[Way]:
+        return [(caller, self.cluster.vip(service, "net", six), port) for caller in self.callers for six in (False, True)]
+
+    def ways(self, service: str, published: int) -> list[Way]:
+        return [*self.vips(service), *((self.client, node, published) for node in NODES)]
+
+    def ejected(self, service: str) -> list[str]:
+        return sorted(name for name, t in traffic(self.cluster, service).items() if "Ejected" in t)
+
+    def wait_ejected(self, service: str, names: list[str], way: Way) -> None:
+        """Calls meanwhile, and waits until each node has it in force."""
+        def done() -> bool:
+            with contextlib.ExitStack() as stack:
+                for _ in range(8):
+                    with contextlib.suppress(OSError):
+                        stack.enter_context(way[0].connected(*way[1:], seconds=0.05))
+            known = ({line.partition('task="')[2] for line in n.get("/metrics").splitlines() if line.startswith("mesh_backend_ejected{")
+                      and f'"{service}"' in line} for n in self.cluster.nodes)
+            return self.ejected(service) == names and all(len(tasks) == len(names) for tasks in known)
+
+        wait_for(done, 20, f"exactly {names} to be ejected")
+
+    def meshctl(self, *args: str) -> str:
+        return self.cluster.manager.meshctl(*args, rc=None).stdout
+
+
+@contextlib.contextmanager
+def pool(way: Way, size: int) -> Iterator[dict[Socket, str]]:
+    """Open connections, each with the name of its task."""
+    with contextlib.ExitStack() as stack:
+        sockets = (stack.enter_context(way[0].connected(*way[1:])) for _ in range(size))
+        yield {s: name_of(s) for s in sockets}
+
+
+def spread(way: Way, size: int) -> Counter[str]:
+    with pool(way, size) as names:
+        return Counter(names.values())
+
+
+@pytest.fixture(scope="module")
+def site() -> Iterator[Site]:
+    with Network() as network:
+        n1, n2, _, client = network.lan(six=True)
+        for node, driver in zip((n1, n2), DRIVERS):
+            node.start(driver=driver, wait=False)
+        cluster = network.cluster({n1: NODES[0], n2: NODES[1]})
+        n1.meshctl("network", "update", "--ipv6", "ingress")
+        cluster.overlay("net", "--ipv6")
+        for node in n1, n2:
+            cluster.create(node.name, node, "--network", "net")
+        yield Site(cluster, client, [Caller(cluster.task(node.name)) for node in (n1, n2)])
+
+
+@pytest.fixture(scope="module")
+def api(site: Site) -> list[Backend]:
+    made = backends(site.cluster, "api", 4, PORT, "--network", "net", "-p", f"8000:{PORT}")
+    for b in made:
+        Backend(b.place, b.name, OTHER_PORT)
+    return made
+
+
+def test_a_pool_is_spread_evenly(site: Site, api: list[Backend]) -> None:
+    for way in site.vips("api"):
+        for _ in range(3):
+            assert spread(way, 8) == {b.name: 2 for b in api}, way
+
+
+def test_a_task_that_refuses_is_ejected_at_that_port_and_comes_back(site: Site, api: list[Backend]) -> None:
+    sick, ways = api[0], site.ways("api", 8000)
+    tasks = [t.json["ID"] for t in running(site.cluster, "api", 4)]
+    with contextlib.ExitStack() as stack:
+        pools = [stack.enter_context(pool(way, 12)) for way in ways]
+        sick.refuse()
+        site.wait_ejected("api", [sick.name], ways[0])
+        pools += [stack.enter_context(pool(way, 12)) for way in ways]
+        assert all(sick.name not in p.values() for p in pools[len(ways):])
+        assert all(sick.name in spread(way, 4) for way in site.vips("api", OTHER_PORT))
+        assert sick.name not in spread((site.cluster.task("n1"), *ways[0][1:]), 12)  # a socket outside the task's cgroup
+        assert all(name_of(s) == name for p in pools for s, name in p.items())
+
+        assert f"refuses connections at port {PORT}, so it is ejected" in site.meshctl("why", "api")
+        assert "ejected" in site.meshctl("top", "--no-stream", "--interval", "100ms")
+        sick.recover()
+        site.wait_ejected("api", [], ways[0])
+        assert all(name_of(s) == name for p in pools for s, name in p.items())
+
+    assert all(sick.name in spread(way, 4) for way in site.vips("api"))
+    assert [t.json["ID"] for t in running(site.cluster, "api", 4)] == tasks
+    assert site.meshctl("events", "--since", "10m", "--until", "0s", "--filter", "event=eject", "--filter", "event=uneject",
+                        "--format", "{{.Action}} {{.Actor.Attributes.port}}").splitlines() == [f"eject {PORT}", f"uneject {PORT}"]
+
+
+def test_a_task_that_hangs_is_ejected_unless_a_label_says_no(site: Site, api: list[Backend]) -> None:
+    sick, ways = api[1], site.ways("api", 8000)
+    sick.hang()
+    site.wait_ejected("api", [sick.name], ways[2])
+    assert all(sick.name not in spread(way, 12) for way in ways)
+
+    site.meshctl("service", "update", "-d", "--label-add", "mesh.eject=false", "api")
+    site.wait_ejected("api", [], ways[2])
+    sick.recover()
+    site.meshctl("service", "update", "-d", "--label-rm", "mesh.eject", "api")
+
+
+def test_half_at_most_are_ejected_and_none_when_all_refuse(site: Site, api: list[Backend]) -> None:
+    way = site.vips("api")[0]
+    for b in api[:2]:
+        b.refuse()
+    site.wait_ejected("api", [b.name for b in api[:2]], way)
+    for b in api[2:]:
+        b.refuse()
+    site.wait_ejected("api", [], way)
+    for b in api:
+        b.recover()
+
+
+def test_the_front_door_skips_an_ejected_task(site: Site) -> None:
+    web = backends(site.cluster, "web", 2, PORT, "-l", "mesh.http.host=web.test", "-l", f"mesh.http.port={PORT}", "-l", "mesh.http.tls=off",
+                   "-l", "mesh.balance=least-connections")
+
+    def names(node: str) -> set[str]:
+        with site.client.connected(node, 80) as s:
+            return {name_of(s, "web.test") for _ in range(6)}
+
+    wait_for(lambda: all(names(node) == {"web.1", "web.2"} for node in NODES[:2]), 20, "both tasks behind both doors")
+    web[0].refuse()
+    with web[0].place.socket() as s:
+        wait_for(lambda: s.connect_ex(("127.0.0.1", PORT)) and site.ejected("web"), 20, "the ejection")
+    for node in site.cluster.nodes:
+        wait_for(lambda: "balance leastconn" in "".join(f.read_text() for f in node.folder.glob("run/door/haproxy.cfg")), 20, "leastconn")
+    assert all(names(node) == {"web.2"} for node in NODES[:2])
+    site.meshctl("service", "rm", "web")
+
+
+def test_by_load_a_task_with_many_connections_gets_few_and_none_moves(site: Site) -> None:
+    busy, *_ = backends(site.cluster, "load", 3, PORT, "--network", "net", "-p", f"8001:{PORT}", "-l", "mesh.balance=least-connections")
+    ways = site.ways("load", 8001)
+    assert isinstance(busy.place, Task)
+    with contextlib.ExitStack() as stack:
+        pools = [stack.enter_context(pool(way, 3)) for way in ways]
+        stack.enter_context(pool((site.callers[0], busy.place.address("net"), PORT), 200))
+        wait_for(lambda: traffic(site.cluster, "load")[busy.name].get("Weight", 100) <= 10, 30, "a low weight")
+        for way in ways:
+            wait_for(lambda: spread(way, 40)[busy.name] <= 6, 10, f"few connections from {way}")
+        assert all(name_of(s) == name for p in pools for s, name in p.items())
+        assert f"{busy.name} on {busy.place.node.name} gets" in site.meshctl("why", "load")
+
+        site.meshctl("service", "update", "-d", "--label-rm", "mesh.balance", "load")
+        wait_for(lambda: all(spread(way, 6)[busy.name] == 2 for way in site.vips("load")), 20, "even shares")
+    site.meshctl("service", "rm", "load")
+
+
+def test_an_update_does_not_count_an_ejected_task_as_up(site: Site) -> None:
+    flags = "--network", "net", "-p", f"8002:{PORT}", "--update-order", "start-first", "--update-delay", "1h", "--update-monitor", "1s"
+    backends(site.cluster, "rolls", 2, PORT, *flags)
+    before = {t.json["ID"] for t in running(site.cluster, "rolls", 2)}
+    site.meshctl("service", "update", "-d", "--env-add", "VERSION=2", "rolls")
+    task = wait_for(lambda: next((t for t in running(site.cluster, "rolls", 0) if t.json["ID"] not in before), None), 20, "a new task")
+    new = Backend(task, f"rolls.{task.json['Slot']}", PORT)
+    way = site.vips("rolls")[0]
+    wait_for(lambda: not before <= {t["ID"] for t in traffic(site.cluster, "rolls").values()} and len(running(site.cluster, "rolls", 0)) == 2, 20, "its turn")
+
+    new.refuse()
+    site.wait_ejected("rolls", [new.name], way)
+    status = wait_for(lambda: (s := site.cluster.manager.get("/services/rolls")["UpdateStatus"])["State"] == "paused" and s, 30, "the pause")
+    assert f"refuses connections at port {PORT}" in status["Message"]
+    site.meshctl("service", "rm", "rolls")
+
+
+# ---- SCTP
+
+def sctp(place: Place, af: int) -> Socket:
+    s = place.socket(af, socket.SOCK_STREAM, socket.IPPROTO_SCTP)
+    s.settimeout(10 * SLOW)
+    return s
+
+
+def echo_sctp(listener: Socket, name: str) -> None:
+    with listener, contextlib.suppress(OSError):
+        while True:
+            s, peer = listener.accept()
+            with s:
+                s.sendall(f"{name} {peer[0].removeprefix('::ffff:')} {len(s.recv(65536))}".encode())
+
+
+def test_sctp_keeps_its_port_number(site: Site) -> None:
+    p = site.cluster.manager.meshctl("service", "create", "-d", "-p", "9001:9000/sctp", IMAGE, rc=1)
+    assert "publish 9000:9000/sctp" in p.stderr
+
+
+def test_sctp_reaches_virtual_ips_and_published_ports(site: Site) -> None:
+    try:
+        sctp(site.client, socket.AF_INET).close()
+    except OSError as e:
+        assert e.errno in (errno.EPROTONOSUPPORT, errno.ESOCKTNOSUPPORT)
+        pytest.skip("probed for SCTP: this kernel has none; make check-vm runs this test")
+
+    site.meshctl("service", "create", "-d", "--name", "signal", "--replicas", "2", "--network", "net", "-p", "9000:9000/sctp", IMAGE, "sleep", "3600")
+    for task in running(site.cluster, "signal", 2):
+        listener = sctp(task, socket.AF_INET6)
+        listener.settimeout(None)
+        listener.bind(("::", 9000))
+        listener.listen()
+        threading.Thread(target=echo_sctp, args=(listener, str(task.json["Slot"])), daemon=True).start()
+    wait_for(lambda: all(t["Known"] for t in traffic(site.cluster, "signal").values()), 30, "signal to serve")
+
+    for place, address, _ in site.ways("signal", 9000):
+        own = place.address("net", ":" in address) if isinstance(place, Task) else "2001:db8:2::9" if ":" in address else "203.0.113.9"
+        seen: set[str] = set()
+        for _ in range(32):
+            with sctp(place, family(address)) as s:
+                s.bind((own, 0))
+                s.connect((address, 9000))
+                s.sendall(bytes(5000))
+                slot, client, size = s.recv(100).decode().split()
+            assert (client, size) == (own, "5000"), (place, address)
+            seen.add(slot)
+            if len(seen) == 2:
+                break
+        assert len(seen) == 2, (place, address)
