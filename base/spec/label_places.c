@@ -45,7 +45,8 @@ static const struct label {
 	{ "mesh.machine.tag", LABEL_SWARM },
 	{ "mesh.machine.*", LABEL_NODE },
 	{ "mesh.managers*", LABEL_SWARM },
-	{ "mesh.stack.version-of", LABEL_SECRET },
+	{ "mesh.stack.stands-for", LABEL_SECRET },
+	{ LABEL_VERSION_OF, LABEL_SECRET },
 };
 
 static const struct {

@@ -28,3 +28,5 @@ char *label_idle(const char *key, enum label_place place);
 /* Does it keep somebody out, or data safe? */
 bool label_guards(const char *key);
 bool label_belongs(const char *key, enum label_place place);
+
+#define LABEL_VERSION_OF "mesh.stack.version-of" /* of the secret or config "NAME.2": NAME */

@@ -48,6 +48,7 @@ struct compose {
 	struct str_list warnings;
 	const struct compose_opts *opts;
 	struct cv *contents; /* {included file: {variable: value}}: what its secrets and configs name as environment */
+	struct cv *literals; /* {"NAME=VALUE" of an env_file: the value as docker stack reads it} */
 	struct cv *left_out; /* {service: one of its profiles} */
 	/* For compose_plan, may be NULL: the service as the API lists it with its status, or NULL if there is none. */
 	const json_t *(*deployed)(void *arg, const char *name);

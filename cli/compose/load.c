@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "cli/compose/dialect.h"
 #include "cli/compose/dotenv.h"
 #include "cli/compose/imports.h"
 #include "cli/core/text.h"
@@ -37,11 +38,17 @@ const char *file_path(struct check *ck, const char *path)
 	                                     !strncmp(path, "./", 2) ? path + 2 : path);
 }
 
+enum env_rules {
+	AS_STACK,
+	AS_COMPOSE,
+	AS_BOTH, /* as Compose, but a running stack may have the values of docker stack's rules */
+};
+
 struct env_reader {
 	struct check *ck;
 	struct cv *env;
 	const struct cv *at;
-	bool as_compose; /* docker stack never took the stack file */
+	enum env_rules rules;
 };
 
 static int env_file_line(void *arg, const char *name, const char *value, struct mesh_err *err)
@@ -70,6 +77,32 @@ static int any_line(void *arg, const char *name, const char *value, struct mesh_
 	return 0;
 }
 
+/* Reads the text as Compose does, and remembers the values that differ by the other rules. False: Compose refuses it. */
+static bool parse_both_ways(struct env_reader *r, const struct buf *text, const char *path)
+{
+	struct check *ck = r->ck;
+	struct env_reader literal = { ck, cv_new(ck->a, CV_MAP, r->at), r->at };
+	struct cv *parsed = cv_copy(ck->a, r->env);
+	CLEAN_BUF struct buf first = { 0 }, second = { 0 };
+
+	buf_put(&first, text->data, text->len);
+	buf_put(&second, text->data, text->len);
+	if (dotenv_parse(ck->a, &first, path, &ck->c->opts->env, parsed, NULL) < 0)
+		return false;
+	*r->env = *parsed;
+	if (env_text_read(&second, path, env_file_line, &literal, NULL, NULL))
+		return true;
+
+	CV_EACH(literal.env, it) {
+		struct cv *v = cv_get(r->env, it->key);
+		if (!v || streq(v->s, it->v->s))
+			continue;
+		v->flags |= CV_HAS_LITERAL;
+		cv_set(ck->a, ck->c->literals, arena_printf(ck->a, "%s=%s", it->key, v->s), it->v);
+	}
+	return true;
+}
+
 /* A file that docker stack refuses, such as one with export, is read as docker compose reads it. */
 static int parse_env_file(struct env_reader *r, struct buf *text, const char *path, struct mesh_err *err)
 {
@@ -78,8 +111,10 @@ static int parse_env_file(struct env_reader *r, struct buf *text, const char *pa
 
 	if (streq(cv_at(r->at, "format"), "raw"))
 		return env_text_read(text, path, env_file_line, r, NULL, err);
-	if (r->as_compose)
+	if (r->rules == AS_COMPOSE)
 		return dotenv_parse(r->ck->a, text, path, env, r->env, err);
+	if (r->rules == AS_BOTH && parse_both_ways(r, text, path))
+		return 0;
 	buf_put(&trial, buf_str(text), text->len);
 	int rc = env_text_read(&trial, path, any_line, NULL, NULL, err);
 	if (!rc)
@@ -90,13 +125,13 @@ static int parse_env_file(struct env_reader *r, struct buf *text, const char *pa
 	return 0;
 }
 
-static int read_env_file(struct check *ck, const struct cv *entry, struct cv *env, bool as_compose,
+static int read_env_file(struct check *ck, const struct cv *entry, struct cv *env, enum env_rules rules,
                          struct mesh_err *err)
 {
 	const struct cv *required = cv_get(entry, "required");
 	const char *path = file_path(ck, cv_at(entry, "path"));
 	const struct compose_opts *o = ck->c->opts;
-	struct env_reader reader = { ck, env, entry, as_compose };
+	struct env_reader reader = { ck, env, entry, rules };
 	struct mesh_err why = { 0 };
 	struct buf text = { 0 };
 	int rc = o->read(o->arg, path, ENV_FILE_MAX, &text, &why);
@@ -114,7 +149,7 @@ static int read_env_file(struct check *ck, const struct cv *entry, struct cv *en
 }
 
 /* Values of "environment" have priority over env files, and later env files over earlier ones. */
-static int env_files(struct check *ck, struct cv *service, bool as_compose, struct mesh_err *err)
+static int env_files(struct check *ck, struct cv *service, enum env_rules rules, struct mesh_err *err)
 {
 	struct cv *files = cv_get(service, "env_file"), *own = cv_get(service, "environment");
 
@@ -122,7 +157,7 @@ static int env_files(struct check *ck, struct cv *service, bool as_compose, stru
 		return 0;
 	struct cv *env = cv_new(ck->a, CV_MAP, files);
 	CV_EACH(files, it) {
-		int rc = read_env_file(ck, it->v, env, as_compose, err);
+		int rc = read_env_file(ck, it->v, env, rules, err);
 		if (rc < 0)
 			return rc;
 	}
@@ -342,15 +377,18 @@ int load_into(struct loader *l, struct cv *root, struct cv **all, struct mesh_er
 {
 	struct check *ck = &l->ck;
 	struct cv *included = NULL;
+	enum env_rules rules = l->only_compose ? AS_BOTH : AS_STACK;
 	int rc = load_checked(ck, root, err);
 
+	if (l->trail || *cv_at(root, "version") == '2')
+		rules = AS_COMPOSE;
 	if (!rc)
 		rc = import_included(l, root, &included, err);
 	if (!rc)
 		rc = import_extended(l, root, included, err);
 	CV_EACH(cv_get(root, "services"), it)
 		if (!rc && !ck->c->opts->raw)
-			rc = env_files(ck, it->v, l->trail || *cv_at(root, "version") == '2', err);
+			rc = env_files(ck, it->v, rules, err);
 	if (!rc)
 		rc = externals(ck, root, err);
 	if (rc < 0)
@@ -384,13 +422,19 @@ int compose_load(struct compose *c, const struct compose_file *files, size_t n, 
 	c->contents = cv_new(&c->arena, CV_MAP, NULL);
 	c->left_out = cv_new(&c->arena, CV_MAP, NULL);
 	l.trees = cv_new(&c->arena, CV_MAP, NULL);
+	c->literals = cv_new(&c->arena, CV_MAP, NULL);
+	CLEAN_FREE struct cv **trees = xcalloc(n + 1, sizeof(*trees));
 	for (size_t i = 0; i < n; i++) {
-		struct cv *tree = NULL;
-		int rc = load_yaml(&l.ck, &files[i], &tree, err);
-		if (!rc && !i)
-			remember_first(&l, files, tree);
-		if (!rc)
-			rc = load_into(&l, tree, &c->root, err);
+		int rc = load_yaml(&l.ck, &files[i], &trees[i], err);
+		if (rc < 0)
+			return rc;
+		l.only_compose |= only_compose_takes(trees[i]);
+	}
+
+	if (n)
+		remember_first(&l, files, trees[0]);
+	for (size_t i = 0; i < n; i++) {
+		int rc = load_into(&l, trees[i], &c->root, err);
 		if (rc < 0)
 			return rc;
 	}

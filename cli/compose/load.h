@@ -11,6 +11,7 @@ struct loader {
 	struct check ck;
 	struct cv *trees;          /* {path: YAML as read} */
 	size_t bytes, files;       /* of include and extends */
+	bool only_compose;         /* docker stack refuses one of the files */
 	const struct trail *trail; /* the include or extends that is being followed */
 };
 

@@ -162,15 +162,42 @@ static json_t *sorted_strings(const char **v, size_t n)
 	return a;
 }
 
+static bool stack_runs_with(struct plan *p, const char *variable)
+{
+	const json_t *one;
+	size_t i;
+
+	CV_EACH(cv_get(p->c->root, "services"), it)
+		json_array_foreach(jo(plan_deployed(p, it->key), "Spec.TaskTemplate.ContainerSpec.Env"), i, one)
+			if (streq(json_string_value(one), variable))
+				return true;
+	return false;
+}
+
+/* A database may have been set up with a password that has its quotes. */
+static const char *variable_of(struct plan *p, const char *name, const struct cv *v)
+{
+	const char *text = arena_printf(&p->c->arena, "%s=%s", name, cv_text(v));
+	const struct cv *literal = v->flags & CV_HAS_LITERAL ? cv_get(p->c->literals, text) : NULL;
+	const char *kept = literal ? arena_printf(&p->c->arena, "%s=%s", name, literal->s) : NULL;
+
+	if (!kept || !stack_runs_with(p, kept))
+		return text;
+	strs_add_once(&p->c->warnings,
+	              arena_printf(&p->c->arena,
+	                           "%.100s of an env_file keeps the value with which the stack runs, as it is written: "
+	                           "with its quotes, comment or variables. To change it, write the plain value",
+	                           name));
+	return kept;
+}
+
 static void put_env(struct ctx *x)
 {
 	const struct cv *env = cv_get(x->s, "environment");
 	struct texts list = { 0 };
 
 	CV_EACH(env, it)
-		vec_push(&list, it->v->kind == CV_NULL
-		                        ? it->key
-		                        : arena_printf(&x->p->c->arena, "%s=%s", it->key, cv_text(it->v)));
+		vec_push(&list, it->v->kind == CV_NULL ? it->key : variable_of(x->p, it->key, it->v));
 	if (list.len)
 		json_object_set_new(x->container, "Env", sorted_strings(list.data, list.len));
 	vec_fini(&list);

@@ -33,12 +33,13 @@ char *arena_printf(struct arena *a, const char *fmt, ...) MESH_PRINTF(2, 3);
 
 enum cv_kind { CV_NULL, CV_BOOL, CV_INT, CV_FLOAT, CV_STR, CV_LIST, CV_MAP };
 enum cv_flag {
-	CV_RESET = 1,    /* !reset: removes what earlier files have here */
-	CV_OVERRIDE = 2, /* !override: replace instead of merging */
-	CV_OPEN = 4,     /* still being read */
-	CV_FILLED = 8,   /* its variables are filled in */
-	CV_UNKNOWN = 16, /* the contents of a secret, with a variable that is not known */
-	CV_SHORT = 32,   /* a mount in the short form whose source begins with . or ~ */
+	CV_RESET = 1,        /* !reset: removes what earlier files have here */
+	CV_OVERRIDE = 2,     /* !override: replace instead of merging */
+	CV_OPEN = 4,         /* still being read */
+	CV_FILLED = 8,       /* its variables are filled in */
+	CV_UNKNOWN = 16,     /* the contents of a secret, with a variable that is not known */
+	CV_SHORT = 32,       /* a mount in the short form whose source begins with . or ~ */
+	CV_HAS_LITERAL = 64, /* a value of an env_file that docker stack would read differently */
 };
 
 struct cv;

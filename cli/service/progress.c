@@ -67,6 +67,7 @@ struct watch {
 	const json_t *before; /* the service before that request; NULL: it was not there, or its update has begun */
 	int64_t idle_since; /* of a job that is not complete: since when no task of it runs or will, mono_ns; 0: one does */
 	int64_t release;   /* the number of the release that it is a step of, or 0 */
+	bool over;         /* the release has completed, and the findings are from after that */
 	json_t *step;      /* as the leader sees it; may be NULL */
 	int64_t completed; /* when that was first seen to be completed, mono_ns */
 	char failure[160]; /* of a job's newest failed task */
@@ -415,7 +416,7 @@ static bool is_unreached(struct watch *w)
 
 	if (!w->initialized && !jo(w->service, "Endpoint.Ports") && !routes_has_names(w->service))
 		return false;
-	reporter_look(w->reporter, name, true, &w->screen);
+	reporter_look(w->reporter, name, !w->over, &w->screen);
 	return reporter_find(w->reporter, name, UNREACHED);
 }
 
@@ -491,7 +492,7 @@ static int look_at_findings(struct watch *w, bool converged, struct mesh_err *er
 /* The tasks have run for long enough. Ends the wait, unless their programs may still begin to listen. */
 static enum verdict look_at_ports(struct watch *w, int64_t since, bool first, bool *reached)
 {
-	reporter_look(w->reporter, js(w->service, "Spec.Name"), first, &w->screen);
+	reporter_look(w->reporter, js(w->service, "Spec.Name"), first && !w->over, &w->screen);
 	*reached = !unreachable(w);
 	if (*reached)
 		return OVER;
@@ -623,7 +624,9 @@ static int watch_loop(struct watch *w, struct mesh_err *err)
 	char last[256] = "", text[128];
 	enum verdict v;
 
-	for (;; nanosleep(&pause, NULL)) {
+	for (unsigned turn = 0;; turn++) {
+		if (turn > (w->over ? 1 : 0))
+			nanosleep(&pause, NULL);
 		if (interrupted) {
 			if (!converged && !w->screen.quiet)
 				printf("Operation continuing in background.\nUse `meshctl service ps %s` to check "
@@ -781,13 +784,19 @@ static int await_end(struct cli *c, const struct stack_watch *s, struct mesh_err
 int progress_stack(struct cli *c, const struct stack_watch *s, bool quiet, struct mesh_err *err)
 {
 	struct reporter r = { .c = c, .stack = s->stack };
+	JSON_CLEAN release = NULL;
+	bool over = false;
 	int rc = 0;
 
 	for (size_t i = 0; i < s->ids->n && !rc && !interrupted; i++) {
+		if (s->release && !over && !progress_release(c, s->stack, s->release, &release, NULL) &&
+		    (over = streq(js(release, "State"), "completed")))
+			reporter_look(&r, NULL, true, NULL);
 		struct watch w = { .name = s->ids->v[i],
 			           .new_spec = true,
 			           .before = with_id(s->before, s->ids->v[i]),
-			           .release = s->release };
+			           .release = s->release,
+			           .over = over };
 		rc = watch_service(&r, w, quiet, err);
 	}
 	if (!s->ids->n) /* a service that is up to date may be broken all the same */

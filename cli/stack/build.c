@@ -22,16 +22,21 @@ static int open_context(struct build_context *x, const json_t *build, struct mes
 	return build_context_open(x, dir, file, *text ? text : NULL, err);
 }
 
-static int build_one(struct cli *c, const json_t *build, struct mesh_err *err)
+/* Stores the image's id in the service, because another build may move its tag at any moment. */
+static int build_one(struct cli *c, json_t *service, struct mesh_err *err)
 {
+	const json_t *build = jo(service, "build");
+	CLEAN_FREE char *id = NULL;
 	struct build_context x;
 	int rc = open_context(&x, build, err);
 
 	if (!rc) {
 		printf("Building image %s\n", js(build, "image"));
 		fflush(stdout);
-		rc = build_send(c, build, &x, NULL, err);
+		rc = build_send(c, build, &x, &id, err);
 	}
+	if (id)
+		jset(service, "image_id", json_string(id));
 	return rc < 0 ? mesh_wrap(err, rc, "cannot build image %s", js(build, "image")) : 0;
 }
 
@@ -59,10 +64,12 @@ int stack_build(struct cli *c, json_t *plan, struct mesh_err *err)
 		for (k = 0; k < i && !done; k++) { /* services may share an image */
 			before = json_array_get(jo(plan, "services"), k);
 			done = json_equal(jo(before, "build"), build);
+			if (done && jo(before, "image_id"))
+				json_object_set(one, "image_id", jo(before, "image_id"));
 		}
 		if (!done && !flag_bool(c, "build"))
 			rc = not_built(one, place, err);
-		else if (!done && (rc = build_one(c, build, err)))
+		else if (!done && (rc = build_one(c, one, err)))
 			rc = mesh_wrap(err, rc, "%s: %s", place, key);
 	}
 	return rc;

@@ -100,16 +100,26 @@ static const char *problem_of(const json_t *f)
 /* The leader's deadlines bound this wait. */
 static int await_release(struct cli *c, const char *stack, struct mesh_err *err)
 {
-	for (;; pause_ms(POLL_MS)) {
+	for (long long told = 0;; pause_ms(POLL_MS)) {
 		JSON_CLEAN f = NULL;
 		int rc = api_get(c, &f, err, PATH, stack);
 		if (rc)
 			return rc;
 		if (!jo(f, "Repository"))
 			return mesh_fail(err, MESH_E_NOT_FOUND, "stack %s no longer follows a repository", stack);
-		if (!*problem_of(f) && !streq(js(f, "Status.State"), "deployed"))
+		bool ended = *problem_of(f) || streq(js(f, "Status.State"), "deployed");
+		long long release = ji(f, "Status.Release");
+		if (release ? release != told : ended)
+			fputs(js(f, "Status.Log"), stdout);
+		if (release && release != told && !ended)
+			printf("Waiting for release %lld\n", release);
+		fflush(stdout);
+		told = release;
+		if (!ended)
 			continue;
-		fputs(js(f, "Status.Log"), stdout);
+		if (release && *js(f, "Status.Message"))
+			return mesh_fail(err, MESH_E_RUNTIME, "commit %.12s: %s", js(f, "Status.Commit"),
+			                 js(f, "Status.Message"));
 		if (*problem_of(f))
 			return mesh_fail(err, MESH_E_INVALID,
 			                 "stack %s follows the repository, but nothing was deployed: %s", stack,
@@ -139,7 +149,7 @@ static int run_follow(struct cli *c, struct mesh_err *err)
 static const struct flag follow_flags[] = {
 	{ "branch", 'b', F_STR, NULL, NULL, "The branch (default: that of the repository)" },
 	{ "compose-file", 'c', F_LIST, "strings", NULL, "Path of a Compose file in the repository" },
-	{ "detach", 'd', F_BOOL, NULL, NULL, "Do not wait for the first release" },
+	{ "detach", 'd', F_BOOL, NULL, NULL, "Do not wait until the release has ended" },
 	{ "env", 'e', F_LIST, NULL, NULL, "Set a variable of the Compose file (NAME=VALUE)" },
 	{ "env-file", 0, F_LIST, "strings", NULL, "Read variables from a file in the repository" },
 	{ "interval", 0, F_DURATION, NULL, "1m", "Time between two polls" },

@@ -2,6 +2,7 @@
 /* stack history and stack rollback. */
 #include "cli/core/show.h"
 #include "cli/stack/release/objects.h"
+#include "cli/stack/release/same.h"
 #include "cli/stack/release/steps.h"
 #include "cli/stack/stack.h"
 
@@ -73,7 +74,8 @@ static void print_notes(const json_t *stack)
 	size_t i;
 
 	json_array_foreach(jo(stack, "Releases"), i, one) {
-		if (!*js(one, "Message") || streq(js(one, "State"), "completed"))
+		if (!*js(one, "Message") || streq(js(one, "State"), "completed") ||
+		    !json_array_size(jo(one, "Services")))
 			continue;
 		printf("%sRelease %lld: %s\n", gap, (long long)ji(one, "Number"), js(one, "Message"));
 		gap = "";
@@ -130,9 +132,13 @@ const struct command stack_history_command = {
 
 /* ---- rollback ---- */
 
-/* The last release before the newest that has not failed; 0: there is none. */
-static int64_t way_back(const json_t *releases)
+/* 0: there is none. For a manager that does not name it, it is the last release before the newest that has not failed. */
+static int64_t way_back(const json_t *stack)
 {
+	const json_t *releases = jo(stack, "Releases");
+
+	if (jo(stack, "WayBack"))
+		return ji(stack, "WayBack");
 	for (size_t i = 1; i < json_array_size(releases); i++) {
 		const json_t *one = json_array_get(releases, i);
 		if (!streq(js(one, "State"), "failed") && !list_find(jo(one, "Services"), "State", "skipped"))
@@ -175,25 +181,69 @@ static json_t *released_services(const json_t *releases)
 	return names;
 }
 
+/* A job with a schedule goes back as a service does. */
+static bool runs_once(const json_t *spec)
+{
+	return (jo(spec, "Mode.ReplicatedJob") || jo(spec, "Mode.GlobalJob")) &&
+	       !json_object_get(jo(spec, "Labels"), "mesh.cron");
+}
+
+/* An older migration may refuse the newer database, or undo it. now: the plan of the newest release. */
+static void leave_jobs_out(const struct release_request *r, const json_t *now, json_t *prunable)
+{
+	json_t *services = jo(r->plan, "services");
+
+	for (size_t i = 0; i < json_array_size(services);) {
+		const json_t *spec = jo(json_array_get(services, i), "body");
+		const char *name = js(spec, "Name");
+		if (!runs_once(spec)) {
+			i++;
+			continue;
+		}
+		if (!stack_same_spec(spec, jo(list_find(jo(now, "Services"), "Spec.Name", name), "Spec")))
+			fprintf(*r->format ? stderr : stdout,
+			        "Leaving out job %s: --with-jobs runs it as release %lld had it\n", name,
+			        (long long)r->rollback_of);
+		json_object_del(prunable, name);
+		json_array_remove(services, i);
+	}
+}
+
+static void name_target(const struct release_request *r, const json_t *releases)
+{
+	const json_t *one;
+	size_t i;
+
+	printf("%s stack %s back to release %lld", r->dry_run ? "Would roll" : "Rolling", r->stack,
+	       (long long)r->rollback_of);
+	json_array_foreach(releases, i, one)
+		if (ji(one, "Number") == r->rollback_of && *js(one, "Commit"))
+			printf(" (commit %.12s)", js(one, "Commit"));
+	printf("\n");
+}
+
 static int run_rollback(struct cli *c, struct mesh_err *err)
 {
 	struct release_request r = { .stack = c->args[0], .prune = true };
 	CLEAN_FREE char *name = url_dup(r.stack);
 	JSON_CLEAN stack = NULL;
 	JSON_CLEAN kept = NULL;
+	JSON_CLEAN newest = NULL;
 	int rc = release_read_flags(c, &r, err);
 
 	if (!rc)
 		rc = fetch_history(c, r.stack, &stack, err);
 	if (rc)
 		return rc;
-	r.rollback_of = flag_given(c, "to") ? flag_int(c, "to") : way_back(jo(stack, "Releases"));
+	r.rollback_of = flag_given(c, "to") ? flag_int(c, "to") : way_back(stack);
 	if (r.rollback_of <= 0)
 		return mesh_fail(err, MESH_E_NOT_FOUND,
 		                 "stack %s has no such release to go back to: see meshctl stack history %s, and name "
 		                 "one with --to",
 		                 r.stack, r.stack);
 	rc = api_get(c, &kept, err, "/_mesh/stacks/%s/plan?release=%lld", name, (long long)r.rollback_of);
+	if (!rc)
+		rc = api_get(c, &newest, err, "/_mesh/stacks/%s/plan", name);
 	if (rc)
 		return rc;
 	JSON_CLEAN plan = plan_of(r.stack, kept);
@@ -201,8 +251,10 @@ static int run_rollback(struct cli *c, struct mesh_err *err)
 	r.plan = plan;
 	r.prunable = prunable;
 	if (!*r.format)
-		printf("%s stack %s back to release %lld\n", r.dry_run ? "Would roll" : "Rolling", r.stack,
-		       (long long)r.rollback_of);
+		name_target(&r, jo(stack, "Releases"));
+	if (!flag_bool(c, "with-jobs"))
+		leave_jobs_out(&r, newest, prunable);
+	fflush(stdout);
 	return release_submit(c, &r, err);
 }
 
@@ -210,14 +262,15 @@ static const struct flag rollback_flags[] = {
 	{ "detach", 'd', F_BOOL, NULL, NULL, "Exit immediately instead of waiting for the stack services to converge" },
 	RELEASE_FLAGS,
 	{ "to", 0, F_INT, NULL, NULL, "The number of a release in \"stack history\"" },
+	{ "with-jobs", 0, F_BOOL, NULL, NULL, "Also run the jobs that differ, such as an earlier migration" },
 };
 
 const struct command stack_rollback_command = {
 	.name = "rollback",
 	.usage = "STACK",
 	.summary = "Return a stack to an earlier release",
-	.more = "Without --to, that is the last one before the newest that has not failed. The rollback is a new\n"
-		"release, with the images, secrets and configs of the earlier one. Volumes stay as they are.",
+	.more = "Without --to, that is the last different state that came up. The rollback is a new release,\n"
+		"with the images, secrets and configs of the earlier one. Volumes and jobs stay as they are.",
 	FLAGS(rollback_flags),
 	.run = run_rollback,
 	.min = 1,

@@ -19,7 +19,7 @@ from meshlab import IMAGE, IMAGE2, Lab, wait_for
 from repository import Repository
 
 HOOK = "/.well-known/mesh/push/shop"
-BUILT = "services: {web: {build: ., ports: ['8080:8000']}}"
+BUILT = "services: {web: {build: ., ports: ['8080:8000'], deploy: {update_config: {monitor: 1ms}}}}"
 
 
 def idle(keys: str = "", rest: str = "") -> str:
@@ -168,6 +168,25 @@ def test_a_failed_build_changes_nothing(lab: Lab, tmp_path: Path) -> None:
         lab.raw(k, "DELETE", "/images/shop-web?force=1")
 
 
+def test_a_commit_is_done_when_its_release_has_ended(lab: Lab, tmp_path: Path) -> None:
+    def job(script: str) -> dict[str, str | Path]:
+        return {"stack.yml": json.dumps({"services": {"job": {"image": IMAGE, "entrypoint": ["sh", "-c", script], "volumes": [f"{tmp_path}:/t"],
+                                                              "deploy": {"mode": "replicated-job", "restart_policy": {"condition": "none"}}}}})}
+
+    repo = Repository(tmp_path)
+    first = repo.push(job("until test -e /t/go; do sleep 0.1; done"))
+    follow(lab, repo.bare, "--interval", "1s", "--detach")
+    wait_for(lambda: status(lab).get("Release"), what="the first release")
+    repo.push(job("exit 2"))
+    last = repo.push(job("exit 3"))
+    assert status(lab)["State"] == "deploying"
+    (tmp_path / "go").touch()
+    reaches(lab, "failed", last)
+    assert commits(lab) == [last, first] and "did not come up" in lab.meshctl(1, "why", "shop", rc=1).stdout
+    assert "release 3 has failed" in lab.meshctl(1, "stack", "follow", "shop", rc=1).stderr
+    lab.meshctl(1, "stack", "rm", "shop")
+
+
 def test_ends_of_releases_are_posted(lab: Lab, tmp_path: Path) -> None:
     def posts() -> list[tuple[int, str]]:
         lines = [json.loads(line) for line in (tmp_path / "posts").read_text().splitlines()]
@@ -193,7 +212,8 @@ def test_ends_of_releases_are_posted(lab: Lab, tmp_path: Path) -> None:
     stuck = f"  db: {{image: '{IMAGE}', deploy: {{placement: {{constraints: [node.id==x]}}}}}}"
     for text in idle("depends_on: {db: {condition: service_healthy}}", stuck), idle():
         repo.push({"stack.yml": text})
-        follow(lab, repo.bare, "--prune")
+        follow(lab, repo.bare, "--prune", "--detach")
+        wait_for(lambda: status(lab).get("Release"), what="its release")
     wait_for(lambda: [number for number, _ in posts()[3:]] == [1, 2])
     lab.meshctl(1, "stack", "unfollow", "shop")
     lab.meshctl(1, "stack", "notify", "--rm", "shop")

@@ -47,13 +47,14 @@ def test_a_rollback_brings_back_services_networks_and_secrets(lab: Lab) -> None:
     lab.meshctl(1, "service", "create", "-d", "--name", "s_hand", "--replicas", "0", "--label", "com.docker.stack.namespace=s", IMAGE)
     table = lab.meshctl(1, "stack", "history", "s").stdout
     assert re.search(r"^2 .* completed +creates new; updates web; removes old$", table, re.M) and table.endswith("has them: s_new, s_hand\n"), table
-    assert "back to release 2\nWould update service s_web: restarts 1 task" in lab.meshctl(1, "stack", "rollback", "--dry-run", "s").stdout
+    assert "back to release 3\n" in lab.meshctl(1, "stack", "rollback", "--dry-run", "s").stdout
+    assert "Would update service s_web: restarts 1 task" in lab.meshctl(1, "stack", "rollback", "--dry-run", "--to", "2", "s").stdout
     assert "has no release 9" in lab.meshctl(1, "stack", "rollback", "--to", "9", "s", rc=1).stderr
     lab.meshctl(1, "stack", "rollback", "--to", "1", "s")
     assert lab.exec(lab.wait_running("s_web", 1)[0], "cat", "/run/secrets/key").stdout == "one"
     assert names(lab) == ["s_hand", "s_old", "s_web"] and lab.get(1, "/networks/s_back")["Internal"]
     assert deploy(lab, first, "--commit", "abc123").stdout.count("is up to date") == 2
-    assert [history(lab)[0][key] for key in ("Number", "RollbackOf", "Commit", "State")] == [4, 1, "abc123", "completed"]
+    assert [history(lab)[0][key] for key in ("Number", "RollbackOf", "Commit", "State")] == [5, 1, "abc123", "completed"]
     for route, status in ("", 200), ("/status", 200), ("/plan", 403), ("/source", 403):
         assert lab.raw(1, "GET", f"/_mesh/stacks/s{route}", headers={"X-Mesh-Read-Only": "guest"})[0] == status
     lab.meshctl(1, "stack", "rm", "s")
@@ -68,6 +69,40 @@ def test_a_stack_of_dockers_client_has_a_way_back(lab: Lab) -> None:
     assert lab.get(1, "/services/s_web")["Spec"] == before
     lab.docker(1, "stack", "rm", "s")
     wait_for(lambda: not lab.get(1, "/_mesh/stacks/s")["Releases"], what="the releases to go with the stack")
+
+
+def test_a_rollback_returns_to_what_ran_and_leaves_jobs_out(lab: Lab, tmp_path: Path) -> None:
+    def file(version: int) -> str:
+        (tmp_path / "key").write_text(f"key {version}")
+        job = {"entrypoint": ["true"], "environment": [f"V={version}"], "deploy": {"mode": "replicated-job"}}
+        return text({"job": job, "web": {**IDLE, "environment": [f"V={version}"], "secrets": ["key"]}}, secrets={"key": {"file": str(tmp_path / "key")}})
+
+    def container(name: str) -> Any:
+        return lab.get(1, f"/services/s_{name}")["Spec"]["TaskTemplate"]["ContainerSpec"]
+
+    for version in 1, 2:
+        deploy(lab, file(version), "--detach=false")
+    lab.docker(1, "stack", "deploy", "-c", "-", "s", stdin=file(2).replace('"V=2"\n   ],\n   "secrets"', '"V=docker"], "secrets"'))
+    assert (container("web")["Env"], container("web")["Secrets"][0]["SecretName"]) == (["V=docker"], "s_key.2")
+    deploy(lab, file(3), "--detach=false")
+
+    for version in "docker", "2":
+        assert "Leaving out job s_job: --with-jobs" in lab.meshctl(1, "stack", "rollback", "s").stdout
+        assert (container("web")["Env"], container("job")["Env"]) == ([f"V={version}"], ["V=3"])
+    lab.meshctl(1, "stack", "rollback", "--with-jobs", "s")
+    assert container("web")["Env"] == container("job")["Env"] == ["V=1"]
+    assert "no such release to go back to" in lab.meshctl(1, "stack", "rollback", "s", rc=1).stderr
+    lab.meshctl(1, "stack", "rm", "s")
+
+
+def test_a_running_stack_keeps_the_quotes_that_compose_would_remove(lab: Lab, tmp_path: Path) -> None:
+    (tmp_path / "env").write_text('OLD="a"\n')
+    web = {**IDLE, "env_file": str(tmp_path / "env")}
+    deploy(lab, text({"web": web}))
+    (tmp_path / "env").write_text('OLD="a"\nNEW="b"\n')
+    assert "OLD of an env_file keeps the value" in deploy(lab, text({"web": {**web, "mem_limit": "64m"}})).stderr
+    assert lab.get(1, "/services/s_web")["Spec"]["TaskTemplate"]["ContainerSpec"]["Env"] == ["NEW=b", 'OLD="a"']
+    lab.meshctl(1, "stack", "rm", "s")
 
 
 def test_a_deploy_and_a_dry_run_name_the_same_errors(lab: Lab) -> None:

@@ -144,6 +144,8 @@ static int admit(struct steps *s, json_t *pins, bool insist, json_t **answer, st
 		return rc;
 	if (stack && s->r->if_version && !streq(s->r->if_version, js(stack, "Version")))
 		return mesh_fail(err, MESH_E_CONFLICT, "stack %s has changed meanwhile", s->r->stack);
+	s->of_meshd = stack;
+	s->newest = ji(json_array_get(jo(stack, "Releases"), 0), "Number");
 	rc = find_steps(s, pins, err);
 	return rc || !jb(stack, "KeepsReleases") ? rc
 	                                         : send_release(s, insist ? "" : js(stack, "Version"), answer, err);

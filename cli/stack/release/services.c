@@ -71,7 +71,23 @@ static void take_pin(struct steps *s, json_t *spec, const json_t *old, const jso
 		strs_add_once(&s->warnings, warning);
 }
 
-static void choose_image(struct steps *s, json_t *pins, json_t *spec, const json_t *old, const char *auth)
+/* False: the daemon no longer has that image, or does not pin images by their ids. */
+static bool take_built(struct steps *s, json_t *spec, const char *id)
+{
+	JSON_CLEAN image = NULL;
+
+	if (!*id || !s->of_meshd || api_get(s->c, &image, NULL, "/images/%s/json", id))
+		return false;
+	service_tag_image(spec);
+	jset(spec, IMAGE, json_sprintf("%s@%s", js(spec, IMAGE), id));
+	if (*js(image, "Architecture") && *js(image, "Os"))
+		jset(spec, PLATFORMS,
+		     json_pack("[{s:s,s:s}]", "Architecture", js(image, "Architecture"), "OS", js(image, "Os")));
+	return true;
+}
+
+static void choose_image(struct steps *s, json_t *pins, const json_t *one, json_t *spec, const json_t *old,
+                         const char *auth)
 {
 	const json_t *running = jo(old, "Spec");
 	const char *mode = s->r->resolve_image, *image = js(spec, IMAGE);
@@ -79,9 +95,11 @@ static void choose_image(struct steps *s, json_t *pins, json_t *spec, const json
 		s->r->edit ? jo(running, IMAGE) : json_object_get(jo(running, "Labels"), STACK_IMAGE_LABEL);
 	bool changed = !streq(image, json_string_value(before));
 	/* Nodes may still have an earlier image with the name of one that was built, so its digest is needed. */
-	bool built = s->r->built && list_find(jo(s->r->plan, "services"), "build.image", image);
+	const json_t *built = !s->r->built          ? NULL
+	                      : jo(one, "image_id") ? one
+	                                            : list_find(jo(s->r->plan, "services"), "build.image", image);
 
-	if (strchr(image, '@') || s->r->rollback_of)
+	if (strchr(image, '@') || s->r->rollback_of || take_built(s, spec, js(built, "image_id")))
 		return;
 	if (built || streq(mode, "always") || (streq(mode, "changed") && changed))
 		take_pin(s, spec, old, ask_registry(s->c, pins, image, auth));
@@ -128,7 +146,7 @@ static int plan_one(struct steps *s, json_t *pins, const json_t *one, struct mes
 		rc = versions_resolve(s, js(one, "key"), spec, err);
 	if (rc)
 		return rc;
-	choose_image(s, pins, spec, old, auth);
+	choose_image(s, pins, one, spec, old, auth);
 	adopted_keep(spec, jo(old, "Spec"));
 	if (old)
 		jset(spec, "TaskTemplate.ForceUpdate", json_integer(ji(old, "Spec.TaskTemplate.ForceUpdate")));

@@ -15,6 +15,8 @@ struct steps {
 	json_t *services; /* of the stack, as the API shows them */
 	json_t *found;    /* "secrets/NAME" -> the object, or null */
 	json_t *versions; /* "secrets/NAME" of the plan -> the name of its version */
+	int64_t newest;   /* the number of the release before this one */
+	bool of_meshd;    /* the daemon has our routes */
 	struct str_list errors, warnings;
 };
 struct steps steps_new(struct cli *c, const struct release_request *r);

@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "cli/stack/release/versions.h"
 
+#include "base/spec/label_places.h"
 #include "base/spec/secret_labels.h"
 #include "cli/stack/release/objects.h"
-
-#define VERSION_LABEL "mesh.stack.version-of"
 
 static const struct kind {
 	const char *path, *noun, *refs, *name, *id;
@@ -18,7 +17,7 @@ static const struct kind {
 static long version_of(const json_t *o, const char *name)
 {
 	const char *have = js(o, "Spec.Name"),
-		   *base = json_string_value(json_object_get(jo(o, "Spec.Labels"), VERSION_LABEL));
+		   *base = json_string_value(json_object_get(jo(o, "Spec.Labels"), LABEL_VERSION_OF));
 	size_t n = strlen(name);
 
 	if (!strcmp(have, name))
@@ -75,7 +74,7 @@ static void add_version(struct steps *s, const struct kind *k, const json_t *one
 
 	json_object_set_new(spec, "Name", json_string(name));
 	if (version > 1)
-		json_object_set_new(jo(spec, "Labels"), VERSION_LABEL, json_string(base));
+		json_object_set_new(jo(spec, "Labels"), LABEL_VERSION_OF, json_string(base));
 	if (exists)
 		json_object_del(spec, "Data");
 	json_object_set(step, "Spec", spec);

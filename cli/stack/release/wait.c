@@ -40,7 +40,7 @@ static void tell_wait(struct waiter *w, const json_t *release, const json_t *sta
 	fflush(stdout);
 }
 
-static void tell_begin(struct waiter *w, const json_t *step, const json_t *state)
+static void tell_begin(struct waiter *w, const json_t *step, const json_t *state, bool is_new)
 {
 	const json_t *name;
 	size_t i;
@@ -49,7 +49,10 @@ static void tell_begin(struct waiter *w, const json_t *step, const json_t *state
 		return;
 	json_array_foreach(jo(state, "PassedOver"), i, name)
 		fprintf(stderr, "warning: service %s has no running task yet, going on without it\n", js(name, ""));
-	step_print(w->s, step);
+	JSON_CLEAN decided = json_copy((json_t *)step);
+	if (is_new && step_is(step, "service", "keep") && step_is(state, NULL, "update")) /* a job that has failed */
+		jset(decided, "Action", json_string("update"));
+	step_print(w->s, decided);
 	w->since = mono_ms();
 }
 
@@ -73,7 +76,7 @@ static bool tell(struct waiter *w, const json_t *release)
 			steps_refuse(w->s, "service", js(step, "Key"), "service %s: %s", js(step, "Key"),
 			             js(state, "Message"));
 		} else {
-			tell_begin(w, step, state);
+			tell_begin(w, step, state, ji(release, "Number") > w->s->newest);
 		}
 	}
 	if (skipped && !w->s->errors.n)

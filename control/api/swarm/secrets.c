@@ -6,6 +6,7 @@
 #include "control/api/common/filters.h"
 #include "control/api/swarm/handlers.h"
 #include "control/api/swarm/secrets.h"
+#include "control/api/swarm/versions.h"
 #include "control/manager/feature/feature.h"
 #include "control/model/container/tmpl.h"
 #include "control/model/routes/certificate.h"
@@ -228,7 +229,10 @@ static int build_update(struct req *r, struct store_tx *tx, struct mesh_err *err
 		return rc;
 	bool same_data = !spec->data.n || (spec->data.n == old->spec.data.n &&
 	                                   memcmp(spec->data.p, old->spec.data.p, spec->data.n) == 0);
-	if (!same_data)
+	const struct md_secret *version = same_data || !streq(spec->name, old->spec.name)
+	                                          ? NULL
+	                                          : version_with(r->store, p->kind, old, &spec->data);
+	if (!same_data && !version)
 		return api_rpc_fail(
 			err, MESH_E_INVALID, "InvalidArgument",
 			"only updates to Labels are allowed: the content of %s %s stays what it is. Give the "
@@ -237,7 +241,11 @@ static int build_update(struct req *r, struct store_tx *tx, struct mesh_err *err
 			kind_text(p->kind), old->spec.name, old->spec.name);
 	if (spec->name && !streq(spec->name, old->spec.name))
 		return api_rpc_fail(err, MESH_E_INVALID, "InvalidArgument", "only updates to Labels are allowed");
-	store_tx_touch_version(tx, set_labels(tx, p->kind, old, spec));
+
+	struct md_secret *changed = set_labels(tx, p->kind, old, spec);
+	if (version)
+		smap_set(&changed->spec.labels, LABEL_STANDS_FOR, version->spec.name);
+	store_tx_touch_version(tx, changed);
 	return 0;
 }
 

@@ -2,6 +2,7 @@
 #include "base/mem.h"
 #include "control/api/common/filters.h"
 #include "control/api/swarm/handlers.h"
+#include "control/api/swarm/versions.h"
 #include "control/api/swarm/view.h"
 #include "control/manager/admission/admission.h"
 #include "control/manager/admission/service_spec.h"
@@ -116,6 +117,7 @@ static int build_create(struct req *r, struct store_tx *tx, struct mesh_err *err
 {
 	struct pending *p = r->data;
 	struct admission a = admission_of(r, tx);
+	versions_follow(r->store, &p->spec);
 	return admission_create_service(&a, &p->spec, r->api->ops->rng(r->api->arg), p->id, err);
 }
 
@@ -142,13 +144,14 @@ static int find_versioned(struct req *r, const struct md_service **out, struct m
 
 static int build_update(struct req *r, struct store_tx *tx, struct mesh_err *err)
 {
-	const struct pending *p = r->data;
+	struct pending *p = r->data;
 	const struct md_service *old;
 	struct admission a = admission_of(r, tx);
 	bool previous_auth = streq(req_query(r, "registryAuthFrom"), "previous-spec");
 	const char *from = req_query(r, "registryAuthFrom"), *auth = req_header(r, "X-Registry-Auth");
 	a.by_update = (from && *from) || (auth && *auth);
 	int rc = find_versioned(r, &old, err);
+	versions_follow(r->store, &p->spec);
 	return rc ? rc : admission_update_service(&a, old, &p->spec, previous_auth, err);
 }
 

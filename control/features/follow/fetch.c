@@ -59,6 +59,36 @@ static const char *end_of(const char *log)
 	return line && line[1] ? line + 1 : log;
 }
 
+const struct md_release *follow_newest_release(const struct store *s, const char *stack, const char *commit)
+{
+	const struct md_release *newest = NULL;
+	STORE_EACH(s, STORE_RELEASE, struct md_release, r)
+		if (streq(r->stack, stack) && (!commit || streq(r->commit, commit)) &&
+		    (!newest || r->number > newest->number))
+			newest = r;
+	return newest;
+}
+
+bool follow_await_release(struct store_tx *tx, const struct md_follow *f)
+{
+	const struct md_release *r = NULL;
+	STORE_EACH(store_tx_base(tx), STORE_RELEASE, struct md_release, one)
+		if (one->number == f->status.release && streq(one->stack, f->stack))
+			r = one;
+	if (r && r->state == MD_RELEASE_RUNNING)
+		return false;
+
+	struct md_follow_status *st = &((struct md_follow *)store_tx_edit(tx, STORE_FOLLOW, f->meta.id))->status;
+	unsigned long long number = st->release;
+	st->state = r && r->state == MD_RELEASE_FAILED ? MD_FOLLOW_FAILED : MD_FOLLOW_DEPLOYED;
+	st->since = store_tx_now(tx);
+	if (st->state == MD_FOLLOW_FAILED)
+		st->message = xasprintf("release %llu has failed: %s", number, r->message ?: "");
+	else if (!r || r->state == MD_RELEASE_SUPERSEDED)
+		st->message = xasprintf("release %llu was superseded by another deploy", number);
+	return true;
+}
+
 void follow_job_ended(struct store_tx *tx, const struct md_follow *f, const struct follow_result *r)
 {
 	struct md_follow_status *st = &((struct md_follow *)store_tx_edit(tx, STORE_FOLLOW, f->meta.id))->status;
@@ -68,7 +98,16 @@ void follow_job_ended(struct store_tx *tx, const struct md_follow *f, const stru
 	if (r->error && !r->final)
 		return;
 	if (st->state == MD_FOLLOW_DEPLOYING) {
-		follow_enter(st, r->error ? MD_FOLLOW_FAILED : MD_FOLLOW_DEPLOYED, store_tx_now(tx));
+		const struct store *s = store_tx_base(tx);
+		const struct md_release *made = r->error || store_level(s) < MD_STATES_LEVEL
+		                                        ? NULL
+		                                        : follow_newest_release(s, f->stack, r->commit);
+		if (made)
+			st->release = made->number;
+		else
+			follow_enter(st, r->error ? MD_FOLLOW_FAILED : MD_FOLLOW_DEPLOYED, store_tx_now(tx));
+		free(st->message);
+		free(st->log);
 		st->message = xstrdup(r->error);
 		st->log = xstrdup(end_of(r->log));
 	} else if (st->state == MD_FOLLOW_DEPLOYED && !has_services(store_tx_base(tx), f->stack)) {

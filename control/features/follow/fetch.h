@@ -10,6 +10,7 @@
 
 #include "control/manager/store/store.h"
 #include "control/model/stacks/follow.h"
+#include "control/model/stacks/release.h"
 
 #define FOLLOW_LOG_MAX (16u << 10)
 
@@ -23,3 +24,7 @@ int follow_job_input(const struct store *s, const struct md_follow *f, const cha
                      struct mesh_err *err) MESH_MUST_CHECK;
 /* The job was started for the present state of f. A poll without news changes nothing. */
 void follow_job_ended(struct store_tx *tx, const struct md_follow *f, const struct follow_result *r);
+/* Stores how the release of the commit has ended. False: it still runs. */
+bool follow_await_release(struct store_tx *tx, const struct md_follow *f);
+/* commit NULL: of any. NULL: none is kept. */
+const struct md_release *follow_newest_release(const struct store *s, const char *stack, const char *commit);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* What why says about the repository and the webhook of a stack. */
+#include "control/features/follow/fetch.h"
 #include "control/model/stacks/follow.h"
 #include "control/model/labels/labels.h"
 #include "control/why/inquiry.h"
@@ -18,6 +19,20 @@ static void show_log(struct finding *f, const char *log)
 		finding_evidence(f, "log: %.300s", lines.v[i]);
 }
 
+/* A later deploy by hand has replaced that failure. */
+static void assess_failed_release(struct inquiry *q, const struct md_follow *o)
+{
+	const struct md_follow_status *st = &o->status;
+	const struct md_release *newest = follow_newest_release(q->s, o->stack, NULL);
+	if (!newest || newest->number != st->release)
+		return;
+
+	struct finding *f = why_add(q, FINDING_ERROR, "release", "commit %.12s did not come up %s ago",
+	                            st->commit ?: "", why_span(q, q->now - st->since));
+	finding_evidence(f, "%s", st->message ?: "");
+	finding_mend(f, "push a commit that mends it, or roll the stack back");
+}
+
 static void assess_repository(struct inquiry *q, const struct md_follow *o)
 {
 	const struct md_follow_status *st = &o->status;
@@ -27,10 +42,12 @@ static void assess_repository(struct inquiry *q, const struct md_follow *o)
 		f = why_add(q, FINDING_WARNING, "repository", "the leader cannot fetch %s: %s", o->repository->url,
 		            st->fetch_error);
 		finding_mend(f, "check the URL, the branch and the key; the leader tries again within a minute");
-	} else if (st->state == MD_FOLLOW_DEPLOYING) {
+	} else if (st->state == MD_FOLLOW_DEPLOYING && !st->release) {
 		why_add(q, FINDING_INFO, "repository", "the leader has been building commit %.12s for %s", commit, age);
 	}
-	if (st->state == MD_FOLLOW_FAILED) {
+	if (st->state == MD_FOLLOW_FAILED && st->release) {
+		assess_failed_release(q, o);
+	} else if (st->state == MD_FOLLOW_FAILED) {
 		f = why_add(q, FINDING_ERROR, BUILD, "commit %.12s failed %s ago, and has changed nothing", commit,
 		            age);
 		finding_evidence(f, "error: %s", st->message ?: "");

@@ -91,6 +91,11 @@ static void pass_fetch(struct runner *r, struct queue *q, const struct md_follow
 
 	if (q->job || !f->repository || f->status.state == MD_FOLLOW_SUSPENDED)
 		return;
+	if (f->status.state == MD_FOLLOW_DEPLOYING && f->status.release) {
+		if (follow_await_release(tx, f))
+			q->due = 0; /* pushes may have come meanwhile */
+		return;
+	}
 	if (start(r, q, f->status.state == MD_FOLLOW_DEPLOYING ? JOB_DEPLOY : JOB_POLL, f))
 		q->due = r->now + f->repository->interval;
 }

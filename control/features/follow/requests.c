@@ -99,6 +99,7 @@ void follow_enter(struct md_follow_status *st, enum md_follow_state state, int64
 {
 	st->state = state;
 	st->since = now;
+	st->release = 0;
 	free(TAKE(st->message));
 	free(TAKE(st->fetch_error));
 	free(TAKE(st->log));

@@ -55,7 +55,8 @@ bool webhook_next(const struct store *s, const struct md_follow *f, struct webho
 		return false;
 	const struct md_release *r = next_release(s, f);
 	*out = (struct webhook_event){ r ? r->number : 0, r ? 0 : f->status.since };
-	return r || (f->status.state == MD_FOLLOW_FAILED && f->status.since != f->notify->failure);
+	return r ||
+	       (f->status.state == MD_FOLLOW_FAILED && !f->status.release && f->status.since != f->notify->failure);
 }
 
 static void put_release(struct jw *w, const struct md_release *r)

@@ -5,7 +5,10 @@
 
 #include "control/features/releases/history.h"
 #include "control/features/releases/progress.h"
+#include "control/features/releases/rollout.h"
 #include "control/features/releases/start.h"
+#include "control/features/releases/states.h"
+#include "control/model/stacks/history.h"
 
 void release_draft_fini(struct release_draft *d)
 {
@@ -61,6 +64,7 @@ static bool check_order(const struct stage *before, const struct release_draft *
 	CLEAN_STAGE struct stage trial = stage_try(before);
 	SCH_LOCAL(md_release, r);
 	bool valid = true;
+	trial.foresees = true;
 	sch_copy(&md_release_schema, &r, &d->release);
 	release_meet(trial.draft, &r);
 	do {
@@ -84,31 +88,53 @@ static bool changes_nothing(const struct md_service *was, const struct md_servic
 {
 	int state = was && was->update_status ? was->update_status->state : MD_UPDATE_NONE;
 	return was && is && state != MD_UPDATE_PAUSED && state != MD_UPDATE_ROLLBACK_PAUSED &&
-	       sch_equal(&md_service_spec_schema, &was->spec, &is->spec);
+	       md_same_but_credentials(&was->spec, &is->spec);
 }
 
-/* A service that the last release has not brought up is watched again. */
-static void keep(struct md_release_step *step, const struct md_service *svc, const struct md_release *last)
+/* A service that is not known to have come up is watched again. New credentials are stored as a change is. */
+static void keep(const struct stage *before, struct md_release_step *step, const struct md_service *svc,
+                 const struct md_service *next)
 {
+	const struct md_release *last = release_find(before->draft, before->stack, 0);
 	const struct md_release_step *was = last ? md_release_step(last, step->name) : NULL;
-	bool open = svc && was && was->started_at && was->state != MD_STEP_COMPLETED;
+	int64_t now = store_tx_now(before->a.tx), since = was && was->state != MD_STEP_COMPLETED ? was->started_at : 0;
+	SCH_LOCAL(md_release_plan, one);
 	step->action = MD_ACTION_KEEP;
-	step->state = open ? MD_STEP_RUNNING : MD_STEP_COMPLETED;
-	step->started_at = open ? was->started_at : 0;
-	step->spec_version = open ? svc->spec_version.index : 0;
 	sch_list_clear(&md_dependency_schema, &step->after);
+	if (svc && next && !sch_equal(&md_service_spec_schema, &svc->spec, &next->spec))
+		return;
+
+	if (svc && !since && !service_is_up(before->draft, svc, now) &&
+	    !stack_has_run(before->draft, before->stack, &plan_add(&one, before->draft, &svc->spec)->spec))
+		since = svc->meta.updated_at;
+	step->state = svc && since ? MD_STEP_RUNNING : MD_STEP_COMPLETED;
+	step->started_at = svc ? since : 0;
+	step->spec_version = svc && since ? svc->spec_version.index : 0;
 }
 
-static void plan_others(struct md_release_plan *plan, const struct store *s, const char *stack)
+static bool keeps_all(const struct md_release *r)
 {
-	STORE_EACH(s, STORE_SERVICE, struct md_service, svc)
-		if (stack_has(stack, svc) && !md_planned_service(plan, svc->spec.name))
-			plan_add(plan, s, &svc->spec);
+	LIST_EACH(&r->steps, const struct md_release_step, step)
+		if (step->action != MD_ACTION_KEEP)
+			return false;
+	return true;
+}
+
+/* Is it the state of the newest release that completed? */
+static bool is_recorded(const struct store *s, const char *stack, const struct md_release_plan *plan)
+{
+	CLEAN_VEC struct releases all = { 0 };
+	releases_of(s, stack, &all);
+	for (size_t i = all.len; i--;)
+		if (all.data[i]->state == MD_RELEASE_COMPLETED)
+			return plan_same(release_plan(s, all.data[i]), plan);
+	return false;
 }
 
 /* Replaces the specs as they were sent by those that admission has made of them. */
-static void complete(struct release_draft *d, const struct store *before, const struct store *after)
+static void complete(struct release_draft *d, const struct stage *st, const struct store *after)
 {
+	const struct store *before = st->draft;
 	struct md_release *r = &d->release;
 	const struct md_release *last = release_find(before, r->stack, 0);
 	SCH_LOCAL(md_release_plan, sent);
@@ -123,13 +149,27 @@ static void complete(struct release_draft *d, const struct store *before, const 
 			sch_copy(&md_dependency_schema, LIST_ADD(&p->after), &step->after.v[k]);
 		mesh_id_set(step->service.s, was ? was->meta.id : "");
 		if (step->action == MD_ACTION_KEEP || changes_nothing(was, is))
-			keep(step, was, last);
+			keep(st, step, was, is);
 		else if (is)
 			step->action = was ? MD_ACTION_UPDATE : MD_ACTION_CREATE;
 	}
-	plan_others(&d->plan, after, r->stack);
+	plan_add_others(&d->plan, after, r->stack);
 	r->has_source = d->plan.source;
 	r->only_scales = last && plan_only_scales(release_plan(before, last), &d->plan);
+	r->unchanged = store_level(before) >= MD_STATES_LEVEL && !r->rollback_of && keeps_all(r) &&
+	               is_recorded(before, r->stack, &d->plan);
+}
+
+/* A client sends no spec for a service that has not changed, but a job that has failed needs one to run again. */
+static void repeat_failed_jobs(const struct store *s, struct release_draft *d)
+{
+	LIST_EACH(&d->release.steps, struct md_release_step, step) {
+		const struct md_service *svc = stack_service(s, d->release.stack, step->name);
+		if (step->action != MD_ACTION_KEEP || !svc || !job_has_failed(s, svc))
+			continue;
+		step->action = MD_ACTION_UPDATE;
+		plan_add(&d->plan, s, &svc->spec);
+	}
 }
 
 /* The API shows no registry credentials, so a client cannot send those of a service that was removed since. */
@@ -164,6 +204,7 @@ bool release_check(const struct stage *st, struct release_draft *d, struct batch
 	const struct md_release *r = &d->release;
 	bool ordered = false;
 	inherit(st->draft, d);
+	repeat_failed_jobs(st->draft, d);
 	for (size_t i = 0; i < r->steps.n; i++) {
 		const struct md_planned_service *p = md_planned_service(&d->plan, r->steps.v[i].name);
 		if (r->steps.v[i].action != MD_ACTION_KEEP)
@@ -175,7 +216,7 @@ bool release_check(const struct stage *st, struct release_draft *d, struct batch
 		valid = check_dependencies(trial.draft, r, &r->steps.v[i], verdicts) && valid;
 	if (!valid)
 		return false;
-	complete(d, st->draft, trial.draft);
+	complete(d, st, trial.draft);
 	CLEAN_BUF struct buf kept = { 0 };
 	sch_encode(&md_release_plan_schema, &d->plan, &kept);
 	d->bytes = bytes_of(st->a.tx) + bytes_of(trial.a.tx) + kept.len;
@@ -186,10 +227,11 @@ bool release_repeats(const struct store *s, const struct release_draft *d)
 {
 	const struct md_release *r = &d->release, *last = release_find(s, r->stack, 0);
 	CLEAN_STRS struct str_list drift = { 0 };
-	for (size_t i = 0; i < r->steps.n; i++)
-		if (r->steps.v[i].action != MD_ACTION_KEEP)
+	LIST_EACH(&r->steps, const struct md_release_step, step)
+		if (step->state == MD_STEP_WAITING)
 			return false;
-	if (!last || last->state == MD_RELEASE_FAILED || !streq(last->commit, r->commit))
+	if (!last || last->state == MD_RELEASE_FAILED || !streq(last->commit, r->commit) ||
+	    (r->rollback_of && r->rollback_of != last->rollback_of))
 		return false;
 	stack_drift(s, r->stack, release_plan(s, last), &drift);
 	return !drift.n && streq(release_plan(s, last)->source, d->plan.source);
@@ -216,16 +258,28 @@ static struct md_release *store_release(const struct stage *st, const struct rel
 	return r;
 }
 
-/* A stack from docker's client or an earlier version gets a way back from its first release. Returns how many it has then. */
-static uint64_t store_as_found(const struct stage *st)
+/* Describes what other clients, or earlier versions, have made of the stack. False: the history has that state. */
+static bool find_state(const struct stage *st, const struct md_release *last, struct release_draft *d)
 {
-	struct release_draft d = { .release = { .stack = xstrdup(st->stack),
-		                                .state = MD_RELEASE_COMPLETED,
-		                                .message = xstrdup("as found before the first release") } };
-	plan_others(&d.plan, st->draft, st->stack);
-	uint64_t number = d.plan.services.n ? store_release(st, &d, 1)->number : 0;
-	release_draft_fini(&d);
-	return number;
+	struct md_release *r = &d->release;
+	int64_t now = store_tx_now(st->a.tx);
+	plan_add_others(&d->plan, st->draft, st->stack);
+	if (!stack_was_changed(st->draft, st->stack, &d->plan))
+		return false;
+
+	const char *down = NULL, *when = last ? "after changes without a release" : "before the first release";
+	LIST_EACH(&d->plan.services, const struct md_planned_service, p)
+		if (!service_is_up(st->draft, stack_service(st->draft, st->stack, p->spec.name), now) &&
+		    !stack_has_run(st->draft, st->stack, &p->spec))
+			down = p->spec.name;
+	r->stack = xstrdup(st->stack);
+	r->state = down ? MD_RELEASE_SUPERSEDED : MD_RELEASE_COMPLETED;
+	r->message = down ? xasprintf("as found %s; %s was not up", when, down) : xasprintf("as found %s", when);
+	r->only_scales = last && last->state == MD_RELEASE_COMPLETED &&
+	                 plan_only_scales(release_plan(st->draft, last), &d->plan);
+	if (last)
+		strs_add_all(&d->plan.networks, &release_plan(st->draft, last)->networks);
+	return true;
 }
 
 const struct md_release *release_begin(const struct stage *st, const struct release_draft *d)
@@ -234,8 +288,17 @@ const struct md_release *release_begin(const struct stage *st, const struct rele
 	const struct md_release *last = release_find(st->draft, st->stack, 0);
 	if (last && last->state == MD_RELEASE_RUNNING)
 		release_supersede(store_tx_edit(tx, STORE_RELEASE, last->meta.id), store_tx_now(tx));
-	releases_trim(tx, st->stack, d->release.only_scales);
-	struct md_release *r = store_release(st, d, (last ? last->number : store_as_found(st)) + 1);
+
+	struct release_draft found = { 0 };
+	uint64_t number = last ? last->number : 0;
+	bool was_changed = find_state(st, last, &found);
+	releases_trim(tx, st->stack,
+	              (size_t)!md_release_is_minor(&d->release) + (was_changed && !found.release.only_scales));
+	if (was_changed)
+		store_release(st, &found, ++number);
+	release_draft_fini(&found);
+
+	struct md_release *r = store_release(st, d, ++number);
 	release_meet(st->draft, r);
 	release_start(st, r, &d->plan);
 	return r;

@@ -13,6 +13,7 @@ struct stage {
 	struct store *draft;
 	struct mesh_rng *rng;
 	const char *stack;
+	bool foresees; /* it stands for a time when all jobs have ended */
 };
 /* Opens a stage on top of another, whose changes stage_drop discards. */
 struct stage stage_try(const struct stage *below);

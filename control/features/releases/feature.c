@@ -3,8 +3,10 @@
 #include "control/api/http/http.h"
 #include "control/features/releases/history.h"
 #include "control/features/releases/progress.h"
+#include "control/features/releases/rollout.h"
 #include "control/features/releases/start.h"
 #include "control/manager/orchestrator/state.h"
+#include "control/model/stacks/history.h"
 
 #define TICK (100 * NS_PER_MS)
 
@@ -99,10 +101,20 @@ static void after_step(struct feature_ctx *c)
 	store_draft_free(draft);
 }
 
+static void before_update(const struct admission *a, enum spec_origin origin, struct md_service *svc,
+                          struct md_service_spec *spec)
+{
+	if (origin != SPEC_DEPLOYED || !job_has_failed(a->store, svc) || !md_same_but_credentials(spec, &svc->spec))
+		return;
+	spec->task.force_update++;
+	strs_add(a->warnings, "the job has failed, so it runs again");
+}
+
 extern const struct route releases_routes[];
 extern const struct feature_findings releases_findings;
 
 const struct feature releases_feature = {
+	.before_update = before_update,
 	.size = sizeof(struct driver),
 	.open = sweep_soon,
 	.close = driver_close,

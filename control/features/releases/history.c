@@ -107,19 +107,39 @@ struct md_planned_service *plan_add(struct md_release_plan *plan, const struct s
 	return p;
 }
 
+void plan_add_others(struct md_release_plan *plan, const struct store *s, const char *stack)
+{
+	STORE_EACH(s, STORE_SERVICE, struct md_service, svc)
+		if (stack_has(stack, svc) && !md_planned_service(plan, svc->spec.name))
+			plan_add(plan, s, &svc->spec);
+}
+
+bool plan_has(const struct md_release_plan *plan, const struct md_service_spec *spec)
+{
+	const struct md_planned_service *p = md_planned_service(plan, spec->name);
+	SCH_LOCAL(md_service_spec, like);
+	if (!p)
+		return false;
+	sch_copy(&md_service_spec_schema, &like, spec);
+	md_service_spec_spell_like(&like, &p->spec);
+	return md_same_but_credentials(&like, &p->spec);
+}
+
+bool plan_same(const struct md_release_plan *a, const struct md_release_plan *b)
+{
+	LIST_EACH(&a->services, const struct md_planned_service, p)
+		if (!plan_has(b, &p->spec))
+			return false;
+	return a->services.n == b->services.n;
+}
+
 void stack_drift(const struct store *s, const char *stack, const struct md_release_plan *plan, struct str_list *out)
 {
 	SCH_LOCAL(md_release_plan, present);
-	STORE_EACH(s, STORE_SERVICE, struct md_service, svc) {
-		if (!stack_has(stack, svc))
-			continue;
-		const struct md_planned_service *was = md_planned_service(plan, svc->spec.name);
-		struct md_service_spec *is = &plan_add(&present, s, &svc->spec)->spec;
-		if (was)
-			md_service_spec_spell_like(is, &was->spec);
-		if (!was || !md_same_but_credentials(is, &was->spec))
-			strs_add(out, svc->spec.name);
-	}
+	plan_add_others(&present, s, stack);
+	LIST_EACH(&present.services, const struct md_planned_service, is)
+		if (!plan_has(plan, &is->spec))
+			strs_add(out, is->spec.name);
 	for (size_t i = 0; i < plan->services.n; i++)
 		if (!stack_service(s, stack, plan->services.v[i].spec.name))
 			strs_add(out, plan->services.v[i].spec.name);
@@ -147,23 +167,24 @@ static void forget(struct store_tx *tx, const struct md_release *r)
 }
 
 /* The last release that completed stays, so a series of failures leaves a way back. */
-static void keep_last(struct store_tx *tx, const struct releases *all, bool scaling, size_t n)
+static void keep_last(struct store_tx *tx, const struct releases *all, bool minor, size_t n)
 {
 	bool way_back = false;
 	for (size_t i = all->len, kept = 0; i--;) {
 		const struct md_release *r = all->data[i];
 		bool needed = !way_back && r->state == MD_RELEASE_COMPLETED;
 		way_back |= needed;
-		if (r->only_scales == scaling && ++kept > n && !needed)
+		if (md_release_is_minor(r) == minor && ++kept > n && !needed)
 			forget(tx, r);
 	}
 }
 
-void releases_trim(struct store_tx *tx, const char *stack, bool only_scales)
+void releases_trim(struct store_tx *tx, const char *stack, size_t coming)
 {
 	CLEAN_VEC struct releases all = { 0 };
 	releases_of(store_tx_base(tx), stack, &all);
-	keep_last(tx, &all, false, RELEASES_KEPT - !only_scales);
+	if (coming)
+		keep_last(tx, &all, false, RELEASES_KEPT - coming);
 	keep_last(tx, &all, true, 1);
 }
 

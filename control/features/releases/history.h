@@ -30,11 +30,16 @@ void stack_drift(const struct store *s, const char *stack, const struct md_relea
 /* Adds a copy of the spec that has names for ids, so that it also fits objects that were created again. */
 struct md_planned_service *plan_add(struct md_release_plan *plan, const struct store *s,
                                     const struct md_service_spec *spec);
+/* Adds the stack's services that the plan lacks, as they run. */
+void plan_add_others(struct md_release_plan *plan, const struct store *s, const char *stack);
+/* Neither compares registry credentials. spec is one of a plan. */
+bool plan_has(const struct md_release_plan *plan, const struct md_service_spec *spec);
+bool plan_same(const struct md_release_plan *a, const struct md_release_plan *b);
 /* Do the plans differ in numbers of replicas, and in nothing else? */
 bool plan_only_scales(const struct md_release_plan *from, const struct md_release_plan *to);
 
-/* Makes room for one more release. Those that only scale are counted apart. */
-void releases_trim(struct store_tx *tx, const char *stack, bool only_scales);
+/* Makes room for so many releases that are not minor. Minor ones are counted apart. */
+void releases_trim(struct store_tx *tx, const char *stack, size_t coming);
 void releases_forget(struct store_tx *tx, const char *stack);
 /* Forgets the stacks of which no object is left, as after "docker stack rm". */
 void releases_sweep(struct store_tx *tx);

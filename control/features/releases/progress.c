@@ -12,8 +12,7 @@
 #define TIMEOUT (300 * NS_PER_SEC)
 #define STARTING_TIMEOUT (3600 * NS_PER_SEC) /* while a task pulls its image or becomes healthy, and none has failed */
 #define STARTED_TIMEOUT (30 * NS_PER_SEC)    /* of the condition service_started */
-#define MONITOR (5 * NS_PER_SEC)
-#define GIVEN_UP (3 * NS_PER_SEC) /* a task that may start again has a successor within milliseconds */
+#define GIVEN_UP (3 * NS_PER_SEC)            /* a task that may start again has a successor within milliseconds */
 
 struct judge {
 	const struct store *s;
@@ -68,18 +67,13 @@ static const char *obstacle_of(const struct rollout *o)
 	return t && t->status.err ? t->status.err : o->unreached;
 }
 
-static int64_t monitor_of(const struct md_service *svc)
-{
-	return svc->spec.update && svc->spec.update->monitor ? svc->spec.update->monitor : MONITOR;
-}
-
 /* The waits that the spec asks for do not count. */
 static bool is_stalled(const struct judge *j, const struct md_service *svc, const struct rollout *o, int64_t idle)
 {
 	const struct md_container_spec *c = svc->spec.task.container;
 	bool replaces = svc->update_status && !o->unplaced, sound = !o->failure && !o->unplaced && !*o->unreached;
 	const int64_t waits[] = { !j->r->timeout && o->starting && sound ? STARTING_TIMEOUT : timeout_of(j->r),
-		                  monitor_of(svc), replaces && svc->spec.update ? svc->spec.update->delay : 0,
+		                  rollout_monitor(svc), replaces && svc->spec.update ? svc->spec.update->delay : 0,
 		                  replaces && svc->spec.rollback ? svc->spec.rollback->delay : 0,
 		                  replaces && c ? c->stop_grace_period.v : 0 };
 	for (size_t i = 0; i < ARRAY_SIZE(waits) && idle > 0; i++)
@@ -113,13 +107,11 @@ static void judge_running(const struct judge *j, struct md_release_step *step, c
 	/* A rollback from before the release goes on through a step that replaces no task. */
 	bool undone = u->state >= MD_UPDATE_ROLLBACK_STARTED && svc->spec_version.index != step->spec_version;
 	int64_t quiet = o.changed_at > j->now ? INT64_MAX : j->now - o.changed_at;
-	bool stable = o.job || !o.wanted || u->state == MD_UPDATE_COMPLETED ||
-	              (u->state != MD_UPDATE_UPDATING && quiet >= monitor_of(svc));
 	if (u->state == MD_UPDATE_PAUSED || u->state == MD_UPDATE_ROLLBACK_PAUSED)
 		set_step(step, MD_STEP_FAILED, "%s%s%s", u->message ? u->message : "paused", colon, why);
 	else if (undone && rollout_converged(&o))
 		set_step(step, MD_STEP_FAILED, "service update rolled back%s%s", colon, why);
-	else if (o.resting || (rollout_converged(&o) && stable))
+	else if (o.resting || (rollout_converged(&o) && rollout_is_stable(&o, svc, j->now)))
 		set_step(step, MD_STEP_COMPLETED, "%s", "");
 	else if (!rollout_converged(&o) && !o.unfinished && o.failure && quiet > GIVEN_UP)
 		set_step(step, MD_STEP_FAILED, "%s has failed, and its tasks do not start again%s%s",
@@ -180,6 +172,9 @@ static void judge_dependency(const struct judge *j, struct md_release_step *step
 	const struct rollout o = rollout_of(j->s, svc, INT64_MAX);
 	int64_t limit = d->condition == MD_CONDITION_STARTED ? STARTED_TIMEOUT : timeout_of(j->r);
 	bool failed = other && other->state == MD_STEP_FAILED;
+	bool watched = other && other->state == MD_STEP_RUNNING; /* that step has a limit of its own */
+	if (!failed && o.job && (watched || o.running) && d->condition != MD_CONDITION_STARTED)
+		return;
 	if (!failed && idle_time(j, d->service, svc->spec_version.index, rollout_done(&o)) <= limit)
 		return;
 	if (d->condition == MD_CONDITION_STARTED || !d->required) {
@@ -197,8 +192,11 @@ static void judge_dependency(const struct judge *j, struct md_release_step *step
 
 static void judge_waiting(const struct judge *j, struct md_release_step *step, size_t started)
 {
-	if (step->action == MD_ACTION_UPDATE && !stack_service(j->s, j->r->stack, step->name))
+	const struct md_service *svc = stack_service(j->s, j->r->stack, step->name);
+	if (step->action == MD_ACTION_UPDATE && !svc)
 		set_step(step, MD_STEP_FAILED, "the service was removed");
+	else if (!step->after.n && job_works(j->s, svc))
+		free(map_del(j->marks, step->name));
 	else if (!step->after.n && step->message && idle_time(j, step->name, 0, started) > timeout_of(j->r))
 		step->state = MD_STEP_FAILED; /* release_start has refused it all the time */
 	for (size_t i = step->after.n; step->state == MD_STEP_WAITING && i--;)

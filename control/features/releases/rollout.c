@@ -4,10 +4,13 @@
 #include <stdio.h>
 #include <sys/param.h>
 
+#include "base/clock.h"
 #include "control/manager/feature/feature.h"
 #include "control/model/labels/cron.h"
 #include "control/model/stacks/release.h"
 #include "control/model/nodes/replace.h"
+
+#define MONITOR (5 * NS_PER_SEC)
 
 static bool is_current(const struct rollout *o, const struct md_service *svc, const struct md_task *t)
 {
@@ -25,6 +28,7 @@ static void count_live(struct rollout *o, const struct store *s, const struct md
 	if (unreached)
 		snprintf(o->unreached, sizeof(o->unreached), "%s", unreached);
 	o->serving += runs;
+	o->begun += t->status.state >= MD_TASK_STARTING;
 	o->running += current && runs && !unreached;
 	o->unfinished += !current || !runs || unreached || o->job;
 	o->starting += current && !runs && t->status.state >= MD_TASK_ASSIGNED;
@@ -79,6 +83,52 @@ uint64_t rollout_done(const struct rollout *o)
 bool rollout_converged(const struct rollout *o)
 {
 	return rollout_done(o) == o->wanted;
+}
+
+int64_t rollout_monitor(const struct md_service *svc)
+{
+	return svc->spec.update && svc->spec.update->monitor ? svc->spec.update->monitor : MONITOR;
+}
+
+bool rollout_is_stable(const struct rollout *o, const struct md_service *svc, int64_t now)
+{
+	int update = svc->update_status ? svc->update_status->state : MD_UPDATE_NONE;
+	if (o->job || !o->wanted || update == MD_UPDATE_COMPLETED)
+		return true;
+	return update != MD_UPDATE_UPDATING && (o->changed_at > now || now - o->changed_at >= rollout_monitor(svc));
+}
+
+/* A task that has just started counts, unless one has failed a moment ago. */
+bool service_is_up(const struct store *s, const struct md_service *svc, int64_t now)
+{
+	int update = svc->update_status ? svc->update_status->state : MD_UPDATE_NONE;
+	const struct rollout o = rollout_of(s, svc, now - 60 * NS_PER_SEC);
+	if (update == MD_UPDATE_PAUSED || update == MD_UPDATE_ROLLBACK_PAUSED)
+		return false;
+	return o.resting || (rollout_converged(&o) && (!o.failure || rollout_is_stable(&o, svc, now)));
+}
+
+static struct rollout present_run(const struct store *s, const struct md_service *svc)
+{
+	return rollout_of(s, svc, svc->job_status ? svc->job_status->last_execution : 0);
+}
+
+/* A job that fails again and again gives way between two attempts. */
+bool job_works(const struct store *s, const struct md_service *svc)
+{
+	if (!svc || md_service_mode_of(&svc->spec) < MD_MODE_REPLICATED_JOB)
+		return false;
+	const struct rollout o = present_run(s, svc);
+	bool goes_on = o.unfinished || (o.complete && !o.resting);
+	return o.begun || (goes_on && !rollout_converged(&o) && !o.failure && !o.unplaced);
+}
+
+bool job_has_failed(const struct store *s, const struct md_service *svc)
+{
+	if (md_service_mode_of(&svc->spec) < MD_MODE_REPLICATED_JOB)
+		return false;
+	const struct rollout o = present_run(s, svc);
+	return !o.resting && o.failure && !o.unfinished && !rollout_converged(&o);
 }
 
 bool rollout_meets(const struct rollout *o, int condition)

@@ -2,6 +2,7 @@
 #include "control/features/releases/start.h"
 
 #include "control/features/releases/history.h"
+#include "control/features/releases/rollout.h"
 
 static bool share_volume(const struct md_container_spec *a, const struct md_container_spec *b)
 {
@@ -29,22 +30,35 @@ struct choice {
 	struct map refused; /* names of steps */
 };
 
+/* New credentials alone interrupt nothing. */
+static bool waits_for_job(const struct choice *c, struct md_release_step *step)
+{
+	if (c->st->foresees || step->action == MD_ACTION_KEEP ||
+	    !job_works(c->st->draft, stack_service(c->st->draft, c->r->stack, step->name)))
+		return false;
+	str_set(&step->message, "the job is still running, and is not interrupted");
+	return true;
+}
+
 static void choose(const struct choice *c, bool remove_all, struct batch *b)
 {
 	bool last = true;
 	for (size_t i = 0; i < c->r->steps.n; i++) {
-		const struct md_release_step *step = &c->r->steps.v[i];
+		struct md_release_step *step = &c->r->steps.v[i];
 		const struct md_planned_service *p =
 			step->state == MD_STEP_WAITING ? md_planned_service(c->plan, step->name) : NULL;
-		if (p && (step->after.n || map_has(&c->refused, step->name)))
+		if (p && (step->after.n || map_has(&c->refused, step->name) || waits_for_job(c, step)))
 			last = false;
 		else if (p)
 			vec_push(b, ((struct batch_item){ step->name, &p->spec }));
 	}
 	for (size_t i = 0; i < c->r->steps.n; i++) {
-		const struct md_release_step *step = &c->r->steps.v[i];
-		if (step->state == MD_STEP_WAITING && step->action == MD_ACTION_REMOVE &&
-		    (last || remove_all || needs_volume_of(b, stack_service(c->st->draft, c->r->stack, step->name))))
+		struct md_release_step *step = &c->r->steps.v[i];
+		if (step->state != MD_STEP_WAITING || step->action != MD_ACTION_REMOVE)
+			continue;
+		bool due =
+			last || remove_all || needs_volume_of(b, stack_service(c->st->draft, c->r->stack, step->name));
+		if (due && !waits_for_job(c, step))
 			vec_push(b, ((struct batch_item){ step->name }));
 	}
 }

@@ -7,6 +7,6 @@
 
 /*
  * Services are removed with the last of the other steps, or earlier if one needs their port, name or volume. A step that the
- * present state refuses goes on waiting, with the reason. Returns whether any step has started.
+ * present state refuses goes on waiting, with the reason, and so does one whose job is running. Returns whether any step has started.
  */
 bool release_start(const struct stage *st, struct md_release *r, const struct md_release_plan *plan);

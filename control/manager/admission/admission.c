@@ -118,7 +118,7 @@ static void changed_job(struct md_service *sv, const struct md_service_spec *old
 	bool timed = smap_get(&sv->spec.labels, MD_LABEL_CRON) && smap_get(&old->labels, MD_LABEL_CRON);
 	struct md_service_spec relabelled = *old;
 	relabelled.labels = sv->spec.labels;
-	if (!is_job(sv) || (timed && sch_equal(&md_service_spec_schema, &sv->spec, &relabelled)))
+	if (!is_job(sv) || md_same_but_credentials(&sv->spec, timed ? &relabelled : old))
 		return;
 	md_job_renew(sv, sv->job_status ? sv->job_status->iteration.index + 1 : 0, now,
 	             sv->spec.task.force_update != old->task.force_update);

@@ -15,7 +15,8 @@
  * 12: pools of machines.
  * 13: TLS from the front door to tasks; the passes of standbys, their takeovers, and the fences of nodes;
  *     pools without a time for replacements.
- * 14: the causes of the errors of tasks and certificates; ejected tasks, their weights, and SCTP.
+ * 14: the causes of the errors of tasks and certificates; ejected tasks, their weights, and SCTP;
+ *     unchanged releases, and the release of a followed commit.
  */
 #include "control/manager/store/store_impl.h"
 

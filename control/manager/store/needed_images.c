@@ -19,7 +19,7 @@ static void add_releases(const struct store *s, struct map *out)
 		int *count = MAP_ENSURE(&counts, r->stack, int);
 		if (!plan || r->state == MD_RELEASE_FAILED || *count >= 2)
 			continue;
-		*count += !r->only_scales;
+		*count += !md_release_is_minor(r);
 		for (size_t k = 0; k < plan->services.n; k++)
 			add(out, &plan->services.v[k].spec.task, plan->services.v[k].spec.name);
 	}

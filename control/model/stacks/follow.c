@@ -2,6 +2,7 @@
 #include "control/model/stacks/follow.h"
 
 #include "base/mem.h"
+#include "control/model/stacks/release.h"
 
 static const char *const state_texts[] = { "pending", "deploying", "deployed", "failed", "suspended" };
 _Static_assert(ARRAY_SIZE(state_texts) == MD_FOLLOW_STATE_MAX, "one text a state");
@@ -29,7 +30,8 @@ SCHEMA(SF_ENUM(1, "State", state, &md_follow_state_names, SCH_ALWAYS),
        SF(4, STR, "Message", message, SCH_ALWAYS),
        SF(5, STR, "Log", log, SCH_ALWAYS),
        SF(6, STR, "FetchError", fetch_error, SCH_ALWAYS),
-       SF(7, STR, "host_keys", host_keys, SCH_INTERNAL));
+       SF(7, STR, "host_keys", host_keys, SCH_INTERNAL),
+ SF(8, U64, "Release", release, SCH_SINCE(MD_STATES_LEVEL)));
 #undef T
 
 #define T md_notify

@@ -18,10 +18,10 @@ struct md_repository {
 };
 
 enum md_follow_state {
-	MD_FOLLOW_PENDING, /* the branch is to be deployed, whichever commit it has */
-	MD_FOLLOW_DEPLOYING,
-	MD_FOLLOW_DEPLOYED, /* the commit has its release */
-	MD_FOLLOW_FAILED,   /* it has none, and gets no further attempt */
+	MD_FOLLOW_PENDING,   /* the branch is to be deployed, whichever commit it has */
+	MD_FOLLOW_DEPLOYING, /* the commit is built, or its release runs */
+	MD_FOLLOW_DEPLOYED,  /* its release has ended, and has not failed */
+	MD_FOLLOW_FAILED,    /* its build or its release has; it gets no further attempt */
 	MD_FOLLOW_SUSPENDED,
 	MD_FOLLOW_STATE_MAX
 };
@@ -31,6 +31,7 @@ struct md_follow_status {
 	int state; /* enum md_follow_state */
 	int64_t since;
 	char *commit;
+	uint64_t release;  /* the number of the commit's; 0: it has none */
 	char *message;     /* why it has failed or is suspended */
 	char *log;         /* the end of the last attempt's output */
 	char *fetch_error; /* of the last poll; the next one tries again */

@@ -46,6 +46,7 @@ SCHEMA(SF_OBJ(1, "", meta, &md_meta_schema, SCH_INLINE | SCH_READONLY),
        SF(11, I64, "Timeout", timeout, 0),
        SF(12, BOOL, "HasSource", has_source, SCH_ALWAYS),
        SF(13, BOOL, "OnlyScales", only_scales, 0),
+       SF(15, BOOL, "Unchanged", unchanged, SCH_SINCE(MD_STATES_LEVEL)),
        SF_LIST(14, "Services", steps, &step_schema, SCH_ALWAYS));
 #undef T
 

@@ -56,6 +56,7 @@ struct md_release {
 	int64_t timeout; /* how long it waits without progress; 0: the defaults */
 	bool has_source;
 	bool only_scales;
+	bool unchanged; /* it has only another commit, other files or other credentials than the one before */
 	SCH_LIST(struct md_release_step) steps;
 };
 
@@ -71,6 +72,14 @@ struct md_release_plan {
 	char *source;             /* JSON: the files and variables, as meshctl sent them; may be NULL */
 };
 extern const struct schema md_dependency_schema, md_release_schema, md_release_plan_schema;
+
+#define MD_STATES_LEVEL 14 /* of the store: unchanged releases, and commits that await their release */
+
+/* Such releases do not push others out of the history. */
+static inline bool md_release_is_minor(const struct md_release *r)
+{
+	return r->only_scales || r->unchanged;
+}
 
 /* Both return NULL for a service that is not there. */
 struct md_release_step *md_release_step(const struct md_release *r, const char *service);

@@ -281,6 +281,28 @@ static void neither_scaling_nor_failures_push_the_way_back_out(void **state)
 	assert_true(map_has(&images, "v12"));
 }
 
+static void a_job_that_has_failed_runs_again_and_one_that_works_has_time(void **state)
+{
+	static const char web[] = SERVICE("web", "v1", "", AFTER("job", "completed_successfully"));
+	(void)state;
+	deploy(201, STEP("update", "job", "bad", "", ONCE, JOB, "") ",%s", web);
+	run(10);
+	assert_release("failed", "exit 3");
+	uint64_t failed = world_service(&w, "s_job")->job_status->iteration.index;
+	deploy(201, "{'Kind':'service','Action':'keep','Name':'s_job'},%s", web);
+	assert_says(buf_str(&said), "the job has failed, so it runs again");
+	assert_int_equal(world_service(&w, "s_job")->job_status->iteration.index, failed + 1);
+
+	run(10);
+	deploy(201, STEP("update", "job", "long", "", ONCE, JOB, "") ",%s", web);
+	run(1000);
+	assert_release("running", "waits for service s_job");
+	deploy(201, STEP("update", "job", "once", "", ONCE, JOB, "") ",%s", web);
+	run(1000);
+	assert_release("running", "the job is still running");
+	assert_string_equal(world_service(&w, "s_job")->spec.task.container->image, "long");
+}
+
 static void a_version_of_a_secret_stays_while_a_release_uses_it(void **state)
 {
 	(void)state;
@@ -320,6 +342,7 @@ int main(void)
 		TEST(a_label_that_makes_a_name_dead_fails_its_release),
 		TEST(slow_and_resting_services_are_no_failure),
 		TEST(neither_scaling_nor_failures_push_the_way_back_out),
+		TEST(a_job_that_has_failed_runs_again_and_one_that_works_has_time),
 		TEST(a_version_of_a_secret_stays_while_a_release_uses_it),
 		TEST(a_stack_that_is_removed_stays_away),
 	};

@@ -110,7 +110,7 @@ static void test_six(void **state)
 	assert_string_equal(map_get(&six.elems, "ifaddrs\n\"mesh1\" . " SIX "5 . 02:02:02:02:02:02"), "");
 	assert_string_equal(map_get(&six.elems, "vips\n" SIX "2"), "goto v_0000000000000007");
 	assert_non_null(strstr(behind(&six, "v_0000000000000007"),
-	                       "dnat to numgen random mod 2 map { 0 : " SIX "5, 1 : " SIX "6 }"));
+	                       "dnat to numgen inc mod 2 map { 0 : " SIX "5, 1 : " SIX "6 }"));
 	assert_string_equal(map_get(&six.elems, "tunnelled\n02:42:0a:00:00:05 . tcp . 8080"), SIX "5 . 80");
 	assert_string_equal(map_get(&six.elems, "ways_back\n0x40000202"), "100::c000:202");
 	const struct rules_route *task = map_get(&six.routes, SIX "6/128");
@@ -428,11 +428,11 @@ static void test_affinity(void **state)
 		  "meta mark set jhash ip saddr mod 128 seed 0x1 map { 0",
 		  " : meta mark }\njhash ip saddr mod 128 seed 0x1 vmap { 0" },
 		{ "meta mark set ip saddr . meta mark map @affine update @affine { ip saddr . 0x",
-		  " timeout 600s : meta mark }\nmeta l4proto { tcp, udp } dnat to meta mark map { 0x6d000005 : "
+		  " timeout 600s : meta mark }\nmeta l4proto { tcp, udp, sctp } dnat to meta mark map { 0x6d000005 : "
 		  "10.0.0.5, "
 		  "0x6d000007 : 10.0.0.7 }\n",
 		  "meta mark set jhash ip saddr mod 128 seed 0x1 map { 0",
-		  " : meta mark }\nmeta l4proto { tcp, udp } dnat to jhash ip saddr mod 128 seed 0x1 map { 0" },
+		  " : meta mark }\nmeta l4proto { tcp, udp, sctp } dnat to jhash ip saddr mod 128 seed 0x1 map { 0" },
 	};
 	struct plan_table t = table(3);
 	struct rules_in in;
