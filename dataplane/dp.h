@@ -43,7 +43,7 @@ enum dp_report_kind {
 	DP_PROBED,      /* node, which the leader misses (dp_node.missed): probed says what is known of it now */
 	DP_SILENT,      /* node: new connections avoid its tasks from now on (probed is DP_ANSWER_NONE), or no longer */
 	DP_INGRESS_PORTS, /* task; text: the TCP ports that accept on its ingress address (substitutes.h), or "none" */
-	DP_PORT_FAULTS,   /* task; faults: its ports that take no connections, while its service has other tasks */
+	DP_PORT_FAULTS,   /* task; faults: its ports that are open or at fault, while its service has other tasks */
 };
 
 struct dp_host_port {
@@ -104,10 +104,10 @@ struct dp_report {
 	char text[256];
 	bool serves; /* DP_LISTENING: it may take clients: no other task answers on the ports that are silent here */
 	bool late;   /* DP_LISTENING: some ports are still silent after 5 s. DP_SILENT: the node is lost */
-	struct dp_listeners listens; /* DP_LISTENING */
+	struct dp_listeners listens;                     /* DP_LISTENING */
 	struct dp_port_state faults[DP_PORT_STATES_MAX]; /* DP_PORT_FAULTS; port 0 follows the last */
-	struct dp_host *host;        /* DP_HOST; the receiver takes it (dp_host_free) */
-	struct dp_events *events;    /* DP_EVENTS; the receiver takes it (sch_free, dp_events_schema) */
+	struct dp_host *host;                            /* DP_HOST; the receiver takes it (dp_host_free) */
+	struct dp_events *events; /* DP_EVENTS; the receiver takes it (sch_free, dp_events_schema) */
 };
 void dp_host_fini(struct dp_host *h);
 void dp_host_free(struct dp_host *h);
@@ -123,7 +123,7 @@ int dp_host_read(const char *name, struct dp_host **out, struct mesh_err *err) M
  */
 struct dp_accepted {
 	uint64_t open;
-	uint64_t others; /* connections that the programs have opened themselves */
+	uint64_t others;     /* connections that the programs have opened themselves */
 	uint64_t waiting;    /* those on which something has come, and nothing was sent since */
 	uint64_t unanswered; /* the same, also where that was long ago */
 	uint64_t in_use;     /* those on which data has come or left in the last five seconds */

@@ -178,3 +178,19 @@ bool md_task_exited(const struct md_task *t)
 	enum cause cause = md_task_cause(t);
 	return cause == CAUSE_EXIT || cause == CAUSE_OUT_OF_MEMORY || cause == CAUSE_UNHEALTHY;
 }
+
+bool md_status_listens(const struct md_task_status *s, uint32_t port)
+{
+	LIST_EACH(&s->listens, const struct md_port, p)
+		if (p->protocol != MD_PROTO_UDP && p->target == port)
+			return true;
+	return false;
+}
+
+bool md_status_answers(const struct md_task_status *s, uint32_t port)
+{
+	LIST_EACH(&s->faults, const struct dp_port_state, p)
+		if (p->port == port)
+			return !p->fault;
+	return md_status_listens(s, port);
+}

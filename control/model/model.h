@@ -572,8 +572,9 @@ struct md_task_status {
 	SCH_LIST(struct md_port) listens; /* internal: protocol and target of the ports that it listens on */
 	/* Internal, behind the front door: the TCP ports of its ingress address, like silent, or "none". NULL: not known. */
 	char *ingress_ports;
-	uint32_t cause;               /* internal: enum cause, of err or of its wait; read it with md_task_cause */
-	struct dp_port_states faults; /* internal: the TCP ports that take no connections, as its node finds */
+	uint32_t cause; /* internal: enum cause, of err or of its wait; read it with md_task_cause */
+	struct dp_port_states
+		faults; /* internal: TCP ports that take no connections, and open ones that listens lacks */
 };
 struct dp_lan;
 struct md_attachment { /* a task's attachment to one network, from the allocator */
@@ -803,6 +804,9 @@ enum cause md_task_cause(const struct md_task *t);
 /* Has it failed with an exit code of its program? */
 bool md_task_exited(const struct md_task *t);
 bool md_endpoint_equal(const struct md_endpoint_spec *a, const struct md_endpoint_spec *b);
+/* Has listens this TCP port? Does the task take connections there now, as far as its node knows? */
+bool md_status_listens(const struct md_task_status *s, uint32_t port);
+bool md_status_answers(const struct md_task_status *s, uint32_t port);
 /* IPPROTO_TCP, IPPROTO_UDP or IPPROTO_SCTP; TCP if unset. */
 int md_ip_protocol(int protocol);
 /* A port as a number: protocol << 16 | port; TCP if unset. */

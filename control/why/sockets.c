@@ -184,8 +184,36 @@ static int severity_of(struct inquiry *q, const struct md_task *t, const struct 
 	return severity == FINDING_ERROR && (!all || md_task_is_router(t)) ? FINDING_WARNING : severity;
 }
 
+/* Does another task with the same spec take connections at this TCP port? Then the spec is right. port 0: at any. */
+static bool sibling_answers(const struct inquiry *q, const struct md_task *t, uint32_t port)
+{
+	for (size_t i = 0; i < q->running.len; i++) {
+		const struct md_task *o = q->running.data[i];
+		if (o != t && o->spec_version.index == t->spec_version.index &&
+		    (port ? md_status_answers(&o->status, port) &&
+		                     !silent_has(o->status.silent ?: "", md_ip_protocol(MD_PROTO_TCP), port)
+		          : o->status.listens.n))
+			return true;
+	}
+	return false;
+}
+
+static void tell_standby(struct inquiry *q, const struct md_task *t, const struct md_port *p)
+{
+	struct finding *f = why_add(q, FINDING_INFO, "standby",
+	                            "%s does not listen on the published port %u, so other tasks get its clients",
+	                            why_task_name(q, t), p->target);
+	why_show_log(q, f, t);
+	finding_mend(f, "nothing, if it is a standby or still starts; else the log may say what it waits for");
+}
+
 static void tell_silent(struct inquiry *q, const struct md_task *t, const struct md_port *p, bool all)
 {
+	if (p->protocol != MD_PROTO_UDP && p->mode != MD_PUBLISH_HOST && sibling_answers(q, t, p->target)) {
+		tell_standby(q, t, p);
+		return;
+	}
+
 	const struct why_task *facts = why_facts_of(q, t);
 	const struct why_socket *local = why_socket_at(facts, p->protocol, p->target, true);
 	const struct why_socket *same = local ? local : why_socket_at(facts, p->protocol, p->target, false);
@@ -257,7 +285,7 @@ static void assess_unpublished(struct inquiry *q, const struct md_task *t)
 			return;
 		local = local ? local : s;
 	}
-	if (!local || md_pod_name(&t->service_labels))
+	if (!local || md_pod_name(&t->service_labels) || sibling_answers(q, t, 0))
 		return;
 	bool meant =
 		why_uptime(q, t) >= WHY_LATE_NS &&

@@ -206,8 +206,15 @@ static void tell_tasks(struct inquiry *q)
 			strs_add(&serving, why_task_name(q, q->running.data[i]));
 	if (serving.n)
 		tell(q, why_text(q, "to %s", why_join(q, &serving)));
-	if (q->running.len && why_facts_of(q, q->running.data[0])->sockets_known)
-		tell(q, why_text(q, "the program listens on %s", why_sockets(q, why_facts_of(q, q->running.data[0]))));
+
+	const struct why_task *most = NULL; /* a standby has fewer sockets */
+	for (size_t i = 0; i < q->running.len; i++) {
+		const struct why_task *facts = why_facts_of(q, q->running.data[i]);
+		if (facts->sockets_known && (!most || facts->sockets.n > most->sockets.n))
+			most = facts;
+	}
+	if (most)
+		tell(q, why_text(q, "the program listens on %s", why_sockets(q, most)));
 }
 
 void why_tell_traffic(struct inquiry *q)

@@ -33,7 +33,7 @@ class Site:
     def ejected(self, service: str) -> list[str]:
         return sorted(name for name, t in traffic(self.cluster, service).items() if "Ejected" in t)
 
-    def wait_ejected(self, service: str, names: list[str], way: Way) -> None:
+    def wait_ejected(self, service: str, names: list[str], way: Way) -> bool:
         """Calls meanwhile, and waits until each node has it in force."""
         def done() -> bool:
             with contextlib.ExitStack() as stack:
@@ -44,7 +44,7 @@ class Site:
                       and f'"{service}"' in line} for n in self.cluster.nodes)
             return self.ejected(service) == names and all(len(tasks) == len(names) for tasks in known)
 
-        wait_for(done, 20, f"exactly {names} to be ejected")
+        return bool(wait_for(done, 20, f"exactly {names} to be ejected"))
 
     def meshctl(self, *args: str) -> str:
         return self.cluster.manager.meshctl(*args, rc=None).stdout
@@ -133,11 +133,24 @@ def test_half_at_most_are_ejected_and_none_when_all_refuse(site: Site, api: list
     for b in api[:2]:
         b.refuse()
     site.wait_ejected("api", [b.name for b in api[:2]], way)
-    for b in api[2:]:
-        b.refuse()
+    api[2].refuse()
+    wait_for(lambda: site.wait_ejected("api", [b.name for b in api[:2]], way) and "keeps its clients" in site.meshctl("why", "api"), 20, "a warning")
+    api[3].refuse()
     site.wait_ejected("api", [], way)
     for b in api:
         b.recover()
+
+
+def test_clients_follow_a_standby_that_takes_over(site: Site) -> None:
+    site.meshctl("service", "create", "-d", "--name", "db", "--replicas", "2", "--network", "net", "--stop-signal", "KILL", IMAGE, "sleep", "3600")
+    first, second = running(site.cluster, "db", 2)
+    primary, way = Backend(first, "db.1", PORT), site.vips("db")[0]
+    site.wait_ejected("db", ["db.2"], way)
+    primary.refuse()
+    Backend(second, "db.2", PORT)
+    site.wait_ejected("db", ["db.1"], way)
+    assert spread(way, 4) == {"db.2": 4}
+    site.meshctl("service", "rm", "db")
 
 
 def test_the_front_door_skips_an_ejected_task(site: Site) -> None:
@@ -159,7 +172,7 @@ def test_the_front_door_skips_an_ejected_task(site: Site) -> None:
 
 
 def test_by_load_a_task_with_many_connections_gets_few_and_none_moves(site: Site) -> None:
-    busy, *_ = backends(site.cluster, "load", 3, PORT, "--network", "net", "-p", f"8001:{PORT}", "-l", "mesh.balance=least-connections")
+    busy, *others = backends(site.cluster, "load", 3, PORT, "--network", "net", "-p", f"8001:{PORT}", "-l", "mesh.balance=least-connections")
     ways = site.ways("load", 8001)
     assert isinstance(busy.place, Task)
     with contextlib.ExitStack() as stack:
@@ -171,7 +184,13 @@ def test_by_load_a_task_with_many_connections_gets_few_and_none_moves(site: Site
         assert all(name_of(s) == name for p in pools for s, name in p.items())
         assert f"{busy.name} on {busy.place.node.name} gets" in site.meshctl("why", "load")
 
+        for b in others:  # a task that refuses has no open connections
+            b.refuse()
+        wait_for(lambda: site.client.dial(NODES[0], 8001) and "Weight" not in traffic(site.cluster, "load")[busy.name], 20, "its share")
+        for b in others:
+            b.recover()
         site.meshctl("service", "update", "-d", "--label-rm", "mesh.balance", "load")
+        site.wait_ejected("load", [], ways[0])
         wait_for(lambda: all(spread(way, 6)[busy.name] == 2 for way in site.vips("load")), 20, "even shares")
     site.meshctl("service", "rm", "load")
 

@@ -345,17 +345,20 @@ void agent_ingress_ports(struct agent *a, const char *task, const char *ports)
 		atask_report(t);
 }
 
-void agent_port_faults(struct agent *a, const char *task, const struct dp_port_state *faults)
+/* Open ports that the status has already are left out, so a task that is well causes no write. */
+void agent_port_faults(struct agent *a, const char *task, const struct dp_port_state *ports)
 {
 	struct atask *t = map_get(&a->tasks, task);
 	if (!t || t->sm.phase > TK_RUN)
 		return;
 
-	struct dp_port_states *have = &t->rec.task.status.faults;
+	struct md_task_status *status = &t->rec.task.status;
+	struct dp_port_state news[DP_PORT_STATES_MAX];
 	size_t n = 0;
-	while (n < DP_PORT_STATES_MAX && faults[n].port)
-		n++;
-	if (dp_port_states_set(have, faults, n) && t->rec.task.status.state == MD_TASK_RUNNING)
+	for (size_t i = 0; i < DP_PORT_STATES_MAX && ports[i].port; i++)
+		if (ports[i].fault || !md_status_listens(status, ports[i].port))
+			news[n++] = ports[i];
+	if (dp_port_states_set(&status->faults, news, n) && status->state == MD_TASK_RUNNING)
 		atask_report(t);
 }
 

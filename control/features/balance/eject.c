@@ -12,20 +12,12 @@ static enum dp_port_fault fault_at(const struct md_task *t, uint32_t port)
 	return dp_port_fault_of(&t->status.faults, port);
 }
 
-static bool answers_at(const struct md_task *t, uint32_t port)
-{
-	LIST_EACH(&t->status.listens, const struct md_port, p)
-		if (p->protocol != MD_PROTO_UDP && p->target == port)
-			return !fault_at(t, port);
-	return false;
-}
-
 /* Another version of the program may be meant to lack a port that this one has never opened. */
 static bool has_substitute(const struct eject_tasks *all, const struct md_task *t, uint32_t port)
 {
 	bool same_spec = fault_at(t, port) == DP_PORT_NEVER_OPENED;
 	VEC_EACH(all, const struct eject_task, other)
-		if (answers_at(other->task, port) &&
+		if (md_status_answers(&other->task->status, port) &&
 		    (!same_spec || other->task->spec_version.index == t->spec_version.index))
 			return true;
 	return false;

@@ -10,19 +10,30 @@ static void tell_fault(struct inquiry *q, const struct md_task *t, const struct 
 {
 	const char *result = ejected ? "so it is ejected there: the other tasks get its new connections"
 	                             : "and keeps its clients, because too few other tasks answer";
-	bool standby = p->fault == DP_PORT_NEVER_OPENED;
+	bool standby = ejected && p->fault == DP_PORT_NEVER_OPENED;
 	struct finding *f =
-		why_add(q, standby ? FINDING_INFO : FINDING_WARNING, ejected ? "ejected" : "stalled",
+		why_add(q, standby ? FINDING_INFO : FINDING_WARNING, ejected ? "ejected" : "unanswered",
 	                "%s %s at port %u, %s", why_task_name(q, t), dp_port_fault_text(p->fault), p->port, result);
 
 	why_show_log(q, f, t);
-	if (!ejected)
+	if (!ejected && p->fault < DP_PORT_STALLED)
+		finding_mend(f, "half of the tasks at most are ejected: let more of them listen, or give standbys a "
+		                "service of their own");
+	else if (!ejected)
 		finding_mend(f, "see whether the tasks are overloaded, or wait for something that they share");
 	else if (standby)
 		finding_mend(f, "nothing, if it is a standby: it gets clients once it listens");
 	else
 		finding_mend(f, "nothing restarts it, and it gets clients again once it accepts. A health check would "
 		                "replace it");
+}
+
+static bool another_answers(const struct inquiry *q, uint32_t port)
+{
+	for (size_t i = 0; i < q->running.len; i++)
+		if (md_status_answers(&q->running.data[i]->status, port))
+			return true;
+	return false;
 }
 
 static bool tell_faults(struct inquiry *q, const struct md_task *t)
@@ -32,7 +43,7 @@ static bool tell_faults(struct inquiry *q, const struct md_task *t)
 		return true;
 	}
 	LIST_EACH(&t->status.faults, const struct dp_port_state, p)
-		if (p->fault >= DP_PORT_STALLED) {
+		if (p->fault >= DP_PORT_STALLED || (p->fault && another_answers(q, p->port))) {
 			tell_fault(q, t, p, false);
 			return true;
 		}

@@ -78,6 +78,14 @@ int64_t balance_on_loads(struct orch *orch, const char *node, const struct wire_
 	return c->due;
 }
 
+static bool fails_clients(const struct md_task *t)
+{
+	LIST_EACH(&t->status.faults, const struct dp_port_state, p)
+		if (p->fault && p->fault < DP_PORT_STALLED && !dp_port_fault_of(&t->ejected, p->port))
+			return true;
+	return false;
+}
+
 /* A task without reports keeps its weight. An ejected one has no connections, which says nothing about it. */
 static void weigh(struct orch *orch, const struct balancer *self, const char *service)
 {
@@ -97,9 +105,13 @@ static void weigh(struct orch *orch, const struct balancer *self, const char *se
 		vec_push(&whose, t);
 	}
 
+	/* A task that refuses has no open connections, and would get most of the new ones. */
+	bool misleads = false;
+	for (size_t i = 0; i < whose.len; i++)
+		misleads |= fails_clients(whose.data[i]);
 	weights_next(next.data, next.len);
 	for (size_t i = 0; i < next.len && orch->budget > 0; i++) {
-		uint32_t weight = next.data[i].weight == WEIGHT_ORDINARY ? 0 : next.data[i].weight;
+		uint32_t weight = misleads || next.data[i].weight == WEIGHT_ORDINARY ? 0 : next.data[i].weight;
 		if (weight != whose.data[i]->weight)
 			orch_edit_task(orch, whose.data[i]->meta.id)->weight = weight;
 	}

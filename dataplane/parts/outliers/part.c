@@ -172,7 +172,7 @@ static void tell(const struct node *node, const char *task, const struct task_po
 	size_t n = 0;
 	mesh_id_set(r.task.s, task);
 	for (size_t i = 0; t && i < t->ports.len; i++)
-		if (t->ports.data[i].detect.state.fault)
+		if (t->ports.data[i].detect.state.fault || !t->ports.data[i].detect.closed)
 			r.faults[n++] = t->ports.data[i].detect.state;
 	node_report(node, &r);
 }
@@ -210,12 +210,13 @@ static void look(struct node *node, const struct dp_task *task, struct task_port
 	bool news = !t->told;
 	VEC_EACH(&t->ports, struct port_watch, w) {
 		uint32_t before = w->detect.state.fault;
+		bool was_closed = w->detect.closed;
 		w->node = node;
 		w->task = task;
 		detect_look(&w->detect, &ops, w, now);
 		if (w->detect.mark != MARK_OWN)
 			hang_up(w);
-		news |= w->detect.state.fault != before;
+		news |= w->detect.state.fault != before || w->detect.closed != was_closed;
 	}
 
 	if (news)
