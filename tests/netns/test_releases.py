@@ -86,9 +86,9 @@ def test_a_rollback_returns_to_what_ran_and_leaves_jobs_out(lab: Lab, tmp_path: 
     assert (container("web")["Env"], container("web")["Secrets"][0]["SecretName"]) == (["V=docker"], "s_key.2")
     deploy(lab, file(3), "--detach=false")
 
-    for version in "docker", "2":
+    for ran in "docker", "2":
         assert "Leaving out job s_job: --with-jobs" in lab.meshctl(1, "stack", "rollback", "s").stdout
-        assert (container("web")["Env"], container("job")["Env"]) == ([f"V={version}"], ["V=3"])
+        assert (container("web")["Env"], container("job")["Env"]) == ([f"V={ran}"], ["V=3"])
     lab.meshctl(1, "stack", "rollback", "--with-jobs", "s")
     assert container("web")["Env"] == container("job")["Env"] == ["V=1"]
     assert "no such release to go back to" in lab.meshctl(1, "stack", "rollback", "s", rc=1).stderr

@@ -102,7 +102,7 @@ def running(cluster: Cluster, service: str, n: int) -> list[Task]:
     def found() -> Any:
         tasks = cluster.manager.get(f"/tasks?filters=%7B%22service%22:%5B%22{service}%22%5D%7D")
         up = [t for t in tasks if t["DesiredState"] == "running" and t["Status"].get("ContainerStatus", {}).get("PID")]
-        return (len(up) == n or not n) and sorted(up, key=lambda t: t["Slot"])
+        return (len(up) == n or not n) and sorted(up, key=lambda t: int(t["Slot"]))
 
     nodes = {cluster.manager.get(f"/nodes/{node.name}")["ID"]: node for node in cluster.nodes}
     return [Task(nodes[t["NodeID"]], service, t) for t in wait_for(found, 30, f"{n} tasks of {service}")]
