@@ -45,7 +45,7 @@ class Scope:
 SCOPES = {
     "quick": Scope({"MESH_SIM_SEEDS": "10", "MESH_SEEDS": "20"}, {"bpf/test_path": [["0"]], "bpf/test_handover": []}, []),
     "check": Scope({"MESH_FUZZ_PERCENT": "10", "MESH_SEEDS": "30"}, {"bpf/test_path": [["0"], ["1"], ["3"], ["7"]]}, ["test_programs"],
-                   {"test_cluster": 100, "test_core": 30, "test_managers": 60, "test_pools": 30}),
+                   {"test_cluster": 50, "test_core": 30, "test_managers": 30, "test_pools": 30}),
     "seeds": Scope({"MESH_SIM_SEEDS": "1000"}, {}, [], {"test_features": 5000}),
     "all": Scope({}, {}, ["test_programs", "test_handover"]),
 }

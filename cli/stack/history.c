@@ -202,8 +202,8 @@ static void leave_jobs_out(const struct release_request *r, const json_t *now, j
 		}
 		if (!stack_same_spec(spec, jo(list_find(jo(now, "Services"), "Spec.Name", name), "Spec")))
 			fprintf(*r->format ? stderr : stdout,
-			        "Leaving out job %s: --with-jobs runs it as release %lld had it\n", name,
-			        (long long)r->rollback_of);
+			        "Leaving out job %s. To run it too: meshctl stack rollback --with-jobs --to %lld %s\n",
+			        name, (long long)r->rollback_of, r->stack);
 		json_object_del(prunable, name);
 		json_array_remove(services, i);
 	}

@@ -87,11 +87,17 @@ def test_a_rollback_returns_to_what_ran_and_leaves_jobs_out(lab: Lab, tmp_path: 
     deploy(lab, file(3), "--detach=false")
 
     for ran in "docker", "2":
-        assert "Leaving out job s_job: --with-jobs" in lab.meshctl(1, "stack", "rollback", "s").stdout
+        assert "Leaving out job s_job. To run it too: meshctl stack rollback --with-jobs --to " in lab.meshctl(1, "stack", "rollback", "s").stdout
         assert (container("web")["Env"], container("job")["Env"]) == ([f"V={ran}"], ["V=3"])
     lab.meshctl(1, "stack", "rollback", "--with-jobs", "s")
     assert container("web")["Env"] == container("job")["Env"] == ["V=1"]
     assert "no such release to go back to" in lab.meshctl(1, "stack", "rollback", "s", rc=1).stderr
+
+    for version in 2, 3, 4, 1:
+        deploy(lab, file(version))
+    before = container("web")["Secrets"]
+    lab.docker(1, "stack", "deploy", "-c", "-", "s", stdin=file(1))
+    assert container("web")["Secrets"] == before and before[0]["SecretName"] != "s_key"
     lab.meshctl(1, "stack", "rm", "s")
 
 

@@ -229,9 +229,8 @@ static int build_update(struct req *r, struct store_tx *tx, struct mesh_err *err
 		return rc;
 	bool same_data = !spec->data.n || (spec->data.n == old->spec.data.n &&
 	                                   memcmp(spec->data.p, old->spec.data.p, spec->data.n) == 0);
-	const struct md_secret *version = same_data || !streq(spec->name, old->spec.name)
-	                                          ? NULL
-	                                          : version_with(r->store, p->kind, old, &spec->data);
+	const struct md_secret *version =
+		!streq(spec->name, old->spec.name) ? NULL : version_with(r->store, p->kind, old, &spec->data);
 	if (!same_data && !version)
 		return api_rpc_fail(
 			err, MESH_E_INVALID, "InvalidArgument",

@@ -10,7 +10,7 @@
 
 #define LABEL_STANDS_FOR "mesh.stack.stands-for"
 
-/* NULL: no version of the object has these contents. */
+/* The version with these contents, best one that a service uses. NULL: there is none, or base itself will do. */
 const struct md_secret *version_with(const struct store *s, enum store_kind k, const struct md_secret *base,
                                      const struct bytes *data);
 /* Changes nothing unless the spec comes from the file of their stack. */
