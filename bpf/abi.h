@@ -38,7 +38,7 @@ _Static_assert(sizeof(struct abi_addr) == 16, "address");
 	X(ISOLATED, "isolated", "address of another network")                                                          \
 	X(INTERNAL, "internal", "an internal network has no way out")                                                  \
 	X(NO_BACKEND, "no_backend", "the service has no serving task")                                                 \
-	X(PROTOCOL, "protocol", "a service address takes TCP, UDP, SCTP and ICMP echo only")                                 \
+	X(PROTOCOL, "protocol", "a service address takes TCP, UDP, SCTP and ICMP echo only")                           \
 	X(FRAGMENT, "fragment", "a fragment whose first part did not pass here before")                                \
 	X(TTL, "ttl", "time to live ran out")                                                                          \
 	X(UNKNOWN_NODE, "unknown_node", "tunnelled by a machine that is not of the cluster")                           \
@@ -97,7 +97,7 @@ enum abi_drop {
 	X(XDP, "xdp", "packets sent on by XDP, before the stack saw them")                                             \
 	X(HELD, "held", "packets to sleeping services, given to the daemon")                                           \
 	X(SHORTCUT_OUT, "shortcut_out", "packets (merged ones once) sent to another node without a tunnel")            \
-	X(SHORTCUT_IN, "shortcut_in", "packets (merged ones once) that came from another node without a tunnel") \
+	X(SHORTCUT_IN, "shortcut_in", "packets (merged ones once) that came from another node without a tunnel")       \
 	X(EJECTED, "ejected", "connections given to another task because theirs is ejected at that port")
 
 enum abi_event {
@@ -327,7 +327,7 @@ enum abi_service_flags {
 	SERVICE_ENCRYPTED = 64,  /* its published ports are encrypted between nodes: with ABI_VNI_ENCRYPTED */
 	SERVICE_SPLIT = 128,     /* "split_ranges" has clients of its published ports */
 	SERVICE_GROUP = 256,     /* the tables of such a range, whose backends take its flows even if they are spare */
-	SERVICE_EJECTS = 512,    /* "ranges" may have ejected backends, and "choices" the connections that avoided them */
+	SERVICE_EJECTS = 512, /* "ranges" may have ejected backends, and "choices" the connections that avoided them */
 };
 struct abi_service {
 	__u64 key; /* chosen by userspace, 0 = free */
@@ -338,8 +338,8 @@ struct abi_service {
 	__u32 affinity_s;
 	__u32 search; /* first backend << 8 | steps. The list has the tasks here, and then one of the next node */
 	__u64 affinity_mask; /* key ^ affinity_mask stands for it in "affinity" */
-	__u64 turns;         /* the backends in the order of their turns: a table like cur, | length << ABI_TURNS_SHIFT */
-	__u64 refused;       /* kernel: packets and sockets that found no serving task */
+	__u64 turns;   /* the backends in the order of their turns: a table like cur, | length << ABI_TURNS_SHIFT */
+	__u64 refused; /* kernel: packets and sockets that found no serving task */
 	__u64 unused[7];
 };
 _Static_assert(sizeof(struct abi_service) == 128, "no element crosses a page");

@@ -451,7 +451,8 @@ GLOBAL_SUBPROG int is_recalled(const struct packet *p)
 /* During a hand-over: is the backend of this flow perhaps stored in the old maps only? */
 static __always_inline bool remembered_before(const struct abi_service *s, const struct packet *p)
 {
-	return config.handover && (s->prev || (s->flags & SERVICE_EJECTS)) && may_be_older_connection(p) && !is_recalled(p);
+	return config.handover && (s->prev || (s->flags & SERVICE_EJECTS)) && may_be_older_connection(p) &&
+	       !is_recalled(p);
 }
 
 /* Chooses the backend of a packet at the ingress node. c is zero. */

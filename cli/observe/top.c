@@ -233,7 +233,9 @@ static void share_row(json_t *rows, const struct samples *l, const json_t *backe
 	json_object_set_new(row, "Service", json_string(l->service));
 	json_object_set_new(row, "Task", json_string(name));
 	json_object_set_new(row, "Node", json_string(js(named(l->after, "ID", js(backend, "NodeID")), "Hostname")));
-	json_object_set_new(row, "Reason", ejected ? json_sprintf("ejected at port %lld", (long long)ji(ejected, "Port")) : json_sprintf("%lld%% of a share, by load", weight));
+	json_object_set_new(row, "Reason",
+	                    ejected ? json_sprintf("ejected at port %lld", (long long)ji(ejected, "Port"))
+	                            : json_sprintf("%lld%% of a share, by load", weight));
 }
 
 /* Adds the rows of a service. backends: all its tasks that any node knows, without duplicates. */

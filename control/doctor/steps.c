@@ -182,7 +182,7 @@ static bool in_large_packets(const struct doctor_attempt *a, struct step *s)
 	if (a->kind == DOCTOR_OWN || a->kind == DOCTOR_OTHER) {
 		buf_puts(&s->text, "after its handshake: the next packet gets no answer");
 		s->mend = "a firewall on its way sees one direction only, and drops what it takes for invalid, or for "
-		          "new without a SYN: see the rules of that node and of the task's";
+			  "new without a SYN: see the rules of that node and of the task's";
 		return true;
 	}
 

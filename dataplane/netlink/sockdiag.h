@@ -19,8 +19,8 @@ struct sd_sock {
 	struct ip_addr local, peer; /* a v6 wildcard is all zero, a v4 one ::ffff:0.0.0.0 */
 	uint32_t inode;             /* 0: the kernel's own */
 	uint32_t unacked;           /* of a TCP connection: bytes that its peer has not acknowledged, and the FIN */
-	uint32_t queued; /* of a TCP listener: connections that wait to be accepted */
-	uint32_t unsent_ms; /* of sd_dump_open: since it last sent data, or began */
+	uint32_t queued;            /* of a TCP listener: connections that wait to be accepted */
+	uint32_t unsent_ms;         /* of sd_dump_open: since it last sent data, or began */
 	uint8_t retransmits;        /* timeouts since its peer last answered */
 	bool asked;                 /* of sd_dump_open: something has come lately, and nothing was sent since */
 	bool unanswered;            /* of sd_dump_open: the same, however long ago it came */

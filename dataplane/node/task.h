@@ -27,7 +27,7 @@ struct dp_task_lans {
 	struct dp_task_lan *v;
 	size_t n;
 	uint64_t detours; /* hash of the addresses that it reaches by its veth; 0: they are not set */
-	int ns; /* open while n is not 0: the interfaces are deleted after the task's last process */
+	int ns;           /* open while n is not 0: the interfaces are deleted after the task's last process */
 };
 
 /* The part "listeners" writes this. */

@@ -3,7 +3,8 @@
 
 bool way_out_from_ingress(const struct node *node, const struct dp_task *t, const struct dp_tnet *n)
 {
-	return node->ebpf && n->ingress && !n->wire.ipv6_only && t->way_out < t->nets.n && !t->nets.v[t->way_out].ingress;
+	return node->ebpf && n->ingress && !n->wire.ipv6_only && t->way_out < t->nets.n &&
+	       !t->nets.v[t->way_out].ingress;
 }
 
 static bool has_label(const struct dp_task *t)

@@ -24,9 +24,9 @@ struct dp_backend_stats {
 	char *name; /* "web.1.<task id>" or the id */
 	char *addr;
 	node_id node;
-	bool local; /* the task runs here */
-	int state;  /* enum dp_backend_state */
-	uint32_t weight;             /* as in dp_endpoint */
+	bool local;      /* the task runs here */
+	int state;       /* enum dp_backend_state */
+	uint32_t weight; /* as in dp_endpoint */
 	struct dp_port_states ejected;
 	struct dp_counters counters;
 };

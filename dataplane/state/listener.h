@@ -18,14 +18,16 @@ bool listener_meets(const char *listener, const struct str_list *addresses, cons
 /* So many consecutive published ports are a range, whose ports a program may open on demand, as FTP servers do. */
 #define LISTENER_RANGE_MIN 5
 /* Is element i of n ports in such a range? The elements have the members protocol and target. */
-#define LISTENER_IN_RANGE(v, n, i) \
-	({ \
-		size_t from_ = (i), to_ = (i); \
-		while (from_ && to_ - from_ < LISTENER_RANGE_MIN && (v)[from_ - 1].protocol == (v)[i].protocol && (v)[from_ - 1].target + 1 == (v)[from_].target) \
-			from_--; \
-		while (to_ + 1 < (n) && to_ - from_ < LISTENER_RANGE_MIN && (v)[to_ + 1].protocol == (v)[i].protocol && (v)[to_ + 1].target == (v)[to_].target + 1) \
-			to_++; \
-		to_ - from_ + 1 >= LISTENER_RANGE_MIN; \
+#define LISTENER_IN_RANGE(v, n, i)                                                                                     \
+	({                                                                                                             \
+		size_t from_ = (i), to_ = (i);                                                                         \
+		while (from_ && to_ - from_ < LISTENER_RANGE_MIN && (v)[from_ - 1].protocol == (v)[i].protocol &&      \
+		       (v)[from_ - 1].target + 1 == (v)[from_].target)                                                 \
+			from_--;                                                                                       \
+		while (to_ + 1 < (n) && to_ - from_ < LISTENER_RANGE_MIN &&                                            \
+		       (v)[to_ + 1].protocol == (v)[i].protocol && (v)[to_ + 1].target == (v)[to_].target + 1)         \
+			to_++;                                                                                         \
+		to_ - from_ + 1 >= LISTENER_RANGE_MIN;                                                                 \
 	})
 
 #define READY_CHOSEN_PORTS 32768 /* from here on the kernel may have chosen a port */

@@ -246,8 +246,9 @@ int wire_lan_detours(int ns, const struct wire_iface *veth, const struct ip_addr
 	VEC_EACH(to, const struct ip_addr, ip) {
 		bool v4 = ip_addr_is_v4(ip);
 		if (!rc && (v4 ? !veth->ipv6_only : veth->out6))
-			rc = kern_route_set(in.k, &(struct kern_route){ link.ifindex, *ip, whole_prefix(ip), WIRE_PROTOCOL,
-			                                                true, v4 ? veth->gateway : veth->gateway6 });
+			rc = kern_route_set(in.k,
+			                    &(struct kern_route){ link.ifindex, *ip, whole_prefix(ip), WIRE_PROTOCOL,
+			                                          true, v4 ? veth->gateway : veth->gateway6 });
 	}
 	return rc;
 }

@@ -17,4 +17,5 @@ void wire_lan_delete(struct wire *w, int ns, bool (*doomed)(const void *arg, con
                      const void *arg);
 bool wire_is_own_vlan(const struct wire *w, const struct kern_link *l);
 /* Makes these addresses the only single ones that the task in ns reaches by the gateway of its veth. */
-int wire_lan_detours(int ns, const struct wire_iface *veth, const struct ip_addrs *to, struct mesh_err *err) MESH_MUST_CHECK;
+int wire_lan_detours(int ns, const struct wire_iface *veth, const struct ip_addrs *to,
+                     struct mesh_err *err) MESH_MUST_CHECK;

@@ -15,7 +15,7 @@
 #include "tests/support/test.h"
 
 #define TICK (10 * NS_PER_MS)
-#define TICKS(seconds) ((int64_t)((seconds) * 100))
+#define TICKS(seconds) ((int64_t)((seconds)*100))
 #define TASKS 4
 #define PORT 80
 #define BACKLOG 128
@@ -113,7 +113,11 @@ static void start_task(struct task *t, unsigned workers, double answer_ticks)
 {
 	free(t->stored.status.faults.v);
 	free(t->stored.ejected.v);
-	*t = (struct task){ .listens = { .target = PORT }, .detect.state.port = PORT, .serves = true, .workers = workers, .answer_ticks = answer_ticks };
+	*t = (struct task){ .listens = { .target = PORT },
+		            .detect.state.port = PORT,
+		            .serves = true,
+		            .workers = workers,
+		            .answer_ticks = answer_ticks };
 	t->stored.status.listens.v = &t->listens;
 	t->stored.status.listens.n = 1;
 	t->stored.weight = WEIGHT_ORDINARY;
@@ -246,20 +250,20 @@ static void test_a_task_that_fails_is_ejected_within_a_second_and_comes_back(voi
 {
 	(void)state;
 	EACH_SEED(seed)
-		for (enum health fault = REFUSES; fault <= HANGS; fault++) {
-			struct world *w = world_new(seed, 8, 2);
-			run(w, 1 + uniform(w));
-			w->tasks[1].health = fault;
-			run(w, 1);
-			assert_int_equal(w->tasks[1].stored.ejected.n, 1);
-			assert_int_equal(run(w, 60), 1);
-			assert_int_equal(w->failed, 0);
+	for (enum health fault = REFUSES; fault <= HANGS; fault++) {
+		struct world *w = world_new(seed, 8, 2);
+		run(w, 1 + uniform(w));
+		w->tasks[1].health = fault;
+		run(w, 1);
+		assert_int_equal(w->tasks[1].stored.ejected.n, 1);
+		assert_int_equal(run(w, 60), 1);
+		assert_int_equal(w->failed, 0);
 
-			w->tasks[1].health = WELL;
-			run(w, 2);
-			assert_int_equal(run(w, 10), 0);
-			world_free(w);
-		}
+		w->tasks[1].health = WELL;
+		run(w, 2);
+		assert_int_equal(run(w, 10), 0);
+		world_free(w);
+	}
 }
 
 static void test_half_of_the_tasks_stay(void **state)
@@ -312,13 +316,15 @@ static size_t scan(struct world *w)
 static void test_an_hour_of_updates_overloads_and_scans_ejects_nobody(void **state)
 {
 	(void)state;
-	EACH_SEED(seed) {
+	EACH_SEED(seed)
+	{
 		struct world *w = world_new(seed, 8, 4); /* for 800 a second */
 		for (int64_t end = w->tick + TICKS(3600); w->tick < end;) {
 			w->rate = uniform(w) < 0.3 ? 800 + 2400 * uniform(w) : 600 * uniform(w);
 			double what = uniform(w);
 			if (what < 0.2 ? update(w) : what < 0.4 ? scan(w) : run(w, 30 * uniform(w)))
-				fail_msg("seed %llu: a task is ejected at %lld s", (unsigned long long)seed, (long long)(w->tick / TICKS(1)));
+				fail_msg("seed %llu: a task is ejected at %lld s", (unsigned long long)seed,
+				         (long long)(w->tick / TICKS(1)));
 		}
 		world_free(w);
 	}
@@ -328,7 +334,8 @@ static void test_an_hour_of_updates_overloads_and_scans_ejects_nobody(void **sta
 static void test_a_stall_of_all_is_no_cascade(void **state)
 {
 	(void)state;
-	EACH_SEED(seed) {
+	EACH_SEED(seed)
+	{
 		struct world *w = world_new(seed, 8, 2);
 		for (size_t i = 0; i < TASKS; i++) {
 			w->tasks[i].health = HANGS;
@@ -345,7 +352,8 @@ static void test_a_stall_of_all_is_no_cascade(void **state)
 static void test_a_slow_task_gets_less_than_a_hundredth_and_its_share_again(void **state)
 {
 	(void)state;
-	EACH_SEED(seed) {
+	EACH_SEED(seed)
+	{
 		struct world *w = world_new(seed, 64, 2);
 		w->by_load = true;
 		run(w, 30);
@@ -364,7 +372,10 @@ static void test_a_slow_task_gets_less_than_a_hundredth_and_its_share_again(void
 /* The other candidate: each calling node sends to that one of two tasks to which it has fewer open connections itself. */
 static uint64_t slow_by_two_choices(struct world *w, size_t callers, int64_t connections)
 {
-	struct { size_t caller, task; double end; } open[OPEN_MAX];
+	struct {
+		size_t caller, task;
+		double end;
+	} open[OPEN_MAX];
 	size_t n = 0;
 	uint64_t slow = 0;
 	for (double now = 0; connections--; now -= log(uniform(w)) / w->rate) {
@@ -394,7 +405,8 @@ static void test_weights_spare_a_slow_task_more_than_two_choices_do(void **state
 	run(w, 100);
 	for (size_t callers = 1; callers <= 16; callers *= 4) {
 		uint64_t slow = slow_by_two_choices(w, callers, 20000);
-		print_message("the slow task's share: %.1f %% by weights, %.1f %% by two choices of %zu nodes\n", (double)w->sent[0] / 200, (double)slow / 200, callers);
+		print_message("the slow task's share: %.1f %% by weights, %.1f %% by two choices of %zu nodes\n",
+		              (double)w->sent[0] / 200, (double)slow / 200, callers);
 		assert_true(slow > 5 * w->sent[0]);
 	}
 	world_free(w);
@@ -405,22 +417,23 @@ static void test_the_weights_of_equal_tasks_rest(void **state)
 	(void)state;
 	static const double answer_ticks[] = { 1, 5, 30, 300, 1000 };
 	EACH_SEED(seed)
-		for (size_t i = 0; i < ARRAY_SIZE(answer_ticks); i++) {
-			struct world *w = world_new(seed, OPEN_MAX, answer_ticks[i]);
-			w->by_load = true;
-			run(w, 60);
-			run(w, 300);
-			assert_in_range(w->changes, 0, 30); /* of 600 decisions */
-			for (size_t k = 0; k < TASKS; k++)
-				assert_in_range(w->sent[k], 50 * 300 * 0.9, 50 * 300 * 1.1);
-			world_free(w);
-		}
+	for (size_t i = 0; i < ARRAY_SIZE(answer_ticks); i++) {
+		struct world *w = world_new(seed, OPEN_MAX, answer_ticks[i]);
+		w->by_load = true;
+		run(w, 60);
+		run(w, 300);
+		assert_in_range(w->changes, 0, 30); /* of 600 decisions */
+		for (size_t k = 0; k < TASKS; k++)
+			assert_in_range(w->sent[k], 50 * 300 * 0.9, 50 * 300 * 1.1);
+		world_free(w);
+	}
 }
 
 static void test_a_new_task_catches_up_without_a_flood(void **state)
 {
 	(void)state;
-	EACH_SEED(seed) {
+	EACH_SEED(seed)
+	{
 		struct world *w = world_new(seed, OPEN_MAX, TICKS(60));
 		struct task *new = &w->tasks[0];
 		w->by_load = true;

@@ -44,7 +44,7 @@ static int check_own_ports(const struct md_endpoint_spec *e, struct mesh_err *er
 			return mesh_fail(
 				err, MESH_E_INVALID,
 				"EndpointSpec: port %u:%u/sctp: only TCP and UDP ports can be published under another "
-			        "number, because the checksum of SCTP covers the whole packet: publish %u:%u/sctp",
+				"number, because the checksum of SCTP covers the whole packet: publish %u:%u/sctp",
 				p->published, p->target, p->target, p->target);
 		if (!host_mode(p) && e->mode == MD_ENDPOINT_DNSRR)
 			return mesh_fail(

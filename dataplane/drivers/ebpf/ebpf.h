@@ -246,7 +246,8 @@ struct ebpf_backend {
 	bool spare;                  /* gets no new flows from this node, even if it serves */
 	bool suspected;              /* it drains only because its node is silent */
 	uint64_t group; /* nonzero: it serves, and gets the new flows of the split ranges with this group */
-	uint16_t ejected[DP_PORT_STATES_MAX]; /* TCP ports, as clients dial them, whose new connections avoid it; 0: none */
+	uint16_t ejected
+		[DP_PORT_STATES_MAX]; /* TCP ports, as clients dial them, whose new connections avoid it; 0: none */
 };
 /* Of IPv4 or IPv6 addresses, prefix as in ebpf_network. */
 struct ebpf_range {

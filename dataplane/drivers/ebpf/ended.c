@@ -26,8 +26,8 @@ static void on_entry(void *arg, const void *key, const void *value)
 {
 	const struct abi_flow *f = value;
 
-	vec_push((struct entries *)arg,
-	         ((struct entry){ *(const struct abi_flow_key *)key, f->seen_ns, f->state == FLOW_OPEN, f->flags & FLOW_FIN_TASK }));
+	vec_push((struct entries *)arg, ((struct entry){ *(const struct abi_flow_key *)key, f->seen_ns,
+	                                                 f->state == FLOW_OPEN, f->flags & FLOW_FIN_TASK }));
 }
 
 static int by_task(const void *a, const void *b)

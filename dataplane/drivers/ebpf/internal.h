@@ -79,7 +79,7 @@ struct service;
 struct member {
 	struct abi_endpoint_key at;
 	uint32_t backend, weight;
-	bool wanted;  /* by the set that is being applied */
+	bool wanted;     /* by the set that is being applied */
 	bool takes_over; /* it may have connections that have avoided an ejected backend */
 	struct service *service;
 	struct member *same; /* the next at the same address, of another service */

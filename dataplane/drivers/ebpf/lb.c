@@ -369,7 +369,8 @@ static void adopt_backends(struct ebpf *e, struct service **by_index)
 			vec_push(&e->free_backends.free, e->free_backends.next);
 		e->free_backends.next = i + 1;
 		if (b->service < e->n_services && by_index[b->service]) {
-			member_add(e, by_index[b->service], i)->takes_over = e->services[b->service].flags & SERVICE_EJECTS;
+			member_add(e, by_index[b->service], i)->takes_over =
+				e->services[b->service].flags & SERVICE_EJECTS;
 		} else {
 			b->state = BACKEND_FREE;
 			vec_push(&e->free_backends.free, i);

@@ -148,7 +148,9 @@ int lb_split_update(struct ebpf *e, struct service *s, const struct ebpf_service
 		}
 		e->services[t->index].affinity_mask = t->key ^ s->key ^ r->group;
 		__atomic_store_n(&e->services[t->index].search, e->services[s->index].search, __ATOMIC_RELEASE);
-		lb_set_flags(e, t, w, (e->services[s->index].flags & SERVICE_EJECTS) | (r->group ? SERVICE_GROUP : 0u) | (r->sleeps ? SERVICE_SLEEPS : 0u));
+		lb_set_flags(e, t, w,
+		             (e->services[s->index].flags & SERVICE_EJECTS) | (r->group ? SERVICE_GROUP : 0u) |
+		                     (r->sleeps ? SERVICE_SLEEPS : 0u));
 		int rc = lb_rebuild(e, t, list, takers(e, s, w, r->group, list), err);
 		if (rc)
 			return rc;

@@ -355,7 +355,8 @@ static void former_rules(struct buf *b, const struct rules_in *in, const struct 
 		buf_printf(b, VIP_DNAT "%s\n", IP(&task));
 	else if (f->waits && !svc->svc.wake && !is_served(in, svc))
 		buf_puts(b, "meta l4proto tcp counter name \"drop_no_backend\" drop\n");
-	buf_printf(b, "meta l4proto { tcp, udp, sctp } goto v_" SERVICE "\n%s", (unsigned long long)former->service, own);
+	buf_printf(b, "meta l4proto { tcp, udp, sctp } goto v_" SERVICE "\n%s", (unsigned long long)former->service,
+	           own);
 }
 
 void rules_former(struct rules *r, const struct rules_in *in, const struct item *former)

@@ -26,8 +26,8 @@ struct node {
 	bool named;           /* since the last step */
 	bool fresh;           /* it may not know this node yet, and would count a test as a drop */
 	unsigned tries, lost; /* of this test: offers, and segments without an answer */
-	unsigned failures; /* of streams; one that ends well takes one back */
-	unsigned pauses; /* since the failures were last none */
+	unsigned failures;    /* of streams; one that ends well takes one back */
+	unsigned pauses;      /* since the failures were last none */
 	struct entry test;
 };
 
@@ -280,7 +280,8 @@ static void put_way(struct buf *out, enum way way, struct str_list *names, const
 		[WAY_REFUSED] = "--tcp-shortcut is off there, or IPsec is on",
 		[WAY_OFFLOADED] = "the link segments tunnels",
 		[WAY_DEVICE] = "the route needs the VXLAN device",
-		[WAY_FAILING] = "streams keep failing on the shortcut, so it pauses; a firewall may disturb TCP to port",
+		[WAY_FAILING] =
+			"streams keep failing on the shortcut, so it pauses; a firewall may disturb TCP to port",
 	};
 	buf_printf(out, "%s%s to %s", out->len ? "; " : "", way == WAY_SHORTCUT ? "shortcut" : "tunnel",
 	           all ? all : "");

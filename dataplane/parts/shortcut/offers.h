@@ -12,14 +12,24 @@
 #include "base/id.h"
 #include "bpf/abi.h"
 
-#define OFFERS_TEST_NS (10 * NS_PER_SEC) /* between two tests of a node */
-#define OFFERS_KEEP_NS (10 * NS_PER_SEC) /* an idle or failed shortcut is removed after this time */
-#define OFFERS_FAILURES 3 /* of streams to a node, after which its shortcuts pause */
+#define OFFERS_TEST_NS (10 * NS_PER_SEC)   /* between two tests of a node */
+#define OFFERS_KEEP_NS (10 * NS_PER_SEC)   /* an idle or failed shortcut is removed after this time */
+#define OFFERS_FAILURES 3                  /* of streams to a node, after which its shortcuts pause */
 #define OFFERS_PAUSE_NS (120 * NS_PER_SEC) /* doubled each time, up to 32 times that */
-#define OFFERS_TRIES 3                   /* steps without an answer, after which a test has failed */
+#define OFFERS_TRIES 3                     /* steps without an answer, after which a test has failed */
 
 /* How bulk TCP goes to a node. All but the first are reasons for the tunnel. */
-enum way { WAY_SHORTCUT, WAY_UNTESTED, WAY_BLOCKED, WAY_UNABLE, WAY_REFUSED, WAY_OFFLOADED, WAY_DEVICE, WAY_FAILING, WAY_MAX };
+enum way {
+	WAY_SHORTCUT,
+	WAY_UNTESTED,
+	WAY_BLOCKED,
+	WAY_UNABLE,
+	WAY_REFUSED,
+	WAY_OFFLOADED,
+	WAY_DEVICE,
+	WAY_FAILING,
+	WAY_MAX
+};
 
 struct offer_ops {
 	void (*send_offer)(void *arg, const struct abi_offer *offer, uint64_t token);
