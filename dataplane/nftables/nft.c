@@ -185,7 +185,7 @@ int nft_apply(struct nft *n, const struct nft_tasks *tasks, const struct source_
 int nft_set_sources(struct nft *n, const struct source_ranges *sources, struct mesh_err *err)
 {
 	int rc = 0;
-	for (int six = 0; six <= n->six && !rc; six++) {
+	for (int six = 0; six < 1 + n->six && !rc; six++) {
 		struct writer w = writer_of(n, six);
 		buf_printf(&w.text, "flush map %s %s sources\n", w.ip, w.mark);
 		put_sources(&w, sources);
@@ -199,7 +199,7 @@ bool nft_stands(struct nft *n, const struct nft_tasks *tasks, const struct sourc
 	bool same = true;
 	if (!n->six)
 		(void)nft_discard(n->nl, "ip6", n->mark);
-	for (int six = 0; six <= n->six && same; six++) {
+	for (int six = 0; six < 1 + n->six && same; six++) {
 		struct writer w = writer_of(n, six);
 		put_table(&w, tasks, sources);
 		same = nft_text_stands(n->nl, buf_str(&w.text));
@@ -214,7 +214,7 @@ int nft_update(struct nft *n, const struct nft_tasks *add, const struct nft_task
 		return mesh_fail(err, -ENOENT, "nftables table ip6 %s", n->mark);
 
 	int rc = 0;
-	for (int six = 0; six <= n->six && !rc; six++) {
+	for (int six = 0; six < 1 + n->six && !rc; six++) {
 		struct writer w = writer_of(n, six);
 		put_tasks(&w, "delete", del);
 		put_tasks(&w, "add", add);

@@ -470,7 +470,7 @@ static void on_rule(void *arg, const struct traced_packet *p, const char *where,
 	}
 	const struct way *to = way_at(d, &p->to), *w = to ? to : way_at(d, &p->from);
 	/* The nft driver forwards what comes out of the tunnel, probes too. */
-	snprintf(what, sizeof(what), "%s port %u %s", tcp ? "TCP" : "UDP", inner ? tunnel_port(d) : p->port,
+	snprintf(what, sizeof(what), "%s port %d %s", tcp ? "TCP" : "UDP", (int)(inner ? tunnel_port(d) : p->port),
 	         inner ? "forwarded"
 	         : to  ? "out"
 	               : "in");
