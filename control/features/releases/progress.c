@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "control/features/releases/history.h"
 #include "control/features/releases/rollout.h"
+#include "control/features/releases/start.h"
 
 #define TIMEOUT (300 * NS_PER_SEC)
 #define STARTING_TIMEOUT (3600 * NS_PER_SEC) /* while a task pulls its image or becomes healthy, and none has failed */
@@ -195,7 +196,7 @@ static void judge_waiting(const struct judge *j, struct md_release_step *step, s
 	const struct md_service *svc = stack_service(j->s, j->r->stack, step->name);
 	if (step->action == MD_ACTION_UPDATE && !svc)
 		set_step(step, MD_STEP_FAILED, "the service was removed");
-	else if (!step->after.n && job_works(j->s, svc))
+	else if (!step->after.n && release_awaited_job(j->s, j->r, release_plan(j->s, j->r), step))
 		free(map_del(j->marks, step->name));
 	else if (!step->after.n && step->message && idle_time(j, step->name, 0, started) > timeout_of(j->r))
 		step->state = MD_STEP_FAILED; /* release_start has refused it all the time */

@@ -3,6 +3,7 @@
 
 #include "control/features/releases/history.h"
 #include "control/features/releases/rollout.h"
+#include "control/model/labels/cron.h"
 
 static bool share_volume(const struct md_container_spec *a, const struct md_container_spec *b)
 {
@@ -30,13 +31,39 @@ struct choice {
 	struct map refused; /* names of steps */
 };
 
-/* New credentials alone interrupt nothing. */
+static bool has_schedule(const struct md_service_spec *spec)
+{
+	return smap_get(&spec->labels, MD_LABEL_CRON);
+}
+
+/* New credentials alone interrupt nothing, and a change of a scheduled job applies from its next run. */
+const char *release_awaited_job(const struct store *s, const struct md_release *r, const struct md_release_plan *plan,
+                                const struct md_release_step *step)
+{
+	const struct md_service *svc = stack_service(s, r->stack, step->name);
+	const struct md_planned_service *p = md_planned_service(plan, step->name);
+	if (step->action == MD_ACTION_KEEP || (p && has_schedule(&p->spec) && (!svc || has_schedule(&svc->spec))))
+		return NULL;
+	if (job_works(s, svc))
+		return step->name;
+	if (!p || md_service_mode_of(&p->spec) < MD_MODE_REPLICATED_JOB)
+		return NULL;
+
+	/* The job that goes may be the same migration under its old name. */
+	LIST_EACH(&r->steps, const struct md_release_step, other)
+		if (other->action == MD_ACTION_REMOVE && job_works(s, stack_service(s, r->stack, other->name)))
+			return other->name;
+	return NULL;
+}
+
 static bool waits_for_job(const struct choice *c, struct md_release_step *step)
 {
-	if (c->st->foresees || step->action == MD_ACTION_KEEP ||
-	    !job_works(c->st->draft, stack_service(c->st->draft, c->r->stack, step->name)))
+	const char *job = c->st->foresees ? NULL : release_awaited_job(c->st->draft, c->r, c->plan, step);
+	if (!job)
 		return false;
-	str_set(&step->message, "the job is still running, and is not interrupted");
+
+	free(step->message);
+	step->message = xasprintf("job %s is still running, and is not interrupted", job);
 	return true;
 }
 

@@ -299,8 +299,22 @@ static void a_job_that_has_failed_runs_again_and_one_that_works_has_time(void **
 	assert_release("running", "waits for service s_job");
 	deploy(201, STEP("update", "job", "once", "", ONCE, JOB, "") ",%s", web);
 	run(1000);
-	assert_release("running", "the job is still running");
+	assert_release("running", "job s_job is still running");
 	assert_string_equal(world_service(&w, "s_job")->spec.task.container->image, "long");
+	deploy(201, REMOVE("service", "job") "," STEP("create", "renamed", "once", "", ONCE, JOB, ""));
+	run(1000);
+	assert_release("running", "job s_job is still running");
+	assert_true(world_service(&w, "s_job") && !world_service(&w, "s_renamed"));
+}
+
+static void a_change_of_a_scheduled_job_does_not_wait_for_its_run(void **state)
+{
+	(void)state;
+	for (int i = 1; i <= 2; i++) {
+		deploy(201, SERVICE("cron", "v%d", JOB ",'Labels':{'mesh.cron':'* * * * *'}", ""), i);
+		run(70);
+		assert_release("completed", "");
+	}
 }
 
 static void a_version_of_a_secret_stays_while_a_release_uses_it(void **state)
@@ -343,6 +357,7 @@ int main(void)
 		TEST(slow_and_resting_services_are_no_failure),
 		TEST(neither_scaling_nor_failures_push_the_way_back_out),
 		TEST(a_job_that_has_failed_runs_again_and_one_that_works_has_time),
+		TEST(a_change_of_a_scheduled_job_does_not_wait_for_its_run),
 		TEST(a_version_of_a_secret_stays_while_a_release_uses_it),
 		TEST(a_stack_that_is_removed_stays_away),
 	};
