@@ -49,6 +49,7 @@ struct doctor_attempt {
 	size_t listener, listeners; /* DOCTOR_TASKS, DOCTOR_VIP: index of the first that it needs, and how many */
 	struct ip_addr source;      /* DOCTOR_OTHER: the client's address as the called node sees it; none: not known */
 	char *what;                 /* "port 8080 of service web at 192.0.2.11" */
+	bool closed;                /* within a task: its node has found that the program has closed this port */
 	int end;                    /* enum doctor_end, and the rest of struct doctor_result: */
 	char *error, *local;
 };

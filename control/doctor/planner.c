@@ -92,7 +92,8 @@ void planner_inside(struct planner *pl, int kind, const struct md_task *t, struc
 {
 	CLEAN_FREE char *name = planner_task_name(t);
 	planner_add(pl, kind, t->node.s, t->node.s, planner_order_in(t, DOCTOR_OPEN, ip, port),
-	            xasprintf("port %u in task %s", port, name));
+	            xasprintf("port %u in task %s", port, name))
+		->closed = dp_port_fault_of(&t->status.faults, port) == DP_PORT_CLOSED;
 }
 
 struct doctor_attempt *planner_listener(struct planner *pl, const struct md_task *t, struct ip_addr ip)

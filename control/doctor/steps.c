@@ -92,6 +92,12 @@ static bool in_program(const struct doctor_attempt *a, struct step *s)
 {
 	if (!is_inside(a))
 		return false;
+	if (a->closed) {
+		buf_puts(&s->text, "in the task itself, whose program has closed that port");
+		s->mend = "see the task's log";
+		return true;
+	}
+
 	buf_puts(&s->text, "in the task itself, which does not accept it at its own address");
 	s->mend =
 		a->end == DOCTOR_REFUSED

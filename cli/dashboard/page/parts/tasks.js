@@ -44,7 +44,7 @@ function shareColumns(all) {
 	const odd = new Map(all.filter(t => t.Ejected || t.Weight).map(t => [t.ID, t]));
 	/** @param {TaskTraffic} t */
 	const cell = ({ Ejected, Weight }) => Ejected
-		? Ejected.map(({ Port, Reason }) => h('span', { title: `It ${Reason}` }, badge('warn', `Ejected at port ${Port}`))) : `${Weight}% of a share`;
+		? Ejected.map(({ Port, Reason }) => h('span', { title: `It ${Reason}` }, badge('warning', `Ejected at port ${Port}`))) : `${Weight}% of a share`;
 	return odd.size ? [{ title: 'New connections', cell: t => !isPast(t) && odd.has(t.ID) && cell(odd.get(t.ID) ?? t) }] : [];
 }
 
