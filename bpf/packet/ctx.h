@@ -132,10 +132,16 @@ static __always_inline void grown(ctx_t *ctx, __u32 sum)
 	bpf_csum_update(ctx, sum);
 }
 
+/*
+ * The gso_size of merged SCTP packets. Their headers are linear, and each packet is a buffer of its own behind them. If
+ * one of these is shortened by a pull, the kernel stops with a BUG when it segments them.
+ */
+#define GSO_BY_FRAGS 0xffff
+
 /* Makes the first n bytes (or all there are) readable in place. */
 static __always_inline void pull(ctx_t *ctx, __u32 n)
 {
-	if (data_of(ctx) + n > end_of(ctx))
+	if (data_of(ctx) + n > end_of(ctx) && ctx->gso_size != GSO_BY_FRAGS)
 		bpf_skb_pull_data(ctx, ctx->len < n ? ctx->len : n);
 }
 

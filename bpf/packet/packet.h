@@ -249,11 +249,11 @@ static __always_inline int parse_ports(ctx_t *ctx, struct packet *p)
 	} else if (is_sctp(p)) {
 		struct sctp_head *sctp = data + L4_OFF(p);
 
-		if ((void *)(sctp + 1) > end)
+		if ((void *)&sctp->type > end)
 			return -1;
 		p->sport = sctp->source;
 		p->dport = sctp->dest;
-		p->tcp = bits_of_chunk(sctp->type);
+		p->tcp = bits_of_chunk((void *)(sctp + 1) <= end ? sctp->type : 0); /* merged packets have data */
 	}
 	return 0;
 }

@@ -319,14 +319,14 @@ def test_the_editor_checks_previews_and_deploys(s: Scene) -> None:
     assert s.spec("tiny_one")["TaskTemplate"]["ContainerSpec"]["Image"].startswith(IMAGE2) and s.spec("tiny_one")["Labels"]["by"] == "hand"
 
     s.lab.meshctl(1, "service", "update", "-d", "--label-add", "by=foot", "tiny_one")
-    page.sees("Not as release 2 says: tiny_one", ".notice")
+    page.sees("Not as release 3 says: tiny_one", ".notice")
     page.click("Return to this", ".versions > li:last-child button")
     page.sees(IMAGE2, ".steps del")
     s.confirm("Roll back", "stack rollback --to 1 --detach tiny")
     page.sees("back to 1", ".versions")
     assert s.spec("tiny_one")["TaskTemplate"]["ContainerSpec"]["Image"].startswith(IMAGE)
     s.lab.meshctl(1, "stack", "deploy", "-c", "-", "tiny", stdin=f"services: {{one: {{image: '{IMAGE}', entrypoint: /absent}}}}")
-    page.sees("Release 4 has failed", ".notice.error")
+    page.sees("Release 6 has failed", ".notice.error")
 
     file = Path(s.lab.config, "tiny.yml")
     file.write_text(f"services:\n  job:\n    image: {IMAGE}\n    command: date\n    deploy: {{mode: replicated-job}}\n")

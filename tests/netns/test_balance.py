@@ -225,7 +225,7 @@ def echo_sctp(listener: Socket, name: str) -> None:
         while True:
             s, peer = listener.accept()
             with s:
-                s.sendall(f"{name} {peer[0].removeprefix('::ffff:')} {len(s.recv(65536))}".encode())
+                s.sendall(f"{name} {peer[0]} {len(s.recv(65536))}".encode())
 
 
 def test_sctp_keeps_its_port_number(site: Site) -> None:
@@ -242,11 +242,14 @@ def test_sctp_reaches_virtual_ips_and_published_ports(site: Site) -> None:
 
     site.meshctl("service", "create", "-d", "--name", "signal", "--replicas", "2", "--network", "net", "-p", "9000:9000/sctp", IMAGE, "sleep", "3600")
     for task in running(site.cluster, "signal", 2):
-        listener = sctp(task, socket.AF_INET6)
-        listener.settimeout(None)
-        listener.bind(("::", 9000))
-        listener.listen()
-        threading.Thread(target=echo_sctp, args=(listener, str(task.json["Slot"])), daemon=True).start()
+        for address in "0.0.0.0", "::":
+            listener = sctp(task, family(address))
+            if ":" in address:
+                listener.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 1)
+            listener.settimeout(None)
+            listener.bind((address, 9000))
+            listener.listen()
+            threading.Thread(target=echo_sctp, args=(listener, str(task.json["Slot"])), daemon=True).start()
     wait_for(lambda: all(t["Known"] for t in traffic(site.cluster, "signal").values()), 30, "signal to serve")
 
     for place, address, _ in site.ways("signal", 9000):
@@ -256,7 +259,7 @@ def test_sctp_reaches_virtual_ips_and_published_ports(site: Site) -> None:
             with sctp(place, family(address)) as s:
                 s.bind((own, 0))
                 s.connect((address, 9000))
-                s.sendall(bytes(5000))
+                s.sendall(bytes(5000))  # several packets, which the kernel merges
                 slot, client, size = s.recv(100).decode().split()
             assert (client, size) == (own, "5000"), (place, address)
             seen.add(slot)
