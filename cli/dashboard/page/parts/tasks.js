@@ -39,7 +39,10 @@ function usageColumns(usage) {
 
 /** @typedef {{ID: string, Ejected?: {Port: number, Reason: string}[], Weight?: number}} TaskTraffic */
 
-/** Only tasks that get less or more than their share of new connections have a cell. @param {TaskTraffic[]} all @returns {Column[]} */
+/**
+ * Only tasks that get less or more than their share of new connections have a cell.
+ * @param {TaskTraffic[]} all @returns {Column[]}
+ */
 function shareColumns(all) {
 	const odd = new Map(all.filter(t => t.Ejected || t.Weight).map(t => [t.ID, t]));
 	/** @param {TaskTraffic} t */
