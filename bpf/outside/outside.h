@@ -29,7 +29,7 @@ static __always_inline int to_outside(struct __sk_buff *skb, struct packet *p, c
 		if (unbound)
 			f = flow_of_answer(p, i->published.w[3]);
 		if (f && f->task == i->task) {
-			note_answer(f, unbound && !is_sctp(p) ? skb->ifindex : 0);
+			note_answer(f, unbound ? skb->ifindex : 0);
 			return answer(skb, p, f);
 		}
 		if (!f && may_be_older(p))

@@ -123,7 +123,7 @@ GLOBAL_SUBPROG int task6(struct __sk_buff *skb)
 		f = flow_to_client(&p, i->published.w[3]);
 	if (!f || f->task != i->task)
 		return leave(skb, i, &p);
-	note_answer(f, unbound && !is_sctp(p) ? skb->ifindex : 0);
+	note_answer(f, unbound ? skb->ifindex : 0);
 	return answer(skb, &p, f);
 }
 
