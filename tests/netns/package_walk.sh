@@ -89,7 +89,7 @@ if command -v ufw && command -v firewall-offline-cmd; then
 	ufw app info mesh | grep 7946
 	ufw --dry-run allow mesh | grep 'dports 4789,4790,4792,4793 -j ACCEPT'
 	firewall-offline-cmd --add-service=mesh
-	firewall-offline-cmd --info-service=mesh | grep "ports: 2377/tcp 7946/tcp 4789/udp 4790/udp 4792/udp 4793/udp"
+	firewall-offline-cmd --info-service=mesh | grep "ports: 2377/tcp 4789/tcp 7946/tcp 4789/udp 4790/udp 4792/udp 4793/udp"
 else
 	echo "skipped: ufw and firewalld cannot be had here"
 fi
