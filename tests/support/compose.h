@@ -19,6 +19,7 @@
 #include "cli/compose/schema.c"
 #include "cli/compose/merge.c"
 #include "cli/compose/load.c"
+#include "cli/compose/dialect.c"
 #include "cli/compose/dotenv.c"
 #include "cli/compose/imports.c"
 #include "cli/compose/networks.c"

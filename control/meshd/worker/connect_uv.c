@@ -20,6 +20,7 @@
 #define AGAIN_NS (200 * NS_PER_MS)
 #define TRACED_NS (700 * NS_PER_MS) /* by then the called node traces, and sees the rule that rejects */
 #define ANSWER_NS (900 * NS_PER_MS) /* the task repeats its SYN-ACK after a second */
+#define STALLS_MAX 3
 #define ECHO_BYTES 1000
 #define LISTEN_NS (20 * NS_PER_SEC) /* if the manager does not end the question */
 
@@ -30,6 +31,7 @@ struct attempt {
 	bool over, open;
 	uint16_t local_port; /* kept for later tries, so that the drops of all belong to it */
 	size_t got;
+	unsigned stalls;
 	uint32_t heard;       /* segments that had come when the handshake ended */
 	int64_t began, again; /* again: when the next try is due */
 };
@@ -214,12 +216,19 @@ static void probe(struct attempt *a)
 		a->heard = 0;
 }
 
+/* A program with a short queue drops packets while all nodes call it, so a stall has to repeat at other moments. */
 static void await_answer(struct attempt *a, int64_t now)
 {
-	if (!a->heard || tcp_segments_in(a->fd) != a->heard)
-		finish(a, DOCTOR_OPENED);
-	else if (now - a->began > ANSWER_NS)
-		finish(a, DOCTOR_STALLED);
+	bool answered = !a->heard || tcp_segments_in(a->fd) != a->heard;
+	if (!answered && now - a->began <= ANSWER_NS)
+		return;
+
+	finish(a, answered ? DOCTOR_OPENED : DOCTOR_STALLED);
+	if (answered || ++a->stalls == STALLS_MAX)
+		return;
+	a->over = a->open = false;
+	a->local_port = 0;
+	a->again = now + (int64_t)((a->order.number * 7 + a->stalls * 5) % 16) * 2 * TICK_MS * NS_PER_MS;
 }
 
 static void await_echo(struct attempt *a, int64_t now)
