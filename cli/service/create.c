@@ -391,6 +391,8 @@ static int run_update(struct cli *c, struct mesh_err *err)
 	"  mesh.publish.sources=CIDR[,CIDR...]     clients that may use the published ports\n"                         \
 	"  mesh.publish.ports=ADDR:PORT:PORT[,...] addresses of single ports, as -p sets them\n"                       \
 	"  mesh.publish.addresses=CIDR[,CIDR...]   node addresses on which the ports are published\n"                  \
+	"  mesh.balance=least-connections          new connections go by the load of the tasks\n"                      \
+	"  mesh.eject=false                        a task that does not answer keeps its share\n"                      \
 	"  mesh.near=node,node.labels.zone         the virtual IP prefers tasks that share this with the caller\n"     \
 	"  mesh.egress=ADDRESS                     the cluster's address for the way out\n"                            \
 	"  mesh.bandwidth.in=100mbit               what each task may receive\n"                                       \

@@ -199,8 +199,11 @@ static void come_to_rest(void)
 static void deploy_again(void)
 {
 	int64_t since = sim.now;
-	for (size_t i = 0; i < n_files; i++)
-		request(deploy, &files[i]);
+	for (size_t i = 0; i < n_files; i++) {
+		const struct md_service *svc = service_of(truth.s, &files[i]);
+		if (!svc || !job_has_failed(truth.s, svc))
+			request(deploy, &files[i]);
+	}
 	run_until(sim.now + 3 * SEC);
 	CHECK(real.changed_at < since, "same file: tasks begin or end");
 }

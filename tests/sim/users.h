@@ -2,6 +2,7 @@
 /* What users ask of any manager about the drawn services, through the functions that the API's handlers call. */
 #pragma once
 
+#include "control/features/releases/rollout.h"
 #include "control/manager/admission/admission.h"
 #include "control/features/volumes/moves/requests.h"
 #include "control/features/volumes/copies/copies.h"
@@ -83,11 +84,13 @@ static int deploy(const struct admission *a, struct file *f, struct mesh_err *er
 	bool same = is_deployed(old, f);
 	tell("%s is deployed%s, release %u", f->name, same ? " again" : "", f->release);
 	file_spec(f, &spec);
+	if (old && old->job_status) /* both clients keep it */
+		spec.task.force_update = old->spec.task.force_update;
 	int rc = old ? admission_update_service(a, old, &spec, false, err)
 	             : admission_create_service(a, &spec, &sim.rng, id, err);
 	sch_clear(&md_service_spec_schema, &spec);
 	CHECK(!rc, "the file is refused: %s", err->msg);
-	if (same)
+	if (same && !job_has_failed(a->store, old)) /* that runs again */
 		check_unchanged(f, old, store_tx_get(a->tx, STORE_SERVICE, old->meta.id));
 	return 0;
 }
