@@ -110,7 +110,7 @@ static void test_six(void **state)
 	assert_string_equal(map_get(&six.elems, "ifaddrs\n\"mesh1\" . " SIX "5 . 02:02:02:02:02:02"), "");
 	assert_string_equal(map_get(&six.elems, "vips\n" SIX "2"), "goto v_0000000000000007");
 	assert_non_null(strstr(behind(&six, "v_0000000000000007"),
-	                       "dnat to numgen inc mod 2 map { 0 : " SIX "5, 1 : " SIX "6 }"));
+	                       "dnat to numgen inc mod 2 map { 0 : " SIX "6, 1 : " SIX "5 }"));
 	assert_string_equal(map_get(&six.elems, "tunnelled\n02:42:0a:00:00:05 . tcp . 8080"), SIX "5 . 80");
 	assert_string_equal(map_get(&six.elems, "ways_back\n0x40000202"), "100::c000:202");
 	const struct rules_route *task = map_get(&six.routes, SIX "6/128");
