@@ -120,21 +120,11 @@ static bool keeps_all(const struct md_release *r)
 	return true;
 }
 
-/* Is it the state of the newest release that completed? */
-static bool is_recorded(const struct store *s, const char *stack, const struct md_release_plan *plan)
-{
-	CLEAN_VEC struct releases all = { 0 };
-	releases_of(s, stack, &all);
-	for (size_t i = all.len; i--;)
-		if (all.data[i]->state == MD_RELEASE_COMPLETED)
-			return plan_same(release_plan(s, all.data[i]), plan);
-	return false;
-}
-
 /* Replaces the specs as they were sent by those that admission has made of them. */
 static void complete(struct release_draft *d, const struct stage *st, const struct store *after)
 {
 	const struct store *before = st->draft;
+	const struct md_release_plan *came_up = stack_last_up(before, st->stack);
 	struct md_release *r = &d->release;
 	const struct md_release *last = release_find(before, r->stack, 0);
 	SCH_LOCAL(md_release_plan, sent);
@@ -156,8 +146,8 @@ static void complete(struct release_draft *d, const struct stage *st, const stru
 	plan_add_others(&d->plan, after, r->stack);
 	r->has_source = d->plan.source;
 	r->only_scales = last && plan_only_scales(release_plan(before, last), &d->plan);
-	r->unchanged = store_level(before) >= MD_STATES_LEVEL && !r->rollback_of && keeps_all(r) &&
-	               is_recorded(before, r->stack, &d->plan);
+	r->unchanged = store_level(before) >= MD_STATES_LEVEL && !r->rollback_of && keeps_all(r) && came_up &&
+	               plan_same(came_up, &d->plan);
 }
 
 /* A client sends no spec for a service that has not changed, but a job that has failed needs one to run again. */

@@ -36,14 +36,20 @@ bool stack_was_changed(const struct store *s, const char *stack, const struct md
 	return false;
 }
 
-bool stack_has_run(const struct store *s, const char *stack, const struct md_service_spec *spec)
+const struct md_release_plan *stack_last_up(const struct store *s, const char *stack)
 {
 	CLEAN_VEC struct releases all = { 0 };
 	releases_of(s, stack, &all);
 	for (size_t i = all.len; i--;)
 		if (all.data[i]->state == MD_RELEASE_COMPLETED)
-			return plan_has(release_plan(s, all.data[i]), spec);
-	return false;
+			return release_plan(s, all.data[i]);
+	return NULL;
+}
+
+bool stack_has_run(const struct store *s, const char *stack, const struct md_service_spec *spec)
+{
+	const struct md_release_plan *plan = stack_last_up(s, stack);
+	return plan && plan_has(plan, spec);
 }
 
 /*
