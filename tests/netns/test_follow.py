@@ -184,6 +184,8 @@ def test_a_commit_is_done_when_its_release_has_ended(lab: Lab, tmp_path: Path) -
     reaches(lab, "failed", last)
     assert commits(lab) == [last, first] and "did not come up" in lab.meshctl(1, "why", "shop", rc=1).stdout
     assert "release 3 has failed" in lab.meshctl(1, "stack", "follow", "shop", rc=1).stderr
+    lab.docker(1, "stack", "rm", "shop")
+    reaches(lab, "suspended", last)
     lab.meshctl(1, "stack", "rm", "shop")
 
 

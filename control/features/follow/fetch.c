@@ -110,7 +110,7 @@ void follow_job_ended(struct store_tx *tx, const struct md_follow *f, const stru
 		free(st->log);
 		st->message = xstrdup(r->error);
 		st->log = xstrdup(end_of(r->log));
-	} else if (st->state == MD_FOLLOW_DEPLOYED && !has_services(store_tx_base(tx), f->stack)) {
+	} else if ((st->state == MD_FOLLOW_DEPLOYED || st->release) && !has_services(store_tx_base(tx), f->stack)) {
 		/* "docker stack rm" removes the services one by one, and names no stack. */
 		follow_suspend(tx, f->stack, "all its services were removed");
 		return;
