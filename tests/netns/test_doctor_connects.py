@@ -7,6 +7,7 @@
 import contextlib
 import fcntl
 import json
+import re
 import socket
 import struct
 from collections.abc import Iterator
@@ -208,3 +209,13 @@ def test_why_tries_a_name_and_is_no_client(site: Site) -> None:
         assert "It ends in the proxy of n2, which lacks the route" in str(site.why("web")["Findings"])
     finally:
         site.n1.meshctl("service", "rm", "web")
+
+
+def test_doctor_takes_a_program_that_answers_with_syn_cookies_for_well(network: Network) -> None:
+    n1, n2, _, _ = network.lan()
+    for n in n1, n2:
+        n.set_up("eth0", mtu=1400)  # with the largest MSS, the task takes the probe for a wrong cookie and resets
+    cluster = network.cluster({n1: "192.0.2.11", n2: "192.0.2.12"})
+    cluster.service("web", n1, "-p", "8080:8000", "--sysctl", "net.ipv4.tcp_syncookies=2")
+    found = wait_for(lambda: re.search(r"stalls|opened: [1-9]", n1.meshctl("doctor", rc=None).stdout), 20, "the doctor's connections")
+    assert found[0] != "stalls"

@@ -220,6 +220,9 @@ static void probe(struct attempt *a)
 static void await_answer(struct attempt *a, int64_t now)
 {
 	bool answered = !a->heard || tcp_segments_in(a->fd) != a->heard;
+	/* After a SYN cookie the probe ends the handshake, and gets no answer. A FIN gets one; only the first call sends it. */
+	if (!answered && now - a->began > ANSWER_NS / 3)
+		(void)shutdown(a->fd, SHUT_WR);
 	if (!answered && now - a->began <= ANSWER_NS)
 		return;
 
