@@ -88,6 +88,7 @@ struct dp_host {
 	char clear_why[160];         /* and why */
 	struct dp_paths paths;
 	char bulk_tcp[1024];                  /* how it goes to the other nodes, and why */
+	char fast_path[200];                  /* whether the nft driver takes it, and why; "" with the other driver */
 	struct dp_address_statuses addresses; /* of the cluster; addrs has none of them */
 };
 

@@ -30,6 +30,7 @@
 
 #define DIRECT "direct, routed by the node"
 #define ROUTED "routed over two nodes"
+#define SWARM "Swarm-like ingress (statistic for IPVS)"
 #define VXLAN "VXLAN and bridge, two nodes"
 #define WIREGUARD "encrypted: plain WireGuard, two nodes"
 #define SAME "task to task, same node"
@@ -53,14 +54,15 @@ static const struct kind kinds[] = {
 	{ "iptables DNAT, 10000 services", DIRECT, 0, 0, ON_HOST, iptables_dnat, 10000 },
 	{ "HAProxy, TCP mode, in the node", DIRECT, 0, 0, ON_HOST, haproxy, 1 },
 	{ ROUTED, DIRECT, 0, 0, ON_BOTH, routed_two, 1 },
-	{ TUNNEL, ROUTED, 1.15, 325, OURS | ON_BOTH, mesh_tunnel, 1 },
+	{ TUNNEL, ROUTED, 1.05, 325, OURS | ON_BOTH, mesh_tunnel, 1 },
 	{ "mesh over two nodes, return=direct", ROUTED, 1.15, 305, OURS | ON_BOTH, mesh_direct, 1 },
-	{ "nft driver, mesh over two nodes", ROUTED, 0, 0, OURS | ON_BOTH, nft_mesh_two, 1 },
-	{ "Swarm-like ingress (statistic for IPVS)", ROUTED, 0, 0, ON_HOST, swarm, 1 },
+	{ "nft driver, mesh over two nodes", SWARM, 0.95, 0, OURS | ON_BOTH, nft_mesh_two, 1 },
+	{ SWARM, ROUTED, 0, 0, ON_BOTH, swarm, 1 },
 	{ "Swarm's ingress, real IPVS, two nodes", ROUTED, 0, 0, ON_BOTH, swarm_ipvs, 1 },
 	{ VXLAN, ROUTED, 0, 0, ON_BOTH, vxlan_bridge, 1 },
 	{ OVERLAY, VXLAN, 0.85, 290, OURS | ON_BOTH, overlay_two, 1 },
-	{ "nft driver, overlay, two nodes", VXLAN, 0, 0, OURS | ON_BOTH, nft_overlay, 1 },
+	{ "nft driver, overlay, two nodes", VXLAN, 1.15, 0, OURS | ON_BOTH, nft_overlay, 1 },
+	{ "nft driver, task to VIP, two nodes", VXLAN, 0, 0, OURS | ON_BOTH, nft_vip_two, 1 },
 	{ WIREGUARD, ROUTED, 0, 0, ON_GUEST, wireguard, 1 },
 	{ "encrypted: VXLAN in ESP, as Swarm", WIREGUARD, 0, 0, ON_GUEST, vxlan_esp, 1 },
 	{ "encrypted: overlay, two nodes", WIREGUARD, 1.1, 0, OURS | ON_GUEST, overlay_encrypted, 1 },

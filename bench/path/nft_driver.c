@@ -78,8 +78,8 @@ static void add_network(struct dp_delta *d, const char *id, uint32_t vni, const 
 	n->ingress = vni == 4096;
 }
 
-/* Adds a service with one task. port 0: with a service address on the overlay instead of a port. */
-static void add_service(struct dp_delta *d, const char *id, const struct task *t, uint32_t port)
+/* Adds a service with one task, and either a published port or a service address on the overlay. */
+static void add_service(struct dp_delta *d, const char *id, const struct task *t, uint32_t port, const char *vip)
 {
 	struct dp_service *s = change(d, DP_SERVICE)->service = XNEW(struct dp_service);
 	struct dp_endpoint *e = change(d, DP_ENDPOINT)->endpoint = XNEW(struct dp_endpoint);
@@ -87,7 +87,7 @@ static void add_service(struct dp_delta *d, const char *id, const struct task *t
 	mesh_id_set(s->id.s, id);
 	mesh_id_set(s->network.s, port ? INGRESS : OVERLAY);
 	str_set(&s->name, id);
-	str_set(&s->vip, port ? "" : "10.0.1.2");
+	str_set(&s->vip, vip);
 	static const int protos[] = { IPPROTO_TCP, IPPROTO_UDP };
 	for (size_t i = 0; port && i < ARRAY_SIZE(protos); i++)
 		*LIST_ADD(&s->ports) = (struct dp_port){ protos[i], port, 80 };
@@ -125,11 +125,11 @@ static void submit(int k)
 	}
 	add_network(d, INGRESS, 4096, "10.0.0.0/24", "10.0.0.1");
 	add_network(d, OVERLAY, 4097, "10.0.1.0/24", "10.0.1.1");
-	add_service(d, "ddddddddddddddddddddddd11", &tasks[T12], 8080);
-	add_service(d, "ddddddddddddddddddddddd13", &tasks[T13], 8082);
-	add_service(d, "ddddddddddddddddddddddd14", &tasks[T13], 0);
+	add_service(d, "ddddddddddddddddddddddd11", &tasks[T12], 8080, "");
+	add_service(d, "ddddddddddddddddddddddd13", &tasks[T13], 8082, "");
+	add_service(d, "ddddddddddddddddddddddd14", &tasks[T13], 0, "10.0.1.2");
+	add_service(d, "ddddddddddddddddddddddd15", &tasks[T12], 0, "10.0.1.3");
 	add_standalone(d, &tasks[T11]);
-	add_standalone(d, &tasks[T12]);
 	dp_submit(w.dp[k], d);
 	wait_for(DP_APPLIED, 1);
 }
@@ -241,10 +241,19 @@ void nft_overlay(struct bed *b)
 	dialled(b, w.task[T11], w.task[T12], "10.0.1.12", 80);
 }
 
+/* At a port that a task has called at a service address, its node tracks all of its connections. So these have their own. */
 void nft_vip(struct bed *b)
 {
 	make_world();
-	dialled(b, w.task[T11], w.task[T13], "10.0.1.2", 80);
+	dialled(b, w.task[T11], w.task[T13], "10.0.1.2", 81);
+	b->listen_port = 81;
+}
+
+void nft_vip_two(struct bed *b)
+{
+	make_world();
+	dialled(b, w.task[T11], w.task[T12], "10.0.1.3", 81);
+	b->listen_port = 81;
 }
 
 void nft_destroy(void)

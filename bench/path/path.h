@@ -91,6 +91,7 @@ void nft_mesh_here(struct bed *b);
 void nft_mesh_two(struct bed *b);
 void nft_overlay(struct bed *b);
 void nft_vip(struct bed *b);
+void nft_vip_two(struct bed *b);
 void nft_destroy(void);
 
 /* ---- peers.c ---- */

@@ -4,6 +4,7 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <linux/netfilter/nf_conntrack_common.h>
+#include <linux/netfilter/nf_conntrack_tcp.h>
 #include <linux/netfilter/nfnetlink.h>
 #include <linux/netfilter/nfnetlink_conntrack.h>
 #include <netinet/in.h>
@@ -72,29 +73,45 @@ void ct_take(void *arg, int type, const void *p, size_t n)
 		vec_push((struct ct_flows *)arg, f);
 }
 
-static void take_datagrams(void *arg, int type, const void *p, size_t n)
+struct of_protocol {
+	uint8_t protocol;
+	struct ct_flows *out;
+};
+
+static void take_protocol(void *arg, int type, const void *p, size_t n)
 {
+	const struct of_protocol *want = arg;
 	struct ct_flow f;
-	if (flow_of(type, p, n, &f) && f.protocol == IPPROTO_UDP)
-		vec_push((struct ct_flows *)arg, f);
+	if (flow_of(type, p, n, &f) && f.protocol == want->protocol)
+		vec_push(want->out, f);
 }
 
 #define FILTER_PROTOCOL (1 << 3) /* CTA_FILTER_FLAG_CTA_PROTO_NUM, which the kernel's public headers lack */
 
-int ct_datagrams(struct nfnl *l, bool six, struct ct_flows *out)
+static int dump_protocol(struct nfnl *l, bool six, uint8_t protocol, struct ct_flows *out)
 {
 	char buf[NFNL_REQUEST_MAX] __attribute__((aligned(NLMSG_ALIGNTO)));
 	struct nlmsghdr *h = nfnl_request(l, buf, NFNL_SUBSYS_CTNETLINK, IPCTNL_MSG_CT_GET, NLM_F_DUMP);
 	if (six)
 		nfnl_six(h);
 	struct nlattr *tuple = mnl_attr_nest_start(h, CTA_TUPLE_ORIG), *proto = mnl_attr_nest_start(h, CTA_TUPLE_PROTO);
-	mnl_attr_put_u8(h, CTA_PROTO_NUM, IPPROTO_UDP);
+	mnl_attr_put_u8(h, CTA_PROTO_NUM, protocol);
 	mnl_attr_nest_end(h, proto);
 	mnl_attr_nest_end(h, tuple);
 	struct nlattr *filter = mnl_attr_nest_start(h, CTA_FILTER);
 	mnl_attr_put_u32(h, CTA_FILTER_ORIG_FLAGS, FILTER_PROTOCOL);
 	mnl_attr_nest_end(h, filter);
-	return nfnl_talk(l, h, take_datagrams, out);
+	return nfnl_talk(l, h, take_protocol, &(struct of_protocol){ protocol, out });
+}
+
+int ct_datagrams(struct nfnl *l, bool six, struct ct_flows *out)
+{
+	return dump_protocol(l, six, IPPROTO_UDP, out);
+}
+
+int ct_connections(struct nfnl *l, struct ct_flows *out)
+{
+	return dump_protocol(l, false, IPPROTO_TCP, out);
 }
 
 int ct_translated(struct nfnl *l, bool six, struct ct_flows *out)
@@ -173,6 +190,33 @@ int ct_await_answers(struct nfnl *l, const struct ct_flow *f, uint32_t seconds)
 	mnl_attr_put(h, at ? CTA_NAT_V4_MINIP : CTA_NAT_V6_MINIP, 16 - at, f->answers.b + at);
 	mnl_attr_nest_end(h, nat);
 	return nfnl_talk(l, h, nothing, NULL);
+}
+
+#define ESTABLISHED_S (5 * 24 * 3600) /* the kernel's default; the next packet sets the machine's own */
+
+/* Versions of Linux take different bits of the status for a new entry, so a second request sets them. */
+int ct_establish(struct nfnl *l, const struct ct_flow *f)
+{
+	char buf[NFNL_REQUEST_MAX] __attribute__((aligned(NLMSG_ALIGNTO)));
+	const struct nf_ct_tcp_flags liberal = { IP_CT_TCP_FLAG_BE_LIBERAL, IP_CT_TCP_FLAG_BE_LIBERAL };
+	struct nlmsghdr *h = request_for(l, buf, IPCTNL_MSG_CT_NEW, f);
+	h->nlmsg_flags |= NLM_F_CREATE;
+	put_tuple(h, CTA_TUPLE_REPLY, &(struct ct_flow){ f->protocol, f->dst, f->src, f->dport, f->sport });
+	mnl_attr_put_u32(h, CTA_TIMEOUT, htonl(ESTABLISHED_S));
+	struct nlattr *info = mnl_attr_nest_start(h, CTA_PROTOINFO), *tcp = mnl_attr_nest_start(h, CTA_PROTOINFO_TCP);
+	mnl_attr_put_u8(h, CTA_PROTOINFO_TCP_STATE, TCP_CONNTRACK_ESTABLISHED);
+	mnl_attr_put(h, CTA_PROTOINFO_TCP_FLAGS_ORIGINAL, sizeof(liberal), &liberal);
+	mnl_attr_put(h, CTA_PROTOINFO_TCP_FLAGS_REPLY, sizeof(liberal), &liberal);
+	mnl_attr_nest_end(h, tcp);
+	mnl_attr_nest_end(h, info);
+	int rc = nfnl_talk(l, h, nothing, NULL);
+	if (rc && rc != -EEXIST)
+		return rc;
+
+	h = request_for(l, buf, IPCTNL_MSG_CT_NEW, f);
+	mnl_attr_put_u32(h, CTA_STATUS, htonl(IPS_CONFIRMED | IPS_SEEN_REPLY | IPS_ASSURED));
+	rc = nfnl_talk(l, h, nothing, NULL);
+	return rc == -ENOENT ? 0 : rc;
 }
 
 int ct_set_mark(struct nfnl *l, const struct ct_flow *f, uint32_t mark)

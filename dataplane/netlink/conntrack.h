@@ -30,6 +30,10 @@ struct ct_flows VEC(struct ct_flow);
 int ct_translated(struct nfnl *l, bool six, struct ct_flows *out) MESH_MUST_CHECK;
 /* Appends all of UDP. */
 int ct_datagrams(struct nfnl *l, bool six, struct ct_flows *out) MESH_MUST_CHECK;
+/* Appends all of TCP over IPv4. */
+int ct_connections(struct nfnl *l, struct ct_flows *out) MESH_MUST_CHECK;
+/* Makes a TCP connection count as established, also if conntrack has seen none of its packets. */
+int ct_establish(struct nfnl *l, const struct ct_flow *f) MESH_MUST_CHECK;
 /* Its next packet begins a new connection. One that is gone is fine. */
 int ct_forget(struct nfnl *l, const struct ct_flow *f) MESH_MUST_CHECK;
 /*

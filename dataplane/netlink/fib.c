@@ -12,6 +12,7 @@
 #include <sys/socket.h>
 
 #include "base/mem.h"
+#include "dataplane/netlink/rtnl.h"
 #include "dataplane/netlink/nfnl.h"
 
 struct fib {
@@ -214,4 +215,10 @@ bool fib_has_ipsec(struct fib *f)
 	h->nlmsg_type = XFRM_MSG_GETSPDINFO;
 	*(uint32_t *)mnl_nlmsg_put_extra_header(h, sizeof(uint32_t)) = ~0u;
 	return f->xfrm && ask(f, f->xfrm, h, fib_on_policies, &has) == 0 && has;
+}
+
+bool fib_has_rules(struct fib *f)
+{
+	const struct rtmsg head = { .rtm_family = AF_INET };
+	return rtnl_count(f->route, RTM_GETRULE, &head, sizeof(head)) != 3;
 }

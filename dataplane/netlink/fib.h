@@ -31,6 +31,8 @@ struct fib_route fib_route_to(struct fib *f, const struct ip_addr *dst, const st
 uint32_t fib_mtu_to(struct fib *f, const struct ip_addr *dst, const struct ip_addr *src);
 /* Are there IPsec policies? Then the stack may have to encrypt what goes out, and to refuse what comes in clear. */
 bool fib_has_ipsec(struct fib *f);
+/* Has IPv4 other routing rules than the three that the kernel begins with? */
+bool fib_has_rules(struct fib *f);
 
 /* Callbacks of libmnl for one message, whole but foreign; arg: struct fib_route, struct fib_links, bool. Pure. */
 struct nlmsghdr;

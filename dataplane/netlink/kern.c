@@ -28,9 +28,6 @@
 
 /* A link group nothing else uses; links in it live only until the next message. */
 #define DOOMED_GROUP 0x6d657368u
-/* Conntrack makes an entry for each source port of tunnel packets. These are enough to spread them over queues. */
-#define VXLAN_SOURCE_FIRST 49152
-#define VXLAN_SOURCES 256
 
 struct kern {
 	struct nl_sock *sk;
@@ -236,8 +233,10 @@ bool kern_route_decode(const struct nlmsghdr *msg, struct kern_route *out)
 	const struct nlattr *oif = tb[RTA_OIF], *via = tb[RTA_GATEWAY];
 	if (oif && nla_len(oif) == 4)
 		out->ifindex = (int)nla_get_u32((struct nlattr *)oif);
-	else if (!multipath_of(tb[RTA_MULTIPATH], &out->ifindex, &via))
-		return false;
+	else
+		(void)multipath_of(tb[RTA_MULTIPATH], &out->ifindex, &via); /* a blackhole has no link */
+	out->plain = rt->rtm_type == RTN_UNICAST && !rt->rtm_tos && !tb[RTA_MULTIPATH] && !tb[RTA_ENCAP] &&
+	             !tb[RTA_VIA] && !tb[RTA_METRICS] && !tb[RTA_NH_ID];
 	(void)attr_ip(tb[RTA_DST], rt->rtm_family, &out->dst); /* none: the default route */
 	out->prefix = rt->rtm_dst_len;
 	out->protocol = rt->rtm_protocol;
@@ -277,7 +276,7 @@ int kern_routes(struct kern *k, struct kern_routes *out)
 	size_t kept = 0;
 	int rc = kern_routes_with_local(k, out);
 	for (size_t i = 0; i < out->len; i++)
-		if (!out->data[i].local)
+		if (!out->data[i].local && out->data[i].ifindex)
 			out->data[kept++] = out->data[i];
 	out->len = kept;
 	return rc;

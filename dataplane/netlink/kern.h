@@ -42,6 +42,7 @@ struct kern_route {
 	struct ip_addr via;
 	uint32_t metric; /* 0: the kernel's own; of routes to set */
 	bool local;      /* its addresses are this machine's */
+	bool plain;      /* of a dump: it is unicast with one next hop, for all packets, and sets nothing else */
 };
 struct kern_neigh {
 	int ifindex;
@@ -57,7 +58,7 @@ struct kern_neighs VEC(struct kern_neigh);
 int kern_links(struct kern *k, struct kern_links *out) MESH_MUST_CHECK;
 int kern_addrs(struct kern *k, struct kern_addrs *out) MESH_MUST_CHECK;
 int kern_routes(struct kern *k, struct kern_routes *out) MESH_MUST_CHECK;
-/* The same with the routes of the type "local" in the local table, in one dump. */
+/* The same with the routes of the type "local" in the local table, and those without a link, in one dump. */
 int kern_routes_with_local(struct kern *k, struct kern_routes *out) MESH_MUST_CHECK;
 int kern_neighs(struct kern *k, struct kern_neighs *out) MESH_MUST_CHECK;
 /* -ENODEV when there is none of that name. */
@@ -75,6 +76,9 @@ struct kern_veth {
 };
 /* Both ends down. */
 int kern_veth_add(struct kern *k, const struct kern_veth *v) MESH_MUST_CHECK;
+/* Conntrack makes an entry for each source port of tunnel packets. These are enough to spread them over queues. */
+#define VXLAN_SOURCE_FIRST 49152
+#define VXLAN_SOURCES 256
 /* Collect-metadata ("external") device, down. */
 int kern_vxlan_add(struct kern *k, const char *name, uint16_t port) MESH_MUST_CHECK;
 /* Down, without a key. */

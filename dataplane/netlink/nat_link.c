@@ -11,6 +11,7 @@
 #include <net/if.h>
 
 #include "base/mem.h"
+#include "dataplane/netlink/fdb.h"
 
 #define TABLE 1078    /* marked.c has 1077 */
 #define PRIORITY 1078 /* of the rules, before the main table's 32766 */
@@ -19,19 +20,14 @@
 
 struct nat_link {
 	struct mnl_socket *s;
-	unsigned seq;
-	char request[512] __attribute__((aligned(NLMSG_ALIGNTO)));
+	struct rtnl_request room;
 };
 
 int nat_link_open(struct nat_link **out)
 {
-	struct mnl_socket *s = mnl_socket_open2(NETLINK_ROUTE, SOCK_CLOEXEC);
-	if (!s || mnl_socket_bind(s, 0, MNL_SOCKET_AUTOPID) < 0) {
-		int rc = -errno;
-		if (s)
-			mnl_socket_close(s);
-		return rc;
-	}
+	struct mnl_socket *s = rtnl_open();
+	if (!s)
+		return -errno;
 	*out = XNEW(struct nat_link);
 	(*out)->s = s;
 	return 0;
@@ -46,25 +42,14 @@ void nat_link_close(struct nat_link *l)
 
 static struct nlmsghdr *request(struct nat_link *l, int type, int flags, const void *head, size_t n)
 {
-	memset(l->request, 0, sizeof(l->request));
-	struct nlmsghdr *h = mnl_nlmsg_put_header(l->request);
-	h->nlmsg_type = (uint16_t)type;
-	h->nlmsg_flags = (uint16_t)(NLM_F_REQUEST | NLM_F_ACK | flags);
-	h->nlmsg_seq = ++l->seq;
-	memcpy(mnl_nlmsg_put_extra_header(h, n), head, n);
-	return h;
+	return rtnl_request(&l->room, type, flags, head, n);
 }
 
 /* done: the error that says that nothing was left to do. */
 static int talk(struct nat_link *l, const struct nlmsghdr *h, int done)
 {
-	char in[2048] __attribute__((aligned(NLMSG_ALIGNTO)));
-	if (mnl_socket_sendto(l->s, h, h->nlmsg_len) < 0)
-		return -errno;
-	ssize_t n = mnl_socket_recvfrom(l->s, in, sizeof(in));
-	if (n < 0 || mnl_cb_run(in, (size_t)n, l->seq, mnl_socket_get_portid(l->s), NULL, NULL) < 0)
-		return errno == done ? 0 : -errno;
-	return 0;
+	int rc = rtnl_talk(l->s, h, NULL, NULL);
+	return rc == -done ? 0 : rc;
 }
 
 static void put_addr(struct nlmsghdr *h, uint16_t type, const struct ip_addr *ip)
@@ -74,24 +59,9 @@ static void put_addr(struct nlmsghdr *h, uint16_t type, const struct ip_addr *ip
 
 int nat_link_add(struct nat_link *l, const struct nat_device *d)
 {
-	const struct ifinfomsg head = { .ifi_flags = IFF_NOARP, .ifi_change = IFF_NOARP };
-	const struct ifla_vxlan_port_range ports = { htons((uint16_t)(d->port - 1)), htons(d->port) };
-	struct nlmsghdr *h = request(l, RTM_NEWLINK, NLM_F_CREATE | NLM_F_EXCL, &head, sizeof(head));
-	mnl_attr_put_strz(h, IFLA_IFNAME, d->name);
-	mnl_attr_put(h, IFLA_ADDRESS, 6, d->mac);
-	struct nlattr *info = mnl_attr_nest_start(h, IFLA_LINKINFO);
-	mnl_attr_put_strz(h, IFLA_INFO_KIND, "vxlan");
-	struct nlattr *data = mnl_attr_nest_start(h, IFLA_INFO_DATA);
-	mnl_attr_put_u32(h, IFLA_VXLAN_ID, d->vni);
-	mnl_attr_put_u16(h, IFLA_VXLAN_PORT, htons(d->port));
-	mnl_attr_put(h, IFLA_VXLAN_PORT_RANGE, sizeof(ports), &ports);
-	mnl_attr_put_u8(h, IFLA_VXLAN_UDP_CSUM, 0);
-	mnl_attr_put_u8(h, IFLA_VXLAN_LEARNING, 0);
-	if (!ip_addr_is_none(&d->source))
-		put_addr(h, IFLA_VXLAN_LOCAL, &d->source);
-	mnl_attr_nest_end(h, data);
-	mnl_attr_nest_end(h, info);
-	return talk(l, h, 0);
+	struct fdb_device device = { d->name, .vni = d->vni, d->port, { (uint16_t)(d->port - 1), d->port }, d->source };
+	memcpy(device.mac, d->mac, 6);
+	return fdb_device_add(l->s, &device);
 }
 
 int nat_link_inherit_dscp(struct nat_link *l, int ifindex)
@@ -109,16 +79,7 @@ int nat_link_inherit_dscp(struct nat_link *l, int ifindex)
 
 int nat_link_place(struct nat_link *l, int ifindex, const uint8_t mac[6], const struct ip_addr *to, uint16_t port)
 {
-	const struct ndmsg head = {
-		.ndm_family = AF_BRIDGE, .ndm_ifindex = ifindex, .ndm_state = NUD_PERMANENT, .ndm_flags = NTF_SELF
-	};
-	struct nlmsghdr *h = request(l, to ? RTM_NEWNEIGH : RTM_DELNEIGH, to ? SET : 0, &head, sizeof(head));
-	mnl_attr_put(h, NDA_LLADDR, 6, mac);
-	if (to) {
-		put_addr(h, NDA_DST, to);
-		mnl_attr_put_u16(h, NDA_PORT, htons(port));
-	}
-	return talk(l, h, to ? 0 : ENOENT);
+	return fdb_set(l->s, ifindex, mac, to ? &(struct fdb_remote){ *to, .port = port } : NULL);
 }
 
 int nat_link_neighbour(struct nat_link *l, int ifindex, const struct ip_addr *node, const uint8_t *mac)

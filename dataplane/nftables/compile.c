@@ -121,12 +121,29 @@ static void put_chain(struct parser *p, int type)
 	nftnl_chain_free(c);
 }
 
+static uint64_t scan_count(struct parser *p, const char *name)
+{
+	char *end;
+	scan_need(p, name);
+	uint64_t n = strtoull(p->word.s, &end, 10);
+	if (end == p->word.s || *end)
+		scan_fail(p, "a number");
+	(void)scan_word(p);
+	return n;
+}
+
+/* "NAME", "NAME { }" or "NAME { packets NUMBER bytes NUMBER }" */
 static void put_counter(struct parser *p, int type)
 {
 	struct nftnl_obj *o = compile_allocated(nftnl_obj_alloc());
 	nftnl_obj_set_str(o, NFTNL_OBJ_TABLE, p->table.s);
 	nftnl_obj_set_str(o, NFTNL_OBJ_NAME, scan_name(p).s);
 	nftnl_obj_set_u32(o, NFTNL_OBJ_TYPE, NFT_OBJECT_COUNTER);
+	if (scan_take(p, "{") && !scan_take(p, "}")) {
+		nftnl_obj_set_u64(o, NFTNL_OBJ_CTR_PKTS, scan_count(p, "packets"));
+		nftnl_obj_set_u64(o, NFTNL_OBJ_CTR_BYTES, scan_count(p, "bytes"));
+		scan_need(p, "}");
+	}
 	nftnl_obj_nlmsg_build_payload(compile_message(p, type, type == NFT_MSG_NEWOBJ ? NLM_F_CREATE : 0), o);
 	nftnl_obj_free(o);
 }
@@ -182,7 +199,6 @@ static void declare(struct parser *p)
 		compile_set(p);
 	} else if (scan_take(p, "counter")) {
 		put_counter(p, NFT_MSG_NEWOBJ);
-		scan_need(p, "{ }");
 	} else if (scan_take(p, "ct timeout")) {
 		put_timeout(p);
 	} else {
@@ -237,12 +253,9 @@ static bool is_command(struct parser *p, const char *words)
 /* "handle NUMBER" */
 static uint64_t scan_handle(struct parser *p)
 {
-	char *end;
-	scan_need(p, "handle");
-	uint64_t handle = strtoull(p->word.s, &end, 10);
-	if (!handle || *end)
+	uint64_t handle = scan_count(p, "handle");
+	if (!handle)
 		scan_fail(p, "a handle");
-	(void)scan_word(p);
 	return handle;
 }
 

@@ -421,8 +421,8 @@ static void assign(struct rule *r, const struct field *f)
 	}
 	bool address = f->type.id == VALUE_IPV4 || f->type.id == VALUE_IPV6,
 	     port = f->type.id == VALUE_PORT && f->protocol;
-	if (f->kind == FIELD_ROUTE_TYPE ||
-	    (f->kind == FIELD_PAYLOAD && !address && !port && !streq(f->name, "ip6 hoplimit")))
+	if (f->kind == FIELD_ROUTE_TYPE || (f->kind == FIELD_PAYLOAD && !address && !port && f->type.id != VALUE_MAC &&
+	                                    !streq(f->name, "ip6 hoplimit")))
 		scan_fail(r->p, "a field that can be set");
 	(void)load_argument(r, f->type); /* the kernel checks the length */
 	struct nftnl_expr *e = transfer(r, f, 0, true);
@@ -505,14 +505,9 @@ static void divert(struct rule *r)
 	nftnl_expr_set_u32(e, NFTNL_EXPR_TPROXY_REG_PORT, reg(SECOND));
 }
 
-static void duplicate(struct rule *r)
+static void load_device(struct rule *r, size_t at)
 {
 	struct parser *p = r->p;
-	(void)load_argument(r, address_type(r)); /* the kernel checks the length */
-	if (!scan_take(p, "device")) {           /* the route to the address decides */
-		nftnl_expr_set_u32(expr(r, "dup"), NFTNL_EXPR_DUP_SREG_ADDR, NFT_REG_1);
-		return;
-	}
 	struct word device = scan_name(p);
 	uint32_t ifindex = p->code ? 0 : p->compiler->ifindex(device.s);
 	if (!ifindex && !p->code) {
@@ -523,11 +518,39 @@ static void duplicate(struct rule *r)
 	 * nft(8) would list a constant as the device's name, and refuse that at boot, before the device exists. Its
 	 * version 1.1 also refuses a masked field of another type.
 	 */
-	load_number(r, SECOND, NFT_NG_RANDOM, ifindex, 1);
+	load_number(r, at, NFT_NG_RANDOM, ifindex, 1);
 	r->stamp += hash64(&ifindex, sizeof(ifindex));
+}
+
+/* Without a device, the route to the address decides. */
+static void duplicate(struct rule *r)
+{
+	(void)load_argument(r, address_type(r)); /* the kernel checks the length */
+	bool device = scan_take(r->p, "device");
+	if (device)
+		load_device(r, SECOND);
 	struct nftnl_expr *e = expr(r, "dup");
 	nftnl_expr_set_u32(e, NFTNL_EXPR_DUP_SREG_ADDR, NFT_REG_1);
-	nftnl_expr_set_u32(e, NFTNL_EXPR_DUP_SREG_DEV, reg(SECOND));
+	if (device)
+		nftnl_expr_set_u32(e, NFTNL_EXPR_DUP_SREG_DEV, reg(SECOND));
+}
+
+static void forward(struct rule *r)
+{
+	load_device(r, 0);
+	nftnl_expr_set_u32(expr(r, "fwd"), NFTNL_EXPR_FWD_SREG_DEV, NFT_REG_1);
+}
+
+/* "ADDRESS device NAME": the kernel finds that neighbour, and takes one from the TTL. */
+static void forward_ip(struct rule *r)
+{
+	(void)load_argument(r, address_type(r)); /* the kernel checks the length */
+	scan_need(r->p, "device");
+	load_device(r, SECOND);
+	struct nftnl_expr *e = expr(r, "fwd");
+	nftnl_expr_set_u32(e, NFTNL_EXPR_FWD_SREG_DEV, reg(SECOND));
+	nftnl_expr_set_u32(e, NFTNL_EXPR_FWD_SREG_ADDR, NFT_REG_1);
+	nftnl_expr_set_u32(e, NFTNL_EXPR_FWD_NFPROTO, NFPROTO_IPV4);
 }
 
 static void reject(struct rule *r)
@@ -554,7 +577,7 @@ static uint64_t scan_duration_ms(struct parser *p)
 	return n * s * 1000;
 }
 
-/* "@MAP { KEY [timeout DURATION] : DATA }" */
+/* "@MAP { KEY [timeout DURATION] [: DATA] }" */
 static void change_map(struct rule *r, uint32_t op)
 {
 	struct parser *p = r->p;
@@ -564,16 +587,19 @@ static void change_map(struct rule *r, uint32_t op)
 	if (tuple_len(&key.type) > SECOND)
 		scan_fail(p, "a key of one register");
 	uint64_t timeout_ms = scan_take(p, "timeout") ? scan_duration_ms(p) : 0;
-	scan_need(p, ":");
 	size_t key_at = r->key_at;
 	r->key_at = 0;
-	(void)need_fields(r, key_at + SECOND); /* the kernel checks the length */
+	if (map.type.data.n) {
+		scan_need(p, ":");
+		(void)need_fields(r, key_at + SECOND); /* the kernel checks the length */
+	}
 	scan_need(p, "}");
 	struct nftnl_expr *e = expr(r, "dynset");
 	nftnl_expr_set_u32(e, NFTNL_EXPR_DYNSET_OP, op);
 	nftnl_expr_set_str(e, NFTNL_EXPR_DYNSET_SET_NAME, map.name.s);
 	nftnl_expr_set_u32(e, NFTNL_EXPR_DYNSET_SREG_KEY, reg(key_at));
-	nftnl_expr_set_u32(e, NFTNL_EXPR_DYNSET_SREG_DATA, reg(key_at + SECOND));
+	if (map.type.data.n)
+		nftnl_expr_set_u32(e, NFTNL_EXPR_DYNSET_SREG_DATA, reg(key_at + SECOND));
 	if (timeout_ms)
 		nftnl_expr_set_u64(e, NFTNL_EXPR_DYNSET_TIMEOUT, timeout_ms);
 }
@@ -648,6 +674,10 @@ static void statement(struct rule *r)
 		expr(r, "notrack");
 	else if (scan_take(p, "dup to"))
 		duplicate(r);
+	else if (scan_take(p, "fwd to"))
+		forward(r);
+	else if (scan_take(p, "fwd ip to"))
+		forward_ip(r);
 	else if (scan_take(p, "reject"))
 		reject(r);
 	else if (scan_take(p, "update"))

@@ -182,6 +182,8 @@ void compile_set(struct parser *p)
 			d.type.intervals = true;
 		else if (scan_take(p, "; flags dynamic,timeout"))
 			d.flags |= NFT_SET_EVAL | NFT_SET_TIMEOUT;
+		else if (scan_take(p, "; flags dynamic"))
+			d.flags |= NFT_SET_EVAL;
 		else if (scan_take(p, "; counter"))
 			d.counter = true;
 		else if (scan_take(p, "; size"))
@@ -219,6 +221,7 @@ void compile_delete_set(struct parser *p)
 	struct set_ref ref = { scan_name(p) };
 	struct nftnl_set *s = set_new(p, &ref);
 	nftnl_set_nlmsg_build_payload(compile_message(p, NFT_MSG_DELSET, 0), s);
+	free(map_del(&p->compiler->sets, ref.name.s));
 	nftnl_set_free(s);
 }
 

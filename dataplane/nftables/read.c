@@ -172,6 +172,11 @@ int nft_read_netdev(struct nfnl *l, const char *table, struct nft_found *out)
 	return rc ? rc : dump_family(l, NFPROTO_NETDEV, NFT_MSG_GETRULE, NULL, &r);
 }
 
+int nft_read_netdev_counters(struct nfnl *l, const char *table, struct nft_found *out)
+{
+	return dump_family(l, NFPROTO_NETDEV, NFT_MSG_GETOBJ, NULL, &(struct nft_reading){ table, out });
+}
+
 int nft_read_listed(struct nfnl *l, bool six, const char *table, const char *set, const struct set_type *type,
                     struct map *elems)
 {

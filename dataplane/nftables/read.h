@@ -30,6 +30,7 @@ int nft_read_counters(struct nfnl *l, bool six, const char *table, struct nft_fo
 int nft_read_elems(struct nfnl *l, bool six, const char *table, const char *set, struct nft_found *out) MESH_MUST_CHECK;
 /* Adds the chains and rules of a table netdev. */
 int nft_read_netdev(struct nfnl *l, const char *table, struct nft_found *out) MESH_MUST_CHECK;
+int nft_read_netdev_counters(struct nfnl *l, const char *table, struct nft_found *out) MESH_MUST_CHECK;
 /* Adds the elements of a set to elems, as struct rules has them. MESH_E_PROTOCOL: one is not of this type. */
 int nft_read_listed(struct nfnl *l, bool six, const char *table, const char *set, const struct set_type *type,
                     struct map *elems) MESH_MUST_CHECK;

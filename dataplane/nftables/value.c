@@ -59,6 +59,7 @@ static const struct {
 	{ VALUE_CT_STATE, "untracked", NF_CT_STATE_UNTRACKED_BIT },
 	{ VALUE_CT_DIRECTION, "original", IP_CT_DIR_ORIGINAL },
 	{ VALUE_CT_DIRECTION, "reply", IP_CT_DIR_REPLY },
+	{ VALUE_CT_STATUS, "snat", IPS_SRC_NAT },
 	{ VALUE_CT_STATUS, "dnat", IPS_DST_NAT },
 	{ VALUE_PACKET_TYPE, "host", PACKET_HOST },
 	{ VALUE_ROUTE_TYPE, "local", RTN_LOCAL },
@@ -125,9 +126,12 @@ static void widen(struct value *v, size_t len, unsigned prefix)
 static bool parse_address(struct value_type t, char *word, struct value *out)
 {
 	uint32_t prefix;
-	const char *address = strsep(&word, "/");
-	if (inet_pton(t.id == VALUE_IPV4 ? AF_INET : AF_INET6, address, out->low) != 1)
+	int family = t.id == VALUE_IPV4 ? AF_INET : AF_INET6;
+	out->range = strchr(word, '-');
+	if (inet_pton(family, strsep(&word, out->range ? "-" : "/"), out->low) != 1)
 		return false;
+	if (out->range)
+		return inet_pton(family, word, out->high) == 1 && memcmp(out->low, out->high, t.len) <= 0;
 	if (word && (!number_of((struct value_type){ VALUE_INTEGER, 1 }, word, &prefix) || prefix > 8u * t.len))
 		return false;
 	if (word)

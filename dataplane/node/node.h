@@ -75,6 +75,8 @@ struct node {
 	struct own_ranges host_addrs; /* host */
 	bool holds;                   /* sleep: the device for packets that wait exists */
 	unsigned ruled;               /* firewall: enum fw_protocols, about whose clients the machine's rules decide */
+	char foreign_rules[128];      /* firewall: where others have rules, with the nft driver; "": nowhere */
+	bool fast;                    /* fastpath: the nft driver may skip hooks of netfilter */
 	struct map ended;             /* listeners: ids of attached tasks whose program has ended */
 
 	struct dp_host host; /* several parts write their members of it */

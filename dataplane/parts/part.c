@@ -10,6 +10,7 @@ void dump_fini(struct dump *l)
 	vec_fini(&l->held);
 	vec_fini(&l->routes);
 	vec_fini(&l->local);
+	vec_fini(&l->nowhere);
 }
 
 int dump_read(struct kern *k, struct dump *l)
@@ -21,7 +22,7 @@ int dump_read(struct kern *k, struct dump *l)
 	if (!rc)
 		rc = kern_routes_with_local(k, &all);
 	for (size_t i = 0; i < all.len; i++) {
-		struct kern_routes *to = all.data[i].local ? &l->local : &l->routes;
+		struct kern_routes *to = all.data[i].local ? &l->local : all.data[i].ifindex ? &l->routes : &l->nowhere;
 		vec_push(to, all.data[i]);
 	}
 	vec_fini(&all);

@@ -12,7 +12,8 @@
 /* clang-format off */
 #define EARLY_PARTS(X) X(links) X(nat) X(underlay) X(subnets) X(forwarding) X(tunnel) X(dns)
 #define LATE_PARTS(X) X(wireguard) X(liveness) X(shortcut) X(uplinks) X(interfaces) X(macvlan) X(outside) X(segments) \
-	X(bandwidth) X(addresses) X(host) X(egress) X(sleep) X(outcomes) X(firewall) X(listeners) X(outliers) X(stuck) X(trace)
+	X(bandwidth) X(addresses) X(host) X(egress) X(sleep) X(outcomes) X(firewall) X(fastpath) X(listeners) \
+	X(outliers) X(stuck) X(trace)
 /* clang-format on */
 #define PARTS(X) EARLY_PARTS(X) LATE_PARTS(X)
 
@@ -26,8 +27,8 @@ struct parts {
 /* One look at the node's namespace. */
 struct dump {
 	struct kern_links links;
-	struct kern_addrs addrs, held; /* held: those of the cluster */
-	struct kern_routes routes, local;
+	struct kern_addrs addrs, held;             /* held: those of the cluster */
+	struct kern_routes routes, local, nowhere; /* nowhere: those without a link */
 };
 int dump_read(struct kern *k, struct dump *l) MESH_MUST_CHECK;
 void dump_fini(struct dump *l);
@@ -84,7 +85,7 @@ struct part {
 	void (*report)(void *self, struct dp_stats *out);
 	/* Removes its traces from the kernel, before close. */
 	void (*remove)(void *self);
-	/* Leaves the kernel as it is. It also follows an open that has failed. */
+	/* Leaves in the kernel what traffic needs. It also follows an open that has failed. */
 	void (*close)(void *self);
 };
 #define X(name) extern const struct part name##_part;

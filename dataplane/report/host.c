@@ -43,7 +43,7 @@ static bool strs_equal(const struct str_list *a, const struct str_list *b)
 bool host_equal(const struct dp_host *a, const struct dp_host *b)
 {
 	if (!strs_equal(&a->links, &b->links) || !statuses_equal(&a->addresses, &b->addresses) ||
-	    !streq(a->bulk_tcp, b->bulk_tcp) || a->paths.len != b->paths.len ||
+	    !streq(a->bulk_tcp, b->bulk_tcp) || !streq(a->fast_path, b->fast_path) || a->paths.len != b->paths.len ||
 	    (a->paths.len && memcmp(a->paths.data, b->paths.data, a->paths.len * sizeof(*a->paths.data)) != 0))
 		return false;
 	if (memcmp(&a->keys, &b->keys, sizeof(a->keys)) != 0 || strcmp(a->clear_why, b->clear_why) != 0 ||
@@ -65,6 +65,7 @@ struct dp_host *host_dup(const struct dp_host *h)
 	strs_add_all(&out->lan_drivers, &h->lan_drivers);
 	statuses_copy(&out->addresses, &h->addresses);
 	memcpy(out->bulk_tcp, h->bulk_tcp, sizeof(out->bulk_tcp));
+	memcpy(out->fast_path, h->fast_path, sizeof(out->fast_path));
 	memcpy(out->clear_why, h->clear_why, sizeof(out->clear_why));
 	for (size_t i = 0; i < h->ports.len; i++)
 		vec_push(&out->ports, h->ports.data[i]);

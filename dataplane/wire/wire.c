@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "base/log.h"
+#include "dataplane/netlink/fdb.h"
 #include "dataplane/netlink/netns.h"
 
 #define HASH_DIGITS 7
@@ -20,6 +21,7 @@ void wire_name(struct wire *w)
 	snprintf(w->wireguard_name[1], IFNAMSIZ, "%swg2", w->mark);
 	snprintf(w->hold_name[0], IFNAMSIZ, "%shold", w->mark);
 	snprintf(w->hold_name[1], IFNAMSIZ, "%sheld", w->mark);
+	snprintf(w->fast_name, IFNAMSIZ, "%sfast", w->mark);
 	snprintf(w->nat_name, IFNAMSIZ, "nat%s", w->mark);
 	snprintf(w->firewall_name[0], IFNAMSIZ, "%sfw", w->mark);
 	snprintf(w->firewall_name[1], IFNAMSIZ, "%sfwin", w->mark);
@@ -54,7 +56,7 @@ bool wire_is_own(const struct wire *w, const char *name)
 	return strcmp(name, w->vxlan_name) == 0 || strcmp(name, w->nat_name) == 0 ||
 	       strcmp(name, w->wireguard_name[0]) == 0 || strcmp(name, w->wireguard_name[1]) == 0 ||
 	       is_veth_name(w, name) || strcmp(name, w->firewall_name[0]) == 0 ||
-	       strcmp(name, w->firewall_name[1]) == 0;
+	       strcmp(name, w->firewall_name[1]) == 0 || strcmp(name, w->fast_name) == 0;
 }
 
 /* One sysctl of one device, of the namespace the thread is in. */
@@ -183,6 +185,29 @@ int wire_node(struct wire *w, uint16_t port, uint32_t mtu, struct mesh_err *err)
 	if (rc)
 		return mesh_fail(err, rc, "link lo");
 	return vxlan(w, port, mtu, err);
+}
+
+/*
+ * Every VXLAN device listens. This one takes the second port of WireGuard, which its driver does not use. With rp_filter and
+ * without an address, it accepts no packet.
+ */
+int wire_fast(struct wire *w, struct mnl_socket *rtnl, uint16_t port, const struct ip_addr *source, int *ifindex,
+              struct mesh_err *err)
+{
+	const struct fdb_device d = { w->fast_name,
+		                      { 0x02, 0x48, [5] = 0xfd },
+		                      .port = (uint16_t)(port + 4),
+		                      { VXLAN_SOURCE_FIRST, VXLAN_SOURCE_FIRST + VXLAN_SOURCES },
+		                      *source };
+	struct kern_link l = { 0 };
+	int rc = fdb_device_add(rtnl, &d);
+	rc = rc ? rc : kern_link_get(w->k, d.name, &l);
+	if (!rc) {
+		conf("ipv6", d.name, "disable_ipv6", "1");
+		rc = kern_link_up_with(w->k, l.ifindex, 0, &(struct kern_setting){ IPV4_DEVCONF_RP_FILTER, 1 }, 1);
+	}
+	*ifindex = l.ifindex;
+	return rc ? mesh_fail(err, rc, "vxlan device %s at port %u/udp", d.name, d.port) : 0;
 }
 
 int wire_pair(struct wire *w, const char *first, const char *second, uint32_t mtu, struct kern_link ends[2],

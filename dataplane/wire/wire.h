@@ -21,6 +21,7 @@ struct wire {
 	char vxlan_name[IFNAMSIZ], wireguard_name[2][IFNAMSIZ];
 	char firewall_name[2][IFNAMSIZ]; /* a veth pair: out, and in again (parts/firewall) */
 	char hold_name[2][IFNAMSIZ];     /* a veth pair for packets that wait: in, and out (parts/sleep) */
+	char fast_name[IFNAMSIZ];        /* a VXLAN device that only sends (parts/fastpath) */
 	char nat_name[IFNAMSIZ]; /* does not begin with mark: no rule for the devices of tasks is meant for it */
 	int conf6;               /* /proc/sys/net/ipv6/conf of the node's namespace; 0: not open */
 	bool forwards6;          /* wire_forward6() has been called */
@@ -36,10 +37,10 @@ struct wire_iface {
 	struct ip_addr ip6; /* none: IPv6 is off on the interface */
 	unsigned prefix6;
 	struct ip_addr gateway6;
-	bool default6; /* it has the default route of IPv6 */
-	bool out6;     /* the host forwards what leaves the network by IPv6 */
-	bool routed6;  /* the same for what stays there: nobody answers neighbour discovery */
-	uint32_t mtu;
+	bool default6;            /* it has the default route of IPv6 */
+	bool out6;                /* the host forwards what leaves the network by IPv6 */
+	bool routed6;             /* the same for what stays there: nobody answers neighbour discovery */
+	uint32_t mtu, widest_mtu; /* widest_mtu: of its earlier ones */
 	bool default_route;
 	uint8_t mac[6];      /* of the task's end */
 	uint8_t host_mac[6]; /* set by wire_task */
@@ -61,6 +62,10 @@ void wire_sysctls(const struct wire *w);
  * end; neither end has an address.
  */
 int wire_pair(struct wire *w, const char *first, const char *second, uint32_t mtu, struct kern_link ends[2],
+              struct mesh_err *err) MESH_MUST_CHECK;
+/* Makes the device fast_name, up. port: of the tunnels. */
+struct mnl_socket;
+int wire_fast(struct wire *w, struct mnl_socket *rtnl, uint16_t port, const struct ip_addr *source, int *ifindex,
               struct mesh_err *err) MESH_MUST_CHECK;
 /* Lets the kernel route IPv6 packets through the VXLAN device, or not. */
 void wire_tunnel6(struct wire *w, bool on);

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "base/log.h"
+#include "dataplane/drivers/nft/fast.h"
 #include "dataplane/drivers/nft/steer.h"
 #include "dataplane/netlink/marked.h"
 #include "dataplane/netlink/netns.h"
@@ -14,7 +15,8 @@
 
 struct nft_driver {
 	struct steer *steer;
-	struct steer *steer6; /* for IPv6; NULL until a network has that */
+	struct steer *steer6;  /* for IPv6; NULL until a network has that */
+	struct nft_found fast; /* the counters of fast.h, as of the last stats */
 };
 
 static struct nft_driver *state_of(const struct node *node)
@@ -105,6 +107,7 @@ static void nft_drv_close(struct node *node)
 		return;
 	steer_close(s->steer);
 	steer_close(s->steer6);
+	nft_found_fini(&s->fast);
 }
 
 static void nft_drv_destroy(struct node *node)
@@ -203,7 +206,9 @@ static int want_six(struct node *node, struct mesh_err *err)
 
 static int commit(struct node *node, struct mesh_err *err)
 {
-	struct rules_in in = { .mark = node->mark,
+	struct rules_in in = { .fast = node->fast,
+		               .bans = !node->desired.whole || node->desired.bans.lists.count,
+		               .mark = node->mark,
 		               .vxlan = node->wire.vxlan_name,
 		               .hold = node->holds ? node->wire.hold_name[0] : NULL,
 		               .vxlan_port = node->config.vxlan_port,
@@ -308,7 +313,10 @@ static uint64_t counted(const struct node *node, const char *name)
 static void stats(struct node *node, struct dp_stats *out)
 {
 	const char *name, *text;
-	int rc = steer_count(state_of(node)->steer);
+	CLEAN_FREE char *fast = xasprintf(FAST_TABLE, node->mark);
+	nft_found_fini(&state_of(node)->fast);
+	int rc = nft_read_netdev_counters(node->nfnl, fast, &state_of(node)->fast);
+	rc = rc ? rc : steer_count(state_of(node)->steer);
 	if (!rc && state_of(node)->steer6)
 		rc = steer_count(state_of(node)->steer6);
 	if (rc)
@@ -368,9 +376,16 @@ static void add_published(const struct node *node, const struct ip_addr ip[2], s
 	out->resets_peer += both(node, COUNT_PUB_RST_IN, ip).packets;
 }
 
+static struct nft_count on_network(const struct node *node, const struct ip_addr ip[2], bool sent)
+{
+	const struct nft_count *fast = map_get(&state_of(node)->fast.counters, fast_counter(ip, sent).s);
+	struct nft_count n = both(node, sent ? COUNT_NET_OUT : COUNT_NET_IN, ip);
+	return fast ? (struct nft_count){ n.packets + fast->packets, n.bytes + fast->bytes } : n;
+}
+
 static void network_stats(const struct node *node, const struct ip_addr ip[2], struct dp_counters *out)
 {
-	struct nft_count in = both(node, COUNT_NET_IN, ip), to = both(node, COUNT_NET_OUT, ip);
+	struct nft_count in = on_network(node, ip, false), to = on_network(node, ip, true);
 	*out = (struct dp_counters){ .net_packets_in = in.packets,
 		                     .net_bytes_in = frames(in),
 		                     .net_packets_out = to.packets,

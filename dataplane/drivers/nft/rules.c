@@ -10,18 +10,11 @@
 #include "dataplane/plan/subnets.h"
 
 #define MARK_MASQ 0x80000000u
+#define FAST_ADDRS_MAX 8         /* each has an element for each port */
 #define TUNNEL_VNI_MAX 0xffffffu /* networks above are the node's own */
 
 static const uint8_t reply_mac[6] = { 0x02, 0x50, 0, 0, 0, 1 }; /* bpf/tunnel/tunnel.h */
 enum { MAC_MARK = 0x4c, MAC_MASQ = 2, MAC_VARIANTS = 4 };
-
-static struct rules_ip_text mac_text(const uint8_t *m)
-{
-	struct rules_ip_text t = { 0 };
-	snprintf(t.s, sizeof(t.s), "%02x:%02x:%02x:%02x:%02x:%02x", m[0], m[1], m[2], m[3], m[4], m[5]);
-	return t;
-}
-#define MAC(x) (mac_text(x).s)
 
 static const struct item *network_of(const struct rules_in *in, uint32_t vni)
 {
@@ -149,6 +142,20 @@ static void search_port(struct rules *r, const struct rules_in *in, const struct
 	}
 }
 
+/* Bans and ranges apply to each packet, and connections to an address of the cluster may be searched. */
+static void fast_port(struct rules *r, const struct rules_in *in, const struct ebpf_port *p, const struct ip_addrs *own)
+{
+	const struct item *svc = rules_service(in, p->service);
+	bool remote = false;
+	if (!in->fast || in->bans || !svc || svc->ranges.len || p->proto != IPPROTO_TCP || p->host_mode ||
+	    p->closed_here || p->n_bound)
+		return;
+	VEC_EACH(&svc->backends, const struct ebpf_backend, b)
+		remote |= !b->local;
+	for (size_t i = 0; remote && i < own->len; i++)
+		rules_elem(r, "", "fast_ports\n%s . %u", IP(&own->data[i]), p->published);
+}
+
 static void port(struct rules *r, const struct rules_in *in, const struct ebpf_port *p)
 {
 	struct port_build b = { p };
@@ -225,6 +232,9 @@ static void node(struct rules *r, const struct rules_in *in, const struct ip_add
 	struct ip_addr alias = rules_node_alias(addr, in->six), end = tunnel_end(in, addr);
 	if (rules_has(in, &end))
 		rules_elem(r, "", "nodes\n%s", IP(&end));
+	/* With a source, tunnel packets for nodes behind NAT are translated (parts/nat/filter.c). */
+	if (rules_has(in, &end) && in->fast && ip_addr_is_none(&in->source))
+		rules_elem(r, "", "fast_nodes\n%s", IP(&end));
 	for (unsigned v = 0; v < MAC_VARIANTS; v++) {
 		uint8_t mac[6] = { 0x02, (uint8_t)(MAC_MARK | v) };
 		memcpy(mac + 2, addr->b + 12, 4);
@@ -241,6 +251,8 @@ static void node(struct rules *r, const struct rules_in *in, const struct ip_add
 		rules_elem(r, IP(&alias), "ways_back\n%s", text);
 		if (mark & MARK_MASQ)
 			rules_elem(r, IP(addr), "masq_as\n%s", text);
+		else if (in->fast)
+			rules_elem(r, "", "fast_origins\n%s", text);
 	}
 }
 
@@ -356,11 +368,13 @@ bool rules_route_equal(const struct rules_route *a, const struct rules_route *b)
 
 static void build(const struct rules_in *in, struct rules *out)
 {
-	struct ip_addrs of_cluster = { 0 };
+	struct ip_addrs of_cluster = { 0 }, own = { 0 };
 	MAP_FOREACH(&in->have->items, e) {
 		const struct item *i = e->value;
 		if (i->kind == ITEM_HOST_ADDR && i->of_cluster)
 			vec_push(&of_cluster, i->addr);
+		else if (i->kind == ITEM_HOST_ADDR && !i->prefix && rules_has(in, &i->addr) && own.len < FAST_ADDRS_MAX)
+			vec_push(&own, i->addr);
 	}
 	MAP_FOREACH(&in->have->items, e) {
 		const struct item *i = e->value;
@@ -391,12 +405,14 @@ static void build(const struct rules_in *in, struct rules *out)
 		case ITEM_PORT:
 			port(out, in, &i->port);
 			search_port(out, in, &i->port, &of_cluster);
+			fast_port(out, in, &i->port, &own);
 			break;
 		default:
 			break;
 		}
 	}
 	vec_fini(&of_cluster);
+	vec_fini(&own);
 	host_ranges(out, in);
 	if (in->hold)
 		rules_asleep(out, in);

@@ -45,6 +45,8 @@ struct rules_iface {
 struct rules_in {
 	bool six;                 /* for table ip6: of the items, what has IPv6 */
 	bool ruled;               /* the machine's firewall has rules for clients of this protocol */
+	bool fast;                /* the machine has no rules of others, so packets may skip hooks and conntrack */
+	bool bans;                /* there may be some */
 	const char *mark, *vxlan; /* the device's name */
 	const char *hold;         /* device that gets packets to sleeping services; NULL: they are dropped */
 	uint16_t vxlan_port;

@@ -19,6 +19,9 @@ static const struct {
 	{ "set addrs", "type ipv4_addr; flags interval" },
 	{ "set moving", "type ipv4_addr" },
 	{ "set nodes", "type ipv4_addr" },
+	{ "set fast_nodes", "type ipv4_addr" },
+	{ "set fast_ports", "type ipv4_addr . inet_service" },
+	{ "set fast_origins", "type mark" },
 	{ "set tasks", "type ipv4_addr" },
 	{ "set routed", "type ipv4_addr" },
 	{ "set confined", "type ipv4_addr" },
@@ -117,7 +120,7 @@ static const char base[] =
 	" fib daddr type != local notrack\n"
 	"}\n"
 	"chain from_tunnel {\n"
-	" ether daddr 02:50:00:00:00:01 goto tunnelled_answer\n"
+	" ether daddr " RULES_ANSWER_MAC " goto tunnelled_answer\n"
 	" ip daddr @overlay return\n"
 	/* A client's connection to an address of the cluster may go on by a link of this node, where it has no zone. */
 	" ip daddr @addrs ip saddr != @addrs return\n"
@@ -138,22 +141,41 @@ static const char base[] =
 	" ct mark set @K map @syns notrack return\n"
 	" ct mark set @K map @ended notrack\n"
 	"}\n"
+	/* The fast path passes on the packets of open connections before conntrack makes an entry for each. */
+	"chain pass_fast {\n"
+	" meta mark set @K map @flows goto recall_flow\n"
+	" meta mark set @K map @ended goto recall_ended\n"
+	" meta mark set @K map @syns meta mark vmap @live\n"
+	"}\n"
 	"chain untrack {\n"
 	" type filter hook prerouting priority raw; policy accept;\n"
 	" iifname \"@V\" goto from_tunnel\n"
+	" udp dport @P ip saddr @fast_nodes notrack accept\n"
+	" iifname != \"@M*\" tcp flags & syn == 0 ip daddr . th dport @fast_ports ip hdrlength 5 ip ttl > 2 goto "
+	"pass_fast\n"
 	" meta l4proto @ruled meta l4proto tcp meta l4proto . th dport @open ip daddr @addrs goto untrack_passed\n"
 	"}\n"
-	"chain from_task {\n"
+	"chain note_origin {\n"
 	/* Answers go back by the node that the client's last packet came through. A proxy's call of a virtual IP is no such flow. */
-	" ct status dnat ct direction original iifname \"@V\" meta l4proto . th dport != @direct"
-	" ct mark set ether saddr map @origins\n"
-	" iifname \"@V\" accept\n"
+	" ct status dnat ct direction original meta l4proto . th dport != @direct ct mark set ether saddr map "
+	"@origins\n"
+	" accept\n"
+	"}\n"
+	"chain from_task {\n"
+	" iifname \"@V\" goto note_origin\n"
 	" iifname . ip saddr . ether saddr @ifaddrs goto from_itself\n"
 	/* Nobody needs an answer: the host is the task's only neighbour, and that is fixed (wire.c). */
 	"@6 icmpv6 type { 130-137, 143 } @D(ipv6_nd)\n"
 	" @D(spoof)\n"
 	"}\n"
+	/* The fast path does at once what NAT and the chain "answer" would do after routing. */
+	"chain answer_fast {\n"
+	" ip saddr @pub_out ip saddr set ct original ip daddr tcp sport set ct original proto-dst"
+	" dup to ct mark map @ways_back device \"@V\" drop\n"
+	"}\n"
 	"chain from_itself {\n"
+	" ct mark != 0 ct status & (snat | dnat) == dnat tcp flags & rst == 0 ct mark @fast_origins ct direction reply"
+	" goto answer_fast\n"
 	" ct status dnat ct direction reply ct original ip daddr != @overlay goto published_out\n"
 	" ip saddr @net_out\n"
 	" tcp flags rst ip saddr @net_rst_out\n"
@@ -234,17 +256,22 @@ static const char base[] =
 	"@*6\n"
 	"}\n"
 	"chain to_tunnel {\n"
+	" ip daddr @fast_nodes notrack\n"
 	" @nh,400,16 & 0xf0fc == 0x4000 return\n"
 	" @nh,400,16 & 0xffc0 == 0x6000 return\n"
 	" ip daddr != @nodes return\n"
 	" @nh,400,4 6 goto dscp_of6\n"
 	" goto dscp_of4\n"
 	"}\n"
-	"chain choose_here {\n"
-	" type filter hook output priority mangle; policy accept;\n"
+	"chain from_host {\n"
+	" type filter hook output priority raw; policy accept;\n"
 	" udp dport @P goto to_tunnel\n"
+	"}\n"
+	/* Later packets of this host's connections are translated by conntrack, or come to "choose" through lo. */
+	"chain choose_first {\n"
+	" type nat hook output priority -150; policy accept;\n"
+	" udp dport @P return\n"
 	" oifname \"@M*\" return\n"
-	" ct status dnat return\n"
 	" ip daddr 127.0.0.0/8 meta l4proto . th dport vmap @published_lo\n"
 	" ip daddr @addrs meta l4proto . th dport vmap @published\n"
 	"}\n"
@@ -356,7 +383,7 @@ static const char base[] =
 	"chain translate {\n"
 	" type nat hook prerouting priority dstnat; policy accept;\n"
 	" udp dport @P iifname != \"@M*\" return\n"
-	" iifname \"@V\" ether daddr != 02:50:00:00:00:01 ip daddr != @overlay goto from_node\n"
+	" iifname \"@V\" ether daddr != " RULES_ANSWER_MAC " ip daddr != @overlay goto from_node\n"
 	" icmp type echo-request iifname \"@M*\" ip daddr @pings @E(echo) dnat to @S\n"
 	" iifname \"@M*\" ip daddr vmap @vips\n"
 	" meta mark != 0 dnat ip to meta mark . meta l4proto . th dport map @here\n"
@@ -399,6 +426,7 @@ static const char base[] =
 	" ct state invalid @D(unknown_dst)\n"
 	"}\n"
 	"chain shield_out {\n"
+	" ct state untracked iifname \"@V\" @L\n"
 	" ip daddr @overlay jump stray\n"
 	" ct state established,related @L\n"
 	" goto shield_tasks\n"
@@ -456,6 +484,7 @@ static const char base[] =
 	" ct status dnat ct direction original ct original ip daddr @addrs goto admit\n"
 	/* The tunnel device caches its route only for packets without a mark. A mark with bits of others stays. */
 	" meta mark @F meta mark set 0x0\n"
+	" meta mark & 0xff000000 == @F ct state untracked meta mark set 0x0\n"
 	"}\n"
 	"chain answer {\n"
 	" type filter hook postrouting priority 300; policy accept;\n"
@@ -478,7 +507,8 @@ static const char base[] =
 	"chain to_host {\n"
 	" type filter hook input priority 300; policy accept;\n"
 	/* The tunnel device listens on all addresses. */
-	" udp dport @P ip saddr != @nodes @D(unknown_node)\n"
+	" udp dport @P ip saddr @nodes accept\n"
+	" udp dport @P @D(unknown_node)\n"
 	" iifname \"@M*\" ip saddr @confined jump from_confined\n"
 	/* An answer to 127.0.0.1 of another node is for this host once it is translated back. */
 	" ct mark != 0 ct direction reply dup to ct mark map @ways_back device \"@V\" drop\n"

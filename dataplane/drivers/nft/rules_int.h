@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role:  what the parts of rules.h share. Private to dataplane/drivers/nft/rules*.c.
+ * Role:  what the parts of rules.h share. Private to dataplane/drivers/nft.
  * Order: rules.c, which makes struct rules, calls the others; all call rules_put.c, and none calls rules.c.
  */
 #pragma once
@@ -17,6 +17,7 @@ static inline const struct ip_addr *rules_own(const struct rules_in *in)
 /* The only chain of rules_build with a hook. Every packet pays for a hook, so it exists only while a port is searched. */
 #define RULES_SEARCH "search"
 #define RULES_SEARCH_HOOK "type filter hook prerouting priority -140; policy accept;"
+#define RULES_ANSWER_MAC "02:50:00:00:00:01" /* of frames for a client of the receiving node */
 #define SERVICE "%016llx"
 /*
  * Stands for ::1 of another node: the kernel takes that from no other device than lo. Its 16-bit words sum to 1 as
@@ -42,6 +43,8 @@ struct rules_ip_text {
 };
 struct rules_ip_text rules_ip_text(const struct ip_addr *ip);
 #define IP(x) (rules_ip_text(x).s)
+struct rules_ip_text rules_mac_text(const uint8_t mac[6]);
+#define MAC(x) (rules_mac_text(x).s)
 
 /* Its last four bytes: they identify a task or a node in both protocols. */
 uint32_t rules_v4(const struct ip_addr *ip);

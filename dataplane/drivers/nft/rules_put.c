@@ -26,6 +26,13 @@ struct rules_ip_text rules_ip_text(const struct ip_addr *ip)
 	return t;
 }
 
+struct rules_ip_text rules_mac_text(const uint8_t mac[6])
+{
+	struct rules_ip_text t = { 0 };
+	dp_mac_format(mac, t.s);
+	return t;
+}
+
 uint32_t rules_task_mark(const struct ip_addr *ip)
 {
 	return MARK_TASK | (rules_v4(ip) & 0xffffff);

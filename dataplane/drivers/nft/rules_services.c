@@ -349,6 +349,8 @@ static void former_rules(struct buf *b, const struct rules_in *in, const struct 
 	const struct ebpf_former *f = &former->former;
 	const char *own = f->runs ? "accept" : "goto gone";
 	struct ip_addr task = ip_addr_in6(&former->addr, &f->task);
+	/* A connection that leaves the fast path is new to conntrack, and stays with its task. */
+	buf_puts(b, "tcp flags & syn == 0 accept\n");
 	buf_printf(b, "iifname \"%s\" %s\n", in->vxlan, own);
 	member_rules(b, in, svc, own);
 	if (!ip_addr_is_none(&f->task))

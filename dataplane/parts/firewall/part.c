@@ -54,13 +54,13 @@ static int survey(struct firewall_part *self, struct mesh_err *err)
 	int rc = foreign_generation(node->nfnl, &now);
 	if (!rc && (!self->surveyed || now != self->generation)) {
 		fw_tables_fini(&self->nft);
-		rc = fw_survey_nft(node->nfnl, node->mark, &self->nft);
+		rc = fw_survey_nft(node->nfnl, node->mark, !node->ebpf, &self->nft);
 		self->generation = now;
 		self->surveyed = !rc;
 		self->tables = self->private = false;
 	}
 	fw_tables_fini(&self->legacy);
-	rc = rc ? rc : fw_survey_legacy(&self->legacy);
+	rc = rc ? rc : fw_survey_legacy(!node->ebpf, &self->legacy);
 	return rc ? mesh_fail(err, rc, "reading the rules") : 0;
 }
 
@@ -232,6 +232,25 @@ static void set_ruled(struct firewall_part *self, unsigned protocols)
 	node->dirty |= !node->ebpf && node->passes > 0;
 }
 
+static void set_foreign_rules(struct node *node, const char *text)
+{
+	if (node->ebpf || strncmp(node->foreign_rules, text, sizeof(node->foreign_rules) - 1) == 0)
+		return;
+	snprintf(node->foreign_rules, sizeof(node->foreign_rules), "%s", text);
+	node->dirty |= node->passes > 0;
+}
+
+static void find_foreign_rules(const struct firewall_part *self)
+{
+	const struct fw_table *t;
+	CLEAN_FREE char *text = NULL;
+	for (size_t i = 0; !text && (t = table_at(self, i)); i++)
+		if (fw_active_chain(t))
+			text = xasprintf("it would skip the chain %s in the table %s of %s", fw_active_chain(t),
+			                 t->name, t->legacy ? "iptables-legacy" : "nftables");
+	set_foreign_rules(self->node, text ?: "");
+}
+
 static int keep_private(struct firewall_part *self, unsigned protocols, struct mesh_err *err)
 {
 	struct node *node = self->node;
@@ -249,9 +268,12 @@ static int follow(struct firewall_part *self, struct mesh_err *err)
 {
 	struct node *node = self->node;
 	int rc = survey(self, err);
+	if (rc && !*node->foreign_rules)
+		set_foreign_rules(node, "the machine's firewall rules cannot be read");
 	if (rc)
 		return rc;
 
+	find_foreign_rules(self);
 	unsigned protocols = concerned(self);
 	CLEAN_FREE char *links = xasprintf("%s+", node->mark);
 	zone_keep(&self->zone, &self->nft, links, protocols && !has_namesake(node));

@@ -70,8 +70,8 @@ bool fw_names(const struct fw_table *t, const char *out)
 
 bool fw_is_own_table(const char *name, const char *mark)
 {
-	static const char *const ends[] = { "",     "_lb",  "_lb6",  "_fw",  "_fwd",    "_nat",
-		                            "_seg", "_udp", "_addr", "_out", "_private" };
+	static const char *const ends[] = { "",     "_lb",  "_lb6",  "_fw",  "_fwd",     "_nat",
+		                            "_seg", "_udp", "_addr", "_out", "_private", "_fast" };
 	size_t n = strlen(mark);
 	for (size_t i = 0; i < ARRAY_SIZE(ends); i++)
 		if (strncmp(name, mark, n) == 0 && streq(name + n, ends[i]))
@@ -172,6 +172,16 @@ bool fw_concerns(const struct fw_table *t, const char *mark)
 	if (is_shared(t))
 		visit(&w, FW_USER_CHAIN);
 	return finds_rule(&w);
+}
+
+const char *fw_active_chain(const struct fw_table *t)
+{
+	MAP_FOREACH(&t->chains, e) {
+		const struct fw_chain *c = e->value;
+		if (c->base && (c->drops || c->rules.len))
+			return e->key;
+	}
+	return NULL;
 }
 
 /* ---- our rules ----------------------------------------------------------------------------------- */

@@ -26,6 +26,7 @@ struct fw_rule {
 	uint64_t at;            /* nftables: its handle; legacy: its offset */
 };
 struct fw_chain {
+	bool base;   /* at any hook */
 	bool hooked; /* at a hook that forwarded packets pass before POSTROUTING */
 	bool drops;  /* its policy */
 	struct VEC(struct fw_rule) rules;
@@ -51,6 +52,8 @@ bool fw_names(const struct fw_table *t, const char *out);
 bool fw_is_own_table(const char *name, const char *mark);
 /* Could a rule of the table refuse or log a client's packet on its way to a device whose name begins with mark? */
 bool fw_concerns(const struct fw_table *t, const char *mark);
+/* Returns the name of a chain that does anything at any hook; NULL: the table has none. */
+const char *fw_active_chain(const struct fw_table *t);
 
 /* Our rules in a shared table. They are known by the device that they name, or by their comment. */
 struct fw_wanted {

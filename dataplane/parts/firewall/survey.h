@@ -10,10 +10,10 @@
 #include "dataplane/netlink/nfnl.h"
 #include "dataplane/parts/firewall/ruleset.h"
 
-/* Adds the tables of nftables that are not ours. */
-int fw_survey_nft(struct nfnl *l, const char *mark, struct fw_tables *out) MESH_MUST_CHECK;
+/* Adds the tables of nftables that are not ours. Without all, only those that may concern clients get their rules. */
+int fw_survey_nft(struct nfnl *l, const char *mark, bool all, struct fw_tables *out) MESH_MUST_CHECK;
 /* Adds those of iptables-legacy. */
-int fw_survey_legacy(struct fw_tables *out) MESH_MUST_CHECK;
+int fw_survey_legacy(bool all, struct fw_tables *out) MESH_MUST_CHECK;
 
 /* Takes a step that was planned for t. */
 int fw_step_apply_nft(struct nfnl *l, const struct fw_table *t, const struct fw_step *s, const char *mark,

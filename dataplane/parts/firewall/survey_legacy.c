@@ -65,7 +65,8 @@ void fw_legacy_decode(const struct legacy_table *in, struct fw_tables *out)
 		int hook = hook_at(in, in->first, at);
 		if (hook >= 0) {
 			c = fw_chain_of(t, built_in[hook]);
-			c->hooked = hook == NF_INET_PRE_ROUTING || hook == NF_INET_FORWARD;
+			c->base = true;
+			c->hooked = (hook == NF_INET_PRE_ROUTING || hook == NF_INET_FORWARD) && !streq(t->name, "nat");
 		}
 		if (begins_chain(&e))
 			c = fw_chain_of(t, e.chain);
@@ -79,10 +80,10 @@ void fw_legacy_decode(const struct legacy_table *in, struct fw_tables *out)
 	map_fini(&names);
 }
 
-int fw_survey_legacy(struct fw_tables *out)
+int fw_survey_legacy(bool all, struct fw_tables *out)
 {
-	static const char *const names[] = { "raw", "mangle", SHARED_TABLE, "security" };
-	for (size_t i = 0; i < 2 * ARRAY_SIZE(names); i++) {
+	static const char *const names[] = { "raw", "mangle", SHARED_TABLE, "security", "nat" };
+	for (size_t i = 0; i < 2 * (ARRAY_SIZE(names) - !all); i++) {
 		struct legacy_table t = { 0 };
 		int rc = legacy_read(i % 2, names[i / 2], &t);
 		if (rc && rc != -ENOENT)

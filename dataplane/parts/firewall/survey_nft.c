@@ -131,8 +131,9 @@ static void take_chain(struct fw_table *t, int family, const void *p, size_t n)
 	                      ? is_number(hook, NF_NETDEV_INGRESS)
 	                      : is_number(hook, NF_INET_INGRESS) || is_number(hook, NF_INET_PRE_ROUTING) ||
 	                                is_number(hook, NF_INET_FORWARD);
+	c->base = hook;
 	c->hooked = passed && is_text(nfnl_find(p, n, NFTA_CHAIN_TYPE), "filter");
-	c->drops = c->hooked && is_number(nfnl_find(p, n, NFTA_CHAIN_POLICY), NF_DROP);
+	c->drops = c->base && is_number(nfnl_find(p, n, NFTA_CHAIN_POLICY), NF_DROP);
 }
 
 static struct fw_table *table_of(struct fw_nft_reading *r, const char *name)
@@ -177,7 +178,7 @@ static bool matters(const struct fw_table *t)
 	return streq(t->name, SHARED_TABLE);
 }
 
-int fw_survey_nft(struct nfnl *l, const char *mark, struct fw_tables *out)
+int fw_survey_nft(struct nfnl *l, const char *mark, bool all, struct fw_tables *out)
 {
 	static const int families[] = { NFPROTO_IPV4, NFPROTO_IPV6, NFPROTO_INET, NFPROTO_NETDEV };
 	int rc = 0;
@@ -185,7 +186,7 @@ int fw_survey_nft(struct nfnl *l, const char *mark, struct fw_tables *out)
 		struct fw_nft_reading r = { mark, families[f], out, out->len };
 		rc = dump(l, &r, NULL);
 		for (size_t i = r.first; i < out->len && !rc; i++)
-			if (matters(out->data[i]))
+			if (all || matters(out->data[i]))
 				rc = dump(l, &r, out->data[i]->name);
 	}
 	return rc;

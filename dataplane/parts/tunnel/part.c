@@ -23,6 +23,7 @@ static void follow_task(struct node *node, struct dp_task *t)
 		uint32_t mtu = mtu_of_task(node, t, map_get(&node->desired.networks, t->nets.v[i].network.s));
 		if (ns < 0 || mtu == w->mtu)
 			continue;
+		w->widest_mtu = w->mtu > w->widest_mtu ? w->mtu : w->widest_mtu;
 		w->mtu = mtu;
 		int rc = wire_set_mtu(&node->wire, ns, w, &err);
 		if (rc)

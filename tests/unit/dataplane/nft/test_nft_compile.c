@@ -10,6 +10,7 @@
 
 #include "dataplane/nftables/compare.h"
 #include "dataplane/nftables/compile.h"
+#include "dataplane/drivers/nft/fast.h"
 #include "dataplane/drivers/nft/rules.h"
 #include "tests/support/ip.h"
 #include "tests/support/test.h"
@@ -103,6 +104,7 @@ static void node_init(struct node *n, bool six, unsigned services, unsigned netw
 	                                       .vni = 4096,
 	                                       .ip = ip_of("10.0.0.5") } });
 	n->in = (struct rules_in){ .six = six,
+		                   .fast = services > 2,
 		                   .mark = "mesh",
 		                   .vxlan = "lo",
 		                   .hold = "lo",
@@ -166,7 +168,7 @@ static char *listing(void)
 {
 	struct buf out = { 0 };
 	FILE *nft = popen("all=$(nft list ruleset) && printf %s \"${all:+$all\n}\" | sed 's/@nh,104,24/ip saddr/g; "
-	                  "s/@nh,136,24/ip daddr/g; s/device numgen random mod 1 offset 1/device \"lo\"/'",
+	                  "s/@nh,136,24/ip daddr/g; s/numgen random mod 1 offset 1/\"lo\"/'",
 	                  "r");
 	assert_non_null(nft);
 	for (size_t n; (n = fread(buf_reserve(&out, 4096), 1, 4096, nft));)
@@ -266,6 +268,56 @@ static void test_the_kernel_gets_what_nft_would_give_it(void **state)
 		assert_non_null(strstr(ours, "@affine"));
 		assert_same_lines(theirs, ours);
 	}
+}
+
+static char *fast_history(run_fn run)
+{
+	static const enum fast_level levels[] = { FAST_LEARN, FAST_ON, FAST_ON, FAST_OFF };
+	const struct wire wire = { .mark = "mesh", .vxlan_name = "lo", .fast_name = "lo" };
+	struct wire_iface task = { "lo",        .ifindex = 1,       .ip = ip_of("10.0.1.5"), .prefix = 23,
+		                   .mtu = 1450, .widest_mtu = 1450, .mac = { 2, 7 } };
+	struct hop routes[] = { { 0, UINT32_MAX, 0xc0000201, 1, 1500, .link = "lo" },
+		                { 0xc0000200, 0xc00002ff, 0, 1, 1500, .link = "lo" } };
+	struct fast_table now = { 0 };
+	struct buf all = { 0 };
+	struct node n;
+	enter();
+	node_init(&n, false, 2, 2);
+	add(&n.have,
+	    (struct item){ .kind = ITEM_ENDPOINT, .endpoint = { 4097, ip_of("10.0.1.6"), ip_of("192.0.2.2") } });
+
+	for (size_t i = 0; i < ARRAY_SIZE(levels); i++, task.mtu--, routes[0].via++) {
+		const struct fast_in in = { levels[i],
+			                    &wire,
+			                    4789,
+			                    &n.have,
+			                    NULL,
+			                    &(struct hops){ routes, 2 },
+			                    { &(struct fast_iface){ &task, 4097 }, 1 } };
+		struct fast_table want = { 0 };
+		CLEAN_BUF struct buf text = { 0 };
+		fast_build(&in, &now, &want);
+		fast_change_text(&now, &want, &text);
+		run(buf_str(&text));
+		fast_table_fini(&now);
+		now = want;
+		CLEAN_FREE char *listed = listing();
+		assert_int_equal(strstr(listed, "fwd") != NULL, levels[i] == FAST_ON);
+		assert_non_null(strstr(listed, "counter in_0a000105"));
+		assert_int_equal(system("(echo flush ruleset; nft list ruleset) | nft -c -f -"), 0);
+		buf_puts(&all, listed);
+	}
+	fast_table_fini(&now);
+	node_fini(&n);
+	return buf_take_str(&all);
+}
+
+static void test_the_fast_path_is_what_nft_would_make(void **state)
+{
+	(void)state;
+	CLEAN_FREE char *theirs = fast_history(by_nft);
+	CLEAN_FREE char *ours = fast_history(by_us);
+	assert_same_lines(theirs, ours);
 }
 
 /* Only nodes with five services search. An unused chain stays for one change. */
@@ -418,6 +470,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_the_kernel_gets_what_nft_would_give_it),
+		cmocka_unit_test(test_the_fast_path_is_what_nft_would_make),
 		cmocka_unit_test(test_the_search_has_a_hook_only_while_needed),
 		cmocka_unit_test(test_tables_that_nft_wrote_are_taken_over),
 		cmocka_unit_test(test_many_elements_on_a_high_descriptor),
