@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: GPL-2.0-or-later
-# Installs missing Debian packages. docs/architecture.md says what each is for.
+# Installs missing Debian packages. docs/architecture.md says what the product needs them for.
 #   tests/deps.sh [demo|long]      demo: without packages that only tests need; long: with those of the long tests
 set -eu
 build="gcc git make clang llvm pkg-config bpftool linux-libc-dev
