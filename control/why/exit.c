@@ -2,7 +2,11 @@
 /* Assesses a program that has ended, by its exit code and by what its log says about the service's settings. */
 #include <ctype.h>
 
+#include "base/text.h"
 #include "control/why/inquiry.h"
+#include "control/why/paths.h"
+
+#define MANY_FILES 65536
 
 static const char *meaning_of(int64_t code)
 {
@@ -69,47 +73,23 @@ static const char *variable_in(struct inquiry *q, const char *line)
 	return NULL;
 }
 
-/* The first absolute path. */
-static const char *path_in(struct inquiry *q, const char *line)
-{
-	for (const char *p = strchr(line, '/'); p; p = strchr(p + 1, '/')) {
-		size_t n = strcspn(p, " '\"`:,)");
-		if (p > line && strchr(" '\"`(", p[-1]) && n > 1)
-			return why_text(q, "%.*s", (int)n, p);
-	}
-	return NULL;
-}
-
-static const char *directory_in(struct inquiry *q, const char *line)
-{
-	const char *path = path_in(q, line), *last = path ? strrchr(path, '/') : NULL;
-	return !path ? "DIRECTORY" : last == path ? path : why_text(q, "%.*s", (int)(last - path), path);
-}
-
-/* Each hint sets the remedy if the line explains the failure. */
-typedef bool hint_fn(struct inquiry *q, struct finding *f, const struct md_task *t, const char *line);
-
 static bool needs_variable(struct inquiry *q, struct finding *f, const struct md_task *t, const char *line)
 {
-	const char *name = variable_in(q, line);
-	(void)t;
+	const struct str_list *env = &t->spec.container->env;
+	const char *name = variable_in(q, line), *similar = NULL;
 	if (!name)
 		return false;
-	finding_mend(f, "the log names the variable %s: set it", name);
-	why_update(q, f, "--env-add %s=VALUE", name);
-	return true;
-}
-
-static bool needs_to_write(struct inquiry *q, struct finding *f, const struct md_task *t, const char *line)
-{
-	const char *dir = directory_in(q, line);
-	if (!t->spec.container->read_only) {
-		finding_mend(f, "it writes to a mount that is read-only: mount that without readonly");
-		why_update(q, f, "--mount-rm TARGET --mount-add MOUNT");
-		return true;
+	for (size_t i = 0; i < env->n; i++) {
+		const char *value = strchrnul(env->v[i], '=');
+		const char *key = why_text(q, "%.*s", (int)(value - env->v[i]), env->v[i]);
+		if (streq(key, name) && strlen(value) > 1)
+			return false;
+		if (text_is_typo(key, name))
+			similar = key;
 	}
-	finding_mend(f, "the service has --read-only: give the program a place to write");
-	why_update(q, f, "--mount-add %s", why_quote(q, why_text(q, "type=tmpfs,target=%s", dir)));
+	finding_mend(f, "the log names the variable %s: set it%s", name,
+	             similar ? why_text(q, " (the service has %s)", similar) : "");
+	why_update(q, f, "--env-add %s=VALUE", name);
 	return true;
 }
 
@@ -117,8 +97,9 @@ static bool needs_rights(struct inquiry *q, struct finding *f, const struct md_t
 {
 	const char *user = t->spec.container->user && *t->spec.container->user ? t->spec.container->user
 	                                                                       : why_facts_of(q, t)->user;
-	(void)line;
-	if (!user || !*user || streq(user, "root") || streq(user, "0"))
+	const char *name = user ? why_text(q, "%.*s", (int)strcspn(user, ":"), user) : "";
+	bool by_server = text_has_any(line, "denied for |denied to |publickey");
+	if (!*name || streq(name, "root") || streq(name, "0") || by_server)
 		return false;
 	finding_mend(
 		f, "it runs as user %.64s, who may not do that: give that user the files (chown), or run it as another",
@@ -129,12 +110,27 @@ static bool needs_rights(struct inquiry *q, struct finding *f, const struct md_t
 
 static bool needs_capability(struct inquiry *q, struct finding *f, const struct md_task *t, const char *line)
 {
-	(void)t;
+	const struct md_container_spec *c = t->spec.container;
+	bool network = text_has_any(line, "RTNETLINK|SIOC|iptables|nft");
+	if (text_has_any(why_words(q, &c->cap_add, 0), network ? "ALL|NET_ADMIN" : "ALL"))
+		return false;
+	if (c->cap_drop.n)
+		finding_evidence(f, "the service drops the capabilities %s", why_join(q, &c->cap_drop));
 	finding_mend(
 		f,
 		"the kernel refuses something that may need a capability: add the one that the program's manual names");
-	why_update(q, f, "--cap-add %s",
-	           text_has_any(line, "RTNETLINK|SIOC|iptables|nft") ? "NET_ADMIN" : "CAPABILITY");
+	why_update(q, f, "--cap-add %s", network ? "NET_ADMIN" : "CAPABILITY");
+	return true;
+}
+
+static bool needs_descriptors(struct inquiry *q, struct finding *f, const struct md_task *t, const char *line)
+{
+	bool low = false;
+	(void)line;
+	LIST_EACH(&t->spec.container->ulimits, const struct md_ulimit, u)
+		low |= streq(u->name, "nofile") && u->soft >= 0 && u->soft < MANY_FILES;
+	finding_mend(f, "raise its limit of open files, or find what the program leaves open");
+	why_update(q, f, "--ulimit-add nofile=%s", low ? why_text(q, "%d", MANY_FILES) : "NUMBER");
 	return true;
 }
 
@@ -142,22 +138,6 @@ static bool needs_processes(struct inquiry *q, struct finding *f, const struct m
 {
 	(void)line;
 	return why_raise_pids(q, f, t);
-}
-
-static bool needs_file(struct inquiry *q, struct finding *f, const struct md_task *t, const char *line)
-{
-	const char *path = path_in(q, line);
-	int64_t code = t->status.container ? t->status.container->exit_code : 0;
-	if (!path || code == 127)
-		return false;
-	if (starts_with(path, "/run/secrets/")) {
-		finding_mend(f, "it reads a secret that the service does not have: add it");
-		why_update(q, f, "--secret-add %s", why_quote(q, path + 13));
-	} else {
-		finding_mend(f, "it misses %s: correct the path, or bring the file by a config or a mount", path);
-		why_update(q, f, "--config-add %s", why_quote(q, why_text(q, "source=CONFIG,target=%s", path)));
-	}
-	return true;
 }
 
 static bool calls_itself(struct inquiry *q, struct finding *f, const struct md_task *t, const char *line)
@@ -196,7 +176,7 @@ static bool needs_node_heap(struct inquiry *q, struct finding *f, const struct m
 /* The first hint that applies wins. Those without a function need nothing but the line. */
 static const struct {
 	const char *says;
-	hint_fn *fn;
+	why_hint_fn *fn;
 	const char *mend, *flags;
 } hints[] = {
 	{ "exec format error", NULL,
@@ -211,25 +191,26 @@ static const struct {
 	{ "OutOfMemoryError: Java heap", NULL,
 	  "Java's heap is full: allow a larger one, or find what the program keeps",
 	  "--env-add _JAVA_OPTIONS=-XmxSIZE" },
+	{ WHY_SAYS_MISSING, why_needs_mounted_file },
 	{ "No module named|Cannot find module|Cannot find package|ClassNotFoundException", NULL,
 	  "the image lacks that module, or a mount hides it: correct its name, or build the image with it",
 	  "--image IMAGE" },
-	{ "read-only file system", needs_to_write },
+	{ WHY_SAYS_READ_ONLY, why_needs_to_write },
 	{ "can't fork|cannot fork|create thread|native thread|pthread_create|fork:", needs_processes },
-	{ "too many open files", NULL, "raise its limit of open files", "--ulimit-add nofile=65536" },
+	{ "too many open files", needs_descriptors },
 	{ "address already in use|address in use|EADDRINUSE", NULL,
 	  "another program of the task, its pod or the host's network has that port: let it listen on another",
 	  "--args 'PROGRAM ARGUMENTS'" },
 	{ "assign requested address|address not available|EADDRNOTAVAIL", NULL,
 	  "it listens on an address that the task does not have: let it listen on 0.0.0.0",
 	  "--args 'PROGRAM ARGUMENTS'" },
-	{ "no space left", NULL, "a disk or tmpfs is full: make room, or give it a larger mount", "--mount-add MOUNT" },
+	{ "no space left", why_needs_room },
 	{ "permission denied|EACCES|not permitted", needs_rights },
 	{ "not permitted|are you root", needs_capability },
 	{ "not set|must be set|unset|required|missing|not defined|undefined|must specify|need to "
 	  "specify|KeyError|unbound|is empty",
 	  needs_variable },
-	{ "no such file|ENOENT", needs_file },
+	{ "no such file|ENOENT", why_needs_file },
 	{ "refused", calls_itself },
 	{ ": not found|command not found", NULL, "the command names a program that the image does not have: correct it",
 	  "--args 'PROGRAM ARGUMENTS'" },
@@ -237,11 +218,19 @@ static const struct {
 	  "the program does not accept its arguments: correct them", "--args 'PROGRAM ARGUMENTS'" },
 };
 
+/* The program has gone on after such a line. */
+static bool is_aside(const struct why_task *facts, const char *line)
+{
+	return facts->log.n && !streq(line, facts->log.v[facts->log.n - 1]) &&
+	       text_has_any(line, "warn|info:|info]|notice|using default|skipping|ignoring") &&
+	       !text_has_any(line, "error|fatal");
+}
+
 static bool take_hint(struct inquiry *q, struct finding *f, const struct md_task *t)
 {
 	for (size_t i = 0; t->spec.container && i < ARRAY_SIZE(hints); i++) {
 		const char *line = why_log_says(q, t, hints[i].says);
-		if (!line || (hints[i].fn && !hints[i].fn(q, f, t, line)))
+		if (!line || is_aside(why_facts_of(q, t), line) || (hints[i].fn && !hints[i].fn(q, f, t, line)))
 			continue;
 		if (!hints[i].fn) {
 			finding_mend(f, "%s", hints[i].mend);

@@ -55,7 +55,9 @@ SCHEMA(SF(1, ID, "ID", id, 0),
        SF(20, STR, "Blocked", blocked, 0),
        SF(21, STR, "Unblock", unblock, 0),
        SF(22, STR, "Uncounted", uncounted, 0),
-       SF_LIST(23, "Errors", errors, &error_schema, 0));
+       SF_LIST(23, "Errors", errors, &error_schema, 0),
+SF(24, STRS, "Filled", filled, 0),
+SF(25, STRS, "Bare", bare, 0));
 #undef T
 
 #define T why_name
@@ -154,8 +156,12 @@ int why_facts_add(struct why_facts *f, const struct map *tasks, const char *node
 
 void why_facts_hide_files(struct why_facts *f)
 {
-	MAP_FOREACH(&f->tasks, e)
-		str_set(&((struct why_task *)e->value)->similar, NULL);
+	MAP_FOREACH(&f->tasks, e) {
+		struct why_task *t = e->value;
+		str_set(&t->similar, NULL);
+		strs_clear(&t->filled);
+		strs_clear(&t->bare);
+	}
 }
 
 void why_facts_fini(struct why_facts *f)

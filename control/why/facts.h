@@ -49,6 +49,8 @@ struct why_task {
 	struct str_list entrypoint, cmd, exposed, health_test;
 	char *user;
 	char *similar; /* a program whose name is almost that of one that was not found */
+	/* Of the paths in its errors (paths.h): those where the image has files, and those where it has none. */
+	struct str_list filled, bare;
 	/* Of its last health check: */
 	uint32_t failed_checks; /* in a row */
 	int64_t check_code;     /* -1: it took too long, or did not start */

@@ -101,6 +101,10 @@ void why_make_room(struct finding *f, const char *host);
 /* exit.c: a task whose program has ended. */
 struct finding *why_exited(struct inquiry *q, int severity, const struct md_task *t);
 
+/* files.c: each sets the remedy and returns true if the line of the log fits the task's spec and image. */
+typedef bool why_hint_fn(struct inquiry *q, struct finding *f, const struct md_task *t, const char *line);
+why_hint_fn why_needs_to_write, why_needs_room, why_needs_mounted_file, why_needs_file;
+
 /* failures.c */
 struct finding *why_failed(struct inquiry *q, int severity, const struct md_task *t);
 /* The task that why_assess_failures explains, and the newest that failed with a spec that was rolled back. NULL: none. */

@@ -2,6 +2,7 @@
 #include "control/agent/task/programs.h"
 
 #include <dirent.h>
+#include <errno.h>
 #include <fcntl.h>
 
 #include "base/mem.h"
@@ -64,4 +65,25 @@ char *program_similar(const struct md_container_spec *c, const struct image *im,
 	}
 	CLEAN_FREE char *best = s.best;
 	return best && s.distance ? xasprintf("%s%s", dir, best) : NULL;
+}
+
+int program_has_files(const struct image *im, const char *path)
+{
+	const char *root = image_rootfs(im, NULL);
+	if (!root)
+		return -EIO;
+	CLEAN_CLOSE int at = oci_open_in_root(root, path, O_PATH);
+	if (at < 0)
+		return errno == ENOENT ? 0 : -errno;
+	CLEAN_CLOSE int fd = openat(at, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	DIR *d = fd < 0 ? NULL : fdopendir(fd);
+	if (!d)
+		return errno == ENOTDIR ? 1 : -errno;
+	(void)TAKE_FD(fd); /* d owns it */
+
+	bool found = false;
+	for (const struct dirent *e; !found && (e = readdir(d));)
+		found = !streq(e->d_name, ".") && !streq(e->d_name, "..");
+	closedir(d);
+	return found;
 }

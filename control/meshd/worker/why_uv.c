@@ -12,6 +12,7 @@
 #include "control/meshd/worker/outcomes.h"
 #include "control/meshd/worker/rule_search.h"
 #include "control/why/digest.h"
+#include "control/why/paths.h"
 #include "dataplane/dp.h"
 
 struct seen {
@@ -146,12 +147,28 @@ static bool on_line(void *arg, const struct agent_log_line *line)
 	return true;
 }
 
+static void look_up_paths(struct agent *a, struct why_task *t)
+{
+	CLEAN_STRS struct str_list paths = { 0 };
+	struct agent_container c;
+	if (!a || !t->ended || agent_find_container(a, t->id.s, &c, NULL))
+		return;
+	const struct image *im = images_kept(agent_images(a), c.image_id);
+	why_paths_of(t, &paths);
+	for (size_t i = 0; im && i < paths.n; i++) {
+		int has = program_has_files(im, paths.v[i]);
+		if (has >= 0)
+			strs_add(has ? &t->filled : &t->bare, paths.v[i]);
+	}
+}
+
 static void on_log_end(void *arg, int code, const struct mesh_err *err)
 {
 	struct seen *s = arg;
 	(void)code; /* a log that cannot be read says nothing */
 	(void)err;
 	agent_log_close(TAKE(s->log));
+	look_up_paths(s->look->m->agent, &s->facts);
 	release(s->look);
 }
 

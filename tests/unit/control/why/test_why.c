@@ -169,7 +169,7 @@ static void the_log_chooses_the_remedy(void **state)
 		{ "", "ERROR a table is missing", "mend what the log says" },
 		{ "'ContainerSpec':{'ReadOnly':true}",
 		  "mkdir() /var/cache/nginx/tmp failed (30: Read-only file system)",
-		  "type=tmpfs,target=/var/cache/nginx web" },
+		  "type=tmpfs,target=DIRECTORY web" },
 		{ "'ContainerSpec':{'User':'app'}", "open /data/db: permission denied", "runs as user app" },
 		{ "", "RTNETLINK answers: Operation not permitted", "--cap-add NET_ADMIN" },
 		{ "'Resources':{'Limits':{'Pids':5}}", "sh: cannot fork", "--limit-pids 110" },
@@ -725,6 +725,49 @@ static void names_mean_services_stacks_nodes_and_tasks(void **state)
 	assert_int_equal(why_subject_find(store, "shop_web.10", WHY_CLUSTER, &subject, &err), MESH_E_NOT_FOUND);
 }
 
+static void remedies_are_checked_against_spec_and_image(void **state)
+{
+	static const struct {
+		const char *spec, *image, *line, *remedy, *never;
+	} rows[] = {
+		{ "'ReadOnly':true", "'Bare':['/a','/a/b'],", "open /a/b: read-only file system", "target=/a web",
+		  "=false" },
+		{ "'ReadOnly':true", "'Bare':['/a/b'],", "mkdir /a/b/: read-only file system", "target=/a/b web",
+		  "=false" },
+		{ "'ReadOnly':true", "'Bare':['/a/b'],", "open /a/b: read-only file system", "--read-only=false",
+		  "target=/" },
+		{ "'ReadOnly':true,'Mounts':[{'Target':'/a/','ReadOnly':true}]", "'Bare':['/a'],",
+		  "open /a/b: read-only file system", "without readonly", "tmpfs" },
+		{ "'ReadOnly':true,'Mounts':[{'Target':'/a'}]", "'Bare':['/a'],", "open /a/b: read-only file system",
+		  "disk or share", "--mount" },
+		{ "'ReadOnly':true", "'Bare':['/sys'],", "open /sys/b: read-only file system", "sysctl", "--mount" },
+		{ "'Configs':[{'File':{'Name':'a'}}]", "", "chown: /a: Read-only file system", "on a copy", "--mount" },
+		{ "'Mounts':[{'Target':'/a'}]", "'Filled':['/a/b'],", "Cannot find module /a/b", "mount at /a hides",
+		  "--image" },
+		{ "'Mounts':[{'Target':'/a'}]", "", "open /a/b: no such file", "in the mount at /a", "--config" },
+		{ "'Mounts':[{'Type':'volume','Target':'/a'}]", "", "write /a/b: no space left", "make room",
+		  "--mount" },
+		{ "", "'Filled':['/a'],", "link /a /b/c: no such file", "service logs", "--config" },
+		{ "", "", "dial /run/db.sock: no such file", "no sockets", "--config" },
+		{ "", "", "WARN open /a: no such file", "service logs", "--config" },
+		{ "", "", "open /run/secrets/a: no such file", "secret create a FILE", "--config" },
+		{ "'Env':['DB_URL=x']", "", "DB_URL: missing port", "service logs", "--env" },
+		{ "'Env':['DB_ULR=hush']", "", "DB_URL is not set", "has DB_ULR", "hush" },
+		{ "'User':'0:0'", "", "open /a: permission denied", "service logs", "--user" },
+		{ "'User':'app'", "", "permission denied for table a", "service logs", "--user" },
+		{ "'CapabilityAdd':['CAP_NET_ADMIN']", "", "iptables: not permitted", "service logs", "--cap" },
+		{ "'Ulimits':[{'Name':'nofile','Soft':99999}]", "", "too many open files", "nofile=NUMBER", "65536" },
+	};
+	(void)state;
+	for (size_t i = 0; i < ARRAY_SIZE(rows); i++, anew()) {
+		CLEAN_FREE char *spec = xasprintf("'ContainerSpec':{%s}", rows[i].spec);
+		CLEAN_FREE char *log = xasprintf("%s'Log':['%s','bye']", rows[i].image, rows[i].line);
+		report(add_exit(add_service(1, "web", spec), 1, 2), log);
+		expect("web", "error crash", rows[i].remedy);
+		assert_null(strstr(assess("web"), rows[i].never));
+	}
+}
+
 #define TEST(fn) cmocka_unit_test_setup_teardown(fn, setup, teardown)
 
 int main(void)
@@ -759,6 +802,7 @@ int main(void)
 		TEST(calls_that_no_node_counts_are_untried),
 		TEST(a_node_speaks_only_of_its_own_tasks),
 		TEST(names_mean_services_stacks_nodes_and_tasks),
+		TEST(remedies_are_checked_against_spec_and_image),
 	};
 	return cmocka_run_group_tests_name("why", tests, NULL, NULL);
 }

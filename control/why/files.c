@@ -1,0 +1,164 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Remedies for what a log says about files. Each is checked against the task's mounts and its image. */
+#include "base/path.h"
+#include "control/model/labels/labels.h"
+#include "control/why/inquiry.h"
+#include "control/why/paths.h"
+
+#define SECRETS "/run/secrets/"
+
+/* The innermost mount that holds the path; NULL: none does, or path is NULL. */
+static const struct md_mount *mount_of(const struct md_task *t, const char *path)
+{
+	const struct md_mount *found = NULL;
+	size_t longest = 0;
+	LIST_EACH(&t->spec.container->mounts, const struct md_mount, m) {
+		CLEAN_FREE char *target = path_in_root(m->target);
+		if (path && m->target && path_below(path, target) && strlen(target) > longest) {
+			found = m;
+			longest = strlen(target);
+		}
+	}
+	return found;
+}
+
+static const char *secret_path(struct inquiry *q, const struct md_secret_ref *s)
+{
+	const char *name = s->file && s->file->name ? s->file->name : "";
+	return *name == '/' ? name : why_text(q, SECRETS "%s", name);
+}
+
+static bool is_secret_or_config(struct inquiry *q, const struct md_task *t, const char *path)
+{
+	LIST_EACH(&t->spec.container->secrets, const struct md_secret_ref, s)
+		if (path_same(secret_path(q, s), path))
+			return true;
+	LIST_EACH(&t->spec.container->configs, const struct md_config_ref, c)
+		if (c->file && path_same(c->file->name, path))
+			return true;
+	return false;
+}
+
+static bool is_of_kernel(const char *path)
+{
+	return path_below(path, "/proc") || path_below(path, "/sys") || path_below(path, "/dev");
+}
+
+static void advise_other_mount(struct inquiry *q, struct finding *f, const struct md_mount *m)
+{
+	why_update(q, f, "--mount-rm %s --mount-add MOUNT", why_quote(q, m->target));
+}
+
+/* ---- writing ---- */
+
+static void advise_tmpfs(struct inquiry *q, struct finding *f, const struct why_task *image, const char *line)
+{
+	CLEAN_FREE char *path = why_path_in(line), *parent = path ? why_path_parent(path) : NULL;
+	const char *dir = NULL;
+	if (path && strs_has(&image->bare, parent))
+		dir = parent;
+	else if (path && strs_has(&image->bare, path) && text_has_any(line, "mkdir|create directory"))
+		dir = path;
+	finding_mend(
+		f, "the service has --read-only: give the program a place to write, a volume if the files must last%s",
+		dir ? "" : ". A tmpfs hides what the image has in its directory");
+	why_update(q, f, "--mount-add %s", why_quote(q, why_text(q, "type=tmpfs,target=%s", dir ?: "DIRECTORY")));
+	if (!dir)
+		finding_command(f, "meshctl service update --read-only=false %s   # or let it write anywhere", q->name);
+}
+
+bool why_needs_to_write(struct inquiry *q, struct finding *f, const struct md_task *t, const char *line)
+{
+	CLEAN_FREE char *path = why_path_in(line);
+	const struct md_mount *m = mount_of(t, path);
+	if (path && is_secret_or_config(q, t, path)) {
+		finding_mend(f, "%s is a secret or config, which no task can change: let the program work on a copy",
+		             path);
+	} else if (m && m->read_only) {
+		finding_mend(f, "it writes to the mount at %s, which is read-only: mount that without readonly",
+		             m->target);
+		advise_other_mount(q, f, m);
+	} else if (m) {
+		finding_mend(f, "the disk or share behind the mount at %s is read-only: check it on %s", m->target,
+		             why_host(q, t->node.s));
+	} else if ((path && is_of_kernel(path)) || strstr(line, "sysctl")) {
+		finding_mend(
+			f,
+			"a task cannot change the kernel's settings: give the service a sysctl, or set it on the node");
+	} else if (t->spec.container->read_only) {
+		advise_tmpfs(q, f, why_facts_of(q, t), line);
+	} else {
+		return false;
+	}
+	return true;
+}
+
+/* Only a tmpfs can be replaced without leaving data behind. */
+bool why_needs_room(struct inquiry *q, struct finding *f, const struct md_task *t, const char *line)
+{
+	CLEAN_FREE char *path = why_path_in(line);
+	const struct md_mount *m = mount_of(t, path);
+	if (m && m->type == MD_MOUNT_TMPFS) {
+		finding_mend(f, "the tmpfs at %s is full: give it a larger one", m->target);
+		advise_other_mount(q, f, m);
+	} else if (text_has_any(line, "/dev/shm|shared memory")) {
+		finding_mend(f, "its shared memory is full: mount a larger tmpfs at /dev/shm");
+	} else if (m) {
+		finding_mend(f, "the disk behind the mount at %s is full: make room there", m->target);
+	} else {
+		finding_mend(f, "a tmpfs of the task or a disk of %s is full: make room there", why_host(q, t->node.s));
+	}
+	return true;
+}
+
+/* ---- reading ---- */
+
+bool why_needs_mounted_file(struct inquiry *q, struct finding *f, const struct md_task *t, const char *line)
+{
+	CLEAN_FREE char *path = why_path_in(line);
+	const struct md_mount *m = mount_of(t, path);
+	if (!m || !strs_has(&why_facts_of(q, t)->filled, path))
+		return false;
+	finding_mend(f, "the image has %s, but the mount at %s hides it: give the mount another target", path,
+	             m->target);
+	advise_other_mount(q, f, m);
+	return true;
+}
+
+static void advise_secret(struct inquiry *q, struct finding *f, const struct md_task *t, const char *name)
+{
+	const char *stack = smap_get(&q->service->spec.labels, MD_LABEL_STACK);
+	const char *of_stack = stack ? why_text(q, "%s_%s", stack, name) : NULL;
+	LIST_EACH(&t->spec.container->secrets, const struct md_secret_ref, s)
+		finding_evidence(f, "it has the secret %s", secret_path(q, s));
+	finding_mend(f, "it reads a secret that the service does not have: add it");
+	if (of_stack && store_by_name(q->s, STORE_SECRET, of_stack))
+		name = why_text(q, "source=%s,target=%s", of_stack, name);
+	else if (!store_by_name(q->s, STORE_SECRET, name))
+		finding_command(f, "meshctl secret create %s FILE", why_quote(q, name));
+	why_update(q, f, "--secret-add %s", why_quote(q, name));
+}
+
+bool why_needs_file(struct inquiry *q, struct finding *f, const struct md_task *t, const char *line)
+{
+	CLEAN_FREE char *path = why_path_in(line);
+	const struct md_mount *m = mount_of(t, path);
+	int64_t code = t->status.container ? t->status.container->exit_code : 0;
+	if (!path || code == 127 || is_secret_or_config(q, t, path) || strs_has(&why_facts_of(q, t)->filled, path))
+		return false;
+	if (starts_with(path, SECRETS)) {
+		advise_secret(q, f, t, path + strlen(SECRETS));
+	} else if (m) {
+		finding_mend(f, "it misses %s in the mount at %s: correct the path, or put the file there on %s", path,
+		             m->target, why_host(q, t->node.s));
+	} else if (is_of_kernel(path) || text_has_any(line, ".sock|socket")) {
+		finding_mend(f,
+		             "it misses %s: a task has no sockets or devices of its node or of other services, unless "
+		             "they are given to it",
+		             path);
+	} else {
+		finding_mend(f, "it misses %s: correct the path, or bring the file by a config or a mount", path);
+		why_update(q, f, "--config-add %s", why_quote(q, why_text(q, "source=CONFIG,target=%s", path)));
+	}
+	return true;
+}

@@ -1,0 +1,40 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/why/paths.h"
+
+#include "base/path.h"
+
+char *why_path_in(const char *line)
+{
+	for (const char *p = strchr(line, '/'); p; p = strchr(p + 1, '/')) {
+		size_t n = strcspn(p, " '\"`:,)");
+		if (p == line || !strchr(" '\"`(", p[-1]) || n < 2)
+			continue;
+		CLEAN_FREE char *path = xstrndup(p, n);
+		return path_clean(path);
+	}
+	return NULL;
+}
+
+char *why_path_parent(const char *path)
+{
+	CLEAN_FREE char *above = xasprintf("%s/..", path);
+	return path_clean(above);
+}
+
+static void add_paths(const char *line, struct str_list *out)
+{
+	CLEAN_FREE char *path = why_path_in(line);
+	if (!path || !text_has_any(line, WHY_SAYS_READ_ONLY "|" WHY_SAYS_MISSING))
+		return;
+	CLEAN_FREE char *parent = why_path_parent(path);
+	strs_add_once(out, path);
+	strs_add_once(out, parent);
+}
+
+void why_paths_of(const struct why_task *t, struct str_list *out)
+{
+	for (size_t i = 0; i < t->log.n; i++)
+		add_paths(t->log.v[i], out);
+	LIST_EACH(&t->errors, const struct why_error, e)
+		add_paths(e->text, out);
+}

@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role:  the paths that a log complains about. A node looks them up in the image, so that no remedy hides its files. Pure.
+ * Owner: the caller frees the results.
+ */
+#pragma once
+
+#include "control/why/facts.h"
+
+#define WHY_SAYS_READ_ONLY "read-only file system"
+#define WHY_SAYS_MISSING "no such file|ENOENT|Cannot find module"
+
+/* The first absolute path in the line; NULL: it has none. */
+char *why_path_in(const char *line);
+char *why_path_parent(const char *path);
+/* Adds the path of each line that has the words above, and its parent. */
+void why_paths_of(const struct why_task *t, struct str_list *out);
