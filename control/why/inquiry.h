@@ -163,6 +163,8 @@ void why_assess_limits(struct inquiry *q);
 /* outcomes.c */
 /* NULL: the store has no such task on the node that has reported it. */
 const struct md_task *why_outcomes_task(const struct inquiry *q, const struct why_outcomes *o);
+/* When the task last got a connection from elsewhere, by the clock of its outcomes; 0: never. */
+uint64_t why_last_client_ms(const struct task_outcomes *o);
 /* Has a finding so far said that the program fails? */
 bool why_is_failing(const struct inquiry *q);
 void why_assess_connections(struct inquiry *q);

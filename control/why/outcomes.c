@@ -36,6 +36,15 @@ bool why_is_failing(const struct inquiry *q)
 	return false;
 }
 
+uint64_t why_last_client_ms(const struct task_outcomes *o)
+{
+	uint64_t last = 0;
+	LIST_EACH(&o->calls, const struct outcome_call, c)
+		if (c->inbound && c->kind != OUTCOME_LOCALHOST && c->answered_ms > last)
+			last = c->answered_ms;
+	return last;
+}
+
 /* ---- which failures count ---- */
 
 /* The members of a pod share their sockets. */
@@ -65,6 +74,28 @@ static bool goes_on(const struct task_outcomes *o, const struct outcome_call *c)
 	       outcome_series_lasts(&c->failures, o->now_ms, QUIET_MS);
 }
 
+/* Has the program found its peer at another address? */
+static bool has_moved_on(const struct task_outcomes *o, const struct outcome_call *failed)
+{
+	LIST_EACH(&o->calls, const struct outcome_call, c)
+		if (!c->inbound && c->port == failed->port && c->answered_ms > failed->failures.last_ms)
+			return true;
+	return false;
+}
+
+/*
+ * A server calls only when a client does, so its silence is no recovery. A called service is checked as it is now. For
+ * other peers, a later client that has caused no failure counts as a success.
+ */
+static bool awaits_client(const struct task_outcomes *o, const struct outcome_call *c)
+{
+	uint64_t client_ms = why_last_client_ms(o);
+	if (!client_ms || client_ms + QUIET_MS < c->failures.first_ms ||
+	    c->failures.last_ms - c->failures.first_ms < REPEATED_MS)
+		return false;
+	return c->kind == OUTCOME_SERVICE || (client_ms <= c->failures.last_ms + QUIET_MS && !has_moved_on(o, c));
+}
+
 /* FINDING_OK: the failure is not worth a word. */
 static int severity_of(const struct inquiry *q, const struct failure *x, bool failing)
 {
@@ -80,6 +111,8 @@ static int severity_of(const struct inquiry *q, const struct failure *x, bool fa
 			return FINDING_OK;
 		return q->running.len ? FINDING_WARNING : FINDING_ERROR;
 	}
+	if (md_task_wanted(x->task) && awaits_client(x->of, c) && !has_fallen_back(x->of, c))
+		return FINDING_WARNING;
 	if (!md_task_wanted(x->task) || outcome_age_ns(x->of, c->failures.last_ms) > EARLIER_NS)
 		return FINDING_OK;
 	return goes_on(x->of, c) && !has_fallen_back(x->of, c) ? FINDING_WARNING : FINDING_INFO;

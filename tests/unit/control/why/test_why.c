@@ -581,6 +581,8 @@ static void report_outcomes(const char *node, const struct md_task *t, const cha
 
 #define LASTS "{'Count':9,'First':80000,'Last':99000,'Gap':1000}"
 #define OVER "{'Count':9,'First':1000,'Last':9000,'Gap':1000}"
+#define CLIENT_AT "},{'Inbound':true,'Kind':'outside','LastAnswer':"
+#define STALE "'Kind':'address','Peer':'10.0.1.2','Port':80,'Failure':'dropped','Reason':'unknown_dst','Failures':" OVER
 #define REFUSED ",'Failure':'refused','Failures':"
 #define DROPPED ",'Failure':'dropped','Failures':" LASTS ",'Reason':"
 
@@ -591,6 +593,11 @@ static void calls_are_judged_by_their_outcomes(void **state)
 		{ "'Peer':'db','Port':80" REFUSED LASTS,
 		  "warning callee: it calls db:80, but db listens on 0.0.0.0:5432", "refused: 9" },
 		{ "'Peer':'db','Port':80" REFUSED OVER, "info callee", "" },
+		{ "'Peer':'db','Port':80" REFUSED OVER CLIENT_AT "50000", "warning callee", "" },
+		{ "'Peer':'db','Port':5432" REFUSED OVER CLIENT_AT "9000", "info callee", "listens now" },
+		{ STALE CLIENT_AT "9000", "warning callee", "an address that no task has" },
+		{ STALE CLIENT_AT "50000", "info callee", "" },
+		{ STALE CLIENT_AT "9000},{'Peer':'db','Port':80,'LastAnswer':9500", "info callee", "" },
 		{ "'Peer':'db','Port':80" REFUSED "{'Count':2,'First':99000,'Last':99001}", "info callee", "" },
 		{ "'Peer':'db','Port':5432" REFUSED "{'Count':5,'First':1,'Last':90000,'Gap':40000}", "info callee",
 		  "listens now" },
