@@ -54,8 +54,9 @@ static struct finding *has_finished(struct inquiry *q, int severity, const struc
 	else
 		finding_mend(f, "keep a server in the foreground, not as a daemon; work that ends is a job");
 	why_update(q, f, "--args 'PROGRAM ARGUMENTS'");
-	finding_command(f, "meshctl service update --restart-condition on-failure %s   # if it is meant to end",
-	                q->service->spec.name);
+	if (!why_is_server(t))
+		finding_command(f, "meshctl service update --restart-condition on-failure %s   # to run it only once",
+		                q->service->spec.name);
 	return f;
 }
 

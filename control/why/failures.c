@@ -239,6 +239,8 @@ void why_assess_failures(struct inquiry *q)
 			           worst.last);
 		return;
 	}
+	if ((course == SHAKY || course == RESTARTING) && why_tell_renewed(q, worst.last))
+		return;
 	if (course == RECOVERED) {
 		tell_recovered(q, worst.last);
 		return;

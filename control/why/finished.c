@@ -2,6 +2,8 @@
 /* The note about a service that is no job, and whose tasks have ended with 0 as they are meant to. */
 #include "control/why/inquiry.h"
 
+#define WORK_NS (5 * NS_PER_SEC) /* a shell without input, or a server that forks, ends sooner */
+
 bool why_has_finished(const struct inquiry *q)
 {
 	return !q->job && q->wanted && q->complete >= q->wanted;
@@ -15,4 +17,21 @@ void why_tell_finished(struct inquiry *q)
 	                again ? "starts again after its restart delay" : "its restart policy leaves it at that");
 	finding_mend(f, "nothing, if it is meant to end; a job%s would say so. A server must stay in the foreground",
 	             again ? " with mesh.cron" : "");
+}
+
+bool why_tell_renewed(struct inquiry *q, const struct md_task *t)
+{
+	int64_t ran_ns = why_facts_of(q, t)->ran_ns;
+	if (t->status.state != MD_TASK_COMPLETE || why_is_server(t) || ran_ns < WORK_NS || why_last_error(q, t, 0))
+		return false;
+	LIST_EACH(&q->facts->outcomes, const struct why_outcomes, o)
+		if (why_outcomes_task(q, o) == t && (why_last_client_ms(&o->of) || outcomes_have_failure(&o->of)))
+			return false;
+
+	struct finding *f =
+		why_add(q, FINDING_INFO, "ends",
+	                "the program has ended with exit code 0 after %s, and is started again", why_span(q, ran_ns));
+	why_show_log(q, f, t);
+	finding_mend(f, "nothing, if it is a worker that renews itself. Work that must run only once is a job");
+	return true;
 }

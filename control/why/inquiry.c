@@ -10,13 +10,18 @@
 
 /* ---- tasks ---- */
 
+bool why_is_server(const struct md_task *t)
+{
+	return t->endpoint.ports.n || md_behind_door(&t->service_labels);
+}
+
 /* A migration, a backup with a restart delay, a worker that renews itself. A server with clients must not end. */
 static bool may_end(const struct md_task *t)
 {
 	const struct md_restart_policy *p = t->spec.restart;
 	if (t->job_iteration)
 		return true;
-	if (t->endpoint.ports.n || md_behind_door(&t->service_labels))
+	if (why_is_server(t))
 		return false;
 	if (p && (p->condition == MD_RESTART_NONE || p->condition == MD_RESTART_ON_FAILURE || p->delay.v >= PERIOD_NS))
 		return true;

@@ -65,6 +65,8 @@ const char *why_task_name(struct inquiry *q, const struct md_task *t);
 const struct why_task *why_facts_of(const struct inquiry *q, const struct md_task *t);
 /* How long a task that runs has done so. */
 int64_t why_uptime(const struct inquiry *q, const struct md_task *t);
+/* Has the task a published port or a name? */
+bool why_is_server(const struct md_task *t);
 /* Has the task ended without an order to stop, and is that a failure for its kind of service? */
 bool why_has_failed(const struct md_task *t);
 /* One of the last errors, or else the last line of the task's log, that has one of the parts; NULL: none. */
@@ -149,6 +151,8 @@ void why_assess_errors(struct inquiry *q);
 /* finished.c */
 bool why_has_finished(const struct inquiry *q);
 void why_tell_finished(struct inquiry *q);
+/* Adds a note and returns true if the task is a worker that has ended to be started afresh. */
+bool why_tell_renewed(struct inquiry *q, const struct md_task *t);
 
 /* labels.c */
 void why_assess_labels(struct inquiry *q);

@@ -775,6 +775,25 @@ static void remedies_are_checked_against_spec_and_image(void **state)
 	}
 }
 
+static void a_worker_may_renew_itself(void **state)
+{
+	static const char *const rows[][3] = {
+		{ "'Ran':12000000000", "'Calls':[]", "info ends" },
+		{ "'Ran':1000000000", "'Calls':[]", "error ends" },
+		{ "'Ran':12000000000,'Errors':[{'Text':'fatal'}]", "'Calls':[]", "error ends" },
+		{ "'Ran':12000000000", "'Calls':[{'Inbound':true,'LastAnswer':1}]", "error ends" },
+	};
+	(void)state;
+	for (size_t i = 0; i < ARRAY_SIZE(rows); i++, anew()) {
+		const struct md_task *t = add_task(add_service(1, "web", ""), MD_TASK_COMPLETE, 2);
+		report(t, rows[i][0]);
+		report_outcomes(t->node.s, t, rows[i][1]);
+		expect("web", rows[i][2], "only once");
+	}
+	LIST_ADD(&add_task(add_service(1, "web", ""), MD_TASK_COMPLETE, 2)->endpoint.ports)->target = 80;
+	assert_null(strstr(assess("web"), "--restart-condition"));
+}
+
 #define TEST(fn) cmocka_unit_test_setup_teardown(fn, setup, teardown)
 
 int main(void)
@@ -810,6 +829,7 @@ int main(void)
 		TEST(a_node_speaks_only_of_its_own_tasks),
 		TEST(names_mean_services_stacks_nodes_and_tasks),
 		TEST(remedies_are_checked_against_spec_and_image),
+		TEST(a_worker_may_renew_itself),
 	};
 	return cmocka_run_group_tests_name("why", tests, NULL, NULL);
 }
