@@ -106,6 +106,12 @@ static const char *key_of(struct inquiry *q, const struct md_task *t)
 	return t->slot ? why_text(q, "%llu", (unsigned long long)t->slot) : t->node.s;
 }
 
+/* With start-first, the old task runs on while its replacements fail. */
+static bool is_predecessor(const struct md_task *t, const struct md_task *failed)
+{
+	return t->meta.created_at < failed->meta.created_at && t->spec_version.index != failed->spec_version.index;
+}
+
 static void fill_slots(struct inquiry *q, struct map *slots)
 {
 	const struct why_tasks *wanted[] = { &q->pending, &q->away, &q->starting, &q->running };
@@ -121,7 +127,7 @@ static void fill_slots(struct inquiry *q, struct map *slots)
 	for (size_t i = 0; i < ARRAY_SIZE(wanted); i++)
 		for (size_t k = 0; k < wanted[i]->len; k++) {
 			struct slot *s = map_get(slots, key_of(q, wanted[i]->data[k]));
-			if (s)
+			if (s && !(s->next && is_predecessor(wanted[i]->data[k], s->last)))
 				s->next = wanted[i]->data[k];
 		}
 }
@@ -152,6 +158,8 @@ static enum course course_of(const struct inquiry *q, const struct slot *s)
 {
 	int64_t life = ended_at(s->last) - s->last->meta.created_at, since = q->now - ended_at(s->last);
 	size_t live = q->running.len + q->starting.len + q->pending.len + q->away.len;
+	if (s->next && is_predecessor(s->next, s->last))
+		return RESTARTING;
 	if (s->next && s->next->status.state == MD_TASK_RUNNING)
 		return s->failures > 1 && why_uptime(q, s->next) < 2 * life + RECOVERED_NS ? SHAKY : RECOVERED;
 	if (s->next)
@@ -284,6 +292,22 @@ static bool has_caught_up(struct inquiry *q)
 	       worst_slot(q, &worst) == RECOVERED;
 }
 
+/* The message names the task, and has the reason if that task has not ended. */
+static void show_halt(struct inquiry *q, struct finding *f, const struct md_update_status *u)
+{
+	struct store_list l = store_tasks_of_service(q->s, q->service->meta.id);
+	if (!u->message)
+		return;
+	for (size_t i = 0; i < l.n; i++) {
+		const struct md_task *t = l.v[i];
+		if (why_has_failed(t) && strstr(u->message, t->meta.id)) {
+			finding_evidence(f, "%s: %s", why_task_name(q, t), last_words(q, t));
+			return;
+		}
+	}
+	finding_evidence(f, "%s", u->message);
+}
+
 static void tell_rolled_back(struct inquiry *q, const struct md_update_status *u)
 {
 	const struct md_task *t = why_failure_rolled_back(q);
@@ -298,6 +322,8 @@ static void tell_rolled_back(struct inquiry *q, const struct md_update_status *u
 	str_set(&f->cause, "update");
 	if (t)
 		show_error(q, f, "error", t);
+	else
+		show_halt(q, f, u);
 	const char *remedy = f->mend ? why_text(q, " (%s)", f->mend) : "";
 	finding_mend(f, "the service has its earlier spec again: send the update again, corrected%s", remedy);
 	if (!f->commands.n)
@@ -339,6 +365,7 @@ void why_assess_update(struct inquiry *q)
 		            state == MD_UPDATE_PAUSED ? "update" : "rollback");
 		finding_evidence(f, "%zu of %llu tasks run with the new spec, %zu with the one before",
 		                 count_current(q), (unsigned long long)q->wanted, q->running.len - count_current(q));
+		show_halt(q, f, u);
 		bool back = state == MD_UPDATE_PAUSED && q->service->previous_spec;
 		finding_mend(f, "%san update that mends the cause goes on",
 		             back ? "return to the spec before; or else " : "");

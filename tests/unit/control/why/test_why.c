@@ -794,6 +794,24 @@ static void a_worker_may_renew_itself(void **state)
 	assert_null(strstr(assess("web"), "--restart-condition"));
 }
 
+static void the_failure_that_holds_an_update_is_told(void **state)
+{
+	(void)state;
+	for (int retried = 0; retried < 2; retried++, anew()) {
+		add_task(web = add_service(1, "web", ""), MD_TASK_RUNNING, 9000);
+		web->spec_version.index++;
+		const struct md_task *t = add_exit(web, 3, 5000);
+		report(t, "'Log':['TOKEN is not set']");
+		if (retried)
+			add_task(web, MD_TASK_READY, 4999);
+		web->update_status = XNEW(struct md_update_status);
+		web->update_status->state = MD_UPDATE_PAUSED;
+		web->update_status->message = xasprintf("update paused due to task %s", t->meta.id);
+		expect("web", "warning crash", "--env-add TOKEN=VALUE");
+		expect("web", "", "the one before|web.1 on n1: task: non-zero exit (3); log: TOKEN");
+	}
+}
+
 #define TEST(fn) cmocka_unit_test_setup_teardown(fn, setup, teardown)
 
 int main(void)
@@ -830,6 +848,7 @@ int main(void)
 		TEST(names_mean_services_stacks_nodes_and_tasks),
 		TEST(remedies_are_checked_against_spec_and_image),
 		TEST(a_worker_may_renew_itself),
+		TEST(the_failure_that_holds_an_update_is_told),
 	};
 	return cmocka_run_group_tests_name("why", tests, NULL, NULL);
 }
