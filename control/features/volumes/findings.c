@@ -198,8 +198,61 @@ static void tell_ahead(struct inquiry *q, const struct md_volume *v, const struc
 	finding_command(f, "meshctl volume use %s NODE", v->name);
 }
 
+/* Replicas that nobody calls, such as workers, may each keep files of their own. */
+static bool has_clients(const struct inquiry *q)
+{
+	LIST_EACH(&q->facts->outcomes, const struct why_outcomes, o) {
+		const struct md_task *t = why_outcomes_task(q, o);
+		if (t && streq(t->service.s, q->service->meta.id) && why_last_client_ms(&o->of))
+			return true;
+	}
+	return why_is_server(q->running.data[0]);
+}
+
+static void assess_split(struct inquiry *q, const char *name)
+{
+	const struct md_volume *v = store_by_name(q->s, STORE_VOLUME, name);
+	CLEAN_STRS struct str_list hosts = { 0 }, empty = { 0 };
+	bool written = false, has_data = false;
+	for (size_t i = 0; i < q->running.len; i++) {
+		const struct md_task *t = q->running.data[i];
+		const struct md_volume_copy *c = md_volume_copy_on(v, t->node.s);
+		if (!c || c->shared || !c->reported || !md_task_mounts(t, name, false))
+			continue;
+		strs_add_once(&hosts, why_host(q, t->node.s));
+		if (c->empty)
+			strs_add_once(&empty, why_host(q, t->node.s));
+		has_data |= !c->empty;
+		written |= md_task_mounts(t, name, true);
+	}
+	if (hosts.n < 2 || (!written && !(has_data && empty.n)))
+		return;
+
+	struct finding *f = why_add(q, has_data && has_clients(q) ? FINDING_WARNING : FINDING_INFO, "split-volume",
+	                            "its tasks do not see the same files: %s each have their own volume %s",
+	                            why_join(q, &hosts), name);
+	if (empty.n)
+		finding_evidence(f, "it was empty on %s when last measured", why_join(q, &empty));
+	finding_mend(f, "run one replica, or put the volume on a file server; neither merges the copies. If they may "
+	                "differ, as for a cache, set the label " MD_LABEL_VOLUMES "=" MD_VOLUMES_DISPOSABLE);
+	finding_command(f, "meshctl volume ls --filter name=%s", name);
+}
+
+static void assess_replicas(struct inquiry *q)
+{
+	struct md_volume_uses u;
+	if (q->running.len < 2 || md_labels_replaceable(&q->service->spec.labels))
+		return;
+	md_task_volume_uses(q->service, q->running.data[0], &u);
+	LIST_EACH(&u.use, const struct md_volume_use, use)
+		if (use->affinity == MD_AFFINITY_PREFERRED)
+			assess_split(q, use->name);
+	md_volume_uses_fini(&u);
+}
+
 static void of_data(struct inquiry *q)
 {
+	assess_replicas(q);
 	STORE_EACH(q->s, STORE_VOLUME, struct md_volume, v) {
 		if (!md_volume_copy_of(v, q->service->spec.name))
 			continue;

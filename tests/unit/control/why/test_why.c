@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "control/model/json.h"
+#include "control/model/volumes/volumes.h"
 #include "control/why/why.h"
 #include "tests/support/commit.h"
 
@@ -812,6 +813,44 @@ static void the_failure_that_holds_an_update_is_told(void **state)
 	}
 }
 
+static void replicas_with_different_volumes_of_one_name(void **state)
+{
+	static const struct {
+		unsigned second_node;
+		bool published, shared;
+		const char *label, *first;
+	} rows[] = {
+		{ 2, true, false, NULL, "warning split-volume: its tasks do not see the same files" },
+		{ 2, false, false, NULL, "info split-volume" },
+		{ 2, true, false, "disposable", "" },
+		{ 2, true, true, NULL, "" },
+		{ 1, true, false, NULL, "" },
+	};
+	(void)state;
+	for (size_t i = 0; i < ARRAY_SIZE(rows); i++, anew()) {
+		web = add_service(1, "web",
+		                  "'ContainerSpec':{'Mounts':[{'Type':'volume','Source':'up','Target':'/up'}]}");
+		web->spec.mode.replicated = XNEW(struct md_replicated);
+		web->spec.mode.replicated->replicas = (struct opt_u64){ .set = true, .v = 2 };
+		if (rows[i].label)
+			smap_set(&web->spec.labels, MD_LABEL_VOLUMES, rows[i].label);
+		struct md_volume *v = store_tx_create(tx, STORE_VOLUME, id('v', 1));
+		v->name = xstrdup("up");
+		for (unsigned k = 1; k <= 2; k++) {
+			struct md_volume_copy *c = LIST_ADD(&v->copies);
+			*c = (struct md_volume_copy){ .reported = true, .empty = k == 2, .shared = rows[i].shared };
+			mesh_id_set(c->node.s, id('n', k));
+			struct md_task *t = add_task(web, MD_TASK_RUNNING, 100);
+			t->slot = k;
+			mesh_id_set(t->node.s, id('n', k == 2 ? rows[i].second_node : 1));
+			if (rows[i].published)
+				LIST_ADD(&t->endpoint.ports)->target = 80;
+		}
+		expect("web", rows[i].first, "");
+		assert_int_equal(answer.findings.n, *rows[i].first != 0);
+	}
+}
+
 #define TEST(fn) cmocka_unit_test_setup_teardown(fn, setup, teardown)
 
 int main(void)
@@ -849,6 +888,7 @@ int main(void)
 		TEST(remedies_are_checked_against_spec_and_image),
 		TEST(a_worker_may_renew_itself),
 		TEST(the_failure_that_holds_an_update_is_told),
+		TEST(replicas_with_different_volumes_of_one_name),
 	};
 	return cmocka_run_group_tests_name("why", tests, NULL, NULL);
 }
