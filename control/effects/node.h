@@ -12,6 +12,8 @@
 #include "control/rpc/leader.h"
 #include "dataplane/dp.h"
 
+struct why_record;
+
 struct node_part {
 	const struct node_hooks *hooks;
 	bool of_session;
@@ -61,6 +63,8 @@ struct node_hooks {
 	void (*prom)(void *self, struct buf *out);
 	/* Writes members of the node's statistics. */
 	void (*stats)(void *self, struct jw *w);
+	/* Adds what "meshctl why" needs about the services with these ids (control/why/facts.h). */
+	void (*explain)(void *self, const struct str_list *services, struct why_record *out);
 	/* Does the manager want the request rates of the service? */
 	bool (*measures)(void *self, const char *service);
 

@@ -23,7 +23,7 @@ static bool is_own_failure(const struct why_error *e)
 	       (e->traced || text_has_any(e->text, "critical|emerg|panic|upstream|connection to|connect to|retry"));
 }
 
-static bool is_explained(const struct inquiry *q)
+bool why_is_explained(const struct inquiry *q)
 {
 	LIST_EACH(&q->out->findings, const struct finding, f)
 		if (f->severity != FINDING_INFO && streq(f->name, q->name))
@@ -43,7 +43,7 @@ void why_assess_errors(struct inquiry *q)
 				task = t;
 			}
 	}
-	if (!worst || is_explained(q))
+	if (!worst || why_is_explained(q))
 		return;
 	bool own = is_own_failure(worst);
 	struct finding *f = why_add(q, own ? FINDING_WARNING : FINDING_INFO, "log",

@@ -4,7 +4,7 @@
 #include "control/model/json.h"
 
 #define RECORD_MAX (256u << 10)
-#define ALL_MAX 16384 /* names, drops, outcomes and silent nodes of all nodes, each */
+#define ALL_MAX 16384 /* names, drops, outcomes, requests and silent nodes of all nodes, each */
 
 #define T why_socket
 static SCHEMA_AS(socket_schema,
@@ -77,13 +77,19 @@ static SCHEMA_AS(drop_schema,
                  SF(9, U64, "Count", count, 0));
 #undef T
 
+#define T why_requests
+static SCHEMA_AS(requests_schema, SF(1, ID, "Service", service, 0), SF(2, STR, "Name", name, 0), SF(3, U32, "Failures", failures, 0),
+SF(4, U32, "Code", code, 0), SF(5, BOOL, "ByTask", by_task, 0), SF(6, I64, "Failed", failed_ns, 0), SF(7, I64, "Served", served_ns, 0));
+#undef T
+
 #define T why_record
 SCHEMA(SF_PTR(1, "Task", task, &why_task_schema, 0),
        SF_LIST(2, "Names", names, &name_schema, 0),
        SF_LIST(3, "Drops", drops, &drop_schema, 0),
        SF(4, STRS, "Silent", silent, 0),
        SF_LIST(5, "Totals", totals, &drop_schema, 0),
-       SF_PTR(6, "Outcomes", outcomes, &task_outcomes_schema, 0));
+       SF_PTR(6, "Outcomes", outcomes, &task_outcomes_schema, 0),
+SF_LIST(7, "Requests", requests, &requests_schema, 0));
 #undef T
 
 static void fill(char **text)
@@ -140,6 +146,9 @@ int why_facts_add(struct why_facts *f, const struct map *tasks, const char *node
 	for (size_t i = 0; i < r.names.n && i < WHY_NAMES_MAX && f->names.n < ALL_MAX; i++)
 		if (r.names.v[i].name)
 			sch_copy(&name_schema, LIST_ADD(&f->names), &r.names.v[i]);
+	for (size_t i = 0; i < r.requests.n && i < WHY_REQUESTS_MAX && f->requests.n < ALL_MAX; i++)
+		if (r.requests.v[i].name)
+			sch_copy(&requests_schema, LIST_ADD(&f->requests), &r.requests.v[i]);
 	for (size_t i = 0; i < r.drops.n && i < WHY_DROPS_MAX && f->drops.n < ALL_MAX; i++)
 		copy_drop(LIST_ADD(&f->drops), node, &r.drops.v[i]);
 	for (size_t i = 0; i < r.totals.n && i < WHY_DROPS_MAX && f->totals.n < ALL_MAX; i++)
@@ -177,6 +186,7 @@ void why_facts_fini(struct why_facts *f)
 	for (size_t i = 0; i < f->drops.n; i++)
 		sch_clear(&drop_schema, &f->drops.v[i]);
 	sch_list_clear(&drop_schema, &f->totals);
+	sch_list_clear(&requests_schema, &f->requests);
 	LIST_EACH(&f->outcomes, struct why_outcomes, o)
 		sch_clear(&task_outcomes_schema, &o->of);
 	free(f->outcomes.v);

@@ -11,7 +11,7 @@
 #include "control/model/model.h"
 #include "dataplane/state/outcomes.h"
 
-#define WHY_CALL "why"    /* its arguments: "task=ID", "names" (with the outcomes), "watch" */
+#define WHY_CALL "why"    /* its arguments: "task=ID", "names" (with the outcomes), "watch", "requests=SERVICE_ID" */
 #define WHY_WATCH_MS 1200 /* a client repeats a lost SYN after one second */
 #define WHY_TASKS_MAX 256 /* of one node in one answer */
 #define WHY_LOG_LINES 20
@@ -20,6 +20,7 @@
 #define WHY_SOCKETS_MAX 32
 #define WHY_DROPS_MAX 64
 #define WHY_NAMES_MAX 256
+#define WHY_REQUESTS_MAX 512
 
 struct why_socket {
 	int protocol; /* enum md_protocol */
@@ -74,7 +75,17 @@ struct why_drop {
 	uint64_t count;
 	node_id node; /* set by the manager */
 };
+/* How the requests for a name have ended that one node's proxy has sent to a service. */
+struct why_requests {
+	service_id service;
+	char *name;
+	uint32_t failures;            /* statuses from 500 on, since the last success */
+	uint32_t code;                /* of the last failure */
+	bool by_task;                 /* a task has sent that status, and not the proxy */
+	int64_t failed_ns, served_ns; /* since the last failure and the last success; 0: there was none */
+};
 struct why_record {
+	SCH_LIST(struct why_requests) requests;
 	struct why_task *task;
 	struct task_outcomes *outcomes;
 	SCH_LIST(struct why_name) names;
@@ -106,6 +117,7 @@ struct why_facts {
 	SCH_LIST(struct why_drop) drops;
 	SCH_LIST(struct why_drop) totals;
 	SCH_LIST(struct why_outcomes) outcomes;
+	SCH_LIST(struct why_requests) requests;
 	SCH_LIST(struct why_silence) silences;
 	const struct map *checked; /* of doctor_checked_make; borrowed. NULL: no connection was tried */
 	const struct map *firsts;  /* service id -> struct why_first; borrowed, may be NULL */

@@ -145,7 +145,9 @@ void why_tell_checked(struct inquiry *q, struct why_answer *out);
 void why_tell_checked_subject(struct inquiry *q);
 
 /* errors.c */
-/* Adds nothing if an earlier finding about the service is a warning or an error. */
+/* Is a finding so far about the service a warning or an error? */
+bool why_is_explained(const struct inquiry *q);
+/* Adds nothing if one is. */
 void why_assess_errors(struct inquiry *q);
 
 /* finished.c */

@@ -14,8 +14,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 	json_t *parsed = NULL;
 
 	tally_report(&t, 1, &loads);
-	tally_feed(&t, (const char *)p, n / 2);
-	tally_feed(&t, (const char *)p + n / 2, n - n / 2);
+	tally_feed(&t, (const char *)p, n / 2, 1);
+	tally_feed(&t, (const char *)p + n / 2, n - n / 2, 2);
 	tally_report(&t, 1000000000, &loads);
 	for (size_t i = 0; i < loads.requests.n; i++)
 		assert(mesh_id_valid(loads.requests.v[i].service.s));

@@ -38,6 +38,20 @@ def test_advice_admits_a_client(one: Any) -> None:
         one.wait_published(8203)
 
 
+def test_failed_requests_are_told_until_one_succeeds(fresh_lab: Any) -> None:
+    lab = fresh_lab(nodes=2, plane="nft")
+    start(lab, "app", "--constraint node.hostname==n1 -l mesh.http.tls=off -l mesh.http.host=app.test -l mesh.http.port=81 "
+          "IMG sh -c 'httpd -p 80; exec nc -ll -p 81 -e echo no http'")
+
+    def after_request(node: int) -> str:
+        lab.curl(f"http://{lab.at(node)}/", args=["-H", "Host: app.test"], rc=None)
+        return str(lab.get(1, "/_mesh/why?watch=0&name=app")["Findings"])
+
+    wait_for(lambda: "get status 502 from the proxy" in after_request(2), 40, "the finding", every=0.3)
+    lab.meshctl(1, "service", "update", "-d", "--label-add", "mesh.http.port=80", "app")
+    wait_for(lambda: "502" not in after_request(1), 20, "the finding to go", every=0.3)
+
+
 def test_advice_publishes_a_port(one: Any) -> None:
     one.create("--name", "app", IMAGE)
     run(one, *filled(in_sentence(one, "app", r"meshctl service update [^)]+"), {"PORT": "8080", "TARGET": "8000"}))

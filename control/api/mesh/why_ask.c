@@ -2,6 +2,7 @@
 #include "base/clock.h"
 #include "control/api/access/mask.h"
 #include "control/api/mesh/why.h"
+#include "control/model/labels/labels.h"
 #include "control/model/nodes/replace.h"
 
 #define ASK_MS 3000 /* a node that needs longer is named as one that has not answered */
@@ -108,6 +109,23 @@ static bool ask_callees(struct why_ask *w, const struct store *s)
 	return args.n > 0;
 }
 
+/* A request may come in at any node. */
+static void ask_proxies(struct why_ask *w, const struct store *s, const struct why_subject *subject,
+                        struct str_list *args)
+{
+	size_t asked = 0;
+	for (size_t i = 0; i < subject->services.n && asked < WHY_REQUESTS_MAX; i++) {
+		const struct md_service *v = store_get(s, STORE_SERVICE, subject->services.v[i]);
+		if (!v || !md_behind_door(&v->spec.labels))
+			continue;
+		strs_addf(args, "requests=%s", v->meta.id);
+		asked++;
+	}
+	STORE_EACH(s, STORE_NODE, struct md_node, n)
+		if (asked && !md_node_absent(n))
+			map_put(&w->awaited, n->meta.id, w);
+}
+
 void why_ask_start(struct api *a, const struct store *s, const struct why_subject *subject, bool watch, why_asked done,
                    void *arg)
 {
@@ -124,6 +142,7 @@ void why_ask_start(struct api *a, const struct store *s, const struct why_subjec
 		STORE_EACH(s, STORE_NODE, struct md_node, n)
 			await_node(w, s, n->meta.id, &args);
 	}
+	ask_proxies(w, s, subject, &args);
 	(void)uv_timer_init(a->loop, &w->timer); /* cannot fail */
 	w->timer.data = w;
 	api_handle_opened(a);

@@ -29,6 +29,7 @@ struct why_probe {
 	struct rpc_call *call; /* NULL: cancelled */
 	struct VEC(struct seen *) tasks;
 	struct why_record own;
+	struct str_list services; /* whose requests are asked for */
 	bool names, watches;
 	int watcher;                /* of drops; negative: none */
 	unsigned pending;           /* logs, the work on the thread, the search, and the timer */
@@ -78,8 +79,18 @@ static void add_counters(struct why_probe *l)
 				(struct why_drop){ xstrdup(c->id), xstrdup(c->text), .count = c->n };
 }
 
+static void send_requests(struct why_probe *l)
+{
+	SCH_LOCAL(why_record, r);
+	NODE_PARTS_EACH(&l->m->parts, p, explain)
+		p->hooks->explain(p->self, &l->services, &r);
+	rpc_send(l->call, &r);
+}
+
 static void send_all(struct why_probe *l)
 {
+	if (l->services.n)
+		send_requests(l);
 	if (l->watches)
 		add_counters(l);
 	if (l->names)
@@ -100,6 +111,7 @@ static void release(struct why_probe *l)
 		free(l->tasks.data[i]);
 	}
 	vec_fini(&l->tasks);
+	strs_clear(&l->services);
 	sch_clear(&why_record_schema, &l->own);
 	free(l);
 }
@@ -338,6 +350,8 @@ void why_serve(struct rpc_call *call)
 	for (size_t i = 0; i < args->n; i++)
 		if (starts_with(args->v[i], "task="))
 			add_task(l, args->v[i] + 5);
+		else if (starts_with(args->v[i], "requests="))
+			strs_add(&l->services, args->v[i] + strlen("requests="));
 	(void)uv_timer_init(m->loop, &l->timer); /* cannot fail */
 	l->timer.data = l;
 	if (l->watches)

@@ -156,13 +156,9 @@ static void assess_proxies(struct inquiry *q, const struct route_list *l)
 	finding_command(f, "meshctl doctor");
 }
 
-static void of_service(struct inquiry *q)
+static void assess_names(struct inquiry *q)
 {
 	struct route_list l;
-	if (md_behind_door(&q->service->spec.labels))
-		assess_logins(q);
-	if (!md_has_names(&q->service->spec.labels))
-		return;
 	route_list_make(q->s, q->service, &l);
 	assess_taken(q, &l);
 	assess_closed(q, &l);
@@ -172,6 +168,15 @@ static void of_service(struct inquiry *q)
 	assess_proxies(q, &l);
 	why_assess_certificates(q);
 	sch_clear(&route_list_schema, &l);
+}
+
+static void of_service(struct inquiry *q)
+{
+	if (md_behind_door(&q->service->spec.labels))
+		assess_logins(q);
+	if (md_has_names(&q->service->spec.labels))
+		assess_names(q);
+	why_assess_requests(q);
 }
 
 static const char *where_to(struct inquiry *q, const struct route_row *row)

@@ -56,8 +56,8 @@ bool door_line_parse(const char *text, size_t n, struct door_line *out)
 	out->more = p;
 	out->more_len = (size_t)(end - p);
 	out->forwarded = v[QUEUE_MS] >= 0;
-	bool answered = v[CONNECT_MS] >= 0 && v[ANSWER_MS] >= 0;
-	int64_t ms = answered ? v[QUEUE_MS] + v[CONNECT_MS] + v[ANSWER_MS] : v[ALL_MS];
+	out->answered = v[CONNECT_MS] >= 0 && v[ANSWER_MS] >= 0;
+	int64_t ms = out->answered ? v[QUEUE_MS] + v[CONNECT_MS] + v[ANSWER_MS] : v[ALL_MS];
 	out->ms = out->forwarded && ms > 0 ? (uint32_t)ms : 0;
 	memcpy(out->name, name.p, name.n);
 	out->name[name.n] = '\0';

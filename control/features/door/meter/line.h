@@ -30,6 +30,7 @@
 struct door_line {
 	uint32_t code;
 	bool forwarded;               /* the proxy has called a task, or tried to */
+	bool answered;                /* the status is a task's */
 	uint32_t ms;                  /* of a forwarded one: until the answer's headers came, or the request failed */
 	char name[DOOR_HOST_MAX + 1]; /* empty: no route has the request's host */
 	service_id service;           /* empty: none was chosen */

@@ -55,7 +55,7 @@ static bool read_lines(struct requests *r)
 	size_t all = 0;
 	ssize_t n;
 	while (r->fd >= 0 && all < DOOR_REQUESTS_BYTES && (n = read(r->fd, bytes, sizeof(bytes))) > 0) {
-		tally_feed(&r->tally, bytes, (size_t)n);
+		tally_feed(&r->tally, bytes, (size_t)n, clock_mono_ns());
 		all += (size_t)n;
 	}
 	write_access_log(r);
@@ -181,6 +181,13 @@ static void requests_prom(void *self, struct buf *out)
 	tally_prom(&r->tally, out);
 }
 
+static void requests_explain(void *self, const struct str_list *services, struct why_record *out)
+{
+	struct requests *r = self;
+	(void)read_lines(r);
+	tally_explain(&r->tally, services, clock_mono_ns(), out);
+}
+
 static void *requests_open(const struct node_env *env)
 {
 	struct requests *r = XNEW(struct requests);
@@ -217,5 +224,11 @@ static void requests_close(void *self)
 	uv_close((uv_handle_t *)&r->look, on_closed);
 }
 
-const struct node_hooks door_session = { requests_open, requests_close, .follow = requests_follow,
-	                                 .prom = requests_prom, .stats = requests_write };
+const struct node_hooks door_session = {
+	.open = requests_open,
+	.close = requests_close,
+	.follow = requests_follow,
+	.prom = requests_prom,
+	.stats = requests_write,
+	.explain = requests_explain,
+};

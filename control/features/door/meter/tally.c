@@ -2,6 +2,7 @@
 #include "control/features/door/meter/tally.h"
 
 #include <stdio.h>
+#include <sys/param.h>
 
 #include "base/clock.h"
 #include "base/mem.h"
@@ -24,6 +25,9 @@ struct row {
 	char *service_name;                  /* NULL: not known */
 	struct VEC(struct code_count) codes; /* sorted */
 	uint64_t within[LIMITS + 1], ms;     /* of forwarded requests; the last: longer than all limits */
+	uint32_t failures, failure;          /* how many since the last success, and the status of the last */
+	bool by_task;
+	int64_t failed_at, served_at;
 	bool routed;
 };
 struct demand {
@@ -159,6 +163,20 @@ static void count_code(struct row *r, uint32_t code)
 	r->codes.data[i].count++;
 }
 
+/* A program whose pages all fail still answers 404 when the browser asks for an icon. */
+static void count_result(struct row *r, const struct door_line *l, int64_t now)
+{
+	if (l->code >= 500) {
+		r->failures++;
+		r->failure = l->code;
+		r->by_task = l->answered;
+		r->failed_at = now;
+	} else if (l->answered && !(l->code == 404 && r->by_task)) {
+		r->failures = 0;
+		r->served_at = now;
+	}
+}
+
 static void count_demand(struct tally *t, const struct row *r, uint32_t ms)
 {
 	struct demand *d = MAP_ENSURE(&t->demands, r->service.s, struct demand);
@@ -173,7 +191,7 @@ static const char *service_name_of(const struct tally *t, const struct row *r)
 	return route ? route->name : r->service_name ? r->service_name : r->service.s;
 }
 
-static void count_line(struct tally *t, const char *text, size_t n)
+static void count_line(struct tally *t, const char *text, size_t n, int64_t now)
 {
 	struct door_line l;
 	if (!door_line_parse(text, n, &l))
@@ -189,6 +207,7 @@ static void count_line(struct tally *t, const char *text, size_t n)
 		i++;
 	r->within[i]++;
 	r->ms += l.ms;
+	count_result(r, &l, now);
 	if (!ID_EMPTY(r->service))
 		count_demand(t, r, l.ms);
 }
@@ -200,7 +219,7 @@ static void keep(struct buf *rest, const char *p, size_t n)
 	buf_put(rest, p, n < room ? n : room);
 }
 
-void tally_feed(struct tally *t, const char *p, size_t n)
+void tally_feed(struct tally *t, const char *p, size_t n, int64_t now)
 {
 	const char *end = p + n;
 	for (const char *newline; p < end && (newline = memchr(p, '\n', (size_t)(end - p))); p = newline + 1) {
@@ -212,7 +231,7 @@ void tally_feed(struct tally *t, const char *p, size_t n)
 			len = t->rest.len;
 		}
 		if (len <= DOOR_LINE_MAX)
-			count_line(t, text, len);
+			count_line(t, text, len, now);
 		t->rest.len = 0;
 	}
 	if (p < end)
@@ -252,6 +271,34 @@ void tally_report(struct tally *t, int64_t now, struct wire_loads *out)
 }
 
 /* ---- output ---- */
+
+static int64_t age_of(int64_t at, int64_t now)
+{
+	return at ? MAX(now - at, 1) : 0;
+}
+
+void tally_explain(const struct tally *t, const struct str_list *services, int64_t now, struct why_record *out)
+{
+	CLEAN_MAP struct map asked = { 0 };
+	for (size_t i = 0; i < services->n; i++)
+		map_put(&asked, services->v[i], NULL);
+	for (int failing = 1; failing >= 0; failing--)
+		MAP_FOREACH(&t->rows, e) {
+			const struct row *r = e->value;
+			if ((r->failures > 0) != failing || !map_has(&asked, r->service.s) ||
+			    out->requests.n == WHY_REQUESTS_MAX)
+				continue;
+			*LIST_ADD(&out->requests) = (struct why_requests){
+				.service = r->service,
+				.name = xstrdup(r->name),
+				.failures = r->failures,
+				.code = r->failure,
+				.by_task = r->by_task,
+				.failed_ns = age_of(r->failed_at, now),
+				.served_ns = age_of(r->served_at, now),
+			};
+		}
+}
 
 static const char *code_text(uint32_t code, char text[12])
 {

@@ -11,6 +11,7 @@
 #include "control/features/door/meter/line.h"
 #include "control/model/json.h"
 #include "control/model/wire/wire.h"
+#include "control/why/facts.h"
 
 /* Further pairs of name and service are counted as requests for no name. */
 #define TALLY_ROWS_MAX 50000
@@ -30,12 +31,14 @@ void tally_fini(struct tally *t);
 /* Follows the routes. They give the names of services, and say which rows have ended. */
 void tally_follow(struct tally *t, bool snapshot, const struct door_delta *d);
 /* Counts the lines among these bytes. One that is cut off is completed by the next call. */
-void tally_feed(struct tally *t, const char *p, size_t n);
+void tally_feed(struct tally *t, const char *p, size_t n, int64_t now);
 /*
  * Is called about once a second. Appends the rates of the services that have had requests lately, and once more those
  * whose requests have ended. The first call only begins the measurement. Forgets the rows of routes that are gone.
  */
 void tally_report(struct tally *t, int64_t now, struct wire_loads *out);
+/* Adds how the last requests of these services have ended. If there is no room for all names, those that fail come first. */
+void tally_explain(const struct tally *t, const struct str_list *services, int64_t now, struct why_record *out);
 /* An array, as docs/reference/api.md describes it under Names. */
 void tally_write(const struct tally *t, struct jw *w);
 void tally_prom(const struct tally *t, struct buf *out);

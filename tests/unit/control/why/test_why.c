@@ -851,6 +851,30 @@ static void replicas_with_different_volumes_of_one_name(void **state)
 	}
 }
 
+static void failed_requests_stay_until_one_succeeds(void **state)
+{
+	static const char *const rows[][4] = {
+		{ "'Failures':3,'Code':502,'Failed':50", "'Failures':0", "warning requests", "mesh.http.backend.tls" },
+		{ "'Failures':3,'Code':502,'Failed':50", "'Served':60", "warning requests", "closes the connection" },
+		{ "'Failures':3,'Code':502,'Failed':50", "'Served':40", "", "" },
+		{ "'Failures':2,'Code':502,'Failed':50", "'Failures':0", "", "" },
+		{ "'Failures':2,'Code':502,'Failed':50", "'Failures':1,'Code':500,'ByTask':true,'Failed':9",
+		  "warning requests", "500 from the program|3 have failed" },
+		{ "'Failures':3,'Code':504,'Failed':200000000000", "'Failures':0", "info requests", "changed since" },
+	};
+	(void)state;
+	for (size_t i = 0; i < ARRAY_SIZE(rows); i++, anew()) {
+		add_named(1, "web", "shop.test")->meta.updated_at = NOW - 100 * S;
+		for (unsigned k = 0; k < 2; k++) {
+			CLEAN_FREE char *json = xasprintf("{'Requests':[{'Service':'%s','Name':'shop.test',%s}]}",
+			                                  id('s', 1), rows[i][k]);
+			assert_int_equal(send_record(id('n', k + 1), &(struct md_task){ 0 }, json), 0);
+		}
+		expect("web", rows[i][2], rows[i][3]);
+		assert_int_equal(answer.findings.n, *rows[i][2] != 0);
+	}
+}
+
 #define TEST(fn) cmocka_unit_test_setup_teardown(fn, setup, teardown)
 
 int main(void)
@@ -889,6 +913,7 @@ int main(void)
 		TEST(a_worker_may_renew_itself),
 		TEST(the_failure_that_holds_an_update_is_told),
 		TEST(replicas_with_different_volumes_of_one_name),
+		TEST(failed_requests_stay_until_one_succeeds),
 	};
 	return cmocka_run_group_tests_name("why", tests, NULL, NULL);
 }

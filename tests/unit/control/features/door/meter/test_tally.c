@@ -10,7 +10,7 @@
 
 static void feed(struct tally *t, const char *text)
 {
-	tally_feed(t, text, strlen(text));
+	tally_feed(t, text, strlen(text), 1);
 }
 
 /* host NULL: the route is removed. */
@@ -82,7 +82,7 @@ static void counts_wherever_a_read_ends(void **state)
 		struct tally t = { 0 };
 		struct jw w = { 0 };
 		route(&t, true, SHOP, "shop.test", true);
-		tally_feed(&t, some, cut);
+		tally_feed(&t, some, cut, 1);
 		feed(&t, some + cut);
 		tally_write(&t, &w);
 		assert_string_equal(buf_str(&w.b),
@@ -212,6 +212,34 @@ static void access_lines(void **state)
 	tally_fini(&t);
 }
 
+static void failures_count_until_a_success(void **state)
+{
+	static const struct {
+		const char *numbers;
+		unsigned failures;
+		bool by_task;
+	} steps[] = {
+		{ "502 0 0 -1 1", 1 },      { "-1 0 0 -1 1", 1 },       { "308 -1 -1 -1 0", 1 }, { "404 0 0 1 1", 0 },
+		{ "500 0 0 1 1", 1, true }, { "404 0 0 1 1", 1, true }, { "504 0 0 -1 9", 2 },   { "200 0 0 1 1", 0 },
+	};
+	CLEAN_STRS struct str_list services = { 0 };
+	struct tally t = { 0 };
+	(void)state;
+	strs_add(&services, SHOP);
+	feed(&t, "500 0 0 1 1 shop.test " CANARY "\n");
+	for (size_t i = 0; i < ARRAY_SIZE(steps); i++) {
+		SCH_LOCAL(why_record, r);
+		feed(&t, steps[i].numbers);
+		feed(&t, " shop.test " SHOP "\n");
+		tally_explain(&t, &services, 8, &r);
+		assert_int_equal(r.requests.n, 1);
+		assert_int_equal(r.requests.v[0].failures, steps[i].failures);
+		assert_int_equal(r.requests.v[0].by_task, steps[i].by_task);
+		assert_int_equal(r.requests.v[0].failed_ns, 7);
+	}
+	tally_fini(&t);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -219,6 +247,7 @@ int main(void)
 		cmocka_unit_test(access_lines),
 		cmocka_unit_test(counts_wherever_a_read_ends),
 		cmocka_unit_test(metrics),
+		cmocka_unit_test(failures_count_until_a_success),
 		cmocka_unit_test(rows_end_with_their_routes),
 		cmocka_unit_test(memory_is_bounded_without_routes),
 		cmocka_unit_test(rates_belong_to_the_service_that_answers),
