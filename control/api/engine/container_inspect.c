@@ -339,12 +339,7 @@ void api_container_inspect(struct req *r)
 	struct str_list dirs = { 0 };
 	if (!req_container(r, &c))
 		return;
-	/*
-	 * docker inspect tries an id as a container's first, then as a task's: the id of a service's task gets a 404
-	 * here.
-	 */
-	size_t n = strlen(r->arg[0]);
-	if (!md_task_standalone(c.task) && !strncmp(r->arg[0], c.task->meta.id, n) && strncmp(r->arg[0], c.id, n)) {
+	if (api_means_task(r->arg[0], c.task, c.id)) {
 		req_error(r, 404, "No such container: %s", r->arg[0]);
 	} else if (!req_flag(r, "size")) {
 		answer(req_ref(r), NULL);

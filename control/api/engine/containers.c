@@ -15,6 +15,11 @@
 #include "control/model/container/host_config.h"
 #include "control/model/network/lan.h"
 
+bool api_means_task(const char *ref, const struct md_task *t, const char *container_id)
+{
+	return !md_task_standalone(t) && starts_with(t->meta.id, ref) && !starts_with(container_id, ref);
+}
+
 bool req_container(struct req *r, struct agent_container *out)
 {
 	struct agent *agent = api_agent(r->api);

@@ -86,3 +86,5 @@ void view_volume_usage(struct jw *w, const struct agent_volume *v, int64_t size,
 /* stats.c */
 void view_stats(struct jw *w, const struct agent_container *c, const struct proc_stats *now,
                 const struct proc_stats *before);
+/* Is ref the id of a service's task? docker inspect asks for a container first, and needs a 404 to go on to tasks. */
+bool api_means_task(const char *ref, const struct md_task *t, const char *container_id);

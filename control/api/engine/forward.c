@@ -498,7 +498,8 @@ bool forward_container(struct req *r)
 		if (exact)
 			break;
 	}
-	if (!found)
+	if (!found || (r->route->fn == api_container_inspect &&
+	               api_means_task(ref, found, found->status.container->container_id)))
 		return false;
 	if (refuse_for_older_node(r, store_get(s, STORE_NODE, found->node.s)))
 		return true;
