@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Role: the commands of the first level, in the order of the help. Each is in the file with its name. */
+/* Role: the commands of the first level. Each is in the file with its name. */
 #pragma once
 
 #include "cli/core/command.h"
@@ -19,13 +19,3 @@ extern const struct command cmd_container_prune, cmd_system_prune; /* of cmd_con
 /* Writes meshctl.1 and a page for each group of commands to dir. */
 int man_pages(const struct command *root, const char *dir, struct mesh_err *err) MESH_MUST_CHECK;
 int complete_words(struct cli *c, int argc, char **argv);
-
-#define CLI_COMMANDS                                                                                                   \
-	&cmd_address, &cmd_ban, &cmd_builder, &cmd_certificate, &cmd_config, &cmd_container, &cmd_context, &cmd_image, \
-		&cmd_lab, &cmd_machine, &cmd_network, &cmd_node, &cmd_policy, &cmd_route, &cmd_secret, &cmd_service,   \
-		&cmd_stack, &cmd_swarm, &cmd_system, &cmd_user, &cmd_volume, &cmd_attach, &cmd_build, &cmd_commit,     \
-		&cmd_completion, &cmd_cp, &cmd_create, &cmd_dashboard, &cmd_doctor, &cmd_drops, &cmd_events,           \
-		&cmd_exec, &cmd_images, &cmd_info, &cmd_inspect, &cmd_kill, &cmd_load, &cmd_login, &cmd_logout,        \
-		&cmd_logs, &cmd_port_forward, &cmd_ps, &cmd_pull, &cmd_push, &cmd_restart, &cmd_rm, &cmd_rmi,          \
-		&cmd_run, &cmd_save, &cmd_start, &cmd_stats, &cmd_stop, &cmd_tag, &cmd_top, &cmd_trace, &cmd_version,  \
-		&cmd_wait, &cmd_why

@@ -37,6 +37,12 @@ struct flag {
 	const char *comp; /* completion: an object kind ("node") or words ("active pause drain") */
 };
 
+/* A part of a help's list of commands. It begins with the command first, and goes up to the next part. */
+struct command_group {
+	const struct command *first;
+	const char *title;
+};
+
 struct cli;
 struct command {
 	const char *name;
@@ -48,8 +54,9 @@ struct command {
 	const struct flag *flags;
 	size_t nflags;
 	const char *refused; /* names of flags of docker's client for what meshd refuses, with spaces between them */
-	const struct command *const *subs; /* NULL-terminated; NULL for a command with a function */
-	const struct command *bare;        /* the one of subs that is meant when none is named, or NULL */
+	const struct command *const *subs;  /* NULL-terminated; NULL for a command with a function */
+	const struct command_group *groups; /* in the order of subs, ended by a zeroed one; may be NULL */
+	const struct command *bare;         /* the one of subs that is meant when none is named, or NULL */
 	int (*run)(struct cli *c, struct mesh_err *err);
 	int min, max;     /* positional arguments; max < 0: any number */
 	const char *comp; /* completion of the arguments, as in struct flag */

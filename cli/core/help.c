@@ -180,6 +180,29 @@ static void print_flags(const struct flag *flags, size_t n, const char *title)
 	}
 }
 
+static void print_sub(const struct command *sub, size_t width)
+{
+	CLEAN_FREE char *term = xasprintf("  %s", sub->name);
+
+	print_row(term, sub->summary, 2 + width + 3);
+}
+
+/* Scripts find the commands in the indented block below "Commands:", so titles and gaps are indented too. */
+static void print_groups(const struct command *cmd, size_t width)
+{
+	const struct command_group *next = cmd->groups;
+
+	printf("\nCommands:\n");
+	for (const struct command *const *s = cmd->subs; *s; s++) {
+		if (*s == next->first) {
+			printf("%s  # %s\n", s == cmd->subs ? "" : "  \n", next->title);
+			next++;
+		}
+		if (!(*s)->hidden)
+			print_sub(*s, width);
+	}
+}
+
 static void print_subs(const struct command *cmd)
 {
 	size_t width = 0;
@@ -187,7 +210,11 @@ static void print_subs(const struct command *cmd)
 	for (const struct command *const *s = cmd->subs; *s; s++)
 		if (!(*s)->hidden)
 			width = MAX(width, strlen((*s)->name));
-	/* On the first level, groups of commands and single commands are listed separately. */
+	if (cmd->groups) {
+		print_groups(cmd, width);
+		return;
+	}
+	/* Commands with subcommands are listed first. */
 	for (int groups = 1; groups >= 0; groups--) {
 		bool any = false;
 		for (const struct command *const *s = cmd->subs; *s; s++) {
@@ -196,8 +223,7 @@ static void print_subs(const struct command *cmd)
 			if (!any)
 				printf("\n%s:\n", groups ? "Management commands" : "Commands");
 			any = true;
-			CLEAN_FREE char *term = xasprintf("  %s", (*s)->name);
-			print_row(term, (*s)->summary, 2 + width + 3);
+			print_sub(*s, width);
 		}
 	}
 }

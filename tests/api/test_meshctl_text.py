@@ -45,6 +45,11 @@ def test_all_help_fits_80_columns() -> None:
         assert not check.returncode, (command, check.stderr)
 
 
+def test_the_help_begins_with_the_first_steps() -> None:
+    groups = [re.findall(r"^  ([a-z][\w-]*)  ", part, re.M) for part in output("--help").split("\n  # ")[1:]]
+    assert len(groups) == 8 and len(groups[0]) == 10 and {"swarm", "stack", "why"} < set(groups[0])
+
+
 def test_the_daemons_help_fits_too() -> None:
     assert max(map(len, subprocess.run([MESHD, "--help"], capture_output=True, text=True, check=True).stdout.splitlines())) <= 80
 
