@@ -257,8 +257,14 @@ static int stop_one(struct cli *c, const char *name, struct mesh_err *err)
 static int restart_one(struct cli *c, const char *name, struct mesh_err *err)
 {
 	CLEAN_FREE char *query = stop_query(c);
+	CLEAN_FREE char *arg = url_dup(name);
+	JSON_CLEAN service = NULL;
+	int rc = post_echo(c, name, "restart", query, err);
 
-	return post_echo(c, name, "restart", query, err);
+	if (rc != MESH_E_NOT_FOUND || api_get(c, &service, NULL, "/services/%s", arg))
+		return rc;
+	CLEAN_FREE char *said = xstrdup(err->msg);
+	return mesh_fail(err, rc, "%s\n%s is a service. Did you mean 'meshctl service restart %s'?", said, name, name);
 }
 
 static int kill_one(struct cli *c, const char *name, struct mesh_err *err)

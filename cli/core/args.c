@@ -56,6 +56,27 @@ static bool only_docker_has(const char *path, const char *word)
 	return false;
 }
 
+/* The command for a word that users know from other tools, or that lacks its group; NULL: there is none. */
+static const char *meant_by(const char *path, const char *word)
+{
+	static const char *const rows[][2] = {
+		{ "compose", "stack deploy -c FILE STACK" },
+		{ "deploy", "stack deploy -c FILE STACK" },
+		{ "up", "stack deploy -c FILE STACK" },
+		{ "scale", "service scale SERVICE=REPLICAS" },
+		{ "rollback", "service rollback SERVICE" },
+		{ "pool", "machine pool" },
+		{ "pools", "machine pool" },
+		{ "init", "swarm init" },
+		{ "join", "swarm join" },
+	};
+
+	for (size_t i = 0; streq(path, "meshctl") && i < ARRAY_SIZE(rows); i++)
+		if (streq(rows[i][0], word))
+			return rows[i][1];
+	return NULL;
+}
+
 static int unknown_command(struct cli *c, const struct command *at, const char *word, struct mesh_err *err)
 {
 	const char *names[96];
@@ -64,7 +85,7 @@ static int unknown_command(struct cli *c, const struct command *at, const char *
 	for (const struct command *const *s = at->subs; *s && n < ARRAY_SIZE(names); s++)
 		if (!(*s)->hidden)
 			names[n++] = (*s)->name;
-	const char *near = suggest(word, names, n);
+	const char *near = meant_by(c->path, word) ?: suggest(word, names, n);
 	if (only_docker_has(c->path, word))
 		(void)usage_fail(c, err, "meshctl has no '%s'. Docker's client has it: docker -H %s%s %s", word,
 		                 c->host ? c->host : "unix:///run/mesh/mesh.sock", c->path + strlen("meshctl"), word);

@@ -179,7 +179,7 @@ static int run_ps(struct cli *c, struct mesh_err *err)
 	return rc < 0 ? rc : missing ? 1 : rc;
 }
 
-/* ---- scale, rm, rollback ------------------------------------------------------------------------- */
+/* ---- scale, restart, rm, rollback ---------------------------------------------------------------- */
 
 static int scale_one(struct cli *c, const char *name, long long n, struct mesh_err *err)
 {
@@ -243,6 +243,38 @@ static int run_scale(struct cli *c, struct mesh_err *err)
 	return rc ? rc : status;
 }
 
+static int restart_one(struct cli *c, const char *name, struct mesh_err *err)
+{
+	JSON_CLEAN s = NULL;
+	JSON_CLEAN answer = NULL;
+	CLEAN_FREE char *arg = url_dup(name);
+	int rc = api_get(c, &s, err, "/services/%s?insertDefaults=false", arg);
+	json_t *w;
+	size_t i;
+
+	if (rc < 0)
+		return rc;
+	jset(s, "Spec.TaskTemplate.ForceUpdate", json_integer(ji(s, "Spec.TaskTemplate.ForceUpdate") + 1));
+	rc = api_post(c, jo(s, "Spec"), &answer, err, "/services/%s/update?registryAuthFrom=spec&version=%lld",
+	              js(s, "ID"), (long long)ji(s, "Version.Index"));
+	if (rc < 0)
+		return rc;
+	json_array_foreach(jo(answer, "Warnings"), i, w)
+		fprintf(stderr, "%s\n", json_string_value(w));
+	printf("%s\n", name);
+	fflush(stdout);
+	return flag_bool(c, "detach") ? 0 : progress_update(c, name, s, flag_bool(c, "quiet"), err);
+}
+
+static int run_restart(struct cli *c, struct mesh_err *err)
+{
+	int rc = 0;
+
+	for (int i = 0; i < c->nargs && !rc; i++)
+		rc = restart_one(c, c->args[i], err);
+	return rc;
+}
+
 static int run_rm(struct cli *c, struct mesh_err *err)
 {
 	return remove_each(c, "/services", "", err);
@@ -290,6 +322,11 @@ static const struct flag scale_flags[] = {
 	{ "detach", 'd', F_BOOL, NULL, NULL, "Exit immediately instead of waiting for the service to converge" },
 };
 
+static const struct flag restart_flags[] = {
+	{ "detach", 'd', F_BOOL, NULL, NULL, "Exit immediately instead of waiting for the service to converge" },
+	{ "quiet", 'q', F_BOOL, NULL, NULL, "Suppress progress output" },
+};
+
 static const struct flag rollback_flags[] = {
 	{ "detach", 'd', F_BOOL, NULL, NULL, "Exit immediately instead of waiting for the service to converge" },
 	{ "quiet", 'q', F_BOOL, NULL, NULL, "Suppress progress output" },
@@ -326,6 +363,18 @@ static const struct command sub_scale = {
 	.comp = "service",
 	.example = "  meshctl service scale web=5 worker=2",
 };
+static const struct command sub_restart = {
+	.name = "restart",
+	.usage = "SERVICE [SERVICE...]",
+	.summary = "Replace the tasks of one or more services, as a rolling update",
+	.more = "The same as 'service update --force' for each service in turn, until one fails.",
+	FLAGS(restart_flags),
+	.run = run_restart,
+	.min = 1,
+	.max = -1,
+	.comp = "service",
+	.example = "  meshctl service restart web",
+};
 static const struct command sub_rm = {
 	.name = "rm",
 	.alias = "remove",
@@ -357,6 +406,7 @@ static const struct command *const subs[] = { &service_create_command,
 	                                      &sub_ls,
 	                                      &sub_ps,
 	                                      &service_rebalance_command,
+	                                      &sub_restart,
 	                                      &sub_rm,
 	                                      &sub_rollback,
 	                                      &sub_scale,

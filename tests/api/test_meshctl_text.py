@@ -50,6 +50,12 @@ def test_the_help_begins_with_the_first_steps() -> None:
     assert len(groups) == 8 and len(groups[0]) == 10 and {"swarm", "stack", "why"} < set(groups[0])
 
 
+def test_words_of_other_tools_lead_to_a_command() -> None:
+    for line, meant in {"scale web=2": "service scale", "deploy": "stack deploy", "up -d": "stack deploy", "compose up": "stack deploy", "pool ls": "machine pool"}.items():
+        p = subprocess.run([MESHCTL, *line.split()], capture_output=True, text=True)
+        assert p.returncode == 1 and f"Did you mean '{meant}" in p.stderr
+
+
 def test_the_daemons_help_fits_too() -> None:
     assert max(map(len, subprocess.run([MESHD, "--help"], capture_output=True, text=True, check=True).stdout.splitlines())) <= 80
 

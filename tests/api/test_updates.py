@@ -60,6 +60,9 @@ def test_only_changed_tasks_are_touched(lab):
     lab.docker(1, "service", "update", "-q", "--force", "k")
     after = {t["ID"] for t in lab.wait_running("k", 3)}
     assert not before & after
+    assert "meshctl service restart k" in lab.meshctl(1, "restart", "k", rc=1).stderr
+    lab.meshctl(1, "service", "restart", "-q", "k")
+    assert not after & {t["ID"] for t in lab.wait_running("k", 3)}
 
 
 def test_second_update_while_one_runs_and_rollback(lab):
