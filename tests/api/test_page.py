@@ -528,6 +528,31 @@ def test_fifty_nodes_and_a_thousand_tasks(bare: Scene) -> None:
             server.shutdown()
 
 
+@pytest.mark.long
+def test_pools_and_the_warnings_of_dialogs(s: Scene, tmp_path: Path) -> None:
+    page = s.page
+    page.go("#/services/shop_front")
+    page.click("Scale", "button")
+    page.fill("[name=replicas]", "2")
+    page.sees("split the data in shop_rows:", ".notice")
+    page.click("Cancel", "footer button")
+
+    repo = Repository(tmp_path)
+    repo.push({"stack.yml": f"services: {{web: {{image: '{IMAGE}', deploy: {{replicas: 0}}}}}}"})
+    s.lab.meshctl(1, "stack", "follow", str(repo.bare), "-c", "stack.yml", "news")
+    s.lab.meshctl(1, "service", "update", "-d", "--env-add", "A=b", "news_web")
+    page.go("#/stacks/news")
+    page.click("Return to this", ".versions button")
+    page.sees("suspends following", ".notice")
+    page.click("Cancel", "footer button")
+    s.lab.meshctl(1, "stack", "rm", "news")
+
+    assert s.lab.raw(1, "POST", "/_mesh/pools/create", {"Name": "spare", "Driver": "lab", "Max": 4, "Paused": True})[0] == 200
+    page.go("#/")
+    page.find("[aria-label=Pools] td", "0 (0 to 4)")
+    s.lab.raw(1, "DELETE", "/_mesh/pools/spare")
+
+
 def test_a_failed_build_shows_its_log(s: Scene, tmp_path: Path) -> None:
     repo = Repository(tmp_path)
     repo.push({"stack.yml": "services: {web: {build: .}}", "Dockerfile": "FROM scratch\nCOPY <b>missing /\n"})

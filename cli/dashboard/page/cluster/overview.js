@@ -7,6 +7,7 @@ import { address } from '../core/router.js';
 import { icon } from '../parts/icons.js';
 import { badge, bar, card, finder, heading, link, matcher, meter, quiet, tag, tile } from '../parts/widgets.js';
 import { firstService } from '../services/list.js';
+import { pools } from './pools.js';
 
 /**
  * @typedef {import('../core/types.js').ClusterNode} ClusterNode
@@ -77,7 +78,8 @@ function problems() {
 }
 
 /** @type {import('../core/types.js').View} */
-export function clusterView() {
+export function clusterView(_, signal) {
+	const poolCard = pools(signal);
 	/** @type {Map<string, {look: string, shape: import('../core/dom.js').Shape}>} */
 	const kept = new Map();
 
@@ -103,6 +105,7 @@ export function clusterView() {
 				const own = tasks.get(node.ID) ?? [], named = matches(nodeName(node), node.Status.Addr);
 				return named || own.some(t => matches(taskName(t))) ? [nodeCard(node, keptChips(node.ID, own, name => named || matches(name)))] : [];
 			})),
+			poolCard(),
 			!cluster.services.size && firstService(),
 		];
 	};

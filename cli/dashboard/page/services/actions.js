@@ -5,7 +5,7 @@ import { h } from '../core/dom.js';
 import { imageName } from '../core/format.js';
 import { go } from '../core/router.js';
 import { actionButton, removal } from '../parts/dialog.js';
-import { field } from '../parts/widgets.js';
+import { field, notice } from '../parts/widgets.js';
 
 /**
  * @typedef {import('../core/types.js').Service} Service
@@ -28,13 +28,30 @@ export function pairFlags(flag, before, text) {
 	];
 }
 
+/**
+ * The named volumes of which each node has its own copy, unless a label says that this is meant.
+ * @param {Service['Spec']} spec
+ */
+function localVolumes({ Labels, TaskTemplate }) {
+	if (Labels?.['mesh.volumes']) return [];
+	return (TaskTemplate.ContainerSpec.Mounts ?? []).filter(({ Type, Source, VolumeOptions }) => {
+		const { Name, Options } = VolumeOptions?.DriverConfig ?? {};
+		return Type === 'volume' && Source && !/\.(Task|Node)\./.test(Source) && (Name || 'local') === 'local' &&
+			!/nfs|cifs|smb|ceph|gluster|9p|lustre|virtiofs|davfs|sshfs|tmpfs/.test(Options?.type ?? '');
+	}).map(mount => mount.Source);
+}
+
 /** @param {Service} service @returns {Action} */
 function scale({ Spec, Autoscale }) {
-	const form = { replicas: String(Spec.Mode.Replicated?.Replicas ?? 0) };
+	const before = Spec.Mode.Replicated?.Replicas ?? 0, form = { replicas: String(before) }, volumes = localVolumes(Spec);
 	return {
 		title: `Scale ${Spec.Name}`, verb: 'Scale', done: `Scaling ${Spec.Name}`,
 		text: Autoscale && `It also scales by itself, from ${Autoscale.Min} to ${Autoscale.Max} tasks.`,
-		body: () => field('Tasks', form, 'replicas', { type: 'number', min: 0, required: true }),
+		body: () => [
+			field('Tasks', form, 'replicas', { type: 'number', min: 0, required: true }),
+			volumes.length > 0 && Number(form.replicas) > Math.max(before, 1) && notice('warning',
+				`This can split the data in ${volumes.join(', ')}: a task on another node gets its own volume, without these files. Tasks on one node share theirs.`),
+		],
 		args: () => ['service', 'scale', '--detach', `${Spec.Name}=${form.replicas}`],
 	};
 }
