@@ -28,11 +28,15 @@ static void tell_fault(struct inquiry *q, const struct md_task *t, const struct 
 		                "replace it");
 }
 
-static bool another_answers(const struct inquiry *q, uint32_t port)
+/* During an update, a task of another spec may have a port that this one is not meant to open. */
+static bool another_answers(const struct inquiry *q, const struct md_task *t, const struct dp_port_state *p)
 {
-	for (size_t i = 0; i < q->running.len; i++)
-		if (md_status_answers(&q->running.data[i]->status, port))
+	for (size_t i = 0; i < q->running.len; i++) {
+		const struct md_task *other = q->running.data[i];
+		if (md_status_answers(&other->status, p->port) &&
+		    (p->fault != DP_PORT_NEVER_OPENED || sch_equal(&md_task_spec_schema, &other->spec, &t->spec)))
 			return true;
+	}
 	return false;
 }
 
@@ -43,7 +47,7 @@ static bool tell_faults(struct inquiry *q, const struct md_task *t)
 		return true;
 	}
 	LIST_EACH(&t->status.faults, const struct dp_port_state, p)
-		if (p->fault >= DP_PORT_STALLED || (p->fault && another_answers(q, p->port))) {
+		if (p->fault >= DP_PORT_STALLED || (p->fault && another_answers(q, t, p))) {
 			tell_fault(q, t, p, false);
 			return true;
 		}

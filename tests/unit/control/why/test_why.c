@@ -875,6 +875,19 @@ static void failed_requests_stay_until_one_succeeds(void **state)
 	}
 }
 
+static void an_old_task_need_not_open_the_port_of_a_new_one(void **state)
+{
+	(void)state;
+	for (int updated = 0; updated < 2; updated++, anew()) {
+		struct md_task *old = add_task(web = add_service(1, "web", ""), MD_TASK_RUNNING, 100);
+		*LIST_ADD(&old->status.faults) = (struct dp_port_state){ .port = 81, .fault = DP_PORT_NEVER_OPENED };
+		if (updated)
+			strs_add(&web->spec.task.container->env, "PORT=81");
+		LIST_ADD(&add_task(web, MD_TASK_RUNNING, 50)->status.listens)->target = 81;
+		assert_int_equal(!strstr(assess("web"), "warning unanswered"), updated);
+	}
+}
+
 #define TEST(fn) cmocka_unit_test_setup_teardown(fn, setup, teardown)
 
 int main(void)
@@ -914,6 +927,7 @@ int main(void)
 		TEST(the_failure_that_holds_an_update_is_told),
 		TEST(replicas_with_different_volumes_of_one_name),
 		TEST(failed_requests_stay_until_one_succeeds),
+		TEST(an_old_task_need_not_open_the_port_of_a_new_one),
 	};
 	return cmocka_run_group_tests_name("why", tests, NULL, NULL);
 }
