@@ -340,12 +340,23 @@ static void put_bytes(struct buf *out, const struct sch_field *f, const void *p,
 	buf_put(out, p, n);
 }
 
+/* Encodes the object in place, and moves it if its length takes more than one byte. */
 static void put_object(struct buf *out, const struct sch_field *f, const void *obj)
 {
-	struct buf inner = { 0 };
-	sch_encode(f->sub, obj, &inner);
-	put_bytes(out, f, inner.data, inner.len);
-	buf_fini(&inner);
+	put_key(out, f, WIRE_BYTES);
+	size_t start = out->len;
+	buf_put_varint(out, 0);
+	sch_encode(f->sub, obj, out);
+
+	size_t end = out->len, n = end - start - 1;
+	uint8_t length[10];
+	buf_put_varint(out, n);
+	size_t width = out->len - end;
+	memcpy(length, out->data + end, width);
+	if (width > 1)
+		memmove(out->data + start + width, out->data + start + 1, n);
+	memcpy(out->data + start, length, width);
+	out->len = start + width + n;
 }
 
 static void put_pair(struct buf *out, const struct sch_field *f, const struct str_pair *pair)

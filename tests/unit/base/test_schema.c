@@ -48,6 +48,27 @@ static void encoding_gives_back_what_went_in(void **state)
 	sch_free(&md_service_schema, b);
 }
 
+/* The length of the spec takes one, two and three bytes. */
+static void inner_objects_have_their_length_before_them(void **state)
+{
+	(void)state;
+	static char name[17000];
+	struct md_service s = { .spec.name = name };
+	for (size_t n = 0; n < sizeof(name) - 1; n++) {
+		struct buf inner = { 0 }, outer = { 0 };
+		name[n] = (char)('a' + n % 26);
+		sch_encode(&md_service_spec_schema, &s.spec, &inner);
+		sch_encode(&md_service_schema, &s, &outer);
+		struct rd r = rd_of(outer.data, outer.len);
+		(void)rd_varint(&r); /* the tag */
+		assert_int_equal(rd_varint(&r), inner.len);
+		assert_int_equal(rd_left(&r), inner.len);
+		assert_int_equal(memcmp(r.p, inner.data, inner.len), 0);
+		buf_fini(&inner);
+		buf_fini(&outer);
+	}
+}
+
 static void copies_are_deep_and_differences_are_seen(void **state)
 {
 	(void)state;
@@ -170,6 +191,7 @@ int main(void)
 		cmocka_unit_test(label_order_means_nothing),
 		cmocka_unit_test(every_truncation_is_refused_or_harmless),
 		cmocka_unit_test(unknown_tags_are_skipped),
+		cmocka_unit_test(inner_objects_have_their_length_before_them),
 		cmocka_unit_test(tags_are_unique),
 		cmocka_unit_test(lists_are_merged_sorted_and_compared),
 	};
