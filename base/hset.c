@@ -1,19 +1,27 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "base/hset.h"
 
+static uint64_t mix(uint64_t h, uint64_t word)
+{
+	h = (h ^ word) * 0x9e3779b97f4a7c15ULL;
+	return h ^ h >> 32;
+}
+
 /* Hashes eight bytes a step. Keys are binary and often differ only in their last bytes. */
 static uint32_t hash_of(const void *key, size_t n)
 {
 	const uint8_t *p = key;
 	uint64_t h = n, word;
 
-	for (; n; p += sizeof(word), n -= n < sizeof(word) ? n : sizeof(word)) {
-		word = 0;
-		memcpy(&word, p, n < sizeof(word) ? n : sizeof(word));
-		h = (h ^ word) * 0x9e3779b97f4a7c15ULL;
-		h ^= h >> 32;
+	for (; n >= sizeof(word); p += sizeof(word), n -= sizeof(word)) {
+		memcpy(&word, p, sizeof(word));
+		h = mix(h, word);
 	}
-	return (uint32_t)h;
+	if (!n)
+		return (uint32_t)h;
+	for (word = 0; n; n--)
+		word = word << 8 | p[n - 1];
+	return (uint32_t)mix(h, word);
 }
 
 static const void *key_of(const struct hset *h, const void *item)

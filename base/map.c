@@ -67,27 +67,35 @@ static size_t slot_of(const struct map *m, const char *key, uint32_t hash)
 	}
 }
 
+static void index_add(struct map *m, struct map_slot slot)
+{
+	size_t mask = m->index_cap - 1, i = slot.hash & mask;
+	while (m->index[i].at)
+		i = (i + 1) & mask;
+	m->index[i] = slot;
+}
+
 /* Removes deleted entries, and rebuilds the index with room for twice the others. */
 static void rebuild(struct map *m)
 {
-	size_t live = 0;
-	for (size_t i = 0; i < m->len; i++)
-		if (m->entries[i].key)
-			m->entries[live++] = m->entries[i];
-	m->len = live;
-	size_t cap = 16;
-	while (cap < (live + 1) * 3)
-		cap *= 2;
-	free(m->index);
-	m->index = xcalloc(cap, sizeof(*m->index));
-	m->index_cap = cap;
-	for (size_t i = 0; i < live; i++) {
-		uint32_t hash = key_hash(m->entries[i].key);
-		size_t s = hash & (cap - 1);
-		while (m->index[s].at)
-			s = (s + 1) & (cap - 1);
-		m->index[s] = (struct map_slot){ (uint32_t)i + 1, hash };
+	CLEAN_FREE struct map_slot *old = m->index;
+	size_t old_cap = m->index_cap, live = 0;
+
+	m->index_cap = 16;
+	while (m->index_cap < (m->count + 1) * 3)
+		m->index_cap *= 2;
+	m->index = xcalloc(m->index_cap, sizeof(*m->index));
+	if (m->count == m->len) { /* no entry moves, so no key has to be read */
+		for (size_t i = 0; i < old_cap; i++)
+			if (old[i].at)
+				index_add(m, old[i]);
+		return;
 	}
+	MAP_FOREACH(m, e) {
+		m->entries[live++] = *e;
+		index_add(m, (struct map_slot){ (uint32_t)live, key_hash(e->key) });
+	}
+	m->len = live;
 }
 
 static struct map_entry *find(const struct map *m, const char *key)
@@ -125,9 +133,8 @@ void *map_put(struct map *m, const char *key, void *value)
 		m->cap = m->cap ? m->cap * 2 : 8;
 		m->entries = xrealloc(m->entries, m->cap * sizeof(*m->entries));
 	}
-	size_t s = slot_of(m, key, hash);
 	m->entries[m->len] = (struct map_entry){ .key = xstrdup(key), .value = value };
-	m->index[s] = (struct map_slot){ (uint32_t)++m->len, hash };
+	index_add(m, (struct map_slot){ (uint32_t)++m->len, hash });
 	m->count++;
 	return NULL;
 }
