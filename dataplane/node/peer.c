@@ -12,9 +12,7 @@ const struct dp_service *peer_service(const struct node *node, const service_id 
 
 const struct dp_endpoint *peer_endpoint(const struct node *node, const task_id *t, const network_id *n)
 {
-	char key[2 * (MESH_ID_LEN + 1)];
-	snprintf(key, sizeof(key), "%s/%s", t->s, n->s);
-	return map_get(&node->desired.endpoints, key);
+	return desired_endpoint(&node->desired, t->s, n->s);
 }
 
 struct ip_addr peer_plain(const struct dp_network *net, const struct ip_addr *ip)

@@ -111,11 +111,10 @@ static void put_who(const struct dp_network *net, const struct dp_endpoint *ep, 
 
 static struct item *iface_item(const struct plan_in *in, const struct plan_iface *f)
 {
-	char key[2 * (MESH_ID_LEN + 1)];
 	struct item *it = item_new(ITEM_ENDPOINT);
 	it->endpoint = (struct ebpf_endpoint){ .vni = f->vni, .ip = f->ip, .node = in->self, .local = true };
-	snprintf(key, sizeof(key), "%s/%s", f->task.s, f->network.s);
-	put_who(map_get(&in->desired->networks, f->network.s), map_get(&in->desired->endpoints, key), &it->endpoint);
+	put_who(map_get(&in->desired->networks, f->network.s), desired_endpoint(in->desired, f->task.s, f->network.s),
+	        &it->endpoint);
 	return it;
 }
 

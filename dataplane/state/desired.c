@@ -6,6 +6,7 @@
 #include "base/mem.h"
 
 #define ENDED_RANGES_MAX 64 /* of one service */
+#define PIECE_CHANGES 256
 
 static const struct schema *const schemas[DP_KIND_MAX] = {
 	[DP_NODE] = &dp_node_schema,         [DP_NETWORK] = &dp_network_schema,     [DP_SERVICE] = &dp_service_schema,
@@ -13,9 +14,10 @@ static const struct schema *const schemas[DP_KIND_MAX] = {
 	[DP_ADDRESS] = &dp_address_schema,   [DP_BANDWIDTH] = &dp_bandwidth_schema,
 };
 
+/* NULL for endpoints, which are in by_network. */
 static struct map *map_of(struct desired *d, int kind)
 {
-	struct map *maps[DP_KIND_MAX] = { &d->nodes,      &d->networks, &d->services,  &d->endpoints,
+	struct map *maps[DP_KIND_MAX] = { &d->nodes,      &d->networks, &d->services,  NULL,
 		                          &d->bans.lists, &d->formers,  &d->addresses, &d->bandwidths };
 	return maps[kind];
 }
@@ -63,7 +65,6 @@ static const char *join(char *out, size_t size, const char *const parts[4])
 static const char *key_of(int kind, const void *obj, char out[KEY_MAX])
 {
 	const struct dp_service *s = obj;
-	const struct dp_endpoint *e = obj;
 	const struct dp_former *f = obj;
 	switch (kind) {
 	case DP_NODE:
@@ -77,12 +78,9 @@ static const char *key_of(int kind, const void *obj, char out[KEY_MAX])
 	case DP_BANDWIDTH:
 		return ((const struct dp_bandwidth *)obj)->service.s;
 	case DP_SERVICE:
-		snprintf(out, KEY_MAX, "%s/%s", s->id.s, s->network.s);
-		return out;
-	case DP_FORMER:
-		return JOIN(out, KEY_MAX, "", f->task.s, "/", f->network.s);
+		return JOIN(out, KEY_MAX, "", s->id.s, "/", s->network.s);
 	default:
-		return JOIN(out, KEY_MAX, "", e->task.s, "/", e->network.s);
+		return JOIN(out, KEY_MAX, "", f->task.s, "/", f->network.s);
 	}
 }
 
@@ -150,6 +148,8 @@ static void touch_formers(struct desired *d, const struct dp_service *s)
 static void touch_sharers(struct desired *d, const service_id *id, const network_id *network)
 {
 	char key[DESIRED_KEY_MAX];
+	if (d->all_dirty)
+		return;
 	JOIN(key, sizeof(key), "t ", id->s, "/", network->s);
 	const struct desired_entry *entry = desired_entry(d, key);
 	for (size_t i = 0; entry && i < entry->n; i++) {
@@ -222,8 +222,6 @@ static void replace_object(struct desired *d, int kind, const void *obj, const v
 		replace_service(d, obj, old, new);
 	else if (kind == DP_FORMER)
 		replace(d, former_key(key, ((const struct dp_former *)obj)->addr), old, new);
-	else if (kind == DP_ENDPOINT)
-		replace_endpoint(d, obj, old, new);
 	else if (kind == DP_NODE && only_keys_differ(old, new))
 		d->secret_dirty = true;
 	else if (kind == DP_NODE || kind == DP_NETWORK)
@@ -246,17 +244,14 @@ void desired_touch_port(struct desired *d, int protocol, uint32_t published)
 
 void desired_touch_task(struct desired *d, const task_id *task, const network_id *n)
 {
-	char key[KEY_MAX];
-	snprintf(key, sizeof(key), "%s/%s", task->s, n->s);
-	const struct dp_endpoint *e = map_get(&d->endpoints, key);
+	const struct dp_endpoint *e = desired_endpoint(d, task->s, n->s);
 	if (e)
 		replace_endpoint(d, e, e, e);
 }
 
 void desired_touch_nodes(struct desired *d, const struct map *nodes)
 {
-	MAP_FOREACH(&d->endpoints, x) {
-		const struct dp_endpoint *e = x->value;
+	DESIRED_EACH_ENDPOINT(d, e) {
 		if (!map_has(nodes, e->node.s))
 			continue;
 		replace_endpoint(d, e, e, e);
@@ -278,20 +273,29 @@ static struct desired_net *net_of(struct desired *d, const network_id *n)
 	return net;
 }
 
-/* Replaces old by new (either may be NULL) on their network; both have the same key. */
-static void place_on_network(struct desired *d, int kind, const void *old, void *new)
+const struct dp_endpoint *desired_endpoint(const struct desired *d, const char *task, const char *network)
 {
-	const void *any = new ? new : old;
-	const struct dp_service *s = any;
-	const struct dp_endpoint *e = any;
-	if (!any || (kind != DP_SERVICE && kind != DP_ENDPOINT))
-		return;
-	struct desired_net *net = net_of(d, kind == DP_SERVICE ? &s->network : &e->network);
-	struct hset *h = kind == DP_SERVICE ? &net->services : &net->endpoints;
-	if (new)
-		(void)hset_put(h, new);
-	else
-		(void)hset_del(h, kind == DP_SERVICE ? (const void *)&s->id : (const void *)&e->task);
+	const struct desired_net *net = map_get(&d->by_network, network);
+	task_id id;
+	mesh_id_set(id.s, task);
+	return net ? hset_get(&net->endpoints, &id) : NULL;
+}
+
+static void place_service(struct desired *d, struct dp_service *s, bool del)
+{
+	struct hset *h = &net_of(d, &s->network)->services;
+	(void)(del ? hset_del(h, &s->id) : hset_put(h, s));
+}
+
+/* Returns the endpoint that e replaces or removes, or NULL. */
+static struct dp_endpoint *place_endpoint(struct desired *d, struct dp_endpoint *e, bool del)
+{
+	struct desired_net *net = del ? map_get(&d->by_network, e->network.s) : net_of(d, &e->network);
+	size_t len = strlen(e->task.s);
+	if (!net)
+		return NULL;
+	memset(e->task.s + len, 0, sizeof(e->task.s) - len); /* the set compares all bytes */
+	return del ? hset_del(&net->endpoints, &e->task) : hset_put(&net->endpoints, e);
 }
 
 /* ---- changes ------------------------------------------------------------------------------------- */
@@ -302,8 +306,6 @@ static void touch(struct desired *d, int kind, const void *obj)
 		map_put(&d->dirty_nets, ((const struct dp_network *)obj)->id.s, d);
 	else if (kind == DP_SERVICE)
 		map_put(&d->dirty_nets, ((const struct dp_service *)obj)->network.s, d);
-	else if (kind == DP_ENDPOINT)
-		map_put(&d->dirty_nets, ((const struct dp_endpoint *)obj)->network.s, d);
 	else if (kind == DP_ADDRESS)
 		d->addresses_dirty = true;
 }
@@ -320,9 +322,14 @@ static void clear_kind(struct desired *d, int kind)
 static void clear(struct desired *d)
 {
 	for (int k = 0; k < DP_KIND_MAX; k++)
-		clear_kind(d, k);
+		if (k != DP_ENDPOINT)
+			clear_kind(d, k);
 	MAP_FOREACH(&d->by_network, e) {
 		struct desired_net *net = e->value;
+		if (net->endpoints.count)
+			map_put(&d->dirty_nets, e->key, d);
+		HSET_FOREACH(&net->endpoints, struct dp_endpoint, ep)
+			sch_free(&dp_endpoint_schema, ep);
 		hset_fini(&net->services);
 		hset_fini(&net->endpoints);
 		free(net);
@@ -389,16 +396,32 @@ static void keep_split_ranges(const struct dp_service *old, struct dp_service *n
 	}
 }
 
+/* Takes e. */
+static void apply_endpoint(struct desired *d, struct dp_endpoint *e, bool del)
+{
+	struct dp_endpoint *old = place_endpoint(d, e, del);
+	map_put(&d->dirty_nets, e->network.s, d);
+	if (!del)
+		replace_endpoint(d, e, old, e);
+	if (old)
+		replace_endpoint(d, old, old, NULL);
+	sch_free(&dp_endpoint_schema, del ? e : NULL);
+	sch_free(&dp_endpoint_schema, old);
+}
+
 static void apply_change(struct desired *d, struct dp_change *c, const struct map *before)
 {
 	void **slot = object_of(c);
 	char key[KEY_MAX];
 	if (!slot || !*slot)
 		return;
-	void *obj = *slot;
+	void *obj = TAKE(*slot);
+	if (c->kind == DP_ENDPOINT) {
+		apply_endpoint(d, obj, c->del);
+		return;
+	}
 	const char *k = key_of(c->kind, obj, key);
 	void *old = map_get(map_of(d, c->kind), k);
-	*slot = NULL;
 	if (c->kind == DP_SERVICE && !c->del) {
 		const struct dp_service *was = before ? map_get(before, k) : old;
 		keep_sharers(d, was, obj, before);
@@ -416,7 +439,8 @@ static void apply_change(struct desired *d, struct dp_change *c, const struct ma
 		map_del(map_of(d, c->kind), k);
 	else
 		map_put(map_of(d, c->kind), k, obj);
-	place_on_network(d, c->kind, old, c->del ? NULL : obj);
+	if (c->kind == DP_SERVICE && (old || !c->del))
+		place_service(d, c->del ? old : obj, c->del);
 	sch_free(schemas[c->kind], c->del ? obj : NULL);
 	sch_free(schemas[c->kind], old);
 }
@@ -446,44 +470,89 @@ void desired_apply(struct desired *d, struct dp_delta *delta)
 	dp_delta_free(delta);
 }
 
-/* The changes borrow their objects. */
-static void list_all(const struct desired *d, struct dp_delta *out)
+/* The change borrows its object. */
+typedef void (*change_fn)(void *arg, const struct dp_change *c);
+
+/* Endpoints that claim one address come oldest first, so that the same one has it after a restart. */
+static void each_endpoint(const struct desired *d, change_fn fn, void *arg)
 {
-	out->version = d->version;
-	out->snapshot = true;
-	out->self = d->self;
+	MAP_FOREACH(&d->entries, e) {
+		const struct desired_entry *entry = e->value;
+		for (size_t i = 0; *e->key == 'e' && i < entry->n; i++)
+			fn(arg, &(struct dp_change){ .kind = DP_ENDPOINT, .endpoint = (void *)entry->by[i] });
+	}
+}
+
+static void each_object(const struct desired *d, change_fn fn, void *arg)
+{
 	for (int k = 0; k < DP_KIND_MAX; k++) {
+		if (k == DP_ENDPOINT) {
+			each_endpoint(d, fn, arg);
+			continue;
+		}
 		MAP_FOREACH(map_of((struct desired *)d, k), e) {
-			struct dp_change *c = LIST_ADD(&out->changes);
-			c->kind = k;
-			*object_of(c) = e->value;
+			struct dp_change c = { .kind = k };
+			*object_of(&c) = e->value;
+			fn(arg, &c);
 		}
 	}
 }
 
-void desired_encode(const struct desired *d, struct buf *out)
+/* The encodings of deltas, one after the other, are that of one delta with all their changes. */
+struct encoding {
+	struct dp_delta piece;
+	struct buf bytes;
+	void (*put)(void *arg, const struct buf *piece);
+	void *arg;
+};
+
+static void put_piece(struct encoding *e)
 {
-	struct dp_delta all = { 0 };
-	list_all(d, &all);
-	sch_encode(&dp_delta_schema, &all, out);
-	free(all.changes.v);
+	buf_clear(&e->bytes);
+	sch_encode(&dp_delta_schema, &e->piece, &e->bytes);
+	e->put(e->arg, &e->bytes);
+	e->piece = (struct dp_delta){ .changes.v = e->piece.changes.v };
+}
+
+static void on_encode(void *arg, const struct dp_change *c)
+{
+	struct encoding *e = arg;
+	if (e->piece.changes.n == PIECE_CHANGES)
+		put_piece(e);
+	e->piece.changes.v[e->piece.changes.n++] = *c;
+}
+
+void desired_encode(const struct desired *d, void (*put)(void *arg, const struct buf *piece), void *arg)
+{
+	struct dp_change changes[PIECE_CHANGES];
+	struct encoding e = {
+		.piece = { .version = d->version, .snapshot = true, .self = d->self, .changes.v = changes },
+		.put = put,
+		.arg = arg
+	};
+	each_object(d, on_encode, &e);
+	put_piece(&e);
+	buf_fini(&e.bytes);
+}
+
+static void on_copy(void *arg, const struct dp_change *c)
+{
+	struct dp_delta *all = arg;
+	sch_copy(&dp_change_schema, LIST_ADD(&all->changes), c);
 }
 
 struct dp_delta *desired_snapshot(const struct desired *d)
 {
-	struct dp_delta all = { 0 };
-	list_all(d, &all);
-	struct dp_delta *copy = sch_dup(&dp_delta_schema, &all);
-	free(all.changes.v);
-	return copy;
+	struct dp_delta *all = XNEW(struct dp_delta);
+	*all = (struct dp_delta){ .version = d->version, .snapshot = true, .self = d->self };
+	each_object(d, on_copy, all);
+	return all;
 }
 
 bool desired_has_here(const struct desired *d, const char *task)
 {
-	char key[2 * (MESH_ID_LEN + 1)];
 	MAP_FOREACH(&d->networks, n) {
-		snprintf(key, sizeof(key), "%s/%s", task, n->key);
-		const struct dp_endpoint *e = map_get(&d->endpoints, key);
+		const struct dp_endpoint *e = desired_endpoint(d, task, n->key);
 		if (e && desired_is_here(d, e))
 			return true;
 	}

@@ -29,12 +29,11 @@ struct desired {
 	struct map nodes;      /* node id -> struct dp_node */
 	struct map networks;   /* network id -> struct dp_network */
 	struct map services;   /* "service/network" -> struct dp_service */
-	struct map endpoints;  /* "task/network" -> struct dp_endpoint */
 	struct map formers;    /* "task/network" -> struct dp_former */
 	struct map addresses;  /* id -> struct dp_address */
 	struct map bandwidths; /* service id -> struct dp_bandwidth */
 	struct bans bans;
-	struct map by_network; /* network id -> struct desired_net */
+	struct map by_network; /* network id -> struct desired_net, which owns its endpoints */
 	struct map entries;    /* key -> struct desired_entry; none is empty */
 	struct map dirty;      /* keys of entries to plan again; the caller clears it */
 	bool all_dirty;        /* a node or network changed, on which any entry may depend; the caller clears it */
@@ -57,6 +56,12 @@ static inline bool desired_is_here(const struct desired *d, const struct dp_endp
 	return ID_EMPTY(e->node) || ID_EQ(e->node, d->self);
 }
 void desired_fini(struct desired *d);
+/* NULL: the task has none on this network. */
+const struct dp_endpoint *desired_endpoint(const struct desired *d, const char *task, const char *network);
+/* Visits all endpoints, in no order. break does not end it. */
+#define DESIRED_EACH_ENDPOINT(d, e)                                                                                    \
+	MAP_FOREACH(&(d)->by_network, e##_net)                                                                         \
+		HSET_FOREACH(&((const struct desired_net *)e##_net->value)->endpoints, const struct dp_endpoint, e)
 /* NULL: no object belongs to it. */
 const struct desired_entry *desired_entry(const struct desired *d, const char *key);
 /* Marks an entry dirty because something outside the desired state changed. */
@@ -70,7 +75,7 @@ void desired_touch_nodes(struct desired *d, const struct map *nodes);
 void desired_apply(struct desired *d, struct dp_delta *delta);
 /* The whole state as one snapshot, to be freed with dp_delta_free: what the node knows while it has no manager. */
 struct dp_delta *desired_snapshot(const struct desired *d);
-/* Appends the encoding of that snapshot, without making it. */
-void desired_encode(const struct desired *d, struct buf *out);
+/* Gives the encoding of that snapshot to put, piece by piece, without making it. */
+void desired_encode(const struct desired *d, void (*put)(void *arg, const struct buf *piece), void *arg);
 /* Has the task an endpoint on this node? */
 bool desired_has_here(const struct desired *d, const char *task);

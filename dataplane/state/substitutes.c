@@ -88,9 +88,7 @@ static bool sharers_serve(const struct asked *a)
 
 static const struct dp_endpoint *endpoint_on(const struct desired *d, const task_id *t, const char *network)
 {
-	char key[2 * (MESH_ID_LEN + 1)];
-	snprintf(key, sizeof(key), "%s/%s", t->s, network);
-	const struct dp_endpoint *e = map_get(&d->endpoints, key);
+	const struct dp_endpoint *e = desired_endpoint(d, t->s, network);
 	return e && !ID_EMPTY(e->service) ? e : NULL;
 }
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "dataplane/thread/journal.h"
 
+#include <endian.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -67,26 +68,44 @@ void journal_load(const struct journal *j, struct desired *desired)
 		log_warn("the saved network state is damaged, waiting for a manager path=%s", j->path);
 }
 
+struct writing {
+	int fd;
+	size_t bytes;
+	bool ok;
+};
+
+static void on_piece(void *arg, const struct buf *piece)
+{
+	struct writing *w = arg;
+	w->ok = w->ok && write(w->fd, piece->data, piece->len) == (ssize_t)piece->len;
+	w->bytes += piece->len;
+}
+
+/* Writes the first frame of the empty file. */
+static bool write_snapshot(struct journal *j, const struct desired *desired)
+{
+	uint32_t length;
+	struct writing w = { .fd = j->fd, .ok = lseek(j->fd, sizeof(length), SEEK_SET) > 0 };
+
+	desired_encode(desired, on_piece, &w);
+	j->left = sizeof(length) + w.bytes + JOURNAL_MIN;
+	length = htole32((uint32_t)w.bytes);
+	return w.ok && pwrite(j->fd, &length, sizeof(length), 0) == sizeof(length);
+}
+
 static void save(struct journal *j, const struct desired *desired)
 {
 	CLEAN_FREE char *tmp = xasprintf("%s.tmp", j->path);
-	struct buf b = { 0 }, body = { 0 };
 	if (!desired->whole)
 		return;
 
-	desired_encode(desired, &body);
-	buf_put_u32(&b, (uint32_t)body.len);
-	buf_put(&b, body.data, body.len);
-	buf_fini(&body);
 	close_file(j);
-	j->fd = open(tmp, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_APPEND, 0600);
-	if (j->fd < 0 || write(j->fd, b.data, b.len) != (ssize_t)b.len || rename(tmp, j->path) < 0) {
+	j->fd = open(tmp, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+	if (j->fd < 0 || !write_snapshot(j, desired) || rename(tmp, j->path) < 0) {
 		log_warn("cannot save the network state path=%s error=%s", j->path, strerror(errno));
 		close_file(j);
 		(void)unlink(j->path); /* none is better than one older than the kernel's state */
 	}
-	j->left = b.len + JOURNAL_MIN;
-	buf_fini(&b);
 }
 
 void journal_apply(struct journal *j, struct desired *desired, struct dp_delta *delta)

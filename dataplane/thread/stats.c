@@ -74,21 +74,14 @@ static void add_ports(const struct node *node, struct dp_stats *out)
 
 static void add_services(struct node *node, struct dp_stats *out)
 {
-	struct map at = { 0 }; /* "service/network" -> place in out, from 1 */
+	char key[DESIRED_KEY_MAX];
 	MAP_FOREACH(&node->desired.services, e) {
 		add_service(node, out, e->value);
-		map_put(&at, e->key, (void *)(uintptr_t)out->services.n);
+		snprintf(key, sizeof(key), "s %s", e->key);
+		const struct desired_entry *tasks = desired_entry(&node->desired, key);
+		for (size_t i = 0; tasks && i < tasks->n; i++)
+			add_backend(node, &out->services.v[out->services.n - 1], tasks->by[i]);
 	}
-
-	MAP_FOREACH(&node->desired.endpoints, e) {
-		const struct dp_endpoint *p = e->value;
-		char key[2 * MESH_ID_LEN + 2];
-		snprintf(key, sizeof(key), "%s/%s", p->service.s, p->network.s);
-		uintptr_t i = (uintptr_t)map_get(&at, key);
-		if (i)
-			add_backend(node, &out->services.v[i - 1], p);
-	}
-	map_fini(&at);
 }
 
 void stats_collect(struct dp *d)

@@ -170,8 +170,7 @@ static void choose_peers(struct liveness_part *self, int64_t now)
 {
 	struct node *node = self->node;
 	drop_gone(self);
-	MAP_FOREACH(&node->desired.endpoints, e) {
-		const struct dp_endpoint *ep = e->value;
+	DESIRED_EACH_ENDPOINT(&node->desired, ep) {
 		/* A node whose tasks only start may not have its tables yet. */
 		if (ep->state != DP_STARTING && !ID_EMPTY(ep->service) && !desired_is_here(&node->desired, ep))
 			use_node(self, &ep->node, NULL, now);

@@ -21,11 +21,13 @@ struct trace_part {
 
 static const char *of_endpoint(const struct node *node, const struct ip_addr *ip)
 {
-	char text[IP_ADDR_TEXT_MAX];
+	char text[IP_ADDR_TEXT_MAX], key[DESIRED_KEY_MAX];
 	ip_addr_format(ip, text);
-	MAP_FOREACH(&node->desired.endpoints, e) {
-		const struct dp_endpoint *p = e->value;
-		if (p->addr && streq(p->addr, text))
+	MAP_FOREACH(&node->desired.by_network, net) {
+		snprintf(key, sizeof(key), "e %s %s", net->key, text);
+		const struct desired_entry *entry = desired_entry(&node->desired, key);
+		const struct dp_endpoint *p = entry ? entry->by[0] : NULL;
+		if (p)
 			return p->names.n ? p->names.v[0] : p->task.s;
 	}
 	return NULL;
@@ -187,8 +189,7 @@ static bool is_weighted(const struct node *node, const struct ip_addr *ip)
 {
 	char text[IP_ADDR_TEXT_MAX];
 	ip_addr_format(ip, text);
-	MAP_FOREACH(&node->desired.endpoints, e) {
-		const struct dp_endpoint *ep = e->value;
+	DESIRED_EACH_ENDPOINT(&node->desired, ep) {
 		if (ep->weight && streq(ep->addr, text))
 			return true;
 	}

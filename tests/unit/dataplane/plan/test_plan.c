@@ -265,7 +265,8 @@ static void test_snapshot_round_trip(void **state)
 	assert_true(sch_equal(&dp_delta_schema, s, back));
 	desired_apply(&b, back);
 	assert_int_equal(b.version, 1);
-	assert_int_equal(b.endpoints.count, 2);
+	assert_non_null(desired_endpoint(&b, "t1", "blue"));
+	assert_non_null(desired_endpoint(&b, "t2", "blue"));
 	assert_true(b.whole);
 	dp_delta_free(s);
 	buf_fini(&bytes);

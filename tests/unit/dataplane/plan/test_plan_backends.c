@@ -129,8 +129,8 @@ static void set_silent(struct world *w, const char *node, enum silence how)
 /* The state of t2, which runs on n2, in the driver's tables and for names. */
 static void expect_t2(const struct world *w, int state)
 {
-	const struct dp_endpoint *both[] = { map_get(&w->desired.endpoints, "t1/blue"),
-		                             map_get(&w->desired.endpoints, "t2/blue") };
+	const struct dp_endpoint *both[] = { desired_endpoint(&w->desired, "t1", "blue"),
+		                             desired_endpoint(&w->desired, "t2", "blue") };
 	CLEAN_FREE struct dp_endpoint *copies = names_avoid(&w->silent, both, ARRAY_SIZE(both));
 	assert_int_equal(both[1]->state, state);
 	assert_int_equal(service_item(w)->backends.data[1].state, state);
@@ -162,7 +162,7 @@ static void test_a_short_silence_only_steers(void **state)
 	for (int by_leader = 0; by_leader < 2; by_leader++) {
 		struct world w = { 0 };
 		desired_apply(&w.desired, base_state());
-		struct dp_endpoint *t2 = map_get(&w.desired.endpoints, "t2/blue");
+		struct dp_endpoint *t2 = (struct dp_endpoint *)desired_endpoint(&w.desired, "t2", "blue");
 		struct dp_service *web = map_get(&w.desired.services, "web/blue");
 		t2->suspected = by_leader;
 		t2->state = by_leader ? DP_DRAINING : DP_SERVING;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Random deltas: passes over changes give what passes over everything give. */
+#include "dataplane/thread/journal.h"
 #include "tests/unit/dataplane/plan/plan_world.h"
 
 static const char *const nets[] = { "blue", "red", "green" }, *const nodes[] = { "n1", "n2", "n3" },
@@ -94,7 +95,7 @@ static void same_tables(const struct plan_table *a, const struct plan_table *b)
 /* Each network lists exactly its services and endpoints. */
 static void check_networks(const struct desired *d)
 {
-	size_t n_services = 0, n_endpoints = 0;
+	size_t n_services = 0, n_endpoints = 0, at_addresses = 0;
 	MAP_FOREACH(&d->by_network, e) {
 		const struct desired_net *net = e->value;
 		HSET_FOREACH(&net->services, struct dp_service, s)
@@ -103,7 +104,10 @@ static void check_networks(const struct desired *d)
 			n_endpoints += strcmp(ep->network.s, e->key) == 0;
 	}
 	assert_int_equal(n_services, d->services.count);
-	assert_int_equal(n_endpoints, d->endpoints.count);
+	MAP_FOREACH(&d->entries, e)
+		if (*e->key == 'e')
+			at_addresses += ((const struct desired_entry *)e->value)->n;
+	assert_int_equal(n_endpoints, at_addresses);
 }
 
 static void same_problems(const struct map *a, const struct map *b)
@@ -197,11 +201,45 @@ static void test_deltas_converge_to_the_snapshot(void **state)
 	world_fini(&step);
 }
 
+/* The snapshot is written in several pieces, and deltas follow it. Many endpoints claim each address. */
+static void test_the_journal_restores_the_state(void **state)
+{
+	(void)state;
+	char dir[] = "/tmp/mesh-journal-XXXXXX", task[16], addr[24];
+	struct desired saved = { 0 }, loaded = { 0 };
+	struct dp_delta *d = base_state();
+	struct journal j;
+	assert_non_null(mkdtemp(dir));
+	journal_init(&j, dir);
+	for (unsigned i = 0; i < 1000; i++) {
+		snprintf(task, sizeof(task), "many%u", i);
+		snprintf(addr, sizeof(addr), "10.0.1.%u", 100 + i % 50);
+		endpoint(d, task, "blue", "web", "n2", addr, DP_SERVING);
+	}
+	journal_apply(&j, &saved, d);
+	d = delta(2, false);
+	endpoint(d, "many0", "blue", "web", "n2", NULL, DP_SERVING);
+	journal_apply(&j, &saved, d);
+
+	journal_load(&j, &loaded);
+	struct dp_delta *a = desired_snapshot(&saved), *b = desired_snapshot(&loaded);
+	assert_true(a->changes.n > 1000 && sch_equal(&dp_delta_schema, a, b));
+	assert_ptr_equal(desired_entry(&loaded, "e blue 10.0.1.100")->by[0],
+	                 desired_endpoint(&loaded, "many50", "blue"));
+	assert_int_equal(unlink(j.path) || rmdir(dir), 0);
+	dp_delta_free(a);
+	dp_delta_free(b);
+	desired_fini(&saved);
+	desired_fini(&loaded);
+	journal_fini(&j);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_what_changed_is_enough),
 		cmocka_unit_test(test_deltas_converge_to_the_snapshot),
+		cmocka_unit_test(test_the_journal_restores_the_state),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
