@@ -49,16 +49,21 @@ static void add(struct gone *g, const struct plan_table *have, const struct ebpf
 	tell(to, &g->data[g->len - 1], true);
 }
 
+static void add_former(struct gone *g, const struct plan_table *have, const struct item *i, const struct gone_sink *to)
+{
+	struct item endpoint = { .kind = ITEM_ENDPOINT, .endpoint = { .vni = i->former.vni, .ip = i->addr } };
+	add(g, have, &endpoint.endpoint, &endpoint, to);
+}
+
 void gone_note(struct gone *g, const struct plan_table *have, const struct plan_op *op, const struct gone_sink *to)
 {
 	const struct item *i = op->item;
-	struct item endpoint = { .kind = ITEM_ENDPOINT, .endpoint = { .vni = i->former.vni, .ip = i->addr } };
 	if (i->kind == ITEM_NETWORK)
 		forget_network(g, &i->network, to);
 	else if (i->kind == ITEM_ENDPOINT && op->del)
 		add(g, have, &i->endpoint, &(struct item){ .kind = ITEM_FORMER, .addr = i->endpoint.ip }, to);
 	else if (i->kind == ITEM_FORMER && op->del)
-		add(g, have, &endpoint.endpoint, &endpoint, to);
+		add_former(g, have, i, to);
 	else if (i->kind == ITEM_ENDPOINT)
 		forget_address(g, &i->endpoint.ip, to);
 	else if ((i->kind == ITEM_VIP || i->kind == ITEM_FORMER) && !op->del)

@@ -7,15 +7,33 @@
 
 /* ---- items --------------------------------------------------------------------------------------- */
 
+/* Most items are endpoints, which need a third of the room of a service. */
+static size_t size_of(enum item_kind kind)
+{
+	return kind == ITEM_ENDPOINT ? offsetof(struct item, endpoint) + sizeof(struct ebpf_endpoint)
+	                             : sizeof(struct item);
+}
+
 struct item *item_new(enum item_kind kind)
 {
-	struct item *i = XNEW(struct item);
+	struct item *i = xcalloc(1, size_of(kind));
 	i->kind = kind;
 	return i;
 }
 
+struct item *item_ref(const struct item *i)
+{
+	struct item *shared = (struct item *)i;
+	shared->sharers++;
+	return shared;
+}
+
 void item_free(struct item *i)
 {
+	if (i && i->sharers) {
+		i->sharers--;
+		return;
+	}
 	if (i && i->kind == ITEM_SERVICE) {
 		vec_fini(&i->backends);
 		vec_fini(&i->ranges);
@@ -30,7 +48,8 @@ void item_free(struct item *i)
 
 struct item *item_dup(const struct item *i)
 {
-	struct item *out = xmemdup(i, sizeof(*i));
+	struct item *out = xmemdup(i, size_of(i->kind));
+	out->sharers = 0;
 	if (i->kind == ITEM_POLICY) {
 		out->rule.data = i->rule.len ? xmemdup(i->rule.data, i->rule.len * sizeof(*i->rule.data)) : NULL;
 		out->rule.cap = i->rule.len;
@@ -240,13 +259,15 @@ const char *plan_key(const struct item *i, char out[PLAN_KEY_MAX])
 		endpoint_key(&i->endpoint, out);
 		break;
 	case ITEM_SERVICE:
-		snprintf(out, PLAN_KEY_MAX, "%d %016llx", i->kind, (unsigned long long)i->svc.key);
+		*out = 's';
+		*put_hex(out + 1, &i->svc.key, sizeof(i->svc.key)) = '\0';
 		break;
 	case ITEM_POLICY:
 		snprintf(out, PLAN_KEY_MAX, "%d %016llx", i->kind, (unsigned long long)i->policy.own);
 		break;
 	case ITEM_PORT:
-		snprintf(out, PLAN_KEY_MAX, "%d %u %u", i->kind, i->port.proto, i->port.published);
+		*out = 'p';
+		*put_hex(put_hex(out + 1, &i->port.proto, 1), &i->port.published, sizeof(i->port.published)) = '\0';
 		break;
 	case ITEM_HOST_ADDR:
 		snprintf(out, PLAN_KEY_MAX, "%d %s/%u", i->kind, ip_addr_format(&i->addr, ip), i->prefix);
@@ -304,6 +325,8 @@ uint64_t plan_text_key(const char *text)
 uint64_t plan_service_key(const service_id *s, const network_id *n)
 {
 	char text[2 * (MESH_ID_LEN + 1)];
-	snprintf(text, sizeof(text), "%s/%s", s->s, n->s);
+	char *end = stpcpy(text, s->s);
+	*end++ = '/';
+	strcpy(end, n->s);
 	return plan_text_key(text);
 }

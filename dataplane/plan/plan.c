@@ -119,15 +119,14 @@ static struct item *iface_item(const struct plan_in *in, const struct plan_iface
 }
 
 /* "e NETWORK ADDRESS": an interface here first, then the oldest endpoint that has a place. */
-static void want_endpoint(struct plan_run *w)
+static void want_endpoint(struct plan_run *w, const struct desired_entry *entry)
 {
-	const struct desired_entry *entry = desired_entry(w->in->desired, w->key);
 	const struct dp_network *net;
 	struct item like = { .kind = ITEM_ENDPOINT };
 	const char *addr = strrchr(w->key, ' ') + 1;
 	char id[DESIRED_KEY_MAX], key[PLAN_KEY_MAX];
 	struct plan_place p;
-	snprintf(id, sizeof(id), "%.*s", (int)(addr - w->key - 3), w->key + 2);
+	*(char *)mempcpy(id, w->key + 2, (size_t)(addr - w->key - 3)) = '\0';
 	net = map_get(&w->in->desired->networks, id);
 	if ((*id && (!net || !plan_vni(w->in, net))) || ip_addr_parse(addr, &like.endpoint.ip, NULL) != 0)
 		return;
@@ -286,7 +285,7 @@ static void want_entry(struct plan_run *w, const char *key)
 	w->key = key;
 	switch (*key) {
 	case 'e':
-		want_endpoint(w);
+		want_endpoint(w, desired_entry(w->in->desired, key));
 		break;
 	case 's':
 		want_service(w);
@@ -332,9 +331,13 @@ static void want_all(struct plan_run *w)
 	map_fini(w->problems);
 	want_addrs(w->in, &w->plan->want);
 	want_networks(w);
-	MAP_FOREACH(&w->in->desired->entries, e)
-		if (*e->key != 's')
+	MAP_FOREACH(&w->in->desired->entries, e) {
+		w->key = e->key;
+		if (*e->key == 'e')
+			want_endpoint(w, e->value);
+		else if (*e->key != 's')
 			want_entry(w, e->key);
+	}
 	MAP_FOREACH(&w->in->desired->services, e) {
 		snprintf(key, sizeof(key), "s %s", e->key);
 		want_entry(w, key);
@@ -380,22 +383,27 @@ static struct plan_op removal(const struct item *h)
 
 static void diff_all(const struct plan_table *have, const struct plan_table *want, struct plan_ops *out)
 {
+	struct VEC(const struct item *) set[ITEM_KIND_MAX] = { 0 }, gone[ITEM_KIND_MAX] = { 0 };
+
+	MAP_FOREACH(&want->items, e) {
+		const struct item *w = e->value, *h = map_get(&have->items, e->key);
+		if (!h || !item_equal(h, w))
+			vec_push(&set[w->kind], w);
+	}
+	MAP_FOREACH(&have->items, e) {
+		const struct item *h = e->value;
+		if (!map_has(&want->items, e->key))
+			vec_push(&gone[h->kind], h);
+	}
 	for (int k = 0; k < ITEM_KIND_MAX; k++) {
-		MAP_FOREACH(&want->items, e) {
-			const struct item *w = e->value, *h;
-			if ((int)w->kind != k)
-				continue;
-			h = map_get(&have->items, e->key);
-			if (!h || !item_equal(h, w))
-				vec_push(out, ((struct plan_op){ .item = w }));
-		}
+		for (size_t i = 0; i < set[k].len; i++)
+			vec_push(out, ((struct plan_op){ .item = set[k].data[i] }));
+		vec_fini(&set[k]);
 	}
 	for (int k = ITEM_KIND_MAX - 1; k >= 0; k--) {
-		MAP_FOREACH(&have->items, e) {
-			const struct item *h = e->value;
-			if ((int)h->kind == k && !map_has(&want->items, e->key))
-				vec_push(out, removal(h));
-		}
+		for (size_t i = 0; i < gone[k].len; i++)
+			vec_push(out, removal(gone[k].data[i]));
+		vec_fini(&gone[k]);
 	}
 }
 

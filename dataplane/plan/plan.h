@@ -27,17 +27,22 @@ enum item_kind {
 	ITEM_KIND_MAX
 };
 
+/* Only the members of its kind may be read, and only item_dup() copies one: an ENDPOINT on the heap ends after .endpoint. */
 struct item {
 	enum item_kind kind;
-	struct ip_addr addr;  /* HOST_ADDR, NODE, VIP, FORMER */
-	struct ip_addr addr6; /* VIP, FORMER: the same over IPv6, or none. NODE: its address, if addr is its name */
-	uint64_t service;     /* VIP, FORMER */
-	unsigned prefix;      /* HOST_ADDR: as in struct own_range */
-	bool of_cluster;      /* HOST_ADDR: it moves between nodes */
+	unsigned sharers; /* owners beside the first; a shared item does not change */
 	union {
+		struct {
+			struct ip_addr addr; /* HOST_ADDR, NODE, VIP, FORMER */
+			/* VIP, FORMER: the same over IPv6, or none. NODE: its address, if addr is its name */
+			struct ip_addr addr6;
+			uint64_t service; /* VIP, FORMER */
+			unsigned prefix;  /* HOST_ADDR: as in struct own_range */
+			bool of_cluster;  /* HOST_ADDR: it moves between nodes */
+			struct ebpf_former former;
+		};
 		struct ebpf_network network;
 		struct ebpf_endpoint endpoint;
-		struct ebpf_former former;
 		struct {
 			struct ebpf_port port; /* .bound points to bound.data */
 			struct VEC(struct ebpf_bound) bound;
@@ -55,6 +60,8 @@ struct item {
 	};
 };
 struct item *item_new(enum item_kind kind);
+/* Adds an owner to an item on the heap. Each owner calls item_free(). */
+struct item *item_ref(const struct item *i);
 void item_free(struct item *i);
 struct item *item_dup(const struct item *i);
 bool item_equal(const struct item *a, const struct item *b);

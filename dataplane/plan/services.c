@@ -361,6 +361,8 @@ static void finish(struct plan_run *w, struct build *b)
 	add_split_ranges(w, b);
 	if (b->s->ports.n)
 		add_search(w->in, b);
+	it->backends.cap = b->found.len;
+	it->backends.data = b->found.len ? xcalloc(b->found.len, sizeof(*it->backends.data)) : NULL;
 	for (size_t i = 0; i < b->found.len; i++)
 		vec_push(&it->backends, b->found.data[i].b);
 	if (it->backends.len > 1)

@@ -26,16 +26,14 @@ static bool is_open(const struct node *node, uint8_t proto, uint16_t port)
 /* Records that i is in force now under like's key; NULL: nothing is. */
 static void note(struct node *node, const struct item *like, const struct item *i)
 {
-	struct ebpf_port port = like->port;
-	bool is_port = like->kind == ITEM_PORT;
-
 	if (i)
-		plan_table_put(&node->have, item_dup(i));
+		plan_table_put(&node->have, item_ref(i));
 	else
 		plan_table_del(&node->have, like);
-	if (!is_port)
+	if (like->kind != ITEM_PORT)
 		return;
 
+	struct ebpf_port port = like->port;
 	bool tcp = is_open(node, IPPROTO_TCP, port.published);
 	port_set_put(&node->published_tcp, port.published, tcp);
 	port_set_put(&node->published, port.published, tcp || is_open(node, IPPROTO_UDP, port.published));
@@ -214,6 +212,10 @@ static void make_plan(struct node *node, struct plan *plan, struct plan_ops *ops
 		              .have = &node->have };
 	plan_want(&pi, plan, problems);
 	plan_diff(&node->have, plan, ops);
+	/* The operations keep their items until the pass ends. The tables reuse the memory of the rest. */
+	VEC_EACH(ops, struct plan_op, op)
+		op->item = item_ref(op->item);
+	plan_table_fini(&plan->want);
 	map_fini(&node->desired.dirty);
 	vec_fini(&in.ifaces);
 	vec_fini(&in.ports);
@@ -309,6 +311,8 @@ void pass_run(struct dp *d)
 	parts_apply(d, AFTER_REPORTS, &pass);
 	report_degraded(d, &pass.problems);
 
+	VEC_EACH(&pass.ops, const struct plan_op, op)
+		item_free((struct item *)op->item);
 	vec_fini(&pass.ops);
 	strs_clear(&pass.problems);
 	plan_fini(&plan);

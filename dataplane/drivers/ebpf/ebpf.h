@@ -197,9 +197,9 @@ struct ebpf_endpoint {
 	struct ip_addr ip;
 	struct ip_addr node; /* underlay address of its machine; ignored for tasks of this node */
 	bool local;          /* runs here; takes packets once ebpf_attach_task named its interface */
-	uint64_t who;        /* its service on this network, as ebpf_service.key; 0: none */
 	bool closed;         /* of no service, and tasks of other nodes and services may not connect to it */
-	bool proxy, proxy_only, encrypted; /* as in dp_endpoint */
+	bool proxy : 1, proxy_only : 1, encrypted : 1; /* as in dp_endpoint */
+	uint64_t who;                                  /* its service on this network, as ebpf_service.key; 0: none */
 };
 int ebpf_set_endpoint(struct ebpf *e, const struct ebpf_endpoint *ep, struct mesh_err *err) MESH_MUST_CHECK;
 /*

@@ -165,7 +165,7 @@ static inline void pass(struct world *w)
 		if (ops.data[i].del)
 			plan_table_del(&w->have, ops.data[i].item);
 		else
-			plan_table_put(&w->have, item_dup(ops.data[i].item));
+			plan_table_put(&w->have, item_ref(ops.data[i].item));
 	}
 	/* A second plan must have no operations. */
 	ops.len = 0;
