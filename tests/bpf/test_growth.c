@@ -146,7 +146,7 @@ static void a_full_table_of_endpoints_grows(void **state)
 	assert_int_equal(bpf_map_lookup_elem(e->endpoints.growing.ref_fd, &now, &id), 0);
 	CLEAN_CLOSE int used = bpf_map_get_fd_by_id(id);
 	HSET_FOREACH(&e->endpoints.entries, struct table_entry, en)
-		assert_int_equal(bpf_map_lookup_elem(used, en->key, &ep), 0);
+		assert_int_equal(bpf_map_lookup_elem(used, table_key(&e->endpoints, en), &ep), 0);
 	assert_int_equal(bpf_map_lookup_elem(used, &k, &ep), 0);
 	assert_true(ep.flags & ENDPOINT_VIP_FLOWS);
 }

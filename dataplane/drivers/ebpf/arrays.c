@@ -64,7 +64,7 @@ static void drop_bound(struct ebpf *e, const struct abi_port_key *port, const st
 	struct abi_port_key k;
 
 	HSET_FOREACH(&e->ports.entries, struct table_entry, en) {
-		memcpy(&k, en->key, sizeof(k));
+		memcpy(&k, table_key(&e->ports, en), sizeof(k));
 		bool goes = place_of(&k) == place_of(port) && is_bound(&k);
 		for (size_t i = 0; i < keep->len && goes; i++)
 			goes = memcmp(&keep->data[i], &k, sizeof(k)) != 0;

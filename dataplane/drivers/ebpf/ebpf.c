@@ -174,7 +174,7 @@ static int join_ifaces(struct ebpf *e, uint32_t task, struct mesh_err *err)
 	HSET_FOREACH(&e->ifaces.entries, struct table_entry, en) {
 		const struct abi_iface *i = (const void *)en->value;
 		if (i->task == task)
-			memcpy(&last, en->key, sizeof(last));
+			memcpy(&last, table_key(&e->ifaces, en), sizeof(last));
 		if (i->task == task && i->vni == ingress)
 			published = i->ip;
 	}
@@ -186,8 +186,8 @@ static int join_ifaces(struct ebpf *e, uint32_t task, struct mesh_err *err)
 		if (ingress)
 			i.published = i.vni == ingress ? (struct abi_addr){} : published;
 		i.next = last;
-		memcpy(&last, en->key, sizeof(last));
-		int rc = table_set(&e->ifaces, en->key, &i, en->pass, "ifaces", err);
+		memcpy(&last, table_key(&e->ifaces, en), sizeof(last));
+		int rc = table_set(&e->ifaces, table_key(&e->ifaces, en), &i, en->pass, "ifaces", err);
 		if (rc)
 			return rc;
 	}

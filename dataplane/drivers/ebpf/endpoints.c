@@ -13,7 +13,7 @@ uint32_t iface_of(const struct ebpf *e, uint32_t vni, const struct abi_addr *ip,
 		if (i->vni != vni || memcmp(&i->ip, ip, sizeof(*ip)) != 0)
 			continue;
 		*out = i;
-		memcpy(&ifindex, en->key, sizeof(ifindex));
+		memcpy(&ifindex, table_key(&e->ifaces, en), sizeof(ifindex));
 		return ifindex;
 	}
 	return 0;

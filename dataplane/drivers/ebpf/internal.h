@@ -32,8 +32,7 @@ struct growing {
 struct table_entry {
 	uint64_t pass : 63;  /* last mark-and-sweep pass that set it */
 	uint64_t queued : 1; /* the map does not have it yet */
-	uint8_t key[TABLE_KEY_MAX];
-	uint8_t value[]; /* value_size */
+	uint8_t value[];     /* value_size; table_key() follows it */
 };
 struct table {
 	int fd;
@@ -42,6 +41,11 @@ struct table {
 	struct growing growing; /* if the map is one */
 	struct VEC(struct table_entry *) queue;
 };
+
+static inline void *table_key(const struct table *t, struct table_entry *en)
+{
+	return (char *)en + t->entries.offset;
+}
 
 /* A large array of which parts are mapped (view.c). */
 struct map_view {
@@ -79,9 +83,8 @@ struct service;
 struct member {
 	struct abi_endpoint_key at;
 	uint32_t backend, weight;
-	bool wanted;     /* by the set that is being applied */
-	bool takes_over; /* it may have connections that have avoided an ejected backend */
-	struct service *service;
+	bool wanted;         /* by the set that is being applied */
+	bool takes_over;     /* it may have connections that have avoided an ejected backend */
 	struct member *same; /* the next at the same address, of another service */
 };
 /* Clients of a service that follow tables of their own (lb_split.c). */

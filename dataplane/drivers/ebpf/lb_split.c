@@ -181,7 +181,7 @@ void lb_split_adopt(struct ebpf *e, struct service **by_index)
 	HSET_FOREACH(&e->split_ranges.entries, struct table_entry, entry) {
 		struct split_range r = { 0 };
 		struct abi_split value;
-		memcpy(&r.key, entry->key, sizeof(r.key));
+		memcpy(&r.key, table_key(&e->split_ranges, entry), sizeof(r.key));
 		memcpy(&value, entry->value, sizeof(value));
 		struct service *s = lb_service(e, (uint64_t)r.key.owner.w[1] << 32 | r.key.owner.w[0]);
 		r.tables = value.service < e->n_services ? by_index[value.service] : NULL;

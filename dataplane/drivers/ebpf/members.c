@@ -25,7 +25,7 @@ struct member *member_find(const struct ebpf *e, const struct service *s, uint32
 {
 	struct member *m = member_at(e, vni, ip);
 
-	while (m && m->service != s)
+	while (m && backend_at(e, m->backend)->service != s->index)
 		m = m->same;
 	return m;
 }
@@ -37,7 +37,6 @@ struct member *member_add(struct ebpf *e, struct service *s, uint32_t backend)
 
 	m->at = (struct abi_endpoint_key){ .vni = b->vni, .ip = b->ip };
 	m->backend = backend;
-	m->service = s;
 	m->same = hset_put(&e->by_place, m);
 	vec_push(&s->members, m);
 	return m;

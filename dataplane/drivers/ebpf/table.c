@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 #include <errno.h>
 #include <fcntl.h>
+#include <sys/param.h>
 
 #include <bpf/bpf.h>
 #include <bpf/libbpf.h>
@@ -21,8 +22,8 @@ static struct table_entry *entry_put(struct table *t, struct table_entry *en, co
                                      uint64_t pass)
 {
 	if (!en) {
-		en = xcalloc(1, sizeof(*en) + t->value_size);
-		memcpy(en->key, key, t->key_size);
+		en = xcalloc(1, t->entries.offset + t->key_size);
+		memcpy(table_key(t, en), key, t->key_size);
 		(void)hset_put(&t->entries, en);
 	}
 	memcpy(en->value, value, t->value_size);
@@ -37,7 +38,8 @@ int table_open(struct table *t, int fd, uint32_t key_size, uint32_t value_size, 
 	bool first = true;
 
 	*t = (struct table){ .fd = fd, .key_size = key_size, .value_size = value_size, .max = max };
-	t->entries = HSET(struct table_entry, key);
+	/* A key is aligned as far as a struct of its size may need. */
+	t->entries.offset = sizeof(struct table_entry) + roundup(value_size, key_size % 8 ? 4 : 8);
 	t->entries.key_size = key_size;
 	while (bpf_map_get_next_key(fd, first ? NULL : key, next) == 0) {
 		if (bpf_map_lookup_elem(fd, next, value) == 0)
@@ -147,7 +149,7 @@ static int write_batch(struct table *t, uint32_t n, const char *what, struct mes
 	uint32_t done = n;
 
 	for (size_t i = 0; i < n; i++) {
-		memcpy(keys + i * t->key_size, batch[i]->key, t->key_size);
+		memcpy(keys + i * t->key_size, table_key(t, batch[i]), t->key_size);
 		memcpy(values + i * t->value_size, batch[i]->value, t->value_size);
 	}
 	if (bpf_map_update_batch(t->fd, keys, values, &done, NULL))
@@ -191,8 +193,8 @@ void table_sweep(struct table *t, uint64_t pass, void (*gone)(void *arg, const v
 			vec_push(&old, en);
 	for (size_t i = 0; i < old.len; i++) {
 		if (gone)
-			gone(arg, old.data[i]->key, old.data[i]->value);
-		table_del(t, old.data[i]->key);
+			gone(arg, table_key(t, old.data[i]), old.data[i]->value);
+		table_del(t, table_key(t, old.data[i]));
 	}
 	vec_fini(&old);
 }
