@@ -215,6 +215,23 @@ static void a_full_array_of_services_grows(void **state)
 	send_from(2000002);
 }
 
+static void a_segment_made_ahead_is_used_and_adopted(void **state)
+{
+	uint32_t ahead, id, at = 12;
+
+	(void)state;
+	while (e->slots.n < at)
+		assert_int_equal(segments_grow(&e->slots), 0);
+	at = e->slots.n;
+	WAIT_FOR(!bpf_map_lookup_elem(e->slots.fd, &at, &ahead));
+	assert_int_equal(segments_grow(&e->slots), 0);
+	reopen(LIMIT);
+	assert_int_equal(bpf_map_lookup_elem(e->slots.fd, &at, &id), 0);
+	assert_int_equal(id, ahead);
+	assert_int_equal(e->slots.n, at + 2);
+	send_from(2000003);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -225,6 +242,7 @@ int main(void)
 		cmocka_unit_test(a_full_table_of_endpoints_grows),
 		cmocka_unit_test(queued_endpoints_are_written_before_a_packet_can_need_them),
 		cmocka_unit_test(a_full_array_of_services_grows),
+		cmocka_unit_test(a_segment_made_ahead_is_used_and_adopted),
 	};
 
 	if (geteuid() != 0) {

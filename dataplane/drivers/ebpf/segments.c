@@ -7,6 +7,9 @@
 #include "base/thread.h"
 #include "dataplane/drivers/ebpf/internal.h"
 
+/* An array with so many segments has its next one made ahead of time. */
+#define AHEAD_FROM 8
+
 static size_t bytes_of(const struct segments *s)
 {
 	size_t page = (size_t)sysconf(_SC_PAGESIZE), size = (size_t)s->value_size * s->per;
@@ -20,7 +23,8 @@ static int add(struct segments *s, int fd)
 	void *p = NULL;
 
 	if (s->flags & BPF_F_MMAPABLE) {
-		p = mmap(NULL, bytes_of(s), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+		int populate = s->n >= AHEAD_FROM ? MAP_POPULATE : 0; /* saves a fault for each page */
+		p = mmap(NULL, bytes_of(s), PROT_READ | PROT_WRITE, MAP_SHARED | populate, fd, 0);
 		int rc = p == MAP_FAILED ? -errno : 0;
 		close(fd);
 		if (rc)
@@ -34,14 +38,29 @@ static int add(struct segments *s, int fd)
 	return 0;
 }
 
+static int add_by_id(struct segments *s, uint32_t id)
+{
+	int fd = bpf_map_get_fd_by_id(id);
+
+	return fd < 0 ? -errno : add(s, fd);
+}
+
 int segments_open(struct segments *s)
 {
-	for (uint32_t id; s->n < s->max && !bpf_map_lookup_elem(s->fd, &s->n, &id);) {
-		int fd = bpf_map_get_fd_by_id(id), rc = fd < 0 ? -errno : add(s, fd);
-		if (rc)
-			return rc;
-	}
-	return 0;
+	int rc = 0;
+
+	for (uint32_t id; !rc && s->n < s->max && !bpf_map_lookup_elem(s->fd, &s->n, &id);)
+		rc = add_by_id(s, id);
+	return rc;
+}
+
+/* Makes an empty segment. Reads only members of s that never change. */
+static int put(const struct segments *s, uint32_t at)
+{
+	LIBBPF_OPTS(bpf_map_create_opts, o, .map_flags = s->flags);
+	CLEAN_CLOSE int fd = bpf_map_create(s->type, NULL, sizeof(uint32_t), s->value_size, s->per, &o);
+
+	return fd < 0 ? fd : map_put_maps(s->fd, &at, &fd, 1);
 }
 
 /*
@@ -50,7 +69,8 @@ int segments_open(struct segments *s)
  */
 struct segment_put {
 	pthread_t thread;
-	int map_fd, fd, rc;
+	const struct segments *into;
+	int rc;
 	uint32_t at;
 	bool done;
 };
@@ -59,7 +79,7 @@ static void *run_put(void *arg)
 {
 	struct segment_put *p = arg;
 
-	p->rc = map_put_maps(p->map_fd, &p->at, &p->fd, 1);
+	p->rc = put(p->into, p->at);
 	__atomic_store_n(&p->done, true, __ATOMIC_RELEASE);
 	return NULL;
 }
@@ -80,33 +100,47 @@ static void join_puts(struct segments *s, bool all)
 	}
 }
 
-/* Puts a segment behind the last. Returns when the programs see it. */
-static int put(struct segments *s, int fd)
+/* The thread that puts a segment behind the last; starts it if there is none. NULL: it cannot start. */
+static const struct segment_put *next_put(struct segments *s)
 {
-	struct segment_put *p = XNEW(struct segment_put);
-	uint32_t id;
+	for (size_t i = 0; i < s->puts.len; i++)
+		if (s->puts.data[i]->at == s->n)
+			return s->puts.data[i];
 
-	*p = (struct segment_put){ .map_fd = s->fd, .fd = fd, .at = s->n };
-	if (thread_start(&p->thread, run_put, p)) {
-		free(p);
-		return map_put_maps(s->fd, &s->n, &fd, 1);
-	}
+	CLEAN_FREE struct segment_put *p = XNEW(struct segment_put);
+	*p = (struct segment_put){ .into = s, .at = s->n };
+	if (thread_start(&p->thread, run_put, p))
+		return NULL;
 	vec_push(&s->puts, p);
-	while (bpf_map_lookup_elem(s->fd, &s->n, &id) && !is_done(p))
-		usleep(20);
-	return is_done(p) ? p->rc : 0;
+	return TAKE(p);
+}
+
+/* Returns when the programs see a segment behind the last. */
+static int await_next(struct segments *s, uint32_t *id)
+{
+	if (!bpf_map_lookup_elem(s->fd, &s->n, id))
+		return 0;
+
+	const struct segment_put *p = next_put(s);
+	for (; p && !is_done(p); usleep(20))
+		if (!bpf_map_lookup_elem(s->fd, &s->n, id))
+			return 0;
+	int rc = p ? p->rc : put(s, s->n);
+	return rc ? rc : bpf_map_lookup_elem(s->fd, &s->n, id);
 }
 
 int segments_grow(struct segments *s)
 {
-	LIBBPF_OPTS(bpf_map_create_opts, o, .map_flags = s->flags);
+	uint32_t id;
 
 	if (s->n >= s->max)
 		return MESH_E_EXHAUSTED;
 	join_puts(s, false);
-	CLEAN_CLOSE int fd = bpf_map_create(s->type, NULL, sizeof(uint32_t), s->value_size, s->per, &o);
-	int rc = fd < 0 ? fd : put(s, fd);
-	return rc ? rc : add(s, TAKE_FD(fd));
+	int rc = await_next(s, &id);
+	rc = rc ? rc : add_by_id(s, id);
+	if (!rc && s->n >= AHEAD_FROM && s->n < s->max)
+		(void)next_put(s); /* after a failure the next call tries again */
+	return rc;
 }
 
 void segments_fini(struct segments *s)
