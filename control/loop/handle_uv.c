@@ -23,7 +23,7 @@ void handle_close_free(void *handle, void *owner)
 
 void handle_read_buffer(uv_handle_t *h, size_t hint, uv_buf_t *out)
 {
-	static _Thread_local char block[64 << 10];
+	static char block[64 << 10]; /* a thread-local one would be resident in every thread */
 	(void)h, (void)hint;
 	*out = uv_buf_init(block, sizeof(block));
 }

@@ -8,7 +8,7 @@
 
 /* Closes a handle, and then frees owner, the allocation that has it. */
 void handle_close_free(void *handle, void *owner);
-/* A uv_alloc_cb with one buffer for the thread: each read must be consumed before the next. */
+/* A uv_alloc_cb with one buffer for the process, which has one loop: each read must be consumed before the next. */
 void handle_read_buffer(uv_handle_t *h, size_t hint, uv_buf_t *out);
 
 typedef void (*handle_written)(uv_stream_t *s, size_t n, int status);

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/net/tls.h"
 
+#include <malloc.h>
+
 #include <wolfssl/options.h>
 #include <wolfssl/ssl.h>
 #include <wolfssl/error-ssl.h>
@@ -200,7 +202,13 @@ void tls_shutdown(struct tls *t)
 
 void tls_settle(void)
 {
+	static bool trimmed;
+
 	crypto_trim();
+	/* The first tables lie below what the start has allocated since. Trimming each time would stall a large manager. */
+	if (!trimmed)
+		malloc_trim(0);
+	trimmed = true;
 }
 
 size_t tls_unread(const struct tls *t)
