@@ -147,6 +147,8 @@ static void print_data_plane(struct cli *c, const json_t *n)
 	if (api_get(c, &more, &err, "/_mesh/nodes/%s", js(n, "ID")) < 0 || !*js(more, "DataPlane"))
 		return;
 	printf("Data Plane:\t\t%s\n", js(more, "DataPlane"));
+	if (*js(more, "FastPath"))
+		printf("Fast Path:\t\t%s\n", js(more, "FastPath"));
 	if (*js(more, "BulkTCP"))
 		printf("Bulk TCP:\t\t%s\n", js(more, "BulkTCP"));
 	CLEAN_FREE char *age = age_of(js(more, "KeyCreatedAt"));

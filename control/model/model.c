@@ -134,7 +134,8 @@ SCHEMA(SF(1, STR, "Hostname", hostname, 0),
        SF(30, STRS, "links", links, SCH_INTERNAL | SCH_SINCE(MD_NETWORKING_LEVEL)),
        SF_LIST(31, "network_configs", network_configs, &md_network_spec_schema,
                SCH_INTERNAL | SCH_SINCE(MD_NETWORKING_LEVEL)),
-       SF(32, STR, "bulk_tcp", bulk_tcp, SCH_INTERNAL | SCH_SINCE(MD_NETWORKING_LEVEL)));
+       SF(32, STR, "bulk_tcp", bulk_tcp, SCH_INTERNAL | SCH_SINCE(MD_NETWORKING_LEVEL)),
+       SF(33, STR, "fast_path", fast_path, SCH_INTERNAL)); /* it needs no level: each session reports it again */
 #undef T
 #define T md_node_spec
 SCHEMA(SF(1, STR, "Name", name, 0),

@@ -180,6 +180,7 @@ struct md_node_description {
 	char *proxy_problem;   /* internal: why its proxy does not answer as it should, and what to do */
 	struct str_list links; /* internal: the links that can be parents of macvlan and ipvlan networks */
 	SCH_LIST(struct md_network_spec) network_configs; /* internal: its config-only networks */
+	char *fast_path;                                  /* internal: whether the nft driver takes it, and why */
 	char *bulk_tcp;                                   /* internal: how it goes to the other nodes, and why */
 };
 struct md_node_spec {

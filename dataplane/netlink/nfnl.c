@@ -95,6 +95,14 @@ int nfnl_monitor_open(void)
 	return listen_to(NFNLGRP_NFTABLES);
 }
 
+void nfnl_monitor_pause(int fd, bool pause)
+{
+	const int group = NFNLGRP_NFTABLES;
+	/* After a failure it wakes too often or not at all, and its users also poll. */
+	(void)setsockopt(fd, SOL_NETLINK, pause ? NETLINK_DROP_MEMBERSHIP : NETLINK_ADD_MEMBERSHIP, &group,
+	                 sizeof(group));
+}
+
 int nfnl_trace_open(void)
 {
 	return listen_to(NFNLGRP_NFTRACE);

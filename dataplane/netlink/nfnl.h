@@ -25,6 +25,8 @@ void nfnl_close(struct nfnl *l);
 /* A non-blocking socket that wakes when the nftables ruleset changes, or -errno. nfnl_monitor_drain empties it. */
 int nfnl_monitor_open(void) MESH_MUST_CHECK;
 void nfnl_monitor_drain(int fd);
+/* While it is paused, it misses all changes, and the kernel writes no messages for it. */
+void nfnl_monitor_pause(int fd, bool pause);
 /* The same kind of socket for the events of packets that nftables traces. */
 int nfnl_trace_open(void) MESH_MUST_CHECK;
 

@@ -40,7 +40,7 @@ enum stage {
 	BEFORE_PLAN,
 	BEFORE_TABLES,   /* pass.ops is set from here on */
 	BEFORE_REMOVALS, /* the driver's tables have the new entries, and still the old ones */
-	AFTER_TABLES,    /* the items of removals are freed */
+	AFTER_TABLES,    /* the tables have lost the old entries */
 	AFTER_REPORTS,   /* managers do not wait for this */
 	STAGE_MAX
 };

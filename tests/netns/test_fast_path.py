@@ -57,7 +57,7 @@ class Site:
 
     def wait_path(self, text: str, *nodes: Machine) -> None:
         for node in nodes or (self.n1, self.n2):
-            wait_for(lambda: f"; fast path {text}" in self.n1.meshctl("node", "inspect", "--pretty", node.name).stdout, 20, f"{node} to say {text!r}")
+            self.cluster.wait_fast_path(node, text)
 
     def routed(self, pair: Pair) -> list[bool]:
         """For each node, whether its stack forwards packets of the connection. A packet socket sees none that "fwd" has taken."""
@@ -139,6 +139,16 @@ def test_open_connections_go_on_when_a_firewall_comes_and_goes(site: Site) -> No
             assert [site.routed(p) for p in (later, *pairs)] == [[True, False], [False, False], [True, False], [False, True]]
 
 
+def test_a_direct_and_a_translated_connection_may_have_the_same_ports(site: Site) -> None:
+    with listener(site.there, "0.0.0.0", 5006) as server, contextlib.ExitStack() as stack:
+        pairs = []
+        for address in site.there.address("net"), site.cluster.vip("there", "net"):
+            near = stack.enter_context(site.here.connected(address, 5006, source_port=61001, seconds=SECONDS))
+            pairs.append((near, stack.enter_context(server.accept()[0])))
+            pairs[-1][1].settimeout(SECONDS)
+        talk(*pairs)
+
+
 def test_a_rule_that_refuses_nothing_is_not_skipped(site: Site) -> None:
     site.n2.run("iptables-legacy", "-t", "nat", "-A", "POSTROUTING", "-d", "198.51.100.1", "-j", "MASQUERADE")
     site.wait_path("off: it would skip the chain POSTROUTING in the table nat of iptables-legacy", site.n2)
@@ -180,12 +190,16 @@ def test_it_is_restored(site: Site, damage: str) -> None:
 
 @pytest.mark.parametrize("how", [signal.SIGTERM, signal.SIGKILL])
 def test_connections_and_counts_outlive_the_daemon(site: Site, how: int) -> None:
+    """A firewall comes while it is away."""
     with site.connections() as pairs:
         talk(*pairs)
         before = packets(site.n2)
         site.n2.stop(how)
+        site.n2.nft(STRICT.replace("ct state != new", "ct state invalid"))
         assert site.routed(pairs[0]) == [False, how == signal.SIGTERM]
         site.n2.start(driver="nft")
+        wait_for(lambda: site.routed(pairs[0]) == [False, True], 20, "the firewall to apply")
+        site.n2.nft("delete table inet strict")
         wait_for(lambda: packets(site.n2) >= before + 2 * ROUNDS, 10, "the counts of before")
         wait_for(lambda: not any(site.routed(pairs[0])), 20, "the fast path")
         talk(*pairs)

@@ -307,6 +307,7 @@ def test_tunnel_packets_of_nft_have_few_ports_and_only_marks_of_others(worlds: d
         chain out { type filter hook output priority 0; udp dport 4789 @th,416,16 8000 add @ports { udp sport } add @marks { meta mark }; }
     }""")
     try:
+        w.cluster.wait_fast_path(node, "off")
         for size in [10] * 500 + [300]:
             w.here.free.ask(to, 8000, udp=True, size=size)
         listed = json.loads(node.run("nft", "-j", "list", "table", "ip", "seen").stdout)["nftables"]

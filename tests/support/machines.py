@@ -357,6 +357,10 @@ class Cluster:
 
         wait_for(has, 20, f"{node} to say {text!r}")
 
+    def wait_fast_path(self, node: Machine, text: str) -> None:
+        """Waits until the state of the nft driver's fast path begins with this text."""
+        wait_for(lambda: f"Fast Path:\t\t{text}" in self.manager.meshctl("node", "inspect", "--pretty", node.name).stdout, 20, f"{node} to say {text!r}")
+
     def vip(self, service: str, network: str, six: bool = False) -> str:
         net = self.manager.get(f"/networks/{network}")
         four = next(ip_interface(v["Addr"]).ip for v in self.manager.get(f"/services/{service}")["Endpoint"]["VirtualIPs"] if v["NetworkID"] == net["Id"])

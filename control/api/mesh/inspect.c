@@ -34,6 +34,7 @@ void api_mesh_node_inspect(struct req *r)
 	jw_kstr(&w, "ID", n->meta.id);
 	jw_kstr(&w, "Hostname", d->hostname);
 	jw_kstr(&w, "DataPlane", d->data_plane);
+	jw_kstr(&w, "FastPath", d->fast_path);
 	jw_kstr(&w, "BulkTCP", d->bulk_tcp);
 	jw_kstr(&w, "DataPathAddr", d->data_path_addr);
 	jw_key(&w, "WireGuard");

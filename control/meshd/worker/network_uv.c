@@ -753,10 +753,7 @@ void network_describe(struct network *n, struct md_node_description *d)
 	d->key_step = encrypts ? k->step + 1 : 0;
 	d->key_made = k->made;
 	d->key_since = k->since;
-	if (*n->host->fast_path) {
-		free(d->data_plane);
-		d->data_plane = xasprintf("%s; %s", n->driver, n->host->fast_path);
-	}
+	str_set(&d->fast_path, n->host->fast_path);
 	str_set(&d->bulk_tcp, n->host->bulk_tcp);
 	str_set(&d->clear_why, n->host->clear_why);
 	strs_add_all(&d->host_addrs, &n->host->addrs);

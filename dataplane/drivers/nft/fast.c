@@ -116,18 +116,31 @@ static void match_subnet(struct buf *b, const char *field, const struct wire_ifa
 	buf_printf(b, " ip %s & %s == %s", field, IP(&mask), IP(&net));
 }
 
-/* The answers of a translated connection have to pass conntrack. A SYN whose port cannot be noted is sent again. */
+/*
+ * "ports" has the remote ports of translated connections, whose answers have to pass conntrack; a SYN whose port cannot be
+ * noted is sent again. "used" has the local ports of direct connections, of which conntrack knows nothing.
+ */
 static void put_learning(const struct writer *w, const struct wire_iface *f)
 {
-	const struct fast_name ports = name_of("ports", &f->ip), send = name_of("send", &f->ip),
-			       learn = name_of("learn", &f->ip);
-	CLEAN_FREE char *note = xasprintf(" update @%s { tcp dport } accept\n drop\n", ports.s);
+	const struct fast_name ports = name_of("ports", &f->ip), used = name_of("used", &f->ip),
+			       send = name_of("send", &f->ip), learn = name_of("learn", &f->ip);
+	CLEAN_BUF struct buf direct = { 0 };
+	match_subnet(&direct, "daddr", f);
+	CLEAN_FREE char *note =
+		xasprintf("%3$s ip daddr != @translated tcp dport != @%1$s update @%2$s { tcp sport } return\n"
+	                  " ip daddr != @translated accept\n"
+	                  " tcp sport @%2$s meta mark set " RULES_MARK_NEW_PORT "\n"
+	                  " update @%1$s { tcp dport } accept\n drop\n",
+	                  ports.s, used.s, buf_str(&direct));
 	CLEAN_FREE char *name = xasprintf("from_%d", f->ifindex);
+	/* The match of an address leaves IPv6 out. */
 	CLEAN_FREE char *hook = xasprintf(" type filter hook ingress device \"%s\" priority 0; policy accept;\n"
-	                                  " tcp flags & (syn | ack) == syn ip daddr @translated goto %s\n goto %s\n",
+	                                  " tcp flags & (syn | ack) == syn ip daddr != 0.0.0.0 jump %s\n goto %s\n",
 	                                  f->host_name, learn.s, send.s);
 	put_set(w, ports.s, "inet_service; flags dynamic");
-	put_chain(w, learn.s, note);
+	put_set(w, used.s, "inet_service; flags dynamic");
+	put_chain(w, learn.s, "");
+	put_rules(w, learn.s, note);
 	put_chain(w, send.s, "");
 	put_chain(w, name, hook);
 }
@@ -180,9 +193,12 @@ static void put_receiving(const struct writer *w, const struct wire_iface *f)
 	put_element(w, "arrivals", MAC(mac), verdict);
 }
 
-void fast_track_text(const char *mark, const struct ip_addr *task, uint16_t port, struct buf *out)
+void fast_note_text(const char *mark, const struct ct_flow *f, bool translated, struct map *commands)
 {
-	buf_printf(out, "add element netdev " FAST_TABLE " %s { %u }\n", mark, name_of("ports", task).s, port);
+	CLEAN_FREE char *line =
+		xasprintf("add element netdev " FAST_TABLE " %s { %u }\n", mark,
+	                  name_of(translated ? "ports" : "used", &f->src).s, translated ? f->dport : f->sport);
+	map_put(commands, line, commands);
 }
 
 /* ---- answers to clients --------------------------------------------------------------------------- */
@@ -280,6 +296,7 @@ void fast_build(const struct fast_in *in, const struct fast_table *now, struct f
 {
 	const struct writer w = writer_of(in->wire->mark, in, out);
 	CLEAN_VEC struct hops clients = { 0 };
+	out->ifaces = in->ifaces.len;
 	if (in->level == FAST_ON && in->routes)
 		find_clients(in, &clients);
 	if (in->level != FAST_OFF && (in->ifaces.len || clients.len))

@@ -7,6 +7,7 @@
 #pragma once
 
 #include "dataplane/drivers/nft/hops.h"
+#include "dataplane/netlink/conntrack.h"
 #include "dataplane/netlink/fdb.h"
 #include "dataplane/nftables/read.h"
 #include "dataplane/plan/plan.h"
@@ -43,6 +44,7 @@ struct fast_peer {
 struct fast_table {
 	struct map objects; /* the commands that make one -> those that delete it; each may refer to earlier ones */
 	struct map peers;   /* address -> struct fast_peer */
+	size_t ifaces;
 };
 void fast_build(const struct fast_in *in, const struct fast_table *now, struct fast_table *out);
 void fast_table_fini(struct fast_table *t);
@@ -51,8 +53,8 @@ void fast_table_fini(struct fast_table *t);
 void fast_change_text(const struct fast_table *a, const struct fast_table *b, struct buf *out);
 /* The transaction that replaces the table with one that has only its counters. now becomes that table. */
 void fast_reset_text(const char *mark, const struct nft_found *counters, struct fast_table *now, struct buf *out);
-/* The command that leaves a task's connections with this remote port to the stack. */
-void fast_track_text(const char *mark, const struct ip_addr *task, uint16_t port, struct buf *out);
+/* Adds to the keys of commands what the rules note of a connection that a task begins. */
+void fast_note_text(const char *mark, const struct ct_flow *f, bool translated, struct map *commands);
 
 /* The name of the counter of what a task has sent or received. */
 struct fast_name {

@@ -385,6 +385,7 @@ static const char base[] =
 	" udp dport @P iifname != \"@M*\" return\n"
 	" iifname \"@V\" ether daddr != " RULES_ANSWER_MAC " ip daddr != @overlay goto from_node\n"
 	" icmp type echo-request iifname \"@M*\" ip daddr @pings @E(echo) dnat to @S\n"
+	"@4 meta mark " RULES_MARK_NEW_PORT " ct mark set meta mark meta mark set 0x0\n"
 	" iifname \"@M*\" ip daddr vmap @vips\n"
 	" meta mark != 0 dnat ip to meta mark . meta l4proto . th dport map @here\n"
 	/* The connection may be one of a former holder of the address (address/passing.h). */
@@ -460,6 +461,11 @@ static const char base[] =
 	"@4 snat to 254.0.0.1\n"
 	"@6 snat to 100::fe00:1\n"
 	"}\n"
+	/* By default, the ports of a task's connections begin at 32768. */
+	"@4chain new_port {\n"
+	"@4 tcp sport > 32767 snat to ip saddr : 1024-32767\n"
+	"@4 meta l4proto tcp snat to ip saddr : 61000-65535\n"
+	"@4}\n"
 	/* Only the first packet of a connection gets to a nat chain. */
 	"chain leave {\n"
 	" type nat hook postrouting priority srcnat; policy accept;\n"
@@ -469,6 +475,7 @@ static const char base[] =
 	" ct mark != 0 snat to ct mark map @masq_as\n"
 	" ct status dnat oifname \"@M*\" ip saddr @overlay ct original ip daddr != @overlay jump hide_client\n"
 	" snat to ip saddr . ip daddr map @hairpins\n"
+	"@4 ct mark " RULES_MARK_NEW_PORT " ct mark set 0x0 ct status dnat goto new_port\n"
 	" ip saddr 127.0.0.0/8 oifname \"@M*\" snat to @S\n"
 	" ip saddr 127.0.0.0/8 oifname \"lo\" ct status dnat snat to @S\n"
 	" oifname { \"@M*\", \"lo\" } return\n"

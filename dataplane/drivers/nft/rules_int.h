@@ -18,6 +18,8 @@ static inline const struct ip_addr *rules_own(const struct rules_in *in)
 #define RULES_SEARCH "search"
 #define RULES_SEARCH_HOOK "type filter hook prerouting priority -140; policy accept;"
 #define RULES_ANSWER_MAC "02:50:00:00:00:01" /* of frames for a client of the receiving node */
+/* On a SYN, and then its connection, whose source port a connection of the fast path may have. No node has this mark. */
+#define RULES_MARK_NEW_PORT "0x7f000001"
 #define SERVICE "%016llx"
 /*
  * Stands for ::1 of another node: the kernel takes that from no other device than lo. Its 16-bit words sum to 1 as

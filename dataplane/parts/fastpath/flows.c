@@ -3,6 +3,7 @@
 
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <stdio.h>
 
 #include "dataplane/netlink/sockdiag.h"
 
@@ -13,26 +14,21 @@ static bool is_at(const struct wire_iface *w, const struct ip_addr *local, const
 	return memcmp(&w->ip, local, sizeof(*local)) == 0 && fast_is_neighbour(w, peer);
 }
 
-int flows_sort(const struct node *node, const struct fast_ifaces *ifaces, const struct map *peers, struct buf *commands,
+int flows_sort(const struct node *node, const struct fast_ifaces *ifaces, const struct map *peers, struct map *commands,
                struct ct_flows *plain)
 {
 	CLEAN_VEC struct ct_flows all = { 0 };
-	CLEAN_MAP struct map lines = { 0 };
 	char text[IP_ADDR_TEXT_MAX];
 
 	int rc = ct_connections(node->nfnl, &all);
 	VEC_EACH(&all, const struct ct_flow, f)
 		VEC_EACH(ifaces, const struct fast_iface, i) {
 			bool calls = is_at(i->wire, &f->src, &f->answers), changed = f->translated || f->masqueraded;
-			if (calls && changed) {
-				CLEAN_BUF struct buf line = { 0 };
-				fast_track_text(node->mark, &f->src, f->dport, &line);
-				if (!map_put(&lines, buf_str(&line), commands))
-					buf_puts(commands, buf_str(&line));
-			} else if (!changed && (calls || is_at(i->wire, &f->dst, &f->src)) &&
-			           map_has(peers, ip_addr_format(calls ? &f->dst : &f->src, text))) {
+			if (calls)
+				fast_note_text(node->mark, f, changed, commands);
+			if (!changed && (calls || is_at(i->wire, &f->dst, &f->src)) &&
+			    map_has(peers, ip_addr_format(calls ? &f->dst : &f->src, text)))
 				vec_push(plain, *f);
-			}
 		}
 	return rc;
 }
@@ -43,9 +39,10 @@ static bool is_direct(const struct node *node, const struct dp_task *t, const st
 	LIST_EACH(&t->nets, const struct dp_tnet, n) {
 		if (!flows_are_fast(n) || !is_at(&n->wire, &s->local, &s->peer))
 			continue;
-		const struct item like = { .kind = ITEM_ENDPOINT, .endpoint = { .vni = n->vni, .ip = s->peer } };
-		const struct item *peer = plan_table_get(&node->have, &like);
-		return peer && !peer->endpoint.local;
+		char key[DESIRED_KEY_MAX], text[IP_ADDR_TEXT_MAX];
+		snprintf(key, sizeof(key), "e %s %s", n->network.s, ip_addr_format(&s->peer, text));
+		const struct desired_entry *peer = desired_entry(&node->desired, key);
+		return peer && !desired_is_here(&node->desired, peer->by[0]);
 	}
 	return false;
 }

@@ -6,7 +6,6 @@
 #pragma once
 
 #include "dataplane/drivers/nft/fast.h"
-#include "dataplane/netlink/conntrack.h"
 #include "dataplane/node/node.h"
 
 /* Is it an interface that the fast path serves? */
@@ -16,10 +15,10 @@ static inline bool flows_are_fast(const struct dp_tnet *n)
 }
 
 /*
- * Sorts the connections of conntrack between these interfaces and their networks. commands keeps the translated ones in the
- * stack, and plain gets the others that lead to a peer.
+ * Sorts the connections of conntrack between these interfaces and their networks. commands gets what rules would have
+ * noted of them, and plain the untranslated ones that lead to a peer.
  */
-int flows_sort(const struct node *node, const struct fast_ifaces *ifaces, const struct map *peers, struct buf *commands,
+int flows_sort(const struct node *node, const struct fast_ifaces *ifaces, const struct map *peers, struct map *commands,
                struct ct_flows *plain) MESH_MUST_CHECK;
 /* Enters the tasks' open connections on overlays into conntrack. A firewall would take them for new ones without a SYN. */
 int flows_track(const struct node *node) MESH_MUST_CHECK;

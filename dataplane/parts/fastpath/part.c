@@ -23,6 +23,7 @@ struct fastpath_part {
 	struct mnl_socket *rtnl;
 	struct compiler compiler;
 	enum fast_level level;
+	bool inherited; /* a killed daemon has left it on; it stays until the tasks are known */
 	struct fast_table now;
 	int ifindex; /* of the device; 0: there is none */
 	struct fib *fib;
@@ -63,6 +64,16 @@ static int change_peers(struct fastpath_part *self, const struct map *a, const s
 			return mesh_fail(err, rc, "the entry of %s for %s", self->node->wire.fast_name, e->key);
 	}
 	return 0;
+}
+
+static int remove_device(struct fastpath_part *self)
+{
+	struct wire *wire = &self->node->wire;
+	struct kern_link link;
+	self->ifindex = 0;
+	if (kern_link_get(wire->k, wire->fast_name, &link) || !streq(link.kind, "vxlan"))
+		return 0;
+	return kern_links_del(wire->k, &link.ifindex, 1);
 }
 
 static int update(struct fastpath_part *self, const struct plan_ops *coming, struct mesh_err *err)
@@ -113,19 +124,24 @@ static int reset_table(struct fastpath_part *self, struct mesh_err *err)
 	return run(self, &text, err);
 }
 
-static void turn_off(struct fastpath_part *self)
+static void dismantle(struct fastpath_part *self)
 {
-	struct wire *wire = &self->node->wire;
 	struct mesh_err err = { 0 };
-	struct kern_link link;
-
-	int rc = reset_table(self, &err);
-	if (!rc && kern_link_get(wire->k, wire->fast_name, &link) == 0 && streq(link.kind, "vxlan"))
-		rc = kern_links_del(wire->k, &link.ifindex, 1);
+	int rc = reset_table(self, &err) ?: remove_device(self);
 	if (rc)
 		log_error("cannot turn the fast path off error=\"%s\"", mesh_err_text(&err, rc));
 	self->level = FAST_OFF;
-	self->ifindex = 0;
+	self->inherited = false;
+}
+
+/* The second flows_track() is for the connections that have begun during the first. */
+static void turn_off(struct fastpath_part *self)
+{
+	bool used = self->ifindex || self->inherited;
+	int rc = used ? flows_track(self->node) : 0;
+	dismantle(self);
+	if (used && (rc = flows_track(self->node) ?: rc))
+		log_warn("a firewall may take open connections of tasks for new ones error=%s", mesh_code_text(rc));
 }
 
 /* Rules note the translated connections that begin from the first step on, and conntrack has the older ones. */
@@ -134,14 +150,17 @@ static int turn_on(struct fastpath_part *self, struct mesh_err *err)
 	struct node *node = self->node;
 	CLEAN_VEC struct fast_ifaces ifaces = { 0 };
 	CLEAN_VEC struct ct_flows plain = { 0 };
-	CLEAN_BUF struct buf commands = { 0 };
+	CLEAN_MAP struct map commands = { 0 };
+	CLEAN_BUF struct buf text = { 0 };
 
 	self->level = FAST_LEARN;
 	int rc = update(self, NULL, err);
 	find_ifaces(node, &ifaces);
 	if (!rc && ifaces.len && (rc = flows_sort(node, &ifaces, &self->now.peers, &commands, &plain)))
 		return mesh_fail(err, rc, "listing the connections of conntrack");
-	rc = rc ? rc : run(self, &commands, err);
+	MAP_FOREACH(&commands, e)
+		buf_puts(&text, e->key);
+	rc = rc ? rc : run(self, &text, err);
 
 	self->level = FAST_ON;
 	rc = rc ? rc : update(self, NULL, err);
@@ -170,16 +189,6 @@ static void follow(struct fastpath_part *self, const struct plan_ops *coming)
 		fail(self, mesh_err_text(&err, rc));
 }
 
-/* The second call is for the connections that have begun during the first. */
-static void yield_to_firewall(struct fastpath_part *self)
-{
-	int rc = flows_track(self->node);
-	turn_off(self);
-	rc = flows_track(self->node) ?: rc;
-	if (rc)
-		log_warn("the firewall may take open connections of tasks for new ones error=%s", mesh_code_text(rc));
-}
-
 /* ---- the part ------------------------------------------------------------------------------------- */
 
 static int on_open(void *arg, const struct parts *others, struct mesh_err *err)
@@ -188,7 +197,9 @@ static int on_open(void *arg, const struct parts *others, struct mesh_err *err)
 	(void)others;
 
 	self->compiler.ifindex = if_nametoindex;
-	turn_off(self); /* a daemon that was killed has left it on */
+	self->inherited = self->node->driver == &driver_nft && if_nametoindex(self->node->wire.fast_name);
+	if (!self->inherited)
+		dismantle(self);
 	if (self->node->driver != &driver_nft)
 		return 0;
 	self->rtnl = rtnl_open();
@@ -226,8 +237,8 @@ static void before_tables(void *arg, struct pass *pass)
 	struct fastpath_part *self = arg;
 	struct node *node = self->node;
 
-	if (node->fast && *node->foreign_rules)
-		yield_to_firewall(self);
+	if (self->inherited ? !node_tasks_missing(node) : self->level == FAST_ON && *node->foreign_rules)
+		turn_off(self);
 	node->fast = self->rtnl && !*node->foreign_rules;
 	if (self->level == FAST_ON)
 		follow(self, &pass->ops);
@@ -249,7 +260,7 @@ static const char *obstacle(const struct fastpath_part *self)
 {
 	if (node_is_underlay6(self->node))
 		return "the tunnels use IPv6";
-	if (!self->node->nft_stands)
+	if (!self->node->nft_stands || self->inherited)
 		return "the driver's tables are not loaded";
 	return clock_mono_ns() < self->retry_at ? self->failure : NULL;
 }
@@ -257,21 +268,21 @@ static const char *obstacle(const struct fastpath_part *self)
 static void describe(const struct fastpath_part *self)
 {
 	struct node *node = self->node;
-	char text[sizeof(node->host.fast_path)] = "fast path on: the machine has no firewall rules";
+	char text[sizeof(node->host.fast_path)] = "on: the machine has no firewall rules";
 
 	if (!node->fast)
-		snprintf(text, sizeof(text), "fast path off: %s", node->foreign_rules);
+		snprintf(text, sizeof(text), "off: %s", node->foreign_rules);
 	else if (self->level != FAST_ON)
-		snprintf(text, sizeof(text), "fast path partly on: %s", obstacle(self) ?: self->failure);
+		snprintf(text, sizeof(text), "partly on: %s", obstacle(self) ?: self->failure);
 	else if (node->desired.bans.lists.count)
-		snprintf(text, sizeof(text), "fast path partly on: packets of clients are checked for bans");
+		snprintf(text, sizeof(text), "partly on: packets of clients are checked for bans");
 	else if (self->policies)
-		snprintf(text, sizeof(text), "fast path partly on: answers to clients follow routing rules or IPsec");
+		snprintf(text, sizeof(text), "partly on: answers to clients follow routing rules or IPsec");
 	if (streq(text, node->host.fast_path))
 		return;
 
 	memcpy(node->host.fast_path, text, sizeof(text));
-	log_info("the nft driver's path has changed now=\"%s\"", text);
+	log_info("the nft driver's fast path has changed now=\"%s\"", text);
 	if (node->host_reported)
 		node_report_host(node);
 }
@@ -291,6 +302,8 @@ static void after_reports(void *arg, struct pass *pass)
 		self->failure[0] = '\0';
 		self->pause_ns = 0;
 	}
+	if (self->ifindex && !self->now.ifaces && remove_device(self))
+		log_warn("cannot remove a link that no task needs link=%s", self->node->wire.fast_name);
 	describe(self);
 }
 
@@ -314,7 +327,7 @@ static bool device_stands(const struct fastpath_part *self)
 static const char *on_keep(void *arg, bool ruleset)
 {
 	struct fastpath_part *self = arg;
-	if (ruleset ? table_stands(self) : device_stands(self))
+	if (self->inherited || (ruleset ? table_stands(self) : device_stands(self)))
 		return NULL;
 	turn_off(self);
 	return "the fast path";
@@ -336,7 +349,7 @@ static void on_remove(void *arg)
 	struct fastpath_part *self = arg;
 	CLEAN_FREE char *name = xasprintf(FAST_TABLE, self->node->mark);
 	self->node->fast = false;
-	turn_off(self);
+	dismantle(self);
 	(void)nft_discard(self->node->nfnl, "netdev", name); /* it may be gone already */
 }
 
@@ -347,7 +360,7 @@ static void on_close(void *arg)
 	struct node *node = self->node;
 	struct mesh_err err = { 0 };
 
-	if (node->fast) {
+	if (node->fast || self->inherited) {
 		node->fast = false;
 		turn_off(self);
 		if (node->nft_stands && node->driver->commit(node, &err))

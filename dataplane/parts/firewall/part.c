@@ -360,14 +360,19 @@ static int on_open(void *arg, const struct parts *others, struct mesh_err *err)
 	struct node *node = self->node;
 	(void)others;
 
-	self->monitor = -1;
-	if (!node->ebpf) /* with a listener, the kernel would write a message for each of the nft driver's many elements */
-		return unwire(node, err);
-
 	self->monitor = nfnl_monitor_open();
 	if (self->monitor < 0 || node_watch_fd(node, self->monitor))
 		log_warn("no notifications from nftables, its rules are read every second");
-	return 0;
+	return node->ebpf ? 0 : unwire(node, err);
+}
+
+/* For a listener, the kernel would write a message for each of the nft driver's many elements. */
+static void before_plan(void *arg, struct pass *pass)
+{
+	struct firewall_part *self = arg;
+	(void)pass;
+	if (!self->node->ebpf)
+		nfnl_monitor_pause(self->monitor, true);
 }
 
 static void on_observe(void *arg, struct dump *l)
@@ -384,6 +389,8 @@ static void on_apply(void *arg, struct pass *pass)
 			add_target(self, op->item->port.target);
 	if (*self->problem)
 		strs_add(&pass->problems, self->problem);
+	if (self->node->fast)
+		nfnl_monitor_pause(self->monitor, false);
 }
 
 static int64_t on_due(void *arg)
@@ -441,6 +448,7 @@ const struct part firewall_part = {
 	.size = sizeof(struct firewall_part),
 	.open = on_open,
 	.observe = on_observe,
+	.apply[BEFORE_PLAN] = before_plan,
 	.apply[AFTER_REPORTS] = on_apply,
 	.due = on_due,
 	.poll = on_poll,
