@@ -46,7 +46,8 @@ LAYERS = ["state/", "probe/", "report/", "netlink/", "nftables/", "sockets/", "w
 PARTS = sorted(e.name for e in os.scandir(os.path.join(ROOT, "dataplane/parts")) if e.is_dir())
 # A part shows the others only its part.h. These few also use tables that only one driver has, or a format of another part.
 PART_HEADERS = ["dataplane/parts/part.h", *(f"dataplane/parts/{name}/part.h" for name in PARTS)]
-PARTS_MORE = {"addresses": ["parts/nat/hello.h"], "egress": ["drivers/nft/rules.h"], "firewall": ["parts/nat/hello.h"],
+PARTS_MORE = {"addresses": ["parts/nat/hello.h"], "egress": ["drivers/nft/rules.h"], "fastpath": ["drivers/nft/fast.h"],
+              "firewall": ["parts/nat/hello.h"],
               "outcomes": ["drivers/ebpf/handshakes.h"], "segments": ["drivers/ebpf/tasks.h"], "shortcut": ["drivers/ebpf/shortcuts.h"]}
 
 

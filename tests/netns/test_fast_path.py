@@ -174,6 +174,9 @@ def test_a_direct_connection_stays_with_a_task_that_stops(site: Site) -> None:
         wait_for(lambda: site.here.ask(address, 8000).host == "new", 30, "the old address to lead to the new task")
         assert site.here.dial(address, 5005) == "refused"
         assert site.routed(pair) == [True, False]
+    site.n2.meshctl("kill", old.container)
+    wait_for(lambda: socket.inet_aton(address).hex() not in site.n2.nft("list table netdev mesh_fast"), 20, "the task's chains and sets to go")
+    assert "cannot be used" not in site.n2.log()
 
 
 @pytest.mark.parametrize("damage", ["ip link del meshfast", "(echo flush ruleset; nft list ruleset) | nft -f -"])

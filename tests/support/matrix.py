@@ -14,7 +14,7 @@ def alternate(test: str, choices: Sequence[str]) -> str:
 
 def any_plane(test: str, nodes: int) -> str:
     """--data-plane for a test that does not depend on the driver. Half of these tests get ebpf, on the first or the last node only:
-    the verifier takes two seconds for each. MESH_ANY_PLANE overrides the choice."""
+    the verifier takes its time for each. MESH_ANY_PLANE overrides the choice."""
     return os.environ.get("MESH_ANY_PLANE") or alternate(test, ["nft,n1=auto", "nft", f"nft,n{nodes}=auto", "nft"])
 
 

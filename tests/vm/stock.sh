@@ -156,7 +156,7 @@ ring() { # WORD of tests, or FILE
 # encryption and the renewal of its keys.
 NETNS='mixed and (scale_in or in_flight or keep_their_task or ingress or directions or isolated or vip_udp or fragments
  or crosses or unreachable) or test_exec_and_client or test_doctor_names or test_encrypted_network or test_requests_are_encrypted or test_new_keys
- or test_topology and (wireguard or vlan or bond) or test_ipvlan or takes_the_shortcut or test_sctp_reaches'
+ or test_topology and (wireguard or vlan or bond) or test_ipvlan or takes_the_shortcut or test_sctp_reaches or test_fast_path'
 # shellcheck disable=SC2086,SC2116 # one line
 NETNS=$(echo $NETNS)
 
