@@ -76,8 +76,8 @@ static void tables_are_small_after_a_hand_over(void **state)
 static void a_copy_that_was_cut_short_is_finished(void **state)
 {
 	LIBBPF_OPTS(bpf_map_create_opts, o, .btf_fd = (uint32_t)e->lru[TABLE_UDP_FLOWS].btf_fd,
-	            .btf_key_type_id = bpf_map__btf_key_type_id(e->lru[TABLE_UDP_FLOWS].def),
-	            .btf_value_type_id = bpf_map__btf_value_type_id(e->lru[TABLE_UDP_FLOWS].def));
+	            .btf_key_type_id = e->lru[TABLE_UDP_FLOWS].def->btf_key_type_id,
+	            .btf_value_type_id = e->lru[TABLE_UDP_FLOWS].def->btf_value_type_id);
 	CLEAN_CLOSE int next = bpf_map_create(BPF_MAP_TYPE_LRU_HASH, NULL, sizeof(struct abi_flow_key),
 	                                      sizeof(struct abi_flow), size_of(TABLE_UDP_FLOWS), &o);
 	const uint32_t places[] = { ABI_REF_BEFORE, ABI_REF_NOW };

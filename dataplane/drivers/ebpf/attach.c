@@ -16,7 +16,6 @@
 #include <bpf/libbpf.h>
 
 #include "dataplane/drivers/ebpf/internal.h"
-#include "sock.skel.h"
 
 /* From linux/bpf.h 6.6; our headers may be older than our kernel. */
 #define TCX_INGRESS ((enum bpf_attach_type)46)
@@ -158,21 +157,21 @@ void ebpf_detach_prog(struct ebpf *e, enum ebpf_prog p, unsigned ifindex)
 		vec_remove(&e->attached, (size_t)(a - e->attached.data));
 }
 
-static int attach_sock(struct ebpf *e, int cgroup, uint64_t cgroup_id, const struct bpf_program *prog)
+static int attach_sock(struct ebpf *e, int cgroup, uint64_t cgroup_id, const struct loaded_program *prog)
 {
-	CLEAN_FREE char *path = xasprintf("%s/%s", e->link_dir, bpf_program__name(prog));
+	CLEAN_FREE char *path = xasprintf("%s/%s", e->link_dir, prog->name);
 	CLEAN_CLOSE int fd = bpf_obj_get(path);
 	struct bpf_link_info info = {};
 	uint32_t len = sizeof(info);
 
 	if (fd >= 0) {
 		if (!bpf_obj_get_info_by_fd(fd, &info, &len) && info.cgroup.cgroup_id == cgroup_id &&
-		    !bpf_link_update(fd, programs_fd(e, prog), NULL))
+		    !bpf_link_update(fd, prog->fd, NULL))
 			return 0;
 		unlink(path);
 		close(TAKE_FD(fd));
 	}
-	fd = bpf_link_create(programs_fd(e, prog), cgroup, bpf_program__expected_attach_type(prog), NULL);
+	fd = bpf_link_create(prog->fd, cgroup, prog->attach_type, NULL);
 	if (fd < 0)
 		return -errno;
 	return bpf_obj_pin(fd, path) ? -errno : 0;
@@ -183,16 +182,16 @@ int ebpf_attach_socks(struct ebpf *e, const char *cgroup, struct mesh_err *err)
 	/* A node that left its swarm while the programs were loaded has removed the cgroup. open() reports a failure. */
 	(void)mkdir(cgroup, 0755);
 	CLEAN_CLOSE int fd = open(cgroup, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	struct bpf_program *prog;
 	struct stat st;
 
 	if (fd < 0 || fstat(fd, &st))
 		return mesh_fail(err, -errno, "cgroup '%s'", cgroup);
-	bpf_object__for_each_program(prog, e->sock->obj)
-	{
+	VEC_EACH(&e->programs, const struct loaded_program, prog) {
+		if (prog->type == BPF_PROG_TYPE_SCHED_CLS || prog->type == BPF_PROG_TYPE_XDP)
+			continue;
 		int rc = attach_sock(e, fd, st.st_ino, prog);
 		if (rc)
-			return mesh_fail(err, rc, "attaching %s to cgroup '%s'", bpf_program__name(prog), cgroup);
+			return mesh_fail(err, rc, "attaching %s to cgroup '%s'", prog->name, cgroup);
 	}
 	return 0;
 }

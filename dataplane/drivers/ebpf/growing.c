@@ -61,17 +61,14 @@ bool growing_is_definition(const struct bpf_map *m)
 	return end && streq(end, "_def");
 }
 
-bool growing_init(struct growing *g, const struct bpf_object *o, const char *dir, const char *name)
+void growing_init(struct growing *g, const struct ebpf *e, const char *name)
 {
 	CLEAN_FREE char *def = xasprintf("%s_def", name), *ref = xasprintf("%s_ref", name);
 
-	*g = (struct growing){ .name = name, .dir = dir, .def = bpf_object__find_map_by_name(o, def), .fd = -1 };
-	if (!g->def)
-		return false;
-	g->ref_fd = bpf_object__find_map_fd_by_name(o, ref);
-	g->btf_fd = bpf_object__btf_fd(o);
-	g->limit = bpf_map__max_entries(g->def);
-	return true;
+	*g = (struct growing){ .name = name, .dir = e->map_dir, .def = loaded_map(e, def), .fd = -1 };
+	g->ref_fd = loaded_map(e, ref)->fd;
+	g->btf_fd = e->btf_fd;
+	g->limit = g->def->max_entries;
 }
 
 void growing_close(struct growing *g)
@@ -83,12 +80,10 @@ void growing_close(struct growing *g)
 
 static int create(const struct growing *g, uint32_t size)
 {
-	LIBBPF_OPTS(bpf_map_create_opts, o, .map_flags = bpf_map__map_flags(g->def), .btf_fd = (uint32_t)g->btf_fd,
-	            .btf_key_type_id = bpf_map__btf_key_type_id(g->def),
-	            .btf_value_type_id = bpf_map__btf_value_type_id(g->def));
+	LIBBPF_OPTS(bpf_map_create_opts, o, .map_flags = g->def->map_flags, .btf_fd = (uint32_t)g->btf_fd,
+	            .btf_key_type_id = g->def->btf_key_type_id, .btf_value_type_id = g->def->btf_value_type_id);
 
-	return bpf_map_create(bpf_map__type(g->def), g->name, bpf_map__key_size(g->def), bpf_map__value_size(g->def),
-	                      size, &o);
+	return bpf_map_create(g->def->type, g->name, g->def->key_size, g->def->value_size, size, &o);
 }
 
 static int pin(const struct growing *g)
@@ -115,19 +110,19 @@ struct walk {
 
 static int walk(struct walk *w, int fd, entry_fn fn)
 {
-	int rc = map_each(fd, bpf_map__key_size(w->g->def), bpf_map__value_size(w->g->def), fn, w);
+	int rc = map_each(fd, w->g->def->key_size, w->g->def->value_size, fn, w);
 
 	return rc ? rc : w->rc;
 }
 
 static bool is_array(const struct growing *g)
 {
-	return bpf_map__type(g->def) == BPF_MAP_TYPE_ARRAY;
+	return g->def->type == BPF_MAP_TYPE_ARRAY;
 }
 
 static bool is_unused(const struct growing *g, const char *value)
 {
-	return is_array(g) && !value[0] && !memcmp(value, value + 1, bpf_map__value_size(g->def) - 1);
+	return is_array(g) && !value[0] && !memcmp(value, value + 1, g->def->value_size - 1);
 }
 
 static void on_entry(void *arg, const void *key, const void *value)
@@ -204,7 +199,7 @@ int growing_resize(struct growing *g, uint32_t size)
 	if (next < 0)
 		return next;
 	/* Writing to a map of maps returns when no program uses the replaced map any more. */
-	if (bpf_map__type(g->def) == BPF_MAP_TYPE_LRU_HASH) {
+	if (g->def->type == BPF_MAP_TYPE_LRU_HASH) {
 		rc = map_put_maps(g->ref_fd, places, fds, 2);
 	} else {
 		rc = copy(g, g->fd, next);

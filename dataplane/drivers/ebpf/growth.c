@@ -80,7 +80,7 @@ static int open_at_once(struct opening *all, size_t n)
 	return rc;
 }
 
-int growth_open_tables(struct ebpf *e, const struct bpf_object *o, struct growing *const *others, size_t n)
+int growth_open_tables(struct ebpf *e, struct growing *const *others, size_t n)
 {
 	static const char *const names[] = {
 #define X(id, map, key, value) #map,
@@ -91,15 +91,14 @@ int growth_open_tables(struct ebpf *e, const struct bpf_object *o, struct growin
 
 	for (enum abi_table t = FIRST_LRU; t < TABLE_MAX; t++) {
 		struct growing *g = &e->lru[t];
-		if (!growing_init(g, o, e->map_dir, names[t]))
-			return MESH_E_NOT_FOUND;
+		growing_init(g, e, names[t]);
 		all[t] = (struct opening){ .table = g, .first = first_size(t, g->limit), .shrinks = e->grows };
 	}
 	for (size_t i = 0; i < n; i++)
 		all[TABLE_MAX + i] =
 			(struct opening){ .table = others[i], .first = others[i]->limit / 32, .shrinks = e->grows };
 	int rc = open_at_once(all + FIRST_LRU, TABLE_MAX - FIRST_LRU + n);
-	e->table_fd[TABLE_FLOWS] = bpf_object__find_map_fd_by_name(o, "flows");
+	e->table_fd[TABLE_FLOWS] = loaded_map(e, "flows")->fd;
 	for (enum abi_table t = FIRST_LRU; t < TABLE_MAX; t++)
 		e->table_fd[t] = e->lru[t].fd;
 	return rc;
@@ -196,16 +195,14 @@ static void growth_free(struct growth *g)
 	free(g);
 }
 
-int growth_start(struct ebpf *e, const struct bpf_object *o)
+int growth_start(struct ebpf *e)
 {
 	struct growth *g = XNEW(struct growth);
 
 	g->e = e;
-	g->steps_fd = bpf_object__find_map_fd_by_name(o, "growth_steps");
+	g->steps_fd = loaded_map(e, "growth_steps")->fd;
 	g->stop_fd = eventfd(0, EFD_CLOEXEC);
-	g->ring = g->stop_fd < 0
-	                  ? NULL
-	                  : ring_buffer__new(bpf_object__find_map_fd_by_name(o, "growth_ring"), on_wake, g, NULL);
+	g->ring = g->stop_fd < 0 ? NULL : ring_buffer__new(loaded_map(e, "growth_ring")->fd, on_wake, g, NULL);
 	int rc = g->ring ? 0 : -errno;
 	for (enum abi_table t = FIRST_LRU; t < TABLE_MAX && !rc; t++) {
 		g->sizes[t] = (struct lru_size){ .size = e->lru[t].size,

@@ -45,6 +45,7 @@ int ebpf_open_in(const struct ebpf_config *c, const char *map_dir, bool handover
 	e->flows_max = flows_max(c);
 	e->grows = c->grows && !handover; /* a hand-over writes past the tables' owners */
 	e->pass = 1;
+	e->btf_fd = -1;
 	pthread_mutex_init(&e->lru_lock, NULL);
 	rc = ebpf_load(e, c, err);
 	if (rc) {

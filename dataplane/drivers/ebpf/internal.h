@@ -17,14 +17,27 @@
 
 #define TABLE_KEY_MAX sizeof(struct abi_rule_key)
 
+/* What stays of a map and of a program when libbpf's object is freed (loaded.c). */
+struct loaded_map {
+	int fd; /* -1 for a NAME_def of bpf/maps/tables.h */
+	enum bpf_map_type type;
+	uint32_t map_flags, key_size, value_size, max_entries, btf_key_type_id, btf_value_type_id;
+};
+struct loaded_program {
+	char *name;
+	int fd;
+	enum bpf_prog_type type;
+	enum bpf_attach_type attach_type;
+};
+
 /* A map that is replaced by one of another size while programs use it (growing.c). */
 struct bpf_map;
 struct bpf_object;
 struct growing {
-	const char *name, *dir;    /* borrowed */
-	const struct bpf_map *def; /* its types; NULL: not in use */
-	int ref_fd, btf_fd;        /* borrowed */
-	int fd;                    /* keeps its number when the map is replaced */
+	const char *name, *dir;       /* borrowed */
+	const struct loaded_map *def; /* its types; NULL: not in use */
+	int ref_fd, btf_fd;           /* borrowed */
+	int fd;                       /* keeps its number when the map is replaced */
 	uint32_t size, limit;
 };
 
@@ -114,12 +127,6 @@ struct retired {
 	uint32_t backend; /* or 0 */
 };
 
-/* A program that an earlier daemon loaded. */
-struct kept_program {
-	const char *name; /* of the object that would have loaded it */
-	int fd;
-};
-
 enum ebpf_prog {
 	PROG_UPLINK = ENTRY_UPLINK,
 	PROG_LO = ENTRY_LO,
@@ -142,17 +149,15 @@ struct ebpf {
 	char xdp_reason[160];
 	uint64_t pass;
 
-	struct hooks_bpf *hooks;
-	struct sock_bpf *sock;
-	struct from_xdp_bpf *xdp;         /* NULL: not asked for, or xdp_reason */
-	struct clients6_bpf *clients6;    /* NULL until the ingress network has IPv6 */
-	struct xdp6_bpf *xdp6;            /* the same, with XDP */
-	bool clients6_on;                 /* map "clients6" has its programs */
-	struct abi_config config;         /* of every program */
-	int prog_fd[PROG_MAX], before_fd; /* before: only of the programs of a hand-over */
+	struct map maps; /* name -> struct loaded_map, of the first object that has it */
+	int btf_fd;      /* of the first object */
+	struct VEC(struct loaded_program) programs;
+	struct VEC(volatile uint32_t *) trace_switches; /* each object's trace_on */
+	bool clients6_on;                               /* map "clients6" has its programs */
+	struct abi_config config;                       /* of every program */
+	int prog_fd[PROG_MAX], before_fd;               /* before: only of the programs of a hand-over */
 	bool handover;
-	struct VEC(struct kept_program) kept; /* programs.c */
-	struct VEC(uint64_t) stamps;          /* hashes of the programs in use (programs.c) */
+	struct VEC(uint64_t) stamps; /* hashes of the programs in use (programs.c) */
 	struct VEC(struct attachment) attached;
 
 	struct table bans;
@@ -220,6 +225,20 @@ uint32_t addr_prefix(const struct ip_addr *ip, unsigned prefix);
 struct abi_addr addr_mask(uint32_t prefix);
 struct abi_addr addr_masked(const struct abi_addr *a, uint32_t prefix);
 
+/* loaded.c. Errors are -errno. o is loaded, and may be closed afterwards. */
+struct bpf_program;
+int loaded_add_maps(struct ebpf *e, const struct bpf_object *o) MESH_MUST_CHECK;
+/* Duplicates fd. */
+int loaded_add_program(struct ebpf *e, const struct bpf_program *p, int fd) MESH_MUST_CHECK;
+/* Forgets the programs from this index on. */
+void loaded_drop_programs(struct ebpf *e, size_t first);
+/* The map must exist. */
+const struct loaded_map *loaded_map(const struct ebpf *e, const char *name);
+/* Borrowed; -1: it is not loaded. */
+int loaded_program_fd(const struct ebpf *e, const char *name);
+bool loaded_is_bss(const struct bpf_map *m);
+void loaded_fini(struct ebpf *e);
+
 /* growing.c. Errors are -errno. */
 typedef void (*entry_fn)(void *arg, const void *key, const void *value);
 /* Every entry of a hash map, also while it changes. */
@@ -228,8 +247,7 @@ int map_each(int fd, size_t key_size, size_t value_size, entry_fn fn, void *arg)
 int map_put_maps(int fd, const uint32_t *keys, const int *fds, uint32_t n) MESH_MUST_CHECK;
 /* Is it a NAME_def of bpf/maps/tables.h? */
 bool growing_is_definition(const struct bpf_map *m);
-/* o is loaded. False: it has no such table. */
-bool growing_init(struct growing *g, const struct bpf_object *o, const char *dir, const char *name) MESH_MUST_CHECK;
+void growing_init(struct growing *g, const struct ebpf *e, const char *name);
 /* Adopts the map that is in use and finishes a copy that was cut short, or makes a map for first entries. */
 int growing_open(struct growing *g, uint32_t first) MESH_MUST_CHECK;
 /* What the programs write into an LRU table meanwhile is kept. */
@@ -313,9 +331,8 @@ static inline uint32_t flows_size(const struct ebpf *e)
 }
 
 /* growth.c. Opens the LRU tables and the others, after growing_init() of these. With e->grows, empty room is freed. */
-int growth_open_tables(struct ebpf *e, const struct bpf_object *o, struct growing *const *others,
-                       size_t n) MESH_MUST_CHECK;
-int growth_start(struct ebpf *e, const struct bpf_object *o) MESH_MUST_CHECK;
+int growth_open_tables(struct ebpf *e, struct growing *const *others, size_t n) MESH_MUST_CHECK;
+int growth_start(struct ebpf *e) MESH_MUST_CHECK;
 void growth_stop(struct ebpf *e);
 
 /* members.c */
@@ -452,13 +469,11 @@ void arrays_fill(struct ebpf *e);
 
 /* programs.c */
 struct bpf_object_skeleton;
-struct bpf_program;
 /*
  * Loads the programs of s, configured as c, or takes those that an earlier daemon loaded from the same bytes. -errno.
+ * e does not refer to s afterwards.
  */
 int programs_load(struct ebpf *e, struct bpf_object_skeleton *s, const struct abi_config *c) MESH_MUST_CHECK;
-/* Borrowed; negative when it was not to be loaded. */
-int programs_fd(const struct ebpf *e, const struct bpf_program *p);
 /* Unpins programs of other builds and configurations. Attached ones run until they are replaced. */
 void programs_sweep(struct ebpf *e);
 void programs_fini(struct ebpf *e);

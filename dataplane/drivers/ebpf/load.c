@@ -3,6 +3,7 @@
 /* Loading: objects that share their maps through the pin directory. */
 #include <arpa/inet.h>
 #include <errno.h>
+#include <malloc.h>
 #include <net/if.h>
 #include <stdio.h>
 #include <sys/mman.h>
@@ -168,41 +169,34 @@ static struct abi_config abi_config_of(const struct ebpf_config *c, bool handove
 }
 
 /* two_kinds: the object also has programs for a hand-over. Those for IPv6 clients have none (keeps_to_before() in bpf/packet/tc.h). */
-#define LOAD_OF(e, field, name, two_kinds)                                                                             \
+static int load_object(struct ebpf *e, struct bpf_object_skeleton *s, struct abi_config *config, bool two_kinds)
+{
+	*config = e->config;
+	if (two_kinds)
+		choose_programs(*s->obj, e->handover);
+	else
+		config->handover = 0;
+	int rc = pin_maps(e, *s->obj);
+	return rc ? rc : programs_load(e, s, config);
+}
+
+#define LOAD(e, name, two_kinds)                                                                                       \
 	({                                                                                                             \
-		int _rc = 0;                                                                                           \
+		_Static_assert(offsetof(struct name##__bss, trace_on) == 0, "loaded.c maps the first word");           \
 		verifier_refused = false;                                                                              \
 		first_warning[0] = '\0';                                                                               \
-		(e)->field = name##__open();                                                                           \
-		if (!(e)->field) {                                                                                     \
-			_rc = -errno;                                                                                  \
-		} else {                                                                                               \
-			struct abi_config *_config = (void *)&(e)->field->rodata->config;                              \
-			*_config = (e)->config;                                                                        \
-			if (two_kinds)                                                                                 \
-				choose_programs((e)->field->obj, (e)->handover);                                       \
-			else                                                                                           \
-				_config->handover = 0;                                                                 \
-			_rc = pin_maps(e, (e)->field->obj);                                                            \
-			_rc = _rc ? _rc : programs_load(e, (e)->field->skeleton, _config);                             \
-		}                                                                                                      \
+		struct name *_s = name##__open();                                                                      \
+		int _rc = _s ? load_object(e, _s->skeleton, (void *)&_s->rodata->config, two_kinds) : -errno;          \
+		name##__destroy(_s);                                                                                   \
 		_rc;                                                                                                   \
 	})
-#define LOAD(e, field, name) LOAD_OF(e, field, name, true)
-/* While somebody watches, these come later than the others, and have to know. */
-#define LOAD6(e, field, name)                                                                                          \
-	({                                                                                                             \
-		int _rc6 = LOAD_OF(e, field, name, false);                                                             \
-		if (!_rc6)                                                                                             \
-			(e)->field->bss->trace_on = (e)->hooks->bss->trace_on;                                         \
-		_rc6;                                                                                                  \
-	})
+#define PROG_FD(e, name) loaded_program_fd(e, (e)->handover ? #name "_handover" : #name)
 
 static int load_all(struct ebpf *e)
 {
-	int rc = LOAD(e, hooks, hooks_bpf);
+	int rc = LOAD(e, hooks_bpf, true);
 
-	return rc ? rc : LOAD(e, sock, sock_bpf);
+	return rc ? rc : LOAD(e, sock_bpf, true);
 }
 
 /* Optional: without it tc does everything. */
@@ -211,29 +205,26 @@ static void load_xdp(struct ebpf *e, const struct ebpf_config *c)
 	e->prog_fd[PROG_XDP] = -1;
 	if (!c->xdp)
 		return;
-	int rc = LOAD(e, xdp, from_xdp_bpf);
+	int rc = LOAD(e, from_xdp_bpf, true);
 	if (rc) {
 		snprintf(e->xdp_reason, sizeof(e->xdp_reason), "the kernel does not take the program (%s, %.100s)",
 		         strerror(-rc), first_warning);
-		from_xdp_bpf__destroy(e->xdp);
-		e->xdp = NULL;
 		return;
 	}
-	e->prog_fd[PROG_XDP] = programs_fd(e, e->handover ? e->xdp->progs.from_xdp_handover : e->xdp->progs.from_xdp);
+	e->prog_fd[PROG_XDP] = PROG_FD(e, from_xdp);
 }
 
 /* Without these, tc forwards what comes by IPv6. */
 static void set_xdp6(struct ebpf *e, bool on)
 {
-	int fd = e->xdp ? bpf_map__fd(e->xdp->maps.xdp6) : -1, rc = 0;
+	int fd = e->prog_fd[PROG_XDP] >= 0 ? loaded_map(e, "xdp6")->fd : -1, rc = 0;
 
 	if (fd < 0)
 		return;
-	if (on && !e->xdp6)
-		rc = LOAD6(e, xdp6, xdp6_bpf);
+	if (on && loaded_program_fd(e, "xdp_client6") < 0)
+		rc = LOAD(e, xdp6_bpf, false);
 	if (rc) {
 		log_warn("no XDP for IPv6 clients error=%s", first_warning);
-		xdp6_bpf__destroy(TAKE(e->xdp6));
 		return;
 	}
 	for (uint32_t i = 0; i < XDP6_MAX; i++) {
@@ -241,7 +232,7 @@ static void set_xdp6(struct ebpf *e, bool on)
 			(void)bpf_map_delete_elem(fd, &i); /* fails when there is none, which is what we want */
 			continue;
 		}
-		int prog = programs_fd(e, i == XDP6_CLIENT ? e->xdp6->progs.xdp_client6 : e->xdp6->progs.xdp_answer6);
+		int prog = loaded_program_fd(e, i == XDP6_CLIENT ? "xdp_client6" : "xdp_answer6");
 		if (bpf_map_update_elem(fd, &i, &prog, BPF_ANY))
 			log_warn("no XDP for IPv6 clients error=%s", strerror(errno));
 	}
@@ -249,49 +240,48 @@ static void set_xdp6(struct ebpf *e, bool on)
 
 int ebpf_set_clients6(struct ebpf *e, bool on, struct mesh_err *err)
 {
-	int fd = bpf_map__fd(e->hooks->maps.clients6), rc = on && !e->clients6 ? LOAD6(e, clients6, clients6_bpf) : 0;
+	bool loads = on && loaded_program_fd(e, "inbound6") < 0;
+	int fd = loaded_map(e, "clients6")->fd, rc = loads ? LOAD(e, clients6_bpf, false) : 0;
 	uint32_t zero = 0;
 
 	if (on && e->clients6_on) /* the kernel changes running code, and waits */
 		return 0;
 	e->clients6_on = false;
-	if (rc) {
-		clients6_bpf__destroy(e->clients6);
-		e->clients6 = NULL;
+	if (rc)
 		return mesh_fail(err, rc, "loading the BPF programs for IPv6 clients (%s)", first_warning);
-	}
 	if (!on)
 		(void)bpf_map_delete_elem(fd, &zero); /* fails when there is none, which is what we want */
 	set_xdp6(e, on);
+	if (loads)
+		malloc_trim(0);
 	if (!on)
 		return 0;
-	int prog = programs_fd(e, e->clients6->progs.inbound6);
+	int prog = loaded_program_fd(e, "inbound6");
 	rc = bpf_map_update_elem(fd, &zero, &prog, BPF_ANY) ? -errno : 0;
 	e->clients6_on = !rc;
 	return rc ? mesh_fail(err, rc, "the BPF programs for IPv6 clients") : 0;
 }
 
-static void *map_memory(const struct bpf_map *m)
+static void *map_memory(const struct loaded_map *m)
 {
-	size_t size = (size_t)bpf_map__value_size(m) * bpf_map__max_entries(m);
+	size_t size = (size_t)m->value_size * m->max_entries;
 	size_t page = (size_t)sysconf(_SC_PAGESIZE);
-	void *p = mmap(NULL, (size + page - 1) & ~(page - 1), PROT_READ | PROT_WRITE, MAP_SHARED, bpf_map__fd(m), 0);
+	void *p = mmap(NULL, (size + page - 1) & ~(page - 1), PROT_READ | PROT_WRITE, MAP_SHARED, m->fd, 0);
 
 	return p == MAP_FAILED ? NULL : p;
 }
 
-static void unmap_memory(const struct bpf_map *m, void *p)
+static void unmap_memory(const struct loaded_map *m, void *p)
 {
-	size_t size = (size_t)bpf_map__value_size(m) * bpf_map__max_entries(m);
+	size_t size = (size_t)m->value_size * m->max_entries;
 	size_t page = (size_t)sysconf(_SC_PAGESIZE);
 
-	if (p)
-		munmap(p, (size + page - 1) & ~(page - 1));
+	munmap(p, (size + page - 1) & ~(page - 1));
 }
 
-static void *open_view(struct map_view *v, const struct bpf_map *m)
+static void *open_view(struct map_view *v, const struct loaded_map *m)
 {
-	return view_open(v, bpf_map__fd(m), (size_t)bpf_map__value_size(m) * bpf_map__max_entries(m)) ? NULL : v->base;
+	return view_open(v, m->fd, (size_t)m->value_size * m->max_entries) ? NULL : v->base;
 }
 
 static int open_growing(struct ebpf *e)
@@ -302,12 +292,10 @@ static int open_growing(struct ebpf *e)
 
 	for (size_t i = 0; i < ARRAY_SIZE(tables); i++) {
 		others[i] = &tables[i]->growing;
-		if (!growing_init(others[i], e->hooks->obj, e->map_dir, names[i]))
-			return MESH_E_NOT_FOUND;
+		growing_init(others[i], e, names[i]);
 	}
-	if (!growing_init(&e->services_map, e->hooks->obj, e->map_dir, "services"))
-		return MESH_E_NOT_FOUND;
-	int rc = growth_open_tables(e, e->hooks->obj, others, ARRAY_SIZE(others));
+	growing_init(&e->services_map, e, "services");
+	int rc = growth_open_tables(e, others, ARRAY_SIZE(others));
 	for (size_t i = 0; i < ARRAY_SIZE(tables) && !rc; i++)
 		rc = table_open_growing(tables[i]);
 	rc = rc ? rc : view_open(&e->services_view, e->services_map.fd, e->services_map.size * sizeof(*e->services));
@@ -320,29 +308,29 @@ static int open_tables(struct ebpf *e)
 {
 	struct {
 		struct table *t;
-		struct bpf_map *m;
+		const struct loaded_map *m;
 	} all[] = {
-		{ &e->ifaces, e->hooks->maps.ifaces },
-		{ &e->nodes, e->hooks->maps.nodes },
-		{ &e->host_addrs, e->hooks->maps.host_addrs },
-		{ &e->subnets, e->hooks->maps.subnets },
-		{ &e->ranges, e->hooks->maps.ranges },
-		{ &e->links, e->hooks->maps.links },
-		{ &e->rules, e->hooks->maps.rules },
-		{ &e->underlay6, e->hooks->maps.underlay6 },
-		{ &e->senders, e->hooks->maps.senders },
-		{ &e->lans, e->hooks->maps.lans },
-		{ &e->members, e->hooks->maps.members },
-		{ &e->host_nets, e->hooks->maps.host_nets },
-		{ &e->bare_links, e->hooks->maps.bare_links },
-		{ &e->bans, e->hooks->maps.bans },
-		{ &e->split_ranges, e->hooks->maps.split_ranges },
+		{ &e->ifaces, loaded_map(e, "ifaces") },
+		{ &e->nodes, loaded_map(e, "nodes") },
+		{ &e->host_addrs, loaded_map(e, "host_addrs") },
+		{ &e->subnets, loaded_map(e, "subnets") },
+		{ &e->ranges, loaded_map(e, "ranges") },
+		{ &e->links, loaded_map(e, "links") },
+		{ &e->rules, loaded_map(e, "rules") },
+		{ &e->underlay6, loaded_map(e, "underlay6") },
+		{ &e->senders, loaded_map(e, "senders") },
+		{ &e->lans, loaded_map(e, "lans") },
+		{ &e->members, loaded_map(e, "members") },
+		{ &e->host_nets, loaded_map(e, "host_nets") },
+		{ &e->bare_links, loaded_map(e, "bare_links") },
+		{ &e->bans, loaded_map(e, "bans") },
+		{ &e->split_ranges, loaded_map(e, "split_ranges") },
 	};
 
 	e->policies = HSET(struct policy, own);
 	for (size_t i = 0; i < ARRAY_SIZE(all); i++) {
-		int rc = table_open(all[i].t, bpf_map__fd(all[i].m), bpf_map__key_size(all[i].m),
-		                    bpf_map__value_size(all[i].m), bpf_map__max_entries(all[i].m));
+		int rc = table_open(all[i].t, all[i].m->fd, all[i].m->key_size, all[i].m->value_size,
+		                    all[i].m->max_entries);
 		if (rc)
 			return rc;
 	}
@@ -354,22 +342,22 @@ static int open_segments(struct ebpf *e)
 {
 	struct {
 		struct segments *s;
-		struct bpf_map *m;
+		const struct loaded_map *m;
 		struct segments is;
 	} all[] = {
 		{ &e->backends,
-		  e->hooks->maps.backends,
+		  loaded_map(e, "backends"),
 		  { .type = BPF_MAP_TYPE_ARRAY,
 		    .flags = BPF_F_MMAPABLE,
 		    .value_size = sizeof(struct abi_backend),
 		    .per = ABI_SEGMENT_BACKENDS } },
 		{ &e->stats,
-		  e->hooks->maps.backend_stats,
+		  loaded_map(e, "backend_stats"),
 		  { .type = BPF_MAP_TYPE_PERCPU_ARRAY,
 		    .value_size = sizeof(struct abi_stats),
 		    .per = ABI_SEGMENT_BACKENDS } },
 		{ &e->slots,
-		  e->hooks->maps.slots,
+		  loaded_map(e, "slots"),
 		  { .type = BPF_MAP_TYPE_ARRAY,
 		    .flags = BPF_F_MMAPABLE,
 		    .value_size = sizeof(struct abi_chunk),
@@ -377,8 +365,8 @@ static int open_segments(struct ebpf *e)
 	};
 
 	for (size_t i = 0; i < ARRAY_SIZE(all); i++) {
-		all[i].is.fd = bpf_map__fd(all[i].m);
-		all[i].is.max = bpf_map__max_entries(all[i].m);
+		all[i].is.fd = all[i].m->fd;
+		all[i].is.max = all[i].m->max_entries;
 		*all[i].s = all[i].is;
 		int rc = segments_open(all[i].s);
 		if (rc)
@@ -389,12 +377,12 @@ static int open_segments(struct ebpf *e)
 
 static int open_maps(struct ebpf *e)
 {
-	e->inserted_fd = bpf_map__fd(e->hooks->maps.inserted);
-	e->drops_fd = bpf_map__fd(e->hooks->maps.drops);
-	e->events_fd = bpf_map__fd(e->hooks->maps.events);
-	e->runtime = map_memory(e->hooks->maps.runtime);
-	e->node_cache = map_memory(e->hooks->maps.node_cache);
-	e->published = open_view(&e->published_view, e->hooks->maps.published);
+	e->inserted_fd = loaded_map(e, "inserted")->fd;
+	e->drops_fd = loaded_map(e, "drops")->fd;
+	e->events_fd = loaded_map(e, "events")->fd;
+	e->runtime = map_memory(loaded_map(e, "runtime"));
+	e->node_cache = map_memory(loaded_map(e, "node_cache"));
+	e->published = open_view(&e->published_view, loaded_map(e, "published"));
 	if (!e->runtime || !e->published || !e->node_cache)
 		return -ENOMEM;
 	if (!e->runtime->names[0] && getrandom(e->runtime->names, sizeof(e->runtime->names), 0) < 0)
@@ -403,13 +391,11 @@ static int open_maps(struct ebpf *e)
 	rc = rc ? rc : open_growing(e);
 	rc = rc ? rc : open_tables(e);
 	if (!rc && e->grows)
-		rc = growth_start(e, e->hooks->obj);
+		rc = growth_start(e);
 	if (!rc)
 		arrays_fill(e);
 	return rc;
 }
-
-#define PROG_FD(e, name) programs_fd(e, (e)->handover ? (e)->hooks->progs.name##_handover : (e)->hooks->progs.name)
 
 /* Loading does not check the flags of helpers: one packet is sent through a program that uses them. */
 static const char *headers_reason(struct ebpf *e, const struct ebpf_config *c)
@@ -419,7 +405,7 @@ static const char *headers_reason(struct ebpf *e, const struct ebpf_config *c)
 
 	if (c->no_own_tunnel || !c->tunnel_port)
 		return "as configured";
-	if (bpf_prog_test_run_opts(programs_fd(e, e->hooks->progs.probe_tunnel), &o) || o.retval != 0)
+	if (bpf_prog_test_run_opts(loaded_program_fd(e, "probe_tunnel"), &o) || o.retval != 0)
 		return "this kernel's bpf_skb_adjust_room does not know tunnelled Ethernet (Linux 5.13)";
 	return NULL;
 }
@@ -448,9 +434,9 @@ int ebpf_load(struct ebpf *e, const struct ebpf_config *c, struct mesh_err *err)
 	e->prog_fd[PROG_VXLAN] = PROG_FD(e, from_vxlan);
 	e->prog_fd[PROG_TASK] = PROG_FD(e, from_task);
 	e->prog_fd[PROG_WIREGUARD] = PROG_FD(e, from_wireguard);
-	e->before_fd = bpf_map__fd(e->hooks->maps.before);
+	e->before_fd = loaded_map(e, "before")->fd;
 	int inbound = PROG_FD(e, inbound);
-	if (bpf_map_update_elem(bpf_map__fd(e->hooks->maps.inbound_prog), &(uint32_t){ 0 }, &inbound, BPF_ANY))
+	if (bpf_map_update_elem(loaded_map(e, "inbound_prog")->fd, &(uint32_t){ 0 }, &inbound, BPF_ANY))
 		return mesh_fail(err, -errno, "connecting the BPF programs");
 	load_xdp(e, c);
 	return 0;
@@ -469,10 +455,10 @@ void ebpf_unload(struct ebpf *e)
 	for (size_t i = 0; i < ARRAY_SIZE(tables); i++)
 		table_fini(tables[i]);
 	policy_fini(e);
-	if (e->hooks) {
-		unmap_memory(e->hooks->maps.runtime, e->runtime);
-		unmap_memory(e->hooks->maps.node_cache, e->node_cache);
-	}
+	if (e->runtime)
+		unmap_memory(loaded_map(e, "runtime"), e->runtime);
+	if (e->node_cache)
+		unmap_memory(loaded_map(e, "node_cache"), e->node_cache);
 	view_close(&e->services_view);
 	growing_close(&e->services_map);
 	view_close(&e->published_view);
@@ -480,11 +466,7 @@ void ebpf_unload(struct ebpf *e)
 	segments_fini(&e->stats);
 	segments_fini(&e->slots);
 	programs_fini(e);
-	hooks_bpf__destroy(e->hooks);
-	sock_bpf__destroy(e->sock);
-	from_xdp_bpf__destroy(e->xdp);
-	clients6_bpf__destroy(e->clients6);
-	xdp6_bpf__destroy(e->xdp6);
+	loaded_fini(e);
 }
 
 const char *ebpf_headers_reason(const struct ebpf *e)

@@ -31,11 +31,6 @@ static uint64_t stamp(const struct bpf_object_skeleton *s, const struct abi_conf
 	return hash64(both, sizeof(both));
 }
 
-static bool is_bss(const struct bpf_map *m)
-{
-	return bpf_map__is_internal(m) && strstr(bpf_map__name(m), ".bss");
-}
-
 /* Pins .bss as well: userspace writes variables there that the programs read. */
 static int pin_bss(const struct ebpf *e, struct bpf_object *o, uint64_t made_of)
 {
@@ -45,27 +40,9 @@ static int pin_bss(const struct ebpf *e, struct bpf_object *o, uint64_t made_of)
 	{
 		CLEAN_FREE char *name = xasprintf("%s_bss", bpf_object__name(o));
 		CLEAN_FREE char *path = pin_of(e, made_of, name);
-		int rc = is_bss(m) ? bpf_map__set_pin_path(m, path) : 0;
+		int rc = loaded_is_bss(m) ? bpf_map__set_pin_path(m, path) : 0;
 		if (rc)
 			return rc;
-	}
-	return 0;
-}
-
-/*
- * Makes the skeleton's "bss" the memory of the map. libbpf 1.5 does that only for a map that it has created: with a
- * pinned one, writes would go to a private copy. libbpf unmaps the place when the object is closed.
- */
-static int map_bss(const struct bpf_object_skeleton *s)
-{
-	for (int i = 0; i < s->map_cnt; i++) {
-		/* The size of an entry depends on the bpftool that made the skeleton. */
-		const struct bpf_map_skeleton *entry = (const void *)((const char *)s->maps + i * s->map_skel_sz);
-		const struct bpf_map *m = *entry->map;
-		if (is_bss(m) && entry->mmaped &&
-		    mmap(*entry->mmaped, bpf_map__value_size(m), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_FIXED,
-		         bpf_map__fd(m), 0) == MAP_FAILED)
-			return -errno;
 	}
 	return 0;
 }
@@ -92,7 +69,7 @@ static struct bpf_map *map_called(struct bpf_object *o, const char *name)
 	{
 		if (!bpf_map__is_internal(m) && strncmp(bpf_map__name(m), name, BPF_OBJ_NAME_LEN - 1) == 0)
 			return m;
-		if (is_bss(m) && strstr(name, ".bss"))
+		if (loaded_is_bss(m) && strstr(name, ".bss"))
 			return m;
 	}
 	return NULL;
@@ -126,17 +103,10 @@ static bool runs_on_our_maps(struct bpf_object *o, int prog)
 	return true;
 }
 
-static void drop_kept(struct ebpf *e, size_t first)
-{
-	for (size_t i = first; i < e->kept.len; i++)
-		close(e->kept.data[i].fd);
-	e->kept.len = first;
-}
-
 /* Finds all programs that o would load, or none. */
 static bool find_kept(struct ebpf *e, struct bpf_object *o, uint64_t made_of)
 {
-	size_t first = e->kept.len;
+	size_t first = e->programs.len;
 	struct bpf_program *p;
 
 	bpf_object__for_each_program(p, o)
@@ -144,14 +114,9 @@ static bool find_kept(struct ebpf *e, struct bpf_object *o, uint64_t made_of)
 		if (!bpf_program__autoload(p))
 			continue;
 		CLEAN_FREE char *path = pin_of(e, made_of, bpf_program__name(p));
-		struct kept_program k = { .name = bpf_program__name(p), .fd = bpf_obj_get(path) };
-		if (k.fd < 0) {
-			drop_kept(e, first);
-			return false;
-		}
-		vec_push(&e->kept, k);
-		if (!runs_on_our_maps(o, k.fd)) {
-			drop_kept(e, first);
+		CLEAN_CLOSE int fd = bpf_obj_get(path);
+		if (fd < 0 || !runs_on_our_maps(o, fd) || loaded_add_program(e, p, fd)) {
+			loaded_drop_programs(e, first);
 			return false;
 		}
 	}
@@ -186,15 +151,28 @@ static void forget_bytes(const struct bpf_object_skeleton *s)
 		(void)madvise((void *)from, end - from, MADV_DONTNEED);
 }
 
+static int load(struct ebpf *e, struct bpf_object *o)
+{
+	struct bpf_program *p;
+	int rc = bpf_object__load(o);
+
+	bpf_object__for_each_program(p, o)
+	{
+		if (!rc && bpf_program__autoload(p))
+			rc = loaded_add_program(e, p, bpf_program__fd(p));
+	}
+	return rc ? rc : loaded_add_maps(e, o);
+}
+
 int programs_load(struct ebpf *e, struct bpf_object_skeleton *s, const struct abi_config *c)
 {
 	struct bpf_object *o = *s->obj;
 	uint64_t made_of = stamp(s, c);
-	size_t first = e->kept.len;
+	size_t first = e->programs.len;
 	struct bpf_program *p;
 
 	if (e->handover) /* they run for a moment only */
-		return bpf_object__load_skeleton(s);
+		return load(e, o);
 	int rc = pin_bss(e, o, made_of);
 	bool kept = !rc && find_kept(e, o, made_of);
 	bpf_object__for_each_program(p, o)
@@ -202,26 +180,15 @@ int programs_load(struct ebpf *e, struct bpf_object_skeleton *s, const struct ab
 		if (kept)
 			bpf_program__set_autoload(p, false);
 	}
-	rc = rc ? rc : bpf_object__load_skeleton(s);
-	rc = rc ? rc : map_bss(s);
-	if (rc) /* their names belong to the object, which is freed */
-		drop_kept(e, first);
+	rc = rc ? rc : load(e, o);
+	if (rc)
+		loaded_drop_programs(e, first);
 	/* Without pins everything works, but the next start takes longer. */
 	if (!rc && !kept && pin_loaded(e, o, made_of))
 		log_debug("BPF programs cannot be pinned object=%s", bpf_object__name(o));
 	vec_push(&e->stamps, made_of);
 	forget_bytes(s);
 	return rc;
-}
-
-int programs_fd(const struct ebpf *e, const struct bpf_program *p)
-{
-	int fd = bpf_program__fd(p);
-
-	for (size_t i = 0; fd < 0 && i < e->kept.len; i++)
-		if (streq(e->kept.data[i].name, bpf_program__name(p)))
-			fd = e->kept.data[i].fd;
-	return fd;
 }
 
 static bool is_current(const struct ebpf *e, const char *pin)
@@ -250,7 +217,5 @@ void programs_sweep(struct ebpf *e)
 
 void programs_fini(struct ebpf *e)
 {
-	drop_kept(e, 0);
-	vec_fini(&e->kept);
 	vec_fini(&e->stamps);
 }

@@ -7,7 +7,6 @@
 #include <bpf/libbpf.h>
 
 #include "dataplane/drivers/ebpf/internal.h"
-#include "hooks.skel.h"
 
 #define BULK_SIZE (ABI_BULK_SLOTS * sizeof(struct abi_bulk))
 
@@ -30,18 +29,17 @@ static int on_stream(void *arg, void *data, size_t size)
 
 struct ebpf_shortcuts *ebpf_shortcuts_open(struct ebpf *e, ebpf_bulk_fn fn, void *arg)
 {
-	void *bulk = mmap(NULL, BULK_SIZE, PROT_READ | PROT_WRITE, MAP_SHARED, bpf_map__fd(e->hooks->maps.bulk), 0);
+	void *bulk = mmap(NULL, BULK_SIZE, PROT_READ | PROT_WRITE, MAP_SHARED, loaded_map(e, "bulk")->fd, 0);
 
 	if (bulk == MAP_FAILED)
 		return NULL;
 	struct ebpf_shortcuts *s = XNEW(struct ebpf_shortcuts);
 	struct abi_stream old;
 
-	*s = (struct ebpf_shortcuts){ bpf_map__fd(e->hooks->maps.shortcuts), memset(bulk, 0, BULK_SIZE), NULL, fn,
-		                      arg };
+	*s = (struct ebpf_shortcuts){ loaded_map(e, "shortcuts")->fd, memset(bulk, 0, BULK_SIZE), NULL, fn, arg };
 	while (!bpf_map_get_next_key(s->table, NULL, &old) && !bpf_map_delete_elem(s->table, &old))
 		;
-	s->ring = ring_buffer__new(bpf_map__fd(e->hooks->maps.bulk_ring), on_stream, s, NULL);
+	s->ring = ring_buffer__new(loaded_map(e, "bulk_ring")->fd, on_stream, s, NULL);
 	if (!s->ring)
 		ebpf_shortcuts_close(TAKE(s));
 	return s;

@@ -4,7 +4,6 @@
 #include <sys/param.h>
 
 #include <bpf/bpf.h>
-#include <bpf/libbpf.h>
 
 #include "dataplane/drivers/ebpf/internal.h"
 
@@ -53,7 +52,7 @@ int table_open(struct table *t, int fd, uint32_t key_size, uint32_t value_size, 
 int table_open_growing(struct table *t)
 {
 	struct growing g = t->growing;
-	int rc = table_open(t, g.fd, bpf_map__key_size(g.def), bpf_map__value_size(g.def), g.limit);
+	int rc = table_open(t, g.fd, g.def->key_size, g.def->value_size, g.limit);
 
 	t->growing = g;
 	return rc;

@@ -8,11 +8,6 @@
 #include <bpf/libbpf.h>
 
 #include "dataplane/drivers/ebpf/internal.h"
-#include "clients6.skel.h"
-#include "xdp6.skel.h"
-#include "from_xdp.skel.h"
-#include "hooks.skel.h"
-#include "sock.skel.h"
 
 static const char *const hook_ids[HOOK_MAX] = { "uplink", "host", "tunnel", "task", "socket" };
 static const char *const verdict_ids[] = {
@@ -97,13 +92,8 @@ _Static_assert(EVENT_MAX <= DP_NOTES_MAX, "room for every note");
 
 static void switch_all(struct ebpf *e, bool on)
 {
-	e->hooks->bss->trace_on = e->sock->bss->trace_on = on;
-	if (e->xdp)
-		e->xdp->bss->trace_on = on;
-	if (e->clients6)
-		e->clients6->bss->trace_on = on;
-	if (e->xdp6)
-		e->xdp6->bss->trace_on = on;
+	for (size_t i = 0; i < e->trace_switches.len; i++)
+		*e->trace_switches.data[i] = on;
 }
 
 static void mask_set(__u16 *mask, unsigned watcher, bool on)
@@ -115,7 +105,7 @@ static void mask_set(__u16 *mask, unsigned watcher, bool on)
 
 static int role_add(struct ebpf *e, const struct abi_watch_key *k, unsigned watcher, bool to, struct mesh_err *err)
 {
-	int fd = bpf_map__fd(e->hooks->maps.watched);
+	int fd = loaded_map(e, "watched")->fd;
 	struct abi_watch w = { 0 };
 
 	/* Absent: nobody watches it yet. */
@@ -141,7 +131,7 @@ static int add_places(struct ebpf *e, const struct dp_place *v, size_t n, unsign
 /* Takes the watcher off every address; entries nobody watches go. */
 static void forget(struct ebpf *e, unsigned watcher)
 {
-	int fd = bpf_map__fd(e->hooks->maps.watched);
+	int fd = loaded_map(e, "watched")->fd;
 	struct VEC(struct abi_watch_key) keys = { 0 };
 	struct abi_watch_key k, *at = NULL;
 
@@ -239,7 +229,7 @@ uint64_t ebpf_watch_read(struct ebpf *e, void (*fn)(void *arg, const struct dp_p
 
 int watch_open(struct ebpf *e, struct mesh_err *err)
 {
-	e->ring = ring_buffer__new(bpf_map__fd(e->hooks->maps.trace_ring), on_event, e, NULL);
+	e->ring = ring_buffer__new(loaded_map(e, "trace_ring")->fd, on_event, e, NULL);
 	if (!e->ring)
 		return mesh_fail(err, -errno, "ring of packets on show");
 	/* Watchers and events of an earlier run are dropped. */

@@ -6,7 +6,7 @@
 
 int ebpf_attach_xdp(struct ebpf *e, unsigned ifindex, struct mesh_err *err)
 {
-	if (!e->xdp)
+	if (e->prog_fd[PROG_XDP] < 0)
 		return mesh_fail(err, MESH_E_UNSUPPORTED, "%s", e->xdp_reason);
 	int rc = ebpf_attach_prog(e, PROG_XDP, ifindex, err);
 	if (rc == -EBUSY || rc == -EEXIST)

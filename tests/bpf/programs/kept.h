@@ -68,14 +68,18 @@ static uint32_t trace_switch(const char *dir)
 
 static void watch_with_kept_programs(const struct ebpf_config *c, const char *dir)
 {
+	unsigned fds = pins("/proc/self/fd", "", false);
 	struct ebpf *x;
 
 	OK(ebpf_open(c, &x, &err));
+	/* An object of libbpf would have another descriptor for each map. */
+	assert_true(pins("/proc/self/fd", "", false) - fds < 2 * x->maps.count);
 	OK(ebpf_watch(x, 0, &(struct dp_filter){ 0 }, &err));
 	assert_int_equal(trace_switch(dir), 1);
 	ebpf_unwatch(x, 0);
 	assert_int_equal(trace_switch(dir), 0);
 	ebpf_close(x);
+	assert_int_equal(pins("/proc/self/fd", "", false), fds);
 }
 
 static void programs_outlive_the_daemon(void **state)
