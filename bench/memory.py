@@ -37,6 +37,13 @@ def kernel_bytes(pins: Path) -> tuple[int, int]:
     return sum(maps.values()), programs
 
 
+def daemon_bytes(pid: int) -> tuple[int, int]:
+    """Returns the resident bytes without the mappings of BPF maps, which kernel_bytes() counts, and those of these mappings."""
+    mappings = re.findall(r"^[0-9a-f]+-(.*)\n(?:.*\n)*?Rss:\s*(\d+)", Path(f"/proc/{pid}/smaps").read_text(), re.M)
+    mapped = sum(int(kb) for head, kb in mappings if head.endswith("bpf-map"))
+    return (sum(int(kb) for _, kb in mappings) - mapped) * 1024, mapped * 1024
+
+
 def main() -> None:
     with Lab("bm", nodes=1, plane="ebpf") as lab:
         node = lab.nodes[0]
@@ -45,11 +52,12 @@ def main() -> None:
                                                    "EndpointSpec": {"Ports": [{"PublishedPort": 8000 + k, "TargetPort": 8000}]}})
         for k in range(SERVICES):
             until(lambda: lab.client("curl", "-sf", "-m", "2", f"http://{node.address}:{8000 + k}/").returncode == 0, 60, f"web{k}", 0.05)
-        daemon = int(re.findall(r"VmRSS:\s*(\d+)", Path(f"/proc/{node.pid()}/status").read_text())[0]) * 1024
+        daemon, mapped = daemon_bytes(node.pid())
         maps, programs = kernel_bytes(Path(node.socket).with_suffix("") / "bpf")
     figures = {"daemon_mb": daemon / 1e6, "maps_mb": maps / 1e6, "programs_mb": programs / 1e6, "all_mb": (daemon + maps + programs) / 1e6}
     print()
     table([["MB", *(f"{mb:.1f}" for mb in figures.values())]], [f"a node with {SERVICES} services", "daemon", "tables", "programs", "in all"])
+    print(f"The daemon's RSS also has {mapped / 1e6:.1f} MB of mapped tables.")
     write_json("bench-scale", {**json.loads(Path(RESULTS, "bench-scale.json").read_text()), "small_node": figures})
 
 
