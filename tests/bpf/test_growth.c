@@ -3,6 +3,7 @@
 #pragma GCC diagnostic ignored "-Wunused-function" /* of node.h */
 #include <bpf/libbpf.h>
 
+#include "dataplane/drivers/ebpf/tasks.h"
 #include "tests/bpf/programs/flood.h"
 
 #define LIMIT 65536
@@ -232,6 +233,70 @@ static void a_segment_made_ahead_is_used_and_adopted(void **state)
 	send_from(2000003);
 }
 
+static bool is_ready(enum abi_table t)
+{
+	return size_for_programs(t) >= 4096;
+}
+
+/* Replaces the node by one without any state. */
+static void begin_anew(void)
+{
+	ebpf_remove(e->pin_dir);
+	reopen(LIMIT);
+}
+
+static void optional_tables_are_tiny_until_their_feature_is_set(void **state)
+{
+	static const enum abi_table optional[] = { TABLE_AFFINITY, TABLE_ADMITTED, TABLE_TALKS, TABLE_UDP_FLOWS,
+		                                   TABLE_UDP_CHOICES };
+	struct ebpf_service s = { .key = 1 };
+	struct ebpf_port p = { .proto = TCP, .published = 80, .target = 80, .service = 1 };
+
+	(void)state;
+	begin_anew();
+	OK(ebpf_set_service(e, &s, &err));
+	OK(ebpf_set_port(e, &p, &err));
+	ebpf_set_firewall(e, false, false, 0);
+	reopen(LIMIT);
+	for (size_t i = 0; i < ARRAY_SIZE(optional); i++)
+		assert_false(is_ready(optional[i]));
+	s.affinity_s = 10;
+	p.proto = UDP;
+	OK(ebpf_set_service(e, &s, &err));
+	OK(ebpf_set_port(e, &p, &err));
+	OK(ebpf_set_policy(e, &(struct ebpf_policy){ .own = 1, .from = true }, &err));
+	ebpf_set_firewall(e, false, true, 1);
+	reopen(LIMIT);
+	for (size_t i = 0; i < ARRAY_SIZE(optional); i++)
+		assert_true(is_ready(optional[i]));
+}
+
+static void senders_and_closed_networks_prepare_talks(void **state)
+{
+	struct ebpf_endpoint ep = { .vni = VNI, .ip = ip_of("10.0.1.11"), .local = true, .closed = true };
+
+	(void)state;
+	begin_anew();
+	OK(ebpf_set_sender(e, &ep.ip, 53, 53, &err));
+	assert_true(is_ready(TABLE_TALKS));
+	begin_anew();
+	OK(ebpf_set_endpoint(e, &ep, &err));
+	assert_true(is_ready(TABLE_TALKS));
+}
+
+static void a_tiny_table_that_was_written_grows_unprepared(void **state)
+{
+	CLEAN_FREE uint64_t *counts = xcalloc((size_t)libbpf_num_possible_cpus(), sizeof(*counts));
+	uint32_t t = TABLE_ADMITTED;
+
+	(void)state;
+	assert_false(is_ready(t));
+	counts[0] = 1;
+	assert_int_equal(bpf_map_update_elem(e->inserted_fd, &t, counts, BPF_ANY), 0);
+	reopen(LIMIT);
+	WAIT_FOR(is_ready(t));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -243,6 +308,9 @@ int main(void)
 		cmocka_unit_test(queued_endpoints_are_written_before_a_packet_can_need_them),
 		cmocka_unit_test(a_full_array_of_services_grows),
 		cmocka_unit_test(a_segment_made_ahead_is_used_and_adopted),
+		cmocka_unit_test(optional_tables_are_tiny_until_their_feature_is_set),
+		cmocka_unit_test(senders_and_closed_networks_prepare_talks),
+		cmocka_unit_test(a_tiny_table_that_was_written_grows_unprepared),
 	};
 
 	if (geteuid() != 0) {

@@ -129,6 +129,10 @@ int ebpf_set_port(struct ebpf *e, const struct ebpf_port *p, struct mesh_err *er
 	bool was_bound = had_bound(e, &k);
 	int rc = main_entry(e, p, &v, err);
 
+	if (p->proto == IPPROTO_UDP) {
+		growth_prepare(e, TABLE_UDP_FLOWS);
+		growth_prepare(e, TABLE_UDP_CHOICES);
+	}
 	endpoints_flush_early(e);
 	for (size_t i = 0; i < p->n_bound && !rc; i++)
 		rc = set_bound(e, p, &p->bound[i], &made, err);

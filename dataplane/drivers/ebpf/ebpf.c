@@ -93,6 +93,8 @@ void ebpf_set_hold(struct ebpf *e, unsigned ifindex)
 
 void ebpf_set_firewall(struct ebpf *e, bool ipv4, bool ipv6, unsigned ifindex)
 {
+	if (ipv4 || ipv6)
+		growth_prepare(e, TABLE_ADMITTED);
 	e->runtime->firewall_ifindex = ifindex;
 	__atomic_store_n(&e->runtime->firewall, (ipv4 ? FIREWALL_IPV4 : 0) | (ipv6 ? FIREWALL_IPV6 : 0),
 	                 __ATOMIC_RELEASE);

@@ -89,6 +89,8 @@ static int set_endpoint(struct ebpf *e, const struct ebpf_endpoint *w, bool may_
 	struct abi_endpoint_key k = endpoint_key(w->vni, &ip);
 	struct abi_endpoint ep = { .who = who_of(w->who), .ruled = w->closed && w->local ? POLICY_CLOSED : 0 };
 
+	if (ep.ruled)
+		growth_prepare(e, TABLE_TALKS);
 	ep.flags = (w->proxy ? PROXY_ITSELF : 0) | (w->proxy_only ? PROXY_ONLY : 0) | (w->encrypted ? PROXY_SECRET : 0);
 	if (!w->local)
 		ep.node = ebpf_addr(&w->node);

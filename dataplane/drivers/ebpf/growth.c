@@ -17,6 +17,8 @@
 #include "dataplane/drivers/ebpf/internal.h"
 
 #define RETRY_MS 1000
+/* The size of an optional table until its feature is configured. */
+#define UNUSED_SIZE 256
 #define FIRST_LRU (TABLE_FLOWS + 1)
 
 static unsigned cpus(void)
@@ -31,6 +33,13 @@ static bool is_brief(enum abi_table t)
 	return t == TABLE_SYNS || t == TABLE_SYN_CHOICES || t == TABLE_FRAGMENTS;
 }
 
+/* Any task may send UDP to a service address, so the tables for that are not optional. */
+static bool is_optional(enum abi_table t)
+{
+	return t == TABLE_AFFINITY || t == TABLE_ADMITTED || t == TABLE_TALKS || t == TABLE_UDP_FLOWS ||
+	       t == TABLE_UDP_CHOICES;
+}
+
 static uint32_t first_size(enum abi_table t, uint32_t limit)
 {
 	return sizes_first(is_brief(t) ? 2048 : 4096, cpus(), limit);
@@ -41,7 +50,7 @@ static uint32_t first_size(enum abi_table t, uint32_t limit)
 struct opening {
 	struct growing *table;
 	uint32_t first;
-	bool shrinks;
+	bool shrinks, optional;
 	pthread_t thread;
 	bool has_thread;
 	int rc;
@@ -51,9 +60,11 @@ static void *open_one(void *arg)
 {
 	struct opening *o = arg;
 	struct growing *g = o->table;
+	uint32_t fresh = o->optional ? UNUSED_SIZE : o->first;
 	uint64_t used = 0;
 
-	o->rc = growing_open(g, o->shrinks ? o->first : g->limit);
+	/* No table shrinks to UNUSED_SIZE: the programs run, and the features are not known yet. */
+	o->rc = growing_open(g, o->shrinks ? fresh : g->limit);
 	if (o->rc || !o->shrinks || g->size <= o->first || growing_used(g, &used))
 		return NULL;
 	uint32_t size = sizes_for(used, o->first, g->limit);
@@ -92,7 +103,9 @@ int growth_open_tables(struct ebpf *e, struct growing *const *others, size_t n)
 	for (enum abi_table t = FIRST_LRU; t < TABLE_MAX; t++) {
 		struct growing *g = &e->lru[t];
 		growing_init(g, e, names[t]);
-		all[t] = (struct opening){ .table = g, .first = first_size(t, g->limit), .shrinks = e->grows };
+		all[t] = (struct opening){
+			.table = g, .first = first_size(t, g->limit), .shrinks = e->grows, .optional = is_optional(t)
+		};
 	}
 	for (size_t i = 0; i < n; i++)
 		all[TABLE_MAX + i] =
@@ -108,7 +121,8 @@ int growth_open_tables(struct ebpf *e, struct growing *const *others, size_t n)
 
 struct growth {
 	struct ebpf *e;
-	struct lru_size sizes[TABLE_MAX];
+	struct lru_size sizes[TABLE_MAX]; /* under lru_lock */
+	bool prepared[TABLE_MAX];         /* of the data plane's thread */
 	struct ring_buffer *ring;
 	int steps_fd, stop_fd;
 	pthread_t thread;
@@ -128,7 +142,7 @@ static int review(struct growth *g, enum abi_table t, uint64_t inserted)
 	int64_t now = clock_mono_ns();
 	uint64_t used = 0;
 	int rc = s->brief ? 0 : growing_used(table, &used);
-	uint32_t size = sizes_next(s, used, now);
+	uint32_t size = s->size == UNUSED_SIZE ? first_size(t, s->limit) : sizes_next(s, used, now);
 
 	if (!rc && size != s->size) {
 		rc = growing_resize(table, size);
@@ -145,6 +159,12 @@ static int review(struct growth *g, enum abi_table t, uint64_t inserted)
 	return 0;
 }
 
+/* An optional table that has got an entry is needed, whether it was prepared or not. */
+static bool is_due(const struct lru_size *s, uint64_t inserted, bool all)
+{
+	return s->size == UNUSED_SIZE ? inserted > 0 : sizes_is_due(s, inserted) || (all && !s->brief);
+}
+
 /* all: also the tables that are not due. False: a table that needs to grow cannot. */
 static bool review_tables(struct growth *g, bool all, bool quiet)
 {
@@ -152,10 +172,8 @@ static bool review_tables(struct growth *g, bool all, bool quiet)
 
 	for (enum abi_table t = FIRST_LRU; t < TABLE_MAX; t++) {
 		uint64_t inserted = counters_sum(g->e->inserted_fd, t);
-		if (!sizes_is_due(&g->sizes[t], inserted) && !(all && !g->sizes[t].brief))
-			continue;
 		pthread_mutex_lock(&g->e->lru_lock);
-		int rc = review(g, t, inserted);
+		int rc = is_due(&g->sizes[t], inserted, all) ? review(g, t, inserted) : 0;
 		pthread_mutex_unlock(&g->e->lru_lock);
 		if (rc && !quiet)
 			log_warn("a table cannot grow, and drops its oldest entries when it is full table=%s error=%s",
@@ -218,6 +236,21 @@ int growth_start(struct ebpf *e)
 	else
 		e->growth = g;
 	return rc;
+}
+
+void growth_prepare(struct ebpf *e, enum abi_table t)
+{
+	struct growth *g = e->growth;
+
+	if (!g || g->prepared[t])
+		return;
+	g->prepared[t] = true;
+	pthread_mutex_lock(&e->lru_lock);
+	int rc = g->sizes[t].size == UNUSED_SIZE ? review(g, t, counters_sum(e->inserted_fd, t)) : 0;
+	pthread_mutex_unlock(&e->lru_lock);
+	if (rc)
+		log_warn("a table cannot grow before its first entries table=%s error=%s", e->lru[t].name,
+		         mesh_code_text(rc));
 }
 
 void growth_stop(struct ebpf *e)

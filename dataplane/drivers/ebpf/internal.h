@@ -333,6 +333,8 @@ static inline uint32_t flows_size(const struct ebpf *e)
 /* growth.c. Opens the LRU tables and the others, after growing_init() of these. With e->grows, empty room is freed. */
 int growth_open_tables(struct ebpf *e, struct growing *const *others, size_t n) MESH_MUST_CHECK;
 int growth_start(struct ebpf *e) MESH_MUST_CHECK;
+/* To be called before a feature makes the programs write to t. The first call may wait for two RCU grace periods. */
+void growth_prepare(struct ebpf *e, enum abi_table t);
 void growth_stop(struct ebpf *e);
 
 /* members.c */

@@ -113,6 +113,8 @@ int ebpf_set_policy(struct ebpf *e, const struct ebpf_policy *w, struct mesh_err
 	for (size_t i = 0; i < w->n && !rc; i++)
 		rc = put_rule(e, r, &w->v[i], err);
 	r->flags = (w->from ? POLICY_FROM : w->closed ? POLICY_CLOSED : 0) | (w->to ? POLICY_TO : 0);
+	if (r->flags)
+		growth_prepare(e, TABLE_TALKS);
 	put_flags(e, w->own, &mine);
 	drop_others(e, r, w);
 	check_again(e, &mine);

@@ -81,6 +81,8 @@ void lb_set_flags(struct ebpf *e, struct service *s, const struct ebpf_service *
 	bool turned = (flags ^ a->flags) & SERVICE_AFFINITY,
 	     other = turned ? lb_prev_rehash(e, s) : lb_prev_is_other(a);
 
+	if (w->affinity_s)
+		growth_prepare(e, TABLE_AFFINITY);
 	a->affinity_s = w->affinity_s;
 	__atomic_store_n(&a->flags, flags | (other ? SERVICE_PREV_OTHER : 0), __ATOMIC_RELEASE);
 }

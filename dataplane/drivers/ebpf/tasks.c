@@ -18,6 +18,7 @@ int ebpf_set_sender(struct ebpf *e, const struct ip_addr *ip, uint16_t port, uin
 	};
 	__be16 v = htons(published);
 
+	growth_prepare(e, TABLE_TALKS);
 	return table_set(&e->senders, &k, &v, round_of(e), "senders", err);
 }
 
