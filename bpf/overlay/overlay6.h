@@ -100,7 +100,7 @@ GLOBAL_SUBPROG int rewrite6(struct __sk_buff *skb, const struct packet *p, __be3
 		return -1;
 	void *data = data_of(skb), *end = end_of(skb);
 	struct ipv6hdr *ip = data + IP_OFF;
-	__u32 diff = fold32((__u64)(__u32)~p->saddr + saddr + (__u32)~p->daddr + daddr);
+	__u32 diff = fold16((__u64)(__u32)~p->saddr + saddr + (__u32)~p->daddr + daddr);
 	__u32 off = IP_OFF + sizeof(*ip) + (p->first ? sizeof(struct extension) : 0) + CHECK_OFF(p->proto);
 	__u16 *check = data + off;
 

@@ -15,6 +15,7 @@
 #include <linux/pkt_cls.h>
 
 #include "bpf/observe/trace.h"
+#include "bpf/packet/sum.h"
 
 #ifndef AF_INET
 #define AF_INET 2
@@ -292,20 +293,6 @@ static __always_inline int parse4(ctx_t *ctx, struct packet *p)
 GLOBAL_SUBPROG int parse4_rare(ctx_t *ctx, struct packet *p)
 {
 	return p ? parse4(ctx, p) : -1;
-}
-
-static __always_inline __u32 fold32(__u64 sum)
-{
-	sum = (sum & 0xffffffff) + (sum >> 32);
-	return (__u32)((sum & 0xffffffff) + (sum >> 32));
-}
-
-static __always_inline __u16 fold16(__u64 sum)
-{
-	__u32 s = fold32(sum);
-
-	s = (s & 0xffff) + (s >> 16);
-	return (__u16)((s & 0xffff) + (s >> 16));
 }
 
 #define CHECK_OFF(proto) ((proto) == IPPROTO_UDP ? offsetof(struct udphdr, check) : offsetof(struct tcphdr, check))

@@ -88,7 +88,7 @@ GLOBAL_SUBPROG int rewrite(struct __sk_buff *skb, const struct packet *p, const 
 {
 	if (!p || !r)
 		return -1;
-	__u32 addrs = fold32((__u64)(__u32)~p->saddr + r->saddr + (__u32)~p->daddr + r->daddr);
+	__u32 addrs = fold16((__u64)(__u32)~p->saddr + r->saddr + (__u32)~p->daddr + r->daddr);
 	__u32 ports = (__u32)(__u16)~p->sport + r->sport + (__u16)~p->dport + r->dport;
 	bool addr_change = p->saddr != r->saddr || p->daddr != r->daddr;
 	bool port_change = p->sport != r->sport || p->dport != r->dport;

@@ -62,7 +62,7 @@ static __noinline int rewrite_error6(struct __sk_buff *skb, const struct rewrite
 	e->ports[1] = r->dport;
 	is = sum_of6(&e->ip.saddr) + sum_of6(&e->ip.daddr) + sum_of6(&e->about.saddr) + sum_of6(&e->about.daddr) +
 	     e->ports[0] + e->ports[1];
-	e->icmp.check = (__u16)~fold16((__u64)(__u16)~e->icmp.check + (__u32)~fold32(was) + fold32(is));
+	e->icmp.check = (__u16)~fold16((__u64)(__u16)~e->icmp.check + (__u16)~fold16(was) + is);
 	lower_hops(skb, &e->ip, r->hops);
 	return 0;
 }

@@ -39,7 +39,7 @@ static __always_inline __u32 sum_of_ends(const struct abi_stream *s)
 
 	for (int i = 0; i < 4; i++)
 		sum += (__u64)s->src.w[i] + s->dst.w[i];
-	return fold32(sum);
+	return fold16(sum);
 }
 
 /* The fields of a TCP header that differ on a shortcut. */
@@ -60,7 +60,7 @@ GLOBAL_SUBPROG int rename_tcp(struct __sk_buff *skb, const struct tcp_names *to,
 	tcp->source = to->sport;
 	tcp->dest = to->dport;
 	tcp->urg_ptr = to->urgent;
-	return sum_by_helper(skb, TCP4_OFF + offsetof(struct tcphdr, check), fold32((__u64)(__u32)~was + is), names, 0);
+	return sum_by_helper(skb, TCP4_OFF + offsetof(struct tcphdr, check), fold16((__u64)(__u32)~was + is), names, 0);
 }
 
 /* Writes the EtherType and the IP header. 0 or an error. */
@@ -223,7 +223,7 @@ GLOBAL_SUBPROG int to_shortcut(struct __sk_buff *skb, __be32 node, __u32 vni)
 	struct tcp_names names = { c->label.port, config.tunnel_port, c->label.tag };
 
 	if (put_nodes(skb, c, s.node) ||
-	    rename_tcp(skb, &names, sum_of_ends(&s), fold32((__u64)config.source.w[3] + s.node)))
+	    rename_tcp(skb, &names, sum_of_ends(&s), fold16((__u64)config.source.w[3] + s.node)))
 		return -1;
 	return redirect_to_node(s.node);
 }
@@ -270,7 +270,7 @@ static __always_inline long restore(struct __sk_buff *skb, const struct abi_stre
 {
 	struct tcp_names names = { s->sport, s->dport };
 
-	if (rename_tcp(skb, &names, fold32((__u64)ip->saddr + ip->daddr), sum_of_ends(s)) ||
+	if (rename_tcp(skb, &names, fold16((__u64)ip->saddr + ip->daddr), sum_of_ends(s)) ||
 	    set_macs(skb, s->dmac, s->smac))
 		return -1;
 	ip->tos = s->dscp | (ip->tos & ECN_MASK);

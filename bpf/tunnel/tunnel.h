@@ -178,7 +178,7 @@ static __always_inline int write_outer(ctx_t *ctx, const struct inner *in, __be3
 	__u64 sum = (__u64)udp[0] + udp[1] + vx->flags + vx->vni + in->eth.macs[0] + in->eth.macs[1] + in->eth.macs[2] +
 	            in->eth.type;
 	copy_eth(data + OUTER_LEN, &in->eth);
-	grown(ctx, fold32(sum));
+	grown(ctx, fold16(sum));
 	return 0;
 }
 

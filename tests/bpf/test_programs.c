@@ -25,6 +25,7 @@
 #include "tests/bpf/programs/shortcut.h"
 #include "tests/bpf/programs/split.h"
 #include "tests/bpf/programs/states.h"
+#include "tests/bpf/programs/sums.h"
 #include "tests/bpf/programs/task.h"
 #include "tests/bpf/programs/tunnel.h"
 #include "tests/bpf/programs/xdp.h"
@@ -129,6 +130,7 @@ int main(void)
 		cmocka_unit_test(a_full_table_refuses),
 		cmocka_unit_test(choices_outlive_others),
 		cmocka_unit_test(flows_to_a_service_outlive_others),
+		cmocka_unit_test(sums_fold),
 		cmocka_unit_test(outer_received),
 		cmocka_unit_test(outer_cut_short),
 		cmocka_unit_test(outer_sent),
