@@ -17,10 +17,12 @@
 typedef struct xdp_md ctx_t;
 enum { CTX_DROP = XDP_DROP, CTX_PASS = XDP_PASS };
 #define ctx_load xdp_load
+#define IS_XDP 1
 #else
 typedef struct __sk_buff ctx_t;
 enum { CTX_DROP = TC_ACT_SHOT, CTX_PASS = TC_ACT_UNSPEC };
 #define ctx_load bpf_skb_load_bytes
+#define IS_XDP 0
 #endif
 
 /*
@@ -44,9 +46,6 @@ static __always_inline void *end_of(const ctx_t *ctx)
 }
 
 #ifdef MESH_XDP
-
-/* Room for outer headers is made before the frame: the inner Ethernet header stays where it is. */
-#define ETH_STAYS 1
 
 static __always_inline long xdp_load(ctx_t *ctx, __u32 off, void *to, __u32 n)
 {
@@ -96,9 +95,6 @@ static __always_inline void pull(ctx_t *ctx, __u32 n)
 }
 
 #else
-
-/* Room for outer headers is made behind the Ethernet header, which becomes the outer one: the inner one is copied. */
-#define ETH_STAYS 0
 
 static __always_inline __u32 len_of(const ctx_t *ctx)
 {

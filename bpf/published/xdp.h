@@ -164,15 +164,13 @@ static __always_inline int to_node(ctx_t *ctx, struct abi_runtime *rt, __be32 no
 {
 	struct abi_events *ev = events_of();
 	__u32 vni = rt->ingress_vni;
-	struct inner in;
 
 	if (ev) {
 		ev->n[EVENT_INGRESS]++;
 		ev->n[EVENT_XDP]++;
 	}
 	trace_node(ctx, node, vni);
-	if (read_inner(ctx, &in) || bpf_xdp_adjust_head(ctx, -OUTER_LEN) ||
-	    write_outer(ctx, &in, node, vni, next_id(ctx, ev)))
+	if (bpf_xdp_adjust_head(ctx, -OUTER_LEN) || write_outer(ctx, node, vni, next_id(ctx, ev)))
 		return drop(DROP_TUNNEL);
 	return send_out(ctx, out, ETH_P_IP);
 }

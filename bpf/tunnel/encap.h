@@ -15,6 +15,23 @@
 	 BPF_F_ADJ_ROOM_ENCAP_L2_ETH | BPF_F_ADJ_ROOM_FIXED_GSO)
 #define DECAP_FLAGS (BPF_F_ADJ_ROOM_FIXED_GSO | BPF_F_ADJ_ROOM_NO_CSUM_RESET)
 
+/* The length of the headers that GSO repeats in every segment. */
+GLOBAL_SUBPROG __u32 heads_of(struct __sk_buff *skb)
+{
+	const struct tcphdr *tcp = plain_tcp(skb);
+	const struct iphdr *ip = data_of(skb) + IP_OFF;
+
+	if ((const void *)(ip + 1) > end_of(skb))
+		return skb->len;
+	return IP_OFF + (ip->version == 6 ? sizeof(struct ipv6hdr) : ip->ihl * 4) +
+	       (tcp ? tcp->doff * 4 : sizeof(struct udphdr));
+}
+
+static __always_inline bool fits(struct __sk_buff *skb, const struct abi_node *route)
+{
+	return fits_whole(skb, route) || fits_segmented(skb, route, heads_of(skb));
+}
+
 /*
  * Writes the outer headers and sends the packet to a node. Returns a verdict, -1 after an error, or FOR_DEVICE: the
  * packet is unchanged, and the VXLAN device has to send it. Not inlined: Linux 6.1 would run out of stack.
@@ -29,20 +46,17 @@ GLOBAL_SUBPROG int encapsulate(struct __sk_buff *skb, __be32 node, __u32 vni)
 	struct abi_runtime *rt = runtime_of();
 	struct abi_node *route = node_of(node);
 	bool secret = vni & ABI_VNI_ENCRYPTED;
-	struct inner in;
 	__u32 ifindex;
 
 	if (!route || (!secret && rt->via_device))
 		return FOR_DEVICE;
 	ifindex = secret ? rt->wireguard_ifindex : route->ifindex;
-	if (!ifindex || read_inner(skb, &in) || (secret ? skb->len > SECRET_MAX : !fits(skb, route, in.heads)))
+	if (!ifindex || (secret ? skb->len > SECRET_MAX : !fits(skb, route)))
 		return FOR_DEVICE;
-	if (secret)
-		in.tos = 0;
 	nh.ipv4_nh = route->next_hop;
 	if (bpf_skb_adjust_room(skb, OUTER_LEN, BPF_ADJ_ROOM_MAC, config.test_room ? DECAP_FLAGS : ENCAP_FLAGS))
 		return FOR_DEVICE;
-	if (write_outer(skb, &in, node, vni, next_id(skb, events_of())))
+	if (write_outer(skb, node, vni, next_id(skb, events_of())))
 		return -1;
 	return secret ? bpf_redirect(ifindex, 0) : bpf_redirect_neigh(ifindex, &nh, sizeof(nh), 0);
 }

@@ -185,7 +185,7 @@ GLOBAL_SUBPROG int has_route(struct __sk_buff *skb, __be32 node)
 	const struct abi_node *route = node_of(node);
 
 	return route && route->ifindex && !runtime_of()->via_device &&
-	       fits(skb, route, TCP4_OFF + sizeof(struct tcphdr));
+	       (fits_whole(skb, route) || fits_segmented(skb, route, TCP4_OFF + sizeof(struct tcphdr)));
 }
 
 GLOBAL_SUBPROG int redirect_to_node(__be32 node)

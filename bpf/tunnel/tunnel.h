@@ -30,7 +30,7 @@ static __always_inline bool is_answer_mac(const __u8 *mac)
 	return mac[0] == reply_mac[0] && mac[1] == reply_mac[1];
 }
 
-enum { ECN_MASK = 3, ECN_ECT0 = 2, ECN_CE = 3 };
+enum { ECN_MASK = 3, ECN_CE = 3 };
 
 static __always_inline __u32 ingress_vni(void)
 {
@@ -59,19 +59,11 @@ static __always_inline bool is_node(__be32 a)
 	return node_of(a) != 0;
 }
 
-/* Do other nodes know this one by an address that a router translates? Known when the program is loaded. */
-static __always_inline bool is_translated(void)
-{
-	return config.source.w[3] != config.self.w[3];
-}
-
 /* ---- out ---- */
 
-/* What write_outer() needs of the inner frame. */
+/* What the outer headers take from the inner packet. */
 struct inner {
-	struct eth_words eth;
-	__u8 tos;    /* DSCP and ECN */
-	__u16 heads; /* length of the headers that GSO repeats in every segment */
+	__u32 tos; /* DSCP and ECN */
 	__u32 hash;
 };
 
@@ -80,61 +72,53 @@ static __always_inline __u8 traffic_class(const struct ipv6hdr *ip)
 	return (__u8)(bpf_ntohl(*(const __be32 *)ip) >> 20);
 }
 
+static __always_inline __u32 hash_of_ports(__u8 proto, const void *l4, const void *end)
+{
+	if ((proto != IPPROTO_TCP && proto != IPPROTO_UDP) || l4 + 13 > end)
+		return 0;
+	return *(const __u32 *)l4 * 0xc2b2ae3dU;
+}
+
 /* The rest of read_inner() for an IPv6 packet. */
 static __always_inline int read_inner6(const struct ipv6hdr *ip, const void *end, struct inner *in)
 {
 	const __u32 *w = (const void *)&ip->saddr;
-	const __u8 *l4 = (const void *)(ip + 1);
 
-	if ((const void *)l4 > end)
+	if ((const void *)(ip + 1) > end)
 		return -1;
 	in->tos = traffic_class(ip);
-	in->hash = (w[0] ^ w[1] ^ w[2] ^ w[3]) * 0x9e3779b1U ^ (w[4] ^ w[5] ^ w[6] ^ w[7]) * 0x85ebca77U;
-	in->heads = IP_OFF + sizeof(*ip) + sizeof(struct udphdr);
-	if ((ip->nexthdr == IPPROTO_TCP || ip->nexthdr == IPPROTO_UDP) && (const void *)(l4 + 13) <= end) {
-		in->hash ^= *(const __u32 *)l4 * 0xc2b2ae3dU;
-		if (ip->nexthdr == IPPROTO_TCP)
-			in->heads = IP_OFF + sizeof(*ip) + (l4[12] >> 4) * 4;
-	}
-	in->hash *= 0x9e3779b1U;
+	in->hash = (w[0] ^ w[1] ^ w[2] ^ w[3]) * 0x9e3779b1U ^ (w[4] ^ w[5] ^ w[6] ^ w[7]) * 0x85ebca77U ^
+	           hash_of_ports(ip->nexthdr, ip + 1, end);
 	return 0;
 }
 
-static __always_inline int read_inner(ctx_t *ctx, struct inner *in)
+/* 0 or -1. Of the programs for IPv4, only those of tc send both protocols. */
+static __always_inline int read_inner(const struct iphdr *ip, const void *end, struct inner *in)
 {
-	void *data = data_of(ctx), *end = end_of(ctx);
-	struct iphdr *ip = data + IP_OFF;
-	__u8 *l4 = (void *)(ip + 1);
-
-	if ((void *)l4 > end)
+	if ((const void *)(ip + 1) > end)
 		return -1;
-	if (!ETH_STAYS)
-		copy_eth(&in->eth, data);
-	if (ip->version == 6)
+	if (IS_IPV6 || (!IS_XDP && ip->version == 6))
 		return read_inner6((const void *)ip, end, in);
 	in->tos = ip->tos;
 	in->hash = ip->saddr * 0x9e3779b1U ^ ip->daddr * 0x85ebca77U;
-	in->heads = IP_OFF + ip->ihl * 4 + sizeof(struct udphdr);
-	if (ip->ihl == 5 && (ip->protocol == IPPROTO_TCP || ip->protocol == IPPROTO_UDP) &&
-	    !(ip->frag_off & bpf_htons(0x3fff)) && (void *)(l4 + 13) <= end) {
-		in->hash ^= *(__u32 *)l4 * 0xc2b2ae3dU;
-		if (ip->protocol == IPPROTO_TCP)
-			in->heads = IP_OFF + sizeof(*ip) + (l4[12] >> 4) * 4;
-	}
-	in->hash *= 0x9e3779b1U;
+	if (ip->ihl == 5 && !(ip->frag_off & bpf_htons(0x3fff)))
+		in->hash ^= hash_of_ports(ip->protocol, ip + 1, end);
 	return 0;
 }
 
-/* Does the packet, or each segment of a GSO packet, fit the route with outer headers? heads: as in struct inner. */
-static __always_inline bool fits(const ctx_t *ctx, const struct abi_node *route, __u32 heads)
+/* Does the packet fit the route with outer headers, without being segmented? */
+static __always_inline bool fits_whole(const ctx_t *ctx, const struct abi_node *route)
 {
 	__u32 len = len_of(ctx) + OUTER_LEN - ETH_HLEN;
 
-	if (len > 0xffff)
-		return false;
-	if (len <= route->mtu)
-		return true;
-	return segment_of(ctx) && segment_of(ctx) + heads + OUTER_LEN - ETH_HLEN <= route->mtu;
+	return len <= route->mtu && len <= 0xffff;
+}
+
+/* The same for each segment of a GSO packet. heads: the length of the headers that every segment repeats. */
+static __always_inline bool fits_segmented(const ctx_t *ctx, const struct abi_node *route, __u32 heads)
+{
+	return segment_of(ctx) && len_of(ctx) + OUTER_LEN - ETH_HLEN <= 0xffff &&
+	       segment_of(ctx) + heads + OUTER_LEN - ETH_HLEN <= route->mtu;
 }
 
 /* Counts the packet and derives the outer IP id from the counter: it matters only when a router fragments. */
@@ -146,38 +130,49 @@ static __always_inline __u16 next_id(const ctx_t *ctx, struct abi_events *ev)
 	return (__u16)(ev->n[EVENT_ENCAP] + bpf_get_smp_processor_id() * 0x3d09);
 }
 
-/* The headers are put together in registers, and each word is written once. */
-static __always_inline int write_outer(ctx_t *ctx, const struct inner *in, __be32 node, __u32 vni, __u16 id)
+/*
+ * Fills the room that was made for the outer headers. They are put together in registers, and each word is written
+ * once. 0 or -1.
+ */
+static __always_inline int write_outer(ctx_t *ctx, __be32 node, __u32 vni, __u16 id)
 {
-	void *data = data_of(ctx), *end = end_of(ctx);
+	void *data = data_of(ctx);
 	__be32 *ip = data + IP_OFF, *udp = data + OUTER_UDP;
 	struct vxlan_head *vx = data + OUTER_VXLAN;
-	__u16 len = (__u16)(len_of(ctx) - ETH_HLEN);
+	const __be32 ttl_and_protocol = bpf_htonl(64U << 24 | IPPROTO_UDP << 16);
+	struct inner in;
 
-	if (data + OUTER_LEN + ETH_HLEN > end)
+	if (read_inner(data + OUTER_LEN + IP_OFF, end_of(ctx), &in))
 		return -1;
-	/* A congestion mark stays inside, as with the VXLAN device (RFC 3168, 9.1.1). */
-	__u8 tos = (in->tos & ECN_MASK) == ECN_CE ? (in->tos & ~ECN_MASK) | ECN_ECT0 : in->tos;
-	/* Inside the encryption no router translates the source. */
-	__be32 source = is_translated() && (vni & ABI_VNI_ENCRYPTED) ? config.self.w[3] : config.source.w[3];
-	const __u32 ttl_and_protocol = 64U << 24 | IPPROTO_UDP << 16;
+	/* A congestion mark stays inside, as with the VXLAN device (RFC 3168, 9.1.1): CE becomes ECT(0). */
+	__u32 tos = in.tos & ~(in.tos >> 1 & 1);
+	__u16 len = (__u16)(len_of(ctx) - ETH_HLEN);
+	__be32 source = config.source.w[3];
 
-	ip[0] = bpf_htonl(0x45000000U | (__u32)tos << 16 | len);
+	/* Inside the encryption no router translates the source. */
+	if (!IS_XDP && (vni & ABI_VNI_ENCRYPTED)) {
+		source = config.self.w[3];
+		tos = 0;
+	}
+	ip[0] = bpf_htonl(0x45000000U | tos << 16 | len);
 	ip[1] = bpf_htonl((__u32)id << 16);
-	__be16 check = (__u16)~fold16((__u64)ip[0] + ip[1] + bpf_htonl(ttl_and_protocol) + source + node);
-	ip[2] = bpf_htonl(ttl_and_protocol | bpf_ntohs(check));
+	__be16 check = (__u16)~fold16((__u64)ip[0] + ip[1] + ttl_and_protocol + source + node);
+	ip[2] = ttl_and_protocol | bpf_htonl(bpf_ntohs(check));
 	ip[3] = source;
 	ip[4] = node;
-	udp[0] = bpf_htonl((0x8000 | in->hash >> 17) << 16 | bpf_ntohs(config.tunnel_port));
+	udp[0] = bpf_htonl((0x8000 | in.hash * 0x9e3779b1U >> 17) << 16 | bpf_ntohs(config.tunnel_port));
 	udp[1] = bpf_htonl((__u32)(len - sizeof(struct iphdr)) << 16);
 	vx->flags = VXLAN_HAS_VNI;
 	vx->vni = bpf_htonl(vni << 8);
-	if (ETH_STAYS)
+	/* XDP makes the room before the frame. tc makes it behind the Ethernet header, which is copied. */
+	if (IS_XDP)
 		return 0;
+	const struct eth_words *eth = data;
 	/* CHECKSUM_COMPLETE covers the added bytes, too. The IP header is left out: it sums to zero. */
-	__u64 sum = (__u64)udp[0] + udp[1] + vx->flags + vx->vni + in->eth.macs[0] + in->eth.macs[1] + in->eth.macs[2] +
-	            in->eth.type;
-	copy_eth(data + OUTER_LEN, &in->eth);
+	__u64 sum =
+		(__u64)udp[0] + udp[1] + vx->flags + vx->vni + eth->macs[0] + eth->macs[1] + eth->macs[2] + eth->type;
+
+	copy_eth(data + OUTER_LEN, eth);
 	grown(ctx, fold16(sum));
 	return 0;
 }
