@@ -267,7 +267,8 @@ static __always_inline int parse4(ctx_t *ctx, struct packet *p)
 	struct ethhdr *eth = data;
 	struct iphdr *ip = data + IP_OFF;
 
-	if ((void *)(ip + 1) > end || ip->version != 4 || ip->ihl < 5)
+	/* The first byte has version 4, and a length of 5 words or more. */
+	if ((void *)(ip + 1) > end || *(__u8 *)ip < 0x45 || *(__u8 *)ip > 0x4f)
 		return -1;
 	copy_macs(p->dmac, eth);
 	p->saddr = ip->saddr;
@@ -280,10 +281,12 @@ static __always_inline int parse4(ctx_t *ctx, struct packet *p)
 	p->id = ip->id;
 	p->in = device_of(ctx);
 	p->df = (ip->frag_off & bpf_htons(0x4000)) != 0;
-	p->first = (ip->frag_off & bpf_htons(0x3fff)) == bpf_htons(0x2000);
-	p->fragment = (ip->frag_off & bpf_htons(0x1fff)) != 0;
-	if (p->fragment)
+	p->first = p->fragment = 0;
+	if (ip->frag_off & bpf_htons(0x1fff)) {
+		p->fragment = 1;
 		return 0;
+	}
+	p->first = (ip->frag_off & bpf_htons(0x2000)) != 0;
 	if (ip->ihl > 5)
 		pull(ctx, IP_OFF + 60 + sizeof(struct tcphdr));
 	return parse_ports(ctx, p);
