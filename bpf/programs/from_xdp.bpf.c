@@ -11,13 +11,13 @@ PROGRAMS(xdp6, XDP6_MAX);
 
 /* ---- to a task of another node ---- */
 
-static __noinline int on_packet(ctx_t *ctx)
+static __always_inline int on_packet(ctx_t *ctx)
 {
 	struct packet p;
 	struct abi_published port;
 	struct abi_runtime *rt;
 
-	if (parse4(ctx, &p) || !has_ports(&p) || p.first)
+	if (parse4(ctx, &p) || p.fragment || p.first || !has_ports(&p))
 		return CTX_PASS;
 	port = port_dialled(&p);
 	if (!is_published(port) || port.kind != PORT_MESH)
@@ -29,6 +29,7 @@ static __noinline int on_packet(ctx_t *ctx)
 	__u16 *check = data_of(ctx) + L4_OFF(&p) + CHECK_OFF(p.proto);
 	if ((void *)(ip + 1) > end_of(ctx) || (void *)(check + 1) > end_of(ctx) || is_unfinished(ip, *check))
 		return CTX_PASS;
+	trace_in(ctx, HOOK_UPLINK);
 	return forward(ctx, rt, &p, port);
 }
 
@@ -72,25 +73,27 @@ static __noinline int on_tunnelled(ctx_t *ctx)
 	}
 	trace_arrival(ctx, node, rt->ingress_vni);
 	trace_out(ctx, VERDICT_OUT, out.ifindex);
-	return send_out(ctx, &out, ETH_P_IP);
+	return send_out(ctx, out.action, out.ifindex, out.macs, ETH_P_IP);
 }
 
 SEC("xdp")
 int from_xdp(ctx_t *ctx)
 {
-	if (is_tunnelled(ctx)) {
-		int rc = on_tunnelled(ctx);
-		if (rc != TUNNELLED_IPV6)
-			return rc;
-		bpf_tail_call(ctx, &xdp6, XDP6_ANSWER);
+	__be16 protocol = protocol_of(ctx);
+
+	if (protocol != bpf_htons(ETH_P_IP)) {
+		if (protocol == bpf_htons(ETH_P_IPV6))
+			bpf_tail_call(ctx, &xdp6, XDP6_CLIENT);
 		return CTX_PASS;
 	}
-	if (protocol_of(ctx) == bpf_htons(ETH_P_IPV6))
-		bpf_tail_call(ctx, &xdp6, XDP6_CLIENT);
-	if (special(ctx) != NOT_SPECIAL || protocol_of(ctx) != bpf_htons(ETH_P_IP))
-		return CTX_PASS;
-	trace_in(ctx, HOOK_UPLINK);
-	return on_packet(ctx);
+	if (!is_tunnelled(ctx))
+		return on_packet(ctx);
+	int rc = on_tunnelled(ctx);
+
+	if (rc != TUNNELLED_IPV6)
+		return rc;
+	bpf_tail_call(ctx, &xdp6, XDP6_ANSWER);
+	return CTX_PASS;
 }
 
 /* During a hand-over only the tc programs can find out which maps know a flow. */

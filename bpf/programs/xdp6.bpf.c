@@ -103,7 +103,7 @@ int xdp_answer6(ctx_t *ctx)
 	}
 	trace_arrival(ctx, node, rt->ingress_vni);
 	trace_out(ctx, VERDICT_OUT, out.ifindex);
-	return send_out(ctx, &out, ETH_P_IPV6);
+	return send_out(ctx, out.action, out.ifindex, out.macs, ETH_P_IPV6);
 }
 
 char LICENSE[] SEC("license") = "GPL";

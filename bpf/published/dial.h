@@ -87,14 +87,23 @@ union port_word {
 	struct abi_published port;
 };
 
-/* The entry of a port, read as one word. With PORT_BOUND the address decides: see port_dialled(). */
-static __always_inline struct abi_published port_of(__u8 proto, __be16 port)
+static __always_inline __u64 word_of_flags(__u8 flags)
+{
+	return (union port_word){ .port.flags = flags }.word;
+}
+
+static __always_inline __u64 word_of_port(__u8 proto, __be16 port)
 {
 	__u32 i = ABI_PUBLISHED_AT(proto, bpf_ntohs(port));
 	volatile __u64 *word = bpf_map_lookup_elem(&published, &i);
-	union port_word u = { .word = word ? *word : 0 };
 
-	return u.port;
+	return word ? *word : 0;
+}
+
+/* The entry of a port, read as one word. With PORT_BOUND the address decides: see port_dialled(). */
+static __always_inline struct abi_published port_of(__u8 proto, __be16 port)
+{
+	return (union port_word){ .word = word_of_port(proto, port) }.port;
 }
 
 static __always_inline bool is_published(struct abi_published port)
@@ -124,18 +133,18 @@ GLOBAL_SUBPROG __u64 bound_word(const struct packet *p, enum port_by by, __u32 s
 	return u.word;
 }
 
+/* The flags are tested in the word: clang would take a struct apart and put it together again. */
 static __always_inline struct abi_published port_at(const struct packet *p, enum port_by by)
 {
-	union port_word u = { .port = port_of(p->proto, by == PORT_BY_SOURCE ? p->sport : p->dport) };
-	const bool closed6 = IS_IPV6 && (u.port.flags & PORT_ONLY4);
+	__u64 word = word_of_port(p->proto, by == PORT_BY_SOURCE ? p->sport : p->dport), bound = 0;
 
-	if (u.port.flags & PORT_BOUND) {
-		__u64 bound = bound_word(p, by, 0);
-		if (bound || (u.port.flags & PORT_ONLY_BOUND))
-			return (union port_word){ .word = bound }.port;
-		u.port.flags &= ~PORT_BOUND;
+	if (word & word_of_flags(PORT_BOUND)) {
+		bound = bound_word(p, by, 0);
+		word = word & word_of_flags(PORT_ONLY_BOUND) ? 0 : word & ~word_of_flags(PORT_BOUND);
 	}
-	return closed6 ? (struct abi_published){} : u.port;
+	if (IS_IPV6 && (word & word_of_flags(PORT_ONLY4)))
+		word = 0;
+	return (union port_word){ .word = bound ? bound : word }.port;
 }
 
 /* What is published at the address and port that p goes to. */
@@ -270,7 +279,7 @@ static __always_inline int admit(const struct abi_service *s, __u32 service, con
 struct dialled {
 	struct abi_service *s; /* NULL: host mode */
 	struct target t;
-	struct choice c;
+	struct choice *c; /* zero at first. It goes to other functions, and as a member would keep t out of registers */
 };
 
 /* DIALLED or a verdict. The firewall's rules are for clients outside, not for this host or its tasks. */
@@ -308,8 +317,8 @@ static __always_inline int dial_mesh(ctx_t *ctx, struct packet *p, struct abi_pu
 	if (s && remembered_before(s, p))
 		return NOT_KNOWN;
 	if (s)
-		choose(s, p, &d->c);
-	if (!s || !target_of_backend(&d->t, d->c.backend)) {
+		choose(s, p, d->c);
+	if (!s || !target_of_backend(&d->t, d->c->backend)) {
 		if (may_hold(s, p))
 			return hold(ctx, p);
 		add_refused(s);

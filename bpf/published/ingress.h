@@ -178,13 +178,14 @@ SUBPROG int call_dial(struct __sk_buff *skb, struct packet *p, const struct abi_
 
 static __always_inline int take_in(struct __sk_buff *skb, struct packet *p, struct abi_published port, struct origin *o)
 {
-	struct dialled d = {};
+	struct choice c = {};
+	struct dialled d = { .c = &c };
 	int rc = IS_IPV6 ? call_dial(skb, p, &port, o, &d) : dial(skb, p, port, o, &d);
 
 	if (rc != DIALLED)
 		return rc;
 	if (d.s)
-		take_choice(d.s, p, &d.c);
+		take_choice(d.s, p, &c);
 	event(INGRESS);
 	return serve_or_pass_on(skb, p, d.s, port.target, &d.t, o);
 }

@@ -17,9 +17,9 @@
 
 struct out_link {
 	__u32 ifindex;
-	__u32 mtu;      /* of the route; set by route_to() */
-	bool same_link; /* leaves by the device it came in by */
-	__u8 dmac[ETH_ALEN] MAC, smac[ETH_ALEN] MAC;
+	__u32 mtu;                                           /* of the route; set by route_to() */
+	int action;                                          /* of action_for() */
+	__u8 macs[2 * ETH_ALEN] __attribute__((aligned(4))); /* destination and source */
 };
 
 /* One link is cached in runtime and needs no lookup. */
@@ -36,13 +36,16 @@ static __always_inline bool is_for_us(const ctx_t *ctx, struct abi_runtime *rt, 
 	return l && same_mac(l->mac, dmac);
 }
 
-/* Can XDP send by out->ifindex? Sets out->same_link. */
-static __always_inline bool can_send(const ctx_t *ctx, struct abi_runtime *rt, struct out_link *out)
+/* How XDP sends by a device: XDP_TX or XDP_REDIRECT. XDP_PASS: it cannot. */
+static __always_inline int action_for(const ctx_t *ctx, struct abi_runtime *rt, __u32 ifindex)
 {
-	struct abi_link *l = link_of(rt, out->ifindex);
+	const struct abi_link *l = link_of(rt, ifindex);
 
-	out->same_link = l && out->ifindex == device_of(ctx) && (l->flags & LINK_TX);
-	return out->same_link || (l && (l->flags & LINK_REDIRECT));
+	if (!l)
+		return XDP_PASS;
+	if ((l->flags & LINK_TX) && ifindex == device_of(ctx))
+		return XDP_TX;
+	return l->flags & LINK_REDIRECT ? XDP_REDIRECT : XDP_PASS;
 }
 
 /* Looks up a route. False: none, no known neighbour, or XDP cannot send there. */
@@ -53,9 +56,10 @@ static __always_inline bool look_up(ctx_t *ctx, struct abi_runtime *rt, struct b
 		return false;
 	out->ifindex = fib->ifindex;
 	out->mtu = fib->mtu_result;
-	copy_mac(out->dmac, fib->dmac);
-	copy_mac(out->smac, fib->smac);
-	return can_send(ctx, rt, out);
+	copy_mac(out->macs, fib->dmac);
+	copy_mac(out->macs + ETH_ALEN, fib->smac);
+	out->action = action_for(ctx, rt, out->ifindex);
+	return out->action != XDP_PASS;
 }
 
 /* For IPv4 packets of len bytes, as if this host sent them. */
@@ -109,40 +113,36 @@ static __noinline bool learn_route(ctx_t *ctx, struct abi_xdp_route *r, __be32 n
 	r->ifindex = out.ifindex;
 	r->mtu = out.mtu < n->mtu ? out.mtu : n->mtu;
 	r->until = bpf_jiffies64() + ROUTE_JIFFIES;
-	copy_mac(r->dmac, out.dmac);
-	copy_mac(r->smac, out.smac);
+	copy_macs(r->dmac, out.macs);
 	r->node = node;
 	return true;
 }
 
-/* Finds the route to a node. False: the stack has to send the frame. */
-static __always_inline bool route_to_node(ctx_t *ctx, struct abi_runtime *rt, __be32 node, struct out_link *out)
+/* Finds the route to a node. NULL: the stack has to send the frame. */
+static __always_inline const struct abi_xdp_route *route_to_node(ctx_t *ctx, struct abi_runtime *rt, __be32 node)
 {
 	__u32 i = node * 0x9e3779b1U >> 24, generation = *(volatile __u32 *)&rt->route_generation;
 	struct abi_xdp_route *r = bpf_map_lookup_elem(&xdp_routes, &i);
 
 	if (!r)
-		return false;
+		return 0;
 	if ((r->node != node || r->in != device_of(ctx) || r->generation != generation ||
 	     bpf_jiffies64() >= r->until) &&
 	    !learn_route(ctx, r, node, generation))
-		return false;
-	out->ifindex = r->ifindex;
-	copy_mac(out->dmac, r->dmac);
-	copy_mac(out->smac, r->smac);
-	return len_of(ctx) + OUTER_LEN - ETH_HLEN <= r->mtu && can_send(ctx, rt, out);
+		return 0;
+	return len_of(ctx) + OUTER_LEN - ETH_HLEN <= r->mtu ? r : 0;
 }
 
-static __always_inline int send_out(ctx_t *ctx, const struct out_link *out, __u16 ethertype)
+/* action: as action_for() returns it. macs: destination and source. */
+static __always_inline int send_out(ctx_t *ctx, int action, __u32 ifindex, const void *macs, __u16 ethertype)
 {
 	struct ethhdr *eth = data_of(ctx);
 
 	if ((void *)(eth + 1) > end_of(ctx))
 		return drop(DROP_MALFORMED);
-	copy_mac(eth->h_dest, out->dmac);
-	copy_mac(eth->h_source, out->smac);
+	copy_macs(eth, macs);
 	eth->h_proto = bpf_htons(ethertype);
-	return out->same_link ? XDP_TX : (int)bpf_redirect(out->ifindex, 0);
+	return action == XDP_TX ? XDP_TX : (int)bpf_redirect(ifindex, 0);
 }
 
 /* ---- to a task of another node ---- */
@@ -153,42 +153,39 @@ static __always_inline bool by_device(const struct abi_runtime *rt)
 	return rt->via_device || (rt->ingress_vni & ABI_VNI_ENCRYPTED);
 }
 
-/* Finds the route to the task's node. False: from_uplink has to send the packet. */
-static __always_inline bool find_node(ctx_t *ctx, struct abi_runtime *rt, const struct packet *p, __be32 node,
-                                      struct out_link *out)
-{
-	return !by_device(rt) && !too_big(ctx, p, rt->tunnel_mtu) && route_to_node(ctx, rt, node, out);
-}
-
-static __always_inline int to_node(ctx_t *ctx, struct abi_runtime *rt, __be32 node, const struct out_link *out)
+static __always_inline int to_node(ctx_t *ctx, struct abi_runtime *rt, const struct abi_xdp_route *r, int action)
 {
 	struct abi_events *ev = events_of();
-	__u32 vni = rt->ingress_vni;
 
 	if (ev) {
 		ev->n[EVENT_INGRESS]++;
 		ev->n[EVENT_XDP]++;
 	}
-	trace_node(ctx, node, vni);
-	if (bpf_xdp_adjust_head(ctx, -OUTER_LEN) || write_outer(ctx, node, vni, next_id(ctx, ev)))
+	trace_node(ctx, r->node, rt->ingress_vni);
+	if (bpf_xdp_adjust_head(ctx, -OUTER_LEN) || write_outer(ctx, r->node, rt->ingress_vni, next_id(ctx, ev)))
 		return drop(DROP_TUNNEL);
-	return send_out(ctx, out, ETH_P_IP);
+	return send_out(ctx, action, r->ifindex, r->dmac, ETH_P_IP);
 }
 
 /* Sends a client's packet to a published port on to a task of another node. What tc has to do passes. */
 static __always_inline int forward(ctx_t *ctx, struct abi_runtime *rt, struct packet *p, struct abi_published port)
 {
 	struct origin o = { .hops = 1 };
-	struct dialled d = {};
-	struct out_link out;
+	struct choice c = {};
+	struct dialled d = { .c = &c };
 	int rc = dial(ctx, p, port, &o, &d);
 
 	if (rc != DIALLED)
 		return rc;
-	if (!d.t.node || (d.s && (d.s->flags & SERVICE_ENCRYPTED)) || !find_node(ctx, rt, p, d.t.node, &out))
+	if (!d.t.node || (d.s && (d.s->flags & SERVICE_ENCRYPTED)) || by_device(rt) || too_big(ctx, p, rt->tunnel_mtu))
+		return CTX_PASS;
+	const struct abi_xdp_route *r = route_to_node(ctx, rt, d.t.node);
+	int action = r ? action_for(ctx, rt, r->ifindex) : XDP_PASS;
+
+	if (action == XDP_PASS)
 		return CTX_PASS;
 	if (d.s)
-		take_choice(d.s, p, &d.c);
+		take_choice(d.s, p, &c);
 	rc = address_to(ctx, &d.t, &o);
-	return rc == DIALLED ? to_node(ctx, rt, d.t.node, &out) : rc;
+	return rc == DIALLED ? to_node(ctx, rt, r, action) : rc;
 }
