@@ -26,14 +26,19 @@ static __always_inline bool is_same6(const struct in6_addr *a, const struct in6_
 	return !((x[0] ^ y[0]) | (x[1] ^ y[1]) | (x[2] ^ y[2]) | (x[3] ^ y[3]));
 }
 
-GLOBAL_SUBPROG int is_host_addr6(const struct in6_addr *a)
+GLOBAL_SUBPROG int is_in_host_nets6(const struct in6_addr *a)
 {
 	if (!a)
 		return false;
 	struct abi_subnet_key key = { .prefix = 128 };
 
 	__builtin_memcpy(&key.net, a, sizeof(key.net));
-	return is_in_host_tables(&key);
+	return bpf_map_lookup_elem(&host_nets, &key) != 0;
+}
+
+static __always_inline bool is_host_addr6(const struct in6_addr *a)
+{
+	return bpf_map_lookup_elem(&host_addrs, a) || is_in_host_nets6(a);
 }
 
 /* 32 bits of the address and the four numbers at k. */

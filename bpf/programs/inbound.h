@@ -86,6 +86,9 @@ int inbound_handover(struct __sk_buff *skb)
 static __always_inline int to_inbound(struct __sk_buff *skb, enum abi_entry entry, const struct arrival *a)
 {
 	note_way_in(skb, entry, a);
+	/* inbound() would only trace these, and pass them on. */
+	if (skb->protocol == bpf_htons(ETH_P_IPV6) && !is_traced() && (!a || is_of_ingress(a)))
+		bpf_tail_call_static(skb, &clients6, 0);
 	bpf_tail_call_static(skb, &inbound_prog, 0);
 	return a ? TC_ACT_SHOT : TC_ACT_UNSPEC;
 }

@@ -122,12 +122,18 @@ GLOBAL_SUBPROG int on_arrival(struct __sk_buff *skb, const struct arrival *a)
 	return why ? drop(why) : to_endpoint(skb, &p, ep, &from->who);
 }
 
+/* Is it a packet of the ingress network, encrypted if it has to be? */
+static __always_inline bool is_of_ingress(const struct arrival *a)
+{
+	return a->vni && a->vni == ingress_vni() && !in_clear(a);
+}
+
 static __always_inline int arrived(struct __sk_buff *skb, const struct arrival *a)
 {
 	enum special what = special(skb);
 	int rc = -1;
 
-	if (what == SPECIAL_IPV6 && a->vni && a->vni == ingress_vni() && !in_clear(a))
+	if (what == SPECIAL_IPV6 && is_of_ingress(a))
 		bpf_tail_call(skb, &clients6, 0);
 	if (in_clear(a))
 		return drop(DROP_CLEAR);

@@ -14,6 +14,7 @@
 	(BPF_F_ADJ_ROOM_ENCAP_L3_IPV4 | BPF_F_ADJ_ROOM_ENCAP_L4_UDP | BPF_F_ADJ_ROOM_ENCAP_L2(ETH_HLEN) |              \
 	 BPF_F_ADJ_ROOM_ENCAP_L2_ETH | BPF_F_ADJ_ROOM_FIXED_GSO)
 #define DECAP_FLAGS (BPF_F_ADJ_ROOM_FIXED_GSO | BPF_F_ADJ_ROOM_NO_CSUM_RESET)
+#define DECAP_TO_IPV6 (1ULL << 8) /* BPF_F_ADJ_ROOM_DECAP_L3_IPV6, which older headers lack */
 
 /* The length of the headers that GSO repeats in every segment. */
 GLOBAL_SUBPROG __u32 heads_of(struct __sk_buff *skb)
@@ -224,8 +225,8 @@ static __always_inline bool may_open(const struct __sk_buff *skb, const struct e
 }
 
 /*
- * Removes the outer headers. Before Linux 6.3 no flag says that an IPv6 packet comes out, but another helper makes one of
- * an IPv4 packet, whose header it makes longer. 0 or an error.
+ * Removes the outer headers. Linux before 6.3 refuses DECAP_TO_IPV6. There another helper makes an IPv6 packet of
+ * the outer one, whose header it makes longer. 0 or an error.
  */
 static __always_inline long open_up(struct __sk_buff *skb, bool six)
 {
@@ -233,6 +234,8 @@ static __always_inline long open_up(struct __sk_buff *skb, bool six)
 
 	if (!six)
 		return bpf_skb_adjust_room(skb, -OUTER_LEN, BPF_ADJ_ROOM_MAC, DECAP_FLAGS);
+	if (!bpf_skb_adjust_room(skb, -OUTER_LEN, BPF_ADJ_ROOM_MAC, DECAP_FLAGS | DECAP_TO_IPV6))
+		return 0;
 	return bpf_skb_change_proto(skb, bpf_htons(ETH_P_IPV6), 0) ||
 	       bpf_skb_adjust_room(skb, -OUTER_LEN - longer, BPF_ADJ_ROOM_MAC, DECAP_FLAGS);
 }
