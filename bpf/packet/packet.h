@@ -336,11 +336,10 @@ static __always_inline struct rewrite rewrite_of(const struct packet *p)
 	return (struct rewrite){ .saddr = p->saddr, .daddr = p->daddr, .sport = p->sport, .dport = p->dport };
 }
 
-static __always_inline int rewrite_header(ctx_t *ctx, const struct packet *p, const struct rewrite *r, __u32 addr_diff)
+static __always_inline int rewrite_header(ctx_t *ctx, const struct rewrite *r, __u32 addr_diff)
 {
 	void *data = data_of(ctx), *end = end_of(ctx);
 	struct iphdr *ip = data + IP_OFF;
-	__be16 *ports = data + L4_OFF(p);
 
 	if ((void *)(ip + 1) > end)
 		return -1;
@@ -353,12 +352,6 @@ static __always_inline int rewrite_header(ctx_t *ctx, const struct packet *p, co
 	ip->saddr = r->saddr;
 	ip->daddr = r->daddr;
 	ip->check = (__u16)~fold16(sum);
-	if (has_ports(p) && !p->fragment) {
-		if ((void *)(ports + 2) > end)
-			return -1;
-		ports[0] = r->sport;
-		ports[1] = r->dport;
-	}
 	return 0;
 }
 

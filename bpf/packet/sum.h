@@ -12,3 +12,9 @@ static __always_inline __u16 fold16(__u64 sum)
 {
 	return (__u16)(sum * 0x0001000100010001ULL >> 48);
 }
+
+/* What a checksum's sum gains when words that add up to was are replaced; 0: nothing. Both sums are below 2^39. */
+static __always_inline __u16 difference(__u64 was, __u64 is)
+{
+	return (__u16)~fold16((0xffffULL << 24) + was - is);
+}

@@ -33,32 +33,6 @@ static __always_inline bool keeps_to_before(struct __sk_buff *skb)
 	return skb->protocol == bpf_htons(ETH_P_IPV6) || is_icmp(skb);
 }
 
-/*
- * Corrects a finished transport checksum by the differences addrs and ports. False: it is unfinished and needs the
- * kernel's helpers, each of which takes as long as a map lookup.
- */
-static __always_inline bool sum_in_place(struct __sk_buff *skb, const struct packet *p, __u32 addrs, __u32 ports)
-{
-	void *data = data_of(skb), *end = end_of(skb);
-	struct iphdr *ip = data + IP_OFF;
-	__u16 *check = data + L4_OFF(p) + CHECK_OFF(p->proto);
-	__u64 sum = (__u64)addrs + ports;
-
-	if (segment_of(skb) || (void *)(ip + 1) > end || (void *)(check + 1) > end || is_unfinished(ip, *check))
-		return false;
-	if (p->proto == IPPROTO_UDP && !*check)
-		return true;
-	sum = (__u16)~fold16(sum + (__u16) ~*check);
-	*check = !sum && p->proto == IPPROTO_UDP ? 0xffff : (__u16)sum;
-	/*
-	 * CHECKSUM_COMPLETE changes by the addresses alone: ports and checksum balance each other, the IP header sums
-	 * to zero.
-	 */
-	if (addrs)
-		bpf_csum_update(skb, ~addrs);
-	return true;
-}
-
 /* The 16 bits at offset off; -1: the packet is too short. */
 static __always_inline int half_at(const struct __sk_buff *skb, __u32 off)
 {
@@ -83,28 +57,55 @@ static __always_inline int sum_by_helper(struct __sk_buff *skb, __u32 off, __u32
 	return ports && bpf_l4_csum_replace(skb, off, 0, ports, flags) ? -1 : 0;
 }
 
+/*
+ * Rewrites the ports of TCP or UDP, and corrects the checksum for them and for the difference addrs. The IP header is
+ * still the old one. 0 or -1.
+ */
+static __always_inline int rewrite_ports(struct __sk_buff *skb, const struct packet *p, const struct rewrite *r,
+                                         __u32 addrs)
+{
+	const bool udp = p->proto == IPPROTO_UDP;
+	__u32 off = L4_OFF(p) + CHECK_OFF(p->proto);
+	__u32 ports = difference((__u64)p->sport + p->dport, (__u64)r->sport + r->dport);
+	void *data = data_of(skb), *end = end_of(skb);
+	struct iphdr *ip = data + IP_OFF;
+	__be16 *port = data + L4_OFF(p);
+	__u16 *check = data + off;
+
+	if ((void *)(ip + 1) > end || (void *)(port + 2) > end || (void *)(check + 1) > end)
+		return -1;
+	port[0] = r->sport;
+	port[1] = r->dport;
+	/* Only an unfinished checksum needs the kernel's helper, which takes as long as a map lookup. */
+	if (segment_of(skb) || is_unfinished(ip, *check))
+		return sum_by_helper(skb, off, addrs, ports, udp ? BPF_F_MARK_MANGLED_0 : 0);
+	if (udp && !*check)
+		return 0;
+	__u16 sum = (__u16)~fold16((__u64)addrs + ports + (__u16) ~*check);
+
+	*check = !sum && udp ? 0xffff : sum;
+	/*
+	 * CHECKSUM_COMPLETE changes by the addresses alone: ports and checksum balance each other, the IP header sums
+	 * to zero.
+	 */
+	if (addrs)
+		bpf_csum_update(skb, ~addrs);
+	return 0;
+}
+
 /* Rewrites addresses, ports and TTL and corrects all checksums. 0 or -1. p stays as parsed. */
 GLOBAL_SUBPROG int rewrite(struct __sk_buff *skb, const struct packet *p, const struct rewrite *r)
 {
 	if (!p || !r)
 		return -1;
-	__u32 addrs = fold16((__u64)(__u32)~p->saddr + r->saddr + (__u32)~p->daddr + r->daddr);
-	__u32 ports = (__u32)(__u16)~p->sport + r->sport + (__u16)~p->dport + r->dport;
-	bool addr_change = p->saddr != r->saddr || p->daddr != r->daddr;
-	bool port_change = p->sport != r->sport || p->dport != r->dport;
+	__u32 addrs = difference((__u64)p->saddr + p->daddr, (__u64)r->saddr + r->daddr);
 
-	if (!has_ports(p) || p->fragment)
-		return rewrite_header(skb, p, r, addrs);
-	if (is_sctp(p)) /* no helper computes its checksum */
-		return port_change ? -1 : rewrite_header(skb, p, r, addrs);
-	bool done = sum_in_place(skb, p, addr_change ? addrs : 0, port_change ? ports : 0);
-	if (rewrite_header(skb, p, r, addrs))
-		return -1;
-	if (done)
-		return 0;
-	__u64 flags = p->proto == IPPROTO_UDP ? BPF_F_MARK_MANGLED_0 : 0;
-	return sum_by_helper(skb, L4_OFF(p) + CHECK_OFF(p->proto), addr_change ? addrs : 0, port_change ? ports : 0,
-	                     flags);
+	if (has_ports(p) && !p->fragment) {
+		/* No helper computes the checksum of SCTP, so its ports have to stay. */
+		if (is_sctp(p) ? p->sport != r->sport || p->dport != r->dport : rewrite_ports(skb, p, r, addrs))
+			return -1;
+	}
+	return rewrite_header(skb, r, addrs);
 }
 
 /* Sends an answer out of the device that the packet came in by. */

@@ -173,7 +173,7 @@ GLOBAL_SUBPROG int follow6(struct __sk_buff *skb)
 	ip->saddr = f->src;
 	ip->daddr = f->dst;
 	lower_hops(skb, ip, f->hops < ip->hop_limit ? f->hops : 0);
-	bpf_csum_update(skb, fold16((__u64)(__u16)~fold16(was) + is));
+	bpf_csum_update(skb, difference(was, is));
 	if (f->ifindex)
 		return to_task(skb, f->ifindex, f->dmac, ifindex == config.lo_ifindex);
 	if (!f->node)

@@ -73,8 +73,8 @@ GLOBAL_SUBPROG int rewrite_all6(struct __sk_buff *skb, const struct packet *p, c
 	if ((void *)(check + 1) > end)
 		return -1;
 	__u64 was = sum_of6(&ip->saddr) + sum_of6(&ip->daddr), is = sum_of6(&r->src) + sum_of6(&r->dst);
-	__u32 addrs = fold16((__u64)(__u16)~fold16(was) + is);
-	__u32 both = (__u32)(__u16)~ports[0] + r->sport + (__u16)~ports[1] + r->dport;
+	__u32 addrs = difference(was, is);
+	__u32 both = difference((__u64)ports[0] + ports[1], (__u64)r->sport + r->dport);
 	__u16 len = bpf_ntohs(ip->payload_len) - (__u16)(L4_OFF(p) - IP_OFF - sizeof(*ip));
 	__u64 pseudo = was + bpf_htons(p->proto) + (__u64)bpf_htons(len);
 	bool unfinished = segment_of(skb) || fold16(pseudo + (__u16) ~*check) == 0xffff;

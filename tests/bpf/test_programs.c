@@ -131,6 +131,7 @@ int main(void)
 		cmocka_unit_test(choices_outlive_others),
 		cmocka_unit_test(flows_to_a_service_outlive_others),
 		cmocka_unit_test(sums_fold),
+		cmocka_unit_test(sums_differ),
 		cmocka_unit_test(outer_received),
 		cmocka_unit_test(outer_cut_short),
 		cmocka_unit_test(outer_sent),
