@@ -143,11 +143,9 @@ static __always_inline int send_on(struct __sk_buff *skb, const struct packet *p
 }
 
 /* The same, but a client is told if the tunnel cannot take its packet. */
-GLOBAL_SUBPROG int send_flow_on(struct __sk_buff *skb, const struct packet *p, const struct target *t,
-                                const struct origin *o)
+static __always_inline int send_flow_on(struct __sk_buff *skb, const struct packet *p, const struct target *t,
+                                        const struct origin *o)
 {
-	if (!p || !t || !o)
-		return TC_ACT_SHOT;
 	__u32 mtu = is_underlay6() && o->hops && !o->secret ? tunnel_mtu() : 0;
 
 	if (!mtu || !too_big(skb, p, mtu))
@@ -157,11 +155,9 @@ GLOBAL_SUBPROG int send_flow_on(struct __sk_buff *skb, const struct packet *p, c
 }
 
 /* Delivers a packet to task t of this node. k: key of its flow. */
-GLOBAL_SUBPROG int serve(struct __sk_buff *skb, const struct packet *p, const struct target *t, const struct origin *o,
-                         const struct abi_flow_key *k)
+static __always_inline int serve(struct __sk_buff *skb, const struct packet *p, const struct target *t,
+                                 const struct origin *o, const struct abi_flow_key *k)
 {
-	if (!p || !t || !o || !k)
-		return TC_ACT_SHOT;
 	struct rewrite6 r = { .src = p->src, .sport = k->pport, .dport = k->tport, .hops = o->hops };
 
 	if (task6_at(t->ifindex, t->ip, &r.dst))

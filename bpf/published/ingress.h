@@ -44,11 +44,9 @@ static __always_inline int send_flow_on(struct __sk_buff *skb, const struct pack
 }
 
 /* Delivers a packet to task t of this node. k: key of its flow. */
-GLOBAL_SUBPROG int serve(struct __sk_buff *skb, const struct packet *p, const struct target *t, const struct origin *o,
-                         const struct abi_flow_key *k)
+static __always_inline int serve(struct __sk_buff *skb, const struct packet *p, const struct target *t,
+                                 const struct origin *o, const struct abi_flow_key *k)
 {
-	if (!p || !t || !o || !k)
-		return TC_ACT_SHOT;
 	struct rewrite r = { .saddr = k->peer, .daddr = t->ip, .sport = k->pport, .dport = k->tport, .hops = o->hops };
 
 	if (rewrite(skb, p, &r))
