@@ -233,19 +233,28 @@ static bool takes_part(const struct bench_case *c)
 	return false;
 }
 
+/* 0: there is none. With one flow, the kernel's helpers decide how tc compares with a peer in XDP. */
+static double aim_of(const struct bench_case *c)
+{
+	if (c->flows == 1 && c->p.prog != PROG_XDP)
+		return 0;
+	return c->aim > 0 ? c->aim : AIM;
+}
+
 static void print_row(FILE *json, size_t i, int rounds)
 {
 	char ratio[16] = "-", aim[24] = "-", count[16] = "-", katran[16] = "-";
 	double ns = median(figures[i].ns, rounds), insn = median(figures[i].insn, rounds);
 	double r = median(figures[i].ratio, rounds);
 	const struct bench_case *c = &cases[i];
-	double want = c->aim > 0 ? c->aim : AIM;
+	double want = aim_of(c);
 
 	if (c->katran)
 		snprintf(katran, sizeof(katran), "%d", c->katran);
 	if (c->peer && c->subject != PEER) {
 		snprintf(ratio, sizeof(ratio), "%.2f", r);
-		snprintf(aim, sizeof(aim), "%.2f %s", want, r <= want ? "met" : "missed");
+		if (want > 0)
+			snprintf(aim, sizeof(aim), "%.2f %s", want, r <= want ? "met" : "missed");
 	}
 	if (insn_fd >= 0)
 		snprintf(count, sizeof(count), "%.0f", insn);

@@ -85,6 +85,8 @@ def packet(r: Any, out: str) -> None:
     wrapper, *cases = r["cases"]
     # A case's figure is a difference, which a disturbance can make negative.
     assert wrapper["ns"] > 0 and len(cases) > 20 and any(c["ns"] > 0 for c in cases) and any(c["of_peer"] for c in cases)
+    aims = [line for line in out.splitlines() if " 1 flow" in line and line.endswith(("met", "missed"))]
+    assert len(aims) == 3 and all(line.startswith("XDP") for line in aims)
 
 
 @short("path", ARGS="-r 1 -l 2")
