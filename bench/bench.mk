@@ -52,13 +52,13 @@ run-bench-through: all images $(B)/bench/echo-server
 	$(Q)MESH_BUILD=$(B) /usr/bin/python3 -B bench/through.py
 
 # VM_ROUNDS=3 is the default: background work may fall into one round. VM_WORD="..." picks paths of the single guest,
-# and VM_WORD=virtio the two guests.
+# VM_WORD=virtio the two guests, and VM_WORD=daemons runs the connections of bench-through instead.
 .PHONY: bench-vm
 bench-vm: deps vm-deps bench-peers ## instructions an operation on Debian's stock kernel, beside real IPVS, Swarm's chain, WireGuard and ESP; a byte over virtio-net
 	$(THEN) run-bench-vm
-run-bench-vm: all images $(B)/bench/path
+run-bench-vm: all images $(B)/bench/path $(B)/bench/echo-server
 	$(Q)[ "$${VM_WORD:-virtio}$$VM_OURS$$VM_PROFILE" != virtio ] || MESH_BUILD=$(B) /usr/bin/python3 -B bench/virtio.py
-	$(Q)[ "$$VM_WORD" = virtio ] || tests/vm/boot.sh -i $(B) bench/vm.sh 3600; rc=$$?; [ $$rc = 77 ] && exit 0; exit $$rc
+	$(Q)[ "$$VM_WORD" = virtio ] || tests/vm/boot.sh -i $(B) bench/$(if $(filter daemons,$(VM_WORD)),through,vm).sh 3600; rc=$$?; [ $$rc = 77 ] && exit 0; exit $$rc
 
 .PHONY: bench-maglev
 bench-maglev: deps ## balance and disruption of the tables, beside the paper's and rendezvous hashing

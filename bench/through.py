@@ -13,7 +13,8 @@ TSO that merge on arrival.
 Clients and servers are the same programs on all paths. At a task they join its network namespace and its cgroup. They share one CPU, so the
 kernel's work for their packets counts as their CPU time. Rounds of all paths alternate, and a ratio is the median of the rounds' ratios.
 
-ROUNDS (5). MS (1000) is about the length of one measurement. WORD is ebpf, nft, firewall or flowtable: only those paths, and their peers."""
+ROUNDS (5). MS (1000) is about the length of one measurement. WORD is ebpf, nft, firewall or flowtable: only those paths, and their peers.
+LOAD is request, connection or datagram: only that load."""
 import json
 import os
 import re
@@ -141,6 +142,8 @@ def wrk(r: Route, *flags: str) -> tuple[float, float, float]:
 LOADS: dict[str, Load] = {"request": wrk, "connection": lambda r: wrk(r, "-H", "Connection: close"), "datagram": datagrams}
 # Bytes go up to the server and down from it, over links with each kind of offloads.
 BULK: dict[str, dict[str, Load]] = {kind: {f"{kind}, up": bulk, f"{kind}, down": lambda r: bulk(r, "-R")} for kind in OFFLOADS}
+if ONLY := os.environ.get("LOAD"):
+    LOADS, BULK = {ONLY: LOADS[ONLY]}, {}
 
 
 def softirq_threads() -> list[int]:
@@ -289,11 +292,14 @@ def report(routes: list[Route]) -> None:
     m = lab.machine()
     print(f"{m['cpu']}, {m['cores']} cores, kernel {m['kernel']}, load {m['load']:.1f}; {ROUNDS} rounds\n")
     for loads, unit, ns in (list(LOADS), "us for a", 1e3), ([load for kind in BULK.values() for load in kind], "ns for a byte, by offloads", 1):
+        if not loads:
+            continue
         lab.table([[name, *(f"{c[load] / ns:.2f}" for load in loads)] for name, c in cpu.items()], [f"CPU {unit}", *loads])
         print()
         lab.table([[f"{name} / {peer}", *(f"{of[load]:.2f}" for load in loads)] for name in ratios for peer, of in ratios[name].items()], ["ratio", *loads])
         print()
-    lab.table([[name, f"{r['all, up'] * 8 / 1e9:.1f}", f"{r['datagram']:.0f}"] for name, r in rate.items()], ["rate", "Gbit/s", "datagrams/s"])
+    if BULK:
+        lab.table([[name, f"{r['all, up'] * 8 / 1e9:.1f}", f"{r['datagram']:.0f}"] for name, r in rate.items()], ["rate", "Gbit/s", "datagrams/s"])
     lab.write_json("bench-through", {"machine": m, "paths": [
         {"path": r.name, "of": ratios[r.name], **{load: {"cpu_ns": cpu[r.name][load], "per_s": rate[r.name][load]} for load in r.figures}} for r in routes]})
 
