@@ -162,7 +162,8 @@ static __always_inline int to_node(ctx_t *ctx, struct abi_runtime *rt, const str
 		ev->n[EVENT_XDP]++;
 	}
 	trace_node(ctx, r->node, rt->ingress_vni);
-	if (bpf_xdp_adjust_head(ctx, -OUTER_LEN) || write_outer(ctx, r->node, rt->ingress_vni, next_id(ctx, ev)))
+	if (bpf_xdp_adjust_head(ctx, -OUTER_LEN) ||
+	    write_outer(ctx, r->node, rt->ingress_vni, next_id(ev, packets_of(ctx))))
 		return drop(DROP_TUNNEL);
 	return send_out(ctx, action, r->ifindex, r->dmac, ETH_P_IP);
 }

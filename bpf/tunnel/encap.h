@@ -54,10 +54,12 @@ GLOBAL_SUBPROG int encapsulate(struct __sk_buff *skb, __be32 node, __u32 vni)
 	ifindex = secret ? rt->wireguard_ifindex : route->ifindex;
 	if (!ifindex || (secret ? skb->len > SECRET_MAX : !fits(skb, route)))
 		return FOR_DEVICE;
+	__u32 packets = packets_of(skb); /* the helper clears gso_segs */
+
 	nh.ipv4_nh = route->next_hop;
 	if (bpf_skb_adjust_room(skb, OUTER_LEN, BPF_ADJ_ROOM_MAC, config.test_room ? DECAP_FLAGS : ENCAP_FLAGS))
 		return FOR_DEVICE;
-	if (write_outer(skb, node, vni, next_id(skb, events_of())))
+	if (write_outer(skb, node, vni, next_id(events_of(), packets)))
 		return -1;
 	return secret ? bpf_redirect(ifindex, 0) : bpf_redirect_neigh(ifindex, &nh, sizeof(nh), 0);
 }

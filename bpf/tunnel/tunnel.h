@@ -121,13 +121,18 @@ static __always_inline bool fits_segmented(const ctx_t *ctx, const struct abi_no
 	       segment_of(ctx) + heads + OUTER_LEN - ETH_HLEN <= route->mtu;
 }
 
-/* Counts the packet and derives the outer IP id from the counter: it matters only when a router fragments. */
-static __always_inline __u16 next_id(const ctx_t *ctx, struct abi_events *ev)
+/*
+ * Counts so many packets, and derives the first one's outer IP id from the counter; GSO gives the next ids to the others.
+ * An id matters only when a router fragments.
+ */
+static __always_inline __u16 next_id(struct abi_events *ev, __u32 packets)
 {
 	if (!ev)
 		return 0;
-	ev->n[EVENT_ENCAP] += packets_of(ctx);
-	return (__u16)(ev->n[EVENT_ENCAP] + bpf_get_smp_processor_id() * 0x3d09);
+	__u64 first = ev->n[EVENT_ENCAP];
+
+	ev->n[EVENT_ENCAP] = first + packets;
+	return (__u16)(first + bpf_get_smp_processor_id() * 0x3d09);
 }
 
 /*

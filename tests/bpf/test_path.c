@@ -18,7 +18,7 @@ int main(int argc, char **argv)
 		cmocka_unit_test(drain_and_restart), cmocka_unit_test(path_mtu),
 		cmocka_unit_test(overlay_bulk),      cmocka_unit_test(overlay_datagrams_at_once),
 		cmocka_unit_test(overlay_fragments), cmocka_unit_test(large_datagrams),
-		cmocka_unit_test(closed_at_once),
+		cmocka_unit_test(closed_at_once),    cmocka_unit_test(overlay_segments),
 	};
 	int failed = 0;
 

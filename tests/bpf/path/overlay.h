@@ -40,6 +40,39 @@ static void bulk_between(void)
 	close(srv[1]);
 }
 
+/* Sends 1 MB, over 700 full segments, by a route with this MTU. Returns how many the programs have tunnelled. */
+static uint64_t segments_tunnelled(int from, int to, uint32_t mtu)
+{
+	struct ip_addr n2 = ip_of("172.31.9.12");
+	struct ebpf_route route = { .ifindex = nodes[0].uplink, .next_hop = n2, .mtu = mtu };
+	uint64_t before = event_of(&nodes[0], "encap");
+
+	OK(ebpf_set_node(nodes[0].e, &n2, &route, &err));
+	talk(from, to, 1 << 20);
+	return event_of(&nodes[0], "encap") - before;
+}
+
+/* A GSO packet whose segments are one byte too long for the route is left to the VXLAN device. */
+static void segments_between(void)
+{
+	if (mode->device[0] || mode->encrypted)
+		return;
+	int srv[2] = { server(T1, SOCK_STREAM, 80), server(T2, SOCK_STREAM, 80) };
+	struct sockaddr_in peer;
+	int conn, fd = dial(T1, NULL, 0, "10.0.1.12", 80);
+
+	assert_true(fd >= 0);
+	assert_int_equal(accepted(srv, &conn, &peer), 1);
+	uint64_t narrow = segments_tunnelled(fd, conn, 1499), wide = segments_tunnelled(fd, conn, 1500);
+
+	assert_in_range(narrow, 0, 350);
+	assert_true(wide > 700);
+	close(fd);
+	close(conn);
+	close(srv[0]);
+	close(srv[1]);
+}
+
 /* Many datagrams in one send, which stay one large packet until the receiver. */
 static void overlay_datagrams_at_once(void **state)
 {
@@ -198,5 +231,6 @@ static void hooked_sockets(void)
 
 BOTH_PROTOCOLS(overlay, between_tasks)
 BOTH_PROTOCOLS(overlay_bulk, bulk_between)
+BOTH_PROTOCOLS(overlay_segments, segments_between)
 BOTH_PROTOCOLS(overlay_fragments, fragments_between)
 BOTH_PROTOCOLS(socket_hooks, hooked_sockets)
