@@ -142,13 +142,18 @@ static void search_port(struct rules *r, const struct rules_in *in, const struct
 	}
 }
 
+static bool passes_fast(const struct rules_in *in)
+{
+	return in->fast && !in->bans;
+}
+
 /* Bans and ranges apply to each packet, and connections to an address of the cluster may be searched. */
 static void fast_port(struct rules *r, const struct rules_in *in, const struct ebpf_port *p, const struct ip_addrs *own)
 {
 	const struct item *svc = rules_service(in, p->service);
 	bool remote = false;
-	if (!in->fast || in->bans || !svc || svc->ranges.len || p->proto != IPPROTO_TCP || p->host_mode ||
-	    p->closed_here || p->n_bound)
+	if (!passes_fast(in) || !svc || svc->ranges.len || p->proto != IPPROTO_TCP || p->host_mode || p->closed_here ||
+	    p->n_bound)
 		return;
 	VEC_EACH(&svc->backends, const struct ebpf_backend, b)
 		remote |= !b->local;
@@ -232,9 +237,6 @@ static void node(struct rules *r, const struct rules_in *in, const struct ip_add
 	struct ip_addr alias = rules_node_alias(addr, in->six), end = tunnel_end(in, addr);
 	if (rules_has(in, &end))
 		rules_elem(r, "", "nodes\n%s", IP(&end));
-	/* With a source, tunnel packets for nodes behind NAT are translated (parts/nat/filter.c). */
-	if (rules_has(in, &end) && in->fast && ip_addr_is_none(&in->source))
-		rules_elem(r, "", "fast_nodes\n%s", IP(&end));
 	for (unsigned v = 0; v < MAC_VARIANTS; v++) {
 		uint8_t mac[6] = { 0x02, (uint8_t)(MAC_MARK | v) };
 		memcpy(mac + 2, addr->b + 12, 4);
@@ -366,6 +368,29 @@ bool rules_route_equal(const struct rules_route *a, const struct rules_route *b)
 
 /* ---- all of it ----------------------------------------------------------------------------------- */
 
+/* All packets pass these two chains before conntrack, so they have only the rules that are needed now. */
+static void raw_chains(struct rules *r, const struct rules_in *in)
+{
+	/* With a source, tunnel packets for nodes behind NAT are translated (parts/nat/filter.c). */
+	bool untracked = in->fast && ip_addr_is_none(&in->source);
+	struct buf body = { 0 };
+
+	buf_printf(&body, "udp dport %u %sgoto to_tunnel\n", in->vxlan_port, untracked ? "notrack " : "");
+	rules_chain(r, RULES_FROM_HOST, &body);
+
+	if (untracked)
+		buf_printf(&body, "udp dport %u ip saddr @nodes notrack accept\n", in->vxlan_port);
+	buf_printf(&body, "iifname \"%s\" goto from_tunnel\n", in->vxlan);
+	if (passes_fast(in))
+		buf_printf(&body,
+		           "iifname != \"%s*\" tcp flags & syn == 0 ip daddr . th dport @fast_ports ip hdrlength 5"
+		           " ip ttl > 2 goto pass_fast\n",
+		           in->mark);
+	if (in->ruled)
+		buf_puts(&body, "meta l4proto tcp meta l4proto . th dport @open ip daddr @addrs goto untrack_passed\n");
+	rules_chain(r, RULES_UNTRACK, &body);
+}
+
 static void build(const struct rules_in *in, struct rules *out)
 {
 	struct ip_addrs of_cluster = { 0 }, own = { 0 };
@@ -414,6 +439,7 @@ static void build(const struct rules_in *in, struct rules *out)
 	vec_fini(&of_cluster);
 	vec_fini(&own);
 	host_ranges(out, in);
+	raw_chains(out, in);
 	if (in->hold)
 		rules_asleep(out, in);
 	if (in->ruled) {

@@ -19,7 +19,6 @@ static const struct {
 	{ "set addrs", "type ipv4_addr; flags interval" },
 	{ "set moving", "type ipv4_addr" },
 	{ "set nodes", "type ipv4_addr" },
-	{ "set fast_nodes", "type ipv4_addr" },
 	{ "set fast_ports", "type ipv4_addr . inet_service" },
 	{ "set fast_origins", "type mark" },
 	{ "set tasks", "type ipv4_addr" },
@@ -147,14 +146,6 @@ static const char base[] =
 	" meta mark set @K map @ended goto recall_ended\n"
 	" meta mark set @K map @syns meta mark vmap @live\n"
 	"}\n"
-	"chain untrack {\n"
-	" type filter hook prerouting priority raw; policy accept;\n"
-	" iifname \"@V\" goto from_tunnel\n"
-	" udp dport @P ip saddr @fast_nodes notrack accept\n"
-	" iifname != \"@M*\" tcp flags & syn == 0 ip daddr . th dport @fast_ports ip hdrlength 5 ip ttl > 2 goto "
-	"pass_fast\n"
-	" meta l4proto @ruled meta l4proto tcp meta l4proto . th dport @open ip daddr @addrs goto untrack_passed\n"
-	"}\n"
 	"chain note_origin {\n"
 	/* Answers go back by the node that the client's last packet came through. A proxy's call of a virtual IP is no such flow. */
 	" ct status dnat ct direction original meta l4proto . th dport != @direct ct mark set ether saddr map "
@@ -256,16 +247,11 @@ static const char base[] =
 	"@*6\n"
 	"}\n"
 	"chain to_tunnel {\n"
-	" ip daddr @fast_nodes notrack\n"
 	" @nh,400,16 & 0xf0fc == 0x4000 return\n"
 	" @nh,400,16 & 0xffc0 == 0x6000 return\n"
 	" ip daddr != @nodes return\n"
 	" @nh,400,4 6 goto dscp_of6\n"
 	" goto dscp_of4\n"
-	"}\n"
-	"chain from_host {\n"
-	" type filter hook output priority raw; policy accept;\n"
-	" udp dport @P goto to_tunnel\n"
 	"}\n"
 	/* Later packets of this host's connections are translated by conntrack, or come to "choose" through lo. */
 	"chain choose_first {\n"

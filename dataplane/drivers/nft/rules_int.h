@@ -14,9 +14,10 @@ static inline const struct ip_addr *rules_own(const struct rules_in *in)
 }
 
 #define MARK_SELF 0x6dffffffu
-/* The only chain of rules_build with a hook. Every packet pays for a hook, so it exists only while a port is searched. */
+/* The chains of rules_build with a hook. Every packet pays for a hook, so the first exists only while a port is searched. */
 #define RULES_SEARCH "search"
-#define RULES_SEARCH_HOOK "type filter hook prerouting priority -140; policy accept;"
+#define RULES_UNTRACK "untrack"
+#define RULES_FROM_HOST "from_host"
 #define RULES_ANSWER_MAC "02:50:00:00:00:01" /* of frames for a client of the receiving node */
 /* On a SYN, and then its connection, whose source port a connection of the fast path may have. No node has this mark. */
 #define RULES_MARK_NEW_PORT "0x7f000001"

@@ -30,8 +30,13 @@ static const char *chain_text(const struct rules *r, const char *name)
 
 static void add_chain(struct buf *out, const char *table, const char *name)
 {
-	if (streq(name, RULES_SEARCH))
-		buf_printf(out, "table %s {\nchain %s {\n " RULES_SEARCH_HOOK "\n}\n}\n", table, name);
+	const char *hook = streq(name, RULES_SEARCH)      ? "prerouting priority -140"
+	                   : streq(name, RULES_UNTRACK)   ? "prerouting priority raw"
+	                   : streq(name, RULES_FROM_HOST) ? "output priority raw"
+	                                                  : NULL;
+	if (hook)
+		buf_printf(out, "table %s {\nchain %s {\n type filter hook %s; policy accept;\n}\n}\n", table, name,
+		           hook);
 	else
 		buf_printf(out, "add chain %s %s\n", table, name);
 }

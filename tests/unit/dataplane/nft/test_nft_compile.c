@@ -105,6 +105,7 @@ static void node_init(struct node *n, bool six, unsigned services, unsigned netw
 	                                       .ip = ip_of("10.0.0.5") } });
 	n->in = (struct rules_in){ .six = six,
 		                   .fast = services > 2,
+		                   .ruled = services != 1,
 		                   .mark = "mesh",
 		                   .vxlan = "lo",
 		                   .hold = "lo",
