@@ -65,7 +65,8 @@ class Site:
         with contextlib.ExitStack() as stack:
             taps = [stack.enter_context(n.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(0x0800))) for n in (self.n1, self.n2)]
             talk(pair)
-            return [any(p[9] == socket.IPPROTO_TCP and p[20:22] == port for p in received(tap)) for tap in taps]
+            seen = [any(p[9] == socket.IPPROTO_TCP and p[20:22] == port for p in received(tap)) for tap in taps]
+        return seen
 
 
 def received(tap: Socket) -> Iterator[bytes]:

@@ -57,8 +57,8 @@ static int track_task(const struct node *node, const struct dp_task *t)
 	VEC_EACH(&open, const struct sd_sock, s) {
 		const struct ct_flow out = { IPPROTO_TCP, s->local, s->peer, s->port, s->peer_port },
 				     in = { IPPROTO_TCP, s->peer, s->local, s->peer_port, s->port };
-		if (is_direct(node, t, s))
-			rc = ct_establish(node->nfnl, sd_listens(&listening, IPPROTO_TCP, s->port) ? &in : &out) ?: rc;
+		if (!rc && is_direct(node, t, s))
+			rc = ct_establish(node->nfnl, sd_listens(&listening, IPPROTO_TCP, s->port) ? &in : &out);
 	}
 	return rc;
 }
@@ -66,7 +66,9 @@ static int track_task(const struct node *node, const struct dp_task *t)
 int flows_track(const struct node *node)
 {
 	int rc = 0;
-	MAP_FOREACH(&node->tasks, e)
-		rc = track_task(node, e->value) ?: rc;
+	MAP_FOREACH(&node->tasks, e) {
+		int failed = track_task(node, e->value);
+		rc = rc ? rc : failed;
+	}
 	return rc;
 }

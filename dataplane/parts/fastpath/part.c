@@ -140,8 +140,10 @@ static void turn_off(struct fastpath_part *self)
 	bool used = self->ifindex || self->inherited;
 	int rc = used ? flows_track(self->node) : 0;
 	dismantle(self);
-	if (used && (rc = flows_track(self->node) ?: rc))
-		log_warn("a firewall may take open connections of tasks for new ones error=%s", mesh_code_text(rc));
+	int again = used ? flows_track(self->node) : 0;
+	if (rc || again)
+		log_warn("a firewall may take open connections of tasks for new ones error=%s",
+		         mesh_code_text(rc ?: again));
 }
 
 /* Rules note the translated connections that begin from the first step on, and conntrack has the older ones. */
