@@ -82,10 +82,16 @@ def replace(lab, k, meshd, verb="kill"):
         lab.env["MESHD"] = MESHD
 
 
-def rules_of(lab, k):
-    """Handles of our nftables tables, chains, sets and rules. A new object gets a new handle."""
-    return [re.findall(r"# handle (\d+)$", lab.node_exec(k, "nft", "-a", "list", "table", *t.split()[1:]).stdout, re.M)
-            for t in lab.node_exec(k, "nft", "list", "tables").stdout.splitlines() if t.endswith("_lb")]
+def rules_of(lab, k, by_text):
+    """Handles of our nftables tables, chains, sets and rules: a new object gets a new handle. The chains by_text give their rules' text instead."""
+    def objects(table):
+        chain = None
+        for text, handle in re.findall(r"^\s*(.*) # handle (\d+)$", lab.node_exec(k, "nft", "-a", "list", *table.split()).stdout, re.M):
+            begins = text.endswith("{")
+            chain = text.split()[1] if begins else chain
+            yield text if chain in by_text and not begins else handle
+
+    return [list(objects(t)) for t in lab.node_exec(k, "nft", "list", "tables").stdout.splitlines() if t.endswith("_lb")]
 
 
 def service_chains(lab, k):
@@ -135,13 +141,14 @@ def programs_of(lab, k):
 
 @pytest.mark.parametrize("verb", ["kill", "stop"])
 def test_restart(world, verb):
-    """A restarted daemon changes no nft rule and no BPF program."""
+    """A restarted daemon changes no nft rule and no BPF program. One that stops turns the fast path off, so two chains get the same rules again."""
     running = loads(world, world.ask)
+    switched = ["untrack", "from_host"] if verb == "stop" else []
     for k in world.nodes:
-        rules, programs = rules_of(world, k), programs_of(world, k)
+        rules, programs = rules_of(world, k, switched), programs_of(world, k)
         replace(world, k, MESHD, verb)
         running["ingress"].more(50)
-        assert (world.driver == "nft") == (len(rules) >= 2) and rules_of(world, k) == rules
+        assert (world.driver == "nft") == (len(rules) >= 2) and rules_of(world, k, switched) == rules
         assert (world.driver == "ebpf") == (len(programs) >= 12) and programs_of(world, k) == programs
     check_nothing_failed({path: l.stop(100) for path, l in running.items()})
 
