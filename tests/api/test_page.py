@@ -485,6 +485,7 @@ class LargeCluster(http.server.BaseHTTPRequestHandler):
                        "Spec": {"Name": f"service-{k}", "Mode": {"Replicated": {"Replicas": 10}}, "TaskTemplate": {"ContainerSpec": {"Image": "x"}}}} for k in range(100)],
         "/_mesh/tasks": [{"ID": f"t{t}", "ServiceID": f"s{t // 10}", "NodeID": f"n{t % 50}", "Slot": t % 10 + 1, "State": "running", "DesiredState": "running"} for t in range(1000)],
         "/networks": [],
+        "/_mesh/pools": [],
         "/_mesh/usage": {"Services": [], "Nodes": [{"ID": f"n{n}", "CPUs": 4, "CPU": 1, "Memory": 1, "MemoryTotal": 2, "Disk": 1, "DiskTotal": 3} for n in range(50)]},
         "/_mesh/why": {"Findings": []},
     }

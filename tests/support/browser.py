@@ -10,6 +10,7 @@ import select
 import signal
 import subprocess
 import tempfile
+import time
 from typing import Any
 
 from meshlab import MESHCTL, PATIENCE, SLOW, wait_for
@@ -57,10 +58,10 @@ class Browser:
         self.process.communicate()
         self.profile.cleanup()
 
-    def receive(self) -> Any:
+    def receive(self, deadline: float) -> Any:
         assert self.process.stdout
         while b"\0" not in self.unread:
-            assert select.select([self.process.stdout], [], [], 40 * SLOW * PATIENCE)[0], "Chromium does not answer"
+            assert select.select([self.process.stdout], [], [], max(0, deadline - time.monotonic()))[0], "Chromium does not answer"
             more = os.read(self.process.stdout.fileno(), 1 << 20)
             if not more:
                 raise RuntimeError("Chromium has ended")
@@ -73,7 +74,8 @@ class Browser:
         self.serial += 1
         self.process.stdin.write(json.dumps({"id": self.serial, "method": method, "params": params, **({"sessionId": self.session} if self.session else {})}).encode() + b"\0")
         self.process.stdin.flush()
-        while (message := self.receive()).get("id") != self.serial:
+        deadline = time.monotonic() + 40 * SLOW * PATIENCE
+        while (message := self.receive(deadline)).get("id") != self.serial:
             if message.get("method") == "Runtime.exceptionThrown":
                 details = message["params"]["exceptionDetails"]
                 self.problems.append(details.get("exception", {}).get("description", details["text"]))
