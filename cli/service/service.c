@@ -181,14 +181,32 @@ static int run_ps(struct cli *c, struct mesh_err *err)
 
 /* ---- scale, restart, rm, rollback ---------------------------------------------------------------- */
 
+static int get_service(struct cli *c, const char *name, json_t **s, struct mesh_err *err)
+{
+	CLEAN_FREE char *arg = url_dup(name);
+	return api_get(c, s, err, "/services/%s?insertDefaults=false", arg);
+}
+
+/* Sends the service's spec, and prints the answer's warnings. */
+static int update_service(struct cli *c, json_t *s, const char *query, struct mesh_err *err)
+{
+	JSON_CLEAN answer = NULL;
+	json_t *w;
+	size_t i;
+
+	int rc = api_post(c, jo(s, "Spec"), &answer, err, "/services/%s/update?%sversion=%lld", js(s, "ID"), query,
+	                  (long long)ji(s, "Version.Index"));
+	if (rc < 0)
+		return rc;
+	json_array_foreach(jo(answer, "Warnings"), i, w)
+		fprintf(stderr, "%s\n", json_string_value(w));
+	return 0;
+}
+
 static int scale_one(struct cli *c, const char *name, long long n, struct mesh_err *err)
 {
 	JSON_CLEAN s = NULL;
-	JSON_CLEAN answer = NULL;
-	CLEAN_FREE char *arg = url_dup(name);
-	int rc = api_get(c, &s, err, "/services/%s?insertDefaults=false", arg);
-	json_t *w;
-	size_t i;
+	int rc = get_service(c, name, &s, err);
 
 	if (rc < 0)
 		return rc;
@@ -199,12 +217,9 @@ static int scale_one(struct cli *c, const char *name, long long n, struct mesh_e
 		jset(spec, "Mode.ReplicatedJob.TotalCompletions", json_integer(n));
 	else
 		return mesh_fail(err, MESH_E_INVALID, "scale can only be used with replicated or replicated-job mode");
-	rc = api_post(c, spec, &answer, err, "/services/%s/update?version=%lld", js(s, "ID"),
-	              (long long)ji(s, "Version.Index"));
+	rc = update_service(c, s, "", err);
 	if (rc < 0)
 		return rc;
-	json_array_foreach(jo(answer, "Warnings"), i, w)
-		fprintf(stderr, "%s\n", json_string_value(w));
 	printf("%s scaled to %lld\n", name, n);
 	fflush(stdout);
 	return 0;
@@ -246,21 +261,14 @@ static int run_scale(struct cli *c, struct mesh_err *err)
 static int restart_one(struct cli *c, const char *name, struct mesh_err *err)
 {
 	JSON_CLEAN s = NULL;
-	JSON_CLEAN answer = NULL;
-	CLEAN_FREE char *arg = url_dup(name);
-	int rc = api_get(c, &s, err, "/services/%s?insertDefaults=false", arg);
-	json_t *w;
-	size_t i;
+	int rc = get_service(c, name, &s, err);
 
 	if (rc < 0)
 		return rc;
 	jset(s, "Spec.TaskTemplate.ForceUpdate", json_integer(ji(s, "Spec.TaskTemplate.ForceUpdate") + 1));
-	rc = api_post(c, jo(s, "Spec"), &answer, err, "/services/%s/update?registryAuthFrom=spec&version=%lld",
-	              js(s, "ID"), (long long)ji(s, "Version.Index"));
+	rc = update_service(c, s, "registryAuthFrom=spec&", err);
 	if (rc < 0)
 		return rc;
-	json_array_foreach(jo(answer, "Warnings"), i, w)
-		fprintf(stderr, "%s\n", json_string_value(w));
 	printf("%s\n", name);
 	fflush(stdout);
 	return flag_bool(c, "detach") ? 0 : progress_update(c, name, s, flag_bool(c, "quiet"), err);
@@ -284,8 +292,7 @@ int service_rollback(struct cli *c, const char *name, const char *query, bool de
 {
 	JSON_CLEAN s = NULL;
 	JSON_CLEAN answer = NULL;
-	CLEAN_FREE char *arg = url_dup(name);
-	int rc = api_get(c, &s, err, "/services/%s?insertDefaults=false", arg);
+	int rc = get_service(c, name, &s, err);
 
 	if (!rc)
 		rc = api_post(c, jo(s, "Spec"), &answer, err, "/services/%s/update?%srollback=previous&version=%lld",
