@@ -165,6 +165,19 @@ static struct nlmsghdr *request_for(struct nfnl *l, void *buf, int type, const s
 	return h;
 }
 
+static void take_one(void *arg, int type, const void *p, size_t n)
+{
+	(void)flow_of(type, p, n, arg); /* else it stays zero */
+}
+
+int ct_find(struct nfnl *l, const struct ct_flow *like, struct ct_flow *out)
+{
+	char buf[NFNL_REQUEST_MAX] __attribute__((aligned(NLMSG_ALIGNTO)));
+	*out = (struct ct_flow){ 0 };
+	int rc = nfnl_talk(l, request_for(l, buf, IPCTNL_MSG_CT_GET, like), take_one, out);
+	return !rc && !out->protocol ? MESH_E_PROTOCOL : rc;
+}
+
 int ct_forget(struct nfnl *l, const struct ct_flow *f)
 {
 	char buf[NFNL_REQUEST_MAX] __attribute__((aligned(NLMSG_ALIGNTO)));

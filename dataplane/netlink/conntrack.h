@@ -28,6 +28,8 @@ struct ct_flows VEC(struct ct_flow);
 
 /* Appends those whose destination was translated: of IPv4, or of IPv6. */
 int ct_translated(struct nfnl *l, bool six, struct ct_flows *out) MESH_MUST_CHECK;
+/* The one that a packet with like's protocol, addresses and ports belongs to, in either direction. -ENOENT: none. */
+int ct_find(struct nfnl *l, const struct ct_flow *like, struct ct_flow *out) MESH_MUST_CHECK;
 /* Appends all of UDP. */
 int ct_datagrams(struct nfnl *l, bool six, struct ct_flows *out) MESH_MUST_CHECK;
 /* Appends all of TCP over IPv4. */

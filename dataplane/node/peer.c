@@ -94,3 +94,11 @@ uint32_t peer_gone_from(const struct node *node, const struct dp_task *t, const 
 	}
 	return 0;
 }
+
+bool peer_is_former(const struct node *node, uint32_t vni, const struct ip_addr *ip)
+{
+	const struct item *n = plan_table_get(&node->have, &(struct item){ .kind = ITEM_NETWORK, .network.vni = vni });
+	struct item former = { .kind = ITEM_FORMER, .addr = *ip };
+	return n && (ip_addr_is_v4(ip) || ip_addr_from6(&n->network.net6, ip, &former.addr)) &&
+	       plan_table_get(&node->have, &former);
+}

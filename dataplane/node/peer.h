@@ -21,3 +21,5 @@ void peer_nets(const struct node *node, struct peer_nets *out);
 bool peer_is_nobody(const struct node *node, const struct peer_nets *nets, const struct ip_addr *ip);
 /* VNI of t's network on which this address has no owner; 0 = none. */
 uint32_t peer_gone_from(const struct node *node, const struct dp_task *t, const struct ip_addr *peer);
+/* Do new connections to this address go to another task of the service that had it? */
+bool peer_is_former(const struct node *node, uint32_t vni, const struct ip_addr *ip);

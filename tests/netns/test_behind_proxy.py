@@ -6,24 +6,46 @@
     n2 (nft):  front.2 ──┘
 """
 import subprocess
+import sys
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import pytest
 
-from meshlab import IMAGE, IMAGE2, SLOW, Lab, wait_for
-from services import address, addresses, on_node, overlay, vip, wait_stopped
+from meshlab import IMAGE, IMAGE2, MESHCTL, SLOW, Lab, wait_for
+from services import address, addresses, on_node, overlay, vip, wait_stopped, with_python
 
 pytestmark = pytest.mark.parametrize("lab", ["mixed"], indirect=True)
 Task = dict[str, Any]
 BOTH = ["--mode", "global", "--constraint", "node.hostname!=n3", "--network", "shop"]
 HELD = ["sh", "-c", 'while [ "$HELD" ] && [ ! -e /go ]; do usleep 20000; done; exec echo-server']
+# Arguments: the address of a task that is about to go, types of sockets, addresses to dial. It asks after a line of input.
+CALLER = """
+import socket, sys
+def dial(host, kind):
+    s = socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET, kind)
+    s.setblocking(False)
+    s.connect_ex((host, 8000))
+    s.settimeout(100)
+    return s
+doomed = dial(sys.argv[1], socket.SOCK_DGRAM)
+calls = [dial(host, getattr(socket, kind)) for host in sys.argv[3:] for kind in sys.argv[2].split()]
+print("dialled", flush=True)
+try:
+    doomed.recv(1)
+except ConnectionAbortedError:
+    print("aborted", flush=True)
+input()
+for s in calls:
+    s.sendall(b"GET / HTTP/1.0\\r\\n\\r\\n")
+    print(s.makefile("rb").read() if s.type == socket.SOCK_STREAM else s.recv(999))
+"""
 
 
 @pytest.fixture
 def fronts(lab: Lab) -> list[Task]:
     overlay(lab, "shop", "--ipv6")
-    return list(lab.create("--name", "front", *BOTH, "--stop-grace-period", "0s", IMAGE, "sleep", "1000", n=2))
+    return list(lab.create("--name", "front", *BOTH, *with_python("--stop-grace-period", "0s"), n=2))
 
 
 def ask(lab: Lab, task: Task, host: str) -> str:
@@ -31,6 +53,11 @@ def ask(lab: Lab, task: Task, host: str) -> str:
     url = f"http://[{host}]:8000/" if ":" in host else f"http://{host}:8000/"
     p = lab.exec(task, "timeout", str(int(20 * SLOW)), "wget", "-qO-", url, rc=None)
     return str(p.stdout.split()[0].removeprefix("host=") if p.returncode == 0 else p.stderr or "no answer")
+
+
+def script(lab: Lab, task: Task, text: str, *args: str) -> Any:
+    return lab.spawn(None, MESHCTL, "-H", f"unix://{lab.sock(lab.node_number(task))}", "exec", "-i", name(task), sys.executable, "-c", text, *args,
+                     stdin=subprocess.PIPE, stdout=subprocess.PIPE)
 
 
 def name(task: Task) -> str:
@@ -97,6 +124,31 @@ def test_a_connection_waits_for_the_successor_of_the_only_task(lab: Lab, fronts:
     wait_stopped(lab, "web")
     lab.wait_in_force()
     assert all("refused" in ask(lab, f, address(new, "shop")) for f in fronts)
+
+
+@pytest.mark.parametrize("waiting", [False, True])
+def test_a_redirected_connection_outlives_another_task(lab: Lab, fronts: list[Task], waiting: bool) -> None:
+    """Whenever a task goes, nodes close the sockets whose peer's address has no owner."""
+    other = lab.create("--name", "other", "--network", "shop", IMAGE)[0]
+    old = lab.create("--name", "web", "--network", "shop", IMAGE, *HELD)[0]
+    listening(lab, "web")
+    new = held_successor(lab)
+
+    def serve() -> None:
+        lab.exec(new, "touch", "/go")
+        lab.wait_running("web", 1)
+
+    if not waiting:
+        serve()
+    lab.wait_in_force()
+    kinds = ["SOCK_STREAM"] if waiting else ["SOCK_STREAM", "SOCK_DGRAM"]
+    callers = [script(lab, f, CALLER, address(other, "shop"), " ".join(kinds), *addresses(old, "shop")) for f in fronts]
+    assert [c.stdout.readline() for c in callers] == ["dialled\n"] * 2
+    lab.meshctl(1, "service", "rm", "other")
+    assert [c.stdout.readline() for c in callers] == ["aborted\n"] * 2
+    serve()
+    lab.wait_in_force()
+    assert [c.communicate("\n")[0].count(name(new)) for c in callers] == [2 * len(kinds)] * 2
 
 
 def test_a_split_does_not_apply(lab: Lab, fronts: list[Task]) -> None:

@@ -15,7 +15,7 @@ import pytest
 
 from conftest import PLANES, each_plane
 from meshlab import IMAGE, KEEPALIVE, MESHCTL, wait_for
-from services import addresses, label, on_node, overlay
+from services import addresses, label, on_node, overlay, with_python
 from test_diagnosis import Trace
 
 
@@ -389,11 +389,6 @@ while True:
 print("moved", round(time.monotonic() - begin, 2), flush=True)
 u.send(b"again"); print("again", b"said=again" in u.recv(2000), flush=True)
 """
-
-
-def with_python(*args):
-    mounts = [x for d in ("/usr", "/lib", "/lib64") for x in ("--mount", f"type=bind,source={d},target={d},readonly")]
-    return [*args, *mounts, "--stop-signal", "SIGKILL", IMAGE, "sleep", "100000"]
 
 
 @each_plane

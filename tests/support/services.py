@@ -2,7 +2,7 @@
 """Networks, labels and addresses of services in a lab. Commands go to its first node."""
 from typing import Any
 
-from meshlab import Lab, wait_for
+from meshlab import IMAGE, Lab, wait_for
 
 
 def overlay(lab: Lab, name: str, *args: str) -> None:
@@ -34,3 +34,9 @@ def vip(lab: Lab, service: str, net: str) -> str:
 
 def wait_stopped(lab: Lab, service: str) -> None:
     wait_for(lambda: all("running" not in (t["DesiredState"], t["Status"]["State"]) for t in lab.tasks(service)), 40, f"the tasks of {service} to end")
+
+
+def with_python(*args: str) -> list[str]:
+    """The last arguments of `service create` for an idle task that has this machine's Python."""
+    mounts = [x for d in ("/usr", "/lib", "/lib64") for x in ("--mount", f"type=bind,source={d},target={d},readonly")]
+    return [*args, *mounts, "--stop-signal", "SIGKILL", IMAGE, "sleep", "100000"]

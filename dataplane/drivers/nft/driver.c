@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The nft driver behind struct driver. The pass keeps all items in node->have, and commit applies them in one go. */
+#include <errno.h>
+#include <netinet/in.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -454,6 +456,19 @@ static void forget(struct node *node)
 	vec_fini(&flows);
 }
 
+/* A socket that dialled a former address keeps that as its peer. forget() sees to the task that answers it. */
+static bool detour(struct node *node, const struct dp_task *t, uint32_t vni, const struct sd_sock *s, bool syn)
+{
+	struct ct_flow f;
+	(void)t;
+	int rc = ct_find(node->nfnl, &(struct ct_flow){ s->protocol, s->local, s->peer, s->port, s->peer_port }, &f);
+	if (rc == -ENOENT) /* The rules will decide at its next packet. */
+		return (syn || s->protocol == IPPROTO_UDP) && peer_is_former(node, vni, &s->peer);
+	if (rc)
+		log_debug("cannot look up a connection, so it stays open error=%s", mesh_code_text(rc));
+	return rc || (f.translated && memcmp(&f.dst, &s->peer, sizeof(f.dst)) == 0);
+}
+
 static void redirect(struct node *node, const struct ip_addr *address, const struct ip_addr *from,
                      const struct ip_addr *to)
 {
@@ -480,6 +495,7 @@ const struct driver driver_nft = {
 	.ban = ban,
 	.sweep = sweep,
 	.forget = forget,
+	.detour = detour,
 	.redirect = redirect,
 	.stats = stats,
 	.backend_stats = backend_stats,
