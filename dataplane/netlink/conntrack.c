@@ -41,6 +41,13 @@ static bool tuple_of(const struct nlattr *orig, struct ct_flow *f)
 	       u16_of(nfnl_in(proto, CTA_PROTO_DST_PORT), &f->dport);
 }
 
+static uint8_t tcp_state_of(const struct nlattr *info)
+{
+	uint8_t state;
+	const struct nlattr *tcp = nfnl_in(info, CTA_PROTOINFO_TCP);
+	return nfnl_value(nfnl_in(tcp, CTA_PROTOINFO_TCP_STATE), &state, 1) ? state : TCP_CONNTRACK_NONE;
+}
+
 static bool flow_of(int type, const void *p, size_t n, struct ct_flow *out)
 {
 	struct ct_flow f = { .left_s = CT_UNKNOWN };
@@ -57,6 +64,9 @@ static bool flow_of(int type, const void *p, size_t n, struct ct_flow *out)
 		f.left_s = ntohl(f.left_s);
 	if (nfnl_value(nfnl_find(p, n, CTA_MARK), &f.mark, sizeof(f.mark)))
 		f.mark = ntohl(f.mark);
+	const uint8_t state = tcp_state_of(nfnl_find(p, n, CTA_PROTOINFO));
+	f.finished = state == TCP_CONNTRACK_TIME_WAIT;
+	f.reset = state == TCP_CONNTRACK_CLOSE;
 	f.answered = ntohl(status) & IPS_SEEN_REPLY;
 	f.stream = ntohl(status) & IPS_ASSURED;
 	f.translated = ntohl(status) & IPS_DST_NAT;

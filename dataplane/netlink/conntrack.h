@@ -19,6 +19,7 @@ struct ct_flow {
 	uint32_t left_s;              /* until it expires; CT_UNKNOWN: offloaded, its packets are not seen */
 	bool answered, stream;        /* packets came both ways; and still did after two seconds */
 	bool translated, masqueraded; /* its destination was changed; its source */
+	bool finished, reset;         /* of TCP: both ends have closed it; one has reset it */
 	uint16_t outer_port;          /* the source port that dst sees */
 	uint32_t mark;
 	uint16_t zone;

@@ -95,7 +95,7 @@ static void tracked(const uint8_t *p, size_t n)
 	struct nfnl_answer a = { .subsystem = NFNL_SUBSYS_CTNETLINK, .seq = SEQ, .fn = ct_take, .arg = &flows };
 	(void)!nfnl_decode(p, n, &a);
 	for (size_t i = 0; i < flows.len; i++)
-		if (!ip_addr_is_v4(&flows.data[i].src) || !ip_addr_is_v4(&flows.data[i].answers))
+		if (!flows.data[i].translated || !flows.data[i].protocol)
 			abort();
 	vec_fini(&flows);
 }

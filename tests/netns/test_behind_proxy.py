@@ -40,6 +40,29 @@ for s in calls:
     s.sendall(b"GET / HTTP/1.0\\r\\n\\r\\n")
     print(s.makefile("rb").read() if s.type == socket.SOCK_STREAM else s.recv(999))
 """
+# Calls an address from many ports. After a line of input, it lets the task go that has answered, and uses the ports again.
+REUSER = """
+import collections, socket, sys, time
+def ask(s):
+    s.sendall(b"GET / HTTP/1.0\\r\\nConnection: close\\r\\n\\r\\n")
+    with s, s.makefile("rb") as answer:
+        assert b"host=" in answer.read()
+def call(pause):
+    calls = collections.deque()
+    for port in range(20000, 23000):
+        calls.append(socket.create_connection((sys.argv[1], 8000), 100, ("", port)))
+        time.sleep(pause)
+        if len(calls) > 50:
+            ask(calls.popleft())
+    for s in calls:
+        ask(s)
+    print("called", flush=True)
+last = socket.create_connection((sys.argv[1], 8000))
+call(0)
+input()
+ask(last)
+call(0.0003)
+"""
 
 
 @pytest.fixture
@@ -69,6 +92,10 @@ def listening(lab: Lab, service: str) -> None:
              "the leader to know the ports")
 
 
+def wait_drained(lab: Lab, task: Task) -> None:
+    wait_for(lambda: next(t for t in lab.get(1, "/_mesh/services/web")["Tasks"] if t["ID"] == task["ID"])["Drained"], 30, "the task to drain")
+
+
 def held_successor(lab: Lab, *flags: str) -> Task:
     """Updates web, whose command is HELD. The new task does not listen until it has the file /go."""
     lab.meshctl(1, "service", "update", "-d", "--env-add", "HELD=yes", *flags, "web")
@@ -90,7 +117,7 @@ def test_the_address_of_a_stopped_task_leads_to_a_serving_one(lab: Lab, fronts: 
 
     # While it stops, it keeps its open connection, and the other tasks of its service reach it.
     lab.meshctl(1, "node", "update", "--availability", "drain", "n3")
-    wait_for(lambda: next(t for t in lab.get(1, "/_mesh/services/web")["Tasks"] if t["ID"] == old["ID"])["Drained"], 30, "the task to drain")
+    wait_drained(lab, old)
     assert {ask(lab, f, a) for f in fronts for a in both} <= others
     assert [ask(lab, m, a) for m in members for a in both] == [name(old)] * 4
     assert name(old) in keeps.communicate("\n")[0]
@@ -149,6 +176,18 @@ def test_a_redirected_connection_outlives_another_task(lab: Lab, fronts: list[Ta
     serve()
     lab.wait_in_force()
     assert [c.communicate("\n")[0].count(name(new)) for c in callers] == [2 * len(kinds)] * 2
+
+
+def test_a_port_is_used_again_while_its_last_task_goes(lab: Lab, fronts: list[Task]) -> None:
+    """Conntrack still has the ended connections of these ports."""
+    old = lab.create("--name", "web", "--network", "shop", "--update-order", "start-first", "--stop-grace-period", "10m", IMAGE)[0]
+    listening(lab, "web")
+    lab.wait_in_force()
+    caller = script(lab, next(f for f in fronts if lab.node_number(f) == 2), REUSER, vip(lab, "web", "shop"))
+    assert caller.stdout.readline() == "called\n"
+    lab.meshctl(1, "service", "update", "-d", "--force", "web")
+    wait_drained(lab, old)
+    assert caller.communicate("\n")[0] == "called\n"
 
 
 def test_a_split_does_not_apply(lab: Lab, fronts: list[Task]) -> None:

@@ -7,8 +7,7 @@ import sys
 
 from conftest import each_plane
 from meshlab import IMAGE, wait_for
-from services import on_node
-from test_mesh import with_python
+from services import on_node, with_python
 from test_diagnosis import findings, wait_data_planes
 
 

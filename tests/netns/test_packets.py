@@ -11,8 +11,8 @@ import pytest
 
 from conftest import each_plane
 from meshlab import IMAGE, wait_for
-from services import on_node, overlay
-from test_mesh import PMTU, UDP_SIZES, udp_echo, with_python
+from services import on_node, overlay, with_python
+from test_mesh import PMTU, UDP_SIZES, udp_echo
 from test_xdp import events
 
 # Sends a datagram and opens a connection with a TTL of 1. Prints "answered".
