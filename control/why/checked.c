@@ -75,6 +75,15 @@ static void tell_uncounted(struct inquiry *q, const char *prefix, struct why_ans
 	}
 }
 
+/* No list of words finds every error, and no client shows whether such a program works. */
+static void tell_worker(struct inquiry *q, struct why_answer *out)
+{
+	const struct why_task *facts = q->running.len ? why_facts_of(q, q->running.data[0]) : NULL;
+	if (facts && facts->sockets_known && !facts->sockets.n && facts->log.n && !why_is_explained(q))
+		strs_addf(&out->untried, "whether its work succeeds; its log ends with: %s",
+		          facts->log.v[facts->log.n - 1]);
+}
+
 void why_tell_checked(struct inquiry *q, struct why_answer *out)
 {
 	const struct doctor_checked *c = checked_of(q);
@@ -83,6 +92,8 @@ void why_tell_checked(struct inquiry *q, struct why_answer *out)
 	if (out->kind == WHY_NODE || (q->only && md_task_ended(q->only)))
 		return;
 	tell_tasks(q, prefix, out);
+	if (single)
+		tell_worker(q, out);
 	if (out->kind != WHY_CLUSTER)
 		add_lines(&out->checked, prefix, &c->passed);
 	if (out->kind != WHY_CLUSTER || out->untried.n < LINES_MAX) {

@@ -66,9 +66,8 @@ static struct why_error *add_error(struct why_task *t, const char *text, int64_t
 /* The word must not be part of a path or a name, nor be a key. */
 static bool has_error_word(const char *line)
 {
-	static const char *const words[] = {
-		"error", "fatal", "failed", "critical", "crit", "emerg", "severe", "panic"
-	};
+	static const char *const words[] = { "error", "fatal", "failed",    "critical", "crit",   "emerg",    "severe",
+		                             "panic", "err",   "exception", "denied",   "noauth", "wrongpass" };
 	for (const char *p = line; *p; p += *p != '\0') {
 		size_t n = strcspn(p, " []():,\"=|");
 		for (size_t i = 0; i < ARRAY_SIZE(words); i++)
@@ -77,7 +76,7 @@ static bool has_error_word(const char *line)
 				return true;
 		p += n;
 	}
-	return text_has_any(line, WHY_SAYS_BAD_OPTION);
+	return text_has_any(line, WHY_SAYS_BAD_OPTION "|no space left|read-only file system");
 }
 
 static void add_line(struct why_digest *d, const char *text)

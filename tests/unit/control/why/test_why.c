@@ -75,6 +75,14 @@ static void a_repeated_error_is_told_while_it_lasts(void **state)
 	expect("web", "warning log", "often");
 }
 
+static void the_last_line_of_a_worker_is_shown(void **state)
+{
+	(void)state;
+	report(add_task(add_service(1, "web", ""), MD_TASK_RUNNING, 90), "'SocketsKnown':true,'Log':['up','no luck']");
+	assert_string_equal(assess("web"), "");
+	assert_true(strs_has(&answer.untried, "whether its work succeeds; its log ends with: no luck"));
+}
+
 static void errors_of_nodes_are_told_apart(void **state)
 {
 	static const char *const rows[][2] = {
@@ -668,6 +676,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(the_log_chooses_the_remedy),
+		TEST(the_last_line_of_a_worker_is_shown),
 		TEST(errors_of_nodes_are_told_apart),
 		TEST(the_cause_counts_and_not_the_words),
 		TEST(flags_behind_an_image_with_an_entrypoint),

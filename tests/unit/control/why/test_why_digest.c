@@ -69,6 +69,13 @@ static void the_complaint_above_a_usage_text(void **state)
 	       "httpd: unrecognized option '--port' @ \n");
 }
 
+static void a_refusal_is_an_error(void **state)
+{
+	(void)state;
+	expect("DENIED protected mode\nsh: /a: Read-only file system\n", "", "GET /denied err=nil\n",
+	       "DENIED protected mode @ \nsh: /a: Read-only file system @ \n");
+}
+
 static void errors_without_a_trace(void **state)
 {
 	SCH_LOCAL(why_task, t);
@@ -90,6 +97,7 @@ int main(void)
 		                            cmocka_unit_test(node),
 		                            cmocka_unit_test(go),
 		                            cmocka_unit_test(the_complaint_above_a_usage_text),
+		                            cmocka_unit_test(a_refusal_is_an_error),
 		                            cmocka_unit_test(errors_without_a_trace),
 		                            cmocka_unit_test(frames_without_an_error) };
 	return cmocka_run_group_tests(tests, NULL, NULL);
