@@ -353,6 +353,33 @@ static void tell_no_room(struct inquiry *q, bool updating)
 	finding_mend(f, "start-first needs room for one more task; or set the order stop-first");
 }
 
+static bool advises_an_update(const struct inquiry *q)
+{
+	LIST_EACH(&q->out->findings, const struct finding, f)
+		for (size_t i = 0; i < f->commands.n; i++)
+			if (strstr(f->commands.v[i], "service update"))
+				return true;
+	return false;
+}
+
+/* After an update that has fixed the cause, a rollback would bring back the spec that fails. */
+static void advise_on_pause(struct inquiry *q, struct finding *f, bool can_return)
+{
+	const char *name = q->service->spec.name;
+	if (!can_return) {
+		finding_mend(f, "an update that fixes the cause goes on");
+		why_update(q, f, "--force");
+	} else if (advises_an_update(q)) {
+		finding_mend(f,
+		             "an update that fixes the cause goes on; instead of it, never after it, `meshctl service "
+		             "rollback %s` returns to the spec before",
+		             name);
+	} else {
+		finding_mend(f, "return to the spec before; or else an update that fixes the cause goes on");
+		finding_command(f, "meshctl service rollback %s", name);
+	}
+}
+
 void why_assess_update(struct inquiry *q)
 {
 	const struct md_update_status *u = q->service->update_status;
@@ -369,13 +396,7 @@ void why_assess_update(struct inquiry *q)
 		finding_evidence(f, "%zu of %llu tasks run with the new spec, %zu with the one before",
 		                 count_current(q), (unsigned long long)q->wanted, q->running.len - count_current(q));
 		show_halt(q, f, u);
-		bool back = state == MD_UPDATE_PAUSED && q->service->previous_spec;
-		finding_mend(f, "%san update that fixes the cause goes on",
-		             back ? "return to the spec before; or else " : "");
-		if (back)
-			finding_command(f, "meshctl service rollback %s", q->service->spec.name);
-		else
-			why_update(q, f, "--force");
+		advise_on_pause(q, f, state == MD_UPDATE_PAUSED && q->service->previous_spec);
 	} else if ((state == MD_UPDATE_ROLLBACK_STARTED || state == MD_UPDATE_ROLLBACK_COMPLETED) &&
 	           !q->service->previous_spec) {
 		tell_rolled_back(q, u); /* a rollback that a user has asked for leaves a previous spec */

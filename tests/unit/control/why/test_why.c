@@ -589,7 +589,9 @@ static void the_failure_that_holds_an_update_is_told(void **state)
 		web->update_status = XNEW(struct md_update_status);
 		web->update_status->state = MD_UPDATE_PAUSED;
 		web->update_status->message = xasprintf("update paused due to task %s", t->meta.id);
+		web->previous_spec = sch_dup(&md_service_spec_schema, &web->spec);
 		expect("web", "warning crash", "--env-add TOKEN=VALUE");
+		assert_null(strstr(assess("web"), "|meshctl service rollback"));
 		expect("web", "", "the one before|web.1 on n1: task: non-zero exit (3); log: TOKEN");
 	}
 }
