@@ -177,7 +177,8 @@ static bool assess_name(struct inquiry *q, const struct md_task *t, const struct
 {
 	const char *name = asked->name + (!starts_with(asked->name, "tasks.") ? 0 : 6);
 	const char *logged = line_with(&why_facts_of(q, t)->log, name), *similar = NULL;
-	bool named = line_with(&q->spec->env, name) || line_with(&q->spec->args, name);
+	const char *variable = line_with(&q->spec->env, name);
+	bool named = variable || line_with(&q->spec->args, name);
 	struct owner o = owner_of(q, name);
 	struct finding *f;
 	if (!logged && !has_search_domain(q, asked)) /* many programs log the error without the name */
@@ -199,6 +200,8 @@ static bool assess_name(struct inquiry *q, const struct md_task *t, const struct
 		finding_command(f, "meshctl service ls");
 	}
 	finding_evidence(f, "%s asked for it %s ago", why_task_name(q, t), why_span(q, asked->age_ns));
+	if (variable) /* its value may have a password */
+		finding_evidence(f, "the name is in the variable %.*s", (int)strcspn(variable, "="), variable);
 	if (logged)
 		finding_evidence(f, "log: %s", logged);
 	return true;

@@ -15,7 +15,6 @@ static const char *meaning_of(int64_t code)
 		int code;
 		const char *text;
 	} all[] = {
-		{ 2, "often a wrong argument" },
 		{ 126, "a program could not be run" },
 		{ 127, "a program or library was not found" },
 		{ 129, "SIGHUP" },

@@ -25,6 +25,25 @@ static void advise_login(struct inquiry *q, struct finding *f, const char *regis
 	why_update(q, f, "--with-registry-auth --force");
 }
 
+/* The length of an image's name without its tag. */
+static size_t repository_len(const char *image)
+{
+	const char *last = strrchr(image, '/') ?: image;
+	return (size_t)(last - image) + strcspn(last, ":@");
+}
+
+static void show_other_tag(struct inquiry *q, struct finding *f, const char *image)
+{
+	size_t n = repository_len(image);
+	STORE_EACH(q->s, STORE_TASK, struct md_task, t) {
+		const char *other = t->status.state == MD_TASK_RUNNING ? image_of(q, t) : image;
+		if (repository_len(other) != n || strncmp(other, image, n) || streq(other, image))
+			continue;
+		finding_evidence(f, "another tag exists: %s runs %s", why_host(q, t->node.s), other);
+		return;
+	}
+}
+
 static struct finding *no_image(struct inquiry *q, int severity, const struct md_task *t)
 {
 	const char *image = image_of(q, t), *registry = registry_of(q, image), *host = why_host(q, t->node.s);
@@ -74,6 +93,7 @@ static struct finding *no_image(struct inquiry *q, int severity, const struct md
 		finding_mend(f, "correct its name or tag; or push it, or load it on a manager");
 		why_update(q, f, "--image IMAGE:TAG");
 	}
+	show_other_tag(q, f, image);
 	finding_command(f, "meshctl load -i FILE");
 	return f;
 }

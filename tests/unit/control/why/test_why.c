@@ -83,6 +83,16 @@ static void the_last_line_of_a_worker_is_shown(void **state)
 	assert_true(strs_has(&answer.untried, "whether its work succeeds; its log ends with: no luck"));
 }
 
+static void another_tag_of_a_missing_image_is_named(void **state)
+{
+	(void)state;
+	add_task(add_service(2, "a", "'ContainerSpec':{'Image':'r.test:5000/boxes:1'}"), MD_TASK_RUNNING, 9);
+	add_task(add_service(3, "b", "'ContainerSpec':{'Image':'r.test:5000/box:1'}"), MD_TASK_RUNNING, 9);
+	web = add_service(1, "web", "'ContainerSpec':{'Image':'r.test:5000/box:l'}");
+	add_task(web, MD_TASK_REJECTED, 2)->status.err = xstrdup("No such image: r.test:5000/box:l");
+	expect("web", "error image", "n1 runs r.test:5000/box:1");
+}
+
 static void errors_of_nodes_are_told_apart(void **state)
 {
 	static const char *const rows[][2] = {
@@ -542,6 +552,8 @@ static void remedies_are_checked_against_spec_and_image(void **state)
 		{ "'Mounts':[{'Type':'volume','Target':'/a.yml'}]", "", "EISDIR", "/a.yml is a directory", "--mount" },
 		{ "", "", "\\'root\\' execution is not permitted", "--user UID", "--cap" },
 		{ "", "", "cannot access directory /a: no such file", "the directory /a", "--config" },
+		{ "", "", "unable to open database file", "SQLite needs a directory", "--mount" },
+		{ "", "", "key file /a has group or world access", "mode=0400", "--user" },
 		{ "", "", "syntax error at or near x", "service logs", "--args" },
 		{ "'CapabilityAdd':['CAP_NET_ADMIN']", "", "iptables: operation not permitted", "service logs",
 		  "--cap" },
@@ -679,6 +691,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(the_log_chooses_the_remedy),
 		TEST(the_last_line_of_a_worker_is_shown),
+		TEST(another_tag_of_a_missing_image_is_named),
 		TEST(errors_of_nodes_are_told_apart),
 		TEST(the_cause_counts_and_not_the_words),
 		TEST(flags_behind_an_image_with_an_entrypoint),

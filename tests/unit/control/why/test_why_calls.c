@@ -90,10 +90,13 @@ static void calls_are_judged_by_their_outcomes(void **state)
 static void a_failure_stays_until_the_next_client(void **state)
 {
 	static const char *const warnings[] = { "warning log", "warning name", "warning localhost" };
+	static const char *const shown[] = { "a mount of n1 at /www", "in the variable DSN|", "" };
 	(void)state;
 	for (size_t kind = 0; kind < ARRAY_SIZE(warnings); kind++)
 		for (int client_s = 5; client_s <= 35; client_s += 15, anew()) {
-			web = add_service(1, "web", "'ContainerSpec':{'Mounts':[{'Type':'bind','Target':'/www'}]}");
+			web = add_service(
+				1, "web",
+				"'ContainerSpec':{'Env':['DSN=u:hush@db'],'Mounts':[{'Type':'bind','Target':'/www'}]}");
 			const struct md_task *t = add_task(web, MD_TASK_RUNNING, 100);
 			CLEAN_FREE char *log =
 				xasprintf("'Ran':100000000000,'Log':['ENOTFOUND db'],'Errors':[{'Text':'error: /www/ "
@@ -110,7 +113,7 @@ static void a_failure_stays_until_the_next_client(void **state)
 			report_outcomes(t->node.s, t, calls);
 			assert_int_equal(send_record(t->node.s, t, names), 0);
 			if (client_s == 20)
-				expect("web", warnings[kind], kind ? "" : "a mount of n1 at /www");
+				expect("web", warnings[kind], shown[kind]);
 			else
 				assert_null(strstr(assess("web"), "warning"));
 		}
