@@ -247,24 +247,32 @@ static char *stop_query(struct cli *c)
 	return buf_take_str(&b);
 }
 
-static int stop_one(struct cli *c, const char *name, struct mesh_err *err)
-{
-	CLEAN_FREE char *query = stop_query(c);
-
-	return post_echo(c, name, "stop", query, err);
-}
-
-static int restart_one(struct cli *c, const char *name, struct mesh_err *err)
+/* instead: the command that does the same to a service of that name. */
+static int stop_or_restart(struct cli *c, const char *name, const char *verb, const char *instead, struct mesh_err *err)
 {
 	CLEAN_FREE char *query = stop_query(c);
 	CLEAN_FREE char *arg = url_dup(name);
 	JSON_CLEAN service = NULL;
-	int rc = post_echo(c, name, "restart", query, err);
+	int rc = post_echo(c, name, verb, query, err);
 
 	if (rc != MESH_E_NOT_FOUND || api_get(c, &service, NULL, "/services/%s", arg))
 		return rc;
 	CLEAN_FREE char *said = xstrdup(err->msg);
-	return mesh_fail(err, rc, "%s\n%s is a service. Did you mean 'meshctl service restart %s'?", said, name, name);
+	return mesh_fail(err, rc, "%s\n%s is a service. Did you mean '%s'?", said, name, instead);
+}
+
+static int stop_one(struct cli *c, const char *name, struct mesh_err *err)
+{
+	CLEAN_FREE char *instead = xasprintf("meshctl service scale %s=0", name);
+
+	return stop_or_restart(c, name, "stop", instead, err);
+}
+
+static int restart_one(struct cli *c, const char *name, struct mesh_err *err)
+{
+	CLEAN_FREE char *instead = xasprintf("meshctl service restart %s", name);
+
+	return stop_or_restart(c, name, "restart", instead, err);
 }
 
 static int kill_one(struct cli *c, const char *name, struct mesh_err *err)

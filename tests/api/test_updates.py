@@ -61,6 +61,7 @@ def test_only_changed_tasks_are_touched(lab):
     after = {t["ID"] for t in lab.wait_running("k", 3)}
     assert not before & after
     assert "meshctl service restart k" in lab.meshctl(1, "restart", "k", rc=1).stderr
+    assert "meshctl service scale k=0" in lab.meshctl(1, "stop", "k", rc=1).stderr
     lab.meshctl(1, "service", "restart", "-q", "k")
     assert not after & {t["ID"] for t in lab.wait_running("k", 3)}
 
