@@ -36,7 +36,7 @@ void sockets_close(struct node *node, const struct dp_task *t, const struct sd_s
 static bool has_address(const struct dp_task *t, const struct ip_addr *ip)
 {
 	for (size_t i = 0; i < t->nets.n; i++)
-		if (memcmp(&t->nets.v[i].wire.ip, ip, sizeof(*ip)) == 0)
+		if (memcmp(ip_addr_is_v4(ip) ? &t->nets.v[i].wire.ip : &t->nets.v[i].wire.ip6, ip, sizeof(*ip)) == 0)
 			return true;
 	return false;
 }

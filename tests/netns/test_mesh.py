@@ -366,6 +366,7 @@ STUCK = """
 import socket, sys, time
 host = sys.argv[1]
 t = socket.create_connection((host, 8000), 5); t.settimeout(60)
+six = socket.socket(socket.AF_INET6); six.settimeout(10); six.connect(("web", 8000))
 u = socket.socket(socket.AF_INET, socket.SOCK_DGRAM); u.settimeout(60); u.connect((host, 8000))
 n = socket.socket(socket.AF_INET, socket.SOCK_DGRAM); n.settimeout(60)
 u.send(b"a"); first = u.recv(2000).decode()
@@ -373,10 +374,11 @@ n.sendto(b"a", (host, 8000)); n.recvfrom(2000); n.settimeout(0.3)
 assert t.getpeername() == (host, 8000) and u.getpeername() == (host, 8000), (t.getpeername(), u.getpeername())
 print("up", flush=True)
 sys.stdin.readline()
-try:
-    print("tcp", t.recv(2000), flush=True)
-except OSError as e:
-    print("tcp", type(e).__name__, flush=True)
+for name, s in ("tcp", t), ("tcp6", six):
+    try:
+        print(name, s.recv(2000), flush=True)
+    except OSError as e:
+        print(name, type(e).__name__, flush=True)
 begin = time.monotonic()
 while True:
     try:
@@ -394,7 +396,7 @@ u.send(b"again"); print("again", b"said=again" in u.recv(2000), flush=True)
 @each_plane
 def test_sockets_of_a_dead_backend_are_closed(lab):
     """A connection to a dead backend ends with an error. Datagram sockets continue with another task."""
-    overlay(lab, "net")
+    overlay(lab, "net", "--ipv6")
     lab.create("--name", "web", "--network", "net", "--publish", "published=8000,target=8000,mode=host", *on_node(2), IMAGE)
     asker = lab.create("--name", "cli", "--network", "net", *on_node(1), *with_python())[0]
     vip = lab.get(1, "/services/web")["Endpoint"]["VirtualIPs"][0]["Addr"].split("/")[0]
@@ -409,7 +411,7 @@ def test_sockets_of_a_dead_backend_are_closed(lab):
         lab.verb("heal", 2)
         lab.wait_nodes()
     lines = dict(line.split(" ", 1) for line in out.splitlines())
-    assert lines["tcp"] == "ConnectionAbortedError", out
+    assert lines["tcp"] == lines["tcp6"] == "ConnectionAbortedError", out
     assert "moved" in lines and lines["again"] == "True", out
 
 
