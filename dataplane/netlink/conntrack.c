@@ -197,6 +197,19 @@ int ct_forget(struct nfnl *l, const struct ct_flow *f)
 	return rc == -ENOENT ? 0 : rc;
 }
 
+int ct_allow_reopen(struct nfnl *l, const struct ct_flow *f)
+{
+	char buf[NFNL_REQUEST_MAX] __attribute__((aligned(NLMSG_ALIGNTO)));
+	const struct nf_ct_tcp_flags closed = { IP_CT_TCP_FLAG_CLOSE_INIT, IP_CT_TCP_FLAG_CLOSE_INIT };
+	struct nlmsghdr *h = request_for(l, buf, IPCTNL_MSG_CT_NEW, f);
+	struct nlattr *info = mnl_attr_nest_start(h, CTA_PROTOINFO), *tcp = mnl_attr_nest_start(h, CTA_PROTOINFO_TCP);
+	mnl_attr_put(h, CTA_PROTOINFO_TCP_FLAGS_ORIGINAL, sizeof(closed), &closed);
+	mnl_attr_nest_end(h, tcp);
+	mnl_attr_nest_end(h, info);
+	int rc = nfnl_talk(l, h, nothing, NULL);
+	return rc == -ENOENT ? 0 : rc;
+}
+
 int ct_await_answers(struct nfnl *l, const struct ct_flow *f, uint32_t seconds)
 {
 	char buf[NFNL_REQUEST_MAX] __attribute__((aligned(NLMSG_ALIGNTO)));

@@ -39,6 +39,8 @@ int ct_connections(struct nfnl *l, struct ct_flows *out) MESH_MUST_CHECK;
 int ct_establish(struct nfnl *l, const struct ct_flow *f) MESH_MUST_CHECK;
 /* Its next packet begins a new connection. One that is gone is fine. */
 int ct_forget(struct nfnl *l, const struct ct_flow *f) MESH_MUST_CHECK;
+/* Once this TCP connection has ended, a SYN replaces it, whoever has reset it. One that is gone is fine. */
+int ct_allow_reopen(struct nfnl *l, const struct ct_flow *f) MESH_MUST_CHECK;
 /*
  * After ct_forget() of a flow whose destination address alone was translated: its answers are still translated. Its
  * client's packets do not find the entry, which has their direction in this zone.

@@ -42,25 +42,30 @@ for s in calls:
 """
 # Calls an address from many ports. After a line of input, it lets the task go that has answered, and uses the ports again.
 REUSER = """
-import collections, socket, sys, time
-def ask(s):
-    s.sendall(b"GET / HTTP/1.0\\r\\nConnection: close\\r\\n\\r\\n")
-    with s, s.makefile("rb") as answer:
-        assert b"host=" in answer.read()
+import collections, socket, struct, sys, time
+host, ending = sys.argv[1:]
+def finish(s):
+    assert b"host=" in s.recv(999)
+    if ending == "reset":
+        s.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+    else:
+        assert not s.recv(1)
+    s.close()
 def call(pause):
     calls = collections.deque()
     for port in range(20000, 23000):
-        calls.append(socket.create_connection((sys.argv[1], 8000), 100, ("", port)))
+        calls.append(socket.create_connection((host, 8000), 30, ("", port)))
+        calls[-1].sendall(b"GET /slow?ms=15 HTTP/1.%d\\r\\n\\r\\n" % (ending == "reset"))
         time.sleep(pause)
-        if len(calls) > 50:
-            ask(calls.popleft())
+        if len(calls) > 100:
+            finish(calls.popleft())
     for s in calls:
-        ask(s)
+        finish(s)
     print("called", flush=True)
-last = socket.create_connection((sys.argv[1], 8000))
+last = socket.create_connection((host, 8000))
 call(0)
 input()
-ask(last)
+last.close()
 call(0.0003)
 """
 
@@ -178,16 +183,34 @@ def test_a_redirected_connection_outlives_another_task(lab: Lab, fronts: list[Ta
     assert [c.communicate("\n")[0].count(name(new)) for c in callers] == [2 * len(kinds)] * 2
 
 
-def test_a_port_is_used_again_while_its_last_task_goes(lab: Lab, fronts: list[Task]) -> None:
+@pytest.mark.parametrize("ending", ["close", "reset"])
+def test_a_port_is_used_again_while_its_last_task_goes(lab: Lab, fronts: list[Task], ending: str) -> None:
     """Conntrack still has the ended connections of these ports."""
     old = lab.create("--name", "web", "--network", "shop", "--update-order", "start-first", "--stop-grace-period", "10m", IMAGE)[0]
     listening(lab, "web")
     lab.wait_in_force()
-    caller = script(lab, next(f for f in fronts if lab.node_number(f) == 2), REUSER, vip(lab, "web", "shop"))
+    caller = script(lab, next(f for f in fronts if lab.node_number(f) == 2), REUSER, vip(lab, "web", "shop"), ending)
     assert caller.stdout.readline() == "called\n"
     lab.meshctl(1, "service", "update", "-d", "--force", "web")
     wait_drained(lab, old)
     assert caller.communicate("\n")[0] == "called\n"
+
+
+def test_a_port_is_used_again_after_a_reset_by_a_task_that_has_gone(lab: Lab, fronts: list[Task]) -> None:
+    """By itself, conntrack would send the next SYN to that task."""
+    lab.create("--name", "web", "--network", "shop", "--update-order", "start-first", IMAGE)
+    listening(lab, "web")
+    lab.wait_in_force()
+    front = next(f for f in fronts if lab.node_number(f) == 2)
+    curl = ["curl", "-sS", "--noproxy", "*", "-m", "30", "--local-port", "24000", f"http://{vip(lab, 'web', 'shop')}:8000/"]
+    lab.node_exec(2, "sysctl", "net.netfilter.nf_conntrack_tcp_timeout_close=900")
+    refused = lab.inside(front, *curl, "-H", "Too-Long: " + "x" * 9000, rc=None)
+    lab.node_exec(2, "sysctl", "net.netfilter.nf_conntrack_tcp_timeout_close=10")
+    assert refused.returncode == 56, refused.stderr
+    lab.meshctl(1, "service", "update", "-q", "--force", "--update-monitor", "1ms", "web")
+    new = lab.wait_running("web", 1)[0]
+    lab.wait_in_force()
+    assert name(new) in lab.inside(front, *curl).stdout
 
 
 def test_a_split_does_not_apply(lab: Lab, fronts: list[Task]) -> None:

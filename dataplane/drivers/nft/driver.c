@@ -428,14 +428,14 @@ static uint64_t refused(struct node *node, uint64_t service)
 /* ---- tasks that are gone -------------------------------------------------------------------------- */
 
 /*
- * A new connection may have taken the ports of an ended one since the dump, and even its id. A SYN always replaces a
- * finished entry, but not always one that was reset.
+ * A new connection may have taken the ports of an ended one since the dump, and even its id. So the entry of an
+ * ended connection is left for the next SYN to replace.
  */
 static void forget_flow(struct node *node, struct flow_sockets *socks, const struct ct_flow *f)
 {
 	if (f->finished)
 		return;
-	int rc = steer_forget(state_of(node)->steer, f);
+	int rc = f->reset ? ct_allow_reopen(node->nfnl, f) : ct_forget(node->nfnl, f);
 	if (rc)
 		log_debug("cannot forget a connection whose task is gone error=%s", mesh_code_text(rc));
 	if (!f->reset)

@@ -429,11 +429,6 @@ int steer_redirect(struct steer *l, const struct ip_addr *address, const struct 
 	return rc;
 }
 
-int steer_forget(struct steer *l, const struct ct_flow *f)
-{
-	return ct_forget(l->nfnl, f);
-}
-
 /* ---- removal ------------------------------------------------------------------------------------- */
 
 static void sweep_routes(struct steer *l, int ifindex)

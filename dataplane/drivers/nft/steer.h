@@ -37,9 +37,8 @@ struct nft_count steer_counted(const struct steer *l, enum rules_counting what, 
 /* As redirect in struct driver. */
 int steer_redirect(struct steer *l, const struct ip_addr *address, const struct ip_addr *from,
                    const struct ip_addr *to) MESH_MUST_CHECK;
-/* Lists connections that this machine translated; deletes one (dataplane/netlink/conntrack.h). */
+/* Lists connections that this machine translated (dataplane/netlink/conntrack.h). */
 int steer_translated(struct steer *l, struct ct_flows *out) MESH_MUST_CHECK;
-int steer_forget(struct steer *l, const struct ct_flow *f) MESH_MUST_CHECK;
 
 /* Routes of an earlier run that nothing wants any more. */
 void steer_sweep(struct steer *l, int vxlan_ifindex);
