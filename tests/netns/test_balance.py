@@ -103,7 +103,11 @@ def test_a_task_that_refuses_is_ejected_at_that_port_and_comes_back(site: Site, 
         pools += [stack.enter_context(pool(way, 12)) for way in ways]
         assert all(sick.name not in p.values() for p in pools[len(ways):])
         assert all(sick.name in spread(way, 4) for way in site.vips("api", OTHER_PORT))
-        assert sick.name not in spread((site.cluster.task("n1"), *ways[0][1:]), 12)  # a socket outside the task's cgroup
+        # These sockets are outside the task's cgroup, so the kernel might give them the ports of the open connections.
+        outside = site.cluster.task("n1")
+        for port in range(20000, 20012):
+            with outside.connected(*ways[0][1:], source_port=port) as s:
+                assert name_of(s) != sick.name
         assert all(name_of(s) == name for p in pools for s, name in p.items())
 
         assert f"refuses connections at port {PORT}, so it is ejected" in site.meshctl("why", "api")
