@@ -145,9 +145,9 @@ def test_a_dockerfile_reads_nothing_of_the_manager(lab: Lab, tmp_path: Path) -> 
     with open(disk) as held:  # the kernel frees the device when this is closed, also after a killed run
         lab.run(["losetup", "--detach", disk])
         number = os.fstat(held.fileno()).st_rdev
-        said = log("Dockerfile", f"RUN mknod /disk b {os.major(number)} {os.minor(number)} && mknod /zero c 1 5 && head -c 42 /zero | wc -c; "
-                                 f"cat /disk {disk}; test -d /proc/{os.getpid()} || echo $((6 * 9)); false")
-    assert "\n42\n" in said and "'/disk': Operation not permitted" in said and "\n54\n" in said, said
+        said = log("Dockerfile", f"RUN mknod /disk b {os.major(number)} {os.minor(number)} && mknod /zero c 1 5 && [ $(head -c 42 /zero | wc -c) = 42 ] && "
+                                 f"cat /disk 2>&1 | grep 'not permitted' && ! cat {disk} && [ ! -d /proc/{os.getpid()} ] && exit 54")
+    assert "status 54" in said, said
 
 
 def test_a_failed_build_changes_nothing(lab: Lab, tmp_path: Path) -> None:
