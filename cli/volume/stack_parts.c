@@ -1,8 +1,14 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "cli/volume/stack_parts.h"
 
+#include <unistd.h>
+
+#include "base/clock.h"
 #include "base/mem.h"
 #include "base/path.h"
+
+#define REPORT_WAIT_NS (3 * NS_PER_SEC)
+#define REPORT_POLL_US 100000
 
 struct choice {
 	struct cli *c;
@@ -172,6 +178,33 @@ static void check_mount(struct choice *x, const json_t *item)
 
 /* ---- all of them ---- */
 
+static bool lists_all_mounted(const struct choice *x, const json_t *all)
+{
+	const json_t *volume, *copy;
+	size_t i, k, listed = 0;
+
+	json_array_foreach(jo(all, "Volumes"), i, volume)
+		json_array_foreach(jo(volume, "Copies"), k, copy) {
+			CLEAN_FREE char *key = xasprintf("%s/%s", js(copy, "NodeID"), js(volume, "Name"));
+			listed += json_object_get(x->mounted, key) != NULL;
+		}
+	return listed == json_object_size(x->mounted);
+}
+
+/* A task may run before its node has reported its new volume. */
+static int list_volumes(const struct choice *x, json_t **all, struct mesh_err *err)
+{
+	const int64_t end = clock_mono_ns() + REPORT_WAIT_NS;
+
+	for (;;) {
+		int rc = api_get(x->c, all, err, "/_mesh/volumes");
+		if (rc || lists_all_mounted(x, *all) || clock_mono_ns() > end)
+			return rc;
+		json_decref(TAKE(*all));
+		usleep(REPORT_POLL_US);
+	}
+}
+
 static int choose(struct choice *x, struct mesh_err *err)
 {
 	JSON_CLEAN mounts = json_array();
@@ -184,7 +217,7 @@ static int choose(struct choice *x, struct mesh_err *err)
 		if (inspect_tasks(x, item, mounts, err))
 			return err->code;
 	}
-	if (api_get(x->c, &all, err, "/_mesh/volumes"))
+	if (list_volumes(x, &all, err))
 		return err->code;
 
 	json_array_foreach(jo(all, "Warnings"), i, item)

@@ -215,7 +215,7 @@ def test_a_stack_is_saved_and_restored_without_one_of_its_nodes(fresh_lab: Any, 
         (folder / "a").write_text(str(folder))
     said = l.meshctl(1, "volume", "backup", "--stack", "shop", str(file)).stderr
     assert "/data/db of service db is left out" in said and f"bind mount {uploads} of service imap is left out" in said
-    assert said.count("left out") == 2
+    assert said.count("left out") == 2, said
     whole = file.read_bytes()
 
     l.meshctl(2, "swarm", "leave")
