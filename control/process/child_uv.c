@@ -27,7 +27,7 @@ struct child {
 	uv_pipe_t *stream[STREAMS]; /* NULL: closed */
 	unsigned handles, writes;
 	int status, error; /* error: why it was killed or has not started */
-	bool exited, closing, paused, full, eof;
+	bool exited, closing, paused, full, eof, terminal;
 	int64_t unread; /* bytes that were in the pipes at the exit */
 	int64_t cpu_ns; /* its CPU time at the last check; -1: we have given it work since */
 	struct buf out, tail, line;
@@ -91,12 +91,16 @@ static void maybe_finish(struct child *c)
 		finish(c);
 }
 
+static void read_rest(struct child *c);
+
 /* A slow reader gets all that the child wrote. */
 static void on_drain(uv_timer_t *t)
 {
 	struct child *c = t->data;
-	if (!c->paused && c->unread <= 0)
-		finish(c);
+	if (c->paused || c->unread > 0)
+		return;
+	read_rest(c);
+	finish(c);
 }
 
 static void on_exited(uv_poll_t *p, int status, int events)
@@ -221,16 +225,10 @@ static void on_alloc(uv_handle_t *h, size_t hint, uv_buf_t *b)
 	*b = uv_buf_init(chunk, sizeof(chunk));
 }
 
-static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
+static void take_output(struct child *c, int i, const uv_buf_t *b, ssize_t n)
 {
-	struct child *c = s->data;
-	int i = s == (uv_stream_t *)c->stream[OUT] ? OUT : ERR;
 	child_data fn = i == OUT ? c->spec.on_out : c->spec.on_err;
-	if (n < 0) {
-		stream_close(c, i);
-		maybe_finish(c);
-	}
-	if (n <= 0 || c->error)
+	if (!n || c->error)
 		return;
 	c->unread -= n;
 	if (fn)
@@ -241,6 +239,36 @@ static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
 		stop(c, UV_EFBIG);
 	else
 		buf_put(&c->out, b->base, (size_t)n);
+}
+
+/*
+ * A terminal holds more output than the 4 KB that one read returns and FIONREAD counts. After a hangup, libuv takes
+ * such a short read for the end.
+ */
+static void read_rest(struct child *c)
+{
+	uv_buf_t b;
+	size_t have = 0;
+	int fd = -1;
+	if (!c->terminal || !c->stream[OUT] || uv_fileno((uv_handle_t *)c->stream[OUT], &fd))
+		return;
+	on_alloc(NULL, 0, &b);
+	for (ssize_t n; have < b.len && (n = read(fd, b.base + have, b.len - have)) > 0;)
+		have += (size_t)n;
+	take_output(c, OUT, &b, (ssize_t)have);
+}
+
+static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
+{
+	struct child *c = s->data;
+	int i = s == (uv_stream_t *)c->stream[OUT] ? OUT : ERR;
+	if (n >= 0) {
+		take_output(c, i, b, n);
+		return;
+	}
+	read_rest(c);
+	stream_close(c, i);
+	maybe_finish(c);
 }
 
 void child_resume(struct child *c)
@@ -306,6 +334,7 @@ static void stream_open(struct child *c, int i, int fd)
 
 void child_set_terminal(struct child *c, int fd)
 {
+	c->terminal = true;
 	stream_open(c, IN, fcntl(fd, F_DUPFD_CLOEXEC, STREAMS));
 	stream_open(c, OUT, fd);
 	child_resume(c);

@@ -47,6 +47,11 @@ def test_a_terminal_gets_the_first_input(box):
     assert b"got early" in c.read()
 
 
+def test_a_terminal_gives_the_last_output(box):
+    for _ in range(10):
+        assert box.meshctl(1, "exec", "-t", "box", "head", "-c", "100000", "/dev/zero").stdout.count("\0") == 100000
+
+
 def test_a_prompt_reaches_a_client_that_reads_the_log(alone):
     alone.docker(1, "run", "-dit", "--name", "asks", IMAGE, "sh", "-c", "printf 'name? '; read name; printf 'age? '; read age")
     c = Raw(alone.sock(1), "POST", "/containers/asks/attach?logs=1&stream=1&stdin=1&stdout=1")

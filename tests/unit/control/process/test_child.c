@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Child programs, with real processes. */
 #include <poll.h>
+#include <pty.h>
 #include <signal.h>
 #include <sys/mman.h>
 #include <sys/syscall.h>
+#include <sys/wait.h>
 
 #include "base/mem.h"
 #include "control/process/child_uv.h"
@@ -151,6 +153,41 @@ static void a_slow_reader_gets_all_input_back(void **state)
 	assert_int_equal(seen.rooms, 1);
 }
 
+static bool take(void *arg, const uint8_t *p, size_t n)
+{
+	(void)arg, (void)p;
+	seen.bytes += n;
+	return true;
+}
+
+/* Each call outlasts the wait for output after the child's exit. */
+static bool take_slowly(void *arg, const uint8_t *p, size_t n)
+{
+	uv_sleep(1100);
+	return take(arg, p, n);
+}
+
+/* A terminal gives 4 KB to each read. In the second round, another process keeps it open. */
+static void the_last_output_of_a_terminal_arrives(void **state)
+{
+	(void)state;
+	for (int kept = 0; kept < 2; kept++) {
+		int master, slave;
+		siginfo_t how;
+		assert_int_equal(openpty(&master, &slave, NULL, NULL, NULL), 0);
+		start((struct child_spec){ { SH("head -c 9000 /dev/zero"), .fds = (int[]){ -1, slave }, .n_fds = 2 },
+		                           .on_out = kept ? take_slowly : take });
+		assert_int_equal(waitid(P_PID, (id_t)child_pid(seen.child), &how, WEXITED | WNOWAIT), 0);
+		if (!kept)
+			close(slave);
+		child_set_terminal(seen.child, master);
+		assert_int_equal(result(), 0);
+		assert_int_equal(seen.bytes, 9000);
+		if (kept)
+			close(slave);
+	}
+}
+
 static void cancel_owner(void *owner, const char *pid)
 {
 	seen.grandchild = (int)syscall(SYS_pidfd_open, atoi(pid), 0);
@@ -204,6 +241,7 @@ int main(void)
 		cmocka_unit_test(each_end_has_its_code),
 		cmocka_unit_test(all_lines_come_and_the_tail_is_bounded),
 		cmocka_unit_test(a_slow_reader_gets_all_input_back),
+		cmocka_unit_test(the_last_output_of_a_terminal_arrives),
 		cmocka_unit_test(the_group_ends_with_its_owner),
 		cmocka_unit_test(a_process_that_keeps_the_pipes_does_not_hold_the_end),
 	};
