@@ -3,6 +3,7 @@
 import json
 import os
 import re
+import socket
 import subprocess
 import time
 from typing import Any
@@ -387,8 +388,13 @@ def test_a_dashboard_for_a_team(far):
 
 
 def test_clients_that_vanish_leave_nothing(far):
-    """A reader of logs that are silent hangs up; half a handshake; junk."""
-    fds = lambda: len(os.listdir(f"/proc/{far.pid(1)}/fd"))
+    """A reader of logs that are silent hangs up, while an older client stays; half a handshake; junk."""
+    def fds():
+        """libuv keeps the inotify descriptor of the first reader."""
+        return len(far.run(["find", f"/proc/{far.pid(1)}/fd", "-type", "l", "!", "-lname", "*inotify"], rc=None).stdout.split())
+
+    older = socket.socket(socket.AF_UNIX)
+    older.connect(far.sock(1))
     env, before = user(far, "anna")(), fds()
     for _ in range(5):
         p = far.spawn(0, "docker", "logs", "-f", "db", env=env, stdout=-1)
@@ -398,4 +404,5 @@ def test_clients_that_vanish_leave_nothing(far):
     far.client("python3", "-c", "import socket, sys\nfor junk in b'', b'GET / HTTP/1.1\\r\\n\\r\\n', b'\\x16\\x03\\x01\\x02\\x00\\x01', bytes(70000):\n"
                f"    s = socket.create_connection(('{far.addr(1)}', 2376)); s.sendall(junk); s.close()")
     wait_for(lambda: fds() <= before, 20, "the connections to be gone")
+    older.close()
     assert far.docker(1, "ps", "-q").stdout.strip() == far.cid[:12]

@@ -42,12 +42,22 @@ static void on_client_gone(void *arg)
 	stream_fail(arg);
 }
 
+/*
+ * The library frees such a connection only in its search for timeouts. Among connections without a timeout of their own,
+ * that search ends at the oldest open one.
+ */
+static ssize_t end_with_error(const struct stream *s)
+{
+	(void)MHD_set_connection_option(s->conn, MHD_CONNECTION_OPTION_TIMEOUT, 1u); /* cannot fail */
+	return MHD_CONTENT_READER_END_WITH_ERROR;
+}
+
 static ssize_t stream_read(void *cls, uint64_t pos, char *to, size_t max)
 {
 	struct stream *s = cls;
 	(void)pos;
 	if (s->failed)
-		return MHD_CONTENT_READER_END_WITH_ERROR;
+		return end_with_error(s);
 	size_t left = s->out.len - s->sent, n = left < max ? left : max;
 	if (n) {
 		memcpy(to, s->out.data + s->sent, n);
