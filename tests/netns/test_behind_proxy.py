@@ -183,6 +183,25 @@ def test_a_redirected_connection_outlives_another_task(lab: Lab, fronts: list[Ta
     assert [c.communicate("\n")[0].count(name(new)) for c in callers] == [2 * len(kinds)] * 2
 
 
+def test_a_new_rule_closes_a_redirected_connection(lab: Lab, fronts: list[Task]) -> None:
+    tasks = lab.create("--name", "web", "--replicas", "2", "--network", "shop", *on_node(1), IMAGE, n=2)
+    listening(lab, "web")
+    lab.meshctl(1, "service", "scale", "-d", "web=1")
+    stays = lab.wait_running("web", 1)[0]
+    lab.wait_in_force()
+    left = addresses(next(t for t in tasks if t["ID"] != stays["ID"]), "shop")
+    holds = "import socket, sys; all = [socket.create_connection((a, 8000)) for a in sys.argv[1:]]; input('open\\n')"
+    callers = [script(lab, f, holds, *left) for f in fronts]
+    assert [c.stdout.readline() for c in callers] == ["open\n"] * 2
+
+    def connections() -> list[int]:
+        return [lab.inside(t, "ss", "-Htn", "state", "established").stdout.count(":8000") for t in (stays, *fronts)]
+
+    wait_for(lambda: connections() == [4, 2, 2], 30, "the connections")
+    lab.meshctl(1, "service", "update", "-d", "--label-add", "mesh.allow.from=none", "web")
+    wait_for(lambda: connections() == [0, 0, 0], 30, "both ends of each to close")
+
+
 @pytest.mark.parametrize("ending", ["close", "reset"])
 def test_a_port_is_used_again_while_its_last_task_goes(lab: Lab, fronts: list[Task], ending: str) -> None:
     """Conntrack still has the ended connections of these ports."""
