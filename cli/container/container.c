@@ -247,7 +247,7 @@ static char *stop_query(struct cli *c)
 	return buf_take_str(&b);
 }
 
-/* instead: the command that does the same to a service of that name. */
+/* instead: the command that does the same to a service of that name. A global service cannot be stopped. */
 static int stop_or_restart(struct cli *c, const char *name, const char *verb, const char *instead, struct mesh_err *err)
 {
 	CLEAN_FREE char *query = stop_query(c);
@@ -258,6 +258,8 @@ static int stop_or_restart(struct cli *c, const char *name, const char *verb, co
 	if (rc != MESH_E_NOT_FOUND || api_get(c, &service, NULL, "/services/%s", arg))
 		return rc;
 	CLEAN_FREE char *said = xstrdup(err->msg);
+	if (streq(verb, "stop") && (jo(service, "Spec.Mode.Global") || jo(service, "Spec.Mode.GlobalJob")))
+		return mesh_fail(err, rc, "%s\n%s is a global service: it runs until it is removed", said, name);
 	return mesh_fail(err, rc, "%s\n%s is a service. Did you mean '%s'?", said, name, instead);
 }
 

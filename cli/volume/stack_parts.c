@@ -71,13 +71,18 @@ static char *folder_of(const struct choice *x, const json_t *volume, const json_
 	return xasprintf("%s@%s", name, js(copy, namesakes > 1 ? "NodeID" : "Hostname"));
 }
 
+static bool is_of_plugin(const json_t *volume)
+{
+	return *js(volume, "Driver") && !streq(js(volume, "Driver"), "local");
+}
+
 static void add_copy(struct choice *x, const json_t *volume, const json_t *copy)
 {
 	const char *name = js(volume, "Name"), *state = js(copy, "NodeState");
 	bool missing = streq(js(copy, "State"), "missing");
 
 	strs_addf(&x->known, "%s/%s", js(copy, "NodeID"), name);
-	if (jb(copy, "Shared") || (*js(copy, "Driver") && !streq(js(copy, "Driver"), "local"))) {
+	if (jb(copy, "Shared") || is_of_plugin(copy)) {
 		warn(x, xasprintf("volume %s is left out: it is a share, a tmpfs or a plugin's.", name));
 		return;
 	}
@@ -140,7 +145,7 @@ static void inspect_task(struct choice *x, const json_t *service, const json_t *
 		                  js(service, "Spec.Name"), err.msg));
 	json_array_foreach(jo(container, "Mounts"), i, m) {
 		CLEAN_FREE char *key = xasprintf("%s/%s", js(task, "NodeID"), js(m, "Name"));
-		json_array_append_new(mounts, json_pack("{s:s,s:s,s:O}", "Service", js(service, "Spec.Name"), "NodeID",
+		json_array_append_new(mounts, json_pack("{s:O,s:s,s:O}", "Service", service, "NodeID",
 		                                        js(task, "NodeID"), "Mount", m));
 		if (*js(m, "Name") && !is_anonymous(js(m, "Name")))
 			json_object_set_new(x->mounted, key, json_true());
@@ -163,17 +168,23 @@ static int inspect_tasks(struct choice *x, const json_t *service, json_t *mounts
 
 static void check_mount(struct choice *x, const json_t *item)
 {
-	const char *service = js(item, "Service"), *name = js(item, "Mount.Name");
+	const char *service = js(item, "Service.Spec.Name"), *name = js(item, "Mount.Name");
 	CLEAN_FREE char *key = xasprintf("%s/%s", js(item, "NodeID"), name);
 
 	if (streq(js(item, "Mount.Type"), "bind") && jb(item, "Mount.RW"))
 		warn_of_bind(x, service, js(item, "Mount.Source"));
 	if (!*name || strs_has(&x->known, key))
 		return;
-	if (is_anonymous(name))
+	if (is_anonymous(name)) {
 		warn_of_anonymous(x, service, js(item, "Mount.Destination"));
-	else
-		warn(x, xasprintf("volume %s of service %s is left out: the managers do not list it.", name, service));
+		return;
+	}
+
+	warn(x, xasprintf("volume %s of service %s is left out: the managers do not list it.", name, service));
+	if (!is_of_plugin(jo(item, "Mount")) && !is_label(jo(item, "Service"), "disposable")) {
+		strs_add(&x->known, key);
+		x->unreachable++;
+	}
 }
 
 /* ---- all of them ---- */

@@ -270,6 +270,28 @@ def test_node_rm_waits_for_a_demotion(tmp_path):
     assert ours.returncode == 0 and [r.method for r in requests if r.path == "/nodes/n2"] == ["GET", "GET", "GET", "DELETE"]
 
 
+@pytest.mark.parametrize("looks, driver, why, end", [(3, "local", "it is a share", "to save"), (999, "local", "do not list it", "within reach"),
+                                                     (999, "plugin", "do not list it", "to save")])
+def test_a_backup_waits_for_a_mounted_volume_to_be_listed(tmp_path, looks, driver, why, end):
+    task = {"NodeID": "n", "DesiredState": "running", "Status": {"State": "running", "ContainerStatus": {"ContainerID": "c"}}}
+    fixed = {"/tasks": [task], "/containers/c/json": {"Mounts": [{"Type": "volume", "Name": "rows", "Driver": driver}]}}
+    lists = [{"Volumes": [{"Name": "rows", "Copies": [{"NodeID": "n", "Shared": True}]}]}] + [{"Volumes": []}] * looks
+
+    def late(method, path, query):
+        return (200, lists.pop()) if path == "/_mesh/volumes" else (200, fixed[path]) if path in fixed else answer(method, path, query)
+
+    with serving(str(tmp_path)) as daemon:
+        daemon.answer = late
+        said = daemon.run([MESHCTL, "volume", "backup", "--stack", "shop", "shop.tar"])[0].stderr
+    assert why in said and f"has no volume {end}" in said
+
+
+def test_stop_does_not_advise_to_scale_a_global_service(tmp_path):
+    with serving(str(tmp_path)) as daemon:
+        daemon.answer = lambda method, path, query: (404, {"message": "No such container"}) if method == "POST" else answer(method, path, query)
+        assert "glob is a global service" in daemon.run([MESHCTL, "stop", "glob"])[0].stderr
+
+
 REFUSED = [
     "service create --nope bb:1", "service create", "service create --replicas x bb:1", "service create --mode odd bb:1",
     "service create --mode global --replicas 2 bb:1", "service create -p 99999:1 bb:1", "service create -p 80:x bb:1",
