@@ -17,6 +17,7 @@
 #include "control/model/labels/labels.h"
 #include "control/model/labels/pod.h"
 #include "control/model/nodes/replace.h"
+#include "control/model/volumes/volumes.h"
 
 /* ---- following the store ---- */
 
@@ -242,6 +243,15 @@ static const struct md_volume *volume_named(void *store, const char *name)
 	return store_by_name(store, STORE_VOLUME, name);
 }
 
+/* A step may store a node's report of a volume and then place the volume's task. */
+static const struct md_volume *volume_in_step(void *arg, const char *name)
+{
+	const struct orch *orch = arg;
+	char id[MESH_ID_LEN + 1];
+	md_volume_id(name, id);
+	return orch->tx ? store_tx_get(orch->tx, STORE_VOLUME, id) : store_get(orch->s, STORE_VOLUME, id);
+}
+
 void orch_sched_reads(struct sched *sched, const struct store *s)
 {
 	sched_networks_by(sched, network_of, (void *)(uintptr_t)s);
@@ -258,7 +268,8 @@ struct orch *orch_new(struct store *s, struct mesh_rng *rng)
 	orch->alloc = alloc_new();
 	sched_published_by(orch->sched, publisher, orch->alloc);
 	sched_addresses_by(orch->sched, has_addresses, orch->alloc);
-	orch_sched_reads(orch->sched, s);
+	sched_networks_by(orch->sched, network_of, s);
+	sched_volumes_by(orch->sched, volume_in_step, orch);
 	alloc_resume(orch->alloc, true);
 	alloc_cluster_put(orch->alloc, store_cluster(s));
 	features_open(orch);

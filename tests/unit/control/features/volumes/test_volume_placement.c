@@ -741,6 +741,25 @@ static void sizes_cause_few_writes(void **state)
 	world_close(&w);
 }
 
+static void a_volume_of_a_plugin_counts_in_the_step_that_stores_it(void **state)
+{
+	struct world w;
+	(void)state;
+	cluster(&w);
+	WORLD_EDIT(&w, STORE_NODE, world_node(&w, "n2")->meta.id, struct md_node, n, {
+		struct md_plugin *p = LIST_ADD(&n->description.engine.plugins);
+		*p = ((struct md_plugin){ xstrdup("Volume"), xstrdup("disk") });
+	});
+	crowd(&w, "n2");
+
+	struct wire_volume v = { .name = (char[]){ "rows" }, .driver = (char[]){ "disk" }, .shared = true };
+	world_add_service(&w, "db", 1, rows);
+	volumes_report(w.b, world_node(&w, "n2")->meta.id, &(struct wire_volumes){ .volumes = { &v, 1 } });
+	world_run(&w);
+	assert_string_equal(where(&w, "db", 1), "n2");
+	world_close(&w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -766,6 +785,7 @@ int main(void)
 		cmocka_unit_test(no_copy_counts_while_an_earlier_release_may_have_a_later_one),
 		cmocka_unit_test(copies_of_level_8_get_their_generations),
 		cmocka_unit_test(sizes_cause_few_writes),
+		cmocka_unit_test(a_volume_of_a_plugin_counts_in_the_step_that_stores_it),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
