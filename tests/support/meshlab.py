@@ -441,7 +441,15 @@ class Lab:
                 self.raw(1, "POST", f"/nodes/{o['ID']}/update?version={o['Version']['Index']}", spec)
         self.wait_nodes()
         self.wait_in_force()
+        wait_for(lambda: not self._remove_volumes(), 20, "the volumes to go")  # a standby comes back while its source exists
+        for k in self.nodes:
+            self.raw(k, "POST", "/images/prune")
+
+    def _remove_volumes(self):
+        """Returns how many local ones it has removed. A standby without its source needs force."""
+        removed = 0
         for k in self.nodes:
             for v in (self.get(k, "/volumes") or {}).get("Volumes") or []:
-                self.raw(k, "DELETE", f"/volumes/{v['Name']}")
-            self.raw(k, "POST", "/images/prune")
+                local = v["Driver"] == "local"
+                removed += self.raw(k, "DELETE", f"/volumes/{v['Name']}?force={local:d}")[0] == 204 and local
+        return removed
