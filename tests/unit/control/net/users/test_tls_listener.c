@@ -56,7 +56,9 @@ static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
 {
 	if (n <= 0)
 		free(b->base);
-	if (n < 0) {
+	if (n == UV_ECONNRESET) { /* the listener has closed before it read the whole echo */
+		uv_close((uv_handle_t *)s, on_gone);
+	} else if (n < 0) {
 		uv_read_stop(s);
 		if (uv_shutdown(XNEW(uv_shutdown_t), s, on_end))
 			fail_msg("shutdown");
