@@ -38,6 +38,7 @@ struct visit {
 	bool entered;  /* the HTTP server has it */
 	bool no_input; /* the client sends no more */
 	bool ending;   /* all that the client gets is written or queued */
+	bool sent;     /* the kernel has all of it */
 	bool closing;
 	char from[64]; /* address of the client */
 };
@@ -142,9 +143,13 @@ static void flush(struct visit *v)
 static void on_no_more_out(uv_shutdown_t *r, int status)
 {
 	struct visit *v = CONTAINER_OF(r, struct visit, no_more_out);
-	(void)status;
-	if (!v->closing && input_is_over(v))
+	if (v->closing)
+		return;
+	v->sent = true;
+	if (status || input_is_over(v))
 		visit_close(v);
+	else
+		(void)uv_timer_start(&v->timer, on_timer, LINGER_MS, 0);
 }
 
 /* Sends what is queued, then waits until the client closes. */
@@ -155,7 +160,6 @@ static void end(struct visit *v)
 	v->ending = true;
 	if (v->tls.ssl)
 		flush(v);
-	(void)uv_timer_start(&v->timer, on_timer, LINGER_MS, 0);
 	if (uv_shutdown(&v->no_more_out, outside(v), on_no_more_out))
 		visit_close(v);
 	read_on(v);
@@ -294,7 +298,7 @@ static void decrypt(struct visit *v)
 static void on_outside_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
 {
 	struct visit *v = s->data;
-	if (n == UV_EOF && v->listener->plain && !v->ending) {
+	if (n == UV_EOF && v->listener->plain && !v->sent) {
 		input_ended(v);
 		read_on(v);
 	} else if (n < 0) {

@@ -98,12 +98,15 @@ struct client {
 	bool same, done;
 };
 
-static int dial_listener(void)
+/* window: the size of the receive buffer, or 0 for the kernel's choice. */
+static int dial(uint16_t to, int window)
 {
 	struct sockaddr_in sa = { .sin_family = AF_INET,
-		                  .sin_port = htons(port),
+		                  .sin_port = htons(to),
 		                  .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
 	int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	if (window && setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &window, sizeof(window)))
+		abort();
 	if (connect(fd, (struct sockaddr *)&sa, sizeof(sa)))
 		abort();
 	return fd;
@@ -134,7 +137,7 @@ static void talk(struct client *c, WOLFSSL *ssl)
 static void *run_client(void *arg)
 {
 	struct client *c = arg;
-	int fd = dial_listener();
+	int fd = dial(port, 0);
 	struct bytes none = { 0 };
 	if (c->junk) {
 		(void)!write(fd, "GET / HTTP/1.1\r\n\r\n", 18);
@@ -248,6 +251,78 @@ static void removal_ends_connections(void **state)
 	assert_int_equal(entered, before);
 }
 
+/* ---- an answer that is still in the listener's queue when its server closes ---- */
+
+#define ANSWER_BYTES (100u << 10)
+#define SMALL_BUFFER 4096
+
+static void shrink_send_buffer(uv_handle_t *h, void *arg)
+{
+	int size = SMALL_BUFFER;
+	(void)arg;
+	if (h->type == UV_TCP && !uv_is_closing(h))
+		assert_int_equal(uv_send_buffer_size(h, &size), 0);
+}
+
+static void answer_and_close(void *arg, int fd, const struct md_user *who)
+{
+	static const uint8_t answer[ANSWER_BYTES];
+	(void)arg, (void)who;
+	uv_walk(&loop, shrink_send_buffer, NULL);
+	assert_int_equal(write(fd, answer, sizeof(answer)), sizeof(answer));
+	close(fd);
+}
+
+struct reader {
+	int fd;
+	size_t got;
+};
+
+static bool has_read_all(void *arg)
+{
+	struct reader *r = arg;
+	uint8_t part[SMALL_BUFFER];
+	ssize_t n;
+	while ((n = recv(r->fd, part, sizeof(part), MSG_DONTWAIT)) > 0)
+		r->got += (size_t)n;
+	return !n || errno != EAGAIN;
+}
+
+static bool is_past(void *arg)
+{
+	return uv_now(&loop) > *(uint64_t *)arg;
+}
+
+static size_t read_after_a_pause(uint64_t pause_ms, bool end_input)
+{
+	static const struct tls_listener_ops brief = { the_cluster, answer_and_close };
+	struct str_list names = { 0 };
+	struct tls_listener *plain;
+	CLEAN_FREE char *url = xasprintf("http://127.0.0.1:%u", port - 10000);
+	assert_int_equal(tls_listener_open(&loop, url, &names, &brief, NULL, &plain, NULL), 0);
+	struct reader r = { .fd = dial(port - 10000, SMALL_BUFFER) };
+	uint64_t until = uv_now(&loop) + pause_ms;
+	run_until(&loop, is_past, &until);
+	if (end_input)
+		assert_int_equal(shutdown(r.fd, SHUT_WR), 0);
+	run_until(&loop, has_read_all, &r);
+	close(r.fd);
+	tls_listener_close(plain);
+	return r.got;
+}
+
+static void a_client_that_pauses_gets_the_whole_answer(void **state)
+{
+	(void)state;
+	assert_int_equal(read_after_a_pause(5500, false), ANSWER_BYTES); /* longer than the listener lingers */
+}
+
+static void a_client_that_ends_its_input_late_gets_the_whole_answer(void **state)
+{
+	(void)state;
+	assert_int_equal(read_after_a_pause(100, true), ANSWER_BYTES);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -255,6 +330,8 @@ int main(void)
 		cmocka_unit_test(strangers_reach_no_server),
 		cmocka_unit_test(who_vanishes_is_gone),
 		cmocka_unit_test(removal_ends_connections),
+		cmocka_unit_test(a_client_that_pauses_gets_the_whole_answer),
+		cmocka_unit_test(a_client_that_ends_its_input_late_gets_the_whole_answer),
 	};
 	struct str_list names = { 0 };
 	struct mesh_err err = { 0 };
