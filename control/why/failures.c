@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Assesses a service by its tasks that have failed: do they still fail, since when, and what has that done to an update? */
+#include "control/model/labels/labels.h"
 #include "control/why/inquiry.h"
 
 #define RECENT_NS (3600 * NS_PER_SEC)  /* older failures of a service that runs again are not told */
@@ -362,20 +363,30 @@ static bool advises_an_update(const struct inquiry *q)
 	return false;
 }
 
+/* After "update --force" the spec before is the same one, and helps only while its tasks run. */
+static bool can_roll_back(const struct inquiry *q)
+{
+	if (!q->service->previous_spec)
+		return false;
+	struct md_service_spec before = *q->service->previous_spec;
+	before.task.force_update = q->service->spec.task.force_update;
+	return count_current(q) < q->running.len || !md_template_equal(&before, &q->service->spec);
+}
+
 /* After an update that has fixed the cause, a rollback would bring back the spec that fails. */
 static void advise_on_pause(struct inquiry *q, struct finding *f, bool can_return)
 {
 	const char *name = q->service->spec.name;
 	if (!can_return) {
-		finding_mend(f, "an update that fixes the cause goes on");
+		finding_mend(f, "fix the cause, and update the service again");
 		why_update(q, f, "--force");
 	} else if (advises_an_update(q)) {
 		finding_mend(f,
-		             "an update that fixes the cause goes on; instead of it, never after it, `meshctl service "
-		             "rollback %s` returns to the spec before",
+		             "fix the cause by another update, or go back with `meshctl service rollback %s`. Do not "
+		             "do both: after a fix, a rollback returns to the spec that fails",
 		             name);
 	} else {
-		finding_mend(f, "return to the spec before; or else an update that fixes the cause goes on");
+		finding_mend(f, "return to the spec before, or fix the cause by another update");
 		finding_command(f, "meshctl service rollback %s", name);
 	}
 }
@@ -396,7 +407,7 @@ void why_assess_update(struct inquiry *q)
 		finding_evidence(f, "%zu of %llu tasks run with the new spec, %zu with the one before",
 		                 count_current(q), (unsigned long long)q->wanted, q->running.len - count_current(q));
 		show_halt(q, f, u);
-		advise_on_pause(q, f, state == MD_UPDATE_PAUSED && q->service->previous_spec);
+		advise_on_pause(q, f, state == MD_UPDATE_PAUSED && can_roll_back(q));
 	} else if ((state == MD_UPDATE_ROLLBACK_STARTED || state == MD_UPDATE_ROLLBACK_COMPLETED) &&
 	           !q->service->previous_spec) {
 		tell_rolled_back(q, u); /* a rollback that a user has asked for leaves a previous spec */

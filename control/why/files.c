@@ -60,7 +60,17 @@ static void advise_other_mount(struct inquiry *q, struct finding *f, const struc
 
 /* ---- writing ---- */
 
-static void advise_tmpfs(struct inquiry *q, struct finding *f, const struct why_task *image, const char *line)
+static bool is_scratch(const char *path)
+{
+	static const char *const dirs[] = { "/tmp", "/run", "/var/tmp", "/var/run", "/var/lock", "/var/cache" };
+	for (size_t i = 0; path && i < ARRAY_SIZE(dirs); i++)
+		if (path_below(path, dirs[i]))
+			return true;
+	return false;
+}
+
+/* A tmpfs loses its files with the task, so it is advised only where programs keep nothing. */
+static void advise_writable(struct inquiry *q, struct finding *f, const struct why_task *image, const char *line)
 {
 	CLEAN_FREE char *path = why_path_in(line), *parent = path ? why_path_parent(path) : NULL;
 	const char *dir = NULL;
@@ -68,10 +78,13 @@ static void advise_tmpfs(struct inquiry *q, struct finding *f, const struct why_
 		dir = parent;
 	else if (path && strs_has(&image->bare, path) && text_has_any(line, "mkdir|create directory"))
 		dir = path;
-	finding_mend(
-		f, "the service has --read-only: give the program a place to write, a volume if the files must last%s",
-		dir ? "" : ". A tmpfs hides what the image has in its directory");
-	why_update(q, f, "--mount-add %s", why_quote(q, why_text(q, "type=tmpfs,target=%s", dir ?: "DIRECTORY")));
+	bool scratch = is_scratch(dir ?: path);
+	finding_mend(f, "the service has --read-only: give the program %s%s",
+	             scratch ? "a tmpfs, or a volume if the files must last"
+	                     : "a volume, or a tmpfs if the files may be lost with each task",
+	             dir ? "" : ". A tmpfs hides what the image has in its directory");
+	const char *kind = scratch ? "type=tmpfs" : "source=VOLUME";
+	why_update(q, f, "--mount-add %s", why_quote(q, why_text(q, "%s,target=%s", kind, dir ?: "DIRECTORY")));
 	if (!dir)
 		finding_command(f, "meshctl service update --read-only=false %s   # or let it write anywhere", q->name);
 }
@@ -95,7 +108,7 @@ bool why_needs_to_write(struct inquiry *q, struct finding *f, const struct md_ta
 			f,
 			"a task cannot change the kernel's settings: give the service a sysctl, or set it on the node");
 	} else if (t->spec.container->read_only) {
-		advise_tmpfs(q, f, why_facts_of(q, t), line);
+		advise_writable(q, f, why_facts_of(q, t), line);
 	} else {
 		return false;
 	}
@@ -165,9 +178,17 @@ static void advise_secret(struct inquiry *q, struct finding *f, const struct md_
 	why_update(q, f, "--secret-add %s", why_quote(q, name));
 }
 
+/* "No such file" about a file that is being created means that its directory is missing. */
+static bool is_written(const char *path, const char *line)
+{
+	const char *type = strrchr(path, '.');
+	return text_has_any(line, "create |creating |writable|write |writing|touch:") || streq(type, ".log") ||
+	       streq(type, ".pid") || streq(type, ".lock");
+}
+
 bool why_needs_file(struct inquiry *q, struct finding *f, const struct md_task *t, const char *line)
 {
-	CLEAN_FREE char *path = why_path_in(line);
+	CLEAN_FREE char *path = why_path_in(line), *parent = path ? why_path_parent(path) : NULL;
 	const struct md_mount *m = why_mount_of(t, path);
 	int64_t code = t->status.container ? t->status.container->exit_code : 0;
 	if (!path || code == 127 || given_at(q, t, path).file || strs_has(&why_facts_of(q, t)->filled, path))
@@ -177,6 +198,11 @@ bool why_needs_file(struct inquiry *q, struct finding *f, const struct md_task *
 	} else if (m) {
 		finding_mend(f, "it misses %s in the mount at %s: correct the path, or put the file there on %s", path,
 		             m->target, why_host(q, t->node.s));
+	} else if (!is_of_kernel(path) && is_written(path, line)) {
+		finding_mend(f,
+		             "it cannot create %s without the directory %s: correct the path, or create that in the "
+		             "image or by a mount",
+		             path, parent);
 	} else if (is_of_kernel(path) || text_has_any(line, ".sock|socket")) {
 		finding_mend(f,
 		             "it misses %s: a task has no sockets or devices of its node or of other services, unless "
@@ -186,7 +212,10 @@ bool why_needs_file(struct inquiry *q, struct finding *f, const struct md_task *
 		finding_mend(f, "it misses the directory %s: correct the path, or create it in the image or by a mount",
 		             path);
 	} else {
-		finding_mend(f, "it misses %s: correct the path, or bring the file by a config or a mount", path);
+		finding_mend(f,
+		             "it misses %s: correct the path. If it only reads that file, bring it by a config or a "
+		             "mount; if it writes it, create its directory",
+		             path);
 		why_update(q, f, "--config-add %s", why_quote(q, why_text(q, "source=CONFIG,target=%s", path)));
 	}
 	return true;
@@ -214,7 +243,7 @@ bool why_needs_rights(struct inquiry *q, struct finding *f, const struct md_task
 	} else if (!g.file && m && m->type == MD_MOUNT_VOLUME && m->source && *m->source) {
 		finding_mend(f,
 		             "it runs as user %.64s, who may not do that in the volume %s: give that to the user "
-		             "(chown) on %s",
+		             "(chown) on %s. An empty volume, on any node, takes the owner of the image's directory",
 		             user, m->source, why_host(q, t->node.s));
 		if (!strchr(m->source, '{'))
 			finding_command(f,

@@ -50,7 +50,7 @@ SITUATIONS = [
     Broken("late-flags", "IMG -p 8101:8000 -e A=b", "flags", ("`-p` stands after the image",), "--publish-add 8101:8000 --env-add A=b", True),
     Broken("ends", "--restart-delay 20s IMG sh", "ends", ("exit code 0",), "ends when it has no input"),
     Broken("memory", "--limit-memory 8M IMG sh -c 'dd if=/dev/zero of=/dev/null bs=24M count=1 && exec sleep 1000'", "memory", ("limit of 8 MiB",), "--limit-memory 64M", True),
-    Broken("read-only", "--read-only IMG sh -c 'touch /var/www/x && exec sleep 1000'", "crash", ("Read-only file system",), "type=tmpfs,target=/var/www", True),
+    Broken("read-only", "--read-only IMG sh -c 'touch /tmp/x && exec sleep 1000'", "crash", ("Read-only file system",), "type=tmpfs,target=/tmp", True),
     Broken("not-root", "--user nobody IMG touch /root/x", "crash", ("Permission denied",), "user nobody"),
     Broken("no-secret", "IMG cat /run/secrets/token", "crash", ("/run/secrets/token",), "--secret-add token"),
     Broken("no-user", "--user anna IMG", "user", ("anna",), "--user"),

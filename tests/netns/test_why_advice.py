@@ -42,7 +42,7 @@ ADVICE = [
     Advice("no-user", "--user anna IMG", "user", "--user", {"UID:GID": "7:7"}),
     Advice("no-secret", after("cat /run/secrets/token"), "crash", "--secret-add"),
     Advice("new-secret", after("cat /run/secrets/fresh"), "crash", "secret", {"FILE": "-"}),
-    Advice("new-folder", "--read-only " + after("mkdir -p /bin/cache"), "crash", "--mount-add"),
+    Advice("new-folder", "--read-only " + after("mkdir -p /bin/cache"), "crash", "--mount-add", {"VOLUME": "cache"}),
     Advice("beside-files", "--read-only " + after("touch /bin/x"), "crash", "--read-only"),
     Advice("hidden", "--mount type=tmpfs,dst=/etc " + after("cat /etc/passwd"), "crash", "--mount-rm /etc", {"MOUNT": "type=tmpfs,dst=/d"}),
     Advice("no-file", after("cat /etc/app.conf"), "crash", "--config-add", {"CONFIG": "script"}),

@@ -107,7 +107,7 @@ GUNICORN = "https://fixdevs.com/blog/gunicorn-not-working/"
 BROKEN = [
     Broken("daemonizes", GH + "dockerfile/nginx/issues/1", "--restart-delay 5s -p PORT:80 IMG nginx -e stderr -c /app/static.conf", ("foreground|daemon off",)),
     Broken("twice", GH + "nginx/docker-nginx/issues/41", nginx("twice"), ("directive is duplicate",)),
-    Broken("read-only", GH + "namespacelabs/foundation/issues/47", "--read-only --mount type=tmpfs,dst=/tmp " + nginx("static"), ("Read-only", "tmpfs,target=/var/www")),
+    Broken("read-only", GH + "namespacelabs/foundation/issues/47", "--read-only --mount type=tmpfs,dst=/tmp " + nginx("static"), ("Read-only", "VOLUME,target=/var/www")),
     Broken("old-name", "http://www.kouhan.cn/en/article/00020915", f"{NET} " + nginx("old-name"), ("shop_php_1", "no service")),
     Broken("to-localhost", "https://codemia.io/knowledge-hub/path/docker_nginx_reverse_proxy_gives_502_bad_gateway_closed", f"{NET} -p PORT:80 " + nginx("localhost"),
            ("(localhost|127.0.0.1).*8000", "itself|own")),

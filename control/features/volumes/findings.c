@@ -238,6 +238,23 @@ static void assess_split(struct inquiry *q, const char *name)
 	finding_command(f, "meshctl volume ls");
 }
 
+/* Many programs can share files, so this is only a note. */
+static void assess_writers(struct inquiry *q, const char *name)
+{
+	CLEAN_STRS struct str_list once = { 0 }, twice = { 0 };
+	for (size_t i = 0; i < q->running.len; i++) {
+		const char *host = why_host(q, q->running.data[i]->node.s);
+		if (md_task_mounts(q->running.data[i], name, true))
+			strs_add_once(strs_has(&once, host) ? &twice : &once, host);
+	}
+	if (!twice.n)
+		return;
+	finding_mend(why_add(q, FINDING_INFO, "shared-volume", "several of its tasks on %s write the same volume %s",
+	                     why_join(q, &twice), name),
+	             "nothing, if the program is made for that. Two database servers damage their files: run one "
+	             "replica");
+}
+
 static void assess_replicas(struct inquiry *q)
 {
 	struct md_volume_uses u;
@@ -245,8 +262,10 @@ static void assess_replicas(struct inquiry *q)
 		return;
 	md_task_volume_uses(q->service, q->running.data[0], &u);
 	LIST_EACH(&u.use, const struct md_volume_use, use)
-		if (use->affinity == MD_AFFINITY_PREFERRED)
+		if (use->affinity == MD_AFFINITY_PREFERRED) {
 			assess_split(q, use->name);
+			assess_writers(q, use->name);
+		}
 	md_volume_uses_fini(&u);
 }
 

@@ -516,6 +516,13 @@ static void remedies_are_checked_against_spec_and_image(void **state)
 	} rows[] = {
 		{ "'ReadOnly':true", "'Bare':['/a','/a/b'],", "open /a/b: read-only file system", "target=/a web",
 		  "=false" },
+		{ "'ReadOnly':true", "'Bare':['/data'],", "open /data/a.db: read-only file system",
+		  "source=VOLUME,target=/data web", "type=tmpfs" },
+		{ "'ReadOnly':true", "'Bare':['/run'],", "open /run/a.pid: read-only file system",
+		  "type=tmpfs,target=/run web", "VOLUME" },
+		{ "", "", "could not create lock file /run/db/.s.5432: no such file", "without the directory /run/db",
+		  "--config" },
+		{ "", "", "ENOENT: open /app/logs/out.log", "without the directory /app/logs", "--config" },
 		{ "'ReadOnly':true", "'Bare':['/a/b'],", "mkdir /a/b/: read-only file system", "target=/a/b web",
 		  "=false" },
 		{ "'ReadOnly':true", "'Bare':['/a/b'],", "open /a/b: read-only file system", "--read-only=false",
@@ -608,6 +615,23 @@ static void the_failure_that_holds_an_update_is_told(void **state)
 	}
 }
 
+static void no_rollback_is_advised_to_the_same_spec(void **state)
+{
+	(void)state;
+	for (int old_runs = 0; old_runs < 2; old_runs++, anew()) {
+		web = add_service(1, "web", "");
+		if (old_runs)
+			add_task(web, MD_TASK_RUNNING, 9000);
+		web->previous_spec = sch_dup(&md_service_spec_schema, &web->spec);
+		web->spec.task.force_update++;
+		web->spec_version.index++;
+		add_exit(web, 3, 5);
+		web->update_status = XNEW(struct md_update_status);
+		web->update_status->state = MD_UPDATE_PAUSED;
+		assert_int_equal(strstr(assess("web"), "service rollback") != NULL, old_runs);
+	}
+}
+
 static void replicas_with_different_volumes_of_one_name(void **state)
 {
 	static const struct {
@@ -619,7 +643,8 @@ static void replicas_with_different_volumes_of_one_name(void **state)
 		{ 2, false, false, NULL, "info split-volume" },
 		{ 2, true, false, "disposable", "" },
 		{ 2, true, true, NULL, "" },
-		{ 1, true, false, NULL, "" },
+		{ 1, true, false, NULL, "info shared-volume: several of its tasks on n1 write the same volume up" },
+		{ 1, true, false, "disposable", "" },
 	};
 	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++, anew()) {
@@ -718,6 +743,7 @@ int main(void)
 		TEST(remedies_are_checked_against_spec_and_image),
 		TEST(a_worker_may_renew_itself),
 		TEST(the_failure_that_holds_an_update_is_told),
+		TEST(no_rollback_is_advised_to_the_same_spec),
 		TEST(replicas_with_different_volumes_of_one_name),
 		TEST(failed_requests_stay_until_one_succeeds),
 		TEST(an_old_task_need_not_open_the_port_of_a_new_one),
