@@ -71,6 +71,13 @@ def test_the_list_has_all_nodes(lab: Lab) -> None:
     assert listed(lab) == want[:2]
 
 
+def test_a_second_writer_is_warned_of(lab: Lab) -> None:
+    for name, mount in ("db", "source=rows"), ("reader", "source=pages,readonly"), ("slots", "source=rows{{.Task.Slot}}"):
+        lab.meshctl(1, "service", "create", "-d", "--name", name, "--constraint", "node.hostname==none", "--mount", f"{mount},target=/data", IMAGE)
+        assert ("several tasks now write volume" in lab.meshctl(1, "service", "scale", "-d", f"{name}=2").stderr) == (name == "db")
+    assert not lab.meshctl(1, "service", "scale", "-d", "db=3").stderr
+
+
 def test_a_missing_volume_is_not_made_anew(lab: Lab) -> None:
     lab.meshctl(2, "volume", "create", "away")
     folder = Path(lab.state(2), "volumes/away")

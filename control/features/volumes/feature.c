@@ -25,6 +25,23 @@ struct volumes {
 	struct map disks; /* node id -> struct wire_volumes */
 };
 
+/* Warns when a volume that one task has written gets several writers. */
+static void warn_of_writers(const struct admission *a, const struct md_service *old, const struct md_service *next)
+{
+	struct md_volume_uses u;
+	if (!old || !md_service_runs_alone(&old->spec) || md_labels_replaceable(&next->spec.labels))
+		return;
+	md_volume_uses(next, 1, &u);
+	LIST_EACH(&u.use, const struct md_volume_use, use)
+		if (use->affinity == MD_AFFINITY_PREFERRED && use->exclusive)
+			strs_addf(
+				a->warnings,
+				"several tasks now write volume %s. Those on one node share its files, which damages a "
+				"database; those on other nodes get a volume without these files",
+				use->name);
+	md_volume_uses_fini(&u);
+}
+
 /* Says that updates will not keep to their order, unless the request only changes a number or a label. */
 static int admit_service(const struct admission *a, const struct md_service_spec *spec, const struct md_service *old,
                          struct mesh_err *err)
@@ -36,6 +53,7 @@ static int admit_service(const struct admission *a, const struct md_service_spec
 		strs_add(a->warnings, "the service is updated stop-first, so that two tasks never write one volume. If "
 		                      "they may: label "
 		                      "mesh.volumes=shared, which also lets it start on any node");
+	warn_of_writers(a, old, &next);
 	return standby_admit(store_tx_base(a->tx), spec, old, err);
 }
 
