@@ -179,12 +179,7 @@ static int run_attach(struct cli *c, struct mesh_err *err)
 
 static int start_one(struct cli *c, const char *name, struct mesh_err *err)
 {
-	CLEAN_FREE char *arg = url_dup(name);
-	int rc = api_post(c, NULL, NULL, err, "/containers/%s/start", arg);
-
-	if (!rc)
-		printf("%s\n", name);
-	return rc;
+	return container_post(c, name, "start", "", err);
 }
 
 static int run_start(struct cli *c, struct mesh_err *err)

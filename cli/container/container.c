@@ -224,16 +224,6 @@ static int run_rm(struct cli *c, struct mesh_err *err)
 	return remove_each(c, "/containers", query, err);
 }
 
-static int post_echo(struct cli *c, const char *name, const char *verb, const char *query, struct mesh_err *err)
-{
-	CLEAN_FREE char *arg = url_dup(name);
-	int rc = api_post(c, NULL, NULL, err, "/containers/%s/%s%s", arg, verb, query);
-
-	if (!rc)
-		printf("%s\n", name);
-	return rc;
-}
-
 static char *stop_query(struct cli *c)
 {
 	struct buf b = { 0 };
@@ -247,41 +237,26 @@ static char *stop_query(struct cli *c)
 	return buf_take_str(&b);
 }
 
-/* instead: the command that does the same to a service of that name. A global service cannot be stopped. */
-static int stop_or_restart(struct cli *c, const char *name, const char *verb, const char *instead, struct mesh_err *err)
+static int signal_one(struct cli *c, const char *name, const char *verb, struct mesh_err *err)
 {
 	CLEAN_FREE char *query = stop_query(c);
-	CLEAN_FREE char *arg = url_dup(name);
-	JSON_CLEAN service = NULL;
-	int rc = post_echo(c, name, verb, query, err);
 
-	if (rc != MESH_E_NOT_FOUND || api_get(c, &service, NULL, "/services/%s", arg))
-		return rc;
-	CLEAN_FREE char *said = xstrdup(err->msg);
-	if (streq(verb, "stop") && (jo(service, "Spec.Mode.Global") || jo(service, "Spec.Mode.GlobalJob")))
-		return mesh_fail(err, rc, "%s\n%s is a global service: it runs until it is removed", said, name);
-	return mesh_fail(err, rc, "%s\n%s is a service. Did you mean '%s'?", said, name, instead);
+	return container_post(c, name, verb, query, err);
 }
 
 static int stop_one(struct cli *c, const char *name, struct mesh_err *err)
 {
-	CLEAN_FREE char *instead = xasprintf("meshctl service scale %s=0", name);
-
-	return stop_or_restart(c, name, "stop", instead, err);
+	return signal_one(c, name, "stop", err);
 }
 
 static int restart_one(struct cli *c, const char *name, struct mesh_err *err)
 {
-	CLEAN_FREE char *instead = xasprintf("meshctl service restart %s", name);
-
-	return stop_or_restart(c, name, "restart", instead, err);
+	return signal_one(c, name, "restart", err);
 }
 
 static int kill_one(struct cli *c, const char *name, struct mesh_err *err)
 {
-	CLEAN_FREE char *query = stop_query(c);
-
-	return post_echo(c, name, "kill", query, err);
+	return signal_one(c, name, "kill", err);
 }
 
 static int run_stop(struct cli *c, struct mesh_err *err)

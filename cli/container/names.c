@@ -114,3 +114,32 @@ char *container_path(const json_t *info, const char *name)
 {
 	return url_dup(is_called(info, name) || !*js(info, "Id") ? name : js(info, "Id"));
 }
+
+/* Adds to the error the command that does the same to a service. A global service cannot be scaled. */
+static int lead_to_service(const json_t *service, const char *name, const char *verb, struct mesh_err *err)
+{
+	CLEAN_FREE char *said = xstrdup(err->msg);
+
+	if (streq(verb, "restart"))
+		return mesh_fail(err, MESH_E_NOT_FOUND,
+		                 "%s\n%s is a service. Did you mean 'meshctl service restart %s'?", said, name, name);
+	if (jo(service, "Spec.Mode.Global") || jo(service, "Spec.Mode.GlobalJob"))
+		return mesh_fail(err, MESH_E_NOT_FOUND, "%s\n%s is a global service: it runs until it is removed", said,
+		                 name);
+	long long replicas = streq(verb, "start") ? (ji(service, "Spec.Mode.Replicated.Replicas") ?: 1) : 0;
+	return mesh_fail(err, MESH_E_NOT_FOUND, "%s\n%s is a service. Did you mean 'meshctl service scale %s=%lld'?",
+	                 said, name, name, replicas);
+}
+
+int container_post(struct cli *c, const char *name, const char *verb, const char *query, struct mesh_err *err)
+{
+	CLEAN_FREE char *arg = url_dup(name);
+	JSON_CLEAN service = NULL;
+	int rc = api_post(c, NULL, NULL, err, "/containers/%s/%s%s", arg, verb, query);
+
+	if (!rc)
+		printf("%s\n", name);
+	if (rc != MESH_E_NOT_FOUND || api_get(c, &service, NULL, "/services/%s", arg))
+		return rc;
+	return lead_to_service(service, name, verb, err);
+}

@@ -20,3 +20,6 @@ int container_or_service(struct cli *c, const char *name, json_t **info, json_t 
 int container_of_service(struct cli *c, const char *name, bool quiet, char **id, struct mesh_err *err) MESH_MUST_CHECK;
 /* How the path of a request names a container that was found by this name. */
 char *container_path(const json_t *info, const char *name);
+/* Starts, stops, restarts or kills a container, and prints its name. For a service the error names the right command. */
+int container_post(struct cli *c, const char *name, const char *verb, const char *query,
+                   struct mesh_err *err) MESH_MUST_CHECK;

@@ -286,10 +286,12 @@ def test_a_backup_waits_for_a_mounted_volume_to_be_listed(tmp_path, looks, drive
     assert why in said and f"has no volume {end}" in said
 
 
-def test_stop_does_not_advise_to_scale_a_global_service(tmp_path):
+def test_commands_for_containers_lead_to_those_for_services(tmp_path):
     with serving(str(tmp_path)) as daemon:
         daemon.answer = lambda method, path, query: (404, {"message": "No such container"}) if method == "POST" else answer(method, path, query)
         assert "glob is a global service" in daemon.run([MESHCTL, "stop", "glob"])[0].stderr
+        for verb, instead in ("stop", "scale web=0"), ("kill", "scale web=0"), ("start", "scale web=[1-9]"), ("restart", "restart web"):
+            assert re.search(f"Did you mean 'meshctl service {instead}'", daemon.run([MESHCTL, verb, "web"])[0].stderr)
 
 
 REFUSED = [
