@@ -139,7 +139,8 @@ int container_post(struct cli *c, const char *name, const char *verb, const char
 
 	if (!rc)
 		printf("%s\n", name);
-	if (rc != MESH_E_NOT_FOUND || api_get(c, &service, NULL, "/services/%s", arg))
+	/* A signal may only ask for a reload, so kill does not lead to stopping a service. */
+	if (rc != MESH_E_NOT_FOUND || streq(verb, "kill") || api_get(c, &service, NULL, "/services/%s", arg))
 		return rc;
 	return lead_to_service(service, name, verb, err);
 }

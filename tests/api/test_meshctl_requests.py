@@ -290,8 +290,9 @@ def test_commands_for_containers_lead_to_those_for_services(tmp_path):
     with serving(str(tmp_path)) as daemon:
         daemon.answer = lambda method, path, query: (404, {"message": "No such container"}) if method == "POST" else answer(method, path, query)
         assert "glob is a global service" in daemon.run([MESHCTL, "stop", "glob"])[0].stderr
-        for verb, instead in ("stop", "scale web=0"), ("kill", "scale web=0"), ("start", "scale web=[1-9]"), ("restart", "restart web"):
+        for verb, instead in ("stop", "scale web=0"), ("start", "scale web=[1-9]"), ("restart", "restart web"):
             assert re.search(f"Did you mean 'meshctl service {instead}'", daemon.run([MESHCTL, verb, "web"])[0].stderr)
+        assert "scale" not in daemon.run([MESHCTL, "kill", "-s", "HUP", "web"])[0].stderr
 
 
 REFUSED = [
