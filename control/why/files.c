@@ -198,7 +198,7 @@ bool why_needs_file(struct inquiry *q, struct finding *f, const struct md_task *
 	} else if (m) {
 		finding_mend(f, "it misses %s in the mount at %s: correct the path, or put the file there on %s", path,
 		             m->target, why_host(q, t->node.s));
-	} else if (!is_of_kernel(path) && is_written(path, line)) {
+	} else if (!is_of_kernel(path) && is_written(path, line) && !strs_has(&why_facts_of(q, t)->filled, parent)) {
 		finding_mend(f,
 		             "it cannot create %s without the directory %s: correct the path, or create that in the "
 		             "image or by a mount",

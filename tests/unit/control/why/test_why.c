@@ -522,6 +522,8 @@ static void remedies_are_checked_against_spec_and_image(void **state)
 		  "type=tmpfs,target=/run web", "VOLUME" },
 		{ "", "", "could not create lock file /run/db/.s.5432: no such file", "without the directory /run/db",
 		  "--config" },
+		{ "", "'Filled':['/app'],", "ENOENT: open /app/yarn.lock", "it misses /app/yarn.lock",
+		  "cannot create" },
 		{ "", "", "ENOENT: open /app/logs/out.log", "without the directory /app/logs", "--config" },
 		{ "'ReadOnly':true", "'Bare':['/a/b'],", "mkdir /a/b/: read-only file system", "target=/a/b web",
 		  "=false" },
