@@ -169,6 +169,16 @@ def test_files_go_to_the_working_directory_before_the_start(docker, tmp_path):
     assert docker("start", "-a", "job").stdout == "here\n"
 
 
+def test_cp_does_not_open_what_a_mount_covers(docker, tmp_path):
+    (tmp_path / "given").write_text("from the host\n")
+    docker("run", "--name", "maker", IMAGE, "mkfifo", "/pipe")
+    docker("commit", "maker", "with-pipe")
+    docker("create", "--name", "covered", "-v", f"{tmp_path}/given:/pipe", "with-pipe")
+    assert "from the host" in docker("cp", "covered:/pipe", "-").stdout
+    docker("rm", "covered", "maker")
+    docker("rmi", "with-pipe")
+
+
 def test_ancestors_of_an_image(docker):
     docker("run", "--name", "first", IMAGE, "touch", "/new")
     docker("commit", "first", "child")

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/agent/oci/user.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <linux/openat2.h>
 #include <string.h>
@@ -176,11 +177,25 @@ int oci_open_in_root(const char *root, const char *path, unsigned flags)
 	return dir < 0 ? -1 : (int)syscall(SYS_openat2, dir, path, &how, sizeof(how));
 }
 
+/* An image can hold a device of the node, and some devices act when they are opened. */
+int oci_open_file_in_root(const char *root, const char *path)
+{
+	CLEAN_CLOSE int found = oci_open_in_root(root, path, O_PATH);
+	struct stat st;
+	if (found < 0 || fstat(found, &st))
+		return -errno;
+	if (!S_ISREG(st.st_mode))
+		return -EINVAL;
+	CLEAN_FREE char *same = xasprintf("/proc/self/fd/%d", found);
+	int fd = open(same, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+	return fd < 0 ? -errno : fd;
+}
+
 char *oci_read_in_root(const char *root, const char *path)
 {
-	CLEAN_CLOSE int fd = oci_open_in_root(root, path, O_RDONLY | O_NONBLOCK);
+	CLEAN_CLOSE int fd = oci_open_file_in_root(root, path);
 	struct stat st;
-	if (fd < 0 || fstat(fd, &st) || !S_ISREG(st.st_mode) || st.st_size > (1 << 20))
+	if (fd < 0 || fstat(fd, &st) || st.st_size > (1 << 20))
 		return NULL;
 	char *text = xcalloc(1, (size_t)st.st_size + 1);
 	ssize_t n = read(fd, text, (size_t)st.st_size);

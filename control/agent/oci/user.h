@@ -2,7 +2,7 @@
 /*
  * Role:   the user and groups a container runs as: "user", "uid", "user:group", "uid:gid", looked up in the image's own
  *         /etc/passwd and /etc/group (untrusted text, may be NULL), as docker does.
- * Pure:   except oci_open_in_root and oci_read_in_root.
+ * Pure:   except the functions that take a root.
  * Errors: MESH_E_INVALID "unable to find user x: no matching entries in passwd file".
  */
 #pragma once
@@ -24,3 +24,5 @@ int oci_user_resolve(const char *user, const struct str_list *extra_groups, cons
 char *oci_read_in_root(const char *root, const char *path);
 /* Opens a path as a container with this root would see it. A descriptor, or -1. */
 int oci_open_in_root(const char *root, const char *path, unsigned flags);
+/* Opens a regular file there for reading. Returns a descriptor or -errno; anything else stays unopened, with -EINVAL. */
+int oci_open_file_in_root(const char *root, const char *path);

@@ -110,10 +110,11 @@ char *program_find(const struct md_container_spec *c, const struct image *im, co
 char *program_missing_interpreter(const struct image *im, const char *path)
 {
 	const char *root = image_rootfs(im, NULL);
-	CLEAN_FREE char *text = root ? oci_read_in_root(root, path) : NULL;
-	if (!text || !starts_with(text, "#!"))
+	char text[SHEBANG_MAX + 1] = { 0 };
+	CLEAN_CLOSE int fd = root ? oci_open_file_in_root(root, path) : -1;
+	if (fd < 0 || read(fd, text, SHEBANG_MAX) < 0 || !starts_with(text, "#!"))
 		return NULL;
 	const char *word = text + 2 + strspn(text + 2, " \t");
-	CLEAN_FREE char *interpreter = xstrndup(word, MIN(strcspn(word, " \t\n"), SHEBANG_MAX));
+	CLEAN_FREE char *interpreter = xstrndup(word, strcspn(word, " \t\n"));
 	return *word == '/' && program_has_files(im, interpreter) == 0 ? TAKE(interpreter) : NULL;
 }

@@ -55,7 +55,7 @@ static void make_target(const char *target, bool directory)
 	if (directory)
 		(void)mkdir(path, 0755);
 	else
-		close(open(path, O_CREAT | O_WRONLY | O_CLOEXEC | O_NOFOLLOW, 0644));
+		(void)mknod(path, S_IFREG | 0644, 0); /* an open would act on a device or FIFO of the image */
 }
 
 /* A mount namespace of this process, which goes with it. */

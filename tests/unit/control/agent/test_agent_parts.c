@@ -176,6 +176,20 @@ static void test_users(void **state)
 	assert_string_equal(err.msg, "unable to find user eve: no matching entries in passwd file");
 }
 
+/* Opening a device can act on the node. A socket stands in for one: an attempt to open it ends with ENXIO. */
+static void test_only_regular_files_of_an_image_are_opened(void **state)
+{
+	(void)state;
+	assert_int_equal(mknod("group", S_IFSOCK | 0600, 0), 0);
+	assert_int_equal(oci_open_file_in_root(dir, "/group"), -EINVAL);
+	assert_null(oci_read_in_root(dir, "/group"));
+
+	assert_int_equal(fs_write("passwd", "eve", 3, 0600, FS_CACHED, NULL), 0);
+	assert_int_equal(symlink("/passwd", "link"), 0);
+	CLEAN_FREE char *text = oci_read_in_root(dir, "/link");
+	assert_string_equal(text, "eve");
+}
+
 /* What the default profile answers to clone with these flags: 0 allowed, an errno, or -1 for its default. */
 static int clone_answer(const json_t *profile, uint64_t flags)
 {
@@ -400,6 +414,7 @@ int main(void)
 		cmocka_unit_test(test_template),
 		cmocka_unit_test(test_template_of_a_file),
 		cmocka_unit_test(test_users),
+		LOG(test_only_regular_files_of_an_image_are_opened),
 		cmocka_unit_test(test_clone_makes_no_namespaces),
 		cmocka_unit_test(test_signals),
 		cmocka_unit_test(test_health_counting),
