@@ -58,6 +58,8 @@ static json_t *service_of_task(struct cli *c, const char *name)
 	JSON_CLEAN task = NULL;
 	json_t *service = NULL;
 
+	if (slot && strlen(slot + 1) < SHORT_ID_LEN && (!slot[1] || slot[1 + strspn(slot + 1, "0123456789")]))
+		return NULL; /* neither a slot nor a node's id follows the dot */
 	if (!*first || (!slot && (strlen(name) < SHORT_ID_LEN || api_get(c, &task, NULL, "/tasks/%s", arg))))
 		return NULL;
 	return api_get(c, &service, NULL, "/services/%s", slot ? arg : js(task, "ServiceID")) ? NULL : service;

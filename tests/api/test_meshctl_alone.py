@@ -109,4 +109,5 @@ def test_a_task_without_a_container_leads_to_its_service(lab: Any, node: Any) ->
     [task] = wait_for(lambda: lab.tasks("web"), what="its task")
     for name in "web.1", task["ID"][:12]:
         assert "meshctl service logs web\n" in lab.meshctl(1, "logs", name, rc=1).stderr
-    assert "no service of that name" in lab.meshctl(1, "logs", "other.1", rc=1).stderr
+    for name in "other.1", "web.old", "web.":
+        assert "no service of that name" in lab.meshctl(1, "logs", name, rc=1).stderr
