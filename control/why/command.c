@@ -182,8 +182,6 @@ static struct finding *unable_to_run(struct inquiry *q, int severity, const stru
 	struct finding *f =
 		why_add(q, severity, "command", "%s cannot be run (exit code 127)",
 	                program ? why_text(q, "the image has %.120s, but `%.80s`", program, name) : "a script");
-	if (!why_facts_of(q, t)->interpreter && why_unhide(q, f, t, program))
-		return f;
 	/* A script may have changed PATH or its directory before it called the program. */
 	if (program && *name != '/' && !why_facts_of(q, t)->interpreter)
 		finding_mend(
@@ -201,12 +199,18 @@ static struct finding *missed_by_shell(struct inquiry *q, int severity, const st
 	CLEAN_FREE char *name = why_missed_file(why_facts_of(q, t));
 	if (!t->status.container || t->status.container->exit_code != 127 || !name)
 		return NULL;
+	struct finding *f = why_mounted_program(q, severity, t, why_facts_of(q, t)->program ?: name);
+	if (f)
+		return f;
 	if (why_facts_of(q, t)->program || why_log_says(q, t, ENV_SAYS_CR))
 		return unable_to_run(q, severity, t, name);
 	const struct str_list *words = has_entrypoint(c) && streq(c->command.v[0], name) ? &c->command : &c->args;
 	if (*name == '-' && c->args.n && streq(c->args.v[0], name))
 		return flags_for_program(q, severity, t);
-	struct finding *f = why_add(q, severity, "command", "the image has no program `%.80s` (exit code 127)", name);
+	f = why_add(q, severity, "command", "the image has no program `%.80s` (exit code 127)", name);
+	if (q->facts->files_hidden)
+		finding_evidence(
+			f, "a script without its interpreter fails alike; a read-only user is not told which it is");
 	if (words->n && streq(words->v[0], name)) {
 		mend_program(q, f, t, words);
 	} else {

@@ -51,7 +51,7 @@ static void show_mount(struct inquiry *q, struct finding *f, const struct md_tas
 		                 why_host(q, t->node.s), m->target);
 }
 
-/* The first process of nginx or Apache keeps the port open after all its workers have failed. */
+/* The first process of nginx keeps the port open after all its workers have failed. */
 static bool start_has_failed(const struct why_task *facts)
 {
 	const struct why_error *last = facts->errors.n ? &facts->errors.v[facts->errors.n - 1] : NULL;

@@ -167,6 +167,7 @@ int why_facts_add(struct why_facts *f, const struct map *tasks, const char *node
 
 void why_facts_hide_files(struct why_facts *f)
 {
+	f->files_hidden = true;
 	MAP_FOREACH(&f->tasks, e) {
 		struct why_task *t = e->value;
 		str_set(&t->similar, NULL);

@@ -123,6 +123,7 @@ struct why_facts {
 	SCH_LIST(struct why_silence) silences;
 	const struct map *checked; /* of doctor_checked_make; borrowed. NULL: no connection was tried */
 	const struct map *firsts;  /* service id -> struct why_first; borrowed, may be NULL */
+	bool files_hidden;         /* by why_facts_hide_files */
 };
 
 /*

@@ -143,21 +143,35 @@ bool why_needs_room(struct inquiry *q, struct finding *f, const struct md_task *
 
 /* ---- reading ---- */
 
-bool why_unhide(struct inquiry *q, struct finding *f, const struct md_task *t, const char *path)
+/* Nodes do not look into mounts, so a missing script and one that cannot run look alike. */
+struct finding *why_mounted_program(struct inquiry *q, int severity, const struct md_task *t, const char *path)
 {
 	const struct md_mount *m = why_mount_of(t, path);
-	if (!m)
-		return false;
-	finding_mend(f, "the image has %s, but the mount at %s hides it: give the mount another target", path,
-	             m->target);
-	advise_other_mount(q, f, m);
-	return true;
+	struct why_given g = given_at(q, t, path);
+	if (*path != '/' || (!m && !g.file))
+		return NULL;
+	struct finding *f = why_add(q, severity, "command", "%.120s %s (exit code 127)", path,
+	                            g.file ? why_text(q, "of the %s %s cannot be run", g.kind, g.name)
+	                                   : why_text(q, "is not in the mount at %s, or cannot be run", m->target));
+	if (why_facts_of(q, t)->program && !g.file)
+		finding_evidence(f, "the image has %.120s, but the mount hides it", path);
+	finding_mend(f, "%scheck that the file has no Windows line ends (CRLF), and that the image has its interpreter",
+	             g.file ? ""
+	                    : why_text(q, "if the mount on %s lacks it, correct the path or the mount; otherwise ",
+	                               why_host(q, t->node.s)));
+	return f;
 }
 
 bool why_needs_mounted_file(struct inquiry *q, struct finding *f, const struct md_task *t, const char *line)
 {
 	CLEAN_FREE char *path = why_path_in(line);
-	return path && strs_has(&why_facts_of(q, t)->filled, path) && why_unhide(q, f, t, path);
+	const struct md_mount *m = why_mount_of(t, path);
+	if (!m || !strs_has(&why_facts_of(q, t)->filled, path))
+		return false;
+	finding_mend(f, "the image has %s, but the mount at %s hides it: give the mount another target", path,
+	             m->target);
+	advise_other_mount(q, f, m);
+	return true;
 }
 
 bool why_needs_no_directory(struct inquiry *q, struct finding *f, const struct md_task *t, const char *line)

@@ -113,8 +113,8 @@ bool why_take_hint(struct inquiry *q, struct finding *f, const struct md_task *t
 /* files.c */
 why_hint_fn why_needs_to_write, why_needs_tmp, why_needs_room, why_needs_mounted_file, why_needs_file,
 	why_needs_no_directory, why_needs_rights;
-/* Sets the remedy and returns true if a mount covers this file of the image. path may be NULL. */
-bool why_unhide(struct inquiry *q, struct finding *f, const struct md_task *t, const char *path);
+/* Explains a program that a shell has not found; NULL: its path is in no mount, and is no config or secret. */
+struct finding *why_mounted_program(struct inquiry *q, int severity, const struct md_task *t, const char *path);
 /* The innermost mount that holds the path; NULL: none does, or path is NULL. */
 const struct md_mount *why_mount_of(const struct md_task *t, const char *path);
 struct why_given {

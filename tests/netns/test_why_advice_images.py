@@ -125,6 +125,12 @@ def test_a_script_that_cannot_run_is_not_called_missing(one: Any, tmp_path: Path
         in_sentence(one, name, said)
 
 
+def test_the_image_is_not_blamed_for_a_script_in_a_config(one: Any) -> None:
+    one.meshctl(1, "config", "create", "script", "-", stdin="#!/bin/sh\r\ntrue\r\n")
+    start(one, "app", f"--config source=script,target=/app,mode=0555 {IMAGE} sh -c /app")
+    in_sentence(one, "app", "no Windows line ends")
+
+
 @pytest.mark.parametrize("cause", ["platform", "placement"])
 def test_advice_replaces_an_image_for_another_processor(one: Any, tmp_path: Path, cause: str) -> None:
     with registry(one, tmp_path) as host:

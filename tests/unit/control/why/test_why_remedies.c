@@ -159,7 +159,6 @@ static void a_program_of_the_image_is_not_called_missing(void **state)
 		{ "", "", "sh: /a/b: not found", "interpreter or a library" },
 		{ "", "", "bash: line 1: ./b: cannot execute: required file not found", "`./b` cannot be run" },
 		{ "", "", "sh: b: not found", "call it by that path" },
-		{ "{'Target':'/a'}", "", "sh: /a/b: not found", "the mount at /a hides it" },
 		{ "{'Target':'/bin'}", "'Interpreter':'/bin/bash',", "sh: /a/b: not found",
 		  "interpreter or a library" },
 	};
@@ -171,6 +170,26 @@ static void a_program_of_the_image_is_not_called_missing(void **state)
 		expect("web", "error command: the image has /a/b", rows[i][3]);
 		why_facts_hide_files(&facts);
 		assert_null(strstr(assess("web"), "has /a/b"));
+		expect("web", "error command", "a read-only user is not told");
+	}
+}
+
+static void the_image_is_not_blamed_for_a_mounted_script(void **state)
+{
+	static const char *const rows[][3] = {
+		{ "'Mounts':[{'Target':'/a'}]", "", "is not in the mount at /a, or cannot be run" },
+		{ "'Mounts':[{'Target':'/a'}]", "'Program':'/a/b',", "the mount hides it" },
+		{ "'Mounts':[{'Target':'/a'}]", "'Program':'/a/b','Interpreter':'/bin/bash',", "the mount hides it" },
+		{ "'Configs':[{'ConfigName':'c','File':{'Name':'/a/b'}}]", "", "of the config c cannot be run" },
+	};
+	(void)state;
+	for (size_t i = 0; i < ARRAY_SIZE(rows); i++, anew()) {
+		CLEAN_FREE char *spec = xasprintf("'ContainerSpec':{%s}", rows[i][0]);
+		CLEAN_FREE char *log = xasprintf("%s'Log':['sh: /a/b: not found']", rows[i][1]);
+		report(add_exit(add_service(1, "web", spec), 127, 2), log);
+		expect("web", "error command: /a/b", rows[i][2]);
+		expect("web", "error command: /a/b", "Windows line ends");
+		assert_null(strstr(assess("web"), "service update"));
 	}
 }
 
@@ -206,6 +225,7 @@ int main(void)
 		TEST(a_program_that_an_entrypoint_misses),
 		TEST(remedies_are_checked_against_spec_and_image),
 		TEST(a_program_of_the_image_is_not_called_missing),
+		TEST(the_image_is_not_blamed_for_a_mounted_script),
 		TEST(another_entrypoint_keeps_the_arguments),
 	};
 	return cmocka_run_group_tests_name("why_remedies", tests, NULL, NULL);
