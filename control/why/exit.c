@@ -3,6 +3,7 @@
 #include <ctype.h>
 
 #include "base/text.h"
+#include "control/model/labels/pod.h"
 #include "control/why/digest.h"
 #include "control/why/inquiry.h"
 #include "control/why/paths.h"
@@ -134,6 +135,16 @@ static bool needs_processes(struct inquiry *q, struct finding *f, const struct m
 	return why_raise_pids(q, f, t);
 }
 
+static bool show_pod(struct inquiry *q, struct finding *f, const struct md_task *t, const char *line)
+{
+	(void)t;
+	(void)line;
+	STORE_EACH(q->s, STORE_SERVICE, struct md_service, v)
+		if (v != q->service && md_pod_same(&v->spec.labels, &q->service->spec.labels))
+			finding_evidence(f, "it shares its ports with %s of its pod", v->spec.name);
+	return true;
+}
+
 static bool calls_itself(struct inquiry *q, struct finding *f, const struct md_task *t, const char *line)
 {
 	(void)t;
@@ -208,7 +219,7 @@ static const struct {
 	{ WHY_SAYS_NO_TMP, why_needs_tmp },
 	{ "can't fork|cannot fork|create thread|native thread|pthread_create|fork:", needs_processes },
 	{ "too many open files", needs_descriptors },
-	{ "address already in use|address in use|EADDRINUSE", NULL,
+	{ "address already in use|address in use|EADDRINUSE", show_pod,
 	  "another program of the task, its pod or the host's network has that port: let it listen on another",
 	  "--args 'PROGRAM ARGUMENTS'" },
 	{ "assign requested address|address not available|EADDRNOTAVAIL", NULL,
@@ -231,6 +242,9 @@ static const struct {
 	{ "refused", calls_itself },
 	{ ": not found|command not found", NULL, "the command names a program that the image does not have: correct it",
 	  "--args 'PROGRAM ARGUMENTS'" },
+	{ "emerg]|error|invalid|unexpected", why_needs_other_content },
+	{ "unable to access jarfile", NULL,
+	  "Java finds no jar at that path: compare it with the image's files, the working directory and the mounts" },
 	{ WHY_SAYS_BAD_OPTION "|usage:|syntax error:", NULL, "the program does not accept its arguments: correct them",
 	  "--args 'PROGRAM ARGUMENTS'" },
 };

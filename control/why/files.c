@@ -269,6 +269,18 @@ bool why_needs_file(struct inquiry *q, struct finding *f, const struct md_task *
 	return true;
 }
 
+bool why_needs_other_content(struct inquiry *q, struct finding *f, const struct md_task *t, const char *line)
+{
+	CLEAN_FREE char *path = why_path_in(line);
+	struct why_given g = given_at(q, t, path);
+	if (!g.file)
+		return false;
+	finding_mend(f, "%s is the %s %s: if its content is wrong, create a corrected %s and put it in that place",
+	             path, g.kind, g.name, g.kind);
+	why_give_again(q, f, g, "NEW", g.file->uid ?: "0");
+	return true;
+}
+
 /* ---- permissions ---- */
 
 bool why_needs_rights(struct inquiry *q, struct finding *f, const struct md_task *t, const char *line)

@@ -87,6 +87,8 @@ const char *why_sockets(struct inquiry *q, const struct why_task *t);
 const struct why_socket *why_socket_at(const struct why_task *t, int protocol, uint32_t port, bool loopback);
 const char *why_socket_text(struct inquiry *q, const struct why_socket *s);
 void why_mend_address(struct inquiry *q, struct finding *f, const struct why_socket *s);
+/* Does the task take connections at this TCP port over IPv4, and not over IPv6? */
+bool why_has_only_ipv4(const struct why_task *t, uint32_t port);
 int why_severity_by_age(int64_t up, bool elsewhere);
 void why_assess_sockets(struct inquiry *q);
 
@@ -112,7 +114,7 @@ bool why_take_hint(struct inquiry *q, struct finding *f, const struct md_task *t
 
 /* files.c */
 why_hint_fn why_needs_to_write, why_needs_tmp, why_needs_room, why_needs_mounted_file, why_needs_file,
-	why_needs_no_directory, why_needs_rights;
+	why_needs_no_directory, why_needs_rights, why_needs_other_content;
 /* Explains a program that a shell has not found; NULL: its path is in no mount, and is no config or secret. */
 struct finding *why_mounted_program(struct inquiry *q, int severity, const struct md_task *t, const char *path);
 /* The innermost mount that holds the path; NULL: none does, or path is NULL. */

@@ -286,6 +286,34 @@ static bool tell_split(struct inquiry *q, const struct failure *x, const struct 
 	return told;
 }
 
+/* The shared network whose IPv6 explains a refusal; NULL: none does. A client that goes on to IPv4 leaves no failures. */
+static const struct md_network *unserved_ipv6(const struct inquiry *callee, const struct failure *x)
+{
+	const struct md_service *caller = store_get(callee->s, STORE_SERVICE, x->task->service.s);
+	if (!caller || !callee->running.len || x->call->failure != OUTCOME_REFUSED)
+		return NULL;
+	const struct why_task *facts = why_facts_of(callee, callee->running.data[0]);
+	int64_t age_ns = outcome_age_ns(x->of, x->call->failures.last_ms);
+	bool was_ready = age_ns <= FRESH_NS || (facts->ran_ns > SETTLED_NS && age_ns < facts->ran_ns - SETTLED_NS);
+	CLEAN_VEC struct why_networks all = { 0 };
+	if (why_has_only_ipv4(facts, x->call->port))
+		why_networks_of(callee->s, callee->service, &all);
+	for (size_t i = 0; i < all.len; i++) {
+		const struct md_network *n = all.data[i];
+		if (n->spec.ipv6_enabled && md_service_network(caller, n->meta.id) &&
+		    (was_ready || n->spec.ipv4_disabled))
+			return n;
+	}
+	return NULL;
+}
+
+static void advise_ipv6(struct finding *f, const struct md_network *n, const struct outcome_call *c)
+{
+	finding_evidence(f, "the network %s has %s", n->spec.name,
+	                 n->spec.ipv4_disabled ? "only IPv6" : "IPv6, and some clients try only that");
+	finding_mend(f, "make %.80s listen on [::]:%u too", c->peer, c->port);
+}
+
 static void tell_callee(struct inquiry *q, struct failure x, const struct inquiry *other)
 {
 	const struct why_task *facts = other->running.len ? why_facts_of(q, other->running.data[0]) : NULL;
@@ -294,8 +322,13 @@ static void tell_callee(struct inquiry *q, struct failure x, const struct inquir
 	bool listens = known && why_socket_at(facts, MD_PROTO_TCP, x.call->port, false);
 	const char *rest = refused ? "which refuses the connection" : "which does not answer";
 	int64_t age_ns = outcome_age_ns(x.of, x.call->failures.last_ms);
+	const struct md_network *six = unserved_ipv6(other, &x);
 	if (refused && tell_split(q, &x, other->service))
 		return;
+	if (six) {
+		advise_ipv6(add(q, &x, "callee", "which listens only on IPv4"), six, x.call);
+		return;
+	}
 	if (is_starting(other, facts)) {
 		x.severity = FINDING_INFO;
 		rest = "which is still starting";
@@ -385,7 +418,7 @@ static void collect(struct inquiry *q, const struct md_task *t, const struct tas
 	}
 }
 
-/* The mistake may be the caller's, so it is no alarm for the called service. */
+/* A mistake that may be the caller's is no alarm for the called service. */
 static void tell_caller(struct inquiry *q, const struct md_task *t, const struct task_outcomes *o,
                         struct str_list *told)
 {
@@ -394,6 +427,14 @@ static void tell_caller(struct inquiry *q, const struct md_task *t, const struct
 		    told->n == TOLD_MAX || strs_has(told, t->service_name))
 			continue;
 		strs_add(told, t->service_name);
+		const struct md_network *six = unserved_ipv6(q, &(struct failure){ t, o, c });
+		if (six) {
+			advise_ipv6(why_add(q, FINDING_WARNING, "caller",
+			                    "it listens only on IPv4, and calls of %s to its port %u are refused",
+			                    t->service_name, c->port),
+			            six, c);
+			continue;
+		}
 		struct finding *f = why_add(q, FINDING_INFO, "caller", "calls of %s to its port %u fail: %s",
 		                            t->service_name, c->port, failure_text(c));
 		finding_mend(f, "ask about the caller");

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Assesses tasks that have no node, or whose node does not get on with them. For each node it says what rules it out. */
+#include "base/text.h"
 #include "control/manager/orchestrator/orchestrator.h"
 #include "control/manager/scheduler/constraint.h"
 #include "control/manager/scheduler/scheduler.h"
@@ -105,15 +106,42 @@ static void assess_node(struct inquiry *q, const struct md_task *t, const struct
 		*r = (struct refusals){ r->hosts, r->tried, n, f, rank, constraint };
 }
 
+/* Labels may differ by one letter on purpose, as rack1 and rack2 do, so no command is advised. */
+static bool advise_similar_label(struct inquiry *q, struct finding *f, const char *key, const char *value)
+{
+	STORE_EACH(q->s, STORE_NODE, struct md_node, n)
+		LIST_EACH(&n->spec.labels, const struct str_pair, l)
+			if (streq(key, l->key) ? text_is_typo(value, l->value ?: "")
+			                       : streq(value, l->value) && text_is_typo(key, l->key)) {
+				finding_mend(f,
+				             "%s has the label %s=%s: if that is meant, correct the constraint; "
+				             "otherwise give a node the label",
+				             why_host(q, n->meta.id), l->key, l->value);
+				return true;
+			}
+	return false;
+}
+
+/* Only the user knows which of several nodes a label describes. */
+static const char *node_to_label(struct inquiry *q, const struct md_node *refusing)
+{
+	STORE_EACH(q->s, STORE_NODE, struct md_node, n)
+		if (n != refusing)
+			return "NODE";
+	return why_quote(q, why_host(q, refusing->meta.id));
+}
+
 static void mend_constraint(struct inquiry *q, struct finding *f, const struct refusals *r)
 {
 	const char *key = key_of(q, r->constraint), *equals = strstr(r->constraint, "==");
-	bool label = equals && starts_with(key, "node.labels.");
+	const char *label = equals && starts_with(key, "node.labels.") ? key + strlen("node.labels.") : NULL;
+	const char *value = equals ? equals + 2 + strspn(equals + 2, " ") : "";
+	if (label && advise_similar_label(q, f, label, value))
+		return;
 	finding_mend(f, "%sremove or correct the constraint", label ? "give a node the label, or " : "");
 	if (label)
 		finding_command(f, "meshctl node update --label-add %s %s",
-		                why_quote(q, why_text(q, "%s=%s", key + 12, equals + 2 + strspn(equals + 2, " "))),
-		                why_quote(q, why_host(q, r->node->meta.id)));
+		                why_quote(q, why_text(q, "%s=%s", label, value)), node_to_label(q, r->node));
 	why_update(q, f, "--constraint-rm %s", why_quote(q, r->constraint));
 }
 

@@ -49,6 +49,15 @@ const struct why_socket *why_socket_at(const struct why_task *t, int protocol, u
 	return found;
 }
 
+bool why_has_only_ipv4(const struct why_task *t, uint32_t port)
+{
+	LIST_EACH(&t->sockets, const struct why_socket, s)
+		if (protocol_of(s->protocol) == MD_PROTO_TCP && s->port == port && strchr(s->addr, ':') &&
+		    !ip_text_is_loopback(s->addr))
+			return false;
+	return t->sockets.n < WHY_SOCKETS_MAX && why_socket_at(t, MD_PROTO_TCP, port, false);
+}
+
 /* Without the sockets, the task's status tells. It also tells whether an IPv6 socket is enough on the task's networks. */
 static bool is_silent(const struct inquiry *q, const struct md_task *t, const struct md_port *p)
 {

@@ -124,8 +124,10 @@ static struct finding *no_mount(struct inquiry *q, int severity, const struct md
 		const char *missing = strchr(t->status.err, '/') ?: "PATH"; /* the error ends with it */
 		f = why_add(q, severity, "mount", "the source of a bind mount, %s, does not exist on %s", missing,
 		            host);
-		finding_mend(f, "create it on each node that may run the task, or keep the task on a node that has it");
-		finding_command(f, "mkdir -p %s   # on %s", why_quote(q, missing), host);
+		finding_mend(f, "correct the path if it is mistyped; otherwise create it on each node that may run the "
+		                "task, or keep the task on a node that has it");
+		if (m && !m->read_only) /* an empty directory is of no use to a program that only reads */
+			finding_command(f, "mkdir -p %s   # on %s", why_quote(q, missing), host);
 		why_update(q, f, "--constraint-add node.hostname==NODE");
 		return f;
 	}

@@ -68,7 +68,7 @@ SITUATIONS = [
     Broken("no-login", "--constraint node.hostname==n1 REGISTRY/team/image:1", "login", ("wants a login",), "--with-registry-auth"),
     Broken("no-registry", "127.0.0.1:1/app:1", "registry", ("does not reach its registry",), "meshctl load"),
     Broken("no-source", "--mount type=bind,src=DIR/absent,dst=/d IMG", "mount", ("absent, does not exist on n",), "mkdir -p"),
-    Broken("no-label", "--constraint node.labels.disk==ssd IMG", "placement", ("n1, n2: the constraint node.labels.disk==ssd", "no such label"), "--label-add disk=ssd", True),
+    Broken("no-label", "--constraint node.labels.disk==ssd IMG", "placement", ("n1, n2: the constraint node.labels.disk==ssd", "no such label"), "--label-add disk=ssd NODE"),
     Broken("too-large", "--reserve-memory 4000G --constraint node.role==worker IMG", "placement", ("n1: the constraint", "it has manager", "n2: memory: 4096000 MiB wanted"), "--reserve-memory"),
     Broken("host-port", "--replicas 3 -p mode=host,published=8106,target=8000 IMG", "placement", ("8106",), "service scale host-port=2", True),
     Broken("nowhere", "--mode global --constraint node.role==nobody IMG", "placement", ("no node fits",), "--constraint-rm", True),

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 import pytest
-from advice import after, calls, create, filled, named, obey, run, start, wait_well
+from advice import after, calls, create, filled, in_sentence, named, obey, run, start, wait_well
 from conftest import LABS, new_lab
 from meshlab import IMAGE, wait_for
 
@@ -76,6 +76,7 @@ ADVICE = [
     Advice("cpus", "--reserve-cpu 4000 IMG", "placement", "--reserve-cpu", {"CPUS": "0.1"}),
     Advice("generic", "--generic-resource gpu=1 IMG", "placement", "--generic-resource-rm"),
     Advice("per-node", "--replicas 2 --replicas-max-per-node 1 IMG", "placement", "--replicas-max-per-node"),
+    Advice("no-label", "--constraint node.labels.tier==web IMG", "placement", "--label-add"),
     Advice("constraint", "--constraint 'node.labels.disk == ssd' IMG", "placement", "--constraint-rm"),
     Advice("host-port", "--replicas 2 -p mode=host,published=8107,target=8000 IMG", "placement", "--publish-add", {"PUBLISHED:TARGET": "8108:8000", "PORT": "8000"}),
     Advice("scaled", "--replicas 0 IMG", "scaled", "service scale"),
@@ -97,6 +98,7 @@ ADVICE = [
            first="meshctl address create SPARE", then="meshctl address rm --force SPARE"),
     Advice("bad-secret", "--secret source=registry,target=key,uid=7,mode=0400 " + after("stat -c %u:%a /run/secrets/key | grep 7:400"), "secret", "", {"NEW": "token"}),
     Advice("bad-config", "--config source=registry,target=/app.conf " + after("cat /app.conf"), "config", "", {"NEW": "script"}),
+    Advice("wrong-content", "--config source=entry,target=/app.conf " + after("grep -q sleep /app.conf || ! echo error in /app.conf:1"), "crash", "", {"NEW": "script"}),
     Advice("added-capability", "--cap-add NET_ADNIM IMG", "capability", ""),
     Advice("dropped-capability", "--cap-drop NET_ADNIM IMG", "capability", ""),
     Advice("program-flag", "IMG -v", "flags", ""),
@@ -151,6 +153,17 @@ def test_advice_mends(one: Any, a: Advice, tmp_path: Path) -> None:
         wait_well(one, a.name, "sleep" if "exec sleep" in a.create else "")
     finally:
         one.meshctl(1, "service", "rm", a.name)
+
+
+def test_advice_adds_a_listener_for_ipv6(one: Any) -> None:
+    one.meshctl(1, "network", "create", "-d", "overlay", "--ipv6", "--ipv4=false", "six")
+    create(one, "server", "--network", "six", IMAGE, "httpd", "-f", "-p", "0.0.0.0:80")
+    create(one, "client", "--network", "six", *filled(calls("server"), {"IMG": IMAGE}))
+    for name in "client", "server":
+        address = in_sentence(one, name, r"(?<=make server listen on )\S+")
+    one.meshctl(1, "service", "update", "-d", "--args", f"sh -c 'touch /index.html; exec httpd -f -h / -p {address}'", "server")
+    wait_well(one, "client")
+    one.meshctl(1, "service", "rm", "client", "server")
 
 
 def test_advice_gives_a_check_its_shell(one: Any) -> None:

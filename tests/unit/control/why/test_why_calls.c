@@ -156,13 +156,45 @@ static void a_wrong_port_behind_a_split_is_told_once(void **state)
 	}
 }
 
+static void a_listener_without_ipv6_is_told_at_both_ends(void **state)
+{
+	static const struct {
+		bool ipv6, told;
+		const char *second, *failure;
+	} rows[] = {
+		{ true, true, "::1", REFUSED LASTS },
+		{ false, false, "::1", REFUSED LASTS },
+		{ true, false, "::", REFUSED LASTS },
+		{ true, false, "::1", REFUSED OVER },
+		{ true, false, "::1", ",'Failure':'timed_out','Failures':" LASTS },
+	};
+	(void)state;
+	for (size_t i = 0; i < ARRAY_SIZE(rows); i++, anew()) {
+		struct md_network *net = store_tx_edit(tx, STORE_NETWORK, id('o', 1));
+		struct md_service *db = add_service(2, "db", "");
+		CLEAN_FREE char *calls = xasprintf("'Calls':[{'Peer':'db','Port':80%s}]", rows[i].failure);
+		CLEAN_FREE char *sockets = xasprintf("'Ran':99000000000,'SocketsKnown':true,'Sockets':[{'Addr':'0.0.0."
+		                                     "0','Port':80},{'Addr':'%s','Port':80}]",
+		                                     rows[i].second);
+		net->spec.ipv6_enabled = rows[i].ipv6;
+		attach(web = add_service(1, "web", ""), 1, "web");
+		attach(db, 1, "db");
+		report(add_task(db, MD_TASK_RUNNING, 100), sockets);
+		struct md_task *t = add_task(web, MD_TASK_RUNNING, 100);
+		str_set(&t->service_name, "web");
+		report_outcomes(t->node.s, t, calls);
+		assert_int_equal(strstr(assess("web"), "make db listen on [::]:80") != NULL, rows[i].told);
+		assert_int_equal(strstr(assess("db"), "warning caller: it listens only on IPv4") != NULL, rows[i].told);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(calls_that_no_node_counts_are_untried),    TEST(names_count_while_they_are_on_another_network),
 		TEST(calls_are_judged_by_their_outcomes),       TEST(a_failure_stays_until_the_next_client),
 		TEST(a_call_that_ended_the_task_comes_first),   TEST(a_service_that_calls_itself),
-		TEST(a_wrong_port_behind_a_split_is_told_once),
+		TEST(a_wrong_port_behind_a_split_is_told_once), TEST(a_listener_without_ipv6_is_told_at_both_ends),
 	};
 	return cmocka_run_group_tests_name("why_calls", tests, NULL, NULL);
 }

@@ -136,6 +136,10 @@ static void remedies_are_checked_against_spec_and_image(void **state)
 		{ "", "", "cannot access directory /a: no such file", "the directory /a", "--config" },
 		{ "", "", "unable to open database file", "SQLite needs a directory", "--mount" },
 		{ "", "", "key file /a has group or world access", "mode=0400", "--user" },
+		{ "'Configs':[{'ConfigName':'c','File':{'Name':'/a'}}]", "", "[emerg] unexpected } in /a:6",
+		  "--config-rm c --config-add source=NEW,target=/a", "variables" },
+		{ "'Configs':[{'ConfigName':'c','File':{'Name':'/a'}}]", "", "reading /a", "service logs", "--config" },
+		{ "", "", "Error: Unable to access jarfile a.jar", "no jar at that path", "--config" },
 		{ "", "", "syntax error at or near x", "service logs", "--args" },
 		{ "'CapabilityAdd':['CAP_NET_ADMIN']", "", "iptables: operation not permitted", "service logs",
 		  "--cap" },
@@ -216,6 +220,53 @@ static void another_entrypoint_keeps_the_arguments(void **state)
 	}
 }
 
+static void a_mistyped_label_is_given_to_no_node(void **state)
+{
+	static const char *const rows[][3] = {
+		{ "teir==web", "n2 has the label tier=web", "meshctl" },
+		{ "tier==wbe", "n2 has the label tier=web", "meshctl" },
+		{ "tier==data", "--label-add tier=data NODE", "if that is meant" },
+	};
+	(void)state;
+	for (size_t i = 0; i < ARRAY_SIZE(rows); i++, anew()) {
+		CLEAN_FREE char *spec = xasprintf("'Placement':{'Constraints':['node.labels.%s']}", rows[i][0]);
+		struct md_node *n = store_tx_edit(tx, STORE_NODE, id('n', 2));
+		smap_set(&n->spec.labels, "tier", "web");
+		struct md_task *t = add_task(add_service(1, "web", spec), MD_TASK_PENDING, 100);
+		t->node = (node_id){ 0 };
+		str_set(&t->status.err, "no suitable node");
+		expect("web", "error placement", rows[i][1]);
+		assert_null(strstr(assess("web"), rows[i][2]));
+	}
+}
+
+static void no_empty_directory_is_advised_to_a_reader(void **state)
+{
+	(void)state;
+	for (int reads = 0; reads < 2; reads++, anew()) {
+		CLEAN_FREE char *spec =
+			xasprintf("'ContainerSpec':{'Mounts':[{'Source':'/wwww','Target':'/a','ReadOnly':%s}]}",
+		                  reads ? "true" : "false");
+		struct md_task *t = add_task(add_service(1, "web", spec), MD_TASK_REJECTED, 2);
+		t->status.cause = CAUSE_BIND_SOURCE;
+		str_set(&t->status.err, "bind source path does not exist: /wwww");
+		expect("web", "error mount", "correct the path");
+		assert_int_equal(strstr(assess("web"), "mkdir") == NULL, reads);
+	}
+}
+
+static void a_port_in_use_names_the_pod(void **state)
+{
+	(void)state;
+	web = add_service(1, "web", "");
+	smap_set(&web->spec.labels, "mesh.pod", "p");
+	smap_set(&add_service(2, "side", "")->spec.labels, "mesh.pod", "p");
+	add_service(3, "apart", "");
+	report(add_exit(web, 1, 2), "'Log':['bind: address already in use']");
+	expect("web", "error crash", "shares its ports with side");
+	assert_null(strstr(assess("web"), "apart"));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -226,6 +277,9 @@ int main(void)
 		TEST(remedies_are_checked_against_spec_and_image),
 		TEST(a_program_of_the_image_is_not_called_missing),
 		TEST(the_image_is_not_blamed_for_a_mounted_script),
+		TEST(a_mistyped_label_is_given_to_no_node),
+		TEST(no_empty_directory_is_advised_to_a_reader),
+		TEST(a_port_in_use_names_the_pod),
 		TEST(another_entrypoint_keeps_the_arguments),
 	};
 	return cmocka_run_group_tests_name("why_remedies", tests, NULL, NULL);
