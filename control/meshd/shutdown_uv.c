@@ -137,6 +137,10 @@ static void keep_in_touch(struct shutdown *s)
 	if (uv_now(m->loop) < s->pinged + PING_MS)
 		return;
 
+	/* A daemon that did not run has asked nobody, so that time is no silence of the leader. */
+	uint64_t late_ms = uv_now(m->loop) - s->pinged - PING_MS;
+	if (late_ms > PING_MS)
+		s->heard = MIN(s->heard + late_ms, uv_now(m->loop));
 	s->pinged = uv_now(m->loop);
 	systemd_tell("EXTEND_TIMEOUT_USEC=30000000");
 	if (m->session && s->stage == SHUTDOWN_MOVE)

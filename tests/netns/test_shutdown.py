@@ -5,6 +5,7 @@
 """
 import os
 import signal
+import time
 from pathlib import Path
 
 from machines import Machine, Network
@@ -63,3 +64,28 @@ def test_a_node_ends_its_containers_without_a_manager_and_alone(network: Network
     wait_for(lambda: running(n1) == ["db1"] and running(n2) == ["db2", "deaf", "unless-stopped"], 30, "the containers to run again")
     assert "saving" in n1.meshctl("service", "logs", "db1").stdout
     assert [t["Status"]["State"] for t in n1.get("/tasks") if t["DesiredState"] != "running"] == ["shutdown"] * 3
+
+
+def test_a_pause_of_the_daemon_is_not_the_silence_of_its_manager(network: Network, tmp_path: Path) -> None:
+    n1, n2, _, _ = network.lan()
+    cluster = network.cluster({n1: "192.0.2.11", n2: "192.0.2.12"}, driver="nft")
+    (tmp_path / "n2").touch()
+    n1.meshctl("node", "update", "--availability", "pause", "n1")
+    n1.meshctl("service", "create", "-d", "--name", "web", "--mount", f"type=bind,source={tmp_path},target=/ready,readonly", "-e", "NODE={{.Node.Hostname}}",
+               "--health-cmd", "test -e /ready/$NODE", "--health-interval", "200ms", "--health-retries", "9999", IMAGE)
+    cluster.task("web")
+    n1.meshctl("node", "update", "--availability", "active", "n1")
+
+    assert n2.daemon
+    n2.daemon.send_signal(signal.SIGPWR)
+    wait_for(lambda: running(n1) == ["web"], 20, "the successor to start")
+    n2.daemon.send_signal(signal.SIGSTOP)
+    try:
+        time.sleep(3.2)  # longer than SHUTDOWN_SILENCE_MS
+    finally:
+        n2.daemon.send_signal(signal.SIGCONT)
+    # The daemon's timers run between two answers.
+    assert running(n2) == running(n2) == ["web"] and "stopping its containers" not in n2.log()
+
+    (tmp_path / "n1").touch()
+    wait_for(lambda: "stopping its containers" in n2.log(), 20, "the successor to serve")
