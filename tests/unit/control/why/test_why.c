@@ -526,6 +526,7 @@ static void no_rollback_is_advised_to_the_same_spec(void **state)
 		web->update_status = XNEW(struct md_update_status);
 		web->update_status->state = MD_UPDATE_PAUSED;
 		assert_int_equal(strstr(assess("web"), "service rollback") != NULL, old_runs);
+		web = store_tx_edit(tx, STORE_SERVICE, id('s', 1));
 		str_set(&web->previous_spec->task.container->image, "other");
 		assert_int_equal(strstr(assess("web"), "if that one worked") == NULL, old_runs);
 	}
