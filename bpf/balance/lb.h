@@ -337,7 +337,15 @@ GLOBAL_SUBPROG __u32 affine(struct abi_service *s, __u64 client, __u32 cur)
 	return backend_of(i) ? i : 0;
 }
 
-/* The same for a task, by the cookie of its network namespace. */
+/* A client whose backend is ejected stays with the next one, which has its session by the time the first returns. */
+GLOBAL_SUBPROG __u32 affine_move(struct abi_service *s, __u64 client, __u32 to)
+{
+	if (s)
+		affine_keep(s, client, to);
+	return to;
+}
+
+/* As affine() for a task, by the cookie of its network namespace. */
 static __always_inline __u32 affine_for_task(struct abi_service *s, __u64 netns)
 {
 	return affine(s, netns | AFFINITY_NETNS,

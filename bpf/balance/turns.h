@@ -47,5 +47,7 @@ static __always_inline struct pick pick_for_socket(struct bpf_sock_addr *ctx, st
 	}
 
 	__u32 other = slot_of_another(s, affine ? (__u32)(caller >> 32) : bpf_get_prandom_u32(), 0, port);
+	if (affine)
+		affine_move(s, netns | AFFINITY_NETNS, other);
 	return other ? (struct pick){ other, true } : (struct pick){ own };
 }

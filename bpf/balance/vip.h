@@ -106,7 +106,11 @@ static __always_inline __u32 vip_choose(struct abi_service *s, const struct pack
 	__u32 own = netns ? affine_for_task(s, netns) : affine(s, p->saddr, other);
 	const struct abi_backend *b = backend_of(own);
 
-	return b && b->ip.w[3] != p->saddr && !(port && is_ejected(own, port)) ? own : other;
+	if (!b || b->ip.w[3] == p->saddr)
+		return other;
+	if (!port || !is_ejected(own, port) || is_ejected(other, port))
+		return own;
+	return affine_move(s, netns ? netns | AFFINITY_NETNS : p->saddr, other);
 }
 
 /* The address of a flow's backend, chosen now for a new flow; 0 = none, NOT_KNOWN: the old program may know it. */

@@ -243,6 +243,7 @@ static void affinity(struct buf *b, const struct item *svc, const struct choice 
 		xasprintf("update @affine { ip saddr . 0x%08x timeout %us : meta mark }\n", key, svc->svc.affinity_s);
 	buf_printf(b, "meta mark set 0x%08x\nmeta mark set ip saddr . meta mark map @affine %s%s", key, keep, verb);
 	marks(b, c, data);
+	buf_printf(b, "\ndelete @affine { ip saddr . 0x%08x : meta mark }", key); /* "update" keeps an old value */
 	buf_printf(b, "\nmeta mark set jhash ip saddr mod %d seed 0x1 map ", SLOTS);
 	slots(b, c, mark_of_backend);
 	buf_printf(b, " %s", keep);
