@@ -286,6 +286,8 @@ void dp_attach_task(struct dp *d, struct dp_attach *a);
 void dp_detach_task(struct dp *d, task_id task);
 /* After a restart: every task that is still wanted has been attached again; the rest may go. */
 void dp_attach_done(struct dp *d);
+/* While the node has no leader, no task is ejected: nobody would say that it accepts again. */
+void dp_set_leaderless(struct dp *d, bool leaderless);
 /*
  * Sends DP_LISTENING when the task may take clients (dataplane/parts/listeners/ready.h), and whenever the ports that it listens on
  * change: for ten minutes, and as long as a published one is silent.

@@ -11,7 +11,7 @@ run="crun iproute2 nftables util-linux mount xz-utils bzip2 golang-github-contai
 test="libcmocka-dev libldns-dev libclang-rt-dev lld python3 python3-pytest python3-pytest-xdist python3-pytest-timeout python3-docker docker-compose
  docker-registry apache2-utils buildah ethtool openssh-server openssh-client cppcheck clang-format shellcheck pyflakes3 lua-check
  debhelper lintian build-essential patchelf procps mypy libfaketime libarchive-tools zstd restic iptables ipset e2fsprogs xfsprogs iperf3 wrk wireguard-tools
- chromium fonts-dejavu-core node-typescript eslint fail2ban uacme pebble openssl bird2 python3-msgpack python3-yaml python3-grpcio python3-hpack rclone fuse3 hcloud-cli rsync"
+ chromium fonts-dejavu-core node-typescript eslint fail2ban uacme pebble openssl bird2 python3-msgpack python3-yaml python3-grpcio python3-hpack rclone fuse3 hcloud-cli rsync gunicorn"
 # apt would remove another syslog daemon for it.
 [ -e /usr/sbin/syslog-ng ] || [ -e /sbin/syslogd ] || test="$test rsyslog rsyslog-gnutls"
 # The tests load the BPF programs as the clang of each supported release compiles them, where this release has it.
@@ -23,7 +23,7 @@ esac
 demo="busybox-static haproxy jq curl skopeo umoci"
 wanted="$build $run $demo"
 [ "${1:-}" = demo ] || wanted="$wanted $test"
-[ "${1:-}" != long ] || wanted="$wanted nginx postgresql redis-server gunicorn nodejs python3-psycopg2 python3-redis default-jdk-headless sudo"
+[ "${1:-}" != long ] || wanted="$wanted nginx postgresql redis-server nodejs python3-psycopg2 python3-redis default-jdk-headless sudo"
 missing="" count=0
 for p in $wanted; do
 	dpkg-query -W -f='${Status}' "$p" 2>/dev/null | grep -q 'ok installed' || { missing="$missing $p"; count=$((count + 1)); }

@@ -53,6 +53,8 @@ struct node_hooks {
 
 	/* A whole message of the leader, before the data plane gets it. */
 	void (*follow)(void *self, const struct wire_assign *a);
+	/* The node has heard no leader for some seconds, or hears one again (dp_set_leaderless). */
+	void (*leaderless)(void *self, bool is);
 	/* A new data plane opens. It has to hear of all interfaces before it removes those that nobody has. */
 	void (*dp_opens)(void *self);
 	/* True: the part has taken the report. One that takes DP_APPLIED calls env.applied in its own time. */

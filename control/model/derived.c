@@ -191,6 +191,14 @@ bool md_status_answers(const struct md_task_status *s, uint32_t port)
 {
 	LIST_EACH(&s->faults, const struct dp_port_state, p)
 		if (p->port == port)
-			return !p->fault;
+			return !dp_port_fails(p->fault);
 	return md_status_listens(s, port);
+}
+
+const struct dp_port_state *md_task_ejected(const struct md_task *t)
+{
+	LIST_EACH(&t->ejected, const struct dp_port_state, p)
+		if (p->fault == DP_PORT_CLOSED || p->fault == DP_PORT_HUNG)
+			return p;
+	return NULL;
 }

@@ -805,9 +805,11 @@ enum cause md_task_cause(const struct md_task *t);
 /* Has it failed with an exit code of its program? */
 bool md_task_exited(const struct md_task *t);
 bool md_endpoint_equal(const struct md_endpoint_spec *a, const struct md_endpoint_spec *b);
-/* Has listens this TCP port? Does the task take connections there now, as far as its node knows? */
+/* Has listens this TCP port? Does the task take connections there, even if late, as far as its node knows? */
 bool md_status_listens(const struct md_task_status *s, uint32_t port);
 bool md_status_answers(const struct md_task_status *s, uint32_t port);
+/* The port at which the task has failed and is ejected, or NULL. A short stall, and a standby without its port, have not failed. */
+const struct dp_port_state *md_task_ejected(const struct md_task *t);
 /* IPPROTO_TCP, IPPROTO_UDP or IPPROTO_SCTP; TCP if unset. */
 int md_ip_protocol(int protocol);
 /* A port as a number: protocol << 16 | port; TCP if unset. */

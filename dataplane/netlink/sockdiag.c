@@ -67,6 +67,8 @@ static void push(struct sd_socks *out, uint8_t protocol, const struct nlmsghdr *
 		struct tcp_info info;
 		if (a->rta_type == INET_DIAG_SKV6ONLY && RTA_PAYLOAD(a) >= 1)
 			s.v6only = *(const uint8_t *)RTA_DATA(a);
+		if (a->rta_type == INET_DIAG_CGROUP_ID && RTA_PAYLOAD(a) >= sizeof(s.cgroup))
+			memcpy(&s.cgroup, RTA_DATA(a), sizeof(s.cgroup));
 		if (a->rta_type != INET_DIAG_INFO || RTA_PAYLOAD(a) < sizeof(info))
 			continue;
 		memcpy(&info, RTA_DATA(a), sizeof(info));

@@ -26,6 +26,7 @@ struct sd_sock {
 	bool unanswered;            /* of sd_dump_open: the same, however long ago it came */
 	uint32_t quiet_ms;          /* of sd_dump_open: since data last came or left */
 	uint32_t rtt_us;            /* of sd_dump_open: the shortest round trip; 0: none was measured */
+	uint64_t cgroup;            /* the id of the cgroup v2 in which it was made; 0: the kernel does not tell */
 	uint8_t family;
 	uint8_t id[48]; /* struct inet_diag_sockid: names it to the kernel */
 };

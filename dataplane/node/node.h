@@ -49,6 +49,7 @@ struct node {
 	bool dirty;         /* a pass is due */
 	bool observe_again; /* another look at the machine is due */
 	bool heard;         /* a manager has sent a state since the start */
+	bool leaderless;    /* see dp_set_leaderless() */
 	bool attach_done;   /* see dp_attach_done() */
 	bool swept;         /* what an earlier run left in the driver's tables is gone */
 	bool nft_stands;    /* the tables that masquerade are as they were written */

@@ -109,6 +109,7 @@ struct plan_in {
 	const struct plan_host_port *host_ports; /* of the attached tasks */
 	size_t n_host_ports;
 	const struct map *down;   /* task ids that ended here: no backends any more, whatever the manager knows yet */
+	bool leaderless;          /* no task is ejected */
 	const struct map *ended;  /* nullable; those that still deliver their last data, and get no new connections */
 	const struct map *silent; /* ids of nodes that do not answer probes; nullable */
 	struct ebpf_network local;

@@ -125,7 +125,8 @@ static void add_part(struct build *b, const struct plan_in *in, const service_id
 			               .nearness = nearness_of(in->desired, &b->s->near, ep),
 			               .silent = silence && silence >= avoided_from(b->s),
 			               .lost = silence == SILENCE_LONG };
-		put_ejected(b->s, ep, &x.b);
+		if (!in->leaderless)
+			put_ejected(b->s, ep, &x.b);
 		vec_push(&b->found, x);
 	}
 }
@@ -159,6 +160,16 @@ static void keep_near(struct build *b)
 	}
 	for (size_t i = 0; i < b->found.len; i++)
 		b->found.data[i].b.spare |= b->found.data[i].nearness < best[b->found.data[i].share];
+}
+
+/* A connection that avoids an ejected task is hashed again over all services of the split, so that task gets no weight. */
+static void keep_shares(struct build *b)
+{
+	CLEAN_FREE bool *answers = xcalloc(b->s->split.n + 1, sizeof(*answers));
+	VEC_EACH(&b->found, const struct candidate, c)
+		answers[c->share] |= c->b.state == DP_SERVING && !c->b.spare && !*c->b.ejected;
+	VEC_EACH(&b->found, struct candidate, c)
+		c->b.spare |= *c->b.ejected && answers[c->share];
 }
 
 /* Divides a service's weight among those of its tasks that take new flows, by their own weights. */
@@ -350,8 +361,10 @@ static void finish(struct plan_run *w, struct build *b)
 		keep_local(b);
 	if (b->s->near.n)
 		keep_near(b);
-	if (b->s->split.n)
+	if (b->s->split.n) {
+		keep_shares(b);
 		weigh(b);
+	}
 	add_split_ranges(w, b);
 	if (b->s->ports.n)
 		add_search(w->in, b);

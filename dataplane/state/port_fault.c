@@ -29,5 +29,5 @@ bool dp_port_states_set(struct dp_port_states *l, const struct dp_port_state *v,
 
 const char *dp_port_fault_text(uint32_t fault)
 {
-	return fault < DP_PORT_STALLED ? "refuses connections" : "does not accept its connections";
+	return dp_port_refuses(fault) ? "refuses connections" : "does not accept its connections";
 }

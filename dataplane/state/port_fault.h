@@ -4,14 +4,29 @@
 
 #include "base/schema.h"
 
-/* Why a TCP port of a task takes no connections. The numbers are stored. */
+/* Why a TCP port of a task takes no connections, or takes them late. The numbers are stored. */
 enum dp_port_fault {
 	DP_PORT_ANSWERS,
 	DP_PORT_NEVER_OPENED, /* it refuses clients, and only other tasks have listened there */
 	DP_PORT_CLOSED,       /* it refuses clients, and has listened there */
 	DP_PORT_STALLED,      /* connections wait, and none is accepted */
-	DP_PORT_HUNG,         /* that has lasted longer than an overload explains */
+	DP_PORT_HUNG,         /* that has lasted ten seconds */
+	DP_PORT_BUSY,         /* it accepts connections, but they wait a second or longer */
 };
+static inline bool dp_port_accepts(uint32_t fault)
+{
+	return fault == DP_PORT_ANSWERS || fault == DP_PORT_BUSY;
+}
+static inline bool dp_port_refuses(uint32_t fault)
+{
+	return fault == DP_PORT_NEVER_OPENED || fault == DP_PORT_CLOSED;
+}
+/* A short stall is no failure. */
+static inline bool dp_port_fails(uint32_t fault)
+{
+	return dp_port_refuses(fault) || fault == DP_PORT_HUNG;
+}
+
 #define DP_PORT_STATES_MAX 8 /* of a task */
 struct dp_port_state {
 	uint32_t port;

@@ -25,6 +25,17 @@ static void do_delta(struct dp *d, struct dp_delta *delta)
 	d->node.dirty = d->version_due = true;
 }
 
+static void do_leaderless(struct node *node, bool leaderless)
+{
+	node->leaderless = leaderless;
+	DESIRED_EACH_ENDPOINT(&node->desired, e)
+		LIST_EACH(&e->ports, const struct dp_port_state, p)
+			if (p->fault) {
+				desired_touch_task(&node->desired, &e->task, &e->network);
+				node->dirty = true;
+			}
+}
+
 static void run_cmd(struct dp *d, struct cmd *c)
 {
 	task_id ids[DETACH_BATCH];
@@ -45,6 +56,9 @@ static void run_cmd(struct dp *d, struct cmd *c)
 		break;
 	case CMD_ATTACH_DONE:
 		tasks_attach_done(d);
+		break;
+	case CMD_LEADERLESS:
+		do_leaderless(&d->node, c->leaderless);
 		break;
 	case CMD_WATCH_LISTEN:
 		listeners_watch(&d->node, &c->task, c->ports, c->n_ports, now);

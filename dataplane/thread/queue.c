@@ -124,6 +124,11 @@ void dp_attach_done(struct dp *d)
 	push(d, (struct cmd){ .kind = CMD_ATTACH_DONE });
 }
 
+void dp_set_leaderless(struct dp *d, bool leaderless)
+{
+	push(d, (struct cmd){ .kind = CMD_LEADERLESS, .leaderless = leaderless });
+}
+
 void dp_watch_listen(struct dp *d, task_id task, const struct dp_port *ports, size_t n)
 {
 	struct cmd c = { .kind = CMD_WATCH_LISTEN, .task = task, .n_ports = n };

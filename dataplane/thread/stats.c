@@ -24,7 +24,7 @@ static void add_backend(struct node *node, struct dp_service_stats *s, const str
 		                        .weight = e->weight,
 		                        .counters = c };
 	LIST_EACH(&e->ports, const struct dp_port_state, p)
-		if (p->fault)
+		if (p->fault && !node->leaderless)
 			*LIST_ADD(&b->ejected) = *p;
 }
 

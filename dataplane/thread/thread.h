@@ -15,6 +15,7 @@ enum cmd_kind {
 	CMD_ATTACH,
 	CMD_DETACH,
 	CMD_ATTACH_DONE,
+	CMD_LEADERLESS,
 	CMD_WATCH_LISTEN,
 	CMD_WATCH_FLOWS,
 	CMD_DELIVER,
@@ -30,6 +31,7 @@ struct cmd {
 	task_id task;
 	struct dp_port *ports;
 	size_t n_ports;
+	bool leaderless;
 	unsigned watcher;
 	struct dp_filter filter;
 	struct cmd *next;

@@ -29,8 +29,11 @@ class Backend:
     def recover(self) -> None:
         self.hang()
         if not self.listener:
-            with self.place.entered():
-                self.listener = socket.create_server(("::", self.port), family=socket.AF_INET6, backlog=BACKLOG, dualstack_ipv6=True)
+            self.listener = self.place.socket(socket.AF_INET6)
+            self.listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            self.listener.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
+            self.listener.bind(("::", self.port))
+            self.listener.listen(BACKLOG)
         self.accepts = True
         self.acceptor = threading.Thread(target=self.accept, args=(self.listener,), daemon=True)
         self.acceptor.start()

@@ -558,12 +558,12 @@ static void on_volume_note(struct api *a, const struct md_task *old, const struc
 	api_event(a, "swarm", "service", "volume", t->service.s, &attrs);
 }
 
-/* Tells of each port that is in the list, and not in the other. */
+/* Tells of each port that has failed in the list, and not in the other. Short stalls would push out all other events. */
 static void tell_ports(struct api *a, const struct md_task *t, const char *action, const struct dp_port_states *list,
                        const struct dp_port_states *other)
 {
 	LIST_EACH(list, const struct dp_port_state, p) {
-		if (dp_port_fault_of(other, p->port))
+		if (!dp_port_fails(p->fault) || dp_port_fails(dp_port_fault_of(other, p->port)))
 			continue;
 		CLEAN_SMAP struct str_map attrs = { 0 };
 		CLEAN_FREE char *port = xasprintf("%u", p->port);

@@ -220,6 +220,9 @@ static void explain(const struct store *s, const struct md_task *t, char *out, s
 	out[0] = '\0';
 	if (absent)
 		snprintf(out, size, "%s", absent);
+	else if (t->ejected.n && md_task_wanted(t))
+		snprintf(out, size, "ejected at port %u: it %s", t->ejected.v->port,
+		         dp_port_fault_text(t->ejected.v->fault));
 	else if (first)
 		snprintf(out, size, "starts when task %.12s has stopped", first->meta.id);
 	else if (scale && scale->withheld)

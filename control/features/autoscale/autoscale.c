@@ -247,20 +247,30 @@ static void by_requests(const struct autoscale_now *in, const struct sum *s, uns
 	         in->requests && in->requests * 10 >= s->rate * 9 ? "requests" : "new connections", in->want.requests);
 }
 
-/* How many tasks this load needs. percent: of the load. */
-static struct need need_of(const struct autoscale_now *in, struct autoscale_memory *m, const struct sum *s,
+/*
+ * How many tasks this load needs. percent: of the load. Ejected tasks carry none of it. They are the first to go, so they
+ * add to the need only when the others are too few.
+ */
+static struct need need_of(const struct autoscale_now *all, struct autoscale_memory *m, const struct sum *sum,
                            unsigned percent)
 {
 	struct need n = { 0 };
-	const struct md_autoscale *w = &in->want;
-	if (w->connections)
-		by_connections(in, s, percent, &n);
-	if (w->requests)
-		by_requests(in, s, percent, &n);
-	if (w->cpu)
-		by_cpu(in, m, s, percent, &n);
-	if (w->latency)
-		by_latency(in, m, s, percent, &n);
+	struct autoscale_now in = *all;
+	struct sum s = *sum;
+	uint64_t ejected = all->ejected < in.target && all->ejected < s.tasks ? all->ejected : 0;
+	in.target -= ejected;
+	s.tasks -= ejected;
+
+	if (in.want.connections)
+		by_connections(&in, &s, percent, &n);
+	if (in.want.requests)
+		by_requests(&in, &s, percent, &n);
+	if (in.want.cpu)
+		by_cpu(&in, m, &s, percent, &n);
+	if (in.want.latency)
+		by_latency(&in, m, &s, percent, &n);
+	if (n.tasks > in.target)
+		n.tasks += ejected;
 	return n;
 }
 

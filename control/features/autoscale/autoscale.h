@@ -44,6 +44,7 @@ struct autoscale_now {
 	int64_t since;                      /* when it was chosen */
 	uint64_t running;                   /* tasks that run */
 	uint64_t serving;                   /* and those of them that take clients */
+	uint64_t ejected;                   /* and those that have failed at a port */
 	bool updating;                      /* an update or a rollback runs */
 	uint64_t cpu_limit;                 /* of a task, thousandths of a CPU; 0: none */
 	uint64_t fits;                      /* how many tasks have room */

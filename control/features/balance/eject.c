@@ -5,8 +5,6 @@
 
 #include "base/mem.h"
 
-#define STALLED_ONE_IN 10 /* when more tasks than this stall at once, the service is overloaded */
-
 static enum dp_port_fault fault_at(const struct md_task *t, uint32_t port)
 {
 	return dp_port_fault_of(&t->status.faults, port);
@@ -23,23 +21,44 @@ static bool has_substitute(const struct eject_tasks *all, const struct md_task *
 	return false;
 }
 
-/* The tasks that are ejected already come first, so that the choice holds while more than half are at fault. */
-static void decide_port(struct eject_tasks *all, uint32_t port)
-{
-	size_t stalled = 0, room = all->len / 2;
-	VEC_EACH(all, const struct eject_task, e)
-		stalled += fault_at(e->task, port) == DP_PORT_STALLED;
-	bool overloaded = stalled > MAX(1, all->len / STALLED_ONE_IN);
+/* The tasks that answer at a port: at once, or after their clients have waited. */
+struct answers {
+	size_t prompt, late;
+};
 
-	for (int anew = 0; anew < 2; anew++)
+/* A task that accepts nothing may be healthy, so the others take its clients only while they keep up. */
+static bool may_eject(const struct eject_tasks *all, const struct eject_task *e, uint32_t port, struct answers n,
+                      bool affinity)
+{
+	enum dp_port_fault fault = fault_at(e->task, port);
+	bool stalled = fault == DP_PORT_STALLED;
+	if (dp_port_refuses(fault))
+		return has_substitute(all, e->task, port);
+	if (dp_port_accepts(fault) || (affinity && (stalled || e->loads)))
+		return false;
+	return n.prompt >= MAX(1, n.late - stalled);
+}
+
+/* Failed tasks come first, and of equals those that are ejected already, so the choice holds while more than half are at fault. */
+static int turn_of(const struct md_task *t, uint32_t port)
+{
+	return 2 * !dp_port_fails(fault_at(t, port)) + !dp_port_fault_of(&t->ejected, port);
+}
+
+static void decide_port(struct eject_tasks *all, uint32_t port, bool affinity)
+{
+	struct answers n = { 0 };
+	size_t room = all->len / 2;
+	VEC_EACH(all, const struct eject_task, e)
+		if (md_status_answers(&e->task->status, port))
+			*(fault_at(e->task, port) ? &n.late : &n.prompt) += 1;
+
+	for (int turn = 0; turn < 4; turn++)
 		VEC_EACH(all, struct eject_task, e) {
-			enum dp_port_fault fault = fault_at(e->task, port);
-			bool is_new = !dp_port_fault_of(&e->task->ejected, port);
-			if (!fault || is_new != anew || (overloaded && fault == DP_PORT_STALLED))
+			if (!room || e->n == ARRAY_SIZE(e->ejected) || turn_of(e->task, port) != turn ||
+			    !may_eject(all, e, port, n, affinity))
 				continue;
-			if (!room || e->n == ARRAY_SIZE(e->ejected) || !has_substitute(all, e->task, port))
-				continue;
-			e->ejected[e->n++] = (struct dp_port_state){ port, fault };
+			e->ejected[e->n++] = (struct dp_port_state){ port, fault_at(e->task, port) };
 			room--;
 		}
 }
@@ -55,8 +74,8 @@ static uint32_t next_port(const struct eject_tasks *all, uint32_t after)
 	return next;
 }
 
-void eject_decide(struct eject_tasks *all)
+void eject_decide(struct eject_tasks *all, bool affinity)
 {
 	for (uint32_t port = next_port(all, 0); port; port = next_port(all, port))
-		decide_port(all, port);
+		decide_port(all, port, affinity);
 }

@@ -8,9 +8,11 @@
 /* A task that serves. */
 struct eject_task {
 	const struct md_task *task;
+	bool loads;                                       /* an update gives it time to accept its first connections */
 	struct dp_port_state ejected[DP_PORT_STATES_MAX]; /* the result */
 	size_t n;
 };
 struct eject_tasks VEC(struct eject_task);
 
-void eject_decide(struct eject_tasks *all);
+/* affinity: clients keep their task, so a short stall or a slow start ejects nobody. */
+void eject_decide(struct eject_tasks *all, bool affinity);

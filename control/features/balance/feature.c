@@ -104,14 +104,11 @@ static void extend_endpoint(const struct store *s, const struct md_task *t, stru
 			add_port(t, p->target, &o->ports);
 }
 
-/* A standby opens its port only when it takes over, and is up without it. */
 static char *unreached(const struct store *s, const struct md_service *svc, const struct md_task *t)
 {
+	const struct dp_port_state *p = md_task_ejected(t);
 	(void)s, (void)svc;
-	LIST_EACH(&t->ejected, const struct dp_port_state, p)
-		if (p->fault != DP_PORT_NEVER_OPENED)
-			return xasprintf("it %s at port %u", dp_port_fault_text(p->fault), p->port);
-	return NULL;
+	return p ? xasprintf("it %s at port %u", dp_port_fault_text(p->fault), p->port) : NULL;
 }
 
 extern const struct feature_findings balance_findings;

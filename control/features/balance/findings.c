@@ -8,15 +8,18 @@
 
 static void tell_fault(struct inquiry *q, const struct md_task *t, const struct dp_port_state *p, bool ejected)
 {
-	const char *result = ejected ? "so it is ejected there: the other tasks get its new connections"
-	                             : "and keeps its clients, because too few other tasks answer";
+	const char *result = "and keeps its clients, because too few other tasks answer";
+	if (ejected)
+		result = "so it is ejected there: the other tasks get its new connections";
+	else if (p->fault == DP_PORT_STALLED && balance_has_affinity(q->s, q->service))
+		result = "and keeps its clients for ten seconds, because they have affinity";
 	bool standby = ejected && p->fault == DP_PORT_NEVER_OPENED;
 	struct finding *f =
 		why_add(q, standby ? FINDING_INFO : FINDING_WARNING, ejected ? "ejected" : "unanswered",
 	                "%s %s at port %u, %s", why_task_name(q, t), dp_port_fault_text(p->fault), p->port, result);
 
 	why_show_log(q, f, t);
-	if (!ejected && p->fault < DP_PORT_STALLED)
+	if (!ejected && dp_port_refuses(p->fault))
 		finding_mend(f, "half of the tasks at most are ejected: let more of them listen, or give standbys a "
 		                "service of their own");
 	else if (!ejected)
@@ -24,8 +27,11 @@ static void tell_fault(struct inquiry *q, const struct md_task *t, const struct 
 	else if (standby)
 		finding_mend(f, "nothing, if it is a standby: it gets clients once it listens");
 	else
-		finding_mend(f, "nothing restarts it, and it gets clients again once it accepts. A health check would "
-		                "replace it");
+		finding_mend(f,
+		             "it gets clients again once it accepts. To replace it now: meshctl service restart %s. A "
+		             "health check would do that by itself",
+		             t->slot ? why_text(q, "%s.%llu", q->service->spec.name, (unsigned long long)t->slot)
+		                     : t->meta.id);
 }
 
 /* During an update, a task of another spec may have a port that this one is not meant to open. */
@@ -47,7 +53,7 @@ static bool tell_faults(struct inquiry *q, const struct md_task *t)
 		return true;
 	}
 	LIST_EACH(&t->status.faults, const struct dp_port_state, p)
-		if (p->fault >= DP_PORT_STALLED || (p->fault && another_answers(q, t, p))) {
+		if (dp_port_refuses(p->fault) ? another_answers(q, t, p) : !dp_port_accepts(p->fault)) {
 			tell_fault(q, t, p, false);
 			return true;
 		}

@@ -6,6 +6,7 @@
 #include "control/manager/orchestrator/agenda.h"
 #include "control/manager/orchestrator/edit.h"
 #include "control/manager/orchestrator/slots.h"
+#include "control/manager/orchestrator/updater.h"
 #include "control/model/labels/labels.h"
 #include "control/model/nodes/replace.h"
 
@@ -17,7 +18,7 @@ bool balance_ejects(const struct md_service *svc)
 	return balanced && !streq(smap_get(&s->labels, MD_LABEL_EJECT), "false");
 }
 
-static bool serves(const struct store *s, const struct md_task *t)
+static bool is_backend(const struct store *s, const struct md_task *t)
 {
 	if (!t || !md_task_wanted(t) || t->status.state != MD_TASK_RUNNING || t->status.traffic != MD_TRAFFIC_SERVING)
 		return false;
@@ -27,12 +28,28 @@ static bool serves(const struct store *s, const struct md_task *t)
 
 /* ---- ejection ------------------------------------------------------------------------------------- */
 
-static void store_ejected(struct orch *orch, const struct eject_task *e)
+/* The decisions of this step see the change. */
+static void store_ejected(struct orch *orch, struct view *v, const struct eject_task *e)
 {
-	const struct dp_port_states *was = &e->task->ejected;
+	const struct dp_port_states *was = &v->t->ejected;
 	if (was->n == e->n && (!e->n || !memcmp(was->v, e->ejected, e->n * sizeof(*was->v))))
 		return;
-	(void)dp_port_states_set(&orch_edit_task(orch, e->task->meta.id)->ejected, e->ejected, e->n);
+	struct md_task *t = orch_edit_task(orch, v->t->meta.id);
+	(void)dp_port_states_set(&t->ejected, e->ejected, e->n);
+	v->t = t;
+}
+
+static bool has_affinity(const struct md_service *svc)
+{
+	return streq(smap_get(&svc->spec.labels, MD_LABEL_AFFINITY), "client");
+}
+
+bool balance_has_affinity(const struct store *s, const struct md_service *svc)
+{
+	STORE_EACH(s, STORE_SERVICE, struct md_service, front)
+		if (has_affinity(front) && store_splits_to(s, &front->spec.labels, svc))
+			return true;
+	return has_affinity(svc);
 }
 
 void balance_reconcile(struct feature_ctx *c, struct reconcile *rec)
@@ -50,15 +67,17 @@ void balance_reconcile(struct feature_ctx *c, struct reconcile *rec)
 		return;
 
 	CLEAN_VEC struct eject_tasks all = { 0 };
-	for (size_t i = 0; i < tasks.n; i++) {
-		const struct md_task *t = tasks.v[i];
-		if (serves(orch->s, store_tx_get(orch->tx, STORE_TASK, t->meta.id)))
-			vec_push(&all, ((struct eject_task){ t }));
-	}
+	VEC_EACH(&rec->views, const struct view, v)
+		if (!v->deleted && is_backend(orch->s, v->t))
+			vec_push(&all, ((struct eject_task){ v->t, update_lets_load(rec, v->t) }));
 	if (balance_ejects(rec->svc))
-		eject_decide(&all);
-	VEC_EACH(&all, const struct eject_task, e)
-		store_ejected(orch, e);
+		eject_decide(&all, balance_has_affinity(orch->s, rec->svc));
+
+	/* A node that is absent cannot say that its task accepts again, so that one is not ejected. */
+	const struct eject_task *next = all.data, none = { 0 };
+	VEC_EACH(&rec->views, struct view, v)
+		if (!v->deleted && md_task_wanted(v->t))
+			store_ejected(orch, v, is_backend(orch->s, v->t) ? next++ : &none);
 }
 
 /* ---- weights -------------------------------------------------------------------------------------- */
@@ -81,7 +100,7 @@ int64_t balance_on_loads(struct orch *orch, const char *node, const struct wire_
 static bool fails_clients(const struct md_task *t)
 {
 	LIST_EACH(&t->status.faults, const struct dp_port_state, p)
-		if (p->fault && p->fault < DP_PORT_STALLED && !dp_port_fault_of(&t->ejected, p->port))
+		if (dp_port_refuses(p->fault) && !dp_port_fault_of(&t->ejected, p->port))
 			return true;
 	return false;
 }
@@ -99,7 +118,7 @@ static void weigh(struct orch *orch, const struct balancer *self, const char *se
 	for (size_t i = 0; i < tasks.n; i++) {
 		const struct md_task *t = tasks.v[i];
 		const struct task_load *load = map_get(&self->loads, t->meta.id);
-		if (!load || t->ejected.n || !serves(orch->s, store_tx_get(orch->tx, STORE_TASK, t->meta.id)))
+		if (!load || t->ejected.n || !is_backend(orch->s, store_tx_get(orch->tx, STORE_TASK, t->meta.id)))
 			continue;
 		vec_push(&next, ((struct weighed){ *load, t->weight ?: WEIGHT_ORDINARY }));
 		vec_push(&whose, t);

@@ -13,6 +13,8 @@ extern const struct feature balance_feature;
 
 /* May its tasks be ejected? */
 bool balance_ejects(const struct md_service *svc);
+/* Do clients keep their task: its own, or those of a service whose split names it? */
+bool balance_has_affinity(const struct store *s, const struct md_service *svc);
 
 void balance_close(struct feature_ctx *c);
 void balance_on_event(struct feature_ctx *c, const struct store_event *ev);

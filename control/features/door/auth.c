@@ -119,7 +119,7 @@ static int check_users(const struct store *s, const struct md_service_spec *spec
 static int check_split(const struct store *s, const struct md_service_spec *owner, const struct md_service *target,
                        struct mesh_err *err)
 {
-	if (!route_splits_to(s, &owner->labels, target))
+	if (!store_splits_to(s, &owner->labels, target))
 		return 0;
 	return mesh_fail(
 		err, MESH_E_INVALID,

@@ -17,7 +17,7 @@
 struct rank {
 	struct slot *s;
 	bool home; /* its task has the service's data */
-	bool up;
+	enum serving serving;
 	enum md_busy busy;
 	uint32_t on_node; /* number of better tasks of the service on its node */
 	int64_t since;
@@ -33,8 +33,8 @@ static int by_worth(const void *x, const void *y)
 	const struct rank *a = x, *b = y;
 	if (a->home != b->home)
 		return a->home ? -1 : 1;
-	if (a->up != b->up)
-		return a->up ? -1 : 1;
+	if (a->serving != b->serving)
+		return a->serving > b->serving ? -1 : 1;
 	if (a->busy != b->busy)
 		return a->busy > b->busy ? -1 : 1;
 	if (a->on_node != b->on_node)
@@ -59,7 +59,7 @@ static void remove_slot(struct reconcile *rec, struct slot *s)
 }
 
 /*
- * Keeps the slot with the service's data first, then those with a running task, then those at work, then those on nodes with
+ * Keeps the slot with the service's data first, then those that serve best, then those at work, then those on nodes with
  * few tasks of the service, then the oldest.
  */
 static void scale_down(struct reconcile *rec, struct rank *r, size_t n, size_t keep)
@@ -70,11 +70,11 @@ static void scale_down(struct reconcile *rec, struct rank *r, size_t n, size_t k
 	bool in_order = md_pod_name(&rec->svc->spec.labels) || service_is(rec->svc, SERVICE_NUMBERED);
 	for (size_t i = 0; i < n; i++) {
 		const struct view *v = face(r[i].s);
-		r[i].up = v && task_up(v->t) && v->node && !md_node_absent(v->node);
+		r[i].serving = v && v->node && !md_node_absent(v->node) ? task_serving(v->t) : SERVING_NOT;
 		r[i].home = v && task_is(rec->orch, rec->svc, v->t, TASK_HAS_DATA);
 		r[i].since = v ? v->t->meta.created_at : INT64_MAX;
-		r[i].busy = r[i].up ? busy_of(rec, v->t) : MD_BUSY_IDLE;
-		up += r[i].up;
+		r[i].busy = r[i].serving ? busy_of(rec, v->t) : MD_BUSY_IDLE;
+		up += r[i].serving > SERVING_EJECTED;
 	}
 	if (keep && up > keep && !in_order && !busy_known(rec))
 		return;

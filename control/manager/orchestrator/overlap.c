@@ -51,7 +51,7 @@ static void note_leaving(struct survey *s, const struct md_task *t)
 /* A task of an earlier update, or on a node that is down, may never come up. */
 static bool has_turn(const struct survey *s, const struct md_task *t)
 {
-	if (!t->no_room || !md_task_wanted(t) || task_up(t) || !streq(t->service.s, s->svc->meta.id))
+	if (!t->no_room || !md_task_wanted(t) || task_serving(t) || !streq(t->service.s, s->svc->meta.id))
 		return false;
 	return orch_task_current(s->orch, s->svc, t) &&
 	       (ID_EMPTY(t->node) || node_keeps_tasks(sched_node(s->orch->sched, t->node.s)));

@@ -22,13 +22,14 @@ static size_t wanted_on(const struct reconcile *rec, const char *node)
 	return n;
 }
 
-/* Is there exactly one task in each slot, and is it up? */
+/* Is there exactly one task in each slot, and has it come up? */
 static bool settled(const struct reconcile *rec)
 {
 	VEC_EACH(&rec->slots, const struct slot, s) {
 		if (!s->live)
 			continue;
-		if (s->moving || s->outdated || s->stranded || !s->good || s->good->deleted || !task_up(s->good->t))
+		if (s->moving || s->outdated || s->stranded || !s->good || s->good->deleted ||
+		    !task_serving(s->good->t))
 			return false;
 		for (size_t k = 0; k < s->n; k++)
 			if (!s->v[k].deleted && s->v[k].node && !md_task_ended(s->v[k].t) && &s->v[k] != s->good)
@@ -85,6 +86,17 @@ static bool find_move(const struct reconcile *rec, struct place *from, struct pl
 	return from->here - to->here >= 2 || from->all >= to->all + 2;
 }
 
+/* The node's task that serves worst; of equals, that of the highest slot. */
+static struct view *worst_on(const struct reconcile *rec, const struct md_node *n)
+{
+	struct view *worst = NULL;
+	VEC_EACH(&rec->slots, const struct slot, s)
+		if (s->live && streq(s->good->t->node.s, n->meta.id) &&
+		    (!worst || task_serving(s->good->t) <= task_serving(worst->t)))
+			worst = s->good;
+	return worst;
+}
+
 void rebalance_decide(struct reconcile *rec)
 {
 	struct place from = { 0 }, to = { 0 };
@@ -101,20 +113,18 @@ void rebalance_decide(struct reconcile *rec)
 		stop(rec);
 		return;
 	}
-	for (size_t i = rec->slots.len; i-- > 0;) {
-		struct slot *s = &rec->slots.data[i];
-		if (!s->live || !streq(s->good->t->node.s, from.node->meta.id))
-			continue;
-		struct md_service *e = orch_edit_service(rec->orch, rec->svc->meta.id);
-		e->rebalance--;
-		rec->svc = e;
-		struct md_task *t = orch_edit_task(rec->orch, s->good->t->meta.id);
-		t->moving = true;
-		s->good->t = t;
-		orch_dirty(rec->orch, rec->m->id);
+	struct view *v = worst_on(rec, from.node);
+	if (!v) {
+		stop(rec);
 		return;
 	}
-	stop(rec);
+	struct md_service *e = orch_edit_service(rec->orch, rec->svc->meta.id);
+	e->rebalance--;
+	rec->svc = e;
+	struct md_task *t = orch_edit_task(rec->orch, v->t->meta.id);
+	t->moving = true;
+	v->t = t;
+	orch_dirty(rec->orch, rec->m->id);
 }
 
 int orch_rebalance(struct md_service *s, struct mesh_err *err)

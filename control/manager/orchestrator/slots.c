@@ -34,11 +34,23 @@ bool node_keeps_tasks(const struct md_node *n)
 	return n && n->status.state != MD_NODE_DOWN && md_node_available(n) != MD_AVAIL_DRAIN;
 }
 
-bool task_up(const struct md_task *t)
+enum serving task_serving(const struct md_task *t)
 {
+	enum serving is = SERVING_WELL;
 	if (t->status.state != MD_TASK_RUNNING || t->desired_state > MD_TASK_RUNNING)
-		return false;
-	return t->status.traffic >= MD_TRAFFIC_SERVING ? t->known : !t->endpoint.ports.n;
+		return SERVING_NOT;
+	if (t->status.traffic >= MD_TRAFFIC_SERVING ? !t->known : t->endpoint.ports.n > 0)
+		return SERVING_NOT;
+	if (md_task_ejected(t))
+		return SERVING_EJECTED;
+
+	LIST_EACH(&t->status.faults, const struct dp_port_state, p) {
+		if (dp_port_fails(p->fault))
+			return SERVING_FAILS;
+		if (p->fault == DP_PORT_STALLED)
+			is = SERVING_STALLED;
+	}
+	return is;
 }
 
 bool task_started(const struct md_task *t)

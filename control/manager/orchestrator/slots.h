@@ -73,7 +73,19 @@ void slots_sort_out(struct reconcile *rec);
 /* Creates, starts and stops tasks of one slot. */
 void slot_decide(struct reconcile *rec, struct slot *s);
 void view_set_desired(struct reconcile *rec, struct view *v, int desired);
-bool task_up(const struct md_task *t);
+/* How well a task serves, worst first. Whatever counts or orders tasks goes by this. */
+enum serving {
+	SERVING_NOT,     /* it does not run, or the nodes do not know yet that it does */
+	SERVING_EJECTED, /* it has failed at a port, and other tasks have its clients */
+	SERVING_FAILS,   /* it refuses or hangs, but is a standby, or no other task can take its clients */
+	SERVING_STALLED,
+	SERVING_WELL,
+};
+enum serving task_serving(const struct md_task *t);
+static inline bool task_up(const struct md_task *t)
+{
+	return task_serving(t) > SERVING_EJECTED;
+}
 /* Should it run, and has its node begun to start it? */
 bool task_started(const struct md_task *t);
 bool node_keeps_tasks(const struct md_node *n);

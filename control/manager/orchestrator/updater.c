@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/manager/orchestrator/updater.h"
 
+#include <sys/param.h>
+
 #include "control/manager/orchestrator/agenda.h"
 #include "control/manager/orchestrator/edit.h"
 #include "control/manager/orchestrator/lost.h"
@@ -10,7 +12,7 @@
 #include "control/manager/orchestrator/tasks.h"
 #include "control/model/stacks/history.h"
 
-#define UNREACHED_NS (30 * NS_PER_SEC) /* or the monitor period, if that is longer */
+#define UNREACHED_NS (30 * NS_PER_SEC) /* or what the service allows for a start, if that is longer */
 #define ENDED "failure or early termination of task %s"
 
 static const struct md_update_config defaults = {
@@ -163,7 +165,10 @@ static void check_reach(struct reconcile *rec, const struct md_task *t)
 		since = now;
 		map_put(&rec->m->unreached, t->meta.id, (void *)(intptr_t)since);
 	}
-	int64_t until = since + (monitor_of(rec->config) > UNREACHED_NS ? monitor_of(rec->config) : UNREACHED_NS);
+	/* A program may open its port before it loads. */
+	const struct dp_port_state *ejected = md_task_ejected(t);
+	int64_t loads = ejected && ejected->fault == DP_PORT_HUNG ? rec->config->delay : 0;
+	int64_t until = since + MAX(loads + monitor_of(rec->config), UNREACHED_NS);
 	if (until > now) {
 		wake_at(rec, until);
 		return;
@@ -330,6 +335,20 @@ static int64_t up_since(struct reconcile *rec, const struct md_task *t)
 	return up;
 }
 
+bool update_lets_load(struct reconcile *rec, const struct md_task *t)
+{
+	bool accepts = true;
+	LIST_EACH(&t->status.faults, const struct dp_port_state, p)
+		accepts &= p->fault != DP_PORT_STALLED && p->fault != DP_PORT_HUNG;
+	if (accepts || !rec->updating || !of_this_update(rec, t) || !task_serving(t))
+		return false;
+
+	int64_t until = up_since(rec, t) + rec->config->delay + monitor_of(rec->config);
+	if (until > rec->orch->now)
+		wake_at(rec, until);
+	return until > rec->orch->now;
+}
+
 /* Is it a replica too many for the nodes: its task has found no room, and none of the slot has had a node during this update? */
 static bool is_surplus(const struct reconcile *rec, const struct slot *s)
 {
@@ -361,6 +380,8 @@ static bool occupies(struct reconcile *rec, struct slot *s)
 	}
 	if (!is_monitored(rec, t))
 		return false;
+	if (update_lets_load(rec, t))
+		return true;
 	int64_t wait = rec->config->delay;
 	/* With a short delay, each attempt would stop another replica before the crash repeats. */
 	if (wait < monitor_of(rec->config) && follows_crash(rec, s))
@@ -422,7 +443,7 @@ void update_count(struct reconcile *rec)
 /* Does the slot run the new spec, and has its task been watched for the monitor period? */
 static bool slot_done(struct reconcile *rec, const struct slot *s)
 {
-	if (!s->good || !counts(rec, s->good->t))
+	if (!s->good || !counts(rec, s->good->t) || update_lets_load(rec, s->good->t))
 		return false;
 	if (!of_this_update(rec, s->good->t) || (rec->config->failure_action == MD_FAILURE_CONTINUE && !s->failed))
 		return true;

@@ -9,6 +9,8 @@
 
 /* Forgets an update's progress after a refused step; the next step reads it from the tasks, like a new leader. */
 void orch_forget_update(struct service_state *m);
+/* Does a new task accept no connections yet, within the update's delay and monitor period? It may be loading. */
+bool update_lets_load(struct reconcile *rec, const struct md_task *t);
 /* Does a new task of the service run beside the one that it replaces? */
 bool update_starts_first(const struct md_service *s);
 /* Reads the state of the update, and starts one if tasks are outdated. */

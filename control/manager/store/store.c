@@ -403,6 +403,18 @@ const struct md_service *store_service_named(const struct store *s, const struct
 	return store_by_name(s, STORE_SERVICE, full);
 }
 
+bool store_splits_to(const struct store *s, const struct str_map *owner, const struct md_service *target)
+{
+	struct md_labels l;
+	bool named = false, valid = !md_labels_parse(owner, &l, NULL);
+	for (size_t i = 0; valid && i < l.split.n; i++)
+		named |= store_service_named(s, owner, l.split.v[i].service) == target;
+	for (size_t i = 0; valid && i < l.split_rules.part.n; i++)
+		named |= store_service_named(s, owner, l.split_rules.part.v[i].service) == target;
+	md_labels_fini(&l);
+	return named;
+}
+
 static int ambiguous(enum store_kind k, const char *ref, size_t n, struct mesh_err *err)
 {
 	return mesh_fail(err, MESH_E_INVALID, "%s %s is ambiguous (%zu matches found)", kinds[k].name, ref, n);

@@ -67,6 +67,8 @@ const void *store_by_name(const struct store *s, enum store_kind k, const char *
  * NULL when absent.
  */
 const struct md_service *store_service_named(const struct store *s, const struct str_map *labels, const char *name);
+/* Does the split in the owner's labels name the target? */
+bool store_splits_to(const struct store *s, const struct str_map *owner, const struct md_service *target);
 /*
  * By what the API accepts: a full id, else a name, else a unique prefix of an id.
  * MESH_E_NOT_FOUND "service nope not found"; MESH_E_INVALID when ambiguous.

@@ -22,6 +22,8 @@ void network_free(struct network *n, void (*cb)(void *arg), void *arg);
 int network_purge(struct meshd *m, struct mesh_err *err) MESH_MUST_CHECK;
 /* Changes from the manager. Takes delta. */
 void network_submit(struct network *n, struct dp_delta *delta);
+/* As dp_set_leaderless, and for the features' parts. */
+void network_leaderless(struct network *n, bool leaderless);
 /* Changes of this node's own networks. Takes delta. */
 void network_local(struct network *n, struct dp_delta *delta);
 void network_attach(struct network *n, const struct md_task *t, int pid, int udp_fd, int tcp_fd);

@@ -35,6 +35,7 @@ struct network {
 	struct dp *dp;            /* opens on its own thread; requests wait in its queue meanwhile */
 	bool open, stop, destroy; /* stop and destroy: a stop was requested before dp was open */
 	bool adopted;             /* the agent has found the tasks of the daemon before */
+	bool leaderless;
 	struct dp_config config;
 	struct node_env env;
 	char why_not[400]; /* why dp is NULL, for error messages */
@@ -391,6 +392,7 @@ void network_start(struct network *n)
 	}
 	if (m->agent)
 		network_local(n, standalone_networks(m));
+	dp_set_leaderless(n->dp, n->leaderless);
 	NODE_PARTS_EACH(&m->parts, p, dp_opens)
 		p->hooks->dp_opens(p->self);
 	/* Every new data plane has to hear which tasks run, and that there are no others. */
@@ -501,6 +503,17 @@ void network_free(struct network *n, void (*cb)(void *arg), void *arg)
 	n->freed_arg = arg;
 	if (!n->dp)
 		uv_close((uv_handle_t *)&n->wake, on_freed);
+}
+
+void network_leaderless(struct network *n, bool leaderless)
+{
+	if (leaderless == n->leaderless)
+		return;
+	n->leaderless = leaderless;
+	if (n->dp)
+		dp_set_leaderless(n->dp, leaderless);
+	NODE_PARTS_EACH(&n->m->parts, p, leaderless)
+		p->hooks->leaderless(p->self, leaderless);
 }
 
 void network_local(struct network *n, struct dp_delta *delta)

@@ -30,6 +30,7 @@
 #define OPEN_MS 1500         /* with several managers: time for one to answer before the next is tried */
 #define SILENT_BEATS 4
 #define SILENT_BEATS_ALONE 10 /* with one manager: a new connection is sooner than TCP's next retransmission */
+#define LEADERLESS_MS 5000    /* longer than an election, or a restart of the only manager's daemon */
 #define RETRY_CLONE_MS 2000   /* a clone goes on calling, so that each leader can name it */
 
 struct session {
@@ -50,7 +51,7 @@ struct session {
 	struct wire_assign pending; /* assignment whose last part has not arrived */
 	struct md_node_description *described;
 	struct discovery discovery;
-	uv_timer_t retry, beat;
+	uv_timer_t retry, beat, leaderless;
 	int handles;
 	void (*closed)(void *arg);
 	void *closed_arg;
@@ -258,6 +259,17 @@ static void on_moves(struct session *s, const struct wire_moves *m)
 		volumes_stamp(s->m->agent, &m->stamps, on_stamped, s->m);
 }
 
+static void on_leaderless(uv_timer_t *t)
+{
+	const struct session *s = t->data;
+	network_leaderless(s->m->network, true);
+}
+
+static void await_leader(struct session *s)
+{
+	uv_timer_start(&s->leaderless, on_leaderless, LEADERLESS_MS + s->beat_ms, 0);
+}
+
 static int on_message(struct session *s, const uint8_t *p, size_t n)
 {
 	union {
@@ -269,6 +281,10 @@ static int on_message(struct session *s, const uint8_t *p, size_t n)
 	} msg = { 0 };
 	s->heard = uv_now(s->m->loop);
 	s->unanswered = 0;
+	if (s->welcomed && !s->closing) {
+		network_leaderless(s->m->network, false);
+		await_leader(s);
+	}
 	if (n && p[0] == WIRE_HEARTBEAT)
 		return 0;
 	bool first = n && (p[0] == WIRE_WELCOME || p[0] == WIRE_ELSEWHERE);
@@ -510,13 +526,14 @@ static void on_start(uv_timer_t *t)
 	struct meshd *m = s->m;
 	node_parts_open(&m->parts, network_env(m->network), true);
 	m->inventory = inventory_open(&(struct inventory_env){ m->loop, m->agent, &m->leader });
+	await_leader(s);
 	try_connect(s);
 }
 
 struct session *session_open(struct meshd *m)
 {
 	struct session *s = XNEW(struct session);
-	uv_timer_t *const timers[] = { &s->retry, &s->beat };
+	uv_timer_t *const timers[] = { &s->retry, &s->beat, &s->leaderless };
 	s->m = m;
 	m->clone = false;
 	for (size_t i = 0; i < ARRAY_SIZE(timers); i++) {
@@ -535,7 +552,7 @@ static void on_timer_closed(uv_handle_t *h)
 	session_gone(s);
 }
 
-/* Frees the session once the connection and both timers are closed. */
+/* Frees the session once the connection and all timers are closed. */
 static void session_gone(struct session *s)
 {
 	if (s->conn || s->handles)
@@ -568,6 +585,7 @@ void session_close(struct session *s, bool say_leave, void (*cb)(void *arg), voi
 	rpc_leader_lost(&s->m->leader);
 	uv_close((uv_handle_t *)&s->retry, on_timer_closed);
 	uv_close((uv_handle_t *)&s->beat, on_timer_closed);
+	uv_close((uv_handle_t *)&s->leaderless, on_timer_closed);
 	if (!s->conn)
 		return;
 	if (say_leave && s->welcomed)

@@ -448,7 +448,7 @@ static const struct {
 	{ "mesh.publish.sources", on_sources },
 	{ MD_LABEL_ADDRESSES, on_addresses },
 	{ MD_LABEL_PORTS, on_ports },
-	{ "mesh.affinity", on_affinity },
+	{ MD_LABEL_AFFINITY, on_affinity },
 	{ "mesh.affinity.timeout", on_timeout },
 	{ MD_LABEL_BALANCE, on_balance },
 	{ MD_LABEL_EJECT, on_eject },
@@ -567,7 +567,7 @@ int md_labels_parse(const struct str_map *labels, struct md_labels *out, struct 
 		if (value)
 			rc = known[i].parse(known[i].label, value, out, err);
 	}
-	const char *affinity = smap_get(labels, "mesh.affinity");
+	const char *affinity = smap_get(labels, MD_LABEL_AFFINITY);
 	if (!rc && smap_get(labels, "mesh.affinity.timeout") && (!affinity || !streq(affinity, "client")))
 		rc = mesh_fail(err, MESH_E_INVALID,
 		               "label mesh.affinity.timeout: means nothing without mesh.affinity=client");

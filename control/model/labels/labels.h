@@ -23,6 +23,7 @@
 #define MD_LABEL_ALLOW_TO "mesh.allow.to"
 #define MD_LABEL_BANDWIDTH_IN "mesh.bandwidth.in"
 #define MD_LABEL_BANDWIDTH_OUT "mesh.bandwidth.out"
+#define MD_LABEL_AFFINITY "mesh.affinity"
 #define MD_LABEL_BALANCE "mesh.balance"
 #define MD_LABEL_EJECT "mesh.eject"
 #define MD_LABEL_EGRESS "mesh.egress"

@@ -371,7 +371,7 @@ const char *md_lan_label_in_the_way(const struct md_service_spec *spec, const ch
 {
 	static const char *const limits[] = { MD_LABEL_ALLOW_FROM, MD_LABEL_ALLOW_TO, MD_LABEL_EGRESS,
 		                              "mesh.publish.sources" };
-	static const char *const balancing[] = { MD_LABEL_SPLIT, MD_LABEL_NEAR, "mesh.affinity" };
+	static const char *const balancing[] = { MD_LABEL_SPLIT, MD_LABEL_NEAR, MD_LABEL_AFFINITY };
 	struct md_autoscale scale;
 	for (size_t i = 0; i < ARRAY_SIZE(limits); i++)
 		if (smap_get(&spec->labels, limits[i]))

@@ -5,20 +5,25 @@
 #include <errno.h>
 #include <netinet/in.h>
 #include <stdio.h>
+#include <sys/param.h>
+#include <sys/stat.h>
 
 #include "dataplane/node/peer.h"
 #include "dataplane/node/sockets.h"
 #include "dataplane/parts/outliers/detect.h"
 
-#define SIBLINGS_MAX 8 /* whose ports are watched, too */
+#define SIBLINGS_MAX 8                /* whose ports are watched, too */
+#define AGE_ERROR_NS (12 * NS_PER_MS) /* the kernel counts a socket's age in ticks of up to 10 ms */
 
 struct port_watch {
 	struct detect detect;
 	struct node *node;
 	const struct dp_task *task; /* during a look */
 	struct ip_addr at;          /* where its listener was found */
-	struct sd_sock marked;      /* port 0: all that wait were reset by their clients */
-	int own;                    /* our connection; -1: none */
+	uint64_t cgroup;            /* of its last listener */
+	bool foreign;               /* that belongs to another service of the pod */
+	int64_t counted_at;
+	int probe; /* our connection; -1: none */
 };
 struct task_ports {
 	struct VEC(struct port_watch) ports;
@@ -33,6 +38,22 @@ struct outliers_part {
 
 /* ---- the sockets of a port ------------------------------------------------------------------------ */
 
+/* The tasks of a pod share their ports. A socket belongs to the one in whose cgroup it was made. */
+static bool is_of_mate(const struct node *node, const struct dp_task *t, uint64_t cgroup)
+{
+	MAP_FOREACH(&node->tasks, e) {
+		const struct dp_task *mate = e->value;
+		CLEAN_FREE char *path = NULL;
+		struct stat st;
+		if (mate == t || mate->netns != t->netns)
+			continue;
+		path = xasprintf("%s/%s", node->config.cgroup, mate->id.s);
+		if (!stat(path, &st) && st.st_ino == cgroup)
+			return true;
+	}
+	return false;
+}
+
 /* An error that says nothing about the listener counts as an empty queue. */
 static int64_t queued(void *arg)
 {
@@ -44,6 +65,10 @@ static int64_t queued(void *arg)
 		if (i % 2 ? ip_addr_is_none(&f->ip6) : f->ipv6_only)
 			continue;
 		int rc = sd_find(w->task->sd, &w->at, (uint16_t)w->detect.state.port, NULL, 0, &s);
+		if (!rc && w->task->shared && s.cgroup != w->cgroup) {
+			w->cgroup = s.cgroup;
+			w->foreign = is_of_mate(w->node, w->task, s.cgroup);
+		}
 		if (rc != -ENOENT)
 			return rc ? 0 : s.queued;
 	}
@@ -55,69 +80,65 @@ static uint64_t resets(void *arg)
 	return sd_resets(((struct port_watch *)arg)->task->pid);
 }
 
-/* A socket gets its inode when it is accepted. */
+/* A socket gets its inode when it is accepted. With TCP_DEFER_ACCEPT it stays in SYN_RECV until something arrives. */
 static bool waits(const struct sd_sock *s)
 {
-	return !s->inode && (s->state == TCP_ESTABLISHED || s->state == TCP_CLOSE_WAIT);
+	return !s->inode && (s->state == TCP_ESTABLISHED || s->state == TCP_CLOSE_WAIT || s->state == TCP_SYN_RECV);
+}
+
+/*
+ * The listeners are read last, so a connection that comes meanwhile never looks like progress. Those that their clients
+ * have reset stay in the queue, and are in no walk.
+ */
+static bool count(void *arg, struct detect_queue *out)
+{
+	struct port_watch *w = arg;
+	CLEAN_VEC struct sd_socks socks = { 0 };
+	int64_t began = clock_mono_ns();
+	if (!sockets_may_walk(w->node))
+		return false;
+	int rc = sd_dump_open(w->task->sd, &socks) ?: sd_dump(w->task->sd, IPPROTO_TCP, 1u << TCP_LISTEN, &socks);
+	sockets_walked(w->node, began);
+	if (rc)
+		return false;
+
+	*out = (struct detect_queue){ 0 };
+	VEC_EACH(&socks, const struct sd_sock, s) {
+		int64_t age = s->unsent_ms * NS_PER_MS;
+		if (s->port != w->detect.state.port)
+			continue;
+		if (s->state == TCP_LISTEN) {
+			out->all += s->queued;
+		} else if (waits(s)) {
+			out->fresh += age + AGE_ERROR_NS < began - w->counted_at;
+			out->waited = MAX(out->waited, age);
+		}
+	}
+	w->counted_at = clock_mono_ns();
+	return true;
 }
 
 static void hang_up(struct port_watch *w)
 {
-	if (w->own >= 0)
-		close(TAKE_FD(w->own));
+	if (w->probe >= 0)
+		close(TAKE_FD(w->probe));
 }
 
-static bool mark_oldest(void *arg)
-{
-	struct port_watch *w = arg;
-	CLEAN_VEC struct sd_socks open = { 0 };
-	int64_t began = clock_mono_ns();
-	if (!sockets_may_walk(w->node))
-		return false;
-	int rc = sd_dump_open(w->task->sd, &open);
-	sockets_walked(w->node, began);
-
-	w->marked = (struct sd_sock){ 0 };
-	VEC_EACH(&open, const struct sd_sock, s)
-		if (s->port == w->detect.state.port && waits(s) && s->unsent_ms >= w->marked.unsent_ms)
-			w->marked = *s;
-	/* A queue that has just been emptied has no such connection either. */
-	return !rc && (w->marked.port || queued(w) >= w->detect.queued);
-}
-
-static void dial(void *arg)
+/* A probe ends its side at once: a worker must not wait for its request, nor TCP_DEFER_ACCEPT for data. */
+static bool probe(void *arg)
 {
 	struct port_watch *w = arg;
 	struct sockaddr_in6 own = { 0 }; /* the port has the same place in both families */
 	socklen_t len = sizeof(own);
+	uint16_t port = (uint16_t)w->detect.state.port;
+	struct sd_sock s;
 
-	hang_up(w);
-	w->marked = (struct sd_sock){ .port = (uint16_t)w->detect.state.port, .local = w->at, .peer = w->at };
-	int fd = dp_connect(w->task->pid, IPPROTO_TCP, &w->at, w->marked.port);
-	w->own = fd < 0 ? -1 : fd;
-	if (fd >= 0 && !getsockname(fd, (struct sockaddr *)&own, &len))
-		w->marked.peer_port = ntohs(own.sin6_port);
-}
-
-static bool has_connected(int fd)
-{
-	struct tcp_info info = { 0 };
-	socklen_t len = sizeof(info);
-	return fd >= 0 && !getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len) && info.tcpi_state != TCP_SYN_SENT &&
-	       info.tcpi_rtt;
-}
-
-static enum detect_marked marked(void *arg)
-{
-	struct port_watch *w = arg;
-	const struct sd_sock *m = &w->marked;
-	struct sd_sock is;
-	if (w->detect.mark == MARK_OWN && !has_connected(w->own))
-		return MARKED_FAILED;
-	if (!m->port)
-		return MARKED_WAITS;
-	bool there = !sd_find(w->task->sd, &m->local, m->port, &m->peer, m->peer_port, &is);
-	return there && waits(&is) ? MARKED_WAITS : MARKED_ACCEPTED;
+	if (w->probe < 0)
+		w->probe = dp_connect(w->task->pid, IPPROTO_TCP, &w->at, port);
+	if (w->probe < 0 || getsockname(w->probe, (struct sockaddr *)&own, &len))
+		return false;
+	(void)shutdown(w->probe, SHUT_WR); /* fails when the program has closed it */
+	return !sd_find(w->task->sd, &w->at, port, &w->at, ntohs(own.sin6_port), &s) && waits(&s);
 }
 
 /* ---- which ports ---------------------------------------------------------------------------------- */
@@ -136,14 +157,20 @@ static void task_ports_free(struct task_ports *t)
 	free(t);
 }
 
-/* A port at which the task is ejected begins with that fault: no client would show it again. */
-static void add_ports(struct task_ports *t, const struct dp_endpoint *e, bool own)
+/*
+ * A port at which the task is ejected begins with that fault: no client would show it again. In a pod, the ports of an
+ * endpoint include those of the other services.
+ */
+static void add_ports(struct task_ports *ports, const struct dp_task *t, const struct dp_endpoint *e)
 {
+	bool own = ID_EQ(e->task, t->id);
 	LIST_EACH(&e->ports, const struct dp_port_state, p) {
-		if (!p->port || p->port > UINT16_MAX || watch_of(t, p->port) || t->ports.len == DP_PORT_STATES_MAX)
+		if (!p->port || p->port > UINT16_MAX || watch_of(ports, p->port) ||
+		    ports->ports.len == DP_PORT_STATES_MAX)
 			continue;
-		struct detect d = { { p->port, own ? p->fault : 0 }, own && p->fault != DP_PORT_NEVER_OPENED };
-		vec_push(&t->ports, ((struct port_watch){ d, .own = -1 }));
+		bool listened = own && (p->fault ? p->fault != DP_PORT_NEVER_OPENED : !t->shared);
+		struct detect d = { { p->port, own ? p->fault : 0 }, listened };
+		vec_push(&ports->ports, ((struct port_watch){ d, .probe = -1 }));
 	}
 }
 
@@ -157,11 +184,11 @@ static void watch_task(struct outliers_part *self, const struct dp_task *t, cons
 		return;
 
 	struct task_ports *ports = MAP_ENSURE(&self->tasks, t->id.s, struct task_ports);
-	add_ports(ports, own, true);
+	add_ports(ports, t, own);
 	ports->wanted = own->ports.n;
 	for (size_t i = 0; i < all->n && i < SIBLINGS_MAX; i++) {
 		const struct dp_endpoint *other = all->by[all->n - 1 - i];
-		add_ports(ports, other, false);
+		add_ports(ports, t, other);
 		ports->wanted |= other->ports.n > 0;
 	}
 }
@@ -203,20 +230,35 @@ static void choose_tasks(struct outliers_part *self)
 	self->passes = node->passes;
 }
 
+/* Do clients of the task's own service come to this port: by a published one, or by the front door? */
+static bool is_declared(const struct node *node, const struct dp_task *t, uint32_t port)
+{
+	VEC_EACH(&t->watch.ports, const struct dp_port, p)
+		if (!p->awaited && p->protocol == IPPROTO_TCP && p->target == port)
+			return true;
+	LIST_EACH(&t->nets, const struct dp_tnet, net) {
+		const struct dp_endpoint *e = peer_endpoint(node, &t->id, &net->network);
+		if (e && e->http_port == port)
+			return true;
+	}
+	return false;
+}
+
 /* The first look is always reported: the task's status may have faults from before a restart. */
 static void look(struct node *node, const struct dp_task *task, struct task_ports *t, int64_t now)
 {
-	static const struct detect_ops ops = { queued, resets, mark_oldest, dial, marked };
+	static const struct detect_ops ops = { queued, resets, count, probe };
 	bool news = !t->told;
 	VEC_EACH(&t->ports, struct port_watch, w) {
-		uint32_t before = w->detect.state.fault;
-		bool was_closed = w->detect.closed;
+		struct detect *d = &w->detect, before = *d;
 		w->node = node;
 		w->task = task;
-		detect_look(&w->detect, &ops, w, now);
-		if (w->detect.mark != MARK_OWN)
+		detect_look(d, &ops, w, now);
+		if (w->foreign && !is_declared(node, task, d->state.port))
+			*d = (struct detect){ .state.port = d->state.port };
+		if (d->closed || !dp_port_refuses(d->state.fault))
 			hang_up(w);
-		news |= w->detect.state.fault != before || w->detect.closed != was_closed;
+		news |= d->state.fault != before.state.fault || d->closed != before.closed;
 	}
 
 	if (news)

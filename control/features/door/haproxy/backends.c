@@ -28,7 +28,7 @@ static enum rank rank_of(const struct dp_endpoint *e, const struct door_node *no
 	bool silent = !here && silence_at(node->silent, e) >= (b->affinity_s ? SILENCE_LONG : SILENCE_SHORT);
 	if (!here && local == DP_LOCAL_REQUIRE)
 		return RANK_NEVER;
-	if (state == DP_SERVING && dp_port_fault_of(&e->ports, port ?: e->http_port))
+	if (state == DP_SERVING && !node->leaderless && dp_port_fault_of(&e->ports, port ?: e->http_port))
 		return RANK_EJECTED;
 	if (state == DP_DRAINING && !b->sleeps)
 		return silent ? RANK_DRAINING_SILENT : RANK_DRAINING;

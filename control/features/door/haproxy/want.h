@@ -15,6 +15,7 @@
 struct door_node {
 	node_id self;
 	const struct map *silent; /* ids of the nodes that do not answer probes; may be NULL */
+	bool leaderless;          /* no task is ejected */
 	bool encrypts;            /* it can encrypt packets to other nodes */
 };
 

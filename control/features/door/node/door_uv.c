@@ -559,6 +559,13 @@ static void follow(void *self, const struct wire_assign *a)
 	acknowledge(d);
 }
 
+static void on_leaderless(void *self, bool is)
+{
+	struct door *d = self;
+	d->node.leaderless = is;
+	update_proxy(d, 0);
+}
+
 static void on_dp_opens(void *self)
 {
 	struct door *d = self;
@@ -763,6 +770,7 @@ const struct node_hooks door_node = {
 	.purge = door_purge,
 	.dismiss = dismiss,
 	.follow = follow,
+	.leaderless = on_leaderless,
 	.dp_opens = on_dp_opens,
 	.report = on_report,
 	.describe = describe,

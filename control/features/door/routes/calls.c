@@ -24,18 +24,6 @@ static bool has_further_port(const struct str_map *labels)
 	return false;
 }
 
-bool route_splits_to(const struct store *s, const struct str_map *owner, const struct md_service *target)
-{
-	struct md_labels l;
-	bool named = false, valid = !md_labels_parse(owner, &l, NULL);
-	for (size_t i = 0; valid && i < l.split.n; i++)
-		named |= store_service_named(s, owner, l.split.v[i].service) == target;
-	for (size_t i = 0; valid && i < l.split_rules.part.n; i++)
-		named |= store_service_named(s, owner, l.split_rules.part.v[i].service) == target;
-	md_labels_fini(&l);
-	return named;
-}
-
 static bool splits_further_ports(const struct str_map *labels)
 {
 	return (smap_get(labels, MD_LABEL_SPLIT) || md_has_split_rules(labels)) && has_further_port(labels);
@@ -63,7 +51,7 @@ static void add_splits(struct route_calls *out, enum route_call_kind kind, const
 	for (size_t i = 0; i < naming.n; i++) {
 		const struct md_service *owner = naming.v[i];
 		if (owner != svc && splits_further_ports(&owner->spec.labels) &&
-		    route_splits_to(s, &owner->spec.labels, svc))
+		    store_splits_to(s, &owner->spec.labels, svc))
 			add_further(out, kind, owner, &owner->spec.labels);
 	}
 }

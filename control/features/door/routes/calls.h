@@ -32,5 +32,3 @@ const struct route_call *route_calls_claim(const struct route_calls *calls, uint
 
 /* Can the labels of svc put entries into the tables of other services? svc may be NULL. */
 bool route_calls_others(const struct md_service *svc);
-/* Does the split in the owner's labels name the target? */
-bool route_splits_to(const struct store *s, const struct str_map *owner, const struct md_service *target);

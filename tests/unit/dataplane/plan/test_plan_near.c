@@ -118,12 +118,30 @@ static void a_split_keeps_its_weights(void **state)
 	world_fini(&w);
 }
 
+static void a_split_keeps_its_weights_while_a_task_is_ejected(void **state)
+{
+	struct world w;
+	struct dp_delta *d = delta(2, false);
+	(void)state;
+	four_nodes(&w, true);
+	endpoint(d, "t3", "blue", "canary", "n3", "10.0.1.13", DP_SERVING);
+	*LIST_ADD(&d->changes.v[0].endpoint->ports) = (struct dp_port_state){ 80, DP_PORT_HUNG };
+	apply(&w, d);
+	assert_string_equal(chosen(&w), "14");
+	assert_int_equal(service_item(&w)->backends.data[0].weight, 9 * service_item(&w)->backends.data[3].weight);
+
+	set_task(&w, 4, "canary", DP_DRAINING);
+	assert_string_equal(chosen(&w), "13");
+	world_fini(&w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(the_nearest_tasks_that_serve_are_chosen),
 		cmocka_unit_test(the_choice_follows_the_labels_of_nodes),
 		cmocka_unit_test(a_split_keeps_its_weights),
+		cmocka_unit_test(a_split_keeps_its_weights_while_a_task_is_ejected),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

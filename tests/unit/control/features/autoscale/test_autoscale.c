@@ -275,6 +275,21 @@ static void a_burst_is_met_at_once_and_left_slowly(void **state)
 	assert_int_equal(r.ups + r.downs, 2);
 }
 
+static void an_ejected_task_carries_no_load(void **state)
+{
+	struct run r;
+	(void)state;
+	begin(&r, 2, "mesh.autoscale=1-20 mesh.autoscale.connections=100");
+	r.clients = 150;
+	r.in.ejected = 1;
+	pass(&r, 60);
+	assert_int_equal(r.in.target, 3);
+	assert_int_equal(r.ups, 1);
+	while (r.in.target == 3 && r.s < 1200) /* it is the first to go */
+		second(&r);
+	assert_int_equal(r.in.target, 2);
+}
+
 /* Clients that wait for slow tasks hide how many they are, until there are more tasks. */
 static void busy_tasks_hide_the_need(void **state)
 {
@@ -818,6 +833,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_burst_is_met_at_once_and_left_slowly),
+		cmocka_unit_test(an_ejected_task_carries_no_load),
 		cmocka_unit_test(busy_tasks_hide_the_need),
 		cmocka_unit_test(work_without_clients_takes_two_steps),
 		cmocka_unit_test(clients_that_wait_show_what_is_missing),
