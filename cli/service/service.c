@@ -262,7 +262,12 @@ static int restart_one(struct cli *c, const char *name, struct mesh_err *err)
 {
 	JSON_CLEAN s = NULL;
 	int rc = get_service(c, name, &s, err);
+	JSON_CLEAN task = rc == MESH_E_NOT_FOUND ? service_task_named(c, name) : NULL;
 
+	if (task) {
+		*err = (struct mesh_err){ 0 };
+		return service_restart_task(c, name, task, err);
+	}
 	if (rc < 0)
 		return rc;
 	jset(s, "Spec.TaskTemplate.ForceUpdate", json_integer(ji(s, "Spec.TaskTemplate.ForceUpdate") + 1));
@@ -372,16 +377,18 @@ static const struct command sub_scale = {
 };
 static const struct command sub_restart = {
 	.name = "restart",
-	.usage = "SERVICE [SERVICE...]",
-	.summary = "Replace the tasks of one or more services, as a rolling update",
+	.usage = "SERVICE|TASK [SERVICE|TASK...]",
+	.summary = "Replace the tasks of one or more services as a rolling update, or single tasks",
 	.more = "The same as 'service update --force' for each service in turn, until one fails.\n"
-		"It counts as an update, so a later 'service rollback' undoes only the restart.",
+		"It counts as an update, so a later 'service rollback' undoes only the restart.\n"
+		"A task, such as web.2, is replaced alone, in the service's update order. That is no update.",
 	FLAGS(restart_flags),
 	.run = run_restart,
 	.min = 1,
 	.max = -1,
 	.comp = "service",
-	.example = "  meshctl service restart web",
+	.example = "  meshctl service restart web\n"
+		   "  meshctl service restart web.2",
 };
 static const struct command sub_rm = {
 	.name = "rm",

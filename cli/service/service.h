@@ -34,3 +34,6 @@ bool service_resolve_image(struct cli *c, json_t *spec, const char *headers, str
 bool service_tag_image(json_t *spec);
 int service_rollback(struct cli *c, const char *name, const char *query, bool detach, bool quiet,
                      struct mesh_err *err) MESH_MUST_CHECK;
+/* The task that is named by its id, as web.2, or as "service logs" names it; NULL if there is none. */
+json_t *service_task_named(struct cli *c, const char *name);
+int service_restart_task(struct cli *c, const char *name, const json_t *task, struct mesh_err *err) MESH_MUST_CHECK;

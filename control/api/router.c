@@ -43,6 +43,7 @@ static const struct route routes[] = {
 	{ "GET", "/_mesh/services/{}/history", api_mesh_service_history, R_MANAGER | R_READ_ONLY },
 	{ "POST", "/_mesh/services/{}/rollback", api_mesh_service_rollback, R_MANAGER },
 	{ "POST", "/_mesh/services/{}/rebalance", api_mesh_service_rebalance, R_MANAGER },
+	{ "POST", "/_mesh/tasks/{}/restart", api_mesh_task_restart, R_MANAGER },
 	{ "POST", "/_mesh/containers/{}/connect", api_container_connect, R_STARTED },
 	{ "POST", "/_mesh/networks/{}/update", api_mesh_network_update, R_MANAGER },
 	{ "GET", "/_mesh/swarm/backup", api_mesh_backup, R_MANAGER },

@@ -2,12 +2,18 @@
 """Which task gets a connection: in turn, by load, and never one that does not answer. n1 has the ebpf driver, n2 nft."""
 import contextlib
 import errno
+import json
+import random
 import re
 import socket
 import threading
+import time
 from collections import Counter
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
 
 import pytest
 from backends import Backend, Caller, backends, name_of, running, traffic
@@ -134,6 +140,21 @@ def test_a_task_that_hangs_is_ejected_unless_a_label_says_no(site: Site, api: li
     site.meshctl("service", "update", "-d", "--label-rm", "mesh.eject", "api")
 
 
+def test_a_port_that_opens_again_must_accept_a_probe(site: Site, api: list[Backend]) -> None:
+    sick, way = api[2], site.vips("api")[0]
+    sick.refuse()
+    site.wait_ejected("api", [sick.name], way)
+    with sick.place.socket() as s:
+        s.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        s.setsockopt(socket.IPPROTO_TCP, socket.TCP_DEFER_ACCEPT, 600)
+        s.bind(("", PORT))
+        s.listen()
+        wait_for(lambda: "does not accept" in json.dumps(traffic(site.cluster, "api")[sick.name]["Ejected"]), 30, "the probe to wait for ten seconds")
+        s.accept()[0].close()
+        wait_for(lambda: not site.ejected("api"), 10, "its return")
+    sick.recover()
+
+
 def test_half_at_most_are_ejected_and_none_when_all_refuse(site: Site, api: list[Backend]) -> None:
     way = site.vips("api")[0]
     for b in api[:2]:
@@ -221,6 +242,143 @@ def test_an_update_does_not_count_an_ejected_task_as_up(site: Site) -> None:
     status = wait_for(lambda: (s := site.cluster.manager.get("/services/rolls")["UpdateStatus"])["State"] == "paused" and s, 30, "the pause")
     assert f"refuses connections at port {PORT}" in status["Message"]
     site.meshctl("service", "rm", "rolls")
+
+
+def task_ids(site: Site, service: str) -> dict[str, str]:
+    return {name: t["ID"] for name, t in traffic(site.cluster, service).items()}
+
+
+def test_ps_shows_an_ejected_task_and_restart_replaces_it_alone(site: Site) -> None:
+    _, sick = backends(site.cluster, "one", 2, PORT, "--network", "net")
+    before = task_ids(site, "one")
+    sick.refuse()
+    site.wait_ejected("one", [sick.name], site.vips("one")[0])
+    assert site.meshctl("service", "ps", "--no-trunc", "--format", "{{.Name}} {{.Error}}", "one").splitlines() == [
+        "one.1 ", f'one.2 "ejected at port {PORT}: it refuses connections"']
+
+    advice = re.search(r"meshctl (service restart one\.2)", site.meshctl("why", "one"))
+    assert advice
+    with ThreadPoolExecutor(1) as thread:
+        restart = thread.submit(site.cluster.manager.meshctl, *advice[1].split())
+        wait_for(lambda: running(site.cluster, "one", 2)[1].json["ID"] != before["one.2"], 30, "a successor")
+        assert not restart.done()  # it does not listen yet
+        Backend(running(site.cluster, "one", 2)[1], "one.2", PORT)
+        assert restart.result().stdout.endswith("one.2: serves\n")
+    assert task_ids(site, "one")["one.1"] == before["one.1"] and "UpdateStatus" not in site.cluster.manager.get("/services/one")
+
+    assert "has ended" in site.cluster.manager.meshctl("service", "restart", before["one.2"], rc=1).stderr
+    assert "one.3 not found" in site.cluster.manager.meshctl("service", "restart", "one.3", rc=1).stderr
+    site.meshctl("service", "rm", "one")
+
+
+def test_a_client_with_affinity_stays_with_the_task_that_took_it_over(site: Site) -> None:
+    tasks = backends(site.cluster, "kept", 2, PORT, "--network", "net", "-p", f"8003:{PORT}", "-l", "mesh.affinity=client")
+    ways = [*site.ways("kept", 8003), (site.cluster.task("n1"), site.cluster.vip("kept", "net"), PORT)]
+    for way in ways:
+        spread(way, 1)
+    for sick, other in tasks, tasks[::-1]:
+        sick.refuse()
+        with sick.place.socket() as s:
+            wait_for(lambda: s.connect_ex(("127.0.0.1", PORT)) and site.ejected("kept"), 20, "the ejection")
+        site.wait_ejected("kept", [sick.name], ways[0])
+        assert [spread(way, 1) for way in ways] == [{other.name: 1}] * len(ways)
+        sick.recover()
+        site.wait_ejected("kept", [], ways[0])
+        assert [spread(way, 1) for way in ways] == [{other.name: 1}] * len(ways)
+    site.meshctl("service", "rm", "kept")
+
+
+def test_a_service_of_a_pod_is_judged_by_its_own_ports(site: Site) -> None:
+    for name in "page", "side":
+        site.meshctl("service", "create", "-d", "--name", name, "--replicas", "2", "--network", "net", "-l", "mesh.pod=duo", "--stop-signal", "KILL", IMAGE, "sleep", "3600")
+    servers = {name: [Backend(Caller(t), f"{name}.{t.json['Slot']}", port) for t in running(site.cluster, name, 2)] for name, port in (("page", PORT), ("side", OTHER_PORT))}
+    wait_for(lambda: all(len(t.get("Listens", [])) == 2 for name in servers for t in traffic(site.cluster, name).values()), 20, "both ports")
+
+    servers["side"][0].hang()
+    site.wait_ejected("side", ["side.1"], site.vips("side", OTHER_PORT)[0])
+    servers["page"][1].hang()
+    site.wait_ejected("page", ["page.2"], site.vips("page")[0])
+    assert site.ejected("side") == ["side.1"]
+    site.meshctl("service", "rm", "page", "side")
+
+
+# ---- healthy programs, with ejection and without
+
+APP = '''
+import os, time
+def app(env, start):
+    time.sleep(float(env["PATH_INFO"][1:]))
+    start("200 OK", [])
+    return [os.environ["NAME"].encode()]
+time.sleep(float(os.environ["LOADS"]))
+'''
+
+
+def test_gunicorn_fares_no_worse_with_ejection(site: Site, tmp_path: Path) -> None:
+    """Each task has one worker, and is busy for half of the time. Some requests take 1 to 2 s, and an updated task loads for 3 s."""
+    (tmp_path / "app.py").write_text(APP)
+    twins = {"with": "true", "without": "false", "sticky": "true"}
+    started: set[str] = set()
+
+    def start_servers(service: str, loads: float) -> bool:
+        for t in running(site.cluster, service, 0):
+            if t.json["ID"] not in started:
+                started.add(t.json["ID"])
+                Caller(t).spawn("env", f"NAME={service}.{t.json['Slot']}", f"LOADS={loads}", "gunicorn", "--chdir", str(tmp_path), "--log-level", "error",
+                                "--timeout", "0", "-b", f"0.0.0.0:{PORT}", "app:app")
+        return all(t["Known"] and t.get("Listens") for t in traffic(site.cluster, service).values())
+
+    def call(port: int, seconds: float) -> str:
+        with contextlib.suppress(OSError), site.client.connected(NODES[0], port, seconds=10) as s:
+            s.sendall(f"GET /{seconds} HTTP/1.0\r\n\r\n".encode())
+            return s.makefile("rb").read().rpartition(b"\n")[2].decode()
+        return "lost"
+
+    def workload(port: int, calls: int, seed: int) -> Counter[str]:
+        rng, answers = random.Random(seed), []
+        with ThreadPoolExecutor(calls) as threads:
+            for n in range(calls):
+                answers.append(threads.submit(call, port, rng.uniform(1, 2) if n % 40 == 10 else rng.uniform(0, 0.1)))
+                time.sleep(rng.expovariate(10))
+        return Counter(a.result() for a in answers)
+
+    def live(service: str, port: int) -> tuple[Counter[str], Counter[str], Any]:
+        site.meshctl("service", "create", "-d", "--name", service, "--replicas", "2", "-p", f"{port}:{PORT}", "-l", f"mesh.eject={twins[service]}", "-l",
+                     f"mesh.affinity={'client' if service == 'sticky' else 'none'}", "--update-order", "start-first", "--update-delay", "4s", "--update-monitor", "1s",
+                     "--stop-signal", "KILL", IMAGE, "sleep", "3600")
+        running(site.cluster, service, 2)
+        wait_for(lambda: start_servers(service, 0), 60, "gunicorn")
+        calm = workload(port, 120, 1)
+        site.meshctl("service", "update", "-d", "--env-add", "VERSION=2", service)
+        with ThreadPoolExecutor(1) as thread:
+            updated = thread.submit(workload, port, 60, 2)
+            end = wait_for(lambda: start_servers(service, 3) and (state := site.cluster.manager.get(f"/services/{service}").get("UpdateStatus", {}).get("State"))
+                           != "updating" and state, 90, "the update to end")
+        return calm, updated.result(), end
+
+    with ThreadPoolExecutor(len(twins)) as threads:
+        results = dict(zip(twins, threads.map(live, twins, range(8010, 8013))))
+    for calm, updated, end in results.values():
+        assert calm["lost"] + updated["lost"] <= results["without"][0]["lost"] + results["without"][1]["lost"] and end == "completed", results
+    assert min(results["with"][0][f"with.{slot}"] for slot in (1, 2)) >= 20 and len(results["sticky"][0]) == 1, results
+    assert not site.meshctl("events", "--since", "10m", "--until", "0s", "--filter", "event=eject", "--filter", "service=with")
+    site.meshctl("service", "rm", *twins)
+
+
+def test_a_task_returns_without_a_leader(site: Site, api: list[Backend]) -> None:
+    sick, way = api[0], site.vips("api")[2]  # from n2
+    sick.refuse()
+    site.wait_ejected("api", [sick.name], way)
+    site.cluster.manager.stop()
+    try:
+        sick.recover()
+        wait_for(lambda: sick.name in spread(way, 4), 30, "its clients to return")
+    finally:
+        site.cluster.manager.start(driver=DRIVERS[0])
+    sick.refuse()
+    site.wait_ejected("api", [sick.name], way)
+    sick.recover()
+    site.wait_ejected("api", [], way)
 
 
 # ---- SCTP

@@ -4,7 +4,8 @@
 
 #include "control/api/common/handler.h"
 
-api_handler api_mesh_service_rebalance, api_mesh_service_rollback, api_task_list, api_task_inspect;
+api_handler api_mesh_service_rebalance, api_mesh_service_rollback, api_mesh_task_restart, api_task_list,
+	api_task_inspect;
 api_handler api_swarm_inspect, api_swarm_init, api_swarm_join, api_swarm_leave, api_swarm_update, api_swarm_unlockkey,
 	api_swarm_unlock;
 api_handler api_node_list, api_node_inspect, api_node_update, api_node_remove;

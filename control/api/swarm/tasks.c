@@ -3,6 +3,7 @@
 #include "control/api/common/filters.h"
 #include "control/api/swarm/handlers.h"
 #include "control/api/swarm/view.h"
+#include "control/manager/orchestrator/replace.h"
 
 static bool up_to_date(const struct store *s, const struct md_task *t)
 {
@@ -122,4 +123,15 @@ void api_task_inspect(struct req *r)
 		return;
 	view_task(&w, r->store, t);
 	req_reply_json(r, 200, &w);
+}
+
+static int build_restart(struct req *r, struct store_tx *tx, struct mesh_err *err)
+{
+	const void *t;
+	return api_find(r, STORE_TASK, &t, err) ?: orch_replace_task(tx, t, err);
+}
+
+void api_mesh_task_restart(struct req *r)
+{
+	req_change(r, build_restart, req_reply_ok);
 }
