@@ -17,7 +17,7 @@ struct cv *checked_map(const struct cv *map, const char *key)
 {
 	struct cv *v = cv_get(map, key);
 
-	return cv_is(v, CV_MAP) && !(v->flags & CV_RESET) && strncmp(key, "x-", 2) ? v : NULL;
+	return cv_is(v, CV_MAP) && !(v->flags & CV_RESET) ? v : NULL;
 }
 
 const struct compose_opts *secret_opts(const struct compose_opts *o)

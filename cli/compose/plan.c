@@ -163,8 +163,6 @@ static int plan_objects(struct plan *p, const char *section, const char *kind, j
 		const char *name = plan_name(p, section, it->key);
 		bool external = cv_true(cv_get(it->v, "external"));
 		json_t *body = NULL, *one;
-		if (!strncmp(it->key, "x-", 2))
-			continue;
 		one = json_pack("{s:s,s:s,s:b}", "key", it->key, "name", name, "external", external);
 		json_array_append_new(*out, one);
 		if (!external)

@@ -683,6 +683,19 @@ static int check_object(struct check *ck, const struct key *of, struct cv *v, co
 	return 0;
 }
 
+/* In a section such as services, "x-ui" is a name like any other, unless its value cannot be an entry of that section. */
+static bool is_extension(const struct key *section, const char *name, const struct cv *v)
+{
+	if (!starts_with(name, "x-") || v->kind == CV_NULL)
+		return false;
+	if (v->kind != CV_MAP)
+		return true;
+	CV_EACH(v, it)
+		if (key_find(section->sub, it->key))
+			return false;
+	return v->n;
+}
+
 static int check_many(struct check *ck, const struct key *k, struct cv *v, const struct cv_path *at,
                       struct mesh_err *err)
 {
@@ -690,10 +703,11 @@ static int check_many(struct check *ck, const struct key *k, struct cv *v, const
 
 	if (v->kind != (k->shape == SH_MAP ? CV_MAP : CV_LIST))
 		return must_be(ck, v, at, k->shape == SH_MAP ? "mapping" : "list", err);
+	for (uint32_t n = v->kind == CV_MAP && !at->up ? v->n : 0; n--;)
+		if (is_extension(k, v->items[n].key, v->items[n].v))
+			cv_del(v, v->items[n].key);
 	CV_EACH(v, it) {
 		struct cv_path here = { at, it->key, i++ };
-		if (it->key && !at->up && !strncmp(it->key, "x-", 2))
-			continue;
 		if (it->key && !(k->flags & K_OPEN) && !name_ok(it->key))
 			return unknown(ck, it->v, at, it->key, err);
 		if (it->v->kind == CV_NULL && ((k->flags & K_NULL) || (it->v->flags & CV_RESET)))

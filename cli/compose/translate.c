@@ -82,12 +82,18 @@ static int quota_to_cpus(struct arena *a, const char *name, struct cv *s, struct
 	return 0;
 }
 
+/* Such an entry only holds keys for anchors and extends. */
+static bool is_template(const char *name, const struct cv *s)
+{
+	return starts_with(name, "x-") && !cv_get(s, "image") && !cv_get(s, "build");
+}
+
 int translate(struct plan *p, struct mesh_err *err)
 {
 	struct cv *services = cv_member(&p->c->arena, p->c->root, "services");
 
 	for (uint32_t i = services->n; i--;)
-		if (!strncmp(services->items[i].key, "x-", 2))
+		if (is_template(services->items[i].key, services->items[i].v))
 			cv_del(services, services->items[i].key);
 	int rc = translate_networks(p, err);
 	CV_EACH(services, it) {

@@ -26,6 +26,8 @@ int admission_check_name(const char *name, struct mesh_err *err)
 		return INVALID(err, "meta: name must be provided");
 	if (n > 63)
 		return INVALID(err, "name must be 63 characters or fewer");
+	if (strchr(name, '.'))
+		return INVALID(err, "name must be valid as a DNS name component: it cannot contain a dot");
 	bool ok = isalnum((unsigned char)name[0]) && isalnum((unsigned char)name[n - 1]);
 	for (size_t i = 0; i < n; i++)
 		ok = ok && (isalnum((unsigned char)name[i]) || name[i] == '-' || name[i] == '_');

@@ -235,6 +235,8 @@ static void bad_specs(void **state)
 		  "is not a valid repository/tag" },
 		{ 400, "{\"Name\":\"-a\",\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"b\"}}}",
 		  "name must be valid as a DNS name component" },
+		{ 400, "{\"Name\":\"a.b\",\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"b\"}}}",
+		  "cannot contain a dot" },
 		{ 404,
 		  "{\"Name\":\"a\",\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"b\"},"
 		  "\"Networks\":[{\"Target\":\"nope\"}]}}",
