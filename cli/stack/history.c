@@ -269,8 +269,8 @@ const struct command stack_rollback_command = {
 	.name = "rollback",
 	.usage = "STACK",
 	.summary = "Return a stack to an earlier release",
-	.more = "Without --to, that is the last different state that came up. The rollback is a new release,\n"
-		"with the images, secrets and configs of the earlier one.\n"
+	.more = "Without --to, that is the last different version that came up; scaling makes no version.\n"
+		"The rollback is a new release, with the images, secrets and configs of the earlier one.\n"
 		"Volumes, and jobs without a schedule, stay as they are.",
 	FLAGS(rollback_flags),
 	.run = run_rollback,

@@ -241,15 +241,17 @@ static struct md_release *store_release(const struct stage *st, const struct rel
 {
 	char id[MESH_ID_LEN + 1];
 	mesh_id_make(st->rng, id);
-	put(st->a.tx, STORE_PLAN, id, &d->plan);
+	store_draft_put(st->draft, STORE_PLAN, put(st->a.tx, STORE_PLAN, id, &d->plan));
 	struct md_release *r = put(st->a.tx, STORE_RELEASE, id, &d->release);
 	r->number = number;
 	r->name = xasprintf("%s/%" PRIu64, st->stack, number);
+	store_draft_put(st->draft, STORE_RELEASE, r);
 	return r;
 }
 
-/* Describes what other clients, or earlier versions, have made of the stack. False: the history has that state. */
-static bool find_state(const struct stage *st, const struct md_release *last, struct release_draft *d)
+/* Describes what other clients, or earlier versions, have made of the stack. False: the history has that version. */
+static bool find_state(const struct stage *st, const struct md_release *last, const struct md_release_plan *next,
+                       struct release_draft *d)
 {
 	struct md_release *r = &d->release;
 	int64_t now = store_tx_now(st->a.tx);
@@ -265,8 +267,7 @@ static bool find_state(const struct stage *st, const struct md_release *last, st
 	r->stack = xstrdup(st->stack);
 	r->state = down ? MD_RELEASE_SUPERSEDED : MD_RELEASE_COMPLETED;
 	r->message = down ? xasprintf("as found %s; %s was not up", when, down) : xasprintf("as found %s", when);
-	r->only_scales = last && last->state == MD_RELEASE_COMPLETED &&
-	                 plan_only_scales(release_plan(st->draft, last), &d->plan);
+	stack_fill_gaps(st->draft, st->stack, &d->plan, next);
 	if (last)
 		strs_add_all(&d->plan.networks, &release_plan(st->draft, last)->networks);
 	return true;
@@ -281,14 +282,14 @@ const struct md_release *release_begin(const struct stage *st, const struct rele
 
 	struct release_draft found = { 0 };
 	uint64_t number = last ? last->number : 0;
-	bool was_changed = find_state(st, last, &found);
-	releases_trim(tx, st->stack,
-	              (size_t)!md_release_is_minor(&d->release) + (was_changed && !found.release.only_scales));
+	bool was_changed = find_state(st, last, &d->plan, &found);
 	if (was_changed)
 		store_release(st, &found, ++number);
 	release_draft_fini(&found);
 
 	struct md_release *r = store_release(st, d, ++number);
+	releases_trim(tx, st->stack, (size_t)!md_release_is_minor(r) + was_changed,
+	              stack_way_back(st->draft, st->stack));
 	release_meet(st->draft, r);
 	release_start(st, r, &d->plan);
 	return r;

@@ -7,6 +7,7 @@
 #include "base/spec/secret_labels.h"
 #include "control/model/stacks/history.h"
 #include "control/model/implied.h"
+#include "control/model/labels/cron.h"
 #include "control/model/labels/labels.h"
 
 static int by_number(const void *a, const void *b)
@@ -66,6 +67,11 @@ void stack_version(const struct store *s, const char *stack, char out[STACK_VERS
 		if (stack_has(stack, svc))
 			sum += version_of(&svc->meta);
 	snprintf(out, STACK_VERSION_LEN + 1, "%016" PRIx64, sum);
+}
+
+bool spec_runs_once(const struct md_service_spec *spec)
+{
+	return md_service_mode_of(spec) >= MD_MODE_REPLICATED_JOB && !smap_get(&spec->labels, MD_LABEL_CRON);
 }
 
 /* ---- plans ---- */
@@ -167,25 +173,25 @@ static void forget(struct store_tx *tx, const struct md_release *r)
 }
 
 /* The last release that completed stays, so a series of failures leaves a way back. */
-static void keep_last(struct store_tx *tx, const struct releases *all, bool minor, size_t n)
+static void keep_last(struct store_tx *tx, const struct releases *all, bool minor, size_t n, uint64_t way_back)
 {
-	bool way_back = false;
+	bool came_up = false;
 	for (size_t i = all->len, kept = 0; i--;) {
 		const struct md_release *r = all->data[i];
-		bool needed = !way_back && r->state == MD_RELEASE_COMPLETED;
-		way_back |= needed;
+		bool needed = r->number == way_back || (!came_up && r->state == MD_RELEASE_COMPLETED);
+		came_up |= r->state == MD_RELEASE_COMPLETED;
 		if (md_release_is_minor(r) == minor && ++kept > n && !needed)
 			forget(tx, r);
 	}
 }
 
-void releases_trim(struct store_tx *tx, const char *stack, size_t coming)
+void releases_trim(struct store_tx *tx, const char *stack, size_t coming, uint64_t way_back)
 {
 	CLEAN_VEC struct releases all = { 0 };
 	releases_of(store_tx_base(tx), stack, &all);
 	if (coming)
-		keep_last(tx, &all, false, RELEASES_KEPT - coming);
-	keep_last(tx, &all, true, 1);
+		keep_last(tx, &all, false, RELEASES_KEPT - coming, way_back);
+	keep_last(tx, &all, true, 1, way_back);
 }
 
 void releases_forget(struct store_tx *tx, const char *stack)

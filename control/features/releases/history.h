@@ -27,6 +27,9 @@ void stack_version(const struct store *s, const char *stack, char out[STACK_VERS
 /* Adds the names of the services that are not as the plan has them. */
 void stack_drift(const struct store *s, const char *stack, const struct md_release_plan *plan, struct str_list *out);
 
+/* Is it that of a job without a schedule? */
+bool spec_runs_once(const struct md_service_spec *spec);
+
 /* Adds a copy of the spec that has names for ids, so that it also fits objects that were created again. */
 struct md_planned_service *plan_add(struct md_release_plan *plan, const struct store *s,
                                     const struct md_service_spec *spec);
@@ -38,8 +41,8 @@ bool plan_same(const struct md_release_plan *a, const struct md_release_plan *b)
 /* Do the plans differ in numbers of replicas, and in nothing else? */
 bool plan_only_scales(const struct md_release_plan *from, const struct md_release_plan *to);
 
-/* Makes room for so many releases that are not minor. Minor ones are counted apart. */
-void releases_trim(struct store_tx *tx, const char *stack, size_t coming);
+/* Makes room for so many releases that are not minor. Minor ones are counted apart. The release way_back stays. */
+void releases_trim(struct store_tx *tx, const char *stack, size_t coming, uint64_t way_back);
 void releases_forget(struct store_tx *tx, const char *stack);
 /* Forgets the stacks of which no object is left, as after "docker stack rm". */
 void releases_sweep(struct store_tx *tx);

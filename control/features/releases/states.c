@@ -1,22 +1,64 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/releases/states.h"
 
+/* ---- versions ---- */
+
+/* A job that runs once is in every version. */
+static bool has_version(const struct md_release_plan *plan, const struct md_service_spec *spec)
+{
+	const struct md_planned_service *p = md_planned_service(plan, spec->name);
+	struct md_service_spec like = *spec;
+	if (p && like.mode.replicated && p->spec.mode.replicated)
+		like.mode.replicated = p->spec.mode.replicated;
+	return spec_runs_once(spec) || plan_has(plan, &like);
+}
+
+static bool has_versions(const struct md_release_plan *plan, const struct md_release_plan *of)
+{
+	LIST_EACH(&of->services, const struct md_planned_service, p)
+		if (!has_version(plan, &p->spec))
+			return false;
+	return true;
+}
+
+/* A rollback does not remove a service that no release has deployed. */
+static bool is_released(const struct releases *all, const char *service)
+{
+	for (size_t i = 0; i < all->len; i++)
+		if (md_release_step(all->data[i], service))
+			return true;
+	return false;
+}
+
+/* Would a rollback from one plan to the other change more than replicas? */
+static bool changes_version(const struct releases *all, const struct md_release_plan *from,
+                            const struct md_release_plan *to)
+{
+	LIST_EACH(&from->services, const struct md_planned_service, p)
+		if (!spec_runs_once(&p->spec) && !md_planned_service(to, p->spec.name) &&
+		    is_released(all, p->spec.name))
+			return true;
+	return !has_versions(from, to);
+}
+
+static bool runs_tasks(const struct md_planned_service *p)
+{
+	return p && (md_service_mode_of(&p->spec) != MD_MODE_REPLICATED || md_service_replicas(&p->spec));
+}
+
+/* ---- what runs ---- */
+
 /* A release that has not completed may have left a service as it was, or rolled it back. */
 static bool explains_spec(const struct store *s, const struct releases *all, const struct md_service_spec *spec)
 {
 	for (size_t i = all->len; i--;) {
-		if (plan_has(release_plan(s, all->data[i]), spec))
+		const struct md_release_step *step = md_release_step(all->data[i], spec->name);
+		if (!(step && step->state == MD_STEP_SKIPPED) && has_version(release_plan(s, all->data[i]), spec))
 			return true;
 		if (all->data[i]->state == MD_RELEASE_COMPLETED)
 			break;
 	}
-	return false;
-}
-
-static bool is_to_come(const struct md_release *r, const char *service)
-{
-	const struct md_release_step *step = md_release_step(r, service);
-	return step && step->action == MD_ACTION_CREATE && !step->started_at;
+	return spec_runs_once(spec);
 }
 
 bool stack_was_changed(const struct store *s, const char *stack, const struct md_release_plan *now)
@@ -26,14 +68,21 @@ bool stack_was_changed(const struct store *s, const char *stack, const struct md
 	LIST_EACH(&now->services, const struct md_planned_service, p)
 		if (!explains_spec(s, &all, &p->spec))
 			return true;
-	if (!all.len || !now->services.n)
-		return false;
-
-	const struct md_release *newest = all.data[all.len - 1];
-	LIST_EACH(&release_plan(s, newest)->services, const struct md_planned_service, p)
-		if (!md_planned_service(now, p->spec.name) && !is_to_come(newest, p->spec.name))
-			return true;
 	return false;
+}
+
+void stack_fill_gaps(const struct store *s, const char *stack, struct md_release_plan *now,
+                     const struct md_release_plan *next)
+{
+	const struct md_release_plan *last = stack_last_up(s, stack);
+	LIST_EACH(&next->services, const struct md_planned_service, will) {
+		const struct md_planned_service *was = last ? md_planned_service(last, will->spec.name) : NULL;
+		struct md_planned_service *is = md_planned_service(now, will->spec.name);
+		if (!is && was)
+			sch_copy(&md_service_spec_schema, &LIST_ADD(&now->services)->spec, &was->spec);
+		else if (is && !runs_tasks(is) && runs_tasks(will))
+			is->spec.mode.replicated->replicas.v = md_service_replicas(&(was ?: will)->spec);
+	}
 }
 
 const struct md_release_plan *stack_last_up(const struct store *s, const char *stack)
@@ -52,38 +101,111 @@ bool stack_has_run(const struct store *s, const char *stack, const struct md_ser
 	return plan && plan_has(plan, spec);
 }
 
+/* ---- the way back ---- */
+
+/* Lists the releases newest first. A rollback stands at the place of its target, so what it has left does not come back. */
+static void lineage(const struct releases *all, struct releases *out)
+{
+	uint64_t limit = UINT64_MAX;
+	for (size_t i = all->len; i--;) {
+		const struct md_release *r = all->data[i];
+		if (r->number > limit)
+			continue;
+		vec_push(out, r);
+		if (r->rollback_of)
+			limit = r->rollback_of;
+	}
+}
+
+/* "service update --image" brings back the tasks of a release, but not its labels. */
+static bool has_tasks(const struct md_release_plan *plan, const struct md_service_spec *spec)
+{
+	const struct md_planned_service *p = md_planned_service(plan, spec->name);
+	struct md_service_spec like = *spec;
+	if (p)
+		like.labels = p->spec.labels;
+	return has_version(plan, &like);
+}
+
+static bool went_back(const struct store *s, const struct releases *line, const struct md_service_spec *spec)
+{
+	bool same_tasks = has_tasks(release_plan(s, line->data[0]), spec);
+	for (size_t i = 1; i < line->len; i++)
+		if ((same_tasks ? has_version : has_tasks)(release_plan(s, line->data[i]), spec))
+			return true;
+	return false;
+}
+
 /*
- * The present state is the one that was asked for last, also if it has failed. A rollback stands at the place of its
- * release, so what was left by it does not come back.
+ * Puts the version that a rollback leaves into out. It is that of the newest release, also if that has failed, with the changes
+ * by hand since then. Whoever has taken a service back by hand is leaving the release itself.
  */
+static void version_left(const struct store *s, const struct releases *all, const struct releases *line,
+                         struct md_release_plan *out)
+{
+	const struct md_release *newest = line->data[0];
+	SCH_LOCAL(md_release_plan, now);
+	plan_add_others(&now, s, newest->stack);
+	sch_replace(&md_release_plan_schema, out, release_plan(s, newest));
+	LIST_EACH(&now.services, const struct md_planned_service, p) {
+		struct md_planned_service *planned = md_planned_service(out, p->spec.name);
+		if (explains_spec(s, all, &p->spec))
+			continue;
+		if (went_back(s, line, &p->spec)) {
+			sch_replace(&md_release_plan_schema, out, release_plan(s, newest));
+			return;
+		}
+		sch_replace(&md_service_spec_schema, &(planned ?: LIST_ADD(&out->services))->spec, &p->spec);
+	}
+}
+
+/* How many of the services that run in one plan have no replicas in the other, or are missing there? */
+static size_t switched_off(const struct md_release_plan *from, const struct md_release_plan *to)
+{
+	size_t n = 0;
+	LIST_EACH(&from->services, const struct md_planned_service, p)
+		n += !spec_runs_once(&p->spec) && runs_tasks(p) && !runs_tasks(md_planned_service(to, p->spec.name));
+	return n;
+}
+
+/*
+ * Of the releases with the version of line[first], the newest that switches the fewest services off. A state as found, which has no
+ * steps, may lack services of its version.
+ */
+static uint64_t best_of_version(const struct store *s, const struct releases *line, size_t first,
+                                const struct md_release_plan *left)
+{
+	const struct md_release *best = line->data[first];
+	for (size_t i = first + 1; i < line->len; i++) {
+		const struct md_release_plan *plan = release_plan(s, best), *older = release_plan(s, line->data[i]);
+		if (line->data[i]->state != MD_RELEASE_COMPLETED)
+			continue;
+		if (!has_versions(older, plan) || (best->steps.n && !has_versions(plan, older)) ||
+		    has_versions(older, left))
+			break;
+		if (switched_off(left, older) < switched_off(left, plan))
+			best = line->data[i];
+	}
+	return best->number;
+}
+
 uint64_t stack_way_back(const struct store *s, const char *stack)
 {
 	CLEAN_VEC struct releases all = { 0 };
-	SCH_LOCAL(md_release_plan, now);
+	CLEAN_VEC struct releases line = { 0 };
+	SCH_LOCAL(md_release_plan, left);
 	releases_of(s, stack, &all);
-	plan_add_others(&now, s, stack);
-	if (!all.len)
+	lineage(&all, &line);
+	if (!line.len)
 		return 0;
 
-	const struct md_release *newest = all.data[all.len - 1];
-	bool changed = !now.services.n || stack_was_changed(s, stack, &now);
-	const struct md_release_plan *present = changed ? &now : release_plan(s, newest), *named = present;
-	uint64_t from = UINT64_MAX;
-	bool reached = false; /* the release with the number "from" is the present state */
-	for (size_t i = all.len; i--;) {
-		const struct md_release *r = all.data[i];
-		const struct md_release_plan *plan = release_plan(s, r);
-		bool completed = r->state == MD_RELEASE_COMPLETED;
-		if (r->number > from)
-			continue;
-		if (r->number == from)
-			named = reached ? plan : NULL;
-		if (completed && (!named || !(plan_same(plan, present) || plan_same(plan, named))))
-			return r->number;
-		if (r->rollback_of) {
-			from = r->rollback_of;
-			reached = completed;
-		}
+	const struct md_release *newest = line.data[0];
+	version_left(s, &all, &line, &left);
+	for (size_t i = 0; i < line.len; i++) {
+		const struct md_release *r = line.data[i];
+		bool unreached = newest->state != MD_RELEASE_COMPLETED && r->number == newest->rollback_of;
+		if (r->state == MD_RELEASE_COMPLETED && (unreached || changes_version(&all, &left, release_plan(s, r))))
+			return unreached ? r->number : best_of_version(s, &line, i, &left);
 	}
 	return 0;
 }

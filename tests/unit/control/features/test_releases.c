@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Releases from their request to their end, with simulated nodes in virtual time. */
+#include "control/features/releases/states.h"
 #include "control/manager/store/needed_images.h"
 #include "tests/support/release_world.h"
 #include "tests/support/test.h"
 
 static struct world w;
 static struct buf said;
+static int rollback_of; /* of the next deploy */
 
 /* In these texts ' stands for ". */
 #define STEP(action, name, image, container, task, spec, step)                                                         \
@@ -30,7 +32,8 @@ static MESH_PRINTF(2, 3) void deploy(int status, const char *fmt, ...)
 	va_start(ap, fmt);
 	assert_true(vasprintf(&steps, fmt, ap) >= 0);
 	va_end(ap);
-	CLEAN_FREE char *text = xasprintf("{'Steps':[%s]}", steps);
+	CLEAN_FREE char *text = xasprintf("{'RollbackOf':%d,'Steps':[%s]}", rollback_of, steps);
+	rollback_of = 0;
 	for (char *p = text; (p = strchr(p, '\'')); p++)
 		*p = '"';
 	json_auto_t *body = json_loads(text, 0, NULL);
@@ -341,6 +344,120 @@ static void a_stack_that_is_removed_stays_away(void **state)
 	             store_count(w.s, STORE_PLAN));
 }
 
+/* ---- other clients ---- */
+
+enum command { UPDATE, FORCE, ROLLBACK, DOCKER_DEPLOY, RM };
+
+/* image NULL and replicas -1 stay as they are. */
+static void by_hand(enum command command, const char *name, const char *image, int replicas)
+{
+	const struct md_service *old = world_service(&w, name);
+	CLEAN_STRS struct str_list warnings = { 0 };
+	const struct admission a = { w.s, store_tx_new(w.s, w.now), &warnings };
+	SCH_LOCAL(md_service_spec, spec);
+	sch_copy(&md_service_spec_schema, &spec, &old->spec);
+	spec.task.force_update += command == FORCE;
+	if (image)
+		str_set(&spec.task.container->image, image);
+	if (replicas >= 0)
+		spec.mode.replicated->replicas.v = (uint64_t)replicas;
+	if (command == DOCKER_DEPLOY)
+		free(TAKE(spec.task.runtime));
+
+	if (command == RM)
+		store_tx_delete(a.tx, STORE_SERVICE, old->meta.id);
+	else if (command == ROLLBACK)
+		assert_int_equal(admission_rollback_service(&a, old, NULL), 0);
+	else
+		assert_int_equal(admission_update_service(&a, old, &spec, false, NULL), 0);
+	assert_int_equal(world_commit(&w, a.tx), 0);
+}
+
+/* ---- versions ---- */
+
+static void deploy_version(int version, int replicas)
+{
+	deploy(201, SERVICE("web", "v%d", REPLICAS("%d"), "") "," SERVICE("worker", "v%d", "", ""), version, replicas,
+	       version);
+	run(20);
+}
+
+/* What a plain rollback makes of web, as "v1*2". */
+static void assert_way_back(const char *want)
+{
+	uint64_t number = stack_way_back(w.s, "s");
+	assert_int_not_equal(number, 0);
+	const struct md_planned_service *p =
+		md_planned_service(release_plan(w.s, release_find(w.s, "s", number)), "s_web");
+	assert_non_null(p);
+	CLEAN_FREE char *got = xasprintf("%s*%d", p->spec.task.container->image, (int)md_service_replicas(&p->spec));
+	assert_string_equal(got, want);
+}
+
+static void a_rollback_does_not_switch_off_what_was_off_for_a_deploy(void **state)
+{
+	(void)state;
+	deploy_version(1, 2);
+	by_hand(UPDATE, "s_web", NULL, 0);
+	deploy_version(2, 2);
+	assert_way_back("v1*2");
+	by_hand(RM, "s_web", NULL, -1);
+	deploy_version(3, 2);
+	assert_way_back("v2*2");
+	assert_int_equal(release_find(w.s, "s", 0)->number, 3);
+
+	deploy_version(3, 4);
+	deploy_version(3, 0);
+	deploy_version(4, 4);
+	assert_way_back("v3*4");
+
+	by_hand(DOCKER_DEPLOY, "s_web", "v5", 0);
+	deploy_version(6, 1);
+	assert_way_back("v5*4");
+	by_hand(DOCKER_DEPLOY, "s_worker", "v7", -1);
+	by_hand(RM, "s_web", NULL, -1);
+	deploy_version(8, 3);
+	assert_way_back("v6*1");
+}
+
+static void a_rollback_leaves_the_newest_version_whatever_was_done_by_hand(void **state)
+{
+	(void)state;
+	deploy_version(1, 1);
+	deploy_version(2, 1);
+	by_hand(ROLLBACK, "s_web", NULL, -1);
+	assert_way_back("v1*1");
+	by_hand(UPDATE, "s_web", NULL, 3);
+	assert_way_back("v1*1");
+	by_hand(UPDATE, "s_worker", "patched", -1);
+	assert_way_back("v1*1");
+
+	deploy_version(3, 1);
+	deploy_version(4, 1);
+	deploy_version(4, 2);
+	assert_way_back("v3*1");
+	by_hand(UPDATE, "s_web", NULL, 0);
+	assert_way_back("v3*1");
+	by_hand(RM, "s_web", NULL, -1);
+	assert_way_back("v3*1");
+	by_hand(UPDATE, "s_worker", "v5", -1); /* this is a version of its own */
+	assert_way_back("v4*2");
+}
+
+static void jobs_that_run_once_make_no_version(void **state)
+{
+	(void)state;
+	deploy_version(1, 1);
+	deploy_version(2, 1);
+	for (int i = 0; i <= RELEASES_KEPT; i++) {
+		deploy(201, SERVICE("job", "once", JOB ",'Labels':{'n':'%d'}", ""), i);
+		run(2);
+		assert_way_back("v1*1");
+	}
+	deploy(201, SERVICE("cron", "v1", JOB ",'Labels':{'mesh.cron':'0 3 * * *'}", ""));
+	assert_way_back("v2*1");
+}
+
 #define TEST(t) cmocka_unit_test_setup_teardown(t, open_world, close_world)
 int main(void)
 {
@@ -360,6 +477,9 @@ int main(void)
 		TEST(a_change_of_a_scheduled_job_does_not_wait_for_its_run),
 		TEST(a_version_of_a_secret_stays_while_a_release_uses_it),
 		TEST(a_stack_that_is_removed_stays_away),
+		TEST(a_rollback_does_not_switch_off_what_was_off_for_a_deploy),
+		TEST(a_rollback_leaves_the_newest_version_whatever_was_done_by_hand),
+		TEST(jobs_that_run_once_make_no_version),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
