@@ -590,7 +590,8 @@ static bool all_run_or_complete(const struct watch *w)
 static int look_at_step(struct watch *w, bool converged, struct mesh_err *err)
 {
 	const char *name = js(w->service, "Spec.Name");
-	bool failed = streq(js(w->step, "State"), "failed") && !(converged && w->rollback);
+	const char *state = js(w->step, "State");
+	bool failed = streq(state, "skipped") || (streq(state, "failed") && !(converged && w->rollback));
 	bool down = w->completed && !converged && !streq(js(w->step, "Action"), "keep") &&
 	            mono_ns() - w->completed > SILENT_NS;
 

@@ -500,13 +500,18 @@ struct md_update_status {
 	char *message;
 };
 /* internal: has the job a label mesh.cron (control/model/labels/cron.h), and has its present iteration begun? */
-enum md_job_clock { MD_JOB_UNTIMED, MD_JOB_RESTS, MD_JOB_RUNS };
+enum md_job_clock {
+	MD_JOB_UNTIMED,
+	MD_JOB_RESTS,
+	MD_JOB_RUNS,
+	MD_JOB_CANCELLED, /* untimed; its run ends at the first failure. Earlier versions take it for MD_JOB_UNTIMED */
+};
 struct md_job_status {
 	struct md_version iteration;
 	int64_t last_execution;
+	uint8_t clock; /* enum md_job_clock */
 	/* of a job with mesh.cron: */
 	int64_t next_execution;
-	uint8_t clock;   /* enum md_job_clock */
 	char *schedule;  /* internal: the labels from which next_execution was counted ... */
 	int64_t counted; /* internal: ... and when */
 	uint64_t missed; /* how many of its times got no run */

@@ -175,6 +175,9 @@ static enum course course_of(const struct inquiry *q, const struct slot *s)
 static void tell_given_up(struct inquiry *q, int severity, const struct md_task *t)
 {
 	const struct md_restart_policy *p = t->spec.restart;
+	if (why_is_cancelled(q))
+		return;
+
 	struct finding *f = why_add(q, severity, "restarts", "its restart policy starts no other task");
 	if (p && p->max_attempts.v)
 		finding_evidence(f, "it has used its %llu attempts", (unsigned long long)p->max_attempts.v);

@@ -34,6 +34,12 @@ bool why_has_failed(const struct md_task *t)
 	return state == MD_TASK_FAILED || state == MD_TASK_REJECTED || (state == MD_TASK_COMPLETE && !may_end(t));
 }
 
+bool why_is_cancelled(const struct inquiry *q)
+{
+	const struct md_job_status *j = q->service->job_status;
+	return j && j->clock == MD_JOB_CANCELLED && q->complete < q->wanted && !q->running.len && !q->starting.len;
+}
+
 static bool of_this_run(const struct md_service *v, const struct md_task *t)
 {
 	return !v->job_status || (t->job_iteration ? t->job_iteration->index : 0) == v->job_status->iteration.index;

@@ -69,6 +69,8 @@ int64_t why_uptime(const struct inquiry *q, const struct md_task *t);
 bool why_is_server(const struct md_task *t);
 /* Has the task ended without an order to stop, and is that a failure for its kind of service? */
 bool why_has_failed(const struct md_task *t);
+/* Is the service a job that a later change of its stack has left unfinished? */
+bool why_is_cancelled(const struct inquiry *q);
 /* One of the last errors, or else the last line of the task's log, that has one of the parts; NULL: none. */
 const char *why_log_says(const struct inquiry *q, const struct md_task *t, const char *parts);
 /* The service's networks without ingress. */

@@ -49,6 +49,10 @@ static void assess_job(struct inquiry *q)
 		            why_span(q, q->now - j->last_missed), j->missed_reason ? j->missed_reason : "");
 		finding_mend(f, "run it now, if it cannot wait");
 		why_update(q, f, "--force");
+	} else if (why_is_cancelled(q)) {
+		f = why_add(q, FINDING_WARNING, "restarts",
+		            "a later release or update of its stack has cancelled the job");
+		finding_mend(f, "a deploy whose file has the job runs it again");
 	}
 }
 

@@ -59,8 +59,8 @@ static void tell_begin(struct waiter *w, const json_t *step, const json_t *state
 /* Returns whether a step still waits. */
 static bool tell(struct waiter *w, const json_t *release)
 {
-	bool waits = false, skipped = false;
-	const json_t *step;
+	bool waits = false;
+	const json_t *step, *skipped = NULL;
 	size_t i;
 
 	json_array_foreach(w->s->list, i, step) {
@@ -71,7 +71,7 @@ static bool tell(struct waiter *w, const json_t *release)
 			tell_wait(w, release, state);
 			waits = true;
 		} else if (streq(js(state, "State"), "skipped")) {
-			skipped = true;
+			skipped = state;
 		} else if (streq(js(state, "State"), "failed") && !jo(state, "StartedAt")) {
 			steps_refuse(w->s, "service", js(step, "Key"), "service %s: %s", js(step, "Key"),
 			             js(state, "Message"));
@@ -80,7 +80,8 @@ static bool tell(struct waiter *w, const json_t *release)
 		}
 	}
 	if (skipped && !w->s->errors.n)
-		strs_addf(&w->s->errors, "a newer release has superseded this one: see meshctl stack history %s",
+		strs_addf(&w->s->errors, "%s: see meshctl stack history %s",
+		          *js(skipped, "Message") ? js(skipped, "Message") : "a newer release has superseded this one",
 		          w->s->r->stack);
 	return waits;
 }

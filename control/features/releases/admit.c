@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 
+#include "control/features/releases/cancel.h"
 #include "control/features/releases/history.h"
 #include "control/features/releases/progress.h"
 #include "control/features/releases/rollout.h"
@@ -220,8 +221,8 @@ bool release_repeats(const struct store *s, const struct release_draft *d)
 	LIST_EACH(&r->steps, const struct md_release_step, step)
 		if (step->state == MD_STEP_WAITING)
 			return false;
-	if (!last || last->state == MD_RELEASE_FAILED || !streq(last->commit, r->commit) ||
-	    (r->rollback_of && r->rollback_of != last->rollback_of))
+	if (!last || last->state == MD_RELEASE_FAILED || md_release_is_overtaken(last) ||
+	    !streq(last->commit, r->commit) || (r->rollback_of && r->rollback_of != last->rollback_of))
 		return false;
 	stack_drift(s, r->stack, release_plan(s, last), &drift);
 	return !drift.n && streq(release_plan(s, last)->source, d->plan.source);
@@ -277,8 +278,7 @@ const struct md_release *release_begin(const struct stage *st, const struct rele
 {
 	struct store_tx *tx = st->a.tx;
 	const struct md_release *last = release_find(st->draft, st->stack, 0);
-	if (last && last->state == MD_RELEASE_RUNNING)
-		release_supersede(store_tx_edit(tx, STORE_RELEASE, last->meta.id), store_tx_now(tx));
+	cancel_for_release(st->draft, tx, &d->release);
 
 	struct release_draft found = { 0 };
 	uint64_t number = last ? last->number : 0;

@@ -20,7 +20,7 @@ void release_draft_fini(struct release_draft *d);
  * the steps. Returns whether the release is admitted; its plan then has all services of the stack.
  */
 bool release_check(const struct stage *st, struct release_draft *d, struct batch *verdicts);
-/* Would the checked release repeat the newest one, which has not failed? */
+/* Would the checked release repeat the newest one, which has neither failed nor been overtaken? */
 bool release_repeats(const struct store *s, const struct release_draft *d);
 /* Stores the checked release, and starts its first steps. The result belongs to the stage. */
 const struct md_release *release_begin(const struct stage *st, const struct release_draft *d);

@@ -97,6 +97,7 @@ static bool admit(const struct stage *st, struct batch_item *item, struct candid
 	struct mesh_err err = { 0 };
 	char id[MESH_ID_LEN + 1];
 	a.warnings = &item->warnings;
+	a.by_release = true;
 	if (c->old)
 		store_draft_put(st->draft, STORE_SERVICE, c->old);
 	else if (*c->expected.meta.id)

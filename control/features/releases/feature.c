@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The leader drives each release to its end. */
 #include "control/api/http/http.h"
+#include "control/features/releases/cancel.h"
 #include "control/features/releases/history.h"
 #include "control/features/releases/progress.h"
 #include "control/features/releases/rollout.h"
@@ -115,6 +116,7 @@ extern const struct feature_findings releases_findings;
 
 const struct feature releases_feature = {
 	.before_update = before_update,
+	.admitted = cancel_for_update,
 	.size = sizeof(struct driver),
 	.open = sweep_soon,
 	.close = driver_close,

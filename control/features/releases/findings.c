@@ -14,7 +14,8 @@ static void of_stack(struct inquiry *q, const char *stack)
 	stack_drift(q->s, stack, release_plan(q->s, r), &drift);
 	for (size_t i = 0; i < r->steps.n; i++) {
 		const struct md_release_step *step = &r->steps.v[i];
-		if (!step->started_at && step->state != MD_STEP_COMPLETED && strs_has(&drift, step->name))
+		if (!step->started_at && step->state != MD_STEP_COMPLETED && step->spec_version != MD_STEP_OVERTAKEN &&
+		    strs_has(&drift, step->name))
 			strs_add(&missing, step->name);
 	}
 	if (!missing.n)

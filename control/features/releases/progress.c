@@ -131,6 +131,8 @@ static void judge_running(const struct judge *j, struct md_release_step *step, c
 	else if (!rollout_converged(&o) && !o.unfinished && o.failure && quiet > GIVEN_UP)
 		set_step(step, MD_STEP_FAILED, "%s has failed, and its tasks do not start again%s%s",
 		         o.job ? "the job" : "it", colon, why);
+	else if (o.cancelled && !o.failure)
+		set_step(step, MD_STEP_SKIPPED, "cancelled by a later update");
 	else
 		judge_stall(j, step, svc, &o);
 }
@@ -220,11 +222,11 @@ static void judge_waiting(const struct judge *j, struct md_release_step *step, s
 
 /* ---- the release ---- */
 
-static void skip_rest(struct md_release *r)
+static void skip_rest(struct md_release *r, const char *why)
 {
 	for (size_t i = 0; i < r->steps.n; i++)
 		if (r->steps.v[i].state == MD_STEP_WAITING)
-			set_step(&r->steps.v[i], MD_STEP_SKIPPED, "%s", "");
+			set_step(&r->steps.v[i], MD_STEP_SKIPPED, "%s", why);
 }
 
 static void blame(struct md_release *r, const struct md_release_step *step)
@@ -244,12 +246,19 @@ static const struct md_release_step *first_with_message(const struct md_release 
 void release_conclude(struct md_release *r, int64_t now)
 {
 	const struct md_release_step *failed = first_with_message(r, MD_STEP_FAILED);
-	blame(r, failed ?: first_with_message(r, MD_STEP_RUNNING) ?: first_with_message(r, MD_STEP_WAITING));
+	const struct md_release_step *cancelled = first_with_message(r, MD_STEP_SKIPPED);
+	blame(r, failed ?: cancelled ?: first_with_message(r, MD_STEP_RUNNING) ?: first_with_message(r, MD_STEP_WAITING));
 	for (size_t i = 0; i < r->steps.n; i++)
 		if (r->steps.v[i].state <= MD_STEP_RUNNING)
 			return;
-	r->state = failed ? MD_RELEASE_FAILED : MD_RELEASE_COMPLETED;
+	r->state = failed ? MD_RELEASE_FAILED : cancelled ? MD_RELEASE_SUPERSEDED : MD_RELEASE_COMPLETED;
 	r->ended_at = now;
+}
+
+void release_cancel(struct md_release *r, const char *service)
+{
+	CLEAN_FREE char *why = xasprintf("cancelled by a later update of %s", service);
+	skip_rest(r, why);
 }
 
 void release_supersede(struct md_release *r, int64_t now)
@@ -257,7 +266,7 @@ void release_supersede(struct md_release *r, int64_t now)
 	const struct md_release_step *bad =
 		first_with_message(r, MD_STEP_FAILED) ?: first_with_message(r, MD_STEP_RUNNING);
 	blame(r, bad);
-	skip_rest(r);
+	skip_rest(r, "");
 	r->state = bad ? MD_RELEASE_FAILED : MD_RELEASE_SUPERSEDED;
 	r->ended_at = now;
 }
@@ -281,6 +290,6 @@ void release_progress(const struct store *s, struct md_release *r, struct map *m
 			continue;
 		judge_waiting(&j, &r->steps.v[i], started);
 		if (r->steps.v[i].state == MD_STEP_FAILED)
-			skip_rest(r);
+			skip_rest(r, "");
 	}
 }

@@ -11,5 +11,7 @@ void release_meet(const struct store *s, struct md_release *r);
 void release_progress(const struct store *s, struct md_release *r, struct map *marks, int64_t now);
 /* Ends the release if all its steps are over. */
 void release_conclude(struct md_release *r, int64_t now);
+/* Skips the steps that wait, because a client has updated this service. The others are watched to their end. */
+void release_cancel(struct md_release *r, const char *service);
 /* Ends a release that still runs when the next one comes. */
 void release_supersede(struct md_release *r, int64_t now);

@@ -50,6 +50,7 @@ struct rollout rollout_of(const struct store *s, const struct md_service *svc, i
 		             .changed_at = svc->meta.updated_at };
 	struct store_list tasks = store_tasks_of_service(s, svc->meta.id);
 	CLEAN_MAP struct map nodes = { 0 };
+	bool stopped = false;
 	for (size_t i = 0; i < tasks.n; i++) {
 		const struct md_task *t = tasks.v[i];
 		const struct md_node *n = store_get(s, STORE_NODE, t->node.s);
@@ -59,6 +60,7 @@ struct rollout rollout_of(const struct store *s, const struct md_service *svc, i
 			count_live(&o, s, svc, t, current);
 		if (md_task_failed(t) && t->meta.updated_at >= since)
 			o.failure = t;
+		stopped |= current && t->desired_state == MD_TASK_SHUTDOWN;
 		if (!current || !(live || md_task_has_result(t)))
 			continue;
 		o.complete += t->status.state == MD_TASK_COMPLETE;
@@ -72,6 +74,7 @@ struct rollout rollout_of(const struct store *s, const struct md_service *svc, i
 	o.wanted = wanted_of(svc, nodes.count);
 	o.resting = o.job ? smap_get(&svc->spec.labels, MD_LABEL_CRON) != NULL
 	                  : !o.wanted && service_is(svc, SERVICE_SLEEPS);
+	o.cancelled = job_is_cancelled(svc) && !o.unfinished && !rollout_converged(&o) && (stopped || !o.complete);
 	return o;
 }
 
@@ -113,13 +116,18 @@ static struct rollout present_run(const struct store *s, const struct md_service
 	return rollout_of(s, svc, svc->job_status ? svc->job_status->last_execution : 0);
 }
 
+bool job_is_cancelled(const struct md_service *svc)
+{
+	return svc->job_status && svc->job_status->clock == MD_JOB_CANCELLED;
+}
+
 /* A job that fails again and again gives way between two attempts. */
 bool job_works(const struct store *s, const struct md_service *svc)
 {
 	if (!svc || md_service_mode_of(&svc->spec) < MD_MODE_REPLICATED_JOB)
 		return false;
 	const struct rollout o = present_run(s, svc);
-	bool goes_on = o.unfinished || (o.complete && !o.resting);
+	bool goes_on = o.unfinished || (o.complete && !o.resting && !o.cancelled);
 	return o.begun || (goes_on && !rollout_converged(&o) && !o.failure && !o.unplaced);
 }
 
@@ -128,7 +136,7 @@ bool job_has_failed(const struct store *s, const struct md_service *svc)
 	if (md_service_mode_of(&svc->spec) < MD_MODE_REPLICATED_JOB)
 		return false;
 	const struct rollout o = present_run(s, svc);
-	return !o.resting && o.failure && !o.unfinished && !rollout_converged(&o);
+	return !o.resting && (o.failure || o.cancelled) && !o.unfinished && !rollout_converged(&o);
 }
 
 bool rollout_meets(const struct rollout *o, int condition)

@@ -8,6 +8,7 @@
 struct rollout {
 	bool job;
 	bool resting;     /* it sleeps, or waits for the time of its schedule */
+	bool cancelled;   /* a job whose run a later intent has ended before it was done */
 	uint64_t wanted;  /* tasks that run, or completions of a job */
 	uint64_t serving; /* running tasks of any spec */
 	uint64_t running, starting, complete;
@@ -29,7 +30,9 @@ int64_t rollout_monitor(const struct md_service *svc);
 bool service_is_up(const struct store *s, const struct md_service *svc, int64_t now);
 /* Is it a job in the middle of a run, which a new spec would interrupt? svc may be NULL. */
 bool job_works(const struct store *s, const struct md_service *svc);
-/* Is it a job without a schedule whose run has failed for good? */
+/* May a failure of its run get no further attempt? */
+bool job_is_cancelled(const struct md_service *svc);
+/* Is it a job without a schedule whose run has failed for good, or has been cancelled before its end? */
 bool job_has_failed(const struct store *s, const struct md_service *svc);
 /* condition: enum md_condition */
 bool rollout_meets(const struct rollout *o, int condition);

@@ -19,6 +19,7 @@ struct admission {
 	int (*check_published)(void *arg, const struct md_port *p, struct mesh_err *err);
 	void *arg;
 	bool by_update; /* the request says whose registry credentials count, as service update does and service scale does not */
+	bool by_release; /* a step of a release makes the change, and no client */
 };
 
 /* A spec without a name gets a random one. id: of the new service. */

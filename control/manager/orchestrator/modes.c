@@ -364,12 +364,50 @@ static bool any_wanted(const struct reconcile *rec)
 	return false;
 }
 
+/* Has its node been told to run it? Then its program may have begun, whatever the node has reported so far. */
+static bool is_under_way(const struct md_task *t)
+{
+	return md_task_wanted(t) && t->desired_state == MD_TASK_RUNNING && t->status.state >= MD_TASK_ASSIGNED;
+}
+
+/* Has the run begun, and has none of its tasks failed, been stopped or lost its node? */
+static bool run_is_sound(const struct reconcile *rec)
+{
+	bool begun = false;
+	for (size_t i = 0; i < rec->slots.len; i++) {
+		const struct slot *s = &rec->slots.data[i];
+		if (!s->last)
+			continue;
+		bool complete = s->last->t->status.state == MD_TASK_COMPLETE;
+		if (!complete && (s->last != s->good || s->last->t->desired_state != MD_TASK_RUNNING))
+			return false;
+		begun |= complete || is_under_way(s->last->t);
+	}
+	return begun;
+}
+
+/* Creates no task, and stops those that have not begun. */
+static void wind_down(struct reconcile *rec)
+{
+	for (size_t i = 0; i < rec->slots.len; i++) {
+		struct slot *s = &rec->slots.data[i];
+		bool stays = s->good ? is_under_way(s->good->t)
+		                     : lost_awaited(s->stranded) || lost_decide(rec, s) == LOST_KEEP;
+		if (!stays)
+			leave_node(rec, s);
+	}
+}
+
 void job_decide(struct reconcile *rec)
 {
 	struct md_cron c;
 	bool timed = !md_cron_parse(&rec->svc->spec.labels, &c, NULL) && c.timed, busy;
 	check_iteration(rec);
 	drop_old_runs(rec, timed);
+	if (rec->svc->job_status->clock == MD_JOB_CANCELLED && !run_is_sound(rec)) {
+		wind_down(rec);
+		return;
+	}
 	if (timed && rec->svc->job_status->clock != MD_JOB_RUNS)
 		busy = any_wanted(rec);
 	else if (rec->mode == MD_MODE_REPLICATED_JOB)

@@ -63,6 +63,14 @@ SCHEMA(SF_OBJ(1, "meta", meta, &md_meta_schema, SCH_INTERNAL),
        SF(4, STR, "source", source, SCH_INTERNAL));
 #undef T
 
+bool md_release_is_overtaken(const struct md_release *r)
+{
+	for (size_t i = 0; i < r->steps.n; i++)
+		if (r->steps.v[i].spec_version == MD_STEP_OVERTAKEN)
+			return true;
+	return false;
+}
+
 struct md_release_step *md_release_step(const struct md_release *r, const char *service)
 {
 	for (size_t i = 0; i < r->steps.n; i++)

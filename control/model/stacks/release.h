@@ -41,8 +41,9 @@ struct md_release_step {
 	struct str_list passed_over;          /* dependencies without which it went on */
 	service_id service;
 	int64_t started_at;
-	uint64_t spec_version; /* that it gave the service */
+	uint64_t spec_version; /* that it gave the service, or MD_STEP_OVERTAKEN */
 };
+#define MD_STEP_OVERTAKEN UINT64_MAX /* another client has sent the service a spec since the release began */
 struct md_release {
 	struct md_meta meta;
 	char *name; /* "shop/3": the store refuses the second of two deploys that take one number */
@@ -80,6 +81,9 @@ static inline bool md_release_is_minor(const struct md_release *r)
 {
 	return r->only_scales || r->unchanged;
 }
+
+/* Has another client updated one of its services before it completed? */
+bool md_release_is_overtaken(const struct md_release *r);
 
 /* Both return NULL for a service that is not there. */
 struct md_release_step *md_release_step(const struct md_release *r, const char *service);

@@ -458,6 +458,150 @@ static void jobs_that_run_once_make_no_version(void **state)
 	assert_way_back("v2*1");
 }
 
+/* ---- the newest intent ---- */
+
+#define MIGRATION(image, task, spec) STEP("update", "job", image, "", task, spec, "")
+#define WEB_AFTER_JOB(image) SERVICE("web", image, "", AFTER("job", "completed_successfully"))
+#define OLD_STACK SERVICE("web", "v1", "", "") "," SERVICE("worker", "v1", "", "")
+
+static const struct md_task *wanted_task(const char *service)
+{
+	STORE_EACH(w.s, STORE_TASK, struct md_task, t)
+		if (streq(t->service.s, world_service(&w, service)->meta.id) && md_task_wanted(t))
+			return t;
+	return NULL;
+}
+
+static void end_job(int state)
+{
+	WORLD_EDIT(&w, STORE_TASK, wanted_task("s_job")->meta.id, struct md_task, e, e->status.state = state);
+	run(1);
+}
+
+/* Version 2 of worker runs, and that of web waits for the job. */
+static void begin_migration(const char *job)
+{
+	deploy(201, OLD_STACK);
+	run(10);
+	deploy(201, "%s," WEB_AFTER_JOB("v2") "," SERVICE("worker", "v2", "", ""), job);
+	run(12);
+}
+
+static void intend(int intent)
+{
+	switch (intent) {
+	case 0:
+		rollback_of = 1;
+		deploy(201, OLD_STACK);
+		break;
+	case 1:
+		deploy(201, SERVICE("worker", "v3", "", ""));
+		break;
+	case 2:
+		by_hand(UPDATE, "s_worker", "v3", -1);
+		break;
+	case 3:
+		by_hand(ROLLBACK, "s_worker", NULL, -1);
+		break;
+	default:
+		by_hand(DOCKER_DEPLOY, "s_web", NULL, -1);
+	}
+	world_new_leader(&w);
+}
+#define INTENTS 5
+
+static void a_later_intent_ends_the_attempts_of_a_job(void **state)
+{
+	static const struct {
+		const char *job;
+		int seconds; /* after 400, the release has failed */
+	} cases[] = {
+		{ MIGRATION("bad", "", JOB), 0 },
+		{ MIGRATION("bad", "", JOB), 400 },
+		{ MIGRATION("bad", "", ",'Mode':{'GlobalJob':{}}"), 0 },
+		{ MIGRATION("once", CONSTRAINT("node.hostname==later"), JOB), 0 },
+	};
+	for (size_t i = 0; i < ARRAY_SIZE(cases) * INTENTS; i++) {
+		const char *job = cases[i / INTENTS].job;
+		begin_migration(job);
+		run(cases[i / INTENTS].seconds);
+		assert_non_null(wanted_task("s_job"));
+		intend(i % INTENTS);
+		run(1);
+		world_add_node(&w, "later");
+		for (int second = 0; second < 20; second++, run(1))
+			assert_null(wanted_task("s_job"));
+		assert_int_not_equal(release_find(w.s, "s", 0)->state, MD_RELEASE_RUNNING);
+		assert_int_not_equal(release_find(w.s, "s", 2)->state, MD_RELEASE_COMPLETED);
+
+		deploy(201, "%s", job);
+		assert_says(buf_str(&said), "so it runs again");
+		world_settle(&w);
+		assert_non_null(wanted_task("s_job"));
+		close_world(state);
+		open_world(state);
+	}
+}
+
+static void a_later_intent_lets_a_job_end_and_starts_nothing_after_it(void **state)
+{
+	for (int i = 0; i < 2 * INTENTS; i++) {
+		begin_migration(
+			MIGRATION("long", "", ",'Mode':{'ReplicatedJob':{'MaxConcurrent':1,'TotalCompletions':2}}"));
+		intend(i % INTENTS);
+		run(10);
+		end_job(MD_TASK_COMPLETE);
+		assert_int_equal(world_running(&w, "s_job", "long"), 1);
+		end_job(i < INTENTS ? MD_TASK_COMPLETE : MD_TASK_FAILED);
+		run(20);
+		assert_null(wanted_task("s_job"));
+		assert_int_equal(world_running(&w, "s_web", "v1"), 1);
+		if (i >= 2 && i < INTENTS)
+			assert_release("superseded", "service web: cancelled by a later update of s_w");
+		close_world(state);
+		open_world(state);
+	}
+}
+
+static void scaling_restarts_and_the_same_job_cancel_nothing(void **state)
+{
+	(void)state;
+	begin_migration(MIGRATION("long", "", JOB));
+	by_hand(UPDATE, "s_web", NULL, 0);
+	by_hand(FORCE, "s_worker", NULL, -1);
+	end_job(MD_TASK_FAILED);
+	run(10);
+	assert_release("running", "");
+	assert_int_equal(md_release_step(release_find(w.s, "s", 0), "s_web")->state, MD_STEP_WAITING);
+
+	by_hand(UPDATE, "s_worker", "v3", -1);
+	deploy(201, MIGRATION("long", "", JOB) "," WEB_AFTER_JOB("v3"));
+	end_job(MD_TASK_FAILED);
+	run(10);
+	end_job(MD_TASK_COMPLETE);
+	run(20);
+	assert_release("completed", "");
+	assert_int_equal(world_running(&w, "s_web", "v3"), 1);
+}
+
+/* It sends the services one by one, in any order. */
+static void dockers_client_takes_over_the_job_that_its_file_has(void **state)
+{
+	for (int job_first = 0; job_first < 2; job_first++) {
+		begin_migration(MIGRATION("long", "", JOB));
+		for (int i = 0; i < 2; i++)
+			by_hand(DOCKER_DEPLOY, i == job_first ? "s_web" : "s_job", i == job_first ? "v2" : NULL, -1);
+		end_job(MD_TASK_FAILED);
+		run(10);
+		end_job(MD_TASK_COMPLETE);
+		run(20);
+		deploy_version(3, 1);
+		assert_way_back("v2*1");
+		close_world(state);
+		open_world(state);
+	}
+}
+
 #define TEST(t) cmocka_unit_test_setup_teardown(t, open_world, close_world)
 int main(void)
 {
@@ -480,6 +624,10 @@ int main(void)
 		TEST(a_rollback_does_not_switch_off_what_was_off_for_a_deploy),
 		TEST(a_rollback_leaves_the_newest_version_whatever_was_done_by_hand),
 		TEST(jobs_that_run_once_make_no_version),
+		TEST(a_later_intent_ends_the_attempts_of_a_job),
+		TEST(a_later_intent_lets_a_job_end_and_starts_nothing_after_it),
+		TEST(scaling_restarts_and_the_same_job_cancel_nothing),
+		TEST(dockers_client_takes_over_the_job_that_its_file_has),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
