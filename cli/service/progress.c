@@ -69,7 +69,7 @@ struct watch {
 	int64_t release;   /* the number of the release that it is a step of, or 0 */
 	bool over;         /* the release has completed, and the findings are from after that */
 	json_t *step;      /* as the leader sees it; may be NULL */
-	int64_t completed; /* when that was first seen to be completed, mono_ns */
+	bool completed;    /* that step has completed */
 	char failure[160]; /* of a job's newest failed task */
 };
 
@@ -568,8 +568,7 @@ static int fetch_step(struct watch *w, struct mesh_err *err)
 		return mesh_fail(err, MESH_E_RUNTIME,
 		                 "release %lld has superseded this one (see `meshctl stack history %s`)",
 		                 (long long)ji(newest, "Number"), w->reporter->stack);
-	if (streq(js(w->step, "State"), "completed"))
-		w->completed = mono_ns();
+	w->completed = streq(js(w->step, "State"), "completed");
 	return 0;
 }
 
@@ -586,20 +585,16 @@ static bool all_run_or_complete(const struct watch *w)
 	return complete && complete + running == by.count;
 }
 
-/* Ends the wait when the leader has given the service up, or when it has gone down again. */
+/* Ends the wait when the leader has given the service up. */
 static int look_at_step(struct watch *w, bool converged, struct mesh_err *err)
 {
-	const char *name = js(w->service, "Spec.Name");
-	const char *state = js(w->step, "State");
-	bool failed = streq(state, "skipped") || (streq(state, "failed") && !(converged && w->rollback));
-	bool down = w->completed && !converged && !streq(js(w->step, "Action"), "keep") &&
-	            mono_ns() - w->completed > SILENT_NS;
+	const char *name = js(w->service, "Spec.Name"), *state = js(w->step, "State");
 
-	if (!failed && !down)
+	if (!streq(state, "skipped") && (!streq(state, "failed") || (converged && w->rollback)))
 		return 0;
 	reporter_look(w->reporter, name, true, &w->screen);
-	return mesh_fail(err, MESH_E_RUNTIME, "service %s: %s (see `meshctl why %s`)", name,
-	                 failed ? js(w->step, "Message") : "its tasks do not stay up", name);
+	return mesh_fail(err, MESH_E_RUNTIME, "service %s: %s (see `meshctl why %s`)", name, js(w->step, "Message"),
+	                 name);
 }
 
 static volatile sig_atomic_t interrupted;
@@ -645,7 +640,8 @@ static int watch_loop(struct watch *w, struct mesh_err *err)
 				return rc;
 			int64_t monitor = ji(w->service, "Spec.UpdateConfig.Monitor");
 			/* The leader watches a new task from when it serves, so it may still roll the update back. */
-			bool decided = !w->new_spec || strcmp(js(w->service, "UpdateStatus.State"), "updating");
+			bool decided = !w->new_spec || w->completed ||
+			               strcmp(js(w->service, "UpdateStatus.State"), "updating");
 			/* The update of a service that was put to sleep by hand goes on at its next wake. */
 			decided = decided || (jo(w->service, "Autoscale") && !ji(w->service, "Autoscale.Target"));
 			bool was_stable = stable;
@@ -702,7 +698,8 @@ static int watch_loop(struct watch *w, struct mesh_err *err)
 		rc = w->idle_since || ended ? 0 : look_at_findings(w, converged, err);
 		if (!rc)
 			rc = look_at_step(w, converged, err);
-		if (rc < 0)
+		/* What happens to the tasks after their step has completed is not part of the release. */
+		if (rc < 0 || (w->completed && !converged))
 			return rc;
 		if (converged) {
 			converged_at = converged_at ? converged_at : mono_ns();

@@ -23,7 +23,7 @@ def text(services: dict[str, Any], **top: Any) -> str:
                                                       for name, keys in services.items()}, **top}, indent=1)
 
 
-def deploy(lab: Lab, file: str, *flags: str, rc: int = 0) -> Any:
+def deploy(lab: Lab, file: str, *flags: str, rc: int | None = 0) -> Any:
     return lab.meshctl(1, "stack", "deploy", "-c", "-", *flags, "s", stdin=file, rc=rc)
 
 
@@ -146,6 +146,31 @@ def test_a_waiting_client_ends_with_the_reason(lab: Lab) -> None:
     deploy(lab, text({"db": stuck, "web": {"depends_on": {"db": {"condition": "service_healthy"}}}}), "--wait-timeout", "1s", rc=1)
     assert "release 3 has not deployed s_web" in lab.meshctl(1, "why", "s", rc=1).stdout
     deploy(lab, text({"step": {"command": "true", "deploy": {**QUICK, "restart_policy": {"condition": "none"}}}}), "--detach=false", "--prune")
+
+
+def test_a_waiting_client_ends_with_its_release(lab: Lab) -> None:
+    def begin(services: dict[str, Any]) -> Any:
+        return pool.submit(deploy, lab, text(services), "--detach=false", rc=None)
+
+    def step(name: str) -> Any:
+        return next(s["State"] for s in lab.get(1, "/_mesh/stacks/s/status")["Services"] if s["Name"] == name)
+
+    gated = {"deploy": {**QUICK, "placement": {"constraints": ["node.labels.gate==open"]}}}
+    with ThreadPoolExecutor() as pool:
+        client = begin({"a": gated, "b": {}})
+        wait_for(lambda: names(lab) == ["s_a", "s_b"] and step("s_b") == "completed", what="the step of b")
+        lab.meshctl(1, "service", "update", "-d", "--constraint-add", "node.labels.never==true", "s_b")
+        lab.meshctl(1, "node", "update", "--label-add", "gate=open", "n1")
+        assert client.result(30).returncode == 0 and history(lab)[0]["State"] == "completed"
+        lab.meshctl(1, "node", "update", "--label-rm", "gate", "n1")
+
+        client = begin({"c": gated, "b": {"depends_on": {"c": {"condition": "service_completed_successfully"}}}})
+        wait_for(lambda: "s_c" in names(lab), what="the first step")
+        lab.docker(1, "service", "update", "-d", "--env-add", "BY=hand", "s_b")
+        assert client.result(30).returncode == 1 and "cancelled by a later update of s_b" in client.result().stderr
+    wait_for(lambda: history(lab)[0]["State"] == "superseded", what="the end of the release")
+    assert "has cancelled the job" in lab.meshctl(1, "why", "s_c", rc=None).stdout
+    lab.meshctl(1, "stack", "rm", "s")
 
 
 def test_deploys_at_one_moment_take_turns(lab: Lab) -> None:

@@ -5,6 +5,7 @@
 #include "control/manager/orchestrator/edit.h"
 #include "control/manager/orchestrator/modes.h"
 #include "control/manager/orchestrator/slots.h"
+#include "control/manager/orchestrator/tasks.h"
 #include "control/manager/orchestrator/updater.h"
 
 /* The service is deleted: removes its tasks without keeping any as history. */
@@ -66,12 +67,23 @@ static void allocate_service(struct reconcile *rec)
 	rec->orch->retry_waiting = true; /* its tasks may wait for this */
 }
 
+/* The task that does the slot's work for the present spec, or has completed it; NULL: none. */
+static struct view *current_task(const struct reconcile *rec, const struct slot *s)
+{
+	struct view *v = s->good ?: s->last;
+	if (!v || v->deleted)
+		return NULL;
+	return s->good || (v->t->status.state == MD_TASK_COMPLETE && orch_task_current(rec->orch, rec->svc, v->t))
+	               ? v
+	               : NULL;
+}
+
 /* Gives tasks that match the spec its version, which clients compare. */
 static void restamp(struct reconcile *rec)
 {
 	for (size_t i = 0; i < rec->slots.len && rec->orch->budget > 0; i++) {
-		struct view *v = rec->slots.data[i].good;
-		if (v && !v->deleted && v->t->spec_version.index != rec->svc->spec_version.index) {
+		struct view *v = current_task(rec, &rec->slots.data[i]);
+		if (v && v->t->spec_version.index != rec->svc->spec_version.index) {
 			struct md_task *t = orch_edit_task(rec->orch, v->t->meta.id);
 			t->spec_version = rec->svc->spec_version;
 			v->t = t;

@@ -602,6 +602,24 @@ static void dockers_client_takes_over_the_job_that_its_file_has(void **state)
 	}
 }
 
+static void a_new_token_leaves_completed_tasks_up_to_date(void **state)
+{
+	(void)state;
+	for (int i = 0; i < 2; i++) {
+		deploy(201,
+		       SERVICE("job", "once", JOB, ",'RegistryAuth':'t%d'") "," STEP("update", "step", "once", "", ONCE,
+		                                                                     "", ",'RegistryAuth':'t%d'"),
+		       i, i);
+		run(10);
+		assert_release("completed", "");
+	}
+	assert_int_equal(store_count(w.s, STORE_TASK), 2);
+	STORE_EACH(w.s, STORE_TASK, struct md_task, t)
+		assert_int_equal(
+			t->spec_version.index,
+			((const struct md_service *)store_get(w.s, STORE_SERVICE, t->service.s))->spec_version.index);
+}
+
 #define TEST(t) cmocka_unit_test_setup_teardown(t, open_world, close_world)
 int main(void)
 {
@@ -628,6 +646,7 @@ int main(void)
 		TEST(a_later_intent_lets_a_job_end_and_starts_nothing_after_it),
 		TEST(scaling_restarts_and_the_same_job_cancel_nothing),
 		TEST(dockers_client_takes_over_the_job_that_its_file_has),
+		TEST(a_new_token_leaves_completed_tasks_up_to_date),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
