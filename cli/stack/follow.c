@@ -107,8 +107,10 @@ static int await_release(struct cli *c, const char *stack, struct mesh_err *err)
 			return rc;
 		if (!jo(f, "Repository"))
 			return mesh_fail(err, MESH_E_NOT_FOUND, "stack %s no longer follows a repository", stack);
-		bool ended = *problem_of(f) || streq(js(f, "Status.State"), "deployed");
 		long long release = ji(f, "Status.Release");
+		/* A poll that fails says nothing about a release that has been made. */
+		const char *problem = release ? js(f, "Status.Message") : problem_of(f);
+		bool ended = *problem || streq(js(f, "Status.State"), "deployed");
 		if (release ? release != told : ended)
 			fputs(js(f, "Status.Log"), stdout);
 		if (release && release != told && !ended)
@@ -117,13 +119,12 @@ static int await_release(struct cli *c, const char *stack, struct mesh_err *err)
 		told = release;
 		if (!ended)
 			continue;
-		if (release && *js(f, "Status.Message"))
-			return mesh_fail(err, MESH_E_RUNTIME, "commit %.12s: %s", js(f, "Status.Commit"),
-			                 js(f, "Status.Message"));
-		if (*problem_of(f))
+		if (release && *problem)
+			return mesh_fail(err, MESH_E_RUNTIME, "commit %.12s: %s", js(f, "Status.Commit"), problem);
+		if (*problem)
 			return mesh_fail(err, MESH_E_INVALID,
 			                 "stack %s follows the repository, but nothing was deployed: %s", stack,
-			                 problem_of(f));
+			                 problem);
 		printf("Deployed commit %.12s\n", js(f, "Status.Commit"));
 		if (*js(f, "Webhook"))
 			printf("Webhook: %s\n", js(f, "Webhook"));

@@ -9,6 +9,7 @@
 #include "base/fs.h"
 #include "base/utf8.h"
 #include "cli/core/api.h"
+#include "cli/core/registry.h"
 #include "cli/stack/checkout/beneath.h"
 #include "cli/stack/checkout/git.h"
 #include "cli/stack/files.h"
@@ -105,9 +106,9 @@ static int place_service(const struct deploy *d, const json_t *service, struct m
 /* ---- the release ---- */
 
 /* Sets the logins of registries, and the author of the release. */
-static int log_in(const struct deploy *d, struct mesh_err *err)
+static int log_in(const json_t *job, struct mesh_err *err)
 {
-	const char *logins = js(d->job, "Logins");
+	const char *logins = js(job, "Logins");
 
 	if (mkdir("logins", 0700) || setenv("DOCKER_CONFIG", "logins", 1) || setenv("USER", "git", 1) ||
 	    unsetenv("SUDO_USER"))
@@ -162,7 +163,7 @@ static int build_and_submit(const struct deploy *d, struct stack_files *in, stru
 	json_array_foreach(jo(plan, "services"), i, service)
 		if ((rc = place_service(d, service, err)))
 			return mesh_wrap(err, rc, "services.%s", js(service, "key"));
-	if ((rc = log_in(d, err)) || (rc = stack_build(d->c, plan, err)))
+	if ((rc = log_in(d->job, err)) || (rc = stack_build(d->c, plan, err)))
 		return rc;
 	return submit(d, plan, in->source, err);
 }
@@ -192,6 +193,32 @@ static int deploy(struct cli *c, const json_t *job, const char *commit, struct m
 	return rc;
 }
 
+/* ---- the job ---- */
+
+/* The nodes get an image from the leader, or from its registry. */
+static bool image_exists(struct cli *c, const char *image)
+{
+	CLEAN_FREE char *auth = registry_auth(image);
+	CLEAN_FREE char *headers = auth ? xasprintf("X-Registry-Auth: %s\r\n", auth) : NULL;
+	CLEAN_FREE char *local = xasprintf("/images/%s/json", image),
+			*remote = xasprintf("/distribution/%s/json", image);
+	JSON_CLEAN answer = NULL;
+
+	return !api_get(c, &answer, NULL, "%s", local) ||
+	       !api_call(c, &(struct http_request){ .method = "GET", .path = remote, .headers = headers }, &answer,
+	                 NULL);
+}
+
+static bool images_have_arrived(struct cli *c, const json_t *job)
+{
+	const json_t *missing = jo(job, "MissingImages");
+	bool all = json_array_size(missing) && !log_in(job, NULL);
+
+	for (size_t i = 0; all && i < json_array_size(missing); i++)
+		all = image_exists(c, json_string_value(json_array_get(missing, i)));
+	return all;
+}
+
 /* A daemon that stops or has lost its quorum fails a build through no fault of the commit. */
 static bool is_final(struct cli *c, int rc)
 {
@@ -213,6 +240,8 @@ static int run_job(struct cli *c, struct mesh_err *err)
 	if (!rc && jb(job, "Deploy")) {
 		rc = deploy(c, job, js(result, "Commit"), err);
 		jset(result, "Final", json_boolean(rc && is_final(c, rc)));
+	} else if (!rc && streq(js(result, "Commit"), js(job, "Commit"))) {
+		jset(result, "Arrived", json_boolean(images_have_arrived(c, job)));
 	}
 	const char *text = rc ? mesh_err_text(err, rc) : NULL;
 	if (text)

@@ -16,6 +16,7 @@ import pytest
 
 from docker_client import client_version
 from meshlab import IMAGE, IMAGE2, IMAGES, wait_for
+from repository import Repository
 
 pytestmark = pytest.mark.any_plane
 
@@ -47,9 +48,9 @@ class Site:
             wait_for(lambda: lab.curl("http://127.0.0.1:5000/v2/", where=k, rc=None).returncode == 0, 30, f"the registry on n{k}")
         self.push(IMAGE)
 
-    def push(self, image: str) -> None:
+    def push(self, image: str, name: str = NAME) -> None:
         self.lab.node_exec(1, "skopeo", "copy", "-q", "--dest-tls-verify=false", "--dest-creds", "user:pw",
-                           f"docker-archive:{IMAGES}:{image}", f"docker://{NAME}")
+                           f"docker-archive:{IMAGES}:{image}", f"docker://{name}")
 
     def served(self, k: int) -> list[str]:
         """What node k's registry has given to meshd, as "HEAD manifests"."""
@@ -123,6 +124,32 @@ def test_a_registry_that_is_away_changes_no_stack(site: Site) -> None:
     assert [t["ID"] for t in site.lab.running("st_web")] == [tasks[0]["ID"]]
     site.lab.meshctl(1, "stack", "rollback", "--to", "1", "st")
     assert site.versions(1, tasks, "st_web")[1] == {"1"}
+
+
+def test_a_followed_commit_is_tried_again_when_its_image_has_arrived(site: Site, tmp_path: Path) -> None:
+    def push(image: str) -> str:
+        web = {"image": image, "stop_grace_period": "0s", "deploy": {"placement": {"constraints": ["node.role==manager"]}, "update_config": {"monitor": "1ms"}}}
+        return repo.push({"stack.yml": json.dumps({"services": {"web": web}})})
+
+    def reaches(state: str, commit: str) -> None:
+        wait_for(lambda: [lab.get(1, "/_mesh/follows/st")["Status"][key] for key in ("State", "Commit")] == [state, commit], 60, f"the state {state}")
+
+    lab, repo = site.lab, Repository(tmp_path)
+    lab.meshctl(1, "secret", "create", "logins", str(Path(lab.config, "config.json")))
+    push(NAME)
+    lab.meshctl(1, "stack", "follow", str(repo.bare), "--interval", "1s", "--registry-secret", "logins", "-c", "stack.yml", "st")
+    before = lab.running("st_web")
+    commit = push(NAME + "x")
+    reaches("failed", commit)
+    site.push(IMAGE2, NAME + "x")
+    reaches("deployed", commit)
+    assert site.versions(1, before, "st_web")[1] == {"2"}
+
+    commit = push(NAME + "y")
+    reaches("failed", commit)
+    lab.load_images(1)
+    lab.docker(1, "tag", IMAGE, NAME + "y")
+    reaches("deployed", commit)
 
 
 def test_tasks_share_a_question_and_a_managers_old_copy_is_not_the_last_word(site: Site) -> None:

@@ -177,12 +177,12 @@ def test_a_commit_is_done_when_its_release_has_ended(lab: Lab, tmp_path: Path) -
     first = repo.push(job("until test -e /t/go; do sleep 0.1; done"))
     follow(lab, repo.bare, "--interval", "1s", "--detach")
     wait_for(lambda: status(lab).get("Release"), what="the first release")
-    repo.push(job("exit 2"))
     last = repo.push(job("exit 3"))
-    assert status(lab)["State"] == "deploying"
+    wait_for(lambda: commits(lab) == [last, first], what="a poll while the first release runs")
+    assert status(lab)["State"] == "deploying" and "until" in str(lab.running("shop_job")[0]["Spec"])
     (tmp_path / "go").touch()
     reaches(lab, "failed", last)
-    assert commits(lab) == [last, first] and "did not come up" in lab.meshctl(1, "why", "shop", rc=1).stdout
+    assert "did not come up" in lab.meshctl(1, "why", "shop", rc=1).stdout
     assert "release 3 has failed" in lab.meshctl(1, "stack", "follow", "shop", rc=1).stderr
     lab.docker(1, "stack", "rm", "shop")
     reaches(lab, "suspended", last)

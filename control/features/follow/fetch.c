@@ -11,8 +11,51 @@ SCHEMA(SF(1, STR, "Commit", commit, 0),
        SF(2, STR, "HostKeys", host_keys, 0),
        SF(3, STR, "Error", error, 0),
        SF(4, BOOL, "Final", final, 0),
-       SF(5, STR, "log", log, SCH_INTERNAL));
+       SF(5, STR, "log", log, SCH_INTERNAL),
+       SF(6, BOOL, "Arrived", arrived, 0));
 #undef T
+
+bool follow_builds(const struct md_follow_status *st)
+{
+	return st->state == MD_FOLLOW_DEPLOYING && !st->release;
+}
+
+/* A registry may deny access to a repository that does not exist yet. */
+static bool lacked_image(const struct store *s, const struct md_release_step *step, const char *image)
+{
+	struct store_list tasks = store_tasks_of_service(s, step->service.s);
+	for (size_t i = 0; i < tasks.n; i++) {
+		const struct md_task *t = tasks.v[i];
+		enum cause cause = md_task_cause(t);
+		if (t->spec.container && streq(t->spec.container->image, image) &&
+		    t->meta.updated_at >= step->started_at &&
+		    (cause == CAUSE_NO_IMAGE || (cause >= CAUSE_REGISTRY_LOGIN && cause <= CAUSE_REGISTRY_ERROR)))
+			return true;
+	}
+	return false;
+}
+
+/* The list stays empty after a later release or update, which another attempt would undo. */
+static void missing_images(const struct store *s, const struct md_follow *f, struct str_list *out)
+{
+	const struct md_release *r =
+		f->status.state == MD_FOLLOW_FAILED ? follow_newest_release(s, f->stack, NULL) : NULL;
+	const struct md_release_plan *plan = r ? store_get(s, STORE_PLAN, r->meta.id) : NULL;
+	unsigned attempts = 0;
+	if (!plan || r->number != f->status.release || md_release_is_overtaken(r))
+		return;
+	STORE_EACH(s, STORE_RELEASE, struct md_release, one)
+		attempts += streq(one->stack, f->stack) && streq(one->commit, r->commit);
+	if (attempts >= FOLLOW_ATTEMPTS)
+		return;
+
+	LIST_EACH(&plan->services, const struct md_planned_service, p) {
+		const struct md_release_step *step = md_release_step(r, p->spec.name);
+		const struct md_container_spec *c = p->spec.task.container;
+		if (c && step && step->state == MD_STEP_FAILED && lacked_image(s, step, c->image))
+			strs_add_once(out, c->image);
+	}
+}
 
 static int put_secret(struct jw *w, const char *key, const struct store *s, const char *name, struct mesh_err *err)
 {
@@ -27,13 +70,17 @@ int follow_job_input(const struct store *s, const struct md_follow *f, const cha
                      struct mesh_err *err)
 {
 	const struct md_repository *r = f->repository;
+	CLEAN_STRS struct str_list missing = { 0 };
+	missing_images(s, f, &missing);
 	struct jw w = jw_begin('{');
 	md_json_members(&w, &md_repository_schema, r, 0, md_repository_schema.n);
 	jw_kstrs(&w, "Env", &r->env);
 	jw_kstr(&w, "Stack", f->stack);
 	jw_kstr(&w, "Folder", folder);
 	jw_kstr(&w, "HostKeys", f->status.host_keys);
-	jw_kbool(&w, "Deploy", f->status.state == MD_FOLLOW_DEPLOYING);
+	jw_kbool(&w, "Deploy", follow_builds(&f->status));
+	jw_kstr(&w, "Commit", f->status.commit);
+	jw_kstrs(&w, "MissingImages", &missing);
 	int rc = put_secret(&w, "Key", s, r->key_secret, err);
 	if (!rc)
 		rc = put_secret(&w, "Logins", s, r->registry_secret, err);
@@ -69,14 +116,14 @@ const struct md_release *follow_newest_release(const struct store *s, const char
 	return newest;
 }
 
-bool follow_await_release(struct store_tx *tx, const struct md_follow *f)
+void follow_await_release(struct store_tx *tx, const struct md_follow *f)
 {
 	const struct md_release *r = NULL;
 	STORE_EACH(store_tx_base(tx), STORE_RELEASE, struct md_release, one)
 		if (one->number == f->status.release && streq(one->stack, f->stack))
 			r = one;
 	if (r && r->state == MD_RELEASE_RUNNING)
-		return false;
+		return;
 
 	struct md_follow_status *st = &((struct md_follow *)store_tx_edit(tx, STORE_FOLLOW, f->meta.id))->status;
 	unsigned long long number = st->release;
@@ -86,7 +133,14 @@ bool follow_await_release(struct store_tx *tx, const struct md_follow *f)
 		st->message = xasprintf("release %llu has failed: %s", number, r->message ?: "");
 	else if (!r || r->state == MD_RELEASE_SUPERSEDED)
 		st->message = xasprintf("release %llu was superseded by another deploy", number);
-	return true;
+}
+
+/* A user may have changed the stack while the poll ran. */
+static bool still_misses_images(const struct store *s, const struct md_follow *f)
+{
+	CLEAN_STRS struct str_list missing = { 0 };
+	missing_images(s, f, &missing);
+	return missing.n;
 }
 
 void follow_job_ended(struct store_tx *tx, const struct md_follow *f, const struct follow_result *r)
@@ -97,7 +151,7 @@ void follow_job_ended(struct store_tx *tx, const struct md_follow *f, const stru
 	str_set(&st->fetch_error, r->error);
 	if (r->error && !r->final)
 		return;
-	if (st->state == MD_FOLLOW_DEPLOYING) {
+	if (follow_builds(st)) {
 		const struct store *s = store_tx_base(tx);
 		const struct md_release *made = r->error || store_level(s) < MD_STATES_LEVEL
 		                                        ? NULL
@@ -114,7 +168,8 @@ void follow_job_ended(struct store_tx *tx, const struct md_follow *f, const stru
 		/* "docker stack rm" removes the services one by one, and names no stack. */
 		follow_suspend(tx, f->stack, "all its services were removed");
 		return;
-	} else if (st->state == MD_FOLLOW_PENDING || !streq(st->commit, r->commit)) {
+	} else if (st->state == MD_FOLLOW_PENDING || !streq(st->commit, r->commit) ||
+	           (r->arrived && still_misses_images(store_tx_base(tx), f))) {
 		follow_enter(st, MD_FOLLOW_DEPLOYING, store_tx_now(tx));
 	}
 	if (r->commit)

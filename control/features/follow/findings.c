@@ -42,7 +42,7 @@ static void assess_repository(struct inquiry *q, const struct md_follow *o)
 		f = why_add(q, FINDING_WARNING, "repository", "the leader cannot fetch %s: %s", o->repository->url,
 		            st->fetch_error);
 		finding_mend(f, "check the URL, the branch and the key; the leader tries again within a minute");
-	} else if (st->state == MD_FOLLOW_DEPLOYING && !st->release) {
+	} else if (follow_builds(st)) {
 		why_add(q, FINDING_INFO, "repository", "the leader has been building commit %.12s for %s", commit, age);
 	}
 	if (st->state == MD_FOLLOW_FAILED && st->release) {

@@ -89,14 +89,11 @@ static void pass_fetch(struct runner *r, struct queue *q, const struct md_follow
 			q->due = MIN(q->due, r->now + RETRY_NS);
 	}
 
+	if (!q->in_tx && f->status.state == MD_FOLLOW_DEPLOYING && f->status.release)
+		follow_await_release(tx, f);
 	if (q->job || !f->repository || f->status.state == MD_FOLLOW_SUSPENDED)
 		return;
-	if (f->status.state == MD_FOLLOW_DEPLOYING && f->status.release) {
-		if (follow_await_release(tx, f))
-			q->due = 0; /* pushes may have come meanwhile */
-		return;
-	}
-	if (start(r, q, f->status.state == MD_FOLLOW_DEPLOYING ? JOB_DEPLOY : JOB_POLL, f))
+	if (start(r, q, follow_builds(&f->status) ? JOB_DEPLOY : JOB_POLL, f))
 		q->due = r->now + f->repository->interval;
 }
 
@@ -167,10 +164,10 @@ static void stack_free(struct stack *s)
 static void on_changed(struct stack *s, const struct md_follow *was, const struct md_follow *is)
 {
 	const struct md_follow_status *st = &is->status;
-	bool entered = was->status.state != st->state;
+	bool entered = was->status.state != st->state || !streq(was->status.commit, st->commit);
 	if (was->generation != is->generation)
 		drop(&s->fetch);
-	if (was->generation != is->generation || (entered && st->state == MD_FOLLOW_DEPLOYING))
+	if (was->generation != is->generation || (follow_builds(st) && !follow_builds(&was->status)))
 		s->fetch.due = 0;
 	if (!is->notify || !is->notify->attempts)
 		s->post.due = 0;

@@ -21,7 +21,7 @@ enum md_follow_state {
 	MD_FOLLOW_PENDING,   /* the branch is to be deployed, whichever commit it has */
 	MD_FOLLOW_DEPLOYING, /* the commit is built, or its release runs */
 	MD_FOLLOW_DEPLOYED,  /* its release has ended, and has not failed */
-	MD_FOLLOW_FAILED,    /* its build or its release has; it gets no further attempt */
+	MD_FOLLOW_FAILED, /* its build or its release has; only a missing image that arrives gives it another attempt */
 	MD_FOLLOW_SUSPENDED,
 	MD_FOLLOW_STATE_MAX
 };

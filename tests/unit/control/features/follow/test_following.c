@@ -2,6 +2,7 @@
 #include "control/features/follow/fetch.h"
 #include "control/features/follow/requests.h"
 #include "control/features/follow/webhook.h"
+#include "control/model/labels/labels.h"
 #include "tests/support/commit.h"
 
 #define ID "aaaaaaaaaaaaaaaaaaaaaaaaa"
@@ -91,6 +92,65 @@ static void states_of_a_followed_stack(void **state)
 	store_free(s);
 }
 
+/* Stores a release of the commit "a" that has failed because its task had this cause. */
+static void fail_release(struct store *s, uint64_t number, enum cause cause, uint64_t spec_version)
+{
+	CLEAN_FREE char *id = xasprintf("%025llu", (unsigned long long)number);
+	struct store_tx *tx = begin(s);
+	struct md_release *r = store_tx_create(tx, STORE_RELEASE, id);
+	struct md_release_plan *plan = store_tx_create(tx, STORE_PLAN, id);
+	struct md_task *t = store_tx_create(tx, STORE_TASK, id);
+	struct md_release_step *step = LIST_ADD(&r->steps);
+	struct md_service_spec *spec = &LIST_ADD(&plan->services)->spec;
+	*r = (struct md_release){ r->meta,
+		                  xstrdup(id),
+		                  xstrdup("shop"),
+		                  number,
+		                  .commit = xstrdup("a"),
+		                  .state = MD_RELEASE_FAILED,
+		                  .steps = r->steps };
+	*step = (struct md_release_step){ xstrdup("web"), .state = MD_STEP_FAILED, .service = { ID },
+		                          .started_at = store_tx_now(tx), .spec_version = spec_version };
+	spec->name = xstrdup("web");
+	spec->task.container = XNEW(struct md_container_spec);
+	spec->task.container->image = xstrdup("app:2");
+	sch_copy(&md_task_spec_schema, &t->spec, &spec->task);
+	t->service = step->service;
+	t->status = (struct md_task_status){ .state = MD_TASK_REJECTED, .err = xstrdup("no"), .cause = cause };
+	commit_tx(s, tx);
+
+	assert_int_equal(ends(s, (struct follow_result){ S("a") }), MD_FOLLOW_DEPLOYING);
+	follow_await_release(tx = begin(s), shop(s));
+	commit_tx(s, tx);
+	assert_int_equal(shop(s)->status.state, MD_FOLLOW_FAILED);
+}
+
+static void only_a_missing_image_gives_a_commit_further_attempts(void **state)
+{
+	static const struct {
+		enum cause cause;
+		uint64_t spec_version, releases;
+	} cases[] = { { CAUSE_NO_IMAGE, 1, FOLLOW_ATTEMPTS },
+		      { CAUSE_EXIT, 1, 1 },
+		      { CAUSE_NO_IMAGE, MD_STEP_OVERTAKEN, 1 } };
+	(void)state;
+	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+		struct store *s = cluster_at(MD_STATES_LEVEL);
+		struct store_tx *tx = begin(s);
+		smap_set(&((struct md_service *)store_tx_create(tx, STORE_SERVICE, ID))->spec.labels, MD_LABEL_STACK,
+		         "shop");
+		commit_tx(s, tx);
+		assert_int_equal(follow(s, "/a"), 0);
+		uint64_t n = 0;
+		while (n < 100 && ends(s, (struct follow_result){ S("a"), .arrived = true }) == MD_FOLLOW_DEPLOYING) {
+			fail_release(s, ++n, cases[i].cause, cases[i].spec_version);
+			assert_int_equal(ends(s, (struct follow_result){ S("a") }), -1);
+		}
+		assert_int_equal(n, cases[i].releases);
+		store_free(s);
+	}
+}
+
 static void a_post_is_given_up(void **state)
 {
 	struct store *s = cluster_at(MD_RELEASES_LEVEL);
@@ -139,6 +199,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(urls_of_repositories),
 		cmocka_unit_test(states_of_a_followed_stack),
+		cmocka_unit_test(only_a_missing_image_gives_a_commit_further_attempts),
 		cmocka_unit_test(a_post_is_given_up),
 		cmocka_unit_test(signatures_of_pushes),
 	};
