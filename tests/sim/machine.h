@@ -342,6 +342,11 @@ const struct node_env *network_env(const struct network *n)
 	return NULL;
 }
 
+void network_leaderless(struct network *n, bool leaderless)
+{
+	(void)n, (void)leaderless;
+}
+
 void network_start(struct network *n)
 {
 	(void)n;
