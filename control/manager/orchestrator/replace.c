@@ -39,11 +39,11 @@ int orch_replace_task(struct store_tx *tx, const struct md_task *t, struct mesh_
 		return rc;
 
 	struct md_task *e = store_tx_edit(tx, STORE_TASK, t->meta.id);
-	if (!update_starts_first(svc) || !task_up(e)) {
+	if (!task_started(e) || e->moving) {
 		e->desired_state = MD_TASK_SHUTDOWN;
 		return 0;
 	}
-	/* Without its version it gives its room to a successor that finds none, as in an update (overlap.h). */
+	/* Without its version it gives way to its successor as an outdated task does. */
 	e->moving = true;
 	e->spec_version.index = 0;
 	return 0;

@@ -281,16 +281,23 @@ static struct view *elder(const struct slot *s)
 	return s->outdated ? s->outdated : stays;
 }
 
+/* The task that a user wants replaced (replace.h), or NULL. */
+static struct view *restarted(const struct slot *s)
+{
+	return s->moving && !s->down && !s->stranded->t->spec_version.index ? s->stranded : NULL;
+}
+
 /* With stop-first: the old task that keeps running until its successor is prepared, or NULL. */
 static struct view *predecessor(const struct slot *s)
 {
-	return s->outdated && task_started(s->outdated->t) ? s->outdated : NULL;
+	struct view *old = s->outdated ?: restarted(s);
+	return old && task_started(old->t) ? old : NULL;
 }
 
 static bool start_first(const struct reconcile *rec, const struct slot *s)
 {
-	return (s->moving && !service_is(rec->svc, SERVICE_ONE_WRITER)) || update_starts_first(rec->svc) ||
-	       leaving_serves_on(rec, s);
+	return (s->moving && !restarted(s) && !service_is(rec->svc, SERVICE_ONE_WRITER)) ||
+	       update_starts_first(rec->svc) || leaving_serves_on(rec, s);
 }
 
 /* The slot has no wanted task. */
