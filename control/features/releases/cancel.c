@@ -40,10 +40,10 @@ void cancel_for_release(const struct store *s, struct store_tx *tx, const struct
 	}
 }
 
-/* Scaling and restarting ask for no other version. A stack's file does, even where it has the spec that runs. */
+/* Scaling and restarting ask for no version. Whoever sends the spec that runs, asks for that one. */
 static bool asks_for_a_version(enum spec_origin origin, const struct md_service *svc, const struct md_service *old)
 {
-	if (origin != SPEC_UPDATED)
+	if (origin != SPEC_UPDATED || sch_equal(&md_service_spec_schema, &svc->spec, &old->spec))
 		return true;
 	struct md_service_spec like = svc->spec;
 	like.task.force_update = old->spec.task.force_update;

@@ -100,17 +100,6 @@ static void judge_stall(const struct judge *j, struct md_release_step *step, con
 	         (int64_t)(idle / NS_PER_SEC), rollout_done(o), o->wanted, why);
 }
 
-/* Has another client given the service other tasks than the release's? A restart changes nothing in them. */
-static bool is_overtaken(const struct judge *j, const struct md_release_step *step, const struct md_service *svc)
-{
-	const struct md_planned_service *p = md_planned_service(release_plan(j->s, j->r), step->name);
-	if (!p || !step->spec_version || svc->spec_version.index == step->spec_version)
-		return false;
-	struct md_service_spec now = svc->spec;
-	now.task.force_update = p->spec.task.force_update;
-	return !md_template_equal(&now, &p->spec);
-}
-
 static void judge_running(const struct judge *j, struct md_release_step *step, const struct md_service *svc)
 {
 	static const struct md_update_status none;
@@ -124,7 +113,7 @@ static void judge_running(const struct judge *j, struct md_release_step *step, c
 		set_step(step, MD_STEP_FAILED, "%s%s%s", u->message ? u->message : "paused", colon, why);
 	else if (undone && rollout_converged(&o))
 		set_step(step, MD_STEP_FAILED, "service update rolled back%s%s", colon, why);
-	else if (!undone && o.failure && is_overtaken(j, step, svc))
+	else if (!undone && o.failure && step->spec_version == MD_STEP_OVERTAKEN)
 		set_step(step, MD_STEP_FAILED, "a task failed, and another update took over%s%s", colon, why);
 	else if (o.resting || (rollout_converged(&o) && rollout_is_stable(&o, svc, j->now)))
 		set_step(step, MD_STEP_COMPLETED, "%s", "");

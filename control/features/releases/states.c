@@ -103,20 +103,6 @@ bool stack_has_run(const struct store *s, const char *stack, const struct md_ser
 
 /* ---- the way back ---- */
 
-/* Lists the releases newest first. A rollback stands at the place of its target, so what it has left does not come back. */
-static void lineage(const struct releases *all, struct releases *out)
-{
-	uint64_t limit = UINT64_MAX;
-	for (size_t i = all->len; i--;) {
-		const struct md_release *r = all->data[i];
-		if (r->number > limit)
-			continue;
-		vec_push(out, r);
-		if (r->rollback_of)
-			limit = r->rollback_of;
-	}
-}
-
 /* "service update --image" brings back the tasks of a release, but not its labels. */
 static bool has_tasks(const struct md_release_plan *plan, const struct md_service_spec *spec)
 {
@@ -134,6 +120,36 @@ static bool went_back(const struct store *s, const struct releases *line, const 
 		if ((same_tasks ? has_version : has_tasks)(release_plan(s, line->data[i]), spec))
 			return true;
 	return false;
+}
+
+/* Is it a state as found, in which a service was taken back by hand from the newest release of the line? */
+static bool took_back(const struct store *s, const struct releases *line, const struct md_release *r)
+{
+	if (r->steps.n || !line->len)
+		return false;
+	LIST_EACH(&release_plan(s, r)->services, const struct md_planned_service, p)
+		if (!has_version(release_plan(s, line->data[0]), &p->spec) && went_back(s, line, &p->spec))
+			return true;
+	return false;
+}
+
+/* Lists the first n releases, newest first, without those that a rollback has left. It may have been one by hand. */
+static void lineage(const struct store *s, const struct releases *all, size_t n, struct releases *out)
+{
+	if (!n)
+		return;
+	const struct md_release *r = all->data[--n];
+	while (r->rollback_of && n && all->data[n - 1]->number > r->rollback_of)
+		n--;
+	CLEAN_VEC struct releases older = { 0 };
+	lineage(s, all, n, &older);
+	const struct md_release_plan *left = took_back(s, &older, r) ? release_plan(s, older.data[0]) : NULL;
+	size_t i = 0;
+	while (left && i < older.len && !changes_version(all, left, release_plan(s, older.data[i])))
+		i++;
+	vec_push(out, r);
+	for (; i < older.len; i++)
+		vec_push(out, older.data[i]);
 }
 
 /*
@@ -195,7 +211,7 @@ uint64_t stack_way_back(const struct store *s, const char *stack)
 	CLEAN_VEC struct releases line = { 0 };
 	SCH_LOCAL(md_release_plan, left);
 	releases_of(s, stack, &all);
-	lineage(&all, &line);
+	lineage(s, &all, all.len, &line);
 	if (!line.len)
 		return 0;
 

@@ -444,6 +444,22 @@ static void a_rollback_leaves_the_newest_version_whatever_was_done_by_hand(void 
 	assert_way_back("v4*2");
 }
 
+static void a_version_that_was_left_by_hand_does_not_come_back(void **state)
+{
+	(void)state;
+	for (int version = 1; version <= 3; version++)
+		deploy_version(version, 1);
+	by_hand(ROLLBACK, "s_web", NULL, -1);
+	by_hand(ROLLBACK, "s_worker", NULL, -1);
+	deploy_version(2, 2);
+	assert_way_back("v1*1");
+	deploy_version(4, 1);
+	assert_way_back("v2*2");
+	rollback_of = (int)stack_way_back(w.s, "s");
+	deploy_version(2, 2);
+	assert_way_back("v1*1");
+}
+
 static void jobs_that_run_once_make_no_version(void **state)
 {
 	(void)state;
@@ -503,12 +519,15 @@ static void intend(int intent)
 	case 3:
 		by_hand(ROLLBACK, "s_worker", NULL, -1);
 		break;
+	case 4:
+		by_hand(UPDATE, "s_web", "v1", -1); /* which it has */
+		break;
 	default:
 		by_hand(DOCKER_DEPLOY, "s_web", NULL, -1);
 	}
 	world_new_leader(&w);
 }
-#define INTENTS 5
+#define INTENTS 6
 
 static void a_later_intent_ends_the_attempts_of_a_job(void **state)
 {
@@ -570,6 +589,8 @@ static void scaling_restarts_and_the_same_job_cancel_nothing(void **state)
 	by_hand(UPDATE, "s_web", NULL, 0);
 	by_hand(FORCE, "s_worker", NULL, -1);
 	end_job(MD_TASK_FAILED);
+	run(10);
+	by_hand(FORCE, "s_job", NULL, -1);
 	run(10);
 	assert_release("running", "");
 	assert_int_equal(md_release_step(release_find(w.s, "s", 0), "s_web")->state, MD_STEP_WAITING);
@@ -641,6 +662,7 @@ int main(void)
 		TEST(a_stack_that_is_removed_stays_away),
 		TEST(a_rollback_does_not_switch_off_what_was_off_for_a_deploy),
 		TEST(a_rollback_leaves_the_newest_version_whatever_was_done_by_hand),
+		TEST(a_version_that_was_left_by_hand_does_not_come_back),
 		TEST(jobs_that_run_once_make_no_version),
 		TEST(a_later_intent_ends_the_attempts_of_a_job),
 		TEST(a_later_intent_lets_a_job_end_and_starts_nothing_after_it),
