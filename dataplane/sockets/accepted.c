@@ -23,8 +23,11 @@ int dp_accepted(pid_t pid, struct dp_accepted *out)
 	int rc = fd < 0 ? fd : sd_dump(fd, IPPROTO_TCP, 1u << TCP_LISTEN, &listening);
 	if (!rc)
 		rc = sd_dump_open(fd, &open);
+	bool queued = false, connected = false;
 	for (size_t i = 0; i < open.len; i++) {
 		bool accepted = sd_listens(&listening, IPPROTO_TCP, open.data[i].port) && !sd_is_inner(&open.data[i]);
+		queued |= accepted && !open.data[i].inode;
+		connected |= accepted && open.data[i].state == TCP_ESTABLISHED;
 		out->open += accepted;
 		out->others += !accepted;
 		out->waiting += accepted && open.data[i].asked;
@@ -33,6 +36,7 @@ int dp_accepted(pid_t pid, struct dp_accepted *out)
 		out->at_work += accepted && (open.data[i].asked || open.data[i].quiet_ms < JUST_NOW_MS);
 		out->rtt_ns += accepted ? open.data[i].rtt_us * 1000ULL : 0;
 	}
+	out->given_up = queued && !connected;
 	if (out->open)
 		out->rtt_ns /= out->open;
 	vec_fini(&listening);

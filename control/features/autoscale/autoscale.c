@@ -247,10 +247,7 @@ static void by_requests(const struct autoscale_now *in, const struct sum *s, uns
 	         in->requests && in->requests * 10 >= s->rate * 9 ? "requests" : "new connections", in->want.requests);
 }
 
-/*
- * How many tasks this load needs. percent: of the load. Ejected tasks carry none of it. They are the first to go, so they
- * add to the need only when the others are too few.
- */
+/* How many tasks this load needs. percent: of the load. Ejected tasks carry none of it. */
 static struct need need_of(const struct autoscale_now *all, struct autoscale_memory *m, const struct sum *sum,
                            unsigned percent)
 {
@@ -269,8 +266,8 @@ static struct need need_of(const struct autoscale_now *all, struct autoscale_mem
 		by_cpu(&in, m, &s, percent, &n);
 	if (in.want.latency)
 		by_latency(&in, m, &s, percent, &n);
-	if (n.tasks > in.target)
-		n.tasks += ejected;
+	if (ejected)
+		n.tasks = most_of(n.tasks, 1) + ejected;
 	return n;
 }
 
@@ -302,11 +299,14 @@ static void explain(const struct autoscale_now *in, const struct need *n, struct
 		snprintf(out->why, sizeof(out->why), "%s", n->why);
 }
 
-/* Fewer tasks must have been enough for a while, with a report about each that runs. */
+/*
+ * Fewer tasks must have been enough for a while, with a report about each that runs. A hung task would go first, and may
+ * be at work on a long request.
+ */
 static bool may_shrink(const struct autoscale_now *in, struct autoscale_memory *m, const struct sum *s, uint64_t enough,
                        struct autoscale_choice *out)
 {
-	if (s->tasks < in->running || !in->running || enough >= in->target) {
+	if (s->tasks < in->running || !in->running || in->hung || enough >= in->target) {
 		m->fewer_since = 0;
 		return false;
 	}

@@ -45,6 +45,7 @@ struct autoscale_now {
 	uint64_t running;                   /* tasks that run */
 	uint64_t serving;                   /* and those of them that take clients */
 	uint64_t ejected;                   /* and those that have failed at a port */
+	bool hung;                          /* one of those accepts nothing */
 	bool updating;                      /* an update or a rollback runs */
 	uint64_t cpu_limit;                 /* of a task, thousandths of a CPU; 0: none */
 	uint64_t fits;                      /* how many tasks have room */

@@ -104,11 +104,15 @@ static void extend_endpoint(const struct store *s, const struct md_task *t, stru
 			add_port(t, p->target, &o->ports);
 }
 
+/* Only an update waits for an ejected task. A service that stays as it is has others that serve. */
 static char *unreached(const struct store *s, const struct md_service *svc, const struct md_task *t)
 {
 	const struct dp_port_state *p = md_task_ejected(t);
-	(void)s, (void)svc;
-	return p ? xasprintf("it %s at port %u", dp_port_fault_text(p->fault), p->port) : NULL;
+	int update = svc->update_status ? svc->update_status->state : MD_UPDATE_NONE;
+	(void)s;
+	if (!p || update == MD_UPDATE_NONE || update == MD_UPDATE_COMPLETED || update == MD_UPDATE_ROLLBACK_COMPLETED)
+		return NULL;
+	return xasprintf("it %s at port %u", dp_port_fault_text(p->fault), p->port);
 }
 
 extern const struct feature_findings balance_findings;

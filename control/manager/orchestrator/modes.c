@@ -33,7 +33,9 @@ static int by_worth(const void *x, const void *y)
 	const struct rank *a = x, *b = y;
 	if (a->home != b->home)
 		return a->home ? -1 : 1;
-	if (a->serving != b->serving)
+	/* A stall may be a long request, whose client still waits. */
+	bool both_serve = a->serving >= SERVING_STALLED && b->serving >= SERVING_STALLED;
+	if (a->serving != b->serving && !(both_serve && a->busy != b->busy))
 		return a->serving > b->serving ? -1 : 1;
 	if (a->busy != b->busy)
 		return a->busy > b->busy ? -1 : 1;

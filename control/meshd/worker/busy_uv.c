@@ -54,7 +54,7 @@ static enum md_busy assess(const struct watched *w, int64_t ns)
 	if (now.cpu_ns > w->first.cpu_ns &&
 	    (double)(now.cpu_ns - w->first.cpu_ns) * 100 >= (double)ns * COMPUTES * (double)w->nano_cpus / 1e9)
 		return MD_BUSY_WORKS;
-	if (!w->own_network || !w->first.open || !now.open || dp_accepted(w->pid, &a) || !a.open)
+	if (!w->own_network || !w->first.open || !now.open || dp_accepted(w->pid, &a) || !a.open || a.given_up)
 		return MD_BUSY_IDLE;
 	return a.unanswered || a.in_use ? MD_BUSY_WORKS : MD_BUSY_CONNECTED;
 }

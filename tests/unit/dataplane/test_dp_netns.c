@@ -87,6 +87,7 @@ static void test_watch_listen_and_flows(void **state)
 	assert_int_equal(dp_accepted(w.task[0], &accepted), 0);
 	assert_int_equal(accepted.open, 2);
 	assert_int_equal(accepted.waiting, 1);
+	assert_false(accepted.given_up);
 	dp_watch_flows(w.dp, task_of(0));
 	dp_watch_flows(w.dp, task_of(1)); /* this task has no connections */
 	(void)wait_report(DP_FLOWS_ENDED, TASKS[1], 0);
@@ -97,6 +98,11 @@ static void test_watch_listen_and_flows(void **state)
 	waitpid(dialer, &status, 0);
 	assert_int_equal(status, 0);
 	close(opened[0]);
+	assert_int_equal(kill(l, SIGSTOP), 0);
+	assert_int_equal(waitpid(l, &status, WUNTRACED), l);
+	assert_int_equal(in_ns(w.task[1], ask_and_leave, server), 0);
+	assert_int_equal(dp_accepted(w.task[0], &accepted), 0);
+	assert_true(accepted.given_up);
 	kill_ns(&l);
 }
 

@@ -285,8 +285,12 @@ static void an_ejected_task_carries_no_load(void **state)
 	pass(&r, 60);
 	assert_int_equal(r.in.target, 3);
 	assert_int_equal(r.ups, 1);
-	while (r.in.target == 3 && r.s < 1200) /* it is the first to go */
-		second(&r);
+	r.clients = 0;
+	r.in.hung = true;
+	pass(&r, 1200);
+	assert_int_equal(r.in.target, 3);
+	r.in.hung = false; /* a service with a volume for each slot may keep the ejected task */
+	pass(&r, 1200);
 	assert_int_equal(r.in.target, 2);
 }
 

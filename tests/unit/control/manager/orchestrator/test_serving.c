@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Tasks that run and do not answer, wherever tasks are counted or ordered; and the restart of a single one. */
+#include "control/manager/orchestrator/busy.h"
 #include "control/manager/orchestrator/rebalance.h"
 #include "control/manager/orchestrator/replace.h"
 #include "tests/support/orch_services.h"
@@ -51,6 +52,25 @@ static void scaling_down_keeps_the_tasks_that_answer(void **state)
 	set_scale(&w, "web", 1);
 	world_run(&w);
 	assert_non_null(in_slot(&w, 3));
+	world_close(&w);
+}
+
+static void a_stalled_task_whose_client_waits_stays(void **state)
+{
+	struct world w;
+	(void)state;
+	begin(&w, 2, NULL, 2, DP_PORT_STALLED);
+	orch_may_ask(w.b);
+	set_scale(&w, "web", 1);
+	world_settle(&w);
+
+	const struct md_task *t = in_slot(&w, 2);
+	struct wire_busy_task works = { .busy = MD_BUSY_WORKS };
+	mesh_id_set(works.task.s, t->meta.id);
+	orch_busy(w.b, t->service.s, t->node.s, &(struct wire_busy){ .tasks = { .v = &works, .n = 1 } });
+	orch_answered(w.b, t->service.s);
+	world_run(&w);
+	assert_null(in_slot(&w, 1));
 	world_close(&w);
 }
 
@@ -119,18 +139,19 @@ static void one_task_is_replaced_in_the_order_of_updates(void **state)
 	static const struct {
 		void (*set)(struct md_service_spec *);
 		enum dp_port_fault fault;
-		bool stays; /* until its successor serves */
+		bool first; /* the successor starts beside it */
 	} rows[] = { { NULL },
 		     { never_restarts },
-		     { start_first, .stays = true },
-		     { start_first, DP_PORT_HUNG },
+		     { start_first, .first = true },
+		     { start_first, DP_PORT_HUNG, true },
 		     { has_no_room_for_two } };
 	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		struct world w;
 		begin(&w, 2, rows[i].set, 2, rows[i].fault);
 		assert_int_equal(restart(&w, in_slot(&w, 2)), 0);
-		assert_int_equal(md_task_wanted(task_of(&w, "web", 1)), rows[i].stays);
+		assert_true(md_task_wanted(task_of(&w, "web", 1)));
+		assert_int_equal(task_of(&w, "web", 2)->desired_state, rows[i].first ? MD_TASK_RUNNING : MD_TASK_READY);
 		world_new_leader(&w);
 		world_run(&w);
 
@@ -141,6 +162,24 @@ static void one_task_is_replaced_in_the_order_of_updates(void **state)
 		assert_int_equal(restart(&w, task_of(&w, "web", 1)), MESH_E_CONFLICT);
 		world_close(&w);
 	}
+}
+
+static void a_task_stays_until_its_successor_can_run(void **state)
+{
+	struct world w;
+	(void)state;
+	begin(&w, 1, NULL, 0, 0);
+	WORLD_EDIT(&w, STORE_NODE, world_node(&w, "n0")->meta.id, struct md_node, n,
+	           n->spec.availability = MD_AVAIL_PAUSE);
+	assert_int_equal(restart(&w, in_slot(&w, 1)), 0);
+	world_run(&w);
+	assert_true(md_task_wanted(task_of(&w, "web", 0)));
+	WORLD_EDIT(&w, STORE_NODE, world_node(&w, "n0")->meta.id, struct md_node, n,
+	           n->spec.availability = MD_AVAIL_ACTIVE);
+	world_run(&w);
+	assert_running(&w, "web", NULL, 1);
+	assert_false(md_task_wanted(task_of(&w, "web", 0)));
+	world_close(&w);
 }
 
 static void a_task_that_none_like_it_could_follow_stays(void **state)
@@ -163,9 +202,11 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(scaling_down_keeps_the_tasks_that_answer),
+		cmocka_unit_test(a_stalled_task_whose_client_waits_stays),
 		cmocka_unit_test(an_update_begins_with_the_task_that_has_failed),
 		cmocka_unit_test(a_rebalance_moves_the_ejected_task),
 		cmocka_unit_test(one_task_is_replaced_in_the_order_of_updates),
+		cmocka_unit_test(a_task_stays_until_its_successor_can_run),
 		cmocka_unit_test(a_task_that_none_like_it_could_follow_stays),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
