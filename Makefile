@@ -46,8 +46,8 @@ HELPER_SRC  := $(call under,control/helpers $(wildcard control/features/*/helper
 CONTROL_SRC := $(filter-out control/meshd/main.c $(HELPER_SRC),$(call under,control,*.c)) $(wildcard control/helpers/shared/*.c)
 MESHD_SRC   := control/meshd/main.c $(CONTROL_SRC) $(DP_SRC) $(BASE_SRC)
 REGISTRY_SRC := $(wildcard control/helpers/registry/*.c)
-PROBER_SRC  := dataplane/probe/prober.c dataplane/probe/packet.c base/net/ip_addr.c base/net/underlay.c base/buf.c base/map.c base/mem.c
-SHIM_SRC    := $(filter-out control/helpers/registry/%,$(HELPER_SRC)) base/clock.c base/err.c base/io.c base/sandbox_root.c base/utf8.c \
+PROBER_SRC  := dataplane/probe/prober.c dataplane/probe/packet.c base/net/ip_addr.c base/net/underlay.c base/core/buf.c base/core/map.c base/core/mem.c
+SHIM_SRC    := $(filter-out control/helpers/registry/%,$(HELPER_SRC)) base/os/clock.c base/core/err.c base/os/io.c base/os/sandbox_root.c base/text/utf8.c \
                $(PROBER_SRC)
 CLI_SRC     := $(call under,cli,*.c)
 BPF_SRC     := $(wildcard bpf/programs/*.bpf.c)
@@ -121,15 +121,15 @@ $(B)/obj/%.o: %.c
 # Generated skeletons must exist before anything that may include them.
 $(call obj,$(DP_SRC)) $(patsubst %.c,$(B)/obj/%.o,$(TEST_SRC) $(BENCH_SRC) $(TOOL_SRC)): | $(SKELS)
 
-# Only base/version.c knows the version. The file $(B)/version is written when that changes.
+# Only base/core/version.c knows the version. The file $(B)/version is written when that changes.
 VERSION_FLAGS := -DBUILD_VERSION='"$(VERSION)"' -DBUILD_COMMIT='"$(patsubst g%,%,$(filter g%,$(subst ., ,$(VERSION))))"'
 ifneq ($(VERSION),$(file <$(B)/version))
 .PHONY: $(B)/version
 endif
 $(B)/version:
 	@mkdir -p $(@D); echo $(VERSION) >$@
-$(call obj,base/version.c) build/fuzz/obj/base/version.o: $(B)/version
-$(call obj,base/version.c): ALL_CFLAGS += $(VERSION_FLAGS)
+$(call obj,base/core/version.c) build/fuzz/obj/base/version.o: $(B)/version
+$(call obj,base/core/version.c): ALL_CFLAGS += $(VERSION_FLAGS)
 
 # meshctl loads wolfSSL and libmicrohttpd when it needs them, by the name of the library that the headers belong to.
 $(B)/gen/wolfssl_soname.h $(B)/gen/microhttpd_soname.h: $(B)/gen/%_soname.h: $(wildcard /usr/include/wolfssl/version.h /usr/include/microhttpd.h)

@@ -14,10 +14,10 @@
 #include <stdlib.h>
 #include <uv.h>
 
-#include "base/clock.h"
-#include "base/map.h"
-#include "base/mem.h"
-#include "base/version.h"
+#include "base/os/clock.h"
+#include "base/core/map.h"
+#include "base/core/mem.h"
+#include "base/core/version.h"
 #include "control/net/ca.h"
 #include "control/model/wire/wire.h"
 

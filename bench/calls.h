@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/err.h"
+#include "base/core/err.h"
 #include "dataplane/dp.h"
 
 /* Exits when call fails. call may refer to err, a struct mesh_err declared here. */

@@ -23,7 +23,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "bench/measure.h"
 #include "dataplane/parts/dns/server.h"
 #include "tests/support/dns_query.h"

@@ -14,7 +14,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "bpf/abi.h"
 
 enum { SERVICES = 64, NODES_MAX = 16, POLL_US = 100 };

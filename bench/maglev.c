@@ -10,8 +10,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "base/id.h"
-#include "base/mem.h"
+#include "base/core/id.h"
+#include "base/core/mem.h"
 #include "bench/measure.h"
 #include "dataplane/drivers/ebpf/maglev.h"
 

@@ -10,8 +10,8 @@
 #include <sys/mount.h>
 #include <sys/stat.h>
 
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/os/log.h"
+#include "base/core/mem.h"
 #include "bench/calls.h"
 #include "bench/measure.h"
 

@@ -30,7 +30,7 @@
 #include <linux/ip.h>
 #include <linux/pkt_cls.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "bench/bpf/wrap.h"
 #include "bench/calls.h"
 #include "bench/machine.h"

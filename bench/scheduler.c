@@ -11,7 +11,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "bench/measure.h"
 #include "control/manager/orchestrator/bootstrap.h"
 #include "control/manager/orchestrator/orchestrator.h"

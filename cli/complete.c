@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/buf.h"
+#include "base/core/buf.h"
 #include "cli/commands.h"
 #include "cli/context/store.h"
 #include "cli/core/api.h"

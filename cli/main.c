@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/version.h"
-#include "base/terminal.h"
+#include "base/core/version.h"
+#include "cli/core/terminal.h"
 #include "cli/context/store.h"
 #include "cli/core/api.h"
 #include "cli/core/command.h"

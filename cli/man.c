@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/fs.h"
-#include "base/roff.h"
+#include "base/os/fs.h"
+#include "base/text/roff.h"
 #include "cli/commands.h"
 #include "cli/core/command.h"
 

@@ -15,7 +15,7 @@
 
 #include <sys/types.h>
 
-#include "base/map.h"
+#include "base/core/map.h"
 #include "dataplane/probe/probe.h"
 #include "dataplane/report/queues.h"
 #include "dataplane/report/stats.h"

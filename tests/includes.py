@@ -35,7 +35,7 @@ BELOW_FEATURES = ["base/", "dataplane/dp.h", "dataplane/state/",
                                              "effects", "findings", "doctor", "why", "api"))]
 # What the static mesh-shim has.
 SHIM_FOLDERS = ["control/helpers", "control/features/door/helpers", "control/features/volumes/helpers"]
-SHIM = ["base/cause.h", "base/clock.h", "base/io.h", "base/sandbox_root.h", "base/utf8.h", "dataplane/state/proxy_fds.h", "dataplane/probe/probe.h",
+SHIM = ["base/core/cause.h", "base/os/clock.h", "base/os/io.h", "base/os/sandbox_root.h", "base/text/utf8.h", "dataplane/state/proxy_fds.h", "dataplane/probe/probe.h",
         "control/features/door/haproxy/layout.h", *SHIM_FOLDERS]
 
 # Only the programs include programs.
@@ -59,7 +59,7 @@ def below(layer: str) -> list[str]:
 
 # Folder -> prefixes that its files may include. The longest matching folder counts.
 MAY = {
-    "base": ["base/"],
+    **{f"base/{name}": ["base/"] for name in ("core", "device", "go", "net", "os", "spec", "text")},
     "bpf": ["bpf/abi.h"],
     **{f"bpf/{name}": BPF_SUBJECTS for name in BPF_FOLDERS},
     "bpf/programs": ["bpf/"],
@@ -109,24 +109,31 @@ OWNER = {
     r"nftables/.*": r"(?!)",  # nobody: docs/decisions/dependencies.md
     r"bpf/(libbpf|bpf|btf)\.h": r"dataplane/drivers/ebpf/",
     r"wolfssl/.*": r"control/net/|control/features/door/x509/|control/agent/logs/connection\.c|cli/core/tls\.c",
-    r"nettle/.*": r"base/(sha256|net/websocket)\.c|control/(features/\w+/)?helpers/",
+    r"nettle/.*": r"base/(core/sha256|net/websocket)\.c|control/(features/\w+/)?helpers/",
     r"z(lib|std)\.h": r"control/(image|helpers|features/volumes/helpers|distribution)/|control/agent/logs/message\.c",
     r"pcre2\.h": r"base/spec/routes/budget\.c",
     r"curl/.*": r"control/helpers/registry/",
     r"microhttpd\.h": r"control/api/|cli/dashboard/server\.c",
-    r"jansson\.h": r"control/(api|agent|image|distribution|doctor)/|control/model/(json\.[ch]|tmpl\.c|log/source\.c)|cli/|base/spec/|base/go",
+    r"jansson\.h": r"control/(api|agent|image|distribution|doctor)/|control/model/(json\.[ch]|gojson_read\.c|tmpl\.c|log/source\.c)|cli/|base/spec/|base/go",
     r"yaml\.h": r"cli/|control/agent/device/document\.c",
     r"libsmartcols.*": r"cli/",
 }
 # Pure folders must not include headers for I/O, time or randomness.
-PURE = ["base/schema", "control/model/model", "control/manager/store/", "control/manager/admission/", "control/manager/allocator/", "control/manager/scheduler/",
+PURE = ["base/core/schema", "control/model/model", "control/manager/store/", "control/manager/admission/", "control/manager/allocator/", "control/manager/scheduler/",
         "control/manager/orchestrator/", "control/manager/dispatcher/", "control/manager/feature/", "control/features/", "control/why/", "control/findings/", "control/manager/raft/raft.", "dataplane/state/", "dataplane/parts/shortcut/offers"]
 EFFECTS = r".*_uv\.[ch]|control/features/\w+/(node|transfer|helpers|haproxy|meter|x509)/.*"  # the exceptions in them
 IMPURE = r"uv\.h|sys/socket\.h|time\.h|sys/random\.h|jansson\.h|unistd\.h|sys/epoll\.h"
 
 
+def with_one_user(includers: dict[str, set[str]]) -> list[str]:
+    """The headers of base/ that only one other top folder includes. They belong to that folder."""
+    tops = {header: {path.split("/")[0] for path in paths if path[:-2] != header[:-2]} for header, paths in includers.items() if header.startswith("base/")}
+    return [f"{header}: only {min(users)}/ uses it, so it belongs there" for header, users in sorted(tops.items()) if len(users) == 1 and "base" not in users]
+
+
 def main():
     bad = []
+    includers = {}
     for top in ("base", "bpf", "dataplane", "control", "cli"):
         for d, _, files in os.walk(os.path.join(ROOT, top)):
             for f in files:
@@ -143,6 +150,7 @@ def main():
                         continue
                     quoted, inc = m.group(1) == '"', m.group(2)
                     if quoted and not inc.endswith(".skel.h"):
+                        includers.setdefault(inc, set()).add(path)
                         if "/" not in inc:
                             bad.append(f'{path}:{n}: "{inc}": includes name the full path from the top')
                         elif not any(inc.startswith(p) for p in MAY[folder]):
@@ -154,6 +162,7 @@ def main():
                     if any(path.startswith(p) for p in PURE) and not re.fullmatch(EFFECTS, path) and \
                             not quoted and re.fullmatch(IMPURE, inc):
                         bad.append(f"{path}:{n}: a pure file includes <{inc}>")
+    bad += with_one_user(includers)
     print("\n".join(bad) if bad else "include arrows: ok")
     sys.exit(1 if bad else 0)
 

@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Checks that each table of fields (base/schema.h) has each tag once. With a duplicate, one field would be read as the
+"""Checks that each table of fields (base/core/schema.h) has each tag once. With a duplicate, one field would be read as the
 other."""
 import os
 import re

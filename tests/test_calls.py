@@ -6,7 +6,7 @@ from pathlib import Path
 
 SOURCES = {"control/t.c": ("t", "uv_queue_work"), "control/blocking/t.c": ("w", "thread_start"),
            "a/x.c": ("x", "y"), "a/sub/y.c": ("y", "z"), "b/z.c": ("z", "x")}
-SOURCES |= {name: ("start", "popen") for name in ("dataplane/p.c", "base/spawn.c", "cli/p.c")}
+SOURCES |= {name: ("start", "popen") for name in ("dataplane/p.c", "base/os/spawn.c", "cli/p.c")}
 
 
 def check(top: Path, *programs: str) -> subprocess.CompletedProcess[str]:
@@ -25,7 +25,7 @@ def test_a_circle_fails_and_its_calls_are_named(tmp_path: Path) -> None:
 
 
 def test_only_its_owner_starts_a_program_of_the_daemon(tmp_path: Path) -> None:
-    r = check(tmp_path, "dataplane/p.c base/spawn.c", "cli/p.c")
+    r = check(tmp_path, "dataplane/p.c base/os/spawn.c", "cli/p.c")
     assert (r.returncode, r.stdout) == (1, "dataplane/p.c may not call popen: use child_run (control/process/child_uv.h)\n")
 
 

@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "base/schema.h"
+#include "base/core/schema.h"
 
 /* The container label in which a service lists them, with commas (docs/internals/containers.md). */
 #define DEVICE_LABEL "mesh.devices"

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 static void put_string(struct buf *out, const char *s, size_t n, bool html)
 {

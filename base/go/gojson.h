@@ -7,7 +7,7 @@
 
 #include <jansson.h>
 
-#include "base/buf.h"
+#include "base/core/buf.h"
 
 static inline void json_clean(json_t **j)
 {

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 #define OUTPUT_MAX (64u << 20)
 #define VALUE_MAX (4u << 20) /* largest string that a function may make, so that doubling a variable in a loop ends */

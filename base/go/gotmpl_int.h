@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Role: shared by base/gotmpl*.c, and private to them: the tree, its parser, the functions. */
+/* Role: shared by gotmpl*.c, and private to them: the tree, its parser, the functions. */
 #pragma once
 
 #include "base/go/gotmpl.h"
-#include "base/schema.h"
+#include "base/core/schema.h"
 
 #define DEPTH_MAX 32
 

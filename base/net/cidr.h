@@ -8,7 +8,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/err.h"
+#include "base/core/err.h"
 
 struct cidr {
 	uint32_t base; /* host bits are zero */

@@ -2,7 +2,7 @@
 /* Role: the keys that detach a client from a terminal and leave the process running. Pure. */
 #pragma once
 
-#include "base/buf.h"
+#include "base/core/buf.h"
 
 #define DETACH_KEYS_MAX 32
 

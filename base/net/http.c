@@ -8,7 +8,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 #define HEADER_MAX (64 * 1024)
 #define LINE_MAX_ (16 * 1024)

@@ -2,8 +2,8 @@
 /* Role: parses HTTP/1.1 responses piece by piece; escapes text for requests. Pure. */
 #pragma once
 
-#include "base/buf.h"
-#include "base/schema.h"
+#include "base/core/buf.h"
+#include "base/core/schema.h"
 
 enum http_state {
 	HP_STATUS,

@@ -6,8 +6,8 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "base/err.h"
-#include "base/map.h"
+#include "base/core/err.h"
+#include "base/core/map.h"
 
 /* An IPv6 address; IPv4 as ::ffff:a.b.c.d. All zero: none. */
 struct ip_addr {

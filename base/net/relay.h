@@ -10,8 +10,8 @@
 
 #include <stdbool.h>
 
-#include "base/buf.h"
-#include "base/err.h"
+#include "base/core/buf.h"
+#include "base/core/err.h"
 
 #define RELAY_PAYLOAD_MAX 65536
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "base/net/underlay.h"
 
-#include "base/map.h"
+#include "base/core/map.h"
 
 /* Nodes of different releases work together: the names of addresses may never change. */
 #define NAME_BITS 27

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/base64.h"
+#include "base/text/base64.h"
 
 /* ---- the handshake's key: base64(SHA-1(key + a constant)) ---- */
 

@@ -2,7 +2,7 @@
 /* Role: the server's side of WebSocket (RFC 6455) without extensions: the handshake's key and the frames. Pure. */
 #pragma once
 
-#include "base/buf.h"
+#include "base/core/buf.h"
 
 enum ws_op { WS_CONTINUE, WS_TEXT, WS_BINARY, WS_CLOSE = 8, WS_PING, WS_PONG };
 #define WS_HEAD_MAX 14

@@ -3,9 +3,9 @@
 
 #include <stdio.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "base/go/gojson.h"
-#include "base/map.h"
+#include "base/core/map.h"
 
 static bool is_one_of(const char *words, const char *name)
 {

@@ -4,7 +4,7 @@
 #include <fnmatch.h>
 #include <strings.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 /* The first pattern that matches counts. */
 static const struct label {

@@ -17,7 +17,7 @@
 #include <stdlib.h>
 #include <sys/types.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "bench/calls.h"
 #include "dataplane/drivers/ebpf/ebpf.h"
 

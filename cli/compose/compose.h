@@ -11,7 +11,7 @@
 
 #include <jansson.h>
 
-#include "base/buf.h"
+#include "base/core/buf.h"
 #include "cli/compose/interpolate.h"
 #include "cli/compose/value.h"
 

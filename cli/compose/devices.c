@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Turns the keys that ask for devices into the container label that carries them. */
 #include "base/device/device.h"
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "cli/compose/schema.h"
 #include "cli/core/api.h"
 

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "base/buf.h"
+#include "base/core/buf.h"
 #include "cli/compose/interpolate.h"
 
 /* Adds the variables to the mapping. A variable in a value comes from env, or else from the mapping. */

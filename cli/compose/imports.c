@@ -4,7 +4,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "cli/compose/dotenv.h"
 
 struct trail {

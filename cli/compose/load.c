@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "cli/compose/dialect.h"
 #include "cli/compose/dotenv.h"
 #include "cli/compose/imports.h"

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "cli/core/api.h"
 #include "cli/core/units.h"
 

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/base64.h"
-#include "base/map.h"
+#include "base/text/base64.h"
+#include "base/core/map.h"
 #include "cli/core/api.h"
 #include "cli/compose/load.h"
 #include "cli/compose/translate.h"

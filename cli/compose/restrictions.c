@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/base64.h"
+#include "base/text/base64.h"
 #include "cli/core/api.h"
 #include "cli/compose/schema.h"
 #include "cli/core/text.h"

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "cli/core/units.h"
 
 /* ---- the keys, in the order docker prints them ------------------------------------------------------ */

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/map.h"
+#include "base/core/map.h"
 #include "cli/core/api.h"
 #include "cli/compose/schema.h"
 #include "cli/core/ports.h"

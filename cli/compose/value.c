@@ -5,9 +5,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/buf.h"
-#include "base/mem.h"
-#include "base/utf8.h"
+#include "base/core/buf.h"
+#include "base/core/mem.h"
+#include "base/text/utf8.h"
 
 #define CHUNK 65536
 

@@ -11,7 +11,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/err.h"
+#include "base/core/err.h"
 
 #define COMPOSE_MAX_FILE (2u << 20)  /* bytes of one file */
 #define COMPOSE_MAX_NODES 100000u    /* values of one file; an alias counts each time it is used */

@@ -10,7 +10,7 @@
 #include <strings.h>
 #include <yaml.h>
 
-#include "base/map.h"
+#include "base/core/map.h"
 #include "cli/compose/mistakes.h"
 #include "cli/compose/value.h"
 

@@ -9,8 +9,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/buf.h"
-#include "base/terminal.h"
+#include "base/core/buf.h"
+#include "cli/core/terminal.h"
 #include "cli/core/api.h"
 #include "cli/commands.h"
 #include "cli/container/exec.h"

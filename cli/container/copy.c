@@ -8,9 +8,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/base64.h"
-#include "base/buf.h"
-#include "base/io.h"
+#include "base/text/base64.h"
+#include "base/core/buf.h"
+#include "base/os/io.h"
 #include "cli/core/api.h"
 #include "cli/commands.h"
 #include "cli/core/show.h"

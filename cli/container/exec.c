@@ -11,8 +11,8 @@
 #include <termios.h>
 #include <unistd.h>
 
-#include "base/buf.h"
-#include "base/io.h"
+#include "base/core/buf.h"
+#include "base/os/io.h"
 #include "cli/core/api.h"
 #include "cli/container/exec.h"
 #include "cli/container/names.h"

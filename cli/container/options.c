@@ -4,7 +4,7 @@
 #include <strings.h>
 #include <sys/ioctl.h>
 
-#include "base/fs.h"
+#include "base/os/fs.h"
 #include "cli/container/values.h"
 #include "cli/core/api.h"
 #include "cli/core/spec.h"

@@ -3,7 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 
-#include "base/io.h"
+#include "base/os/io.h"
 #include "cli/commands.h"
 #include "cli/container/attach.h"
 #include "cli/container/options.h"

@@ -8,7 +8,7 @@
 
 #include <jansson.h>
 
-#include "base/err.h"
+#include "base/core/err.h"
 
 /* "on-failure:3" -> RestartPolicy */
 int value_restart(const char *text, json_t **out, struct mesh_err *err) MESH_MUST_CHECK;

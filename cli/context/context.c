@@ -3,8 +3,8 @@
 #include <errno.h>
 #include <fcntl.h>
 
-#include "base/fs.h"
-#include "base/io.h"
+#include "base/os/fs.h"
+#include "base/os/io.h"
 #include "cli/commands.h"
 #include "cli/context/store.h"
 #include "cli/core/docker_config.h"

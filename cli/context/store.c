@@ -4,8 +4,8 @@
 #include <errno.h>
 #include <glob.h>
 
-#include "base/fs.h"
-#include "base/sha256.h"
+#include "base/os/fs.h"
+#include "base/core/sha256.h"
 #include "cli/core/docker_config.h"
 #include "cli/core/show.h"
 #include "cli/core/tls.h"

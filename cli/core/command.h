@@ -11,9 +11,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/err.h"
-#include "base/mem.h"
-#include "base/schema.h"
+#include "base/core/err.h"
+#include "base/core/mem.h"
+#include "base/core/schema.h"
 
 enum flag_type {
 	F_BOOL,

@@ -4,7 +4,7 @@
 
 #include <stdbool.h>
 
-#include "base/err.h"
+#include "base/core/err.h"
 
 /* Returns a socket for the plain bytes, which the caller owns. */
 int dial(const char *host, struct mesh_err *err) MESH_MUST_CHECK;

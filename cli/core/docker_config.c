@@ -7,10 +7,10 @@
 #include <stdio.h>
 #include <sys/file.h>
 
-#include "base/fs.h"
+#include "base/os/fs.h"
 #include "base/go/gojson.h"
-#include "base/io.h"
-#include "base/mem.h"
+#include "base/os/io.h"
+#include "base/core/mem.h"
 
 #define CONFIG_MAX_BYTES (4u << 20)
 

@@ -8,7 +8,7 @@
 
 #include <jansson.h>
 
-#include "base/err.h"
+#include "base/core/err.h"
 
 /* The path of a file or directory in the directory of config.json. */
 char *docker_config_path(const char *name);

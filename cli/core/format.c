@@ -4,8 +4,8 @@
 #include <unistd.h>
 
 #include "base/go/gotmpl.h"
-#include "base/mem.h"
-#include "base/terminal.h"
+#include "base/core/mem.h"
+#include "cli/core/terminal.h"
 #include "cli/core/api.h"
 #include "cli/core/format.h"
 #include "cli/core/table.h"

@@ -10,8 +10,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "base/buf.h"
-#include "base/err.h"
+#include "base/core/buf.h"
+#include "base/core/err.h"
 #include "base/go/template.h"
 
 /* The same for printing with terminal_raw: if stdout is a terminal, the value's texts are escaped. */

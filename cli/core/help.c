@@ -3,8 +3,8 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "base/buf.h"
-#include "base/text.h"
+#include "base/core/buf.h"
+#include "base/text/text.h"
 #include "cli/core/command.h"
 
 #define HELP_COLUMNS 80u

@@ -9,8 +9,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "base/mem.h"
-#include "base/version.h"
+#include "base/core/mem.h"
+#include "base/core/version.h"
 #include "cli/core/dial.h"
 #include "cli/core/http.h"
 

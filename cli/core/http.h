@@ -11,8 +11,8 @@
 
 #include <stdbool.h>
 
-#include "base/buf.h"
-#include "base/err.h"
+#include "base/core/buf.h"
+#include "base/core/err.h"
 #include "base/net/http.h"
 
 struct http_request {

@@ -10,7 +10,7 @@
 #include <jansson.h>
 #include <stdbool.h>
 
-#include "base/err.h"
+#include "base/core/err.h"
 
 #define PORTS_LABEL "mesh.publish.addresses"
 #define PORTS_LABEL_EACH "mesh.publish.ports"

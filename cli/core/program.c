@@ -8,8 +8,8 @@
 #include <sys/mman.h>
 #include <sys/wait.h>
 
-#include "base/io.h"
-#include "base/mem.h"
+#include "base/os/io.h"
+#include "base/core/mem.h"
 
 #define OUTPUT_MAX_BYTES (4u << 20)
 

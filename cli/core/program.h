@@ -2,7 +2,7 @@
 /* Role: runs another program to its end, for its output. Blocks. */
 #pragma once
 
-#include "base/buf.h"
+#include "base/core/buf.h"
 
 /*
  * argv[0] is searched in $PATH, and reads input. Appends its standard output, at most 4 MiB, to out. quiet: its

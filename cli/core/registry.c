@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/base64.h"
-#include "base/buf.h"
+#include "base/text/base64.h"
+#include "base/core/buf.h"
 #include "cli/core/api.h"
 #include "cli/core/docker_config.h"
 #include "cli/core/program.h"

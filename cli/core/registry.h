@@ -9,7 +9,7 @@
 
 #include <jansson.h>
 
-#include "base/err.h"
+#include "base/core/err.h"
 
 #define REGISTRY_HUB "https://index.docker.io/v1/"
 

@@ -5,8 +5,8 @@
 #include <string.h>
 #include <sys/ioctl.h>
 
-#include "base/mem.h"
-#include "base/terminal.h"
+#include "base/core/mem.h"
+#include "cli/core/terminal.h"
 #include "cli/core/table.h"
 
 #define BAR_WIDTH 50

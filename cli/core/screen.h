@@ -5,7 +5,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/map.h"
+#include "base/core/map.h"
 
 struct screen_row {
 	char *id, *text;

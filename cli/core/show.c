@@ -8,7 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/buf.h"
+#include "base/core/buf.h"
 #include "cli/core/api.h"
 #include "cli/core/show.h"
 #include "cli/core/table.h"

@@ -8,8 +8,8 @@
 #include <strings.h>
 #include <unistd.h>
 
-#include "base/buf.h"
-#include "base/fs.h"
+#include "base/core/buf.h"
+#include "base/os/fs.h"
 #include "cli/core/api.h"
 #include "cli/core/spec.h"
 #include "cli/core/text.h"

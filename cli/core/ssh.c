@@ -11,9 +11,9 @@
 #include <sys/syscall.h>
 #include <sys/wait.h>
 
-#include "base/io.h"
-#include "base/mem.h"
-#include "base/thread.h"
+#include "base/os/io.h"
+#include "base/core/mem.h"
+#include "base/os/thread.h"
 #include "cli/commands.h"
 #include "cli/core/dial.h"
 

@@ -2,8 +2,8 @@
 /* Role: connections to daemons through ssh, where "meshctl system dial-stdio" on the other machine passes them on. */
 #pragma once
 
-#include "base/err.h"
-#include "base/schema.h"
+#include "base/core/err.h"
+#include "base/core/schema.h"
 
 /* Starts ssh, and returns a socket to the daemon on the other machine. */
 int ssh_connect(const char *url, struct mesh_err *err) MESH_MUST_CHECK;

@@ -2,7 +2,7 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "cli/core/table.h"
 
 #define COLS_MAX 64

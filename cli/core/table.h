@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "base/buf.h"
+#include "base/core/buf.h"
 
 /* From now on tables are at most so many columns wide; 0: any width, as at the start. */
 void table_fit_to(size_t columns);

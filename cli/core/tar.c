@@ -8,8 +8,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "base/io.h"
-#include "base/mem.h"
+#include "base/os/io.h"
+#include "base/core/mem.h"
 #include "cli/core/program.h"
 
 /* input, if not negative, is the standard input. first, if not NULL, is written before the program's output. */

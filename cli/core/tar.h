@@ -5,7 +5,7 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
-#include "base/buf.h"
+#include "base/core/buf.h"
 
 /* Runs argv with a pipe as its standard input (in) or output. *fd is our end of the pipe. */
 pid_t tar_start(const char *const *argv, bool in, int *fd, struct mesh_err *err) MESH_MUST_CHECK;

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 /* The first variable with a peculiarity, and how many more have it. */
 struct odd {

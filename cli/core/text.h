@@ -5,9 +5,9 @@
  */
 #pragma once
 
-#include "base/buf.h"
-#include "base/schema.h"
-#include "base/text.h"
+#include "base/core/buf.h"
+#include "base/core/schema.h"
+#include "base/text/text.h"
 
 #define ENV_FILE_MAX (1u << 20) /* bytes */
 

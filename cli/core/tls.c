@@ -18,7 +18,7 @@
 #include <wolfssl/wolfcrypt/ecc.h>
 #include <wolfssl_soname.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 #define CHUNK_BYTES (16u << 10)
 

@@ -7,9 +7,9 @@
  */
 #pragma once
 
-#include "base/buf.h"
-#include "base/err.h"
-#include "base/schema.h"
+#include "base/core/buf.h"
+#include "base/core/err.h"
+#include "base/core/schema.h"
 
 /*
  * Takes the files in dir from now on, whatever the environment says; NULL: no TLS. Without verify, any certificate of

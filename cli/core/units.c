@@ -9,7 +9,7 @@
 #include <strings.h>
 #include <time.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "cli/core/units.h"
 
 int parse_bool(const char *text)

@@ -8,8 +8,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/clock.h"
-#include "base/err.h"
+#include "base/os/clock.h"
+#include "base/core/err.h"
 
 /* Accepts the words of Go's strconv.ParseBool. Returns 1, 0, or -1 for any other text. */
 int parse_bool(const char *text);

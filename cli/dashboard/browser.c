@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <sys/wait.h>
 
-#include "base/thread.h"
+#include "base/os/thread.h"
 #include "cli/dashboard/dashboard.h"
 
 static const char *variable(const char *name)

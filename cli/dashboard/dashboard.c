@@ -9,7 +9,7 @@
 #include <signal.h>
 #include <stdio.h>
 
-#include "base/fs.h"
+#include "base/os/fs.h"
 #include "cli/commands.h"
 #include "cli/context/store.h"
 #include "cli/core/dial.h"

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <strings.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 #define TARGET_MAX 8192
 

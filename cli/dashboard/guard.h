@@ -6,8 +6,8 @@
  */
 #pragma once
 
-#include "base/err.h"
-#include "base/schema.h"
+#include "base/core/err.h"
+#include "base/core/schema.h"
 
 /* The content policy of every answer. */
 #define GUARD_POLICY                                                                                                   \

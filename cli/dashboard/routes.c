@@ -2,7 +2,7 @@
 /* The dashboard's routes. The page's files are open to everyone; all else needs a session, or opens one. */
 #include <stdio.h>
 
-#include "base/version.h"
+#include "base/core/version.h"
 #include "cli/dashboard/dashboard.h"
 
 #define ENTRY_BYTES (2 * TICKET_MAX)

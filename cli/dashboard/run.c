@@ -10,7 +10,7 @@
 #include <sys/mman.h>
 #include <sys/wait.h>
 
-#include "base/io.h"
+#include "base/os/io.h"
 #include "cli/dashboard/allowed.h"
 #include "cli/dashboard/dashboard.h"
 #include "cli/stack/files.h"

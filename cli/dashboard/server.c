@@ -8,10 +8,10 @@
 #include <strings.h>
 
 #include "base/go/gojson.h"
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "base/net/websocket.h"
-#include "base/terminal.h"
-#include "base/thread.h"
+#include "cli/core/terminal.h"
+#include "base/os/thread.h"
 #include "cli/dashboard/guard.h"
 
 #define CONNECTIONS_MAX 1024u

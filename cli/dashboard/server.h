@@ -9,7 +9,7 @@
 #include <jansson.h>
 #include <sys/socket.h>
 
-#include "base/buf.h"
+#include "base/core/buf.h"
 
 struct request {
 	const char *method;

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <sys/random.h>
 
-#include "base/map.h"
+#include "base/core/map.h"
 
 #define CODES_MAX 32       /* unused ones; one more ends the oldest */
 #define TICKETS_MAX 100000 /* used within LINK_NS */

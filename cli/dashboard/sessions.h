@@ -11,8 +11,8 @@
 
 #include <sys/types.h>
 
-#include "base/clock.h"
-#include "base/schema.h"
+#include "base/os/clock.h"
+#include "base/core/schema.h"
 
 #define SECRET_TEXT 65 /* 256 random bits in hex, and a NUL */
 #define TICKET_MAX 1024

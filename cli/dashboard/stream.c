@@ -6,7 +6,7 @@
 #include <errno.h>
 #include <poll.h>
 
-#include "base/io.h"
+#include "base/os/io.h"
 #include "base/net/websocket.h"
 #include "cli/dashboard/dashboard.h"
 

@@ -3,7 +3,7 @@
 #include <ctype.h>
 #include <stdio.h>
 
-#include "base/base64.h"
+#include "base/text/base64.h"
 #include "cli/core/tls.h"
 #include "cli/dashboard/dashboard.h"
 

@@ -9,7 +9,7 @@
 #include <sys/socket.h>
 
 #include "base/net/relay.h"
-#include "base/thread.h"
+#include "base/os/thread.h"
 
 #define CLIENTS_MAX 1000 /* a daemon serves 4096 connections */
 #define FLUSH_MS 5000

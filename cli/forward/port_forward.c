@@ -8,8 +8,8 @@
 #include <signal.h>
 #include <stdio.h>
 
-#include "base/clock.h"
-#include "base/map.h"
+#include "base/os/clock.h"
+#include "base/core/map.h"
 #include "base/net/relay.h"
 #include "cli/commands.h"
 #include "cli/core/dial.h"

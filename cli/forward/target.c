@@ -3,8 +3,8 @@
 
 #include <unistd.h>
 
-#include "base/clock.h"
-#include "base/thread.h"
+#include "base/os/clock.h"
+#include "base/os/thread.h"
 #include "cli/container/names.h"
 
 #define WAIT_NS (30 * NS_PER_SEC)

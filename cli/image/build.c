@@ -3,7 +3,7 @@
 
 #include <errno.h>
 
-#include "base/fs.h"
+#include "base/os/fs.h"
 #include "cli/commands.h"
 #include "cli/core/registry.h"
 #include "cli/core/show.h"

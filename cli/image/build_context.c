@@ -6,10 +6,10 @@
 #include <fcntl.h>
 #include <signal.h>
 
-#include "base/fs.h"
-#include "base/io.h"
-#include "base/mem.h"
-#include "base/text.h"
+#include "base/os/fs.h"
+#include "base/os/io.h"
+#include "base/core/mem.h"
+#include "base/text/text.h"
 #include "cli/core/tar.h"
 #include "cli/image/ignore.h"
 

@@ -7,7 +7,7 @@
 
 #include <sys/types.h>
 
-#include "base/buf.h"
+#include "base/core/buf.h"
 
 struct build_context {
 	int fd;     /* gives the archive */

@@ -3,9 +3,9 @@
 
 #include <ctype.h>
 
-#include "base/mem.h"
-#include "base/path.h"
-#include "base/utf8.h"
+#include "base/core/mem.h"
+#include "base/text/path.h"
+#include "base/text/utf8.h"
 
 /* Returns the character at *p as a number that sorts as its code point does, and steps over it. */
 static uint32_t next_char(const char **p)

@@ -7,8 +7,8 @@
 
 #include <stdbool.h>
 
-#include "base/err.h"
-#include "base/schema.h"
+#include "base/core/err.h"
+#include "base/core/schema.h"
 
 /* Appends the patterns in text, which has \n line ends. An exception keeps its "!". name: the file's, for errors. */
 int ignore_parse(const char *text, const char *name, struct str_list *patterns, struct mesh_err *err) MESH_MUST_CHECK;

@@ -8,8 +8,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/buf.h"
-#include "base/fs.h"
+#include "base/core/buf.h"
+#include "base/os/fs.h"
 #include "cli/core/api.h"
 #include "cli/commands.h"
 #include "cli/image/image.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The progress of pull, push, load and build. */
-#include "base/terminal.h"
+#include "cli/core/terminal.h"
 #include "cli/core/screen.h"
 #include "cli/core/units.h"
 #include "cli/image/image.h"

@@ -5,7 +5,7 @@
 #include <signal.h>
 #include <sys/stat.h>
 
-#include "base/io.h"
+#include "base/os/io.h"
 #include "cli/commands.h"
 #include "cli/core/registry.h"
 #include "cli/image/image.h"

@@ -12,8 +12,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/buf.h"
-#include "base/mem.h"
+#include "base/core/buf.h"
+#include "base/core/mem.h"
 #include "cli/core/http.h"
 #include "cli/core/program.h"
 #include "cli/lab/lab.h"

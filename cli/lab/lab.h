@@ -12,9 +12,9 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
-#include "base/buf.h"
-#include "base/err.h"
-#include "base/schema.h"
+#include "base/core/buf.h"
+#include "base/core/err.h"
+#include "base/core/schema.h"
 
 #define LAB_RUN "/run/mesh"
 #define LAB_STATE "/var/lib/mesh"

@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "base/net/ip_addr.h"
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "cli/lab/lab.h"
 
 void lab_netns(const struct lab *l, int node, char *out)

@@ -14,8 +14,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "base/io.h"
-#include "base/mem.h"
+#include "base/os/io.h"
+#include "base/core/mem.h"
 #include "cli/lab/lab.h"
 
 #define HEADER 12

@@ -16,9 +16,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/fs.h"
-#include "base/map.h"
-#include "base/mem.h"
+#include "base/os/fs.h"
+#include "base/core/map.h"
+#include "base/core/mem.h"
 #include "cli/lab/lab.h"
 #include "cli/core/units.h"
 

@@ -7,8 +7,8 @@
 #include <string.h>
 #include <sys/file.h>
 
-#include "base/fs.h"
-#include "base/map.h"
+#include "base/os/fs.h"
+#include "base/core/map.h"
 #include "cli/core/api.h"
 
 #define BOOK_MAX (4u << 20)

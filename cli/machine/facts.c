@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/net/cidr.h"
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "cli/core/api.h"
 #include "cli/core/units.h"
 

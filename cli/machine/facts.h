@@ -11,7 +11,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/err.h"
+#include "base/core/err.h"
 
 /*
  * {"host":"n1","kernel":"6.1.0",...}. The facts that may come several times are always arrays: port, route, reach,

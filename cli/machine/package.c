@@ -7,8 +7,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/fs.h"
-#include "base/version.h"
+#include "base/os/fs.h"
+#include "base/core/version.h"
 #include "cli/core/api.h"
 #include "cli/machine/facts.h"
 #include "cli/machine/remote.h"

@@ -5,7 +5,7 @@
 #include <jansson.h>
 #include <stdbool.h>
 
-#include "base/schema.h"
+#include "base/core/schema.h"
 
 struct packages {
 	const struct str_list *named; /* --package */

@@ -10,8 +10,8 @@
 
 #include <sys/types.h>
 
-#include "base/buf.h"
-#include "base/schema.h"
+#include "base/core/buf.h"
+#include "base/core/schema.h"
 #include "cli/core/command.h"
 
 struct remote {

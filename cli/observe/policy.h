@@ -4,7 +4,7 @@
 
 #include <jansson.h>
 
-#include "base/buf.h"
+#include "base/core/buf.h"
 #include "cli/core/command.h"
 
 extern const struct command policy_record_command;

@@ -3,7 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "cli/core/api.h"
 #include "cli/observe/policy.h"
 #include "cli/core/show.h"

@@ -5,8 +5,8 @@
 #include <string.h>
 #include <time.h>
 
-#include "base/map.h"
-#include "base/terminal.h"
+#include "base/core/map.h"
+#include "cli/core/terminal.h"
 #include "cli/core/api.h"
 #include "cli/core/format.h"
 #include "cli/core/units.h"

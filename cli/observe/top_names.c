@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "base/map.h"
+#include "base/core/map.h"
 #include "cli/core/api.h"
 #include "cli/core/units.h"
 

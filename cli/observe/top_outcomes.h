@@ -4,7 +4,7 @@
 
 #include <jansson.h>
 
-#include "base/map.h"
+#include "base/core/map.h"
 
 #define TOP_OUTCOMES 5
 /* The fields of a call, in the statistics and in the rows of top. */

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/terminal.h"
+#include "cli/core/terminal.h"
 #include "cli/core/api.h"
 #include "cli/commands.h"
 #include "cli/core/format.h"

@@ -3,7 +3,7 @@
 
 #include <sys/ioctl.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "cli/core/format.h"
 
 #define EVERY_NS (2 * NS_PER_SEC)

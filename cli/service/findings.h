@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-#include "base/map.h"
+#include "base/core/map.h"
 #include "cli/core/api.h"
 #include "cli/core/screen.h"
 

@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "base/terminal.h"
+#include "cli/core/terminal.h"
 #include "cli/core/api.h"
 #include "cli/core/show.h"
 #include "cli/service/progress.h"

@@ -5,12 +5,12 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/buf.h"
-#include "base/clock.h"
-#include "base/log_position.h"
-#include "base/map.h"
-#include "base/schema.h"
-#include "base/terminal.h"
+#include "base/core/buf.h"
+#include "base/os/clock.h"
+#include "base/text/log_position.h"
+#include "base/core/map.h"
+#include "base/core/schema.h"
+#include "cli/core/terminal.h"
 #include "cli/core/api.h"
 #include "cli/service/service.h"
 #include "cli/core/show.h"

@@ -9,7 +9,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "base/buf.h"
+#include "base/core/buf.h"
 #include "cli/core/spec.h"
 #include "cli/core/units.h"
 

@@ -7,7 +7,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/map.h"
+#include "base/core/map.h"
 #include "cli/core/api.h"
 #include "cli/service/findings.h"
 #include "cli/service/progress.h"

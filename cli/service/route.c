@@ -2,7 +2,7 @@
 /* The names of the front door: "meshctl route", and the lines that other commands have about them. */
 #include "cli/service/route.h"
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "cli/commands.h"
 #include "cli/core/api.h"
 #include "cli/core/show.h"

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "cli/core/api.h"
 #include "cli/commands.h"
 #include "cli/compose/compose.h"

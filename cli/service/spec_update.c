@@ -8,7 +8,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "base/buf.h"
+#include "base/core/buf.h"
 #include "cli/core/ports.h"
 #include "cli/core/spec.h"
 #include "cli/core/units.h"

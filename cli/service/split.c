@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/map.h"
+#include "base/core/map.h"
 #include "cli/core/api.h"
 #include "cli/compose/compose.h"
 #include "cli/service/service.h"

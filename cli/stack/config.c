@@ -4,7 +4,7 @@
 #include <fts.h>
 #include <libgen.h>
 
-#include "base/terminal.h"
+#include "cli/core/terminal.h"
 #include "cli/stack/files.h"
 #include "cli/stack/stack.h"
 #include "cli/traefik/traefik.h"

@@ -4,7 +4,7 @@
 
 #include <jansson.h>
 
-#include "base/buf.h"
+#include "base/core/buf.h"
 
 /* specs: {name: spec}, as from merge_specs. networks: the API's list. */
 void stack_describe(const char *stack, const json_t *specs, const json_t *networks, struct buf *out);

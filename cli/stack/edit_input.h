@@ -5,7 +5,7 @@
 #include <jansson.h>
 #include <stdio.h>
 
-#include "base/err.h"
+#include "base/core/err.h"
 
 /* from: NULL if there is no input. The caller owns *out, also after an error. */
 int edit_input_read(FILE *from, json_t **out, struct mesh_err *err) MESH_MUST_CHECK;

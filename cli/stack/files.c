@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/buf.h"
+#include "base/core/buf.h"
 #include "cli/compose/dotenv.h"
 #include "cli/core/api.h"
 #include "cli/core/text.h"

@@ -4,7 +4,7 @@
 
 #include <limits.h>
 
-#include "base/map.h"
+#include "base/core/map.h"
 #include "cli/core/command.h"
 #include "cli/compose/compose.h"
 #include "cli/stack/source.h"

@@ -6,8 +6,8 @@
 #include <signal.h>
 #include <sys/prctl.h>
 
-#include "base/fs.h"
-#include "base/utf8.h"
+#include "base/os/fs.h"
+#include "base/text/utf8.h"
 #include "cli/core/api.h"
 #include "cli/core/registry.h"
 #include "cli/stack/checkout/beneath.h"

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "base/terminal.h"
+#include "cli/core/terminal.h"
 #include "cli/core/api.h"
 #include "cli/stack/describe.h"
 #include "cli/stack/files.h"

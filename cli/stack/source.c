@@ -4,9 +4,9 @@
 #include <errno.h>
 #include <string.h>
 
-#include "base/base64.h"
-#include "base/mem.h"
-#include "base/text.h"
+#include "base/text/base64.h"
+#include "base/core/mem.h"
+#include "base/text/text.h"
 #include "cli/compose/dotenv.h"
 #include "cli/core/api.h"
 

@@ -11,8 +11,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/buf.h"
-#include "base/map.h"
+#include "base/core/buf.h"
+#include "base/core/map.h"
 #include "cli/core/api.h"
 #include "cli/commands.h"
 #include "cli/core/show.h"

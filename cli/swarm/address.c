@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "cli/commands.h"
 #include "cli/core/api.h"
 #include "cli/core/show.h"

@@ -11,11 +11,11 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/base64.h"
-#include "base/buf.h"
-#include "base/io.h"
-#include "base/terminal.h"
-#include "base/text.h"
+#include "base/text/base64.h"
+#include "base/core/buf.h"
+#include "base/os/io.h"
+#include "cli/core/terminal.h"
+#include "base/text/text.h"
 #include "cli/core/api.h"
 #include "cli/core/show.h"
 #include "cli/core/units.h"

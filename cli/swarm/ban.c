@@ -2,7 +2,7 @@
 /* Clients that may use no published port of the cluster. */
 #include <stdio.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "cli/commands.h"
 #include "cli/core/api.h"
 #include "cli/core/show.h"

@@ -5,7 +5,7 @@
 #include <jansson.h>
 #include <stdio.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 #define BOM "\xef\xbb\xbf"
 #define BLANKS " \t"

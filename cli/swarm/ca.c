@@ -5,7 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/sha256.h"
+#include "base/core/sha256.h"
 #include "cli/core/api.h"
 #include "cli/core/screen.h"
 #include "cli/core/show.h"

@@ -2,7 +2,7 @@
 /* The certificates of the names that the front door answers for. */
 #include <stdio.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "cli/commands.h"
 #include "cli/core/api.h"
 #include "cli/core/show.h"

@@ -4,8 +4,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/buf.h"
-#include "base/clock.h"
+#include "base/core/buf.h"
+#include "base/os/clock.h"
 #include "cli/core/api.h"
 #include "cli/commands.h"
 #include "cli/core/show.h"

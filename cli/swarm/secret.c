@@ -4,9 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/base64.h"
-#include "base/buf.h"
-#include "base/terminal.h"
+#include "base/text/base64.h"
+#include "base/core/buf.h"
+#include "cli/core/terminal.h"
 #include "cli/core/api.h"
 #include "cli/commands.h"
 #include "cli/core/show.h"

@@ -5,7 +5,7 @@
 #include <termios.h>
 #include <unistd.h>
 
-#include "base/buf.h"
+#include "base/core/buf.h"
 #include "cli/core/api.h"
 #include "cli/commands.h"
 #include "cli/core/show.h"

@@ -4,8 +4,8 @@
 #include <string.h>
 #include <time.h>
 
-#include "base/buf.h"
-#include "base/version.h"
+#include "base/core/buf.h"
+#include "base/core/version.h"
 #include "cli/core/api.h"
 #include "cli/commands.h"
 #include "cli/core/show.h"

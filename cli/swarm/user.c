@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-#include "base/base64.h"
-#include "base/fs.h"
+#include "base/text/base64.h"
+#include "base/os/fs.h"
 #include "cli/core/api.h"
 #include "cli/commands.h"
 #include "cli/core/show.h"

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "cli/traefik/match.h"
 
-#include "base/buf.h"
-#include "base/mem.h"
+#include "base/core/buf.h"
+#include "base/core/mem.h"
 #include "cli/traefik/words.h"
 
 #define REGEX_SIGNS "\\.+*?()|[]{}^$"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "cli/traefik/proxy.h"
 
-#include "base/path.h"
+#include "base/text/path.h"
 
 bool traefik_is_proxy(const struct cv *service)
 {

@@ -2,8 +2,8 @@
 /* A negation is passed down to the matchers, and exchanges && and || on its way. */
 #include "cli/traefik/rule.h"
 
-#include "base/buf.h"
-#include "base/mem.h"
+#include "base/core/buf.h"
+#include "base/core/mem.h"
 #include "cli/traefik/words.h"
 
 struct rule_reader {

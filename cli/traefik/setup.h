@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "base/map.h"
+#include "base/core/map.h"
 #include "cli/traefik/traefik.h"
 #include "cli/traefik/words.h"
 

@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "base/schema.h"
+#include "base/core/schema.h"
 #include "cli/compose/compose.h"
 
 struct traefik_input {

@@ -3,8 +3,8 @@
 
 #include <ctype.h>
 
-#include "base/buf.h"
-#include "base/mem.h"
+#include "base/core/buf.h"
+#include "base/core/mem.h"
 #include "cli/core/units.h"
 
 char *words_lower(struct arena *a, const char *s)

@@ -7,8 +7,8 @@
 #include <strings.h>
 #include <sys/stat.h>
 
-#include "base/io.h"
-#include "base/terminal.h"
+#include "base/os/io.h"
+#include "cli/core/terminal.h"
 #include "cli/core/api.h"
 #include "cli/core/units.h"
 #include "cli/volume/commands.h"

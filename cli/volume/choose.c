@@ -2,7 +2,7 @@
 /* meshctl volume forget and volume use: the user says which copy a service's next task gets. */
 #include <stdio.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "cli/core/api.h"
 #include "cli/core/show.h"
 #include "cli/volume/commands.h"

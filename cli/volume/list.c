@@ -5,8 +5,8 @@
  */
 #include <stdio.h>
 
-#include "base/buf.h"
-#include "base/clock.h"
+#include "base/core/buf.h"
+#include "base/os/clock.h"
 #include "cli/core/api.h"
 #include "cli/core/show.h"
 #include "cli/core/units.h"

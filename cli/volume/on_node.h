@@ -2,8 +2,8 @@
 /* Role: the data that is on a node, for commands that remove the node. */
 #pragma once
 
-#include "base/buf.h"
-#include "base/schema.h"
+#include "base/core/buf.h"
+#include "base/core/schema.h"
 #include "cli/core/api.h"
 
 /*

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "cli/volume/parts.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 void parts_add(struct parts *l, const char *volume, const char *node, const char *folder)
 {

@@ -2,7 +2,7 @@
 /* Role: the volumes of an archive that has a folder for each: NAME, or NAME@NODE if several nodes have one of that name. */
 #pragma once
 
-#include "base/schema.h"
+#include "base/core/schema.h"
 #include "cli/core/api.h"
 
 struct part {

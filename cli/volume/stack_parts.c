@@ -3,9 +3,9 @@
 
 #include <unistd.h>
 
-#include "base/clock.h"
-#include "base/mem.h"
-#include "base/path.h"
+#include "base/os/clock.h"
+#include "base/core/mem.h"
+#include "base/text/path.h"
 
 #define REPORT_WAIT_NS (3 * NS_PER_SEC)
 #define REPORT_POLL_US 100000

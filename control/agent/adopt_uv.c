@@ -5,7 +5,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#include "base/log.h"
+#include "base/os/log.h"
 #include "control/agent/core/record.h"
 #include "control/agent/core/task_dir.h"
 #include "control/agent/core/work.h"

@@ -17,7 +17,7 @@
 
 #include <uv.h>
 
-#include "base/buf.h"
+#include "base/core/buf.h"
 #include "control/agent/core/callback.h"
 #include "control/agent/oci/engine_socket.h"
 #include "control/agent/task/assign.h"

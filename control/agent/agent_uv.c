@@ -3,9 +3,9 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
-#include "base/clock.h"
-#include "base/log.h"
-#include "base/version.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
+#include "base/core/version.h"
 #include "control/agent/adopt.h"
 #include "control/agent/apparmor.h"
 #include "control/agent/containers.h"

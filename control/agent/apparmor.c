@@ -5,11 +5,11 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/fs.h"
-#include "base/io.h"
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/spawn.h"
+#include "base/os/fs.h"
+#include "base/os/io.h"
+#include "base/os/log.h"
+#include "base/core/mem.h"
+#include "base/os/spawn.h"
 #include "control/agent/task/prepare.h"
 
 #define ABI "abi/3.0"

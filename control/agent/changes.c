@@ -7,9 +7,9 @@
 #include <sys/stat.h>
 #include <sys/xattr.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/agent/oci/spec.h"
-#include "base/fs.h"
+#include "base/os/fs.h"
 
 struct diff {
 	const char *upper, *lower;

@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "base/schema.h"
+#include "base/core/schema.h"
 
 #define AGENT_CHANGES_MAX 1000000
 

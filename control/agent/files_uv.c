@@ -7,7 +7,7 @@
 #include <jansson.h>
 #include <stdio.h>
 
-#include "base/path.h"
+#include "base/text/path.h"
 #include "control/agent/core/work.h"
 #include "control/agent/files.h"
 #include "control/agent/plugin/tasks.h"

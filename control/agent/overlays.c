@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/agent/overlays.h"
 
-#include "base/log.h"
+#include "base/os/log.h"
 #include "control/agent/core/agent_state.h"
 
 #define FILE_MAX (64u << 20)

@@ -9,9 +9,9 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-#include "base/clock.h"
-#include "base/io.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/os/io.h"
+#include "base/core/mem.h"
 #include "base/net/snmp.h"
 #include "dataplane/dp.h"
 

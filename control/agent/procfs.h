@@ -5,7 +5,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/err.h"
+#include "base/core/err.h"
 
 /*
  * A new process has waited for something, computed for 20 ms, or ended: it has set up its signal handlers and sockets,

@@ -2,8 +2,8 @@
 #include <ctype.h>
 #include <stdio.h>
 
-#include "base/loop_time.h"
-#include "base/mem.h"
+#include "control/loop/loop_time.h"
+#include "base/core/mem.h"
 #include "control/agent/containers.h"
 #include "control/api/access/mask.h"
 #include "control/api/api.h"

@@ -4,10 +4,10 @@
 #include <mntent.h>
 #include <stdio.h>
 
-#include "base/mem.h"
-#include "base/path.h"
+#include "base/core/mem.h"
+#include "base/text/path.h"
 #include "control/blocking/remote.h"
-#include "base/schema.h"
+#include "base/core/schema.h"
 
 static bool mounts_at_boot(const struct mntent *m)
 {

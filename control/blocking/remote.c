@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <sys/param.h>
 
-#include "base/mem.h"
-#include "base/path.h"
+#include "base/core/mem.h"
+#include "base/text/path.h"
 
 static bool has_server(const char *type)
 {

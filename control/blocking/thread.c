@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/blocking/thread.h"
 
-#include "base/thread.h"
+#include "base/os/thread.h"
 
 int work_thread_detach(void *(*fn)(void *), void *arg)
 {

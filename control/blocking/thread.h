@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "base/err.h"
+#include "base/core/err.h"
 
 /* For a caller without a loop. Nothing waits for fn. */
 int work_thread_detach(void *(*fn)(void *), void *arg) MESH_MUST_CHECK;

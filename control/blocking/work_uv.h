@@ -10,7 +10,7 @@
 #include <stdatomic.h>
 #include <uv.h>
 
-#include "base/map.h"
+#include "base/core/map.h"
 
 /* work_uv.c has the number of threads and the deadline of each. */
 enum work_queue {

@@ -5,8 +5,8 @@
 #include <jansson.h>
 #include <string.h>
 
-#include "base/base64.h"
-#include "base/mem.h"
+#include "base/text/base64.h"
+#include "base/core/mem.h"
 #include "control/distribution/config.h"
 
 #define MAX_TOKEN 65536

@@ -4,11 +4,11 @@
 #include <jansson.h>
 #include <stdio.h>
 
-#include "base/base64.h"
-#include "base/buf.h"
-#include "base/clock.h"
-#include "base/fs.h"
-#include "base/mem.h"
+#include "base/text/base64.h"
+#include "base/core/buf.h"
+#include "base/os/clock.h"
+#include "base/os/fs.h"
+#include "base/core/mem.h"
 #include "control/distribution/ref.h"
 
 #define MAX_JSON (4u << 20)

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "base/go/gojson_read.h"
+#include "control/model/gojson_read.h"
 #include "control/model/model.h"
 
 struct image_config { /* what meshd reads from an image's configuration */

@@ -4,7 +4,7 @@
 #include <jansson.h>
 #include <stdio.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/distribution/config.h"
 #include "control/distribution/ref.h"
 

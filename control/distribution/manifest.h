@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "base/schema.h"
+#include "base/core/schema.h"
 
 struct image_parts {
 	char *config;           /* name of the member with the configuration */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/distribution/proxy.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "base/net/ip_addr.h"
 
 #define SEPARATORS ", \t\r\n"

@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "base/net/ip_addr.h"
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 #define HUB "docker.io"
 

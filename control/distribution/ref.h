@@ -4,7 +4,7 @@
 
 #include <stdbool.h>
 
-#include "base/err.h"
+#include "base/core/err.h"
 
 /* "nginx" -> "docker.io/library/nginx:latest"; MESH_E_INVALID names what is wrong ("invalid reference format"). */
 int image_ref_normalize(const char *ref, char out[512], struct mesh_err *err) MESH_MUST_CHECK;

@@ -2,7 +2,7 @@
 /* Role: what the real connections have shown of each service, for "meshctl why". Pure. */
 #pragma once
 
-#include "base/map.h"
+#include "base/core/map.h"
 #include "control/doctor/findings.h"
 
 struct doctor_checked {

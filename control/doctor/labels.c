@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/doctor/labels.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 #define PROBLEMS_MAX 50 /* of a report */
 

@@ -6,9 +6,9 @@
  */
 #pragma once
 
-#include "base/buf.h"
+#include "base/core/buf.h"
 #include "base/net/ip_addr.h"
-#include "base/schema.h"
+#include "base/core/schema.h"
 #include "dataplane/dp.h"
 
 /* Between tasks, the daemon itself listens in the called one. The resolver has this port on 127.0.0.11 alone. */

@@ -2,7 +2,7 @@
 /* Role: what the parts of a plan of connections share. Pure. Each function takes the text "what". */
 #pragma once
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/doctor/connections.h"
 
 /* Why a check is skipped. */

@@ -2,7 +2,7 @@
 /* At which step a connection of "meshctl doctor" ends. Connections that end at the same step make one finding. */
 #include <stdio.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/doctor/connections.h"
 
 #define FINDINGS_MAX 64

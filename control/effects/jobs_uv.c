@@ -3,8 +3,8 @@
 
 #include <libgen.h>
 
-#include "base/fs.h"
-#include "base/mem.h"
+#include "base/os/fs.h"
+#include "base/core/mem.h"
 
 struct jobs {
 	struct jobs_env env;

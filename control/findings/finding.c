@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/findings/finding.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 static const char *const severities[] = { "ok", "info", "warning", "error" };
 static const struct sch_enum severity_names = { severities, FINDING_SEVERITY_MAX };

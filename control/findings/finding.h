@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "base/schema.h"
+#include "base/core/schema.h"
 
 enum severity { FINDING_OK, FINDING_INFO, FINDING_WARNING, FINDING_ERROR, FINDING_SEVERITY_MAX };
 enum why_kind { WHY_CLUSTER, WHY_SERVICE, WHY_TASK, WHY_STACK, WHY_NODE, WHY_KIND_MAX };

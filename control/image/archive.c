@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/helpers/layer/layer.h"
 
 #define MAX_MEMBERS 100000

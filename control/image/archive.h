@@ -2,8 +2,8 @@
 /* Role: finds and reads the members of a tar archive, or the files of an OCI layout, without unpacking the archive. */
 #pragma once
 
-#include "base/buf.h"
-#include "base/err.h"
+#include "base/core/buf.h"
+#include "base/core/err.h"
 
 struct archive_member {
 	char *name, *link; /* link: the member that a link leads to */

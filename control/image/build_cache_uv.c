@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <sys/mount.h>
 
-#include "base/clock.h"
-#include "base/fs.h"
+#include "base/os/clock.h"
+#include "base/os/fs.h"
 #include "control/image/images_int.h"
 
 struct removal {

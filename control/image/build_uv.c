@@ -10,9 +10,9 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-#include "base/fs.h"
-#include "base/sha256.h"
-#include "base/text.h"
+#include "base/os/fs.h"
+#include "base/core/sha256.h"
+#include "base/text/text.h"
 #include "control/helpers/build/build.h"
 #include "control/image/images_int.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include <jansson.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "control/image/images_int.h"
 
 #define MAX_STEPS 4096

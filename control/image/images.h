@@ -19,8 +19,8 @@
 
 #include <uv.h>
 
-#include "base/id.h"
-#include "base/schema.h"
+#include "base/core/id.h"
+#include "base/core/schema.h"
 #include "control/distribution/config.h"
 #include "control/distribution/ref.h"
 #include "control/image/collect.h"

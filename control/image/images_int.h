@@ -7,8 +7,8 @@
  */
 #pragma once
 
-#include "base/map.h"
-#include "base/mem.h"
+#include "base/core/map.h"
+#include "base/core/mem.h"
 #include "control/blocking/work_uv.h"
 #include "control/distribution/manifest.h"
 #include "control/image/images.h"

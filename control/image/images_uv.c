@@ -6,9 +6,9 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-#include "base/fs.h"
-#include "base/io.h"
-#include "base/log.h"
+#include "base/os/fs.h"
+#include "base/os/io.h"
+#include "base/os/log.h"
 
 #define SLOW_MS 2000
 #define LOOK_MS 250 /* between two looks at jobs that wait */

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-#include "base/fs.h"
+#include "base/os/fs.h"
 #include "control/helpers/layer/layer.h"
 #include "control/image/images_int.h"
 #include "control/image/parents.h"

@@ -2,7 +2,7 @@
 /*
  * Makes an image from the layers of its parent and a new one, or from the new one alone (docker commit, docker import).
  */
-#include "base/sha256.h"
+#include "base/core/sha256.h"
 #include "control/image/images_int.h"
 
 #include <errno.h>
@@ -10,8 +10,8 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-#include "base/clock.h"
-#include "base/fs.h"
+#include "base/os/clock.h"
+#include "base/os/fs.h"
 
 struct make {
 	struct job job;

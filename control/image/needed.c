@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: records when services need an image, and lists the images that nothing needs. */
-#include "base/clock.h"
-#include "base/log.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
 #include "control/image/images_int.h"
 
 #define SAVE_AFTER (3600 * NS_PER_SEC) /* a crash makes an image seem older by this much at most */

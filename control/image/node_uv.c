@@ -11,8 +11,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/fs.h"
-#include "base/log.h"
+#include "base/os/fs.h"
+#include "base/os/log.h"
 
 void images_set_source(struct images *im, images_fetch_fn fetch, void *arg)
 {

@@ -5,8 +5,8 @@
 #include <unistd.h>
 #include <zstd.h>
 
-#include "base/io.h"
-#include "base/mem.h"
+#include "base/os/io.h"
+#include "base/core/mem.h"
 
 #define WINDOW_LOG_MAX 23
 

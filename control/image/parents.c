@@ -7,9 +7,9 @@
 #include <sys/stat.h>
 #include <sys/xattr.h>
 
-#include "base/fs.h"
-#include "base/map.h"
-#include "base/mem.h"
+#include "base/os/fs.h"
+#include "base/core/map.h"
+#include "base/core/mem.h"
 #include "control/helpers/layer/layer.h"
 
 #define LIST_MAX (256u << 20)

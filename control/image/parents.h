@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "base/schema.h"
+#include "base/core/schema.h"
 
 #define PARENTS_DIR "parents"
 

@@ -9,8 +9,8 @@
 #include <errno.h>
 #include <sys/stat.h>
 
-#include "base/fs.h"
-#include "base/log.h"
+#include "base/os/fs.h"
+#include "base/os/log.h"
 #include "control/helpers/registry/registry.h"
 
 /* ---- from the registry ---- */

@@ -2,7 +2,7 @@
 /* Pushes an image with mesh-registry (control/helpers/registry/registry.h). */
 #include <stdio.h>
 
-#include "base/log.h"
+#include "base/os/log.h"
 #include "control/image/images_int.h"
 
 struct push {

@@ -5,7 +5,7 @@
  */
 #include "control/image/images_int.h"
 
-#include "base/log.h"
+#include "base/os/log.h"
 
 struct refresh {
 	struct images *im;

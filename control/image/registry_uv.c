@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Runs mesh-registry (control/helpers/registry/registry.h) for jobs; and the jobs that only ask a registry. */
-#include "base/base64.h"
+#include "base/text/base64.h"
 #include "control/image/images_int.h"
 
 #include <errno.h>
 #include <libgen.h>
 #include <stdio.h>
 
-#include "base/fs.h"
+#include "base/os/fs.h"
 #include "control/helpers/registry/registry.h"
 
 #define INSECURE_FILE "/etc/mesh/insecure-registries"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: fetches second copies of images from other nodes, one at a time, so that tasks can still get theirs. */
-#include "base/log.h"
+#include "base/os/log.h"
 #include "control/image/pull.h"
 
 #define FAILURE_MS 60000 /* for so long the leader hears of a failure, and chooses other nodes */

@@ -8,8 +8,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "base/fs.h"
-#include "base/log.h"
+#include "base/os/fs.h"
+#include "base/os/log.h"
 
 /* The index is all that names layers and images, so it has a copy. Sweeps of all releases leave a name with a dot. */
 #define INDEX_COPY ".index"

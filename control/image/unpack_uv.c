@@ -9,8 +9,8 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-#include "base/fs.h"
-#include "base/sha256.h"
+#include "base/os/fs.h"
+#include "base/core/sha256.h"
 #include "control/helpers/registry/registry.h"
 
 #define MAX_UNPACKING 2

@@ -5,8 +5,8 @@
  */
 #include <jansson.h>
 
-#include "base/fs.h"
-#include "base/sha256.h"
+#include "base/os/fs.h"
+#include "base/core/sha256.h"
 #include "control/image/images_int.h"
 
 #define DEPTH_MAX 4

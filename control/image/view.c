@@ -10,7 +10,7 @@
 #include <sys/mount.h>
 #include <sys/stat.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/blocking/thread.h"
 #include "control/helpers/shared/overlay.h"
 #include "control/image/images.h"

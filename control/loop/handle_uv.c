@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/loop/handle_uv.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 struct write {
 	uv_write_t req;

@@ -4,7 +4,7 @@
 
 #include <uv.h>
 
-#include "base/err.h"
+#include "base/core/err.h"
 
 /* Closes a handle, and then frees owner, the allocation that has it. */
 void handle_close_free(void *handle, void *owner);

@@ -3,8 +3,8 @@
 
 #include <stdio.h>
 
-#include "base/map.h"
-#include "base/prom.h"
+#include "base/core/map.h"
+#include "base/text/prom.h"
 #include "control/api/swarm/view.h"
 #include "control/net/ca.h"
 #include "control/net/x509.h"

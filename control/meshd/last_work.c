@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/meshd/last_work.h"
 
-#include "base/log.h"
+#include "base/os/log.h"
 #include "control/agent/plugin/plugins.h"
 #include "control/features/volumes/transfer/transfer.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "base/clock.h"
-#include "base/log.h"
-#include "base/loop_time.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
+#include "control/loop/loop_time.h"
 #include "control/meshd/loop_time.h"
 
 #define WORTH_SAYING (NS_PER_SEC)

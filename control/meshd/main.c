@@ -10,10 +10,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/fs.h"
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/version.h"
+#include "base/os/fs.h"
+#include "base/os/log.h"
+#include "base/core/mem.h"
+#include "base/core/version.h"
 #include "control/features/images/node/share.h"
 #include "control/features/usage/sampler_uv.h"
 #include "control/features/volumes/node/copy.h"

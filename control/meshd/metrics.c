@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "base/clock.h"
-#include "base/loop_time.h"
-#include "base/prom.h"
-#include "base/version.h"
+#include "base/os/clock.h"
+#include "control/loop/loop_time.h"
+#include "base/text/prom.h"
+#include "base/core/version.h"
 #include "control/agent/logs/status.h"
 #include "control/features/addresses/node/addresses.h"
 #include "control/manager/feature/feature.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/features/usage/sampler_uv.h"
 #include "control/features/volumes/node/inventory.h"
 #include "control/manager/orchestrator/recovery.h"

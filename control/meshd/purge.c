@@ -12,10 +12,10 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "base/fs.h"
-#include "base/io.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/os/fs.h"
+#include "base/os/io.h"
+#include "base/os/log.h"
+#include "base/core/mem.h"
 #include "control/agent/core/cgroup.h"
 #include "control/agent/core/record.h"
 #include "control/agent/core/task_dir.h"

@@ -9,8 +9,8 @@
 
 #include <uv.h>
 
-#include "base/buf.h"
-#include "base/err.h"
+#include "base/core/buf.h"
+#include "base/core/err.h"
 
 enum scrape_what { SCRAPE_BAD, SCRAPE_UNKNOWN, SCRAPE_METRICS, SCRAPE_HEALTH, SCRAPE_PORT };
 struct scrape_request {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/loop/handle_uv.h"
 #include "control/meshd/scrape.h"
 #include "control/net/net.h"

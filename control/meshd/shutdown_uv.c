@@ -7,10 +7,10 @@
 #include <sys/mman.h>
 #include <sys/param.h>
 
-#include "base/clock.h"
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/spawn.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
+#include "base/core/mem.h"
+#include "base/os/spawn.h"
 #include "control/agent/halt.h"
 #include "control/blocking/work_uv.h"
 #include "control/features/addresses/node/addresses.h"

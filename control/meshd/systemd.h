@@ -6,7 +6,7 @@
 
 #include <limits.h>
 
-#include "base/err.h"
+#include "base/core/err.h"
 
 /*
  * Takes what was passed, and removes it from the environment: crun would take it for its own. Returns the listening

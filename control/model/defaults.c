@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: docker's defaults for unset fields of specs. */
-#include "base/clock.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/core/mem.h"
 #include "control/model/model.h"
 
 static struct opt_i64 or_i64(struct opt_i64 o, int64_t v)

@@ -3,7 +3,7 @@
 #include <netinet/in.h>
 
 #include "base/net/ip_addr.h"
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/model/model.h"
 
 enum md_service_mode md_service_mode_of(const struct md_service_spec *s)

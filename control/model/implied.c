@@ -2,7 +2,7 @@
 /* In this file, like is the spec or part whose spelling is taken; NULL names every value. */
 #include "control/model/implied.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 static void spell_word(int *value, const int *like, int implied)
 {

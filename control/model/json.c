@@ -6,12 +6,12 @@
 #include <stdio.h>
 #include <strings.h>
 
-#include "base/base64.h"
-#include "base/clock.h"
-#include "base/id.h"
-#include "base/io.h"
-#include "base/mem.h"
-#include "base/utf8.h"
+#include "base/text/base64.h"
+#include "base/os/clock.h"
+#include "base/core/id.h"
+#include "base/os/io.h"
+#include "base/core/mem.h"
+#include "base/text/utf8.h"
 
 /* ---- writing ---------------------------------------------------------------------------------- */
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role:   JSON of the objects, driven by their schema tables (base/schema.h): a writer into a buffer, and a reader of
+ * Role:   JSON of the objects, driven by their schema tables (base/core/schema.h): a writer into a buffer, and a reader of
  *         jansson's tree.
  * Reads:  keys match exactly, otherwise without regard to case, as in Go; null leaves a field unchanged. Paths of
  *         unknown keys are collected, unless their value is empty. SCH_READONLY is skipped, SCH_INTERNAL does not exist
@@ -13,8 +13,8 @@
 
 #include <jansson.h>
 
-#include "base/buf.h"
-#include "base/schema.h"
+#include "base/core/buf.h"
+#include "base/core/schema.h"
 
 /* ---- writing ---- */
 

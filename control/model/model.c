@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/model/model.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/model/routes/certificate.h"
 #include "control/model/routes/setup.h"
 #include "dataplane/state/state.h"

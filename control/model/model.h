@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role:   the objects of a cluster as plain structs: the Docker Engine API's Node, Service, Task, Network, Secret,
- *         Config and Swarm, with its names, defaults and enums. One schema table per struct (base/schema.h) drives
+ *         Config and Swarm, with its names, defaults and enums. One schema table per struct (base/core/schema.h) drives
  *         JSON, the binary encoding, copies and comparison.
  * Owner:  an object owns what it points to; sch_clear(&md_x_schema, &x) frees it.
  * Units:  times int64 ns since 1970, durations int64 ns, sizes bytes, CPUs in 1e-9 (NanoCPUs).
@@ -9,8 +9,8 @@
  */
 #pragma once
 
-#include "base/id.h"
-#include "base/schema.h"
+#include "base/core/id.h"
+#include "base/core/schema.h"
 #include "dataplane/state/port_fault.h"
 
 /* ---- enums: value, then the API's text (tables in model.c, md_*_names) ------------------------ */

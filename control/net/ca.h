@@ -11,10 +11,10 @@
  */
 #pragma once
 
-#include "base/buf.h"
-#include "base/clock.h"
-#include "base/id.h"
-#include "base/schema.h"
+#include "base/core/buf.h"
+#include "base/os/clock.h"
+#include "base/core/id.h"
+#include "base/core/schema.h"
 #include "control/net/net.h"
 
 /* Creates a root certificate: self-signed, P-256, 20 years, CN "swarm-ca". Both DER; *key SEC1. */

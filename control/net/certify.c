@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/net/certify.h"
 
-#include "base/buf.h"
-#include "base/clock.h"
-#include "base/mem.h"
+#include "base/core/buf.h"
+#include "base/os/clock.h"
+#include "base/core/mem.h"
 #include "control/net/ca.h"
 
 #define YEAR_NS (31557600 * NS_PER_SEC)

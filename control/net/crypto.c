@@ -4,9 +4,9 @@
 #include <pthread.h>
 #include <time.h>
 
-#include "base/clock.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
+#include "base/core/mem.h"
 #include "control/net/x509.h"
 
 #define KEY_DER_MAX 256

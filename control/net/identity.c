@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/net/identity.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/net/crypto.h"
 #include "control/net/tls.h"
 #include "control/net/x509.h"

@@ -2,7 +2,7 @@
 #include <arpa/inet.h>
 #include <stdio.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/net/ca.h"
 #include "control/net/issue.h"
 #include "control/net/x509.h"

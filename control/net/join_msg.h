@@ -6,8 +6,8 @@
  */
 #pragma once
 
-#include "base/id.h"
-#include "base/schema.h"
+#include "base/core/id.h"
+#include "base/core/schema.h"
 
 struct ca_csr_msg { /* NET_JOIN_CSR; NET_RENEW_CSR without a token */
 	char *token;

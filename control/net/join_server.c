@@ -5,8 +5,8 @@
  */
 #include <stdio.h>
 
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/os/log.h"
+#include "base/core/mem.h"
 #include "control/net/ca.h"
 #include "control/net/join_msg.h"
 #include "control/net/x509.h"

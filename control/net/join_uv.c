@@ -5,7 +5,7 @@
  *       the signing request. Renewal is this last step, with the node's present certificate.
  */
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/net/ca.h"
 #include "control/net/join_msg.h"
 #include "control/net/x509.h"

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: listeners: accept connections, and hold them until their certificates are verified. */
 
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/map.h"
+#include "base/os/log.h"
+#include "base/core/mem.h"
+#include "base/core/map.h"
 #include "control/net/ca.h"
 #include "control/net/conn_uv.h"
 

@@ -17,9 +17,9 @@
 
 #include <uv.h>
 
-#include "base/buf.h"
-#include "base/err.h"
-#include "base/id.h"
+#include "base/core/buf.h"
+#include "base/core/err.h"
+#include "base/core/id.h"
 
 #define NET_FRAME_MAX (16u << 20)
 

@@ -9,8 +9,8 @@
 #include <signal.h>
 #include <stdio.h>
 
-#include "base/clock.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/core/mem.h"
 #include "control/loop/handle_uv.h"
 #include "control/net/conn_uv.h"
 #include "control/net/frame.h"

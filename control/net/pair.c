@@ -3,8 +3,8 @@
 
 #include <sys/random.h>
 
-#include "base/mem.h"
-#include "base/sha256.h"
+#include "base/core/mem.h"
+#include "base/core/sha256.h"
 #include "control/net/crypto.h"
 
 #include <wolfssl/wolfcrypt/curve25519.h>

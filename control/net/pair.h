@@ -2,7 +2,7 @@
 /* Role: a secret for each pair of nodes, from one key of each (X25519). It signs their hellos (dataplane/parts/nat/hello.h). */
 #pragma once
 
-#include "base/schema.h"
+#include "base/core/schema.h"
 
 /* Makes a private key. Aborts if the kernel gives no random numbers. */
 void pair_key_make(struct bytes *key);

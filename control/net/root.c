@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/net/ca.h"
 #include "control/net/certify.h"
 

@@ -5,9 +5,9 @@
 #include <errno.h>
 #include <sys/random.h>
 
-#include "base/fs.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/os/fs.h"
+#include "base/os/log.h"
+#include "base/core/mem.h"
 #include "control/net/crypto.h"
 
 #include <wolfssl/wolfcrypt/chacha20_poly1305.h>

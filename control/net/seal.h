@@ -16,8 +16,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/err.h"
-#include "base/schema.h"
+#include "base/core/err.h"
+#include "base/core/schema.h"
 
 #define SEAL_ID_BYTES 8
 #define SEAL_NONCE_BYTES 24

@@ -3,7 +3,7 @@
 
 #include <endian.h>
 
-#include "base/map.h"
+#include "base/core/map.h"
 
 #define COST_LOG2_N 16
 #define COST_R 8

@@ -10,7 +10,7 @@
  */
 #pragma once
 
-#include "base/buf.h"
+#include "base/core/buf.h"
 #include "control/net/seal.h"
 
 #define SEALED_VERSION 1

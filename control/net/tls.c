@@ -8,7 +8,7 @@
 #include <wolfssl/error-ssl.h>
 #include <wolfssl/wolfcrypt/error-crypt.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/net/crypto.h"
 
 /* An empty buffer that is larger than this is freed. */

@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/net/ca.h"
 #include "control/net/crypto.h"
 #include "control/net/x509.h"

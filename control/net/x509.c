@@ -4,9 +4,9 @@
 #include <string.h>
 #include <time.h>
 
-#include "base/buf.h"
-#include "base/clock.h"
-#include "base/mem.h"
+#include "base/core/buf.h"
+#include "base/os/clock.h"
+#include "base/core/mem.h"
 
 enum { DER_UTC_TIME = 0x17, DER_GENERAL_TIME = 0x18, DER_SEQUENCE = 0x30, DER_SET = 0x31, DER_OID = 0x06 };
 #define DER_INTEGER 0x02

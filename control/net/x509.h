@@ -8,8 +8,8 @@
  */
 #pragma once
 
-#include "base/err.h"
-#include "base/schema.h"
+#include "base/core/err.h"
+#include "base/core/schema.h"
 #include "control/net/net.h"
 
 #define X509_MAX_BYTES 8192

@@ -5,9 +5,9 @@
 #include <string.h>
 #include <sys/ioctl.h>
 
-#include "base/clock.h"
-#include "base/map.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/core/map.h"
+#include "base/core/mem.h"
 #include "control/loop/handle_uv.h"
 
 #define DRAIN_MS 1000 /* after the exit: wait for the end of output that another process holds open */

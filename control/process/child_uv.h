@@ -8,9 +8,9 @@
 
 #include <uv.h>
 
-#include "base/buf.h"
-#include "base/err.h"
-#include "base/spawn.h"
+#include "base/core/buf.h"
+#include "base/core/err.h"
+#include "base/os/spawn.h"
 
 #define CHILD_OUT_BYTES (64u << 20)
 #define CHILD_TAIL_BYTES (64u << 10)

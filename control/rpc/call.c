@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/rpc/call.h"
 
-#include "base/version.h"
+#include "base/core/version.h"
 #include "control/model/json.h"
 #include "control/rpc/mux.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/rpc/leader.h"
 
-#include "base/unsure.h"
+#include "control/model/unsure.h"
 
 #define ANSWER_MS 60000
 #define NEEDS_MS 5000 /* enough for an election */

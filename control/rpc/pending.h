@@ -8,8 +8,8 @@
 
 #include <uv.h>
 
-#include "base/err.h"
-#include "base/map.h"
+#include "base/core/err.h"
+#include "base/core/map.h"
 
 #define RPC_NO_DEADLINE UINT64_MAX /* for a stream that lasts as long as its reader */
 

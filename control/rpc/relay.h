@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "base/map.h"
+#include "base/core/map.h"
 #include "control/rpc/mux.h"
 #include "control/model/wire/peer.h"
 #include "control/net/net.h"

@@ -3,7 +3,7 @@
 #include <ctype.h>
 #include <strings.h>
 
-#include "base/text.h"
+#include "base/text/text.h"
 #include "control/model/labels/labels.h"
 #include "control/why/inquiry.h"
 

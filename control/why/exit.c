@@ -2,7 +2,7 @@
 /* Assesses a program that has ended, by its exit code and by what its log says about the service's settings. */
 #include <ctype.h>
 
-#include "base/text.h"
+#include "base/text/text.h"
 #include "control/model/labels/pod.h"
 #include "control/why/digest.h"
 #include "control/why/inquiry.h"

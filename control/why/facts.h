@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "base/map.h"
+#include "base/core/map.h"
 #include "control/model/model.h"
 #include "dataplane/state/outcomes.h"
 

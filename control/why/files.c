@@ -2,8 +2,8 @@
 /* Remedies for what a log says about files. Each is checked against the task's mounts and its image. */
 #include <sys/stat.h>
 
-#include "base/path.h"
-#include "base/text.h"
+#include "base/text/path.h"
+#include "base/text/text.h"
 #include "control/model/labels/labels.h"
 #include "control/why/inquiry.h"
 #include "control/why/paths.h"

@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "control/findings/hooks.h"
 #include "control/why/why.h"
 

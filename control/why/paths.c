@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/why/paths.h"
 
-#include "base/path.h"
+#include "base/text/path.h"
 
 char *why_path_in(const char *line)
 {

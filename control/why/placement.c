@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Assesses tasks that have no node, or whose node does not get on with them. For each node it says what rules it out. */
-#include "base/text.h"
+#include "base/text/text.h"
 #include "control/manager/orchestrator/orchestrator.h"
 #include "control/manager/scheduler/constraint.h"
 #include "control/manager/scheduler/scheduler.h"

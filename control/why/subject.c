@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Finds what a question is about, and the tasks that the nodes should report on. */
-#include "base/text.h"
+#include "base/text/text.h"
 #include "control/model/labels/labels.h"
 #include "control/why/inquiry.h"
 #include "control/why/split.h"

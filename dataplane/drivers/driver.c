@@ -3,8 +3,8 @@
 
 #include <sys/utsname.h>
 
-#include "base/fs.h"
-#include "base/log.h"
+#include "base/os/fs.h"
+#include "base/os/log.h"
 #include "dataplane/drivers/pins.h"
 #include "dataplane/node/node.h"
 

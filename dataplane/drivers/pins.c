@@ -10,9 +10,9 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/spawn.h"
+#include "base/os/log.h"
+#include "base/core/mem.h"
+#include "base/os/spawn.h"
 
 static bool is_bpffs(const char *path)
 {

@@ -9,7 +9,7 @@
 
 #include <stdbool.h>
 
-#include "base/err.h"
+#include "base/core/err.h"
 
 /* dir exists. *at is where the filesystem is reached, for the caller to free. */
 int pins_mount(const char *dir, char **at, struct mesh_err *err) MESH_MUST_CHECK;

@@ -9,7 +9,7 @@
 #include <pthread.h>
 #include <sys/utsname.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 struct request {
 	_Alignas(struct nlmsghdr) char buf[512];

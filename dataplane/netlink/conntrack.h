@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "base/map.h"
+#include "base/core/map.h"
 #include "dataplane/netlink/nfnl.h"
 #include "dataplane/state/state.h"
 

@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "base/err.h"
+#include "base/core/err.h"
 #include "dataplane/state/state.h"
 
 struct fib;

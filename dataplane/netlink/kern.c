@@ -23,7 +23,7 @@
 #include <netlink/socket.h>
 #include <sys/socket.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "dataplane/netlink/kept.h"
 
 /* A link group nothing else uses; links in it live only until the next message. */

@@ -11,7 +11,7 @@
 #include <net/if.h>
 #include <sys/types.h>
 
-#include "base/map.h"
+#include "base/core/map.h"
 #include "dataplane/state/state.h"
 
 struct kern;

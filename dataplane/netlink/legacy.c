@@ -14,7 +14,7 @@
 #include <linux/netfilter_ipv4/ip_tables.h>
 #include <linux/netfilter_ipv6/ip6_tables.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 #define ENTRIES_MAX (64u << 20)
 #define ENTRY_MAX 1024 /* of one that legacy_insert writes */

@@ -11,7 +11,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/err.h"
+#include "base/core/err.h"
 
 #define LEGACY_NAME_MAX 32
 #define LEGACY_HOOKS 5

@@ -8,7 +8,7 @@
 
 #include <stdint.h>
 
-#include "base/err.h"
+#include "base/core/err.h"
 
 #define MARKED_MASK 0xff000000u
 

@@ -10,7 +10,7 @@
 #include <linux/rtnetlink.h>
 #include <net/if.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "dataplane/netlink/fdb.h"
 
 #define TABLE 1078    /* marked.c has 1077 */

@@ -10,7 +10,7 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
-#include "base/err.h"
+#include "base/core/err.h"
 
 /* The namespace pid lives in; an fd or -errno. */
 int netns_open(pid_t pid, struct mesh_err *err) MESH_MUST_CHECK;

@@ -7,7 +7,7 @@
 #include <linux/netfilter/nfnetlink.h>
 #include <sys/socket.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 #define ANSWER_MAX 65536 /* a kernel's dump comes in datagrams of 32 kB at most */
 #define HEAD (NLMSG_HDRLEN + NLMSG_ALIGN(sizeof(struct nfgenmsg)))

@@ -12,7 +12,7 @@
 #include <stdbool.h>
 #include <string.h>
 
-#include "base/err.h"
+#include "base/core/err.h"
 
 enum fw_protocols { FW_IPV4 = 1, FW_IPV6 = 2 };
 

@@ -7,7 +7,7 @@
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 static bool ask(int fd, struct ifreq *link, void *request)
 {

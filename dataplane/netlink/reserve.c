@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "dataplane/netlink/netns.h"
 
 #define SYSCTL "net/ipv4/ip_local_reserved_ports"

@@ -7,7 +7,7 @@
 
 #include <libmnl/libmnl.h>
 
-#include "base/err.h"
+#include "base/core/err.h"
 
 /* The kernel filters the dumps of this socket: a router's main table may have a million routes. NULL: see errno. */
 struct mnl_socket *rtnl_open(void);

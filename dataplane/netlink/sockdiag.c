@@ -13,8 +13,8 @@
 #include <stdio.h>
 #include <sys/socket.h>
 
-#include "base/fs.h"
-#include "base/mem.h"
+#include "base/os/fs.h"
+#include "base/core/mem.h"
 #include "base/net/snmp.h"
 #include "dataplane/state/proxy_fds.h"
 

@@ -8,7 +8,7 @@
 
 #include <sys/types.h>
 
-#include "base/map.h"
+#include "base/core/map.h"
 #include "dataplane/state/state.h"
 
 struct sd_sock {

@@ -11,7 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/map.h"
+#include "base/core/map.h"
 #include "dataplane/netlink/netns.h"
 
 #define TABLE 1000    /* and the device's index: the table of its routes */

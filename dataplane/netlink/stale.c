@@ -3,7 +3,7 @@
 
 #include <netlink/msg.h>
 
-#include "base/log.h"
+#include "base/os/log.h"
 
 /* A checked entry cannot be evicted for half a minute, and the kernel's table has room for 1024. */
 #define OTHERS_MAX 4

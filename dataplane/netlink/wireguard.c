@@ -10,7 +10,7 @@
 #include <sys/ioctl.h>
 #include <sys/random.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "base/net/underlay.h"
 #include "dataplane/netlink/nfnl.h"
 

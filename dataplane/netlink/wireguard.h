@@ -7,8 +7,8 @@
  */
 #pragma once
 
-#include "base/clock.h"
-#include "base/map.h"
+#include "base/os/clock.h"
+#include "base/core/map.h"
 #include "dataplane/netlink/kern.h"
 
 #define WG_KEY 32

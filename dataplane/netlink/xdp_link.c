@@ -11,7 +11,7 @@
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 /* linux/netdev.h of Linux 6.3; our headers may be older than our kernel. */
 enum { DEV_GET = 1 };

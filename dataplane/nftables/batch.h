@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "base/buf.h"
+#include "base/core/buf.h"
 #include "dataplane/netlink/nfnl.h"
 
 #define BATCH_MESSAGE_MAX 65536

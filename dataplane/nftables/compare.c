@@ -8,7 +8,7 @@
 #include <linux/netfilter/nf_tables.h>
 #include <linux/netfilter/nfnetlink.h>
 
-#include "base/log.h"
+#include "base/os/log.h"
 #include "dataplane/nftables/compile.h"
 
 #define TRIES 4         /* a dump is torn when the ruleset changes meanwhile */

@@ -8,7 +8,7 @@
  */
 #pragma once
 
-#include "base/map.h"
+#include "base/core/map.h"
 #include "dataplane/nftables/batch.h"
 
 /* Adds the stamp to a complete message NFT_MSG_NEWRULE. */

@@ -8,7 +8,7 @@
  */
 #pragma once
 
-#include "base/map.h"
+#include "base/core/map.h"
 #include "dataplane/nftables/batch.h"
 #include "dataplane/nftables/value.h"
 

@@ -11,7 +11,7 @@
 #include <linux/netfilter.h>
 #include <linux/netfilter/nf_tables.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "dataplane/nftables/compile.h"
 
 struct word {
@@ -52,7 +52,7 @@ bool scan_verdict(struct parser *p, struct verdict *out);
 
 /* Begins a message about the table, for the present line. */
 struct nlmsghdr *compile_message(struct parser *p, int type, int flags);
-/* Returns an object that libnftnl has allocated; aborts without memory, as base/mem.h does. */
+/* Returns an object that libnftnl has allocated; aborts without memory, as base/core/mem.h does. */
 void *compile_allocated(void *object);
 
 /* ---- compile_field.c ---- */

@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "base/map.h"
+#include "base/core/map.h"
 #include "dataplane/netlink/nfnl.h"
 #include "dataplane/nftables/value.h"
 

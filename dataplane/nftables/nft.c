@@ -3,7 +3,7 @@
 
 #include <errno.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "bpf/abi.h"
 #include "dataplane/dp.h"
 #include "dataplane/nftables/compare.h"

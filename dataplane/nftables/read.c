@@ -9,7 +9,7 @@
 #include <libmnl/libmnl.h>
 #include <stdio.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "dataplane/nftables/compare.h"
 
 #define TRIES 4 /* of a dump during which the table changed */

@@ -3,7 +3,7 @@
 
 #include <errno.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "dataplane/nftables/compile.h"
 
 /* Unlike compile_once, it does not count as a commit to the machine's ruleset. */

@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "base/map.h"
+#include "base/core/map.h"
 #include "dataplane/netlink/reserve.h"
 
 struct source_range {

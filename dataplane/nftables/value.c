@@ -12,7 +12,7 @@
 #include <linux/netfilter/nf_conntrack_tuple_common.h>
 #include <linux/rtnetlink.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 bool value_type_named(const char *name, struct value_type *out)
 {

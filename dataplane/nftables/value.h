@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "base/buf.h"
+#include "base/core/buf.h"
 
 #define VALUE_MAX 16
 #define TUPLE_PARTS 4

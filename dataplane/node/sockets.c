@@ -3,8 +3,8 @@
 
 #include <netinet/in.h>
 
-#include "base/clock.h"
-#include "base/log.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
 
 bool sockets_may_walk(const struct node *node)
 {

@@ -4,7 +4,7 @@
 #include <arpa/inet.h>
 #include <netinet/in.h>
 
-#include "base/net/checksum.h"
+#include "dataplane/probe/checksum.h"
 
 enum { SYN = 2, RST = 4, ACK = 16 };
 #define IP_HEAD 20

@@ -18,7 +18,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/map.h"
+#include "base/core/map.h"
 #include "base/net/ip_addr.h"
 
 #define HOLD_MAX 1024

@@ -3,7 +3,7 @@
 
 #include <arpa/inet.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 /*
  * Firewalls know containers by their private addresses, so such subnets come first. They are small, because they hide

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "dataplane/plan/search.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 static int compare(const struct ip_addr *a, const struct ip_addr *b)
 {

@@ -3,7 +3,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "dataplane/plan/plan.h"
 #include "dataplane/plan/search.h"
 #include "dataplane/state/silence.h"

@@ -3,7 +3,7 @@
 
 #include <sys/param.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 #define ROUND_MAX 1024
 

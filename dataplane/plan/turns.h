@@ -2,7 +2,7 @@
 /* Role: the order in which backends take turns at a virtual IP: weighted round robin, with each one's turns spread. Pure. */
 #pragma once
 
-#include "base/map.h"
+#include "base/core/map.h"
 
 struct turns VEC(uint32_t);
 

@@ -9,7 +9,7 @@
 
 #include <stdbool.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 
 #define LIVENESS_ROUND_NS (100 * NS_PER_MS) /* between probes */
 #define LIVENESS_RETRY_NS (30 * NS_PER_MS)  /* the same when an answer is overdue; also the least wait for one */

@@ -10,7 +10,7 @@
 #include <netinet/tcp.h>
 #include <netinet/udp.h>
 
-#include "base/net/checksum.h"
+#include "dataplane/probe/checksum.h"
 #include "base/net/underlay.h"
 #include "bpf/abi.h"
 #include "dataplane/probe/probe.h"

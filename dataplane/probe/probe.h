@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "base/buf.h"
+#include "base/core/buf.h"
 #include "base/net/ip_addr.h"
 
 /* Sizes are those of the whole packet, outer headers included. */

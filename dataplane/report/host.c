@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "dataplane/report/host.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "dataplane/report/statuses.h"
 
 void dp_host_fini(struct dp_host *h)

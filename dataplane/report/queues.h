@@ -7,7 +7,7 @@
 
 #include <sys/types.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "dataplane/state/state.h"
 
 /* The device in the task's network namespace that has the queue. */

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "dataplane/report/stats.h"
 
-#include "base/mem.h"
-#include "base/prom.h"
+#include "base/core/mem.h"
+#include "base/text/prom.h"
 
 #define T dp_counters
 static SCHEMA(SF(1, U64, "PacketsIn", packets_in, SCH_ALWAYS),

@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "base/buf.h"
+#include "base/core/buf.h"
 #include "dataplane/state/state.h"
 
 /* Of one backend, on this node. As struct abi_stats, bpf/abi.h. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "dataplane/report/trace.h"
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 
 #define T dp_event
 SCHEMA(SF(1, TIME, "Time", time, SCH_ALWAYS),

@@ -5,8 +5,8 @@
  */
 #pragma once
 
-#include "base/buf.h"
-#include "base/map.h"
+#include "base/core/buf.h"
+#include "base/core/map.h"
 #include "dataplane/state/state.h"
 
 #define DP_WATCHERS_MAX 16

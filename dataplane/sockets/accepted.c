@@ -2,7 +2,7 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "dataplane/dp.h"
 #include "dataplane/netlink/netns.h"
 #include "dataplane/netlink/sockdiag.h"

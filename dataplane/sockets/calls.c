@@ -5,7 +5,7 @@
 #include <netinet/tcp.h>
 #include <unistd.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "dataplane/dp.h"
 #include "dataplane/netlink/netns.h"
 #include "dataplane/sockets/own_sockets.h"

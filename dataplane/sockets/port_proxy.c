@@ -9,8 +9,8 @@
 #include <stddef.h>
 #include <sys/syscall.h>
 
-#include "base/mem.h"
-#include "base/spawn.h"
+#include "base/core/mem.h"
+#include "base/os/spawn.h"
 #include "dataplane/netlink/kern.h"
 #include "dataplane/netlink/netns.h"
 #include "dataplane/nftables/redirect.h"

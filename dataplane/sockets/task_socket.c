@@ -4,7 +4,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "dataplane/dp.h"
 #include "dataplane/netlink/netns.h"
 

@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 #define ENDED_RANGES_MAX 64 /* of one service */
 #define PIECE_CHANGES 256

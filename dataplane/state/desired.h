@@ -13,8 +13,8 @@
  */
 #pragma once
 
-#include "base/hset.h"
-#include "base/map.h"
+#include "dataplane/state/hset.h"
+#include "base/core/map.h"
 #include "dataplane/state/bans.h"
 
 struct desired_entry {

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <sys/param.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 struct range {
 	struct ip_addr ip;

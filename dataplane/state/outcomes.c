@@ -3,9 +3,9 @@
 
 #include <stdio.h>
 
-#include "base/clock.h"
-#include "base/mem.h"
-#include "base/prom.h"
+#include "base/os/clock.h"
+#include "base/core/mem.h"
+#include "base/text/prom.h"
 
 #define PAUSE_MAX_MS 600000 /* a longer pause ends a series, and frees a row for another peer */
 

@@ -7,9 +7,9 @@
  */
 #pragma once
 
-#include "base/buf.h"
-#include "base/id.h"
-#include "base/schema.h"
+#include "base/core/buf.h"
+#include "base/core/id.h"
+#include "base/core/schema.h"
 
 #define OUTCOME_SERVICES_MAX 64  /* rows of a task for services, in each direction */
 #define OUTCOME_ADDRESSES_MAX 16 /* the same for all other peers */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "dataplane/state/port_fault.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 #define T dp_port_state
 SCHEMA(SF(1, U32, "Port", port, 0), SF(2, U32, "Fault", fault, 0));

@@ -2,7 +2,7 @@
 /* Role: the TCP ports of a task, and why one takes no connections. Pure. */
 #pragma once
 
-#include "base/schema.h"
+#include "base/core/schema.h"
 
 /* Why a TCP port of a task takes no connections, or takes them late. The numbers are stored. */
 enum dp_port_fault {

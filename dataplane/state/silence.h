@@ -2,7 +2,7 @@
 /* Role: what a node knows of the others that do not answer its probes, as a map by node id. Pure. */
 #pragma once
 
-#include "base/map.h"
+#include "base/core/map.h"
 #include "dataplane/state/state.h"
 
 enum silence {

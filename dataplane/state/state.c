@@ -5,7 +5,7 @@
 
 #include <netinet/in.h>
 
-#include "base/map.h"
+#include "base/core/map.h"
 
 static const char *const state_text[] = { "starting", "serving", "draining" };
 const struct sch_enum dp_backend_state_names = { state_text, DP_BACKEND_STATE_MAX };

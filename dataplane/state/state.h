@@ -10,9 +10,9 @@
  */
 #pragma once
 
-#include "base/id.h"
+#include "base/core/id.h"
 #include "base/net/ip_addr.h"
-#include "base/schema.h"
+#include "base/core/schema.h"
 #include "dataplane/state/port_fault.h"
 
 enum dp_backend_state {

@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 /* ---- ports as text ------------------------------------------------------------------------------- */
 

@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-#include "base/log.h"
+#include "base/os/log.h"
 
 #define JOURNAL_MIN (256 * 1024) /* the journal may grow by a snapshot's size and this before it is rewritten */
 #define STATE_MAX (256u << 20)

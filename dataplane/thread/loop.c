@@ -2,7 +2,7 @@
 /* The loop: commands, a pass if one is due, then what descriptors and timers ask for. */
 #include <sys/epoll.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "dataplane/parts/host/part.h"
 #include "dataplane/parts/listeners/part.h"
 #include "dataplane/parts/trace/part.h"

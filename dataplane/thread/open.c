@@ -6,8 +6,8 @@
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
 
-#include "base/fs.h"
-#include "base/thread.h"
+#include "base/os/fs.h"
+#include "base/os/thread.h"
 #include "dataplane/node/mtu.h"
 #include "dataplane/parts/dns/part.h"
 #include "dataplane/thread/thread.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The table of parts, and the calls of their operations. */
-#include "base/clock.h"
-#include "base/log.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
 #include "dataplane/nftables/compile.h"
 #include "dataplane/nftables/foreign.h"
 #include "dataplane/parts/addresses/part.h"

@@ -3,8 +3,8 @@
 #include <netinet/in.h>
 #include <stdio.h>
 
-#include "base/clock.h"
-#include "base/log.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
 #include "dataplane/node/mtu.h"
 #include "dataplane/parts/addresses/part.h"
 #include "dataplane/parts/host/part.h"

@@ -2,7 +2,7 @@
 /* How other threads talk with the data plane's: commands go in by a queue, statistics and reports come out. */
 #include <stdio.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "dataplane/thread/thread.h"
 
 #define STATS_WAIT_NS (500 * NS_PER_MS)

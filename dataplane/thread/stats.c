@@ -2,7 +2,7 @@
 /* Collects this node's statistics, with names. */
 #include <stdio.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "dataplane/thread/thread.h"
 
 static void add_backend(struct node *node, struct dp_service_stats *s, const struct dp_endpoint *e)

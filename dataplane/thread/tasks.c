@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Attaches and detaches tasks, with the parts that have a share in that. */
-#include "base/clock.h"
-#include "base/log.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
 #include "dataplane/netlink/netns.h"
 #include "dataplane/parts/dns/part.h"
 #include "dataplane/parts/interfaces/part.h"

@@ -5,7 +5,7 @@
 #include <netinet/icmp6.h>
 #include <netinet/in.h>
 
-#include "base/net/checksum.h"
+#include "dataplane/probe/checksum.h"
 
 #define ARP_LEN 28
 #define ND_LEN 24 /* without options */

@@ -7,7 +7,7 @@
 #include <linux/ip.h>
 #include <stdio.h>
 
-#include "base/log.h"
+#include "base/os/log.h"
 #include "dataplane/netlink/fdb.h"
 #include "dataplane/netlink/netns.h"
 

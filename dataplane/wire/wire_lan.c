@@ -5,8 +5,8 @@
 #include <linux/ip.h>
 #include <stdio.h>
 
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/os/log.h"
+#include "base/core/mem.h"
 #include "base/net/vlan.h"
 #include "dataplane/netlink/child_link.h"
 #include "dataplane/netlink/netns.h"

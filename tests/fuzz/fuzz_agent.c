@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/agent/logs/log_file.h"
 #include "control/agent/oci/spec.h"
 #include "control/model/log/driver.h"

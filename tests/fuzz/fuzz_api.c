@@ -3,8 +3,8 @@
 #include <stdint.h>
 #include <stdlib.h>
 
-#include "base/base64.h"
-#include "base/mem.h"
+#include "base/text/base64.h"
+#include "base/core/mem.h"
 #include "control/api/common/filters.h"
 #include "control/api/access/mask.h"
 #include "base/net/websocket.h"

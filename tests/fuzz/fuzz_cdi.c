@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* A CDI file, whose accepted edits go into a config.json; and the label that lists a service's devices. */
 #include "base/device/device.h"
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/agent/device/document.h"
 #include "control/agent/device/edits.h"
 #include "control/agent/oci/parts.h"

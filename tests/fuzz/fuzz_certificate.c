@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* What users and ACME servers give as certificates, and what uacme says: only PEM and one printable line come out. */
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/features/door/certs/dns.h"
 #include "control/features/door/certs/failure.h"
 #include "control/features/door/helpers/acme/trace.c"

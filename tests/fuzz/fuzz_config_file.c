@@ -4,7 +4,7 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/meshd/config/config_file.h"
 
 static int is_same(void *value, const struct config_line *line, struct mesh_err *err)

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/doctor/connections.h"
 #include "control/doctor/firewall.h"
 #include "control/meshd/scrape.h"

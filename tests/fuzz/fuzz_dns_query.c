@@ -3,7 +3,7 @@
 #include <stdint.h>
 #include <stdlib.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "dataplane/parts/dns/dns.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);

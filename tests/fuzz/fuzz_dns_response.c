@@ -6,7 +6,7 @@
 #include <stdint.h>
 #include <stdlib.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "dataplane/parts/dns/cache.h"
 #include "dataplane/parts/dns/upstream.h"
 

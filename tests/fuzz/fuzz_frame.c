@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/map.h"
+#include "base/core/map.h"
 #include "control/net/frame.h"
 #include "control/net/net.h"
 

@@ -6,7 +6,7 @@
 #include <stdint.h>
 #include <stdlib.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "dataplane/nftables/compile.h"
 #include "dataplane/drivers/nft/rules.h"
 

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "dataplane/parts/firewall/survey.h"
 #include "dataplane/parts/firewall/traced.h"
 #include "dataplane/netlink/conntrack.h"

@@ -9,7 +9,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "dataplane/netlink/kern.h"
 #include "dataplane/netlink/sockdiag.h"
 #include "dataplane/netlink/xdp_link.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The spec file of a volume plugin, and the body of its answer. */
-#include "base/mem.h"
-#include "base/utf8.h"
+#include "base/core/mem.h"
+#include "base/text/utf8.h"
 #include "control/agent/plugin/protocol.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);

@@ -4,7 +4,7 @@
 #include <sys/param.h>
 #include <sys/socket.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "base/net/relay.h"
 
 #define INPUT_MAX 1024 /* the socket takes so much without blocking */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Messages between Raft members: decoded, encoded again, and given to a member of three. */
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/manager/raft/raft.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);

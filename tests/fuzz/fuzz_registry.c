@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/distribution/manifest.h"
 #include "control/distribution/challenge.h"
 #include "control/distribution/proxy.h"

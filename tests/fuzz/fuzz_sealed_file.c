@@ -2,7 +2,7 @@
 /* Backups of a swarm. The first byte chooses: a header, a file as it is, or content that is sealed first. */
 #include <stdlib.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/net/sealed_file.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);

@@ -3,7 +3,7 @@
 #include <stdint.h>
 #include <stdlib.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/model/wire/busy.h"
 #include "control/model/wire/peer.h"
 #include "control/model/routes/state.h"

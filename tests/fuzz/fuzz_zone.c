@@ -3,8 +3,8 @@
 #include <stdint.h>
 #include <stdlib.h>
 
-#include "base/calendar/cron.h"
-#include "base/mem.h"
+#include "control/model/calendar/cron.h"
+#include "base/core/mem.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);
 

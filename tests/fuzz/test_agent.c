@@ -2,7 +2,7 @@
 #include <dirent.h>
 #include <stdio.h>
 
-#include "base/id.h"
+#include "base/core/id.h"
 #include "tests/support/test.h"
 #include "tests/fuzz/fuzz_agent.c"
 

@@ -6,8 +6,8 @@
 #include <dirent.h>
 #include <stdio.h>
 
-#include "base/clock.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/core/mem.h"
 #include "control/api/swarm/view.h"
 #include "control/model/json.h"
 #include "tests/support/test.h"

@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/agent/oci/spec.h"
 #include "tests/support/test.h"
 

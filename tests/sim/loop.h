@@ -8,9 +8,9 @@
 #include <stdio.h>
 #include <uv.h>
 
-#include "base/clock.h"
-#include "base/log.h"
-#include "base/loop_time.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
+#include "control/loop/loop_time.h"
 #include "tests/sim/queue.h"
 #include "tests/support/test.h"
 

@@ -2,8 +2,8 @@
 /* What is to happen in virtual time, in order; what is due at the same time comes in the order it was put in. */
 #pragma once
 
-#include "base/id.h"
-#include "base/map.h"
+#include "base/core/id.h"
+#include "base/core/map.h"
 
 struct event {
 	int64_t at;

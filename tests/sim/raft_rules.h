@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-#include "base/map.h"
+#include "base/core/map.h"
 #include "control/manager/raft/raft.h"
 
 #define RULES_TERM_MAX 4096

@@ -6,7 +6,7 @@
  */
 #include <stdio.h>
 
-#include "base/id.h"
+#include "base/core/id.h"
 #include "dataplane/parts/addresses/election.h"
 #include "tests/support/test.h"
 

@@ -7,8 +7,8 @@
 #include <stdio.h>
 #include <sys/param.h>
 
-#include "base/clock.h"
-#include "base/id.h"
+#include "base/os/clock.h"
+#include "base/core/id.h"
 #include "control/features/balance/weights.h"
 #include "tests/sim/seeds.h"
 #include "tests/support/test.h"

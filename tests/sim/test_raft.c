@@ -8,8 +8,8 @@
  *   MESH_SIM_SEED=n  runs one seed      MESH_SIM_SEEDS=n  runs that many
  */
 
-#include "base/map.h"
-#include "base/mem.h"
+#include "base/core/map.h"
+#include "base/core/mem.h"
 #include "control/manager/raft/mark.h"
 #include "tests/sim/raft_rules.h"
 #include "tests/support/test.h"

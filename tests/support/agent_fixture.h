@@ -15,8 +15,8 @@
 #include <sys/stat.h>
 #include <sys/wait.h>
 
-#include "base/clock.h"
-#include "base/map.h"
+#include "base/os/clock.h"
+#include "base/core/map.h"
 #include "control/agent/containers.h"
 #include "control/agent/standalone/containers.h"
 #include "control/agent/task/actions.h"

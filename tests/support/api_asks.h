@@ -2,7 +2,7 @@
 /* Role: requests to an API over a cluster in memory, with expected answers. */
 #pragma once
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "control/model/json.h"
 #include "tests/support/api_server.h"
 #include "tests/support/http_client.h"

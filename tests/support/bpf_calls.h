@@ -2,7 +2,7 @@
 /* Role: helpers of the BPF tests: addresses from text, calls that must succeed. */
 #pragma once
 
-#include "base/err.h"
+#include "base/core/err.h"
 #include "dataplane/drivers/ebpf/ebpf.h"
 #include "tests/support/ip.h"
 #include "tests/support/test.h"

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/fs.h"
+#include "base/os/fs.h"
 #include "control/helpers/shared/logw.h"
 
 #define SOME_TIME 1700000000123456789LL

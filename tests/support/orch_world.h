@@ -8,7 +8,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "control/manager/orchestrator/bootstrap.h"
 #include "control/manager/orchestrator/orchestrator.h"
 #include "tests/support/task_moves.h"

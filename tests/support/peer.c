@@ -20,9 +20,9 @@
 #include <string.h>
 #include <uv.h>
 
-#include "base/clock.h"
-#include "base/mem.h"
-#include "base/version.h"
+#include "base/os/clock.h"
+#include "base/core/mem.h"
+#include "base/core/version.h"
 #include "control/model/wire/peer.h"
 #include "control/model/wire/wire.h"
 #include "control/net/ca.h"

@@ -12,7 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/map.h"
+#include "base/core/map.h"
 
 struct prom_state {
 	char family[128], type[16];

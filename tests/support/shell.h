@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 /* Runs a command line; 0 when it succeeded. */
 static inline int shell(const char *fmt, ...) MESH_PRINTF(1, 2);

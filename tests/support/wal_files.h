@@ -8,9 +8,9 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-#include "base/fs.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/os/fs.h"
+#include "base/os/log.h"
+#include "base/core/mem.h"
 #include "control/manager/raft/crc32c.h"
 #include "control/manager/raft/wal_impl.h"
 #include "tests/support/test.h"

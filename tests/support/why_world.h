@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "control/model/json.h"
 #include "control/why/why.h"
 #include "tests/support/commit.h"

@@ -2,7 +2,7 @@
 /* The writes to volumes as a tree, and which of them a task has to find. It knows nothing of the managers' model. */
 #pragma once
 
-#include "base/map.h"
+#include "base/core/map.h"
 
 /* The content of a copy is the number of its last write. */
 enum { ABSENT, EMPTY, FOREIGN /* files that no task has written */ };

@@ -4,7 +4,7 @@
 #define PCRE2_CODE_UNIT_WIDTH 8
 #include <pcre2.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "base/spec/routes/further.h"
 #include "base/spec/routes/options.h"
 

@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "base/schema.h"
+#include "base/core/schema.h"
 
 #define HTPASSWD_USERS_MAX 1000
 /* HAProxy computes each hash of crypt(3) once when it starts. This bounds their sum in a cluster. */

@@ -4,8 +4,8 @@
 #include <ctype.h>
 #include <strings.h>
 
-#include "base/clock.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/core/mem.h"
 #include "base/net/ip_addr.h"
 #include "base/spec/routes/route.h"
 

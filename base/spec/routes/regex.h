@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "base/schema.h"
+#include "base/core/schema.h"
 
 #define DOOR_REGEX_MAX 1024 /* characters */
 #define DOOR_GROUPS_MAX 16  /* HAProxy gives Lua 20 captures */

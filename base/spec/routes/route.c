@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "base/spec/routes/route.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "base/spec/routes/further.h"
 #include "base/spec/routes/options.h"
 

@@ -7,8 +7,8 @@
  */
 #pragma once
 
-#include "base/err.h"
-#include "base/schema.h"
+#include "base/core/err.h"
+#include "base/core/schema.h"
 
 #define MD_DOOR_LEVEL 8 /* of the store, and of the nodes that run a proxy */
 

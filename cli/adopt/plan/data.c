@@ -4,7 +4,7 @@
 #include <ctype.h>
 #include <fnmatch.h>
 
-#include "base/map.h"
+#include "base/core/map.h"
 #include "cli/core/units.h"
 
 #define BYTES_PER_SECOND 100e6

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "base/path.h"
+#include "base/text/path.h"
 #include "cli/adopt/plan/setup.h"
 
 #define USUAL_ROOT "/var/lib/docker"

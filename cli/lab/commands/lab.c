@@ -9,7 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/buf.h"
+#include "base/core/buf.h"
 #include "cli/core/api.h"
 #include "cli/core/command.h"
 #include "cli/core/format.h"

@@ -8,7 +8,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 static bool is_netns(const struct lab *l, int node, const char *path)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "cli/machine/created/prepare.h"
 
-#include "base/id.h"
+#include "base/core/id.h"
 #include "cli/core/api.h"
 #include "cli/machine/created/inventory.h"
 #include "cli/machine/driver/enroll.h"

@@ -6,8 +6,8 @@
 #include <string.h>
 #include <time.h>
 
-#include "base/fs.h"
-#include "base/map.h"
+#include "base/os/fs.h"
+#include "base/core/map.h"
 #include "cli/core/api.h"
 #include "cli/core/ssh.h"
 #include "cli/machine/driver/enroll.h"

@@ -6,11 +6,11 @@
 #include <poll.h>
 #include <signal.h>
 
-#include "base/clock.h"
-#include "base/id.h"
-#include "base/io.h"
-#include "base/spawn.h"
-#include "base/terminal.h"
+#include "base/os/clock.h"
+#include "base/core/id.h"
+#include "base/os/io.h"
+#include "base/os/spawn.h"
+#include "cli/core/terminal.h"
 #include "cli/core/api.h"
 #include "cli/core/program.h"
 

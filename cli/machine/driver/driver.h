@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "base/schema.h"
+#include "base/core/schema.h"
 #include "cli/machine/driver/answer.h"
 
 #define DRIVER_REFUSED MESH_E_FORBIDDEN

@@ -4,7 +4,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "cli/core/api.h"
 #include "cli/core/program.h"
 #include "cli/machine/join.h"

@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-#include "base/fs.h"
-#include "base/mem.h"
+#include "base/os/fs.h"
+#include "base/core/mem.h"
 #include "cli/core/program.h"
 
 int key_file_open(const struct buf *text, char path[64], struct mesh_err *err)

@@ -4,7 +4,7 @@
 
 #include <jansson.h>
 
-#include "base/err.h"
+#include "base/core/err.h"
 
 enum reach { REACH_YES, REACH_UNKNOWN, REACH_NO };
 

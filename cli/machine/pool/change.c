@@ -2,7 +2,7 @@
 /* meshctl machine pool create, update, rm and evict. */
 #include <errno.h>
 
-#include "base/fs.h"
+#include "base/os/fs.h"
 #include "cli/core/show.h"
 #include "cli/core/spec.h"
 #include "cli/machine/created/inventory.h"

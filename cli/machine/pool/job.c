@@ -3,7 +3,7 @@
 #include <signal.h>
 #include <sys/prctl.h>
 
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 #include "cli/compose/dotenv.h"
 #include "cli/machine/driver/driver.h"
 #include "cli/machine/driver/enroll.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "cli/machine/pool/progress.h"
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "cli/core/screen.h"
 
 #define POLL_US 200000

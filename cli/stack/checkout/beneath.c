@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 #include <sys/syscall.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 int beneath_open(int dir, const char *path, struct mesh_err *err)
 {

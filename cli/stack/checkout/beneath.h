@@ -6,8 +6,8 @@
  */
 #pragma once
 
-#include "base/buf.h"
-#include "base/err.h"
+#include "base/core/buf.h"
+#include "base/core/err.h"
 
 /* Returns a descriptor for reading. */
 int beneath_open(int dir, const char *path, struct mesh_err *err) MESH_MUST_CHECK;

@@ -4,8 +4,8 @@
 #include <errno.h>
 #include <fcntl.h>
 
-#include "base/fs.h"
-#include "base/io.h"
+#include "base/os/fs.h"
+#include "base/os/io.h"
 #include "cli/core/api.h"
 #include "cli/core/program.h"
 #include "cli/stack/checkout/beneath.h"

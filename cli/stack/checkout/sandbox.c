@@ -11,9 +11,9 @@
 #include <sys/prctl.h>
 #include <sys/wait.h>
 
-#include "base/fs.h"
-#include "base/mem.h"
-#include "base/sandbox_root.h"
+#include "base/os/fs.h"
+#include "base/core/mem.h"
+#include "base/os/sandbox_root.h"
 
 #define USER 65532 /* Debian gives this id to no account */
 

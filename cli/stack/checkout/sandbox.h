@@ -7,7 +7,7 @@
 
 #include <sys/types.h>
 
-#include "base/err.h"
+#include "base/core/err.h"
 
 #define SANDBOX_HOME "home"      /* below the root; it belongs to the sandbox's user */
 #define SANDBOX_SHARED "/origin" /* where the sandbox reads the folder "shared" */

@@ -9,8 +9,8 @@
 
 #include <uv.h>
 
-#include "base/fs.h"
-#include "base/map.h"
+#include "base/os/fs.h"
+#include "base/core/map.h"
 #include "control/agent/agent.h"
 #include "control/agent/core/cgroup.h"
 #include "control/agent/core/task_state.h"

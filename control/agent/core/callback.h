@@ -2,7 +2,7 @@
 /* Role: the names that the agent's headers share, without its state. */
 #pragma once
 
-#include "base/schema.h"
+#include "base/core/schema.h"
 
 struct agent;
 struct atask;

@@ -13,12 +13,12 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
-#include "base/buf.h"
-#include "base/clock.h"
-#include "base/id.h"
-#include "base/io.h"
-#include "base/mem.h"
-#include "base/fs.h"
+#include "base/core/buf.h"
+#include "base/os/clock.h"
+#include "base/core/id.h"
+#include "base/os/io.h"
+#include "base/core/mem.h"
+#include "base/os/fs.h"
 
 #define TOP "/sys/fs/cgroup"
 

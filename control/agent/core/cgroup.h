@@ -11,8 +11,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/err.h"
-#include "base/schema.h"
+#include "base/core/err.h"
+#include "base/core/schema.h"
 
 enum cgroup_layout { CGROUP_V2, CGROUP_HYBRID, CGROUP_V1 };
 struct cgroup_host {

@@ -5,7 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/log.h"
+#include "base/os/log.h"
 
 #define T task_rec
 SCHEMA(SF_OBJ(1, "task", task, &md_task_schema, 0),

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <sys/param.h>
 
-#include "base/io.h"
+#include "base/os/io.h"
 
 static struct tk_action *act(struct tk_actions *out, enum tk_action_kind kind)
 {

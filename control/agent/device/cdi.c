@@ -3,8 +3,8 @@
 
 #include <dirent.h>
 
-#include "base/fs.h"
-#include "base/mem.h"
+#include "base/os/fs.h"
+#include "base/core/mem.h"
 #include "control/agent/device/document.h"
 #include "control/agent/device/edits.h"
 

@@ -8,7 +8,7 @@
 
 #include <jansson.h>
 
-#include "base/schema.h"
+#include "base/core/schema.h"
 
 /* edits: a new reference, for oci_joined, also after an error. */
 int cdi_resolve(const struct str_list *dirs, const struct str_list *names, json_t **edits,

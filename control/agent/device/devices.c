@@ -7,9 +7,9 @@
 #include <sys/sysmacros.h>
 
 #include "base/device/device.h"
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/agent/device/cdi.h"
-#include "base/fs.h"
+#include "base/os/fs.h"
 
 #define DEPTH_MAX 8
 

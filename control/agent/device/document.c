@@ -4,7 +4,7 @@
 #include <stdbool.h>
 #include <yaml.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 #define DEPTH_MAX 16
 

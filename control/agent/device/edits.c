@@ -6,7 +6,7 @@
 #include <sys/sysmacros.h>
 
 #include "base/device/device.h"
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/model/json.h"
 
 #define INVALID(err, ...) mesh_fail(err, MESH_E_INVALID, __VA_ARGS__)

@@ -3,9 +3,9 @@
 
 #include <sys/utsname.h>
 
-#include "base/clock.h"
-#include "base/fs.h"
-#include "base/log.h"
+#include "base/os/clock.h"
+#include "base/os/fs.h"
+#include "base/os/log.h"
 #include "control/agent/logs/folders.h"
 #include "control/agent/logs/sender.h"
 #include "control/helpers/shared/logw.h"

@@ -14,8 +14,8 @@
 #include <wolfssl/options.h>
 #include <wolfssl/ssl.h>
 
-#include "base/clock.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/core/mem.h"
 #include "control/blocking/thread.h"
 
 #define CONNECT_NS (10 * NS_PER_SEC)

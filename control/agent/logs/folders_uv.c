@@ -5,14 +5,14 @@
 #include <errno.h>
 #include <sys/eventfd.h>
 
-#include "base/clock.h"
-#include "base/log.h"
-#include "base/prom.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
+#include "base/text/prom.h"
 #include "control/agent/core/work.h"
 #include "control/agent/logs/sender.h"
 #include "control/agent/logs/status.h"
 #include "control/helpers/shim/shim.h"
-#include "base/fs.h"
+#include "base/os/fs.h"
 
 #define GIVE_UP_NS (10 * NS_PER_SEC)
 #define POLL_MS 250 /* when there is no inotify watch left */

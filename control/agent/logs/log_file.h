@@ -15,7 +15,7 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
-#include "base/buf.h"
+#include "base/core/buf.h"
 
 #define LOG_JOIN_MAX (256u << 10) /* a longer line comes in pieces */
 

@@ -6,9 +6,9 @@
 #include <time.h>
 #include <zlib.h>
 
-#include "base/clock.h"
-#include "base/map.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/core/map.h"
+#include "base/core/mem.h"
 #include "control/helpers/shared/quote.h"
 
 #define SEVERITY_ERR 3

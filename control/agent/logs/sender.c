@@ -8,9 +8,9 @@
 #include <stdio.h>
 #include <sys/eventfd.h>
 
-#include "base/clock.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
+#include "base/core/mem.h"
 #include "control/agent/logs/connection.h"
 
 #define BATCH_BYTES (64u << 10)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: applies the edits of CDI devices to a finished config.json. */
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/agent/oci/parts.h"
 #include "control/model/json.h"
 

@@ -4,9 +4,9 @@
 #include <dirent.h>
 #include <errno.h>
 
-#include "base/fs.h"
-#include "base/mem.h"
-#include "base/path.h"
+#include "base/os/fs.h"
+#include "base/core/mem.h"
+#include "base/text/path.h"
 #include "control/blocking/remote.h"
 
 /* An empty directory does not count: "docker run -v" creates its source. A share is not asked. */

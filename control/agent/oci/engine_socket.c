@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 bool engine_socket_parse(const char *text, enum engine_socket_mode *out)
 {

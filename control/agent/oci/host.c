@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: what a machine lacks to confine containers: for docker info, doctor, and the refusal of a limit. */
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/agent/oci/parts.h"
 
 #define CONTROLLER_MEND "turn the controller on in the kernel's command line or configuration"

@@ -7,9 +7,9 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "base/map.h"
-#include "base/mem.h"
-#include "base/path.h"
+#include "base/core/map.h"
+#include "base/core/mem.h"
+#include "base/text/path.h"
 #include "control/agent/oci/parts.h"
 #include "control/helpers/shared/subpath.h"
 

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/net/ip_addr.h"
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/agent/oci/parts.h"
 #include "control/model/container/container_values.h"
 #include "control/model/labels/labels.h"

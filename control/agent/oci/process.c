@@ -5,7 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/agent/oci/parts.h"
 #include "control/model/container/container_values.h"
 

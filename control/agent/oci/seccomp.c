@@ -9,9 +9,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "base/base64.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/text/base64.h"
+#include "base/os/log.h"
+#include "base/core/mem.h"
 #include "control/agent/oci/parts.h"
 
 #define PROFILE "/usr/share/containers/seccomp.json"

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/agent/oci/parts.h"
 #include "control/model/log/driver.h"
 #include "control/model/container/container_values.h"

@@ -9,7 +9,7 @@
 
 #include <stdint.h>
 
-#include "base/schema.h"
+#include "base/core/schema.h"
 
 #define OCI_GROUPS_MAX 64
 struct oci_user {

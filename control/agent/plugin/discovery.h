@@ -2,8 +2,8 @@
 /* Role: finds plugins by their files: NAME.sock, NAME.spec and NAME.json, also in a folder NAME. Blocks on the disk. */
 #pragma once
 
-#include "base/fs.h"
-#include "base/map.h"
+#include "base/os/fs.h"
+#include "base/core/map.h"
 #include "control/agent/plugin/protocol.h"
 
 #define PLUGINS_MAX 64

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/agent/plugin/mounts.h"
 
-#include "base/log.h"
+#include "base/os/log.h"
 #include "control/agent/plugin/call.h"
 #include "control/agent/plugin/table.h"
 #include "control/agent/volume/volume.h"

@@ -3,7 +3,7 @@
 
 #include <sys/param.h>
 
-#include "base/log.h"
+#include "base/os/log.h"
 #include "control/agent/core/work.h"
 #include "control/agent/plugin/call.h"
 #include "control/agent/plugin/mounts.h"

@@ -5,9 +5,9 @@
 #include <stdio.h>
 #include <strings.h>
 
-#include "base/mem.h"
-#include "base/path.h"
-#include "base/utf8.h"
+#include "base/core/mem.h"
+#include "base/text/path.h"
+#include "base/text/utf8.h"
 #include "control/agent/volume/volume_disk.h"
 #include "control/model/json.h"
 

@@ -2,8 +2,8 @@
 /* Role: the formats of Docker's volume plugins: spec files, requests and answers. Pure. */
 #pragma once
 
-#include "base/buf.h"
-#include "base/schema.h"
+#include "base/core/buf.h"
+#include "base/core/schema.h"
 
 #define PLUGIN_SPEC_MAX (64u << 10)
 #define PLUGIN_ANSWER_MAX (4u << 20)

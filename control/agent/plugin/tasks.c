@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <sys/param.h>
 
-#include "base/log.h"
+#include "base/os/log.h"
 #include "control/agent/plugin/call.h"
 #include "control/agent/plugin/mounts.h"
 #include "control/agent/plugin/plugins.h"

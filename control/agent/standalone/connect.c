@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "base/log.h"
+#include "base/os/log.h"
 #include "control/agent/core/work.h"
 #include "control/agent/standalone/addresses.h"
 #include "control/agent/standalone/endpoints.h"

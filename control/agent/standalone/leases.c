@@ -3,8 +3,8 @@
 
 #include <stdio.h>
 
-#include "base/clock.h"
-#include "base/log.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
 #include "control/agent/core/work.h"
 #include "control/agent/standalone/endpoints.h"
 #include "control/agent/standalone/networks.h"

@@ -3,9 +3,9 @@
 
 #include <stdio.h>
 
-#include "base/clock.h"
-#include "base/io.h"
-#include "base/log.h"
+#include "base/os/clock.h"
+#include "base/os/io.h"
+#include "base/os/log.h"
 #include "base/net/cidr.h"
 #include "control/agent/core/record.h"
 #include "control/agent/standalone/addresses.h"

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/agent/standalone/restart_uv.h"
 
-#include "base/clock.h"
-#include "base/log.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
 #include "control/agent/core/record.h"
 #include "control/agent/core/work.h"
 #include "control/agent/standalone/containers.h"

@@ -4,8 +4,8 @@
 #include <dirent.h>
 #include <errno.h>
 
-#include "base/fs.h"
-#include "base/log.h"
+#include "base/os/fs.h"
+#include "base/os/log.h"
 #include "control/agent/core/agent_state.h"
 
 #define OBJECT_MAX (1u << 20)

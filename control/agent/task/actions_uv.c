@@ -4,7 +4,7 @@
 #include <signal.h>
 #include <stdio.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "control/agent/core/record.h"
 #include "control/agent/plugin/tasks.h"
 #include "control/agent/task/attach.h"

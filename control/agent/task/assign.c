@@ -9,8 +9,8 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "base/clock.h"
-#include "base/log.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
 #include "control/agent/core/record.h"
 #include "base/spec/routes/route.h"
 #include "control/agent/core/task_dir.h"
@@ -19,7 +19,7 @@
 #include "control/agent/task/table.h"
 #include "control/helpers/shim/shim.h"
 #include "control/model/container/host_config.h"
-#include "base/fs.h"
+#include "base/os/fs.h"
 #include "control/model/volumes/stamp.h"
 
 static void make_ids(struct atask *t)

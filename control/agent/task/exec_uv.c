@@ -8,7 +8,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "base/io.h"
+#include "base/os/io.h"
 #include "control/agent/core/task_dir.h"
 #include "control/agent/core/work.h"
 #include "control/agent/oci/user.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/agent/task/health.h"
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 
 #define EARLY_FIRST (500 * NS_PER_MS)
 

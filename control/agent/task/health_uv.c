@@ -3,9 +3,9 @@
 
 #include <stdio.h>
 
-#include "base/clock.h"
-#include "base/log.h"
-#include "base/loop_time.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
+#include "control/loop/loop_time.h"
 #include "control/agent/core/work.h"
 #include "control/agent/task/actions.h"
 #include "control/agent/task/events.h"

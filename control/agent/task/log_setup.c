@@ -4,7 +4,7 @@
 #include <jansson.h>
 #include <sys/utsname.h>
 
-#include "base/log.h"
+#include "base/os/log.h"
 #include "control/agent/logs/folders.h"
 #include "control/agent/logs/sender.h"
 #include "control/agent/task/events.h"

@@ -4,8 +4,8 @@
 #include <jansson.h>
 #include <sys/stat.h>
 
-#include "base/mem.h"
-#include "base/path.h"
+#include "base/core/mem.h"
+#include "base/text/path.h"
 #include "control/agent/oci/user.h"
 #include "control/helpers/shared/subpath.h"
 #include "control/model/json.h"

@@ -3,8 +3,8 @@
 
 #include <errno.h>
 
-#include "base/log.h"
-#include "base/spawn.h"
+#include "base/os/log.h"
+#include "base/os/spawn.h"
 #include "control/agent/core/record.h"
 #include "control/agent/core/work.h"
 #include "control/agent/task/events.h"

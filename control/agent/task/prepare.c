@@ -11,10 +11,10 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#include "base/fs.h"
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/spawn.h"
+#include "base/os/fs.h"
+#include "base/os/log.h"
+#include "base/core/mem.h"
+#include "base/os/spawn.h"
 #include "control/agent/task/mount_check.h"
 #include "control/agent/volume/fill.h"
 #include "control/agent/volume/volume_disk.h"

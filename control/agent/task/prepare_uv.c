@@ -3,7 +3,7 @@
 
 #include <fcntl.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "control/agent/device/devices.h"
 #include "control/agent/plugin/tasks.h"
 #include "control/agent/task/actions.h"

@@ -10,9 +10,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "base/clock.h"
-#include "base/io.h"
-#include "base/log.h"
+#include "base/os/clock.h"
+#include "base/os/io.h"
+#include "base/os/log.h"
 #include "control/agent/core/record.h"
 #include "control/agent/core/task_dir.h"
 #include "control/agent/core/work.h"

@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "base/log.h"
+#include "base/os/log.h"
 #include "control/agent/task/actions.h"
 #include "control/agent/task/table.h"
 #include "control/model/labels/labels.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/agent/task/view.h"
 
-#include "base/path.h"
+#include "base/text/path.h"
 #include "control/agent/core/agent_state.h"
 #include "control/agent/task/oci_ctx.h"
 #include "control/agent/volume/of_plugin.h"

@@ -7,9 +7,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/log.h"
-#include "base/map.h"
-#include "base/mem.h"
+#include "base/os/log.h"
+#include "base/core/map.h"
+#include "base/core/mem.h"
 #include "control/agent/volume/volume_disk.h"
 #include "control/blocking/remote.h"
 #include "control/model/volumes/volumes.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/agent/volume/fenced.h"
 
-#include "base/fs.h"
+#include "base/os/fs.h"
 #include "control/helpers/shared/fence.h"
 
 char *fenced_path(const struct agent *a, const char *file, const char *name)

@@ -5,9 +5,9 @@
 #include <fcntl.h>
 #include <stdio.h>
 
-#include "base/fs.h"
-#include "base/mem.h"
-#include "base/spawn.h"
+#include "base/os/fs.h"
+#include "base/core/mem.h"
+#include "base/os/spawn.h"
 #include "control/agent/oci/user.h"
 #include "control/agent/volume/lock.h"
 #include "control/agent/volume/volume_disk.h"

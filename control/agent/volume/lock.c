@@ -3,7 +3,7 @@
 
 #include <pthread.h>
 
-#include "base/map.h"
+#include "base/core/map.h"
 
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static pthread_cond_t released = PTHREAD_COND_INITIALIZER;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/agent/volume/stamps.h"
 
-#include "base/log.h"
+#include "base/os/log.h"
 #include "control/agent/core/work.h"
 #include "control/agent/volume/holds.h"
 #include "control/agent/volume/of_plugin.h"

@@ -4,7 +4,7 @@
 #include <fts.h>
 #include <sys/stat.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "control/agent/core/work.h"
 #include "control/agent/volume/binds.h"
 #include "control/agent/volume/of_plugin.h"

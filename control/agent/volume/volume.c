@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <sys/mount.h>
 
-#include "base/clock.h"
-#include "base/log.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
 #include "control/agent/core/work.h"
 #include "control/agent/volume/holds.h"
 #include "control/agent/volume/stamps.h"

@@ -10,11 +10,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/clock.h"
-#include "base/fs.h"
-#include "base/io.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/os/fs.h"
+#include "base/os/io.h"
+#include "base/os/log.h"
+#include "base/core/mem.h"
 #include "control/agent/volume/lock.h"
 
 #define META_MAX (1u << 20)

@@ -3,8 +3,8 @@
  * What the leader has said about this node's volumes. The names that services need are also in a file, one on each line,
  * so that a daemon that starts without a manager knows them.
  */
-#include "base/fs.h"
-#include "base/log.h"
+#include "base/os/fs.h"
+#include "base/os/log.h"
 #include "control/agent/core/agent_state.h"
 #include "control/agent/volume/volume_disk.h"
 #include "control/agent/volume/volume_keep.h"

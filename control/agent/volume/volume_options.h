@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "base/schema.h"
+#include "base/core/schema.h"
 
 enum volume_kind {
 	VOLUME_PLAIN,   /* data in its own directory */

@@ -3,7 +3,7 @@
 
 #include <strings.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 /* "localhost:2375", "127.0.0.1", "[::1]:2375", "docker.localhost" */
 static bool names_loopback(const char *host)

@@ -4,7 +4,7 @@
 #include <jansson.h>
 #include <strings.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 /* ---- texts ---- */
 

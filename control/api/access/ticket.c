@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/api/access/ticket.h"
 
-#include "base/base64.h"
-#include "base/mem.h"
-#include "base/sha256.h"
+#include "base/text/base64.h"
+#include "base/core/mem.h"
+#include "base/core/sha256.h"
 
 #define TEXT_MAX 1024
 

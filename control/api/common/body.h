@@ -4,8 +4,8 @@
 
 #include <jansson.h>
 
-#include "base/go/gojson_read.h"
-#include "base/schema.h"
+#include "control/model/gojson_read.h"
+#include "base/core/schema.h"
 
 struct req;
 extern const struct go_field body_container[], body_commit[], body_update[], body_connect[], body_exec[], body_unlock[];

@@ -2,7 +2,7 @@
 /* Role: what the user of a client with BuildKit is told when that cannot build here. */
 #pragma once
 
-#include "base/err.h"
+#include "base/core/err.h"
 
 #define BUILDKIT_INSTEAD "`DOCKER_BUILDKIT=0 docker build` and `meshctl build` need no BuildKit"
 

@@ -2,8 +2,8 @@
 /* Changes to the store, and helpers of all handlers. */
 #include <stdio.h>
 
-#include "base/clock.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/core/mem.h"
 #include "control/api/common/handler.h"
 
 /* The orchestrator may change the same object between our read and the commit. The change is then built again. */

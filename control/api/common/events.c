@@ -6,10 +6,10 @@
  */
 #include <stdio.h>
 
-#include "base/clock.h"
-#include "base/map.h"
-#include "base/mem.h"
-#include "base/loop_time.h"
+#include "base/os/clock.h"
+#include "base/core/map.h"
+#include "base/core/mem.h"
+#include "control/loop/loop_time.h"
 #include "control/api/common/filters.h"
 #include "control/api/common/handler.h"
 #include "control/model/nodes/replace.h"

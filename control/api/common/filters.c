@@ -6,8 +6,8 @@
 #include <regex.h>
 #include <stdio.h>
 
-#include "base/clock.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/core/mem.h"
 
 #define VALUES_MAX 4096
 #define PATTERN_MAX 256

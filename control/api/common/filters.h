@@ -8,7 +8,7 @@
  */
 #pragma once
 
-#include "base/schema.h"
+#include "base/core/schema.h"
 #include "control/api/common/handler.h"
 
 enum filter_how {                  /* the fact's type, and when a value matches; one matching value is enough */

@@ -5,9 +5,9 @@
  * at most PIECE_MAX, one object and the stream's buffer.
  * The ids are fixed when the request comes; each object is written in its state at the time of writing.
  */
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/loop_time.h"
+#include "base/os/log.h"
+#include "base/core/mem.h"
+#include "control/loop/loop_time.h"
 #include "control/api/common/handler.h"
 #include "control/api/access/mask.h"
 

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/api/common/logs.h"
 
-#include "base/clock.h"
-#include "base/log_position.h"
+#include "base/os/clock.h"
+#include "base/text/log_position.h"
 #include "base/net/http.h"
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/api/http/duplex.h"
 #include "control/model/log/source.h"
 

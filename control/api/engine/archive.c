@@ -2,8 +2,8 @@
 /* docker cp and docker export: a container's files as tar archives, passed on at the speed of the slower side. */
 #include <sys/stat.h>
 
-#include "base/base64.h"
-#include "base/mem.h"
+#include "base/text/base64.h"
+#include "base/core/mem.h"
 #include "control/agent/containers.h"
 #include "control/agent/files.h"
 #include "control/api/engine/containers.h"

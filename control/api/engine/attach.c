@@ -2,7 +2,7 @@
 /* Attaches a client to a container's input and output; with logs=1 it first gets the output so far. */
 #include <string.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/agent/task/attach.h"
 #include "control/agent/task/events.h"
 #include "control/api/engine/containers.h"

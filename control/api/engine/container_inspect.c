@@ -2,8 +2,8 @@
 /* docker inspect of a container: its spec, what its image adds, and its state. */
 #include <stdio.h>
 
-#include "base/clock.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/core/mem.h"
 #include "control/agent/containers.h"
 #include "control/agent/logs/status.h"
 #include "control/agent/measure.h"

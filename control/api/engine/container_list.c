@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Filters of the container list and of prune. */
 
-#include "base/clock.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/core/mem.h"
 #include "control/agent/containers.h"
 #include "control/agent/measure.h"
 #include "control/agent/standalone/leases.h"

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/api/engine/containers.h"
 #include "control/model/container/host_config.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* docker update: limits and the restart policy of a running container. Other members are refused by name. */
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/agent/task/pause.h"
 #include "control/api/common/body.h"
 #include "control/api/engine/containers.h"

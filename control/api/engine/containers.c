@@ -3,9 +3,9 @@
 #include <stdio.h>
 #include <strings.h>
 
-#include "base/clock.h"
-#include "base/mem.h"
-#include "base/path.h"
+#include "base/os/clock.h"
+#include "base/core/mem.h"
+#include "base/text/path.h"
 #include "control/agent/containers.h"
 #include "control/agent/standalone/leases.h"
 #include "control/agent/standalone/networks.h"

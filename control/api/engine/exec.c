@@ -2,7 +2,7 @@
 /* Running a command in a container. */
 #include <stdio.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/agent/containers.h"
 #include "control/agent/task/events.h"
 #include "control/agent/task/exec.h"

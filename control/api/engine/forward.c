@@ -7,8 +7,8 @@
 #include <ctype.h>
 
 #include "base/net/http.h"
-#include "base/mem.h"
-#include "base/unsure.h"
+#include "base/core/mem.h"
+#include "control/model/unsure.h"
 #include "control/api/engine/containers.h"
 #include "control/api/http/duplex.h"
 

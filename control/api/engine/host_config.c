@@ -3,8 +3,8 @@
 #include <jansson.h>
 
 #include "base/device/device.h"
-#include "base/mem.h"
-#include "base/path.h"
+#include "base/core/mem.h"
+#include "base/text/path.h"
 #include "control/agent/oci/spec.h"
 #include "control/api/engine/containers.h"
 #include "control/model/container/container_values.h"

@@ -2,7 +2,7 @@
 /* Names that containers have by links of others (docker run --link, on the network "bridge"). */
 #include <string.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/agent/containers.h"
 #include "control/agent/standalone/networks.h"
 #include "control/api/engine/containers.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/api/engine/network_create.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/agent/standalone/addresses.h"
 #include "control/agent/standalone/networks.h"
 #include "control/api/engine/handlers.h"

@@ -4,8 +4,8 @@
  * none.
  */
 
-#include "base/clock.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/core/mem.h"
 #include "control/agent/containers.h"
 #include "control/agent/overlays.h"
 #include "control/agent/standalone/connect.h"

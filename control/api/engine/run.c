@@ -3,7 +3,7 @@
 #include <strings.h>
 #include <sys/utsname.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/agent/containers.h"
 #include "control/agent/procfs.h"
 #include "control/agent/standalone/containers.h"

@@ -4,9 +4,9 @@
 #include <ctype.h>
 #include <unistd.h>
 
-#include "base/buf.h"
-#include "base/fs.h"
-#include "base/mem.h"
+#include "base/core/buf.h"
+#include "base/os/fs.h"
+#include "base/core/mem.h"
 #include "control/agent/oci/spec.h"
 #include "control/api/common/body.h"
 

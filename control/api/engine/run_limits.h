@@ -5,7 +5,7 @@
 #include <jansson.h>
 #include <stdint.h>
 
-#include "base/schema.h"
+#include "base/core/schema.h"
 
 /* Refuses what the kernel would, with the engine's texts. Pure. */
 int run_limits_check(const json_t *host, struct mesh_err *err) MESH_MUST_CHECK;

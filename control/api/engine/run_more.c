@@ -3,8 +3,8 @@
 
 #include <stdio.h>
 
-#include "base/mem.h"
-#include "base/path.h"
+#include "base/core/mem.h"
+#include "base/text/path.h"
 #include "control/agent/containers.h"
 #include "control/agent/oci/spec.h"
 #include "control/api/engine/run_limits.h"

@@ -4,8 +4,8 @@
 #include <ctype.h>
 #include <stdio.h>
 
-#include "base/mem.h"
-#include "base/path.h"
+#include "base/core/mem.h"
+#include "base/text/path.h"
 #include "control/agent/oci/spec.h"
 #include "control/api/common/body.h"
 

@@ -5,7 +5,7 @@
 #include <strings.h>
 
 #include "base/net/ip_addr.h"
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/agent/standalone/addresses.h"
 #include "control/api/common/body.h"
 #include "control/manager/admission/spec_faults.h"

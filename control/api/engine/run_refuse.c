@@ -5,7 +5,7 @@
  */
 #include "control/api/engine/run_refuse.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/api/common/body.h"
 #include "control/manager/admission/spec_faults.h"
 #include "control/model/container/host_config.h"

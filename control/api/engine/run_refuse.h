@@ -4,7 +4,7 @@
 
 #include <jansson.h>
 
-#include "base/schema.h"
+#include "base/core/schema.h"
 
 /* Every member with a value is either supported, refused, or named in warnings. */
 int run_refuse(const json_t *cfg, struct str_list *warnings, struct mesh_err *err) MESH_MUST_CHECK;

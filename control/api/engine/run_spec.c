@@ -4,9 +4,9 @@
 
 #include <ctype.h>
 
-#include "base/base64.h"
+#include "base/text/base64.h"
 #include "base/device/device.h"
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/agent/oci/spec.h"
 #include "control/api/common/body.h"
 #include "control/api/engine/run_limits.h"

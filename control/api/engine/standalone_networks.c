@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/agent/containers.h"
 #include "control/agent/overlays.h"
 #include "control/agent/standalone/networks.h"

@@ -2,7 +2,7 @@
 /* The JSON of docker stats. */
 #include <stdio.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/api/engine/containers.h"
 
 static void write_cpu(struct jw *w, const char *key, const struct proc_stats *s)

@@ -7,11 +7,11 @@
 #include <sys/stat.h>
 #include <time.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/agent/task/events.h"
 #include "control/api/engine/containers.h"
 #include "control/process/child_uv.h"
-#include "base/fs.h"
+#include "base/os/fs.h"
 
 #define ARGS_MAX 32
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/api/engine/volume_node.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/model/volumes/plugins.h"
 #include "control/model/nodes/replace.h"
 #include "control/model/volumes/volumes.h"

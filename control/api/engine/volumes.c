@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Named volumes of this node. */
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/agent/measure.h"
 #include "control/agent/plugin/plugins.h"
 #include "control/agent/plugin/volumes.h"

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/api/http/duplex.h"
 
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/os/log.h"
+#include "base/core/mem.h"
 #include "base/net/websocket.h"
 
 #define EARLY_FULL (256u << 10)

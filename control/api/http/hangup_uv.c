@@ -7,7 +7,7 @@
 #include <fcntl.h>
 #include <poll.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/api/http/http.h"
 
 struct gone {

@@ -9,14 +9,14 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 
-#include "base/clock.h"
-#include "base/io.h"
-#include "base/log.h"
-#include "base/map.h"
-#include "base/mem.h"
-#include "base/unsure.h"
-#include "base/loop_time.h"
-#include "base/version.h"
+#include "base/os/clock.h"
+#include "base/os/io.h"
+#include "base/os/log.h"
+#include "base/core/map.h"
+#include "base/core/mem.h"
+#include "control/model/unsure.h"
+#include "control/loop/loop_time.h"
+#include "base/core/version.h"
 #include "control/api/http/listen.h"
 
 #define MEMORY_PER_CONNECTION                                                                                          \

@@ -15,9 +15,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/io.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/os/io.h"
+#include "base/os/log.h"
+#include "base/core/mem.h"
 #include "control/process/child_uv.h"
 
 #define KEEPERS_MAX 10 /* for one daemon: no endless loop when keepers cannot run */

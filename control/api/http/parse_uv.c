@@ -3,7 +3,7 @@
  * Parses bodies as JSON. That takes 15 ms a megabyte, so a large body is parsed on a thread before its
  * handler runs.
  */
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/api/http/http.h"
 #include "control/blocking/work_uv.h"
 

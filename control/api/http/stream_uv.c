@@ -3,8 +3,8 @@
  * Chunked answers of any length. One holds at most STREAM_FULL and one write of its producer. The producer then has to
  * wait until half of it is sent.
  */
-#include "base/map.h"
-#include "base/mem.h"
+#include "base/core/map.h"
+#include "base/core/mem.h"
 #include "control/api/http/http.h"
 
 #define STREAM_FULL (256u << 10)

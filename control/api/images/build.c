@@ -3,9 +3,9 @@
 #include <sys/param.h>
 #include <sys/resource.h>
 
-#include "base/fs.h"
-#include "base/io.h"
-#include "base/mem.h"
+#include "base/os/fs.h"
+#include "base/os/io.h"
+#include "base/core/mem.h"
 #include "control/agent/containers.h"
 #include "control/api/common/body.h"
 #include "control/api/common/buildkit.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include <ctype.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/api/common/body.h"
 #include "control/api/images/images.h"
 

@@ -2,8 +2,8 @@
 /* Answers requests about this node's images, and about images in a registry. */
 #include <stdio.h>
 
-#include "base/clock.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/core/mem.h"
 #include "control/agent/containers.h"
 #include "control/api/common/buildkit.h"
 #include "control/api/images/images.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* docker login: the credentials are tried at the registry. They are not kept here. */
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/api/common/body.h"
 #include "control/api/images/handlers.h"
 #include "control/api/images/images.h"

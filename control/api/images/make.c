@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Answers docker commit, import, save and push. */
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/agent/containers.h"
 #include "control/agent/files.h"
 #include "control/agent/task/events.h"

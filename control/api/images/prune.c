@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Removes unused images, here or on all nodes. An image that a service names counts as used. */
-#include "base/clock.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
+#include "base/core/mem.h"
 #include "control/api/common/filters.h"
 #include "control/api/images/images.h"
 #include "control/api/mesh/handlers.h"

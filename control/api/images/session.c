@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The connections that clients of BuildKit open beside a build. */
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/api/common/buildkit.h"
 #include "control/api/images/handlers.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The swarm to a file and back: GET /_mesh/swarm/backup, POST /_mesh/swarm/restore. The passphrase is in a header, in base64. */
-#include "base/base64.h"
-#include "base/mem.h"
+#include "base/text/base64.h"
+#include "base/core/mem.h"
 #include "control/api/mesh/handlers.h"
 
 #define PASSPHRASE "X-Mesh-Passphrase"

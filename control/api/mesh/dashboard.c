@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* What "meshctl dashboard --listen" needs of the cluster: a certificate, and tickets for the cluster's users. */
-#include "base/clock.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/core/mem.h"
 #include "control/api/access/ticket.h"
 #include "control/api/mesh/handlers.h"
 

@@ -2,8 +2,8 @@
 /* /_mesh/doctor: asks every node to check itself and its connections to the others, and makes findings of all reports. */
 #include "control/doctor/connections.h"
 
-#include "base/clock.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/core/mem.h"
 #include "base/net/underlay.h"
 #include "control/doctor/labels.h"
 #include "control/findings/hooks.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* What the Engine API does not show of nodes and services. */
-#include "base/mem.h"
-#include "base/version.h"
+#include "base/core/mem.h"
+#include "base/core/version.h"
 #include "control/api/mesh/handlers.h"
 
 void api_mesh_node(struct req *r)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Asks all nodes the same and puts their answers into one document, as for /_mesh/stats. */
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/api/mesh/handlers.h"
 
 /* A node that needs longer is listed with an error. */

@@ -7,8 +7,8 @@
 #include <arpa/inet.h>
 #include <ctype.h>
 
-#include "base/clock.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/core/mem.h"
 #include "control/api/mesh/handlers.h"
 #include "control/model/network/address.h"
 #include "control/why/why.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "control/api/access/mask.h"
 #include "control/api/mesh/why.h"
 #include "control/model/labels/labels.h"

@@ -2,7 +2,7 @@
 /* Secrets and configs: the same calls for two kinds of object. */
 #include <ctype.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/api/common/filters.h"
 #include "control/api/swarm/handlers.h"
 #include "control/api/swarm/secrets.h"

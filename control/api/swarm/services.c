@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/api/common/filters.h"
 #include "control/api/swarm/handlers.h"
 #include "control/api/swarm/versions.h"

@@ -2,9 +2,9 @@
 /* The cluster: init, join, leave, update, unlock keys. */
 #include <stdio.h>
 
-#include "base/base64.h"
-#include "base/clock.h"
-#include "base/mem.h"
+#include "base/text/base64.h"
+#include "base/os/clock.h"
+#include "base/core/mem.h"
 #include "control/api/common/body.h"
 #include "control/api/swarm/handlers.h"
 #include "control/api/swarm/view.h"

@@ -3,8 +3,8 @@
 
 #include <stdio.h>
 
-#include "base/clock.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/core/mem.h"
 #include "control/manager/allocator/allocator.h"
 #include "control/model/implied.h"
 #include "control/model/labels/labels.h"

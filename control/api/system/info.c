@@ -4,10 +4,10 @@
 #include <stdio.h>
 #include <sys/utsname.h>
 
-#include "base/clock.h"
-#include "base/mem.h"
-#include "base/prom.h"
-#include "base/version.h"
+#include "base/os/clock.h"
+#include "base/core/mem.h"
+#include "base/text/prom.h"
+#include "base/core/version.h"
 #include "control/agent/containers.h"
 #include "control/agent/oci/spec.h"
 #include "control/agent/plugin/plugins.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/api/system/info_registry.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 static void write_mirrors(struct jw *w, struct api *a)
 {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Addresses of the cluster. */
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/api/common/handler.h"
 #include "control/features/addresses/findings.h"
 #include "control/features/addresses/addresses.h"

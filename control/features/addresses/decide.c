@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The leader's step: ends checks and moves, notes who holds each address, and takes it from nodes that are drained. */
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/features/addresses/addresses.h"
 #include "control/model/nodes/replace.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/addresses/findings.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/features/addresses/addresses.h"
 #include "control/model/nodes/replace.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Which nodes may hold an address, and in which order. */
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/features/addresses/addresses.h"
 #include "control/manager/scheduler/constraint.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* What users ask of addresses: create, move, remove. */
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "base/net/cidr.h"
 #include "control/features/addresses/addresses.h"
 #include "control/manager/admission/checks.h"

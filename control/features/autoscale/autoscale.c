@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "base/io.h"
+#include "base/os/io.h"
 
 #define SPARE 110         /* percent of the load for which fewer tasks must be enough */
 #define SATURATED 95      /* percent of its limit at which a task would use more CPU if it could */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/autoscale/scale.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 void scale_set(struct md_scale *s, uint64_t target, int64_t now, const char *why)
 {

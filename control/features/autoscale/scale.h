@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "control/model/labels/labels.h"
 #include "dataplane/state/state.h"
 

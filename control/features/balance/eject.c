@@ -3,7 +3,7 @@
 
 #include <sys/param.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 static enum dp_port_fault fault_at(const struct md_task *t, uint32_t port)
 {

@@ -2,7 +2,7 @@
 /* Role: decides which tasks of a service get no new connections at a port (docs/internals/load-balancing.md). Pure. */
 #pragma once
 
-#include "base/map.h"
+#include "base/core/map.h"
 #include "control/model/model.h"
 
 /* A task that serves. */

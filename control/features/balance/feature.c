@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The hooks of mesh.balance, of ejection and of SCTP. Nodes find the ports at fault (dataplane/parts/outliers). */
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/features/balance/leader.h"
 #include "control/features/balance/weights.h"
 #include "control/manager/admission/admission.h"

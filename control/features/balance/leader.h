@@ -2,7 +2,7 @@
 /* Role: the leader stores which tasks are ejected, and their weights. These are hooks of struct feature. Pure. */
 #pragma once
 
-#include "base/map.h"
+#include "base/core/map.h"
 #include "control/manager/feature/feature.h"
 
 struct balancer {

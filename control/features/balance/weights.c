@@ -3,7 +3,7 @@
 
 #include <math.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 #define KEPT (15.0 / 16) /* of the sums, at each report */
 #define ARRIVALS_MIN 20  /* say how long a task's connections last */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The hooks of mesh.bandwidth.*. Each node gives its tasks queues for them (dataplane/parts/bandwidth/part.c). */
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/manager/admission/admission.h"
 #include "control/manager/dispatcher/dispatcher.h"
 #include "control/manager/dispatcher/world.h"

@@ -2,7 +2,7 @@
 /* The hooks of the front door. */
 #include <netinet/in.h>
 
-#include "base/prom.h"
+#include "base/text/prom.h"
 #include "control/api/http/http.h"
 #include "control/features/door/admit.h"
 #include "control/features/door/certs/own.h"

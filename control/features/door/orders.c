@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Runs the orders of certificates that the leader decides on (certs/certs.h), and stores their results. */
-#include "base/fs.h"
-#include "base/log.h"
+#include "base/os/fs.h"
+#include "base/os/log.h"
 #include "control/effects/jobs.h"
 #include "control/features/door/certs/certs.h"
 #include "control/features/door/certs/dns.h"

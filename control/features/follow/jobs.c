@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The leader's polls, deploys and posts for stacks that follow a repository. */
-#include "base/clock.h"
-#include "base/log.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
 #include "control/effects/jobs.h"
 #include "control/features/follow/fetch.h"
 #include "control/features/follow/webhook.h"

@@ -3,7 +3,7 @@
 
 #include <ctype.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "control/manager/store/secret_text.h"
 #include "control/model/stacks/release.h"
 

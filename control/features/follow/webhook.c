@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/follow/webhook.h"
 
-#include "base/io.h"
-#include "base/sha256.h"
+#include "base/os/io.h"
+#include "base/core/sha256.h"
 #include "control/manager/store/secret_text.h"
 #include "control/model/json.h"
 #include "control/model/stacks/release.h"

@@ -3,8 +3,8 @@
  * The leader keeps each image that services need and no registry has on two nodes. It asks all nodes which of the needed
  * images they have: soon after services or nodes have changed, and from time to time. It stores nothing.
  */
-#include "base/clock.h"
-#include "base/log.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
 #include "control/effects/jobs.h"
 #include "control/features/images/spare.h"
 #include "control/manager/store/needed_images.h"

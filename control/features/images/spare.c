@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/images/spare.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 static const char *id_on(const struct spare_node *x)
 {

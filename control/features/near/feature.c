@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The hooks of mesh.near. Each node decides which tasks are near to it (dataplane/plan/services.c). */
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/manager/admission/admission.h"
 #include "control/manager/dispatcher/dispatcher.h"
 #include "control/manager/feature/feature.h"

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/features/policy/rules.h"
 #include "control/manager/feature/feature.h"
 #include "control/model/network/address.h"

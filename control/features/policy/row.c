@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/policy/row.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/features/policy/check.h"
 #include "control/features/policy/rules.h"
 #include "control/model/labels/labels.h"

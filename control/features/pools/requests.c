@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/pools/requests.h"
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "control/features/pools/keep.h"
 #include "control/features/pools/state.h"
 #include "control/manager/store/secret_text.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Runs the jobs that the steps of pools want. Its state is a map: key of the pool's job -> struct job. */
-#include "base/log.h"
+#include "base/os/log.h"
 #include "control/effects/jobs.h"
 #include "control/features/pools/feature.h"
 #include "control/model/json.h"

@@ -5,7 +5,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "control/features/releases/history.h"
 #include "control/features/releases/rollout.h"
 #include "control/features/releases/start.h"

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <sys/param.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "control/manager/feature/feature.h"
 #include "control/model/labels/cron.h"
 #include "control/model/stacks/release.h"

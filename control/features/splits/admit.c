@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/splits/admit.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/model/labels/labels.h"
 
 /* NULL for the service itself and for a missing one. That is allowed, since a stack creates its services one by one. */

@@ -3,7 +3,7 @@
 
 #include <math.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 #define GROWTH 30 /* points; SERIES_POINTS is a multiple */
 

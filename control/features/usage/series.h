@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 
 #define SERIES_STEP (10 * NS_PER_SEC)
 #define SERIES_POINTS 360

@@ -8,7 +8,7 @@
  */
 #pragma once
 
-#include "base/map.h"
+#include "base/core/map.h"
 #include "control/features/usage/series.h"
 #include "control/manager/store/store.h"
 #include "control/model/wire/usage.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/volumes/feature.h"
 
-#include "base/prom.h"
+#include "base/text/prom.h"
 #include "control/api/http/http.h"
 #include "control/features/volumes/anonymous.h"
 #include "control/features/volumes/copies/generations.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* What doctor and why say about volumes. */
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/features/volumes/copies/users.h"
 #include "control/features/volumes/moves/group.h"
 #include "control/features/volumes/moves/standby.h"

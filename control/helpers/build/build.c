@@ -17,8 +17,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "base/io.h"
-#include "base/sandbox_root.h"
+#include "base/os/io.h"
+#include "base/os/sandbox_root.h"
 #include "control/helpers/build/devices.h"
 #include "control/helpers/init/init.h"
 

@@ -10,7 +10,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "base/io.h"
+#include "base/os/io.h"
 
 #define ANY (-1)
 #define ATTEMPTS 10

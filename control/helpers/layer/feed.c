@@ -14,7 +14,7 @@
 #include <zlib.h>
 #include <zstd.h>
 
-#include "base/io.h"
+#include "base/os/io.h"
 #include "control/helpers/layer/compression.h"
 
 enum reader { TO_CALLER, TO_HASH, READERS };

@@ -11,7 +11,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "base/io.h"
+#include "base/os/io.h"
 #include "control/helpers/layer/feed.h"
 #include "control/helpers/layer/implied.h"
 #include "control/helpers/layer/oci_index.h"

@@ -8,7 +8,7 @@
 #include <unistd.h>
 #include <zstd.h>
 
-#include "base/io.h"
+#include "base/os/io.h"
 
 #define LEVEL 2 /* the fastest that is as small as the gzip of registries */
 

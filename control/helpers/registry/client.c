@@ -4,11 +4,11 @@
 #include <stdio.h>
 #include <time.h>
 
-#include "base/clock.h"
-#include "base/fs.h"
+#include "base/os/clock.h"
+#include "base/os/fs.h"
 #include "base/net/http.h"
-#include "base/mem.h"
-#include "base/version.h"
+#include "base/core/mem.h"
+#include "base/core/version.h"
 
 #define MAX_ANSWER (1u << 20)
 #define MAX_REFUSAL (16u << 10)

@@ -15,7 +15,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/buf.h"
+#include "base/core/buf.h"
 #include "control/distribution/challenge.h"
 #include "control/helpers/registry/transport.h"
 

@@ -11,10 +11,10 @@
 #include <sys/stat.h>
 #include <time.h>
 
-#include "base/clock.h"
-#include "base/fs.h"
-#include "base/io.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/os/fs.h"
+#include "base/os/io.h"
+#include "base/core/mem.h"
 #include "control/helpers/registry/registry.h"
 
 #define AT_ONCE 3

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Follows the documents from a name to the image's configuration, then fetches the layers that the node lacks. */
-#include "base/sha256.h"
+#include "base/core/sha256.h"
 #include "control/helpers/registry/registry.h"
 
 #include <errno.h>
@@ -12,8 +12,8 @@
 #include <sys/prctl.h>
 #include <sys/resource.h>
 
-#include "base/fs.h"
-#include "base/mem.h"
+#include "base/os/fs.h"
+#include "base/core/mem.h"
 #include "control/distribution/config.h"
 #include "control/distribution/manifest.h"
 #include "control/distribution/ref.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/helpers/registry/post.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/helpers/registry/transport.h"
 
 #define TIMEOUT_S 15L

@@ -8,9 +8,9 @@
 #include <sys/wait.h>
 #include <zlib.h>
 
-#include "base/fs.h"
-#include "base/mem.h"
-#include "base/sha256.h"
+#include "base/os/fs.h"
+#include "base/core/mem.h"
+#include "base/core/sha256.h"
 
 #define MAX_CONFIG (4u << 20)
 #define MAX_REFUSAL (64u << 10) /* bytes of an answer that asks for credentials */

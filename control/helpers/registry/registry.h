@@ -25,7 +25,7 @@
  *           which is asked before the registry; may be repeated. -I URL: the same, and its certificate is not checked.
  * Output:   Progress on standard error, a line each. The line REGISTRY_READY says that all layers to fetch have a file
  *           in DIR, which grows as long as DIR/REGISTRY_LOCK is locked. Without that file the program ends.
- * Errors:   exit status 1, and last "REGISTRY_ERROR CODE TEXT", with a code of base/err.h. A CAUSE_LINE may come
+ * Errors:   exit status 1, and last "REGISTRY_ERROR CODE TEXT", with a code of base/core/err.h. A CAUSE_LINE may come
  *           before it.
  */
 #pragma once

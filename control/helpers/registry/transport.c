@@ -3,8 +3,8 @@
 
 #include <dirent.h>
 
-#include "base/fs.h"
-#include "base/mem.h"
+#include "base/os/fs.h"
+#include "base/core/mem.h"
 #include "control/distribution/proxy.h"
 
 #define MAX_BUNDLE (16u << 20)

@@ -8,7 +8,7 @@
 #include <curl/curl.h>
 #include <stdbool.h>
 
-#include "base/buf.h"
+#include "base/core/buf.h"
 
 struct trust {
 	const char *bundle; /* the system's file of root certificates; NULL: it has none */

@@ -3,7 +3,7 @@
 
 #include <inttypes.h>
 
-#include "base/io.h"
+#include "base/os/io.h"
 
 /* This node counts too, and hears itself. */
 static bool are_most(const struct fence_watch *w, size_t witnesses)

@@ -20,7 +20,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 
 #define FENCE_PROGRAM "mesh-fence"
 #define FENCE_DIR "fence"

@@ -6,7 +6,7 @@
 #include <sys/mount.h>
 #include <sys/stat.h>
 
-#include "base/io.h"
+#include "base/os/io.h"
 
 /* The mount point is of the kind that the subpath has now: a directory or a file. */
 static int mount_at(int fd, const char *point)

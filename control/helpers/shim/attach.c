@@ -9,7 +9,7 @@
 #include <sys/time.h>
 #include <unistd.h>
 
-#include "base/io.h"
+#include "base/os/io.h"
 
 enum { WANT_IN = 1, WANT_OUT = 2, WANT_ERR = 4, WANT_LOG = 8 };
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "base/io.h"
+#include "base/os/io.h"
 #include "control/helpers/shared/overlay.h"
 #include "control/helpers/shim/shim.h"
 #include "control/helpers/shared/subpath.h"

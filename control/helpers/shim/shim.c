@@ -17,8 +17,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "base/clock.h"
-#include "base/io.h"
+#include "base/os/clock.h"
+#include "base/os/io.h"
 
 #define N_CONN 4
 #define DRAIN_MS 1000

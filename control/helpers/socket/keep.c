@@ -11,7 +11,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "control/helpers/shared/refuse.h"
 
 #define LOOK_MS 60000

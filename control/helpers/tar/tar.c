@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Writes tar archives. */
-#include "base/io.h"
+#include "base/os/io.h"
 #include "control/helpers/tar/tar_int.h"
 
 #include <stdio.h>

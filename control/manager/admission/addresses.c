@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Do networks have enough addresses? This counts what all services ask for, as their tasks may take addresses later. */
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/manager/admission/checks.h"
 #include "control/manager/allocator/allocator.h"
 #include "control/model/labels/labels.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/manager/admission/admission.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/manager/admission/aliases.h"
 #include "control/manager/admission/checks.h"
 #include "control/manager/admission/order.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/manager/admission/aliases.h"
 
-#include "base/map.h"
+#include "base/core/map.h"
 #include "control/model/labels/labels.h"
 
 #define WARNINGS_MAX 3 /* for one service */

@@ -2,7 +2,7 @@
 #include "control/manager/admission/checks.h"
 
 #include "base/device/device.h"
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/manager/admission/lan.h"
 #include "control/manager/allocator/allocator.h"
 #include "control/manager/feature/feature.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/manager/admission/lan.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/model/labels/labels.h"
 #include "control/model/network/lan.h"
 #include "control/model/labels/pod.h"

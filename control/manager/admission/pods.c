@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* What cannot be combined with a pod (control/model/labels/pod.h). */
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/manager/admission/checks.h"
 #include "control/model/labels/pod.h"
 

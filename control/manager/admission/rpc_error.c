@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/manager/admission/rpc_error.h"
 
-#include "base/io.h"
+#include "base/os/io.h"
 
 int api_rpc_fail(struct mesh_err *err, int code, const char *grpc, const char *fmt, ...)
 {

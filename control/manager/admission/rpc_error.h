@@ -2,7 +2,7 @@
 /* Role: the form that the engine gives to its manager's refusals. Clients compare these texts. */
 #pragma once
 
-#include "base/err.h"
+#include "base/core/err.h"
 
 /* Words an error as the engine does: "rpc error: code = <grpc> desc = ...". Returns code. */
 int api_rpc_fail(struct mesh_err *err, int code, const char *grpc, const char *fmt, ...) MESH_PRINTF(4, 5);

@@ -5,8 +5,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "base/clock.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/core/mem.h"
 #include "control/distribution/ref.h"
 #include "control/manager/admission/rpc_error.h"
 #include "control/manager/scheduler/constraint.h"

@@ -5,8 +5,8 @@
 #include <strings.h>
 
 #include "base/device/device.h"
-#include "base/io.h"
-#include "base/mem.h"
+#include "base/os/io.h"
+#include "base/core/mem.h"
 #include "base/spec/label_places.h"
 #include "control/model/container/container_values.h"
 #include "control/model/labels/labels.h"

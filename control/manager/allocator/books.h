@@ -3,7 +3,7 @@
 #pragma once
 
 #include "base/net/ip_addr.h"
-#include "base/map.h"
+#include "base/core/map.h"
 #include "control/manager/allocator/allocator.h"
 
 #define POOL_MAX 65536u

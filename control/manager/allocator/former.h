@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "control/manager/store/store.h"
 
 #define FORMER_NS (60 * NS_PER_SEC)

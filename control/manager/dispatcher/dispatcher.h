@@ -13,7 +13,7 @@
  *          it is DISCONNECTED, after down_ns DOWN. If its connection was closed, the machine may still run: its tasks keep
  *          their traffic, and it is DISCONNECTED after closed_ns. While most nodes are missed, none becomes DOWN, for
  *          doubt_ns at most. presence.h has the rules.
- * Times:   of a clock that stops while the leader does not run (base/loop_time.h), so that a pause of the leader makes no
+ * Times:   of a clock that stops while the leader does not run (control/loop/loop_time.h), so that a pause of the leader makes no
  *          node DOWN.
  */
 #pragma once

@@ -2,8 +2,8 @@
 /* Role: what the files of the dispatcher share. */
 #pragma once
 
-#include "base/clock.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/core/mem.h"
 #include "control/manager/dispatcher/dispatcher.h"
 #include "control/manager/dispatcher/presence.h"
 #include "control/manager/dispatcher/world.h"

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 void presence_heard(struct presence *p, int64_t now)
 {

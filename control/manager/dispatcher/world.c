@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <sys/param.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/manager/allocator/former.h"
 #include "control/manager/feature/feature.h"
 #include "control/model/labels/labels.h"

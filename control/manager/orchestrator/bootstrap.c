@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/manager/orchestrator/bootstrap.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/manager/allocator/allocator.h"
 #include "dataplane/state/state.h"
 

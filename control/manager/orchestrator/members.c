@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/manager/orchestrator/members.h"
 
-#include "base/clock.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/core/mem.h"
 #include "base/net/underlay.h"
 
 #define CERT_LIFE_NS (90 * 24 * 3600 * NS_PER_SEC) /* default lifetime of a node's certificate */

@@ -9,7 +9,7 @@
  */
 #pragma once
 
-#include "base/calendar/zone.h"
+#include "control/model/calendar/zone.h"
 #include "control/manager/store/store.h"
 
 struct orch;

@@ -5,7 +5,7 @@
 #include "control/manager/orchestrator/edit.h"
 #include "control/model/labels/pod.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/model/labels/labels.h"
 
 static bool in_pod(const struct md_service *s, const struct md_task *t)

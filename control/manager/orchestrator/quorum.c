@@ -3,8 +3,8 @@
 
 #include <stdio.h>
 
-#include "base/clock.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/core/mem.h"
 
 #define AFTER_DEFAULT_NS (60 * NS_PER_SEC)
 #define AFTER_MIN_NS (2 * NS_PER_SEC)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/manager/orchestrator/recovery.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/manager/feature/feature.h"
 
 static void set_role(struct store_tx *tx, struct md_node *n, int role)

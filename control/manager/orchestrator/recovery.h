@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "base/id.h"
+#include "base/core/id.h"
 #include "control/manager/store/store.h"
 
 struct alone {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/manager/orchestrator/roots.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 enum roots_step roots_step(const struct store *s, const char *trusted)
 {

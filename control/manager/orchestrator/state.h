@@ -11,8 +11,8 @@
 
 #include <sys/param.h>
 
-#include "base/clock.h"
-#include "base/map.h"
+#include "base/os/clock.h"
+#include "base/core/map.h"
 #include "control/manager/allocator/allocator.h"
 #include "control/manager/feature/feature.h"
 #include "control/manager/orchestrator/orchestrator.h"

@@ -2,7 +2,7 @@
 /* The queue of effects, and messages held until the writes before them are durable. */
 #include "control/manager/raft/raft_impl.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 struct raft_fx *raft_emit(struct raft *r, enum raft_fx_type type)
 {

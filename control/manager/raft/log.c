@@ -3,7 +3,7 @@
 
 #include <assert.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 struct raft_entry *raft_entry_new(uint64_t index, uint64_t term, enum raft_entry_type type, const void *p, size_t n)
 {

@@ -3,8 +3,8 @@
 
 #include <fcntl.h>
 
-#include "base/fs.h"
-#include "base/mem.h"
+#include "base/os/fs.h"
+#include "base/core/mem.h"
 #include "control/manager/raft/crc32c.h"
 
 #define MARK_BYTES_MAX 512

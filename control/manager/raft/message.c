@@ -9,7 +9,7 @@
  */
 #include "control/manager/raft/raft.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 #define MSG_VERSION 1
 #define ENTRIES_MAX 65536

@@ -4,7 +4,7 @@
 
 #include <errno.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 #define UNCOMMITTED_MAX 16384
 

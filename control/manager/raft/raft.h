@@ -15,9 +15,9 @@
  */
 #pragma once
 
-#include "base/buf.h"
-#include "base/err.h"
-#include "base/id.h"
+#include "base/core/buf.h"
+#include "base/core/err.h"
+#include "base/core/id.h"
 
 /* ---- values ---- */
 

@@ -2,7 +2,7 @@
 /* Role: state and functions shared by the files of the Raft core, and by nobody else. */
 #pragma once
 
-#include "base/map.h"
+#include "base/core/map.h"
 #include "control/manager/raft/raft.h"
 
 enum raft_peer_state {

@@ -10,9 +10,9 @@
 
 #include <uv.h>
 
-#include "base/buf.h"
-#include "base/err.h"
-#include "base/prom.h"
+#include "base/core/buf.h"
+#include "base/core/err.h"
+#include "base/text/prom.h"
 #include "control/manager/raft/raft.h"
 
 struct raft_node;

@@ -4,7 +4,7 @@
 
 #include <errno.h>
 
-#include "base/log.h"
+#include "base/os/log.h"
 
 #define SENDING_ENTRIES 30000 /* by so many a snapshot may be late while the last one is being sent */
 

@@ -2,8 +2,8 @@
 /* Carries out the effects of the Raft core (raft.h). */
 #include "control/manager/raft/raft_node_impl.h"
 
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/os/log.h"
+#include "base/core/mem.h"
 
 static void fx_apply(struct raft_node *n, const struct raft_entry *e)
 {

@@ -2,7 +2,7 @@
 /* Role: state and functions shared by the files of the Raft node (raft_node_uv.c), and by nobody else. */
 #pragma once
 
-#include "base/map.h"
+#include "base/core/map.h"
 #include "control/blocking/work_uv.h"
 #include "control/manager/raft/mark.h"
 #include "control/manager/raft/raft.h"

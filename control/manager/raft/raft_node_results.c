@@ -5,8 +5,8 @@
 #include <errno.h>
 #include <stdio.h>
 
-#include "base/log.h"
-#include "base/unsure.h"
+#include "base/os/log.h"
+#include "control/model/unsure.h"
 
 void node_later(struct raft_node *n, raft_propose_cb cb, void *arg, int status, uint64_t index,
                 const struct mesh_err *err)

@@ -5,8 +5,8 @@
 #include <assert.h>
 #include <errno.h>
 
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/os/log.h"
+#include "base/core/mem.h"
 
 #define RETRY_FULL_DISK_MS 500
 #define SLOW_DISK_MS 2000 /* for one write */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/manager/raft/raft_impl.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 #define BATCH_BYTES (512u << 10)
 #define BATCH_ENTRIES 256

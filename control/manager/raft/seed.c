@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/manager/raft/seed.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/manager/raft/mark.h"
 
 struct raft_seed {

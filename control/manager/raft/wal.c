@@ -8,10 +8,10 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-#include "base/clock.h"
-#include "base/fs.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/os/fs.h"
+#include "base/os/log.h"
+#include "base/core/mem.h"
 #include "control/manager/raft/wal_impl.h"
 
 #define SYNC_BYTES (1u << 20)

@@ -17,9 +17,9 @@
  */
 #pragma once
 
-#include "base/buf.h"
-#include "base/err.h"
-#include "base/map.h"
+#include "base/core/buf.h"
+#include "base/core/err.h"
+#include "base/core/map.h"
 #include "control/net/seal.h"
 #include "control/manager/raft/raft.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/manager/raft/wal.h"
 
-#include "base/io.h"
+#include "base/os/io.h"
 #include "control/manager/raft/crc32c.h"
 #include "control/manager/raft/wal_impl.h"
 

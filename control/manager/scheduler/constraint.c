@@ -4,7 +4,7 @@
 #include <ctype.h>
 #include <strings.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "dataplane/state/state.h"
 
 static const struct {

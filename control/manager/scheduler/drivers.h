@@ -2,7 +2,7 @@
 /* Role: the filter for volume plugins: what a task needs of them, and what a node lacks. Pure. */
 #pragma once
 
-#include "base/map.h"
+#include "base/core/map.h"
 #include "control/manager/scheduler/scheduler.h"
 
 /* It borrows from the task and the store. */

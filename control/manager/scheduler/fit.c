@@ -3,7 +3,7 @@
  * The nodes that match a placement. Services with the same placement share a struct fit, which is updated when a node
  * changes, so that placing a task evaluates no constraints.
  */
-#include "base/buf.h"
+#include "base/core/buf.h"
 #include "control/manager/scheduler/nodes.h"
 
 #define FITS_MAX 256 /* when there are more, unused ones are freed */

@@ -2,7 +2,7 @@
 /* Records of the nodes' resources and of what their tasks take. */
 #include "control/manager/scheduler/nodes.h"
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 
 #define FAILURE_WINDOW (5 * 60 * NS_PER_SEC)
 

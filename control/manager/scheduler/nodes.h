@@ -2,7 +2,7 @@
 /* Role: what the scheduler records of nodes, services and tasks. Private to control/manager/scheduler. */
 #pragma once
 
-#include "base/map.h"
+#include "base/core/map.h"
 #include "control/manager/scheduler/bits.h"
 #include "control/manager/scheduler/constraint.h"
 #include "control/manager/scheduler/drivers.h"

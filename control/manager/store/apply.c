@@ -3,7 +3,7 @@
 
 #include <assert.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 /* ---- checks ---- */
 

@@ -7,7 +7,7 @@
 
 #include <assert.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 #define SNAPSHOT_MAGIC 0x5348534dU /* "MSHS" */
 #define SNAPSHOT_VERSION 1

@@ -3,7 +3,7 @@
 
 #include <assert.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/model/network/address.h"
 #include "control/model/stacks/follow.h"
 #include "control/model/labels/labels.h"

@@ -10,8 +10,8 @@
  */
 #pragma once
 
-#include "base/buf.h"
-#include "base/map.h"
+#include "base/core/buf.h"
+#include "base/core/map.h"
 #include "control/model/model.h"
 
 enum store_kind {

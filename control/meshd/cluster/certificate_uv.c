@@ -5,8 +5,8 @@
  */
 #include <sys/param.h>
 
-#include "base/clock.h"
-#include "base/log.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
 #include "control/meshd/cluster/certificate.h"
 #include "control/meshd/cluster/lock.h"
 #include "control/meshd/manager/manager_int.h"

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include <stdio.h>
 
-#include "base/clock.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
+#include "base/core/mem.h"
 #include "base/net/underlay.h"
-#include "base/unsure.h"
+#include "control/model/unsure.h"
 #include "control/loop/handle_uv.h"
 #include "control/manager/orchestrator/bootstrap.h"
 #include "control/meshd/cluster/certificate.h"

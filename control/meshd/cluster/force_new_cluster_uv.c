@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include <stdio.h>
 
-#include "base/clock.h"
-#include "base/log.h"
-#include "base/map.h"
-#include "base/mem.h"
-#include "base/unsure.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
+#include "base/core/map.h"
+#include "base/core/mem.h"
+#include "control/model/unsure.h"
 #include "control/manager/orchestrator/recovery.h"
 #include "control/manager/raft/seed.h"
 #include "control/meshd/cluster/force_new_cluster.h"

@@ -7,9 +7,9 @@
 #include <errno.h>
 #include <stdio.h>
 
-#include "base/base64.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/text/base64.h"
+#include "base/os/log.h"
+#include "base/core/mem.h"
 #include "control/meshd/cluster/certificate.h"
 #include "control/meshd/cluster/lock.h"
 #include "control/meshd/cluster/role.h"

@@ -5,8 +5,8 @@
  */
 #include <stdio.h>
 
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/os/log.h"
+#include "base/core/mem.h"
 #include "control/loop/handle_uv.h"
 #include "control/meshd/cluster/move.h"
 #include "control/meshd/manager/manager.h"

@@ -4,10 +4,10 @@
  * was at its address, if there was one: other nodes then find it as they found that.
  */
 
-#include "base/clock.h"
-#include "base/log.h"
-#include "base/map.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
+#include "base/core/map.h"
+#include "base/core/mem.h"
 #include "control/blocking/work_uv.h"
 #include "control/manager/orchestrator/recovery.h"
 #include "control/manager/raft/seed.h"

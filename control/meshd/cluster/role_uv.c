@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include <stdio.h>
 
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/os/log.h"
+#include "base/core/mem.h"
 #include "control/meshd/cluster/cluster.h"
 #include "control/meshd/cluster/lock.h"
 #include "control/meshd/cluster/role.h"

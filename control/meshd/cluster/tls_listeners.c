@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include <stdio.h>
 
-#include "base/clock.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/core/mem.h"
 #include "control/meshd/cluster/tls_listeners.h"
 #include "control/meshd/manager/manager_int.h"
 #include "control/meshd/node/address.h"

@@ -3,8 +3,8 @@
 
 #include <string.h>
 
-#include "base/mem.h"
-#include "base/text.h"
+#include "base/core/mem.h"
+#include "base/text/text.h"
 
 #define NO_BREAK_SPACE "\xc2\xa0"
 #define BYTE_ORDER_MARK "\xef\xbb\xbf" /* stands inside a file that was joined from several */

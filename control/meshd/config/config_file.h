@@ -5,8 +5,8 @@
  */
 #pragma once
 
-#include "base/buf.h"
-#include "base/err.h"
+#include "base/core/buf.h"
+#include "base/core/err.h"
 
 struct config_line {
 	const char *name, *value; /* point into the file's text */

@@ -10,10 +10,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/clock.h"
-#include "base/fs.h"
-#include "base/mem.h"
-#include "base/version.h"
+#include "base/os/clock.h"
+#include "base/os/fs.h"
+#include "base/core/mem.h"
+#include "base/core/version.h"
 #include "control/image/images.h"
 #include "control/meshd/config/config_file.h"
 #include "control/net/users/tls_listener.h"

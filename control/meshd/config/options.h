@@ -8,9 +8,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/buf.h"
-#include "base/err.h"
-#include "base/log.h"
+#include "base/core/buf.h"
+#include "base/core/err.h"
+#include "base/os/log.h"
 #include "control/agent/oci/engine_socket.h"
 #include "control/model/model.h"
 

@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/mem.h"
-#include "base/roff.h"
+#include "base/core/mem.h"
+#include "base/text/roff.h"
 #include "control/meshd/config/options.h"
 
 static const char about[] = "The daemon of one node of a mesh cluster. It serves the Docker Engine API on a unix "

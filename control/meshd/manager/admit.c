@@ -2,9 +2,9 @@
 /* Issues certificates to nodes that join with a token, and renews those of the cluster's nodes. */
 #include <stdio.h>
 
-#include "base/clock.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
+#include "base/core/mem.h"
 #include "base/net/underlay.h"
 #include "control/manager/orchestrator/members.h"
 #include "control/manager/raft/raft.h"

@@ -5,10 +5,10 @@
  */
 #include <stdio.h>
 
-#include "base/clock.h"
-#include "base/log.h"
-#include "base/loop_time.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
+#include "control/loop/loop_time.h"
+#include "base/core/mem.h"
 #include "control/effects/jobs.h"
 #include "control/features/autoscale/autoscaler.h"
 #include "control/features/volumes/feature.h"

@@ -8,10 +8,10 @@
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/manager_int.h"
 
-#include "base/clock.h"
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/version.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
+#include "base/core/mem.h"
+#include "base/core/version.h"
 #include "control/blocking/work_uv.h"
 #include "control/net/sealed_file.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Asks the nodes which tasks of a service are at work, for the orchestrator (control/model/wire/busy.h). */
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/manager/orchestrator/busy.h"
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/manager_int.h"

@@ -2,9 +2,9 @@
 /* A daemon has one session at a time. So if two connections of a node both answer a ping, they are of two machines. */
 #include <stdio.h>
 
-#include "base/log.h"
-#include "base/loop_time.h"
-#include "base/mem.h"
+#include "base/os/log.h"
+#include "control/loop/loop_time.h"
+#include "base/core/mem.h"
 #include "control/meshd/manager/clones.h"
 #include "control/meshd/manager/manager_int.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/meshd/manager/finds.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 /*
  * A name without a digest can mean another image on each node. Only a manager's word counts then: a worker could name

@@ -3,7 +3,7 @@
  * Tells nodes which others have an image. The leader asks all nodes, once for all who want the same image at a time.
  * If none has it, the first who asked gets it from the registry, and the others wait for that node.
  */
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/manager/store/needed_images.h"
 #include "control/meshd/manager/finds.h"
 #include "control/meshd/manager/manager.h"

@@ -3,8 +3,8 @@
 #include <errno.h>
 #include <stdio.h>
 
-#include "base/mem.h"
-#include "base/unsure.h"
+#include "base/core/mem.h"
+#include "control/model/unsure.h"
 #include "control/manager/raft/raft.h"
 #include "control/meshd/manager/lost_log.h"
 #include "control/meshd/manager/manager.h"

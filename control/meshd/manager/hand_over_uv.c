@@ -4,8 +4,8 @@
  * managers reach each other: after a restart or a healed link they may need a few hundred milliseconds more. So it first
  * sends a message on a tour through each pair of them, and takes writes until all tours are back.
  */
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/os/log.h"
+#include "base/core/mem.h"
 #include "control/manager/raft/raft.h"
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/manager_int.h"

@@ -4,10 +4,10 @@
  * transaction, Raft commits it, and each node is sent the changes it needs. Before the first pass, both learn of all tasks, in
  * pieces: clients' writes and heartbeats go on meanwhile.
  */
-#include "base/clock.h"
-#include "base/log.h"
-#include "base/loop_time.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
+#include "control/loop/loop_time.h"
+#include "base/core/mem.h"
 #include "control/effects/jobs.h"
 #include "control/manager/orchestrator/busy.h"
 #include "control/manager/orchestrator/lost.h"

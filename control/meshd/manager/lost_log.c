@@ -6,8 +6,8 @@
 
 #include <errno.h>
 
-#include "base/clock.h"
-#include "base/log.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
 #include "control/manager/orchestrator/members.h"
 
 static bool knows_others(const struct node_state *st)

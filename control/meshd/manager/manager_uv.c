@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include <stdio.h>
 
-#include "base/clock.h"
-#include "base/log.h"
-#include "base/loop_time.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
+#include "control/loop/loop_time.h"
+#include "base/core/mem.h"
 #include "control/api/mesh/why.h"
 #include "control/effects/jobs.h"
 #include "control/manager/orchestrator/tuning.h"

@@ -2,11 +2,11 @@
 /* Makes the managers in the store the members of Raft, and handles the messages of other managers. */
 #include <stdio.h>
 
-#include "base/clock.h"
-#include "base/log.h"
-#include "base/loop_time.h"
-#include "base/mem.h"
-#include "base/version.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
+#include "control/loop/loop_time.h"
+#include "base/core/mem.h"
+#include "base/core/version.h"
 #include "control/manager/orchestrator/quorum.h"
 #include "control/meshd/manager/lost_log.h"
 #include "control/meshd/manager/manager.h"

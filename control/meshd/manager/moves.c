@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Sends nodes their lists of moves (control/model/volumes/move.h) when these change, and logs what becomes of moves. */
-#include "base/log.h"
+#include "base/os/log.h"
 #include "control/features/volumes/feature.h"
 #include "control/features/volumes/moves/orders.h"
 #include "control/meshd/manager/manager.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Connections from this manager to all others. */
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/os/log.h"
+#include "base/core/mem.h"
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/manager_int.h"
 #include "control/meshd/manager/peers.h"

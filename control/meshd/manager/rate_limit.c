@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/meshd/manager/rate_limit.h"
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 
 #define MESSAGE_NS (NS_PER_SEC / RATE_LIMIT_MESSAGES_S)
 #define MESSAGES_NS ((int64_t)RATE_LIMIT_MESSAGES * MESSAGE_NS)

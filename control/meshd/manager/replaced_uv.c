@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/os/log.h"
+#include "base/core/mem.h"
 #include "control/manager/orchestrator/recovery.h"
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/peers.h"

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 
-#include "base/clock.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
+#include "base/core/mem.h"
 #include "control/manager/orchestrator/roots.h"
 #include "control/meshd/manager/manager_int.h"
 #include "control/meshd/manager/roots.h"

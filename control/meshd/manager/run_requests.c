@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* orch_run decides; this file commits the result, retries when objects changed meanwhile, and answers. */
-#include "base/clock.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/core/mem.h"
 #include "control/manager/orchestrator/standalone.h"
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/manager_int.h"

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/meshd/manager/trust.h"
 
-#include "base/log.h"
-#include "base/loop_time.h"
-#include "base/mem.h"
+#include "base/os/log.h"
+#include "control/loop/loop_time.h"
+#include "base/core/mem.h"
 #include "control/meshd/manager/rate_limit.h"
 
 #define CONNECTIONS_MAX 16 /* per node; a manager needs three */

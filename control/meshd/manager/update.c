@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "base/clock.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/core/mem.h"
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/manager_int.h"
 #include "control/meshd/manager/roots.h"

@@ -7,8 +7,8 @@
 #include <stdio.h>
 #include <sys/socket.h>
 
-#include "base/io.h"
-#include "base/mem.h"
+#include "base/os/io.h"
+#include "base/core/mem.h"
 #include "base/net/ip_addr.h"
 #include "control/meshd/node/address.h"
 #include "control/meshd/node/meshd.h"

@@ -5,7 +5,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/err.h"
+#include "base/core/err.h"
 
 /*
  * "eth0", "10.0.0.1", "10.0.0.1:2377" or "[fd00::1]:2377" to address and port (def without one). local: must be this

@@ -5,9 +5,9 @@
 #include <fcntl.h>
 #include <stdio.h>
 
-#include "base/fs.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/os/fs.h"
+#include "base/os/log.h"
+#include "base/core/mem.h"
 #include "control/manager/raft/raft_node.h"
 #include "control/meshd/node/state.h"
 #include "control/net/ca.h"

@@ -8,7 +8,7 @@
 
 #include <stdbool.h>
 
-#include "base/err.h"
+#include "base/core/err.h"
 
 /*
  * Before the files are read: restores swarm and identity/node.key from their copies, or the copies from them. Fails, with

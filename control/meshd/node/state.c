@@ -8,10 +8,10 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-#include "base/fs.h"
-#include "base/log.h"
-#include "base/map.h"
-#include "base/mem.h"
+#include "base/os/fs.h"
+#include "base/os/log.h"
+#include "base/core/map.h"
+#include "base/core/mem.h"
 #include "control/manager/store/store.h"
 #include "control/meshd/node/address.h"
 

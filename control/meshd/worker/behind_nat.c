@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/meshd/worker/behind_nat.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "base/net/underlay.h"
 #include "control/net/pair.h"
 

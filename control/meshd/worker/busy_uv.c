@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/meshd/worker/busy.h"
 
-#include "base/clock.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/core/mem.h"
 #include "control/agent/containers.h"
 #include "control/agent/procfs.h"
 #include "control/blocking/work_uv.h"

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/agent/containers.h"
 #include "control/blocking/work_uv.h"
 #include "control/meshd/node/meshd.h"

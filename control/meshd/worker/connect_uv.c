@@ -7,9 +7,9 @@
 #include <poll.h>
 #include <unistd.h>
 
-#include "base/clock.h"
-#include "base/mem.h"
-#include "base/net/tcp_info.h"
+#include "base/os/clock.h"
+#include "base/core/mem.h"
+#include "control/meshd/worker/tcp_info.h"
 #include "control/agent/containers.h"
 #include "control/loop/handle_uv.h"
 #include "control/meshd/worker/network.h"

@@ -2,8 +2,8 @@
 /*
  * A node that was away while all managers it knew were replaced asks other nodes who the managers are now, at the node port.
  */
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/os/log.h"
+#include "base/core/mem.h"
 #include "control/meshd/worker/discover.h"
 #include "control/meshd/worker/session.h"
 

@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 #define MB UINT64_C(1000000)
 #define GB (1000 * MB)

@@ -2,9 +2,9 @@
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/prom.h"
+#include "base/os/log.h"
+#include "base/core/mem.h"
+#include "base/text/prom.h"
 #include "control/api/common/events.h"
 #include "control/api/images/images.h"
 #include "control/features/images/node/old_images.h"

@@ -3,8 +3,8 @@
 #include <ifaddrs.h>
 #include <linux/if_arp.h>
 
-#include "base/fs.h"
-#include "base/mem.h"
+#include "base/os/fs.h"
+#include "base/core/mem.h"
 #include "control/agent/containers.h"
 #include "control/agent/oci/spec.h"
 #include "control/agent/standalone/networks.h"

@@ -13,10 +13,10 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
-#include "base/clock.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/core/mem.h"
 #include "base/net/underlay.h"
-#include "base/version.h"
+#include "base/core/version.h"
 #include "control/doctor/mtu.h"
 #include "control/meshd/worker/doctor.h"
 #include "control/meshd/worker/network.h"

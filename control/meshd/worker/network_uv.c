@@ -6,8 +6,8 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/os/log.h"
+#include "base/core/mem.h"
 #include "control/agent/logs/access.h"
 #include "control/agent/adopt.h"
 #include "control/agent/overlays.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/meshd/worker/outcomes.h"
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "control/agent/containers.h"
 #include "control/agent/limits.h"
 #include "control/blocking/work_uv.h"

@@ -3,7 +3,7 @@
 
 #include <errno.h>
 
-#include "base/log.h"
+#include "base/os/log.h"
 #include "base/net/underlay.h"
 #include "control/features/images/node/share.h"
 #include "control/features/volumes/transfer/transfer.h"

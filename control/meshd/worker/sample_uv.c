@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/meshd/worker/sample.h"
 
-#include "base/clock.h"
-#include "base/map.h"
+#include "base/os/clock.h"
+#include "base/core/map.h"
 #include "control/agent/containers.h"
 #include "control/agent/procfs.h"
 #include "control/blocking/work_uv.h"

@@ -5,10 +5,10 @@
  */
 #include <stdio.h>
 
-#include "base/clock.h"
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/version.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
+#include "base/core/mem.h"
+#include "base/core/version.h"
 #include "control/agent/volume/stamps.h"
 #include "control/agent/volume/volume_keep.h"
 #include "control/features/volumes/node/inventory.h"

@@ -3,7 +3,7 @@
 
 #include <netinet/in.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "control/agent/containers.h"
 #include "control/agent/logs/status.h"
 #include "control/agent/task/programs.h"

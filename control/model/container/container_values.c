@@ -6,7 +6,7 @@
 #include <sys/resource.h>
 
 #include "base/device/device.h"
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/model/model.h"
 
 size_t md_line_length(const char *text)

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/model/container/host_config.h"
 
-#include "base/map.h"
-#include "base/mem.h"
-#include "base/path.h"
+#include "base/core/map.h"
+#include "base/core/mem.h"
+#include "base/text/path.h"
 #include "control/model/json.h"
 
 #define T md_run_config

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/go/gotmpl.h"
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 /* Takes value. any_case: also adds it with the key in lower case. */
 static void set(const struct tmpl_vars *v, json_t *o, const char *key, json_t *value)

@@ -9,8 +9,8 @@
  */
 #pragma once
 
-#include "base/buf.h"
-#include "base/schema.h"
+#include "base/core/buf.h"
+#include "base/core/schema.h"
 
 struct tmpl_vars {
 	const char *service_id, *service_name;

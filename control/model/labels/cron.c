@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 #define LABEL_ZONE MD_LABEL_CRON ".zone"
 #define LABEL_OVERLAP MD_LABEL_CRON ".overlap"

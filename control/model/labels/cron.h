@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "base/calendar/cron.h"
+#include "control/model/calendar/cron.h"
 #include "control/model/model.h"
 
 #define MD_LABEL_CRON "mesh.cron"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/model/labels/idle_labels.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 /* in_force: the names that the same object has at a place where they count; may be NULL. */
 static void find(const struct str_map *labels, enum label_place place, const struct str_map *in_force,

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "base/map.h"
+#include "base/core/map.h"
 #include "base/spec/label_places.h"
 #include "control/model/model.h"
 

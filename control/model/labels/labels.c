@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "base/spec/label_places.h"
 #include "base/spec/routes/further.h"
 #include "base/spec/routes/options.h"

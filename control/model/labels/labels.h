@@ -8,9 +8,9 @@
  */
 #pragma once
 
-#include "base/clock.h"
-#include "base/err.h"
-#include "base/schema.h"
+#include "base/os/clock.h"
+#include "base/core/err.h"
+#include "base/core/schema.h"
 #include "base/spec/routes/route.h"
 #include "control/model/model.h"
 #include "control/model/routes/split.h"

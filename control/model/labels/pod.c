@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/model/labels/pod.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/model/labels/labels.h"
 
 const char *md_pod_name(const struct str_map *labels)

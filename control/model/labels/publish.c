@@ -3,7 +3,7 @@
 
 #include <ctype.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "dataplane/state/listener.h"
 
 #define SEPARATORS ", "

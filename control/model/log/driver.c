@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <strings.h>
 
-#include "base/clock.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/core/mem.h"
 #include "control/model/log/source.h"
 
 #define UNIX_PATH_BYTES 107

@@ -4,9 +4,9 @@
 #include <jansson.h>
 #include <regex.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "base/go/template.h"
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 #define PATTERN_MAX 500
 #define TAG_MAX 1024

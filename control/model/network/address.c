@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/model/network/address.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 static const char *const state_texts[] = { "checking", "active", "refused" };
 _Static_assert(ARRAY_SIZE(state_texts) == MD_ADDRESS_STATE_MAX, "one text a state");

@@ -3,8 +3,8 @@
 
 #include <stdio.h>
 
-#include "base/map.h"
-#include "base/mem.h"
+#include "base/core/map.h"
+#include "base/core/mem.h"
 
 void md_builtin_network_id(const char *name, char out[65])
 {

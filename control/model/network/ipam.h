@@ -2,7 +2,7 @@
 /* Role: the option of a network that says in which order its addresses are given. */
 #pragma once
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/model/model.h"
 
 #define MD_IPAM_SERIAL "com.docker.network.ipam.serial"

@@ -3,7 +3,7 @@
 
 #include <endian.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "base/net/vlan.h"
 #include "control/model/labels/labels.h"
 

@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "control/model/model.h"
 
 #define MD_LABEL_REPLACE_AFTER "mesh.replace.after"

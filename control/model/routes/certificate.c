@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/model/routes/certificate.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 static const char *const source_texts[] = { "cluster", "acme", "secret" };
 _Static_assert(ARRAY_SIZE(source_texts) == MD_CERT_SOURCE_MAX, "one text a source");

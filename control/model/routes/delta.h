@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "base/id.h"
+#include "base/core/id.h"
 #include "base/spec/routes/route.h"
 
 /* A service whose tasks answer requests of a route. They are its endpoints on the ingress network. */

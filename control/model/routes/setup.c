@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/model/routes/setup.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "base/net/ban.h"
 #include "control/model/log/driver.h"
 

@@ -3,7 +3,7 @@
 
 #include <strings.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "base/net/ip_addr.h"
 
 #define ALNUM "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"

@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "base/map.h"
+#include "base/core/map.h"
 #include "control/model/routes/delta.h"
 #include "dataplane/state/state.h"
 

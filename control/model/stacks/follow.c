@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/model/stacks/follow.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/model/stacks/release.h"
 
 static const char *const state_texts[] = { "pending", "deploying", "deployed", "failed", "suspended" };

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/model/stacks/release.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 static const char *const states[MD_RELEASE_STATE_MAX] = { "running", "completed", "failed", "superseded" };
 static const char *const actions[MD_ACTION_MAX] = { "keep", "create", "update", "remove" };

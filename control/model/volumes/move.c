@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/model/volumes/move.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 static const char *const state_texts[] = {
 	"copying", "paused", "stopping", "finishing", "starting", "done", "cancelled"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/model/volumes/plugins.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/model/labels/labels.h"
 
 bool md_driver_is_plugin(const char *driver)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/model/volumes/stamp.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 const struct md_stamp *md_stamp_named(const struct md_stamps *l, const char *name)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/model/volumes/standby.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 #define NOTICE_NS (10 * NS_PER_SEC) /* until a silence is noticed, if a leader has to be elected first */
 

@@ -2,8 +2,8 @@
 /* Role: the labels by which a volume asks for a standby on another node (docs/operations/volume-standbys.md). Pure. */
 #pragma once
 
-#include "base/clock.h"
-#include "base/schema.h"
+#include "base/os/clock.h"
+#include "base/core/schema.h"
 
 #define MD_LABEL_COPIES "mesh.copies"
 #define MD_LABEL_COPIES_EVERY "mesh.copies.every"

@@ -4,9 +4,9 @@
 #include <fnmatch.h>
 #include <stdio.h>
 
-#include "base/mem.h"
-#include "base/path.h"
-#include "base/sha256.h"
+#include "base/core/mem.h"
+#include "base/text/path.h"
+#include "base/core/sha256.h"
 #include "control/model/labels/labels.h"
 #include "control/model/volumes/plugins.h"
 #include "control/model/volumes/stamp.h"

@@ -6,8 +6,8 @@
  */
 #pragma once
 
-#include "base/id.h"
-#include "base/schema.h"
+#include "base/core/id.h"
+#include "base/core/schema.h"
 
 enum peer_kind {
 	PEER_HELLO = 1, /* struct peer_hello; both ways, first */

@@ -13,7 +13,7 @@
 
 #include <uv.h>
 
-#include "base/err.h"
+#include "base/core/err.h"
 #include "control/model/model.h"
 
 struct tls_listener;

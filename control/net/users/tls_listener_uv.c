@@ -6,9 +6,9 @@
 #include <netinet/in.h>
 #include <sys/socket.h>
 
-#include "base/clock.h"
-#include "base/log.h"
-#include "base/map.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
+#include "base/core/map.h"
 #include "control/loop/handle_uv.h"
 #include "control/net/users/tls_server.h"
 #include "control/net/net.h"

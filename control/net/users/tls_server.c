@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/net/users/tls_server.h"
 
-#include "base/clock.h"
-#include "base/map.h"
+#include "base/os/clock.h"
+#include "base/core/map.h"
 #include "control/net/issue.h"
 
 /* A certificate is used for half of its life. */

@@ -3,8 +3,8 @@
 
 #include <ctype.h>
 
-#include "base/clock.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/core/mem.h"
 #include "control/net/ca.h"
 #include "control/net/issue.h"
 #include "control/net/x509.h"

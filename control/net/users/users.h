@@ -8,7 +8,7 @@
  */
 #pragma once
 
-#include "base/err.h"
+#include "base/core/err.h"
 #include "control/model/model.h"
 
 #define USER_NAME_MAX 64

@@ -2,9 +2,9 @@
 /* The manager's end of logs: merges the lines of several nodes for one reader. */
 #include "control/rpc/streams/logs.h"
 
-#include "base/clock.h"
-#include "base/log_position.h"
-#include "base/map.h"
+#include "base/os/clock.h"
+#include "base/text/log_position.h"
+#include "base/core/map.h"
 
 struct part {
 	struct api_logs *logs;

@@ -2,7 +2,7 @@
 /* The manager's end of a pipe. */
 #include "control/rpc/streams/pipe.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 struct api_pipe {
 	struct rpc_call *stream;

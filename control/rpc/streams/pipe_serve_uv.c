@@ -2,7 +2,7 @@
 /* The node's end of a pipe: a connection to its own API. */
 #include "control/rpc/streams/pipe.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/loop/handle_uv.h"
 
 struct served {

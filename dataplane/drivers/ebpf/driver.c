@@ -6,8 +6,8 @@
 #include <stdio.h>
 #include <sys/vfs.h>
 
-#include "base/clock.h"
-#include "base/log.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
 #include "dataplane/drivers/ebpf/ended.h"
 #include "dataplane/drivers/ebpf/tasks.h"
 #include "dataplane/drivers/ebpf/uplinks.h"

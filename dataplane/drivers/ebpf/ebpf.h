@@ -17,7 +17,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/err.h"
+#include "base/core/err.h"
 #include "dataplane/report/stats.h"
 #include "dataplane/report/trace.h"
 

@@ -5,7 +5,7 @@
 
 #include <bpf/bpf.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "dataplane/drivers/ebpf/internal.h"
 
 #define EVERY_NS (60 * NS_PER_SEC)

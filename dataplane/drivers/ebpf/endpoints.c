@@ -2,7 +2,7 @@
 /* The tables of endpoints and of the interfaces of tasks, which refer to each other and to backends. */
 #include <bpf/bpf.h>
 
-#include "base/log.h"
+#include "base/os/log.h"
 #include "dataplane/drivers/ebpf/internal.h"
 
 uint32_t iface_of(const struct ebpf *e, uint32_t vni, const struct abi_addr *ip, const struct abi_iface **out)

@@ -11,9 +11,9 @@
 #include <bpf/bpf.h>
 #include <bpf/libbpf.h>
 
-#include "base/clock.h"
-#include "base/log.h"
-#include "base/thread.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
+#include "base/os/thread.h"
 #include "dataplane/drivers/ebpf/internal.h"
 
 #define RETRY_MS 1000

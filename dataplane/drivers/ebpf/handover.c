@@ -8,8 +8,8 @@
 #include <bpf/bpf.h>
 #include <bpf/btf.h>
 
-#include "base/clock.h"
-#include "base/log.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
 #include "dataplane/drivers/ebpf/handover.h"
 
 /* ---- indexes ---- */

@@ -5,7 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "bpf/outcomes/abi.h"
 #include "dataplane/drivers/ebpf/internal.h"
 #include "dataplane/state/proxy_fds.h"

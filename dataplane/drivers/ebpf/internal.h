@@ -8,8 +8,8 @@
 #include <linux/bpf.h>
 #include <pthread.h>
 
-#include "base/hset.h"
-#include "base/map.h"
+#include "dataplane/state/hset.h"
+#include "base/core/map.h"
 #include "bpf/abi.h"
 #include "dataplane/drivers/ebpf/ebpf.h"
 #include "dataplane/drivers/ebpf/maglev.h"

@@ -5,7 +5,7 @@
  */
 #include <time.h>
 
-#include "base/log.h"
+#include "base/os/log.h"
 #include "dataplane/drivers/ebpf/internal.h"
 
 #define RETIRED_MS 20

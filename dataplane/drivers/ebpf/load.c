@@ -13,7 +13,7 @@
 #include <bpf/bpf.h>
 #include <bpf/libbpf.h>
 
-#include "base/log.h"
+#include "base/os/log.h"
 #include "dataplane/drivers/ebpf/internal.h"
 #include "clients6.skel.h"
 #include "from_xdp.skel.h"

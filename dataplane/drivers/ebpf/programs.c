@@ -13,7 +13,7 @@
 #include <bpf/bpf.h>
 #include <bpf/libbpf.h>
 
-#include "base/log.h"
+#include "base/os/log.h"
 #include "dataplane/drivers/ebpf/internal.h"
 
 /* "p", 16 hex digits of the hash, "_", the program's name. */

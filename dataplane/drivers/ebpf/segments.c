@@ -4,7 +4,7 @@
 
 #include <bpf/bpf.h>
 
-#include "base/thread.h"
+#include "base/os/thread.h"
 #include "dataplane/drivers/ebpf/internal.h"
 
 /* An array with so many segments has its next one made ahead of time. */

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 #include "dataplane/drivers/ebpf/sizes.h"
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "bpf/abi.h"
 
 #define FACTOR 4

@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "base/log.h"
+#include "base/os/log.h"
 #include "dataplane/netlink/xdp_link.h"
 
 static struct xdp_uplink *uplink_of(struct xdp_uplinks *all, int ifindex)

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "base/log.h"
+#include "base/os/log.h"
 #include "dataplane/drivers/nft/fast.h"
 #include "dataplane/drivers/nft/steer.h"
 #include "dataplane/netlink/marked.h"

@@ -4,7 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "base/net/checksum.h"
+#include "dataplane/probe/checksum.h"
 #include "dataplane/drivers/nft/rules_int.h"
 
 /* The stack counts resets, and puts fragments together. */

@@ -4,7 +4,7 @@
 #include <net/if.h>
 #include <stdio.h>
 
-#include "base/log.h"
+#include "base/os/log.h"
 #include "dataplane/drivers/nft/rules_int.h"
 #include "dataplane/netlink/marked.h"
 #include "dataplane/netlink/netns.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "dataplane/parts/addresses/hearing.h"
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 
 #define ROUND_NS NS_PER_SEC
 #define RETRY_NS (250 * NS_PER_MS)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "dataplane/parts/addresses/heartbeat.h"
 
-#include "base/sha256.h"
+#include "base/core/sha256.h"
 
 #define MAGIC 0x31726461u /* "adr1"; the same secret signs hellos, which begin otherwise */
 #define TAG 16

@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "base/buf.h"
+#include "base/core/buf.h"
 #include "base/net/ip_addr.h"
 
 #define HEARTBEAT_SECRET 32

@@ -7,8 +7,8 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#include "base/log.h"
-#include "base/thread.h"
+#include "base/os/log.h"
+#include "base/os/thread.h"
 #include "dataplane/netlink/held.h"
 #include "dataplane/netlink/sockdiag.h"
 #include "dataplane/parts/addresses/memo.h"

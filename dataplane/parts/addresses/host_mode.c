@@ -3,8 +3,8 @@
 
 #include <netinet/in.h>
 
-#include "base/clock.h"
-#include "base/log.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
 #include "dataplane/netlink/sockdiag.h"
 #include "dataplane/node/node.h"
 #include "dataplane/parts/addresses/holder.h"

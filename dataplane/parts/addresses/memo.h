@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "base/map.h"
+#include "base/core/map.h"
 
 struct memo_entry {
 	char name[64];

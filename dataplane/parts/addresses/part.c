@@ -3,8 +3,8 @@
 
 #include <stdio.h>
 
-#include "base/clock.h"
-#include "base/log.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
 #include "dataplane/netlink/announced.h"
 #include "dataplane/netlink/held.h"
 #include "dataplane/parts/addresses/holder.h"

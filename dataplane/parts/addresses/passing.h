@@ -12,7 +12,7 @@
 
 #include <net/if.h>
 
-#include "base/buf.h"
+#include "base/core/buf.h"
 #include "base/net/ip_addr.h"
 
 struct passing_rule {

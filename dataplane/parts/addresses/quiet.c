@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "dataplane/parts/addresses/quiet.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "dataplane/netlink/netns.h"
 #include "dataplane/parts/addresses/memo.h"
 

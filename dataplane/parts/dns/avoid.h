@@ -2,7 +2,7 @@
 /* Role: keeps tasks on silent nodes out of the names of their service. Pure. */
 #pragma once
 
-#include "base/map.h"
+#include "base/core/map.h"
 #include "dataplane/state/state.h"
 
 /*

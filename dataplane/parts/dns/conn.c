@@ -3,7 +3,7 @@
 #include <sys/epoll.h>
 #include <sys/socket.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "dataplane/parts/dns/server_int.h"
 
 #define CONNS_MAX 64 /* TCP clients of one task */

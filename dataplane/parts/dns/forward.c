@@ -4,7 +4,7 @@
 #include <sys/epoll.h>
 #include <sys/socket.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "dataplane/parts/dns/server_int.h"
 
 #define TRY_NS (2 * NS_PER_SEC)

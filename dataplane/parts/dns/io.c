@@ -4,7 +4,7 @@
 #include <sys/epoll.h>
 #include <sys/socket.h>
 
-#include "base/log.h"
+#include "base/os/log.h"
 #include "dataplane/parts/dns/server_int.h"
 
 void dns_watch(struct dns_server *s, struct src *src, uint32_t events, int op)

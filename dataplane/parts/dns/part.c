@@ -4,7 +4,7 @@
 #include <sys/socket.h>
 #include <sys/syscall.h>
 
-#include "base/log.h"
+#include "base/os/log.h"
 #include "dataplane/netlink/netns.h"
 #include "dataplane/nftables/redirect.h"
 #include "dataplane/parts/dns/avoid.h"

@@ -3,7 +3,7 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "dataplane/parts/dns/server_int.h"
 
 #define CONF_CHECK_NS (1 * NS_PER_SEC)

@@ -7,7 +7,7 @@
 #include <sys/eventfd.h>
 #include <sys/socket.h>
 
-#include "base/log.h"
+#include "base/os/log.h"
 #include "dataplane/parts/dns/server_int.h"
 
 #define BATCH 32

@@ -11,9 +11,9 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
-#include "base/buf.h"
-#include "base/clock.h"
-#include "base/map.h"
+#include "base/core/buf.h"
+#include "base/os/clock.h"
+#include "base/core/map.h"
 #include "dataplane/parts/dns/cache.h"
 #include "dataplane/parts/dns/server.h"
 #include "dataplane/parts/dns/upstream.h"

@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 
 #define SEARCH_NS (100 * NS_PER_MS) /* a resolver library tries the next search domain within this time */
 

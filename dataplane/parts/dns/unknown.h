@@ -6,8 +6,8 @@
  */
 #pragma once
 
-#include "base/id.h"
-#include "base/map.h"
+#include "base/core/id.h"
+#include "base/core/map.h"
 
 #define DNS_UNKNOWN_MAX 256
 #define DNS_UNKNOWN_TASK_MAX 8 /* so that one task does not push out the names of others */

@@ -10,7 +10,7 @@
  */
 #pragma once
 
-#include "base/map.h"
+#include "base/core/map.h"
 #include "dataplane/state/state.h"
 
 struct dns_zone;

@@ -3,7 +3,7 @@
 
 #include <netinet/in.h>
 
-#include "base/log.h"
+#include "base/os/log.h"
 #include "bpf/abi.h"
 #include "dataplane/drivers/nft/rules.h"
 #include "dataplane/netlink/netns.h"

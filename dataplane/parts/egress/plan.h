@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "base/buf.h"
+#include "base/core/buf.h"
 #include "dataplane/netlink/policy_routes.h"
 #include "dataplane/netlink/reserve.h"
 #include "dataplane/plan/own.h"

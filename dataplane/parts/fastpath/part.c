@@ -9,8 +9,8 @@
 #include <stdio.h>
 #include <sys/param.h>
 
-#include "base/clock.h"
-#include "base/log.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
 #include "dataplane/netlink/fib.h"
 #include "dataplane/nftables/compare.h"
 #include "dataplane/nftables/compile.h"

@@ -9,8 +9,8 @@
 #include <stdio.h>
 #include <sys/param.h>
 
-#include "base/clock.h"
-#include "base/log.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
 #include "dataplane/nftables/foreign.h"
 #include "dataplane/parts/firewall/private.h"
 #include "dataplane/parts/firewall/survey.h"

@@ -10,7 +10,7 @@
 
 #include <net/if.h>
 
-#include "base/map.h"
+#include "base/core/map.h"
 #include "dataplane/netlink/nfnl.h"
 
 #define FW_USER_CHAIN "DOCKER-USER"

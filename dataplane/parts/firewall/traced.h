@@ -6,8 +6,8 @@
  */
 #pragma once
 
-#include "base/map.h"
-#include "base/mem.h"
+#include "base/core/map.h"
+#include "base/core/mem.h"
 #include "base/net/ip_addr.h"
 
 #define TRACED_DROPS_MAX 4096

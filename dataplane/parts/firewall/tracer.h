@@ -10,7 +10,7 @@
 
 #include <sys/types.h>
 
-#include "base/schema.h"
+#include "base/core/schema.h"
 #include "dataplane/parts/firewall/traced.h"
 
 #define TRACER_PORT 8 /* IANA has not assigned it */

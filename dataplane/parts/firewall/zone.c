@@ -3,11 +3,11 @@
 
 #include <errno.h>
 
-#include "base/clock.h"
-#include "base/fs.h"
-#include "base/log.h"
-#include "base/spawn.h"
-#include "base/thread.h"
+#include "base/os/clock.h"
+#include "base/os/fs.h"
+#include "base/os/log.h"
+#include "base/os/spawn.h"
+#include "base/os/thread.h"
 
 #define WAIT_MAX_NS (300 * NS_PER_SEC)
 #define COMMAND_MS 15000

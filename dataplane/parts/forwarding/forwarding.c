@@ -5,9 +5,9 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "base/fs.h"
-#include "base/log.h"
-#include "base/schema.h"
+#include "base/os/fs.h"
+#include "base/os/log.h"
+#include "base/core/schema.h"
 #include "dataplane/netlink/netns.h"
 #include "dataplane/nftables/compare.h"
 #include "dataplane/nftables/compile.h"

@@ -2,7 +2,7 @@
 /* Keeps the kernel's forwarding on, and limited to containers (forwarding.h). */
 #include "dataplane/parts/part.h"
 
-#include "base/log.h"
+#include "base/os/log.h"
 #include "dataplane/netlink/netns.h"
 #include "dataplane/parts/forwarding/forwarding.h"
 

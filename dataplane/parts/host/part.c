@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "dataplane/parts/host/part.h"
 
-#include "base/log.h"
+#include "base/os/log.h"
 #include "dataplane/parts/host/survey.h"
 
 struct host_part {

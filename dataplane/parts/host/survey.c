@@ -7,7 +7,7 @@
 #include <netinet/tcp.h>
 #include <stdio.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "dataplane/netlink/child_link.h"
 #include "dataplane/netlink/held.h"
 #include "dataplane/netlink/netns.h"

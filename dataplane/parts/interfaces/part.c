@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "base/log.h"
+#include "base/os/log.h"
 #include "dataplane/netlink/netns.h"
 #include "dataplane/netlink/source.h"
 #include "dataplane/node/mtu.h"

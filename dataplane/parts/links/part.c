@@ -2,7 +2,7 @@
 /* Keeps the links, routes and sysctls that meshd has set (docs/reference/host.md) as they are. */
 #include "dataplane/parts/part.h"
 
-#include "base/log.h"
+#include "base/os/log.h"
 #include "dataplane/netlink/kept.h"
 
 struct links_part {

@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <sys/param.h>
 
-#include "base/clock.h"
-#include "base/log.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
 #include "dataplane/node/peer.h"
 #include "dataplane/node/sockets.h"
 #include "dataplane/parts/listeners/delivery.h"

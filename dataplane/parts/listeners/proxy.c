@@ -3,8 +3,8 @@
 
 #include <stdio.h>
 
-#include "base/clock.h"
-#include "base/log.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
 #include "dataplane/node/peer.h"
 
 #define LOOK_MIN_NS (10 * NS_PER_MS)

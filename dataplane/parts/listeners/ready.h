@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "dataplane/state/listener.h"
 #include "dataplane/state/substitutes.h"
 

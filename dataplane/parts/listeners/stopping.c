@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "dataplane/parts/listeners/stopping.h"
 
-#include "base/log.h"
+#include "base/os/log.h"
 #include "dataplane/netlink/netns.h"
 #include "dataplane/nftables/compile.h"
 #include "dataplane/node/node.h"

@@ -3,7 +3,7 @@
 
 #include <errno.h>
 
-#include "base/log.h"
+#include "base/os/log.h"
 #include "bpf/abi.h"
 #include "dataplane/probe/liveness.h"
 #include "dataplane/state/silence.h"

@@ -4,7 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 
-#include "base/log.h"
+#include "base/os/log.h"
 #include "dataplane/wire/wire_lan.h"
 
 static bool has_network(const struct dp_task_lans *l, const char *network)

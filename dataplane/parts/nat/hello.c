@@ -3,7 +3,7 @@
 
 #include <netinet/in.h>
 
-#include "base/sha256.h"
+#include "base/core/sha256.h"
 
 #define TAG 16
 #define SIGNED (HELLO_SIZE - TAG)

@@ -8,7 +8,7 @@
 
 #include <stdbool.h>
 
-#include "base/buf.h"
+#include "base/core/buf.h"
 #include "base/net/ip_addr.h"
 
 #define HELLO_MAGIC 0x006e6174u /* no VXLAN header begins like this */

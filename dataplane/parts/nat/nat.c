@@ -6,8 +6,8 @@
 #include <stdio.h>
 #include <sys/epoll.h>
 
-#include "base/fs.h"
-#include "base/log.h"
+#include "base/os/fs.h"
+#include "base/os/log.h"
 #include "base/net/underlay.h"
 #include "dataplane/netlink/nat_link.h"
 #include "dataplane/netlink/netns.h"

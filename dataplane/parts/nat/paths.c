@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "base/net/underlay.h"
 
 #define RETRY_NS (1 * NS_PER_SEC)

@@ -8,7 +8,7 @@
  */
 #pragma once
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "dataplane/parts/nat/hello.h"
 
 #define PATHS_KEEP_NS (5 * NS_PER_SEC) /* between hellos; routers forget a flow of datagrams after 30 s */

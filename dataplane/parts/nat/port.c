@@ -6,7 +6,7 @@
 #include <netinet/in.h>
 #include <sys/socket.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 #define PACKET_MAX (60 + 8 + HELLO_SIZE)
 #define READ_AT_ONCE 256        /* a flood leaves the thread time for its other work */

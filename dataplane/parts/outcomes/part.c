@@ -3,8 +3,8 @@
 
 #include <pthread.h>
 
-#include "base/clock.h"
-#include "base/log.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
 #include "dataplane/drivers/ebpf/handshakes.h"
 #include "dataplane/parts/dns/part.h"
 #include "dataplane/parts/outcomes/describe.h"

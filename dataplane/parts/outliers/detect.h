@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "dataplane/state/state.h"
 
 #define DETECT_EVERY_NS (200 * NS_PER_MS)

@@ -7,7 +7,7 @@
 
 #include <errno.h>
 
-#include "base/log.h"
+#include "base/os/log.h"
 #include "dataplane/netlink/netns.h"
 #include "dataplane/netlink/proxy.h"
 #include "dataplane/nftables/sources.h"

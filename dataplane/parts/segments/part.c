@@ -9,7 +9,7 @@
 
 #include <stdio.h>
 
-#include "base/log.h"
+#include "base/os/log.h"
 #include "dataplane/drivers/ebpf/tasks.h"
 #include "dataplane/nftables/compare.h"
 #include "dataplane/nftables/compile.h"

@@ -3,8 +3,8 @@
 
 #include <arpa/inet.h>
 
-#include "base/map.h"
-#include "base/schema.h"
+#include "base/core/map.h"
+#include "base/core/schema.h"
 
 #define PORT_MIN 32768
 #define NAMED_MAX 4

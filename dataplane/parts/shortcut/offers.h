@@ -6,10 +6,10 @@
  */
 #pragma once
 
-#include "base/buf.h"
-#include "base/clock.h"
-#include "base/hset.h"
-#include "base/id.h"
+#include "base/core/buf.h"
+#include "base/os/clock.h"
+#include "dataplane/state/hset.h"
+#include "base/core/id.h"
 #include "bpf/abi.h"
 
 #define OFFERS_TEST_NS (10 * NS_PER_SEC)   /* between two tests of a node */

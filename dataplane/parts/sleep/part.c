@@ -9,8 +9,8 @@
 #include <stdio.h>
 #include <sys/socket.h>
 
-#include "base/clock.h"
-#include "base/log.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
 #include "bpf/abi.h"
 #include "dataplane/netlink/netns.h"
 #include "dataplane/node/peer.h"

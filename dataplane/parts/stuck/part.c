@@ -8,8 +8,8 @@
 #include <netinet/in.h>
 #include <sys/param.h>
 
-#include "base/clock.h"
-#include "base/log.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
 #include "bpf/abi.h"
 #include "dataplane/node/peer.h"
 #include "dataplane/node/sockets.h"

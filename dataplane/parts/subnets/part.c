@@ -5,8 +5,8 @@
  */
 #include "dataplane/parts/part.h"
 
-#include "base/fs.h"
-#include "base/log.h"
+#include "base/os/fs.h"
+#include "base/os/log.h"
 #include "dataplane/node/peer.h"
 #include "dataplane/plan/local.h"
 

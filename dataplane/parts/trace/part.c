@@ -6,7 +6,7 @@
 #include <netinet/tcp.h>
 #include <stdio.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "dataplane/parts/egress/part.h"
 
 #define EVENTS_EVERY_NS (50 * NS_PER_MS)

@@ -2,7 +2,7 @@
 /* Keeps the VXLAN device. Its MTU and that of tasks follow the narrowest route to another node. */
 #include "dataplane/parts/part.h"
 
-#include "base/log.h"
+#include "base/os/log.h"
 #include "dataplane/netlink/fib.h"
 #include "dataplane/netlink/netns.h"
 #include "dataplane/node/mtu.h"

@@ -2,7 +2,7 @@
 /* Finds the links by which clients may come in, and attaches the driver to them. */
 #include "dataplane/parts/part.h"
 
-#include "base/log.h"
+#include "base/os/log.h"
 #include "dataplane/wire/wire_lan.h"
 
 static bool has_int(const int *v, size_t n, int x)

@@ -4,7 +4,7 @@
 #include <errno.h>
 #include <net/if.h>
 
-#include "base/log.h"
+#include "base/os/log.h"
 
 static const uint8_t no_key[WG_KEY];
 

@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "base/log.h"
+#include "base/os/log.h"
 #include "dataplane/parts/wireguard/renewal.h"
 
 /* Forgets the devices, not what this node was told of keys. */

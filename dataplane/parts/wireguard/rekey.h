@@ -11,7 +11,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/map.h"
+#include "base/core/map.h"
 #include "dataplane/state/state.h"
 
 /* A turn, and a step in it. At rest: the last turn that is over. */

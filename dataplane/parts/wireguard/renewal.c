@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/clock.h"
-#include "base/log.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
 
 #define CALL_NS (100 * NS_PER_SEC) /* so old is a session that is renewed before it ends */
 /* Who has not answered for so long is gone. It includes the time to agree on a new session. */

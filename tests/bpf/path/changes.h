@@ -2,7 +2,7 @@
 /* Role: draining, failing and refusing tasks, and a restarted daemon. */
 #pragma once
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "tests/bpf/path/traffic.h"
 
 static void set_states(enum dp_backend_state s1, enum dp_backend_state s2)

@@ -5,7 +5,7 @@
 #include <netinet/tcp.h>
 #include <sched.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "tests/bpf/path/traffic.h"
 
 static bool no_flows(void *arg)

@@ -26,7 +26,7 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "bpf/abi.h"
 #include "dataplane/drivers/ebpf/ebpf.h"
 #include "tests/support/bpf_calls.h"

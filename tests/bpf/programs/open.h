@@ -2,7 +2,7 @@
 /* Role: the entries of open connections stay, whatever else comes. Connections differ by their client's port. */
 #pragma once
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "dataplane/drivers/ebpf/ended.h"
 #include "tests/bpf/programs/traffic.h"
 

@@ -2,15 +2,15 @@
 #include <errno.h>
 #include <stdio.h>
 
-#include "base/base64.h"
-#include "base/buf.h"
-#include "base/clock.h"
-#include "base/err.h"
-#include "base/hset.h"
-#include "base/id.h"
-#include "base/map.h"
-#include "base/sha256.h"
-#include "base/loop_time.h"
+#include "base/text/base64.h"
+#include "base/core/buf.h"
+#include "base/os/clock.h"
+#include "base/core/err.h"
+#include "dataplane/state/hset.h"
+#include "base/core/id.h"
+#include "base/core/map.h"
+#include "base/core/sha256.h"
+#include "control/loop/loop_time.h"
 #include "tests/support/test.h"
 
 static void an_error_tells_its_story_from_the_outside_in(void **state)

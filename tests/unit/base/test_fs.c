@@ -10,9 +10,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "base/fs.h"
-#include "base/mem.h"
-#include "base/path.h"
+#include "base/os/fs.h"
+#include "base/core/mem.h"
+#include "base/text/path.h"
 #include "tests/support/test.h"
 
 static char dir[64];

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Where a mesh.* name has an effect, and what is said of it elsewhere. */
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "base/spec/label_places.h"
 #include "tests/support/test.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "base/log_position.h"
+#include "base/text/log_position.h"
 
 #include "tests/support/test.h"
 

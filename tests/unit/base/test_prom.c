@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Prometheus text: the writer, a node's statistics, and the checker that tests both. */
-#include "base/mem.h"
-#include "base/prom.h"
+#include "base/core/mem.h"
+#include "base/text/prom.h"
 #include "control/meshd/scrape.h"
 #include "dataplane/report/stats.h"
 #include "tests/support/prom_check.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* What differs between two specs, and which tasks that replaces. */
 #include "base/go/gojson.h"
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "base/spec/changes.h"
 #include "tests/support/test.h"
 

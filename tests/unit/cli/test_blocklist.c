@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "tests/support/test.h"
-#include "base/buf.h"
+#include "base/core/buf.h"
 #include "cli/swarm/blocklist.c"
 
 /* The bans with a blank behind each, or the error. */

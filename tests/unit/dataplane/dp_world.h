@@ -26,9 +26,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/clock.h"
-#include "base/fs.h"
-#include "base/map.h"
+#include "base/os/clock.h"
+#include "base/os/fs.h"
+#include "base/core/map.h"
 #include "dataplane/parts/dns/dns.h"
 #include "dataplane/parts/dns/server.h"
 #include "dataplane/dp.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "tests/support/test.h"
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "dataplane/state/listener.h"
 
 static void a_listener_meets_ports_on_its_addresses(void **state)

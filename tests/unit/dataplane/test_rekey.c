@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/id.h"
+#include "base/core/id.h"
 #include "dataplane/parts/wireguard/rekey.h"
 #include "tests/support/test.h"
 

@@ -2,7 +2,7 @@
 #include <sched.h>
 #include <string.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "dataplane/plan/local.h"
 #include "dataplane/netlink/netns.h"
 #include "dataplane/nftables/sources.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/prom.h"
+#include "base/os/log.h"
+#include "base/core/mem.h"
+#include "base/text/prom.h"
 #include "control/features/addresses/node/addresses.h"
 #include "control/process/child_uv.h"
 

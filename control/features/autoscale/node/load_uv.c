@@ -4,9 +4,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/clock.h"
-#include "base/mem.h"
-#include "base/prom.h"
+#include "base/os/clock.h"
+#include "base/core/mem.h"
+#include "base/text/prom.h"
 #include "control/agent/containers.h"
 #include "control/agent/procfs.h"
 #include "control/blocking/work_uv.h"

@@ -2,7 +2,7 @@
 /* The certificates of the front door, the root of the cluster's authority, and the settings of ACME. */
 #include <ctype.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "control/features/door/api/handlers.h"
 #include "control/features/door/certs/requests.h"
 #include "control/features/door/certs/stored.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/door/certs/certs.h"
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "base/spec/routes/route.h"
 #include "control/features/door/certs/cover.h"
 #include "control/features/door/certs/dns.h"

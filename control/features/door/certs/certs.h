@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "control/manager/store/store.h"
 #include "control/model/routes/certificate.h"
 

@@ -3,8 +3,8 @@
 
 #include <stdio.h>
 
-#include "base/clock.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/core/mem.h"
 
 /* uacme prints a problem document (RFC 8555, 6.7) with one member on each line. */
 #define TYPE "\"type\": \"urn:ietf:params:acme:error:"

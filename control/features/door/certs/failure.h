@@ -5,7 +5,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/cause.h"
+#include "base/core/cause.h"
 
 struct failure {
 	char text[400]; /* one line of printable ASCII, never empty */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/door/certs/own.h"
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "base/spec/routes/further.h"
 #include "base/spec/routes/options.h"
 #include "base/spec/secret_labels.h"

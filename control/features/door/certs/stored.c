@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/door/certs/stored.h"
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "control/features/door/x509/authority.h"
 
 #define LETS_ENCRYPT "https://acme-v02.api.letsencrypt.org/directory"

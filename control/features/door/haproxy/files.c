@@ -4,7 +4,7 @@
 #include <dirent.h>
 #include <errno.h>
 
-#include "base/fs.h"
+#include "base/os/fs.h"
 #include "control/features/door/haproxy/config.h"
 #include "control/features/door/haproxy/layout.h"
 #include "control/features/door/haproxy/options.h"

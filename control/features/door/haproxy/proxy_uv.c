@@ -5,7 +5,7 @@
  */
 #include "control/features/door/haproxy/proxy_uv.h"
 
-#include "base/log.h"
+#include "base/os/log.h"
 #include "control/features/door/haproxy/files.h"
 #include "control/features/door/haproxy/runtime_uv.h"
 

@@ -4,7 +4,7 @@
 #include <ctype.h>
 #include <stdio.h>
 
-#include "base/io.h"
+#include "base/os/io.h"
 #include "base/spec/routes/options.h"
 #include "control/features/door/haproxy/backends.h"
 #include "control/features/door/haproxy/choices.h"

@@ -3,8 +3,8 @@
 
 #include <stdio.h>
 
-#include "base/mem.h"
-#include "base/sha256.h"
+#include "base/core/mem.h"
+#include "base/core/sha256.h"
 
 void door_mark(const void *p, size_t n, char out[DOOR_MARK_MAX])
 {

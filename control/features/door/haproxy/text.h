@@ -2,7 +2,7 @@
 /* Role: texts for HAProxy that are the same whenever the state is, and their marks. Pure. */
 #pragma once
 
-#include "base/schema.h"
+#include "base/core/schema.h"
 
 #define DOOR_MARK_MAX 33 /* a digest in hex, with the NUL */
 

@@ -4,7 +4,7 @@
 #include <ctype.h>
 #include <time.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "base/net/ip_addr.h"
 
 enum field { CLIENT, SECONDS, BYTES, REQUEST, FIELD_MAX };

@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "base/buf.h"
+#include "base/core/buf.h"
 #include "control/features/door/meter/line.h"
 
 /* clang-format off */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/door/meter/line.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 enum field { STATUS, QUEUE_MS, CONNECT_MS, ANSWER_MS, ALL_MS, NUMBERS };
 #define DIGITS_MAX 9

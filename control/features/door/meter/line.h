@@ -10,7 +10,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/id.h"
+#include "base/core/id.h"
 #include "base/spec/routes/route.h"
 
 /*

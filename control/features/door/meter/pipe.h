@@ -8,7 +8,7 @@
 
 #include <stdbool.h>
 
-#include "base/err.h"
+#include "base/core/err.h"
 
 #define DOOR_REQUESTS_FILE "door.requests" /* in the run directory */
 #define DOOR_REQUESTS_BYTES (1 << 20)

@@ -5,9 +5,9 @@
  */
 #include <unistd.h>
 
-#include "base/clock.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
+#include "base/core/mem.h"
 #include "control/agent/logs/access.h"
 #include "control/effects/node.h"
 #include "control/features/door/meter/pipe.h"

@@ -4,9 +4,9 @@
 #include <stdio.h>
 #include <sys/param.h>
 
-#include "base/clock.h"
-#include "base/mem.h"
-#include "base/prom.h"
+#include "base/os/clock.h"
+#include "base/core/mem.h"
+#include "base/text/prom.h"
 #include "control/features/door/meter/access.h"
 
 #define RATE_MIN 20 /* thousandths a second; less counts as none */

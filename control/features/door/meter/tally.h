@@ -6,8 +6,8 @@
  */
 #pragma once
 
-#include "base/buf.h"
-#include "base/map.h"
+#include "base/core/buf.h"
+#include "base/core/map.h"
 #include "control/features/door/meter/line.h"
 #include "control/model/json.h"
 #include "control/model/wire/wire.h"

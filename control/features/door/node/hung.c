@@ -5,9 +5,9 @@
 #include <signal.h>
 #include <stdlib.h>
 
-#include "base/fs.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/os/fs.h"
+#include "base/os/log.h"
+#include "base/core/mem.h"
 #include "control/agent/procfs.h"
 
 #define TEXT_MAX 4096

@@ -9,8 +9,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "base/fs.h"
-#include "base/mem.h"
+#include "base/os/fs.h"
+#include "base/core/mem.h"
 #include "base/spec/routes/route.h"
 
 #define SBIN "/usr/local/sbin:/usr/sbin:/sbin"

@@ -7,7 +7,7 @@
 
 #include <sys/types.h>
 
-#include "base/err.h"
+#include "base/core/err.h"
 
 /* The absolute path of HAProxy. name: a path, or a name to look for in PATH and the sbin directories. Caller frees. */
 char *door_program_find(const char *name, struct mesh_err *err);

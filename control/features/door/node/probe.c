@@ -9,7 +9,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "base/spec/routes/route.h"
 #include "control/features/door/haproxy/layout.h"
 

@@ -11,7 +11,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/features/door/helpers/supervisor/door.h"
 #include "control/process/child_uv.h"
 

@@ -3,8 +3,8 @@
 
 #include <fcntl.h>
 
-#include "base/io.h"
-#include "base/mem.h"
+#include "base/os/io.h"
+#include "base/core/mem.h"
 #include "control/features/door/haproxy/webhook.h"
 #include "control/loop/handle_uv.h"
 

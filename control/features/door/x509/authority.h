@@ -8,7 +8,7 @@
  */
 #pragma once
 
-#include "base/schema.h"
+#include "base/core/schema.h"
 
 /* A root for 20 years, whose name has the cluster's id. */
 int authority_make(const char *cluster, int64_t now, struct bytes *out, struct mesh_err *err) MESH_MUST_CHECK;

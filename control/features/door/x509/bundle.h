@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "base/schema.h"
+#include "base/core/schema.h"
 
 struct bundle {
 	struct bytes pem;              /* the certificate, its issuers without a root, and the key */

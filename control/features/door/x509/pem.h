@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "base/schema.h"
+#include "base/core/schema.h"
 
 #define PEM_CERTIFICATE "CERTIFICATE"
 #define PEM_EC_KEY "EC PRIVATE KEY"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/images/node/holdings.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/image/images.h"
 
 /* A registry gives an image by a manifest's digest, never by its id. */

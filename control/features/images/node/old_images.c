@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/images/node/old_images.h"
 
-#include "base/clock.h"
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/prom.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
+#include "base/core/mem.h"
+#include "base/text/prom.h"
 
 #define EVERY_MS 600000
 #define FILLING_MS 10000 /* instead, while the disk fills */

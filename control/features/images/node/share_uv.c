@@ -14,11 +14,11 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "base/io.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/os/io.h"
+#include "base/os/log.h"
+#include "base/core/mem.h"
 #include "base/net/underlay.h"
-#include "base/sha256.h"
+#include "base/core/sha256.h"
 #include "control/agent/files.h"
 #include "control/features/images/node/share.h"
 #include "control/image/images.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Clients that may use no published port. */
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "control/features/policy/api/handlers.h"
 #include "control/features/policy/bans.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* /_mesh/policy/seen: which services are connected with which, from the sockets of all tasks. */
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/features/policy/api/handlers.h"
 
 /* Who has which IPv4 address of the cluster's networks. */

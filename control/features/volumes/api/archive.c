@@ -2,8 +2,8 @@
 /* Backup and restore of a volume as a tar archive. A manager passes the request on to the node that has the volume. */
 #include <stdio.h>
 
-#include "base/clock.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/core/mem.h"
 #include "control/api/engine/volume_node.h"
 #include "control/features/volumes/api/handlers.h"
 #include "control/features/volumes/node/copy.h"

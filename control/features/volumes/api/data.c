@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* What would be lost with the disks of nodes. */
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "control/agent/volume/survey.h"
 #include "control/features/volumes/api/handlers.h"
 #include "control/features/volumes/moves/loss.h"

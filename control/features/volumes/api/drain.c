@@ -2,7 +2,7 @@
 /* What a drain of a node does with its data. */
 #include "control/features/volumes/moves/drain.h"
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "control/features/volumes/api/handlers.h"
 #include "control/features/volumes/copies/users.h"
 

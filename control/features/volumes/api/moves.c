@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Moves of volumes between nodes. */
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/features/volumes/api/handlers.h"
 #include "control/features/volumes/moves/requests.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Removes the old copies of volumes from all nodes. */
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/features/volumes/api/handlers.h"
 #include "control/features/volumes/moves/orders.h"
 

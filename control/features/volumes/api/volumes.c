@@ -2,8 +2,8 @@
 /* The volumes of all nodes, and the user's choice among their copies. */
 #include <sys/param.h>
 
-#include "base/clock.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/core/mem.h"
 #include "control/features/volumes/api/handlers.h"
 #include "control/features/volumes/copies/copies.h"
 #include "control/features/volumes/moves/loss.h"

@@ -3,8 +3,8 @@
 
 #include <sys/param.h>
 
-#include "base/clock.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/core/mem.h"
 
 const struct md_volume *volume_get(const struct store_tx *tx, const char *name)
 {

@@ -3,8 +3,8 @@
 
 #include <sys/param.h>
 
-#include "base/buf.h"
-#include "base/mem.h"
+#include "base/core/buf.h"
+#include "base/core/mem.h"
 #include "control/features/volumes/copies/generations.h"
 #include "control/manager/scheduler/scheduler.h"
 #include "control/model/volumes/plugins.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/volumes/copies/users.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 
 static bool keeps_anonymous(const struct md_service *s, const char *name)
 {

@@ -6,7 +6,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
-#include "base/io.h"
+#include "base/os/io.h"
 #include "control/features/volumes/helpers/tree.h"
 
 void blocks_init(struct blocks *r)

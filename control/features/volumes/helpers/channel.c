@@ -2,7 +2,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/io.h"
+#include "base/os/io.h"
 #include "control/features/volumes/helpers/message.h"
 #include "control/features/volumes/helpers/tree.h"
 

@@ -14,7 +14,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/io.h"
+#include "base/os/io.h"
 #include "control/helpers/shared/fence.h"
 #include "dataplane/probe/probe.h"
 

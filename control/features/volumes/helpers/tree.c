@@ -11,7 +11,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/io.h"
+#include "base/os/io.h"
 #include "control/features/volumes/helpers/xattrs.h"
 
 #define RESERVE_MAX (1ull << 30)

@@ -4,7 +4,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#include "base/io.h"
+#include "base/os/io.h"
 #include "control/features/volumes/helpers/acl.h"
 #include "control/features/volumes/helpers/tree.h"
 #include "control/features/volumes/helpers/verbs.h"

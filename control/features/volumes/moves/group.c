@@ -3,7 +3,7 @@
 
 #include <sys/param.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/features/volumes/copies/generations.h"
 #include "control/manager/scheduler/scheduler.h"
 #include "control/model/volumes/plugins.h"

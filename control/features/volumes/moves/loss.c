@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/volumes/moves/loss.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/features/volumes/copies/generations.h"
 #include "control/features/volumes/moves/group.h"
 

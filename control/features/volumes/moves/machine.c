@@ -15,8 +15,8 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "base/clock.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/core/mem.h"
 #include "control/features/volumes/copies/plan.h"
 #include "control/features/volumes/moves/mover.h"
 #include "control/features/volumes/moves/requests.h"

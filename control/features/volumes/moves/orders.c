@@ -3,7 +3,7 @@
 
 #include <sys/param.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/features/volumes/copies/generations.h"
 #include "control/features/volumes/moves/fences.h"
 #include "control/features/volumes/moves/group.h"

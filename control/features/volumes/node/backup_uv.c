@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* A backup makes its archive of a snapshot, so the client's speed does not matter to the tasks. */
-#include "base/clock.h"
-#include "base/log.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
 #include "control/agent/volume/holds.h"
 #include "control/agent/volume/of_plugin.h"
 #include "control/agent/volume/volume.h"

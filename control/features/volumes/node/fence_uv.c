@@ -4,8 +4,8 @@
 #include <fcntl.h>
 #include <inttypes.h>
 
-#include "base/fs.h"
-#include "base/log.h"
+#include "base/os/fs.h"
+#include "base/os/log.h"
 #include "control/agent/volume/fenced.h"
 #include "control/agent/volume/volume_disk.h"
 #include "control/helpers/shared/fence.h"

@@ -7,7 +7,7 @@
 #include <poll.h>
 #include <stdio.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "control/agent/core/work.h"
 #include "control/agent/task/pause.h"
 #include "control/agent/task/supervise.h"

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <sys/statvfs.h>
 
-#include "base/fs.h"
+#include "base/os/fs.h"
 #include "control/agent/task/supervise.h"
 #include "control/agent/volume/holds.h"
 #include "control/agent/volume/lock.h"

@@ -2,8 +2,8 @@
 /* A restore unpacks the archive beside the volume, and exchanges the two when the new one is whole and on disk. */
 #include <errno.h>
 
-#include "base/clock.h"
-#include "base/log.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
 #include "control/agent/volume/holds.h"
 #include "control/agent/volume/volume_disk.h"
 #include "control/agent/volume/volume_options.h"

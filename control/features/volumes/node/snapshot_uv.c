@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/volumes/node/snapshot.h"
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 
 #define QUICK_NS (500 * NS_PER_MS) /* after a pass that took longer, another one catches up first */
 #define FEW_BYTES (32 << 20)       /* unless it was a second one, and copied less than this */

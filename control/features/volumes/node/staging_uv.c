@@ -5,9 +5,9 @@
 #include <fcntl.h>
 #include <stdio.h>
 
-#include "base/clock.h"
-#include "base/io.h"
-#include "base/log.h"
+#include "base/os/clock.h"
+#include "base/os/io.h"
+#include "base/os/log.h"
 #include "control/agent/core/work.h"
 #include "control/agent/volume/holds.h"
 #include "control/agent/volume/lock.h"
@@ -16,7 +16,7 @@
 #include "control/agent/volume/volume_disk.h"
 #include "control/agent/volume/volume_options.h"
 #include "control/features/volumes/node/copy_int.h"
-#include "base/fs.h"
+#include "base/os/fs.h"
 
 /* In the folder of a standby: "INODE NAME" of each copy that is whole and on disk, until the next pass. */
 #define RENAMES "_renames"

@@ -6,9 +6,9 @@
 #include <errno.h>
 #include <fcntl.h>
 
-#include "base/clock.h"
-#include "base/fs.h"
-#include "base/log.h"
+#include "base/os/clock.h"
+#include "base/os/fs.h"
+#include "base/os/log.h"
 #include "control/agent/core/work.h"
 #include "control/features/volumes/node/snapshot.h"
 

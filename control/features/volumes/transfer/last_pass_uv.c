@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Asks the nodes that keep standbys of this node's volumes for a pass out of turn. */
-#include "base/log.h"
+#include "base/os/log.h"
 #include "control/features/volumes/transfer/transfer_int.h"
 
 #define CONNECT_MS 3000

@@ -5,8 +5,8 @@
  */
 #include <sys/param.h>
 
-#include "base/clock.h"
-#include "base/log.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
 #include "control/features/volumes/transfer/transfer_int.h"
 
 #define AGAIN_MS 50      /* doubled up to a tick; the sender may get its order later than this node */

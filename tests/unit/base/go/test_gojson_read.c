@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Keys in other spellings, keys that come twice, and values of wrong types: in general, and in what meshd reads so. */
-#include "base/base64.h"
+#include "base/text/base64.h"
 #include "tests/support/images_fixture.h"
 
-#include "base/fs.h"
+#include "base/os/fs.h"
 #include "control/image/images_int.h"
 #include "control/distribution/challenge.h"
 #include "control/api/common/body.h"

@@ -3,7 +3,7 @@
 #define PCRE2_CODE_UNIT_WIDTH 8
 #include <pcre2.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "base/spec/routes/budget.h"
 #include "base/spec/routes/regex.h"
 #include "tests/support/test.h"

@@ -2,7 +2,7 @@
 /* Input on raw connections: detach keys and WebSocket frames. */
 #include <string.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "base/net/detach.h"
 #include "base/net/websocket.h"
 #include "tests/support/test.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* What ssh is started with for -H ssh://. */
-#include "base/buf.h"
+#include "base/core/buf.h"
 #include "tests/support/test.h"
 #include "cli/core/ssh.c"
 #include "tests/support/no_daemon.h"

@@ -2,7 +2,7 @@
 /* The lab's DNS server: it knows the lab's machines and no other names. Random bytes get a valid answer or none. */
 #include <string.h>
 
-#include "base/id.h"
+#include "base/core/id.h"
 #include "tests/support/test.h"
 #include "cli/lab/names.c"
 #include "cli/lab/net.c"

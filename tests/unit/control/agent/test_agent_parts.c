@@ -13,8 +13,8 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#include "base/clock.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/core/mem.h"
 #include "control/agent/task/health.h"
 #include "control/agent/logs/log_file.h"
 #include "control/agent/oci/spec.h"

@@ -3,8 +3,8 @@
 #include <stdio.h>
 
 #include "base/device/device.h"
-#include "base/fs.h"
-#include "base/mem.h"
+#include "base/os/fs.h"
+#include "base/core/mem.h"
 #include "control/agent/device/cdi.h"
 #include "control/agent/oci/parts.h"
 #include "tests/support/test.h"

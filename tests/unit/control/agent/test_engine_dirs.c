@@ -6,8 +6,8 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "base/fs.h"
-#include "base/mem.h"
+#include "base/os/fs.h"
+#include "base/core/mem.h"
 #include "control/agent/oci/engine_dirs.h"
 
 static const struct engine_dirs dirs = { "own", "host" };

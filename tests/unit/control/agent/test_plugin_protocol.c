@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/agent/plugin/protocol.h"
 #include "control/model/volumes/plugins.h"
 #include "tests/support/test.h"

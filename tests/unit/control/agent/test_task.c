@@ -8,8 +8,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/id.h"
-#include "base/mem.h"
+#include "base/core/id.h"
+#include "base/core/mem.h"
 #include "control/agent/core/task_state.h"
 
 static const char *const action_names[] = { "status", "pull",         "prepare", "spawn",  "attach",      "detach",

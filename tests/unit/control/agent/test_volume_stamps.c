@@ -4,8 +4,8 @@
 #include <sched.h>
 #include <sys/mount.h>
 
-#include "base/fs.h"
-#include "base/mem.h"
+#include "base/os/fs.h"
+#include "base/core/mem.h"
 #include "control/agent/volume/fill.h"
 #include "control/agent/volume/volume_disk.h"
 #include "control/model/volumes/standby.h"

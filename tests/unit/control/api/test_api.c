@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The API from a client's side, over a cluster in memory. */
-#include "base/base64.h"
+#include "base/text/base64.h"
 #include "tests/support/api_asks.h"
 
 static void ping_and_versions(void **state)

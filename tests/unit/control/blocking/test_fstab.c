@@ -2,8 +2,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "base/fs.h"
-#include "base/mem.h"
+#include "base/os/fs.h"
+#include "base/core/mem.h"
 #include "control/blocking/fstab.h"
 #include "tests/support/test.h"
 

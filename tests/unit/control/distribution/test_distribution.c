@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* What the registry's client decides without a network: proxies, platforms, empty logins, and the words of an error. */
-#include "base/base64.h"
-#include "base/mem.h"
+#include "base/text/base64.h"
+#include "base/core/mem.h"
 #include "control/distribution/challenge.h"
 #include "control/distribution/config.h"
 #include "control/distribution/manifest.h"

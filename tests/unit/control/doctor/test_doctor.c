@@ -2,8 +2,8 @@
 /* "meshctl doctor": findings from reports, the sizes of its probes, and whether a ruleset drops a packet. */
 #include <string.h>
 
-#include "base/clock.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/core/mem.h"
 #include "control/doctor/findings.h"
 #include "control/doctor/firewall.h"
 #include "control/doctor/mtu.h"

@@ -2,7 +2,7 @@
 /* The real connections of "meshctl doctor": which ones are planned, and which step is named when some fail. */
 #include <stdio.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/doctor/checked.h"
 #include "control/doctor/connections.h"
 #include "tests/support/commit.h"

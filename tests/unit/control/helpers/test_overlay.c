@@ -7,7 +7,7 @@
 #include <sys/mount.h>
 #include <sys/xattr.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "tests/support/shell.h"
 #include "tests/support/test.h"
 

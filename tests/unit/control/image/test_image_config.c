@@ -2,7 +2,7 @@
 /* Texts about images: references, platforms, configurations, lines of a Dockerfile, credentials. */
 #include <stdio.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/image/images_int.h"
 #include "control/api/images/images.h"
 #include "tests/support/test.h"

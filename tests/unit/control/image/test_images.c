@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 #include <sys/syscall.h>
 
-#include "base/fs.h"
+#include "base/os/fs.h"
 #include "control/image/packed.h"
 #include "control/image/images_int.h"
 

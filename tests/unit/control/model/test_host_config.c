@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/model/container/host_config.h"
 #include "tests/support/test.h"
 

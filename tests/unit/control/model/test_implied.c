@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/model/implied.h"
 #include "control/model/json.h"
 #include "control/model/labels/labels.h"

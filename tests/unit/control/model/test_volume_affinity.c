@@ -2,7 +2,7 @@
 /* Which volumes of a spec tie a task to a node, and which copy a name stands for. */
 #include "tests/support/test.h"
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/model/volumes/volumes.h"
 
 enum mode { REPLICAS, GLOBAL, JOB };

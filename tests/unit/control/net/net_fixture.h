@@ -9,8 +9,8 @@
 #include <string.h>
 #include <uv.h>
 
-#include "base/clock.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/core/mem.h"
 #include "control/net/ca.h"
 #include "control/net/identity.h"
 #include "tests/support/test.h"

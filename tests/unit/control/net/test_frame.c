@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include <string.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/net/frame.h"
 #include "control/net/net.h"
 #include "tests/support/test.h"

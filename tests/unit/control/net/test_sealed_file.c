@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* A file that is read is the one that was written, or one sentence says why not. */
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/net/sealed_file.h"
 #include "tests/support/test.h"
 

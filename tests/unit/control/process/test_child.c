@@ -7,7 +7,7 @@
 #include <sys/syscall.h>
 #include <sys/wait.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/process/child_uv.h"
 #include "tests/support/test.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Credit and endings of streams, between the table of a manager and that of the node "a". */
-#include "base/map.h"
+#include "base/core/map.h"
 #include "control/rpc/mux.h"
 #include "control/net/net.h"
 #include "tests/support/test.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Probes of one node in virtual time, over links that are slow, lossy or cut, by a prober that is not always scheduled. */
-#include "base/id.h"
-#include "base/map.h"
+#include "base/core/id.h"
+#include "base/core/map.h"
 #include "dataplane/probe/liveness.h"
 #include "tests/support/test.h"
 

@@ -15,7 +15,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "dataplane/parts/dns/server.h"
 #include "tests/support/dns_query.h"
 #include "tests/support/test.h"

@@ -2,8 +2,8 @@
 /* Maglev tables: balance, weights, determinism, and few changes. */
 #include <stdbool.h>
 
-#include "base/id.h"
-#include "base/mem.h"
+#include "base/core/id.h"
+#include "base/core/mem.h"
 #include "dataplane/drivers/ebpf/maglev.h"
 #include "tests/support/test.h"
 

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "dataplane/drivers/ebpf/sizes.h"
 
 static void the_first_size_follows_the_cpus(void **state)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Nodes that exchange hellos through routers, in virtual time. A router lets in what answers a datagram of its node. */
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "dataplane/parts/nat/filter.h"
 #include "dataplane/parts/nat/paths.h"
 #include "dataplane/nftables/compile.h"

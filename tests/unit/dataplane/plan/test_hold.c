@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <netinet/in.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "dataplane/plan/hold.h"
 #include "tests/support/test.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "base/buf.h"
+#include "base/core/buf.h"
 #include "dataplane/plan/own.h"
 #include "tests/support/test.h"
 

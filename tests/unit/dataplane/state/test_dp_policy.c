@@ -5,7 +5,7 @@
  */
 #include <stdio.h>
 
-#include "base/id.h"
+#include "base/core/id.h"
 #include "dataplane/state/policy.h"
 #include "dataplane/plan/plan.h"
 #include "tests/support/test.h"

@@ -2,7 +2,7 @@
 /* How the other tasks of a service matter for one that starts or stops. */
 #include <netinet/in.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "dataplane/state/substitutes.h"
 #include "tests/support/test.h"
 

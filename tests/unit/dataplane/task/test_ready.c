@@ -2,7 +2,7 @@
 /* When a task without a health check may take clients. */
 #include <netinet/in.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "dataplane/parts/listeners/ready.h"
 #include "tests/support/test.h"
 

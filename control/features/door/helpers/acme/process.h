@@ -5,7 +5,7 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
-#include "base/cause.h"
+#include "base/core/cause.h"
 
 _Noreturn __attribute__((format(printf, 1, 2))) void acme_fail(const char *fmt, ...);
 /* Fails with "cannot WHAT" and errno, unless done. */

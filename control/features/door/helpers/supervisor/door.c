@@ -19,8 +19,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "base/clock.h"
-#include "base/io.h"
+#include "base/os/clock.h"
+#include "base/os/io.h"
 #include "control/features/door/helpers/supervisor/child.h"
 
 #define LOOK_MS 2000    /* between looks at the program's file and the control socket's name */

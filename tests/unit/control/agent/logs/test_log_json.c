@@ -8,7 +8,7 @@
 
 #include <jansson.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/agent/logs/log_file.h"
 #include "tests/support/log_fixture.h"
 

@@ -11,8 +11,8 @@
 #include <sys/socket.h>
 #include <sys/un.h>
 
-#include "base/clock.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/core/mem.h"
 #include "control/agent/logs/sender.h"
 #include "control/blocking/thread.h"
 #include "tests/support/log_fixture.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The states of containers, in the words of docker ps. */
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "control/api/engine/containers.h"
 #include "control/api/common/logs.h"
 #include "tests/support/test.h"

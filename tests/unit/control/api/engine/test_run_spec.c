@@ -2,7 +2,7 @@
 /* Turning the body of docker run into a task. */
 #include <string.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/agent/standalone/restart.h"
 #include "control/api/engine/run_spec.h"
 #include "tests/support/test.h"

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/features/addresses/node/addresses.h"
 #include "tests/support/test.h"
 

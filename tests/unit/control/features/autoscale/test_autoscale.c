@@ -2,7 +2,7 @@
 /* Autoscaled services: their labels, and the stored number of tasks. */
 #include <stdio.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/features/autoscale/autoscale.h"
 #include "control/features/autoscale/scale.h"
 #include "control/manager/admission/checks.h"

@@ -2,7 +2,7 @@
 /* The leader scales services by the reports of its nodes. */
 #include <stdio.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/features/autoscale/autoscale.h"
 #include "control/features/autoscale/autoscaler.h"
 #include "control/features/autoscale/scale.h"

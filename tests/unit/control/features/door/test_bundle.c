@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Certificates of the front door against OpenSSL: it makes what is read here, and checks what is made here. */
-#include "base/clock.h"
-#include "base/fs.h"
+#include "base/os/clock.h"
+#include "base/os/fs.h"
 #include "control/features/door/x509/authority.h"
 #include "control/features/door/x509/bundle.h"
 #include "tests/support/shell.h"

@@ -2,7 +2,7 @@
 /* The leader's decisions about certificates, in virtual time. A second authority plays the ACME server. */
 #include <stdio.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "control/features/door/certs/certs.h"
 #include "control/features/door/certs/dns.h"
 #include "control/features/door/certs/failure.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The addresses of the nodes' proxies on the ingress network, and what nodes are told of the ends there. */
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/features/policy/check.h"
 #include "control/manager/dispatcher/world.h"
 #include "control/model/labels/labels.h"

@@ -6,7 +6,7 @@
 #include <signal.h>
 #include <sys/wait.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/image/images.h"
 #include "tests/support/shell.h"
 #include "tests/support/test.h"

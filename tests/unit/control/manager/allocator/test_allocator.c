@@ -5,7 +5,7 @@
  */
 #include <stdio.h>
 
-#include "base/map.h"
+#include "base/core/map.h"
 #include "base/net/ip_addr.h"
 #include "control/manager/allocator/allocator.h"
 #include "tests/support/test.h"

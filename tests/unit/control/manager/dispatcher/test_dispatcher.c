@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include <stdio.h>
 
-#include "base/clock.h"
-#include "base/loop_time.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "control/loop/loop_time.h"
+#include "base/core/mem.h"
 #include "control/features/door/marks.h"
 #include "control/features/policy/rules.h"
 #include "control/manager/dispatcher/dispatcher.h"

@@ -2,7 +2,7 @@
 /* The managers of the cluster: from roles in the store to members of Raft, step by step. */
 #include <stdio.h>
 
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/manager/orchestrator/quorum.h"
 #include "tests/support/commit.h"
 #include "tests/support/test.h"

@@ -3,9 +3,9 @@
 #include <unistd.h>
 #include <stdio.h>
 
-#include "base/fs.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/os/fs.h"
+#include "base/os/log.h"
+#include "base/core/mem.h"
 #include "control/manager/orchestrator/recovery.h"
 #include "control/manager/raft/seed.h"
 #include "control/manager/raft/wal.h"

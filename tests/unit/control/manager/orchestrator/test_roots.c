@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Rotation of the cluster's root: what is trusted and who signs at each step, and whom the steps wait for. */
-#include "base/base64.h"
+#include "base/text/base64.h"
 #include "control/meshd/manager/roots.h"
 #include "tests/unit/control/net/net_fixture.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The numbers of the swarm's spec: what they mean, and which are refused. */
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/manager/orchestrator/tuning.h"
 #include "tests/support/test.h"
 

@@ -3,8 +3,8 @@
 #include <libgen.h>
 #include <unistd.h>
 
-#include "base/fs.h"
-#include "base/mem.h"
+#include "base/os/fs.h"
+#include "base/core/mem.h"
 #include "control/image/images.h"
 #include "control/agent/volume/volume_disk.h"
 #include "tests/support/power_cut.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The Raft state machine, one rule at a time. tests/sim/test_raft.c simulates clusters. */
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/manager/raft/raft.h"
 #include "tests/support/test.h"
 

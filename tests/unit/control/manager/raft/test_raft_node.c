@@ -6,11 +6,11 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-#include "base/clock.h"
-#include "base/fs.h"
-#include "base/log.h"
-#include "base/map.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/os/fs.h"
+#include "base/os/log.h"
+#include "base/core/map.h"
+#include "base/core/mem.h"
 #include "control/blocking/work_uv.h"
 #include "control/manager/raft/raft_node_impl.h"
 #include "control/manager/raft/wal.h"

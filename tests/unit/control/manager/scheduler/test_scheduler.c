@@ -5,8 +5,8 @@
  */
 #include <stdio.h>
 
-#include "base/clock.h"
-#include "base/map.h"
+#include "base/os/clock.h"
+#include "base/core/map.h"
 #include "control/manager/scheduler/constraint.h"
 #include "control/manager/scheduler/scheduler.h"
 #include "tests/support/test.h"

@@ -2,9 +2,9 @@
 /* Which nodes an image comes from, and how it spreads over many. */
 #include <stdio.h>
 
-#include "base/id.h"
-#include "base/map.h"
-#include "base/mem.h"
+#include "base/core/id.h"
+#include "base/core/map.h"
+#include "base/core/mem.h"
 #include "control/features/images/node/share.h"
 #include "control/meshd/manager/finds.h"
 #include "tests/support/test.h"

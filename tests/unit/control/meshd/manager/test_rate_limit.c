@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "control/meshd/manager/rate_limit.h"
 #include "tests/support/test.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Addresses that a user gives a node. lo stands for any interface: it has 127.0.0.1 everywhere, and no other is needed. */
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/meshd/node/address.h"
 #include "tests/support/test.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* When a disk is nearly full. */
-#include "base/mem.h"
+#include "base/core/mem.h"
 #include "control/meshd/worker/disk.h"
 #include "tests/support/test.h"
 

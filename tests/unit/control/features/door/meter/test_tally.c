@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The proxy's lines become counts for each name, and rates for each service. */
-#include "base/clock.h"
-#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/core/mem.h"
 #include "control/features/door/meter/tally.h"
 #include "tests/support/test.h"
 

@@ -1,0 +1,97 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Nodes and stores below level 14 have texts without causes. These tables know the texts that they had, and never grow. */
+#include <string.h>
+
+#include "base/core/cause.h"
+#include "base/core/mem.h"
+
+static const struct cause_rule of_task[] = {
+	{ "unhealthy container", CAUSE_UNHEALTHY },
+	{ "^task: non-zero exit", CAUSE_EXIT },
+	{ "^waits for volume", CAUSE_AWAITS_VOLUME },
+	{ "^waiting for /", CAUSE_AWAITS_PATH },
+	{ "^waiting for a volume plugin", CAUSE_AWAITS_PLUGIN },
+	{ "no free address on", CAUSE_AWAITS_LAN_ADDRESS },
+	{ "^secret ", CAUSE_SECRET },
+	{ "^config ", CAUSE_CONFIG },
+	{ ": HTTP status 5", CAUSE_REGISTRY_ERROR },
+	{ "no space left|disk is full|disk quota", CAUSE_DISK_FULL },
+	{ "bind source path does not exist", CAUSE_BIND_SOURCE },
+	{ "see meshctl volume ls", CAUSE_VOLUME_COPY },
+	{ "invalid mount|cannot mount|mounts of type|subpath|^volume ", CAUSE_MOUNT },
+	{ "unauthorized|access denied", CAUSE_REGISTRY_LOGIN },
+	{ "toomanyrequests", CAUSE_REGISTRY_LIMIT },
+	{ "specified platform|no matching manifest", CAUSE_PLATFORM },
+	{ "certificate|SSL|TLS", CAUSE_REGISTRY_TLS },
+	{ "(registry ", CAUSE_REGISTRY_UNREACHABLE },
+	{ "^No such image|^cannot pull|invalid reference", CAUSE_NO_IMAGE },
+	{ "capability", CAUSE_CAPABILITY },
+	{ "^unable to find|^uids and gids", CAUSE_USER },
+	{ "^no command specified", CAUSE_NO_COMMAND },
+	{ "^the working directory", CAUSE_WORKDIR },
+	{ "log driver", CAUSE_LOG_DRIVER },
+	{ "^invalid stop signal", CAUSE_STOP_SIGNAL },
+	{ "cannot limit", CAUSE_LIMITS },
+	{ NULL, CAUSE_OTHER },
+};
+
+enum cause legacy_task_cause(const char *err, const char *message, const char *image)
+{
+	if (text_has_any(message, "until it listens"))
+		return CAUSE_AWAITS_LISTENER;
+	if (!err || !*err)
+		return CAUSE_NONE;
+	if (starts_with(err, "starting container failed"))
+		return cause_of_runtime(err);
+
+	/* Only a pull's error has the image's name, before the words of the registry. */
+	CLEAN_FREE char *text = xstrdup(err), *name = xstrndup(image, strcspn(image, "@"));
+	char *at = text_has_any(err, "^No such image: |^cannot pull |^pull access denied for ")
+	                   ? strstr(text + strlen("cannot pull"), name)
+	                   : NULL;
+	if (at)
+		memset(at, '_', strlen(name));
+
+	enum cause cause = cause_by_rules(text, of_task);
+	if (cause == CAUSE_EXIT && strstr(err, "out of memory"))
+		return CAUSE_OUT_OF_MEMORY;
+	return cause == CAUSE_AWAITS_VOLUME && strstr(err, "which is moving") ? CAUSE_AWAITS_MOVE : cause;
+}
+
+enum cause legacy_driver_cause(const char *driver)
+{
+	static const struct cause_rule rules[] = {
+		{ "(the verifier refuses ", CAUSE_BPF_VERIFIER },
+		{ "^nft: as configured", CAUSE_NFT_CONFIGURED },
+		{ "^nft: eBPF does not start", CAUSE_BPF_REFUSED },
+		{ "^nft: no eBPF (eBPF needs CAP", CAUSE_BPF_RIGHTS },
+		{ "^nft", CAUSE_BPF_LACKING },
+		{ NULL, CAUSE_NONE },
+	};
+	return cause_by_rules(driver, rules);
+}
+
+enum cause legacy_certificate_cause(const char *error)
+{
+	static const struct cause_rule rules[] = {
+		{ "rateLimited:", CAUSE_ACME_LIMIT },
+		{ "was interrupted", CAUSE_ACME_INTERRUPTED },
+		{ "acme-dns-program", CAUSE_DNS_NO_PROVIDER },
+		{ "is switched off", CAUSE_ACME_OFF },
+		{ "a staging server", CAUSE_ACME_STAGING },
+		{ "package acme.sh", CAUSE_DNS_NO_SCRIPTS },
+		{ "DNS provider", CAUSE_DNS_PROVIDER },
+		{ "TXT", CAUSE_DNS_RECORD },
+		{ "is not installed", CAUSE_ACME_NO_CLIENT },
+		{ "SSL peer certificate|CA cert", CAUSE_ACME_TLS },
+		{ "the call to", CAUSE_ACME_UNREACHABLE },
+		{ "invalidContact:|unsupportedContact:", CAUSE_ACME_CONTACT },
+		{ "external account|externalAccountRequired:", CAUSE_ACME_BINDING },
+		{ "caa:", CAUSE_ACME_CAA },
+		{ "rejectedIdentifier:", CAUSE_ACME_NAME },
+		{ "_acme-challenge.", CAUSE_DNS_PROGRAM },
+		{ "dns:|connection:|unauthorized:|incorrectResponse:", CAUSE_ACME_CHALLENGE },
+		{ NULL, CAUSE_OTHER },
+	};
+	return cause_by_rules(error, rules);
+}

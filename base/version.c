@@ -1,5 +1,0 @@
-/* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "base/version.h"
-
-const char mesh_version[] = BUILD_VERSION;
-const char mesh_commit[] = BUILD_COMMIT;
