@@ -122,6 +122,8 @@ OWNER = {
 PURE = ["base/core/schema", "control/model/model", "control/manager/store/", "control/manager/admission/", "control/manager/allocator/", "control/manager/scheduler/",
         "control/manager/orchestrator/", "control/manager/dispatcher/", "control/manager/feature/", "control/features/", "control/why/", "control/findings/", "control/manager/raft/raft.", "dataplane/state/", "dataplane/parts/shortcut/offers"]
 EFFECTS = r".*_uv\.[ch]|control/features/\w+/(node|transfer|helpers|haproxy|meter|x509)/.*"  # the exceptions in them
+# A part asks the driver what it can do (dataplane/drivers/driver.h), and never which one it is.
+WHICH_DRIVER = r"\bdriver_(ebpf|nft)\b|(streq|strcmp)\(.*driver->name|(!|\bif \(|&& |\|\| )[\w>-]*\bebpf(?![\w,>-])|\bebpf (\?|&&|\|\||[!=]= NULL)"
 IMPURE = r"uv\.h|sys/socket\.h|time\.h|sys/random\.h|jansson\.h|unistd\.h|sys/epoll\.h"
 
 
@@ -145,6 +147,8 @@ def main():
                     bad.append(f"{path}: its folder has no row in MAY")
                     continue
                 for n, line in enumerate(open(os.path.join(d, f)), 1):
+                    if path.startswith(("dataplane/parts/", "dataplane/node/")) and re.search(WHICH_DRIVER, line):
+                        bad.append(f"{path}:{n}: this tests which driver runs; ask struct driver what it can do")
                     m = re.match(r'\s*#\s*include\s+(["<])([^">]+)[">]', line)
                     if not m:
                         continue

@@ -53,6 +53,10 @@ struct driver {
 	bool routes;          /* the host routes what tasks send, also within a network */
 	bool policy;          /* it enforces the policies of services (dataplane/state/policy.h) */
 	bool pins;            /* its programs and tables are pinned in pin_dir, and work without a daemon */
+	bool in_sockets;      /* it chooses a service's task, or refuses, when a socket connects */
+	bool segments;        /* it has its own tables for dataplane/parts/segments */
+	bool shortcuts;       /* it can send bulk TCP past the tunnel */
+	bool encrypts;        /* it can send the packets of a network through WireGuard */
 	bool sees_handshakes; /* counts how they end and how long they take */
 	/* Drops, events, tables. Called before backend_stats and refused. */
 	void (*stats)(struct node *node, struct dp_stats *out);

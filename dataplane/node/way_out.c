@@ -3,7 +3,7 @@
 
 bool way_out_from_ingress(const struct node *node, const struct dp_task *t, const struct dp_tnet *n)
 {
-	return node->ebpf && n->ingress && !n->wire.ipv6_only && t->way_out < t->nets.n &&
+	return !node->driver->routes && n->ingress && !n->wire.ipv6_only && t->way_out < t->nets.n &&
 	       !t->nets.v[t->way_out].ingress;
 }
 

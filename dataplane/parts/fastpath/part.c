@@ -116,7 +116,7 @@ static int reset_table(struct fastpath_part *self, struct mesh_err *err)
 	if (self->level == FAST_OFF && nft_text_stands(node->nfnl, buf_str(&text)))
 		return 0;
 
-	if (node->driver == &driver_nft && nft_read_netdev_counters(node->nfnl, name, &found))
+	if (node->driver->routes && nft_read_netdev_counters(node->nfnl, name, &found))
 		log_warn("the counts of the fast path are lost");
 	buf_clear(&text);
 	fast_reset_text(node->mark, &found, &self->now, &text);
@@ -199,10 +199,10 @@ static int on_open(void *arg, const struct parts *others, struct mesh_err *err)
 	(void)others;
 
 	self->compiler.ifindex = if_nametoindex;
-	self->inherited = self->node->driver == &driver_nft && if_nametoindex(self->node->wire.fast_name);
+	self->inherited = self->node->driver->routes && if_nametoindex(self->node->wire.fast_name);
 	if (!self->inherited)
 		dismantle(self);
-	if (self->node->driver != &driver_nft)
+	if (!self->node->driver->routes)
 		return 0;
 	self->rtnl = rtnl_open();
 	return self->rtnl ? fib_open(&self->fib, err) : mesh_fail(err, -errno, "netlink socket");

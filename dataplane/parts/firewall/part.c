@@ -54,13 +54,13 @@ static int survey(struct firewall_part *self, struct mesh_err *err)
 	int rc = foreign_generation(node->nfnl, &now);
 	if (!rc && (!self->surveyed || now != self->generation)) {
 		fw_tables_fini(&self->nft);
-		rc = fw_survey_nft(node->nfnl, node->mark, !node->ebpf, &self->nft);
+		rc = fw_survey_nft(node->nfnl, node->mark, node->driver->routes, &self->nft);
 		self->generation = now;
 		self->surveyed = !rc;
 		self->tables = self->private = false;
 	}
 	fw_tables_fini(&self->legacy);
-	rc = rc ? rc : fw_survey_legacy(!node->ebpf, &self->legacy);
+	rc = rc ? rc : fw_survey_legacy(node->driver->routes, &self->legacy);
 	return rc ? mesh_fail(err, rc, "reading the rules") : 0;
 }
 
@@ -88,9 +88,9 @@ static int mend_one(struct firewall_part *self, unsigned accept, bool serving, s
 
 	/* Each driver forwards first packets to a device of its own. The other one's rule is of an earlier run. */
 	for (size_t i = 0; (t = table_at(self, i / 2)); i++) {
-		bool ebpf = i % 2;
-		struct fw_wanted w = { node->mark, ebpf ? node->wire.firewall_name[0] : node->wire.vxlan_name,
-			               ebpf == (node->ebpf != NULL) && (accept & t->protocols), serving, serving };
+		bool routes = i % 2 == 0;
+		struct fw_wanted w = { node->mark, routes ? node->wire.vxlan_name : node->wire.firewall_name[0],
+			               routes == node->driver->routes && (accept & t->protocols), serving, serving };
 		struct fw_step step = fw_step_plan(t, &w);
 		if (step.kind == FW_DONE)
 			continue;
@@ -222,19 +222,19 @@ static void set_ruled(struct firewall_part *self, unsigned protocols)
 	struct node *node = self->node;
 	static const char *const names[] = { "none", "IPv4", "IPv6", "IPv4,IPv6" };
 
-	if (node->ebpf)
+	if (!node->driver->routes)
 		ebpf_set_firewall(node->ebpf, protocols & FW_IPV4, protocols & FW_IPV6, (unsigned)self->in_ifindex);
 	if (protocols == node->ruled)
 		return;
 
 	log_info("the machine's firewall decides about clients of published ports protocols=%s", names[protocols]);
 	node->ruled = protocols;
-	node->dirty |= !node->ebpf && node->passes > 0;
+	node->dirty |= node->driver->routes && node->passes > 0;
 }
 
 static void set_foreign_rules(struct node *node, const char *text)
 {
-	if (node->ebpf || strncmp(node->foreign_rules, text, sizeof(node->foreign_rules) - 1) == 0)
+	if (!node->driver->routes || strncmp(node->foreign_rules, text, sizeof(node->foreign_rules) - 1) == 0)
 		return;
 	snprintf(node->foreign_rules, sizeof(node->foreign_rules), "%s", text);
 	node->dirty |= node->passes > 0;
@@ -278,7 +278,7 @@ static int follow(struct firewall_part *self, struct mesh_err *err)
 	CLEAN_FREE char *links = xasprintf("%s+", node->mark);
 	zone_keep(&self->zone, &self->nft, links, protocols && !has_namesake(node));
 	zone_keep(&self->relay_zone, &self->nft, node->wire.nat_name, if_nametoindex(node->wire.nat_name));
-	int prepared = rc = node->ebpf ? prepare_ebpf(self, protocols, err) : 0;
+	int prepared = rc = node->driver->routes ? 0 : prepare_ebpf(self, protocols, err);
 	if (rc && protocols == (FW_IPV4 | FW_IPV6)) {
 		protocols = FW_IPV4; /* a kernel may lack NAT for IPv6 */
 		rc = prepare_ebpf(self, protocols, NULL);
@@ -323,7 +323,7 @@ static void look(struct firewall_part *self)
 
 static void rewire(struct firewall_part *self)
 {
-	if (!self->node->ebpf || !self->node->ruled)
+	if (self->node->driver->routes || !self->node->ruled)
 		return;
 	self->wired = self->tables = false; /* the stand-in follows the local subnet */
 	self->at = 0;
@@ -363,7 +363,7 @@ static int on_open(void *arg, const struct parts *others, struct mesh_err *err)
 	self->monitor = nfnl_monitor_open();
 	if (self->monitor < 0 || node_watch_fd(node, self->monitor))
 		log_warn("no notifications from nftables, its rules are read every second");
-	return node->ebpf ? 0 : unwire(node, err);
+	return node->driver->routes ? unwire(node, err) : 0;
 }
 
 /* For a listener, the kernel would write a message for each of the nft driver's many elements. */
@@ -371,7 +371,7 @@ static void before_plan(void *arg, struct pass *pass)
 {
 	struct firewall_part *self = arg;
 	(void)pass;
-	if (!self->node->ebpf)
+	if (self->node->driver->commit)
 		nfnl_monitor_pause(self->monitor, true);
 }
 
@@ -385,7 +385,7 @@ static void on_apply(void *arg, struct pass *pass)
 {
 	struct firewall_part *self = arg;
 	VEC_EACH(&pass->ops, const struct plan_op, op)
-		if (self->node->ebpf && !op->del && op->item->kind == ITEM_PORT && op->item->port.host_mode)
+		if (!self->node->driver->routes && !op->del && op->item->kind == ITEM_PORT && op->item->port.host_mode)
 			add_target(self, op->item->port.target);
 	if (*self->problem)
 		strs_add(&pass->problems, self->problem);

@@ -114,7 +114,7 @@ static int on_open(void *arg, const struct parts *others, struct mesh_err *err)
 
 	self->dns = others->dns;
 	pthread_mutex_init(&self->lock, NULL);
-	int rc = cgroup ? handshakes_open(cgroup, self->node->ebpf != NULL, &self->kernel, &why)
+	int rc = cgroup ? handshakes_open(cgroup, self->node->driver->in_sockets, &self->kernel, &why)
 	                : mesh_fail(&why, MESH_E_UNSUPPORTED, "the machine has no cgroup v2");
 	if (rc) {
 		self->error = xstrdup(mesh_err_text(&why, rc));

@@ -198,9 +198,9 @@ static int apply_segments(struct segments_part *self, struct mesh_err *err)
 	struct node *node = self->node;
 	struct segment_list all = { 0 };
 	want_segments(node, &all);
-	int rc = node->ebpf ? set_maps(self, &all, err) : 0;
+	int rc = node->driver->segments ? set_maps(self, &all, err) : 0;
 	/* With the ebpf driver this removes what an earlier run with the other one left. */
-	rc = rc ? rc : set_segment_tables(self, node->ebpf ? &(struct segment_list){ 0 } : &all, err);
+	rc = rc ? rc : set_segment_tables(self, node->driver->segments ? &(struct segment_list){ 0 } : &all, err);
 	segment_list_fini(&all);
 	return rc;
 }

@@ -68,7 +68,7 @@ static const char *start(struct shortcut_part *self)
 {
 	struct node *node = self->node;
 	static const struct offer_ops ops = { send_offer, send_segment, set, get, del };
-	if (!node->ebpf)
+	if (!node->driver->shortcuts)
 		return "the nft driver has no shortcut";
 
 	ebpf_shortcuts_allow(node->ebpf, false, node->config.tcp_shortcut);

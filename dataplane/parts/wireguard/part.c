@@ -19,8 +19,7 @@ static void forget(struct wireguard_part *self)
 
 static int make_and_attach(struct wireguard_part *self, struct mesh_err *err)
 {
-	struct ebpf *ebpf = self->node->ebpf;
-	if (!ebpf)
+	if (!self->node->driver->encrypts)
 		return mesh_fail(err, MESH_E_UNSUPPORTED, "the nft driver cannot");
 
 	int rc = wg_open(&self->l, err);
@@ -30,11 +29,11 @@ static int make_and_attach(struct wireguard_part *self, struct mesh_err *err)
 		return rc;
 	renewal_adopt(self);
 
-	const char *why = ebpf_headers_reason(ebpf);
+	const char *why = ebpf_headers_reason(self->node->ebpf);
 	if (why)
 		return mesh_fail(err, MESH_E_UNSUPPORTED, "%s", why);
 	for (int i = 0; i < 2 && self->link[i].ifindex && !rc; i++)
-		rc = ebpf_attach(ebpf, EBPF_WIREGUARD, (unsigned)self->link[i].ifindex, err);
+		rc = ebpf_attach(self->node->ebpf, EBPF_WIREGUARD, (unsigned)self->link[i].ifindex, err);
 	return rc;
 }
 
