@@ -15,7 +15,7 @@ from pathlib import Path
 
 # Calls go upwards through the table of features and their tables of hooks, and in no other way.
 HOOKS = "features"
-HOOK_TABLES = r"\w+_(routes|findings|jobs|node|session)"
+HOOK_TABLES = r"\w+_(routes|findings|jobs|node|agent|session)"
 
 Calls = dict[tuple[str, str], set[str]]  # (calling folder, called folder) -> "file: symbol"
 

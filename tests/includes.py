@@ -15,9 +15,8 @@ ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 
 
 def meshd(*folders: str) -> list[str]:
-    """All that is below the daemon, and these of its folders."""
+    """All that is below the daemon but the features, and these of its folders."""
     others = [f"control/{d}/" for d in os.listdir(os.path.join(ROOT, "control")) if d not in ("meshd", "features")]
-    others += [f"control/features/{d}/" for d in ("addresses", "autoscale", "images", "usage", "volumes")]
     return ["base/", "dataplane/dp.h", "dataplane/state/state.h", "dataplane/state/listener.h", "dataplane/parts/firewall/tracer.h",
             "dataplane/state/outcomes.h", *others, *(f"control/meshd/{f}" for f in folders)]
 

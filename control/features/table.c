@@ -2,7 +2,10 @@
 /* The features of meshd. Each is defined in feature.c of its folder. */
 #include "control/manager/feature/feature.h"
 
-/* The door reads what policy has added to a service, and autoscale what the door and splits have. */
+/*
+ * The door reads what policy has added to a service, and autoscale what the door and splits have. A node stops its parts
+ * from the last to the first, so no image is fetched while it waits for the passes of volumes.
+ */
 #define FEATURES(X)                                                                                                    \
 	X(policy)                                                                                                      \
 	X(door)                                                                                                        \

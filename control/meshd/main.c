@@ -14,11 +14,6 @@
 #include "base/os/log.h"
 #include "base/core/mem.h"
 #include "base/core/version.h"
-#include "control/features/images/node/share.h"
-#include "control/features/usage/sampler_uv.h"
-#include "control/features/volumes/node/copy.h"
-#include "control/features/volumes/node/inventory.h"
-#include "control/features/volumes/transfer/transfer.h"
 #include "control/helpers/shared/refuse.h"
 #include "control/meshd/cluster/certificate.h"
 #include "control/meshd/cluster/cluster.h"
@@ -66,27 +61,20 @@ static void agent_event(void *arg, const char *type, const char *action, const c
 	struct meshd *m = arg;
 	if (m->api)
 		api_event(m->api, "local", type, action, id, attrs);
-	if (streq(type, "volume") ||
-	    (streq(type, "container") && (streq(action, "start") || streq(action, "die") || streq(action, "destroy"))))
-		inventory_changed(m->inventory);
-	/* Published ports of standalone containers are part of the node's description. */
-	if (m->session && streq(type, "container") &&
-	    (streq(action, "start") || streq(action, "die") || streq(action, "destroy")))
+	bool container = streq(type, "container") &&
+	                 (streq(action, "start") || streq(action, "die") || streq(action, "destroy"));
+	bool network = streq(type, "network") && (streq(action, "create") || streq(action, "destroy"));
+	if (container || streq(type, "volume"))
+		NODE_PARTS_CALL(&m->parts, volumes_changed);
+	/* Published ports of standalone containers are part of the node's description, and so are config-only networks. */
+	if (m->session && (container || network))
 		session_describe(m->session);
-	/* So are config-only networks. */
-	if (m->session && streq(type, "network") && (streq(action, "create") || streq(action, "destroy")))
-		session_describe(m->session);
-}
-
-static bool fence_tunnel(void *arg, char out[DP_TUNNEL_TEXT_MAX])
-{
-	return network_tunnel(((struct meshd *)arg)->network, out);
 }
 
 static void agent_plugins_changed(void *arg)
 {
 	struct meshd *m = arg;
-	inventory_changed(m->inventory);
+	NODE_PARTS_CALL(&m->parts, volumes_changed);
 	if (m->session)
 		session_describe(m->session);
 }
@@ -206,9 +194,7 @@ static void stop_manager(void *arg)
 {
 	struct meshd *m = arg;
 	ending = "manager";
-	share_free(TAKE(m->share));
-	transfers_free(TAKE(m->transfers));
-	fence_close(TAKE(m->fence));
+	node_parts_close(&m->parts, NODE_AGENT);
 	if (m->manager)
 		manager_close(TAKE(m->manager), stop_agent, m);
 	else
@@ -249,7 +235,6 @@ static void stop(struct meshd *m)
 	move_close(TAKE(move));
 	disk_close(TAKE(m->disk));
 	outcomes_close(TAKE(m->outcomes));
-	sampler_close(TAKE(m->sampler));
 	tls_listeners_close(m);
 	api_close(TAKE(m->api), stop_session, m);
 }
@@ -288,14 +273,6 @@ static void lead_docker_here(const char *socket_path)
 		log_warn("no link for the docker client path=" ENGINE_SOCKET " reason=\"%s\"", strerror(-rc));
 	else if (rc > 0)
 		log_info("another engine has " ENGINE_SOCKET ": tasks that mount it get that engine");
-}
-
-static struct sampler_manager present_manager(void *arg)
-{
-	struct manager *mgr = ((struct meshd *)arg)->manager;
-	if (!mgr)
-		return (struct sampler_manager){ 0 };
-	return (struct sampler_manager){ manager_store(mgr), manager_mux(mgr) };
 }
 
 /*
@@ -377,20 +354,13 @@ static int start(struct meshd *m, struct mesh_err *err)
 		                   .engine_socket = o->engine_socket };
 	/* Before agent_open: tasks that still run attach to the swarm's networks. */
 	rc = cluster_resume(m, err);
-	NODE_PARTS_EACH(&m->parts, p, alone)
-		if (!rc && !m->in_swarm) /* its cluster may have been forgotten while no daemon ran */
-			p->hooks->alone(p->self);
+	if (!rc && !m->in_swarm) /* its cluster may have been forgotten while no daemon ran */
+		NODE_PARTS_CALL(&m->parts, alone);
 	if (!rc)
 		rc = agent_open(m->loop, &ac, &agent_ops_, m, &m->agent, err);
 	if (!rc) {
-		copies_discard_leftovers(m->agent);
 		images_set_mirrors(agent_images(m->agent), &o->mirrors);
-		m->share = share_new(&(struct share_env){ m->loop, m->agent, &m->rng, &m->leader, &m->port });
-		m->fence = fence_open(&(struct fence_env){ m->loop, m->agent, &m->inventory, fence_tunnel, m });
-		if (!m->in_swarm)
-			fence_end(m->fence);
-		m->transfers = transfers_new(
-			&(struct transfers_env){ m->loop, m->agent, &m->leader, &m->port, &m->inventory, m->fence });
+		node_parts_open(&m->parts, network_env(m->network), NODE_AGENT);
 	}
 	if (!rc && m->in_swarm) {
 		port_start(m);
@@ -404,15 +374,12 @@ static int start(struct meshd *m, struct mesh_err *err)
 		rc = scrape_open(m->loop, o->metrics_addr, &scrape_ops_, m, &scrape, err);
 	if (!rc)
 		rc = tls_listeners_open(m, err);
-	if (!rc)
-		move = move_open(m);
-	if (!rc)
-		m->disk = disk_open(m);
-	if (!rc)
-		m->outcomes = outcomes_open(m);
-	if (!rc)
-		m->sampler = sampler_open(m->loop, present_manager, m);
-	return rc;
+	if (rc)
+		return rc;
+	move = move_open(m);
+	m->disk = disk_open(m);
+	m->outcomes = outcomes_open(m);
+	return 0;
 }
 
 /*

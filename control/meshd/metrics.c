@@ -4,7 +4,6 @@
 #include "base/text/prom.h"
 #include "base/core/version.h"
 #include "control/agent/logs/status.h"
-#include "control/features/addresses/node/addresses.h"
 #include "control/manager/feature/feature.h"
 #include "control/meshd/alert_metrics.h"
 #include "control/meshd/manager/manager.h"
@@ -119,8 +118,7 @@ static void cluster(struct buf *b, struct manager *mgr)
 	nodes(b, s);
 	alert_metrics_services(b, s);
 	alert_metrics_managers(b, s);
-	FEATURE_EACH(f, prom)
-		f->prom(s, clock_wall_ns(), b);
+	FEATURE_CALL(prom, s, clock_wall_ns(), b);
 	if (!manager_leads(mgr))
 		return;
 	prom_family(b, "mesh_node_version_behind", "gauge",
@@ -141,7 +139,6 @@ void metrics_write(struct meshd *m, struct buf *out)
 	prom_u64(out, "mesh_session_up", m->session && session_welcomed(m->session), PROM_END);
 	turns_prom(out);
 	disk_prom(m->disk, out);
-	addresses_prom(network_addresses(m->network), out);
 	if (m->agent)
 		agent_logs_prom(m->agent, out);
 	if (whole)
@@ -150,8 +147,7 @@ void metrics_write(struct meshd *m, struct buf *out)
 	SCH_LOCAL(node_outcomes, outcomes);
 	outcomes_get(m, &outcomes);
 	outcomes_prom(&outcomes, out);
-	NODE_PARTS_EACH(&m->parts, p, prom)
-		p->hooks->prom(p->self, out);
+	NODE_PARTS_CALL(&m->parts, prom, out);
 	if (m->in_swarm && m->identity)
 		alert_metrics_certificates(out, net_identity_self(m->identity),
 		                           m->manager ? store_cluster(manager_store(m->manager)) : NULL);

@@ -1,7 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "base/core/mem.h"
-#include "control/features/usage/sampler_uv.h"
-#include "control/features/volumes/node/inventory.h"
 #include "control/manager/orchestrator/recovery.h"
 #include "control/meshd/cluster/cluster.h"
 #include "control/meshd/cluster/lock.h"
@@ -195,7 +193,7 @@ static bool op_sync_volumes(void *arg, rpc_ran_fn done, void *done_arg)
 	struct meshd *m = arg;
 	if (!m->in_swarm && !m->locked)
 		return false;
-	inventory_sync(m->inventory, done, done_arg);
+	NODE_PARTS_CALL(&m->parts, sync_volumes, done, done_arg);
 	return true;
 }
 
@@ -229,7 +227,7 @@ static void op_metrics(void *arg, struct buf *out)
 
 static const struct usage *op_usage(void *arg)
 {
-	return sampler_watch(((struct meshd *)arg)->sampler);
+	return NODE_PARTS_FIRST(&((struct meshd *)arg)->parts, usage);
 }
 
 static void op_wake(void *arg, const char *service)

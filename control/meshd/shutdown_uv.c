@@ -12,9 +12,8 @@
 #include "base/core/mem.h"
 #include "base/os/spawn.h"
 #include "control/agent/halt.h"
+#include "control/agent/plugin/plugins.h"
 #include "control/blocking/work_uv.h"
-#include "control/features/addresses/node/addresses.h"
-#include "control/meshd/last_work.h"
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/shutdown.h"
 #include "control/meshd/shutdown_stage.h"
@@ -86,6 +85,12 @@ static void go_on(struct shutdown *s)
 	s->then(s->m);
 }
 
+/* What the node still does after its containers have ended; NULL: nothing. It may be in no cluster, or have no manager. */
+static const char *last_work(const struct meshd *m)
+{
+	return plugins_unmounting(m->agent) ? "unmounting the volumes of plugins" : NODE_PARTS_FIRST(&m->parts, works);
+}
+
 static struct shutdown_facts observe(const struct shutdown *s)
 {
 	const struct meshd *m = s->m;
@@ -99,8 +104,8 @@ static struct shutdown_facts observe(const struct shutdown *s)
 		.in_service = agent_tasks_in_service(m->agent),
 		.containers = agent_containers_left(m->agent),
 		.grace_ms = s->grace_ms,
-		.works = s->stage == SHUTDOWN_LAST_WORK && last_work_goes_on(m, stage_ms),
-		.has_addresses = addresses_awaited(network_addresses(m->network), s->machine, total_ms),
+		.works = s->stage == SHUTDOWN_LAST_WORK && stage_ms < NODE_LAST_WORK_MS && last_work(m),
+		.has_addresses = NODE_PARTS_FIRST(&m->parts, awaited, s->machine, total_ms),
 	};
 }
 
@@ -118,10 +123,11 @@ static void next_stage(struct shutdown *s)
 	case SHUTDOWN_LAST_WORK:
 		if (left)
 			log_warn("the machine shuts down with containers that have not ended containers=%zu", left);
-		last_work_begin(m);
+		NODE_PARTS_CALL(&m->parts, last_work);
 		break;
 	case SHUTDOWN_ADDRESSES:
-		last_work_end(m);
+		if (last_work(m))
+			log_warn("the machine shuts down with work left undone work=\"%s\"", last_work(m));
 		break;
 	default:
 		go_on(s);
@@ -152,10 +158,9 @@ static void look(uv_timer_t *t)
 	struct shutdown *s = CONTAINER_OF(t, struct shutdown, timer);
 	if (s->machine)
 		keep_in_touch(s);
-	if (s->machine && !s->dismissed && addresses_passed(network_addresses(s->m->network))) {
+	if (s->machine && !s->dismissed && NODE_PARTS_FIRST(&s->m->parts, passed)) {
 		s->dismissed = true;
-		NODE_PARTS_EACH(&s->m->parts, p, dismiss)
-			p->hooks->dismiss(p->self);
+		NODE_PARTS_CALL(&s->m->parts, dismiss);
 	}
 
 	while (s->stage != SHUTDOWN_OVER) {

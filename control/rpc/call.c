@@ -5,15 +5,24 @@
 #include "control/model/json.h"
 #include "control/rpc/mux.h"
 
+const struct rpc_method *rpc_method_of(const struct rpc_method *methods, const struct rpc_call *call, bool node_port)
+{
+	for (const struct rpc_method *m = methods; m->name; m++)
+		if (streq(m->name, call->request->what ?: "") && node_port == !!(m->flags & RPC_NODE_PORT))
+			return m;
+	return NULL;
+}
+
 static void dispatch(const struct rpc_server *s, struct rpc_call *call)
 {
-	const char *name = call->request->what ? call->request->what : "";
-	for (const struct rpc_method *m = s->methods; m->name; m++)
-		if (streq(m->name, name) && s->node_port == !!(m->flags & RPC_NODE_PORT)) {
-			call->method = m;
-			m->handler(call);
-			return;
-		}
+	const char *name = call->request->what ?: "";
+	call->method = rpc_method_of(s->methods, call, s->node_port);
+	if (!call->method && s->other)
+		call->method = s->other(call, s->node_port);
+	if (call->method) {
+		call->method->handler(call);
+		return;
+	}
 	CLEAN_FREE char *why =
 		xasprintf("this node's meshd %s does not know \"%.32s\": upgrade it", mesh_version, name);
 	rpc_fail(call, MESH_E_UNSUPPORTED, why);

@@ -29,6 +29,8 @@ struct rpc_server {
 	const struct rpc_method *methods;
 	void *context;
 	bool node_port;
+	/* Nullable. Finds a call that methods lacks, and may change its context. */
+	const struct rpc_method *(*other)(struct rpc_call *call, bool node_port);
 };
 
 /* A callback may open and end any call. All members are optional. */
@@ -65,6 +67,8 @@ struct rpc_call {
 	bool paused;     /* on_data returned false, until mux_resume */
 };
 
+/* The row that answers the call, or NULL. */
+const struct rpc_method *rpc_method_of(const struct rpc_method *methods, const struct rpc_call *call, bool node_port);
 /* Takes a frame of a connection on which this node answers calls. Nonzero: it is a call that cannot be read. */
 int rpc_serve(const struct rpc_server *s, struct mux *t, struct net_conn *conn, uint16_t type, uint32_t id,
               const uint8_t *p, size_t n) MESH_MUST_CHECK;

@@ -48,7 +48,7 @@ static void list_volumes(struct machine *mc, struct wire_volumes *out)
 static void report_volumes(struct machine *mc)
 {
 	if (mc->d)
-		inventory_changed(mc->d->m.inventory);
+		NODE_PARTS_CALL(&mc->d->m.parts, volumes_changed);
 }
 
 static const struct wire_moves *orders_of(int host)

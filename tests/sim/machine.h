@@ -21,6 +21,7 @@
 #include "control/meshd/manager/manager_int.h"
 #include "control/meshd/manager/peers.h"
 #include "control/meshd/node/mend.h"
+#include "control/features/volumes/node/copy.h"
 #include "control/features/volumes/transfer/transfer.h"
 #include "control/meshd/worker/discover.h"
 #include "control/features/images/node/holdings.h"
@@ -38,6 +39,7 @@ struct agent {
 struct network {
 	struct machine *mc;
 	int64_t last; /* when the last change is in the kernel */
+	struct node_env env;
 };
 
 struct daemon {
@@ -330,16 +332,28 @@ void network_submit(struct network *n, struct dp_delta *d)
 	later(sim.running, n->last - sim.now, in_kernel, s, 0);
 }
 
-/* The features' parts would look for processes. */
-void node_parts_open(struct node_parts *all, const struct node_env *env, bool of_session)
+/* Only volumes and images have parts here. The others would look for processes. */
+extern const struct node_hooks volumes_agent, volumes_session, images_agent;
+
+void node_parts_open(struct node_parts *all, const struct node_env *env, enum node_stage stage)
 {
-	(void)all, (void)env, (void)of_session;
+	const struct node_hooks *const hooks[] = { &volumes_agent, &images_agent, &volumes_session };
+	for (size_t i = 0; i < ARRAY_SIZE(hooks); i++)
+		if (stage == (hooks[i] == &volumes_session ? NODE_SESSION : NODE_AGENT)) {
+			const struct node_part part = { hooks[i], stage, hooks[i]->open(env) };
+			vec_push(all, part);
+		}
 }
 
 const struct node_env *network_env(const struct network *n)
 {
-	(void)n;
-	return NULL;
+	return &n->env;
+}
+
+static uint64_t no_room(void *arg)
+{
+	(void)arg;
+	return 0;
 }
 
 void network_leaderless(struct network *n, bool leaderless)
@@ -412,6 +426,23 @@ void rpc_port_follow(struct rpc_port *p, const struct dp_delta *d)
 void holdings_tell(struct agent *agent, const struct str_list *images, struct wire_holdings *out)
 {
 	(void)agent, (void)images, (void)out;
+}
+
+void copies_discard_leftovers(struct agent *a)
+{
+	(void)a;
+}
+
+struct fence *fence_open(const struct fence_env *env)
+{
+	(void)env;
+	return NULL;
+}
+
+struct share *share_new(const struct share_env *env)
+{
+	(void)env;
+	return NULL;
 }
 
 void transfers_follow(struct transfers *t, const struct wire_moves *orders)
@@ -685,6 +716,14 @@ static void daemon_start(struct machine *mc, void (*begin)(struct daemon *d))
 	links.among_nodes[mc->host] = keep(XNEW(struct net_listener));
 	*links.among_nodes[mc->host] = (struct net_listener){ take_question, d };
 	sim.running = &d->p;
+	static const bool in_swarm = true;
+	d->network.env = (struct node_env){ d->m.loop,
+		                            .parts = &d->m.parts,
+		                            .leader = &d->m.leader,
+		                            .agent = &d->m.agent,
+		                            .in_swarm = &in_swarm,
+		                            .room_for_images = no_room };
+	node_parts_open(&d->m.parts, &d->network.env, NODE_AGENT);
 	begin(d);
 	/* What its containers have done meanwhile. */
 	MAP_FOREACH(&mc->boxes, e) {

@@ -436,7 +436,7 @@ static inline void nodes_fence(struct moves *x)
 			take_fence(x, n, &orders_of(&orders, n)->fence);
 		fence_round(x, n);
 	}
-	move_orders_fini(&orders);
+	wire_moves_map_fini(&orders);
 }
 
 static inline void nodes_copy(struct moves *x)
@@ -454,7 +454,7 @@ static inline void nodes_copy(struct moves *x)
 		if (!n->slow)
 			list_volumes(x, n);
 	}
-	move_orders_fini(&orders);
+	wire_moves_map_fini(&orders);
 }
 
 /* ---- containers ---- */
@@ -862,7 +862,7 @@ static inline const char *told_about(const struct moves *x, int node, const char
 	move_orders_init(&orders, x->w.s);
 	const struct wire_moves *l = map_get(&orders, x->nodes[node].id);
 	const char *what = !l ? "" : strs_has(&l->kept, volume) ? "kept" : strs_has(&l->old, volume) ? "old" : "";
-	move_orders_fini(&orders);
+	wire_moves_map_fini(&orders);
 	return what;
 }
 

@@ -96,6 +96,7 @@ static unsigned level_of(const char *key)
 
 extern const struct route addresses_routes[];
 extern const struct feature_findings addresses_findings;
+extern const struct node_hooks addresses_node;
 
 const struct feature addresses_feature = {
 	.admit_network = address_check_network,
@@ -110,4 +111,5 @@ const struct feature addresses_feature = {
 	.label_level = level_of,
 	.routes = addresses_routes,
 	.findings = &addresses_findings,
+	.node = &addresses_node,
 };

@@ -137,4 +137,5 @@ const struct feature autoscale_feature = {
 	.extend_service = extend_service,
 	.routes = autoscale_routes,
 	.session = &autoscale_session,
+	.on_called = autoscaler_wake,
 };

@@ -4,7 +4,9 @@
 #include "control/manager/feature/feature.h"
 
 extern const struct route usage_routes[];
+extern const struct node_hooks usage_agent;
 
 const struct feature usage_feature = {
 	.routes = usage_routes,
+	.agent = &usage_agent,
 };

@@ -1,9 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "control/features/usage/sampler_uv.h"
-
+/*
+ * A manager asks all nodes what they use: every ten seconds, and every two while somebody watches. With more than 500
+ * nodes both take longer. On a worker nothing happens.
+ */
+#include "control/effects/node.h"
 #include "control/features/usage/usage.h"
 #include "control/loop/handle_uv.h"
 #include "control/model/nodes/replace.h"
+#include "control/rpc/ask.h"
 
 #define TICK_MS 2000
 #define NODES_A_STEP 500 /* so many are asked in SERIES_STEP */
@@ -11,8 +15,7 @@
 #define ANSWER_MS 30000 /* then the node is asked anew */
 
 struct sampler {
-	sampler_manager_fn manager;
-	void *arg;
+	const struct node_env *env;
 	uv_timer_t timer;
 	struct usage usage;
 	struct map open; /* node id -> struct rpc_ask */
@@ -25,7 +28,7 @@ static void on_record(void *arg, const char *node, const char *p, size_t n)
 {
 	struct sampler *s = arg;
 	struct wire_usage answer = { 0 };
-	const struct store *store = s->manager(s->arg).store;
+	const struct store *store = s->env->manager(s->env->arg, NULL);
 	if (store && !sch_decode(&wire_usage_schema, &answer, p, n))
 		usage_heard(&s->usage, store, node, &answer, clock_mono_ns());
 	sch_clear(&wire_usage_schema, &answer);
@@ -42,15 +45,16 @@ static void ask(struct sampler *s, const struct md_node *n)
 {
 	static const struct rpc_ask_ops ops = { on_record, on_node_end };
 	const struct rpc_question q = { WIRE_USAGE, .timeout_ms = ANSWER_MS, .node = n->meta.id };
-	struct sampler_manager m = s->manager(s->arg);
+	struct mux *mux = NULL;
+	const struct store *store = s->env->manager(s->env->arg, &mux);
 	if (n->description.level >= WIRE_USAGE_LEVEL && !md_node_absent(n) && !map_has(&s->open, q.node))
-		map_put(&s->open, q.node, rpc_ask(s->timer.loop, m.mux, m.store, &q, &ops, s));
+		map_put(&s->open, q.node, rpc_ask(s->timer.loop, mux, store, &q, &ops, s));
 }
 
 static void on_tick(uv_timer_t *t)
 {
 	struct sampler *s = CONTAINER_OF(t, struct sampler, timer);
-	const struct store *store = s->manager(s->arg).store;
+	const struct store *store = s->env->manager(s->env->arg, NULL);
 	int64_t now = clock_mono_ns();
 	if (!store) {
 		usage_fini(&s->usage);
@@ -71,29 +75,28 @@ static void on_tick(uv_timer_t *t)
 		ask(s, n);
 }
 
-struct sampler *sampler_open(uv_loop_t *loop, sampler_manager_fn manager, void *arg)
+static void *on_open(const struct node_env *env)
 {
 	struct sampler *s = XNEW(struct sampler);
-	s->manager = manager;
-	s->arg = arg;
-	(void)uv_timer_init(loop, &s->timer); /* cannot fail */
+	s->env = env;
+	(void)uv_timer_init(env->loop, &s->timer); /* cannot fail */
 	(void)uv_timer_start(&s->timer, on_tick, TICK_MS, TICK_MS);
 	return s;
 }
 
-void sampler_close(struct sampler *s)
+static void on_close(void *self)
 {
-	if (!s)
-		return;
+	struct sampler *s = self;
 	map_fini_with(&s->open, rpc_ask_cancel);
 	usage_fini(&s->usage);
 	handle_close_free(&s->timer, s);
 }
 
-const struct usage *sampler_watch(struct sampler *s)
+static const struct usage *watch(void *self)
 {
-	if (!s)
-		return NULL;
+	struct sampler *s = self;
 	s->watched_until = clock_mono_ns() + WATCH_NS;
 	return &s->usage;
 }
+
+const struct node_hooks usage_agent = { on_open, on_close, .usage = watch };

@@ -8,6 +8,7 @@
 #include "control/features/volumes/copies/reports.h"
 #include "control/features/volumes/moves/requests.h"
 #include "control/features/volumes/moves/mover.h"
+#include "control/features/volumes/moves/orders.h"
 #include "control/features/volumes/moves/standby.h"
 #include "control/features/volumes/placement.h"
 #include "control/manager/admission/admission.h"
@@ -191,7 +192,7 @@ const struct map *volumes_disks(struct orch *orch)
 	return &((struct volumes *)orch_feature(orch, &volumes_feature)->data)->disks;
 }
 
-void volumes_confirm(struct orch *orch, void (*fn)(void *arg, const char *node, uint64_t number), void *arg)
+static void confirm(struct orch *orch, void (*fn)(void *arg, const char *node, uint64_t number), void *arg)
 {
 	volume_reports_confirm(((struct volumes *)orch_feature(orch, &volumes_feature)->data)->reports, fn, arg);
 }
@@ -365,6 +366,7 @@ static void prom(const struct store *s, int64_t now, struct buf *out)
 
 extern const struct route volumes_routes[];
 extern const struct feature_findings volumes_findings;
+extern const struct node_hooks volumes_agent, volumes_session;
 
 const struct feature volumes_feature = {
 	.admit_service = admit_service,
@@ -385,4 +387,12 @@ const struct feature volumes_feature = {
 	.prom = prom,
 	.routes = volumes_routes,
 	.findings = &volumes_findings,
+	.on_connected = volumes_connected,
+	.on_volumes = volumes_report,
+	.on_moved = volumes_moved,
+	.confirm = confirm,
+	.moves = move_orders_init,
+	.moves_affected = move_orders_affected,
+	.agent = &volumes_agent,
+	.session = &volumes_session,
 };

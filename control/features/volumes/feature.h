@@ -12,8 +12,6 @@ extern const struct feature volumes_feature;
 void volumes_connected(struct orch *orch, const char *node);
 /* All named volumes of a node. */
 void volumes_report(struct orch *orch, const char *node, const struct wire_volumes *report);
-/* As volume_reports_confirm. */
-void volumes_confirm(struct orch *orch, void (*fn)(void *arg, const char *node, uint64_t number), void *arg);
 /* node id -> the last struct wire_volumes that this leader has got from it. Borrowed. */
 const struct map *volumes_disks(struct orch *orch);
 /* A pass of a move or standby. now: on the clock of the steps. */

@@ -153,8 +153,7 @@ int admission_create_service(const struct admission *a, const struct md_service_
 	struct md_service *sv = store_tx_create(a->tx, STORE_SERVICE, id);
 	sv->spec = spec;
 	sv->spec_version.index = 1;
-	FEATURE_EACH(f, admitted)
-		f->admitted(a, SPEC_CREATED, sv, NULL);
+	FEATURE_CALL(admitted, a, SPEC_CREATED, sv, NULL);
 	if (is_job(sv))
 		md_job_renew(sv, 0, store_tx_now(a->tx), false);
 	return 0;
@@ -274,11 +273,9 @@ int admission_update_service(const struct admission *a, const struct md_service 
 		admission_warn_of_order(a->store, &old->spec, &spec, a->warnings);
 		if (origin == SPEC_DEPLOYED || spec.task.networks.n != old->spec.task.networks.n)
 			admission_warn_of_aliases(a->store, &spec, a->warnings);
-		FEATURE_EACH(f, before_update)
-			f->before_update(a, origin, sv, &spec);
+		FEATURE_CALL(before_update, a, origin, sv, &spec);
 		write_spec(a->store, sv, &spec, store_tx_now(a->tx));
-		FEATURE_EACH(f, admitted)
-			f->admitted(a, origin, sv, old);
+		FEATURE_CALL(admitted, a, origin, sv, old);
 		store_tx_touch_version(a->tx, sv);
 	}
 	return rc;
@@ -313,8 +310,7 @@ static int go_back(const struct admission *a, struct md_service *sv, const struc
 	if (rc)
 		return rc;
 	changed_job(sv, &old->spec, store_tx_now(a->tx));
-	FEATURE_EACH(f, admitted)
-		f->admitted(a, SPEC_ROLLED_BACK, sv, old);
+	FEATURE_CALL(admitted, a, SPEC_ROLLED_BACK, sv, old);
 	store_tx_touch_version(a->tx, sv);
 	return 0;
 }

@@ -254,8 +254,7 @@ static void on_store(void *arg, const struct store_event *ev)
 {
 	struct disp *d = arg;
 	const void *o = ev->new ? ev->new : ev->old;
-	FEATURE_EACH(f, mark)
-		f->mark(d, ev);
+	FEATURE_CALL(mark, d, ev);
 	switch (ev->object) {
 	case STORE_NODE:
 		node_event(d, ev->old, ev->new);
@@ -307,8 +306,7 @@ struct disp *disp_new(struct store *store, const struct disp_config *c, int64_t 
 		mark_former(d, f);
 	STORE_EACH(store, STORE_SERVICE, struct md_service, s)
 		mark_service(d, s);
-	FEATURE_EACH(f, mark)
-		f->mark(d, NULL);
+	FEATURE_CALL(mark, d, NULL);
 	store_watch(store, on_store, d);
 	return d;
 }

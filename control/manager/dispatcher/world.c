@@ -83,8 +83,7 @@ static bool fill_node(const struct store *s, const struct world_ref *ref, void *
 	bytes_set(&o->hello_key, n->description.hello_key.p, n->description.hello_key.n);
 	o->turn = n->description.key_turn;
 	o->step = n->description.key_step;
-	FEATURE_EACH(f, extend_node)
-		f->extend_node(s, n, o);
+	FEATURE_CALL(extend_node, s, n, o);
 	return true;
 }
 
@@ -146,8 +145,7 @@ static void put_traffic(const struct store *s, const struct md_service *svc, con
 	bool valid = md_labels_parse(&svc->spec.labels, &t, NULL) == 0;
 	if (valid)
 		o->affinity_s = t.affinity_s;
-	FEATURE_EACH(f, extend_service)
-		f->extend_service(s, svc, net, valid ? &t : NULL, o);
+	FEATURE_CALL(extend_service, s, svc, net, valid ? &t : NULL, o);
 	if (net->spec.ingress && md_endpoint_has_ingress(svc->spec.endpoint)) {
 		o->direct_return = t.direct;
 		o->local = t.local;
@@ -352,8 +350,7 @@ static bool fill_endpoint(const struct store *s, const struct world_ref *ref, vo
 	               pod_runs(s, t);
 	o->runs = t->status.state >= MD_TASK_STARTING;
 	o->router = md_task_is_router(t);
-	FEATURE_EACH(f, extend_endpoint)
-		f->extend_endpoint(s, t, o);
+	FEATURE_CALL(extend_endpoint, s, t, o);
 	if (t->status.silent && *t->status.silent)
 		o->silent = xstrdup(t->status.silent);
 	CLEAN_FREE char *name = md_task_container_name(t);

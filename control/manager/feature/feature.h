@@ -18,6 +18,8 @@ struct dp_service;
 struct reconcile;
 struct md_labels;
 struct wire_loads;
+struct wire_moved;
+struct wire_volumes;
 struct world_kind;
 
 /* A feature on the leader. It begins anew with each leader. */
@@ -71,6 +73,16 @@ struct feature {
 
 	/* A node reports the load of its tasks. Returns when the feature needs a step. */
 	int64_t (*on_loads)(struct orch *orch, const char *node, const struct wire_loads *l, int64_t now);
+	/* A node has a new session; lists its volumes; has ended a pass; has clients of sleeping services. A step follows. */
+	void (*on_connected)(struct orch *orch, const char *node);
+	void (*on_volumes)(struct orch *orch, const char *node, const struct wire_volumes *all);
+	void (*on_moved)(struct orch *orch, const char *node, const struct wire_moved *r, int64_t now);
+	void (*on_called)(struct orch *orch, const struct str_list *services, int64_t now);
+	/* Calls fn for each report whose consequences are stored, and which a node waits for. */
+	void (*confirm)(struct orch *orch, void (*fn)(void *arg, const char *node, uint64_t number), void *arg);
+	/* Fills out with node id -> struct wire_moves. Only a change for which moves_affected holds changes that. */
+	void (*moves)(struct map *out, const struct store *s);
+	bool (*moves_affected)(const struct store_event *ev);
 
 	/* A request does this to a stack. */
 	void (*on_stack)(struct store_tx *tx, const char *stack, enum stack_event event);
@@ -122,17 +134,19 @@ struct feature {
 	const struct route *routes;              /* of the API; a zeroed one ends them (control/api/http/http.h) */
 	const struct feature_findings *findings; /* control/findings/hooks.h */
 	const struct feature_jobs *jobs;         /* on the leader (control/effects/jobs.h) */
-	const struct node_hooks *node,
-		*session; /* while the daemon runs; while it is in a cluster (control/effects/node.h) */
+	const struct node_hooks *node, *agent, *session; /* by enum node_stage (control/effects/node.h) */
 };
 
 /* The program that links the core defines it, and ends it with NULL. meshd's is control/features/table.c. */
 extern const struct feature *const features[];
 
-/* FEATURE_EACH(f, mark) f->mark(d, ev); */
 #define FEATURE_EACH(f, hook)                                                                                          \
 	for (const struct feature *const *f##_at = features, *f; (f = *f##_at); f##_at++)                              \
 		if (f->hook)
+
+#define FEATURE_CALL(hook, ...)                                                                                        \
+	FEATURE_EACH(f_, hook)                                                                                         \
+	f_->hook(__VA_ARGS__)
 
 static inline bool service_is(const struct md_service *svc, enum service_trait trait)
 {
@@ -144,8 +158,7 @@ static inline bool service_is(const struct md_service *svc, enum service_trait t
 
 static inline void stack_tell(struct store_tx *tx, const char *stack, enum stack_event event)
 {
-	FEATURE_EACH(f, on_stack)
-		f->on_stack(tx, stack, event);
+	FEATURE_CALL(on_stack, tx, stack, event);
 }
 
 static inline unsigned label_level(const char *key)

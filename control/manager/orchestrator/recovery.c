@@ -57,8 +57,7 @@ void alone_begin(struct store_tx *tx, const struct alone *a, struct mesh_rng *rn
 	mesh_id_make(rng, epoch.s);
 	strs_add(&c->epochs, epoch.s);
 	doubt_runs(tx);
-	FEATURE_EACH(f, restored)
-		f->restored(tx, a->node);
+	FEATURE_CALL(restored, tx, a->node);
 	STORE_EACH(store_tx_base(tx), STORE_NODE, struct md_node, n) {
 		bool self = streq(n->meta.id, a->node);
 		if (!self && n->spec.role != MD_ROLE_MANAGER && !n->manager)

@@ -592,7 +592,7 @@ int cluster_start(struct meshd *m, struct mesh_err *err)
 	state_disk_mark(m->opt);
 	network_start(m->network);
 	m->session = session_open(m);
-	if (m->share) /* not yet when the daemon starts */
+	if (m->agent) /* not yet when the daemon starts */
 		port_start(m);
 	return 0;
 }

@@ -10,13 +10,12 @@
 #include "control/loop/loop_time.h"
 #include "base/core/mem.h"
 #include "control/effects/jobs.h"
-#include "control/features/autoscale/autoscaler.h"
-#include "control/features/volumes/feature.h"
 #include "control/manager/orchestrator/recovery.h"
 #include "control/meshd/manager/clones.h"
 #include "control/meshd/manager/finds.h"
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/manager_int.h"
+#include "control/model/volumes/move.h"
 #include "control/meshd/manager/peers.h"
 #include "control/meshd/manager/run_requests.h"
 #include "control/meshd/manager/trust.h"
@@ -150,7 +149,7 @@ void agents_admit(struct agent_session *s, const struct wire_hello *h)
 	agents_host(s, host);
 	first_availability(s, h->availability);
 	send_welcome(s);
-	volumes_connected(mgr->orch, s->node.s);
+	FEATURE_CALL(on_connected, mgr->orch, s->node.s);
 	disp_connect(mgr->disp, s->node.s, host, &h->description, turns_now());
 	manager_kick(mgr);
 	log_info("node connected node=%s hostname=%s addr=%s version=%s", s->node.s,
@@ -205,7 +204,7 @@ static int on_session_message(struct agent_session *s, const uint8_t *p, size_t 
 			disp_probed(mgr->disp, s->node.s, &msg.status, now);
 			jobs_status(mgr->jobs, &msg.status);
 			if (msg.status.called.n) {
-				autoscaler_wake(mgr->orch, &msg.status.called, clock_wall_ns());
+				FEATURE_CALL(on_called, mgr->orch, &msg.status.called, clock_wall_ns());
 				manager_kick(mgr);
 			}
 			break;
@@ -223,11 +222,11 @@ static int on_session_message(struct agent_session *s, const uint8_t *p, size_t 
 			finds_ask(mgr, s->node.s, &msg.find);
 			break;
 		case WIRE_VOLUMES:
-			volumes_report(mgr->orch, s->node.s, &msg.volumes);
+			FEATURE_CALL(on_volumes, mgr->orch, s->node.s, &msg.volumes);
 			manager_kick(mgr);
 			break;
 		case WIRE_MOVED:
-			volumes_moved(mgr->orch, s->node.s, &msg.moved, clock_wall_ns());
+			FEATURE_CALL(on_moved, mgr->orch, s->node.s, &msg.moved, clock_wall_ns());
 			manager_kick(mgr);
 			break;
 		case WIRE_LOAD:

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Sends nodes their lists of moves (control/model/volumes/move.h) when these change, and logs what becomes of moves. */
 #include "base/os/log.h"
-#include "control/features/volumes/feature.h"
-#include "control/features/volumes/moves/orders.h"
+#include "control/manager/feature/feature.h"
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/manager_int.h"
+#include "control/model/volumes/move.h"
 
 static void tell(struct agent_session *s, const struct wire_moves *list)
 {
@@ -19,18 +19,18 @@ static void tell(struct agent_session *s, const struct wire_moves *list)
 static void tell_all(struct manager *mgr)
 {
 	static const struct wire_moves none;
-	struct map orders;
+	struct map orders = { 0 };
 	if (!mgr->moves_changed)
 		return;
 	mgr->moves_changed = false;
-	move_orders_init(&orders, mgr->store);
+	FEATURE_CALL(moves, &orders, mgr->store);
 	MAP_FOREACH(&mgr->sessions, e) {
 		struct agent_session *s = e->value;
 		const struct wire_moves *list = map_get(&orders, e->key);
 		if (s->level >= MD_MOVES_LEVEL)
 			tell(s, list ? list : &none);
 	}
-	move_orders_fini(&orders);
+	wire_moves_map_fini(&orders);
 }
 
 static void confirm(void *mgr, const char *node, uint64_t number)
@@ -42,13 +42,14 @@ void moves_tell(struct manager *mgr)
 {
 	tell_all(mgr);
 	if (!mgr->in_flight)
-		volumes_confirm(mgr->orch, confirm, mgr);
+		FEATURE_CALL(confirm, mgr->orch, confirm, mgr);
 }
 
 void moves_on_store(struct manager *mgr, const struct store_event *ev)
 {
 	const struct md_move *was = ev->old, *m = ev->new;
-	mgr->moves_changed = mgr->moves_changed || move_orders_affected(ev);
+	FEATURE_EACH(f, moves_affected)
+		mgr->moves_changed = mgr->moves_changed || f->moves_affected(ev);
 	if (ev->object != STORE_MOVE || !m || !m->volumes.n)
 		return;
 	const char *from = store_node_name(mgr->store, m->from.s), *to = store_node_name(mgr->store, m->to.s);

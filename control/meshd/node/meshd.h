@@ -20,8 +20,6 @@
 struct manager;
 struct session;
 struct network;
-struct share;
-struct inventory;
 struct disk;
 struct tls_listener;
 
@@ -43,7 +41,6 @@ struct meshd {
 	struct network *network;   /* the data plane; never NULL while the loop runs */
 	struct node_parts parts;   /* of features */
 	struct disk *disk;         /* NULL while the daemon starts and stops */
-	struct sampler *sampler;   /* the same; it works on managers */
 	struct outcomes *outcomes; /* NULL while the daemon starts and stops */
 	/* In a swarm: */
 	bool in_swarm, busy; /* busy: an init, join or leave is under way */
@@ -53,14 +50,11 @@ struct meshd {
 	struct session *session; /* with a manager; a manager has one with itself or the leader */
 	struct rpc_leader leader;
 	struct rpc_port port;
-	int port_error;              /* why it does not listen, or 0 */
-	struct transfers *transfers; /* volumes from and for other nodes */
-	struct fence *fence;
-	struct share *share;         /* images from and for other nodes */
-	struct inventory *inventory; /* of the volumes; while there is a session */
-	bool locked;                 /* a manager that needs the unlock key; lock.c */
-	struct bytes unlock;         /* the unlock key of data.key; empty: none is needed or known */
-	char error[512];             /* reported by GET /info unless empty */
+	int port_error; /* why it does not listen, or 0 */
+	struct node_stop stop;
+	bool locked;         /* a manager that needs the unlock key; lock.c */
+	struct bytes unlock; /* the unlock key of data.key; empty: none is needed or known */
+	char error[512];     /* reported by GET /info unless empty */
 	bool stopping;
 	bool role_changes; /* changing between manager and worker; role_uv.c */
 	struct {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role: how full the disks of this node are. disk.c assesses and is pure; disk_uv.c measures every two seconds, tells the
- *       leader, and has old images removed (old_images.h).
+ *       leader, and the features.
  */
 #pragma once
 

@@ -6,8 +6,6 @@
 #include "base/core/mem.h"
 #include "base/text/prom.h"
 #include "control/api/common/events.h"
-#include "control/api/images/images.h"
-#include "control/features/images/node/old_images.h"
 #include "control/meshd/worker/disk.h"
 #include "control/meshd/worker/session.h"
 
@@ -26,7 +24,6 @@ struct place {
 struct disk {
 	struct meshd *m;
 	uv_timer_t timer;
-	struct old_images *old;
 	struct place places[PLACES];
 	struct md_disk said; /* its text is of the moment when the state began */
 	uint64_t said_free;
@@ -118,22 +115,13 @@ static void on_timer(uv_timer_t *t)
 {
 	struct disk *d = CONTAINER_OF(t, struct disk, timer);
 	look(d);
-	old_images_check(d->old, d->places[IMAGES].verdict.wanted);
-}
-
-static void on_images_removed(void *arg, const struct images_gone *gone)
-{
-	struct jw unread = { 0 };
-	images_gone_write(&unread, ((struct meshd *)arg)->api, gone, NULL); /* for its events */
-	buf_fini(&unread.b);
+	NODE_PARTS_CALL(&d->m->parts, disk, d->places[IMAGES].verdict.wanted);
 }
 
 struct disk *disk_open(struct meshd *m)
 {
 	struct disk *d = XNEW(struct disk);
 	d->m = m;
-	d->old = old_images_new(&(struct old_images_env){ m->loop, m->agent, &m->leader, m->opt->keep_images_ns,
-	                                                  on_images_removed, m });
 	for (size_t i = 0; i < PLACES; i++)
 		d->places[i].path = xasprintf("%s%s", m->opt->state, below[i]);
 	(void)uv_timer_init(m->loop, &d->timer); /* cannot fail */
@@ -152,7 +140,6 @@ static void on_closed(uv_handle_t *h)
 
 void disk_close(struct disk *d)
 {
-	old_images_free(d->old);
 	uv_close((uv_handle_t *)&d->timer, on_closed);
 }
 
@@ -199,7 +186,6 @@ void disk_prom(const struct disk *d, struct buf *out)
 	}
 	prom_family(out, "mesh_disk_nearly_full", "gauge", "Does this node get no new tasks for lack of disk space?");
 	prom_u64(out, "mesh_disk_nearly_full", d->said.state != MD_DISK_OK, PROM_END);
-	old_images_prom(d->old, out);
 }
 
 void disk_report(struct disk *d, struct doctor_report *r)

@@ -162,8 +162,7 @@ void checks_run(const struct meshd *m, struct doctor_report *r)
 		            "this manager's log is gone or shorter than what it has acknowledged, so it does not vote");
 	if (m->agent)
 		check_agent(r, m->agent);
-	NODE_PARTS_EACH(&m->parts, p, check)
-		p->hooks->check(p->self, &r->problems);
+	NODE_PARTS_CALL(&m->parts, check, &r->problems);
 	if (!network_machine(m->network, &k))
 		return;
 	check_forwarding(r, &k);

@@ -34,7 +34,6 @@ void network_deliver(struct network *n, const char *task, bool reset);
 void network_adopted(struct network *n);
 /* Gives the addresses of the cluster to other nodes, for good. machine: it stops too, so its routes are withdrawn. */
 void network_resign(struct network *n, bool machine);
-const struct addresses *network_addresses(const struct network *n);
 #define NETWORK_MARK "mesh" /* prefix of our devices, tables and chains */
 const char *network_driver(const struct network *n);
 enum cause network_driver_cause(const struct network *n);
@@ -42,8 +41,6 @@ enum cause network_driver_cause(const struct network *n);
 bool network_port_taken(const struct network *n, const struct md_port *p, char who[96]);
 /* Fails while the data plane is not open. */
 int network_prober_open(const struct network *n, struct prober **out) MESH_MUST_CHECK;
-/* As dp_tunnel_format. False: no data plane is open. */
-bool network_tunnel(const struct network *n, char out[DP_TUNNEL_TEXT_MAX]);
 /* False: the data plane is not open. */
 bool network_machine(const struct network *n, struct dp_machine *out);
 /* Adds the host's addresses, subnets and listening ports, and the driver. */

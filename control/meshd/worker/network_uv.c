@@ -14,7 +14,8 @@
 #include "control/agent/standalone/containers.h"
 #include "control/agent/standalone/endpoints.h"
 #include "control/agent/standalone/leases.h"
-#include "control/features/addresses/node/addresses.h"
+#include "control/meshd/manager/manager.h"
+#include "control/meshd/worker/disk.h"
 #include "control/meshd/node/address.h"
 #include "control/meshd/worker/behind_nat.h"
 #include "control/meshd/worker/lans.h"
@@ -41,9 +42,8 @@ struct network {
 	char why_not[400]; /* why dp is NULL, for error messages */
 	char driver[DP_DRIVER_TEXT];
 	char run_dir[PATH_MAX], cgroup[PATH_MAX], underlay[64], public_addr[64];
-	struct dp_host *host;        /* from the latest DP_HOST report */
-	struct map published;        /* "SERVICE NETWORK" -> struct dp_service that publishes ports, from the manager */
-	struct addresses *addresses; /* of the cluster */
+	struct dp_host *host; /* from the latest DP_HOST report */
+	struct map published; /* "SERVICE NETWORK" -> struct dp_service that publishes ports, from the manager */
 	struct network_watcher {
 		network_event_fn fn; /* NULL: the entry is free */
 		void *arg;
@@ -83,6 +83,27 @@ static bool read_stats(void *network, struct dp_stats *out)
 	return network_stats(network, out);
 }
 
+static bool read_tunnel(void *network, char out[DP_TUNNEL_TEXT_MAX])
+{
+	const struct network *n = network;
+	if (n->open)
+		dp_tunnel_format(n->dp, out);
+	return n->open;
+}
+
+static uint64_t room_for_images(void *network)
+{
+	return disk_room_for_images(((struct network *)network)->m->disk);
+}
+
+static const struct store *own_manager(void *network, struct mux **mux)
+{
+	struct manager *mgr = ((struct network *)network)->m->manager;
+	if (mgr && mux)
+		*mux = manager_mux(mgr);
+	return mgr ? manager_store(mgr) : NULL;
+}
+
 /* ---- reports ---- */
 
 static void describe_again(void *arg)
@@ -97,8 +118,7 @@ static void on_host(struct network *n, struct dp_host *host)
 	if (n->host)
 		dp_host_free(n->host);
 	n->host = host;
-	/* A report may come after the node has left its cluster. */
-	addresses_follow(n->addresses, host->addresses.v, n->dp ? host->addresses.n : 0);
+	NODE_PARTS_CALL(&n->m->parts, host_changed);
 	describe_again(n);
 }
 
@@ -238,14 +258,33 @@ struct network *network_new(struct meshd *m)
 	struct network *n = XNEW(struct network);
 	n->m = m;
 	snprintf(n->why_not, sizeof(n->why_not), NOT_YET);
-	n->addresses = addresses_open(m->loop, m->opt->address_program, describe_again, n);
 	uv_mutex_init(&n->lock);
 	uv_async_init(m->loop, &n->wake, on_wake);
 
-	n->env = (struct node_env){ m->loop,    m->opt->run, m->opt->shim,   m->opt->haproxy, &m->parts,
-		                    &m->leader, &m->agent,   &m->api,        &n->dp,          n->why_not,
-		                    &n->host,   read_stats,  describe_again, acknowledge,     n };
-	node_parts_open(&m->parts, &n->env, false);
+	n->env = (struct node_env){ m->loop,
+		                    m->opt->run,
+		                    m->opt->shim,
+		                    m->opt->haproxy,
+		                    &m->parts,
+		                    &m->leader,
+		                    &m->agent,
+		                    &m->api,
+		                    &n->dp,
+		                    n->why_not,
+		                    &n->host,
+		                    read_stats,
+		                    describe_again,
+		                    acknowledge,
+		                    n,
+		                    m->opt->address_program,
+		                    m->opt->keep_images_ns,
+		                    &m->in_swarm,
+		                    &m->rng,
+		                    &m->port,
+		                    read_tunnel,
+		                    room_for_images,
+		                    own_manager };
+	node_parts_open(&m->parts, &n->env, NODE_DAEMON);
 	return n;
 }
 
@@ -393,8 +432,7 @@ void network_start(struct network *n)
 	if (m->agent)
 		network_local(n, standalone_networks(m));
 	dp_set_leaderless(n->dp, n->leaderless);
-	NODE_PARTS_EACH(&m->parts, p, dp_opens)
-		p->hooks->dp_opens(p->self);
+	NODE_PARTS_CALL(&m->parts, dp_opens);
 	/* Every new data plane has to hear which tasks run, and that there are no others. */
 	if (again || n->adopted)
 		agent_network_reattach(m->agent);
@@ -409,9 +447,7 @@ static void go_alone(struct network *n)
 
 void network_alone(struct network *n)
 {
-	addresses_follow(n->addresses, NULL, 0);
-	NODE_PARTS_EACH(&n->m->parts, p, alone)
-		p->hooks->alone(p->self);
+	NODE_PARTS_CALL(&n->m->parts, alone);
 	access_log_remove(n->m->agent);
 	agent_overlays_take(n->m->agent, &(struct dp_delta){ .snapshot = true });
 	if (standalone_any_runs(n->m->agent))
@@ -496,9 +532,8 @@ static void on_freed(uv_handle_t *h)
 
 void network_free(struct network *n, void (*cb)(void *arg), void *arg)
 {
-	node_parts_close(&n->m->parts, false);
+	node_parts_close(&n->m->parts, NODE_DAEMON);
 	stop_dp(n, false);
-	addresses_close(TAKE(n->addresses));
 	n->freed = cb;
 	n->freed_arg = arg;
 	if (!n->dp)
@@ -512,8 +547,7 @@ void network_leaderless(struct network *n, bool leaderless)
 	n->leaderless = leaderless;
 	if (n->dp)
 		dp_set_leaderless(n->dp, leaderless);
-	NODE_PARTS_EACH(&n->m->parts, p, leaderless)
-		p->hooks->leaderless(p->self, leaderless);
+	NODE_PARTS_CALL(&n->m->parts, leaderless, leaderless);
 }
 
 void network_local(struct network *n, struct dp_delta *delta)
@@ -703,11 +737,6 @@ void network_resign(struct network *n, bool machine)
 		dp_addresses_resign(n->dp, machine);
 }
 
-const struct addresses *network_addresses(const struct network *n)
-{
-	return n->addresses;
-}
-
 enum cause network_driver_cause(const struct network *n)
 {
 	return n->open ? dp_driver_cause(n->dp) : CAUSE_NONE;
@@ -721,13 +750,6 @@ const char *network_driver(const struct network *n)
 int network_prober_open(const struct network *n, struct prober **out)
 {
 	return n->open ? dp_prober_open(n->dp, out, NULL) : -ENODEV;
-}
-
-bool network_tunnel(const struct network *n, char out[DP_TUNNEL_TEXT_MAX])
-{
-	if (n->open)
-		dp_tunnel_format(n->dp, out);
-	return n->open;
 }
 
 bool network_machine(const struct network *n, struct dp_machine *out)
@@ -747,9 +769,7 @@ void network_describe(struct network *n, struct md_node_description *d)
 	static const uint8_t no_key[sizeof(n->host->keys.first)];
 	struct mesh_err err = { 0 };
 	str_set(&d->data_plane, n->driver);
-	addresses_describe(n->addresses, d);
-	NODE_PARTS_EACH(&n->m->parts, p, describe)
-		p->hooks->describe(p->self, d);
+	NODE_PARTS_CALL(&n->m->parts, describe, d);
 	/* At init the data plane is not open yet, but the ingress subnet must avoid this host's subnets. */
 	int rc = n->host ? 0 : dp_host_read(NETWORK_MARK, &n->host, &err);
 	if (rc) {

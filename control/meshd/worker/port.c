@@ -5,8 +5,6 @@
 
 #include "base/os/log.h"
 #include "base/net/underlay.h"
-#include "control/features/images/node/share.h"
-#include "control/features/volumes/transfer/transfer.h"
 #include "control/meshd/worker/serve.h"
 
 /* Before its first session a daemon knows only the managers. */
@@ -17,7 +15,9 @@ static bool knows(void *context, const struct net_peer *peer)
 
 void port_init(struct meshd *m)
 {
-	m->port = (struct rpc_port){ { m->loop }, &m->identity, { serve_methods, m, true }, knows, DP_NODE_PORT };
+	m->port = (struct rpc_port){
+		{ m->loop }, &m->identity, { serve_methods, m, true, serve_other }, knows, DP_NODE_PORT
+	};
 }
 
 static void listen_now(struct meshd *m)
@@ -62,6 +62,6 @@ void port_stop(struct meshd *m, void (*cb)(void *arg), void *arg)
 	static const struct mesh_err why = { MESH_E_CLOSED, "this node is leaving the swarm, or its daemon stops" };
 	m->port_error = 0;
 	rpc_port_stop(&m->port, &why);
-	share_stop(m->share, &why);
-	transfers_stop(m->transfers, !m->leaving, cb, arg);
+	m->stop = (struct node_stop){ &m->parts, &why, !m->leaving, cb, arg, m->parts.len };
+	node_stop_next(&m->stop);
 }

@@ -4,10 +4,6 @@
 #include "control/agent/volume/volume.h"
 #include "control/api/images/images.h"
 #include "control/api/mesh/handlers.h"
-#include "control/features/images/node/holdings.h"
-#include "control/features/images/node/share.h"
-#include "control/features/volumes/node/inventory.h"
-#include "control/features/volumes/transfer/transfer.h"
 #include "control/meshd/manager/clones.h"
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/worker/busy.h"
@@ -53,8 +49,7 @@ static void serve_stats(struct rpc_call *call)
 		md_json_members(&w, &dp_stats_schema, &st, 0, dp_stats_schema.n);
 		outcomes_get(m, &outcomes);
 		md_json_members(&w, &node_outcomes_schema, &outcomes, 0, node_outcomes_schema.n);
-		NODE_PARTS_EACH(&m->parts, p, stats)
-			p->hooks->stats(p->self, &w);
+		NODE_PARTS_CALL(&m->parts, stats, &w);
 		jw_close(&w, '}');
 		rpc_answer_json(call, &w);
 	} else {
@@ -64,48 +59,12 @@ static void serve_stats(struct rpc_call *call)
 
 /* ---- images and volumes ---- */
 
-static void serve_has(struct rpc_call *call)
-{
-	struct meshd *m = call->context;
-	struct wire_has has = { 0 };
-	share_describe(m->share, call->request->args.n ? call->request->args.v[0] : "", &has);
-	rpc_answer(call, &has);
-}
-
-static void serve_archive(struct rpc_call *call)
-{
-	struct meshd *m = call->context;
-	share_serve(m->share, call);
-}
-
-static void serve_transfer(struct rpc_call *call)
-{
-	struct meshd *m = call->context;
-	transfers_serve(m->transfers, call);
-}
-
 static void serve_images(struct rpc_call *call)
 {
 	struct meshd *m = call->context;
 	struct jw w = { 0 };
 	api_images_tell(m->agent ? agent_images(m->agent) : NULL, &w);
 	rpc_answer_json(call, &w);
-}
-
-static void serve_holdings(struct rpc_call *call)
-{
-	struct meshd *m = call->context;
-	struct wire_holdings all = { .room = disk_room_for_images(m->disk) };
-	holdings_tell(m->agent, &call->request->args, &all);
-	rpc_answer(call, &all);
-	sch_clear(&wire_holdings_schema, &all);
-}
-
-static void serve_spare(struct rpc_call *call)
-{
-	struct meshd *m = call->context;
-	holdings_add(m->agent, &call->request->args);
-	rpc_end(call, 0, NULL);
 }
 
 static void serve_prune_images(struct rpc_call *call)
@@ -119,12 +78,6 @@ static void serve_prune_images(struct rpc_call *call)
 		rpc_end(call, rc, &err);
 	else
 		rpc_answer_json(call, &w);
-}
-
-static void serve_volumes(struct rpc_call *call)
-{
-	struct meshd *m = call->context;
-	inventory_serve(m->inventory, call);
 }
 
 /* Each argument is "NAME ID GENERATION", or from an earlier manager "NAME". */
@@ -272,21 +225,19 @@ const struct rpc_method serve_methods[] = {
 	{ "stats", NULL, serve_stats, RPC_JSON },
 	{ WIRE_USAGE, &wire_usage_schema, sample_serve },
 	{ WIRE_BUSY, &wire_busy_schema, busy_serve },
-	{ "image", &wire_has_schema, serve_has },
 	{ "images", NULL, serve_images, RPC_JSON },
-	{ "holdings", &wire_holdings_schema, serve_holdings },
-	{ "spare", NULL, serve_spare },
 	{ "prune-images", NULL, serve_prune_images, RPC_JSON },
-	{ WIRE_VOLUMES_CALL, &wire_volumes_schema, serve_volumes, RPC_JSON },
 	{ "prune-volumes", NULL, serve_prune_volumes, RPC_JSON },
 	{ "seen", &dp_event_schema, serve_events, RPC_JSON },
 	{ "check", &doctor_report_schema, serve_check, RPC_JSON },
 	{ "connect", &doctor_news_schema, connect_serve, RPC_JSON },
 	{ "calls", NULL, calls_serve, RPC_JSON },
 	{ WHY_CALL, &why_record_schema, why_serve, RPC_JSON },
-	{ "image", NULL, serve_archive, RPC_NODE_PORT },
-	{ "rest", NULL, serve_archive, RPC_NODE_PORT },
-	{ TRANSFER_CALL, NULL, serve_transfer, RPC_NODE_PORT },
 	{ DISCOVER_MANAGERS, &wire_welcome_schema, discover_serve, RPC_NODE_PORT },
 	{ 0 },
 };
+
+const struct rpc_method *serve_other(struct rpc_call *call, bool node_port)
+{
+	return node_method(&((struct meshd *)call->context)->parts, call, node_port);
+}

@@ -9,10 +9,6 @@
 #include "base/os/log.h"
 #include "base/core/mem.h"
 #include "base/core/version.h"
-#include "control/agent/volume/stamps.h"
-#include "control/agent/volume/volume_keep.h"
-#include "control/features/volumes/node/inventory.h"
-#include "control/features/volumes/transfer/transfer.h"
 #include "control/manager/store/store.h"
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/node/address.h"
@@ -136,8 +132,8 @@ static void on_welcome(struct session *s, const struct wire_welcome *w)
 	m->cert_life_ns = w->cert_life_ns;
 	take_managers(s, w, true);
 	m->session_ops->on_roots(m, &w->roots);
-	if (w->volumes && !s->welcomed && m->inventory)
-		inventory_welcomed(m->inventory);
+	if (!s->welcomed)
+		NODE_PARTS_CALL(&m->parts, welcomed, w);
 	s->welcomed = true;
 	rpc_leader_welcomed(&m->leader, s->conn, w);
 	m->error[0] = '\0'; /* why there was no session */
@@ -203,8 +199,7 @@ static void finish_assign(struct session *s)
 	a.net.version = a.version;
 	a.net.snapshot = a.snapshot;
 	a.net.self = s->m->st.node;
-	NODE_PARTS_EACH(&s->m->parts, p, follow)
-		p->hooks->follow(p->self, &a);
+	NODE_PARTS_CALL(&s->m->parts, follow, &a);
 
 	struct dp_delta *d = xmemdup(&a.net, sizeof(a.net));
 	a.net = (struct dp_delta){ 0 };
@@ -244,19 +239,10 @@ static int on_assign(struct session *s, struct wire_assign *part)
 	return 0;
 }
 
-static void on_stamped(struct agent *a, void *arg)
-{
-	(void)a;
-	inventory_hurry(((struct meshd *)arg)->inventory);
-}
-
 static void on_moves(struct session *s, const struct wire_moves *m)
 {
 	s->m->leader.takes |= 1u << WIRE_MOVED;
-	agent_volumes_keep(s->m->agent, m);
-	transfers_follow(s->m->transfers, m);
-	if (m->stamps.n)
-		volumes_stamp(s->m->agent, &m->stamps, on_stamped, s->m);
+	NODE_PARTS_CALL(&s->m->parts, moves, m);
 }
 
 static void on_leaderless(uv_timer_t *t)
@@ -349,7 +335,7 @@ static void on_frame(void *arg, struct net_conn *c, uint16_t type, uint32_t stre
 {
 	struct session *s = arg;
 	struct mesh_err err = { 0 };
-	const struct rpc_server server = { serve_methods, s->m };
+	const struct rpc_server server = { serve_methods, s->m, false, serve_other };
 	int rc = type == NET_SESSION ? on_message(s, p, n) : rpc_serve(&server, s->mux, c, type, stream, p, n);
 	if (rc) {
 		mesh_fail(&err, rc, "manager sent a message this meshd cannot read (type %u)", type);
@@ -524,8 +510,7 @@ static void on_start(uv_timer_t *t)
 {
 	struct session *s = t->data;
 	struct meshd *m = s->m;
-	node_parts_open(&m->parts, network_env(m->network), true);
-	m->inventory = inventory_open(&(struct inventory_env){ m->loop, m->agent, &m->leader });
+	node_parts_open(&m->parts, network_env(m->network), NODE_SESSION);
 	await_leader(s);
 	try_connect(s);
 }
@@ -576,9 +561,7 @@ void session_close(struct session *s, bool say_leave, void (*cb)(void *arg), voi
 	s->closing = true;
 	if (s->mux)
 		mux_lost(s->mux, NULL);
-	node_parts_close(&s->m->parts, true);
-	if (s->m->inventory)
-		inventory_close(TAKE(s->m->inventory));
+	node_parts_close(&s->m->parts, NODE_SESSION);
 	s->closed = cb;
 	s->closed_arg = arg;
 	discover_close(&s->discovery);

@@ -82,8 +82,7 @@ static void add_counters(struct why_probe *l)
 static void send_requests(struct why_probe *l)
 {
 	SCH_LOCAL(why_record, r);
-	NODE_PARTS_EACH(&l->m->parts, p, explain)
-		p->hooks->explain(p->self, &l->services, &r);
+	NODE_PARTS_CALL(&l->m->parts, explain, &l->services, &r);
 	rpc_send(l->call, &r);
 }
 

@@ -72,3 +72,10 @@ SCHEMA(SF(1, ID, "id", id, 0),
        SF(6, U64, "sent_bytes", sent_bytes, 0),
        SF(7, STR, "error", error, 0));
 #undef T
+
+void wire_moves_map_fini(struct map *orders)
+{
+	MAP_FOREACH(orders, e)
+		sch_free(&wire_moves_schema, e->value);
+	map_fini(orders);
+}

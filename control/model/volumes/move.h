@@ -7,6 +7,7 @@
  */
 #pragma once
 
+#include "base/core/map.h"
 #include "control/model/model.h"
 
 #define MD_MOVES_LEVEL 6
@@ -104,3 +105,5 @@ struct wire_moved {
 };
 
 extern const struct schema md_move_schema, wire_move_schema, wire_fence_schema, wire_moves_schema, wire_moved_schema;
+/* Frees a map of node id -> struct wire_moves. */
+void wire_moves_map_fini(struct map *orders);

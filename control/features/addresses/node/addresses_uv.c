@@ -3,6 +3,7 @@
 #include "base/core/mem.h"
 #include "base/text/prom.h"
 #include "control/features/addresses/node/addresses.h"
+#include "control/model/network/address.h"
 #include "control/process/child_uv.h"
 
 #define CALL_MS 30000
@@ -28,14 +29,12 @@ struct entry {
 };
 
 struct addresses {
-	const char *program;
+	const struct node_env *env;
 	SCH_LIST(struct dp_address_status) states;
 	struct map entries; /* address -> struct entry; only with a program */
 	uv_timer_t retry;
 	bool closing;
 	unsigned users; /* the timer, and calls that run */
-	void (*changed)(void *arg);
-	void *arg;
 };
 
 static void entry_free(struct entry *e)
@@ -71,7 +70,7 @@ static char *failure_text(const struct entry *e, int code, struct buf *errout)
 	if (code == UV_ETIMEDOUT)
 		return xasprintf("%s: it did not end within %d s", verb, CALL_MS / 1000);
 	if (code < 0)
-		return xasprintf("%s: %.100s: %s", verb, e->all->program, uv_strerror(code));
+		return xasprintf("%s: %.100s: %s", verb, e->all->env->address_program, uv_strerror(code));
 	return xasprintf("%s: exit status %d%s%.200s", verb, code, *said ? ": " : "", said);
 }
 
@@ -91,7 +90,7 @@ static void on_called(void *arg, int code, struct buf *out, struct buf *errout)
 	}
 	if (!a->closing) {
 		advance(a);
-		a->changed(a->arg);
+		a->env->changed(a->env->arg);
 	}
 	unref(a);
 }
@@ -108,7 +107,7 @@ static bool is_owed(const struct entry *e)
 
 static void call(struct addresses *a, struct entry *e)
 {
-	const char *const argv[] = { a->program, e->is.held ? "take" : "release", e->addr, NULL };
+	const char *const argv[] = { a->env->address_program, e->is.held ? "take" : "release", e->addr, NULL };
 	if (is_news(e))
 		e->failures = 0;
 	e->told = e->is;
@@ -163,11 +162,11 @@ static void follow_program(struct addresses *a)
 
 /* ---- the states ---- */
 
-struct addresses *addresses_open(uv_loop_t *loop, const char *program, void (*changed)(void *arg), void *arg)
+static void *on_open(const struct node_env *env)
 {
 	struct addresses *a = XNEW(struct addresses);
-	*a = (struct addresses){ .program = program, .users = 1, .changed = changed, .arg = arg };
-	uv_timer_init(loop, &a->retry);
+	*a = (struct addresses){ env, .users = 1 };
+	uv_timer_init(env->loop, &a->retry);
 	a->retry.data = a;
 	return a;
 }
@@ -177,8 +176,9 @@ static void on_closed(uv_handle_t *h)
 	unref(h->data);
 }
 
-void addresses_close(struct addresses *a)
+static void on_close(void *self)
 {
+	struct addresses *a = self;
 	a->closing = true;
 	MAP_FOREACH(&a->entries, x) {
 		const struct entry *e = x->value;
@@ -188,17 +188,19 @@ void addresses_close(struct addresses *a)
 	uv_close((uv_handle_t *)&a->retry, on_closed);
 }
 
-void addresses_follow(struct addresses *a, const struct dp_address_status *v, size_t n)
+void addresses_follow(void *self, const struct dp_address_status *v, size_t n)
 {
+	struct addresses *a = self;
 	clear_states(a);
 	for (size_t i = 0; i < n; i++)
 		sch_copy(&dp_address_status_schema, LIST_ADD(&a->states), &v[i]);
-	if (a->program)
+	if (a->env->address_program)
 		follow_program(a);
 }
 
-void addresses_describe(const struct addresses *a, struct md_node_description *d)
+static void describe(void *self, struct md_node_description *d)
 {
+	const struct addresses *a = self;
 	LIST_EACH(&a->states, const struct dp_address_status, st) {
 		const struct entry *e = st->addr ? map_get(&a->entries, st->addr) : NULL;
 		sch_copy(&dp_address_status_schema, LIST_ADD(&d->addresses), st);
@@ -207,8 +209,9 @@ void addresses_describe(const struct addresses *a, struct md_node_description *d
 	}
 }
 
-void addresses_prom(const struct addresses *a, struct buf *out)
+static void prom(void *self, struct buf *out)
 {
+	const struct addresses *a = self;
 	prom_family(out, "mesh_address_held", "gauge", "Does this node hold this address of the cluster?");
 	for (size_t i = 0; i < a->states.n; i++)
 		prom_u64(out, "mesh_address_held", a->states.v[i].state == DP_ADDRESS_HELD, "address",
@@ -223,18 +226,41 @@ static bool any_in(const struct addresses *a, enum dp_address_state state)
 	return false;
 }
 
-bool addresses_passed(const struct addresses *a)
+static bool passed(void *self)
 {
+	const struct addresses *a = self;
 	return any_in(a, DP_ADDRESS_PASSING) && !any_in(a, DP_ADDRESS_HELD);
 }
 
-bool addresses_awaited(const struct addresses *a, bool machine, int64_t ms)
+static bool awaited(void *self, bool machine, int64_t ms)
 {
+	const struct addresses *a = self;
 	bool held = any_in(a, DP_ADDRESS_HELD), passing = any_in(a, DP_ADDRESS_PASSING), routed = false;
 	for (size_t i = 0; i < a->states.n; i++)
 		routed |= a->states.v[i].routed;
 	if ((held || a->users > 1) && ms < ADDRESSES_HAND_OVER_MS)
 		return true;
-	return machine &&
-	       (passing || (routed && !held && ms < (a->program ? ADDRESSES_CLOUD_MS : ADDRESSES_ROUTER_MS)));
+	return machine && (passing || (routed && !held &&
+	                               ms < (a->env->address_program ? ADDRESSES_CLOUD_MS : ADDRESSES_ROUTER_MS)));
 }
+
+/* A report may come after the node has left its cluster. */
+static void on_host(void *self)
+{
+	const struct node_env *env = ((struct addresses *)self)->env;
+	addresses_follow(self, (*env->host)->addresses.v, *env->dp ? (*env->host)->addresses.n : 0);
+}
+
+static void on_alone(void *self)
+{
+	addresses_follow(self, NULL, 0);
+}
+
+const struct node_hooks addresses_node = { on_open,
+	                                   on_close,
+	                                   on_alone,
+	                                   .passed = passed,
+	                                   .awaited = awaited,
+	                                   .host_changed = on_host,
+	                                   .describe = describe,
+	                                   .prom = prom };

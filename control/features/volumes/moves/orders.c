@@ -159,13 +159,6 @@ void move_orders_init(struct map *out, const struct store *s)
 	}
 }
 
-void move_orders_fini(struct map *orders)
-{
-	MAP_FOREACH(orders, e)
-		sch_free(&wire_moves_schema, e->value);
-	map_fini(orders);
-}
-
 static bool has_volumes(const struct md_service *s)
 {
 	return md_spec_has_volumes(&s->spec.task) || s->slot_volumes.n;

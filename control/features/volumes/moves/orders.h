@@ -9,7 +9,6 @@
 
 /* Fills out with node id -> struct wire_moves, for the nodes whose list is not empty. */
 void move_orders_init(struct map *out, const struct store *s);
-void move_orders_fini(struct map *orders);
 /* Can this change of the store change any node's list? */
 bool move_orders_affected(const struct store_event *ev);
 /* May a prune take the copy, which may be NULL? named: the user has named its volume, and so gives up its own writes. */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Asks the nodes that keep standbys of this node's volumes for a pass out of turn. */
 #include "base/os/log.h"
+#include "control/effects/node.h"
 #include "control/features/volumes/transfer/transfer_int.h"
 
 #define CONNECT_MS 3000
@@ -37,7 +38,7 @@ static void on_end(void *arg, enum rpc_dial_state state, const struct mesh_err *
 
 static void ask(struct transfers *t, const struct wire_move *o)
 {
-	static const struct rpc_dial_ops ops = { on_frame, on_end, CONNECT_MS, TRANSFER_LAST_PASS_MS };
+	static const struct rpc_dial_ops ops = { on_frame, on_end, CONNECT_MS, NODE_LAST_WORK_MS };
 	char *args[] = { (char *)(uintptr_t)o->id };
 	const struct wire_call call = { (char *)(uintptr_t)TRANSFER_CALL, .args = { .v = args, .n = 1 } };
 	struct mesh_err err = { 0 };

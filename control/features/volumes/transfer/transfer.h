@@ -23,7 +23,6 @@
 #include "control/rpc/port.h"
 
 #define TRANSFER_CALL "volume"
-#define TRANSFER_LAST_PASS_MS 60000
 
 struct transfers_env {
 	uv_loop_t *loop;

@@ -41,7 +41,8 @@ static int setup(void **state)
 	write_file(notes, "");
 	assert_int_equal(chmod(program, 0700), 0);
 	uv_loop_init(&loop);
-	all = addresses_open(&loop, program, on_changed, NULL);
+	static const struct node_env env = { &loop, .changed = on_changed, .address_program = program };
+	all = addresses_node.open(&env);
 	ended = 0;
 	return 0;
 }
@@ -49,7 +50,7 @@ static int setup(void **state)
 static int teardown(void **state)
 {
 	(void)state;
-	addresses_close(all);
+	addresses_node.close(all);
 	uv_run(&loop, UV_RUN_DEFAULT);
 	unlink(program);
 	unlink(notes);
@@ -81,7 +82,7 @@ static void assert_calls(const char *want)
 static void assert_error(const char *want)
 {
 	struct md_node_description d = { 0 };
-	addresses_describe(all, &d);
+	addresses_node.describe(all, &d);
 	const char *is = smap_get(&d.address_errors, VIP);
 	bool fits = is && want ? strstr(is, want) != NULL : is == want;
 	if (d.addresses.n != 1 || !fits)
@@ -132,21 +133,21 @@ static void test_a_missing_program_is_named(void **state)
 static void test_only_a_machine_that_stops_waits_for_old_connections_and_the_cloud(void **state)
 {
 	(void)state;
-	assert_false(addresses_awaited(all, true, 0));
+	assert_false(addresses_node.awaited(all, true, 0));
 	report(DP_ADDRESS_HELD, 1, true);
 	assert_calls("take " VIP "\n");
-	assert_true(addresses_awaited(all, false, ADDRESSES_HAND_OVER_MS - 1));
-	assert_false(addresses_awaited(all, true, ADDRESSES_HAND_OVER_MS)); /* nobody takes it */
+	assert_true(addresses_node.awaited(all, false, ADDRESSES_HAND_OVER_MS - 1));
+	assert_false(addresses_node.awaited(all, true, ADDRESSES_HAND_OVER_MS)); /* nobody takes it */
 	report(DP_ADDRESS_PASSING, 1, true);
-	assert_true(addresses_awaited(all, false, 0)); /* for the program */
+	assert_true(addresses_node.awaited(all, false, 0)); /* for the program */
 	assert_calls("release " VIP "\n");
-	assert_false(addresses_awaited(all, false, 0));
-	assert_true(addresses_awaited(all, true, 2 * ADDRESSES_CLOUD_MS));
+	assert_false(addresses_node.awaited(all, false, 0));
+	assert_true(addresses_node.awaited(all, true, 2 * ADDRESSES_CLOUD_MS));
 	report(DP_ADDRESS_STANDBY, 1, true);
-	assert_true(addresses_awaited(all, true, ADDRESSES_CLOUD_MS - 1));
-	assert_false(addresses_awaited(all, true, ADDRESSES_CLOUD_MS));
+	assert_true(addresses_node.awaited(all, true, ADDRESSES_CLOUD_MS - 1));
+	assert_false(addresses_node.awaited(all, true, ADDRESSES_CLOUD_MS));
 	report(DP_ADDRESS_STANDBY, 1, false);
-	assert_false(addresses_awaited(all, true, 0));
+	assert_false(addresses_node.awaited(all, true, 0));
 }
 
 #define WITH_PROGRAM(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
