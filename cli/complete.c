@@ -37,10 +37,7 @@ static const struct {
 
 static void offer_list(const json_t *list, const char *prefix)
 {
-	json_t *v;
-	size_t i;
-
-	json_array_foreach((json_t *)list, i, v) {
+	EACH(v, (json_t *)list) {
 		const char *s = json_string_value(v);
 		if (s)
 			offer(*s == '/' ? s + 1 : s, prefix, NULL);
@@ -50,10 +47,8 @@ static void offer_list(const json_t *list, const char *prefix)
 static void offer_contexts(const char *prefix)
 {
 	JSON_CLEAN all = context_list();
-	json_t *meta;
-	size_t i;
 
-	json_array_foreach(all, i, meta)
+	EACH(meta, all)
 		offer(js(meta, "Name"), prefix, NULL);
 }
 
@@ -63,8 +58,6 @@ static void offer_objects(struct cli *c, const char *kind, const char *prefix)
 		offer_contexts(prefix);
 	for (size_t k = 0; k < ARRAY_SIZE(kinds); k++) {
 		JSON_CLEAN list = NULL;
-		json_t *o;
-		size_t i;
 		if (strcmp(kinds[k].kind, kind))
 			continue;
 		if (context_apply(c, NULL) < 0)
@@ -75,7 +68,7 @@ static void offer_objects(struct cli *c, const char *kind, const char *prefix)
 		if (api_call(c, &req, &list, NULL) < 0)
 			return;
 		json_t *items = json_is_object(list) ? jo(list, "Volumes") : list;
-		json_array_foreach(items, i, o) {
+		EACH(o, items) {
 			if (kinds[k].name)
 				offer(js(o, kinds[k].name), prefix, NULL);
 			else

@@ -252,11 +252,9 @@ static bool has_alias(const struct cv *attachment, const char *alias)
 static bool deployed_without_names(struct wiring *w, const char *name, const struct cv *s)
 {
 	const json_t *now = plan_deployed(w->p, name);
-	json_t *attachment, *alias;
-	size_t i, k;
 
-	json_array_foreach(jo(now, "Spec.TaskTemplate.Networks"), i, attachment)
-		json_array_foreach(jo(attachment, "Aliases"), k, alias) {
+	EACH(attachment, jo(now, "Spec.TaskTemplate.Networks"))
+		EACH(alias, jo(attachment, "Aliases")) {
 			bool written = streq(json_string_value(alias), name);
 			CV_EACH(cv_get(s, "networks"), it)
 				written = written || has_alias(it->v, json_string_value(alias));

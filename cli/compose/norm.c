@@ -14,8 +14,7 @@
 int norm_command(struct check *ck, struct cv **v, const struct cv_path *at, struct mesh_err *err)
 {
 	struct mesh_err why = { 0 };
-	json_t *words = NULL, *w;
-	size_t i;
+	json_t *words = NULL;
 
 	if (streq(at->key, "entrypoint") && (*v)->kind >= CV_STR && !(*v)->n && !*(*v)->s)
 		warn_at(ck, *v, "%.250s is empty, so the image's stays: write the command as entrypoint",
@@ -28,7 +27,7 @@ int norm_command(struct check *ck, struct cv **v, const struct cv_path *at, stru
 	if (rc < 0)
 		return cv_fail(*v, err, "%.250s: %s", cv_path_str(ck->a, at), why.msg);
 	struct cv *list = cv_new(ck->a, CV_LIST, *v);
-	json_array_foreach(words, i, w) {
+	EACH(w, words) {
 		cv_add(ck->a, list, cv_str(ck->a, json_string_value(w), *v));
 	}
 	json_decref(words);

@@ -12,10 +12,7 @@
 
 static const json_t *deployed_mount(const json_t *service, const char *source)
 {
-	json_t *m;
-	size_t i;
-
-	json_array_foreach(jo(service, "Spec.TaskTemplate.ContainerSpec.Mounts"), i, m)
+	EACH(m, jo(service, "Spec.TaskTemplate.ContainerSpec.Mounts"))
 		if (streq(js(m, "Source"), source))
 			return m;
 	return NULL;

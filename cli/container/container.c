@@ -116,8 +116,6 @@ static int run_ps(struct cli *c, struct mesh_err *err)
 	JSON_CLEAN rows = json_array();
 	bool all = flag_bool(c, "all") || flag_given(c, "last") || flag_bool(c, "latest");
 	int64_t last = flag_bool(c, "latest") ? 1 : flag_int(c, "last");
-	json_t *o;
-	size_t i;
 
 	CLEAN_FREE char *filters = api_filters(flag_list(c, "filter"), err);
 	if (!filters)
@@ -127,7 +125,7 @@ static int run_ps(struct cli *c, struct mesh_err *err)
 	                 limit, *filters ? "&" : "", filters);
 	if (rc < 0)
 		return rc;
-	json_array_foreach(list, i, o)
+	EACH(o, list)
 		json_array_append_new(rows, ps_row(o, flag_bool(c, "no-trunc")));
 	struct list_view view = ps_view;
 	if (flag_bool(c, "size"))
@@ -353,8 +351,8 @@ static int run_top(struct cli *c, struct mesh_err *err)
 		return top_traffic(c, err);
 	CLEAN_FREE char *arg = url_dup(c->args[0]);
 	struct buf cells = { 0 }, args = { 0 };
-	json_t *row, *v;
-	size_t i, k;
+	json_t *v;
+	size_t k;
 
 	for (int a = 1; a < c->nargs; a++)
 		buf_printf(&args, "%s%s", a > 1 ? " " : "", c->args[a]);
@@ -367,7 +365,7 @@ static int run_top(struct cli *c, struct mesh_err *err)
 	json_array_foreach(jo(shown, "Titles"), k, v)
 		buf_printf(&cells, "%s%s", k ? "\t" : "", json_string_value(v));
 	buf_puts(&cells, "\n");
-	json_array_foreach(jo(shown, "Processes"), i, row) {
+	EACH(row, jo(shown, "Processes")) {
 		json_array_foreach(row, k, v)
 			buf_printf(&cells, "%s%s", k ? "\t" : "", json_string_value(v) ?: "");
 		buf_puts(&cells, "\n");

@@ -107,13 +107,13 @@ int container_of_service(struct cli *c, const char *name, bool quiet, char **id,
 {
 	CLEAN_FREE char *filter = api_filter1("service", name);
 	JSON_CLEAN tasks = NULL;
-	json_t *t, *first = NULL;
-	size_t i, running = 0;
+	json_t *first = NULL;
+	size_t running = 0;
 	int rc = api_get(c, &tasks, err, "/tasks?filters=%s", filter);
 
 	if (rc < 0)
 		return rc;
-	json_array_foreach(tasks, i, t) {
+	EACH(t, tasks) {
 		/* The tasks of jobs are meant to complete. */
 		bool stays = streq(js(t, "DesiredState"), "running") || streq(js(t, "DesiredState"), "complete");
 		if (!stays || !streq(js(t, "Status.State"), "running") || !*js(t, "Status.ContainerStatus.ContainerID"))

@@ -122,10 +122,8 @@ static int set_labels(struct cli *c, json_t *body, struct mesh_err *err)
 	JSON_CLEAN lines = NULL;
 	JSON_CLEAN given = spec_labels(flag_list(c, "label"));
 	int rc = spec_env(flag_list(c, "label-file"), &none, &lines, err);
-	json_t *line;
-	size_t i;
 
-	json_array_foreach(lines, i, line)
+	EACH(line, lines)
 		strs_add(&pairs, json_string_value(line));
 	json_object_update(put(body, "Labels", spec_labels(&pairs)), given);
 	strs_clear(&pairs);
@@ -338,10 +336,9 @@ static int set_first_network(struct cli *c, json_t *first, struct mesh_err *err)
 
 static int set_networks(struct cli *c, json_t *body, struct mesh_err *err)
 {
-	json_t *endpoints = put(body, "NetworkingConfig.EndpointsConfig", json_object()), *n;
+	json_t *endpoints = put(body, "NetworkingConfig.EndpointsConfig", json_object());
 	JSON_CLEAN given = json_array();
 	int rc = spec_each(flag_list(c, "network"), value_network, given, err);
-	size_t i;
 
 	if (!json_array_size(given))
 		json_array_append_new(given, json_pack("{s:s}", "Target", "default"));
@@ -349,7 +346,7 @@ static int set_networks(struct cli *c, json_t *body, struct mesh_err *err)
 		rc = set_first_network(c, json_array_get(given, 0), err);
 	jset(body, HOST "NetworkMode", json_string(js(json_array_get(given, 0), "Target")));
 	jset(body, HOST "ExtraHosts", spec_extra_hosts(flag_list(c, "add-host")));
-	json_array_foreach(given, i, n) {
+	EACH(n, given) {
 		CLEAN_FREE char *name = xstrdup(js(n, "Target"));
 		if (!rc && json_object_get(endpoints, name))
 			rc = mesh_fail(err, MESH_E_INVALID, "network \"%s\" is named twice", name);

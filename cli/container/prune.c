@@ -16,15 +16,14 @@ static const struct kind caches = { "/build/prune", "CachesDeleted", "Deleted bu
 
 static void print_deleted(const struct kind *k, const json_t *answer)
 {
-	json_t *list = jo(answer, k->member), *v;
-	size_t i;
+	json_t *list = jo(answer, k->member);
 
 	if (*js(answer, "Warning"))
 		fprintf(stderr, "WARNING: %s\n", js(answer, "Warning"));
 	if (!json_array_size(list))
 		return;
 	printf("%s:\n", k->title);
-	json_array_foreach(list, i, v)
+	EACH(v, list)
 		if (json_is_string(v))
 			printf("%s\n", json_string_value(v));
 		else

@@ -47,13 +47,11 @@ static int create(struct cli *c, json_t *body, json_t **made, struct mesh_err *e
 {
 	const char *file = flag_str(c, "cidfile");
 	CLEAN_CLOSE int fd = *file ? open(file, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666) : -1;
-	json_t *w;
-	size_t i;
 
 	if (*file && fd < 0)
 		return mesh_fail(err, -errno, "--cidfile %s", file);
 	int rc = pull_and_post(c, body, made, err);
-	json_array_foreach(jo(*made, "Warnings"), i, w)
+	EACH(w, jo(*made, "Warnings"))
 		fprintf(stderr, "WARNING: %s\n", json_string_value(w));
 	if (*file && rc)
 		unlink(file);

@@ -305,10 +305,8 @@ static int run_ls(struct cli *c, struct mesh_err *err)
 	JSON_CLEAN all = context_list();
 	JSON_CLEAN rows = json_array();
 	bool found = false;
-	json_t *meta;
-	size_t i;
 
-	json_array_foreach(all, i, meta) {
+	EACH(meta, all) {
 		json_array_append_new(rows, row_of(js(meta, "Name"), meta, streq(js(meta, "Name"), current)));
 		found = found || streq(js(meta, "Name"), current);
 	}

@@ -265,10 +265,7 @@ bool jb(const json_t *o, const char *path)
 
 json_t *list_find(const json_t *list, const char *path, const char *text)
 {
-	json_t *o;
-	size_t i;
-
-	json_array_foreach(list, i, o)
+	EACH(o, list)
 		if (streq(js(o, path), text))
 			return o;
 	return NULL;

@@ -53,3 +53,8 @@ void jdel(json_t *o, const char *path);
 /* Is the text UTF-8, as JSON requires? */
 bool json_text_ok(const char *text);
 char *json_line(const json_t *v);
+
+/* Loops over the elements of a JSON array, which may be NULL. */
+#define EACH(x, array)                                                                                                 \
+	for (size_t x##_i = 0, x##_on = 1; x##_on && x##_i < json_array_size(array); x##_i++)                          \
+		for (json_t *x = (x##_on = 0, json_array_get(array, x##_i)); !x##_on; x##_on = 1)

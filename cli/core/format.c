@@ -124,17 +124,15 @@ static void print_json_row(const struct list_view *view, const json_t *row)
 int list_print(const struct list_view *view, const json_t *rows, const char *format, bool quiet, struct mesh_err *err)
 {
 	struct buf out = { 0 };
-	json_t *row;
-	size_t i;
 	int rc = 0;
 
 	if (quiet && !*format) {
-		json_array_foreach((json_t *)rows, i, row)
+		EACH(row, (json_t *)rows)
 			printf("%s\n", js(row, view->quiet));
 		return 0;
 	}
 	if (!strcmp(format, "json")) {
-		json_array_foreach((json_t *)rows, i, row)
+		EACH(row, (json_t *)rows)
 			print_json_row(view, row);
 		return 0;
 	}
@@ -143,7 +141,7 @@ int list_print(const struct list_view *view, const json_t *rows, const char *for
 	if (!strncmp(format, "table ", 6))
 		return print_table(view, rows, format + 6, err);
 	CLEAN_FREE char *line = unescape(format);
-	json_array_foreach((json_t *)rows, i, row) {
+	EACH(row, (json_t *)rows) {
 		rc = template_show(line, row, true, &out, err);
 		if (rc < 0)
 			break;
@@ -156,15 +154,13 @@ int list_print(const struct list_view *view, const json_t *rows, const char *for
 int inspect_print(const json_t *items, const char *format, struct mesh_err *err)
 {
 	struct buf out = { 0 };
-	json_t *item;
-	size_t i;
 	int rc = 0;
 
 	if (!*format) {
 		json_put(&out, items, 4, false, false);
 		buf_puts(&out, "\n");
 	} else {
-		json_array_foreach((json_t *)items, i, item) {
+		EACH(item, (json_t *)items) {
 			if (!strcmp(format, "json"))
 				json_put(&out, item, 0, false, true);
 			else

@@ -47,10 +47,8 @@ static bool in_host_mode(const json_t *port)
 static int check_addresses(json_t *ports, struct mesh_err *err)
 {
 	char ip[INET6_ADDRSTRLEN];
-	json_t *p;
-	size_t i;
 
-	json_array_foreach(ports, i, p) {
+	EACH(p, ports) {
 		long long target = ji(p, "TargetPort");
 		if (!address_format(js(p, "HostIP"), ip))
 			return mesh_fail(err, MESH_E_INVALID, "port %lld: '%.60s' is no IP address", target,
@@ -71,10 +69,7 @@ static int check_addresses(json_t *ports, struct mesh_err *err)
 
 static int collect_addresses(const json_t *ports, struct str_list *all, struct mesh_err *err)
 {
-	json_t *p;
-	size_t i;
-
-	json_array_foreach((json_t *)ports, i, p) {
+	EACH(p, (json_t *)ports) {
 		if (jo(p, "HostIP") && !strs_has(all, js(p, "HostIP")))
 			strs_add(all, js(p, "HostIP"));
 		if (all->n > ADDRESSES_MAX)
@@ -86,10 +81,7 @@ static int collect_addresses(const json_t *ports, struct str_list *all, struct m
 /* Is port a among those of the array, with this address ("": none)? */
 static bool has_at(const json_t *ports, const json_t *a, const char *address)
 {
-	json_t *p;
-	size_t i;
-
-	json_array_foreach((json_t *)ports, i, p)
+	EACH(p, (json_t *)ports)
 		if (ports_same(p, a) && !strcmp(js(p, "HostIP"), address))
 			return true;
 	return false;
@@ -98,10 +90,7 @@ static bool has_at(const json_t *ports, const json_t *a, const char *address)
 /* Has every port all of these addresses? */
 static bool are_alike(const json_t *ports, const struct str_list *all)
 {
-	json_t *p;
-	size_t i;
-
-	json_array_foreach((json_t *)ports, i, p)
+	EACH(p, (json_t *)ports)
 		for (size_t k = 0; k < all->n; k++)
 			if (!has_at(ports, p, all->v[k]))
 				return false;
@@ -164,10 +153,8 @@ static char *numbers_format(const json_t *p)
 static char *each_format(const json_t *ports)
 {
 	struct buf b = { 0 };
-	json_t *p;
-	size_t i;
 
-	json_array_foreach((json_t *)ports, i, p) {
+	EACH(p, (json_t *)ports) {
 		const char *ip = js(p, "HostIP");
 		CLEAN_FREE char *numbers = numbers_format(p);
 		if (*ip)
@@ -259,12 +246,11 @@ json_t *ports_unbind(const json_t *ports, json_t *labels, bool shared)
 	const char *key = json_object_get(labels, PORTS_LABEL_EACH) ? PORTS_LABEL_EACH : PORTS_LABEL;
 	const char *label = json_string_value(json_object_get(labels, key));
 	bool each = !strcmp(key, PORTS_LABEL_EACH);
-	json_t *out = json_array(), *p;
-	size_t i;
+	json_t *out = json_array();
 
 	if (label && !each && (!shared || has_ranges(label)))
 		label = NULL;
-	json_array_foreach((json_t *)ports, i, p) {
+	EACH(p, (json_t *)ports) {
 		size_t before = json_array_size(out);
 		CLEAN_FREE char *tail = each ? numbers_format(p) : xstrdup("");
 		if (label && !in_host_mode(p))

@@ -186,10 +186,7 @@ void sort_rows(json_t *rows, const char *path)
 
 static const json_t *by_id(const json_t *list, const char *id)
 {
-	json_t *o;
-	size_t i;
-
-	json_array_foreach((json_t *)list, i, o)
+	EACH(o, (json_t *)list)
 		if (!strcmp(js(o, "ID"), id))
 			return o;
 	return NULL;
@@ -268,8 +265,6 @@ int tasks_print(struct cli *c, json_t *tasks, struct mesh_err *err)
 	JSON_CLEAN services = NULL;
 	bool no_trunc = flag_bool(c, "no-trunc");
 	const char *format = flag_str(c, "format");
-	json_t *t;
-	size_t i;
 	int rc = 0;
 
 	if (!flag_bool(c, "no-resolve") && json_array_size(tasks)) {
@@ -279,7 +274,7 @@ int tasks_print(struct cli *c, json_t *tasks, struct mesh_err *err)
 	}
 	if (rc < 0)
 		return rc;
-	json_array_foreach(tasks, i, t) {
+	EACH(t, tasks) {
 		CLEAN_FREE char *name = task_name(t, services);
 		CLEAN_FREE char *order = task_order(t, services, name);
 		json_object_set_new(t, "_name", json_string(name));
@@ -287,7 +282,7 @@ int tasks_print(struct cli *c, json_t *tasks, struct mesh_err *err)
 	}
 	sort_rows(tasks, "_order");
 	const char *before = "";
-	json_array_foreach(tasks, i, t) {
+	EACH(t, tasks) {
 		const char *name = js(t, "_name");
 		/* -q prints whole ids. Only the table shows earlier tasks of a slot as a tree. */
 		bool table = !*format || !strncmp(format, "table", 5), child = table && !strcmp(name, before);
@@ -298,7 +293,7 @@ int tasks_print(struct cli *c, json_t *tasks, struct mesh_err *err)
 	rc = list_print(&task_view, rows, format, flag_bool(c, "quiet"), err);
 	(void)fflush(stdout); /* main reports an error of the stream */
 	/* The table has cut off the command that ends the wait for a volume. */
-	json_array_foreach(tasks, i, t)
+	EACH(t, tasks)
 		if (!rc && !no_trunc && !*format && !flag_bool(c, "quiet") && streq(js(t, "Status.State"), "pending") &&
 		    strncmp(js(t, "Status.Err"), VOLUME_WAITS, strlen(VOLUME_WAITS)) == 0)
 			fprintf(stderr, "%s %s\n", js(t, "_name"), js(t, "Status.Err"));
@@ -352,8 +347,6 @@ int inspect_each(struct cli *c, const char *path, const char *query,
 	JSON_CLEAN found = json_array();
 	struct str_list failures = { 0 };
 	int rc = 0;
-	json_t *o;
-	size_t k;
 
 	for (int i = 0; i < c->nargs; i++) {
 		struct mesh_err why = { 0 };
@@ -366,7 +359,7 @@ int inspect_each(struct cli *c, const char *path, const char *query,
 	}
 	if (pretty) {
 		JSON_CLEAN shown = json_escaped(found, false);
-		json_array_foreach(shown, k, o)
+		EACH(o, shown)
 			if (!rc)
 				rc = pretty(c, o, err);
 	} else {

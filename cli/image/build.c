@@ -22,10 +22,7 @@ static void add_query(struct buf *url, const char *key, const char *value)
 
 static void add_list(struct buf *url, const char *key, const json_t *list)
 {
-	json_t *v;
-	size_t i;
-
-	json_array_foreach((json_t *)list, i, v)
+	EACH(v, (json_t *)list)
 		add_query(url, key, json_string_value(v) ?: "");
 }
 

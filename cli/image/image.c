@@ -55,10 +55,9 @@ void image_split_tag(const char *ref, char **repo, char **tag)
 
 static const char *digest_for(const json_t *img, const char *repo)
 {
-	json_t *d;
-	size_t i, n = strlen(repo);
+	size_t n = strlen(repo);
 
-	json_array_foreach(jo(img, "RepoDigests"), i, d) {
+	EACH(d, jo(img, "RepoDigests")) {
 		const char *s = json_string_value(d) ?: "";
 		if (!strncmp(s, repo, n) && s[n] == '@')
 			return s + n + 1;
@@ -90,10 +89,7 @@ static void add_row(json_t *rows, const json_t *img, const char *ref, bool no_tr
 
 static bool tagged(const json_t *img, const char *repo, size_t n)
 {
-	json_t *t;
-	size_t i;
-
-	json_array_foreach(jo(img, "RepoTags"), i, t) {
+	EACH(t, jo(img, "RepoTags")) {
 		const char *s = json_string_value(t) ?: "";
 		if (!strncmp(s, repo, n) && s[n] == ':')
 			return true;
@@ -106,8 +102,6 @@ static int run_ls(struct cli *c, struct mesh_err *err)
 	struct str_list filters = { 0 };
 	JSON_CLEAN images = NULL;
 	JSON_CLEAN rows = json_array();
-	json_t *img, *tag;
-	size_t i, k;
 
 	for (size_t f = 0; f < flag_list(c, "filter")->n; f++)
 		strs_add(&filters, flag_list(c, "filter")->v[f]);
@@ -123,14 +117,14 @@ static int run_ls(struct cli *c, struct mesh_err *err)
 	                 flag_bool(c, "all") ? *query ? "all=1&" : "all=1" : "", query);
 	if (rc < 0)
 		return rc;
-	json_array_foreach(images, i, img) {
+	EACH(img, images) {
 		bool any = false;
-		json_array_foreach(jo(img, "RepoTags"), k, tag) {
+		EACH(tag, jo(img, "RepoTags")) {
 			add_row(rows, img, json_string_value(tag) ?: "<none>", flag_bool(c, "no-trunc"));
 			any = true;
 		}
 		/* repositories for which only a digest is known */
-		json_array_foreach(jo(img, "RepoDigests"), k, tag) {
+		EACH(tag, jo(img, "RepoDigests")) {
 			const char *ref = json_string_value(tag) ?: "";
 			if (!tagged(img, ref, strcspn(ref, "@")) && strncmp(ref, "<none>", 6)) {
 				CLEAN_FREE char *repo = xasprintf("%.*s:<none>", (int)strcspn(ref, "@"), ref);
@@ -189,12 +183,10 @@ static int rm_one(struct cli *c, const char *name, struct mesh_err *err)
 {
 	JSON_CLEAN gone = NULL;
 	CLEAN_FREE char *path = image_path(name);
-	json_t *v;
-	size_t i;
 	int rc = api_delete(c, &gone, err, "/images/%s?force=%d&noprune=%d", path, flag_bool(c, "force"),
 	                    flag_bool(c, "no-prune"));
 
-	json_array_foreach(gone, i, v)
+	EACH(v, gone)
 		printf("%s: %s\n", *js(v, "Deleted") ? "Deleted" : "Untagged",
 		       *js(v, "Deleted") ? js(v, "Deleted") : js(v, "Untagged"));
 	return rc;

@@ -17,12 +17,9 @@ void image_print_pruned(const json_t *item)
 /* node: NULL for the one that was asked. Returns the bytes that were freed. */
 static int64_t print_pruned(const json_t *answer, const char *node)
 {
-	json_t *v;
-	size_t i;
-
 	if (json_array_size(jo(answer, "ImagesDeleted")))
 		printf("Deleted Images%s%s:\n", node ? " on " : "", node ? node : "");
-	json_array_foreach(jo(answer, "ImagesDeleted"), i, v)
+	EACH(v, jo(answer, "ImagesDeleted"))
 		image_print_pruned(v);
 	if (*js(answer, "Warning"))
 		fprintf(stderr, "WARNING: %s\n", js(answer, "Warning"));
@@ -33,11 +30,9 @@ static int64_t print_pruned(const json_t *answer, const char *node)
 static int print_nodes(json_t *nodes, int64_t *bytes)
 {
 	int missed = 0;
-	json_t *n;
-	size_t i;
 
 	sort_rows(nodes, "Hostname");
-	json_array_foreach(nodes, i, n) {
+	EACH(n, nodes) {
 		const char *name = *js(n, "Hostname") ? js(n, "Hostname") : js(n, "ID");
 		*bytes += print_pruned(jo(n, "Pruned"), name);
 		if (*js(n, "Error"))

@@ -143,10 +143,8 @@ static bool machines_decode(const json_t *list, struct lab *l)
 	const char *name, *cluster, *pool, *token, *plane;
 	json_int_t cpus, memory;
 	int node, complete;
-	json_t *o;
-	size_t i;
 
-	json_array_foreach(list, i, o) {
+	EACH(o, list) {
 		if (json_unpack(o, MACHINE_FORMAT, "node", &node, "name", &name, "cluster", &cluster, "pool", &pool,
 		                "token", &token, "data_plane", &plane, "nano_cpus", &cpus, "memory_bytes", &memory,
 		                "complete", &complete) ||

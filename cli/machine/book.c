@@ -140,11 +140,8 @@ void book_share(struct remote *r)
 
 void book_remote(const json_t *machine, bool single, struct remote *out)
 {
-	json_t *o;
-	size_t i;
-
 	*out = (struct remote){ .target = xstrdup(js(machine, "Target")) };
-	json_array_foreach(jo(machine, "Options"), i, o)
+	EACH(o, jo(machine, "Options"))
 		strs_add(&out->options, json_string_value(o) ?: "");
 	if (!single)
 		book_share(out);

@@ -48,11 +48,10 @@ void clock_between(int64_t t0, int64_t t1, int64_t first, int64_t last, int64_t 
 
 static json_t *by_rank(json_t *nodes)
 {
-	json_t *sorted = json_array(), *n;
-	size_t i;
+	json_t *sorted = json_array();
 
 	for (int rank = 0; rank <= 2; rank++)
-		json_array_foreach(nodes, i, n)
+		EACH(n, nodes)
 			if (node_rank(n) == rank)
 				json_array_append(sorted, n);
 	return sorted;

@@ -14,10 +14,9 @@
 /* A daemon of an earlier release only lists its volumes. */
 static json_t *data_of_usage(const json_t *usage)
 {
-	json_t *data = json_array(), *v;
-	size_t i;
+	json_t *data = json_array();
 
-	json_array_foreach(jo(usage, "Volumes"), i, v)
+	EACH(v, jo(usage, "Volumes"))
 		if (ji(v, "UsageData.Size"))
 			json_array_append_new(data, json_pack("{s:s,s:s,s:I}", "Type", "volume", "Name", js(v, "Name"),
 			                                      "Size", (json_int_t)ji(v, "UsageData.Size")));
@@ -119,10 +118,7 @@ void data_name(struct cluster *cl, struct machine *m, bool purge, bool drains)
 /* A move of the node's volumes that has not ended, borrowed; NULL: none. */
 static const json_t *open_move(const json_t *moves, const char *node)
 {
-	json_t *move;
-	size_t i;
-
-	json_array_foreach(moves, i, move)
+	EACH(move, moves)
 		if (streq(js(move, "From"), node) && !streq(js(move, "State"), "done") &&
 		    !streq(js(move, "State"), "cancelled") && !streq(js(move, "State"), "starting"))
 			return move;

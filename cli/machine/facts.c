@@ -211,10 +211,8 @@ static bool assess_ports(const json_t *f, const struct wanted *w, json_t *out)
 {
 	char port[FACT_WORD], by[FACT_WORD];
 	bool ok = true;
-	json_t *v;
-	size_t i;
 
-	json_array_foreach(jo(f, "port"), i, v) {
+	EACH(v, jo(f, "port")) {
 		facts_word(json_string_value(v), 0, port);
 		facts_word(json_string_value(v), 1, by);
 		if (!strcmp(by, "meshd") || *js(f, "node"))
@@ -229,10 +227,8 @@ static bool assess_ports(const json_t *f, const struct wanted *w, json_t *out)
 static bool assess_others(const json_t *f, json_t *out)
 {
 	bool swarm = false;
-	json_t *v;
-	size_t i;
 
-	json_array_foreach(jo(f, "docker"), i, v)
+	EACH(v, jo(f, "docker"))
 		swarm |= !strcmp(json_string_value(v), "swarm");
 	if (swarm)
 		return add(out, "error", "docker", "let it leave: docker swarm leave --force",
@@ -262,10 +258,9 @@ static void assess_firewall(const json_t *f, const struct wanted *w, json_t *out
 static bool assess_reach(const json_t *f, json_t *out)
 {
 	char to[FACT_WORD], how[FACT_WORD], lost[FACT_WORD] = "";
-	size_t n = 0, i;
-	json_t *v;
+	size_t n = 0;
 
-	json_array_foreach(jo(f, "reach"), i, v)
+	EACH(v, jo(f, "reach"))
 		if (strcmp(facts_word(json_string_value(v), 1, how), "yes")) {
 			facts_word(json_string_value(v), 0, lost);
 			n++;
@@ -293,16 +288,14 @@ bool facts_assess_networks(const json_t *facts, const json_t *networks, json_t *
 	char own_text[CIDR_TEXT_MAX];
 	struct cidr own, range;
 	bool ok = true;
-	json_t *n, *c, *r;
-	size_t i, j, k;
 
-	json_array_foreach((json_t *)networks, i, n) {
+	EACH(n, (json_t *)networks) {
 		if (strcmp(js(n, "Scope"), "swarm"))
 			continue;
-		json_array_foreach(jo(n, "IPAM.Config"), j, c) {
+		EACH(c, jo(n, "IPAM.Config")) {
 			if (cidr_parse(js(c, "Subnet"), &range))
 				continue;
-			json_array_foreach(jo(facts, "route"), k, r)
+			EACH(r, jo(facts, "route"))
 				if (hides(json_string_value(r), range, &own))
 					ok &= add(findings, "error", "subnet",
 					          "create that network again; it then avoids the ranges of all nodes "

@@ -206,10 +206,8 @@ static int check_by_api(struct machine *m, struct mesh_err *err)
 static int check_by_ssh(struct machine *m, struct mesh_err *err)
 {
 	struct buf settings = { 0 }, list = { 0 };
-	json_t *addr;
-	size_t i;
 
-	json_array_foreach(m->fleet->managers, i, addr)
+	EACH(addr, m->fleet->managers)
 		buf_printf(&list, "%s ", json_string_value(addr));
 	shell_set(&settings, "managers", buf_str(&list));
 	struct remote_run run = { .settings = buf_str(&settings), .script = script_check };

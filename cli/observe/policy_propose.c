@@ -35,13 +35,12 @@ static const char *why_no_policy(const json_t *service)
 
 static void add_peer(json_t *peers, const char *who, int64_t port)
 {
-	json_t *ports = json_object_get(peers, who), *p;
-	size_t i;
+	json_t *ports = json_object_get(peers, who);
 	if (!ports) {
 		ports = json_array();
 		json_object_set_new(peers, who, ports);
 	}
-	json_array_foreach(ports, i, p)
+	EACH(p, ports)
 		if (json_integer_value(p) == port)
 			return;
 	json_array_append_new(ports, json_integer(port));

@@ -18,11 +18,9 @@ struct seen {
 
 static void add_new(json_t *list, const json_t *more)
 {
-	json_t *m, *old;
-	size_t i, k;
-	json_array_foreach((json_t *)more, i, m) {
+	EACH(m, (json_t *)more) {
 		bool known = false;
-		json_array_foreach(list, k, old)
+		EACH(old, list)
 			known = known || json_equal(old, m);
 		if (!known)
 			json_array_append(list, m);

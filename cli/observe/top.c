@@ -110,9 +110,7 @@ static double grown(int64_t was, int64_t is)
 
 static json_t *named(const json_t *list, const char *key, const char *value)
 {
-	json_t *o;
-	size_t i;
-	json_array_foreach(list, i, o)
+	EACH(o, list)
 		if (streq(js(o, key), value))
 			return o;
 	return NULL;
@@ -178,9 +176,7 @@ struct samples {
 
 static void index_services(struct map *to, const json_t *node)
 {
-	json_t *s;
-	size_t i;
-	json_array_foreach(jo(node, "Stats.Services"), i, s) {
+	EACH(s, jo(node, "Stats.Services")) {
 		CLEAN_FREE char *key = xasprintf("%s %s", js(s, "Name"), js(s, "Network"));
 		map_put(to, key, s);
 	}
@@ -267,10 +263,9 @@ static void service_rows(json_t *rows, const struct samples *l, const json_t *ba
 
 static json_t *backends_of(const struct samples *l)
 {
-	json_t *all = json_array(), *b;
-	size_t i;
+	json_t *all = json_array();
 	for (const struct node_samples *n = l->nodes; n < l->nodes + l->n; n++)
-		json_array_foreach(jo(map_get(&n->after, l->key), "Backends"), i, b)
+		EACH(b, jo(map_get(&n->after, l->key), "Backends"))
 			if (!named(all, "TaskID", js(b, "TaskID")))
 				json_array_append(all, b);
 	return all;
@@ -452,9 +447,8 @@ static void say_silent(const json_t *stats, bool handshakes)
 
 static json_t *only(const json_t *rows, const char *kind, const char *or_kind)
 {
-	json_t *out = json_array(), *r;
-	size_t i;
-	json_array_foreach(rows, i, r)
+	json_t *out = json_array();
+	EACH(r, rows)
 		if (streq(js(r, "Kind"), kind) || streq(js(r, "Kind"), or_kind))
 			json_array_append(out, r);
 	return out;

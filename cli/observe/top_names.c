@@ -86,15 +86,13 @@ static void add_node(struct map *sums, const json_t *before, const json_t *after
 {
 	double seconds = top_seconds(before, after);
 	struct map earlier = { 0 };
-	json_t *row;
-	size_t i;
 	if (seconds <= 0)
 		return;
-	json_array_foreach(jo(before, "Stats.Names"), i, row) {
+	EACH(row, jo(before, "Stats.Names")) {
 		CLEAN_FREE char *key = key_of(row);
 		map_put(&earlier, key, row);
 	}
-	json_array_foreach(jo(after, "Stats.Names"), i, row) {
+	EACH(row, jo(after, "Stats.Names")) {
 		CLEAN_FREE char *key = key_of(row);
 		struct sum *s = map_get(sums, key);
 		if (!s) {
@@ -140,11 +138,9 @@ static int by_host(const void *a, const void *b)
 struct name_rates *top_name_rates(const json_t *before, const json_t *after, size_t *n)
 {
 	struct map nodes = { 0 }, sums = { 0 };
-	json_t *node;
-	size_t i;
-	json_array_foreach(before, i, node)
+	EACH(node, before)
 		map_put(&nodes, js(node, "ID"), node);
-	json_array_foreach(after, i, node)
+	EACH(node, after)
 		add_node(&sums, map_get(&nodes, js(node, "ID")), node);
 	struct name_rates *all = xcalloc(sums.count + 1, sizeof(*all));
 	*n = 0;

@@ -69,14 +69,12 @@ void top_outcomes_add(struct top_outcomes *out, const json_t *before, const json
 {
 	CLEAN_MAP struct map earlier = { 0 };
 	double seconds = top_seconds(before, after);
-	json_t *task, *call;
-	size_t i, k;
-	json_array_foreach(jo(before, "Stats.Outcomes"), i, task)
+	EACH(task, jo(before, "Stats.Outcomes"))
 		map_put(&earlier, js(task, "TaskID"), task);
-	json_array_foreach(jo(after, "Stats.Outcomes"), i, task) {
+	EACH(task, jo(after, "Stats.Outcomes")) {
 		if (seconds <= 0 || !*js(task, "Task"))
 			continue;
-		json_array_foreach(jo(task, "Calls"), k, call)
+		EACH(call, jo(task, "Calls"))
 			if (is_shown(task, call))
 				add_call(out, task, same_call(map_get(&earlier, js(task, "TaskID")), call), call,
 				         seconds);

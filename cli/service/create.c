@@ -220,10 +220,7 @@ static const struct flag update_flags[] = {
 
 static void print_warnings(const json_t *answer, const char *unpinned)
 {
-	json_t *w;
-	size_t i;
-
-	json_array_foreach(jo(answer, "Warnings"), i, w) {
+	EACH(w, jo(answer, "Warnings")) {
 		fprintf(stderr, "%s\n", json_string_value(w));
 	}
 	if (unpinned)

@@ -118,13 +118,11 @@ int service_rollback_to(struct cli *c, const char *name, int64_t number, struct 
 {
 	CLEAN_FREE char *arg = url_dup(name);
 	JSON_CLEAN answer = NULL;
-	json_t *warning;
-	size_t i;
 	int rc = api_post(c, NULL, &answer, err, "/_mesh/services/%s/rollback?to=%lld", arg, (long long)number);
 
 	if (rc)
 		return explain_missing(rc, err);
-	json_array_foreach(jo(answer, "Warnings"), i, warning)
+	EACH(warning, jo(answer, "Warnings"))
 		fprintf(stderr, "%s\n", js(warning, ""));
 	printf("%s\n", name);
 	fflush(stdout);

@@ -30,13 +30,10 @@ static void print_update_config(const json_t *u, const char *title, const char *
 
 static void print_list(const char *title, const json_t *list)
 {
-	json_t *v;
-	size_t i;
-
 	if (!json_array_size(list))
 		return;
 	printf("%s", title);
-	json_array_foreach((json_t *)list, i, v)
+	EACH(v, (json_t *)list)
 		printf("%s ", json_string_value(v));
 	printf("\n");
 }
@@ -182,13 +179,12 @@ static void print_amounts(const json_t *r, const char *title)
 
 static void print_networks(struct cli *c, const json_t *s)
 {
-	json_t *nets = jo(s, "Spec.TaskTemplate.Networks") ?: jo(s, "Spec.Networks"), *n;
-	size_t i;
+	json_t *nets = jo(s, "Spec.TaskTemplate.Networks") ?: jo(s, "Spec.Networks");
 
 	if (!json_array_size(nets))
 		return;
 	printf("Networks:");
-	json_array_foreach(nets, i, n) {
+	EACH(n, nets) {
 		JSON_CLEAN net = NULL;
 		CLEAN_FREE char *id = url_dup(js(n, "Target"));
 		bool known = api_get(c, &net, NULL, "/networks/%s?scope=swarm", id) == 0;

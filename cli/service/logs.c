@@ -36,9 +36,7 @@ struct logs {
 static const json_t *lookup(struct logs *l, json_t **list, const char *path, const char *id)
 {
 	for (int attempt = 0; attempt < 2; attempt++) {
-		json_t *o;
-		size_t i;
-		json_array_foreach(*list, i, o)
+		EACH(o, *list)
 			if (!strcmp(js(o, "ID"), id))
 				return o;
 		json_t *fresh;

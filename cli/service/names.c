@@ -26,10 +26,7 @@ int spec_network_id(struct cli *c, json_t *n, struct mesh_err *err)
 
 static const json_t *by_name(const json_t *list, const char *name)
 {
-	json_t *o;
-	size_t i;
-
-	json_array_foreach((json_t *)list, i, o)
+	EACH(o, (json_t *)list)
 		if (!strcmp(js(o, "Spec.Name"), name))
 			return o;
 	return NULL;
@@ -77,11 +74,10 @@ int spec_file_ids(struct cli *c, json_t *refs, const char *kind, struct mesh_err
 
 int service_references(struct cli *c, json_t *spec, struct mesh_err *err)
 {
-	json_t *n, *nets = jo(spec, TASK "Networks");
-	size_t i;
+	json_t *nets = jo(spec, TASK "Networks");
 	int rc = 0;
 
-	json_array_foreach(nets, i, n)
+	EACH(n, nets)
 		if (!rc)
 			rc = spec_network_id(c, n, err);
 	if (!rc && nets)

@@ -83,10 +83,7 @@ static int64_t mono_ns(void)
 
 static bool node_active(const struct watch *w, const char *id)
 {
-	json_t *n;
-	size_t i;
-
-	json_array_foreach(w->nodes, i, n)
+	EACH(n, w->nodes)
 		if (!strcmp(js(n, "ID"), id))
 			return strcmp(js(n, "Status.State"), "down") != 0;
 	return false;
@@ -147,10 +144,7 @@ static bool stands_before(const json_t *old, const json_t *new)
 /* by: "Slot" or "NodeID". The map borrows its values. */
 static void pick_tasks(const struct watch *w, const char *by, struct map *out)
 {
-	json_t *t;
-	size_t i;
-
-	json_array_foreach(w->tasks, i, t) {
+	EACH(t, w->tasks) {
 		char key[64];
 		const char *node = js(t, "NodeID");
 		if (!state_number(js(t, "DesiredState")) || !state_number(js(t, "Status.State")))
@@ -264,10 +258,8 @@ static struct job_count count_job(struct watch *w)
 	struct job_count n = { 0 };
 	struct map good = { 0 }, bad = { 0 };
 	const char *newest = "";
-	json_t *t;
-	size_t i;
 
-	json_array_foreach(w->tasks, i, t) {
+	EACH(t, w->tasks) {
 		const char *state = js(t, "Status.State");
 		bool complete = !strcmp(state, "complete"),
 		     failed = !strcmp(state, "failed") || !strcmp(state, "rejected");
@@ -379,12 +371,11 @@ static int update_failed(struct watch *w, const char *what, const char *message,
 	CLEAN_FREE char *text = json_line(f);
 	CLEAN_FREE char *escaped = url_dup(text);
 	JSON_CLEAN tasks = NULL;
-	json_t *t, *newest = NULL;
+	json_t *newest = NULL;
 	int64_t newest_at = 0, at;
-	size_t i;
 
 	if (api_get(w->c, &tasks, NULL, "/tasks?filters=%s", escaped) >= 0)
-		json_array_foreach(tasks, i, t)
+		EACH(t, tasks)
 			if (terminal(js(t, "Status.State")) && *js(t, "Status.Err") &&
 			    !parse_time(js(t, "CreatedAt"), &at) && at >= newest_at) {
 				newest = t;

@@ -14,14 +14,12 @@ static int places_of(struct cli *c, const char *id, json_t **out, struct mesh_er
 	JSON_CLEAN tasks = NULL;
 	JSON_CLEAN newest = json_object();
 	CLEAN_FREE char *filter = api_filter1("service", id);
-	json_t *t;
-	size_t i;
 	int rc = api_get(c, &tasks, err, "/tasks?filters=%s", filter);
 
 	if (rc < 0)
 		return rc;
 	*out = json_object();
-	json_array_foreach(tasks, i, t) {
+	EACH(t, tasks) {
 		char slot[24];
 		snprintf(slot, sizeof(slot), "%lld", (long long)ji(t, "Slot"));
 		if (strcmp(js(t, "DesiredState"), "running") || strcmp(js(t, "Status.State"), "running"))
@@ -37,10 +35,7 @@ static int places_of(struct cli *c, const char *id, json_t **out, struct mesh_er
 
 static const char *node_name(const json_t *nodes, const char *id)
 {
-	json_t *n;
-	size_t i;
-
-	json_array_foreach((json_t *)nodes, i, n)
+	EACH(n, (json_t *)nodes)
 		if (!strcmp(js(n, "ID"), id))
 			return js(n, "Description.Hostname");
 	return id;
@@ -104,14 +99,12 @@ static int rebalance_one(struct cli *c, const char *name, struct mesh_err *err)
 static int run_rebalance(struct cli *c, struct mesh_err *err)
 {
 	JSON_CLEAN services = NULL;
-	json_t *s;
-	size_t i;
 	int rc = 0;
 
 	if (c->nargs)
 		return each_arg(c, rebalance_one, err);
 	rc = api_get(c, &services, err, "/services");
-	json_array_foreach(services, i, s) {
+	EACH(s, services) {
 		const char *strategy = json_string_value(json_object_get(jo(s, "Spec.Labels"), "mesh.strategy"));
 		if (rc || !jo(s, "Spec.Mode.Replicated") || (strategy && strcmp(strategy, "spread")))
 			continue;

@@ -26,14 +26,13 @@ json_t *service_task_named(struct cli *c, const char *name)
 	const char *id = strrchr(name, '.') ? strrchr(name, '.') + 1 : name;
 	CLEAN_FREE char *slot = xasprintf("%s.", name), *arg = url_dup(id);
 	JSON_CLEAN tasks = NULL;
-	json_t *t, *found = NULL;
-	size_t i;
+	json_t *found = NULL;
 
 	if (strlen(id) >= SHORT_ID_LEN && !api_get(c, &found, NULL, "/tasks/%s", arg))
 		return found;
 	if (id == name || list_tasks(c, "name", slot, &tasks, NULL))
 		return NULL;
-	json_array_foreach(tasks, i, t)
+	EACH(t, tasks)
 		if (!found || !is_wanted(found) ||
 		    (is_wanted(t) && strcmp(js(t, "CreatedAt"), js(found, "CreatedAt")) < 0))
 			found = t;
@@ -42,10 +41,7 @@ json_t *service_task_named(struct cli *c, const char *name)
 
 static const json_t *with_id(json_t *tasks, const char *id)
 {
-	json_t *t;
-	size_t i;
-
-	json_array_foreach(tasks, i, t)
+	EACH(t, tasks)
 		if (streq(js(t, "ID"), id))
 			return t;
 	return NULL;
@@ -54,10 +50,9 @@ static const json_t *with_id(json_t *tasks, const char *id)
 /* The first task of the slot that is not among those from before, or else one that was waiting then. */
 static const json_t *successor_of(const json_t *old, json_t *before, json_t *tasks)
 {
-	json_t *t, *first = NULL;
-	size_t i;
+	json_t *first = NULL;
 
-	json_array_foreach(tasks, i, t) {
+	EACH(t, tasks) {
 		const json_t *was = with_id(before, js(t, "ID"));
 		bool same_slot = ji(t, "Slot") == ji(old, "Slot") &&
 		                 (ji(t, "Slot") || streq(js(t, "NodeID"), js(old, "NodeID")));

@@ -62,8 +62,6 @@ static int run_ls(struct cli *c, struct mesh_err *err)
 	JSON_CLEAN services = NULL;
 	JSON_CLEAN rows = json_array();
 	bool quiet = flag_bool(c, "quiet");
-	json_t *s;
-	size_t i;
 
 	CLEAN_FREE char *filters = api_filters(flag_list(c, "filter"), err);
 	if (!filters)
@@ -73,7 +71,7 @@ static int run_ls(struct cli *c, struct mesh_err *err)
 		return rc;
 	sort_rows(services, "Spec.Name");
 	JSON_CLEAN routes = quiet ? NULL : routes_of_services(c, services);
-	json_array_foreach(services, i, s) {
+	EACH(s, services) {
 		CLEAN_FREE char *id = short_id(js(s, "ID"), false);
 		CLEAN_FREE char *replicas = replicas_of(s);
 		CLEAN_FREE char *image = image_name(js(s, "Spec.TaskTemplate.ContainerSpec.Image"));
@@ -112,16 +110,15 @@ char *service_scale_text(const json_t *s)
 static int add_pod(struct cli *c, json_t *s, struct str_list *filters, struct mesh_err *err)
 {
 	JSON_CLEAN all = NULL;
-	json_t *labels = jo(s, "Spec.Labels"), *o;
+	json_t *labels = jo(s, "Spec.Labels");
 	const char *pod = json_string_value(json_object_get(labels, "mesh.pod"));
-	size_t i;
 
 	if (!pod)
 		return 0;
 	CLEAN_FREE char *label = xasprintf("mesh.pod=%s", pod);
 	CLEAN_FREE char *query = api_filter1("label", label);
 	int rc = api_get(c, &all, err, "/services?filters=%s", query);
-	json_array_foreach(all, i, o) {
+	EACH(o, all) {
 		json_t *stack = json_object_get(jo(o, "Spec.Labels"), STACK_LABEL);
 		json_t *ours = json_object_get(labels, STACK_LABEL);
 		if (!strcmp(js(o, "ID"), js(s, "ID")) || (stack != ours && !json_equal(stack, ours)))
@@ -191,14 +188,12 @@ static int get_service(struct cli *c, const char *name, json_t **s, struct mesh_
 static int update_service(struct cli *c, json_t *s, const char *query, struct mesh_err *err)
 {
 	JSON_CLEAN answer = NULL;
-	json_t *w;
-	size_t i;
 
 	int rc = api_post(c, jo(s, "Spec"), &answer, err, "/services/%s/update?%sversion=%lld", js(s, "ID"), query,
 	                  (long long)ji(s, "Version.Index"));
 	if (rc < 0)
 		return rc;
-	json_array_foreach(jo(answer, "Warnings"), i, w)
+	EACH(w, jo(answer, "Warnings"))
 		fprintf(stderr, "%s\n", json_string_value(w));
 	return 0;
 }

@@ -99,8 +99,8 @@ static int update_objects(struct cli *c, json_t *spec, const char *path, const c
                           struct mesh_err *err)
 {
 	const struct str_list *rms = flag_list(c, rm);
-	json_t *adds, *a;
-	size_t i, k;
+	json_t *adds;
+	size_t i;
 	int rc = spec_parse_each(c, add, parse, &adds, err);
 
 	if (rc < 0)
@@ -112,7 +112,7 @@ static int update_objects(struct cli *c, json_t *spec, const char *path, const c
 			if (list_has(rms, name, strlen(name)))
 				json_array_remove(list, i);
 		}
-		json_array_foreach(adds, k, a) {
+		EACH(a, adds) {
 			for (i = json_array_size(list); i-- > 0;)
 				if (!strcmp(js(json_array_get(list, i), key), js(a, key)))
 					json_array_remove(list, i);
@@ -128,11 +128,9 @@ static int update_objects(struct cli *c, json_t *spec, const char *path, const c
 static int remove_ports(json_t *ports, const char *text, struct mesh_err *err)
 {
 	JSON_CLEAN named = json_array();
-	json_t *rm;
-	size_t k;
 	int rc = spec_publish(text, true, named, err);
 
-	json_array_foreach(named, k, rm)
+	EACH(rm, named)
 		for (size_t i = json_array_size(ports); i-- > 0;) {
 			const json_t *p = json_array_get(ports, i);
 			bool mode = !strcasestr(text, "mode=") || !strcmp(js(p, "PublishMode"), js(rm, "PublishMode"));
@@ -146,10 +144,7 @@ static int remove_ports(json_t *ports, const char *text, struct mesh_err *err)
 
 static bool has_port(const json_t *ports, const json_t *port)
 {
-	json_t *p;
-	size_t i;
-
-	json_array_foreach((json_t *)ports, i, p)
+	EACH(p, (json_t *)ports)
 		if (ports_same(p, port))
 			return true;
 	return false;
@@ -157,10 +152,7 @@ static bool has_port(const json_t *ports, const json_t *port)
 
 static bool any_address(const json_t *ports)
 {
-	json_t *p;
-	size_t i;
-
-	json_array_foreach((json_t *)ports, i, p)
+	EACH(p, (json_t *)ports)
 		if (jo(p, "HostIP"))
 			return true;
 	return false;
@@ -263,8 +255,7 @@ static int update_preferences(struct cli *c, json_t *spec, struct mesh_err *err)
 	const char *path = TASK "Placement.Preferences";
 	JSON_CLEAN adds = NULL;
 	JSON_CLEAN rms = NULL;
-	json_t *p;
-	size_t i, k;
+	size_t i;
 	int rc = spec_parse_each(c, "placement-pref-add", spec_preference, &adds, err);
 
 	if (!rc)
@@ -272,11 +263,11 @@ static int update_preferences(struct cli *c, json_t *spec, struct mesh_err *err)
 	if (rc < 0 || (!json_array_size(adds) && !json_array_size(rms)))
 		return rc;
 	json_t *list = array_at(spec, path);
-	json_array_foreach(rms, k, p)
+	EACH(p, rms)
 		for (i = json_array_size(list); i-- > 0;)
 			if (json_equal(json_array_get(list, i), p))
 				json_array_remove(list, i);
-	json_array_foreach(adds, k, p)
+	EACH(p, adds)
 		json_array_append(list, p);
 	drop_if_empty(spec, path);
 	return 0;
@@ -287,8 +278,7 @@ static int update_generic(struct cli *c, json_t *spec, struct mesh_err *err)
 	const char *path = TASK "Resources.Reservations.GenericResources";
 	const struct str_list *rms = flag_list(c, "generic-resource-rm");
 	JSON_CLEAN adds = NULL;
-	json_t *g;
-	size_t i, k;
+	size_t i;
 	int rc = spec_parse_each(c, "generic-resource-add", spec_generic_resource, &adds, err);
 
 	if (rc < 0 || (!json_array_size(adds) && !rms->n))
@@ -297,7 +287,7 @@ static int update_generic(struct cli *c, json_t *spec, struct mesh_err *err)
 	for (i = json_array_size(list); i-- > 0;) {
 		const char *kind = js(json_array_get(list, i), "DiscreteResourceSpec.Kind");
 		bool gone = list_has(rms, kind, strlen(kind));
-		json_array_foreach(adds, k, g)
+		EACH(g, adds)
 			gone |= !strcmp(kind, js(g, "DiscreteResourceSpec.Kind"));
 		if (gone)
 			json_array_remove(list, i);

@@ -53,13 +53,11 @@ static int tasks_of(struct cli *c, const char *name, const char *stack)
 
 	for (int i = 0; i < (*stack ? 2 : 1); i++) {
 		JSON_CLEAN list = NULL;
-		json_t *s;
-		size_t k;
 		CLEAN_FREE char *filter = xasprintf("{\"name\":{\"%s\":true}}", names[i]);
 		CLEAN_FREE char *arg = url_dup(filter);
 		if (api_get(c, &list, NULL, "/services?status=true&filters=%s", arg) < 0)
 			return MISSING;
-		json_array_foreach(list, k, s) {
+		EACH(s, list) {
 			if (strcmp(js(s, "Spec.Name"), names[i]))
 				continue;
 			bool asleep = jo(s, "Autoscale") && !ji(s, "Autoscale.Min") && !ji(s, "Autoscale.Target");
@@ -212,8 +210,6 @@ static int change(struct cli *c, const char *name, struct mesh_err *err)
 	JSON_CLEAN s = NULL;
 	JSON_CLEAN answer = NULL;
 	CLEAN_FREE char *arg = url_dup(name);
-	json_t *warning;
-	size_t i;
 	int rc = api_get(c, &s, err, "/services/%s?insertDefaults=false", arg);
 
 	if (rc < 0)
@@ -227,7 +223,7 @@ static int change(struct cli *c, const char *name, struct mesh_err *err)
 	if (!rc)
 		rc = api_post(c, spec, &answer, err, "/services/%s/update?registryAuthFrom=spec&version=%lld",
 		              js(s, "ID"), (long long)ji(s, "Version.Index"));
-	json_array_foreach(jo(answer, "Warnings"), i, warning)
+	EACH(warning, jo(answer, "Warnings"))
 		fprintf(stderr, "%s\n", js(warning, ""));
 	return rc;
 }

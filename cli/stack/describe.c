@@ -102,10 +102,9 @@ static json_t *own(json_t *v)
 
 static json_t *hosts(json_t *lines)
 {
-	json_t *out = json_array(), *line;
-	size_t i;
+	json_t *out = json_array();
 
-	json_array_foreach(lines, i, line) {
+	EACH(line, lines) {
 		CLEAN_FREE char *text = xstrdup(js(line, ""));
 		char *rest = NULL;
 		const char *address = strtok_r(text, " ", &rest);
@@ -117,10 +116,9 @@ static json_t *hosts(json_t *lines)
 
 static json_t *ulimits(json_t *list)
 {
-	json_t *out = json_object(), *u;
-	size_t i;
+	json_t *out = json_object();
 
-	json_array_foreach(list, i, u)
+	EACH(u, list)
 		json_object_set_new(
 			out, js(u, "Name"),
 			json_pack("{s:I,s:I}", "soft", (json_int_t)ji(u, "Soft"), "hard", (json_int_t)ji(u, "Hard")));
@@ -313,13 +311,11 @@ static const char *declare(struct file *f, const char *section, const char *name
 static json_t *networks_of(struct file *f, const char *service, const json_t *attachments)
 {
 	JSON_CLEAN out = json_object();
-	json_t *at, *alias;
-	size_t i, k;
 
-	json_array_foreach(attachments, i, at) {
+	EACH(at, attachments) {
 		json_t *one = by_rows(attachment_rows, at), *aliases = json_array();
 		const char *name = js(at, "Target");
-		json_array_foreach(jo(at, "Aliases"), k, alias)
+		EACH(alias, jo(at, "Aliases"))
 			if (!streq(js(alias, ""), service))
 				json_array_append(aliases, alias);
 		put(one, "aliases", unless_empty(aliases));

@@ -30,10 +30,7 @@ static int check_unchanged(struct cli *c, const struct kept *k, const json_t *ed
 /* An edit has no folder to build in. */
 static int check_builds(const json_t *opened, const json_t *edited, struct mesh_err *err)
 {
-	json_t *one;
-	size_t i;
-
-	json_array_foreach(jo(edited, "services"), i, one) {
+	EACH(one, jo(edited, "services")) {
 		const json_t *before = list_find(jo(opened, "services"), "key", js(one, "key"));
 		if (!jo(one, "build") || json_equal(jo(one, "build"), jo(before, "build")))
 			continue;

@@ -34,15 +34,14 @@ static bool is_text_map(json_t *object)
 int edit_input_read(FILE *from, json_t **out, struct mesh_err *err)
 {
 	struct input in = { from, 0 };
-	size_t i;
-	json_t *edit = *out = from ? json_load_callback(read_input, &in, 0, NULL) : NULL, *file;
+	json_t *edit = *out = from ? json_load_callback(read_input, &in, 0, NULL) : NULL;
 	bool valid = *js(edit, "Version") && json_is_integer(jo(edit, "Release")) && ji(edit, "Release") >= 0 &&
 	             json_array_size(jo(edit, "Files")) && is_text_map(jo(edit, "Read")) &&
 	             is_text_map(jo(edit, "Variables"));
 
 	if (in.total > INPUT_MAX)
 		return mesh_fail(err, MESH_E_INVALID, "standard input is larger than %u MiB", INPUT_MAX >> 20);
-	json_array_foreach(jo(edit, "Files"), i, file) {
+	EACH(file, jo(edit, "Files")) {
 		valid = valid && *js(file, "Name") && json_is_string(jo(file, "Text"));
 		if (json_string_length(jo(file, "Text")) > COMPOSE_MAX_FILE)
 			return mesh_fail(err, MESH_E_INVALID, "%.200s is larger than %u MiB", js(file, "Name"),

@@ -282,15 +282,12 @@ int stack_files_load(struct cli *c, struct stack_files *in, bool raw, struct mes
 
 int stack_files_replay(struct stack_files *in, const json_t *source, struct mesh_err *err)
 {
-	json_t *one;
-	size_t i;
-
 	in->replayed = json_deep_copy(source);
-	json_array_foreach(jo(source, "Files"), i, one) {
+	EACH(one, jo(source, "Files")) {
 		struct compose_file f = { xstrdup(js(one, "Name")), xstrdup(js(one, "Text")), strlen(js(one, "Text")) };
 		vec_push(&in->files, f);
 	}
-	json_array_foreach(jo(source, "Options.Profiles"), i, one)
+	EACH(one, jo(source, "Options.Profiles"))
 		strs_add(&in->profiles, json_string_value(one) ?: "");
 	const struct compose_opts from = source_replay(in->replayed);
 	return load(in, &from, err);
@@ -308,15 +305,13 @@ struct deployed {
 static const json_t *deployed_service(void *arg, const char *name)
 {
 	struct deployed *d = arg;
-	json_t *one;
-	size_t i;
 
 	if (!d->services && !d->rc) {
 		CLEAN_FREE char *label = xasprintf(STACK_LABEL "=%s", d->stack);
 		CLEAN_FREE char *filter = api_filter1("label", label);
 		d->rc = api_get(d->c, &d->services, &d->err, "/services?status=true&filters=%s", filter);
 	}
-	json_array_foreach(d->services, i, one)
+	EACH(one, d->services)
 		if (streq(js(one, "Spec.Name"), name))
 			return one;
 	return NULL;

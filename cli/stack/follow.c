@@ -70,13 +70,11 @@ static int begin(struct cli *c, const char *stack, struct mesh_err *err)
 {
 	JSON_CLEAN body = json_object();
 	JSON_CLEAN answer = NULL;
-	json_t *text;
-	size_t i;
 	int rc = read_repository(c, body, err);
 
 	if (rc || (rc = api_post(c, body, &answer, err, PATH "/repository", stack)))
 		return rc;
-	json_array_foreach(jo(answer, "Warnings"), i, text)
+	EACH(text, jo(answer, "Warnings"))
 		fprintf(stderr, "warning: %s\n", json_string_value(text));
 	printf("Stack %s follows %s\n", stack, c->args[0]);
 	fflush(stdout);
@@ -205,8 +203,6 @@ static int run_following(struct cli *c, struct mesh_err *err)
 	CLEAN_FREE char *stack = url_dup(c->nargs ? c->args[0] : "");
 	JSON_CLEAN answer = NULL;
 	JSON_CLEAN rows = json_array();
-	json_t *f;
-	size_t i;
 
 	if (flag_bool(c, "log") && !*stack)
 		return mesh_fail(err, MESH_E_USAGE, "--log needs a stack");
@@ -219,7 +215,7 @@ static int run_following(struct cli *c, struct mesh_err *err)
 	}
 	if (*stack)
 		json_array_append_new(rows, row_of(answer));
-	json_array_foreach(answer, i, f)
+	EACH(f, answer)
 		json_array_append_new(rows, row_of(f));
 	sort_rows(rows, "Stack");
 	return list_print(&view, rows, flag_str(c, "format"), false, err);

@@ -49,10 +49,8 @@ static const char *variable(void *arg, const char *name)
 	const struct deploy *d = arg;
 	const char *value = streq(name, "MESH_COMMIT") ? d->commit : streq(name, "PWD") ? ROOT : NULL;
 	CLEAN_FREE char *prefix = xasprintf("%s=", name);
-	json_t *one;
-	size_t i;
 
-	json_array_foreach(jo(d->job, "Env"), i, one)
+	EACH(one, jo(d->job, "Env"))
 		if (starts_with(json_string_value(one), prefix))
 			value = json_string_value(one) + strlen(prefix);
 	return value;
@@ -94,10 +92,7 @@ static int place_build(const struct deploy *d, json_t *build, struct mesh_err *e
 
 static int place_service(const struct deploy *d, const json_t *service, struct mesh_err *err)
 {
-	json_t *mount;
-	size_t i;
-
-	json_array_foreach(jo(service, "body.TaskTemplate.ContainerSpec.Mounts"), i, mount)
+	EACH(mount, jo(service, "body.TaskTemplate.ContainerSpec.Mounts"))
 		if (relative(js(mount, "Source")) != js(mount, "Source") && streq(js(mount, "Type"), "bind"))
 			return mesh_fail(err, MESH_E_INVALID, "%.200s: " NO_MOUNTS, relative(js(mount, "Source")));
 	return jo(service, "build") ? place_build(d, jo(service, "build"), err) : 0;
@@ -153,14 +148,12 @@ static int submit(const struct deploy *d, json_t *plan, json_t *source, struct m
 static int build_and_submit(const struct deploy *d, struct stack_files *in, struct mesh_err *err)
 {
 	JSON_CLEAN plan = NULL;
-	json_t *service;
-	size_t i;
 	int rc = stack_files_plan(d->c, in, d->stack, &plan, err);
 
 	stack_print_warnings(&in->compose);
 	if (rc)
 		return rc;
-	json_array_foreach(jo(plan, "services"), i, service)
+	EACH(service, jo(plan, "services"))
 		if ((rc = place_service(d, service, err)))
 			return mesh_wrap(err, rc, "services.%s", js(service, "key"));
 	if ((rc = log_in(d->job, err)) || (rc = stack_build(d->c, plan, err)))

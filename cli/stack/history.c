@@ -98,13 +98,11 @@ static const struct list_view view = {
 static int run_history(struct cli *c, struct mesh_err *err)
 {
 	JSON_CLEAN stack = NULL;
-	json_t *release;
-	size_t i;
 	int rc = fetch_history(c, c->args[0], &stack, err);
 
 	if (rc)
 		return rc;
-	json_array_foreach(jo(stack, "Releases"), i, release)
+	EACH(release, jo(stack, "Releases"))
 		describe(release);
 	if (streq(flag_str(c, "format"), "json")) /* with all fields, and not only the columns */
 		return inspect_print(jo(stack, "Releases"), "json", err);
@@ -150,15 +148,14 @@ static int64_t way_back(const json_t *stack)
 /* Brings a kept plan into the form of compose_plan. */
 static json_t *plan_of(const char *stack, const json_t *kept)
 {
-	json_t *plan = json_pack("{s:[],s:[]}", "networks", "services"), *one, *d;
-	size_t i, k;
+	json_t *plan = json_pack("{s:[],s:[]}", "networks", "services");
 
-	json_array_foreach(jo(kept, "Networks"), i, one)
+	EACH(one, jo(kept, "Networks"))
 		json_array_append_new(jo(plan, "networks"),
 		                      json_pack("{s:s,s:O}", "name", js(one, "Name"), "body", one));
-	json_array_foreach(jo(kept, "Services"), i, one) {
+	EACH(one, jo(kept, "Services")) {
 		json_t *after = json_array();
-		json_array_foreach(jo(one, "After"), k, d)
+		EACH(d, jo(one, "After"))
 			json_array_append_new(after, json_pack("{s:s,s:s,s:b}", "service",
 			                                       key_of(stack, js(d, "Service")), "condition",
 			                                       js(d, "Condition"), "required", jb(d, "Required")));
@@ -172,11 +169,10 @@ static json_t *plan_of(const char *stack, const json_t *kept)
 /* A service that no release has deployed is not removed by going back. */
 static json_t *released_services(const json_t *releases)
 {
-	json_t *names = json_object(), *release, *step;
-	size_t i, k;
+	json_t *names = json_object();
 
-	json_array_foreach(releases, i, release)
-		json_array_foreach(jo(release, "Services"), k, step)
+	EACH(release, releases)
+		EACH(step, jo(release, "Services"))
 			json_object_set_new(names, js(step, "Name"), json_true());
 	return names;
 }

@@ -90,10 +90,8 @@ static json_t *differences_of(struct cli *c, const struct kept *k)
 static void print_json(struct cli *c, const struct kept *k)
 {
 	const char *commit = "";
-	json_t *release;
-	size_t i;
 
-	json_array_foreach(jo(k->stack, "Releases"), i, release)
+	EACH(release, jo(k->stack, "Releases"))
 		if (ji(release, "Number") == k->release)
 			commit = js(release, "Commit");
 	JSON_CLEAN out = json_pack("{s:s,s:I,s:s,s:[],s:{},s:{}}", "Version", k->version, "Release",
@@ -109,10 +107,8 @@ static void print_json(struct cli *c, const struct kept *k)
 static void print_files(const json_t *files)
 {
 	bool several = json_array_size(files) > 1;
-	json_t *file;
-	size_t i;
 
-	json_array_foreach(files, i, file) {
+	EACH(file, files) {
 		const char *text = js(file, "Text");
 		if (several)
 			printf("--- # %s\n", js(file, "Name"));
@@ -152,11 +148,11 @@ static int print_named(const json_t *source, const char *wanted, struct mesh_err
 static void warn_of_differences(struct cli *c, const struct kept *k)
 {
 	JSON_CLEAN differences = differences_of(c, k);
-	json_t *one, *change;
-	size_t i, n;
+	json_t *change;
+	size_t n;
 
 	fflush(stdout);
-	json_array_foreach(differences, i, one) {
+	EACH(one, differences) {
 		const char *state = js(one, "State");
 		fprintf(stderr, "warning: service %s %s", js(one, "Name"),
 		        streq(state, "added")     ? "is not in this file"

@@ -25,12 +25,11 @@ bool merge_is_pinned(const char *image, const char *named)
 
 json_t *merge_specs(const json_t *services, const json_t *networks)
 {
-	json_t *out = json_object(), *service, *at;
-	size_t i, k;
+	json_t *out = json_object();
 
-	json_array_foreach(services, i, service) {
+	EACH(service, services) {
 		json_t *spec = stored_spec(service);
-		json_array_foreach(jo(spec, NETWORKS), k, at) {
+		EACH(at, jo(spec, NETWORKS)) {
 			const json_t *network = list_find(networks, "Id", js(at, "Target"));
 			if (network)
 				jset(at, "Target", json_string(js(network, "Name")));
@@ -73,10 +72,9 @@ static char *identity(const char *list, const json_t *item)
 /* Of two items with one identity, the last counts. */
 static json_t *by_identity(const char *name, const json_t *list)
 {
-	json_t *out = json_object(), *item;
-	size_t i;
+	json_t *out = json_object();
 
-	json_array_foreach(list, i, item) {
+	EACH(item, list) {
 		CLEAN_FREE char *key = identity(name, item);
 		json_object_set(out, key, item);
 	}
@@ -213,11 +211,10 @@ static void unversion(json_t *spec, const json_t *plan)
 /* Marks the secrets and configs that were not edited as kept. Returns the others, in the form of a plan. */
 static json_t *keep_unedited(json_t *plan, const json_t *opened)
 {
-	json_t *changed = json_pack("{s:[],s:[]}", "secrets", "configs"), *one;
-	size_t i;
+	json_t *changed = json_pack("{s:[],s:[]}", "secrets", "configs");
 
 	for (const struct kind *k = kinds; k < kinds + ARRAY_SIZE(kinds); k++)
-		json_array_foreach(jo(plan, k->section), i, one) {
+		EACH(one, jo(plan, k->section)) {
 			if (!same(one, list_find(jo(opened, k->section), "name", js(one, "name")))) {
 				json_array_append(jo(changed, k->section), one);
 			} else if (!jb(one, "external")) {
@@ -270,12 +267,11 @@ static json_t *merge_service(const json_t *opened, const json_t *edited, const j
 /* A network that no service uses any more is not created again. */
 static void drop_unused(json_t *plan)
 {
-	json_t *services = jo(plan, "services"), *networks = jo(plan, "networks"), *one;
-	size_t i;
+	json_t *services = jo(plan, "services"), *networks = jo(plan, "networks");
 
 	for (size_t k = json_array_size(networks); k-- > 0;) {
 		bool used = false;
-		json_array_foreach(services, i, one)
+		EACH(one, services)
 			used = used ||
 			       list_find(jo(one, "body." NETWORKS), "Target", js(json_array_get(networks, k), "name"));
 		if (!used)

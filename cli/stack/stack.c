@@ -36,13 +36,11 @@ static int run_ls(struct cli *c, struct mesh_err *err)
 	JSON_CLEAN services = NULL;
 	JSON_CLEAN rows = json_array();
 	struct map counts = { 0 };
-	json_t *s;
-	size_t i;
 	int rc = api_get(c, &services, err, "/services?filters=%s", filters);
 
 	if (rc < 0)
 		return rc;
-	json_array_foreach(services, i, s) {
+	EACH(s, services) {
 		const char *stack = json_string_value(json_object_get(jo(s, "Spec.Labels"), STACK_LABEL));
 		if (stack)
 			map_put(&counts, stack, (char *)map_get(&counts, stack) + 1);
@@ -296,8 +294,6 @@ static int run_logs(struct cli *c, struct mesh_err *err)
 {
 	struct sources s = { .follow = flag_bool(c, "follow"), .timestamps = flag_bool(c, "timestamps") };
 	JSON_CLEAN services = NULL;
-	json_t *one;
-	size_t i;
 	int rc = stack_name_check(c->args[0], err);
 
 	if (!rc)
@@ -306,7 +302,7 @@ static int run_logs(struct cli *c, struct mesh_err *err)
 		return rc;
 	if (!json_array_size(services))
 		return mesh_fail(err, MESH_E_NOT_FOUND, "nothing found in stack: %s", c->args[0]);
-	json_array_foreach(services, i, one) {
+	EACH(one, services) {
 		if (!rc)
 			rc = log_spawn(c, &s, js(one, "ID"), err);
 	}
@@ -321,10 +317,8 @@ static int run_logs(struct cli *c, struct mesh_err *err)
 static int stack_remove(struct cli *c, const char *kind, const char *noun, json_t *objects)
 {
 	int failed = 0;
-	json_t *o;
-	size_t i;
 
-	json_array_foreach(objects, i, o) {
+	EACH(o, objects) {
 		struct mesh_err why = { 0 };
 		bool net = !strcmp(kind, "networks");
 		const char *id = js(o, net ? "Id" : "ID"), *name = js(o, net ? "Name" : "Spec.Name");
@@ -356,14 +350,12 @@ static bool ended(const char *state)
 static int tasks_left(struct cli *c, const json_t *ids, size_t *left, struct mesh_err *err)
 {
 	JSON_CLEAN tasks = NULL;
-	json_t *t;
-	size_t i;
 	int rc = api_get(c, &tasks, err, "/tasks");
 
 	*left = 0;
 	if (rc < 0)
 		return rc;
-	json_array_foreach(tasks, i, t) {
+	EACH(t, tasks) {
 		*left += json_object_get(ids, js(t, "ServiceID")) && !ended(js(t, "Status.State"));
 	}
 	return 0;
@@ -372,10 +364,9 @@ static int tasks_left(struct cli *c, const json_t *ids, size_t *left, struct mes
 static int wait_tasks(struct cli *c, json_t *services, int64_t deadline, struct mesh_err *err)
 {
 	JSON_CLEAN ids = json_object();
-	size_t i, left = 1;
-	json_t *s;
+	size_t left = 1;
 
-	json_array_foreach(services, i, s) {
+	EACH(s, services) {
 		json_object_set_new(ids, js(s, "ID"), json_true());
 	}
 	while (left) {
@@ -396,10 +387,8 @@ static int wait_tasks(struct cli *c, json_t *services, int64_t deadline, struct 
 static int remove_networks(struct cli *c, json_t *nets, int64_t deadline)
 {
 	int failed = 0;
-	json_t *n;
-	size_t i;
 
-	json_array_foreach(nets, i, n) {
+	EACH(n, nets) {
 		struct mesh_err why = { 0 };
 		int rc;
 		printf("Removing network %s\n", js(n, "Name"));

@@ -143,13 +143,11 @@ static int address_ls(struct cli *c, struct mesh_err *err)
 {
 	JSON_CLEAN all = NULL;
 	JSON_CLEAN rows = json_array();
-	json_t *a;
-	size_t i;
 	int rc = api_get(c, &all, err, PATH);
 
 	if (rc)
 		return rc;
-	json_array_foreach(all, i, a)
+	EACH(a, all)
 		json_array_append_new(rows, row_of(a));
 	sort_rows(rows, "Address");
 	return list_print(&view, rows, flag_str(c, "format"), flag_bool(c, "quiet"), err);

@@ -46,13 +46,11 @@ static int post(struct cli *c, const char *path, int64_t duration_ns, json_t **a
 static int ban_add(struct cli *c, struct mesh_err *err)
 {
 	JSON_CLEAN answer = NULL;
-	json_t *text;
-	size_t i;
 
 	if (flag_given(c, "for") && flag_int(c, "for") <= 0)
 		return mesh_fail(err, MESH_E_INVALID, "--for needs a time above zero; without it a ban has no end");
 	int rc = post(c, "/_mesh/bans", flag_int(c, "for"), &answer, err);
-	json_array_foreach(jo(answer, "Warnings"), i, text)
+	EACH(text, jo(answer, "Warnings"))
 		fprintf(stderr, "WARNING: %s\n", json_string_value(text));
 	for (int k = 0; !rc && k < c->nargs; k++)
 		printf("%s\n", c->args[k]);
@@ -62,13 +60,11 @@ static int ban_add(struct cli *c, struct mesh_err *err)
 static int ban_rm(struct cli *c, struct mesh_err *err)
 {
 	JSON_CLEAN answer = NULL;
-	json_t *text;
-	size_t i;
 	int rc = post(c, "/_mesh/bans/remove", 0, &answer, err);
 
 	if (rc || flag_bool(c, "force"))
 		return rc;
-	json_array_foreach(jo(answer, "Missing"), i, text)
+	EACH(text, jo(answer, "Missing"))
 		fprintf(stderr, "%s is not banned; 'meshctl ban ls' shows what is, ranges too\n",
 		        json_string_value(text));
 	return json_array_size(jo(answer, "Missing")) != 0;
@@ -80,14 +76,12 @@ static const struct list_view view = { columns, ARRAY_SIZE(columns), "table {{.A
 static int ban_ls(struct cli *c, struct mesh_err *err)
 {
 	JSON_CLEAN rows = NULL;
-	json_t *o;
-	size_t i;
 	int rc = api_get(c, &rows, err, "/_mesh/bans");
 
 	if (rc < 0)
 		return rc;
 	sort_rows(rows, "Address");
-	json_array_foreach(rows, i, o) {
+	EACH(o, rows) {
 		CLEAN_FREE char *end = local_time_of(js(o, "ExpiresAt"));
 		json_object_set_new(o, "ExpiresAt", json_string(*end ? end : "never"));
 	}

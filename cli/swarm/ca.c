@@ -54,10 +54,8 @@ static bool show_rotation(struct screen *s, const json_t *swarm, json_t *nodes)
 	int64_t certs = 0, roots = 0, total = (int64_t)json_array_size(nodes);
 	struct buf away = { 0 };
 	char digest[72];
-	json_t *n;
-	size_t i;
 
-	json_array_foreach(nodes, i, n) {
+	EACH(n, nodes) {
 		certs += !strcmp(js(n, "Description.TLSInfo.CertIssuerPublicKey"), key);
 		roots += !strcmp(js(n, "Description.TLSInfo.TrustRoot"), root);
 		if (!strcmp(js(n, "Status.State"), "ready"))
@@ -115,12 +113,10 @@ static void print_users(struct cli *c)
 {
 	JSON_CLEAN users = NULL;
 	struct buf names = { 0 };
-	json_t *u;
-	size_t i;
 
 	if (api_get(c, &users, NULL, "/_mesh/users") < 0)
 		return; /* an earlier release */
-	json_array_foreach(users, i, u) {
+	EACH(u, users) {
 		if (jb(u, "OldRoot"))
 			buf_printf(&names, " %s", js(u, "Name"));
 	}

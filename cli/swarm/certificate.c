@@ -42,13 +42,11 @@ static int certificate_ls(struct cli *c, struct mesh_err *err)
 {
 	JSON_CLEAN all = NULL;
 	JSON_CLEAN rows = json_array();
-	json_t *o;
-	size_t i;
 	int rc = api_get(c, &all, err, PATH);
 
 	if (rc < 0)
 		return rc;
-	json_array_foreach(all, i, o) {
+	EACH(o, all) {
 		CLEAN_FREE char *end = local_time_of(js(o, "NotAfter"));
 		CLEAN_FREE char *next = next_order(o);
 		json_array_append_new(rows, json_pack("{s:s,s:s,s:s,s:s,s:s,s:s}", "Host", js(o, "Host"), "Source",

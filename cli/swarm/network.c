@@ -34,10 +34,7 @@ static bool subnet_holds(const char *subnet, const char *addr)
 
 static json_t *config_for(json_t *configs, const char *addr)
 {
-	json_t *cfg;
-	size_t i;
-
-	json_array_foreach(configs, i, cfg)
+	EACH(cfg, configs)
 		if (subnet_holds(js(cfg, "Subnet"), addr))
 			return cfg;
 	return NULL;
@@ -157,8 +154,6 @@ static int run_ls(struct cli *c, struct mesh_err *err)
 {
 	JSON_CLEAN nets = NULL;
 	JSON_CLEAN rows = json_array();
-	json_t *n;
-	size_t i;
 
 	CLEAN_FREE char *filters = api_filters(flag_list(c, "filter"), err);
 	if (!filters)
@@ -167,7 +162,7 @@ static int run_ls(struct cli *c, struct mesh_err *err)
 	if (rc < 0)
 		return rc;
 	sort_rows(nets, "Name");
-	json_array_foreach(nets, i, n) {
+	EACH(n, nets) {
 		CLEAN_FREE char *id = short_id(js(n, "Id"), flag_bool(c, "no-trunc"));
 		CLEAN_FREE char *labels = labels_text(jo(n, "Labels"));
 		JSON_CLEAN none = json_object();
@@ -222,8 +217,6 @@ static int run_rm(struct cli *c, struct mesh_err *err)
 static int run_prune(struct cli *c, struct mesh_err *err)
 {
 	JSON_CLEAN answer = NULL;
-	json_t *v;
-	size_t i;
 
 	CLEAN_FREE char *filters = api_filters(flag_list(c, "filter"), err);
 	if (!filters)
@@ -236,7 +229,7 @@ static int run_prune(struct cli *c, struct mesh_err *err)
 		return rc;
 	if (json_array_size(jo(answer, "NetworksDeleted")))
 		printf("Deleted Networks:\n");
-	json_array_foreach(jo(answer, "NetworksDeleted"), i, v)
+	EACH(v, jo(answer, "NetworksDeleted"))
 		printf("%s\n", json_string_value(v));
 	if (json_array_size(jo(answer, "NetworksDeleted")))
 		printf("\n");

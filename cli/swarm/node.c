@@ -117,15 +117,13 @@ static int run_ls(struct cli *c, struct mesh_err *err)
 static void print_plugins(const json_t *plugins)
 {
 	static const char *const types[] = { "Log", "Network", "Volume" };
-	json_t *p;
-	size_t i;
 
 	if (!json_array_size(plugins))
 		return;
 	printf("Plugins:\n");
 	for (size_t t = 0; t < ARRAY_SIZE(types); t++) {
 		const char *sep = "";
-		json_array_foreach((json_t *)plugins, i, p) {
+		EACH(p, (json_t *)plugins) {
 			if (strcmp(js(p, "Type"), types[t]))
 				continue;
 			if (!*sep)

@@ -69,8 +69,6 @@ static int list(struct cli *c, const char *path, const struct list_view *view, s
 {
 	JSON_CLEAN all = NULL;
 	JSON_CLEAN rows = json_array();
-	json_t *o;
-	size_t i;
 
 	CLEAN_FREE char *filters = api_filters(flag_list(c, "filter"), err);
 	if (!filters)
@@ -79,7 +77,7 @@ static int list(struct cli *c, const char *path, const struct list_view *view, s
 	if (rc < 0)
 		return rc;
 	sort_rows(all, "Spec.Name");
-	json_array_foreach(all, i, o) {
+	EACH(o, all) {
 		CLEAN_FREE char *created = age_of(js(o, "CreatedAt"));
 		CLEAN_FREE char *updated = age_of(js(o, "UpdatedAt"));
 		CLEAN_FREE char *c_ago = xasprintf("%s ago", created);

@@ -53,9 +53,7 @@ static int run_version(struct cli *c, struct mesh_err *err)
 	printf("  OS/Arch:          %s/%s\n", js(server, "Os"), js(server, "Arch"));
 	if (*js(server, "KernelVersion"))
 		printf("  Kernel:           %s\n", js(server, "KernelVersion"));
-	json_t *part;
-	size_t i;
-	json_array_foreach(jo(server, "Components"), i, part)
+	EACH(part, jo(server, "Components"))
 		if (strcmp(js(part, "Name"), "Engine"))
 			printf(" %s:\n  Version:          %s\n", js(part, "Name"), js(part, "Version"));
 	return 0;
@@ -65,13 +63,10 @@ static int run_version(struct cli *c, struct mesh_err *err)
 
 static void print_names(const char *title, const json_t *list)
 {
-	json_t *v;
-	size_t i;
-
 	if (!json_array_size(list))
 		return;
 	printf("  %s:", title);
-	json_array_foreach((json_t *)list, i, v)
+	EACH(v, (json_t *)list)
 		printf(" %s", json_string_value(v) ?: "");
 	printf("\n");
 }
@@ -88,14 +83,12 @@ static void duration_words(const char *title, int64_t ns)
 static void print_managers(const json_t *s)
 {
 	const json_t *spec = jo(s, "Cluster.Spec");
-	json_t *v;
-	size_t i;
 
 	printf("  ClusterID: %s\n  Managers: %lld\n  Nodes: %lld\n", js(s, "Cluster.ID"), (long long)ji(s, "Managers"),
 	       (long long)ji(s, "Nodes"));
 	if (json_array_size(jo(s, "Cluster.DefaultAddrPool"))) {
 		printf("  Default Address Pool:");
-		json_array_foreach(jo(s, "Cluster.DefaultAddrPool"), i, v)
+		EACH(v, jo(s, "Cluster.DefaultAddrPool"))
 			printf(" %s ", json_string_value(v) ?: "");
 		printf("\n  SubnetSize: %lld\n", (long long)ji(s, "Cluster.SubnetSize"));
 	}
@@ -151,8 +144,6 @@ static int run_info(struct cli *c, struct mesh_err *err)
 {
 	JSON_CLEAN info = NULL;
 	char text[32];
-	json_t *v;
-	size_t i;
 	int rc = api_get(c, &info, err, "/info");
 
 	if (rc < 0)
@@ -170,7 +161,7 @@ static int run_info(struct cli *c, struct mesh_err *err)
 	       (long long)ji(info, "ContainersRunning"), (long long)ji(info, "ContainersPaused"),
 	       (long long)ji(info, "ContainersStopped"), (long long)ji(info, "Images"), js(info, "ServerVersion"),
 	       js(info, "Driver"));
-	json_array_foreach(jo(info, "DriverStatus"), i, v)
+	EACH(v, jo(info, "DriverStatus"))
 		printf("  %s: %s\n", json_string_value(json_array_get(v, 0)) ?: "",
 		       json_string_value(json_array_get(v, 1)) ?: "");
 	printf(" Logging Driver: %s\n Cgroup Driver: %s\n Cgroup Version: %s\n Plugins:\n", js(info, "LoggingDriver"),
@@ -189,7 +180,7 @@ static int run_info(struct cli *c, struct mesh_err *err)
 	       js(info, "DockerRootDir"), jb(info, "Debug") ? "true" : "false",
 	       jb(info, "LiveRestoreEnabled") ? "true" : "false");
 	fflush(stdout);
-	json_array_foreach(jo(info, "Warnings"), i, v)
+	EACH(v, jo(info, "Warnings"))
 		fprintf(stderr, "%s\n", json_string_value(v) ?: "");
 	return 0;
 }
@@ -317,13 +308,12 @@ static int run_df(struct cli *c, struct mesh_err *err)
 	JSON_CLEAN df = NULL;
 	JSON_CLEAN rows = json_array();
 	double size = 0, used = 0;
-	size_t i, active = 0;
-	json_t *o;
+	size_t active = 0;
 	int rc = api_get(c, &df, err, "/system/df");
 
 	if (rc < 0)
 		return rc;
-	json_array_foreach(jo(df, "Images"), i, o)
+	EACH(o, jo(df, "Images"))
 		if (ji(o, "Containers") > 0) {
 			active++;
 			used += jf(o, "Size") - jf(o, "SharedSize") * (jf(o, "SharedSize") > 0);
@@ -334,7 +324,7 @@ static int run_df(struct cli *c, struct mesh_err *err)
 	df_row(rows, "Images", json_array_size(jo(df, "Images")), active, size, size > used ? size - used : 0);
 	size = used = 0;
 	active = 0;
-	json_array_foreach(jo(df, "Containers"), i, o) {
+	EACH(o, jo(df, "Containers")) {
 		bool runs = !strcmp(js(o, "State"), "running");
 		active += runs;
 		size += jf(o, "SizeRw");
@@ -343,7 +333,7 @@ static int run_df(struct cli *c, struct mesh_err *err)
 	df_row(rows, "Containers", json_array_size(jo(df, "Containers")), active, size, size - used);
 	size = used = 0;
 	active = 0;
-	json_array_foreach(jo(df, "Volumes"), i, o) {
+	EACH(o, jo(df, "Volumes")) {
 		bool in_use = ji(o, "UsageData.RefCount") > 0;
 		double s = jf(o, "UsageData.Size");
 		active += in_use;

@@ -88,14 +88,12 @@ static int user_ls(struct cli *c, struct mesh_err *err)
 {
 	JSON_CLEAN all = NULL;
 	JSON_CLEAN rows = json_array();
-	json_t *o;
-	size_t i;
 	int rc = api_get(c, &all, err, "/_mesh/users");
 
 	if (rc < 0)
 		return rc;
 	sort_rows(all, "Name");
-	json_array_foreach(all, i, o) {
+	EACH(o, all) {
 		CLEAN_FREE char *age = age_of(js(o, "CreatedAt"));
 		CLEAN_FREE char *created = xasprintf("%s ago", age);
 		CLEAN_FREE char *expires = xasprintf("%.10s%s", js(o, "ExpiresAt"),

@@ -46,10 +46,8 @@ static void tell_loss(const char *volume, const json_t *copy)
 static int run_use(struct cli *c, struct mesh_err *err)
 {
 	JSON_CLEAN copies = volume_copies(c, c->args[0]);
-	json_t *copy;
-	size_t i;
 	int rc = post(c, c->args[0], "use", c->args[1], err);
-	json_array_foreach(rc ? NULL : copies, i, copy)
+	EACH(copy, rc ? NULL : copies)
 		if (streq(js(copy, "Hostname"), c->args[1]) ||
 		    (strlen(c->args[1]) > 3 && starts_with(js(copy, "NodeID"), c->args[1])))
 			tell_loss(c->args[0], copy);

@@ -34,8 +34,7 @@ static void print_move(FILE *to, const json_t *m)
 int drain_print_plan(struct cli *c, const char *ref, bool stops, FILE *to, struct mesh_err *err)
 {
 	JSON_CLEAN answer = NULL;
-	size_t i, blocked = 0;
-	json_t *item;
+	size_t blocked = 0;
 	int rc = api_get(c, &answer, err, "/_mesh/nodes/%s/drain", ref);
 
 	if (rc)
@@ -44,11 +43,11 @@ int drain_print_plan(struct cli *c, const char *ref, bool stops, FILE *to, struc
 	size_t moves = json_array_size(jo(plan, "Moves")), left = json_array_size(jo(plan, "Left"));
 	if (moves || left)
 		fprintf(to, "Data on %s:\n", js(plan, "Hostname"));
-	json_array_foreach(jo(plan, "Moves"), i, item) {
+	EACH(item, jo(plan, "Moves")) {
 		print_move(to, item);
 		blocked += !*js(item, "To");
 	}
-	json_array_foreach(jo(plan, "Left"), i, item)
+	EACH(item, jo(plan, "Left"))
 		fprintf(to, "  left:    %s %s of service %s, whose tasks start elsewhere without these files\n",
 		        streq(js(item, "Type"), "bind") ? "bind mount" : "volume", js(item, "Source"),
 		        js(item, "Service"));

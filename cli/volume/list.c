@@ -28,9 +28,7 @@ static const struct list_view cluster_view = {
 
 static void print_warnings(const json_t *answer)
 {
-	json_t *v;
-	size_t i;
-	json_array_foreach(jo(answer, "Warnings"), i, v)
+	EACH(v, jo(answer, "Warnings"))
 		if (json_is_string(v))
 			fprintf(stderr, "%s\n", json_string_value(v));
 }
@@ -38,8 +36,6 @@ static void print_warnings(const json_t *answer)
 static int local_rows(struct cli *c, const struct str_list *filter, json_t *rows, struct mesh_err *err)
 {
 	JSON_CLEAN answer = NULL;
-	json_t *v;
-	size_t i;
 
 	CLEAN_FREE char *filters = api_filters(filter, err);
 	if (!filters)
@@ -50,7 +46,7 @@ static int local_rows(struct cli *c, const struct str_list *filter, json_t *rows
 	print_warnings(answer);
 	if (jo(answer, "Volumes"))
 		sort_rows(jo(answer, "Volumes"), "Name");
-	json_array_foreach(jo(answer, "Volumes"), i, v)
+	EACH(v, jo(answer, "Volumes"))
 		json_array_append_new(rows,
 		                      json_pack("{s:s,s:s,s:s,s:s}", "Driver", js(v, "Driver"), "Name", js(v, "Name"),
 		                                "Scope", js(v, "Scope"), "Mountpoint", js(v, "Mountpoint")));
@@ -68,9 +64,7 @@ static int list_local(struct cli *c, struct mesh_err *err)
 
 static void put_users(struct buf *b, const json_t *names)
 {
-	json_t *name;
-	size_t i;
-	json_array_foreach(names, i, name)
+	EACH(name, names)
 		buf_printf(b, "%s%s", b->len ? ", " : "", json_is_string(name) ? json_string_value(name) : "");
 }
 
@@ -114,12 +108,10 @@ static json_t *row_of(const char *name, const json_t *copy)
 static void merge_local(json_t *rows, json_t *local, const json_t *info)
 {
 	JSON_CLEAN here = json_object();
-	json_t *row;
-	size_t i;
-	json_array_foreach(rows, i, row)
+	EACH(row, rows)
 		if (streq(js(row, "NodeID"), js(info, "Swarm.NodeID")))
 			json_object_set(here, js(row, "Name"), row);
-	json_array_foreach(local, i, row) {
+	EACH(row, local) {
 		json_t *known = json_object_get(here, js(row, "Name"));
 		if (!known) {
 			JSON_CLEAN copy = json_pack("{s:s,s:s,s:s,s:i}", "NodeID", js(info, "Swarm.NodeID"), "Hostname",
@@ -184,25 +176,23 @@ static int print_cluster(struct cli *c, const json_t *answer, struct mesh_err *e
 	JSON_CLEAN local = json_array();
 	JSON_CLEAN shown = json_array();
 	JSON_CLEAN info = NULL;
-	json_t *v, *copy;
-	size_t i, k;
 
 	int rc = local_rows(c, &(struct str_list){ 0 }, local, err);
 	if (!rc)
 		rc = api_get(c, &info, err, "/info");
 	if (rc)
 		return rc;
-	json_array_foreach(jo(answer, "Volumes"), i, v)
-		json_array_foreach(jo(v, "Copies"), k, copy)
+	EACH(v, jo(answer, "Volumes"))
+		EACH(copy, jo(v, "Copies"))
 			json_array_append_new(rows, row_of(js(v, "Name"), copy));
 	merge_local(rows, local, info);
-	json_array_foreach(rows, i, v) {
+	EACH(v, rows) {
 		CLEAN_FREE char *order = xasprintf("%s %s", js(v, "Name"), js(v, "Node"));
 		json_object_set_new(v, "order", json_string(order));
 	}
 	sort_rows(rows, "order");
 	const char *last = "";
-	json_array_foreach(rows, i, v) {
+	EACH(v, rows) {
 		json_object_del(v, "order");
 		if (!passes(v, flag_list(c, "filter")) || (flag_bool(c, "quiet") && streq(last, js(v, "Name"))))
 			continue;

@@ -164,13 +164,11 @@ static int volume_moves(struct cli *c, struct mesh_err *err)
 {
 	JSON_CLEAN moves = NULL;
 	JSON_CLEAN rows = json_array();
-	json_t *m;
-	size_t i;
 	int rc = api_get(c, &moves, err, "/_mesh/moves");
 
 	if (rc)
 		return rc;
-	json_array_foreach(moves, i, m) {
+	EACH(m, moves) {
 		if (!flag_bool(c, "all") && (in_state(m, "done") || in_state(m, "cancelled")))
 			continue;
 		CLEAN_FREE char *volumes = volumes_text(m, ", "), *detail = detail_text(m);

@@ -18,17 +18,16 @@ static bool is_meant(const struct cli *c, const char *volume)
 static size_t print_node(const struct cli *c, const json_t *n, size_t *removed)
 {
 	const char *host = js(n, "Hostname");
-	size_t i, left = 0;
-	json_t *v;
+	size_t left = 0;
 
-	json_array_foreach(jo(n, "Pruned.Volumes"), i, v) {
+	EACH(v, jo(n, "Pruned.Volumes")) {
 		if (*js(v, "Error"))
 			fprintf(stderr, "%s stays on %s: %s\n", js(v, "Name"), host, js(v, "Error"));
 		else
 			printf("Deleted: %s on %s\n", js(v, "Name"), host);
 		*(*js(v, "Error") ? &left : removed) += 1;
 	}
-	json_array_foreach(jo(n, "Left"), i, v)
+	EACH(v, jo(n, "Left"))
 		if (json_string_value(v) && is_meant(c, json_string_value(v))) {
 			fprintf(stderr, "%s stays on %s: %s\n", json_string_value(v), host, js(n, "Error"));
 			left++;
@@ -38,11 +37,8 @@ static size_t print_node(const struct cli *c, const json_t *n, size_t *removed)
 
 static void tell_own_writes(const json_t *list)
 {
-	json_t *v, *copy;
-	size_t i, k;
-
-	json_array_foreach(jo(list, "Volumes"), i, v)
-		json_array_foreach(jo(v, "Copies"), k, copy)
+	EACH(v, jo(list, "Volumes"))
+		EACH(copy, jo(v, "Copies"))
 			if (jb(copy, "Diverged") || (jb(copy, "OwnWrites") && streq(js(copy, "State"), "old")))
 				fprintf(stderr,
 				        "%s stays on %s: it may have writes that no other copy has. To remove it: "
@@ -54,8 +50,7 @@ int volume_prune_old(struct cli *c, struct mesh_err *err)
 {
 	JSON_CLEAN answer = NULL;
 	struct buf b = { 0 };
-	size_t i, left = 0, removed = 0;
-	json_t *n;
+	size_t left = 0, removed = 0;
 
 	if (flag_bool(c, "all") || flag_given(c, "filter"))
 		return mesh_fail(err, MESH_E_USAGE, "--old goes with neither --all nor --filter");
@@ -79,7 +74,7 @@ int volume_prune_old(struct cli *c, struct mesh_err *err)
 		rc = api_post(c, NULL, &answer, err, "/_mesh/volumes/prune%s", query);
 	if (rc)
 		return rc;
-	json_array_foreach(jo(answer, "Nodes"), i, n)
+	EACH(n, jo(answer, "Nodes"))
 		left += print_node(c, n, &removed);
 	if (!c->nargs)
 		tell_own_writes(list);

@@ -10,13 +10,12 @@ json_t *volumes_on_node(struct cli *c, const char *node)
 {
 	JSON_CLEAN answer = NULL;
 	struct mesh_err ignored = { 0 };
-	json_t *copies = json_object(), *volume, *copy;
-	size_t i, k;
+	json_t *copies = json_object();
 
 	if (api_get(c, &answer, &ignored, "/_mesh/volumes") < 0)
 		return copies;
-	json_array_foreach(jo(answer, "Volumes"), i, volume)
-		json_array_foreach(jo(volume, "Copies"), k, copy)
+	EACH(volume, jo(answer, "Volumes"))
+		EACH(copy, jo(volume, "Copies"))
 			if (streq(js(copy, "NodeID"), node))
 				json_object_set(copies, js(volume, "Name"), copy);
 	return copies;
@@ -26,12 +25,10 @@ json_t *volume_copies(struct cli *c, const char *name)
 {
 	JSON_CLEAN answer = NULL;
 	struct mesh_err ignored = { 0 };
-	json_t *volume;
-	size_t i;
 
 	if (api_get(c, &answer, &ignored, "/_mesh/volumes") < 0)
 		return NULL;
-	json_array_foreach(jo(answer, "Volumes"), i, volume)
+	EACH(volume, jo(answer, "Volumes"))
 		if (streq(js(volume, "Name"), name))
 			return json_incref(jo(volume, "Copies"));
 	return NULL;

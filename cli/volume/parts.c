@@ -10,10 +10,7 @@ void parts_add(struct parts *l, const char *volume, const char *node, const char
 
 int parts_of_folders(const json_t *folders, struct parts *out, struct mesh_err *err)
 {
-	json_t *item;
-	size_t i;
-
-	json_array_foreach(folders, i, item) {
+	EACH(item, folders) {
 		const char *folder = json_is_string(item) ? json_string_value(item) : "", *at = strchr(folder, '@');
 		CLEAN_FREE char *volume = xstrndup(folder, strcspn(folder, "@"));
 		if (!*volume || strchr(folder, '/'))

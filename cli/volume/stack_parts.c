@@ -137,13 +137,11 @@ static void inspect_task(struct choice *x, const json_t *service, const json_t *
 	CLEAN_FREE char *id = url_dup(js(task, "Status.ContainerStatus.ContainerID"));
 	JSON_CLEAN container = NULL;
 	struct mesh_err err = { 0 };
-	json_t *m;
-	size_t i;
 
 	if (api_get(x->c, &container, &err, "/containers/%s/json", id))
 		warn(x, xasprintf("a task of service %s does not say what it mounts, so more may be left out: %s",
 		                  js(service, "Spec.Name"), err.msg));
-	json_array_foreach(jo(container, "Mounts"), i, m) {
+	EACH(m, jo(container, "Mounts")) {
 		CLEAN_FREE char *key = xasprintf("%s/%s", js(task, "NodeID"), js(m, "Name"));
 		json_array_append_new(mounts, json_pack("{s:O,s:s,s:O}", "Service", service, "NodeID",
 		                                        js(task, "NodeID"), "Mount", m));

@@ -40,9 +40,7 @@ static bool is_here(struct cli *c, const char *volume)
 static void tell_where(struct cli *c, const char *volume)
 {
 	JSON_CLEAN copies = volume_copies(c, volume);
-	json_t *copy;
-	size_t i;
-	json_array_foreach(copies, i, copy)
+	EACH(copy, copies)
 		fprintf(stderr, "Node %s has a volume %s. To remove that one: meshctl volume rm --node %s %s\n",
 		        js(copy, "Hostname"), volume, js(copy, "Hostname"), volume);
 }

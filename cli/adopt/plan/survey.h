@@ -22,10 +22,6 @@
 /* The name of the service, image and containers that an adoption adds to Docker for a time. */
 #define ADOPT_HELPER "mesh-adopt"
 
-#define EACH(x, array)                                                                                                 \
-	for (size_t x##_i = 0, x##_on = 1; x##_on && x##_i < json_array_size(array); x##_i++)                          \
-		for (json_t *x = (x##_on = 0, json_array_get(array, x##_i)); !x##_on; x##_on = 1)
-
 /* The array at path, which is created if there is none. */
 json_t *jarray(json_t *o, const char *path);
 void jadd_once(json_t *array, const char *text);

@@ -110,12 +110,10 @@ static bool data_plane_has_started(struct cli *s, const char *node)
 static int count_ready(struct cli *s, int *ready, int *managers, struct mesh_err *err)
 {
 	JSON_CLEAN nodes = NULL;
-	json_t *n;
-	size_t i;
 	int rc = api_get(s, &nodes, err, "/nodes");
 
 	*ready = *managers = 0;
-	json_array_foreach(nodes, i, n) {
+	EACH(n, nodes) {
 		*ready += !strcmp(js(n, "Status.State"), "ready") && data_plane_has_started(s, js(n, "ID"));
 		*managers += !strcmp(js(n, "ManagerStatus.Reachability"), "reachable");
 	}

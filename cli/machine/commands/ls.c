@@ -71,16 +71,15 @@ static const char *state_at_provider(const struct cluster *cl, const json_t *m)
 
 static json_t *all_rows(const struct cluster *cl, const struct inventory *inv)
 {
-	json_t *rows = json_array(), *n, *m;
-	size_t i;
+	json_t *rows = json_array();
 
-	json_array_foreach(cl->nodes, i, n)
+	EACH(n, cl->nodes)
 		add_row(rows, row(n, book_find(cl->book, js(n, "ID")), ""),
 		        record_find(inv->machines, "NodeID", js(n, "ID")));
-	json_array_foreach(inv->machines, i, m)
+	EACH(m, inv->machines)
 		if (!cluster_node(cl, js(m, "NodeID")))
 			add_row(rows, row(NULL, m, state_at_provider(cl, m)), m);
-	json_array_foreach(cl->book, i, m) {
+	EACH(m, cl->book) {
 		bool ours = streq(js(m, "Cluster"), js(cl->info, "Swarm.Cluster.ID"));
 		if (!cluster_node(cl, js(m, "NodeID")) && !record_find(inv->machines, "Token", js(m, "Token")))
 			add_row(rows,

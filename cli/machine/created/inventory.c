@@ -90,10 +90,7 @@ int inventory_label_manager(struct cluster *cl, struct mesh_err *err)
 /* A manager that restores a swarm at the address of a former one becomes that one's node. */
 static void give_node(json_t *machines, const json_t *record, const char *node)
 {
-	json_t *m;
-	size_t i;
-
-	json_array_foreach(machines, i, m)
+	EACH(m, machines)
 		if (streq(js(m, "Token"), js(record, "Token")))
 			jset(m, "NodeID", json_string(node));
 		else if (streq(js(m, "NodeID"), node))
@@ -102,14 +99,13 @@ static void give_node(json_t *machines, const json_t *record, const char *node)
 
 json_t *inventory_known(const struct cluster *cl, const char *tag)
 {
-	json_t *machines = json_array(), *o;
+	json_t *machines = json_array();
 	const char *new_tag = cl->c ? inventory_new_tag(cl) : tag;
-	size_t i;
 
-	json_array_foreach(cl->book, i, o)
+	EACH(o, cl->book)
 		if (record_is_created(o) && (streq(js(o, "Tag"), tag) || streq(js(o, "Tag"), new_tag)))
 			json_array_append_new(machines, json_deep_copy(o));
-	json_array_foreach(cl->nodes, i, o)
+	EACH(o, cl->nodes)
 		if (*label(o, LABEL_MACHINE_ID))
 			add_node(cl, machines, o);
 	if (restoring_manager(cl))
@@ -184,13 +180,11 @@ static int ask_driver(const struct cluster *cl, json_t *machines, const json_t *
 {
 	const struct driver d = record_driver(record);
 	JSON_CLEAN answer = NULL;
-	json_t *m;
-	size_t i;
 	int rc = driver_list(&d, false, &answer, err);
 
-	json_array_foreach(jo(answer, "Machines"), i, m)
+	EACH(m, jo(answer, "Machines"))
 		find_node(cl, add_listed(machines, &d, m));
-	json_array_foreach(machines, i, m)
+	EACH(m, machines)
 		if (!jo(m, "Seen") && record_same_driver(m, record))
 			jset(m, "Seen",
 			     json_pack("{s:s,s:o*}", "State", rc ? "unknown" : "gone", "Error",
@@ -248,8 +242,6 @@ static const char *choose_tag(const struct cli *c, const struct cluster *cl)
 int inventory_open(struct cli *c, struct cluster *cl, struct inventory *inv, struct mesh_err *err)
 {
 	struct mesh_err *why = &inv->no_cluster, recorded;
-	json_t *m;
-	size_t i;
 
 	if (flag_given(c, "tag") && !driver_tag_valid(flag_str(c, "tag")))
 		return mesh_fail(err, MESH_E_USAGE, "--tag '%s': must have only a-z and 0-9", flag_str(c, "tag"));
@@ -263,7 +255,7 @@ int inventory_open(struct cli *c, struct cluster *cl, struct inventory *inv, str
 		why->code = cluster_open_tag(cl, inv->tag, why);
 	inv->machines = inventory_known(cl, inv->tag);
 	rc = ask_named_driver(c, cl, inv, err);
-	json_array_foreach(inv->machines, i, m)
+	EACH(m, inv->machines)
 		if (!rc && !jo(m, "Seen") && json_is_object(jo(m, "DriverOptions")))
 			(void)ask_driver(cl, inv->machines, m, &recorded); /* its machines get the error */
 	return rc;

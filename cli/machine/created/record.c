@@ -42,10 +42,7 @@ bool record_same_driver(const json_t *a, const json_t *b)
 
 json_t *record_find(const json_t *entries, const char *field, const char *value)
 {
-	json_t *e;
-	size_t i;
-
-	json_array_foreach(entries, i, e)
+	EACH(e, entries)
 		if (record_is_created(e) && streq(js(e, field), value))
 			return e;
 	return NULL;

@@ -95,15 +95,13 @@ int answer_parse_list(const struct buf *text, const char *tag, bool describe, js
 {
 	JSON_CLEAN answer = NULL;
 	JSON_CLEAN tagged = json_array();
-	json_t *m;
-	size_t i;
 	int rc = parse_object(text, &answer, err);
 
 	if (!rc && !json_is_array(jo(answer, "Machines")))
 		rc = wrong_field("Machines", err);
 	if (!rc && describe)
 		rc = check_description(answer, err);
-	json_array_foreach(jo(answer, "Machines"), i, m)
+	EACH(m, jo(answer, "Machines"))
 		if (!rc && streq(js(m, "Cluster"), tag)) {
 			rc = check_machine(m, err);
 			json_array_append(tagged, m);

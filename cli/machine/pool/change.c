@@ -80,12 +80,10 @@ static int has_minimum(const json_t *pool, const char *machine, struct mesh_err 
 static int is_gone(const json_t *pool, const char *machine, struct mesh_err *err)
 {
 	const json_t *subject = machine ? pool_machine(pool, machine) : pool;
-	json_t *m;
-	size_t i;
 
 	if (subject && !*js(subject, "Removal"))
 		return mesh_fail(err, MESH_E_CONFLICT, "the removal was taken back");
-	json_array_foreach(jo(pool, "Machines"), i, m)
+	EACH(m, jo(pool, "Machines"))
 		if ((!machine || m == subject) && streq(js(m, "State"), "removing") && ji(m, "Failures") > 1)
 			return mesh_fail(err, MESH_E_RUNTIME,
 			                 "%s is still at the provider, and the pool keeps trying: %s",
@@ -175,11 +173,9 @@ static int evict(struct cli *c, const char *machine, struct mesh_err *err)
 {
 	CLEAN_FREE char *name = url_dup(machine);
 	JSON_CLEAN pools = NULL;
-	json_t *pool;
-	size_t i;
 	int rc = pools_get(c, &pools, err);
 
-	json_array_foreach(pools, i, pool)
+	EACH(pool, pools)
 		if (pool_machine(pool, machine)) {
 			rc = api_delete(c, NULL, err, POOLS "/%s/machines/%s?force=%d", js(pool, "ID"), name,
 			                flag_bool(c, "force"));

@@ -70,13 +70,11 @@ static int describe(struct job *j, const json_t *answer, struct mesh_err *err)
 static int list(struct job *j, struct mesh_err *err)
 {
 	JSON_CLEAN answer = NULL;
-	json_t *m;
-	size_t i;
 	int rc = driver_list(&j->driver, jb(j->in, "Describe"), &answer, err);
 
 	if (rc)
 		return rc;
-	json_array_foreach(jo(answer, "Machines"), i, m)
+	EACH(m, jo(answer, "Machines"))
 		if (streq(js(m, "Pool"), js(j->in, "Name"))) {
 			if (!driver_name_valid(js(m, "Name")))
 				jset(m, "Name", json_string(js(m, "ID")));

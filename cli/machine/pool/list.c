@@ -14,10 +14,8 @@ int pools_get(struct cli *c, json_t **out, struct mesh_err *err)
 int64_t pool_machines_in(const json_t *pool, const char *state)
 {
 	int64_t n = 0;
-	json_t *m;
-	size_t i;
 
-	json_array_foreach(jo(pool, "Machines"), i, m)
+	EACH(m, jo(pool, "Machines"))
 		n += streq(js(m, "State"), state);
 	return n;
 }
@@ -77,11 +75,9 @@ static int run_ls(struct cli *c, struct mesh_err *err)
 {
 	JSON_CLEAN pools = NULL;
 	JSON_CLEAN rows = json_array();
-	json_t *p;
-	size_t i;
 	int rc = pools_get(c, &pools, err);
 
-	json_array_foreach(pools, i, p)
+	EACH(p, pools)
 		json_array_append_new(rows, pool_row(p));
 	return rc ?: list_print(&pool_view, rows, flag_str(c, "format"), flag_bool(c, "quiet"), err);
 }
@@ -97,10 +93,7 @@ static const struct list_view machine_view = { machine_columns, ARRAY_SIZE(machi
 
 static void add_machines(const json_t *p, json_t *rows)
 {
-	json_t *m;
-	size_t i;
-
-	json_array_foreach(jo(p, "Machines"), i, m) {
+	EACH(m, jo(p, "Machines")) {
 		CLEAN_FREE char *since = age_of(js(m, "Since"));
 		const char *address =
 			js(m, *js(m, "Instance.Address") ? "Instance.Address" : "Instance.PrivateAddress");
@@ -117,12 +110,10 @@ static int run_ps(struct cli *c, struct mesh_err *err)
 	CLEAN_FREE char *name = c->nargs ? url_dup(c->args[0]) : NULL;
 	JSON_CLEAN answer = NULL;
 	JSON_CLEAN rows = json_array();
-	json_t *p;
-	size_t i;
 	int rc = name ? api_get(c, &answer, err, POOLS "/%s", name) : pools_get(c, &answer, err);
 
 	add_machines(answer, rows);
-	json_array_foreach(answer, i, p)
+	EACH(p, answer)
 		add_machines(p, rows);
 	return rc ?: list_print(&machine_view, rows, flag_str(c, "format"), flag_bool(c, "quiet"), err);
 }

@@ -9,10 +9,7 @@
 
 const json_t *pool_machine(const json_t *pool, const char *name)
 {
-	json_t *m;
-	size_t i;
-
-	json_array_foreach(jo(pool, "Machines"), i, m)
+	EACH(m, jo(pool, "Machines"))
 		if (streq(js(m, "Instance.Name"), name))
 			return m;
 	return NULL;
@@ -20,10 +17,7 @@ const json_t *pool_machine(const json_t *pool, const char *name)
 
 static void show(struct screen *screen, const json_t *pool, const char *only)
 {
-	json_t *m;
-	size_t i;
-
-	json_array_foreach(jo(pool, "Machines"), i, m) {
+	EACH(m, jo(pool, "Machines")) {
 		bool explain =
 			*js(m, "Reason") && (ji(m, "Failures") || *js(m, "Removal")) && !streq(js(m, "State"), "ready");
 		CLEAN_FREE char *text =

@@ -13,11 +13,10 @@
 /* A copy in which networks have their names. */
 static json_t *for_people(const json_t *spec, const json_t *networks)
 {
-	json_t *copy = json_deep_copy(spec), *attachment, *n;
-	size_t i, k;
+	json_t *copy = json_deep_copy(spec);
 
-	json_array_foreach(jo(copy, "TaskTemplate.Networks"), i, attachment)
-		json_array_foreach(networks, k, n)
+	EACH(attachment, jo(copy, "TaskTemplate.Networks"))
+		EACH(n, networks)
 			if (streq(js(n, "Id"), js(attachment, "Target")))
 				json_object_set(attachment, "Target", jo(n, "Name"));
 	return copy;
@@ -85,12 +84,9 @@ static int describe_update(const struct steps *s, json_t *entry, const json_t *s
 
 static void print_entry(const json_t *e)
 {
-	json_t *change;
-	size_t i;
-
 	printf("Would %s %s %s%s%s\n", js(e, "Action"), js(e, "Kind"), js(e, "Name"), *js(e, "Note") ? ": " : "",
 	       js(e, "Note"));
-	json_array_foreach(jo(e, "Changes"), i, change) {
+	EACH(change, jo(e, "Changes")) {
 		CLEAN_FREE char *text = change_text(change);
 		printf("    %s\n", text);
 	}
@@ -98,8 +94,7 @@ static void print_entry(const json_t *e)
 
 static int print_list(const json_t *list, const char *format, struct mesh_err *err)
 {
-	size_t i, changed = 0;
-	json_t *e;
+	size_t changed = 0;
 
 	if (streq(format, "json")) {
 		CLEAN_FREE char *text = json_line(list);
@@ -108,7 +103,7 @@ static int print_list(const json_t *list, const char *format, struct mesh_err *e
 	}
 	if (*format)
 		return inspect_print(list, format, err);
-	json_array_foreach(list, i, e) {
+	EACH(e, list) {
 		if (!streq(js(e, "Action"), "keep")) {
 			print_entry(e);
 			changed++;

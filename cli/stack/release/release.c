@@ -94,14 +94,12 @@ static bool is_large(const json_t *step)
 static int post_large(struct steps *s, const json_t *body, bool dry, json_t **answer, struct mesh_err *err)
 {
 	JSON_CLEAN light = json_deep_copy(body);
-	json_t *step;
-	size_t i;
 
-	json_array_foreach(jo(light, "Steps"), i, step)
+	EACH(step, jo(light, "Steps"))
 		if (is_large(step))
 			jset(step, "Spec.Data", json_string("Cg=="));
 	int rc = post(s, light, true, answer, err);
-	json_array_foreach(s->list, i, step) {
+	EACH(step, s->list) {
 		if (rc || dry || s->errors.n || !is_large(step))
 			continue;
 		if (stepwise_object(s, step, err))

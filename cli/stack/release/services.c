@@ -14,10 +14,7 @@
 
 void services_prune(struct steps *s)
 {
-	json_t *old;
-	size_t i;
-
-	json_array_foreach(s->services, i, old) {
+	EACH(old, s->services) {
 		const char *name = js(old, "Spec.Name");
 		if (!list_find(jo(s->r->plan, "services"), "body.Name", name) &&
 		    (!s->r->prunable || json_object_get(s->r->prunable, name)))
@@ -122,10 +119,9 @@ static bool up_to_date(const json_t *spec, const json_t *old)
 
 static json_t *dependencies_of(const struct steps *s, const json_t *one)
 {
-	json_t *all = json_array(), *d;
-	size_t i;
+	json_t *all = json_array();
 
-	json_array_foreach(jo(one, "after"), i, d) {
+	EACH(d, jo(one, "after")) {
 		const json_t *other = list_find(jo(s->r->plan, "services"), "key", js(d, "service"));
 		if (other)
 			json_array_append_new(all,

@@ -30,10 +30,7 @@ json_t *steps_add(struct steps *s, const char *kind, const char *name, const cha
 
 json_t *step_named(const json_t *list, const char *kind, const char *name)
 {
-	json_t *step;
-	size_t i;
-
-	json_array_foreach(list, i, step)
+	EACH(step, list)
 		if (streq(js(step, "Name"), name) && streq(js(step, "Kind"), kind))
 			return step;
 	return NULL;

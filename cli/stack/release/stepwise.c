@@ -97,12 +97,9 @@ static int wait_for(struct steps *d, const char *service, const json_t *dep, str
 
 static void print_answer(const json_t *answer)
 {
-	json_t *w;
-	size_t i;
-
 	if (*js(answer, "Warning"))
 		fprintf(stderr, "%s\n", js(answer, "Warning"));
-	json_array_foreach(jo(answer, "Warnings"), i, w) {
+	EACH(w, jo(answer, "Warnings")) {
 		fprintf(stderr, "%s\n", json_string_value(w) ? json_string_value(w) : "");
 	}
 }

@@ -29,11 +29,10 @@ static long version_of(const json_t *o, const char *name)
 static bool is_in_force(const struct steps *s, const struct kind *k, const char *name)
 {
 	CLEAN_FREE char *word = xasprintf(",%s,", name);
-	json_t *service, *value;
+	json_t *value;
 	const char *label;
-	size_t i;
 
-	json_array_foreach(s->services, i, service) {
+	EACH(service, s->services) {
 		if (list_find(jo(jo(service, "Spec"), k->refs), k->name, name))
 			return true;
 		json_object_foreach(jo(service, "Spec.Labels"), label, value) {
