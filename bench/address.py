@@ -18,8 +18,9 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from lab import SLOW, Lab, ctl, installed, machine, table, until, write_json  # noqa: E402
+sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../tests/support"))
+from figures import installed, machine, table, write_json  # noqa: E402
+from meshlab import SLOW, Lab, until  # noqa: E402
 
 ROUNDS = int(os.environ.get("ROUNDS", "5"))
 EVENTS = os.environ.get("EVENTS", "dies stops").split()
@@ -130,7 +131,7 @@ def has(node: Any, address: str) -> bool:
 @contextlib.contextmanager
 def keepalived(lab: Any, addresses: dict[str, str]) -> Iterator[list[Keepalived]]:
     with tempfile.TemporaryDirectory() as folder, contextlib.ExitStack() as stack:
-        both = [Keepalived(node, addresses, priority, folder) for node, priority in zip(lab.nodes[1:], (101, 100)) if addresses]
+        both = [Keepalived(node, addresses, priority, folder) for node, priority in zip(lab.members[1:], (101, 100)) if addresses]
         for k in both:
             k.start()
             stack.callback(k.stop)
@@ -139,7 +140,7 @@ def keepalived(lab: Any, addresses: dict[str, str]) -> Iterator[list[Keepalived]
 
 def prepare(lab: Any, addresses: list[str]) -> None:
     """Waits until n2 alone has all addresses, and n3 could take them."""
-    n1, n2, n3 = lab.nodes
+    n1, n2, n3 = lab.members
     path = f"/_mesh/addresses/{addresses[0]}"
 
     def is_back() -> bool:
@@ -149,32 +150,32 @@ def prepare(lab: Any, addresses: list[str]) -> None:
     until(is_back, 60, "n2 to take the cluster's address", 0.5)
     until(lambda: all(has(n2, a) and not has(n3, a) for a in addresses), 60, "n2 to hold all addresses", 0.1)
     for a in addresses:
-        until(lambda: lab.client("curl", "-s", "-m", "1", f"http://{a}:{PORT}/").returncode == 0, 60, f"an answer of {a}", 0.1)
+        until(lambda: lab.client("curl", "-s", "-m", "1", f"http://{a}:{PORT}/", rc=None).returncode == 0, 60, f"an answer of {a}", 0.1)
     time.sleep(1)  # n3 hears n2 before it dies
 
 
 def one_round(lab: Any, event: str, addresses: list[str], peers: list[Keepalived]) -> Any:
     prepare(lab, addresses)
-    argv = inside(f"mesh-{lab.name}-client", sys.executable, "-B", __file__, *addresses)
+    argv = inside(lab.netns(0), sys.executable, "-B", __file__, *addresses)
     with subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as p:
         assert p.stdout and p.stdout.readline() == "ready\n"
-        ctl("lab", "cut" if event == "dies" else "stop", "n2", "--name", lab.name)
+        lab.verb("cut" if event == "dies" else "stop", 2)
         if peers and event == "stops":
             peers[0].stop()
         results = json.loads(p.communicate("happened\n")[0])
-    ctl("lab", "heal" if event == "dies" else "start", "n2", "--name", lab.name)
+    lab.verb("heal" if event == "dies" else "start", 2)
     if peers and event == "stops":
         peers[0].start()
     return results
 
 
 def measure(plane: str, names: list[str]) -> list[dict[str, Any]]:
-    with Lab("ba", plane=plane) as lab:
-        n1 = lab.nodes[0]
+    with Lab("b", plane=plane) as lab:
+        n1 = lab.members[0]
         addresses = {who: f"{n1.address.rsplit('.', 1)[0]}.{host}" for host, who in enumerate(names, 200)}
         with keepalived(lab, {who: a for who, a in addresses.items() if who in PEERS}) as peers:
             n1.call("POST", "/services/create", SPEC)
-            ctl("-H", f"unix://{n1.socket}", "address", "create", "--constraint", "node.hostname!=n1", addresses["meshd"])
+            n1.meshctl("address", "create", "--constraint", "node.hostname!=n1", addresses["meshd"])
             rounds = {event: [one_round(lab, event, list(addresses.values()), peers) for _ in range(ROUNDS)] for event in EVENTS}
     return [{"driver": plane, "event": event, "who": who, "rounds": [r[k] for r in rounds[event]]} for event in EVENTS for k, who in enumerate(names)]
 

@@ -13,8 +13,9 @@ import subprocess
 import sys
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from lab import BUILD, CTL, Lab, ctl, machine, table, until, write_json  # noqa: E402
+sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../tests/support"))
+from figures import machine, table, write_json  # noqa: E402
+from meshlab import BUILD, Lab, until  # noqa: E402
 
 CLIENTS, SECONDS = int(os.environ.get("CLIENTS", "500")), int(os.environ.get("SECONDS", "600"))
 DOWN, RATE = os.environ.get("DOWN", "2m"), float(os.environ.get("RATE", "10"))
@@ -24,8 +25,8 @@ TARGET, ROOM = 50, int(os.environ.get("ROOM", "4"))
 class Load:
     def __init__(self, lab, clients):
         # Clients open a new connection now and then, as browsers and proxies do; else new tasks would get none.
-        self.p = subprocess.Popen([CTL, "lab", "client", "--name", lab.name, "--", os.path.join(BUILD, "bench", "loadgen"),
-                                   f"clients:{RATE * clients}:{clients}:3000", *[f"{n.address}:8080" for n in lab.nodes]],
+        self.p = subprocess.Popen([*lab.prefix(0), os.path.join(BUILD, "bench", "loadgen"),
+                                   f"clients:{RATE * clients}:{clients}:3000", *[f"{n.address}:8080" for n in lab.members]],
                                   stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         assert self.p.stdout.readline() == "first answer\n"
 
@@ -55,9 +56,9 @@ class Watch:
 
 def main():
     want = -(-CLIENTS // TARGET)
-    with Lab("ba", nodes=1) as lab:
-        mgr = lab.nodes[0]
-        ctl("-H", f"unix://{mgr.socket}", "machine", "pool", "create", "p", "--driver", "lab", "--driver-opt", f"memory={ROOM}g",
+    with Lab("b", nodes=1) as lab:
+        mgr = lab.members[0]
+        mgr.meshctl("machine", "pool", "create", "p", "--driver", "lab", "--driver-opt", f"memory={ROOM}g",
             "--min", "1", "--max", "10", "--down", DOWN)
         labels = {"mesh.autoscale": f"1-{2 * want}", "mesh.autoscale.connections": str(TARGET), "mesh.autoscale.down": DOWN}
         mgr.call("POST", "/services/create", {

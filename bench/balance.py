@@ -16,13 +16,13 @@ import sys
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator
-from pathlib import Path
 from typing import Any
 
-sys.path[:0] = [str(Path(__file__).resolve().parent), str(Path(__file__).resolve().parents[1] / "tests/support")]
+sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../tests/support"))
 from backends import Backend, Caller, backends, name_of, traffic  # noqa: E402
-from lab import BUILD, SLOW, installed, machine, table, until, write_json  # noqa: E402
+from figures import installed, machine, table, write_json  # noqa: E402
 from machines import DRIVERS, Cluster, Machine, Network, Place  # noqa: E402
+from meshlab import BUILD, SLOW, until  # noqa: E402
 
 RATE = int(os.environ.get("RATE", "200"))
 ANSWER_S = float(os.environ.get("ANSWER_MS", "10")) / 1000

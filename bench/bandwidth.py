@@ -9,11 +9,11 @@ import socket
 import sys
 import threading
 import time
-from pathlib import Path
 
-sys.path[:0] = [str(Path(__file__).resolve().parent), str(Path(__file__).resolve().parents[1] / "tests/support")]
-from lab import machine, table, until, write_json  # noqa: E402
+sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../tests/support"))
+from figures import machine, table, write_json  # noqa: E402
 from machines import DRIVERS, Cluster, Machine, Network, Place, Socket  # noqa: E402
+from meshlab import until  # noqa: E402
 
 MBITS = [float(x) for x in os.environ.get("MBITS", "50 200").split()]
 MEASURE_S = float(os.environ.get("MEASURE_S", "3"))

@@ -16,8 +16,9 @@ import sys
 import threading
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from lab import BUILD, SLOW, Lab, machine, table, until, write_json  # noqa: E402
+sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../tests/support"))
+from figures import machine, table, write_json  # noqa: E402
+from meshlab import BUILD, SLOW, Lab, until  # noqa: E402
 
 ROUNDS = int(os.environ.get("ROUNDS", "30"))
 NODES = int(os.environ.get("NODES", "200"))
@@ -84,10 +85,10 @@ def scale(mgr, replicas):
 def simulated():
     """Milliseconds from a report until all nodes have it, for each kind of event."""
     out = {"dies": [], "starts": [], "drains": []}
-    with Lab("conv", nodes=1) as lab:
-        mgr = lab.nodes[0]
+    with Lab("b", nodes=1) as lab:
+        mgr = lab.members[0]
         token = mgr.call("GET", "/swarm")["JoinTokens"]["Worker"]
-        agents = Lines(["nsenter", f"--net=/run/netns/mesh-{lab.name}-client", os.path.join(BUILD, "bench/agents"), f"{mgr.address}:2377",
+        agents = Lines(["nsenter", f"--net=/run/netns/{lab.netns(0)}", os.path.join(BUILD, "bench/agents"), f"{mgr.address}:2377",
                         token, str(NODES)], stdin=subprocess.PIPE)
         try:
             agents.find(lambda w: w[0] == "ready", timeout=180)
@@ -140,7 +141,7 @@ def ms_until_last(watch, t0, nodes=3):
 
 
 def pin_of(node):
-    d = f"/proc/{node.pid()}/root{os.path.splitext(node.socket)[0]}/bpf"
+    d = f"/proc/{node.pid()}/root{os.path.splitext(node.sock)[0]}/bpf"
     for root, _, files in os.walk(d):
         if "services" in files:
             return os.path.join(root, "services")
@@ -160,13 +161,13 @@ def in_lab():
     """Milliseconds until the last of three kernels has it, for each kind of event. New tasks listen half a second after
     their start."""
     out = {"dies": [], "starts": [], "drains": []}
-    with Lab("conv") as lab:
-        mgr = lab.nodes[0]
+    with Lab("b") as lab:
+        mgr = lab.members[0]
         s = spec(4)
         s["TaskTemplate"]["ContainerSpec"]["Env"] = ["LISTEN_DELAY_MS=500"]
         mgr.call("POST", "/services/create", s)
         until(lambda: all_know(mgr, 4), 60, "tasks", 0.05)
-        watch = Lines([os.path.join(BUILD, "bench/inforce"), *map(pin_of, lab.nodes)])
+        watch = Lines([os.path.join(BUILD, "bench/inforce"), *map(pin_of, lab.members)])
         try:
             watch.find(lambda w: w[0] == "ready")
             for _ in range(ROUNDS):

@@ -38,8 +38,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Callable
 
-sys.path[:0] = [str(Path(__file__).resolve().parent), str(Path(__file__).resolve().parents[1] / "tests/support")]
-from lab import SLOW, Lab, ctl, installed, machine, table, until, write_json  # noqa: E402
+sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../tests/support"))
+from figures import installed, machine, table, write_json  # noqa: E402
+from meshlab import SLOW, Lab, until  # noqa: E402
 from nshttp import socket_in  # noqa: E402
 from wrk_signal import catches_sigint  # noqa: E402
 
@@ -76,8 +77,8 @@ class Site:
     """A lab with the service "web", and the proxies in front of it."""
 
     def __init__(self, lab: Any, folder: Path) -> None:
-        self.lab, self.folder, self.manager = lab, folder, lab.nodes[0]
-        self.client_netns = f"mesh-{lab.name}-client"
+        self.lab, self.folder, self.manager = lab, folder, lab.members[0]
+        self.client_netns = lab.netns(0)
         self.trusted = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         self.manager.call("POST", "/networks/create", {"Name": "bench", "Driver": "overlay"})
         self.manager.call("POST", "/services/create", {
@@ -133,7 +134,7 @@ class Site:
 
     def haproxies(self) -> list[int]:
         """The processes that work in n1's directory of the front door, without their supervisor."""
-        folder = os.path.splitext(self.manager.socket)[0] + "/door"
+        folder = os.path.splitext(self.manager.sock)[0] + "/door"
         found = []
         for p in Path("/proc").glob("[0-9]*"):
             try:
@@ -389,7 +390,7 @@ class Changes:
     """Each method returns when its change is over. Clients of meshd use an address of the cluster, which n3 holds."""
 
     def __init__(self, site: Site) -> None:
-        self.site, self.holder = site, site.lab.nodes[2]
+        self.site, self.holder = site, site.lab.members[2]
         self.address = site.manager.address.rsplit(".", 1)[0] + ".50"
         site.manager.call("POST", "/_mesh/addresses", {"Address": self.address})
         if until(self.held_by, 60, "a holder", 0.05) != self.holder.name:
@@ -431,7 +432,7 @@ class Changes:
     def restart(self) -> None:
         """The next daemon has to change the proxy that it finds."""
         for verb in "stop", "start":
-            ctl("lab", verb, "--name", self.site.lab.name, self.holder.name)
+            self.site.lab.verb(verb, 3)
         self.scale()
 
     def drain(self) -> None:
@@ -499,7 +500,7 @@ def measure(plane: str, peers: dict[str, bool]) -> Json:
     def begin(what: str) -> None:
         print(f"{plane}: {what} ...", file=sys.stderr, flush=True)
     figures: Json = {"cpu_us": {}, "first_request_ms": {}, "requests": {}}
-    with tempfile.TemporaryDirectory() as folder, Lab("bd", nodes=1 if ONLY_NEW else 3, plane=plane) as lab:
+    with tempfile.TemporaryDirectory() as folder, Lab("b", nodes=1 if ONLY_NEW else 3, plane=plane) as lab:
         site = Site(lab, Path(folder))
         if ONLY_NEW:
             add_names(site)

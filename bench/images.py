@@ -15,8 +15,9 @@ import tarfile
 import tempfile
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from lab import CTL, Lab, installed, machine, table, until, write_json  # noqa: E402
+sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../tests/support"))
+from figures import installed, machine, table, write_json  # noqa: E402
+from meshlab import MESHCTL, Lab, until  # noqa: E402
 
 ROUNDS = int(os.environ.get("ROUNDS", "5"))
 BASE = int(os.environ.get("MB", "180")) * 1_000_000
@@ -122,19 +123,19 @@ LOAD, PULL, CHANGED, START = "load", "pull", "pull, one layer changed", "start o
 
 def main():
     took, moved = {}, {}
-    with tempfile.TemporaryDirectory(dir="/var/tmp") as work, Lab("bi", nodes=2) as lab:
+    with tempfile.TemporaryDirectory(dir="/var/tmp") as work, Lab("b", nodes=2) as lab:
         base = layer(base_files())
         for v in (1, 2):
             archive(f"{work}/{v}.tar", f"app:{v}", [base, layer([("app", os.urandom(2_000_000))])])
         with open(f"{work}/registry.yml", "w") as f:
             f.write(CONFIG.format(work))
-        inside = lambda *argv: [CTL, "lab", "exec", "--name", lab.name, "n1", "--", *argv]
+        inside = lambda *argv: [*lab.prefix(1), *argv]
         registry = subprocess.Popen(inside("docker-registry", "serve", f"{work}/registry.yml"), stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        node, podman = lab.nodes[0], Podman(work)
+        node, podman = lab.members[0], Podman(work)
         sides = ("ours", "podman") if podman.installed else ("ours",)
-        env, there = (dict(os.environ, MESH_HOST=f"unix://{n.socket}") for n in lab.nodes)
-        ours = lambda *argv: [CTL, *argv]
-        images = [os.path.join("/var/lib/mesh", lab.name, n.name, "images") for n in lab.nodes]
+        env, there = (dict(os.environ, MESH_HOST=f"unix://{n.sock}") for n in lab.members)
+        ours = lambda *argv: [MESHCTL, *argv]
+        images = [os.path.join("/var/lib/mesh", lab.name, n.name, "images") for n in lab.members]
 
         def run(argv, env=env):
             subprocess.run(argv, env=env, check=True, stdout=subprocess.DEVNULL)
@@ -157,7 +158,7 @@ def main():
         def start_elsewhere():
             """A task on n2, which fetches the image from n1."""
             timed(START, "ours", ours("service", "create", "-q", "-d", "--name", "x", "--constraint", "node.hostname==n2", "app:1"),
-                  lambda: until(running, 60, "the task", 0.01), lab.nodes[1])
+                  lambda: until(running, 60, "the task", 0.01), lab.members[1])
             run(ours("service", "rm", "x"))
             until(lambda: subprocess.run(ours("rmi", "app:1"), env=there, capture_output=True).returncode == 0, 60, "the image to be unused", 0.1)
 

@@ -11,8 +11,9 @@ import sys
 from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from lab import RESULTS, Lab, table, until, write_json  # noqa: E402
+sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../tests/support"))
+from figures import RESULTS, table, write_json  # noqa: E402
+from meshlab import Lab, until  # noqa: E402
 
 SERVICES = 10
 
@@ -45,15 +46,15 @@ def daemon_bytes(pid: int) -> tuple[int, int]:
 
 
 def main() -> None:
-    with Lab("bm", nodes=1, plane="ebpf") as lab:
-        node = lab.nodes[0]
+    with Lab("b", nodes=1, plane="ebpf") as lab:
+        node = lab.members[0]
         for k in range(SERVICES):
             node.call("POST", "/services/create", {"Name": f"web{k}", "TaskTemplate": {"ContainerSpec": {"Image": "mesh-demo:1"}},
                                                    "EndpointSpec": {"Ports": [{"PublishedPort": 8000 + k, "TargetPort": 8000}]}})
         for k in range(SERVICES):
-            until(lambda: lab.client("curl", "-sf", "-m", "2", f"http://{node.address}:{8000 + k}/").returncode == 0, 60, f"web{k}", 0.05)
+            until(lambda: lab.client("curl", "-sf", "-m", "2", f"http://{node.address}:{8000 + k}/", rc=None).returncode == 0, 60, f"web{k}", 0.05)
         daemon, mapped = daemon_bytes(node.pid())
-        maps, programs = kernel_bytes(Path(node.socket).with_suffix("") / "bpf")
+        maps, programs = kernel_bytes(Path(node.sock).with_suffix("") / "bpf")
     figures = {"daemon_mb": daemon / 1e6, "maps_mb": maps / 1e6, "programs_mb": programs / 1e6, "all_mb": (daemon + maps + programs) / 1e6}
     print()
     table([["MB", *(f"{mb:.1f}" for mb in figures.values())]], [f"a node with {SERVICES} services", "daemon", "tables", "programs", "in all"])

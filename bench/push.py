@@ -9,8 +9,9 @@ import time
 from pathlib import Path
 from typing import Any
 
-sys.path += [str(Path(__file__).parent), str(Path(__file__).parent.parent / "tests" / "support")]
-from lab import Lab, ctl, machine, table, until, write_json  # noqa: E402
+sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../tests/support"))
+from figures import machine, table, write_json  # noqa: E402
+from meshlab import Lab, until  # noqa: E402
 from repository import Repository  # noqa: E402
 
 ROUNDS = int(os.environ.get("ROUNDS", "20"))
@@ -24,15 +25,15 @@ services:
 
 
 def webhook(lab: Any) -> bool:
-    url = f"http://{lab.nodes[1].address}/.well-known/mesh/push/shop"
-    return bool(lab.client("curl", "-s", "-w", "%{http_code}", "-H", "X-Gitlab-Token: sesame", "-d", "{}", url).stdout == "202")
+    url = f"http://{lab.members[1].address}/.well-known/mesh/push/shop"
+    return bool(lab.client("curl", "-s", "-w", "%{http_code}", "-H", "X-Gitlab-Token: sesame", "-d", "{}", url, rc=None).stdout == "202")
 
 
 def one_push(lab: Any, repo: Repository) -> tuple[float, float]:
     def states() -> list[str]:
-        return [t["Status"]["State"] for t in lab.nodes[0].call("GET", "/tasks") if commit in str(t["Spec"])]
+        return [t["Status"]["State"] for t in lab.members[0].call("GET", "/tasks") if commit in str(t["Spec"])]
 
-    until(lambda: lab.nodes[0].call("GET", "/_mesh/stacks/shop")["Releases"][0]["State"] == "completed", 60, "the release", 0.1)
+    until(lambda: lab.members[0].call("GET", "/_mesh/stacks/shop")["Releases"][0]["State"] == "completed", 60, "the release", 0.1)
     commit = repo.push({"stack.yml": STACK})
     begin = time.monotonic()
     assert webhook(lab)
@@ -43,12 +44,12 @@ def one_push(lab: Any, repo: Repository) -> tuple[float, float]:
 
 
 def main() -> None:
-    with tempfile.TemporaryDirectory() as folder, Lab("bp", nodes=2) as lab:
-        repo, host, secret = Repository(Path(folder)), f"unix://{lab.nodes[0].socket}", Path(folder, "secret")
+    with tempfile.TemporaryDirectory() as folder, Lab("b", nodes=2) as lab:
+        repo, manager, secret = Repository(Path(folder)), lab.members[0], Path(folder, "secret")
         repo.push({"stack.yml": STACK})
         secret.write_text("sesame")
-        ctl("-H", host, "secret", "create", "hook", str(secret))
-        ctl("-H", host, "stack", "follow", str(repo.bare), "-c", "stack.yml", "--interval", "1h", "--webhook-secret", "hook", "shop")
+        manager.meshctl("secret", "create", "hook", str(secret))
+        manager.meshctl("stack", "follow", str(repo.bare), "-c", "stack.yml", "--interval", "1h", "--webhook-secret", "hook", "shop")
         until(lambda: webhook(lab), 60, "the front door", 0.1)
         figures = dict(zip(("a new task exists", "it runs"), zip(*(one_push(lab, repo) for _ in range(ROUNDS)))))
     m = machine()

@@ -9,8 +9,9 @@ import subprocess
 import sys
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from lab import CTL, Lab, installed, machine, table, write_json  # noqa: E402
+sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../tests/support"))
+from figures import installed, machine, table, write_json  # noqa: E402
+from meshlab import MESHCTL, Lab  # noqa: E402
 
 ROUNDS = int(os.environ.get("ROUNDS", "5"))
 SERVICES = int(os.environ.get("SERVICES", "100"))
@@ -26,16 +27,16 @@ def deploy(client: str, host: str, word: str) -> float:
 
 
 def main() -> None:
-    clients = {"meshctl": CTL, **({"docker": "docker"} if installed("docker") else {})}
+    clients = {"meshctl": MESHCTL, **({"docker": "docker"} if installed("docker") else {})}
     seconds: dict[str, dict[str, list[float]]] = {name: {"create": [], "update": []} for name in clients}
-    with Lab("br", managers=3, plane="nft") as lab:
-        host = f"unix://{lab.nodes[0].socket}"
-        lab.nodes[0].call("POST", "/secrets/create", {"Name": "key", "Data": "eA=="})
+    with Lab("b", managers=3, plane="nft") as lab:
+        host = f"unix://{lab.members[0].sock}"
+        lab.members[0].call("POST", "/secrets/create", {"Name": "key", "Data": "eA=="})
         for _ in range(ROUNDS):
             for name, client in clients.items():
                 for step, times in seconds[name].items():
                     times.append(deploy(client, host, step))
-                subprocess.run([CTL, "-H", host, "stack", "rm", "shop"], check=True, capture_output=True)
+                subprocess.run([MESHCTL, "-H", host, "stack", "rm", "shop"], check=True, capture_output=True)
     rows = []
     for step in "create", "update":
         medians = [statistics.median(seconds[name][step]) for name in clients]

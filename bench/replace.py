@@ -6,8 +6,9 @@ import os
 import sys
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from lab import Lab, machine, table, until, write_json  # noqa: E402
+sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../tests/support"))
+from figures import machine, table, write_json  # noqa: E402
+from meshlab import Lab, until  # noqa: E402
 
 TASKS = int(os.environ.get("TASKS", "300"))
 AIMS = {"up": 8, "replaced": 15, "gone": 3, "first task of a service beside": 1}
@@ -31,13 +32,13 @@ def timed(cond, what):
 
 
 def containers(lab):
-    return sum(len(n.call("GET", "/containers/json")) for n in lab.nodes)
+    return sum(len(n.call("GET", "/containers/json")) for n in lab.members)
 
 
 def main():
     figures = {}
-    with Lab("br") as lab:
-        mgr = lab.nodes[0]
+    with Lab("b") as lab:
+        mgr = lab.members[0]
         mgr.call("POST", "/services/create", spec("many", TASKS, 8080))
         figures["up"] = timed(lambda: running(mgr, "many") == TASKS, "all to run")
         s = mgr.call("GET", "/services/many")

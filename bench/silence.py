@@ -8,8 +8,9 @@ import subprocess
 import sys
 from typing import Any
 
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from lab import BUILD, CTL, Lab, ctl, machine, table, until, write_json  # noqa: E402
+sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../tests/support"))
+from figures import machine, table, write_json  # noqa: E402
+from meshlab import BUILD, Lab, until  # noqa: E402
 
 ROUNDS = int(os.environ.get("ROUNDS", "10"))
 NODES = os.environ.get("NODES", "1000")
@@ -42,25 +43,25 @@ for n in itertools.count():
 
 
 def time_to_avoid(lab: Any, first_port: int) -> float:
-    n2 = lab.nodes[1]
+    n2 = lab.members[1]
     until(lambda: 'hostname="n1"} 0' in n2.call("GET", "/metrics"), 60, "n1 to answer", 0.1)
-    argv = [CTL, "lab", "client", "--name", lab.name, "--", sys.executable, "-c", FLOWS, n2.address, str(first_port)]
+    argv = [*lab.prefix(0), sys.executable, "-c", FLOWS, n2.address, str(first_port)]
     with subprocess.Popen(argv, stdout=subprocess.PIPE, text=True) as p:
         assert p.stdout
         p.stdout.readline()
-        ctl("lab", "cut", "n1", "--name", lab.name)
+        lab.verb("cut", 1)
         seconds = float(p.stdout.read())
-    ctl("lab", "heal", "n1", "--name", lab.name)
+    lab.verb("heal", 1)
     return seconds
 
 
 def rounds(plane: str) -> list[float]:
-    with Lab("bs", nodes=2, plane=plane) as lab:
-        manager, n2 = lab.nodes
+    with Lab("b", nodes=2, plane=plane) as lab:
+        manager, n2 = lab.members
         manager.call("POST", "/services/create", SPEC)
         until(lambda: n2.call("GET", "/metrics").count('state="serving"} 1') == 2, 60, "both tasks", 0.05)
         until(lambda: 'hostname="n2"} 0' in manager.call("GET", "/metrics"), 60, "n1 to know n2", 0.05)
-        ctl("lab", "kill", "n1", "--name", lab.name)
+        lab.verb("kill", 1)
         ports = itertools.cycle(range(1024, 61024, 2000))
         return [until(lambda: time_to_avoid(lab, next(ports)), 60, "a round that loses flows") for _ in range(ROUNDS)]
 

@@ -26,8 +26,9 @@ import subprocess
 import sys
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from lab import BUILD, Lab, UnixConnection, ctl, installed, machine, table, until, write_json  # noqa: E402
+sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../tests/support"))
+from figures import installed, machine, table, write_json  # noqa: E402
+from meshlab import BUILD, SLOW, Lab, UnixHTTP, until  # noqa: E402
 
 LONG = bool(os.environ.get("LONG"))
 ROUNDS = int(os.environ.get("ROUNDS", "5"))
@@ -74,17 +75,17 @@ class Meshd:
         self.lab = lab
 
     def members(self):
-        return list(range(len(self.lab.nodes)))
+        return list(range(len(self.lab.members)))
 
     def socket(self, k):
-        return self.lab.nodes[k].socket
+        return self.lab.members[k].sock
 
     def pid(self, k):
-        return self.lab.nodes[k].pid()
+        return self.lab.members[k].pid()
 
     def leader(self):
         def look():
-            for n in self.lab.nodes[0].call("GET", "/nodes"):
+            for n in self.lab.members[0].call("GET", "/nodes"):
                 if n.get("ManagerStatus", {}).get("Leader"):
                     return n
             return None
@@ -93,10 +94,10 @@ class Meshd:
     def whole(self):
         """Every manager answers, so it has found the leader again, and says that all are there."""
         return all(n.get("ManagerStatus", {}).get("Reachability") == "reachable" and n["Status"]["State"] == "ready"
-                   for asked in self.lab.nodes for n in asked.call("GET", "/nodes"))
+                   for asked in self.lab.members for n in asked.call("GET", "/nodes"))
 
     def verb(self, verb, k):
-        ctl("lab", verb, f"n{k + 1}", "--name", self.lab.name)
+        self.lab.verb(verb, k + 1)
 
 
 class Etcd:
@@ -122,10 +123,10 @@ class Etcd:
         shutil.rmtree(self.dir, ignore_errors=True)
 
     def start(self, k):
-        at = [f"https://{n.address}:2380" for n in self.lab.nodes]
-        argv = ["nsenter", f"--net=/run/netns/{self.lab.nodes[k].netns}", "etcd", "--name", f"n{k}", "--data-dir", "data", "--peer-auto-tls",
+        at = [f"https://{n.address}:2380" for n in self.lab.members]
+        argv = ["nsenter", f"--net=/run/netns/{self.lab.members[k].netns}", "etcd", "--name", f"n{k}", "--data-dir", "data", "--peer-auto-tls",
                 "--listen-peer-urls", at[k], "--initial-advertise-peer-urls", at[k], "--listen-client-urls", "unix://client:1",
-                "--advertise-client-urls", f"http://{self.lab.nodes[k].address}:2379",
+                "--advertise-client-urls", f"http://{self.lab.members[k].address}:2379",
                 "--initial-cluster", ",".join(f"n{i}={url}" for i, url in enumerate(at))]
         if os.path.exists(self.socket(k)):  # a member that was killed leaves it
             os.unlink(self.socket(k))
@@ -133,7 +134,7 @@ class Etcd:
             self.procs[k] = subprocess.Popen(argv, cwd=f"{self.dir}/n{k}", stdout=log, stderr=log, start_new_session=True)
 
     def members(self):
-        return list(range(len(self.lab.nodes)))
+        return list(range(len(self.lab.members)))
 
     def socket(self, k):
         return f"{self.dir}/n{k}/client:1"
@@ -142,7 +143,7 @@ class Etcd:
         return self.procs[k].pid
 
     def metric(self, k, name):
-        conn = UnixConnection(self.socket(k))
+        conn = UnixHTTP(self.socket(k), 120 * SLOW)
         try:
             conn.request("GET", "/metrics")
             return float(re.search(rf"^{name} (\S+)$", conn.getresponse().read().decode(), re.M).group(1))
@@ -159,7 +160,7 @@ class Etcd:
 
     def verb(self, verb, k):
         if verb in ("cut", "heal"):
-            ctl("lab", verb, f"n{k + 1}", "--name", self.lab.name)
+            self.lab.verb(verb, k + 1)
         elif verb == "start":
             self.start(k)
         else:
@@ -268,7 +269,7 @@ def failover(lab, etcd=None):
                     return out
                 try:
                     out[event]["meshd" if isinstance(system, Meshd) else "etcd"].append(outage(system, event))
-                except (RuntimeError, OSError, ValueError) as e:
+                except (AssertionError, RuntimeError, OSError, ValueError) as e:
                     print(f"{system.kind}, {event}: {e}", file=sys.stderr)
         if LONG:
             print(f"{i + 1} of {OUTAGES}, {(end - time.monotonic()) / 60:.1f} min are left", file=sys.stderr)
@@ -294,7 +295,7 @@ def longest_cpu_ms(node, kind):
 
 def fill(lab):
     """Makes many tasks that wait for a node; returns the leader."""
-    leader = lab.nodes[Meshd(lab).leader()]
+    leader = lab.members[Meshd(lab).leader()]
     leader.call("POST", "/services/create", {
         "Name": "many", "Mode": {"Replicated": {"Replicas": TASKS}},
         "TaskTemplate": {"ContainerSpec": {"Image": "mesh-demo:1"}, "Placement": {"Constraints": ["node.labels.none==there"]}}})
@@ -312,7 +313,7 @@ def snapshots(lab, leader):
         swarm["Spec"]["Raft"]["SnapshotInterval"] = SNAPSHOT_INTERVAL
         leader.call("POST", f"/swarm/update?version={swarm['Version']['Index']}", swarm["Spec"])
     for _ in range(20):
-        many, one = Writes("config", leader.socket, 64, 2 * MS, 2000), Writes("config", leader.socket, 1, 2 * MS)
+        many, one = Writes("config", leader.sock, 64, 2 * MS, 2000), Writes("config", leader.sock, 1, 2 * MS)
         while many.p.poll() is None:
             seen.update(os.path.basename(f) for f in glob.glob(files))
             time.sleep(0.05)
@@ -326,7 +327,7 @@ def snapshots(lab, leader):
 def main():
     parts = sys.argv[1:] or ["writes", "failover", "snapshots"]
     figures, loads = {}, [os.getloadavg()[0]]
-    with Lab("store", managers=3) as lab:
+    with Lab("b", managers=3) as lab:
         if {"writes", "failover"} & set(parts):
             with Etcd(lab) if installed("etcd") else contextlib.nullcontext() as etcd:
                 if "writes" in parts:

@@ -6,14 +6,15 @@ The engine's figures were measured earlier with dockerd 20.10 on the same kind o
 three daemons in three network namespaces. They are not part of this run. Medians of ROUNDS (5) rounds;
 CREATIONS (2000) services are created at the end.
 """
+import multiprocessing
 import os
 import statistics
-import subprocess
 import sys
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from lab import Lab, ctl, machine, table, until, write_json  # noqa: E402
+sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../tests/support"))
+from figures import machine, table, write_json  # noqa: E402
+from meshlab import Lab, until  # noqa: E402
 
 ROUNDS = int(os.environ.get("ROUNDS", "5"))
 CREATIONS = int(os.environ.get("CREATIONS", "2000"))
@@ -66,7 +67,7 @@ def kill_to_replaced(mgr, lab, rounds):
 def cut_to_replaced(mgr, lab, rounds):
     """The only task of a service without data. Others wait for three heartbeat periods."""
     out = []
-    victim = lab.nodes[-1]
+    victim = lab.members[-1]
     node_id = next(n["ID"] for n in mgr.call("GET", "/nodes") if n["Description"]["Hostname"] == victim.name)
     for i in range(rounds):
         free, pinned = spec(f"c{i}", 1, "bench", 0), spec(f"c{i}", 1, "bench", 0)
@@ -75,10 +76,10 @@ def cut_to_replaced(mgr, lab, rounds):
         until(lambda: running(mgr, f"c{i}"), 60, "running")
         mgr.call("POST", f"/services/c{i}/update?version={mgr.call('GET', f'/services/c{i}')['Version']['Index']}", free)
         start = time.monotonic()
-        ctl("lab", "cut", victim.name, "--name", lab.name)
+        lab.verb("cut", lab.nodes[-1])
         until(lambda: [t for t in running(mgr, f"c{i}") if t["NodeID"] != node_id], 60, "replacement")
         out.append(time.monotonic() - start)
-        ctl("lab", "heal", victim.name, "--name", lab.name)
+        lab.verb("heal", lab.nodes[-1])
         until(lambda: all(n["Status"]["State"] == "ready" for n in mgr.call("GET", "/nodes")), 60, "node back")
         remove(mgr, f"c{i}")
     return statistics.median(out)
@@ -86,17 +87,19 @@ def cut_to_replaced(mgr, lab, rounds):
 
 def creations_per_second(lab, n=CREATIONS, workers=8):
     """Creates detached services of 0 replicas over several connections, one request at a time on each."""
-    code = """
-import json, sys, time
-sys.path.insert(0, %r)
-from lab import Node
-node = Node({"name": "n1", "address": "", "socket": %r, "netns": ""})
-for i in range(%d):
-    node.call("POST", "/services/create", {"Name": "p%%s-%%d" %% (sys.argv[1], i), "TaskTemplate": {"ContainerSpec": {"Image": "mesh-demo:1"}}, "Mode": {"Replicated": {"Replicas": 0}}})
-""" % (os.path.dirname(os.path.abspath(__file__)), lab.nodes[0].socket, n // workers)
+    def create(worker: int) -> None:
+        node = lab.node(1)
+        for i in range(n // workers):
+            node.call("POST", "/services/create", {"Name": f"p{worker}-{i}", "TaskTemplate": {"ContainerSpec": {"Image": "mesh-demo:1"}},
+                                                   "Mode": {"Replicated": {"Replicas": 0}}})
+
+    procs = [multiprocessing.get_context("fork").Process(target=create, args=(w,)) for w in range(workers)]
     start = time.monotonic()
-    procs = [subprocess.Popen([sys.executable, "-c", code, str(w)]) for w in range(workers)]
-    if any(p.wait() for p in procs):
+    for p in procs:
+        p.start()
+    for p in procs:
+        p.join()
+    if any(p.exitcode for p in procs):
         raise RuntimeError("a creator failed")
     return n / (time.monotonic() - start)
 
@@ -125,8 +128,8 @@ def shims(node):
         try:
             argv = open(f"/proc/{p}/cmdline").read().split("\0")
             if os.path.basename(argv[0]) == "mesh-shim" and os.path.samefile(f"/proc/{p}/cwd", "/proc/self/cwd") is not None:
-                if any(f"/{node.socket.split('/')[3]}/{node.name}" in a for a in argv) or \
-                        f"/{node.socket.split('/')[3]}/{node.name}/" in os.readlink(f"/proc/{p}/cwd"):
+                if any(f"/{node.sock.split('/')[3]}/{node.name}" in a for a in argv) or \
+                        f"/{node.sock.split('/')[3]}/{node.name}/" in os.readlink(f"/proc/{p}/cwd"):
                     found.append(int(p))
         except OSError:
             continue
@@ -142,12 +145,12 @@ def main():
         rows.append([name, f"{ours:.3g} {unit}", engine_text, f"{ratio:.1f} x", f"{aim} {unit}"])
         print(f"  {name}: {ours:.3g} {unit}", flush=True)
 
-    with Lab("bt") as lab:
-        mgr = lab.nodes[0]
+    with Lab("b") as lab:
+        mgr = lab.members[0]
         until(lambda: all(n["Status"]["State"] == "ready" for n in mgr.call("GET", "/nodes")), 30, "nodes")
         print(f"{ROUNDS} rounds each, medians")
         row("idle manager, RSS", rss_mb(mgr.pid()), "MB", 127, "127 MB", "< 20")
-        row("idle worker, RSS", rss_mb(lab.nodes[1].pid()), "MB", 127, "127 MB", "< 20")
+        row("idle worker, RSS", rss_mb(lab.members[1].pid()), "MB", 127, "127 MB", "< 20")
         mgr.call("POST", "/networks/create", {"Name": "bench", "Driver": "overlay"})
         create_to_running(mgr, 1, "bench", 1)  # warms the caches for the next measurement
         row("create to running, overlay", create_to_running(mgr, 1, "bench", ROUNDS), "s", 1.15, "1.15 s", 0.15)
@@ -155,7 +158,7 @@ def main():
         row("killed to replaced, delay 0", kill_to_replaced(mgr, lab, ROUNDS), "s", 1.1, "1.1 s", 0.2)
         remove(mgr, "k")
         row("link cut to last task replaced", cut_to_replaced(mgr, lab, min(ROUNDS, max(2, ROUNDS // 2))), "s", 13.5, "12-15 s", 5)
-        worker = lab.nodes[1]
+        worker = lab.members[1]
         wid = next(n["ID"] for n in mgr.call("GET", "/nodes") if n["Description"]["Hostname"] == worker.name)
         s = spec("w20", 20, "bench")
         s["TaskTemplate"]["Placement"] = {"Constraints": [f"node.id=={wid}"]}

@@ -28,10 +28,10 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [HERE, os.path.join(HERE, "../tests/support")]
-import lab  # noqa: E402
+sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../tests/support"))
+from figures import installed, machine, table, write_json  # noqa: E402
 from machines import OFFLOADS, Cluster, Machine, Network, Place, Task, sweep_dead  # noqa: E402
-from meshlab import wait_for  # noqa: E402
+from meshlab import BUILD, SLOW, until, wait_for  # noqa: E402
 from wrk_signal import catches_sigint  # noqa: E402
 
 ROUNDS, MS, WORD = int(os.environ.get("ROUNDS", "5")), int(os.environ.get("MS", "1000")), os.environ.get("WORD", "")
@@ -63,7 +63,7 @@ class Servers:
         place.sysctl("net.ipv4.tcp_max_tw_buckets=64")
         self.place = place
         self.pids = [launch(place, *argv, output=subprocess.DEVNULL).pid
-                     for argv in (("env", f"PORT={HTTP}", f"{lab.BUILD}/bench/echo-server"), ("iperf3", "-s", "-p", str(IPERF)))]
+                     for argv in (("env", f"PORT={HTTP}", f"{BUILD}/bench/echo-server"), ("iperf3", "-s", "-p", str(IPERF)))]
 
     def wait_idle(self) -> None:
         """iperf3 serves one client at a time, and listens anew after each."""
@@ -109,7 +109,7 @@ def finish(p: "subprocess.Popen[str]") -> tuple[str, float]:
 
 
 def iperf(r: Route, *flags: str) -> tuple[dict[str, dict[str, float]], float]:
-    out, cpu = finish(launch(r.client, "timeout", str(60 * lab.SLOW + MS / 10), "iperf3", "-J", "-c", r.address, "-p", str(IPERF), *flags))
+    out, cpu = finish(launch(r.client, "timeout", str(60 * SLOW + MS / 10), "iperf3", "-J", "-c", r.address, "-p", str(IPERF), *flags))
     result = json.loads(out)
     if "error" in result:
         raise RuntimeError(f"{r.name}: iperf3: {result['error']}")
@@ -129,7 +129,7 @@ def datagrams(r: Route) -> tuple[float, float, float]:
 
 def wrk(r: Route, *flags: str) -> tuple[float, float, float]:
     p = launch(r.client, "wrk", "-t", "1", "-c", "16", "-d", f"{60 + MS // 1000}s", "--timeout", "60s", *flags, f"http://{r.address}:{HTTP}/health")
-    lab.until(lambda: catches_sigint(p.pid), 10, "wrk to start")
+    until(lambda: catches_sigint(p.pid), 10, "wrk to start")
     time.sleep(MS / 1000)
     os.kill(p.pid, signal.SIGINT)
     out, cpu = finish(p)
@@ -289,18 +289,18 @@ def report(routes: list[Route]) -> None:
     cpu = {r.name: {load: statistics.median(f.cpu_ns for f in v) for load, v in r.figures.items()} for r in routes}
     rate = {r.name: {load: statistics.median(f.per_s for f in v) for load, v in r.figures.items()} for r in routes}
     ratios = {r.name: {p: {load: ratio(r, named[p], load) for load in r.figures} for p in r.peers} for r in routes}
-    m = lab.machine()
+    m = machine()
     print(f"{m['cpu']}, {m['cores']} cores, kernel {m['kernel']}, load {m['load']:.1f}; {ROUNDS} rounds\n")
     for loads, unit, ns in (list(LOADS), "us for a", 1e3), ([load for kind in BULK.values() for load in kind], "ns for a byte, by offloads", 1):
         if not loads:
             continue
-        lab.table([[name, *(f"{c[load] / ns:.2f}" for load in loads)] for name, c in cpu.items()], [f"CPU {unit}", *loads])
+        table([[name, *(f"{c[load] / ns:.2f}" for load in loads)] for name, c in cpu.items()], [f"CPU {unit}", *loads])
         print()
-        lab.table([[f"{name} / {peer}", *(f"{of[load]:.2f}" for load in loads)] for name in ratios for peer, of in ratios[name].items()], ["ratio", *loads])
+        table([[f"{name} / {peer}", *(f"{of[load]:.2f}" for load in loads)] for name in ratios for peer, of in ratios[name].items()], ["ratio", *loads])
         print()
     if BULK:
-        lab.table([[name, f"{r['all, up'] * 8 / 1e9:.1f}", f"{r['datagram']:.0f}"] for name, r in rate.items()], ["rate", "Gbit/s", "datagrams/s"])
-    lab.write_json("bench-through", {"machine": m, "paths": [
+        table([[name, f"{r['all, up'] * 8 / 1e9:.1f}", f"{r['datagram']:.0f}"] for name, r in rate.items()], ["rate", "Gbit/s", "datagrams/s"])
+    write_json("bench-through", {"machine": m, "paths": [
         {"path": r.name, "of": ratios[r.name], **{load: {"cpu_ns": cpu[r.name][load], "per_s": rate[r.name][load]} for load in r.figures}} for r in routes]})
 
 
@@ -308,11 +308,11 @@ def run_rounds(routes: list[Route], loads: dict[str, Load]) -> None:
     for _ in range(ROUNDS):
         for name, load in loads.items():
             for r in routes:
-                r.figures.setdefault(name, []).append(lab.until(lambda: measure(r, load), 20, f"a load ({name}) to arrive on {r.name}"))
+                r.figures.setdefault(name, []).append(until(lambda: measure(r, load), 20, f"a load ({name}) to arrive on {r.name}"))
 
 
 def main() -> None:
-    if not lab.installed("iperf3", "wrk"):
+    if not installed("iperf3", "wrk"):
         sys.exit("bench-through needs iperf3 and wrk: `make deps` installs them")
     sweep_dead()
     with Network() as network:

@@ -19,8 +19,9 @@ import subprocess
 import sys
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from lab import BUILD, CTL, Lab, ctl, machine, table, until, write_json  # noqa: E402
+sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../tests/support"))
+from figures import machine, table, write_json  # noqa: E402
+from meshlab import BUILD, Lab, until  # noqa: E402
 
 LOADGEN = os.path.join(BUILD, "bench", "loadgen")
 OUTSIDE = ["new:100", "new:20:10", "new:20:200", "new:5:2000", "keep:50:12:3000", "udp:50"]
@@ -67,7 +68,7 @@ class Load:
 
 class Service:
     def __init__(self, lab, behaviour):
-        self.lab, self.mgr, self.name = lab, lab.nodes[0], "web"
+        self.lab, self.mgr, self.name = lab, lab.members[0], "web"
         self.version = 1
         term, delay, health = behaviour
         env = [f"ON_TERM={term}"] + ([f"LISTEN_DELAY_MS={delay * 1000}"] if delay else [])
@@ -150,7 +151,7 @@ def steady(lab, s, load):
 
 
 def availability(lab, name, value):
-    mgr = lab.nodes[0]
+    mgr = lab.members[0]
     n = next(n for n in mgr.call("GET", "/nodes") if n["Description"]["Hostname"] == name)
     mgr.call("POST", f"/nodes/{n['ID']}/update?version={n['Version']['Index']}", dict(n["Spec"], Availability=value))
     return n["ID"]
@@ -177,25 +178,25 @@ def kill_tasks(lab, s, load):
 
 
 def nodes_ready(lab):
-    until(lambda: all(n["Status"]["State"] == "ready" for n in lab.nodes[0].call("GET", "/nodes")), 60, "nodes", poll=0.05)
+    until(lambda: all(n["Status"]["State"] == "ready" for n in lab.members[0].call("GET", "/nodes")), 60, "nodes", poll=0.05)
 
 
 def kill_daemons(lab, s, load):
-    for name in ("n2", "n1"):
-        ctl("lab", "kill", name, "--name", lab.name)
+    for k in 2, 1:
+        lab.verb("kill", k)
         load.more(200)
-        ctl("lab", "start", name, "--name", lab.name)
+        lab.verb("start", k)
         nodes_ready(lab)
     s.settle(4)
 
 
 def cut_node(lab, s, load):
     at = time.monotonic()
-    ctl("lab", "cut", "n3", "--name", lab.name)
-    nid = next(n["ID"] for n in lab.nodes[0].call("GET", "/nodes") if n["Description"]["Hostname"] == "n3")
+    lab.verb("cut", 3)
+    nid = next(n["ID"] for n in lab.members[0].call("GET", "/nodes") if n["Description"]["Hostname"] == "n3")
     until(lambda: len([t for t in s.running() if t["NodeID"] != nid]) == 4, 60, "replacements", poll=0.05)
     load.more(1000)
-    ctl("lab", "heal", "n3", "--name", lab.name)
+    lab.verb("heal", 3)
     nodes_ready(lab)
     s.settle(4)
     return [at]
@@ -218,7 +219,7 @@ PHASES = {
 
 def inside_prefix(lab):
     """A command prefix that enters the network namespace and cgroup of an idle task on the service's network."""
-    pid = next(t for t in lab.nodes[0].call("GET", "/tasks") if t["Spec"]["ContainerSpec"]["Image"].startswith("mesh-demo") and
+    pid = next(t for t in lab.members[0].call("GET", "/tasks") if t["Spec"]["ContainerSpec"]["Image"].startswith("mesh-demo") and
                t["Spec"]["ContainerSpec"].get("Command"))["Status"]["ContainerStatus"]["PID"]
     path = next(l.rstrip("\n").split(":", 2)[2] for l in open(f"/proc/{pid}/cgroup") if l.startswith("0:"))
     mount = next(l.split()[1] for l in open("/proc/mounts") if l.split()[2] == "cgroup2")
@@ -226,12 +227,12 @@ def inside_prefix(lab):
 
 
 def start_inside(lab):
-    lab.nodes[0].call("POST", "/networks/create", {"Name": "bench", "Driver": "overlay"})
-    lab.nodes[0].call("POST", "/services/create", {
+    lab.members[0].call("POST", "/networks/create", {"Name": "bench", "Driver": "overlay"})
+    lab.members[0].call("POST", "/services/create", {
         "Name": "inside", "Mode": {"Replicated": {"Replicas": 1}},
         "TaskTemplate": {"ContainerSpec": {"Image": "mesh-demo:1", "Command": ["/bin/sleep", "1000000"]},
                          "Networks": [{"Target": "bench"}], "Placement": {"Constraints": ["node.hostname==n2"]}}})
-    until(lambda: [t for t in lab.nodes[0].call("GET", "/tasks") if t["Status"]["State"] == "running"], 30, "the inside task")
+    until(lambda: [t for t in lab.members[0].call("GET", "/tasks") if t["Status"]["State"] == "running"], 30, "the inside task")
 
 
 def excused(failure, start, damage):
@@ -241,10 +242,10 @@ def excused(failure, start, damage):
 
 
 def run_phase(lab, s, phase, outside=OUTSIDE, inside=INSIDE):
-    targets = [f"{n.address}:8080" for n in lab.nodes]
+    targets = [f"{n.address}:8080" for n in lab.members]
     if PHASES.get(phase) is cut_node:
         targets.pop()  # measures whether the other nodes suffer
-    loads = {"outside": Load([CTL, "lab", "client", "--name", lab.name, "--"], outside, targets),
+    loads = {"outside": Load(lab.prefix(0), outside, targets),
              "inside": Load(inside_prefix(lab), inside, [f"{s.vip()}:8000"])}
     loads["outside"].more(150)
     begin = time.monotonic()
@@ -305,7 +306,7 @@ def main():
     picked = [p for p in PHASES if any(w in p for w in words)] or list(PHASES)
     rows, figures = [], []
     try:
-        with Lab("upd", plane=PLANE) as lab:
+        with Lab("b", plane=PLANE) as lab:
             nodes_ready(lab)
             start_inside(lab)
             for b in behaviours:
@@ -313,7 +314,7 @@ def main():
                 for phase in picked:
                     try:
                         runs, seconds = run_phase(lab, s, phase)
-                    except RuntimeError as e:
+                    except (AssertionError, RuntimeError) as e:
                         rows.append([b, phase, "-", f"phase did not end: {e}", "-", "-", "-", "-"])
                         print(f"  {b} | {phase} | {e}", flush=True)
                         continue

@@ -22,10 +22,10 @@ from dataclasses import dataclass
 from subprocess import Popen
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [HERE, os.path.join(HERE, "../tests/support")]
-import lab  # noqa: E402
+sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../tests/support"))
+from figures import installed, table, write_json  # noqa: E402
 from machines import Machine, Network, sweep_dead  # noqa: E402
-from meshlab import IMAGE, IMAGES  # noqa: E402
+from meshlab import BUILD, IMAGE, IMAGES, ROOT  # noqa: E402
 
 ROUNDS, MB = int(os.environ.get("VM_ROUNDS", "3")), int(os.environ.get("MB", "32"))
 SECONDS = 600
@@ -78,7 +78,7 @@ class Guest:
 def guest(switch: Machine, client: Machine, host: int) -> Iterator[Guest]:
     switch.ip(f"tuntap add tap{host} mode tap multi_queue vnet_hdr", f"link set tap{host} txqueuelen 10000 master br0 up")
     env = {**os.environ, "VM_TAP": f"tap{host}", "VM_NETNS": switch.netns, "VM_HOST": str(host)}
-    with Popen([f"{lab.ROOT}/tests/vm/boot.sh", "-i", lab.BUILD, f"{HERE}/virtio.sh", "3600"], env=env) as process:
+    with Popen([f"{ROOT}/tests/vm/boot.sh", "-i", BUILD, f"{HERE}/virtio.sh", "3600"], env=env) as process:
         try:
             yield Guest(client, host, process)
         finally:
@@ -170,14 +170,14 @@ def arrivals(n2: Guest, path: Path) -> dict[str, float]:
 
 def report(figures: dict[str, dict[str, float]], arrived: dict[str, float]) -> None:
     ways = "up", "down"
-    lab.table([[name, *(f"{f[w]:.2f}" for w in ways), *(f"{f[w] / figures[BARE][w]:.2f}" for w in ways), *(f"{f[f'frames {w}']:.0f}" for w in ways)]
+    table([[name, *(f"{f[w]:.2f}" for w in ways), *(f"{f[w] / figures[BARE][w]:.2f}" for w in ways), *(f"{f[f'frames {w}']:.0f}" for w in ways)]
                for name, f in figures.items()], ["path", "instructions a byte: up", "down", "of the bare link: up", "down", "frames a MB: up", "down"])
     print("", *(f"{what}: {value:.2f}" for what, value in arrived.items()), sep="\n")
-    lab.write_json("bench-virtio", {"paths": figures, "arrivals": arrived})
+    write_json("bench-virtio", {"paths": figures, "arrivals": arrived})
 
 
 def main() -> None:
-    if not lab.installed("qemu-system-x86_64", "iperf3", "wg"):
+    if not installed("qemu-system-x86_64", "iperf3", "wg"):
         return
     sweep_dead()
     with Network() as network:

@@ -26,8 +26,9 @@ from contextlib import contextmanager
 from datetime import datetime
 from typing import Any, Callable, Iterator
 
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from lab import CTL, SLOW, Lab, ctl, installed, machine, table, until, write_json  # noqa: E402
+sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../tests/support"))
+from figures import installed, machine, table, write_json  # noqa: E402
+from meshlab import SLOW, Lab, until  # noqa: E402
 
 MB = int(os.environ.get("MB", "1000"))
 RATE = float(os.environ.get("RATE", "200"))
@@ -113,16 +114,16 @@ class Bench:
     """The manager is n1. The database goes back and forth between n2 and n3."""
 
     def __init__(self, lab: Any) -> None:
-        self.lab, self.manager, self.bin = lab, lab.nodes[0], server_programs()
-        self.here, self.there = lab.nodes[1:]
+        self.lab, self.manager, self.bin = lab, lab.members[0], server_programs()
+        self.here, self.there = lab.members[1:]
         self.volume, self.made = "", 0
         self.labels: dict[str, str] = {}
 
     def meshctl(self, *argv: str) -> None:
-        ctl("-H", f"unix://{self.manager.socket}", *argv)
+        self.manager.meshctl(*argv, timeout=3600)
 
     def on(self, node: Any, *argv: str) -> list[str]:
-        return [CTL, "lab", "exec", "--name", self.lab.name, node.name, "--", *argv]
+        return [*self.lab.prefix(self.lab.members.index(node) + 1), *argv]
 
     def new_volume(self, node: Any) -> tuple[str, str]:
         self.made += 1
@@ -156,9 +157,9 @@ class Bench:
         self.volume = self.new_volume(self.here)[0]
         self.manager.call("POST", "/services/create", self.spec(1, self.here))
         to = ["-h", self.manager.address, "-U", "bench"]
-        until(lambda: self.lab.client(f"{self.bin}/pg_isready", "-t", "1", *to).returncode == 0, 120, "the database", 0.2)
-        self.lab.client(f"{self.bin}/pgbench", "-i", "-q", "-I", "dtGp", "-s", str(SCALE), *to, "postgres", check=True)
-        self.lab.client(f"{self.bin}/psql", *to, "-c", "create table written (id bigint primary key)", "-c", "vacuum", "-c", "checkpoint", "postgres", check=True)
+        until(lambda: self.lab.client(f"{self.bin}/pg_isready", "-t", "1", *to, rc=None).returncode == 0, 120, "the database", 0.2)
+        self.lab.client(f"{self.bin}/pgbench", "-i", "-q", "-I", "dtGp", "-s", str(SCALE), *to, "postgres", timeout=3600)
+        self.lab.client(f"{self.bin}/psql", *to, "-c", "create table written (id bigint primary key)", "-c", "vacuum", "-c", "checkpoint", "postgres", timeout=3600)
 
     def path(self) -> str:
         return str(self.here.call("GET", f"/volumes/{self.volume}")["Mountpoint"])
@@ -199,7 +200,7 @@ class Bench:
     def writing(self, patience: float) -> Iterator[dict[str, Any]]:
         """The client's result is added at the end. patience: the seconds after which it gives up a silent connection."""
         result = {"mb": self.megabytes()}
-        with subprocess.Popen([CTL, "lab", "client", "--name", self.lab.name, "--", sys.executable, "-B", os.path.abspath(__file__), self.manager.address,
+        with subprocess.Popen([*self.lab.prefix(0), sys.executable, "-B", os.path.abspath(__file__), self.manager.address,
                                str(patience)], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as client:
             try:
                 assert client.stdout and client.stdout.readline() == "writing\n"
@@ -209,7 +210,7 @@ class Bench:
                 client.kill()
 
     def logged(self, node: Any, pattern: str) -> list[int]:
-        return [int(n) for n in re.findall(pattern, ctl("lab", "logs", "--name", self.lab.name, node.name))]
+        return [int(n) for n in re.findall(pattern, node.log())]
 
     def task(self) -> Any:
         return next((t for t in self.manager.call("GET", "/tasks") if t["Status"]["State"] == "running"), None)
@@ -227,7 +228,7 @@ class Bench:
             until(lambda: len(self.logged(self.there, refreshed)) >= PASSES, PASSES * (EVERY + 120), "the passes", 0.5)
             taken, = (c["TakenAt"] for v in self.manager.call("GET", "/_mesh/volumes")["Volumes"] for c in v["Copies"] if "TakenAt" in c)
             for verb in "cut", "kill":
-                ctl("lab", verb, "--name", self.lab.name, self.here.name)
+                self.lab.verb(verb, self.lab.members.index(self.here) + 1)
             os.kill(task["Status"]["ContainerStatus"]["PID"], signal.SIGKILL)
         result["lost_of_last_pass"] = sum(when <= datetime.fromisoformat(taken).timestamp() for when in result.pop("lost_at"))
         return {**result, "frozen_ms": self.logged(self.here, r"for a standby .* frozen_ms=(\d+)"), "sent_bytes": self.logged(self.there, refreshed)}
@@ -249,7 +250,7 @@ def main() -> None:
     rounds: dict[str, list[dict[str, float]]] = {}
     server_programs()
     peer = installed("rsync")
-    with Lab("bv") as lab:
+    with Lab("b") as lab:
         bench = Bench(lab)
         bench.fill()
         for _ in range(ROUNDS):

@@ -7,8 +7,9 @@ import subprocess
 import sys
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from lab import CTL, Lab, installed, machine, table, until, write_json  # noqa: E402
+sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../tests/support"))
+from figures import installed, machine, table, write_json  # noqa: E402
+from meshlab import Lab, until  # noqa: E402
 
 ROUNDS = int(os.environ.get("ROUNDS", "50"))
 ANSWER = r'read x; printf "HTTP/1.1 200 OK\r\nContent-Length: 2\r\nConnection: close\r\n\r\nok"'
@@ -18,7 +19,7 @@ SPEC = {"Name": "web", "Labels": {"mesh.autoscale": "0-1", "mesh.autoscale.idle"
 
 
 def first_byte(lab, port):
-    r = lab.client("curl", "-sS", "-m", "60", "-o", "/dev/null", "-w", "%{http_code} %{time_starttransfer}", f"http://{lab.nodes[0].address}:{port}/")
+    r = lab.client("curl", "-sS", "-m", "60", "-o", "/dev/null", "-w", "%{http_code} %{time_starttransfer}", f"http://{lab.members[0].address}:{port}/")
     code, seconds = r.stdout.split()
     if code != "200":
         raise RuntimeError(f"port {port}: {r.stdout} {r.stderr}")
@@ -35,7 +36,7 @@ def put_to_sleep(mgr):
 
 def by_systemd(lab):
     """A new activation for each round, as systemd has it after the service has ended."""
-    p = subprocess.Popen([CTL, "lab", "exec", "--name", lab.name, "n1", "--", "systemd-socket-activate", "-l", "0.0.0.0:9000", "--inetd", "-a",
+    p = subprocess.Popen([*lab.prefix(1), "systemd-socket-activate", "-l", "0.0.0.0:9000", "--inetd", "-a",
                           "/bin/sh", "-c", ANSWER], stderr=subprocess.PIPE, text=True)
     try:
         p.stderr.readline()  # it listens
@@ -48,8 +49,8 @@ def by_systemd(lab):
 def main():
     figures, peer = {}, installed("systemd-socket-activate")
     for plane in ("ebpf", "nft"):
-        with Lab("bw", nodes=2, plane=plane) as lab:
-            mgr = lab.nodes[0]
+        with Lab("b", nodes=2, plane=plane) as lab:
+            mgr = lab.members[0]
             mgr.call("POST", "/services/create", SPEC)
             until(lambda: [t for t in mgr.call("GET", "/tasks") if t["Status"]["State"] == "running"], 60, "a task", 0.05)
             for _ in range(ROUNDS):

@@ -1,30 +1,33 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Labs for the live rings: real daemons in network namespaces, used with meshctl and the docker client.
 
-    lab         a lab of three nodes with demo images, one for the whole session; each test leaves it empty.
+    lab         a lab of three nodes with demo images, which tests share; each test leaves it empty.
                 A test marked each_plane runs in three such labs: all nodes with the ebpf driver, all with nft, mixed
     door        the front door of the mixed lab (n2 has the nft driver), which is door.lab: support/door.py
-    managers    a lab of three managers (n1 has the ebpf driver), one for the whole session
-    alone       two nodes without a cluster, with demo images, one pair for the whole session
+    managers    a lab of three managers (n1 has the ebpf driver), also shared
+    alone       two nodes without a cluster, with demo images, also shared
     fresh_lab   creates a lab for a single test that breaks things:  l = fresh_lab(nodes=2)
                 In a test marked any_plane the test's name chooses the driver: support/matrix.py
     network     an empty network, for machines, links and daemons of the test's own: support/machines.py
     deb         the file of the Debian package
     cli         "docker" and "meshctl": cli(lab, node, *args), for commands that both have
 
+A shared lab that no test has used for a while is removed, and made again when one needs it.
 Labs are named t<pid>[x]; the next run removes those of a killed one. Methods of a lab: support/meshlab.py.
 """
 import collections
+import contextlib
 import fcntl
 import glob
 import os
-import re
 import shutil
 import signal
 import subprocess
 import sys
 import time
 import uuid
+from collections.abc import Iterator
+from typing import Any
 
 import pytest
 
@@ -33,7 +36,7 @@ import machines  # noqa: E402
 import matrix  # noqa: E402
 from costs import CpuClock  # noqa: E402
 from door import Door  # noqa: E402
-from meshlab import BUILD, IMAGES, MESHCTL, MESHD, ROOT, Lab  # noqa: E402
+from meshlab import BUILD, IMAGES, MESHCTL, MESHD, PATIENCE, ROOT, SLOW, Lab, Site  # noqa: E402
 
 os.environ["MESHD_PUBLIC_ACME"] = "off"  # also for daemons that no lab starts
 os.environ.setdefault("GOMAXPROCS", "1")  # the docker client starts with less CPU time
@@ -52,30 +55,7 @@ def pytest_configure(config):
             os.environ["PATH"] = os.path.dirname(p.stdout.strip()) + ":" + os.environ["PATH"]
 
 
-LABS = []
 CPU = pytest.StashKey()
-
-
-def sweep_dead():
-    """Removes the labs of runs that were killed."""
-    out = subprocess.run([MESHCTL, "lab", "ls", "-q"], capture_output=True, text=True).stdout
-    names = set(os.listdir("/run/mesh") if os.path.isdir("/run/mesh") else [])
-    for entry in os.listdir("/run/netns") if os.path.isdir("/run/netns") else []:
-        m = re.fullmatch(r"mesh-(t\d+[a-z]*)-(n\d+|sw|client)", entry)
-        if m:
-            names.add(m[1])
-    assert out is not None
-    for name in sorted(names):
-        m = re.fullmatch(r"t(\d+)[a-z]*", name)
-        if m and not os.path.exists(f"/proc/{m[1]}"):
-            subprocess.run([MESHCTL, "lab", "down", "--name", name], capture_output=True)
-            shutil.rmtree(os.path.join("/tmp", f"mesh-test-{name}"), ignore_errors=True)
-
-
-def new_lab(suffix="", **kw):
-    l = Lab(f"t{os.getpid()}{suffix}", **kw)
-    LABS.append(l)
-    return l
 
 
 def probe():
@@ -90,12 +70,10 @@ def probe():
 def machine():
     """The conditions for live tests: root, the programs, no old labs."""
     probe()
-    sweep_dead()
     machines.sweep_dead()
     yield
-    for l in list(LABS):
-        l.down()
-        LABS.remove(l)
+    for site in list(Site.opened):
+        site.down()
 
 
 @pytest.fixture(scope="session")
@@ -122,62 +100,81 @@ PLANES = {"ebpf": (None, ["ebpf"] * 3), "nft": ("nft", ["nft"] * 3), "mixed": ("
 each_plane = pytest.mark.parametrize("lab", list(PLANES), indirect=True)
 
 
-@pytest.fixture(scope="session")
+class SharedLabs:
+    IDLE = 120  # by then a lab's idle daemons have cost as much CPU time as a new lab does
+
+    def __init__(self) -> None:
+        self.labs: dict[str, Lab] = {}
+        self.used: dict[str, float] = {}
+
+    @contextlib.contextmanager
+    def use(self, suffix: str, **kw: Any) -> Iterator[Lab]:
+        if suffix not in self.labs:
+            self.labs[suffix] = Lab(suffix, **kw)
+        try:
+            yield self.labs[suffix]
+        finally:
+            self.used[suffix] = time.monotonic()
+
+    def remove_idle(self) -> None:
+        for suffix in [s for s in self.labs if time.monotonic() > self.used[s] + self.IDLE * SLOW]:
+            self.labs.pop(suffix).down()
+
+
+SHARED = SharedLabs()
+
+
+@pytest.fixture(autouse=True)
+def no_idle_labs() -> Iterator[None]:
+    yield
+    SHARED.remove_idle()
+
+
+@pytest.fixture
 def plane_labs(machine):
-    """The labs created so far, by plane."""
-    return {}
-
-
-def plane_lab(plane_labs, plane):
-    if plane not in plane_labs:
+    """`with plane_labs(plane) as lab` lends the shared lab of that plane, and empties it afterwards."""
+    @contextlib.contextmanager
+    def use(plane: str) -> Iterator[Lab]:
         asked, drivers = PLANES[plane]
-        plane_labs[plane] = new_lab("" if plane == "ebpf" else plane[0] + "x", plane=asked)
-        plane_labs[plane].drivers = drivers
-    return plane_labs[plane]
+        with SHARED.use("" if plane == "ebpf" else plane[0] + "x", plane=asked) as made:
+            made.drivers = drivers
+            yield made
+            made.clean()
+
+    return use
 
 
 @pytest.fixture
 def lab(plane_labs, request):
     """lab.drivers has the drivers of n1, n2, n3. lab.cannot() tells what a node's driver does not support."""
-    made = plane_lab(plane_labs, getattr(request, "param", "ebpf"))
-    yield made
-    made.clean()
+    with plane_labs(getattr(request, "param", "ebpf")) as made:
+        yield made
 
 
 @pytest.fixture
 def door(plane_labs):
-    made = Door(plane_lab(plane_labs, "mixed"))
-    yield made
-    made.lab.clean()
+    with plane_labs("mixed") as mixed:
+        yield (made := Door(mixed))
     made.wait_closed()
 
 
-@pytest.fixture(scope="session")
-def managers_lab(machine):
-    return new_lab("m", managers=3, plane="nft,n1=auto")
+@pytest.fixture
+def managers(machine):
+    with SHARED.use("m", managers=3, plane="nft,n1=auto") as made:
+        yield made
+        made.clean()
 
 
 @pytest.fixture
-def managers(managers_lab):
-    yield managers_lab
-    managers_lab.clean()
-
-
-@pytest.fixture(scope="session")
-def lone_nodes(machine):
-    return new_lab("y", nodes=2, init=False)
-
-
-@pytest.fixture
-def alone(lone_nodes):
+def alone(machine):
     """Two nodes without a cluster. They are reset after each test."""
-    yield lone_nodes
-    for k in lone_nodes.nodes:
-        lone_nodes.docker(k, "swarm", "leave", "--force", rc=None)
-        ids = lone_nodes.docker(k, "ps", "-aq").stdout.split()
-        if ids:
-            lone_nodes.docker(k, "rm", "-f", *ids)
-        lone_nodes.docker(k, "network", "prune", "-f")
+    with SHARED.use("y", nodes=2, init=False) as made:
+        yield made
+        for k in made.nodes:
+            made.raw(k, "POST", "/swarm/leave?force=1", timeout=60 * SLOW * PATIENCE)
+            if ids := [c["Id"] for c in made.get(k, "/containers/json?all=1")]:
+                made.meshctl(k, "rm", "-f", *ids)
+            assert made.raw(k, "POST", "/networks/prune")[0] == 200
 
 
 @pytest.fixture
@@ -187,13 +184,12 @@ def fresh_lab(machine, request):
     def make(**kw):
         if request.node.get_closest_marker("any_plane"):
             kw.setdefault("plane", matrix.any_plane(request.node.name, kw.get("nodes", 3)))
-        l = new_lab("abcdefgh"[len(made)], **kw)
+        l = Lab("abcdefgh"[len(made)], **kw)
         made.append(l)
         return l
 
     yield make
     for l in made:
-        LABS.remove(l)
         l.down()
 
 
@@ -218,7 +214,7 @@ def cli(request):
 
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_setup(item):
-    item.mesh_log_sizes = {l.name: l.log_sizes() for l in LABS}
+    item.mesh_log_marks = {site: site.log_marks() for site in Site.opened}
     item.mesh_began = time.time(), item.session.stash[CPU].seconds()
     yield
 
@@ -236,10 +232,10 @@ def pytest_runtest_makereport(item, call):
     report = (yield).get_result()
     item.mesh_reports = getattr(item, "mesh_reports", []) + [report]
     if report.failed:
-        for l in LABS:
-            report.sections.append((f"daemon logs of lab {l.name}", l.new_logs(getattr(item, "mesh_log_sizes", {}).get(l.name, {}))))
-        for made in machines.Network.opened:
-            report.sections.append((f"daemon logs of network {made.name}", made.logs()))
+        for site in Site.opened:
+            report.sections.append((f"daemon logs of {site.name}", site.logs(getattr(item, "mesh_log_marks", {}).get(site, {}))))
+            if isinstance(site, Lab):
+                report.sections.append((f"tasks of {site.name}", site.task_lines()))
     if report.when == "teardown" and "MESH_TEST_RECORD" in os.environ:
         record(item)
 

@@ -4,7 +4,6 @@
 
   tests/screenshots.py [FOLDER]        default: docs/pictures
 """
-import os
 import subprocess
 import sys
 import time
@@ -66,7 +65,7 @@ def take_pictures(page: Browser, folder: Path) -> None:
 def main() -> None:
     folder = Path(sys.argv[1]) if len(sys.argv) > 1 else ROOT / "docs/pictures"
     folder.mkdir(exist_ok=True)
-    lab = Lab(f"t{os.getpid()}s", nodes=6, managers=3)
+    lab = Lab("s", nodes=6, managers=3)
     try:
         build_shop(lab)
         start_clients(lab)

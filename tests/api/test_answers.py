@@ -123,7 +123,7 @@ def test_an_answer_sent_back_replaces_no_task(lab: Lab) -> None:
         assert "PreviousSpec" not in lab.get(1, "/services/terse")
     lab.docker(1, "service", "scale", "-d", "terse=2")
     assert task["ID"] in [t["ID"] for t in lab.wait_running("terse", 2)]
-    assert len(lab.tasks("terse", **{"_up-to-date": "true"})) == len(lab.tasks("terse")) == 2
+    assert len(lab.tasks("terse", 1, **{"_up-to-date": "true"})) == len(lab.tasks("terse")) == 2
 
 
 def test_a_job_with_a_limit_of_attempts(lab: Lab, cli: Any) -> None:

@@ -11,7 +11,6 @@ from typing import Any, Iterator
 
 import pytest
 
-from conftest import LABS, new_lab
 from meshlab import IMAGE, Lab, wait_for
 
 DEVICE = "/dev/loop-control"  # containers may not open it by default
@@ -45,9 +44,8 @@ def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture(scope="module")
 def node(machine: None, folder: Path) -> Iterator[Lab]:
-    lab = new_lab("dv", nodes=1, env={"MESHD_CDI_SPEC_DIR": str(folder), "MESHD_NODE_GENERIC_RESOURCE": "gpu=nvidia.com/gpu=0,gpu=nvidia.com/gpu=1"})
+    lab = Lab("dv", nodes=1, env={"MESHD_CDI_SPEC_DIR": str(folder), "MESHD_NODE_GENERIC_RESOURCE": "gpu=nvidia.com/gpu=0,gpu=nvidia.com/gpu=1"})
     yield lab
-    LABS.remove(lab)
     lab.down()
 
 

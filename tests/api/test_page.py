@@ -15,9 +15,8 @@ from typing import Any
 
 import pytest
 from browser import Browser, Dashboard
-from conftest import LABS, new_lab
 from door import Door
-from meshlab import IMAGE, IMAGE2, SLOW, wait_for
+from meshlab import IMAGE, IMAGE2, SLOW, Lab, wait_for
 from repository import Repository
 
 pytestmark = pytest.mark.early
@@ -79,7 +78,7 @@ class Scene:
 
 @pytest.fixture(scope="module")
 def stage(machine: None) -> Iterator[Scene]:
-    lab = new_lab("p", managers=3, env={"MESHD_API": "tcp://0.0.0.0:2376"})
+    lab = Lab("p", managers=3, env={"MESHD_API": "tcp://0.0.0.0:2376"})
     page, dashboard = Browser(lab), None
     try:
         dashboard = Dashboard(lab, f"unix://{lab.sock(1)}")
@@ -89,7 +88,6 @@ def stage(machine: None) -> Iterator[Scene]:
         page.close()
         if dashboard:
             dashboard.close()
-        LABS.remove(lab)
         lab.down()
 
 

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from cloud import CLUSTER, KEY, LOST, PASS, REFUSED, SECRET, UNKNOWN
-from machines import Machine, Network, run
-from meshlab import ROOT
+from machines import Machine, Network
+from meshlab import ROOT, run
 from mock_ec2 import EC2, REGION, start_moto
 
 ANYONE = "0.0.0.0/0"

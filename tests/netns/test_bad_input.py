@@ -126,7 +126,7 @@ def test_second_daemon_on_the_same_state(lab):
     p = lab.node_exec(3, MESHD, "--state", lab.state(3), "--run", f"/run/mesh/{lab.name}/n3", "--name", f"mesh-{lab.name}-n3", "--socket",
                       lab.config + "/second.sock", rc=None, timeout=30)
     assert p.returncode and re.search(f"{lab.state(3)}.*(another|running|in use|locked)|(another|running|in use|locked).*{lab.state(3)}", p.stderr)
-    assert lab.get(3, "/info")["Swarm"]["LocalNodeState"] == "active" and "error" not in lab.log(3)[since[3]:]
+    assert lab.get(3, "/info")["Swarm"]["LocalNodeState"] == "active" and "error" not in lab.log(3, since[3])
 
 
 def test_missing_runtime(fresh_lab):
@@ -170,7 +170,7 @@ def test_damaged_log(fresh_lab):
         f.write(data)
     since = l.log_sizes()
     l.meshctl(0, "lab", "start", "--name", l.name, "n1", rc=1, timeout=60)
-    said = l.log(1)[since[1]:]
+    said = l.log(1, since[1])
     assert path in said or logs[-1] in said, said
     assert open(path, "rb").read() == bytes(data), "the damaged log was touched"
 

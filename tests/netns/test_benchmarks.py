@@ -14,12 +14,11 @@ from pathlib import Path
 from typing import Any, Callable, Iterable
 
 import pytest
-from meshlab import BUILD, MESHCTL, PATIENCE, ROOT, SLOW
+from machines import sweep_dead
+from meshlab import BUILD, PATIENCE, ROOT, SLOW
 
 Check = Callable[[Any, str], None]
 SHORT: dict[str, tuple[dict[str, object], Check]] = {}
-CHEAP = {"scheduler", "maglev", "packet"}  # make check leaves the others to check-long
-LAB = f"t{os.getpid()}z"  # the next run removes it after a killed one
 
 
 def short(name: str, **variables: object) -> Callable[[Check], Check]:
@@ -37,7 +36,7 @@ def targets() -> list[str]:
 
 def environment() -> dict[str, str]:
     """Leaves out the variables of the make that started the tests: benchmarks read such plain names as LONG and WORD."""
-    return {"PATH": os.environ["PATH"], "PYTHONDONTWRITEBYTECODE": "1", "MESH_BENCH_LAB": LAB, "MESH_TEST_SLOW": str(SLOW * PATIENCE),
+    return {"PATH": os.environ["PATH"], "PYTHONDONTWRITEBYTECODE": "1", "MESH_TEST_SLOW": str(SLOW * PATIENCE),
             **{k: v for k, v in os.environ.items() if k == "HOME" or k.startswith("MESHD_")}}
 
 
@@ -50,7 +49,7 @@ def run(*argv: str) -> str:
             os.killpg(p.pid, signal.SIGKILL)
             raise
         finally:
-            subprocess.run([MESHCTL, "lab", "down", "--name", LAB], capture_output=True)
+            sweep_dead()
     print(out)
     assert p.returncode == 0, out[-3000:]
     return out
@@ -238,14 +237,12 @@ def volumes(r: Any, out: str) -> None:
     measured_or_left_out("rsync", r["rounds"].get("rsync by hand"), out)
 
 
+@pytest.mark.long
 @pytest.mark.usefixtures("machine")
-@pytest.mark.parametrize("name", [name if name in CHEAP else pytest.param(name, marks=pytest.mark.long) for name in targets()])
+@pytest.mark.parametrize("name", SHORT)
 def test_a_benchmark_measures_something(name: str, tmp_path: Path) -> None:
-    if name == "vm":
-        pytest.skip("bench-vm needs a qemu guest, which takes minutes: only its load runs here")
     if name == "volumes" and not glob.glob("/usr/lib/postgresql/*/bin/postgres"):
         pytest.skip("probed for PostgreSQL in /usr/lib/postgresql: none; make bench-volumes installs it")
-    assert name in SHORT, f"bench-{name} has no short run: add one to {__file__}"
     variables, check = SHORT[name]
     # make must not replace programs that other tests are running.
     built = [f"--assume-old={target}" for target in ("all", "images", *glob.glob(f"{BUILD}/bench/*"))]
@@ -262,5 +259,5 @@ def test_the_load_of_bench_vm_runs_without_its_guest(tmp_path: Path) -> None:
     positive((p[op] for p in paths for op in ("connection", "request")), "k_instructions")
 
 
-def test_every_short_run_has_its_target() -> None:
-    assert set(SHORT) <= set(targets())
+def test_every_benchmark_has_a_short_run() -> None:
+    assert targets() == sorted([*SHORT, "vm"])  # bench-vm needs a qemu guest, so only its load runs here

@@ -16,7 +16,6 @@ from typing import Any
 
 import pytest
 
-from conftest import LABS, new_lab
 from door import Door
 from meshlab import BUILD, IMAGE, Lab, wait_for
 from pebble import BINDING, Pebble, self_signed
@@ -25,13 +24,12 @@ from pebble import BINDING, Pebble, self_signed
 @pytest.fixture(scope="module")
 def cluster(machine: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
     program = tmp_path_factory.mktemp("dns") / "program"
-    lab = new_lab("ce", nodes=3, managers=3, plane="nft", env={"MESHD_ACME_DNS_PROGRAM": str(program)})
+    lab = Lab("ce", nodes=3, managers=3, plane="nft", env={"MESHD_ACME_DNS_PROGRAM": str(program)})
     swarm = lab.get(1, "/swarm")
     swarm["Spec"]["Raft"]["ElectionTick"] = 80  # an order ends with its leader, so a pause of 3 s must not bring another one
     assert lab.raw(1, "POST", f"/swarm/update?version={swarm['Version']['Index']}", swarm["Spec"])[0] == 200
     yield lab
     lab.down()
-    LABS.remove(lab)
 
 
 @pytest.fixture

@@ -76,7 +76,7 @@ def test_three_managers_that_were_all_ahead(fresh_lab: Labs, tmp_path: Path) -> 
         since = {k: len(lab.log(k)) for k in nodes}
         for k in nodes:
             restart(lab, k, tmp_path, offset)
-        wait_for(lambda: all(re.search(said, lab.log(k)[since[k]:]) for k in nodes), 20, f"all to say '{said}'")
+        wait_for(lambda: all(re.search(said, lab.log(k, since[k])) for k in nodes), 20, f"all to say '{said}'")
 
     restart_all("+100d", "meshd is up")
     restart_all("+60d", "certificate renewed")

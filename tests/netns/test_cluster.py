@@ -76,10 +76,10 @@ def test_init_join_leave_rm(fresh_lab, cli):
         p = join(2, token, rc=1, to=to)
         assert re.search(said, p.stderr), p.stderr
         if at_node:
-            wait_for(lambda: re.search(said, l.log(2)[since[2]:]), 5, f"n2's log to say {said}; it says {l.log(2)[since[2]:]}")
+            wait_for(lambda: re.search(said, l.log(2, since[2])), 5, f"n2's log to say {said}; it says {l.log(2, since[2])}")
         if at_manager:
-            wait_for(lambda: "refused" in l.log(1)[since[1]:], 5, "n1's log to say that it refused")
-            assert l.addr(2) in l.log(1)[since[1]:]
+            wait_for(lambda: "refused" in l.log(1, since[1]), 5, "n1's log to say that it refused")
+            assert l.addr(2) in l.log(1, since[1])
         assert l.get(2, "/info")["Swarm"]["LocalNodeState"] == "inactive"
 
     head, digest, secret = worker.rsplit("-", 2)
@@ -136,14 +136,14 @@ def test_a_removed_node_and_one_of_another_cluster_are_refused(fresh_lab):
     l.meshctl(1, "node", "rm", "n3")
     since = l.log_sizes()
     l.verb("start", 3)
-    wait_for(lambda: re.search("refused.*(removed|not part|unknown|no such)", l.log(1)[since[1]:]), 20, "n1 to say that n3 is refused")
-    wait_for(lambda: re.search("removed|not part|unknown|no such|refused", l.log(3)[since[3]:]), 20, "n3 to say that it is refused")
+    wait_for(lambda: re.search("refused.*(removed|not part|unknown|no such)", l.log(1, since[1])), 20, "n1 to say that n3 is refused")
+    wait_for(lambda: re.search("removed|not part|unknown|no such|refused", l.log(3, since[3])), 20, "n3 to say that it is refused")
     assert len(l.get(1, "/nodes")) == 2
     l.meshctl(1, "swarm", "leave", "--force")
     since = l.log_sizes()
     l.meshctl(1, "swarm", "init", "--advertise-addr", l.addr(1))
-    wait_for(lambda: re.search("(refused|handshake|certificate|cluster)", l.log(2)[since[2]:]), 20, "n2 to say why it cannot connect")
-    wait_for(lambda: re.search(f"{re.escape(l.addr(2))}.*(certificate|cluster|handshake)", l.log(1)[since[1]:]), 20,
+    wait_for(lambda: re.search("(refused|handshake|certificate|cluster)", l.log(2, since[2])), 20, "n2 to say why it cannot connect")
+    wait_for(lambda: re.search(f"{re.escape(l.addr(2))}.*(certificate|cluster|handshake)", l.log(1, since[1])), 20,
              "n1 to say whom it refuses and why")
     assert len(l.get(1, "/nodes")) == 1
 
@@ -274,9 +274,9 @@ def test_certificates_renew_expire_and_are_replaced(fresh_lab):
     since = l.log_sizes()
     wait_for(lambda: time.monotonic() > expires, 16, "the certificates to expire")
     l.verb("start", 1, 2)
-    wait_for(lambda: "this manager's certificate had expired; it has a new one" in l.log(1)[since[1]:], 20, "the manager to go on")
-    wait_for(lambda: "must leave the swarm and join again" in l.log(2)[since[2]:], 20, "n2 to say that its certificate expired")
-    wait_for(lambda: "certificate expired" in l.log(1)[since[1]:], 20, "n1 to say that n2's certificate expired")
+    wait_for(lambda: "this manager's certificate had expired; it has a new one" in l.log(1, since[1]), 20, "the manager to go on")
+    wait_for(lambda: "must leave the swarm and join again" in l.log(2, since[2]), 20, "n2 to say that its certificate expired")
+    wait_for(lambda: "certificate expired" in l.log(1, since[1]), 20, "n1 to say that n2's certificate expired")
     l.wait_nodes(1, "down")
     l.meshctl(2, "swarm", "leave")
     l.meshctl(2, *join)

@@ -31,7 +31,7 @@ def test_the_advice_works(fresh_lab: Any) -> None:
                 f.write(left)
         since = lab.log_sizes()
         if lab.meshctl(0, "lab", "start", "--name", lab.name, "n1", rc=None).returncode:
-            said = lab.log(1)[since[1]:]
+            said = lab.log(1, since[1])
             advice = re.search(r'run \\?"(meshd|rm) ([^"\\]+)', said)
             assert advice, said
             subprocess.run([MESHD if advice[1] == "meshd" else "rm", *advice[2].split()], check=True)

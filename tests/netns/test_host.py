@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 from advice import remedy
-from machines import Machine, Network, Task, run
-from meshlab import IMAGE, ROOT, wait_for
+from machines import Machine, Network, Task
+from meshlab import IMAGE, ROOT, run, wait_for
 
 OUTSIDE, PORT = ("203.0.113.9", "2001:db8:2::9"), 443
 RESTORED = "somebody has changed what is ours"

@@ -11,8 +11,8 @@ import time
 from pathlib import Path
 
 import pytest
-from machines import DRIVERS, Machine, Network, Place, run
-from meshlab import BUILD, MESHD, SUPPORT, wait_for
+from machines import DRIVERS, Machine, Network, Place
+from meshlab import BUILD, MESHD, SUPPORT, run, wait_for
 from subscribers import NAME, PORT, connect
 from test_upgrade import inside
 

@@ -44,13 +44,13 @@ def test_one_of_three_joins_again(fresh_lab: Any) -> None:
             os.truncate(lab.state(3) + "/identity/data.key", 0)
         lab.verb("start", 3)
         if how == "locked":
-            assert "node demote" in lab.log(3)[since[3]:]
+            assert "node demote" in lab.log(3, since[3])
             lab.meshctl(1, "node", "demote", "n3")
-        wait_for(lambda: "this node is a worker now" in lab.log(3)[since[3]:], 30, "n3 to give up its id")
+        wait_for(lambda: "this node is a worker now" in lab.log(3, since[3]), 30, "n3 to give up its id")
         if how == "locked":
             lab.meshctl(1, "node", "promote", "n3")
         wait_for(lambda: how in names(lab, 3), 30, "n3 to catch up")
-        assert how == "locked" or "gone or shorter" in lab.log(3)[since[3]:]
+        assert how == "locked" or "gone or shorter" in lab.log(3, since[3])
         wait_for(lambda: lab.get(1, "/nodes/n3")["ManagerStatus"]["Reachability"] == "reachable", 30, "n3 to be reachable")
     wait_for(lambda: sum(lab.log(k).count("a manager goes") for k in lab.nodes) >= 4, 30, "the former ids to be removed")
     write(lab, 3, "after-the-removal")  # the line is logged before the removal is committed

@@ -6,8 +6,8 @@ import os
 import tarfile
 from pathlib import Path
 
-from machines import Cluster, Network, run
-from meshlab import MESHCTL
+from machines import Cluster, Network
+from meshlab import MESHCTL, run
 from mock_hetzner import Hetzner
 
 LAB = "unix:///run/mesh/demo/n1.sock"

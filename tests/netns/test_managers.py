@@ -187,7 +187,7 @@ def test_a_leader_that_stops_hands_over(managers):
     w = Writers(l, rest)
     wait_for(lambda: len(w.told) > 10, 20, "writes")
     l.verb("stop", was)
-    said = l.log(was)[seen[was]:]
+    said = l.log(was, seen[was])
     assert "does not lead the swarm any more" in said and "meshd stopped" in said, said
     assert leader(l, rest[0]) in rest
     l.verb("start", was)

@@ -14,8 +14,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
-from machines import DRIVERS, ECHO_PORT, Cluster, Machine, Network, Place, run
-from meshlab import IMAGE, wait_for
+from machines import DRIVERS, ECHO_PORT, Cluster, Machine, Network, Place
+from meshlab import IMAGE, run, wait_for
 
 N1, N1_OTHER, N2, CLIENT = "192.0.2.11", "192.0.2.21", "192.0.2.12", "203.0.113.9"
 N1_SIX, N1_OTHER_SIX, CLIENT_SIX = "2001:db8:1::11", "2001:db8:1::21", "2001:db8:2::9"

@@ -13,19 +13,17 @@ import pytest
 from dashboard_client import Served
 from forwarded import Forwarder, listener, send_and_end
 from machines import Network, Place
-from meshlab import BUILD, IMAGE, MESHCTL, wait_for
+from meshlab import BUILD, IMAGE, MESHCTL, Lab, wait_for
 from rawapi import written
 
 
 @pytest.fixture(scope="module")
 def far(machine):
     """Two managers and a worker that listen for users, a service "web", and a container "db" on n1."""
-    from conftest import LABS, new_lab
-    lab = new_lab("r", managers=2, plane="nft,n1=auto", env={"MESHD_API": "tcp://0.0.0.0:2376,http://127.0.0.1"})
+    lab = Lab("r", managers=2, plane="nft,n1=auto", env={"MESHD_API": "tcp://0.0.0.0:2376,http://127.0.0.1"})
     lab.create("--name", "web", "--constraint", "node.hostname==n3", IMAGE, "sh", "-c", "echo begun; exec sleep 1000")
     lab.cid = lab.docker(1, "run", "-d", "--name", "db", IMAGE, "sh", "-c", "echo begun; exec sleep 1000").stdout.strip()
     yield lab
-    LABS.remove(lab)
     lab.down()
 
 

@@ -20,21 +20,19 @@ import time
 
 import pytest
 
-from conftest import LABS, new_lab
-from meshlab import IMAGE, IMAGE2, wait_for
+from meshlab import IMAGE, IMAGE2, Lab, wait_for
 
 SECONDS = float(os.environ.get("SOAK_SECONDS", "14"))
-# make check always uses the same seed, a soak a random one.
+# make check-wide always uses the same seed, a soak a random one.
 SEED = int(os.environ.get("SOAK_SEED") or (random.randrange(1 << 30) if "SOAK_SECONDS" in os.environ else 463426100))
 MAPS = ["ifaces", "endpoints", "vips", "ports", "host_addrs", "nodes", "subnets", "ranges"]
 
 
 @pytest.fixture(params=["ebpf", "nft"])
 def lab(machine, request):
-    lab = new_lab("s" + request.param[0], plane=request.param)
+    lab = Lab("s" + request.param[0], plane=request.param)
     lab.driver = request.param
     yield lab
-    LABS.remove(lab)
     lab.down()
 
 

@@ -111,7 +111,7 @@ def test_a_state_of_each_level_opens(fresh_lab):
 
 def make(level):
     os.chdir("/")  # a release stores the folder of its deploy
-    lab = Lab(f"state{os.getpid()}", nodes=1, init=False, images=False)
+    lab = Lab("st", nodes=1, init=False, images=False)
 
     def ctl(*args, **kw):
         return lab.meshctl(1, *args, **kw)

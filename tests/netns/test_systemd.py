@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from machines import Machine, Network, meshd, run
-from meshlab import IMAGE, MESHCTL, wait_for
+from machines import Machine, Network, meshd
+from meshlab import IMAGE, MESHCTL, run, wait_for
 
 
 class Unit:

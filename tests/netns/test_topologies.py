@@ -14,8 +14,8 @@ from itertools import permutations
 
 import pytest
 
-from machines import DRIVERS, ECHO_PORT, Cluster, Machine, Network, run
-from meshlab import MESHCTL, wait_for
+from machines import DRIVERS, ECHO_PORT, Cluster, Machine, Network
+from meshlab import MESHCTL, run, wait_for
 
 
 @dataclass

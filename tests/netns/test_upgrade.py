@@ -14,8 +14,7 @@ import re
 
 import pytest
 
-from conftest import LABS, new_lab
-from meshlab import BUILD, IMAGE, MESHD, wait_for
+from meshlab import BUILD, IMAGE, MESHD, Lab, wait_for
 from services import addresses, overlay, vip
 
 NEXT = os.path.join(BUILD, "next", "meshd")
@@ -57,7 +56,7 @@ def check_nothing_failed(result):
 
 @pytest.fixture(scope="module", params=["ebpf", "nft"])
 def world(machine, request):
-    lab = new_lab("u" + request.param[0], plane=request.param)
+    lab = Lab("u" + request.param[0], plane=request.param)
     lab.driver = request.param
     overlay(lab, "net")
     lab.create("--name", "web", "--network", "net", "--replicas", "4", "-p", "8080:8000", "-p", "8080:8000/udp",
@@ -65,7 +64,6 @@ def world(machine, request):
     lab.ask = lab.create("--name", "ask", "--network", "net", "--replicas", "3", "--stop-signal", "SIGKILL", IMAGE, "sleep", "100000", n=3)
     wait_for(lambda: all(t["Known"] for t in lab.get(1, "/_mesh/services/web")["Tasks"]), 30, "web to be known everywhere")
     yield lab
-    LABS.remove(lab)
     lab.down()
 
 
@@ -163,7 +161,7 @@ def test_upgrade_to_another_layout_and_back(world):
             replace(world, k, meshd)
             running["ingress"].more(50)
             if world.driver == "ebpf":
-                log = world.log(k)[sizes[k]:]
+                log = world.log(k, sizes[k])
                 assert "maps of another layout taken over" in log and "hand-over without" not in log, log[-2000:]
                 pins = os.listdir(f"/run/mesh/{world.name}/n{k}/bpf")
                 assert len([m for m in pins if re.fullmatch(r"maps[\d_]+", m)]) == 1, pins

@@ -105,7 +105,7 @@ def test_there_and_back(managers: Lab, tmp_path: Path) -> None:
 def test_tasks_are_frozen_and_always_thawed(managers: Lab) -> None:
     l = managers
     task = writer(l, "busy")
-    for flags in [], ["--no-snapshot"]:
+    for flags in (), ("--no-snapshot",):
         p = l.meshctl(2, "volume", "backup", *flags, "busy", "-", text=False)
         check_one_moment(p.stdout)
         assert flags or b"1 task was frozen for" in p.stderr

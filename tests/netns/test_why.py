@@ -18,8 +18,7 @@ from pathlib import Path
 from typing import Any, Callable, Iterable, Iterator, NamedTuple
 
 import pytest
-from conftest import LABS, new_lab
-from meshlab import IMAGE, MESHCTL, SUPPORT, wait_for
+from meshlab import IMAGE, MESHCTL, SUPPORT, Lab, wait_for
 
 
 class Broken(NamedTuple):
@@ -105,7 +104,7 @@ def names_cause_and_remedy(answer: Any, cause: str, shown: Iterable[str], remedy
 
 @pytest.fixture(scope="module")
 def broken(machine: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Any]:
-    lab = new_lab("w", nodes=2)
+    lab = Lab("w", nodes=2)
     registry = lab.spawn(1, sys.executable, os.path.join(SUPPORT, "registry.py"), stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
     words = {"IMG": IMAGE, "REGISTRY": f"127.0.0.1:{registry.stdout.readline().strip()}", "DIR": str(tmp_path_factory.mktemp("why"))}
     for network in "front", "back":
@@ -124,7 +123,6 @@ def broken(machine: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[
 
     each(start, SITUATIONS)
     yield lab
-    LABS.remove(lab)
     lab.down()
 
 

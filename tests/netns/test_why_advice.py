@@ -11,8 +11,7 @@ from typing import Any, NamedTuple
 
 import pytest
 from advice import after, calls, create, filled, in_sentence, named, obey, run, start, wait_well
-from conftest import LABS, new_lab
-from meshlab import IMAGE, wait_for
+from meshlab import IMAGE, Lab, wait_for
 
 pytestmark = pytest.mark.long
 
@@ -122,7 +121,7 @@ ADVICE = [
 
 @pytest.fixture(scope="module")
 def one(machine: None) -> Iterator[Any]:
-    lab = new_lab("wa", nodes=1)
+    lab = Lab("wa", nodes=1)
     lab.meshctl(1, "secret", "create", "token", "-", stdin="x")
     lab.meshctl(1, "config", "create", "script", "-", stdin="exec sleep 1000\n")
     lab.meshctl(1, "config", "create", "entry", "-", stdin='exec "$@"\n')
@@ -135,7 +134,6 @@ def one(machine: None) -> Iterator[Any]:
     lab.create("--name", "db", "--network", "open", "--stop-grace-period", "0s", "-p", "8100:514", IMAGE, "sh", "-c", "httpd -p 80; exec nc -ll -p 514 -e sleep 1000")
     lab.spawn(0, "busybox", "httpd", "-f", "-p", "8000", "-h", lab.config)
     yield lab
-    LABS.remove(lab)
     lab.down()
 
 

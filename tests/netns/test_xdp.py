@@ -10,8 +10,7 @@ import sys
 
 import pytest
 
-from conftest import LABS, new_lab
-from meshlab import IMAGE, KEEPALIVE, wait_for
+from meshlab import IMAGE, KEEPALIVE, Lab, wait_for
 from services import overlay
 
 UDP_ASK = """
@@ -27,7 +26,7 @@ print(data.decode())
 
 @pytest.fixture(scope="module")
 def lab(machine):
-    lab = new_lab("x", nodes=2, plane="ebpf", xdp=True)
+    lab = Lab("x", nodes=2, plane="ebpf", xdp=True)
     try:
         if "no XDP on eth0" in wait_for(lambda: driver(lab, 1), 20, "a driver"):
             pytest.skip(f"probed for native XDP on veth: {driver(lab, 1)}")
@@ -37,7 +36,6 @@ def lab(machine):
         lab.wait_published(8080)  # with IPv6, a node loads more programs first
         yield lab
     finally:
-        LABS.remove(lab)
         lab.down()
 
 

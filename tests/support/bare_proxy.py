@@ -28,8 +28,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from machines import Machine, family, run
-from meshlab import BUILD, wait_for
+from machines import Machine, family
+from meshlab import BUILD, run, wait_for
 
 NODE, NODE6, CLIENT, CLIENT6, PORT = "198.51.100.1", "2001:db8:ffff::1", "192.0.2.1", "2001:db8::1", 8000
 HAPROXY = shutil.which("haproxy", path=os.environ["PATH"] + ":/usr/sbin") or "haproxy"

@@ -15,8 +15,8 @@ from dataclasses import dataclass
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
 
-from machines import Machine, run
-from meshlab import BUILD
+from machines import Machine
+from meshlab import BUILD, run
 
 CLUSTER = "c1"
 KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIE1hZGUgdXAgZm9yIHRoZSB0ZXN0cyBvZiBtZXNo"

@@ -24,14 +24,14 @@ import socket
 import struct
 import subprocess
 import threading
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from ipaddress import ip_interface
 from pathlib import Path
 from typing import Any
 
 import nshttp
-from meshlab import IMAGE, IMAGES, MESHCTL, MESHD, PATIENCE, SLOW, UnixHTTP, demo_listens, wait_for
+from meshlab import IMAGE, MESHCTL, MESHD, PATIENCE, SLOW, Node, Result, Site, demo_listens, orphans, remove_lab, run, sweep_labs, wait_for
 
 DRIVERS = ["ebpf", "nft"]
 FOLDERS = "/var/lib/mesh-machines-"  # /tmp may be an overlay, on which no container can have its layers
@@ -41,15 +41,7 @@ SERVERS = ["sh", "-c", f"nc -ll -p {ECHO_PORT} -e cat & until grep -q ':{ECHO_PO
 OFFLOADS = {"all": ("on", "on", "off"), "TCP only": ("off", "on", "off"), "none": ("off", "off", "on")}
 TUNSETIFF, IFF_TUN, IFF_NO_PI = 0x400454CA, 0x1, 0x1000
 
-Result = subprocess.CompletedProcess[str]
 Socket = socket.socket
-
-
-def run(*argv: str, rc: int | None = 0, stdin: str | None = None, env: Mapping[str, str] | None = None, timeout: float = 60) -> Result:
-    """rc: the exit status that it must have, None for any."""
-    p = subprocess.run(argv, input=stdin or "", capture_output=True, text=True, env=env, timeout=timeout * SLOW * PATIENCE)
-    assert rc is None or p.returncode == rc, f"{' '.join(argv)}: ended with {p.returncode}, not {rc}\n{p.stdout}\n{p.stderr}"
-    return p
 
 
 def family(address: str) -> socket.AddressFamily:
@@ -90,9 +82,7 @@ class Place:
 
     def spawn(self, *argv: str, **popen: Any) -> "subprocess.Popen[str]":
         """Starts a program that ends with the network."""
-        p = subprocess.Popen(["nsenter", f"--net={self.netns}", *argv], text=True, **popen)
-        self.network.processes.append(p)
-        return p
+        return self.network.popen(["nsenter", f"--net={self.netns}", *argv], **popen)
 
     def ip(self, *commands: str) -> str:
         """ip("route add default via 192.0.2.1", "link set eth0 mtu 1400")"""
@@ -110,15 +100,10 @@ class Place:
                 Path("/proc/sys", key.replace(".", "/")).write_text(value)
 
     # --- sockets
-    @contextlib.contextmanager
-    def entered(self) -> Iterator[None]:
+    def entered(self) -> contextlib.AbstractContextManager[None]:
         """Moves the calling thread there. What it opens meanwhile stays there."""
-        with open("/proc/thread-self/ns/net", "rb") as home, open(self.netns, "rb") as there:
-            nshttp.enter(there.fileno())
-            try:
-                yield
-            finally:
-                nshttp.enter(home.fileno())
+        there: contextlib.AbstractContextManager[None] = nshttp.entered(self.netns)
+        return there
 
     def socket(self, af: int = socket.AF_INET, kind: int = socket.SOCK_STREAM, protocol: int = 0) -> Socket:
         with self.entered():
@@ -209,14 +194,13 @@ class Task(Place):
                     for a in n["Addresses"] if (":" in a) == six)
 
 
-class Machine(Place):
+class Machine(Place, Node):
     """A host, router or switch. start() makes it a node."""
 
     def __init__(self, network: "Network", name: str):
-        super().__init__(network, name, f"/run/netns/{network.name}-{name}")
+        Place.__init__(self, network, name, f"/run/netns/{network.name}-{name}")
         self.folder = network.folder / name
-        self.sock = str(self.folder / "mesh.sock")
-        self.logfile = self.folder / "meshd.log"
+        Node.__init__(self, network, name, self.netns, str(self.folder / "mesh.sock"), self.folder / "meshd.log")
         self.program = MESHD
         self.daemon: subprocess.Popen[str] | None = None
 
@@ -263,8 +247,8 @@ class Machine(Place):
             self.wait_started()
 
     def wait_started(self) -> None:
+        assert self.daemon
         daemon = self.daemon
-        assert daemon
         wait_for(lambda: daemon.poll() is not None or self.get("/version"), 20, f"meshd on {self}")
         assert daemon.poll() is None, f"meshd on {self} ended:\n{self.log()[-2000:]}"
 
@@ -274,33 +258,8 @@ class Machine(Place):
         self.daemon.send_signal(how)
         self.daemon.wait(30 * SLOW * PATIENCE)
 
-    def log(self) -> str:
-        return self.logfile.read_text(errors="replace")
-
-    def meshctl(self, *args: str, rc: int | None = 0, stdin: str | None = None) -> Result:
-        return run(MESHCTL, *args, rc=rc, stdin=stdin, env={**self.network.env, "DOCKER_HOST": f"unix://{self.sock}"})
-
-    def docker(self, *args: str, rc: int | None = 0, stdin: str | None = None) -> Result:
-        return run("docker", *args, rc=rc, stdin=stdin, env={**self.network.env, "DOCKER_HOST": f"unix://{self.sock}"})
-
-    def get(self, path: str) -> Any:
-        """An answer of the API: JSON, or else text."""
-        with contextlib.closing(UnixHTTP(self.sock, 30 * SLOW)) as c:
-            c.request("GET", path)
-            r = c.getresponse()
-            text = r.read().decode()
-        assert r.status == 200, (path, r.status, text)
-        return json.loads(text) if "json" in r.getheader("Content-Type", "") else text
-
-    def drops(self, reason: str) -> int:
-        m = re.search(rf'mesh_dropped_packets_total{{reason="{reason}"}} (\d+)', self.get("/metrics"))
-        return int(m[1]) if m else 0
-
     def events(self, event: str) -> int:
         return int(re.findall(rf'{{event="{event}"}} (\d+)', self.get("/metrics"))[0])
-
-    def load_images(self) -> None:
-        self.meshctl("load", "-q", "-i", IMAGES)
 
 
 class Cluster:
@@ -367,40 +326,28 @@ class Cluster:
         return str(next(ip_interface(c["Subnet"]).ip + int(four) for c in net["IPAM"]["Config"] if ":" in c["Subnet"]) if six else four)
 
 
-class Network:
+class Network(Site):
     """Owns machines, their processes and their files."""
     numbers = itertools.count()
-    opened: list["Network"] = []
 
     def __init__(self) -> None:
-        self.name = f"mt{os.getpid()}x{next(self.numbers)}"
-        self.folder = Path(FOLDERS + self.name)
-        self.folder.mkdir()
+        name = f"mt{os.getpid()}x{next(self.numbers)}"
+        self.folder = Path(FOLDERS + name)
+        super().__init__(name, str(self.folder), {"MESHD_CONFIG": ""})
         (self.folder / "resolv.conf").write_text("nameserver 127.0.0.1\n")
-        self.env = {k: v for k, v in os.environ.items() if k not in ("DOCKER_HOST", "MESH_HOST", "DOCKER_CONTEXT")}
-        self.env.update(DOCKER_CONFIG=str(self.folder), HOME=str(self.folder), MESHD_CONFIG="")
         self.machines: list[Machine] = []
-        self.processes: list[subprocess.Popen[str]] = []
         self.threads: list[threading.Thread] = []
         self.ended, self.end = os.pipe()
-        self.opened.append(self)
 
-    def __enter__(self) -> "Network":
-        return self
+    def logged(self) -> Iterable[Node]:
+        return [m for m in self.machines if m.logfile.exists()]
 
-    def __exit__(self, *_: object) -> None:
-        self.opened.remove(self)
+    def remove(self) -> None:
         os.close(self.end)
         for t in self.threads:
             t.join()
         os.close(self.ended)
-        for p in self.processes:
-            p.kill()
-            p.wait()
         remove(self.name)
-
-    def logs(self) -> str:
-        return "".join(f"--- {m} ---\n" + "".join(m.log().splitlines(True)[-60:]) for m in self.machines if m.logfile.exists())
 
     def watch(self, handlers: Mapping[Any, Callable[[], object]]) -> None:
         """Calls a file's handler whenever it is readable, in a thread. Closes the files when the network ends."""
@@ -524,7 +471,7 @@ def remove(name: str) -> None:
     """Removes a network in whatever state it is."""
     folder = Path(FOLDERS + name)
     if glob.glob(f"/run/netns/mesh-{name}-*") or os.path.exists(f"/run/mesh/{name}"):
-        run(MESHCTL, "lab", "down", "--name", name, rc=None)
+        remove_lab(name, rc=None)
     for netns in glob.glob(f"/run/netns/{name}-*"):
         short = os.path.basename(netns)
 
@@ -546,8 +493,7 @@ def remove(name: str) -> None:
 
 
 def sweep_dead() -> None:
-    """Removes the networks of runs that were killed."""
-    for folder in glob.glob(FOLDERS + "mt*"):
-        m = re.fullmatch(r"mt(\d+)x\d+", folder.removeprefix(FOLDERS))
-        if m and not os.path.exists(f"/proc/{m[1]}"):
-            remove(m[0])
+    """Removes the labs and networks of runs that were killed."""
+    sweep_labs()
+    for name in orphans(r"-(mt(\d+)x\d+)$", FOLDERS + "mt*"):
+        remove(name)

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """HTTP GET from another network namespace with the same result as curl, but without starting a process. That is most of
 the time of a curl, above all where the CPU is emulated."""
+import contextlib
 import ctypes
 import http.client
 import os
@@ -8,6 +9,7 @@ import socket
 import subprocess
 import time
 import urllib.parse
+from collections.abc import Iterator
 
 CLONE_NEWNET = 0x40000000
 libc = ctypes.CDLL(None, use_errno=True)
@@ -20,20 +22,20 @@ def enter(fd):
         raise OSError(ctypes.get_errno(), "setns")
 
 
-def socket_in(netns, family=socket.AF_INET, kind=socket.SOCK_STREAM):
-    """A socket in the network namespace `netns` (its name or path). The thread returns to its own namespace."""
-    home, there = os.open("/proc/thread-self/ns/net", os.O_RDONLY), -1
-    try:
-        there = os.open(os.path.join("/run/netns", netns), os.O_RDONLY)
-        enter(there)
+@contextlib.contextmanager
+def entered(netns: str) -> Iterator[None]:
+    """Moves the calling thread into the network namespace with this name or path. What it opens meanwhile stays there."""
+    with open("/proc/thread-self/ns/net", "rb") as home, open(os.path.join("/run/netns", netns), "rb") as there:
+        enter(there.fileno())
         try:
-            return socket.socket(family, kind)
+            yield
         finally:
-            enter(home)
-    finally:
-        for fd in (home, there):
-            if fd >= 0:
-                os.close(fd)
+            enter(home.fileno())
+
+
+def socket_in(netns, family=socket.AF_INET, kind=socket.SOCK_STREAM):
+    with entered(netns):
+        return socket.socket(family, kind)
 
 
 def handshake(netns: str, host: str, port: int, seconds: float) -> str:

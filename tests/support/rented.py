@@ -14,8 +14,8 @@ from pathlib import Path
 from typing import Any
 
 from cloud import SECRET, Cloud
-from machines import Machine, Result, run
-from meshlab import IMAGE, IMAGES, MESHCTL, SUPPORT
+from machines import Machine
+from meshlab import IMAGE, IMAGES, MESHCTL, SUPPORT, Result, run
 
 GATEWAY = "192.0.2.1"
 # What cloud-init does. Its arguments are the user and the command line of machine.sh.
