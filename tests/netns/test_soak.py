@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Random changes under load; afterwards every node must have returned to its earlier state. 14 seconds in make check,
+"""Random changes under load; afterwards every node must have returned to its earlier state. 14 seconds in make check-wide,
 longer with `make soak SECONDS=600`.
 
     client ── loadgen ──► n1 n2 n3 :8100 ──► base, scaled and updated
@@ -161,6 +161,7 @@ class Chaos:
         what()
 
 
+@pytest.mark.long
 def test_soak(lab):
     rnd = random.Random(SEED)
     lab.create("--name", "base", "--replicas", "4", "-p", "8100:8000", "-p", "8100:8000/udp", "--stop-grace-period", "10s",

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Managers fail in every way while clients read and write through all of them and requests run through the mesh. One round in make
-check, many with `make soak`, which also takes five managers.
+check-wide, many with `make soak`, which also takes five managers.
 
 Each client changes labels of configs. A change names the version that it was made from, so each register has a total order of
 versions. check_history tests the clients' history against it: the registers must be linearizable. No request through the mesh may fail.
@@ -207,6 +207,7 @@ class Faults:
         print(f"{fault.__name__} n{k}: {time.monotonic() - begun:.1f} s, then a write after {took:.2f} s", flush=True)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("count", [3, 5] if SECONDS else [3])
 def test_soak_managers(fresh_lab, tmp_path, count):
     lib, full = tmp_path / "lazy_disk.so", {k: tmp_path / f"full{k}" for k in range(1, count + 1)}
