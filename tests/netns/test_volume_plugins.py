@@ -96,13 +96,14 @@ def storage(lab: Lab, mock: Storage) -> Iterator[Storage]:
 
 @pytest.fixture
 def rclone(lab: Lab, storage: Storage, tmp_path: Path) -> Iterator[Callable[[int], Any]]:
+    """Starts rclone on a node. The report of a failure has its log, as the captured stderr."""
     if not shutil.which("rclone") or not os.access("/dev/fuse", os.W_OK):
         pytest.skip("probed for rclone and /dev/fuse: one is missing")
     started = []
 
     def start(k: int) -> Any:
         own = tmp_path / f"n{k}"
-        started.append(subprocess.Popen(["nsenter", "-t", str(lab.pid(k)), "-m", "-n", "rclone", "serve", "docker", "--config", f"{own}.conf",
+        started.append(subprocess.Popen(["nsenter", "-t", str(lab.pid(k)), "-m", "-n", "rclone", "serve", "docker", "-vv", "--config", f"{own}.conf",
                                          "--cache-dir", f"{own}.cache", "--base-dir", own, "--socket-addr", folder(lab, k) / "rclone.sock"], env=lab.env))
         wait_for(lambda: "rclone" in lab.get(k, "/info")["Plugins"]["Volume"], 20, "the node to notice the plugin")
         wait_driver(lab, k, "rclone")
@@ -115,6 +116,11 @@ def rclone(lab: Lab, storage: Storage, tmp_path: Path) -> Iterator[Callable[[int
         for p in started:
             p.terminate()
             p.wait()
+
+
+def mounts(lab: Lab, k: int, volume: str) -> list[str]:
+    """A node leaves the plugin's status out if that takes 2 s. Only then is it asked again."""
+    return list(wait_for(lambda: lab.get(k, f"/volumes/{volume}")["Status"], 20, f"the plugin of n{k} to answer in time")["Mounts"])
 
 
 def test_a_stack_on_rclone_follows_a_drain(lab: Lab, rclone: Callable[[int], Any], storage: Storage) -> None:
@@ -132,8 +138,12 @@ def test_a_stack_on_rclone_follows_a_drain(lab: Lab, rclone: Callable[[int], Any
     lab.meshctl(1, "node", "update", "--availability", "drain", "n2")
     task = successor(lab, "shop_db", task)
     assert lab.exec(task, "cat", "/data/row").stdout == (storage.root / "row").read_text() == "one\n"
-    assert [len(lab.get(k, "/volumes/shop_rows")["Status"]["Mounts"]) for k in (2, 3)] == [0, 1]
-    wait_for(lambda: lab.meshctl(1, "volume", "ls", "--format", "{{.Driver}}@{{.Node}}").stdout.split() == ["rclone:latest@n2", "rclone:latest@n3"])
+    assert [len(mounts(lab, k, "shop_rows")) for k in (2, 3)] == [0, 1]
+
+    def listed() -> bool:
+        assert lab.meshctl(1, "volume", "ls", "--format", "{{.Driver}}@{{.Node}}").stdout.split() == ["rclone:latest@n2", "rclone:latest@n3"]
+        return True
+    wait_for(listed, 20, "the manager to list the volume of both nodes")
     assert json.loads(lab.meshctl(1, "volume", "inspect", "shop_rows").stdout)[0]["Options"] == volume["driver_opts"]
     for command in ["move", "shop_rows", "n1"], ["backup", "shop_rows", "-"], ["restore", "shop_rows", "-"]:
         assert "belongs to the plugin rclone" in lab.meshctl(1, "volume", *command, stdin="", rc=1).stderr
