@@ -305,7 +305,12 @@ def record(item):
                 print(f"== {item.nodeid}, {r.when}", r.longreprtext, *[f"{name}:\n{text}" for name, text in r.sections], sep="\n", file=f)
 
 
+def interrupt(*_: object) -> None:
+    """pytest takes any other exception for the failure of one test, and goes on. A second signal must not stop the clean-up."""
+    signal.signal(signal.SIGTERM, lambda *_: None)
+    raise KeyboardInterrupt
+
+
 def pytest_sessionstart(session):
-    """A terminated run removes its labs."""
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
+    signal.signal(signal.SIGTERM, interrupt)
     session.stash[CPU] = CpuClock()

@@ -24,6 +24,7 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 sys.path.insert(0, os.path.join(ROOT, "tests", "support"))
+import ending  # noqa: E402
 from costs import Cost, CpuClock, profile  # noqa: E402
 
 C_RINGS = ["bpf", "sim", "unit", "golden", "fuzz"]  # those with long programs start first
@@ -122,7 +123,7 @@ def run_c(a: argparse.Namespace, program: Program, tally: Tally) -> None:
         tally.failures.append(f"{name}: was not built")
         return
     start, seeds = time.time(), SCOPES[a.scope].seeds.get(Path(program.path).name)
-    with tempfile.TemporaryDirectory() as folder, contextlib.closing(CpuClock()) as cpu:
+    with tempfile.TemporaryDirectory(prefix=ending.temporary_prefix()) as folder, contextlib.closing(CpuClock()) as cpu:
         env = {"ASAN_OPTIONS": f"log_path={folder}/report:{ASAN}", "UBSAN_OPTIONS": f"log_path={folder}/report:print_stacktrace=1",
                **SCOPES[a.scope].env, **({"MESH_SIM_SEEDS": str(seeds)} if seeds else {}), **os.environ, **program.env, "CMOCKA_MESSAGE_OUTPUT": "TAP"}
         try:
@@ -232,6 +233,7 @@ def arguments() -> argparse.Namespace:
 
 def main() -> int:
     a, tally = arguments(), Tally()
+    ending.on_sigterm(a.build)
     if a.since:
         tally.phases.append(f"{tally.began - a.since:5.0f} s  build, includes")
     live = [ring for ring in a.rings if ring not in C_RINGS]

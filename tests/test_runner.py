@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The runner counts what has failed, and `make check` keeps a cell of every test."""
+"""The runner counts what has failed and ends at SIGTERM, and `make check` keeps a cell of every test."""
 import itertools
+import os
+import signal
 import subprocess
 import sys
 from pathlib import Path
@@ -33,6 +35,26 @@ def test_a_hung_live_test_fails_and_the_next_one_runs(tmp_path: Path) -> None:
     p = subprocess.run([sys.executable, TESTS / "run.py", "--build", tmp_path, "--hung", "1", "-k", file, "api"], env={"PATH": "/bin"},
                        capture_output=True, text=True, timeout=120)
     assert p.stdout.splitlines()[-1] == "1 passed, 1 failed, 0 skipped"
+
+
+@pytest.mark.timeout(300)
+@pytest.mark.parametrize("recipe", [None, "RUN", "NAME=value RUN; true", "for part in one two; do $(MAKE) part; done"])
+def test_sigterm_ends_the_run_and_its_children(recipe: str | None, tmp_path: Path) -> None:
+    program = tmp_path / "tests/unit/test_cron"
+    program.parent.mkdir(parents=True)
+    program.write_text(f"#!/bin/sh\nsetsid sleep 600 &\necho $$ $! >{tmp_path}/started\nwait\n")
+    program.chmod(0o755)
+    os.mkfifo(tmp_path / "started")
+    argv = [sys.executable, str(TESTS / "run.py"), "--build", str(tmp_path), "-k", "/test_cron.c", "unit"]
+    if recipe:
+        (tmp_path / "Makefile").write_text(f"all:\n\t{recipe}\npart:\n\tRUN\n".replace("RUN", " ".join(argv)))
+        argv = ["make", "-C", str(tmp_path)]
+    with subprocess.Popen(argv, env={"PATH": "/bin"}, stdout=subprocess.PIPE) as p:
+        pids = (tmp_path / "started").read_text().split()
+        p.terminate()
+        p.communicate()  # the output ends when the runner does
+    assert p.returncode == -signal.SIGTERM and len(pids) == 2
+    assert not [pid for pid in pids if os.path.exists(f"/proc/{pid}")]
 
 
 @pytest.mark.parametrize("test, client", [("test_a", "docker"), ("test_d", "meshctl")])
