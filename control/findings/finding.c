@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/findings/finding.h"
 
+#include <ctype.h>
+
 #include "base/core/mem.h"
 
 static const char *const severities[] = { "ok", "info", "warning", "error" };
@@ -18,7 +20,8 @@ SCHEMA_AS(why_finding_schema,
           SF(6, STRS, "Evidence", evidence, SCH_ALWAYS),
           SF(7, STR, "Mend", mend, SCH_ALWAYS),
           SF(8, STRS, "Commands", commands, SCH_ALWAYS),
-          SF(9, STR, "peer", peer, SCH_INTERNAL));
+          SF(9, STR, "peer", peer, SCH_INTERNAL),
+          SF(10, BOOL, "RolledBack", rolled_back, 0));
 
 SCHEMA_AS(doctor_finding_schema,
           SF_ENUM(1, "Severity", severity, &severity_names, SCH_ALWAYS),
@@ -66,6 +69,38 @@ void finding_command(struct finding *f, const char *fmt, ...)
 {
 	CLEAN_FREE char *text = FORMATTED(fmt);
 	strs_add_once(&f->commands, text);
+}
+
+void finding_update(struct finding *f, const char *service, const char *note, const char *flags, ...)
+{
+	CLEAN_FREE char *text = FORMATTED(flags);
+	f->edits_first |= !f->commands.n && !streq(flags, "--force");
+	f->updates = true;
+	finding_command(f, "meshctl service update %s %s%s%s", text, service, note ? "   # " : "", note ?: "");
+}
+
+void finding_drop_commands(struct finding *f)
+{
+	strs_clear(&f->commands);
+	f->updates = f->edits_first = false;
+}
+
+void finding_set_code(struct finding *f, enum finding_code code)
+{
+#define X(name) #name,
+	static const char *const names[] = { "", FINDING_CODES(X) };
+#undef X
+	f->code = code;
+	str_set(&f->cause, names[code]);
+	for (char *p = f->cause; *p; p++)
+		*p = (char)(*p == '_' ? '-' : tolower(*p));
+}
+
+bool finding_is(const struct finding *f, const enum finding_code *codes)
+{
+	while (*codes && *codes != f->code)
+		codes++;
+	return *codes;
 }
 
 void findings_fini(struct findings *all)

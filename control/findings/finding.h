@@ -12,16 +12,40 @@ enum severity { FINDING_OK, FINDING_INFO, FINDING_WARNING, FINDING_ERROR, FINDIN
 enum why_kind { WHY_CLUSTER, WHY_SERVICE, WHY_TASK, WHY_STACK, WHY_NODE, WHY_KIND_MAX };
 extern const struct sch_enum why_kind_names;
 
+/* What why can find (docs/operations/why.md). Users see FOUND_PORT_TAKEN as the word "port-taken". */
+/* clang-format off */
+#define FINDING_CODES(X) \
+	X(CRASH) X(ENDS) X(FINISHED) X(RESTARTS) X(STOPPED) X(LOG) X(COMMAND) X(FLAGS) X(HEALTH) \
+	X(MEMORY) X(THROTTLED) X(PIDS) X(FILES) \
+	X(START) X(IMAGE) X(LOGIN) X(REGISTRY) X(PLATFORM) X(DISK) X(MOUNT) X(SECRET) X(CONFIG) X(USER) \
+	X(WORKDIR) X(LOG_DRIVER) X(CAPABILITY) X(SYSCTL) X(ULIMIT) X(SIGNAL) X(LIMITS) \
+	X(LISTEN) X(PORT) X(SOME_PORTS) X(WHICH_PORT) X(PORT_TAKEN) X(LOOPBACK) X(LOOPBACK_ONLY) X(STANDBY) \
+	X(NETWORK) X(NAME) X(INTERNAL) X(CALLEE) X(CALLER) X(POLICY) X(LOCALHOST) X(OUTSIDE) \
+	X(CONNECT) X(DROPS) X(TUNNEL) X(FIREWALL) X(PAUSED) \
+	X(PLACEMENT) X(ADDRESSES) X(VOLUME) X(SLOW) X(DOWN) X(CONTROL) X(AVAILABILITY) \
+	X(UPDATE) X(UPDATING) X(STOP_FIRST) X(SCHEDULE) X(SCALED) X(KEPT_CONNECTIONS) X(LABEL) \
+	X(ROUTE) X(PROXY) X(REQUESTS) X(CERTIFICATE) X(EGRESS) X(EJECTED) X(UNANSWERED) X(WEIGHT) X(BANDWIDTH) \
+	X(NEAR) X(SPLIT_VOLUME) X(SHARED_VOLUME) X(POOL) X(RELEASE) X(REPOSITORY) X(BUILD) X(WEBHOOK)
+/* clang-format on */
+#define X(name) FOUND_##name,
+enum finding_code { FOUND_NONE, FINDING_CODES(X) };
+#undef X
+
 struct finding {
 	int severity; /* enum severity */
-	char *cause;  /* a word for programs: "crash", "tunnel" (docs/operations/why.md) */
+	char *cause;  /* the word of its code, or the name of a check of the doctor, which may be a newer node's */
 	int kind;     /* enum why_kind, of the object that it is about */
 	char *name;   /* of that object */
-	char *peer;   /* the second node, if it is about two */
+	char *peer;   /* the second node, if it is about two; the port of a split that is called */
 	char *text;
 	struct str_list evidence;
 	char *mend;
 	struct str_list commands;
+	/* Decisions read these, and never a text: */
+	enum finding_code code; /* FOUND_NONE: it is the doctor's */
+	bool rolled_back;       /* it tells of an update that was rolled back */
+	bool updates;           /* one of its commands updates a service */
+	bool edits_first;       /* its first command changes the spec of a service */
 };
 struct findings {
 	struct finding *v;
@@ -36,5 +60,12 @@ struct finding *finding_add(struct findings *out, int severity, const char *caus
 void finding_evidence(struct finding *f, const char *fmt, ...) MESH_PRINTF(2, 3);
 void finding_mend(struct finding *f, const char *fmt, ...) MESH_PRINTF(2, 3);
 void finding_command(struct finding *f, const char *fmt, ...) MESH_PRINTF(2, 3);
+/* Adds "meshctl service update FLAGS SERVICE", with a note behind it unless that is NULL. */
+void finding_update(struct finding *f, const char *service, const char *note, const char *flags, ...) MESH_PRINTF(4, 5);
+void finding_drop_commands(struct finding *f);
+void finding_set_code(struct finding *f, enum finding_code code);
+/* Has it one of the codes? */
+#define FINDING_IS(f, ...) finding_is(f, (const enum finding_code[]){ __VA_ARGS__, FOUND_NONE })
+bool finding_is(const struct finding *f, const enum finding_code *codes);
 void findings_fini(struct findings *all);
 #define CLEAN_FINDINGS __attribute__((cleanup(findings_fini)))

@@ -117,7 +117,7 @@ static struct finding *tell_apart(struct inquiry *q, int severity, const char *n
 	const char *other = o->service->spec.name;
 	struct why_networks own = { 0 };
 	struct finding *f =
-		why_add(q, severity, "network", "it calls %s, but shares no network with service %s", name, other);
+		why_add(q, severity, FOUND_NETWORK, "it calls %s, but shares no network with service %s", name, other);
 	finding_evidence(f, "%s is on %s; %s is on %s", q->service->spec.name, why_network_names(q, q->service), other,
 	                 why_network_names(q, o->service));
 	finding_mend(f, "put both on one network");
@@ -129,8 +129,8 @@ static struct finding *tell_apart(struct inquiry *q, int severity, const char *n
 			finding_command(f, "meshctl network create --driver overlay %s-net", other);
 			why_update(q, f, "--network-add %s-net", other);
 		}
-		finding_command(f, "meshctl service update --network-add %s %s",
-		                own.len ? own.data[0]->spec.name : why_text(q, "%s-net", other), other);
+		finding_update(f, other, NULL, "--network-add %s",
+		               own.len ? own.data[0]->spec.name : why_text(q, "%s-net", other));
 	}
 	vec_fini(&own);
 	return f;
@@ -151,12 +151,12 @@ static struct finding *tell_outer_name(struct inquiry *q, int severity, const ch
 {
 	struct finding *f;
 	if (has_way_out(q)) {
-		f = why_add(q, severity, "name", "it asks for the name %s, which does not resolve", name);
+		f = why_add(q, severity, FOUND_NAME, "it asks for the name %s, which does not resolve", name);
 		finding_mend(f, "correct the name, or give it a DNS server that knows it");
 		why_update(q, f, "--dns-add ADDRESS");
 		return f;
 	}
-	f = why_add(q, severity, "internal", "it asks for the name %s, but has only internal networks", name);
+	f = why_add(q, severity, FOUND_INTERNAL, "it asks for the name %s, but has only internal networks", name);
 	finding_mend(f, "give it a network that is not internal, too");
 	why_update(q, f, "--network-add NETWORK");
 	return f;
@@ -192,7 +192,7 @@ static bool assess_name(struct inquiry *q, const struct md_task *t, const struct
 	} else {
 		similar = similar_name(q, name);
 		f = why_add(q, similar || (logged && text_has_any(logged, UNKNOWN_NAME)) ? severity : FINDING_INFO,
-		            "name", "it asks for the name %s, which no service has", name);
+		            FOUND_NAME, "it asks for the name %s, which no service has", name);
 		if (similar)
 			finding_mend(f, "did you mean %s? Correct the name in its variables or arguments", similar);
 		else
@@ -241,7 +241,7 @@ static void assess_no_route(struct inquiry *q)
 	if (!line)
 		return;
 	int severity = q->running.len ? FINDING_WARNING : FINDING_ERROR;
-	struct finding *f = why_add(q, failing ? severity : FINDING_INFO, "internal",
+	struct finding *f = why_add(q, failing ? severity : FINDING_INFO, FOUND_INTERNAL,
 	                            "it seems to call the outside, but has only internal networks");
 	finding_evidence(f, "log: %s", line);
 	finding_mend(f, "give it a network that is not internal, too");

@@ -13,21 +13,13 @@ static const struct doctor_checked *checked_of(const struct inquiry *q)
 	return c ? c : &none;
 }
 
-static bool is_explained(struct inquiry *q)
-{
-	LIST_EACH(&q->out->findings, const struct finding, f)
-		if (f->severity == FINDING_ERROR &&
-		    strstr(" crash memory ends health listen port loopback ", why_text(q, " %s ", f->cause)))
-			return true;
-	return false;
-}
-
 void why_assess_checked(struct inquiry *q)
 {
-	if (is_explained(q))
+	if (WHY_HAS(q, FINDING_ERROR, FOUND_CRASH, FOUND_MEMORY, FOUND_ENDS, FOUND_HEALTH, FOUND_LISTEN, FOUND_PORT,
+	            FOUND_LOOPBACK))
 		return;
 	LIST_EACH(&checked_of(q)->failed, const struct finding, d) {
-		struct finding *f = why_add(q, d->severity, d->cause, "%s", d->text);
+		struct finding *f = why_add(q, d->severity, FOUND_CONNECT, "%s", d->text);
 		finding_evidence(f, "%s has tried it just now", d->name);
 		finding_mend(f, "%s", d->mend);
 		finding_command(f, "meshctl doctor");

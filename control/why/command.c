@@ -75,7 +75,7 @@ static struct finding *misplaced_flags(struct inquiry *q, int severity, const st
 	}
 	struct finding *f = NULL;
 	if (first) {
-		f = why_add(q, severity, "flags",
+		f = why_add(q, severity, FOUND_FLAGS,
 		            "`%s` stands after the image, so it went to the container and not to meshctl", first);
 		finding_evidence(f, "the container's arguments: %.*s", WHY_LINE_MAX, why_words(q, args, 0));
 		finding_mend(f, "put the flags of meshctl before the image");
@@ -96,7 +96,7 @@ static struct finding *flags_for_program(struct inquiry *q, int severity, const 
 	size_t used;
 	if (flag_at(q, args, 0, &value, &used))
 		return misplaced_flags(q, severity, args, true);
-	struct finding *f = why_add(q, severity, "flags",
+	struct finding *f = why_add(q, severity, FOUND_FLAGS,
 	                            "`%.80s` stands after the image, where the program's name belongs", args->v[0]);
 	finding_evidence(f, "the container's arguments: %.*s", WHY_LINE_MAX, why_words(q, args, 0));
 	finding_mend(f, "a flag of meshctl goes before the image; one of the program goes after the program's name");
@@ -180,7 +180,7 @@ static struct finding *unable_to_run(struct inquiry *q, int severity, const stru
 {
 	const char *program = why_facts_of(q, t)->program;
 	struct finding *f =
-		why_add(q, severity, "command", "%s cannot be run (exit code 127)",
+		why_add(q, severity, FOUND_COMMAND, "%s cannot be run (exit code 127)",
 	                program ? why_text(q, "the image has %.120s, but `%.80s`", program, name) : "a script");
 	/* A script may have changed PATH or its directory before it called the program. */
 	if (program && *name != '/' && !why_facts_of(q, t)->interpreter)
@@ -207,7 +207,7 @@ static struct finding *missed_by_shell(struct inquiry *q, int severity, const st
 	const struct str_list *words = has_entrypoint(c) && streq(c->command.v[0], name) ? &c->command : &c->args;
 	if (*name == '-' && c->args.n && streq(c->args.v[0], name))
 		return flags_for_program(q, severity, t);
-	f = why_add(q, severity, "command", "the image has no program `%.80s` (exit code 127)", name);
+	f = why_add(q, severity, FOUND_COMMAND, "the image has no program `%.80s` (exit code 127)", name);
 	if (q->facts->files_hidden)
 		finding_evidence(
 			f, "a script without its interpreter fails alike; a read-only user is not told which it is");
@@ -244,7 +244,7 @@ static struct finding *needs_shell(struct inquiry *q, int severity, const struct
 	if (!first)
 		return NULL;
 	struct finding *f =
-		why_add(q, severity, t->status.state == MD_TASK_COMPLETE ? "ends" : "crash",
+		why_add(q, severity, t->status.state == MD_TASK_COMPLETE ? FOUND_ENDS : FOUND_CRASH,
 	                "the program has got `%.80s` as an argument, because no shell runs its command", first);
 	finding_mend(f, "run the command through sh -c");
 	if (!has_entrypoint(c) && *c->args.v[0] != '-')
@@ -274,14 +274,14 @@ struct finding *why_bad_command(struct inquiry *q, int severity, const struct md
 		return flags_for_program(q, severity, t);
 	if (cause == CAUSE_NOT_EXECUTABLE) {
 		const struct md_mount *m = *program == '/' ? why_mount_of(t, program) : NULL;
-		f = why_add(q, severity, "command", "`%.80s` is in the %s, but is no program that may be run", program,
-		            m ? why_text(q, "mount at %s", m->target) : "image");
+		f = why_add(q, severity, FOUND_COMMAND, "`%.80s` is in the %s, but is no program that may be run",
+		            program, m ? why_text(q, "mount at %s", m->target) : "image");
 		finding_mend(f, "make it executable there (chmod +x), or run it through its interpreter");
 		const char *rest = arguments_after(q, t, words);
 		why_update(q, f, "--entrypoint sh --args %s",
 		           why_quote(q, why_text(q, "%s%s%s", why_words(q, words, 0), *rest ? " " : "", rest)));
 	} else {
-		f = why_add(q, severity, "command", "the image has no program `%.80s`", program);
+		f = why_add(q, severity, FOUND_COMMAND, "the image has no program `%.80s`", program);
 		mend_program(q, f, t, words);
 	}
 	return f;

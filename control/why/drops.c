@@ -18,10 +18,9 @@ void why_allow(struct inquiry *q, struct finding *f, const struct md_service *fr
 		return;
 	}
 	bool some = has && *has && !streq(has, "none");
-	finding_command(f, "meshctl service update --label-add %s %s",
-	                why_quote(q, why_text(q, "%s=%s%s%s", label, some ? has : "", some ? "," : "",
-	                                      peer ? peer->spec.name : "SERVICE")),
-	                own->spec.name);
+	const char *before = some ? why_text(q, "%s,", has) : "";
+	finding_update(f, own->spec.name, NULL, "--label-add %s",
+	               why_quote(q, why_text(q, "%s=%s%s", label, before, peer ? peer->spec.name : "SERVICE")));
 }
 
 /* name: "shop_db" or "shop_db.1" */
@@ -71,9 +70,8 @@ static void mend_drop(struct inquiry *q, struct finding *f, const struct why_dro
 	} else if (streq(d->reason, "source") && to) {
 		const char *has = smap_get(&to->spec.labels, "mesh.publish.sources");
 		finding_mend(f, "if that client may call, add its address");
-		finding_command(f, "meshctl service update --label-add %s %s",
-		                why_quote(q, why_text(q, "mesh.publish.sources=%s,ADDRESS", has ? has : "")),
-		                to->spec.name);
+		finding_update(f, to->spec.name, NULL, "--label-add %s",
+		               why_quote(q, why_text(q, "mesh.publish.sources=%s,ADDRESS", has ?: "")));
 	} else if (streq(d->reason, "banned")) {
 		finding_mend(f, "if that client may call, lift its ban");
 		finding_command(f, "meshctl ban rm ADDRESS");
@@ -81,7 +79,7 @@ static void mend_drop(struct inquiry *q, struct finding *f, const struct why_dro
 		finding_mend(f, "give the caller %s",
 		             streq(d->reason, "internal") ? "a network that is not internal"
 		                                          : "the network of that address");
-		finding_command(f, "meshctl service update --network-add NETWORK %s", from->spec.name);
+		finding_update(f, from->spec.name, NULL, "--network-add NETWORK");
 	} else if (text_has_any(d->reason, "no_backend|wake_late|refusal") && to && to != q->service) {
 		finding_mend(f, "fix the service that is called");
 		finding_command(f, "meshctl why %s", to->spec.name);
@@ -96,16 +94,13 @@ static void mend_drop(struct inquiry *q, struct finding *f, const struct why_dro
 
 static bool was_told(const struct inquiry *q, const struct why_drop *d)
 {
-	const char *cause = text_has_any(d->reason, "allow_|default_deny") ? "policy" : d->reason;
-	if (text_has_any(d->reason, "no_backend|refusal|unknown_dst|arp_unknown"))
-		cause = "callee";
-	else if (streq(d->reason, "isolated"))
-		cause = "network";
 	/* The finding about a callee also knows whether that is only starting. */
-	LIST_EACH(&q->out->findings, const struct finding, f)
-		if (streq(f->cause, cause) && (f->severity > FINDING_INFO || streq(cause, "callee")))
-			return true;
-	return false;
+	if (text_has_any(d->reason, "no_backend|refusal|unknown_dst|arp_unknown"))
+		return WHY_HAS(q, FINDING_INFO, FOUND_CALLEE);
+	if (text_has_any(d->reason, "allow_|default_deny"))
+		return WHY_HAS(q, FINDING_WARNING, FOUND_POLICY);
+	return (streq(d->reason, "isolated") && WHY_HAS(q, FINDING_WARNING, FOUND_NETWORK)) ||
+	       (streq(d->reason, "internal") && WHY_HAS(q, FINDING_WARNING, FOUND_INTERNAL));
 }
 
 /* Could a setting of the service be what drops packets for this reason? */
@@ -143,9 +138,10 @@ static void assess_totals(struct inquiry *q, const char *node)
 		    (node ? !streq(d->node.s, node) || text_has_any(d->reason, PASSING) : !may_cause(q, d->reason)))
 			continue;
 		strs_add(&told, d->reason);
-		struct finding *f = why_add(q, FINDING_INFO, "drops", "%s has dropped %llu packets earlier%s: %.200s",
-		                            why_host(q, d->node.s), (unsigned long long)d->count,
-		                            node ? "" : ", perhaps of this service", d->text);
+		struct finding *f =
+			why_add(q, FINDING_INFO, FOUND_DROPS, "%s has dropped %llu packets earlier%s: %.200s",
+		                why_host(q, d->node.s), (unsigned long long)d->count,
+		                node ? "" : ", perhaps of this service", d->text);
 		bool outbound = streq(d->reason, "allow_to");
 		finding_evidence(f, "to see whose they are, repeat the call that fails while this command runs");
 		mend_drop(q, f, d, outbound ? q->service : NULL, outbound ? NULL : q->service);
@@ -169,7 +165,7 @@ void why_assess_drops(struct inquiry *q, const char *node)
 			continue;
 		strs_add(&told, key);
 		bool harmless = node || text_has_any(d->reason, "banned|" PASSING);
-		struct finding *f = why_add(q, harmless ? FINDING_INFO : FINDING_WARNING, "drops",
+		struct finding *f = why_add(q, harmless ? FINDING_INFO : FINDING_WARNING, FOUND_DROPS,
 		                            "packets from %s to %s are dropped: %.200s",
 		                            from ? from->spec.name : end_text(q, d->from_name, d->from),
 		                            to ? to->spec.name : end_text(q, d->to_name, d->to), d->text);

@@ -68,7 +68,7 @@ static void assess_start(struct inquiry *q, const struct md_task *t)
 {
 	if (why_is_explained(q) || why_has_health_check(q, t) || !start_has_failed(why_facts_of(q, t)))
 		return;
-	struct finding *f = why_add(q, FINDING_WARNING, "log",
+	struct finding *f = why_add(q, FINDING_WARNING, FOUND_LOG,
 	                            "the program runs, but has logged nothing since a fatal error at its start");
 	why_show_log(q, f, t);
 	if (!why_take_hint(q, f, t))
@@ -98,7 +98,7 @@ void why_assess_errors(struct inquiry *q)
 	}
 	if (!worst || why_is_explained(q))
 		return;
-	struct finding *f = why_add(q, own ? FINDING_WARNING : FINDING_INFO, "log",
+	struct finding *f = why_add(q, own ? FINDING_WARNING : FINDING_INFO, FOUND_LOG,
 	                            "the program runs, but logs the same error again and again");
 	why_show_error(f, worst);
 	finding_evidence(f, "%u times in the last %s, in %s", worst->count, why_span(q, worst->first_ns),

@@ -44,9 +44,9 @@ static struct finding *has_finished(struct inquiry *q, int severity, const struc
 	const struct str_list *words = c->args.n || c->command.n ? &c->args : &facts->cmd;
 	const char *program =
 		words->n == 1 ? strrchr(words->v[0], '/') ? strrchr(words->v[0], '/') + 1 : words->v[0] : "";
-	struct finding *f =
-		why_add(q, severity, "ends", "the program ends %swith exit code 0, but a service has to keep running",
-	                facts->ran_ns > 0 && facts->ran_ns < 2 * NS_PER_SEC ? "at once " : "");
+	struct finding *f = why_add(q, severity, FOUND_ENDS,
+	                            "the program ends %swith exit code 0, but a service has to keep running",
+	                            facts->ran_ns > 0 && facts->ran_ns < 2 * NS_PER_SEC ? "at once " : "");
 	if (c->command.n + words->n)
 		finding_evidence(f, "its command: %.120s%s%.120s", why_words(q, &c->command, 0),
 		                 c->command.n ? " " : "", why_words(q, words, 0));
@@ -56,8 +56,7 @@ static struct finding *has_finished(struct inquiry *q, int severity, const struc
 		finding_mend(f, "keep a server in the foreground, not as a daemon; work that ends is a job");
 	why_update(q, f, "--args 'PROGRAM ARGUMENTS'");
 	if (!why_is_server(t))
-		finding_command(f, "meshctl service update --restart-condition on-failure %s   # to run it only once",
-		                q->service->spec.name);
+		finding_update(f, q->name, "to run it only once", "--restart-condition on-failure");
 	return f;
 }
 
@@ -289,7 +288,7 @@ struct finding *why_exited(struct inquiry *q, int severity, const struct md_task
 	} else {
 		/* The first process of a container ignores SIGABRT, so abort() ends it by a fault. */
 		bool aborted = code == 139 && why_log_says(q, t, "out of memory|assertion|terminate called");
-		f = why_add(q, severity, "crash", "the program fails with exit code %lld (%s)", (long long)code,
+		f = why_add(q, severity, FOUND_CRASH, "the program fails with exit code %lld (%s)", (long long)code,
 		            aborted ? "it has aborted itself" : meaning_of(code));
 		if (!why_take_hint(q, f, t)) {
 			finding_mend(f, "%s",

@@ -178,14 +178,13 @@ static void tell_given_up(struct inquiry *q, int severity, const struct md_task 
 	if (why_is_cancelled(q))
 		return;
 
-	struct finding *f = why_add(q, severity, "restarts", "its restart policy starts no other task");
+	struct finding *f = why_add(q, severity, FOUND_RESTARTS, "its restart policy starts no other task");
 	if (p && p->max_attempts.v)
 		finding_evidence(f, "it has used its %llu attempts", (unsigned long long)p->max_attempts.v);
 	else if (p && p->condition)
 		finding_evidence(f, "its condition is %s", md_restart_condition_names.names[p->condition]);
 	finding_mend(f, "an update that fixes the cause starts it again by itself");
-	finding_command(f, "meshctl service update --force %s   # only after a fix outside of the service",
-	                q->service->spec.name);
+	finding_update(f, q->name, "only after a fix outside of the service", "--force");
 }
 
 static void tell_recovered(struct inquiry *q, const struct md_task *t)
@@ -198,7 +197,7 @@ static void tell_recovered(struct inquiry *q, const struct md_task *t)
 	show_error(q, f, "last error", t);
 	if (f->mend)
 		finding_mend(f, "nothing now; if it happens again: %s", f->mend);
-	strs_clear(&f->commands);
+	finding_drop_commands(f);
 }
 
 /* The slot that is worst off; of several, the one that failed last. */
@@ -320,19 +319,21 @@ static void tell_rolled_back(struct inquiry *q, const struct md_update_status *u
 	                               q->now - (u->completed_at ? u->completed_at : u->started_at) < UNDONE_NS
 	                       ? FINDING_WARNING
 	                       : FINDING_INFO;
-	struct finding *f = t ? why_failed(q, severity, t) : why_add(q, severity, "update", "a new task has failed");
+	struct finding *f =
+		t ? why_failed(q, severity, t) : why_add(q, severity, FOUND_UPDATE, "a new task has failed");
 	CLEAN_FREE char *text = f->text;
 	f->text = xasprintf("the update of %s ago failed and %s rolled back: %s", why_span(q, q->now - u->started_at),
 	                    u->state == MD_UPDATE_ROLLBACK_STARTED ? "is being" : "was", text);
-	str_set(&f->cause, "update");
+	finding_set_code(f, FOUND_UPDATE);
+	f->rolled_back = true;
 	if (t)
 		show_error(q, f, "error", t);
 	else
 		show_halt(q, f, u);
 	const char *remedy = f->mend ? why_text(q, " (%s)", f->mend) : "";
 	finding_mend(f, "the service has its earlier spec again: send the update again, corrected%s", remedy);
-	if (f->commands.n && strstr(f->commands.v[0], "service update"))
-		strs_clear(&f->commands); /* they would change the spec that works */
+	if (f->edits_first)
+		finding_drop_commands(f); /* they would change the spec that works */
 	if (!f->commands.n)
 		finding_command(f, "meshctl service ps --no-trunc %s", q->service->spec.name);
 }
@@ -350,7 +351,7 @@ static void tell_no_room(struct inquiry *q, bool updating)
 	if (!reason)
 		return;
 	struct finding *f = why_add(
-		q, updating ? FINDING_WARNING : FINDING_INFO, "stop-first",
+		q, updating ? FINDING_WARNING : FINDING_INFO, FOUND_STOP_FIRST,
 		"replicas %s updated stop-first, one at a time: there is no room for a new task beside the old one",
 		updating ? "are" : "were");
 	finding_evidence(f, "%s", reason);
@@ -360,9 +361,8 @@ static void tell_no_room(struct inquiry *q, bool updating)
 static bool advises_an_update(const struct inquiry *q)
 {
 	LIST_EACH(&q->out->findings, const struct finding, f)
-		for (size_t i = 0; i < f->commands.n; i++)
-			if (strstr(f->commands.v[i], "service update"))
-				return true;
+		if (f->updates)
+			return true;
 	return false;
 }
 
@@ -403,10 +403,10 @@ void why_assess_update(struct inquiry *q)
 	tell_no_room(q, state == MD_UPDATE_UPDATING || state == MD_UPDATE_ROLLBACK_STARTED);
 	bool paused = state == MD_UPDATE_PAUSED || state == MD_UPDATE_ROLLBACK_PAUSED;
 	if (paused && has_caught_up(q)) {
-		why_add(q, FINDING_INFO, "update",
+		why_add(q, FINDING_INFO, FOUND_UPDATE,
 		        "the update was paused when a task ended, but all have its spec by now");
 	} else if (paused) {
-		f = why_add(q, FINDING_WARNING, "update", "the %s is paused, because a new task has failed",
+		f = why_add(q, FINDING_WARNING, FOUND_UPDATE, "the %s is paused, because a new task has failed",
 		            state == MD_UPDATE_PAUSED ? "update" : "rollback");
 		finding_evidence(f, "%zu of %llu tasks run with the new spec, %zu with the one before",
 		                 count_current(q), (unsigned long long)q->wanted, q->running.len - count_current(q));
@@ -416,7 +416,7 @@ void why_assess_update(struct inquiry *q)
 	           !q->service->previous_spec) {
 		tell_rolled_back(q, u); /* a rollback that a user has asked for leaves a previous spec */
 	} else if (state == MD_UPDATE_UPDATING || state == MD_UPDATE_ROLLBACK_STARTED) {
-		f = why_add(q, FINDING_INFO, "updating", "%s has been running for %s",
+		f = why_add(q, FINDING_INFO, FOUND_UPDATING, "%s has been running for %s",
 		            state == MD_UPDATE_UPDATING ? "an update" : "a rollback",
 		            why_span(q, q->now - u->started_at));
 		finding_evidence(f, "%zu of %llu tasks run with the new spec", count_current(q),

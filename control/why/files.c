@@ -87,7 +87,7 @@ static void advise_writable(struct inquiry *q, struct finding *f, const struct w
 	const char *kind = scratch ? "type=tmpfs" : "source=VOLUME";
 	why_update(q, f, "--mount-add %s", why_quote(q, why_text(q, "%s,target=%s", kind, dir ?: "DIRECTORY")));
 	if (!dir)
-		finding_command(f, "meshctl service update --read-only=false %s   # or let it write anywhere", q->name);
+		finding_update(f, q->name, "or let it write anywhere", "--read-only=false");
 }
 
 bool why_needs_to_write(struct inquiry *q, struct finding *f, const struct md_task *t, const char *line)
@@ -150,7 +150,7 @@ struct finding *why_mounted_program(struct inquiry *q, int severity, const struc
 	struct why_given g = given_at(q, t, path);
 	if (*path != '/' || (!m && !g.file))
 		return NULL;
-	struct finding *f = why_add(q, severity, "command", "%.120s %s (exit code 127)", path,
+	struct finding *f = why_add(q, severity, FOUND_COMMAND, "%.120s %s (exit code 127)", path,
 	                            g.file ? why_text(q, "of the %s %s cannot be run", g.kind, g.name)
 	                                   : why_text(q, "is not in the mount at %s, or cannot be run", m->target));
 	if (why_facts_of(q, t)->program && !g.file)

@@ -13,7 +13,7 @@ void why_tell_finished(struct inquiry *q)
 {
 	bool again = q->starting.len + q->pending.len;
 	struct finding *f =
-		why_add(q, FINDING_INFO, "finished", "the program has ended with exit code 0, and %s",
+		why_add(q, FINDING_INFO, FOUND_FINISHED, "the program has ended with exit code 0, and %s",
 	                again ? "starts again after its restart delay" : "its restart policy leaves it at that");
 	finding_mend(f, "nothing, if it is meant to end; a job%s would say so. A server must stay in the foreground",
 	             again ? " with mesh.cron" : "");
@@ -29,7 +29,7 @@ bool why_tell_renewed(struct inquiry *q, const struct md_task *t)
 			return false;
 
 	struct finding *f =
-		why_add(q, FINDING_INFO, "ends",
+		why_add(q, FINDING_INFO, FOUND_ENDS,
 	                "the program has ended with exit code 0 after %s, and is started again", why_span(q, ran_ns));
 	why_show_log(q, f, t);
 	finding_mend(f, "nothing, if it is a worker that renews itself. Work that must run only once is a job");

@@ -123,40 +123,43 @@ struct finding *why_unhealthy(struct inquiry *q, int severity, const struct md_t
 	long refusal = refusal_in(facts->check_output);
 	struct finding *f;
 	if (cannot_run(facts) && words->n == 2 && streq(words->v[0], "CMD") && strchr(words->v[1], ' ')) {
-		f = why_add(q, severity, "health",
+		f = why_add(q, severity, FOUND_HEALTH,
 		            "the health check cannot run: CMD takes its whole line as a program's name");
 		finding_mend(f, "write CMD-SHELL in place of CMD");
 		why_update(q, f, "--health-cmd %s", why_quote(q, words->v[1]));
 	} else if (is_not_executable(facts)) {
-		f = why_add(q, severity, "health",
+		f = why_add(q, severity, FOUND_HEALTH,
 		            "the health check cannot run: the task's user may not execute its program");
 		finding_mend(f, "make that executable (chmod a+rx, or mode=0555 for a config), or run a script through "
 		                "its interpreter");
 	} else if (cannot_run(facts)) {
-		f = why_add(q, severity, "health",
+		f = why_add(q, severity, FOUND_HEALTH,
 		            "the health check cannot run: its command is mistyped, or not in the image");
 		finding_mend(f, "correct the check, with a program that the image has");
 		why_update(q, f, "--health-cmd 'COMMAND'");
 	} else if (text_has_any(facts->check_output, "exceeded timeout")) {
 		int64_t timeout = health_of(t)->timeout > 0 ? health_of(t)->timeout : 30 * NS_PER_SEC;
-		f = why_add(q, severity, "health", "the health check takes longer than its timeout");
+		f = why_add(q, severity, FOUND_HEALTH, "the health check takes longer than its timeout");
 		finding_mend(f, "give it more time, or use a check that ends sooner");
 		why_update(q, f, "--health-timeout %llds", (long long)(timeout / NS_PER_SEC * 2 + 5));
 	} else if (right) {
-		f = why_add(q, severity, "health", "the health check asks a port on which the program does not listen");
+		f = why_add(q, severity, FOUND_HEALTH,
+		            "the health check asks a port on which the program does not listen");
 		finding_mend(f, "let it ask the program's port");
 		why_update(q, f, "--health-cmd %s", why_quote(q, right));
 	} else if (t->status.state == MD_TASK_STARTING && facts->ran_ns < health_of(t)->start_period) {
-		f = why_add(q, severity, "health", "the health check does not pass yet, so the task gets no traffic");
+		f = why_add(q, severity, FOUND_HEALTH,
+		            "the health check does not pass yet, so the task gets no traffic");
 		finding_mend(f, "wait: its start period lasts another %s",
 		             why_span(q, health_of(t)->start_period - facts->ran_ns));
 	} else if (refusal) {
-		f = why_add(q, severity, "health", "the health check fails: its request gets the status %ld", refusal);
+		f = why_add(q, severity, FOUND_HEALTH, "the health check fails: its request gets the status %ld",
+		            refusal);
 		finding_mend(f, "let it ask for a path that exists and needs no login, under a host name that the "
 		                "program accepts");
 		why_update(q, f, "--health-cmd 'COMMAND'");
 	} else {
-		f = why_add(q, severity, "health", "the health check fails, so %s",
+		f = why_add(q, severity, FOUND_HEALTH, "the health check fails, so %s",
 		            md_task_ended(t)                     ? "the task was stopped"
 		            : t->status.state == MD_TASK_RUNNING ? "the task may be stopped soon"
 		                                                 : "the task gets no traffic");
@@ -182,14 +185,6 @@ struct finding *why_unhealthy(struct inquiry *q, int severity, const struct md_t
 	return f;
 }
 
-static bool has_health_finding(const struct inquiry *q)
-{
-	for (size_t i = 0; i < q->out->findings.n; i++)
-		if (streq(q->out->findings.v[i].cause, "health") && q->out->findings.v[i].severity > FINDING_INFO)
-			return true;
-	return false;
-}
-
 void why_assess_health(struct inquiry *q)
 {
 	const struct why_tasks *lists[] = { &q->starting, &q->running };
@@ -197,7 +192,7 @@ void why_assess_health(struct inquiry *q)
 		for (size_t k = 0; k < lists[i]->len; k++) {
 			const struct md_task *t = lists[i]->data[k];
 			const struct why_task *facts = why_facts_of(q, t);
-			if (!facts->failed_checks || has_health_finding(q))
+			if (!facts->failed_checks || WHY_HAS(q, FINDING_WARNING, FOUND_HEALTH))
 				continue;
 			int64_t patience = facts->sockets_known && !facts->sockets.n ? OPENING_NS : PATIENCE_NS;
 			bool early = t->status.state == MD_TASK_RUNNING

@@ -155,6 +155,7 @@ void inquiry_fini(struct inquiry *q)
 	vec_fini(&q->pending);
 	vec_fini(&q->away);
 	vec_fini(&q->failed);
+	strs_clear(&q->wrong_ports);
 }
 
 const struct why_task *why_facts_of(const struct inquiry *q, const struct md_task *t)
@@ -284,21 +285,20 @@ const char *why_log_says(const struct inquiry *q, const struct md_task *t, const
 
 /* ---- findings ---- */
 
-struct finding *why_add(struct inquiry *q, int severity, const char *cause, const char *fmt, ...)
+struct finding *why_add(struct inquiry *q, int severity, enum finding_code code, const char *fmt, ...)
 {
 	struct finding *f = LIST_ADD(&q->out->findings);
-	*f = (struct finding){ .severity = severity,
-		               .cause = xstrdup(cause),
-		               .kind = q->kind,
-		               .name = xstrdup(q->name),
-		               .text = FORMATTED(fmt) };
+	*f = (struct finding){ severity, .kind = q->kind, .name = xstrdup(q->name), .text = FORMATTED(fmt) };
+	finding_set_code(f, code);
 	return f;
 }
 
-void why_update(struct inquiry *q, struct finding *f, const char *flags, ...)
+bool why_has(const struct inquiry *q, int severity, const enum finding_code *codes)
 {
-	CLEAN_FREE char *text = FORMATTED(flags);
-	finding_command(f, "meshctl service update %s %s", text, q->service->spec.name);
+	LIST_EACH(&q->out->findings, const struct finding, f)
+		if (f->severity >= severity && finding_is(f, codes))
+			return true;
+	return false;
 }
 
 void why_show_error(struct finding *f, const struct why_error *e)

@@ -31,6 +31,7 @@ struct inquiry {
 	uint64_t wanted, complete;
 	struct why_tasks running, starting, pending, away; /* wanted tasks; away: on an absent node */
 	struct why_tasks failed;                           /* of the present spec, oldest first */
+	struct str_list wrong_ports; /* "SPLIT:PORT SERVICE", of each that a finding has in its text */
 };
 
 /* ---- inquiry.c ---- */
@@ -42,9 +43,13 @@ void inquiry_init(struct inquiry *q, const struct store *s, const struct why_fac
 void inquiry_of_service(struct inquiry *q, const struct md_service *service, const struct md_task *only);
 void inquiry_fini(struct inquiry *q);
 
-struct finding *why_add(struct inquiry *q, int severity, const char *cause, const char *fmt, ...) MESH_PRINTF(4, 5);
+struct finding *why_add(struct inquiry *q, int severity, enum finding_code code, const char *fmt, ...)
+	MESH_PRINTF(4, 5);
+/* Has a finding so far one of the codes, and at least that severity? */
+#define WHY_HAS(q, severity, ...) why_has(q, severity, (const enum finding_code[]){ __VA_ARGS__, FOUND_NONE })
+bool why_has(const struct inquiry *q, int severity, const enum finding_code *codes);
 /* Adds "meshctl service update FLAGS NAME" for the inquiry's service. */
-void why_update(struct inquiry *q, struct finding *f, const char *flags, ...) MESH_PRINTF(3, 4);
+#define why_update(q, f, ...) finding_update(f, (q)->service->spec.name, NULL, __VA_ARGS__)
 /* Error number i from the end of the task's log, if it came in the task's last seconds; else NULL. */
 const struct why_error *why_last_error(const struct inquiry *q, const struct md_task *t, size_t i);
 void why_show_error(struct finding *f, const struct why_error *e);

@@ -8,7 +8,7 @@
 static void tell(struct inquiry *q, const struct md_idle_label *l, const struct md_network *network)
 {
 	const char *of = network ? why_text(q, "network %s: ", network->spec.name) : "";
-	struct finding *f = why_add(q, l->open ? FINDING_ERROR : FINDING_INFO, "label", "%s%s", of, l->text);
+	struct finding *f = why_add(q, l->open ? FINDING_ERROR : FINDING_INFO, FOUND_LABEL, "%s%s", of, l->text);
 
 	if (network) {
 		finding_mend(f, "create the network again without that label, because it cannot be changed");

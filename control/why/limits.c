@@ -26,12 +26,12 @@ struct finding *why_out_of_memory(struct inquiry *q, int severity, const struct 
 	long long limit = limits_of(t)->memory_bytes / MIB;
 	struct finding *f;
 	if (limits_of(t)->memory_bytes) {
-		f = why_add(q, severity, "memory",
+		f = why_add(q, severity, FOUND_MEMORY,
 		            "the program runs out of memory, and is killed at its limit of %lld MiB", limit);
 		finding_mend(f, "raise the limit, or make the program use less");
 		why_update(q, f, "--limit-memory %lldM", limit < 32 ? 64 : 2 * limit);
 	} else {
-		f = why_add(q, severity, "memory", "%s ran out of memory, and its kernel killed the program",
+		f = why_add(q, severity, FOUND_MEMORY, "%s ran out of memory, and its kernel killed the program",
 		            why_host(q, t->node.s));
 		finding_mend(f, "reserve what the program needs, so that it gets a node with room");
 		why_update(q, f, "--reserve-memory SIZE");
@@ -75,7 +75,7 @@ static struct finding *tell_cpu(struct inquiry *q, const struct reached *r)
 	const struct outcome_series *s = &r->limit->reached;
 	double cpus = (double)limits_of(r->task)->nano_cpus / 1e9;
 	bool harms = s->last_ms - s->first_ms >= THROTTLED_MS && (has_clients(r->of) || why_is_failing(q));
-	struct finding *f = why_add(q, harms ? FINDING_WARNING : FINDING_INFO, "throttled",
+	struct finding *f = why_add(q, harms ? FINDING_WARNING : FINDING_INFO, FOUND_THROTTLED,
 	                            "the program is slowed down by its limit of %g CPUs", cpus);
 	finding_evidence(f, "it was throttled in %llu %% of the periods in which it ran",
 	                 (unsigned long long)r->limit->value);
@@ -87,7 +87,7 @@ static struct finding *tell_cpu(struct inquiry *q, const struct reached *r)
 static struct finding *tell_pids(struct inquiry *q, const struct reached *r)
 {
 	struct finding *f =
-		why_add(q, severity_of(r, QUIET_MS), "pids", "the program could not start a process or thread");
+		why_add(q, severity_of(r, QUIET_MS), FOUND_PIDS, "the program could not start a process or thread");
 	finding_evidence(f, "the kernel has refused that %llu times", (unsigned long long)r->limit->count);
 	if (!why_raise_pids(q, f, r->task))
 		finding_mend(f, "the service has no limit of processes: raise pids.max of the cgroups above its tasks");
@@ -97,7 +97,7 @@ static struct finding *tell_pids(struct inquiry *q, const struct reached *r)
 static struct finding *tell_files(struct inquiry *q, const struct reached *r)
 {
 	unsigned long long limit = r->limit->value;
-	struct finding *f = why_add(q, severity_of(r, QUIET_MS), "files",
+	struct finding *f = why_add(q, severity_of(r, QUIET_MS), FOUND_FILES,
 	                            "the program has reached its limit of %llu open files", limit);
 	finding_mend(f, "raise the limit, unless the program forgets to close files or connections");
 	why_update(q, f, "--ulimit-add nofile=%llu", limit < 1024 ? 4096 : 4 * limit);

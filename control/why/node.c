@@ -8,7 +8,7 @@ static void assess_presence(struct inquiry *q, const struct md_node *n)
 	const char *host = why_quote(q, q->name);
 	struct finding *f;
 	if (n->status.state != MD_NODE_READY) {
-		f = why_add(q, FINDING_ERROR, "down", "the leader does not hear the node's daemon");
+		f = why_add(q, FINDING_ERROR, FOUND_DOWN, "the leader does not hear the node's daemon");
 		if (n->status.message && *n->status.message)
 			finding_evidence(f, "the leader: %s", n->status.message);
 		if (n->status.addr && *n->status.addr)
@@ -21,16 +21,16 @@ static void assess_presence(struct inquiry *q, const struct md_node *n)
 			finding_command(f, "meshctl node demote %s", host);
 		finding_command(f, "meshctl node rm %s", host);
 	} else if (n->manager && n->manager->reachability == MD_REACH_UNREACHABLE) {
-		f = why_add(q, FINDING_ERROR, "control", "the other managers do not reach this one at %s",
+		f = why_add(q, FINDING_ERROR, FOUND_CONTROL, "the other managers do not reach this one at %s",
 		            n->manager->addr ? n->manager->addr : "");
 		finding_mend(f, "open that port between the managers");
 		finding_command(f, "meshctl doctor");
 	}
 	if (n->description.leaving) {
-		why_add(q, FINDING_INFO, "availability",
+		why_add(q, FINDING_INFO, FOUND_AVAILABILITY,
 		        "the machine is shutting down, and takes tasks again when it is back");
 	} else if (n->spec.availability != MD_AVAIL_ACTIVE) {
-		f = why_add(q, FINDING_WARNING, "availability", "it is %s, so it gets no %stasks",
+		f = why_add(q, FINDING_WARNING, FOUND_AVAILABILITY, "it is %s, so it gets no %stasks",
 		            n->spec.availability == MD_AVAIL_DRAIN ? "drained" : "paused",
 		            n->spec.availability == MD_AVAIL_DRAIN ? "" : "new ");
 		finding_mend(f, "unless that is meant, let it take tasks again");
@@ -45,7 +45,8 @@ static void take_from_doctor(struct inquiry *q, const struct findings *doctor)
 		if (d->severity == FINDING_OK || (!streq(d->name, q->name) && !streq(d->peer, q->name)))
 			continue;
 		const char *pair = d->peer && *d->peer ? why_text(q, "%s and %s: ", d->name, d->peer) : "";
-		struct finding *f = why_add(q, d->severity, d->cause, "%s%s", pair, d->text);
+		struct finding *f = why_add(q, d->severity, FOUND_NONE, "%s%s", pair, d->text);
+		str_set(&f->cause, d->cause);
 		if (d->mend)
 			finding_mend(f, "%s", d->mend);
 	}

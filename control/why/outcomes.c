@@ -31,10 +31,7 @@ const struct md_task *why_outcomes_task(const struct inquiry *q, const struct wh
 
 bool why_is_failing(const struct inquiry *q)
 {
-	LIST_EACH(&q->out->findings, const struct finding, f)
-		if (f->severity > FINDING_INFO && text_has_any(f->cause, "crash|health|listen|ends"))
-			return true;
-	return false;
+	return WHY_HAS(q, FINDING_WARNING, FOUND_CRASH, FOUND_HEALTH, FOUND_LISTEN, FOUND_ENDS);
 }
 
 uint64_t why_last_client_ms(const struct task_outcomes *o)
@@ -149,11 +146,11 @@ static const char *failure_text(const struct outcome_call *c)
 	return texts[c->failure];
 }
 
-static struct finding *add(struct inquiry *q, const struct failure *x, const char *cause, const char *rest)
+static struct finding *add(struct inquiry *q, const struct failure *x, enum finding_code code, const char *rest)
 {
 	const struct outcome_call *c = x->call;
 	struct finding *f =
-		why_add(q, x->severity, cause, "%s %s %s, %s", md_pod_name(&q->service->spec.labels) ? "its pod" : "it",
+		why_add(q, x->severity, code, "%s %s %s, %s", md_pod_name(&q->service->spec.labels) ? "its pod" : "it",
 	                x->severity > FINDING_INFO ? "calls" : "has called", peer_text(q, c), rest);
 	finding_evidence(f, "%s: %llu connection%s of %s, the last one %s ago; %s", failure_text(c),
 	                 (unsigned long long)c->failures.count, c->failures.count == 1 ? "" : "s",
@@ -183,7 +180,7 @@ static void tell_forbidden(struct inquiry *q, const struct failure *x, const str
 		rule = why_text(q, MD_LABEL_ALLOW_TO "=%s", to);
 	if (!rule)
 		return;
-	struct finding *f = add(q, x, "policy", "which a rule forbids");
+	struct finding *f = add(q, x, FOUND_POLICY, "which a rule forbids");
 	finding_evidence(f, "the rule: %s", rule);
 	if (callee || !outbound) {
 		why_allow(q, f, q->service, callee, outbound);
@@ -200,15 +197,15 @@ static void tell_dropped(struct inquiry *q, const struct failure *x, const struc
 {
 	struct finding *f;
 	if (streq(x->call->reason, "internal")) {
-		f = add(q, x, "internal", "but has only internal networks");
+		f = add(q, x, FOUND_INTERNAL, "but has only internal networks");
 		finding_mend(f, "give it a network that is not internal, too");
 		why_update(q, f, "--network-add NETWORK");
 	} else if (streq(x->call->reason, "isolated")) {
-		f = add(q, x, "network", "at an address of a network that it is not on");
+		f = add(q, x, FOUND_NETWORK, "at an address of a network that it is not on");
 		finding_mend(f, "give it that network, and call services by their names");
 		why_update(q, f, "--network-add NETWORK");
 	} else if (streq(x->call->reason, "unknown_dst")) {
-		f = add(q, x, "callee", "an address that no task has");
+		f = add(q, x, FOUND_CALLEE, "an address that no task has");
 		finding_mend(
 			f, "call services by their names: the addresses of tasks change. A restart makes it look them "
 			   "up again");
@@ -224,18 +221,20 @@ static void tell_wrong_port(struct inquiry *q, const struct failure *x, const st
 	const char *name = callee->spec.name;
 	const char *listens = why_text(q, "%s listens on %s", name, why_sockets(q, facts));
 	const struct md_service *split = why_split_of(q->s, callee);
-	const char *shared =
-		split ? why_text(q, "a split divides the calls to %s:%u", split->spec.name, x->call->port) : NULL;
-	/* The services of a split share one finding. */
+	const char *shared = split ? why_text(q, "%s:%u", split->spec.name, x->call->port) : NULL;
+	/* The services of a split share one finding, whose peer is the split's port. */
+	const char *key = why_text(q, "%s %s", shared ?: "", name);
 	LIST_EACH(&q->out->findings, struct finding, told)
-		if (shared && strs_has(&told->evidence, shared)) {
-			if (!strstr(told->text, why_text(q, "but %s", listens)))
+		if (shared && streq(told->peer, shared)) {
+			if (!strs_has(&q->wrong_ports, key))
 				finding_evidence(told, "%s", listens);
 			return;
 		}
-	struct finding *f = add(q, x, "callee", why_text(q, "but %s", listens));
+	struct finding *f = add(q, x, FOUND_CALLEE, why_text(q, "but %s", listens));
+	f->peer = xstrdup(shared);
+	strs_add(&q->wrong_ports, key);
 	if (shared)
-		finding_evidence(f, "%s", shared);
+		finding_evidence(f, "a split divides the calls to %s", shared);
 	if (!facts->sockets.n || why_socket_at(facts, MD_PROTO_TCP, x->call->port, true)) {
 		finding_mend(f, "make %s listen on 0.0.0.0:%u", name, x->call->port);
 		finding_command(f, "meshctl why %s", name);
@@ -326,7 +325,7 @@ static void tell_callee(struct inquiry *q, struct failure x, const struct inquir
 	if (refused && tell_split(q, &x, other->service))
 		return;
 	if (six) {
-		advise_ipv6(add(q, &x, "callee", "which listens only on IPv4"), six, x.call);
+		advise_ipv6(add(q, &x, FOUND_CALLEE, "which listens only on IPv4"), six, x.call);
 		return;
 	}
 	if (is_starting(other, facts)) {
@@ -339,14 +338,14 @@ static void tell_callee(struct inquiry *q, struct failure x, const struct inquir
 		tell_wrong_port(q, &x, other->service, facts);
 		return;
 	} else if (!facts && other->service == q->service) {
-		struct finding *own = add(q, &x, "callee", "which is this service itself");
+		struct finding *own = add(q, &x, FOUND_CALLEE, "which is this service itself");
 		finding_mend(own, "correct the name, or let it listen before it calls itself");
 		finding_command(own, "meshctl service inspect --pretty %s", name);
 		return;
 	} else if (!facts && !smap_get(&other->service->spec.labels, MD_LABEL_SPLIT)) {
 		rest = why_text(q, "but no task of %s runs", name);
 	}
-	struct finding *f = add(q, &x, "callee", rest);
+	struct finding *f = add(q, &x, FOUND_CALLEE, rest);
 	if (x.severity > FINDING_INFO && !facts && !q->running.len && q->spec->health && other->spec->health)
 		finding_evidence(f, "only healthy tasks get connections, so services whose health checks need each "
 		                    "other never start");
@@ -364,7 +363,8 @@ static void tell_localhost(struct inquiry *q, const struct failure *x)
 	    why_socket_at(facts, MD_PROTO_TCP, x->call->port, false) ||
 	    why_socket_at(facts, MD_PROTO_TCP, x->call->port, true))
 		return;
-	struct finding *f = add(q, x, "localhost", "where nothing listens: in a task, localhost is the task itself");
+	struct finding *f =
+		add(q, x, FOUND_LOCALHOST, "where nothing listens: in a task, localhost is the task itself");
 	finding_mend(f, "if it means another service, call that by its name");
 	finding_command(f, "meshctl service ls");
 }
@@ -372,7 +372,8 @@ static void tell_localhost(struct inquiry *q, const struct failure *x)
 static void tell_outside(struct inquiry *q, const struct failure *x)
 {
 	bool refused = x->call->failure == OUTCOME_REFUSED;
-	struct finding *f = add(q, x, "outside", refused ? "which refuses the connection" : "which does not answer");
+	struct finding *f =
+		add(q, x, FOUND_OUTSIDE, refused ? "which refuses the connection" : "which does not answer");
 	finding_mend(f, "check the address, and %s",
 	             refused ? "that a server listens there on that port"
 	                     : "the routes and firewalls between the node and it");
@@ -429,13 +430,13 @@ static void tell_caller(struct inquiry *q, const struct md_task *t, const struct
 		strs_add(told, t->service_name);
 		const struct md_network *six = unserved_ipv6(q, &(struct failure){ t, o, c });
 		if (six) {
-			advise_ipv6(why_add(q, FINDING_WARNING, "caller",
+			advise_ipv6(why_add(q, FINDING_WARNING, FOUND_CALLER,
 			                    "it listens only on IPv4, and calls of %s to its port %u are refused",
 			                    t->service_name, c->port),
 			            six, c);
 			continue;
 		}
-		struct finding *f = why_add(q, FINDING_INFO, "caller", "calls of %s to its port %u fail: %s",
+		struct finding *f = why_add(q, FINDING_INFO, FOUND_CALLER, "calls of %s to its port %u fail: %s",
 		                            t->service_name, c->port, failure_text(c));
 		finding_mend(f, "ask about the caller");
 		finding_command(f, "meshctl why %s", t->service_name);

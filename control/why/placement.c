@@ -225,7 +225,7 @@ static void tell_nodes(struct inquiry *q, struct finding *f, const struct md_tas
 static void tell_volume(struct inquiry *q, int severity, const struct md_task *t)
 {
 	const char *err = t->status.err, *next = strstr(err, ". To ");
-	struct finding *f = why_add(q, severity, "volume", "%s %.*s", why_task_name(q, t),
+	struct finding *f = why_add(q, severity, FOUND_VOLUME, "%s %.*s", why_task_name(q, t),
 	                            (int)(next ? (size_t)(next - err) : strlen(err)), err);
 	finding_mend(f, "%s", next ? why_text(q, "t%s", next + 3) : "wait until the move has ended");
 	for (size_t i = 0; next && strstr(next, "volume forget") && i < q->running.len; i++)
@@ -266,11 +266,11 @@ static void tell_pending(struct inquiry *q, const struct md_task *t, size_t coun
 	if (md_task_awaits_volume(t)) {
 		tell_volume(q, md_task_cause(t) == CAUSE_AWAITS_MOVE ? FINDING_INFO : severity, t);
 	} else if (md_task_cause(t) == CAUSE_AWAITS_LAN_ADDRESS) {
-		tell_lan_full(q, why_add(q, severity, "addresses", "there is no address for %s", who), t);
+		tell_lan_full(q, why_add(q, severity, FOUND_ADDRESSES, "there is no address for %s", who), t);
 	} else if (t->status.state == MD_TASK_PENDING) {
-		tell_nodes(q, why_add(q, severity, "placement", "no node can take %s", who), t);
+		tell_nodes(q, why_add(q, severity, FOUND_PLACEMENT, "no node can take %s", who), t);
 	} else {
-		struct finding *f = why_add(q, severity, "addresses", "there is no address or port for %s", who);
+		struct finding *f = why_add(q, severity, FOUND_ADDRESSES, "there is no address or port for %s", who);
 		finding_evidence(f, "%s", err);
 		finding_mend(f, "free what the error names, or move the service to a larger network");
 		finding_command(f, "meshctl network create --driver overlay --subnet SUBNET NETWORK");
@@ -300,7 +300,7 @@ static void assess_away(struct inquiry *q)
 	if (!n)
 		return;
 	CLEAN_FREE char *reason = md_replace_why(q->service, t, n);
-	struct finding *f = why_add(q, q->running.len ? FINDING_WARNING : FINDING_ERROR, "down",
+	struct finding *f = why_add(q, q->running.len ? FINDING_WARNING : FINDING_ERROR, FOUND_DOWN,
 	                            "the node of %s does not answer", why_task_name(q, t));
 	finding_evidence(f, "%s", reason);
 	finding_mend(f, "bring the node back");
@@ -316,22 +316,22 @@ static void assess_slow(struct inquiry *q)
 		bool pulls = t->status.state <= MD_TASK_PREPARING;
 		if (waited >= SLOW_NS && md_task_cause(t) == CAUSE_AWAITS_PATH) {
 			finding_mend(
-				why_add(q, FINDING_WARNING, "slow", "%s is %s", why_task_name(q, t), t->status.err),
+				why_add(q, FINDING_WARNING, FOUND_SLOW, "%s is %s", why_task_name(q, t), t->status.err),
 				"check the file server or disk behind it");
 			return;
 		}
 		if (md_task_cause(t) == CAUSE_AWAITS_PLUGIN) {
 			finding_mend(
-				why_add(q, FINDING_WARNING, "slow", "%s is %s", why_task_name(q, t), t->status.err),
+				why_add(q, FINDING_WARNING, FOUND_SLOW, "%s is %s", why_task_name(q, t), t->status.err),
 				"read the plugin's log on %s", why_host(q, t->node.s));
 			return;
 		}
 		if (waited < SLOW_NS || q->failed.len || (!pulls && !(after && t->status.state == MD_TASK_READY)))
 			continue;
-		struct finding *f = why_add(q, FINDING_WARNING, "slow", "%s has been %s for %s", why_task_name(q, t),
-		                            pulls ? "getting its image and mounts"
-		                                  : why_text(q, "waiting for %s of its pod", after),
-		                            why_span(q, waited));
+		struct finding *f = why_add(
+			q, FINDING_WARNING, FOUND_SLOW, "%s has been %s for %s", why_task_name(q, t),
+			pulls ? "getting its image and mounts" : why_text(q, "waiting for %s of its pod", after),
+			why_span(q, waited));
 		finding_mend(f, "%s",
 		             pulls ? "a large image takes its time; a pull on that node shows how it gets on"
 		                   : "fix the service that it waits for");
@@ -356,10 +356,10 @@ static bool any_node_fits(const struct inquiry *q)
 void why_assess_placement(struct inquiry *q)
 {
 	if (md_service_mode_of(&q->service->spec) == MD_MODE_GLOBAL && !q->wanted && !any_node_fits(q))
-		tell_nodes(
-			q,
-			why_add(q, FINDING_WARNING, "placement", "no node fits this global service, so it has no task"),
-			NULL);
+		tell_nodes(q,
+		           why_add(q, FINDING_WARNING, FOUND_PLACEMENT,
+		                   "no node fits this global service, so it has no task"),
+		           NULL);
 	assess_pending(q);
 	assess_away(q);
 	assess_slow(q);

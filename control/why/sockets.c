@@ -209,7 +209,7 @@ static bool sibling_answers(const struct inquiry *q, const struct md_task *t, ui
 
 static void tell_standby(struct inquiry *q, const struct md_task *t, const struct md_port *p)
 {
-	struct finding *f = why_add(q, FINDING_INFO, "standby",
+	struct finding *f = why_add(q, FINDING_INFO, FOUND_STANDBY,
 	                            "%s does not listen on the published port %u, so other tasks get its clients",
 	                            why_task_name(q, t), p->target);
 	why_show_log(q, f, t);
@@ -232,18 +232,19 @@ static void tell_silent(struct inquiry *q, const struct md_task *t, const struct
 	int severity = severity_of(q, t, p, all, same || other);
 	struct finding *f;
 	if (same) {
-		f = why_add(q, severity, all ? "loopback" : "some-ports",
+		f = why_add(q, severity, all ? FOUND_LOOPBACK : FOUND_SOME_PORTS,
 		            "the program listens on %s, where clients cannot reach it", why_socket_text(q, same));
 		why_mend_address(q, f, same);
 	} else if (other) {
-		f = why_add(q, severity, all ? "port" : "some-ports",
+		f = why_add(q, severity, all ? FOUND_PORT : FOUND_SOME_PORTS,
 		            "the published port leads to %s, but the program listens on %s%s", port,
 		            why_socket_text(q, other),
 		            p->protocol == MD_PROTO_UDP && other->protocol != MD_PROTO_UDP ? "/tcp" : "");
 		mend_port(q, f, p, other);
 	} else {
-		f = why_add(q, severity, all ? "listen" : "some-ports", "nothing listens on the published port %s%s",
-		            port, severity == FINDING_ERROR || !all ? "" : " yet");
+		f = why_add(q, severity, all ? FOUND_LISTEN : FOUND_SOME_PORTS,
+		            "nothing listens on the published port %s%s", port,
+		            severity == FINDING_ERROR || !all ? "" : " yet");
 		finding_mend(f,
 		             "the log may say what the program waits for; if it starts slowly, give it a health check; "
 		             "if it is no server for that port, do not publish it");
@@ -299,7 +300,7 @@ static void assess_unpublished(struct inquiry *q, const struct md_task *t)
 		why_uptime(q, t) >= WHY_LATE_NS &&
 		(strs_has(&facts->exposed, why_text(q, "%u/tcp", local->port)) || is_called_in_vain(q, local->port));
 	struct finding *f =
-		why_add(q, meant ? FINDING_WARNING : FINDING_INFO, "loopback-only",
+		why_add(q, meant ? FINDING_WARNING : FINDING_INFO, FOUND_LOOPBACK_ONLY,
 	                "the program listens only on %s, where other services cannot reach it", why_sockets(q, facts));
 	why_mend_address(q, f, local);
 }
@@ -313,9 +314,9 @@ static bool waits_to_listen(const struct md_task *t)
 static void tell_awaited(struct inquiry *q, const struct md_task *t)
 {
 	uint32_t port = t->awaited.v[0].target;
-	struct finding *f =
-		why_add(q, FINDING_INFO, "slow", "%s is starting until it listens on %s, as the tasks before it did",
-	                why_task_name(q, t), port ? why_text(q, "port %u", port) : "a port");
+	struct finding *f = why_add(q, FINDING_INFO, FOUND_SLOW,
+	                            "%s is starting until it listens on %s, as the tasks before it did",
+	                            why_task_name(q, t), port ? why_text(q, "port %u", port) : "a port");
 	finding_evidence(f, "it has run for %s and listens on %s", why_span(q, why_uptime(q, t)),
 	                 why_sockets(q, why_facts_of(q, t)));
 	why_show_log(q, f, t);

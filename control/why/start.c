@@ -51,7 +51,7 @@ static struct finding *no_image(struct inquiry *q, int severity, const struct md
 	struct finding *f;
 	switch (md_task_cause(t)) {
 	case CAUSE_REGISTRY_LOGIN:
-		f = why_add(q, severity, "login",
+		f = why_add(q, severity, FOUND_LOGIN,
 		            has_login ? "the registry refuses the service's login for %s"
 		                      : "the registry wants a login for %s, and the service has none",
 		            image);
@@ -60,36 +60,37 @@ static struct finding *no_image(struct inquiry *q, int severity, const struct md
 		advise_login(q, f, registry);
 		return f;
 	case CAUSE_REGISTRY_LIMIT:
-		f = why_add(q, severity, "registry", "the registry limits how often %s may pull", host);
+		f = why_add(q, severity, FOUND_REGISTRY, "the registry limits how often %s may pull", host);
 		finding_mend(f, "wait, or log in for a higher limit and give the login to the service");
 		advise_login(q, f, registry);
 		return f;
 	case CAUSE_REGISTRY_ERROR:
-		f = why_add(q, severity, "registry", "the registry of %s answers with an error", image);
+		f = why_add(q, severity, FOUND_REGISTRY, "the registry of %s answers with an error", image);
 		finding_mend(f, "fix what the registry says; or load the image on a manager");
 		return f;
 	case CAUSE_PLATFORM:
-		f = why_add(q, severity, "platform", "image %s is not built for the processor of %s", image, host);
+		f = why_add(q, severity, FOUND_PLATFORM, "image %s is not built for the processor of %s", image, host);
 		finding_mend(f, "use an image for that platform");
 		why_update(q, f, "--image IMAGE");
 		return f;
 	case CAUSE_REGISTRY_TLS:
-		f = why_add(q, severity, "registry", "%s cannot make a trusted connection to the registry of %s", host,
-		            image);
+		f = why_add(q, severity, FOUND_REGISTRY, "%s cannot make a trusted connection to the registry of %s",
+		            host, image);
 		finding_mend(f, "install the registry's root certificate on the nodes; one without TLS must be in "
 		                "MESH_INSECURE_REGISTRIES");
 		finding_command(f, "meshctl pull %s   # on %s", why_quote(q, image), host);
 		return f;
 	case CAUSE_REGISTRY_UNREACHABLE:
-		f = why_add(q, severity, "registry", "no node has image %s, and %s does not reach its registry", image,
-		            host);
+		f = why_add(q, severity, FOUND_REGISTRY, "no node has image %s, and %s does not reach its registry",
+		            image, host);
 		finding_mend(
 			f,
 			"check the image's name, and the node's way to the registry; or load the image on a manager");
 		why_update(q, f, "--image IMAGE");
 		break;
 	default:
-		f = why_add(q, severity, "image", "there is no image %s, on no node and not in its registry", image);
+		f = why_add(q, severity, FOUND_IMAGE, "there is no image %s, on no node and not in its registry",
+		            image);
 		finding_mend(f, "correct its name or tag; or push it, or load it on a manager");
 		why_update(q, f, "--image IMAGE:TAG");
 	}
@@ -122,7 +123,7 @@ static struct finding *no_mount(struct inquiry *q, int severity, const struct md
 	struct finding *f;
 	if (md_task_cause(t) == CAUSE_BIND_SOURCE) {
 		const char *missing = strchr(t->status.err, '/') ?: "PATH"; /* the error ends with it */
-		f = why_add(q, severity, "mount", "the source of a bind mount, %s, does not exist on %s", missing,
+		f = why_add(q, severity, FOUND_MOUNT, "the source of a bind mount, %s, does not exist on %s", missing,
 		            host);
 		finding_mend(f, "correct the path if it is mistyped; otherwise create it on each node that may run the "
 		                "task, or keep the task on a node that has it");
@@ -132,12 +133,12 @@ static struct finding *no_mount(struct inquiry *q, int severity, const struct md
 		return f;
 	}
 	if (md_task_cause(t) == CAUSE_VOLUME_COPY) {
-		f = why_add(q, severity, "mount", "%s refuses its copy of a volume", host);
+		f = why_add(q, severity, FOUND_MOUNT, "%s refuses its copy of a volume", host);
 		finding_mend(f, "leave the mount as it is, and see which copy has the data");
 		finding_command(f, "meshctl volume ls");
 		return f;
 	}
-	f = why_add(q, severity, "mount", "%s cannot make the mount%s%s", host, m && m->target ? " at " : "s",
+	f = why_add(q, severity, FOUND_MOUNT, "%s cannot make the mount%s%s", host, m && m->target ? " at " : "s",
 	            m && m->target ? m->target : "");
 	finding_mend(f, "correct what the error names: the mount's source, target or options, or its server");
 	why_update(q, f, "--mount-rm %s --mount-add MOUNT", m && m->target ? why_quote(q, m->target) : "TARGET");
@@ -147,7 +148,7 @@ static struct finding *no_mount(struct inquiry *q, int severity, const struct md
 /* An update that adds a dropped capability cancels the drop, and vice versa. */
 static struct finding *no_capability(struct inquiry *q, int severity, const struct md_task *t)
 {
-	struct finding *f = why_add(q, severity, "capability", "a capability cannot be given");
+	struct finding *f = why_add(q, severity, FOUND_CAPABILITY, "a capability cannot be given");
 	const char *at = strstr(t->status.err, "CAP_");
 	const char *name = at ? why_text(q, "%.*s", (int)strcspn(at, "\" "), at) : "CAPABILITY";
 	finding_mend(f, "correct its name, or take it out of the service with this command");
@@ -158,14 +159,15 @@ static struct finding *no_capability(struct inquiry *q, int severity, const stru
 	return f;
 }
 
-/* kind: "secret" or "config". NULL: the error is not about this one. */
-static struct finding *bad_file(struct inquiry *q, int severity, const char *err, const char *kind, const char *name,
-                                const struct md_file_target *file)
+/* NULL: the error is not about this secret or config. */
+static struct finding *bad_file(struct inquiry *q, int severity, const char *err, enum finding_code code,
+                                const char *name, const struct md_file_target *file)
 {
+	const char *kind = code == FOUND_SECRET ? "secret" : "config";
 	const char *subject = why_text(q, "%s %s", kind, name);
 	if (!file || !starts_with(err, subject) || !strchr(": ", err[strlen(subject)]))
 		return NULL;
-	struct finding *f = why_add(q, severity, kind, "a %s cannot be given to the task", kind);
+	struct finding *f = why_add(q, severity, code, "a %s cannot be given to the task", kind);
 	finding_mend(f, "a %s cannot be changed: create a correct one, and put it in the place of %s", kind, name);
 	why_give_again(q, f, (struct why_given){ kind, name, file }, "NEW", file->uid ?: "0");
 	return f;
@@ -176,9 +178,9 @@ static struct finding *no_secret_or_config(struct inquiry *q, int severity, cons
 {
 	struct finding *f = NULL;
 	for (size_t i = 0; c && !f && i < c->secrets.n; i++)
-		f = bad_file(q, severity, err, "secret", c->secrets.v[i].secret_name, c->secrets.v[i].file);
+		f = bad_file(q, severity, err, FOUND_SECRET, c->secrets.v[i].secret_name, c->secrets.v[i].file);
 	for (size_t i = 0; c && !f && i < c->configs.n; i++)
-		f = bad_file(q, severity, err, "config", c->configs.v[i].config_name, c->configs.v[i].file);
+		f = bad_file(q, severity, err, FOUND_CONFIG, c->configs.v[i].config_name, c->configs.v[i].file);
 	return f;
 }
 
@@ -192,24 +194,26 @@ void why_make_room(struct finding *f, const char *host)
 
 /* Causes that name the setting at fault. */
 static const struct setting {
-	const char *cause, *text, *mend, *flags;
+	enum finding_code code;
+	const char *text, *mend, *flags;
 } settings[] = {
-	[CAUSE_USER] = { "user", "the image does not have the service's user or group",
+	[CAUSE_USER] = { FOUND_USER, "the image does not have the service's user or group",
 	                 "name one that the image has, or give its number", "--user UID:GID" },
-	[CAUSE_NO_COMMAND] = { "command", "neither the image nor the service names a program", "name one",
+	[CAUSE_NO_COMMAND] = { FOUND_COMMAND, "neither the image nor the service names a program", "name one",
 	                       "--args 'PROGRAM ARGUMENTS'" },
-	[CAUSE_WORKDIR] = { "workdir", "the working directory cannot be used", "name a directory by its absolute path",
-	                    "--workdir /" },
+	[CAUSE_WORKDIR] = { FOUND_WORKDIR, "the working directory cannot be used",
+	                    "name a directory by its absolute path", "--workdir /" },
 	/* Managers refuse a driver or option that their own release lacks. */
-	[CAUSE_LOG_DRIVER] = { "log-driver", "the log driver cannot be used",
+	[CAUSE_LOG_DRIVER] = { FOUND_LOG_DRIVER, "the log driver cannot be used",
 	                       "upgrade meshd on the node, or choose a driver that it has" },
-	[CAUSE_SYSCTL] = { "sysctl", "a sysctl cannot be set in the container",
+	[CAUSE_SYSCTL] = { FOUND_SYSCTL, "a sysctl cannot be set in the container",
 	                   "correct it, or remove it and set it on the nodes", "--sysctl-rm NAME" },
-	[CAUSE_ULIMIT] = { "ulimit", "a ulimit cannot be set", "lower it, or remove it", "--ulimit-rm NAME" },
-	[CAUSE_OPEN_FILES] = { "ulimit", "the container's start runs out of open files", "raise its limit",
+	[CAUSE_ULIMIT] = { FOUND_ULIMIT, "a ulimit cannot be set", "lower it, or remove it", "--ulimit-rm NAME" },
+	[CAUSE_OPEN_FILES] = { FOUND_ULIMIT, "the container's start runs out of open files", "raise its limit",
 	                       "--ulimit-add nofile=65536" },
-	[CAUSE_STOP_SIGNAL] = { "signal", "the stop signal does not exist", "name another", "--stop-signal SIGTERM" },
-	[CAUSE_LIMITS] = { "limits", "the node cannot enforce a limit of the service",
+	[CAUSE_STOP_SIGNAL] = { FOUND_SIGNAL, "the stop signal does not exist", "name another",
+	                        "--stop-signal SIGTERM" },
+	[CAUSE_LIMITS] = { FOUND_LIMITS, "the node cannot enforce a limit of the service",
 	                   "remove the limit, or do what the error says",
 	                   "--limit-memory 0 --limit-cpu 0 --limit-pids 0" },
 };
@@ -221,7 +225,7 @@ static struct finding *explain(struct inquiry *q, int severity, const struct md_
 	struct finding *f;
 	switch (cause) {
 	case CAUSE_DISK_FULL:
-		f = why_add(q, severity, "disk", "the node's disk is full");
+		f = why_add(q, severity, FOUND_DISK, "the node's disk is full");
 		why_make_room(f, why_host(q, t->node.s));
 		return f;
 	case CAUSE_NO_IMAGE ... CAUSE_REGISTRY_ERROR:
@@ -238,9 +242,9 @@ static struct finding *explain(struct inquiry *q, int severity, const struct md_
 	}
 
 	const struct setting *s = cause < ARRAY_SIZE(settings) ? &settings[cause] : NULL;
-	if (!s || !s->cause)
+	if (!s || !s->code)
 		return NULL;
-	f = why_add(q, severity, s->cause, "%s", s->text);
+	f = why_add(q, severity, s->code, "%s", s->text);
 	finding_mend(f, "%s", s->mend);
 	if (s->flags)
 		why_update(q, f, "%s", s->flags);
@@ -254,7 +258,7 @@ struct finding *why_not_started(struct inquiry *q, int severity, const struct md
 	if (f)
 		return f;
 
-	f = why_add(q, severity, "start", "%s cannot start the task", host);
+	f = why_add(q, severity, FOUND_START, "%s cannot start the task", host);
 	finding_mend(f, "change the setting that the error names; if it names none, the node is at fault");
 	finding_command(f, "meshctl why %s", why_quote(q, host));
 	return f;

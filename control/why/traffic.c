@@ -19,7 +19,7 @@ static void assess_taken_ports(struct inquiry *q)
 			const struct md_host_port *h = md_service_port_listener(&n->description, q->service, p);
 			if (!h || p->mode == MD_PUBLISH_HOST)
 				continue;
-			struct finding *f = why_add(q, FINDING_WARNING, "port-taken",
+			struct finding *f = why_add(q, FINDING_WARNING, FOUND_PORT_TAKEN,
 			                            "on %s, %s has the published port %u/%s, and gets its clients",
 			                            why_host(q, n->meta.id),
 			                            h->process && *h->process ? h->process : "a program of the host",
@@ -39,7 +39,7 @@ static void assess_log_driver(struct inquiry *q)
 		if (!trouble)
 			continue;
 		struct finding *f =
-			why_add(q, FINDING_WARNING, "log-driver", "the receiver of the log of %s takes nothing",
+			why_add(q, FINDING_WARNING, FOUND_LOG_DRIVER, "the receiver of the log of %s takes nothing",
 		                why_task_name(q, q->running.data[i]));
 		finding_evidence(f, "%.*s", WHY_LINE_MAX, trouble);
 		const struct md_driver *log = q->running.data[i]->spec.log_driver;
@@ -61,7 +61,7 @@ static void assess_firewall(struct inquiry *q)
 		if (!facts->blocked || !facts->unblock)
 			continue;
 		struct finding *f =
-			why_add(q, FINDING_WARNING, "firewall", "%s: %s", why_host(q, t->node.s), facts->blocked);
+			why_add(q, FINDING_WARNING, FOUND_FIREWALL, "%s: %s", why_host(q, t->node.s), facts->blocked);
 		finding_mend(f, "%s", facts->unblock);
 		return;
 	}
@@ -76,8 +76,8 @@ void why_assess_paths(struct inquiry *q)
 	for (size_t i = 0; i < q->running.len; i++) {
 		const struct md_task *t = q->running.data[i];
 		if (!paused && why_facts_of(q, t)->paused && t->status.container) {
-			struct finding *f = why_add(q, FINDING_WARNING, "paused", "%s is paused, and answers nobody",
-			                            why_task_name(q, t));
+			struct finding *f = why_add(q, FINDING_WARNING, FOUND_PAUSED,
+			                            "%s is paused, and answers nobody", why_task_name(q, t));
 			finding_mend(f, "let it run again");
 			finding_command(f, "docker -H unix:///run/mesh/mesh.sock unpause %s   # on %s",
 			                why_quote(q, why_text(q, "%.12s",
@@ -91,7 +91,7 @@ void why_assess_paths(struct inquiry *q)
 			const struct why_silence *s = &q->facts->silences.v[k];
 			if (!ID_EQ(s->to, t->node))
 				continue;
-			struct finding *f = why_add(q, FINDING_WARNING, "tunnel",
+			struct finding *f = why_add(q, FINDING_WARNING, FOUND_TUNNEL,
 			                            "%s does not reach %s: its probes through the tunnel get no answer",
 			                            why_host(q, s->from.s), why_task_name(q, t));
 			finding_mend(f,

@@ -18,7 +18,7 @@ SCHEMA(SF_ENUM(1, "Kind", kind, &why_kind_names, SCH_ALWAYS),
 /* A crash or a failed check is often the effect of a call that fails, so the call comes first. */
 static int weight_of(const struct finding *f)
 {
-	return 2 * f->severity + text_has_any(f->cause, "network|name|internal|callee|policy");
+	return 2 * f->severity + FINDING_IS(f, FOUND_NETWORK, FOUND_NAME, FOUND_INTERNAL, FOUND_CALLEE, FOUND_POLICY);
 }
 
 /* The worst come first, and equal ones keep their order. */
@@ -41,16 +41,16 @@ static void assess_job(struct inquiry *q)
 	const struct md_job_status *j = q->service->job_status;
 	struct finding *f;
 	if (j && j->error) {
-		f = why_add(q, FINDING_ERROR, "schedule", "the job has no next time: %s", j->error);
+		f = why_add(q, FINDING_ERROR, FOUND_SCHEDULE, "the job has no next time: %s", j->error);
 		finding_mend(f, "install the package tzdata on every manager, or give the times in UTC");
 		why_update(q, f, "--label-add mesh.cron.zone=UTC");
 	} else if (j && j->missed && j->last_missed >= j->last_execution) {
-		f = why_add(q, FINDING_INFO, "schedule", "the job missed its time %s ago: %s",
+		f = why_add(q, FINDING_INFO, FOUND_SCHEDULE, "the job missed its time %s ago: %s",
 		            why_span(q, q->now - j->last_missed), j->missed_reason ? j->missed_reason : "");
 		finding_mend(f, "run it now, if it cannot wait");
 		why_update(q, f, "--force");
 	} else if (why_is_cancelled(q)) {
-		f = why_add(q, FINDING_WARNING, "restarts",
+		f = why_add(q, FINDING_WARNING, FOUND_RESTARTS,
 		            "a later release or update of its stack has cancelled the job");
 		finding_mend(f, "a deploy whose file has the job runs it again");
 	}
@@ -66,7 +66,7 @@ static void assess_count(struct inquiry *q)
 	if (q->wanted || sleeps(q) || md_service_mode_of(&q->service->spec) != MD_MODE_REPLICATED ||
 	    smap_get(&q->service->spec.labels, MD_LABEL_SPLIT))
 		return;
-	struct finding *f = why_add(q, FINDING_INFO, "scaled", "it is scaled to 0 tasks, so nothing answers");
+	struct finding *f = why_add(q, FINDING_INFO, FOUND_SCALED, "it is scaled to 0 tasks, so nothing answers");
 	finding_mend(f, "unless that is meant, scale it up");
 	finding_command(f, "meshctl service scale %s=1", q->service->spec.name);
 }
@@ -76,7 +76,8 @@ static void assess_withheld(struct inquiry *q)
 	const struct md_scale *scale = q->service->scale;
 	if (!scale || !scale->withheld)
 		return;
-	struct finding *f = why_add(q, FINDING_WARNING, "kept-connections", "it is not scaled up: %s", scale->withheld);
+	struct finding *f =
+		why_add(q, FINDING_WARNING, FOUND_KEPT_CONNECTIONS, "it is not scaled up: %s", scale->withheld);
 	finding_mend(f,
 	             "let HTTP clients call it by a name of the front door, which balances each request, or let them "
 	             "renew their connections; if they find new tasks by themselves, say so");
@@ -106,13 +107,10 @@ static char *summary_of(struct inquiry *q)
 static void mention_stack(struct inquiry *q)
 {
 	const char *stack = smap_get(&q->service->spec.labels, MD_LABEL_STACK);
-	for (size_t i = 0; stack && i < q->out->findings.n; i++) {
-		struct finding *f = &q->out->findings.v[i];
-		const char *first = f->commands.n ? f->commands.v[0] : "";
-		if (f->mend && strstr(first, "service update") && !strstr(first, "--force"))
+	LIST_EACH(&q->out->findings, struct finding, f)
+		if (stack && f->mend && f->edits_first)
 			finding_mend(f, "%s (also in the file of stack %s, or its next deploy undoes that)", f->mend,
 			             stack);
-	}
 }
 
 static void assess_service(struct inquiry *q)
@@ -157,7 +155,7 @@ static char *assess_task(struct inquiry *q, const struct md_task *t)
 			finding_evidence(f, "error: %s", t->status.err);
 	} else if (md_task_ended(t) && t->status.state != MD_TASK_COMPLETE) {
 		const struct md_node *n = store_get(q->s, STORE_NODE, t->node.s);
-		struct finding *f = why_add(q, FINDING_INFO, "stopped", "it was stopped%s",
+		struct finding *f = why_add(q, FINDING_INFO, FOUND_STOPPED, "it was stopped%s",
 		                            t->spec_version.index != q->service->spec_version.index ? " for an update"
 		                            : n && md_node_available(n) == MD_AVAIL_DRAIN ? ", and its node is drained"
 		                                                                          : "");
@@ -172,9 +170,7 @@ static char *assess_task(struct inquiry *q, const struct md_task *t)
 /* Both ends of a dropped call have the same finding, and all services with names that of a proxy. */
 static bool is_repeated(const struct why_answer *a, const struct finding *f)
 {
-	for (size_t i = 0;
-	     (streq(f->cause, "drops") || streq(f->cause, "proxy") || streq(f->cause, "connect")) && i < a->findings.n;
-	     i++)
+	for (size_t i = 0; FINDING_IS(f, FOUND_DROPS, FOUND_PROXY, FOUND_CONNECT) && i < a->findings.n; i++)
 		if (streq(a->findings.v[i].text, f->text))
 			return true;
 	return false;
@@ -275,8 +271,7 @@ void why_tell_doctor(const struct why_answer *a, struct findings *out)
 	CLEAN_MAP struct map told = { 0 };
 	LIST_EACH(&a->findings, const struct finding, f) {
 		/* The doctor's own checks tell these. */
-		if (streq(f->cause, "volume") || streq(f->cause, "port-taken") || streq(f->cause, "proxy") ||
-		    streq(f->cause, "label") || map_has(&told, f->name))
+		if (FINDING_IS(f, FOUND_VOLUME, FOUND_PORT_TAKEN, FOUND_PROXY, FOUND_LABEL) || map_has(&told, f->name))
 			continue;
 		map_put(&told, f->name, NULL);
 		finding_mend(finding_add(out, f->severity, "service", NULL, NULL, "%s: %s", f->name, f->text),

@@ -8,7 +8,7 @@ from pathlib import Path
 
 TOP = Path(__file__).resolve().parents[2]
 # Adjacent string literals and macros are one text. Comments and characters are matched to be passed over.
-TEXT = re.compile(r'''/\*.*?\*/|'(?:\\.|[^'])'|(finding_command\(\s*\w+,\s*|why_update\(\s*\w+,\s*\w+,\s*)?("(?:\\.|[^"])*"(?:\s*(?:"(?:\\.|[^"])*"|[A-Z_]+))*)''', re.S)
+TEXT = re.compile(r'''/\*.*?\*/|'(?:\\.|[^'])'|(finding_command\(\s*\w+,\s*|why_update\(\s*\w+,\s*\w+,\s*|finding_update\((?:[^,"]+,\s*){2}(?:NULL|"[^"]*"),\s*)?("(?:\\.|[^"])*"(?:\s*(?:"(?:\\.|[^"])*"|[A-Z_]+))*)''', re.S)
 COMMAND = re.compile(r"(meshctl|sudo|systemctl) |--[a-z][a-z-]+ (?!takes)")
 SHOWS = re.compile(r"meshctl (why|doctor|info|drops|\w+ (ls|ps|logs|inspect|history|following))\b")
 
@@ -28,7 +28,7 @@ def in_source() -> list[tuple[str, str]]:
 def faults() -> list[str]:
     rows = [re.split(r" {2,}", line) for line in (TOP / "tests/advice.txt").read_text().splitlines() if line and not line.startswith("#")]
     listed = Counter((file, command) for file, _, command in rows)
-    advised = Counter(a for a in in_source() if not SHOWS.match(a[1]) and a[1] != "meshctl service update %s %s")
+    advised = Counter(a for a in in_source() if not SHOWS.match(a[1]))
     tests = "".join(path.read_text() for path in TOP.glob("tests/netns/test_*.py"))
     names = {*re.findall(r"def (test_\w+)", tests), *re.findall(r'Advice\("([\w-]+)"', tests), *re.findall(r'Broken\("([\w-]+)".*, True\b', tests)}
     return [*(f"{file} advises `{command}`: name the test that runs it" for file, command in advised - listed),

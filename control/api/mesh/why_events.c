@@ -15,7 +15,7 @@
 struct watched {
 	uint64_t due; /* loop time; 0: it is being assessed */
 	uint64_t again_ms;
-	char *cause; /* of the last event "problem"; NULL: it is well */
+	enum finding_code code; /* of the last event "problem"; FOUND_NONE: it is well */
 };
 struct why_events {
 	struct api *api;
@@ -41,10 +41,7 @@ static void forget_first(struct why_events *e, const char *id)
 static void forget(struct why_events *e, const char *id)
 {
 	forget_first(e, id);
-	struct watched *w = map_del(&e->services, id);
-	if (w)
-		free(w->cause);
-	free(w);
+	free(map_del(&e->services, id));
 }
 
 static void remember_first(struct why_events *e, const struct store *s, const struct md_service *v,
@@ -77,7 +74,7 @@ static void emit(struct api *a, const struct md_service *v, const struct finding
 static bool awaits_port(const struct why_answer *a)
 {
 	LIST_EACH(&a->findings, const struct finding, f)
-		if (streq(f->cause, "listen") || streq(f->cause, "port") || streq(f->cause, "some-ports"))
+		if (FINDING_IS(f, FOUND_LISTEN, FOUND_PORT, FOUND_SOME_PORTS))
 			return true;
 	return false;
 }
@@ -92,9 +89,10 @@ static void assess(struct why_events *e, const struct store *s, const struct md_
 		return;
 	why_answer_of(e->api, s, &subject, facts, NULL, &answer);
 	const struct finding *f = answer.well ? NULL : &answer.findings.v[0];
-	if (!streq(w->cause, f ? f->cause : NULL)) {
+	enum finding_code code = f ? f->code : FOUND_NONE;
+	if (w->code != code) {
 		emit(e->api, v, f);
-		str_set(&w->cause, f ? f->cause : NULL);
+		w->code = code;
 		w->again_ms = 0;
 	}
 	if (f)
@@ -160,7 +158,7 @@ static void look_within(struct api *a, const char *service, uint64_t ms)
 		map_put(&e->services, service, XNEW(struct watched));
 	struct watched *w = map_get(&e->services, service);
 	/* A service that is known to have a problem need not be assessed at each failure. */
-	uint64_t due = uv_now(a->loop) + (w->cause && ms < AGAIN_MS ? AGAIN_MS : ms);
+	uint64_t due = uv_now(a->loop) + (w->code && ms < AGAIN_MS ? AGAIN_MS : ms);
 	if (!w->due || due < w->due)
 		w->due = due;
 	if (!uv_is_active((uv_handle_t *)&e->timer))

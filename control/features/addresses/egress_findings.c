@@ -29,13 +29,13 @@ static void assess_tasks(struct inquiry *q, const struct md_address *a)
 	for (size_t i = 0; i < q->running.len; i++) {
 		const struct md_task *t = q->running.data[i];
 		if (!md_egress_names(&t->service_labels, a->addr)) {
-			finding_mend(why_add(q, FINDING_WARNING, "egress", "%s does not leave from %s yet",
+			finding_mend(why_add(q, FINDING_WARNING, FOUND_EGRESS, "%s does not leave from %s yet",
 			                     why_task_name(q, t), a->addr),
 			             "let the update finish: mesh.egress holds for new tasks");
 			return;
 		}
 		if (a->senders.n == EGRESS_SENDERS_MAX && !strs_has(&a->senders, t->node.s)) {
-			finding_mend(why_add(q, FINDING_ERROR, "egress",
+			finding_mend(why_add(q, FINDING_ERROR, FOUND_EGRESS,
 			                     "%s has no outbound access: other nodes have all ports of %s",
 			                     why_task_name(q, t), a->addr),
 			             "run the tasks that leave from it on %d nodes at most", EGRESS_SENDERS_MAX);
@@ -56,7 +56,7 @@ void why_assess_egress(struct inquiry *q)
 			continue;
 		}
 		struct finding *f = why_add(
-			q, FINDING_ERROR, "egress", "its tasks have no outbound access: %s (mesh.egress) %s", addr,
+			q, FINDING_ERROR, FOUND_EGRESS, "its tasks have no outbound access: %s (mesh.egress) %s", addr,
 			a ? "is on no node that passes their packets on" : "is no address of the cluster");
 		finding_mend(f, "%s", a ? "see what keeps each node from the address" : "create it again");
 		finding_command(f, "meshctl address %s %s", a ? "inspect" : "create", addr);

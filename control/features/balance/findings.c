@@ -15,7 +15,7 @@ static void tell_fault(struct inquiry *q, const struct md_task *t, const struct 
 		result = "and keeps its clients for ten seconds, because they have affinity";
 	bool standby = ejected && p->fault == DP_PORT_NEVER_OPENED;
 	struct finding *f =
-		why_add(q, standby ? FINDING_INFO : FINDING_WARNING, ejected ? "ejected" : "unanswered",
+		why_add(q, standby ? FINDING_INFO : FINDING_WARNING, ejected ? FOUND_EJECTED : FOUND_UNANSWERED,
 	                "%s %s at port %u, %s", why_task_name(q, t), dp_port_fault_text(p->fault), p->port, result);
 
 	why_show_log(q, f, t);
@@ -64,7 +64,7 @@ static bool tell_weight(struct inquiry *q, const struct md_task *t)
 {
 	if (!t->weight || t->weight > WEIGHT_ORDINARY / 2)
 		return false;
-	finding_mend(why_add(q, FINDING_INFO, "weight",
+	finding_mend(why_add(q, FINDING_INFO, FOUND_WEIGHT,
 	                     "%s gets %u%% of an ordinary share of new connections: it has more open ones than the "
 	                     "other tasks, or keeps them longer",
 	                     why_task_name(q, t), t->weight),

@@ -18,8 +18,9 @@ static void assess_limit(struct inquiry *q, const char *label, uint64_t bits_per
 		bool old = n && n->description.level < MD_NETWORKING_LEVEL;
 		if (!old && (!queue || (queue->bits_per_s && queue->bits_per_s <= bits_per_s)))
 			continue;
-		struct finding *f = why_add(q, FINDING_WARNING, "bandwidth", "%s has no queue that holds it to %s=%s",
-		                            why_task_name(q, t), label, smap_get(&q->service->spec.labels, label));
+		struct finding *f =
+			why_add(q, FINDING_WARNING, FOUND_BANDWIDTH, "%s has no queue that holds it to %s=%s",
+		                why_task_name(q, t), label, smap_get(&q->service->spec.labels, label));
 		finding_mend(
 			f, "%s",
 			old ? "upgrade meshd on that node"
@@ -39,7 +40,7 @@ static void assess_drops(struct inquiry *q, const char *label, bool out)
 		const char *first = smap_get(&q->running.data[i]->service_labels, label);
 		bool changed = first && !streq(first, smap_get(&q->service->spec.labels, label));
 		struct finding *f =
-			why_add(q, FINDING_INFO, "bandwidth", "%s has reached its limit of %g Mbit/s (%s)%s",
+			why_add(q, FINDING_INFO, FOUND_BANDWIDTH, "%s has reached its limit of %g Mbit/s (%s)%s",
 		                why_task_name(q, q->running.data[i]), (double)queue->bits_per_s / 1e6, label,
 		                changed ? ", or only an earlier one" : "");
 		finding_evidence(f, "its queue has passed %llu bytes and dropped %llu packets",

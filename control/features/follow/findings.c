@@ -5,7 +5,6 @@
 #include "control/model/labels/labels.h"
 #include "control/why/inquiry.h"
 
-#define BUILD "build"
 #define LINES_SHOWN 20
 
 static void show_log(struct finding *f, const char *log)
@@ -27,7 +26,7 @@ static void assess_failed_release(struct inquiry *q, const struct md_follow *o)
 	if (!newest || newest->number != st->release)
 		return;
 
-	struct finding *f = why_add(q, FINDING_ERROR, "release", "commit %.12s did not come up %s ago",
+	struct finding *f = why_add(q, FINDING_ERROR, FOUND_RELEASE, "commit %.12s did not come up %s ago",
 	                            st->commit ?: "", why_span(q, q->now - st->since));
 	finding_evidence(f, "%s", st->message ?: "");
 	finding_mend(f, "push a commit that fixes it, or roll the stack back");
@@ -39,24 +38,25 @@ static void assess_repository(struct inquiry *q, const struct md_follow *o)
 	const char *commit = st->commit ?: "", *age = why_span(q, q->now - st->since);
 	struct finding *f;
 	if (st->fetch_error) {
-		f = why_add(q, FINDING_WARNING, "repository", "the leader cannot fetch %s: %s", o->repository->url,
+		f = why_add(q, FINDING_WARNING, FOUND_REPOSITORY, "the leader cannot fetch %s: %s", o->repository->url,
 		            st->fetch_error);
 		finding_mend(f, "check the URL, the branch and the key; the leader tries again within a minute");
 	} else if (follow_builds(st)) {
-		why_add(q, FINDING_INFO, "repository", "the leader has been building commit %.12s for %s", commit, age);
+		why_add(q, FINDING_INFO, FOUND_REPOSITORY, "the leader has been building commit %.12s for %s", commit,
+		        age);
 	}
 	if (st->state == MD_FOLLOW_FAILED && st->release) {
 		assess_failed_release(q, o);
 	} else if (st->state == MD_FOLLOW_FAILED) {
-		f = why_add(q, FINDING_ERROR, BUILD, "commit %.12s failed %s ago, and has changed nothing", commit,
-		            age);
+		f = why_add(q, FINDING_ERROR, FOUND_BUILD, "commit %.12s failed %s ago, and has changed nothing",
+		            commit, age);
 		finding_evidence(f, "error: %s", st->message ?: "");
 		show_log(f, st->log);
 		finding_mend(f, "push a commit that fixes it; these show more of the log, and try this commit again");
 		finding_command(f, "meshctl stack following --log %s", o->stack);
 		finding_command(f, "meshctl stack follow %s", o->stack);
 	} else if (st->state == MD_FOLLOW_SUSPENDED) {
-		f = why_add(q, FINDING_INFO, "repository", "pushes have not been deployed for %s: %s", age,
+		f = why_add(q, FINDING_INFO, FOUND_REPOSITORY, "pushes have not been deployed for %s: %s", age,
 		            st->message ?: "");
 		finding_mend(f, "when the branch is right, follow it again");
 		finding_command(f, "meshctl stack follow %s", o->stack);
@@ -65,7 +65,7 @@ static void assess_repository(struct inquiry *q, const struct md_follow *o)
 
 static void assess_notify(struct inquiry *q, const struct md_follow *o)
 {
-	struct finding *f = why_add(q, FINDING_WARNING, "webhook", "the end of a release was not posted%s: %s",
+	struct finding *f = why_add(q, FINDING_WARNING, FOUND_WEBHOOK, "the end of a release was not posted%s: %s",
 	                            o->notify->attempts ? " yet" : "", o->notify->error);
 	finding_mend(f, "let the leader reach the webhook, or name another one");
 	finding_command(f, "meshctl stack notify URL %s", o->stack);
@@ -92,7 +92,7 @@ static void of_subject(struct inquiry *q, const struct why_subject *subject)
 /* The log of a build may quote files. */
 static void hide(struct finding *f)
 {
-	if (streq(f->cause, BUILD))
+	if (f->code == FOUND_BUILD)
 		strs_clear(&f->evidence);
 }
 

@@ -9,7 +9,7 @@ static void assess_node_label(struct inquiry *q, const char *key)
 		const char *value = smap_get(&n->spec.labels, key);
 		if ((value && *value) || n->status.state != MD_NODE_READY || md_node_available(n) == MD_AVAIL_DRAIN)
 			continue;
-		struct finding *f = why_add(q, FINDING_INFO, "near",
+		struct finding *f = why_add(q, FINDING_INFO, FOUND_NEAR,
 		                            MD_LABEL_NEAR " compares the label '%s' of nodes, and %s has none", key,
 		                            md_node_name(n));
 		finding_mend(f, "give the node that label");
@@ -27,7 +27,7 @@ static void assess_near(struct inquiry *q, const struct str_list *near)
 	STORE_EACH(q->s, STORE_NODE, struct md_node, n) {
 		if (n->status.state != MD_NODE_READY || n->description.level >= MD_NETWORKING_LEVEL)
 			continue;
-		finding_mend(why_add(q, FINDING_WARNING, "near",
+		finding_mend(why_add(q, FINDING_WARNING, FOUND_NEAR,
 		                     "%s runs a version without " MD_LABEL_NEAR ", and its callers use all tasks",
 		                     md_node_name(n)),
 		             "upgrade meshd on that node");

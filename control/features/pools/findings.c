@@ -11,21 +11,21 @@ static void assess_growth(struct inquiry *q, const struct md_pool *p)
 	LIST_EACH(&p->machines, const struct md_machine, m)
 		coming += m->state < MD_MACHINE_READY;
 	if (p->spec.paused) {
-		f = why_add(q, p->message || p->waiting.n ? FINDING_WARNING : FINDING_INFO, "pool",
+		f = why_add(q, p->message || p->waiting.n ? FINDING_WARNING : FINDING_INFO, FOUND_POOL,
 		            "pool %s does not follow the load: %s", name, p->message ?: "it is paused");
 		finding_mend(f, "resume it, unless another swarm uses its machines");
 		finding_command(f, "meshctl machine pool update --pause=false %s", name);
 	} else if (p->error || p->list_error) {
-		f = why_add(q, FINDING_WARNING, "pool", "pool %s %s: %s", name,
+		f = why_add(q, FINDING_WARNING, FOUND_POOL, "pool %s %s: %s", name,
 		            p->error ? "gets no machine" : "cannot list its machines", p->error ?: p->list_error);
 		finding_mend(f, "fix the cause; the pool tries again by itself, and at once after this");
 		finding_command(f, "meshctl machine pool update %s", name);
 	} else if (p->message) {
-		f = why_add(q, FINDING_WARNING, "pool", "pool %s does not grow: %s", name, p->message);
+		f = why_add(q, FINDING_WARNING, FOUND_POOL, "pool %s does not grow: %s", name, p->message);
 		finding_mend(f, "allow it more machines, if you want to pay for them");
 		finding_command(f, "meshctl machine pool update --max N %s", name);
 	} else if (coming) {
-		why_add(q, FINDING_INFO, "pool", "pool %s is adding %zu machine%s", name, coming,
+		why_add(q, FINDING_INFO, FOUND_POOL, "pool %s is adding %zu machine%s", name, coming,
 		        coming > 1 ? "s" : "");
 	}
 }
@@ -35,11 +35,11 @@ static void assess_machine(struct inquiry *q, const struct md_machine *m)
 {
 	bool kept = m->state == MD_MACHINE_UNKNOWN || (m->state == MD_MACHINE_DOWN && m->reason);
 	if (m->state == MD_MACHINE_REMOVING && m->failures)
-		why_add(q, FINDING_WARNING, "pool", "the provider does not take machine %s back: %s", m->instance.name,
-		        m->reason ?: "");
+		why_add(q, FINDING_WARNING, FOUND_POOL, "the provider does not take machine %s back: %s",
+		        m->instance.name, m->reason ?: "");
 	if (!kept)
 		return;
-	struct finding *f = why_add(q, FINDING_WARNING, "pool", "machine %s is paid for and does no work: %s",
+	struct finding *f = why_add(q, FINDING_WARNING, FOUND_POOL, "machine %s is paid for and does no work: %s",
 	                            m->instance.name, m->reason ?: "");
 	finding_mend(f, "bring it back, or else delete it with its disk");
 	finding_command(f, "meshctl machine pool evict --force %s", m->instance.name);

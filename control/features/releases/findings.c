@@ -24,7 +24,7 @@ static void of_stack(struct inquiry *q, const char *stack)
 	q->kind = WHY_STACK;
 	q->name = stack;
 	struct finding *f =
-		why_add(q, runs ? FINDING_INFO : FINDING_ERROR, "release", "release %llu has not deployed %s%s",
+		why_add(q, runs ? FINDING_INFO : FINDING_ERROR, FOUND_RELEASE, "release %llu has not deployed %s%s",
 	                (unsigned long long)r->number, why_join(q, &missing), runs ? " yet" : "");
 	if (r->message)
 		finding_evidence(f, "%s", r->message);

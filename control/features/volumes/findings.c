@@ -179,7 +179,7 @@ static void tell_diverged(struct inquiry *q, const struct md_volume *v, const st
 {
 	const char *host = why_quote(q, c->hostname);
 	struct finding *f =
-		why_add(q, FINDING_WARNING, "volume",
+		why_add(q, FINDING_WARNING, FOUND_VOLUME,
 	                "the copy of volume %s on %s is diverged: it may have writes that the service does not see",
 	                v->name, c->hostname);
 	finding_mend(f, "save what you need of it, and remove it");
@@ -189,7 +189,7 @@ static void tell_diverged(struct inquiry *q, const struct md_volume *v, const st
 
 static void tell_ahead(struct inquiry *q, const struct md_volume *v, const struct md_volume_copy *c)
 {
-	struct finding *f = why_add(q, FINDING_ERROR, "volume",
+	struct finding *f = why_add(q, FINDING_ERROR, FOUND_VOLUME,
 	                            "the standby of volume %s on %s has later files than the copy in use, whose "
 	                            "disk was set back or emptied",
 	                            v->name, c->hostname);
@@ -228,7 +228,7 @@ static void assess_split(struct inquiry *q, const char *name)
 	if (hosts.n < 2 || (!written && !(has_data && empty.n)))
 		return;
 
-	struct finding *f = why_add(q, has_data && has_clients(q) ? FINDING_WARNING : FINDING_INFO, "split-volume",
+	struct finding *f = why_add(q, has_data && has_clients(q) ? FINDING_WARNING : FINDING_INFO, FOUND_SPLIT_VOLUME,
 	                            "its tasks do not see the same files: %s each have their own volume %s",
 	                            why_join(q, &hosts), name);
 	if (empty.n)
@@ -249,8 +249,8 @@ static void assess_writers(struct inquiry *q, const char *name)
 	}
 	if (!twice.n)
 		return;
-	finding_mend(why_add(q, FINDING_INFO, "shared-volume", "several of its tasks on %s write the same volume %s",
-	                     why_join(q, &twice), name),
+	finding_mend(why_add(q, FINDING_INFO, FOUND_SHARED_VOLUME,
+	                     "several of its tasks on %s write the same volume %s", why_join(q, &twice), name),
 	             "nothing, if the program is made for that. Two database servers damage their files: run one "
 	             "replica");
 }

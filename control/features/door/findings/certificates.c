@@ -4,7 +4,6 @@
 #include "control/features/door/certs/stored.h"
 #include "control/features/door/findings/findings.h"
 
-#define CAUSE "certificate"
 #define NAMES_TOLD 3 /* of one service */
 
 static const struct remedy {
@@ -90,27 +89,27 @@ static struct finding *finding_of(struct inquiry *q, const struct md_secret *sec
 	const char *error = c->error ? why_text(q, ": %s", c->error) : "";
 	switch (certs_state_of(secret, q->now)) {
 	case CERTS_NONE:
-		return why_add(q, FINDING_ERROR, CAUSE, "%s has no certificate%s", c->host, error);
+		return why_add(q, FINDING_ERROR, FOUND_CERTIFICATE, "%s has no certificate%s", c->host, error);
 	case CERTS_EXPIRED:
 		if (c->cover)
-			return why_add(q, FINDING_WARNING, CAUSE,
+			return why_add(q, FINDING_WARNING, FOUND_CERTIFICATE,
 			               "the certificate of %s has expired, so clients get %s%s", c->host,
 			               stand_in(q, c), error);
-		return why_add(q, FINDING_ERROR, CAUSE, "the certificate of %s expired %s ago%s", c->host,
+		return why_add(q, FINDING_ERROR, FOUND_CERTIFICATE, "the certificate of %s expired %s ago%s", c->host,
 		               why_span(q, q->now - c->not_after), error);
 	case CERTS_PENDING:
-		return why_add(q, FINDING_INFO, CAUSE,
+		return why_add(q, FINDING_INFO, FOUND_CERTIFICATE,
 		               "the certificate of %s is being ordered; until it comes, clients get %s", c->host,
 		               stand_in(q, c));
 	case CERTS_FAILED:
-		return why_add(q, FINDING_WARNING, CAUSE, "%s has not got its certificate, so clients get %s%s",
-		               c->host, stand_in(q, c), error);
+		return why_add(q, FINDING_WARNING, FOUND_CERTIFICATE,
+		               "%s has not got its certificate, so clients get %s%s", c->host, stand_in(q, c), error);
 	case CERTS_RENEWING:
-		return why_add(q, FINDING_WARNING, CAUSE,
+		return why_add(q, FINDING_WARNING, FOUND_CERTIFICATE,
 		               "the certificate of %s ends in %s, and its renewal has failed%s", c->host,
 		               why_span(q, c->not_after - q->now), error);
 	case CERTS_EXPIRING:
-		return why_add(q, FINDING_WARNING, CAUSE, "your own certificate of %s ends in %s", c->host,
+		return why_add(q, FINDING_WARNING, FOUND_CERTIFICATE, "your own certificate of %s ends in %s", c->host,
 		               why_span(q, c->not_after - q->now));
 	default:
 		return NULL;

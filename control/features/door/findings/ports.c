@@ -37,23 +37,23 @@ static struct finding *tell_http_port(struct inquiry *q, const struct md_task *t
 	CLEAN_FREE char *unreached = port || other ? NULL : route_task_unreached(q->s, q->service, t);
 	bool all_claimed = unreached && t->status.listens.n;
 	if (all_claimed || (!port && listens_on_several(t, calls))) {
-		f = why_add(q, up < WHY_LATE_NS ? FINDING_INFO : FINDING_ERROR, "which-port", "%s",
+		f = why_add(q, up < WHY_LATE_NS ? FINDING_INFO : FINDING_ERROR, FOUND_WHICH_PORT, "%s",
 		            all_claimed
 		                    ? unreached
 		                    : "the program listens on several ports, and no label names the one for requests");
 		finding_mend(f, "name the port");
 		why_update(q, f, "--label-add " MD_LABEL_HTTP_PORT "=PORT");
 	} else if (other && ip_text_is_loopback(other->addr) && (local || !port)) {
-		f = why_add(q, severity, "loopback", "the program listens on %s, where the proxy cannot reach it",
+		f = why_add(q, severity, FOUND_LOOPBACK, "the program listens on %s, where the proxy cannot reach it",
 		            why_socket_text(q, other));
 		why_mend_address(q, f, other);
 	} else if (other && port && !md_pod_name(&t->service_labels)) {
-		f = why_add(q, severity, "port", "requests go to port %u, but the program listens on %s", port,
+		f = why_add(q, severity, FOUND_PORT, "requests go to port %u, but the program listens on %s", port,
 		            why_socket_text(q, other));
 		finding_mend(f, "name the port on which the program listens");
 		why_update(q, f, "--label-add " MD_LABEL_HTTP_PORT "=%u", other->port);
 	} else {
-		f = why_add(q, severity, "listen", "nothing listens for requests%s%s",
+		f = why_add(q, severity, FOUND_LISTEN, "nothing listens for requests%s%s",
 		            port ? why_text(q, " on port %u", port) : "", severity == FINDING_ERROR ? "" : " yet");
 		finding_mend(f, "the log may say what the program waits for");
 		finding_command(f, "meshctl service logs %s", q->service->spec.name);
@@ -75,7 +75,7 @@ static bool assess_unreached(struct inquiry *q, const struct md_task *t)
 	                why_severity_by_age(why_uptime(q, t),
 	                                    !streq(t->status.ingress_ports, "none") ||
 	                                            first_tcp_socket(why_facts_of(q, t), &(struct route_calls){ 0 })),
-	                "port", "requests do not reach %s: %s", why_task_name(q, t), why);
+	                FOUND_PORT, "requests do not reach %s: %s", why_task_name(q, t), why);
 	finding_mend(f, "let the program listen on 0.0.0.0, at the port of each route");
 	return true;
 }

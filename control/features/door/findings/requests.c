@@ -101,7 +101,7 @@ void why_assess_requests(struct inquiry *q)
 		return;
 	bool changed = has_changed_within(q, s.last->failed_ns), explained = why_is_explained(q);
 	bool by_client = s.last->code > 400 && s.last->code < 500; /* scanners ask for pages that do not exist */
-	struct finding *f = why_add(q, changed || by_client ? FINDING_INFO : FINDING_WARNING, "requests",
+	struct finding *f = why_add(q, changed || by_client ? FINDING_INFO : FINDING_WARNING, FOUND_REQUESTS,
 	                            "requests for %.253s %s status %u from %s", s.last->name, changed ? "got" : "get",
 	                            s.last->code, s.last->by_task ? "the program" : "the proxy");
 	finding_evidence(f, "%llu have failed in a row, the last one %s ago; %s", (unsigned long long)s.failures,

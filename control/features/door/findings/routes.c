@@ -15,7 +15,7 @@ static void assess_taken(struct inquiry *q, const struct route_list *l)
 	LIST_EACH(&l->routes, const struct route_row, row) {
 		if (row->state != ROUTE_TAKEN)
 			continue;
-		struct finding *f = why_add(q, FINDING_ERROR, "route",
+		struct finding *f = why_add(q, FINDING_ERROR, FOUND_ROUTE,
 		                            "it gets no requests for %s: an older service has the name", row->host);
 		finding_evidence(f, "%s", row->message);
 		finding_mend(f, "change the labels of one of the two services");
@@ -31,7 +31,7 @@ static void assess_closed(struct inquiry *q, const struct route_list *l)
 			continue;
 		bool logs_in = strs_has(&row->options, DOOR_AUTH_BASIC) || strs_has(&row->options, DOOR_AUTH_FORWARD);
 		struct finding *f =
-			why_add(q, FINDING_ERROR, "route", "%s answers 503, because the proxy cannot %s", row->url,
+			why_add(q, FINDING_ERROR, FOUND_ROUTE, "%s answers 503, because the proxy cannot %s", row->url,
 		                logs_in ? "authenticate anybody" : "check the certificates of its tasks");
 		finding_evidence(f, "%s", row->message);
 		finding_mend(f, "provide what the label names, or correct the label");
@@ -51,7 +51,7 @@ static void assess_split_ports(struct inquiry *q, const struct route_list *l)
 			if (t->tasks || !t->portless || streq(t->service.s, q->service->meta.id))
 				continue;
 			struct finding *f =
-				why_add(q, row->state == ROUTE_NO_PORT ? FINDING_ERROR : FINDING_WARNING, "route",
+				why_add(q, row->state == ROUTE_NO_PORT ? FINDING_ERROR : FINDING_WARNING, FOUND_ROUTE,
 			                "its split names %s, whose tasks lack the port of %s", t->name, row->url);
 			finding_mend(f, "let that service listen on the port of each route");
 			finding_command(f, "meshctl route ls");
@@ -72,7 +72,7 @@ static void assess_logins(struct inquiry *q)
 			continue;
 
 		struct finding *f =
-			why_add(q, FINDING_WARNING, "route",
+			why_add(q, FINDING_WARNING, FOUND_ROUTE,
 		                "nobody can log in to %s: its label %s names port %u, where no task listens",
 		                c->by->spec.name, c->label, c->port);
 		finding_mend(f, "correct the port in that label");
@@ -86,7 +86,7 @@ static bool assess_target(struct inquiry *q, const char *name)
 	const struct md_service *other = store_service_named(q->s, &q->service->spec.labels, name);
 	if (other && auth_is_bypassed(&q->service->spec.labels, &other->spec.labels)) {
 		struct finding *f = why_add(
-			q, FINDING_WARNING, "route",
+			q, FINDING_WARNING, FOUND_ROUTE,
 			"its split names %s, which gets no requests because they would evade its authentication",
 			other->spec.name);
 		finding_mend(f, "give this service authentication too");
@@ -95,11 +95,11 @@ static bool assess_target(struct inquiry *q, const char *name)
 	}
 	if (!other || md_behind_door(&other->spec.labels))
 		return false;
-	struct finding *f = why_add(q, FINDING_WARNING, "route",
+	struct finding *f = why_add(q, FINDING_WARNING, FOUND_ROUTE,
 	                            "its split names %s, which gets no requests because the proxy cannot reach it",
 	                            other->spec.name);
 	finding_mend(f, "give that service a port for the proxy");
-	finding_command(f, "meshctl service update --label-add " MD_LABEL_HTTP_PORT "=auto %s", other->spec.name);
+	finding_update(f, other->spec.name, NULL, "--label-add " MD_LABEL_HTTP_PORT "=auto");
 	return true;
 }
 
@@ -126,16 +126,14 @@ static void assess_clients(struct inquiry *q)
 		/* A rule for one port counts from when a task is known to listen on it. */
 		if (from && strchr(from, ':') && !q->running.len)
 			continue;
-		struct finding *f = why_add(q, FINDING_WARNING, "route",
+		struct finding *f = why_add(q, FINDING_WARNING, FOUND_ROUTE,
 		                            "the proxy refuses every client, because the policy of %s admits none "
 		                            "from outside",
 		                            t->name);
 		finding_mend(f, "name the clients' range, or all of them");
-		finding_command(f, "meshctl service update --label-add %s %s",
-		                why_quote(q, from && !streq(from, "none")
-		                                     ? why_text(q, MD_LABEL_ALLOW_FROM "=%s,outside", from)
-		                                     : MD_LABEL_ALLOW_FROM "=outside"),
-		                t->name);
+		const char *before = from && !streq(from, "none") ? why_text(q, "%s,", from) : "";
+		finding_update(f, t->name, NULL, "--label-add %s",
+		               why_quote(q, why_text(q, MD_LABEL_ALLOW_FROM "=%soutside", before)));
 	}
 	sch_free(&door_route_schema, r);
 }
@@ -148,7 +146,7 @@ static void assess_proxies(struct inquiry *q, const struct route_list *l)
 	STORE_EACH(q->s, STORE_NODE, struct md_node, n)
 		ready += n->status.state == MD_NODE_READY;
 	const struct route_problem *first = &l->problems.v[0];
-	struct finding *f = why_add(q, l->problems.n == ready ? FINDING_ERROR : FINDING_WARNING, "proxy",
+	struct finding *f = why_add(q, l->problems.n == ready ? FINDING_ERROR : FINDING_WARNING, FOUND_PROXY,
 	                            "the front door of %s: %s", first->hostname, first->text);
 	if (l->problems.n > 1)
 		finding_evidence(f, "%zu of %zu nodes have such a problem", l->problems.n, ready);
