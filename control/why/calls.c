@@ -10,9 +10,6 @@
 #define ASKED_NS (600 * NS_PER_SEC) /* a task that runs on without the name for so long does not need it */
 #define LASTS_NS (70 * NS_PER_SEC)  /* a task that runs on without asking again causes no alarm */
 #define NAMES_MAX 4
-#define LOOKUP_ERROR "failure in name resolution|service not known|name does not resolve"
-#define UNKNOWN_NAME                                                                                                   \
-	"resolve|resolution|bad address|not known|no such host|NOTFOUND|NXDOMAIN|can't find|host not found|translate"
 
 /* ---- who has a name ---- */
 
@@ -182,16 +179,17 @@ static bool assess_name(struct inquiry *q, const struct md_task *t, const struct
 	struct owner o = owner_of(q, name);
 	struct finding *f;
 	if (!logged && !has_search_domain(q, asked)) /* many programs log the error without the name */
-		logged = why_log_says(q, t, LOOKUP_ERROR);
+		logged = why_log_says(q, t, SAYS_LOOKUP_FAILED);
 	if (o.shared || o.service == q->service || (!o.service && !logged && !named))
 		return false;
 	if (o.service) {
 		f = tell_apart(q, severity, name, &o);
 	} else if (strchr(name, '.')) {
-		f = tell_outer_name(q, logged && text_has_any(logged, UNKNOWN_NAME) ? severity : FINDING_INFO, name);
+		f = tell_outer_name(q, logged && text_has_any(logged, SAYS_UNKNOWN_NAME) ? severity : FINDING_INFO,
+		                    name);
 	} else {
 		similar = similar_name(q, name);
-		f = why_add(q, similar || (logged && text_has_any(logged, UNKNOWN_NAME)) ? severity : FINDING_INFO,
+		f = why_add(q, similar || (logged && text_has_any(logged, SAYS_UNKNOWN_NAME)) ? severity : FINDING_INFO,
 		            FOUND_NAME, "it asks for the name %s, which no service has", name);
 		if (similar)
 			finding_mend(f, "did you mean %s? Correct the name in its variables or arguments", similar);
@@ -237,7 +235,7 @@ static void assess_no_route(struct inquiry *q)
 	const struct md_task *t = failing ? why_worst_failure(q) : NULL;
 	if (!t && q->running.len)
 		t = q->running.data[0];
-	const char *line = t && !has_way_out(q) ? why_log_says(q, t, "network is unreachable|ENETUNREACH") : NULL;
+	const char *line = t && !has_way_out(q) ? why_log_says(q, t, SAYS_NO_ROUTE) : NULL;
 	if (!line)
 		return;
 	int severity = q->running.len ? FINDING_WARNING : FINDING_ERROR;

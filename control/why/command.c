@@ -5,9 +5,6 @@
 #include "control/why/inquiry.h"
 #include "control/why/paths.h"
 
-/* How env, of coreutils and of busybox, reports the first line of a script with Windows line ends. */
-#define ENV_SAYS_CR "\\r': No such|\\r’: No such| ': No such"
-
 /* Flags of "service create", with the flag of "service update" that does the same. */
 static const struct flag {
 	const char *names, *update;
@@ -155,24 +152,23 @@ static void mend_program(struct inquiry *q, struct finding *f, const struct md_t
 		                 facts->entrypoint.n && facts->cmd.n ? " " : "", why_words(q, &facts->cmd, 0));
 }
 
-bool why_needs_interpreter(struct inquiry *q, struct finding *f, const struct md_task *t, const char *line)
+/* Nodes do not look into mounts, so a missing script and one that cannot run look alike. */
+static struct finding *mounted_program(struct inquiry *q, int severity, const struct md_task *t, const char *path)
 {
-	const struct why_task *image = why_facts_of(q, t);
-	const char *interpreter = image->program && !why_mount_of(t, image->program) ? image->interpreter : NULL;
-	if (text_has_any(line, ENV_SAYS_CR) || text_has_any(interpreter, "\r"))
-		finding_mend(f,
-		             "%.120s has Windows line ends (CRLF): convert it with dos2unix, and build the image again",
-		             interpreter ? image->program : "a script");
-	else if (interpreter && !why_mount_of(t, interpreter))
-		finding_mend(
-			f,
-			"%.120s begins with #!%.80s, which the image lacks: install that, or name another interpreter",
-			image->program, interpreter);
-	else
-		finding_mend(f, "the program's interpreter or a library is not in the image, or a script has Windows "
-		                "line ends: build the image again");
-	why_update(q, f, "--image IMAGE");
-	return true;
+	const struct md_mount *m = why_mount_of(t, path);
+	struct why_given g = why_given_at(q, t, path);
+	if (*path != '/' || (!m && !g.file))
+		return NULL;
+	struct finding *f = why_add(q, severity, FOUND_COMMAND, "%.120s %s (exit code 127)", path,
+	                            g.file ? why_text(q, "of the %s %s cannot be run", g.kind, g.name)
+	                                   : why_text(q, "is not in the mount at %s, or cannot be run", m->target));
+	if (why_facts_of(q, t)->program && !g.file)
+		finding_evidence(f, "the image has %.120s, but the mount hides it", path);
+	finding_mend(f, "%scheck that the file has no Windows line ends (CRLF), and that the image has its interpreter",
+	             g.file ? ""
+	                    : why_text(q, "if the mount on %s lacks it, correct the path or the mount; otherwise ",
+	                               why_host(q, t->node.s)));
+	return f;
 }
 
 /* A shell also says "not found" of a program whose interpreter is missing. */
@@ -188,7 +184,7 @@ static struct finding *unable_to_run(struct inquiry *q, int severity, const stru
 			f,
 			"call it by that path. If that fails too, it was built for a C library that the image lacks");
 	else
-		(void)why_needs_interpreter(q, f, t, why_log_says(q, t, ENV_SAYS_CR)); /* it always has a remedy */
+		why_guess_as(q, f, t, why_log_says(q, t, SAYS_CR) ?: "", SAYS_NO_INTERPRETER);
 	return f;
 }
 
@@ -199,10 +195,10 @@ static struct finding *missed_by_shell(struct inquiry *q, int severity, const st
 	CLEAN_FREE char *name = why_missed_file(why_facts_of(q, t));
 	if (!t->status.container || t->status.container->exit_code != 127 || !name)
 		return NULL;
-	struct finding *f = why_mounted_program(q, severity, t, why_facts_of(q, t)->program ?: name);
+	struct finding *f = mounted_program(q, severity, t, why_facts_of(q, t)->program ?: name);
 	if (f)
 		return f;
-	if (why_facts_of(q, t)->program || why_log_says(q, t, ENV_SAYS_CR))
+	if (why_facts_of(q, t)->program || why_log_says(q, t, SAYS_CR))
 		return unable_to_run(q, severity, t, name);
 	const struct str_list *words = has_entrypoint(c) && streq(c->command.v[0], name) ? &c->command : &c->args;
 	if (*name == '-' && c->args.n && streq(c->args.v[0], name))

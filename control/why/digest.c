@@ -76,7 +76,7 @@ static bool has_error_word(const char *line)
 				return true;
 		p += n;
 	}
-	return text_has_any(line, WHY_SAYS_BAD_OPTION "|no space left|read-only file system");
+	return text_has_any(line, SAYS_BAD_OPTION "|" SAYS_NO_SPACE "|" SAYS_READ_ONLY);
 }
 
 static void add_line(struct why_digest *d, const char *text)

@@ -7,9 +7,7 @@
 #pragma once
 
 #include "control/why/facts.h"
-
-/* A program's usage text often follows such a line, and would push it out of the last lines. */
-#define WHY_SAYS_BAD_OPTION "unknown flag|unknown option|unrecognized option|invalid option|illegal option"
+#include "control/why/says.h"
 
 enum why_trace { WHY_TRACE_NONE, WHY_TRACE_PYTHON, WHY_TRACE_AT, WHY_TRACE_GO };
 

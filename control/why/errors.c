@@ -19,8 +19,8 @@ static bool goes_on(const struct why_error *e)
 /* No client causes these. A database's "permission denied for table" is a client's mistake. */
 static bool is_of_files(const struct why_error *e)
 {
-	return text_has_any(e->text, "permission denied|no space left|" WHY_SAYS_READ_ONLY) &&
-	       !text_has_any(e->text, WHY_SAYS_NO_GRANT);
+	return text_has_any(e->text, "permission denied|" SAYS_NO_SPACE "|" SAYS_READ_ONLY) &&
+	       !text_has_any(e->text, SAYS_NO_GRANT);
 }
 
 /* Servers also log the mistakes of their clients as errors, such as a wrong password or a missing page other than "/". */
@@ -30,8 +30,7 @@ static bool is_own_failure(const struct why_task *facts, const struct why_error 
 		return false;
 	bool no_clients = facts->sockets_known && !facts->sockets.n;
 	return e->lines / LINES_PER_ERROR < e->count &&
-	       (no_clients || e->traced || is_of_files(e) ||
-	        text_has_any(e->text, "critical|emerg|panic|upstream|connection to|connect to|retry|\"GET / "));
+	       (no_clients || e->traced || is_of_files(e) || text_has_any(e->text, SAYS_OWN_FAILURE));
 }
 
 bool why_is_explained(const struct inquiry *q)
@@ -71,7 +70,7 @@ static void assess_start(struct inquiry *q, const struct md_task *t)
 	struct finding *f = why_add(q, FINDING_WARNING, FOUND_LOG,
 	                            "the program runs, but has logged nothing since a fatal error at its start");
 	why_show_log(q, f, t);
-	if (!why_take_hint(q, f, t))
+	if (!why_guess(q, f, t))
 		finding_mend(f, "fix what the log says, in the service's variables, arguments or image");
 }
 
@@ -104,7 +103,7 @@ void why_assess_errors(struct inquiry *q)
 	finding_evidence(f, "%u times in the last %s, in %s", worst->count, why_span(q, worst->first_ns),
 	                 why_task_name(q, task));
 	if (own && task->spec.container && text_has_any(worst->text, "permission denied") &&
-	    why_needs_rights(q, f, task, worst->text))
+	    why_guess_as(q, f, task, worst->text, SAYS_DENIED))
 		return;
 	if (own && task->spec.container)
 		show_mount(q, f, task, worst->text);

@@ -16,7 +16,7 @@ struct finding *why_failed(struct inquiry *q, int severity, const struct md_task
 	bool exited = t->status.state == MD_TASK_COMPLETE || md_task_exited(t);
 	struct finding *f = why_bad_command(q, severity, t);
 	if (!f)
-		return exited ? why_exited(q, severity, t) : why_not_started(q, severity, t);
+		f = exited ? why_exited(q, severity, t) : why_not_started(q, severity, t);
 	if (exited)
 		why_show_log(q, f, t);
 	return f;

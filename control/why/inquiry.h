@@ -8,6 +8,7 @@
 
 #include "base/os/clock.h"
 #include "control/findings/hooks.h"
+#include "control/why/says.h"
 #include "control/why/why.h"
 
 #define WHY_LATE_NS (5 * NS_PER_SEC) /* until a program that listens elsewhere is worth a warning */
@@ -85,9 +86,6 @@ const char *why_network_names(struct inquiry *q, const struct md_service *v);
 
 /* ---- the parts ---- */
 
-/* Sets the remedy and returns true if the line of the log fits the task's spec and image. */
-typedef bool why_hint_fn(struct inquiry *q, struct finding *f, const struct md_task *t, const char *line);
-
 /* sockets.c: "127.0.0.1:80, 0.0.0.0:53/udp", or "nothing". */
 const char *why_sockets(struct inquiry *q, const struct why_task *t);
 /* The socket that takes connections of other tasks to a port; loopback: one that takes only its own. NULL: none. */
@@ -106,7 +104,6 @@ void why_assess_health(struct inquiry *q);
 
 /* command.c: NULL if the task has not failed for its command line. */
 struct finding *why_bad_command(struct inquiry *q, int severity, const struct md_task *t);
-why_hint_fn why_needs_interpreter;
 void why_assess_arguments(struct inquiry *q);
 
 /* start.c: a task whose program never ran. */
@@ -116,20 +113,21 @@ void why_make_room(struct finding *f, const char *host);
 
 /* exit.c: a task whose program has ended. */
 struct finding *why_exited(struct inquiry *q, int severity, const struct md_task *t);
-/* Sets the remedy that the task's log suggests. False: it suggests none. */
-bool why_take_hint(struct inquiry *q, struct finding *f, const struct md_task *t);
 
-/* files.c */
-why_hint_fn why_needs_to_write, why_needs_tmp, why_needs_room, why_needs_mounted_file, why_needs_file,
-	why_needs_no_directory, why_needs_rights, why_needs_other_content;
-/* Explains a program that a shell has not found; NULL: its path is in no mount, and is no config or secret. */
-struct finding *why_mounted_program(struct inquiry *q, int severity, const struct md_task *t, const char *path);
+/* guesses.c: sets the remedy that the task's log suggests. False: it suggests none. */
+bool why_guess(struct inquiry *q, struct finding *f, const struct md_task *t);
+/* The same for one line, by the rows for the words says. The task has a container spec. */
+bool why_guess_as(struct inquiry *q, struct finding *f, const struct md_task *t, const char *line, const char *says);
+
+/* clue.c */
 /* The innermost mount that holds the path; NULL: none does, or path is NULL. */
 const struct md_mount *why_mount_of(const struct md_task *t, const char *path);
 struct why_given {
 	const char *kind, *name; /* "secret" or "config" */
 	const struct md_file_target *file;
 };
+/* Its file is NULL if the path is neither a secret nor a config. */
+struct why_given why_given_at(struct inquiry *q, const struct md_task *t, const char *path);
 /* Adds the command that puts source, owned by uid, in the place of a secret or config. */
 void why_give_again(struct inquiry *q, struct finding *f, struct why_given g, const char *source, const char *uid);
 

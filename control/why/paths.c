@@ -24,7 +24,7 @@ char *why_path_parent(const char *path)
 static void add_paths(const char *line, struct str_list *out)
 {
 	CLEAN_FREE char *path = why_path_in(line);
-	if (!path || !text_has_any(line, WHY_SAYS_READ_ONLY "|" WHY_SAYS_NO_TMP "|" WHY_SAYS_MISSING))
+	if (!path || !text_has_any(line, SAYS_READ_ONLY "|" SAYS_NO_TMP "|" SAYS_MISSING))
 		return;
 	CLEAN_FREE char *parent = why_path_parent(path);
 	strs_add_once(out, path);

@@ -6,16 +6,12 @@
 #pragma once
 
 #include "control/why/facts.h"
-
-#define WHY_SAYS_READ_ONLY "read-only file system"
-#define WHY_SAYS_NO_TMP "no usable temporary directory"
-#define WHY_SAYS_NO_GRANT "denied for |denied to |publickey"
-#define WHY_SAYS_MISSING "no such file|ENOENT|Cannot find module"
+#include "control/why/says.h"
 
 /* The first absolute path in the line; NULL: it has none. */
 char *why_path_in(const char *line);
 char *why_path_parent(const char *path);
-/* Adds the path of each line that has the words above, and its parent. */
+/* Adds the path of each line that complains of a missing or read-only file, and its parent. */
 void why_paths_of(const struct why_task *t, struct str_list *out);
 /* The file that the log's last line calls missing, as in "sh: NAME: not found"; NULL: it says no such thing. */
 char *why_missed_file(const struct why_task *t);
