@@ -83,6 +83,12 @@ enum cause {
 	CAUSE_OUT_OF_SEQUENCE,
 	CAUSE_IMMUTABLE,
 	CAUSE_CONTENT_DIFFERS,
+	CAUSE_TASKS_STAY, /* with their pod or their volumes */
+	CAUSE_HOST_KEY,   /* ssh knows another one, or none */
+	/* A task has no node, or has lost it. */
+	CAUSE_LACKS_CPU,
+	CAUSE_LACKS_MEMORY,
+	CAUSE_NODE_REMOVED,
 };
 
 /* Our child programs name a cause by a line of their standard error: this, and its number. */
@@ -101,9 +107,13 @@ enum cause cause_by_rules(const char *text, const struct cause_rule *rules);
 /* Classifies the complaint of crun or runc. What it quotes is the user's, and does not count. */
 enum cause cause_of_runtime(const char *text);
 
-/* ---- legacy_cause.c: the texts of releases that send no cause ---- */
+/* ---- legacy_cause.c: the texts of releases that send no cause, and of the Engine API, which has none ---- */
 
 /* image: the task's, which may contain any word. */
 enum cause legacy_task_cause(const char *err, const char *message, const char *image);
 enum cause legacy_driver_cause(const char *driver);
 enum cause legacy_certificate_cause(const char *error);
+enum cause legacy_api_cause(const char *message);
+/* These read the output of a health check, and the text of a finding about an update. */
+bool legacy_check_is_late(const char *output);
+bool legacy_is_rolled_back(const char *text);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Nodes and stores below level 14 have texts without causes. These tables know the texts that they had, and never grow. */
+/* Older nodes, stores below level 14 and the Engine API have texts without causes. These tables know those texts. */
 #include <string.h>
 
 #include "base/core/cause.h"
@@ -39,6 +39,8 @@ enum cause legacy_task_cause(const char *err, const char *message, const char *i
 {
 	if (text_has_any(message, "until it listens"))
 		return CAUSE_AWAITS_LISTENER;
+	if (streq(message, "node removed"))
+		return CAUSE_NODE_REMOVED;
 	if (!err || !*err)
 		return CAUSE_NONE;
 	if (starts_with(err, "starting container failed"))
@@ -94,4 +96,31 @@ enum cause legacy_certificate_cause(const char *error)
 		{ NULL, CAUSE_OTHER },
 	};
 	return cause_by_rules(error, rules);
+}
+
+/* Docker's engine has the same texts. They begin with no name of a user. */
+enum cause legacy_api_cause(const char *message)
+{
+	static const struct cause_rule rules[] = {
+		{ "^page not found", CAUSE_NO_ROUTE },
+		{ "^The swarm does not have a leader", CAUSE_NO_LEADER },
+		{ "^This node is not a swarm manager", CAUSE_NOT_MANAGER },
+		{ "^update out of sequence", CAUSE_OUT_OF_SEQUENCE },
+		{ "^only updates to Labels are allowed: the content of", CAUSE_CONTENT_DIFFERS },
+		{ "^only updates to Labels are allowed", CAUSE_IMMUTABLE },
+		{ "the tasks of a pod stay together|its tasks stay with their volumes", CAUSE_TASKS_STAY },
+		{ NULL, CAUSE_OTHER },
+	};
+	const char *rest = starts_with(message, "rpc error: ") ? strstr(message, " desc = ") : NULL;
+	return cause_by_rules(rest ? rest + strlen(" desc = ") : message, rules);
+}
+
+bool legacy_check_is_late(const char *output)
+{
+	return text_has_any(output, "exceeded timeout");
+}
+
+bool legacy_is_rolled_back(const char *text)
+{
+	return strstr(text, "rolled back");
 }

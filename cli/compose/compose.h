@@ -31,10 +31,11 @@ struct compose_opts {
 	const struct str_list *profiles; /* NULL or empty: those of COMPOSE_PROFILES */
 	bool keep_secrets;               /* a secret whose contents cannot be read gets "keep" in the plan */
 	void *arg;
-	const char *workdir; /* absolute; relative paths start here */
-	const char *home;    /* for ~ in volumes */
-	bool no_folder;      /* the text is from no file, so a relative path of a bind mount is an error */
-	bool raw;            /* leaves variables as they are (stack config --skip-interpolation) */
+	const char *workdir;   /* absolute; relative paths start here */
+	const char *home;      /* for ~ in volumes */
+	bool no_folder;        /* the text is from no file, so a relative path of a bind mount is an error */
+	const char *no_mounts; /* that error in other words; may be NULL */
+	bool raw;              /* leaves variables as they are (stack config --skip-interpolation) */
 };
 
 struct compose_file {

@@ -37,22 +37,6 @@ const char *api_prefix(const struct cli *c)
 	return prefix;
 }
 
-/* The Engine API has no codes for errors. Docker's engine and meshd have these texts, which begin with no name of a user. */
-static enum cause cause_of(const char *message)
-{
-	static const struct cause_rule rules[] = {
-		{ "^page not found", CAUSE_NO_ROUTE },
-		{ "^The swarm does not have a leader", CAUSE_NO_LEADER },
-		{ "^This node is not a swarm manager", CAUSE_NOT_MANAGER },
-		{ "^update out of sequence", CAUSE_OUT_OF_SEQUENCE },
-		{ "^only updates to Labels are allowed: the content of", CAUSE_CONTENT_DIFFERS },
-		{ "^only updates to Labels are allowed", CAUSE_IMMUTABLE },
-		{ NULL, CAUSE_OTHER },
-	};
-	const char *rest = starts_with(message, "rpc error: ") ? strstr(message, " desc = ") : NULL;
-	return cause_by_rules(rest ? rest + strlen(" desc = ") : message, rules);
-}
-
 static int refused(int status, const char *body, struct mesh_err *err)
 {
 	json_t *j = json_loads(body, JSON_DECODE_ANY, NULL);
@@ -61,7 +45,8 @@ static int refused(int status, const char *body, struct mesh_err *err)
 
 	if (!*message)
 		message = *body ? body : status == 403 ? "this user may not do that" : "no message";
-	int rc = mesh_fail_as(err, cause_of(message), code, "Error response from daemon: %s", message);
+	int rc = mesh_fail_as(err, (enum cause)ji(j, "Cause") ?: legacy_api_cause(message), code, API_REFUSAL "%s",
+	                      message);
 	json_decref(j);
 	return rc;
 }

@@ -13,6 +13,8 @@
 #include "cli/core/command.h"
 #include "cli/core/http.h"
 
+#define API_REFUSAL "Error response from daemon: " /* stands before the message of the daemon */
+
 /* path is a printf format without the version prefix. Escape user input in it with url_escape. */
 int api_get(struct cli *c, json_t **out, struct mesh_err *err, const char *path, ...) MESH_MUST_CHECK MESH_PRINTF(4, 5);
 /* body and out may be NULL. An empty answer gives JSON null. */

@@ -295,7 +295,7 @@ int tasks_print(struct cli *c, json_t *tasks, struct mesh_err *err)
 	/* The table has cut off the command that ends the wait for a volume. */
 	EACH(t, tasks)
 		if (!rc && !no_trunc && !*format && !flag_bool(c, "quiet") && streq(js(t, "Status.State"), "pending") &&
-		    strncmp(js(t, "Status.Err"), VOLUME_WAITS, strlen(VOLUME_WAITS)) == 0)
+		    task_awaits_volume(t))
 			fprintf(stderr, "%s %s\n", js(t, "_name"), js(t, "Status.Err"));
 	return rc;
 }
@@ -461,4 +461,10 @@ int frames_feed(struct frames *f, const uint8_t *p, size_t n, frame_fn fn, void 
 		n -= take;
 	}
 	return 0;
+}
+
+bool task_awaits_volume(const json_t *task)
+{
+	enum cause cause = legacy_task_cause(js(task, "Status.Err"), NULL, "");
+	return cause == CAUSE_AWAITS_VOLUME || cause == CAUSE_AWAITS_MOVE;
 }

@@ -28,7 +28,7 @@ char *ports_text(const json_t *ports, const char *mode);
 int natural_cmp(const char *a, const char *b);
 /* Sorts an array of objects by a text field, in natural order. */
 void sort_rows(json_t *rows, const char *path);
-#define VOLUME_WAITS "waits for volume" /* how the error of a task begins that waits for its data */
+bool task_awaits_volume(const json_t *task);
 /* The table of "service ps", "node ps" and "stack ps". Looks up the names of nodes and services unless --no-resolve. */
 int tasks_print(struct cli *c, json_t *tasks, struct mesh_err *err) MESH_MUST_CHECK;
 

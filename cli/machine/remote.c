@@ -170,20 +170,7 @@ static void last_line(struct buf *text, char *out, size_t cap)
 			*p = ' ';
 }
 
-/* What a user can do about ssh's errors. */
-static const char *advice(const char *why)
-{
-	static const char *const all[][2] = {
-		{ "Host key verification failed", " Log in there once with ssh, to see and accept its key" },
-		{ "Permission denied", " Give it your key with ssh-copy-id, or name another user or key (-i)" },
-	};
-	for (size_t i = 0; i < ARRAY_SIZE(all); i++)
-		if (strstr(why, all[i][0]))
-			return all[i][1];
-	return "";
-}
-
-static int failed(int status, struct buf *errors, struct mesh_err *err)
+static int failed(const struct remote *r, int status, struct buf *errors, struct mesh_err *err)
 {
 	char why[500];
 
@@ -194,11 +181,17 @@ static int failed(int status, struct buf *errors, struct mesh_err *err)
 			"this user cannot become root (%s). Use root@, or let sudo ask for no password: a file in "
 			"/etc/sudoers.d with USER ALL=(ALL) NOPASSWD: ALL",
 			why);
-	return mesh_fail(err, status == 255 ? MESH_E_CLOSED : MESH_E_RUNTIME, "%s%s",
-	                 *why            ? why
-	                 : status == 255 ? "no connection by ssh"
-	                                 : "ended without a reason",
-	                 status == 255 ? advice(why) : "");
+	if (status != 255)
+		return mesh_fail(err, MESH_E_RUNTIME, "%s", *why ? why : "ended without a reason");
+
+	bool stranger = strstr(why, "Host key verification failed");
+	const char *advice = stranger ? " Log in there once with ssh, to see and accept its key" : "";
+	if (!stranger && strstr(why, "Permission denied"))
+		advice = " Give it your key with ssh-copy-id, or name another user or key (-i)";
+	if (r->created && *advice && why[strlen(why) - 1] == '.')
+		why[strlen(why) - 1] = '\0';
+	return mesh_fail_as(err, stranger ? CAUSE_HOST_KEY : CAUSE_NONE, MESH_E_CLOSED, "%s%s",
+	                    *why ? why : "no connection by ssh", r->created ? "" : advice);
 }
 
 /* With ask, ssh may ask its questions on the terminal. *refused: it has one that it may not ask. */
@@ -227,7 +220,7 @@ static int run_once(struct remote *r, struct remote_run *run, bool ask, bool *re
 	status = WIFEXITED(status) ? WEXITSTATUS(status) : 255;
 	*refused = status == 255 && (strstr(buf_str(&errors), "Permission denied") ||
 	                             strstr(buf_str(&errors), "Host key verification failed"));
-	int rc = status ? failed(status, &errors, err) : 0;
+	int rc = status ? failed(r, status, &errors, err) : 0;
 	buf_fini(&errors);
 	return rc;
 }

@@ -19,6 +19,7 @@ struct remote {
 	struct str_list options; /* for ssh's and scp's -o: "Port=2222" */
 	char *socket;            /* the shared connection's; NULL: a connection for each call */
 	bool borrowed;           /* another struct remote ends the connection */
+	bool created;            /* by meshctl, so errors do not advise the user on its keys */
 };
 
 /* Reads "[ssh://][user@]host[:port]". Pure. */

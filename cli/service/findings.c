@@ -64,9 +64,10 @@ static void tell_news(struct reporter *r, struct screen *screen)
 	json_array_foreach(jo(r->answer, "Findings"), i, f) {
 		CLEAN_FREE char *key = xasprintf("%s %s", js(f, "Name"), js(f, "Cause"));
 		/* A waiting command says itself what becomes of its update. */
-		bool rolled_back = streq(js(f, "Cause"), "update") && map_has(&r->told, js(f, "Name"));
+		bool rolled_back = streq(js(f, "Cause"), "update") &&
+		                   (jb(f, "RolledBack") || legacy_is_rolled_back(js(f, "Text")));
 		if (streq(js(f, "Severity"), "info") || map_has(&r->told, key) ||
-		    (rolled_back && strstr(js(f, "Text"), "rolled back")))
+		    (rolled_back && map_has(&r->told, js(f, "Name"))))
 			continue;
 		map_put(&r->told, key, NULL);
 		map_put(&r->told, js(f, "Name"), NULL);

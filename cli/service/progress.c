@@ -119,8 +119,7 @@ static void task_line(struct watch *w, const json_t *task, const char *id)
 	if (*error) {
 		short_error(error, text);
 		/* A terminal needs short lines to redraw them. The reason to wait for a volume ends with a command. */
-		screen_line(&w->screen, id,
-		            !w->screen.tty && strncmp(error, VOLUME_WAITS, strlen(VOLUME_WAITS)) == 0 ? error : text);
+		screen_line(&w->screen, id, !w->screen.tty && task_awaits_volume(task) ? error : text);
 	} else if (w->screen.tty && !terminal(js(task, "DesiredState")) && !terminal(state)) {
 		snprintf(action, sizeof(action), "%-9s", state);
 		if (w->bars)

@@ -109,11 +109,9 @@ static int run_rebalance(struct cli *c, struct mesh_err *err)
 		if (rc || !jo(s, "Spec.Mode.Replicated") || (strategy && strcmp(strategy, "spread")))
 			continue;
 		rc = rebalance_one(c, js(s, "Spec.Name"), err);
-		/* The daemon keeps the tasks of a pod together, and others with their volumes. */
-		const char *why = rc < 0 && strstr(err->msg, " stay ") ? strstr(err->msg, "service ") : NULL;
-		if (!why)
+		if (rc >= 0 || err->cause != CAUSE_TASKS_STAY)
 			continue;
-		fprintf(stderr, "Left out: %s\n", why);
+		fprintf(stderr, "Left out: %s\n", err->msg + strlen(API_REFUSAL));
 		*err = (struct mesh_err){ 0 };
 		rc = 0;
 	}

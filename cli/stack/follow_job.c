@@ -173,13 +173,13 @@ static int deploy(struct cli *c, const json_t *job, const char *commit, struct m
 	if (checkout < 0)
 		return checkout;
 	first[strcspn(first, ",")] = '\0';
-	const struct compose_opts from = {
-		.env = { variable, &d }, .read = read_file, .arg = &d, .workdir = dirname(first), .no_folder = true
-	};
+	const struct compose_opts from = { .env = { variable, &d },
+		                           .read = read_file,
+		                           .arg = &d,
+		                           .workdir = dirname(first),
+		                           .no_folder = true,
+		                           .no_mounts = NO_MOUNTS };
 	int rc = stack_files_read(&in, &(struct stack_names){ &files, &env_files, &profiles }, &from, err);
-	char *reason = rc ? strstr(err->msg, "this text is in no folder") : NULL;
-	if (reason)
-		snprintf(reason, sizeof(err->msg) - (size_t)(reason - err->msg), NO_MOUNTS);
 	if (!rc)
 		rc = build_and_submit(&d, &in, err);
 	stack_files_fini(&in);

@@ -109,7 +109,7 @@ static bool is_reached(const struct survey *sv, const node_id *id)
 	for (size_t i = 0; i < sv->n; i++)
 		for (size_t k = 0; k < sv->v[i].report.peers.n; k++) {
 			const struct doctor_peer *p = &sv->v[i].report.peers.v[k];
-			if (ID_EQ(p->node, *id) && p->control && streq(p->control, "ok"))
+			if (ID_EQ(p->node, *id) && p->control && streq(p->control, DOCTOR_WAY_OK))
 				return true;
 		}
 	return false;
@@ -262,7 +262,7 @@ static void control_way(struct survey *sv, const struct doctor_node *d, const st
                         const struct doctor_peer *p)
 {
 	CLEAN_BUF struct buf b = { 0 };
-	if (!p->control || !*p->control || streq(p->control, "ok"))
+	if (!p->control || !*p->control || streq(p->control, DOCTOR_WAY_OK))
 		return;
 	blame_control(&b, d, to, is_refusal(p->control));
 	struct finding *f = finding_add(sv->out, FINDING_ERROR, "control", d->hostname,
@@ -277,8 +277,9 @@ static void control_way(struct survey *sv, const struct doctor_node *d, const st
 static void images_way(struct survey *sv, const struct doctor_node *d, const struct doctor_node *to,
                        const struct doctor_peer *p)
 {
-	bool cut = streq(p->tunnel, "no answer") || (p->control && *p->control && !streq(p->control, "ok"));
-	if (!p->images || !*p->images || streq(p->images, "ok") || cut)
+	bool cut =
+		streq(p->tunnel, DOCTOR_WAY_SILENT) || (p->control && *p->control && !streq(p->control, DOCTOR_WAY_OK));
+	if (!p->images || !*p->images || streq(p->images, DOCTOR_WAY_OK) || cut)
 		return; /* cut: reported as such */
 	CLEAN_BUF struct buf b = { 0 };
 	blame_both(&b, d, to, "TCP port 7946 out", "TCP port 7946 in");
@@ -361,7 +362,7 @@ static void no_path(struct survey *sv, const struct doctor_node *d, const struct
 static void tunnel_way(struct survey *sv, const struct doctor_node *d, const struct doctor_node *to)
 {
 	const struct doctor_peer *back = doctor_peer_of(to, &d->id);
-	if (back && !back->size_max && streq(back->tunnel, "no answer") && d > to)
+	if (back && !back->size_max && streq(back->tunnel, DOCTOR_WAY_SILENT) && d > to)
 		return;
 	if (strs_has(&d->pathless, to->id.s) || strs_has(&to->pathless, d->id.s)) {
 		bool own = strs_has(&d->pathless, to->id.s);
@@ -381,7 +382,7 @@ static void secret_way(struct survey *sv, const struct doctor_node *d, const str
                        const struct doctor_peer *p)
 {
 	const struct doctor_peer *back = doctor_peer_of(to, &d->id);
-	if (d < to && back && streq(p->encryption, "no answer") && streq(back->encryption, "no answer"))
+	if (d < to && back && streq(p->encryption, DOCTOR_WAY_SILENT) && streq(back->encryption, DOCTOR_WAY_SILENT))
 		closed_port(sv, "encrypt", d, to, sv->port + 1, "their tasks on encrypted networks cannot talk");
 }
 
@@ -412,9 +413,9 @@ static void ways(struct survey *sv, const struct doctor_node *d)
 		control_way(sv, d, to, p);
 		images_way(sv, d, to, p);
 		secret_way(sv, d, to, p);
-		if (streq(p->tunnel, "no answer"))
+		if (streq(p->tunnel, DOCTOR_WAY_SILENT))
 			tunnel_way(sv, d, to);
-		else if (streq(p->tunnel, "ok"))
+		else if (streq(p->tunnel, DOCTOR_WAY_OK))
 			mtu_way(sv, d, to, p);
 		else if (p->tunnel && *p->tunnel) {
 			struct finding *f =

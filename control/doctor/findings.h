@@ -11,6 +11,10 @@
 
 #define DOCTOR_NAT_PORT 3 /* added to the tunnel's port: that of nodes behind NAT (dataplane/parts/nat/) */
 
+/* The two results of a way that decisions read. They are values of the API, and never change. */
+#define DOCTOR_WAY_OK "ok"
+#define DOCTOR_WAY_SILENT "no answer"
+
 /* The connection from a node to another one. */
 struct doctor_peer {
 	node_id node;

@@ -212,7 +212,7 @@ static void name_tunnel(const struct inquiry *q, const struct doctor_node *d, co
 	char what[32];
 	const struct doctor_node *first = d < to ? d : to, *second = d < to ? to : d;
 	buf_printf(&s->text, "in the tunnel between %s and %s", first->hostname, second->hostname);
-	if (streq(tunnel_of(d, to), "no answer")) {
+	if (streq(tunnel_of(d, to), DOCTOR_WAY_SILENT)) {
 		s->mend = "see the finding 'tunnel' of the two";
 		return;
 	}
@@ -227,10 +227,10 @@ static bool between_tasks(const struct inquiry *q, const struct doctor_attempt *
 	if (a->kind != DOCTOR_TASKS && a->kind != DOCTOR_BACKEND)
 		return false;
 	const struct doctor_peer *p = doctor_peer_of(from, &to->id);
-	if (p && streq(p->encryption, "no answer")) {
+	if (p && streq(p->encryption, DOCTOR_WAY_SILENT)) {
 		buf_printf(&s->text, "between %s and %s, which have not agreed on a key", from->hostname, to->hostname);
 		s->mend = "see the finding 'encrypt' of the two";
-	} else if (from != to && a->end == DOCTOR_SILENT && !streq(tunnel_of(from, to), "ok")) {
+	} else if (from != to && a->end == DOCTOR_SILENT && !streq(tunnel_of(from, to), DOCTOR_WAY_OK)) {
 		name_tunnel(q, from, to, s);
 	} else {
 		buf_printf(&s->text, "on %s%s%s", from->hostname, from == to ? "" : " or ",
@@ -246,7 +246,7 @@ static bool before_the_holder(const struct inquiry *q, const struct doctor_attem
 	const struct doctor_node *from = node_of(q, a->from.s), *to = node_of(q, a->to.s);
 	if (a->kind != DOCTOR_EGRESS)
 		return false;
-	if (streq(tunnel_of(from, to), "no answer")) {
+	if (streq(tunnel_of(from, to), DOCTOR_WAY_SILENT)) {
 		name_tunnel(q, from, to, s);
 		return true;
 	}
@@ -272,8 +272,8 @@ enum tunnel { TUNNEL_UNKNOWN, TUNNEL_WORKS, TUNNEL_CUT };
 static enum tunnel tunnel_state(const struct inquiry *q, const struct doctor_node *d, const struct doctor_node *to)
 {
 	enum tunnel state = TUNNEL_UNKNOWN;
-	if (streq(tunnel_of(d, to), "ok") || streq(tunnel_of(d, to), "no answer"))
-		return streq(tunnel_of(d, to), "ok") ? TUNNEL_WORKS : TUNNEL_CUT;
+	if (streq(tunnel_of(d, to), DOCTOR_WAY_OK) || streq(tunnel_of(d, to), DOCTOR_WAY_SILENT))
+		return streq(tunnel_of(d, to), DOCTOR_WAY_OK) ? TUNNEL_WORKS : TUNNEL_CUT;
 	VEC_EACH(&q->plan->attempts, const struct doctor_attempt, b) {
 		if (b->kind != DOCTOR_TASKS || !ID_EQ(b->from, d->id) || !ID_EQ(b->to, to->id))
 			continue;

@@ -9,10 +9,8 @@ static const char sentence[] = ". This change may still take effect: look before
 int mesh_fail_unsure(struct mesh_err *err, int code, const char *why)
 {
 	struct mesh_err made = { .code = code };
-	const char *said = strstr(why, sentence);
-	size_t n = said ? (size_t)(said - why) : strlen(why), room = sizeof(made.msg) - sizeof(sentence);
 	/* A long reason is cut, never the sentence. */
-	snprintf(made.msg, sizeof(made.msg), "%.*s%s", (int)(n < room ? n : room), why, sentence);
+	snprintf(made.msg, sizeof(made.msg), "%.*s%s", (int)(sizeof(made.msg) - sizeof(sentence)), why, sentence);
 	*err = made;
 	return code;
 }

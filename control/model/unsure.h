@@ -9,7 +9,7 @@
 
 #include "base/core/err.h"
 
-/* Fills err with why and the sentence that the change may still take effect, once. why may be err's own text. Returns code. */
+/* Fills err with why and the sentence that the change may still take effect. why may be err's own text. Returns code. */
 int mesh_fail_unsure(struct mesh_err *err, int code, const char *why);
 
 /* Does a request of this HTTP method change anything? */

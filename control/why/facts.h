@@ -57,6 +57,7 @@ struct why_task {
 	/* Of its last health check: */
 	uint32_t failed_checks; /* in a row */
 	int64_t check_code;     /* -1: it took too long, or did not start */
+	bool check_late;
 	char *check_output;
 	char *log_trouble;       /* why the receiver of its log driver takes nothing */
 	char *blocked, *unblock; /* the firewall rule that closes its node's way out, and the remedy */

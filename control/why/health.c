@@ -137,7 +137,7 @@ struct finding *why_unhealthy(struct inquiry *q, int severity, const struct md_t
 		            "the health check cannot run: its command is mistyped, or not in the image");
 		finding_mend(f, "correct the check, with a program that the image has");
 		why_update(q, f, "--health-cmd 'COMMAND'");
-	} else if (text_has_any(facts->check_output, "exceeded timeout")) {
+	} else if (facts->check_late || legacy_check_is_late(facts->check_output)) {
 		int64_t timeout = health_of(t)->timeout > 0 ? health_of(t)->timeout : 30 * NS_PER_SEC;
 		f = why_add(q, severity, FOUND_HEALTH, "the health check takes longer than its timeout");
 		finding_mend(f, "give it more time, or use a check that ends sooner");

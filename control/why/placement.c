@@ -17,6 +17,7 @@
 struct refusals {
 	struct map hosts; /* reason -> struct str_list */
 	size_t tried;
+	bool lack_cpu, lack_memory;
 	/* The node that came furthest in the scheduler's checks: */
 	const struct md_node *node;
 	enum sched_filter filter;
@@ -41,9 +42,15 @@ static const char *unmet(const struct md_task_spec *spec, const struct md_node *
 	return i < 0 ? NULL : spec->placement->constraints.v[i];
 }
 
+static void note_lack(struct refusals *r, enum cause cause)
+{
+	r->lack_cpu |= cause == CAUSE_LACKS_CPU;
+	r->lack_memory |= cause == CAUSE_LACKS_MEMORY;
+}
+
 /* Asks a scheduler that knows only this node and its tasks. */
 static enum sched_filter try_node(struct inquiry *q, const struct md_task *t, const struct md_node *n,
-                                  const char **reason)
+                                  struct refusals *r, const char **reason)
 {
 	char text[SCHED_TEXT_MAX], detail[SCHED_TEXT_MAX];
 	struct mesh_rng rng = { 0 };
@@ -56,7 +63,7 @@ static enum sched_filter try_node(struct inquiry *q, const struct md_task *t, co
 		if (l.v[i] != t)
 			sched_task_put(s, l.v[i]);
 	mesh_id_set(copy->node.s, n->meta.id);
-	sched_explain(s, copy, text, detail);
+	note_lack(r, sched_explain(s, copy, text, detail));
 	enum sched_filter f = sched_confirm(s, copy);
 	*reason = *detail                   ? why_text(q, "%s", detail)
 	          : f == SCHED_MAX_REPLICAS ? "it has as many tasks of the service as --replicas-max-per-node allows"
@@ -95,7 +102,7 @@ static void assess_node(struct inquiry *q, const struct md_task *t, const struct
 		f = SCHED_NOT_READY;
 		rank = 4; /* it would take the task as soon as it is back */
 	} else if (t && r->tried++ < TRIED_MAX) {
-		f = try_node(q, t, n, &reason);
+		f = try_node(q, t, n, r, &reason);
 	}
 	if (!reason)
 		return;
@@ -103,7 +110,7 @@ static void assess_node(struct inquiry *q, const struct md_task *t, const struct
 		map_put(&r->hosts, reason, XNEW(struct str_list));
 	strs_add(map_get(&r->hosts, reason), why_host(q, n->meta.id));
 	if (rank > r->rank)
-		*r = (struct refusals){ r->hosts, r->tried, n, f, rank, constraint };
+		*r = (struct refusals){ r->hosts, r->tried, r->lack_cpu, r->lack_memory, n, f, rank, constraint };
 }
 
 /* Labels may differ by one letter on purpose, as rack1 and rack2 do, so no command is advised. */
@@ -145,14 +152,13 @@ static void mend_constraint(struct inquiry *q, struct finding *f, const struct r
 	why_update(q, f, "--constraint-rm %s", why_quote(q, r->constraint));
 }
 
-static void mend_resources(struct inquiry *q, struct finding *f)
+static void mend_resources(struct inquiry *q, struct finding *f, const struct refusals *nodes)
 {
 	const struct md_resource_requirements *r = q->service->spec.task.resources;
-	const char *said = why_join(q, &f->evidence);
 	finding_mend(f, "reserve less, or add a node with room");
-	if (strstr(said, "cpu: "))
+	if (nodes->lack_cpu)
 		why_update(q, f, "--reserve-cpu CPUS");
-	if (strstr(said, "memory: "))
+	if (nodes->lack_memory)
 		why_update(q, f, "--reserve-memory SIZE");
 	if (!f->commands.n && r && r->reservations && r->reservations->generic.n)
 		why_update(q, f, "--generic-resource-rm %s",
@@ -167,7 +173,7 @@ static void mend_placement(struct inquiry *q, struct finding *f, const struct re
 	if (r->filter == SCHED_CONSTRAINT) {
 		mend_constraint(q, f, r);
 	} else if (r->filter == SCHED_RESOURCES) {
-		mend_resources(q, f);
+		mend_resources(q, f, r);
 	} else if (r->filter == SCHED_NOT_READY && r->node && r->node->status.state == MD_NODE_READY) {
 		finding_mend(f, "let a node take tasks again");
 		finding_command(f, "meshctl node update --availability active %s", host);
@@ -215,8 +221,10 @@ static void tell_nodes(struct inquiry *q, struct finding *f, const struct md_tas
 		strs_clear(e->value);
 		free(e->value);
 	}
-	if (t && (!shown || r.tried > TRIED_MAX || md_pod_name(&t->service_labels)))
-		finding_evidence(f, "the scheduler: %s; %s", t->status.err, t->status.message ? t->status.message : "");
+	if (t && (!shown || r.tried > TRIED_MAX || md_pod_name(&t->service_labels))) {
+		finding_evidence(f, "the scheduler: %s; %s", t->status.err, t->status.message ?: "");
+		note_lack(&r, md_task_cause(t));
+	}
 	mend_placement(q, f, &r);
 	map_fini(&r.hosts);
 }

@@ -12,5 +12,7 @@ bool md_http_label_is(const char *label, const char *key);
 bool md_http_any_has(const struct str_map *labels, const char *key);
 /* The first label that nodes below MD_RELEASES_LEVEL cannot serve, or NULL. */
 const char *md_http_first_option(const struct str_map *labels);
-/* Makes an error about "label mesh.http.KEY" name the label of a further route. route may be NULL. Returns code. */
-int md_http_blame(const char *route, int code, struct mesh_err *err);
+/* Prefixes err with the label that gives a route the key, or without a key with the route. route: NULL for the main one. */
+int md_http_blame(const char *route, const char *key, int code, struct mesh_err *err);
+#define MD_HTTP_FAIL(route, key, err, ...) md_http_blame(route, key, mesh_fail(err, MESH_E_INVALID, __VA_ARGS__), err)
+#define MD_HTTP_KEY(label) (&(label)[strlen(MD_LABEL_HTTP)])

@@ -7,6 +7,7 @@
 #include "base/os/clock.h"
 #include "base/core/mem.h"
 #include "base/net/ip_addr.h"
+#include "base/spec/routes/further.h"
 #include "base/spec/routes/route.h"
 
 #define DIGITS "0123456789"
@@ -380,20 +381,20 @@ static int check_option(const struct str_map *all, const char *key, const char *
 	return check_value(o, value, err);
 }
 
-int door_options_check(const struct str_map *options, struct mesh_err *err)
+int door_options_check(const char *route, const struct str_map *options, struct mesh_err *err)
 {
 	size_t sent = 0;
 	if (options->n > OPTIONS_MAX)
-		return mesh_fail(err, MESH_E_INVALID, "labels " MD_LABEL_HTTP "*: a route has at most %d options",
-		                 OPTIONS_MAX);
+		return MD_HTTP_FAIL(route, NULL, err, "labels " MD_LABEL_HTTP "*: a route has at most %d options",
+		                    OPTIONS_MAX);
 	LIST_EACH(options, const struct str_pair, p)
 		if (check_option(options, p->key, p->value, &sent, err))
-			return mesh_wrap(err, MESH_E_INVALID, "label " MD_LABEL_HTTP "%.100s", p->key);
+			return md_http_blame(route, p->key, MESH_E_INVALID, err);
 
 	if (streq(smap_get(options, DOOR_BACKEND_TLS), "verify") == !smap_get(options, DOOR_BACKEND_ROOT))
-		return mesh_fail(err, MESH_E_INVALID,
-		                 "label " MD_LABEL_HTTP DOOR_BACKEND_TLS
-		                 ": verify needs " MD_LABEL_HTTP DOOR_BACKEND_ROOT "=SECRET, and insecure has no root");
+		return MD_HTTP_FAIL(route, DOOR_BACKEND_TLS, err,
+		                    "verify needs " MD_LABEL_HTTP DOOR_BACKEND_ROOT
+		                    "=SECRET, and insecure has no root");
 	return 0;
 }
 

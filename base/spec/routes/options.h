@@ -17,7 +17,8 @@
 #define DOOR_BACKEND_NAME "backend.tls.name"
 #define DOOR_HEADER_BYTES_MAX 8192 /* that the options of a route add to a message */
 
-int door_options_check(const struct str_map *options, struct mesh_err *err) MESH_MUST_CHECK;
+/* route: the name of a further one, for errors; may be NULL. */
+int door_options_check(const char *route, const struct str_map *options, struct mesh_err *err) MESH_MUST_CHECK;
 /* Adds the protections and the TLS to tasks of the main route, about which a further one is silent, and removes those that it sets to "none". */
 void door_options_inherit(struct str_map *options, const struct str_map *from);
 void door_options_sort(struct str_map *options);

@@ -11,6 +11,7 @@
 #define PART_MAX 63 /* characters between two dots of a name */
 #define FURTHER_MAX 32
 #define ROUTE_NAME_MAX 40
+#define UNREADABLE "with " MD_LABEL_HTTP_TLS "=passthrough the proxy cannot read requests"
 #define SEPARATORS ", "
 
 static const char *const protocol_text[] = { "http", "h2c" };
@@ -122,7 +123,7 @@ static int tidy_secret(char *name, const char *given, struct mesh_err *err)
 }
 
 /* Reads "a,b c", which has at most max parts. tidy checks a part and gives it its one spelling. */
-static int read_list(const struct str_map *labels, const char *label, size_t max,
+static int read_list(const struct str_map *labels, const char *route, const char *label, size_t max,
                      int (*tidy)(char *part, const char *given, struct mesh_err *err), struct str_list *out,
                      struct mesh_err *err)
 {
@@ -133,16 +134,16 @@ static int read_list(const struct str_map *labels, const char *label, size_t max
 		CLEAN_FREE char *given = xstrndup(p, strcspn(p, SEPARATORS));
 		CLEAN_FREE char *part = xstrdup(given);
 		if (n > max)
-			return mesh_fail(err, MESH_E_INVALID, "label %s: more than %zu parts", label, max);
+			return MD_HTTP_FAIL(route, MD_HTTP_KEY(label), err, "more than %zu parts", max);
 		if (tidy(part, given, err))
-			return mesh_wrap(err, MESH_E_INVALID, "label %s", label);
+			return md_http_blame(route, MD_HTTP_KEY(label), MESH_E_INVALID, err);
 		strs_add_once(out, part);
 		p += strlen(given);
 	}
-	return out->n ? 0 : mesh_fail(err, MESH_E_INVALID, "label %s: empty: remove it instead", label);
+	return out->n ? 0 : MD_HTTP_FAIL(route, MD_HTTP_KEY(label), err, "empty: remove it instead");
 }
 
-static int read_choice(const struct str_map *labels, const char *label, const struct sch_enum *names,
+static int read_choice(const struct str_map *labels, const char *route, const char *label, const struct sch_enum *names,
                        const char *allowed, int *out, struct mesh_err *err)
 {
 	const char *value = smap_get(labels, label);
@@ -151,7 +152,7 @@ static int read_choice(const struct str_map *labels, const char *label, const st
 			*out = (int)i;
 			return 0;
 		}
-	return value ? mesh_fail(err, MESH_E_INVALID, "label %s: '%s' is none of %s", label, value, allowed) : 0;
+	return value ? MD_HTTP_FAIL(route, MD_HTTP_KEY(label), err, "'%s' is none of %s", value, allowed) : 0;
 }
 
 uint32_t md_http_port(const struct str_map *labels)
@@ -161,14 +162,13 @@ uint32_t md_http_port(const struct str_map *labels)
 	return port <= UINT16_MAX ? (uint32_t)port : 0;
 }
 
-static int read_port(const struct str_map *labels, uint32_t *out, struct mesh_err *err)
+static int read_port(const struct str_map *labels, const char *route, uint32_t *out, struct mesh_err *err)
 {
 	const char *value = smap_get(labels, MD_LABEL_HTTP_PORT);
 	*out = md_http_port(labels);
 	if (!value || *out || streq(value, "auto"))
 		return 0;
-	return mesh_fail(err, MESH_E_INVALID,
-	                 "label " MD_LABEL_HTTP_PORT ": '%s' is neither a port of 1 to 65535 nor auto", value);
+	return MD_HTTP_FAIL(route, "port", err, "'%s' is neither a port of 1 to 65535 nor auto", value);
 }
 
 /* The first of these labels that is there, or NULL. */
@@ -187,22 +187,19 @@ static int check_together(const struct str_map *labels, const struct md_http *h,
 	if (!key)
 		key = md_http_first_option(labels);
 	if (key && !h->hosts.n)
-		return mesh_fail(err, MESH_E_INVALID, "label %s: means nothing without " MD_LABEL_HTTP_HOST "=NAME",
-		                 key);
+		return MD_HTTP_FAIL(h->name, MD_HTTP_KEY(key), err,
+		                    "means nothing without " MD_LABEL_HTTP_HOST "=NAME");
 	key = ANY_OF(labels, MD_LABEL_HTTP_PATH, MD_LABEL_HTTP_PROTOCOL);
 	if (key && h->tls == DOOR_TLS_PASSTHROUGH)
-		return mesh_fail(err, MESH_E_INVALID,
-		                 "label %s: with " MD_LABEL_HTTP_TLS "=passthrough the proxy cannot read requests",
-		                 key);
+		return MD_HTTP_FAIL(h->name, MD_HTTP_KEY(key), err, UNREADABLE);
 	key = ANY_OF(labels, MD_LABEL_HTTP_CERTIFICATE, MD_LABEL_HTTP_ISSUER);
 	if (key && !door_tls_ends_here(h->tls))
-		return mesh_fail(err, MESH_E_INVALID,
-		                 "label %s: with " MD_LABEL_HTTP_TLS "=%s the proxy needs no certificate", key,
-		                 tls_text[h->tls]);
+		return MD_HTTP_FAIL(h->name, MD_HTTP_KEY(key), err,
+		                    "with " MD_LABEL_HTTP_TLS "=%s the proxy needs no certificate", tls_text[h->tls]);
 	if (h->secrets.n && smap_get(labels, MD_LABEL_HTTP_ISSUER))
-		return mesh_fail(err, MESH_E_INVALID,
-		                 "labels " MD_LABEL_HTTP_CERTIFICATE " and " MD_LABEL_HTTP_ISSUER
-		                 ": both say where the certificate comes from: remove one");
+		return MD_HTTP_FAIL(h->name, NULL, err,
+		                    "labels " MD_LABEL_HTTP_CERTIFICATE " and " MD_LABEL_HTTP_ISSUER
+		                    ": both say where the certificate comes from: remove one");
 	return 0;
 }
 
@@ -258,29 +255,30 @@ static int read_options(const struct str_map *labels, const struct md_http *pare
 			smap_set(&h->options, p->key + strlen(MD_LABEL_HTTP), p->value);
 	if (parent)
 		door_options_inherit(&h->options, &parent->options);
-	if (door_options_check(&h->options, err))
+	if (door_options_check(h->name, &h->options, err))
 		return MESH_E_INVALID;
 	door_options_sort(&h->options);
 	if (h->options.n && h->tls == DOOR_TLS_PASSTHROUGH)
-		return mesh_fail(err, MESH_E_INVALID,
-		                 "label " MD_LABEL_HTTP "%s: with " MD_LABEL_HTTP_TLS
-		                 "=passthrough the proxy cannot read requests",
-		                 h->options.v[0].key);
+		return MD_HTTP_FAIL(h->name, h->options.v[0].key, err, UNREADABLE);
 	return 0;
 }
 
 static int read_route(const struct str_map *labels, const struct md_http *parent, struct md_http *out,
                       struct mesh_err *err)
 {
-	if (read_list(labels, MD_LABEL_HTTP_HOST, DOOR_HOSTS_MAX, tidy_host, &out->hosts, err) ||
-	    read_list(labels, MD_LABEL_HTTP_PATH, DOOR_PATHS_MAX, tidy_path, &out->paths, err) ||
-	    read_list(labels, MD_LABEL_HTTP_CERTIFICATE, 2, tidy_secret, &out->secrets, err) ||
-	    read_port(labels, &out->port, err) ||
-	    read_choice(labels, MD_LABEL_HTTP_PROTOCOL, &door_protocol_names, "http, h2c", &out->protocol, err) ||
-	    read_choice(labels, MD_LABEL_HTTP_PROXY_PROTOCOL, &door_proxy_protocol_names, "off, v1, v2",
+	const char *route = out->name;
+	if (read_list(labels, route, MD_LABEL_HTTP_HOST, DOOR_HOSTS_MAX, tidy_host, &out->hosts, err) ||
+	    read_list(labels, route, MD_LABEL_HTTP_PATH, DOOR_PATHS_MAX, tidy_path, &out->paths, err) ||
+	    read_list(labels, route, MD_LABEL_HTTP_CERTIFICATE, 2, tidy_secret, &out->secrets, err) ||
+	    read_port(labels, route, &out->port, err) ||
+	    read_choice(labels, route, MD_LABEL_HTTP_PROTOCOL, &door_protocol_names, "http, h2c", &out->protocol,
+	                err) ||
+	    read_choice(labels, route, MD_LABEL_HTTP_PROXY_PROTOCOL, &door_proxy_protocol_names, "off, v1, v2",
 	                &out->proxy_protocol, err) ||
-	    read_choice(labels, MD_LABEL_HTTP_TLS, &door_tls_names, "on, optional, off, passthrough", &out->tls, err) ||
-	    read_choice(labels, MD_LABEL_HTTP_ISSUER, &md_issuer_names, "auto, acme, cluster", &out->issuer, err) ||
+	    read_choice(labels, route, MD_LABEL_HTTP_TLS, &door_tls_names, "on, optional, off, passthrough", &out->tls,
+	                err) ||
+	    read_choice(labels, route, MD_LABEL_HTTP_ISSUER, &md_issuer_names, "auto, acme, cluster", &out->issuer,
+	                err) ||
 	    read_options(labels, parent, out, err))
 		return MESH_E_INVALID;
 	if (out->hosts.n && !out->paths.n)
@@ -339,15 +337,13 @@ static int names_of_further(const struct str_map *labels, struct str_list *out, 
 	return 0;
 }
 
-int md_http_blame(const char *route, int code, struct mesh_err *err)
+int md_http_blame(const char *route, const char *key, int code, struct mesh_err *err)
 {
-	static const char begin[] = "label " MD_LABEL_HTTP;
-	if (!route || !err)
-		return code;
-	if (!starts_with(err->msg, begin))
-		return mesh_wrap(err, code, "route %s", route);
-	CLEAN_FREE char *rest = xstrdup(err->msg + strlen(begin));
-	return mesh_fail(err, code, "label " MD_LABEL_HTTP_ROUTES "%s.%s", route, rest);
+	if (!key)
+		return route ? mesh_wrap(err, code, "route %s", route) : code;
+	if (route)
+		return mesh_wrap(err, code, "label " MD_LABEL_HTTP_ROUTES "%s.%.100s", route, key);
+	return mesh_wrap(err, code, "label " MD_LABEL_HTTP "%.100s", key);
 }
 
 int md_http_parse(const struct str_map *labels, struct md_http *out, struct mesh_err *err)
@@ -362,7 +358,7 @@ int md_http_parse(const struct str_map *labels, struct md_http *out, struct mesh
 		r->name = xstrdup(names.v[i]);
 		labels_of_further(labels, r->name, &own);
 		if (read_route(&own, out, r, err))
-			return md_http_blame(r->name, MESH_E_INVALID, err);
+			return MESH_E_INVALID;
 	}
 	return 0;
 }

@@ -53,7 +53,7 @@ int enroll_remote(const struct enrollment *e, struct remote *out, struct mesh_er
 static int log_in(struct machine *m, const char *known_hosts, struct mesh_err *err)
 {
 	CLEAN_FREE char *unproven = access(known_hosts, F_OK) ? xasprintf("%s.new", known_hosts) : NULL;
-	struct remote r = { .target = xstrdup(m->at.target) };
+	struct remote r = { .target = xstrdup(m->at.target), .created = true };
 	struct remote_run greet = { .settings = "", .script = ":" },
 			  wait = { .settings = "", .script = await_cloud_init };
 
@@ -70,7 +70,7 @@ static int log_in(struct machine *m, const char *known_hosts, struct mesh_err *e
 	}
 	if (!rc && unproven && rename(unproven, known_hosts))
 		rc = mesh_fail(err, -errno, "cannot keep its host key in %s", known_hosts);
-	if (rc && !unproven && strstr(err->msg, "Host key verification failed"))
+	if (rc && !unproven && err->cause == CAUSE_HOST_KEY)
 		rc = mesh_fail(err, MESH_E_CONFLICT, "%s has another host key than at the first login (%s)", r.target,
 		               known_hosts);
 	buf_fini(&greet.out);
@@ -90,9 +90,6 @@ int enroll_await_boot(struct machine *m, const char *known_hosts, struct mesh_er
 		int rc = log_in(m, known_hosts, err);
 		if (rc != MESH_E_CLOSED && rc != MESH_E_FORBIDDEN && rc != MESH_E_RUNTIME)
 			return rc;
-		char *advice = rc == MESH_E_CLOSED ? strstr(err->msg, ". ") : NULL;
-		if (advice) /* it is for machines that the user has set up */
-			*advice = 0;
 		if (clock_mono_ms() > end_ms)
 			return mesh_wrap(err, rc, "no login by ssh within %d minutes", BOOT_MINUTES);
 		machine_say(m, "waiting for ssh (%s)", err->msg);

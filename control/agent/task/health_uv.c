@@ -84,6 +84,7 @@ static void keep_result(struct health *h, bool ok)
 	ps->v[ps->n++] = (struct agent_probe){ .start = now - (clock_mono_ns() - h->began),
 		                               .end = now,
 		                               .code = h->timed_out ? -1 : h->code,
+		                               .late = h->timed_out,
 		                               .output = late ? TAKE(late) : xstrndup(h->last, h->last_len) };
 	ps->failing = ok ? 0 : ps->failing + 1;
 }

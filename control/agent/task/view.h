@@ -9,6 +9,7 @@
 struct agent_probe { /* one run of a health check; wall clock, ns */
 	int64_t start, end;
 	int code;
+	bool late; /* it has exceeded its timeout */
 	char *output;
 };
 struct agent_probes { /* the last runs, oldest first */

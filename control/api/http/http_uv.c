@@ -323,16 +323,18 @@ void req_reply_id(struct req *r, unsigned status, const char *key, const char *i
 	req_reply_close(r, status, &w);
 }
 
-static void reply_message(struct req *r, unsigned status, const char *text)
+static void reply_message(struct req *r, unsigned status, const char *text, enum cause cause)
 {
 	struct jw w = jw_begin('{');
 	jw_kstr(&w, "message", text);
+	if (cause && starts_with(r->path ?: "", "/_mesh/"))
+		jw_kint(&w, "Cause", cause);
 	req_reply_close(r, status, &w);
 }
 
 void req_fail(struct req *r, int code, const struct mesh_err *err)
 {
-	reply_message(r, (unsigned)mesh_code_http(code), mesh_err_text(err, code));
+	reply_message(r, (unsigned)mesh_code_http(code), mesh_err_text(err, code), err ? err->cause : CAUSE_NONE);
 }
 
 bool req_goes_on(struct req *r, int code, const struct mesh_err *err)
@@ -346,7 +348,7 @@ void req_error(struct req *r, unsigned status, const char *fmt, ...)
 {
 	char text[800];
 	FORMAT_ARGS(text, fmt);
-	reply_message(r, status, text);
+	reply_message(r, status, text, CAUSE_NONE);
 }
 
 /* ---- the server ------------------------------------------------------------------------------- */

@@ -8,9 +8,6 @@
 #include "control/features/door/routes/calls.h"
 #include "control/model/labels/labels.h"
 
-#define BASIC "label " MD_LABEL_HTTP DOOR_AUTH_BASIC
-#define FORWARD "label " MD_LABEL_HTTP DOOR_AUTH_FORWARD
-
 static int add_users(const struct store *s, const struct str_map *labels, const char *name, struct str_map *out,
                      struct mesh_err *err)
 {
@@ -18,11 +15,10 @@ static int add_users(const struct store *s, const struct str_map *labels, const 
 	if (!secret)
 		return mesh_fail(
 			err, MESH_E_INVALID,
-			BASIC
-			": secret %.80s not found: create it with htpasswd -nB USER | meshctl secret create %.80s -",
+			"secret %.80s not found: create it with htpasswd -nB USER | meshctl secret create %.80s -",
 			name, name);
 	if (htpasswd_parse(&secret->spec.data, out, err))
-		return mesh_wrap(err, MESH_E_INVALID, BASIC ": secret %s", secret->spec.name);
+		return mesh_wrap(err, MESH_E_INVALID, "secret %s", secret->spec.name);
 	return 0;
 }
 
@@ -33,7 +29,7 @@ int auth_users(const struct store *s, const struct str_map *labels, const struct
 	door_option_list(smap_get(&r->options, DOOR_AUTH_BASIC), &names);
 	for (size_t i = 0; i < names.n; i++)
 		if (add_users(s, labels, names.v[i], out, err))
-			return md_http_blame(r->name, MESH_E_INVALID, err);
+			return md_http_blame(r->name, DOOR_AUTH_BASIC, MESH_E_INVALID, err);
 	return 0;
 }
 
@@ -50,12 +46,12 @@ const struct md_service *auth_service(const struct store *s, const struct str_ma
 		return svc;
 	if (svc)
 		mesh_fail(err, MESH_E_INVALID,
-		          FORWARD ": the proxy does not reach the tasks of '%s', so nobody gets in: meshctl service "
-		                  "update --label-add " MD_LABEL_HTTP_PORT "=auto %s",
+		          "the proxy does not reach the tasks of '%s', so nobody gets in: meshctl service "
+		          "update --label-add " MD_LABEL_HTTP_PORT "=auto %s",
 		          svc->spec.name, svc->spec.name);
 	else
-		mesh_fail(err, MESH_E_INVALID, FORWARD ": nobody gets in until there is a service '%s'", url.service);
-	md_http_blame(r->name, MESH_E_INVALID, err);
+		mesh_fail(err, MESH_E_INVALID, "nobody gets in until there is a service '%s'", url.service);
+	md_http_blame(r->name, DOOR_AUTH_FORWARD, MESH_E_INVALID, err);
 	return NULL;
 }
 
@@ -110,10 +106,10 @@ static int check_users(const struct store *s, const struct md_service_spec *spec
 		ms += htpasswd_crypt_ms(e->key);
 	if (ms <= HTPASSWD_START_MAX_MS)
 		return 0;
-	return mesh_fail(err, MESH_E_INVALID,
-	                 BASIC ": the proxy computes the hash of each user of the cluster when it starts, which would "
-	                       "take over %d s: use a lower cost (htpasswd -nB USER), or forward authentication",
-	                 HTPASSWD_START_MAX_MS / 1000);
+	return MD_HTTP_FAIL(NULL, DOOR_AUTH_BASIC, err,
+	                    "the proxy computes the hash of each user of the cluster when it starts, which would "
+	                    "take over %d s: use a lower cost (htpasswd -nB USER), or forward authentication",
+	                    HTPASSWD_START_MAX_MS / 1000);
 }
 
 static int check_split(const struct store *s, const struct md_service_spec *owner, const struct md_service *target,

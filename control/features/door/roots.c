@@ -6,21 +6,19 @@
 #include "control/features/door/certs/own.h"
 #include "control/features/door/x509/bundle.h"
 
-#define LABEL "label " MD_LABEL_HTTP DOOR_BACKEND_ROOT
-
 static int read_roots(const struct store *s, const struct str_map *labels, const char *name, char **pem,
                       struct mesh_err *err)
 {
 	const struct md_secret *secret = own_secret_named(s, labels, name);
 	if (!secret)
 		return mesh_fail(err, MESH_E_INVALID,
-		                 LABEL ": secret %.80s not found: create it with meshctl secret create %.80s ROOT.pem",
-		                 name, name);
+		                 "secret %.80s not found: create it with meshctl secret create %.80s ROOT.pem", name,
+		                 name);
 
 	CLEAN_BUF struct buf text = { 0 };
 	buf_put(&text, secret->spec.data.p, secret->spec.data.n);
 	if (bundle_read_roots(buf_str(&text), pem, err))
-		return mesh_wrap(err, MESH_E_INVALID, LABEL ": secret %s", secret->spec.name);
+		return mesh_wrap(err, MESH_E_INVALID, "secret %s", secret->spec.name);
 	return 0;
 }
 
@@ -30,6 +28,6 @@ int roots_of_route(const struct store *s, const struct str_map *labels, const st
 	const char *name = smap_get(&r->options, DOOR_BACKEND_ROOT);
 	*pem = NULL;
 	if (name && read_roots(s, labels, name, pem, err))
-		return md_http_blame(r->name, MESH_E_INVALID, err);
+		return md_http_blame(r->name, DOOR_BACKEND_ROOT, MESH_E_INVALID, err);
 	return 0;
 }

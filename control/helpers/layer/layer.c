@@ -46,7 +46,7 @@ static int put_feed(const char *what, const char *dir, struct put_rules *rules, 
 	if (rc && rc != EINVAL)
 		return fail(what, why);
 	/* If the archive ends too early, the cause may be an error of the file, which feed_end returns. */
-	if (!rc || strstr(why, "EOF")) {
+	if (!rc || tar_is_cut()) {
 		tar_drain();
 		if (feed_end(hash, broke))
 			return fail(what, broke);

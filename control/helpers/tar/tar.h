@@ -71,6 +71,8 @@ int tar_next(struct tar_entry *e, char why[TAR_WHY]);
 ssize_t tar_read(const char **piece, int64_t max);
 /* Has tar_next met the zeros that end an archive? Without them it may have been cut off between two entries. */
 bool tar_ended(void);
+/* Has the input ended within a header or an entry? */
+bool tar_is_cut(void);
 /* Skips the rest of the entry's data without reading it. The source must go on with the next header. */
 void tar_skip(void);
 /*

@@ -27,7 +27,7 @@ static struct {
 	int64_t left, pad; /* of the entry's data */
 	tar_source_fn source;
 	tar_frame_fn frame;
-	bool ended;
+	bool ended, cut;
 } in = { .source = from_stdin };
 
 void tar_from(tar_source_fn source, tar_frame_fn frame)
@@ -92,6 +92,11 @@ bool tar_ended(void)
 	return in.ended;
 }
 
+bool tar_is_cut(void)
+{
+	return in.cut;
+}
+
 void tar_skip(void)
 {
 	in.left = in.pad = 0;
@@ -102,7 +107,8 @@ ssize_t tar_read(const char **piece, int64_t max)
 {
 	if (!in.left)
 		return 0;
-	if (!more())
+	in.cut = !more();
+	if (in.cut)
 		return -1;
 	max = max < in.left ? max : in.left;
 	size_t n = (int64_t)in.len < max ? in.len : (size_t)max;
@@ -161,6 +167,12 @@ static int refuse(char *why, const char *what)
 {
 	snprintf(why, TAR_WHY, "%s", what);
 	return -1;
+}
+
+static int refuse_cut(char *why)
+{
+	in.cut = true;
+	return refuse(why, "unexpected EOF");
 }
 
 static int refuse_entry(char *why, const struct tar_entry *e, const char *what)
@@ -298,7 +310,7 @@ static int read_extra(const struct header *h, char *why)
 	char *text = calloc(1, (size_t)size + 1);
 	int rc = 0;
 	if (!text || !tar_take(text, (size_t)size) || !pass_over(padding(size))) {
-		rc = refuse(why, "unexpected EOF");
+		rc = refuse_cut(why);
 	} else if (h->type == 'x') {
 		free(extra.pax);
 		extra.pax = text;
@@ -396,7 +408,7 @@ int tar_next(struct tar_entry *e, char why[TAR_WHY])
 {
 	struct header h;
 	if (!pass_over(in.left))
-		return refuse(why, "unexpected EOF");
+		return refuse_cut(why);
 	(void)pass_over(in.pad); /* an archive may end in the padding, as those of `docker build -f -` do */
 	in.left = in.pad = 0;
 	memset(e, 0, offsetof(struct tar_entry, xattrs));
@@ -407,7 +419,7 @@ int tar_next(struct tar_entry *e, char why[TAR_WHY])
 		if (!more() && !extra.pax_len && !*extra.name && !*extra.link)
 			return 0;
 		if (!tar_take(&h, BLOCK))
-			return refuse(why, "unexpected EOF");
+			return refuse_cut(why);
 		if (is_zeros(&h))
 			return read_end(why);
 		if (!sum_is_right(&h))

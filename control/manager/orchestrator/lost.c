@@ -8,8 +8,6 @@
 #include "control/manager/orchestrator/tasks.h"
 #include "control/model/labels/pod.h"
 
-#define NODE_REMOVED "node removed" /* the status message of a task that may not be replaced */
-
 /* ---- absent nodes ---- */
 
 struct absence {
@@ -158,8 +156,8 @@ bool lost_keep_history(struct reconcile *rec, struct slot *s, struct view *v)
 	e->status.state = MD_TASK_ORPHANED;
 	e->status.timestamp = e->meta.updated_at = rec->orch->now;
 	e->desired_state = MD_TASK_SHUTDOWN;
-	str_set(&e->status.message, NODE_REMOVED);
-	e->status.cause = CAUSE_NONE;
+	str_set(&e->status.message, "node removed");
+	e->status.cause = store_level(rec->orch->s) >= MD_CAUSES_LEVEL ? CAUSE_NODE_REMOVED : CAUSE_NONE;
 	str_set(&e->status.err, "outcome unknown: its node was removed, and its restart policy allows no other task");
 	v->t = e;
 	return true;
@@ -167,7 +165,7 @@ bool lost_keep_history(struct reconcile *rec, struct slot *s, struct view *v)
 
 bool lost_with_node(const struct md_task *t)
 {
-	return t->status.state == MD_TASK_ORPHANED && streq(t->status.message, NODE_REMOVED);
+	return t->status.state == MD_TASK_ORPHANED && md_task_cause(t) == CAUSE_NODE_REMOVED;
 }
 
 bool lost_ends_slot(struct reconcile *rec, const struct slot *s)

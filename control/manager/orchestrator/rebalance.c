@@ -134,11 +134,13 @@ int orch_rebalance(struct md_service *s, struct mesh_err *err)
 		return mesh_fail(err, MESH_E_INVALID, "service %s: only replicated services can be rebalanced",
 		                 s->spec.name);
 	if (md_pod_name(&s->spec.labels))
-		return mesh_fail(err, MESH_E_INVALID, "service %s: the tasks of a pod stay together", s->spec.name);
+		return mesh_fail_as(err, CAUSE_TASKS_STAY, MESH_E_INVALID,
+		                    "service %s: the tasks of a pod stay together", s->spec.name);
 	if (service_is(s, SERVICE_BOUND))
-		return mesh_fail(err, MESH_E_INVALID,
-		                 "service %s: its tasks stay with their volumes; meshctl volume move takes them along",
-		                 s->spec.name);
+		return mesh_fail_as(
+			err, CAUSE_TASKS_STAY, MESH_E_INVALID,
+			"service %s: its tasks stay with their volumes; meshctl volume move takes them along",
+			s->spec.name);
 	if (strategy && strcmp(strategy, "spread"))
 		return mesh_fail(err, MESH_E_INVALID, "service %s: its strategy is %s, which evens nothing out",
 		                 s->spec.name, strategy);

@@ -326,7 +326,7 @@ static void phrase(enum sched_filter f, size_t n, char out[96])
 }
 
 /* Names the constraint or resource that the first node of each kind of failure lacks. */
-static void add_detail(const struct ask *a, const struct snode *n, enum sched_filter f, char *out)
+static enum cause add_detail(const struct ask *a, const struct snode *n, enum sched_filter f, char *out)
 {
 	size_t len = strlen(out);
 	const char *sep = len ? "; " : "";
@@ -362,17 +362,21 @@ static void add_detail(const struct ask *a, const struct snode *n, enum sched_fi
 		snprintf(out + len, SCHED_TEXT_MAX - len, "%scpu: %.2f wanted, %.2f of %.2f free on %s", sep,
 		         (double)a->cpu / 1e9, (double)(have->nano_cpus - n->cpu_used) / 1e9,
 		         (double)have->nano_cpus / 1e9, n->node->description.hostname);
+		return CAUSE_LACKS_CPU;
 	} else if (f == SCHED_RESOURCES && a->memory && n->memory_used + a->memory > have->memory_bytes) {
 		snprintf(out + len, SCHED_TEXT_MAX - len, "%smemory: %lld MiB wanted, %lld of %lld MiB free on %s", sep,
 		         (long long)a->memory >> 20, (long long)(have->memory_bytes - n->memory_used) >> 20,
 		         (long long)have->memory_bytes >> 20, n->node->description.hostname);
+		return CAUSE_LACKS_MEMORY;
 	}
+	return CAUSE_NONE;
 }
 
 enum cause sched_explain(struct sched *s, const struct md_task *t, char text[SCHED_TEXT_MAX],
                          char detail[SCHED_TEXT_MAX])
 {
 	size_t by[SCHED_FILTER_MAX] = { 0 };
+	enum cause cause = CAUSE_OTHER;
 	struct ask a;
 	ask_init(&a, s, t);
 	detail[0] = '\0';
@@ -382,11 +386,10 @@ enum cause sched_explain(struct sched *s, const struct md_task *t, char text[SCH
 			continue;
 		enum sched_filter f = verdict(&a, n, i);
 		if (by[f]++ == 0)
-			add_detail(&a, n, f, detail);
+			cause = add_detail(&a, n, f, detail) ?: cause;
 	}
 	ask_fini(&a);
 
-	enum cause cause = by[SCHED_ADDRESSES] ? CAUSE_AWAITS_LAN_ADDRESS : CAUSE_OTHER;
 	size_t len = (size_t)snprintf(text, SCHED_TEXT_MAX, "no suitable node");
 	bool first = true;
 	for (;;) { /* most frequent first, like the engine */
@@ -405,5 +408,5 @@ enum cause sched_explain(struct sched *s, const struct md_task *t, char text[SCH
 	}
 	if (!first && len < SCHED_TEXT_MAX - 1)
 		snprintf(text + len, SCHED_TEXT_MAX - len, ")");
-	return cause;
+	return by[SCHED_ADDRESSES] ? CAUSE_AWAITS_LAN_ADDRESS : cause;
 }

@@ -93,7 +93,7 @@ static struct doctor_peer *peer_of(const struct way *w)
 
 static bool is_silent(const struct doctor_peer *p)
 {
-	return p->encryption && streq(p->encryption, "no answer");
+	return p->encryption && streq(p->encryption, DOCTOR_WAY_SILENT);
 }
 
 /* With whom has the WireGuard device agreed on a key? call: it has to try. */
@@ -105,7 +105,8 @@ static void look_at_secrets(struct doctor *d, bool call)
 	for (size_t i = 0; i < d->ways.len; i++)
 		for (size_t k = 0; k < all.len; k++)
 			if (memcmp(&all.data[k].node, &d->ways.data[i]->name, sizeof(struct ip_addr)) == 0)
-				str_set(&peer_of(d->ways.data[i])->encryption, all.data[k].agreed ? "ok" : "no answer");
+				str_set(&peer_of(d->ways.data[i])->encryption,
+				        all.data[k].agreed ? DOCTOR_WAY_OK : DOCTOR_WAY_SILENT);
 	vec_fini(&all);
 }
 
@@ -192,7 +193,7 @@ static void finish_way(struct way *w)
 	p->size_max = w->search.passed;
 	if (p->size_max && p->size_max < p->size_tried && route_mtu(w) <= p->size_max)
 		p->size_tried = p->size_max; /* a router has said so */
-	str_set(&p->tunnel, p->size_max ? "ok" : "no answer");
+	str_set(&p->tunnel, p->size_max ? DOCTOR_WAY_OK : DOCTOR_WAY_SILENT);
 }
 
 /* ---- the tunnel ---------------------------------------------------------------------------------- */
@@ -277,7 +278,7 @@ static void on_connect(uv_connect_t *c, int status)
 	struct doctor_peer *p = peer_of(t->w);
 	t->connecting = false;
 	t->again = status && clock_mono_ns() - t->w->d->began < REDIAL_NS;
-	str_set(t == &t->w->control ? &p->control : &p->images, status == 0 ? "ok" : uv_strerror(status));
+	str_set(t == &t->w->control ? &p->control : &p->images, status == 0 ? DOCTOR_WAY_OK : uv_strerror(status));
 	close_dial(t);
 }
 
@@ -558,7 +559,7 @@ static void add_way(struct doctor *d, const char *arg)
 	else
 		w->search.done = false;
 	if (talks_to(d->m, id))
-		str_set(&p->control, "ok"); /* the request itself came over this connection */
+		str_set(&p->control, DOCTOR_WAY_OK); /* the request itself came over this connection */
 	else if (!streq(manager, "-"))
 		try_port(w, &w->control, manager, MESH_PORT);
 	try_port(w, &w->images, addr, DP_NODE_PORT);

@@ -331,6 +331,7 @@ static void add_task(struct why_probe *l, const char *id)
 	if (check) {
 		s->facts.failed_checks = (uint32_t)c.probes->failing;
 		s->facts.check_code = check->code;
+		s->facts.check_late = check->late;
 		s->facts.check_output = xstrdup(check->output);
 	}
 	vec_push(&l->tasks, s);

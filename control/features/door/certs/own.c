@@ -142,7 +142,7 @@ int own_admit(const struct store *s, const struct md_service_spec *spec, const s
 		else if (dates.code && warnings)
 			strs_add_once(warnings, dates.msg);
 		if (rc)
-			rc = md_http_blame(r->name, mesh_wrap(err, rc, "label %s", MD_LABEL_HTTP_CERTIFICATE), err);
+			rc = md_http_blame(r->name, MD_HTTP_KEY(MD_LABEL_HTTP_CERTIFICATE), rc, err);
 	}
 	md_http_fini(&http);
 	return rc;

@@ -380,7 +380,7 @@ static char *roots_file(const struct door_route *r)
 char *door_options_tls(const struct door_route *r)
 {
 	const char *mode = smap_get(&r->options, DOOR_BACKEND_TLS), *name = smap_get(&r->options, DOOR_BACKEND_NAME);
-	if (!mode || door_options_check(&r->options, NULL))
+	if (!mode || door_options_check(NULL, &r->options, NULL))
 		return NULL;
 
 	CLEAN_FREE char *sni = name ? xasprintf("str(%s)", name) : xstrdup("var(txn.host)");

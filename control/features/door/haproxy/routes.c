@@ -298,7 +298,7 @@ static void find_auth(struct build *b, char stem[DOOR_NAME_MAX])
 static void plan_options(struct build *b, struct buf *rules)
 {
 	char auth[DOOR_NAME_MAX] = "";
-	b->valid = !door_options_check(&b->route->options, NULL);
+	b->valid = !door_options_check(NULL, &b->route->options, NULL);
 	if (!b->valid) {
 		leave_out(b, "an option");
 		buf_puts(rules, DOOR_CLOSED_RULES);

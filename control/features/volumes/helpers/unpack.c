@@ -160,7 +160,7 @@ static void read_all(struct put_rules *rules)
 	int rc = put_archive(rules, why);
 	if (rc && rc != EINVAL)
 		tree_stop(rc == ENOSPC ? VOLUME_EXIT_FULL : VOLUME_EXIT_FAILED, "%s", why);
-	if (rc && !strstr(why, "unexpected EOF"))
+	if (rc && !tar_is_cut())
 		tree_stop(VOLUME_EXIT_INVALID, "%s", why);
 	bool only_padding = tar_drain();
 	if (feed_end(hash, why))
