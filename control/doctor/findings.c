@@ -42,6 +42,9 @@ SCHEMA(SF(1, TIME, "Time", time, SCH_ALWAYS),
        SF(14, U32, "DriverCause", driver_cause, 0));
 #undef T
 
+#define ADD_FOR_TWO(sv, severity, check, d, to, ...)                                                                   \
+	str_set(&finding_add((sv)->out, severity, check, (d)->hostname, __VA_ARGS__)->peer, (to)->hostname)
+
 struct survey {
 	const struct doctor_node *v;
 	size_t n;
@@ -258,38 +261,38 @@ static void blame_control(struct buf *b, const struct doctor_node *d, const stru
 		buf_clear(b);
 }
 
+static bool has_failed(const char *way)
+{
+	return !streq(way, "") && !streq(way, DOCTOR_WAY_OK);
+}
+
 static void control_way(struct survey *sv, const struct doctor_node *d, const struct doctor_node *to,
                         const struct doctor_peer *p)
 {
 	CLEAN_BUF struct buf b = { 0 };
-	if (!p->control || !*p->control || streq(p->control, DOCTOR_WAY_OK))
+	if (!has_failed(p->control))
 		return;
 	blame_control(&b, d, to, is_refusal(p->control));
-	struct finding *f = finding_add(sv->out, FINDING_ERROR, "control", d->hostname,
-	                                is_refusal(p->control) && !b.len
-	                                        ? "see that meshd runs on the manager and listens at that address, and "
-	                                          "that a router before it forwards the port"
-	                                        : "open the port (2377/tcp unless chosen otherwise) between all nodes",
-	                                "cannot reach the manager's control port: %s%s", p->control, buf_str(&b));
-	str_set(&f->peer, to->hostname);
+	ADD_FOR_TWO(sv, FINDING_ERROR, "control", d, to,
+	            is_refusal(p->control) && !b.len
+	                    ? "see that meshd runs on the manager and listens at that address, and "
+	                      "that a router before it forwards the port"
+	                    : "open the port (2377/tcp unless chosen otherwise) between all nodes",
+	            "cannot reach the manager's control port: %s%s", p->control, buf_str(&b));
 }
 
 static void images_way(struct survey *sv, const struct doctor_node *d, const struct doctor_node *to,
                        const struct doctor_peer *p)
 {
-	bool cut =
-		streq(p->tunnel, DOCTOR_WAY_SILENT) || (p->control && *p->control && !streq(p->control, DOCTOR_WAY_OK));
-	if (!p->images || !*p->images || streq(p->images, DOCTOR_WAY_OK) || cut)
-		return; /* cut: reported as such */
+	if (!has_failed(p->images) || streq(p->tunnel, DOCTOR_WAY_SILENT) || has_failed(p->control))
+		return; /* a way that is cut is reported as such */
 	CLEAN_BUF struct buf b = { 0 };
 	blame_both(&b, d, to, "TCP port 7946 out", "TCP port 7946 in");
-	struct finding *f = finding_add(
-		sv->out, FINDING_WARNING, "images", d->hostname,
-		is_refusal(p->images) && !b.len ? "see in the other node's log whether meshd listens on "
-						  "port 7946/tcp; a router before it must forward the port"
-						: "open port 7946/tcp between all nodes",
-		"cannot fetch images from the other node, only from registries: %s%s", p->images, buf_str(&b));
-	str_set(&f->peer, to->hostname);
+	ADD_FOR_TWO(sv, FINDING_WARNING, "images", d, to,
+	            is_refusal(p->images) && !b.len ? "see in the other node's log whether meshd listens on "
+	                                              "port 7946/tcp; a router before it must forward the port"
+	                                            : "open port 7946/tcp between all nodes",
+	            "cannot fetch images from the other node, only from registries: %s%s", p->images, buf_str(&b));
 }
 
 const struct doctor_peer *doctor_peer_of(const struct doctor_node *d, const node_id *to)
@@ -310,10 +313,8 @@ static void closed_port(struct survey *sv, const char *check, const struct docto
 	doctor_blame(&b, d, to, what);
 	snprintf(mend, sizeof(mend), "let UDP port %u pass between the two, both ways%s", port,
 	         b.len ? "" : "; no rule that drops it was found on either: look at what is between them");
-	struct finding *f =
-		finding_add(sv->out, FINDING_ERROR, check, d->hostname, mend,
-	                    "no packet to UDP port %u gets there and back: %s%s", port, effect, buf_str(&b));
-	str_set(&f->peer, to->hostname);
+	ADD_FOR_TWO(sv, FINDING_ERROR, check, d, to, mend, "no packet to UDP port %u gets there and back: %s%s", port,
+	            effect, buf_str(&b));
 }
 
 /* Reports that from's packets reach d with another source than from's address. False: nothing says so. */
@@ -323,23 +324,19 @@ static bool wrong_source(struct survey *sv, const struct doctor_node *d, const s
 		"let the node leave and join again: behind a home router without --data-path-addr; with "
 		"--advertise-addr set to that "
 		"address if the router forwards all its ports. Or keep the router from translating between nodes";
-	struct finding *f;
 	if (d->report.strangers.n)
-		f = finding_add(
-			sv->out, FINDING_ERROR, "tunnel", d->hostname, mend,
+		ADD_FOR_TWO(
+			sv, FINDING_ERROR, "tunnel", d, from, mend,
 			"tasks of the two cannot talk: probes of the tunnel get no answer, and %s drops probes from "
 			"%.64s, which is no node's address",
 			d->hostname, d->report.strangers.v[0]);
 	else if (from->seen_at)
-		f = finding_add(
-			sv->out, FINDING_ERROR, "tunnel", d->hostname, mend,
+		ADD_FOR_TWO(
+			sv, FINDING_ERROR, "tunnel", d, from, mend,
 			"tasks of the two cannot talk: probes of the tunnel get no answer, and %s comes from %.64s, "
 			"which it neither has nor advertises",
 			from->hostname, from->seen_at);
-	else
-		return false;
-	str_set(&f->peer, from->hostname);
-	return true;
+	return d->report.strangers.n || from->seen_at;
 }
 
 /* The tunnel of a node behind NAT runs inside another one, which has a port of its own. */
@@ -351,11 +348,10 @@ static void no_path(struct survey *sv, const struct doctor_node *d, const struct
 	                                  "upgrade nodes of older releases",
 	                                  what);
 	doctor_blame(&b, d, to, what);
-	struct finding *f = finding_add(sv->out, FINDING_ERROR, "tunnel", d->hostname, mend,
-	                                "tasks of the two cannot talk: %s is behind NAT, and gets no answer at %s from "
-	                                "%s, neither directly nor through another node%s",
-	                                d->hostname, what, to->hostname, buf_str(&b));
-	str_set(&f->peer, to->hostname);
+	ADD_FOR_TWO(sv, FINDING_ERROR, "tunnel", d, to, mend,
+	            "tasks of the two cannot talk: %s is behind NAT, and gets no answer at %s from "
+	            "%s, neither directly nor through another node%s",
+	            d->hostname, what, to->hostname, buf_str(&b));
 }
 
 /* A probe needs both directions, so a lost one does not tell which direction fails: report a pair once. */
@@ -396,12 +392,10 @@ static void mtu_way(struct survey *sv, const struct doctor_node *d, const struct
 	         "ip link set dev %s mtu %u on %s (networks follow), or let the link between them carry %u",
 	         d->report.device && *d->report.device && !streq(d->report.device, "lo") ? d->report.device : "DEV",
 	         p->size_max, d->hostname, p->size_tried);
-	struct finding *f =
-		finding_add(sv->out, FINDING_ERROR, "mtu", d->hostname, mend,
-	                    "a black hole: its link says %u bytes, but packets of more than %u do not arrive, "
-	                    "and nobody says so",
-	                    p->size_tried, p->size_max);
-	str_set(&f->peer, to->hostname);
+	ADD_FOR_TWO(sv, FINDING_ERROR, "mtu", d, to, mend,
+	            "a black hole: its link says %u bytes, but packets of more than %u do not arrive, "
+	            "and nobody says so",
+	            p->size_tried, p->size_max);
 }
 
 static void ways(struct survey *sv, const struct doctor_node *d)
@@ -417,11 +411,8 @@ static void ways(struct survey *sv, const struct doctor_node *d)
 			tunnel_way(sv, d, to);
 		else if (streq(p->tunnel, DOCTOR_WAY_OK))
 			mtu_way(sv, d, to, p);
-		else if (p->tunnel && *p->tunnel) {
-			struct finding *f =
-				finding_add(sv->out, FINDING_INFO, "tunnel", d->hostname, NULL, "%s", p->tunnel);
-			str_set(&f->peer, to->hostname);
-		}
+		else if (!streq(p->tunnel, ""))
+			ADD_FOR_TWO(sv, FINDING_INFO, "tunnel", d, to, NULL, "%s", p->tunnel);
 	}
 }
 

@@ -21,17 +21,6 @@ static bool has_name_on(const struct md_service *v, const struct md_network_conf
 	return !strcasecmp(v->spec.name, name);
 }
 
-/* Is the service on a network of each node, such as the host's, where other resolvers answer? */
-static bool on_own_network(const struct inquiry *q)
-{
-	for (size_t i = 0; i < q->service->spec.task.networks.n; i++) {
-		const char *id = q->service->spec.task.networks.v[i].target;
-		if (!id || !store_get(q->s, STORE_NETWORK, id))
-			return true;
-	}
-	return false;
-}
-
 struct owner {
 	const struct md_service *service;
 	const struct md_network *network; /* on which it has the name; NULL: it is on none */
@@ -41,10 +30,9 @@ struct owner {
 static int rank_of(const struct inquiry *q, const struct owner *o)
 {
 	const char *stack = smap_get(&q->service->spec.labels, MD_LABEL_STACK);
-	return !o->service ? 0
-	       : o->shared
-	               ? 4
-	               : 1 + (o->network != NULL) + streq(stack, smap_get(&o->service->spec.labels, MD_LABEL_STACK));
+	if (!o->service)
+		return 0;
+	return o->shared ? 4 : 1 + !!o->network + streq(stack, smap_get(&o->service->spec.labels, MD_LABEL_STACK));
 }
 
 /* Of several services with the name, the one on a shared network is meant, else one of the same stack. */
@@ -52,9 +40,8 @@ static struct owner owner_of(const struct inquiry *q, const char *name)
 {
 	struct owner best = { 0 };
 	STORE_EACH(q->s, STORE_SERVICE, struct md_service, v)
-		for (size_t i = 0; i <= v->spec.task.networks.n; i++) {
-			const struct md_network_config *on =
-				i < v->spec.task.networks.n ? &v->spec.task.networks.v[i] : NULL;
+		for (size_t i = 0, count = v->spec.task.networks.n; i <= count; i++) {
+			const struct md_network_config *on = i < count ? &v->spec.task.networks.v[i] : NULL;
 			if (!has_name_on(v, on, name))
 				continue;
 			const struct md_network *n =
@@ -112,36 +99,36 @@ static const char *line_with(const struct str_list *lines, const char *name)
 static struct finding *tell_apart(struct inquiry *q, int severity, const char *name, const struct owner *o)
 {
 	const char *other = o->service->spec.name;
-	struct why_networks own = { 0 };
+	CLEAN_VEC struct why_networks own = why_networks_of(q->s, q->service);
 	struct finding *f =
 		why_add(q, severity, FOUND_NETWORK, "it calls %s, but shares no network with service %s", name, other);
-	finding_evidence(f, "%s is on %s; %s is on %s", q->service->spec.name, why_network_names(q, q->service), other,
+	finding_evidence(f, "%s is on %s; %s is on %s", q->name, why_network_names(q, q->service), other,
 	                 why_network_names(q, o->service));
 	finding_mend(f, "put both on one network");
-	why_networks_of(q->s, q->service, &own);
 	if (o->network) {
 		why_update(q, f, "--network-add %s", o->network->spec.name);
-	} else {
-		if (!own.len) {
-			finding_command(f, "meshctl network create --driver overlay %s-net", other);
-			why_update(q, f, "--network-add %s-net", other);
-		}
-		finding_update(f, other, NULL, "--network-add %s",
-		               own.len ? own.data[0]->spec.name : why_text(q, "%s-net", other));
+		return f;
 	}
-	vec_fini(&own);
+	const char *network = own.len ? own.data[0]->spec.name : why_text(q, "%s-net", other);
+	if (!own.len) {
+		finding_command(f, "meshctl network create --driver overlay %s-net", other);
+		why_update(q, f, "--network-add %s-net", other);
+	}
+	finding_update(f, other, NULL, "--network-add %s", network);
 	return f;
 }
 
+/* A network that the store lacks is one of each node, such as the host's. */
 static bool has_way_out(const struct inquiry *q)
 {
-	struct why_networks all = { 0 };
-	why_networks_of(q->s, q->service, &all);
-	bool open = !all.len || on_own_network(q);
-	for (size_t i = 0; i < all.len; i++)
-		open |= !all.data[i]->spec.internal;
-	vec_fini(&all);
-	return open;
+	bool closed = false;
+	LIST_EACH(&q->service->spec.task.networks, const struct md_network_config, on) {
+		const struct md_network *n = on->target ? store_get(q->s, STORE_NETWORK, on->target) : NULL;
+		if (!n || (!n->spec.ingress && !n->spec.internal))
+			return true;
+		closed |= !n->spec.ingress;
+	}
+	return !closed;
 }
 
 static struct finding *tell_outer_name(struct inquiry *q, int severity, const char *name)
@@ -172,7 +159,7 @@ static bool has_search_domain(const struct inquiry *q, const struct why_name *as
 /* Returns whether it has added a finding. Names that no service has are told only if the log or the spec points to them. */
 static bool assess_name(struct inquiry *q, const struct md_task *t, const struct why_name *asked, int severity)
 {
-	const char *name = asked->name + (!starts_with(asked->name, "tasks.") ? 0 : 6);
+	const char *name = starts_with(asked->name, "tasks.") ? asked->name + strlen("tasks.") : asked->name;
 	const char *logged = line_with(&why_facts_of(q, t)->log, name), *similar = NULL;
 	const char *variable = line_with(&q->spec->env, name);
 	bool named = variable || line_with(&q->spec->args, name);
@@ -217,12 +204,11 @@ static void assess_names(struct inquiry *q, bool failing, struct str_list *told)
 				continue;
 			bool unanswered = why_hit_last_client(q, t, asked->age_ns);
 			bool lasts = failing || unanswered || asked->age_ns < LASTS_NS;
-			bool current = md_task_ended(t)
-			                       ? failing && t->spec_version.index == q->service->spec_version.index
-			                       : t->desired_state <= MD_TASK_COMPLETE &&
-			                                 t->desired_state != MD_TASK_SHUTDOWN &&
-			                                 (unanswered || asked->age_ns < ASKED_NS);
-			int severity = failing && !q->running.len ? FINDING_ERROR : FINDING_WARNING;
+			bool current = t->desired_state <= MD_TASK_COMPLETE && t->desired_state != MD_TASK_SHUTDOWN &&
+			               (unanswered || asked->age_ns < ASKED_NS);
+			if (md_task_ended(t))
+				current = failing && t->spec_version.index == q->service->spec_version.index;
+			int severity = failing ? why_severity_by_tasks(q) : FINDING_WARNING;
 			if (current && assess_name(q, t, asked, lasts ? severity : FINDING_INFO))
 				strs_add(told, asked->name);
 		}
@@ -238,8 +224,7 @@ static void assess_no_route(struct inquiry *q)
 	const char *line = t && !has_way_out(q) ? why_log_says(q, t, SAYS_NO_ROUTE) : NULL;
 	if (!line)
 		return;
-	int severity = q->running.len ? FINDING_WARNING : FINDING_ERROR;
-	struct finding *f = why_add(q, failing ? severity : FINDING_INFO, FOUND_INTERNAL,
+	struct finding *f = why_add(q, failing ? why_severity_by_tasks(q) : FINDING_INFO, FOUND_INTERNAL,
 	                            "it seems to call the outside, but has only internal networks");
 	finding_evidence(f, "log: %s", line);
 	finding_mend(f, "give it a network that is not internal, too");

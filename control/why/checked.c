@@ -38,17 +38,15 @@ static void tell_tasks(struct inquiry *q, const char *prefix, struct why_answer 
 {
 	size_t seen = 0, serving = q->complete;
 	const char *silent = NULL;
-	for (size_t i = 0; i < q->running.len; i++) {
-		const struct md_task *t = q->running.data[i];
+	TASK_EACH(&q->running, t) {
 		seen += map_has(&q->facts->tasks, t->meta.id);
 		serving += t->status.traffic != MD_TRAFFIC_STARTING;
 		silent = map_has(&q->facts->errors, t->node.s) ? t->node.s : silent;
 	}
+	bool tested = seen && why_has_health_check(q, q->running.data[0]);
 	if (seen && !*prefix)
 		strs_addf(&out->checked, "what the nodes know of %zu running task%s%s", seen, seen == 1 ? "" : "s",
-		          why_has_health_check(q, q->running.data[0])
-		                  ? ""
-		                  : "; it has no health check, and no request was sent");
+		          tested ? "" : "; it has no health check, and no request was sent");
 	if (silent)
 		strs_addf(&out->untried, "%sits tasks on %s: that node has not answered", prefix, why_host(q, silent));
 	if (!q->job && serving < q->wanted)
@@ -58,11 +56,10 @@ static void tell_tasks(struct inquiry *q, const char *prefix, struct why_answer 
 
 static void tell_uncounted(struct inquiry *q, const char *prefix, struct why_answer *out)
 {
-	for (size_t i = 0; i < q->running.len; i++) {
-		const struct md_task *t = q->running.data[i];
+	TASK_EACH(&q->running, t) {
 		const struct md_node *n = store_get(q->s, STORE_NODE, t->node.s);
-		const char *reason = n && n->description.level < MD_RELEASES_LEVEL ? "its node is of an older release"
-		                                                                   : why_facts_of(q, t)->uncounted;
+		bool old = n && n->description.level < MD_RELEASES_LEVEL;
+		const char *reason = old ? "its node is of an older release" : why_facts_of(q, t)->uncounted;
 		if (!reason)
 			continue;
 		strs_addf(&out->untried, "%sthe calls of %s: %.200s", prefix, why_task_name(q, t), reason);
@@ -73,7 +70,7 @@ static void tell_uncounted(struct inquiry *q, const char *prefix, struct why_ans
 /* No list of words finds every error, and no client shows whether such a program works. */
 static void tell_worker(struct inquiry *q, struct why_answer *out)
 {
-	const struct why_task *facts = q->running.len ? why_facts_of(q, q->running.data[0]) : NULL;
+	const struct why_task *facts = why_running_facts(q);
 	if (facts && facts->sockets_known && !facts->sockets.n && facts->log.n && !why_is_explained(q))
 		strs_addf(&out->untried, "whether its work succeeds; its log ends with: %s",
 		          facts->log.v[facts->log.n - 1]);

@@ -68,17 +68,14 @@ const struct md_secret *why_secret_named(struct inquiry *q, const char *name)
 void why_give_again(struct inquiry *q, struct finding *f, struct why_given g, const char *source, const char *uid)
 {
 	why_update(q, f, "--%s-rm %s --%s-add %s", g.kind, why_quote(q, g.name), g.kind,
-	           why_quote(q, why_text(q, "source=%s,target=%s,uid=%s,gid=%s,mode=0%o", source,
-	                                 g.file->name ?: g.name, uid, g.file->gid ?: "0", g.file->mode)));
+	           why_quotef(q, "source=%s,target=%s,uid=%s,gid=%s,mode=0%o", source, g.file->name ?: g.name, uid,
+	                      g.file->gid ?: "0", g.file->mode));
 }
 
 static bool is_scratch(const char *path)
 {
-	static const char *const dirs[] = { "/tmp", "/run", "/var/tmp", "/var/run", "/var/lock", "/var/cache" };
-	for (size_t i = 0; path && i < ARRAY_SIZE(dirs); i++)
-		if (path_below(path, dirs[i]))
-			return true;
-	return false;
+	return path_below(path, "/tmp") || path_below(path, "/run") || path_below(path, "/var/tmp") ||
+	       path_below(path, "/var/run") || path_below(path, "/var/lock") || path_below(path, "/var/cache");
 }
 
 /* "No such file" about a file that is being created means that its directory is missing. */
@@ -197,7 +194,7 @@ static const char *variable_in(struct inquiry *q, const char *line)
 		if (alone && (memchr(p, '_', n) || starts_with(p + n, " is ") || starts_with(p + n, " must ") ||
 		              starts_with(p + n, ": parameter")))
 			return why_text(q, "%.*s", (int)n, p);
-		p += n ? n : 1;
+		p += n ?: 1;
 	}
 	return NULL;
 }

@@ -42,8 +42,9 @@ static const struct flag *flag_at(struct inquiry *q, const struct str_list *args
 {
 	const char *arg = args->v[i], *equals = strchr(arg, '=');
 	const char *name = why_text(q, " %.*s ", (int)strcspn(arg, "="), arg);
+	const char *next = i + 1 < args->n ? args->v[i + 1] : NULL, *given = equals ? equals + 1 : next;
 	for (const struct flag *f = flags; *arg == '-' && f < flags + ARRAY_SIZE(flags); f++) {
-		*value = !f->value ? NULL : equals ? equals + 1 : i + 1 < args->n ? args->v[i + 1] : NULL;
+		*value = f->value ? given : NULL;
 		*used = *value && !equals ? 2 : 1;
 		if (!strstr(f->names, name) || (f->value && (!*value || !strstr(*value, f->value))))
 			continue;
@@ -61,7 +62,7 @@ static struct finding *misplaced_flags(struct inquiry *q, int severity, const st
 	for (size_t i = 0, used; i < args->n; i += used) {
 		const struct flag *f = flag_at(q, args, i, &value, &used);
 		if (f && (f->telling || (first && !rest.n) || (!i && severity > FINDING_INFO))) {
-			first = first ? first : args->v[i];
+			first = first ?: args->v[i];
 			if (f->update)
 				moved = why_text(q, "%s%s %s%s", moved, f->update, value ? why_quote(q, value) : "",
 				                 value ? " " : "");
@@ -70,18 +71,15 @@ static struct finding *misplaced_flags(struct inquiry *q, int severity, const st
 			strs_add(&rest, args->v[i]);
 		}
 	}
-	struct finding *f = NULL;
-	if (first) {
-		f = why_add(q, severity, FOUND_FLAGS,
-		            "`%s` stands after the image, so it went to the container and not to meshctl", first);
-		finding_evidence(f, "the container's arguments: %.*s", WHY_LINE_MAX, why_words(q, args, 0));
-		finding_mend(f, "put the flags of meshctl before the image");
-		if (sure && rest.n && *rest.v[0] == '-')
-			why_update(q, f, "%s--args %s", moved,
-			           why_quote(q, why_text(q, "PROGRAM %s", why_words(q, &rest, 0))));
-		else
-			why_update(q, f, "%s--args %s", moved, why_quote(q, why_words(q, &rest, 0)));
-	}
+	if (!first)
+		return NULL;
+	struct finding *f =
+		why_add(q, severity, FOUND_FLAGS,
+	                "`%s` stands after the image, so it went to the container and not to meshctl", first);
+	finding_evidence(f, "the container's arguments: %.*s", WHY_LINE_MAX, why_words(q, args, 0));
+	finding_mend(f, "put the flags of meshctl before the image");
+	const char *program = sure && rest.n && *rest.v[0] == '-' ? "PROGRAM " : "";
+	why_update(q, f, "%s--args %s", moved, why_quotef(q, "%s%s", program, why_words(q, &rest, 0)));
 	return f;
 }
 
@@ -98,8 +96,7 @@ static struct finding *flags_for_program(struct inquiry *q, int severity, const 
 	finding_evidence(f, "the container's arguments: %.*s", WHY_LINE_MAX, why_words(q, args, 0));
 	finding_mend(f, "a flag of meshctl goes before the image; one of the program goes after the program's name");
 	why_update(q, f, "--args %s",
-	           why_quote(q, why_text(q, "%s %s", own->n ? why_quote(q, own->v[0]) : "PROGRAM",
-	                                 why_words(q, args, 0))));
+	           why_quotef(q, "%s %s", own->n ? why_quote(q, own->v[0]) : "PROGRAM", why_words(q, args, 0)));
 	return f;
 }
 
@@ -139,13 +136,13 @@ static void mend_program(struct inquiry *q, struct finding *f, const struct md_t
 		flag = why_text(q, "%s %s %s", "--args", why_quote(q, arguments_after(q, t, words)), flag);
 	if (strchr(program, ' ')) {
 		finding_mend(f, "the program and its arguments were given as one word: take the quotes away");
-		why_update(q, f, "%s %s", flag, why_quote(q, why_text(q, "%s%s", program, rest)));
+		why_update(q, f, "%s %s", flag, why_quotef(q, "%s%s", program, rest));
 	} else if (facts->similar) {
 		finding_mend(f, "did you mean %.64s?", facts->similar);
-		why_update(q, f, "%s %s", flag, why_quote(q, why_text(q, "%s%s", why_quote(q, facts->similar), rest)));
+		why_update(q, f, "%s %s", flag, why_quotef(q, "%s%s", why_quote(q, facts->similar), rest));
 	} else {
 		finding_mend(f, "name a program that the image has, with its directory if that is not in PATH");
-		why_update(q, f, "%s %s", flag, why_quote(q, why_text(q, "PROGRAM%s", rest)));
+		why_update(q, f, "%s %s", flag, why_quotef(q, "PROGRAM%s", rest));
 	}
 	if (words != &facts->entrypoint && words != &facts->cmd && facts->entrypoint.n + facts->cmd.n)
 		finding_evidence(f, "the image's own command: %.120s%s%.120s", why_words(q, &facts->entrypoint, 0),
@@ -244,7 +241,7 @@ static struct finding *needs_shell(struct inquiry *q, int severity, const struct
 	                "the program has got `%.80s` as an argument, because no shell runs its command", first);
 	finding_mend(f, "run the command through sh -c");
 	if (!has_entrypoint(c) && *c->args.v[0] != '-')
-		why_update(q, f, "--args %s", why_quote(q, why_text(q, "sh -c %s", why_quote(q, buf_str(&line)))));
+		why_update(q, f, "--args %s", why_quotef(q, "sh -c %s", why_quote(q, buf_str(&line))));
 	return f;
 }
 
@@ -262,10 +259,9 @@ struct finding *why_bad_command(struct inquiry *q, int severity, const struct md
 		f = needs_shell(q, severity, t);
 	if (f)
 		return f;
+	bool ends_at_once = (!cause || cause == CAUSE_EXIT) && why_facts_of(q, t)->ran_ns <= 5 * NS_PER_SEC;
 	if (!exec)
-		return (cause && cause != CAUSE_EXIT) || why_facts_of(q, t)->ran_ns > 5 * NS_PER_SEC
-		               ? NULL
-		               : misplaced_flags(q, severity, &c->args, false);
+		return ends_at_once ? misplaced_flags(q, severity, &c->args, false) : NULL;
 	if (*program == '-' && words == &c->args)
 		return flags_for_program(q, severity, t);
 	if (cause == CAUSE_NOT_EXECUTABLE) {
@@ -275,7 +271,7 @@ struct finding *why_bad_command(struct inquiry *q, int severity, const struct md
 		finding_mend(f, "make it executable there (chmod +x), or run it through its interpreter");
 		const char *rest = arguments_after(q, t, words);
 		why_update(q, f, "--entrypoint sh --args %s",
-		           why_quote(q, why_text(q, "%s%s%s", why_words(q, words, 0), *rest ? " " : "", rest)));
+		           why_quotef(q, "%s%s%s", why_words(q, words, 0), *rest ? " " : "", rest));
 	} else {
 		f = why_add(q, severity, FOUND_COMMAND, "the image has no program `%.80s`", program);
 		mend_program(q, f, t, words);
@@ -289,11 +285,7 @@ void why_assess_arguments(struct inquiry *q)
 	const char *value;
 	size_t used;
 	const struct flag *first = q->spec->args.n ? flag_at(q, &q->spec->args, 0, &value, &used) : NULL;
+	bool unpublished = first && streq(first->update, "--publish-add") && !q->service->endpoint.ports.n;
 	if (q->running.len && !q->failed.len)
-		misplaced_flags(q,
-		                first && first->telling && !q->service->endpoint.ports.n &&
-		                                streq(first->update, "--publish-add")
-		                        ? FINDING_WARNING
-		                        : FINDING_INFO,
-		                &q->spec->args, false);
+		misplaced_flags(q, unpublished ? FINDING_WARNING : FINDING_INFO, &q->spec->args, false);
 }

@@ -6,21 +6,25 @@
 #define TOLD_MAX 4
 #define PASSING "unknown_dst|unknown_src|arp_unknown|not_local|no_port|refusal" /* normal for a moment after a change */
 
+const char *why_label_with(struct inquiry *q, const struct md_service *v, const char *label, const char *name)
+{
+	const char *has = smap_get(&v->spec.labels, label);
+	if (streq(has, "") || streq(has, "none"))
+		return why_quotef(q, "%s=%.80s", label, name);
+	return why_quotef(q, "%s=%s,%.80s", label, has, name);
+}
+
 void why_allow(struct inquiry *q, struct finding *f, const struct md_service *from, const struct md_service *to,
                bool outbound)
 {
 	const struct md_service *own = outbound ? from : to, *peer = outbound ? to : from;
 	const char *label = outbound ? MD_LABEL_ALLOW_TO : MD_LABEL_ALLOW_FROM;
-	const char *has = own ? smap_get(&own->spec.labels, label) : NULL;
 	finding_mend(f, "if the call is meant to be, allow it");
-	if (!own) {
+	if (own)
+		finding_update(f, own->spec.name, NULL, "--label-add %s",
+		               why_label_with(q, own, label, peer ? peer->spec.name : "SERVICE"));
+	else
 		finding_command(f, "meshctl policy ls");
-		return;
-	}
-	bool some = has && *has && !streq(has, "none");
-	const char *before = some ? why_text(q, "%s,", has) : "";
-	finding_update(f, own->spec.name, NULL, "--label-add %s",
-	               why_quote(q, why_text(q, "%s=%s%s", label, before, peer ? peer->spec.name : "SERVICE")));
 }
 
 /* name: "shop_db" or "shop_db.1" */
@@ -71,7 +75,7 @@ static void mend_drop(struct inquiry *q, struct finding *f, const struct why_dro
 		const char *has = smap_get(&to->spec.labels, "mesh.publish.sources");
 		finding_mend(f, "if that client may call, add its address");
 		finding_update(f, to->spec.name, NULL, "--label-add %s",
-		               why_quote(q, why_text(q, "mesh.publish.sources=%s,ADDRESS", has ?: "")));
+		               why_quotef(q, "mesh.publish.sources=%s,ADDRESS", has ?: ""));
 	} else if (streq(d->reason, "banned")) {
 		finding_mend(f, "if that client may call, lift its ban");
 		finding_command(f, "meshctl ban rm ADDRESS");
@@ -107,17 +111,14 @@ static bool was_told(const struct inquiry *q, const struct why_drop *d)
 static bool may_cause(struct inquiry *q, const char *reason)
 {
 	const struct str_map *labels = &q->service->spec.labels;
-	struct why_networks all = { 0 };
-	bool closed = false;
-	why_networks_of(q->s, q->service, &all);
-	for (size_t i = 0; i < all.len; i++)
-		closed |= md_network_closed(&all.data[i]->spec);
-	vec_fini(&all);
-	return streq(reason, "allow_from")     ? smap_get(labels, MD_LABEL_ALLOW_FROM) != NULL
-	       : streq(reason, "allow_to")     ? smap_get(labels, MD_LABEL_ALLOW_TO) != NULL
-	       : streq(reason, "default_deny") ? closed && !smap_get(labels, MD_LABEL_ALLOW_FROM)
-	       : streq(reason, "source")       ? smap_get(labels, "mesh.publish.sources") != NULL
-	                                       : streq(reason, "banned") && q->service->endpoint.ports.n;
+	CLEAN_VEC struct why_networks all = why_networks_of(q->s, q->service);
+	WHY_EACH(&all, struct md_network, n)
+		if (streq(reason, "default_deny") && md_network_closed(&n->spec))
+			return !smap_get(labels, MD_LABEL_ALLOW_FROM);
+	return (streq(reason, "allow_from") && smap_get(labels, MD_LABEL_ALLOW_FROM)) ||
+	       (streq(reason, "allow_to") && smap_get(labels, MD_LABEL_ALLOW_TO)) ||
+	       (streq(reason, "source") && smap_get(labels, "mesh.publish.sources")) ||
+	       (streq(reason, "banned") && q->service->endpoint.ports.n);
 }
 
 static bool was_seen(const struct inquiry *q, const char *reason)

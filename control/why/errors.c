@@ -80,8 +80,7 @@ void why_assess_errors(struct inquiry *q)
 	const struct why_error *worst = NULL;
 	const struct md_task *task = NULL;
 	bool own = false;
-	for (size_t i = 0; i < q->running.len; i++) {
-		const struct md_task *t = q->running.data[i];
+	TASK_EACH(&q->running, t) {
 		assess_start(q, t);
 		LIST_EACH(&why_facts_of(q, t)->errors, const struct why_error, e) {
 			bool its = is_own_failure(why_facts_of(q, t), e);
@@ -110,5 +109,5 @@ void why_assess_errors(struct inquiry *q)
 	finding_mend(f, "%s",
 	             own ? "fix what the log says, in this service or in the one that it calls"
 	                 : "nothing, if the mistake is a client's or will pass");
-	finding_command(f, "meshctl service logs --tail 100 %s", q->service->spec.name);
+	finding_command(f, "meshctl service logs --tail 100 %s", q->name);
 }

@@ -4,38 +4,31 @@
 
 static const char *meaning_of(int64_t code)
 {
-	static const struct {
-		int code;
-		const char *text;
-	} all[] = {
-		{ 126, "a program could not be run" },
-		{ 127, "a program or library was not found" },
-		{ 129, "SIGHUP" },
-		{ 130, "SIGINT" },
-		{ 132, "SIGILL: it uses an instruction that the processor lacks" },
-		{ 133, "SIGTRAP" },
-		{ 134, "SIGABRT: it has aborted itself" },
-		{ 135, "SIGBUS: often a full /dev/shm or a file that was cut short" },
-		{ 136, "SIGFPE: an arithmetic error" },
-		{ 137, "SIGKILL: it was killed" },
-		{ 139, "SIGSEGV: a segmentation fault" },
-		{ 141, "SIGPIPE: it wrote to a closed connection" },
-		{ 143, "SIGTERM: it was told to stop" },
-		{ 159, "SIGSYS: a forbidden system call" },
+	static const char *const all[] = {
+		[126] = "a program could not be run",
+		[127] = "a program or library was not found",
+		[129] = "SIGHUP",
+		[130] = "SIGINT",
+		[132] = "SIGILL: it uses an instruction that the processor lacks",
+		[133] = "SIGTRAP",
+		[134] = "SIGABRT: it has aborted itself",
+		[135] = "SIGBUS: often a full /dev/shm or a file that was cut short",
+		[136] = "SIGFPE: an arithmetic error",
+		[137] = "SIGKILL: it was killed",
+		[139] = "SIGSEGV: a segmentation fault",
+		[141] = "SIGPIPE: it wrote to a closed connection",
+		[143] = "SIGTERM: it was told to stop",
+		[159] = "SIGSYS: a forbidden system call",
 	};
-	for (size_t i = 0; i < ARRAY_SIZE(all); i++)
-		if (all[i].code == code)
-			return all[i].text;
-	return "an error of the program itself";
+	return (uint64_t)code < ARRAY_SIZE(all) && all[code] ? all[code] : "an error of the program itself";
 }
 
 static struct finding *has_finished(struct inquiry *q, int severity, const struct md_task *t)
 {
 	const struct why_task *facts = why_facts_of(q, t);
-	const struct md_container_spec *c = t->spec.container ? t->spec.container : q->spec;
+	const struct md_container_spec *c = t->spec.container ?: q->spec;
 	const struct str_list *words = c->args.n || c->command.n ? &c->args : &facts->cmd;
-	const char *program =
-		words->n == 1 ? strrchr(words->v[0], '/') ? strrchr(words->v[0], '/') + 1 : words->v[0] : "";
+	const char *program = words->n == 1 ? basename(words->v[0]) : "";
 	struct finding *f = why_add(q, severity, FOUND_ENDS,
 	                            "the program ends %swith exit code 0, but a service has to keep running",
 	                            facts->ran_ns > 0 && facts->ran_ns < 2 * NS_PER_SEC ? "at once " : "");
@@ -77,6 +70,6 @@ struct finding *why_exited(struct inquiry *q, int severity, const struct md_task
 {
 	if (t->status.state == MD_TASK_COMPLETE)
 		return has_finished(q, severity, t);
-	return md_task_cause(t) == CAUSE_OUT_OF_MEMORY ? why_out_of_memory(q, severity, t)
-	                                               : has_crashed(q, severity, t);
+	bool killed = md_task_cause(t) == CAUSE_OUT_OF_MEMORY;
+	return killed ? why_out_of_memory(q, severity, t) : has_crashed(q, severity, t);
 }

@@ -183,21 +183,15 @@ void why_facts_fini(struct why_facts *f)
 {
 	MAP_FOREACH(&f->tasks, e)
 		sch_free(&why_task_schema, e->value);
-	MAP_FOREACH(&f->errors, e)
-		free(e->value);
 	map_fini(&f->tasks);
-	map_fini(&f->errors);
-	for (size_t i = 0; i < f->names.n; i++)
-		sch_clear(&name_schema, &f->names.v[i]);
-	for (size_t i = 0; i < f->drops.n; i++)
-		sch_clear(&drop_schema, &f->drops.v[i]);
+	map_fini_with(&f->errors, free);
+	sch_list_clear(&name_schema, &f->names);
+	sch_list_clear(&drop_schema, &f->drops);
 	sch_list_clear(&drop_schema, &f->totals);
 	sch_list_clear(&requests_schema, &f->requests);
 	LIST_EACH(&f->outcomes, struct why_outcomes, o)
 		sch_clear(&task_outcomes_schema, &o->of);
 	free(f->outcomes.v);
-	free(f->names.v);
-	free(f->drops.v);
 	free(f->silences.v);
 	*f = (struct why_facts){ 0 };
 }

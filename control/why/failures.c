@@ -37,8 +37,7 @@ static const char *last_words(struct inquiry *q, const struct md_task *t)
 
 static int64_t ended_at(const struct md_task *t)
 {
-	int64_t said = t->status.timestamp;
-	return said >= t->meta.created_at ? said : t->meta.created_at;
+	return MAX(t->status.timestamp, t->meta.created_at);
 }
 
 static void show_error(struct inquiry *q, struct finding *f, const char *which, const struct md_task *t)
@@ -69,29 +68,26 @@ static int64_t history_limit(const struct store *s)
 {
 	const struct md_cluster *c = store_cluster(s);
 	struct opt_i64 limit = c ? c->spec.orchestration.task_history : (struct opt_i64){ 0 };
-	return !limit.set ? 5 : limit.v < 0 ? INT64_MAX : limit.v;
+	int64_t most = limit.set ? limit.v : 5;
+	return most < 0 ? INT64_MAX : most;
 }
 
 bool why_first_failure(const struct store *s, const struct md_service *service, const struct why_facts *facts,
                        struct why_first *out)
 {
-	struct inquiry q;
-	inquiry_init(&q, s, facts, 0, NULL);
-	inquiry_of_service(&q, service, NULL);
+	INQUIRY(q, s, facts, 0, service, NULL);
 	const struct md_task *t = q.failed.len ? q.failed.data[0] : NULL;
-	if (t && map_has(&q.facts->tasks, t->meta.id) && !why_facts_of(&q, t)->ended)
-		t = NULL; /* it failed while its node answered, so its last words are missing */
-	if (t) {
-		*out = (struct why_first){ service->spec_version.index, .time = ended_at(t),
-			                   .text = xstrdup(last_words(&q, t)) };
-		mesh_id_set(out->task.s, t->meta.id);
-		int64_t kept = 1; /* its successor */
-		for (size_t i = 0; i < q.failed.len; i++)
-			kept += md_task_same_slot(q.failed.data[i], t);
-		out->sure = kept < history_limit(s);
-	}
-	inquiry_fini(&q);
-	return t;
+	/* The last words are missing if it failed while its node answered. */
+	if (!t || (map_has(&q.facts->tasks, t->meta.id) && !why_facts_of(&q, t)->ended))
+		return false;
+	*out = (struct why_first){ service->spec_version.index, .time = ended_at(t),
+		                   .text = xstrdup(last_words(&q, t)) };
+	mesh_id_set(out->task.s, t->meta.id);
+	int64_t kept = 1; /* its successor */
+	TASK_EACH(&q.failed, other)
+		kept += md_task_same_slot(other, t);
+	out->sure = kept < history_limit(s);
+	return true;
 }
 
 /* ---- slots ---- */
@@ -116,35 +112,28 @@ static bool is_predecessor(const struct md_task *t, const struct md_task *failed
 static void fill_slots(struct inquiry *q, struct map *slots)
 {
 	const struct why_tasks *wanted[] = { &q->pending, &q->away, &q->starting, &q->running };
-	for (size_t i = 0; i < q->failed.len; i++) {
-		const struct md_task *t = q->failed.data[i];
-		const char *key = key_of(q, t);
-		if (!map_has(slots, key))
-			map_put(slots, key, XNEW(struct slot));
-		struct slot *s = map_get(slots, key);
+	TASK_EACH(&q->failed, t) {
+		struct slot *s = MAP_ENSURE(slots, key_of(q, t), struct slot);
 		s->last = t;
 		s->failures += q->now - ended_at(t) < RECENT_NS;
 	}
 	for (size_t i = 0; i < ARRAY_SIZE(wanted); i++)
-		for (size_t k = 0; k < wanted[i]->len; k++) {
-			struct slot *s = map_get(slots, key_of(q, wanted[i]->data[k]));
-			if (s && !(s->next && is_predecessor(wanted[i]->data[k], s->last)))
-				s->next = wanted[i]->data[k];
+		TASK_EACH(wanted[i], t) {
+			struct slot *s = map_get(slots, key_of(q, t));
+			if (s && !(s->next && is_predecessor(t, s->last)))
+				s->next = t;
 		}
 }
 
 /* Has a later task of the slot run and then been stopped, or done its work? Then the failure is over. */
 static bool was_overcome(const struct inquiry *q, const struct md_task *failed)
 {
-	struct store_list l = store_tasks_of_service(q->s, q->service->meta.id);
-	for (size_t i = 0; i < l.n; i++) {
-		const struct md_task *t = l.v[i];
+	TASK_EACH(&q->all, t)
 		if (md_task_same_slot(t, failed) && t->meta.created_at > failed->meta.created_at &&
 		    !why_has_failed(t) &&
 		    (t->status.state == MD_TASK_COMPLETE ||
 		     (md_task_ended(t) && ended_at(t) - t->meta.created_at > RECOVERED_NS)))
 			return true;
-	}
 	return false;
 }
 
@@ -159,14 +148,13 @@ static enum course course_of(const struct inquiry *q, const struct slot *s)
 {
 	int64_t life = ended_at(s->last) - s->last->meta.created_at, since = q->now - ended_at(s->last);
 	size_t live = q->running.len + q->starting.len + q->pending.len + q->away.len;
+	bool is_later = s->next && s->next->meta.created_at - ended_at(s->last) > RECOVERED_NS;
 	if (s->next && is_predecessor(s->next, s->last))
 		return RESTARTING;
 	if (s->next && s->next->status.state == MD_TASK_RUNNING)
 		return s->failures > 1 && why_uptime(q, s->next) < 2 * life + RECOVERED_NS ? SHAKY : RECOVERED;
 	if (s->next)
-		return s->next->meta.created_at - ended_at(s->last) > RECOVERED_NS && was_overcome(q, s->last)
-		               ? RECOVERED
-		               : RESTARTING;
+		return is_later && was_overcome(q, s->last) ? RECOVERED : RESTARTING;
 	if (live + q->complete >= q->wanted || (q->job && was_overcome(q, s->last)))
 		return RECOVERED;
 	return since > SUCCESSOR_NS && limits_restarts(q, s->last) ? GIVEN_UP : RESTARTING;
@@ -257,8 +245,8 @@ void why_assess_failures(struct inquiry *q)
 		tell_recovered(q, worst.last);
 		return;
 	}
-	int severity = q->running.len && (course != SHAKY || q->running.len > 1 || worst.failures < 3) ? FINDING_WARNING
-	                                                                                               : FINDING_ERROR;
+	bool serves = q->running.len && (course != SHAKY || q->running.len > 1 || worst.failures < 3);
+	int severity = serves ? FINDING_WARNING : FINDING_ERROR;
 	struct finding *f = why_failed(q, severity, worst.last);
 	show_error(q, f, "last error", worst.last);
 	show_first(q, f, worst.last);
@@ -270,22 +258,19 @@ void why_assess_failures(struct inquiry *q)
 
 const struct md_task *why_failure_rolled_back(const struct inquiry *q)
 {
-	struct store_list l = store_tasks_of_service(q->s, q->service->meta.id);
 	const struct md_task *found = NULL;
-	for (size_t i = 0; i < l.n; i++) {
-		const struct md_task *t = l.v[i];
+	TASK_EACH(&q->all, t)
 		if (why_has_failed(t) && t->spec_version.index > q->service->spec_version.index &&
 		    (!found || t->meta.created_at > found->meta.created_at))
 			found = t;
-	}
 	return found;
 }
 
 static size_t count_current(const struct inquiry *q)
 {
 	size_t n = 0;
-	for (size_t i = 0; i < q->running.len; i++)
-		n += q->running.data[i]->spec_version.index == q->service->spec_version.index;
+	TASK_EACH(&q->running, t)
+		n += t->spec_version.index == q->service->spec_version.index;
 	return n;
 }
 
@@ -299,31 +284,26 @@ static bool has_caught_up(struct inquiry *q)
 /* The message names the task, and has the reason if that task has not ended. */
 static void show_halt(struct inquiry *q, struct finding *f, const struct md_update_status *u)
 {
-	struct store_list l = store_tasks_of_service(q->s, q->service->meta.id);
 	if (!u->message)
 		return;
-	for (size_t i = 0; i < l.n; i++) {
-		const struct md_task *t = l.v[i];
+	TASK_EACH(&q->all, t)
 		if (why_has_failed(t) && strstr(u->message, t->meta.id)) {
 			finding_evidence(f, "%s: %s", why_task_name(q, t), last_words(q, t));
 			return;
 		}
-	}
 	finding_evidence(f, "%s", u->message);
 }
 
 static void tell_rolled_back(struct inquiry *q, const struct md_update_status *u)
 {
 	const struct md_task *t = why_failure_rolled_back(q);
-	int severity = u->state == MD_UPDATE_ROLLBACK_STARTED ||
-	                               q->now - (u->completed_at ? u->completed_at : u->started_at) < UNDONE_NS
-	                       ? FINDING_WARNING
-	                       : FINDING_INFO;
+	bool runs = u->state == MD_UPDATE_ROLLBACK_STARTED;
+	int severity = runs || q->now - (u->completed_at ?: u->started_at) < UNDONE_NS ? FINDING_WARNING : FINDING_INFO;
 	struct finding *f =
 		t ? why_failed(q, severity, t) : why_add(q, severity, FOUND_UPDATE, "a new task has failed");
 	CLEAN_FREE char *text = f->text;
 	f->text = xasprintf("the update of %s ago failed and %s rolled back: %s", why_span(q, q->now - u->started_at),
-	                    u->state == MD_UPDATE_ROLLBACK_STARTED ? "is being" : "was", text);
+	                    runs ? "is being" : "was", text);
 	finding_set_code(f, FOUND_UPDATE);
 	f->rolled_back = true;
 	if (t)
@@ -335,7 +315,7 @@ static void tell_rolled_back(struct inquiry *q, const struct md_update_status *u
 	if (f->edits_first)
 		finding_drop_commands(f); /* they would change the spec that works */
 	if (!f->commands.n)
-		finding_command(f, "meshctl service ps --no-trunc %s", q->service->spec.name);
+		finding_command(f, "meshctl service ps --no-trunc %s", q->name);
 }
 
 static void tell_no_room(struct inquiry *q, bool updating)
@@ -343,11 +323,9 @@ static void tell_no_room(struct inquiry *q, bool updating)
 	const struct why_tasks *const lists[] = { &q->running, &q->starting, &q->pending };
 	const char *reason = NULL;
 	for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
-		for (size_t k = 0; k < lists[i]->len; k++) {
-			const struct md_task *t = lists[i]->data[k];
+		TASK_EACH(lists[i], t)
 			if (t->no_room && t->spec_version.index == q->service->spec_version.index)
 				reason = t->no_room;
-		}
 	if (!reason)
 		return;
 	struct finding *f = why_add(
@@ -379,7 +357,7 @@ static bool can_roll_back(const struct inquiry *q)
 /* After an update that has fixed the cause, a rollback would bring back the spec that fails. */
 static void advise_on_pause(struct inquiry *q, struct finding *f, bool can_return)
 {
-	const char *name = q->service->spec.name;
+	const char *name = q->name;
 	if (!can_return) {
 		finding_mend(f, "fix the cause, and update the service again");
 		why_update(q, f, "--force");

@@ -78,7 +78,8 @@ static const char *with_right_port(struct inquiry *q, const char *test, const st
 		const struct why_socket *s = &facts->sockets.v[i];
 		if (s->port == port)
 			return NULL;
-		other = other || s->protocol == MD_PROTO_UDP ? other : s;
+		if (!other && s->protocol != MD_PROTO_UDP)
+			other = s;
 	}
 	return other ? why_text(q, "%.*s%u%s", (int)(digits - test), test, other->port, end) : NULL;
 }
@@ -115,6 +116,8 @@ static long refusal_in(const char *output)
 	return 0;
 }
 
+#define FAULT(...) why_add(q, severity, FOUND_HEALTH, "the health check " __VA_ARGS__)
+
 struct finding *why_unhealthy(struct inquiry *q, int severity, const struct md_task *t)
 {
 	const struct why_task *facts = why_facts_of(q, t), *live = with_sockets(q, t);
@@ -123,46 +126,38 @@ struct finding *why_unhealthy(struct inquiry *q, int severity, const struct md_t
 	long refusal = refusal_in(facts->check_output);
 	struct finding *f;
 	if (cannot_run(facts) && words->n == 2 && streq(words->v[0], "CMD") && strchr(words->v[1], ' ')) {
-		f = why_add(q, severity, FOUND_HEALTH,
-		            "the health check cannot run: CMD takes its whole line as a program's name");
+		f = FAULT("cannot run: CMD takes its whole line as a program's name");
 		finding_mend(f, "write CMD-SHELL in place of CMD");
 		why_update(q, f, "--health-cmd %s", why_quote(q, words->v[1]));
 	} else if (is_not_executable(facts)) {
-		f = why_add(q, severity, FOUND_HEALTH,
-		            "the health check cannot run: the task's user may not execute its program");
+		f = FAULT("cannot run: the task's user may not execute its program");
 		finding_mend(f, "make that executable (chmod a+rx, or mode=0555 for a config), or run a script through "
 		                "its interpreter");
 	} else if (cannot_run(facts)) {
-		f = why_add(q, severity, FOUND_HEALTH,
-		            "the health check cannot run: its command is mistyped, or not in the image");
+		f = FAULT("cannot run: its command is mistyped, or not in the image");
 		finding_mend(f, "correct the check, with a program that the image has");
 		why_update(q, f, "--health-cmd 'COMMAND'");
 	} else if (facts->check_late || legacy_check_is_late(facts->check_output)) {
 		int64_t timeout = health_of(t)->timeout > 0 ? health_of(t)->timeout : 30 * NS_PER_SEC;
-		f = why_add(q, severity, FOUND_HEALTH, "the health check takes longer than its timeout");
+		f = FAULT("takes longer than its timeout");
 		finding_mend(f, "give it more time, or use a check that ends sooner");
 		why_update(q, f, "--health-timeout %llds", (long long)(timeout / NS_PER_SEC * 2 + 5));
 	} else if (right) {
-		f = why_add(q, severity, FOUND_HEALTH,
-		            "the health check asks a port on which the program does not listen");
+		f = FAULT("asks a port on which the program does not listen");
 		finding_mend(f, "let it ask the program's port");
 		why_update(q, f, "--health-cmd %s", why_quote(q, right));
 	} else if (t->status.state == MD_TASK_STARTING && facts->ran_ns < health_of(t)->start_period) {
-		f = why_add(q, severity, FOUND_HEALTH,
-		            "the health check does not pass yet, so the task gets no traffic");
+		f = FAULT("does not pass yet, so the task gets no traffic");
 		finding_mend(f, "wait: its start period lasts another %s",
 		             why_span(q, health_of(t)->start_period - facts->ran_ns));
 	} else if (refusal) {
-		f = why_add(q, severity, FOUND_HEALTH, "the health check fails: its request gets the status %ld",
-		            refusal);
+		f = FAULT("fails: its request gets the status %ld", refusal);
 		finding_mend(f, "let it ask for a path that exists and needs no login, under a host name that the "
 		                "program accepts");
 		why_update(q, f, "--health-cmd 'COMMAND'");
 	} else {
-		f = why_add(q, severity, FOUND_HEALTH, "the health check fails, so %s",
-		            md_task_ended(t)                     ? "the task was stopped"
-		            : t->status.state == MD_TASK_RUNNING ? "the task may be stopped soon"
-		                                                 : "the task gets no traffic");
+		const char *lives = t->status.state == MD_TASK_RUNNING ? "may be stopped soon" : "gets no traffic";
+		f = FAULT("fails, so the task %s", md_task_ended(t) ? "was stopped" : lives);
 		finding_mend(f, "correct the check or what it finds; if the program only starts slowly, give it time");
 		why_update(q, f, "--health-cmd 'COMMAND'");
 		why_update(q, f, "--health-start-period %llds",
@@ -189,20 +184,15 @@ void why_assess_health(struct inquiry *q)
 {
 	const struct why_tasks *lists[] = { &q->starting, &q->running };
 	for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
-		for (size_t k = 0; k < lists[i]->len; k++) {
-			const struct md_task *t = lists[i]->data[k];
+		TASK_EACH(lists[i], t) {
 			const struct why_task *facts = why_facts_of(q, t);
 			if (!facts->failed_checks || WHY_HAS(q, FINDING_WARNING, FOUND_HEALTH))
 				continue;
 			int64_t patience = facts->sockets_known && !facts->sockets.n ? OPENING_NS : PATIENCE_NS;
-			bool early = t->status.state == MD_TASK_RUNNING
-			                     ? facts->failed_checks < 2
-			                     : facts->ran_ns < patience || facts->ran_ns < health_of(t)->start_period;
-			why_unhealthy(q,
-			              cannot_run(facts) && !q->running.len ? FINDING_ERROR
-			              : early && !cannot_run(facts)        ? FINDING_INFO
-			                                                   : FINDING_WARNING,
-			              t);
+			bool young = facts->ran_ns < MAX(patience, health_of(t)->start_period);
+			bool early = t->status.state == MD_TASK_RUNNING ? facts->failed_checks < 2 : young;
+			int severity = early ? FINDING_INFO : FINDING_WARNING;
+			why_unhealthy(q, cannot_run(facts) ? why_severity_by_tasks(q) : severity, t);
 			return;
 		}
 }

@@ -56,14 +56,13 @@ static bool is_done(const struct inquiry *q, const struct md_task *t)
 {
 	if (t->status.state != MD_TASK_COMPLETE || why_has_failed(t))
 		return false;
-	struct store_list l = store_tasks_of_service(q->s, q->service->meta.id);
-	for (size_t i = 0; !q->job && i < l.n; i++) {
-		const struct md_task *later = l.v[i];
+	if (q->job)
+		return true;
+	TASK_EACH(&q->all, later)
 		if (later->meta.created_at > t->meta.created_at && md_task_same_slot(later, t) &&
 		    later->desired_state != MD_TASK_READY)
 			return false;
-	}
-	return q->job || !is_gone(q, t);
+	return !is_gone(q, t);
 }
 
 static void sort_task(struct inquiry *q, const struct md_task *t)
@@ -94,33 +93,22 @@ static uint64_t count_nodes(const struct inquiry *q)
 	const struct why_tasks *all[] = { &q->running, &q->starting, &q->pending, &q->away, &q->failed };
 	CLEAN_MAP struct map nodes = { 0 };
 	for (size_t i = 0; i < ARRAY_SIZE(all); i++)
-		for (size_t k = 0; k < all[i]->len; k++)
-			map_put(&nodes, all[i]->data[k]->node.s, NULL);
-	struct store_list l = store_tasks_of_service(q->s, q->service->meta.id);
-	for (size_t i = 0; i < l.n; i++) {
-		const struct md_task *t = l.v[i];
+		TASK_EACH(all[i], t)
+			map_put(&nodes, t->node.s, NULL);
+	TASK_EACH(&q->all, t)
 		if (is_done(q, t) && of_this_run(q->service, t))
 			map_put(&nodes, t->node.s, NULL);
-	}
-	uint64_t n = nodes.count;
-	return n;
+	return nodes.count;
 }
 
 static int by_creation(const void *a, const void *b)
 {
 	const struct md_task *x = *(const struct md_task *const *)a, *y = *(const struct md_task *const *)b;
-	return x->meta.created_at != y->meta.created_at ? x->meta.created_at < y->meta.created_at ? -1 : 1
-	                                                : strcmp(x->meta.id, y->meta.id);
+	int order = (x->meta.created_at > y->meta.created_at) - (x->meta.created_at < y->meta.created_at);
+	return order ?: strcmp(x->meta.id, y->meta.id);
 }
 
-void inquiry_init(struct inquiry *q, const struct store *s, const struct why_facts *facts, int64_t now,
-                  struct why_answer *out)
-{
-	static const struct why_facts none;
-	*q = (struct inquiry){ .s = s, .facts = facts ? facts : &none, .now = now, .out = out };
-}
-
-void inquiry_of_service(struct inquiry *q, const struct md_service *service, const struct md_task *only)
+static void sort_tasks(struct inquiry *q, const struct md_service *service, const struct md_task *only)
 {
 	static const struct md_container_spec none;
 	enum md_service_mode mode = md_service_mode_of(&service->spec);
@@ -129,27 +117,39 @@ void inquiry_of_service(struct inquiry *q, const struct md_service *service, con
 	q->kind = WHY_SERVICE;
 	q->name = service->spec.name;
 	q->service = service;
-	q->spec = service->spec.task.container ? service->spec.task.container : &none;
+	q->spec = service->spec.task.container ?: &none;
 	q->only = only;
 	q->job = mode == MD_MODE_REPLICATED_JOB || mode == MD_MODE_GLOBAL_JOB;
-	for (size_t i = 0; i < l.n; i++) {
-		const struct md_task *t = l.v[i];
+	for (size_t i = 0; i < l.n; i++)
+		vec_push(&q->all, l.v[i]);
+	TASK_EACH(&q->all, t)
 		if (t->desired_state != MD_TASK_REMOVE && of_this_run(service, t) &&
 		    (!only || md_task_same_slot(t, only)))
 			sort_task(q, t);
-	}
 	if (q->failed.len)
 		qsort(q->failed.data, q->failed.len, sizeof(*q->failed.data), by_creation);
-	q->wanted = only                         ? 1
-	            : mode == MD_MODE_REPLICATED ? md_service_wanted(service)
-	            : !job                       ? count_nodes(q)
-	            : job->total_completions.set ? job->total_completions.v
-	                                         : 1;
+	if (only || (job && !job->total_completions.set))
+		q->wanted = 1;
+	else if (job)
+		q->wanted = job->total_completions.v;
+	else
+		q->wanted = mode == MD_MODE_REPLICATED ? md_service_wanted(service) : count_nodes(q);
+}
+
+struct inquiry inquiry_of(const struct store *s, const struct why_facts *facts, int64_t now,
+                          const struct md_service *service, const struct md_task *only)
+{
+	static const struct why_facts none;
+	struct inquiry q = { .s = s, .facts = facts ?: &none, .now = now };
+	if (service)
+		sort_tasks(&q, service, only);
+	return q;
 }
 
 void inquiry_fini(struct inquiry *q)
 {
 	vec_fini_with(&q->texts, mesh_clean_free);
+	vec_fini(&q->all);
 	vec_fini(&q->running);
 	vec_fini(&q->starting);
 	vec_fini(&q->pending);
@@ -162,8 +162,12 @@ const struct why_task *why_facts_of(const struct inquiry *q, const struct md_tas
 {
 	static char empty[1];
 	static const struct why_task none = { .check_output = empty };
-	const struct why_task *found = map_get(&q->facts->tasks, t->meta.id);
-	return found ? found : &none;
+	return map_get(&q->facts->tasks, t->meta.id) ?: &none;
+}
+
+const struct why_task *why_running_facts(const struct inquiry *q)
+{
+	return q->running.len ? why_facts_of(q, q->running.data[0]) : NULL;
 }
 
 int64_t why_uptime(const struct inquiry *q, const struct md_task *t)
@@ -172,14 +176,15 @@ int64_t why_uptime(const struct inquiry *q, const struct md_task *t)
 	return ran > 0 ? ran : q->now - t->meta.created_at;
 }
 
-void why_networks_of(const struct store *s, const struct md_service *service, struct why_networks *out)
+struct why_networks why_networks_of(const struct store *s, const struct md_service *service)
 {
-	for (size_t i = 0; i < service->spec.task.networks.n; i++) {
-		const char *id = service->spec.task.networks.v[i].target;
-		const struct md_network *n = id ? store_get(s, STORE_NETWORK, id) : NULL;
+	struct why_networks all = { 0 };
+	LIST_EACH(&service->spec.task.networks, const struct md_network_config, on) {
+		const struct md_network *n = on->target ? store_get(s, STORE_NETWORK, on->target) : NULL;
 		if (n && !n->spec.ingress)
-			vec_push(out, n);
+			vec_push(&all, n);
 	}
+	return all;
 }
 
 /* ---- texts ---- */
@@ -202,7 +207,7 @@ const char *why_quote(struct inquiry *q, const char *text)
 	if (text && *text && !text[strspn(text, plain)])
 		return text;
 	buf_puts(&b, "'");
-	for (const char *p = text ? text : ""; *p; p++)
+	for (const char *p = text ?: ""; *p; p++)
 		if (*p == '\'')
 			buf_puts(&b, "'\\''");
 		else
@@ -232,11 +237,10 @@ const char *why_join(struct inquiry *q, const struct str_list *l)
 
 const char *why_span(struct inquiry *q, int64_t ns)
 {
-	long long s = ns > 0 ? ns / NS_PER_SEC : 0;
-	return s < 120          ? why_text(q, "%lld s", s)
-	       : s < 2 * 3600   ? why_text(q, "%lld min", s / 60)
-	       : s < 48 * 3600L ? why_text(q, "%lld h", s / 3600)
-	                        : why_text(q, "%lld days", s / 86400);
+	long long s = MAX(ns, 0) / NS_PER_SEC;
+	if (s < 2 * 3600)
+		return s < 120 ? why_text(q, "%lld s", s) : why_text(q, "%lld min", s / 60);
+	return s < 48 * 3600L ? why_text(q, "%lld h", s / 3600) : why_text(q, "%lld days", s / 86400);
 }
 
 const char *why_host(const struct inquiry *q, const char *node)
@@ -246,21 +250,18 @@ const char *why_host(const struct inquiry *q, const char *node)
 
 const char *why_task_name(struct inquiry *q, const struct md_task *t)
 {
-	const char *service = t->service_name ? t->service_name : "";
+	const char *service = t->service_name ?: "";
 	const char *name = t->slot ? why_text(q, "%s.%llu", service, (unsigned long long)t->slot) : service;
 	return ID_EMPTY(t->node) ? name : why_text(q, "%s on %s", name, why_host(q, t->node.s));
 }
 
 const char *why_network_names(struct inquiry *q, const struct md_service *v)
 {
-	struct why_networks all = { 0 };
+	CLEAN_VEC struct why_networks all = why_networks_of(q->s, v);
 	CLEAN_STRS struct str_list names = { 0 };
-	why_networks_of(q->s, v, &all);
-	for (size_t i = 0; i < all.len; i++)
-		strs_add(&names, all.data[i]->spec.name);
-	const char *text = names.n ? why_join(q, &names) : "no overlay network";
-	vec_fini(&all);
-	return text;
+	WHY_EACH(&all, struct md_network, n)
+		strs_add(&names, n->spec.name);
+	return names.n ? why_join(q, &names) : "no overlay network";
 }
 
 const struct why_error *why_last_error(const struct inquiry *q, const struct md_task *t, size_t i)

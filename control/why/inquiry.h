@@ -6,6 +6,8 @@
  */
 #pragma once
 
+#include <sys/param.h>
+
 #include "base/os/clock.h"
 #include "control/findings/hooks.h"
 #include "control/why/says.h"
@@ -15,6 +17,10 @@
 #define WHY_LOG_SHOWN 4              /* lines of a log in a finding */
 
 struct why_tasks VEC(const struct md_task *);
+/* Walks a vector of pointers. */
+#define WHY_EACH(l, type, x)                                                                                           \
+	for (const type *const *x##_at = (l)->data, *x; x##_at != (l)->data + (l)->len && (x = *x##_at); x##_at++)
+#define TASK_EACH(l, t) WHY_EACH(l, struct md_task, t)
 
 struct inquiry {
 	const struct store *s;
@@ -30,6 +36,7 @@ struct inquiry {
 	const struct md_task *only;           /* only the tasks of its slot count; NULL: all */
 	bool job;
 	uint64_t wanted, complete;
+	struct why_tasks all;                              /* also those that do not count */
 	struct why_tasks running, starting, pending, away; /* wanted tasks; away: on an absent node */
 	struct why_tasks failed;                           /* of the present spec, oldest first */
 	struct str_list wrong_ports; /* "SPLIT:PORT SERVICE", of each that a finding has in its text */
@@ -37,11 +44,10 @@ struct inquiry {
 
 /* ---- inquiry.c ---- */
 
-/* facts may be NULL. */
-void inquiry_init(struct inquiry *q, const struct store *s, const struct why_facts *facts, int64_t now,
-                  struct why_answer *out);
-/* Sorts the service's tasks. only: may be NULL. */
-void inquiry_of_service(struct inquiry *q, const struct md_service *service, const struct md_task *only);
+/* Declares an inquiry, which ends with its scope. It sorts the tasks of the service. facts, service and only may be NULL. */
+#define INQUIRY(q, ...) __attribute__((cleanup(inquiry_fini))) struct inquiry q = inquiry_of(__VA_ARGS__)
+struct inquiry inquiry_of(const struct store *s, const struct why_facts *facts, int64_t now,
+                          const struct md_service *service, const struct md_task *only);
 void inquiry_fini(struct inquiry *q);
 
 struct finding *why_add(struct inquiry *q, int severity, enum finding_code code, const char *fmt, ...)
@@ -60,6 +66,7 @@ void why_show_log(struct inquiry *q, struct finding *f, const struct md_task *t)
 const char *why_text(struct inquiry *q, const char *fmt, ...) MESH_PRINTF(2, 3);
 /* The text as one word of a shell; the words from number "from" on, each as one word. */
 const char *why_quote(struct inquiry *q, const char *text);
+#define why_quotef(q, ...) why_quote(q, why_text(q, __VA_ARGS__))
 const char *why_words(struct inquiry *q, const struct str_list *words, size_t from);
 const char *why_join(struct inquiry *q, const struct str_list *l);
 /* "12 s", "3 min", "2 h" */
@@ -69,19 +76,23 @@ const char *why_host(const struct inquiry *q, const char *node);
 const char *why_task_name(struct inquiry *q, const struct md_task *t);
 /* Never NULL: all is empty if the task's node has not reported it. */
 const struct why_task *why_facts_of(const struct inquiry *q, const struct md_task *t);
+/* Those of the first task that runs; NULL: none does. */
+const struct why_task *why_running_facts(const struct inquiry *q);
 /* How long a task that runs has done so. */
 int64_t why_uptime(const struct inquiry *q, const struct md_task *t);
 /* Has the task a published port or a name? */
 bool why_is_server(const struct md_task *t);
 /* Has the task ended without an order to stop, and is that a failure for its kind of service? */
 bool why_has_failed(const struct md_task *t);
+/* A fault is an error if no task runs, and otherwise a warning. */
+#define why_severity_by_tasks(q) ((q)->running.len ? FINDING_WARNING : FINDING_ERROR)
 /* Is the service a job that a later change of its stack has left unfinished? */
 bool why_is_cancelled(const struct inquiry *q);
 /* One of the last errors, or else the last line of the task's log, that has one of the parts; NULL: none. */
 const char *why_log_says(const struct inquiry *q, const struct md_task *t, const char *parts);
-/* The service's networks without ingress. */
+/* The service's networks without ingress. The caller frees the vector. */
 struct why_networks VEC(const struct md_network *);
-void why_networks_of(const struct store *s, const struct md_service *service, struct why_networks *out);
+struct why_networks why_networks_of(const struct store *s, const struct md_service *service);
 const char *why_network_names(struct inquiry *q, const struct md_service *v);
 
 /* ---- the parts ---- */
@@ -90,6 +101,7 @@ const char *why_network_names(struct inquiry *q, const struct md_service *v);
 const char *why_sockets(struct inquiry *q, const struct why_task *t);
 /* The socket that takes connections of other tasks to a port; loopback: one that takes only its own. NULL: none. */
 const struct why_socket *why_socket_at(const struct why_task *t, int protocol, uint32_t port, bool loopback);
+const char *why_protocol_name(int protocol);
 const char *why_socket_text(struct inquiry *q, const struct why_socket *s);
 void why_mend_address(struct inquiry *q, struct finding *f, const struct why_socket *s);
 /* Does the task take connections at this TCP port over IPv4, and not over IPv6? */
@@ -147,6 +159,8 @@ void why_assess_drops(struct inquiry *q, const char *node);
 /* Sets the remedy for a call that mesh.allow.to (outbound) or another rule forbids. from and to may be NULL. */
 void why_allow(struct inquiry *q, struct finding *f, const struct md_service *from, const struct md_service *to,
                bool outbound);
+/* "LABEL=A,B,NAME" for a shell, if the service's label allows A and B. */
+const char *why_label_with(struct inquiry *q, const struct md_service *v, const char *label, const char *name);
 
 /* calls.c */
 void why_assess_calls(struct inquiry *q);

@@ -17,25 +17,23 @@ static void tell(struct inquiry *q, const struct md_idle_label *l, const struct 
 	finding_mend(f, "move the label%s", l->open ? ": until then it guards nothing" : "");
 	if (l->place == LABEL_CONTAINER && label_belongs(l->key, LABEL_SERVICE))
 		why_update(q, f, "--container-label-rm %s --label-add %s", why_quote(q, l->key),
-		           why_quote(q, why_text(q, "%s=%s", l->key, l->value)));
+		           why_quotef(q, "%s=%s", l->key, l->value));
 }
 
 void why_assess_labels(struct inquiry *q)
 {
 	struct md_idle_labels idle = { 0 };
-	struct why_networks networks = { 0 };
+	CLEAN_VEC struct why_networks networks = why_networks_of(q->s, q->service);
 
 	md_idle_labels_of_service(&q->service->spec, &idle);
 	VEC_EACH(&idle, const struct md_idle_label, l)
 		tell(q, l, NULL);
 	md_idle_labels_fini(&idle);
 
-	why_networks_of(q->s, q->service, &networks);
-	for (size_t i = 0; i < networks.len; i++) {
-		md_idle_labels_of_network(&networks.data[i]->spec, &idle);
+	WHY_EACH(&networks, struct md_network, n) {
+		md_idle_labels_of_network(&n->spec, &idle);
 		VEC_EACH(&idle, const struct md_idle_label, l)
-			tell(q, l, networks.data[i]);
+			tell(q, l, n);
 		md_idle_labels_fini(&idle);
 	}
-	vec_fini(&networks);
 }

@@ -47,8 +47,7 @@ static void take_from_doctor(struct inquiry *q, const struct findings *doctor)
 		const char *pair = d->peer && *d->peer ? why_text(q, "%s and %s: ", d->name, d->peer) : "";
 		struct finding *f = why_add(q, d->severity, FOUND_NONE, "%s%s", pair, d->text);
 		str_set(&f->cause, d->cause);
-		if (d->mend)
-			finding_mend(f, "%s", d->mend);
+		f->mend = xstrdup(d->mend);
 	}
 }
 

@@ -121,9 +121,7 @@ static int severity_of(const struct inquiry *q, const struct failure *x, bool fa
 		             x->task->spec_version.index == q->service->spec_version.index &&
 		             outcome_series_lasts(&c->failures, x->of->ended_ms, QUIET_MS) &&
 		             !has_fallen_back(x->of, c);
-		if (!fatal)
-			return FINDING_OK;
-		return q->running.len ? FINDING_WARNING : FINDING_ERROR;
+		return fatal ? why_severity_by_tasks(q) : FINDING_OK;
 	}
 	if (md_task_wanted(x->task) && awaits_client(x->of, c) && !has_fallen_back(x->of, c))
 		return FINDING_WARNING;
@@ -152,28 +150,22 @@ static struct finding *add(struct inquiry *q, const struct failure *x, enum find
 	struct finding *f =
 		why_add(q, x->severity, code, "%s %s %s, %s", md_pod_name(&q->service->spec.labels) ? "its pod" : "it",
 	                x->severity > FINDING_INFO ? "calls" : "has called", peer_text(q, c), rest);
+	const char *answer = "none was answered";
+	if (c->answered_ms)
+		answer = why_text(q, "the last answer came %s ago", why_span(q, outcome_age_ns(x->of, c->answered_ms)));
 	finding_evidence(f, "%s: %llu connection%s of %s, the last one %s ago; %s", failure_text(c),
 	                 (unsigned long long)c->failures.count, c->failures.count == 1 ? "" : "s",
-	                 why_task_name(q, x->task), why_span(q, outcome_age_ns(x->of, c->failures.last_ms)),
-	                 c->answered_ms ? why_text(q, "the last answer came %s ago",
-	                                           why_span(q, outcome_age_ns(x->of, c->answered_ms)))
-	                                : "none was answered");
+	                 why_task_name(q, x->task), why_span(q, outcome_age_ns(x->of, c->failures.last_ms)), answer);
 	return f;
-}
-
-/* Returns the rule that forbids the call now; NULL: none does. */
-static const char *forbids(struct inquiry *q, const struct md_service *callee, uint32_t port)
-{
-	CLEAN_FREE char *rule = FINDERS_FIRST(forbidding_rule, q->s, q->service, callee, port);
-	return rule ? why_text(q, "%s", rule) : NULL;
 }
 
 static void tell_forbidden(struct inquiry *q, const struct failure *x, const struct md_service *callee)
 {
 	bool outbound = streq(x->call->reason, "allow_to");
 	const char *to = smap_get(&q->service->spec.labels, MD_LABEL_ALLOW_TO), *rule = NULL;
+	CLEAN_FREE char *of_callee = NULL;
 	if (callee)
-		rule = forbids(q, callee, x->call->port);
+		rule = of_callee = FINDERS_FIRST(forbidding_rule, q->s, q->service, callee, x->call->port);
 	else if (!outbound)
 		rule = "its network denies by default";
 	else if (to && !strstr(to, x->call->peer))
@@ -186,11 +178,8 @@ static void tell_forbidden(struct inquiry *q, const struct failure *x, const str
 		why_allow(q, f, q->service, callee, outbound);
 		return;
 	}
-	bool some = *to && !streq(to, "none");
 	finding_mend(f, "if the call is meant to be, allow it");
-	why_update(q, f, "--label-add %s",
-	           why_quote(q, why_text(q, MD_LABEL_ALLOW_TO "=%s%s%.80s", some ? to : "", some ? "," : "",
-	                                 x->call->peer)));
+	why_update(q, f, "--label-add %s", why_label_with(q, q->service, MD_LABEL_ALLOW_TO, x->call->peer));
 }
 
 static void tell_dropped(struct inquiry *q, const struct failure *x, const struct md_service *callee)
@@ -243,13 +232,12 @@ static void tell_wrong_port(struct inquiry *q, const struct failure *x, const st
 	finding_mend(
 		f,
 		"call the port on which it listens: correct the address in the variables, arguments or configs of %s",
-		q->service->spec.name);
-	for (size_t i = 0; i < callee->endpoint.ports.n; i++)
-		if (callee->endpoint.ports.v[i].published == x->call->port &&
-		    callee->endpoint.ports.v[i].target != x->call->port)
+		q->name);
+	LIST_EACH(&callee->endpoint.ports, const struct md_port, p)
+		if (p->published == x->call->port && p->target != x->call->port)
 			finding_mend(f, "%u is its published port, for clients outside: services call %s:%u",
-			             x->call->port, name, callee->endpoint.ports.v[i].target);
-	finding_command(f, "meshctl service inspect --pretty %s", q->service->spec.name);
+			             x->call->port, name, p->target);
+	finding_command(f, "meshctl service inspect --pretty %s", q->name);
 }
 
 /* facts: of a task that runs; NULL: none does. A service that sleeps starts with the call. */
@@ -270,17 +258,14 @@ static bool tell_split(struct inquiry *q, const struct failure *x, const struct 
 	CLEAN_VEC struct why_services all = { 0 };
 	bool told = false;
 	why_split_members(q->s, callee, &all);
-	for (size_t i = 0; i < all.len; i++) {
-		struct inquiry member;
-		inquiry_init(&member, q->s, q->facts, q->now, NULL);
-		inquiry_of_service(&member, all.data[i], NULL);
-		const struct why_task *facts = member.running.len ? why_facts_of(q, member.running.data[0]) : NULL;
+	WHY_EACH(&all, struct md_service, v) {
+		INQUIRY(member, q->s, q->facts, q->now, v, NULL);
+		const struct why_task *facts = why_running_facts(&member);
 		if (facts && facts->sockets_known && !is_starting(&member, facts) &&
 		    !why_socket_at(facts, MD_PROTO_TCP, x->call->port, false)) {
 			tell_wrong_port(q, x, member.service, facts);
 			told = true;
 		}
-		inquiry_fini(&member);
 	}
 	return told;
 }
@@ -289,20 +274,17 @@ static bool tell_split(struct inquiry *q, const struct failure *x, const struct 
 static const struct md_network *unserved_ipv6(const struct inquiry *callee, const struct failure *x)
 {
 	const struct md_service *caller = store_get(callee->s, STORE_SERVICE, x->task->service.s);
-	if (!caller || !callee->running.len || x->call->failure != OUTCOME_REFUSED)
+	const struct why_task *facts = why_running_facts(callee);
+	if (!caller || !facts || x->call->failure != OUTCOME_REFUSED || !why_has_only_ipv4(facts, x->call->port))
 		return NULL;
-	const struct why_task *facts = why_facts_of(callee, callee->running.data[0]);
+
 	int64_t age_ns = outcome_age_ns(x->of, x->call->failures.last_ms);
 	bool was_ready = age_ns <= FRESH_NS || (facts->ran_ns > SETTLED_NS && age_ns < facts->ran_ns - SETTLED_NS);
-	CLEAN_VEC struct why_networks all = { 0 };
-	if (why_has_only_ipv4(facts, x->call->port))
-		why_networks_of(callee->s, callee->service, &all);
-	for (size_t i = 0; i < all.len; i++) {
-		const struct md_network *n = all.data[i];
+	CLEAN_VEC struct why_networks all = why_networks_of(callee->s, callee->service);
+	WHY_EACH(&all, struct md_network, n)
 		if (n->spec.ipv6_enabled && md_service_network(caller, n->meta.id) &&
 		    (was_ready || n->spec.ipv4_disabled))
 			return n;
-	}
 	return NULL;
 }
 
@@ -315,7 +297,7 @@ static void advise_ipv6(struct finding *f, const struct md_network *n, const str
 
 static void tell_callee(struct inquiry *q, struct failure x, const struct inquiry *other)
 {
-	const struct why_task *facts = other->running.len ? why_facts_of(q, other->running.data[0]) : NULL;
+	const struct why_task *facts = why_running_facts(other);
 	const char *name = other->service->spec.name;
 	bool refused = x.call->failure == OUTCOME_REFUSED, known = facts && facts->sockets_known;
 	bool listens = known && why_socket_at(facts, MD_PROTO_TCP, x.call->port, false);
@@ -390,11 +372,8 @@ static void tell(struct inquiry *q, const struct failure *x)
 	if (x->call->failure == OUTCOME_DROPPED) {
 		tell_dropped(q, x, callee);
 	} else if (callee) {
-		struct inquiry other;
-		inquiry_init(&other, q->s, q->facts, q->now, NULL);
-		inquiry_of_service(&other, callee, NULL);
+		INQUIRY(other, q->s, q->facts, q->now, callee, NULL);
 		tell_callee(q, *x, &other);
-		inquiry_fini(&other);
 	} else if (x->call->kind == OUTCOME_LOCALHOST) {
 		tell_localhost(q, x);
 	} else {
@@ -424,8 +403,8 @@ static void tell_caller(struct inquiry *q, const struct md_task *t, const struct
                         struct str_list *told)
 {
 	LIST_EACH(&o->calls, const struct outcome_call, c) {
-		if (c->kind != OUTCOME_SERVICE || !streq(c->peer, q->service->spec.name) || !goes_on(o, c) ||
-		    told->n == TOLD_MAX || strs_has(told, t->service_name))
+		if (c->kind != OUTCOME_SERVICE || !streq(c->peer, q->name) || !goes_on(o, c) || told->n == TOLD_MAX ||
+		    strs_has(told, t->service_name))
 			continue;
 		strs_add(told, t->service_name);
 		const struct md_network *six = unserved_ipv6(q, &(struct failure){ t, o, c });

@@ -52,6 +52,11 @@ static void note_lack(struct refusals *r, enum cause cause)
 static enum sched_filter try_node(struct inquiry *q, const struct md_task *t, const struct md_node *n,
                                   struct refusals *r, const char **reason)
 {
+	static const char *const without_detail[SCHED_FILTER_MAX] = {
+		[SCHED_MAX_REPLICAS] = "it has as many tasks of the service as --replicas-max-per-node allows",
+		[SCHED_RESOURCES] = "it lacks a generic resource that the service reserves",
+		[SCHED_POLICY] = "its driver does not enforce mesh.allow.*"
+	};
 	char text[SCHED_TEXT_MAX], detail[SCHED_TEXT_MAX];
 	struct mesh_rng rng = { 0 };
 	struct sched *s = sched_new(&rng);
@@ -65,11 +70,7 @@ static enum sched_filter try_node(struct inquiry *q, const struct md_task *t, co
 	mesh_id_set(copy->node.s, n->meta.id);
 	note_lack(r, sched_explain(s, copy, text, detail));
 	enum sched_filter f = sched_confirm(s, copy);
-	*reason = *detail                   ? why_text(q, "%s", detail)
-	          : f == SCHED_MAX_REPLICAS ? "it has as many tasks of the service as --replicas-max-per-node allows"
-	          : f == SCHED_RESOURCES    ? "it lacks a generic resource that the service reserves"
-	          : f == SCHED_POLICY       ? "its driver does not enforce mesh.allow.*"
-	                                    : NULL;
+	*reason = *detail ? why_text(q, "%s", detail) : without_detail[f];
 	sch_free(&md_task_schema, copy);
 	sched_free(s);
 	return f;
@@ -83,10 +84,9 @@ static void assess_node(struct inquiry *q, const struct md_task *t, const struct
 	int rank = 3;
 	if (constraint) {
 		const char *key = key_of(q, constraint), *value = node_attribute(n, key);
-		reason = why_text(q, "the constraint %s is not met%s", constraint,
-		                  text_has_any(key, "node.hostname|node.id|node.ip") ? ""
-		                  : value && *value                                  ? why_text(q, ": it has %s", value)
-		                                                                     : ": it has no such label");
+		reason = why_text(q, "the constraint %s is not met", constraint);
+		if (!text_has_any(key, "node.hostname|node.id|node.ip"))
+			reason = why_text(q, "%s: it has %s", reason, streq(value, "") ? "no such label" : value);
 		f = SCHED_CONSTRAINT;
 		rank = 1;
 	} else if (!sched_node_matches(spec, n)) {
@@ -95,10 +95,10 @@ static void assess_node(struct inquiry *q, const struct md_task *t, const struct
 		f = SCHED_PLATFORM;
 		rank = 1;
 	} else if (n->status.state != MD_NODE_READY || md_node_available(n) != MD_AVAIL_ACTIVE) {
-		reason = n->status.state != MD_NODE_READY
-		                 ? why_text(q, "it is %s", md_node_state_names.names[n->status.state])
-		                 : why_text(q, "its availability is %s",
-		                            md_availability_names.names[md_node_available(n)]);
+		reason = why_text(q, "it is %s", md_node_state_names.names[n->status.state]);
+		if (n->status.state == MD_NODE_READY)
+			reason = why_text(q, "its availability is %s",
+			                  md_availability_names.names[md_node_available(n)]);
 		f = SCHED_NOT_READY;
 		rank = 4; /* it would take the task as soon as it is back */
 	} else if (t && r->tried++ < TRIED_MAX) {
@@ -106,9 +106,7 @@ static void assess_node(struct inquiry *q, const struct md_task *t, const struct
 	}
 	if (!reason)
 		return;
-	if (!map_has(&r->hosts, reason))
-		map_put(&r->hosts, reason, XNEW(struct str_list));
-	strs_add(map_get(&r->hosts, reason), why_host(q, n->meta.id));
+	strs_add(MAP_ENSURE(&r->hosts, reason, struct str_list), why_host(q, n->meta.id));
 	if (rank > r->rank)
 		*r = (struct refusals){ r->hosts, r->tried, r->lack_cpu, r->lack_memory, n, f, rank, constraint };
 }
@@ -147,8 +145,8 @@ static void mend_constraint(struct inquiry *q, struct finding *f, const struct r
 		return;
 	finding_mend(f, "%sremove or correct the constraint", label ? "give a node the label, or " : "");
 	if (label)
-		finding_command(f, "meshctl node update --label-add %s %s",
-		                why_quote(q, why_text(q, "%s=%s", label, value)), node_to_label(q, r->node));
+		finding_command(f, "meshctl node update --label-add %s %s", why_quotef(q, "%s=%s", label, value),
+		                node_to_label(q, r->node));
 	why_update(q, f, "--constraint-rm %s", why_quote(q, r->constraint));
 }
 
@@ -160,11 +158,10 @@ static void mend_resources(struct inquiry *q, struct finding *f, const struct re
 		why_update(q, f, "--reserve-cpu CPUS");
 	if (nodes->lack_memory)
 		why_update(q, f, "--reserve-memory SIZE");
-	if (!f->commands.n && r && r->reservations && r->reservations->generic.n)
-		why_update(q, f, "--generic-resource-rm %s",
-		           why_quote(q, r->reservations->generic.v[0].discrete
-		                                ? r->reservations->generic.v[0].discrete->kind
-		                                : "KIND"));
+	const struct md_generic *g =
+		r && r->reservations && r->reservations->generic.n ? r->reservations->generic.v : NULL;
+	if (!f->commands.n && g)
+		why_update(q, f, "--generic-resource-rm %s", g->discrete ? why_quote(q, g->discrete->kind) : "KIND");
 }
 
 static void mend_placement(struct inquiry *q, struct finding *f, const struct refusals *r)
@@ -199,7 +196,7 @@ static void mend_placement(struct inquiry *q, struct finding *f, const struct re
 		finding_mend(f, "a port in host mode is there once on each node: ask for fewer tasks, or publish it "
 		                "without mode=host");
 		if (q->running.len && md_service_mode_of(&q->service->spec) == MD_MODE_REPLICATED)
-			finding_command(f, "meshctl service scale %s=%zu", q->service->spec.name, q->running.len);
+			finding_command(f, "meshctl service scale %s=%zu", q->name, q->running.len);
 		why_update(q, f, "--publish-rm PORT --publish-add PUBLISHED:TARGET");
 	} else {
 		finding_mend(f, "fix the node, or add one");
@@ -250,10 +247,8 @@ static void tell_volume(struct inquiry *q, int severity, const struct md_task *t
 
 static void tell_lan_full(struct inquiry *q, struct finding *f, const struct md_task *t)
 {
-	struct store_list all = store_tasks_of_service(q->s, t->service.s);
-	finding_evidence(f, "%s", t->status.message ? t->status.message : t->status.err);
-	for (size_t i = 0; i < all.n; i++) {
-		const struct md_task *old = all.v[i];
+	finding_evidence(f, "%s", t->status.message ?: t->status.err);
+	TASK_EACH(&q->all, old) {
 		const struct md_node *n = store_get(q->s, STORE_NODE, old->node.s);
 		if (!n || !md_node_absent(n) || md_task_ended(old) || old->status.state < MD_TASK_ASSIGNED)
 			continue;
@@ -270,7 +265,7 @@ static void tell_pending(struct inquiry *q, const struct md_task *t, size_t coun
 {
 	const char *err = t->status.err;
 	const char *who = count > 1 ? why_text(q, "%zu tasks", count) : why_task_name(q, t);
-	int severity = q->running.len ? FINDING_WARNING : FINDING_ERROR;
+	int severity = why_severity_by_tasks(q);
 	if (md_task_awaits_volume(t)) {
 		tell_volume(q, md_task_cause(t) == CAUSE_AWAITS_MOVE ? FINDING_INFO : severity, t);
 	} else if (md_task_cause(t) == CAUSE_AWAITS_LAN_ADDRESS) {
@@ -290,13 +285,9 @@ static void assess_pending(struct inquiry *q)
 {
 	const struct md_task *first = NULL;
 	size_t count = 0;
-	for (size_t i = 0; i < q->pending.len; i++) {
-		const struct md_task *t = q->pending.data[i];
-		if (!t->status.err || !*t->status.err)
-			continue;
-		first = first ? first : t;
-		count++;
-	}
+	TASK_EACH(&q->pending, t)
+		if (!streq(t->status.err, "") && !count++)
+			first = t;
 	if (first)
 		tell_pending(q, first, count);
 }
@@ -308,8 +299,8 @@ static void assess_away(struct inquiry *q)
 	if (!n)
 		return;
 	CLEAN_FREE char *reason = md_replace_why(q->service, t, n);
-	struct finding *f = why_add(q, q->running.len ? FINDING_WARNING : FINDING_ERROR, FOUND_DOWN,
-	                            "the node of %s does not answer", why_task_name(q, t));
+	struct finding *f =
+		why_add(q, why_severity_by_tasks(q), FOUND_DOWN, "the node of %s does not answer", why_task_name(q, t));
 	finding_evidence(f, "%s", reason);
 	finding_mend(f, "bring the node back");
 	finding_command(f, "meshctl why %s", why_quote(q, why_host(q, t->node.s)));
@@ -317,37 +308,31 @@ static void assess_away(struct inquiry *q)
 
 static void assess_slow(struct inquiry *q)
 {
-	for (size_t i = 0; i < q->starting.len; i++) {
-		const struct md_task *t = q->starting.data[i];
+	TASK_EACH(&q->starting, t) {
 		const char *after = smap_get(&t->service_labels, "mesh.pod.after");
 		int64_t waited = q->now - t->meta.created_at;
-		bool pulls = t->status.state <= MD_TASK_PREPARING;
-		if (waited >= SLOW_NS && md_task_cause(t) == CAUSE_AWAITS_PATH) {
-			finding_mend(
-				why_add(q, FINDING_WARNING, FOUND_SLOW, "%s is %s", why_task_name(q, t), t->status.err),
-				"check the file server or disk behind it");
-			return;
-		}
-		if (md_task_cause(t) == CAUSE_AWAITS_PLUGIN) {
-			finding_mend(
-				why_add(q, FINDING_WARNING, FOUND_SLOW, "%s is %s", why_task_name(q, t), t->status.err),
-				"read the plugin's log on %s", why_host(q, t->node.s));
-			return;
-		}
-		if (waited < SLOW_NS || q->failed.len || (!pulls && !(after && t->status.state == MD_TASK_READY)))
-			continue;
-		struct finding *f = why_add(
-			q, FINDING_WARNING, FOUND_SLOW, "%s has been %s for %s", why_task_name(q, t),
-			pulls ? "getting its image and mounts" : why_text(q, "waiting for %s of its pod", after),
-			why_span(q, waited));
-		finding_mend(f, "%s",
-		             pulls ? "a large image takes its time; a pull on that node shows how it gets on"
-		                   : "fix the service that it waits for");
-		if (pulls)
-			finding_command(f, "meshctl pull %s   # on %s", why_quote(q, q->spec->image),
-			                why_host(q, t->node.s));
-		else
+		const char *who = why_task_name(q, t), *host = why_host(q, t->node.s), *span = why_span(q, waited);
+		bool slow = waited >= SLOW_NS, alone = slow && !q->failed.len;
+		struct finding *f;
+		if (slow && md_task_cause(t) == CAUSE_AWAITS_PATH) {
+			f = why_add(q, FINDING_WARNING, FOUND_SLOW, "%s is %s", who, t->status.err);
+			finding_mend(f, "check the file server or disk behind it");
+		} else if (md_task_cause(t) == CAUSE_AWAITS_PLUGIN) {
+			f = why_add(q, FINDING_WARNING, FOUND_SLOW, "%s is %s", who, t->status.err);
+			finding_mend(f, "read the plugin's log on %s", host);
+		} else if (alone && t->status.state <= MD_TASK_PREPARING) {
+			f = why_add(q, FINDING_WARNING, FOUND_SLOW, "%s has been getting its image and mounts for %s",
+			            who, span);
+			finding_mend(f, "a large image takes its time; a pull on that node shows how it gets on");
+			finding_command(f, "meshctl pull %s   # on %s", why_quote(q, q->spec->image), host);
+		} else if (alone && after && t->status.state == MD_TASK_READY) {
+			f = why_add(q, FINDING_WARNING, FOUND_SLOW, "%s has been waiting for %s of its pod for %s", who,
+			            after, span);
+			finding_mend(f, "fix the service that it waits for");
 			finding_command(f, "meshctl why");
+		} else {
+			continue;
+		}
 		return;
 	}
 }

@@ -17,7 +17,7 @@ static int protocol_of(int protocol)
 	return protocol ? protocol : MD_PROTO_TCP;
 }
 
-static const char *protocol_name(int protocol)
+const char *why_protocol_name(int protocol)
 {
 	return md_protocol_names.names[protocol_of(protocol)];
 }
@@ -35,8 +35,7 @@ const char *why_sockets(struct inquiry *q, const struct why_task *t)
 	CLEAN_STRS struct str_list all = { 0 };
 	for (size_t i = 0; i < t->sockets.n; i++)
 		strs_add_once(&all, why_socket_text(q, &t->sockets.v[i]));
-	const char *text = all.n ? why_join(q, &all) : "nothing";
-	return text;
+	return all.n ? why_join(q, &all) : "nothing";
 }
 
 const struct why_socket *why_socket_at(const struct why_task *t, int protocol, uint32_t port, bool loopback)
@@ -75,9 +74,8 @@ static bool is_silent(const struct inquiry *q, const struct md_task *t, const st
 
 static bool is_target(const struct md_task *t, int protocol, uint32_t port)
 {
-	for (size_t i = 0; i < t->endpoint.ports.n; i++)
-		if (protocol_of(t->endpoint.ports.v[i].protocol) == protocol_of(protocol) &&
-		    t->endpoint.ports.v[i].target == port)
+	LIST_EACH(&t->endpoint.ports, const struct md_port, p)
+		if (protocol_of(p->protocol) == protocol_of(protocol) && p->target == port)
 			return true;
 	return false;
 }
@@ -110,17 +108,15 @@ void why_mend_address(struct inquiry *q, struct finding *f, const struct why_soc
 		const char *args = why_words(q, &q->spec->args, 0), *at = strstr(args, names[k]);
 		if (at && !strstr(at + 1, names[k]))
 			why_update(q, f, "--args %s",
-			           why_quote(q, why_text(q, "%.*s0.0.0.0%s", (int)(at - args), args,
-			                                 at + strlen(names[k]))));
+			           why_quotef(q, "%.*s0.0.0.0%s", (int)(at - args), args, at + strlen(names[k])));
 		for (size_t i = 0; !at && i < q->spec->env.n; i++) {
 			const char *line = q->spec->env.v[i], *value = strchr(line, '=');
 			const char *key = why_text(q, "%.*s", (int)strcspn(line, "="), line);
 			bool own = text_has_any(key, "listen|bind") || streq(key, "HOST") || streq(key, "HOSTNAME") ||
 			           streq(key, "ADDR");
 			if (value && own && starts_with(value + 1, names[k]))
-				why_update(
-					q, f, "--env-add %s",
-					why_quote(q, why_text(q, "%s=0.0.0.0%s", key, value + 1 + strlen(names[k]))));
+				why_update(q, f, "--env-add %s",
+				           why_quotef(q, "%s=0.0.0.0%s", key, value + 1 + strlen(names[k])));
 		}
 	}
 	if (!f->commands.n)
@@ -130,10 +126,9 @@ void why_mend_address(struct inquiry *q, struct finding *f, const struct why_soc
 static const char *port_flag(struct inquiry *q, const struct md_port *p, int protocol, uint32_t target)
 {
 	const char *published = p->published ? why_text(q, "published=%u,", p->published) : "";
-	return why_text(q, "%starget=%u%s%s", published, target,
-	                protocol_of(protocol) == MD_PROTO_TCP ? ""
-	                                                      : why_text(q, ",protocol=%s", protocol_name(protocol)),
-	                p->mode == MD_PUBLISH_HOST ? ",mode=host" : "");
+	bool tcp = protocol_of(protocol) == MD_PROTO_TCP;
+	const char *named = tcp ? "" : why_text(q, ",protocol=%s", why_protocol_name(protocol));
+	return why_text(q, "%starget=%u%s%s", published, target, named, p->mode == MD_PUBLISH_HOST ? ",mode=host" : "");
 }
 
 /* The port that takes the place of one that is open on a single address stays on that address. */
@@ -151,9 +146,9 @@ static const char *new_port_flag(struct inquiry *q, const struct md_port *old, c
 	/* A range comes from a label that the user wrote, and that stays. */
 	if (only.n && (!bits || streq(bits, strchr(only.v[0], ':') ? "/128" : "/32"))) {
 		const char *addr = why_text(q, "%.*s", (int)strcspn(only.v[0], "/"), only.v[0]);
-		flag = why_quote(q, why_text(q, strchr(addr, ':') ? "[%s]:%s:%u/%s" : "%s:%s:%u/%s", addr,
-		                             p->published ? why_text(q, "%u", p->published) : "", s->port,
-		                             protocol_name(s->protocol)));
+		flag = why_quotef(q, strchr(addr, ':') ? "[%s]:%s:%u/%s" : "%s:%s:%u/%s", addr,
+		                  p->published ? why_text(q, "%u", p->published) : "", s->port,
+		                  why_protocol_name(s->protocol));
 	}
 	return flag;
 }
@@ -183,9 +178,9 @@ int why_severity_by_age(int64_t up, bool elsewhere)
 static int severity_of(struct inquiry *q, const struct md_task *t, const struct md_port *p, bool all, bool elsewhere)
 {
 	int64_t up = why_uptime(q, t);
-	bool expected =
-		strs_has(&why_facts_of(q, t)->exposed, why_text(q, "%u/%s", p->target, protocol_name(p->protocol))) &&
-		!why_socket_at(why_facts_of(q, t), p->protocol, p->target, true);
+	bool expected = strs_has(&why_facts_of(q, t)->exposed,
+	                         why_text(q, "%u/%s", p->target, why_protocol_name(p->protocol))) &&
+	                !why_socket_at(why_facts_of(q, t), p->protocol, p->target, true);
 	int severity = why_severity_by_age(up, (elsewhere || !all) && !expected);
 	if (severity == FINDING_INFO && elsewhere && up >= ELSEWHERE_NS)
 		return FINDING_WARNING;
@@ -196,12 +191,11 @@ static int severity_of(struct inquiry *q, const struct md_task *t, const struct 
 /* Does another task with the same spec take connections at this TCP port? Then the spec is right. port 0: at any. */
 static bool sibling_answers(const struct inquiry *q, const struct md_task *t, uint32_t port)
 {
-	for (size_t i = 0; i < q->running.len; i++) {
-		const struct md_task *o = q->running.data[i];
-		if (o != t && o->spec_version.index == t->spec_version.index &&
-		    (port ? md_status_answers(&o->status, port) &&
-		                     !silent_has(o->status.silent ?: "", md_ip_protocol(MD_PROTO_TCP), port)
-		          : o->status.listens.n))
+	TASK_EACH(&q->running, o) {
+		if (o == t || o->spec_version.index != t->spec_version.index)
+			continue;
+		bool silent = silent_has(o->status.silent ?: "", md_ip_protocol(MD_PROTO_TCP), port);
+		if (port ? md_status_answers(&o->status, port) && !silent : o->status.listens.n)
 			return true;
 	}
 	return false;
@@ -225,10 +219,10 @@ static void tell_silent(struct inquiry *q, const struct md_task *t, const struct
 
 	const struct why_task *facts = why_facts_of(q, t);
 	const struct why_socket *local = why_socket_at(facts, p->protocol, p->target, true);
-	const struct why_socket *same = local ? local : why_socket_at(facts, p->protocol, p->target, false);
+	const struct why_socket *same = local ?: why_socket_at(facts, p->protocol, p->target, false);
 	/* The other sockets of a pod may be those of other programs. */
 	const struct why_socket *other = same || md_pod_name(&t->service_labels) ? NULL : meant_socket(t, facts, p);
-	const char *port = why_text(q, "%u/%s", p->target, protocol_name(p->protocol));
+	const char *port = why_text(q, "%u/%s", p->target, why_protocol_name(p->protocol));
 	int severity = severity_of(q, t, p, all, same || other);
 	struct finding *f;
 	if (same) {
@@ -248,7 +242,7 @@ static void tell_silent(struct inquiry *q, const struct md_task *t, const struct
 		finding_mend(f,
 		             "the log may say what the program waits for; if it starts slowly, give it a health check; "
 		             "if it is no server for that port, do not publish it");
-		finding_command(f, "meshctl service logs %s", q->service->spec.name);
+		finding_command(f, "meshctl service logs %s", q->name);
 	}
 	if (facts->sockets_known)
 		finding_evidence(f, "%s has run for %s and listens on %s", why_task_name(q, t),
@@ -265,7 +259,8 @@ static const struct md_port *silent_port(const struct inquiry *q, const struct m
 	LIST_EACH(&t->endpoint.ports, const struct md_port, p) {
 		bool silent = is_silent(q, t, p);
 		*all &= silent;
-		first = first || !silent ? first : p;
+		if (!first && silent)
+			first = p;
 		if (!single && silent && !LISTENER_IN_RANGE(v, t->endpoint.ports.n, (size_t)(p - v)))
 			single = p;
 	}
@@ -276,7 +271,7 @@ static bool is_called_in_vain(const struct inquiry *q, uint32_t port)
 {
 	LIST_EACH(&q->facts->outcomes, const struct why_outcomes, o)
 		LIST_EACH(&o->of.calls, const struct outcome_call, c)
-			if (c->kind == OUTCOME_SERVICE && c->port == port && streq(c->peer, q->service->spec.name) &&
+			if (c->kind == OUTCOME_SERVICE && c->port == port && streq(c->peer, q->name) &&
 			    c->failures.count && outcome_age_ns(&o->of, c->failures.last_ms) < NEVER_NS)
 				return true;
 	return false;
@@ -292,7 +287,7 @@ static void assess_unpublished(struct inquiry *q, const struct md_task *t)
 			continue;
 		if (!ip_text_is_loopback(s->addr))
 			return;
-		local = local ? local : s;
+		local = local ?: s;
 	}
 	if (!local || md_pod_name(&t->service_labels) || sibling_answers(q, t, 0))
 		return;
@@ -322,7 +317,7 @@ static void tell_awaited(struct inquiry *q, const struct md_task *t)
 	why_show_log(q, f, t);
 	finding_mend(f, "after %u s it counts as running all the same; the log may say what the program waits for",
 	             t->awaited_s);
-	finding_command(f, "meshctl service logs %s", q->service->spec.name);
+	finding_command(f, "meshctl service logs %s", q->name);
 }
 
 /* Do the clients of the service's ports go to other services only? */

@@ -7,16 +7,15 @@ static const char *image_of(struct inquiry *q, const struct md_task *t)
 	const char *image = t->spec.container && t->spec.container->image ? t->spec.container->image : "";
 	const char *digest = strchr(image, '@');
 	const char *name = why_text(q, "%.*s", (int)strcspn(image, "@"), image), *last = strrchr(name, '/');
-	return digest && !strchr(last ? last : name, ':') ? image : name;
+	return digest && !strchr(last ?: name, ':') ? image : name;
 }
 
 /* The registry in an image's name; "" for Docker Hub. */
 static const char *registry_of(struct inquiry *q, const char *image)
 {
 	size_t n = strcspn(image, "/");
-	return image[n] && (strcspn(image, ".:") < n || starts_with(image, "localhost/"))
-	               ? why_text(q, "%.*s", (int)n, image)
-	               : "";
+	bool named = image[n] && (strcspn(image, ".:") < n || starts_with(image, "localhost/"));
+	return named ? why_text(q, "%.*s", (int)n, image) : "";
 }
 
 static void advise_login(struct inquiry *q, struct finding *f, const char *registry)
@@ -102,14 +101,13 @@ static struct finding *no_image(struct inquiry *q, int severity, const struct md
 /* The mount whose source or target the error names. */
 static const struct md_mount *mount_in(const struct md_task *t)
 {
-	const struct md_container_spec *c = t->spec.container;
 	const struct md_mount *best = NULL;
 	size_t longest = 0;
-	for (size_t i = 0; c && i < c->mounts.n; i++) {
-		const char *names[] = { c->mounts.v[i].source, c->mounts.v[i].target };
+	LIST_EACH(&t->spec.container->mounts, const struct md_mount, m) {
+		const char *names[] = { m->source, m->target };
 		for (size_t k = 0; k < ARRAY_SIZE(names); k++)
 			if (names[k] && strlen(names[k]) > longest && strstr(t->status.err, names[k])) {
-				best = &c->mounts.v[i];
+				best = m;
 				longest = strlen(names[k]);
 			}
 	}
@@ -241,9 +239,9 @@ static struct finding *explain(struct inquiry *q, int severity, const struct md_
 		break;
 	}
 
-	const struct setting *s = cause < ARRAY_SIZE(settings) ? &settings[cause] : NULL;
-	if (!s || !s->code)
+	if (cause >= ARRAY_SIZE(settings) || !settings[cause].code)
 		return NULL;
+	const struct setting *s = &settings[cause];
 	f = why_add(q, severity, s->code, "%s", s->text);
 	finding_mend(f, "%s", s->mend);
 	if (s->flags)

@@ -8,7 +8,7 @@
 static bool found(struct why_subject *out, enum why_kind kind, const char *name, const char *id)
 {
 	out->kind = kind;
-	out->name = xstrdup(name ? name : "");
+	out->name = xstrdup(name ?: "");
 	out->id = xstrdup(id);
 	return true;
 }
@@ -17,7 +17,8 @@ static bool found(struct why_subject *out, enum why_kind kind, const char *name,
 static const void *find(const struct store *s, enum store_kind kind, const char *name, bool exact)
 {
 	const void *o = store_get(s, kind, name);
-	o = o || kind == STORE_TASK ? o : store_by_name(s, kind, name);
+	if (!o && kind != STORE_TASK)
+		o = store_by_name(s, kind, name);
 	return o || exact || store_find(s, kind, name, &o, NULL) == 0 ? o : NULL;
 }
 
@@ -44,8 +45,8 @@ static bool find_node(const struct store *s, const char *name, bool exact, struc
 	struct store_list l = n ? store_tasks_of_node(s, n->meta.id) : (struct store_list){ 0 };
 	for (size_t i = 0; i < l.n; i++) {
 		const struct md_task *t = l.v[i];
-		if (why_has_failed(t) && !ID_EMPTY(t->service) && !strs_has(&out->services, t->service.s))
-			strs_add(&out->services, t->service.s);
+		if (why_has_failed(t) && !ID_EMPTY(t->service))
+			strs_add_once(&out->services, t->service.s);
 	}
 	return n && found(out, WHY_NODE, n->description.hostname, n->meta.id);
 }
@@ -56,9 +57,9 @@ static const struct md_task *task_named(const struct store *s, const char *name,
 	const struct md_task *newest = NULL;
 	CLEAN_FREE char *service = xstrndup(name, strcspn(name, "."));
 	const struct md_service *v = store_by_name(s, STORE_SERVICE, service);
-	struct store_list l = v                            ? store_tasks_of_service(s, v->meta.id)
-	                      : exact || strlen(name) < 12 ? (struct store_list){ 0 }
-	                                                   : store_all(s, STORE_TASK);
+	if (!v && (exact || strlen(name) < 12))
+		return NULL;
+	struct store_list l = v ? store_tasks_of_service(s, v->meta.id) : store_all(s, STORE_TASK);
 	for (size_t i = 0; i < l.n; i++) {
 		const struct md_task *t = l.v[i];
 		const char *id = t->status.container ? t->status.container->container_id : NULL;
@@ -74,8 +75,7 @@ static const struct md_task *task_named(const struct store *s, const char *name,
 
 static bool find_task(const struct store *s, const char *name, bool exact, struct why_subject *out)
 {
-	const struct md_task *t = find(s, STORE_TASK, name, exact);
-	t = t ? t : task_named(s, name, exact);
+	const struct md_task *t = find(s, STORE_TASK, name, exact) ?: task_named(s, name, exact);
 	if (!t || ID_EMPTY(t->service))
 		return false;
 	CLEAN_FREE char *whole = md_task_container_name(t);
@@ -129,9 +129,9 @@ int why_subject_find(const struct store *s, const char *name, enum why_kind kind
 			if ((kind == WHY_CLUSTER || kind == order[i].kind) && order[i].find(s, name, exact, out))
 				return 0;
 	const char *similar = similar_name(s, name);
-	return mesh_fail(err, MESH_E_NOT_FOUND, "no %s is called %.80s%s%s%s",
-	                 kind ? why_kind_names.names[kind] : "service, task, stack or node", name,
-	                 similar ? ". Did you mean " : "", similar ? similar : "", similar ? "?" : "");
+	CLEAN_FREE char *hint = similar ? xasprintf(". Did you mean %s?", similar) : xstrdup("");
+	return mesh_fail(err, MESH_E_NOT_FOUND, "no %s is called %.80s%s",
+	                 kind ? why_kind_names.names[kind] : "service, task, stack or node", name, hint);
 }
 
 void why_subject_fini(struct why_subject *subject)
@@ -153,12 +153,10 @@ static void choose(const struct md_task *t, struct map *out)
 /* Takes the first tasks, and as many of those that have an error or do not serve. */
 static void choose_some(const struct why_tasks *l, size_t some, struct map *out)
 {
-	size_t odd = 0;
-	for (size_t i = 0; i < l->len; i++) {
-		const struct md_task *t = l->data[i];
-		if (i < some || ((t->status.silent || t->status.traffic == MD_TRAFFIC_STARTING) && odd++ < some))
+	size_t seen = 0, odd = 0;
+	TASK_EACH(l, t)
+		if (seen++ < some || ((t->status.silent || t->status.traffic == MD_TRAFFIC_STARTING) && odd++ < some))
 			choose(t, out);
-	}
 }
 
 void why_choose_tasks(const struct store *s, const struct why_subject *subject, int64_t now, struct map *out)
@@ -168,27 +166,15 @@ void why_choose_tasks(const struct store *s, const struct why_subject *subject, 
 	choose(only, out);
 	for (size_t i = 0; i < subject->services.n; i++) {
 		const struct md_service *v = store_get(s, STORE_SERVICE, subject->services.v[i]);
-		struct inquiry q;
 		if (!v)
 			continue;
-		inquiry_init(&q, s, NULL, now, NULL);
-		inquiry_of_service(&q, v, only);
+		INQUIRY(q, s, NULL, now, v, only);
 		choose(q.failed.len ? q.failed.data[0] : NULL, out);
 		choose(why_worst_failure(&q), out);
 		choose(why_failure_rolled_back(&q), out);
 		choose_some(&q.starting, some, out);
 		choose_some(&q.running, some, out);
-		inquiry_fini(&q);
 	}
-}
-
-static void choose_callee(const struct store *s, const struct md_service *callee, struct map *out)
-{
-	struct inquiry q;
-	inquiry_init(&q, s, NULL, 0, NULL);
-	inquiry_of_service(&q, callee, NULL);
-	choose(q.running.len ? q.running.data[0] : NULL, out);
-	inquiry_fini(&q);
 }
 
 void why_choose_callees(const struct store *s, const struct why_facts *facts, struct map *out)
@@ -206,7 +192,9 @@ void why_choose_callees(const struct store *s, const struct why_facts *facts, st
 			CLEAN_VEC struct why_services all = { 0 };
 			vec_push(&all, callee);
 			why_split_members(s, callee, &all);
-			for (size_t i = 0; i < all.len; i++)
-				choose_callee(s, all.data[i], out);
+			WHY_EACH(&all, struct md_service, v) {
+				INQUIRY(q, s, NULL, 0, v, NULL);
+				choose(q.running.len ? q.running.data[0] : NULL, out);
+			}
 		}
 }

@@ -7,11 +7,6 @@
 
 #define PORTS_MAX 6
 
-static const char *protocol_name(const struct md_port *p)
-{
-	return md_protocol_names.names[p->protocol ? p->protocol : MD_PROTO_TCP];
-}
-
 static void assess_taken_ports(struct inquiry *q)
 {
 	LIST_EACH(&q->service->endpoint.ports, const struct md_port, p) {
@@ -23,10 +18,10 @@ static void assess_taken_ports(struct inquiry *q)
 			                            "on %s, %s has the published port %u/%s, and gets its clients",
 			                            why_host(q, n->meta.id),
 			                            h->process && *h->process ? h->process : "a program of the host",
-			                            p->published, protocol_name(p));
+			                            p->published, why_protocol_name(p->protocol));
 			finding_mend(f, "stop that program, or publish another port");
-			why_update(q, f, "--publish-rm %u/%s --publish-add PORT:%u/%s", p->target, protocol_name(p),
-			           p->target, protocol_name(p));
+			why_update(q, f, "--publish-rm %u/%s --publish-add PORT:%u/%s", p->target,
+			           why_protocol_name(p->protocol), p->target, why_protocol_name(p->protocol));
 			return;
 		}
 	}
@@ -34,15 +29,14 @@ static void assess_taken_ports(struct inquiry *q)
 
 static void assess_log_driver(struct inquiry *q)
 {
-	for (size_t i = 0; i < q->running.len; i++) {
-		const char *trouble = why_facts_of(q, q->running.data[i])->log_trouble;
+	TASK_EACH(&q->running, t) {
+		const char *trouble = why_facts_of(q, t)->log_trouble;
 		if (!trouble)
 			continue;
-		struct finding *f =
-			why_add(q, FINDING_WARNING, FOUND_LOG_DRIVER, "the receiver of the log of %s takes nothing",
-		                why_task_name(q, q->running.data[i]));
+		struct finding *f = why_add(q, FINDING_WARNING, FOUND_LOG_DRIVER,
+		                            "the receiver of the log of %s takes nothing", why_task_name(q, t));
 		finding_evidence(f, "%.*s", WHY_LINE_MAX, trouble);
-		const struct md_driver *log = q->running.data[i]->spec.log_driver;
+		const struct md_driver *log = t->spec.log_driver;
 		bool has_address = !log || !streq(log->name, "journald");
 		finding_mend(f, "start the receiver, %sor keep the log on the node",
 		             has_address ? "correct its address, " : "");
@@ -55,8 +49,7 @@ static void assess_log_driver(struct inquiry *q)
 
 static void assess_firewall(struct inquiry *q)
 {
-	for (size_t i = 0; i < q->running.len; i++) {
-		const struct md_task *t = q->running.data[i];
+	TASK_EACH(&q->running, t) {
 		const struct why_task *facts = why_facts_of(q, t);
 		if (!facts->blocked || !facts->unblock)
 			continue;
@@ -73,17 +66,13 @@ void why_assess_paths(struct inquiry *q)
 	assess_taken_ports(q);
 	assess_log_driver(q);
 	assess_firewall(q);
-	for (size_t i = 0; i < q->running.len; i++) {
-		const struct md_task *t = q->running.data[i];
+	TASK_EACH(&q->running, t) {
 		if (!paused && why_facts_of(q, t)->paused && t->status.container) {
 			struct finding *f = why_add(q, FINDING_WARNING, FOUND_PAUSED,
 			                            "%s is paused, and answers nobody", why_task_name(q, t));
 			finding_mend(f, "let it run again");
 			finding_command(f, "docker -H unix:///run/mesh/mesh.sock unpause %s   # on %s",
-			                why_quote(q, why_text(q, "%.12s",
-			                                      t->status.container->container_id
-			                                              ? t->status.container->container_id
-			                                              : "")),
+			                why_quotef(q, "%.12s", t->status.container->container_id ?: ""),
 			                why_host(q, t->node.s));
 			paused = true;
 		}
@@ -105,10 +94,7 @@ void why_assess_paths(struct inquiry *q)
 
 /* ---- how traffic comes ---- */
 
-static void tell(struct inquiry *q, const char *text)
-{
-	strs_add(&q->out->traffic, text);
-}
+#define tell(q, ...) strs_addf(&(q)->out->traffic, __VA_ARGS__)
 
 static const char *some_address(const struct inquiry *q, const struct md_port *p)
 {
@@ -132,9 +118,9 @@ static void tell_port(struct inquiry *q, const struct md_labels *l, size_t i)
 		where = why_text(q, ", only at %s,", why_join(q, &only));
 	else if (addr)
 		where = why_text(q, strchr(addr, ':') ? " (such as [%s]:%u)" : " (such as %s:%u)", addr, p->published);
-	tell(q, why_text(q, "from outside: %s/%s of %s%s leads to port %u of %s",
-	                 p->published ? why_text(q, "port %u", p->published) : "a free port", protocol_name(p),
-	                 own ? "each node with a task" : "every node", where, p->target, own ? "that task" : "a task"));
+	tell(q, "from outside: %s/%s of %s%s leads to port %u of %s",
+	     p->published ? why_text(q, "port %u", p->published) : "a free port", why_protocol_name(p->protocol),
+	     own ? "each node with a task" : "every node", where, p->target, own ? "that task" : "a task");
 }
 
 static void tell_ports(struct inquiry *q, const struct md_labels *l)
@@ -144,77 +130,67 @@ static void tell_ports(struct inquiry *q, const struct md_labels *l)
 	for (size_t i = 0; i < e->ports.n && i < PORTS_MAX; i++)
 		tell_port(q, l, i);
 	if (e->ports.n > PORTS_MAX)
-		tell(q, why_text(q, "from outside: %zu more ports", e->ports.n - PORTS_MAX));
+		tell(q, "from outside: %zu more ports", e->ports.n - PORTS_MAX);
 	if (!md_has_names(&q->service->spec.labels) && md_behind_door(&q->service->spec.labels))
 		tell(q, "from outside: it gets the requests that the split of a service with a name gives it");
 	else if (!routes && !e->ports.n)
-		tell(q,
-		     why_text(
-			     q,
-			     "from outside: no port is published (meshctl service update --publish-add PORT:TARGET %s)",
-			     q->service->spec.name));
+		tell(q, "from outside: no port is published (meshctl service update --publish-add PORT:TARGET %s)",
+		     q->name);
 }
 
 static const char *virtual_ip(struct inquiry *q, const char *network)
 {
-	const struct md_endpoint *e = &q->service->endpoint;
-	for (size_t i = 0; i < e->vips.n; i++)
-		if (streq(e->vips.v[i].network.s, network) && e->vips.v[i].addr)
-			return why_text(q, "virtual IP %.*s", (int)strcspn(e->vips.v[i].addr, "/"), e->vips.v[i].addr);
+	LIST_EACH(&q->service->endpoint.vips, const struct md_vip, vip)
+		if (streq(vip->network.s, network) && vip->addr)
+			return why_text(q, "virtual IP %.*s", (int)strcspn(vip->addr, "/"), vip->addr);
 	return "the addresses of its tasks";
 }
 
 static void tell_lan(struct inquiry *q, const struct md_network *n)
 {
 	CLEAN_STRS struct str_list places = { 0 };
-	for (size_t i = 0; i < q->running.len; i++) {
-		const struct md_task *t = q->running.data[i];
+	TASK_EACH(&q->running, t) {
 		const struct md_attachment *at = md_task_attachment(t, n->meta.id);
 		if (at && at->lan && at->addresses.n)
 			strs_addf(&places, "%s on %s of %s", at->addresses.v[0], at->lan->parent,
 			          why_host(q, t->node.s));
 	}
-	tell(q, why_text(q, "on %s network %s: all ports, from the LAN but not from a task's own node%s%s",
-	                 n->spec.driver.name, n->spec.name, places.n ? ", at " : "", why_join(q, &places)));
+	tell(q, "on %s network %s: all ports, from the LAN but not from a task's own node%s%s", n->spec.driver.name,
+	     n->spec.name, places.n ? ", at " : "", why_join(q, &places));
 }
 
 static void tell_networks(struct inquiry *q)
 {
-	size_t told = 0;
 	LIST_EACH(&q->service->spec.task.networks, const struct md_network_config, on) {
 		const struct md_network *n = on->target ? store_get(q->s, STORE_NETWORK, on->target) : NULL;
-		told++;
 		if (!n)
 			tell(q, "on a network of each node, such as the host's: at that node's addresses");
 		else if (md_network_lan(&n->spec))
 			tell_lan(q, n);
 		else if (!n->spec.ingress)
-			tell(q,
-			     why_text(q, "on network %s: as %s%s%s (%s)%s", n->spec.name, q->service->spec.name,
-			              on->aliases.n ? " or " : "", why_join(q, &on->aliases), virtual_ip(q, n->meta.id),
-			              md_network_closed(&n->spec) ? ", for callers that mesh.allow.from names" : ""));
+			tell(q, "on network %s: as %s%s%s (%s)%s", n->spec.name, q->name, on->aliases.n ? " or " : "",
+			     why_join(q, &on->aliases), virtual_ip(q, n->meta.id),
+			     md_network_closed(&n->spec) ? ", for callers that mesh.allow.from names" : "");
 	}
-	if (!told)
+	if (!q->service->spec.task.networks.n)
 		tell(q, "from other services: it is on no overlay network, so none can call it by name");
 }
 
 static void tell_tasks(struct inquiry *q)
 {
 	CLEAN_STRS struct str_list serving = { 0 };
-	for (size_t i = 0; i < q->running.len; i++)
-		if (q->running.data[i]->status.traffic == MD_TRAFFIC_SERVING)
-			strs_add(&serving, why_task_name(q, q->running.data[i]));
-	if (serving.n)
-		tell(q, why_text(q, "to %s", why_join(q, &serving)));
-
 	const struct why_task *most = NULL; /* a standby has fewer sockets */
-	for (size_t i = 0; i < q->running.len; i++) {
-		const struct why_task *facts = why_facts_of(q, q->running.data[i]);
+	TASK_EACH(&q->running, t) {
+		const struct why_task *facts = why_facts_of(q, t);
+		if (t->status.traffic == MD_TRAFFIC_SERVING)
+			strs_add(&serving, why_task_name(q, t));
 		if (facts->sockets_known && (!most || facts->sockets.n > most->sockets.n))
 			most = facts;
 	}
+	if (serving.n)
+		tell(q, "to %s", why_join(q, &serving));
 	if (most)
-		tell(q, why_text(q, "the program listens on %s", why_sockets(q, most)));
+		tell(q, "the program listens on %s", why_sockets(q, most));
 }
 
 void why_tell_traffic(struct inquiry *q)
@@ -242,7 +218,7 @@ void why_tell_traffic(struct inquiry *q)
 	for (size_t i = 0; i < ARRAY_SIZE(limits); i++) {
 		const char *value = smap_get(&q->service->spec.labels, limits[i].label);
 		if (value)
-			tell(q, why_text(q, "%s %s (%s)", limits[i].text, value, limits[i].label));
+			tell(q, "%s %s (%s)", limits[i].text, value, limits[i].label);
 	}
 	tell_tasks(q);
 	md_labels_fini(&l);
@@ -250,13 +226,12 @@ void why_tell_traffic(struct inquiry *q)
 
 void why_tell_entries(struct inquiry *q, struct str_list *out)
 {
-	const struct md_endpoint *e = &q->service->endpoint;
 	CLEAN_STRS struct str_list ports = { 0 };
-	for (size_t i = 0; i < e->ports.n; i++)
-		strs_add(&ports, why_text(q, "%u/%s", e->ports.v[i].published, protocol_name(&e->ports.v[i])));
+	LIST_EACH(&q->service->endpoint.ports, const struct md_port, p)
+		strs_addf(&ports, "%u/%s", p->published, why_protocol_name(p->protocol));
 	const char *hosts = smap_get(&q->service->spec.labels, MD_LABEL_HTTP_HOST);
 	const char *entries = ports.n ? why_text(q, "published at %s", why_join(q, &ports)) : "not published";
 	if (hosts)
 		entries = why_text(q, "named %s%s%s", hosts, ports.n ? ", " : "", ports.n ? entries : "");
-	strs_add(out, why_text(q, "%s: %s, on %s", q->service->spec.name, entries, why_network_names(q, q->service)));
+	strs_add(out, why_text(q, "%s: %s, on %s", q->name, entries, why_network_names(q, q->service)));
 }

@@ -46,7 +46,7 @@ static void assess_job(struct inquiry *q)
 		why_update(q, f, "--label-add mesh.cron.zone=UTC");
 	} else if (j && j->missed && j->last_missed >= j->last_execution) {
 		f = why_add(q, FINDING_INFO, FOUND_SCHEDULE, "the job missed its time %s ago: %s",
-		            why_span(q, q->now - j->last_missed), j->missed_reason ? j->missed_reason : "");
+		            why_span(q, q->now - j->last_missed), j->missed_reason ?: "");
 		finding_mend(f, "run it now, if it cannot wait");
 		why_update(q, f, "--force");
 	} else if (why_is_cancelled(q)) {
@@ -68,7 +68,7 @@ static void assess_count(struct inquiry *q)
 		return;
 	struct finding *f = why_add(q, FINDING_INFO, FOUND_SCALED, "it is scaled to 0 tasks, so nothing answers");
 	finding_mend(f, "unless that is meant, scale it up");
-	finding_command(f, "meshctl service scale %s=1", q->service->spec.name);
+	finding_command(f, "meshctl service scale %s=1", q->name);
 }
 
 static void assess_withheld(struct inquiry *q)
@@ -116,18 +116,17 @@ static void mention_stack(struct inquiry *q)
 static void assess_service(struct inquiry *q)
 {
 	why_assess_labels(q);
-	if (why_has_finished(q)) {
+	if (why_has_finished(q))
 		why_tell_finished(q);
-		why_assess_placement(q);
-		FINDERS_EACH(f, of_data)
-			f->findings->of_data(q);
-		why_assess_update(q);
-		return;
-	}
-	why_assess_failures(q);
+	else
+		why_assess_failures(q);
 	why_assess_placement(q);
 	FINDERS_EACH(f, of_data)
 		f->findings->of_data(q);
+	if (why_has_finished(q)) {
+		why_assess_update(q);
+		return;
+	}
 	why_assess_health(q);
 	why_assess_arguments(q);
 	why_assess_sockets(q);
@@ -149,29 +148,26 @@ static void assess_service(struct inquiry *q)
 static char *assess_task(struct inquiry *q, const struct md_task *t)
 {
 	const char *state = md_task_state_names.names[t->status.state];
-	if (why_has_failed(t)) {
-		struct finding *f = why_failed(q, FINDING_ERROR, t);
-		if (t->status.err && *t->status.err)
-			finding_evidence(f, "error: %s", t->status.err);
-	} else if (md_task_ended(t) && t->status.state != MD_TASK_COMPLETE) {
-		const struct md_node *n = store_get(q->s, STORE_NODE, t->node.s);
-		struct finding *f = why_add(q, FINDING_INFO, FOUND_STOPPED, "it was stopped%s",
-		                            t->spec_version.index != q->service->spec_version.index ? " for an update"
-		                            : n && md_node_available(n) == MD_AVAIL_DRAIN ? ", and its node is drained"
-		                                                                          : "");
-		if (t->status.err && *t->status.err)
-			finding_evidence(f, "error: %s", t->status.err);
-	} else if (!md_task_ended(t)) {
+	const struct md_node *n = store_get(q->s, STORE_NODE, t->node.s);
+	const char *drained = n && md_node_available(n) == MD_AVAIL_DRAIN ? ", and its node is drained" : "";
+	struct finding *f = NULL;
+	if (why_has_failed(t))
+		f = why_failed(q, FINDING_ERROR, t);
+	else if (!md_task_ended(t))
 		assess_service(q);
-	}
+	else if (t->status.state != MD_TASK_COMPLETE)
+		f = why_add(q, FINDING_INFO, FOUND_STOPPED, "it was stopped%s",
+		            t->spec_version.index != q->service->spec_version.index ? " for an update" : drained);
+	if (f && !streq(t->status.err, ""))
+		finding_evidence(f, "error: %s", t->status.err);
 	return ID_EMPTY(t->node) ? xstrdup(state) : xasprintf("%s, on %s", state, why_host(q, t->node.s));
 }
 
 /* Both ends of a dropped call have the same finding, and all services with names that of a proxy. */
 static bool is_repeated(const struct why_answer *a, const struct finding *f)
 {
-	for (size_t i = 0; FINDING_IS(f, FOUND_DROPS, FOUND_PROXY, FOUND_CONNECT) && i < a->findings.n; i++)
-		if (streq(a->findings.v[i].text, f->text))
+	LIST_EACH(&a->findings, const struct finding, told)
+		if (FINDING_IS(f, FOUND_DROPS, FOUND_PROXY, FOUND_CONNECT) && streq(told->text, f->text))
 			return true;
 	return false;
 }
@@ -179,12 +175,11 @@ static bool is_repeated(const struct why_answer *a, const struct finding *f)
 /* Moves the findings of one service that are at least as bad as least. */
 static void take_findings(struct why_answer *out, struct why_answer *from, int least)
 {
-	for (size_t i = 0; i < from->findings.n; i++) {
-		if (from->findings.v[i].severity < least || is_repeated(out, &from->findings.v[i]))
-			continue;
-		*LIST_ADD(&out->findings) = from->findings.v[i];
-		from->findings.v[i] = (struct finding){ 0 };
-	}
+	LIST_EACH(&from->findings, struct finding, f)
+		if (f->severity >= least && !is_repeated(out, f)) {
+			*LIST_ADD(&out->findings) = *f;
+			*f = (struct finding){ 0 };
+		}
 }
 
 /* Returns whether the service is well. */
@@ -193,9 +188,8 @@ static bool add_service(const struct inquiry *all, const struct why_subject *sub
 	const struct md_task *only = subject->kind == WHY_TASK ? store_get(all->s, STORE_TASK, subject->id) : NULL;
 	bool single = subject->kind == WHY_SERVICE || subject->kind == WHY_TASK;
 	SCH_LOCAL(why_answer, one);
-	struct inquiry q;
-	inquiry_init(&q, all->s, all->facts, all->now, &one);
-	inquiry_of_service(&q, v, only);
+	INQUIRY(q, all->s, all->facts, all->now, v, only);
+	q.out = &one;
 	if (only) {
 		all->out->summary = assess_task(&q, only);
 	} else if (subject->kind == WHY_NODE) {
@@ -221,9 +215,7 @@ static bool add_service(const struct inquiry *all, const struct why_subject *sub
 	why_tell_checked(&q, all->out);
 	strs_add_all(&all->out->traffic, &one.traffic);
 	take_findings(all->out, &one, single || subject->kind == WHY_STACK ? FINDING_INFO : FINDING_WARNING);
-	bool well = one.well;
-	inquiry_fini(&q);
-	return well;
+	return one.well;
 }
 
 void why_assess(const struct store *s, const struct why_subject *subject, const struct why_facts *facts,
@@ -231,9 +223,9 @@ void why_assess(const struct store *s, const struct why_subject *subject, const 
 {
 	const struct md_node *node = subject->kind == WHY_NODE ? store_get(s, STORE_NODE, subject->id) : NULL;
 	size_t count = 0, well = 0;
-	struct inquiry q;
 	*out = (struct why_answer){ .kind = subject->kind, .name = xstrdup(subject->name), .id = xstrdup(subject->id) };
-	inquiry_init(&q, s, facts, now, out);
+	INQUIRY(q, s, facts, now, NULL, NULL);
+	q.out = out;
 	why_tell_checked_subject(&q);
 	FINDERS_EACH(f, of_stack)
 		if (subject->kind == WHY_STACK)
@@ -247,23 +239,17 @@ void why_assess(const struct store *s, const struct why_subject *subject, const 
 	}
 	FINDERS_EACH(f, of_subject)
 		f->findings->of_subject(&q, subject);
+	const char *sum = count ? why_text(&q, "%zu of %zu services are well", well, count) : "there are no services";
+	bool many = subject->kind == WHY_CLUSTER || subject->kind == WHY_STACK;
 	if (!out->summary)
-		out->summary = subject->kind != WHY_CLUSTER && subject->kind != WHY_STACK
-		                       ? xstrdup("it was removed just now")
-		               : count ? xasprintf("%zu of %zu services are well", well, count)
-		                       : xstrdup("there are no services");
+		out->summary = xstrdup(many ? sum : "it was removed just now");
 	sort_findings(out);
-	inquiry_fini(&q);
 }
 
 bool why_is_starting(const struct store *s, const struct md_service *service)
 {
-	struct inquiry q;
-	inquiry_init(&q, s, NULL, 0, NULL);
-	inquiry_of_service(&q, service, NULL);
-	bool starting = q.starting.len;
-	inquiry_fini(&q);
-	return starting;
+	INQUIRY(q, s, NULL, 0, service, NULL);
+	return q.starting.len;
 }
 
 void why_tell_doctor(const struct why_answer *a, struct findings *out)

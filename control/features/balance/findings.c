@@ -37,8 +37,7 @@ static void tell_fault(struct inquiry *q, const struct md_task *t, const struct 
 /* During an update, a task of another spec may have a port that this one is not meant to open. */
 static bool another_answers(const struct inquiry *q, const struct md_task *t, const struct dp_port_state *p)
 {
-	for (size_t i = 0; i < q->running.len; i++) {
-		const struct md_task *other = q->running.data[i];
+	TASK_EACH(&q->running, other) {
 		if (md_status_answers(&other->status, p->port) &&
 		    (p->fault != DP_PORT_NEVER_OPENED || sch_equal(&md_task_spec_schema, &other->spec, &t->spec)))
 			return true;

@@ -214,8 +214,7 @@ static void assess_split(struct inquiry *q, const char *name)
 	const struct md_volume *v = store_by_name(q->s, STORE_VOLUME, name);
 	CLEAN_STRS struct str_list hosts = { 0 }, empty = { 0 };
 	bool written = false, has_data = false;
-	for (size_t i = 0; i < q->running.len; i++) {
-		const struct md_task *t = q->running.data[i];
+	TASK_EACH(&q->running, t) {
 		const struct md_volume_copy *c = md_volume_copy_on(v, t->node.s);
 		if (!c || c->shared || !c->reported || !md_task_mounts(t, name, false))
 			continue;

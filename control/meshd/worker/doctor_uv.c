@@ -93,7 +93,7 @@ static struct doctor_peer *peer_of(const struct way *w)
 
 static bool is_silent(const struct doctor_peer *p)
 {
-	return p->encryption && streq(p->encryption, DOCTOR_WAY_SILENT);
+	return streq(p->encryption, DOCTOR_WAY_SILENT);
 }
 
 /* With whom has the WireGuard device agreed on a key? call: it has to try. */
