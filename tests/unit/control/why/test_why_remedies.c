@@ -267,6 +267,38 @@ static void a_port_in_use_names_the_pod(void **state)
 	assert_null(strstr(assess("web"), "apart"));
 }
 
+static void a_late_check_is_known_by_its_flag_or_an_older_text(void **state)
+{
+	static const char *const reports[] = {
+		"'FailedChecks':3,'CheckCode':-1,'CheckLate':true",
+		"'FailedChecks':3,'CheckCode':-1,'CheckOutput':'Health check exceeded timeout (1s)'"
+	};
+	(void)state;
+	for (size_t i = 0; i < ARRAY_SIZE(reports); i++) {
+		anew();
+		report(add_task(add_service(1, "web", ""), MD_TASK_RUNNING, 100), reports[i]);
+		expect("web", "warning health: the health check takes longer", "--health-timeout 65s");
+	}
+}
+
+static void words_in_a_command_do_not_hide_that_it_changes_the_stack(void **state)
+{
+	(void)state;
+	web = add_service(1, "web", "'ContainerSpec':{'Args':['node','--force','--max-old-space-size=5']}");
+	smap_set(&web->spec.labels, "com.docker.stack.namespace", "shop");
+	report(add_exit(web, 134, 1), "'Log':['JavaScript heap out of memory']");
+	expect("web", "error crash", "(also in the file of stack shop");
+}
+
+static void a_name_in_a_reason_is_no_resource(void **state)
+{
+	(void)state;
+	web = add_service(1, "web", "'Resources':{'Reservations':{'MemoryBytes':9000000000}}");
+	str_set(&((struct md_node *)store_tx_edit(tx, STORE_NODE, id('n', 2)))->description.hostname, "big-cpu");
+	add_task(web, MD_TASK_PENDING, 5)->status.err = xstrdup("no suitable node");
+	expect("web", "error placement", "with room|meshctl service update --reserve-memory SIZE web\n");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -281,6 +313,9 @@ int main(void)
 		TEST(no_empty_directory_is_advised_to_a_reader),
 		TEST(a_port_in_use_names_the_pod),
 		TEST(another_entrypoint_keeps_the_arguments),
+		TEST(a_late_check_is_known_by_its_flag_or_an_older_text),
+		TEST(words_in_a_command_do_not_hide_that_it_changes_the_stack),
+		TEST(a_name_in_a_reason_is_no_resource),
 	};
 	return cmocka_run_group_tests_name("why_remedies", tests, NULL, NULL);
 }
