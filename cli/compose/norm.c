@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "cli/compose/schema.h"
+#include "cli/core/api.h"
 #include "cli/core/spec.h"
 
 #define MAX_PORTS 4096 /* ports of one service */

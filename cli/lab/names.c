@@ -14,6 +14,7 @@
 #include "base/net/ip_addr.h"
 #include "base/core/mem.h"
 #include "cli/lab/lab.h"
+#include "cli/core/api.h"
 
 void lab_netns(const struct lab *l, int node, char *out)
 {
