@@ -7,16 +7,9 @@
 
 /* ---- items --------------------------------------------------------------------------------------- */
 
-/* Most items are endpoints, which need a third of the room of a service. */
-static size_t size_of(enum item_kind kind)
-{
-	return kind == ITEM_ENDPOINT ? offsetof(struct item, endpoint) + sizeof(struct ebpf_endpoint)
-	                             : sizeof(struct item);
-}
-
 struct item *item_new(enum item_kind kind)
 {
-	struct item *i = xcalloc(1, size_of(kind));
+	struct item *i = XNEW(struct item);
 	i->kind = kind;
 	return i;
 }
@@ -48,7 +41,7 @@ void item_free(struct item *i)
 
 struct item *item_dup(const struct item *i)
 {
-	struct item *out = xmemdup(i, size_of(i->kind));
+	struct item *out = xmemdup(i, sizeof(*i));
 	out->sharers = 0;
 	if (i->kind == ITEM_POLICY) {
 		out->rule.data = i->rule.len ? xmemdup(i->rule.data, i->rule.len * sizeof(*i->rule.data)) : NULL;

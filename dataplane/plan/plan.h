@@ -27,7 +27,7 @@ enum item_kind {
 	ITEM_KIND_MAX
 };
 
-/* Only the members of its kind may be read, and only item_dup() copies one: an ENDPOINT on the heap ends after .endpoint. */
+/* Only the members of its kind may be read. */
 struct item {
 	enum item_kind kind;
 	unsigned sharers; /* owners beside the first; a shared item does not change */
