@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Checks the include arrows: which folder may include which, and which folder owns each library.
+"""Checks the include arrows: which folder may include which, and which folder owns each library. Also limits the length of test files.
 
   cli -> HTTP API     control -> dataplane -> bpf/abi.h     everyone -> base
   in control/:  model <- net <- manager <- doctor, why <- api <- features <- meshd
@@ -10,8 +10,10 @@ tests/calls.py checks the calls between all folders, by the built objects.
 import os
 import re
 import sys
+from pathlib import Path
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+TEST_LINES = 900
 
 
 def meshd(*folders: str) -> list[str]:
@@ -132,6 +134,13 @@ def with_one_user(includers: dict[str, set[str]]) -> list[str]:
     return [f"{header}: only {min(users)}/ uses it, so it belongs there" for header, users in sorted(tops.items()) if len(users) == 1 and "base" not in users]
 
 
+def too_long() -> list[str]:
+    """The test files that have to be split by subject."""
+    files = [path for top in ("tests", "bench") for path in Path(ROOT, top).rglob("*") if path.suffix in (".c", ".h", ".py")]
+    lines = {path.relative_to(ROOT): path.read_bytes().count(b"\n") for path in sorted(files)}
+    return [f"{path}: {n} lines; a test file has fewer than {TEST_LINES}, so split it by subject" for path, n in lines.items() if n >= TEST_LINES]
+
+
 def main():
     bad = []
     includers = {}
@@ -165,7 +174,7 @@ def main():
                     if any(path.startswith(p) for p in PURE) and not re.fullmatch(EFFECTS, path) and \
                             not quoted and re.fullmatch(IMPURE, inc):
                         bad.append(f"{path}:{n}: a pure file includes <{inc}>")
-    bad += with_one_user(includers)
+    bad += with_one_user(includers) + too_long()
     print("\n".join(bad) if bad else "include arrows: ok")
     sys.exit(1 if bad else 0)
 
