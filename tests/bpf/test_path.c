@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 /* Packets between real sockets through two nodes (path/world.h). Every test runs in every mode. */
 #include "tests/bpf/path/changes.h"
+#include "tests/bpf/path/ejection.h"
 #include "tests/bpf/path/errors.h"
 #include "tests/bpf/path/overlay.h"
 #include "tests/bpf/path/published.h"
@@ -8,17 +9,36 @@
 int main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(published_port),    cmocka_unit_test(bulk),
-		cmocka_unit_test(from_the_host),     cmocka_unit_test(from_a_task),
-		cmocka_unit_test(host_mode),         cmocka_unit_test(colliding_ports),
-		cmocka_unit_test(udp_both_ways),     cmocka_unit_test(overlay),
-		cmocka_unit_test(socket_hooks),      cmocka_unit_test(refused),
-		cmocka_unit_test(second_chance),     cmocka_unit_test(socket_leaves_who_drains),
-		cmocka_unit_test(crashed_task),      cmocka_unit_test(udp_refusal),
-		cmocka_unit_test(drain_and_restart), cmocka_unit_test(path_mtu),
-		cmocka_unit_test(overlay_bulk),      cmocka_unit_test(overlay_datagrams_at_once),
-		cmocka_unit_test(overlay_fragments), cmocka_unit_test(large_datagrams),
-		cmocka_unit_test(closed_at_once),    cmocka_unit_test(overlay_segments),
+		cmocka_unit_test(published_port),
+		cmocka_unit_test(bulk),
+		cmocka_unit_test(from_the_host),
+		cmocka_unit_test(from_a_task),
+		cmocka_unit_test(host_mode),
+		cmocka_unit_test(colliding_ports),
+		cmocka_unit_test(udp_both_ways),
+		cmocka_unit_test(overlay),
+		cmocka_unit_test(socket_hooks),
+		cmocka_unit_test(refused),
+		cmocka_unit_test(second_chance),
+		cmocka_unit_test(socket_leaves_who_drains),
+		cmocka_unit_test(crashed_task),
+		cmocka_unit_test(udp_refusal),
+		cmocka_unit_test(drain_and_restart),
+		cmocka_unit_test(path_mtu),
+		cmocka_unit_test(overlay_bulk),
+		cmocka_unit_test(overlay_datagrams_at_once),
+		cmocka_unit_test(overlay_fragments),
+		cmocka_unit_test(large_datagrams),
+		cmocka_unit_test(closed_at_once),
+		cmocka_unit_test(overlay_segments),
+		/* These come last, because a service keeps SERVICE_EJECTS while its tasks live. */
+		cmocka_unit_test(ejected_for_clients),
+		cmocka_unit_test(ejected_for_sockets),
+		cmocka_unit_test(ejected_for_packets),
+		cmocka_unit_test(ejection_spares_datagrams),
+		cmocka_unit_test(connections_outlast_an_ejection),
+		cmocka_unit_test(a_substitute_is_found_without_a_record),
+		cmocka_unit_test(ejection_moves_affinity),
 	};
 	int failed = 0;
 

@@ -77,13 +77,13 @@ static void socket_leaves_who_drains(void **state)
 	close(srv[1]);
 }
 
-static uint64_t asked_again(struct node *n)
+static uint64_t events_of(struct node *n, enum abi_event event)
 {
 	struct dp_stats st = {};
 
 	enter(n->ns);
 	ebpf_stats(n->e, &st);
-	uint64_t count = st.events.v[EVENT_ASK_AGAIN].n;
+	uint64_t count = st.events.v[event].n;
 	sch_clear(&dp_stats_schema, &st);
 	return count;
 }
@@ -96,7 +96,8 @@ static int ask_a_dead_task(void)
 	socklen_t len = sizeof(why);
 	int64_t asked = 0;
 
-	for (uint64_t before = asked_again(&nodes[0]); asked_again(&nodes[0]) == before;) {
+	for (uint64_t before = events_of(&nodes[0], EVENT_ASK_AGAIN);
+	     events_of(&nodes[0], EVENT_ASK_AGAIN) == before;) {
 		if (fd >= 0)
 			close(fd); /* it reached the other task */
 		fd = socket_in(CLIENT, SOCK_STREAM | SOCK_NONBLOCK);

@@ -197,6 +197,8 @@ static void *carry(void *arg)
 /* ---- desired state, as the data plane sets it ---- */
 
 static enum dp_backend_state states[2] = { DP_SERVING, DP_SERVING };
+static uint16_t ejected_at[2]; /* a port of each task, as clients dial it; 0: none */
+static uint32_t affinity_s;
 
 static void set_service(struct node *n, uint64_t key, uint32_t vni, const char *a1, const char *a2)
 {
@@ -205,10 +207,12 @@ static void set_service(struct node *n, uint64_t key, uint32_t vni, const char *
 		{ .ip = ip_of(a1), .node = ip_of("172.31.9.11"), .local = first, .state = states[0] },
 		{ .ip = ip_of(a2), .node = ip_of("172.31.9.12"), .local = !first, .state = states[1] },
 	};
-	struct ebpf_service s = { .key = key, .vni = vni, .backends = b, .n = 2 };
+	struct ebpf_service s = { .key = key, .vni = vni, .backends = b, .n = 2, .affinity_s = affinity_s };
 	struct ebpf_endpoint e1 = { .vni = vni, .ip = b[0].ip, .node = b[0].node, .local = b[0].local };
 	struct ebpf_endpoint e2 = { .vni = vni, .ip = b[1].ip, .node = b[1].node, .local = b[1].local };
 
+	b[0].ejected[0] = ejected_at[0];
+	b[1].ejected[0] = ejected_at[1];
 	OK(ebpf_set_endpoint(n->e, &e1, &err));
 	OK(ebpf_set_endpoint(n->e, &e2, &err));
 	OK(ebpf_set_service(n->e, &s, &err));
