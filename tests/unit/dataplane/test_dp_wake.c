@@ -3,6 +3,7 @@
  * A sleeping service is woken from every side, with both drivers: by a client outside, by the node itself, and by a
  * task. Each connects once and gets its answer as soon as a task serves.
  */
+#include <bpf/bpf.h>
 #include <netinet/tcp.h>
 
 #include "tests/unit/dataplane/dp_inside.h"
@@ -30,6 +31,43 @@ static const struct {
 };
 
 static pid_t server;
+static char patient[96]; /* the cgroup of the clients */
+
+/*
+ * Linux repeats a SYN after a second, and a busy machine needs longer to wake a service. Only a BPF program can change
+ * that time. In this cgroup it is at least 30 s, so a client connects only by the packet that the node has held.
+ */
+static int make_patient_cgroup(void **state)
+{
+	static const struct bpf_insn program[] = {
+		{ BPF_LDX | BPF_MEM | BPF_W, BPF_REG_2, BPF_REG_1, offsetof(struct bpf_sock_ops, op), 0 },
+		{ BPF_JMP | BPF_JNE | BPF_K, BPF_REG_2, 0, 2, BPF_SOCK_OPS_TIMEOUT_INIT },
+		{ BPF_ALU64 | BPF_MOV | BPF_K, BPF_REG_2, 0, 0, 30000 }, /* ticks */
+		{ BPF_STX | BPF_MEM | BPF_W, BPF_REG_1, BPF_REG_2, offsetof(struct bpf_sock_ops, reply), 0 },
+		{ BPF_ALU64 | BPF_MOV | BPF_K, BPF_REG_0, 0, 0, 1 },
+		{ BPF_JMP | BPF_EXIT, 0, 0, 0, 0 },
+	};
+	(void)state;
+	snprintf(patient, sizeof(patient), "%s-clients", w.cgroup);
+	assert_int_equal(mkdir(patient, 0755), 0);
+	CLEAN_CLOSE int cgroup = open(patient, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	CLEAN_CLOSE int fd =
+		bpf_prog_load(BPF_PROG_TYPE_SOCK_OPS, "patient", "GPL", program, ARRAY_SIZE(program), NULL);
+	return bpf_prog_attach(fd, cgroup, BPF_CGROUP_SOCK_OPS, BPF_F_ALLOW_MULTI);
+}
+
+static int remove_patient_cgroup(void **state)
+{
+	(void)state;
+	return rmdir(patient);
+}
+
+static bool become_patient(void)
+{
+	CLEAN_FREE char *path = xasprintf("%s/cgroup.procs", patient);
+	CLEAN_CLOSE int fd = open(path, O_WRONLY | O_CLOEXEC);
+	return write(fd, "0", 1) == 1;
+}
 
 static void put_services(struct dp_delta *d, int wake)
 {
@@ -98,19 +136,15 @@ static int dial_once(void *arg)
 	struct tcp_info info = { 0 };
 	socklen_t len = sizeof(info);
 	char text[IP_ADDR_TEXT_MAX] = "";
-	int64_t began = clock_mono_ns();
 	int fd = socket(is_six ? AF_INET6 : AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
 	inet_pton(AF_INET, ways[way].addr, &sa.sin_addr);
 	if (connect(fd, is_six ? (struct sockaddr *)&six : (struct sockaddr *)&sa, is_six ? sizeof(six) : sizeof(sa)) <
 	    0)
 		return 1;
-	int64_t took = clock_mono_ns() - began;
 	if (recv(fd, text, sizeof(text) - 1, 0) <= 0 || getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len) < 0)
 		return 2;
 	if (ways[way].seen_as && strcmp(text, ways[way].seen_as) != 0)
 		return 3;
-	if (took > 900 * NS_PER_MS)
-		return 50; /* the machine was busy: the client has repeated its SYN by itself */
 	return info.tcpi_total_retrans == ways[way].repeats ? 0 : 10 + info.tcpi_total_retrans;
 }
 
@@ -121,7 +155,7 @@ static int wake(size_t way)
 	if (!child) {
 		alarm(20);
 		int ns = from ? netns_open(from, NULL) : -1;
-		_exit(from && setns(ns, CLONE_NEWNET) < 0 ? 101 : dial_once(&way));
+		_exit(!become_patient() || (from && setns(ns, CLONE_NEWNET) < 0) ? 101 : dial_once(&way));
 	}
 	struct dp_report r = wait_report(DP_CALLED, NULL, 0);
 	assert_string_equal(r.service.s, "webwebwebwebwebwebwebwebw");
@@ -137,9 +171,7 @@ static void test_woken(void **state)
 {
 	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(ways); i++) {
-		int rc = 50;
-		for (int tries = 0; tries < 10 && rc == 50; tries++)
-			rc = wake(i);
+		int rc = wake(i);
 		if (rc)
 			fail_msg("%s to %s:%u: %d", ways[i].who, ways[i].addr, ways[i].port, rc);
 	}
@@ -171,7 +203,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_open),
-		cmocka_unit_test(test_woken),
+		cmocka_unit_test_setup_teardown(test_woken, make_patient_cgroup, remove_patient_cgroup),
 		cmocka_unit_test(test_a_lookup_wakes),
 		cmocka_unit_test(test_close),
 	};
