@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""When a standby takes over by itself, and when it must not. tests/sim/test_copies.c has more cases.
+"""When a standby takes over by itself, and when it must not. tests/sim/volume_copies/standbys.h has more cases.
 
     n1 (manager)    n2 (has the volumes)    n3
 """

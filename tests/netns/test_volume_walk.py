@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The random walk of tests/sim/test_copies.c against real daemons. MESH_WALK_SEED and MESH_WALK_ROUNDS choose another one.
+"""The random walk of tests/sim/volume_copies/walk.h against real daemons. MESH_WALK_SEED and MESH_WALK_ROUNDS choose another one.
 
 The writer counts on from the last line in its volume, and acknowledges each number in a file outside. So a start on an earlier
 copy, a second writer and a lost write all show as a number that comes twice or is missing. Only a failover from a machine that
