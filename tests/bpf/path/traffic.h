@@ -151,6 +151,8 @@ static void talk(int a, int b, size_t n)
 			print_drops();
 			fail_msg("stuck after %zu of %zu bytes", got, n);
 		}
+		if ((p[0].revents | p[1].revents) & POLLERR)
+			fail_msg("reset after %zu of %zu bytes", got, n);
 		if (p[0].revents & POLLOUT) {
 			ssize_t w = send(a, out + sent, n - sent, MSG_DONTWAIT | MSG_NOSIGNAL);
 			sent += w > 0 ? (size_t)w : 0;
