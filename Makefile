@@ -406,6 +406,16 @@ include control/meshd/package/package.mk
 clean: ## remove build/
 	rm -rf build
 help: ## this list
-	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@grep -hE '^[a-z0-9-]+:.*## ' $(filter-out %.d,$(MAKEFILE_LIST)) | awk -F':.*## ' -v help='$(HELP)' '{ name[NR] = $$1; text[NR] = $$2 } END { \
+	  for (g = 1; g <= split(help, groups, "; *"); g++) { split(groups[g], part, ": "); heading = (g > 1 ? "\n" : "") part[1] "\n"; \
+	    for (w = 1; w <= split(part[2], words, " "); w++) for (i = 1; i <= NR; i++) if (!listed[i] && name[i] ~ "^" words[w] "$$") { \
+	      printf "%s  %-18s %s\n", heading, name[i], text[i]; listed[i] = 1; heading = "" } } }'
 
 -include $(shell find $(B)/obj $(B)/next/obj $(B)/before -name '*.d' 2>/dev/null)
+# A target is listed at the first word that matches its name.
+HELP := To begin: all demo demo-down quick check lint clean help; \
+        Installing: install uninstall deb tarball man; \
+        While changing the code: deps includes golden-update images screenshots; \
+        Long tests: check-.* sim model soak fuzz mutations; \
+        Benchmarks: bench-.*; \
+        Others: .*
