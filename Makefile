@@ -167,9 +167,10 @@ $(N)/gen/%.skel.h: $(N)/bpf/%.bpf.o
 .SECONDARY: $(patsubst bpf/programs/%.bpf.c,$(N)/bpf/%.bpf.o,$(BPF_SRC))
 NEXT_OBJ := $(patsubst %.c,$(N)/obj/%.o,$(DP_SRC))
 $(NEXT_OBJ): | $(patsubst bpf/programs/%.bpf.c,$(N)/gen/%.skel.h,$(BPF_SRC))
+# The ordinary build has warned about these sources, and no test measures this daemon's speed.
 $(N)/obj/%.o: %.c
 	@echo "  CC    $@"; mkdir -p $(@D)
-	$(Q)$(CC) $(subst -I. -I$(B)/gen,-I$(N) -I. -I$(N)/gen,$(ALL_CFLAGS)) -c -o $@ $<
+	$(Q)$(CC) $(subst -I. -I$(B)/gen,-I$(N) -I. -I$(N)/gen,$(ALL_CFLAGS)) -O0 -g0 -w -c -o $@ $<
 $(N)/libdataplane.a: $(NEXT_OBJ)
 $(N)/meshd: $(call obj,control/meshd/main.c) $(N)/libdataplane.a $(LIBS) | $(B)/mesh-shim $(B)/mesh-registry
 	@echo "  LINK  $@"; mkdir -p $(@D)
@@ -205,8 +206,9 @@ $(B)/images/mesh-demo.tar: tests/images/build.sh tests/images/echo.c
 
 # ---- tests ---------------------------------------------------------------------------------------
 $(foreach s,$(TEST_SRC),$(eval $(call program,$(s)): $(call obj,$(s))))
-# Every change links all tests again, and lld is the faster linker.
-$(TESTS): private LDFLAGS += $(if $(CROSS),,$(if $(wildcard /usr/bin/ld.lld),-fuse-ld=lld))
+# Every change links all of these again, and lld is the faster linker.
+FAST_LINK := $(if $(CROSS),,$(if $(wildcard /usr/bin/ld.lld),-fuse-ld=lld))
+$(TESTS) $(TOOLS) $(N)/meshd $(B)/before/meshd: private LDFLAGS += $(FAST_LINK)
 $(TESTS): $(LIBS)
 	@echo "  LINK  $@"; mkdir -p $(@D)
 	$(Q)$(CC) $(LDFLAGS) -o $@ $(filter %.o,$^) -Wl,--start-group $(LIBS) -Wl,--end-group $(LIBS_ALL) $(LIBS_TEST)
@@ -227,7 +229,7 @@ include tests/sanitized.mk
 RUN_TESTS := /usr/bin/python3 tests/run.py --build $(B)
 .PHONY: quick live-programs c-programs
 live-programs: all images $(TOOLS) $(B)/bench/loadgen $(N)/meshd $(B)/before/meshd $(WITHOUT)
-c-programs: $(filter $(B)/tests/sim/%,$(TESTS)) $(call sanitized,$(TESTS))
+c-programs: $(filter $(B)/tests/sim/%,$(TESTS)) $(call sanitized,$(TESTS)) $(S)/meshd
 quick: all images includes $(filter-out $(B)/tests/fuzz/%,$(TESTS)) ## includes, unit, golden, most of bpf, and a few seeds of the simulators
 	$(Q)$(RUN_TESTS) --scope quick $(or $(CHECK),unit golden bpf sim)
 check: deps ## install what is missing, build, run every test ring
@@ -258,16 +260,20 @@ check-seeds: deps ## 5000 schedules in the simulator of features, 1000 in the ot
 	$(THEN) run-check-seeds
 run-check-seeds: $(filter $(B)/tests/sim/%,$(TESTS))
 	$(Q)$(RUN_TESTS) --scope seeds --hung 14400 $(CHECK) sim
-# These go through most of the daemon. A report of any process that a test began is a failure.
+# These go through most of the daemon.
 SAN_TESTS ?= test_metrics or test_trace or test_doctor or test_scale_in or test_exit_codes or test_images
-check-san: deps ## more seeds and mutations, and real daemons, under AddressSanitizer and UBSan (SAN_TESTS: pytest's -k for netns)
+check-san: deps ## more seeds and mutations, and real daemons, under ASan and UBSan (SAN_TESTS: pytest's -k for netns); then ThreadSanitizer
 	$(Q)$(RUN_TESTS) --sanitized --sanitized-seeds 40 --make c-programs sim fuzz
 	$(THEN) SAN=address,undefined run-check-san
+	$(THEN) run-check-threads
 run-check-san: all $(TOOLS) images $(B)/bench/loadgen
-	$(Q)rm -f $(B)/report.[0-9]*
-	$(Q)export ASAN_OPTIONS=log_path=$(abspath $(B))/report UBSAN_OPTIONS=log_path=$(abspath $(B))/report:print_stacktrace=1; \
-	  MESH_TEST_SLOW=3 $(RUN_TESTS) -k '$(SAN_TESTS)' netns; rc=$$?; \
-	  ! cat $(B)/report.[0-9]* 2>/dev/null && exit $$rc
+	$(Q)MESH_TEST_SLOW=3 $(RUN_TESTS) -k '$(SAN_TESTS)' netns
+# Only the daemon has ThreadSanitizer.
+.PHONY: run-check-threads
+run-check-threads: all images $(B)/bench/loadgen
+	+$(Q)$(MAKE) --no-print-directory SAN=thread B=$(B)/threads CC=$(SAN_CC) CFLAGS='-O0 -g1 -w' MULTIARCH=$(MULTIARCH) $(B)/threads/meshd
+	$(Q)ln -sf $(addprefix ../,$(BESIDE_DAEMON) mesh-shim mesh-registry images) $(B)/threads/
+	$(Q)MESH_TEST_SLOW=3 $(RUN_TESTS) --build $(B)/threads --workers 0 -m 'sanitized and not long' $(CHECK) netns api
 CLIENTS ?= $(B)/clients
 .PHONY: check-clients run-check-clients
 check-clients: deps ## Traefik, OpenTofu, Compose and buildx against real daemons, the aws driver against moto; needs micromamba (WORD=tofu: only those)
@@ -405,13 +411,6 @@ demo-down: ## remove the demo's cluster
 include control/meshd/package/package.mk
 clean: ## remove build/
 	rm -rf build
-help: ## this list
-	@grep -hE '^[a-z0-9-]+:.*## ' $(filter-out %.d,$(MAKEFILE_LIST)) | awk -F':.*## ' -v help='$(HELP)' '{ name[NR] = $$1; text[NR] = $$2 } END { \
-	  for (g = 1; g <= split(help, groups, "; *"); g++) { split(groups[g], part, ": "); heading = (g > 1 ? "\n" : "") part[1] "\n"; \
-	    for (w = 1; w <= split(part[2], words, " "); w++) for (i = 1; i <= NR; i++) if (!listed[i] && name[i] ~ "^" words[w] "$$") { \
-	      printf "%s  %-18s %s\n", heading, name[i], text[i]; listed[i] = 1; heading = "" } } }'
-
--include $(shell find $(B)/obj $(B)/next/obj $(B)/before -name '*.d' 2>/dev/null)
 # A target is listed at the first word that matches its name.
 HELP := To begin: all demo demo-down quick check lint clean help; \
         Installing: install uninstall deb tarball man; \
@@ -419,3 +418,10 @@ HELP := To begin: all demo demo-down quick check lint clean help; \
         Long tests: check-.* sim model soak fuzz mutations; \
         Benchmarks: bench-.*; \
         Others: .*
+help: ## this list
+	@grep -hE '^[a-z0-9-]+:.*## ' $(filter-out %.d,$(MAKEFILE_LIST)) | awk -F':.*## ' -v help='$(HELP)' '{ name[NR] = $$1; text[NR] = $$2 } END { \
+	  for (g = 1; g <= split(help, groups, "; *"); g++) { split(groups[g], part, ": "); heading = (g > 1 ? "\n" : "") part[1] "\n"; \
+	    for (w = 1; w <= split(part[2], words, " "); w++) for (i = 1; i <= NR; i++) if (!listed[i] && name[i] ~ "^" words[w] "$$") { \
+	      printf "%s  %-18s %s\n", heading, name[i], text[i]; listed[i] = 1; heading = "" } } }'
+
+-include $(shell find $(B)/obj $(B)/next/obj $(B)/before -name '*.d' 2>/dev/null)

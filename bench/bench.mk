@@ -6,7 +6,7 @@
 RESULTS ?= $(B)
 .PHONY: benchmarks
 benchmarks: $(BENCHES) $(B)/bench/packet $(B)/bench/path $(B)/bench/echo-server
-live-programs: benchmarks
+run-check-wide: benchmarks
 
 $(B)/bpf/wrap.bpf.o $(B)/bpf/peer.bpf.o: $(B)/bpf/%.bpf.o: bench/bpf/%.bpf.c $(wildcard bench/bpf/*.h)
 	@echo "  BPF   $<"; mkdir -p $(@D)

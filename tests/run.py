@@ -116,6 +116,12 @@ def of_other_compilers(a: argparse.Namespace, tests: list[str], tally: Tally) ->
                 tally.skips.append(f"{os.path.relpath(path, ROOT)}: probed for {clang}: not installed")
 
 
+def sanitizer_options(folder: str) -> dict[str, str]:
+    """The environment in which each process writes its sanitizer's reports to a file in the folder."""
+    log = f"log_path={folder}/report"
+    return {"ASAN_OPTIONS": f"{log}:{ASAN}", "UBSAN_OPTIONS": f"{log}:print_stacktrace=1", "TSAN_OPTIONS": log}
+
+
 def run_c(a: argparse.Namespace, program: Program, tally: Tally) -> None:
     """Runs a cmocka program and counts the results in its TAP output. A crash, a timeout, and a sanitizer's report of any of its processes are failures."""
     name = " ".join([os.path.relpath(program.path, ROOT), *program.args])
@@ -124,8 +130,8 @@ def run_c(a: argparse.Namespace, program: Program, tally: Tally) -> None:
         return
     start, seeds = time.time(), SCOPES[a.scope].seeds.get(Path(program.path).name)
     with tempfile.TemporaryDirectory(prefix=ending.temporary_prefix()) as folder, contextlib.closing(CpuClock()) as cpu:
-        env = {"ASAN_OPTIONS": f"log_path={folder}/report:{ASAN}", "UBSAN_OPTIONS": f"log_path={folder}/report:print_stacktrace=1",
-               **SCOPES[a.scope].env, **({"MESH_SIM_SEEDS": str(seeds)} if seeds else {}), **os.environ, **program.env, "CMOCKA_MESSAGE_OUTPUT": "TAP"}
+        env = {**sanitizer_options(folder), **SCOPES[a.scope].env, **({"MESH_SIM_SEEDS": str(seeds)} if seeds else {}),
+               **os.environ, **program.env, "CMOCKA_MESSAGE_OUTPUT": "TAP"}
         try:
             p = subprocess.run([program.path, *program.args], env=env, cwd=ROOT, timeout=a.hung or None, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
             out, end = p.stdout, str(p.returncode)
@@ -170,7 +176,18 @@ def count_report(report: str, tally: Tally) -> None:
             tally.costs.append(Cost(f"{file}::{name}", float(noted["start"]) - tally.began, float(case.attrib["time"]), float(noted["cpu"]), noted["worker"]))
 
 
-def run_pytest(a: argparse.Namespace, rings: list[str], tally: Tally) -> None:
+@contextlib.contextmanager
+def failing_reports(folder: Path, tally: Tally) -> Iterator[dict[str, str]]:
+    """Yields the options for sanitizers. Afterwards each of their reports is a failure, and stays in the folder until the next run."""
+    shutil.rmtree(folder, ignore_errors=True)
+    folder.mkdir(parents=True, exist_ok=True)
+    yield sanitizer_options(str(folder))
+    for path in sorted(folder.iterdir()):
+        print(*path.read_text(errors="replace").splitlines()[:80], sep="\n", flush=True)
+        tally.failures.append(f"{path}: a sanitizer has reported an error")
+
+
+def run_pytest(a: argparse.Namespace, rings: list[str], tally: Tally, title: str = "") -> None:
     """Runs the rings in one pytest. Without a word several processes share its files, since most tests wait for most of their time."""
     paths = [os.path.join(ROOT, "tests", ring) for ring in rings]
     report = os.path.abspath(os.path.join(a.build, "report.xml"))
@@ -182,11 +199,14 @@ def run_pytest(a: argparse.Namespace, rings: list[str], tally: Tally) -> None:
         cmd += ["-k", a.word]
     else:
         cmd += ["-n", str(a.workers), "--dist", "loadfile"]
+    if a.marks.startswith("sanitized") and not a.word:  # collecting the other files takes longer than some of these tests
+        paths = [str(f) for d in paths for f in sorted(Path(d).rglob("test_*.py")) if "mark.sanitized" in f.read_text()]
     if not paths:
         return
     Path(report).unlink(missing_ok=True)
-    with tally.phase(", ".join(rings)):
-        rc = subprocess.run(cmd + paths, cwd=ROOT, env=dict(os.environ, MESH_BUILD=os.path.abspath(a.build), PYTHONDONTWRITEBYTECODE="1")).returncode
+    with tally.phase(title or ", ".join(rings)), failing_reports(Path(a.build, "reports").resolve(), tally) as options:
+        env = {**options, **os.environ, "MESH_BUILD": os.path.abspath(a.build), "PYTHONDONTWRITEBYTECODE": "1"}
+        rc = subprocess.run(cmd + paths, cwd=ROOT, env=env).returncode
     if rc not in (0, 1, 5):  # 5: no test has the word
         tally.failures.append(f"{' '.join(rings)}: pytest ended with {rc}")
         return
@@ -194,6 +214,12 @@ def run_pytest(a: argparse.Namespace, rings: list[str], tally: Tally) -> None:
         count_report(report, tally)
     except (OSError, ET.ParseError):
         tally.failures.append(f"{' '.join(rings)}: pytest ended with {rc} and left no report")
+
+
+def run_sanitized_daemons(a: argparse.Namespace, rings: list[str], tally: Tally) -> None:
+    """Runs the tests marked sanitized against BUILD/san/meshd. One process runs them all, so that they share their labs."""
+    changed = {"build": os.path.join(a.build, "san"), "marks": f"sanitized and ({a.marks})" if a.marks else "sanitized", "workers": 0}
+    run_pytest(argparse.Namespace(**{**vars(a), **changed}), rings, tally, "sanitized daemons")
 
 
 def run_in_background(a: argparse.Namespace, rings: list[str], tally: Tally) -> bool:
@@ -220,7 +246,7 @@ def arguments() -> argparse.Namespace:
     ap.add_argument("--jobs", type=int, default=CPUS + 2, help="tests in C that run at a time (%(default)s)")
     ap.add_argument("--hung", type=int, default=900, metavar="SECONDS", help="a test that takes longer has failed; 0: no limit (%(default)s)")
     ap.add_argument("--scope", choices=SCOPES, default="all", help="how much of the tests in C (%(default)s)")
-    ap.add_argument("--sanitized", action="store_true", help="take the tests in C from BUILD/san; the simulators run from both builds")
+    ap.add_argument("--sanitized", action="store_true", help="take the tests in C from BUILD/san; the simulators, and live tests marked sanitized, run from both builds")
     ap.add_argument("--sanitized-seeds", type=int, default=2, metavar="N", help="seeds of each sanitized simulator (%(default)s)")
     ap.add_argument("--make", metavar="TARGET", help="builds the tests in C, beside the live rings")
     ap.add_argument("--since", type=int, metavar="TIME", help="when the build began, as `date +%%s` prints it")
@@ -242,6 +268,8 @@ def main() -> int:
         built = background.submit(run_in_background, a, beside, tally)
         run_pytest(a, live, tally)
     if built.result():
+        if a.sanitized:
+            run_sanitized_daemons(a, live, tally)
         run_c_rings(a, [ring for ring in C_RINGS if ring in a.rings and ring not in beside], a.jobs, tally)
     path = Path(a.build, "profile.txt")
     path.write_text("\n".join([*tally.phases, "", profile(tally.costs)]))

@@ -57,6 +57,20 @@ def test_sigterm_ends_the_run_and_its_children(recipe: str | None, tmp_path: Pat
     assert not [pid for pid in pids if os.path.exists(f"/proc/{pid}")]
 
 
+def test_a_report_of_a_sanitized_daemon_is_a_failure(tmp_path: Path) -> None:
+    file = tmp_path / "test_daemon.py"
+    file.write_text("""import os, pytest
+def test_ordinary(): pass
+@pytest.mark.sanitized
+def test_marked():
+    if os.environ["MESH_BUILD"].endswith("/san"):
+        open(os.environ["ASAN_OPTIONS"].split(":")[0].removeprefix("log_path=") + ".7", "w").close()
+""")
+    p = subprocess.run([sys.executable, TESTS / "run.py", "--build", tmp_path, "--sanitized", "-k", file, "api"], env={"PATH": "/bin"},
+                       capture_output=True, text=True, timeout=120)
+    assert p.stdout.splitlines()[-1] == "3 passed, 1 failed, 0 skipped"
+
+
 @pytest.mark.parametrize("test, client", [("test_a", "docker"), ("test_d", "meshctl")])
 def test_both_drivers_and_one_client_stay(test: str, client: str) -> None:
     cells = [{"lab": plane, "cli": cli} for plane, cli in itertools.product(["ebpf", "nft", "mixed"], ["docker", "meshctl"])]

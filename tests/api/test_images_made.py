@@ -45,6 +45,7 @@ def test_commit_keeps_what_a_container_changed(lab, made):
     assert "not a valid change" in lab.docker(1, "commit", "-c", "RUN ls", "work", "made:2", rc=1).stderr
 
 
+@pytest.mark.sanitized
 def test_save_gives_what_load_takes(lab, made, tmp_path):
     lab.docker(1, "tag", IMAGE, "made:copy")
     archive = pipe(lab, "save", "made:copy", data=b"")

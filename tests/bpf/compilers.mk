@@ -13,7 +13,7 @@ $(B)/$(1)/load.o: dataplane/drivers/ebpf/load.c $(call obj,dataplane/drivers/ebp
 	$(Q)$$(CC) -I$(B)/$(1)/gen $$(ALL_CFLAGS) -c -o $$@ $$<
 $(B)/$(1)/test_%: $(B)/obj/tests/bpf/test_%.o $(B)/$(1)/load.o $(LIBS)
 	@echo "  LINK  $$@"
-	$(Q)$$(CC) $$(LDFLAGS) -o $$@ $$< $(B)/$(1)/load.o -Wl,--start-group $(LIBS) -Wl,--end-group $$(LIBS_ALL) -lcmocka
+	$(Q)$$(CC) $$(LDFLAGS) $(FAST_LINK) -o $$@ $$< $(B)/$(1)/load.o -Wl,--start-group $(LIBS) -Wl,--end-group $$(LIBS_ALL) -lcmocka
 .PHONY: stack-$(1)
 stack-$(1): $(BPF_SRC:bpf/programs/%.c=$(B)/$(1)/bpf/%.o)
 	$(Q)/usr/bin/python3 tests/bpf_stack.py $$^

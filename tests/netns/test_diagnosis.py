@@ -199,6 +199,7 @@ def steps(events):
     return [(e["Hostname"], e["Event"]["Hook"], e["Event"]["Verdict"]) for e in events]
 
 
+@pytest.mark.sanitized
 def test_trace_shows_the_path_over_two_nodes(web):
     """A connection from outside to n3, which has no task: n3's uplink, the tunnel, the task's node, and back."""
     def in_order() -> list[Any]:

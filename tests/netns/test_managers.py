@@ -101,6 +101,7 @@ class Writers:
         return len(self.told)
 
 
+@pytest.mark.sanitized
 def test_any_manager_answers(managers):
     """A request sees what any other manager acknowledged before. Requests that need a node's session work through each
     manager."""
@@ -178,6 +179,7 @@ def test_the_leader_is_cut_off_or_stopped(managers):
     assert_kept(l, before)
 
 
+@pytest.mark.sanitized
 def test_a_leader_that_stops_hands_over(managers):
     """SIGTERM: another manager leads before the daemon ends, and clients of the others write all the while."""
     l = managers

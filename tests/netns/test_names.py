@@ -3,6 +3,8 @@
 import sys
 from typing import Any
 
+import pytest
+
 from meshlab import IMAGE, wait_for
 from services import address, overlay, vip
 from test_network import DNS_ASK, lookup, sleeper
@@ -75,6 +77,7 @@ def test_members_find_each_other_before_they_are_healthy(lab):
         assert t["Status"]["State"] == "running", t["Status"]
 
 
+@pytest.mark.sanitized
 def test_a_task_knows_itself_and_its_machine(lab):
     """hostname -i is an address that peers can reach, also with a published port, and exists without any network. A
     configured host name resolves for others; host-gateway is the node."""

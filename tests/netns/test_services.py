@@ -3,6 +3,8 @@
 import json
 import re
 
+import pytest
+
 from meshlab import IMAGE, IMAGE2, wait_for
 
 
@@ -10,6 +12,7 @@ def out(lab, task, *argv, **kw):
     return lab.exec(task, *argv, **kw).stdout
 
 
+@pytest.mark.sanitized
 def test_lifecycle(lab, cli):
     """create (waits until the service runs), ls, ps, inspect, scale, update, rollback, rm."""
     text = cli(lab, 1, "service", "create", "--name", "web", "--replicas", "2", "--label", "tier=front", "--update-monitor", "100ms",
