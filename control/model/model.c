@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/model/model.h"
 
+#include "control/model/nodes/reboot.h"
 #include "base/core/mem.h"
 #include "control/model/routes/certificate.h"
 #include "control/model/routes/setup.h"
@@ -115,7 +116,7 @@ SCHEMA(SF(1, STR, "Hostname", hostname, 0),
        SF(8, STRS, "host_addrs", host_addrs, SCH_INTERNAL),
        SF_LIST(9, "host_ports", host_ports, &md_host_port_schema, SCH_INTERNAL),
        SF(10, STRS, "underlay", underlay, SCH_INTERNAL),
-       SF(11, BOOL, "leaving", leaving, SCH_INTERNAL),
+       SF(11, BOOL, "ShutDown", leaving, 0),
        SF(12, U32, "level", level, SCH_INTERNAL),
        SF(13, BYTES, "wireguard", wireguard, SCH_INTERNAL),
        SF(14, STR, "clear_why", clear_why, SCH_INTERNAL),
@@ -135,7 +136,9 @@ SCHEMA(SF(1, STR, "Hostname", hostname, 0),
        SF_LIST(31, "network_configs", network_configs, &md_network_spec_schema,
                SCH_INTERNAL | SCH_SINCE(MD_NETWORKING_LEVEL)),
        SF(32, STR, "bulk_tcp", bulk_tcp, SCH_INTERNAL | SCH_SINCE(MD_NETWORKING_LEVEL)),
-       SF(33, STR, "fast_path", fast_path, SCH_INTERNAL)); /* it needs no level: each session reports it again */
+       SF(33, STR, "fast_path", fast_path, SCH_INTERNAL), /* it needs no level: each session reports it again */
+       SF(34, STR, "boot", boot, SCH_INTERNAL | SCH_SINCE(MD_REBOOT_LEVEL)),
+       SF(35, BOOL, "RebootRequired", reboot_required, SCH_SINCE(MD_REBOOT_LEVEL)));
 #undef T
 #define T md_node_spec
 SCHEMA(SF(1, STR, "Name", name, 0),
@@ -174,7 +177,9 @@ SCHEMA(SF_OBJ(1, "", meta, &md_meta_schema, SCH_INLINE | SCH_READONLY),
        SF(8, ID, "proxy_network", proxy_network, SCH_INTERNAL | SCH_SINCE(8)),
        SF(9, STR, "proxy_addr", proxy_addr, SCH_INTERNAL | SCH_SINCE(8)),
        SF(10, BOOL, "lost_manager", lost_manager, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
-       SF_OBJ(13, "fence", fence, &md_fence_schema, SCH_INTERNAL | SCH_SINCE(MD_PROOF_LEVEL)));
+       SF_OBJ(13, "fence", fence, &md_fence_schema, SCH_INTERNAL | SCH_SINCE(MD_PROOF_LEVEL)),
+       SF_PTR(14, "Reboot", reboot, &md_reboot_schema, SCH_SINCE(MD_REBOOT_LEVEL)),
+       SF(15, BOOL, "unheard", unheard, SCH_INTERNAL | SCH_SINCE(MD_REBOOT_LEVEL)));
 #undef T
 
 /* ---- network ---- */
@@ -590,8 +595,11 @@ SCHEMA(SF_OBJ(1, "", meta, &md_meta_schema, SCH_INLINE | SCH_READONLY),
        SF_LIST(35, "copies", copies, &md_stamp_schema, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
        SF(36, STR, "no_room", no_room, SCH_INTERNAL | SCH_SINCE(MD_RELEASES_LEVEL)),
        SF(40, U32, "earlier_http_port", earlier_http_port, SCH_INTERNAL | SCH_SINCE(MD_RELEASES_LEVEL)),
- SF_LIST(41, "ejected", ejected, &dp_port_state_schema, SCH_INTERNAL | SCH_SINCE(MD_BALANCE_LEVEL)),
- SF(42, U32, "weight", weight, SCH_INTERNAL | SCH_SINCE(MD_BALANCE_LEVEL)));
+       SF_LIST(41, "ejected", ejected, &dp_port_state_schema, SCH_INTERNAL | SCH_SINCE(MD_BALANCE_LEVEL)),
+       SF(42, U32, "weight", weight, SCH_INTERNAL | SCH_SINCE(MD_BALANCE_LEVEL)),
+       SF(43, BOOL, "stays", stays, SCH_INTERNAL | SCH_SINCE(MD_REBOOT_LEVEL)),
+       SF(44, ID, "home", home, SCH_INTERNAL | SCH_SINCE(MD_REBOOT_LEVEL)),
+       SF(45, U32, "homing", homing, SCH_INTERNAL | SCH_SINCE(MD_REBOOT_LEVEL)));
 #undef T
 #define T md_former
 SCHEMA(SF_OBJ(1, "", meta, &md_meta_schema, SCH_INLINE | SCH_READONLY),

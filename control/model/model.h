@@ -163,7 +163,7 @@ struct md_node_description {
 	struct str_list host_addrs;               /* internal: all addresses of the host, for published ports */
 	SCH_LIST(struct md_host_port) host_ports; /* internal */
 	struct str_list underlay;                 /* internal: subnets of the host's links, "172.31.0.0/24" */
-	bool leaving;                             /* internal: the machine is shutting down: drained until it is back */
+	bool leaving;                             /* the machine shuts down in order, or has done so */
 	uint32_t level;         /* internal: of the stored state that its meshd understands; 0: 2 at most */
 	struct bytes wireguard; /* internal: public key of its device that encrypts; empty: it cannot encrypt */
 	char *clear_why;        /* internal: why it cannot */
@@ -182,6 +182,8 @@ struct md_node_description {
 	SCH_LIST(struct md_network_spec) network_configs; /* internal: its config-only networks */
 	char *fast_path;                                  /* internal: whether the nft driver takes it, and why */
 	char *bulk_tcp;                                   /* internal: how it goes to the other nodes, and why */
+	char *boot; /* internal: a word that changes with each boot of the machine */
+	bool reboot_required;
 };
 struct md_node_spec {
 	char *name;
@@ -210,6 +212,7 @@ struct md_fence {
 	uint64_t armed, frozen;    /* the generations that the node has reported; 0: none */
 	int64_t silent_since;      /* it has run no such task since; 0: that is not proven */
 };
+#define MD_REBOOT_LEVEL 15 /* of the store, and of the nodes that reboot on order */
 struct md_node {
 	struct md_meta meta;
 	struct md_node_spec spec;
@@ -223,6 +226,8 @@ struct md_node {
 	network_id proxy_network;
 	char *proxy_addr; /* "10.255.240.7" */
 	struct md_fence fence;
+	struct md_reboot *reboot; /* nodes/reboot.h; NULL: none was asked for */
+	bool unheard;             /* internal: no leader has heard it since a manager has booted */
 };
 /* Where the other nodes send its tunnel's packets; NULL or empty: not known. */
 static inline const char *md_node_data_path(const struct md_node *n)
@@ -616,6 +621,8 @@ struct md_stamps {
 };
 extern const struct schema md_pass_schema, md_stamp_schema;
 #define MD_STAMPS_LEVEL 9 /* of the store, and of the nodes that check their disks */
+/* What a task's home means to it (control/manager/orchestrator/home.h). */
+enum md_homing { MD_HOME_PREFERRED, MD_HOME_RETURNS, MD_HOME_AWAITED };
 struct md_task {
 	struct md_meta meta;
 	char *name; /* "web.1.<id>", filled for display */
@@ -648,6 +655,9 @@ struct md_task {
 	char *no_room;              /* why it starts after its predecessor has stopped, despite start-first; or NULL */
 	struct dp_port_states ejected; /* the faults of its status for which other tasks get its new connections */
 	uint32_t weight;               /* percent of an ordinary share, by mesh.balance; 0: 100 */
+	bool stays;                    /* it gets no successor while its machine shuts down */
+	node_id home;                  /* where its slot ran before a shutdown; may be empty */
+	uint32_t homing;               /* enum md_homing */
 };
 #define MD_BALANCE_LEVEL 14 /* of the store, and of the nodes that eject tasks, weigh them and carry SCTP */
 #define MD_VOLUMES_LEVEL 6  /* of the store, and of the nodes that report their volumes */
@@ -871,7 +881,7 @@ static inline bool md_task_standalone(const struct md_task *t)
 {
 	return ID_EMPTY(t->service) && t->spec.attachment != NULL;
 }
-/* The node's availability; a machine that shuts down counts as drained. */
+/* The node's availability; a machine that shuts down takes no task, and keeps none. */
 static inline int md_node_available(const struct md_node *n)
 {
 	return n->description.leaving ? MD_AVAIL_DRAIN : n->spec.availability;

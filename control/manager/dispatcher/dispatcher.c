@@ -496,6 +496,10 @@ void disp_describe(struct disp *d, const char *node, const struct md_node_descri
 	s->desc = sch_dup(&md_node_description_schema, desc);
 	s->news_in_flight = false;
 	d->wake = true;
+	if (s->desc && store_level(d->store) < MD_REBOOT_LEVEL) {
+		free(TAKE(s->desc->boot));
+		s->desc->reboot_required = false;
+	}
 	for (size_t i = 0; s->desc && store_level(d->store) < MD_RELEASES_LEVEL && i < s->desc->addresses.n; i++)
 		s->desc->addresses.v[i].fault = DP_FAULT_NONE;
 	if (!s->desc || store_level(d->store) >= MD_NETWORKING_LEVEL)

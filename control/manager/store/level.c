@@ -17,11 +17,12 @@
  *     pools without a time for replacements.
  * 14: the causes of the errors of tasks and certificates; ejected tasks, their weights, and SCTP;
  *     unchanged releases, and the release of a followed commit.
+ * 15: reboots; the homes of tasks; the folders that bind tasks; the status of volumes.
  */
 #include "control/manager/store/store_impl.h"
 
 #ifndef STORE_LEVEL /* tests build a program of an earlier level */
-#define STORE_LEVEL 14
+#define STORE_LEVEL 15
 #endif
 
 const unsigned store_level_known = STORE_LEVEL;

@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: machines that shut down in order, and those that the leader reboots (docs/operations/reboots.md). Pure. */
+#pragma once
+
+#include "base/os/clock.h"
+#include "control/model/model.h"
+
+#define MD_REBOOT_NS (300 * NS_PER_SEC) /* for so long a machine that has shut down is expected back */
+
+enum md_reboot_state {
+	MD_REBOOT_WAITING,
+	MD_REBOOT_REBOOTING,
+	MD_REBOOT_RECOVERING, /* the machine is back, and its services are not well yet */
+	MD_REBOOT_DONE,
+	MD_REBOOT_SKIPPED,
+	MD_REBOOT_CANCELLED,
+	MD_REBOOT_FAILED,
+	MD_REBOOT_STATE_MAX
+};
+extern const struct sch_enum md_reboot_state_names;
+
+/* A node's last reboot by the leader. */
+struct md_reboot {
+	int state;     /* enum md_reboot_state */
+	char *message; /* what it waits for, or why it has ended so */
+	int64_t since; /* of the state */
+	bool if_required;
+	bool by_window;
+	/* internal, from the order on: */
+	char *boot;             /* the one that is to end */
+	struct str_map serving; /* id of a service on the node -> how many of its tasks were up */
+};
+extern const struct schema md_reboot_schema;
+
+static inline bool md_reboot_under_way(const struct md_node *n)
+{
+	return n->reboot && (n->reboot->state == MD_REBOOT_REBOOTING || n->reboot->state == MD_REBOOT_RECOVERING);
+}
+/* Does the machine shut down, or has it done so, with a node that nobody has drained? */
+static inline bool md_node_expected(const struct md_node *n)
+{
+	return n->description.leaving && n->spec.availability != MD_AVAIL_DRAIN;
+}
+/* "is shutting down" or "has shut down"; NULL: neither. */
+const char *md_node_shutdown(const struct md_node *n);
