@@ -89,6 +89,9 @@ enum cause {
 	CAUSE_LACKS_CPU,
 	CAUSE_LACKS_MEMORY,
 	CAUSE_NODE_REMOVED,
+	/* A machine has shut down in order: it has cut a job off, or a task waits for it. */
+	CAUSE_SHUT_DOWN,
+	CAUSE_AWAITS_NODE,
 };
 
 /* Our child programs name a cause by a line of their standard error: this, and its number. */

@@ -10,7 +10,7 @@ size_t agent_tasks_in_service(const struct agent *a)
 	size_t n = 0;
 	MAP_FOREACH(&a->tasks, e) {
 		const struct atask *t = e->value;
-		n += !atask_standalone(t) && tk_running(&t->sm) && t->sm.phase < TK_FLOWS;
+		n += !atask_standalone(t) && !t->sm.job && tk_running(&t->sm) && t->sm.phase < TK_FLOWS;
 	}
 	return n;
 }

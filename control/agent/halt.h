@@ -7,7 +7,7 @@
 
 struct agent;
 
-/* The number of the cluster's tasks that run and have not begun to stop. */
+/* The number of the cluster's tasks that run and have not begun to stop, without those of jobs. */
 size_t agent_tasks_in_service(const struct agent *a);
 /* Stops all containers, and starts none from now on. Returns the longest grace period, in ms. */
 int64_t agent_halt(struct agent *a);

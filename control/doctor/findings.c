@@ -421,6 +421,11 @@ void doctor_find(const struct doctor_node *nodes, size_t n, uint32_t port, struc
 	struct survey sv = { nodes, n, port, out };
 	for (size_t i = 0; i < n; i++) {
 		size_t before = out->n;
+		if (nodes[i].error && nodes[i].shut_down) {
+			finding_add(out, FINDING_ERROR, "node", nodes[i].hostname, "wait for its boot, or switch it on",
+			            "its machine has shut down in order, and is not back yet");
+			continue;
+		}
 		if (nodes[i].error) {
 			finding_add(out, FINDING_ERROR, "node", nodes[i].hostname,
 			            "see that meshd runs there and reaches a manager (its log), and that its clock is "

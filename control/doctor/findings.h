@@ -60,7 +60,7 @@ struct doctor_overlap {
 struct doctor_node {
 	node_id id;
 	const char *hostname;
-	bool manager, down;
+	bool manager, down, shut_down;
 	const char *error; /* why there is no report; NULL: there is one */
 	int64_t offset_ns; /* the node's clock minus the manager's */
 	int64_t error_ns;  /* largest error of offset_ns: half of the round trip */

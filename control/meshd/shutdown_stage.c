@@ -8,7 +8,7 @@ bool shutdown_waits(enum shutdown_stage stage, const struct shutdown_facts *f)
 		return f->moves && f->in_service && f->silent_ms < SHUTDOWN_SILENCE_MS &&
 		       f->stage_ms < SHUTDOWN_MOVE_MS;
 	case SHUTDOWN_STOP:
-		return f->containers && f->stage_ms < f->grace_ms + SHUTDOWN_SPARE_MS;
+		return f->containers && f->stage_ms < SHUTDOWN_GRACES * f->grace_ms + SHUTDOWN_SPARE_MS;
 	case SHUTDOWN_LAST_WORK:
 		return f->works;
 	case SHUTDOWN_ADDRESSES:

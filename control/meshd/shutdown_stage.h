@@ -8,7 +8,8 @@
 
 #define SHUTDOWN_MOVE_MS 60000
 #define SHUTDOWN_SILENCE_MS 3000 /* covers an election */
-#define SHUTDOWN_SPARE_MS 15000  /* beyond the grace period: open connections, SIGKILL, the last data */
+#define SHUTDOWN_GRACES 3        /* grace periods: for open connections, after the signal, and for the last data */
+#define SHUTDOWN_SPARE_MS 15000  /* beyond them, for SIGKILL */
 #define SHUTDOWN_ADDRESSES_MS 60000
 
 enum shutdown_stage {

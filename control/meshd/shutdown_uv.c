@@ -171,18 +171,6 @@ static void look(uv_timer_t *t)
 	}
 }
 
-/* Can another node take the tasks? A worker does not know and lets its manager decide. */
-static bool has_others(const struct meshd *m)
-{
-	if (!m->manager)
-		return true;
-	STORE_EACH(manager_store(m->manager), STORE_NODE, struct md_node, n)
-		if (!streq(n->meta.id, m->st.node.s) && n->status.state == MD_NODE_READY &&
-		    md_node_available(n) == MD_AVAIL_ACTIVE)
-			return true;
-	return false;
-}
-
 static void leave(struct shutdown *s, bool machine)
 {
 	struct meshd *m = s->m;
@@ -192,9 +180,10 @@ static void leave(struct shutdown *s, bool machine)
 	s->began = s->stage_began = s->heard = uv_now(m->loop);
 	network_resign(m->network, machine);
 
-	m->machine_leaves = machine && m->session && has_others(m);
+	m->machine_leaves = machine && m->session;
 	if (m->machine_leaves) {
-		log_info("the machine shuts down: tasks go elsewhere first, at most for %d s", SHUTDOWN_MOVE_MS / 1000);
+		log_info("the machine shuts down: the managers move or stop its tasks first, at most for %d s",
+		         SHUTDOWN_MOVE_MS / 1000);
 		session_describe(m->session);
 	} else if (!machine) {
 		log_info("only the daemon stops: tasks and their traffic go on");

@@ -12,6 +12,13 @@ struct finding *why_failed(struct inquiry *q, int severity, const struct md_task
 {
 	if (md_task_cause(t) == CAUSE_UNHEALTHY)
 		return why_unhealthy(q, severity, t);
+	if (md_task_cause(t) == CAUSE_SHUT_DOWN) {
+		struct finding *cut = why_add(q, severity, FOUND_STOPPED,
+		                              "%s was cut off by the shutdown of its machine", why_task_name(q, t));
+		finding_mend(cut, "run the job again; meshctl node reboot waits for running jobs");
+		why_update(q, cut, "--force");
+		return cut;
+	}
 
 	bool exited = t->status.state == MD_TASK_COMPLETE || md_task_exited(t);
 	struct finding *f = why_bad_command(q, severity, t);

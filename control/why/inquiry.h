@@ -109,6 +109,9 @@ bool why_has_only_ipv4(const struct why_task *t, uint32_t port);
 int why_severity_by_age(int64_t up, bool elsewhere);
 void why_assess_sockets(struct inquiry *q);
 
+/* node.c: sets the remedy for a machine that has shut down. */
+void why_await_boot(struct inquiry *q, struct finding *f, const struct md_node *n);
+
 /* health.c */
 struct finding *why_unhealthy(struct inquiry *q, int severity, const struct md_task *t);
 bool why_has_health_check(const struct inquiry *q, const struct md_task *t);

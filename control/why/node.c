@@ -1,13 +1,25 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Assesses a node by its state in the store and by the doctor's findings about it. */
+#include "control/model/nodes/reboot.h"
 #include "control/model/nodes/replace.h"
 #include "control/why/inquiry.h"
+
+void why_await_boot(struct inquiry *q, struct finding *f, const struct md_node *n)
+{
+	finding_mend(f, "wait for its boot, or switch it on");
+	if (n->spec.availability != MD_AVAIL_DRAIN)
+		finding_command(f, "meshctl node update --availability drain %s   # if it is to stay off",
+		                why_quote(q, md_node_name(n)));
+}
 
 static void assess_presence(struct inquiry *q, const struct md_node *n)
 {
 	const char *host = why_quote(q, q->name);
 	struct finding *f;
-	if (n->status.state != MD_NODE_READY) {
+	if (n->status.state != MD_NODE_READY && n->description.leaving) {
+		f = why_add(q, FINDING_ERROR, FOUND_DOWN, "the machine has shut down in order, and is not back yet");
+		why_await_boot(q, f, n);
+	} else if (n->status.state != MD_NODE_READY) {
 		f = why_add(q, FINDING_ERROR, FOUND_DOWN, "the leader does not hear the node's daemon");
 		if (n->status.message && *n->status.message)
 			finding_evidence(f, "the leader: %s", n->status.message);
@@ -26,7 +38,7 @@ static void assess_presence(struct inquiry *q, const struct md_node *n)
 		finding_mend(f, "open that port between the managers");
 		finding_command(f, "meshctl doctor");
 	}
-	if (n->description.leaving) {
+	if (n->description.leaving && n->status.state == MD_NODE_READY) {
 		why_add(q, FINDING_INFO, FOUND_AVAILABILITY,
 		        "the machine is shutting down, and takes tasks again when it is back");
 	} else if (n->spec.availability != MD_AVAIL_ACTIVE) {

@@ -4,6 +4,7 @@
 #include "control/manager/orchestrator/orchestrator.h"
 #include "control/manager/scheduler/constraint.h"
 #include "control/manager/scheduler/scheduler.h"
+#include "control/model/nodes/reboot.h"
 #include "control/model/labels/pod.h"
 #include "control/model/nodes/replace.h"
 #include "control/model/volumes/volumes.h"
@@ -96,7 +97,9 @@ static void assess_node(struct inquiry *q, const struct md_task *t, const struct
 		rank = 1;
 	} else if (n->status.state != MD_NODE_READY || md_node_available(n) != MD_AVAIL_ACTIVE) {
 		reason = why_text(q, "it is %s", md_node_state_names.names[n->status.state]);
-		if (n->status.state == MD_NODE_READY)
+		if (n->description.leaving)
+			reason = why_text(q, "it %s", md_node_shutdown(n));
+		else if (n->status.state == MD_NODE_READY)
 			reason = why_text(q, "its availability is %s",
 			                  md_availability_names.names[md_node_available(n)]);
 		f = SCHED_NOT_READY;
@@ -266,7 +269,11 @@ static void tell_pending(struct inquiry *q, const struct md_task *t, size_t coun
 	const char *err = t->status.err;
 	const char *who = count > 1 ? why_text(q, "%zu tasks", count) : why_task_name(q, t);
 	int severity = why_severity_by_tasks(q);
-	if (md_task_awaits_volume(t)) {
+	const struct md_node *home = store_get(q->s, STORE_NODE, t->home.s);
+	if (home && md_task_cause(t) == CAUSE_AWAITS_NODE) {
+		why_await_boot(q, why_add(q, severity, FOUND_DOWN, "%s %s %s", who, count > 1 ? "are" : "is", err),
+		               home);
+	} else if (md_task_awaits_volume(t)) {
 		tell_volume(q, md_task_cause(t) == CAUSE_AWAITS_MOVE ? FINDING_INFO : severity, t);
 	} else if (md_task_cause(t) == CAUSE_AWAITS_LAN_ADDRESS) {
 		tell_lan_full(q, why_add(q, severity, FOUND_ADDRESSES, "there is no address for %s", who), t);
@@ -298,6 +305,13 @@ static void assess_away(struct inquiry *q)
 	const struct md_node *n = t ? store_get(q->s, STORE_NODE, t->node.s) : NULL;
 	if (!n)
 		return;
+	if (n->description.leaving) {
+		why_await_boot(q,
+		               why_add(q, why_severity_by_tasks(q), FOUND_DOWN, "the machine of %s has shut down",
+		                       why_task_name(q, t)),
+		               n);
+		return;
+	}
 	CLEAN_FREE char *reason = md_replace_why(q->service, t, n);
 	struct finding *f =
 		why_add(q, why_severity_by_tasks(q), FOUND_DOWN, "the node of %s does not answer", why_task_name(q, t));

@@ -149,7 +149,9 @@ static char *assess_task(struct inquiry *q, const struct md_task *t)
 {
 	const char *state = md_task_state_names.names[t->status.state];
 	const struct md_node *n = store_get(q->s, STORE_NODE, t->node.s);
-	const char *drained = n && md_node_available(n) == MD_AVAIL_DRAIN ? ", and its node is drained" : "";
+	const char *drained = n && n->spec.availability == MD_AVAIL_DRAIN ? ", and its node is drained" : "";
+	if (t->stays || (n && n->description.leaving))
+		drained = " for the shutdown of its machine";
 	struct finding *f = NULL;
 	if (why_has_failed(t))
 		f = why_failed(q, FINDING_ERROR, t);

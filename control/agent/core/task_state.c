@@ -95,6 +95,18 @@ static void begin_stop(struct tk *t, struct tk_actions *out, int64_t grace_ms)
 	timer(out, grace_ms);
 }
 
+static void retire(struct tk *t, struct tk_actions *out, bool has_clients)
+{
+	t->ordered = true;
+	if (!has_clients || t->traffic != MD_TRAFFIC_SERVING) {
+		begin_stop(t, out, t->grace_ms);
+		return;
+	}
+	t->phase = TK_FLOWS;
+	timer(out, t->grace_ms);
+	act(out, TK_A_WATCH_FLOWS);
+}
+
 /* The manager stops the task. One that serves traffic waits until it is drained, then for its open connections. */
 static void want_end(struct tk *t, struct tk_actions *out)
 {
@@ -116,14 +128,7 @@ static void want_end(struct tk *t, struct tk_actions *out)
 	case TK_RUN:
 		if (t->traffic == MD_TRAFFIC_SERVING && !t->drained)
 			return;
-		t->ordered = true;
-		if (t->traffic != MD_TRAFFIC_SERVING) {
-			begin_stop(t, out, t->grace_ms);
-			return;
-		}
-		t->phase = TK_FLOWS;
-		timer(out, t->grace_ms);
-		act(out, TK_A_WATCH_FLOWS);
+		retire(t, out, true);
 		return;
 	case TK_STOP:
 	case TK_KILL:
@@ -146,11 +151,7 @@ static void on_shut_down(struct tk *t, struct tk_actions *out)
 		return;
 	case TK_HEALTH:
 	case TK_RUN:
-		t->ordered = true;
-		begin_stop(t, out, t->grace_ms);
-		return;
-	case TK_FLOWS:
-		timer(out, MIN(t->grace_ms, TK_LAST_FLOWS_MS));
+		retire(t, out, !t->standalone && !t->job);
 		return;
 	default:
 		return;
@@ -276,10 +277,7 @@ static void on_ended(struct tk *t, struct tk_actions *out)
 	enum tk_phase before = t->phase;
 	t->phase = TK_DELIVER;
 	act(out, TK_A_HEALTH_STOP);
-	if (before == TK_KILL)
-		timer(out, TK_DELIVER_MS);
-	else if (before != TK_STOP || !t->halted) /* a shutdown waits for one grace period only */
-		timer(out, MAX(t->grace_ms, TK_DELIVER_MS));
+	timer(out, before == TK_KILL ? TK_DELIVER_MS : MAX(t->grace_ms, TK_DELIVER_MS));
 	if (t->traffic == MD_TRAFFIC_SERVING && !t->drained) {
 		t->traffic = MD_TRAFFIC_STARTING;
 		status(t, out, t->state, "ended, delivering its last data");
@@ -333,7 +331,9 @@ static void on_timeout(struct tk *t, struct tk_actions *out)
 static void exit_status(struct tk *t, const struct tk_event *e, struct tk_actions *out)
 {
 	const char *text = e->text ?: "";
-	if (t->ordered)
+	if (t->ordered && t->job && t->halted && t->desired <= MD_TASK_RUNNING && !t->remove)
+		report(t, out, MD_TASK_FAILED, "started", CAUSE_SHUT_DOWN, "cut off: its machine has shut down");
+	else if (t->ordered)
 		status(t, out, MD_TASK_SHUTDOWN, "shutdown");
 	else if (t->unhealthy && e->code > 0)
 		report(t, out, MD_TASK_FAILED, "started", CAUSE_UNHEALTHY,

@@ -104,8 +104,7 @@ struct tk_actions {
 #define TK_CREATE_MS 120000
 #define TK_KILL_MS 10000
 #define TK_MOUNT_MS 1000
-#define TK_LAST_FLOWS_MS 5000 /* for open connections, when the machine shuts down */
-#define TK_DELIVER_MS 1000    /* after SIGKILL; else the grace period counts, if it is longer */
+#define TK_DELIVER_MS 1000 /* after SIGKILL; else the grace period counts, if it is longer */
 #define TK_RESET_MS 2000
 #define TK_SILENT_MAX 240
 
@@ -119,7 +118,8 @@ struct tk {
 	bool on_network;    /* of the cluster: it reports the ports that it listens on */
 	int64_t awaited_ms; /* for so long it is starting unless it listens; 0: nobody expects that */
 	bool standalone;    /* its health is shown, but does not stop it or hold back traffic */
-	bool late;          /* it has no addresses yet, or no plugin's mounts: prepared again when it starts */
+	bool job;
+	bool late; /* it has no addresses yet, or no plugin's mounts: prepared again when it starts */
 	int64_t grace_ms;
 	/* history */
 	bool ordered;   /* the manager or the machine's shutdown asked for the stop */

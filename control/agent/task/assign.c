@@ -192,6 +192,7 @@ void atask_configure(struct atask *t)
 	t->sm.grace_ms = grace / NS_PER_MS;
 	t->sm.has_ports = t->rec.task.endpoint.ports.n > 0;
 	t->sm.standalone = atask_standalone(t);
+	t->sm.job = t->rec.task.job_iteration != NULL;
 	t->sm.on_network = !t->sm.standalone && t->rec.task.attachments.n;
 	t->sm.awaited_ms = t->sm.on_network ? (int64_t)t->rec.task.awaited_s * 1000 : 0;
 	/* No status may say that it runs and leave open whether it listens. */

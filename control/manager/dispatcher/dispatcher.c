@@ -454,6 +454,7 @@ void disp_connect(struct disp *d, const char *node, const char *addr, const stru
 	s->acked = 0;
 	s->level = desc ? desc->level : 0;
 	str_set(&s->addr, addr);
+	s->met = true;
 	disp_describe(d, node, desc);
 	heard(d, s, now);
 	d->wake = true;

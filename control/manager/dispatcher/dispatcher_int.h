@@ -32,6 +32,7 @@ struct session { /* one for every node of the store, connected or not */
 	node_id node;
 	struct presence is;
 	bool fresh;
+	bool met;           /* it has connected to this leader */
 	bool probed;        /* the other nodes are asked to probe it */
 	bool stored_absent; /* before the last step */
 	unsigned level;     /* of its release, which would refuse a whole message with a kind that it does not know */

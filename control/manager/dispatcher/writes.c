@@ -75,6 +75,17 @@ static char *message_of(const struct disp *d, int state)
 	return xstrdup(state == MD_NODE_DOWN ? "heartbeat failure" : state == MD_NODE_DISCONNECTED ? NO_HEARTBEAT : "");
 }
 
+/* Managers that have just booted cannot tell a crash from a shutdown of the nodes that they have not heard yet. */
+static void write_unheard(const struct disp *d, struct store_tx *tx)
+{
+	MAP_FOREACH(&d->sessions, e) {
+		const struct session *s = e->value;
+		const struct md_node *n = s->met ? NULL : store_tx_get(tx, STORE_NODE, s->node.s);
+		if (n && n->fence.volumes.n && !n->unheard)
+			((struct md_node *)store_tx_edit(tx, STORE_NODE, s->node.s))->unheard = true;
+	}
+}
+
 static void write_node(const struct disp *d, struct session *s, struct store_tx *tx)
 {
 	const struct md_node *n = store_tx_get(tx, STORE_NODE, s->node.s);
@@ -94,9 +105,12 @@ static void write_node(const struct disp *d, struct session *s, struct store_tx 
 	bool news = want != n->status.state || (message && !streq(message, n->status.message)) ||
 	            (s->addr && !streq(s->addr, n->status.addr)) ||
 	            (s->desc && !sch_equal(&md_node_description_schema, s->desc, &n->description));
-	if (!news)
+	if (!news && !(n->unheard && s->met))
 		return;
+	if (n->manager && n->description.boot && s->desc && s->desc->boot && !streq(n->description.boot, s->desc->boot))
+		write_unheard(d, tx);
 	struct md_node *e = store_tx_edit(tx, STORE_NODE, s->node.s);
+	e->unheard &= !s->met;
 	if (message)
 		str_set(&e->status.message, message);
 	e->status.state = want;

@@ -86,3 +86,10 @@ struct alarm orch_alarm_pop(struct orch *orch)
 		i = best;
 	}
 }
+
+void orch_dirty_node(struct orch *orch, const char *node)
+{
+	struct store_list tasks = store_tasks_of_node(orch->s, node);
+	for (size_t i = 0; i < tasks.n; i++)
+		orch_dirty(orch, ((const struct md_task *)tasks.v[i])->service.s);
+}

@@ -16,3 +16,5 @@ void orch_dirty(struct orch *orch, const char *service);
 void orch_alarm(struct orch *orch, struct service_state *m, int64_t at);
 /* Removes the earliest alarm; there must be one. */
 struct alarm orch_alarm_pop(struct orch *orch);
+/* Has the services of all tasks of the node checked. */
+void orch_dirty_node(struct orch *orch, const char *node);

@@ -33,9 +33,8 @@ void orch_absent(struct orch *orch, const char *node, const struct md_absence *i
 	bool news = a->last.unreached != is->unreached || a->last.excused != is->excused || a->last.left != is->left;
 	orch->verdicts += !a->last.gone_ns != !is->gone_ns;
 	*a = (struct absence){ now - is->silent_ns, *is };
-	struct store_list tasks = news ? store_tasks_of_node(orch->s, node) : (struct store_list){ 0 };
-	for (size_t i = 0; i < tasks.n; i++)
-		orch_dirty(orch, ((const struct md_task *)tasks.v[i])->service.s);
+	if (news)
+		orch_dirty_node(orch, node);
 }
 
 const struct md_absence *orch_absence(const struct orch *orch, const char *node)
@@ -74,7 +73,8 @@ static bool service_gives_up(struct reconcile *rec, const struct md_service *svc
 	const struct absence *a = absence_of(rec->orch, n->meta.id, rec->orch->now);
 	int64_t after = md_replace_after(&svc->spec.labels);
 	bool down = n->status.state == MD_NODE_DOWN;
-	if (down && (!after || a->last.left || md_node_available(n) == MD_AVAIL_DRAIN))
+	int available = after == MD_REPLACE_NEVER ? n->spec.availability : md_node_available(n);
+	if (down && (!after || a->last.left || available == MD_AVAIL_DRAIN))
 		return true;
 	if (a->last.excused || after == MD_REPLACE_NEVER)
 		return false;

@@ -4,6 +4,7 @@
 #include "control/manager/orchestrator/agenda.h"
 #include "control/manager/orchestrator/busy.h"
 #include "control/manager/orchestrator/edit.h"
+#include "control/manager/orchestrator/leaving.h"
 #include "control/manager/orchestrator/lost.h"
 #include "control/manager/orchestrator/rebalance.h"
 #include "control/manager/orchestrator/recovery.h"
@@ -167,7 +168,7 @@ static struct slot *slot_of_node(struct reconcile *rec, const char *node)
 
 bool node_takes(const struct reconcile *rec, const struct md_node *n)
 {
-	return n && n->status.state == MD_NODE_READY && md_node_available(n) == MD_AVAIL_ACTIVE &&
+	return node_usable(n) &&
 	       (rec->match ? sched_matcher_ok(rec->match, n) : sched_node_matches(&rec->svc->spec.task, n));
 }
 
@@ -181,7 +182,8 @@ static void leave_node(struct reconcile *rec, struct slot *s)
 static void decide_node(struct reconcile *rec, struct slot *s)
 {
 	const struct md_node *n = sched_node(rec->orch->sched, s->node);
-	if (lost_awaited(s->good) || lost_awaited(s->outdated) || lost_decide(rec, s) == LOST_KEEP) {
+	if (lost_awaited(s->good) || lost_awaited(s->outdated) || lost_decide(rec, s) == LOST_KEEP ||
+	    leaving_holds(rec, s)) {
 		s->finished = rec->mode == MD_MODE_GLOBAL; /* an update does not wait for the node; a job's run does */
 	} else if (s->down || !node_keeps_tasks(n) || !sched_matcher_ok(rec->match, n)) {
 		leave_node(rec, s);

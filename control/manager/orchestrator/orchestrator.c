@@ -5,6 +5,8 @@
 #include "control/manager/orchestrator/agenda.h"
 #include "control/manager/orchestrator/busy.h"
 #include "control/manager/orchestrator/edit.h"
+#include "control/manager/orchestrator/home.h"
+#include "control/manager/orchestrator/leaving.h"
 #include "control/manager/orchestrator/orchestrator.h"
 #include "control/manager/orchestrator/place.h"
 #include "control/manager/orchestrator/pods.h"
@@ -42,6 +44,7 @@ static void on_task(struct orch *orch, const struct md_task *old, const struct m
 		orch->retry_waiting = true;
 	if (t && old && t->no_room && task_up(t) && !task_up(old))
 		orch->retry_waiting = true; /* it is the next replica's turn (overlap.h) */
+	leaving_on_task(orch, old, t);
 	orch_dirty(orch, any->service.s);
 }
 
@@ -60,11 +63,6 @@ static void on_service(struct orch *orch, const char *id, const struct md_servic
 	if (old && old->spec_version.index == s->spec_version.index && !md_template_equal(&old->spec, &s->spec))
 		v->spec_moved = true;
 	orch_dirty(orch, s->meta.id);
-}
-
-static bool node_usable(const struct md_node *n)
-{
-	return n && n->status.state == MD_NODE_READY && md_node_available(n) == MD_AVAIL_ACTIVE;
 }
 
 /* Did anything change that constraints or the scheduler read? */
@@ -88,8 +86,13 @@ static void on_node(struct orch *orch, const char *id, const struct md_node *old
 	}
 	if (!n || !md_node_absent(n))
 		free(map_del(&orch->absent, id));
-	/* A task of a pod may wait until the node of the others is down. */
-	orch->retry_waiting = orch->retry_waiting || node_usable(n) || (n && n->status.state == MD_NODE_DOWN);
+	/* Other machines may be on their way back too, and tasks may return to this one. */
+	bool back = old && old->description.leaving && node_usable(n);
+	if (back)
+		orch->homes_at = 0;
+	/* A task of a pod may wait until the node of the others is down, and any task until its home is drained. */
+	orch->retry_waiting = orch->retry_waiting || node_usable(n) || (n && n->status.state == MD_NODE_DOWN) ||
+	                      (old && old->description.leaving);
 	struct store_list tasks = store_tasks_of_node(orch->s, id);
 	for (size_t i = 0; i < tasks.n; i++) {
 		const struct md_task *t = tasks.v[i];
@@ -98,7 +101,7 @@ static void on_node(struct orch *orch, const char *id, const struct md_node *old
 			ids_add(&orch->loose, t->meta.id);
 	}
 	MAP_FOREACH(&orch->services, e)
-		if (((struct service_state *)e->value)->global)
+		if (back || ((struct service_state *)e->value)->global)
 			orch_dirty(orch, e->key);
 }
 
@@ -217,7 +220,7 @@ static void features_retry(struct orch *orch)
 /* The earliest time at which something other than a service needs a step. */
 static int64_t next_due(const struct orch *orch)
 {
-	int64_t next = orch->formers_at;
+	int64_t next = MIN(orch->formers_at, orch->waiting.count ? orch->homes_at : NEVER);
 	CONTEXT_EACH(orch, c, step)
 		next = MIN(next, c->due);
 	return next;
@@ -448,6 +451,12 @@ int64_t orch_step(struct orch *orch, struct store_tx *tx)
 	orch->now = store_tx_now(tx);
 	if (orch->now < before)
 		clock_set_back(orch);
+	if (!orch->homes_at || (orch->now < before && orch->homes_at != NEVER)) {
+		orch->homes_at = orch->now + HOME_PATIENCE;
+	} else if (orch->now >= orch->homes_at) {
+		orch->homes_at = NEVER;
+		orch->retry_waiting = true;
+	}
 	orch->budget = STEP_BUDGET;
 	orch->touched.len = 0;
 	map_fini(&orch->touched_ids);

@@ -4,6 +4,7 @@
 #include "control/manager/allocator/lan.h"
 #include "control/manager/orchestrator/agenda.h"
 #include "control/manager/orchestrator/edit.h"
+#include "control/manager/orchestrator/home.h"
 #include "control/manager/orchestrator/overlap.h"
 #include "control/manager/orchestrator/pods.h"
 #include "control/manager/orchestrator/slots.h"
@@ -69,6 +70,7 @@ void place_wait(struct orch *orch, const struct md_task *t, int state, const cha
 	str_set(&e->status.err, why);
 	e->status.cause = store_level(orch->s) >= MD_CAUSES_LEVEL ? cause : CAUSE_NONE;
 	str_set(&e->status.message, said);
+	home_await(orch, e);
 	e->status.timestamp = orch->now;
 }
 
@@ -152,10 +154,11 @@ static void place_group(struct orch *orch, const struct pick *v, size_t n)
 		if (!allocate(orch, store_tx_get(orch->tx, STORE_TASK, id)))
 			continue;
 		const struct md_task *t = store_tx_get(orch->tx, STORE_TASK, id);
-		if (placed_by_feature(orch, t)) {
+		if (placed_by_feature(orch, t) || (ID_EMPTY(t->node) && home_place(orch, t))) {
 			sched_batch_free(TAKE(batch)); /* its counts of tasks are out of date */
 			continue;
 		}
+		t = store_tx_get(orch->tx, STORE_TASK, id);
 		if (!ID_EMPTY(t->node)) {
 			confirm(orch, t);
 			continue;

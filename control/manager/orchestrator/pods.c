@@ -132,9 +132,14 @@ static bool find_node(struct orch *orch, const struct md_task *t, node_id *node,
 {
 	char detail[SCHED_TEXT_MAX];
 	struct md_task *sum = pod_whole(orch, t);
-	struct sched_batch *batch = sched_batch_new(orch->sched, sum, orch->now);
-	bool found = sched_place(batch, sum);
-	sched_batch_free(batch);
+	sum->node = t->home;
+	bool found = !ID_EMPTY(t->home) && sched_confirm(orch->sched, sum) == SCHED_OK;
+	if (!found) {
+		sum->node = (node_id){ 0 };
+		struct sched_batch *batch = sched_batch_new(orch->sched, sum, orch->now);
+		found = sched_place(batch, sum);
+		sched_batch_free(batch);
+	}
 	if (found)
 		*node = sum->node;
 	else

@@ -3,6 +3,7 @@
 
 #include "control/manager/orchestrator/agenda.h"
 #include "control/manager/orchestrator/edit.h"
+#include "control/manager/orchestrator/home.h"
 #include "control/manager/orchestrator/modes.h"
 #include "control/manager/orchestrator/slots.h"
 #include "control/model/labels/pod.h"
@@ -97,11 +98,32 @@ static struct view *worst_on(const struct reconcile *rec, const struct md_node *
 	return worst;
 }
 
+static void set_moving(struct reconcile *rec, struct view *v)
+{
+	struct md_task *t = orch_edit_task(rec->orch, v->t->meta.id);
+	t->moving = true;
+	v->t = t;
+	orch_dirty(rec->orch, rec->m->id);
+}
+
+/* The first task that can return to its home moves, when the service is at rest. */
+static void send_home(struct reconcile *rec)
+{
+	VEC_EACH(&rec->slots, const struct slot, s)
+		if (s->live && s->good && !s->good->deleted && home_calls(rec->orch, rec->svc, s->good->t)) {
+			if (!rec->updating && !rec->paused && settled(rec))
+				set_moving(rec, s->good);
+			return;
+		}
+}
+
 void rebalance_decide(struct reconcile *rec)
 {
 	struct place from = { 0 }, to = { 0 };
-	if (!rec->svc->rebalance)
+	if (!rec->svc->rebalance) {
+		send_home(rec);
 		return;
+	}
 	for (size_t i = 0; i < rec->slots.len; i++)
 		if (in_vain(&rec->slots.data[i])) {
 			stop(rec);
@@ -121,10 +143,7 @@ void rebalance_decide(struct reconcile *rec)
 	struct md_service *e = orch_edit_service(rec->orch, rec->svc->meta.id);
 	e->rebalance--;
 	rec->svc = e;
-	struct md_task *t = orch_edit_task(rec->orch, v->t->meta.id);
-	t->moving = true;
-	v->t = t;
-	orch_dirty(rec->orch, rec->m->id);
+	set_moving(rec, v);
 }
 
 int orch_rebalance(struct md_service *s, struct mesh_err *err)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role: rebalancing a replicated service, on request: marks one task at a time as moving. Its slot starts another task on a
+ * Role: rebalancing a replicated service, on request or after a reboot (home.h): marks one task at a time as moving. Its slot starts another task on a
  * better node, and stops the old one once the new one is up.
  */
 #pragma once

@@ -6,6 +6,7 @@
 #include "control/manager/allocator/lan.h"
 #include "control/manager/orchestrator/agenda.h"
 #include "control/manager/orchestrator/edit.h"
+#include "control/manager/orchestrator/home.h"
 #include "control/manager/orchestrator/leaving.h"
 #include "control/manager/orchestrator/lost.h"
 #include "control/manager/orchestrator/overlap.h"
@@ -27,6 +28,11 @@ void wake_at(struct reconcile *rec, int64_t when)
 {
 	if (when < rec->wake)
 		rec->wake = when;
+}
+
+bool node_usable(const struct md_node *n)
+{
+	return n && n->status.state == MD_NODE_READY && md_node_available(n) == MD_AVAIL_ACTIVE;
 }
 
 bool node_keeps_tasks(const struct md_node *n)
@@ -147,7 +153,7 @@ void slot_create(struct reconcile *rec, struct slot *s, int desired, const struc
 		restart_note(rec, s, replaced);
 	if (desired == MD_TASK_RUNNING && !pod_may_start(rec->orch, rec->svc, s))
 		desired = MD_TASK_READY;
-	(void)orch_new_task(rec->orch, rec->svc, s->num, s->node, desired);
+	home_inherit(rec, s, orch_new_task(rec->orch, rec->svc, s->num, s->node, desired));
 	rec->created = true;
 }
 
@@ -178,6 +184,9 @@ static void retire_dead(struct reconcile *rec, struct slot *s, struct view *v)
 			return;
 		}
 	}
+	/* Its machine has stopped it without a word of the leader. */
+	if (t->status.state == MD_TASK_SHUTDOWN && store_level(rec->orch->s) >= MD_REBOOT_LEVEL)
+		orch_edit_task(rec->orch, t->meta.id)->stays = true;
 	view_set_desired(rec, v,
 	                 t->status.state == MD_TASK_COMPLETE && rec->mode >= MD_MODE_REPLICATED_JOB ? MD_TASK_COMPLETE
 	                                                                                            : MD_TASK_SHUTDOWN);
@@ -436,8 +445,8 @@ void slot_decide(struct reconcile *rec, struct slot *s)
 		orch_dirty(rec->orch, rec->m->id);
 		return;
 	}
-	if (leaving_in_vain(s))
-		view_set_desired(rec, TAKE(s->stranded), MD_TASK_SHUTDOWN);
+	if (leaving_holds(rec, s))
+		return;
 	if (s->good)
 		decide_good(rec, s);
 	else if (s->outdated)

@@ -8,7 +8,7 @@
  *   good task (current spec, usable node) -> the others are stopped once it is prepared, with start-first once it is up
  *   only outdated tasks                   -> get a successor when the update's limit allows it
  *   only tasks on unusable nodes          -> replaced now; a lost one, or a job's, if the restart policy allows it
- *   a task on a machine that shuts down   -> stays until its successor is up, if it may (leaving.h)
+ *   a task on a machine that shuts down   -> stays until its successor is up, or stops last (leaving.h)
  * A task that must wait (restart delay, old task still there) is created with the desired state READY. Its node pulls
  * the image and checks the mounts; then it is prepared. It gets RUNNING when its time has come.
  */
@@ -88,6 +88,8 @@ static inline bool task_up(const struct md_task *t)
 }
 /* Should it run, and has its node begun to start it? */
 bool task_started(const struct md_task *t);
+/* Does the node take new tasks? Does it keep those that it has? */
+bool node_usable(const struct md_node *n);
 bool node_keeps_tasks(const struct md_node *n);
 /* Does an earlier task of the slot, which must stop, still run? */
 bool still_stopping(const struct slot *s);

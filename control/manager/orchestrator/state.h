@@ -100,9 +100,10 @@ struct orch {
 	struct map touched_ids;
 	orch_zone_fn load_zone; /* NULL: only UTC */
 	int64_t formers_at;     /* when to look for former addresses that have expired */
-	uint64_t alloc_seen;    /* alloc_changes when orch_networks_fill looked last */
-	bool pods_move;         /* a pod has to move: its waiting task is tried again in the next step */
-	struct map pods;        /* during orch_place: slot of a pod -> its first task that got a node; borrowed */
+	int64_t homes_at; /* tasks wait for their homes until then (home.h); 0: that time begins; NEVER: it is over */
+	uint64_t alloc_seen; /* alloc_changes when orch_networks_fill looked last */
+	bool pods_move;      /* a pod has to move: its waiting task is tried again in the next step */
+	struct map pods;     /* during orch_place: slot of a pod -> its first task that got a node; borrowed */
 	/* during a step: */
 	struct store_tx *tx;
 	int64_t now;

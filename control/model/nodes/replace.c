@@ -56,6 +56,8 @@ static char *reason(const struct md_service *s, const struct md_task *t, const s
 char *md_replace_why(const struct md_service *s, const struct md_task *t, const struct md_node *n)
 {
 	const char *host = md_node_name(n);
+	if (n->description.leaving)
+		return xasprintf("node %s has shut down: the task has stopped with it", host);
 	CLEAN_FREE char *rest = reason(s, t, n, host);
 	if (n->status.state == MD_NODE_DOWN)
 		return xasprintf("node %s is down: %s", host, rest);

@@ -51,7 +51,7 @@ function actions(node) {
 		Role === 'manager' ? button('Demote', ['demote'], 'It becomes a worker. The other managers must still be a majority.', 'is a worker', true)
 			: button('Promote', ['promote'], 'It becomes a manager, with a copy of the cluster\'s state and secrets.', 'is a manager'),
 		actionButton('Labels', () => editLabels(node)),
-		node.Status.State === 'down' && actionButton('Remove', () => removal('node', ref, 'It has to join again to come back.', () => go([])), 'risky'),
+		node.Status.State === 'down' && !node.Description?.ShutDown && actionButton('Remove', () => removal('node', ref, 'It has to join again to come back.', () => go([])), 'risky'),
 	];
 }
 

@@ -110,7 +110,8 @@ export function groupBy(items, keyOf) {
 export const stacks = () => groupBy(cluster.services.values(), stackOf);
 
 /** @param {ClusterNode} node @returns {[Tone, string]} */
-export function nodeState({ Status, Spec, ManagerStatus }) {
+export function nodeState({ Status, Spec, ManagerStatus, Description }) {
+	if (Description?.ShutDown) return ['warning', Status.State === 'ready' ? 'Shutting down' : 'Shut down'];
 	if (Status.State !== 'ready') return ['error', Status.State === 'down' ? 'Down' : Status.State === 'disconnected' ? 'Disconnected' : 'Unknown'];
 	if (ManagerStatus?.Reachability === 'unreachable') return ['error', 'Unreachable'];
 	return Spec.Availability === 'drain' ? ['warning', 'Drain'] : Spec.Availability === 'pause' ? ['warning', 'Paused'] : ['ok', 'Ready'];

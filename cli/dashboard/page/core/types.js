@@ -6,7 +6,7 @@
  * @typedef {Record<string, string | undefined>} Labels
  * @typedef {{User: string, ReadOnly: boolean, Host: string, Version: string, Team: boolean, NewLink: string, Token?: string}} Session
  * @typedef {{ID: string, CreatedAt: string, Spec: {Role: string, Availability: string, Labels?: Labels},
- *   Description: {Hostname: string, Platform?: {OS: string, Architecture: string}, Engine?: {EngineVersion: string}},
+ *   Description: {Hostname: string, ShutDown?: boolean, Platform?: {OS: string, Architecture: string}, Engine?: {EngineVersion: string}},
  *   Status: {State: string, Addr?: string, Message?: string}, ManagerStatus?: {Leader?: boolean, Reachability: string}}} ClusterNode
  * @typedef {{Protocol: string, TargetPort: number, PublishedPort?: number, PublishMode?: string}} Port
  * @typedef {{NanoCPUs?: number, MemoryBytes?: number, Pids?: number}} Amounts

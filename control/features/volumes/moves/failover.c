@@ -3,6 +3,7 @@
 
 #include "control/features/volumes/copies/generations.h"
 #include "control/features/volumes/moves/fences.h"
+#include "control/model/nodes/reboot.h"
 #include "control/model/volumes/standby.h"
 
 static struct md_volume_copy *edit_copy(struct store_tx *tx, const char *name, const char *node)
@@ -27,7 +28,7 @@ int failover_check_setup(const struct store_tx *tx, const struct standby_set *se
 	return 0;
 }
 
-/* A machine that has shut down in order is expected back with all its data. *due: when that ends. */
+/* A machine that has shut down in order is expected back with all its data, and so is one that may have. *due: when that ends. */
 static int check_gone(const struct mover *mv, const struct md_node *n, int64_t *due, struct mesh_err *err)
 {
 	if (n->status.state != MD_NODE_DOWN)
@@ -36,11 +37,12 @@ static int check_gone(const struct mover *mv, const struct md_node *n, int64_t *
 		return mesh_fail(err, MESH_E_CONFLICT,
 		                 "most nodes have not found the machine of %s silent, so its tasks may still run",
 		                 md_node_name(n));
-	if (!n->description.leaving || mv->now >= n->fence.silent_since + FAILOVER_REBOOT_NS)
+	if (!(n->description.leaving || n->unheard) || mv->now >= n->fence.silent_since + MD_REBOOT_NS)
 		return 0;
-	*due = n->fence.silent_since + FAILOVER_REBOOT_NS;
-	return mesh_fail(err, MESH_E_CONFLICT, "%s has shut down in order, and gets five minutes to come back",
-	                 md_node_name(n));
+	*due = n->fence.silent_since + MD_REBOOT_NS;
+	return mesh_fail(err, MESH_E_CONFLICT, "%s %s, and gets five minutes to come back", md_node_name(n),
+	                 n->description.leaving ? "has shut down in order"
+	                                        : "has not been heard since the managers booted");
 }
 
 /* The source's clock may be ahead, but no pass is later than the leader's news of it. */

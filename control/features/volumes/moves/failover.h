@@ -17,8 +17,6 @@
 #include "control/features/volumes/moves/mover.h"
 #include "control/features/volumes/moves/set.h"
 
-#define FAILOVER_REBOOT_NS (300 * NS_PER_SEC) /* for which a node that is down is expected back */
-
 /* MESH_E_CONFLICT: the set would not fail over, whatever happened to its node. */
 int failover_check_setup(const struct store_tx *tx, const struct standby_set *set,
                          struct mesh_err *err) MESH_MUST_CHECK;

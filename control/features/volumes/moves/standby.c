@@ -4,6 +4,7 @@
 #include "control/features/volumes/copies/generations.h"
 #include "control/features/volumes/moves/failover.h"
 #include "control/features/volumes/moves/fences.h"
+#include "control/model/nodes/reboot.h"
 
 #define ERRORS_MAX 4096
 
@@ -229,7 +230,7 @@ void standby_order_id(const struct md_volume_copy *source, const struct md_volum
 /* Has the node been down for longer than a reboot takes? If not, a step follows then. */
 static bool is_long_down(struct pass *p, const struct md_node *n)
 {
-	int64_t at = n->meta.updated_at + FAILOVER_REBOOT_NS;
+	int64_t at = n->meta.updated_at + MD_REBOOT_NS;
 	if (n->status.state == MD_NODE_DOWN && at > p->mv->now)
 		p->b->due = MIN(p->b->due, at);
 	return n->status.state == MD_NODE_DOWN && at <= p->mv->now;

@@ -262,19 +262,23 @@ static void test_last_data(void **state)
 static void test_the_machine_shuts_down(void **state)
 {
 	static const struct row table[] = {
-		{ UP " halt", "health_stop signal timer:30000" },
-		{ UP " stop halt", "health_stop signal timer:30000" }, /* no manager has marked it drained */
-		{ UP " stop+drained halt", "timer:5000" },
+		{ UP " halt", "timer:30000 flows" },
+		{ UP " stop halt", "timer:30000 flows" }, /* no manager has marked it drained */
+		{ UP " stop+drained halt", "" },
 		{ UP " stop+drained flows halt", "" },
-		{ UP " halt timeout", "kill timer:10000" },
-		{ UP " halt exit0", "health_stop detach status:shutdown timer:0" },
-		{ UP " halt ended", "health_stop status:running/starting deliver" },
+		{ UP " halt flows", "health_stop signal timer:30000" },
+		{ UP " halt timeout timeout", "kill timer:10000" },
+		{ UP " halt flows exit0", "health_stop detach status:shutdown timer:0" },
+		{ UP " halt flows ended", "health_stop timer:30000 status:running/starting deliver" },
 		{ "run image prepared created halt", "kill timer:10000" },
 		{ "run image halt prepared", "status:ready" },
 		{ "ready image prepared halt run", "" },
 	};
 	(void)state;
 	play_rows(table, ARRAY_SIZE(table));
+	play(&(struct tk){ .grace_ms = 30000, .standalone = true }, UP " halt", "health_stop signal timer:30000");
+	play(&(struct tk){ .grace_ms = 30000, .job = true }, UP " halt exit0",
+	     "health_stop detach status:failed(cut off: its machine has shut down) timer:0");
 }
 
 static void test_adopted(void **state)

@@ -15,8 +15,8 @@ static void each_stage_waits_within_its_limit(void **state)
 		{ SHUTDOWN_MOVE, { .moves = true, .in_service = 1, .silent_ms = 3000 }, false },
 		{ SHUTDOWN_MOVE, { .moves = true, .containers = 2 }, false }, /* their grace periods run together */
 		{ SHUTDOWN_MOVE, { .in_service = 1 }, false },
-		{ SHUTDOWN_STOP, { .containers = 1, .grace_ms = 300000, .stage_ms = 305000 }, true },
-		{ SHUTDOWN_STOP, { .containers = 1, .grace_ms = 2000, .stage_ms = 17000 }, false },
+		{ SHUTDOWN_STOP, { .containers = 1, .grace_ms = 300000, .stage_ms = 905000 }, true },
+		{ SHUTDOWN_STOP, { .containers = 1, .grace_ms = 2000, .stage_ms = 21000 }, false },
 		{ SHUTDOWN_STOP, { .grace_ms = 300000 }, false },
 		{ SHUTDOWN_LAST_WORK, { .works = true, .total_ms = 400000 }, true },
 		{ SHUTDOWN_LAST_WORK, { .containers = 1 }, false },

@@ -302,6 +302,35 @@ static void a_description_that_comes_during_a_step_is_stored(void **state)
 	assert_true(world_node(&c->w, "n1")->description.leaving);
 }
 
+static void managers_that_have_booted_note_whom_they_have_not_heard(void **state)
+{
+	(void)state;
+	for (int booted = 0; booted < 2; booted++) {
+		struct cluster *c = cluster(3);
+		WORLD_EDIT(&c->w, STORE_CLUSTER, store_cluster(c->w.s)->meta.id, struct md_cluster, x,
+		           x->level = MD_REBOOT_LEVEL);
+		pass(c);
+		WORLD_EDIT(&c->w, STORE_NODE, c->id[2].s, struct md_node, n, strs_add(&n->fence.volumes, "rows"));
+		WORLD_EDIT(&c->w, STORE_NODE, c->id[0].s, struct md_node, n,
+		           (str_set(&n->description.boot, "first"),
+		            n->manager = n->manager ?: sch_new(&md_manager_status_schema)));
+		c->link[2] = CUT;
+		lead(c);
+		struct md_node_description is = world_node(&c->w, "n0")->description;
+		is.boot = booted ? (char[8]){ "second" } : (char[8]){ "first" };
+		disp_describe(c->d, c->id[0].s, &is);
+		run(c, TICK);
+		lead(c);
+		run(c, TICK);
+		assert_int_equal(world_node(&c->w, "n2")->unheard, booted);
+		connect_node(c, 2);
+		run(c, TICK);
+		assert_false(world_node(&c->w, "n2")->unheard);
+		if (!booted)
+			teardown(NULL);
+	}
+}
+
 /* ---- sooner ---- */
 
 static void the_last_task_without_data_is_replaced_sooner(void **state)
@@ -699,6 +728,7 @@ int main(void)
 		T(a_late_success_counts_when_its_successor_is_lost),
 		T(a_late_success_counts_when_its_successor_fails_also_without_a_history),
 		T(a_replacement_is_an_attempt),
+		T(managers_that_have_booted_note_whom_they_have_not_heard),
 #undef T
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,7 +1,23 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The tasks of a machine that shuts down. */
+#include "control/manager/orchestrator/home.h"
 #include "control/model/labels/pod.h"
+#include "control/model/nodes/replace.h"
 #include "tests/support/orch_services.h"
+
+#define EDIT_NODE(w, name, change) WORLD_EDIT(w, STORE_NODE, world_node(w, name)->meta.id, struct md_node, n, change)
+
+static void up_to_date(struct world *w)
+{
+	WORLD_EDIT(w, STORE_CLUSTER, store_cluster(w->s)->meta.id, struct md_cluster, c, c->level = MD_REBOOT_LEVEL);
+	EDIT_NODE(w, "n0", n->description.level = MD_REBOOT_LEVEL);
+}
+
+static void comes_back(struct world *w, const char *node)
+{
+	EDIT_NODE(w, node, (n->description.leaving = false, n->status.state = MD_NODE_READY));
+	world_run(w);
+}
 
 static void shut_down(struct world *w, const char *node)
 {
@@ -13,6 +29,7 @@ static void shut_down(struct world *w, const char *node)
 static void begin(struct world *w, void (*a)(struct md_service_spec *), void (*b)(struct md_service_spec *))
 {
 	world_open(w, 1);
+	up_to_date(w);
 	world_add_service(w, "a", 1, a);
 	if (b)
 		world_add_service(w, "b", 1, b);
@@ -88,7 +105,7 @@ static void who_stays(void **state)
 		bool stays;
 	} table[] = {
 		{ NULL, true },           { reads_folder, true }, { writes_volume, false },
-		{ writes_folder, false }, { job, false },         { pinned_and_starts_first, false },
+		{ writes_folder, false }, { job, true },          { pinned_and_starts_first, false },
 	};
 	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(table); i++) {
@@ -157,6 +174,119 @@ static void a_pod_leaves_together(void **state)
 	world_close(&w);
 }
 
+/* ---- tasks that stay ---- */
+
+static void never_twice(struct md_service_spec *s)
+{
+	smap_set(&s->labels, MD_LABEL_REPLACE_AFTER, "never");
+}
+
+static void global(struct md_service_spec *s)
+{
+	s->mode.global = XNEW(struct md_empty);
+}
+
+static void what_cannot_move_stops_last_and_starts_in_place(void **state)
+{
+	static void (*const table[])(struct md_service_spec *) = { never_twice, pinned_and_starts_first, global };
+	(void)state;
+	for (size_t i = 0; i < ARRAY_SIZE(table); i++) {
+		struct world w;
+		begin(&w, NULL, table[i]);
+		successor_is(&w, "a", MD_TASK_RUNNING, MD_TRAFFIC_SERVING);
+		world_new_leader(&w);
+		world_settle(&w);
+		assert_true(!old_stays(&w, "a") && old_stays(&w, "b"));
+		world_status(&w, task_of(&w, "a", 0)->meta.id, MD_TASK_SHUTDOWN, MD_TRAFFIC_NONE);
+		world_settle(&w);
+		assert_false(old_stays(&w, "b"));
+
+		world_run(&w);
+		EDIT_NODE(&w, "n0", n->status.state = MD_NODE_DOWN);
+		world_run_for(&w, 3600 * NS_PER_SEC);
+		assert_running(&w, "b", NULL, (size_t)(table[i] == global));
+		comes_back(&w, "n0");
+		assert_int_equal(on_node(&w, "n0"), 1);
+		world_close(&w);
+	}
+}
+
+static void a_drain_ends_the_wait_for_a_machine(void **state)
+{
+	struct world w;
+	(void)state;
+	begin(&w, never_twice, NULL);
+	world_run(&w);
+	assert_int_equal(md_task_cause(newest(&w, "a")), CAUSE_AWAITS_NODE);
+	EDIT_NODE(&w, "n0", n->spec.availability = MD_AVAIL_DRAIN);
+	world_run(&w);
+	assert_int_equal(on_node(&w, "n1"), 1);
+	world_close(&w);
+}
+
+/* ---- all machines go ---- */
+
+static void all_go(struct world *w, bool one_by_one)
+{
+	static const char *const names[] = { "n0", "n1", "n2" };
+	three_nodes(w);
+	up_to_date(w);
+	world_add_service(w, "web", 6, publish);
+	world_run(w);
+	for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
+		shut_down(w, names[i]);
+		if (one_by_one)
+			world_run(w);
+	}
+	world_run(w);
+	assert_running(w, "web", NULL, 0);
+	w->now += 3600 * NS_PER_SEC;
+	world_new_leader(w);
+}
+
+static void slots_keep_their_nodes(void **state)
+{
+	(void)state;
+	for (int one_by_one = 0; one_by_one < 2; one_by_one++) {
+		struct world w;
+		all_go(&w, one_by_one);
+		comes_back(&w, "n1");
+		world_run_for(&w, HOME_PATIENCE - NS_PER_SEC);
+		assert_int_equal(on_node(&w, "n1"), 2);
+		comes_back(&w, "n2");
+		world_run_for(&w, HOME_PATIENCE - NS_PER_SEC);
+		comes_back(&w, "n0");
+		assert_true(on_node(&w, "n0") == 2 && on_node(&w, "n1") == 2 && on_node(&w, "n2") == 2);
+		world_close(&w);
+	}
+}
+
+static void the_tasks_of_a_late_machine_start_elsewhere_and_return(void **state)
+{
+	struct world w;
+	(void)state;
+	all_go(&w, false);
+	comes_back(&w, "n0");
+	world_run_for(&w, HOME_PATIENCE + NS_PER_SEC);
+	assert_running(&w, "web", NULL, 6);
+	comes_back(&w, "n1");
+	comes_back(&w, "n2");
+	assert_true(on_node(&w, "n0") == 2 && on_node(&w, "n1") == 2 && on_node(&w, "n2") == 2);
+	world_close(&w);
+}
+
+static void after_the_reboot_of_one_machine_nothing_moves_again(void **state)
+{
+	struct world w;
+	(void)state;
+	begin(&w, publish, NULL);
+	world_run(&w);
+	comes_back(&w, "n0");
+	world_run_for(&w, 3600 * NS_PER_SEC);
+	assert_int_equal(on_node(&w, "n1"), 1);
+	world_close(&w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -165,6 +295,11 @@ int main(void)
 		cmocka_unit_test(a_failed_successor_ends_the_wait),
 		cmocka_unit_test(so_does_the_shutdown_of_the_last_node),
 		cmocka_unit_test(a_pod_leaves_together),
+		cmocka_unit_test(what_cannot_move_stops_last_and_starts_in_place),
+		cmocka_unit_test(a_drain_ends_the_wait_for_a_machine),
+		cmocka_unit_test(slots_keep_their_nodes),
+		cmocka_unit_test(the_tasks_of_a_late_machine_start_elsewhere_and_return),
+		cmocka_unit_test(after_the_reboot_of_one_machine_nothing_moves_again),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
