@@ -76,6 +76,13 @@ groups:
           summary: Node {{ $labels.node }} is down.
           description: meshctl why {{ $labels.node }}
 
+      - alert: MeshRebootFailed
+        expr: max by (job, node) (mesh_node_reboot_failed and on (job, instance) mesh_raft_leader == 1) == 1
+        labels: {severity: warning}
+        annotations:
+          summary: The reboot of {{ $labels.node }} has failed, so no other machine reboots.
+          description: meshctl why {{ $labels.node }}
+
       - alert: MeshAddressHolders
         expr: sum by (job, address) (mesh_address_held) != 1
         for: 1m

@@ -11,6 +11,7 @@
 #include "cli/core/show.h"
 #include "cli/core/spec.h"
 #include "cli/core/units.h"
+#include "cli/swarm/reboot.h"
 #include "cli/volume/drain.h"
 #include "cli/volume/on_node.h"
 
@@ -48,13 +49,11 @@ static const struct column ls_columns[] = {
 	{ "Self", "SELF" },
 	{ "TLSStatus", "TLS STATUS" },
 	{ "Disk", "DISK" },
+	{ "Machine", "MACHINE" },
 };
 #define LS_TABLE                                                                                                       \
 	"table {{.ID}}{{if eq .Self \"true\"}} *{{else if eq .Self \"false\"}}  {{end}}\t{{.Hostname}}\t{{.Status}}\t" \
 	"{{.Availability}}\t{{.ManagerStatus}}\t{{.EngineVersion}}"
-static const struct list_view ls_view = { ls_columns, ARRAY_SIZE(ls_columns) - 1, LS_TABLE, "ID" };
-/* While a disk is nearly full, or if a template names it. */
-static const struct list_view ls_disk_view = { ls_columns, ARRAY_SIZE(ls_columns), LS_TABLE "\t{{.Disk}}", "ID" };
 
 static const char *manager_status(const json_t *n)
 {
@@ -74,7 +73,8 @@ static int run_ls(struct cli *c, struct mesh_err *err)
 	JSON_CLEAN info = NULL;
 	JSON_CLEAN own_node = NULL;
 	JSON_CLEAN rows = json_array();
-	const struct list_view *view = strstr(flag_str(c, "format"), ".Disk") ? &ls_disk_view : &ls_view;
+	/* The last two columns appear when a node has something to say there, or a template names them. */
+	bool disks = strstr(flag_str(c, "format"), ".Disk"), machines = strstr(flag_str(c, "format"), ".Machine");
 	struct mesh_err ignored = { 0 };
 	json_t *n;
 	size_t i;
@@ -109,9 +109,14 @@ static int run_ls(struct cli *c, struct mesh_err *err)
 		                                                                : js(n, "Description.Disk.State");
 		CLEAN_FREE char *disk = capitalised(said);
 		json_object_set_new(json_array_get(rows, i), "Disk", json_string(disk));
-		view = *disk ? &ls_disk_view : view;
+		json_object_set_new(json_array_get(rows, i), "Machine", json_string(node_machine_state(n)));
+		disks |= *disk != 0;
+		machines |= *node_machine_state(n) != 0;
 	}
-	return list_print(view, rows, flag_str(c, "format"), flag_bool(c, "quiet"), err);
+	CLEAN_FREE char *table =
+		xasprintf("%s%s%s", LS_TABLE, disks ? "\t{{.Disk}}" : "", machines ? "\t{{.Machine}}" : "");
+	const struct list_view view = { ls_columns, ARRAY_SIZE(ls_columns) - (machines ? 0 : 2 - disks), table, "ID" };
+	return list_print(&view, rows, flag_str(c, "format"), flag_bool(c, "quiet"), err);
 }
 
 static void print_plugins(const json_t *plugins)
@@ -210,6 +215,11 @@ static int pretty(struct cli *c, json_t *n, struct mesh_err *err)
 		printf(" Message:              \t%s\n", message);
 	}
 	printf(" Availability:         \t%s\n", availability);
+	if (*node_machine_state(n))
+		printf(" Machine:\t\t%s\n", node_machine_state(n));
+	if (jo(n, "Reboot"))
+		printf(" Last reboot:\t\t%s%s%s\n", js(n, "Reboot.State"), *js(n, "Reboot.Message") ? ": " : "",
+		       js(n, "Reboot.Message"));
 	if (jo(n, "Description.Disk"))
 		printf(" Disk:\t\t\t%s: %s\n", js(n, "Description.Disk.State"), js(n, "Description.Disk.Reason"));
 	if (*js(n, "Status.Addr"))
@@ -558,8 +568,8 @@ static const struct command sub_demote = {
 	.example = "  meshctl node demote n2",
 };
 
-static const struct command *const subs[] = { &sub_demote, &sub_inspect, &sub_ls,     &sub_promote,
-	                                      &sub_ps,     &sub_rm,      &sub_update, NULL };
+static const struct command *const subs[] = { &sub_demote,      &sub_inspect, &sub_ls,     &sub_promote, &sub_ps,
+	                                      &cmd_node_reboot, &sub_rm,      &sub_update, NULL };
 const struct command cmd_node = {
 	.name = "node",
 	.summary = "Manage the machines of the swarm",

@@ -52,6 +52,17 @@ static int external_ca(const char *text, json_t *list, struct mesh_err *err)
 	return 0;
 }
 
+/* value NULL removes the label. */
+static void set_label(json_t *spec, const char *key, const char *value)
+{
+	if (!json_is_object(jo(spec, "Labels")))
+		jset(spec, "Labels", json_object());
+	if (value)
+		json_object_set_new(jo(spec, "Labels"), key, json_string(value));
+	else
+		json_object_del(jo(spec, "Labels"), key);
+}
+
 /* Flags shared by init and update. The daemon chooses the values that are not given. */
 static int spec_flags(struct cli *c, json_t *spec, struct mesh_err *err)
 {
@@ -70,12 +81,12 @@ static int spec_flags(struct cli *c, json_t *spec, struct mesh_err *err)
 				return rc;
 		}
 	}
-	if (flag_given(c, "managers")) {
-		json_t *labels = jo(spec, "Labels");
-		if (!json_is_object(labels))
-			json_object_set_new(spec, "Labels", labels = json_object());
-		json_object_set_new(labels, "mesh.managers", json_string(flag_str(c, "managers")));
-	}
+	if (flag_given(c, "managers"))
+		set_label(spec, "mesh.managers", flag_str(c, "managers"));
+	const char *window =
+		flag_known(c, "reboot-window") && flag_given(c, "reboot-window") ? flag_str(c, "reboot-window") : NULL;
+	if (window)
+		set_label(spec, "mesh.reboot.window", *window && !streq(window, "off") ? window : NULL);
 	if (flag_given(c, "max-snapshots"))
 		jset(spec, "Raft.KeepOldSnapshots", json_integer(flag_int(c, "max-snapshots")));
 	if (flag_given(c, "snapshot-interval"))
@@ -377,6 +388,8 @@ static const struct flag update_flags[] = {
 	  "Specifications of one or more certificate signing endpoints" },
 	MANAGERS_FLAG,
 	{ "max-snapshots", 0, F_UINT, NULL, NULL, "Number of additional Raft snapshots to retain" },
+	{ "reboot-window", 0, F_STR, "times", "off",
+	  "Reboot machines that require it at these times: \"sat,sun 02:00-05:00 Europe/Berlin\"" },
 	{ "snapshot-interval", 0, F_UINT, NULL, "10000", "Number of log entries between Raft snapshots" },
 	{ "task-history-limit", 0, F_INT, NULL, "5", "Task history retention limit" },
 };

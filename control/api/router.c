@@ -46,7 +46,7 @@ static const struct route routes[] = {
 	{ "POST", "/_mesh/tasks/{}/restart", api_mesh_task_restart, R_MANAGER },
 	{ "POST", "/_mesh/containers/{}/connect", api_container_connect, R_STARTED },
 	{ "POST", "/_mesh/networks/{}/update", api_mesh_network_update, R_MANAGER },
-	{ "GET", "/_mesh/swarm/backup", api_mesh_backup, R_MANAGER },
+	{ "GET", "/_mesh/swarm/backup", api_mesh_backup, R_MANAGER | R_BACKUP },
 	{ "POST", "/_mesh/swarm/restore", api_mesh_restore, R_BODY },
 
 	{ "POST", "/_mesh/images/load", api_mesh_image_load, 0 },

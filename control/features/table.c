@@ -19,6 +19,7 @@
 	X(releases)                                                                                                    \
 	X(follow)                                                                                                      \
 	X(pools)                                                                                                       \
+	X(reboots)                                                                                                     \
 	X(images)                                                                                                      \
 	X(usage)
 

@@ -33,8 +33,8 @@
 static const char *const of_state[] = { "containers", "dataplane.state", "identity",  "images", "networks", "raft",
 	                                "raft.mark",  "raft.damaged",    "forgotten", "swarm",  "tasks",    "ties",
 	                                "volumes",    "volumes.known",   "plugins",   "binds" };
-static const char *const of_run[] = { "api.keep",    "bpf",         "checkout", "crun",     "exec",      "fence",
-	                              "forwarding4", "forwarding6", "moves",    "overlays", "tasks.sock" };
+static const char *const of_run[] = { "api.keep", "boot",        "bpf",         "checkout", "crun",     "exec",
+	                              "fence",    "forwarding4", "forwarding6", "moves",    "overlays", "tasks.sock" };
 
 /* A shim ends by itself after its container. It has a lock as long as it runs. */
 static int wait_for_shim(const char *dir)

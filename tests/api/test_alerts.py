@@ -39,6 +39,7 @@ STORIES: list[tuple[dict[str, str], dict[int, list[str]]]] = [
     ({name: values.split()[0] + " stale" for name, values in LEADERS.items()}, {9: [], 30: ["MeshNoLeader"]}),
     ({'mesh_manager_reachable{a,node="n3"}': "1 0x9", 'mesh_manager_reachable{a,node="n2"}': "1 0 1x9", 'mesh_manager_reachable{c,node="n1"}': "0x9"},
      {2: [], 4: ["MeshManagerLost node=n3"]}),
+    ({'mesh_node_reboot_failed{a,node="n4"}': "0 0 1x9", 'mesh_node_reboot_failed{a,node="n5"}': "0x9"}, {1: [], 3: ["MeshRebootFailed node=n4"]}),
     ({'mesh_node_up{a,node="n4"}': "0x9", 'mesh_node_up{a,node="n5"}': "0 0 1x9"}, {4: [], 6: ["MeshNodeDown node=n4"]}),
     ({'mesh_address_held{a,address="moved"}': "1 0x9", 'mesh_address_held{b,address="moved"}': "0 0 1x9", 'mesh_address_held{a,address="lost"}': "1 0x9",
       'mesh_address_held{a,address="split"}': "1x9", 'mesh_address_held{b,address="split"}': "0 0 1x9"},

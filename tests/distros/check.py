@@ -3,7 +3,7 @@
 """Runs every command of README.md on fresh machines with Debian 12 and 13, and prints `N passed, N failed, N skipped`.
 
 The commands below the heading "On real machines" run on the first of three machines with systemd, the others on a fourth one.
-Each begins without packages. build/ goes from one to the other, so nothing is compiled twice. The cluster then goes through life.py."""
+Each begins without packages. build/ goes from one to the other, so nothing is compiled twice. The cluster then goes through reboots.py and life.py."""
 import argparse
 import functools
 import re
@@ -13,6 +13,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 import life
+import reboots
 from machines import RELEASES, SOURCE, Failed, Machine, Server, Site, site
 
 CLUSTER_HEADING = "On real machines"
@@ -99,7 +100,7 @@ class Run:
             self.step(f"{m.name} uses eBPF", functools.partial(first.ask, f"meshctl {IS_EBPF.format(m.name)}"), needed=False)
             self.step(f"the service answers at {m.address}", functools.partial(life.get, m, 80), needed=False)
         self.step("doctor finds no error", lambda: first.ask("meshctl doctor"), needed=False)
-        for event in life.EVENTS:
+        for event in *reboots.EVENTS, *life.EVENTS:
             self.step(str(event.__doc__), functools.partial(event, *all_of))
 
     def walk(self, release: str) -> None:

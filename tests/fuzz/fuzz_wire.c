@@ -7,6 +7,7 @@
 #include "control/model/wire/busy.h"
 #include "control/model/wire/peer.h"
 #include "control/model/routes/state.h"
+#include "control/model/wire/reboot.h"
 #include "control/model/wire/usage.h"
 #include "control/model/wire/wire.h"
 
@@ -26,7 +27,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 		                         &dp_delta_schema,     &md_service_schema,    &peer_hello_schema,
 		                         &peer_request_schema, &peer_done_schema,     &peer_relay_schema,
 		                         &wire_busy_schema,    &wire_holdings_schema, &wire_has_schema,
-		                         &wire_usage_schema };
+		                         &wire_usage_schema,   &wire_reboot_schema };
 	if (!n)
 		return 0;
 	const struct schema *s = p[0] < 64     ? wire_schema(p[0])

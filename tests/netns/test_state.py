@@ -193,6 +193,9 @@ def make(level):
             wait_for(lambda: "does not have the service's user" in ctl("why", "nobody", rc=None).stdout, 30, "the cause of its error")
             ctl("service", "create", "-d", "--name", "signal", "--replicas", "0", "--no-resolve-image", "--label", "mesh.balance=least-connections",
                 "--label", "mesh.eject=false", "-p", "3868:3868/sctp", "kept:1")
+        if level >= 15:
+            ctl("swarm", "update", "--reboot-window", "sun 02:00-02:01")
+            assert "no unit of systemd" in ctl("node", "reboot", "self", rc=1).stderr
         with open(f"{STATE}/level-{level}.json", "w") as f:
             json.dump(kept(lab), f, indent=1, sort_keys=True)
             f.write("\n")

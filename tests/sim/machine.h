@@ -334,12 +334,13 @@ void network_submit(struct network *n, struct dp_delta *d)
 
 /* Only volumes and images have parts here. The others would look for processes. */
 extern const struct node_hooks volumes_agent, volumes_session, images_agent;
+static const struct node_hooks *more_hooks; /* a test's own part */
 
 void node_parts_open(struct node_parts *all, const struct node_env *env, enum node_stage stage)
 {
-	const struct node_hooks *const hooks[] = { &volumes_agent, &images_agent, &volumes_session };
+	const struct node_hooks *const hooks[] = { &volumes_agent, &images_agent, more_hooks, &volumes_session };
 	for (size_t i = 0; i < ARRAY_SIZE(hooks); i++)
-		if (stage == (hooks[i] == &volumes_session ? NODE_SESSION : NODE_AGENT)) {
+		if (hooks[i] && stage == (hooks[i] == &volumes_session ? NODE_SESSION : NODE_AGENT)) {
 			const struct node_part part = { hooks[i], stage, hooks[i]->open(env) };
 			vec_push(all, part);
 		}
@@ -368,7 +369,7 @@ void network_start(struct network *n)
 
 void network_describe(struct network *n, struct md_node_description *d)
 {
-	(void)n, (void)d;
+	NODE_PARTS_CALL(n->env.parts, describe, d);
 }
 
 /* Machines keep their addresses. */

@@ -2,13 +2,14 @@
 /*
  * Whole managers in virtual time: 3 to 7 of them and some workers run the daemon's own code over a simulated network, disk,
  * agent and data plane. The network splits, also one way, and loses and doubles Raft's messages; daemons are killed and stopped,
- * machines lose power and what was not durable, logs are emptied, shortened and put back from older copies, disks are slow, clocks jump and are wrong by months, machines are cloned, managers come and go. Everything follows from
+ * machines lose power and what was not durable, logs are emptied, shortened and put back from older copies, disks are slow, clocks jump and are wrong by months, machines are cloned or reboot in order, managers come and go. Everything follows from
  * the seed. truth.h and orders.h say what must hold all the time; when the faults end, all must be as ordered.
  *
  *   MESH_SIM_SEED=n  runs one seed, with its trace      MESH_SIM_SEEDS=n  runs that many
  */
-#include "tests/sim/cluster_faults.h"
+#include "control/features/reboots/steps.h"
 #include "tests/sim/settle.h"
+#include "tests/sim/shutdowns.h"
 #include "tests/support/test.h"
 
 #define FORM_MAX (60 * SEC)
@@ -22,9 +23,12 @@ static struct {
 
 static uint64_t run(uint64_t seed)
 {
+	shutdowns_begin();
 	cluster_begin(seed);
 	settle(FORM_MAX);
 	flaky = true;
+	if (seed % 2)
+		later(NULL, 4 * SEC, on_shutdown, NULL, 0);
 	later(NULL, 0, on_order, NULL, 0);
 	later(NULL, 5 * SEC, on_fault, NULL, 0);
 	if (seed % 3 == 2)
@@ -76,7 +80,7 @@ static void test_seeds(void **state)
 		return;
 	/* The faults must bite, or the rules prove nothing. */
 	assert_true(sum.elections > 3 * seeds && sum.writes > 10 * seeds && sum.drained > seeds && losses > seeds / 2);
-	assert_true(clones >= seeds / 30);
+	assert_true(clones >= seeds / 30 && shutdowns >= seeds / 2);
 }
 
 /* ---- a leader that restarts ---- */
@@ -222,6 +226,111 @@ static void test_a_leader_whose_disk_hangs_steps_down(void **state)
 		run_until(sim.now + MISSED_MAX);
 		CHECK(read->over, "a read has no answer");
 		cluster_end();
+	}
+}
+
+/* ---- reboots ---- */
+
+#define REBOOT_SEEDS 40
+#define REBOOTS_MAX (1200 * SEC)
+
+/* How many tasks each service has on each machine. */
+struct spread {
+	unsigned tasks[5][ARRAY_SIZE(machines)];
+};
+
+static struct spread spread_now(void)
+{
+	struct spread s = { 0 };
+	size_t i = 0;
+	STORE_EACH(truth.s, STORE_SERVICE, struct md_service, v) {
+		STORE_EACH(truth.s, STORE_TASK, struct md_task, t)
+			for (int k = 0; k < n_machines; k++)
+				s.tasks[i][k] += md_task_wanted(t) && streq(t->service.s, v->meta.id) &&
+				                 ID_EQ(t->node, machines[k].id.peer.node);
+		i++;
+	}
+	return s;
+}
+
+static struct spread begin_with_services(uint64_t seed)
+{
+	shutdowns_begin();
+	cluster_begin_with(seed, seed % 2 ? 3 : 1, seed % 2 ? 0 : 2);
+	settle(FORM_MAX);
+	for (int i = 0; i < 3; i++)
+		for (const struct order *o = ask(leader(), SERVICE); !o->over;)
+			run_until(sim.now + MS);
+	settle(FORM_MAX);
+	return spread_now();
+}
+
+static void on_requested(void *arg, int code, const char *text, const struct mesh_err *err)
+{
+	(void)arg, (void)text;
+	CHECK(!code, "the request for reboots: %s", mesh_err_text(err, code));
+}
+
+static size_t rebooted(void)
+{
+	size_t done = 0;
+	STORE_EACH(truth.s, STORE_NODE, struct md_node, n)
+		done += n->reboot && n->reboot->state == MD_REBOOT_DONE;
+	return done;
+}
+
+/* truth.h checks meanwhile that no task stops while it gets traffic. */
+static void reboot_in_turn(uint64_t seed)
+{
+	const struct spread before = begin_with_services(seed);
+	sim.running = &leader()->d->p;
+	struct manager *mgr = leader()->d->m.manager;
+	struct store_tx *tx = store_tx_new(manager_store(mgr), clock_wall_ns());
+	STORE_EACH(manager_store(mgr), STORE_NODE, struct md_node, n)
+		CHECK(!reboot_request(tx, n, false, NULL), "%s is refused", md_node_name(n));
+	manager_commit(mgr, tx, on_requested, NULL);
+
+	for (int64_t end = sim.now + REBOOTS_MAX; rebooted() < (size_t)n_machines;) {
+		int away = 0;
+		run_until(sim.now + 100 * MS);
+		for (int i = 0; i < n_machines; i++)
+			away += !machines[i].d || machines[i].d->m.machine_leaves;
+		CHECK(away <= 1, "%d machines are away", away);
+		CHECK(sim.now < end, "the reboots do not end");
+	}
+	const struct spread after = spread_now();
+	for (int i = 0; i < n_machines; i++)
+		CHECK(going[i].boots == 1, "%s has booted %u times", machines[i].name, going[i].boots);
+	CHECK(!memcmp(&before, &after, sizeof(before)), "tasks have not returned to their nodes");
+	cluster_end();
+}
+
+/* They go within a second, and come back within half a minute, in any order. */
+static void reboot_at_once(uint64_t seed)
+{
+	const struct spread before = begin_with_services(seed);
+	for (int i = 0; i < n_machines; i++)
+		later(NULL, (int64_t)below(SEC), shut_down, &machines[i], 20 * SEC + below(30 * SEC));
+	run_until(sim.now + 150 * SEC);
+	settle(CALM_MAX);
+	const struct spread after = spread_now();
+	for (size_t v = 0; v < ARRAY_SIZE(after.tasks); v++)
+		for (int i = 0; i < n_machines; i++)
+			CHECK(after.tasks[v][i] <= before.tasks[v][i] + 1, "%s has %u tasks of service %zu, and had %u",
+			      machines[i].name, after.tasks[v][i], v, before.tasks[v][i]);
+	cluster_end();
+}
+
+static void test_machines_reboot(void **state)
+{
+	(void)state;
+	const char *one = getenv("MESH_SIM_SEED"), *many = getenv("MESH_SIM_SEEDS");
+	uint64_t first = one ? strtoull(one, NULL, 10) : 1, last = one    ? first
+	                                                           : many ? (strtoull(many, NULL, 10) + 2) / 3
+	                                                                  : REBOOT_SEEDS;
+	for (uint64_t seed = first; seed <= last; seed++) {
+		reboot_in_turn(seed);
+		reboot_at_once(seed);
 	}
 }
 
@@ -425,6 +534,7 @@ int main(void)
 		cmocka_unit_test(test_a_leader_that_restarts_is_hardly_missed),
 		cmocka_unit_test(test_a_leader_waits_until_the_others_reach_each_other),
 		cmocka_unit_test(test_a_leader_whose_disk_hangs_steps_down),
+		cmocka_unit_test(test_machines_reboot),
 		cmocka_unit_test(test_a_lost_log_elects_nobody),
 		cmocka_unit_test(test_a_manager_that_was_set_back_catches_up),
 		cmocka_unit_test(test_a_clone_of_a_manager_disturbs_nobody),

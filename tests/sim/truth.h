@@ -97,7 +97,7 @@ static void on_stops(struct box *b)
 	uintptr_t behind = (uintptr_t)map_get(&truth.behind, b->id);
 	if (b->mc->clone)
 		return;
-	for (int i = 0; t && !md_task_ended(t) && b->sm.ordered && i < n_machines; i++)
+	for (int i = 0; t && !md_task_ended(t) && b->sm.ordered && !b->sm.halted && i < n_machines; i++)
 		CHECK(behind >> i & 1 || !sends_to(&machines[i], b->id), "task %s stops while %s sends traffic to it",
 		      b->id, machines[i].name);
 }

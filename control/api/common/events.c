@@ -12,6 +12,7 @@
 #include "control/loop/loop_time.h"
 #include "control/api/common/filters.h"
 #include "control/api/common/handler.h"
+#include "control/model/nodes/reboot.h"
 #include "control/model/nodes/replace.h"
 #include "control/model/network/address.h"
 #include "control/model/volumes/move.h"
@@ -443,6 +444,23 @@ static void on_job(struct api *a, const struct md_service *old, const struct md_
 	}
 }
 
+/* reboot, reboot_done, reboot_failed: of a reboot by the leader. shutdown: the machine has begun to shut down. */
+static void on_reboot(struct api *a, const struct md_node *old, const struct md_node *n)
+{
+	static const char *const actions[MD_REBOOT_STATE_MAX] = {
+		[MD_REBOOT_REBOOTING] = "reboot", [MD_REBOOT_DONE] = "reboot_done", [MD_REBOOT_FAILED] = "reboot_failed"
+	};
+	CLEAN_SMAP struct str_map attrs = { 0 };
+	smap_set(&attrs, "name", md_node_name(n));
+	if (n->description.leaving && !old->description.leaving)
+		api_event(a, "swarm", "node", "shutdown", n->meta.id, &attrs);
+	if (!n->reboot || !actions[n->reboot->state] || (old->reboot && old->reboot->state == n->reboot->state))
+		return;
+	if (n->reboot->message)
+		smap_set(&attrs, "reason", n->reboot->message);
+	api_event(a, "swarm", "node", actions[n->reboot->state], n->meta.id, &attrs);
+}
+
 /* The disk of a node has become nearly full or full, or has room again. */
 static void on_disk(struct api *a, const struct md_node *old, const struct md_node *n)
 {
@@ -622,6 +640,8 @@ void api_on_store_event(void *api, const struct store_event *ev)
 		on_filling(api, ev->old, ev->new);
 	if (ev->object == STORE_NODE)
 		on_disk(api, ev->old, ev->new);
+	if (ev->object == STORE_NODE && ev->kind == STORE_UPDATED)
+		on_reboot(api, ev->old, ev->new);
 	if (ev->object == STORE_SERVICE && ev->kind == STORE_UPDATED)
 		on_job(api, ev->old, ev->new);
 	if (ev->object == STORE_ADDRESS && ev->kind == STORE_UPDATED)

@@ -14,6 +14,7 @@ enum {
 	R_TRY = R_FRESH << 1,
 	R_STARTED = R_TRY << 1,     /* waits while the container of its path is being made or started */
 	R_WEBHOOK = R_STARTED << 1, /* anybody may call it, on any node; its body is not parsed */
+	R_BACKUP = R_WEBHOOK << 1,  /* a backup or a restore, for which a reboot waits */
 };
 
 api_handler api_events, api_service_logs, api_task_logs;

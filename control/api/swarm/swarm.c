@@ -8,6 +8,7 @@
 #include "control/api/common/body.h"
 #include "control/api/swarm/handlers.h"
 #include "control/api/swarm/view.h"
+#include "control/manager/feature/feature.h"
 #include "control/manager/orchestrator/quorum.h"
 #include "control/manager/orchestrator/tuning.h"
 
@@ -81,8 +82,8 @@ static int64_t least_cert_expiry(void)
 	return text && !duration_parse(text, &ns, NULL) ? ns : 3600 * NS_PER_SEC;
 }
 
-/* Refuses settings of the engine that have no effect here. now: the present spec, NULL at init. */
-static int check_spec(const struct md_cluster_spec *s, const struct md_cluster_spec *now, struct mesh_err *err)
+/* Refuses settings of the engine that have no effect here. now: the present swarm, NULL at init. */
+static int check_spec(const struct md_cluster_spec *s, const struct md_cluster *now, struct mesh_err *err)
 {
 	const struct md_ca_config *ca = &s->ca;
 	const struct md_driver *log = s->task_defaults.log_driver;
@@ -92,6 +93,8 @@ static int check_spec(const struct md_cluster_spec *s, const struct md_cluster_s
 	bool has_cert = ca->signing_ca_cert && *ca->signing_ca_cert,
 	     has_key = ca->signing_ca_key && *ca->signing_ca_key;
 	int rc = quorum_want(&s->labels, &managers, err);
+	FEATURE_EACH(f, admit_cluster)
+		rc = rc ?: f->admit_cluster(s, now, err);
 	if (rc)
 		return rc;
 	if (ca->node_cert_expiry && ca->node_cert_expiry < least)
@@ -119,7 +122,7 @@ static int check_spec(const struct md_cluster_spec *s, const struct md_cluster_s
 		return mesh_fail(
 			err, MESH_E_UNSUPPORTED,
 			"TaskDefaults.LogDriver: a default log driver is not supported, give it to each service");
-	return tuning_check(s, now, err);
+	return tuning_check(s, now ? &now->spec : NULL, err);
 }
 
 void api_swarm_init(struct req *r)
@@ -223,7 +226,7 @@ void api_swarm_update(struct req *r)
 			rc = api_rpc_fail(&err, MESH_E_INVALID, "InvalidArgument",
 			                  "swarm spec must be named \"default\"");
 		if (!rc)
-			rc = check_spec(&u.spec, &c->spec, &err);
+			rc = check_spec(&u.spec, c, &err);
 		if (rc)
 			req_fail(r, rc, &err);
 		else

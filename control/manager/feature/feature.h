@@ -57,6 +57,8 @@ struct feature {
 	int (*admit_service)(const struct admission *a, const struct md_service_spec *spec,
 	                     const struct md_service *old, struct mesh_err *err);
 	int (*admit_network)(const struct store *s, const struct md_network_spec *spec, struct mesh_err *err);
+	/* old: NULL for a new swarm. */
+	int (*admit_cluster)(const struct md_cluster_spec *spec, const struct md_cluster *old, struct mesh_err *err);
 	/* An update is about to give the service this spec. */
 	void (*before_update)(const struct admission *a, enum spec_origin origin, struct md_service *svc,
 	                      struct md_service_spec *spec);

@@ -5,6 +5,7 @@
 
 #include "base/os/clock.h"
 #include "base/core/mem.h"
+#include "control/model/nodes/reboot.h"
 
 #define AFTER_DEFAULT_NS (60 * NS_PER_SEC)
 #define AFTER_MIN_NS (2 * NS_PER_SEC)
@@ -16,10 +17,11 @@ int quorum_want(const struct str_map *labels, struct quorum_want *out, struct me
 	for (size_t i = 0; i < labels->n; i++)
 		if (!strncmp(labels->v[i].key, "mesh.", 5) && !streq(labels->v[i].key, "mesh.managers") &&
 		    !streq(labels->v[i].key, "mesh.managers.after") &&
-		    !streq(labels->v[i].key, "mesh.managers.spread") && !streq(labels->v[i].key, "mesh.machine.tag"))
+		    !streq(labels->v[i].key, "mesh.managers.spread") && !streq(labels->v[i].key, "mesh.machine.tag") &&
+		    !streq(labels->v[i].key, MD_LABEL_REBOOT_WINDOW))
 			return mesh_fail(err, MESH_E_INVALID,
-			                 "label %s: a swarm has mesh.machine.tag, mesh.managers, mesh.managers.after "
-			                 "and mesh.managers.spread",
+			                 "label %s: a swarm has mesh.machine.tag, mesh.managers, mesh.managers.after, "
+			                 "mesh.managers.spread and " MD_LABEL_REBOOT_WINDOW,
 			                 labels->v[i].key);
 	if (n && !streq(n, "off") && !streq(n, "3") && !streq(n, "5") && !streq(n, "7"))
 		return mesh_fail(err, MESH_E_INVALID, "label mesh.managers: '%s' is none of 3, 5, 7, off", n);

@@ -5,7 +5,8 @@
 #include "base/os/clock.h"
 #include "control/model/model.h"
 
-#define MD_REBOOT_NS (300 * NS_PER_SEC) /* for so long a machine that has shut down is expected back */
+#define MD_LABEL_REBOOT_WINDOW "mesh.reboot.window" /* of the swarm */
+#define MD_REBOOT_NS (300 * NS_PER_SEC)             /* for so long a machine that has shut down is expected back */
 
 enum md_reboot_state {
 	MD_REBOOT_WAITING,

@@ -230,10 +230,10 @@ static void api_mesh_volume_use(struct req *r)
 const struct route volumes_routes[] = {
 	{ "GET", "/_mesh/node/data", api_mesh_node_data, 0 },
 	{ "GET", "/_mesh/data", api_mesh_data, R_MANAGER },
-	{ "GET", "/_mesh/volumes/{}/backup", api_volume_backup, R_FRESH },
+	{ "GET", "/_mesh/volumes/{}/backup", api_volume_backup, R_FRESH | R_BACKUP },
 	{ "POST", "/_mesh/volumes/{}/backup", api_volume_backup_step, 0 },
 	{ "PUT", "/_mesh/volumes/archive", api_volume_archive_check, R_BODY },
-	{ "PUT", "/_mesh/volumes/{}/restore", api_volume_restore, R_FRESH | R_BODY },
+	{ "PUT", "/_mesh/volumes/{}/restore", api_volume_restore, R_FRESH | R_BODY | R_BACKUP },
 	{ "GET", "/_mesh/volumes", api_mesh_volume_list, R_MANAGER | R_READ_ONLY },
 	{ "POST", "/_mesh/volumes/{}/forget", api_mesh_volume_forget, R_MANAGER },
 	{ "POST", "/_mesh/volumes/{}/use", api_mesh_volume_use, R_MANAGER },

@@ -1,0 +1,79 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The routes of reboots. Their progress is in the nodes' objects. */
+#include "control/api/common/handler.h"
+#include "control/features/reboots/steps.h"
+
+struct reboot_request {
+	struct str_list nodes;
+	bool all, if_required;
+	struct str_list ids;
+};
+#define T reboot_request
+static SCHEMA(SF(1, STRS, "Nodes", nodes, 0),
+              SF(2, BOOL, "All", all, 0),
+              SF(3, BOOL, "IfRequired", if_required, 0),
+              SF(4, STRS, "ids", ids, SCH_INTERNAL));
+#undef T
+
+static int find_nodes(const struct store *s, struct reboot_request *q, struct mesh_err *err)
+{
+	if (q->all == (q->nodes.n > 0))
+		return mesh_fail(err, MESH_E_INVALID, "name either some nodes, or all");
+	strs_clear(&q->ids);
+	for (size_t i = 0; i < q->nodes.n; i++) {
+		const void *found;
+		int rc = store_find(s, STORE_NODE, q->nodes.v[i], &found, err);
+		if (rc)
+			return rc;
+		strs_add(&q->ids, ((const struct md_meta *)found)->id);
+	}
+	/* A drained machine that is off is not waited for. */
+	STORE_EACH(s, STORE_NODE, struct md_node, n)
+		if (q->all && (n->status.state == MD_NODE_READY || n->spec.availability != MD_AVAIL_DRAIN))
+			strs_add(&q->ids, n->meta.id);
+	return 0;
+}
+
+static int request(struct req *r, struct store_tx *tx, struct mesh_err *err)
+{
+	struct reboot_request *q = r->data;
+	if (store_level(r->store) < MD_REBOOT_LEVEL)
+		return mesh_fail(err, MESH_E_VERSION, REBOOT_TOO_OLD);
+	int rc = find_nodes(r->store, q, err);
+	reboots_cancel(tx, NULL);
+	for (size_t i = 0; i < q->ids.n && !rc; i++)
+		rc = reboot_request(tx, store_get(r->store, STORE_NODE, q->ids.v[i]), q->if_required, err);
+	return rc;
+}
+
+static void reply(struct req *r)
+{
+	struct jw w = { 0 };
+	md_json_write(&w, &reboot_request_schema, &(struct reboot_request){ ((struct reboot_request *)r->data)->ids });
+	req_reply_json(r, 200, &w);
+}
+
+static void api_reboot(struct req *r)
+{
+	if (req_decode_data(r, &reboot_request_schema))
+		req_change(r, request, reply);
+}
+
+static int cancel(struct req *r, struct store_tx *tx, struct mesh_err *err)
+{
+	(void)r, (void)err;
+	reboots_cancel(tx, NULL);
+	reboots_cancel(tx, "a user has cancelled it");
+	return 0;
+}
+
+static void api_reboots_cancel(struct req *r)
+{
+	req_change(r, cancel, req_reply_ok);
+}
+
+const struct route reboots_routes[] = {
+	{ "POST", "/_mesh/reboots", api_reboot, R_MANAGER },
+	{ "DELETE", "/_mesh/reboots", api_reboots_cancel, R_MANAGER },
+	{ 0 },
+};

@@ -1,0 +1,76 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The hooks of reboots by the leader. */
+#include "base/text/prom.h"
+#include "control/api/http/http.h"
+#include "control/features/reboots/steps.h"
+#include "control/features/reboots/window.h"
+#include "control/findings/hooks.h"
+#include "control/model/calendar/zone.h"
+#include "control/model/nodes/reboot.h"
+
+static int admit_cluster(const struct md_cluster_spec *spec, const struct md_cluster *old, struct mesh_err *err)
+{
+	const char *text = smap_get(&spec->labels, MD_LABEL_REBOOT_WINDOW);
+	struct reboot_window w;
+	struct zone *z = NULL;
+	if (!text || (old && streq(text, smap_get(&old->spec.labels, MD_LABEL_REBOOT_WINDOW))))
+		return 0;
+	if (old && old->level < MD_REBOOT_LEVEL)
+		return mesh_fail(err, MESH_E_VERSION, REBOOT_TOO_OLD);
+	int rc = reboot_window_parse(text, &w, err) ?: zone_load(w.zone, &z, err);
+	if (z)
+		zone_free(z);
+	return rc;
+}
+
+static bool has_failed(const struct md_node *n)
+{
+	return n->reboot && n->reboot->state == MD_REBOOT_FAILED;
+}
+
+static void prom(const struct store *s, int64_t now, struct buf *out)
+{
+	(void)now;
+	prom_family(out, "mesh_node_reboot_required", "gauge", "Does the machine have /run/reboot-required?");
+	STORE_EACH(s, STORE_NODE, struct md_node, n)
+		prom_u64(out, "mesh_node_reboot_required", n->description.reboot_required, "node", md_node_name(n),
+		         PROM_END);
+	prom_family(out, "mesh_node_reboot_failed", "gauge", "Has the node's reboot by the leader failed?");
+	STORE_EACH(s, STORE_NODE, struct md_node, n)
+		prom_u64(out, "mesh_node_reboot_failed", has_failed(n), "node", md_node_name(n), PROM_END);
+}
+
+static void assess(const struct md_node *n, struct findings *out)
+{
+	const char *name = md_node_name(n);
+	if (has_failed(n))
+		finding_add(out, FINDING_WARNING, "reboot", name,
+		            "mend that, and reboot the others again; or end this warning: meshctl node reboot --cancel",
+		            "its reboot has failed, so no machine reboots by itself: %s", n->reboot->message ?: "");
+	else if (n->reboot && n->reboot->state < MD_REBOOT_DONE)
+		finding_add(out, FINDING_INFO, "reboot", name, NULL, "the leader reboots it: %s",
+		            n->reboot->message ?: md_reboot_state_names.names[n->reboot->state]);
+	else if (n->description.reboot_required)
+		finding_add(out, FINDING_INFO, "reboot", name, "meshctl node reboot --all --if-required",
+		            "it needs a reboot");
+}
+
+static void of_cluster(const struct store *s, int64_t now, struct findings *out)
+{
+	(void)now;
+	STORE_EACH(s, STORE_NODE, struct md_node, n)
+		assess(n, out);
+}
+
+extern const struct route reboots_routes[];
+extern const struct feature_jobs reboots_jobs;
+extern const struct node_hooks reboots_agent;
+
+const struct feature reboots_feature = {
+	.admit_cluster = admit_cluster,
+	.prom = prom,
+	.routes = reboots_routes,
+	.findings = &(const struct feature_findings){ .of_cluster = of_cluster },
+	.jobs = &reboots_jobs,
+	.agent = &reboots_agent,
+};

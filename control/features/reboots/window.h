@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: the times at which the leader reboots machines by itself: "sat,sun 02:00-05:00 Europe/Berlin". Pure. */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/core/err.h"
+
+struct reboot_window {
+	unsigned days;     /* on which it opens; bit 0 is Monday */
+	unsigned from, to; /* minutes after midnight; it ends on the next day unless to is larger */
+	char zone[64];
+};
+int reboot_window_parse(const char *text, struct reboot_window *out, struct mesh_err *err) MESH_MUST_CHECK;
+/* local: seconds since 1970 on a clock of its zone. */
+bool reboot_window_open(const struct reboot_window *w, int64_t local);
