@@ -166,6 +166,9 @@ static SCHEMA(SF(1, U64, "generation", generation, 0),
               SF(6, U64, "frozen", frozen, 0),
               SF(7, I64, "silent_since", silent_since, 0));
 #undef T
+#define T md_folder
+static SCHEMA(SF(1, STR, "service", service, 0), SF(2, STR, "path", path, 0), SF(3, U64, "slot", slot, 0));
+#undef T
 #define T md_node
 SCHEMA(SF_OBJ(1, "", meta, &md_meta_schema, SCH_INLINE | SCH_READONLY),
        SF_OBJ(2, "Spec", spec, &md_node_spec_schema, SCH_ALWAYS),
@@ -178,6 +181,7 @@ SCHEMA(SF_OBJ(1, "", meta, &md_meta_schema, SCH_INLINE | SCH_READONLY),
        SF(9, STR, "proxy_addr", proxy_addr, SCH_INTERNAL | SCH_SINCE(8)),
        SF(10, BOOL, "lost_manager", lost_manager, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
        SF_OBJ(13, "fence", fence, &md_fence_schema, SCH_INTERNAL | SCH_SINCE(MD_PROOF_LEVEL)),
+       SF_LIST(50, "folders", folders, &md_folder_schema, SCH_INTERNAL | SCH_SINCE(MD_REBOOT_LEVEL)),
        SF_PTR(14, "Reboot", reboot, &md_reboot_schema, SCH_SINCE(MD_REBOOT_LEVEL)),
        SF(15, BOOL, "unheard", unheard, SCH_INTERNAL | SCH_SINCE(MD_REBOOT_LEVEL)));
 #undef T
@@ -539,6 +543,7 @@ SCHEMA(SF(1, TIME, "Timestamp", timestamp, SCH_ALWAYS),
        SF_ENUM(7, "traffic", traffic, &md_traffic_names, SCH_INTERNAL),
        SF(8, STR, "silent", silent, SCH_INTERNAL),
        SF(9, MAP, "anonymous", anonymous, SCH_INTERNAL | SCH_SINCE(6)),
+       SF(50, STRS, "folders", folders, SCH_INTERNAL | SCH_SINCE(MD_REBOOT_LEVEL)),
        SF_LIST(12, "listens", listens, &md_port_schema, SCH_INTERNAL | SCH_SINCE(MD_LISTENS_LEVEL)),
        SF(13, STR, "ingress_ports", ingress_ports, SCH_INTERNAL | SCH_SINCE(MD_RELEASES_LEVEL)),
        SF(14, U32, "cause", cause, SCH_INTERNAL | SCH_SINCE(MD_CAUSES_LEVEL)),

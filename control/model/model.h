@@ -212,6 +212,11 @@ struct md_fence {
 	uint64_t armed, frozen;    /* the generations that the node has reported; 0: none */
 	int64_t silent_since;      /* it has run no such task since; 0: that is not proven */
 };
+/* internal: the source of a bind mount, which the node has made and a task has run with (features/volumes/folders.h). */
+struct md_folder {
+	char *service, *path; /* service: its name */
+	uint64_t slot;
+};
 #define MD_REBOOT_LEVEL 15 /* of the store, and of the nodes that reboot on order */
 struct md_node {
 	struct md_meta meta;
@@ -226,6 +231,7 @@ struct md_node {
 	network_id proxy_network;
 	char *proxy_addr; /* "10.255.240.7" */
 	struct md_fence fence;
+	SCH_LIST(struct md_folder) folders;
 	struct md_reboot *reboot; /* nodes/reboot.h; NULL: none was asked for */
 	bool unheard;             /* internal: no leader has heard it since a manager has booted */
 };
@@ -580,6 +586,7 @@ struct md_task_status {
 	int traffic;                      /* internal, enum md_traffic, reported by its node */
 	char *silent;                     /* internal: "1514/tcp 30000-30100/udp", published ports without a listener */
 	struct str_map anonymous;         /* internal: path in the container -> name, of its anonymous volumes */
+	struct str_list folders;          /* internal: the sources of its bind mounts that meshd has made */
 	SCH_LIST(struct md_port) listens; /* internal: protocol and target of the ports that it listens on */
 	/* Internal, behind the front door: the TCP ports of its ingress address, like silent, or "none". NULL: not known. */
 	char *ingress_ports;

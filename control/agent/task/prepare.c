@@ -16,6 +16,7 @@
 #include "base/core/mem.h"
 #include "base/os/spawn.h"
 #include "control/agent/task/mount_check.h"
+#include "control/agent/volume/binds.h"
 #include "control/agent/volume/fill.h"
 #include "control/agent/volume/volume_disk.h"
 #include "control/helpers/shared/overlay.h"
@@ -77,7 +78,7 @@ static int make_upper(const struct prep *p, struct mesh_err *err)
 	return chown(path, 0, 0) || chmod(path, 0755) ? mesh_fail(err, -errno, "%s", path) : 0;
 }
 
-static int make_task_dirs(const struct prep *p, struct mesh_err *err)
+static int make_task_dirs(struct prep *p, struct mesh_err *err)
 {
 	static const char *const subs[] = { "work", "rootfs", "files" };
 	struct stat st;
@@ -91,9 +92,11 @@ static int make_task_dirs(const struct prep *p, struct mesh_err *err)
 			return mesh_fail(err, -errno, "%s", path);
 	}
 	for (size_t i = 0; i < p->out.mkdirs.n; i++) {
-		int rc = fs_make_dirs(p->out.mkdirs.v[i], 0755, err);
+		int rc = binds_make(p->state_dir, p->out.mkdirs.v[i], err);
 		if (rc)
 			return rc;
+		if (binds_made(p->state_dir, p->out.mkdirs.v[i]))
+			strs_add_once(&p->folders, p->out.mkdirs.v[i]);
 	}
 	for (size_t i = 0; i < p->out.sources.n; i++)
 		if (stat(p->out.sources.v[i], &st))

@@ -11,12 +11,13 @@
 #define TOOL_TIMEOUT_MS 60000 /* for a short command of the runtime or of AppArmor */
 
 struct prep {
-	char *dir, *rootfs, *cg, *volumes_dir; /* rootfs: the image's files */
+	char *dir, *rootfs, *cg, *volumes_dir, *state_dir; /* rootfs: the image's files */
 	struct cgroup_host host;
 	struct volume_needs volumes;
 	struct oci_out out;
 	bool check_kinds, check_subpaths; /* see mount_check.h */
 	bool awaits_move;
+	struct str_list folders; /* those of out.mkdirs that meshd has made, now or earlier */
 	int rc;
 	struct mesh_err err;
 };

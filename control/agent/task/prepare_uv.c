@@ -56,6 +56,8 @@ static void unref(struct preparation *pr)
 	free(pr->p.rootfs);
 	free(pr->p.cg);
 	free(pr->p.volumes_dir);
+	free(pr->p.state_dir);
+	strs_clear(&pr->p.folders);
 	volume_needs_clear(&pr->p.volumes);
 	oci_out_fini(&pr->p.out);
 	free(pr);
@@ -146,6 +148,9 @@ static void on_files(struct preparation *pr)
 	bool runs_again = at && at->previous && *at->previous;
 	t->learn_seccomp = pr->p.out.learn_seccomp;
 	t->caps = pr->p.out.caps;
+	strs_clear(&t->rec.task.status.folders);
+	if (!md_task_standalone(&t->rec.task))
+		strs_add_all(&t->rec.task.status.folders, &pr->p.folders);
 	if (t->rec.task.status.state < MD_TASK_READY && !runs_again)
 		agent_emit(t, "create", NULL, NULL);
 	volumes_made(t->a, &pr->p.volumes);
@@ -292,6 +297,7 @@ static void configure(struct preparation *pr)
 	p->cg = xstrdup(t->cg);
 	p->host = t->a->cg;
 	p->volumes_dir = xstrdup(t->a->volumes_dir);
+	p->state_dir = xstrdup(t->a->state_dir);
 	/* A task that starts at once fails by itself. In a pod, the tasks that start earlier may still make a subpath. */
 	p->check_kinds = !md_task_standalone(&t->rec.task) && t->sm.desired < MD_TASK_RUNNING;
 	p->check_subpaths = p->check_kinds && !smap_get(&t->rec.task.service_labels, MD_LABEL_POD_AFTER);

@@ -3,18 +3,24 @@
 
 #include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
+#include "base/os/clock.h"
+#include "base/os/fs.h"
 #include "base/os/log.h"
 #include "base/core/map.h"
 #include "base/core/mem.h"
+#include "base/text/path.h"
 #include "control/agent/volume/volume_disk.h"
 #include "control/blocking/remote.h"
 #include "control/model/volumes/volumes.h"
 
 #define ABSENT_MAX 32 /* sources that are remembered while they are gone, because their disk may come back */
+#define MAKING_S 2    /* from the note of a source until its task has made it */
 
 static void note(const char *state_dir, const char *service, const char *source)
 {
@@ -34,6 +40,75 @@ void binds_note(const char *state_dir, const struct md_task *t)
 		if (md_mount_leaves_files(m))
 			note(state_dir, md_task_standalone(t) ? "" : t->service_name ?: "", m->source);
 }
+
+/* ---- folders that meshd has made ---- */
+
+static char *mark_of(const char *state_dir, const char *source)
+{
+	CLEAN_FREE char *path = path_clean(source);
+	return xasprintf("%s/binds/made/%016llx", state_dir, (unsigned long long)hash64(path, strlen(path)));
+}
+
+static void mark(const char *state_dir, const char *source)
+{
+	CLEAN_FREE char *dir = xasprintf("%s/binds/made", state_dir), *link = mark_of(state_dir, source);
+	if (fs_make_dirs(dir, 0700, NULL) || (symlink(source, link) && errno != EEXIST))
+		log_warn("cannot remember a folder source=%s reason=\"%s\"", source, strerror(errno));
+}
+
+static bool is_marked(const char *state_dir, const char *source)
+{
+	CLEAN_FREE char *link = mark_of(state_dir, source);
+	struct stat st;
+	return !lstat(link, &st);
+}
+
+/* A folder on a share is the same on all nodes. A share below it does not count, which the dot sees to. */
+static bool is_shared(const char *source)
+{
+	CLEAN_FREE char *path = path_clean(source), *inside = xasprintf("%s/.", path);
+	return remote_path(getpid(), "", inside) || remote_link(path);
+}
+
+/* The marks come first, so that neither a crash nor another task finds the folder without them. */
+int binds_make(const char *state_dir, const char *source, struct mesh_err *err)
+{
+	CLEAN_FREE char *path = path_clean(source);
+	struct stat st;
+	for (char *slash; (slash = strrchr(path, '/')) && lstat(path, &st) && errno == ENOENT; *slash = '\0')
+		mark(state_dir, path);
+	return fs_make_dirs(source, 0755, err);
+}
+
+bool binds_made(const char *state_dir, const char *source)
+{
+	return is_marked(state_dir, source) && !is_shared(source);
+}
+
+/* Earlier releases have left no mark, but they wrote the note just before they made the folder. */
+static bool follows_note(int dir, const char *name, const char *source)
+{
+	struct stat link;
+	struct statx st;
+	if (fstatat(dir, name, &link, AT_SYMLINK_NOFOLLOW) ||
+	    statx(AT_FDCWD, source, 0, STATX_TYPE | STATX_BTIME, &st) || !(st.stx_mask & STATX_BTIME) ||
+	    !S_ISDIR(st.stx_mode))
+		return false;
+	double later = difftime(st.stx_btime.tv_sec, link.st_mtim.tv_sec) +
+	               ((double)st.stx_btime.tv_nsec - (double)link.st_mtim.tv_nsec) / NS_PER_SEC;
+	return later >= 0 && later < MAKING_S;
+}
+
+static bool find_made(const char *state_dir, int dir, const char *name, const char *source)
+{
+	if (is_shared(source))
+		return false;
+	if (!is_marked(state_dir, source) && follows_note(dir, name, source))
+		mark(state_dir, source);
+	return is_marked(state_dir, source);
+}
+
+/* ---- the list ---- */
 
 enum source { SOURCE_ABSENT, SOURCE_EMPTY, SOURCE_FILES };
 
@@ -72,8 +147,9 @@ bool binds_list(const char *state_dir, struct wire_volumes *out)
 		if (has != SOURCE_FILES)
 			continue;
 		bool named = ++listed <= WIRE_DATA_MAX && *text;
-		*LIST_ADD(&out->data) =
-			(struct wire_data){ WIRE_BIND, xstrdup(source), .service = xstrdup(named ? text : NULL) };
+		bool made = named && find_made(state_dir, dirfd(dir), e->d_name, source);
+		*LIST_ADD(&out->data) = (struct wire_data){ WIRE_BIND, xstrdup(source),
+			                                    .service = xstrdup(named ? text : NULL), .made = made };
 	}
 	closedir(dir);
 	return true;

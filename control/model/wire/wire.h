@@ -246,6 +246,7 @@ struct wire_data {
 	char *id;      /* of an image */
 	char *service; /* that has had the bind mount; NULL: a standalone container */
 	bool cached;   /* the node has fetched the image by itself, and no service needs it */
+	bool made;     /* meshd has made the source of the bind mount */
 };
 struct wire_volumes {
 	SCH_LIST(struct wire_volume) volumes;

@@ -9,9 +9,11 @@
 
 #include <sys/resource.h>
 #include <sys/stat.h>
+#include <fcntl.h>
 
 #include "base/os/fs.h"
 #include "base/core/mem.h"
+#include "control/agent/volume/binds.h"
 #include "control/agent/volume/volume_disk.h"
 #include "control/agent/volume/volume_options.h"
 
@@ -133,6 +135,53 @@ static void a_folder_that_cannot_be_read_is_not_empty(void **state)
 	assert_true(volume_empty("/proc/missing"));
 }
 
+static void a_node_knows_the_folders_that_it_has_made(void **state)
+{
+	char dir[] = "/tmp/mesh-binds-XXXXXX";
+	(void)state;
+	assert_non_null(mkdtemp(dir));
+	CLEAN_FREE char *above = xasprintf("%s/data", dir), *below = xasprintf("%s/data/db/", dir);
+	assert_int_equal(binds_make(dir, dir, NULL), 0);
+	for (int i = 0; i < 2; i++)
+		assert_int_equal(binds_make(dir, below, NULL), 0);
+	assert_true(binds_made(dir, below) && binds_made(dir, above));
+	assert_false(binds_made(dir, dir));
+	fs_remove_tree(dir);
+}
+
+/* An earlier release has noted the source so many seconds before the folder came. */
+static bool is_taken_for_made(int seconds)
+{
+	char dir[] = "/tmp/mesh-binds-XXXXXX";
+	struct statx st;
+	struct wire_volumes list = { 0 };
+	assert_non_null(mkdtemp(dir));
+	CLEAN_FREE char *source = xasprintf("%s/data", dir), *rows = xasprintf("%s/rows", source);
+	CLEAN_FREE char *binds = xasprintf("%s/binds", dir), *link = xasprintf("%s/1", binds),
+			*text = xasprintf("db:%s", source);
+	assert_false(fs_make_dirs(rows, 0700, NULL) || mkdir(binds, 0700) || symlink(text, link));
+	if (statx(AT_FDCWD, source, 0, STATX_BTIME, &st) || !(st.stx_mask & STATX_BTIME)) {
+		fs_remove_tree(dir);
+		skip();
+	}
+	const struct timespec noted = { st.stx_btime.tv_sec - seconds, st.stx_btime.tv_nsec };
+	assert_int_equal(utimensat(AT_FDCWD, link, (struct timespec[]){ noted, noted }, AT_SYMLINK_NOFOLLOW), 0);
+
+	assert_true(binds_list(dir, &list) && list.data.n == 1);
+	bool made = list.data.v[0].made;
+	assert_int_equal(binds_made(dir, source), made);
+	sch_clear(&wire_volumes_schema, &list);
+	fs_remove_tree(dir);
+	return made;
+}
+
+static void a_folder_of_an_earlier_release_is_known_by_its_age(void **state)
+{
+	(void)state;
+	assert_true(is_taken_for_made(1));
+	assert_false(is_taken_for_made(-1) || is_taken_for_made(60));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -140,6 +189,8 @@ int main(void)
 		cmocka_unit_test(what_is_no_option_is_refused),
 		cmocka_unit_test(a_folder_that_cannot_be_read_is_not_empty),
 		cmocka_unit_test(half_written_ones_are_recovered),
+		cmocka_unit_test(a_node_knows_the_folders_that_it_has_made),
+		cmocka_unit_test(a_folder_of_an_earlier_release_is_known_by_its_age),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
