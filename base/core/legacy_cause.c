@@ -8,7 +8,7 @@
 static const struct cause_rule of_task[] = {
 	{ "unhealthy container", CAUSE_UNHEALTHY },
 	{ "^task: non-zero exit", CAUSE_EXIT },
-	{ "^waits for volume", CAUSE_AWAITS_VOLUME },
+	{ "^waits for volume|^waits for folder", CAUSE_AWAITS_VOLUME },
 	{ "^waiting for /", CAUSE_AWAITS_PATH },
 	{ "^waiting for a volume plugin", CAUSE_AWAITS_PLUGIN },
 	{ "no free address on", CAUSE_AWAITS_LAN_ADDRESS },

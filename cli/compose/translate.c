@@ -34,7 +34,9 @@ static bool creates_folder(struct plan *p, const char *name, const struct cv *mo
 		return true;
 	if (!missing || (now && ji(service, "ServiceStatus.RunningTasks")))
 		return false;
-	warn_at(&ck, mount, "services.%.80s: %.300s does not exist: each node that runs a task makes an empty folder",
+	warn_at(&ck, mount,
+	        "services.%.80s: %.300s does not exist: the node that runs a task makes an empty folder. A single "
+	        "replica then stays on that node",
 	        name, source);
 	return true;
 }

@@ -402,7 +402,7 @@ static int run_update(struct cli *c, struct mesh_err *err)
 	"  mesh.split.cookie=SERVICE=NAME[=VALUE]  and those with this cookie\n"                                       \
 	"  mesh.allow.from=WHO[:PORT][,...]        who may connect to the tasks: SERVICE, @STACK, CIDR, outside\n"     \
 	"  mesh.allow.to=WHO[:PORT][,...]          with whom the tasks may connect\n"                                  \
-	"  mesh.volumes=disposable|shared          its named volumes bind it to no node\n"                             \
+	"  mesh.volumes=disposable|shared          its volumes and folders bind it to no node\n"                       \
 	"  mesh.strategy=spread|binpack|random     how nodes are chosen for tasks\n"                                   \
 	"  mesh.replace.after=DURATION|never       silence of a node until its tasks are replaced\n"                   \
 	"  mesh.autoscale=MIN-MAX                  the number of tasks follows the load; MIN 0: none while idle\n"     \

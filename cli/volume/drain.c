@@ -41,12 +41,15 @@ int drain_print_plan(struct cli *c, const char *ref, bool stops, FILE *to, struc
 		return rc;
 	JSON_CLEAN plan = json_escaped(answer, false);
 	size_t moves = json_array_size(jo(plan, "Moves")), left = json_array_size(jo(plan, "Left"));
-	if (moves || left)
+	size_t folders = json_array_size(jo(plan, "Folders"));
+	if (moves || left || folders)
 		fprintf(to, "Data on %s:\n", js(plan, "Hostname"));
 	EACH(item, jo(plan, "Moves")) {
 		print_move(to, item);
 		blocked += !*js(item, "To");
 	}
+	EACH(item, jo(plan, "Folders"))
+		fprintf(to, "  stays:   folder %s of service %s\n", js(item, "Source"), js(item, "Service"));
 	EACH(item, jo(plan, "Left"))
 		fprintf(to, "  left:    %s %s of service %s, whose tasks start elsewhere without these files\n",
 		        streq(js(item, "Type"), "bind") ? "bind mount" : "volume", js(item, "Source"),
@@ -58,7 +61,12 @@ int drain_print_plan(struct cli *c, const char *ref, bool stops, FILE *to, struc
 		            : "Blocked tasks keep running there until a node can take their data. To stop them: "
 		              "--force\n",
 		      to);
-	return (int)(moves + left);
+	if (folders)
+		fprintf(to,
+		        "A folder cannot move, so its task %s. To start it elsewhere without these files: meshctl "
+		        "service update --label-add mesh.volumes=disposable SERVICE\n",
+		        stops ? "stops, and waits for the node" : "keeps running there");
+	return (int)(moves + left + folders);
 }
 
 void drain_set_stops(json_t *spec, bool stops)

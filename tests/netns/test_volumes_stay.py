@@ -192,3 +192,36 @@ def test_a_task_stays_with_its_data(lab: Lab) -> None:
     wait_for(lambda: lab.meshctl(1, "volume", "use", "rows", "n3", rc=None).returncode == 0, 20, "the copy to be free")
     lab.meshctl(1, "service", "scale", "-d", "db=1")
     assert files(lab, db_after(lab, task)) == ["lock", "row"]
+
+
+def test_a_task_stays_with_the_folder_that_was_made_for_it(fresh_lab: Any, tmp_path: Path) -> None:
+    lab, began, file = fresh_lab(nodes=2, plane="nft"), time.time(), tmp_path / "s.yml"
+    (tmp_path / "old").mkdir()
+    box = f"image: '{IMAGE}', stop_signal: KILL, deploy: {{labels: [mesh.replace.after=1s]}}"
+    file.write_text(f"""services:
+  db: {{{box}, volumes: ['./data:/data']}}
+  kept: {{{box}, volumes: ['./kept:/data']}}
+  web: {{{box}, volumes: [{{type: bind, source: ./old, target: /data, bind: {{create_host_path: true}}}}]}}
+""")
+    lab.meshctl(1, "node", "update", "--availability", "pause", "n1")
+    assert "then stays on that node" in lab.meshctl(1, "stack", "deploy", "--resolve-image", "never", "-c", str(file), "s").stderr
+    for name in "s_db", "s_kept", "s_web":
+        lab.wait_running(name, 1)
+    lab.meshctl(1, "node", "update", "--availability", "active", "n1")
+    wait_for(lambda: len(lab.get(1, "/_mesh/nodes/n2/drain")["Folders"]) == 2, 10, "the folders to bind")
+    plan = lab.meshctl(1, "node", "update", "--availability", "drain", "--dry-run", "n2").stdout
+    assert f"stays:   folder {tmp_path}/data of service s_db" in plan and plan.count("left:") == 1
+
+    lab.verb("cut", 2)
+    advice = "service update --label-add mesh.volumes=disposable s_db"
+    fact = f"waits for folder {tmp_path}/data on n2, which is down"
+    wait_for(lambda: f"{fact}. To start elsewhere without its files: meshctl {advice}" in lab.meshctl(1, "service", "ps", "s_db").stderr, 60, "the wait")
+    why = " ".join(lab.meshctl(1, "why", "s_db", rc=None).stdout.split())
+    assert fact in why and advice in why
+    lab.meshctl(1, *advice.split())
+    wait_for(lambda: [lab.node_number(t) for name in ("s_db", "s_web") for t in lab.running(name)] == [1, 1], 30, "the tasks on n1")
+
+    assert not lab.running("s_kept")
+    lab.meshctl(1, "node", "rm", "--force", "n2")
+    wait_for(lambda: lab.running("s_kept"), 30, "a task without the folder")
+    assert f"folder {tmp_path}/kept is on n2, which was removed: tasks start without its files" in reasons(lab, "volume", began)

@@ -4,6 +4,7 @@
 #include "control/features/pools/keep.h"
 #include "control/manager/orchestrator/edit.h"
 #include "control/manager/orchestrator/pods.h"
+#include "control/manager/orchestrator/tasks.h"
 #include "control/model/network/address.h"
 #include "control/model/labels/pod.h"
 
@@ -119,7 +120,7 @@ static char *move_tasks(struct orch *orch, const char *node, bool *stuck)
 	for (size_t i = 0; i < tasks.n; i++) {
 		const struct md_task *t = tasks.v[i], *next = t->moving ? successor_of(orch->s, t) : NULL;
 		const struct md_service *svc = drain_tenant(orch->s, t);
-		if (!svc || runs_once(t) || service_is(svc, SERVICE_BOUND) ||
+		if (!svc || runs_once(t) || service_is(svc, SERVICE_BOUND) || task_is(orch, svc, t, TASK_BOUND) ||
 		    !store_tx_get(orch->tx, STORE_TASK, t->meta.id))
 			continue;
 		if (!t->moving && md_task_wanted(t))

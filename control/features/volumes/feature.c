@@ -6,6 +6,7 @@
 #include "control/features/volumes/anonymous.h"
 #include "control/features/volumes/copies/generations.h"
 #include "control/features/volumes/copies/reports.h"
+#include "control/features/volumes/folders.h"
 #include "control/features/volumes/moves/requests.h"
 #include "control/features/volumes/moves/mover.h"
 #include "control/features/volumes/moves/orders.h"
@@ -24,6 +25,7 @@ struct volumes {
 	struct mover mover;
 	struct standbys standbys;
 	struct map disks; /* node id -> struct wire_volumes */
+	bool folders;     /* a node has had one (folders.h) */
 };
 
 /* Warns when a volume that one task has written gets several writers. */
@@ -131,6 +133,7 @@ static void on_node(struct volumes *v, const struct md_node *was, const struct m
 {
 	if (was && (!is || !was->volumes_known || is->spec.availability == MD_AVAIL_DRAIN))
 		placement_review(&v->placement, NULL);
+	v->folders |= is && is->folders.n;
 	if (was && !is)
 		disk_free(map_del(&v->disks, was->meta.id));
 }
@@ -168,7 +171,7 @@ static void on_event(struct feature_ctx *c, const struct store_event *ev)
 		orch->retry_waiting = true;
 	if (ev->object == STORE_NODE || (ev->object == STORE_SERVICE && ev->old))
 		orch->retry_waiting = orch->retry_waiting || store_count(orch->s, STORE_VOLUME) ||
-		                      v->placement.users.count ||
+		                      v->placement.users.count || v->folders ||
 		                      (store_cluster(orch->s) && store_cluster(orch->s)->volumes_since);
 	update_due(c);
 }
@@ -182,6 +185,7 @@ void volumes_report(struct orch *orch, const char *node, const struct wire_volum
 {
 	struct feature_ctx *c = orch_feature(orch, &volumes_feature);
 	volume_reports_put(((struct volumes *)c->data)->reports, node, report);
+	folders_report(orch, map_get(volumes_disks(orch), node), report);
 	if (store_get(orch->s, STORE_NODE, node))
 		disk_free(map_put(&((struct volumes *)c->data)->disks, node, sch_dup(&wire_volumes_schema, report)));
 	update_due(c);
@@ -221,6 +225,7 @@ static void reconcile(struct feature_ctx *c, struct reconcile *rec)
 {
 	struct volumes *v = c->data;
 	placement_adopt(&v->placement, rec);
+	folders_note(rec, &v->disks);
 	if (rec->mode == MD_MODE_REPLICATED && anonymous_reconcile(rec))
 		volume_reports_again(v->reports); /* the node's report of the new one was passed over so far */
 }
@@ -269,13 +274,15 @@ static bool task_has(struct feature_ctx *c, const struct md_service *svc, const 
 	case TASK_BLOCKED:
 		return *t->move || (!ID_EMPTY(t->node) && placement_writer(&v->placement, t));
 	case TASK_OUTLASTS_DRAIN:
-		return *t->move || mover_keeps(&v->mover, t, store_get(c->orch->s, STORE_NODE, t->node.s));
+		return *t->move || mover_keeps(&v->mover, t, store_get(c->orch->s, STORE_NODE, t->node.s)) ||
+		       folders_keep(c->orch->tx, t);
 	case TASK_MISPLACED:
 		return placement_misplaced(c->orch->tx, svc, t);
 	case TASK_HAS_DATA:
-		return placement_at_home(c->orch->tx, svc, t);
+		return placement_at_home(c->orch->tx, svc, t) ||
+		       (!ID_EMPTY(t->node) && folders_home(c->orch->s, c->orch->tx, t));
 	case TASK_BOUND:
-		return placement_bound(c->orch->s, svc, t);
+		return placement_bound(c->orch->s, svc, t) || folders_home(c->orch->s, c->orch->tx, t);
 	}
 	return false;
 }

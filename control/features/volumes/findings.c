@@ -2,6 +2,7 @@
 /* What doctor and why say about volumes. */
 #include "base/core/mem.h"
 #include "control/features/volumes/copies/users.h"
+#include "control/features/volumes/folders.h"
 #include "control/features/volumes/moves/group.h"
 #include "control/features/volumes/moves/standby.h"
 #include "control/model/volumes/volumes.h"
@@ -10,7 +11,7 @@
 #define CAUSE "volume"
 #define SAID_MAX 20 /* findings of each kind; a lost node may have hundreds of volumes */
 
-/* The name of the node with a copy that the task is bound to, or NULL. */
+/* The name of the node with a copy or folder that the task is bound to, or NULL. */
 static const char *awaited_node(const struct store *s, const struct md_task *t)
 {
 	const struct md_service *svc = store_get(s, STORE_SERVICE, t->service.s);
@@ -21,7 +22,8 @@ static const char *awaited_node(const struct store *s, const struct md_task *t)
 	for (size_t i = 0; i < u.use.n && !c; i++)
 		c = md_volume_copy_of(store_by_name(s, STORE_VOLUME, u.use.v[i].name), t->service_name);
 	md_volume_uses_fini(&u);
-	return c ? c->hostname : NULL;
+	const struct md_node *home = folders_home(s, NULL, t);
+	return c ? c->hostname : home ? md_node_name(home) : NULL;
 }
 
 /* A task's reason is the fact, and then sentences that say what to do. */
@@ -109,6 +111,18 @@ static size_t find_left_behind(const struct store *s, const struct md_volume *v,
 	return 1;
 }
 
+static void find_folders_left(const struct store *s, struct findings *out)
+{
+	size_t said = 0;
+	STORE_EACH(s, STORE_NODE, struct md_node, n)
+		LIST_EACH(&n->folders, const struct md_folder, f)
+			if (n->spec.availability == MD_AVAIL_DRAIN && folder_binds(s, f) && said++ < SAID_MAX)
+				finding_mend(finding_add(out, FINDING_WARNING, CAUSE, md_node_name(n), NULL,
+				                         "it is drained, and folder %s of service %s cannot leave it",
+				                         f->path, f->service),
+				             "end the drain. " MD_FOLDER_RELEASE, f->service);
+}
+
 static size_t find_missing(const struct md_volume *v, struct findings *out)
 {
 	size_t had = out->n;
@@ -164,6 +178,7 @@ static void of_cluster(const struct store *s, int64_t now, struct findings *out)
 	size_t n = 0;
 	find_waiting(s, out);
 	find_failing_moves(s, out);
+	find_folders_left(s, out);
 	STORE_EACH(s, STORE_VOLUME, struct md_volume, v)
 		if (n < SAID_MAX)
 			n += find_strays(s, v, out) + find_diverged(v, out) + find_left_behind(s, v, out) +

@@ -5,6 +5,7 @@
 
 #include "control/features/volumes/copies/generations.h"
 #include "control/features/volumes/copies/plan.h"
+#include "control/features/volumes/folders.h"
 #include "control/features/volumes/sharing.h"
 #include "control/manager/orchestrator/agenda.h"
 #include "control/manager/orchestrator/pods.h"
@@ -63,6 +64,11 @@ void placement_on_task(struct placement *pl, const struct md_task *old, const st
 	CLEAN_STRS struct str_list had = { 0 }, has = { 0 };
 	list_volumes(old, &had);
 	list_volumes(t, &has);
+	/* A service that was created again waits for the folders of the earlier one's tasks. */
+	bool ends = old && old->service_name && old->desired_state == MD_TASK_REMOVE && (!t || md_task_ended(t));
+	const struct md_service *heir = ends ? store_by_name(pl->orch->s, STORE_SERVICE, old->service_name) : NULL;
+	if (heir)
+		orch_dirty(pl->orch, heir->meta.id);
 	for (size_t i = 0; i < has.n; i++)
 		map_put(MAP_ENSURE(&pl->users, has.v[i], struct map), t->meta.id, (void *)(uintptr_t)(t->slot + 1));
 	for (size_t i = 0; i < had.n; i++) {
@@ -137,10 +143,10 @@ static const struct md_task *writer_of(struct placement *pl, const struct md_tas
 const struct md_task *placement_writer(struct placement *pl, const struct md_task *t)
 {
 	const struct md_service *svc = pl->users.count ? store_tx_get(pl->orch->tx, STORE_SERVICE, t->service.s) : NULL;
-	const struct md_task *found = NULL;
+	const struct md_task *found = folders_writer(pl->orch->tx, t);
 	struct md_volume_uses u;
 	if (!svc)
-		return NULL;
+		return found;
 	md_task_volume_uses(svc, t, &u);
 	for (size_t i = 0; i < u.use.n && !found; i++)
 		found = writer_of(pl, t, &u.use.v[i]);
@@ -183,7 +189,7 @@ bool placement_matters(struct orch *orch, const struct md_task *t)
 {
 	if (!t->slot || !store_tx_get(orch->tx, STORE_SERVICE, t->service.s))
 		return false;
-	if (md_task_has_volumes(t))
+	if (md_task_has_volumes(t) || folders_home(orch->s, orch->tx, t))
 		return true;
 	if (md_pod_name(&t->service_labels))
 		STORE_EACH(orch->s, STORE_SERVICE, struct md_service, s)
@@ -291,7 +297,7 @@ static bool place_at_home(struct placement *pl, struct md_task *t, const struct 
 {
 	struct orch *orch = pl->orch;
 	const struct md_node *n = store_get(orch->s, STORE_NODE, p->node.s);
-	if (!p->bound || !mover_keeps(pl->mover, t, n))
+	if (p->folders_of ? !folders_keep(orch->tx, t) : !p->bound || !mover_keeps(pl->mover, t, n))
 		return place_on(orch, t, p->node.s, why);
 	struct md_node active = *n;
 	active.spec.availability = MD_AVAIL_ACTIVE;
@@ -398,6 +404,7 @@ enum cause placement_assign(struct placement *pl, struct md_task *t, char **why)
 		volume_plan_add(&p, orch->tx, &(struct volume_claim){ svc, t, earlier_tasks(pl, svc, t->slot) });
 	if (stored && md_pod_name(&t->service_labels))
 		plan_mates(pl, t, &p);
+	folders_plan(&p, orch->tx, t);
 	cause = place_by_plan(pl, t, &p, moving_task(pl, svc, t), why);
 	volume_plan_fini(&p);
 	if (cause || !stored)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Role: where tasks with named volumes run, and when they may start. The rules are in copies/plan.h. Pure. */
+/* Role: where tasks with data run, and when they may start. The rules are in copies/plan.h and folders.h. Pure. */
 #pragma once
 
 #include "control/manager/orchestrator/slots.h"
@@ -23,9 +23,9 @@ void placement_review(struct placement *pl, const char *volume);
 /* A step begins. */
 void placement_begin(struct placement *pl);
 
-/* A task that must end before t may start, because both would write one volume; or NULL. */
+/* A task that must end before t may start, because both would write one volume or folder; or NULL. */
 const struct md_task *placement_writer(struct placement *pl, const struct md_task *t);
-/* Does a volume of the task, or of its pod, have a say in where it runs? */
+/* Does a volume or folder of the task, or of its pod, have a say in where it runs? */
 bool placement_matters(struct orch *orch, const struct md_task *t);
 /* Gives such a task its node and records it. Else returns why it waits, with a text that the caller frees. */
 enum cause placement_assign(struct placement *pl, struct md_task *t, char **why);

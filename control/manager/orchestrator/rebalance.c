@@ -6,6 +6,7 @@
 #include "control/manager/orchestrator/home.h"
 #include "control/manager/orchestrator/modes.h"
 #include "control/manager/orchestrator/slots.h"
+#include "control/manager/orchestrator/tasks.h"
 #include "control/model/labels/pod.h"
 
 struct place {
@@ -136,7 +137,7 @@ void rebalance_decide(struct reconcile *rec)
 		return;
 	}
 	struct view *v = worst_on(rec, from.node);
-	if (!v) {
+	if (!v || task_is(rec->orch, rec->svc, v->t, TASK_BOUND)) {
 		stop(rec);
 		return;
 	}

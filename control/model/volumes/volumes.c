@@ -223,14 +223,18 @@ static char *expand(const struct owner *o, const struct md_mount *m, uint64_t sl
 	return tmpl_expand_str(&vars, m->source, &name, NULL) ? NULL : name;
 }
 
-/* The name of a volume that all tasks of the slot have, on any node; else NULL. Caller frees. */
-static char *name_of(const struct owner *o, const struct md_mount *m, uint64_t slot)
+/* The mount's source if all tasks of the slot have the same, on any node; else NULL. Caller frees. */
+static char *source_of(const struct owner *o, const struct md_mount *m, uint64_t slot)
 {
-	if (!is_named(m))
-		return NULL;
 	CLEAN_FREE char *a = expand(o, m, slot, "a");
 	CLEAN_FREE char *b = expand(o, m, slot, "b");
 	return a && *a && streq(a, b) ? TAKE(a) : NULL;
+}
+
+/* The same for a named volume only. */
+static char *name_of(const struct owner *o, const struct md_mount *m, uint64_t slot)
+{
+	return is_named(m) ? source_of(o, m, slot) : NULL;
 }
 
 bool md_service_runs_alone(const struct md_service_spec *s)
@@ -461,4 +465,18 @@ bool md_labels_replaceable(const struct str_map *labels)
 bool md_mount_leaves_files(const struct md_mount *m)
 {
 	return m->type == MD_MOUNT_BIND && !m->read_only && m->source && path_keeps_data(m->source);
+}
+
+void md_service_folders(const struct md_service *s, const struct md_task_spec *spec, uint64_t slot,
+                        struct str_list *out)
+{
+	const struct owner o = { s->meta.id, s->spec.name, &s->spec.labels };
+	for (size_t i = 0; slot && spec->container && i < spec->container->mounts.n; i++) {
+		const struct md_mount *m = &spec->container->mounts.v[i];
+		if (!m->bind || !m->bind->create_mountpoint || !md_mount_leaves_files(m))
+			continue;
+		CLEAN_FREE char *path = source_of(&o, m, slot), *next = source_of(&o, m, slot + 1);
+		if (path && (!streq(path, next) || md_service_runs_alone(&s->spec)))
+			strs_add_once(out, path);
+	}
 }

@@ -14,6 +14,11 @@
 #define MD_LABEL_DRAIN "mesh.drain"        /* of a node */
 #define MD_DRAIN_STOP "stop"               /* a drain also stops the tasks whose data cannot leave */
 #define MD_VOLUME_WAITS "waits for volume" /* how the error of a task begins that waits for its data */
+#define MD_FOLDER_WAITS "waits for folder"
+/* The way out of that wait; it takes the service's name. */
+#define MD_FOLDER_RELEASE                                                                                              \
+	"To start elsewhere without its files: meshctl service update --label-add " MD_LABEL_VOLUMES                   \
+	"=" MD_VOLUMES_DISPOSABLE " %s"
 static inline bool md_task_awaits_volume(const struct md_task *t)
 {
 	return md_task_cause(t) == CAUSE_AWAITS_VOLUME || md_task_cause(t) == CAUSE_AWAITS_MOVE;
@@ -152,6 +157,9 @@ void md_task_volumes(const struct md_task *t, bool writes, struct str_list *out)
 bool md_task_mounts(const struct md_task *t, const char *name, bool writes);
 /* Is it a bind mount in which a task can leave files on its node's disk? */
 bool md_mount_leaves_files(const struct md_mount *m);
+/* Adds the sources of such mounts that a node makes if they are missing, and that no other slot has at the same time. */
+void md_service_folders(const struct md_service *s, const struct md_task_spec *spec, uint64_t slot,
+                        struct str_list *out);
 /* Do the labels of a service say that its files need not be kept on any one node? */
 bool md_labels_replaceable(const struct str_map *labels);
 /* Do the options of the driver "local" name a file system whose data is not on the node's disks? */

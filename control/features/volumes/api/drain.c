@@ -5,6 +5,7 @@
 #include "base/os/clock.h"
 #include "control/features/volumes/api/handlers.h"
 #include "control/features/volumes/copies/users.h"
+#include "control/features/volumes/folders.h"
 
 struct writing {
 	const struct store *s;
@@ -49,7 +50,7 @@ static void write_binds(struct jw *w, const struct store *s, const struct md_nod
 	for (size_t i = tasks.n; i-- > 0;) {
 		const struct md_task *t = tasks.v[i];
 		const struct md_service *svc = store_get(s, STORE_SERVICE, t->service.s);
-		if (!svc || !t->spec.container || strs_has(&seen, t->service.s) ||
+		if (!svc || !t->spec.container || folders_home(s, NULL, t) || strs_has(&seen, t->service.s) ||
 		    (!md_task_wanted(t) && !t->job_iteration && md_service_wanted(svc)))
 			continue;
 		strs_add(&seen, t->service.s);
@@ -81,6 +82,11 @@ void api_mesh_drain_plan(struct req *r)
 			write_left(&x.w, "volume", v->name, t->service_name);
 	}
 	write_binds(&x.w, r->store, n);
+	jw_close(&x.w, ']');
+	jw_kopen(&x.w, "Folders", '[');
+	LIST_EACH(&n->folders, const struct md_folder, f)
+		if (folder_binds(r->store, f))
+			write_left(&x.w, "bind", f->path, f->service);
 	jw_close(&x.w, ']');
 	strs_clear(&x.planned);
 	req_reply_close(r, 200, &x.w);

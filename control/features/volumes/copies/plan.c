@@ -238,7 +238,7 @@ char *volume_plan_why(const struct volume_plan *p, const struct store_tx *tx, co
 	struct buf b = { 0 };
 	if (p->takeover)
 		return why_no_takeover(p, tx, refusal);
-	buf_printf(&b, MD_VOLUME_WAITS "%s ", p->volumes.n > 1 ? "s" : "");
+	buf_printf(&b, "%s%s ", p->folders_of ? MD_FOLDER_WAITS : MD_VOLUME_WAITS, p->volumes.n > 1 ? "s" : "");
 	strs_put(&b, &p->volumes, ", ");
 	buf_printf(&b, " on %s, which ", p->hostname);
 	bool reached = n && n->status.state == MD_NODE_READY && !n->description.leaving;
@@ -248,6 +248,10 @@ char *volume_plan_why(const struct volume_plan *p, const struct store_tx *tx, co
 		buf_printf(&b, "is %s", n->spec.availability == MD_AVAIL_DRAIN ? "drained" : "paused");
 	else
 		buf_printf(&b, "does not take the task: %s", refusal);
+	if (p->folders_of) {
+		buf_printf(&b, ". " MD_FOLDER_RELEASE, p->folders_of);
+		return buf_take_str(&b);
+	}
 	if (reached)
 		buf_printf(&b, ". To take the data elsewhere: meshctl volume move %s NODE", p->volumes.v[0]);
 	else
@@ -532,6 +536,7 @@ void volume_plan_fini(struct volume_plan *p)
 	strs_clear(&p->volumes);
 	strs_clear(&p->avoid);
 	strs_clear(&p->prefer);
+	free(p->folders_of);
 	free(p->from);
 	free(p->hostname);
 	free(p->old);

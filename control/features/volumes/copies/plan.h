@@ -11,6 +11,7 @@
 struct volume_plan {
 	node_id node;            /* the task runs there or waits; empty: no volume binds it */
 	struct str_list volumes; /* the volumes that bind it to node */
+	char *folders_of;        /* if those are folders (folders.h): the service of the first one */
 	char *from;              /* the hostname of node, if commands must name it because several copies are in use */
 	char *hostname;          /* of node */
 	struct str_list avoid;   /* ids of nodes with an old or missing copy */

@@ -1,0 +1,248 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/features/volumes/folders.h"
+
+#include "control/manager/orchestrator/agenda.h"
+#include "control/model/labels/pod.h"
+
+#define UNUSED_MAX 64                      /* folders that a node's list keeps although no service names them */
+#define DATA_MAX (4 * (WIRE_DATA_MAX + 1)) /* entries of a report that are read */
+
+struct bond {
+	const struct md_node *node;
+	const struct md_folder *folder;
+};
+struct bonds VEC(struct bond);
+
+static const void *get(const struct store *s, const struct store_tx *tx, enum store_kind kind, const char *id)
+{
+	return tx ? store_tx_get(tx, kind, id) : store_get(s, kind, id);
+}
+
+static const struct md_folder *folder_on(const struct md_node *n, const char *service, const char *path)
+{
+	for (size_t i = 0; n && i < n->folders.n; i++)
+		if (streq(n->folders.v[i].service, service) && streq(n->folders.v[i].path, path))
+			return &n->folders.v[i];
+	return NULL;
+}
+
+static struct bond find(const struct store *s, const struct store_tx *tx, const char *service, const char *path)
+{
+	STORE_EACH(s, STORE_NODE, struct md_node, stored) {
+		const struct md_node *n = get(s, tx, STORE_NODE, stored->meta.id);
+		const struct md_folder *f = folder_on(n, service, path);
+		if (f)
+			return (struct bond){ n, f };
+	}
+	return (struct bond){ 0 };
+}
+
+static bool is_named(const struct md_service *svc, const struct md_folder *f)
+{
+	CLEAN_STRS struct str_list paths = { 0 };
+	if (svc)
+		md_service_folders(svc, &svc->spec.task, f->slot, &paths);
+	return strs_has(&paths, f->path);
+}
+
+static bool take_turns(const struct md_service *svc, const struct md_task *a, const struct md_task *b)
+{
+	return a->slot == b->slot || md_service_runs_alone(&svc->spec);
+}
+
+/* ---- what binds ---- */
+
+/* A volume can move and fail over, which a folder beside it must not prevent. */
+static bool follows_volume(const struct store *s, const struct md_service *svc)
+{
+	if (md_pod_name(&svc->spec.labels))
+		STORE_EACH(s, STORE_SERVICE, struct md_service, mate)
+			if (md_pod_same(&mate->spec.labels, &svc->spec.labels) && md_service_bound(mate))
+				return true;
+	return md_service_bound(svc);
+}
+
+bool folder_binds(const struct store *s, const struct md_folder *f)
+{
+	const struct md_service *svc = store_by_name(s, STORE_SERVICE, f->service);
+	return is_named(svc, f) && !md_labels_replaceable(&svc->spec.labels) && !follows_volume(s, svc);
+}
+
+static void add_bonds(const struct store *s, const struct store_tx *tx, const struct md_service *svc,
+                      const struct md_task_spec *spec, uint64_t slot, struct bonds *out)
+{
+	CLEAN_STRS struct str_list paths = { 0 };
+	if (!md_labels_replaceable(&svc->spec.labels))
+		md_service_folders(svc, spec, slot, &paths);
+	for (size_t i = 0; i < paths.n; i++) {
+		struct bond b = find(s, tx, svc->spec.name, paths.v[i]);
+		if (b.node)
+			vec_push(out, b);
+	}
+}
+
+/* A member that sleeps counts too, because the pod must be where its files are when it wakes. */
+static void list_bonds(const struct store *s, const struct store_tx *tx, const struct md_task *t, struct bonds *out)
+{
+	const struct md_service *svc = t->slot ? get(s, tx, STORE_SERVICE, t->service.s) : NULL;
+	if (!svc)
+		return;
+	add_bonds(s, tx, svc, &t->spec, t->slot, out);
+	if (md_pod_name(&t->service_labels))
+		STORE_EACH(s, STORE_SERVICE, struct md_service, mate)
+			if (!streq(mate->meta.id, svc->meta.id) &&
+			    md_pod_same(&mate->spec.labels, &t->service_labels) &&
+			    t->slot <= MAX(md_service_wanted(mate), 1))
+				add_bonds(s, tx, mate, &mate->spec.task, t->slot, out);
+	if (out->len && follows_volume(s, svc))
+		out->len = 0;
+}
+
+const struct md_node *folders_home(const struct store *s, const struct store_tx *tx, const struct md_task *t)
+{
+	CLEAN_VEC struct bonds bonds = { 0 };
+	list_bonds(s, tx, t, &bonds);
+	VEC_EACH(&bonds, const struct bond, b)
+		if (ID_EMPTY(t->node) || streq(t->node.s, b->node->meta.id))
+			return b->node;
+	return NULL;
+}
+
+bool folders_keep(const struct store_tx *tx, const struct md_task *t)
+{
+	const struct md_node *n = folders_home(store_tx_base(tx), tx, t);
+	return n && n->spec.availability == MD_AVAIL_DRAIN && n->status.state != MD_NODE_DOWN &&
+	       !n->description.leaving && !streq(smap_get(&n->spec.labels, MD_LABEL_DRAIN), MD_DRAIN_STOP);
+}
+
+const struct md_task *folders_writer(const struct store_tx *tx, const struct md_task *t)
+{
+	const struct store *s = store_tx_base(tx);
+	const struct md_node *n = folders_home(s, tx, t);
+	if (!n || n->status.state != MD_NODE_READY)
+		return NULL;
+
+	struct store_list tasks = store_tasks_of_node(s, n->meta.id);
+	for (size_t i = 0; i < tasks.n; i++) {
+		const struct md_task *o = store_tx_get(tx, STORE_TASK, ((const struct md_meta *)tasks.v[i])->id);
+		if (o && o->desired_state > MD_TASK_RUNNING && o->status.state >= MD_TASK_ASSIGNED &&
+		    !md_task_ended(o) && streq(o->service_name, t->service_name) &&
+		    take_turns(store_tx_get(tx, STORE_SERVICE, t->service.s), t, o))
+			return o;
+	}
+	return NULL;
+}
+
+void folders_plan(struct volume_plan *p, const struct store_tx *tx, const struct md_task *t)
+{
+	CLEAN_VEC struct bonds bonds = { 0 };
+	if (ID_EMPTY(p->node) && !p->why)
+		list_bonds(store_tx_base(tx), tx, t, &bonds);
+	if (!bonds.len)
+		return;
+
+	const struct bond *first = bonds.data;
+	mesh_id_set(p->node.s, first->node->meta.id);
+	str_set(&p->hostname, md_node_name(first->node));
+	str_set(&p->folders_of, first->folder->service);
+	VEC_EACH(&bonds, const struct bond, b)
+		if (b->node == first->node)
+			strs_add_once(&p->volumes, b->folder->path);
+		else if (!p->why)
+			p->why = xasprintf(MD_FOLDER_WAITS
+			                   " %s: it is on %s, but folder %s is on %s. " MD_FOLDER_RELEASE,
+			                   b->folder->path, md_node_name(b->node), first->folder->path, p->hostname,
+			                   b->folder->service);
+}
+
+/* ---- storing ---- */
+
+static bool is_listed(const struct wire_volumes *disk, const char *path)
+{
+	for (size_t i = 0; disk && i < disk->data.n && i < DATA_MAX; i++)
+		if (disk->data.v[i].made && streq(disk->data.v[i].name, path))
+			return true;
+	return false;
+}
+
+void folders_report(struct orch *orch, const struct wire_volumes *was, const struct wire_volumes *is)
+{
+	for (size_t i = 0; i < is->data.n && i < DATA_MAX; i++) {
+		const struct wire_data *d = &is->data.v[i];
+		const struct md_service *svc =
+			d->made && d->service ? store_by_name(orch->s, STORE_SERVICE, d->service) : NULL;
+		if (svc && !is_listed(was, d->name))
+			orch_dirty(orch, svc->meta.id);
+	}
+}
+
+static void drop(struct md_node *n, const struct md_folder *which)
+{
+	struct md_folder *f = n->folders.v + (which - n->folders.v);
+	free(f->service);
+	free(f->path);
+	memmove(f, f + 1, (size_t)(n->folders.v + --n->folders.n - f) * sizeof(*f));
+}
+
+static void add(const struct store *s, struct md_node *n, const struct md_service *svc, const struct md_task *t,
+                const char *path)
+{
+	size_t unused = 0;
+	for (size_t i = n->folders.n; i-- > 0;) {
+		const struct md_folder *f = &n->folders.v[i];
+		if (!is_named(store_by_name(s, STORE_SERVICE, f->service), f) && ++unused > UNUSED_MAX)
+			drop(n, f);
+	}
+	*LIST_ADD(&n->folders) = (struct md_folder){ xstrdup(svc->spec.name), xstrdup(path), t->slot };
+}
+
+/* A task that has never come up has served nobody, and may do better on another node. */
+static bool is_at_work(const struct md_task *t)
+{
+	return t->desired_state == MD_TASK_RUNNING &&
+	       (t->status.state == MD_TASK_RUNNING || t->status.state == MD_TASK_COMPLETE);
+}
+
+/* While a service is scaled down, it is not known which replica stays. */
+static bool has_rival(const struct md_service *svc, struct store_list tasks, const struct md_task *t)
+{
+	for (size_t i = 0; i < tasks.n; i++) {
+		const struct md_task *o = tasks.v[i];
+		if (is_at_work(o) && !ID_EQ(o->node, t->node) && take_turns(svc, t, o))
+			return true;
+	}
+	return false;
+}
+
+/* It reads the stored tasks, because the views show one that has just completed as retired already. */
+void folders_note(struct reconcile *rec, const struct map *disks)
+{
+	struct orch *orch = rec->orch;
+	struct store_list tasks = store_tasks_of_service(orch->s, rec->svc->meta.id);
+	const char *service = rec->svc->spec.name;
+	if (store_level(orch->s) < MD_REBOOT_LEVEL)
+		return;
+
+	for (size_t i = 0; i < tasks.n; i++) {
+		const struct md_task *t = tasks.v[i];
+		CLEAN_STRS struct str_list paths = { 0 };
+		if (is_at_work(t))
+			md_service_folders(rec->svc, &t->spec, t->slot, &paths);
+		for (size_t k = 0; k < paths.n; k++) {
+			const char *path = paths.v[k];
+			const struct md_node *n = store_tx_get(orch->tx, STORE_NODE, t->node.s);
+			if (!n || folder_on(n, service, path))
+				continue;
+			bool made = strs_has(&t->status.folders, path) || is_listed(map_get(disks, t->node.s), path);
+			const struct md_node *former = find(orch->s, orch->tx, service, path).node;
+			if ((!made && !former) || has_rival(rec->svc, tasks, t))
+				continue;
+			if (former) {
+				struct md_node *e = store_tx_edit(orch->tx, STORE_NODE, former->meta.id);
+				drop(e, folder_on(e, service, path));
+			}
+			if (made)
+				add(orch->s, store_tx_edit(orch->tx, STORE_NODE, t->node.s), rec->svc, t, path);
+		}
+	}
+}
