@@ -7,6 +7,7 @@
 #include "base/core/mem.h"
 #include "control/features/volumes/copies/generations.h"
 #include "control/manager/scheduler/scheduler.h"
+#include "control/model/nodes/reboot.h"
 #include "control/model/volumes/plugins.h"
 #include "control/model/volumes/stamp.h"
 
@@ -215,9 +216,11 @@ static char *why_no_takeover(const struct volume_plan *p, const struct store_tx 
 	const struct md_volume *v = volume_get(tx, p->volumes.v[0]);
 	const struct md_volume_copy *lost = md_volume_current(v);
 	const struct md_node *n = node_of(tx, p->node.s);
+	const struct md_node *home = lost ? node_of(tx, lost->node.s) : NULL;
+	const char *shutdown = home ? md_node_shutdown(home) : NULL;
 	struct buf b = { 0 };
-	buf_printf(&b, MD_VOLUME_WAITS " %s on %s, which is down. Its standby does not take over: %s ", v->name,
-	           lost ? lost->hostname : "a node", p->hostname);
+	buf_printf(&b, MD_VOLUME_WAITS " %s on %s, which %s. Its standby does not take over: %s ", v->name,
+	           lost ? lost->hostname : "a node", shutdown ?: "is down", p->hostname);
 	if (!n || n->status.state != MD_NODE_READY)
 		buf_puts(&b, "is down too");
 	else if (md_node_available(n) != MD_AVAIL_ACTIVE)
@@ -228,7 +231,8 @@ static char *why_no_takeover(const struct volume_plan *p, const struct store_tx 
 	           ". To go on with the standby: let %s take the task, or meshctl volume use %s %s and then meshctl "
 	           "volume move %s NODE",
 	           p->hostname, v->name, p->hostname, v->name);
-	put_forget(&b, &p->volumes, p->from);
+	if (!shutdown)
+		put_forget(&b, &p->volumes, p->from);
 	return buf_take_str(&b);
 }
 
@@ -241,9 +245,15 @@ char *volume_plan_why(const struct volume_plan *p, const struct store_tx *tx, co
 	buf_printf(&b, "%s%s ", p->folders_of ? MD_FOLDER_WAITS : MD_VOLUME_WAITS, p->volumes.n > 1 ? "s" : "");
 	strs_put(&b, &p->volumes, ", ");
 	buf_printf(&b, " on %s, which ", p->hostname);
-	bool reached = n && n->status.state == MD_NODE_READY && !n->description.leaving;
+	if (n && md_node_shutdown(n)) { /* its data is expected back, so nothing is to be given up */
+		buf_puts(&b, md_node_shutdown(n));
+		put_no_failover(&b, volume_get(tx, p->volumes.v[0]));
+		buf_puts(&b, ". To go on: let that machine boot");
+		return buf_take_str(&b);
+	}
+	bool reached = n && n->status.state == MD_NODE_READY;
 	if (!reached)
-		buf_printf(&b, "%s", !n ? "was removed" : n->status.state == MD_NODE_READY ? "shuts down" : "is down");
+		buf_puts(&b, n ? "is down" : "was removed");
 	else if (n->spec.availability != MD_AVAIL_ACTIVE)
 		buf_printf(&b, "is %s", n->spec.availability == MD_AVAIL_DRAIN ? "drained" : "paused");
 	else
