@@ -142,6 +142,23 @@ groups:
           summary: Volume {{ $labels.volume }} has no recent standby.
           description: meshctl doctor
 
+      - alert: MeshVolumeCannotFailOver
+        expr: max by (job, volume) (mesh_volume_status{status="blocked"} and on (job, instance) mesh_raft_leader == 1) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Volume {{ $labels.volume }} cannot fail over.
+          description: meshctl volume ls
+
+      # The node itself says so, because there may be no leader.
+      - alert: MeshVolumeFrozen
+        expr: max by (job, instance) (mesh_volumes_frozen) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The node {{ $labels.instance }} has frozen the tasks of a volume.
+          description: meshctl volume ls, on that node
+
       - alert: MeshVolumeDiverged
         expr: max by (job, volume, node) (mesh_volume_diverged) > 0
         labels: {severity: warning}

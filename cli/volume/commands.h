@@ -5,9 +5,11 @@
 #include "cli/core/command.h"
 
 extern const struct command sub_volume_ls;
-extern const struct command sub_volume_forget, sub_volume_use;
+extern const struct command sub_volume_forget, sub_volume_use, sub_volume_thaw;
 extern const struct command sub_volume_backup, sub_volume_restore;
 extern const struct command sub_volume_move, sub_volume_moves;
 
 /* volume prune --old */
 int volume_prune_old(struct cli *c, struct mesh_err *err) MESH_MUST_CHECK;
+/* Names the volumes whose tasks this node has frozen, on standard error. */
+void volume_warn_of_frozen(struct cli *c);

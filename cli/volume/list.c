@@ -68,7 +68,23 @@ static void put_users(struct buf *b, const json_t *names)
 		buf_printf(b, "%s%s", b->len ? ", " : "", json_is_string(name) ? json_string_value(name) : "");
 }
 
-static char *state_of(const json_t *copy)
+static const char *words_of(const json_t *status)
+{
+	static const char *const words[][2] = {
+		{ "auto", ", can fail over" },
+		{ "manual", ", fails over by hand" },
+		{ "pending", ", cannot fail over yet" },
+		{ "blocked", ", cannot fail over" },
+		{ "frozen", ", frozen" },
+	};
+	for (size_t i = 0; i < ARRAY_SIZE(words); i++)
+		if (streq(js(status, "State"), words[i][0]))
+			return words[i][1];
+	return "";
+}
+
+/* status: of the volume; may be NULL. */
+static char *state_of(const json_t *copy, const json_t *status)
 {
 	struct buf b = { 0 };
 	char age[CLOCK_TEXT_MAX];
@@ -83,10 +99,12 @@ static char *state_of(const json_t *copy)
 		buf_puts(&b, ", diverged");
 	if (!streq(js(copy, "NodeState"), "ready"))
 		buf_printf(&b, ", node %s", js(copy, "NodeState"));
+	if (streq(js(status, "NodeID"), js(copy, "NodeID")))
+		buf_puts(&b, words_of(status));
 	return buf_take_str(&b);
 }
 
-static json_t *row_of(const char *name, const json_t *copy)
+static json_t *row_of(const char *name, const json_t *copy, const json_t *status)
 {
 	char size[32] = "N/A", bytes[24] = "";
 	struct buf users = { 0 };
@@ -97,7 +115,7 @@ static json_t *row_of(const char *name, const json_t *copy)
 	put_users(&users, jo(copy, "Services"));
 	put_users(&users, jo(copy, "Containers"));
 	CLEAN_FREE char *used = buf_take_str(&users);
-	CLEAN_FREE char *state = state_of(copy);
+	CLEAN_FREE char *state = state_of(copy, status);
 	return json_pack("{s:s,s:s,s:s,s:s,s:s,s:s,s:s,s:s,s:s,s:s}", "Driver",
 	                 *js(copy, "Driver") ? js(copy, "Driver") : "local", "Name", name, "Scope", "local",
 	                 "Mountpoint", "", "Node", js(copy, "Hostname"), "NodeID", js(copy, "NodeID"), "Size", size,
@@ -116,7 +134,7 @@ static void merge_local(json_t *rows, json_t *local, const json_t *info)
 		if (!known) {
 			JSON_CLEAN copy = json_pack("{s:s,s:s,s:s,s:i}", "NodeID", js(info, "Swarm.NodeID"), "Hostname",
 			                            js(info, "Name"), "NodeState", "ready", "Size", -1);
-			json_array_append_new(rows, known = row_of(js(row, "Name"), copy));
+			json_array_append_new(rows, known = row_of(js(row, "Name"), copy, NULL));
 		}
 		json_object_update(known, row);
 	}
@@ -184,7 +202,7 @@ static int print_cluster(struct cli *c, const json_t *answer, struct mesh_err *e
 		return rc;
 	EACH(v, jo(answer, "Volumes"))
 		EACH(copy, jo(v, "Copies"))
-			json_array_append_new(rows, row_of(js(v, "Name"), copy));
+			json_array_append_new(rows, row_of(js(v, "Name"), copy, jo(v, "Status")));
 	merge_local(rows, local, info);
 	EACH(v, rows) {
 		CLEAN_FREE char *order = xasprintf("%s %s", js(v, "Name"), js(v, "Node"));
@@ -201,6 +219,10 @@ static int print_cluster(struct cli *c, const json_t *answer, struct mesh_err *e
 	}
 	rc = list_print(&cluster_view, shown, flag_str(c, "format"), flag_bool(c, "quiet"), err);
 	print_warnings(answer);
+	EACH(v,
+	     flag_given(c, "format") || flag_given(c, "filter") || flag_bool(c, "quiet") ? NULL : jo(answer, "Volumes"))
+		if (*js(v, "Status.Remedy"))
+			fprintf(stderr, "WARNING: %s; %s\n", js(v, "Status.Message"), js(v, "Status.Remedy"));
 	return rc;
 }
 
@@ -238,7 +260,9 @@ static int run(struct cli *c, struct mesh_err *err)
 	if (rc != MESH_E_NOT_FOUND && err->cause != CAUSE_NOT_MANAGER)
 		fprintf(stderr, "Only this node's volumes are listed. %s\n", err->msg);
 	*err = (struct mesh_err){ 0 };
-	return list_local(c, err);
+	rc = list_local(c, err);
+	volume_warn_of_frozen(c);
+	return rc;
 }
 
 static const struct flag flags[] = {

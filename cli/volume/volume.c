@@ -180,8 +180,19 @@ static const struct command sub_vinspect = {
 };
 
 static const struct command *const volume_subs[] = {
-	&sub_volume_backup, &sub_vcreate, &sub_volume_forget,  &sub_vinspect, &sub_volume_ls,  &sub_volume_move,
-	&sub_volume_moves,  &sub_vprune,  &sub_volume_restore, &sub_vrm,      &sub_volume_use, NULL,
+	&sub_volume_backup,
+	&sub_vcreate,
+	&sub_volume_forget,
+	&sub_vinspect,
+	&sub_volume_ls,
+	&sub_volume_move,
+	&sub_volume_moves,
+	&sub_vprune,
+	&sub_volume_restore,
+	&sub_vrm,
+	&sub_volume_thaw,
+	&sub_volume_use,
+	NULL,
 };
 const struct command cmd_volume = {
 	.name = "volume",

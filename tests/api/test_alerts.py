@@ -57,6 +57,10 @@ STORIES: list[tuple[dict[str, str], dict[int, list[str]]]] = [
     ({**{f'mesh_volume_standby_interval_seconds{{a,volume="{v}"}}': "60x30" for v in ("fresh", "late", "none")},
       'mesh_volume_standby_age_seconds{a,volume="fresh",node="n2"}': "70x30", 'mesh_volume_standby_age_seconds{a,volume="late",node="n2"}': "0+60x30"},
      {14: [], 20: ["MeshVolumeStandbyLate volume=late", "MeshVolumeStandbyLate volume=none"]}),
+    ({'mesh_volume_status{a,volume="rows",status="blocked"}': "1x9 stale", 'mesh_volume_status{b,volume="rows",status="blocked"}': "1x30",
+      'mesh_volume_status{b,volume="well",status="auto"}': "1x30", 'mesh_volume_status{c,volume="long-ago",status="blocked"}': "1x30"},
+     {14: [], 20: ["MeshVolumeCannotFailOver volume=rows"]}),
+    ({"mesh_volumes_frozen{a}": "1x3 0x9"}, {2: ["MeshVolumeFrozen instance=a"], 6: []}),
     ({'mesh_volume_diverged{a,volume="rows",node="n2"}': "1x3 stale"}, {2: ["MeshVolumeDiverged node=n2 volume=rows"], 6: []}),
     ({'mesh_http_certificate_failing{a,name="shop"}': "1x60", 'mesh_http_certificate_failing{b,name="shop"}': "1x60",
       'mesh_http_certificate_failing{b,name="mended"}': "1x20 0x40"}, {29: [], 45: ["MeshNameCertificateFails name=shop"]}),
@@ -115,10 +119,12 @@ def test_a_cluster_in_trouble_exports_what_the_rules_name(managers: Any, tmp_pat
     lab.meshctl(1, *create, "own", "--replicas", "0", "--label", "mesh.http.host=own.test", "--label", "mesh.http.certificate=tls", IMAGE)
     lab.meshctl(1, *create, "db", "--mount", "src=twice,dst=/d,volume-label=mesh.copies=2,volume-label=mesh.copies.every=1h", IMAGE)
     wait_for(lambda: any(s.startswith("mesh_volume_standby_age_seconds") for s in samples(lab)), 60, "the standby", every=0.3)
+    lab.meshctl(1, *create, "pinned", "--constraint", "node.hostname==n1", "--mount", "src=once,dst=/d,volume-label=mesh.copies=2,volume-label=mesh.copies.every=1h", IMAGE)
     lab.meshctl(1, "volume", "create", "--label", "mesh.copies=2", "--label", "mesh.copies.every=1h", "left")
     [keeper] = wait_for(lambda: re.findall(r'age_seconds{volume="left",node="(\w+)"', " ".join(samples(lab))), 60, "its standby", every=0.3)
     lab.meshctl(1, "volume", "use", "left", keeper)
-    want = {'mesh_http_certificate_failing{name="own.test"}': 0, 'mesh_service_tasks_missing{service="nowhere"}': 2, 'mesh_service_tasks_missing{service="crashes"}': 3,
+    want = {'mesh_volume_status{volume="once",status="blocked"}': 1,
+            'mesh_http_certificate_failing{name="own.test"}': 0, 'mesh_service_tasks_missing{service="nowhere"}': 2, 'mesh_service_tasks_missing{service="crashes"}': 3,
             'mesh_service_tasks_missing{service="rollback"}': 0, 'mesh_job_tasks_failed{service="bad-job"}': 1, 'mesh_job_tasks_failed{service="good-job"}': 0,
             'mesh_service_update_state{service="pause",state="paused"}': 1, 'mesh_service_update_state{service="rollback",state="rollback_completed"}': 1}
     wait_for(lambda: want.items() <= samples(lab).items(), 60, "the metrics of these services", every=0.3)

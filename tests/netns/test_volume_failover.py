@@ -47,14 +47,14 @@ def doctor(lab: Lab) -> str:
     return str(lab.meshctl(1, "doctor", "--no-connect", rc=None).stdout)
 
 
-def create(lab: Lab, keeper: int, services: dict[str, list[str]], every: str = "1s") -> None:
+def create(lab: Lab, keeper: int, services: dict[str, list[str]], every: str = "1s", script: str = WRITER) -> None:
     """Each service gets a volume of its name on n2. A flag that begins with a comma adds to that mount."""
     for k in 1, 3:
         lab.meshctl(1, "node", "update", "--availability", "pause", f"n{k}")
     for name, flags in services.items():
         mount = f"src={name},dst=/d,volume-label=mesh.copies=2,volume-label=mesh.copies.every={every},volume-label=mesh.copies.failover=auto"
         lab.meshctl(1, "service", "create", "-d", "--name", name, "--restart-delay", "1s", "--stop-grace-period", "1s",
-                    "--mount", mount + "".join(f for f in flags if f[0] == ","), *[f for f in flags if f[0] != ","], IMAGE, "sh", "-c", WRITER)
+                    "--mount", mount + "".join(f for f in flags if f[0] == ","), *[f for f in flags if f[0] != ","], IMAGE, "sh", "-c", script)
     wait_for(lambda: all(writes(lab, 2, name) for name in services), 40, "the tasks to write")
     lab.meshctl(1, "node", "update", "--availability", "active", f"n{keeper}")
     wait_for(lambda: all("TakenAt" in copy_on(lab, keeper, name) for name in services), 40, "the standbys", every=0.3)
@@ -140,6 +140,34 @@ def test_of_two_nodes_neither_freezes_nor_takes_over(impatient: Lab) -> None:
     lab.verb("cut", 2)
     waits_for(lab, "db", "Its standby does not take over: it takes two other nodes")
     wait_writes(lab, 2, "db", after_s=FREEZE_S / 2)
+
+
+def test_the_owner_ends_a_freeze_without_a_leader(lab: Lab) -> None:
+    create(lab, 3, {"db": []})
+    assert "in use, can fail over" in lab.meshctl(1, "volume", "ls").stdout and "can take over by itself" in lab.meshctl(1, "why", "db").stdout
+    lab.verb("stop", 1)
+    lab.verb("cut", 2)
+    wait_for(lambda: "mesh_volumes_frozen 1" in lab.raw(2, "GET", "/metrics")[1].decode(), 30, "the freeze", every=0.5)
+    assert "Then: meshctl volume thaw" in lab.meshctl(2, "volume", "ls").stderr
+    thawed = lab.meshctl(2, "volume", "thaw", "--force")
+    assert thawed.stdout == "db\n" and "make sure that no standby has taken over" in thawed.stderr
+    wait_writes(lab, 2, "db", after_s=FREEZE_S + 1)
+    lab.verb("heal", 2)
+    lab.verb("start", 1)
+    lab.wait_nodes()
+    wait_for(lambda: "can take over by itself" in doctor(lab), 30, "the fence", every=0.5)
+
+
+def test_a_task_that_has_had_its_stop_signal_finishes(lab: Lab) -> None:
+    """No manager hears of the shutdown."""
+    slow = WRITER.replace("echo term >/d/term", f"sleep {FREEZE_S + 3}; echo term >/d/term; exit")
+    create(lab, 3, {"db": ["--stop-grace-period", "20s"]}, script=slow)
+    lab.verb("cut", 2)
+    os.kill(lab.pid(2), signal.SIGPWR)
+    wait_for(lambda: lab.ls()[1]["state"] != "running", 90, "the daemon to end", every=0.5)
+    assert "most nodes are silent" in lab.log(2) and (data(lab, 2, "db") / "term").exists()
+    lab.verb("heal", 2)
+    lab.verb("start", 2)
 
 
 def test_passes_go_on_while_a_move_waits(lab: Lab, tmp_path: Path) -> None:

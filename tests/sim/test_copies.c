@@ -5,7 +5,7 @@
  * it, and a program never runs twice on one copy. A failover gives up writes only of a machine that most nodes did not reach,
  * and none that is older than its limit.
  */
-#include "tests/sim/volume_copies/standbys.h"
+#include "tests/sim/volume_copies/status.h"
 #include "tests/sim/volume_copies/walk.h"
 
 /* ---- disks ---- */
@@ -255,6 +255,9 @@ int main(void)
 		cmocka_unit_test(a_failover_by_hand_is_led_to_its_second_volume),
 		cmocka_unit_test(no_prune_takes_the_standby_of_a_node_that_was_removed),
 		cmocka_unit_test(a_frozen_task_goes_on_if_nothing_has_taken_its_place),
+		cmocka_unit_test(a_volume_says_whether_it_can_fail_over),
+		cmocka_unit_test(a_deploy_warns_before_the_volume_exists),
+		cmocka_unit_test(a_restore_ends_a_freeze_unless_a_worker_may_have_taken_over),
 		cmocka_unit_test(only_a_machine_that_is_gone_is_replaced),
 		cmocka_unit_test(nothing_fails_over_without_a_fence),
 		cmocka_unit_test(a_stale_standby_does_not_take_over),

@@ -18,6 +18,7 @@
 #include "control/agent/task/supervise.h"
 #include "control/agent/task/table.h"
 #include "control/agent/task/task_image.h"
+#include "control/agent/volume/fenced.h"
 #include "control/agent/volume/volume.h"
 #include "control/helpers/shim/shim.h"
 
@@ -175,7 +176,8 @@ static void do_signal(struct atask *t)
 	const struct md_container_spec *c = t->rec.task.spec.container;
 	const struct image *im = atask_image(t);
 	int sig = t->stop_signal ? t->stop_signal : oci_signal_parse(c ? c->stop_signal : NULL);
-	atask_thaw(t);
+	if (!fenced_signal(t))
+		atask_thaw(t);
 	if (!sig && im)
 		sig = oci_signal_parse(im->config.stop_signal);
 	sig = sig ? sig : SIGTERM;

@@ -60,7 +60,8 @@ void agent_pause_container(struct agent *a, const char *id, bool on, agent_done_
 		(void)mesh_fail(&err, MESH_E_CONFLICT, "container %s is not running", t->rec.container_id);
 	else if (t && fenced_now(a, t->rec.task.meta.id))
 		(void)mesh_fail(&err, MESH_E_CONFLICT,
-		                "container %s is frozen until a manager has said that no standby has taken its place",
+		                "container %s is frozen until a manager has said that no standby has taken its place. "
+		                "To go on without that: meshctl volume thaw",
 		                t->rec.container_id);
 	else if (t && t->paused == on)
 		(void)mesh_fail(&err, MESH_E_CONFLICT, "Container %s is %s paused", t->rec.container_id,

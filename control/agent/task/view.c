@@ -17,6 +17,7 @@ static int pid_of(const struct atask *t)
 
 void atask_container(const struct atask *t, struct agent_container *c)
 {
+	bool fenced = tk_running(&t->sm) && t->rec.volumes.n && fenced_now(t->a, t->rec.task.meta.id);
 	*c = (struct agent_container){
 		.task = &t->rec.task,
 		.name = t->name,
@@ -32,8 +33,8 @@ void atask_container(const struct atask *t, struct agent_container *c)
 		.restarting = t->rec.again || (t->rec.restarts && t->sm.phase != TK_END && !t->rec.started_at),
 		.restarts = (int)t->rec.restarts,
 		.health = t->health_text,
-		.paused = tk_running(&t->sm) &&
-		          (t->paused || (t->rec.volumes.n && fenced_now(t->a, t->rec.task.meta.id))),
+		.paused = fenced || (tk_running(&t->sm) && t->paused),
+		.fenced = fenced,
 		.probes = &t->probes,
 		.log_path = t->dir,
 		.local_addr = t->rec.local_addr,

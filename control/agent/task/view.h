@@ -32,6 +32,7 @@ struct agent_container {
 	bool restarting; /* ended; its restart policy runs it again */
 	int restarts;    /* by its restart policy, since a user started it */
 	bool paused;
+	bool fenced;        /* it is the node's fence that has paused it */
 	const char *health; /* "", "starting", "healthy", "unhealthy" */
 	const struct agent_probes *probes;
 	const char *log_path;

@@ -12,5 +12,17 @@ int fenced_enlist(const struct atask *t, struct mesh_err *err) MESH_MUST_CHECK;
 bool fenced_has_volume(const struct atask *t);
 /* Is the task of this id frozen until the leader's word? Then nothing else may thaw it. */
 bool fenced_now(const struct agent *a, const char *task);
-/* Ends such a task. With a signal that it can catch, it could answer clients while another node has its data. */
+/* Notes that a listed task gets its stop signal. True: it is frozen and its machine shuts down, so it may still finish. */
+bool fenced_signal(const struct atask *t);
+/* Takes the network from a frozen task that has had that signal, and then thaws it. It has to be called repeatedly. */
+void fenced_let_finish(struct atask *t);
+/* Has the task had its stop signal, and does it still run? */
+bool fenced_finishes(const struct atask *t);
+/* Adds the volumes of the frozen tasks. */
+void fenced_volumes(const struct agent *a, struct str_list *out);
+/* The generation under which the tasks are frozen; 0: they are not. */
+uint64_t fenced_generation(const struct agent *a);
+/* Ends the freeze on the owner's word, within a second. MESH_E_CONFLICT: nothing is frozen. */
+int fenced_thaw(const struct agent *a, struct mesh_err *err) MESH_MUST_CHECK;
+/* Ends a frozen task. With a signal that it can catch, it could answer clients while another node has its data. */
 void fenced_kill(const struct atask *t);

@@ -10,7 +10,7 @@
 #include "control/features/volumes/moves/requests.h"
 #include "control/features/volumes/moves/mover.h"
 #include "control/features/volumes/moves/orders.h"
-#include "control/features/volumes/moves/standby.h"
+#include "control/features/volumes/moves/status.h"
 #include "control/features/volumes/placement.h"
 #include "control/manager/admission/admission.h"
 #include "control/manager/orchestrator/agenda.h"
@@ -57,6 +57,7 @@ static int admit_service(const struct admission *a, const struct md_service_spec
 		                      "they may: label "
 		                      "mesh.volumes=shared, which also lets it start on any node");
 	warn_of_writers(a, old, &next);
+	status_warn(a->tx, &next, a->warnings);
 	return standby_admit(store_tx_base(a->tx), spec, old, err);
 }
 
@@ -344,8 +345,17 @@ static void put_interval(void *out, const struct md_volume *v, const struct md_s
 	         PROM_END);
 }
 
+static void put_status(void *out, const struct volume_status *st)
+{
+	prom_u64(out, "mesh_volume_status", 1, "volume", st->volume->name, "status", status_names[st->state], PROM_END);
+}
+
 static void prom(const struct store *s, int64_t now, struct buf *out)
 {
+	prom_family(
+		out, "mesh_volume_status", "gauge",
+		"Whether a volume with a standby can fail over: auto, manual, pending, blocked or frozen; always 1.");
+	status_each(s, now, put_status, out);
 	prom_family(out, "mesh_volume_standby_interval_seconds", "gauge",
 	            "How often a volume asks for its standby to be refreshed.");
 	standby_each_wish(s, put_interval, out);

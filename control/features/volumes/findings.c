@@ -4,7 +4,7 @@
 #include "control/features/volumes/copies/users.h"
 #include "control/features/volumes/folders.h"
 #include "control/features/volumes/moves/group.h"
-#include "control/features/volumes/moves/standby.h"
+#include "control/features/volumes/moves/status.h"
 #include "control/model/volumes/volumes.h"
 #include "control/why/inquiry.h"
 
@@ -137,40 +137,23 @@ static size_t find_missing(const struct md_volume *v, struct findings *out)
 	return out->n - had;
 }
 
-struct standby_search {
-	struct store_tx *tx;
+static int severity_of(const struct volume_status *st)
+{
+	return st->state == STATUS_FROZEN    ? FINDING_ERROR
+	       : st->state == STATUS_BLOCKED ? FINDING_WARNING
+	                                     : FINDING_INFO;
+}
+
+struct status_search {
 	struct findings *out;
-	size_t warnings, notes;
+	size_t said[FINDING_SEVERITY_MAX];
 };
 
-/* A standby is late if it has missed two passes, and a minute for the third. */
-static void find_standby(void *arg, const struct md_volume *v, const struct md_standby *wish)
+static void find_status(void *arg, const struct volume_status *st)
 {
-	struct standby_search *search = arg;
-	struct findings *out = search->out;
-	const struct store_tx *tx = search->tx;
-	const struct md_volume_copy *c = md_volume_standby(v);
-	int64_t age = c ? MAX(store_tx_now(tx) - c->taken_at, 0) : 0;
-	struct mesh_err err = { 0 };
-	char text[CLOCK_TEXT_MAX];
-	const char *why = standby_check(tx, v, &err) ? err.msg : NULL;
-	LIST_EACH(&v->copies, const struct md_volume_copy, o)
-		why = o->error ? o->error : why;
-	if (!why && age > 2 * wish->every_ns + 60 * NS_PER_SEC)
-		why = "its passes are late";
-	if (!why && wish->failover && age > md_standby_max_age(wish))
-		why = "it is too old to take over by itself (" MD_LABEL_COPIES_MAX_AGE ")";
-	CLEAN_FREE char *fact = c ? xasprintf("the standby of volume %s is %s old", v->name,
-	                                      duration_format(age - age % NS_PER_SEC, text))
-	                          : xasprintf("volume %s has no whole standby yet", v->name);
-	if (why && search->warnings++ < SAID_MAX)
-		finding_add(out, FINDING_WARNING, CAUSE, c ? c->hostname : NULL,
-		            md_volume_refusing(v)
-		                    ? "meshctl why says how to choose between the two copies"
-		                    : "meshctl volume ls shows its copies; the next pass follows by itself",
-		            "%s: %s", fact, why);
-	else if (!why && search->notes++ < SAID_MAX)
-		finding_add(out, FINDING_INFO, CAUSE, c ? c->hostname : NULL, NULL, "%s", fact);
+	struct status_search *search = arg;
+	if (search->said[severity_of(st)]++ < SAID_MAX)
+		finding_add(search->out, severity_of(st), CAUSE, st->node, st->mend, "%s", st->text);
 }
 
 static void of_cluster(const struct store *s, int64_t now, struct findings *out)
@@ -183,9 +166,7 @@ static void of_cluster(const struct store *s, int64_t now, struct findings *out)
 		if (n < SAID_MAX)
 			n += find_strays(s, v, out) + find_diverged(v, out) + find_left_behind(s, v, out) +
 			     find_missing(v, out);
-	struct standby_search search = { store_tx_new(s, now), .out = out };
-	standby_each_wish(s, find_standby, &search);
-	store_tx_free(search.tx);
+	status_each(s, now, find_status, &(struct status_search){ out });
 }
 
 /* ---- the volumes of one service ---- */
@@ -211,6 +192,28 @@ static void tell_ahead(struct inquiry *q, const struct md_volume *v, const struc
 	finding_mend(f, "save the standby. Then scale the service to 0, and choose a copy");
 	finding_command(f, "meshctl volume backup --node %s %s FILE", why_quote(q, c->hostname), v->name);
 	finding_command(f, "meshctl volume use %s NODE", v->name);
+}
+
+/* Is a copy in the way of the standby? tell_diverged and tell_ahead say how to save it first. */
+static bool awaits_choice(const struct md_volume *v)
+{
+	LIST_EACH(&v->copies, const struct md_volume_copy, c)
+		if (md_volume_copy_diverged(c) && !md_volume_standby(v))
+			return true;
+	return md_volume_refusing(v);
+}
+
+static void tell_status(void *arg, const struct volume_status *st)
+{
+	struct inquiry *q = arg;
+	if (!md_volume_copy_of(st->volume, q->service->spec.name) ||
+	    (st->state == STATUS_BLOCKED && awaits_choice(st->volume)))
+		return;
+	struct finding *f = why_add(q, severity_of(st), FOUND_VOLUME, "%s", st->text);
+	if (st->mend)
+		finding_mend(f, "%s", st->mend);
+	if (st->state == STATUS_FROZEN)
+		finding_command(f, "meshctl volume thaw --force   # on %s", st->node);
 }
 
 /* Replicas that nobody calls, such as workers, may each keep files of their own. */
@@ -286,6 +289,8 @@ static void assess_replicas(struct inquiry *q)
 static void of_data(struct inquiry *q)
 {
 	assess_replicas(q);
+	if (md_spec_has_volumes(&q->service->spec.task))
+		status_each(q->s, q->now, tell_status, q);
 	STORE_EACH(q->s, STORE_VOLUME, struct md_volume, v) {
 		if (!md_volume_copy_of(v, q->service->spec.name))
 			continue;

@@ -2,6 +2,8 @@
 #include "control/helpers/shared/fence.h"
 
 #include <inttypes.h>
+#include <string.h>
+#include <unistd.h>
 
 #include "base/os/io.h"
 
@@ -26,4 +28,23 @@ uint64_t fence_read_number(const char *path)
 	CLEAN_FILE FILE *f = fopen(path, "re");
 	uint64_t number;
 	return f && fscanf(f, "%" SCNu64, &number) == 1 ? number : 0;
+}
+
+/* Has /proc/PID/net/NAME a line that does not begin with skip? True also if it cannot be read. */
+static bool has_rows(uint64_t pid, const char *name, const char *skip)
+{
+	char line[256];
+	snprintf(line, sizeof(line), "/proc/%" PRIu64 "/net/%s", pid, name);
+	CLEAN_FILE FILE *f = fopen(line, "re");
+	while (f && fgets(line, sizeof(line), f))
+		if (strncmp(line, skip, strlen(skip)))
+			return true;
+	return !f;
+}
+
+bool fence_is_offline(uint64_t pid)
+{
+	return pid && !has_rows(pid, "route", "Iface") &&
+	       (access("/proc/self/net/if_inet6", F_OK) ||
+	        !has_rows(pid, "if_inet6", "00000000000000000000000000000001"));
 }

@@ -318,7 +318,7 @@ static void add_task(struct why_probe *l, const char *id)
 	const struct agent_probe *check = c.probes->n && c.probes->failing ? &c.probes->v[c.probes->n - 1] : NULL;
 	struct seen *s = XNEW(struct seen);
 	*s = (struct seen){
-		.look = l, .pid = c.pid, .facts.paused = c.paused, .facts.ended = c.state > MD_TASK_RUNNING
+		.look = l, .pid = c.pid, .facts.paused = c.paused && !c.fenced, .facts.ended = c.state > MD_TASK_RUNNING
 	};
 	mesh_id_set(s->facts.id.s, id);
 	s->digest.facts = &s->facts;

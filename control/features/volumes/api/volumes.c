@@ -7,6 +7,7 @@
 #include "control/features/volumes/api/handlers.h"
 #include "control/features/volumes/copies/copies.h"
 #include "control/features/volumes/moves/loss.h"
+#include "control/features/volumes/moves/status.h"
 #include "control/manager/scheduler/scheduler.h"
 #include "control/model/wire/wire.h"
 
@@ -24,7 +25,16 @@ struct listing {
 	const struct store *s;
 	struct map fresh; /* node id -> struct wire_volumes, of the nodes that have answered */
 	struct map users; /* "NODE/VOLUME" -> struct str_list of the services that have a task with it there */
+	struct str_map states, messages, mends; /* by the names of the volumes that have a status */
 };
+
+static void note_status(void *arg, const struct volume_status *st)
+{
+	struct listing *l = arg;
+	smap_set(&l->states, st->volume->name, status_names[st->state]);
+	smap_set(&l->messages, st->volume->name, st->text);
+	smap_set(&l->mends, st->volume->name, st->mend ?: "");
+}
 
 static void note_user(struct listing *l, const struct md_task *t, const char *volume)
 {
@@ -36,6 +46,7 @@ static void note_user(struct listing *l, const struct md_task *t, const char *vo
 static void listing_open(struct listing *l, const struct map *records)
 {
 	api_disks_init(&l->fresh, records);
+	status_each(l->s, clock_wall_ns(), note_status, l);
 	STORE_EACH(l->s, STORE_TASK, struct md_task, t) {
 		bool uses = md_task_wanted(t) && !ID_EMPTY(t->node) && !*t->move && md_task_has_volumes(t);
 		const struct md_service *svc = uses ? store_get(l->s, STORE_SERVICE, t->service.s) : NULL;
@@ -56,6 +67,9 @@ static void listing_close(struct listing *l)
 	}
 	api_disks_fini(&l->fresh);
 	map_fini(&l->users);
+	smap_clear(&l->states);
+	smap_clear(&l->messages);
+	smap_clear(&l->mends);
 }
 
 static const struct wire_volume *fresh_of(const struct listing *l, const char *node, const char *name)
@@ -132,6 +146,19 @@ static void write_copy(struct jw *w, const struct listing *l, const char *volume
 	jw_close(w, '}');
 }
 
+static void write_status(struct jw *w, const struct listing *l, const struct md_volume *v)
+{
+	const struct md_volume_copy *source = md_volume_current(v);
+	if (!smap_get(&l->states, v->name))
+		return;
+	jw_kopen(w, "Status", '{');
+	jw_kstr(w, "State", smap_get(&l->states, v->name));
+	jw_kstr(w, "NodeID", source ? source->node.s : "");
+	jw_kstr(w, "Message", smap_get(&l->messages, v->name));
+	jw_kstr(w, "Remedy", smap_get(&l->mends, v->name));
+	jw_close(w, '}');
+}
+
 static void write_warnings(struct jw *w, const struct listing *l)
 {
 	jw_kopen(w, "Warnings", '[');
@@ -162,6 +189,7 @@ static void write_list(struct jw *w, const struct store *s, const struct map *re
 			continue;
 		jw_open(w, '{');
 		jw_kstr(w, "Name", v->name);
+		write_status(w, &l, v);
 		jw_kopen(w, "Copies", '[');
 		for (size_t i = 0; i < v->copies.n; i++)
 			write_copy(w, &l, v->name, &v->copies.v[i]);
@@ -229,6 +257,8 @@ static void api_mesh_volume_use(struct req *r)
 
 const struct route volumes_routes[] = {
 	{ "GET", "/_mesh/node/data", api_mesh_node_data, 0 },
+	{ "GET", "/_mesh/node/frozen", api_mesh_node_frozen, R_READ_ONLY },
+	{ "POST", "/_mesh/node/thaw", api_mesh_node_thaw, 0 },
 	{ "GET", "/_mesh/data", api_mesh_data, R_MANAGER },
 	{ "GET", "/_mesh/volumes/{}/backup", api_volume_backup, R_FRESH | R_BACKUP },
 	{ "POST", "/_mesh/volumes/{}/backup", api_volume_backup_step, 0 },

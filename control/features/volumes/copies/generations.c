@@ -165,8 +165,9 @@ bool generations_unknown(const struct store *s, const struct md_volume *v, const
 	return !n->lost_manager || n->status.state != MD_NODE_DOWN || md_volume_copy_on(v, n->meta.id);
 }
 
-const struct md_node *generations_awaited(const struct store *s, const struct md_volume *v,
-                                          const struct md_task_spec *spec)
+/* lost: the managers count that the restore has given up, also while they are absent. */
+static const struct md_node *find_awaited(const struct store *s, const struct md_volume *v,
+                                          const struct md_task_spec *spec, bool lost)
 {
 	if (!store_cluster(s)->epochs.n)
 		return NULL;
@@ -175,8 +176,19 @@ const struct md_node *generations_awaited(const struct store *s, const struct md
 		if (v->copies.v[i].unseen && store_get(s, STORE_NODE, v->copies.v[i].node.s))
 			return store_get(s, STORE_NODE, v->copies.v[i].node.s);
 	STORE_EACH(s, STORE_NODE, struct md_node, n)
-		if ((!chosen || !md_node_absent(n)) && generations_unknown(s, v, n) &&
+		if ((!md_node_absent(n) || (!chosen && (lost || !n->lost_manager))) && generations_unknown(s, v, n) &&
 		    n->description.level >= MD_VOLUMES_LEVEL && (!spec || sched_node_matches(spec, n)))
 			return n;
 	return NULL;
+}
+
+const struct md_node *generations_awaited(const struct store *s, const struct md_volume *v,
+                                          const struct md_task_spec *spec)
+{
+	return find_awaited(s, v, spec, true);
+}
+
+const struct md_node *generations_rival(const struct store *s, const struct md_volume *v)
+{
+	return find_awaited(s, v, NULL, false);
 }

@@ -21,3 +21,5 @@ bool generations_unknown(const struct store *s, const struct md_volume *v, const
 /* A node that may have a later generation than the restored store knows, or NULL. spec, if not NULL, limits the nodes. */
 const struct md_node *generations_awaited(const struct store *s, const struct md_volume *v,
                                           const struct md_task_spec *spec);
+/* One of those that may also run tasks. By the restore the user has said that an absent manager does not. */
+const struct md_node *generations_rival(const struct store *s, const struct md_volume *v);

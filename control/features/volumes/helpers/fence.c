@@ -148,6 +148,9 @@ static void freeze_tasks(void)
 	DIR *d = opendir(FENCE_TASKS);
 	for (const struct dirent *e; d && (e = readdir(d));) {
 		char path[512], text[16];
+		snprintf(path, sizeof(path), FENCE_ENDING "/%s", e->d_name);
+		if (fence_is_offline(fence_read_number(path)))
+			continue;
 		snprintf(path, sizeof(path), FENCE_TASKS "/%s", e->d_name);
 		CLEAN_FILE FILE *file = e->d_name[0] == '.' ? NULL : fopen(path, "re");
 		if (file && fscanf(file, "%15s %511[^\n]", text, path) == 2)

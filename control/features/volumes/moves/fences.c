@@ -4,8 +4,6 @@
 #include "control/features/volumes/copies/generations.h"
 #include "control/manager/orchestrator/lost.h"
 
-#define WITNESSES_MIN 2 /* with one, neither side of a cut is most nodes */
-
 static bool is_armed(const struct md_fence *f)
 {
 	return f->volumes.n && f->armed == f->generation;
@@ -70,19 +68,19 @@ static void choose_witnesses(const struct store_tx *tx, const struct md_node *of
 	STORE_EACH(store_tx_base(tx), STORE_NODE, struct md_node, n)
 		if (out->n < MD_WITNESSES_MAX && n->status.state == MD_NODE_READY && !streq(n->meta.id, of->meta.id))
 			strs_add_once(out, n->meta.id);
-	if (out->n < WITNESSES_MIN)
+	if (out->n < FENCE_WITNESSES_MIN)
 		strs_clear(out);
 }
 
-/* A restored store may not know of a failover from the node. */
-static bool may_be_replaced(const struct store *s, const struct md_node *n)
+const struct md_node *fence_rival(const struct store *s, const struct md_node *n)
 {
 	STORE_EACH(s, STORE_VOLUME, struct md_volume, v) {
 		const struct md_volume_copy *c = md_volume_copy_on(v, n->meta.id);
-		if (c && c->services.n && generations_awaited(s, v, NULL))
-			return true;
+		const struct md_node *rival = c && c->services.n ? generations_rival(s, v) : NULL;
+		if (rival)
+			return rival;
 	}
-	return false;
+	return NULL;
 }
 
 /* A new generation voids the proof of the last one, so it goes only to a node that hears it, or that has nothing to prove. */
@@ -98,7 +96,7 @@ static void order(struct store_tx *tx, const struct md_node *n, const struct str
 	if (witnesses.n)
 		strs_add_all(&volumes, wanted);
 
-	bool releases = hears && f->frozen && f->frozen != f->released && !may_be_replaced(store_tx_base(tx), n);
+	bool releases = hears && fence_frozen(f) && !fence_rival(store_tx_base(tx), n);
 	if (!releases && strs_same_set(&volumes, &f->volumes) && strs_same_set(&witnesses, &f->witnesses))
 		return;
 

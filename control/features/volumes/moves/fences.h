@@ -7,6 +7,15 @@
 
 #include "control/features/volumes/moves/mover.h"
 
+#define FENCE_WITNESSES_MIN 2 /* with one, neither side of a cut is most nodes */
+
+/* Has the node reported a freeze that the leader has not ended? */
+static inline bool fence_frozen(const struct md_fence *f)
+{
+	return f->frozen && f->frozen != f->released;
+}
+/* The node for whose report such a freeze lasts, because a restored store may not know of a failover. NULL: none. */
+const struct md_node *fence_rival(const struct store *s, const struct md_node *n);
 /* Notes since when a node is proven to run none of its fenced tasks, and forgets that when it is back. */
 void fences_judge(struct mover *mv);
 /* Do most nodes find it silent at this moment, and for long enough? */

@@ -10,7 +10,7 @@
 
 /* ---- labels ---- */
 
-static struct md_standby wish_of_mount(const struct md_mount *m)
+struct md_standby standby_wish_of_mount(const struct md_mount *m)
 {
 	struct md_standby wish = { 0 };
 	if (m && m->volume)
@@ -23,7 +23,7 @@ static void find_labelled(const struct store *s, struct volume_services *out)
 	STORE_EACH(s, STORE_SERVICE, struct md_service, svc) {
 		const struct md_container_spec *c = svc->spec.task.container;
 		for (size_t i = 0; c && i < c->mounts.n; i++)
-			if (wish_of_mount(&c->mounts.v[i]).given)
+			if (standby_wish_of_mount(&c->mounts.v[i]).given)
 				vec_push(out, svc);
 	}
 }
@@ -32,7 +32,7 @@ static struct md_standby wish_of(const struct volume_services *labelled, const s
 {
 	static const struct md_node any;
 	for (size_t i = 0; i < labelled->len; i++) {
-		struct md_standby wish = wish_of_mount(md_service_mount(labelled->data[i], &any, v->name));
+		struct md_standby wish = standby_wish_of_mount(md_service_mount(labelled->data[i], &any, v->name));
 		if (wish.given)
 			return wish;
 	}

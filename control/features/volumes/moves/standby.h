@@ -25,6 +25,8 @@ void standbys_step(struct standbys *b, struct mover *mv);
 
 void standby_order_id(const struct md_volume_copy *source, const struct md_volume_copy *standby,
                       char out[MESH_ID_LEN + 1]);
+/* m may be NULL. */
+struct md_standby standby_wish_of_mount(const struct md_mount *m);
 /* Calls fn for each volume that asks for a standby. Labels in a service's spec count before those that it was created with. */
 void standby_each_wish(const struct store *s,
                        void (*fn)(void *arg, const struct md_volume *v, const struct md_standby *wish), void *arg);

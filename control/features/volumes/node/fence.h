@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role: the daemon's side of the node's fence (control/helpers/shared/fence.h): it writes the leader's order, keeps
- *       mesh-fence running, reports what that has done, and ends a freeze when the leader says so.
+ *       mesh-fence running, reports what that has done, and ends a freeze when the leader or the owner says so.
  * Loop: the agent's.
  */
 #pragma once

@@ -55,7 +55,8 @@ static int write_order(const struct fence *f, struct mesh_err *err)
 	const struct wire_fence *o = &f->order;
 	struct agent *a = f->env.agent;
 	CLEAN_FREE char *volumes = fenced_path(a, FENCE_VOLUMES, NULL), *tasks = fenced_path(a, FENCE_TASKS, NULL);
-	if (fs_make_dirs(volumes, 0700, err) || fs_make_dirs(tasks, 0700, err))
+	CLEAN_FREE char *ending = fenced_path(a, FENCE_ENDING, NULL);
+	if (fs_make_dirs(volumes, 0700, err) || fs_make_dirs(tasks, 0700, err) || fs_make_dirs(ending, 0700, err))
 		return err->code;
 	for (size_t i = 0; i < o->volumes.n; i++)
 		if (volume_name_ok(o->volumes.v[i]) && put(f, FENCE_VOLUMES, o->volumes.v[i], "", err))
@@ -97,13 +98,15 @@ static void unlist_tasks(const struct fence *f)
 			strs_add(&keep, e->key);
 	}
 	remove_others(f, FENCE_TASKS, &keep);
+	remove_others(f, FENCE_ENDING, &keep);
 }
 
+/* A task that still finishes has no network, so it may go on. */
 static void end_freeze(const struct fence *f, const struct str_list *thawed)
 {
 	MAP_FOREACH(&f->env.agent->tasks, e) {
 		const struct atask *t = e->value;
-		if (!fenced_now(t->a, e->key))
+		if (!fenced_now(t->a, e->key) || (fenced_finishes(t) && !strs_has(thawed, e->key)))
 			continue;
 		if (!strs_has(thawed, e->key))
 			fenced_kill(t);
@@ -112,16 +115,39 @@ static void end_freeze(const struct fence *f, const struct str_list *thawed)
 	}
 }
 
+static void remove_file(const struct fence *f, const char *file)
+{
+	CLEAN_FREE char *path = fenced_path(f->env.agent, file, NULL);
+	(void)unlink(path); /* it may not exist */
+}
+
+/* The leader's order comes back unarmed, so the tasks do not freeze again while the same witnesses are silent. */
+static void release_by_owner(struct fence *f)
+{
+	CLEAN_STRS struct str_list wanted = { 0 };
+	MAP_FOREACH(&f->env.agent->tasks, e)
+		if (((const struct atask *)e->value)->sm.desired <= MD_TASK_RUNNING)
+			strs_add(&wanted, e->key);
+	end_freeze(f, &wanted);
+	remove_file(f, FENCE_ARMED);
+	f->order.armed = f->written = false;
+	log_warn("the owner has ended the freeze of tasks with standbys");
+}
+
 /* Only the order that has released the freeze says which tasks go on. */
 static void release_if_due(struct fence *f)
 {
-	CLEAN_FREE char *path = fenced_path(f->env.agent, FENCE_RELEASED, NULL);
-	uint64_t released = fence_read_number(path);
-	if (!released || released != f->order.released)
+	uint64_t released = number_in(f, FENCE_RELEASED);
+	if (released && released == f->order.released) {
+		end_freeze(f, &f->order.thawed);
+		log_info("the leader has ended the freeze of tasks with standbys tasks=%zu", f->order.thawed.n);
+	} else if (released && released == number_in(f, FENCE_THAWED)) {
+		release_by_owner(f);
+	} else {
 		return;
-	end_freeze(f, &f->order.thawed);
-	(void)unlink(path); /* the next look tries again */
-	log_info("the leader has ended the freeze of tasks with standbys tasks=%zu", f->order.thawed.n);
+	}
+	remove_file(f, FENCE_RELEASED);
+	remove_file(f, FENCE_THAWED);
 }
 
 /* ---- the program ---- */
@@ -168,11 +194,12 @@ static void look(uv_timer_t *timer)
 		log_error("no standby can take over from this node by itself reason=\"%s\"", err.msg);
 	f->failed = failed;
 
+	MAP_FOREACH(&f->env.agent->tasks, e)
+		fenced_let_finish(e->value);
 	release_if_due(f);
 	unlist_tasks(f);
 
-	uint64_t frozen = number_in(f, FENCE_FROZEN);
-	frozen = frozen ? frozen : number_in(f, FENCE_RELEASED);
+	uint64_t frozen = fenced_generation(f->env.agent);
 	if (frozen && !f->frozen)
 		log_warn("most nodes are silent, so tasks whose standbys may take over are frozen until the leader's "
 		         "word");

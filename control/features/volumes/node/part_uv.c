@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The node's side of volumes. The fence and the transfers last as long as the agent, and the inventory as the session. */
+#include "base/text/prom.h"
+#include "control/agent/volume/fenced.h"
 #include "control/agent/volume/stamps.h"
 #include "control/agent/volume/volume_keep.h"
 #include "control/effects/node.h"
@@ -77,6 +79,15 @@ static void on_sync(void *self, rpc_ran_fn done, void *arg)
 	inventory_sync(((struct part *)self)->inventory, done, arg);
 }
 
+static void prom(void *self, struct buf *out)
+{
+	CLEAN_STRS struct str_list frozen = { 0 };
+	fenced_volumes(*((struct part *)self)->env->agent, &frozen);
+	prom_family(out, "mesh_volumes_frozen", "gauge",
+	            "Volumes whose tasks this node has frozen, because a standby may take over.");
+	prom_u64(out, "mesh_volumes_frozen", frozen.n, PROM_END);
+}
+
 static void serve_transfer(struct rpc_call *call)
 {
 	transfers_serve(((struct part *)call->context)->transfers, call);
@@ -101,7 +112,8 @@ const struct node_hooks volumes_agent = { on_open,
 	                                  .works = works,
 	                                  .moves = on_moves,
 	                                  .volumes_changed = on_change,
-	                                  .sync_volumes = on_sync };
+	                                  .sync_volumes = on_sync,
+	                                  .prom = prom };
 
 static void *begin_session(const struct node_env *env)
 {
