@@ -87,3 +87,12 @@ def test_a_machine_that_has_shut_down_is_not_lost(network: Network) -> None:
     n2.start(driver="nft")
     wait_for(lambda: serving(n1, "db") == ["n2"], 30, "db to start in place")
     wait_for(lambda: "cut off" in n1.meshctl("why", "migrate", rc=1).stdout, 20, "the job to have failed")
+    assert "meshctl service update --force migrate" in n1.meshctl("why", "migrate", rc=1).stdout
+    n1.meshctl("service", "update", "-d", "--force", "migrate")
+    wait_for(lambda: serving(n1, "migrate") == ["n2"], 20, "the job to run again")
+
+    n2.stop(signal.SIGPWR)
+    wait_for(lambda: "meshctl node update --availability drain n2" in n1.meshctl("why", "db", rc=None).stdout, 20, "the way out")
+    n1.meshctl("service", "update", "-d", "--constraint-rm", "node.hostname==n2", "db")
+    n1.meshctl("node", "update", "--availability", "drain", "n2")
+    wait_for(lambda: serving(n1, "db") == ["n1"], 30, "db to start elsewhere")
