@@ -6,6 +6,7 @@
 #include "cli/core/args.c"
 #include "cli/core/help.c"
 #include "cli/core/format.c"
+#include "cli/core/terminal.c"
 #include "cli/core/http.c"
 #include "tests/support/no_daemon.h"
 #include "cli/core/table.c"
