@@ -133,7 +133,7 @@ def all_reboot_at_once(m1: Server, m2: Server, m3: Server) -> None:
     """all reboot at once, in each order of return: no row is lost, and the replicas are spread"""
     for order in itertools.permutations((m1, m2, m3)):
         with rows_are_written(*order), concurrent.futures.ThreadPoolExecutor(3) as pool:
-            list(pool.map(lambda m: m.shut_down(2 * OFF_S), order))
+            list(pool.map(Server.shut_down, order, [2 * OFF_S] * 3))
         for m in order[:2]:
             m.start()
         # Two managers lead by themselves, and give the third machine up.
