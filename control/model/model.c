@@ -169,6 +169,18 @@ static SCHEMA(SF(1, U64, "generation", generation, 0),
 #define T md_folder
 static SCHEMA(SF(1, STR, "service", service, 0), SF(2, STR, "path", path, 0), SF(3, U64, "slot", slot, 0));
 #undef T
+static const char *const reboot_states[] = { "waiting", "rebooting", "recovering", "done",
+	                                     "skipped", "cancelled", "failed" };
+const struct sch_enum md_reboot_state_names = { reboot_states, MD_REBOOT_STATE_MAX };
+#define T md_reboot
+SCHEMA(SF_ENUM(1, "State", state, &md_reboot_state_names, SCH_ALWAYS),
+       SF(2, STR, "Message", message, 0),
+       SF(3, TIME, "Since", since, 0),
+       SF(4, BOOL, "IfRequired", if_required, 0),
+       SF(5, BOOL, "ByWindow", by_window, 0),
+       SF(6, STR, "boot", boot, SCH_INTERNAL),
+       SF(7, MAP, "serving", serving, SCH_INTERNAL));
+#undef T
 #define T md_node
 SCHEMA(SF_OBJ(1, "", meta, &md_meta_schema, SCH_INLINE | SCH_READONLY),
        SF_OBJ(2, "Spec", spec, &md_node_spec_schema, SCH_ALWAYS),
