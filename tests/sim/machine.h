@@ -440,6 +440,16 @@ struct fence *fence_open(const struct fence_env *env)
 	return NULL;
 }
 
+void fence_close(struct fence *f)
+{
+	(void)f;
+}
+
+void share_free(struct share *s)
+{
+	(void)s;
+}
+
 struct share *share_new(const struct share_env *env)
 {
 	(void)env;
@@ -746,6 +756,8 @@ static void machine_on(struct machine *mc)
 {
 	links.on[mc->host] = true;
 	tell("n%d starts", mc->host);
+	MAP_FOREACH(&mc->boxes, e)
+		((struct box *)e->value)->sm.halted &= ((struct box *)e->value)->runs;
 	daemon_start(mc, resume);
 	links_changed();
 }
@@ -786,5 +798,6 @@ static void machine_off(struct machine *mc, bool power)
 		session_close(s, false, on_buried, d);
 	if (mgr)
 		manager_close(mgr, on_buried, d);
+	node_parts_close(&d->m.parts, NODE_DAEMON);
 	sim.running = NULL;
 }

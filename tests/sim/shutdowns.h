@@ -18,8 +18,6 @@ static void boot(void *arg, uint64_t n)
 {
 	struct machine *mc = arg;
 	going[mc->host].boots++;
-	MAP_FOREACH(&mc->boxes, e)
-		((struct box *)e->value)->sm.halted = false;
 	power_on(mc, n);
 }
 
@@ -38,19 +36,22 @@ static struct shutdown_facts facts_of(const struct machine *mc)
 
 static void go_down(void *arg, uint64_t n)
 {
-	struct machine *mc = arg;
+	const struct daemon *d = arg;
+	if (d->p.dead)
+		return;
+	struct machine *mc = d->mc;
 	struct going *g = &going[mc->host];
 	struct shutdown_facts f = facts_of(mc);
 	if (mc->d->m.session && n % 10 == 0)
 		session_ping(mc->d->m.session);
 	if (shutdown_waits(g->stage, &f)) {
-		later(&mc->d->p, 50 * MS, go_down, mc, n + 1);
+		later(&mc->d->p, 50 * MS, go_down, mc->d, n + 1);
 	} else if (g->stage == SHUTDOWN_MOVE) {
 		g->stage = SHUTDOWN_STOP;
 		g->since = sim.now;
 		MAP_FOREACH(&mc->boxes, e)
 			box_event(e->value, TK_SHUT_DOWN);
-		later(&mc->d->p, 50 * MS, go_down, mc, n + 1);
+		later(&mc->d->p, 50 * MS, go_down, mc->d, n + 1);
 	} else {
 		tell("%s is off", mc->name);
 		machine_off(mc, true);
@@ -69,7 +70,7 @@ static void shut_down(void *arg, uint64_t off_ns)
 	sim.running = &mc->d->p;
 	mc->d->m.machine_leaves = true;
 	session_describe(mc->d->m.session);
-	later(&mc->d->p, 50 * MS, go_down, mc, 0);
+	later(&mc->d->p, 50 * MS, go_down, mc->d, 0);
 	shutdowns++;
 }
 
@@ -89,6 +90,11 @@ static void *reboots_open(const struct node_env *env)
 	return (*env->agent)->mc;
 }
 
+static void reboots_close(void *self)
+{
+	(void)self;
+}
+
 static void reboots_describe(void *self, struct md_node_description *d)
 {
 	d->boot = xasprintf("%u", going[((struct machine *)self)->host].boots);
@@ -106,7 +112,7 @@ static void reboots_serve(struct rpc_call *call)
 SIM_UNUSED static void shutdowns_begin(void)
 {
 	static const struct rpc_method methods[] = { { WIRE_REBOOT, &wire_reboot_schema, reboots_serve }, { 0 } };
-	static const struct node_hooks hooks = { reboots_open, .methods = methods, .describe = reboots_describe };
+	static const struct node_hooks hooks = { reboots_open, reboots_close, .methods = methods, .describe = reboots_describe };
 	memset(going, 0, sizeof(going));
 	more_hooks = &hooks;
 }
