@@ -27,7 +27,7 @@ static uint64_t run(uint64_t seed)
 	cluster_begin(seed);
 	settle(FORM_MAX);
 	flaky = true;
-	if (seed % 2)
+	if (seed % 3 == 1) /* a clone may take the place of a machine that is off */
 		later(NULL, 4 * SEC, on_shutdown, NULL, 0);
 	later(NULL, 0, on_order, NULL, 0);
 	later(NULL, 5 * SEC, on_fault, NULL, 0);
