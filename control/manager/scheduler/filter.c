@@ -389,6 +389,8 @@ enum cause sched_explain(struct sched *s, const struct md_task *t, char text[SCH
 			cause = add_detail(&a, n, f, detail) ?: cause;
 	}
 	ask_fini(&a);
+	if (by[SCHED_ADDRESSES])
+		cause = CAUSE_AWAITS_LAN_ADDRESS;
 
 	size_t len = (size_t)snprintf(text, SCHED_TEXT_MAX, "no suitable node");
 	bool first = true;
@@ -408,5 +410,5 @@ enum cause sched_explain(struct sched *s, const struct md_task *t, char text[SCH
 	}
 	if (!first && len < SCHED_TEXT_MAX - 1)
 		snprintf(text + len, SCHED_TEXT_MAX - len, ")");
-	return by[SCHED_ADDRESSES] ? CAUSE_AWAITS_LAN_ADDRESS : cause;
+	return cause;
 }
