@@ -121,7 +121,7 @@ static const struct flag flags[] = {
 
 const struct command cmd_node_reboot = {
 	.name = "reboot",
-	.usage = "[OPTIONS] NODE... | --all",
+	.usage = "[NODE...]",
 	.summary = "Reboot machines, one at a time",
 	.more = "The leader reboots a machine when all others are well, and no job, release, move or backup would be "
 		"cut "

@@ -174,6 +174,8 @@ static void mend_placement(struct inquiry *q, struct finding *f, const struct re
 		mend_constraint(q, f, r);
 	} else if (r->filter == SCHED_RESOURCES) {
 		mend_resources(q, f, r);
+	} else if (r->filter == SCHED_NOT_READY && r->node && r->node->description.leaving) {
+		why_await_boot(q, f, r->node);
 	} else if (r->filter == SCHED_NOT_READY && r->node && r->node->status.state == MD_NODE_READY) {
 		finding_mend(f, "let a node take tasks again");
 		finding_command(f, "meshctl node update --availability active %s", host);
