@@ -112,7 +112,8 @@ static void reboots_serve(struct rpc_call *call)
 SIM_UNUSED static void shutdowns_begin(void)
 {
 	static const struct rpc_method methods[] = { { WIRE_REBOOT, &wire_reboot_schema, reboots_serve }, { 0 } };
-	static const struct node_hooks hooks = { reboots_open, reboots_close, .methods = methods, .describe = reboots_describe };
+	static const struct node_hooks hooks = { reboots_open, reboots_close, .methods = methods,
+		                                 .describe = reboots_describe };
 	memset(going, 0, sizeof(going));
 	more_hooks = &hooks;
 }
