@@ -17,6 +17,9 @@ static bool is_away(const struct md_task *t)
 void home_inherit(struct reconcile *rec, const struct slot *s, struct md_task *t)
 {
 	const struct view *v = s->stranded ?: s->last;
+	for (size_t i = 0; i < s->n; i++)
+		if (!s->v[i].deleted && s->v[i].t->stays && !md_task_ended(s->v[i].t))
+			v = &s->v[i];
 	if (!v || v->deleted || rec->mode != MD_MODE_REPLICATED || store_level(rec->orch->s) < MD_REBOOT_LEVEL)
 		return;
 	const struct md_task *old = v->t;

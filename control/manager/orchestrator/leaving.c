@@ -41,10 +41,10 @@ bool leaving_serves_on(const struct reconcile *rec, const struct slot *s)
 /* ---- tasks that stay ---- */
 
 /* Has a successor of the slot's task found no node, or failed? */
-static bool in_vain(const struct slot *s)
+static bool in_vain(const struct reconcile *rec, const struct slot *s)
 {
 	for (const struct view *v = s->stranded + 1; v < s->v + s->n; v++) {
-		if (v->deleted)
+		if (v->deleted || !orch_task_current(rec->orch, rec->svc, v->t))
 			continue;
 		const struct md_task_status *is = &v->t->status;
 		if (md_task_has_result(v->t) || (is->state < MD_TASK_ASSIGNED && is->err && *is->err))
@@ -101,7 +101,7 @@ static bool stays(struct reconcile *rec, struct slot *s)
 	struct view *v = s->stranded;
 	if (v->t->stays)
 		return true;
-	if (s->num && !is_bound(rec, v->t) && !in_vain(s) && (s->good || has_other_node(rec)))
+	if (s->num && !is_bound(rec, v->t) && !in_vain(rec, s) && (s->good || has_other_node(rec)))
 		return false;
 	struct md_task *e = orch_edit_task(rec->orch, v->t->meta.id);
 	e->stays = true;
@@ -118,7 +118,7 @@ bool leaving_holds(struct reconcile *rec, struct slot *s)
 	bool may_stay = md_node_expected(n) && task_started(t) && store_level(rec->orch->s) >= MD_REBOOT_LEVEL;
 	if (may_stay && t->job_iteration)
 		return n->description.level >= MD_REBOOT_LEVEL;
-	if (!(may_stay ? stays(rec, s) : in_vain(s)))
+	if (!(may_stay ? stays(rec, s) : in_vain(rec, s)))
 		return false;
 
 	if (!may_stay || !others_go_first(rec, t)) {

@@ -129,6 +129,33 @@ static void a_failed_successor_ends_the_wait(void **state)
 	world_close(&w);
 }
 
+static void first_image(struct md_service_spec *s)
+{
+	str_set(&s->task.container->image, "first");
+	start_first(s);
+}
+
+static void the_failed_task_of_an_update_that_was_taken_back_is_no_successor(void **state)
+{
+	struct world w;
+	(void)state;
+	world_open(&w, 1);
+	up_to_date(&w);
+	world_add_service(&w, "a", 1, first_image);
+	world_run(&w);
+	world_update(&w, "a", image2_first);
+	world_settle(&w);
+	successor_is(&w, "a", MD_TASK_FAILED, MD_TRAFFIC_NONE);
+	world_update(&w, "a", first_image);
+	world_run_for(&w, 60 * NS_PER_SEC);
+	assert_true(old_stays(&w, "a"));
+	world_add_node(&w, "n1");
+	shut_down(&w, "n0");
+	assert_true(old_stays(&w, "a") && !task_of(&w, "a", 0)->stays);
+	assert_string_equal(newest(&w, "a")->home.s, world_node(&w, "n0")->meta.id);
+	world_close(&w);
+}
+
 static void so_does_the_shutdown_of_the_last_node(void **state)
 {
 	struct world w;
@@ -293,6 +320,7 @@ int main(void)
 		cmocka_unit_test(the_successor_serves_first),
 		cmocka_unit_test(who_stays),
 		cmocka_unit_test(a_failed_successor_ends_the_wait),
+		cmocka_unit_test(the_failed_task_of_an_update_that_was_taken_back_is_no_successor),
 		cmocka_unit_test(so_does_the_shutdown_of_the_last_node),
 		cmocka_unit_test(a_pod_leaves_together),
 		cmocka_unit_test(what_cannot_move_stops_last_and_starts_in_place),
