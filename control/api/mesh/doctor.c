@@ -324,7 +324,7 @@ static void add_node(struct visit *v, struct store *s, const struct md_node *n, 
 {
 	struct doctor_node d = { .hostname = keep(v, n->description.hostname),
 		                 .manager = n->manager != NULL,
-		                 .down = md_node_absent(n),
+		                 .down = md_node_absent(n) || n->description.leaving,
 		                 .shut_down = n->description.leaving,
 		                 .error = "no report in time" };
 	mesh_id_set(d.id.s, n->meta.id);

@@ -52,6 +52,11 @@ static int update_state(const struct md_service *v)
 	return v->update_status ? v->update_status->state : 0;
 }
 
+static bool is_paused(const struct md_service *v)
+{
+	return update_state(v) == MD_UPDATE_PAUSED || update_state(v) == MD_UPDATE_ROLLBACK_PAUSED;
+}
+
 static char *work_under_way(const struct store *s, const struct md_node *n)
 {
 	struct store_list here = store_tasks_of_node(s, n->meta.id);
@@ -59,6 +64,10 @@ static char *work_under_way(const struct store *s, const struct md_node *n)
 		const struct md_task *t = here.v[i];
 		if (t->job_iteration && md_task_wanted(t) && t->desired_state == MD_TASK_RUNNING)
 			return xasprintf("job %s, which runs there", t->service_name);
+		/* Its successor would get the spec that has failed. */
+		const struct md_service *v = md_task_wanted(t) ? store_get(s, STORE_SERVICE, t->service.s) : NULL;
+		if (v && is_paused(v) && t->spec_version.index != v->spec_version.index)
+			return xasprintf("the paused update of service %s: roll it back, or resume it", v->spec.name);
 	}
 	STORE_EACH(s, STORE_RELEASE, struct md_release, r)
 		if (r->state == MD_RELEASE_RUNNING)
@@ -115,9 +124,8 @@ static uint64_t tasks_wanted(const struct store *s, const struct md_service *v)
 static char *unwell_service(struct orch *orch, const struct md_service *v, uint64_t before)
 {
 	struct store_list l = store_tasks_of_service(orch->s, v->meta.id);
-	bool paused = update_state(v) == MD_UPDATE_PAUSED || update_state(v) == MD_UPDATE_ROLLBACK_PAUSED;
 	uint64_t up = tasks_up(orch->s, v->meta.id), wanted = MIN(before, tasks_wanted(orch->s, v));
-	for (size_t i = 0; i < l.n && !paused; i++) {
+	for (size_t i = 0; i < l.n && !is_paused(v); i++) {
 		const struct md_task *t = l.v[i];
 		if ((t->moving && !md_task_ended(t)) || home_calls(orch, v, t))
 			return xasprintf("the tasks of service %s to return", v->spec.name);

@@ -148,6 +148,11 @@ static void it_says_what_it_waits_for(void **state)
 	world_settle(&w);
 	lead(&w);
 	assert_reboot(&w, "n1", MD_REBOOT_WAITING, "the update of service db");
+	world_status(&w, newest(&w, "db")->meta.id, MD_TASK_REJECTED, MD_TRAFFIC_NONE);
+	world_settle(&w);
+	lead(&w);
+	assert_reboot(&w, "n1", MD_REBOOT_WAITING, "the paused update of service db");
+	world_update(&w, "db", image3);
 	world_run_for(&w, 60 * NS_PER_SEC);
 	says.busy = (char[]){ "a backup" };
 	lead(&w);
