@@ -241,8 +241,8 @@ void folders_note(struct reconcile *rec, const struct map *disks)
 				struct md_node *e = store_tx_edit(orch->tx, STORE_NODE, former->meta.id);
 				drop(e, folder_on(e, service, path));
 			}
-			if (made)
-				add(orch->s, store_tx_edit(orch->tx, STORE_NODE, t->node.s), rec->svc, t, path);
+			/* The folder on another node takes over, also if the user has copied it there. */
+			add(orch->s, store_tx_edit(orch->tx, STORE_NODE, t->node.s), rec->svc, t, path);
 		}
 	}
 }

@@ -219,8 +219,7 @@ static void the_label_or_the_removal_of_the_node_ends_the_wait(void **state)
 	world_update(&w, "db", disposable);
 	run(&w);
 	assert_running(&w, "db", NULL, 1);
-	says_made(&w, 1, "/p/data");
-	assert_false(is_bound(&w, "db", 1));
+	assert_false(is_bound(&w, "db", 1)); /* the folder there is the user's copy */
 	world_update(&w, "db", no_labels);
 	run(&w);
 	assert_true(is_bound(&w, "db", 1));
