@@ -385,8 +385,9 @@ enum cause sched_explain(struct sched *s, const struct md_task *t, char text[SCH
 		if (!n->node || (!ID_EMPTY(t->node) && strcmp(t->node.s, n->node->meta.id)))
 			continue;
 		enum sched_filter f = verdict(&a, n, i);
-		if (by[f]++ == 0)
-			cause = add_detail(&a, n, f, detail) ?: cause;
+		enum cause lack = by[f]++ == 0 ? add_detail(&a, n, f, detail) : CAUSE_NONE;
+		if (lack)
+			cause = lack;
 	}
 	ask_fini(&a);
 	if (by[SCHED_ADDRESSES])

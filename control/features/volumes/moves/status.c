@@ -58,7 +58,8 @@ static const char *find_fault(const struct store_tx *tx, const struct volume_sta
 
 	const char *why = NULL;
 	LIST_EACH(&v->copies, const struct md_volume_copy, c)
-		why = c->error ?: why;
+		if (c->error)
+			why = c->error;
 	if (!why && source && st->wish.failover && check_managers(s, store_get(s, STORE_NODE, source->node.s), err)) {
 		(void)mesh_wrap(err, MESH_E_CONFLICT, "it cannot take over by itself");
 		return MEND_MANAGERS;
