@@ -6,6 +6,8 @@ import concurrent.futures
 import contextlib
 import itertools
 import shlex
+import socket
+import struct
 import threading
 from collections import Counter
 from collections.abc import Iterator
@@ -25,8 +27,22 @@ acknowledged: set[int] = set()
 numbers = itertools.count()
 
 
-def sql(m: Server, statement: str) -> str:
-    return m.ask(f"PGCONNECT_TIMEOUT=2 timeout 10 psql -qAt -h {m.address} -U db postgres -c {shlex.quote(statement)}")
+def sql(m: Server, statement: str) -> list[str]:
+    """Returns the first column. The client is on the switch, because a process that entered a machine would hold up its shutdown."""
+    hello, query, rows = struct.pack("!i", 3 << 16) + b"user\0db\0database\0postgres\0\0", statement.encode() + b"\0", []
+    with m.site.switch.submit(socket.socket).result() as s, s.makefile("rb") as answers:
+        s.settimeout(5)
+        s.connect((m.address, 5432))
+        for message in struct.pack("!i", len(hello) + 4) + hello, b"Q" + struct.pack("!i", len(query) + 4) + query:
+            s.sendall(message)
+            while (head := answers.read(5))[:1] != b"Z":
+                if len(head) < 5 or head[:1] == b"E":
+                    raise OSError(f"{m.name}: {statement} has failed")
+                body = answers.read(int.from_bytes(head[1:], "big") - 4)
+                if head[:1] == b"D":
+                    rows.append(body[6:].decode())
+            answers.read(1)
+    return rows
 
 
 @contextlib.contextmanager
@@ -35,7 +51,7 @@ def rows_are_written(*machines: Server) -> Iterator[None]:
 
     def write() -> None:
         for m in itertools.cycle(machines):
-            with contextlib.suppress(Failed, OSError):
+            with contextlib.suppress(OSError):
                 sql(m, f"insert into written values ({(n := next(numbers))})")
                 acknowledged.add(n)
             if over.wait(0.2):
@@ -53,7 +69,7 @@ def rows_are_written(*machines: Server) -> Iterator[None]:
 def check_all(m1: Server) -> None:
     wait_settled(m1)
     m1.wait_for(f"psql -h {m1.address} -U db postgres -c 'select 1'")
-    if lost := acknowledged - {int(n) for n in sql(m1, "select n from written").split()}:
+    if lost := acknowledged - {int(n) for n in sql(m1, "select n from written")}:
         raise Failed(f"{len(lost)} of {len(acknowledged)} acknowledged rows are lost")
     nodes = "meshctl service ps site -f desired-state=running --format '{{.Node}}'"
     with contextlib.suppress(Failed):
@@ -81,39 +97,26 @@ def leader_reboots_all(m1: Server, m2: Server, m3: Server) -> None:
     for m in machines:
         m.ask("touch /run/reboot-required")
     m1.wait_for("[ $(meshctl node ls | grep -c 'Reboot required') = 3 ]")
+    leader = next(m for m in machines if m1.ask(f"meshctl node inspect --format '{{{{.ManagerStatus.Leader}}}}' {m.name}").strip() == "true")
     m1.ask("meshctl node reboot --all --if-required --detach")
+    over, before = threading.Event(), len(acknowledged)
 
-    def states(m: Server) -> list[str]:
-        with contextlib.suppress(Failed):
-            return m.ask("meshctl node inspect --format '{{.Reboot.State}}' m1 m2 m3").split()
-        return []
-
-    # A client follows the machines that take requests, as one behind a load balancer does.
-    def serving() -> Server:
-        for m in machines:
-            if m.process.poll() is None and (said := states(m)) and said[machines.index(m)] in ("waiting", "done"):
-                return m
-        return machines[0] if rebooted and rebooted[-1] is not machines[0] else machines[1]
-
-    over = threading.Event()
+    def staying() -> Server:
+        """The leader goes last, and by then the first machine is back."""
+        return leader if len(rebooted) < 2 else rebooted[0]
 
     def ask() -> None:
         while not over.is_set():
-            m = serving()
-            try:
-                for _ in range(3):
-                    get(m, SITE)
-            except Failed:
-                if serving() is m:
-                    raise
+            get(staying(), SITE)
 
-    with rows_are_written(*machines), concurrent.futures.ThreadPoolExecutor(2) as pool:
-        clients = [pool.submit(ask) for _ in range(2)]
+    with rows_are_written(*machines), concurrent.futures.ThreadPoolExecutor(4) as pool:
+        clients = [pool.submit(ask) for _ in range(4)]
         try:
             for _ in range(1200):
                 off = [m for m in machines if m.process.poll() is not None]
-                if len(off) > 1 or "failed" in (said := [] if off else states(m1)):
-                    raise Failed(f"off: {[m.name for m in off]}\n{'' if off else m1.ask('meshctl node inspect --pretty m1 m2 m3')}")
+                said = [] if off else staying().ask("meshctl node inspect --format '{{.Reboot.State}}' m1 m2 m3 || true").split()
+                if len(off) > 1 or "failed" in said:
+                    raise Failed(f"off: {[m.name for m in off]}\n{staying().ask('meshctl node inspect --pretty m1 m2 m3')}")
                 for m in off:
                     rebooted.append(m)
                     m.stop()
@@ -124,6 +127,8 @@ def leader_reboots_all(m1: Server, m2: Server, m3: Server) -> None:
             over.set()
     for client in clients:
         client.result()
+    if len(acknowledged) == before:
+        raise Failed("the database has taken no row")
     if sorted(m.name for m in rebooted) != ["m1", "m2", "m3"]:
         raise Failed(f"rebooted were {[m.name for m in rebooted]}")
     check_all(m1)

@@ -132,7 +132,8 @@ static void a_failed_successor_ends_the_wait(void **state)
 static void first_image(struct md_service_spec *s)
 {
 	str_set(&s->task.container->image, "first");
-	start_first(s);
+	md_service_spec_defaults(s);
+	s->update->order = MD_ORDER_START_FIRST;
 }
 
 static void the_failed_task_of_an_update_that_was_taken_back_is_no_successor(void **state)
