@@ -320,7 +320,7 @@ lint-scripts:
 	$(Q)/usr/bin/python3 tests/links.py
 	$(Q)/usr/bin/python3 tests/typecheck.py
 # cppcheck takes minutes for all sources, so it reads those that have changed since a commit on which `make check-lint` passed.
-CPPCHECK_SINCE ?= 66a5f530
+CPPCHECK_SINCE ?= b49d1d14
 .PHONY: check-lint
 check-lint: ## lint, with cppcheck on all sources
 	$(THEN) lint CPPCHECK_SINCE=
