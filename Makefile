@@ -30,9 +30,14 @@ PKGS_REGISTRY := libcurl nettle jansson zlib
 WARN := -Wall -Wextra -Werror -Wstrict-prototypes -Wmissing-prototypes -Wshadow -Wpointer-arith \
         -Wwrite-strings -Wvla -Wundef -Wno-missing-field-initializers -Wno-missing-braces -Wno-format-truncation
 CFLAGS ?= -O2 -g
-ALL_CFLAGS := -std=gnu11 -D_GNU_SOURCE -fno-strict-aliasing -fstack-protector-strong $(WARN) $(CFLAGS) \
+# The C library checks sizes only in optimised code, and the sanitizers have checks of their own.
+FORTIFY := $(if $(SAN)$(filter -O0,$(CFLAGS)),,-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
+HARDEN  := -fPIE -fstack-protector-strong -fstack-clash-protection
+RELRO   := -Wl,-z,relro,-z,now,-z,noexecstack
+ALL_CFLAGS := -std=gnu11 -D_GNU_SOURCE -fno-strict-aliasing $(HARDEN) $(FORTIFY) $(WARN) $(CFLAGS) \
         -I. -I$(B)/gen -MMD -MP
 LDFLAGS ?= -Wl,--as-needed -pthread
+LDFLAGS += -pie $(RELRO)
 ifneq ($(SAN),)
 ALL_CFLAGS += -fsanitize=$(SAN) -fno-sanitize-recover=all -fno-omit-frame-pointer
 LDFLAGS    += -fsanitize=$(SAN)
@@ -102,7 +107,7 @@ $(B)/meshctl: $(call obj,$(CLI_SRC)) $(B)/libbase.a
 $(call obj,$(SHIM_SRC)): ALL_CFLAGS += -ffunction-sections
 $(B)/mesh-shim: $(call obj,$(SHIM_SRC))
 	@echo "  LINK  $@"; mkdir -p $(@D)
-	$(Q)$(CC) -static -pthread -Wl,--gc-sections -o $@ $(if $(SAN),-std=gnu11 -D_GNU_SOURCE -O2 -g -I. $(SHIM_SRC),$^) $(LIBS_SHIM)
+	$(Q)$(CC) -static-pie $(RELRO) -pthread -Wl,--gc-sections -o $@ $(if $(SAN),-std=gnu11 -D_GNU_SOURCE -O2 -g -I. $(SHIM_SRC),$^) $(LIBS_SHIM)
 
 $(B)/mesh-registry: $(call obj,$(REGISTRY_SRC)) $(LIBS)
 	@echo "  LINK  $@"; mkdir -p $(@D)

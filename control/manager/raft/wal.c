@@ -492,7 +492,7 @@ static int roll(struct wal *w, struct mesh_err *err)
 	if (rc)
 		return rc;
 	if (w->fd >= 0) {
-		(void)ftruncate(w->fd, (off_t)w->off); /* frees reserved space; the reader accepts zeros there too */
+		(void)!ftruncate(w->fd, (off_t)w->off); /* frees reserved space; the reader accepts zeros there too */
 		close(w->fd);
 	}
 	w->fd = fd;
