@@ -22,10 +22,10 @@ THEN = +$(Q)$(MAKE) --no-print-directory $(if $(filter -j%,$(MAKEFLAGS)),,-j"$$(
 ifneq ($(SAN),)
 B := build/san-$(subst $(comma),-,$(SAN))
 endif
-PKGS_CONTROL := libuv wolfssl nettle libmicrohttpd jansson libzstd yaml-0.1 zlib libpcre2-8
+PKGS_CONTROL := libuv wolfssl nettle libmicrohttpd jansson libzstd yaml-0.1 zlib libpcre2-8 libseccomp
 PKGS_DP      := libnl-3.0 libnl-route-3.0 libmnl libnftnl libbpf
 PKGS_CLI     := jansson yaml-0.1 smartcols
-PKGS_REGISTRY := libcurl nettle jansson zlib
+PKGS_REGISTRY := libcurl nettle jansson zlib libseccomp
 
 WARN := -Wall -Wextra -Werror -Wstrict-prototypes -Wmissing-prototypes -Wshadow -Wpointer-arith \
         -Wwrite-strings -Wvla -Wundef -Wno-missing-field-initializers -Wno-missing-braces -Wno-format-truncation
@@ -53,7 +53,7 @@ MESHD_SRC   := control/meshd/main.c $(CONTROL_SRC) $(DP_SRC) $(BASE_SRC)
 REGISTRY_SRC := $(wildcard control/helpers/registry/*.c)
 PROBER_SRC  := dataplane/probe/prober.c dataplane/probe/packet.c base/net/ip_addr.c base/net/underlay.c base/core/buf.c base/core/map.c base/core/mem.c
 SHIM_SRC    := $(filter-out control/helpers/registry/%,$(HELPER_SRC)) base/os/clock.c base/core/err.c base/os/io.c base/os/sandbox_root.c base/text/utf8.c \
-               $(PROBER_SRC)
+               base/os/channel.c base/os/confine.c $(PROBER_SRC)
 CLI_SRC     := $(call under,cli,*.c)
 BPF_SRC     := $(wildcard bpf/programs/*.bpf.c)
 BPF_HEADERS := $(call under,bpf,*.h)
@@ -76,7 +76,7 @@ libs_of   = $(shell pkg-config --libs $(1) 2>/dev/null)
 # libnl's headers stand in a folder of their own.
 ALL_CFLAGS += $(call cflags_of,libnl-3.0)
 LIBS_ALL  := $(call libs_of,$(PKGS_CONTROL) $(PKGS_DP)) -lm
-LIBS_SHIM := -lnettle -lz -lzstd
+LIBS_SHIM := -lnettle -lz -lzstd -lseccomp
 LIBS_TEST := -lcmocka -lldns -lyaml
 
 # Packages that only some targets need; daemons that come with one do not start.

@@ -24,7 +24,7 @@ ONLY = [
     (r"mux_(open|open_encoded|accept|send|forward)", r"control/rpc/", "rpc_ask, or a row in the table of calls (control/rpc/call.h)"),
     (r"net_connect", r"control/(net|rpc)/|control/meshd/.*/(session|peers|probe)_uv\.c", "rpc_dial (control/rpc/port.h)"),
     (r"uv_spawn|posix_spawnp?|popen|system|v?fork|forkpty|clone", r"base/os/spawn\.c", "child_run (control/process/child_uv.h)"),
-    (r"spawn_(start|reap)", r"control/process/", "child_run, or spawn_run off the loop"),
+    (r"spawn_(start|reap)", r"control/process/|base/os/confined\.c", "child_run, or spawn_run off the loop"),
     (r"uv_queue_work|uv_thread_create(_ex)?|pthread_create|thrd_create|thread_start", r"control/(blocking|helpers)/|base/|dataplane/",
      "work_start (control/blocking/work_uv.h)"),
 ]

@@ -182,7 +182,7 @@ def failing_reports(folder: Path, tally: Tally) -> Iterator[dict[str, str]]:
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir(parents=True, exist_ok=True)
     yield sanitizer_options(str(folder))
-    for path in sorted(folder.iterdir()):
+    for path in sorted(p for p in folder.iterdir() if p.stat().st_size):  # a confined process opens its file at its start
         print(*path.read_text(errors="replace").splitlines()[:80], sep="\n", flush=True)
         tally.failures.append(f"{path}: a sanitizer has reported an error")
 

@@ -64,7 +64,7 @@ def test_ordinary(): pass
 @pytest.mark.sanitized
 def test_marked():
     if os.environ["MESH_BUILD"].endswith("/san"):
-        open(os.environ["ASAN_OPTIONS"].split(":")[0].removeprefix("log_path=") + ".7", "w").close()
+        open(os.environ["ASAN_OPTIONS"].split(":")[0].removeprefix("log_path=") + ".7", "w").write("ERROR: of a daemon")
 """)
     p = subprocess.run([sys.executable, TESTS / "run.py", "--build", tmp_path, "--sanitized", "-k", file, "api"], env={"PATH": "/bin"},
                        capture_output=True, text=True, timeout=120)

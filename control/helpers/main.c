@@ -2,6 +2,8 @@
 /* The static binary mesh-shim is several programs, chosen by argv[0]. mesh-registry is a binary of its own. */
 #include <string.h>
 
+#include "base/os/confine.h"
+#include "base/os/confined.h"
 #if __has_include("control/features/door/helpers/supervisor/door.h")
 #include "control/features/door/helpers/acme/acme.h"
 #include "control/features/door/helpers/supervisor/door.h"
@@ -18,12 +20,20 @@
 #include "control/helpers/socket/keep.h"
 #include "dataplane/state/proxy_fds.h"
 
+static int probe_main(void)
+{
+	uint8_t left_out = (uint8_t)confine(&(struct confine){ .name = CONFINED_PROBE, .user = CONFINE_FILES });
+	return channel_send(CHANNEL_FD, &left_out, 1, NULL, 0) != 0;
+}
+
 int main(int argc, char **argv)
 {
 	const char *base = strrchr(argv[0], '/');
 	base = base ? base + 1 : argv[0];
 	if (argc > 1 && !strcmp(base, "docker-init"))
 		return init_main(argv + 1);
+	if (!strcmp(base, CONFINED_PROBE))
+		return probe_main();
 	if (!strcmp(base, "mesh-files"))
 		return files_main(argc, argv);
 	if (!strcmp(base, "mesh-layer"))

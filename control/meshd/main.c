@@ -19,6 +19,7 @@
 #include "control/meshd/cluster/cluster.h"
 #include "control/meshd/cluster/move.h"
 #include "control/meshd/cluster/tls_listeners.h"
+#include "control/meshd/confined.h"
 #include "control/meshd/loop_time.h"
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/metrics.h"
@@ -169,6 +170,7 @@ static void stopped(void *arg)
 	uv_close((uv_handle_t *)&on_int, NULL);
 	uv_close((uv_handle_t *)&on_pwr, NULL);
 	uv_close((uv_handle_t *)&stop_limit, NULL);
+	confined_close();
 	certificate_unwatch(m);
 	if (m->identity)
 		net_identity_free(TAKE(m->identity));
@@ -318,6 +320,8 @@ static int start(struct meshd *m, struct mesh_err *err)
 	if (rc)
 		return rc;
 	rc = fs_make_dirs(o->run, 0711, err);
+	if (!rc)
+		rc = confined_open(m, err);
 	if (rc)
 		return rc;
 	snprintf(cgroup, sizeof(cgroup), "/%s", o->name);

@@ -1,0 +1,135 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "base/os/confine.h"
+
+#include <errno.h>
+#include <grp.h>
+#include <linux/capability.h>
+#include <seccomp.h>
+#include <signal.h>
+#include <stdio.h>
+#include <sys/mman.h>
+#include <sys/mount.h>
+#include <sys/prctl.h>
+#include <sys/syscall.h>
+
+#include "base/core/mem.h"
+
+static const char common_calls[] =
+	"read readv write writev close poll ppoll recvfrom recvmsg sendto sendmsg "
+	"brk munmap mremap madvise futex sched_yield getpid gettid getrandom exit exit_group "
+	"clock_gettime gettimeofday time nanosleep clock_nanosleep restart_syscall "
+	"rt_sigaction rt_sigprocmask rt_sigreturn sigaltstack";
+
+/* Returns step if the kernel, or the container around meshd, does not offer it. */
+static unsigned left_out(bool done, unsigned step, const char *what)
+{
+	if (done)
+		return 0;
+	if (errno == ENOSYS || errno == EINVAL || errno == EPERM || errno == EACCES || errno == ENODEV ||
+	    errno == EOPNOTSUPP)
+		return step;
+	fprintf(stderr, "%s: cannot %s: %s\n", program_invocation_short_name, what, strerror(errno));
+	_exit(CONFINE_FAILED);
+}
+
+/* The file system is mounted nowhere, so it needs no folder on the machine and no mount namespace. */
+static bool enter_empty_root(void)
+{
+	CLEAN_CLOSE int fs = fsopen("tmpfs", FSOPEN_CLOEXEC);
+	if (fs < 0 || fsconfig(fs, FSCONFIG_SET_STRING, "mode", "0555", 0) ||
+	    fsconfig(fs, FSCONFIG_CMD_CREATE, NULL, NULL, 0))
+		return false;
+	CLEAN_CLOSE int root = fsmount(fs, FSMOUNT_CLOEXEC, MOUNT_ATTR_RDONLY);
+	return root >= 0 && !fchdir(root) && !chroot(".");
+}
+
+static bool bound_caps(uint64_t keep)
+{
+	for (int cap = 0; cap < 64 && prctl(PR_CAPBSET_READ, cap, 0, 0, 0) >= 0; cap++)
+		if (!(keep & CONFINE_CAP(cap)) && prctl(PR_CAPBSET_DROP, cap, 0, 0, 0))
+			return false;
+	return true;
+}
+
+static bool become(uid_t user)
+{
+	return !setgroups(0, NULL) && !setresgid(user, user, user) && !prctl(PR_SET_KEEPCAPS, 1, 0, 0, 0) &&
+	       !setresuid(user, user, user);
+}
+
+/* A capability that the process does not have is not asked for. */
+static bool keep_caps(uint64_t keep)
+{
+	struct __user_cap_header_struct head = { .version = _LINUX_CAPABILITY_VERSION_3 };
+	struct __user_cap_data_struct sets[2] = { 0 };
+	if (syscall(SYS_capget, &head, sets))
+		return false;
+	for (int i = 0; i < 2; i++) {
+		uint32_t kept = sets[i].permitted & (uint32_t)(keep >> 32 * i);
+		sets[i] = (struct __user_cap_data_struct){ .effective = kept, .permitted = kept };
+	}
+	return !syscall(SYS_capset, &head, sets);
+}
+
+/* A name that this architecture or this libseccomp does not know is passed over. */
+static int allow(scmp_filter_ctx filter, const char *names)
+{
+	int rc = 0;
+	for (size_t n; !rc && *(names += strspn(names, " ")); names += n) {
+		char name[40];
+		n = strcspn(names, " ");
+		snprintf(name, sizeof(name), "%.*s", (int)n, names);
+		int call = seccomp_syscall_resolve_name(name);
+		rc = call < 0 ? 0 : seccomp_rule_add(filter, SCMP_ACT_ALLOW, call, 0);
+	}
+	return rc;
+}
+
+/* With ENOSYS, the C library tries the older form of a call. */
+static bool limit_calls(const char *calls)
+{
+	const struct scmp_arg_cmp no_code = SCMP_A2(SCMP_CMP_MASKED_EQ, PROT_EXEC, 0),
+				  own = SCMP_A0(SCMP_CMP_EQ, (scmp_datum_t)getpid());
+	scmp_filter_ctx filter = seccomp_init(SCMP_ACT_ERRNO(ENOSYS));
+	int rc = filter ? seccomp_attr_set(filter, SCMP_FLTATR_API_SYSRAWRC, 1) : -ENOMEM;
+	if (!rc)
+		rc = seccomp_rule_add(filter, SCMP_ACT_ALLOW, SCMP_SYS(mmap), 1, no_code);
+	if (!rc)
+		rc = seccomp_rule_add(filter, SCMP_ACT_ALLOW, SCMP_SYS(mprotect), 1, no_code);
+	if (!rc)
+		rc = seccomp_rule_add(filter, SCMP_ACT_ALLOW, SCMP_SYS(tgkill), 1, own);
+	if (!rc)
+		rc = allow(filter, common_calls);
+	if (!rc)
+		rc = allow(filter, calls ? calls : "");
+	/* Before Linux 5.16, a filter would also turn on a defence against Spectre that slows the whole process. */
+	if (!rc)
+		(void)seccomp_attr_set(filter, SCMP_FLTATR_CTL_SSB, 1); /* Linux 4.16 does not know it */
+	if (!rc)
+		rc = seccomp_load(filter);
+	seccomp_release(filter);
+	errno = -rc;
+	return !rc;
+}
+
+/* A sanitizer has this function, which opens the file for its reports. */
+const char *__sanitizer_get_report_path(void) __attribute__((weak));
+
+unsigned confine(const struct confine *c)
+{
+	pid_t parent = getppid();
+	if (__sanitizer_get_report_path)
+		(void)__sanitizer_get_report_path();
+	(void)prctl(PR_SET_NAME, c->name, 0, 0, 0); /* it fails only for a bad address */
+	unsigned out = left_out(c->has_root || enter_empty_root(), CONFINE_FOLDER, "change its root directory");
+	out |= left_out(bound_caps(c->caps), CONFINE_CAPS, "give up capabilities");
+	out |= left_out(!c->user || become(c->user), CONFINE_USER, "change its user");
+	out |= left_out(keep_caps(c->caps) && !prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0), CONFINE_CAPS,
+	                "give up capabilities");
+	/* Other processes of that user cannot read this one's memory then. */
+	out |= left_out(!prctl(PR_SET_DUMPABLE, 0, 0, 0, 0), CONFINE_USER, "hide its memory");
+	/* A change of the user clears this setting. */
+	if (!c->outlives && (prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0) || getppid() != parent))
+		_exit(CONFINE_FAILED);
+	return out | left_out(limit_calls(c->calls), CONFINE_CALLS, "limit its system calls");
+}

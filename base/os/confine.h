@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role:   takes a process's rights away before it reads foreign bytes: its user, its capabilities, its root directory
+ *         and all system calls but a list. docs/operations/security.md has a row for each such process.
+ * Thread: the process has only one when it calls confine. Threads and children that come later are confined too.
+ * Errors: a step that this kernel does not offer is left out. Any other failure ends the process with CONFINE_FAILED.
+ */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+/* Debian and systemd give none of these numbers to an account, and containers with 65536 users have them. */
+enum confine_user {
+	CONFINE_ROOT,
+	CONFINE_DNS = 65520,
+	CONFINE_TLS,
+	CONFINE_METRICS,
+	CONFINE_WEBHOOKS,
+	CONFINE_REGISTRY,
+	CONFINE_DATAGRAMS,
+	CONFINE_FILES,
+};
+
+#define CONFINE_FAILED 125
+#define CONFINE_CAP(number) (1ULL << (number))
+#define CONFINE_EPOLL "epoll_create1 epoll_ctl epoll_wait epoll_pwait "
+
+struct confine {
+	const char *name; /* as ps shows it */
+	uid_t user;       /* also its group */
+	uint64_t caps;    /* CONFINE_CAP of those that it keeps */
+	bool has_root;    /* it keeps its root directory; otherwise it gets an empty one */
+	bool outlives;    /* it goes on when the thread that started it ends */
+	/*
+	 * System calls, with blanks between them. Every process may use memory, clocks and its own signals, and read, write,
+	 * poll and close its descriptors. No memory becomes executable unless "mmap" is named. Other calls fail with ENOSYS.
+	 */
+	const char *calls;
+};
+
+enum confine_step { CONFINE_USER = 1, CONFINE_CAPS = 2, CONFINE_FOLDER = 4, CONFINE_CALLS = 8 };
+/* Returns the steps that were left out. */
+unsigned confine(const struct confine *c);
