@@ -20,6 +20,7 @@
 #include "base/core/version.h"
 #include "control/net/ca.h"
 #include "control/model/wire/wire.h"
+#include "control/net/confined/process.h"
 
 enum { JOINS_AT_ONCE = 8, LINE_MAX_BYTES = 64 };
 
@@ -230,6 +231,7 @@ static void on_input(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
 
 int main(int argc, char **argv)
 {
+	tls_process_enter();
 	uv_pipe_t in;
 
 	if (argc != 4 || atoi(argv[3]) < 1)

@@ -36,6 +36,7 @@
 #include "control/meshd/worker/outcomes.h"
 #include "control/meshd/worker/port.h"
 #include "control/meshd/worker/session.h"
+#include "control/net/confined/process.h"
 
 static struct meshd daemon_;
 /* A stop that takes longer than this ends the process without waiting. */
@@ -399,6 +400,7 @@ static void give_memory_back(void)
 
 int main(int argc, char **argv)
 {
+	tls_process_enter();
 	struct meshd *m = &daemon_;
 	static struct options o; /* its lists live as long as the process */
 	struct mesh_err err = { 0 };

@@ -1,8 +1,14 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Role: shared by net_uv.c (connections) and listen_uv.c (listeners). Internal to control/net. */
+/* Role: shared by net_uv.c (connections), handshake_uv.c (their start) and listen_uv.c (listeners). Internal to control/net. */
 #pragma once
 
+#include "control/net/frame.h"
 #include "control/net/net.h"
+#include "control/net/preface.h"
+#include "control/net/tls.h"
+#include "control/net/tls_process.h"
+
+#define CONN_ADDRS_MAX 4
 
 /* Called once the peer's certificate is verified: fills ops and arg, or refuses with a code. */
 typedef int (*conn_accept_fn)(struct net_listener *l, const struct net_peer *peer, const struct net_conn_ops **ops,
@@ -13,8 +19,82 @@ struct conn_owner_ops {
 	void (*gone)(struct net_listener *l, struct net_conn *c, const struct mesh_err *err);
 };
 
+enum conn_state {
+	CONN_RESOLVING,
+	CONN_CONNECTING,
+	CONN_HANDSHAKE,
+	CONN_HELLO,
+	CONN_OPEN,
+	CONN_DRAINING,
+	CONN_CLOSED,
+};
+
+struct net_conn {
+	uv_loop_t *loop;
+	uv_tcp_t tcp;
+	uv_pipe_t pipe;      /* to the confined process */
+	uv_stream_t *stream; /* tcp or pipe */
+	uv_timer_t timer;
+	uv_idle_t kick; /* calls advance and flush on the next turn of the loop */
+	uv_getaddrinfo_t gai;
+	uv_connect_t connect;
+	uv_write_t write;
+	uv_shutdown_t shut;
+	unsigned busy; /* open handles and running requests */
+	unsigned refs;
+
+	enum conn_state state;
+	bool server, paused, full, writing, shutting, notified, tcp_open;
+	struct net_identity *id;
+	unsigned trusted_in; /* generation of id at the last check of the peer's certificate */
+	struct tls tls;
+	struct preface preface;
+	bool wrapped, proved;        /* this end's preface is sent; the other's has held */
+	bool older;                  /* the server knows no preface */
+	struct tls_process *process; /* NULL: TLS runs here */
+	struct mesh_err process_err; /* why that has ended */
+	struct bytes cert;           /* of the other end */
+	struct frame_wr plain;       /* frames not yet encrypted */
+	struct buf flight;           /* being written by uv_write */
+	struct frame_rd frames;
+	struct sockaddr_storage addrs[CONN_ADDRS_MAX];
+	unsigned addrs_n, addr_next;
+	uint16_t port;
+	char expect[MESH_ID_LEN + 1];
+	char target[280]; /* address as given, for messages */
+	struct net_peer peer;
+	struct mesh_err err;
+	char *early;                   /* why the peer may only renew its certificate; NULL: it is valid */
+	struct net_listener *listener; /* until accepted */
+	const struct conn_owner_ops *owner;
+	unsigned dead_ms; /* net_patience; 0: the default */
+	const struct net_conn_ops *ops;
+	void *arg;
+};
+
+/* ---- net_uv.c ---- */
+
 /* Accepts one connection from the listening socket. */
 int conn_accept(uv_loop_t *loop, uv_stream_t *server, struct net_identity *id, struct net_listener *l,
                 const struct conn_owner_ops *owner, struct net_conn **out) MESH_MUST_CHECK;
 /* Closes at once, without telling the other end. */
 void conn_abort(struct net_conn *c);
+/* Closes because of an error found here, and sends the reason to the other end. */
+void conn_refuse(struct net_conn *c, const struct mesh_err *why);
+/* The other end or the network has closed the connection. An earlier error is kept. */
+void conn_lost(struct net_conn *c, const struct mesh_err *why);
+void conn_lost_uv(struct net_conn *c, int status);
+/* Starts to read from c->stream. */
+void conn_read(struct net_conn *c);
+/* Handles what was read, and sends what is queued, in the next turn of the loop. */
+void conn_kick(struct net_conn *c);
+/* If this client still waits for a preface, connects again as to a node of an earlier release, and returns true. */
+bool conn_call_older(struct net_conn *c);
+
+/* ---- handshake_uv.c ---- */
+
+/* TCP is connected. */
+void conn_begin(struct net_conn *c);
+/* Goes on with what has been read, until the state is CONN_HELLO. */
+void conn_shake_hands(struct net_conn *c);
+int conn_take_hello(struct net_conn *c, const struct frame *f, struct mesh_err *err) MESH_MUST_CHECK;

@@ -7,6 +7,7 @@
 #include "base/os/clock.h"
 #include "base/os/log.h"
 #include "base/core/mem.h"
+#include "control/net/ecdsa.h"
 #include "control/net/x509.h"
 
 #define KEY_DER_MAX 256
@@ -121,6 +122,43 @@ bool crypto_key_matches(struct crypto_key *k, const uint8_t *spki, size_t n)
 	          wc_ecc_export_x963(&pub, b, &nb) == 0 && na == nb && memcmp(a, b, na) == 0;
 	wc_ecc_free(&pub);
 	return ok;
+}
+
+int ecdsa_from_sec1(const struct bytes *key, uint8_t secret[ECDSA_BYTES / 2], struct mesh_err *err)
+{
+	struct crypto_key k;
+	word32 n = ECDSA_BYTES / 2;
+	int rc = crypto_key_load(&k, key, err);
+	if (!rc && (rc = wc_ecc_export_private_only(&k.ecc, secret, &n)))
+		rc = crypto_fail(err, rc, "private key");
+	crypto_key_fini(&k);
+	return rc;
+}
+
+void ecdsa_from_der(const uint8_t *der, size_t n, uint8_t signature[ECDSA_BYTES])
+{
+	uint8_t r[ECDSA_DER_MAX], s[ECDSA_DER_MAX];
+	word32 rn = sizeof(r), sn = sizeof(s);
+	memset(signature, 0, ECDSA_BYTES);
+	if (!n || n > ECDSA_DER_MAX || wc_ecc_sig_to_rs(der, (word32)n, r, &rn, s, &sn) || rn > ECDSA_BYTES / 2 ||
+	    sn > ECDSA_BYTES / 2)
+		return;
+	memcpy(signature + ECDSA_BYTES / 2 - rn, r, rn);
+	memcpy(signature + ECDSA_BYTES - sn, s, sn);
+}
+
+void ecdsa_from_spki(const uint8_t *spki, size_t n, uint8_t point[ECDSA_BYTES])
+{
+	ecc_key key;
+	uint8_t x963[1 + ECDSA_BYTES];
+	word32 len = sizeof(x963);
+	crypto_init();
+	memset(point, 0, ECDSA_BYTES);
+	if (wc_ecc_init(&key))
+		return;
+	if (!crypto_public_load(&key, spki, n, NULL) && !wc_ecc_export_x963(&key, x963, &len) && len == sizeof(x963))
+		memcpy(point, x963 + 1, ECDSA_BYTES);
+	wc_ecc_free(&key);
 }
 
 static int put_date(byte *out, int64_t ns)

@@ -105,18 +105,15 @@ static void on_open(void *arg, struct net_conn *c, const struct net_peer *peer)
 static int take_root(struct join *j, const uint8_t *p, size_t n)
 {
 	struct bytes root = { (uint8_t *)p, n };
-	struct x509_info info;
 	struct net_identity *pinned;
-	int rc = x509_parse(p, n, &info, &j->err);
-	if (rc)
-		return mesh_wrap(&j->err, rc, "root certificate of the other end");
-	if (!ca_token_pins(j->token, &root))
+	/* The token has the digest of one certificate, so nothing may follow that. */
+	if (x509_first(p, n) != n || !ca_token_pins(j->token, &root))
 		return mesh_fail(
 			&j->err, MESH_E_INVALID,
 			"the join token belongs to another cluster, or the root was rotated since (it does not "
 			"match the root certificate of %s; see swarm join-token)",
 			net_peer_of(j->conn)->addr);
-	rc = net_identity_pinned(&root, &pinned, &j->err);
+	int rc = net_identity_pinned(&root, &pinned, &j->err);
 	if (rc)
 		return rc;
 	bytes_set(&j->root, p, n);

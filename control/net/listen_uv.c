@@ -8,7 +8,7 @@
 #include "control/net/conn_uv.h"
 
 #define BACKLOG 128
-/* Limit of handshakes in progress; a connection above it is closed at once. */
+/* Limit of handshakes in progress. */
 #define PENDING_MAX 256
 
 struct net_listener {
@@ -68,6 +68,23 @@ static void on_gone(struct net_listener *l, struct net_conn *c, const struct mes
 
 static const struct conn_owner_ops owner_ops = { .accept = on_verified, .gone = on_gone };
 
+/* Strangers who only connect cannot keep nodes out: the oldest connection without a proof goes, which may be the new one. */
+static void make_room(struct net_listener *l)
+{
+	struct net_conn *oldest = NULL;
+	size_t open = 0;
+	for (size_t i = 0; i < l->pending.len; i++) {
+		struct net_conn *c = l->pending.data[i];
+		if (c->state == CONN_CLOSED)
+			continue;
+		open++;
+		if (!oldest && !c->proved)
+			oldest = c;
+	}
+	if (open > PENDING_MAX && oldest)
+		conn_abort(oldest);
+}
+
 static void on_connection(uv_stream_t *s, int status)
 {
 	struct net_listener *l = s->data;
@@ -80,8 +97,7 @@ static void on_connection(uv_stream_t *s, int status)
 		return;
 	}
 	vec_push(&l->pending, c);
-	if (l->pending.len > PENDING_MAX)
-		conn_abort(c);
+	make_room(l);
 }
 
 static void on_listener_closed(uv_handle_t *h)

@@ -6,6 +6,8 @@
  *          NET_FRAME_MAX bytes; a larger one, or bad framing, closes the connection with a reason.
  * Trust:   both ends present a certificate of the cluster's CA, with cluster, node and role. A server also accepts a
  *          client without one, which may then only send join frames (net_peer.anonymous).
+ * Preface: TLS runs in this process only with nodes that have signed their first flight (preface.h). Any other connection
+ *          has a confined process (tls_process.h), so a program must call tls_process_enter first.
  * Hello:   a TLS alert cannot say why a certificate is refused. So each end verifies the other's certificate right
  *          after the TLS handshake, before it uses any data, and answers with NET_HELLO or NET_ERROR. on_open is called
  *          after both have sent NET_HELLO.

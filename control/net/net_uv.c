@@ -13,13 +13,9 @@
 #include "base/core/mem.h"
 #include "control/loop/handle_uv.h"
 #include "control/net/conn_uv.h"
-#include "control/net/frame.h"
-#include "control/net/tls.h"
-#include "control/net/x509.h"
 
 #define CONNECT_MS 10000
 #define DRAIN_MS 5000
-#define CLOCKS_AGREE_S 3600
 #define ANONYMOUS_MS 30000
 /*
  * Handshakes come in bursts, for instance when a manager restarts. After this time without one, their cached tables are
@@ -33,58 +29,7 @@
 /* Limit of encrypted bytes that the kernel has not taken yet. */
 #define CIPHER_MAX_BYTES (256u << 10)
 #define RECORD_BYTES (16u << 10)
-/* A client without a certificate cannot make this node allocate NET_FRAME_MAX. */
-#define ANONYMOUS_FRAME_MAX (64u << 10)
-#define ADDRS_MAX 4
-#define HELLO_MIN 1
-#define HELLO_MAX 1
 
-enum conn_state {
-	CONN_RESOLVING,
-	CONN_CONNECTING,
-	CONN_HANDSHAKE,
-	CONN_HELLO,
-	CONN_OPEN,
-	CONN_DRAINING,
-	CONN_CLOSED,
-};
-
-struct net_conn {
-	uv_loop_t *loop;
-	uv_tcp_t tcp;
-	uv_timer_t timer;
-	uv_idle_t kick; /* calls advance and flush on the next turn of the loop */
-	uv_getaddrinfo_t gai;
-	uv_connect_t connect;
-	uv_write_t write;
-	uv_shutdown_t shut;
-	unsigned busy; /* open handles and running requests */
-	unsigned refs;
-
-	enum conn_state state;
-	bool server, paused, full, writing, shutting, notified, tcp_open;
-	struct net_identity *id;
-	unsigned trusted_in; /* generation of id at the last check of the peer's certificate */
-	struct tls tls;
-	struct frame_wr plain; /* frames not yet encrypted */
-	struct buf flight;     /* being written by uv_write */
-	struct frame_rd frames;
-	struct sockaddr_storage addrs[ADDRS_MAX];
-	unsigned addrs_n, addr_next;
-	uint16_t port;
-	char expect[MESH_ID_LEN + 1];
-	char target[280]; /* address as given, for messages */
-	struct net_peer peer;
-	struct mesh_err err;
-	char *early;                   /* why the peer may only renew its certificate; NULL: it is valid */
-	struct net_listener *listener; /* until accepted */
-	const struct conn_owner_ops *owner;
-	unsigned dead_ms; /* net_patience; 0: the default */
-	const struct net_conn_ops *ops;
-	void *arg;
-};
-
-static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b);
 static void advance(struct net_conn *c);
 static void flush(struct net_conn *c);
 static void try_next_addr(struct net_conn *c);
@@ -100,6 +45,7 @@ static void conn_free(struct net_conn *c)
 {
 	free(TAKE(c->early));
 	tls_fini(&c->tls);
+	bytes_set(&c->cert, NULL, 0);
 	frame_rd_fini(&c->frames);
 	frame_wr_fini(&c->plain);
 	buf_fini(&c->flight);
@@ -131,8 +77,11 @@ static void destroy(struct net_conn *c)
 	c->state = CONN_CLOSED;
 	if (c->gai.data)
 		(void)uv_cancel((uv_req_t *)&c->gai); /* if it runs already, its callback still comes */
+	tls_process_close(TAKE(c->process));
 	if (c->tcp_open)
 		uv_close((uv_handle_t *)&c->tcp, on_handle_closed);
+	if (c->stream == (uv_stream_t *)&c->pipe)
+		uv_close((uv_handle_t *)&c->pipe, on_handle_closed);
 	uv_close((uv_handle_t *)&c->timer, on_handle_closed);
 	uv_close((uv_handle_t *)&c->kick, on_handle_closed);
 }
@@ -162,7 +111,7 @@ static void on_kick(uv_idle_t *h)
 	flush(c);
 }
 
-static void kick(struct net_conn *c)
+void conn_kick(struct net_conn *c)
 {
 	if (c->state != CONN_CLOSED)
 		uv_idle_start(&c->kick, on_kick);
@@ -173,9 +122,9 @@ static void drain(struct net_conn *c)
 	c->state = CONN_DRAINING;
 	/* Keep reading, to notice when the other end closes. If that fails, the timer ends it. */
 	if (c->paused)
-		(void)uv_read_start((uv_stream_t *)&c->tcp, handle_read_buffer, on_read);
+		conn_read(c);
 	uv_timer_start(&c->timer, on_timer, DRAIN_MS, 0);
-	kick(c);
+	conn_kick(c);
 }
 
 static void put_error(struct net_conn *c, const struct mesh_err *why)
@@ -185,8 +134,7 @@ static void put_error(struct net_conn *c, const struct mesh_err *why)
 	frame_wr_put(&c->plain, FRAME_BULK, NET_ERROR, 0, body.data, body.len); /* behind all queued data */
 }
 
-/* Closes the connection because of an error found here, and sends the reason to the other end. */
-static void refuse(struct net_conn *c, const struct mesh_err *why)
+void conn_refuse(struct net_conn *c, const struct mesh_err *why)
 {
 	if (c->state >= CONN_DRAINING)
 		return;
@@ -199,8 +147,7 @@ static void refuse(struct net_conn *c, const struct mesh_err *why)
 	drain(c);
 }
 
-/* The other end or the network has closed the connection. An earlier error is kept. */
-static void lost(struct net_conn *c, const struct mesh_err *why)
+void conn_lost(struct net_conn *c, const struct mesh_err *why)
 {
 	if (!c->err.code && c->state < CONN_DRAINING) {
 		c->err = *why;
@@ -209,16 +156,18 @@ static void lost(struct net_conn *c, const struct mesh_err *why)
 	destroy(c);
 }
 
-static void lost_uv(struct net_conn *c, int status)
+void conn_lost_uv(struct net_conn *c, int status)
 {
 	struct mesh_err e = { 0 };
-	if (status == UV_EOF)
+	if (c->process_err.code)
+		e = c->process_err;
+	else if (status == UV_EOF)
 		(void)mesh_fail(&e, MESH_E_CLOSED,
 		                c->state < CONN_OPEN ? "the other end hung up during the TLS handshake"
 		                                     : "the other end closed the connection");
 	else
 		(void)mesh_fail(&e, status, "connection lost");
-	lost(c, &e);
+	conn_lost(c, &e);
 }
 
 /* ---- writing ----------------------------------------------------------------------------------- */
@@ -245,7 +194,7 @@ static void encrypt_some(struct net_conn *c)
 		if (!n)
 			return;
 		if (tls_write(&c->tls, p, n, &e)) {
-			lost(c, &e);
+			conn_lost(c, &e);
 			return;
 		}
 	}
@@ -266,8 +215,7 @@ static void finish_drain(struct net_conn *c)
 {
 	if (!c->notified) {
 		c->notified = true;
-		if (c->tls.ssl)
-			tls_shutdown(&c->tls);
+		tls_shutdown(&c->tls);
 		if (c->tls.out.len)
 			return;
 	}
@@ -275,7 +223,7 @@ static void finish_drain(struct net_conn *c)
 		return;
 	c->shutting = true;
 	c->shut.data = c;
-	if (uv_shutdown(&c->shut, (uv_stream_t *)&c->tcp, on_shutdown)) {
+	if (uv_shutdown(&c->shut, c->stream, on_shutdown)) {
 		destroy(c);
 		return;
 	}
@@ -289,7 +237,7 @@ static void on_written(uv_write_t *w, int status)
 	trim(&c->flight);
 	if (c->state != CONN_CLOSED) {
 		if (status)
-			lost_uv(c, status);
+			conn_lost_uv(c, status);
 		else
 			flush(c);
 	}
@@ -303,9 +251,9 @@ static void start_write(struct net_conn *c)
 	c->tls.out = empty;
 	uv_buf_t b = uv_buf_init((char *)c->flight.data, (unsigned)c->flight.len);
 	c->write.data = c;
-	int rc = uv_write(&c->write, (uv_stream_t *)&c->tcp, &b, 1, on_written);
+	int rc = uv_write(&c->write, c->stream, &b, 1, on_written);
 	if (rc) {
-		lost_uv(c, rc);
+		conn_lost_uv(c, rc);
 		return;
 	}
 	c->writing = true;
@@ -316,7 +264,7 @@ static void flush(struct net_conn *c)
 {
 	if (c->state < CONN_HANDSHAKE || c->state == CONN_CLOSED)
 		return;
-	if (c->state >= CONN_HELLO && c->tls.ssl)
+	if (c->state >= CONN_HELLO)
 		encrypt_some(c);
 	if (c->writing || c->state == CONN_CLOSED)
 		return;
@@ -345,16 +293,16 @@ bool net_send(struct net_conn *c, uint16_t type, uint32_t stream, const void *p,
 	if (n > NET_FRAME_MAX) {
 		(void)mesh_fail(&e, MESH_E_PROTOCOL, "this node would send a frame of %zu bytes, %u are allowed", n,
 		                NET_FRAME_MAX);
-		refuse(c, &e);
+		conn_refuse(c, &e);
 		return false;
 	}
 	if (queued(c) + n > SEND_MAX_BYTES) {
 		(void)mesh_fail(&e, MESH_E_EXHAUSTED, "the other end does not read: %zu bytes wait for it", queued(c));
-		lost(c, &e);
+		conn_lost(c, &e);
 		return false;
 	}
 	frame_wr_put(&c->plain, lane_of(type), type, stream, p, n);
-	kick(c);
+	conn_kick(c);
 	if (queued(c) > SEND_HIGH_BYTES)
 		c->full = true;
 	return !c->full;
@@ -367,8 +315,10 @@ static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
 	struct net_conn *c = s->data;
 	if (c->state == CONN_CLOSED || n == 0)
 		return;
+	if (n == UV_EOF && conn_call_older(c))
+		return;
 	if (n < 0) {
-		lost_uv(c, (int)n);
+		conn_lost_uv(c, (int)n);
 		return;
 	}
 	if (c->state == CONN_DRAINING)
@@ -378,64 +328,11 @@ static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
 	flush(c);
 }
 
-static bool between_managers(const struct net_conn *c)
+void conn_read(struct net_conn *c)
 {
-	return c->peer.manager && net_identity_self(c->id)->manager;
-}
-
-/* A certificate that has not begun comes from a manager whose clock was ahead. Its node needs another one. */
-static int check_peer(struct net_conn *c, const struct bytes *der, struct mesh_err *e)
-{
-	struct x509_info info;
-	int64_t now = clock_wall_ns();
-	int rc = net_identity_check(c->id, der->p, der->n, now, &c->peer, e);
-	if (!rc || !net_identity_renews_early(c->id) || x509_parse(der->p, der->n, &info, NULL) ||
-	    info.not_before <= now || net_identity_check(c->id, der->p, der->n, info.not_before, &c->peer, NULL))
-		return rc;
-	if (!c->server && !between_managers(c))
-		return rc;
-	c->early = xstrdup(e->msg);
-	*e = (struct mesh_err){ 0 };
-	return 0;
-}
-
-static void verify(struct net_conn *c)
-{
-	struct bytes der = { 0 };
-	struct mesh_err e = { 0 };
-	int rc = 0;
-	c->state = CONN_HELLO;
-	c->trusted_in = net_identity_generation(c->id);
-	tls_peer_cert(&c->tls, &der);
-	if (der.n)
-		rc = check_peer(c, &der, &e);
-	else if (c->server)
-		c->peer.anonymous = true;
-	else
-		rc = mesh_fail(&e, MESH_E_TLS, "the other end presented no certificate");
-	free(der.p);
-	if (!rc && !strcmp(c->expect, NET_EXPECT_MANAGER) && !c->peer.manager)
-		rc = mesh_fail(&e, MESH_E_TLS, "node %s is not a manager", c->peer.node.s);
-	else if (!rc && c->expect[0] && strcmp(c->expect, NET_EXPECT_MANAGER) && strcmp(c->expect, c->peer.node.s))
-		rc = mesh_fail(&e, MESH_E_TLS, "node %s answers where node %s was expected", c->peer.node.s, c->expect);
-	if (!rc && c->listener) {
-		rc = c->owner->accept(c->listener, &c->peer, &c->ops, &c->arg);
-		if (rc)
-			(void)mesh_fail(&e, rc, "connection refused by node");
-		else
-			c->listener = NULL;
-	}
-	if (rc) {
-		refuse(c, &e);
-		return;
-	}
-	frame_rd_init(&c->frames, c->peer.anonymous ? ANONYMOUS_FRAME_MAX : NET_FRAME_MAX);
-	CLEAN_BUF struct buf hello = { 0 };
-	buf_put_u16(&hello, HELLO_MIN);
-	buf_put_u16(&hello, HELLO_MAX);
-	if (between_managers(c))
-		buf_put_u64(&hello, (uint64_t)(clock_wall_ns() / NS_PER_SEC));
-	frame_wr_put(&c->plain, FRAME_URGENT, NET_HELLO, 0, hello.data, hello.len);
+	int rc = uv_read_start(c->stream, handle_read_buffer, on_read);
+	if (rc)
+		conn_lost_uv(c, rc);
 }
 
 static void got_error(struct net_conn *c, const struct frame *f)
@@ -445,40 +342,18 @@ static void got_error(struct net_conn *c, const struct frame *f)
 	struct mesh_err out = e;
 	if (c->state == CONN_HELLO)
 		(void)mesh_wrap(&out, e.code, "refused this node");
-	lost(c, &out);
-}
-
-/* Does the rest of a hello hold a time that is about the one here? Earlier releases send none. */
-static bool clocks_agree(struct rd r)
-{
-	uint64_t there = rd_u64(&r), here = (uint64_t)(clock_wall_ns() / NS_PER_SEC);
-	return !r.bad && (there > here ? there - here : here - there) <= CLOCKS_AGREE_S;
+	conn_lost(c, &out);
 }
 
 static void got_hello(struct net_conn *c, const struct frame *f)
 {
-	struct rd r = rd_of(f->p, f->n);
 	struct mesh_err e = { 0 };
-	unsigned min = rd_u16(&r), max = rd_u16(&r);
-	/* Managers need each other to get new certificates. If both clocks agree, the wrong one was the signer's. */
-	if (c->early && between_managers(c) && clocks_agree(r))
-		free(TAKE(c->early));
-	if (r.bad || min > max)
-		(void)mesh_fail(&e, MESH_E_PROTOCOL, "malformed hello");
-	else if (min > HELLO_MAX || max < HELLO_MIN)
-		(void)mesh_fail(&e, MESH_E_VERSION, "protocol versions %u to %u, this node speaks %d to %d", min, max,
-		                HELLO_MIN, HELLO_MAX);
-	else if (c->early && !c->server)
-		(void)mesh_fail(&e, MESH_E_TLS, "%s", c->early);
-	if (e.code) {
-		refuse(c, &e);
+	if (conn_take_hello(c, f, &e)) {
+		conn_refuse(c, &e);
 		return;
 	}
 	c->state = CONN_OPEN;
-	if (c->server && c->peer.anonymous)
-		uv_timer_start(&c->timer, on_timer, ANONYMOUS_MS, 0);
-	else
-		uv_timer_start(&c->timer, on_timer, SETTLE_MS, 0);
+	uv_timer_start(&c->timer, on_timer, c->server && c->peer.anonymous ? ANONYMOUS_MS : SETTLE_MS, 0);
 	c->ops->on_open(c->arg, c, &c->peer);
 }
 
@@ -490,15 +365,11 @@ static bool may_join_only(const struct frame *f)
 /* Checks the peer's certificate again after the trusted roots changed. */
 static bool still_trusted(struct net_conn *c)
 {
-	struct bytes der = { 0 };
 	unsigned now = net_identity_generation(c->id);
 	if (c->trusted_in == now || c->peer.anonymous)
 		return true;
 	c->trusted_in = now;
-	tls_peer_cert(&c->tls, &der);
-	bool trusted = der.n && net_identity_trusts(c->id, &der);
-	bytes_set(&der, NULL, 0);
-	return trusted;
+	return net_identity_trusts(c->id, &c->cert);
 }
 
 static void got_frame(struct net_conn *c, const struct frame *f)
@@ -521,7 +392,7 @@ static void got_frame(struct net_conn *c, const struct frame *f)
 	else
 		c->ops->on_frame(c->arg, c, f->type, f->stream, f->p, f->n);
 	if (e.code)
-		refuse(c, &e);
+		conn_refuse(c, &e);
 }
 
 static bool reading(const struct net_conn *c)
@@ -536,7 +407,7 @@ static void read_frames(struct net_conn *c)
 	while (reading(c)) {
 		int rc = frame_rd_next(&c->frames, &f, &e);
 		if (rc < 0) {
-			refuse(c, &e);
+			conn_refuse(c, &e);
 			return;
 		}
 		if (rc > 0) {
@@ -547,9 +418,9 @@ static void read_frames(struct net_conn *c)
 		if (rc == 0)
 			return;
 		if (rc == MESH_E_CLOSED)
-			lost(c, &e);
+			conn_lost(c, &e);
 		else if (rc < 0)
-			refuse(c, &e);
+			conn_refuse(c, &e);
 		else
 			frame_rd_commit(&c->frames, (size_t)rc);
 	}
@@ -557,14 +428,8 @@ static void read_frames(struct net_conn *c)
 
 static void advance(struct net_conn *c)
 {
-	if (c->state == CONN_HANDSHAKE) {
-		struct mesh_err e = { 0 };
-		int rc = tls_handshake(&c->tls, &e);
-		if (rc < 0)
-			refuse(c, &e);
-		else if (rc > 0)
-			verify(c);
-	}
+	if (c->state == CONN_HANDSHAKE)
+		conn_shake_hands(c);
 	read_frames(c);
 }
 
@@ -573,7 +438,7 @@ void net_pause(struct net_conn *c)
 	if (c->paused || c->state >= CONN_DRAINING)
 		return;
 	c->paused = true;
-	uv_read_stop((uv_stream_t *)&c->tcp);
+	uv_read_stop(c->stream);
 }
 
 void net_resume(struct net_conn *c)
@@ -581,11 +446,9 @@ void net_resume(struct net_conn *c)
 	if (!c->paused || c->state >= CONN_DRAINING)
 		return;
 	c->paused = false;
-	int rc = uv_read_start((uv_stream_t *)&c->tcp, handle_read_buffer, on_read);
-	if (rc)
-		lost_uv(c, rc);
+	conn_read(c);
 	/* Handle data that was received before the pause. */
-	kick(c);
+	conn_kick(c);
 }
 
 /* ---- connecting -------------------------------------------------------------------------------- */
@@ -618,6 +481,7 @@ static void tcp_init(struct net_conn *c)
 {
 	(void)uv_tcp_init(c->loop, &c->tcp); /* without a domain it opens nothing that could fail */
 	c->tcp.data = c;
+	c->stream = (uv_stream_t *)&c->tcp;
 	c->tcp_open = true;
 	c->busy++;
 }
@@ -654,23 +518,12 @@ static void tune(struct net_conn *c)
 static void start_tls(struct net_conn *c)
 {
 	struct sockaddr_storage ss = { 0 };
-	struct mesh_err e = { 0 };
 	int len = sizeof(ss);
 	tune(c);
 	if (!uv_tcp_getpeername(&c->tcp, (struct sockaddr *)&ss, &len))
 		format_addr((struct sockaddr *)&ss, c->peer.addr);
 	c->state = CONN_HANDSHAKE;
-	int rc = tls_init(&c->tls, c->id, c->server, &e);
-	if (rc) {
-		lost(c, &e);
-		return;
-	}
-	rc = uv_read_start((uv_stream_t *)&c->tcp, handle_read_buffer, on_read);
-	if (rc) {
-		lost_uv(c, rc);
-		return;
-	}
-	kick(c);
+	conn_begin(c);
 }
 
 static void on_connected(uv_connect_t *r, int status)
@@ -683,7 +536,7 @@ static void on_connected(uv_connect_t *r, int status)
 			try_next_addr(c);
 		else {
 			struct mesh_err e = MESH_ERR(status, "cannot connect");
-			lost(c, &e);
+			conn_lost(c, &e);
 		}
 	}
 	release(c);
@@ -698,7 +551,7 @@ static void connect_now(struct net_conn *c)
 	int rc = uv_tcp_connect(&c->connect, &c->tcp, sa, on_connected);
 	if (rc) {
 		struct mesh_err e = MESH_ERR(rc, "cannot connect");
-		lost(c, &e);
+		conn_lost(c, &e);
 		return;
 	}
 	c->busy++;
@@ -718,18 +571,30 @@ static void try_next_addr(struct net_conn *c)
 	uv_close((uv_handle_t *)&c->tcp, on_old_tcp_closed);
 }
 
+bool conn_call_older(struct net_conn *c)
+{
+	if (c->server || c->state != CONN_HANDSHAKE || c->proved)
+		return false;
+	tls_fini(&c->tls);
+	c->older = true;
+	c->state = CONN_CONNECTING;
+	c->addr_next--;
+	try_next_addr(c);
+	return true;
+}
+
 static void on_resolved(uv_getaddrinfo_t *r, int status, struct addrinfo *list)
 {
 	struct net_conn *c = r->data;
 	r->data = NULL;
 	if (c->state == CONN_RESOLVING && !status) {
-		for (struct addrinfo *a = list; a && c->addrs_n < ADDRS_MAX; a = a->ai_next)
+		for (struct addrinfo *a = list; a && c->addrs_n < CONN_ADDRS_MAX; a = a->ai_next)
 			if (a->ai_addrlen <= sizeof(c->addrs[0]))
 				memcpy(&c->addrs[c->addrs_n++], a->ai_addr, a->ai_addrlen);
 		connect_now(c);
 	} else if (c->state == CONN_RESOLVING) {
 		struct mesh_err e = MESH_ERR(MESH_E_NOT_FOUND, "cannot find the address: %s", uv_strerror(status));
-		lost(c, &e);
+		conn_lost(c, &e);
 	}
 	uv_freeaddrinfo(list);
 	release(c);
@@ -828,7 +693,7 @@ void net_patience(struct net_conn *c, unsigned ms)
 
 void net_give_up(struct net_conn *c, const struct mesh_err *why)
 {
-	lost(c, why);
+	conn_lost(c, why);
 }
 
 const struct net_peer *net_peer_of(const struct net_conn *c)

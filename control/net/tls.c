@@ -78,13 +78,19 @@ int tls_init_ctx(struct tls *t, WOLFSSL_CTX *ctx, struct mesh_err *err)
 	return 0;
 }
 
+int tls_offer(struct tls *t, const char *name, struct mesh_err *err)
+{
+	/* The library's default, P-256, takes twice as long. */
+	if (wolfSSL_UseKeyShare(t->ssl, WOLFSSL_ECC_X25519) != WOLFSSL_SUCCESS ||
+	    (*name && wolfSSL_UseSNI(t->ssl, WOLFSSL_SNI_HOST_NAME, name, (word16)strlen(name)) != WOLFSSL_SUCCESS))
+		return mesh_fail(err, MESH_E_TLS, "a TLS session cannot be made");
+	return 0;
+}
+
 int tls_init(struct tls *t, struct net_identity *id, bool server, struct mesh_err *err)
 {
 	int rc = tls_init_ctx(t, net_identity_ctx(id, server), err);
-	/* Offer an X25519 key share. The library's default, P-256, takes twice as long. */
-	if (!rc && !server)
-		(void)wolfSSL_UseKeyShare(t->ssl, WOLFSSL_ECC_X25519);
-	return rc;
+	return rc || server ? rc : tls_offer(t, TLS_SIGNER_NAME, err);
 }
 
 void tls_fini(struct tls *t)
@@ -171,6 +177,8 @@ void tls_peer_cert(struct tls *t, struct bytes *out)
 
 int tls_read(struct tls *t, uint8_t *p, size_t n, struct mesh_err *err)
 {
+	if (t->plain)
+		return tls_unread(t) ? on_recv(NULL, (char *)p, (int)n, t) : 0;
 	int rc = wolfSSL_read(t->ssl, p, (int)n);
 	if (rc > 0)
 		return rc;
@@ -184,6 +192,10 @@ int tls_read(struct tls *t, uint8_t *p, size_t n, struct mesh_err *err)
 
 int tls_write(struct tls *t, const uint8_t *p, size_t n, struct mesh_err *err)
 {
+	if (t->plain) {
+		buf_put(&t->out, p, n);
+		return 0;
+	}
 	while (n) {
 		int part = n > (1u << 20) ? 1 << 20 : (int)n;
 		int rc = wolfSSL_write(t->ssl, p, part);
@@ -197,7 +209,8 @@ int tls_write(struct tls *t, const uint8_t *p, size_t n, struct mesh_err *err)
 
 void tls_shutdown(struct tls *t)
 {
-	(void)wolfSSL_shutdown(t->ssl); /* its only result is that the other end's alert has not arrived yet */
+	if (t->ssl)
+		(void)wolfSSL_shutdown(t->ssl); /* its only result is that the other end's alert has not arrived yet */
 }
 
 void tls_settle(void)

@@ -15,11 +15,20 @@ struct tls {
 	struct WOLFSSL *ssl;
 	struct buf in, out;
 	size_t in_off; /* consumed bytes of in */
+	bool plain;    /* there is no session here: tls_read and tls_write pass the bytes on as they are */
 };
+
+/*
+ * A node that can sign its first flight (preface.h) puts this into the server name of each ClientHello. Old nodes, joining
+ * ones and users do not. monitor.h has the reason.
+ */
+#define TLS_SIGNER_NAME "signer.mesh.invalid"
 
 int tls_init(struct tls *t, struct net_identity *id, bool server, struct mesh_err *err) MESH_MUST_CHECK;
 /* Sets the algorithms that meshd uses, and a certificate with its key; cert may be empty. */
 bool tls_ctx_set(struct WOLFSSL_CTX *ctx, const struct bytes *cert, const struct bytes *key);
+/* For a client: offers an X25519 key share, and this server name unless it is empty. */
+int tls_offer(struct tls *t, const char *name, struct mesh_err *err) MESH_MUST_CHECK;
 /* With a context of the caller's. */
 int tls_init_ctx(struct tls *t, struct WOLFSSL_CTX *ctx, struct mesh_err *err) MESH_MUST_CHECK;
 void tls_fini(struct tls *t);

@@ -186,6 +186,9 @@ static int parse(const void *der, size_t n, bool foreign, struct x509_info *out,
 	if (!der_expect(&in, DER_SEQUENCE, &tbs) || !der_expect(&in, DER_SEQUENCE, &algorithm) ||
 	    !der_expect(&in, DER_BITS, &signature) || rd_left(&in) || !parse_tbs(tbs.body, foreign, out))
 		return mesh_fail(err, MESH_E_CORRUPT, "certificate is malformed");
+	out->body = tbs.all;
+	if (signature.body.n) /* the first byte counts unused bits */
+		out->signature = (struct x509_span){ signature.body.p + 1, signature.body.n - 1 };
 	struct tlv oid;
 	in = rd_in(algorithm.body);
 	if (der_expect(&in, DER_OID, &oid))
@@ -245,6 +248,21 @@ void x509_dns_names(const struct x509_info *info, struct str_list *out)
 	}
 }
 
+void x509_assemble(struct x509_span body, struct x509_span signature, struct buf *out)
+{
+	struct rd r = rd_in(body);
+	struct tlv algorithm = { 0 };
+	/* The body names the algorithm too, in its first sequence. */
+	for (bool more = der_enter(&r, DER_SEQUENCE); more && algorithm.tag != DER_SEQUENCE;)
+		more = der_next(&r, &algorithm);
+	size_t n = body.n + algorithm.all.n + 3 + signature.n;
+	buf_put(out, (uint8_t[]){ DER_SEQUENCE, 0x82, (uint8_t)(n >> 8), (uint8_t)n }, 4);
+	buf_put(out, body.p, body.n);
+	buf_put(out, algorithm.all.p, algorithm.all.n);
+	buf_put(out, (uint8_t[]){ DER_BITS, (uint8_t)(1 + signature.n), 0 }, 3);
+	buf_put(out, signature.p, signature.n);
+}
+
 size_t x509_first(const void *p, size_t n)
 {
 	struct rd r = rd_of(p, n);
@@ -271,14 +289,14 @@ static int check_subject(const struct x509_info *info, const char *cluster, stru
 	return 0;
 }
 
-static int foreign(const struct x509_info *info, const char *cluster, struct mesh_err *err)
+int x509_foreign(const char *theirs, const char *cluster, struct mesh_err *err)
 {
 	if (!cluster[0])
 		return mesh_fail(err, MESH_E_TLS,
 		                 "certificate was not issued by the CA that the join token names; after a rotation of "
 		                 "the root there is another token (swarm join-token)");
-	if (mesh_id_valid(info->o) && strcmp(info->o, cluster))
-		return mesh_fail(err, MESH_E_TLS, "certificate was issued by another cluster (%s, this is %s)", info->o,
+	if (mesh_id_valid(theirs) && strcmp(theirs, cluster))
+		return mesh_fail(err, MESH_E_TLS, "certificate was issued by another cluster (%s, this is %s)", theirs,
 		                 cluster);
 	return mesh_fail(err, MESH_E_TLS,
 	                 "certificate was not issued by this cluster's CA; a node that was removed while the root was "
@@ -295,7 +313,7 @@ int x509_check_node(const struct x509_trust *t, const void *der, size_t n, const
 		return rc;
 	enum x509_verdict v = x509_trust_check(t, der, n);
 	if (v == X509_FOREIGN)
-		return foreign(&info, cluster, err);
+		return x509_foreign(info.o, cluster, err);
 	if (now_ns > info.not_after)
 		return mesh_fail_as(
 			err, CAUSE_CLOCK, MESH_E_TLS,

@@ -21,6 +21,7 @@ struct x509_span {
 struct x509_info {
 	struct x509_span issuer, subject, spki; /* each with its DER header */
 	struct x509_span algorithm;             /* of the signature: the content of its object identifier */
+	struct x509_span body, signature;       /* what the issuer has signed, and the content of its signature */
 	struct x509_span rest;                  /* what follows spki: the extensions */
 	char cn[65], o[65], ou[65];             /* of the subject; empty when absent */
 	int64_t not_before, not_after;
@@ -32,6 +33,8 @@ int x509_parse(const void *der, size_t n, struct x509_info *out, struct mesh_err
 int x509_parse_foreign(const void *der, size_t n, struct x509_info *out, struct mesh_err *err) MESH_MUST_CHECK;
 /* Appends the DNS names among the alternative names, in lower case. Names with unusual characters are left out. */
 void x509_dns_names(const struct x509_info *info, struct str_list *out);
+/* Makes a certificate of a body that an issuer has signed, and of that signature. */
+void x509_assemble(struct x509_span body, struct x509_span signature, struct buf *out);
 /* Length of the first DER element, 0 if it is incomplete. */
 size_t x509_first(const void *p, size_t n);
 
@@ -52,3 +55,5 @@ int x509_check_node(const struct x509_trust *t, const void *der, size_t n, const
 /* The same for this node's own certificate from disk, which may have expired. */
 int x509_check_own(const struct x509_trust *t, const void *der, size_t n, struct net_peer *out,
                    struct mesh_err *err) MESH_MUST_CHECK;
+/* The error for a certificate that no trusted root has signed. theirs: the cluster that it names, which may be any text. */
+int x509_foreign(const char *theirs, const char *cluster, struct mesh_err *err) MESH_MUST_CHECK;

@@ -26,6 +26,7 @@
 #include "control/model/wire/peer.h"
 #include "control/model/wire/wire.h"
 #include "control/net/ca.h"
+#include "control/net/confined/process.h"
 
 #define PATIENCE_MS 20000 /* not for hold */
 
@@ -198,6 +199,7 @@ static void on_late(uv_timer_t *t)
 
 int main(int argc, char **argv)
 {
+	tls_process_enter();
 	static const struct net_conn_ops ops = { on_open, on_frame, NULL, on_close };
 	struct net_identity *id = NULL;
 	struct mesh_err err = { 0 };

@@ -1,12 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role:    listens for users of the API on other machines. It ends their TLS and passes the plain
- *          bytes on through a socket pair, whose other end it gives to the HTTP server.
+ * Role:    listens for users of the API on other machines. A confined process has the TLS of each connection
+ *          (tls_process.h), and passes the plain bytes on through a socket pair, whose other end the HTTP server gets.
  * Trust:   a client without the certificate of a user gets a TLS alert, before any byte of HTTP is read. Without a
  *          cluster (on workers) every connection is closed. A listener without TLS listens on loopback only.
- * Ends:    when the client has said that it sends no more, the server reads the end of its input, and still answers.
- *          When the client has closed, the server's end hangs up.
- * Memory:  256 KB of unsent data in each direction; then the other side has to wait.
+ * Ends:    as in tls_relay.h.
  * Loop:    all callbacks run on the loop's thread.
  */
 #pragma once

@@ -3,13 +3,14 @@
 
 #include "base/os/clock.h"
 #include "base/core/map.h"
+#include "control/net/ca.h"
 #include "control/net/issue.h"
 
 /* A certificate is used for half of its life. */
 #define LIFE_NS (48 * 3600 * NS_PER_SEC)
 
 struct tls_server_key {
-	WOLFSSL_CTX *ctx;
+	struct bytes cert, key;
 	struct bytes root; /* that signed it */
 	int64_t made_at;
 };
@@ -29,8 +30,8 @@ static void key_free(struct tls_server_key *k)
 {
 	if (!k)
 		return;
-	if (k->ctx)
-		wolfSSL_CTX_free(k->ctx);
+	bytes_set(&k->cert, NULL, 0);
+	crypto_secret_clear(&k->key);
 	bytes_set(&k->root, NULL, 0);
 	free(k);
 }
@@ -41,14 +42,6 @@ void tls_server_keys_free(struct tls_server_keys *k)
 		return;
 	map_fini_with(&k->by_addr, key_free);
 	free(k);
-}
-
-/* The library calls this for every certificate, since it knows no authority. */
-static int on_verify(int ok, WOLFSSL_X509_STORE_CTX *store)
-{
-	const struct tls_client_check *check = store->userCtx;
-	(void)ok;
-	return store->totalCerts > 0 && check->fn(check->arg, store->certs[0].buffer, store->certs[0].length);
 }
 
 static int make_cert(const struct tls_server_keys *k, const struct md_cluster *c, const char *addr, int64_t now_ns,
@@ -77,43 +70,23 @@ static int make_cert(const struct tls_server_keys *k, const struct md_cluster *c
 	return rc;
 }
 
-static int make_key(const struct tls_server_keys *k, const struct md_cluster *c, const char *addr, int64_t now_ns,
-                    struct tls_server_key *out, struct mesh_err *err)
-{
-	struct bytes key = { 0 }, cert = { 0 };
-	int rc = make_cert(k, c, addr, now_ns, &key, &cert, err);
-	out->made_at = now_ns;
-	bytes_set(&out->root, c->root_cert.p, c->root_cert.n);
-	if (!rc) {
-		out->ctx = wolfSSL_CTX_new(wolfTLSv1_3_server_method());
-		if (!out->ctx || !tls_ctx_set(out->ctx, &cert, &key))
-			rc = mesh_fail(err, MESH_E_TLS, "TLS cannot use the API's certificate");
-	}
-	if (!rc) {
-		(void)wolfSSL_CTX_no_ticket_TLSv13(out->ctx); /* fails only for other versions */
-		wolfSSL_CTX_set_verify(out->ctx, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, on_verify);
-	}
-	bytes_set(&key, NULL, 0);
-	bytes_set(&cert, NULL, 0);
-	return rc;
-}
-
-int tls_server_init(struct tls_server_keys *k, const struct md_cluster *c, const char *addr, int64_t now_ns,
-                    struct tls_client_check *check, struct tls *t, struct mesh_err *err)
+int tls_server_get(struct tls_server_keys *k, const struct md_cluster *c, const char *addr, int64_t now_ns,
+                   const struct bytes **cert, const struct bytes **secret, struct mesh_err *err)
 {
 	struct tls_server_key *key = map_get(&k->by_addr, addr);
 	if (!key || now_ns < key->made_at || now_ns > key->made_at + LIFE_NS / 2 ||
 	    !bytes_equal(&key->root, &c->root_cert)) {
 		key = XNEW(struct tls_server_key);
-		int rc = make_key(k, c, addr, now_ns, key, err);
+		key->made_at = now_ns;
+		bytes_set(&key->root, c->root_cert.p, c->root_cert.n);
+		int rc = make_cert(k, c, addr, now_ns, &key->key, &key->cert, err);
 		if (rc) {
 			key_free(key);
 			return rc;
 		}
 		key_free(map_put(&k->by_addr, addr, key));
 	}
-	int rc = tls_init_ctx(t, key->ctx, err);
-	if (!rc)
-		wolfSSL_SetCertCbCtx(t->ssl, check);
-	return rc;
+	*cert = &key->cert;
+	*secret = &key->key;
+	return 0;
 }

@@ -116,18 +116,12 @@ bool users_remove(struct md_cluster *c, const char *name)
 	return true;
 }
 
-int users_find(const struct md_cluster *c, const void *cert, size_t n, int64_t now_ns, const struct md_user **out,
-               struct mesh_err *err)
+int users_find(const struct md_cluster *c, const struct bytes *key, const char *name, int64_t now_ns,
+               const struct md_user **out, struct mesh_err *err)
 {
-	struct x509_info info;
 	char when[CLOCK_TEXT_MAX];
-	if (!n)
-		return mesh_fail(err, MESH_E_FORBIDDEN, "no certificate");
-	int rc = x509_parse(cert, n, &info, err);
-	if (rc)
-		return rc;
 	LIST_EACH(&c->users, const struct md_user, p) {
-		if (p->key.n != info.spki.n || memcmp(p->key.p, info.spki.p, info.spki.n) != 0)
+		if (!bytes_equal(&p->key, key))
 			continue;
 		if (p->old_root && !c->root_rotation_in_progress && now_ns < p->expires_at)
 			break; /* the rotation ended by a clock that was ahead */
@@ -137,7 +131,7 @@ int users_find(const struct md_cluster *c, const void *cert, size_t n, int64_t n
 		*out = p;
 		return 0;
 	}
-	if (streq(info.ou, "mesh-person"))
-		return mesh_fail(err, MESH_E_FORBIDDEN, "the certificate of user %s is not valid any more", info.cn);
+	if (*name)
+		return mesh_fail(err, MESH_E_FORBIDDEN, "the certificate of user %s is not valid any more", name);
 	return mesh_fail(err, MESH_E_FORBIDDEN, "the certificate is not one of a user (meshctl user add)");
 }

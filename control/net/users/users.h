@@ -25,9 +25,9 @@ int users_add(struct md_cluster *c, const struct user_request *r, int64_t now_ns
               int64_t *expires_at, struct mesh_err *err) MESH_MUST_CHECK;
 /* False: there is nobody of that name. */
 bool users_remove(struct md_cluster *c, const char *name);
-/* Whose certificate is this? *out is borrowed from c. */
-int users_find(const struct md_cluster *c, const void *cert, size_t n, int64_t now_ns, const struct md_user **out,
-               struct mesh_err *err) MESH_MUST_CHECK;
+/* Whose key is this? name: of the user that its certificate names, or ""; it is only for the error. *out is borrowed from c. */
+int users_find(const struct md_cluster *c, const struct bytes *key, const char *name, int64_t now_ns,
+               const struct md_user **out, struct mesh_err *err) MESH_MUST_CHECK;
 /* Signs a certificate for a year, for the server of a dashboard with these names. The caller frees *pem. */
 int users_dashboard_cert(const struct md_cluster *c, const struct bytes *key, const struct str_list *names,
                          int64_t now_ns, char **pem, struct mesh_err *err) MESH_MUST_CHECK;

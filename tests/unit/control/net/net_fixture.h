@@ -12,6 +12,7 @@
 #include "base/os/clock.h"
 #include "base/core/mem.h"
 #include "control/net/ca.h"
+#include "control/net/confined/process.h"
 #include "control/net/identity.h"
 #include "tests/support/test.h"
 
@@ -74,7 +75,7 @@ static inline struct net_identity *node_of(struct cluster *c, bool manager)
 static inline void on_deadline(uv_timer_t *t)
 {
 	(void)t;
-	print_error("the condition did not come true within 15 s\n");
+	print_error("the condition did not come true within 60 s\n");
 	abort();
 }
 

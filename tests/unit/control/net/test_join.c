@@ -435,6 +435,7 @@ static void test_messages(void **state)
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 int main(void)
 {
+	tls_process_enter();
 	const struct CMUnitTest tests[] = {
 		T(test_worker),
 		T(test_manager),

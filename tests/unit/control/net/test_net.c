@@ -529,8 +529,8 @@ static void raw_open(struct raw *r, struct net_identity *id)
 	uv_poll_init(&f.loop, &r->poll, r->fd);
 	r->poll.data = r;
 	uv_poll_start(&r->poll, UV_READABLE, on_raw_readable);
-	if (id)
-		assert_int_equal(tls_init(&r->tls, id, false, NULL), 0);
+	if (id) /* as a node of an earlier release */
+		assert_int_equal(tls_init_ctx(&r->tls, net_identity_ctx(id, false), NULL), 0);
 }
 
 static void raw_flush(struct raw *r)
@@ -823,6 +823,7 @@ static void test_replace_under_way(void **state)
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 int main(void)
 {
+	tls_process_enter();
 	const struct CMUnitTest tests[] = {
 		T(test_handshake),
 		T(test_frames_both_ways),

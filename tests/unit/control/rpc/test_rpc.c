@@ -5,6 +5,7 @@
 #include "control/rpc/mux.h"
 #include "control/rpc/port.h"
 #include "control/rpc/streams/logs.h"
+#include "control/net/confined/process.h"
 #include "tests/unit/control/net/net_fixture.h"
 
 #define HOUR_MS 3600000
@@ -366,6 +367,7 @@ static void needs_are_asked_until_a_leader_can_tell(void **state)
 
 int main(void)
 {
+	tls_process_enter();
 	const struct CMUnitTest tests[] = {
 		TEST(the_table_answers_by_name_and_schema),
 		TEST(a_job_ends_by_cancel_deadline_or_a_lost_connection),

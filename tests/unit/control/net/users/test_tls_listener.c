@@ -325,6 +325,7 @@ static void a_client_that_ends_its_input_late_gets_the_whole_answer(void **state
 
 int main(void)
 {
+	tls_process_enter();
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(bytes_and_their_end_arrive),
 		cmocka_unit_test(strangers_reach_no_server),
