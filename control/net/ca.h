@@ -135,7 +135,7 @@ void ca_join(uv_loop_t *loop, const char *addr, const char *token, const struct 
 void ca_renew(uv_loop_t *loop, struct net_identity *id, const char *addr, ca_join_cb cb, void *arg);
 
 /*
- * Server side, implemented by the manager. decide gets a token's secret (join) or the peer (renewal), and chooses the
+ * Server side, implemented by the manager. decide gets a valid token (join) or the peer (renewal), and chooses the
  * new node's id and role. It answers later, by ca_join_answer: the node must be in the store before its certificate is
  * sent.
  */
@@ -149,6 +149,8 @@ struct ca_join_request {
 struct ca_join_pending; /* an open request; answered exactly once */
 struct ca_server_ops {
 	void (*root)(void *arg, struct bytes *out); /* copy of the root certificate */
+	/* Refuses a token that is not valid. Only after this is the rest of a stranger's request decoded. */
+	int (*check_token)(void *arg, const char *token, struct mesh_err *err);
 	void (*decide)(void *arg, const struct ca_join_request *r, struct ca_join_pending *p);
 	/* Nullable. The manager's data path address, borrowed; NULL: the cluster takes no workers behind NAT. */
 	const char *(*data_path)(void *arg);

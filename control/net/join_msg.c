@@ -7,6 +7,7 @@
 
 #define MSG_MAX_BYTES (48u << 10)
 #define TOKEN_MAX 256
+#define TOKEN_FIELD (1 << 3 | 2) /* the tag 1, with a length */
 #define CSR_MAX_BYTES 2048
 #define ADDR_MAX 255
 #define ROOTS_MAX_BYTES (4 * X509_MAX_BYTES)
@@ -63,6 +64,14 @@ static int finish(const struct schema *s, void *m, const char *fault, const char
 		return 0;
 	sch_clear(s, m);
 	return mesh_fail(err, MESH_E_PROTOCOL, "malformed %s: %s", what, fault);
+}
+
+void ca_csr_msg_token(const uint8_t *p, size_t n, char token[CA_TOKEN_MAX + 1])
+{
+	size_t len = n >= 2 && p[0] == TOKEN_FIELD && p[1] <= CA_TOKEN_MAX && p[1] <= n - 2 ? p[1] : 0;
+	memset(token, 0, CA_TOKEN_MAX + 1);
+	if (len)
+		memcpy(token, p + 2, len);
 }
 
 int ca_csr_msg_decode(struct ca_csr_msg *m, const uint8_t *p, size_t n, bool renew, struct mesh_err *err)

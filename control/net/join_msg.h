@@ -24,6 +24,9 @@ struct ca_cert_msg { /* NET_JOIN_CERT */
 };
 extern const struct schema ca_csr_msg_schema, ca_cert_msg_schema;
 
+#define CA_TOKEN_MAX 127
+/* Copies the token with which every NET_JOIN_CSR begins, and reads nothing else. It is empty if there is none. */
+void ca_csr_msg_token(const uint8_t *p, size_t n, char token[CA_TOKEN_MAX + 1]);
 int ca_csr_msg_decode(struct ca_csr_msg *m, const uint8_t *p, size_t n, bool renew,
                       struct mesh_err *err) MESH_MUST_CHECK;
 int ca_cert_msg_decode(struct ca_cert_msg *m, const uint8_t *p, size_t n, struct mesh_err *err) MESH_MUST_CHECK;

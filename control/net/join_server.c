@@ -128,18 +128,23 @@ static int check_token(struct ca_server *s, const char *token, struct mesh_err *
 	if (!ca_token_pins(token, &root))
 		rc = mesh_fail(err, MESH_E_INVALID, "the join token belongs to another cluster");
 	free(root.p);
-	return rc;
+	return rc ? rc : s->ops->check_token(s->arg, token, err);
 }
 
 static void on_csr(struct ca_server *s, struct net_conn *c, uint32_t stream, const uint8_t *p, size_t n, bool renew)
 {
 	SCH_LOCAL(ca_csr_msg, m);
 	struct mesh_err e = { 0 };
-	int rc = ca_csr_msg_decode(&m, p, n, renew, &e);
-	if (!rc && s->closed)
-		rc = mesh_fail(&e, MESH_E_CLOSED, "the manager is shutting down");
-	if (!rc && !renew)
-		rc = check_token(s, m.token, &e);
+	char token[CA_TOKEN_MAX + 1];
+	ca_csr_msg_token(p, n, token);
+	int rc = s->closed ? mesh_fail(&e, MESH_E_CLOSED, "the manager is shutting down")
+	         : renew   ? 0
+	                   : check_token(s, token, &e);
+	if (!rc)
+		rc = ca_csr_msg_decode(&m, p, n, renew, &e);
+	if (!rc && !renew && !streq(m.token, token))
+		rc = mesh_fail(&e, MESH_E_PROTOCOL, "malformed join request: two tokens");
+	mesh_wipe(token, sizeof(token));
 	if (rc)
 		send_refusal(c, stream, renew, &e);
 	else

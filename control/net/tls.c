@@ -228,3 +228,8 @@ size_t tls_unread(const struct tls *t)
 {
 	return t->in.len - t->in_off;
 }
+
+const char *tls_library_version(void)
+{
+	return wolfSSL_lib_version();
+}

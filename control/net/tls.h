@@ -44,5 +44,7 @@ int tls_write(struct tls *t, const uint8_t *p, size_t n, struct mesh_err *err) M
 void tls_shutdown(struct tls *t);
 /* Frees a few MB that make handshakes faster, when no more are expected soon. */
 void tls_settle(void);
+/* As in "5.7.2". */
+const char *tls_library_version(void);
 /* Unconsumed bytes of t->in. */
 size_t tls_unread(const struct tls *t);

@@ -29,6 +29,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	struct ca_csr_msg csr;
 	struct ca_cert_msg cert;
 	char token[128] = { 0 };
+	ca_csr_msg_token(data, size, token);
 	for (int renew = 0; renew < 2; renew++) {
 		if (ca_csr_msg_decode(&csr, data, size, renew, NULL) == 0) {
 			if (!csr.csr.n || csr.csr.n > 2048 || (renew && csr.token))
@@ -43,6 +44,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		again(&ca_cert_msg_schema, &cert, sizeof(cert));
 	}
 	sch_clear(&ca_cert_msg_schema, &cert);
+	memset(token, 0, sizeof(token));
 	memcpy(token, data, size < sizeof(token) ? size : sizeof(token) - 1);
 	if (ca_token_check_form(token, NULL) == 0 && strlen(token) != 85)
 		abort();

@@ -125,23 +125,29 @@ static void refuse(struct ca_join_pending *p, int code, const char *text, const 
 	ca_join_answer(p, code, NULL, NULL, &err);
 }
 
+static const char no_cluster[] = "this manager has not heard of the swarm's leader yet; try again";
+
+static int ca_check_token(void *arg, const char *token, struct mesh_err *err)
+{
+	const struct md_cluster *c = store_cluster(((struct manager *)arg)->store);
+	if (!c)
+		return mesh_fail(err, MESH_E_NO_LEADER, no_cluster);
+	if (ca_token_equal(token, c->tokens.manager) || ca_token_equal(token, c->tokens.worker))
+		return 0;
+	return mesh_fail(err, MESH_E_UNAUTHORIZED,
+	                 "a valid join token is necessary to join this cluster; it may have been rotated (swarm "
+	                 "join-token worker)");
+}
+
 static void ca_decide(void *arg, const struct ca_join_request *r, struct ca_join_pending *p)
 {
 	struct manager *mgr = arg;
 	const struct md_cluster *c = store_cluster(mgr->store);
 	if (!c) {
-		refuse(p, MESH_E_NO_LEADER, "this manager has not heard of the swarm's leader yet; try again",
-		       r->remote_addr);
+		refuse(p, MESH_E_NO_LEADER, no_cluster, r->remote_addr);
 		return;
 	}
 	bool manager = r->token && ca_token_equal(r->token, c->tokens.manager);
-	if (r->token && !manager && !ca_token_equal(r->token, c->tokens.worker)) {
-		refuse(p, MESH_E_UNAUTHORIZED,
-		       "a valid join token is necessary to join this cluster; it may have been rotated (swarm "
-		       "join-token worker)",
-		       r->remote_addr);
-		return;
-	}
 	struct mesh_err err = { 0 };
 	int rc = r->token ? check_underlay(mgr->store, r->self.data_path, &err) : 0;
 	if (rc) {
@@ -177,4 +183,4 @@ static const char *ca_data_path(void *arg)
 	return store_level(mgr->store) >= NAT_LEVEL ? state_data_path(&mgr->m->st) : NULL;
 }
 
-const struct ca_server_ops admit_ops = { ca_root_bytes, ca_decide, ca_data_path };
+const struct ca_server_ops admit_ops = { ca_root_bytes, ca_check_token, ca_decide, ca_data_path };

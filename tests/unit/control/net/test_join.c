@@ -44,7 +44,6 @@ static void answer_yes(struct ca_join_pending *p, const struct ca_join_request *
 
 static void decide(void *arg, const struct ca_join_request *r, struct ca_join_pending *p)
 {
-	struct mesh_err err = { 0 };
 	assert_true(arg == &f);
 	f.asked++;
 	str_set(&f.seen_token, r->token);
@@ -56,12 +55,15 @@ static void decide(void *arg, const struct ca_join_request *r, struct ca_join_pe
 		f.held = p;
 		return;
 	}
-	if (r->peer || ca_token_equal(r->token, f.token) || ca_token_equal(r->token, f.manager_token)) {
-		answer_yes(p, r, r->token && ca_token_equal(r->token, f.manager_token));
-		return;
-	}
-	(void)mesh_fail(&err, MESH_E_UNAUTHORIZED, "the join token was rotated; ask a manager for the new one");
-	ca_join_answer(p, err.code, NULL, NULL, &err);
+	answer_yes(p, r, r->token && ca_token_equal(r->token, f.manager_token));
+}
+
+static int check_token(void *arg, const char *token, struct mesh_err *err)
+{
+	(void)arg;
+	if (ca_token_equal(token, f.token) || ca_token_equal(token, f.manager_token))
+		return 0;
+	return mesh_fail(err, MESH_E_UNAUTHORIZED, "the join token was rotated; ask a manager for the new one");
 }
 
 static void give_root(void *arg, struct bytes *out)
@@ -70,7 +72,7 @@ static void give_root(void *arg, struct bytes *out)
 	bytes_set(out, f.blue.cert.p, f.blue.cert.n);
 }
 
-static const struct ca_server_ops server_ops = { .root = give_root, .decide = decide };
+static const struct ca_server_ops server_ops = { .root = give_root, .check_token = check_token, .decide = decide };
 
 static void agent_open(void *arg, struct net_conn *c, const struct net_peer *peer)
 {
@@ -240,7 +242,7 @@ static void test_rotated_token(void **state)
 	(void)state;
 	refused(f.rotated, MESH_E_UNAUTHORIZED, "the join token was rotated; ask a manager for the new one");
 	assert_string_equal(f.err.msg, "the join token was rotated; ask a manager for the new one");
-	assert_int_equal(f.asked, 1);
+	assert_int_equal(f.asked, 0);
 }
 
 /* A server with the right root certificate, but without a certificate signed by it, does not get the token. */
