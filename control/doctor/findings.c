@@ -39,11 +39,14 @@ SCHEMA(SF(1, TIME, "Time", time, SCH_ALWAYS),
        SF(11, STR, "Listen", listen, 0),
        SF_LIST(12, "Problems", problems, &node_finding_schema, SCH_ALWAYS),
        SF(13, STRS, "Strangers", strangers, 0),
-       SF(14, U32, "DriverCause", driver_cause, 0));
+       SF(14, U32, "DriverCause", driver_cause, 0),
+       SF(15, STR, "WolfSSL", wolfssl, 0));
 #undef T
 
 #define ADD_FOR_TWO(sv, severity, check, d, to, ...)                                                                   \
 	str_set(&finding_add((sv)->out, severity, check, (d)->hostname, __VA_ARGS__)->peer, (to)->hostname)
+
+#define NAMES_SHOWN 5
 
 struct survey {
 	const struct doctor_node *v;
@@ -416,6 +419,25 @@ static void ways(struct survey *sv, const struct doctor_node *d)
 	}
 }
 
+/* Debian 12 has this version, and so have the archives that were built there. */
+static void old_tls_library(const struct survey *sv)
+{
+	CLEAN_BUF struct buf names = { 0 };
+	size_t count = 0;
+	for (size_t i = 0; i < sv->n; i++)
+		if (streq(sv->v[i].report.wolfssl, "5.5.4") && count++ < NAMES_SHOWN)
+			buf_printf(&names, "%s%s", names.len ? ", " : "", sv->v[i].hostname);
+	if (count > NAMES_SHOWN)
+		buf_printf(&names, " and %zu more", count - NAMES_SHOWN);
+	if (count)
+		finding_add(sv->out, FINDING_INFO, "tls", NULL,
+		            "upgrade to Debian 13 and install meshd's package for it; until then, open the ports 2376, "
+		            "2377 "
+		            "and 7946 only to your own machines",
+		            "Debian 12's wolfSSL 5.5.4 has had no security fixes since 2026-06-12; it runs on %s",
+		            buf_str(&names));
+}
+
 void doctor_find(const struct doctor_node *nodes, size_t n, uint32_t port, struct findings *out)
 {
 	struct survey sv = { nodes, n, port, out };
@@ -444,4 +466,5 @@ void doctor_find(const struct doctor_node *nodes, size_t n, uint32_t port, struc
 			                                                              : "underlay",
 			            nodes[i].report.mtu, nodes[i].report.peers.n);
 	}
+	old_tls_library(&sv);
 }

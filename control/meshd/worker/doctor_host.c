@@ -3,6 +3,8 @@
 #include <ifaddrs.h>
 #include <linux/if_arp.h>
 
+#include "base/os/confine.h"
+#include "base/os/confined.h"
 #include "base/os/fs.h"
 #include "base/core/mem.h"
 #include "control/agent/containers.h"
@@ -111,6 +113,28 @@ static void check_pins(struct doctor_report *r, const struct dp_machine *k)
 		            "stop when it restarts");
 }
 
+static void check_confinement(struct doctor_report *r)
+{
+	int left_out = confined_probe();
+	if (left_out < 0)
+		finding_add(&r->problems, FINDING_ERROR, "confine", NULL,
+		            "look at the machine's memory and its limit of processes, then restart meshd",
+		            "no confined process starts (%s), so tasks may get no DNS and nobody can join",
+		            strerror(-left_out));
+	if (left_out <= 0)
+		return;
+	static const char *const rights[] = { "the user root", "capabilities", "the machine's files",
+		                              "all system calls" };
+	CLEAN_BUF struct buf kept = { 0 };
+	for (size_t i = 0; i < ARRAY_SIZE(rights); i++)
+		if (left_out & CONFINE_USER << i)
+			buf_printf(&kept, "%s%s", kept.len ? ", " : "", rights[i]);
+	finding_add(
+		&r->problems, FINDING_WARNING, "confine", NULL,
+		"use a kernel with seccomp filters, and run meshd with all of root's rights, outside of a container",
+		"the processes that read strangers' bytes cannot be fully confined here, and keep: %s", buf_str(&kept));
+}
+
 static void add_lack(void *report, const struct oci_lack *l)
 {
 	finding_add(&((struct doctor_report *)report)->problems, l->fatal ? FINDING_ERROR : FINDING_WARNING, l->check,
@@ -162,6 +186,7 @@ void checks_run(const struct meshd *m, struct doctor_report *r)
 		            "this manager's log is gone or shorter than what it has acknowledged, so it does not vote");
 	if (m->agent)
 		check_agent(r, m->agent);
+	check_confinement(r);
 	NODE_PARTS_CALL(&m->parts, check, &r->problems);
 	if (!network_machine(m->network, &k))
 		return;

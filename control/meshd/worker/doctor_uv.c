@@ -19,6 +19,7 @@
 #include "base/core/version.h"
 #include "control/doctor/mtu.h"
 #include "control/meshd/worker/doctor.h"
+#include "control/net/tls.h"
 #include "control/meshd/worker/network.h"
 #include "control/meshd/worker/rule_search.h"
 #include "control/meshd/worker/session.h"
@@ -403,6 +404,7 @@ static void look_at_self(struct doctor *d, const struct sockaddr_storage *addr)
 	r->time = clock_wall_ns();
 	r->version = xstrdup(mesh_version);
 	r->kernel = xstrdup(u.release);
+	r->wolfssl = xstrdup(tls_library_version());
 	r->driver = xstrdup(network_driver(d->m->network));
 	r->driver_cause = network_driver_cause(d->m->network);
 	r->cgroup = xstrdup(access("/sys/fs/cgroup/cgroup.controllers", F_OK) == 0 ? "v2" : "hybrid");

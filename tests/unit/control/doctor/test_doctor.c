@@ -127,6 +127,18 @@ static void versions_and_drivers(void **state)
 	EXPECT("warning port n1 -\ninfo tunnel n1 n2\nerror driver n2 -\nerror node n3 -\n");
 }
 
+static void a_tls_library_without_fixes(void **state)
+{
+	(void)state;
+	str_set(&nodes[0].report.wolfssl, "5.7.2");
+	EXPECT("");
+	str_set(&nodes[1].report.wolfssl, "5.5.4");
+	str_set(&nodes[2].report.wolfssl, "5.5.4");
+	CLEAN_FREE char *text = NULL;
+	free(found(&text));
+	assert_non_null(strstr(text, "no security fixes since 2026-06-12; it runs on n2, n3 | upgrade to Debian 13"));
+}
+
 static void silent_ports(void **state)
 {
 	(void)state;
@@ -382,6 +394,7 @@ int main(void)
 		FINDS(all_is_well),
 		FINDS(clocks),
 		FINDS(versions_and_drivers),
+		FINDS(a_tls_library_without_fixes),
 		FINDS(silent_ports),
 		FINDS(mends_of_nft),
 		FINDS(firewalls),
