@@ -28,7 +28,7 @@ API = ["http/", "access/", "common/", "swarm/", "mesh/", "engine/", "images/", "
 BELOW_API = ["base/", "control/rpc/ask.h", "control/model/", "control/manager/", "control/findings/", "control/process/", "control/blocking/", "control/loop/", "control/image/", "control/doctor/", "control/why/", "control/agent/", "dataplane/dp.h"]
 
 # What each feature needs of the others. None includes the daemon, and nothing includes follow, pools or the door.
-FEATURES: dict[str, list[str]] = {"addresses": [], "autoscale": [], "balance": [], "door": [], "images": [],
+FEATURES: dict[str, list[str]] = {"addresses": [], "autoscale": [], "balance": [], "door": ["control/helpers/httpd/messages.h"], "images": [],
                                   "policy": [], "bandwidth": [], "follow": [], "near": [], "reboots": [], "releases": [], "splits": [], "usage": [], "volumes": ["control/helpers/shared/fence.h"],
                                   "pools": ["control/features/autoscale/autoscaler.h", "control/features/volumes/feature.h", "control/features/volumes/moves/loss.h"]}
 BELOW_FEATURES = ["base/", "dataplane/dp.h", "dataplane/state/",
@@ -85,6 +85,8 @@ MAY = {
     "control/rpc/streams": ["base/", "control/loop/", "control/rpc/", "control/api/common/ops.h"],
     "control/distribution": ["base/", "control/model/", "control/distribution/"],
     **{folder: SHIM for folder in SHIM_FOLDERS},
+    "control/helpers/httpd": [*SHIM, "base/core/buf.h", "base/core/mem.h"],
+    "control/features/door/helpers/webhooks": [*SHIM, "base/core/mem.h", "base/net/http.h", "control/model/stacks/follow.h"],
     "control/helpers/registry": ["base/", "control/distribution/", "control/helpers/registry/"],
     "control/blocking": ["base/", "control/blocking/"],
     "control/loop": ["base/", "control/loop/"],

@@ -254,13 +254,10 @@ static void route(struct req *r, const char *method, const char *url)
 	while (n > 1 && r->path[n - 1] == '/')
 		r->path[--n] = 0;
 	r->route = api_route_find(method, r->path, r->arg, &known);
-	bool anybody = r->client && r->client->webhook;
-	if (anybody && r->route && !(r->route->flags & R_WEBHOOK))
-		r->route = NULL;
 	if (!r->route)
 		req_error(r, known ? 405 : 404, known ? "method %s not allowed for %.200s" : "page not found", method,
 		          r->path);
-	else if (!anybody)
+	else
 		(void)api_refuse_client(r); /* before the body is read */
 }
 

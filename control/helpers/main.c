@@ -7,11 +7,13 @@
 #if __has_include("control/features/door/helpers/supervisor/door.h")
 #include "control/features/door/helpers/acme/acme.h"
 #include "control/features/door/helpers/supervisor/door.h"
+#include "control/features/door/helpers/webhooks/webhooks.h"
 #endif
 #include "control/features/volumes/helpers/fence.h"
 #include "control/features/volumes/helpers/program.h"
 #include "control/helpers/build/build.h"
 #include "control/helpers/files/files.h"
+#include "control/helpers/httpd/metrics.h"
 #include "control/helpers/init/init.h"
 #include "control/helpers/layer/layer.h"
 #include "control/helpers/proxy/proxy.h"
@@ -48,7 +50,11 @@ int main(int argc, char **argv)
 		return keep_main(argv[1]);
 	if (argc == 2 && !strcmp(base, PROXY_PROGRAM))
 		return proxy_main(argv[1]);
+	if (!strcmp(base, METRICS_PROGRAM))
+		return metrics_main();
 #ifdef DOOR_PROGRAM
+	if (!strcmp(base, WEBHOOKS_PROGRAM))
+		return webhooks_main();
 	if (!strcmp(base, ACME_PROGRAM))
 		return acme_main(argc, argv);
 	if (!strcmp(base, DOOR_PROGRAM))

@@ -9,7 +9,7 @@
 #include "base/core/mem.h"
 #include "control/doctor/connections.h"
 #include "control/doctor/firewall.h"
-#include "control/meshd/scrape.h"
+#include "control/helpers/httpd/scrape.c"
 #include "control/model/json.h"
 #include "dataplane/drivers/ebpf/ebpf.h"
 

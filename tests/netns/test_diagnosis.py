@@ -363,6 +363,7 @@ def test_metrics_listener(fresh_lab):
     wait_for(lambda: lab.curl(f"{base}/health", rc=None).returncode == 0, 20, "the listener")
     wait_for(lambda: lab.curl(f"{base}/health/8080", rc=None, args=["-f"]).returncode == 0, 20, "the port's health")
     assert "mesh_dropped_packets_total{" in lab.curl(f"{base}/metrics").stdout
+    subprocess.run(["pgrep", "-P", str(lab.pid(1)), "-U", "65522", "-x", "mesh-metrics"], check=True)
     lab.curl(f"{base}/health/8099", rc=22, args=["-f"])
     assert "only /metrics" in lab.curl(f"{base}/containers/json").stdout
     lab.meshctl(1, "service", "scale", "-d", "web=0")

@@ -3,11 +3,14 @@
 
     client: git servers, the receiver of posts  <--  the leader  <--  any node's front door  <--  client: webhooks
 """
+import hashlib
 import hmac
 import json
 import os
+import signal
 import subprocess
 import sys
+import time
 from contextlib import closing
 from pathlib import Path
 from typing import Any
@@ -15,7 +18,7 @@ from typing import Any
 import pytest
 import repository
 from door import Door
-from meshlab import IMAGE, IMAGE2, Lab, wait_for
+from meshlab import IMAGE, IMAGE2, Lab, run, wait_for
 from repository import Repository
 
 HOOK = "/.well-known/mesh/push/shop"
@@ -61,6 +64,11 @@ def signature(body: str, secret: bytes = b"sesame") -> str:
     return hmac.new(secret, body.encode(), "sha256").hexdigest()
 
 
+def readers(lab: Lab, k: int) -> list[int]:
+    """The processes that read the webhooks of node k, as their own user."""
+    return [int(pid) for pid in run("pgrep", "-P", str(lab.pid(k)), "-U", "65523", "-x", "mesh-webhooks", rc=None).stdout.split()]
+
+
 def add_submodule(repo: Repository, url: object, commit: str, files: dict[str, str | Path]) -> None:
     repo.git("update-index", "--add", "--cacheinfo", f"160000,{commit},sub")
     repo.push({".gitmodules": f'[submodule "sub"]\npath = sub\nurl = {url}\n', **files})
@@ -85,6 +93,13 @@ def test_webhooks_deploy_until_a_rollback(door: Door, tmp_path: Path) -> None:
     token = {"X-Gitlab-Token": "sesame"}
     assert [post({}), post({"X-Gitea-Signature": signature(body, b"other")}), post(token, HOOK + "2")] == [403] * 3
     assert post(token, HOOK + "/../../../../volumes/prune") == 404
+    assert post({"X-Gitlab-Token": "sha256:" + hashlib.sha256(b"sesame").hexdigest()}) == 403, "what the reader gets is no token"
+    assert post({**token, "Content-Length": str(17 << 20)}) == 413
+    assert [lab.raw(2, "POST", HOOK, headers=headers)[0] for headers in ({}, token)] == [403, 202]
+    [reader] = readers(lab, 2)
+    since = time.time()
+    os.kill(reader, signal.SIGKILL)
+    wait_for(lambda: "process=mesh-webhooks" in lab.meshctl(2, "events", "--since", str(since), "--until", str(time.time())).stdout)
     for k, headers in enumerate([{"X-Hub-Signature-256": "sha256=" + signature(body)}, {"X-Gitea-Signature": signature(body)}, token], 1):
         commit = repo.push({"stack.yml": text.replace(IMAGE, IMAGE2), "n": str(k)}, "--amend")
         assert post(headers, via=k, tls=k != 2) == 202
@@ -98,6 +113,8 @@ def test_webhooks_deploy_until_a_rollback(door: Door, tmp_path: Path) -> None:
     assert "meshctl stack follow shop" in lab.meshctl(1, "why", "shop", rc=None).stdout
     lab.meshctl(1, "stack", "follow", "shop")
     assert container(lab)["Image"].startswith(IMAGE2)
+    follow(lab, repo.bare, "-d", "--branch", "fix/#7")
+    wait_for(lambda: not readers(lab, 2), what="no reader without a webhook")
     lab.meshctl(1, "stack", "rm", "shop")
     assert lab.get(1, "/_mesh/follows") == []
 

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The routes of following, and the one for webhooks of pushes. */
+#include "base/core/sha256.h"
 #include "base/spec/routes/route.h"
 #include "control/api/common/handler.h"
+#include "control/api/common/push.h"
 #include "control/features/follow/requests.h"
 #include "control/features/follow/webhook.h"
 #include "control/model/labels/labels.h"
@@ -115,17 +117,19 @@ static void api_follow_resume(struct req *r)
 	req_change(r, resume, req_reply_ok);
 }
 
+/* Pushes that come in at the front door do not pass here (control/features/door/node/webhooks.h). */
 static void api_follow_push(struct req *r)
 {
-	const struct api_ops *ops = r->api->ops;
-	const struct webhook_proof proof = { req_header(r, "X-Hub-Signature-256"), req_header(r, "X-Gitea-Signature"),
-		                             req_header(r, "X-Gitlab-Token") };
-	if (!ops->webhook_secret || !webhook_is_signed(ops->webhook_secret(r->api->arg, r->arg[0]), &proof, &r->body))
-		req_error(r, 403, "the signature is wrong, or no stack of this name takes webhooks");
-	else if (!ops->pushed(r->api->arg, r->arg[0]))
-		req_error(r, 503, "this node reaches no leader; the next poll finds the push");
+	const char *token = req_header(r, "X-Gitlab-Token") ?: "", *why;
+	char digest[72];
+	sha256_text(token, strlen(token), digest);
+	const struct push_proof proof = { req_header(r, "X-Hub-Signature-256"), req_header(r, "X-Gitea-Signature"),
+		                          digest };
+	unsigned status = push_report(r->api, r->arg[0], &proof, &r->body, &why);
+	if (why)
+		req_error(r, status, "%s", why);
 	else
-		req_reply_empty(r, 202);
+		req_reply_empty(r, status);
 }
 
 const struct route follow_routes[] = {

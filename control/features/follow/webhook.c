@@ -1,42 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/follow/webhook.h"
 
-#include "base/os/io.h"
-#include "base/core/sha256.h"
+#include "control/api/common/push.h"
 #include "control/manager/store/secret_text.h"
 #include "control/model/json.h"
 #include "control/model/stacks/release.h"
-
-#define PREFIX "sha256="
-
-static char *signature_of(const char *secret, const void *p, size_t n)
-{
-	uint8_t sum[SHA256_BYTES];
-	char hex[2 * SHA256_BYTES + 1];
-	sha256_hmac(secret, strlen(secret), n ? p : "", n, sum);
-	return xasprintf(PREFIX "%s", hex_format(sum, sizeof(sum), hex));
-}
-
-/* The sender cannot predict either HMAC, so the place of their first difference tells it nothing. */
-static bool same(const char *secret, const char *given, const char *right)
-{
-	if (!given)
-		return false;
-	CLEAN_FREE char *a = signature_of(secret, given, strlen(given)),
-			*b = signature_of(secret, right, strlen(right));
-	return streq(a, b);
-}
-
-bool webhook_is_signed(const char *secret, const struct webhook_proof *proof, const struct buf *body)
-{
-	if (!secret || !*secret)
-		return false;
-	CLEAN_FREE char *right = signature_of(secret, body->data, body->len);
-	return same(secret, proof->github, right) || same(secret, proof->gitea, right + strlen(PREFIX)) ||
-	       same(secret, proof->gitlab, secret);
-}
-
-/* ---- posts ---- */
 
 /* A release without steps records a stack as it was found. */
 static const struct md_release *next_release(const struct store *s, const struct md_follow *f)
@@ -92,7 +60,7 @@ int webhook_input(const struct store *s, const struct md_follow *f, struct buf *
 	int rc = secret_text(s, f->notify->secret, &secret, err);
 	put_release(&w, next_release(s, f) ?: &failure);
 	jw_close(&w, '}');
-	CLEAN_FREE char *signature = secret ? signature_of(secret, w.b.data, w.b.len) : NULL;
+	CLEAN_FREE char *signature = secret ? push_signature(secret, w.b.data, w.b.len) : NULL;
 	buf_printf(out, "%s\n%s%s\n%s", f->notify->url, secret ? "X-Hub-Signature-256: " : "", signature ?: "",
 	           buf_str(&w.b));
 	free_secret(secret);

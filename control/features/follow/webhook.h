@@ -1,20 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Role: webhooks in both directions: the signatures of pushes, and the posts about releases. Pure. */
+/* Role: the posts about releases to a webhook. Pure. */
 #pragma once
 
 #include "control/manager/store/store.h"
 #include "control/model/stacks/follow.h"
 
 #define WEBHOOK_ATTEMPTS 6 /* of one post */
-
-/* The headers of a request; each may be NULL. */
-struct webhook_proof {
-	const char *github; /* X-Hub-Signature-256 */
-	const char *gitea;  /* X-Gitea-Signature */
-	const char *gitlab; /* X-Gitlab-Token */
-};
-/* Its time does not depend on how much of a header is right. */
-bool webhook_is_signed(const char *secret, const struct webhook_proof *proof, const struct buf *body);
 
 /* What a post is about: a release's number, or the time at which a commit failed. */
 struct webhook_event {

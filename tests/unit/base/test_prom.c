@@ -2,7 +2,7 @@
 /* Prometheus text: the writer, a node's statistics, and the checker that tests both. */
 #include "base/core/mem.h"
 #include "base/text/prom.h"
-#include "control/meshd/scrape.h"
+#include "control/helpers/httpd/scrape.c"
 #include "dataplane/report/stats.h"
 #include "tests/support/prom_check.h"
 #include "tests/support/test.h"

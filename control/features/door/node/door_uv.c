@@ -14,7 +14,6 @@
 #include "base/os/fs.h"
 #include "base/os/log.h"
 #include "base/core/mem.h"
-#include "control/api/http/server.h"
 #include "control/effects/node.h"
 #include "control/features/door/haproxy/proxy_uv.h"
 #include "control/features/door/helpers/supervisor/door.h"
@@ -64,7 +63,7 @@ struct door {
 	bool runs;                      /* one does */
 	bool ever_ran;                  /* in this supervisor */
 	struct door_proxy *proxy;       /* exists once the supervisor is attached and heard, and the state is known */
-	struct door_webhooks *webhooks; /* with proxy, once a stack has taken any */
+	struct door_webhooks *webhooks; /* with proxy, while a stack takes any */
 	char *problems[PROBLEM_MAX];
 	char *deaf_link;
 	ino_t sockets[DOOR_PORT_SOCKETS]; /* that this daemon opened last */
@@ -189,21 +188,14 @@ static void on_proxy_problem(void *arg, const char *text)
 	set_problem(arg, PROBLEM_STATE, text);
 }
 
-static void serve_webhook(void *arg, int fd)
-{
-	const struct door *d = arg;
-	if (*d->env->api)
-		api_serve(*d->env->api, fd, &(struct api_client){ .webhook = true });
-	else
-		close(fd);
-}
-
 static void update_proxy(struct door *d, unsigned changed)
 {
 	if (changed & DOOR_CHANGED_BANS)
 		d->bans_version = d->state.version;
+	if (!d->state.settings.webhooks.n)
+		door_webhooks_close(TAKE(d->webhooks));
 	if (d->proxy && d->state.settings.webhooks.n && !d->webhooks &&
-	    !(d->webhooks = door_webhooks_open(d->loop, d->dir, serve_webhook, d)))
+	    !(d->webhooks = door_webhooks_open(d->loop, d->dir, d->env->api)))
 		log_warn("this node takes no webhooks reason=\"%s\"", strerror(errno));
 	if (d->proxy)
 		door_proxy_update(d->proxy, &d->state, changed, &d->node);

@@ -5,33 +5,79 @@
 
 #include "base/os/io.h"
 #include "base/core/mem.h"
+#include "control/api/common/push.h"
 #include "control/features/door/haproxy/webhook.h"
-#include "control/loop/handle_uv.h"
+#include "control/process/resident_uv.h"
 
 #define BACKLOG 64
+#define IS_TEXT(field) memchr(field, 0, sizeof(field))
 
 struct door_webhooks {
-	uv_pipe_t listener;
-	void (*serve)(void *arg, int fd);
-	void *arg;
+	struct api *const *api;
+	struct resident *process;
+	struct door_push push;
 };
 
-static void on_connection(uv_stream_t *listener, int status)
+static bool begin(struct door_push *push, const void *p, size_t n)
 {
-	const struct door_webhooks *w = listener->data;
-	int fd;
-	if (status)
-		return;
-	uv_pipe_t *conn = XNEW(uv_pipe_t);
-	uv_pipe_init(listener->loop, conn, 0);
-	if (!uv_accept(listener, (uv_stream_t *)conn) && !uv_fileno((uv_handle_t *)conn, &fd) &&
-	    (fd = fcntl(fd, F_DUPFD_CLOEXEC, 0)) >= 0)
-		w->serve(w->arg, fd);
-	handle_close_free(conn, conn);
+	struct webhook_question *q = &push->question;
+	if (n != sizeof(*q))
+		return false;
+	memcpy(q, p, n);
+	push->begun = q->body_bytes <= WEBHOOK_BODY_MAX && IS_TEXT(q->stack) && IS_TEXT(q->github) &&
+	              IS_TEXT(q->gitea) && IS_TEXT(q->gitlab);
+	return push->begun;
 }
 
-struct door_webhooks *door_webhooks_open(uv_loop_t *loop, const char *dir, void (*serve)(void *arg, int fd), void *arg)
+static void put_answer(const struct door_push *push, struct api *api, struct buf *answer)
 {
+	const struct webhook_question *q = &push->question;
+	const struct push_proof proof = { q->github, q->gitea, q->gitlab };
+	const char *why = "the daemon is starting or shutting down; the next poll finds the push";
+	unsigned status = api ? push_report(api, q->stack, &proof, &push->body, &why) : 503;
+	CLEAN_BUF struct buf body = { 0 };
+	if (why)
+		buf_printf(&body, "{\"message\":\"%s\"}\n", why);
+	httpd_answer_put(answer, status, &body);
+}
+
+const char *door_push_take(struct door_push *push, struct api *api, const void *p, size_t n, struct buf *answer)
+{
+	if (!push->begun) {
+		if (!begin(push, p, n))
+			return "it sent a malformed question";
+	} else if (n > push->question.body_bytes - push->body.len) {
+		return "it sent more of a body than it had announced";
+	} else {
+		buf_put(&push->body, p, n);
+	}
+	if (push->body.len == push->question.body_bytes) {
+		put_answer(push, api, answer);
+		door_push_fini(push);
+	}
+	return NULL;
+}
+
+void door_push_fini(struct door_push *push)
+{
+	buf_fini(&push->body);
+	*push = (struct door_push){ 0 };
+}
+
+static const char *on_message(void *arg, const void *p, size_t n, struct buf *answer)
+{
+	struct door_webhooks *w = arg;
+	return door_push_take(&w->push, *w->api, p, n, answer);
+}
+
+static void on_lost(void *arg)
+{
+	door_push_fini(&((struct door_webhooks *)arg)->push);
+}
+
+struct door_webhooks *door_webhooks_open(uv_loop_t *loop, const char *dir, struct api *const *api)
+{
+	static const struct resident_ops process = { WEBHOOKS_PROGRAM, on_message, on_lost };
 	/* The whole path may be too long for a socket's address. */
 	CLEAN_CLOSE int at = open(dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
 	CLEAN_FREE char *path = xasprintf("/proc/self/fd/%d/" DOOR_WEBHOOK_SOCKET, at);
@@ -39,16 +85,16 @@ struct door_webhooks *door_webhooks_open(uv_loop_t *loop, const char *dir, void 
 	if (fd < 0 || chmod(path, 0660))
 		return NULL;
 	struct door_webhooks *w = XNEW(struct door_webhooks);
-	*w = (struct door_webhooks){ .serve = serve, .arg = arg };
-	uv_pipe_init(loop, &w->listener, 0);
-	w->listener.data = w;
-	if (uv_pipe_open(&w->listener, TAKE_FD(fd)) || uv_listen((uv_stream_t *)&w->listener, BACKLOG, on_connection))
-		door_webhooks_close(TAKE(w));
+	w->api = api;
+	w->process = resident_start(loop, &process, w, TAKE_FD(fd));
 	return w;
 }
 
 void door_webhooks_close(struct door_webhooks *w)
 {
-	if (w)
-		handle_close_free(&w->listener, w);
+	if (!w)
+		return;
+	resident_close(w->process);
+	door_push_fini(&w->push);
+	free(w);
 }

@@ -1,50 +1,29 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
-/* The listener of --metrics-addr: a connection that fails does not affect later ones. */
+/* The listener of --metrics-addr, with the real mesh-metrics. */
 #include <arpa/inet.h>
-#include <dlfcn.h>
-#include <errno.h>
-#include <stdio.h>
-#include <sys/resource.h>
-#include <sys/socket.h>
-#include <unistd.h>
+#include <signal.h>
 
-#include "base/core/mem.h"
 #include "control/meshd/scrape.h"
-#include "tests/support/test.h"
+#include "tests/support/resident.h"
 
-/* ---- replaces a function of libuv: so many calls fail ---- */
+#define CONNS_MAX 64
+#define LINES 800000 /* more than the channel and a connection hold */
 
-static int failing, failed;
-
-int uv_accept(uv_stream_t *server, uv_stream_t *client)
-{
-	int (*real)(uv_stream_t *, uv_stream_t *);
-
-	*(void **)&real = dlsym(RTLD_NEXT, "uv_accept");
-	int rc = real(server, client);
-	if (rc || !failing)
-		return rc;
-	failing--;
-	failed++;
-	return UV_ENOMEM;
-}
-
-/* ---- a listener and its clients on the same thread ---- */
-
-static uv_loop_t loop;
 static struct scrape *scrape;
 static struct sockaddr_in at = { .sin_family = AF_INET };
+static struct buf answer, text;
 
 static void metrics(void *arg, struct buf *out)
 {
 	(void)arg;
-	buf_puts(out, "mesh_up 1\n");
+	buf_put(out, text.data, text.len);
 }
 
 static bool health(void *arg, unsigned port, struct buf *out)
 {
-	(void)arg, (void)port, (void)out;
-	return true;
+	(void)arg;
+	buf_printf(out, "port %u\n", port);
+	return port != 81;
 }
 
 static int setup(void **state)
@@ -53,14 +32,14 @@ static int setup(void **state)
 	int rc = -1;
 
 	(void)state;
-	assert_int_equal(uv_loop_init(&loop), 0);
+	assert_int_equal(open_loop(NULL), 0);
+	for (unsigned i = 0; i < LINES; i++)
+		buf_printf(&text, "mesh %u\n", i);
 	at.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
 	for (unsigned port = 20000; rc && port < 20100; port++) {
 		CLEAN_FREE char *addr = xasprintf("127.0.0.1:%u", port);
 		at.sin_port = htons((uint16_t)port);
 		rc = scrape_open(&loop, addr, &ops, NULL, &scrape, NULL);
-		if (rc)
-			uv_run(&loop, UV_RUN_NOWAIT); /* closes its handle */
 	}
 	return rc;
 }
@@ -69,83 +48,93 @@ static int teardown(void **state)
 {
 	(void)state;
 	scrape_close(scrape);
-	uv_run(&loop, UV_RUN_DEFAULT);
-	return uv_loop_close(&loop);
+	buf_fini(&answer);
+	buf_fini(&text);
+	return child() || close_loop();
 }
 
-static int dial(void)
+static int dial(const char *request)
 {
 	int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
 
-	assert_true(fd >= 0);
+	assert_int_equal(connect(fd, (struct sockaddr *)&at, sizeof(at)), 0);
+	send_all(fd, request, strlen(request));
 	return fd;
 }
 
-/* Reads the answer's first line; "" when there is none. */
-static void ask(int fd, char *line, size_t size)
+static unsigned ask(const char *request)
 {
-	static const char request[] = "GET /metrics HTTP/1.1\r\n\r\n";
-	ssize_t n;
-
-	assert_int_equal(connect(fd, (struct sockaddr *)&at, sizeof(at)), 0);
-	(void)!send(fd, request, sizeof(request) - 1, MSG_NOSIGNAL); /* the server may have closed already */
-	while ((n = recv(fd, line, size - 1, MSG_DONTWAIT)) < 0 && errno == EAGAIN)
-		uv_run(&loop, UV_RUN_ONCE);
-	line[n > 0 ? n : 0] = '\0';
-	line[strcspn(line, "\r")] = '\0';
-	close(fd);
+	return read_answer(dial(request), &answer);
 }
 
-static void served(void)
+static const char *body(void)
 {
-	char line[256];
-
-	ask(dial(), line, sizeof(line));
-	assert_string_equal(line, "HTTP/1.1 200 OK");
+	return strstr(buf_str(&answer), "\r\n\r\n") + 4;
 }
 
-static void after_a_failed_accept(void **state)
+static void answers(void **state)
 {
-	char line[256];
+	char endless[4097] = "";
 
 	(void)state;
-	served();
-	failing = 2;
-	for (int i = 0; i < 2; i++) {
-		ask(dial(), line, sizeof(line));
-		assert_string_equal(line, "");
+	assert_int_equal(ask("GET /health HTTP/1.1\r\n\r\n"), 200);
+	assert_string_equal(body(), "port 0\n");
+	assert_int_equal(ask("GET /health/81 HTTP/1.1\r\n\r\n"), 503);
+	assert_string_equal(body(), "port 81\n");
+	assert_int_equal(ask("HEAD /health/65535 HTTP/1.1\r\n\r\n"), 200);
+	assert_string_equal(strstr(buf_str(&answer), "Content-Length"),
+	                    "Content-Length: 11\r\nConnection: close\r\n\r\n");
+	assert_int_equal(ask("GET /info HTTP/1.1\r\n\r\n"), 404);
+	assert_int_equal(ask("POST /metrics HTTP/1.1\r\n\r\n"), 400);
+	assert_int_equal(ask(memset(endless, 'x', sizeof(endless) - 1)), 400);
+}
+
+static void slow_clients_hold_nobody_up(void **state)
+{
+	int writer = dial("GET /hea"), reader = dial("GET /metrics HTTP/1.1\r\n\r\n");
+
+	(void)state;
+	await(reader, POLLIN);
+	assert_int_equal(ask("GET /health HTTP/1.1\r\n\r\n"), 200);
+	send_all(writer, "lth HTTP/1.0\n\n", 14);
+	assert_int_equal(read_answer(writer, &answer), 200);
+	assert_int_equal(read_answer(reader, &answer), 200);
+	assert_true(streq(body(), buf_str(&text)));
+}
+
+static void connections_are_limited(void **state)
+{
+	int open[CONNS_MAX];
+
+	(void)state;
+	for (int i = 0; i < CONNS_MAX; i++)
+		open[i] = dial("GET /health HTTP/1.1\r\n");
+	assert_int_equal(ask(""), 0);
+	for (int i = 0; i < CONNS_MAX; i++) {
+		send_all(open[i], "\r\n", 2);
+		assert_int_equal(read_answer(open[i], &answer), 200);
 	}
-	assert_int_equal(failed, 2);
-	for (int i = 0; i < 80; i++) /* more than the listener allows at a time */
-		served();
+	assert_int_equal(ask("GET /health HTTP/1.1\r\n\r\n"), 200);
 }
 
-/* The process has no free descriptor for the connection. */
-static void after_too_many_files(void **state)
+static void a_client_waits_for_the_next_process(void **state)
 {
-	struct rlimit before, none;
-	int fd = dial(), probe = dup(fd);
-	char line[256];
-
 	(void)state;
-	assert_true(probe >= 0);
-	close(probe);
-	assert_int_equal(getrlimit(RLIMIT_NOFILE, &before), 0);
-	none = (struct rlimit){ (rlim_t)probe, before.rlim_max };
-	assert_int_equal(setrlimit(RLIMIT_NOFILE, &none), 0);
-	assert_int_equal(socket(AF_INET, SOCK_STREAM, 0), -1);
-	ask(fd, line, sizeof(line));
-	assert_int_equal(setrlimit(RLIMIT_NOFILE, &before), 0);
-	assert_string_equal(line, "");
-	for (int i = 0; i < 40; i++)
-		served();
+	assert_int_equal(losses, 0);
+	assert_true(child() > 0 && !kill(child(), SIGKILL));
+	while (!losses)
+		uv_run(&loop, UV_RUN_ONCE);
+	assert_string_equal(last_loss, "mesh-metrics: it was ended by signal 9");
+	assert_int_equal(ask("GET /health HTTP/1.1\r\n\r\n"), 200);
 }
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(after_a_failed_accept),
-		cmocka_unit_test(after_too_many_files),
+		cmocka_unit_test(answers),
+		cmocka_unit_test(slow_clients_hold_nobody_up),
+		cmocka_unit_test(connections_are_limited),
+		cmocka_unit_test(a_client_waits_for_the_next_process),
 	};
 
 	return cmocka_run_group_tests_name("scrape", tests, setup, teardown);

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/api/common/push.h"
 #include "control/features/follow/fetch.h"
 #include "control/features/follow/requests.h"
 #include "control/features/follow/webhook.h"
@@ -179,19 +180,22 @@ static void a_post_is_given_up(void **state)
 static void signatures_of_pushes(void **state)
 {
 	static const char right[] = "sha256=5bdcc146bf60754e6a042426089575c75a003f089d2739839dec58b964ec3843";
-	const struct webhook_proof good[] = { { right }, { .gitea = right + 7 }, { .gitlab = "Jefe" } };
-	const struct webhook_proof bad[] = {
-		{ 0 }, { "", "", "" }, { "sha256=5bdc", "5bdc", "Jef" }, { "Jefe", "Jefe", right }
-	};
+	static const char hashed[] = "sha256:005725b48609c45e6b9205b7ff0279d9db830a1e9c1da0582e8a24a26b861700";
+	const struct push_proof good[] = { { right }, { .gitea = right + 7 }, { .gitlab = hashed } };
+	const struct push_proof bad[] = { { 0 },
+		                          { "", "", "" },
+		                          { "sha256=5bdc", "5bdc", "Jef" },
+		                          { "Jefe", "Jefe", right },
+		                          { hashed, hashed, "Jefe" } };
 	CLEAN_BUF struct buf body = { 0 };
 	(void)state;
-	assert_false(webhook_is_signed("Jefe", &good[0], &body));
+	assert_false(push_is_signed("Jefe", &good[0], &body));
 	buf_puts(&body, "what do ya want for nothing?");
 	for (size_t i = 0; i < ARRAY_SIZE(good); i++)
-		assert_true(webhook_is_signed("Jefe", &good[i], &body));
+		assert_true(push_is_signed("Jefe", &good[i], &body));
 	for (size_t i = 0; i < ARRAY_SIZE(bad); i++)
-		assert_false(webhook_is_signed("Jefe", &bad[i], &body) || webhook_is_signed("", &bad[i], &body) ||
-		             webhook_is_signed(NULL, &bad[i], &body));
+		assert_false(push_is_signed("Jefe", &bad[i], &body) || push_is_signed("", &bad[i], &body) ||
+		             push_is_signed(NULL, &bad[i], &body));
 }
 
 int main(void)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "control/meshd/scrape.h"
+#include "control/helpers/httpd/scrape.h"
 
 #include <string.h>
 
