@@ -13,7 +13,7 @@ enum {
 	/* A change that depends on no other object: tried on the store as it is, refused only on a fresh one. */
 	R_TRY = R_FRESH << 1,
 	R_STARTED = R_TRY << 1,     /* waits while the container of its path is being made or started */
-	R_WEBHOOK = R_STARTED << 1, /* anybody may call it, on any node; its body is not parsed */
+	R_WEBHOOK = R_STARTED << 1, /* its body is not parsed */
 	R_BACKUP = R_WEBHOOK << 1,  /* a backup or a restore, for which a reboot waits */
 };
 

@@ -20,7 +20,6 @@ void api_socket_release(const char *keep);
 struct api_client {
 	char name[65];  /* of a user with a certificate; "" for anybody on this machine */
 	bool read_only; /* may only look (docs/reference/api.md) */
-	bool webhook;   /* anybody, through the front door: may only report a push */
 };
 /* Serves a connection: fd is a stream socket, and the API's from now on. who NULL: as through the unix socket. */
 void api_serve(struct api *a, int fd, const struct api_client *who);
