@@ -95,7 +95,7 @@ def test_webhooks_deploy_until_a_rollback(door: Door, tmp_path: Path) -> None:
     assert post(token, HOOK + "/../../../../volumes/prune") == 404
     assert post({"X-Gitlab-Token": "sha256:" + hashlib.sha256(b"sesame").hexdigest()}) == 403, "what the reader gets is no token"
     assert post({**token, "Content-Length": str(17 << 20)}) == 413
-    assert [lab.raw(2, "POST", HOOK, headers=headers)[0] for headers in ({}, token)] == [403, 202]
+    assert (lab.raw(2, "POST", HOOK)[0], lab.raw(2, "POST", HOOK, headers=token)[0]) == (403, 202)
     [reader] = readers(lab, 2)
     since = time.time()
     os.kill(reader, signal.SIGKILL)
