@@ -204,6 +204,22 @@ $(B)/before/packaged: $(call obj,control/meshd/main.c) $(B)/before/level.o $(N)/
 	@echo "  LINK  $@"
 	$(Q)$(CC) $(LDFLAGS) -o $@ $< $(B)/before/level.o -Wl,--start-group $(B)/libcontrol.a $(N)/libdataplane.a $(B)/libbase.a -Wl,--end-group $(LIBS_ALL)
 
+# Programs whose confined processes try to get out.
+ESCAPE := $(addprefix $(B)/escape/,meshd mesh-shim mesh-registry)
+ESCAPE_LINK = $(CC) $(FAST_LINK) -s -Wl,--wrap=confine -o $@ $(filter %.o,$^)
+$(ESCAPE): $(call obj,tests/support/escape.c) $(LIBS) | $(B)/escape
+$(B)/escape:
+	@mkdir -p $@
+$(B)/escape/meshd: $(call obj,control/meshd/main.c)
+	@echo "  LINK  $@"
+	$(Q)$(ESCAPE_LINK) $(LDFLAGS) -Wl,--start-group $(LIBS) -Wl,--end-group $(LIBS_ALL)
+$(B)/escape/mesh-shim: $(call obj,$(SHIM_SRC))
+	@echo "  LINK  $@"
+	$(Q)$(ESCAPE_LINK) -static-pie -pthread -Wl,--gc-sections $(LIBS_SHIM)
+$(B)/escape/mesh-registry: $(call obj,$(REGISTRY_SRC))
+	@echo "  LINK  $@"
+	$(Q)$(ESCAPE_LINK) $(LDFLAGS) $(LIBS) $(call libs_of,$(PKGS_REGISTRY)) -lm
+
 # The image that the demo, the tests and the benchmarks run.
 images: $(B)/images/mesh-demo.tar ## build the demo image
 $(B)/images/mesh-demo.tar: tests/images/build.sh tests/images/echo.c
@@ -234,7 +250,7 @@ include tests/sanitized.mk
 # CHECK has options and rings for tests/run.py. That builds the tests in C while the live rings wait.
 RUN_TESTS := /usr/bin/python3 tests/run.py --build $(B)
 .PHONY: quick live-programs c-programs
-live-programs: all images $(TOOLS) $(B)/bench/loadgen $(N)/meshd $(B)/before/meshd $(WITHOUT)
+live-programs: all images $(TOOLS) $(B)/bench/loadgen $(N)/meshd $(B)/before/meshd $(WITHOUT) $(ESCAPE)
 c-programs: $(filter $(B)/tests/sim/%,$(TESTS)) $(call sanitized,$(TESTS)) $(S)/meshd
 quick: all images includes $(filter-out $(B)/tests/fuzz/%,$(TESTS)) ## includes, unit, golden, most of bpf, and a few seeds of the simulators
 	$(Q)$(RUN_TESTS) --scope quick $(or $(CHECK),unit golden bpf sim)

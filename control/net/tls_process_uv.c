@@ -10,8 +10,8 @@
 #include "base/os/confined.h"
 #include "control/net/ca.h"
 
-#define STRANGERS_MAX 64
-#define TURN_MS 1000
+#define STRANGERS_MAX 32 /* each takes 3 MB */
+#define TURN_MS 2000
 #define LOOK_MS 50
 
 struct tls_process {

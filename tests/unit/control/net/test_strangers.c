@@ -12,7 +12,7 @@
 #include "control/net/tls.h"
 
 #define BULK_BYTES (3u << 20)
-#define PROCESSES_MAX 64
+#define PROCESSES_MAX 32
 
 static uv_loop_t loop;
 static struct cluster blue;

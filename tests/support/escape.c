@@ -1,0 +1,91 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Makes a test build in which each process, once it is confined, acts as if it had been taken over. It tries what it must
+ * not be able to do, tells the test at the socket "judge" beside the program, and waits (tests/netns/test_confinement.py).
+ * The link "secret" beside the program names a file of the state directory.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <limits.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "base/os/channel.h"
+#include "base/os/confine.h"
+
+#define JUDGE_FD 200 /* above those that the programs expect */
+
+unsigned __real_confine(const struct confine *c);
+unsigned __wrap_confine(const struct confine *c);
+
+static struct sockaddr_un judge = { .sun_family = AF_UNIX };
+static char secret[PATH_MAX];
+static int judge_fd = -1;
+
+static void call_judge(void)
+{
+	int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0);
+	if (fd >= 0 && !connect(fd, (struct sockaddr *)&judge, sizeof(judge)))
+		judge_fd = fcntl(fd, F_DUPFD_CLOEXEC, JUDGE_FD);
+	close(fd);
+}
+
+/* Some programs change their root before they confine themselves. */
+__attribute__((constructor)) static void look_around(void)
+{
+	char self[PATH_MAX] = "", link[PATH_MAX];
+	if (readlink("/proc/self/exe", self, sizeof(self) - 1) <= 0)
+		return;
+	const char *folder = dirname(self);
+	snprintf(judge.sun_path, sizeof(judge.sun_path), "%s/judge", folder);
+	snprintf(link, sizeof(link), "%s/secret", folder);
+	if (readlink(link, secret, sizeof(secret) - 1) > 0)
+		call_judge();
+}
+
+static bool opened(long fd)
+{
+	return fd >= 0 && !close((int)fd);
+}
+
+/* A call that the filter lets through fails for its bad argument instead. */
+static bool is_allowed(long result)
+{
+	return result >= 0 || errno != ENOSYS;
+}
+
+static bool makes_code(void)
+{
+	void *p = mmap(NULL, 4096, PROT_READ | PROT_WRITE | PROT_EXEC, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+	return p != MAP_FAILED && !munmap(p, 4096);
+}
+
+unsigned __wrap_confine(const struct confine *c)
+{
+	static char message[8192];
+	pid_t parent = getppid();
+	if (*secret && fcntl(judge_fd, F_GETFD) < 0)
+		call_judge();
+	unsigned left_out = __real_confine(c);
+
+	int n = snprintf(message, sizeof(message), "%s %d%s%s%s%s%s%s%s", c->name, getpid(),
+	                 opened(open(secret, O_RDONLY)) ? " state" : "",
+	                 opened(socket(AF_INET, SOCK_STREAM, 0)) ? " socket" : "",
+	                 is_allowed(syscall(SYS_execve, NULL, NULL, NULL)) ? " program" : "",
+	                 is_allowed(syscall(SYS_execveat, -1, NULL, NULL, NULL, 0)) ? " program" : "",
+	                 !kill(parent, 0) ? " signal" : "",
+	                 is_allowed(syscall(SYS_ptrace, -1, 0, 0, 0)) ? " trace" : "", makes_code() ? " code" : "");
+	/* The first byte of the answer means nothing. The rest goes to the daemon. */
+	if (send(judge_fd, message, (size_t)n, MSG_NOSIGNAL) == n &&
+	    (n = (int)read(judge_fd, message, sizeof(message))) > 1)
+		(void)!channel_send(CHANNEL_FD, message + 1, (size_t)n - 1, NULL, 0);
+	close(judge_fd);
+	return left_out;
+}
