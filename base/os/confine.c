@@ -12,6 +12,7 @@
 #include <sys/mman.h>
 #include <sys/mount.h>
 #include <sys/prctl.h>
+#include <sys/socket.h>
 #include <sys/syscall.h>
 
 #include "base/core/mem.h"
@@ -73,6 +74,16 @@ static bool keep_caps(uint64_t keep)
 	return !syscall(SYS_capset, &head, sets);
 }
 
+/* With MSG_FASTOPEN, a call that sends would connect a TCP socket to any address. */
+static int allow_call(scmp_filter_ctx filter, int call)
+{
+	if (call == SCMP_SYS(sendmsg))
+		return seccomp_rule_add(filter, SCMP_ACT_ALLOW, call, 1, SCMP_A2(SCMP_CMP_MASKED_EQ, MSG_FASTOPEN, 0));
+	if (call == SCMP_SYS(sendto) || call == SCMP_SYS(sendmmsg))
+		return seccomp_rule_add(filter, SCMP_ACT_ALLOW, call, 1, SCMP_A3(SCMP_CMP_MASKED_EQ, MSG_FASTOPEN, 0));
+	return seccomp_rule_add(filter, SCMP_ACT_ALLOW, call, 0);
+}
+
 /* A name that this architecture or this libseccomp does not know is passed over. */
 static int allow(scmp_filter_ctx filter, const char *names)
 {
@@ -82,7 +93,7 @@ static int allow(scmp_filter_ctx filter, const char *names)
 		n = strcspn(names, " ");
 		snprintf(name, sizeof(name), "%.*s", (int)n, names);
 		int call = seccomp_syscall_resolve_name(name);
-		rc = call < 0 ? 0 : seccomp_rule_add(filter, SCMP_ACT_ALLOW, call, 0);
+		rc = call < 0 ? 0 : allow_call(filter, call);
 	}
 	return rc;
 }
