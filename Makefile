@@ -52,9 +52,9 @@ CONTROL_SRC := $(filter-out control/meshd/main.c $(HELPER_SRC),$(call under,cont
 MESHD_SRC   := control/meshd/main.c $(CONTROL_SRC) $(DP_SRC) $(BASE_SRC)
 REGISTRY_SRC := $(wildcard control/helpers/registry/*.c)
 PROBER_SRC  := dataplane/probe/prober.c dataplane/probe/packet.c base/net/ip_addr.c base/net/underlay.c base/core/buf.c base/core/map.c base/core/mem.c
+RESOLVER_SRC := $(wildcard dataplane/parts/dns/resolver/*.c) $(patsubst %,dataplane/parts/dns/%.c,cache dns messages unknown zone) base/core/id.c
 SHIM_SRC    := $(filter-out control/helpers/registry/%,$(HELPER_SRC)) base/os/clock.c base/core/err.c base/os/io.c base/os/sandbox_root.c base/text/utf8.c \
-               base/os/channel.c base/os/confine.c $(PROBER_SRC)
-SHIM_SRC    += base/net/http.c base/core/schema.c
+               base/os/channel.c base/os/confine.c base/net/http.c base/core/schema.c $(PROBER_SRC) $(RESOLVER_SRC)
 CLI_SRC     := $(call under,cli,*.c)
 BPF_SRC     := $(wildcard bpf/programs/*.bpf.c)
 BPF_HEADERS := $(call under,bpf,*.h)
@@ -238,6 +238,8 @@ $(BENCHES) $(TOOLS): $(B)/%: $(B)/obj/%.o $(LIBS)
 	@echo "  LINK  $@"; mkdir -p $(@D)
 	$(Q)$(CC) $(LDFLAGS) -o $@ $< -Wl,--start-group $(LIBS) -Wl,--end-group $(LIBS_ALL)
 tests: $(TESTS) $(TOOLS)
+# A data plane starts its resolver from it.
+$(TESTS) $(BENCHES) $(B)/bench/path: | $(B)/mesh-shim
 # Whole daemons in one process: the test's own loop, network, disk and agent come before the libraries' (tests/sim/loop.h).
 SIM_LDFLAGS := -Wl,-z,muldefs $(patsubst %,-Wl$(comma)--wrap=%,raft_node_open raft_new raft_free _exit)
 %/tests/sim/test_managers %/tests/sim/test_features: private LDFLAGS += $(SIM_LDFLAGS)

@@ -26,6 +26,8 @@
 #include "base/core/mem.h"
 #include "bench/measure.h"
 #include "dataplane/parts/dns/server.h"
+#include "dataplane/parts/dns/sockets.h"
+#include "tests/support/built_shim.h"
 #include "tests/support/dns_query.h"
 
 #define NAMES 10000
@@ -102,14 +104,15 @@ static struct dns_zone *make_zone(void)
 
 static void run_ours(void)
 {
-	struct dns_zone *zone = make_zone();
-	struct str_list none = { 0 };
+	const struct dns_server_config config = { .resolv_conf = "/dev/null" };
+	const struct dns_task task = { .id = { "t" }, .networks = { { "blue" } }, .n_networks = 1 };
 	struct dns_server *s;
-	struct mesh_err err = {};
 	int udp, tcp;
 
-	need(zone && !dns_server_start("/dev/null", &s, &err) && !dns_sockets_open(&udp, &tcp, &err), "resolver");
-	dns_server_add(s, "t", udp, tcp, &none, &zone, 1);
+	need(!use_built_shim("..") && !dns_server_start(&config, &s, NULL) && !dns_sockets_open(&udp, &tcp, NULL),
+	     "resolver");
+	dns_server_set_zone(s, "blue", make_zone());
+	dns_server_set_task(s, &task, udp, tcp);
 	for (;;)
 		pause();
 }
@@ -198,14 +201,28 @@ static void run_peer(const struct server *s)
 	_exit(127);
 }
 
-/* Calls fn for each thread of a process group. */
+/* mesh-dns has a process group of its own. */
+static pid_t parent_of(pid_t pid)
+{
+	CLEAN_FREE char *path = xasprintf("/proc/%d/stat", pid);
+	FILE *f = fopen(path, "re");
+	pid_t parent = 0;
+
+	if (f && fscanf(f, "%*d (%*[^)]) %*c %d", &parent) != 1)
+		parent = 0;
+	if (f)
+		fclose(f);
+	return parent;
+}
+
+/* Calls fn for each thread of a process group, and of its leader's children. */
 static void each_thread(pid_t group, void (*fn)(pid_t thread, void *arg), void *arg)
 {
 	DIR *d = opendir("/proc");
 
 	for (struct dirent *de; d && (de = readdir(d));) {
 		pid_t pid = (pid_t)atoi(de->d_name);
-		if (pid <= 0 || getpgid(pid) != group)
+		if (pid <= 0 || (getpgid(pid) != group && parent_of(pid) != group))
 			continue;
 		CLEAN_FREE char *threads = xasprintf("/proc/%d/task", pid);
 		DIR *t = opendir(threads);

@@ -14,6 +14,7 @@
 #include "base/core/mem.h"
 #include "bench/calls.h"
 #include "bench/measure.h"
+#include "tests/support/built_shim.h"
 
 #define PROBER "192.168.77.1"
 #define OTHER "192.168.77.2"
@@ -91,6 +92,7 @@ static struct dp *open_node(const char *addr, const char *driver)
 		               .report = on_report };
 	struct dp *dp;
 	need(!mkdir(home, 0700) && !mkdir(pins, 0700) && !mount("bpf", pins, "bpf", 0, NULL), "bpffs");
+	need(!use_built_shim(".."), "mesh-shim");
 	OK(dp_open(&c, &dp, &err));
 	OK(dp_opened(dp, &err));
 	return dp;

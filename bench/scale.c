@@ -38,6 +38,7 @@
 #include "dataplane/dp.h"
 #include "dataplane/drivers/ebpf/internal.h"
 #include "wrap.skel.h"
+#include "tests/support/built_shim.h"
 
 #define BACKENDS 10
 #define FIRST_PORT 1024
@@ -244,6 +245,7 @@ static void open_node(void)
 	             "/24 dev u0; ip link set u0 up; ip link set u1 up; ip route add default via 192.168.77.2"),
 	     "devices");
 	w.applied = eventfd(0, EFD_CLOEXEC);
+	need(!use_built_shim(".."), "mesh-shim");
 	OK(dp_open(&c, &w.dp, &err));
 	OK(dp_opened(w.dp, &err));
 }

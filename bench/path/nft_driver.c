@@ -13,6 +13,7 @@
 
 #include "bench/path/path.h"
 #include "dataplane/dp.h"
+#include "tests/support/built_shim.h"
 
 enum { N = 2, T11 = 0, T13, T12, TASKS };
 static const struct task {
@@ -171,6 +172,7 @@ static void open_node(int k)
 	snprintf(cgroup, sizeof(cgroup), "%s/nft%d", cgroups, k);
 	need(mkdir(w.dir[k], 0700) == 0 && mkdir(run, 0700) == 0, w.dir[k]);
 	enter(w.ns[k]);
+	need(!use_built_shim(".."), "mesh-shim");
 	OK(dp_open(&c, &w.dp[k], &err));
 	OK(dp_opened(w.dp[k], &err));
 	submit(k);

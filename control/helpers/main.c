@@ -20,6 +20,7 @@
 #include "control/helpers/shared/fence.h"
 #include "control/helpers/shim/shim.h"
 #include "control/helpers/socket/keep.h"
+#include "dataplane/parts/dns/resolver/main.h"
 #include "dataplane/state/proxy_fds.h"
 
 static int probe_main(void)
@@ -48,6 +49,8 @@ int main(int argc, char **argv)
 		return fence_main(argv[1]);
 	if (argc == 2 && !strcmp(base, "mesh-socket"))
 		return keep_main(argv[1]);
+	if (!strcmp(base, DNS_PROGRAM))
+		return dns_resolver_main();
 	if (argc == 2 && !strcmp(base, PROXY_PROGRAM))
 		return proxy_main(argv[1]);
 	if (!strcmp(base, METRICS_PROGRAM))

@@ -1,11 +1,14 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Names and addresses as programs use them: DNS servers, and cluster members that search for each other."""
+import json
+import os
+import signal
 import sys
 from typing import Any
 
 import pytest
 
-from meshlab import IMAGE, wait_for
+from meshlab import IMAGE, Lab, run, wait_for
 from services import address, overlay, vip
 from test_network import DNS_ASK, lookup, sleeper
 
@@ -25,6 +28,16 @@ for i in range(9):
     try: print(s.recv(99).decode()); break
     except OSError: pass
 """
+
+
+def test_a_killed_resolver_is_started_again(lab: Lab) -> None:
+    overlay(lab, "net")
+    asker = sleeper(lab, "--network", "net", "--constraint", "node.hostname==n1")[0]
+    os.kill(int(run("pgrep", "-x", "mesh-dns", "-P", str(lab.pid(1))).stdout), signal.SIGKILL)
+    assert lookup(lab, asker, "cli")[0] == [vip(lab, "cli", "net")]
+    [event] = wait_for(lambda: lab.meshctl(1, "events", "--since", "10m", "--until", "0s", "--filter", "event=process-lost", "--format", "json").stdout.splitlines(),
+                       what="the event")
+    assert json.loads(event)["Actor"]["Attributes"].items() >= {"process": "mesh-dns", "reason": "it was ended by signal 9"}.items()
 
 
 def test_port_53_of_a_task_is_its_own(lab):
@@ -77,7 +90,6 @@ def test_members_find_each_other_before_they_are_healthy(lab):
         assert t["Status"]["State"] == "running", t["Status"]
 
 
-@pytest.mark.sanitized
 def test_a_task_knows_itself_and_its_machine(lab):
     """hostname -i is an address that peers can reach, also with a published port, and exists without any network. A
     configured host name resolves for others; host-gateway is the node."""

@@ -1,39 +1,24 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "dataplane/parts/dns/part.h"
 
+#include <errno.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
 
+#include "base/os/confined.h"
 #include "base/os/log.h"
 #include "dataplane/netlink/netns.h"
 #include "dataplane/nftables/redirect.h"
 #include "dataplane/parts/dns/avoid.h"
 #include "dataplane/parts/dns/server.h"
+#include "dataplane/parts/dns/sockets.h"
 
 struct dns_part {
 	struct node *node;
 	struct dns_server *server;
-	struct map zones; /* network id -> struct dns_zone */
 };
 
 /* ---- zones ---------------------------------------------------------------------------------------- */
-
-static size_t task_zones(struct dns_part *self, const struct dp_task *t, struct dns_zone **out, size_t n)
-{
-	size_t len = 0;
-	for (size_t i = 0; i < t->nets.n && len < n; i++) {
-		/* Unrelated services share the ingress network: it has no names. */
-		struct dns_zone *z = t->nets.v[i].ingress ? NULL : map_get(&self->zones, t->nets.v[i].network.s);
-		if (z)
-			out[len++] = z;
-	}
-
-	for (size_t i = 0; i < t->lans.n && len < n; i++) {
-		out[len] = map_get(&self->zones, t->lans.v[i].want.network.s);
-		len += out[len] != NULL;
-	}
-	return len;
-}
 
 static struct dns_zone *build_zone(const struct dns_part *self, const struct dp_network *net)
 {
@@ -53,54 +38,21 @@ static struct dns_zone *build_zone(const struct dns_part *self, const struct dp_
 	}
 	CLEAN_FREE struct dp_endpoint *copies = names_avoid(&node->silent, endpoints.data, endpoints.len);
 	struct dns_zone *z = dns_zone_new(net, services.data, services.len, endpoints.data, endpoints.len,
-	                                  map_get(&self->zones, net->id.s));
+	                                  dns_server_zone(self->server, net->id.s));
 	vec_fini(&services);
 	vec_fini(&endpoints);
 	return z;
 }
 
-/* Skips the ingress network, which has no names and the most endpoints. */
-static void drop_unseen(struct node *node)
-{
-	MAP_FOREACH(&node->desired.dirty_nets, e) {
-		const struct dp_network *net = map_get(&node->desired.networks, e->key);
-		if (net && net->ingress)
-			map_del(&node->desired.dirty_nets, e->key);
-	}
-}
-
+/* Unrelated services share the ingress network, so it has no names. */
 void dns_apply_names(struct dns_part *self)
 {
 	struct node *node = self->node;
-	drop_unseen(node);
-	size_t n = 0, max = node->desired.dirty_nets.count;
-	if (!max)
-		return;
-
-	CLEAN_FREE struct dns_zone **old = xcalloc(max, sizeof(*old)), **new = xcalloc(max, sizeof(*new));
 	MAP_FOREACH(&node->desired.dirty_nets, e) {
 		const struct dp_network *net = map_get(&node->desired.networks, e->key);
-		new[n] = net ? build_zone(self, net) : NULL;
-		old[n] = new[n] ? map_put(&self->zones, e->key, new[n]) : map_del(&self->zones, e->key);
-		n++;
+		if (!net || !net->ingress)
+			dns_server_set_zone(self->server, e->key, net ? build_zone(self, net) : NULL);
 	}
-
-	dns_server_swap(self->server, old, new, n);
-	/* Tasks that were attached before their network had a zone get it now. */
-	MAP_FOREACH(&node->tasks, e) {
-		struct dp_task *t = e->value;
-		struct dns_zone *zones[NETS_MAX];
-		bool touched = false;
-		for (size_t i = 0; i < t->nets.n; i++)
-			touched |= map_has(&node->desired.dirty_nets, t->nets.v[i].network.s);
-		for (size_t i = 0; i < t->lans.n; i++)
-			touched |= map_has(&node->desired.dirty_nets, t->lans.v[i].want.network.s);
-		if (touched)
-			dns_server_rescope(self->server, t->id.s, zones, task_zones(self, t, zones, ARRAY_SIZE(zones)));
-	}
-
-	for (size_t i = 0; i < n; i++)
-		dns_zone_free(old[i]);
 	map_fini(&node->desired.dirty_nets);
 }
 
@@ -139,68 +91,81 @@ static bool borrow_sockets(struct node *node, const struct dp_attach *a, int *ud
 	return !rc;
 }
 
-static int resolver_sockets(struct node *node, const struct dp_attach *a, int ns, int *udp, int *tcp,
+static int resolver_sockets(struct dns_part *self, const struct dp_attach *a, int ns, int *udp, int *tcp,
                             struct mesh_err *err)
 {
 	int rc = 0, prev = netns_enter(ns, err);
 	if (prev < 0)
 		return prev;
 
-	if (!borrow_sockets(node, a, udp, tcp)) {
+	if (!borrow_sockets(self->node, a, udp, tcp)) {
 		if (*udp >= 0)
 			close(*udp);
 		if (*tcp >= 0)
 			close(*tcp);
 		rc = dns_sockets_open(udp, tcp, err);
 	}
+	if (rc == -EADDRINUSE) { /* the resolver may still have the sockets of an earlier task */
+		dns_server_settle(self->server);
+		rc = dns_sockets_open(udp, tcp, err);
+	}
 	netns_leave(prev);
 	return rc;
 }
 
+static struct dns_task task_of(const struct dp_attach *a)
+{
+	return (struct dns_task){ a->task, a->service, &a->nameservers, &a->links };
+}
+
+static void add_network(struct dns_task *task, const network_id *network)
+{
+	if (task->n_networks < DNS_NETWORKS_MAX)
+		task->networks[task->n_networks++] = *network;
+}
+
+static void serve(struct dns_part *self, const struct dp_attach *a, const struct dp_task *t, int udp, int tcp)
+{
+	struct dns_task task = task_of(a);
+	for (size_t i = 0; i < t->nets.n; i++)
+		add_network(&task, &t->nets.v[i].network);
+	for (size_t i = 0; i < t->lans.n; i++)
+		add_network(&task, &t->lans.v[i].want.network);
+	dns_server_set_task(self->server, &task, udp, tcp);
+}
+
 int dns_attach(struct dns_part *self, const struct dp_attach *a, const struct dp_task *t, int ns, struct mesh_err *err)
 {
-	struct dns_zone *zones[NETS_MAX];
-	int udp, tcp, rc = resolver_sockets(self->node, a, ns, &udp, &tcp, err);
-	if (rc)
-		return rc;
-	dns_server_add(self->server, t->id.s, udp, tcp, &a->nameservers, zones, task_zones(self, t, zones, NETS_MAX));
-	dns_server_link(self->server, t->id.s, &a->service, &a->links);
-	return 0;
+	int udp, tcp, rc = resolver_sockets(self, a, ns, &udp, &tcp, err);
+	if (!rc)
+		serve(self, a, t, udp, tcp);
+	return rc;
 }
 
 void dns_attach_early(struct dns_part *self, const struct dp_attach *a)
 {
-	struct dns_zone *zones[NETS_MAX];
-	size_t n = 0;
+	struct dns_task task = task_of(a);
 	uint16_t port;
 	CLEAN_CLOSE int udp = borrow_fd(a->pid, a->dns_udp_fd, SOCK_DGRAM, &port);
 	CLEAN_CLOSE int tcp = borrow_fd(a->pid, a->dns_tcp_fd, SOCK_STREAM, &port);
 	if (udp < 0 || tcp < 0)
 		return;
 
-	for (size_t i = 0; i < a->nets.n && n < NETS_MAX; i++) {
-		zones[n] = map_get(&self->zones, a->nets.v[i].network.s);
-		n += zones[n] != NULL;
-	}
-
-	for (size_t i = 0; i < a->lans.n && n < NETS_MAX; i++) {
-		zones[n] = map_get(&self->zones, a->lans.v[i].network.s);
-		n += zones[n] != NULL;
-	}
-	dns_server_add(self->server, a->task.s, TAKE_FD(udp), TAKE_FD(tcp), &a->nameservers, zones, n);
-	dns_server_link(self->server, a->task.s, &a->service, &a->links);
+	for (size_t i = 0; i < a->nets.n; i++)
+		add_network(&task, &a->nets.v[i].network);
+	for (size_t i = 0; i < a->lans.n; i++)
+		add_network(&task, &a->lans.v[i].network);
+	dns_server_set_task(self->server, &task, TAKE_FD(udp), TAKE_FD(tcp));
 }
 
 void dns_reattach(struct dns_part *self, const struct dp_attach *a, const struct dp_task *t)
 {
-	struct dns_zone *zones[NETS_MAX];
-	dns_server_rescope(self->server, t->id.s, zones, task_zones(self, t, zones, NETS_MAX));
-	dns_server_link(self->server, t->id.s, &a->service, &a->links);
+	serve(self, a, t, -1, -1);
 }
 
 void dns_detach(struct dns_part *self, const task_id *task)
 {
-	dns_server_del(self->server, task->s);
+	dns_server_del_task(self->server, task->s);
 }
 
 void dns_unknowns_get(struct dns_part *self, struct dns_unknowns *out)
@@ -208,7 +173,7 @@ void dns_unknowns_get(struct dns_part *self, struct dns_unknowns *out)
 	dns_server_unknown(self->server, out);
 }
 
-/* A task has asked for the name of a service that sleeps. This runs on the resolver's thread. */
+/* A task has asked for the name of a service that sleeps. This runs on the server's thread. */
 static void on_lookup(void *arg, const service_id *service)
 {
 	node_report(arg, &(struct dp_report){ .kind = DP_CALLED, .service = *service });
@@ -219,11 +184,11 @@ static void on_lookup(void *arg, const service_id *service)
 static int on_open(void *arg, const struct parts *others, struct mesh_err *err)
 {
 	struct dns_part *self = arg;
+	const char *shim = self->node->config.shim;
+	const struct dns_server_config config = { "/etc/resolv.conf", on_lookup, self->node };
 	(void)others;
-	int rc = dns_server_start("/etc/resolv.conf", &self->server, err);
-	if (!rc)
-		dns_server_wakes(self->server, on_lookup, self->node);
-	return rc;
+	int rc = shim ? confined_use(CONFINED_SHIM, shim, err) : 0;
+	return rc ? rc : dns_server_start(&config, &self->server, err);
 }
 
 static void on_apply(void *arg, struct pass *pass)
@@ -235,24 +200,22 @@ static void on_apply(void *arg, struct pass *pass)
 static void on_report(void *arg, struct dp_stats *out)
 {
 	struct dns_part *self = arg;
-	struct dns_stats s;
-
-	dns_server_stats(self->server, &s);
-	const struct {
+	static const struct {
 		const char *id, *text;
-		uint64_t n;
+		enum dns_counter counter;
 	} all[] = {
-		{ "queries", "Questions of tasks to their resolver.", s.queries },
-		{ "answered", "Answered from the names of networks.", s.answered },
-		{ "forwarded", "Passed on to other resolvers.", s.forwarded },
-		{ "cached", "Answered from earlier answers of other resolvers.", s.cached },
-		{ "timeouts", "Tries other resolvers did not answer.", s.timeouts },
-		{ "failed", "Questions nobody answered.", s.failed },
-		{ "dropped", "Messages that were no questions, or could not be sent.", s.dropped },
+		{ "queries", "Questions of tasks to their resolver.", DNS_N_QUERIES },
+		{ "answered", "Answered from the names of networks.", DNS_N_ANSWERED },
+		{ "forwarded", "Passed on to other resolvers.", DNS_N_FORWARDED },
+		{ "cached", "Answered from earlier answers of other resolvers.", DNS_N_CACHED },
+		{ "timeouts", "Tries other resolvers did not answer.", DNS_N_TIMEOUTS },
+		{ "failed", "Questions nobody answered.", DNS_N_FAILED },
+		{ "dropped", "Messages that were no questions, or could not be sent.", DNS_N_DROPPED },
 	};
 	for (size_t i = 0; i < ARRAY_SIZE(all); i++) {
 		struct dp_count *c = LIST_ADD(&out->dns);
-		*c = (struct dp_count){ xstrdup(all[i].id), xstrdup(all[i].text), all[i].n };
+		*c = (struct dp_count){ xstrdup(all[i].id), xstrdup(all[i].text),
+			                dns_server_count(self->server, all[i].counter) };
 	}
 }
 
@@ -260,9 +223,6 @@ static void on_close(void *arg)
 {
 	struct dns_part *self = arg;
 	dns_server_stop(self->server);
-	MAP_FOREACH(&self->zones, e)
-		dns_zone_free(e->value);
-	map_fini(&self->zones);
 }
 
 const struct part dns_part = {

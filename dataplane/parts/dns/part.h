@@ -5,7 +5,7 @@
 #include "dataplane/parts/dns/unknown.h"
 #include "dataplane/parts/part.h"
 
-/* Builds the zones of the networks that changed, and swaps them under the resolver. */
+/* Builds the zones of the networks that changed, and gives them to the resolver. */
 void dns_apply_names(struct dns_part *self);
 /* Answers the queries of t, whose namespace is ns. */
 int dns_attach(struct dns_part *self, const struct dp_attach *a, const struct dp_task *t, int ns,

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role:   the names of one network, built from the state; what a task sees is the zones of its networks.
- * Owner:  a zone is built, then never changed. It is shared by the tasks on its network and replaced as a
- *         whole; whoever swaps it frees it (dns_zone_free) once nobody reads it.
+ * Owner:  a zone is built, then never changed, and replaced as a whole. It is one block of dns_zone_size bytes, and a
+ *         copy of them is a zone too.
  * Names:  service and its aliases -> VIP, or the serving tasks for dnsrr; tasks.<those> -> the serving tasks, and those
  *         that run and began while none served: members of a cluster may become healthy only once they have found each
  *         other; a task's own names, and its host name unless a service has that -> its address, whatever its state.
@@ -23,6 +23,9 @@ struct dns_zone *dns_zone_new(const struct dp_network *net, const struct dp_serv
                               const struct dp_endpoint *const *endpoints, size_t n_endpoints,
                               const struct dns_zone *before);
 void dns_zone_free(struct dns_zone *z);
+size_t dns_zone_size(const struct dns_zone *z);
+/* Does the service sleep, and does a lookup of its name wake it? */
+bool dns_zone_wakes(const struct dns_zone *z, const service_id *service);
 
 /* What a name is; borrowed from the zone. Neither ips nor ptr: the name is known and has no such record. */
 struct dns_found {

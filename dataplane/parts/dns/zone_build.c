@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "dataplane/parts/dns/zone.h"
-
+/* Collects the names of a network in maps, and writes them as a zone. */
 #include <stdio.h>
+
+#include "dataplane/parts/dns/zone_format.h"
 
 struct name {
 	struct VEC(struct ip_addr) ips;
@@ -9,26 +10,20 @@ struct name {
 	service_id asleep;
 };
 
-struct dns_zone {
-	char *suffix; /* ".<network name>", lower case */
-	struct ip_addr subnet;
-	unsigned prefix;     /* of 128 */
-	struct ip_addr net6; /* prefix of the network's IPv6 addresses, or none */
-	bool internal, ipv6_only;
-	struct map names;    /* lower case -> struct name */
-	struct map ptrs;     /* address text -> name text */
-	struct map first;    /* ids of tasks that run but do not serve, and began while none of their service did */
-	struct map stack_of; /* service id -> name of its stack */
-	struct map stacks;   /* stack -> zone of its services alone; that is this zone if it has no others */
+/* The maps are those of struct dns_zone. */
+struct draft {
+	const struct dp_network *net;
+	char *suffix;
+	struct map names; /* -> struct name */
+	struct map ptrs, first, asleep, stack_of;
+	struct map stacks; /* -> struct draft */
 };
 
-#define NAME_MAX_LEN 255
-
 /* Lower-cased into a caller's buffer; empty when it is too long to be asked for. */
-static const char *lowered(char out[NAME_MAX_LEN + 1], const char *prefix, const char *name)
+static const char *lowered(char out[ZONE_NAME_MAX + 1], const char *prefix, const char *name)
 {
-	int n = snprintf(out, NAME_MAX_LEN + 1, "%s%s", prefix, name);
-	if (n < 0 || n > NAME_MAX_LEN)
+	int n = snprintf(out, ZONE_NAME_MAX + 1, "%s%s", prefix, name);
+	if (n < 0 || n > ZONE_NAME_MAX)
 		return "";
 	for (char *c = out; *c; c++)
 		if (*c >= 'A' && *c <= 'Z')
@@ -37,9 +32,9 @@ static const char *lowered(char out[NAME_MAX_LEN + 1], const char *prefix, const
 }
 
 /* The entry of a name, made when it is new; NULL for a name that cannot be asked for. */
-static struct name *name_of(struct dns_zone *z, const char *prefix, const char *name)
+static struct name *name_of(struct draft *z, const char *prefix, const char *name)
 {
-	char buf[NAME_MAX_LEN + 1];
+	char buf[ZONE_NAME_MAX + 1];
 	const char *key = lowered(buf, prefix, name ? name : "");
 	if (!*key)
 		return NULL;
@@ -61,7 +56,7 @@ static void add_ip(struct name *n, const struct ip_addr *ip)
 }
 
 /* name and tasks.name; ip NULL only makes the names known. */
-static void add_service_name(struct dns_zone *z, const char *name, const struct ip_addr *vip)
+static void add_service_name(struct draft *z, const char *name, const struct ip_addr *vip)
 {
 	struct name *n = name_of(z, "", name);
 	if (n)
@@ -71,7 +66,7 @@ static void add_service_name(struct dns_zone *z, const char *name, const struct 
 	(void)name_of(z, "tasks.", name);
 }
 
-static void add_service(struct dns_zone *z, const struct dp_service *s)
+static void add_service(struct draft *z, const struct dp_service *s)
 {
 	struct ip_addr vip;
 	bool has_vip = s->vip && *s->vip && ip_addr_parse(s->vip, &vip, NULL) == 0;
@@ -81,8 +76,9 @@ static void add_service(struct dns_zone *z, const struct dp_service *s)
 		add_service_name(z, s->aliases.v[i], has_vip ? &vip : NULL);
 }
 
-static void mark_asleep(struct dns_zone *z, const struct dp_service *s)
+static void mark_asleep(struct draft *z, const struct dp_service *s)
 {
+	map_put(&z->asleep, s->id.s, z);
 	for (size_t i = 0; i <= s->aliases.n; i++) {
 		const char *text = i ? s->aliases.v[i - 1] : s->name;
 		struct name *names[] = { name_of(z, "", text), name_of(z, "tasks.", text) };
@@ -92,7 +88,7 @@ static void mark_asleep(struct dns_zone *z, const struct dp_service *s)
 	}
 }
 
-static void add_backend(struct dns_zone *z, const struct dp_service *s, const char *name, const struct ip_addr *ip)
+static void add_backend(struct draft *z, const struct dp_service *s, const char *name, const struct ip_addr *ip)
 {
 	if (!s->vip || !*s->vip)
 		add_ip(name_of(z, "", name), ip);
@@ -105,7 +101,7 @@ struct known {
 	bool served;
 };
 
-static void add_endpoint(struct dns_zone *z, const struct map *services, const struct dp_endpoint *e, const char *addr,
+static void add_endpoint(struct draft *z, const struct map *services, const struct dp_endpoint *e, const char *addr,
                          const struct dns_zone *before)
 {
 	struct ip_addr ip;
@@ -114,7 +110,7 @@ static void add_endpoint(struct dns_zone *z, const struct map *services, const s
 	const struct known *k = ID_EMPTY(e->service) ? NULL : map_get(services, e->service.s);
 	const struct dp_service *s = k ? k->s : NULL;
 	bool first = k && e->state == DP_STARTING && e->runs &&
-	             (!k->served || (before && map_has(&before->first, e->task.s)));
+	             (!k->served || (before && zone_get(before, before->first, e->task.s)));
 	if (first)
 		map_put(&z->first, e->task.s, z);
 	if (s && (e->state == DP_SERVING || first)) {
@@ -133,21 +129,14 @@ static void add_endpoint(struct dns_zone *z, const struct map *services, const s
 		free(map_put(&z->ptrs, ip_addr_format(&ip, text), xasprintf("%s%s", e->names.v[0], z->suffix)));
 }
 
-static struct dns_zone *zone_new(const struct dp_network *net, const struct dp_service *const *services,
-                                 size_t n_services, const struct dp_endpoint *const *endpoints, size_t n_endpoints,
-                                 const struct dns_zone *before)
+static struct draft *draft_new(const struct dp_network *net, const struct dp_service *const *services,
+                               size_t n_services, const struct dp_endpoint *const *endpoints, size_t n_endpoints,
+                               const struct dns_zone *before)
 {
-	struct dns_zone *z = XNEW(struct dns_zone);
-	char buf[NAME_MAX_LEN + 1];
+	struct draft *z = XNEW(struct draft);
+	char buf[ZONE_NAME_MAX + 1];
 	z->suffix = xstrdup(lowered(buf, ".", net->name ? net->name : ""));
-	z->internal = net->internal;
-	z->ipv6_only = net->ipv6_only;
-	if (ip_addr_parse(net->subnet, &z->subnet, &z->prefix) != 0)
-		z->prefix = 129; /* matches nothing */
-	else if (ip_addr_is_v4(&z->subnet))
-		z->prefix += 96;
-	if (ip_addr_parse_net6(net->subnet6, &z->net6, NULL) != 0)
-		z->net6 = (struct ip_addr){ 0 };
+	z->net = net;
 	struct map by_id = { 0 };
 	CLEAN_FREE struct known *known = xcalloc(n_services + 1, sizeof(*known));
 	for (size_t i = 0; i < n_services; i++) {
@@ -179,6 +168,125 @@ static struct dns_zone *zone_new(const struct dp_network *net, const struct dp_s
 	return z;
 }
 
+static void draft_free(struct draft *z)
+{
+	MAP_FOREACH(&z->stacks, e)
+		if (e->value != z)
+			draft_free(e->value);
+	MAP_FOREACH(&z->names, e)
+		vec_fini(&((struct name *)e->value)->ips);
+	map_fini(&z->stacks);
+	map_free_values(&z->stack_of);
+	map_free_values(&z->names);
+	map_free_values(&z->ptrs);
+	map_fini(&z->first);
+	map_fini(&z->asleep);
+	free(z->suffix);
+	free(z);
+}
+
+/* ---- writing -------------------------------------------------------------------------------------- */
+
+struct writer {
+	struct buf *out;
+	size_t start; /* of the zone in out */
+	const struct draft *draft;
+};
+
+static uint32_t next_at(const struct writer *w)
+{
+	return (uint32_t)(w->out->len - w->start);
+}
+
+/* Appends n bytes, or zeros for NULL, and returns their offset. Padding is zero, because the resolver can read it. */
+static uint32_t put(const struct writer *w, const void *p, size_t n)
+{
+	uint32_t at = next_at(w);
+	uint8_t *to = memset(buf_reserve(w->out, zone_aligned(n)), 0, zone_aligned(n));
+	if (p)
+		memcpy(to, p, n);
+	w->out->len += zone_aligned(n);
+	return at;
+}
+
+static void put_text(const struct writer *w, const void *text)
+{
+	put(w, text, strlen(text) + 1);
+}
+
+static void put_name(const struct writer *w, const void *value)
+{
+	const struct name *n = value;
+	size_t bytes = n->ips.len * sizeof(*n->ips.data);
+	struct zone_name head = { .n = (uint32_t)n->ips.len };
+	if (!ID_EMPTY(n->asleep))
+		head.asleep_at = (uint32_t)(next_at(w) + sizeof(head) + bytes);
+	put(w, &head, sizeof(head));
+	put(w, n->ips.data, bytes);
+	if (head.asleep_at)
+		put(w, &n->asleep, sizeof(n->asleep));
+}
+
+static void put_zone(struct buf *out, const struct draft *draft);
+
+static void put_stack(const struct writer *w, const void *value)
+{
+	uint32_t at = value == w->draft ? 0 : next_at(w) + (uint32_t)sizeof(at);
+	put(w, &at, sizeof(at));
+	if (at)
+		put_zone(w->out, value);
+}
+
+/* put_value: NULL for a set. */
+static struct zone_table put_table(const struct writer *w, const struct map *m,
+                                   void (*put_value)(const struct writer *w, const void *value))
+{
+	struct zone_table t = { 0 };
+	if (!m->count)
+		return t;
+	while (t.mask < 2 * m->count)
+		t.mask = 2 * t.mask + 1;
+	t.slots_at = put(w, NULL, (t.mask + 1) * sizeof(struct zone_slot));
+	MAP_FOREACH(m, e) {
+		size_t n = strlen(e->key);
+		const struct zone_slot slot = { hash32(e->key, n), put(w, e->key, n + 1) };
+		if (put_value)
+			put_value(w, e->value);
+		struct zone_slot *slots = (struct zone_slot *)(w->out->data + w->start + t.slots_at);
+		uint32_t i = slot.hash & t.mask;
+		while (slots[i].key_at)
+			i = (i + 1) & t.mask;
+		slots[i] = slot;
+	}
+	return t;
+}
+
+static void put_zone(struct buf *out, const struct draft *draft)
+{
+	const struct writer w = { out, out->len, draft };
+	const struct dp_network *net = draft->net;
+	struct dns_zone z;
+	memset(&z, 0, sizeof(z));
+	put(&w, NULL, sizeof(z));
+	z.internal = net->internal;
+	z.ipv6_only = net->ipv6_only;
+	if (ip_addr_parse(net->subnet, &z.subnet, &z.prefix) != 0)
+		z.prefix = 129; /* matches nothing */
+	else if (ip_addr_is_v4(&z.subnet))
+		z.prefix += 96;
+	if (ip_addr_parse_net6(net->subnet6, &z.net6, NULL) != 0)
+		z.net6 = (struct ip_addr){ 0 };
+	z.suffix_at = put(&w, draft->suffix, strlen(draft->suffix) + 1);
+	z.names = put_table(&w, &draft->names, put_name);
+	z.ptrs = put_table(&w, &draft->ptrs, put_text);
+	z.first = put_table(&w, &draft->first, NULL);
+	z.asleep = put_table(&w, &draft->asleep, NULL);
+	z.stack_of = put_table(&w, &draft->stack_of, put_text);
+	z.stacks = put_table(&w, &draft->stacks, put_stack);
+	z.size = next_at(&w);
+	memcpy(out->data + w.start, &z, sizeof(z));
+}
+
 struct members {
 	struct VEC(const struct dp_service *) services;
 	struct VEC(const struct dp_endpoint *) endpoints;
@@ -188,7 +296,7 @@ struct dns_zone *dns_zone_new(const struct dp_network *net, const struct dp_serv
                               const struct dp_endpoint *const *endpoints, size_t n_endpoints,
                               const struct dns_zone *before)
 {
-	struct dns_zone *z = zone_new(net, services, n_services, endpoints, n_endpoints, before);
+	struct draft *z = draft_new(net, services, n_services, endpoints, n_endpoints, before);
 	CLEAN_MAP struct map stacks = { 0 };
 	for (size_t i = 0; i < n_services; i++) {
 		const char *stack = services[i]->stack;
@@ -206,122 +314,21 @@ struct dns_zone *dns_zone_new(const struct dp_network *net, const struct dp_serv
 	}
 	MAP_FOREACH(&stacks, e) {
 		CLEAN_FREE struct members *m = e->value;
-		struct dns_zone *own = z;
+		struct draft *own = z;
 		if (m->services.len < n_services)
-			own = zone_new(net, m->services.data, m->services.len, m->endpoints.data, m->endpoints.len,
-			               before);
+			own = draft_new(net, m->services.data, m->services.len, m->endpoints.data, m->endpoints.len,
+			                before);
 		map_put(&z->stacks, e->key, own);
 		vec_fini(&m->services);
 		vec_fini(&m->endpoints);
 	}
-	return z;
+	struct buf out = { 0 };
+	put_zone(&out, z);
+	draft_free(z);
+	return xrealloc(out.data, out.len);
 }
 
 void dns_zone_free(struct dns_zone *z)
 {
-	if (!z)
-		return;
-	MAP_FOREACH(&z->stacks, e)
-		if (e->value != z)
-			dns_zone_free(e->value);
-	map_fini(&z->stacks);
-	map_free_values(&z->stack_of);
-	MAP_FOREACH(&z->names, e) {
-		struct name *n = e->value;
-		vec_fini(&n->ips);
-		free(n);
-	}
-	MAP_FOREACH(&z->ptrs, e)
-		free(e->value);
-	map_fini(&z->names);
-	map_fini(&z->ptrs);
-	map_fini(&z->first);
-	free(z->suffix);
 	free(z);
-}
-
-bool dns_zone_internal(const struct dns_zone *z)
-{
-	return z->internal;
-}
-
-static bool find(const struct dns_zone *z, const char *name, struct dns_found *out)
-{
-	const struct name *n = map_get(&z->names, name);
-	if (!n)
-		return false;
-	*out = (struct dns_found){
-		.ips = n->ips.data,
-		.n = n->ips.len,
-		.net6 = &z->net6,
-		.ipv6_only = z->ipv6_only,
-		.asleep = ID_EMPTY(n->asleep) ? NULL : &n->asleep,
-	};
-	return true;
-}
-
-/* "web.blue" on the network blue: the part before the suffix. */
-static bool find_scoped(const struct dns_zone *z, const char *name, struct dns_found *out)
-{
-	size_t n = strlen(name), s = strlen(z->suffix);
-	char head[NAME_MAX_LEN + 1];
-	if (s < 2 || n <= s || n > NAME_MAX_LEN || strcmp(name + n - s, z->suffix) != 0)
-		return false;
-	memcpy(head, name, n - s);
-	head[n - s] = '\0';
-	return find(z, head, out);
-}
-
-enum dns_outcome dns_lookup(struct dns_zone *const *zones, size_t n, const char *name, struct dns_found *out)
-{
-	*out = (struct dns_found){ 0 };
-	if (!*name)
-		return DNS_UNKNOWN;
-	for (size_t i = 0; i < n; i++)
-		if (find(zones[i], name, out))
-			return DNS_FOUND;
-	for (size_t i = 0; i < n; i++)
-		if (find_scoped(zones[i], name, out))
-			return DNS_FOUND;
-	return DNS_UNKNOWN;
-}
-
-enum dns_outcome dns_lookup_from(struct dns_zone *const *zones, size_t n, const service_id *caller, const char *name,
-                                 struct dns_found *out)
-{
-	const char *stack = NULL;
-	for (size_t i = 0; i < n && !stack; i++)
-		stack = map_get(&zones[i]->stack_of, caller->s);
-	for (size_t i = 0; i < n && stack; i++) {
-		const struct dns_zone *own = map_get(&zones[i]->stacks, stack);
-		if (own && (find(own, name, out) || find_scoped(own, name, out)))
-			return DNS_FOUND;
-	}
-	return dns_lookup(zones, n, name, out);
-}
-
-static bool in_subnet(const struct dns_zone *z, const struct ip_addr *ip)
-{
-	struct ip_addr v4;
-	if (ip_addr_from6(&z->net6, ip, &v4))
-		return true;
-	return z->prefix <= 128 && ip_addr_same_prefix(&z->subnet, ip, z->prefix);
-}
-
-enum dns_outcome dns_lookup_ptr(struct dns_zone *const *zones, size_t n, const struct ip_addr *ip,
-                                struct dns_found *out)
-{
-	char text[IP_ADDR_TEXT_MAX];
-	*out = (struct dns_found){ 0 };
-	bool ours = false;
-	for (size_t i = 0; i < n; i++) {
-		struct ip_addr v4 = *ip;
-		(void)ip_addr_from6(&zones[i]->net6, ip, &v4);
-		ip_addr_format(&v4, text);
-		out->ptr = map_get(&zones[i]->ptrs, text);
-		if (out->ptr)
-			return DNS_FOUND;
-		ours |= in_subnet(zones[i], ip);
-	}
-	return ours ? DNS_ABSENT : DNS_UNKNOWN;
 }

@@ -30,11 +30,12 @@
 #include "base/os/fs.h"
 #include "base/core/map.h"
 #include "dataplane/parts/dns/dns.h"
-#include "dataplane/parts/dns/server.h"
+#include "dataplane/parts/dns/sockets.h"
 #include "dataplane/dp.h"
 #include "dataplane/netlink/kern.h"
 #include "dataplane/netlink/netns.h"
 #include "dataplane/nftables/nft.h"
+#include "tests/support/built_shim.h"
 #include "tests/support/ip.h"
 #include "tests/support/test.h"
 
@@ -423,7 +424,7 @@ static inline int setup(void **state)
 	if (unshare(CLONE_NEWNET | CLONE_NEWNS) < 0 || mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) < 0)
 		return -1;
 	snprintf(w.dir, sizeof(w.dir), "/tmp/mesh-dp-XXXXXX");
-	if (!mkdtemp(w.dir))
+	if (use_built_shim("../..") || !mkdtemp(w.dir))
 		return -1;
 	snprintf(w.run, sizeof(w.run), "%s/run", w.dir);
 	snprintf(w.state, sizeof(w.state), "%s/state", w.dir);

@@ -187,7 +187,10 @@ static void test_a_lookup_wakes(void **state)
 		dp_submit(w.dp, d);
 		(void)wait_report(DP_APPLIED, NULL, w.version);
 		expect_dns(0, "www.blue", DNS_A, false, 0, "10.77.1.2");
-		assert_int_equal(has_report(DP_CALLED), how[i] == DP_WAKE_LOOKUP);
+		if (how[i] == DP_WAKE_LOOKUP)
+			(void)wait_report(DP_CALLED, NULL, 0); /* it may come after the answer */
+		else
+			assert_false(has_report(DP_CALLED));
 	}
 }
 

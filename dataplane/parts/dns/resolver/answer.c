@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Answers one question from the zones and the cache, or says that upstream resolvers have to be asked. */
-#include "dataplane/parts/dns/server_int.h"
+#include "dataplane/parts/dns/resolver/internal.h"
 
-#define FORWARDS_MAX 4096      /* waiting for upstream resolvers, all tasks together */
 #define TASK_FORWARDS_MAX 1024 /* of one task, so that one cannot starve the others */
 
 static bool only_internal(const struct task *t)
@@ -31,17 +30,18 @@ static enum dns_outcome look_up(const struct task *t, const struct dns_query *q,
 		return DNS_UNKNOWN;
 	if (q->type == DNS_PTR && dns_reverse_parse(q->name, &ip))
 		return dns_lookup_ptr(t->zones, t->n_zones, &ip, found);
-	const char *linked = smap_get(&t->links, q->name);
+	const char *linked = map_get(&t->links, q->name);
 	return dns_lookup_from(t->zones, t->n_zones, &t->service, linked ? linked : q->name, found);
 }
 
-static void wake(struct dns_server *s, const service_id *service, int64_t now)
+/* The daemon hears of each service once a second. */
+static void wake(struct resolver *s, const service_id *service, int64_t now)
 {
-	if (!s->wakes || (ID_EQ(s->woken, *service) && now - s->woken_at < NS_PER_SEC))
+	int64_t *at = MAP_ENSURE(&s->woken, service->s, int64_t);
+	if (*at && now - *at < NS_PER_SEC)
 		return;
-	s->woken = *service;
-	s->woken_at = now;
-	s->wakes(s->wakes_arg, service);
+	*at = now;
+	vec_push(&s->wakes, *service);
 }
 
 static bool asks_address(const struct dns_query *q)
@@ -53,28 +53,28 @@ static bool asks_address(const struct dns_query *q)
  * A name like that of a service is noted at its question, because the program may end before upstream resolvers answer.
  * Of other names only A counts as a failure, because some resolvers fail for AAAA alone.
  */
-void dns_note_answer(struct dns_server *s, const struct task *t, const struct dns_query *q, const uint8_t *answer,
+void dns_note_answer(struct resolver *s, const struct task *t, const struct dns_query *q, const uint8_t *answer,
                      int64_t now)
 {
 	bool failed = dns_get16(answer + 2) & 15, has_records = dns_get16(answer + 6);
 	if (asks_address(q) && !failed && has_records)
-		dns_unknown_forget(&s->unknown, t->id, q->name, now);
+		dns_unknown_forget(&s->shared->unknown, t->id.s, q->name, now);
 	else if (q->type == DNS_A && failed && !dns_is_like_a_service(q->name))
-		dns_unknown_note(&s->unknown, t->id, q->name, now);
+		dns_unknown_note(&s->shared->unknown, t->id.s, q->name, now);
 }
 
 /*
  * Answers one query. A task that is only on internal networks has no upstream resolver: it is told that an unknown name
  * does not exist. After a refusal, musl would wait for its whole timeout.
  */
-enum dns_verdict dns_handle(struct dns_server *s, struct task *t, const uint8_t *msg, size_t n, struct dns_query *q,
+enum dns_verdict dns_handle(struct resolver *s, struct task *t, const uint8_t *msg, size_t n, struct dns_query *q,
                             size_t limit, bool tcp, uint8_t *out, size_t *out_len, int64_t now)
 {
 	struct dns_found found = { 0 };
-	dns_count(&s->n_queries);
+	dns_count(s, DNS_N_QUERIES);
 	int rcode = dns_query_parse(msg, n, q);
 	if (rcode == DNS_DROP) {
-		dns_count(&s->n_dropped);
+		dns_count(s, DNS_N_DROPPED);
 		return V_DROP;
 	}
 	if (!tcp)
@@ -82,20 +82,19 @@ enum dns_verdict dns_handle(struct dns_server *s, struct task *t, const uint8_t 
 	bool valid = rcode == DNS_NOERROR;
 	if (valid) {
 		enum dns_outcome o = look_up(t, q, &found);
-		const struct dns_upstreams *up = NULL;
 		if (found.asleep)
 			wake(s, found.asleep, now);
 		if (o == DNS_UNKNOWN && asks_address(q) && dns_is_like_a_service(q->name))
-			dns_unknown_note(&s->unknown, t->id, q->name, now);
+			dns_unknown_note(&s->shared->unknown, t->id.s, q->name, now);
 		if (o == DNS_UNKNOWN && only_internal(t))
 			o = DNS_ABSENT;
 		if (o == DNS_UNKNOWN) {
-			up = dns_upstreams_of(s, t, now);
-			*out_len = dns_cache_get(s->cache, q, dns_cache_scope(up), now / NS_PER_SEC, out);
+			const struct dns_servers *up = dns_servers_of(s, t);
+			*out_len = dns_cache_get(s->cache, q, up->scope, now / NS_PER_SEC, out);
 			if (*out_len) {
 				uint8_t tmp[DNS_UDP_MAX];
 				const uint8_t *p = out;
-				dns_count(&s->n_cached);
+				dns_count(s, DNS_N_CACHED);
 				dns_note_answer(s, t, q, out, now);
 				*out_len = dns_readdress(msg, q, out, *out_len, DNS_UDP_MAX);
 				if (!tcp)
@@ -104,15 +103,15 @@ enum dns_verdict dns_handle(struct dns_server *s, struct task *t, const uint8_t 
 					memcpy(out, p, *out_len);
 				return V_ANSWER;
 			}
-			if (up->n && s->n_forwards < FORWARDS_MAX && t->n_forwards < TASK_FORWARDS_MAX)
+			if (up->n && s->n_forwards < DNS_FORWARDS_MAX && t->n_forwards < TASK_FORWARDS_MAX)
 				return V_FORWARD;
-			dns_count(&s->n_failed);
+			dns_count(s, DNS_N_FAILED);
 			rcode = DNS_SERVFAIL;
 		}
 		if (o == DNS_ABSENT)
 			rcode = DNS_NXDOMAIN;
 	}
-	dns_count(&s->n_answered);
+	dns_count(s, DNS_N_ANSWERED);
 	*out_len = dns_build(msg, q, rcode, &found, s->rot++, limit, out);
 	if (valid)
 		dns_note_answer(s, t, q, out, now);

@@ -4,7 +4,7 @@
 #include <sys/socket.h>
 
 #include "base/core/mem.h"
-#include "dataplane/parts/dns/server_int.h"
+#include "dataplane/parts/dns/resolver/internal.h"
 
 #define CONNS_MAX 64 /* TCP clients of one task */
 #define CONN_IDLE_NS (10 * NS_PER_SEC)
@@ -14,7 +14,7 @@ static void conn_close(struct conn *c)
 	c->closing = true;
 }
 
-static void conn_query(struct dns_server *s, struct conn *c, const uint8_t *msg, size_t n, int64_t now)
+static void conn_query(struct resolver *s, struct conn *c, const uint8_t *msg, size_t n, int64_t now)
 {
 	static uint8_t out[DNS_TCP_MAX];
 	struct dns_query q;
@@ -32,7 +32,7 @@ static void conn_query(struct dns_server *s, struct conn *c, const uint8_t *msg,
 	}
 }
 
-static void conn_read(struct dns_server *s, struct conn *c, int64_t now)
+static void conn_read(struct resolver *s, struct conn *c, int64_t now)
 {
 	uint8_t *p = buf_reserve(&c->in, 4096);
 	ssize_t n = recv(c->src.fd, p, 4096, MSG_DONTWAIT);
@@ -42,6 +42,9 @@ static void conn_read(struct dns_server *s, struct conn *c, int64_t now)
 		conn_close(c);
 		return;
 	}
+	dns_orders_catch_up(s, now);
+	if (c->task->dead)
+		return;
 	c->in.len += (size_t)n;
 	c->deadline = now + CONN_IDLE_NS;
 	size_t at = 0;
@@ -55,7 +58,7 @@ static void conn_read(struct dns_server *s, struct conn *c, int64_t now)
 	buf_consume(&c->in, at);
 }
 
-void dns_conn_on_event(struct dns_server *s, struct conn *c, uint32_t events, int64_t now)
+void dns_conn_on_event(struct resolver *s, struct conn *c, uint32_t events, int64_t now)
 {
 	if (c->closing || c->task->dead)
 		return;
@@ -65,7 +68,7 @@ void dns_conn_on_event(struct dns_server *s, struct conn *c, uint32_t events, in
 		conn_read(s, c, now);
 }
 
-void dns_conn_accept(struct dns_server *s, struct task *t, int64_t now)
+void dns_conn_accept(struct resolver *s, struct task *t, int64_t now)
 {
 	int fd = accept4(t->tcp.fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
 	if (fd < 0)
@@ -86,7 +89,7 @@ void dns_conn_accept(struct dns_server *s, struct task *t, int64_t now)
 	dns_watch(s, &c->src, EPOLLIN, EPOLL_CTL_ADD);
 }
 
-void dns_conn_free(struct dns_server *s, struct conn *c)
+void dns_conn_free(struct resolver *s, struct conn *c)
 {
 	*(c->prev ? &c->prev->next : &s->conns) = c->next;
 	if (c->next)

@@ -1,15 +1,14 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include <arpa/inet.h>
 #include <errno.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
 
 #include "base/core/mem.h"
-#include "dataplane/parts/dns/server_int.h"
+#include "dataplane/parts/dns/resolver/internal.h"
 
 #define TRY_NS (2 * NS_PER_SEC)
 
-static void fwd_answer(struct dns_server *s, struct fwd *f, const uint8_t *msg, size_t n)
+static void fwd_answer(struct resolver *s, struct fwd *f, const uint8_t *msg, size_t n)
 {
 	uint8_t tmp[DNS_UDP_MAX];
 	if (f->task->dead)
@@ -22,95 +21,110 @@ static void fwd_answer(struct dns_server *s, struct fwd *f, const uint8_t *msg, 
 	}
 	n = dns_fit_udp(&f->q, f->msg, &msg, n, tmp);
 	if (sendto(f->task->udp.fd, msg, n, MSG_DONTWAIT, (struct sockaddr *)&f->client, sizeof(f->client)) < 0)
-		dns_count(&s->n_dropped);
+		dns_count(s, DNS_N_DROPPED);
 }
 
-static void fwd_unlink(struct dns_server *s, struct fwd *f)
+static void fwd_unlink(struct resolver *s, struct fwd *f)
 {
+	if (s->unasked == f)
+		s->unasked = f->next;
+	if (f->awaits)
+		*TAKE(f->awaits) = NULL;
 	*(f->prev ? &f->prev->next : &s->fwd_head) = f->next;
 	*(f->next ? &f->next->prev : &s->fwd_tail) = f->prev;
 	f->prev = f->next = NULL;
 }
 
-static void fwd_append(struct dns_server *s, struct fwd *f)
+static void fwd_append(struct resolver *s, struct fwd *f)
 {
 	f->prev = s->fwd_tail;
 	f->next = NULL;
 	*(s->fwd_tail ? &s->fwd_tail->next : &s->fwd_head) = f;
 	s->fwd_tail = f;
+	if (!s->unasked)
+		s->unasked = f;
 }
 
-static void fwd_finish(struct dns_server *s, struct fwd *f)
+static void fwd_finish(struct resolver *s, struct fwd *f)
 {
 	dns_src_close(s, &f->src);
 	f->closing = true;
 }
 
-static void fwd_fail(struct dns_server *s, struct fwd *f)
+static void fwd_fail(struct resolver *s, struct fwd *f)
 {
 	uint8_t out[DNS_UDP_MIN];
 	size_t n = dns_build(f->msg, &f->q, DNS_SERVFAIL, NULL, 0, sizeof(out), out);
-	dns_count(&s->n_failed);
+	dns_count(s, DNS_N_FAILED);
 	fwd_answer(s, f, out, n);
 	fwd_finish(s, f);
 }
 
-static socklen_t sockaddr_of(const struct dns_upstream *u, struct sockaddr_storage *ss)
+/* The next try, or SERVFAIL when there have been enough. Keeps the list in the order of deadlines. */
+static void fwd_next(struct resolver *s, struct fwd *f, int64_t now)
 {
-	memset(ss, 0, sizeof(*ss));
-	if (ip_addr_is_v4(&u->ip)) {
-		struct sockaddr_in *in = (struct sockaddr_in *)ss;
-		in->sin_family = AF_INET;
-		in->sin_port = htons(u->port);
-		memcpy(&in->sin_addr, u->ip.b + 12, 4);
-		return sizeof(*in);
+	if (f->tries >= (f->servers.n > 2 ? f->servers.n : 2)) {
+		fwd_fail(s, f);
+		return;
 	}
-	struct sockaddr_in6 *in6 = (struct sockaddr_in6 *)ss;
-	in6->sin6_family = AF_INET6;
-	in6->sin6_port = htons(u->port);
-	memcpy(&in6->sin6_addr, u->ip.b, 16);
-	return sizeof(*in6);
-}
-
-/* A socket of its own for every try: the kernel picks the source port at random and checks the sender. */
-static bool fwd_try(struct dns_server *s, struct fwd *f)
-{
-	struct sockaddr_storage ss;
-	socklen_t len = sockaddr_of(&f->servers.v[f->tries % f->servers.n], &ss);
 	f->tries++;
 	f->id = (uint16_t)mesh_rng_next(&s->rng);
+	dns_put16(f->msg, f->id);
 	f->sent = 0;
 	buf_clear(&f->in);
 	dns_src_close(s, &f->src);
-	int type = f->conn ? SOCK_STREAM : SOCK_DGRAM;
-	f->src.fd = socket(ss.ss_family, type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-	if (f->src.fd < 0)
-		return false;
-	if (connect(f->src.fd, (struct sockaddr *)&ss, len) < 0 && errno != EINPROGRESS)
-		return false;
-	dns_put16(f->msg, f->id);
-	if (!f->conn && send(f->src.fd, f->msg, f->len, 0) < 0)
-		return false;
-	dns_watch(s, &f->src, f->conn ? EPOLLOUT : EPOLLIN, EPOLL_CTL_ADD);
+	fwd_unlink(s, f);
+	f->deadline = now + TRY_NS;
+	fwd_append(s, f);
+}
+
+static void put_ask(const struct fwd *f, struct dns_ask *out)
+{
+	*out = (struct dns_ask){ .task = f->task->id,
+		                 .server = (uint8_t)((f->tries - 1) % f->servers.n),
+		                 .tcp = f->conn != NULL,
+		                 .len = (uint16_t)f->len };
+	memcpy(out->question, f->msg, f->len);
+}
+
+bool dns_fwd_ask(struct resolver *s)
+{
+	while (s->unasked && s->batches_sent - s->batches_done < BATCHES_MAX) {
+		struct fwd **batch = s->batches[s->batches_sent % BATCHES_MAX], *f = s->unasked;
+		struct dns_request r = { .kind = DNS_REQUEST_SOCKETS };
+		memset(batch, 0, sizeof(*s->batches));
+		for (; f && r.n < DNS_ASKS_MAX; f = f->next) {
+			batch[r.n] = f;
+			put_ask(f, &r.asks[r.n++]);
+		}
+		if (!dns_request_send(&r))
+			return false;
+		for (size_t i = 0; i < r.n; i++)
+			batch[i]->awaits = &batch[i];
+		s->unasked = f;
+		s->batches_sent++;
+	}
 	return true;
 }
 
-/* The next try, or SERVFAIL when there have been enough. Keeps the list in the order of deadlines. */
-static void fwd_next(struct dns_server *s, struct fwd *f, int64_t now)
+void dns_fwd_take_sockets(struct resolver *s, uint32_t opened, const int *fds, int64_t now)
 {
-	unsigned max = f->servers.n > 2 ? (unsigned)f->servers.n : 2;
-	while (f->tries < max) {
-		if (!fwd_try(s, f))
+	struct fwd **batch = s->batches[s->batches_done++ % BATCHES_MAX];
+	for (unsigned i = 0; i < DNS_ASKS_MAX; i++) {
+		CLEAN_CLOSE int fd = opened >> i & 1 ? *fds++ : -1;
+		struct fwd *f = batch[i];
+		if (!f)
 			continue;
-		fwd_unlink(s, f);
-		f->deadline = now + TRY_NS;
-		fwd_append(s, f);
-		return;
+		f->awaits = NULL;
+		f->src.fd = TAKE_FD(fd);
+		if (f->src.fd < 0)
+			fwd_next(s, f, now);
+		else
+			dns_watch(s, &f->src, f->conn ? EPOLLOUT : EPOLLIN, EPOLL_CTL_ADD);
 	}
-	fwd_fail(s, f);
 }
 
-void dns_fwd_start(struct dns_server *s, struct task *t, struct conn *c, const struct sockaddr_in *client,
+void dns_fwd_start(struct resolver *s, struct task *t, struct conn *c, const struct sockaddr_in *client,
                    const uint8_t *msg, const struct dns_query *q, int64_t now)
 {
 	struct fwd *f = XNEW(struct fwd);
@@ -122,11 +136,11 @@ void dns_fwd_start(struct dns_server *s, struct task *t, struct conn *c, const s
 	f->q = *q;
 	f->edns = q->edns;
 	f->len = dns_ask_build(msg, q, f->edns, f->msg);
-	f->servers = *dns_upstreams_of(s, t, now);
+	f->servers = *dns_servers_of(s, t);
 	t->n_forwards++;
 	s->n_forwards++;
 	fwd_append(s, f);
-	dns_count(&s->n_forwarded);
+	dns_count(s, DNS_N_FORWARDED);
 	fwd_next(s, f, now);
 }
 
@@ -134,7 +148,7 @@ void dns_fwd_start(struct dns_server *s, struct task *t, struct conn *c, const s
  * After an error code, asks the same resolver without an OPT record, or the next one, as the C library does (res_send).
  * False: the code is the answer.
  */
-static bool fwd_again(struct dns_server *s, struct fwd *f, int rcode, int64_t now)
+static bool fwd_again(struct resolver *s, struct fwd *f, int rcode, int64_t now)
 {
 	if (f->edns && (rcode == DNS_FORMERR || rcode == DNS_NOTIMP || rcode == DNS_BADVERS)) {
 		f->edns = false;
@@ -151,9 +165,9 @@ static bool fwd_again(struct dns_server *s, struct fwd *f, int rcode, int64_t no
  * Takes a message from the resolver. True: it answers f's question, and the client has it or another attempt was made.
  * False: it does not.
  */
-static bool fwd_take(struct dns_server *s, struct fwd *f, const uint8_t *msg, size_t n, int64_t now)
+static bool fwd_take(struct resolver *s, struct fwd *f, const uint8_t *msg, size_t n, int64_t now)
 {
-	static uint8_t out[DNS_TCP_MAX]; /* our thread's alone, too big for its stack */
+	static uint8_t out[DNS_TCP_MAX]; /* too big for the stack */
 	struct dns_response r;
 	if (dns_response_parse(msg, n, &f->q, &r) != 0 || r.id != f->id)
 		return false;
@@ -162,7 +176,7 @@ static bool fwd_take(struct dns_server *s, struct fwd *f, const uint8_t *msg, si
 	if (r.len > 12) {
 		memcpy(out, msg, r.len);
 		dns_put16(out + 10, r.additional);
-		dns_cache_put(s->cache, &f->q, dns_cache_scope(&f->servers), out, r.len, &r, now / NS_PER_SEC);
+		dns_cache_put(s->cache, &f->q, f->servers.scope, out, r.len, &r, now / NS_PER_SEC);
 		n = dns_readdress(f->msg, &f->q, out, r.len, sizeof(out));
 	} else {
 		n = dns_build(f->msg, &f->q, r.rcode, NULL, 0, sizeof(out), out);
@@ -173,7 +187,7 @@ static bool fwd_take(struct dns_server *s, struct fwd *f, const uint8_t *msg, si
 	return true;
 }
 
-static void on_fwd_udp(struct dns_server *s, struct fwd *f, int64_t now)
+static void on_fwd_udp(struct resolver *s, struct fwd *f, int64_t now)
 {
 	uint8_t msg[DNS_UDP_MAX];
 	for (;;) {
@@ -190,7 +204,7 @@ static void on_fwd_udp(struct dns_server *s, struct fwd *f, int64_t now)
 }
 
 /* False when the connection is of no more use. */
-static bool fwd_tcp_write(struct dns_server *s, struct fwd *f)
+static bool fwd_tcp_write(struct resolver *s, struct fwd *f)
 {
 	uint8_t head[2];
 	dns_put16(head, (unsigned)f->len);
@@ -207,7 +221,7 @@ static bool fwd_tcp_write(struct dns_server *s, struct fwd *f)
 	return true;
 }
 
-static bool fwd_tcp_read(struct dns_server *s, struct fwd *f, int64_t now)
+static bool fwd_tcp_read(struct resolver *s, struct fwd *f, int64_t now)
 {
 	for (;;) {
 		uint8_t *p = buf_reserve(&f->in, 4096);
@@ -225,7 +239,7 @@ static bool fwd_tcp_read(struct dns_server *s, struct fwd *f, int64_t now)
 	}
 }
 
-void dns_fwd_on_event(struct dns_server *s, struct fwd *f, uint32_t events, int64_t now)
+void dns_fwd_on_event(struct resolver *s, struct fwd *f, uint32_t events, int64_t now)
 {
 	if (f->closing)
 		return;
@@ -242,13 +256,13 @@ void dns_fwd_on_event(struct dns_server *s, struct fwd *f, uint32_t events, int6
 		fwd_next(s, f, now);
 }
 
-void dns_fwd_expire(struct dns_server *s, int64_t now)
+void dns_fwd_expire(struct resolver *s, int64_t now)
 {
 	/* A new try goes to the end of the list with a later deadline, so this ends. */
 	while (s->fwd_head && now >= s->fwd_head->deadline) {
 		struct fwd *f = s->fwd_head;
 		if (!f->closing && !f->task->dead) {
-			dns_count(&s->n_timeouts);
+			dns_count(s, DNS_N_TIMEOUTS);
 			fwd_next(s, f, now);
 		}
 		if (f->closing || f->task->dead)
@@ -256,7 +270,7 @@ void dns_fwd_expire(struct dns_server *s, int64_t now)
 	}
 }
 
-void dns_fwd_free(struct dns_server *s, struct fwd *f)
+void dns_fwd_free(struct resolver *s, struct fwd *f)
 {
 	fwd_unlink(s, f);
 	dns_src_close(s, &f->src);

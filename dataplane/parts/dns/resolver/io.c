@@ -4,18 +4,16 @@
 #include <sys/epoll.h>
 #include <sys/socket.h>
 
-#include "base/os/log.h"
-#include "dataplane/parts/dns/server_int.h"
+#include "dataplane/parts/dns/resolver/internal.h"
 
-void dns_watch(struct dns_server *s, struct src *src, uint32_t events, int op)
+void dns_watch(struct resolver *s, struct src *src, uint32_t events, int op)
 {
 	struct epoll_event ev = { .events = events, .data.ptr = src };
-	if (epoll_ctl(s->epfd, op, src->fd, &ev) < 0)
-		log_debug("dns: epoll_ctl error=%s", strerror(errno));
+	(void)epoll_ctl(s->epfd, op, src->fd, &ev); /* then the client's question times out */
 }
 
-/* A closed socket stays in the epoll set while a shim or a newly forked child has a copy of it. */
-void dns_src_close(struct dns_server *s, struct src *src)
+/* A closed socket stays in the epoll set while a shim or the daemon has a copy of it. */
+void dns_src_close(struct resolver *s, struct src *src)
 {
 	if (src->fd < 0)
 		return;
@@ -24,7 +22,7 @@ void dns_src_close(struct dns_server *s, struct src *src)
 	src->fd = -1;
 }
 
-void dns_conn_flush(struct dns_server *s, struct conn *c)
+void dns_conn_flush(struct resolver *s, struct conn *c)
 {
 	while (c->out.len) {
 		ssize_t n = send(c->src.fd, c->out.data, c->out.len, MSG_NOSIGNAL | MSG_DONTWAIT);
@@ -43,11 +41,16 @@ void dns_conn_flush(struct dns_server *s, struct conn *c)
 	dns_watch(s, &c->src, in | (c->out.len ? EPOLLOUT : 0), EPOLL_CTL_MOD);
 }
 
-void dns_conn_send(struct dns_server *s, struct conn *c, const uint8_t *msg, size_t n)
+void dns_conn_send(struct resolver *s, struct conn *c, const uint8_t *msg, size_t n)
 {
 	uint8_t head[2];
 	dns_put16(head, (unsigned)n);
 	buf_put(&c->out, head, 2);
 	buf_put(&c->out, msg, n);
 	dns_conn_flush(s, c);
+}
+
+bool dns_request_send(const struct dns_request *r)
+{
+	return send(CHANNEL_FD, r, dns_request_size(r), MSG_DONTWAIT | MSG_NOSIGNAL) >= 0;
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * The resolver's thread on loopback sockets: names, forwarding to an upstream server that this test plays, cache,
- * retries, forged answers, TCP, and changes while it runs.
+ * The resolver's process on loopback sockets: names, forwarding to an upstream server that this test plays, cache,
+ * retries, forged answers, TCP, changes while it runs, and its end.
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -9,6 +9,7 @@
 #include <glob.h>
 #include <netinet/in.h>
 #include <poll.h>
+#include <signal.h>
 #include <stdio.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -17,12 +18,14 @@
 
 #include "base/os/clock.h"
 #include "dataplane/parts/dns/server.h"
+#include "tests/support/built_shim.h"
 #include "tests/support/dns_query.h"
 #include "tests/support/test.h"
 
 static struct {
 	struct dns_server *s;
-	struct dns_zone *zone;
+	atomic_int lost; /* resolvers */
+	char reason[100];
 	int client; /* UDP socket, connected to the task's resolver */
 	struct sockaddr_in at;
 	int up_udp, up_tcp; /* sockets of the upstream server */
@@ -157,11 +160,53 @@ static bool upstream_silent(void)
 	return poll(&p, 1, 0) == 0;
 }
 
-static void serve(const char *nameserver, struct dns_zone *zone)
+static struct dns_task task_on(const char *network, const struct str_list *nameservers)
+{
+	struct dns_task t = { .id = { "task" }, .nameservers = nameservers, .n_networks = 1 };
+	mesh_id_set(t.networks[0].s, network);
+	return t;
+}
+
+static void serve(const char *nameserver, const char *network)
 {
 	char *v[] = { (char *)nameserver };
-	struct str_list l = { v, nameserver ? 1 : 0 };
-	dns_server_add(w.s, "task", -1, -1, &l, &zone, 1);
+	const struct str_list l = { v, nameserver ? 1 : 0 };
+	const struct dns_task t = task_on(network, &l);
+	dns_server_set_task(w.s, &t, -1, -1);
+}
+
+static void on_lost(void *arg, const char *name, const char *reason)
+{
+	(void)arg;
+	snprintf(w.reason, sizeof(w.reason), "%s: %s", name, reason);
+	w.lost++;
+}
+
+static pid_t resolver_pid(void)
+{
+	glob_t g;
+	pid_t found = 0;
+	assert_int_equal(glob("/proc/[0-9]*/stat", 0, NULL, &g), 0);
+	for (size_t i = 0; i < g.gl_pathc; i++) {
+		FILE *f = fopen(g.gl_pathv[i], "re");
+		pid_t pid, parent;
+		if (f && fscanf(f, "%d (mesh-dns) %*c %d", &pid, &parent) == 2 && parent == getpid())
+			found = pid;
+		if (f)
+			fclose(f);
+	}
+	globfree(&g);
+	assert_true(found > 0);
+	return found;
+}
+
+static pid_t stop_resolver(void)
+{
+	siginfo_t info;
+	pid_t pid = resolver_pid();
+	assert_int_equal(kill(pid, SIGSTOP), 0);
+	assert_int_equal(waitid(P_PID, (id_t)pid, &info, WSTOPPED), 0);
+	return pid;
 }
 
 /* ---- tests --------------------------------------------------------------------------------------- */
@@ -179,9 +224,14 @@ static int setup(void **state)
 	if (fd < 0)
 		return -1;
 	close(fd);
-	if (dns_server_start(w.conf, &w.s, NULL) != 0)
+	sigset_t child;
+	sigemptyset(&child);
+	sigaddset(&child, SIGCHLD);
+	sigprocmask(SIG_BLOCK, &child, NULL); /* it would interrupt a recv with a timeout */
+	confined_on_lost(on_lost, NULL);
+	if (use_built_shim("../..") || dns_server_start(&(struct dns_server_config){ w.conf }, &w.s, NULL))
 		return -1;
-	w.zone = make_zone("10.0.1.2", false);
+	dns_server_set_zone(w.s, "blue", make_zone("10.0.1.2", false));
 	w.client = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 	struct timeval tv = { .tv_sec = 15 };
 	setsockopt(w.client, SOL_SOCKET, SO_RCVTIMEO, &tv, sizeof(tv));
@@ -189,7 +239,8 @@ static int setup(void **state)
 		return -1;
 	char *v[] = { w.up };
 	struct str_list l = { v, 1 };
-	dns_server_add(w.s, "task", udp, tcp, &l, &w.zone, 1);
+	const struct dns_task t = task_on("blue", &l);
+	dns_server_set_task(w.s, &t, udp, tcp);
 	return 0;
 }
 
@@ -197,7 +248,6 @@ static int teardown(void **state)
 {
 	(void)state;
 	dns_server_stop(w.s);
-	dns_zone_free(w.zone);
 	close(w.client);
 	close(w.up_udp);
 	close(w.up_tcp);
@@ -212,13 +262,24 @@ static void test_name(void **state)
 	assert_int_equal(r.rcode, 0);
 	assert_string_equal(r.ip, "10.0.1.2");
 	assert_true(upstream_silent());
-	/* A new zone is used as soon as dns_server_swap returns. */
-	struct dns_zone *next = make_zone("10.0.1.9", false), *old = w.zone;
-	dns_server_swap(w.s, &old, &next, 1);
-	dns_zone_free(old);
-	w.zone = next;
-	r = ask(8, "WEB");
-	assert_string_equal(r.ip, "10.0.1.9");
+	/* A new zone is used as soon as dns_server_set_zone returns. */
+	for (int i = 250; i >= 9; i--) {
+		CLEAN_FREE char *vip = xasprintf("10.0.1.%d", i);
+		dns_server_set_zone(w.s, "blue", make_zone(vip, false));
+		assert_string_equal(ask(8, "WEB").ip, vip);
+	}
+}
+
+static void test_links(void **state)
+{
+	(void)state;
+	struct str_pair pairs[] = { { (char *)"db", (char *)"web" }, { (char *)"cache", (char *)"web" } };
+	struct dns_task t = task_on("blue", NULL);
+	t.links = &(struct str_map){ pairs, 2 };
+	dns_server_set_task(w.s, &t, -1, -1);
+	assert_string_equal(ask(9, "db").ip, "10.0.1.9");
+	assert_string_equal(ask(10, "cache").ip, "10.0.1.9");
+	serve(w.up, "blue");
 }
 
 static void test_forward_and_cache(void **state)
@@ -315,7 +376,8 @@ static void test_refusals_are_followed_by_the_next(void **state)
 	uint8_t m[600];
 	struct reply r;
 	int64_t start = clock_mono_ns();
-	dns_server_add(w.s, "task", -1, -1, &two, &w.zone, 1);
+	const struct dns_task t = task_on("blue", &two);
+	dns_server_set_task(w.s, &t, -1, -1);
 	for (size_t i = 0; i < ARRAY_SIZE(refusals); i++) {
 		send_query(27, "refused.example.org");
 		for (int server = 0; server < 2; server++) {
@@ -341,7 +403,7 @@ static void test_refusals_are_followed_by_the_next(void **state)
 	}
 	read_reply(&r);
 	assert_int_equal(r.rcode, DNS_REFUSED);
-	serve(w.up, w.zone);
+	serve(w.up, "blue");
 	size_t q = make_query(m, 29, "old.example.org", DNS_A), n = put_cookie(m, q, 1);
 	assert_int_equal(send(w.client, m, n, 0), n);
 	struct asked a = upstream_read();
@@ -408,23 +470,21 @@ static void test_retry_then_answer(void **state)
 static void test_nobody_answers(void **state)
 {
 	(void)state;
-	struct dns_stats before, after;
-	dns_server_stats(w.s, &before);
+	uint64_t before = dns_server_count(w.s, DNS_N_TIMEOUTS);
 	int64_t start = clock_mono_ns();
 	struct reply r = ask(41, "dead.example.org");
 	assert_int_equal(r.rcode, DNS_SERVFAIL);
 	assert_in_range((clock_mono_ns() - start) / NS_PER_MS, 3900, 8000);
 	(void)upstream_read();
 	(void)upstream_read();
-	dns_server_stats(w.s, &after);
-	assert_int_equal(after.timeouts - before.timeouts, 2);
+	assert_int_equal(dns_server_count(w.s, DNS_N_TIMEOUTS) - before, 2);
 	/* A server without a listener fails at once. */
-	serve("127.0.0.1#1", w.zone);
+	serve("127.0.0.1#1", "blue");
 	start = clock_mono_ns();
 	r = ask(42, "dead.example.org");
 	assert_int_equal(r.rcode, DNS_SERVFAIL);
 	assert_in_range((clock_mono_ns() - start) / NS_PER_MS, 0, 1500);
-	serve(w.up, w.zone);
+	serve(w.up, "blue");
 }
 
 static void write_conf(const char *nameserver, int64_t mtime)
@@ -443,7 +503,7 @@ static void test_host_resolv_conf(void **state)
 	uint8_t m[600];
 	struct reply r;
 	write_conf(w.up, 1000);
-	serve(NULL, w.zone);
+	serve(NULL, "blue");
 	send_query(51, "conf.example.org");
 	struct asked a = upstream_read();
 	size_t n = upstream_answer(&a, m, 0, 6);
@@ -465,21 +525,21 @@ static void test_host_resolv_conf(void **state)
 		read_reply(&r);
 	} while (r.rcode == 0 && clock_mono_ns() < until);
 	assert_int_equal(r.rcode, DNS_SERVFAIL);
-	serve(w.up, w.zone);
+	serve(w.up, "blue");
 }
 
 static void test_internal_only(void **state)
 {
 	(void)state;
-	struct dns_zone *inner = make_zone("10.0.1.3", true);
-	serve(w.up, inner);
+	serve(w.up, "inner");
+	dns_server_set_zone(w.s, "inner", make_zone("10.0.1.3", true));
 	struct reply r = ask(61, "www.example.com");
 	assert_int_equal(r.rcode, DNS_NXDOMAIN);
 	assert_true(upstream_silent());
 	r = ask(62, "web");
 	assert_string_equal(r.ip, "10.0.1.3");
-	serve(w.up, w.zone);
-	dns_zone_free(inner);
+	serve(w.up, "blue");
+	dns_server_set_zone(w.s, "inner", NULL);
 }
 
 static int dial_tcp(void)
@@ -544,60 +604,96 @@ static void test_tcp(void **state)
 	close(fd);
 }
 
-/* The number of descriptors in the epoll sets of this process. */
-static int watched(void)
-{
-	glob_t g;
-	int n = 0;
-	assert_int_equal(glob("/proc/self/fdinfo/*", 0, NULL, &g), 0);
-	for (size_t i = 0; i < g.gl_pathc; i++) {
-		FILE *f = fopen(g.gl_pathv[i], "re");
-		if (!f)
-			continue;
-		for (char line[256]; fgets(line, sizeof(line), f);)
-			n += !strncmp(line, "tfd:", 4);
-		fclose(f);
-	}
-	globfree(&g);
-	return n;
-}
-
-static bool comes_to_watch(int n)
-{
-	for (int i = 0; i < 1000 && watched() != n; i++)
-		usleep(10000);
-	return watched() == n;
-}
-
-/* A child has copies of all descriptors until it executes a program. */
-static void test_sockets_end_while_a_child_has_them(void **state)
+/* There are more of them than the resolver asks sockets for at once. */
+static void test_burst_of_forwards(void **state)
 {
 	(void)state;
-	const int idle = 3; /* the eventfd and the task's two sockets */
 	uint8_t m[600];
-	int hold[2];
 	struct reply r;
-	assert_true(comes_to_watch(idle));
-	int fd = dial_tcp();
-	assert_true(comes_to_watch(idle + 1));
-	send_query(74, "child.example.org");
-	struct asked a = upstream_read();
-	assert_int_equal(pipe(hold), 0);
-	pid_t child = fork();
-	assert_true(child >= 0);
-	if (!child) {
-		close(hold[1]);
-		_exit((int)read(hold[0], m, 1));
+	static bool ports[65536];
+	pid_t pid = stop_resolver();
+	struct asked a[100];
+	for (unsigned i = 0; i < ARRAY_SIZE(a); i++)
+		send_query((uint16_t)i, "burst.example.org");
+	assert_int_equal(kill(pid, SIGCONT), 0);
+	for (unsigned i = 0; i < ARRAY_SIZE(a); i++) {
+		a[i] = upstream_read();
+		assert_false(ports[a[i].from.sin_port]);
+		ports[a[i].from.sin_port] = true;
 	}
-	upstream_send(&a, m, upstream_answer(&a, m, 0, 1));
-	read_reply(&r);
-	assert_int_equal(shutdown(fd, SHUT_RDWR), 0);
-	bool forgotten = comes_to_watch(idle);
-	close(fd);
-	close(hold[0]);
-	close(hold[1]);
-	assert_int_equal(waitpid(child, NULL, 0), child);
-	assert_true(forgotten);
+	for (unsigned i = 0; i < ARRAY_SIZE(a); i++) {
+		upstream_send(&a[i], m, upstream_answer(&a[i], m, 0, 1));
+		read_reply(&r);
+		assert_int_equal(r.id, i);
+		assert_string_equal(r.ip, "192.0.2.1");
+	}
+	assert_int_equal(w.lost, 0);
+}
+
+static void expect_answers(unsigned n, const char *ip)
+{
+	struct reply r;
+	for (unsigned i = 0; i < n; i++) {
+		read_reply(&r);
+		assert_int_equal(r.id, i);
+		assert_string_equal(r.ip, ip);
+	}
+}
+
+static void test_killed_resolver_loses_no_queued_question(void **state)
+{
+	(void)state;
+	CLEAN_FREE struct dns_unknowns *unknown = XNEW(struct dns_unknowns);
+	serve("127.0.0.1#1", "blue");
+	assert_int_equal(ask(1, "nobody").rcode, DNS_SERVFAIL);
+	uint64_t before = dns_server_count(w.s, DNS_N_QUERIES);
+	pid_t pid = stop_resolver();
+	for (uint16_t i = 0; i < 100; i++)
+		send_query(i, "web");
+	assert_int_equal(kill(pid, SIGKILL), 0);
+	expect_answers(100, "10.0.1.9");
+	assert_int_equal(w.lost, 1);
+	assert_string_equal(w.reason, "mesh-dns: it was ended by signal 9");
+	/* Counters and unknown names outlast it. */
+	assert_int_equal(dns_server_count(w.s, DNS_N_QUERIES), before + 100);
+	dns_server_unknown(w.s, unknown);
+	bool kept = false;
+	for (size_t i = 0; i < unknown->n; i++)
+		kept |= streq(unknown->v[i].name, "nobody");
+	assert_true(kept);
+	serve(w.up, "blue");
+}
+
+/* More changes come than the channel has room for. */
+static void change_much(const char *vip)
+{
+	for (int i = 0; i < 1000; i++) {
+		CLEAN_FREE char *network = xasprintf("n%d", i);
+		dns_server_set_zone(w.s, network, make_zone("10.0.1.1", false));
+	}
+	dns_server_set_zone(w.s, "blue", make_zone(vip, false));
+	send_query(0, "web");
+}
+
+static void test_slow_resolver_answers_with_the_newest_names(void **state)
+{
+	(void)state;
+	pid_t pid = stop_resolver();
+	change_much("10.0.1.10");
+	assert_int_equal(kill(pid, SIGCONT), 0);
+	expect_answers(1, "10.0.1.10");
+	assert_int_equal(resolver_pid(), pid);
+}
+
+static void test_hung_resolver_is_replaced(void **state)
+{
+	(void)state;
+	stop_resolver();
+	change_much("10.0.1.11");
+	assert_int_equal(w.lost, 1); /* no change has waited for its end */
+	expect_answers(1, "10.0.1.11");
+	assert_int_equal(w.lost, 2);
+	assert_string_equal(w.reason, "mesh-dns: it did not answer for 5 seconds");
 }
 
 static void test_udp_answer_too_big(void **state)
@@ -650,10 +746,8 @@ static void test_del_closes(void **state)
 	int fd = dial_tcp();
 	send_query(95, "pending.example.org"); /* open when the task ends */
 	(void)upstream_read();
-	assert_true(dns_server_has(w.s, "task"));
-	dns_server_del(w.s, "task");
-	assert_false(dns_server_has(w.s, "task"));
-	/* The port is free again at once. */
+	dns_server_del_task(w.s, "task");
+	dns_server_settle(w.s);
 	struct sockaddr_in at = w.at;
 	int udp = bound(SOCK_DGRAM, &at);
 	assert_true(udp >= 0);
@@ -667,6 +761,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_name),
+		cmocka_unit_test(test_links),
 		cmocka_unit_test(test_forward_and_cache),
 		cmocka_unit_test(test_options_stay_between_two_ends),
 		cmocka_unit_test(test_refusals_are_followed_by_the_next),
@@ -676,7 +771,10 @@ int main(void)
 		cmocka_unit_test(test_host_resolv_conf),
 		cmocka_unit_test(test_internal_only),
 		cmocka_unit_test(test_tcp),
-		cmocka_unit_test(test_sockets_end_while_a_child_has_them),
+		cmocka_unit_test(test_burst_of_forwards),
+		cmocka_unit_test(test_killed_resolver_loses_no_queued_question),
+		cmocka_unit_test(test_slow_resolver_answers_with_the_newest_names),
+		cmocka_unit_test(test_hung_resolver_is_replaced),
 		cmocka_unit_test(test_udp_answer_too_big),
 		cmocka_unit_test(test_garbage),
 		cmocka_unit_test(test_del_closes),

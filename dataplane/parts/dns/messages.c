@@ -1,0 +1,69 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "dataplane/parts/dns/messages.h"
+
+#include "dataplane/parts/dns/upstream.h"
+
+/* Is there a NUL within size bytes, with only printable ASCII and no blank before it? An empty text is not a word. */
+static bool is_word(const char *text, size_t size)
+{
+	size_t n = 0;
+	while (n < size && text[n] > ' ' && text[n] <= '~')
+		n++;
+	return n && n < size && !text[n];
+}
+
+void dns_unknowns_copy(const struct dns_unknowns *shared, bool (*is_known)(void *arg, const task_id *task), void *arg,
+                       int64_t now, struct dns_unknowns *out)
+{
+	memcpy(out, shared, sizeof(*out));
+	atomic_signal_fence(memory_order_seq_cst); /* the compiler must check the copy, which cannot change */
+	size_t n = out->n < DNS_UNKNOWN_MAX ? out->n : DNS_UNKNOWN_MAX;
+	out->n = 0;
+	for (size_t i = 0; i < n; i++) {
+		struct dns_unknown *u = &out->v[i];
+		if (!is_word(u->task.s, sizeof(u->task.s)) || !is_word(u->name, sizeof(u->name)) ||
+		    !is_known(arg, &u->task))
+			continue;
+		u->like_service = dns_is_like_a_service(u->name);
+		u->at = u->at < 0 ? 0 : u->at < now ? u->at : now;
+		memmove(&out->v[out->n++], u, sizeof(*u));
+	}
+}
+
+size_t dns_order_size(const struct dns_order *o)
+{
+	if (o->kind == DNS_ORDER_TASK)
+		return offsetof(struct dns_order, task.networks) + o->task.n_networks * sizeof(network_id);
+	return offsetof(struct dns_order, zone) + sizeof(o->zone); /* the largest of the others */
+}
+
+size_t dns_request_size(const struct dns_request *r)
+{
+	const size_t head = offsetof(struct dns_request, asks);
+	switch (r->kind) {
+	case DNS_REQUEST_ECHO:
+		return head + sizeof(r->nonce);
+	case DNS_REQUEST_WAKE:
+		return head + sizeof(r->service);
+	case DNS_REQUEST_SOCKETS:
+		return r->n && r->n <= DNS_ASKS_MAX ? head + r->n * sizeof(*r->asks) : 0;
+	default:
+		return 0;
+	}
+}
+
+static bool ask_is_valid(const struct dns_ask *a)
+{
+	return is_word(a->task.s, sizeof(a->task.s)) && a->server < DNS_UPSTREAMS_MAX && a->tcp <= 1 &&
+	       a->len <= sizeof(a->question);
+}
+
+bool dns_request_is_valid(const struct dns_request *r, size_t n)
+{
+	if (n < offsetof(struct dns_request, asks) || n != dns_request_size(r))
+		return false;
+	for (size_t i = 0; r->kind == DNS_REQUEST_SOCKETS && i < r->n; i++)
+		if (!ask_is_valid(&r->asks[i]))
+			return false;
+	return r->kind != DNS_REQUEST_WAKE || is_word(r->service.s, sizeof(r->service.s));
+}

@@ -1,0 +1,161 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Applies the daemon's messages. If one cannot be applied, the process ends, and the next one gets all of them again. */
+#include <errno.h>
+#include <sys/epoll.h>
+#include <sys/mman.h>
+#include <sys/socket.h>
+
+#include "dataplane/parts/dns/resolver/internal.h"
+
+#define ORDERS_AT_ONCE 16
+
+/* Takes the descriptor. */
+static void *map_file(int fd, size_t size)
+{
+	void *p = mmap(NULL, size, PROT_READ, MAP_PRIVATE, fd, 0);
+	if (p == MAP_FAILED)
+		_exit(1);
+	close(fd);
+	return p;
+}
+
+static void find_zones(const struct resolver *s, struct task *t)
+{
+	t->n_zones = 0;
+	for (size_t i = 0; i < t->n_networks; i++) {
+		t->zones[t->n_zones] = map_get(&s->zones, t->networks[i].s);
+		t->n_zones += t->zones[t->n_zones] != NULL;
+	}
+}
+
+static bool is_on(const struct task *t, const network_id *network)
+{
+	for (size_t i = 0; i < t->n_networks; i++)
+		if (ID_EQ(t->networks[i], *network))
+			return true;
+	return false;
+}
+
+static void set_zone(struct resolver *s, const struct dns_order_zone *o, int fd)
+{
+	struct dns_zone *old =
+		o->size ? map_put(&s->zones, o->network.s, map_file(fd, o->size)) : map_del(&s->zones, o->network.s);
+	MAP_FOREACH(&s->tasks, e)
+		if (is_on(e->value, &o->network))
+			find_zones(s, e->value);
+	if (old)
+		munmap(old, dns_zone_size(old));
+}
+
+static void bury(struct resolver *s, struct task *t)
+{
+	map_del(&s->tasks, t->id.s);
+	dns_src_close(s, &t->udp);
+	dns_src_close(s, &t->tcp);
+	t->dead = true;
+	t->n_zones = 0;
+	t->next = s->graves;
+	s->graves = t;
+}
+
+void dns_task_free(struct task *t)
+{
+	map_free_values(&t->links);
+	free(t->networks);
+	free(t->zones);
+	free(t);
+}
+
+static void replace_fd(struct resolver *s, struct src *src, int fd)
+{
+	if (fd < 0)
+		_exit(1);
+	dns_src_close(s, src);
+	src->fd = fd;
+	dns_watch(s, src, EPOLLIN, EPOLL_CTL_ADD);
+}
+
+static void set_links(struct task *t, int fd, size_t size)
+{
+	map_free_values(&t->links);
+	if (!size)
+		return;
+	char *text = map_file(fd, size);
+	for (const char *alias = text, *name; alias < text + size; alias = name + strlen(name) + 1) {
+		name = alias + strlen(alias) + 1;
+		free(map_put(&t->links, alias, xstrdup(name)));
+	}
+	munmap(text, size);
+}
+
+static void set_task(struct resolver *s, const struct dns_order_task *o, const int *fds)
+{
+	struct task *t = map_get(&s->tasks, o->id.s);
+	if (t && t->serial != o->serial)
+		bury(s, TAKE(t));
+	if (!o->serial)
+		return;
+	if (!t) {
+		t = XNEW(struct task);
+		*t = (struct task){ { SRC_UDP, -1 }, { SRC_LISTEN, -1 }, .id = o->id, .serial = o->serial };
+		map_put(&s->tasks, o->id.s, t);
+	}
+	t->own = o->servers;
+	t->service = o->service;
+	t->n_networks = o->n_networks;
+	free(t->networks);
+	t->networks = xmemdup(o->networks, o->n_networks * sizeof(*o->networks));
+	free(t->zones);
+	t->zones = xcalloc(o->n_networks + 1, sizeof(*t->zones));
+	find_zones(s, t);
+	replace_fd(s, &t->udp, fds[0]);
+	replace_fd(s, &t->tcp, fds[1]);
+	set_links(t, fds[2], o->links_size);
+}
+
+/* Blocks until there is a message. */
+static void take_order(struct resolver *s, int64_t now)
+{
+	struct dns_order o;
+	int fds[CHANNEL_FDS_MAX];
+	s->ended = channel_receive(CHANNEL_FD, &o, sizeof(o), fds) <= 0;
+	if (s->ended)
+		return;
+	switch (o.kind) {
+	case DNS_ORDER_HOST:
+		s->host = o.host;
+		return;
+	case DNS_ORDER_ZONE:
+		set_zone(s, &o.zone, fds[0]);
+		return;
+	case DNS_ORDER_TASK:
+		set_task(s, &o.task, fds);
+		return;
+	case DNS_ORDER_VERSION:
+		s->version = o.version;
+		return;
+	case DNS_ORDER_ECHO:
+		s->nonce = o.nonce;
+		return;
+	case DNS_ORDER_SOCKETS:
+		dns_fwd_take_sockets(s, o.opened, fds, now);
+		return;
+	}
+}
+
+/* An earlier event of this round may have emptied the channel. */
+void dns_orders_on_event(struct resolver *s, int64_t now)
+{
+	char byte;
+	for (int i = 0; i < ORDERS_AT_ONCE && !s->ended; i++) {
+		if (recv(CHANNEL_FD, &byte, 1, MSG_PEEK | MSG_DONTWAIT) < 0 && errno == EAGAIN)
+			return;
+		take_order(s, now);
+	}
+}
+
+void dns_orders_catch_up(struct resolver *s, int64_t now)
+{
+	for (uint64_t version = atomic_load(&s->shared->version); s->version < version && !s->ended;)
+		take_order(s, now);
+}

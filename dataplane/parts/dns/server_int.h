@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: what server.c, which changes the state, shares with supervisor.c, whose thread brings it to the resolver. */
+#pragma once
+
+#include <pthread.h>
+
+#include "dataplane/parts/dns/server.h"
+#include "dataplane/parts/dns/upstream.h"
+
+struct served {
+	int udp, tcp;
+	uint64_t serial, netns;
+	service_id service;
+	struct dns_upstreams own;
+	struct buf links; /* as in struct dns_order_task */
+	struct VEC(network_id) networks;
+};
+
+/* A network namespace whose last task has gone, and the version with which it did. */
+struct left_netns {
+	uint64_t netns, version;
+};
+
+struct dns_server {
+	/* These do not change while the thread runs. */
+	struct dns_server_config config;
+	pthread_t thread;
+	int wake_fd, shared_fd;
+	struct dns_shared *shared;
+	uint64_t own_netns;
+
+	pthread_mutex_t lock; /* for the rest. Nobody waits for the resolver while holding it */
+	pthread_cond_t echoed;
+	bool stop;
+	uint64_t version, echoed_version;
+	bool echo_due;
+	struct map zones;                /* network id -> struct dns_zone */
+	struct map tasks;                /* id -> struct served */
+	struct map zones_due, tasks_due; /* the keys that the resolver has to hear about */
+	struct map past;                 /* ids of the tasks that have gone last */
+	struct VEC(struct left_netns) left;
+};
+
+/* The thread; its argument is the server. */
+void *dns_supervise(void *server);
+/* Copies and checks the names that were not found. The caller has the lock. */
+void dns_unknowns_of(struct dns_server *s, struct dns_unknowns *out);

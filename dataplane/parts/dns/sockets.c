@@ -1,0 +1,102 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "dataplane/parts/dns/sockets.h"
+
+#include <arpa/inet.h>
+#include <errno.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+
+#include "base/os/fs.h"
+#include "base/os/io.h"
+#include "dataplane/netlink/sockdiag.h"
+
+static struct sockaddr_in own_addr(void)
+{
+	return (struct sockaddr_in){ .sin_family = AF_INET,
+		                     .sin_port = htons(DNS_PORT),
+		                     .sin_addr.s_addr = htonl(0x7f00000b) };
+}
+
+int dns_sockets_open(int *udp, int *tcp, struct mesh_err *err)
+{
+	struct sockaddr_in sa = own_addr();
+	CLEAN_CLOSE int u = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+	CLEAN_CLOSE int t = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+	int one = 1;
+	if (u < 0 || t < 0 || setsockopt(t, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one)) < 0 ||
+	    bind(u, (struct sockaddr *)&sa, sizeof(sa)) < 0 || bind(t, (struct sockaddr *)&sa, sizeof(sa)) < 0 ||
+	    listen(t, 64) < 0)
+		return mesh_fail(err, -errno, "resolver at 127.0.0.11:53");
+	*udp = TAKE_FD(u);
+	*tcp = TAKE_FD(t);
+	return 0;
+}
+
+uint16_t dns_socket_port(int fd, int type)
+{
+	struct sockaddr_in sa = { 0 };
+	socklen_t len = sizeof(sa), tlen = sizeof(int);
+	int got = 0, listening = 0;
+	if (getsockname(fd, (struct sockaddr *)&sa, &len) < 0 || getsockopt(fd, SOL_SOCKET, SO_TYPE, &got, &tlen) < 0)
+		return 0;
+	if (type == SOCK_STREAM && (getsockopt(fd, SOL_SOCKET, SO_ACCEPTCONN, &listening, &tlen) < 0 || !listening))
+		return 0;
+	bool ours = got == type && sa.sin_family == AF_INET && sa.sin_addr.s_addr == own_addr().sin_addr.s_addr;
+	return ours ? ntohs(sa.sin_port) : 0;
+}
+
+static socklen_t sockaddr_of(const struct dns_upstream *u, struct sockaddr_storage *ss)
+{
+	memset(ss, 0, sizeof(*ss));
+	if (ip_addr_is_v4(&u->ip)) {
+		struct sockaddr_in *in = (struct sockaddr_in *)ss;
+		in->sin_family = AF_INET;
+		in->sin_port = htons(u->port);
+		memcpy(&in->sin_addr, u->ip.b + 12, 4);
+		return sizeof(*in);
+	}
+	struct sockaddr_in6 *in6 = (struct sockaddr_in6 *)ss;
+	in6->sin6_family = AF_INET6;
+	in6->sin6_port = htons(u->port);
+	memcpy(&in6->sin6_addr, u->ip.b, 16);
+	return sizeof(*in6);
+}
+
+/* A connected UDP socket could still send to any address of the host's networks, unless it is shut down. */
+int dns_upstream_open(const struct dns_upstream *to, const struct dns_ask *ask)
+{
+	struct sockaddr_storage ss;
+	socklen_t len = sockaddr_of(to, &ss);
+	CLEAN_CLOSE int fd =
+		socket(ss.ss_family, (ask->tcp ? SOCK_STREAM : SOCK_DGRAM) | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+	if (fd < 0 || (connect(fd, (struct sockaddr *)&ss, len) && errno != EINPROGRESS))
+		return -errno;
+	if (!ask->tcp && (send(fd, ask->question, ask->len, 0) < 0 || shutdown(fd, SHUT_WR)))
+		return -errno;
+	return TAKE_FD(fd);
+}
+
+static bool maps_a_socket(pid_t child)
+{
+	CLEAN_FREE char *path = xasprintf("/proc/%d/maps", child);
+	CLEAN_FILE FILE *maps = fopen(path, "re");
+	for (char line[256]; maps && fgets(line, sizeof(line), maps);)
+		if (strstr(line, " socket:["))
+			return true;
+	return false;
+}
+
+bool dns_sockets_held(pid_t child, struct dns_held *out)
+{
+	CLEAN_FREE char *path = xasprintf("/proc/%d/fd", child);
+	CLEAN_CLOSE int pidfd = (int)syscall(SYS_pidfd_open, child, 0);
+	CLEAN_DIR DIR *fds = opendir(path);
+	for (const struct dirent *e; fds && (e = readdir(fds));) {
+		CLEAN_CLOSE int fd =
+			e->d_name[0] == '.' ? -1 : (int)syscall(SYS_pidfd_getfd, pidfd, atoi(e->d_name), 0);
+		uint64_t netns = fd < 0 ? 0 : sd_netns(fd);
+		if (netns)
+			vec_push(out, netns);
+	}
+	return !maps_a_socket(child);
+}

@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: the resolver's sockets, which the daemon opens for it and looks after. */
+#pragma once
+
+#include <sys/types.h>
+
+#include "dataplane/parts/dns/messages.h"
+#include "dataplane/parts/dns/upstream.h"
+
+/* Opens UDP and TCP sockets at 127.0.0.11:53 in the namespace of the calling thread. */
+int dns_sockets_open(int *udp, int *tcp, struct mesh_err *err) MESH_MUST_CHECK;
+/* The port of a socket of that type (SOCK_DGRAM, SOCK_STREAM) at 127.0.0.11; 0: it is none. */
+uint16_t dns_socket_port(int fd, int type);
+
+/* Returns a new socket for one try, or -errno. The kernel picks its source port at random and checks the sender. */
+int dns_upstream_open(const struct dns_upstream *to, const struct dns_ask *ask) MESH_MUST_CHECK;
+
+/* The cookies of network namespaces, one for each socket. */
+struct dns_held VEC(uint64_t);
+/* Appends those of a child's sockets. False: it also has a socket in its memory map, whose namespace is unknown. */
+bool dns_sockets_held(pid_t child, struct dns_held *out);

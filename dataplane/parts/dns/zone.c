@@ -1,0 +1,118 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "dataplane/parts/dns/zone_format.h"
+
+static const void *at(const struct dns_zone *z, size_t offset)
+{
+	return (const uint8_t *)z + offset;
+}
+
+const void *zone_get(const struct dns_zone *z, struct zone_table t, const char *key)
+{
+	if (!t.mask)
+		return NULL;
+	const struct zone_slot *slots = at(z, t.slots_at);
+	size_t n = strlen(key);
+	uint32_t hash = hash32(key, n);
+	for (uint32_t i = hash & t.mask; slots[i].key_at; i = (i + 1) & t.mask)
+		if (slots[i].hash == hash && strcmp(at(z, slots[i].key_at), key) == 0)
+			return at(z, slots[i].key_at + zone_aligned(n + 1));
+	return NULL;
+}
+
+size_t dns_zone_size(const struct dns_zone *z)
+{
+	return z->size;
+}
+
+bool dns_zone_wakes(const struct dns_zone *z, const service_id *service)
+{
+	return zone_get(z, z->asleep, service->s);
+}
+
+bool dns_zone_internal(const struct dns_zone *z)
+{
+	return z->internal;
+}
+
+static bool find(const struct dns_zone *z, const char *name, struct dns_found *out)
+{
+	const struct zone_name *n = zone_get(z, z->names, name);
+	if (!n)
+		return false;
+	*out = (struct dns_found){
+		.ips = n->ips,
+		.n = n->n,
+		.net6 = &z->net6,
+		.ipv6_only = z->ipv6_only,
+		.asleep = n->asleep_at ? at(z, n->asleep_at) : NULL,
+	};
+	return true;
+}
+
+/* "web.blue" on the network blue: the part before the suffix. */
+static bool find_scoped(const struct dns_zone *z, const char *name, struct dns_found *out)
+{
+	const char *suffix = at(z, z->suffix_at);
+	size_t n = strlen(name), s = strlen(suffix);
+	char head[ZONE_NAME_MAX + 1];
+	if (s < 2 || n <= s || n > ZONE_NAME_MAX || strcmp(name + n - s, suffix) != 0)
+		return false;
+	memcpy(head, name, n - s);
+	head[n - s] = '\0';
+	return find(z, head, out);
+}
+
+enum dns_outcome dns_lookup(struct dns_zone *const *zones, size_t n, const char *name, struct dns_found *out)
+{
+	*out = (struct dns_found){ 0 };
+	if (!*name)
+		return DNS_UNKNOWN;
+	for (size_t i = 0; i < n; i++)
+		if (find(zones[i], name, out))
+			return DNS_FOUND;
+	for (size_t i = 0; i < n; i++)
+		if (find_scoped(zones[i], name, out))
+			return DNS_FOUND;
+	return DNS_UNKNOWN;
+}
+
+enum dns_outcome dns_lookup_from(struct dns_zone *const *zones, size_t n, const service_id *caller, const char *name,
+                                 struct dns_found *out)
+{
+	const char *stack = NULL;
+	for (size_t i = 0; i < n && !stack; i++)
+		stack = zone_get(zones[i], zones[i]->stack_of, caller->s);
+	for (size_t i = 0; i < n && stack; i++) {
+		const uint32_t *own_at = zone_get(zones[i], zones[i]->stacks, stack);
+		const struct dns_zone *own = own_at ? at(zones[i], *own_at) : NULL;
+		if (own && (find(own, name, out) || find_scoped(own, name, out)))
+			return DNS_FOUND;
+	}
+	return dns_lookup(zones, n, name, out);
+}
+
+static bool in_subnet(const struct dns_zone *z, const struct ip_addr *ip)
+{
+	struct ip_addr v4;
+	if (ip_addr_from6(&z->net6, ip, &v4))
+		return true;
+	return z->prefix <= 128 && ip_addr_same_prefix(&z->subnet, ip, z->prefix);
+}
+
+enum dns_outcome dns_lookup_ptr(struct dns_zone *const *zones, size_t n, const struct ip_addr *ip,
+                                struct dns_found *out)
+{
+	char text[IP_ADDR_TEXT_MAX];
+	*out = (struct dns_found){ 0 };
+	bool ours = false;
+	for (size_t i = 0; i < n; i++) {
+		struct ip_addr v4 = *ip;
+		(void)ip_addr_from6(&zones[i]->net6, ip, &v4);
+		ip_addr_format(&v4, text);
+		out->ptr = zone_get(zones[i], zones[i]->ptrs, text);
+		if (out->ptr)
+			return DNS_FOUND;
+		ours |= in_subnet(zones[i], ip);
+	}
+	return ours ? DNS_ABSENT : DNS_UNKNOWN;
+}
