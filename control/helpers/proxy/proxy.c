@@ -3,17 +3,16 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
-#include <grp.h>
 #include <signal.h>
 #include <sys/epoll.h>
-#include <sys/prctl.h>
 #include <sys/resource.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "base/os/confine.h"
 #include "dataplane/state/proxy_fds.h"
 
-#define NOBODY 65534
+#define CALLS CONFINE_EPOLL "accept4 socket bind connect dup shutdown getpeername getsockname getsockopt setsockopt"
 #define FILES_MAX 65536 /* a connection takes two */
 #define EVENTS_MAX 64
 #define SWEEP_MS 10000
@@ -29,14 +28,13 @@ static int watch(const struct proxy *p, int fd, struct proxy_watch *w)
 	return epoll_ctl(p->epoll, EPOLL_CTL_ADD, fd, &(struct epoll_event){ EPOLLIN, { .ptr = w } });
 }
 
-static int drop_privileges(void)
+static int limit_files(void)
 {
 	struct rlimit files;
 	if (getrlimit(RLIMIT_NOFILE, &files))
 		return -1;
 	files.rlim_cur = files.rlim_max = files.rlim_max < FILES_MAX ? files.rlim_max : FILES_MAX;
-	return setrlimit(RLIMIT_NOFILE, &files) || chdir("/") || setgroups(0, NULL) || setgid(NOBODY) ||
-	       setuid(NOBODY) || prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0);
+	return setrlimit(RLIMIT_NOFILE, &files) || chdir("/");
 }
 
 static int serve(struct proxy *p)
@@ -63,14 +61,15 @@ int proxy_main(const char *ipv4)
 	sigset_t none;
 	sigemptyset(&none);
 	sigprocmask(SIG_SETMASK, &none, NULL);
-	prctl(PR_SET_NAME, PROXY_PROGRAM);
 	struct proxy p = { .epoll = epoll_create1(0) };
 	if (inet_pton(AF_INET, ipv4, &p.task) != 1 || watch(&p, PROXY_FD_TCP, &tcp) || watch(&p, PROXY_FD_UDP, &udp) ||
-	    watch(&p, PROXY_FD_TASK, &task) || drop_privileges())
+	    watch(&p, PROXY_FD_TASK, &task) || limit_files())
 		return 1;
 	pid_t child = fork();
 	if (child)
 		return child < 0;
 	setsid();
+	confine(&(struct confine){
+		.name = PROXY_PROGRAM, .user = CONFINE_DATAGRAMS, .outlives = true, .calls = CALLS });
 	return serve(&p);
 }

@@ -4,16 +4,17 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <linux/capability.h>
 #include <net/if.h>
 #include <poll.h>
 #include <sched.h>
 #include <signal.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <sys/random.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "base/os/confine.h"
 #include "base/os/io.h"
 #include "control/helpers/shared/fence.h"
 #include "dataplane/probe/probe.h"
@@ -192,16 +193,26 @@ static void take_precedence(void)
 	write_text("/proc/self/oom_score_adj", "-1000", 0);
 }
 
+/* It stays root, because it writes the files of cgroups. It opens its sockets again when the tunnel changes. */
+static const struct confine rights = {
+	.name = FENCE_PROGRAM,
+	.caps = CONFINE_CAP(CAP_DAC_OVERRIDE) | CONFINE_CAP(CAP_NET_ADMIN) | CONFINE_CAP(CAP_NET_RAW),
+	.has_root = true,
+	.outlives = true,
+	.calls = "open openat fstat newfstatat statx lseek fcntl getdents64 access faccessat faccessat2 "
+		 "rename renameat renameat2 socket bind connect setsockopt ioctl",
+};
+
 int fence_main(const char *dir)
 {
 	static struct fence f;
-	prctl(PR_SET_NAME, FENCE_PROGRAM);
 	(void)signal(SIGHUP, SIG_IGN);
 	int lock = chdir(dir) ? -1 : open(FENCE_LOCK, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
 	if (lock < 0 || fcntl(lock, F_SETLK, &(struct flock){ .l_type = F_WRLCK }) ||
 	    getrandom(&f.key, sizeof(f.key), 0) != sizeof(f.key))
 		return 1;
 	take_precedence();
+	confine(&rights);
 	f.frozen = fence_read_number(FENCE_FROZEN);
 
 	while (read_order(&f)) {
