@@ -116,8 +116,7 @@ bool neighbour_parse_advert(const uint8_t *p, size_t n, struct neighbour_claim *
 		return false;
 	*out = (struct neighbour_claim){ .answers = p[4] & SOLICITED };
 	memcpy(&out->ip, p + 8, sizeof(out->ip));
-	for (size_t at = ND_LEN; at + ND_OPTION <= n && p[at + 1]; at += (size_t)p[at + 1] * ND_OPTION)
-		if (p[at] == ND_OPT_TARGET_LINKADDR)
-			memcpy(out->mac, p + at + 2, ETH_ALEN);
+	if (n >= ND_LEN + ND_OPTION && p[ND_LEN] == ND_OPT_TARGET_LINKADDR && p[ND_LEN + 1] == 1)
+		memcpy(out->mac, p + ND_LEN + 2, ETH_ALEN);
 	return !ip_addr_is_v4(&out->ip);
 }

@@ -26,6 +26,9 @@ struct neighbour_claim {
 	bool answers;   /* it replies to a question */
 	bool solicits;  /* the address is only the source of a solicitation, which a node may send without holding it */
 };
-/* Foreign bytes: an ARP packet without its Ethernet header, and an ICMPv6 message. False: it claims nothing. */
+/*
+ * Foreign bytes: an ARP packet without its Ethernet header, and an ICMPv6 message. False: it claims nothing. Both read
+ * only fields at fixed places, so an advertisement has a MAC address only if that is its first option.
+ */
 bool neighbour_parse_arp(const uint8_t *p, size_t n, struct neighbour_claim *out);
 bool neighbour_parse_advert(const uint8_t *p, size_t n, struct neighbour_claim *out);

@@ -96,8 +96,9 @@ static bool take_entries(struct contact *p, const struct heartbeat *h)
 bool contacts_hear(struct contacts *all, const uint8_t *bytes, size_t n, int64_t now)
 {
 	struct heartbeat h;
-	struct contact *p = heartbeat_decode(bytes, n, &h) && h.to == all->self ? contacts_find(all, h.from) : NULL;
-	if (!p || !heartbeat_is_signed(bytes, n, p->c.secret))
+	uint32_t from = heartbeat_sender(bytes, n, all->self);
+	struct contact *p = from ? contacts_find(all, from) : NULL;
+	if (!p || !heartbeat_is_signed(bytes, n, p->c.secret) || !heartbeat_decode(bytes, n, &h))
 		return false;
 	uint64_t age = all->offset + (uint64_t)all->stamped_at - h.echo;
 	int64_t echo_at = age <= (uint64_t)ECHO_MAX_NS ? all->stamped_at - (int64_t)age : 0;

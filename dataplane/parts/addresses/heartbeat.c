@@ -58,6 +58,15 @@ void heartbeat_encode(const struct heartbeat *h, const uint8_t secret[HEARTBEAT_
 	buf_put(out, tag, TAG);
 }
 
+uint32_t heartbeat_sender(const uint8_t *p, size_t n, uint32_t to)
+{
+	struct rd r = rd_of(p, n);
+	if (n < HEAD + TAG || rd_u32(&r) != MAGIC)
+		return 0;
+	uint32_t from = rd_u32(&r);
+	return rd_u32(&r) == to ? from : 0;
+}
+
 /* A later release may add fields between the last entry and the tag. */
 bool heartbeat_decode(const uint8_t *p, size_t n, struct heartbeat *out)
 {

@@ -41,7 +41,9 @@ static inline uint64_t heartbeat_key(const struct ip_addr *address)
 }
 
 void heartbeat_encode(const struct heartbeat *h, const uint8_t secret[HEARTBEAT_SECRET], struct buf *out);
-/* False: no heartbeat. Nothing in out may be believed before heartbeat_is_signed(). */
-bool heartbeat_decode(const uint8_t *p, size_t n, struct heartbeat *out);
-/* Of bytes that heartbeat_decode() has taken. */
+/* The node whose secret has to prove a heartbeat for the node to; 0: it is none. Nothing else is read before that proof. */
+uint32_t heartbeat_sender(const uint8_t *p, size_t n, uint32_t to);
+/* Of bytes that have a sender. */
 bool heartbeat_is_signed(const uint8_t *p, size_t n, const uint8_t secret[HEARTBEAT_SECRET]);
+/* False: no heartbeat. */
+bool heartbeat_decode(const uint8_t *p, size_t n, struct heartbeat *out);

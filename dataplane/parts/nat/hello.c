@@ -63,6 +63,15 @@ void hello_encode(const struct hello *h, const uint8_t secret[HELLO_SECRET], str
 	buf_put(out, tag, TAG);
 }
 
+uint32_t hello_sender(const uint8_t *p, size_t n, uint32_t to)
+{
+	struct rd r = rd_of(p, n);
+	if (n != HELLO_SIZE || take(&r, 4) != HELLO_MAGIC)
+		return 0;
+	uint32_t from = (uint32_t)take(&r, 4);
+	return take(&r, 4) == to ? from : 0;
+}
+
 bool hello_decode(const uint8_t *p, size_t n, struct hello *out)
 {
 	struct rd r = rd_of(p, n);

@@ -58,9 +58,11 @@ struct hello {
 };
 
 void hello_encode(const struct hello *h, const uint8_t secret[HELLO_SECRET], struct buf *out);
-/* False: no hello. Nothing in out may be believed before hello_is_signed(). */
-bool hello_decode(const uint8_t *p, size_t n, struct hello *out);
+/* The node whose secret has to prove a hello for the node to; 0: it is none. Nothing else is read before that proof. */
+uint32_t hello_sender(const uint8_t *p, size_t n, uint32_t to);
 bool hello_is_signed(const uint8_t p[HELLO_SIZE], const uint8_t secret[HELLO_SECRET]);
+/* False: no hello. */
+bool hello_decode(const uint8_t *p, size_t n, struct hello *out);
 
 /* The payload of an IPv4 packet with a UDP header, and its source. NULL: it is none. */
 const uint8_t *hello_unwrap(const uint8_t *p, size_t n, struct nat_path *source, size_t *len);

@@ -313,8 +313,10 @@ static void answer(struct paths *p, const struct nat_peer *peer, const struct he
 void paths_hear(struct paths *p, struct nat_path source, const uint8_t *data, size_t n, int64_t now)
 {
 	struct hello h;
-	struct nat_peer *peer = hello_decode(data, n, &h) && h.to == p->self ? paths_peer(p, h.from) : NULL;
-	if (!peer || !peer->has_secret || !paths_greets(p, peer) || !hello_is_signed(data, peer->secret))
+	uint32_t from = hello_sender(data, n, p->self);
+	struct nat_peer *peer = from ? paths_peer(p, from) : NULL;
+	if (!peer || !peer->has_secret || !paths_greets(p, peer) || !hello_is_signed(data, peer->secret) ||
+	    !hello_decode(data, n, &h))
 		return;
 	/* A relayed hello comes out of the NAT device, with the node's own address. */
 	bool relayed = nat_path_is_relay(h.path);

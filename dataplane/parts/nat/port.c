@@ -21,9 +21,15 @@ int nat_port_open(uint32_t source, uint16_t port)
 {
 	struct sock_filter hellos[] = {
 		BPF_STMT(BPF_LDX | BPF_B | BPF_MSH, 0), /* the length of the IP header */
-		BPF_STMT(BPF_LD | BPF_H | BPF_IND, 2),  BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, port, 0, 3),
-		BPF_STMT(BPF_LD | BPF_W | BPF_IND, 8),  BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, HELLO_MAGIC, 0, 1),
-		BPF_STMT(BPF_RET | BPF_K, PACKET_MAX),  BPF_STMT(BPF_RET | BPF_K, 0),
+		BPF_STMT(BPF_LD | BPF_W | BPF_LEN, 0),
+		BPF_STMT(BPF_ALU | BPF_SUB | BPF_X, 0),
+		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, 8 + HELLO_SIZE, 0, 5),
+		BPF_STMT(BPF_LD | BPF_H | BPF_IND, 2),
+		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, port, 0, 3),
+		BPF_STMT(BPF_LD | BPF_W | BPF_IND, 8),
+		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, HELLO_MAGIC, 0, 1),
+		BPF_STMT(BPF_RET | BPF_K, PACKET_MAX),
+		BPF_STMT(BPF_RET | BPF_K, 0),
 	};
 	const struct sock_fprog program = { ARRAY_SIZE(hellos), hellos };
 	const struct sockaddr_in own = sockaddr_of((struct nat_path){ source, 0 });
