@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Names and addresses as programs use them: DNS servers, and cluster members that search for each other."""
-import json
 import os
 import signal
 import sys
@@ -35,9 +34,8 @@ def test_a_killed_resolver_is_started_again(lab: Lab) -> None:
     asker = sleeper(lab, "--network", "net", "--constraint", "node.hostname==n1")[0]
     os.kill(int(run("pgrep", "-x", "mesh-dns", "-P", str(lab.pid(1))).stdout), signal.SIGKILL)
     assert lookup(lab, asker, "cli")[0] == [vip(lab, "cli", "net")]
-    [event] = wait_for(lambda: lab.meshctl(1, "events", "--since", "10m", "--until", "0s", "--filter", "event=process-lost", "--format", "json").stdout.splitlines(),
-                       what="the event")
-    assert json.loads(event)["Actor"]["Attributes"].items() >= {"process": "mesh-dns", "reason": "it was ended by signal 9"}.items()
+    events = ("events", "--since", "10m", "--until", "0s", "--filter", "event=process-lost", "--format", "{{.Actor.Attributes.process}}: {{.Actor.Attributes.reason}}")
+    wait_for(lambda: "mesh-dns: it was ended by signal 9" in lab.meshctl(1, *events).stdout, what="the event")
 
 
 def test_port_53_of_a_task_is_its_own(lab):
@@ -90,6 +88,7 @@ def test_members_find_each_other_before_they_are_healthy(lab):
         assert t["Status"]["State"] == "running", t["Status"]
 
 
+@pytest.mark.sanitized
 def test_a_task_knows_itself_and_its_machine(lab):
     """hostname -i is an address that peers can reach, also with a published port, and exists without any network. A
     configured host name resolves for others; host-gateway is the node."""
