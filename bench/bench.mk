@@ -141,3 +141,9 @@ bench-release: deps ## a stack of SERVICES (100) services is created and updated
 	$(THEN) run-bench-release
 run-bench-release: all images
 	$(Q)MESH_BUILD=$(B) /usr/bin/python3 -B bench/release.py
+
+.PHONY: bench-builds
+bench-builds: deps bench-peers ## DNS, writes, an image between nodes and memory, beside another build (OTHER=path/to/build ROUNDS=5)
+	$(THEN) run-bench-builds
+run-bench-builds: all images $(B)/bench/writes
+	$(Q)MESH_BUILD=$(B) /usr/bin/python3 -B bench/builds.py

@@ -72,6 +72,12 @@ def scheduler(r: Any, out: str) -> None:
     positive(r, "placed_per_s", "moved", "single_per_s", "command_bytes")
 
 
+@short("builds", ROUNDS=1, MB=2, MS=100)
+def builds(r: Any, out: str) -> None:
+    assert len(r["rows"]) == 4
+    positive(r["rows"], "this", "other")
+
+
 @short("maglev", ARGS="-n 10")
 def maglev(r: Any, out: str) -> None:
     assert {row["n"] for row in r} == {3, 10, 40} and len({row["scheme"] for row in r}) == 4
