@@ -45,6 +45,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	CLEAN_FREE char *roots = NULL;
 	struct failure f;
 	struct trace trace;
+	struct trace_filter filter = { 0 };
 	struct buf variables = { 0 };
 	read_bundle(data, size);
 	read_der(data, size);
@@ -56,6 +57,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		printable(trace.challenge);
 		printable(trace.nonce);
 	}
+	for (const char *line = text; line; line = strchr(line + !!*line, '\n'))
+		if (trace_filter_line(&filter, line + (*line == '\n'), 1800000000) && filter.wait_s < 0)
+			abort();
 	if (!dns01_variables_parse(&(struct bytes){ (uint8_t *)data, size }, &variables, NULL) &&
 	    variables.len > size + 1)
 		abort();

@@ -9,6 +9,7 @@ import os
 import shutil
 import ssl
 import subprocess
+import time
 from collections.abc import Iterator
 from datetime import datetime, timedelta
 from pathlib import Path
@@ -173,6 +174,18 @@ def test_orders_pass_an_unknown_challenge_and_a_wildcard_serves_its_names(door: 
     c = listed(lab, "six.test")
     assert round((datetime.fromisoformat(c["NotAfter"]) - datetime.fromisoformat(c["RenewAt"])) / timedelta(hours=1)) == 72
     assert door.get("six.test", "/.well-known/acme-challenge/its-own")["path"].endswith("its-own"), "the task gets other challenges"
+
+
+def test_an_order_waits_as_long_as_the_server_asks(door: Door, tmp_path: Path) -> None:
+    lab = door.lab
+    pebble = Pebble(lab, tmp_path, lab.addr(1))
+    pebble.add_front()
+    pebble.directory = pebble.directory.replace("/dir", "/busy")
+    use_pebble(lab, pebble)
+    lab.meshctl(1, "service", "create", "-d", "--name", "busy", "--replicas", "0", "--label", "mesh.http.host=busy.test", IMAGE)
+    wait_state(lab, "busy.test", "cluster", "failed")
+    assert listed(lab, "busy.test")["Error"] == "rateLimited: " + "too many orders " * 40 + "today"
+    assert lab.meshctl(1, "certificate", "ls", "--format", "{{.Next}}").stdout > time.strftime("%F %H:%M", time.gmtime(time.time() + 47 * 3600))
 
 
 def test_a_task_that_ends_tls_gets_its_challenges_on_port_80(door: Door) -> None:

@@ -2,7 +2,7 @@
 """pebble_front.py ADDRESS PORT ACME_PORT DNS_ADMIN_PORT CERTIFICATE KEY
 
 Stands before pebble, and lists a challenge without a token first in each authorization. Under /dns it is a DNS provider with the API of
-acmeproxy, for the user "me" with the password "a b$c".
+acmeproxy, for the user "me" with the password "a b$c". The directory /busy asks its clients to wait for two days.
 """
 import base64
 import http.client
@@ -37,6 +37,9 @@ class Front(http.server.BaseHTTPRequestHandler):
         sent = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         if self.path.startswith("/dns/"):
             return self.set_record(sent)
+        if self.path == "/busy":
+            problem = {"type": "urn:ietf:params:acme:error:rateLimited", "detail": "too many orders " * 40 + "today"}
+            return self.reply(429, [("Content-Type", "application/problem+json"), ("Retry-After", "172800")], json.dumps(problem).encode())
         pebble = http.client.HTTPSConnection(address, int(acme_port), context=trusted)
         pebble.request(self.command, self.path, sent, dict(self.headers))
         answer = pebble.getresponse()

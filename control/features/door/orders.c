@@ -49,7 +49,7 @@ static void on_line(void *arg, const char *line)
 {
 	struct order *o = arg;
 	if (!starts_with(line, ACME_SAYS_TOKEN)) {
-		log_info("an order of a certificate says name=%s text=\"%.300s\"", o->host, line);
+		log_info("an order of a certificate says name=%s text=\"%.2000s\"", o->host, line);
 		return;
 	}
 

@@ -210,12 +210,15 @@ static void sign_if_due(struct step *st, struct name *n)
 
 /* ---- ACME ---- */
 
-static int64_t pause_after(uint32_t attempts)
+/* Attempts come closer together as the end of the certificate nears, and stay so after it. */
+static int64_t pause_after(const struct md_certificate *c, int64_t now)
 {
-	int64_t pause = PAUSE_FIRST;
-	while (attempts-- > 1 && pause < PAUSE_MAX)
+	int64_t pause = PAUSE_FIRST, most = PAUSE_MAX, quarter = c->not_after / 4 - now / 4;
+	if (c->source == MD_CERT_ACME && quarter < most)
+		most = quarter > PAUSE_LIMITED ? quarter : PAUSE_LIMITED;
+	for (uint32_t n = c->attempts; n > 1 && pause < most; n--)
 		pause *= 4;
-	return pause < PAUSE_MAX ? pause : PAUSE_MAX;
+	return pause < most ? pause : most;
 }
 
 static void need_account(struct step *st, struct name *n)
@@ -366,7 +369,8 @@ static void begin_orders(struct step *st)
 		struct md_secret *secret = store_tx_edit(st->tx, STORE_SECRET, due.secret);
 		struct md_certificate *c = secret->certificate;
 		c->ordering = true;
-		c->retry_at = st->now + pause_after(++c->attempts);
+		c->attempts++;
+		c->retry_at = st->now + pause_after(c, st->now);
 		strs_add(st->begin, c->host);
 	}
 }
@@ -519,12 +523,9 @@ static void fail(struct md_certificate *c, const char *words, const struct store
 	int64_t now = store_tx_now(tx);
 	struct failure f;
 	failure_read(words, &f);
-	int64_t pause = pause_after(c->attempts), quarter = c->not_after / 4 - now / 4;
-	/* Attempts come closer together as the end of the certificate nears. */
-	if (c->source == MD_CERT_ACME && quarter > 0 && pause > quarter && pause > PAUSE_LIMITED)
-		pause = quarter > PAUSE_LIMITED ? quarter : PAUSE_LIMITED;
-	if (f.retry_at > now)
-		pause = f.retry_at - now < PAUSE_NAMED_MAX - MINUTE ? f.retry_at - now + MINUTE : PAUSE_NAMED_MAX;
+	int64_t pause = pause_after(c, now), asked = f.retry_at > now + f.wait_ns ? f.retry_at - now : f.wait_ns;
+	if (asked && (f.cause == CAUSE_ACME_LIMIT || asked > pause))
+		pause = asked < PAUSE_NAMED_MAX - MINUTE ? asked + MINUTE : PAUSE_NAMED_MAX;
 	else if (f.cause == CAUSE_ACME_LIMIT && pause < PAUSE_LIMITED)
 		pause = PAUSE_LIMITED;
 	c->retry_at = now + pause;

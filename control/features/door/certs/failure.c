@@ -5,11 +5,13 @@
 
 #include "base/os/clock.h"
 #include "base/core/mem.h"
+#include "control/features/door/helpers/acme/acme.h"
 
 /* uacme prints a problem document (RFC 8555, 6.7) with one member on each line. */
 #define TYPE "\"type\": \"urn:ietf:params:acme:error:"
 #define DETAIL "\"detail\": \""
 #define TYPE_MAX 40
+#define PROBLEM "the server reported the following error:"
 
 static const char *behind(const char *text, const char *start)
 {
@@ -28,6 +30,17 @@ static void append(struct failure *f, const char *from, bool json)
 		f->text[n++] = c >= ' ' && c <= '~' ? c : '?';
 	}
 	f->text[n] = '\0';
+}
+
+/* A problem may have subproblems, each with a detail of its own. words: from its beginning. */
+static void append_details(struct failure *f, const char *words)
+{
+	const char *detail = behind(words, DETAIL), *end = strstr(words, "\n}");
+	append(f, detail ?: "the server gave no reason", true);
+	while (detail && (detail = behind(detail, DETAIL)) && (!end || detail < end)) {
+		append(f, "; ", false);
+		append(f, detail, true);
+	}
 }
 
 /* Let's Encrypt writes "retry after 2025-01-02 03:04:05 UTC", and wrote "Retry after 2025-01-02T03:04:05Z". */
@@ -68,7 +81,10 @@ void failure_read(const char *words, struct failure *out)
 {
 	const char *type = behind(words, TYPE), *detail = behind(words, DETAIL);
 	const char *own = behind(words, "mesh-acme: "), *call = behind(words, "curl_get: GET ");
+	const char *wait = behind(words, ACME_SAYS_WAIT);
 	*out = (struct failure){ 0 };
+	if (wait && strspn(wait, "0123456789") < 10)
+		out->wait_ns = (int64_t)(uint32_t)strtoul(wait, NULL, 10) * NS_PER_SEC;
 	if (!call)
 		call = behind(words, "curl_post: POST ");
 	if (own) {
@@ -80,9 +96,11 @@ void failure_read(const char *words, struct failure *out)
 	} else if (type) {
 		size_t n = strspn(type, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ");
 		snprintf(out->text, sizeof(out->text), "%.*s: ", (int)(n < TYPE_MAX ? n : TYPE_MAX), type);
-		append(out, detail ? detail : "the server gave no reason", true);
+		append_details(out, behind(words, PROBLEM) ?: words);
 		out->cause = cause_by_rules(out->text, problems);
 		out->retry_at = detail && out->cause == CAUSE_ACME_LIMIT ? named_time(detail) : 0;
+	} else if (detail) {
+		append_details(out, behind(words, PROBLEM) ?: words);
 	} else if (call) {
 		append(out, "the call to ", false);
 		append(out, call, false);

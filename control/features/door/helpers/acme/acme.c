@@ -12,6 +12,7 @@
 #include <sys/mount.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "control/features/door/helpers/acme/process.h"
@@ -36,8 +37,9 @@ struct order {
 	const char *directory, *email;
 	const char *type; /* of the challenge */
 	struct record_setter dns;
-	bool traces;  /* uacme prints all, and gets no challenge accepted */
-	bool replays; /* the directory is that of replay.h */
+	int64_t wait_s; /* that the server has asked for when it refused */
+	bool traces;    /* all that uacme prints is kept, and it gets no challenge accepted */
+	bool replays;   /* the directory is that of replay.h */
 	char host[256], binding[1024];
 	struct text roots, variables;
 };
@@ -177,8 +179,29 @@ static void serve_hook(const struct order *o, int fd)
 	close(fd);
 }
 
+/* Reads what uacme has printed, without its traces, and closes the file. */
+static void take_messages(struct order *o, int fd, struct text *out)
+{
+	struct trace_filter filter = { 0 };
+	FILE *all = fdopen(fd, "r");
+	char *line = NULL;
+	size_t size = 0;
+	acme_must(all && !fseek(all, 0, SEEK_SET), "read the output of uacme");
+	out->n = 0;
+	for (ssize_t n; (n = getline(&line, &size, all)) > 0;)
+		if ((trace_filter_line(&filter, line, time(NULL)) || o->traces) &&
+		    out->n + (size_t)n < sizeof(out->p)) {
+			memcpy(out->p + out->n, line, (size_t)n);
+			out->n += (size_t)n;
+		}
+	out->p[out->n] = '\0';
+	o->wait_s = filter.wait_s;
+	free(line);
+	fclose(all);
+}
+
 /* argument may be empty. Returns whether the command has succeeded. */
-static bool uacme(const struct order *o, const char *command, const char *argument, struct text *words)
+static bool uacme(struct order *o, const char *command, const char *argument, struct text *words)
 {
 	const char *argv[20] = { "uacme",  "--acme-url", o->directory,     "--confdir", ".",
 		                 "--hook", "./hook",     "--never-create", "--yes" };
@@ -190,8 +213,7 @@ static bool uacme(const struct order *o, const char *command, const char *argume
 		argv[n++] = "--eab";
 		argv[n++] = o->binding;
 	}
-	if (o->traces)
-		argv[n++] = "-vvv";
+	argv[n++] = "-vvv"; /* only the trace has the headers of an answer */
 	argv[n++] = "--";
 	argv[n++] = command;
 	argv[n] = *argument ? argument : NULL;
@@ -203,14 +225,14 @@ static bool uacme(const struct order *o, const char *command, const char *argume
 	close(pair[1]);
 	serve_hook(o, pair[0]);
 	int status = acme_wait_for(pid);
-	(void)take_text(fd, words); /* without words it is empty */
+	take_messages(o, fd, words);
 	return !status;
 }
 
-/* Another command would fail in the same way, and only after several attempts. */
-static bool cannot_begin(const struct text *words)
+/* Another command would fail in the same way, and only after several attempts. Or the server has asked for a pause. */
+static bool cannot_begin(const struct order *o, const struct text *words)
 {
-	return strstr(words->p, "failed to fetch directory") || strstr(words->p, ACME_PROGRAM ": ");
+	return o->wait_s || strstr(words->p, "failed to fetch directory") || strstr(words->p, ACME_PROGRAM ": ");
 }
 
 static bool issue(struct order *o, struct text *words)
@@ -224,7 +246,7 @@ static bool issue(struct order *o, struct text *words)
 	o->traces = true;
 	if (uacme(o, "issue", ACME_FILE_REQUEST, words))
 		return true;
-	if (!strstr(words->p, "retrieving authorization"))
+	if (o->wait_s || !strstr(words->p, "retrieving authorization"))
 		return false;
 	if (!trace_read(words->p, o->type, &trace))
 		acme_fail("the server offers no challenge %s for %s", o->type, o->host);
@@ -253,11 +275,13 @@ int acme_main(int argc, char **argv)
 	prepare(argv[1], &o);
 	/* "update" fails if there is no account yet. "new" fails if another order has made it meanwhile. */
 	bool known = uacme(&o, "update", o.email, &account) ||
-	             (!cannot_begin(&account) && uacme(&o, "new", o.email, &account));
-	if ((known || !cannot_begin(&account)) && issue(&o, &words)) {
+	             (!cannot_begin(&o, &account) && uacme(&o, "new", o.email, &account));
+	if ((known || !cannot_begin(&o, &account)) && issue(&o, &words)) {
 		acme_must(read_text(AT_FDCWD, CHAIN, &words), "read the certificate");
 		return fwrite(words.p, 1, words.n, stdout) != words.n || fflush(stdout);
 	}
+	if (o.wait_s)
+		fprintf(stderr, ACME_SAYS_WAIT "%lld\n", (long long)o.wait_s);
 	fprintf(stderr, "%s%s", known ? "" : account.p, words.p);
 	return 1;
 }

@@ -6,12 +6,14 @@
  * Proof:   without DNS by http-01: a line on standard error has ACME_SAYS_TOKEN and the token, and a byte or the end of
  *          standard input says that the proxies answer it. Else by dns-01: DNS sets the record (record.h), and the
  *          server looks for it after SECONDS.
- * Results: status 0 and the chain on standard output, or why not on standard error.
+ * Results: status 0 and the chain on standard output, or why not on standard error. A line there has ACME_SAYS_WAIT if
+ *          the server has refused with that header.
  */
 #pragma once
 
 #define ACME_PROGRAM "mesh-acme"
 #define ACME_SAYS_TOKEN "http-01 token "
+#define ACME_SAYS_WAIT "the server's Retry-After in seconds: "
 
 /* The files in FOLDER. The last three may be missing. */
 #define ACME_FILE_ACCOUNT "account.pem" /* the account's key */

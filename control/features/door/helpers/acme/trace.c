@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/door/helpers/acme/trace.h"
 
+#include <stdlib.h>
 #include <string.h>
+#include <strings.h>
+#include <time.h>
 
 /* uacme prints each answer of the server anew, with one member on each line and four spaces for each level. */
 #define DOCUMENT ", json=\n"
@@ -52,4 +55,41 @@ bool trace_read(const char *words, const char *type, struct trace *out)
 	       word_after(words, end, "order location: ", out->order) &&
 	       word_after(last_of(words, "\nreplay-nonce: "), end, ": ", out->nonce) &&
 	       read_challenge(last_of(words, DOCUMENT), type, out);
+}
+
+/* ---- messages ---- */
+
+#define WAIT_MAX_S (366 * 24 * 3600)
+
+/* Returns the rest of the text, or NULL if it has another beginning. */
+static const char *behind(const char *text, const char *start)
+{
+	return strncasecmp(text, start, strlen(start)) ? NULL : text + strlen(start);
+}
+
+/* Retry-After has a number of seconds, or a date (RFC 9110, 10.2.3). */
+static int64_t seconds_of(const char *value, int64_t now)
+{
+	struct tm date = { 0 };
+	int64_t seconds =
+		strptime(value, " %a, %d %b %Y %T GMT", &date) ? timegm(&date) - now : strtoll(value, NULL, 10);
+	return seconds < 0 ? 0 : seconds < WAIT_MAX_S ? seconds : WAIT_MAX_S;
+}
+
+/* A message and a trace begin with the program's name, and may go on for more lines. */
+bool trace_filter_line(struct trace_filter *f, const char *line, int64_t now)
+{
+	const char *text = behind(line, "uacme: "), *value;
+	const char *call = text ? behind(text, "acme_get: ") ?: behind(text, "acme_post: ") : NULL;
+	if (!text) {
+		if (f->part == TRACE_HEADERS && (value = behind(line, "retry-after:")))
+			f->asked_s = seconds_of(value, now);
+	} else if (call && behind(call, "HTTP headers")) {
+		*f = (struct trace_filter){ TRACE_HEADERS };
+	} else if (call && (value = behind(call, "return code "))) {
+		*f = (struct trace_filter){ TRACE_OTHER, .wait_s = *value >= '4' ? f->asked_s : 0 };
+	} else {
+		f->part = call && (behind(call, "url=") || behind(call, "HTTP body")) ? TRACE_OTHER : TRACE_MESSAGE;
+	}
+	return f->part == TRACE_MESSAGE && !(text && behind(text, "eab_encode: payload="));
 }

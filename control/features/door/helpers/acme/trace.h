@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Role: reads an order from what "uacme -vvv issue" has printed when it gave up at a challenge. Pure. */
+/* Role: reads the answers of the server from what "uacme -vvv" prints. Pure. */
 #pragma once
 
 #include <stdbool.h>
+#include <stdint.h>
 
 #define TRACE_TEXT_MAX 1024
 
@@ -13,5 +14,14 @@ struct trace {
 	char token[TRACE_TEXT_MAX];
 	char nonce[TRACE_TEXT_MAX]; /* the server's last one, which no request has used */
 };
-/* False: a part is missing, such as a challenge of this type. */
+/* Reads the order at whose challenge uacme gave up. False: a part is missing, such as a challenge of this type. */
 bool trace_read(const char *words, const char *type, struct trace *out);
+
+/* Follows the lines of one run. It begins zeroed. */
+struct trace_filter {
+	enum { TRACE_MESSAGE, TRACE_HEADERS, TRACE_OTHER } part;
+	int64_t asked_s; /* by the last answer */
+	int64_t wait_s;  /* the same, if that answer was a refusal; else 0 */
+};
+/* Returns whether the line is a message, and no trace of a request. now: in s since 1970. */
+bool trace_filter_line(struct trace_filter *f, const char *line, int64_t now);

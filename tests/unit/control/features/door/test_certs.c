@@ -6,6 +6,7 @@
 #include "control/features/door/certs/certs.h"
 #include "control/features/door/certs/dns.h"
 #include "control/features/door/certs/failure.h"
+#include "control/features/door/helpers/acme/acme.h"
 #include "control/features/door/certs/requests.h"
 #include "control/features/door/certs/stored.h"
 #include "control/features/door/certs/wishes.h"
@@ -406,6 +407,12 @@ static void test_a_rate_limit_is_waited_out(void **state)
 	assert_int_equal(await_order(), HOUR);
 	refuse(SHOP, PROBLEM("rateLimited", "Retry after 2199-01-01T00:00:00Z"));
 	assert_int_equal(await_order(), 8 * DAY);
+	refuse(SHOP, ACME_SAYS_WAIT "86400\n" PROBLEM("rateLimited", "slow down"));
+	assert_int_equal(await_order(), DAY + MINUTE);
+	refuse(SHOP, ACME_SAYS_WAIT "86400\n" PROBLEM("serverInternal", "in repair"));
+	assert_int_equal(await_order(), DAY + MINUTE);
+	refuse(SHOP, ACME_SAYS_WAIT "1\n" PROBLEM("serverInternal", "in repair"));
+	assert_int_equal(await_order(), 6 * HOUR);
 }
 
 static void test_a_failing_renewal_keeps_the_certificate_and_is_told(void **state)
@@ -421,6 +428,10 @@ static void test_a_failing_renewal_keeps_the_certificate_and_is_told(void **stat
 	run(31 * DAY);
 	assert_why("shop", FINDING_ERROR, "expired 24 h ago", NULL);
 	assert_int_equal(version(SHOP), granted);
+	for (int i = 0; i < 4; i++) {
+		refuse(SHOP, REFUSED);
+		assert_in_range(await_order(), i < 2 ? MINUTE : HOUR, HOUR);
+	}
 	grant(SHOP);
 	assert_is(SHOP, MD_CERT_ACME, "valid");
 }
@@ -594,6 +605,9 @@ static void test_the_words_of_a_failure_become_one_line(void **state)
 	(void)state;
 	failure_read(PROBLEM("dns", "no\\nrecord \x1b[2J\xc3\xa4"), &f);
 	assert_string_equal(f.text, "dns: no record ?[2J??");
+	CLEAN_FREE char *words = xasprintf(PROBLEM("caa", "%0900d\",\n    \"subproblems\": [{\"detail\": \"last"), 1);
+	failure_read(words, &f);
+	assert_string_equal(f.text + strlen("caa: ") + 899, "1; last");
 	failure_read("uacme: first\nuacme: last\n\n", &f);
 	assert_string_equal(f.text, "last");
 	failure_read("mesh-acme: uacme is not installed\n", &f);
