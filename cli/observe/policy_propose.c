@@ -111,6 +111,19 @@ static void put_value(json_t *peers, struct buf *out)
 	strs_clear(&parts);
 }
 
+/* The lines are comments, so that the output stays a script. */
+static void put_file_lines(const struct proposal *p, json_t *peers, struct buf *out)
+{
+	const char *stack = label(p->service, "com.docker.stack.namespace");
+	if (!stack)
+		return;
+	size_t n = starts_with(p->name, stack) && p->name[strlen(stack)] == '_' ? strlen(stack) + 1 : 0;
+	buf_printf(out, "# In the file of stack %s, whose next deploy undoes the command:\n", stack);
+	buf_printf(out, "#   %s:\n#     deploy:\n#       labels:\n#         %s: \"", p->name + n, label_of(p->to));
+	put_value(peers, out);
+	buf_puts(out, "\"\n");
+}
+
 /* A service that nobody called in so short a time gets a proposal only if it was asked for. */
 static void propose(const struct proposal *p, bool asked, struct buf *out)
 {
@@ -123,6 +136,7 @@ static void propose(const struct proposal *p, bool asked, struct buf *out)
 	if (has || why || (!json_object_size(peers) && !asked))
 		return;
 	put_comments(p, peers, out);
+	put_file_lines(p, peers, out);
 	buf_printf(out, "meshctl service update --label-add %s=", label_of(p->to));
 	put_value(peers, out);
 	buf_printf(out, " %s\n", p->name);

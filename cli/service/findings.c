@@ -48,6 +48,8 @@ void finding_print(FILE *to, const json_t *finding, bool named)
 		print_text(to, "  mend:", js(f, "Mend"));
 	json_array_foreach(jo(f, "Commands"), i, line)
 		fprintf(to, "%*s$ %s\n", INDENT, "", js(line, ""));
+	json_array_foreach(jo(f, "Lines"), i, line)
+		fprintf(to, "%*s%s\n", INDENT, "", js(line, ""));
 }
 
 void reporter_fini(struct reporter *r)

@@ -21,7 +21,8 @@ SCHEMA_AS(why_finding_schema,
           SF(7, STR, "Mend", mend, SCH_ALWAYS),
           SF(8, STRS, "Commands", commands, SCH_ALWAYS),
           SF(9, STR, "peer", peer, SCH_INTERNAL),
-          SF(10, BOOL, "RolledBack", rolled_back, 0));
+          SF(10, BOOL, "RolledBack", rolled_back, 0),
+          SF(11, STRS, "Lines", lines, 0));
 
 SCHEMA_AS(doctor_finding_schema,
           SF_ENUM(1, "Severity", severity, &severity_names, SCH_ALWAYS),
@@ -76,7 +77,7 @@ void finding_update(struct finding *f, const char *service, const char *note, co
 	CLEAN_FREE char *text = FORMATTED(flags);
 	f->edits_first |= !f->commands.n && !streq(flags, "--force");
 	f->updates = true;
-	finding_command(f, "meshctl service update %s %s%s%s", text, service, note ? "   # " : "", note ?: "");
+	finding_command(f, FINDING_SERVICE "update %s %s%s%s", text, service, note ? "   # " : "", note ?: "");
 }
 
 void finding_drop_commands(struct finding *f)

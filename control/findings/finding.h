@@ -41,6 +41,7 @@ struct finding {
 	struct str_list evidence;
 	char *mend;
 	struct str_list commands;
+	struct str_list lines; /* of YAML for the file of a stack, in place of commands that its deploy would undo */
 	/* Decisions read these, and never a text: */
 	enum finding_code code; /* FOUND_NONE: it is the doctor's */
 	bool rolled_back;       /* it tells of an update that was rolled back */
@@ -60,6 +61,7 @@ struct finding *finding_add(struct findings *out, int severity, const char *caus
 void finding_evidence(struct finding *f, const char *fmt, ...) MESH_PRINTF(2, 3);
 void finding_mend(struct finding *f, const char *fmt, ...) MESH_PRINTF(2, 3);
 void finding_command(struct finding *f, const char *fmt, ...) MESH_PRINTF(2, 3);
+#define FINDING_SERVICE "meshctl service " /* begins the commands that change a service */
 /* Adds "meshctl service update FLAGS SERVICE", with a note behind it unless that is NULL. */
 void finding_update(struct finding *f, const char *service, const char *note, const char *flags, ...) MESH_PRINTF(4, 5);
 void finding_drop_commands(struct finding *f);

@@ -149,7 +149,7 @@ static struct finding *no_capability(struct inquiry *q, int severity, const stru
 	struct finding *f = why_add(q, severity, FOUND_CAPABILITY, "a capability cannot be given");
 	const char *at = strstr(t->status.err, "CAP_");
 	const char *name = at ? why_text(q, "%.*s", (int)strcspn(at, "\" "), at) : "CAPABILITY";
-	finding_mend(f, "correct its name, or take it out of the service with this command");
+	finding_mend(f, "correct its name, or take it out of the service");
 	if (strs_has(&t->spec.container->cap_drop, name))
 		why_update(q, f, "--cap-add %s", why_quote(q, name));
 	else

@@ -133,6 +133,8 @@ static void tell_ports(struct inquiry *q, const struct md_labels *l)
 		tell(q, "from outside: %zu more ports", e->ports.n - PORTS_MAX);
 	if (!md_has_names(&q->service->spec.labels) && md_behind_door(&q->service->spec.labels))
 		tell(q, "from outside: it gets the requests that the split of a service with a name gives it");
+	else if (!routes && !e->ports.n && smap_get(&q->service->spec.labels, MD_LABEL_STACK))
+		tell(q, "from outside: no port is published (`ports: [PORT:TARGET]` in the stack's file)");
 	else if (!routes && !e->ports.n)
 		tell(q, "from outside: no port is published (meshctl service update --publish-add PORT:TARGET %s)",
 		     q->name);

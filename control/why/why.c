@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Puts the parts together: the findings of each service of a subject, and a summary. */
 #include "control/model/labels/labels.h"
+#include "control/why/file_lines.h"
 #include "control/why/inquiry.h"
 
 #define T why_answer
@@ -103,16 +104,6 @@ static char *summary_of(struct inquiry *q)
 	                 q->starting.len && !q->failed.len ? why_text(q, ", %zu starting", q->starting.len) : "");
 }
 
-/* A deploy of the stack would undo what a command has changed. */
-static void mention_stack(struct inquiry *q)
-{
-	const char *stack = smap_get(&q->service->spec.labels, MD_LABEL_STACK);
-	LIST_EACH(&q->out->findings, struct finding, f)
-		if (stack && f->mend && f->edits_first)
-			finding_mend(f, "%s (also in the file of stack %s, or its next deploy undoes that)", f->mend,
-			             stack);
-}
-
 static void assess_service(struct inquiry *q)
 {
 	why_assess_labels(q);
@@ -201,7 +192,6 @@ static bool add_service(const struct inquiry *all, const struct why_subject *sub
 	} else {
 		assess_service(&q);
 	}
-	mention_stack(&q);
 	sort_findings(&one);
 	if (single && (!only || md_task_wanted(only)))
 		why_tell_traffic(&q);
@@ -245,6 +235,8 @@ void why_assess(const struct store *s, const struct why_subject *subject, const 
 	bool many = subject->kind == WHY_CLUSTER || subject->kind == WHY_STACK;
 	if (!out->summary)
 		out->summary = xstrdup(many ? sum : "it was removed just now");
+	LIST_EACH(&out->findings, struct finding, f)
+		why_advise_files(s, f);
 	sort_findings(out);
 }
 

@@ -213,12 +213,12 @@ def test_a_task_stays_with_the_folder_that_was_made_for_it(fresh_lab: Any, tmp_p
     assert f"stays:   folder {tmp_path}/data of service s_db" in plan and plan.count("left:") == 1
 
     lab.verb("cut", 2)
-    advice = "service update --label-add mesh.volumes=disposable s_db"
+    advice = "add `mesh.volumes: disposable` to deploy.labels of db in the file of stack s"
     fact = f"waits for folder {tmp_path}/data on n2, which is down"
-    wait_for(lambda: f"{fact}. To start elsewhere without its files: meshctl {advice}" in lab.meshctl(1, "service", "ps", "s_db").stderr, 60, "the wait")
+    wait_for(lambda: f"{fact}. To start elsewhere without its files: {advice}" in lab.meshctl(1, "service", "ps", "s_db").stderr, 60, "the wait")
     why = " ".join(lab.meshctl(1, "why", "s_db", rc=None).stdout.split())
     assert fact in why and advice in why
-    lab.meshctl(1, *advice.split())
+    lab.meshctl(1, "service", "update", "--label-add", "mesh.volumes=disposable", "s_db")
     wait_for(lambda: [lab.node_number(t) for name in ("s_db", "s_web") for t in lab.running(name)] == [1, 1], 30, "the tasks on n1")
 
     assert not lab.running("s_kept")

@@ -164,10 +164,13 @@ def test_advice_adds_a_listener_for_ipv6(one: Any) -> None:
     one.meshctl(1, "service", "rm", "client", "server")
 
 
-def test_advice_gives_a_check_its_shell(one: Any) -> None:
+def test_advice_gives_a_check_its_shell(one: Any, tmp_path: Path) -> None:
     service = f"{{image: '{IMAGE}', healthcheck: {{test: [CMD, 'true || exit 1'], interval: 1s}}}}"
     one.meshctl(1, "stack", "deploy", "-c", "-", "line", stdin=f"services: {{web: {service}}}")
-    obey(one, "line_web", "health", "true || exit 1")
+    lines = wait_for(lambda: [line for f in one.get(1, "/_mesh/why?watch=0&name=line_web")["Findings"] for line in f.get("Lines", [])], 45, "the advice", every=0.3)
+    (tmp_path / "advice.yml").write_text("\n".join(lines))
+    assert lines[-1] in one.meshctl(1, "why", "line_web", rc=None).stdout
+    one.meshctl(1, "stack", "deploy", "-c", "-", "-c", str(tmp_path / "advice.yml"), "line", stdin=f"services: {{web: {service}}}")
     wait_well(one, "line_web", "")
     one.meshctl(1, "stack", "rm", "line")
 

@@ -31,7 +31,10 @@ def faults() -> list[str]:
     advised = Counter(a for a in in_source() if not SHOWS.match(a[1]))
     tests = "".join(path.read_text() for path in TOP.glob("tests/netns/test_*.py"))
     names = {*re.findall(r"def (test_\w+)", tests), *re.findall(r'Advice\("([\w-]+)"', tests), *re.findall(r'Broken\("([\w-]+)".*, True\b', tests)}
-    return [*(f"{file} advises `{command}`: name the test that runs it" for file, command in advised - listed),
+    in_files = {"--force", "--with-registry-auth", *re.findall(r'{ "(--[\w-]+)"', (TOP / "control/why/file_lines.c").read_text())}
+    flags = {flag for _, command in advised if command.startswith("--") for flag in re.findall(r"(?:^| )(--[a-z][a-z-]+)", command)}
+    return [*(f"control/why/file_lines.c has no lines for {flag}" for flag in sorted(flags - in_files)),
+            *(f"{file} advises `{command}`: name the test that runs it" for file, command in advised - listed),
             *(f"{file} no longer advises `{command}`" for file, command in listed - advised),
             *(f"there is no test {test}" for _, test, _ in rows if test not in names)]
 

@@ -139,6 +139,8 @@ static const char *assess(const char *name)
 		buf_printf(&text, "|%s", f->mend ? f->mend : "");
 		for (size_t i = 0; i < f->commands.n; i++)
 			buf_printf(&text, "|%s", f->commands.v[i]);
+		for (size_t i = 0; i < f->lines.n; i++)
+			buf_printf(&text, "|%s", f->lines.v[i]);
 		buf_puts(&text, "\n");
 	}
 	return buf_str(&text);

@@ -6,6 +6,7 @@
 #include "base/spec/routes/options.h"
 #include "control/features/door/certs/own.h"
 #include "control/features/door/routes/calls.h"
+#include "control/model/labels/advice.h"
 #include "control/model/labels/labels.h"
 
 static int add_users(const struct store *s, const struct str_map *labels, const char *name, struct str_map *out,
@@ -44,11 +45,10 @@ const struct md_service *auth_service(const struct store *s, const struct str_ma
 	*port = url.port;
 	if (svc && md_behind_door(&svc->spec.labels))
 		return svc;
+	CLEAN_FREE char *advice = svc ? md_label_advice(svc, svc->spec.name, MD_LABEL_HTTP_PORT, "auto") : NULL;
 	if (svc)
-		mesh_fail(err, MESH_E_INVALID,
-		          "the proxy does not reach the tasks of '%s', so nobody gets in: meshctl service "
-		          "update --label-add " MD_LABEL_HTTP_PORT "=auto %s",
-		          svc->spec.name, svc->spec.name);
+		mesh_fail(err, MESH_E_INVALID, "the proxy does not reach the tasks of '%s', so nobody gets in: %s",
+		          svc->spec.name, advice);
 	else
 		mesh_fail(err, MESH_E_INVALID, "nobody gets in until there is a service '%s'", url.service);
 	md_http_blame(r->name, DOOR_AUTH_FORWARD, MESH_E_INVALID, err);

@@ -2,6 +2,7 @@
 #include "control/features/splits/admit.h"
 
 #include "base/core/mem.h"
+#include "control/model/labels/advice.h"
 #include "control/model/labels/labels.h"
 
 /* NULL for the service itself and for a missing one. That is allowed, since a stack creates its services one by one. */
@@ -34,11 +35,12 @@ static int check_reached(const struct md_service_spec *spec, const struct md_ser
                          bool at_ports, struct mesh_err *err)
 {
 	const char *name = spec->name ? spec->name : "the service";
-	if (md_has_names(&spec->labels) && !md_behind_door(&other->spec.labels))
+	if (md_has_names(&spec->labels) && !md_behind_door(&other->spec.labels)) {
+		CLEAN_FREE char *advice = md_label_advice(other, other->spec.name, MD_LABEL_HTTP_PORT, "auto");
 		return mesh_fail(err, MESH_E_INVALID,
-		                 "label %s: '%s' has a name, and the proxy does not reach the tasks of '%s': meshctl "
-		                 "service update --label-add " MD_LABEL_HTTP_PORT "=auto %s",
-		                 label, name, other->spec.name, other->spec.name);
+		                 "label %s: '%s' has a name, and the proxy does not reach the tasks of '%s': %s", label,
+		                 name, other->spec.name, advice);
+	}
 	if (at_ports && md_endpoint_has_ingress(spec->endpoint) && !md_service_on_ingress(&other->spec))
 		return mesh_fail(
 			err, MESH_E_INVALID,

@@ -116,11 +116,13 @@ static void find_folders_left(const struct store *s, struct findings *out)
 	size_t said = 0;
 	STORE_EACH(s, STORE_NODE, struct md_node, n)
 		LIST_EACH(&n->folders, const struct md_folder, f)
-			if (n->spec.availability == MD_AVAIL_DRAIN && folder_binds(s, f) && said++ < SAID_MAX)
+			if (n->spec.availability == MD_AVAIL_DRAIN && folder_binds(s, f) && said++ < SAID_MAX) {
+				CLEAN_FREE char *way_out = folder_way_out(s, f->service);
 				finding_mend(finding_add(out, FINDING_WARNING, CAUSE, md_node_name(n), NULL,
 				                         "it is drained, and folder %s of service %s cannot leave it",
 				                         f->path, f->service),
-				             "end the drain. " MD_FOLDER_RELEASE, f->service);
+				             "end the drain. %s", way_out);
+			}
 }
 
 static size_t find_missing(const struct md_volume *v, struct findings *out)

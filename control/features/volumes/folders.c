@@ -146,13 +146,14 @@ void folders_plan(struct volume_plan *p, const struct store_tx *tx, const struct
 	str_set(&p->hostname, md_node_name(first->node));
 	str_set(&p->folders_of, first->folder->service);
 	VEC_EACH(&bonds, const struct bond, b)
-		if (b->node == first->node)
+		if (b->node == first->node) {
 			strs_add_once(&p->volumes, b->folder->path);
-		else if (!p->why)
-			p->why = xasprintf(MD_FOLDER_WAITS
-			                   " %s: it is on %s, but folder %s is on %s. " MD_FOLDER_RELEASE,
+		} else if (!p->why) {
+			CLEAN_FREE char *way_out = folder_way_out(store_tx_base(tx), b->folder->service);
+			p->why = xasprintf(MD_FOLDER_WAITS " %s: it is on %s, but folder %s is on %s. %s",
 			                   b->folder->path, md_node_name(b->node), first->folder->path, p->hostname,
-			                   b->folder->service);
+			                   way_out);
+		}
 }
 
 /* ---- storing ---- */

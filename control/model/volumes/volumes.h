@@ -15,10 +15,6 @@
 #define MD_DRAIN_STOP "stop"               /* a drain also stops the tasks whose data cannot leave */
 #define MD_VOLUME_WAITS "waits for volume" /* how the error of a task begins that waits for its data */
 #define MD_FOLDER_WAITS "waits for folder"
-/* The way out of that wait; it takes the service's name. */
-#define MD_FOLDER_RELEASE                                                                                              \
-	"To start elsewhere without its files: meshctl service update --label-add " MD_LABEL_VOLUMES                   \
-	"=" MD_VOLUMES_DISPOSABLE " %s"
 static inline bool md_task_awaits_volume(const struct md_task *t)
 {
 	return md_task_cause(t) == CAUSE_AWAITS_VOLUME || md_task_cause(t) == CAUSE_AWAITS_MOVE;

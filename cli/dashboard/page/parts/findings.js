@@ -6,12 +6,13 @@ import { icon } from './icons.js';
 import { command } from './widgets.js';
 
 /** @param {import('../core/types.js').Finding} found @param {import('../core/dom.js').Content} [subject] */
-export const finding = ({ Severity, Text, Evidence, Mend, Commands }, subject) =>
+export const finding = ({ Severity, Text, Evidence, Mend, Commands, Lines }, subject) =>
 	h('div.finding', { class: Severity }, icon(Severity), h('div', null,
 		h('p', null, subject && h('b.subject', null, subject), Text),
 		Boolean(Evidence?.length) && h('pre', null, Evidence?.join('\n')),
 		Mend && h('p.quiet', null, Mend),
-		Commands?.map(command)));
+		Commands?.map(command),
+		Lines && h('pre', null, Lines.join('\n'))));
 
 /**
  * An image's digest is shown, cut short, only if nothing else has changed.

@@ -7,6 +7,7 @@
 #include "base/core/mem.h"
 #include "control/features/volumes/copies/generations.h"
 #include "control/manager/scheduler/scheduler.h"
+#include "control/model/labels/advice.h"
 #include "control/model/nodes/reboot.h"
 #include "control/model/volumes/plugins.h"
 #include "control/model/volumes/stamp.h"
@@ -236,6 +237,13 @@ static char *why_no_takeover(const struct volume_plan *p, const struct store_tx 
 	return buf_take_str(&b);
 }
 
+char *folder_way_out(const struct store *s, const char *service)
+{
+	CLEAN_FREE char *advice = md_label_advice(store_by_name(s, STORE_SERVICE, service), service, MD_LABEL_VOLUMES,
+	                                          MD_VOLUMES_DISPOSABLE);
+	return xasprintf("To start elsewhere without its files: %s", advice);
+}
+
 char *volume_plan_why(const struct volume_plan *p, const struct store_tx *tx, const char *refusal)
 {
 	const struct md_node *n = node_of(tx, p->node.s);
@@ -259,7 +267,8 @@ char *volume_plan_why(const struct volume_plan *p, const struct store_tx *tx, co
 	else
 		buf_printf(&b, "does not take the task: %s", refusal);
 	if (p->folders_of) {
-		buf_printf(&b, ". " MD_FOLDER_RELEASE, p->folders_of);
+		CLEAN_FREE char *way_out = folder_way_out(store_tx_base(tx), p->folders_of);
+		buf_printf(&b, ". %s", way_out);
 		return buf_take_str(&b);
 	}
 	if (reached)

@@ -52,3 +52,5 @@ void volume_plan_check(const struct volume_plan *p, struct store_tx *tx, struct 
 void volume_plan_take(struct store_tx *tx, const struct md_service *s, const struct md_task *t, bool planned);
 /* Names in the task the copies that its node must have, and notes a takeover as tried. */
 void volume_plan_expect(struct store_tx *tx, struct md_task *t);
+/* A sentence that says how the service's tasks stop waiting for their folders. The caller frees it. */
+char *folder_way_out(const struct store *s, const char *service);

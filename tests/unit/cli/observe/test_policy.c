@@ -24,6 +24,7 @@ static const char services[] =
 	"{'Spec':{'Name':'kept','Labels':{'mesh.allow.from':'web'},'TaskTemplate':{'Networks':[{}]}}},"
 	"{'Spec':{'Name':'side','Labels':{'mesh.pod':'p'},'TaskTemplate':{'Networks':[{}]}}},"
 	"{'Spec':{'Name':'shop','Labels':{'mesh.http.host':'shop.test'},'TaskTemplate':{'Networks':[{}]}}},"
+	"{'Spec':{'Name':'s_db','Labels':{'com.docker.stack.namespace':'s'},'TaskTemplate':{'Networks':[{}]}}},"
 	"{'Spec':{'Name':'alone'}}]";
 static const char calls[] = "[{'From':'web','To':'db','Port':5432},{'From':'job','To':'db','Port':5432},"
 			    "{'From':'job','To':'db','Port':1},{'From':'ftp','To':'db','Port':1},"
@@ -67,6 +68,9 @@ static void what_was_seen_is_allowed(void **state)
 	       "from=ftp,job:1,job:5432,web:5432 db\n" UPDATE "from=outside:80 web\n" UPDATE "from=outside shop\n");
 	expect("web", true, UPDATE "from=outside:80 web\n" UPDATE "to=alone:1,db:5432,kept:1,outside:443,side:1 web\n");
 	expect("idle", false, UPDATE "from=none idle\n");
+	expect("s_db", false,
+	       "# In the file of stack s, whose next deploy undoes the command:\n#   db:\n#     deploy:\n"
+	       "#       labels:\n#         mesh.allow.from: \"none\"\n" UPDATE "from=none s_db\n");
 	expect("kept", false, "# kept has mesh.allow.from=web, which let this through\n");
 	expect("side", false, "# side can have no rules: it is in a pod, whose tasks use each other's addresses\n");
 	expect("alone", false, "# alone can have no rules: it is on no network of the cluster\n");

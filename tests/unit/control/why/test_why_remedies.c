@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The remedies that "meshctl why" derives from a log, a command line and an image. */
+#include "control/why/file_lines.h"
 #include "tests/support/why_world.h"
 
 static void the_log_chooses_the_remedy(void **state)
@@ -287,7 +288,46 @@ static void words_in_a_command_do_not_hide_that_it_changes_the_stack(void **stat
 	web = add_service(1, "web", "'ContainerSpec':{'Args':['node','--force','--max-old-space-size=5']}");
 	smap_set(&web->spec.labels, "com.docker.stack.namespace", "shop");
 	report(add_exit(web, 134, 1), "'Log':['JavaScript heap out of memory']");
-	expect("web", "error crash", "(also in the file of stack shop");
+	expect("web", "error crash",
+	       "|# in the file of stack shop|services:|  web:|    command: \"node --force --max-old");
+	assert_int_equal(answer.findings.v[0].commands.n, 0);
+}
+
+/* Returns the lines for a command, or else the command. */
+static const char *as_lines(const char *command)
+{
+	static struct buf text;
+	struct finding f = { 0 };
+	finding_command(&f, "meshctl service %s", command);
+	why_advise_files(store, &f);
+	buf_clear(&text);
+	strs_put(&text, f.lines.n ? &(struct str_list){ f.lines.v + 3, f.lines.n - 3 } : &f.commands, "\n");
+	sch_clear(&why_finding_schema, &f);
+	return buf_str(&text);
+}
+
+static void advice_for_a_stack_is_lines_for_its_file(void **state)
+{
+	(void)state;
+	web = add_service(1, "shop_web", "'ContainerSpec':{'CapabilityDrop':['CAP_X']}");
+	smap_set(&web->spec.labels, "com.docker.stack.namespace", "shop");
+	add_service(2, "alone", "");
+	assess("alone");
+	assert_string_equal(as_lines("update --limit-memory 0 --label-add 'a=$b '\\''\"' --limit-pids 9 shop_web"),
+	                    "    deploy:\n      labels:\n        a: \"$$b '\\\"\"\n"
+	                    "      resources:\n        limits:\n          memory: \"0\"\n          pids: 9");
+	assert_string_equal(as_lines("update --publish-rm target=81 --publish-add published=8080,target=80 shop_web"),
+	                    "    # remove target=81 from ports\n    ports:\n      - {published: 8080, target: 80}");
+	assert_string_equal(as_lines("update --network-add shop_back --network-add outer shop_web"),
+	                    "    networks:\n      - \"back\"\n      - \"outer\"\nnetworks:\n  outer: {external: true}");
+	assert_string_equal(
+		as_lines("update --mount-add source=V,target=/d --read-only=false shop_web   # a note"),
+		"    read_only: false\n    volumes:\n      - {type: volume, source: \"V\", target: \"/d\"}\n"
+		"volumes:\n  V: {}");
+	assert_string_equal(as_lines("update --cap-add CAP_X shop_web"), "    # remove CAP_X from cap_drop");
+	assert_string_equal(as_lines("scale shop_web=1"), "    deploy:\n      replicas: 1");
+	assert_string_equal(as_lines("update --force shop_web"), "meshctl service update --force shop_web");
+	assert_string_equal(as_lines("update --user 1 alone"), "meshctl service update --user 1 alone");
 }
 
 static void a_name_in_a_reason_is_no_resource(void **state)
@@ -315,6 +355,7 @@ int main(void)
 		TEST(another_entrypoint_keeps_the_arguments),
 		TEST(a_late_check_is_known_by_its_flag_or_an_older_text),
 		TEST(words_in_a_command_do_not_hide_that_it_changes_the_stack),
+		TEST(advice_for_a_stack_is_lines_for_its_file),
 		TEST(a_name_in_a_reason_is_no_resource),
 	};
 	return cmocka_run_group_tests_name("why_remedies", tests, NULL, NULL);

@@ -1,0 +1,264 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/why/file_lines.h"
+
+#include <ctype.h>
+
+#include "base/spec/label_places.h"
+#include "control/model/labels/advice.h"
+#include "control/model/labels/labels.h"
+
+#define UPDATE FINDING_SERVICE "update "
+#define SCALE FINDING_SERVICE "scale "
+
+enum form {
+	TEXT,    /* key: "value" */
+	PLAIN,   /* key: value, for numbers and booleans */
+	PAIR,    /* K=V is a member of a mapping */
+	ITEM,    /* an element of a list */
+	REMOVAL, /* a comment says what to take out */
+};
+
+/* The flags of "service update" that why advises. */
+static const struct flag {
+	const char *name, *path;
+	enum form form;
+	const char *section; /* of the file, if the value names one of its objects */
+} flags[] = {
+	{ "--args", "command", TEXT },
+	{ "--cap-add", "cap_add", ITEM },
+	{ "--cap-drop", "cap_drop", ITEM },
+	{ "--config-add", "configs", ITEM, "configs" },
+	{ "--config-rm", "configs", REMOVAL, "configs" },
+	{ "--constraint-add", "deploy.placement.constraints", ITEM },
+	{ "--constraint-rm", "deploy.placement.constraints", REMOVAL },
+	{ "--container-label-rm", "labels", REMOVAL },
+	{ "--dns-add", "dns", ITEM },
+	{ "--entrypoint", "entrypoint", TEXT },
+	{ "--env-add", "environment", PAIR },
+	{ "--generic-resource-rm", "deploy.resources.reservations.generic_resources", REMOVAL },
+	{ "--health-cmd", "healthcheck.test", TEXT },
+	{ "--health-start-period", "healthcheck.start_period", TEXT },
+	{ "--health-timeout", "healthcheck.timeout", TEXT },
+	{ "--image", "image", TEXT },
+	{ "--label-add", "deploy.labels", PAIR },
+	{ "--label-rm", "deploy.labels", REMOVAL },
+	{ "--limit-cpu", "deploy.resources.limits.cpus", TEXT },
+	{ "--limit-memory", "deploy.resources.limits.memory", TEXT },
+	{ "--limit-pids", "deploy.resources.limits.pids", PLAIN },
+	{ "--log-driver", "logging.driver", TEXT },
+	{ "--log-opt", "logging.options", PAIR },
+	{ "--mount-add", "volumes", ITEM, "volumes" },
+	{ "--mount-rm", "volumes", REMOVAL },
+	{ "--network-add", "networks", ITEM, "networks" },
+	{ "--network-rm", "networks", REMOVAL, "networks" },
+	{ "--publish-add", "ports", ITEM },
+	{ "--publish-rm", "ports", REMOVAL },
+	{ "--read-only", "read_only", PLAIN },
+	{ "--replicas", "deploy.replicas", PLAIN },
+	{ "--replicas-max-per-node", "deploy.placement.max_replicas_per_node", PLAIN },
+	{ "--reserve-cpu", "deploy.resources.reservations.cpus", TEXT },
+	{ "--reserve-memory", "deploy.resources.reservations.memory", TEXT },
+	{ "--restart-condition", "deploy.restart_policy.condition", TEXT },
+	{ "--secret-add", "secrets", ITEM, "secrets" },
+	{ "--secret-rm", "secrets", REMOVAL, "secrets" },
+	{ "--stop-signal", "stop_signal", TEXT },
+	{ "--sysctl-rm", "sysctls", REMOVAL },
+	{ "--ulimit-add", "ulimits", PAIR },
+	{ "--ulimit-rm", "ulimits", REMOVAL },
+	{ "--user", "user", TEXT },
+	{ "--workdir", "working_dir", TEXT },
+};
+
+struct edit {
+	const struct store *s;
+	const struct md_service *svc;
+	const char *stack;
+	struct str_list removals; /* comments */
+	struct str_list settings; /* the keys above a line and the line itself, with line breaks between them */
+	struct str_list objects;  /* the same for sections other than services */
+};
+
+/* ---- values ---- */
+
+/* Undoes why_quote. Returns the note that follows the words, or NULL. */
+static const char *split_words(const char *p, struct str_list *out)
+{
+	while (*(p += strspn(p, " ")) && *p != '#') {
+		CLEAN_BUF struct buf word = { 0 };
+		for (bool quoted = false; *p && (quoted || *p != ' '); p++)
+			if (*p == '\'')
+				quoted = !quoted;
+			else
+				buf_put(&word, !quoted && *p == '\\' && p[1] ? ++p : p, 1);
+		strs_add(out, buf_str(&word));
+	}
+	return *p ? p + strspn(p, "# ") : NULL;
+}
+
+/* A stack file doubles each $. */
+static void put_text(struct buf *out, const char *text)
+{
+	buf_puts(out, "\"");
+	for (const char *p = text; *p; p++)
+		if (iscntrl((unsigned char)*p))
+			buf_printf(out, "\\x%02x", *p);
+		else
+			buf_printf(out, "%s%c", *p == '$' ? "$" : *p == '"' || *p == '\\' ? "\\" : "", *p);
+	buf_puts(out, "\"");
+}
+
+static bool is_number(const char *text)
+{
+	return *text && !text[strspn(text, "0123456789")];
+}
+
+/* A file knows a secret without its version. */
+static const char *unversioned(const struct edit *e, const char *section, const char *name)
+{
+	if (!streq(section, "secrets") && !streq(section, "configs"))
+		return name;
+	const struct md_secret *o = store_by_name(e->s, streq(section, "secrets") ? STORE_SECRET : STORE_CONFIG, name);
+	return (o ? smap_get(&o->spec.labels, LABEL_VERSION_OF) : NULL) ?: name;
+}
+
+/* The key of an object in the file. declare: one that is not the stack's gets an entry in its section. */
+static const char *key_of(struct edit *e, const char *section, const char *name, bool declare)
+{
+	const char *key = section ? md_key_in_stack(e->stack, unversioned(e, section, name)) : name;
+	if (!key && declare)
+		strs_addf(&e->objects, "%s\n%s: {%s}", section, name,
+		          streq(section, "volumes") ? "" : "external: true");
+	return key ?: name;
+}
+
+/* "source=a,target=/b" is the long syntax of ports, volumes, secrets and configs. */
+static void put_members(struct edit *e, const struct flag *flag, const char *value, struct buf *out)
+{
+	CLEAN_FREE char *copy = xstrdup(value);
+	bool mount = streq(flag->path, "volumes"), typed = strstr(value, "type=");
+	const char *section = mount && typed && !strstr(value, "type=volume") ? NULL : flag->section;
+	buf_puts(out, mount && !typed ? "{type: volume, " : "{");
+	for (char *rest = copy, *text; (text = strsep(&rest, ","));) {
+		const char *key = strsep(&text, "=");
+		buf_printf(out, "%s: ", key);
+		if (!text || (is_number(text) && !streq(key, "uid") && !streq(key, "gid")))
+			buf_puts(out, text ?: "true");
+		else
+			put_text(out, streq(key, "source") ? key_of(e, section, text, true) : text);
+		buf_puts(out, rest ? ", " : "}");
+	}
+}
+
+static void put_line(struct edit *e, const struct flag *flag, const char *key, const char *value, struct buf *out)
+{
+	size_t n = strcspn(value, "=");
+	if (flag->form == PAIR) {
+		buf_printf(out, "%s\n%.*s: ", key, (int)n, value);
+		value += n + !!value[n];
+	} else {
+		buf_printf(out, flag->form == ITEM ? "%s\n- " : "%s: ", key);
+	}
+	if (flag->form == PLAIN || streq(key, "ulimits"))
+		buf_puts(out, value);
+	else if (flag->form == ITEM && value[n] && (flag->section || streq(key, "ports")))
+		put_members(e, flag, value, out);
+	else
+		put_text(out, key_of(e, flag->section, value, true));
+}
+
+/* ---- flags ---- */
+
+/* An update that adds a dropped capability cancels the drop, and vice versa. Returns the list that loses it, or NULL. */
+static const char *cancelled_list(const struct edit *e, const struct flag *flag, const char *value)
+{
+	const struct md_container_spec *c = e->svc->spec.task.container;
+	if (c && streq(flag->name, "--cap-add") && strs_has(&c->cap_drop, value))
+		return "cap_drop";
+	return c && streq(flag->name, "--cap-drop") && strs_has(&c->cap_add, value) ? "cap_add" : NULL;
+}
+
+static void add_flag(struct edit *e, const struct flag *flag, const char *value)
+{
+	CLEAN_BUF struct buf line = { 0 };
+	const char *from = flag->form == REMOVAL ? flag->path : cancelled_list(e, flag, value), *key = flag->path;
+	if (from) {
+		strs_addf(&e->removals, "# remove %s from %s", key_of(e, flag->section, value, false), from);
+		return;
+	}
+	for (const char *dot; (dot = strchr(key, '.')); key = dot + 1)
+		buf_printf(&line, "%.*s\n", (int)(dot - key), key);
+	put_line(e, flag, key, value, &line);
+	strs_add(&e->settings, buf_str(&line));
+}
+
+/* words: the flags and their values. False: a file cannot express one of them. */
+static bool add_flags(struct edit *e, const struct str_list *words)
+{
+	for (size_t i = 0; i < words->n; i++) {
+		CLEAN_FREE char *name = xstrndup(words->v[i], strcspn(words->v[i], "="));
+		const char *equals = strchr(words->v[i], '=');
+		const struct flag *flag = flags;
+		while (flag < flags + ARRAY_SIZE(flags) && !streq(flag->name, name))
+			flag++;
+		if (flag == flags + ARRAY_SIZE(flags) || (!equals && ++i == words->n))
+			return false;
+		add_flag(e, flag, equals ? equals + 1 : words->v[i]);
+	}
+	return true;
+}
+
+/* Writes each key once, above all the lines that it has. */
+static void put_tree(struct str_list *entries, int depth, struct str_list *out)
+{
+	strs_sort(entries);
+	for (size_t i = 0; i < entries->n; i++) {
+		const char *entry = entries->v[i], *p = entry;
+		int indent = 2 * depth;
+		for (const char *end; (end = strchr(p, '\n')); p = end + 1, indent += 2)
+			if (!i || strncmp(entries->v[i - 1], entry, (size_t)(end + 1 - entry)) != 0)
+				strs_addf(out, "%*s%.*s:", indent, "", (int)(end - p), p);
+		strs_addf(out, "%*s%s", indent, "", p);
+	}
+}
+
+static void put_edit(struct edit *e, const char *note, struct str_list *out)
+{
+	const char *name = e->svc->spec.name;
+	strs_addf(out, "# in the file of stack %s%s%s", e->stack, note ? ", " : "", note ?: "");
+	strs_add(out, "services:");
+	strs_addf(out, "  %s:", md_key_in_stack(e->stack, name) ?: name);
+	for (size_t i = 0; i < e->removals.n; i++)
+		strs_addf(out, "    %s", e->removals.v[i]);
+	put_tree(&e->settings, 2, out);
+	put_tree(&e->objects, 0, out);
+}
+
+/* Returns whether lines stand for the command. */
+static bool convert(const struct store *s, const char *command, struct str_list *out)
+{
+	CLEAN_STRS struct str_list words = { 0 };
+	const char *name = starts_with(command, SCALE) ? command + strlen(SCALE) : "", *equals = strchr(name, '=');
+	CLEAN_FREE char *scale = equals ? xasprintf("--replicas%s %.*s", equals, (int)(equals - name), name) : NULL;
+	if (!scale && !starts_with(command, UPDATE))
+		return false;
+	const char *note = split_words(scale ?: command + strlen(UPDATE), &words);
+	struct edit e = { s, words.n ? store_by_name(s, STORE_SERVICE, words.v[words.n - 1]) : NULL };
+	e.stack = e.svc ? smap_get(&e.svc->spec.labels, MD_LABEL_STACK) : NULL;
+	bool done = e.stack && add_flags(&e, &(struct str_list){ words.v, words.n - 1 });
+	if (done)
+		put_edit(&e, note, out);
+	strs_clear(&e.removals);
+	strs_clear(&e.settings);
+	strs_clear(&e.objects);
+	return done;
+}
+
+void why_advise_files(const struct store *s, struct finding *f)
+{
+	struct str_list kept = { 0 };
+	for (size_t i = 0; i < f->commands.n; i++)
+		if (!convert(s, f->commands.v[i], &f->lines))
+			strs_add(&kept, f->commands.v[i]);
+	strs_clear(&f->commands);
+	f->commands = kept;
+}
