@@ -2,6 +2,7 @@
 /* Writes the chosen routes into the stack. */
 #include "cli/traefik/traefik.h"
 
+#include "base/spec/routes/options.h"
 #include "cli/traefik/choose.h"
 #include "cli/traefik/proxy.h"
 
@@ -11,6 +12,7 @@
 struct printed {
 	const char *router;
 	struct cv *hosts, *labels;
+	const struct traefik_route *route; /* the first of those that it stands for */
 };
 struct printed_list VEC(struct printed);
 
@@ -52,7 +54,7 @@ static void add_printed(struct arena *a, struct printed_list *list, const struct
 	while (i < list->len && !cv_equal(list->data[i].labels, labels))
 		i++;
 	if (i == list->len)
-		vec_push(list, ((struct printed){ r->action->router->name, cv_new(a, CV_LIST, NULL), labels }));
+		vec_push(list, ((struct printed){ r->action->router->name, cv_new(a, CV_LIST, NULL), labels, r }));
 	cv_add(a, list->data[i].hosts, cv_str(a, r->host, NULL));
 }
 
@@ -66,6 +68,32 @@ static void undo_inherited(struct arena *a, const struct cv *main_route, struct 
 	for (size_t i = 0; i < ARRAY_SIZE(defaults); i++)
 		if (cv_get(main_route, defaults[i][0]) && !cv_get(further, defaults[i][0]))
 			words_set(a, further, defaults[i][0], defaults[i][1]);
+}
+
+static bool share_a_host(const struct printed *x, const struct printed *y)
+{
+	CV_EACH(x->hosts, mine)
+		CV_EACH(y->hosts, theirs)
+			if (traefik_hosts_overlap(mine->v->s, theirs->v->s))
+				return true;
+	return false;
+}
+
+/* A further route also inherits the protections of a route whose requests it takes. */
+static void undo_protections(struct arena *a, const struct printed_list *list, const struct printed *further)
+{
+	CLEAN_STRS struct str_list keys = { 0 };
+	door_protections(&keys);
+	VEC_EACH(list, const struct printed, other) {
+		if (other->route->priority > further->route->priority || !share_a_host(further, other) ||
+		    !traefik_paths_overlap(further->route->match, other->route->match))
+			continue;
+		for (size_t i = 0; i < keys.n; i++) {
+			const struct cv *theirs = cv_get(other->labels, keys.v[i]);
+			if (theirs && !streq(theirs->s, "none") && !cv_get(further->labels, keys.v[i]))
+				words_set(a, further->labels, arena_printf(a, "%s", keys.v[i]), "none");
+		}
+	}
 }
 
 static const char *further_prefix(struct arena *a, const struct cv *labels, const char *router)
@@ -89,6 +117,8 @@ static void write_routes(struct arena *a, const struct printed_list *list, struc
 	VEC_EACH(list, const struct printed, p) {
 		const char *prefix = p == first ? "mesh.http" : further_prefix(a, labels, p->router);
 		undo_inherited(a, first->labels, p->labels);
+		if (p != first)
+			undo_protections(a, list, p);
 		words_set(a, p->labels, "host", words_join(a, p->hosts, ","));
 		CV_EACH(p->labels, it)
 			cv_set(a, labels, arena_printf(a, "%s.%s", prefix, it->key), it->v);

@@ -57,6 +57,13 @@ def test_the_usual_pair_of_routers_is_one_route(tmp_path: Path) -> None:
     assert list(r.stack["services"]) == ["web"] and r.stack["services"]["web"]["command"] == ["$$HOME"] and not r.stack["services"]["web"]["depends_on"]
 
 
+def test_an_open_router_under_a_protected_one_stays_open(tmp_path: Path) -> None:
+    web = service(LOGIN, router("web"), router("admin", HOST + " && PathPrefix(`/admin`)", middlewares="login"),
+                  router("health", HOST + " && PathPrefix(`/admin/health`)"), router("other", HOST + " && PathPrefix(`/other/things`)"))
+    logins = {key: value for key, value in convert(tmp_path, web=web)["web"].items() if "auth" in key}
+    assert logins == {"routes.admin.auth.basic": "login.users", "routes.health.auth.basic": "none"}
+
+
 def test_rules(tmp_path: Path) -> None:
     for rule, labels in {
         'Host(`A.test.`, "b.test") || Host(`c.test`)': {"host": "a.test,b.test,c.test"},

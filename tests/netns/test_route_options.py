@@ -45,7 +45,7 @@ def p(network: Network, tmp_path: Path) -> Iterator[Proxy]:
 def serve(p: Proxy, service: str, *routes: dict[str, Any]) -> None:
     """Routes of SERVICE.test. Each has fields of struct door_route; its other keys are options."""
     p.route(service, f"{service}.test", tasks=int(service not in p.routes))
-    outer, fields = p.routes[service], {"hosts", "paths", "port", "users", "auth", "targets", "rules", "roots"}
+    outer, fields = p.routes[service], {"hosts", "paths", "port", "users", "auth", "targets", "rules", "roots", "route_name", "base_path", "within", "also"}
     outer["routes"] = [{**outer, **{k: r[k] for k in fields & set(r)}, "options": {k: r[k] for k in r if k not in fields}} for r in routes]
 
 
@@ -338,6 +338,18 @@ def test_a_name_waits_for_the_process_that_protects_it(p: Proxy, writable: bool)
         obstacle.rmdir()
         p.follow(f"applied {p.version}")
         assert [r.result().by for r in replies] == [401, 401, "web.1"]
+
+
+def test_a_variant_takes_the_place_of_its_route(p: Proxy) -> None:
+    pictures = {"route_name": "pictures", "match.path": "png$", "response.header.X-By": "pictures"}
+    variant = {**pictures, **basic(), "base_path": "/"}
+    serve(p, "web", {}, pictures, {"route_name": "small", "match.path": "small.png$"}, {**variant, "paths": ["/admin"], "within": "/admin"},
+          {**variant, "paths": [], "within": "/", "also": ["match.path=^/secret", "match.method=GET"]})
+    p.apply()
+    for path, status in ("/a.png", 200), ("/admin/a.png", 401), ("/secret.png", 401), ("/secret", 200), ("/admin/small.png", 200), ("//admin/a.png", 400):
+        assert p.connect("web.test").ask(path).status == status, path
+    assert p.connect("web.test").ask("/secret.png", body=b"x").status == 200
+    assert p.connect("web.test").ask("/admin/a.png", login()).headers["X-By"] == "pictures"
 
 
 def test_routes_of_a_stack(door: Door, tmp_path: Path) -> None:

@@ -8,8 +8,12 @@
 const char *md_http_key_of(const char *label);
 /* Is the label mesh.http.KEY or mesh.http.routes.NAME.KEY? */
 bool md_http_label_is(const char *label, const char *key);
+/* The value of the label that gives a route the key; NULL: there is none. route: NULL for the main one. */
+const char *md_http_label_of(const struct str_map *labels, const char *route, const char *key);
 /* Does any route set the key? */
 bool md_http_any_has(const struct str_map *labels, const char *key);
+/* Cheap. False: no route has this name. */
+bool md_http_may_have(const struct str_map *labels, const char *host);
 /* The first label that nodes below MD_RELEASES_LEVEL cannot serve, or NULL. */
 const char *md_http_first_option(const struct str_map *labels);
 /* Prefixes err with the label that gives a route the key, or without a key with the route. route: NULL for the main one. */

@@ -472,9 +472,66 @@ bool door_options_protect(const struct str_map *options)
 
 char *door_options_rules(const struct str_map *options)
 {
+	CLEAN_STRS struct str_list rules = { 0 };
 	struct buf text = { 0 };
+	door_options_list_rules(options, &rules);
+	strs_put(&text, &rules, " ");
+	return buf_take_str(&text);
+}
+
+void door_options_list_rules(const struct str_map *options, struct str_list *out)
+{
 	LIST_EACH(options, const struct str_pair, p)
 		if (starts_with(p->key, DOOR_MATCH))
-			buf_printf(&text, "%s%s=%s", text.len ? " " : "", p->key, p->value);
-	return buf_take_str(&text);
+			strs_addf(out, "%s=%s", p->key, p->value);
+}
+
+static bool methods_differ(const char *a, const char *b)
+{
+	static const char key[] = DOOR_MATCH "method=";
+	CLEAN_STRS struct str_list of_a = { 0 }, of_b = { 0 };
+	if (!starts_with(a, key) || !starts_with(b, key))
+		return false;
+	door_option_list(a + strlen(key), &of_a);
+	door_option_list(b + strlen(key), &of_b);
+	for (size_t i = 0; i < of_a.n; i++)
+		if (strs_has(&of_b, of_a.v[i]))
+			return false;
+	return true;
+}
+
+bool door_rules_exclude(const struct str_list *a, const struct str_list *b)
+{
+	for (size_t i = 0; i < a->n; i++)
+		for (size_t k = 0; k < b->n; k++)
+			if (methods_differ(a->v[i], b->v[k]))
+				return true;
+	return false;
+}
+
+void door_protections(struct str_list *out)
+{
+	for (size_t i = 0; i < ARRAY_SIZE(table); i++)
+		if (table[i].flags & PROTECTS)
+			strs_add(out, table[i].key);
+}
+
+static bool belongs_to(const char *key, const char *head)
+{
+	const struct option *o = option_of(key);
+	return streq(key, head) || (o && streq(o->needs, head));
+}
+
+void door_options_replace(struct str_map *options, const char *protection, const struct str_map *from)
+{
+	struct str_map all = { 0 };
+	LIST_EACH(options, const struct str_pair, p)
+		if (!belongs_to(p->key, protection))
+			smap_set(&all, p->key, p->value);
+	LIST_EACH(from, const struct str_pair, p)
+		if (belongs_to(p->key, protection))
+			smap_set(&all, p->key, p->value);
+	door_options_sort(&all);
+	smap_clear(options);
+	*options = all;
 }

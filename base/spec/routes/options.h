@@ -29,6 +29,14 @@ bool door_options_authenticate(const struct str_map *options);
 bool door_options_protect(const struct str_map *options);
 /* The rules of sorted options, as "match.method=GET match.path=^/x"; "": none. The caller frees. */
 char *door_options_rules(const struct str_map *options);
+/* Appends each rule as "KEY=VALUE". */
+void door_options_list_rules(const struct str_map *options, struct str_list *out);
+/* Can no request match both lists of rules? Only methods are compared. */
+bool door_rules_exclude(const struct str_list *a, const struct str_list *b);
+/* Appends the key of each option that keeps clients out. */
+void door_protections(struct str_list *out);
+/* Replaces one of these, and the options that need it, by those in from. */
+void door_options_replace(struct str_map *options, const char *protection, const struct str_map *from);
 
 /* The rest reads values. */
 

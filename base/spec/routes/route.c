@@ -58,6 +58,12 @@ bool door_path_is_valid(const char *path)
 	return true;
 }
 
+bool door_path_is_under(const char *path, const char *prefix)
+{
+	size_t n = strlen(prefix);
+	return n == 1 || (starts_with(path, prefix) && (!path[n] || path[n] == '/'));
+}
+
 /* ---- labels ---- */
 
 static bool is_ascii(const char *s)
@@ -237,11 +243,26 @@ bool md_http_label_is(const char *label, const char *key)
 	return streq(md_http_key_of(label), key);
 }
 
+const char *md_http_label_of(const struct str_map *labels, const char *route, const char *key)
+{
+	CLEAN_FREE char *label =
+		route ? xasprintf(MD_LABEL_HTTP_ROUTES "%s.%s", route, key) : xasprintf(MD_LABEL_HTTP "%s", key);
+	return smap_get(labels, label);
+}
+
 bool md_http_any_has(const struct str_map *labels, const char *key)
 {
 	LIST_EACH(labels, const struct str_pair, p)
 		if (md_http_label_is(p->key, key) &&
 		    (!starts_with(p->key, MD_LABEL_HTTP_ROUTES) || !streq(p->value, "none")))
+			return true;
+	return false;
+}
+
+bool md_http_may_have(const struct str_map *labels, const char *host)
+{
+	LIST_EACH(labels, const struct str_pair, p)
+		if (p->value && strcasestr(p->value, host) && md_http_label_is(p->key, "host"))
 			return true;
 	return false;
 }
@@ -369,6 +390,8 @@ void md_http_fini(struct md_http *h)
 		md_http_fini(r);
 	free(h->further.v);
 	free(h->name);
+	free(h->base_path);
+	strs_clear(&h->also);
 	smap_clear(&h->options);
 	strs_clear(&h->hosts);
 	strs_clear(&h->paths);

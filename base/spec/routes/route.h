@@ -64,6 +64,9 @@ struct md_http {
 	char *name;              /* of a further route; NULL: the main one */
 	struct str_map options;  /* base/spec/routes/options.h; sorted, with the inherited ones */
 	SCH_LIST(struct md_http) further; /* only the main route has them; their port 0 is that of the main one */
+	/* Only a variant has these, which md_http_parse never makes (control/features/door/routes/variants.h). */
+	char *base_path;      /* the path of its route that it lies under */
+	struct str_list also; /* "KEY=VALUE": rules that must hold besides those in options */
 };
 
 /* Visits the main route, and then the further ones. */
@@ -101,3 +104,5 @@ bool door_host_is_valid(const char *host);
 bool door_host_matches(const char *host, const char *name);
 /* "/", or segments of letters, digits and "-._~" without a slash at the end. "/api" takes /api and /api/x, not /apis. */
 bool door_path_is_valid(const char *path);
+/* Does a route with the second path match the first one? Both are valid. */
+bool door_path_is_under(const char *path, const char *prefix);

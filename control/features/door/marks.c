@@ -5,20 +5,33 @@
 #include "base/spec/routes/options.h"
 #include "control/features/door/routes/calls.h"
 #include "control/features/door/routes/clash.h"
+#include "control/features/door/routes/variants.h"
 #include "control/manager/feature/feature.h"
 #include "control/model/routes/certificate.h"
 #include "control/model/labels/labels.h"
+
+/* A variant may have the users or the login service of another service's route. */
+static void mark_heirs(struct disp *d)
+{
+	STORE_EACH(disp_store(d), STORE_SERVICE, struct md_service, svc)
+		if (route_may_inherit(svc))
+			disp_mark(d, 'R', svc->meta.id, NULL);
+}
 
 /* Any service whose labels name others may have svc as a target. */
 static void mark_routes_to(struct disp *d, const struct md_service *svc)
 {
 	disp_mark(d, 'R', svc->meta.id, NULL);
 	struct store_list naming = store_services_naming(disp_store(d));
+	bool logins = false;
 	for (size_t i = 0; i < naming.n; i++) {
 		const struct md_service *other = naming.v[i];
 		if (md_has_names(&other->spec.labels))
 			disp_mark(d, 'R', other->meta.id, NULL);
+		logins = logins || md_http_any_has(&other->spec.labels, DOOR_AUTH_FORWARD);
 	}
+	if (logins)
+		mark_heirs(d);
 }
 
 static void mark_ingress_endpoints(struct disp *d, const struct md_service *svc)
@@ -36,22 +49,13 @@ static bool is_behind(const struct md_service *svc)
 	return svc && md_behind_door(&svc->spec.labels);
 }
 
-static bool may_share(const struct md_service *other, const struct md_http *all)
-{
-	MD_HTTP_EACH(all, r)
-		for (size_t i = 0; i < r->hosts.n; i++)
-			if (route_may_have(other, r->hosts.v[i]))
-				return true;
-	return false;
-}
-
 /* Whether other services get one of its names depends on svc (control/features/door/routes/clash.h). svc may be NULL. */
 static void mark_sharers(struct disp *d, const struct md_service *svc)
 {
 	struct md_http h = { 0 };
 	if (svc && md_http_parse(&svc->spec.labels, &h, NULL) == 0)
 		STORE_EACH(disp_store(d), STORE_SERVICE, struct md_service, other)
-			if (may_share(other, &h))
+			if (route_may_share(other, &h))
 				disp_mark(d, 'R', other->meta.id, NULL);
 	md_http_fini(&h);
 }
@@ -120,6 +124,7 @@ static void mark_secret(struct disp *d, const struct md_secret *secret)
 
 static void mark_routes_with_secrets(struct disp *d)
 {
+	mark_heirs(d);
 	STORE_EACH(disp_store(d), STORE_SERVICE, struct md_service, svc)
 		if (md_http_any_has(&svc->spec.labels, DOOR_AUTH_BASIC) ||
 		    md_http_any_has(&svc->spec.labels, DOOR_BACKEND_ROOT))

@@ -7,6 +7,7 @@
 #include "control/features/door/roots.h"
 #include "control/features/door/routes/clash.h"
 #include "control/features/door/routes/port.h"
+#include "control/features/door/routes/variants.h"
 #include "control/features/door/setup.h"
 #include "control/manager/feature/feature.h"
 #include "control/manager/store/secret_text.h"
@@ -111,7 +112,11 @@ static void put_route(const struct store *s, const struct md_service *svc, const
 	for (size_t i = 0; i < h->hosts.n; i++)
 		if (!route_older_rival(s, svc, &l->http, h->hosts.v[i], NULL))
 			strs_add(&r->hosts, h->hosts.v[i]);
-	strs_add_all(&r->paths, &h->paths);
+	if (!h->also.n)
+		strs_add_all(&r->paths, &h->paths);
+	r->base_path = xstrdup(h->base_path);
+	r->within = h->base_path ? xstrdup(h->paths.v[0]) : NULL;
+	strs_add_all(&r->also, &h->also);
 	r->route_name = xstrdup(h->name);
 	r->port = h->name ? h->port : 0;
 	r->protocol = h->protocol;
@@ -152,6 +157,7 @@ struct door_route *door_route_of(const struct store *s, const struct md_service 
 		return NULL;
 	struct door_route *r = XNEW(struct door_route);
 	if (md_labels_parse(&svc->spec.labels, &l, NULL) == 0) {
+		route_add_variants(s, svc, &l.http);
 		put_route(s, svc, &l, &l.http, r);
 		if (md_http_first_option(&svc->spec.labels))
 			put_inner_routes(s, svc, &l, r);

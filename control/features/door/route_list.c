@@ -8,6 +8,7 @@
 #include "control/features/door/roots.h"
 #include "control/features/door/routes/clash.h"
 #include "control/features/door/routes/port.h"
+#include "control/features/door/routes/variants.h"
 #include "control/features/door/setup.h"
 #include "control/model/routes/certificate.h"
 #include "control/model/labels/labels.h"
@@ -189,12 +190,24 @@ static struct route_certificate *certificate_of(const struct store *s, const cha
 	return out;
 }
 
+/* Does a variant of h before it take all these requests? */
+static bool is_replaced(const struct md_http *all, const struct md_http *h, const char *host, const char *path)
+{
+	LIST_EACH(&all->further, const struct md_http, v)
+		if (v->base_path && (!h->base_path || v < h) && streq(v->name, h->name) &&
+		    strs_same_set(&v->also, &h->also) && streq(v->paths.v[0], path) && strs_has(&v->hosts, host))
+			return true;
+	return false;
+}
+
 /* like: what all rows of the service have in common. */
-static void put_host(const struct store *s, const struct route_row *like, const struct md_http *h, const char *host,
-                     const char *taken, struct route_list *out)
+static void put_host(const struct store *s, const struct route_row *like, const struct md_http *all,
+                     const struct md_http *h, const char *host, const char *taken, struct route_list *out)
 {
 	for (size_t i = 0; i < h->paths.n; i++) {
 		const char *path = h->paths.v[i];
+		if (is_replaced(all, h, host, path))
+			continue;
 		struct route_row *row = LIST_ADD(&out->routes);
 		sch_copy(&row_schema, row, like);
 		row->host = xstrdup(host);
@@ -208,6 +221,17 @@ static void put_host(const struct store *s, const struct route_row *like, const 
 	}
 }
 
+/* NULL: it has none. */
+static char *rules_of(const struct md_http *h)
+{
+	CLEAN_STRS struct str_list rules = { 0 };
+	struct buf text = { 0 };
+	door_options_list_rules(&h->options, &rules);
+	strs_add_all(&rules, &h->also);
+	strs_put(&text, &rules, " ");
+	return rules.n ? buf_take_str(&text) : NULL;
+}
+
 /* h: one of all. r: what the nodes get for it; may be NULL. */
 static void put_route(const struct store *s, const struct md_service *svc, const struct md_http *all,
                       const struct md_http *h, const struct door_route *r, struct route_list *out)
@@ -216,10 +240,8 @@ static void put_route(const struct store *s, const struct md_service *svc, const
 		                  .tls = h->tls,
 		                  .protocol = h->protocol,
 		                  .route = xstrdup(h->name),
-		                  .rules = door_options_rules(&h->options) };
+		                  .rules = rules_of(h) };
 	mesh_id_set(like.service.s, svc->meta.id);
-	if (!*like.rules)
-		free(TAKE(like.rules));
 	LIST_EACH(&h->options, const struct str_pair, p)
 		if (!starts_with(p->key, DOOR_MATCH))
 			strs_add(&like.options, p->key);
@@ -228,7 +250,7 @@ static void put_route(const struct store *s, const struct md_service *svc, const
 		CLEAN_FREE char *taken = NULL;
 		if (!r || !strs_has(&r->hosts, h->hosts.v[i]))
 			route_older_rival(s, svc, all, h->hosts.v[i], &taken);
-		put_host(s, &like, h, h->hosts.v[i], taken, out);
+		put_host(s, &like, all, h, h->hosts.v[i], taken, out);
 	}
 	sch_clear(&row_schema, &like);
 }
@@ -238,9 +260,11 @@ static void put_service(const struct store *s, const struct md_service *svc, str
 	struct md_http all;
 	struct door_route *r = door_route_of(s, svc);
 	size_t i = 0;
-	if (md_http_parse(&svc->spec.labels, &all, NULL) == 0)
+	if (md_http_parse(&svc->spec.labels, &all, NULL) == 0) {
+		route_add_variants(s, svc, &all);
 		MD_HTTP_EACH(&all, h)
 			put_route(s, svc, &all, h, r && r->routes.n ? &r->routes.v[i++] : r, out);
+	}
 	sch_free(&door_route_schema, r);
 	md_http_fini(&all);
 }

@@ -61,6 +61,14 @@ struct door_route {
 	struct bytes users;       /* lines of htpasswd, for basic authentication; none: nobody gets in */
 	char *roots;              /* PEM, for the certificates of its tasks; NULL: nobody gets in if it names some */
 	struct door_target *auth; /* the service of forward authentication; NULL: nobody gets in */
+
+	/*
+	 * Only a variant has these (control/features/door/routes/variants.h). One with further rules has no paths, because a
+	 * node that knows no variants would give it too many requests.
+	 */
+	char *base_path;      /* the path of its route, by which it is ranked */
+	char *within;         /* its own path */
+	struct str_list also; /* "KEY=VALUE": further rules */
 };
 
 /* Visits the routes of a service. */

@@ -3,41 +3,29 @@
 
 #include "base/spec/routes/options.h"
 #include "control/features/door/haproxy/options.h"
-
-/* The route with the first higher number comes first. */
-enum { BY_PRIORITY, BY_ANY_RULE, BY_PATH, BY_RULES, BY_LENGTH, BY_MAX };
-
-static void rank(const struct door_route *r, const char *path, size_t out[BY_MAX])
-{
-	out[BY_PRIORITY] = door_option_number(&r->options, "priority", 0);
-	out[BY_PATH] = strlen(path);
-	out[BY_RULES] = out[BY_LENGTH] = 0;
-	LIST_EACH(&r->options, const struct str_pair, p)
-		if (starts_with(p->key, DOOR_MATCH)) {
-			out[BY_RULES]++;
-			out[BY_LENGTH] += strlen(p->value);
-		}
-	out[BY_ANY_RULE] = out[BY_RULES] > 0;
-}
+#include "control/features/door/routes/rank.h"
 
 bool door_choices_needed(const struct door_route *r)
 {
-	size_t by[BY_MAX];
-	rank(r, "", by);
-	return by[BY_PRIORITY] || by[BY_RULES];
+	return r->base_path || route_outranks_paths(&r->options);
 }
 
-static int by_rank(const void *x, const void *y)
+bool door_choices_rules_valid(const struct door_route *r)
 {
-	const struct door_choice *a = x, *b = y;
-	size_t of_a[BY_MAX], of_b[BY_MAX];
-	rank(a->route, a->path, of_a);
-	rank(b->route, b->path, of_b);
-	for (size_t i = 0; i < BY_MAX; i++)
-		if (of_a[i] != of_b[i])
-			return of_a[i] > of_b[i] ? -1 : 1;
-	int order = strcmp(strchr(a->target, '|'), strchr(b->target, '|'));
-	return order ? order : strcmp(a->path, b->path);
+	for (size_t i = 0; i < r->also.n; i++) {
+		CLEAN_FREE char *key = xstrdup(r->also.v[i]);
+		struct str_pair rule = { .value = key };
+		rule.key = strsep(&rule.value, "=");
+		if (!rule.value || !starts_with(key, DOOR_MATCH) ||
+		    door_options_check(NULL, &(struct str_map){ &rule, 1 }, NULL))
+			return false;
+	}
+	return true;
+}
+
+static int by_rank(const void *a, const void *b)
+{
+	return strcmp(((const struct door_choice *)a)->rank, ((const struct door_choice *)b)->rank);
 }
 
 /* key: "path", "header.NAME" and so on. */
@@ -63,6 +51,11 @@ static void put_choice(struct buf *out, const struct door_choice *c)
 	LIST_EACH(&c->route->options, const struct str_pair, p)
 		if (c->valid && starts_with(p->key, DOOR_MATCH))
 			put_rule(out, p->key + strlen(DOOR_MATCH), p->value);
+	for (size_t i = 0; c->valid && i < c->route->also.n; i++) {
+		const char *rule = c->route->also.v[i] + strlen(DOOR_MATCH);
+		CLEAN_FREE char *key = xstrndup(rule, strcspn(rule, "="));
+		put_rule(out, key, rule + strlen(key) + 1);
+	}
 }
 
 void door_choices_put(struct door_choices *c, const char *host, struct map *entries)
@@ -76,6 +69,7 @@ void door_choices_put(struct door_choices *c, const char *host, struct map *entr
 	VEC_EACH(&c->all, struct door_choice, one) {
 		put_choice(&text, one);
 		free(one->target);
+		free(one->rank);
 	}
 	buf_puts(&text, "end\n");
 	door_mark(text.data, text.len, mark);

@@ -17,7 +17,8 @@ struct door_choice {
 	const struct door_route *route;
 	const char *path;
 	char *target; /* FLAGS|SERVICE|BACKEND */
-	bool valid;   /* the options have passed door_options_check */
+	char *rank;   /* of route_rank */
+	bool valid;   /* the route has passed door_options_check and door_choices_rules_valid */
 };
 struct door_choices {
 	struct VEC(struct door_choice) all;
@@ -25,5 +26,7 @@ struct door_choices {
 
 /* Do the names of this route need a list? */
 bool door_choices_needed(const struct door_route *r);
+/* Are the further rules of a variant valid? */
+bool door_choices_rules_valid(const struct door_route *r);
 /* Adds the keys to entries, and frees c. */
 void door_choices_put(struct door_choices *c, const char *host, struct map *entries);

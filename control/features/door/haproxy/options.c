@@ -7,6 +7,7 @@
 #include "base/spec/routes/htpasswd.h"
 #include "base/spec/routes/options.h"
 #include "control/features/door/haproxy/layout.h"
+#include "control/features/door/routes/rank.h"
 
 #define REQUEST "\thttp-request "
 #define RESPONSE "\thttp-after-response " /* also for the proxy's own answers */
@@ -109,8 +110,7 @@ static void put_rate_limit(const struct door_options_of *o, struct buf *out)
 	int64_t token_us = rate.period_ns / 1000 / rate.requests, unit_us = token_us / 128 + 1,
 		token = token_us / unit_us;
 	int64_t full_s = burst * token_us / 1000000 + 1, second = 1000000 / unit_us + 1;
-	CLEAN_FREE char *table = xasprintf("limit.%s.%td", o->service->service.s,
-	                                   o->service->routes.n ? o->route - o->service->routes.v : 0);
+	CLEAN_FREE char *table = xasprintf("limit.%s.%zu", o->service->service.s, route_number(o->service, o->route));
 	free(map_put(o->sections, table,
 	             xasprintf("backend %s from streams\n\tstick-table type ipv6 size 64k expire %" PRId64
 	                       "s store gpt0\n",

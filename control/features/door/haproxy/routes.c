@@ -9,6 +9,7 @@
 #include "control/features/door/haproxy/backends.h"
 #include "control/features/door/haproxy/choices.h"
 #include "control/features/door/haproxy/options.h"
+#include "control/features/door/routes/rank.h"
 
 #define KEY_MAX 640
 #define RULES_MAX 1000 /* their numbers have three digits */
@@ -247,14 +248,21 @@ static void put_guard(struct build *b, const char *host, const char *stem)
 		*LIST_ADD(&b->w->guards) = (struct str_pair){ xstrdup(host), xasprintf("%s.h2c", stem) };
 }
 
+static char *rank_of(const struct build *b, const char *path)
+{
+	const struct door_route *r = b->route;
+	size_t variant = r->base_path && b->service->routes.n ? (size_t)(r - b->service->routes.v) : 0;
+	return route_rank(&r->options, r->base_path ?: path, r->service.s, route_number(b->service, r), variant);
+}
+
 /* simple: no flag but that of its TLS applies. */
 static void put_host(struct build *b, const char *host, const char *flags, bool simple, const char *stem)
 {
 	const struct door_route *r = b->route;
 	const char *thumbprint = b->state->settings.only_tokens ? NULL : b->state->settings.thumbprint;
 	put_guard(b, host, stem);
-	for (size_t i = 0; i < r->paths.n; i++) {
-		const char *path = r->paths.v[i];
+	for (size_t i = 0; i < (r->within ? 1 : r->paths.n); i++) {
+		const char *path = r->within ?: r->paths.v[i];
 		if (!path || !door_path_is_valid(path)) {
 			leave_out(b, "a path");
 			continue;
@@ -268,7 +276,7 @@ static void put_host(struct build *b, const char *host, const char *flags, bool 
 			vec_push(&choices->all,
 			         ((struct door_choice){ r, path,
 			                                xasprintf("%s," DOOR_FLAG_PATH "|%s|%s", flags, b->id, stem),
-			                                b->valid }));
+			                                rank_of(b, path), b->valid }));
 		if (!whole)
 			put_path(b, host, path);
 		if (first && simple && host[0] != '*' && !divided)
@@ -298,7 +306,7 @@ static void find_auth(struct build *b, char stem[DOOR_NAME_MAX])
 static void plan_options(struct build *b, struct buf *rules)
 {
 	char auth[DOOR_NAME_MAX] = "";
-	b->valid = !door_options_check(NULL, &b->route->options, NULL);
+	b->valid = !door_options_check(NULL, &b->route->options, NULL) && door_choices_rules_valid(b->route);
 	if (!b->valid) {
 		leave_out(b, "an option");
 		buf_puts(rules, DOOR_CLOSED_RULES);
@@ -322,7 +330,7 @@ static bool find_targets(struct build *b)
 	b->targets.len = 0;
 	if (!mesh_id_valid(r->service.s) || r->tls < 0 || r->tls >= DOOR_TLS_MAX || r->rules.n > RULES_MAX)
 		return false;
-	if (!ID_EQ(r->service, b->service->service) || (r->tls == DOOR_TLS_PASSTHROUGH && r->options.n))
+	if (!ID_EQ(r->service, b->service->service) || (r->tls == DOOR_TLS_PASSTHROUGH && (r->options.n || r->also.n)))
 		return false;
 	if (r->tls != DOOR_TLS_PASSTHROUGH)
 		plan_options(b, &rules);

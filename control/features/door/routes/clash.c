@@ -4,11 +4,12 @@
 #include "base/spec/routes/further.h"
 #include "base/spec/routes/options.h"
 
-bool route_may_have(const struct md_service *svc, const char *host)
+bool route_may_share(const struct md_service *other, const struct md_http *all)
 {
-	LIST_EACH(&svc->spec.labels, const struct str_pair, p)
-		if (p->value && strcasestr(p->value, host) && md_http_label_is(p->key, "host"))
-			return true;
+	MD_HTTP_EACH(all, r)
+		for (size_t i = 0; i < r->hosts.n; i++)
+			if (md_http_may_have(&other->spec.labels, r->hosts.v[i]))
+				return true;
 	return false;
 }
 
@@ -51,7 +52,7 @@ static char *any_disagreement(const struct md_http *mine, const struct md_http *
 {
 	MD_HTTP_EACH(mine, a)
 		MD_HTTP_EACH(theirs, b) {
-			char *text = strs_has(&a->hosts, host) && strs_has(&b->hosts, host)
+			char *text = !a->base_path && strs_has(&a->hosts, host) && strs_has(&b->hosts, host)
 			                     ? disagreement(a, b, host, other)
 			                     : NULL;
 			if (text)
@@ -85,7 +86,7 @@ static const struct md_service *find_rival(const struct store *s, const char *se
 		bool is_self = streq(other->meta.id, self);
 		if (is_self && older)
 			return NULL;
-		if (is_self || !route_may_have(other, host))
+		if (is_self || !md_http_may_have(&other->spec.labels, host))
 			continue;
 		if (md_http_parse(&other->spec.labels, &theirs, NULL) == 0)
 			text = any_disagreement(mine, &theirs, host, other->spec.name);

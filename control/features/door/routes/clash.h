@@ -21,5 +21,5 @@ const struct md_service *route_older_rival(const struct store *s, const struct m
 /* Checks one route of a service against those before it. */
 int route_check_own(const struct md_http *all, const struct md_http *r, const char *host,
                     struct mesh_err *err) MESH_MUST_CHECK;
-/* Cheap. False: the service does not have this name. */
-bool route_may_have(const struct md_service *svc, const char *host);
+/* Cheap. False: the service has no name of these routes. */
+bool route_may_share(const struct md_service *other, const struct md_http *all);
