@@ -62,7 +62,7 @@ void compose_fini(struct compose *c);
 
 /*
  * Returns {"networks":[…], "secrets":[…], "configs":[…], "services":[…], "places":{…}}:
- *   network  {"name","external","body"}
+ *   network  {"name","external","body"}   with "unattachable": the file says attachable: false
  *   secret   {"key","name","external","body"}   body.Data in base64; configs alike. With "keep": no Data
  *   service  {"key","body","after":[{"service","condition","required"}]}   in an order that respects "after"; networks,
  *            secrets and configs by name where the API wants ids. With a section build also

@@ -73,6 +73,8 @@ static void network_add(struct plan *p, json_t *list, const char *key)
 
 	if (!external)
 		json_object_set_new(one, "body", network_body(p, key, v));
+	if (cv_is(cv_get(v, "attachable"), CV_BOOL) && !cv_true(cv_get(v, "attachable")))
+		json_object_set_new(one, "unattachable", json_true());
 	json_array_append_new(list, one);
 }
 

@@ -168,6 +168,19 @@ static void stand_in(const struct stage *trial, const struct step *step, void *m
 	store_draft_put(trial->draft, step->kind, o);
 }
 
+/* A network that exists keeps its options. An option that its creation would refuse is refused here too. */
+static int check_kept_network(const struct store *s, const struct step *step, struct mesh_err *err)
+{
+	const struct md_network *n = store_by_name(s, STORE_NETWORK, step->name);
+	CLEAN_SMAP struct str_map added = { 0 };
+	const char *key;
+	json_t *value;
+	json_object_foreach(json_object_get(step->spec, "Options"), key, value)
+		if (n && !streq(smap_get(&n->spec.driver.options, key), json_string_value(value)))
+			smap_set(&added, key, json_string_value(value) ?: "");
+	return spec_refuse_network(&added, false, err);
+}
+
 static void stage_objects(struct attempt *t, const struct stage *st, bool trial)
 {
 	struct step step;
@@ -180,6 +193,8 @@ static void stage_objects(struct attempt *t, const struct stage *st, bool trial)
 		a.warnings = &warnings;
 		if (step.kind == STORE_NETWORK && step.action == MD_ACTION_CREATE)
 			made = api_network_add(t->r->api, &a, step.spec, &err);
+		else if (step.kind == STORE_NETWORK)
+			check_kept_network(a.store, &step, &err);
 		else if (file && step.action == MD_ACTION_CREATE)
 			made = api_secret_add(t->r->api, &a, step.kind, step.spec, &err);
 		else if (file && step.action == MD_ACTION_KEEP && step.spec)
