@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role: lets docker's client deploy a file after meshctl has made a version of its secret or config, "NAME.2". That client
- *       first sends the contents to NAME, and then names NAME in its services. In between, NAME stands for the version
- *       that has these contents.
+ *       first sends the contents to NAME, and then names NAME in its services and their labels. In between, NAME stands for
+ *       the version that has these contents.
  */
 #pragma once
 
