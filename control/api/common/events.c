@@ -12,6 +12,7 @@
 #include "control/loop/loop_time.h"
 #include "control/api/common/filters.h"
 #include "control/api/common/handler.h"
+#include "control/manager/exposure/openings.h"
 #include "control/model/nodes/reboot.h"
 #include "control/model/nodes/replace.h"
 #include "control/model/network/address.h"
@@ -631,6 +632,19 @@ static void on_pool(struct api *a, const struct md_pool *was, const struct md_po
 		smap_set(&attrs, "state", md_machine_state_names.names[m->state]);
 		smap_set(&attrs, "reason", m->reason ?: "");
 		api_event(a, "swarm", "pool", "machine", is->meta.id, &attrs);
+	}
+}
+
+void api_on_openings(struct api *a, const struct store *s, const struct store_event *ev)
+{
+	CLEAN_OPENINGS struct openings found = { 0 };
+	openings_on_event(s, ev, &found);
+	VEC_EACH(&found, const struct opening, o) {
+		CLEAN_SMAP struct str_map attrs = { 0 };
+		CLEAN_FREE char *reason = opening_text(o);
+		smap_set(&attrs, "name", o->service->spec.name);
+		smap_set(&attrs, "reason", reason);
+		api_event(a, "swarm", "service", "more_open", o->service->meta.id, &attrs);
 	}
 }
 

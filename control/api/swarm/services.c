@@ -7,6 +7,7 @@
 #include "control/manager/admission/admission.h"
 #include "control/manager/admission/service_spec.h"
 #include "control/manager/admission/spec_faults.h"
+#include "control/manager/exposure/openings.h"
 #include "control/manager/orchestrator/rebalance.h"
 
 /* ---- reading ---------------------------------------------------------------------------------- */
@@ -113,12 +114,21 @@ static struct admission admission_of(struct req *r, struct store_tx *tx)
 	return (struct admission){ r->store, tx, &r->warnings, zone_load, r->api->ops->check_published, r->api->arg };
 }
 
+/* rc: of the admission, which is returned. */
+static int warn_of_openings(const struct admission *a, const char *id, int rc)
+{
+	if (!rc)
+		openings_warn(a->tx, id, a->warnings);
+	return rc;
+}
+
 static int build_create(struct req *r, struct store_tx *tx, struct mesh_err *err)
 {
 	struct pending *p = r->data;
 	struct admission a = admission_of(r, tx);
 	versions_follow(r->store, &p->spec);
-	return admission_create_service(&a, &p->spec, r->api->ops->rng(r->api->arg), p->id, err);
+	return warn_of_openings(&a, p->id,
+	                        admission_create_service(&a, &p->spec, r->api->ops->rng(r->api->arg), p->id, err));
 }
 
 static void reply_created(struct req *r)
@@ -152,7 +162,8 @@ static int build_update(struct req *r, struct store_tx *tx, struct mesh_err *err
 	a.by_update = (from && *from) || (auth && *auth);
 	int rc = find_versioned(r, &old, err);
 	versions_follow(r->store, &p->spec);
-	return rc ? rc : admission_update_service(&a, old, &p->spec, previous_auth, err);
+	return rc ? rc
+	          : warn_of_openings(&a, old->meta.id, admission_update_service(&a, old, &p->spec, previous_auth, err));
 }
 
 static int build_rollback(struct req *r, struct store_tx *tx, struct mesh_err *err)
@@ -160,7 +171,7 @@ static int build_rollback(struct req *r, struct store_tx *tx, struct mesh_err *e
 	const struct md_service *old;
 	struct admission a = admission_of(r, tx);
 	int rc = find_versioned(r, &old, err);
-	return rc ? rc : admission_rollback_service(&a, old, err);
+	return rc ? rc : warn_of_openings(&a, old->meta.id, admission_rollback_service(&a, old, err));
 }
 
 static void reply_updated(struct req *r)
@@ -195,7 +206,10 @@ static int build_rollback_to(struct req *r, struct store_tx *tx, struct mesh_err
 		rc = mesh_fail(err, MESH_E_INVALID, "to: a version of the service's history is needed");
 	if (!rc)
 		rc = api_find(r, STORE_SERVICE, &old, err);
-	return rc ? rc : admission_rollback_service_to(&a, old, (uint64_t)number, err);
+	if (rc)
+		return rc;
+	rc = admission_rollback_service_to(&a, old, (uint64_t)number, err);
+	return warn_of_openings(&a, ((const struct md_meta *)old)->id, rc);
 }
 
 void api_mesh_service_rollback(struct req *r)

@@ -12,6 +12,7 @@
 #include "control/features/door/objects.h"
 #include "control/features/door/proxies.h"
 #include "control/features/door/routes/port.h"
+#include "control/features/door/ways.h"
 #include "control/manager/orchestrator/tasks.h"
 #include "control/model/labels/labels.h"
 
@@ -130,6 +131,7 @@ const struct feature door_feature = {
 	.mark = door_mark_objects,
 	.extend_service = extend_service,
 	.extend_endpoint = extend_endpoint,
+	.expose = door_expose,
 	.uses_secret = own_is_used,
 	.check_secret_removal = certs_check_removal,
 	.proxied_port = proxied_port,

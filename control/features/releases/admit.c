@@ -9,6 +9,7 @@
 #include "control/features/releases/rollout.h"
 #include "control/features/releases/start.h"
 #include "control/features/releases/states.h"
+#include "control/manager/exposure/openings.h"
 #include "control/model/stacks/history.h"
 
 void release_draft_fini(struct release_draft *d)
@@ -19,13 +20,29 @@ void release_draft_fini(struct release_draft *d)
 
 /* ---- checking ---- */
 
-static struct str_list *errors_of(struct batch *verdicts, const struct md_release_step *step)
+static struct batch_item *verdict_on(struct batch *verdicts, const char *name)
 {
 	for (size_t i = 0; i < verdicts->len; i++)
-		if (streq(verdicts->data[i].name, step->name))
-			return &verdicts->data[i].errors;
-	vec_push(verdicts, ((struct batch_item){ step->name }));
-	return &verdicts->data[verdicts->len - 1].errors;
+		if (streq(verdicts->data[i].name, name))
+			return &verdicts->data[i];
+	vec_push(verdicts, ((struct batch_item){ name }));
+	return &verdicts->data[verdicts->len - 1];
+}
+
+static struct str_list *errors_of(struct batch *verdicts, const struct md_release_step *step)
+{
+	return &verdict_on(verdicts, step->name)->errors;
+}
+
+/* A service without a verdict has not changed, so its name outlasts the trial. */
+static void warn_of_openings(const struct store *before, const struct store *after, struct batch *verdicts)
+{
+	CLEAN_OPENINGS struct openings found = { 0 };
+	openings_find(before, after, &found);
+	VEC_EACH(&found, const struct opening, o) {
+		CLEAN_FREE char *text = opening_text(o);
+		strs_addf(&verdict_on(verdicts, o->service->spec.name)->warnings, OPENING_WORDS "%s", text);
+	}
 }
 
 /* A step may depend only on those before it, so there is no circle. */
@@ -207,6 +224,7 @@ bool release_check(const struct stage *st, struct release_draft *d, struct batch
 		valid = check_dependencies(trial.draft, r, &r->steps.v[i], verdicts) && valid;
 	if (!valid)
 		return false;
+	warn_of_openings(st->draft, trial.draft, verdicts);
 	complete(d, st, trial.draft);
 	CLEAN_BUF struct buf kept = { 0 };
 	sch_encode(&md_release_plan_schema, &d->plan, &kept);

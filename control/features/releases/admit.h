@@ -17,7 +17,7 @@ void release_draft_fini(struct release_draft *d);
 
 /*
  * Changes nothing on the stage. verdicts gets the errors and warnings, and borrows its names from
- * the steps. Returns whether the release is admitted; its plan then has all services of the stack.
+ * the steps and the stage. Returns whether the release is admitted; its plan then has all services of the stack.
  */
 bool release_check(const struct stage *st, struct release_draft *d, struct batch *verdicts);
 /* Would the checked release repeat the newest one, which has neither failed nor been overtaken? */

@@ -15,6 +15,7 @@ struct disp;
 struct dp_endpoint;
 struct dp_node;
 struct dp_service;
+struct exposure;
 struct reconcile;
 struct md_labels;
 struct wire_loads;
@@ -88,6 +89,10 @@ struct feature {
 
 	/* A request does this to a stack. */
 	void (*on_stack)(struct store_tx *tx, const char *stack, enum stack_event event);
+
+	/* Adds the ways on which the feature leads clients to a service (control/manager/exposure/exposure.h). */
+	void (*expose)(const struct store *s, const struct md_service *svc, const struct md_labels *labels,
+	               struct exposure *out);
 
 	/* Keep a secret: one that a service uses beside those of its spec, and one that the feature itself needs. */
 	bool (*uses_secret)(const struct store *s, const struct md_service *svc, const char *secret_id);

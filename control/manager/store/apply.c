@@ -4,6 +4,7 @@
 #include <assert.h>
 
 #include "base/core/mem.h"
+#include "control/manager/store/emitted.h"
 
 /* ---- checks ---- */
 
@@ -175,14 +176,20 @@ void store_emit(struct store *s, struct store_events *evs)
 {
 	/* A watcher added by a callback sees the new state already, so it gets none of these events. */
 	size_t watchers = s->watchers.len;
-	s->calling = true;
+	s->calling = evs;
 	for (size_t i = 0; i < evs->len; i++)
 		for (size_t w = 0; w < watchers; w++)
 			if (s->watchers.data[w].fn)
 				s->watchers.data[w].fn(s->watchers.data[w].arg, &evs->data[i]);
-	s->calling = false;
+	s->calling = NULL;
 	sweep_watchers(s);
 	for (size_t i = 0; i < evs->len; i++)
 		store_discard(s, evs->data[i].object, (void *)evs->data[i].old);
 	vec_fini(evs);
+}
+
+const struct store_event *store_emitted(const struct store *s, size_t *n)
+{
+	*n = s->calling->len;
+	return s->calling->data;
 }

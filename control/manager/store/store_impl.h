@@ -50,7 +50,7 @@ struct store {
 	unsigned pictures;                  /* taken and not dropped */
 	struct VEC(struct store_gone) gone; /* replaced or deleted since the first of them; freed with the last */
 	struct VEC(struct store_watcher) watchers;
-	bool calling; /* watchers are being called: no apply */
+	const struct store_events *calling; /* watchers are being called for these: no apply. Else NULL */
 };
 
 /* ---- rows and indexes (store.c) ---- */

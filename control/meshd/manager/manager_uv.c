@@ -123,6 +123,7 @@ static void on_store(void *arg, const struct store_event *ev)
 	if (!mgr->synced || !mgr->m->api)
 		return;
 	api_on_store_event(mgr->m->api, ev);
+	api_on_openings(mgr->m->api, mgr->store, ev);
 	api_why_on_store_event(mgr->m->api, ev);
 	const struct md_node *was = ev->object == STORE_NODE ? ev->old : NULL, *is = ev->new;
 	if (was && is && was->status.state != MD_NODE_DOWN && is->status.state == MD_NODE_DOWN)

@@ -14,7 +14,7 @@ const KEPT = 2000, HOUR_S = 3600;
 const TYPES = ['service', 'node', 'container', 'network', 'volume', 'secret', 'config', 'image'];
 
 /** @param {Entry} entry @returns {import('../core/types.js').Tone} */
-const toneOf = ({ action }) => /problem|oom|unhealthy|full|missed/.test(action) ? 'error' : /waiting|die|kill/.test(action) ? 'warning'
+const toneOf = ({ action }) => /problem|oom|unhealthy|full|missed/.test(action) ? 'error' : /waiting|die|kill|more_open/.test(action) ? 'warning'
 	: /create|start|well|healthy/.test(action) ? 'ok' : action === 'update' ? 'info' : 'idle';
 
 /** @type {import('../core/types.js').View} */

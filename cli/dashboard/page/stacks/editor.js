@@ -132,10 +132,10 @@ export function editorView([stack = ''], signal) {
 	}
 
 	function deploy() {
-		const { name } = draft, { args, input, env } = deployment(draft), steps = verdict?.steps ?? [];
+		const { name } = draft, { args, input, env } = deployment(draft), steps = verdict?.steps ?? [], warnings = verdict?.messages;
 		ask({
 			title: `Deploy ${name}?`, verb: 'Deploy', pulls: true, done: `Deploying ${name}`, destroys: steps.some(step => step.Action === 'remove'),
-			body: () => preview(steps), ready: () => Boolean(stack) || !obstacle(), args: () => [...args, '--detach', name], input: () => input, env,
+			body: () => preview(steps, warnings), ready: () => Boolean(stack) || !obstacle(), args: () => [...args, '--detach', name], input: () => input, env,
 			after() {
 				sessionStorage.removeItem(key);
 				go(['stacks', name]);

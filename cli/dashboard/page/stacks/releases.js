@@ -25,20 +25,20 @@ function rollBack(name, number) {
 	const args = ['stack', 'rollback', '--to', String(number)];
 	/** @type {import('./steps.js').Step[] | undefined} */
 	let steps;
-	let failure = '', follows = false;
+	let failure = '', warnings = '', follows = false;
 	// A daemon without this route follows nothing.
 	const asked = get('/_mesh/follows').catch(() => []).then((/** @type {import('./following.js').Follow[]} */ all) => {
 		follows = all.some(f => f.Stack === name && f.Repository && f.Status.State !== 'suspended');
 	});
 	asked.then(() => run([...args, '--dry-run', '--format', 'json', name])).then(ran => {
 		if (ran.ExitCode) throw new Error(ran.Errors.trim());
-		steps = JSON.parse(ran.Output);
+		[steps, warnings] = [JSON.parse(ran.Output), ran.Errors];
 	}).catch(error => { failure = messageOf(error); }).finally(redraw);
 	return {
 		title: `Roll ${name} back to release ${number}?`, text: 'This makes a new release. The data in volumes stays as it is.', verb: 'Roll back', done: `Rolling back ${name}`,
 		body: () => [
 			follows && notice('warning', 'This suspends following: pushes are not deployed until you click "Deploy now".'),
-			steps ? preview(steps) : failure ? notice('error', h('pre', null, failure)) : loading(),
+			steps ? preview(steps, warnings.split('\n').filter(Boolean)) : failure ? notice('error', h('pre', null, failure)) : loading(),
 		],
 		ready: () => Boolean(steps), args: () => [...args, '--detach', name],
 	};

@@ -204,7 +204,7 @@ static void remove_service(const char *name)
 }
 
 /* The newest task of the service reports these TCP ports. */
-static void listens(const char *name, uint32_t first, uint32_t second)
+static inline void listens(const char *name, uint32_t first, uint32_t second)
 {
 	WORLD_EDIT(&w, STORE_TASK, newest(&w, name)->meta.id, struct md_task, t, {
 		t->status.listens.n = 0;
@@ -226,7 +226,7 @@ static const struct door_route *route(const char *name)
 }
 
 /* The ports of the service's endpoints that serve, oldest first: "80 8080 ". */
-static const char *ports(const char *name)
+static inline const char *ports(const char *name)
 {
 	static char text[100];
 	service_id id;
@@ -241,7 +241,7 @@ static const char *ports(const char *name)
 }
 
 /* "shop=90 canary=10 " */
-static const char *targets(const char *name)
+static inline const char *targets(const char *name)
 {
 	static char text[100];
 	*text = '\0';
@@ -251,7 +251,7 @@ static const char *targets(const char *name)
 	return text;
 }
 
-static int listed_state(const char *name)
+static inline int listed_state(const char *name)
 {
 	struct route_list l;
 	route_list_make(w.s, world_service(&w, name), &l);
@@ -260,7 +260,7 @@ static int listed_state(const char *name)
 	return state;
 }
 
-static size_t tasks_made(const char *name)
+static inline size_t tasks_made(const char *name)
 {
 	return store_tasks_of_service(w.s, world_service(&w, name)->meta.id).n;
 }
