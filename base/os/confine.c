@@ -13,7 +13,9 @@
 #include <sys/mount.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/sysmacros.h>
 
 #include "base/core/mem.h"
 
@@ -35,15 +37,23 @@ static unsigned left_out(bool done, unsigned step, const char *what)
 	_exit(CONFINE_FAILED);
 }
 
+static bool add_random(int root)
+{
+	mode_t before = umask(0);
+	bool made = !mkdirat(root, "dev", 0555) && !mknodat(root, "dev/urandom", S_IFCHR | 0444, makedev(1, 9));
+	umask(before);
+	return made;
+}
+
 /* The file system is mounted nowhere, so it needs no folder on the machine and no mount namespace. */
-static bool enter_empty_root(void)
+static bool enter_empty_root(bool with_random)
 {
 	CLEAN_CLOSE int fs = fsopen("tmpfs", FSOPEN_CLOEXEC);
 	if (fs < 0 || fsconfig(fs, FSCONFIG_SET_STRING, "mode", "0555", 0) ||
 	    fsconfig(fs, FSCONFIG_CMD_CREATE, NULL, NULL, 0))
 		return false;
-	CLEAN_CLOSE int root = fsmount(fs, FSMOUNT_CLOEXEC, MOUNT_ATTR_RDONLY);
-	return root >= 0 && !fchdir(root) && !chroot(".");
+	CLEAN_CLOSE int root = fsmount(fs, FSMOUNT_CLOEXEC, with_random ? 0 : MOUNT_ATTR_RDONLY);
+	return root >= 0 && (!with_random || add_random(root)) && !fchdir(root) && !chroot(".");
 }
 
 static bool bound_caps(uint64_t keep)
@@ -138,7 +148,8 @@ unsigned confine(const struct confine *c)
 	if (__sanitizer_get_report_path)
 		(void)__sanitizer_get_report_path();
 	(void)prctl(PR_SET_NAME, c->name, 0, 0, 0); /* it fails only for a bad address */
-	unsigned out = left_out(c->has_root || enter_empty_root(), CONFINE_FOLDER, "change its root directory");
+	unsigned out =
+		left_out(c->has_root || enter_empty_root(c->random), CONFINE_FOLDER, "change its root directory");
 	out |= left_out(bound_caps(c->caps), CONFINE_CAPS, "give up capabilities");
 	out |= left_out(!c->user || become(c->user), CONFINE_USER, "change its user");
 	out |= left_out(keep_caps(c->caps) && !prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0), CONFINE_CAPS,

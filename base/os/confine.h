@@ -32,6 +32,7 @@ struct confine {
 	uid_t user;       /* also its group */
 	uint64_t caps;    /* CONFINE_CAP of those that it keeps */
 	bool has_root;    /* it keeps its root directory; otherwise it gets an empty one */
+	bool random;      /* its empty root has /dev/urandom */
 	bool outlives;    /* it goes on when the thread that started it ends */
 	/*
 	 * System calls, with blanks between them. Every process may use memory, clocks and its own signals, and read, write,

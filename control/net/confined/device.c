@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/net/confined/device.h"
 
-#include <sys/random.h>
-
 #include "base/core/mem.h"
 #include "base/os/channel.h"
 #include "control/net/crypto.h"
@@ -45,8 +43,6 @@ static int on_operation(int id, wc_CryptoInfo *info, void *arg)
 	(void)id;
 	if (info->algo_type == WC_ALGO_TYPE_HASH)
 		return on_hash(d, info);
-	if (info->algo_type == WC_ALGO_TYPE_SEED) /* the library would open /dev/urandom */
-		return getrandom(info->seed.seed, info->seed.sz, 0) == info->seed.sz ? 0 : OPEN_RAN_E;
 	if (info->algo_type != WC_ALGO_TYPE_PK)
 		return CRYPTOCB_UNAVAILABLE;
 	if (info->pk.type == WC_PK_TYPE_ECDSA_SIGN) {

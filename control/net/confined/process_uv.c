@@ -19,9 +19,11 @@
 #define OUTSIDE TLS_PROCESS_FD_OUTSIDE
 #define READ_BYTES 4096
 
+/* wolfSSL opens /dev/urandom for each key that it reads. */
 static const struct confine confinement = { .name = TLS_PROCESS_NAME,
+	                                    .random = true,
 	                                    .user = CONFINE_TLS,
-	                                    .calls = CONFINE_EPOLL "eventfd2 pipe2 shutdown" };
+	                                    .calls = CONFINE_EPOLL "eventfd2 pipe2 shutdown open openat" };
 
 static _Noreturn void end(const struct mesh_err *why)
 {
@@ -49,7 +51,6 @@ static void put_key(struct buf *out, const struct x509_info *info)
 	out->len += ECDSA_BYTES;
 }
 
-/* The library's own copy of the certificate would need /dev/urandom. */
 static struct bytes peer_cert;
 
 static bool is_user(void)
