@@ -12,6 +12,7 @@ import contextlib
 import os
 import random
 import re
+import subprocess
 import time
 import zlib
 from collections import Counter, defaultdict
@@ -32,6 +33,7 @@ SIZES = [0, 16, 1000, 16384, 23000, 70000, 600000]
 HAPROXY_2 = haproxy_version() < (3, 0)  # the manual and the doctor name its faults
 END_OF_CALL = CANCEL if HAPROXY_2 else NO_ERROR
 LOGIN_PAGE = 19000
+THREADS, PHOTO, VIDEO = 2, 8_000_000, 30_000_000  # the proxy holds a photo for a thread, but not a video
 BODY_WAIT_S = 0.2  # the proxy waits longer for a short body before it refuses a request
 MARK = re.compile(rb"<mark\d+>")
 
@@ -51,6 +53,7 @@ class Site:
         self.faults: list[str] = []
         self.lines_read: dict[str, asyncio.Semaphore] = defaultdict(lambda: asyncio.Semaphore(0))
         self.connections, self.requests = 0, 0
+        self.threads: dict[str, asyncio.Semaphore] = defaultdict(lambda: asyncio.Semaphore(THREADS))
         self.running: set[asyncio.Task[None]] = set()
 
     async def connected(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -105,6 +108,14 @@ class Site:
         if body != filled(mark, size) and isinstance(x, Http1):  # with HTTP/2 the server compares the length itself
             self.faults.append(f"the upload {mark} seems whole with {len(body)} of {size} bytes")
         await self.answer(x, 201, f"{mark} {len(body)}".encode())
+
+    async def queue(self, x: Exchange, _: Headers, mark: str, size: int) -> None:
+        """Reads the body only when one of its few threads is free, as gunicorn does."""
+        async with self.threads[mark]:
+            got = 0
+            while part := await x.read():
+                got += len(part)
+        await self.answer(x, 201, f"{mark} {got}".encode())
 
     async def refuse(self, x: Exchange, _: Headers, mark: str, size: int) -> None:
         """Answers at once and then skips the body, as Node.js does."""
@@ -410,7 +421,11 @@ async def run(p: Proxy, seed: int, direct: bool) -> None:
                     assert await asyncio.to_thread(p.start) == ""
             await visitors.visit(number, seed)
 
-    await asyncio.gather(*(one_after_another() for _ in range(AT_ONCE)))
+    async def photos() -> None:
+        _, uploads = await upload_at_once(visitors, PHOTO)
+        assert await asyncio.wait_for(asyncio.gather(*uploads), PATIENCE_S) == ["201"] * len(uploads)
+
+    await asyncio.gather(photos(), *(one_after_another() for _ in range(AT_ONCE)))
     for server in servers:
         server.close()
     for c in visitors.all:
@@ -419,6 +434,59 @@ async def run(p: Proxy, seed: int, direct: bool) -> None:
     assert not site.faults + gate.faults + visitors.faults, "\n".join([f"MESH_SEED={seed}", *site.faults, *gate.faults, *visitors.faults][:200])
     assert len(visitors.done) == sum(len(set(kinds)) for kinds in KINDS.values())
     assert site.connections < site.requests * 0.8, "the proxy uses connections again"
+
+
+async def upload_at_once(visitors: Visitors, size: int) -> tuple[Http2, list["asyncio.Task[str]"]]:
+    """Twice as many uploads as the task has threads, in turns on one connection as a browser sends them. Each gives its status."""
+    async def upload(v: Visit) -> str:
+        await v.ask("queue", size, ("content-length", str(size)), method="PUT", end=False)
+        sending = asyncio.create_task(send(v.x))
+        try:
+            status = value(await v.x.head(), ":status")
+            assert status != "201" or await read_all(v.x) == f"{v.mark} {size}".encode()
+            return status
+        finally:
+            sending.cancel()
+
+    async def send(x: Exchange) -> None:
+        for _ in range(size // 100000):
+            await x.send(bytes(100000))
+            await asyncio.sleep(0)
+        await x.end()
+
+    c = await visitors.connect("h2", tls=True)
+    assert isinstance(c, Http2)
+    return c, [asyncio.create_task(upload(Visit(Stream(c), visitors.site, random.Random(), "<mark0>", "web.test", visitors.direct))) for _ in range(2 * THREADS)]
+
+
+async def run_videos(p: Proxy, leaves: bool) -> None:
+    def sockets() -> str:
+        with p.machine.entered():
+            return subprocess.check_output(["ss", "-tn"], text=True)
+
+    site = Site()
+    with p.machine.entered():
+        server = await asyncio.start_server(site.connected, TASK, PORT)
+    visitors = Visitors(p, site, False)
+    c, uploads = await upload_at_once(visitors, VIDEO)
+    if leaves:
+        before, now = "", ""
+        while now != before or not re.search(r"^ESTAB +0 +\d{8} ", now, re.M):  # until the buffer for a task is full, and nothing moves
+            await asyncio.sleep(0.2)
+            before, now = now, await asyncio.to_thread(sockets)
+        c.writer.transport.abort()
+        await asyncio.gather(*uploads, return_exceptions=True)
+    else:
+        assert await asyncio.gather(*uploads) == ["201"] * THREADS + ["503"] * THREADS
+    for _ in range(THREADS):
+        await site.threads["<mark0>"].acquire()
+    server.close()
+
+
+def serve(p: Proxy, *tasks: tuple[str, str]) -> None:
+    p.tasks += [SimpleNamespace(service=name, name=name, address=address, state="serving", node="here", kill=lambda: None) for name, address in tasks]
+    p.certify("web.test")
+    p.apply()
 
 
 @pytest.fixture
@@ -437,9 +505,14 @@ def test_no_request_meets_another(p: Proxy, way: str) -> None:
         p.route(name, f"{name}.test", tasks=0, targets=[target("web")], **fields)
         if options:
             p.routes[name]["routes"] = [{**p.routes[name], "options": options}]
-    p.tasks += [SimpleNamespace(service=name, name=name, address=address, state="serving", node="here", kill=lambda: None)
-                for name, address in (("web", TASK), ("gate", GATE))]
-    p.certify("web.test")
-    p.apply()
+    serve(p, ("web", TASK), ("gate", GATE))
     asyncio.run(run(p, int(os.environ.get("MESH_SEED", 1)), way == "port"))
+    assert p.warnings() == [] and "runtime error" not in p.errors()
+
+
+@pytest.mark.parametrize("visitor", ["leaves", pytest.param("stays", marks=pytest.mark.long)])
+def test_uploads_that_block_their_connection_free_the_task(p: Proxy, visitor: str) -> None:
+    p.route("web", "web.test", tasks=0)
+    serve(p, ("web", TASK))
+    asyncio.run(asyncio.wait_for(run_videos(p, visitor == "leaves"), PATIENCE_S))
     assert p.warnings() == [] and "runtime error" not in p.errors()

@@ -16,6 +16,7 @@ import http.server
 import itertools
 import json
 import os
+import re
 import shutil
 import signal
 import socket
@@ -34,6 +35,7 @@ from meshlab import BUILD, run, wait_for
 NODE, NODE6, CLIENT, CLIENT6, PORT = "198.51.100.1", "2001:db8:ffff::1", "192.0.2.1", "2001:db8::1", 8000
 HAPROXY = shutil.which("haproxy", path=os.environ["PATH"] + ":/usr/sbin") or "haproxy"
 PATIENCE_S = 60
+TCP_WMEM = re.findall(r'DOOR_TCP_WMEM "(.*)"', (Path(__file__).parents[2] / "control/features/door/haproxy/layout.h").read_text())[0]
 # Moves the descriptors in $1 to 3, 4, ... and runs the rest. They are all above those.
 WITH_FDS = 'n=3; for fd in $1; do eval "exec $n<&$fd $fd<&-"; n=$((n + 1)); done; shift; exec "$@"'
 
@@ -213,6 +215,8 @@ class Proxy:
         self.machine.ip("link set lo up", f"address add {NODE}/24 dev lo", f"address add {NODE6} dev lo", "route add local 192.0.2.0/24 dev lo",
                         "route add local 10.0.0.0/8 dev lo", "route add local 2001:db8::/32 dev lo")
         self.machine.sysctl("net.ipv6.ip_nonlocal_bind=1")
+        with self.machine.entered():
+            Path("/proc/sys/net/ipv4/tcp_wmem").write_text(TCP_WMEM)
         self.addresses = (f"10.0.{n // 250}.{n % 250 + 2}" for n in itertools.count())
         self.version, self.problem, self.refusal = 0, "", ""
         self.processes: list[subprocess.Popen[bytes]] = []

@@ -14,6 +14,7 @@
 #define WAIT_S 30                /* of a request, for a task that starts */
 #define WAITING_MAX 2000         /* requests of one backend; each keeps a buffer and a descriptor */
 #define OPTIONS_BUFFER_MIN 24576 /* an answer of an authentication service must fit into one (options.lua) */
+#define WATCHED_BYTES 1000000    /* a smaller upload fits into the buffers on its way */
 #define HELLO_S 10               /* for the first message of TLS */
 
 #define LOOKUP "map_beg(" DOOR_ROUTES_FILE ")"
@@ -73,6 +74,20 @@ static void put_reuse(struct buf *out)
 	     "!{ req.body_len,strcmp(txn.length) eq 0 }");
 }
 
+/* The action of script.c ends the uploads that block their connection. txn.upload names one, and sess.uploads its connection. */
+static void put_upload_watch(struct buf *out)
+{
+	buf_printf(out,
+	           ".if feature(LUA)\n"
+	           "\thttp-request track-sc2 uuid,set-var(txn.upload) table uploads "
+	           "if { fc_http_major 2 } { req.hdr_val(content-length),set-var(txn.size) -m int gt %d }\n"
+	           "\thttp-request set-var(sess.uploads,ifnotexists) var(txn.upload) if { var(txn.upload) -m found }\n"
+	           "\ttcp-response inspect-delay 24d\n"
+	           "\ttcp-response content lua.watch_upload if { var(txn.upload) -m found }\n"
+	           ".endif\n",
+	           WATCHED_BYTES);
+}
+
 /* After an upgrade to HTTP/2 the proxy would not see the client's requests. HAProxy 3.0 removes only the first header. */
 static void put_upgrade_removal(struct buf *out)
 {
@@ -105,6 +120,7 @@ static void put_defaults(struct buf *out)
 	buf_printf(out, "\ndefaults tasks\n\tmode http\n%s", backend);
 	put_upgrade_removal(out);
 	put_reuse(out);
+	put_upload_watch(out);
 	buf_puts(out, "\toption abortonclose\n"
 	              "\tretry-on conn-failure empty-response\n"
 	              "\thttp-request disable-l7-retry unless { method GET HEAD OPTIONS }\n");
@@ -243,6 +259,8 @@ static void put_next_backend(struct buf *out, const char *name, const char *opti
 	rule(out, "http-reuse", "never");
 	rule(out, "no option", "srvtcpka");
 	rule(out, "retry-on", "conn-failure");
+	rule(out, "timeout server", "24d"); /* the next process has the route's limits */
+	rule(out, "timeout tunnel", "24d");
 	rule(out, "http-request", "set-log-level silent");
 	rule(out, "http-request", "set-src var(sess.address)"); /* the next process finds the client itself */
 	rule(out, "http-request", "set-dst-port int(80)");
@@ -345,6 +363,7 @@ static void put_http_frontend(struct buf *out, const struct door_want *w, bool t
 	              "\ttimeout http-request 30s\n"
 	              "\ttimeout http-keep-alive 2m\n"
 	              "\toption http-no-delay # or each part of a stream waits 200 ms for the next\n"
+	              "\toption contstats # counts the bytes of an upload while it runs\n"
 	              "\toption http-ignore-probes\n");
 	put_log(out, w,
 	        door_spares_used(w) ? DOOR_LINE_REQUEST("%[var(txn.name,-)]", "%[var(txn.borrower,-)]%b")
@@ -392,11 +411,13 @@ void door_config_head(const struct door_want *w, unsigned cpus, struct buf *out)
 {
 	put_global(out, cpus);
 	put_buffers(out, w);
+	/* In HAProxy 2.6.12 a request fails if it calls both a shared script and one of its thread. */
+	buf_puts(out, "\n.if feature(LUA)\nglobal\n\tlua-load-per-thread " DOOR_SCRIPT_FILE "\n.endif\n");
 	put_defaults(out);
 	/* HAProxy keeps a map only if a rule names it. It reads this one first, so no mark is newer than its file. */
 	buf_puts(out, "\nbackend marks from streams\n\tacl marks str(config),map(" DOOR_MARKS_FILE ") -m found\n");
-	/* In HAProxy 2.6.12 a request fails if it calls both a shared script and one of its thread. */
-	buf_puts(out, "\n.if feature(LUA)\nglobal\n\tlua-load-per-thread " DOOR_SCRIPT_FILE "\n.endif\n");
+	buf_puts(out, "\nbackend uploads from streams\n\tstick-table type string len 36 size 64k expire 1s store "
+	              "bytes_in_cnt\n");
 	buf_printf(
 		out,
 		"\nbackend waiting from streams\n\tstick-table type string len %d size 64k expire 1m store conn_cur\n",

@@ -20,6 +20,12 @@
 #define DOOR_NEXT_SOCKET "next.sock" /* a process that stops passes its last requests to the newest one */
 #define DOOR_TLS_SOCKET "tls.sock"   /* while a name is passed through, TLS of the other names ends here */
 
+/*
+ * The setting tcp_wmem of its network namespace, which has only the connections to tasks. HAProxy stops reading a whole
+ * connection of HTTP/2 while one task takes nothing, so the kernel holds an upload that waits for a thread.
+ */
+#define DOOR_TCP_WMEM "4096 16777216 16777216"
+
 /* HAProxy answers a request for this URI itself, and does not log it. */
 #define DOOR_PROBE_HOST "door.invalid"
 #define DOOR_PROBE_URI "http://" DOOR_PROBE_HOST "/"

@@ -348,8 +348,7 @@ static void put_stream_exception(const struct str_list *types, struct buf *out)
 	buf_puts(out, ".if version_before(2.8.1)\n.if feature(LUA)\n");
 	for (size_t i = 0; i < types->n; i++)
 		buf_printf(out, "\tacl compressed res.fhdr(content-type) -i -m beg %s\n", types->v[i]);
-	buf_puts(out, "\ttcp-response inspect-delay 24d\n"
-	              "\ttcp-response content lua.await_head\n"
+	buf_puts(out, "\ttcp-response content lua.await_head\n"
 	              "\ttcp-response content lua.stream if { status 200:203 } compressed "
 	              "!{ res.fhdr(content-length) -m found } !{ res.fhdr(content-encoding) -m found }\n"
 	              "\thttp-response del-header content-encoding if { var(txn.stream) -m found }\n"

@@ -57,6 +57,44 @@ static const char one_route[] = "core.register_fetches('one_route', function(txn
 				"\treturn name ~= host and is_ambiguous(name, sent, path) and 'no' or 'yes'\n"
 				"end)\n";
 
+/*
+ * An upload that no task takes blocks its connection of HTTP/2, and so the earlier uploads for which the task's threads
+ * wait. It is refused when none of them has moved for 10 s, and further ones of that connection after 1 s.
+ * A thread has all streams of its connections. HAProxy calls the action anew at each event, and twice a second.
+ */
+static const char watch_upload[] =
+	"local connections, begun = {}, 0\n"
+	"local function is_stuck(txn)\n"
+	"\tlocal key, id, now = txn:get_var('sess.uploads'), txn:get_var('txn.upload'), txn.f:date(0, 'ms')\n"
+	"\tlocal c, kb = connections[key], txn.f:sc2_kbytes_in() or 0\n"
+	"\tif not c or c.seen < now - 3000 then\n"
+	"\t\tfor k, old in pairs(connections) do if old.seen < now - 3000 then connections[k] = nil end end\n"
+	"\t\tc = { uploads = {}, patience = 10000 }\n"
+	"\tend\n"
+	"\tif not c.uploads[id] then begun = begun + 1 end\n"
+	"\tlocal own = c.uploads[id] or { number = begun }\n"
+	"\tif kb ~= own.kb then own.kb, c.moved = kb, now end\n"
+	"\tconnections[key], c.uploads[id], c.seen, own.seen = c, own, now, now\n"
+	"\town.starves = txn.req:output() == 0 and kb < txn:get_var('txn.size') // 1024\n"
+	"\tlocal stuck = false\n"
+	"\tfor k, other in pairs(c.uploads) do\n"
+	"\t\tif other.seen < now - 3000 then c.uploads[k] = nil\n"
+	"\t\telseif other.number < own.number and other.starves then stuck = true end\n"
+	"\tend\n"
+	"\tif not stuck or txn.req:output() == 0 or c.moved > now - c.patience then return false end\n"
+	"\tc.patience = 1000\n"
+	"\treturn true\n"
+	"end\n"
+	"core.register_action('watch_upload', { 'tcp-res' }, function(txn)\n"
+	"\tif txn.res:input() > 0 or not txn.res:may_recv() then return act.CONTINUE end\n"
+	"\tif is_stuck(txn) then\n"
+	"\t\ttxn:done({ status = 503, headers = { ['content-type'] = { 'text/plain' } },\n"
+	"\t\t\tbody = 'The service cannot take so many large uploads at once.\\n' })\n"
+	"\tend\n"
+	"\tact.wake_time(500)\n"
+	"\treturn act.YIELD\n"
+	"end)\n";
+
 void door_script(struct buf *out)
 {
 	buf_puts(out, "-- meshd writes this file, and undoes changes to it.\n"
@@ -65,4 +103,5 @@ void door_script(struct buf *out)
 	buf_puts(out, decode);
 	buf_puts(out, is_ambiguous);
 	buf_puts(out, one_route);
+	buf_puts(out, watch_upload);
 }

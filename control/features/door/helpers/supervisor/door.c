@@ -253,6 +253,7 @@ static bool enter_namespace(void)
 	set_sysctl("/proc/sys/net/ipv4/ip_local_port_range", "1024 65535");
 	set_sysctl("/proc/sys/net/ipv4/tcp_tw_reuse", "1");
 	set_sysctl("/proc/sys/net/ipv4/tcp_retries2", "5"); /* a request to a dead node fails after 12 s */
+	set_sysctl("/proc/sys/net/ipv4/tcp_wmem", DOOR_TCP_WMEM);
 	if (getrlimit(RLIMIT_NOFILE, &files))
 		return false;
 	files.rlim_cur = files.rlim_max;
