@@ -9,5 +9,5 @@
 static inline bool spec_label_names_secrets(const char *key)
 {
 	return md_http_label_is(key, "certificate") || md_http_label_is(key, DOOR_AUTH_BASIC) ||
-	       md_http_label_is(key, DOOR_BACKEND_ROOT);
+	       md_http_label_is(key, DOOR_BACKEND_ROOT) || md_http_label_is(key, DOOR_AUTH_CLIENT);
 }

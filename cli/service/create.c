@@ -363,6 +363,8 @@ static int run_update(struct cli *c, struct mesh_err *err)
 	"  mesh.http.cors.credentials=true         and send cookies\n"                                                 \
 	"  mesh.http.cors.maxage=SECONDS           how long browsers remember that\n"                                  \
 	"  mesh.http.redirect=[REGEX ]URL          'permanent' may follow; further ones are redirect.NAME\n"           \
+	"  mesh.http.auth.client=SECRET[,...]      asks for a client certificate of this authority\n"                  \
+	"  mesh.http.auth.client.header=NAME       has its subject; X-Forwarded-Client-Subject\n"                      \
 	"  mesh.http.auth.basic=SECRET[,...]       asks for a password; a secret has lines of htpasswd\n"              \
 	"  mesh.http.auth.basic.realm=TEXT         what browsers may show\n"                                           \
 	"  mesh.http.auth.basic.header=NAME        tells the task the user\n"                                          \
@@ -379,6 +381,9 @@ static int run_update(struct cli *c, struct mesh_err *err)
 	"  mesh.http.prefix=/PREFIX                puts it before the path\n"                                          \
 	"  mesh.http.request.header.NAME=TEXT      sets a header, or without a text removes it\n"                      \
 	"  mesh.http.response.header.NAME=TEXT     the same for answers\n"                                             \
+	"  mesh.http.http2=false                   the name offers clients only HTTP/1.1\n"                            \
+	"  mesh.http.timeout=DURATION              how long a task may be silent; 10m\n"                               \
+	"  mesh.http.timeout.websocket=DURATION    how long a WebSocket may be idle; 12h\n"                            \
 	"  mesh.http.hsts=SECONDS[,...]            'subdomains' and 'preload' may follow\n"                            \
 	"  mesh.http.compress=true|TYPE[,...]      compresses answers with gzip\n"                                     \
 	"  mesh.publish.return=tunnel|direct       answers go back through the entry node, or straight to\n"           \

@@ -126,6 +126,12 @@ static bool is_tls_mode(const char *s)
 	return streq(s, "verify") || streq(s, "insecure");
 }
 
+static bool is_timeout(const char *s)
+{
+	int64_t ns;
+	return !duration_parse(s, &ns, NULL) && ns >= NS_PER_SEC && ns <= DAY_NS;
+}
+
 static bool is_server_name(const char *s)
 {
 	return *s != '*' && door_host_is_valid(s);
@@ -257,6 +263,7 @@ enum {
 
 #define A_BOOL "true or false"
 #define A_HEADER "the name of a header that the proxy may set"
+#define A_TIMEOUT "a duration of 1s to 24h, such as 90s"
 #define A_PREFIX "the beginning of a path, such as /api, without a slash at the end"
 
 /* In the order of their effect. */
@@ -276,6 +283,7 @@ static const struct option {
 	{ "match.header.", .check = check_regex, .suffix = is_header },
 	{ "match.query.", .check = check_regex, .suffix = is_name },
 	{ "priority", is_number, "a number of 0 to 1000000000" },
+	{ DOOR_HTTP2, is_bool, A_BOOL },
 	{ "sources", is_range, "an address or range, such as 192.0.2.0/24", LIST | PROTECTS },
 	{ "ratelimit", .check = check_rate },
 	{ "ratelimit.burst", is_count, "a number of 1 to 1000000", 0, "ratelimit" },
@@ -287,6 +295,8 @@ static const struct option {
 	{ "cors.maxage", is_number, "a number of seconds", 0, "cors.origins" },
 	{ "redirect", .check = check_redirect },
 	{ "redirect.", .check = check_redirect, .suffix = is_name },
+	{ DOOR_AUTH_CLIENT, is_name, "the name of a secret (meshctl secret create NAME ROOT.pem)", LIST | PROTECTS },
+	{ "auth.client.header", is_user_header, A_HEADER, 0, DOOR_AUTH_CLIENT },
 	{ DOOR_AUTH_BASIC, is_name, "the name of a secret (htpasswd -nB USER | meshctl secret create NAME -)",
 	  LIST | PROTECTS },
 	{ "auth.basic.realm", is_realm, "a text without \" and \\", 0, DOOR_AUTH_BASIC },
@@ -306,6 +316,8 @@ static const struct option {
 	{ DOOR_BACKEND_ROOT, is_name, "the name of a secret (meshctl secret create NAME ROOT.pem)", 0,
 	  DOOR_BACKEND_TLS },
 	{ DOOR_BACKEND_NAME, is_server_name, "a name in small letters", 0, DOOR_BACKEND_TLS },
+	{ DOOR_TIMEOUT, is_timeout, A_TIMEOUT },
+	{ DOOR_TIMEOUT_WEBSOCKET, is_timeout, A_TIMEOUT },
 	{ "response.header.", .flags = SENT, .suffix = is_free_header },
 	{ "hsts", is_hsts, "SECONDS[,subdomains][,preload]" },
 	{ "compress", is_compression, "true, false or a list of media types" },
@@ -459,7 +471,8 @@ void door_options_sort(struct str_map *options)
 
 bool door_options_authenticate(const struct str_map *options)
 {
-	return smap_get(options, DOOR_AUTH_BASIC) || smap_get(options, DOOR_AUTH_FORWARD);
+	return smap_get(options, DOOR_AUTH_BASIC) || smap_get(options, DOOR_AUTH_FORWARD) ||
+	       smap_get(options, DOOR_AUTH_CLIENT);
 }
 
 bool door_options_protect(const struct str_map *options)

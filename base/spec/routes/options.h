@@ -12,6 +12,10 @@
 #define DOOR_MATCH "match." /* begins the keys of the rules that choose a route */
 #define DOOR_AUTH_BASIC "auth.basic"
 #define DOOR_AUTH_FORWARD "auth.forward"
+#define DOOR_AUTH_CLIENT "auth.client"
+#define DOOR_HTTP2 "http2"
+#define DOOR_TIMEOUT "timeout"
+#define DOOR_TIMEOUT_WEBSOCKET "timeout.websocket"
 #define DOOR_BACKEND_TLS "backend.tls"
 #define DOOR_BACKEND_ROOT "backend.tls.root"
 #define DOOR_BACKEND_NAME "backend.tls.name"

@@ -6,6 +6,7 @@
 #include "base/spec/routes/options.h"
 #include "control/features/door/auth.h"
 #include "control/features/door/certs/own.h"
+#include "control/features/door/level.h"
 #include "control/features/door/roots.h"
 #include "control/features/door/routes/clash.h"
 #include "control/manager/admission/rpc_error.h"
@@ -152,10 +153,50 @@ static int check_levels(const struct store *s, const struct md_service_spec *spe
 {
 	static const struct str_map none;
 	const struct str_map *before = old ? &old->spec.labels : &none;
+	static const char *const newest[] = { DOOR_AUTH_CLIENT, DOOR_HTTP2, DOOR_TIMEOUT, DOOR_TIMEOUT_WEBSOCKET };
+	for (size_t i = 0; i < ARRAY_SIZE(newest); i++)
+		if (md_http_any_has(&spec->labels, newest[i]) && !md_http_any_has(before, newest[i])) {
+			CLEAN_FREE char *label = xasprintf(MD_LABEL_HTTP "%s", newest[i]);
+			return check_level(s, label, DOOR_HANDSHAKES_LEVEL, err);
+		}
 	if (md_http_any_has(&spec->labels, DOOR_BACKEND_TLS) && !md_http_any_has(before, DOOR_BACKEND_TLS))
 		return check_level(s, MD_LABEL_HTTP DOOR_BACKEND_TLS, MD_PROOF_LEVEL, err);
 	const char *label = md_http_first_option(&spec->labels);
 	return label && !md_http_first_option(before) ? check_level(s, label, MD_RELEASES_LEVEL, err) : 0;
+}
+
+/* A name of a that b has too, or that a wildcard of one of them stands for; NULL: there is none. */
+static const char *shared_host(const struct md_http *a, const struct md_http *b)
+{
+	for (size_t i = 0; i < a->hosts.n; i++)
+		for (size_t k = 0; k < b->hosts.n; k++)
+			if (door_host_matches(a->hosts.v[i], b->hosts.v[k]) ||
+			    door_host_matches(b->hosts.v[k], a->hosts.v[i]))
+				return a->hosts.v[i];
+	return NULL;
+}
+
+static int check_clients(const struct store *s, const struct str_map *labels, const struct md_http *all,
+                         const struct md_http *r, struct mesh_err *err)
+{
+	CLEAN_FREE char *pem = NULL;
+	const char *own = smap_get(&r->options, DOOR_AUTH_CLIENT);
+	if (!own)
+		return 0;
+	if (r->tls == DOOR_TLS_OFF)
+		return MD_HTTP_FAIL(r->name, DOOR_AUTH_CLIENT, err,
+		                    "with " MD_LABEL_HTTP_TLS "=off no client can show a certificate");
+
+	MD_HTTP_EACH(all, other) {
+		const char *theirs = smap_get(&other->options, DOOR_AUTH_CLIENT);
+		const char *host = theirs && !streq(own, theirs) ? shared_host(r, other) : NULL;
+		if (host)
+			return MD_HTTP_FAIL(r->name, DOOR_AUTH_CLIENT, err,
+			                    "another route of %s names %.100s, and a name has one authority: give each "
+			                    "its own name",
+			                    host, theirs);
+	}
+	return roots_of_clients(s, labels, r, &pem, err);
 }
 
 static int check_roots(const struct store *s, const struct md_service_spec *spec, struct mesh_err *err)
@@ -166,6 +207,8 @@ static int check_roots(const struct store *s, const struct md_service_spec *spec
 		CLEAN_FREE char *pem = NULL;
 		if (!rc)
 			rc = roots_of_route(s, &spec->labels, r, &pem, err);
+		if (!rc)
+			rc = check_clients(s, &spec->labels, &all, r, err);
 	}
 	md_http_fini(&all);
 	return rc;

@@ -5,6 +5,7 @@
 #include "base/spec/routes/htpasswd.h"
 #include "base/spec/routes/options.h"
 #include "control/features/door/certs/own.h"
+#include "control/features/door/roots.h"
 #include "control/features/door/routes/calls.h"
 #include "control/model/labels/labels.h"
 
@@ -60,12 +61,16 @@ int auth_fault(const struct store *s, const struct str_map *labels, const struct
 	CLEAN_SMAP struct str_map users = { 0 };
 	if (smap_get(&r->options, DOOR_AUTH_FORWARD) && !auth_service(s, labels, r, &(uint32_t){ 0 }, err))
 		return MESH_E_INVALID;
+	CLEAN_FREE char *authority = NULL;
+	if (roots_of_clients(s, labels, r, &authority, err))
+		return MESH_E_INVALID;
 	return auth_users(s, labels, r, &users, err);
 }
 
 static bool authenticates(const struct str_map *labels)
 {
-	return md_http_any_has(labels, DOOR_AUTH_BASIC) || md_http_any_has(labels, DOOR_AUTH_FORWARD);
+	return md_http_any_has(labels, DOOR_AUTH_BASIC) || md_http_any_has(labels, DOOR_AUTH_FORWARD) ||
+	       md_http_any_has(labels, DOOR_AUTH_CLIENT);
 }
 
 bool auth_is_bypassed(const struct str_map *owner, const struct str_map *target)

@@ -122,6 +122,7 @@ static void mark_routes_with_secrets(struct disp *d)
 {
 	STORE_EACH(disp_store(d), STORE_SERVICE, struct md_service, svc)
 		if (md_http_any_has(&svc->spec.labels, DOOR_AUTH_BASIC) ||
+		    md_http_any_has(&svc->spec.labels, DOOR_AUTH_CLIENT) ||
 		    md_http_any_has(&svc->spec.labels, DOOR_BACKEND_ROOT))
 			disp_mark(d, 'R', svc->meta.id, NULL);
 }

@@ -95,6 +95,8 @@ static void put_auth(const struct store *s, const struct md_service *svc, const 
 		LIST_EACH(&users, const struct str_pair, user)
 			buf_printf(&lines, "%s:%s\n", user->key, user->value);
 	r->users = (struct bytes){ lines.data, lines.len };
+	if (roots_of_clients(s, &svc->spec.labels, h, &r->authority, NULL))
+		free(TAKE(r->authority));
 
 	SCH_LOCAL(door_route, call);
 	const struct door_target *t = target_for(s, auth_service(s, &svc->spec.labels, h, &call.port, NULL), &call);

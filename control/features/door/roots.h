@@ -11,3 +11,6 @@
 /* *pem gets the certificates, written anew; NULL if the route names none. labels: its service's. The caller frees. */
 int roots_of_route(const struct store *s, const struct str_map *labels, const struct md_http *r, char **pem,
                    struct mesh_err *err) MESH_MUST_CHECK;
+/* The same for the authority of its clients' certificates. */
+int roots_of_clients(const struct store *s, const struct str_map *labels, const struct md_http *r, char **pem,
+                     struct mesh_err *err) MESH_MUST_CHECK;

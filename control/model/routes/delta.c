@@ -25,6 +25,17 @@ SCHEMA(SF_ENUM(1, "match", match, &door_match_names, 0),
        SF(3, STR, "value", value, 0),
        SF(4, ID, "service", service, 0));
 #undef T
+#define T door_earlier
+static SCHEMA(SF(1, STRS, "tasks", tasks, 0),
+       SF(2, U32, "port", port, 0),
+       SF_ENUM(3, "protocol", protocol, &door_protocol_names, 0),
+       SF_ENUM(4, "proxy_protocol", proxy_protocol, &door_proxy_protocol_names, 0),
+       SF(5, MAP, "options", options, 0),
+       SF(6, STR, "roots", roots, 0));
+#undef T
+#define T door_check
+static SCHEMA(SF(1, ID, "task", task, 0), SF(2, U32, "port", port, 0));
+#undef T
 #define T door_route
 static const struct schema inner_route_schema;
 static const struct sch_field route_fields[] = {
@@ -49,6 +60,9 @@ static const struct sch_field route_fields[] = {
 	SF(23, BYTES, "users", users, SCH_SECRET),
 	SF_PTR(24, "auth", auth, &door_target_schema, 0),
 	SF(26, STR, "roots", roots, 0),
+	SF(32, STR, "authority", authority, 0),
+	SF_LIST(33, "earlier", earlier, &door_earlier_schema, 0),
+	SF_LIST(34, "checks", checks, &door_check_schema, 0),
 	SF_LIST(25, "routes", routes, &inner_route_schema, 0), /* stays the last row */
 };
 const struct schema door_route_schema = { "door_route", sizeof(struct T), route_fields, ARRAY_SIZE(route_fields) };

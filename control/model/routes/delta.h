@@ -32,6 +32,21 @@ struct door_rule {
 	service_id service; /* one of the route's targets; empty: it does not exist */
 };
 
+/* Tasks that were made from an earlier spec, and how the route called them then. The fields are those of the route. */
+struct door_earlier {
+	struct str_list tasks; /* ids */
+	uint32_t port;
+	int protocol, proxy_protocol;
+	struct str_map options; /* only backend.tls* */
+	char *roots;
+};
+
+/* An update waits until the proxy of the task's node has completed a handshake with it. */
+struct door_check {
+	task_id task;
+	uint32_t port;
+};
+
 /* A service with names. Each host with each path leads to it. An exact host goes before a wildcard, then the longest path. */
 struct door_route {
 	service_id service;           /* the key */
@@ -39,15 +54,17 @@ struct door_route {
 	struct str_list hosts, paths; /* as in struct md_http; at least one of each */
 	int protocol;                 /* enum door_protocol; for all targets */
 	int tls;                      /* enum door_tls; routes of one host agree on whether it is passed through */
-	SCH_LIST(struct door_target) targets; /* the service alone, or those of its split; one at least has a weight */
-	SCH_LIST(struct door_rule) rules;     /* the first one that matches decides */
-	uint32_t affinity_s;                  /* how long a client's address keeps its task; 0: not at all */
-	struct str_list sources;              /* addresses or ranges of the clients that may use it; none: all */
-	struct str_list addresses;            /* addresses or ranges of the node on which it answers; none: all */
-	bool encrypted;                       /* packets to its tasks must be encrypted between nodes */
-	int local;                            /* enum dp_local: may requests go to tasks on other nodes? */
-	int proxy_protocol;                   /* enum door_proxy_protocol; for all targets */
-	bool by_load;                         /* a request goes to the task that has the fewest */
+	SCH_LIST(struct door_target) targets;  /* the service alone, or those of its split; one at least has a weight */
+	SCH_LIST(struct door_rule) rules;      /* the first one that matches decides */
+	uint32_t affinity_s;                   /* how long a client's address keeps its task; 0: not at all */
+	struct str_list sources;               /* addresses or ranges of the clients that may use it; none: all */
+	struct str_list addresses;             /* addresses or ranges of the node on which it answers; none: all */
+	bool encrypted;                        /* packets to its tasks must be encrypted between nodes */
+	int local;                             /* enum dp_local: may requests go to tasks on other nodes? */
+	int proxy_protocol;                    /* enum door_proxy_protocol; for all targets */
+	bool by_load;                          /* a request goes to the task that has the fewest */
+	SCH_LIST(struct door_earlier) earlier; /* of its own service */
+	SCH_LIST(struct door_check) checks;
 
 	/*
 	 * A service with options or further routes has all its routes here. The fields above then have all their hosts and
@@ -60,6 +77,7 @@ struct door_route {
 	struct str_map options;   /* base/spec/routes/options.h */
 	struct bytes users;       /* lines of htpasswd, for basic authentication; none: nobody gets in */
 	char *roots;              /* PEM, for the certificates of its tasks; NULL: nobody gets in if it names some */
+	char *authority;          /* PEM, for the certificates of clients; NULL: nobody gets in if it names one */
 	struct door_target *auth; /* the service of forward authentication; NULL: nobody gets in */
 };
 

@@ -29,7 +29,8 @@ static void assess_closed(struct inquiry *q, const struct route_list *l)
 	LIST_EACH(&l->routes, const struct route_row, row) {
 		if (row->state != ROUTE_CLOSED)
 			continue;
-		bool logs_in = strs_has(&row->options, DOOR_AUTH_BASIC) || strs_has(&row->options, DOOR_AUTH_FORWARD);
+		bool logs_in = strs_has(&row->options, DOOR_AUTH_BASIC) || strs_has(&row->options, DOOR_AUTH_FORWARD) ||
+		               strs_has(&row->options, DOOR_AUTH_CLIENT);
 		struct finding *f =
 			why_add(q, FINDING_ERROR, FOUND_ROUTE, "%s answers 503, because the proxy cannot %s", row->url,
 		                logs_in ? "authenticate anybody" : "check the certificates of its tasks");

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/door/haproxy/certs.h"
 
+#include "control/features/door/haproxy/handshakes.h"
 #include "control/features/door/haproxy/layout.h"
 
 #define BASE64 "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789+/="
@@ -120,11 +121,12 @@ static void except_others(const struct candidate *c, const char *wildcard, const
 	}
 }
 
-static void name_file(const struct candidate *c, const struct candidates *all)
+static void name_file(const struct door_want *w, const struct candidate *c, const struct candidates *all)
 {
 	struct str_list others = { 0 };
 	struct buf names = { 0 };
 	char mark[DOOR_MARK_MAX];
+	door_handshakes_options(w, &c->of->hosts, &names);
 	for (size_t i = 0; i < c->of->hosts.n; i++) {
 		const char *host = c->of->hosts.v[i];
 		buf_printf(&names, "%s%s", i ? " " : "", host);
@@ -146,7 +148,7 @@ void door_certs_plan(struct door_want *w, const struct door_state *s, const stru
 	MAP_FOREACH(&s->certs, e)
 		consider(w, e->value, refused, &all);
 	for (size_t i = 0; i < all.len; i++)
-		name_file(&all.data[i], &all);
+		name_file(w, &all.data[i], &all);
 	for (size_t i = 0; i < all.len; i++) {
 		struct door_pem *same_names = map_put(&w->certs, all.data[i].pem->file, all.data[i].pem);
 		if (same_names)

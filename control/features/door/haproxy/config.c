@@ -3,6 +3,7 @@
 
 #include "control/features/door/haproxy/choices.h"
 #include "control/features/door/haproxy/clients.h"
+#include "control/features/door/haproxy/handshakes.h"
 #include "control/features/door/haproxy/layout.h"
 #include "control/features/door/haproxy/options.h"
 #include "control/features/door/haproxy/routes.h"
@@ -53,11 +54,22 @@ static void put_global(struct buf *out, unsigned cpus)
 	              "\thard-stop-after 12h\n"
 	              "\ttune.http.maxhdr 500\n"
 	              "\ttune.pattern.cache-size 0\n"
-	              "\ttune.ssl.cachesize 2000\n"
 	              "\ttune.h2.initial-window-size 262144\n"
 	              "\tssl-load-extra-files none\n"
-	              "\tssl-default-bind-options ssl-min-ver TLSv1.2\n"
 	              "\tssl-default-bind-ciphers ECDHE+AESGCM:ECDHE+CHACHA20\n");
+}
+
+/*
+ * All names share their sessions, so one that was verified for one authority could be resumed for a name of another. With
+ * the mark, a process has the same authorities in its map and its certificates for as long as it runs.
+ */
+static void put_sessions(struct buf *out, const struct door_want *w)
+{
+	char mark[DOOR_MARK_MAX];
+	door_handshakes_mark(w, mark);
+	buf_printf(out,
+	           "\ttune.ssl.cachesize %d\n\tssl-default-bind-options ssl-min-ver TLSv1.2%s\n\t# handshakes %s\n",
+	           w->asks_clients ? 0 : 2000, w->asks_clients ? " no-tls-tickets" : "", mark);
 }
 
 /*
@@ -239,6 +251,7 @@ static void put_listeners(struct buf *out, const struct door_want *w, bool tls)
 	rule(out, session, "set-var-fmt(sess.address) %[src]"); /* as text, for all its requests */
 	rule(out, session, "set-var(sess.scheme) ssl_fc,iif(https,http)");
 	rule(out, session, "set-var(sess.scheme) str(https) if { so_name next } { dst_port 443 }");
+	door_handshakes_session(w, tls, out);
 	rule(out, "acl", "tls " IS_TLS);
 }
 
@@ -253,7 +266,7 @@ static void put_stopping(struct buf *out)
 	     "{ fc_http_major,sub(2),iif(http,h2c),set-var(txn.mode) -m found }");
 }
 
-static void put_next_backend(struct buf *out, const char *name, const char *options)
+static void put_next_backend(struct buf *out, const struct door_want *w, const char *name, const char *options)
 {
 	buf_printf(out, "\nbackend %s from tasks\n", name);
 	rule(out, "http-reuse", "never");
@@ -265,7 +278,8 @@ static void put_next_backend(struct buf *out, const char *name, const char *opti
 	rule(out, "http-request", "set-src var(sess.address)"); /* the next process finds the client itself */
 	rule(out, "http-request", "set-dst-port int(80)");
 	rule(out, "http-request", "set-dst-port int(443) if { " IS_TLS " }");
-	buf_printf(out, "\tserver next unix@" DOOR_NEXT_SOCKET " send-proxy-v2%s\n", options);
+	const char *client = door_handshakes_pass_on(w, out);
+	buf_printf(out, "\tserver next unix@" DOOR_NEXT_SOCKET " send-proxy-v2%s%s\n", options, client);
 }
 
 /* Most requests are for a name that has one service and no rules. They skip all that follows, an eighth of their CPU time. */
@@ -372,6 +386,7 @@ static void put_http_frontend(struct buf *out, const struct door_want *w, bool t
 	rule(out, "option", "idle-close-on-response");
 	if (!tls)
 		rule(out, "monitor-uri", DOOR_PROBE_URI);
+	door_handshakes_request(w, tls, out);
 	put_stopping(out);
 	if (w->access_log)
 		rule(out, "http-request", DOOR_ACCESS_RULE);
@@ -410,6 +425,7 @@ static void put_buffers(struct buf *out, const struct door_want *w)
 void door_config_head(const struct door_want *w, unsigned cpus, struct buf *out)
 {
 	put_global(out, cpus);
+	put_sessions(out, w);
 	put_buffers(out, w);
 	/* In HAProxy 2.6.12 a request fails if it calls both a shared script and one of its thread. */
 	buf_puts(out, "\n.if feature(LUA)\nglobal\n\tlua-load-per-thread " DOOR_SCRIPT_FILE "\n.endif\n");
@@ -432,8 +448,8 @@ void door_config_head(const struct door_want *w, unsigned cpus, struct buf *out)
 	put_http_frontend(out, w, true);
 	if (w->webhooks)
 		buf_puts(out, DOOR_WEBHOOK_BACKEND);
-	put_next_backend(out, "next.http", "");
-	put_next_backend(out, "next.h2c", " proto h2 ws h1");
+	put_next_backend(out, w, "next.http", "");
+	put_next_backend(out, w, "next.h2c", " proto h2 ws h1");
 }
 
 /* A hash of clients spreads evenly only over servers with some weight. */

@@ -14,6 +14,7 @@
 #define DOOR_OPTIONS_FILE "options.lua"
 #define DOOR_CERTS_FILE "certs.list"
 #define DOOR_CERTS_DIR "certs"
+#define DOOR_ROOTS_FILE DOOR_CERTS_DIR "/root-%s.pem" /* with the mark of its text */
 
 /* Unix stream sockets. HAProxy's user connects to the last two, and no other user may: they trust their callers. */
 #define DOOR_RUNTIME_SOCKET "runtime.sock"

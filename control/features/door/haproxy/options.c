@@ -4,8 +4,10 @@
 #include <ctype.h>
 #include <inttypes.h>
 
+#include "base/os/clock.h"
 #include "base/spec/routes/htpasswd.h"
 #include "base/spec/routes/options.h"
+#include "control/features/door/haproxy/handshakes.h"
 #include "control/features/door/haproxy/layout.h"
 
 #define REQUEST "\thttp-request "
@@ -213,6 +215,7 @@ static void put_identity_removal(const struct door_options_of *o, struct buf *ou
 {
 	CLEAN_STRS struct str_list names = { 0 };
 	DOOR_ROUTE_EACH(o->service, r) {
+		door_option_list(smap_get(&r->options, "auth.client.header"), &names);
 		door_option_list(smap_get(&r->options, "auth.basic.header"), &names);
 		door_option_list(smap_get(&r->options, "auth.forward.headers"), &names);
 	}
@@ -368,11 +371,25 @@ static void put_compression(const struct door_options_of *o, struct buf *out)
 	put_stream_exception(&types, out);
 }
 
-static char *roots_file(const struct door_route *r)
+static void put_timeout(const struct door_options_of *o, const char *key, const char *kind, struct buf *out)
+{
+	int64_t ns;
+	if (option(o, key) && !duration_parse(option(o, key), &ns, NULL))
+		buf_printf(out, "\ttimeout %s %" PRId64 "ms\n", kind, (int64_t)(ns / NS_PER_MS));
+}
+
+static char *roots_file(const char *pem)
 {
 	char mark[DOOR_MARK_MAX];
-	door_mark(r->roots, strlen(r->roots), mark);
-	return xasprintf(DOOR_CERTS_DIR "/root-%s.pem", mark);
+	door_mark(pem, strlen(pem), mark);
+	return xasprintf(DOOR_ROOTS_FILE, mark);
+}
+
+void door_options_add_roots(struct map *roots, const char *pem)
+{
+	CLEAN_FREE char *file = pem ? roots_file(pem) : NULL;
+	if (file)
+		free(map_put(roots, file, xstrdup(pem)));
 }
 
 /* HAProxy checks the certificate for the name that it sends. */
@@ -385,7 +402,7 @@ char *door_options_tls(const struct door_route *r)
 	CLEAN_FREE char *sni = name ? xasprintf("str(%s)", name) : xstrdup("var(txn.host)");
 	if (streq(mode, "insecure"))
 		return xasprintf("ssl verify none sni %s", sni);
-	CLEAN_FREE char *file = r->roots ? roots_file(r) : NULL;
+	CLEAN_FREE char *file = r->roots ? roots_file(r->roots) : NULL;
 	return file ? xasprintf("ssl verify required ca-file %s sni %s", file, sni) : NULL;
 }
 
@@ -397,10 +414,7 @@ static void put_tls(const struct door_options_of *o, struct buf *out)
 		buf_printf(out, "\t# %s\n", words);
 	else if (option(o, DOOR_BACKEND_TLS))
 		buf_puts(out, DOOR_CLOSED_RULES);
-
-	CLEAN_FREE char *file = o->route->roots ? roots_file(o->route) : NULL;
-	if (file)
-		free(map_put(o->roots, file, xstrdup(o->route->roots)));
+	door_options_add_roots(o->roots, o->route->roots);
 }
 
 size_t door_options_header_room(const struct str_map *options)
@@ -421,6 +435,7 @@ size_t door_options_header_room(const struct str_map *options)
 	else if (smap_get(options, "auth.forward.headers"))
 		bytes += AUTH_ROOM;
 	bytes += rewrites ? PATH_ROOM : 0;
+	bytes += smap_get(options, DOOR_AUTH_CLIENT) ? DOOR_SUBJECT_ROOM : 0;
 	return (bytes + 1023 - SPARE_ROOM) / 1024 * 1024;
 }
 
@@ -442,6 +457,7 @@ void door_options_plan(const struct door_options_of *o, struct buf *out)
 {
 	put_scope(o, out);
 	put_tls(o, out);
+	door_handshakes_http2(o->route, out);
 	put_origin(o, out);
 	put_hsts(o, out);
 	put_sources(o, out);
@@ -449,6 +465,7 @@ void door_options_plan(const struct door_options_of *o, struct buf *out)
 	put_preflight(o, out);
 	put_replacements(o, "redirect", out);
 	put_identity_removal(o, out);
+	door_handshakes_client(o->route, out);
 	put_basic(o, out);
 	put_forward(o, out);
 	put_strip(o, out);
@@ -456,4 +473,6 @@ void door_options_plan(const struct door_options_of *o, struct buf *out)
 	put_climb_check(o, out);
 	put_headers(o, out);
 	put_compression(o, out);
+	put_timeout(o, DOOR_TIMEOUT, "server", out);
+	put_timeout(o, DOOR_TIMEOUT_WEBSOCKET, "tunnel", out);
 }

@@ -28,6 +28,8 @@ struct door_options_of {
 void door_options_plan(const struct door_options_of *o, struct buf *out);
 /* For struct door_backend. The options need not be valid. The caller frees. */
 char *door_options_tls(const struct door_route *r);
+/* Adds the file of these certificates to the roots of a struct door_want. pem may be NULL. */
+void door_options_add_roots(struct map *roots, const char *pem);
 /* For struct door_want. */
 size_t door_options_header_room(const struct str_map *options);
 /* Appends a text as options.lua reads it. NULL is empty. */

@@ -8,6 +8,7 @@
 #include "base/spec/routes/options.h"
 #include "control/features/door/haproxy/backends.h"
 #include "control/features/door/haproxy/choices.h"
+#include "control/features/door/haproxy/handshakes.h"
 #include "control/features/door/haproxy/options.h"
 
 #define KEY_MAX 640
@@ -421,6 +422,7 @@ void door_routes_plan(struct door_want *w, const struct door_state *s, const str
 	for (size_t i = 0; i < ids.n; i++)
 		put_service(&b, map_get(&s->routes, ids.v[i]));
 	put_tokens(&b);
+	door_handshakes_plan(w, s, &b.entries);
 	MAP_FOREACH(&b.choices, e)
 		door_choices_put(e->value, e->key, &b.entries);
 	MAP_FOREACH(&b.entries, e) {

@@ -6,6 +6,7 @@
 #include "control/features/door/haproxy/backends.h"
 #include "control/features/door/haproxy/certs.h"
 #include "control/features/door/haproxy/clients.h"
+#include "control/features/door/haproxy/handshakes.h"
 #include "control/features/door/haproxy/routes.h"
 #include "control/model/routes/setup.h"
 #include "dataplane/state/bans.h"
@@ -40,8 +41,10 @@ static void clear_routes(struct door_want *w)
 	map_free_values(&w->roots);
 	w->roots = (struct map){ 0 };
 	smap_clear(&w->guards);
+	map_free_values(&w->handshakes);
+	w->handshakes = (struct map){ 0 };
 	w->header_room = 0;
-	w->passthrough = w->options = false;
+	w->passthrough = w->options = w->asks_clients = false;
 	free(TAKE(w->problem));
 }
 
@@ -54,6 +57,8 @@ static void clear_certs(struct door_want *w)
 void door_want_update(struct door_want *w, const struct door_state *s, unsigned changed, const struct door_node *node,
                       const struct map *refused)
 {
+	char before[DOOR_MARK_MAX], after[DOOR_MARK_MAX];
+	door_handshakes_mark(w, before);
 	clear_routes(w);
 	w->header_bytes = md_door_header_bytes(s->settings.setup);
 	door_clients_plan(w, s->settings.setup);
@@ -61,7 +66,8 @@ void door_want_update(struct door_want *w, const struct door_state *s, unsigned 
 	door_routes_plan(w, s, node);
 	if ((changed & DOOR_CHANGED_BANS) || !w->bans.mark[0])
 		plan_bans(&w->bans, s);
-	if (changed & DOOR_CHANGED_CERTS) {
+	door_handshakes_mark(w, after);
+	if ((changed & DOOR_CHANGED_CERTS) || !streq(before, after)) {
 		clear_certs(w);
 		door_certs_plan(w, s, refused);
 	}

@@ -44,7 +44,7 @@ struct door_backend {
 
 struct door_pem {
 	char *file;  /* below the working directory; another one when the filter changes */
-	char *names; /* the SNI filter of its line in the crt-list */
+	char *names; /* the options and the SNI filter of its line in the crt-list */
 	char *host;  /* the first of them, for messages */
 	struct door_text pem;
 };
@@ -67,7 +67,9 @@ struct door_want {
 	bool options;        /* some route has any */
 	size_t header_room;  /* bytes; the most that a route's options add to a message, beyond HAProxy's own reserve */
 	struct map sections; /* name -> text of a table or a list of users that the rules of backends name */
-	struct map roots;    /* file -> text of the certificates that the words of servers name */
+	struct map roots;    /* file -> text of the certificates that servers and the crt-list trust */
+	struct map handshakes; /* host -> what control/features/door/haproxy/handshakes.h knows about it */
+	bool asks_clients;     /* some route needs a client certificate */
 	struct str_map guards; /* a host, and a backend of a protected route on it; hosts repeat */
 };
 

@@ -74,8 +74,8 @@ static void add_logins(struct route_calls *out, enum route_call_kind kind, const
 static bool keeps_clients_out(const struct str_map *labels)
 {
 	return md_http_any_has(labels, DOOR_AUTH_BASIC) || md_http_any_has(labels, DOOR_AUTH_FORWARD) ||
-	       md_http_any_has(labels, "sources") || smap_get(labels, "mesh.publish.sources") ||
-	       smap_get(labels, MD_LABEL_ADDRESSES);
+	       md_http_any_has(labels, DOOR_AUTH_CLIENT) || md_http_any_has(labels, "sources") ||
+	       smap_get(labels, "mesh.publish.sources") || smap_get(labels, MD_LABEL_ADDRESSES);
 }
 
 /* The tasks of a pod share their ports. Two services that both guess get the same one, which harms if one is protected. */

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Routes from a request to a node's state: admission, orchestrator and dispatcher over one store. */
+#include "control/features/door/level.h"
+#include "control/features/door/x509/authority.h"
 #include "tests/unit/control/features/door/routes_world.h"
 
 static void a_name_reaches_the_nodes_that_know_the_door(void **state)
@@ -574,6 +576,52 @@ static void tls_to_tasks_needs_its_level_and_its_root(void **state)
 	        "it has no certificate");
 }
 
+/* Gives the secret "staff" a new root certificate, and returns that. The caller frees it. */
+static char *new_root(void)
+{
+	struct bytes authority = { 0 };
+	assert_int_equal(authority_make("staff", w.now, &authority, NULL), 0);
+	char *root = authority_root(&authority);
+	authority_wipe(&authority);
+	set_staff(root);
+	return root;
+}
+
+static void upgrade_all(void)
+{
+	set_level(DOOR_HANDSHAKES_LEVEL);
+	connect_node("n1", DOOR_HANDSHAKES_LEVEL);
+}
+
+#define CLIENTS " mesh.http.auth.client=staff"
+
+static void the_authority_of_clients_follows_its_secret(void **state)
+{
+	(void)state;
+	set_level(DOOR_HANDSHAKES_LEVEL);
+	connect_node("n1", DOOR_HANDSHAKES_LEVEL - 1);
+	REFUSED(try_create("shop", SHOP CLIENTS, NULL), "auth.client: node n1 runs a version");
+	REFUSED(try_create("shop", SHOP " mesh.http.timeout=1h", NULL), "timeout: node n1 runs a version");
+	upgrade_all();
+	REFUSED(try_create("shop", SHOP CLIENTS, NULL), "secret staff not found");
+	free(new_root());
+	REFUSED(try_create("shop", SHOP CLIENTS " mesh.http.tls=off", NULL), "no client can show");
+	REFUSED(try_create("shop", SHOP CLIENTS " mesh.http.routes.a.host=*.test mesh.http.routes.a.auth.client=other",
+	                   NULL),
+	        "a name has one authority");
+
+	CREATE("shop", SHOP CLIENTS
+	       " mesh.http.routes.a.path=/a mesh.http.routes.b.path=/b mesh.http.routes.b.auth.client=none");
+	CLEAN_FREE char *root = new_root();
+	assert_string_equal(route("shop")->routes.v[1].authority, root);
+	assert_null(route("shop")->routes.v[2].authority);
+	REFUSED(try_create("open", "mesh.http.host=open.test mesh.split=shop=1", NULL), "would lead past it");
+
+	set_staff(NULL);
+	assert_null(route("shop")->routes.v[0].authority);
+	assert_int_equal(listed_state("shop"), ROUTE_CLOSED);
+}
+
 static int try_setup(uint32_t header_bytes)
 {
 	struct store_tx *tx = store_tx_new(w.s, w.now);
@@ -633,6 +681,7 @@ int main(void)
 		TEST(a_login_service_must_have_the_port_that_a_route_asks),
 		TEST(a_costly_expression_is_refused_unless_the_service_has_it),
 		TEST(tls_to_tasks_needs_its_level_and_its_root),
+		TEST(the_authority_of_clients_follows_its_secret),
 		TEST(no_node_ignores_the_settings_in_silence),
 		TEST(a_thousand_names_and_one_change),
 	};
