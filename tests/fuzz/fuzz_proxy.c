@@ -6,6 +6,7 @@
 #include <stdint.h>
 #include <stdlib.h>
 
+#include "control/features/door/haproxy/checks.h"
 #include "control/features/door/haproxy/config.h"
 #include "control/features/door/haproxy/plan.h"
 #include "control/model/json.h"
@@ -38,7 +39,7 @@ static void check_names(const struct str_list *names)
 static void check_commands(const struct door_plan *plan)
 {
 	for (size_t i = 0; i < plan->commands.len; i++) {
-		const char *text = plan->commands.data[i].text, *rest = text + strspn(text, WORD " /:=@?*|");
+		const char *text = plan->commands.data[i].text, *rest = text + strspn(text, WORD " /:=@?*|()[]");
 		if (strstr(text, "\n\n") || (*rest && strncmp(rest, "<<\n", 3) != 0))
 			abort();
 	}
@@ -67,9 +68,16 @@ static void check_backends(struct door_want *w)
 	}
 	door_config_backends(w, &text);
 	const char *s = buf_str(&text);
-	if (s[strspn(s, WORD " \t\n:#/%[](){}")])
+	if (s[strspn(s, WORD " \t\n:#/%[](){}^")])
 		abort();
 	buf_fini(&text);
+}
+
+static void on_passed(void *arg, const char *task, uint32_t port)
+{
+	(void)arg;
+	if (!mesh_id_valid(task) || !port)
+		abort();
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
@@ -103,6 +111,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 	const char *config = map_get(&have.marks, DOOR_MARK_CONFIG);
 	door_plan(&want, config ? config : "", NULL, &have, &plan);
 	door_plan_idle((const char *)p, n, &plan);
+	door_checks_parse(&want, (const char *)p, n, on_passed, NULL);
 	map_put(&want.clients, "=client/closed/", NULL);
 	door_plan_forbidden(&want, &have, (const char *)p, n, &plan);
 	check_commands(&plan);

@@ -1,16 +1,20 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Client certificates, names without HTTP/2, and time limits, on a real HAProxy. support/bare_proxy.py has the picture."""
+"""Handshakes with clients and with tasks, and time limits, on a real HAProxy. support/bare_proxy.py has the picture;
+the last test has a whole cluster."""
 import asyncio
+import contextlib
+import socketserver
 import ssl
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 import pytest
-from bare_proxy import CLIENT, NODE, Client, Proxy, Reply, client_tls
+from bare_proxy import CLIENT, NODE, PORT, TCP_WMEM, Client, Proxy, Reply, Task, client_tls, id_of
+from door import Door
 from http_wire import Http2, Stream, value
 from machines import Network
-from meshlab import run
+from meshlab import IMAGE, run, wait_for
 
 KEY = ["-nodes", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256"]
 ANN = "CN=ann|\\C3\\A4,O=Shop\\, Inc."
@@ -27,7 +31,7 @@ def p(network: Network, tmp_path: Path) -> Iterator[Proxy]:
 def serve(p: Proxy, service: str, host: str, *routes: dict[str, Any]) -> None:
     """Each route has fields of struct door_route; its other keys are options."""
     p.route(service, host, tasks=int(service not in p.routes))
-    outer, fields = p.routes[service], {"paths", "authority"}
+    outer, fields = p.routes[service], {"paths", "authority", "roots", "earlier", "checks", "protocol", "port"}
     outer["routes"] = [{**outer, **{k: r[k] for k in fields & set(r)}, "options": {k: r[k] for k in r if k not in fields}} for r in routes]
     if host not in p.certs:
         p.certify(host)
@@ -138,3 +142,90 @@ def test_time_limits_of_a_route(p: Proxy) -> None:
     lasting, brief = p.connect("web.test").websocket(), p.connect("chat.test").websocket()
     assert p.ask("web.test", "/hold").status == 504
     assert brief.sock.recv(1) == b"" and lasting.echoes()
+
+
+def task_with_tls(p: Proxy, host: str) -> tuple[Task, dict[str, str]]:
+    """A task of web with a new certificate, and a route that trusts it."""
+    p.certify(host)
+    pem = p.certs.pop(host)
+    (p.dir / "task.pem").write_text(pem)
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(p.dir / "task.pem")
+    return p.task("web", context), {"backend.tls": "verify", "backend.tls.root": "root", "roots": pem[:pem.index("-----BEGIN PRIVATE")]}
+
+
+def earlier(t: Task, route: dict[str, str]) -> dict[str, Any]:
+    return {"tasks": [id_of(t.name)], "roots": route.get("roots"), "options": {k: v for k, v in route.items() if k != "roots"}}
+
+
+def test_each_task_is_called_in_its_own_way(p: Proxy) -> None:
+    def answering() -> set[str | int]:
+        return {p.ask("web.test").by for _ in range(6)}
+
+    plain, = p.route("web", "web.test")
+    (first, old), (second, new) = task_with_tls(p, "web.test"), task_with_tls(p, "web.test")
+    serve(p, "web", "web.test", {**new, "earlier": [earlier(plain, {}), earlier(first, old)]})
+    p.apply()
+    assert answering() == {"web.1", "web.2", "web.3"}
+
+    second.state = "gone"
+    serve(p, "web", "web.test", {"protocol": "h2c", "port": PORT + 1, "earlier": [earlier(plain, {}), earlier(first, {k: v for k, v in old.items() if k != "roots"})]})
+    p.apply()
+    assert answering() == {"web.1"} and first.requests == 2, "a task whose roots are gone is not called without them"
+
+    p.route("web", "web.test", tasks=0, earlier=[earlier(first, old)])
+    p.apply()
+    assert answering() == {"web.1", "web.2"}
+
+
+class Settings(socketserver.BaseRequestHandler):
+    """Begins like a server of HTTP/2."""
+
+    def handle(self) -> None:
+        with contextlib.suppress(OSError):
+            self.request.recv(100)
+            self.request.sendall(bytes.fromhex("000000040000000000"))
+            self.request.recv(100)
+
+
+def test_handshakes_with_new_tasks(p: Proxy) -> None:
+    def passed() -> set[str]:
+        """The tasks that pass, once each check has ended."""
+        def results() -> list[list[str]]:
+            rows = [line.split() for line in p.runtime("show servers state").splitlines() if " check-" in line]
+            return rows if all(row[11] != "0" for row in rows if row[6] == "0") else []
+
+        return {t.name for t in p.tasks for row in wait_for(results) if row[3].startswith(id_of(t.name)) and (row[6], row[11]) == ("0", "3")}
+
+    plain, = p.route("web", "web.test")
+    (misnamed, other), (right, route), _ = task_with_tls(p, "other.test"), task_with_tls(p, "web.test"), task_with_tls(p, "web.test")
+    route["roots"] += other["roots"]
+    checks = [{"task": id_of(t.name), "port": PORT} for t in p.tasks]
+    serve(p, "web", "web.test", route)
+    p.apply()
+    serve(p, "web", "web.test", {**route, "checks": checks})
+    assert p.apply() == 0
+    p.follow(f"checked {id_of(right.name)} {PORT}")
+    assert passed() == {right.name}
+    serve(p, "web", "web.test", {**route, "backend.tls.name": "other.test", "checks": checks})
+    p.apply()
+    assert passed() == {misnamed.name} and not any(t.requests for t in p.tasks)
+
+    h2 = p.task("web")
+    h2.RequestHandlerClass = Settings
+    serve(p, "web", "web.test", {"protocol": "h2c", "checks": [{"task": id_of(t.name), "port": PORT} for t in (plain, h2)]})
+    p.apply()
+    p.follow(f"checked {id_of(h2.name)} {PORT}")
+    assert passed() == {h2.name}
+
+
+def test_an_update_goes_on_after_the_handshake(door: Door) -> None:
+    lab = door.lab
+    script = r"printf '\0\0\0\4\0\0\0\0\0' >/tmp/settings; exec nc -ll -p 8000 -e sh -c 'cat /tmp/settings; cat >/dev/null'"
+    lab.create("--name", "calls", "--stop-signal", "KILL", "--update-monitor", "1s", "-l", "mesh.http.host=calls.test", "-l", "mesh.http.protocol=h2c",
+               IMAGE, "sh", "-c", script)
+    pids = [wait_for(lambda k=k: door.pid(k)) for k in lab.nodes]
+    lab.meshctl(1, "service", "update", "--force", "calls")
+    assert any(" check-" in door.runtime(k, "show servers state") for k in lab.nodes)
+    assert run("nsenter", "-t", str(pids[0]), "-n", "cat", "/proc/sys/net/ipv4/tcp_wmem").stdout.split() == TCP_WMEM.split()
+    lab.meshctl(1, "service", "rm", "calls")

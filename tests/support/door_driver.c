@@ -2,7 +2,8 @@
 /*
  * control/features/door/haproxy/proxy_uv.h without a daemon, for tests/support/bare_proxy.py.
  *   door_driver DIRECTORY
- * Each line of the input is a struct order as JSON. Each callback prints a line: "reload", "applied N", "problem TEXT".
+ * Each line of the input is a struct order as JSON. Each callback prints a line: "reload", "applied N", "problem TEXT",
+ * "checked TASK PORT".
  */
 #include <signal.h>
 #include <stdio.h>
@@ -47,6 +48,12 @@ static void on_problem(void *arg, const char *text)
 {
 	(void)arg;
 	printf("problem %.*s\n", text ? (int)strcspn(text, "\n") : 0, text ? text : "");
+}
+
+static void on_checked(void *arg, const char *task, uint32_t port)
+{
+	(void)arg;
+	printf("checked %s %u\n", task, port);
 }
 
 static void obey(const struct order *o)
@@ -101,7 +108,8 @@ int main(int argc, char **argv)
 		return 2;
 	signal(SIGPIPE, SIG_IGN);
 	setlinebuf(stdout);
-	proxy = door_proxy_new(&(struct door_proxy_opts){ loop, argv[1], on_reload, on_applied, on_problem, NULL });
+	proxy = door_proxy_new(
+		&(struct door_proxy_opts){ loop, argv[1], on_reload, on_applied, on_problem, NULL, on_checked });
 	uv_run(loop, UV_RUN_DEFAULT);
 	door_state_fini(&state);
 	map_fini(&silent);

@@ -346,6 +346,15 @@ void agent_ingress_ports(struct agent *a, const char *task, const char *ports)
 		atask_report(t);
 }
 
+void agent_ingress_note(struct agent *a, const char *task, const char *word)
+{
+	const struct atask *t = map_get(&a->tasks, task);
+	const char *ports = t ? t->rec.task.status.ingress_ports : NULL;
+	CLEAN_FREE char *more = ports ? xasprintf("%s %s", ports, word) : NULL;
+	if (more && !strstr(ports, more + strlen(ports)))
+		agent_ingress_ports(a, task, more);
+}
+
 /* Open ports that the status has already are left out, so a task that is well causes no write. */
 void agent_port_faults(struct agent *a, const char *task, const struct dp_port_state *ports)
 {

@@ -30,6 +30,8 @@ void agent_network_attached(struct agent *a, const char *task, int code, const c
 void agent_listening(struct agent *a, const char *task, bool serves, bool late, const char *silent,
                      const struct dp_listeners *listens);
 void agent_ingress_ports(struct agent *a, const char *task, const char *ports);
+/* Adds a word to these ports, until they change. */
+void agent_ingress_note(struct agent *a, const char *task, const char *word);
 /* ports: as in DP_PORT_FAULTS. */
 void agent_port_faults(struct agent *a, const char *task, const struct dp_port_state *ports);
 void agent_flows_ended(struct agent *a, const char *task);

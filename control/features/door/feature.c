@@ -11,6 +11,8 @@
 #include "control/features/door/marks.h"
 #include "control/features/door/objects.h"
 #include "control/features/door/proxies.h"
+#include "control/features/door/routes/checks.h"
+#include "control/features/door/earlier.h"
 #include "control/features/door/routes/port.h"
 #include "control/manager/orchestrator/tasks.h"
 #include "control/model/labels/labels.h"
@@ -86,8 +88,22 @@ static void extend_endpoint(const struct store *s, const struct md_task *t, stru
 	if (svc && md_behind_door(&svc->spec.labels))
 		o->http_port = route_task_port(s, svc, t);
 	/* While an update waits for this task, the old ones get its requests. */
-	if (t->earlier_http_port && !t->known && !route_task_accepts(t, o->http_port))
+	if (!t->earlier_http_port || t->known)
+		return;
+	CLEAN_FREE char *unchecked = svc ? route_task_unchecked(s, svc, t) : NULL;
+	if (unchecked || !route_task_accepts(t, o->http_port))
 		o->http_port = 0;
+}
+
+static char *unreached(const struct store *s, const struct md_service *svc, const struct md_task *t)
+{
+	char *why = route_task_unreached(s, svc, t);
+	return why ? why : route_task_unchecked(s, svc, t);
+}
+
+static bool uses_secret(const struct store *s, const struct md_service *svc, const char *secret)
+{
+	return own_is_used(s, svc, secret) || route_earlier_use_secret(s, svc, secret);
 }
 
 static uint32_t proxied_port(const struct store *s, const struct md_service *svc)
@@ -125,12 +141,12 @@ const struct feature door_feature = {
 	.on_event = proxies_on_event,
 	.step = proxies_step,
 	.new_task = new_task,
-	.unreached = route_task_unreached,
+	.unreached = unreached,
 	.kinds = door_kinds,
 	.mark = door_mark_objects,
 	.extend_service = extend_service,
 	.extend_endpoint = extend_endpoint,
-	.uses_secret = own_is_used,
+	.uses_secret = uses_secret,
 	.check_secret_removal = certs_check_removal,
 	.proxied_port = proxied_port,
 	.prom = prom,

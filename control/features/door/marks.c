@@ -4,6 +4,8 @@
 #include "base/spec/routes/further.h"
 #include "base/spec/routes/options.h"
 #include "control/features/door/routes/calls.h"
+#include "control/features/door/routes/checks.h"
+#include "control/features/door/earlier.h"
 #include "control/features/door/routes/clash.h"
 #include "control/manager/feature/feature.h"
 #include "control/model/routes/certificate.h"
@@ -93,6 +95,28 @@ static bool listen_alike(const struct md_task_status *a, const struct md_task_st
 	return a->listens.n == b->listens.n;
 }
 
+/* A route names the tasks of its service that it calls in an earlier way, and those that it checks. */
+static void mark_calls(struct disp *d, const struct md_task *t)
+{
+	const struct md_service *svc = store_get(disp_store(d), STORE_SERVICE, t->service.s);
+	if (svc && md_has_names(&svc->spec.labels) && (route_checks_due(svc) || route_task_is_earlier(svc, t)))
+		disp_mark(d, 'R', svc->meta.id, NULL);
+}
+
+/* Whether a node checks its tasks depends on its proxy. */
+static void mark_checks(struct disp *d, const struct md_node *old, const struct md_node *new)
+{
+	if (!old || !new ||
+	    (old->description.level == new->description.level &&streq(old->proxy_addr, new->proxy_addr) &&
+	     streq(old->description.proxy_problem, new->description.proxy_problem)))
+		return;
+	STORE_EACH(disp_store(d), STORE_SERVICE, struct md_service, svc)
+		if (route_checks_due(svc)) {
+			disp_mark(d, 'R', svc->meta.id, NULL);
+			mark_ingress_endpoints(d, svc);
+		}
+}
+
 /* A route has the port of a target's newest task, if the target can sleep or has rules for ports. */
 static void task_event(struct disp *d, const struct md_task *old, const struct md_task *new)
 {
@@ -164,10 +188,12 @@ void door_mark_objects(struct disp *d, const struct store_event *ev)
 		break;
 	case STORE_TASK:
 		task_event(d, ev->old, ev->new);
+		mark_calls(d, o);
 		break;
 	case STORE_NODE:
 		mark_proxy(d, ev->old);
 		mark_proxy(d, ev->new);
+		mark_checks(d, ev->old, ev->new);
 		break;
 	case STORE_CLUSTER:
 		mark_setup(d, ev->old);

@@ -6,6 +6,8 @@
 #include "control/features/door/certs/stored.h"
 #include "control/features/door/roots.h"
 #include "control/features/door/routes/clash.h"
+#include "control/features/door/routes/checks.h"
+#include "control/features/door/earlier.h"
 #include "control/features/door/routes/port.h"
 #include "control/features/door/setup.h"
 #include "control/manager/feature/feature.h"
@@ -128,6 +130,13 @@ static void put_route(const struct store *s, const struct md_service *svc, const
 	put_rules(s, svc, l, r);
 }
 
+static void put_calls(const struct store *s, const struct md_service *svc, const struct md_http *h,
+                      struct door_route *r)
+{
+	route_put_earlier(s, svc, h, r);
+	route_put_checks(s, svc, h, r);
+}
+
 static void put_inner_routes(const struct store *s, const struct md_service *svc, const struct md_labels *l,
                              struct door_route *outer)
 {
@@ -138,6 +147,7 @@ static void put_inner_routes(const struct store *s, const struct md_service *svc
 		put_route(s, svc, l, h, r);
 		smap_set_all(&r->options, &h->options);
 		put_auth(s, svc, h, r);
+		put_calls(s, svc, h, r);
 		if (roots_of_route(s, &svc->spec.labels, h, &r->roots, NULL))
 			free(TAKE(r->roots));
 		for (size_t i = 0; i < r->hosts.n; i++)
@@ -157,6 +167,8 @@ struct door_route *door_route_of(const struct store *s, const struct md_service 
 		put_route(s, svc, &l, &l.http, r);
 		if (md_http_first_option(&svc->spec.labels))
 			put_inner_routes(s, svc, &l, r);
+		else
+			put_calls(s, svc, &l.http, r);
 	}
 	md_labels_fini(&l);
 	if (!r->hosts.n || !r->targets.n)

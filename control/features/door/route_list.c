@@ -71,9 +71,9 @@ static bool serves_on_ingress(const struct store *s, const struct md_task *t)
 	       md_task_on_ingress(t) && node && !md_node_absent(node);
 }
 
-/* port: the one that the route names; 0: that of each task. Returns a task that lacks it, or NULL. */
-static const struct md_task *count_tasks(const struct store *s, const struct door_target *from, uint32_t port,
-                                         struct route_target *t)
+/* port: the one that the route names; 0: that of each task. Returns a task that lacks it, or NULL. r may be NULL. */
+static const struct md_task *count_tasks(const struct store *s, const struct door_route *r,
+                                         const struct door_target *from, uint32_t port, struct route_target *t)
 {
 	const struct md_service *svc = store_get(s, STORE_SERVICE, from->service.s);
 	const struct md_task *portless = NULL;
@@ -87,7 +87,11 @@ static const struct md_task *count_tasks(const struct store *s, const struct doo
 	for (size_t i = 0; i < l.n; i++) {
 		if (!serves_on_ingress(s, l.v[i]))
 			continue;
-		if (route_task_accepts(l.v[i], port ? port : route_task_port(s, svc, l.v[i]))) {
+		uint32_t own = port;
+		for (size_t k = 0; r && k < r->earlier.n; k++)
+			if (strs_has(&r->earlier.v[k].tasks, ((const struct md_task *)l.v[i])->meta.id))
+				own = r->earlier.v[k].port;
+		if (route_task_accepts(l.v[i], own ? own : route_task_port(s, svc, l.v[i]))) {
 			t->tasks++;
 			continue;
 		}
@@ -102,7 +106,7 @@ static char *put_target(const struct store *s, const struct door_route *r, const
                         struct route_row *row)
 {
 	struct route_target *t = LIST_ADD(&row->targets);
-	const struct md_task *portless = count_tasks(s, from, r->port, t);
+	const struct md_task *portless = count_tasks(s, r, from, r->port, t);
 	for (size_t i = 0; i < r->rules.n; i++)
 		t->by_rule |= ID_EQ(r->rules.v[i].service, from->service);
 	if (!portless)
@@ -122,7 +126,7 @@ static char *put_login(const struct store *s, const struct door_route *r, struct
 		return NULL;
 
 	struct route_target *t = row->login = XNEW(struct route_target);
-	const struct md_task *portless = count_tasks(s, r->auth, url.port, t);
+	const struct md_task *portless = count_tasks(s, NULL, r->auth, url.port, t);
 	const struct md_service *login = store_get(s, STORE_SERVICE, t->service.s);
 	if (smap_get(&login->spec.labels, MD_LABEL_HTTP DOOR_BACKEND_TLS) && t->port == route_service_port(s, login))
 		return xasprintf(

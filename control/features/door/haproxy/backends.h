@@ -19,7 +19,15 @@ enum door_fitness {
  * Adds the backends of one target of a route, whose service must be a valid id. stem gets their name without ".http",
  * ".h2c" or ".tls". rules: as in struct door_backend.
  */
-enum door_fitness door_backends_add(struct map *backends, const struct door_state *s, const struct door_node *node,
+enum door_fitness door_backends_add(struct door_want *w, const struct door_state *s, const struct door_node *node,
                                     const struct door_route *r, const struct door_target *t, const char *rules,
                                     char stem[DOOR_NAME_MAX]);
+/* Do all of its tasks get HTTP/2? Then it has no backend ".http". */
+bool door_route_is_h2c(const struct door_route *r);
+/* Gives a server its name, address, port and id. who: a task's id. False: the address or the port is not valid. */
+bool door_server_place(const char *who, const char *addr, uint32_t port, struct door_server *out);
+/* Appends to its name what tells it from a server at the same place that is called in another way. */
+void door_server_mark(struct door_server *s);
+/* Takes the words, which may be NULL, and returns a copy that lasts as long as w's backends. */
+const char *door_tls_words_keep(struct door_want *w, char *words);
 void door_backends_fini(struct map *backends);

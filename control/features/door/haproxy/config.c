@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/door/haproxy/config.h"
 
+#include "control/features/door/haproxy/checks.h"
 #include "control/features/door/haproxy/choices.h"
 #include "control/features/door/haproxy/clients.h"
 #include "control/features/door/haproxy/handshakes.h"
@@ -453,22 +454,50 @@ void door_config_head(const struct door_want *w, unsigned cpus, struct buf *out)
 }
 
 /* A hash of clients spreads evenly only over servers with some weight. */
-void door_config_server(const struct door_backend *b, const struct door_server *s, struct buf *out)
+static void put_request_words(const struct door_backend *b, const struct door_server *s, struct buf *out)
 {
-	buf_printf(out, "%s:%u id %u%s", s->addr, s->port, s->id, b->affinity_s ? " weight 16" : "");
+	bool h2 = b->mode == DOOR_MODE_H2C || s->h2;
+	buf_printf(out, " id %u%s", s->id, b->affinity_s ? " weight 16" : "");
 	if (b->mode != DOOR_MODE_TLS)
 		buf_puts(out, " pool-max-conn -1 pool-purge-delay 1s");
-	if (b->mode == DOOR_MODE_H2C)
+	if (h2)
 		buf_puts(out, " proto h2 ws h1");
-	if (b->tls)
-		buf_printf(out, " %s alpn %s", b->tls, b->mode == DOOR_MODE_H2C ? "h2" : "http/1.1");
-	if (b->proxy_protocol)
-		buf_puts(out, b->proxy_protocol == DOOR_PROXY_V1 ? " send-proxy" : " send-proxy-v2");
+	if (s->tls)
+		buf_printf(out, " %s alpn %s", s->tls, h2 ? "h2" : "http/1.1");
+}
+
+static void put_check_words(const struct door_backend *b, const struct door_server *s, struct buf *out)
+{
+	buf_printf(out, " check inter 2s%s", s->proxy_protocol ? " check-send-proxy" : "");
+	if (s->tls)
+		buf_printf(out, " %s check-alpn %s", s->tls, b->mode == DOOR_MODE_CHECK_H2 ? "h2" : "http/1.1");
+}
+
+void door_config_server(const struct door_backend *b, const struct door_server *s, struct buf *out)
+{
+	buf_printf(out, "%s:%u", s->addr, s->port);
+	if (door_mode_checks(b->mode))
+		put_check_words(b, s, out);
+	else
+		put_request_words(b, s, out);
+	if (s->proxy_protocol)
+		buf_puts(out, s->proxy_protocol == DOOR_PROXY_V1 ? " send-proxy" : " send-proxy-v2");
+}
+
+/* A server of HTTP/2 answers the preface and an empty frame SETTINGS with a frame of that type. */
+static void put_preface_check(struct buf *out)
+{
+	rule(out, "option", "tcp-check");
+	rule(out, "tcp-check send-binary", "505249202A20485454502F322E300D0A0D0A534D0D0A0D0A000000040000000000");
+	rule(out, "tcp-check expect", "min-recv 9 rbinary ^......040000000000");
 }
 
 static void put_backend(struct buf *out, const struct door_backend *b)
 {
-	buf_printf(out, "\nbackend %s from %s\n", b->name, b->mode == DOOR_MODE_TLS ? "streams" : "tasks");
+	buf_printf(out, "\nbackend %s from %s\n", b->name,
+	           b->mode == DOOR_MODE_TLS || door_mode_checks(b->mode) ? "streams" : "tasks");
+	if (b->mode == DOOR_MODE_CHECK_H2)
+		put_preface_check(out);
 	if (b->mode == DOOR_MODE_H2C) /* a client that reads slowly would hold up the others on its connection */
 		rule(out, "http-reuse", "safe");
 	if (b->mode == DOOR_MODE_ACME) /* a task without port 80 may answer the challenge over TLS */

@@ -393,23 +393,23 @@ void door_options_add_roots(struct map *roots, const char *pem)
 }
 
 /* HAProxy checks the certificate for the name that it sends. */
-char *door_options_tls(const struct door_route *r)
+char *door_options_tls(const struct str_map *options, const char *roots)
 {
-	const char *mode = smap_get(&r->options, DOOR_BACKEND_TLS), *name = smap_get(&r->options, DOOR_BACKEND_NAME);
-	if (!mode || door_options_check(NULL, &r->options, NULL))
+	const char *mode = smap_get(options, DOOR_BACKEND_TLS), *name = smap_get(options, DOOR_BACKEND_NAME);
+	if (!mode || door_options_check(NULL, options, NULL))
 		return NULL;
 
 	CLEAN_FREE char *sni = name ? xasprintf("str(%s)", name) : xstrdup("var(txn.host)");
 	if (streq(mode, "insecure"))
 		return xasprintf("ssl verify none sni %s", sni);
-	CLEAN_FREE char *file = r->roots ? roots_file(r->roots) : NULL;
+	CLEAN_FREE char *file = roots ? roots_file(roots) : NULL;
 	return file ? xasprintf("ssl verify required ca-file %s sni %s", file, sni) : NULL;
 }
 
 /* The comment gives the backends another name when the words of their servers change. */
 static void put_tls(const struct door_options_of *o, struct buf *out)
 {
-	CLEAN_FREE char *words = door_options_tls(o->route);
+	CLEAN_FREE char *words = door_options_tls(&o->route->options, o->route->roots);
 	if (words)
 		buf_printf(out, "\t# %s\n", words);
 	else if (option(o, DOOR_BACKEND_TLS))

@@ -26,8 +26,8 @@ struct door_options_of {
 };
 /* Appends the lines. They differ whenever the route's protection does. */
 void door_options_plan(const struct door_options_of *o, struct buf *out);
-/* For struct door_backend. The options need not be valid. The caller frees. */
-char *door_options_tls(const struct door_route *r);
+/* The words of a server for TLS; NULL: it has none, or the options are not valid, or roots are missing. The caller frees. */
+char *door_options_tls(const struct str_map *options, const char *roots);
 /* Adds the file of these certificates to the roots of a struct door_want. pem may be NULL. */
 void door_options_add_roots(struct map *roots, const char *pem);
 /* For struct door_want. */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/door/haproxy/plan.h"
 
+#include "control/features/door/haproxy/checks.h"
 #include "control/features/door/haproxy/clients.h"
 #include "control/features/door/haproxy/config.h"
 #include "control/features/door/haproxy/layout.h"
@@ -45,6 +46,8 @@ static void add_servers(struct door_plan *p, const char *name, const struct door
 		}
 		if (!old || !old->ready)
 			COMMAND(p, NULL, "set server %s/%s state ready", name, s->name);
+		if (!old && door_mode_checks(b->mode))
+			COMMAND(p, NULL, "enable health %s/%s", name, s->name);
 	}
 }
 

@@ -6,6 +6,7 @@
 #include "control/features/door/haproxy/proxy_uv.h"
 
 #include "base/os/log.h"
+#include "control/features/door/haproxy/checks.h"
 #include "control/features/door/haproxy/files.h"
 #include "control/features/door/haproxy/runtime_uv.h"
 
@@ -18,7 +19,7 @@ enum phase {
 	RESTING,
 	CHANGING,  /* a round talks to the process */
 	RELOADING, /* the owner starts a process */
-	SWEEPING,  /* connections that should have ended are being closed */
+	SWEEPING,  /* connections that should have ended are being closed, and the results of checks are read */
 };
 
 struct door_proxy {
@@ -92,8 +93,15 @@ static void give_up(struct door_proxy *p, const char *why)
 	report(p, why);
 }
 
+static bool has_checks(const struct door_proxy *p)
+{
+	return door_checks_run(&p->want, DOOR_CHECK_BACKEND) || door_checks_run(&p->want, DOOR_CHECK_H2_BACKEND);
+}
+
 static void succeed(struct door_proxy *p)
 {
+	if (has_checks(p))
+		p->sweep_ms = SWEEP_MIN_MS;
 	p->settled = true;
 	p->retry_ms = 0;
 	buf_fini(&p->bans_before.text);
@@ -220,19 +228,23 @@ static void on_swept(void *arg, const struct mesh_err *err, const struct door_co
 {
 	struct door_proxy *p = arg;
 	(void)refused;
-	p->sweep_ms = !err && p->sweep_again ? doubled(p->sweep_ms, SWEEP_MIN_MS, SWEEP_MAX_MS) : 0;
+	p->sweep_ms = (!err && p->sweep_again) || has_checks(p) ? doubled(p->sweep_ms, SWEEP_MIN_MS, SWEEP_MAX_MS) : 0;
 	rest(p, 0);
 }
 
 static void on_connections(void *arg, size_t index, const char *text, size_t n)
 {
 	struct door_proxy *p = arg;
-	if (!index)
+	const char *question = p->plan.commands.data[index].text;
+	if (streq(question, DOOR_ASK_CONNECTIONS)) {
 		p->sweep_again = door_plan_idle(text, n, &p->closings);
-	else if (index == 1)
+	} else if (streq(question, door_questions[DOOR_ASK_MARKS])) {
 		door_have_parse(&p->have, DOOR_ASK_MARKS, text, n);
-	else
+	} else if (streq(question, DOOR_ASK_SESSIONS)) {
 		p->sweep_again |= p->new_policy = door_plan_forbidden(&p->want, &p->have, text, n, &p->closings);
+	} else {
+		door_checks_parse(&p->want, text, n, p->o.checked, p->o.arg);
+	}
 }
 
 static void on_counted(void *arg, const struct mesh_err *err, const struct door_command *refused)
@@ -252,6 +264,10 @@ static void begin_sweep(struct door_proxy *p)
 		door_plan_add(&p->plan, "", xstrdup(door_questions[DOOR_ASK_MARKS]));
 		door_plan_add(&p->plan, "", xstrdup(DOOR_ASK_SESSIONS));
 	}
+	if (door_checks_run(&p->want, DOOR_CHECK_BACKEND))
+		door_plan_add(&p->plan, "", xstrdup(DOOR_ASK_CHECKS));
+	if (door_checks_run(&p->want, DOOR_CHECK_H2_BACKEND))
+		door_plan_add(&p->plan, "", xstrdup(DOOR_ASK_CHECKS_H2));
 	p->runtime = door_runtime_open(p->o.loop, p->files.dir, p);
 	door_runtime_run(p->runtime, &p->plan, (struct door_runtime_calls){ on_connections, on_counted });
 }

@@ -26,6 +26,8 @@ struct door_proxy_opts {
 	/* What keeps the proxy from having all of the state has changed. NULL: nothing does. */
 	void (*problem)(void *arg, const char *text);
 	void *arg;
+	/* A handshake of a struct door_check has succeeded. It is repeated while the state has that check. */
+	void (*checked)(void *arg, const char *task, uint32_t port);
 };
 
 /* Does nothing before the first update, so a process that an earlier daemon left keeps what it has. */

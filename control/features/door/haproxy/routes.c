@@ -7,6 +7,7 @@
 #include "base/os/io.h"
 #include "base/spec/routes/options.h"
 #include "control/features/door/haproxy/backends.h"
+#include "control/features/door/haproxy/checks.h"
 #include "control/features/door/haproxy/choices.h"
 #include "control/features/door/haproxy/handshakes.h"
 #include "control/features/door/haproxy/options.h"
@@ -292,7 +293,7 @@ static void find_auth(struct build *b, char stem[DOOR_NAME_MAX])
 	if (!value || door_auth_url_parse(value, &url, NULL))
 		return;
 	struct door_route call = { .port = url.port, .encrypted = b->route->encrypted };
-	if (door_backends_add(&b->w->backends, b->state, b->node, &call, t, DOOR_AUTH_RULES, stem) == DOOR_STARTING)
+	if (door_backends_add(b->w, b->state, b->node, &call, t, DOOR_AUTH_RULES, stem) == DOOR_STARTING)
 		put(b, "yes", "=wait/%s/", stem);
 }
 
@@ -331,8 +332,8 @@ static bool find_targets(struct build *b)
 		struct target t = { .of = &r->targets.v[i] };
 		if (!mesh_id_valid(t.of->service.s))
 			continue;
-		t.fitness = door_backends_add(&b->w->backends, b->state, b->node, r, t.of,
-		                              rules.len ? buf_str(&rules) : NULL, t.stem);
+		t.fitness =
+			door_backends_add(b->w, b->state, b->node, r, t.of, rules.len ? buf_str(&rules) : NULL, t.stem);
 		if (t.fitness == DOOR_STARTING)
 			put(b, "yes", "=wait/%s/", t.stem);
 		vec_push(&b->targets, t);
@@ -355,16 +356,17 @@ static void put_route(struct build *b)
 		leave_out(b, "a route");
 		return;
 	}
+	door_checks_add(b->w, b->state, b->node, r);
 	const struct target *first = put_shares(b, &shares);
 	bool rules = put_limits(b) || shares > 1 || r->rules.n || first->fitness == DOOR_STARTING;
 	for (size_t i = 0; i < r->rules.n; i++)
 		put_rule(b, i);
-	snprintf(flags, sizeof(flags), "%s%s%s%s", by_tls[r->tls], r->protocol == DOOR_H2C ? "," DOOR_FLAG_H2C : "",
+	snprintf(flags, sizeof(flags), "%s%s%s%s", by_tls[r->tls], door_route_is_h2c(r) ? "," DOOR_FLAG_H2C : "",
 	         rules ? "," DOOR_FLAG_RULES : "", r->affinity_s ? "," DOOR_FLAG_AFFINITY : "");
 	for (size_t i = 0; i < r->hosts.n; i++)
 		if (r->hosts.v[i] && door_host_is_valid(r->hosts.v[i]))
-			put_host(b, r->hosts.v[i], flags, !rules && !r->options.n && r->protocol != DOOR_H2C,
-			         first->stem);
+			put_host(b, r->hosts.v[i], flags,
+			         !rules && !r->options.n && !r->earlier.n && r->protocol != DOOR_H2C, first->stem);
 		else
 			leave_out(b, "a name");
 }

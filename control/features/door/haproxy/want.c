@@ -41,6 +41,8 @@ static void clear_routes(struct door_want *w)
 	map_free_values(&w->roots);
 	w->roots = (struct map){ 0 };
 	smap_clear(&w->guards);
+	map_free_values(&w->tls_words);
+	w->tls_words = (struct map){ 0 };
 	map_free_values(&w->handshakes);
 	w->handshakes = (struct map){ 0 };
 	w->header_room = 0;

@@ -19,15 +19,25 @@ struct door_node {
 	bool encrypts;            /* it can encrypt packets to other nodes */
 };
 
-/* What the proxy speaks to the servers of a backend. The last is HTTP, for the challenges of tasks that end TLS. */
-enum door_mode { DOOR_MODE_HTTP, DOOR_MODE_H2C, DOOR_MODE_TLS, DOOR_MODE_ACME };
+/* What the proxy speaks to the servers of a backend. */
+enum door_mode {
+	DOOR_MODE_HTTP,
+	DOOR_MODE_H2C,
+	DOOR_MODE_TLS,
+	DOOR_MODE_ACME,     /* HTTP, for the challenges of tasks that end TLS */
+	DOOR_MODE_CHECK,    /* only a handshake (control/features/door/haproxy/checks.h) */
+	DOOR_MODE_CHECK_H2, /* the same, and the preface of HTTP/2 */
+};
 
 #define DOOR_NAME_MAX 96 /* of a backend or server, with the NUL */
 struct door_server {
-	char name[DOOR_NAME_MAX]; /* "TASK:ADDRESS:PORT"; "vip" or "none" in place of a task */
+	char name[DOOR_NAME_MAX]; /* "TASK:ADDRESS:PORT"; "vip" or "none" in place of a task. A mark may follow */
 	char addr[IP_ADDR_TEXT_MAX];
 	uint32_t port;
-	uint32_t id; /* the same on every node, so that all hash a client to one task */
+	uint32_t id;        /* the same on every node, so that all hash a client to one task; 0: any */
+	bool h2;            /* it gets HTTP/2 in any backend of HTTP */
+	int proxy_protocol; /* enum door_proxy_protocol */
+	const char *tls;    /* its words for TLS, from the set in struct door_want; NULL: none */
 };
 
 /* The tasks of one service. The name begins with the service's id, and follows from all that a reload must change. */
@@ -36,9 +46,7 @@ struct door_backend {
 	enum door_mode mode;
 	bool sleeps, by_load;
 	uint32_t affinity_s;
-	int proxy_protocol;                     /* enum door_proxy_protocol */
 	char *rules;                            /* lines for the options of its route; NULL: none */
-	char *tls;                              /* the words of its servers for TLS; NULL: none */
 	struct VEC(struct door_server) servers; /* those that take requests; never none */
 };
 
@@ -69,6 +77,7 @@ struct door_want {
 	struct map sections; /* name -> text of a table or a list of users that the rules of backends name */
 	struct map roots;    /* file -> text of the certificates that servers and the crt-list trust */
 	struct map handshakes; /* host -> what control/features/door/haproxy/handshakes.h knows about it */
+	struct map tls_words;  /* a set, for the servers */
 	bool asks_clients;     /* some route needs a client certificate */
 	struct str_map guards; /* a host, and a backend of a protected route on it; hosts repeat */
 };

@@ -14,6 +14,7 @@
 #include "base/os/fs.h"
 #include "base/os/log.h"
 #include "base/core/mem.h"
+#include "control/agent/task/assign.h"
 #include "control/api/http/server.h"
 #include "control/effects/node.h"
 #include "control/features/door/haproxy/proxy_uv.h"
@@ -26,6 +27,7 @@
 #include "control/features/door/node/supervisor.h"
 #include "control/features/door/node/webhooks.h"
 #include "control/features/door/node/verdict.h"
+#include "control/features/door/routes/checks.h"
 #include "dataplane/state/silence.h"
 
 #define LOOK_MS 1000
@@ -189,6 +191,14 @@ static void on_proxy_problem(void *arg, const char *text)
 	set_problem(arg, PROBLEM_STATE, text);
 }
 
+static void on_checked(void *arg, const char *task, uint32_t port)
+{
+	const struct door *d = arg;
+	CLEAN_FREE char *word = xasprintf(DOOR_CHECKED, port);
+	if (*d->env->agent)
+		agent_ingress_note(*d->env->agent, task, word);
+}
+
 static void serve_webhook(void *arg, int fd)
 {
 	const struct door *d = arg;
@@ -216,6 +226,7 @@ static void open_proxy(struct door *d)
 		                           .reload = on_reload,
 		                           .applied = on_proxy_applied,
 		                           .problem = on_proxy_problem,
+		                           .checked = on_checked,
 		                           .arg = d };
 	d->proxy = door_proxy_new(&o);
 	update_proxy(d, DOOR_CHANGED_ALL);

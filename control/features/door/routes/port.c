@@ -21,8 +21,7 @@ static bool runs_spec(const struct md_task *t, const struct md_service_spec *spe
 	return sch_equal(&md_container_spec_schema, &c, t->spec.container);
 }
 
-/* The newest labels that the service had together with this task's program. */
-static const struct str_map *labels_of(const struct md_service *svc, const struct md_task *t)
+const struct str_map *route_task_labels(const struct md_service *svc, const struct md_task *t)
 {
 	if (runs_spec(t, &svc->spec, &svc->spec_version))
 		return &svc->spec.labels;
@@ -61,7 +60,7 @@ bool route_task_accepts(const struct md_task *t, uint32_t port)
 void route_task_calls(const struct store *s, const struct md_service *svc, const struct md_task *t,
                       struct route_calls *out)
 {
-	route_calls_of(s, svc, labels_of(svc, t), out);
+	route_calls_of(s, svc, route_task_labels(svc, t), out);
 }
 
 static uint32_t guessed_port(const struct md_task *t, const struct route_calls *calls, uint32_t usual)
@@ -91,7 +90,7 @@ static uint32_t guessed_port(const struct md_task *t, const struct route_calls *
 uint32_t route_task_port(const struct store *s, const struct md_service *svc, const struct md_task *t)
 {
 	CLEAN_VEC struct route_calls calls = { 0 };
-	const struct str_map *now = &svc->spec.labels, *own = labels_of(svc, t);
+	const struct str_map *now = &svc->spec.labels, *own = route_task_labels(svc, t);
 	if (md_http_port(own))
 		return md_http_port(own);
 

@@ -4,6 +4,8 @@
 
 #include "control/features/door/routes/calls.h"
 
+/* The newest labels that the service had together with this task's program. */
+const struct str_map *route_task_labels(const struct md_service *svc, const struct md_task *t);
 /* The table for one task. A task that an update will replace keeps to the labels that it had. */
 void route_task_calls(const struct store *s, const struct md_service *svc, const struct md_task *t,
                       struct route_calls *out);

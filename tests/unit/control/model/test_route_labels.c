@@ -119,7 +119,7 @@ static void mistakes_are_told_with_what_to_do(void **state)
 static void wrong_options_are_refused(void **state)
 {
 	static const char *const rows[][2] = {
-		{ "auth.basci=x", "unknown; similar labels are mesh.http.auth.basic, " },
+		{ "auth.basci=x", "unknown; similar labels are mesh.http.auth.client, " },
 		{ "routes.Admin.path=/a", "write mesh.http.routes.NAME.KEY" },
 		{ "routes.a.routes.b.path=/a", "label mesh.http.routes.a.routes.b.path: unknown" },
 		{ "routes.a.port=x", "label mesh.http.routes.a.port: 'x' is neither" },

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "control/features/door/haproxy/layout.h"
+#include "control/features/door/haproxy/checks.h"
 #include "control/features/door/haproxy/plan.h"
 #include "control/features/door/haproxy/routes.h"
 #include "dataplane/state/silence.h"
@@ -61,7 +62,7 @@ static struct door_target *target(struct door_route *r, const char *service, uin
 	return t;
 }
 
-/* It has one backend, SERVICE.h2c. */
+/* It has one backend of its own, SERVICE.h2c. */
 static struct door_route *route(const char *service, const char *host)
 {
 	struct door_route *r = sch_new(&door_route_schema);
@@ -280,7 +281,7 @@ static void has_the_marks(void)
 	CLEAN_FREE char *marks = xasprintf("0x1 config c\n0x2 " DOOR_ROUTES_FILE " %s\n0x3 " DOOR_BANS_FILE " %s\n",
 	                                   want.routes.mark, want.bans.mark);
 	answer(DOOR_ASK_MARKS, marks);
-	answer(DOOR_ASK_BACKENDS, "# name\nmarks\nnext.http\n" WEB ".h2c\n");
+	answer(DOOR_ASK_BACKENDS, "# name\nmarks\nnext.http\n" DOOR_CHECK_H2_BACKEND "\n" WEB ".h2c\n");
 }
 
 /* The first lines of the commands; "!" stands before one that waits. */

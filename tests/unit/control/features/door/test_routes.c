@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Routes from a request to a node's state: admission, orchestrator and dispatcher over one store. */
 #include "control/features/door/level.h"
+#include "control/features/door/earlier.h"
 #include "control/features/door/x509/authority.h"
 #include "tests/unit/control/features/door/routes_world.h"
 
@@ -622,6 +623,69 @@ static void the_authority_of_clients_follows_its_secret(void **state)
 	assert_int_equal(listed_state("shop"), ROUTE_CLOSED);
 }
 
+#define TLS_API " mesh.http.routes.api.path=/api mesh.http.backend.tls=verify mesh.http.backend.tls.root=staff"
+
+static void a_task_is_called_as_its_own_spec_says(void **state)
+{
+	(void)state;
+	upgrade_all();
+	CLEAN_FREE char *root = new_root();
+	CREATE("shop", SHOP " mesh.http.routes.api.port=81" TLS_API);
+	UPDATE("shop", "mesh.http.routes.api.port=82");
+	assert_int_equal(route("shop")->routes.v[1].earlier.n, 0); /* labels alone apply at once */
+	CLEAN_FREE char *old = xstrdup(newest(&w, "shop")->meta.id);
+
+	assert_string_equal(
+		try_update("shop",
+	                   "mesh.http.routes.api.port=83 mesh.http.protocol=h2c mesh.http.routes.new.path=/new "
+	                   "mesh.http.backend.tls mesh.http.backend.tls.root",
+	                   new_image_first),
+		"");
+	world_settle(&w);
+	deliver();
+	for (size_t i = 0; i < 3; i++) {
+		const struct door_route *r = &route("shop")->routes.v[i];
+		assert_int_equal(r->earlier.n, 1);
+		assert_true(r->earlier.v->tasks.n == 1 && streq(r->earlier.v->tasks.v[0], old));
+		assert_int_equal(r->earlier.v->port, i == 1 ? 82 : 0);
+		assert_int_equal(r->earlier.v->protocol, DOOR_HTTP);
+		assert_string_equal(r->earlier.v->roots, root);
+	}
+	assert_true(route_earlier_use_secret(w.s, world_service(&w, "shop"), "staff00000000000000000000"));
+
+	run();
+	assert_int_equal(route("shop")->routes.v[1].earlier.n, 0);
+	assert_false(route_earlier_use_secret(w.s, world_service(&w, "shop"), "staff00000000000000000000"));
+}
+
+static void set_nodes(unsigned level)
+{
+	CLEAN_STRS struct str_list ids = { 0 };
+	STORE_EACH(w.s, STORE_NODE, struct md_node, n)
+		strs_add(&ids, n->meta.id);
+	for (size_t i = 0; i < ids.n; i++)
+		WORLD_EDIT(&w, STORE_NODE, ids.v[i], struct md_node, n, n->description.level = level);
+	run();
+}
+
+static void an_update_waits_for_a_handshake_with_its_tasks(void **state)
+{
+	(void)state;
+	upgrade_all();
+	CREATE("shop", SHOP " mesh.http.port=443");
+	accepts("443/tcp", 443, 0);
+	set_nodes(DOOR_HANDSHAKES_LEVEL);
+	REFUSED(release("mesh.http.backend.tls=insecure", "443/tcp", 443, 0), "no TLS connection at port 443");
+	assert_int_equal(route("shop")->routes.v[0].checks.v[0].port, 443);
+	REFUSED(release("", "443/tcp 8443/checked", 443, 0), "update paused");
+	assert_string_equal(release("", "443/tcp 443/checked", 443, 0), "update completed");
+	assert_int_equal(route("shop")->routes.v[0].checks.n, 0);
+	REFUSED(release("mesh.http.backend.tls mesh.http.protocol=h2c", "443/tcp", 443, 0), "no HTTP/2 connection");
+
+	set_nodes(DOOR_HANDSHAKES_LEVEL - 1);
+	assert_string_equal(release("", "443/tcp", 443, 0), "update completed");
+}
+
 static int try_setup(uint32_t header_bytes)
 {
 	struct store_tx *tx = store_tx_new(w.s, w.now);
@@ -682,6 +746,8 @@ int main(void)
 		TEST(a_costly_expression_is_refused_unless_the_service_has_it),
 		TEST(tls_to_tasks_needs_its_level_and_its_root),
 		TEST(the_authority_of_clients_follows_its_secret),
+		TEST(a_task_is_called_as_its_own_spec_says),
+		TEST(an_update_waits_for_a_handshake_with_its_tasks),
 		TEST(no_node_ignores_the_settings_in_silence),
 		TEST(a_thousand_names_and_one_change),
 	};
