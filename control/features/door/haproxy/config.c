@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/door/haproxy/config.h"
 
+#include "control/features/door/haproxy/checks.h"
 #include "control/features/door/haproxy/choices.h"
 #include "control/features/door/haproxy/clients.h"
+#include "control/features/door/haproxy/handshakes.h"
 #include "control/features/door/haproxy/layout.h"
 #include "control/features/door/haproxy/options.h"
 #include "control/features/door/haproxy/routes.h"
@@ -14,6 +16,7 @@
 #define WAIT_S 30                /* of a request, for a task that starts */
 #define WAITING_MAX 2000         /* requests of one backend; each keeps a buffer and a descriptor */
 #define OPTIONS_BUFFER_MIN 24576 /* an answer of an authentication service must fit into one (options.lua) */
+#define WATCHED_BYTES 1000000    /* a smaller upload fits into the buffers on its way */
 #define HELLO_S 10               /* for the first message of TLS */
 
 #define LOOKUP "map_beg(" DOOR_ROUTES_FILE ")"
@@ -52,11 +55,22 @@ static void put_global(struct buf *out, unsigned cpus)
 	              "\thard-stop-after 12h\n"
 	              "\ttune.http.maxhdr 500\n"
 	              "\ttune.pattern.cache-size 0\n"
-	              "\ttune.ssl.cachesize 2000\n"
 	              "\ttune.h2.initial-window-size 262144\n"
 	              "\tssl-load-extra-files none\n"
-	              "\tssl-default-bind-options ssl-min-ver TLSv1.2\n"
 	              "\tssl-default-bind-ciphers ECDHE+AESGCM:ECDHE+CHACHA20\n");
+}
+
+/*
+ * All names share their sessions, so one that was verified for one authority could be resumed for a name of another. With
+ * the mark, a process has the same authorities in its map and its certificates for as long as it runs.
+ */
+static void put_sessions(struct buf *out, const struct door_want *w)
+{
+	char mark[DOOR_MARK_MAX];
+	door_handshakes_mark(w, mark);
+	buf_printf(out,
+	           "\ttune.ssl.cachesize %d\n\tssl-default-bind-options ssl-min-ver TLSv1.2%s\n\t# handshakes %s\n",
+	           w->asks_clients ? 0 : 2000, w->asks_clients ? " no-tls-tickets" : "", mark);
 }
 
 /*
@@ -71,6 +85,20 @@ static void put_reuse(struct buf *out)
 	     "add-header connection close if { fc_http_major 2 } { req.fhdr(content-length),set-var(txn.length) -m "
 	     "found } "
 	     "!{ req.body_len,strcmp(txn.length) eq 0 }");
+}
+
+/* The action of script.c ends the uploads that block their connection. txn.upload names one, and sess.uploads its connection. */
+static void put_upload_watch(struct buf *out)
+{
+	buf_printf(out,
+	           ".if feature(LUA)\n"
+	           "\thttp-request track-sc2 uuid,set-var(txn.upload) table uploads "
+	           "if { fc_http_major 2 } { req.hdr_val(content-length),set-var(txn.size) -m int gt %d }\n"
+	           "\thttp-request set-var(sess.uploads,ifnotexists) var(txn.upload) if { var(txn.upload) -m found }\n"
+	           "\ttcp-response inspect-delay 24d\n"
+	           "\ttcp-response content lua.watch_upload if { var(txn.upload) -m found }\n"
+	           ".endif\n",
+	           WATCHED_BYTES);
 }
 
 /* After an upgrade to HTTP/2 the proxy would not see the client's requests. HAProxy 3.0 removes only the first header. */
@@ -105,6 +133,7 @@ static void put_defaults(struct buf *out)
 	buf_printf(out, "\ndefaults tasks\n\tmode http\n%s", backend);
 	put_upgrade_removal(out);
 	put_reuse(out);
+	put_upload_watch(out);
 	buf_puts(out, "\toption abortonclose\n"
 	              "\tretry-on conn-failure empty-response\n"
 	              "\thttp-request disable-l7-retry unless { method GET HEAD OPTIONS }\n");
@@ -223,6 +252,7 @@ static void put_listeners(struct buf *out, const struct door_want *w, bool tls)
 	rule(out, session, "set-var-fmt(sess.address) %[src]"); /* as text, for all its requests */
 	rule(out, session, "set-var(sess.scheme) ssl_fc,iif(https,http)");
 	rule(out, session, "set-var(sess.scheme) str(https) if { so_name next } { dst_port 443 }");
+	door_handshakes_session(w, tls, out);
 	rule(out, "acl", "tls " IS_TLS);
 }
 
@@ -237,17 +267,20 @@ static void put_stopping(struct buf *out)
 	     "{ fc_http_major,sub(2),iif(http,h2c),set-var(txn.mode) -m found }");
 }
 
-static void put_next_backend(struct buf *out, const char *name, const char *options)
+static void put_next_backend(struct buf *out, const struct door_want *w, const char *name, const char *options)
 {
 	buf_printf(out, "\nbackend %s from tasks\n", name);
 	rule(out, "http-reuse", "never");
 	rule(out, "no option", "srvtcpka");
 	rule(out, "retry-on", "conn-failure");
+	rule(out, "timeout server", "24d"); /* the next process has the route's limits */
+	rule(out, "timeout tunnel", "24d");
 	rule(out, "http-request", "set-log-level silent");
 	rule(out, "http-request", "set-src var(sess.address)"); /* the next process finds the client itself */
 	rule(out, "http-request", "set-dst-port int(80)");
 	rule(out, "http-request", "set-dst-port int(443) if { " IS_TLS " }");
-	buf_printf(out, "\tserver next unix@" DOOR_NEXT_SOCKET " send-proxy-v2%s\n", options);
+	const char *client = door_handshakes_pass_on(w, out);
+	buf_printf(out, "\tserver next unix@" DOOR_NEXT_SOCKET " send-proxy-v2%s%s\n", options, client);
 }
 
 /* Most requests are for a name that has one service and no rules. They skip all that follows, an eighth of their CPU time. */
@@ -345,6 +378,7 @@ static void put_http_frontend(struct buf *out, const struct door_want *w, bool t
 	              "\ttimeout http-request 30s\n"
 	              "\ttimeout http-keep-alive 2m\n"
 	              "\toption http-no-delay # or each part of a stream waits 200 ms for the next\n"
+	              "\toption contstats # counts the bytes of an upload while it runs\n"
 	              "\toption http-ignore-probes\n");
 	put_log(out, w,
 	        door_spares_used(w) ? DOOR_LINE_REQUEST("%[var(txn.name,-)]", "%[var(txn.borrower,-)]%b")
@@ -353,6 +387,7 @@ static void put_http_frontend(struct buf *out, const struct door_want *w, bool t
 	rule(out, "option", "idle-close-on-response");
 	if (!tls)
 		rule(out, "monitor-uri", DOOR_PROBE_URI);
+	door_handshakes_request(w, tls, out);
 	put_stopping(out);
 	if (w->access_log)
 		rule(out, "http-request", DOOR_ACCESS_RULE);
@@ -391,12 +426,15 @@ static void put_buffers(struct buf *out, const struct door_want *w)
 void door_config_head(const struct door_want *w, unsigned cpus, struct buf *out)
 {
 	put_global(out, cpus);
+	put_sessions(out, w);
 	put_buffers(out, w);
+	/* In HAProxy 2.6.12 a request fails if it calls both a shared script and one of its thread. */
+	buf_puts(out, "\n.if feature(LUA)\nglobal\n\tlua-load-per-thread " DOOR_SCRIPT_FILE "\n.endif\n");
 	put_defaults(out);
 	/* HAProxy keeps a map only if a rule names it. It reads this one first, so no mark is newer than its file. */
 	buf_puts(out, "\nbackend marks from streams\n\tacl marks str(config),map(" DOOR_MARKS_FILE ") -m found\n");
-	/* In HAProxy 2.6.12 a request fails if it calls both a shared script and one of its thread. */
-	buf_puts(out, "\n.if feature(LUA)\nglobal\n\tlua-load-per-thread " DOOR_SCRIPT_FILE "\n.endif\n");
+	buf_puts(out, "\nbackend uploads from streams\n\tstick-table type string len 36 size 64k expire 1s store "
+	              "bytes_in_cnt\n");
 	buf_printf(
 		out,
 		"\nbackend waiting from streams\n\tstick-table type string len %d size 64k expire 1m store conn_cur\n",
@@ -411,27 +449,55 @@ void door_config_head(const struct door_want *w, unsigned cpus, struct buf *out)
 	put_http_frontend(out, w, true);
 	if (w->webhooks)
 		buf_puts(out, DOOR_WEBHOOK_BACKEND);
-	put_next_backend(out, "next.http", "");
-	put_next_backend(out, "next.h2c", " proto h2 ws h1");
+	put_next_backend(out, w, "next.http", "");
+	put_next_backend(out, w, "next.h2c", " proto h2 ws h1");
 }
 
 /* A hash of clients spreads evenly only over servers with some weight. */
-void door_config_server(const struct door_backend *b, const struct door_server *s, struct buf *out)
+static void put_request_words(const struct door_backend *b, const struct door_server *s, struct buf *out)
 {
-	buf_printf(out, "%s:%u id %u%s", s->addr, s->port, s->id, b->affinity_s ? " weight 16" : "");
+	bool h2 = b->mode == DOOR_MODE_H2C || s->h2;
+	buf_printf(out, " id %u%s", s->id, b->affinity_s ? " weight 16" : "");
 	if (b->mode != DOOR_MODE_TLS)
 		buf_puts(out, " pool-max-conn -1 pool-purge-delay 1s");
-	if (b->mode == DOOR_MODE_H2C)
+	if (h2)
 		buf_puts(out, " proto h2 ws h1");
-	if (b->tls)
-		buf_printf(out, " %s alpn %s", b->tls, b->mode == DOOR_MODE_H2C ? "h2" : "http/1.1");
-	if (b->proxy_protocol)
-		buf_puts(out, b->proxy_protocol == DOOR_PROXY_V1 ? " send-proxy" : " send-proxy-v2");
+	if (s->tls)
+		buf_printf(out, " %s alpn %s", s->tls, h2 ? "h2" : "http/1.1");
+}
+
+static void put_check_words(const struct door_backend *b, const struct door_server *s, struct buf *out)
+{
+	buf_printf(out, " check inter 2s%s", s->proxy_protocol ? " check-send-proxy" : "");
+	if (s->tls)
+		buf_printf(out, " %s check-alpn %s", s->tls, b->mode == DOOR_MODE_CHECK_H2 ? "h2" : "http/1.1");
+}
+
+void door_config_server(const struct door_backend *b, const struct door_server *s, struct buf *out)
+{
+	buf_printf(out, "%s:%u", s->addr, s->port);
+	if (door_mode_checks(b->mode))
+		put_check_words(b, s, out);
+	else
+		put_request_words(b, s, out);
+	if (s->proxy_protocol)
+		buf_puts(out, s->proxy_protocol == DOOR_PROXY_V1 ? " send-proxy" : " send-proxy-v2");
+}
+
+/* A server of HTTP/2 answers the preface and an empty frame SETTINGS with a frame of that type. */
+static void put_preface_check(struct buf *out)
+{
+	rule(out, "option", "tcp-check");
+	rule(out, "tcp-check send-binary", "505249202A20485454502F322E300D0A0D0A534D0D0A0D0A000000040000000000");
+	rule(out, "tcp-check expect", "min-recv 9 rbinary ^......040000000000");
 }
 
 static void put_backend(struct buf *out, const struct door_backend *b)
 {
-	buf_printf(out, "\nbackend %s from %s\n", b->name, b->mode == DOOR_MODE_TLS ? "streams" : "tasks");
+	buf_printf(out, "\nbackend %s from %s\n", b->name,
+	           b->mode == DOOR_MODE_TLS || door_mode_checks(b->mode) ? "streams" : "tasks");
+	if (b->mode == DOOR_MODE_CHECK_H2)
+		put_preface_check(out);
 	if (b->mode == DOOR_MODE_H2C) /* a client that reads slowly would hold up the others on its connection */
 		rule(out, "http-reuse", "safe");
 	if (b->mode == DOOR_MODE_ACME) /* a task without port 80 may answer the challenge over TLS */

@@ -119,7 +119,7 @@ static void mistakes_are_told_with_what_to_do(void **state)
 static void wrong_options_are_refused(void **state)
 {
 	static const char *const rows[][2] = {
-		{ "auth.basci=x", "unknown; similar labels are mesh.http.auth.basic, " },
+		{ "auth.basci=x", "unknown; similar labels are mesh.http.auth.client, " },
 		{ "routes.Admin.path=/a", "write mesh.http.routes.NAME.KEY" },
 		{ "routes.a.routes.b.path=/a", "label mesh.http.routes.a.routes.b.path: unknown" },
 		{ "routes.a.port=x", "label mesh.http.routes.a.port: 'x' is neither" },
@@ -140,6 +140,10 @@ static void wrong_options_are_refused(void **state)
 		{ "ratelimit=10/0s", "is not REQUESTS/PERIOD" },
 		{ "cors.origins=https://a.test/", "without a path" },
 		{ "hsts=preload", "is not SECONDS" },
+		{ "auth.client.header=Subject", "means nothing without mesh.http.auth.client" },
+		{ "http2=off", "true or false" },
+		{ "timeout=30", "a duration of 1s to 24h" },
+		{ "timeout.websocket=25h", "a duration of 1s to 24h" },
 		{ "backend.tls=true", "verify or insecure" },
 		{ "backend.tls=verify", "verify needs mesh.http.backend.tls.root" },
 		{ "backend.tls=insecure;mesh.http.backend.tls.root=r", "insecure has no root" },
