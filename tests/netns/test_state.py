@@ -196,6 +196,11 @@ def make(level):
         if level >= 15:
             ctl("swarm", "update", "--reboot-window", "sun 02:00-02:01")
             assert "no unit of systemd" in ctl("node", "reboot", "self", rc=1).stderr
+        if level >= 16:
+            ctl("secret", "create", "staff", "-", stdin=ctl("certificate", "root").stdout)
+            ctl("service", "create", "-d", "--name", "office", "--replicas", "0", "--no-resolve-image", "--label", "mesh.http.host=office.test",
+                "--label", "mesh.http.issuer=cluster", "--label", "mesh.http.auth.client=staff", "--label", "mesh.http.http2=false",
+                "--label", "mesh.http.timeout=90s", "kept:1")
         with open(f"{STATE}/level-{level}.json", "w") as f:
             json.dump(kept(lab), f, indent=1, sort_keys=True)
             f.write("\n")

@@ -2,7 +2,5 @@
 /* Role: which nodes know the newest features of the front door. */
 #pragma once
 
-#include "control/model/model.h"
-
 /* Of the store, and of the nodes that know auth.client, http2 and timeout*, and check the handshakes of tasks. */
-#define DOOR_HANDSHAKES_LEVEL MD_REBOOT_LEVEL
+#define DOOR_HANDSHAKES_LEVEL 16

@@ -18,11 +18,12 @@
  * 14: the causes of the errors of tasks and certificates; ejected tasks, their weights, and SCTP;
  *     unchanged releases, and the release of a followed commit.
  * 15: reboots; the homes of tasks; the folders that bind tasks; the status of volumes.
+ * 16: client certificates, HTTP/2 and timeouts of routes; the handshakes that an update waits for.
  */
 #include "control/manager/store/store_impl.h"
 
 #ifndef STORE_LEVEL /* tests build a program of an earlier level */
-#define STORE_LEVEL 15
+#define STORE_LEVEL 16
 #endif
 
 const unsigned store_level_known = STORE_LEVEL;

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Which protections a route inherits from those whose requests it takes, and what the managers name as more open. */
+#include "control/features/door/level.h"
+#include "control/features/door/x509/authority.h"
 #include "control/manager/exposure/openings.h"
 #include "tests/unit/control/features/door/routes_world.h"
 
@@ -104,6 +106,23 @@ static void a_route_gets_the_protections_of_those_that_it_overtakes(void **state
 	UPDATE("shop", SHOP R "pictures.auth.basic=none");
 	assert_string_equal(variants("shop"), "stats /admin/stats auth.basic=staff auth.basic.realm=Staff");
 	assert_non_null(strstr(buf_str(&events), "auth.basic no longer applies to shop.test/admin if match.path=png$"));
+}
+
+static void client_certificates_are_a_protection_too(void **state)
+{
+	struct bytes authority = { 0 };
+	(void)state;
+	assert_int_equal(authority_make("office", w.now, &authority, NULL), 0);
+	CLEAN_FREE char *root = authority_root(&authority);
+	authority_wipe(&authority);
+	add_secret("office", root);
+	set_level(DOOR_HANDSHAKES_LEVEL);
+	connect_node("n1", DOOR_HANDSHAKES_LEVEL);
+	CREATE("shop", SHOP R "admin.path=/admin" R "admin.auth.client=office" PICTURES);
+	assert_string_equal(variants("shop"), "pictures /admin auth.client=office");
+	assert_string_equal(route("shop")->routes.v[route("shop")->routes.n - 1].authority, root);
+	UPDATE("shop", SHOP R "admin.auth.client=none");
+	OPENED("shop: auth.client no longer applies to shop.test/admin");
 }
 
 static void the_nearest_route_decides_each_protection(void **state)
@@ -256,6 +275,7 @@ int main(void)
 #define TEST(f) cmocka_unit_test_setup_teardown(f, begin_test, end_test)
 	const struct CMUnitTest tests[] = {
 		TEST(a_route_gets_the_protections_of_those_that_it_overtakes),
+		TEST(client_certificates_are_a_protection_too),
 		TEST(the_nearest_route_decides_each_protection),
 		TEST(another_service_gets_the_protections_of_longer_paths),
 		TEST(many_overlapping_rules_give_few_variants_and_no_gap),
