@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <grp.h>
 #include <linux/capability.h>
+#include <sched.h>
 #include <seccomp.h>
 #include <signal.h>
 #include <stdio.h>
@@ -85,8 +86,25 @@ static int allow(scmp_filter_ctx filter, const char *names)
 	return rc;
 }
 
+static int allow_only(scmp_filter_ctx filter, const struct confine_only *only)
+{
+	int rc = 0;
+	for (; !rc && only && only->call; only++)
+		rc = seccomp_rule_add(filter, SCMP_ACT_ALLOW, seccomp_syscall_resolve_name(only->call), 1,
+		                      SCMP_CMP(only->argument, SCMP_CMP_MASKED_EQ, UINT32_MAX, only->value));
+	return rc;
+}
+
+/* A filter cannot read the flags of clone3, so the C library has to use clone. */
+static int allow_threads(scmp_filter_ctx filter)
+{
+	int rc = seccomp_rule_add(filter, SCMP_ACT_ALLOW, SCMP_SYS(clone), 1,
+	                          SCMP_A0(SCMP_CMP_MASKED_EQ, CLONE_THREAD, CLONE_THREAD));
+	return rc ? rc : allow(filter, "set_robust_list rseq sched_getaffinity");
+}
+
 /* With ENOSYS, the C library tries the older form of a call. */
-static bool limit_calls(const char *calls)
+static bool limit_calls(const struct confine *c)
 {
 	const struct scmp_arg_cmp no_code = SCMP_A2(SCMP_CMP_MASKED_EQ, PROT_EXEC, 0),
 				  own = SCMP_A0(SCMP_CMP_EQ, (scmp_datum_t)getpid());
@@ -101,7 +119,11 @@ static bool limit_calls(const char *calls)
 	if (!rc)
 		rc = allow(filter, common_calls);
 	if (!rc)
-		rc = allow(filter, calls ? calls : "");
+		rc = allow(filter, c->calls ? c->calls : "");
+	if (!rc)
+		rc = allow_only(filter, c->only);
+	if (!rc && c->threads)
+		rc = allow_threads(filter);
 	/* Before Linux 5.16, a filter would also turn on a defence against Spectre that slows the whole process. */
 	if (!rc)
 		(void)seccomp_attr_set(filter, SCMP_FLTATR_CTL_SSB, 1); /* Linux 4.16 does not know it */
@@ -115,11 +137,16 @@ static bool limit_calls(const char *calls)
 /* A sanitizer has this function, which opens the file for its reports. */
 const char *__sanitizer_get_report_path(void) __attribute__((weak));
 
+void confine_open_reports(void)
+{
+	if (__sanitizer_get_report_path)
+		(void)__sanitizer_get_report_path();
+}
+
 unsigned confine(const struct confine *c)
 {
 	pid_t parent = getppid();
-	if (__sanitizer_get_report_path)
-		(void)__sanitizer_get_report_path();
+	confine_open_reports();
 	(void)prctl(PR_SET_NAME, c->name, 0, 0, 0); /* it fails only for a bad address */
 	unsigned out = left_out(c->has_root || enter_empty_root(), CONFINE_FOLDER, "change its root directory");
 	out |= left_out(bound_caps(c->caps), CONFINE_CAPS, "give up capabilities");
@@ -131,5 +158,5 @@ unsigned confine(const struct confine *c)
 	/* A change of the user clears this setting. */
 	if (!c->outlives && (prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0) || getppid() != parent))
 		_exit(CONFINE_FAILED);
-	return out | left_out(limit_calls(c->calls), CONFINE_CALLS, "limit its system calls");
+	return out | left_out(c->any_call || limit_calls(c), CONFINE_CALLS, "limit its system calls");
 }

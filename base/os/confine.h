@@ -21,11 +21,22 @@ enum confine_user {
 	CONFINE_REGISTRY,
 	CONFINE_DATAGRAMS,
 	CONFINE_FILES,
+	CONFINE_SHIM,
+	CONFINE_DOOR,
+	CONFINE_PROXY,
+	CONFINE_SOCKET,
 };
 
 #define CONFINE_FAILED 125
 #define CONFINE_CAP(number) (1ULL << (number))
 #define CONFINE_EPOLL "epoll_create1 epoll_ctl epoll_wait epoll_pwait "
+
+/* Allows a call only with this value of one argument, which is counted from 0. */
+struct confine_only {
+	const char *call;
+	unsigned argument;
+	uint32_t value;
+};
 
 struct confine {
 	const char *name; /* as ps shows it */
@@ -38,8 +49,13 @@ struct confine {
 	 * poll and close its descriptors. No memory becomes executable unless "mmap" is named. Other calls fail with ENOSYS.
 	 */
 	const char *calls;
+	const struct confine_only *only; /* more calls; may be NULL. A row of zeros ends them */
+	bool threads;                    /* it may start threads, but no processes */
+	bool any_call;                   /* it starts programs of others, which would inherit a list */
 };
 
 enum confine_step { CONFINE_USER = 1, CONFINE_CAPS = 2, CONFINE_FOLDER = 4, CONFINE_CALLS = 8 };
 /* Returns the steps that were left out. */
 unsigned confine(const struct confine *c);
+/* A process that changes its root itself calls this before, so that a sanitizer can still write its reports. */
+void confine_open_reports(void);
