@@ -219,7 +219,8 @@ void job_keep(struct job *j, const struct new_image *v, size_t n)
 				*implied = layer_path(j->im, l, LAYER_IMPLIED);
 		strs_add(&s->paths, dir);
 		strs_add(&s->paths, recipe);
-		if (!access(implied, F_OK))
+		struct stat st;
+		if (!stat(implied, &st) && st.st_size) /* an empty list says the same as none */
 			strs_add(&s->paths, implied);
 		vec_push(&s->layers, l->number);
 	}

@@ -57,8 +57,8 @@ void layer_remove(struct images *im, struct layer *l)
 			vec_remove(&im->layers, i);
 			break;
 		}
-	(void)unlink(recipe);  /* a layer that failed to unpack may have none */
-	(void)unlink(implied); /* most layers have none */
+	(void)unlink(recipe); /* a layer that failed to unpack may lack both */
+	(void)unlink(implied);
 	image_discard(im, dir);
 	layer_free(l);
 }

@@ -37,5 +37,5 @@ struct files_request {
 int files_main(int argc, char **argv);
 
 /* ---- root.c ---- */
-/* Makes the container's root directory this process's. 0, or an errno with why. */
+/* Makes the container's root directory this process's, and confines it there. 0, or an errno with why. */
 int files_enter(const struct files_request *r, char why[TAR_WHY]);

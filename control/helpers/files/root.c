@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "base/os/jail.h"
 #include "control/helpers/files/files.h"
 #include "control/helpers/shared/overlay.h"
 #include "control/helpers/shared/subpath.h"
@@ -18,9 +19,10 @@ static int fail(char *why, const char *what)
 	return code ? code : EIO;
 }
 
+/* Takes fd, which may be -1 with errno. */
 static int change_root(int fd, char *why)
 {
-	return fchdir(fd) || chroot(".") || chdir("/") ? fail(why, "the container's root") : 0;
+	return fd < 0 || !jail_enter(fd) || close(fd) ? fail(why, "the container's root") : 0;
 }
 
 static int join(const struct files_request *r, char *why)
@@ -32,14 +34,8 @@ static int join(const struct files_request *r, char *why)
 	int ns = open(path, O_RDONLY | O_CLOEXEC);
 	if (root < 0 || ns < 0 || setns(ns, CLONE_NEWNS))
 		return fail(why, "the container's mounts");
+	close(ns);
 	return change_root(root, why);
-}
-
-/* Changes to the root file system without the mounts on it. */
-static int bare(char *why)
-{
-	int fd = open_tree(AT_FDCWD, "/", OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC);
-	return fd < 0 ? fail(why, "the container's root") : change_root(fd, why);
 }
 
 /* Creates a mount point. The runtime does so only when the container starts. */
@@ -71,8 +67,7 @@ static int make(const struct files_request *r, char *why)
 	/* Sources are the host's, targets the container's: links in there lead nowhere else. */
 	for (int i = 0; i < r->binds; i++)
 		source[i] = open_tree(AT_FDCWD, r->bind[i].source, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_RECURSIVE);
-	int root = open("rootfs", O_PATH | O_DIRECTORY | O_CLOEXEC);
-	int rc = root < 0 ? fail(why, "the container's root") : change_root(root, why);
+	int rc = change_root(open("rootfs", O_PATH | O_DIRECTORY | O_CLOEXEC), why);
 	if (!rc && r->workdir)
 		make_target(r->workdir, true);
 	for (int i = 0; i < r->binds && !rc; i++) {
@@ -84,6 +79,7 @@ static int make(const struct files_request *r, char *why)
 		if (move_mount(source[i], "", AT_FDCWD, target, MOVE_MOUNT_F_EMPTY_PATH) ||
 		    (r->bind[i].read_only && mount(NULL, target, NULL, MS_REMOUNT | MS_BIND | MS_RDONLY, NULL)))
 			rc = fail(why, target);
+		close(source[i]);
 	}
 	if (!rc && r->read_only && mount(NULL, "/", NULL, MS_REMOUNT | MS_BIND | MS_RDONLY, NULL))
 		rc = fail(why, "the container's root");
@@ -92,6 +88,20 @@ static int make(const struct files_request *r, char *why)
 
 int files_enter(const struct files_request *r, char why[TAR_WHY])
 {
+	bool writes = !strcmp(r->verb, "put");
+	unsigned flags = (writes ? 0 : JAIL_READ_ONLY) | (strcmp(r->verb, "export") ? JAIL_MOUNTS : 0);
+	closefrom(3);
+	confine_open_reports();
 	int rc = r->pid > 0 ? join(r, why) : make(r, why);
-	return !rc && !strcmp(r->verb, "export") ? bare(why) : rc;
+	if (!rc)
+		rc = change_root(jail_open(AT_FDCWD, "/", flags), why);
+	if (rc)
+		return rc;
+
+	jail_forget_environment();
+	confine(&(struct confine){ .name = "mesh-files",
+	                           .caps = writes ? JAIL_WRITE_CAPS : JAIL_READ_CAPS,
+	                           .has_root = true,
+	                           .calls = writes ? JAIL_WRITE_CALLS : JAIL_READ_CALLS });
+	return 0;
 }

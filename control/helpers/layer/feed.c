@@ -15,6 +15,7 @@
 #include <zstd.h>
 
 #include "base/os/io.h"
+#include "base/os/jail.h"
 #include "control/helpers/layer/compression.h"
 
 enum reader { TO_CALLER, TO_HASH, READERS };
@@ -36,6 +37,7 @@ static struct {
 	size_t head_at, head_len; /* the part of head that was read from a pipe, and is not taken yet */
 	enum compression compression;
 	pid_t tool;
+	bool reading; /* the threads run */
 	pthread_t reads, hashes;
 	struct sha256_ctx sha;
 } from;
@@ -290,6 +292,20 @@ static void *hash_all(void *arg)
 
 /* ---- start ------------------------------------------------------------------------------------ */
 
+static _Noreturn void become_tool(const char *name)
+{
+	static const char *const programs[] = { "/usr/bin", "/usr/local/bin", NULL };
+	(void)jail_enter_system(programs); /* in the machine's root, its user finds only what all may read */
+	confine(&(struct confine){ .name = name,
+	                           .user = CONFINE_FILES,
+	                           .has_root = true,
+	                           .threads = true,
+	                           .calls = JAIL_READ_CALLS "execve mmap mprotect arch_prctl set_tid_address prlimit64 "
+	                                                    "pipe pipe2 sysinfo fadvise64" });
+	execvpe(name, (char *[]){ (char *)name, (char *)"-dc", NULL }, (char *[]){ NULL });
+	_exit(127);
+}
+
 /* Starts the program that decompresses, and a process that writes the part of the file to its standard input. */
 static int run_tool(const char *name, char *why)
 {
@@ -302,6 +318,7 @@ static int run_tool(const char *name, char *why)
 		close(raw[0]);
 		close(plain[0]);
 		close(plain[1]);
+		confine(&(struct confine){ .name = "mesh-pipe", .user = CONFINE_FILES, .calls = FEED_CALLS });
 		for (ssize_t n; (n = take(buf, sizeof(buf))) > 0;)
 			if (write_all(raw[1], buf, (size_t)n))
 				_exit(1);
@@ -311,8 +328,7 @@ static int run_tool(const char *name, char *why)
 	if (from.tool == 0) {
 		dup2(raw[0], 0);
 		dup2(plain[1], 1);
-		execlp(name, name, "-dc", NULL);
-		_exit(127);
+		become_tool(name);
 	}
 	close(raw[0]);
 	close(raw[1]);
@@ -354,17 +370,28 @@ int feed_start(int fd, int64_t offset, int64_t size, char why[FEED_WHY])
 	if (!rc && (from.compression == COMPRESSION_XZ || from.compression == COMPRESSION_BZIP2))
 		rc = run_tool(from.compression == COMPRESSION_XZ ? "xz" : "bzip2", why);
 	sha256_init(&from.sha);
-	if (!rc)
-		rc = pthread_create(&from.reads, NULL, read_all, NULL);
-	if (!rc)
-		rc = pthread_create(&from.hashes, NULL, hash_all, NULL);
 	if (rc && !*why)
 		snprintf(why, FEED_WHY, "%s", strerror(rc));
 	return rc;
 }
 
+static void start_threads(void)
+{
+	if (from.reading)
+		return;
+	from.reading = true;
+	int rc = pthread_create(&from.hashes, NULL, hash_all, NULL);
+	if (!rc)
+		rc = pthread_create(&from.reads, NULL, read_all, NULL);
+	if (!rc)
+		return;
+	fprintf(stderr, "cannot start a thread: %s\n", strerror(rc));
+	_exit(1);
+}
+
 ssize_t feed_next(const char **piece)
 {
+	start_threads();
 	if (ring.held)
 		slot_done(TO_CALLER);
 	size_t n = slot_wait(TO_CALLER, piece);
@@ -375,6 +402,7 @@ ssize_t feed_next(const char **piece)
 int feed_end(char hash[65], char why[FEED_WHY])
 {
 	uint8_t sum[SHA256_DIGEST_SIZE];
+	start_threads();
 	pthread_join(from.reads, NULL);
 	pthread_join(from.hashes, NULL);
 	sha256_digest(&from.sha, sizeof(sum), sum);

@@ -3,6 +3,7 @@
  * Role:    reads a part of a file, decompresses it, and gives the result to the caller and to a SHA-256 hash at the
  *          same time.
  * Threads: one reads and decompresses, one hashes, and the caller is the third. A process can have one feed.
+ *          They start with the first feed_next, so the caller can confine itself before that.
  * Bounds:  holds at most FEED_SLOTS pieces of FEED_PIECE bytes. Reading waits for the slower of caller and hash.
  *          zstd keeps as much of its output as the data asks for (its window), but at most FEED_WINDOW_MB.
  */
@@ -15,6 +16,7 @@
 #define FEED_PIECE (256 << 10)
 #define FEED_WINDOW_MB 512
 #define FEED_WHY 256
+#define FEED_CALLS "flock wait4 " /* for confine.h, besides threads */
 
 /*
  * Call it before feed_start if the file may still grow: its end is final only once no process has locked the file lock.

@@ -12,21 +12,18 @@
 #include "control/helpers/layer/layer.h"
 
 static struct {
-	int beside;          /* the directory that has the layer */
-	char name[NAME_MAX]; /* of the list in it */
-	void *paths;         /* a tree of search.h */
+	void *paths; /* a tree of search.h */
 	int error;
 	FILE *out;
 } list;
 
 int implied_open(const char *layer)
 {
-	const char *base = strrchr(layer, '/') ? strrchr(layer, '/') + 1 : layer;
-	char dir[PATH_MAX];
-	snprintf(dir, sizeof(dir), "%.*s.", (int)(base - layer), layer);
-	snprintf(list.name, sizeof(list.name), "%.200s" LAYER_IMPLIED, base);
-	list.beside = open(dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
-	return list.beside < 0 ? errno : 0;
+	char path[PATH_MAX];
+	snprintf(path, sizeof(path), "%s" LAYER_IMPLIED, layer);
+	int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+	list.out = fd < 0 ? NULL : fdopen(fd, "w");
+	return list.out ? 0 : errno;
 }
 
 static int compare(const void *a, const void *b)
@@ -58,12 +55,8 @@ static void write_one(const void *node, VISIT when, int depth)
 
 int implied_write(void)
 {
-	if (list.error || !list.paths)
+	if (list.error)
 		return list.error;
-	int fd = openat(list.beside, list.name, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-	list.out = fd < 0 ? NULL : fdopen(fd, "w");
-	if (!list.out)
-		return errno;
 	twalk(list.paths, write_one);
 	return ferror(list.out) | fclose(list.out) ? errno : 0;
 }

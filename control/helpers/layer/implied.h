@@ -11,5 +11,5 @@
 int implied_open(const char *layer);
 /* For put_rules.directory. */
 void implied_note(const char *path, bool implied);
-/* Writes the list, unless it is empty. */
+/* Writes the list. */
 int implied_write(void);

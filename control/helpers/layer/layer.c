@@ -3,15 +3,18 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/fs.h>
 #include <nettle/sha2.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/os/io.h"
+#include "base/os/jail.h"
 #include "control/helpers/layer/feed.h"
 #include "control/helpers/layer/implied.h"
 #include "control/helpers/layer/oci_index.h"
@@ -27,9 +30,44 @@ static int fail(const char *what, const char *why)
 	return 1;
 }
 
-static int enter(const char *dir)
+/* Confines this process to the folder. It stays root, because the files there belong to any user. */
+static int enter(const char *dir, unsigned flags, struct confine c)
 {
-	return chdir(dir) || chroot(".") ? fail(dir, strerror(errno)) : 0;
+	int fd = jail_open(AT_FDCWD, dir, flags);
+	if (fd < 0 || !jail_enter(fd))
+		return fail(dir, strerror(errno));
+	close(fd);
+	jail_forget_environment();
+	c.name = "mesh-layer";
+	c.has_root = true;
+	confine(&c);
+	return 0;
+}
+
+static int enter_to_read(const char *dir, uint64_t more_caps)
+{
+	return enter(dir, JAIL_READ_ONLY,
+	             (struct confine){ .caps = JAIL_READ_CAPS | more_caps, .calls = JAIL_READ_CALLS });
+}
+
+static int enter_to_write(const char *dir, bool is_layer)
+{
+	static const struct confine_only share[] = { { "ioctl", 1, FIDEDUPERANGE }, { 0 } };
+	return enter(dir, 0,
+	             (struct confine){ .caps = JAIL_WRITE_CAPS | (is_layer ? JAIL_TRUSTED_CAP : 0),
+	                               .calls = JAIL_WRITE_CALLS FEED_CALLS "openat2",
+	                               .only = share,
+	                               .threads = true });
+}
+
+/* For the commands that need only the files that they have opened. */
+static void give_up_root(void)
+{
+	jail_forget_environment();
+	confine(&(struct confine){ .name = "mesh-archive",
+	                           .user = CONFINE_FILES,
+	                           .calls = FEED_CALLS "pread64 pwrite64 ftruncate",
+	                           .threads = true });
 }
 
 /* ---- unpack, extract, decompress ---------------------------------------------------------------- */
@@ -38,9 +76,9 @@ static int enter(const char *dir)
 static int put_feed(const char *what, const char *dir, struct put_rules *rules, tar_frame_fn frame, char hash[65])
 {
 	char why[TAR_WHY] = "", broke[FEED_WHY] = "";
-	if (enter(dir))
-		return 1;
 	umask(0);
+	if (enter_to_write(dir, rules->layer))
+		return 1;
 	tar_from(feed_next, frame);
 	int rc = put_archive(rules, why);
 	if (rc && rc != EINVAL)
@@ -78,6 +116,7 @@ static int decompress(char **argv)
 	FILE *to = fopen(argv[1], "we");
 	if (!to)
 		return fail(argv[1], strerror(errno));
+	give_up_root();
 	for (ssize_t n; (n = feed_next(&p)) > 0;)
 		if (fwrite(p, (size_t)n, 1, to) != 1)
 			break;
@@ -131,19 +170,14 @@ static int unpack(char **argv)
 
 /* ---- tar -------------------------------------------------------------------------------------- */
 
-static int archive(char **argv)
+static int write_archive(int recipe, const char *wanted)
 {
 	char why[RECIPE_WHY], hash[65];
 	uint8_t sum[SHA256_DIGEST_SIZE];
 	struct sha256_ctx sha;
 	const char *p;
 	ssize_t n;
-	int fd = open(argv[1], O_RDONLY | O_CLOEXEC);
-	if (fd < 0)
-		return fail(argv[1], strerror(errno));
-	if (enter(argv[0]))
-		return 1;
-	if (recipe_open(fd, why))
+	if (recipe_open(recipe, why))
 		return fail("layer", why);
 	sha256_init(&sha);
 	while ((n = recipe_read(&p, why)) > 0) {
@@ -155,12 +189,20 @@ static int archive(char **argv)
 	tar_flush();
 	sha256_digest(&sha, sizeof(sum), sum);
 	hex_format(sum, sizeof(sum), hash);
-	return strcmp(hash, argv[2]) ? fail("layer", "its files are not what they were") : 0;
+	return strcmp(hash, wanted) ? fail("layer", "its files are not what they were") : 0;
+}
+
+static int archive(char **argv)
+{
+	int fd = open(argv[1], O_RDONLY | O_CLOEXEC);
+	if (fd < 0)
+		return fail(argv[1], strerror(errno));
+	return enter_to_read(argv[0], 0) || write_archive(fd, argv[2]);
 }
 
 /* ---- save: a child process writes each layer, with the layer's directory as its root ------------ */
 
-static void member(const char *name, int64_t size)
+static void put_head(const char *name, int64_t size)
 {
 	static struct tar_entry e; /* with an initializer it would take room in the program's file */
 	e.type = '0';
@@ -168,6 +210,11 @@ static void member(const char *name, int64_t size)
 	snprintf(e.name, sizeof(e.name), "%s", name);
 	e.size = size;
 	tar_put(&e);
+}
+
+static void member(const char *name, int64_t size)
+{
+	put_head(name, size);
 	oci_index_member(name, size);
 }
 
@@ -214,23 +261,37 @@ static int save_file(const char *name, const char *path)
 	return 0;
 }
 
-static int save_layer(char **argv)
+static int put_layer(char **argv, int64_t *size)
 {
 	char why[RECIPE_WHY];
-	int status, fd = open(argv[2], O_RDONLY | O_CLOEXEC);
-	int64_t size = fd < 0 ? -1 : recipe_size(fd, why);
-	if (size < 0)
-		return fail("layer", fd < 0 ? strerror(errno) : why);
-	close(fd);
-	member(argv[0], size);
+	int fd = open(argv[2], O_RDONLY | O_CLOEXEC);
+	if (fd < 0)
+		return fail("layer", strerror(errno));
+	if (enter_to_read(argv[1], 0))
+		return 1;
+	*size = recipe_size(fd, why);
+	if (*size < 0)
+		return fail("layer", why);
+	put_head(argv[0], *size);
+	return write_archive(fd, argv[3]);
+}
+
+/* Only the child reads the recipe. It leaves the archive's size in shared memory. */
+static int save_layer(char **argv)
+{
+	int status;
+	int64_t *shared = mmap(NULL, sizeof(*shared), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	tar_flush();
-	pid_t pid = fork();
+	pid_t pid = shared == MAP_FAILED ? -1 : fork();
+	if (pid < 0)
+		return fail("layer", strerror(errno));
 	if (pid == 0)
-		_exit(archive(argv + 1));
-	if (pid < 0 || waitpid(pid, &status, 0) < 0 || status)
+		_exit(put_layer(argv, shared));
+	if (waitpid(pid, &status, 0) < 0 || status || *shared < 0)
 		return 1; /* the child has printed the error */
-	tar_pad(size);
-	return 0;
+	oci_index_member(argv[0], *shared);
+	tar_pad(*shared);
+	return munmap(shared, sizeof(*shared));
 }
 
 static int save(int argc, char **argv)
@@ -278,7 +339,7 @@ static int changes(char **argv)
 	int fd = open(argv[1], O_WRONLY | O_CREAT | O_TRUNC, 0600);
 	if (fd < 0 || dup2(fd, 1) < 0)
 		return fail(argv[1], strerror(errno));
-	if (enter(argv[0]))
+	if (enter_to_read(argv[0], JAIL_TRUSTED_CAP))
 		return 1;
 	get_changes(argv + 2);
 	tar_end();
@@ -287,15 +348,15 @@ static int changes(char **argv)
 
 /* ---- list ------------------------------------------------------------------------------------- */
 
-#define BLOCK_SIZE 512
+#define TAR_BLOCK_BYTES 512
 #define EXPANDED_MAX (64LL << 30) /* holes cost the sender nothing, but they are read and hashed here */
 
-static int list_fd;
+static int list_fd, sparse_fd;
 static int64_t list_at;
 
 static ssize_t headers(const char **piece)
 {
-	static char buf[BLOCK_SIZE];
+	static char buf[TAR_BLOCK_BYTES];
 	ssize_t n = pread(list_fd, buf, sizeof(buf), list_at);
 	*piece = buf;
 	list_at += n > 0 ? n : 0;
@@ -303,23 +364,15 @@ static ssize_t headers(const char **piece)
 }
 
 /* Writes a sparse member to the end of the file ARCHIVE LAYER_SPARSE. Returns its offset there, or -1 with why. */
-static int64_t expand(const char *archive, const struct tar_entry *e, char why[TAR_WHY])
+static int64_t expand(const struct tar_entry *e, char why[TAR_WHY])
 {
 	static int64_t end;
-	char path[PATH_MAX];
 	int64_t at = end;
 	if (e->size > EXPANDED_MAX - at) {
 		snprintf(why, TAR_WHY, "its sparse members have more than %lld GB", EXPANDED_MAX >> 30);
 		return -1;
 	}
-	snprintf(path, sizeof(path), "%s" LAYER_SPARSE, archive);
-	int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC | (at ? 0 : O_TRUNC), 0600);
-	if (fd < 0) {
-		snprintf(why, TAR_WHY, "%s", strerror(errno));
-		return -1;
-	}
-	int rc = put_extents(e, fd, at, why);
-	close(fd);
+	int rc = put_extents(e, sparse_fd, at, why);
 	end += e->size;
 	return rc ? -1 : at;
 }
@@ -327,15 +380,20 @@ static int64_t expand(const char *archive, const struct tar_entry *e, char why[T
 static int list(char **argv)
 {
 	static struct tar_entry e;
-	char why[TAR_WHY];
+	char why[TAR_WHY], sparse[PATH_MAX];
 	int next;
 	list_fd = open(argv[0], O_RDONLY | O_CLOEXEC);
 	if (list_fd < 0)
 		return fail(argv[0], strerror(errno));
+	snprintf(sparse, sizeof(sparse), "%s" LAYER_SPARSE, argv[0]);
+	sparse_fd = open(sparse, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+	if (sparse_fd < 0)
+		return fail(sparse, strerror(errno));
+	give_up_root();
 	tar_from(headers, NULL);
 	while ((next = tar_next(&e, why)) > 0) {
-		int64_t end = list_at + (e.stored + BLOCK_SIZE - 1) / BLOCK_SIZE * BLOCK_SIZE;
-		int64_t at = e.sparse ? expand(argv[0], &e, why) : list_at;
+		int64_t end = list_at + (e.stored + TAR_BLOCK_BYTES - 1) / TAR_BLOCK_BYTES * TAR_BLOCK_BYTES;
+		int64_t at = e.sparse ? expand(&e, why) : list_at;
 		if (at < 0)
 			break;
 		printf("%c %lld %lld%c%s%c%s%c", e.sparse ? 'S' : e.type, (long long)at, (long long)e.size, 0, e.name,
@@ -348,6 +406,7 @@ static int list(char **argv)
 
 int layer_main(int argc, char **argv)
 {
+	closefrom(3);
 	if ((argc == 8 || argc == 9) && !strcmp(argv[1], "unpack"))
 		return unpack(argv + 2);
 	if (argc == 4 && !strcmp(argv[1], "extract"))

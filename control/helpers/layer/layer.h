@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role:     unpacks and writes the archives of image layers. It runs as a process of its own, "mesh-layer COMMAND
- *           ARGUMENT...". Before it touches a layer's files, the layer's directory becomes its root, so that no path in
- *           an archive leads outside.
+ *           ARGUMENT...". It confines itself before it reads an archive. If it has to touch a layer's files, the layer's
+ *           directory becomes its root (base/os/jail.h), so that no path in an archive leads outside.
  * Commands: unpack FILE OFFSET SIZE DIR RECIPE HASH [LOCK]
  *               Unpacks the layer at OFFSET in FILE, compressed or not, to the empty directory DIR, and writes RECIPE
  *               (recipe.h). SIZE -1: to the end of FILE. HASH: SHA-256 of the uncompressed archive, "-" if unknown.
  *               Prints "BYTES HASH\n"; BYTES is the size of all files. LOCK: a file that another process keeps
- *               locked as long as FILE may still grow. If the archive has no entries for some directories, their paths
+ *               locked as long as FILE may still grow. The paths of directories for which the archive has no entries
  *               are written to the file DIR LAYER_IMPLIED, each with a NUL.
  *           extract FILE DIR
  *               Unpacks an archive that is no layer, compressed or not, to the directory DIR.

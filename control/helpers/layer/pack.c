@@ -8,6 +8,7 @@
 #include <unistd.h>
 #include <zstd.h>
 
+#include "base/os/confine.h"
 #include "base/os/io.h"
 
 #define LEVEL 2 /* the fastest that is as small as the gzip of registries */
@@ -49,6 +50,7 @@ int pack_begin(void)
 	packer = fork();
 	if (packer == 0) {
 		close(p[1]);
+		confine(&(struct confine){ .name = "mesh-pipe", .user = CONFINE_FILES });
 		_exit(pack(p[0]));
 	}
 	close(p[0]);

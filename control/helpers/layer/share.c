@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <linux/fs.h>
+#include <linux/magic.h>
 #include <linux/openat2.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -14,7 +15,10 @@
 #include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/vfs.h>
 #include <unistd.h>
+
+#include "base/os/jail.h"
 
 #define PIECE (16u << 20) /* the most that Btrfs takes in one call */
 
@@ -37,16 +41,23 @@ static unsigned long newest_below(DIR *d, unsigned long limit)
 	return best;
 }
 
+static bool can_share(const char *dir)
+{
+	struct statfs fs;
+	return !statfs(dir, &fs) &&
+	       ((uint32_t)fs.f_type == XFS_SUPER_MAGIC || (uint32_t)fs.f_type == BTRFS_SUPER_MAGIC);
+}
+
 void share_open(const char *layer)
 {
 	const char *name = strrchr(layer, '/');
 	char parent[PATH_MAX], number[24];
 	snprintf(parent, sizeof(parent), "%.*s", name ? (int)(name - layer) : 0, layer);
 	unsigned long at = name ? strtoul(name + 1, NULL, 10) : 0;
-	DIR *d = at ? opendir(parent) : NULL;
+	DIR *d = at && can_share(parent) ? opendir(parent) : NULL;
 	while (d && others.n < SHARE_LAYERS && (at = newest_below(d, at)) > 0) {
 		snprintf(number, sizeof(number), "%lu", at);
-		int fd = openat(dirfd(d), number, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+		int fd = jail_open(dirfd(d), number, JAIL_READ_ONLY);
 		if (fd >= 0)
 			others.fd[others.n++] = fd;
 	}
@@ -70,8 +81,8 @@ static bool share_blocks(int own, int other, int64_t size)
 		u.range.dest_count = 1;
 		to->dest_fd = own;
 		int rc = ioctl(other, FIDEDUPERANGE, &u.range) ? -errno : to->status;
-		if (rc == -EOPNOTSUPP)
-			others.n = 0; /* the file system cannot do it for any file */
+		if (rc == -EOPNOTSUPP || rc == -EXDEV)
+			others.n = 0; /* it cannot be done for any file */
 		if (rc != FILE_DEDUPE_RANGE_SAME || !to->bytes_deduped)
 			return false;
 	}

@@ -4,6 +4,7 @@
  *         files (XFS, Btrfs). Images that are built again have many: often one file of a layer has changed. Hard links
  *         would work everywhere, but containers see them, and programs such as gzip refuse a file with several.
  * Which:  files of at least SHARE_MIN bytes, with the same path and size. The kernel compares their content.
+ * Kernel: Linux 5.18 or later, because the other layers are on read-only mounts of their own.
  * Errors: none; blocks that cannot be shared stay as they are.
  */
 #pragma once
