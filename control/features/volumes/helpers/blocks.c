@@ -75,7 +75,7 @@ void blocks_read(int fd, int64_t size, void (*fn)(void *arg, const struct block 
 
 bool state_read(int work, const char *name, void *to, size_t n)
 {
-	int fd = openat(work, name, O_RDONLY | O_CLOEXEC);
+	int fd = openat(work, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
 	bool whole = fd >= 0 && read(fd, to, n) == (ssize_t)n;
 	if (fd >= 0)
 		close(fd);
@@ -90,17 +90,18 @@ void state_write(int work, const char *name, const void *p, size_t n)
 		tree_fail("write the state of the copy");
 }
 
-static bool read_boot(char boot[40])
+static char boot[40]; /* "": unknown */
+
+void pass_learn_boot(void)
 {
-	memset(boot, 0, 40);
-	return state_read(AT_FDCWD, "/proc/sys/kernel/random/boot_id", boot, 36);
+	if (!state_read(AT_FDCWD, "/proc/sys/kernel/random/boot_id", boot, 36))
+		*boot = 0;
 }
 
 bool pass_read(int work, struct pass *out)
 {
-	char boot[40];
-	bool valid = state_read(work, VOLUME_PASS, out, sizeof(*out)) && read_boot(boot) &&
-	             !memcmp(boot, out->boot, sizeof(boot));
+	bool valid =
+		state_read(work, VOLUME_PASS, out, sizeof(*out)) && *boot && !memcmp(boot, out->boot, sizeof(boot));
 	if (!valid)
 		*out = (struct pass){ 0 };
 	return valid;
@@ -115,6 +116,6 @@ bool pass_take(int work, struct pass *out)
 
 void pass_save(int work, struct pass *p)
 {
-	(void)read_boot(p->boot); /* without it, pass_take finds none */
+	memcpy(p->boot, boot, sizeof(boot));
 	state_write(work, VOLUME_PASS, p, sizeof(*p));
 }

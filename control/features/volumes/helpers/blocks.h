@@ -43,3 +43,5 @@ void pass_save(int work, struct pass *p);
 /* Small files in a work folder. False: the file is missing or too short. */
 bool state_read(int work, const char *name, void *to, size_t n);
 void state_write(int work, const char *name, const void *p, size_t n);
+/* Call it before the root changes. Without it, pass_read finds none. */
+void pass_learn_boot(void);

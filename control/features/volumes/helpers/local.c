@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Copies within one machine: snapshots, and the files with which a receiver begins, so that they need not be sent. */
 #include <fcntl.h>
+#include <libgen.h>
 #include <signal.h>
+#include <string.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
@@ -83,17 +86,18 @@ static void make_equal(const char *data, int work, int top)
 }
 
 /* The folder may have been a volume. Its files must not change while a power cut could undo that rename. */
-static void sync_rename(int folder)
+static void sync_rename(const char *path)
 {
-	int parent = tree_make_dir(folder, "..");
+	int folder = tree_make_dir(AT_FDCWD, path), parent = tree_make_dir(folder, "..");
 	if (fsync(folder) || fsync(parent))
 		tree_fail("write to the disk");
 	close(parent);
+	close(folder);
 }
 
 void copy_receive_move(const char *work_path, const char *seed)
 {
-	int work = tree_open_work(work_path);
+	int work = tree_open_work(work_path, 0);
 	if (seed && faccessat(work, VOLUME_TREE, F_OK, 0)) {
 		make_equal(seed, work, tree_make_dir(work, SEED));
 		if (renameat(work, SEED, work, VOLUME_TREE))
@@ -102,7 +106,7 @@ void copy_receive_move(const char *work_path, const char *seed)
 	tree_remove(work, SEED);
 	tree_remove(work, SCRATCH);
 	if (faccessat(work, VOLUME_PASS, F_OK, 0))
-		sync_rename(work);
+		sync_rename(work_path);
 	copy_receive(work, tree_make_dir(work, VOLUME_TREE), RECEIVE_DURABLE);
 }
 
@@ -133,9 +137,9 @@ static bool replay(int work, int top)
 	pid_t child = start_child();
 	if (child)
 		return !status_of(child);
-	int own = tree_make_dir(work, REPLAY), nowhere = open("/dev/null", O_WRONLY | O_CLOEXEC);
+	int own = tree_make_dir(work, REPLAY), nowhere = memfd_create("replay", MFD_CLOEXEC);
 	(void)dup2(nowhere, 2); /* its failure is not that of the pass */
-	talk_on(openat(own, RECORD, O_RDONLY | O_CLOEXEC), nowhere);
+	talk_on(openat(own, RECORD, O_RDONLY | O_NOFOLLOW | O_CLOEXEC), nowhere);
 	copy_receive(own, top, RECEIVE_STANDBY);
 	_exit(0);
 }
@@ -171,11 +175,20 @@ static void begin_record(int work)
 	close(own);
 }
 
+static const char *name_of(const char *path)
+{
+	return strrchr(path, '/') ? strrchr(path, '/') + 1 : path;
+}
+
 void copy_receive_standby(const char *work_path, const char *spare, const char *current)
 {
-	int work = tree_open_work(work_path), folder = tree_make_dir(AT_FDCWD, spare);
-	int top = tree_make_dir(folder, VOLUME_TREE);
-	sync_rename(folder);
+	char parent[PATH_MAX];
+	snprintf(parent, sizeof(parent), "%s", work_path);
+	/* Hard links between the pool and the tree need one mount for both. */
+	int both = tree_open_jail(AT_FDCWD, dirname(parent), 0);
+	int work = tree_lock(tree_make_dir(both, name_of(work_path)));
+	int top = tree_make_dir(tree_make_dir(both, name_of(spare)), VOLUME_TREE);
+	sync_rename(spare);
 	bool equal = catch_up(work, top, current);
 	uint64_t other = identify(AT_FDCWD, current);
 	note_trees(work, identify(top, ""), 0);

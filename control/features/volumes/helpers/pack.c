@@ -7,6 +7,7 @@
 
 #include "control/features/volumes/helpers/acl.h"
 #include "control/features/volumes/helpers/index.h"
+#include "control/features/volumes/helpers/rights.h"
 #include "control/features/volumes/helpers/tree.h"
 #include "control/features/volumes/helpers/verbs.h"
 #include "control/features/volumes/helpers/xattrs.h"
@@ -135,9 +136,8 @@ static void put_tree(int dir, const char *name)
 
 void archive_pack(const char *data, bool still, const char *folder)
 {
-	int top = open(data, O_PATH | O_DIRECTORY | O_CLOEXEC);
-	if (top < 0)
-		tree_fail(data);
+	int top = tree_open_data(data);
+	rights_for_copy(false);
 	if (still)
 		tree_begin_still();
 	if (folder)

@@ -10,6 +10,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "control/features/volumes/helpers/blocks.h"
 #include "control/features/volumes/helpers/tree.h"
 #include "control/features/volumes/helpers/verbs.h"
 
@@ -28,7 +29,7 @@ static void raise_priority(void)
 
 static void snapshot(const char *data, const char *work_path, bool still)
 {
-	int work = tree_open_work(work_path);
+	int work = tree_open_work(work_path, 0);
 	if (still) /* frozen tasks wait for it */
 		raise_priority();
 	copy_snapshot(data, work, tree_make_dir(work, VOLUME_TREE), still);
@@ -65,6 +66,8 @@ int volume_main(int argc, char **argv)
 		return thaw(atoi(argv[2]), argv[3], argv + 4);
 	(void)prctl(PR_SET_PDEATHSIG, SIGKILL);
 	(void)signal(SIGPIPE, SIG_IGN);
+	closefrom(3);
+	pass_learn_boot();
 	umask(0);
 	if (!getrlimit(RLIMIT_NOFILE, &files)) { /* each level of directories takes a descriptor */
 		files.rlim_cur = files.rlim_max;
@@ -73,7 +76,7 @@ int volume_main(int argc, char **argv)
 	if (argc == 5 && !strcmp(verb, "snapshot"))
 		snapshot(argv[2], argv[3], still);
 	else if (argc == 5 && !strcmp(verb, "send"))
-		copy_send(argv[2], tree_open_work(argv[3]), still);
+		copy_send(argv[2], tree_open_work(argv[3], 0), still);
 	else if (argc >= 3 && !strcmp(verb, "receive"))
 		copy_receive_move(argv[2], argv[3]);
 	else if (argc == 5 && !strcmp(verb, "standby"))

@@ -7,7 +7,7 @@
  *   receive WORK [SEED]            makes WORK/_data equal to the sender's DATA, verified and on disk. A new one begins
  *                                  as a copy of the directory SEED.
  *   standby WORK SPARE CURRENT     the same for SPARE/_data, which first catches up with the directory CURRENT. The
- *                                  caller may exchange the two after a whole pass.
+ *                                  caller may exchange the two after a whole pass. WORK and SPARE have one parent.
  *   snapshot DATA WORK live|still  send and receive on one machine, without verifying or waiting for the disk
  *   pack DATA live|still [FOLDER]  writes a tar archive to standard output, with all names below FOLDER
  *   unpack WORK [FOLDER]           unpacks a tar archive from standard input, or that folder of it, into WORK/_data,

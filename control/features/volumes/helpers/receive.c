@@ -7,6 +7,7 @@
 
 #include "control/features/volumes/helpers/blocks.h"
 #include "control/features/volumes/helpers/pool.h"
+#include "control/features/volumes/helpers/rights.h"
 #include "control/features/volumes/helpers/scan.h"
 #include "control/features/volumes/helpers/tree.h"
 #include "control/features/volumes/helpers/verbs.h"
@@ -314,6 +315,7 @@ void copy_receive(int work, int top, enum receive_mode mode)
 	struct message_hello hello = { .version = MESSAGE_VERSION };
 	struct message m;
 	struct pass last;
+	rights_for_copy(true);
 	pass.pool = tree_make_dir(work, VOLUME_POOL);
 	pass.durable = mode != RECEIVE_CACHED;
 	(void)pass_take(work, &last); /* without one the token is zeros, which no sender has */

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "control/features/volumes/helpers/blocks.h"
+#include "control/features/volumes/helpers/rights.h"
 #include "control/features/volumes/helpers/tree.h"
 #include "control/features/volumes/helpers/unchanged.h"
 #include "control/features/volumes/helpers/verbs.h"
@@ -327,9 +328,8 @@ void copy_send(const char *data, int work, bool still)
 	struct message hello;
 	struct pass last;
 	struct stat st;
-	int top = open(data, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (top < 0)
-		tree_fail(data);
+	int top = tree_open_data(data);
+	rights_for_copy(false);
 	pass.still = still;
 	if (still)
 		tree_begin_still();

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/os/io.h"
+#include "base/os/jail.h"
 #include "control/features/volumes/helpers/xattrs.h"
 
 #define RESERVE_MAX (1ull << 30)
@@ -84,12 +85,31 @@ int tree_make_dir(int dir, const char *name)
 	return fd;
 }
 
-int tree_open_work(const char *work)
+int tree_open_jail(int dir, const char *name, unsigned flags)
 {
-	int fd = tree_make_dir(AT_FDCWD, work);
-	if (flock(fd, LOCK_EX))
-		tree_fail(work);
+	int fd = jail_open(dir, name, flags);
+	if (fd < 0)
+		tree_fail(name);
 	return fd;
+}
+
+int tree_open_data(const char *data)
+{
+	return tree_open_jail(AT_FDCWD, data, JAIL_READ_ONLY | JAIL_MOUNTS);
+}
+
+int tree_lock(int dir)
+{
+	if (flock(dir, LOCK_EX))
+		tree_fail("lock");
+	return dir;
+}
+
+int tree_open_work(const char *work, unsigned flags)
+{
+	int plain = tree_make_dir(AT_FDCWD, work), fd = tree_open_jail(plain, ".", flags);
+	close(plain);
+	return tree_lock(fd);
 }
 
 static int by_name(const void *a, const void *b)
@@ -142,7 +162,7 @@ int tree_find(int dir, const char *name, struct stat *st)
 const char *tree_fd_path(int fd)
 {
 	static char text[32];
-	snprintf(text, sizeof(text), "/proc/self/fd/%d", fd);
+	snprintf(text, sizeof(text), "/%d", fd);
 	return text;
 }
 

@@ -36,8 +36,14 @@ const char *tree_path(void);
 
 /* Opens a directory, which is created if it is missing. */
 int tree_make_dir(int dir, const char *name);
-/* The same, and waits until no other process works in it. */
-int tree_open_work(const char *path);
+/* Opens a directory with jail_open (base/os/jail.h). */
+int tree_open_jail(int dir, const char *path, unsigned flags);
+/* The same for the files of a volume, which are only read. */
+int tree_open_data(const char *path);
+/* Waits until no other process works in the directory. Returns dir. */
+int tree_lock(int dir);
+/* Opens a directory as a jail, and locks it. It is created if it is missing. */
+int tree_open_work(const char *path, unsigned flags);
 
 struct tree_names {
 	char **v; /* in the order of strcmp, without "." and ".." */
@@ -50,7 +56,8 @@ void tree_names_free(struct tree_names *names);
 int tree_find(int dir, const char *name, struct stat *st);
 /* Opens the file or directory that tree_find has found. */
 int tree_open(int found, int flags);
-/* A path that leads to fd's file itself, also if that is a symbolic link. It is valid until the next call. */
+/* A path that leads to fd's file itself, also if that is a symbolic link. It is valid until the next call.
+ * It needs the root of rights_for_copy. */
 const char *tree_fd_path(int fd);
 /* Removes a name and all below it. A missing name is no error. */
 void tree_remove(int dir, const char *name);

@@ -5,7 +5,9 @@
 #include <unistd.h>
 
 #include "base/os/io.h"
+#include "base/os/jail.h"
 #include "control/features/volumes/helpers/acl.h"
+#include "control/features/volumes/helpers/rights.h"
 #include "control/features/volumes/helpers/tree.h"
 #include "control/features/volumes/helpers/verbs.h"
 #include "control/features/volumes/helpers/xattrs.h"
@@ -16,6 +18,15 @@
 
 static int top;
 static FILE *users, *groups; /* of this node, for names in ACLs; NULL: it has no such file */
+
+/* Through a descriptor of the file itself, this process could still change its owner. */
+static FILE *copy_of(const char *path)
+{
+	char *text = NULL;
+	CLEAN_FILE FILE *f = fopen(path, "re");
+	ssize_t n = f ? getdelim(&text, &(size_t){ 0 }, '\0', f) : -1;
+	return n > 0 ? fmemopen(text, (size_t)n, "r") : NULL;
+}
 
 static bool resolve(bool group, const char *name, uint32_t *id)
 {
@@ -178,20 +189,19 @@ static void read_all(struct put_rules *rules)
 void archive_list(void)
 {
 	open_input();
+	rights_for_archive(-1);
 	read_all(&(struct put_rules){ .select = select_none });
 }
 
-void archive_unpack(const char *work, const char *folder)
+static void unpack_to_top(const char *folder)
 {
 	struct put_rules rules = { .stored = check_room, .xattrs = set_xattrs, .select = select_wanted };
 	if (folder && (strlen(folder) >= PATH_MAX || !put_clean(folder, folders.wanted)))
 		tree_stop(VOLUME_EXIT_INVALID, "\"%.200s\" cannot be a folder of an archive", folder);
-	top = tree_make_dir(tree_open_work(work), VOLUME_TREE);
-	users = fopen("/etc/passwd", "re");
-	groups = fopen("/etc/group", "re");
+	users = copy_of("/etc/passwd");
+	groups = copy_of("/etc/group");
 	open_input();
-	if (fchdir(top) || chroot("."))
-		tree_fail("chroot");
+	rights_for_archive(top);
 	read_all(&rules);
 	if (folder && !folders.found)
 		tree_stop(VOLUME_EXIT_INVALID, "the archive has no folder \"%.200s\": tar -tf lists what it has",
@@ -199,6 +209,16 @@ void archive_unpack(const char *work, const char *folder)
 	if (syncfs(top))
 		tree_fail("write to the disk");
 	tree_progress((uint64_t)rules.bytes, 0, 0);
+}
+
+void archive_unpack(const char *work, const char *folder)
+{
+	(void)tree_open_work(work, JAIL_READ_ONLY); /* it stays open for its lock */
+	int parent = tree_make_dir(AT_FDCWD, work), plain = tree_make_dir(parent, VOLUME_TREE);
+	top = tree_open_jail(plain, ".", 0);
+	close(plain);
+	close(parent);
+	unpack_to_top(folder);
 }
 
 /* ---- a directory that cannot be exchanged ---- */
@@ -226,15 +246,14 @@ static void copy_owner_and_mode(int from, int to)
 
 void archive_fill(const char *path, const char *folder)
 {
-	int dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (dir < 0 || fchdir(dir))
-		tree_fail(path);
+	int dir = tree_open_jail(AT_FDCWD, path, 0);
 	check_empty(dir, path);
 
 	tree_remove(dir, FILL_WORK); /* of a restore that has failed */
-	int work = tree_make_dir(dir, FILL_WORK);
-	copy_owner_and_mode(dir, tree_make_dir(work, VOLUME_TREE));
-	archive_unpack(FILL_WORK, folder);
+	int work = tree_lock(tree_make_dir(dir, FILL_WORK));
+	top = tree_make_dir(work, VOLUME_TREE);
+	copy_owner_and_mode(dir, top);
+	unpack_to_top(folder);
 
 	check_empty(dir, path);
 	struct tree_names names = tree_list(top);

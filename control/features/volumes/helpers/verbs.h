@@ -10,7 +10,7 @@ enum receive_mode {
 	RECEIVE_STANDBY, /* the same, and leaves a list in place of the pool (pool.h) */
 };
 
-/* A process can call only one of these three, once. work and top are open directories. */
+/* Each of these three confines the process (rights.h), which can call only one of them, once. */
 void copy_send(const char *data, int work, bool still);
 void copy_receive(int work, int top, enum receive_mode mode);
 void copy_snapshot(const char *data, int work, int top, bool still);

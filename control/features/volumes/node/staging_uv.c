@@ -127,12 +127,29 @@ struct volume_install {
 	struct mesh_err err;
 };
 
+/* mesh-volume reads foreign bytes, so it may have put a link or a device where the daemon will mount or write. */
+static int check_left(const char *own, struct mesh_err *err)
+{
+	struct stat st;
+	CLEAN_DIR DIR *d = lstat(own, &st) || !S_ISDIR(st.st_mode) ? NULL : opendir(own);
+	if (!d || fstatat(dirfd(d), VOLUME_TREE, &st, AT_SYMLINK_NOFOLLOW) || !S_ISDIR(st.st_mode))
+		return mesh_fail(err, MESH_E_CORRUPT, "'%s/" VOLUME_TREE "' is no directory", own);
+
+	for (const struct dirent *e; (e = readdir(d));)
+		if (!fstatat(dirfd(d), e->d_name, &st, AT_SYMLINK_NOFOLLOW) && !S_ISDIR(st.st_mode) &&
+		    (!S_ISREG(st.st_mode) || st.st_nlink > 1) && unlinkat(dirfd(d), e->d_name, 0))
+			return mesh_fail(err, -errno, "cannot remove '%s/%s'", own, e->d_name);
+	return 0;
+}
+
 /* Leaves in the copy's folder what a volume has. The pool's links would count as names of the files. */
 static int prepare_one(const char *folder, const struct agent_volume *v, struct mesh_err *err)
 {
 	CLEAN_FREE char *own = xasprintf("%s/%s", folder, v->name);
 	CLEAN_FREE char *pass = xasprintf("%s/" VOLUME_PASS, own);
 	CLEAN_FREE char *pool = xasprintf("%s/" VOLUME_POOL, own);
+	if (check_left(own, err))
+		return err->code;
 	if (unlink(pass) && errno != ENOENT)
 		return mesh_fail(err, -errno, "cannot remove '%s'", pass);
 	fs_remove_tree(pool);
