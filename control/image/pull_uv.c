@@ -38,10 +38,10 @@ static void on_line(void *job, const char *line)
 {
 	if (!registry_is_error(line))
 		announce_source(job);
-	if (streq(line, REGISTRY_READY))
-		open_layout(&pull_of(job)->unpack);
-	else
+	if (!streq(line, REGISTRY_READY))
 		registry_say(job, line);
+	else if (!pull_of(job)->unpack.archive.layout)
+		open_layout(&pull_of(job)->unpack);
 }
 
 static void on_pulled(void *job, int code, struct buf *out, struct buf *errout)
@@ -49,7 +49,7 @@ static void on_pulled(void *job, int code, struct buf *out, struct buf *errout)
 	struct pull *p = pull_of(job);
 	struct unpack *u = &p->unpack;
 	p->digest = xstrndup(buf_str(out), strcspn(buf_str(out), "\n"));
-	if (code) /* only recorded, because layers may be being unpacked */
+	if (code || !registry_is_digest(p->digest)) /* only recorded, because layers may be being unpacked */
 		registry_failed(job, code, errout);
 	else
 		announce_source(job);
@@ -121,7 +121,13 @@ static int check_image(struct unpack *u, const struct image_config *c, struct me
 			"image with reference %s was found but does not match the specified platform: wanted %s, "
 			"actual: %s/%s",
 			u->job.ref, p->platform, c->os ? c->os : "", c->architecture ? c->architecture : "");
-	return p->from == FROM_NODE ? node_check_image(p, err) : 0;
+	if (p->from == FROM_NODE)
+		return node_check_image(p, err);
+	const char *digest = strchr(u->job.ref, '@');
+	if (digest && !image_verify(u->documents, digest + 1, u->id))
+		return mesh_fail(err, MESH_E_CORRUPT, "the registry has sent image %.19s, which was not asked for",
+		                 u->id);
+	return 0;
 }
 
 static bool failing(struct job *j, struct mesh_err *err)

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/os/log.h"
+#include "control/helpers/registry/registry.h"
 #include "control/image/images_int.h"
 
 struct push {
@@ -17,7 +18,7 @@ static bool read_blob(const char **at, char digest[72], long long *size)
 	int n = 0;
 	bool ok = sscanf(*at, "%71s %lld%n", digest, size, &n) == 2;
 	*at += n;
-	return ok;
+	return ok && registry_is_digest(digest);
 }
 
 /* The store keeps the digests: those of layers for the next push, that of the manifest as a name of the image. */

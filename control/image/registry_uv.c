@@ -5,6 +5,7 @@
 
 #include <errno.h>
 #include <libgen.h>
+#include <limits.h>
 #include <stdio.h>
 
 #include "base/os/fs.h"
@@ -113,7 +114,7 @@ void registry_failed(struct job *j, int code, struct buf *errout)
 	                    : strtol(text + sizeof(REGISTRY_ERROR), &end, 10);
 	if (said == -ENOSPC)
 		job_fail(j, -ENOSPC, NO_SPACE, j->im->dir);
-	else if (said < 0)
+	else if (said < 0 && said >= INT_MIN)
 		job_fail_as(j, cause, (int)said, "%s", end + strspn(end, " "));
 	else
 		job_fail(j, MESH_E_RUNTIME, "mesh-registry failed with status %d: %s", code, text);
@@ -166,7 +167,8 @@ static void on_inspected(void *arg, int code, struct buf *out, struct buf *errou
 	struct VEC(struct md_platform) platforms = { 0 };
 	char *save = NULL, *line = strtok_r((char *)(uintptr_t)buf_str(out), "\n", &save);
 	long long size = 0;
-	if (code || !line || sscanf(line, "%71s %95s %lld", r.digest, r.media_type, &size) != 3) {
+	if (code || !line || sscanf(line, "%71s %95s %lld", r.digest, r.media_type, &size) != 3 ||
+	    !registry_is_digest(r.digest)) {
 		registry_failed(j, code, errout);
 		return;
 	}
@@ -198,7 +200,7 @@ static void on_digest(void *arg, int code, struct buf *out, struct buf *errout)
 {
 	struct job *j = arg;
 	struct image_remote r = { 0 };
-	if (code || j->im->closing || sscanf(buf_str(out), "%71s", r.digest) != 1)
+	if (code || j->im->closing || sscanf(buf_str(out), "%71s", r.digest) != 1 || !registry_is_digest(r.digest))
 		registry_failed(j, code, errout);
 	else
 		inspect_end(j, &r);

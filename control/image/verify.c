@@ -7,16 +7,17 @@
 
 #include "base/os/fs.h"
 #include "base/core/sha256.h"
+#include "control/helpers/registry/registry.h"
 #include "control/image/images_int.h"
 
-#define DEPTH_MAX 4
+#define DEPTH_MAX 5 /* as mesh-registry follows */
 
 static json_t *read_document(const char *dir, const char *digest)
 {
 	CLEAN_BUF struct buf b = { 0 };
 	char is[72];
 	json_t *doc = NULL;
-	if (!starts_with(digest, "sha256:") || strspn(digest + 7, "0123456789abcdef") != 64 || digest[71])
+	if (!registry_is_digest(digest))
 		return NULL;
 	CLEAN_FREE char *path = xasprintf("%s/%s", dir, digest + 7);
 	if (!fs_read(path, DOCUMENT_MAX, &b, NULL)) {

@@ -8,6 +8,7 @@
 #include "control/distribution/manifest.h"
 #include "control/distribution/challenge.h"
 #include "control/distribution/proxy.h"
+#include "control/helpers/registry/request.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 
@@ -21,6 +22,15 @@ static void check(const char *s, size_t size)
 			abort();
 }
 
+/* The monitor puts the digest of a request into paths. */
+static void check_request(const uint8_t *data, size_t n)
+{
+	struct request r = { 0 };
+	memcpy(&r, data, n < sizeof(r) ? n : sizeof(r));
+	if (request_is_valid(&r) && r.kind <= REQUEST_FORGET && (strlen(r.hex) != 64 || strpbrk(r.hex, "/.*?[")))
+		abort();
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 {
 	const char *text = (const char *)data;
@@ -28,6 +38,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 	struct credentials login = { 0 };
 	struct mesh_err err = { 0 };
 	bool index;
+	if (n)
+		check_request(data, n);
 	challenge_read(text, n, &c);
 	check(c.realm, sizeof(c.realm));
 	check(c.service, sizeof(c.service));

@@ -9,6 +9,7 @@ import email.utils
 import json
 import os
 import random
+import ssl
 import subprocess
 import time
 from collections.abc import Iterator
@@ -229,3 +230,37 @@ def test_two_pulls_download_a_layer_once(place: Place, tmp_path: Path, first: st
     go.append(True)
     assert two.wait(60) == 0 and one.wait(60) == (0 if first == "ends" else -9)
     assert ranges == ([""] if first == "ends" else ["", "bytes=5000-"])
+
+
+def test_a_registry_is_read_without_rights(place: Place, tmp_path: Path) -> None:
+    go: list[bool] = []
+    registry = place.serve(lambda r: r.for_layer and not wait_for(lambda: go, 60, "the look at the process"))
+    monitor = place.start(f"{registry.host}/team/app:1", "-i", "-k", str(tmp_path / "partial"), MESH_TOKEN="s3cret")
+    assert monitor.stderr and "ready\n" in iter(monitor.stderr.readline, "")
+    process = Path("/proc", Path(f"/proc/{monitor.pid}/task/{monitor.pid}/children").read_text().strip())
+    status = dict(line.split(":\t") for line in (process / "status").read_text().splitlines() if ":\t" in line)
+    assert (status["Name"], status["Uid"].split(), int(status["CapPrm"], 16), status["Seccomp"]) == ("mesh-registry", ["65524"] * 4, 0, "2")
+    assert not Path(f"{process}/root{tmp_path}").exists() and not any(fd.is_dir() for fd in (process / "fd").iterdir())
+    assert b"s3cret" not in (process / "environ").read_bytes()
+    go.append(True)
+    assert monitor.wait(60) == 0
+
+
+def test_keys_and_names_of_the_machine_reach_the_confined_process(place: Place) -> None:
+    """Only root can read the client's key, and only /etc/hosts has the proxy's name."""
+    registry = place.secure()
+    assert registry.tls
+    registry.tls.verify_mode = ssl.CERT_REQUIRED
+    registry.tls.load_verify_locations(place.pem)
+    proxy = place.serve(lambda r: r.tunnel(registry))
+    etc = Path(f"/proc/{place.pid}/root/etc")
+    (etc / "hosts").write_text("127.0.0.1 proxy.test\n")
+    way = {"HTTPS_PROXY": proxy.url.replace("127.0.0.1", "proxy.test")}
+    place.pull(registry, works=False, **way)
+    own = etc / "docker/certs.d" / registry.host
+    own.mkdir(0o700, parents=True)
+    for name in "client.cert", "client.key":
+        (own / name).touch(0o600)
+        (own / name).write_text(Path(place.pem).read_text())
+    place.pull(registry, **way)
+    assert proxy.seen

@@ -52,13 +52,11 @@ static void server_init(struct client *c)
 	c->insecure = m ? m->insecure || c->plain : c->config->insecure;
 	c->reached = c->withheld = false;
 	c->scheme = CHALLENGE_NONE;
-	trust_init(&c->trust, c->host);
 }
 
 static void server_fini(struct client *c)
 {
 	drop_token(c);
-	trust_fini(&c->trust);
 	for (size_t i = 0; i < CLIENT_GUESTS; i++) {
 		free(TAKE(c->guests[i].origin));
 		secret_drop(&c->guests[i].token);
@@ -79,6 +77,11 @@ int client_init(struct client *c, const char *ref, const struct client_config *c
 	if (!c->multi)
 		abort(); /* out of memory */
 	curl_multi_setopt(c->multi, CURLMOPT_PIPELINING, (long)CURLPIPE_NOTHING);
+	for (c->passed = 0; c->passed <= config->n_mirrors; c->passed++) {
+		server_init(c);
+		trust_init(&c->trust[c->passed], c->host);
+	}
+	c->passed = 0;
 	server_init(c);
 	if (!config->authfile)
 		return 0;
@@ -108,6 +111,8 @@ void client_fini(struct client *c)
 {
 	curl_multi_cleanup(c->multi);
 	credentials_wipe(&c->login);
+	for (size_t i = 0; i < ARRAY_SIZE(c->trust); i++)
+		trust_fini(&c->trust[i]);
 	server_fini(c);
 }
 
@@ -169,7 +174,7 @@ static CURL *request(struct client *c, struct attempt *a, const char *url)
 	*a->why = '\0';
 	buf_clear(&a->refusal);
 	a->proxy = proxy_apply(h, url);
-	trust_apply(&c->trust, h);
+	trust_apply(&c->trust[c->passed], h);
 	curl_easy_setopt(h, CURLOPT_URL, url);
 	curl_easy_setopt(h, CURLOPT_PRIVATE, a);
 	curl_easy_setopt(h, CURLOPT_ERRORBUFFER, a->why);

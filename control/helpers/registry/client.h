@@ -41,8 +41,9 @@ struct client {
 	char repo[300];     /* "" for a login */
 	bool pushes;        /* tokens are asked for with the scope pull,push */
 	struct credentials login;
-	size_t passed;           /* mirrors that have failed */
-	char mirror_failed[300]; /* why the last of them has */
+	struct trust trust[CLIENT_MIRRORS + 1]; /* for each mirror, and then the registry */
+	size_t passed;                          /* mirrors that have failed */
+	char mirror_failed[300];                /* why the last of them has */
 	/* The rest describes the server that is being asked: a mirror, or the registry. */
 	char host[256];
 	const char *prefix; /* of its paths, before "/v2/" */
@@ -53,7 +54,6 @@ struct client {
 	enum challenge_scheme scheme; /* of the credentials to send */
 	char *token;                  /* access token */
 	char *identity;               /* the identity token that a login has brought */
-	struct trust trust;
 	struct {
 		char *origin, *token;
 	} guests[CLIENT_GUESTS]; /* anonymous tokens of servers that it redirects to, newest first */
@@ -86,7 +86,7 @@ void attempt_add_refusal(struct attempt *a, const char *p, size_t n);
 /* Returns a line of progress about the pause before the next try; the caller frees. NULL: it is too short for one. */
 char *attempt_pause_text(const struct attempt *a);
 
-/* ref: a complete name, or "HOST/" for a login. config is borrowed. */
+/* ref: a complete name, or "HOST/" for a login. config is borrowed. No other function reads a file. */
 int client_init(struct client *c, const char *ref, const struct client_config *config,
                 struct mesh_err *err) MESH_MUST_CHECK;
 void client_fini(struct client *c);

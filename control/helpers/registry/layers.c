@@ -1,31 +1,25 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/helpers/registry/layers.h"
 
-#include <dirent.h>
 #include <errno.h>
-#include <fcntl.h>
-#include <limits.h>
 #include <nettle/sha2.h>
 #include <stdio.h>
 #include <sys/file.h>
-#include <sys/stat.h>
-#include <time.h>
 
 #include "base/os/clock.h"
-#include "base/os/fs.h"
 #include "base/os/io.h"
 #include "base/core/mem.h"
-#include "control/helpers/registry/registry.h"
+#include "control/helpers/registry/folder.h"
+#include "control/helpers/registry/monitor.h"
 
 #define AT_ONCE 3
-#define KEEP_S (24 * 3600)
 #define SAY_MS 2000
 #define SHARED_MS 50 /* between two looks at a layer that another pull downloads */
 
 struct download {
 	const struct fetch *want;
-	char *path, *kept; /* kept: second name of the file, in the directory for unfinished layers; NULL: none */
 	int fd;
+	bool kept; /* the file has a second name, in the directory for unfinished layers */
 	struct sha256_ctx sha;
 	int64_t have, skip; /* bytes written; bytes of this answer that are here already */
 	bool done, checked; /* checked: the answer's status was looked at */
@@ -55,23 +49,6 @@ static void say_progress(struct download *l, int64_t now)
 
 /* ---- unfinished layers ------------------------------------------------------------------------ */
 
-static void remove_old(const char *keep)
-{
-	CLEAN_DIR DIR *d = opendir(keep);
-	for (struct dirent *e; d && (e = readdir(d));) {
-		struct stat st;
-		if (e->d_name[0] != '.' && !fstatat(dirfd(d), e->d_name, &st, 0) && time(NULL) - st.st_mtime > KEEP_S)
-			(void)unlinkat(dirfd(d), e->d_name, 0); /* another pull may have removed it */
-	}
-}
-
-static int64_t started_s(void) /* the machine */
-{
-	struct timespec up;
-	clock_gettime(CLOCK_BOOTTIME, &up);
-	return time(NULL) - up.tv_sec;
-}
-
 /* Reads what other pulls have written, up to the end of the file. */
 static void read_rest(struct download *l)
 {
@@ -80,42 +57,21 @@ static void read_rest(struct download *l)
 		sha256_update(&l->sha, (size_t)n, piece);
 }
 
-/* Opens the file that an earlier pull may have left, or that another one is writing. */
-static bool take_kept(struct download *l)
+static int layer_open(struct download *l, struct mesh_err *err)
 {
-	struct stat st, named;
-	CLEAN_CLOSE int fd = open(l->kept, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-	if (fd < 0 || fstat(fd, &st) || st.st_size > l->want->size)
-		return false;
-	/* A power cut may have left holes in the file. */
-	if (st.st_mtime <= started_s() && (flock(fd, LOCK_EX | LOCK_NB) || fstat(fd, &st) ||
-	                                   (st.st_mtime <= started_s() && ftruncate(fd, 0)) || flock(fd, LOCK_UN)))
-		return false;
-	if (link(l->kept, l->path))
-		return false;
-	if (stat(l->path, &named) || st.st_ino != named.st_ino) {
-		(void)unlink(l->path); /* the caller makes a file of its own there */
-		return false;
-	}
-	l->fd = TAKE_FD(fd);
-	return true;
-}
-
-static int layer_open(const struct client *c, struct download *l, const char *dir, const char *keep,
-                      struct mesh_err *err)
-{
-	l->path = xasprintf("%s/blobs/sha256/%s", dir, l->want->hex);
-	/* Each registry has files of its own, so that a slow one holds up no pull from another. */
-	l->kept = keep ? xasprintf("%s/%s@%s", keep, l->want->hex, c->registry) : NULL;
 	l->said_ms = clock_mono_ms();
 	l->attempt = (struct attempt){ .layer = true, .verified = true };
 	sha256_init(&l->sha);
 	say(l, "Pulling fs layer");
-	if (keep && take_kept(l))
-		return 0;
-	free(TAKE(l->kept));
-	l->fd = open(l->path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-	return l->fd < 0 ? mesh_fail(err, -errno, "cannot write '%s'", l->path) : 0;
+	int rc = monitor_ask(REQUEST_LAYER, l->want->hex, l->want->size, &l->fd, err);
+	l->kept = rc == 1;
+	return rc < 0 ? rc : 0;
+}
+
+static void layer_forget(const struct download *l)
+{
+	if (l->kept)
+		monitor_ask(REQUEST_FORGET, l->want->hex, 0, NULL, NULL);
 }
 
 static void layer_close(struct download *l)
@@ -125,8 +81,6 @@ static void layer_close(struct download *l)
 	if (l->fd >= 0)
 		close(l->fd);
 	attempt_fini(&l->attempt);
-	free(l->path);
-	free(l->kept);
 }
 
 /* ---- one layer -------------------------------------------------------------------------------- */
@@ -184,8 +138,7 @@ static int layer_check(const struct client *c, struct download *l, struct mesh_e
 	char hex[65];
 	sha256_digest(&l->sha, sizeof(sum), sum);
 	hex_format(sum, sizeof(sum), hex);
-	if (l->kept)
-		(void)unlink(l->kept);
+	layer_forget(l);
 	(void)flock(l->fd, LOCK_UN); /* other pulls may be waiting; the end of this process frees them too */
 	l->done = true;
 	if (!streq(hex, l->want->hex))
@@ -197,12 +150,11 @@ static int layer_check(const struct client *c, struct download *l, struct mesh_e
 
 static int layer_failed(const struct client *c, struct download *l, struct mesh_err *err)
 {
-	if (l->kept)
-		(void)unlink(l->kept);
+	layer_forget(l);
 	return l->error == -EMSGSIZE
 	               ? mesh_fail(err, MESH_E_CORRUPT, "registry %s: layer %.12s is larger than its manifest says",
 	                           c->host, l->want->hex)
-	               : mesh_fail(err, l->error, "cannot write '%s'", l->path);
+	               : mesh_fail(err, l->error, "cannot write layer %.12s", l->want->hex);
 }
 
 static int layer_ended(struct client *c, struct download *l, CURLcode code, struct mesh_err *err)
@@ -296,15 +248,14 @@ static struct download *of(struct download *v, size_t n, const CURL *h)
 	return NULL;
 }
 
-/* lock: a file whose absence ends the downloads. */
-static int run(struct client *c, const char *lock, struct download *v, size_t n, struct mesh_err *err)
+static int run(struct client *c, struct download *v, size_t n, struct mesh_err *err)
 {
 	for (;;) {
 		int rc = look_at_files(c, v, n, err);
 		if (rc || all_done(v, n))
 			return rc;
 		int running, more, wait = start_some(c, v, n);
-		if (access(lock, F_OK))
+		if (!folder_is_wanted())
 			return mesh_fail(err, MESH_E_CLOSED, "it is not wanted any more");
 		if (curl_multi_perform(c->multi, &running))
 			abort(); /* out of memory */
@@ -320,25 +271,19 @@ static int run(struct client *c, const char *lock, struct download *v, size_t n,
 	}
 }
 
-int layers_fetch(struct client *c, const char *dir, const char *keep, const struct fetch *v, size_t n,
-                 void (*begun)(void), struct mesh_err *err)
+int layers_fetch(struct client *c, const struct fetch *v, size_t n, void (*begun)(void), struct mesh_err *err)
 {
 	struct download *all = xcalloc(n + 1, sizeof(*all));
-	CLEAN_FREE char *lock = xasprintf("%s/" REGISTRY_LOCK, dir);
 	int rc = 0;
-	if (keep && fs_make_dirs(keep, 0700, NULL))
-		keep = NULL;
-	if (keep)
-		remove_old(keep);
 	for (size_t i = 0; i < n; i++)
 		all[i].fd = -1;
 	for (size_t i = 0; i < n && !rc; i++) {
 		all[i].want = &v[i];
-		rc = layer_open(c, &all[i], dir, keep, err);
+		rc = layer_open(&all[i], err);
 	}
 	if (!rc) {
 		begun();
-		rc = run(c, lock, all, n, err);
+		rc = run(c, all, n, err);
 	}
 	for (size_t i = 0; i < n; i++)
 		layer_close(&all[i]);

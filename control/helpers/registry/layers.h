@@ -12,9 +12,6 @@ struct fetch {
 	char hex[65]; /* digest */
 	int64_t size;
 };
-/*
- * Writes the layers to DIR/blobs/sha256. keep: directory for unfinished ones; NULL: none. begun is called when all have
- * a file there, which then only grows.
- */
-int layers_fetch(struct client *c, const char *dir, const char *keep, const struct fetch *v, size_t n,
-                 void (*begun)(void), struct mesh_err *err) MESH_MUST_CHECK;
+/* Writes the layers to files of the monitor. begun is called when all have one, which then only grows. */
+int layers_fetch(struct client *c, const struct fetch *v, size_t n, void (*begun)(void),
+                 struct mesh_err *err) MESH_MUST_CHECK;

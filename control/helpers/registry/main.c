@@ -4,37 +4,33 @@
 #include "control/helpers/registry/registry.h"
 
 #include <errno.h>
-#include <fcntl.h>
-#include <glob.h>
 #include <signal.h>
 #include <stdio.h>
-#include <sys/file.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 
-#include "base/os/fs.h"
 #include "base/core/mem.h"
 #include "control/distribution/config.h"
 #include "control/distribution/manifest.h"
 #include "control/distribution/ref.h"
+#include "control/helpers/registry/archive.h"
+#include "control/helpers/registry/folder.h"
 #include "control/helpers/registry/layers.h"
+#include "control/helpers/registry/monitor.h"
 #include "control/helpers/registry/post.h"
 #include "control/helpers/registry/push.h"
 
-#define MAX_DOCUMENT (4u << 20)
 #define MAX_INDEXES 4
 #define ACCEPT                                                                                                         \
 	"Accept: application/vnd.oci.image.index.v1+json, application/vnd.docker.distribution.manifest.list.v2+json, " \
 	"application/vnd.oci.image.manifest.v1+json, application/vnd.docker.distribution.manifest.v2+json"
 
 static struct {
-	const char *keep, *have, *store;
+	struct folder_config folder;
 	char want[3][32];
 	struct client_config client;
 } opt;
 
-static char *const *args; /* those after REF */
-static const char *dir;   /* of a pull */
 static struct client client;
 
 /* ---- documents -------------------------------------------------------------------------------- */
@@ -42,26 +38,8 @@ static struct client client;
 /* Reads a document from the node's images, if one has it. kind: "manifests", or "blobs" for a configuration. */
 static bool read_stored(const char *kind, const char *digest, struct buf *out)
 {
-	char is[72] = "";
-	glob_t found = { 0 };
-	struct buf pattern = { 0 };
-	if (!opt.store)
-		return false;
-	for (const char *p = opt.store; *p; p++)
-		buf_printf(&pattern, "%s%c", strchr("*?[\\", *p) ? "\\" : "", *p);
-	if (streq(kind, "blobs"))
-		buf_printf(&pattern, "/%s/config.json", digest + 7);
-	else
-		buf_printf(&pattern, "/*/manifests/%s", digest + 7);
-	size_t n = glob(buf_str(&pattern), GLOB_NOSORT, NULL, &found) ? 0 : found.gl_pathc;
-	for (size_t i = 0; i < n && !streq(is, digest); i++) {
-		buf_clear(out);
-		if (!fs_read(found.gl_pathv[i], MAX_DOCUMENT, out, NULL))
-			sha256_text(out->data, out->len, is);
-	}
-	globfree(&found);
-	buf_fini(&pattern);
-	return streq(is, digest);
+	return registry_is_digest(digest) &&
+	       monitor_get(streq(kind, "blobs") ? REQUEST_STORED_CONFIG : REQUEST_STORED_MANIFEST, digest + 7, out);
 }
 
 /* Writes the document's digest to hex. digest: what it must be; NULL: any. */
@@ -84,7 +62,7 @@ static int get(const char *kind, const char *digest, struct buf *out, char hex[7
 	if (read_stored(kind, digest, out))
 		return check(kind, digest, out, hex, err);
 	do {
-		rc = client_get(&client, path, accept, MAX_DOCUMENT, out, NULL, err);
+		rc = client_get(&client, path, accept, DOCUMENT_BYTES_MAX, out, NULL, err);
 		if (!rc)
 			rc = check(kind, digest, out, hex, err);
 	} while (rc && client_leave_mirror(&client, err));
@@ -102,19 +80,13 @@ static int get_first(const char *digest, const char *tag, struct buf *out, char 
 	bool lacks = digest && !read_stored("manifests", digest, out);
 	int rc;
 	do {
-		rc = lacks ? 0 : client_head(&client, path, ACCEPT, MAX_DOCUMENT, out, type, hex, err);
+		rc = lacks ? 0 : client_head(&client, path, ACCEPT, DOCUMENT_BYTES_MAX, out, type, hex, err);
 		if (!rc && (lacks || (*hex && !read_stored("manifests", digest ? digest : hex, out))))
-			rc = client_get(&client, path, ACCEPT, MAX_DOCUMENT, out, type, err);
+			rc = client_get(&client, path, ACCEPT, DOCUMENT_BYTES_MAX, out, type, err);
 		if (!rc)
 			rc = check("manifests", digest, out, hex, err);
 	} while (rc && client_leave_mirror(&client, err));
 	return rc;
-}
-
-static int put(const char *folder, const char *name, const void *p, size_t n, struct mesh_err *err)
-{
-	CLEAN_FREE char *path = xasprintf("%s/%s%s", dir, folder, name);
-	return fs_write(path, p, n, 0600, FS_CACHED, err);
 }
 
 /* Member "blobs/sha256/HEX" -> "sha256:HEX". */
@@ -139,7 +111,7 @@ static int find_manifest(const char *digest, const char *tag, struct buf *out, c
 			return mesh_fail(err, MESH_E_INVALID, "its indexes lead nowhere");
 		rc = depth ? get("manifests", next, out, hex, err) : get_first(digest, tag, out, hex, type, err);
 		if (!rc)
-			rc = put("manifests/", hex + 7, out->data, out->len, err);
+			rc = monitor_put(REQUEST_PUT_DOCUMENT, out, err);
 		if (!rc)
 			rc = image_document_read((char *)out->data, out->len, &index, err);
 		if (!rc && !depth)
@@ -158,32 +130,25 @@ static int find_manifest(const char *digest, const char *tag, struct buf *out, c
 
 /* ---- pull ------------------------------------------------------------------------------------- */
 
-static void read_have(struct str_list *out)
+static bool node_has(const char *digest)
 {
-	CLEAN_BUF struct buf b = { 0 };
-	char *save = NULL;
-	if (opt.have && !fs_read(opt.have, 64u << 20, &b, NULL))
-		for (char *s = strtok_r((char *)(uintptr_t)buf_str(&b), "\n", &save); s;
-		     s = strtok_r(NULL, "\n", &save))
-			strs_add(out, s);
+	return registry_is_digest(digest) && monitor_ask(REQUEST_HAS, digest + 7, 0, NULL, NULL) == 1;
 }
 
 /* The layers of an image that the node lacks, each once. */
 static int missing(const struct image_parts *p, const struct image_config *c, const char *id, struct fetch *out,
                    size_t *n, struct mesh_err *err)
 {
-	CLEAN_STRS struct str_list have = { 0 };
 	if (c->layers.n != p->layers.n)
 		return mesh_fail(err, MESH_E_INVALID, "the image's configuration has %zu layers, its manifest %zu",
 		                 c->layers.n, p->layers.n);
-	read_have(&have);
-	bool whole = strs_has(&have, id);
+	bool whole = node_has(id);
 	for (size_t i = 0; i < p->layers.n && !whole; i++) {
 		const char *hex = strrchr(p->layers.v[i], '/') + 1;
 		bool known = false;
 		for (size_t k = 0; k < *n; k++)
 			known |= streq(out[k].hex, hex);
-		if (!known && strs_has(&have, c->layers.v[i])) {
+		if (!known && node_has(c->layers.v[i])) {
 			fprintf(stderr, "%.12s: Already exists\n", hex);
 		} else if (!known) {
 			snprintf(out[*n].hex, sizeof(out->hex), "%s", hex);
@@ -198,17 +163,6 @@ static void on_begun(void)
 	fprintf(stderr, REGISTRY_READY "\n");
 }
 
-/* The layout's index names only the image found, so that whoever reads it needs not choose again. */
-static int write_index(const char *hex, const struct buf *manifest, struct mesh_err *err)
-{
-	CLEAN_FREE char *text =
-		xasprintf("{\"schemaVersion\":2,\"manifests\":[{\"mediaType\":\"application/vnd.oci.image."
-	                  "manifest.v1+json\",\"digest\":\"%s\",\"size\":%zu}]}",
-	                  hex, manifest->len);
-	int rc = put("blobs/sha256/", hex + 7, manifest->data, manifest->len, err);
-	return rc ? rc : put("", "index.json", text, strlen(text), err);
-}
-
 static int fetch_image(const struct image_parts *p, struct mesh_err *err)
 {
 	struct image_config c = { 0 };
@@ -219,13 +173,13 @@ static int fetch_image(const struct image_parts *p, struct mesh_err *err)
 	CLEAN_FREE char *digest = digest_of(p->config);
 	int rc = get("blobs", digest, &config, id, err);
 	if (!rc)
-		rc = put("blobs/sha256/", id + 7, config.data, config.len, err);
+		rc = monitor_put(REQUEST_PUT_CONFIG, &config, err);
 	if (!rc)
 		rc = image_config_parse((char *)config.data, config.len, &c, err);
 	if (!rc)
 		rc = missing(p, &c, id, v, &n, err);
 	if (!rc && n)
-		rc = layers_fetch(&client, dir, opt.keep, v, n, on_begun, err);
+		rc = layers_fetch(&client, v, n, on_begun, err);
 	image_config_clear(&c);
 	free(v);
 	return rc;
@@ -236,20 +190,11 @@ static int pull(const char *digest, const char *tag, struct mesh_err *err)
 	struct image_parts parts = { 0 };
 	CLEAN_BUF struct buf manifest = { 0 };
 	char hex[72];
-	CLEAN_FREE char *blobs = xasprintf("%s/blobs/sha256", dir), *documents = xasprintf("%s/manifests", dir),
-			*lock = xasprintf("%s/" REGISTRY_LOCK, dir);
-	int rc = fs_make_dirs(blobs, 0700, err);
-	if (!rc)
-		rc = fs_make_dirs(documents, 0700, err);
-	int fd = open(lock, O_RDWR | O_CREAT | O_CLOEXEC, 0600); /* open, and locked, until this process ends */
-	if (!rc && (fd < 0 || flock(fd, LOCK_EX)))
-		rc = mesh_fail(err, -errno, "cannot lock '%s'", lock);
-	if (!rc)
-		rc = find_manifest(digest, tag, &manifest, hex, err);
+	int rc = find_manifest(digest, tag, &manifest, hex, err);
 	if (!rc)
 		rc = image_manifest_oci((char *)manifest.data, manifest.len, &parts, err);
 	if (!rc)
-		rc = write_index(hex, &manifest, err);
+		rc = monitor_put(REQUEST_PUT_MANIFEST, &manifest, err);
 	if (!rc)
 		rc = fetch_image(&parts, err);
 	image_parts_clear(&parts);
@@ -320,7 +265,7 @@ static int print_digest(const char *digest, const char *tag, struct mesh_err *er
 	signal(SIGALRM, on_alarm);
 	alarm(REGISTRY_DIGEST_S);
 	do {
-		rc = client_head(&client, path, ACCEPT, MAX_DOCUMENT, &manifest, type, hex, err);
+		rc = client_head(&client, path, ACCEPT, DOCUMENT_BYTES_MAX, &manifest, type, hex, err);
 		if (!rc && !*hex)
 			rc = check("manifests", digest, &manifest, hex, err);
 	} while (rc && client_leave_mirror(&client, err));
@@ -333,7 +278,7 @@ static int print_digest(const char *digest, const char *tag, struct mesh_err *er
 
 static int push(const char *digest, const char *tag, struct mesh_err *err)
 {
-	return push_image(&client, digest ? digest : tag, args, err);
+	return push_image(&client, digest ? digest : tag, err);
 }
 
 /* ---- login ------------------------------------------------------------------------------------ */
@@ -342,7 +287,7 @@ static int login(const char *digest, const char *tag, struct mesh_err *err)
 {
 	struct buf answer = { 0 };
 	(void)digest, (void)tag;
-	int rc = client_get(&client, "", NULL, MAX_DOCUMENT, &answer, NULL, err);
+	int rc = client_get(&client, "", NULL, DOCUMENT_BYTES_MAX, &answer, NULL, err);
 	buf_fini(&answer);
 	if (!rc && client.identity)
 		fputs(client.identity, stdout);
@@ -415,11 +360,11 @@ static bool read_options(int argc, char **argv)
 		else if ((c == 'M' || c == 'I') && opt.client.n_mirrors < CLIENT_MIRRORS)
 			opt.client.mirrors[opt.client.n_mirrors++] = (struct mirror){ optarg, c == 'I' };
 		else if (c == 's')
-			opt.store = optarg;
+			opt.folder.store = optarg;
 		else if (c == 'k')
-			opt.keep = optarg;
+			opt.folder.keep = optarg;
 		else if (c == 'n')
-			opt.have = optarg;
+			opt.folder.have = optarg;
 		else if (platform)
 			snprintf(opt.want[platform - "omv"], sizeof(opt.want[0]), "%s", optarg);
 		else
@@ -437,11 +382,31 @@ static const struct command {
 	{ "digest", 0, print_digest }, { "login", 0, login },
 };
 
+/* Returns in a confined child, unless it fails. args: those after ref. */
+static int begin(const struct command *command, const char *ref, char *const *args, struct mesh_err *err)
+{
+	client.pushes = command->run == push;
+	size_t layers = client.pushes ? archive_init(args) : 0;
+	opt.folder.ref = ref;
+	opt.folder.dir = command->run == pull ? args[0] : NULL;
+	int rc = folder_open(&opt.folder, err);
+	if (!rc)
+		rc = monitor_start(err);
+	if (!rc)
+		rc = client_init(&client, ref, &opt.client, err);
+	if (!rc && client.pushes)
+		rc = push_open(args, layers, err);
+	if (!rc)
+		transport_confine();
+	return rc;
+}
+
 int main(int argc, char **argv)
 {
 	struct mesh_err err = { 0 };
 	struct rlimit files;
 	const struct command *command = NULL;
+	closefrom(3);
 	if (argc == 2 && streq(argv[1], "post"))
 		return post_main();
 	for (size_t i = 0; argc > 1 && i < ARRAY_SIZE(commands); i++)
@@ -459,9 +424,7 @@ int main(int argc, char **argv)
 	}
 	const char *ref = argv[0], *at = strchr(ref, '@'),
 		   *colon = strchr(strrchr(ref, '/') ? strrchr(ref, '/') : ref, ':');
-	dir = argv[1];
-	args = argv + 1;
-	int rc = client_init(&client, ref, &opt.client, &err);
+	int rc = begin(command, ref, argv + 1, &err);
 	if (!rc)
 		rc = command->run(at ? at + 1 : NULL, colon ? colon + 1 : "latest", &err);
 	client_fini(&client);

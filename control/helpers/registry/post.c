@@ -19,6 +19,7 @@ static CURLcode post(CURL *h, const char *url, const char *header, const char *b
 	if (*header)
 		headers = curl_slist_append(headers, header);
 	trust_init(&trust, "");
+	transport_confine();
 	trust_apply(&trust, h);
 	(void)proxy_apply(h, url);
 	curl_easy_setopt(h, CURLOPT_URL, url);

@@ -5,19 +5,17 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <sys/mman.h>
-#include <sys/wait.h>
 #include <zlib.h>
 
 #include "base/os/fs.h"
 #include "base/core/mem.h"
 #include "base/core/sha256.h"
+#include "control/helpers/registry/archive.h"
+#include "control/helpers/registry/monitor.h"
 
 #define MAX_CONFIG (4u << 20)
 #define MAX_REFUSAL (64u << 10) /* bytes of an answer that asks for credentials */
 #define GZIP_MODE "wb4e"
-
-enum { ARG_FILE, ARG_SHIM, ARG_CONFIG, ARG_LAYERS };
-enum { LAYER_DIR, LAYER_RECIPE, LAYER_HASH, LAYER_BLOB, LAYER_SIZE, LAYER_ARGS };
 
 struct blob {
 	char digest[72];
@@ -34,43 +32,44 @@ static const struct format {
 	  "application/vnd.oci.image.layer.v1.tar+gzip" },
 };
 
-static int write_gzip(int from, const char *path, struct mesh_err *err)
+static struct {
+	char *const *args;
+	size_t layers;
+	struct buf config;
+	int file; /* for one compressed layer */
+} push;
+
+int push_open(char *const *args, size_t layers, struct mesh_err *err)
+{
+	push.args = args;
+	push.layers = layers;
+	push.file = open(args[ARG_FILE], O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+	return push.file < 0 ? mesh_fail(err, -errno, "cannot write '%s'", args[ARG_FILE])
+	                     : fs_read(args[ARG_CONFIG], MAX_CONFIG, &push.config, err);
+}
+
+static int write_gzip(int from, struct mesh_err *err)
 {
 	static char piece[256 << 10];
-	gzFile to = gzopen(path, GZIP_MODE);
+	gzFile to =
+		ftruncate(push.file, 0) || lseek(push.file, 0, SEEK_SET) ? NULL : gzdopen(dup(push.file), GZIP_MODE);
 	int rc = to ? 0 : -errno;
 	for (ssize_t n; !rc && (n = read(from, piece, sizeof(piece)));)
 		rc = n < 0 || !gzwrite(to, piece, (unsigned)n) ? -errno : 0;
 	if (to && gzclose(to) && !rc)
 		rc = -errno;
-	return rc ? mesh_fail(err, rc, "cannot write '%s'", path) : 0;
+	return rc ? mesh_fail(err, rc, "cannot write '%s'", push.args[ARG_FILE]) : 0;
 }
 
-/* Compresses the output of "mesh-layer tar" to the file path. The same layer always gives the same bytes. */
-static int compress_layer(const char *shim, char *const *layer, const char *path, struct mesh_err *err)
+/* The same layer always gives the same bytes. */
+static int compress_layer(size_t layer, struct mesh_err *err)
 {
-	int out[2], errout[2], status = 0;
-	char why[300] = "";
-	pid_t pid = pipe2(out, O_CLOEXEC) || pipe2(errout, O_CLOEXEC) ? -1 : fork();
-	if (pid < 0)
-		return mesh_fail(err, -errno, "cannot start mesh-layer");
-	if (pid == 0) {
-		if (dup2(out[1], 1) >= 0 && dup2(errout[1], 2) >= 0)
-			execl(shim, "mesh-layer", "tar", layer[LAYER_DIR], layer[LAYER_RECIPE], layer[LAYER_HASH],
-			      NULL);
-		perror(shim);
-		_exit(127);
-	}
-	close(out[1]);
-	close(errout[1]);
-	int rc = write_gzip(out[0], path, err);
-	close(out[0]);
-	(void)!read(errout[0], why, sizeof(why) - 1); /* the status tells a failure, too */
-	close(errout[0]);
-	if ((waitpid(pid, &status, 0) < 0 || status) && !rc)
-		rc = mesh_fail(err, MESH_E_NOT_FOUND, "%.*s", (int)strcspn(why, "\n"),
-		               *why ? why : "mesh-layer failed");
-	return rc;
+	int archive, rc = monitor_ask(REQUEST_ARCHIVE, NULL, (int64_t)layer, &archive, err);
+	if (rc)
+		return rc;
+	rc = write_gzip(archive, err);
+	close(archive);
+	return rc ? rc : monitor_ask(REQUEST_ARCHIVE_END, NULL, 0, NULL, err);
 }
 
 static int put_blob(struct client *c, const void *data, size_t n, struct blob *out, struct mesh_err *err)
@@ -80,13 +79,12 @@ static int put_blob(struct client *c, const void *data, size_t n, struct blob *o
 	return client_put_blob(c, out->digest, data, n, err);
 }
 
-static int put_file(struct client *c, const char *path, struct blob *out, struct mesh_err *err)
+static int put_file(struct client *c, struct blob *out, struct mesh_err *err)
 {
-	CLEAN_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC);
-	size_t n = (size_t)lseek(fd, 0, SEEK_END);
-	void *data = fd < 0 ? MAP_FAILED : mmap(NULL, n, PROT_READ, MAP_PRIVATE, fd, 0);
+	size_t n = (size_t)lseek(push.file, 0, SEEK_END);
+	void *data = mmap(NULL, n, PROT_READ, MAP_PRIVATE, push.file, 0);
 	if (data == MAP_FAILED)
-		return mesh_fail(err, -errno, "cannot read '%s'", path);
+		return mesh_fail(err, -errno, "cannot read '%s'", push.args[ARG_FILE]);
 	int rc = put_blob(c, data, n, out, err);
 	munmap(data, n);
 	return rc;
@@ -101,14 +99,14 @@ static bool has_as_gzip(struct client *c, const char *digest)
 	       !strncmp(buf_str(&b), "\x1f\x8b", 2);
 }
 
-static int put_layer(struct client *c, char *const *args, char *const *layer, struct blob *out, struct mesh_err *err)
+static int put_layer(struct client *c, size_t i, char *const *layer, struct blob *out, struct mesh_err *err)
 {
 	snprintf(out->digest, sizeof(out->digest), "%s", layer[LAYER_BLOB]);
 	out->size = strtoull(layer[LAYER_SIZE], NULL, 10);
 	if (*out->digest && has_as_gzip(c, out->digest))
 		return 0;
-	int rc = compress_layer(args[ARG_SHIM], layer, args[ARG_FILE], err);
-	return rc ? rc : put_file(c, args[ARG_FILE], out, err);
+	int rc = compress_layer(i, err);
+	return rc ? rc : put_file(c, out, err);
 }
 
 static void describe(struct buf *to, const char *type, const struct blob *b)
@@ -145,26 +143,20 @@ static int put_manifest(struct client *c, const char *reference, const struct bl
 	return rc == MESH_E_UNSUPPORTED ? MESH_E_NOT_FOUND : rc;
 }
 
-int push_image(struct client *c, const char *reference, char *const *args, struct mesh_err *err)
+int push_image(struct client *c, const char *reference, struct mesh_err *err)
 {
-	struct buf config = { 0 };
-	size_t n = 0;
-	while (args[ARG_LAYERS + n])
-		n++;
-	n /= LAYER_ARGS;
+	size_t n = push.layers;
 	CLEAN_FREE struct blob *blobs = xcalloc(n + 1, sizeof(*blobs));
-	c->pushes = true;
-	int rc = fs_read(args[ARG_CONFIG], MAX_CONFIG, &config, err); /* first: the image may be removed meanwhile */
+	int rc = 0;
 	for (size_t i = 0; i < n && !rc; i++) {
-		char *const *layer = args + ARG_LAYERS + i * LAYER_ARGS;
-		rc = put_layer(c, args, layer, &blobs[i], err);
+		char *const *layer = push.args + ARG_LAYERS + i * LAYER_ARGS;
+		rc = put_layer(c, i, layer, &blobs[i], err);
 		if (!rc) {
 			printf("%s %zu\n", blobs[i].digest, blobs[i].size);
 			fprintf(stderr, "%.12s: Pushed\n", layer[LAYER_HASH]);
 		}
 	}
 	if (!rc)
-		rc = put_blob(c, config.data, config.len, &blobs[n], err);
-	buf_fini(&config);
+		rc = put_blob(c, push.config.data, push.config.len, &blobs[n], err);
 	return rc ? rc : put_manifest(c, reference, blobs, n, err);
 }

@@ -4,5 +4,7 @@
 
 #include "control/helpers/registry/client.h"
 
-/* reference: a tag or a digest. args: those of the command push after REF (registry.h); ends with NULL. */
-int push_image(struct client *c, const char *reference, char *const *args, struct mesh_err *err) MESH_MUST_CHECK;
+/* Opens FILE and reads CONFIG, which needs root. args: those after REF (registry.h); they stay. */
+int push_open(char *const *args, size_t layers, struct mesh_err *err) MESH_MUST_CHECK;
+/* reference: a tag or a digest. */
+int push_image(struct client *c, const char *reference, struct mesh_err *err) MESH_MUST_CHECK;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role:     mesh-registry, the program that pulls and pushes images (OCI distribution, Docker Registry V2). It
- *           runs as a child of meshd, so that no bytes of a registry are parsed in the daemon.
+ *           runs as a child of meshd, and talks to the registry only when it is confined (monitor.h).
  * Commands: pull REF DIR
  *               Writes an OCI layout to DIR, without the layers that the node has. DIR/manifests/HEX are all documents
  *               from the digest of REF to the configuration, as the registry sent them. Prints "DIGEST\n".
@@ -25,12 +25,21 @@
  *           which is asked before the registry; may be repeated. -I URL: the same, and its certificate is not checked.
  * Output:   Progress on standard error, a line each. The line REGISTRY_READY says that all layers to fetch have a file
  *           in DIR, which grows as long as DIR/REGISTRY_LOCK is locked. Without that file the program ends.
+ * Trust:    the daemon checks all that it prints, because a registry may have taken it over.
  * Errors:   exit status 1, and last "REGISTRY_ERROR CODE TEXT", with a code of base/core/err.h. A CAUSE_LINE may come
  *           before it.
  */
 #pragma once
 
+#include <stdbool.h>
+#include <string.h>
+
 #define REGISTRY_READY "ready"
 #define REGISTRY_ERROR "error"
 #define REGISTRY_LOCK "lock"
 #define REGISTRY_DIGEST_S 5
+
+static inline bool registry_is_digest(const char *text)
+{
+	return !strncmp(text, "sha256:", 7) && strspn(text + 7, "0123456789abcdef") == 64 && !text[71];
+}

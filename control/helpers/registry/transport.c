@@ -2,8 +2,12 @@
 #include "control/helpers/registry/transport.h"
 
 #include <dirent.h>
+#include <sys/ioctl.h>
+#include <sys/socket.h>
 
 #include "base/os/fs.h"
+#include "base/os/jail.h"
+#include "base/os/sandbox_root.h"
 #include "base/core/mem.h"
 #include "control/distribution/proxy.h"
 
@@ -52,9 +56,10 @@ static void add_directory(struct trust *t, const char *dir, bool of_registry)
 		CLEAN_FREE char *path = xasprintf("%s/%s", dir, e->d_name);
 		if (of_registry ? streq(end, ".crt") : e->d_name[0] != '.') {
 			add_file(t, path);
-		} else if (of_registry && streq(end, ".cert") && !t->cert) {
-			t->key = xasprintf("%.*s.key", (int)(strlen(path) - 5), path);
-			t->cert = TAKE(path);
+		} else if (of_registry && streq(end, ".cert") && !t->cert.len) {
+			CLEAN_FREE char *key = xasprintf("%.*s.key", (int)(strlen(path) - 5), path);
+			if (!fs_read(path, MAX_BUNDLE, &t->cert, NULL))
+				(void)!fs_read(key, MAX_BUNDLE, &t->key, NULL); /* libcurl reports a missing key */
 		}
 	}
 }
@@ -65,21 +70,22 @@ void trust_init(struct trust *t, const char *host)
 	CLEAN_FREE char *docker = xasprintf("/etc/docker/certs.d/%s", host),
 			*podman = xasprintf("/etc/containers/certs.d/%s", host),
 			*dirs = xstrdup(named ? named : SYSTEM_DIRS);
-	*t = (struct trust){ .bundle = find_bundle() };
+	*t = (struct trust){ .bundle = xstrdup(find_bundle()) };
 	add_directory(t, docker, true);
 	add_directory(t, podman, true);
 	/* OpenSSL itself finds only those files of a directory that are named by a hash. */
 	for (char *rest = dirs, *dir; (named || !t->bundle) && (dir = strsep(&rest, ":"));)
 		add_directory(t, dir, false);
-	if (t->roots.len && t->bundle)
+	if (t->bundle)
 		add_file(t, t->bundle);
 }
 
 void trust_fini(struct trust *t)
 {
+	free(TAKE(t->bundle));
 	buf_fini(&t->roots);
-	free(TAKE(t->cert));
-	free(TAKE(t->key));
+	buf_fini(&t->cert);
+	buf_fini_secret(&t->key);
 }
 
 void trust_apply(const struct trust *t, CURL *h)
@@ -91,10 +97,55 @@ void trust_apply(const struct trust *t, CURL *h)
 		curl_easy_setopt(h, CURLOPT_CAINFO_BLOB, &roots);
 		curl_easy_setopt(h, CURLOPT_PROXY_CAINFO_BLOB, &roots);
 	}
-	if (t->cert) {
-		curl_easy_setopt(h, CURLOPT_SSLCERT, t->cert);
-		curl_easy_setopt(h, CURLOPT_SSLKEY, t->key);
-	}
+	if (t->cert.len)
+		curl_easy_setopt(h, CURLOPT_SSLCERT_BLOB,
+		                 (&(struct curl_blob){ t->cert.data, t->cert.len, CURL_BLOB_COPY }));
+	if (t->key.len)
+		curl_easy_setopt(h, CURLOPT_SSLKEY_BLOB,
+		                 (&(struct curl_blob){ t->key.data, t->key.len, CURL_BLOB_COPY }));
+}
+
+/* ---- rights ----------------------------------------------------------------------------------- */
+
+/* The C library loads the modules of nsswitch.conf at the first lookup, which needs mmap. Some of them ask a daemon. */
+void transport_confine(void)
+{
+	static const char *const shown[] = {
+		"/etc/nsswitch.conf",
+		"/etc/host.conf",
+		"/etc/gai.conf",
+		"/run/systemd/resolve",
+		"/var/run/nscd",
+		"/run/avahi-daemon",
+		"/var/run/avahi-daemon",
+		"/var/run/nslcd",
+		"/var/lib/sss/pipes",
+		"/usr/share/ca-certificates",
+		"/usr/local/share/ca-certificates",
+		NULL,
+	};
+	static const struct confine_only only[] = {
+		{ "socket", 0, AF_INET },
+		{ "socket", 0, AF_INET6 },
+		{ "socket", 0, AF_UNIX },
+		{ "socket", 0, AF_NETLINK },
+		{ "ioctl", 1, FIONREAD },
+		{ "ioctl", 1, FIONBIO },
+		{ 0 },
+	};
+	curl_global_init(CURL_GLOBAL_DEFAULT); /* reads OpenSSL's settings */
+	sandbox_keep_only_proxies();
+	(void)jail_enter_system(shown); /* in the machine's root, its user finds only what all may read */
+	confine(&(struct confine){
+		.name = "mesh-registry",
+		.user = CONFINE_REGISTRY,
+		.has_root = true,
+		.threads = true,
+		.only = only,
+		.calls = JAIL_READ_CALLS CONFINE_EPOLL
+		"mmap pwrite64 ftruncate flock pipe pipe2 eventfd2 socketpair select pselect6 alarm setitimer "
+		"bind connect shutdown sendmmsg getsockname getpeername getsockopt setsockopt "
+		"uname sysinfo getuid geteuid getgid getegid" });
 }
 
 /* ---- servers ---------------------------------------------------------------------------------- */

@@ -11,14 +11,17 @@
 #include "base/core/buf.h"
 
 struct trust {
-	const char *bundle; /* the system's file of root certificates; NULL: it has none */
-	struct buf roots;   /* if not empty: all certificates that are trusted, those of bundle included */
-	char *cert, *key;   /* paths of the client's certificate; NULL: none */
+	char *bundle;         /* the system's file of root certificates; NULL: it has none */
+	struct buf roots;     /* all certificates that are trusted, those of bundle included */
+	struct buf cert, key; /* the client's; empty: none */
 };
-/* host: a registry, with its port if its name has one. */
+/* Reads the files, so it comes before transport_confine. host: a registry, with its port if its name has one. */
 void trust_init(struct trust *t, const char *host);
 void trust_fini(struct trust *t);
 void trust_apply(const struct trust *t, CURL *h);
+
+/* Leaves the process only what libcurl and name lookups need. Of its variables, those for proxies stay. */
+void transport_confine(void);
 
 /* Sets the proxy for a request to url. Returns the name of the variable that names it; NULL: there is none. */
 const char *proxy_apply(CURL *h, const char *url);
