@@ -119,7 +119,7 @@ def pss_mb(pid):
 
 
 def shims(node):
-    """The shims of a node. They have no parent among the node's processes, so their task directory tells whose they
+    """The shims of a node, and their monitors. They have no parent among the node's processes, so their task directory tells whose they
     are."""
     found = []
     for p in os.listdir("/proc"):
@@ -164,7 +164,7 @@ def main():
         s["TaskTemplate"]["Placement"] = {"Constraints": [f"node.id=={wid}"]}
         mgr.call("POST", "/services/create", s)
         until(lambda: len(running(mgr, "w20")) == 20, 60, "running")
-        shim_pids = until(lambda: len(found := shims(worker)) == 20 and found, 60, "20 shims", 0.1)
+        shim_pids = until(lambda: len(found := shims(worker)) == 40 and found, 60, "20 shims", 0.1)
         total = rss_mb(worker.pid()) + sum(pss_mb(p) for p in shim_pids)
         row("worker with 20 tasks, daemon RSS + shims Pss", total, "MB", 424, "424 MB", "< 30")
         remove(mgr, "w20")

@@ -110,12 +110,14 @@ static void learn_seccomp(struct atask *t)
 	t->learn_seccomp = false;
 }
 
+/* Once its task runs, a shim may have been taken over, and name any process of the machine. */
 static void shim_line(struct atask *t, const char *line)
 {
 	int pid;
 	long long start = 0;
 	if (sscanf(line, "created %d", &pid) == 1) {
-		t->rec.pid = pid;
+		if (!t->rec.started_at)
+			t->rec.pid = pid;
 		creation_done(t);
 		if (t->rows || t->cols)
 			shim_order(t, "resize %u %u\n", t->rows, t->cols);
@@ -123,8 +125,10 @@ static void shim_line(struct atask *t, const char *line)
 		learn_seccomp(t);
 		atask_event(t, &(struct tk_event){ .kind = TK_CREATED });
 	} else if (sscanf(line, "running %d %lld", &pid, &start) >= 1) {
-		t->rec.pid = pid;
-		t->rec.started_at = start;
+		if (!t->rec.started_at) {
+			t->rec.pid = pid;
+			t->rec.started_at = start;
+		}
 		creation_done(t);
 		if (t->sm.phase != TK_RUN) {
 			agent_emit_uses(t, true);

@@ -5,7 +5,6 @@
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -23,11 +22,16 @@ static const char *base_of(const struct logw *w)
 	return w->c.json ? w->c.json : LOGW_PATH;
 }
 
-static void open_file(struct logw *w)
+static int open_file(const struct logw *w)
 {
-	struct stat st;
-	w->fd = open(base_of(w), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0640);
-	w->size = w->fd >= 0 && !fstat(w->fd, &st) ? st.st_size : 0;
+	return open(base_of(w), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0640);
+}
+
+static void write_to(struct logw *w, int fd)
+{
+	off_t end = lseek(fd, 0, SEEK_END);
+	w->fd = fd;
+	w->size = end > 0 ? end : 0;
 }
 
 void logw_open(struct logw *w, const struct logw_conf *c)
@@ -37,7 +41,8 @@ void logw_open(struct logw *w, const struct logw_conf *c)
 	w->c.attrs = c->attrs && strlen(c->attrs) < LOGW_ATTRS ? c->attrs : NULL;
 	w->out_len = w->part[0].len = w->part[1].len = 0;
 	w->part[0].continued = w->part[1].continued = false;
-	open_file(w);
+	w->rotate = NULL;
+	write_to(w, open_file(w));
 }
 
 /* The oldest file is about to go. The text records of a container's runs under earlier releases are older still. */
@@ -50,18 +55,17 @@ static void cut(const struct logw *w)
 }
 
 /* log -> log.1 -> ... Readers find the file they were reading by its inode. */
-static void rotate(struct logw *w)
+int logw_rotate(const struct logw *w)
 {
 	char from[PATH_MAX], to[PATH_MAX];
 	const char *base = base_of(w);
-	close(w->fd);
 	if (!w->c.no_task && !access(file_name(base, w->c.files - 1, to), F_OK))
 		cut(w);
 	for (int i = w->c.files - 1; i > 0; i--)
 		(void)rename(file_name(base, i - 1, from), file_name(base, i, to)); /* there may be fewer files */
 	if (w->c.files == 1)
 		unlink(base);
-	open_file(w);
+	return open_file(w);
 }
 
 void logw_flush(struct logw *w)
@@ -133,7 +137,8 @@ static void record(struct logw *w, int stream, char kind, int64_t ns)
 	size_t n = w->c.json ? json_record(w, o, &r) : text_record(o, &r);
 	if (w->c.max && w->size + (long)(w->out_len + n) > w->c.max && w->size + (long)w->out_len > 0) {
 		logw_flush(w);
-		rotate(w);
+		close(w->fd);
+		write_to(w, w->rotate ? w->rotate() : logw_rotate(w));
 		memmove(w->out, o, n);
 	}
 	w->out_len += n;

@@ -24,6 +24,7 @@ struct logw {
 	int fd;
 	long size;
 	struct logw_conf c;
+	int (*rotate)(void); /* is called in place of logw_rotate; logw_open sets NULL */
 	struct {
 		char buf[LOGW_LINE];
 		size_t len;
@@ -35,6 +36,8 @@ struct logw {
 };
 /* The working directory is the task's. c's strings must stay. */
 void logw_open(struct logw *w, const struct logw_conf *c);
+/* Renames the files, and returns the descriptor of the new one, or -1. The caller closes it. */
+int logw_rotate(const struct logw *w);
 /* stream 0 stdout, 1 stderr. Buffers; logw_flush writes. */
 void logw_put(struct logw *w, int stream, const char *p, size_t n, int64_t now_ns);
 void logw_flush(struct logw *w);

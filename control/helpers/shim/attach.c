@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/os/io.h"
+#include "control/helpers/shim/monitor.h"
 
 enum { WANT_IN = 1, WANT_OUT = 2, WANT_ERR = 4, WANT_LOG = 8 };
 
@@ -232,10 +233,9 @@ void attach_put(int stream, const char *p, size_t n)
  */
 void attach_last(void)
 {
-	int room = 4 << 20;
 	for (int i = 0; i < N_ATTACH; i++)
 		if (a.c[i].fd >= 0) {
-			(void)setsockopt(a.c[i].fd, SOL_SOCKET, SO_SNDBUFFORCE, &room, sizeof(room));
+			monitor_ask(MONITOR_WIDEN, a.c[i].fd, NULL);
 			give_output(&a.c[i]);
 		}
 }

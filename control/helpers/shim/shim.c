@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <malloc.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
@@ -19,6 +20,8 @@
 
 #include "base/os/clock.h"
 #include "base/os/io.h"
+#include "base/os/jail.h"
+#include "control/helpers/shim/monitor.h"
 
 #define N_CONN 4
 #define DRAIN_MS 1000
@@ -31,7 +34,7 @@ enum phase { CREATING, CREATED, RUNNING, EXITED };
 static struct {
 	struct conf c;
 	enum phase phase;
-	pid_t pid;
+	pid_t pid, monitor;
 	int listen_fd, sig_fd, lock_fd, tty_fd;
 	int conn[N_CONN];
 	char in[N_CONN][128];
@@ -82,30 +85,12 @@ static void accept_one(void)
 
 /* ---- exit ---- */
 
-/* "" if the file cannot be read. The text is valid until the next call. */
-static char *text_of(const char *path)
-{
-	static char text[4096];
-	int fd = open(path, O_RDONLY | O_CLOEXEC);
-	ssize_t n = fd >= 0 ? read(fd, text, sizeof(text) - 1) : 0;
-	if (fd >= 0)
-		close(fd);
-	text[n > 0 ? n : 0] = 0;
-	return text;
-}
-
-/* The number that follows key in a file; 0 if there is none. */
-static long number_in(const char *path, const char *key)
-{
-	const char *at = strstr(text_of(path), key);
-	return at ? atol(at + strlen(key)) : 0;
-}
-
 static void write_exit(const char *text)
 {
 	char line[SHIM_LINE_MAX + 128];
-	int n = snprintf(line, sizeof(line), "exit %d %ld %lld %lld %.*s", g.exit_code, number_in(g.c.oom, "oom_kill "),
-	                 (long long)g.start_ns, (long long)g.end_ns, SHIM_LINE_MAX - 120, text);
+	int n = snprintf(line, sizeof(line), "exit %d %ld %lld %lld %.*s", g.exit_code,
+	                 monitor_ask(MONITOR_OOM_KILLS, 0, NULL), (long long)g.start_ns, (long long)g.end_ns,
+	                 SHIM_LINE_MAX - 120, text);
 	for (int i = 0; i < n; i++)
 		if (line[i] == '\n')
 			line[i] = ' ';
@@ -113,13 +98,7 @@ static void write_exit(const char *text)
 	snprintf(said, sizeof(said), "%s", line);
 	g.phase = EXITED;
 	say(said); /* first: until the data plane knows of the exit, it sends new connections here */
-	int fd = open("exit.tmp", O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-	if (fd >= 0) {
-		(void)!write(fd, line, (size_t)n);
-		fsync(fd);
-		close(fd);
-		rename("exit.tmp", "exit");
-	}
+	monitor_ask(MONITOR_WRITE_EXIT, 0, line);
 }
 
 static _Noreturn void give_up(const char *text)
@@ -144,7 +123,7 @@ static void last_words(int rc, const char *doing, char why[SHIM_LINE_MAX])
 		snprintf(why, SHIM_LINE_MAX, "%s: not found; install the package %s", g.c.runtime, g.c.runtime);
 		return;
 	}
-	char *text = text_of("runtime.log");
+	char *text = shim_text_of("runtime.log");
 	for (size_t n = strlen(text); n && text[n - 1] == '\n'; n--)
 		text[n - 1] = 0;
 	char *line = strrchr(text, '\n');
@@ -209,7 +188,7 @@ static void create(void)
 		give_up("pipes for stdio");
 	int rc = runtime_run(&g.c, args, (const int[]){ g.child_in, g.child_out[0], g.child_out[1] });
 	stdio_close_child();
-	g.pid = rc ? 0 : atoi(text_of("pid"));
+	g.pid = rc ? 0 : atoi(shim_text_of("pid"));
 	if (rc || g.pid <= 0) {
 		last_words(rc, "create", why);
 		runtime_delete(&g.c, false);
@@ -226,6 +205,33 @@ static void create(void)
 	g.phase = CREATED;
 	snprintf(why, sizeof(why), "created %d", g.pid);
 	say(why);
+
+	g.monitor = monitor_start(g.pid); /* while meshd connects the network */
+	if (g.monitor < 0) {
+		snprintf(why, sizeof(why), "cannot start mesh-monitor: %s", strerror(errno));
+		runtime_delete(&g.c, false);
+		give_up(why);
+	}
+}
+
+static int rotate_log(void)
+{
+	return (int)monitor_ask(MONITOR_ROTATE, 0, NULL);
+}
+
+/* None of its calls takes a path. It keeps its working directory, by which others know its task. */
+static void give_up_root(void)
+{
+	static const struct confine_only resize[] = { { "ioctl", 1, TIOCSWINSZ }, { 0 } };
+	logw.rotate = rotate_log;
+	jail_forget_environment();
+	confine(&(struct confine){ .name = "mesh-shim",
+	                           .user = CONFINE_SHIM,
+	                           .has_root = true,
+	                           .outlives = true,
+	                           .calls = "accept4 setsockopt wait4 lseek",
+	                           .only = resize });
+	malloc_trim(0); /* frees the pages in which the filter was made */
 }
 
 static void start(void)
@@ -241,19 +247,10 @@ static void start(void)
 	g.phase = RUNNING;
 	snprintf(why, sizeof(why), "running %d %lld", g.pid, (long long)g.start_ns);
 	say(why);
+	give_up_root();
 }
 
 /* ---- orders ---- */
-
-static void kill_all(void)
-{
-	kill(g.pid, SIGKILL);
-	int fd = *g.c.kill ? open(g.c.kill, O_WRONLY | O_CLOEXEC) : -1;
-	if (fd >= 0) {
-		(void)!write(fd, "1", 1);
-		close(fd);
-	}
-}
 
 static void order(char *line)
 {
@@ -264,10 +261,7 @@ static void order(char *line)
 		runtime_delete(&g.c, false);
 		give_up("stopped before it started");
 	} else if (sscanf(line, "sig %d", &a) == 1 && g.phase == RUNNING && a > 0 && a < 65) {
-		if (a == SIGKILL)
-			kill_all();
-		else
-			kill(g.pid, a);
+		monitor_ask(MONITOR_SIGNAL, a, NULL);
 	} else if (!strcmp(line, "release")) {
 		g.released = true;
 	} else if (sscanf(line, "resize %d %d", &a, &b) == 2 && g.tty_fd >= 0) {
@@ -327,7 +321,7 @@ static bool pump(int stream)
 /* Process 1 becomes this program when all units have stopped, and signals every process that is left. */
 static bool is_last_signal(const struct signalfd_siginfo *si)
 {
-	return si->ssi_signo == SIGTERM && si->ssi_pid == 1 && !strcmp(text_of("/proc/1/comm"), "systemd-shutdow\n");
+	return si->ssi_signo == SIGTERM && si->ssi_pid == 1 && monitor_ask(MONITOR_SHUTS_DOWN, 0, NULL);
 }
 
 static void take_signals(void)
@@ -339,6 +333,8 @@ static void take_signals(void)
 
 	int status;
 	for (pid_t p; (p = waitpid(-1, &status, WNOHANG)) > 0;) {
+		if (p == g.monitor)
+			exit(1);
 		if (p != g.pid)
 			continue;
 		g.exit_code = WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
@@ -395,7 +391,7 @@ static void wait_for_end(void)
 		wait_events(-1);
 	while (g.phase != EXITED) {
 		if (clock_mono_ms() >= g.kill_at_ms)
-			kill_all();
+			monitor_ask(MONITOR_SIGNAL, SIGKILL, NULL);
 		wait_events(LINGER_LOOK_MS);
 	}
 }
@@ -403,8 +399,7 @@ static void wait_for_end(void)
 /* Has the network namespace more TCP sockets than the resolver's? Those whose data is all acknowledged do not count. */
 static bool has_connections(void)
 {
-	long four = number_in("/proc/self/net/sockstat", "TCP: inuse ");
-	return four + number_in("/proc/self/net/sockstat6", "TCP6: inuse ") > g.c.dns;
+	return monitor_ask(MONITOR_TCP_SOCKETS, 0, NULL) > g.c.dns;
 }
 
 static void linger(void)
@@ -435,6 +430,7 @@ static void begin(void)
 	fcntl(SHIM_CONF_FD, F_SETFD, FD_CLOEXEC);
 	if (conf_read(SHIM_CONF_FD, &g.c) || chdir(g.c.dir))
 		exit(2);
+	monitor_init(&g.c, &logw);
 	umask(022);
 	g.lock_fd = open("lock", O_RDWR | O_CREAT | O_CLOEXEC, 0600);
 	if (g.lock_fd < 0 || flock(g.lock_fd, LOCK_EX | LOCK_NB))
@@ -470,6 +466,6 @@ int shim_main(void)
 		linger();
 		write_exit("");
 	}
-	runtime_delete(&g.c, true);
+	monitor_ask(MONITOR_DELETE, 0, NULL);
 	return 0;
 }

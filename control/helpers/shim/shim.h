@@ -3,6 +3,7 @@
  * Role:   mesh-shim, one small process per task: owns its namespaces, overlay mount, stdio and exit code, so that the
  *         task outlives meshd. It uses only libc and allocates nothing after its start. The binary has other
  *         helpers too (../main.c).
+ * Rights: it gives up root when the task has started, before it reads the task's output. monitor.h does the rest.
  * Input:  fd 3 a connected stream socket to meshd, fd 4 a memfd with the configuration (conf_read). Secrets are never
  *         written to disk.
  * Lines:  the shim sends "created PID", "running PID NS", "ended", "exit CODE OOM START_NS END_NS TEXT"; meshd sends

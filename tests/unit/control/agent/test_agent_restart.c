@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Restarts of the daemon with running tasks; listing, removing and log rotation. */
+#include "base/os/confine.h"
 #include "tests/support/agent_fixture.h"
+#include "tests/support/shell.h"
 
 /* ---- restarts ---- */
 
@@ -174,6 +176,24 @@ static void test_killed_shim(void **state)
 	task_free(t);
 }
 
+static void test_killed_monitor(void **state)
+{
+	NEED(f);
+	struct md_task *t = task_new(f, "sleep 100");
+	struct seen *s = assign(f, t);
+	UNTIL(f, s->last.state == MD_TASK_RUNNING);
+	UNTIL(f, !shell("grep -q '^Seccomp:.2' /proc/%d/status", s->attach_pid));
+	assert_int_equal(shell("test $(grep -Ec '^(Uid:(.%d){4}|CapPrm:.0+)$' /proc/%d/status) = 2", CONFINE_SHIM,
+	                       s->attach_pid),
+	                 0);
+
+	assert_int_equal(shell("kill -9 $(pgrep -P %d -x mesh-monitor)", s->attach_pid), 0);
+	UNTIL(f, s->last.state > MD_TASK_RUNNING);
+	assert_string_equal(s->last.err, "supervisor died");
+	assert_int_equal(pids_in(f, t), 0);
+	task_free(t);
+}
+
 /* ---- containers ---- */
 
 static bool count_one(void *arg, const struct agent_container *c)
@@ -322,6 +342,7 @@ int main(void)
 		TEST(test_exit_while_meshd_is_down),
 		TEST(test_killed_while_attaching),
 		TEST(test_killed_shim),
+		TEST(test_killed_monitor),
 		TEST(test_containers),
 		TEST(test_remove_leaves_nothing),
 		TEST(test_purge_keeps_standalone_containers),
