@@ -69,6 +69,10 @@ def test_every_proxy_reaches_every_task_and_tasks_gain_nothing(door: Door) -> No
     status = status_of(door.pid(1))
     assert status["Uid"].split() == [str(pwd.getpwnam("haproxy").pw_uid)] * 4 and not status["Groups"]
     assert int(status["CapPrm"], 16) == 0 and status["NoNewPrivs"] == "1"
+    supervisor = status_of(*door.processes(1, "mesh-door"))
+    assert "0" not in supervisor["Uid"].split() + supervisor["Gid"].split() and int(supervisor["CapPrm"], 16) == 0
+    as_proxy = ["setpriv", "--reuid=haproxy", "--regid=haproxy", "--clear-groups", "sh", "-c"]
+    assert subprocess.run([*as_proxy, f"kill -0 {supervisor['Pid']} || test -w {door.dir(1)}/runtime"], capture_output=True).returncode == 1
     assert os.stat(door.dir(1)).st_mode & 0o027 == 0
     assert [os.stat(f"{door.dir(1)}/{name}").st_mode & 0o077 for name in ("runtime.sock", "control.sock")] == [0, 0]
     assert subprocess.run(["grep", "-rlF", "PRIVATE KEY", lab.state(2) + "/dataplane.state"], capture_output=True).returncode == 1

@@ -2,7 +2,6 @@
 #include "control/features/door/helpers/acme/process.h"
 
 #include <errno.h>
-#include <grp.h>
 #include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -11,6 +10,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/os/confine.h"
 #include "control/features/door/helpers/acme/acme.h"
 
 void acme_fail(const char *fmt, ...)
@@ -60,9 +60,9 @@ static bool is_kept(const char *variable)
 void acme_become(uid_t user, pid_t parent)
 {
 	size_t kept = 0;
-	acme_must(!setgroups(0, NULL) && !setresgid(user, user, user) && !setresuid(user, user, user) &&
-	                  !prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0),
-	          "give up privileges");
+	const struct confine as = { .name = ACME_PROGRAM, .user = user, .has_root = true, .any_call = true };
+	if (confine(&as) & CONFINE_USER)
+		acme_fail("cannot become the user %u", user);
 	acme_end_with(parent);
 	for (size_t i = 0; environ[i]; i++)
 		if (is_kept(environ[i]))

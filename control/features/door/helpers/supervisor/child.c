@@ -2,7 +2,6 @@
 #include "control/features/door/helpers/supervisor/child.h"
 
 #include <errno.h>
-#include <grp.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -24,9 +23,8 @@ static _Noreturn void become_proxy(const struct child_setup *s, int runtime, pid
 	/* A request costs less CPU time when its buffers are in transparent huge pages. */
 	(void)setenv("GLIBC_TUNABLES", "glibc.malloc.hugetlb=1", 0);
 	/* A change of the user clears the signal for the parent's death, so that comes last. */
-	if (dup2(s->errors, STDERR_FILENO) >= 0 && dup2(runtime, DOOR_FD_RUNTIME) >= 0 && !setgroups(0, NULL) &&
-	    !setgid(s->gid) && !setuid(s->uid) && !prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) &&
-	    !prctl(PR_SET_PDEATHSIG, SIGKILL) && getppid() == parent)
+	if (dup2(s->errors, STDERR_FILENO) >= 0 && dup2(runtime, DOOR_FD_RUNTIME) >= 0 &&
+	    !setresuid(s->uid, s->uid, s->uid) && !prctl(PR_SET_PDEATHSIG, SIGKILL) && getppid() == parent)
 		execl(s->program, "haproxy", "-db", "-f", DOOR_CONFIG_FILE, (char *)NULL);
 	dprintf(STDERR_FILENO, "%s: %s\n", s->program, strerror(errno));
 	_exit(127);

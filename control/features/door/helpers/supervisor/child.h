@@ -6,7 +6,9 @@
 #include <stddef.h>
 #include <sys/types.h>
 
-#define CHILD_RUNTIME "runtime.new" /* its runtime socket, until it answers */
+#define CHILD_SOCKETS "runtime"            /* the only folder in which the supervisor can write */
+#define CHILD_RUNTIME CHILD_SOCKETS "/new" /* its runtime socket, until it answers */
+#define CHILD_CURRENT CHILD_SOCKETS "/current"
 #define CHILD_WHY_MAX 1000
 
 struct child_setup {

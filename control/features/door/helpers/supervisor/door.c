@@ -3,7 +3,9 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <grp.h>
 #include <limits.h>
+#include <linux/capability.h>
 #include <poll.h>
 #include <sched.h>
 #include <signal.h>
@@ -11,6 +13,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/fsuid.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/signalfd.h>
@@ -20,6 +23,7 @@
 #include <unistd.h>
 
 #include "base/os/clock.h"
+#include "base/os/confine.h"
 #include "base/os/io.h"
 #include "control/features/door/helpers/supervisor/child.h"
 
@@ -142,7 +146,7 @@ static void on_ready(struct door *d)
 	d->ready = -1;
 	if (!answers) /* it is ending, and its status will say why */
 		return;
-	if (rename(CHILD_RUNTIME, DOOR_RUNTIME_SOCKET)) {
+	if (rename(CHILD_RUNTIME, CHILD_CURRENT)) {
 		kill(d->starting, SIGKILL);
 		return;
 	}
@@ -273,6 +277,35 @@ static bool listen_at(int fd, const char *name)
 	return s >= 0 && !chmod(name, 0660) && dup2(s, fd) == fd && !close(s);
 }
 
+static bool make_sockets_folder(void)
+{
+	(void)unlink(DOOR_RUNTIME_SOCKET); /* of an earlier supervisor */
+	return (!mkdir(CHILD_SOCKETS, 0700) || errno == EEXIST) && !chmod(CHILD_SOCKETS, 0700) &&
+	       !symlink(CHILD_CURRENT, DOOR_RUNTIME_SOCKET);
+}
+
+/*
+ * Its effective user is HAProxy's, so it needs no capability to start and signal HAProxy. Its real and saved user, and
+ * that for files, is its own, so HAProxy can neither signal it nor write in its folder.
+ */
+static bool give_up_root(const struct child_setup *s)
+{
+	/* A user namespace may have too few users for one more. */
+	uid_t own = chown(CHILD_SOCKETS, CONFINE_DOOR, (gid_t)-1) ? s->uid : CONFINE_DOOR;
+	if ((own == s->uid && chown(CHILD_SOCKETS, own, (gid_t)-1)) || setgroups(0, NULL) ||
+	    setresgid(s->gid, s->gid, s->gid))
+		return false;
+	confine(&(struct confine){ .name = DOOR_PROGRAM,
+	                           .caps = CONFINE_CAP(CAP_SETUID),
+	                           .has_root = true,
+	                           .outlives = true,
+	                           .any_call = true });
+	if (setresuid(own, s->uid, own))
+		return false;
+	setfsuid(own);
+	return !prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
+}
+
 static bool set_up(struct door *d, const char *dir)
 {
 	int errors[2];
@@ -283,7 +316,6 @@ static bool set_up(struct door *d, const char *dir)
 	sigprocmask(SIG_BLOCK, &set, NULL);
 	signal(SIGHUP, SIG_IGN);
 	umask(0177);
-	prctl(PR_SET_NAME, DOOR_PROGRAM);
 	/* Keeps the numbers of HAProxy's sockets from being given to other files. */
 	for (int fd = DOOR_FD_CONTROL + 1; fd < DOOR_FD_MAX; fd++)
 		dup2(STDIN_FILENO, fd);
@@ -293,7 +325,7 @@ static bool set_up(struct door *d, const char *dir)
 	d->errors = errors[0];
 	d->setup.errors = errors[1];
 	d->signals = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
-	return d->signals >= 0;
+	return d->signals >= 0 && make_sockets_folder() && give_up_root(&d->setup);
 }
 
 /* Has a package manager replaced the program that runs? */

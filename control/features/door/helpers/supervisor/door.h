@@ -2,7 +2,8 @@
 /*
  * Role:     "mesh-door DIRECTORY UID GID": holds the front door's listening sockets and the proxy's network namespace,
  *           and runs HAProxy there as that user, from the files in the directory. It outlives meshd, and starts HAProxy
- *           again when that dies or its program is replaced. HAProxy gets its standard output.
+ *           again when that dies or its program is replaced. HAProxy gets its standard output. It gives up root before
+ *           the first start. DOOR_RUNTIME_SOCKET is a link into its own folder.
  * Life:     it ends with all its HAProxy processes on SIGTERM, and when its control socket was removed.
  * Protocol: one text a packet on DOOR_CONTROL. A later meshd speaks to this process, so words are only ever added.
  *             to meshd    "up N"           HAProxy's process number N, counted from 1, answers; also the first message
