@@ -116,7 +116,7 @@ def test_a_new_cluster_publishes_on_ipv6(site: Site) -> None:
     assert clients == {CLIENT_PROXIED}
     assert site.client.ask(N1_SIX, 8001).client == CLIENT_SIX
     [proxy] = proxies(task)
-    assert "Uid:\t65534\t65534" in (proxy / "status").read_text()
+    assert "Uid:\t65529\t65529" in (proxy / "status").read_text()
 
     with site.client.connected(N1_SIX, 8002) as s:
         site.n2.stop()

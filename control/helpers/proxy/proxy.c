@@ -3,17 +3,15 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
-#include <grp.h>
 #include <signal.h>
 #include <sys/epoll.h>
-#include <sys/prctl.h>
 #include <sys/resource.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "base/os/jail.h"
 #include "dataplane/state/proxy_fds.h"
 
-#define NOBODY 65534
 #define FILES_MAX 65536 /* a connection takes two */
 #define EVENTS_MAX 64
 #define SWEEP_MS 10000
@@ -29,14 +27,25 @@ static int watch(const struct proxy *p, int fd, struct proxy_watch *w)
 	return epoll_ctl(p->epoll, EPOLL_CTL_ADD, fd, &(struct epoll_event){ EPOLLIN, { .ptr = w } });
 }
 
-static int drop_privileges(void)
+static int raise_limit(void)
 {
 	struct rlimit files;
 	if (getrlimit(RLIMIT_NOFILE, &files))
 		return -1;
 	files.rlim_cur = files.rlim_max = files.rlim_max < FILES_MAX ? files.rlim_max : FILES_MAX;
-	return setrlimit(RLIMIT_NOFILE, &files) || chdir("/") || setgroups(0, NULL) || setgid(NOBODY) ||
-	       setuid(NOBODY) || prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0);
+	return setrlimit(RLIMIT_NOFILE, &files);
+}
+
+static void give_up_root(void)
+{
+	static const struct confine_only ipv4[] = { { "socket", 0, AF_INET }, { 0 } };
+	jail_forget_environment();
+	confine(&(struct confine){ .name = PROXY_PROGRAM,
+	                           .user = CONFINE_PROXY,
+	                           .outlives = true,
+	                           .calls = CONFINE_EPOLL "accept4 bind connect shutdown dup getsockname getpeername "
+	                                                  "getsockopt setsockopt",
+	                           .only = ipv4 });
 }
 
 static int serve(struct proxy *p)
@@ -63,14 +72,14 @@ int proxy_main(const char *ipv4)
 	sigset_t none;
 	sigemptyset(&none);
 	sigprocmask(SIG_SETMASK, &none, NULL);
-	prctl(PR_SET_NAME, PROXY_PROGRAM);
 	struct proxy p = { .epoll = epoll_create1(0) };
 	if (inet_pton(AF_INET, ipv4, &p.task) != 1 || watch(&p, PROXY_FD_TCP, &tcp) || watch(&p, PROXY_FD_UDP, &udp) ||
-	    watch(&p, PROXY_FD_TASK, &task) || drop_privileges())
+	    watch(&p, PROXY_FD_TASK, &task) || raise_limit())
 		return 1;
 	pid_t child = fork();
 	if (child)
 		return child < 0;
 	setsid();
+	give_up_root();
 	return serve(&p);
 }

@@ -7,11 +7,12 @@
 #include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/os/clock.h"
+#include "base/os/jail.h"
 #include "control/helpers/shared/refuse.h"
 
 #define LOOK_MS 60000
@@ -46,20 +47,30 @@ static int welcome(int daemon)
 	return fd;
 }
 
+static bool is_removed(int file)
+{
+	struct stat st;
+	return fstat(file, &st) || !st.st_nlink;
+}
+
 int keep_main(const char *control_path)
 {
-	int daemon = -1;
+	int daemon = -1, control = open(control_path, O_PATH | O_CLOEXEC);
 	int64_t gone = clock_mono_ms();
 	signal(SIGPIPE, SIG_IGN);
 	signal(SIGHUP, SIG_IGN);
-	prctl(PR_SET_NAME, "mesh-socket");
+	jail_forget_environment();
+	confine(&(struct confine){ .name = "mesh-socket",
+	                           .user = CONFINE_SOCKET,
+	                           .outlives = true,
+	                           .calls = "accept4 setsockopt fstat newfstatat" });
 	for (;;) {
 		int64_t left = daemon >= 0 ? -1 : gone + KEEP_PATIENCE_MS - clock_mono_ms();
 		struct pollfd f[] = { { KEEP_CONTROL_FD, POLLIN, 0 },
 			              { daemon, POLLIN, 0 },
 			              { daemon < 0 && left <= 0 ? KEEP_API_FD : -1, POLLIN, 0 } };
 		int n = poll(f, 3, daemon >= 0 ? -1 : left > 0 ? (int)left : LOOK_MS);
-		if (!n && left <= 0 && access(control_path, F_OK))
+		if (!n && left <= 0 && is_removed(control))
 			return 0; /* the node's run directory was removed: no meshd will come */
 		char byte = 0;
 		if (n > 0 && f[1].revents && recv(daemon, &byte, 1, MSG_DONTWAIT) <= 0) {
