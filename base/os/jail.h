@@ -16,7 +16,7 @@
 #define JAIL_READ_CALLS                                                                                                \
 	"open openat lseek pread64 getdents64 readlink readlinkat fcntl dup getcwd chdir fchdir "                      \
 	"stat lstat fstat newfstatat statx statfs fstatfs access faccessat faccessat2 "                                \
-	"getxattr lgetxattr fgetxattr listxattr "
+	"getxattr lgetxattr fgetxattr listxattr sysinfo "
 #define JAIL_WRITE_CALLS                                                                                               \
 	JAIL_READ_CALLS "pwrite64 ftruncate mkdir mkdirat mknod mknodat link linkat symlink symlinkat "                \
 			"unlink unlinkat rmdir lchown fchownat chmod fchmodat utimensat "                              \

@@ -301,7 +301,7 @@ static _Noreturn void become_tool(const char *name)
 	                           .has_root = true,
 	                           .threads = true,
 	                           .calls = JAIL_READ_CALLS "execve mmap mprotect arch_prctl set_tid_address prlimit64 "
-	                                                    "pipe pipe2 sysinfo fadvise64" });
+	                                                    "pipe pipe2 fadvise64" });
 	execvpe(name, (char *[]){ (char *)name, (char *)"-dc", NULL }, (char *[]){ NULL });
 	_exit(127);
 }

@@ -145,7 +145,7 @@ void transport_confine(void)
 		.calls = JAIL_READ_CALLS CONFINE_EPOLL
 		"mmap pwrite64 ftruncate flock pipe pipe2 eventfd2 socketpair select pselect6 alarm setitimer "
 		"bind connect shutdown sendmmsg getsockname getpeername getsockopt setsockopt "
-		"uname sysinfo getuid geteuid getgid getegid" });
+		"uname getuid geteuid getgid getegid" });
 }
 
 /* ---- servers ---------------------------------------------------------------------------------- */
