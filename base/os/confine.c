@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <grp.h>
 #include <linux/capability.h>
+#include <malloc.h>
 #include <sched.h>
 #include <seccomp.h>
 #include <signal.h>
@@ -130,6 +131,7 @@ static bool limit_calls(const struct confine *c)
 	if (!rc)
 		rc = seccomp_load(filter);
 	seccomp_release(filter);
+	malloc_trim(0); /* frees the pages in which the filter was made */
 	errno = -rc;
 	return !rc;
 }

@@ -16,9 +16,9 @@ enum { WANT_IN = 1, WANT_OUT = 2, WANT_ERR = 4, WANT_LOG = 8 };
 
 struct client {
 	int fd;
-	unsigned wants;          /* WANT_* bits */
-	bool eof;                /* has ended its input */
-	char out[8 + LOGW_LINE]; /* unsent output; nothing more is read from the container until it is sent */
+	unsigned wants; /* WANT_* bits */
+	bool eof;       /* has ended its input */
+	char *out;      /* unsent output; nothing more is read from the container until it is sent */
 	size_t off, len;
 };
 static struct {
@@ -32,9 +32,10 @@ static struct {
 
 int attach_open(bool tty)
 {
+	static char out[N_ATTACH][8 + LOGW_LINE]; /* apart from the clients, so that its pages stay untouched */
 	a.tty = tty;
 	for (int i = 0; i < N_ATTACH; i++)
-		a.c[i].fd = -1;
+		a.c[i] = (struct client){ .fd = -1, .out = out[i] };
 	a.listen_fd = listen_unix("attach", N_ATTACH);
 	return a.listen_fd < 0;
 }

@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <malloc.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
@@ -231,7 +230,6 @@ static void give_up_root(void)
 	                           .outlives = true,
 	                           .calls = "accept4 setsockopt wait4 lseek",
 	                           .only = resize });
-	malloc_trim(0); /* frees the pages in which the filter was made */
 }
 
 static void start(void)
