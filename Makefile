@@ -53,7 +53,7 @@ MESHD_SRC   := control/meshd/main.c $(CONTROL_SRC) $(DP_SRC) $(BASE_SRC)
 REGISTRY_SRC := $(wildcard control/helpers/registry/*.c)
 PROBER_SRC  := dataplane/probe/prober.c dataplane/probe/packet.c base/net/ip_addr.c base/net/underlay.c base/core/buf.c base/core/map.c base/core/mem.c
 SHIM_SRC    := $(filter-out control/helpers/registry/%,$(HELPER_SRC)) base/os/clock.c base/core/err.c base/os/io.c base/os/sandbox_root.c base/text/utf8.c \
-               base/os/channel.c base/os/confine.c base/os/jail.c $(PROBER_SRC)
+               base/os/channel.c base/os/confine.c $(PROBER_SRC)
 CLI_SRC     := $(call under,cli,*.c)
 BPF_SRC     := $(wildcard bpf/programs/*.bpf.c)
 BPF_HEADERS := $(call under,bpf,*.h)

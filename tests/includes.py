@@ -36,7 +36,7 @@ BELOW_FEATURES = ["base/", "dataplane/dp.h", "dataplane/state/",
                                              "effects", "findings", "doctor", "why", "api"))]
 # What the static mesh-shim has.
 SHIM_FOLDERS = ["control/helpers", "control/features/door/helpers", "control/features/volumes/helpers"]
-SHIM = ["base/core/cause.h", "base/os/channel.h", "base/os/confine.h", "base/os/confined.h", "base/os/clock.h", "base/os/io.h", "base/os/jail.h", "base/os/sandbox_root.h", "base/text/utf8.h", "dataplane/state/proxy_fds.h", "dataplane/probe/probe.h",
+SHIM = ["base/core/cause.h", "base/os/channel.h", "base/os/confine.h", "base/os/confined.h", "base/os/clock.h", "base/os/io.h", "base/os/sandbox_root.h", "base/text/utf8.h", "dataplane/state/proxy_fds.h", "dataplane/probe/probe.h",
         "control/features/door/haproxy/layout.h", *SHIM_FOLDERS]
 
 # Only the programs include programs.
@@ -85,7 +85,7 @@ MAY = {
     "control/rpc/streams": ["base/", "control/loop/", "control/rpc/", "control/api/common/ops.h"],
     "control/distribution": ["base/", "control/model/", "control/distribution/"],
     **{folder: SHIM for folder in SHIM_FOLDERS},
-    "control/helpers/registry": ["base/", "control/distribution/", "control/helpers/registry/"],
+    "control/helpers/registry": ["base/", "control/distribution/", "control/helpers/registry/", "control/helpers/shared/jail.h"],
     "control/blocking": ["base/", "control/blocking/"],
     "control/loop": ["base/", "control/loop/"],
     "control/process": ["base/", "control/loop/", "control/process/"],

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "base/os/jail.h"
 #include "control/helpers/files/files.h"
+#include "control/helpers/shared/jail.h"
 #include "control/helpers/shared/overlay.h"
 #include "control/helpers/shared/subpath.h"
 

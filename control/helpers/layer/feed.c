@@ -15,8 +15,8 @@
 #include <zstd.h>
 
 #include "base/os/io.h"
-#include "base/os/jail.h"
 #include "control/helpers/layer/compression.h"
+#include "control/helpers/shared/jail.h"
 
 enum reader { TO_CALLER, TO_HASH, READERS };
 

@@ -14,13 +14,13 @@
 #include <unistd.h>
 
 #include "base/os/io.h"
-#include "base/os/jail.h"
 #include "control/helpers/layer/feed.h"
 #include "control/helpers/layer/implied.h"
 #include "control/helpers/layer/oci_index.h"
 #include "control/helpers/layer/pack.h"
 #include "control/helpers/layer/recipe.h"
 #include "control/helpers/layer/share.h"
+#include "control/helpers/shared/jail.h"
 #include "control/helpers/tar/get.h"
 #include "control/helpers/tar/put.h"
 

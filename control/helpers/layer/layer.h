@@ -2,7 +2,7 @@
 /*
  * Role:     unpacks and writes the archives of image layers. It runs as a process of its own, "mesh-layer COMMAND
  *           ARGUMENT...". It confines itself before it reads an archive. If it has to touch a layer's files, the layer's
- *           directory becomes its root (base/os/jail.h), so that no path in an archive leads outside.
+ *           directory becomes its root (control/helpers/shared/jail.h), so that no path in an archive leads outside.
  * Commands: unpack FILE OFFSET SIZE DIR RECIPE HASH [LOCK]
  *               Unpacks the layer at OFFSET in FILE, compressed or not, to the empty directory DIR, and writes RECIPE
  *               (recipe.h). SIZE -1: to the end of FILE. HASH: SHA-256 of the uncompressed archive, "-" if unknown.

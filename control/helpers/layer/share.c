@@ -18,7 +18,7 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
-#include "base/os/jail.h"
+#include "control/helpers/shared/jail.h"
 
 #define PIECE (16u << 20) /* the most that Btrfs takes in one call */
 

@@ -9,7 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/os/jail.h"
+#include "control/helpers/shared/jail.h"
 #include "dataplane/state/proxy_fds.h"
 
 #define FILES_MAX 65536 /* a connection takes two */

@@ -6,10 +6,10 @@
 #include <sys/socket.h>
 
 #include "base/os/fs.h"
-#include "base/os/jail.h"
 #include "base/os/sandbox_root.h"
 #include "base/core/mem.h"
 #include "control/distribution/proxy.h"
+#include "control/helpers/shared/jail.h"
 
 #define MAX_BUNDLE (16u << 20)
 #define SYSTEM_DIRS "/etc/ssl/certs:/etc/pki/tls/certs"

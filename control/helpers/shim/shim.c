@@ -19,7 +19,7 @@
 
 #include "base/os/clock.h"
 #include "base/os/io.h"
-#include "base/os/jail.h"
+#include "control/helpers/shared/jail.h"
 #include "control/helpers/shim/monitor.h"
 
 #define N_CONN 4

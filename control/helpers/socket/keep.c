@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "base/os/clock.h"
-#include "base/os/jail.h"
+#include "control/helpers/shared/jail.h"
 #include "control/helpers/shared/refuse.h"
 
 #define LOOK_MS 60000

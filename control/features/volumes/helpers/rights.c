@@ -4,9 +4,9 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#include "base/os/jail.h"
 #include "control/features/volumes/helpers/tree.h"
 #include "control/helpers/layer/feed.h"
+#include "control/helpers/shared/jail.h"
 
 #define CALLS JAIL_WRITE_CALLS FEED_CALLS "fallocate fsync syncfs sync_file_range fchown fchmod renameat renameat2"
 

@@ -12,8 +12,8 @@
 #include <unistd.h>
 
 #include "base/os/io.h"
-#include "base/os/jail.h"
 #include "control/features/volumes/helpers/xattrs.h"
+#include "control/helpers/shared/jail.h"
 
 #define RESERVE_MAX (1ull << 30)
 

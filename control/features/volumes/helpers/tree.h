@@ -36,7 +36,7 @@ const char *tree_path(void);
 
 /* Opens a directory, which is created if it is missing. */
 int tree_make_dir(int dir, const char *name);
-/* Opens a directory with jail_open (base/os/jail.h). */
+/* Opens a directory with jail_open (control/helpers/shared/jail.h). */
 int tree_open_jail(int dir, const char *path, unsigned flags);
 /* The same for the files of a volume, which are only read. */
 int tree_open_data(const char *path);

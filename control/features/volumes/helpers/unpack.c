@@ -5,13 +5,13 @@
 #include <unistd.h>
 
 #include "base/os/io.h"
-#include "base/os/jail.h"
 #include "control/features/volumes/helpers/acl.h"
 #include "control/features/volumes/helpers/rights.h"
 #include "control/features/volumes/helpers/tree.h"
 #include "control/features/volumes/helpers/verbs.h"
 #include "control/features/volumes/helpers/xattrs.h"
 #include "control/helpers/layer/feed.h"
+#include "control/helpers/shared/jail.h"
 #include "control/helpers/tar/put.h"
 
 #define FOLDERS_MAX 1000

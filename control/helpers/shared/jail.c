@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "base/os/jail.h"
+#include "control/helpers/shared/jail.h"
 
 #include <errno.h>
 #include <fcntl.h>
