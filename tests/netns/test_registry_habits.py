@@ -262,5 +262,5 @@ def test_keys_and_names_of_the_machine_reach_the_confined_process(place: Place) 
     for name in "client.cert", "client.key":
         (own / name).touch(0o600)
         (own / name).write_text(Path(place.pem).read_text())
-    place.pull(registry, **way)
+    place.pull(registry, works=True, **way)
     assert proxy.seen

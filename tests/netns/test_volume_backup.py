@@ -180,6 +180,23 @@ def test_an_archive_with_a_top_folder(managers: Lab, tmp_path: Path) -> None:
     assert os.listdir(data(l, 3, "nested")) == ["table"]
 
 
+def test_a_link_in_place_of_the_files_becomes_no_volume(managers: Lab, tmp_path: Path) -> None:
+    """The test makes the link, as a program that foreign bytes have taken over could."""
+    l, archive = managers, io.BytesIO()
+    (tmp_path / "file").write_bytes(os.urandom(4 << 20))
+    with tarfile.open(fileobj=archive, mode="w") as tar:
+        tar.add(tmp_path / "file", "file")
+    with subprocess.Popen([MESHCTL, "-H", f"unix://{l.sock(2)}", "volume", "restore", "--node", "n3", "linked", "-"],
+                          stdin=subprocess.PIPE, stderr=subprocess.PIPE) as p:
+        assert p.stdin
+        p.stdin.write(archive.getvalue()[:2 << 20])
+        top = Path(wait_for(lambda: glob.glob(f"{l.state(3)}/volumes/.restore-*/linked/_data/file"), 30, "the first file")[0]).parent
+        top.rename(top.with_name("aside"))
+        top.symlink_to(tmp_path)
+        assert b"_data' is no directory" in p.communicate(archive.getvalue()[2 << 20:])[1]
+    assert not data(l, 3, "linked").exists()
+
+
 def test_a_stack_on_two_nodes_is_saved_at_one_moment(managers: Lab, tmp_path: Path) -> None:
     """The two tasks take turns: each writes its next number when it sees the other's, in a directory of the machine."""
     l, file = managers, tmp_path / "shop.tar"

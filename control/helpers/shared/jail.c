@@ -5,13 +5,14 @@
 #include <fcntl.h>
 #include <sched.h>
 #include <signal.h>
+#include <string.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
+#include <unistd.h>
 
-#include "base/core/mem.h"
 #include "base/os/sandbox_root.h"
 
 #define DIRECTORY (O_RDONLY | O_DIRECTORY | O_CLOEXEC)
@@ -55,14 +56,16 @@ static bool restrict_mount(int tree, unsigned flags)
 
 int jail_open(int dir, const char *path, unsigned flags)
 {
-	CLEAN_CLOSE int plain = openat(dir, path, DIRECTORY);
-	if (plain < 0)
-		return -1;
-	CLEAN_CLOSE int tree = copy_mount(plain, flags);
-	if (tree < 0 || !restrict_mount(tree, flags))
-		return TAKE_FD(plain);
+	int plain = openat(dir, path, DIRECTORY), tree = plain < 0 ? -1 : copy_mount(plain, flags);
+	if (tree < 0)
+		return plain;
+	if (!restrict_mount(tree, flags)) {
+		close(tree);
+		return plain;
+	}
+	close(plain);
 	/* The descriptor of the tree stays open, because newer kernels drop the mounts below it when it is closed. */
-	return openat(TAKE_FD(tree), ".", DIRECTORY);
+	return openat(tree, ".", DIRECTORY);
 }
 
 bool jail_enter(int dir)
@@ -71,18 +74,29 @@ bool jail_enter(int dir)
 	return !fchdir(dir) && !chroot(".");
 }
 
+static bool go_to_new_tmpfs(void)
+{
+	int fs = fsopen("tmpfs", FSOPEN_CLOEXEC);
+	if (fs < 0)
+		return false;
+	bool made = !fsconfig(fs, FSCONFIG_SET_STRING, "mode", "0755", 0) &&
+	            !fsconfig(fs, FSCONFIG_CMD_CREATE, NULL, NULL, 0);
+	int root = made ? fsmount(fs, FSMOUNT_CLOEXEC, 0) : -1;
+	close(fs);
+	if (root < 0)
+		return false;
+	made = attach_privately(root);
+	close(root);
+	return made;
+}
+
 bool jail_enter_system(const char *const *paths)
 {
 	static const char *const libraries[] = { "/usr/lib", "/usr/lib64", "/usr/local/lib", NULL };
 	confine_open_reports();
-	CLEAN_CLOSE int fs = fsopen("tmpfs", FSOPEN_CLOEXEC);
-	if (fs < 0 || fsconfig(fs, FSCONFIG_SET_STRING, "mode", "0755", 0) ||
-	    fsconfig(fs, FSCONFIG_CMD_CREATE, NULL, NULL, 0))
-		return false;
-	CLEAN_CLOSE int root = fsmount(fs, FSMOUNT_CLOEXEC, 0);
 	umask(022);
-	return root >= 0 && attach_privately(root) && sandbox_show_system() && sandbox_show_all(libraries) &&
-	       sandbox_show_all(paths) && !chroot(".");
+	return go_to_new_tmpfs() && sandbox_show_system() && sandbox_show_all(libraries) && sandbox_show_all(paths) &&
+	       !chroot(".");
 }
 
 void jail_forget_environment(void)

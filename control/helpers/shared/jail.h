@@ -9,7 +9,6 @@
 #include <linux/capability.h>
 #include <stdbool.h>
 
-#include "base/core/err.h"
 #include "base/os/confine.h"
 
 /* None of these calls mounts, opens a file by its handle, changes the root, or reaches another process. */
@@ -37,9 +36,9 @@ enum jail_flag {
  * Opens a directory as a mount of its own, from which ".." does not lead out and in which no device can be opened. Where
  * the kernel makes no such mount, it opens the directory itself. Returns the descriptor, or -1 with errno.
  */
-int jail_open(int dir, const char *path, unsigned flags) MESH_MUST_CHECK;
+int jail_open(int dir, const char *path, unsigned flags);
 /* Makes the directory the root and the working directory. False: errno says why not. */
-bool jail_enter(int dir) MESH_MUST_CHECK;
+bool jail_enter(int dir);
 
 /*
  * Gives the process a root that has the machine's libraries, what sandbox_show_system shows, and these paths, all for

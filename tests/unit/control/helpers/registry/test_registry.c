@@ -341,6 +341,28 @@ static void documents_stay_as_they_were_sent(void **state)
 	assert_int_equal(shell("test -z \"$(ls %s/images/.partial)\"", f->dir), 0);
 }
 
+/* The script stands for a program that a registry has taken over: it fetches a tag in place of the digest. */
+static void an_image_that_was_not_asked_for_is_refused(void **state)
+{
+	struct fixture *f = *state;
+	struct images *im;
+	CLEAN_FREE char *dir = xasprintf("%s/other", f->dir), *shim = xasprintf("%s/mesh-shim", f->dir),
+			*ref = xasprintf("127.0.0.1:%d/public/image@sha256:%064d", f->port, 0);
+	assert_int_equal(shell("cd %s && ln -s %s/mesh-shim . && echo 'for a; do shift; "
+	                       "case $a in *@*) a=${a%%@*}:1;; esac; set -- \"$@\" \"$a\"; done; "
+	                       "%s/mesh-registry \"$@\"; echo ready >&2' >mesh-registry && chmod +x mesh-registry",
+	                       f->dir, f->build, f->build),
+	                 0);
+	assert_int_equal(images_open(&f->loop, dir, shim, &im, NULL), 0);
+
+	images_pull(im, ref, "linux/amd64", NULL, true, NULL, on_done, f);
+	while (!f->done)
+		uv_run(&f->loop, UV_RUN_ONCE);
+	images_close(im, NULL, NULL);
+	if (f->code != MESH_E_CORRUPT || !strstr(f->err.msg, "which was not asked for"))
+		fail_msg("%d %s", f->code, f->err.msg);
+}
+
 /* The certificate is in /etc/containers/certs.d of a mount namespace. */
 static void an_unknown_certificate_is_refused(void **state)
 {
@@ -373,11 +395,12 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
-		T(images_arrive_whole_or_not_at_all),       T(a_daemon_that_stops_does_not_wait),
-		T(an_image_that_is_here_is_not_fetched),    T(an_unknown_certificate_is_refused),
-		T(a_push_sends_only_what_is_missing),       T(a_push_shows_credentials_only_to_the_registry),
-		T(documents_stay_as_they_were_sent),        T(a_refresh_follows_the_registry),
-		T(a_pull_ends_when_its_last_caller_leaves), T(each_login_has_its_own_pull),
+		T(images_arrive_whole_or_not_at_all),          T(a_daemon_that_stops_does_not_wait),
+		T(an_image_that_is_here_is_not_fetched),       T(an_unknown_certificate_is_refused),
+		T(a_push_sends_only_what_is_missing),          T(a_push_shows_credentials_only_to_the_registry),
+		T(documents_stay_as_they_were_sent),           T(a_refresh_follows_the_registry),
+		T(a_pull_ends_when_its_last_caller_leaves),    T(each_login_has_its_own_pull),
+		T(an_image_that_was_not_asked_for_is_refused),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
