@@ -88,7 +88,7 @@ MAY = {
     **{folder: SHIM for folder in SHIM_FOLDERS},
     "control/helpers/httpd": [*SHIM, "base/core/buf.h", "base/core/mem.h"],
     "control/features/door/helpers/webhooks": [*SHIM, "base/core/mem.h", "base/net/http.h", "control/model/stacks/follow.h"],
-    "control/helpers/registry": ["base/", "control/distribution/", "control/helpers/registry/"],
+    "control/helpers/registry": ["base/", "control/distribution/", "control/helpers/registry/", "control/helpers/shared/jail.h"],
     "control/blocking": ["base/", "control/blocking/"],
     "control/loop": ["base/", "control/loop/"],
     "control/process": ["base/", "control/loop/", "control/process/"],

@@ -9,10 +9,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/os/confine.h"
+#include "control/helpers/shared/jail.h"
 #include "dataplane/state/proxy_fds.h"
 
-#define CALLS CONFINE_EPOLL "accept4 socket bind connect dup shutdown getpeername getsockname getsockopt setsockopt"
 #define FILES_MAX 65536 /* a connection takes two */
 #define EVENTS_MAX 64
 #define SWEEP_MS 10000
@@ -28,13 +27,25 @@ static int watch(const struct proxy *p, int fd, struct proxy_watch *w)
 	return epoll_ctl(p->epoll, EPOLL_CTL_ADD, fd, &(struct epoll_event){ EPOLLIN, { .ptr = w } });
 }
 
-static int limit_files(void)
+static int raise_limit(void)
 {
 	struct rlimit files;
 	if (getrlimit(RLIMIT_NOFILE, &files))
 		return -1;
 	files.rlim_cur = files.rlim_max = files.rlim_max < FILES_MAX ? files.rlim_max : FILES_MAX;
-	return setrlimit(RLIMIT_NOFILE, &files) || chdir("/");
+	return setrlimit(RLIMIT_NOFILE, &files);
+}
+
+static void give_up_root(void)
+{
+	static const struct confine_only ipv4[] = { { "socket", 0, AF_INET }, { 0 } };
+	jail_forget_environment();
+	confine(&(struct confine){ .name = PROXY_PROGRAM,
+	                           .user = CONFINE_PROXY,
+	                           .outlives = true,
+	                           .calls = CONFINE_EPOLL "accept4 bind connect shutdown dup getsockname getpeername "
+	                                                  "getsockopt setsockopt",
+	                           .only = ipv4 });
 }
 
 static int serve(struct proxy *p)
@@ -63,13 +74,12 @@ int proxy_main(const char *ipv4)
 	sigprocmask(SIG_SETMASK, &none, NULL);
 	struct proxy p = { .epoll = epoll_create1(0) };
 	if (inet_pton(AF_INET, ipv4, &p.task) != 1 || watch(&p, PROXY_FD_TCP, &tcp) || watch(&p, PROXY_FD_UDP, &udp) ||
-	    watch(&p, PROXY_FD_TASK, &task) || limit_files())
+	    watch(&p, PROXY_FD_TASK, &task) || raise_limit())
 		return 1;
 	pid_t child = fork();
 	if (child)
 		return child < 0;
 	setsid();
-	confine(&(struct confine){
-		.name = PROXY_PROGRAM, .user = CONFINE_DATAGRAMS, .outlives = true, .calls = CALLS });
+	give_up_root();
 	return serve(&p);
 }
