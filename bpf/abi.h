@@ -273,7 +273,7 @@ _Static_assert(sizeof(struct abi_endpoint_key) == 20, "endpoint key");
 enum abi_proxy_flags {
 	PROXY_ITSELF = 0x10, /* the proxy of a node */
 	PROXY_ONLY = 0x20,   /* a task that exchanges packets with proxies alone */
-	PROXY_SECRET = 0x40, /* a task whose packets from and to proxies are encrypted between nodes */
+	PROXY_SECRET = 0x40, /* a task whose packets are encrypted between nodes */
 	PROXY_FLAGS = 0x70,
 };
 enum abi_endpoint_flags { ENDPOINT_VIP_FLOWS = 1 }; /* kernel: it has entries in "vip_flows" */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role: what the front door's proxies change for two ends on the ingress network. "both" is the union of their flags,
- *       each from an abi_iface or an abi_endpoint (enum abi_proxy_flags).
+ * Role: whether two ends on the ingress network, tasks or the front door's proxies, may talk, and whether in clear. "both"
+ *       is the union of their flags, each from an abi_iface or an abi_endpoint (enum abi_proxy_flags).
  */
 #pragma once
 
@@ -14,10 +14,10 @@ static __always_inline bool are_apart(__u32 both)
 	return (both & (PROXY_ONLY | PROXY_ITSELF)) == PROXY_ONLY;
 }
 
-/* Is one end a proxy, and the other a task of an encrypted network? */
+/* Is one end a task of an encrypted network? */
 static __always_inline bool are_secret(__u32 both)
 {
-	return (both & (PROXY_SECRET | PROXY_ITSELF)) == (PROXY_SECRET | PROXY_ITSELF);
+	return both & PROXY_SECRET;
 }
 
 static __always_inline __u32 vni_between(const struct abi_iface *i, const struct abi_endpoint *ep)

@@ -9,6 +9,7 @@
 
 #include "bpf/packet/next_hop.h"
 #include "bpf/overlay/overlay.h"
+#include "bpf/overlay/proxy.h"
 
 /* Is it an address of a task or service of any network? The gateway of a bridge network is the machine's. */
 GLOBAL_SUBPROG int is_inside(__be32 a)
@@ -129,7 +130,7 @@ GLOBAL_SUBPROG int send_by_mac(struct __sk_buff *skb)
 	}
 	add_net_stats(skb, &p, i->backend, true);
 	if (!is_local(&ep->node))
-		return to_node(skb, ep->node.w[3], i->vni);
+		return to_node(skb, ep->node.w[3], vni_between(i, ep));
 	return deliver(skb, &p, ep, &i->who, is_for_all(&p, i));
 }
 
@@ -175,5 +176,7 @@ GLOBAL_SUBPROG int arrived_by_mac(struct __sk_buff *skb, const struct arrival *a
 		return drop(DROP_UNKNOWN_SRC);
 	if (!ep || (from && !for_all && is_inside(p.daddr)))
 		return drop(DROP_UNKNOWN_DST);
+	if (are_secret(ep->flags) && !a->secret)
+		return drop(DROP_CLEAR);
 	return from ? deliver(skb, &p, ep, who, for_all) : to_endpoint(skb, &p, ep, who);
 }

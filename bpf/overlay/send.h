@@ -76,7 +76,7 @@ static __always_inline int to_vip(struct __sk_buff *skb, struct packet *p, const
 		return drop(DROP_NAT);
 	struct abi_endpoint *ep = endpoint_of(i->vni, r.daddr);
 	if (p->first && ep && !set_macs(skb, ep->mac, 0))
-		fragment_note(skb, p, ep->ifindex, ep->node.w[3], i->vni);
+		fragment_note(skb, p, ep->ifindex, ep->node.w[3], vni_between(i, ep));
 	p->daddr = r.daddr;
 	return to_peer(skb, p, i, ep);
 }

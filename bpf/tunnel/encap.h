@@ -34,6 +34,16 @@ static __always_inline bool fits(struct __sk_buff *skb, const struct abi_node *r
 }
 
 /*
+ * The kernel adds no headers to merged SCTP packets. This makes one packet with all their chunks, of 16 kB at most; Linux
+ * merges four packets (net.sctp.max_burst). Tasks of encrypted networks merge none (dataplane/wire/wire.h), because a
+ * client's link would not take the result. 0 or an error.
+ */
+static __always_inline long join_sctp(struct __sk_buff *skb)
+{
+	return skb->gso_size == GSO_BY_FRAGS ? bpf_skb_change_tail(skb, skb->len, 0) : 0;
+}
+
+/*
  * Writes the outer headers and sends the packet to a node. Returns a verdict, -1 after an error, or FOR_DEVICE: the
  * packet is unchanged, and the VXLAN device has to send it. Not inlined: Linux 6.1 would run out of stack.
  * Of an encrypted network: into the WireGuard device, which knows the node by its address. Too large packets are
@@ -57,6 +67,8 @@ GLOBAL_SUBPROG int encapsulate(struct __sk_buff *skb, __be32 node, __u32 vni)
 	__u32 packets = packets_of(skb); /* the helper clears gso_segs */
 
 	nh.ipv4_nh = route->next_hop;
+	if (secret && join_sctp(skb))
+		return -1;
 	if (bpf_skb_adjust_room(skb, OUTER_LEN, BPF_ADJ_ROOM_MAC, config.test_room ? DECAP_FLAGS : ENCAP_FLAGS))
 		return FOR_DEVICE;
 	if (write_outer(skb, node, vni, next_id(events_of(), packets)))

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Role: asks which work a link's card takes over. It blocks for a few calls of the kernel. */
+/* Role: asks which work a link's card takes over, or takes it back. It blocks for a few calls of the kernel. */
 #pragma once
 
 #include <stdbool.h>
 
 /* Is the feature that "ethtool -k" shows under this name on? False also for a link that is gone. */
 bool link_has_offload(unsigned ifindex, const char *feature);
+/* Turns it off if it is on. 0 or -errno. */
+int link_stop_offload(unsigned ifindex, const char *feature);

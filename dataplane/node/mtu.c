@@ -32,8 +32,7 @@ uint32_t mtu_of_device(const struct node *node)
 	return ipv6 && mtu_of_tunnel(node) < WIRE_MTU_MIN6 ? WIRE_MTU_MIN6 : mtu_of_tunnel(node);
 }
 
-/* Is one of its networks encrypted? Then its published ports are, too. */
-static bool is_secret(const struct node *node, const struct dp_task *t)
+bool task_is_secret(const struct node *node, const struct dp_task *t)
 {
 	for (size_t i = 0; i < t->nets.n; i++) {
 		const struct dp_network *n = map_get(&node->desired.networks, t->nets.v[i].network.s);
@@ -53,7 +52,7 @@ static bool carries_ipv6(const struct node *node, const struct dp_network *net)
 uint32_t mtu_of_task(const struct node *node, const struct dp_task *t, const struct dp_network *net)
 {
 	uint32_t most = net && net->vni > VNI_MAX ? node->underlay_mtu : mtu_of_tunnel(node);
-	if (is_secret(node, t))
+	if (task_is_secret(node, t))
 		most -= ABI_SECRET_OVERHEAD;
 	if (has_ipv6(net) && most < WIRE_MTU_MIN6 && carries_ipv6(node, net))
 		most = WIRE_MTU_MIN6;

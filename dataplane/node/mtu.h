@@ -11,6 +11,8 @@ uint32_t mtu_clamp(uint32_t link_mtu);
 uint32_t mtu_of_tunnel(const struct node *node);
 /* The VXLAN device has the tunnel's MTU, or what IPv6 needs if that is more. */
 uint32_t mtu_of_device(const struct node *node);
+/* Is one of t's networks encrypted? Then all that it sends on the ingress network is, too. */
+bool task_is_secret(const struct node *node, const struct dp_task *t);
 /*
  * MTU of t's interface on net (NULL: the local network); t->nets has its networks. At most the tunnel's, because TCP
  * derives the MSS from it and clients come in by any node; networks of this node alone are in no tunnel.

@@ -10,6 +10,7 @@
 #include "base/os/log.h"
 #include "dataplane/netlink/fdb.h"
 #include "dataplane/netlink/netns.h"
+#include "dataplane/netlink/offloads.h"
 
 #define HASH_DIGITS 7
 #define CONF6 "/proc/sys/net/ipv6/conf"
@@ -268,6 +269,9 @@ static int set_inside(struct kern *k, const struct wire_iface *i, int ifindex, s
 		rc = kern_neigh_set(k, &gw);
 	if (rc)
 		return mesh_fail(err, rc, "%s: address", i->name);
+	rc = i->single_sctp ? link_stop_offload((unsigned)ifindex, "tx-sctp-segmentation") : 0;
+	if (rc)
+		return mesh_fail(err, rc, "%s: segmentation of SCTP", i->name);
 	rc = ipv6 ? set_ipv6(k, conf6, i, ifindex) : 0;
 	if (rc)
 		return mesh_fail(err, rc, "%s: IPv6 address (is IPv6 switched off in this kernel?)", i->name);

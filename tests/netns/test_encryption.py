@@ -8,11 +8,14 @@
 import base64
 import json
 import re
+import socket
 import sys
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from meshlab import IMAGE, wait_for
+from machines import Network, Place, Socket
+from meshlab import IMAGE, SLOW, wait_for
 from services import address, overlay
 from test_diagnosis import Trace
 
@@ -134,6 +137,49 @@ def test_nodes_without_a_task_take_clients_in(lab):
         e = line["Event"]
         assert e.get("Encrypted") and e["Network"] == "ingress", line
         want.discard((line["Hostname"], e["Hook"], e["Verdict"]))
+
+
+def echo_whole(listener: Socket, size: int) -> None:
+    with listener.accept()[0] as s:
+        s.settimeout(20 * SLOW)
+        s.sendall(s.makefile("rb").read(size))
+        s.recv(1)
+
+
+def test_sctp_is_encrypted(network: Network) -> None:
+    """The kernel merges the packets of a large message. Both tasks publish a port, so they also meet on the ingress network."""
+    n1, n2, _, client = network.lan()
+    try:
+        client.socket(protocol=socket.IPPROTO_SCTP).close()
+    except OSError:
+        pytest.skip("probed for SCTP: this kernel has none; make check-vm runs this test")
+    if n1.run("ip", "link", "add", "probe", "type", "wireguard", rc=None).returncode:
+        pytest.skip("probed for WireGuard: this kernel has none; make check-vm runs this test")
+
+    cluster = network.cluster({n1: "192.0.2.11", n2: "192.0.2.12"})
+    cluster.overlay("safe", "--opt", "encrypted")
+    a = cluster.service("a", n1, "--network", "safe", "-p", "8001:8000")
+    b = cluster.service("b", n2, "--network", "safe", "-p", "8002:8000", "-p", "9000:9000/sctp")
+    listener = b.socket(protocol=socket.IPPROTO_SCTP)
+    listener.settimeout(20 * SLOW)
+    listener.bind(("0.0.0.0", 9000))
+    listener.listen()
+    client.wait_answer("192.0.2.11", 8002)
+    a.wait_answer(b.address("ingress"), 8000)
+
+    watcher = n2.spawn(sys.executable, "-c", CAPTURE, "large-message", stdin=-1, stdout=-1)
+    assert watcher.stdout and watcher.stdout.readline() == "ready\n"
+    message = b"large-message " * 5000
+    ways: list[tuple[Place, str]] = [(a, b.address("safe")), (a, b.address("ingress")), (client, "192.0.2.11")]
+    for place, to in ways:
+        with ThreadPoolExecutor(1) as pool, place.socket(protocol=socket.IPPROTO_SCTP) as s:
+            pool.submit(echo_whole, listener, len(message))
+            s.settimeout(20 * SLOW)
+            s.connect((to, 9000))
+            s.sendall(message)
+            assert s.makefile("rb").read(len(message)) == message, (place, to)
+    assert watcher.communicate("end\n")[0].split()[:-1] == ["wireguard"]
+    assert not re.search(r'mesh_dropped_packets_total{reason="clear"} [1-9]', n1.get("/metrics") + n2.get("/metrics"))
 
 
 def test_doctor_tests_the_keys(lab):

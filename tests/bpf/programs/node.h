@@ -119,10 +119,14 @@ static void set_how(enum how how)
 }
 #define FOR_EACH_WAY for (enum how how_ = 0; how_ < HOW_MAX && (set_how(how_), true); how_++)
 
+static uint32_t merged_by; /* the gso_size of the packets that run_tc sends */
+
 static uint32_t run_tc(const struct row *r, enum ebpf_prog p, const uint8_t *frame, size_t n, uint8_t *out,
                        size_t *out_len)
 {
-	struct __sk_buff skb = { .ifindex = devs[p == PROG_UPLINK ? UP0 : r->dev], .mark = r->vni };
+	struct __sk_buff skb = { .ifindex = devs[p == PROG_UPLINK ? UP0 : r->dev],
+		                 .mark = r->vni,
+		                 .gso_size = merged_by };
 	static const uint8_t nobody[6];
 	bool addressed = p == PROG_UPLINK && n >= 6 && !memcmp(frame, nobody, 6);
 	CLEAN_FREE uint8_t *copy = xmemdup(frame, n);

@@ -60,13 +60,45 @@ static void proxies_and_tasks(void)
 	ends_meet(PROXY, ROUTED);
 	ends_meet(ROUTED, PROXY);
 	ends_meet(PROXY, PUBLISHED);
-	ends_meet(PUBLISHED, PUBLISHED_SECRET);
+	ends_meet(PUBLISHED, PUBLISHED);
 	ends_are_apart(ROUTED, ROUTED);
 	ends_are_apart(ROUTED, PUBLISHED);
 	ends_are_apart(PUBLISHED, ROUTED);
 	ends_are_secret(PROXY, ROUTED_SECRET);
 	ends_are_secret(ROUTED_SECRET, PROXY);
 	ends_are_secret(PROXY, PUBLISHED_SECRET);
+	ends_are_secret(PUBLISHED_SECRET, PUBLISHED_SECRET);
+	ends_are_secret(PUBLISHED, PUBLISHED_SECRET);
+	ends_are_secret(PUBLISHED_SECRET, PUBLISHED);
+}
+
+/* Packets that take other ways than to_end: fragments for a virtual IP, packets for a next hop, and merged SCTP. */
+static void secret_on_every_way(void)
+{
+	struct ebpf_backend there = { .ip = ip_of("10.0.0.12"), .node = ip_of(N2), .state = DP_SERVING };
+	struct ebpf_service s = { .key = 28, .vni = INGRESS_VNI, .backends = &there, .n = 1 };
+	struct ip_addr vip = ip_of("10.0.0.3");
+	struct pk fragment = { T1_TO("10.0.0.3", 1, 2), .dmac = T2_MAC, .proto = UDP, .frag = 0x2000 };
+	struct pk onwards = to_end, routed = from_end, merged = to_end;
+
+	set_ends(PUBLISHED_SECRET, PUBLISHED_SECRET);
+	ebpf_set_wireguard(e, devs[UP0]);
+	OK(ebpf_set_service(e, &s, &err));
+	OK(ebpf_set_vip(e, &vip, s.key, &err));
+	expect_sent("a first fragment for a virtual IP", PROG_TASK, H1, &fragment);
+	fragment.frag = 0x10;
+	expect_sent("the next", PROG_TASK, H1, &fragment);
+	ebpf_del_vip(e, &vip);
+
+	onwards.dst = routed.dst = "198.51.100.7";
+	expect_sent("for a next hop", PROG_TASK, H1, &onwards);
+	expect("in clear, for this one", PROG_VXLAN, VX, &routed, INGRESS_VNI, DROPS_AS(CLEAR));
+
+	merged.proto = IPPROTO_SCTP;
+	merged_by = 0xffff;
+	expect_sent("merged SCTP", PROG_TASK, H1, &merged);
+	merged_by = 0;
+	ebpf_set_wireguard(e, 0);
 }
 
 static void proxies(void **state)
@@ -77,6 +109,7 @@ static void proxies(void **state)
 	(void)state;
 	set_how(BY_OWN_HEADERS);
 	proxies_and_tasks();
+	secret_on_every_way();
 	from_nft.smac = FROM_N2;
 	set_ends(ROUTED, PROXY);
 	expect("from a proxy beside the nft driver", PROG_VXLAN, VX, &from_nft, INGRESS_VNI, TC_ACT_REDIRECT, 0);
