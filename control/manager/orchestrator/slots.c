@@ -206,10 +206,12 @@ static void file_wanted(struct reconcile *rec, struct slot *s, struct view *v)
 	bool current = orch_task_current(rec->orch, rec->svc, t);
 	bool drained =
 		n && md_node_available(n) == MD_AVAIL_DRAIN && !task_is(rec->orch, rec->svc, t, TASK_OUTLASTS_DRAIN);
-	if (placed && (v->lost || drained || task_is(rec->orch, rec->svc, t, TASK_MISPLACED) ||
+	bool cut_off = n && t->status.state >= MD_TASK_ASSIGNED &&
+	               sched_cannot_serve(rec->orch->sched, n, t, &rec->svc->spec.labels);
+	if (placed && (v->lost || cut_off || drained || task_is(rec->orch, rec->svc, t, TASK_MISPLACED) ||
 	               (current && !sched_matcher_ok(rec->match, n)))) {
 		s->stranded = better(s->stranded, v);
-		s->down = s->down || v->lost;
+		s->down = s->down || v->lost || cut_off;
 	} else if (current && placed && t->moving) {
 		s->stranded = better(s->stranded, v);
 		s->moving = true;

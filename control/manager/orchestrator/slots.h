@@ -35,7 +35,7 @@ struct slot {
 	struct view *stranded; /* wanted, on an unusable node, or moving */
 	struct view *last;     /* the newest task that is not to be removed, or NULL */
 	bool live;             /* has a task that is not to be removed */
-	bool down;             /* stranded is lost */
+	bool down;             /* stranded is lost, or its node cannot serve it any more */
 	bool moving;           /* stranded is being moved by a rebalance and stays until its successor is up */
 	bool finished;         /* needs no task: the restart policy ends it, or its node takes none */
 	bool given_up;         /* finished by the restart policy */

@@ -16,12 +16,12 @@ bool sched_enforces_policy(const struct md_node *node)
 	return d->level >= 3 && d->data_plane && starts_with(d->data_plane, "ebpf");
 }
 
-static bool has_policy(const struct sched *s, const struct md_task *t)
+static bool has_policy(const struct sched *s, const struct md_task *t, const struct str_map *labels)
 {
 	for (size_t i = 0; i < t->spec.networks.n; i++)
 		if (t->spec.networks.v[i].target && map_has(&s->policy_networks, t->spec.networks.v[i].target))
 			return true;
-	return md_has_policy(&t->service_labels);
+	return md_has_policy(labels);
 }
 
 void sched_networks_by(struct sched *s, sched_network_fn find, void *arg)
@@ -52,6 +52,21 @@ static bool any_network(const struct sched *s, const struct md_task *t, bool (*i
 	return false;
 }
 
+bool sched_cannot_encrypt(const struct md_node *node)
+{
+	const struct md_node_description *d = &node->description;
+	return !d->wireguard.n && d->clear_why && *d->clear_why;
+}
+
+bool sched_cannot_serve(const struct sched *s, const struct md_node *node, const struct md_task *t,
+                        const struct str_map *labels)
+{
+	const char *driver = node->description.data_plane;
+	if (driver && starts_with(driver, "nft") && has_policy(s, t, labels))
+		return true;
+	return sched_cannot_encrypt(node) && any_network(s, t, md_network_encrypted);
+}
+
 /* A task without a service is the address of a container that its node has created already. */
 static enum md_disk_state disk_accepted(const struct sched *s, const struct md_task *t)
 {
@@ -72,7 +87,7 @@ void ask_init(struct ask *a, struct sched *s, const struct md_task *like)
 		           .lan = any_network(s, like, md_network_lan),
 		           .devices = md_devices(&like->spec) != NULL,
 		           .disk = (uint8_t)disk_accepted(s, like),
-		           .fit = fit_ref(s, p, has_policy(s, like)),
+		           .fit = fit_ref(s, p, has_policy(s, like, &like->service_labels)),
 		           .service = sched_service(s, like->service.s) };
 	for (size_t i = 0; i < like->service_labels.n; i++)
 		a->level = MAX(a->level, label_level(like->service_labels.v[i].key));

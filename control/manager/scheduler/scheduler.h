@@ -54,6 +54,13 @@ const struct md_node *sched_node_at(const struct sched *s, size_t i);
  */
 bool sched_enforces_policy(const struct md_node *node);
 void sched_network_put(struct sched *s, const char *id, bool needs_policy);
+/*
+ * Has the node said that it cannot encrypt? That it cannot encrypt t's networks, or enforce its policy? Both are false
+ * while its data plane starts. labels: those that t's service has now.
+ */
+bool sched_cannot_encrypt(const struct md_node *node);
+bool sched_cannot_serve(const struct sched *s, const struct md_node *node, const struct md_task *t,
+                        const struct str_map *labels);
 
 /*
  * A node whose disk is nearly full takes tasks of services only while last resort is on, and one whose disk is full takes
