@@ -48,12 +48,14 @@ bool address_is_on_link(const struct md_node *n, const char *addr);
 const char *address_excludes(const struct md_address *a, const struct md_node *n);
 /* Why n could not take the address now, whatever its availability: "is down". NULL: it could. */
 const char *address_unable(const struct md_address *a, const struct md_node *n);
-/* The same with its availability. */
-const char *address_unfit(const struct md_address *a, const struct md_node *n);
+/* The same with its availability, and with what it would serve badly. */
+const char *address_unfit(const struct store *s, const struct md_address *a, const struct md_node *n);
 /* What the node has last said; n may be NULL. */
 enum dp_fault address_fault(const struct md_address *a, const struct md_node *n);
 /* Names may get no answer there, so other nodes are preferred. */
 bool address_lacks_proxy(const struct md_node *n);
+/* Would an encrypted service on the address get no clients through n? n may be NULL. */
+bool address_lacks_encryption(const struct store *s, const struct md_address *a, const struct md_node *n);
 /* Has the node last reported that it holds the address? n may be NULL. */
 bool address_held_by(const struct md_address *a, const struct md_node *n);
 /* Appends the ids of the nodes that may serve the address. They keep the order that they have in a. */

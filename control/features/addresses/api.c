@@ -9,7 +9,7 @@
 static void write_node(struct jw *w, const struct store *s, const struct md_address *a, const struct md_node *n)
 {
 	const struct dp_address_status *st = md_node_absent(n) ? NULL : md_address_status(n, a);
-	const char *why = address_unfit(a, n);
+	const char *why = address_unfit(s, a, n);
 	jw_open(w, '{');
 	jw_kstr(w, "NodeID", n->meta.id);
 	jw_kstr(w, "Hostname", store_node_name(s, n->meta.id));

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The leader's step: ends checks and moves, notes who holds each address, and takes it from nodes that are drained. */
+/* The leader's step: ends checks and moves, notes who holds each address, and takes it from nodes that are drained or cannot serve it. */
 #include "base/core/mem.h"
 #include "control/features/addresses/addresses.h"
 #include "control/model/nodes/replace.h"
@@ -127,7 +127,7 @@ static char *takeover_text(const struct step *p)
 {
 	const struct md_node *from = node_of(p, p->a->holder.s);
 	const char *name = store_node_name(p->s, p->a->holder.s);
-	const char *why = address_fault(p->a, from) ? address_unfit(p->a, from) : NULL;
+	const char *why = address_fault(p->a, from) ? address_unfit(p->s, p->a, from) : NULL;
 	return why ? xasprintf("%s %s", name, why) : xasprintf("taken over from %s", name);
 }
 
@@ -189,10 +189,19 @@ static void relieve_holder(struct step *p)
 	const struct md_node *from = node_of(p, a->holder.s), *to = address_best(p->tx, a, &a->nodes);
 	if (!to || !holds_now(p, a->holder.s))
 		return;
-	const char *unfit = address_unfit(a, from);
+	const char *unfit = address_unfit(p->s, a, from);
 	CLEAN_FREE char *why =
 		xasprintf("%s %s", store_node_name(p->s, from->meta.id), unfit ? unfit : "is not needed");
 	address_begin_move(p->s, a, to->meta.id, why);
+}
+
+/* A node with a fault would hand the address back by itself. */
+static bool should_go_to_encrypting_node(const struct step *p)
+{
+	if (!address_lacks_encryption(p->s, p->a, node_of(p, p->a->holder.s)))
+		return false;
+	const struct md_node *to = address_best(p->tx, p->a, &p->a->nodes);
+	return to && to->description.wireguard.n && !address_unfit(p->s, p->a, to) && !address_fault(p->a, to);
 }
 
 /* Nodes of earlier releases do not give way by themselves when their proxy has a problem. */
@@ -225,7 +234,7 @@ static void keep(struct step *p)
 		follow_move(p);
 	if (ID_EMPTY(a->target))
 		avoid_broken_proxies(p);
-	if (ID_EMPTY(a->target) && !strs_has(&a->nodes, a->holder.s))
+	if (ID_EMPTY(a->target) && (!strs_has(&a->nodes, a->holder.s) || should_go_to_encrypting_node(p)))
 		relieve_holder(p);
 	if (!ID_EMPTY(a->target)) {
 		address_put_first(&a->nodes, a->target.s);

@@ -31,7 +31,7 @@ static bool has_other_ports(const struct md_service *was, const struct md_servic
 
 static void on_event(struct feature_ctx *c, const struct store_event *ev)
 {
-	if (ev->object == STORE_NODE && store_count(c->orch->s, STORE_ADDRESS))
+	if ((ev->object == STORE_NODE || ev->object == STORE_SERVICE) && store_count(c->orch->s, STORE_ADDRESS))
 		c->due = 0;
 	if (ev->object == STORE_ADDRESS || (ev->object == STORE_TASK && egress_sends(ev->old) != egress_sends(ev->new)))
 		review_senders(c);

@@ -2,7 +2,11 @@
 /* Which nodes may hold an address, and in which order. */
 #include "base/core/mem.h"
 #include "control/features/addresses/addresses.h"
+#include "control/manager/dispatcher/world.h"
 #include "control/manager/scheduler/constraint.h"
+#include "control/manager/scheduler/scheduler.h"
+#include "control/model/labels/labels.h"
+#include "control/model/labels/publish.h"
 
 static bool matches(const char *addr, const char *other, bool whole_subnet)
 {
@@ -64,13 +68,50 @@ const char *address_unable(const struct md_address *a, const struct md_node *n)
 	return address_fault(a, n) == DP_FAULT_LINK_DEAF ? "gets no answers on its link" : NULL;
 }
 
-const char *address_unfit(const struct md_address *a, const struct md_node *n)
+static bool answers_on(const struct md_service_spec *spec, const struct md_address *a)
+{
+	static const struct md_port of_names = { .mode = MD_PUBLISH_INGRESS };
+	CLEAN_STRS struct str_list only = { 0 };
+	strs_add(&only, a->addr);
+	for (size_t i = 0; spec->endpoint && i < spec->endpoint->ports.n; i++) {
+		const struct md_port *p = &spec->endpoint->ports.v[i];
+		if (p->mode != MD_PUBLISH_HOST && md_port_meets(&spec->labels, p, &only))
+			return true;
+	}
+	return md_behind_door(&spec->labels) && md_port_meets(&spec->labels, &of_names, &only);
+}
+
+/* Does a service answer on the address whose clients' packets are encrypted between nodes? */
+static bool needs_encryption(const struct store *s, const struct md_address *a)
+{
+	bool any = false, all = false;
+	STORE_EACH(s, STORE_NETWORK, struct md_network, n) {
+		any |= md_network_encrypted(&n->spec);
+		all |= md_network_encrypted(&n->spec) && n->spec.ingress;
+	}
+	if (!any)
+		return false;
+
+	STORE_EACH(s, STORE_SERVICE, struct md_service, v)
+		if ((all || world_any_network(s, v, md_network_encrypted)) && answers_on(&v->spec, a))
+			return true;
+	return false;
+}
+
+bool address_lacks_encryption(const struct store *s, const struct md_address *a, const struct md_node *n)
+{
+	return n && sched_cannot_encrypt(n) && needs_encryption(s, a);
+}
+
+const char *address_unfit(const struct store *s, const struct md_address *a, const struct md_node *n)
 {
 	const char *why = address_unable(a, n);
 	if (why)
 		return why;
 	if (md_node_available(n) == MD_AVAIL_DRAIN)
 		return n->description.leaving ? "shuts down" : "is drained";
+	if (address_lacks_encryption(s, a, n))
+		return "cannot encrypt, which a service on the address needs";
 	return address_lacks_proxy(n) ? "has a problem with its proxy" : NULL;
 }
 
@@ -92,49 +133,64 @@ bool address_held_by(const struct md_address *a, const struct md_node *n)
 }
 
 /* Nodes that are down stay in the list: they may come back while there is no leader. */
-enum rank { RANK_FIT, RANK_NO_PROXY, RANK_DRAINED, RANK_UNABLE, RANK_NONE };
+enum rank { RANK_FIT, RANK_NO_PROXY, RANK_NO_ENCRYPTION, RANK_DRAINED, RANK_UNABLE, RANK_NONE };
 
-static enum rank rank_of(const struct md_address *a, const struct md_node *n)
+struct ranking {
+	const struct store *s;
+	const struct md_address *a;
+	bool encrypted; /* a service on the address is */
+	struct str_list *out;
+};
+
+static enum rank rank_of(const struct ranking *r, const struct md_node *n)
 {
-	if (!n || address_excludes(a, n))
+	if (!n || address_excludes(r->a, n))
 		return RANK_NONE;
 	bool drained = md_node_available(n) == MD_AVAIL_DRAIN;
-	if (address_unable(a, n))
+	if (address_unable(r->a, n))
 		return drained ? RANK_NONE : RANK_UNABLE;
-	return drained ? RANK_DRAINED : address_lacks_proxy(n) ? RANK_NO_PROXY : RANK_FIT;
+	if (drained)
+		return RANK_DRAINED;
+	if (r->encrypted && sched_cannot_encrypt(n))
+		return RANK_NO_ENCRYPTION;
+	return address_lacks_proxy(n) ? RANK_NO_PROXY : RANK_FIT;
 }
 
-static void add_if(const struct md_address *a, const struct md_node *n, enum rank rank, struct str_list *out)
+static void add_if(const struct ranking *r, const struct md_node *n, enum rank rank)
 {
-	if (out->n < ADDRESS_NODES_MAX && rank_of(a, n) == rank && !strs_has(out, n->meta.id))
-		strs_add(out, n->meta.id);
+	if (r->out->n < ADDRESS_NODES_MAX && rank_of(r, n) == rank && !strs_has(r->out, n->meta.id))
+		strs_add(r->out, n->meta.id);
 }
 
-static void keep_rank(const struct store *s, const struct md_address *a, enum rank rank, struct str_list *out)
+static void keep_rank(const struct ranking *r, enum rank rank)
 {
-	for (size_t i = 0; i < a->nodes.n; i++)
-		add_if(a, store_get(s, STORE_NODE, a->nodes.v[i]), rank, out);
+	for (size_t i = 0; i < r->a->nodes.n; i++)
+		add_if(r, store_get(r->s, STORE_NODE, r->a->nodes.v[i]), rank);
 }
 
-static void add_rank(const struct store *s, const struct md_address *a, enum rank rank, struct str_list *out)
+static void add_rank(const struct ranking *r, enum rank rank)
 {
-	keep_rank(s, a, rank, out);
-	STORE_EACH(s, STORE_NODE, struct md_node, n)
-		add_if(a, n, rank, out);
+	keep_rank(r, rank);
+	STORE_EACH(r->s, STORE_NODE, struct md_node, n)
+		add_if(r, n, rank);
 }
 
 void address_nodes(const struct store *s, const struct md_address *a, struct str_list *out)
 {
-	add_rank(s, a, RANK_FIT, out);
+	const struct ranking r = { s, a, needs_encryption(s, a), out };
+	add_rank(&r, RANK_FIT);
 	/* Each node of a routed address gets clients, also the last one in the list. */
 	if (a->routed && out->n)
-		keep_rank(s, a, RANK_NO_PROXY, out);
+		keep_rank(&r, RANK_NO_PROXY);
 	else
-		add_rank(s, a, RANK_NO_PROXY, out);
+		add_rank(&r, RANK_NO_PROXY);
+	/* A node that cannot encrypt still serves the other services. */
+	if (!a->routed || !out->n)
+		add_rank(&r, RANK_NO_ENCRYPTION);
 	/* A drained node still forwards packets, which is better than no answer. */
 	if (!out->n)
-		add_rank(s, a, RANK_DRAINED, out);
-	add_rank(s, a, RANK_UNABLE, out);
+		add_rank(&r, RANK_DRAINED);
+	add_rank(&r, RANK_UNABLE);
 }
 
 /* Counts the moves of this transaction too, so that the addresses of a drained node go to different ones. */
@@ -152,11 +208,14 @@ const struct md_node *address_best(const struct store_tx *tx, const struct md_ad
 {
 	const struct md_node *best = NULL;
 	size_t fewest = SIZE_MAX;
+	bool encrypted = needs_encryption(store_tx_base(tx), a);
 	for (size_t i = 0; i < nodes->n; i++) {
 		const struct md_node *n = store_get(store_tx_base(tx), STORE_NODE, nodes->v[i]);
 		if (!n || streq(n->meta.id, a->holder.s) || address_unable(a, n))
 			continue;
 		size_t others = others_on(tx, a, n->meta.id) + (address_lacks_proxy(n) ? MD_ADDRESSES_MAX : 0);
+		if (encrypted && sched_cannot_encrypt(n))
+			others += 2 * MD_ADDRESSES_MAX;
 		if (others < fewest) {
 			best = n;
 			fewest = others;

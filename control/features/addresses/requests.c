@@ -142,7 +142,7 @@ static char *reasons_of(const struct store *s, const struct md_address *a, const
 	struct buf b = { 0 };
 	size_t said = 0;
 	STORE_EACH(s, STORE_NODE, struct md_node, n) {
-		const char *why = streq(n->meta.id, but) ? NULL : address_unfit(a, n);
+		const char *why = streq(n->meta.id, but) ? NULL : address_unfit(s, a, n);
 		if (why && said++ < 4)
 			buf_printf(&b, "%s%s %s", b.len ? ", " : "", store_node_name(s, n->meta.id), why);
 	}
@@ -239,8 +239,10 @@ int address_move(struct store_tx *tx, const struct md_address *a, const struct m
 		CLEAN_FREE char *why = reasons_of(s, a, a->holder.s);
 		return mesh_fail(err, MESH_E_INVALID, "no other node can hold %s: %s", a->addr, why);
 	}
-	bool worse = address_fault(a, to) > address_fault(a, store_get(s, STORE_NODE, a->holder.s));
-	const char *why = strs_has(&a->nodes, to->meta.id) && !worse ? address_unable(a, to) : address_unfit(a, to);
+	const struct md_node *from = store_get(s, STORE_NODE, a->holder.s);
+	bool worse = address_fault(a, to) > address_fault(a, from) ||
+	             (address_lacks_encryption(s, a, to) && !address_lacks_encryption(s, a, from));
+	const char *why = strs_has(&a->nodes, to->meta.id) && !worse ? address_unable(a, to) : address_unfit(s, a, to);
 	if (why)
 		return mesh_fail(err, MESH_E_INVALID, "%s cannot move to node %s, which %s", a->addr,
 		                 store_node_name(s, to->meta.id), why);

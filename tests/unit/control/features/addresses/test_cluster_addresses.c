@@ -507,6 +507,64 @@ static void test_a_way_out_that_could_leak_is_refused(void **state)
 		assert_has(admit(bad[i], NULL), "give one address");
 }
 
+static void set_encrypts(const char *node, bool can)
+{
+	EDIT_NODE(node, (bytes_set(&n->description.wireguard, "key", can ? 3 : 0),
+	                 str_set(&n->description.clear_why, can ? NULL : "the nft driver cannot")));
+}
+
+/* Its ports answer on another address. */
+static void is_encrypted(struct md_service_spec *s)
+{
+	const struct md_network *n = store_by_name(w.s, STORE_NETWORK, "safe");
+	publish(s);
+	LIST_ADD(&s->task.networks)->target = xstrdup(n->meta.id);
+	smap_set(&s->labels, MD_LABEL_ADDRESSES, "192.0.2.99");
+}
+
+static void answers_everywhere(struct md_service_spec *s)
+{
+	smap_set(&s->labels, MD_LABEL_ADDRESSES, "0.0.0.0/0");
+}
+
+static void test_clients_of_an_encrypted_service_leave_a_node_that_cannot_encrypt(void **state)
+{
+	static const char routed[] = "198.51.100.50";
+	char id[MESH_ID_LEN + 1];
+	(void)state;
+	create_held(VIP);
+	create_routed(routed);
+	struct store_tx *tx = begin();
+	mesh_id_make(&w.rng, id);
+	struct md_network *net = store_tx_create(tx, STORE_NETWORK, id);
+	net->spec.name = xstrdup("safe");
+	smap_set(&net->spec.driver.options, "encrypted", "");
+	finish(tx, 0);
+	world_add_service(&w, "web", 1, is_encrypted);
+	set_encrypts("n1", false);
+	set_encrypts("n2", false);
+	set_encrypts("n3", true);
+	assert_has(picture(VIP), "n1 n2 n3, held by n1");
+	assert_true(ID_EMPTY(get(VIP)->target));
+	assert_int_equal(get(routed)->nodes.n, 4);
+
+	world_update(&w, "web", answers_everywhere);
+	world_settle(&w);
+	assert_string_equal(picture(VIP), "n3 n1 n2, held by n1, turn 1 to n3");
+	assert_has(get(VIP)->reason, "n1 cannot encrypt");
+	assert_false(strs_has(&get(routed)->nodes, world_node(&w, "n1")->meta.id));
+	report("n3", DP_ADDRESS_HELD);
+	report("n1", DP_ADDRESS_STANDBY);
+	assert_int_equal(move("n1"), MESH_E_INVALID);
+	assert_has(err.msg, "which cannot encrypt");
+
+	/* It stays where no node is better, and goes when one is. */
+	set_encrypts("n3", false);
+	assert_string_equal(picture(VIP), "n3 n1 n2, held by n3, turn 1");
+	set_encrypts("n2", true);
+	assert_string_equal(picture(VIP), "n2 n3 n1, held by n3, turn 2 to n2");
+}
+
 #define IN_WORLD(test) cmocka_unit_test_setup_teardown(test, open_world, close_world)
 int main(void)
 {
@@ -520,6 +578,7 @@ int main(void)
 		IN_WORLD(test_a_move_after_a_restore_has_a_turn_that_no_node_has_seen),
 		IN_WORLD(test_a_drain_spreads_addresses_and_leaves_none_without_a_node),
 		IN_WORLD(test_clients_leave_a_node_whose_proxy_stays_broken),
+		IN_WORLD(test_clients_of_an_encrypted_service_leave_a_node_that_cannot_encrypt),
 		IN_WORLD(test_the_list_of_nodes_is_bounded_and_prefers_those_that_run),
 		IN_WORLD(test_networks_keep_clear_of_a_routed_one),
 		IN_WORLD(test_one_that_a_service_names_is_removed_only_by_force),
