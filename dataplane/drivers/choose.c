@@ -9,6 +9,12 @@
 	"cannot show packets, see handshakes, bring a task to a port of its own node that a task elsewhere on a "      \
 	"network of both serves"
 
+/* The programs are written for the verifier of Linux 6.1. An older kernel may have all their helpers as backports. */
+static bool is_too_old(const struct driver_probed *probed)
+{
+	return probed->cause == CAUSE_BPF_VERIFIER && strverscmp(probed->kernel, "6.1") < 0;
+}
+
 int driver_decide(const char *want, const struct driver_probed *probed, struct driver_choice *out, struct mesh_err *err)
 {
 	bool is_auto = !want || !*want || strcmp(want, "auto") == 0, forced = !is_auto && strcmp(want, "ebpf") == 0;
@@ -25,6 +31,11 @@ int driver_decide(const char *want, const struct driver_probed *probed, struct d
 	} else if (forced) {
 		return mesh_fail(err, probed->code, "driver ebpf%s: %s; meshd --data-plane auto takes nft instead",
 		                 probed->tried ? " does not start" : "", probed->why);
+	} else if (is_too_old(probed)) {
+		out->drv = &driver_nft;
+		out->cause = CAUSE_BPF_LACKING;
+		snprintf(out->text, sizeof(out->text), "nft: no eBPF (kernel %.64s is older than 6.1); " NFT_LIMITS,
+		         probed->kernel);
 	} else {
 		out->drv = &driver_nft;
 		out->cause = probed->cause ?: probed->tried ? CAUSE_BPF_REFUSED : CAUSE_BPF_LACKING;

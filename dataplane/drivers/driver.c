@@ -51,11 +51,13 @@ int driver_choose(struct node *node, struct mesh_err *err)
 static int choose_again(struct node *node, int code, struct mesh_err *err)
 {
 	struct mesh_err why = *err;
+	struct utsname u;
 	struct driver_probed probed = {
-		.code = code, .tried = true, .why = mesh_err_text(&why, code), .cause = why.cause
+		.code = code, .tried = true, .why = mesh_err_text(&why, code), .kernel = u.release, .cause = why.cause
 	};
 	struct driver_choice choice = { 0 };
 
+	uname(&u);
 	int rc = driver_decide(node->config.driver, &probed, &choice, err);
 	if (rc)
 		return rc;

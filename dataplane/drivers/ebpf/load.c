@@ -85,6 +85,8 @@ static const struct {
 	{ BPF_PROG_TYPE_SCHED_CLS, BPF_FUNC_skc_lookup_tcp, "bpf_skc_lookup_tcp (CONFIG_INET)" },
 	{ BPF_PROG_TYPE_SCHED_CLS, BPF_FUNC_skb_set_tunnel_key, "bpf_skb_set_tunnel_key" },
 	{ BPF_PROG_TYPE_CGROUP_SOCK_ADDR, BPF_FUNC_get_netns_cookie, "cgroup socket hooks (CONFIG_CGROUP_BPF)" },
+	/* Such a kernel also has the source address in bpf_tunnel_key (Linux 5.19), which no verifier checks. */
+	{ BPF_PROG_TYPE_CGROUP_SOCK_ADDR, BPF_FUNC_set_retval, "bpf_set_retval in socket hooks (Linux 6.1)" },
 };
 
 int ebpf_probe(struct mesh_err *err)

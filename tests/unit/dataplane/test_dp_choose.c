@@ -40,6 +40,29 @@ static void test_choice(void **state)
 	}
 }
 
+/* meshctl machine reads the cause from the text. */
+static void test_an_old_verifier_is_no_fault_of_the_build(void **state)
+{
+	(void)state;
+	static const struct {
+		const char *kernel;
+		enum cause cause;
+	} all[] = {
+		{ "4.19.0-27-amd64", CAUSE_BPF_LACKING }, { "5.15.0-91-generic", CAUSE_BPF_LACKING },
+		{ "6.0.19", CAUSE_BPF_LACKING },          { "6.1.0-56-amd64", CAUSE_BPF_VERIFIER },
+		{ "6.12.3", CAUSE_BPF_VERIFIER },         { "10.0.1", CAUSE_BPF_VERIFIER },
+	};
+	for (size_t i = 0; i < ARRAY_SIZE(all); i++) {
+		struct driver_probed probed = { -EACCES, true, "loading (the verifier refuses inbound: R5 !read_ok)",
+			                        all[i].kernel, CAUSE_BPF_VERIFIER };
+		struct driver_choice c = { 0 };
+		assert_int_equal(driver_decide("auto", &probed, &c, NULL), 0);
+		assert_ptr_equal(c.drv, &driver_nft);
+		assert_int_equal(c.cause, all[i].cause);
+		assert_int_equal(legacy_driver_cause(c.text), all[i].cause);
+	}
+}
+
 /* The driver's text is not truncated. */
 static void test_all_is_said(void **state)
 {
@@ -55,6 +78,7 @@ static void test_all_is_said(void **state)
 
 int main(void)
 {
-	const struct CMUnitTest tests[] = { cmocka_unit_test(test_choice), cmocka_unit_test(test_all_is_said) };
+	const struct CMUnitTest tests[] = { cmocka_unit_test(test_choice), cmocka_unit_test(test_all_is_said),
+		                            cmocka_unit_test(test_an_old_verifier_is_no_fault_of_the_build) };
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
