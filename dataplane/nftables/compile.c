@@ -2,6 +2,7 @@
 /* The commands of a transaction, and the tables, chains and counters that they name. */
 #include "dataplane/nftables/compile_int.h"
 
+#include <errno.h>
 #include <net/if.h>
 #include <stdatomic.h>
 #include <linux/netfilter/nfnetlink_cttimeout.h>
@@ -321,7 +322,7 @@ int compile(struct compiler *c, const char *text, struct compiled *out, struct m
 	return p.code;
 }
 
-int compile_run(struct compiler *c, struct nfnl *l, const char *text, struct mesh_err *err)
+static int run_once(struct compiler *c, struct nfnl *l, const char *text, struct mesh_err *err)
 {
 	struct compiled out = { 0 };
 	uint32_t refused = 0;
@@ -333,6 +334,21 @@ int compile_run(struct compiler *c, struct nfnl *l, const char *text, struct mes
 	}
 	commits += !rc;
 	compiled_fini(&out);
+	return rc;
+}
+
+/* The kernel changes the type of no set. One that nft(8) or an earlier release has made keeps its type and its elements. */
+int compile_run(struct compiler *c, struct nfnl *l, const char *text, struct mesh_err *err)
+{
+	struct mesh_err first = { 0 };
+	int rc = run_once(c, l, text, &first);
+	if (rc == -EEXIST && strstr(text, "typeof")) {
+		c->integer_keys = true;
+		rc = run_once(c, l, text, err);
+		c->integer_keys = false;
+	} else if (rc && err) {
+		*err = first;
+	}
 	return rc;
 }
 

@@ -15,6 +15,7 @@
 struct compiler {
 	unsigned (*ifindex)(const char *device); /* 0: there is none */
 	struct map sets;                         /* name -> struct set_type */
+	bool integer_keys; /* offsets in a key have the type that nft gives them; compile_run sets it */
 };
 void compiler_fini(struct compiler *c);
 

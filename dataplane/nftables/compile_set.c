@@ -160,6 +160,19 @@ static void scan_tuple(struct parser *p, struct tuple *out, struct field *fields
 	} while (out->n < TUPLE_PARTS && scan_take(p, "."));
 }
 
+/*
+ * Before 1.0.6, nft(8) cannot read notes about offsets. It then cuts the elements by the types of the key's parts, and aborts
+ * at "integer", which has no length. So the kernel is told types of the same lengths.
+ */
+static void give_lengths(struct tuple *key)
+{
+	for (size_t i = 0; i < key->n; i++)
+		if (key->v[i].id == VALUE_INTEGER)
+			key->v[i].id = key->v[i].len == 4   ? VALUE_IPV4
+			               : key->v[i].len == 2 ? VALUE_PORT
+			                                    : VALUE_INTEGER;
+}
+
 static void scan_type(struct parser *p, struct declaration *d)
 {
 	d->by_fields = scan_take(p, "typeof");
@@ -193,8 +206,10 @@ void compile_set(struct parser *p)
 	}
 	if (p->code)
 		return;
-	put_set(p, &ref, &d);
 	free(map_put(&p->compiler->sets, ref.name.s, xmemdup(&d.type, sizeof(d.type))));
+	if (!p->compiler->integer_keys)
+		give_lengths(&d.type.key);
+	put_set(p, &ref, &d);
 }
 
 struct set_ref compile_named_set(struct parser *p)

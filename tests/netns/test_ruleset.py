@@ -2,18 +2,30 @@
 """The rules of other programs are read outside the daemon's process."""
 import json
 import os
+import re
 import shutil
 import subprocess
 from pathlib import Path
 from typing import Any
 
 import pytest
-from meshlab import IMAGE, MESHD
+from meshlab import IMAGE, MESHD, ROOT
 
 
 def test_the_daemon_has_no_libnftables() -> None:
     libraries = subprocess.run(["ldd", MESHD], capture_output=True, text=True, check=True).stdout
     assert "libnftnl" in libraries and "libnftables" not in libraries
+
+
+@pytest.mark.parametrize("status", [0, 134])
+def test_the_manual_saves_only_a_whole_listing(tmp_path: Path, status: int) -> None:
+    command = re.findall(r"(?m)^.*nft list ruleset.*>/etc/nftables.conf$", Path(f"{ROOT}/docs/operations/firewall.md").read_text(encoding="utf-8"))[0]
+    saved = tmp_path / "nftables.conf"
+    saved.write_text("as it was\n")
+    own = 'table inet mine {\n\tcomment "a\\tb"\n}\n'
+    nft = f"nft() {{ printf %s 'table ip mesh_lb {{\n\tchain c {{\n\t}}\n}}\n{own}'; return {status}; }}\n"
+    assert subprocess.run(["sh", "-c", nft + command.replace("/etc/nftables.conf", str(saved))], check=False).returncode == status
+    assert saved.read_text() == ("as it was\n" if status else "flush ruleset\n" + own)
 
 
 @pytest.mark.long

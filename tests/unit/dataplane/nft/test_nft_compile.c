@@ -376,6 +376,23 @@ static void test_tables_that_nft_wrote_are_taken_over(void **state)
 	}
 }
 
+/* nft before 1.0.6 cuts keys by their types. The kernel takes the declaration of a set that exists only if both agree. */
+static void test_keys_of_offsets_have_types_with_a_length(void **state)
+{
+	(void)state;
+	for (int six = 0; six < 2; six++) {
+		struct node n;
+		enter();
+		node_init(&n, six, 1, 1);
+		load(by_us, &n);
+		CLEAN_FREE char *text = xasprintf("add map %s flows { type ipv4_addr . inet_service . ipv4_addr . "
+		                                  "inet_service : mark; flags dynamic,timeout; size 65536; }\n",
+		                                  rules_table("mesh", six).s);
+		by_nft(text);
+		node_fini(&n);
+	}
+}
+
 /* The transaction is larger than a socket's buffer, and the socket's descriptor is beyond what select() takes. */
 static void test_many_elements_on_a_high_descriptor(void **state)
 {
@@ -474,6 +491,7 @@ int main(void)
 		cmocka_unit_test(test_the_fast_path_is_what_nft_would_make),
 		cmocka_unit_test(test_the_search_has_a_hook_only_while_needed),
 		cmocka_unit_test(test_tables_that_nft_wrote_are_taken_over),
+		cmocka_unit_test(test_keys_of_offsets_have_types_with_a_length),
 		cmocka_unit_test(test_many_elements_on_a_high_descriptor),
 		cmocka_unit_test(test_each_change_by_others_is_noticed),
 		cmocka_unit_test(test_ranges_that_overlap_are_joined),
