@@ -4,6 +4,7 @@
 #   tests/vm/boot.sh [-i] BUILD_DIR SCRIPT [SECONDS]    exit status: the script's; 77 when a program is missing
 #   -i   one CPU whose clock counts its instructions, one per nanosecond: measures the exact cost of code
 #   VM_CPUS=2    number of CPUs without -i
+#   VM_SUITE=bullseye  the guest has the kernel and the nft of that release of Debian, from the mirror that apt uses
 #   VM_DISK=FILE systemd is process 1, and the script one of its services. What the guest writes is on this ext4 disk, also for the
 #                next guest; /srv is a part of it that is no overlay
 #   VM_TAP=NAME  the guest has a virtio-net card with two queues, at this tap device in the network namespace VM_NETNS (a path)
@@ -22,7 +23,7 @@ here=$(cd "$(dirname "$0")" && pwd)
 build=$(cd "$1" && pwd)
 script=$(readlink -f "$2")
 limit=${3:-600}
-vm="$build/vm"
+vm="$build/vm${VM_SUITE:+/$VM_SUITE}"
 
 skip() { echo "skipped: $1"; exit 77; }
 for p in qemu-system-x86_64 cpio depmod busybox; do
@@ -31,6 +32,17 @@ done
 mkdir -p "$vm"
 exec 9>"$vm/lock"
 flock 9 # two guests may start at once
+# Gives apt lists of its own, which have only that release.
+if [ "${VM_SUITE:-}" ]; then
+	mkdir -p "$vm/apt/lists/partial" "$vm/apt/cache/archives/partial"
+	# shellcheck disable=SC2016 # for apt
+	mirror=$(apt-get indextargets --no-release-info --format '$(RELEASE) $(REPO_URI)' | awk '$1 ~ /^[a-z]+$/ { print $2; exit }')
+	echo "deb $mirror $VM_SUITE main" >"$vm/apt/sources.list"
+	printf '%s "%s";\n' Dir::Etc::sourcelist "$vm/apt/sources.list" Dir::Etc::sourceparts - Dir::State::lists "$vm/apt/lists" \
+		Dir::State::status /dev/null Dir::Cache "$vm/apt/cache" Acquire::Languages none >"$vm/apt/apt.conf"
+	export APT_CONFIG="$vm/apt/apt.conf"
+	[ -e "$vm/more.list" ] || apt-get update -qq >/dev/null 2>&1 || skip "the mirror has no $VM_SUITE"
+fi
 if [ ! -e "$vm/kernel/boot" ]; then
 	name=$(apt-cache depends linux-image-amd64 2>/dev/null | sed -n 's/.*Depends: \(linux-image-[0-9].*\)/\1/p' | head -n 1)
 	[ -n "$name" ] || skip "no kernel package is known (apt-get update)"
@@ -54,14 +66,19 @@ unpack() { # FOLDER PACKAGE...
 	done
 	echo "$*" >"$to.list"
 }
-unpack "$vm/more" apparmor nfs-kernel-server nfs-common libnfsidmap1 rpcbind
-# Samba is too large to be copied into every guest: stock.sh mounts it.
-# shellcheck disable=SC2046 # names of packages
-unpack "$vm/samba" $(apt-get install -s --reinstall --no-install-recommends samba | awk '$1 == "Inst" { print $2 }')
+if [ "${VM_SUITE:-}" ]; then
+	unpack "$vm/more" nftables libnftables1
+else
+	unpack "$vm/more" apparmor nfs-kernel-server nfs-common libnfsidmap1 rpcbind
+	# Samba is too large to be copied into every guest: stock.sh mounts it.
+	# shellcheck disable=SC2046 # names of packages
+	unpack "$vm/samba" $(apt-get install -s --reinstall --no-install-recommends samba | awk '$1 == "Inst" { print $2 }')
+fi
 [ -e "$vm/kernel/lib" ] || ln -s usr/lib "$vm/kernel/lib" # Debian 13
 version=$(ls "$vm/kernel/lib/modules")
 [ -e "$vm/kernel/lib/modules/$version/modules.dep" ] || depmod -b "$vm/kernel" "$version"
-# Unpacks a kernel in xz here, because the emulated CPU is slow.
+# Unpacks a kernel in xz here, because the emulated CPU is slow. qemu boots the result only if it has an entry for PVH.
+grep -qx CONFIG_PVH=y "$vm/kernel/boot/config-$version" || ln -sf "kernel/boot/vmlinuz-$version" "$vm/vmlinux"
 [ -e "$vm/vmlinux" ] || python3 - "$vm/kernel/boot/vmlinuz-$version" "$vm/vmlinux" <<'PY'
 import lzma, sys
 data = open(sys.argv[1], "rb").read()

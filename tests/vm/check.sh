@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # `make check-vm`: runs each part of stock.sh, and systemd.sh, in a guest of its own. SECONDS is the limit of one guest.
 #   tests/vm/check.sh BUILD_DIR [SECONDS]    exit status: 0 all passed, or skipped without qemu; 1 otherwise
-#   VM_PARTS   some of: tables handover path auto nft volumes netns systemd
+#   VM_PARTS   some of: tables handover path auto nft volumes netns old systemd
 #   VM_TESTS   "systemd": only systemd.sh; "all": every mode of the bpf ring and the whole netns ring
 #   VM_ALL     which parts of "all": bpf auto nft volumes netns
 # An interrupted "all" can be continued: parts, and tests of the netns ring, that have passed are not run again until the programs or
@@ -11,7 +11,7 @@ set -eu
 here=$(cd "$(dirname "$0")" && pwd)
 build=$1 limit=${2:-}
 all="$build/vm/all"
-STOCK="tables handover path auto nft volumes netns"
+STOCK="tables handover path auto nft volumes netns old"
 # The package in a guest that boots with systemd, and once more after a reboot.
 systemd() {
 	export VM_DISK="$build/vm/disk" VM_PHASE
@@ -39,6 +39,9 @@ if [ "${VM_TESTS:-}" != all ]; then
 		rc=0
 		if [ "$part" = systemd ]; then
 			systemd || rc=$?
+		elif [ "$part" = old ]; then
+			VM_SUITE=bullseye VM_PARTS=old "$here/boot.sh" "$build" "$here/stock.sh" "${limit:-2400}" || rc=$?
+			[ $rc != 77 ] || { parts=$(echo "$parts" | sed 's/old/(old skipped)/'); continue; }
 		else
 			VM_PARTS=$part "$here/boot.sh" "$build" "$here/stock.sh" "${limit:-2400}" || rc=$?
 		fi

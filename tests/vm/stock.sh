@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Runs in the guest, a stock kernel with pure cgroup v2: all BPF programs (packet tables, hand-over, random packets compared with the
 # model, two nodes), a cluster of three with each driver, volumes on file servers, and the netns ring.
-#   VM_PARTS   some of: tables handover path auto nft volumes netns
+#   VM_PARTS   some of: tables handover path auto nft volumes netns; old, in a guest with Debian 11's kernel and nft
 #   VM_TESTS   of netns: an argument of pytest's -k, or a file (test_mesh.py); "all": the whole ring except tests that check.sh has
 #              recorded as passed, and the slow modes of path, too
 set -u
@@ -84,10 +84,17 @@ wrong_password() {
 	echo "$said"
 	echo "$said" | grep -v guessed | grep -qi 'volume locked: cannot mount //nas.test/backup.*denied'
 }
+no_error_of_driver() { out=$("$M" doctor); echo "$out"; echo "$out" | grep -q ' driver ' && ! echo "$out" | grep -q '^ERROR *driver'; }
+# nft sorts the elements of a map only if it has several.
+lists_rules() {
+	for _ in 1 2 3 4 5 6 7 8 9 10 11 12; do client "http://$(address n1):8080/" >/dev/null || return; done
+	nft -v | grep 'v0\.9' && "$M" lab exec --name vm n1 -- nft list ruleset >/run/rules 2>/run/said && ! grep . /run/said &&
+		[ "$(grep -c ' expires ' /run/rules)" -ge 2 ]
+}
 nothing_left() { ! find /sys/fs/cgroup -name 'mesh*' | grep . && ! ip netns list | grep . && ! mount | grep /run/mesh; }
 
-cluster() { # DRIVER WHAT-IT-SAYS
-	check "$1: lab up" "$M" lab up --name vm --nodes 3 --data-plane "$1"
+cluster() { # DRIVER|old WHAT-IT-SAYS
+	check "$1: lab up" "$M" lab up --name vm --nodes 3 --data-plane "$(echo "$1" | sed s/old/auto/)"
 	export MESH_HOST=unix:///run/mesh/vm/n1.sock
 	for n in n1 n2 n3; do check "$1: load on $n" on $n load -q -i "$MESH_BUILD/images/mesh-demo.tar"; done
 	check "$1: the node says which driver it runs, and how" until_true driver_said "$2" # once its programs are loaded
@@ -110,6 +117,10 @@ cluster() { # DRIVER WHAT-IT-SAYS
 		check "$1: service to service through $n" says "http://$a:8080/back" 'back=.host='
 	done
 	check "$1: from the node itself, 127.0.0.1" "$M" lab exec --name vm n2 -- curl -sf -m 20 http://127.0.0.1:8080/
+	if [ "$1" = old ]; then
+		check "$1: doctor only warns of the driver" no_error_of_driver
+		check "$1: the nft of that system lists the rules" lists_rules
+	fi
 	check "$1: memory limit in cgroup v2" sh -c "cat /sys/fs/cgroup/mesh-vm-n*/*/memory.max | grep -qx 67108864"
 	check "$1: cpu limit in cgroup v2" sh -c "cat /sys/fs/cgroup/mesh-vm-n*/*/cpu.max | grep -q '^50000 100000'"
 	check "$1: exec" "$M" exec "$("$M" ps -q | head -n 1)" true
@@ -156,7 +167,7 @@ ring() { # WORD of tests, or FILE
 # encryption and the renewal of its keys.
 NETNS='mixed and (scale_in or in_flight or keep_their_task or ingress or directions or isolated or vip_udp or fragments
  or crosses or unreachable) or test_exec_and_client or test_doctor_names or test_encrypted_network or test_requests_are_encrypted or test_new_keys
- or test_topology and (wireguard or vlan or bond) or test_ipvlan or takes_the_shortcut or test_sctp_reaches or test_fast_path'
+ or test_topology and (wireguard or vlan or bond) or test_ipvlan or takes_the_shortcut or test_sctp_reaches or test_sctp_is_encrypted or test_fast_path'
 # shellcheck disable=SC2086,SC2116 # one line
 NETNS=$(echo $NETNS)
 
@@ -177,6 +188,7 @@ for part in ${VM_PARTS:-tables handover path auto nft volumes netns}; do
 		;;
 	auto) cluster auto 'ebpf: .*clsact' ;;
 	nft) cluster nft 'nft: as configured' ;;
+	old) cluster old 'nft: no eBPF' ;;
 	volumes) volumes ;;
 	netns)
 		if [ "$ALL" ]; then ring ''; else ring "${VM_TESTS:-$NETNS}"; fi
