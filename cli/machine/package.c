@@ -261,7 +261,7 @@ int packages_check(struct packages *p, const char **release, struct mesh_err *er
 	return 0;
 }
 
-/* An archive of Debian 12 also runs on later releases and on most other distributions. */
+/* An archive of Debian 12 needs glibc 2.34, so it runs on most other distributions. */
 static char *how_to_make(const json_t *facts)
 {
 	const char *release = debian_release(facts), *machine = js(facts, "arch");
@@ -272,9 +272,8 @@ static char *how_to_make(const json_t *facts)
 	if (streq(release, "12") || streq(release, "13"))
 		return xasprintf("make one with `make deb DEBIAN=%s ARCH=%s` and name it with --package", release,
 		                 arch);
-	if (*js(facts, "libc") && strverscmp(js(facts, "libc"), libc_of("debian 12")) < 0)
-		return xstrdup(
-			"its glibc is older than Debian 12's: choose a later system, or build meshd on this one");
+	if (*js(facts, "libc") && strverscmp(js(facts, "libc"), "2.34") < 0)
+		return xstrdup("its glibc is older than 2.34: choose a later system, or build meshd on this one");
 	return xasprintf("make an archive with `make tarball DEBIAN=12 ARCH=%s` and name it with --package", arch);
 }
 

@@ -49,6 +49,14 @@ def test_the_package_has_the_manual(deb: str, tmp_path: Path) -> None:
     assert not [(p.name, to) for p, text in pages.items() for to in re.findall(r"\]\((?!https?:)([^)#]+)", text) if not (p.parent / to).exists()]
 
 
+def test_a_build_of_debian_12_needs_no_newer_glibc_than_ubuntu_22_04_has() -> None:
+    """base/os/syscalls.c has the functions that came later."""
+    if os.confstr("CS_GNU_LIBC_VERSION") != "glibc 2.36":
+        pytest.skip("probed for glibc 2.36: this machine has another")
+    symbols = run("objdump", "-T", *(f"{BUILD}/{program}" for program in ("meshd", "meshctl", "mesh-registry")))
+    assert not re.findall(r"GLIBC_2\.36\W+(\w+)", symbols)
+
+
 @pytest.mark.long
 def test_lintian_finds_nothing(deb: str) -> None:
     run("lintian", "--allow-root", "--fail-on", "error,warning", deb)

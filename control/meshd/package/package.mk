@@ -89,16 +89,18 @@ tarball: ## build/mesh-VERSION-ARCH.tar.gz with install.sh, for other distributi
 	$(THEN) run-tarball
 endif
 
-# The archive brings the libraries, but not the C library: it runs where that is as new as here.
+# The archive brings the libraries, but not the C library: it runs where that has the newest symbol that its files need.
 TARBALL := mesh-$(VERSION)-$(MACHINE)
 LDD := $(if $(EMULATOR),$(EMULATOR) $(wildcard /usr/lib/$(MULTIARCH)/ld-linux*) --list,ldd)
 run-tarball: man
 	$(Q)rm -rf build/tarball build/mesh-*.tar.gz
 	$(THEN) install-files DESTDIR=$(CURDIR)/build/tarball/$(TARBALL)/root PREFIX=/usr/local
 	$(Q)cd build/tarball/$(TARBALL) && cp $(CURDIR)/$(PACKAGE)/install.sh $(CURDIR)/LICENSE . && cd root/usr/local && mkdir -p lib/mesh && \
-	  for f in bin/* libexec/mesh/mesh-registry; do $(LDD) $$f; done | awk '$$2 == "=>" && $$1 !~ /^lib(c|m)\.so|ld-linux/ { print $$3 }' | sort -u | xargs cp -L -t lib/mesh && \
+	  for f in bin/* libexec/mesh/mesh-registry; do $(LDD) $$f; done | awk '$$2 == "=>" && $$1 !~ /^lib(c|m|resolv)\.so|ld-linux/ { print $$3 }' | sort -u | xargs cp -L -t lib/mesh && \
 	  $(TOOL_PREFIX)strip bin/* libexec/mesh/mesh-shim libexec/mesh/mesh-registry && patchelf --force-rpath --set-rpath '$$ORIGIN/../lib/mesh' bin/* && \
-	  patchelf --force-rpath --set-rpath '$$ORIGIN/../../lib/mesh' libexec/mesh/mesh-registry
+	  patchelf --force-rpath --set-rpath '$$ORIGIN/../../lib/mesh' libexec/mesh/mesh-registry && \
+	  libc=$$($(TOOL_PREFIX)objdump -p bin/* libexec/mesh/mesh-registry lib/mesh/* | sed -n 's/GLIBC_ABI_DT_RELR/GLIBC_2.36/; s/.* GLIBC_\([0-9.]*\)$$/\1/p' | sort -V | tail -n 1) && \
+	  [ "$$libc" ] && sed -i "s/^libc .*/libc $$libc/" share/mesh/built-for
 	$(Q)tar -C build/tarball --owner=0 --group=0 -czf build/$(TARBALL).tar.gz $(TARBALL) && ls build/$(TARBALL).tar.gz
 
 DEB := build/deb/meshd-$(VERSION)
