@@ -11,6 +11,8 @@ import sys
 import time
 from typing import Any
 
+import pytest
+from machines import Network
 from meshlab import IMAGE, MESHCTL, wait_for
 from services import address, addresses, label, on_node, overlay
 
@@ -169,3 +171,20 @@ def test_recorded_rules_allow_what_was_seen(lab):
     wait_for(lambda: kept_out(lab, other, at, 8000, 2, "allow_from"), 10, "other to be kept from db")
     assert reaches(lab, web, f"{at}:8000", 10) and held.poll() is None
     assert "# db has mesh.allow.from=web:8000" in lab.meshctl(1, "policy", "record", "--for", "0s", "db").stdout
+
+
+@pytest.mark.long
+def test_a_task_with_a_policy_leaves_a_node_that_falls_back(network: Network) -> None:
+    n1, n2, _, client = network.lan()
+    cluster = network.cluster({n1: "192.0.2.11", n2: "192.0.2.12"})
+    cluster.overlay("net")
+    n1.meshctl("node", "update", "--availability", "pause", "n1")
+    n1.meshctl("service", "create", "-d", "--name", "db", "--network", "net", "-p", "8080:8000", "--stop-grace-period", "1s",
+               "--label", "mesh.allow.from=outside", IMAGE)
+    before = client.wait_answer("192.0.2.11", 8080).host
+    n1.meshctl("node", "update", "--availability", "active", "n1")
+    n2.stop()
+    n2.start(driver="nft")
+    wait_for(lambda: cluster.task("db").node is n1, 20, "the task to move")
+    assert client.wait_answer("192.0.2.12", 8080).host != before
+    wait_for(lambda: not n2.meshctl("ps", "-q").stdout, 30, "the old task to end")

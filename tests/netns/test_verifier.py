@@ -50,23 +50,6 @@ def test_refused_programs_are_an_error(fresh_lab: Any, refused_meshd: str) -> No
     assert [(f["Severity"], "R5 !read_ok" in f["Text"]) for f in found if f["Check"] == "driver"] == [("error", True)]
 
 
-@pytest.mark.long
-def test_a_task_with_a_policy_leaves_a_node_that_falls_back(network: Network, spoiler: Path) -> None:
-    n1, n2, _, client = network.lan()
-    cluster = network.cluster({n1: "192.0.2.11", n2: "192.0.2.12"})
-    cluster.overlay("net")
-    n1.meshctl("node", "update", "--availability", "pause", "n1")
-    n1.meshctl("service", "create", "-d", "--name", "db", "--network", "net", "-p", "8080:8000", "--stop-grace-period", "1s",
-               "--label", "mesh.allow.from=outside", IMAGE)
-    before = client.wait_answer("192.0.2.11", 8080).host
-    n1.meshctl("node", "update", "--availability", "active", "n1")
-    n2.stop()
-    n2.start(driver="auto", env={"LD_PRELOAD": str(spoiler)})
-    wait_for(lambda: cluster.task("db").node is n1, 60, "the task to move")
-    assert client.wait_answer("192.0.2.12", 8080).host != before
-    wait_for(lambda: not n2.meshctl("ps", "-q").stdout, 30, "the old task to end")
-
-
 def test_names_are_answered_while_programs_load(network: Network, spoiler: Path) -> None:
     n1 = network.lan(nodes=1)[0]
     cluster = network.cluster({n1: "192.0.2.11"}, driver="nft")
