@@ -69,7 +69,7 @@ def one_node(build: str) -> dict[str, float]:
 def three_managers(build: str) -> dict[str, float]:
     with Lab("b", managers=3, plane="nft", env={"MESHD": f"{build}/meshd"}) as lab:
         lab.meshctl(1, "run", "--name", "big", IMAGE, "dd", "if=/dev/urandom", "of=/big", "bs=1000000", f"count={MB}")
-        lab.meshctl(1, "commit", "big", "big:1")
+        lab.node(1).call("POST", "/commit?container=big&repo=big&tag=1")
         os.sync()
         began = time.monotonic()
         lab.meshctl(1, "service", "create", "-d", "--name", "big", "--constraint", "node.hostname==n2", "big:1", "sleep", "1000")

@@ -81,11 +81,12 @@ class Judge:
 
     def hear(self, caller: socket.socket) -> None:
         with caller, contextlib.suppress(OSError):
-            while message := caller.recv(999):
-                name, pid, *done = message.decode().split()
-                faults = self.judge(name, int(pid), set(done))
-                self.faults.setdefault(name, set()).update(faults)
-                caller.send(b"." + self.forged.pop(name, b""))
+            while (message := socket.recv_fds(caller, 999, 1))[0]:
+                name, pid, *done = message[0].decode().split()
+                with socket.socket(fileno=message[1][0]) as answer:
+                    faults = self.judge(name, int(pid), set(done))
+                    self.faults.setdefault(name, set()).update(faults)
+                    answer.send(b"." + self.forged.pop(name, b""))
 
     def judge(self, name: str, pid: int, done: set[str]) -> set[str]:
         row = self.rows.get(name)
@@ -148,10 +149,10 @@ def test_each_process_is_as_the_manual_says(scene: Scene, tmp_path: Path) -> Non
     lab.meshctl(1, "stack", "follow", "-d", "--webhook-secret", "hook", "-c", "stack.yml", "git://127.0.0.1:9/app.git", "app")
     lab.meshctl(1, "pull", "127.0.0.1:9/nothing:1", rc=1)
     lab.meshctl(1, "cp", f"{container}:/bin/busybox", str(tmp_path))
-    lab.meshctl(1, "volume", "backup", "-o", str(tmp_path / "rows.tar"), "rows")
+    lab.meshctl(1, "volume", "backup", "rows", str(tmp_path / "rows.tar"))
     with tarfile.open(tmp_path / "small.tar", "w") as small:
         small.add(__file__, "file")
-    lab.meshctl(1, "import", "-", "small:1", stdin=lzma.compress((tmp_path / "small.tar").read_bytes()), text=False)
+    assert lab.raw(1, "POST", "/images/create?fromSrc=-&repo=small", lzma.compress((tmp_path / "small.tar").read_bytes()))[0] == 200
     lab.meshctl(1, "load", "-q", stdin=run("gzip", "-1c", IMAGES, text=False).stdout, text=False)
     start_others(scene, tmp_path)
     assert " confine " not in lab.meshctl(1, "doctor", "--no-connect", rc=None).stdout
@@ -164,8 +165,8 @@ def test_each_process_is_as_the_manual_says(scene: Scene, tmp_path: Path) -> Non
     expected = set(judge.rows) - {"bzip2", "mesh-acme"}  # the first runs as xz does; test_certificates.py has the second
     with contextlib.suppress(AssertionError):
         wait_for(lambda: expected <= set(judge.faults), 5)
-    assert {name: faults for name, faults in judge.faults.items() if faults} == {}
-    assert expected - set(judge.faults) == set()
+    assert not (wrong := {name: faults for name, faults in judge.faults.items() if faults}), str(wrong)
+    assert not (unseen := expected - set(judge.faults)), str(unseen)
 
 
 def element(der: bytes) -> tuple[bytes, bytes]:

@@ -24,6 +24,7 @@
 
 unsigned __real_confine(const struct confine *c);
 unsigned __wrap_confine(const struct confine *c);
+void __wrap_closefrom(int first);
 
 static struct sockaddr_un judge = { .sun_family = AF_UNIX };
 static char secret[PATH_MAX];
@@ -50,6 +51,12 @@ __attribute__((constructor)) static void look_around(void)
 		call_judge();
 }
 
+void __wrap_closefrom(int first)
+{
+	(void)close_range((unsigned)first, JUDGE_FD - 1, 0); /* the programs do not check either */
+	(void)close_range(JUDGE_FD + 1, ~0u, 0);
+}
+
 static bool opened(long fd)
 {
 	return fd >= 0 && !close((int)fd);
@@ -71,8 +78,9 @@ unsigned __wrap_confine(const struct confine *c)
 {
 	static char message[8192];
 	pid_t parent = getppid();
-	if (*secret && fcntl(judge_fd, F_GETFD) < 0)
-		call_judge();
+	int own[2]; /* for the answer, because forked processes share the connection */
+	if (socketpair(AF_UNIX, SOCK_SEQPACKET, 0, own))
+		_exit(1);
 	unsigned left_out = __real_confine(c);
 
 	int n = snprintf(message, sizeof(message), "%s %d%s%s%s%s%s%s%s", c->name, getpid(),
@@ -83,9 +91,11 @@ unsigned __wrap_confine(const struct confine *c)
 	                 !kill(parent, 0) ? " signal" : "",
 	                 is_allowed(syscall(SYS_ptrace, -1, 0, 0, 0)) ? " trace" : "", makes_code() ? " code" : "");
 	/* The first byte of the answer means nothing. The rest goes to the daemon. */
-	if (send(judge_fd, message, (size_t)n, MSG_NOSIGNAL) == n &&
-	    (n = (int)read(judge_fd, message, sizeof(message))) > 1)
+	bool told = !channel_send(judge_fd, message, (size_t)n, &own[1], 1);
+	close(own[1]);
+	if (told && (n = (int)read(own[0], message, sizeof(message))) > 1)
 		(void)!channel_send(CHANNEL_FD, message + 1, (size_t)n - 1, NULL, 0);
+	close(own[0]);
 	close(judge_fd);
 	return left_out;
 }
