@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/wait.h>
 #include <time.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/core/buf.h"
@@ -37,6 +38,7 @@ static void step(const char *fmt, ...)
 
 static int need_root(struct mesh_err *err)
 {
+	umask(022); /* HAProxy, which is not root, has to pass the lab's folders */
 	return geteuid() ? mesh_fail(err, -EPERM, "the lab makes namespaces and mounts: run it as root") : 0;
 }
 
