@@ -2,18 +2,25 @@
 #include "control/process/resident_uv.h"
 
 #include <errno.h>
+#include <poll.h>
+#include <time.h>
 
 #include "base/core/mem.h"
 #include "base/os/confined.h"
 #include "control/loop/handle_uv.h"
+
+#define LOOK_MS 2500
+#define STALLED_LOOKS_MAX 2
 
 struct resident {
 	const struct resident_ops *ops;
 	void *arg;
 	int fd;
 	struct confined process;
-	uv_poll_t *poll; /* of the channel; NULL: no process runs */
-	uv_timer_t pause;
+	uv_poll_t *poll;  /* of the channel; NULL: no process runs */
+	uv_timer_t timer; /* ends the pause, or looks at the process */
+	struct timespec cpu;
+	unsigned stalled_looks;
 	struct buf answer;
 	size_t sent;
 };
@@ -37,7 +44,7 @@ static void on_pause(uv_timer_t *t)
 static void lose(struct resident *r, const char *fault)
 {
 	forget_channel(r);
-	(void)uv_timer_start(&r->pause, on_pause, confined_lost(&r->process, fault), 0); /* it is not closing */
+	(void)uv_timer_start(&r->timer, on_pause, confined_lost(&r->process, fault), 0); /* it is not closing */
 	if (r->ops->lost)
 		r->ops->lost(r->arg);
 }
@@ -87,25 +94,41 @@ static void on_ready(uv_poll_t *poll, int status, int events)
 		                    on_ready); /* it has the fd already */
 }
 
+/* A client waits at the listener, and the process has not run since the last look. */
+static void on_look(uv_timer_t *t)
+{
+	struct resident *r = t->data;
+	struct timespec before = r->cpu;
+	clockid_t clock;
+	bool stalled = poll(&(struct pollfd){ r->fd, POLLIN, 0 }, 1, 0) > 0 &&
+	               !clock_getcpuclockid(r->process.pid, &clock) && !clock_gettime(clock, &r->cpu) &&
+	               r->cpu.tv_sec == before.tv_sec && r->cpu.tv_nsec == before.tv_nsec;
+	r->stalled_looks = stalled ? r->stalled_looks + 1 : 0;
+	if (r->stalled_looks >= STALLED_LOOKS_MAX)
+		lose(r, "it did not answer for 5 seconds");
+}
+
 static void start(struct resident *r)
 {
 	CLEAN_FREE uv_poll_t *poll = XNEW(uv_poll_t);
 	if (confined_start(&r->process, CONFINED_SHIM, r->ops->name, &r->fd, 1) ||
-	    uv_poll_init(r->pause.loop, poll, r->process.channel)) {
+	    uv_poll_init(r->timer.loop, poll, r->process.channel)) {
 		lose(r, NULL);
 		return;
 	}
 	poll->data = r;
 	r->poll = TAKE(poll);
-	(void)uv_poll_start(r->poll, UV_READABLE, on_ready); /* no other handle has the fd */
+	r->stalled_looks = 0;
+	(void)uv_timer_start(&r->timer, on_look, LOOK_MS, LOOK_MS); /* it is not closing */
+	(void)uv_poll_start(r->poll, UV_READABLE, on_ready);        /* no other handle has the fd */
 }
 
 struct resident *resident_start(uv_loop_t *loop, const struct resident_ops *ops, void *arg, int fd)
 {
 	struct resident *r = XNEW(struct resident);
 	*r = (struct resident){ .ops = ops, .arg = arg, .fd = fd };
-	(void)uv_timer_init(loop, &r->pause); /* cannot fail */
-	r->pause.data = r;
+	(void)uv_timer_init(loop, &r->timer); /* cannot fail */
+	r->timer.data = r;
 	start(r);
 	return r;
 }
@@ -115,5 +138,5 @@ void resident_close(struct resident *r)
 	forget_channel(r);
 	confined_stop(&r->process);
 	close(r->fd);
-	handle_close_free(&r->pause, r);
+	handle_close_free(&r->timer, r);
 }

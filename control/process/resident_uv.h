@@ -20,7 +20,7 @@ struct resident_ops {
 	void (*lost)(void *arg);
 };
 
-/* Takes fd, of which each process gets a copy. A process that cannot start counts as lost, and is tried again. */
+/* Takes the listener fd, of which each process gets a copy. One that cannot start, or leaves clients waiting, counts as lost. */
 struct resident *resident_start(uv_loop_t *loop, const struct resident_ops *ops, void *arg, int fd);
 /* Kills the process. No callback comes afterwards, and none may call this. */
 void resident_close(struct resident *r);

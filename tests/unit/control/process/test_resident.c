@@ -153,12 +153,28 @@ static void an_unread_answer_stops_further_questions(void **state)
 	close(fd);
 }
 
+static void a_process_that_stands_still_is_replaced(void **state)
+{
+	static const struct metrics_question q = { METRICS_TEXT };
+	struct resident *r = start_metrics();
+	pid_t pid = child();
+	(void)state;
+	assert_true(pid > 0 && !kill(pid, SIGSTOP));
+	int fd = dial("metrics");
+	tell(fd, &q, sizeof(q));
+	assert_int_equal(status_of_answer(fd), 200);
+	assert_string_equal(last_loss, "mesh-metrics: it did not answer for 5 seconds");
+	resident_close(r);
+	close(fd);
+}
+
 int main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(forged_pushes_end_the_process),
 		cmocka_unit_test(forged_questions_end_the_process),
 		cmocka_unit_test(an_unread_answer_stops_further_questions),
+		cmocka_unit_test(a_process_that_stands_still_is_replaced),
 	};
 	(void)argc;
 	return starts_with(argv[0], "mesh-") ? stand_in() : cmocka_run_group_tests(tests, setup, teardown);
