@@ -65,6 +65,15 @@ static void add_guards(const struct store *s, const struct md_service *svc, cons
 	way_guard_clients(w, r->name && r->port ? r->port : md_http_port(&w->service->spec.labels));
 }
 
+static char *rewrites_of(const struct md_http *r)
+{
+	CLEAN_BUF struct buf text = { 0 };
+	LIST_EACH(&r->options, const struct str_pair, p)
+		if (streq(p->key, "strip") || streq(p->key, "prefix") || starts_with(p->key, "rewrite"))
+			buf_printf(&text, "%s=%s\n", p->key, p->value);
+	return text.len ? buf_take_str(&text) : NULL;
+}
+
 static void add_route(const struct store *s, const struct md_service *svc, const struct md_labels *labels,
                       const struct md_http *all, const struct md_http *r, const struct md_service *target,
                       struct exposure *out)
@@ -72,7 +81,7 @@ static void add_route(const struct store *s, const struct md_service *svc, const
 	for (size_t i = 0; i < r->paths.n; i++) {
 		struct way *w = LIST_ADD(&out->ways);
 		*w = (struct way){ target, .path = xstrdup(r->paths.v[i]),
-			           .rank = route_rank_in(svc, all, r, r->paths.v[i]),
+			           .rank = route_rank_in(svc, all, r, r->paths.v[i]), .rewrites = rewrites_of(r),
 			           .port = r->port == all->port ? 0 : r->port };
 		strs_add_all(&w->hosts, &r->hosts);
 		door_options_list_rules(&r->options, &w->rules);

@@ -324,6 +324,33 @@ static bool routes_stay(const struct exposure *before, const struct exposure *af
 	return same;
 }
 
+/* Did the route of is change paths in the same way before, or had that of guarded no more guards then? */
+static bool is_nothing_new(const struct exposure *before, const struct way *is, const struct way *guarded)
+{
+	bool rewritten = false, existed = false;
+	LIST_EACH(&before->ways, const struct way, w) {
+		if (!w->path || !same_target(w, is))
+			continue;
+		rewritten |= streq(w->path, is->path) && streq(w->rewrites, is->rewrites);
+		existed |= streq(w->path, guarded->path) && is_wider(w, is);
+	}
+	return rewritten || !existed;
+}
+
+/* A route is chosen before its path changes, so a changed path may be that of a route with more guards. */
+static void compare_rewrites(const struct exposure *before, const struct exposure *after, const struct way *is,
+                             struct openings *out)
+{
+	LIST_EACH(&after->ways, const struct way, w) {
+		if (!w->path || !w->hosts.n || !same_target(w, is) || !is_wider(w, is) || is_nothing_new(before, is, w))
+			continue;
+		CLEAN_FREE char *reason = xasprintf(
+					"the paths that it changes below %s may get past the protections of", is->path),
+				*place = place_of(w->hosts.v[0], &(struct request){ w->path });
+		note(out, is, reason, place);
+	}
+}
+
 void exposure_compare(const struct exposure *before, const struct exposure *after, struct openings *out)
 {
 	bool settled = routes_stay(before, after);
@@ -335,5 +362,7 @@ void exposure_compare(const struct exposure *before, const struct exposure *afte
 				compare_plain(before, w, out);
 			else if (!settled)
 				compare_route(before, after, w, out);
+			if (w->rewrites)
+				compare_rewrites(before, after, w, out);
 		}
 }

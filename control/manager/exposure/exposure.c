@@ -171,6 +171,7 @@ void exposure_fini(struct exposure *e)
 		free(w->path);
 		strs_clear(&w->rules);
 		free(w->rank);
+		free(w->rewrites);
 	}
 	free(e->ways.v);
 	*e = (struct exposure){ 0 };

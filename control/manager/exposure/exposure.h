@@ -37,6 +37,7 @@ struct way {
 	char *path;
 	struct str_list rules; /* "KEY=VALUE" */
 	char *rank;            /* of the routes of a name that match a request, the lowest one gets it */
+	char *rewrites;        /* the options that change the path on its way to the tasks; NULL: none */
 	uint32_t port;         /* of the tasks; 0: that of the main route */
 };
 

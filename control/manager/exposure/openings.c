@@ -27,12 +27,13 @@ bool openings_possible(enum store_kind kind, const void *old, const void *new)
 {
 	const struct md_service *was = old, *is = new;
 	if (kind == STORE_SECRET)
-		return !(old && new) && !md_secret_managed(old ?: new);
+		return !(old && new) && !md_secret_managed(old ? old : new);
 	if (kind != STORE_SERVICE || old == new)
 		return false;
 	if (was && is)
 		return !same_ways(&was->spec, &is->spec);
-	return md_has_names(&(was ?: is)->spec.labels) || has_split(was ?: is);
+	const struct md_service *only = was ? was : is;
+	return md_has_names(&only->spec.labels) || has_split(only);
 }
 
 /* ---- the services that a change concerns ---- */

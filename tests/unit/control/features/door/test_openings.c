@@ -125,6 +125,18 @@ static void client_certificates_are_a_protection_too(void **state)
 	OPENED("shop: auth.client no longer applies to shop.test/admin");
 }
 
+static void a_changed_path_may_get_past_a_protection(void **state)
+{
+	(void)state;
+	CREATE("shop", SHOP ADMIN R "other.path=/other" R "other.port=81");
+	UPDATE("shop", SHOP R "other.strip=/other" R "admin.prefix=/staff");
+	OPENED("");
+	UPDATE("shop", SHOP H "strip=/v1");
+	OPENED("shop: the paths that it changes below / may get past the protections of shop.test/admin");
+	UPDATE("shop", SHOP H "compress=true");
+	OPENED("");
+}
+
 static void the_nearest_route_decides_each_protection(void **state)
 {
 	(void)state;
@@ -276,6 +288,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(a_route_gets_the_protections_of_those_that_it_overtakes),
 		TEST(client_certificates_are_a_protection_too),
+		TEST(a_changed_path_may_get_past_a_protection),
 		TEST(the_nearest_route_decides_each_protection),
 		TEST(another_service_gets_the_protections_of_longer_paths),
 		TEST(many_overlapping_rules_give_few_variants_and_no_gap),
