@@ -16,6 +16,7 @@ import time
 from collections import defaultdict
 from collections.abc import Callable
 from pathlib import Path
+from typing import Any
 
 sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../tests/support"))
 from figures import machine, table, write_json  # noqa: E402
@@ -89,9 +90,9 @@ def main() -> None:
             print(f"round {round_ + 1}, {name}: {json.dumps({k: round(v, 2) for k, v in figures.items()})}", flush=True)
             for key, figure in figures.items():
                 runs[name][key].append(figure)
-    rows = [{"what": key, **{name: statistics.median(runs[name][key]) for name in builds}} for key in ROWS]
+    rows: list[dict[str, Any]] = [{"what": key, **{name: statistics.median(runs[name][key]) for name in builds}} for key in ROWS]
     print()
-    table([[ROWS[str(r["what"])], f"{r['this']:.1f}", f"{r['other']:.1f}", f"{float(r['this']) / float(r['other']):.2f}"] for r in rows],
+    table([[ROWS[r["what"]], f"{r['this']:.1f}", f"{r['other']:.1f}", f"{r['this'] / r['other']:.2f}"] for r in rows],
           ["", "this build", "the other", "ratio"])
     write_json("bench-builds", {"machine": machine(), "rows": rows, "runs": runs})
 

@@ -37,7 +37,7 @@ static void try_request(const uint8_t *p, size_t n)
 	for (size_t i = 0; r.kind == DNS_REQUEST_SOCKETS && i < r.n; i++) {
 		const struct dns_ask *a = &r.asks[i];
 		need_word(a->task.s, sizeof(a->task.s));
-		if ((size_t)((const uint8_t *)(a + 1) - (const uint8_t *)&r) > n || a->len > DNS_ASK_MAX ||
+		if (offsetof(struct dns_request, asks) + (i + 1) * sizeof(*a) > n || a->len > DNS_ASK_MAX ||
 		    a->server >= DNS_UPSTREAMS_MAX)
 			abort();
 	}

@@ -62,6 +62,7 @@ static int ask(const char *task, uint8_t server, bool tcp)
 	struct dns_request r = { DNS_REQUEST_SOCKETS, 1, .asks = { { { "" }, server, tcp, 2, "hi" } } };
 	mesh_id_set(r.asks[0].task.s, task);
 	tell(&r, dns_request_size(&r));
+	/* cppcheck-suppress uninitvar ; next_order receives it */
 	while (next_order(fds).kind != DNS_ORDER_SOCKETS)
 		;
 	return fds[0];
