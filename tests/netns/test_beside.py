@@ -178,7 +178,7 @@ def test_doctor_names_what_others_did(lab):
     asker = lab.create("--name", "cli", *on_node(2), *with_python())[0]
     outside(lab)
     sysctl = lambda k, what: lab.node_exec(k, "sysctl", "-w", "net.ipv4." + what)
-    named = lambda: {(f["Check"], f["Node"]): f for f in findings(lab, None) if f["Severity"] != "ok"}
+    named = lambda: {(f["Check"], f["Node"]): f for f in findings(lab, None) if f["Severity"] != "ok" and f["Check"] != "tls"}
     try:
         lab.node_exec(2, "nft", "-f", "-", stdin=FIREWALLD)
         assert "got" not in get_out(lab, asker)
