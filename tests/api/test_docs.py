@@ -102,7 +102,7 @@ def test_the_reference_and_the_pages_have_every_label() -> None:
     options = [names.get(row, row).strip('"') for row in re.findall(r'^\t\{ ("[a-z.]+[a-z]"|DOOR_\w+),', table, re.M)]
     assert not [key for key in options if not any(re.search(rf"`(mesh.http.)?{key}`", text) for text in PAGES.values())]
     reference = subprocess.run([f"{ROOT}/control/meshd/package/reference.sh", BUILD], check=True, capture_output=True, text=True).stdout
-    assert len(labels) > 20 and set(re.findall(r"^  (mesh\.[a-z.-]+)=", reference, re.M)) == {*labels, *(f"mesh.http.{key}" for key in options)}
+    assert len(labels) > 20 and set(re.findall(r"^  (mesh\.[a-z0-9.-]+)=", reference, re.M)) == {*labels, *(f"mesh.http.{key}" for key in options)}
     assert not [label for label in labels if not any(re.search(rf"`{re.escape(label)}[`=]", text) for text in PAGES.values())]
     for argv in [MESHD], [MESHCTL, "run"], [MESHCTL, "service", "create"], [MESHCTL, "lab", "up"]:
         assert helps(argv).strip() in reference, argv

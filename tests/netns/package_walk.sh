@@ -119,7 +119,7 @@ tar -C /run/unpacked --strip-components 1 -xzf "$archive"
 PREFIX=/run/stray ROOT=/run/stray /run/unpacked/install.sh | grep "missing, install these packages: crun" || fail "a missing package is not named"
 mv /run/crun "$crun"
 hash -r # meshctl is in another directory now
-! ldd /usr/local/bin/meshd /usr/local/bin/meshctl /usr/local/libexec/mesh/mesh-registry 2>/dev/null | awk '$2 == "=>" && $3 !~ /lib.mesh|lib(c|m).so/' | grep . || fail "libraries of this machine"
+! ldd /usr/local/bin/meshd /usr/local/bin/meshctl /usr/local/libexec/mesh/mesh-registry 2>/dev/null | awk '$2 == "=>" && $3 !~ /lib.mesh|lib(c|m|resolv).so/' | grep . || fail "libraries of this machine"
 printf 'name = %s\nstate = /srv/mesh\ndocker-socket = off\n' "$name" >>/etc/mesh/meshd.conf
 start /usr/local/bin/meshd
 meshctl load -q -i "$image"
