@@ -19,6 +19,7 @@
 #include "control/agent/task/table.h"
 #include "control/helpers/shim/shim.h"
 #include "control/model/container/host_config.h"
+#include "control/model/labels/pod.h"
 #include "base/os/fs.h"
 #include "control/model/volumes/stamp.h"
 
@@ -365,9 +366,15 @@ void agent_port_faults(struct agent *a, const char *task, const struct dp_port_s
 	struct md_task_status *status = &t->rec.task.status;
 	struct dp_port_state news[DP_PORT_STATES_MAX];
 	size_t n = 0;
-	for (size_t i = 0; i < DP_PORT_STATES_MAX && ports[i].port; i++)
-		if (ports[i].fault || !md_status_listens(status, ports[i].port))
-			news[n++] = ports[i];
+	for (size_t i = 0; i < DP_PORT_STATES_MAX && ports[i].port; i++) {
+		struct dp_port_state p = ports[i];
+		bool listened = md_status_listens(status, p.port);
+		/* A port can open and close between two looks. In a pod, the status also has other tasks' ports. */
+		if (p.fault == DP_PORT_NEVER_OPENED && listened && !md_pod_name(&t->rec.task.service_labels))
+			p.fault = DP_PORT_CLOSED;
+		if (p.fault || !listened)
+			news[n++] = p;
+	}
 	if (dp_port_states_set(&status->faults, news, n) && status->state == MD_TASK_RUNNING)
 		atask_report(t);
 }

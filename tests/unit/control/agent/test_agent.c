@@ -215,6 +215,22 @@ static void test_listen_makes_serving(void **state)
 	task_free(t);
 }
 
+static void test_a_task_that_has_listened_is_no_standby(void **state)
+{
+	NEED(f);
+	struct md_task *t = task_new(f, "sleep 100");
+	struct seen *s = assign(f, t);
+	UNTIL(f, s->last.state == MD_TASK_RUNNING);
+	struct atask *own = map_get(&f->a->tasks, t->meta.id);
+	*LIST_ADD(&own->rec.task.status.listens) = (struct md_port){ .protocol = MD_PROTO_TCP, .target = 80 };
+	struct dp_port_state ports[DP_PORT_STATES_MAX] = { { 80, DP_PORT_NEVER_OPENED }, { 81, DP_PORT_NEVER_OPENED } };
+	agent_port_faults(f->a, t->meta.id, ports);
+	assert_int_equal(dp_port_fault_of(&s->last.faults, 80), DP_PORT_CLOSED);
+	assert_int_equal(dp_port_fault_of(&s->last.faults, 81), DP_PORT_NEVER_OPENED);
+	agent_remove(f->a, t->meta.id);
+	task_free(t);
+}
+
 static void test_memory_limit_and_oom(void **state)
 {
 	NEED(f);
@@ -451,6 +467,7 @@ int main(void)
 		TEST(test_stop_by_force),
 		TEST(test_ready_waits),
 		TEST(test_listen_makes_serving),
+		TEST(test_a_task_that_has_listened_is_no_standby),
 		TEST(test_memory_limit_and_oom),
 		TEST(test_limits_are_set),
 		TEST(test_secrets_and_configs),
