@@ -1,47 +1,34 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Runs the console blocks of the guides, and compares their output with the page's.
-
-A YAML block that begins with a comment such as `# shop.yml` is saved under that name. curl runs on the lab's client."""
-import re
-import shlex
+"""Runs the examples of the guides. Those that need rclone or Traefik are beside the other tests of these programs."""
 from pathlib import Path
 
 import pytest
-from console import has_line, steps
-from manual import BLOCK, PAGES, blocks
-from meshlab import MESHCTL, ROOT, Lab, run, wait_for
+from guides import run_guide
+from manual import PAGES, blocks
+from meshlab import Lab
 
-pytestmark = pytest.mark.long
-
-GUIDES = """authentication autoscaling building certificates containers editing from-traefik images jobs logs names networks openings pods policy
-published-ports services sleeping splits stacks updates volumes""".split()
-# Nodes, addresses, dates, ages and sizes differ from run to run.
-VARYING = re.compile(r"\bn\d\b|\d+(\.\d+){3}(:\d+)?|\d{4}-\d\d-\d\d \d\d:\d\d \w+|(\d+ \w+|[Ll]ess than a second|About a minute) ago|\b[\d.]+k?B\b")
-# These change nothing, so they are repeated until the cluster has followed the command before them.
-ONLY_LOOKS = re.compile(r"curl |meshctl (\w+ (ls|ps|logs|history)|exec \S+ (cat|wget|nslookup)|drops)\b")
+GUIDES = """authentication autoscaling balancing between-tasks building certificates containers devices editing from-traefik images jobs logs macvlan
+names networks openings pods policy published-ports services shaping sleeping splits stacks task-networking updates volumes""".split()
 
 
-def enter(lab: Lab, folder: Path, command: str, shown: list[str]) -> None:
-    shell = f'cd {folder}; PATH={Path(MESHCTL).parent}:$PATH; curl() {{ {shlex.join(lab.prefix(0))} curl "$@"; }}; exec 2>&1; {command}'
-    said = [""]
-
-    def agrees() -> bool:
-        p = run("bash", "-c", shell, env=lab.node(1).client_env(), rc=None, timeout=120)
-        said[0] = f"ended with {p.returncode}\n{p.stdout}"
-        return (p.returncode != 0) == command.endswith("# fails") and all(has_line(p.stdout, VARYING.sub("…", line)) for line in shown)
-
-    try:
-        assert wait_for(agrees, 30, command) if ONLY_LOOKS.match(command) else agrees()
-    finally:
-        print(f"$ {command}\n{said[0]}")
+def test_each_guide_begins_with_an_example() -> None:
+    """A command with its output stands before the second section ends."""
+    beginnings = {path.stem: "\n".join(text.split("\n## ")[:2]) for path, text in PAGES.items() if path.parent.name == "guides"}
+    shown = {name for name, text in beginnings.items() for block in blocks(text, "", "console")
+             if block.startswith("$ ") and any(not line.startswith("$ ") for line in block.splitlines())}
+    assert set(GUIDES) < shown and not beginnings.keys() - shown
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("guide", GUIDES)
 def test_the_examples_of_a_guide_run(lab: Lab, tmp_path: Path, guide: str) -> None:
-    page = PAGES[Path(ROOT, "docs", "guides", f"{guide}.md")]
-    assert blocks(page, "console")
-    for block in BLOCK.finditer(page):
-        if name := re.match(r"# ([\w-]+\.yml)\n", block[2]):
-            (tmp_path / name[1]).write_text(block[2], encoding="utf-8")
-        for command, shown in steps(block[0]):
-            enter(lab, tmp_path, command, shown)
+    run_guide(lab, tmp_path, guide)
+
+
+@pytest.mark.long
+def test_the_example_of_an_egress_address_runs(lab: Lab, tmp_path: Path) -> None:
+    address = lab.addr(1).rsplit(".", 1)[0] + ".50"
+    try:
+        run_guide(lab, tmp_path, "egress", {"192.0.2.50": address})
+    finally:
+        lab.meshctl(1, "address", "rm", "--force", address, rc=None)

@@ -6,10 +6,12 @@
 The demo server exits at once on SIGTERM, and listens only after LISTEN_DELAY_MS.
 """
 from collections.abc import Callable
+from pathlib import Path
 
 import pytest
 
 from clients import program
+from guides import run_guide
 from meshlab import IMAGE, IMAGE2, Lab, Load, wait_for
 from services import label, on_node, overlay, wait_stopped
 
@@ -87,3 +89,9 @@ def test_a_sleeping_service_wakes(lab: Lab) -> None:
         wait_stopped(lab, "blog")
         answer = lab.curl(url, m=30).stdout
         assert "host=" in answer, answer
+
+
+def test_the_example_of_the_guide_runs(lab: Lab, tmp_path: Path) -> None:
+    binds = "".join(f"      - {path}:{path}:ro\n" for path in (program("traefik"), "/lib", "/lib64"))
+    run_guide(lab, tmp_path, "proxies", {"traefik:3": f"{IMAGE}\n    entrypoint: {program('traefik')} --global.checknewversion=false",
+                                         "    volumes:\n": f"    volumes:\n{binds}"})

@@ -20,6 +20,7 @@ from typing import Any
 
 import pytest
 
+from guides import run_guide
 from meshlab import BUILD, IMAGE, MESHCTL, Lab, wait_for
 from services import label, on_node, wait_stopped
 from volume_plugin import Plugin, Storage, reply
@@ -121,6 +122,14 @@ def rclone(lab: Lab, storage: Storage, tmp_path: Path) -> Iterator[Callable[[int
 def mounts(lab: Lab, k: int, volume: str) -> list[str]:
     """A node leaves the plugin's status out if that takes 2 s. Only then is it asked again."""
     return list(wait_for(lambda: lab.get(k, f"/volumes/{volume}")["Status"], 20, f"the plugin of n{k} to answer in time")["Mounts"])
+
+
+@pytest.mark.long
+def test_the_example_of_the_guide_runs(lab: Lab, rclone: Callable[[int], Any], storage: Storage, tmp_path: Path) -> None:
+    (config := tmp_path / "n2.conf").write_text(f"[bucket]\ntype = alias\nremote = {storage.root}\n")
+    (storage.root / "pages").mkdir()
+    rclone(2)
+    run_guide(lab, tmp_path, "volume-plugins", {"/etc/rclone.conf": str(config)})
 
 
 def test_a_stack_on_rclone_follows_a_drain(lab: Lab, rclone: Callable[[int], Any], storage: Storage) -> None:
