@@ -87,7 +87,7 @@ def deb(machine):
         fcntl.flock(made_for, fcntl.LOCK_EX)
         made_for.seek(0)
         if made_for.read() != this_run:
-            p = subprocess.run(["make", "-s", "run-deb", "LINTIAN=:", "DPKG_DEB_COMPRESSOR_LEVEL=0"], cwd=ROOT,
+            p = subprocess.run(["make", "-s", "run-deb", "DPKG_DEB_COMPRESSOR_LEVEL=0"], cwd=ROOT,
                                env={k: v for k, v in os.environ.items() if not k.startswith("MAKE")},
                                stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
             assert p.returncode == 0, p.stdout[-6000:]

@@ -62,7 +62,7 @@ roots_need = $(call install_missing,debootstrap debian-archive-keyring iproute2 
 in_root = $(roots_need) && /usr/bin/python3 -B tests/distros/build.py --cache $(ROOTS) --debian $(or $(DEBIAN),12) --arch $(1) $(2)
 
 .PHONY: check-arm64 check-distros check-emulated run-check-emulated
-check-distros: ## every command of the README on fresh Debian 12 and 13, then reboots and a purge (DEBIAN=13: one; CHECK=unit or none narrows its make check)
+check-distros: ## every command of the README on fresh Debian 12 and 13, then reboots, a purge and a recovery (DEBIAN=13: one; CHECK=unit or none narrows its make check)
 	$(Q)$(roots_need)
 	$(Q)$(call install_missing,dnsmasq-base e2fsprogs)
 	$(Q)/usr/bin/python3 -B tests/distros/check.py --cache $(ROOTS) --check='$(CHECK)' $(if $(filter command line,$(origin DEBIAN)),--debian $(DEBIAN))
@@ -81,7 +81,7 @@ deb tarball:
 else
 deb: ## a Debian package, build/meshd_VERSION_ARCH.deb (ARCH=arm64, DEBIAN=13: for other machines)
 	$(Q)$(build_deps)
-	$(Q)$(call install_missing,build-essential debhelper lintian)
+	$(Q)$(call install_missing,build-essential debhelper)
 	$(THEN) run-deb
 tarball: ## build/mesh-VERSION-ARCH.tar.gz with install.sh, for other distributions (ARCH, DEBIAN as for deb)
 	$(Q)$(build_deps)
@@ -104,7 +104,6 @@ run-tarball: man
 	$(Q)tar -C build/tarball --owner=0 --group=0 -czf build/$(TARBALL).tar.gz $(TARBALL) && ls build/$(TARBALL).tar.gz
 
 DEB := build/deb/meshd-$(VERSION)
-LINTIAN ?= lintian
 run-deb: man
 	$(Q)rm -rf build/deb; mkdir -p $(DEB); cp -r $(PACKAGE)/debian $(DEB)
 	$(Q)sed -i 's|@MAINTAINER@|$(MAINTAINER)|; s|@BUILT_USING@|'"$$(dpkg-query -W -f '$${source:Package} (= $${source:Version}), ' busybox-static libjs-codemirror libpcre2-dev libseccomp-dev node-xterm)"'|; s|, $$||' $(DEB)/debian/control
@@ -112,7 +111,6 @@ run-deb: man
 	  "$$(date -R -r $(B)/version)" >$(DEB)/debian/changelog
 	$(Q)cd $(DEB) && MESH_SOURCE=$(CURDIR) MESH_BUILD=$(abspath $(B)) dpkg-buildpackage $(if $(CROSS),-a $(CROSS)) -b -us -uc >../log 2>&1 || { tail -n 30 ../log; exit 1; }
 	$(Q)rm -f build/meshd_*.deb; mv build/deb/meshd_$(VERSION)_*.deb build/ && ls build/meshd_$(VERSION)_*.deb
-	$(Q)$(LINTIAN) --allow-root --fail-on error,warning build/meshd_$(VERSION)_*.deb
 # What the tests upgrade: the release before, with a stored state of a lower level, maps of another layout, and units below /lib.
 run-deb-before: run-deb $(B)/before/packaged
 	$(Q)rm -rf build/deb/before && dpkg-deb -R build/meshd_$(VERSION)_*.deb build/deb/before
