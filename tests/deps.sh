@@ -9,7 +9,7 @@ build="gcc git make clang llvm pkg-config bpftool linux-libc-dev
  node-xterm libjs-xterm libjs-codemirror"
 run="crun iproute2 nftables util-linux mount xz-utils bzip2 golang-github-containers-common ca-certificates"
 test="libcmocka-dev libldns-dev libclang-rt-dev lld python3 python3-pytest python3-pytest-xdist python3-pytest-timeout python3-docker docker-compose
- docker-registry apache2-utils buildah ethtool openssh-server openssh-client cppcheck clang-format shellcheck pyflakes3 lua-check
+ docker-registry apache2-utils buildah netavark aardvark-dns ethtool openssh-server openssh-client cppcheck clang-format shellcheck pyflakes3 lua-check
  debhelper lintian build-essential patchelf procps mypy libfaketime libarchive-tools zstd restic iptables ipset e2fsprogs xfsprogs iperf3 wrk wireguard-tools
  chromium fonts-dejavu-core node-typescript eslint fail2ban uacme pebble openssl bird2 python3-msgpack python3-yaml python3-grpcio python3-hpack rclone fuse3 hcloud-cli rsync gunicorn"
 # apt would remove another syslog daemon for it.
@@ -18,7 +18,7 @@ test="libcmocka-dev libldns-dev libclang-rt-dev lld python3 python3-pytest pytho
 # shellcheck disable=SC1091 # the file of this machine
 case $(. /etc/os-release 2>/dev/null && echo "${VERSION_CODENAME:-}") in
 bookworm) test="$test clang-14 clang-19 prometheus" ;; # promtool has a package of its own only from Debian 13 on
-trixie) test="$test acme.sh clang-19 promtool netavark" ;; # its buildah only recommends netavark, but does not start without it
+trixie) test="$test acme.sh clang-19 promtool" ;;
 esac
 demo="busybox-static haproxy jq curl skopeo umoci"
 wanted="$build $run $demo"

@@ -144,6 +144,9 @@ static void furnish(const struct request *r)
 	make_dev();
 	make_proc_and_sys();
 	mount_new("tmpfs", "run", NO_PROGRAMS, "mode=0755");
+	/* Where netavark is installed, Debian 12's buildah takes a lock there. It uses none of those networks. */
+	(void)mkdir("etc/containers", 0755);
+	mount_new("tmpfs", "etc/containers/networks", NO_PROGRAMS, "mode=0755");
 
 	must(sandbox_show(r->work, BUILD_WORK, true), r->work);
 	show_of_cache(r, "root", "/store/root");
