@@ -180,6 +180,32 @@ static void load_images(struct restore *r)
 	}
 }
 
+/* spec: the path of a service's image, such as shop:2@sha256:ID. Images of registries are not here, and are skipped. */
+static void tag_pinned(struct restore *r, const json_t *services, const char *spec)
+{
+	EACH(v, services) {
+		const char *pinned = js(v, spec), *id = strchr(pinned, '@');
+		CLEAN_FREE char *name = xstrndup(pinned, strcspn(pinned, "@"));
+		struct mesh_err err = { 0 };
+		if (!id || has_image(r->c, name) || !has_image(r->c, id + 1) || !image_tag(r->c, id + 1, name, &err))
+			continue;
+		fprintf(stderr, "Image %s has not got its name back: %s\n", pinned, err.msg);
+		r->left++;
+	}
+}
+
+/* Services find their images by the id, but the next deploy or build asks for the name. */
+static int restore_tags(struct restore *r, struct mesh_err *err)
+{
+	JSON_CLEAN services = NULL;
+
+	if (api_get(r->c, &services, err, "/services"))
+		return err->code;
+	tag_pinned(r, services, "Spec.TaskTemplate.ContainerSpec.Image");
+	tag_pinned(r, services, "PreviousSpec.TaskTemplate.ContainerSpec.Image");
+	return 0;
+}
+
 static int make_cluster(struct restore *r, struct mesh_err *err)
 {
 	CLEAN_FREE char *advertise = url_dup(flag_str(r->c, "advertise-addr"));
@@ -451,7 +477,8 @@ static int conclude(struct restore *r, struct mesh_err *err)
 		if (streq(js(n, "Status.State"), "down"))
 			buf_printf(&former, " %s", js(n, "ID"));
 	if (former.len)
-		printf("\nRemove the former nodes, if they are gone for good:\n\n    meshctl node rm%s\n",
+		printf("\nRemove the former nodes, if they are gone for good. That warns of the old copies on their "
+		       "disks:\n\n    meshctl node rm%s\n",
 		       buf_str(&former));
 	if (r->unfinished)
 		printf("\nNot every saved volume is on a node. Machines that join are paused until you restore "
@@ -478,7 +505,7 @@ static int restore(struct restore *r, const struct catalog *all, const json_t *i
 		print_join(r->c);
 	else if (r->images.len && !ask(r, "Load the images that this node lacks?", NULL))
 		load_images(r);
-	if (restore_volumes(r, err))
+	if ((r->whole && restore_tags(r, err)) || restore_volumes(r, err))
 		return r->whole ? mesh_wrap(err, err->code, "the same command goes on with the volumes later")
 		                : err->code;
 	if (r->whole && conclude(r, err))

@@ -220,7 +220,7 @@ def test_the_way_back_keeps_what_living_nodes_have(fresh_lab: Callable[..., Lab]
     assert "Volume rows restored on node n3" in said and "Backups are paused" in said, said
     task, = wait_for(lambda: [t for t in l.running("rows", k=3) if t["NodeID"] == l.node_id(3, via=3)], 20, "the task on n3")
     assert l.meshctl(3, "exec", task["Status"]["ContainerStatus"]["ContainerID"], "cat", "/own", "/data/rows").stdout == "own\nrows"
-    assert (data(l, 3, "logs") / "rows").read_text() == "n1"
+    assert (data(l, 3, "logs") / "rows").read_text() == "n1" and "own:1@" + l.get(3, "/images/own:1/json")["Id"] == own
     follow_advice(l, 3, said, "service update")
     said = backup(l, *restore, "--yes", k=3)
     follow_advice(l, 3, said, "node rm")
