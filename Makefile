@@ -264,9 +264,10 @@ run-check: live-programs includes
 	$(Q)/usr/bin/python3 tests/bpf_stack.py $(B)/bpf/*.bpf.o $(if $(filter 14.%,$(shell $(CLANG) -dumpversion)),$(N)/bpf/*.bpf.o)
 	$(Q)$(RUN_TESTS) --scope check --sanitized --make c-programs -m 'not long' $(SINCE:%=--since %) $(CHECK)
 
-PARTS ?= lint wide ebpf seeds san clients vm distros
+# A test of wide takes its S3 server from clients.
+PARTS ?= lint clients wide ebpf seeds san vm distros
 .PHONY: check-long $(foreach part,wide ebpf seeds,check-$(part) run-check-$(part))
-check-long: ## takes hours: check-PART for each of PARTS (lint wide ebpf seeds san clients vm distros)
+check-long: ## takes hours: check-PART for each of PARTS (lint clients wide ebpf seeds san vm distros)
 	+$(Q)rc=0; for part in $(PARTS); do began=$$(date +%s) how=passed; \
 	  $(MAKE) --no-print-directory check-$$part || how=FAILED rc=1; \
 	  set -- "$$@" "check-$$part: $$how, $$(($$(date +%s) - began)) s"; done; printf '%s\n' "$$@"; exit $$rc

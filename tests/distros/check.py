@@ -3,7 +3,7 @@
 """Runs every command of README.md on fresh machines with Debian 12 and 13, and prints `N passed, N failed, N skipped`.
 
 The commands below the heading "On real machines" run on the first of three machines with systemd, the others on a fourth one.
-Each begins without packages. build/ goes from one to the other, so nothing is compiled twice. The cluster then goes through reboots.py and life.py."""
+Each begins without packages. build/ goes from one to the other, so nothing is compiled twice. The cluster then goes through reboots.py, life.py and recovery.py."""
 import argparse
 import functools
 import re
@@ -14,6 +14,7 @@ from pathlib import Path
 
 import life
 import reboots
+import recovery
 from machines import RELEASES, SOURCE, Failed, Machine, Server, Site, site
 
 CLUSTER_HEADING = "On real machines"
@@ -98,9 +99,9 @@ class Run:
             self.type(first, command)
         for m in all_of:
             self.step(f"{m.name} uses eBPF", functools.partial(first.ask, f"meshctl {IS_EBPF.format(m.name)}"), needed=False)
-            self.step(f"the service answers at {m.address}", functools.partial(life.get, m, 80), needed=False)
+            self.step(f"the service answers at {m.address}", functools.partial(life.get, m, 8080), needed=False)
         self.step("doctor finds no error", lambda: first.ask("meshctl doctor"), needed=False)
-        for event in *reboots.EVENTS, *life.EVENTS:
+        for event in *reboots.EVENTS, *life.EVENTS, recovery.application_is_saved, life.is_purged, recovery.application_comes_back:
             self.step(str(event.__doc__), functools.partial(event, *all_of))
 
     def walk(self, release: str) -> None:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What happens to the README's cluster later. m1 is its manager, and the service web answers at port 80.
+"""What happens to the README's cluster later. m1 is its manager, and the service web answers at port 8080.
 
 Each event gets the three machines, and its docstring is its name."""
 import concurrent.futures
@@ -82,7 +82,7 @@ def worker_reboots(m1: Server, m2: Server, m3: Server) -> None:
             --mount type=bind,source=/mnt/data,target=/data {IMAGE} sh -c {STORE}""")
     m3.ask(f"meshctl run -d --name deaf --restart unless-stopped --stop-timeout 2 {IMAGE} sleep 99999")
 
-    with no_request_fails(m2, 80, 81):
+    with no_request_fails(m2, 8080, 81):
         m3.shut_down(OFF_S)
         m3.start()
         wait_settled(m1)
@@ -95,7 +95,7 @@ def worker_reboots(m1: Server, m2: Server, m3: Server) -> None:
 
 def manager_reboots(m1: Server, m2: Server, m3: Server) -> None:
     """the only manager reboots: no request fails"""
-    with no_request_fails(m2, 80, 81):
+    with no_request_fails(m2, 8080, 81):
         m1.shut_down(OFF_S)
         m1.start()
         wait_settled(m1)
@@ -138,4 +138,4 @@ def is_purged(m1: Server, m2: Server, m3: Server) -> None:
         raise Failed(f"left: {left}")
 
 
-EVENTS = has_programs, worker_reboots, manager_reboots, units_stop, reboots_without_daemon, disk_comes_late, is_purged
+EVENTS = has_programs, worker_reboots, manager_reboots, units_stop, reboots_without_daemon, disk_comes_late

@@ -21,8 +21,10 @@ LABELS = "volume-label=mesh.copies=2,volume-label=mesh.copies.every=10s,volume-l
 POSTGRES = shlex.quote("""PATH=$(echo /usr/lib/postgresql/*/bin):$PATH; mkdir -p /data/pg; chown 65534 /data/pg; chmod 700 /data/pg
     exec /usr/bin/setpriv --reuid 65534 --regid 65534 --clear-groups sh -ec '[ -e /data/pg/PG_VERSION ] ||
     { initdb -D /data/pg -U db -A trust --locale C; echo "host all all all trust" >>/data/pg/pg_hba.conf; }; exec postgres -D /data/pg -h 0.0.0.0 -k ""'""")
-SYSTEM = " ".join(f"--mount type=bind,source={source},target={target},readonly"
-                  for source, target in (("/usr", "/usr"), ("/usr/lib", "/lib"), ("/usr/lib64", "/lib64"), ("/etc/passwd", "/etc/passwd")))
+SYSTEM_PATHS = ("/usr", "/usr"), ("/usr/lib", "/lib"), ("/usr/lib64", "/lib64"), ("/etc/passwd", "/etc/passwd")
+SYSTEM = " ".join(f"--mount type=bind,source={source},target={target},readonly" for source, target in SYSTEM_PATHS)
+NO_SERVER = "mkdir -p /etc/postgresql-common; echo 'create_main_cluster = false' >/etc/postgresql-common/createcluster.conf"
+INSTALL = "apt-get update; DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends -o Dpkg::Options::=--force-confold"
 acknowledged: set[int] = set()
 numbers = itertools.count()
 
@@ -81,8 +83,7 @@ def check_all(m1: Server) -> None:
 def database_starts(m1: Server, m2: Server, m3: Server) -> None:
     """all are managers, with PostgreSQL, its standby and a site"""
     for m in m1, m2, m3:
-        m.ask("""mkdir -p /etc/postgresql-common; echo 'create_main_cluster = false' >/etc/postgresql-common/createcluster.conf
-            apt-get update; DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends -o Dpkg::Options::=--force-confold postgresql""")
+        m.ask(f"{NO_SERVER}; {INSTALL} postgresql")
     m1.ask(f"""meshctl node promote m2 m3
         meshctl service create -q --name site --replicas 6 -p {SITE}:8000 {IMAGE}
         meshctl service create -q --name db -p 5432:5432 --stop-signal INT {SYSTEM} --mount source=rows,target=/data,{LABELS} {IMAGE} sh -c {POSTGRES}""")
