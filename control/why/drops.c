@@ -88,7 +88,7 @@ static void mend_drop(struct inquiry *q, struct finding *f, const struct why_dro
 		finding_mend(f, "fix the service that is called");
 		finding_command(f, "meshctl why %s", to->spec.name);
 	} else if (text_has_any(d->reason, "unknown_dst|arp_unknown")) {
-		finding_mend(f, "call services by their names: the addresses of tasks change");
+		finding_mend(f, "nothing, if a task has just ended; if it lasts, call services by their names");
 		finding_command(f, "meshctl drops -f");
 	} else {
 		finding_mend(f, "look the reason up in the manual's table of drops, and watch whether it lasts");

@@ -4,13 +4,14 @@
 #include "control/why/paths.h"
 
 #define START_NS (30 * NS_PER_SEC) /* programs wait for each other at first */
+#define RECENT_NS (120 * NS_PER_SEC)
 #define REPEATS_MIN 4
 #define LINES_PER_ERROR 8 /* with more, the program also does other work */
 
 /* An error is over when it has missed two of its turns. */
 static bool goes_on(const struct why_error *e)
 {
-	if (e->last_ns < -START_NS || e->last_ns > 120 * NS_PER_SEC || e->first_ns < e->last_ns)
+	if (e->last_ns < -START_NS || e->last_ns > RECENT_NS || e->first_ns < e->last_ns)
 		return false;
 	int64_t span_ms = e->first_ns / NS_PER_MS - e->last_ns / NS_PER_MS;
 	return (span_ms >= 10000 || e->count >= 20) && e->last_ns / NS_PER_MS <= 2000 + 2 * span_ms / (e->count - 1);
@@ -81,7 +82,30 @@ static void assess_start(struct inquiry *q, const struct md_task *t)
 	                            "the program runs, but has logged nothing since a fatal error at its start");
 	why_show_log(q, f, t);
 	if (!why_guess(q, f, t))
-		finding_mend(f, "fix what the log says, in the service's variables, arguments or image");
+		finding_mend(f, "fix what the log says, in the service's variables, arguments, files or image");
+}
+
+const struct why_error *why_newest_error(const struct inquiry *q, bool traced)
+{
+	const struct why_error *newest = NULL;
+	TASK_EACH(&q->running, t)
+		LIST_EACH(&why_facts_of(q, t)->errors, const struct why_error, e)
+			if ((e->traced || !traced) && (!newest || e->last_ns <= newest->last_ns))
+				newest = e;
+	return newest;
+}
+
+/* One trace proves no fault, but "nothing is wrong" would mislead beside it. */
+static void mention_trace(struct inquiry *q)
+{
+	const struct why_error *e = why_newest_error(q, true);
+	if (!e || e->last_ns > RECENT_NS)
+		return;
+	struct finding *f = why_add(q, FINDING_INFO, FOUND_LOG, "the program runs, but has logged a stack trace %s ago",
+	                            why_span(q, MAX(e->last_ns, 0)));
+	why_show_error(f, e);
+	finding_mend(f, "fix what the log says, unless it has passed");
+	finding_command(f, "meshctl service logs --tail 100 %s", q->name);
 }
 
 /* The newest error is told, unless an earlier one is twice as frequent. */
@@ -104,8 +128,12 @@ void why_assess_errors(struct inquiry *q)
 			}
 		}
 	}
-	if (!worst || why_is_explained(q))
+	if (why_is_explained(q))
 		return;
+	if (!worst) {
+		mention_trace(q);
+		return;
+	}
 	struct finding *f = why_add(q, own ? FINDING_WARNING : FINDING_INFO, FOUND_LOG,
 	                            "the program runs, but logs the same error again and again");
 	why_show_error(f, worst);

@@ -57,7 +57,7 @@ static struct finding *has_crashed(struct inquiry *q, int severity, const struct
 	if (code == 137 || code == 143)
 		finding_mend(f, "find out who sends the signal: a user, or a program on the node or in the task");
 	else if (why_facts_of(q, t)->log.n)
-		finding_mend(f, "fix what the log says, in the service's variables, arguments or image");
+		finding_mend(f, "fix what the log says, in the service's variables, arguments, files or image");
 	else
 		finding_mend(f, "check the program's arguments, variables and log");
 	finding_command(f, "meshctl service logs %s", q->name);

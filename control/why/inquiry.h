@@ -192,6 +192,8 @@ void why_tell_checked_subject(struct inquiry *q);
 bool why_is_explained(const struct inquiry *q);
 /* Adds nothing if one is. */
 void why_assess_errors(struct inquiry *q);
+/* The last one that a running task has logged; traced: with a stack trace. NULL: none. */
+const struct why_error *why_newest_error(const struct inquiry *q, bool traced);
 
 /* finished.c */
 bool why_has_finished(const struct inquiry *q);
@@ -221,6 +223,8 @@ uint64_t why_last_client_ms(const struct task_outcomes *o);
 bool why_hit_last_client(const struct inquiry *q, const struct md_task *t, int64_t age_ns);
 /* Has a finding so far said that the program fails? */
 bool why_is_failing(const struct inquiry *q);
+/* Adds the names of the other services that have accepted connections of its running tasks. */
+void why_callees(const struct inquiry *q, struct str_list *out);
 void why_assess_connections(struct inquiry *q);
 /* Adds to the traffic whom the tasks have called, and who has called them. */
 void why_tell_connections(struct inquiry *q);

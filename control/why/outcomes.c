@@ -194,6 +194,9 @@ static void tell_dropped(struct inquiry *q, const struct failure *x, const struc
 		finding_mend(f, "give it that network, and call services by their names");
 		why_update(q, f, "--network-add NETWORK");
 	} else if (streq(x->call->reason, "unknown_dst")) {
+		/* A call by name gets here too, if its task has ended at that moment. */
+		if (x->severity == FINDING_INFO && has_moved_on(x->of, x->call))
+			return;
 		f = add(q, x, FOUND_CALLEE, "an address that no task has");
 		finding_mend(
 			f, "call services by their names: the addresses of tasks change. A restart makes it look them "
@@ -444,6 +447,19 @@ void why_assess_connections(struct inquiry *q)
 }
 
 /* ---- traffic ---- */
+
+void why_callees(const struct inquiry *q, struct str_list *out)
+{
+	LIST_EACH(&q->facts->outcomes, const struct why_outcomes, o) {
+		const struct md_task *t = why_outcomes_task(q, o);
+		if (!t || !is_own(q, t) || md_task_ended(t))
+			continue;
+		LIST_EACH(&o->of.calls, const struct outcome_call, c)
+			if (!c->inbound && c->kind == OUTCOME_SERVICE && c->answered_ms && out->n < PEERS_MAX &&
+			    !streq(c->peer, q->name) && store_by_name(q->s, STORE_SERVICE, c->peer))
+				strs_add_once(out, c->peer);
+	}
+}
 
 struct sum {
 	unsigned long long answered, failed;

@@ -177,13 +177,22 @@ void why_choose_tasks(const struct store *s, const struct why_subject *subject, 
 	}
 }
 
+static bool requests_fail(const struct why_facts *facts, const struct md_task *t)
+{
+	LIST_EACH(&facts->requests, const struct why_requests, r)
+		if (t && r->failures && ID_EQ(r->service, t->service))
+			return true;
+	return false;
+}
+
 void why_choose_callees(const struct store *s, const struct why_facts *facts, struct map *out)
 {
 	CLEAN_MAP struct map seen = { 0 };
-	LIST_EACH(&facts->outcomes, const struct why_outcomes, o)
+	LIST_EACH(&facts->outcomes, const struct why_outcomes, o) {
+		bool failing = requests_fail(facts, store_get(s, STORE_TASK, o->of.task.s));
 		LIST_EACH(&o->of.calls, const struct outcome_call, c) {
-			if (c->kind != OUTCOME_SERVICE || !c->failures.count || map_has(&seen, c->peer) ||
-			    !map_has(&facts->tasks, o->of.task.s))
+			if (c->kind != OUTCOME_SERVICE || c->inbound || !(c->failures.count || failing) ||
+			    map_has(&seen, c->peer) || !map_has(&facts->tasks, o->of.task.s))
 				continue;
 			const struct md_service *callee = store_by_name(s, STORE_SERVICE, c->peer);
 			map_put(&seen, c->peer, NULL);
@@ -194,7 +203,8 @@ void why_choose_callees(const struct store *s, const struct why_facts *facts, st
 			why_split_members(s, callee, &all);
 			WHY_EACH(&all, struct md_service, v) {
 				INQUIRY(q, s, NULL, 0, v, NULL);
-				choose(q.running.len ? q.running.data[0] : NULL, out);
+				choose_some(&q.running, 2, out);
 			}
 		}
+	}
 }

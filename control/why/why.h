@@ -40,7 +40,7 @@ void why_subject_fini(struct why_subject *subject);
 
 /* Adds the tasks that nodes should report on to out: task id -> id of its node, which the caller frees. */
 void why_choose_tasks(const struct store *s, const struct why_subject *subject, int64_t now, struct map *out);
-/* Adds a task of each service that the reported tasks have called in vain. */
+/* Adds tasks of each service that the reported tasks have called in vain, or while requests to them fail. */
 void why_choose_callees(const struct store *s, const struct why_facts *facts, struct map *out);
 
 /* doctor: the findings of the doctor, of which those about the subject's node are taken over; may be NULL. */

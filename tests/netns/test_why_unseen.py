@@ -97,3 +97,27 @@ def test_a_redirect_that_nobody_follows_is_no_circle(site: Any) -> None:
     assert not visit(site, "https://moved.test/", *["https://moved.test/"] * 15)
     said = site.meshctl(1, "why", "site").stdout
     assert "a request to it succeeded" in said and "\nunknown  whether public DNS" in said, said
+
+
+BROKEN_API = r"""
+while read -r _ value && [ -n "$value" ]; do :; done
+printf 'Traceback (most recent call last):\n  File "/app/api.py", line 7, in get\nKeyError: nmae\n' >/proc/1/fd/2
+printf 'HTTP/1.1 500 Error\r\ncontent-length: 0\r\nconnection: close\r\n\r\n'
+"""
+
+
+def test_the_error_of_a_service_behind_another_is_shown(one: Any) -> None:
+    """The service front only passes the bytes on."""
+    one.meshctl(1, "network", "create", "-d", "overlay", "behind")
+    server = ("--network", "behind", "--stop-grace-period", "0s", IMAGE, "nc", "-ll", "-p", "8000", "-e")
+    one.create("--name", "api", *server, "sh", "-c", BROKEN_API)
+    one.create("--name", "front", "-l", "mesh.http.host=front.test", *server, "nc", "api", "8000")
+
+    def is_shown() -> bool:
+        one.client("curl", "-sk", "--connect-to", f"::{one.addr(1)}:", "https://front.test/", rc=None)
+        said = one.meshctl(1, "why", "--no-connect", "front", rc=None).stdout
+        assert "it calls api, which has logged" in said and "KeyError: nmae" in said, said
+        return True
+
+    wait_for(is_shown, what="the error of api")
+    assert "KeyError: nmae" in one.meshctl(1, "why", "--no-connect", "api", rc=None).stdout

@@ -40,7 +40,8 @@ static void assess_repository(struct inquiry *q, const struct md_follow *o)
 	if (st->fetch_error) {
 		f = why_add(q, FINDING_WARNING, FOUND_REPOSITORY, "the leader cannot fetch %s: %s", o->repository->url,
 		            st->fetch_error);
-		finding_mend(f, "check the URL, the branch and the key; the leader tries again within a minute");
+		finding_mend(f, "fix what that says, or check the URL, the branch and the key; the leader tries again "
+		                "within a minute");
 	} else if (follow_builds(st)) {
 		why_add(q, FINDING_INFO, FOUND_REPOSITORY, "the leader has been building commit %.12s for %s", commit,
 		        age);
@@ -52,7 +53,8 @@ static void assess_repository(struct inquiry *q, const struct md_follow *o)
 		            commit, age);
 		finding_evidence(f, "error: %s", st->message ?: "");
 		show_log(f, st->log);
-		finding_mend(f, "push a commit that fixes it; these show more of the log, and try this commit again");
+		finding_mend(f, "fix that in the cluster or by a commit; these show more of the log, and try this "
+		                "commit again");
 		finding_command(f, "meshctl stack following --log %s", o->stack);
 		finding_command(f, "meshctl stack follow %s", o->stack);
 	} else if (st->state == MD_FOLLOW_SUSPENDED) {

@@ -110,18 +110,32 @@ static bool has_changed_within(const struct inquiry *q, int64_t ns)
 	return q->now - q->service->meta.updated_at < ns;
 }
 
+static const struct why_error *error_at(const struct inquiry *q, int64_t failed_ns)
+{
+	const struct why_error *e = why_newest_error(q, false);
+	return e && MAX(e->last_ns, 0) - LOGGED_NS < failed_ns ? e : NULL;
+}
+
 static void show_logged_error(const struct inquiry *q, struct finding *f, int64_t failed_ns)
 {
 	const struct str_list *log = &why_facts_of(q, q->running.data[0])->log;
-	const struct why_error *newest = NULL;
-	for (size_t i = 0; i < q->running.len; i++)
-		LIST_EACH(&why_facts_of(q, q->running.data[i])->errors, const struct why_error, e)
-			if (!newest || e->last_ns <= newest->last_ns)
-				newest = e;
-	if (newest && MAX(newest->last_ns, 0) - LOGGED_NS < failed_ns)
-		why_show_error(f, newest);
+	const struct why_error *e = error_at(q, failed_ns);
+	if (e)
+		why_show_error(f, e);
 	else if (log->n)
 		finding_evidence(f, "the last line of a log: %s", log->v[log->n - 1]);
+}
+
+/* A program such as nginx only passes on the failure of another service. */
+static void show_callees(struct inquiry *q, struct finding *f, const struct str_list *callees, int64_t failed_ns)
+{
+	for (size_t i = 0; i < callees->n; i++) {
+		INQUIRY(other, q->s, q->facts, q->now, store_by_name(q->s, STORE_SERVICE, callees->v[i]), NULL);
+		const struct why_error *e = error_at(&other, failed_ns);
+		finding_evidence(f, "it calls %s%s", other.name, e ? ", which has logged an error at that time:" : "");
+		if (e)
+			why_show_error(f, e);
+	}
 }
 
 /* Returns whether the failure was no error status. */
@@ -156,7 +170,7 @@ static const char *outcome_of(struct inquiry *q, const struct why_requests *r, b
 	                r->by_task ? "the program" : "the proxy");
 }
 
-static void advise(struct inquiry *q, struct finding *f, const struct streak *s)
+static void advise(struct inquiry *q, struct finding *f, const struct streak *s, const struct str_list *callees)
 {
 	bool tls = smap_get(&q->service->spec.labels, MD_LABEL_HTTP DOOR_BACKEND_TLS);
 	if (s->last->code == 400)
@@ -166,6 +180,9 @@ static void advise(struct inquiry *q, struct finding *f, const struct streak *s)
 	else if (s->last->code / 100 == 4)
 		finding_mend(f, "nothing, if those requests were wrong; otherwise check which paths and host names the "
 		                "program serves");
+	else if (s->last->by_task && callees->n)
+		finding_mend(f,
+		             "the fault is in this program, or in a service that it calls: their logs may say which");
 	else if (s->last->by_task)
 		finding_mend(f, "the program sends that status itself: its log may say why");
 	else if (s->last->code == 504)
@@ -188,6 +205,7 @@ static void advise(struct inquiry *q, struct finding *f, const struct streak *s)
 
 static void assess_streak(struct inquiry *q)
 {
+	CLEAN_STRS struct str_list callees = { 0 };
 	struct streak s = longest_streak(q);
 	if (s.failures < FAILURES_MIN || !q->running.len || q->only)
 		return;
@@ -203,12 +221,17 @@ static void assess_streak(struct inquiry *q)
 	                             : "no success is known");
 	put_callers(q, &f->evidence); /* meshctl shows the traffic only of a service that is well */
 	show_logged_error(q, f, s.last->failed_ns);
+	if (!by_client)
+		why_callees(q, &callees);
+	show_callees(q, f, &callees, s.last->failed_ns);
 	if (changed)
 		finding_mend(f, "the service or its tasks have changed since: send a request, and ask again");
 	else if (explained)
 		finding_mend(f, "begin with the other findings, which may be the cause");
 	else if (!advise_without_error(q, f, s.last))
-		advise(q, f, &s);
+		advise(q, f, &s, &callees);
+	for (size_t i = 0; i < callees.n && !changed && !explained; i++)
+		finding_command(f, "meshctl service logs --tail 100 %s", callees.v[i]);
 }
 
 static bool assess_share(struct inquiry *q, const struct md_task *t, bool first)

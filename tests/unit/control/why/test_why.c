@@ -666,6 +666,34 @@ static void a_trace_is_a_note_while_requests_succeed(void **state)
 	}
 }
 
+static void a_failure_behind_a_proxy_shows_the_error_of_the_callee(void **state)
+{
+	static const char *const rows[][3] = {
+		{ "1000000000", "it calls api, which has logged an error at that time:|log: KeyError|", "info log" },
+		{ "200000000000", "it calls api|the fault is in this program, or in a service that it calls", "" },
+	};
+	(void)state;
+	for (size_t i = 0; i < ARRAY_SIZE(rows); i++, anew()) {
+		const struct md_task *front = add_task(add_named(1, "web", "shop.test"), MD_TASK_RUNNING, 300);
+		const struct md_task *back = add_task(add_service(2, "api", ""), MD_TASK_RUNNING, 300);
+		CLEAN_FREE char *errors =
+			xasprintf("'Errors':[{'Text':'KeyError','Traced':true,'Count':1,'Last':%s}]", rows[i][0]);
+		struct map chosen = { 0 };
+		report(front, "'Ran':299000000000");
+		report_outcomes(front->node.s, front, "'Calls':[{'Peer':'api','Port':80,'LastAnswer':99000}]");
+		report_requests("'Failures':3,'Code':500,'ByTask':true,'Failed':50");
+		report(back, errors);
+		((struct md_service *)store_tx_edit(tx, STORE_SERVICE, id('s', 1)))->meta.updated_at = NOW - 300 * S;
+
+		expect("web", "warning requests", rows[i][1]);
+		expect("api", rows[i][2], "");
+		assert_int_equal(answer.findings.n, *rows[i][2] != 0);
+		why_choose_callees(store, &facts, &chosen);
+		assert_true(map_has(&chosen, id('t', tasks)));
+		map_free_values(&chosen);
+	}
+}
+
 static void an_old_task_need_not_open_the_port_of_a_new_one(void **state)
 {
 	(void)state;
@@ -712,6 +740,7 @@ int main(void)
 		TEST(failed_requests_stay_until_one_succeeds),
 		TEST(callers_are_summed_over_the_nodes),
 		TEST(it_says_whether_it_has_seen_a_success),
+		TEST(a_failure_behind_a_proxy_shows_the_error_of_the_callee),
 		TEST(a_trace_is_a_note_while_requests_succeed),
 		TEST(an_old_task_need_not_open_the_port_of_a_new_one),
 	};

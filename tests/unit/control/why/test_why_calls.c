@@ -60,7 +60,7 @@ static void calls_are_judged_by_their_outcomes(void **state)
 		{ "'Peer':'db','Port':5432" REFUSED OVER CLIENT_AT "9000", "info callee", "listens now" },
 		{ STALE CLIENT_AT "9000", "warning callee", "an address that no task has" },
 		{ STALE CLIENT_AT "50000", "info callee", "" },
-		{ STALE CLIENT_AT "9000},{'Peer':'db','Port':80,'LastAnswer':9500", "info callee", "" },
+		{ STALE CLIENT_AT "9000},{'Peer':'db','Port':80,'LastAnswer':9500", "", "" },
 		{ "'Peer':'db','Port':80" REFUSED "{'Count':2,'First':99000,'Last':99001}", "info callee", "" },
 		{ "'Peer':'db','Port':5432" REFUSED "{'Count':5,'First':1,'Last':90000,'Gap':40000}", "info callee",
 		  "listens now" },
