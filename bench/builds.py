@@ -10,11 +10,13 @@ import contextlib
 import json
 import os
 import re
+import shutil
 import statistics
 import sys
+import tempfile
 import time
 from collections import defaultdict
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -54,8 +56,17 @@ def pss_mb(pid: int) -> float:
     return int(re.findall(r"^Pss:\s*(\d+)", Path(f"/proc/{pid}/smaps_rollup").read_text(), re.M)[0]) * 1024 / 1e6
 
 
-def one_node(build: str) -> dict[str, float]:
-    with Lab("b", nodes=1, plane="ebpf", env={"MESHD": f"{build}/meshd"}) as lab:
+@contextlib.contextmanager
+def copy_of(build: str) -> Iterator[str]:
+    """Other labs may run the same build, and their processes must not count."""
+    with tempfile.TemporaryDirectory(dir=BUILD) as folder:
+        for program in "meshd", "mesh-shim", "mesh-registry":
+            shutil.copy(f"{build}/{program}", folder)
+        yield os.path.realpath(folder)
+
+
+def one_node(original: str) -> dict[str, float]:
+    with copy_of(original) as build, Lab("b", nodes=1, plane="ebpf", env={"MESHD": f"{build}/meshd"}) as lab:
         lab.meshctl(1, "network", "create", "-d", "overlay", "net")
         tasks = [lab.create("--name", f"web{k}", "--network", "net", "-p", f"{8000 + k}:8000", IMAGE)[0] for k in range(SERVICES)]
         time.sleep(3)  # the daemon frees the tables of its last handshake
