@@ -372,7 +372,7 @@ static void expect_refused(const char *what, struct buf *text, const char *words
 	double s = (double)(b.tv_sec - a.tv_sec) + (double)(b.tv_nsec - a.tv_nsec) / 1e9;
 	if (rc >= 0 || !strstr(err.msg, words))
 		fail_msg("%s: %d \"%s\", not \"%s\"", what, rc, err.msg, words);
-	if (s > 1)
+	if (s > 10) /* linear work takes up to a second under the sanitizers */
 		fail_msg("%s: took %.2f s", what, s);
 	assert_true(c.arena.text < 2 * COMPOSE_MAX_TEXT);
 	assert_true(c.arena.nodes < 2 * COMPOSE_MAX_NODES);

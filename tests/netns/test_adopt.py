@@ -164,6 +164,7 @@ def test_no_data_is_lost_there_and_back(form: Form) -> None:
 
 
 @pytest.mark.long
+@pytest.mark.timeout(1800)  # it needs over five minutes of CPU time, which it shares with three other tests
 def test_three_machines_there_and_back(form: Form) -> None:
     s = form(3, 2)
     deploy_shop(s)
