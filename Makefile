@@ -110,9 +110,9 @@ $(B)/mesh-shim: $(call obj,$(SHIM_SRC))
 	@echo "  LINK  $@"; mkdir -p $(@D)
 	$(Q)$(CC) -static-pie $(RELRO) -pthread -Wl,--gc-sections -o $@ $(if $(SAN),-std=gnu11 -D_GNU_SOURCE -O2 -g -I. $(SHIM_SRC),$^) $(LIBS_SHIM)
 
-$(B)/mesh-registry: $(call obj,$(REGISTRY_SRC)) $(LIBS)
+$(B)/mesh-registry: $(call obj,$(REGISTRY_SRC) $(if $(SAN),tests/support/helper_options.c)) $(LIBS)
 	@echo "  LINK  $@"; mkdir -p $(@D)
-	$(Q)$(CC) $(LDFLAGS) -o $@ $(call obj,$(REGISTRY_SRC)) $(LIBS) $(call libs_of,$(PKGS_REGISTRY)) -lm
+	$(Q)$(CC) $(LDFLAGS) -o $@ $(filter %.o,$^) $(LIBS) $(call libs_of,$(PKGS_REGISTRY)) -lm
 
 $(B)/libbase.a: $(call obj,$(BASE_SRC))
 $(B)/libdataplane.a: $(call obj,$(DP_SRC))
