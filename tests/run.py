@@ -16,7 +16,7 @@ import tempfile
 import threading
 import time
 import xml.etree.ElementTree as ET
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -68,6 +68,7 @@ class Tally:
         self.costs: list[Cost] = []
         self.phases: list[str] = []
         self.lock = threading.Lock()
+        self.live_ended = threading.Event()
 
     def add_passed(self, n: int) -> None:
         with self.lock:
@@ -122,6 +123,19 @@ def sanitizer_options(folder: str) -> dict[str, str]:
     return {"ASAN_OPTIONS": f"{log}:{ASAN}", "UBSAN_OPTIONS": f"{log}:print_stacktrace=1", "TSAN_OPTIONS": log}
 
 
+def output_of(argv: list[str], env: dict[str, str], limit: float, live_ended: Callable[[], bool]) -> tuple[bytes, str]:
+    """Returns a program's output and how it ended. The live rings can take all processors from it, so its time counts only after them."""
+    with subprocess.Popen(argv, env=env, cwd=ROOT, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as p:
+        while True:
+            counts = live_ended()
+            try:
+                return p.communicate(timeout=limit or None)[0], str(p.returncode)
+            except subprocess.TimeoutExpired as e:
+                if counts:
+                    p.kill()
+                    return e.stdout or b"", "timeout"
+
+
 def run_c(a: argparse.Namespace, program: Program, tally: Tally) -> None:
     """Runs a cmocka program and counts the results in its TAP output. A crash, a timeout, and a sanitizer's report of any of its processes are failures."""
     name = " ".join([os.path.relpath(program.path, ROOT), *program.args])
@@ -132,11 +146,7 @@ def run_c(a: argparse.Namespace, program: Program, tally: Tally) -> None:
     with tempfile.TemporaryDirectory(prefix=ending.temporary_prefix()) as folder, contextlib.closing(CpuClock()) as cpu:
         env = {**sanitizer_options(folder), **SCOPES[a.scope].env, **({"MESH_SIM_SEEDS": str(seeds)} if seeds else {}),
                **os.environ, **program.env, "CMOCKA_MESSAGE_OUTPUT": "TAP"}
-        try:
-            p = subprocess.run([program.path, *program.args], env=env, cwd=ROOT, timeout=a.hung or None, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
-            out, end = p.stdout, str(p.returncode)
-        except subprocess.TimeoutExpired as e:
-            out, end = e.stdout or b"", "timeout"
+        out, end = output_of([program.path, *program.args], env, a.hung, tally.live_ended.is_set)
         tally.costs.append(Cost(name, start - tally.began, time.time() - start, cpu.seconds()))
         reports = [line for path in Path(folder).iterdir() for line in path.read_text(errors="replace").splitlines()[:40]]
     lines = out.decode(errors="replace").splitlines()
@@ -266,7 +276,10 @@ def main() -> int:
     beside = [ring for ring in TIMELESS if ring in a.rings and live]
     with ThreadPoolExecutor(1) as background:
         built = background.submit(run_in_background, a, beside, tally)
-        run_pytest(a, live, tally)
+        try:
+            run_pytest(a, live, tally)
+        finally:
+            tally.live_ended.set()
     if built.result():
         if a.sanitized:
             run_sanitized_daemons(a, live, tally)

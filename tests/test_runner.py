@@ -12,6 +12,7 @@ import pytest
 TESTS = Path(__file__).resolve().parent
 sys.path.insert(0, str(TESTS / "support"))
 import matrix  # noqa: E402
+import run  # noqa: E402
 
 
 @pytest.mark.parametrize("script, counts", [
@@ -35,6 +36,13 @@ def test_a_hung_live_test_fails_and_the_next_one_runs(tmp_path: Path) -> None:
     p = subprocess.run([sys.executable, TESTS / "run.py", "--build", tmp_path, "--hung", "1", "-k", file, "api"], env={"PATH": "/bin"},
                        capture_output=True, text=True, timeout=120)
     assert p.stdout.splitlines()[-1] == "1 passed, 1 failed, 0 skipped"
+
+
+@pytest.mark.timeout(120)
+def test_the_time_of_a_program_counts_only_after_the_live_rings() -> None:
+    ended = [False, False, True]
+    assert run.output_of(["/bin/sleep", "600"], {}, 0.01, lambda: ended.pop(0)) == (b"", "timeout")
+    assert not ended
 
 
 @pytest.mark.timeout(300)
