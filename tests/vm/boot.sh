@@ -29,6 +29,9 @@ skip() { echo "skipped: $1"; exit 77; }
 for p in qemu-system-x86_64 cpio depmod busybox; do
 	command -v $p >/dev/null || skip "$p is missing (apt-get install qemu-system-x86 cpio kmod busybox-static)"
 done
+for own in /run /mnt ${VM_DISK:+/tmp /var/tmp /srv}; do
+	case $build/ in "$own"/*) echo "the guest has its own $own, and cannot see $build: move the checkout"; exit 1 ;; esac
+done
 mkdir -p "$vm"
 exec 9>"$vm/lock"
 flock 9 # two guests may start at once
