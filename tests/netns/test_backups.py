@@ -171,9 +171,23 @@ def test_a_failed_run_replaces_and_expires_nothing(managers: Lab, tmp_path: Path
     assert len((repo.folder / "posts").read_text().splitlines()) == 1
 
 
+def test_a_run_waits_for_a_daemon_that_restarts(managers: Lab, tmp_path: Path) -> None:
+    l, repo = managers, Restic(tmp_path)
+    leader = l.leader()
+    other = leader % 3 + 1
+    keeper(l, "rows", other)
+    backup(l, "configure", "--repository", f"rest:{serve(l, repo)}/", "--env-file", str(repo.env_file))
+    seen = l.node(leader).log_size()
+    l.verb("kill", other)
+    waiter = l.spawn(None, MESHCTL, "-H", f"unix://{l.sock(leader)}", "backup", "run", stdout=subprocess.PIPE)
+    wait_for(lambda: "a backup waits" in l.log(leader, seen) or waiter.poll() is not None, 60, "the leader to miss the node")
+    l.verb("start", other)
+    assert waiter.wait(240) == 0 and "/rows.tar" in repo.files()
+
+
 def test_a_new_leader_goes_on(managers: Lab, tmp_path: Path) -> None:
     l, repo = managers, Restic(tmp_path)
-    leader = next(k for k in l.nodes if "mesh_raft_leader 1" in l.raw(k, "GET", "/metrics")[1].decode())
+    leader = l.leader()
     other = leader % 3 + 1
     content = os.urandom(16 << 20)
     keeper(l, "large", other).write_bytes(content)

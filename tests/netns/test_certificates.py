@@ -69,11 +69,6 @@ def refusal(lab: Lab, *args: str) -> str:
     return str(lab.meshctl(1, *args, rc=1).stderr)
 
 
-def leader_of(lab: Lab) -> int:
-    leader, = wait_for(lambda: [n for n in lab.get(1, "/nodes") if n["ManagerStatus"].get("Leader")], what="a leader")
-    return int(leader["Description"]["Hostname"][1:])
-
-
 def use_pebble(lab: Lab, pebble: Pebble, *more: str, **how: Any) -> None:
     lab.meshctl(1, "certificate", "configure", "--directory", pebble.directory, "--root", str(pebble.own_root), *more, **how)
 
@@ -128,7 +123,7 @@ def test_an_own_certificate_comes_with_its_stack_and_is_replaced_by_a_deploy(doo
 
 def test_acme_signs_names_and_wildcards_and_its_refusal_is_told(door: Door, tmp_path: Path) -> None:
     lab = door.lab
-    pebble = Pebble(lab, tmp_path, lab.addr(leader_of(lab) % 3 + 1), binding=True)
+    pebble = Pebble(lab, tmp_path, lab.addr(lab.leader() % 3 + 1), binding=True)
     pebble.point("elsewhere.test", pebble.at)
     program = Path(lab.env["MESHD_ACME_DNS_PROGRAM"])
     program.write_text(pebble.dns_program())
@@ -156,7 +151,7 @@ def test_acme_signs_names_and_wildcards_and_its_refusal_is_told(door: Door, tmp_
 @pytest.mark.usefixtures("dns_settings")
 def test_orders_pass_an_unknown_challenge_and_a_wildcard_serves_its_names(door: Door, tmp_path: Path) -> None:
     lab = door.lab
-    pebble = Pebble(lab, tmp_path, lab.addr(leader_of(lab) % 3 + 1), days=6)
+    pebble = Pebble(lab, tmp_path, lab.addr(lab.leader() % 3 + 1), days=6)
     pebble.add_front()
     pebble.point("hidden.test", pebble.at)
     program = Path(lab.env["MESHD_ACME_DNS_PROGRAM"])
@@ -230,7 +225,7 @@ def clients_of(lab: Lab) -> dict[int, list[str]]:
 
 
 def test_the_next_leader_repeats_an_order_that_died_with_its_leader(door: Door, tmp_path: Path) -> None:
-    lab, leader = door.lab, leader_of(door.lab)
+    lab, leader = door.lab, door.lab.leader()
     other = leader % 3 + 1
     pebble = Pebble(lab, tmp_path, lab.addr(other))
     program = Path(lab.env["MESHD_ACME_DNS_PROGRAM"])

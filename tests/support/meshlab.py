@@ -555,6 +555,11 @@ class Lab(Site):
     def log(self, k: int, since: int = 0) -> str:
         return self.node(k).log(since)
 
+    def leader(self) -> int:
+        """The number of the leader, as n1 sees it. All nodes must be managers."""
+        node, = wait_for(lambda: [n for n in self.get(1, "/nodes") if n["ManagerStatus"].get("Leader")], what="a leader")
+        return int(node["Description"]["Hostname"][1:])
+
     def task_lines(self) -> str:
         """The states of all tasks, for the report of a failure."""
         try:

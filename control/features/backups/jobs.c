@@ -4,17 +4,47 @@
 #include "control/api/common/notice.h"
 #include "control/effects/jobs.h"
 #include "control/features/backups/runs.h"
+#include "control/manager/dispatcher/dispatcher.h"
 #include "control/model/json.h"
 
 #define RUN_S (48 * 3600)
 #define POST_S 60
+#define LOOK_NS (250 * NS_PER_MS)
+#define LOOKS_MAX 120 /* a node that keeps losing its connection stays ready */
 
 struct backups {
 	struct job *run, *post;
 	bool run_in_tx, post_in_tx; /* its result is in the transaction under way */
 	int64_t event;              /* of the post */
 	int64_t post_due;
+	unsigned looks; /* for nodes, before the run */
 };
+
+struct search {
+	const struct store *store;
+	const struct md_node *found;
+};
+
+static void find_unconnected(void *arg, const char *node, bool connected, uint64_t sent, uint64_t acked)
+{
+	struct search *s = arg;
+	const struct md_node *n = store_get(s->store, STORE_NODE, node);
+	(void)sent, (void)acked;
+	if (!connected && n && n->status.state == MD_NODE_READY)
+		s->found = n;
+}
+
+/* A ready node has no connection for a moment after an election, or while its daemon restarts. */
+static bool awaits_node(struct runner *r)
+{
+	struct backups *l = r->data;
+	struct search s = { r->env->store };
+	disp_each_session(r->env->disp, find_unconnected, &s);
+	l->looks = s.found && l->looks < LOOKS_MAX ? l->looks + 1 : 0;
+	if (l->looks == 1)
+		log_info("a backup waits for a node to connect hostname=%s", md_node_name(s.found));
+	return l->looks;
+}
 
 static void start_run(struct runner *r, const struct md_backup *b)
 {
@@ -40,6 +70,8 @@ static void pass_run(struct runner *r, const struct md_backup *b, struct store_t
 	struct backups *l = r->data;
 	if (!b->status.started_at)
 		runner_due(r, backup_start_if_due(tx, b));
+	else if (!l->run && awaits_node(r))
+		runner_due(r, r->now + LOOK_NS);
 	else if (!l->run)
 		start_run(r, b);
 	else if ((l->run_in_tx = l->run->ended))
