@@ -176,6 +176,7 @@ def test_services_that_are_left_alone_and_ports_of_one_node(site: Site) -> None:
         wait_for(asleep, 10, "nap to sleep")
         wait_for(lambda: site.summary()["Text"] == "connections that were opened: 15 to published TCP ports, 4 between tasks; not tried, because "
                  f"they may sleep: nap; not tried, because they admit only some clients: few; {OWN_ONLY}", 10, "the ports of one node to be tried")
+        wait_for(lambda: "do not serve" not in str(site.why("few")["Untried"]), 30, "few to serve")
         assert "would wake" in site.why("nap")["Untried"][0] and "only some clients" in site.why("few")["Untried"][0]
         assert asleep() and site.problems() == []
     finally:
