@@ -132,6 +132,8 @@ struct dp_accepted {
 	uint64_t in_use;     /* those on which data has come or left in the last five seconds */
 	uint64_t at_work;    /* those that wait, or on which data has come or left just now */
 	uint64_t rtt_ns;     /* the mean of their shortest round trips; 0: there is none */
+	uint32_t stalled;    /* those with a request that has had no answer for 2 s to 10 min */
+	int64_t stalled_ns;  /* the age of the oldest of these requests */
 	bool given_up;       /* all clients have closed theirs, some before the program had accepted them */
 };
 int dp_accepted(pid_t pid, struct dp_accepted *out) MESH_MUST_CHECK;

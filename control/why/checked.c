@@ -14,13 +14,20 @@ static const struct doctor_checked *checked_of(const struct inquiry *q)
 	return c ? c : &none;
 }
 
+static const struct why_requests *last_success(const struct inquiry *q)
+{
+	static const struct why_requests none;
+	const struct why_requests *last = &none;
+	LIST_EACH(&q->facts->requests, const struct why_requests, r)
+		if (streq(r->service.s, q->service->meta.id) && r->succeeded_ns > 0 &&
+		    (last == &none || r->succeeded_ns < last->succeeded_ns))
+			last = r;
+	return last;
+}
+
 int64_t why_success_age(const struct inquiry *q)
 {
-	int64_t age = 0;
-	LIST_EACH(&q->facts->requests, const struct why_requests, r)
-		if (streq(r->service.s, q->service->meta.id) && r->succeeded_ns > 0 && (!age || r->succeeded_ns < age))
-			age = r->succeeded_ns;
-	return age;
+	return last_success(q)->succeeded_ns;
 }
 
 void why_assess_checked(struct inquiry *q)
@@ -86,13 +93,26 @@ static void tell_worker(struct inquiry *q, struct why_answer *out)
 		          facts->log.v[facts->log.n - 1]);
 }
 
-/* A success counts only for the tasks that were there to send it. */
-static bool has_task_older_than(const struct inquiry *q, int64_t ns)
+/* A success counts for the tasks that were there, and not if its own task has ended. */
+static bool is_current(const struct inquiry *q, const struct why_requests *r)
 {
+	const struct md_task *by = store_get(q->s, STORE_TASK, r->succeeded_by.s);
+	bool ended = by ? !md_task_wanted(by) : !ID_EMPTY(r->succeeded_by);
 	TASK_EACH(&q->running, t)
-		if (q->now - t->meta.created_at >= ns)
+		if (!ended && q->now - t->meta.created_at >= r->succeeded_ns)
 			return true;
 	return !q->running.len;
+}
+
+static const char *recent_failures(struct inquiry *q)
+{
+	unsigned long long all = 0, failed = 0;
+	LIST_EACH(&q->facts->requests, const struct why_requests, r)
+		if (streq(r->service.s, q->service->meta.id)) {
+			all += r->recent;
+			failed += r->recent_failed;
+		}
+	return failed ? why_text(q, ", but %llu of %llu failed in the last minute", failed, all) : "";
 }
 
 /* Only the proxies see requests, and a connection does not show what the program answers. */
@@ -108,12 +128,13 @@ static void tell_requests(struct inquiry *q, const char *prefix, struct why_answ
 		          "%swhether requests to it succeed: none passes the front door, so none was seen", prefix);
 	else if (!age)
 		strs_addf(&out->unknown, "%swhether requests to it succeed: no success has been seen", prefix);
-	else if (!has_task_older_than(q, age))
+	else if (!is_current(q, last_success(q)))
 		strs_addf(&out->unknown,
 		          "%swhether requests to it succeed: the last success, %s ago, was an earlier task's", prefix,
 		          why_span(q, age));
 	else
-		strs_addf(&out->checked, "%sa request to it succeeded %s ago", prefix, why_span(q, age));
+		strs_addf(&out->checked, "%sa request to it succeeded %s ago%s", prefix, why_span(q, age),
+		          recent_failures(q));
 	if (md_has_names(labels))
 		strs_addf(&out->unknown,
 		          "%swhether public DNS leads its host names here, and clients trust their certificates",

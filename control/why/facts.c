@@ -61,7 +61,9 @@ SCHEMA(SF(1, ID, "ID", id, 0),
        SF(26, STR, "Program", program, 0),
        SF(27, STR, "Interpreter", interpreter, 0),
        SF(28, BOOL, "CheckLate", check_late, 0),
-       SF(29, STRS, "Written", written, 0));
+       SF(29, STRS, "Written", written, 0),
+       SF(30, U32, "Stalled", stalled, 0),
+       SF(31, I64, "StalledAge", stalled_ns, 0));
 #undef T
 
 #define T why_name
@@ -85,7 +87,7 @@ static SCHEMA_AS(drop_schema,
 static SCHEMA_AS(requests_schema, SF(1, ID, "Service", service, 0), SF(2, STR, "Name", name, 0), SF(3, U32, "Failures", failures, 0),
 SF(4, U32, "Code", code, 0), SF(5, BOOL, "ByTask", by_task, 0), SF(6, I64, "Failed", failed_ns, 0), SF(7, I64, "Served", served_ns, 0),
 SF(8, U32, "GRPC", grpc, 0), SF(9, U32, "Recent", recent, 0), SF(10, U32, "RecentFailed", recent_failed, 0), SF(11, U64, "RecentMilliseconds", recent_ms, 0),
-SF(12, I64, "Succeeded", succeeded_ns, 0));
+SF(12, I64, "Succeeded", succeeded_ns, 0), SF(13, ID, "SucceededBy", succeeded_by, 0), SF(14, U32, "RecentStreaks", recent_streaks, 0), SF(15, I64, "Error", error_ns, 0));
 #undef T
 
 #define T why_share

@@ -62,6 +62,8 @@ struct why_task {
 	char *log_trouble;       /* why the receiver of its log driver takes nothing */
 	char *blocked, *unblock; /* the firewall rule that closes its node's way out, and the remedy */
 	char *uncounted;         /* why its node counts no connections */
+	uint32_t stalled;        /* as in struct dp_accepted */
+	int64_t stalled_ns;
 	bool sockets_known;
 	SCH_LIST(struct why_socket) sockets;    /* those that listen */
 	struct why_queue *queue_in, *queue_out; /* NULL: not known */
@@ -82,15 +84,18 @@ struct why_drop {
 /* How the requests for a name have ended that one node's proxy has sent to a service. */
 struct why_requests {
 	service_id service;
-	char *name;                     /* a host, or a caller as in control/features/door/meter/line.h */
-	uint32_t failures;              /* since the last success; 4xx count only before the first */
-	uint32_t code;                  /* of the last failure; 0: it had none; 3xx: it led in a circle */
-	bool by_task;                   /* a task has sent that status, and not the proxy */
+	char *name;        /* a host, or a caller as in control/features/door/meter/line.h */
+	uint32_t failures; /* since the last success; all of them are 4xx, or none is */
+	uint32_t code;     /* of the last failure; 0: it had none; 200: it broke off; 3xx: it led in a circle */
+	bool by_task;      /* a task has sent that status, and not the proxy */
 	int64_t failed_ns, served_ns;   /* since the last failure and the last success; 0: there was none */
 	int64_t succeeded_ns;           /* the same for a success that was no redirect and no 4xx */
+	task_id succeeded_by;           /* empty: not known */
 	uint32_t grpc;                  /* the status of the last failure, if that was a gRPC call */
 	uint32_t recent, recent_failed; /* requests of the last minute */
 	uint64_t recent_ms;             /* the sum of their latencies */
+	uint32_t recent_streaks;        /* how often they have begun to fail */
+	int64_t error_ns;               /* since the last one that recent_failed counts */
 };
 /* One node's proxy gives a task fewer requests, because of its errors. */
 struct why_share {

@@ -192,6 +192,7 @@ void why_tell_checked_subject(struct inquiry *q);
 bool why_is_explained(const struct inquiry *q);
 /* Adds nothing if one is. */
 void why_assess_errors(struct inquiry *q);
+void why_assess_stalled(struct inquiry *q);
 /* The last one that a running task has logged; traced: with a stack trace. NULL: none. */
 const struct why_error *why_newest_error(const struct inquiry *q, bool traced);
 

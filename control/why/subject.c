@@ -180,7 +180,7 @@ void why_choose_tasks(const struct store *s, const struct why_subject *subject, 
 static bool requests_fail(const struct why_facts *facts, const struct md_task *t)
 {
 	LIST_EACH(&facts->requests, const struct why_requests, r)
-		if (t && r->failures && ID_EQ(r->service, t->service))
+		if (t && (r->failures || r->recent_failed) && ID_EQ(r->service, t->service))
 			return true;
 	return false;
 }

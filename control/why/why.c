@@ -135,6 +135,7 @@ static void assess_service(struct inquiry *q)
 	assess_count(q);
 	assess_withheld(q);
 	why_assess_errors(q);
+	why_assess_stalled(q);
 	why_assess_anonymous(q); /* it comes last, because it explains no other fault */
 }
 

@@ -80,6 +80,7 @@ static void push(struct sd_socks *out, uint8_t protocol, const struct nlmsghdr *
 			memcpy(segs, (const char *)RTA_DATA(a) + DATA_SEGS_AT, sizeof(segs));
 		/* Both times begin with the connection, so they are equal after a request that came at once. */
 		s.unanswered = segs[0] && (!segs[1] || info.tcpi_last_data_recv < info.tcpi_last_data_sent);
+		s.has_sent = segs[1];
 		s.quiet_ms = info.tcpi_last_data_recv < info.tcpi_last_data_sent ? info.tcpi_last_data_recv
 		                                                                 : info.tcpi_last_data_sent;
 		if (RTA_PAYLOAD(a) >= MIN_RTT_AT + sizeof(s.rtt_us))

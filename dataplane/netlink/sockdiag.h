@@ -24,6 +24,7 @@ struct sd_sock {
 	uint8_t retransmits;        /* timeouts since its peer last answered */
 	bool asked;                 /* of sd_dump_open: something has come lately, and nothing was sent since */
 	bool unanswered;            /* of sd_dump_open: the same, however long ago it came */
+	bool has_sent;              /* of sd_dump_open: any data has left */
 	uint32_t quiet_ms;          /* of sd_dump_open: since data last came or left */
 	uint32_t rtt_us;            /* of sd_dump_open: the shortest round trip; 0: none was measured */
 	uint64_t cgroup;            /* the id of the cgroup v2 in which it was made; 0: the kernel does not tell */

@@ -1,14 +1,26 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <sys/param.h>
 
 #include "base/core/mem.h"
+#include "base/os/clock.h"
 #include "dataplane/dp.h"
 #include "dataplane/netlink/netns.h"
 #include "dataplane/netlink/sockdiag.h"
 
 #define IN_USE_MS 5000
 #define JUST_NOW_MS 250
+#define STALLED_MIN_MS 2000
+#define STALLED_MAX_MS 600000 /* some programs never close a socket */
+
+/* Data that comes later may need no answer, as with logs or HTTP/2. It counts only after its client has left. */
+static bool is_stalled(const struct sd_sock *s)
+{
+	bool first_request = !s->has_sent && s->unsent_ms - s->quiet_ms < STALLED_MIN_MS;
+	return s->unanswered && (first_request || s->state == TCP_CLOSE_WAIT) && s->quiet_ms >= STALLED_MIN_MS &&
+	       s->quiet_ms <= STALLED_MAX_MS;
+}
 
 int dp_accepted(pid_t pid, struct dp_accepted *out)
 {
@@ -35,6 +47,10 @@ int dp_accepted(pid_t pid, struct dp_accepted *out)
 		out->in_use += accepted && open.data[i].quiet_ms < IN_USE_MS;
 		out->at_work += accepted && (open.data[i].asked || open.data[i].quiet_ms < JUST_NOW_MS);
 		out->rtt_ns += accepted ? open.data[i].rtt_us * 1000ULL : 0;
+		if (accepted && is_stalled(&open.data[i])) {
+			out->stalled++;
+			out->stalled_ns = MAX(out->stalled_ns, open.data[i].quiet_ms * NS_PER_MS);
+		}
 	}
 	out->given_up = queued && !connected;
 	if (out->open)

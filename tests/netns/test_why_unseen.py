@@ -55,6 +55,7 @@ while read -r key value && [ -n "$value" ]; do case $key in [Hh]ost:) host=${val
 case $host$path in
 closes/) exit;;
 hangs/) exec cat >/dev/null;;
+cuts/) printf 'HTTP/1.1 200 OK\r\ncontent-length: 9\r\n\r\n'; echo "error: no table" >/proc/1/fd/2; exec sleep 0.1;;
 itself/) to=https://itself.test;;
 plain/) to=http://plain.test/;;
 pair/ | moved/) to='/login?a=b';;
@@ -67,7 +68,7 @@ printf 'HTTP/1.1 302 Found\r\nlocation: %s\r\ncontent-length: 0\r\nconnection: c
 
 @pytest.fixture(scope="module")
 def site(one: Any) -> Any:
-    names = ",".join(f"{host}.test" for host in ("closes", "hangs", "itself", "plain", "pair", "moved", "well"))
+    names = ",".join(f"{host}.test" for host in ("closes", "cuts", "hangs", "itself", "plain", "pair", "moved", "well"))
     one.create("--name", "site", "--stop-grace-period", "0s", "-l", f"mesh.http.host={names}", IMAGE, "nc", "-ll", "-p", "8000", "-e", "sh", "-c", SERVER)
     Door(one).wait("well.test")
     return one
@@ -75,7 +76,8 @@ def site(one: Any) -> Any:
 
 CIRCLE = "are redirected in a circle"
 FAULTS = [(version, host, said) for version in ("--http1.1", "--http2")
-          for host, said in (("closes", "get status 502 from the proxy"), ("itself", CIRCLE), ("plain", CIRCLE), ("pair", CIRCLE))]
+          for host, said in (("closes", "get status 502 from the proxy"), ("cuts", "end with a broken connection"),
+                             ("itself", CIRCLE), ("plain", CIRCLE), ("pair", CIRCLE))]
 
 
 def visit(lab: Any, url: str, *flags: str) -> list[str]:
@@ -97,6 +99,21 @@ def test_a_redirect_that_nobody_follows_is_no_circle(site: Any) -> None:
     assert not visit(site, "https://moved.test/", *["https://moved.test/"] * 15)
     said = site.meshctl(1, "why", "site").stdout
     assert "a request to it succeeded" in said and "\nunknown  whether public DNS" in said, said
+
+
+@pytest.mark.parametrize("flag, url", [("--label=mesh.http.host=stuck.test", "https://stuck.test/"), ("--publish=8071:8000", "http://stuck.test:8071/")])
+def test_requests_that_a_program_never_answers_are_shown(one: Any, flag: str, url: str) -> None:
+    """HAProxy may not notice that a client of HTTP/1.1 has left, and no proxy sees a published port."""
+    one.create("--name", "stuck", "--stop-grace-period", "0s", flag, IMAGE, "nc", "-ll", "-p", "8000", "-e", "sleep", "1000")
+
+    def is_shown() -> bool:
+        one.client("curl", "-sk", "--http1.1", "-m", "0.5", "--connect-to", f"::{one.addr(1)}:", url, rc=None)
+        return any("no answer" in f["Text"] for f in one.get(1, "/_mesh/why?watch=0&name=stuck")["Findings"] if f["Cause"] == "requests")
+
+    try:
+        wait_for(is_shown, what="the requests without an answer")
+    finally:
+        one.meshctl(1, "service", "rm", "stuck")
 
 
 BROKEN_API = r"""

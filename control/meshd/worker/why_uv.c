@@ -207,6 +207,15 @@ static void read_queues(struct seen *s)
 	s->facts.queue_out = queue_dup(&queues[DP_OUT]);
 }
 
+static void read_clients(struct seen *s)
+{
+	struct dp_accepted clients;
+	if (!s->facts.sockets.n || dp_accepted(s->pid, &clients))
+		return;
+	s->facts.stalled = clients.stalled;
+	s->facts.stalled_ns = clients.stalled_ns;
+}
+
 static void on_work(struct work *w)
 {
 	struct why_probe *l = CONTAINER_OF(w, struct why_probe, work);
@@ -222,6 +231,7 @@ static void on_work(struct work *w)
 				                     all.data[k].v6only };
 		vec_fini(&all);
 		read_queues(s);
+		read_clients(s);
 	}
 }
 

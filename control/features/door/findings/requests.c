@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Assesses the statuses that the proxies have returned for a service. A failure stays until a request has succeeded. */
+/* Assesses the statuses that the proxies have returned for a service. */
 #include <sys/param.h>
 
 #include "base/spec/routes/options.h"
@@ -9,6 +9,7 @@
 #include "control/model/labels/labels.h"
 
 #define FAILURES_MIN 3
+#define STREAKS_MIN 3
 #define SHARE_TOLD 50 /* percent; a short run of errors takes no more from a task */
 #define TASKS_TOLD 3
 #define CALLERS_TOLD 8
@@ -16,7 +17,8 @@
 
 /* The requests for one name or of one caller, on all nodes. */
 struct streak {
-	int64_t served_ns; /* 0: none has succeeded */
+	int64_t served_ns;  /* 0: none has succeeded */
+	int64_t refused_ns; /* since the last 4xx; 0: none is known */
 	uint64_t failures;
 	const struct why_requests *last;
 };
@@ -33,38 +35,54 @@ static const char *whose(struct inquiry *q, const struct why_requests *r)
 	return why_text(q, "%s %.253s", is_internal(r) ? "from" : "for", r->name + is_internal(r));
 }
 
-/* The last minute of one caller, on all nodes. */
-struct caller {
+/* The last minute of one name or caller, on all nodes. */
+struct minute {
 	const struct why_requests *of;
 	unsigned long long requests, failed, ms;
+	uint32_t streaks; /* the most of one node, because a single outage is a streak on each */
+	int64_t error_ns; /* 0: not known */
 };
+struct minutes VEC(struct minute);
 
 static int by_trouble(const void *a, const void *b)
 {
-	const struct caller *x = a, *y = b;
+	const struct minute *x = a, *y = b;
 	if (x->failed != y->failed)
 		return x->failed < y->failed ? 1 : -1;
 	return x->requests != y->requests ? (x->requests < y->requests ? 1 : -1) : strcmp(x->of->name, y->of->name);
 }
 
-static void put_callers(struct inquiry *q, struct str_list *out)
+/* Those with the most failures come first. */
+static struct minutes last_minutes(const struct inquiry *q, bool only_callers)
 {
 	struct map sums = { 0 };
-	CLEAN_VEC struct VEC(struct caller) all = { 0 };
+	struct minutes all = { 0 };
 	LIST_EACH(&q->facts->requests, const struct why_requests, r) {
-		if (!streq(r->service.s, q->service->meta.id) || !is_internal(r) || !r->recent)
+		if (!streq(r->service.s, q->service->meta.id) || (only_callers && !is_internal(r)) || !r->recent)
 			continue;
-		struct caller *c = MAP_ENSURE(&sums, r->name, struct caller);
-		*c = (struct caller){ r, c->requests + r->recent, c->failed + r->recent_failed, c->ms + r->recent_ms };
+		struct minute *m = MAP_ENSURE(&sums, r->name, struct minute);
+		m->of = r;
+		m->requests += r->recent;
+		m->failed += r->recent_failed;
+		m->ms += r->recent_ms;
+		m->streaks = MAX(m->streaks, r->recent_streaks);
+		if (r->error_ns > 0 && (!m->error_ns || r->error_ns < m->error_ns))
+			m->error_ns = r->error_ns;
 	}
 	MAP_FOREACH(&sums, e)
-		vec_push(&all, *(struct caller *)e->value);
+		vec_push(&all, *(struct minute *)e->value);
 	map_free_values(&sums);
+	if (all.len)
+		qsort(all.data, all.len, sizeof(*all.data), by_trouble);
+	return all;
+}
+
+static void put_callers(struct inquiry *q, struct str_list *out)
+{
+	CLEAN_VEC struct minutes all = last_minutes(q, true);
 	if (!all.len)
 		return;
-
-	qsort(all.data, all.len, sizeof(*all.data), by_trouble);
-	for (const struct caller *c = all.data; c < all.data + MIN(all.len, CALLERS_TOLD); c++)
+	for (const struct minute *c = all.data; c < all.data + MIN(all.len, CALLERS_TOLD); c++)
 		strs_addf(out, "requests %s: %llu in the last minute, %llu failed, %.1f ms on average", whose(q, c->of),
 		          c->requests, c->failed, (double)c->ms / (double)c->requests);
 	if (all.len > CALLERS_TOLD)
@@ -76,7 +94,15 @@ void why_tell_callers(struct inquiry *q)
 	put_callers(q, &q->out->traffic);
 }
 
-static struct streak longest_streak(const struct inquiry *q)
+/* A 4xx of the program ends only the failures of the proxy. */
+static bool is_over(const struct streak *s, const struct why_requests *r)
+{
+	return (s->served_ns && s->served_ns < r->failed_ns) ||
+	       (!r->by_task && s->refused_ns && s->refused_ns < r->failed_ns);
+}
+
+/* refusals: the streak is one of 4xx. */
+static struct streak longest_streak(const struct inquiry *q, bool refusals)
 {
 	struct map names = { 0 };
 	struct streak longest = { 0 };
@@ -86,11 +112,12 @@ static struct streak longest_streak(const struct inquiry *q)
 		struct streak *s = MAP_ENSURE(&names, r->name, struct streak);
 		if (r->served_ns && (!s->served_ns || r->served_ns < s->served_ns))
 			s->served_ns = r->served_ns;
+		if (r->code / 100 == 4 && (!s->refused_ns || r->failed_ns < s->refused_ns))
+			s->refused_ns = r->failed_ns;
 	}
 	LIST_EACH(&q->facts->requests, const struct why_requests, r) {
 		struct streak *s = streq(r->service.s, q->service->meta.id) ? map_get(&names, r->name) : NULL;
-		if (!s || !r->failures || r->failed_ns <= 0 ||
-		    (s->served_ns && (s->served_ns < r->failed_ns || r->code / 100 == 4)))
+		if (!s || !r->failures || r->failed_ns <= 0 || (r->code / 100 == 4) != refusals || is_over(s, r))
 			continue;
 		s->failures += r->failures;
 		if (!s->last || r->failed_ns < s->last->failed_ns)
@@ -148,6 +175,9 @@ static bool advise_without_error(struct inquiry *q, struct finding *f, const str
 			f,
 			"the program closes the connection, does not speak HTTP on that port, or takes longer than its "
 			"clients wait: its log may say which");
+	else if (r->code == 200)
+		finding_mend(f, "the program sends the status 200, and then aborts: check with curl whether the "
+		                "answers are whole");
 	else if (r->by_task)
 		finding_mend(
 			f,
@@ -163,6 +193,8 @@ static const char *outcome_of(struct inquiry *q, const struct why_requests *r, b
 {
 	if (!r->code)
 		return past ? "got no answer" : "get no answer";
+	if (r->code == 200 && !r->grpc)
+		return past ? "ended with a broken connection" : "end with a broken connection";
 	if (r->code < 400 && !r->grpc)
 		return past ? "were redirected in a circle" : "are redirected in a circle";
 	return why_text(q, "%s status %s from %s", past ? "got" : "get",
@@ -173,7 +205,7 @@ static const char *outcome_of(struct inquiry *q, const struct why_requests *r, b
 static void advise(struct inquiry *q, struct finding *f, const struct streak *s, const struct str_list *callees)
 {
 	bool tls = smap_get(&q->service->spec.labels, MD_LABEL_HTTP DOOR_BACKEND_TLS);
-	if (s->last->code == 400)
+	if (s->last->code == 400 && !s->served_ns)
 		finding_mend(f, "the program may not accept this host name%s",
 		             tls ? ""
 		                 : "; or its port expects TLS, which needs the label " MD_LABEL_HTTP DOOR_BACKEND_TLS);
@@ -203,15 +235,18 @@ static void advise(struct inquiry *q, struct finding *f, const struct streak *s,
 	finding_command(f, "meshctl service logs --tail 100 %s", q->name);
 }
 
-static void assess_streak(struct inquiry *q)
+/* Returns whether there is one. */
+static bool assess_streak(struct inquiry *q, bool refusals)
 {
 	CLEAN_STRS struct str_list callees = { 0 };
-	struct streak s = longest_streak(q);
-	if (s.failures < FAILURES_MIN || !q->running.len || q->only)
-		return;
+	struct streak s = longest_streak(q, refusals);
+	if (s.failures < FAILURES_MIN)
+		return false;
 	bool changed = has_changed_within(q, s.last->failed_ns), explained = why_is_explained(q);
-	bool by_client = s.last->code > 400 && s.last->code < 500; /* scanners ask for pages that do not exist */
-	struct finding *f = why_add(q, changed || by_client ? FINDING_INFO : FINDING_WARNING, FOUND_REQUESTS,
+	bool by_client = refusals && (s.last->code > 400 || s.served_ns); /* scanners ask for pages that do not exist */
+	/* Some programs reset the connection after a whole answer. */
+	bool unsure = s.last->code == 200 && !s.last->grpc && !error_at(q, s.last->failed_ns);
+	struct finding *f = why_add(q, changed || by_client || unsure ? FINDING_INFO : FINDING_WARNING, FOUND_REQUESTS,
 	                            "requests %s %s", whose(q, s.last), outcome_of(q, s.last, changed));
 	if (s.last->code / 100 == 3) /* the first redirects of a circle have counted as successes */
 		s.served_ns = why_success_age(q);
@@ -232,6 +267,28 @@ static void assess_streak(struct inquiry *q)
 		advise(q, f, &s, &callees);
 	for (size_t i = 0; i < callees.n && !changed && !explained; i++)
 		finding_command(f, "meshctl service logs --tail 100 %s", callees.v[i]);
+	return true;
+}
+
+/* A monitor's successes end each streak, although all other requests may fail. */
+static void assess_minute(struct inquiry *q)
+{
+	CLEAN_STRS struct str_list callees = { 0 };
+	CLEAN_VEC struct minutes all = last_minutes(q, false);
+	const struct minute *m = all.data;
+	if (!all.len || m->streaks < STREAKS_MIN || has_changed_within(q, m->error_ns) || why_is_explained(q))
+		return;
+
+	bool most = m->failed > m->requests / 2;
+	struct finding *f = why_add(q, most ? FINDING_WARNING : FINDING_INFO, FOUND_REQUESTS,
+	                            "%s requests %s have failed", most ? "most" : "some", whose(q, m->of));
+	finding_evidence(f, "%llu of %llu in the last minute, the last one %s ago", m->failed, m->requests,
+	                 why_span(q, m->error_ns));
+	show_logged_error(q, f, m->error_ns);
+	why_callees(q, &callees);
+	show_callees(q, f, &callees, m->error_ns);
+	finding_mend(f, "unless that has passed, find in the logs which requests fail");
+	finding_command(f, "meshctl service logs --tail 100 %s", q->name);
 }
 
 static bool assess_share(struct inquiry *q, const struct md_task *t, bool first)
@@ -261,8 +318,13 @@ static bool assess_share(struct inquiry *q, const struct md_task *t, bool first)
 void why_assess_requests(struct inquiry *q)
 {
 	size_t told = 0;
-	assess_streak(q);
+	bool whole = q->running.len && !q->only;
+	bool failing = whole && assess_streak(q, false);
 	TASK_EACH(&q->running, t)
 		if (told < TASKS_TOLD)
 			told += assess_share(q, t, !told);
+	if (!whole || failing)
+		return;
+	assess_minute(q);
+	(void)assess_streak(q, true);
 }

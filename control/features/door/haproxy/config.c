@@ -466,7 +466,7 @@ static void put_internal(struct buf *out, const struct door_want *w)
 	              "\toption http-ignore-probes\n"
 	              "\toption idle-close-on-response\n");
 	buf_printf(out, LOG "\tlog-format '%s'\n", DOOR_LINE_MAX,
-	           DOOR_LINE_REQUEST("%[var(sess.caller,-)]", "%[var(txn.backend,-)]",
+	           DOOR_LINE_REQUEST("%[var(sess.caller,-)]", "%[var(txn.backend,-)]:%b",
 	                             "%[srv_name,map_str(" DOOR_MARKS_FILE ")]%s"));
 	VEC_EACH(&w->listeners, const struct door_listener, l)
 		buf_printf(out, "\tbind %s:%u\n", ip_addr_format(&l->ip, ip), l->port);

@@ -95,6 +95,15 @@ static uint32_t grpc_parse(struct word w)
 	return status >= 0 && status < (int64_t)ARRAY_SIZE(grpc_statuses) ? (uint32_t)status : GRPC_UNKNOWN;
 }
 
+/* A server of HTTP/2 may reset a stream after a whole answer. */
+static enum door_abort abort_parse(struct word service)
+{
+	struct word state = word_after(service, '!');
+	if (state.n < 2 || state.p[1] != 'D' || memmem(service.p, service.n, ".h2c", strlen(".h2c")))
+		return DOOR_ABORT_NONE;
+	return *state.p == 'S' ? DOOR_ABORT_TASK : DOOR_ABORT_CLIENT;
+}
+
 bool door_line_parse(const char *text, size_t n, struct door_line *out)
 {
 	const char *p = text, *end = text + n;
@@ -120,6 +129,7 @@ bool door_line_parse(const char *text, size_t n, struct door_line *out)
 	struct word server = word_after(service, '/');
 	id_parse(service, out->service.s);
 	id_parse(server, out->task.s);
+	out->abort = out->code == 200 ? abort_parse(service) : DOOR_ABORT_NONE;
 	out->grpc = grpc_parse(word_after(server, '/'));
 	return true;
 }

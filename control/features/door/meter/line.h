@@ -17,11 +17,11 @@
  * HAProxy's log-format for a request. name gives the host of the route as its label has it, such as *.example.com; a
  * port or a path may follow, and "-" means no route. For a request between tasks it gives DOOR_CALLER and the name of the
  * caller's service, or DOOR_NO_CALLER. service gives a word that begins with the id of the service that was to answer,
- * perhaps after a "-"; any other word means that the proxy has answered by itself. The server and gRPC's status end that
- * word, where older daemons ignore them. server begins with the id of the task, perhaps after a "-".
+ * perhaps after a "-"; any other word means that the proxy has answered by itself. The server, the termination state and
+ * gRPC's status end that word, where older daemons ignore them. server begins with the id of the task, perhaps after a "-".
  */
 #define DOOR_LINE_REQUEST(name, service, server)                                                                       \
-	"%ST %Tw %Tc %Tr %Ta " name " " service "/" server "/%[var(txn.grpc,-)]"
+	"%ST %Tw %Tc %Tr %Ta " name " " service "/" server "!%ts/%[var(txn.grpc,-)]"
 #define DOOR_CALLER "@"
 #define DOOR_NO_CALLER DOOR_CALLER "-"
 /* A call that fails before its first message has the status among its headers. HAProxy cannot read trailers. */
@@ -36,11 +36,15 @@
 
 #define DOOR_GRPC_UNAVAILABLE 14
 
+/* The side that HAProxy blames for an answer of HTTP/1 that has broken off after the status 200. */
+enum door_abort { DOOR_ABORT_NONE, DOOR_ABORT_TASK, DOOR_ABORT_CLIENT };
+
 struct door_line {
 	uint32_t code;
-	uint32_t grpc;                /* the status of a failed gRPC call; 0: none was seen */
-	bool forwarded;               /* the proxy has called a task, or tried to */
-	bool answered;                /* the status is a task's */
+	uint32_t grpc;  /* the status of a failed gRPC call; 0: none was seen */
+	bool forwarded; /* the proxy has called a task, or tried to */
+	bool answered;  /* the status is a task's */
+	enum door_abort abort;
 	uint32_t ms;                  /* of a forwarded one: until the answer's headers came, or the request failed */
 	char name[DOOR_HOST_MAX + 1]; /* empty: no route has the request's host */
 	service_id service;           /* empty: none was chosen */

@@ -26,7 +26,7 @@ struct code_count {
 struct code_counts VEC(struct code_count); /* sorted */
 struct period {
 	int64_t number; /* the time, divided by PERIOD_NS */
-	uint32_t requests, failed;
+	uint32_t requests, failed, streaks;
 	uint64_t ms;
 };
 struct row {
@@ -43,6 +43,8 @@ struct row {
 	int64_t failed_at, served_at, heard_at;
 	bool routed;
 	int64_t succeeded_at; /* the last page; unlike served_at, no redirect and no refusal */
+	task_id succeeded_by;
+	int64_t error_at; /* the last request that recent counts as failed */
 };
 struct demand {
 	uint64_t count, ms; /* since the last look */
@@ -231,6 +233,11 @@ static void count_code(struct code_counts *all, uint32_t code)
 	all->data[i].count++;
 }
 
+static bool is_failing(const struct row *r)
+{
+	return r->failures && r->failure / 100 != 4;
+}
+
 static void count_recent(struct row *r, const struct door_line *l, int64_t now)
 {
 	int64_t number = now / PERIOD_NS;
@@ -238,15 +245,18 @@ static void count_recent(struct row *r, const struct door_line *l, int64_t now)
 	if (p->number != number)
 		*p = (struct period){ .number = number };
 	p->requests++;
-	p->failed += door_line_failed(l);
 	p->ms += l->ms;
+	if (!door_line_failed(l))
+		return;
+	p->failed++;
+	p->streaks += l->forwarded && !is_failing(r);
+	r->error_at = now;
 }
 
-/* A program that has refused every request so far may be misconfigured. One that asks for a login works. */
+/* A program that refuses one request after another may be misconfigured. One that asks for a login works. */
 static bool refuses_all(const struct row *r, const struct door_line *l)
 {
-	return l->answered && !r->served_at && (!r->failures || r->failure / 100 == 4) && l->code / 100 == 4 &&
-	       l->code != 401;
+	return l->answered && !is_failing(r) && l->code / 100 == 4 && l->code != 401;
 }
 
 /* A program whose pages all fail still answers 404 when the browser asks for an icon. */
@@ -254,7 +264,10 @@ static void count_result(struct row *r, const struct door_line *l, bool circles,
 {
 	/* HAProxy writes 400 when the client stops waiting. */
 	bool silent = l->code == DOOR_CODE_NONE || (l->code == 400 && !l->answered);
-	bool failed = door_line_failed(l) || silent || circles;
+	bool failed = door_line_failed(l) || l->abort == DOOR_ABORT_TASK || silent || circles;
+	/* HAProxy 3.0 blames the client for half of the answers that a task breaks off. */
+	if (l->abort == DOOR_ABORT_CLIENT && r->failures && r->failure == 200)
+		return;
 	if (failed || refuses_all(r, l)) {
 		if (failed && r->failure / 100 == 4)
 			r->failures = 0;
@@ -266,8 +279,10 @@ static void count_result(struct row *r, const struct door_line *l, bool circles,
 	} else if (l->answered && !(l->code == 404 && r->by_task)) {
 		r->failures = 0;
 		r->served_at = now;
-		if (l->code < 300 || l->code == 304)
+		if (l->code < 300 || l->code == 304) {
 			r->succeeded_at = now;
+			r->succeeded_by = l->task;
+		}
 	}
 }
 
@@ -396,12 +411,15 @@ static void explain_row(const struct row *r, int64_t now, struct why_requests *o
 		.failed_ns = age_of(r->failed_at, now),
 		.served_ns = age_of(r->served_at, now),
 		.succeeded_ns = age_of(r->succeeded_at, now),
+		.succeeded_by = r->succeeded_by,
+		.error_ns = age_of(r->error_at, now),
 	};
 	for (const struct period *p = r->recent; p < r->recent + PERIODS; p++) {
 		if (now / PERIOD_NS - p->number >= PERIODS)
 			continue;
 		out->recent += p->requests;
 		out->recent_failed += p->failed;
+		out->recent_streaks += p->streaks;
 		out->recent_ms += p->ms;
 	}
 }
@@ -429,7 +447,7 @@ void tally_explain(const struct tally *t, const struct str_list *services, int64
 	for (int failing = 1; failing >= 0; failing--)
 		MAP_FOREACH(&t->rows, e) {
 			const struct row *r = e->value;
-			if ((r->failures > 0) != failing || !map_has(&asked, r->service.s) ||
+			if (is_failing(r) != failing || !map_has(&asked, r->service.s) ||
 			    out->requests.n == WHY_REQUESTS_MAX)
 				continue;
 			explain_row(r, now, LIST_ADD(&out->requests));

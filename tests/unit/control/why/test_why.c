@@ -582,7 +582,19 @@ static void failed_requests_stay_until_one_succeeds(void **state)
 		  "warning requests", "500 from the program|3 have failed" },
 		{ "'Failures':3,'Code':400,'Failed':50", "'Failures':0", "warning requests", "expects TLS" },
 		{ "'Failures':3,'Code':404,'Failed':50", "'Failures':0", "info requests", "which paths" },
-		{ "'Failures':3,'Code':400,'Failed':50", "'Served':60", "", "" },
+		{ "'Failures':3,'Code':400,'Failed':50", "'Served':60", "info requests", "which paths" },
+		{ "'Failures':3,'Code':502,'Failed':50", "'Failures':1,'Code':404,'Failed':9", "", "" },
+		{ "'Failures':3,'Code':500,'ByTask':true,'Failed':50", "'Failures':9,'Code':404,'Failed':9",
+		  "warning requests", "status 500" },
+		{ "'Failures':3,'Code':200,'ByTask':true,'Failed':50", "'Served':60", "info requests",
+		  "broken connection" },
+		{ "'Recent':20,'RecentFailed':18,'RecentStreaks':3,'Error':50", "'Recent':8", "warning requests",
+		  "most requests for shop.test have failed|18 of 28" },
+		{ "'Recent':20,'RecentFailed':18,'RecentStreaks':3,'Error':50", "'Recent':80", "info requests",
+		  "some requests" },
+		{ "'Recent':9,'RecentFailed':8,'RecentStreaks':2,'Error':50",
+		  "'Recent':9,'RecentFailed':8,'RecentStreaks':2", "", "" },
+		{ "'Recent':20,'RecentFailed':18,'RecentStreaks':3,'Error':200000000000", "'Recent':8", "", "" },
 		{ "'Failures':3,'Code':200,'GRPC':14,'ByTask':true,'Failed':50", "'Served':60", "warning requests",
 		  "status UNAVAILABLE from the program|3 have failed" },
 		{ "'Failures':3,'Failed':50", "'Served':60", "warning requests", "shop.test get no answer" },
@@ -633,6 +645,10 @@ static void it_says_whether_it_has_seen_a_success(void **state)
 	static const char *const rows[][3] = {
 		{ "'Served':3000000000,'Succeeded':3000000000", "a request to it succeeded 3 s ago", "public DNS" },
 		{ "'Served':3000000000", "", "no success has been seen" },
+		{ "'Succeeded':3000000000,'SucceededBy':'ggggggggggggggggggggggggg'", "",
+		  "3 s ago, was an earlier task's" },
+		{ "'Succeeded':3000000000,'Recent':9,'RecentFailed':8",
+		  "a request to it succeeded 3 s ago, but 8 of 9 failed in the last minute", "public DNS" },
 		{ "'Succeeded':7200000000000", "", "2 h ago, was an earlier task's" },
 	};
 	(void)state;
@@ -646,6 +662,27 @@ static void it_says_whether_it_has_seen_a_success(void **state)
 	add_task(add_service(1, "web", ""), MD_TASK_RUNNING, 90);
 	assess("web");
 	assert_non_null(strstr(answer.unknown.v[0], "none passes the front door"));
+}
+
+static void requests_without_an_answer_are_told(void **state)
+{
+	static const char *const rows[][4] = {
+		{ "'Stalled':3,'StalledAge':70000000000", "'Succeeded':80000000000", "warning requests",
+		  "no answer yet" },
+		{ "'Stalled':3,'StalledAge':70000000000", "'Succeeded':3000000000", "info requests", "3 connections" },
+		{ "'Stalled':3,'StalledAge':20000000000", "'Succeeded':80000000000", "info requests", "20 s ago" },
+		{ "'Stalled':2,'StalledAge':70000000000", "'Succeeded':80000000000", "", "" },
+		{ "'Stalled':3,'StalledAge':70000000000", NULL, "info requests", "long polls" },
+	};
+	(void)state;
+	for (size_t i = 0; i < ARRAY_SIZE(rows); i++, anew()) {
+		struct md_service *v = rows[i][1] ? add_named(1, "web", "shop.test") : add_service(1, "web", "");
+		report(add_task(v, MD_TASK_RUNNING, 90), rows[i][0]);
+		if (rows[i][1])
+			report_requests(rows[i][1]);
+		expect("web", rows[i][2], rows[i][3]);
+		assert_int_equal(answer.findings.n, *rows[i][2] != 0);
+	}
 }
 
 static void a_trace_is_a_note_while_requests_succeed(void **state)
@@ -741,6 +778,7 @@ int main(void)
 		TEST(callers_are_summed_over_the_nodes),
 		TEST(it_says_whether_it_has_seen_a_success),
 		TEST(a_failure_behind_a_proxy_shows_the_error_of_the_callee),
+		TEST(requests_without_an_answer_are_told),
 		TEST(a_trace_is_a_note_while_requests_succeed),
 		TEST(an_old_task_need_not_open_the_port_of_a_new_one),
 	};

@@ -244,7 +244,7 @@ static void failures_count_until_a_success(void **state)
 		{ "400 0 0 1 1", 1, true }, { "404 0 0 1 1", 2, true }, { "502 0 0 -1 1", 1 },   { "-1 0 0 -1 1", 2 },
 		{ "400 0 0 -1 1", 3 },      { "-1 -1 -1 -1 1", 3 },     { "308 -1 -1 -1 0", 3 }, { "404 0 0 1 1", 0 },
 		{ "500 0 0 1 1", 1, true }, { "404 0 0 1 1", 1, true }, { "504 0 0 -1 9", 2 },   { "200 0 0 1 1", 0 },
-		{ "400 0 0 1 1", 0 },
+		{ "400 0 0 1 1", 1, true },
 	};
 	CLEAN_STRS struct str_list services = { 0 };
 	struct tally t = { 0 };
@@ -276,6 +276,7 @@ static void a_line_names_its_task_and_the_status_of_grpc(void **state)
 		{ "/vip:10.0.0.2:80/0", "" },
 		{ "/" GOOD ":10.0.0.1:80/5", GOOD, 5 },
 		{ "/" GOOD ":10.0.0.1:80/14 192.0.2.1", GOOD, 14, true },
+		{ "/" GOOD ":10.0.0.1:80!--/14", GOOD, 14, true },
 		{ "/" GOOD "/17", GOOD, 2, true },
 		{ "/" GOOD "/-1", GOOD, 2, true },
 	};
@@ -371,7 +372,7 @@ static struct why_requests after_rounds(const char *text, int64_t apart_s)
 	strs_add(&services, SHOP);
 	for (int64_t i = 1; i <= 10; i++)
 		tally_feed(&t, text, strlen(text), i * apart_s * NS_PER_SEC);
-	tally_explain(&t, &services, 1000 * NS_PER_SEC, &r);
+	tally_explain(&t, &services, 11 * apart_s * NS_PER_SEC, &r);
 	tally_fini(&t);
 	assert_int_equal(r.requests.n, 1);
 	struct why_requests told = r.requests.v[0];
@@ -408,6 +409,33 @@ static void redirects_fail_only_in_a_circle(void **state)
 	}
 }
 
+#define ENDED(code, state) code " 0 0 1 1 shop.test " SHOP "/" GOOD ":10.0.0.1:80!" state "/-\n"
+
+static void a_success_is_whole_and_hides_no_failure(void **state)
+{
+	static const struct {
+		const char *text, *succeeded_by;
+		unsigned failures, failed, streaks;
+	} rows[] = {
+		{ ENDED("200", "SD"), "", 10 },
+		{ ENDED("200", "SD") ENDED("200", "CD"), "", 10 },
+		{ "200 0 0 1 1 shop.test " SHOP ".h2c/" GOOD "!SD/-\n", GOOD },
+		{ ENDED("200", "CD"), GOOD },
+		{ ENDED("101", "SD"), GOOD },
+		{ ENDED("500", "--") ENDED("500", "--") ENDED("200", "--"), GOOD, 0, 20, 10 },
+		{ ENDED("200", "--") ENDED("404", "--") ENDED("404", "--"), GOOD, 2 },
+	};
+	(void)state;
+	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+		struct why_requests r = after_rounds(rows[i].text, 1);
+		assert_string_equal(r.succeeded_by.s, rows[i].succeeded_by);
+		assert_int_equal(r.failures, rows[i].failures);
+		assert_int_equal(r.recent_failed, rows[i].failed);
+		assert_int_equal(r.recent_streaks, rows[i].streaks);
+		assert_int_equal(r.error_ns, rows[i].failed ? NS_PER_SEC : 0);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -421,6 +449,7 @@ int main(void)
 		cmocka_unit_test(metrics),
 		cmocka_unit_test(failures_count_until_a_success),
 		cmocka_unit_test(redirects_fail_only_in_a_circle),
+		cmocka_unit_test(a_success_is_whole_and_hides_no_failure),
 		cmocka_unit_test(rows_end_with_their_routes),
 		cmocka_unit_test(memory_is_bounded_without_routes),
 		cmocka_unit_test(rates_belong_to_the_service_that_answers),
