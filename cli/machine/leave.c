@@ -117,16 +117,7 @@ int leave_demote(struct removal *r, struct mesh_err *err)
 
 int leave_cluster(struct removal *r, struct mesh_err *err)
 {
-	struct cli there = { 0 };
-	JSON_CLEAN info = NULL;
-	int rc = remote_api(&r->m->at, &there, err);
-
-	if (!rc)
-		rc = api_get(&there, &info, err, "/info");
-	if (!rc && strcmp(js(info, "Swarm.LocalNodeState"), "inactive"))
-		rc = api_post(&there, NULL, NULL, err, "/swarm/leave%s", r->last || r->force ? "?force=1" : "");
-	remote_api_fini(&there);
-	return rc;
+	return remote_leave(&r->m->at, r->last || r->force, cluster_node(r->cl, r->m->node), err);
 }
 
 static int uninstall(struct removal *r, struct mesh_err *err)

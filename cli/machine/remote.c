@@ -12,6 +12,7 @@
 #include <sys/socket.h>
 #include <sys/wait.h>
 
+#include "base/os/clock.h"
 #include "cli/core/api.h"
 #include "cli/core/ssh.h"
 
@@ -323,4 +324,25 @@ void remote_api_fini(struct cli *c)
 {
 	http_free(TAKE(c->http));
 	free(TAKE(c->host));
+}
+
+#define DEMOTION_NS (30 * NS_PER_SEC)
+
+int remote_leave(struct remote *r, bool forced, bool is_worker, struct mesh_err *err)
+{
+	struct cli there = { 0 };
+	JSON_CLEAN info = NULL;
+	int rc = remote_api(r, &there, err);
+	int64_t end = clock_mono_ns() + DEMOTION_NS;
+
+	/* A node hears of its demotion after the leader shows it, and refuses to leave until then. */
+	while (!rc && !(rc = api_get(&there, &info, err, "/info")) && is_worker && !forced &&
+	       jb(info, "Swarm.ControlAvailable") && clock_mono_ns() < end) {
+		json_decref(TAKE(info));
+		nanosleep(&(struct timespec){ .tv_nsec = 300000000 }, NULL);
+	}
+	if (!rc && strcmp(js(info, "Swarm.LocalNodeState"), "inactive"))
+		rc = api_post(&there, NULL, NULL, err, "/swarm/leave%s", forced ? "?force=1" : "");
+	remote_api_fini(&there);
+	return rc;
 }

@@ -50,5 +50,7 @@ int remote_dial(const struct remote *r, const char *command, struct mesh_err *er
 /* Lets c ask the machine's own daemon. Free it with remote_api_fini, before r. */
 int remote_api(struct remote *r, struct cli *c, struct mesh_err *err) MESH_MUST_CHECK;
 void remote_api_fini(struct cli *c);
+/* Tells its daemon to leave the cluster. is_worker: the leader shows it as one. */
+int remote_leave(struct remote *r, bool forced, bool is_worker, struct mesh_err *err) MESH_MUST_CHECK;
 /* The first arguments of ssh and scp, up to where the target belongs; the caller frees the list. */
 void remote_options(const struct remote *r, struct str_list *out);
