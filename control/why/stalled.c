@@ -9,6 +9,15 @@
 #define REQUESTS_MIN 3
 #define LONG_POLL_NS (60 * NS_PER_SEC)
 
+/* A second port may take data that needs no answer, such as logs. */
+static bool has_one_port(const struct why_task *facts)
+{
+	LIST_EACH(&facts->sockets, const struct why_socket, s)
+		if (s->port != facts->sockets.v[0].port)
+			return false;
+	return true;
+}
+
 void why_assess_stalled(struct inquiry *q)
 {
 	const struct md_task *worst = NULL;
@@ -26,7 +35,8 @@ void why_assess_stalled(struct inquiry *q)
 	const struct str_map *labels = &q->service->spec.labels;
 	int64_t age = MAX(why_facts_of(q, worst)->stalled_ns, 0), success = why_success_age(q);
 	bool in_pod = md_pod_name(labels);
-	bool hangs = md_is_proxied(labels) && !in_pod && age > LONG_POLL_NS && (!success || success > LONG_POLL_NS);
+	bool hangs = md_is_proxied(labels) && !in_pod && has_one_port(why_facts_of(q, worst)) && age > LONG_POLL_NS &&
+	             (!success || success > LONG_POLL_NS);
 	struct finding *f =
 		why_add(q, hangs ? FINDING_WARNING : FINDING_INFO, FOUND_REQUESTS,
 	                "requests have reached %s, and have no answer yet", in_pod ? "its pod" : "the program");

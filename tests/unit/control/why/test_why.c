@@ -671,6 +671,10 @@ static void requests_without_an_answer_are_told(void **state)
 		  "no answer yet" },
 		{ "'Stalled':3,'StalledAge':70000000000", "'Succeeded':3000000000", "info requests", "3 connections" },
 		{ "'Stalled':3,'StalledAge':20000000000", "'Succeeded':80000000000", "info requests", "20 s ago" },
+		{ "'Stalled':3,'StalledAge':70000000000,'Sockets':[{'Port':80},{'Port':514}]",
+		  "'Succeeded':80000000000", "info requests", "need no answer" },
+		{ "'Stalled':3,'StalledAge':70000000000,'Sockets':[{'Port':80},{'Port':80}]", "'Succeeded':80000000000",
+		  "warning requests", "no answer yet" },
 		{ "'Stalled':2,'StalledAge':70000000000", "'Succeeded':80000000000", "", "" },
 		{ "'Stalled':3,'StalledAge':70000000000", NULL, "info requests", "long polls" },
 	};
