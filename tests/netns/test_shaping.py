@@ -10,7 +10,9 @@ and a task of near, which prefers the caller's node. bench/bandwidth.py measures
 """
 import contextlib
 import json
+import os
 import re
+import signal
 import socket
 import subprocess
 from collections.abc import Callable, Iterator
@@ -179,10 +181,16 @@ def test_the_last_data_arrives_or_is_reset(w: World) -> None:
         node.meshctl("run", "-d", "--name", "slow", "--stop-timeout", "600", "--sysctl", "net.ipv4.tcp_wmem=4096 4000000 4000000", IMAGE, *sends(2000000))
         with server.accept()[0] as s:
             wait_for(lambda: "not running" in node.meshctl("exec", "slow", "true", rc=None).stderr, 20, "the end of the program")
-            if w.here.k == 2:  # the nft driver starts at once
-                node.stop()
-                node.start(driver="nft")
-            assert node.get("/containers/slow/json")["State"]["Status"] == "running"
+            shim = node.get("/containers/slow/json")["State"]["Pid"]
+            assert shim > 0
+            os.kill(shim, signal.SIGSTOP)  # The next daemon has only its record to go by.
+            try:
+                if w.here.k == 2:  # the nft driver starts at once
+                    node.stop()
+                    node.start(driver="nft")
+                assert node.get("/containers/slow/json")["State"]["Status"] == "running"
+            finally:
+                os.kill(shim, signal.SIGCONT)
             assert read_all(s) == 2000000
         assert node.meshctl("wait", "slow").stdout == "0\n"
         node.meshctl("rm", "slow")

@@ -7,12 +7,15 @@
 #include "control/agent/volume/of_plugin.h"
 #include "control/agent/volume/fenced.h"
 
-/* A container runs until it has delivered its last data. Its shim then has its network namespace. */
+/*
+ * A container runs until it has delivered its last data. Its shim then has its network namespace.
+ * The record decides, because a new daemon learns the exact phase only when the shim answers.
+ */
 static int pid_of(const struct atask *t)
 {
-	if (t->sm.phase == TK_DELIVER)
-		return t->shim_pid;
-	return tk_running(&t->sm) ? (int)t->rec.pid : 0;
+	if (!tk_has_shim(&t->sm) || !t->rec.started_at || t->rec.ended)
+		return 0;
+	return t->rec.pid ? (int)t->rec.pid : t->shim_pid;
 }
 
 void atask_container(const struct atask *t, struct agent_container *c)
