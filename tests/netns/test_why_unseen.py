@@ -49,13 +49,14 @@ def test_files_that_no_later_task_gets_are_named(one: Any, tmp_path: Path) -> No
 
 
 # Each host name has its own fault. busybox's nc runs this for every connection.
+# The body of cuts exceeds the proxy's buffer, so the proxy passes the header on before it reads the end.
 SERVER = r"""
 read -r _ path _
 while read -r key value && [ -n "$value" ]; do case $key in [Hh]ost:) host=${value%.test*};; esac; done
 case $host$path in
 closes/) exit;;
 hangs/) exec cat >/dev/null;;
-cuts/) printf 'HTTP/1.1 200 OK\r\ncontent-length: 9\r\n\r\n'; echo "error: no table" >/proc/1/fd/2; exec sleep 0.1;;
+cuts/) printf 'HTTP/1.1 200 OK\r\ncontent-length: 900000\r\n\r\n'; echo "error: no table" >/proc/1/fd/2; exec head -c 100000 /dev/zero;;
 itself/) to=https://itself.test;;
 plain/) to=http://plain.test/;;
 pair/ | moved/) to='/login?a=b';;
