@@ -40,7 +40,8 @@ void why_keep_anonymous(const struct store *s, struct why_subject *subject)
 	struct str_list kept = { 0 };
 	for (size_t i = 0; i < subject->services.n; i++) {
 		const struct md_service *v = store_get(s, STORE_SERVICE, subject->services.v[i]);
-		if (v && may_leave_files(s, v))
+		bool changes = subject->kind != WHY_SERVICE || streq(subject->id, subject->services.v[i]);
+		if (v && changes && may_leave_files(s, v))
 			strs_add(&kept, v->meta.id);
 	}
 	strs_clear(&subject->services);

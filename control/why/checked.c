@@ -4,8 +4,10 @@
 
 #include "control/doctor/checked.h"
 #include "control/model/labels/labels.h"
+#include "control/model/nodes/replace.h"
 
-#define LINES_MAX 12 /* of one service */
+#define LINES_MAX 12        /* of one service */
+#define UNANSWERED_LEVEL 17 /* of the nodes that report requests without an answer */
 
 static const struct doctor_checked *checked_of(const struct inquiry *q)
 {
@@ -141,10 +143,22 @@ static void tell_requests(struct inquiry *q, const char *prefix, struct why_answ
 		          prefix);
 }
 
+/* A request may come in at any node. */
+static void tell_older_node(struct inquiry *q, struct why_answer *out)
+{
+	if (!md_is_proxied(&q->service->spec.labels) && !q->service->endpoint.ports.n)
+		return;
+	STORE_EACH(q->s, STORE_NODE, struct md_node, n)
+		if (n->description.level < UNANSWERED_LEVEL && !md_node_absent(n)) {
+			strs_add_once(&out->unknown, "whether requests get no answer on the nodes of an older release");
+			return;
+		}
+}
+
 void why_tell_checked(struct inquiry *q, struct why_answer *out)
 {
 	const struct doctor_checked *c = checked_of(q);
-	bool single = out->kind == WHY_SERVICE || out->kind == WHY_TASK;
+	bool single = out->kind == WHY_TASK || streq(out->id, q->service->meta.id);
 	const char *prefix = single ? "" : why_text(q, "%s: ", q->name);
 	if (out->kind == WHY_NODE || (q->only && md_task_ended(q->only)))
 		return;
@@ -154,6 +168,7 @@ void why_tell_checked(struct inquiry *q, struct why_answer *out)
 	if (out->kind != WHY_CLUSTER) {
 		add_lines(&out->checked, prefix, &c->passed);
 		tell_requests(q, prefix, out);
+		tell_older_node(q, out);
 	}
 	if (out->kind != WHY_CLUSTER || out->untried.n < LINES_MAX) {
 		tell_uncounted(q, prefix, out);

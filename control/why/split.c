@@ -15,6 +15,18 @@ void why_split_members(const struct store *s, const struct md_service *v, struct
 	md_labels_fini(&l);
 }
 
+void why_split_rule_targets(const struct store *s, const struct md_service *v, struct why_services *out)
+{
+	struct md_split_rules rules = { 0 };
+	bool valid = !md_split_rules_parse(&v->spec.labels, &rules, NULL);
+	for (size_t i = 0; valid && i < rules.part.n; i++) {
+		const struct md_service *target = store_service_named(s, &v->spec.labels, rules.part.v[i].service);
+		if (target)
+			vec_push(out, target);
+	}
+	md_split_rules_fini(&rules);
+}
+
 const struct md_service *why_split_of(const struct store *s, const struct md_service *member)
 {
 	STORE_EACH(s, STORE_SERVICE, struct md_service, v) {

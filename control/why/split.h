@@ -11,5 +11,7 @@ struct why_services VEC(const struct md_service *);
 
 /* Adds the services that get a share of the calls to v. */
 void why_split_members(const struct store *s, const struct md_service *v, struct why_services *out);
+/* Adds the services that get chosen clients of v, whatever the weights are. */
+void why_split_rule_targets(const struct store *s, const struct md_service *v, struct why_services *out);
 /* The first service whose split gives member a share; NULL: none. */
 const struct md_service *why_split_of(const struct store *s, const struct md_service *member);

@@ -22,12 +22,20 @@ static const void *find(const struct store *s, enum store_kind kind, const char 
 	return o || exact || store_find(s, kind, name, &o, NULL) == 0 ? o : NULL;
 }
 
+/* The services of its split answer its clients, so they belong to the question. */
 static bool find_service(const struct store *s, const char *name, bool exact, struct why_subject *out)
 {
 	const struct md_service *v = find(s, STORE_SERVICE, name, exact);
-	if (v)
-		strs_add(&out->services, v->meta.id);
-	return v && found(out, WHY_SERVICE, v->spec.name, v->meta.id);
+	CLEAN_VEC struct why_services all = { 0 };
+	if (!v)
+		return false;
+
+	vec_push(&all, v);
+	why_split_members(s, v, &all);
+	why_split_rule_targets(s, v, &all);
+	WHY_EACH(&all, struct md_service, member)
+		strs_add_once(&out->services, member->meta.id);
+	return found(out, WHY_SERVICE, v->spec.name, v->meta.id);
 }
 
 static bool find_stack(const struct store *s, const char *name, bool exact, struct why_subject *out)
@@ -162,12 +170,12 @@ static void choose_some(const struct why_tasks *l, size_t some, struct map *out)
 void why_choose_tasks(const struct store *s, const struct why_subject *subject, int64_t now, struct map *out)
 {
 	const struct md_task *only = subject->kind == WHY_TASK ? store_get(s, STORE_TASK, subject->id) : NULL;
-	size_t some = subject->services.n > 1 ? 2 : 16;
 	choose(only, out);
 	for (size_t i = 0; i < subject->services.n; i++) {
 		const struct md_service *v = store_get(s, STORE_SERVICE, subject->services.v[i]);
 		if (!v)
 			continue;
+		size_t some = subject->services.n == 1 || streq(subject->id, v->meta.id) ? 16 : 2;
 		INQUIRY(q, s, NULL, now, v, only);
 		choose(q.failed.len ? q.failed.data[0] : NULL, out);
 		choose(why_worst_failure(&q), out);

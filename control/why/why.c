@@ -183,7 +183,8 @@ static void take_findings(struct why_answer *out, struct why_answer *from, int l
 static bool add_service(const struct inquiry *all, const struct why_subject *subject, const struct md_service *v)
 {
 	const struct md_task *only = subject->kind == WHY_TASK ? store_get(all->s, STORE_TASK, subject->id) : NULL;
-	bool single = subject->kind == WHY_SERVICE || subject->kind == WHY_TASK;
+	bool single = subject->kind == WHY_TASK || streq(subject->id, v->meta.id);
+	bool with_notes = subject->kind != WHY_CLUSTER && subject->kind != WHY_NODE;
 	SCH_LOCAL(why_answer, one);
 	INQUIRY(q, all->s, all->facts, all->now, v, only);
 	q.out = &one;
@@ -204,13 +205,13 @@ static bool add_service(const struct inquiry *all, const struct why_subject *sub
 		FINDERS_EACH(f, tell_ways_out)
 			f->findings->tell_ways_out(&q);
 	}
-	if (subject->kind == WHY_SERVICE)
+	if (single && subject->kind == WHY_SERVICE)
 		all->out->summary = summary_of(&q);
 	if (subject->kind == WHY_STACK)
 		why_tell_entries(&q, &all->out->traffic);
 	why_tell_checked(&q, all->out);
 	strs_add_all(&all->out->traffic, &one.traffic);
-	take_findings(all->out, &one, single || subject->kind == WHY_STACK ? FINDING_INFO : FINDING_WARNING);
+	take_findings(all->out, &one, with_notes ? FINDING_INFO : FINDING_WARNING);
 	return one.well;
 }
 

@@ -27,7 +27,7 @@ extern const struct schema why_answer_schema;
 struct why_subject {
 	enum why_kind kind;
 	char *name, *id;
-	struct str_list services;
+	struct str_list services; /* of a service: itself, then those of its split */
 };
 /*
  * Finds what a name or id means: a service, else a stack, a node, a task. kind: only that one; WHY_CLUSTER: any. The empty

@@ -689,6 +689,39 @@ static void requests_without_an_answer_are_told(void **state)
 	}
 }
 
+static void a_service_answers_for_its_split(void **state)
+{
+	static const char *const rows[][3] = {
+		{ "mesh.split", "web=3,canary=7", "warning requests" },
+		{ "mesh.split.header", "canary=X-Canary:yes", "warning requests" },
+		{ "mesh.split", "web=1,canary=0", "" },
+	};
+	(void)state;
+	for (size_t i = 0; i < ARRAY_SIZE(rows); i++, anew()) {
+		struct md_service *canary = add_service(1, "canary", "");
+		smap_set(&canary->spec.labels, "mesh.http.port", "80");
+		canary->meta.updated_at = NOW - 100 * S;
+		add_task(canary, MD_TASK_RUNNING, 90);
+		smap_set(&add_named(2, "web", "shop.test")->spec.labels, rows[i][0], rows[i][1]);
+		report_requests("'Failures':3,'Code':502,'Failed':50");
+		expect("web", rows[i][2], "");
+		assert_int_equal(answer.findings.n, *rows[i][2] != 0);
+		assert_true(answer.well || streq(answer.findings.v[0].name, "canary"));
+	}
+}
+
+static void older_nodes_may_hide_requests_without_an_answer(void **state)
+{
+	(void)state;
+	for (unsigned level = 16; level <= 17; level++, anew()) {
+		add_named(1, "web", "shop.test");
+		for (unsigned k = 1; k <= 2; k++)
+			((struct md_node *)store_tx_edit(tx, STORE_NODE, id('n', k)))->description.level = level;
+		assess("web");
+		assert_int_equal(text_has_any(answer.unknown.v[answer.unknown.n - 1], "an older release"), level == 16);
+	}
+}
+
 static void a_trace_is_a_note_while_requests_succeed(void **state)
 {
 	static const char *const rows[][3] = {
@@ -783,6 +816,8 @@ int main(void)
 		TEST(it_says_whether_it_has_seen_a_success),
 		TEST(a_failure_behind_a_proxy_shows_the_error_of_the_callee),
 		TEST(requests_without_an_answer_are_told),
+		TEST(a_service_answers_for_its_split),
+		TEST(older_nodes_may_hide_requests_without_an_answer),
 		TEST(a_trace_is_a_note_while_requests_succeed),
 		TEST(an_old_task_need_not_open_the_port_of_a_new_one),
 	};

@@ -53,6 +53,20 @@ static void replicas_are_not_sent_to_one_volume(void **state)
 	assert_true(answer.findings.n == 1 && !answer.findings.v[0].commands.n);
 }
 
+static void a_change_leaves_the_files_of_its_split_alone(void **state)
+{
+	struct why_subject subject;
+	(void)state;
+	web = add_service(1, "web", "");
+	add_writer("/data", "'5f0c'");
+	smap_set(&add_service(2, "front", "")->spec.labels, "mesh.split", "web=1");
+	expect("front", "warning anonymous-volume", "/data");
+	assert_int_equal(why_subject_find(store, "front", WHY_SERVICE, &subject, NULL), 0);
+	why_keep_anonymous(store, &subject);
+	assert_int_equal(subject.services.n, 0);
+	why_subject_fini(&subject);
+}
+
 static void other_volumes_are_no_alarm(void **state)
 {
 	enum { UNWRITTEN, SCRATCH, DISPOSABLE, KEPT, JOB, KINDS };
@@ -78,6 +92,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(written_files_are_a_warning),
 		TEST(replicas_are_not_sent_to_one_volume),
+		TEST(a_change_leaves_the_files_of_its_split_alone),
 		TEST(other_volumes_are_no_alarm),
 	};
 	return cmocka_run_group_tests_name("why_anonymous", tests, NULL, NULL);
