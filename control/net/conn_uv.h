@@ -15,6 +15,8 @@ typedef int (*conn_accept_fn)(struct net_listener *l, const struct net_peer *pee
                               void **arg);
 struct conn_owner_ops {
 	conn_accept_fn accept;
+	/* The proof of the first flight has held. It may be a recording. */
+	void (*proved)(struct net_listener *l, struct net_conn *c);
 	/* A connection has ended before accept returned 0 for it; err->code is 0 when the listener closed it. */
 	void (*gone)(struct net_listener *l, struct net_conn *c, const struct mesh_err *err);
 };
@@ -27,6 +29,13 @@ enum conn_state {
 	CONN_OPEN,
 	CONN_DRAINING,
 	CONN_CLOSED,
+};
+
+/* docs/internals/identity.md explains the second call. */
+enum conn_attempt {
+	CONN_FIRST_CALL,  /* a node begins with a preface */
+	CONN_SECOND_CALL, /* that got no answer, so the client has connected again and begun with plain TLS */
+	CONN_INVITED,     /* the server has answered the second call with PREFACE_INVITATION */
 };
 
 struct net_conn {
@@ -49,8 +58,9 @@ struct net_conn {
 	unsigned trusted_in; /* generation of id at the last check of the peer's certificate */
 	struct tls tls;
 	struct preface preface;
-	bool wrapped, proved;        /* this end's preface is sent; the other's has held */
-	bool older;                  /* the server knows no preface */
+	enum conn_attempt attempt;
+	uint64_t progress_ms;        /* net_progress_ms */
+	bool spared;                 /* a full listener does not close it */
 	struct tls_process *process; /* NULL: TLS runs here */
 	struct mesh_err process_err; /* why that has ended */
 	struct bytes cert;           /* of the other end */
@@ -88,8 +98,8 @@ void conn_lost_uv(struct net_conn *c, int status);
 void conn_read(struct net_conn *c);
 /* Handles what was read, and sends what is queued, in the next turn of the loop. */
 void conn_kick(struct net_conn *c);
-/* If this client still waits for a preface, connects again as to a node of an earlier release, and returns true. */
-bool conn_call_older(struct net_conn *c);
+/* If this client's first call has got no preface, makes the second call and returns true. */
+bool conn_call_again(struct net_conn *c);
 
 /* ---- handshake_uv.c ---- */
 

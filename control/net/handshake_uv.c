@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role: how a connection between nodes begins. TLS runs in the daemon only after the other end's preface has held. All
- *       others get a confined process: machines that join, nodes of earlier releases, and strangers.
+ *       others get a confined process: machines that join, nodes of 0.2.0, second calls, and strangers.
  */
 #include <errno.h>
 
@@ -45,6 +45,7 @@ static void verify(struct net_conn *c)
 	struct mesh_err e = { 0 };
 	int rc = 0;
 	c->state = CONN_HELLO;
+	c->progress_ms = uv_now(c->loop);
 	c->trusted_in = net_identity_generation(c->id);
 	if (c->cert.n)
 		rc = check_peer(c, &c->cert, &e);
@@ -122,8 +123,7 @@ static void on_process_open(void *arg, int fd, const struct monitor_event *done)
 		conn_refuse(c, &done->err);
 	else
 		verify(c);
-	c->proved = c->state == CONN_HELLO && !c->peer.anonymous;
-	if (c->proved)
+	if (c->state == CONN_HELLO && !c->peer.anonymous)
 		tls_process_keep(c->process);
 	conn_read(c);
 	conn_kick(c);
@@ -137,9 +137,25 @@ static void on_process_end(void *arg, const struct mesh_err *err)
 		conn_lost(c, err);
 }
 
+static void begin_here(struct net_conn *c);
+
+static void on_signer(void *arg)
+{
+	struct net_conn *c = arg;
+	tls_process_close(TAKE(c->process));
+	c->attempt = CONN_INVITED;
+	c->progress_ms = uv_now(c->loop);
+
+	if (c->server)
+		buf_put(&c->tls.out, PREFACE_INVITATION, PREFACE_HEAD_BYTES);
+	begin_here(c);
+}
+
 static void begin_confined(struct net_conn *c)
 {
-	static const struct tls_process_ops ops = { .on_open = on_process_open, .on_end = on_process_end };
+	static const struct tls_process_ops ops = { .on_open = on_process_open,
+		                                    .on_end = on_process_end,
+		                                    .on_signer = on_signer };
 	const struct tls_process_spec spec = { .server = c->server,
 		                               .id = c->id,
 		                               .cert = net_identity_cert(c->id),
@@ -158,53 +174,71 @@ static void begin_confined(struct net_conn *c)
 /* A stranger gets the reason too, so that a node of another cluster learns it. */
 static void refuse_preface(struct net_conn *c, const struct mesh_err *why)
 {
-	if (why->code == MESH_E_PROTOCOL && conn_call_older(c))
+	if (why->code == MESH_E_PROTOCOL && conn_call_again(c))
 		return;
+
 	tls_fini(&c->tls);
-	if (c->server && why->code != MESH_E_PROTOCOL) {
-		net_error_encode(&c->tls.out, why);
-		if (preface_wrap(&c->preface, c->id, PREFACE_REFUSAL, &c->tls.out, NULL))
-			buf_clear(&c->tls.out);
-	}
+	if (c->server && why->code != MESH_E_PROTOCOL && !c->preface.sent)
+		preface_refuse(&c->preface, c->id, why, &c->tls.out);
 	conn_refuse(c, why);
+}
+
+/* The session is made when its first flight is signed, so both have the same certificate. */
+static int make_session(struct net_conn *c, struct mesh_err *err)
+{
+	struct buf received = c->tls.in;
+	buf_fini(&c->tls.out);
+	int rc = tls_init(&c->tls, c->id, c->server, err);
+	c->tls.in = received;
+	return rc;
+}
+
+static void finish(struct net_conn *c)
+{
+	struct mesh_err e = { 0 };
+	tls_peer_cert(&c->tls, &c->cert);
+	int rc = preface_check_peer(&c->preface, &c->cert, &e);
+	c->state = CONN_HELLO;
+
+	if (rc)
+		conn_refuse(c, &e);
+	else
+		verify(c);
 }
 
 static void step(struct net_conn *c)
 {
 	struct mesh_err e = { 0 };
-	int rc = tls_handshake(&c->tls, &e);
-	if (!c->wrapped && preface_wrap(&c->preface, c->id, PREFACE_FLIGHT, &c->tls.out, &e))
-		rc = e.code;
-	c->wrapped = true;
-	if (rc < 0) {
-		conn_refuse(c, &e);
-	} else if (rc > 0) {
-		tls_peer_cert(&c->tls, &c->cert);
-		verify(c);
+	if (!c->tls.ssl && make_session(c, &e)) {
+		conn_lost(c, &e);
+		return;
 	}
+
+	int rc = tls_handshake(&c->tls, &e);
+	if (preface_wrap(&c->preface, c->id, &c->tls.out, &e) || rc < 0)
+		conn_refuse(c, &e);
+	else if (rc > 0)
+		finish(c);
 }
 
 void conn_shake_hands(struct net_conn *c)
 {
 	struct mesh_err e = { 0 };
-	if (!c->tls.ssl)
-		return;
-	int rc = c->proved ? 1 : preface_unwrap(&c->preface, c->id, &c->tls.in, &e);
-	c->proved = rc > 0;
+	bool first = !c->preface.held;
+	int rc = preface_unwrap(&c->preface, c->id, &c->tls.in, &e);
 	if (rc < 0)
 		refuse_preface(c, &e);
-	else if (rc > 0)
-		step(c);
+	if (rc <= 0)
+		return;
+
+	if (first && c->listener)
+		c->owner->proved(c->listener, c);
+	step(c);
 }
 
 static void begin_here(struct net_conn *c)
 {
-	struct mesh_err e = { 0 };
 	c->preface.server = c->server;
-	if (tls_init(&c->tls, c->id, c->server, &e)) {
-		conn_lost(c, &e);
-		return;
-	}
 	if (!c->server)
 		step(c);
 	conn_read(c);
@@ -246,7 +280,7 @@ void conn_begin(struct net_conn *c)
 	int rc = 0;
 	if (c->server)
 		rc = uv_read_start(c->stream, no_buffer, on_first_byte);
-	else if (c->older || net_identity_self(c->id)->anonymous)
+	else if (c->attempt == CONN_SECOND_CALL || net_identity_self(c->id)->anonymous)
 		begin_confined(c);
 	else
 		begin_here(c);

@@ -66,22 +66,33 @@ static void on_gone(struct net_listener *l, struct net_conn *c, const struct mes
 		finish_close(l);
 }
 
-static const struct conn_owner_ops owner_ops = { .accept = on_verified, .gone = on_gone };
+/* A node that is far away outlasts a crowd. Its proof may be a recording, so each key spares only its newest connection. */
+static void on_proved(struct net_listener *l, struct net_conn *c)
+{
+	for (size_t i = 0; i < l->pending.len; i++) {
+		struct net_conn *other = l->pending.data[i];
+		if (!memcmp(other->preface.peer_key, c->preface.peer_key, ECDSA_BYTES))
+			other->spared = false;
+	}
+	c->spared = true;
+}
 
-/* Strangers who only connect cannot keep nodes out: the oldest connection without a proof goes, which may be the new one. */
+static const struct conn_owner_ops owner_ops = { .accept = on_verified, .proved = on_proved, .gone = on_gone };
+
+/* The oldest connection goes. Spared ones take no room, so nobody can keep a new one out. */
 static void make_room(struct net_listener *l)
 {
 	struct net_conn *oldest = NULL;
 	size_t open = 0;
 	for (size_t i = 0; i < l->pending.len; i++) {
 		struct net_conn *c = l->pending.data[i];
-		if (c->state == CONN_CLOSED)
+		if (c->state == CONN_CLOSED || c->spared)
 			continue;
 		open++;
-		if (!oldest && !c->proved)
+		if (!oldest)
 			oldest = c;
 	}
-	if (open > PENDING_MAX && oldest)
+	if (open > PENDING_MAX)
 		conn_abort(oldest);
 }
 

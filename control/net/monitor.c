@@ -64,8 +64,10 @@ static const char *on_sign(struct monitor *m, const struct rd *transcript, struc
 	if (!m->key.n || (!m->setup.server && !is_of_this_connection(m, transcript)))
 		return "it wants a signature for another connection";
 	if (m->setup.server && is_of_a_signer(transcript)) {
-		(void)mesh_fail(&out->err, MESH_E_TLS,
-		                "the other end has taken this node for one of an earlier release");
+		if (m->setup.users)
+			(void)mesh_fail(&out->err, MESH_E_TLS, "a node has called the port of the API");
+		else
+			out->kind = MONITOR_SIGNER;
 		return NULL;
 	}
 	put_signed(&text, m->setup.server, transcript);
@@ -123,19 +125,34 @@ static const char *on_ended(const struct rd *r, struct monitor_event *out)
 	return NULL;
 }
 
+static const char *on_signer(const struct monitor *m)
+{
+	bool may_be_invited = !m->setup.server && m->key.n && !m->given_n;
+	return may_be_invited ? NULL : "it sent a message out of turn";
+}
+
 static const char *fault_of(struct monitor *m, const struct net_identity *id, struct rd *r, struct monitor_event *out)
 {
 	uint8_t kind = rd_u8(r);
-	if (kind < MONITOR_SIGN || kind > MONITOR_ENDED)
+	if (kind < MONITOR_SIGN || kind > MONITOR_SIGNER)
 		return "it sent an unknown message";
 	if (m->seen & 1u << kind || (kind != MONITOR_ENDED && m->seen >= 1u << MONITOR_DONE))
 		return "it sent a message out of turn";
 	m->seen |= 1u << kind;
 	out->kind = kind;
-	return kind == MONITOR_SIGN   ? on_sign(m, r, out)
-	       : kind == MONITOR_ASK  ? on_ask(m, r, out)
-	       : kind == MONITOR_DONE ? on_done(m, id, r, out)
-	                              : on_ended(r, out);
+
+	switch (kind) {
+	case MONITOR_SIGN:
+		return on_sign(m, r, out);
+	case MONITOR_ASK:
+		return on_ask(m, r, out);
+	case MONITOR_DONE:
+		return on_done(m, id, r, out);
+	case MONITOR_SIGNER:
+		return on_signer(m);
+	default:
+		return on_ended(r, out);
+	}
 }
 
 int monitor_step(struct monitor *m, const struct net_identity *id, const void *p, size_t n, struct monitor_event *out,

@@ -5,7 +5,7 @@
  *         signature itself. The daemon only hashes and searches the handshake's transcript. Pure. Internal to control/net.
  * Fresh:  a transcript counts only if it has what the daemon chose for this connection: as a server its signature, as a
  *         client its random server name.
- * Signer: a node that signs prefaces needs mesh-tls only to call an older node, and its server name then ends with
+ * Signer: a node that signs prefaces needs mesh-tls only for a second call, and its server name then ends with
  *         TLS_SIGNER_NAME. As a server the daemon neither signs nor accepts such a transcript. So nothing that it signs for
  *         mesh-tls is of use against another such node.
  */
@@ -23,6 +23,7 @@ enum monitor_kind {
 	MONITOR_ASK,   /* a key, and the name in a user's certificate (65 bytes). The answer is 1 if it is a user's */
 	MONITOR_DONE,  /* nothing if the other end has no certificate; else its key, its proof and the transcript */
 	MONITOR_ENDED, /* as NET_ERROR */
+	MONITOR_SIGNER, /* nothing: the server has sent PREFACE_INVITATION. As an event also: the client signs prefaces */
 };
 /* The daemon's first message. The certificate follows, if there is one. */
 struct monitor_setup {

@@ -6,7 +6,7 @@
  *          NET_FRAME_MAX bytes; a larger one, or bad framing, closes the connection with a reason.
  * Trust:   both ends present a certificate of the cluster's CA, with cluster, node and role. A server also accepts a
  *          client without one, which may then only send join frames (net_peer.anonymous).
- * Preface: TLS runs in this process only with nodes that have signed their first flight (preface.h). Any other connection
+ * Preface: TLS runs in this process only with nodes that have signed their handshake (preface.h). Any other connection
  *          has a confined process (tls_process.h), so a program must call tls_process_enter first.
  * Hello:   a TLS alert cannot say why a certificate is refused. So each end verifies the other's certificate right
  *          after the TLS handshake, before it uses any data, and answers with NET_HELLO or NET_ERROR. on_open is called
@@ -112,6 +112,11 @@ void net_resume(struct net_conn *c);
 void net_close(struct net_conn *c, const struct mesh_err *reason);
 /* The connection fails with -ETIMEDOUT when sent data is not acknowledged for this long. Default: 30 s. */
 void net_patience(struct net_conn *c, unsigned ms);
+/*
+ * The time (uv_now) at which the opening of the connection last advanced. Its number of round trips depends on the other
+ * end and on proxies, so a short deadline counts from this time.
+ */
+uint64_t net_progress_ms(const struct net_conn *c);
 /* Closes at once, without telling the other end why; on_close gets why. */
 void net_give_up(struct net_conn *c, const struct mesh_err *why);
 const struct net_peer *net_peer_of(const struct net_conn *c);

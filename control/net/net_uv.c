@@ -45,6 +45,7 @@ static void conn_free(struct net_conn *c)
 {
 	free(TAKE(c->early));
 	tls_fini(&c->tls);
+	preface_fini(&c->preface);
 	bytes_set(&c->cert, NULL, 0);
 	frame_rd_fini(&c->frames);
 	frame_wr_fini(&c->plain);
@@ -86,6 +87,36 @@ static void destroy(struct net_conn *c)
 	uv_close((uv_handle_t *)&c->kick, on_handle_closed);
 }
 
+/* A client's first call waits for the server's preface. */
+static bool awaits_preface(const struct net_conn *c)
+{
+	return !c->server && c->state == CONN_HANDSHAKE && c->attempt == CONN_FIRST_CALL && c->preface.sent &&
+	       !c->preface.held;
+}
+
+/* Adds what a proxy may have to do with a handshake that has broken off. */
+static void name_proxy(struct net_conn *c)
+{
+	const char *hint = NULL;
+	if (c->state != CONN_HANDSHAKE || c->preface.held)
+		return;
+
+	if (awaits_preface(c) && c->err.code == MESH_E_TIMEOUT)
+		hint = "the daemon there hangs, or a proxy or firewall holds back what does not begin as TLS";
+	else if (c->attempt == CONN_SECOND_CALL && (c->err.code == MESH_E_CLOSED || c->err.code == -ECONNRESET))
+		hint = "if a proxy has that port, it cannot reach its node, or it passes only TLS to a node of 0.3.0, "
+		       "which needs an upgrade for that";
+	else if (c->attempt == CONN_INVITED && c->err.code != MESH_E_TLS)
+		hint = "its preface did not get through: upgrade a node of 0.3.0 that calls through a proxy for TLS, "
+		       "or "
+		       "let the proxy pass plain TCP";
+	if (!hint)
+		return;
+
+	size_t n = strlen(c->err.msg);
+	snprintf(c->err.msg + n, sizeof(c->err.msg) - n, "; %s", hint);
+}
+
 static void on_timer(uv_timer_t *t)
 {
 	struct net_conn *c = t->data;
@@ -100,6 +131,7 @@ static void on_timer(uv_timer_t *t)
 	} else if (c->state == CONN_OPEN)
 		(void)mesh_fail(&c->err, MESH_E_TIMEOUT, "%s: nothing joined over this connection for %d s",
 		                peer_name(c), ANONYMOUS_MS / 1000);
+	name_proxy(c);
 	destroy(c);
 }
 
@@ -141,6 +173,7 @@ void conn_refuse(struct net_conn *c, const struct mesh_err *why)
 	if (!c->err.code) {
 		c->err = *why;
 		(void)mesh_wrap(&c->err, why->code, "%s", peer_name(c));
+		name_proxy(c);
 	}
 	if (c->state == CONN_HELLO || c->state == CONN_OPEN)
 		put_error(c, why);
@@ -152,6 +185,7 @@ void conn_lost(struct net_conn *c, const struct mesh_err *why)
 	if (!c->err.code && c->state < CONN_DRAINING) {
 		c->err = *why;
 		(void)mesh_wrap(&c->err, why->code, "%s", peer_name(c));
+		name_proxy(c);
 	}
 	destroy(c);
 }
@@ -315,7 +349,7 @@ static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
 	struct net_conn *c = s->data;
 	if (c->state == CONN_CLOSED || n == 0)
 		return;
-	if (n == UV_EOF && conn_call_older(c))
+	if ((n == UV_EOF || n == UV_ECONNRESET) && conn_call_again(c))
 		return;
 	if (n < 0) {
 		conn_lost_uv(c, (int)n);
@@ -353,6 +387,7 @@ static void got_hello(struct net_conn *c, const struct frame *f)
 		return;
 	}
 	c->state = CONN_OPEN;
+	c->progress_ms = uv_now(c->loop);
 	uv_timer_start(&c->timer, on_timer, c->server && c->peer.anonymous ? ANONYMOUS_MS : SETTLE_MS, 0);
 	c->ops->on_open(c->arg, c, &c->peer);
 }
@@ -468,6 +503,7 @@ static struct net_conn *conn_new(uv_loop_t *loop, struct net_identity *id)
 	c->loop = loop;
 	c->id = net_identity_ref(id);
 	c->refs = 1;
+	c->progress_ms = uv_now(loop);
 	/* cannot fail */
 	(void)uv_timer_init(loop, &c->timer);
 	(void)uv_idle_init(loop, &c->kick);
@@ -523,6 +559,7 @@ static void start_tls(struct net_conn *c)
 	if (!uv_tcp_getpeername(&c->tcp, (struct sockaddr *)&ss, &len))
 		format_addr((struct sockaddr *)&ss, c->peer.addr);
 	c->state = CONN_HANDSHAKE;
+	c->progress_ms = uv_now(c->loop);
 	conn_begin(c);
 }
 
@@ -546,6 +583,7 @@ static void connect_now(struct net_conn *c)
 {
 	const struct sockaddr *sa = (const struct sockaddr *)&c->addrs[c->addr_next++];
 	c->state = CONN_CONNECTING;
+	c->progress_ms = uv_now(c->loop);
 	c->connect.data = c;
 	tcp_init(c);
 	int rc = uv_tcp_connect(&c->connect, &c->tcp, sa, on_connected);
@@ -571,12 +609,14 @@ static void try_next_addr(struct net_conn *c)
 	uv_close((uv_handle_t *)&c->tcp, on_old_tcp_closed);
 }
 
-bool conn_call_older(struct net_conn *c)
+bool conn_call_again(struct net_conn *c)
 {
-	if (c->server || c->state != CONN_HANDSHAKE || c->proved)
+	if (!awaits_preface(c))
 		return false;
+
 	tls_fini(&c->tls);
-	c->older = true;
+	preface_fini(&c->preface);
+	c->attempt = CONN_SECOND_CALL;
 	c->state = CONN_CONNECTING;
 	c->addr_next--;
 	try_next_addr(c);
@@ -689,6 +729,11 @@ void net_patience(struct net_conn *c, unsigned ms)
 	if (!uv_fileno((uv_handle_t *)&c->tcp, &fd))
 		(void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &ms,
 		                 sizeof(ms)); /* on failure a dead peer is only noticed later */
+}
+
+uint64_t net_progress_ms(const struct net_conn *c)
+{
+	return c->progress_ms;
 }
 
 void net_give_up(struct net_conn *c, const struct mesh_err *why)

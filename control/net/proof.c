@@ -31,7 +31,7 @@ struct proof proof_get(struct rd *r)
 	return p;
 }
 
-static bool key_of(const void *cert, size_t n, uint8_t point[ECDSA_BYTES])
+bool proof_key_of(const void *cert, size_t n, uint8_t point[ECDSA_BYTES])
 {
 	struct x509_info info;
 	if (x509_parse(cert, n, &info, NULL))
@@ -45,7 +45,8 @@ static bool is_issued(const struct proof *p, const struct bytes *roots)
 	uint8_t point[ECDSA_BYTES];
 	struct bytes root;
 	for (size_t i = 0; (root = ca_root_at(roots, i)).n; i++)
-		if (key_of(root.p, root.n, point) && ecdsa_verifies(point, p->body.p, p->body.n, p->issuer_signature))
+		if (proof_key_of(root.p, root.n, point) &&
+		    ecdsa_verifies(point, p->body.p, p->body.n, p->issuer_signature))
 			return true;
 	return false;
 }
@@ -54,8 +55,20 @@ int proof_certificate(const struct proof *p, const struct net_identity *id, stru
                       uint8_t point[ECDSA_BYTES], struct mesh_err *err)
 {
 	uint8_t der[ECDSA_DER_MAX];
+	struct x509_info info;
+	struct net_peer node;
 	if (!is_issued(p, net_identity_root(id)))
 		return x509_foreign(p->cluster.s, net_identity_self(id)->cluster.s, err);
+
 	x509_assemble(p->body, (struct x509_span){ der, ecdsa_to_der(p->issuer_signature, der) }, cert);
-	return key_of(cert->data, cert->len, point) ? 0 : mesh_fail(err, MESH_E_TLS, "certificate is malformed");
+	if (x509_parse(cert->data, cert->len, &info, NULL))
+		return mesh_fail(err, MESH_E_TLS, "certificate is malformed");
+
+	/* The root also signs for users, the API and dashboards. */
+	int rc = x509_check_subject(&info, net_identity_self(id)->cluster.s, &node, err);
+	if (rc)
+		return rc;
+
+	ecdsa_from_spki(info.spki.p, info.spki.n, point);
+	return 0;
 }

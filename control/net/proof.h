@@ -23,8 +23,10 @@ void proof_put(struct buf *out, const struct bytes *cert, const uint8_t signatur
 /* Sets r->bad if the bytes are too few. */
 struct proof proof_get(struct rd *r);
 /*
- * Writes the certificate if one of id's roots has signed it; its dates and its subject are not checked. Otherwise
+ * Writes the certificate if one of id's roots has signed it for a node; its dates are not checked. Otherwise
  * MESH_E_TLS. point: the certificate's key.
  */
 int proof_certificate(const struct proof *p, const struct net_identity *id, struct buf *cert,
                       uint8_t point[ECDSA_BYTES], struct mesh_err *err) MESH_MUST_CHECK;
+/* Returns false if the certificate is malformed. */
+bool proof_key_of(const void *cert, size_t n, uint8_t point[ECDSA_BYTES]);

@@ -90,7 +90,7 @@ int tls_offer(struct tls *t, const char *name, struct mesh_err *err)
 int tls_init(struct tls *t, struct net_identity *id, bool server, struct mesh_err *err)
 {
 	int rc = tls_init_ctx(t, net_identity_ctx(id, server), err);
-	return rc || server ? rc : tls_offer(t, TLS_SIGNER_NAME, err);
+	return rc || server ? rc : tls_offer(t, TLS_RESPONDER_NAME, err);
 }
 
 void tls_fini(struct tls *t)

@@ -23,6 +23,8 @@ struct tls {
  * ones and users do not. monitor.h has the reason.
  */
 #define TLS_SIGNER_NAME "signer.mesh.invalid"
+/* With this name a client says that it responds to a challenge (preface.h). */
+#define TLS_RESPONDER_NAME "responder." TLS_SIGNER_NAME
 
 int tls_init(struct tls *t, struct net_identity *id, bool server, struct mesh_err *err) MESH_MUST_CHECK;
 /* Sets the algorithms that meshd uses, and a certificate with its key; cert may be empty. */

@@ -24,6 +24,8 @@ struct tls_process_ops {
 	void (*on_open)(void *arg, int fd, const struct monitor_event *done);
 	/* The process has ended. What it has written can still be read from fd. */
 	void (*on_end)(void *arg, const struct mesh_err *err);
+	/* Only between nodes. The other end signs prefaces, so the process has ended and left the connection to the owner. */
+	void (*on_signer)(void *arg);
 };
 struct tls_process_spec {
 	bool server;

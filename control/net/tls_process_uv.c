@@ -114,6 +114,9 @@ static void on_message(uv_poll_t *h, int status, int events)
 		buf_fini(&ev.cert);
 	} else if (ev.err.code) {
 		end(p, &ev.err);
+	} else if (ev.kind == MONITOR_SIGNER) {
+		stop(p, false, NULL);
+		p->spec.ops->on_signer(p->spec.arg);
 	} else if (ev.kind == MONITOR_SIGN) {
 		answer(p, p->monitor.given, p->monitor.given_n);
 	} else {

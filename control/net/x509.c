@@ -270,7 +270,7 @@ size_t x509_first(const void *p, size_t n)
 	return n && der_next(&r, &t) ? t.all.n : 0;
 }
 
-static int check_subject(const struct x509_info *info, const char *cluster, struct net_peer *out, struct mesh_err *err)
+int x509_check_subject(const struct x509_info *info, const char *cluster, struct net_peer *out, struct mesh_err *err)
 {
 	bool manager = !strcmp(info->ou, "swarm-manager");
 	if (!manager && strcmp(info->ou, "swarm-worker"))
@@ -325,7 +325,7 @@ int x509_check_node(const struct x509_trust *t, const void *der, size_t n, const
 			err, CAUSE_CLOCK, MESH_E_TLS,
 			"certificate is not valid before %s (the clock here says %s); set the clock that is wrong",
 			clock_format(info.not_before, when), clock_format(now_ns / NS_PER_SEC * NS_PER_SEC, now));
-	return check_subject(&info, cluster, out, err);
+	return x509_check_subject(&info, cluster, out, err);
 }
 
 int x509_check_own(const struct x509_trust *t, const void *der, size_t n, struct net_peer *out, struct mesh_err *err)
@@ -336,5 +336,5 @@ int x509_check_own(const struct x509_trust *t, const void *der, size_t n, struct
 		return rc;
 	if (x509_trust_check(t, der, n) == X509_FOREIGN)
 		return mesh_fail(err, MESH_E_TLS, "certificate was not issued by the root beside it");
-	return check_subject(&info, "", out, err);
+	return x509_check_subject(&info, "", out, err);
 }

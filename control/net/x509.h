@@ -55,5 +55,8 @@ int x509_check_node(const struct x509_trust *t, const void *der, size_t n, const
 /* The same for this node's own certificate from disk, which may have expired. */
 int x509_check_own(const struct x509_trust *t, const void *der, size_t n, struct net_peer *out,
                    struct mesh_err *err) MESH_MUST_CHECK;
+/* Checks only that the subject is a node of the cluster. */
+int x509_check_subject(const struct x509_info *info, const char *cluster, struct net_peer *out,
+                       struct mesh_err *err) MESH_MUST_CHECK;
 /* The error for a certificate that no trusted root has signed. theirs: the cluster that it names, which may be any text. */
 int x509_foreign(const char *theirs, const char *cluster, struct mesh_err *err) MESH_MUST_CHECK;

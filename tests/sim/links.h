@@ -38,6 +38,7 @@ struct net_conn { /* one end */
 	struct net_peer peer;
 	char expect[MESH_ID_LEN + 1];
 	enum link_state state;
+	uint64_t progress_ms;            /* a simulated handshake has one step */
 	int64_t last;                    /* when the last frame in order arrives */
 	int64_t unheard, patience;       /* since when something it sent is not acknowledged, 0: all is */
 	struct VEC(struct frame *) held; /* for this end, behind a cut */
@@ -231,6 +232,11 @@ void net_give_up(struct net_conn *c, const struct mesh_err *why)
 	end_soon(c, 0, why);
 }
 
+uint64_t net_progress_ms(const struct net_conn *c)
+{
+	return c->progress_ms;
+}
+
 void net_patience(struct net_conn *c, unsigned ms)
 {
 	c->patience = (int64_t)ms * MS;
@@ -317,6 +323,7 @@ int net_connect(uv_loop_t *loop, struct net_identity *id, const char *host, uint
 	struct net_conn *c = *out = conn_new(process_of(loop), ops, arg);
 	unsigned last = 0;
 	(void)id, (void)err;
+	c->progress_ms = uv_now(loop);
 	snprintf(c->expect, sizeof(c->expect), "%s", expect ? expect : "");
 	CHECK(sscanf(host, "10.0.0.%u", &last) == 1 && last && last <= HOSTS_MAX, "a connection to %s", host);
 	later(links.host[last - 1], latency(), called, c, last - 1 + (port == DP_NODE_PORT ? HOSTS_MAX : 0));

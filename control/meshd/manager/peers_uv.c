@@ -9,7 +9,7 @@
 #include "control/meshd/node/address.h"
 
 #define TICK_MS 100
-#define OPEN_MS 1000 /* to connect and get a hello, before the next attempt */
+#define OPEN_MS 1000 /* for each round trip up to the hello, before the next attempt */
 #define AGAIN_MS 250 /* most attempts have only so long: a link that heals is found soon */
 #define DEAD_MS 2000 /* without a TCP acknowledgement, before the connection ends */
 #define RETRY_MAX_MS 1000
@@ -197,7 +197,7 @@ static void on_tick(uv_timer_t *t)
 		struct peer *p = ps->v.data[i];
 		if (!p->conn && now >= p->next_try)
 			try_connect(p);
-		else if (p->conn && !p->answers && p->began && now - p->began > patience(p)) {
+		else if (p->conn && !p->answers && p->began && now - net_progress_ms(p->conn) > patience(p)) {
 			p->began = 0; /* close only once */
 			give_up(p);
 		}

@@ -23,7 +23,7 @@
 #define RETRY_MAX_MS 2000
 #define RETRY_SEVERAL_MS 400 /* instead of RETRY_MAX_MS, when there are other managers to try */
 #define DISCOVER_AFTER 6     /* attempts; then other nodes are asked who the managers are */
-#define OPEN_MS 1500         /* with several managers: time for one to answer before the next is tried */
+#define OPEN_MS 1500         /* with several managers: time for each answer of one, before the next is tried */
 #define SILENT_BEATS 4
 #define SILENT_BEATS_ALONE 10 /* with one manager: a new connection is sooner than TCP's next retransmission */
 #define LEADERLESS_MS 5000    /* longer than an election, or a restart of the only manager's daemon */
@@ -454,6 +454,15 @@ static void give_up(struct session *s, const char *why)
 	net_give_up(s->conn, &err);
 }
 
+static void check_progress(struct session *s)
+{
+	uint64_t silent_ms = uv_now(s->m->loop) - net_progress_ms(s->conn);
+	if (silent_ms < OPEN_MS)
+		uv_timer_start(&s->retry, on_timer, OPEN_MS - silent_ms, 0);
+	else
+		give_up(s, "no answer; there are other managers");
+}
+
 static void add_probed(struct wire_status *st, const char *node, enum dp_answer is)
 {
 	strs_add(is == DP_ANSWER_COMES ? &st->reached : &st->unreached, node);
@@ -477,7 +486,7 @@ static void on_timer(uv_timer_t *t)
 	if (t == &s->retry && !s->conn)
 		try_connect(s);
 	else if (t == &s->retry && !s->welcomed)
-		give_up(s, "no answer; there are other managers");
+		check_progress(s);
 	else if (t == &s->beat && s->m->st.managers.n > 1 && uv_now(t->loop) - s->heard > SILENT_BEATS * s->beat_ms)
 		give_up(s, "the manager is silent; there are others");
 	else if (t == &s->beat && s->unanswered >= SILENT_BEATS_ALONE)

@@ -12,6 +12,7 @@
 #include "base/os/confined.h"
 #include "control/net/confined/device.h"
 #include "control/net/crypto.h"
+#include "control/net/preface.h"
 #include "control/net/tls.h"
 #include "control/net/tls_process.h"
 #include "control/net/tls_relay.h"
@@ -143,6 +144,25 @@ static void linger(struct tls *t)
 		buf_clear(&t->in);
 }
 
+/* Sends a node's ClientHello. If the server answers with an invitation, the daemon goes on instead of this process. */
+static void call_node(struct tls *t)
+{
+	struct mesh_err err = { 0 };
+	if (tls_handshake(t, &err) < 0)
+		end(&err);
+
+	int rc = send_all(&t->out);
+	while (!rc && t->in.len < PREFACE_HEAD_BYTES)
+		rc = receive_some(&t->in, -1);
+	if (rc)
+		end_by(rc, false);
+
+	if (!memcmp(t->in.data, PREFACE_INVITATION, PREFACE_HEAD_BYTES)) {
+		device_call(MONITOR_SIGNER, &(struct buf){ 0 }, NULL, 0);
+		_exit(0);
+	}
+}
+
 static void shake_hands(struct tls *t)
 {
 	struct mesh_err err = { 0 };
@@ -196,6 +216,8 @@ static _Noreturn void run(void)
 		end(&err);
 	confine(&confinement);
 
+	if (!first.setup.server && n)
+		call_node(&tls);
 	shake_hands(&tls);
 	report_peer(&device);
 	/* A loop that is made after the confinement does without io_uring. */

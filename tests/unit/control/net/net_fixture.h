@@ -98,3 +98,10 @@ static inline void run_until(uv_loop_t *loop, bool (*cond)(void *arg), void *arg
 	while (!closed)
 		uv_run(loop, UV_RUN_NOWAIT);
 }
+
+/* Ends the loop. The result is not 0 if a handle is left. */
+static inline int loop_finish(uv_loop_t *loop)
+{
+	uv_run(loop, UV_RUN_DEFAULT);
+	return uv_loop_close(loop);
+}

@@ -50,7 +50,8 @@ static struct buf wrapped(struct preface *p, const struct net_identity *id)
 {
 	struct buf b = { 0 };
 	buf_puts(&b, "flight");
-	assert_int_equal(preface_wrap(p, id, PREFACE_FLIGHT, &b, &err), 0);
+	assert_int_equal(preface_wrap(p, id, &b, &err), 0);
+	bytes_set(&p->key, NULL, 0); /* no response follows */
 	return b;
 }
 
@@ -213,8 +214,14 @@ static void no_signature_serves_between_two_signers(void **state)
 
 	begin(true, false);
 	assert_int_equal(tell(MONITOR_SIGN, both.data, both.len), 0);
+	assert_int_equal(ev.kind, MONITOR_SIGNER);
+	assert_int_equal(m.given_n, 0);
+
+	begin(true, true);
+	assert_int_equal(tell(MONITOR_SIGN, both.data, both.len), 0);
 	assert_int_equal(ev.err.code, MESH_E_TLS);
 	assert_int_equal(m.given_n, 0);
+	assert_int_equal(tell(MONITOR_SIGNER, NULL, 0), MESH_E_PROTOCOL);
 
 	begin_as_server(false);
 	buf_put(&both, m.given, m.given_n);

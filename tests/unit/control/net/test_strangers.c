@@ -1,10 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Connections that have a confined process: with nodes of an earlier release, and with crowds of strangers. */
-#include "tests/unit/control/net/net_fixture.h"
+#include "tests/unit/control/net/two_ends.h"
 
-#include <arpa/inet.h>
 #include <signal.h>
-#include <sys/socket.h>
 
 #include "base/os/confined.h"
 #include "control/net/crypto.h"
@@ -14,82 +12,7 @@
 #define BULK_BYTES (3u << 20)
 #define PROCESSES_MAX 32
 
-static uv_loop_t loop;
-static struct cluster blue;
-static struct net_identity *manager, *worker;
 static unsigned lost;
-
-struct end {
-	struct net_conn *c;
-	struct net_peer peer;
-	struct mesh_err err;
-	bool open, closed;
-	size_t got;
-};
-static struct end client, server;
-
-static void on_open(void *arg, struct net_conn *c, const struct net_peer *peer)
-{
-	struct end *e = arg;
-	e->c = c;
-	e->peer = *peer;
-	e->open = true;
-}
-
-static void on_frame(void *arg, struct net_conn *c, uint16_t type, uint32_t stream, const uint8_t *p, size_t n)
-{
-	(void)c, (void)type, (void)stream, (void)p;
-	((struct end *)arg)->got += n;
-}
-
-static void on_close(void *arg, struct net_conn *c, const struct mesh_err *err)
-{
-	struct end *e = arg;
-	(void)c;
-	e->closed = true;
-	e->err = *err;
-}
-
-static const struct net_conn_ops ops = { on_open, on_frame, NULL, on_close };
-
-static int on_accept(void *arg, const struct net_peer *peer, const struct net_conn_ops **o, void **conn_arg)
-{
-	(void)arg, (void)peer;
-	*o = &ops;
-	*conn_arg = &server;
-	return 0;
-}
-
-static void on_refused(void *arg, const struct net_peer *peer, const struct mesh_err *err)
-{
-	(void)arg, (void)peer, (void)err;
-}
-
-static bool is_set(void *arg)
-{
-	return __atomic_load_n((bool *)arg, __ATOMIC_ACQUIRE);
-}
-
-static struct net_listener *listener(void)
-{
-	struct net_listener *l;
-	assert_int_equal(net_listen(&loop, manager, "127.0.0.1:0", on_accept, NULL, &l, NULL), 0);
-	net_listener_on_refused(l, on_refused);
-	return l;
-}
-
-static struct sockaddr_in loopback(uint16_t port)
-{
-	return (struct sockaddr_in){ AF_INET, htons(port), { htonl(INADDR_LOOPBACK) } };
-}
-
-static int dial(uint16_t port)
-{
-	struct sockaddr_in to = loopback(port);
-	int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-	assert_int_equal(connect(fd, (struct sockaddr *)&to, sizeof(to)), 0);
-	return fd;
-}
 
 /* Returns their number, and the last one in *pid. */
 static unsigned children(pid_t *pid)
@@ -175,45 +98,25 @@ static void an_older_node_calls(void **state)
 
 static void an_older_node_is_called(void **state)
 {
-	struct sockaddr_in at = loopback(0);
-	CLEAN_CLOSE int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	uint16_t port;
+	CLEAN_CLOSE int fd = listen_plainly(&port);
 	struct older o = { .fd = fd, .server = true, .id = manager };
 	(void)state;
-	assert_false(bind(fd, (struct sockaddr *)&at, sizeof(at)) || listen(fd, 2) ||
-	             getsockname(fd, (struct sockaddr *)&at, &(socklen_t){ sizeof(at) }));
-	assert_int_equal(net_connect(&loop, worker, "127.0.0.1", ntohs(at.sin_port), NET_EXPECT_MANAGER, &ops, &client,
-	                             &client.c, NULL),
-	                 0);
+	call(worker, port);
 	hear_all(&o, &client);
 	assert_int_equal(o.refused, 1);
 }
 
 /* ---- strangers ---- */
 
-static void connect_as(struct net_identity *id, struct net_listener *l)
-{
-	client = server = (struct end){ 0 };
-	assert_int_equal(
-		net_connect(&loop, id, "127.0.0.1", net_listener_port(l), NULL, &ops, &client, &client.c, NULL), 0);
-	run_until(&loop, is_set, &client.open);
-	run_until(&loop, is_set, &server.open);
-}
-
-static void wait_for_both_ends(void)
-{
-	run_until(&loop, is_set, &client.closed);
-	run_until(&loop, is_set, &server.closed);
-}
-
 static void nodes_need_no_process(void **state)
 {
 	struct net_listener *l = listener();
 	pid_t pid;
 	(void)state;
-	connect_as(worker, l);
+	connect_as(worker, net_listener_port(l));
 	assert_int_equal(children(&pid), 0);
-	net_close(client.c, NULL);
-	wait_for_both_ends();
+	close_both_ends();
 	net_listener_close(l, NULL, NULL);
 }
 
@@ -234,9 +137,8 @@ static void a_crowd_keeps_nobody_out(void **state)
 	}
 	struct net_identity *const comers[] = { worker, nobody };
 	for (size_t i = 0; i < ARRAY_SIZE(comers); i++) {
-		connect_as(comers[i], l);
-		net_close(client.c, NULL);
-		wait_for_both_ends();
+		connect_as(comers[i], net_listener_port(l));
+		close_both_ends();
 	}
 	net_listener_close(l, NULL, NULL);
 	assert_int_equal(children(&pid), 0);
@@ -280,11 +182,6 @@ static void a_process_that_dies_is_reported(void **state)
 	net_listener_close(l, NULL, NULL);
 }
 
-static void on_tick(uv_timer_t *t)
-{
-	(void)t; /* wakes the loop, so that run_until looks at its condition */
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -294,17 +191,8 @@ int main(void)
 		cmocka_unit_test(a_crowd_keeps_nobody_out),
 		cmocka_unit_test(a_process_that_dies_is_reported),
 	};
-	uv_timer_t tick;
-	tls_process_enter();
+	ends_init();
 	confined_on_lost(on_lost, NULL);
-	cluster_make(&blue, 1);
-	manager = node_of(&blue, true);
-	worker = node_of(&blue, false);
-	uv_loop_init(&loop);
-	uv_timer_init(&loop, &tick);
-	uv_timer_start(&tick, on_tick, 10, 10);
 	int rc = cmocka_run_group_tests(tests, NULL, NULL);
-	uv_close((uv_handle_t *)&tick, NULL);
-	uv_run(&loop, UV_RUN_DEFAULT);
-	return rc | uv_loop_close(&loop);
+	return rc | ends_fini();
 }
