@@ -206,7 +206,7 @@ $(B)/before/packaged: $(call obj,control/meshd/main.c) $(B)/before/level.o $(N)/
 
 # Programs whose confined processes try to get out.
 ESCAPE := $(addprefix $(B)/escape/,meshd mesh-shim mesh-registry)
-ESCAPE_LINK = $(CC) $(FAST_LINK) -s -Wl,--wrap=confine,--wrap=closefrom -o $@ $(filter %.o,$^)
+ESCAPE_LINK = $(CC) $(FAST_LINK) -s -Wl,--wrap=confine,--wrap=confine_fork,--wrap=closefrom -o $@ $(filter %.o,$^)
 $(ESCAPE): $(call obj,tests/support/escape.c) $(LIBS) | $(B)/escape
 $(B)/escape:
 	@mkdir -p $@

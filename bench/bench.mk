@@ -154,3 +154,9 @@ bench-builds: deps bench-peers ## DNS, writes, an image between nodes and memory
 	$(THEN) run-bench-builds
 run-bench-builds: all images $(B)/bench/writes
 	$(Q)MESH_BUILD=$(B) /usr/bin/python3 -B bench/builds.py
+
+.PHONY: bench-tls
+bench-tls: deps ## CPU and memory of connections to the API over TLS, and a burst, beside another build (OTHER=path/to/build ROUNDS=5)
+	$(THEN) run-bench-tls
+run-bench-tls: all
+	$(Q)MESH_BUILD=$(B) /usr/bin/python3 -B bench/tls.py

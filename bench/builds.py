@@ -92,21 +92,21 @@ def three_managers(build: str) -> dict[str, float]:
         return {"image_mb_s": rate, "writes": written["writes"] / written["seconds"]}
 
 
-def main() -> None:
+def compare(benchmark: str, titles: dict[str, str], measure: Callable[[str], dict[str, float]]) -> None:
     builds = {"this": os.path.realpath(BUILD), "other": OTHER}
     runs: dict[str, dict[str, list[float]]] = {name: defaultdict(list) for name in builds}
     for round_ in range(ROUNDS):
         for name in sorted(builds, reverse=bool(round_ % 2)):
-            figures = {**one_node(builds[name]), **three_managers(builds[name])}
+            figures = measure(builds[name])
             print(f"round {round_ + 1}, {name}: {json.dumps({k: round(v, 2) for k, v in figures.items()})}", flush=True)
             for key, figure in figures.items():
                 runs[name][key].append(figure)
-    rows: list[dict[str, Any]] = [{"what": key, **{name: statistics.median(runs[name][key]) for name in builds}} for key in ROWS]
+    rows: list[dict[str, Any]] = [{"what": key, **{name: statistics.median(runs[name][key]) for name in builds}} for key in titles]
     print()
-    table([[ROWS[r["what"]], f"{r['this']:.1f}", f"{r['other']:.1f}", f"{r['this'] / r['other']:.2f}"] for r in rows],
+    table([[titles[r["what"]], f"{r['this']:.1f}", f"{r['other']:.1f}", f"{r['this'] / r['other']:.2f}"] for r in rows],
           ["", "this build", "the other", "ratio"])
-    write_json("bench-builds", {"machine": machine(), "rows": rows, "runs": runs})
+    write_json(benchmark, {"machine": machine(), "rows": rows, "runs": runs})
 
 
 if __name__ == "__main__":
-    main()
+    compare("bench-builds", ROWS, lambda build: {**one_node(build), **three_managers(build)})

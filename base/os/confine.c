@@ -5,6 +5,8 @@
 #include <fcntl.h>
 #include <grp.h>
 #include <linux/capability.h>
+#include <linux/filter.h>
+#include <linux/seccomp.h>
 #include <malloc.h>
 #include <sched.h>
 #include <seccomp.h>
@@ -14,12 +16,16 @@
 #include <sys/mman.h>
 #include <sys/mount.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/sysmacros.h>
 
 #include "base/core/mem.h"
+#include "base/os/channel.h"
+
+#define FORK_FLAGS (CLONE_PARENT | SIGCHLD)
 
 static const char common_calls[] =
 	"read readv write writev close poll ppoll recvfrom recvmsg sendto sendmsg "
@@ -127,6 +133,16 @@ static int allow_threads(scmp_filter_ctx filter)
 	return rc ? rc : allow(filter, "set_robust_list rseq sched_getaffinity");
 }
 
+static const struct confine_only fork_calls[] = {
+	{ "clone", 0, FORK_FLAGS },
+	{ "dup3", 1, CHANNEL_FD },
+	{ "prctl", 0, PR_SET_NAME },
+	{ "prctl", 0, PR_SET_PDEATHSIG },
+	{ "seccomp", 0, SECCOMP_SET_MODE_FILTER },
+	{ 0 },
+};
+static bool has_filter;
+
 /* With ENOSYS, the C library tries the older form of a call. */
 static bool limit_calls(const struct confine *c)
 {
@@ -152,6 +168,8 @@ static bool limit_calls(const struct confine *c)
 		rc = allow_only(filter, c->only);
 	if (!rc && c->threads)
 		rc = allow_threads(filter);
+	if (!rc && c->forks)
+		rc = allow_only(filter, fork_calls);
 	/* Before Linux 5.16, a filter would also turn on a defence against Spectre that slows the whole process. */
 	if (!rc)
 		(void)seccomp_attr_set(filter, SCMP_FLTATR_CTL_SSB, 1); /* Linux 4.16 does not know it */
@@ -159,6 +177,7 @@ static bool limit_calls(const struct confine *c)
 		rc = seccomp_load(filter);
 	seccomp_release(filter);
 	malloc_trim(0); /* frees the pages in which the filter was made */
+	has_filter = !rc;
 	errno = -rc;
 	return !rc;
 }
@@ -172,11 +191,24 @@ void confine_open_reports(void)
 		(void)__sanitizer_get_report_path();
 }
 
+/* This limit does not apply to root. In a container it may only be raised as far as the hard one. */
+static void lift_process_limit(void)
+{
+	struct rlimit limit = { RLIM_INFINITY, RLIM_INFINITY };
+	if (!setrlimit(RLIMIT_NPROC, &limit) || getrlimit(RLIMIT_NPROC, &limit))
+		return;
+
+	limit.rlim_cur = limit.rlim_max;
+	(void)setrlimit(RLIMIT_NPROC, &limit); /* a fork that fails is reported */
+}
+
 unsigned confine(const struct confine *c)
 {
 	pid_t parent = getppid();
 	confine_open_reports();
 	(void)prctl(PR_SET_NAME, c->name, 0, 0, 0); /* it fails only for a bad address */
+	if (c->forks)
+		lift_process_limit();
 	unsigned out =
 		left_out(c->has_root || enter_empty_root(c->random), CONFINE_FOLDER, "change its root directory");
 	out |= left_out(bound_caps(c->caps), CONFINE_CAPS, "give up capabilities");
@@ -189,4 +221,37 @@ unsigned confine(const struct confine *c)
 	if (!c->outlives && (prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0) || getppid() != parent))
 		_exit(CONFINE_FAILED);
 	return out | left_out(c->any_call || limit_calls(c), CONFINE_CALLS, "limit its system calls");
+}
+
+#define DENY(call)                                                                                                     \
+	BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, call, 0, 1), BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | ENOSYS)
+
+/* The first filter checks the architecture. Its rule for tgkill names the original's pid, so a copy loses that call too. */
+static bool deny_fork_calls(void)
+{
+	struct sock_filter rules[] = {
+		BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
+		DENY(SYS_clone),
+		DENY(SYS_dup3),
+		DENY(SYS_prctl),
+		DENY(SYS_seccomp),
+		DENY(SYS_tgkill),
+		BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
+	};
+	const struct sock_fprog filter = { ARRAY_SIZE(rules), rules };
+	return !syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, SECCOMP_FILTER_FLAG_SPEC_ALLOW, &filter);
+}
+
+pid_t confine_fork(const char *name, int channel)
+{
+	pid_t pid = (pid_t)syscall(SYS_clone, FORK_FLAGS, 0, 0, 0, 0);
+	if (pid)
+		return pid < 0 ? -errno : pid;
+
+	(void)prctl(PR_SET_NAME, name, 0, 0, 0); /* it fails only for a bad address */
+	if (dup3(channel, CHANNEL_FD, 0) < 0 || close(channel) || prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0))
+		_exit(CONFINE_FAILED);
+	if (has_filter && !deny_fork_calls())
+		_exit(CONFINE_FAILED);
+	return 0;
 }

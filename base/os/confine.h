@@ -51,11 +51,17 @@ struct confine {
 	const char *calls;
 	const struct confine_only *only; /* more calls; may be NULL. A row of zeros ends them */
 	bool threads;                    /* it may start threads, but no processes */
+	bool forks;                      /* it may call confine_fork */
 	bool any_call;                   /* it starts programs of others, which would inherit a list */
 };
 
 enum confine_step { CONFINE_USER = 1, CONFINE_CAPS = 2, CONFINE_FOLDER = 4, CONFINE_CALLS = 8 };
 /* Returns the steps that were left out. */
 unsigned confine(const struct confine *c);
+/*
+ * Makes a copy of a confined process, as a child of its parent. The copy has channel as CHANNEL_FD, and cannot fork.
+ * Returns its pid, 0 in the copy, or -errno.
+ */
+pid_t confine_fork(const char *name, int channel);
 /* A process that changes its root itself calls this before, so that a sanitizer can still write its reports. */
 void confine_open_reports(void);

@@ -44,7 +44,7 @@ struct net_conn {
 	uv_pipe_t pipe;      /* to the confined process */
 	uv_stream_t *stream; /* tcp or pipe */
 	uv_timer_t timer;
-	uv_idle_t kick; /* calls advance and flush on the next turn of the loop */
+	uv_idle_t kick; /* calls read_frames and flush on the next turn of the loop */
 	uv_getaddrinfo_t gai;
 	uv_connect_t connect;
 	uv_write_t write;

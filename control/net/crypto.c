@@ -147,17 +147,27 @@ void ecdsa_from_der(const uint8_t *der, size_t n, uint8_t signature[ECDSA_BYTES]
 	memcpy(signature + ECDSA_BYTES - sn, s, sn);
 }
 
+bool crypto_public_point(ecc_key *key, uint8_t point[ECDSA_BYTES])
+{
+	uint8_t x963[1 + ECDSA_BYTES];
+	word32 len = sizeof(x963);
+	if (wc_ecc_get_curve_id(key->idx) != ECC_SECP256R1 || wc_ecc_export_x963(key, x963, &len) ||
+	    len != sizeof(x963))
+		return false;
+
+	memcpy(point, x963 + 1, ECDSA_BYTES);
+	return true;
+}
+
 void ecdsa_from_spki(const uint8_t *spki, size_t n, uint8_t point[ECDSA_BYTES])
 {
 	ecc_key key;
-	uint8_t x963[1 + ECDSA_BYTES];
-	word32 len = sizeof(x963);
 	crypto_init();
 	memset(point, 0, ECDSA_BYTES);
 	if (wc_ecc_init(&key))
 		return;
-	if (!crypto_public_load(&key, spki, n, NULL) && !wc_ecc_export_x963(&key, x963, &len) && len == sizeof(x963))
-		memcpy(point, x963 + 1, ECDSA_BYTES);
+	if (!crypto_public_load(&key, spki, n, NULL))
+		(void)crypto_public_point(&key, point); /* it stays zero */
 	wc_ecc_free(&key);
 }
 

@@ -13,6 +13,7 @@
 
 #include "base/core/err.h"
 #include "base/core/schema.h"
+#include "control/net/ecdsa.h"
 
 /* Initialises wolfSSL; may be called again. */
 void crypto_init(void);
@@ -36,6 +37,8 @@ void crypto_key_fini(struct crypto_key *k);
 bool crypto_key_matches(struct crypto_key *k, const uint8_t *spki, size_t n);
 /* Also P-256 only. */
 int crypto_public_load(ecc_key *key, const uint8_t *spki, size_t n, struct mesh_err *err) MESH_MUST_CHECK;
+/* Returns false if the key is not of the curve P-256. */
+bool crypto_public_point(ecc_key *key, uint8_t point[ECDSA_BYTES]);
 
 /* Validity as DER UTCTime or GeneralizedTime (after 2049), whole seconds. */
 void crypto_set_dates(Cert *c, int64_t not_before, int64_t not_after);

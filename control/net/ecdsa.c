@@ -22,16 +22,22 @@ void ecdsa_digest(const void *p, size_t n, uint8_t out[ECDSA_DIGEST_BYTES])
 bool ecdsa_verifies(const uint8_t point[ECDSA_BYTES], const void *p, size_t n, const uint8_t signature[ECDSA_BYTES])
 {
 	uint8_t digest[ECDSA_DIGEST_BYTES];
+	ecdsa_digest(p, n, digest);
+	return ecdsa_verifies_digest(point, digest, signature);
+}
+
+bool ecdsa_verifies_digest(const uint8_t point[ECDSA_BYTES], const uint8_t digest[ECDSA_DIGEST_BYTES],
+                           const uint8_t signature[ECDSA_BYTES])
+{
 	struct dsa_signature s;
 	struct ecc_point key;
 	mpz_t x, y;
-	ecdsa_digest(p, n, digest);
 	nettle_mpz_init_set_str_256_u(x, HALF, point);
 	nettle_mpz_init_set_str_256_u(y, HALF, point + HALF);
 	nettle_mpz_init_set_str_256_u(s.r, HALF, signature);
 	nettle_mpz_init_set_str_256_u(s.s, HALF, signature + HALF);
 	ecc_point_init(&key, nettle_get_secp_256r1());
-	bool good = ecc_point_set(&key, x, y) && ecdsa_verify(&key, sizeof(digest), digest, &s);
+	bool good = ecc_point_set(&key, x, y) && ecdsa_verify(&key, ECDSA_DIGEST_BYTES, digest, &s);
 	ecc_point_clear(&key);
 	dsa_signature_clear(&s);
 	mpz_clears(x, y, NULL);

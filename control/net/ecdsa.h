@@ -15,6 +15,8 @@
 
 void ecdsa_digest(const void *p, size_t n, uint8_t out[ECDSA_DIGEST_BYTES]);
 bool ecdsa_verifies(const uint8_t point[ECDSA_BYTES], const void *p, size_t n, const uint8_t signature[ECDSA_BYTES]);
+bool ecdsa_verifies_digest(const uint8_t point[ECDSA_BYTES], const uint8_t digest[ECDSA_DIGEST_BYTES],
+                           const uint8_t signature[ECDSA_BYTES]);
 /* key: SEC1. No two signatures are the same. */
 int ecdsa_sign_bytes(const struct bytes *key, const void *p, size_t n, uint8_t signature[ECDSA_BYTES],
                      struct mesh_err *err) MESH_MUST_CHECK;

@@ -146,6 +146,13 @@ static void on_signer(void *arg)
 	c->attempt = CONN_INVITED;
 	c->progress_ms = uv_now(c->loop);
 
+	/* A process that was taken over may have made the socket block. */
+	int rc = uv_stream_set_blocking(c->stream, false);
+	if (rc) {
+		conn_lost_uv(c, rc);
+		return;
+	}
+
 	if (c->server)
 		buf_put(&c->tls.out, PREFACE_INVITATION, PREFACE_HEAD_BYTES);
 	begin_here(c);

@@ -6,6 +6,7 @@
 #include "base/core/map.h"
 #include "control/net/ca.h"
 #include "control/net/conn_uv.h"
+#include "control/net/pace.h"
 
 #define BACKLOG 128
 /* Limit of handshakes in progress. */
@@ -96,19 +97,30 @@ static void make_room(struct net_listener *l)
 		conn_abort(oldest);
 }
 
-static void on_connection(uv_stream_t *s, int status)
+static void accept_one(void *arg)
 {
-	struct net_listener *l = s->data;
+	struct net_listener *l = arg;
 	struct net_conn *c;
-	if (status || l->closing)
-		return;
-	int rc = conn_accept(l->loop, s, l->id, l, &owner_ops, &c);
+	int rc = conn_accept(l->loop, (uv_stream_t *)&l->tcp, l->id, l, &owner_ops, &c);
 	if (rc) {
 		log_debug("accept failed error=%s", uv_strerror(rc));
 		return;
 	}
 	vec_push(&l->pending, c);
 	make_room(l);
+}
+
+/* libuv reports no further connection until this one is accepted. */
+static void on_connection(uv_stream_t *s, int status)
+{
+	struct net_listener *l = s->data;
+	if (status || l->closing)
+		return;
+
+	if (pace_is_behind())
+		pace_add(l->loop, accept_one, l);
+	else
+		accept_one(l);
 }
 
 static void on_listener_closed(uv_handle_t *h)
@@ -176,6 +188,7 @@ void net_listener_close(struct net_listener *l, void (*cb)(void *arg), void *arg
 	if (l->closing)
 		return;
 	l->closing = true;
+	pace_cancel(l);
 	l->close_cb = cb;
 	l->close_arg = arg;
 	for (size_t i = 0; i < l->pending.len; i++)

@@ -13,6 +13,7 @@
 #include "base/core/mem.h"
 #include "control/loop/handle_uv.h"
 #include "control/net/conn_uv.h"
+#include "control/net/pace.h"
 
 #define CONNECT_MS 10000
 #define DRAIN_MS 5000
@@ -30,7 +31,7 @@
 #define CIPHER_MAX_BYTES (256u << 10)
 #define RECORD_BYTES (16u << 10)
 
-static void advance(struct net_conn *c);
+static void read_frames(struct net_conn *c);
 static void flush(struct net_conn *c);
 static void try_next_addr(struct net_conn *c);
 
@@ -76,6 +77,7 @@ static void destroy(struct net_conn *c)
 	if (c->state == CONN_CLOSED)
 		return;
 	c->state = CONN_CLOSED;
+	pace_cancel(c);
 	if (c->gai.data)
 		(void)uv_cancel((uv_req_t *)&c->gai); /* if it runs already, its callback still comes */
 	tls_process_close(TAKE(c->process));
@@ -139,7 +141,7 @@ static void on_kick(uv_idle_t *h)
 {
 	struct net_conn *c = h->data;
 	uv_idle_stop(h);
-	advance(c);
+	read_frames(c);
 	flush(c);
 }
 
@@ -344,6 +346,16 @@ bool net_send(struct net_conn *c, uint16_t type, uint32_t stream, const void *p,
 
 /* ---- reading ----------------------------------------------------------------------------------- */
 
+static void on_handshake_turn(void *arg)
+{
+	struct net_conn *c = arg;
+	conn_read(c);
+	if (c->state == CONN_HANDSHAKE)
+		conn_shake_hands(c);
+	read_frames(c);
+	flush(c);
+}
+
 static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
 {
 	struct net_conn *c = s->data;
@@ -358,7 +370,12 @@ static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
 	if (c->state == CONN_DRAINING)
 		return;
 	buf_put(&c->tls.in, b->base, (size_t)n);
-	advance(c);
+	if (c->state == CONN_HANDSHAKE) {
+		(void)uv_read_stop(s); /* so the end of the connection does not overtake a refusal */
+		pace_add(c->loop, on_handshake_turn, c);
+		return;
+	}
+	read_frames(c);
 	flush(c);
 }
 
@@ -459,13 +476,6 @@ static void read_frames(struct net_conn *c)
 		else
 			frame_rd_commit(&c->frames, (size_t)rc);
 	}
-}
-
-static void advance(struct net_conn *c)
-{
-	if (c->state == CONN_HANDSHAKE)
-		conn_shake_hands(c);
-	read_frames(c);
 }
 
 void net_pause(struct net_conn *c)

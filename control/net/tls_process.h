@@ -2,8 +2,8 @@
 /*
  * Role:   gives a connection whose other end has proved nothing to a confined process of its own, mesh-tls, and gets the
  *         plain bytes from it. monitor.h says what the daemon believes of that process. Internal to control/net.
- * Limits: 32 processes may have an other end without a certificate. More connections wait, and take the place of the
- *         oldest once that has had 2 s. A client that has sent nothing has no process.
+ * Limits: TLS_STRANGERS_MAX processes may have a client that has shown no certificate. More clients wait in their order.
+ *         A client that has sent nothing has no process.
  * Loop:   no function calls back before it returns. The owner limits the time of the handshake.
  */
 #pragma once
@@ -12,9 +12,7 @@
 
 #include "control/net/monitor.h"
 
-#define TLS_PROCESS_NAME "mesh-tls"
-#define TLS_PROCESS_FD_OUTSIDE 4
-#define TLS_PROCESS_FD_INSIDE 5
+#define TLS_STRANGERS_MAX 256
 
 struct tls_process;
 struct tls_process_ops {

@@ -7,84 +7,100 @@
 
 #include "base/core/map.h"
 #include "base/core/mem.h"
-#include "base/os/confined.h"
+#include "base/os/log.h"
 #include "control/net/ca.h"
-
-#define STRANGERS_MAX 32 /* each takes 3 MB */
-#define TURN_MS 2000
-#define LOOK_MS 50
+#include "control/net/fork_server.h"
+#include "control/net/pace.h"
 
 struct tls_process {
 	struct tls_process_spec spec;
 	struct bytes cert;
 	struct monitor monitor;
 	struct confined child;
-	int outside, inside;
+	uv_loop_t *loop;
+	int outside, inside;       /* the first until the process has it */
 	uv_poll_t client, channel; /* the first until the client speaks */
-	uv_timer_t turn;
-	unsigned handles;
+	unsigned refs;             /* the owner and the open handles */
 	bool polls_channel;
-	uint64_t started_ms;
+	bool stranger; /* it counts towards the limit */
 };
 
-/* Oldest first. A process has one loop. */
-static struct VEC(struct tls_process *) strangers, waiting;
+/* A process has one loop. */
+static struct VEC(struct tls_process *) waiting;
+static unsigned strangers;
 
-static void leave_queues(struct tls_process *p)
+static void on_forked(void *arg, int code, const struct confined *process, int inside);
+
+static void admit_waiting(void)
 {
-	vec_remove_item(&strangers, p);
-	vec_remove_item(&waiting, p);
-	if (!strangers.len)
-		vec_fini(&strangers);
+	while (waiting.len && strangers < TLS_STRANGERS_MAX) {
+		struct tls_process *p = waiting.data[0];
+		vec_remove(&waiting, 0);
+		p->stranger = true;
+		strangers++;
+		fork_server_request(p->loop, p->outside, on_forked, p);
+	}
 	if (!waiting.len)
 		vec_fini(&waiting);
 }
 
-static void on_turn(uv_timer_t *t);
-
-static void call_next(void)
-{
-	if (waiting.len)
-		(void)uv_timer_start(&waiting.data[0]->turn, on_turn, 0, 0);
-}
-
 void tls_process_keep(struct tls_process *p)
 {
-	leave_queues(p);
-	call_next();
+	if (p->stranger)
+		strangers--;
+	p->stranger = false;
+	admit_waiting();
+}
+
+static void release(struct tls_process *p)
+{
+	if (!--p->refs)
+		free(p);
 }
 
 static void on_closed(uv_handle_t *h)
 {
-	struct tls_process *p = h->data;
-	if (!--p->handles)
-		free(p);
+	release(h->data);
 }
 
-/* fault: see confined_lost. lost: the process has not said that it ends. */
-static void stop(struct tls_process *p, bool lost, const char *fault)
+static void close_outside(struct tls_process *p)
 {
-	(void)uv_timer_stop(&p->turn);
-	(void)uv_poll_stop(&p->client);
+	if (p->outside < 0)
+		return;
+	uv_close((uv_handle_t *)&p->client, on_closed);
+	close(TAKE_FD(p->outside));
+}
+
+static void close_channel_poll(struct tls_process *p)
+{
 	if (p->polls_channel)
 		uv_close((uv_handle_t *)&p->channel, on_closed);
 	p->polls_channel = false;
-	if (lost)
-		(void)confined_lost(&p->child, fault); /* the next connection gets another process */
-	else
-		confined_stop(&p->child);
+}
+
+static void stop(struct tls_process *p)
+{
+	vec_remove_item(&waiting, p);
+	fork_server_cancel(p);
+	pace_cancel(p);
+
+	close_outside(p);
+	close_channel_poll(p);
+	fork_server_kill(p->loop, &p->child);
 	tls_process_keep(p);
 }
 
 static void end(struct tls_process *p, const struct mesh_err *why)
 {
-	stop(p, false, NULL);
+	stop(p);
 	p->spec.ops->on_end(p->spec.arg, why);
 }
 
+/* fault: see confined_lost. */
 static void lose(struct tls_process *p, const char *fault)
 {
-	stop(p, true, fault);
+	close_channel_poll(p);
+	fork_server_lost(p->loop, &p->child, fault);
 	end(p, &(struct mesh_err){ MESH_E_TLS, "the process " TLS_PROCESS_NAME " of this connection is lost" });
 }
 
@@ -94,15 +110,14 @@ static void answer(struct tls_process *p, const void *bytes, size_t n)
 	(void)!channel_send(p->child.channel, bytes, n, NULL, 0);
 }
 
-static void on_message(uv_poll_t *h, int status, int events)
+static void take_message(void *arg)
 {
-	struct tls_process *p = h->data;
+	struct tls_process *p = arg;
 	CLEAN_FREE uint8_t *message = xrealloc(NULL, MONITOR_MESSAGE_MAX);
 	struct monitor_event ev;
 	struct mesh_err fault = { 0 };
-	(void)events;
 	ssize_t n = channel_receive(p->child.channel, message, MONITOR_MESSAGE_MAX, NULL);
-	if (n == -EAGAIN && !status)
+	if (n == -EAGAIN)
 		return;
 	if (n <= 0) {
 		lose(p, n == -EMSGSIZE ? "it sent a message that is too long" : NULL);
@@ -115,7 +130,10 @@ static void on_message(uv_poll_t *h, int status, int events)
 	} else if (ev.err.code) {
 		end(p, &ev.err);
 	} else if (ev.kind == MONITOR_SIGNER) {
-		stop(p, false, NULL);
+		/* The process shares the socket's flags, so it must have ended before the owner sets them. */
+		close_channel_poll(p);
+		confined_stop(&p->child);
+		stop(p);
 		p->spec.ops->on_signer(p->spec.arg);
 	} else if (ev.kind == MONITOR_SIGN) {
 		answer(p, p->monitor.given, p->monitor.given_n);
@@ -124,47 +142,48 @@ static void on_message(uv_poll_t *h, int status, int events)
 	}
 }
 
-static int run(struct tls_process *p)
+/* The last message costs nothing, and its reason must not come after the end of the plain bytes. */
+static void on_readable(uv_poll_t *h, int status, int events)
+{
+	struct tls_process *p = h->data;
+	bool open = p->inside < 0;
+	(void)events;
+	if (open || status)
+		take_message(p);
+	else
+		pace_add(p->loop, take_message, p);
+}
+
+/* The process reads nothing of the other end before this message, so the daemon can kill it by then. */
+static int send_setup(struct tls_process *p)
 {
 	CLEAN_BUF struct buf setup = { 0 };
-	int pair[2];
-	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, pair))
-		return -errno;
-	p->inside = pair[0];
-	int rc = confined_start(&p->child, CONFINED_SELF, TLS_PROCESS_NAME, (int[]){ p->outside, pair[1] }, 2);
-	close(pair[1]);
-	if (!rc)
-		rc = uv_poll_init(p->turn.loop, &p->channel, p->child.channel);
+	int rc = uv_poll_init(p->loop, &p->channel, p->child.channel);
 	if (rc)
 		return rc;
 	p->channel.data = p;
 	p->polls_channel = true;
-	p->handles++;
+	p->refs++;
+
 	buf_put(&setup, &p->monitor.setup, sizeof(p->monitor.setup));
 	buf_put(&setup, p->cert.p, p->cert.n);
 	answer(p, setup.data, setup.len);
-	return uv_poll_start(&p->channel, UV_READABLE, on_message);
+	return uv_poll_start(&p->channel, UV_READABLE, on_readable);
 }
 
-/* Only the first that waits gets this call. The connections that this node makes do not wait. */
-static void on_turn(uv_timer_t *t)
+static void on_forked(void *arg, int code, const struct confined *process, int inside)
 {
-	struct tls_process *p = t->data;
-	if (p->spec.server && strangers.len >= STRANGERS_MAX) {
-		struct tls_process *oldest = strangers.data[0];
-		(void)uv_timer_start(t, on_turn, LOOK_MS, 0);
-		if (uv_now(t->loop) - oldest->started_ms >= TURN_MS)
-			end(oldest, &(struct mesh_err){ MESH_E_EXHAUSTED,
-			                                "too many connections have shown no certificate yet" });
-		return;
+	struct tls_process *p = arg;
+	close_outside(p);
+	if (!code) {
+		p->child = *process;
+		p->inside = inside;
+		code = send_setup(p);
 	}
-	tls_process_keep(p);
-	if (p->spec.server)
-		vec_push(&strangers, p);
-	p->started_ms = uv_now(t->loop);
-	int rc = run(p);
-	if (rc) {
-		struct mesh_err why = MESH_ERR(rc, "cannot start " TLS_PROCESS_NAME);
+
+	if (code) {
+		struct mesh_err why = MESH_ERR(code, "cannot start " TLS_PROCESS_NAME);
+		log_warn("a connection is closed reason=\"%s\"", why.msg);
 		end(p, &why);
 	}
 }
@@ -180,7 +199,7 @@ static void on_client_speaks(uv_poll_t *h, int status, int events)
 		return;
 	}
 	vec_push(&waiting, p);
-	call_next();
+	admit_waiting();
 }
 
 int tls_process_start(uv_loop_t *loop, int fd, const struct tls_process_spec *spec, struct tls_process **out,
@@ -197,14 +216,14 @@ int tls_process_start(uv_loop_t *loop, int fd, const struct tls_process_spec *sp
 	p->inside = -1;
 	bytes_set(&p->cert, spec->cert->p, spec->cert->n);
 	monitor_init(&p->monitor, spec->server, !spec->id, spec->key);
-	(void)uv_timer_init(loop, &p->turn); /* cannot fail */
-	p->client.data = p->turn.data = p;
-	p->handles = 2;
+	p->loop = loop;
+	p->client.data = p;
+	p->refs = 2;
 	if (spec->server)
 		(void)uv_poll_start(&p->client, UV_READABLE,
 		                    on_client_speaks); /* only one handle has this descriptor */
 	else
-		(void)uv_timer_start(&p->turn, on_turn, 0, 0);
+		fork_server_request(loop, p->outside, on_forked, p);
 	*out = TAKE(p);
 	return 0;
 }
@@ -213,12 +232,10 @@ void tls_process_close(struct tls_process *p)
 {
 	if (!p)
 		return;
-	stop(p, false, NULL);
-	uv_close((uv_handle_t *)&p->client, on_closed);
-	uv_close((uv_handle_t *)&p->turn, on_closed);
-	close(p->outside);
+	stop(p);
 	mesh_clean_close(&p->inside);
 	monitor_fini(&p->monitor);
 	bytes_set(&p->cert, NULL, 0);
 	net_identity_free(p->spec.id);
+	release(p);
 }

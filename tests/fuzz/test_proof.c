@@ -2,7 +2,16 @@
 #include "tests/fuzz/fuzz_proof.c"
 #include "tests/fuzz/replay.h"
 
+static void corpus_is_survived_and_gets_past_the_signatures(void **state)
+{
+	(void)state;
+	assert_true(replay_corpus("tests/fuzz/corpus/proof", 1500) >= 4);
+	for (enum use use = CERTIFICATE; use < USES; use++)
+		assert_true(passed[use]);
+}
+
 int main(void)
 {
-	return replay_main("tests/fuzz/corpus/proof", 1500, 4);
+	const struct CMUnitTest tests[] = { cmocka_unit_test(corpus_is_survived_and_gets_past_the_signatures) };
+	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -72,6 +72,12 @@ def scheduler(r: Any, out: str) -> None:
     positive(r, "placed_per_s", "moved", "single_per_s", "command_bytes")
 
 
+@short("tls", ROUNDS=1, CLIENTS=40, BURST=40)
+def tls(r: Any, out: str) -> None:
+    assert len(r["rows"]) == 4
+    positive(r["rows"], "this", "other")
+
+
 @short("builds", ROUNDS=1, MB=2, MS=100)
 def builds(r: Any, out: str) -> None:
     assert len(r["rows"]) == 4

@@ -83,10 +83,10 @@ class Judge:
         with caller, contextlib.suppress(OSError):
             while (message := socket.recv_fds(caller, 999, 1))[0]:
                 name, pid, *done = message[0].decode().split()
-                with socket.socket(fileno=message[1][0]) as answer:
+                with open(message[1][0], "wb", buffering=0) as answer:
                     faults = self.judge(name, int(pid), set(done))
                     self.faults.setdefault(name, set()).update(faults)
-                    answer.send(b"." + self.forged.pop(name, b""))
+                    answer.write(b"." + self.forged.pop(name, b""))
 
     def judge(self, name: str, pid: int, done: set[str]) -> set[str]:
         row = self.rows.get(name)

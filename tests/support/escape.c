@@ -8,6 +8,7 @@
 #include <fcntl.h>
 #include <libgen.h>
 #include <limits.h>
+#include <sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
@@ -24,6 +25,8 @@
 
 unsigned __real_confine(const struct confine *c);
 unsigned __wrap_confine(const struct confine *c);
+pid_t __real_confine_fork(const char *name, int channel);
+pid_t __wrap_confine_fork(const char *name, int channel);
 void __wrap_closefrom(int first);
 
 static struct sockaddr_un judge = { .sun_family = AF_UNIX };
@@ -74,16 +77,21 @@ static bool makes_code(void)
 	return p != MAP_FAILED && !munmap(p, 4096);
 }
 
-unsigned __wrap_confine(const struct confine *c)
+static pid_t parent, original;
+
+static bool forks(void)
+{
+	long pid = syscall(SYS_clone, CLONE_PARENT | SIGCHLD, 0, 0, 0, 0);
+	if (!pid)
+		_exit(0);
+	return pid > 0;
+}
+
+/* own: a pipe for the answer, because forked processes share the connection. more: what else the process has done. */
+static void try_and_tell(const char *name, const int own[2], const char *more)
 {
 	static char message[8192];
-	pid_t parent = getppid();
-	int own[2]; /* for the answer, because forked processes share the connection */
-	if (socketpair(AF_UNIX, SOCK_SEQPACKET, 0, own))
-		_exit(1);
-	unsigned left_out = __real_confine(c);
-
-	int n = snprintf(message, sizeof(message), "%s %d%s%s%s%s%s%s%s", c->name, getpid(),
+	int n = snprintf(message, sizeof(message), "%s %d%s%s%s%s%s%s%s%s", name, getpid(), more,
 	                 opened(open(secret, O_RDONLY)) ? " state" : "",
 	                 opened(socket(AF_INET, SOCK_STREAM, 0)) ? " socket" : "",
 	                 is_allowed(syscall(SYS_execve, NULL, NULL, NULL)) ? " program" : "",
@@ -96,6 +104,33 @@ unsigned __wrap_confine(const struct confine *c)
 	if (told && (n = (int)read(own[0], message, sizeof(message))) > 1)
 		(void)!channel_send(CHANNEL_FD, message + 1, (size_t)n - 1, NULL, 0);
 	close(own[0]);
-	close(judge_fd);
+}
+
+unsigned __wrap_confine(const struct confine *c)
+{
+	int own[2];
+	parent = getppid();
+	original = getpid();
+	if (pipe2(own, 0))
+		_exit(1);
+
+	unsigned left_out = __real_confine(c);
+	try_and_tell(c->name, own, "");
+	if (!c->forks)
+		close(judge_fd);
 	return left_out;
+}
+
+pid_t __wrap_confine_fork(const char *name, int channel)
+{
+	int own[2];
+	pid_t pid = __real_confine_fork(name, channel);
+	if (pid)
+		return pid;
+	if (pipe2(own, 0))
+		_exit(1);
+
+	try_and_tell(name, own, forks() || !tgkill(original, original, 0) ? " fork-or-signal" : "");
+	close(judge_fd);
+	return 0;
 }

@@ -24,7 +24,9 @@ import socket
 import struct
 import subprocess
 import threading
+import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from ipaddress import ip_interface
 from pathlib import Path
@@ -393,8 +395,8 @@ class Network(Site):
         self.cable(m, link, addresses, switch, port, "", mtu)
         switch.ip(f"link set {port} master br0")
 
-    def tun(self, a: Machine, a_link: str, a_addresses: str, b: Machine, b_link: str, b_addresses: str, mtu: int = 1280) -> None:
-        """A link without Ethernet headers, like those of WireGuard, OpenVPN and PPP."""
+    def tun(self, a: Machine, a_link: str, a_addresses: str, b: Machine, b_link: str, b_addresses: str, mtu: int = 1280, delay: float = 0) -> None:
+        """A link without Ethernet headers, like those of WireGuard, OpenVPN and PPP. delay: the seconds that a packet takes."""
         def device(m: Machine, link: str, addresses: str) -> Any:
             with m.entered():
                 f = open("/dev/net/tun", "r+b", buffering=0)
@@ -402,8 +404,19 @@ class Network(Site):
             m.set_up(link, addresses, mtu)
             return f
 
+        def arrive(to: Any, packet: bytes, due: float) -> None:
+            if not select.select([self.ended], [], [], max(0, due - time.monotonic()))[0]:
+                to.write(packet)
+
+        def pass_on(source: Any, to: Any) -> None:
+            if delay:
+                line.submit(arrive, to, source.read(65536), time.monotonic() + delay)
+            else:
+                to.write(source.read(65536))
+
+        line = ThreadPoolExecutor(1)
         x, y = device(a, a_link, a_addresses), device(b, b_link, b_addresses)
-        self.watch({x: lambda: y.write(x.read(65536)), y: lambda: x.write(y.read(65536))})
+        self.watch({x: lambda: pass_on(x, y), y: lambda: pass_on(y, x)})
 
     # --- what many tests begin with
     def lan(self, nodes: int = 2, six: bool = False) -> list[Machine]:

@@ -454,6 +454,13 @@ static enum MHD_Result on_request(void *cls, struct MHD_Connection *conn, const 
 	(void)version;
 	if (!r) {
 		*con_cls = r = req_new(a, conn);
+		if (r->client && r->client->over_limit) {
+			req_error(r, 503,
+			          "this manager has reached its limit of %u connections over TLS; close some, or use "
+			          "another manager",
+			          r->client->over_limit);
+			return send_answer(r, conn);
+		}
 		if (a->closing)
 			req_error(r, 503, "the daemon is shutting down");
 		else

@@ -18,8 +18,9 @@ struct api_socket {
 void api_socket_release(const char *keep);
 /* Who sends requests over a connection that did not come through the unix socket. */
 struct api_client {
-	char name[65];  /* of a user with a certificate; "" for anybody on this machine */
-	bool read_only; /* may only look (docs/reference/api.md) */
+	char name[65];       /* of a user with a certificate; "" for anybody on this machine */
+	bool read_only;      /* may only look (docs/reference/api.md) */
+	unsigned over_limit; /* not 0: the client only gets a refusal, which names this limit of connections */
 };
 /* Serves a connection: fd is a stream socket, and the API's from now on. who NULL: as through the unix socket. */
 void api_serve(struct api *a, int fd, const struct api_client *who);

@@ -25,7 +25,13 @@ static void enter(void *arg, int fd, const struct md_user *who)
 	api_serve(m->api, fd, &client);
 }
 
-static const struct tls_listener_ops ops = { cluster, enter };
+static void refuse(void *arg, int fd, unsigned limit)
+{
+	struct meshd *m = arg;
+	api_serve(m->api, fd, &(struct api_client){ .read_only = true, .over_limit = limit });
+}
+
+static const struct tls_listener_ops ops = { cluster, enter, refuse };
 
 int tls_listeners_open(struct meshd *m, struct mesh_err *err)
 {

@@ -36,6 +36,19 @@ static int on_hash(struct device *d, const wc_CryptoInfo *info)
 	return CRYPTOCB_UNAVAILABLE;
 }
 
+/* The last signature of a handshake is that of CertificateVerify. wolfSSL would allocate 1.7 MB of tables to check it. */
+static int on_verify(struct device *d, const wc_CryptoInfo *info)
+{
+	uint8_t point[ECDSA_BYTES];
+	d->signed_bytes = d->transcript.len;
+	ecdsa_from_der(info->pk.eccverify.sig, info->pk.eccverify.siglen, d->signature);
+	if (info->pk.eccverify.hashlen != ECDSA_DIGEST_BYTES || !crypto_public_point(info->pk.eccverify.key, point))
+		return CRYPTOCB_UNAVAILABLE;
+
+	*info->pk.eccverify.res = ecdsa_verifies_digest(point, info->pk.eccverify.hash, d->signature);
+	return 0;
+}
+
 /* CRYPTOCB_UNAVAILABLE leaves the operation to the library. */
 static int on_operation(int id, wc_CryptoInfo *info, void *arg)
 {
@@ -50,11 +63,8 @@ static int on_operation(int id, wc_CryptoInfo *info, void *arg)
 		*n = (word32)device_call(MONITOR_SIGN, &d->transcript, info->pk.eccsign.out, *n);
 		return 0;
 	}
-	/* The last signature of a handshake is that of CertificateVerify. */
-	if (info->pk.type == WC_PK_TYPE_ECDSA_VERIFY) {
-		d->signed_bytes = d->transcript.len;
-		ecdsa_from_der(info->pk.eccverify.sig, info->pk.eccverify.siglen, d->signature);
-	}
+	if (info->pk.type == WC_PK_TYPE_ECDSA_VERIFY)
+		return on_verify(d, info);
 	return CRYPTOCB_UNAVAILABLE;
 }
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role: a crypto device of wolfSSL, for the one session of mesh-tls. It copies the handshake's transcript, has the daemon
- *       sign, and notes the other end's signature.
+ *       sign, and checks and notes the other end's signature.
  */
 #pragma once
 

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role: mesh-tls, the confined process that has the TLS of one connection: of a user, of a node that joins, or with a
- *       node of an earlier release. It is the daemon's own program under another name. tls_process.h starts it.
+ *       node of 0.2.0. It is a copy of mesh-tls-fork, which is the daemon's program under another name (fork_server.h).
  */
 #pragma once
 
 /* Each program that has connections calls this first. It does not return if the program was started as mesh-tls. */
 void tls_process_enter(void);
+/* Serves one connection, in a copy whose channel is CHANNEL_FD. */
+_Noreturn void tls_process_run(int outside_fd, int inside_fd);

@@ -3,28 +3,21 @@
 
 #include <errno.h>
 #include <poll.h>
-#include <signal.h>
 #include <sys/socket.h>
 
 #include "base/core/mem.h"
 #include "base/os/clock.h"
-#include "base/os/confine.h"
-#include "base/os/confined.h"
+#include "base/os/channel.h"
 #include "control/net/confined/device.h"
 #include "control/net/crypto.h"
+#include "control/net/monitor.h"
 #include "control/net/preface.h"
 #include "control/net/tls.h"
-#include "control/net/tls_process.h"
 #include "control/net/tls_relay.h"
 
-#define OUTSIDE TLS_PROCESS_FD_OUTSIDE
 #define READ_BYTES 4096
 
-/* wolfSSL opens /dev/urandom for each key that it reads. */
-static const struct confine confinement = { .name = TLS_PROCESS_NAME,
-	                                    .random = true,
-	                                    .user = CONFINE_TLS,
-	                                    .calls = CONFINE_EPOLL "eventfd2 pipe2 shutdown open openat" };
+static int outside; /* the TCP socket */
 
 static _Noreturn void end(const struct mesh_err *why)
 {
@@ -110,13 +103,13 @@ static int begin(struct tls *t, struct monitor_setup *s, const struct bytes *cer
 
 static bool wait_for(short event, int ms)
 {
-	return poll(&(struct pollfd){ OUTSIDE, event, 0 }, 1, ms) != 0;
+	return poll(&(struct pollfd){ outside, event, 0 }, 1, ms) != 0;
 }
 
 static int send_all(struct buf *out)
 {
 	while (out->len && wait_for(POLLOUT, -1)) {
-		ssize_t n = send(OUTSIDE, out->data, out->len, MSG_NOSIGNAL);
+		ssize_t n = send(outside, out->data, out->len, MSG_NOSIGNAL);
 		if (n < 0 && errno != EAGAIN && errno != EINTR)
 			return -errno;
 		buf_consume(out, n < 0 ? 0 : (size_t)n);
@@ -128,7 +121,7 @@ static int receive_some(struct buf *in, int ms)
 {
 	if (!wait_for(POLLIN, ms))
 		return -ETIMEDOUT;
-	ssize_t n = recv(OUTSIDE, buf_reserve(in, READ_BYTES), READ_BYTES, 0);
+	ssize_t n = recv(outside, buf_reserve(in, READ_BYTES), READ_BYTES, 0);
 	if (n > 0)
 		in->len += (size_t)n;
 	return !n ? UV_EOF : n < 0 && errno != EAGAIN && errno != EINTR ? -errno : 0;
@@ -138,7 +131,7 @@ static int receive_some(struct buf *in, int ms)
 static void linger(struct tls *t)
 {
 	int64_t until = clock_mono_ns() + TLS_RELAY_LINGER_MS * NS_PER_MS;
-	if (send_all(&t->out) || shutdown(OUTSIDE, SHUT_WR))
+	if (send_all(&t->out) || shutdown(outside, SHUT_WR))
 		return;
 	for (int64_t left; (left = until - clock_mono_ns()) > 0 && !receive_some(&t->in, (int)(left / NS_PER_MS));)
 		buf_clear(&t->in);
@@ -198,7 +191,7 @@ static void on_relay_end(void *arg, int code)
 	end_by(code, true);
 }
 
-static _Noreturn void run(void)
+void tls_process_run(int outside_fd, int inside_fd)
 {
 	static struct {
 		struct monitor_setup setup;
@@ -208,35 +201,28 @@ static _Noreturn void run(void)
 	static struct tls tls;
 	struct mesh_err err = { 0 };
 	uv_loop_t loop;
-	signal(SIGPIPE, SIG_IGN);
+	outside = outside_fd;
 	ssize_t n = channel_receive(CHANNEL_FD, &first, sizeof(first), NULL) - (ssize_t)sizeof(first.setup);
 	if (n < 0 || !device_register(&device))
 		_exit(1);
 	if (begin(&tls, &first.setup, &(struct bytes){ first.cert, (size_t)n }, &err))
 		end(&err);
-	confine(&confinement);
 
 	if (!first.setup.server && n)
 		call_node(&tls);
 	shake_hands(&tls);
 	report_peer(&device);
+	tls_settle();
 	/* A loop that is made after the confinement does without io_uring. */
 	int rc = uv_loop_init(&loop);
 	if (rc)
 		end_by(rc, true);
-	const struct tls_relay_spec spec = { .outside = OUTSIDE,
-		                             .inside = TLS_PROCESS_FD_INSIDE,
+	const struct tls_relay_spec spec = { .outside = outside,
+		                             .inside = inside_fd,
 		                             .tls = &tls,
 		                             .delivers_all = !first.setup.users,
 		                             .on_end = on_relay_end };
 	(void)tls_relay_start(&loop, &spec);
 	uv_run(&loop, UV_RUN_DEFAULT);
 	_exit(1);
-}
-
-void tls_process_enter(void)
-{
-	if (streq(program_invocation_name, TLS_PROCESS_NAME))
-		run();
-	(void)!confined_use(CONFINED_SELF, "/proc/self/exe", NULL); /* without it, each start fails with a reason */
 }

@@ -20,6 +20,8 @@ struct tls_listener_ops {
 	const struct md_cluster *(*cluster)(void *arg);
 	/* fd is the receiver's now. who: borrowed; NULL without TLS. */
 	void (*enter)(void *arg, int fd, const struct md_user *who);
+	/* The same for a user who must be told that the listener serves only this many connections. */
+	void (*refuse)(void *arg, int fd, unsigned limit);
 };
 /* "tcp://ADDR[:PORT]" (2376), or "http://ADDR[:PORT]" (2375) without TLS, which must be on loopback. MESH_E_USAGE. */
 int tls_listener_parse(const char *url, bool *plain, struct sockaddr_storage *out,

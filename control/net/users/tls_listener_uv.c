@@ -5,6 +5,8 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <netinet/in.h>
+#include <sys/param.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 
 #include "base/os/clock.h"
@@ -16,7 +18,10 @@
 #include "control/net/users/tls_server.h"
 #include "control/net/users/users.h"
 
-#define WAITING_MAX 256 /* clients whose certificate is not checked yet */
+#define SERVED_MAX 1500 /* one port-forward has up to 1000 */
+#define VISITS_MAX 3000 /* with those that wait */
+#define FDS_PER_VISIT 4 /* it has three, so a quarter of the daemon's descriptors stays free */
+#define WARN_EVERY_MS 60000
 #define HANDSHAKE_MS 10000
 #define KEEPALIVE_S 30
 
@@ -30,7 +35,7 @@ struct visit {
 	struct tls_relay *relay;       /* without TLS */
 	uint8_t key[ECDSA_SPKI_BYTES]; /* of the user */
 	bool read_only;
-	bool entered;  /* the HTTP server has it */
+	bool entered;  /* the HTTP server serves it */
 	char from[64]; /* address of the client */
 };
 struct tls_listener {
@@ -40,6 +45,8 @@ struct tls_listener {
 	const struct tls_listener_ops *ops;
 	void *arg;
 	struct VEC(struct visit *) visits;
+	size_t served, served_max, visits_max;
+	uint64_t next_warning_ms;
 };
 
 /* ---- closing ---- */
@@ -54,6 +61,8 @@ static void on_handle_closed(uv_handle_t *h)
 static void visit_close(struct visit *v)
 {
 	vec_remove_item(&v->listener->visits, v);
+	if (v->entered && v->process)
+		v->listener->served--;
 	tls_process_close(v->process);
 	tls_relay_close(v->relay);
 	uv_close((uv_handle_t *)&v->tcp, on_handle_closed);
@@ -86,6 +95,27 @@ static bool is_user(void *arg, const struct monitor_event *asked)
 	return false;
 }
 
+static void warn_of_limit(const struct visit *v, const char *what)
+{
+	struct tls_listener *l = v->listener;
+	uint64_t now = uv_now(l->tcp.loop);
+	if (now < l->next_warning_ms)
+		return;
+
+	l->next_warning_ms = now + WARN_EVERY_MS;
+	log_warn("the API has too many connections over TLS, and %s from=%s served=%zu waiting=%zu", what, v->from,
+	         l->served, l->visits.len - l->served);
+}
+
+/* The time that a client waits behind other users does not count towards its handshake. */
+static void restart_timers_behind(const struct visit *v)
+{
+	const struct tls_listener *l = v->listener;
+	for (size_t i = l->visits.len - 1; l->visits.data[i] != v; i--)
+		if (!l->visits.data[i]->entered)
+			(void)uv_timer_start(&l->visits.data[i]->timer, on_timer, HANDSHAKE_MS, 0);
+}
+
 static void on_open(void *arg, int fd, const struct monitor_event *done)
 {
 	struct visit *v = arg;
@@ -95,6 +125,16 @@ static void on_open(void *arg, int fd, const struct monitor_event *done)
 		visit_close(v);
 		return;
 	}
+	restart_timers_behind(v);
+
+	/* The time limit of the handshake also ends a client that does not read its refusal. */
+	if (v->listener->served >= v->listener->served_max) {
+		warn_of_limit(v, "refuses new ones");
+		v->listener->ops->refuse(v->listener->arg, fd, (unsigned)v->listener->served_max);
+		return;
+	}
+
+	v->listener->served++;
 	int64_t left_ms = (who->expires_at - clock_wall_ns()) / NS_PER_MS;
 	(void)uv_timer_start(&v->timer, on_timer, left_ms > 0 ? (uint64_t)left_ms : 0, 0);
 	memcpy(v->key, done->key, sizeof(v->key));
@@ -184,16 +224,17 @@ static int begin(struct visit *v, uv_stream_t *listener)
 /* Strangers who only connect cannot keep others out: the one that has waited longest goes. */
 static void make_room(struct tls_listener *l)
 {
-	struct visit *first = NULL;
-	size_t waiting = 0;
+	if (l->plain || l->visits.len <= l->visits_max)
+		return;
+
 	for (size_t i = 0; i < l->visits.len; i++) {
-		if (l->visits.data[i]->entered)
-			continue;
-		first = first ? first : l->visits.data[i];
-		waiting++;
+		struct visit *v = l->visits.data[i];
+		if (!v->entered) {
+			warn_of_limit(v, "closes the oldest that wait");
+			visit_close(v);
+			return;
+		}
 	}
-	if (waiting > WAITING_MAX)
-		visit_close(first);
 }
 
 static void on_connection(uv_stream_t *h, int status)
@@ -250,6 +291,15 @@ static void on_listener_closed(uv_handle_t *h)
 	free(l);
 }
 
+/* Clients must leave descriptors for the files and the connections of Raft. */
+static void set_limits(struct tls_listener *l)
+{
+	struct rlimit files = { RLIM_INFINITY };
+	(void)getrlimit(RLIMIT_NOFILE, &files); /* it fails only for bad arguments */
+	l->visits_max = MIN(VISITS_MAX, files.rlim_cur / FDS_PER_VISIT);
+	l->served_max = MIN(SERVED_MAX, l->visits_max - l->visits_max / 8);
+}
+
 int tls_listener_open(uv_loop_t *loop, const char *url, const struct str_list *names,
                       const struct tls_listener_ops *ops, void *arg, struct tls_listener **out, struct mesh_err *err)
 {
@@ -262,9 +312,10 @@ int tls_listener_open(uv_loop_t *loop, const char *url, const struct str_list *n
 	*l = (struct tls_listener){ .plain = plain, .ops = ops, .arg = arg, .keys = tls_server_keys_new(names) };
 	(void)uv_tcp_init(loop, &l->tcp); /* cannot fail */
 	l->tcp.data = l;
+	set_limits(l);
 	rc = uv_tcp_bind(&l->tcp, (struct sockaddr *)&at, 0);
 	if (!rc)
-		rc = uv_listen((uv_stream_t *)&l->tcp, 128, on_connection);
+		rc = uv_listen((uv_stream_t *)&l->tcp, SERVED_MAX, on_connection);
 	if (rc) {
 		tls_listener_close(l);
 		return mesh_fail(err, rc, "--api %s", url);

@@ -13,6 +13,7 @@
 #include "base/core/mem.h"
 #include "control/net/ca.h"
 #include "control/net/confined/process.h"
+#include "control/net/fork_server.h"
 #include "control/net/identity.h"
 #include "tests/support/test.h"
 
@@ -102,6 +103,8 @@ static inline void run_until(uv_loop_t *loop, bool (*cond)(void *arg), void *arg
 /* Ends the loop. The result is not 0 if a handle is left. */
 static inline int loop_finish(uv_loop_t *loop)
 {
+	uv_run(loop, UV_RUN_DEFAULT);
+	fork_server_stop();
 	uv_run(loop, UV_RUN_DEFAULT);
 	return uv_loop_close(loop);
 }

@@ -136,8 +136,7 @@ static int teardown(void **state)
 	(void)state;
 	net_listener_close(f.l, NULL, NULL);
 	ca_server_free(f.ca);
-	uv_run(&f.loop, UV_RUN_DEFAULT);
-	int left = uv_loop_close(&f.loop);
+	int left = loop_finish(&f.loop);
 	net_identity_free(f.joined.identity);
 	net_identity_free(f.manager);
 	cluster_fini(&f.blue);

@@ -141,8 +141,7 @@ static int teardown(void **state)
 		net_close(f.server.c, NULL);
 	net_listener_close(f.l, on_listener_closed, NULL);
 	run_until(&f.loop, all_closed, NULL);
-	uv_run(&f.loop, UV_RUN_DEFAULT);
-	int left = uv_loop_close(&f.loop);
+	int left = loop_finish(&f.loop);
 	net_identity_free(f.manager);
 	net_identity_free(f.worker);
 	cluster_fini(&f.blue);

@@ -3,7 +3,6 @@
 #include "tests/unit/control/net/two_ends.h"
 
 #include <errno.h>
-#include <poll.h>
 
 #include "control/net/frame.h"
 #include "control/net/issue.h"
@@ -17,17 +16,6 @@ static void assert_says(const struct mesh_err *err, const char *words)
 {
 	if (!strstr(err->msg, words))
 		fail_msg("'%s' lacks '%s'", err->msg, words);
-}
-
-static bool is_readable(void *fd)
-{
-	return poll(&(struct pollfd){ *(int *)fd, POLLIN, 0 }, 1, 0) > 0;
-}
-
-static int accept_one(int fd)
-{
-	run_until(&loop, is_readable, &fd);
-	return accept4(fd, NULL, NULL, SOCK_CLOEXEC);
 }
 
 /* On loopback, a flight arrives in one piece. */

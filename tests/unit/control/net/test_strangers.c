@@ -2,30 +2,51 @@
 /* Connections that have a confined process: with nodes of an earlier release, and with crowds of strangers. */
 #include "tests/unit/control/net/two_ends.h"
 
+#include <fcntl.h>
 #include <signal.h>
 
 #include "base/os/confined.h"
 #include "control/net/crypto.h"
 #include "control/net/frame.h"
+#include "control/net/pace.h"
 #include "control/net/tls.h"
+#include "control/net/tls_process.h"
 
 #define BULK_BYTES (3u << 20)
-#define PROCESSES_MAX 32
 
-static unsigned lost;
+static char lost[32]; /* the name of the last lost process */
 
-/* Returns their number, and the last one in *pid. */
-static unsigned children(pid_t *pid)
+/* Returns the number of children with this name, and the last one in *pid. */
+static unsigned children(const char *name, pid_t *pid)
 {
 	CLEAN_FREE char *path = xasprintf("/proc/self/task/%d/children", getpid());
 	FILE *f = fopen(path, "re");
 	unsigned n = 0;
 	if (!f)
 		skip();
-	while (fscanf(f, "%d", pid) == 1)
-		n++;
+
+	for (pid_t child; fscanf(f, "%d", &child) == 1;) {
+		CLEAN_FREE char *comm = xasprintf("/proc/%d/comm", child);
+		CLEAN_CLOSE int fd = open(comm, O_RDONLY | O_CLOEXEC);
+		char text[32] = "";
+		if (read(fd, text, sizeof(text) - 1) > 0 && streq(strtok(text, "\n"), name)) {
+			*pid = child;
+			n++;
+		}
+	}
 	fclose(f);
 	return n;
+}
+
+static bool has_processes(void *n)
+{
+	pid_t pid;
+	return children(TLS_PROCESS_NAME, &pid) == *(unsigned *)n;
+}
+
+static void wait_for_processes(unsigned n)
+{
+	run_until(&loop, has_processes, &n);
 }
 
 /* ---- a node of an earlier release: plain TLS on a thread, a hello, BULK_BYTES in frames, and the end ---- */
@@ -114,8 +135,9 @@ static void nodes_need_no_process(void **state)
 	struct net_listener *l = listener();
 	pid_t pid;
 	(void)state;
+	wait_for_processes(0);
 	connect_as(worker, net_listener_port(l));
-	assert_int_equal(children(&pid), 0);
+	assert_int_equal(children(TLS_PROCESS_NAME, &pid), 0);
 	close_both_ends();
 	net_listener_close(l, NULL, NULL);
 }
@@ -126,60 +148,169 @@ static void a_crowd_keeps_nobody_out(void **state)
 	struct net_listener *l = listener();
 	struct net_identity *nobody = net_identity_anonymous();
 	int fds[400];
-	pid_t pid;
 	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(fds); i++) {
 		fds[i] = dial(net_listener_port(l));
-		if (i >= ARRAY_SIZE(fds) - PROCESSES_MAX - 4)
+		if (i >= ARRAY_SIZE(fds) - 36)
 			assert_int_equal(write(fds[i], "\x16", 1), 1);
 		uv_run(&loop, UV_RUN_NOWAIT);
-		assert_in_range(children(&pid), 0, PROCESSES_MAX);
 	}
+	wait_for_processes(36);
 	struct net_identity *const comers[] = { worker, nobody };
 	for (size_t i = 0; i < ARRAY_SIZE(comers); i++) {
 		connect_as(comers[i], net_listener_port(l));
 		close_both_ends();
 	}
 	net_listener_close(l, NULL, NULL);
-	assert_int_equal(children(&pid), 0);
+	wait_for_processes(0);
 	for (size_t i = 0; i < ARRAY_SIZE(fds); i++)
 		close(fds[i]);
 	net_identity_free(nobody);
 }
 
+static void on_unexpected_end(void *arg, const struct mesh_err *err)
+{
+	(void)arg;
+	fail_msg("%s", err->msg);
+}
+
+static void clients_beyond_the_limit_wait(void **state)
+{
+	static const struct tls_process_ops process_ops = { .on_end = on_unexpected_end };
+	const struct tls_process_spec spec = { true, manager, net_identity_cert(manager), net_identity_key(manager),
+		                               &process_ops };
+	struct tls_process *processes[TLS_STRANGERS_MAX + 2];
+	int fds[ARRAY_SIZE(processes)];
+	(void)state;
+	for (size_t i = 0; i < ARRAY_SIZE(processes); i++) {
+		int pair[2];
+		assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, pair), 0);
+		assert_int_equal(write(pair[0], "\x16", 1), 1);
+		assert_int_equal(tls_process_start(&loop, pair[1], &spec, &processes[i], NULL), 0);
+		close(pair[1]);
+		fds[i] = pair[0];
+	}
+	wait_for_processes(TLS_STRANGERS_MAX);
+
+	/* The process of a connection that this node makes does not wait, and is forked after all that were admitted. */
+	struct net_identity *nobody = net_identity_anonymous();
+	uint16_t port;
+	pid_t pid;
+	CLEAN_CLOSE int listening = listen_plainly(&port);
+	call(nobody, port);
+	CLEAN_CLOSE int called = accept_one(listening);
+	run_until(&loop, is_readable, &called);
+	net_close(client.c, NULL);
+	run_until(&loop, is_set, &client.closed);
+	net_identity_free(nobody);
+	assert_in_range(children(TLS_PROCESS_NAME, &pid), TLS_STRANGERS_MAX, TLS_STRANGERS_MAX + 1);
+
+	tls_process_keep(processes[0]);
+	tls_process_keep(processes[1]);
+	wait_for_processes(TLS_STRANGERS_MAX + 2);
+	for (size_t i = 0; i < ARRAY_SIZE(processes); i++) {
+		tls_process_close(processes[i]);
+		close(fds[i]);
+	}
+	wait_for_processes(0);
+}
+
+/* ---- lost processes ---- */
+
 static void on_lost(void *arg, const char *name, const char *reason)
 {
 	(void)arg;
-	assert_string_equal(name, "mesh-tls");
 	assert_string_equal(reason, "it was ended by signal 9");
-	lost++;
+	assert_string_equal(lost, "");
+	snprintf(lost, sizeof(lost), "%s", name);
 }
 
 static bool one_is_lost(void *arg)
 {
 	(void)arg;
-	return lost == 1;
+	return lost[0];
 }
 
-static bool has_a_child(void *arg)
+static pid_t newest(const char *name)
 {
-	return children(arg);
+	pid_t pid = 0;
+	assert_true(children(name, &pid));
+	return pid;
+}
+
+static void kill_newest(const char *name)
+{
+	assert_int_equal(kill(newest(name), SIGKILL), 0);
+	run_until(&loop, one_is_lost, NULL);
+	assert_string_equal(lost, name);
+	lost[0] = 0;
 }
 
 static void a_process_that_dies_is_reported(void **state)
 {
 	struct net_listener *l = listener();
 	CLEAN_CLOSE int fd = dial(net_listener_port(l));
-	pid_t pid;
+	CLEAN_CLOSE int next = dial(net_listener_port(l));
 	char byte;
 	(void)state;
-	assert_int_equal(lost, 0);
 	assert_int_equal(write(fd, "\x16", 1), 1);
-	run_until(&loop, has_a_child, &pid);
-	assert_int_equal(kill(pid, SIGKILL), 0);
-	run_until(&loop, one_is_lost, NULL);
+	wait_for_processes(1);
+	pid_t original = newest(FORK_SERVER_NAME);
+	kill_newest(TLS_PROCESS_NAME);
 	assert_true(read(fd, &byte, 1) <= 0);
+
+	/* The next process has other addresses. */
+	assert_int_equal(write(next, "\x16", 1), 1);
+	wait_for_processes(1);
+	assert_int_not_equal(newest(FORK_SERVER_NAME), original);
 	net_listener_close(l, NULL, NULL);
+}
+
+static bool server_has_bytes(void *arg)
+{
+	(void)arg;
+	return server.got;
+}
+
+static void connections_outlive_the_fork_server(void **state)
+{
+	struct net_listener *l = listener();
+	struct net_identity *nobody = net_identity_anonymous();
+	(void)state;
+	for (int i = 0; i < 2; i++) {
+		connect_as(nobody, net_listener_port(l));
+		kill_newest(FORK_SERVER_NAME);
+		assert_true(net_send(client.c, NET_JOIN_ROOT, 1, "x", 1));
+		run_until(&loop, server_has_bytes, NULL);
+		close_both_ends();
+	}
+	net_listener_close(l, NULL, NULL);
+	net_identity_free(nobody);
+}
+
+/* ---- the loop's time ---- */
+
+static void work_for_30_ms(void *done)
+{
+	int64_t until = clock_mono_ns() + 30 * NS_PER_MS;
+	while (clock_mono_ns() < until)
+		;
+	*(bool *)done = true;
+}
+
+static void a_burst_leaves_the_loop_its_turns(void **state)
+{
+	bool done[3] = { 0 };
+	(void)state;
+	for (size_t i = 0; i < ARRAY_SIZE(done); i++)
+		pace_add(&loop, work_for_30_ms, &done[i]);
+	pace_cancel(&done[1]);
+
+	while (!done[0])
+		uv_run(&loop, UV_RUN_NOWAIT);
+	assert_false(done[2]);
+	run_until(&loop, is_set, &done[2]);
+	assert_false(done[1]);
 }
 
 int main(void)
@@ -189,7 +320,10 @@ int main(void)
 		cmocka_unit_test(an_older_node_is_called),
 		cmocka_unit_test(nodes_need_no_process),
 		cmocka_unit_test(a_crowd_keeps_nobody_out),
+		cmocka_unit_test(clients_beyond_the_limit_wait),
 		cmocka_unit_test(a_process_that_dies_is_reported),
+		cmocka_unit_test(connections_outlive_the_fork_server),
+		cmocka_unit_test(a_burst_leaves_the_loop_its_turns),
 	};
 	ends_init();
 	confined_on_lost(on_lost, NULL);

@@ -5,6 +5,7 @@
 #include "tests/unit/control/net/net_fixture.h"
 
 #include <arpa/inet.h>
+#include <poll.h>
 #include <sys/socket.h>
 
 static uv_loop_t loop;
@@ -97,6 +98,17 @@ static int listen_plainly(uint16_t *port)
 	             getsockname(fd, (struct sockaddr *)&at, &(socklen_t){ sizeof(at) }));
 	*port = ntohs(at.sin_port);
 	return fd;
+}
+
+static bool is_readable(void *fd)
+{
+	return poll(&(struct pollfd){ *(int *)fd, POLLIN, 0 }, 1, 0) > 0;
+}
+
+static int accept_one(int fd)
+{
+	run_until(&loop, is_readable, &fd);
+	return accept4(fd, NULL, NULL, SOCK_CLOEXEC);
 }
 
 static void call(struct net_identity *id, uint16_t port)

@@ -144,7 +144,7 @@ static int teardown(void **state)
 	net_identity_free(f.manager.identity);
 	net_identity_free(f.node.identity);
 	cluster_fini(&f.cluster);
-	return uv_loop_close(&f.loop);
+	return loop_finish(&f.loop);
 }
 
 static void on_done(void *arg, int code, const struct mesh_err *err)

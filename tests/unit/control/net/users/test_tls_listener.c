@@ -355,8 +355,7 @@ int main(void)
 	int rc = cmocka_run_group_tests_name("tls_listener", tests, NULL, NULL);
 	tls_listener_close(listener);
 	uv_close((uv_handle_t *)&tick, NULL);
-	uv_run(&loop, UV_RUN_DEFAULT);
-	rc |= uv_loop_close(&loop);
+	rc |= loop_finish(&loop);
 	sch_clear(&md_cluster_schema, &blue);
 	bytes_set(&key, NULL, 0);
 	bytes_set(&cert, NULL, 0);
