@@ -18,7 +18,7 @@
 #define PAUSE_FIRST_MS 10
 #define PAUSE_MAX_MS 1000
 #define PROBE_MS 10000
-#define ENV_MAX 4
+#define ENV_MAX 5
 
 static int programs[CONFINED_PROGRAMS] = { -1, -1 };
 static void (*on_lost)(void *arg, const char *name, const char *reason);
@@ -41,6 +41,7 @@ void confined_on_lost(void (*fn)(void *arg, const char *name, const char *reason
 static void choose_env(const char *out[ENV_MAX + 1])
 {
 	size_t n = 0;
+	out[n++] = "LD_BIND_NOW=1"; /* otherwise each copy of confine_fork looks the same symbols up again */
 	for (char **v = environ; *v && n < ENV_MAX; v++)
 		if (starts_with(*v, "ASAN_OPTIONS=") || starts_with(*v, "UBSAN_OPTIONS=") ||
 		    starts_with(*v, "TSAN_OPTIONS=") || starts_with(*v, "LD_LIBRARY_PATH="))
