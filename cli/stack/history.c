@@ -265,7 +265,7 @@ const struct command stack_rollback_command = {
 	.name = "rollback",
 	.usage = "STACK",
 	.summary = "Return a stack to an earlier release",
-	.more = "Without --to, that is the last different version that came up; scaling makes no version.\n"
+	.more = "Without --to, it undoes the last deploy or update. Scaling by hand does not count.\n"
 		"The rollback is a new release, with the images, secrets and configs of the earlier one.\n"
 		"Volumes, and jobs without a schedule, stay as they are.",
 	FLAGS(rollback_flags),

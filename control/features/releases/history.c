@@ -173,25 +173,28 @@ static void forget(struct store_tx *tx, const struct md_release *r)
 }
 
 /* The last release that completed stays, so a series of failures leaves a way back. */
-static void keep_last(struct store_tx *tx, const struct releases *all, bool minor, size_t n, uint64_t way_back)
-{
-	bool came_up = false;
-	for (size_t i = all->len, kept = 0; i--;) {
-		const struct md_release *r = all->data[i];
-		bool needed = r->number == way_back || (!came_up && r->state == MD_RELEASE_COMPLETED);
-		came_up |= r->state == MD_RELEASE_COMPLETED;
-		if (md_release_is_minor(r) == minor && ++kept > n && !needed)
-			forget(tx, r);
-	}
-}
-
 void releases_trim(struct store_tx *tx, const char *stack, size_t coming, uint64_t way_back)
 {
 	CLEAN_VEC struct releases all = { 0 };
+	size_t major = coming, scaling = 0, unchanged = 0;
+	bool came_up = false;
+
 	releases_of(store_tx_base(tx), stack, &all);
-	if (coming)
-		keep_last(tx, &all, false, RELEASES_KEPT - coming, way_back);
-	keep_last(tx, &all, true, 1, way_back);
+	for (size_t i = all.len; i--;) {
+		const struct md_release *r = all.data[i];
+		bool needed = r->number == way_back || (!came_up && r->state == MD_RELEASE_COMPLETED);
+		came_up |= r->state == MD_RELEASE_COMPLETED;
+
+		bool has_room;
+		if (r->unchanged)
+			has_room = ++unchanged <= 1;
+		else if (r->only_scales)
+			has_room = ++scaling <= RELEASES_KEPT && major < RELEASES_KEPT;
+		else
+			has_room = ++major <= RELEASES_KEPT || !coming;
+		if (!has_room && !needed)
+			forget(tx, r);
+	}
 }
 
 void releases_forget(struct store_tx *tx, const char *stack)

@@ -154,9 +154,9 @@ static void lineage(const struct store *s, const struct releases *all, size_t n,
 
 /*
  * Puts the version that a rollback leaves into out. It is that of the newest release, also if that has failed, with the changes
- * by hand since then. Whoever has taken a service back by hand is leaving the release itself.
+ * by hand since then. Whoever has taken a service back by hand is leaving the release itself; the result is true then.
  */
-static void version_left(const struct store *s, const struct releases *all, const struct releases *line,
+static bool version_left(const struct store *s, const struct releases *all, const struct releases *line,
                          struct md_release_plan *out)
 {
 	const struct md_release *newest = line->data[0];
@@ -169,40 +169,41 @@ static void version_left(const struct store *s, const struct releases *all, cons
 			continue;
 		if (went_back(s, line, &p->spec)) {
 			sch_replace(&md_release_plan_schema, out, release_plan(s, newest));
-			return;
+			return true;
 		}
 		sch_replace(&md_service_spec_schema, &(planned ?: LIST_ADD(&out->services))->spec, &p->spec);
 	}
+	return false;
 }
 
-/* How many of the services that run in one plan have no replicas in the other, or are missing there? */
-static size_t switched_off(const struct md_release_plan *from, const struct md_release_plan *to)
+/* Has the release deployed a service otherwise than the plan has it? Replicas and jobs count here. */
+static bool deploys_change(const struct store *s, const struct md_release *r, const struct md_release_plan *before)
 {
-	size_t n = 0;
-	LIST_EACH(&from->services, const struct md_planned_service, p)
-		n += !spec_runs_once(&p->spec) && runs_tasks(p) && !runs_tasks(md_planned_service(to, p->spec.name));
-	return n;
-}
-
-/*
- * Of the releases with the version of line[first], the newest that switches the fewest services off. A state as found, which has no
- * steps, may lack services of its version.
- */
-static uint64_t best_of_version(const struct store *s, const struct releases *line, size_t first,
-                                const struct md_release_plan *left)
-{
-	const struct md_release *best = line->data[first];
-	for (size_t i = first + 1; i < line->len; i++) {
-		const struct md_release_plan *plan = release_plan(s, best), *older = release_plan(s, line->data[i]);
-		if (line->data[i]->state != MD_RELEASE_COMPLETED)
-			continue;
-		if (!has_versions(older, plan) || (best->steps.n && !has_versions(plan, older)) ||
-		    has_versions(older, left))
-			break;
-		if (switched_off(left, older) < switched_off(left, plan))
-			best = line->data[i];
+	LIST_EACH(&r->steps, const struct md_release_step, step) {
+		const struct md_planned_service *p = md_planned_service(release_plan(s, r), step->name);
+		if (p && !plan_has(before, &p->spec))
+			return true;
+		if (!p && md_planned_service(before, step->name))
+			return true;
 	}
-	return best->number;
+	return false;
+}
+
+/* Earlier daemons also stored a state as found if services were only scaled or removed by hand. */
+static bool found_no_version(const struct store *s, const struct releases *all, const struct md_release *r)
+{
+	if (r->steps.n)
+		return false;
+
+	for (size_t i = all->len; i--;)
+		if (all->data[i]->number < r->number && all->data[i]->state == MD_RELEASE_COMPLETED)
+			return has_versions(release_plan(s, all->data[i]), release_plan(s, r));
+	return false;
+}
+
+static bool scales_forgotten_release(const struct store *s, const struct md_release *r)
+{
+	return r->only_scales && !r->rollback_of && !release_find(s, r->stack, r->number - 1);
 }
 
 uint64_t stack_way_back(const struct store *s, const char *stack)
@@ -215,13 +216,29 @@ uint64_t stack_way_back(const struct store *s, const char *stack)
 	if (!line.len)
 		return 0;
 
-	const struct md_release *newest = line.data[0];
-	version_left(s, &all, &line, &left);
+	const struct md_release *newest = line.data[0], *undone = newest;
+	bool left_by_hand = version_left(s, &all, &line, &left);
 	for (size_t i = 0; i < line.len; i++) {
 		const struct md_release *r = line.data[i];
-		bool unreached = newest->state != MD_RELEASE_COMPLETED && r->number == newest->rollback_of;
-		if (r->state == MD_RELEASE_COMPLETED && (unreached || changes_version(&all, &left, release_plan(s, r))))
-			return unreached ? r->number : best_of_version(s, &line, i, &left);
+		const struct md_release_plan *plan = release_plan(s, r);
+		if (r->state != MD_RELEASE_COMPLETED)
+			continue;
+		if (newest->state != MD_RELEASE_COMPLETED && r->number == newest->rollback_of)
+			return r->number;
+		if (found_no_version(s, &all, r))
+			continue;
+
+		if (changes_version(&all, &left, plan))
+			return r->number;
+		if (left_by_hand || r == newest)
+			continue;
+		if (deploys_change(s, undone, plan))
+			return r->number;
+
+		/* An older version must not stand in for replica counts that are no longer known. */
+		if (scales_forgotten_release(s, undone))
+			return 0;
+		undone = r;
 	}
 	return 0;
 }

@@ -16,5 +16,8 @@ void stack_fill_gaps(const struct store *s, const char *stack, struct md_release
 const struct md_release_plan *stack_last_up(const struct store *s, const char *stack);
 /* Has that plan this spec, which is one of a plan too? */
 bool stack_has_run(const struct store *s, const char *stack, const struct md_service_spec *spec);
-/* The number of the release with the last different version that came up; 0: none is kept. */
+/*
+ * The number of the release that came up before the last change; 0: none is kept. All that a deploy has changed counts. Of the
+ * changes by hand, only another version does.
+ */
 uint64_t stack_way_back(const struct store *s, const char *stack);

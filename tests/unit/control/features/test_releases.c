@@ -394,6 +394,68 @@ static void assert_way_back(const char *want)
 	assert_string_equal(got, want);
 }
 
+static void roll_back_to(int version, int replicas)
+{
+	CLEAN_FREE char *want = xasprintf("v%d*%d", version, replicas);
+	assert_way_back(want);
+	rollback_of = (int)stack_way_back(w.s, "s");
+	deploy_version(version, replicas);
+	rollback_of = 0;
+}
+
+static void each_deploy_of_replicas_is_a_step_to_undo(void **state)
+{
+	static const int deploys[][2] = { { 1, 1 }, { 1, 0 }, { 2, 1 }, { 2, 3 }, { 2, 1 }, { 2, 2 }, { 2, 0 } };
+	(void)state;
+	for (size_t i = 0; i < ARRAY_SIZE(deploys); i++)
+		deploy_version(deploys[i][0], deploys[i][1]);
+	by_hand(UPDATE, "s_web", NULL, 5);
+
+	for (size_t i = ARRAY_SIZE(deploys) - 1; i--;)
+		roll_back_to(deploys[i][0], deploys[i][1]);
+	assert_int_equal(stack_way_back(w.s, "s"), 0);
+}
+
+static void a_version_that_is_left_by_hand_is_left_with_all_its_replica_counts(void **state)
+{
+	(void)state;
+	deploy_version(1, 1);
+	deploy_version(2, 1);
+	deploy_version(2, 2);
+	by_hand(UPDATE, "s_web", "v1", -1);
+	assert_way_back("v1*1");
+}
+
+/* Version 0.3.0 kept only the last two releases that scale. */
+static void old_code_does_not_stand_in_for_forgotten_replica_counts(void **state)
+{
+	(void)state;
+	deploy_version(1, 1);
+	deploy_version(2, 1);
+	deploy_version(2, 3);
+	deploy_version(2, 1);
+	deploy_version(2, 0);
+	struct store_tx *tx = store_tx_new(w.s, w.now);
+	store_tx_delete(tx, STORE_RELEASE, release_find(w.s, "s", 3)->meta.id);
+	assert_int_equal(world_commit(&w, tx), 0);
+
+	roll_back_to(2, 1);
+	assert_int_equal(stack_way_back(w.s, "s"), 0);
+}
+
+/* Version 0.2.0 stored such states, as releases without steps. */
+static void a_state_that_was_found_scaled_is_no_way_back(void **state)
+{
+	(void)state;
+	deploy_version(1, 2);
+	deploy_version(1, 0);
+	const struct schema *step = md_release_schema.fields[md_json_field(&md_release_schema, "Services")].sub;
+	WORLD_EDIT(&w, STORE_RELEASE, release_find(w.s, "s", 2)->meta.id, struct md_release, r,
+	           sch_list_clear(step, &r->steps));
+	deploy_version(2, 2);
+	assert_way_back("v1*2");
+}
+
 static void a_rollback_does_not_switch_off_what_was_off_for_a_deploy(void **state)
 {
 	(void)state;
@@ -407,7 +469,7 @@ static void a_rollback_does_not_switch_off_what_was_off_for_a_deploy(void **stat
 	assert_int_equal(release_find(w.s, "s", 0)->number, 3);
 
 	deploy_version(3, 4);
-	deploy_version(3, 0);
+	by_hand(UPDATE, "s_web", NULL, 0);
 	deploy_version(4, 4);
 	assert_way_back("v3*4");
 
@@ -433,7 +495,6 @@ static void a_rollback_leaves_the_newest_version_whatever_was_done_by_hand(void 
 	assert_way_back("v1*1");
 
 	deploy_version(3, 1);
-	deploy_version(4, 1);
 	deploy_version(4, 2);
 	assert_way_back("v3*1");
 	by_hand(UPDATE, "s_web", NULL, 0);
@@ -452,26 +513,26 @@ static void a_version_that_was_left_by_hand_does_not_come_back(void **state)
 	by_hand(ROLLBACK, "s_web", NULL, -1);
 	by_hand(ROLLBACK, "s_worker", NULL, -1);
 	deploy_version(2, 2);
-	assert_way_back("v1*1");
+	assert_way_back("v2*1");
 	deploy_version(4, 1);
-	assert_way_back("v2*2");
-	rollback_of = (int)stack_way_back(w.s, "s");
-	deploy_version(2, 2);
+	roll_back_to(2, 2);
+	roll_back_to(2, 1);
 	assert_way_back("v1*1");
 }
 
-static void jobs_that_run_once_make_no_version(void **state)
+static void undoing_a_deploy_of_a_job_leaves_the_code(void **state)
 {
 	(void)state;
 	deploy_version(1, 1);
 	deploy_version(2, 1);
-	for (int i = 0; i <= RELEASES_KEPT; i++) {
+	for (int i = 0; i < 2; i++) {
 		deploy(201, SERVICE("job", "once", JOB ",'Labels':{'n':'%d'}", ""), i);
 		run(2);
-		assert_way_back("v1*1");
 	}
-	deploy(201, SERVICE("cron", "v1", JOB ",'Labels':{'mesh.cron':'0 3 * * *'}", ""));
-	assert_way_back("v2*1");
+
+	roll_back_to(2, 1);
+	roll_back_to(2, 1);
+	assert_way_back("v1*1");
 }
 
 /* ---- the newest intent ---- */
@@ -663,7 +724,11 @@ int main(void)
 		TEST(a_rollback_does_not_switch_off_what_was_off_for_a_deploy),
 		TEST(a_rollback_leaves_the_newest_version_whatever_was_done_by_hand),
 		TEST(a_version_that_was_left_by_hand_does_not_come_back),
-		TEST(jobs_that_run_once_make_no_version),
+		TEST(each_deploy_of_replicas_is_a_step_to_undo),
+		TEST(a_version_that_is_left_by_hand_is_left_with_all_its_replica_counts),
+		TEST(old_code_does_not_stand_in_for_forgotten_replica_counts),
+		TEST(a_state_that_was_found_scaled_is_no_way_back),
+		TEST(undoing_a_deploy_of_a_job_leaves_the_code),
 		TEST(a_later_intent_ends_the_attempts_of_a_job),
 		TEST(a_later_intent_lets_a_job_end_and_starts_nothing_after_it),
 		TEST(scaling_restarts_and_the_same_job_cancel_nothing),
