@@ -74,9 +74,10 @@ struct edit {
 	const struct store *s;
 	const struct md_service *svc;
 	const char *stack;
-	struct str_list removals; /* comments */
+	struct str_list comments; /* what the user must do by hand */
 	struct str_list settings; /* the keys above a line and the line itself, with line breaks between them */
 	struct str_list objects;  /* the same for sections other than services */
+	bool inexpressible;       /* a value has no lines, so the command stays */
 };
 
 /* ---- values ---- */
@@ -113,23 +114,52 @@ static bool is_number(const char *text)
 	return *text && !text[strspn(text, "0123456789")];
 }
 
-/* A file knows a secret without its version. */
-static const char *unversioned(const struct edit *e, const char *section, const char *name)
+/* The key of one of the stack's own objects, or NULL. A file knows a secret without its version. */
+static const char *own_key(const struct edit *e, const char *section, const char *name)
 {
-	if (!streq(section, "secrets") && !streq(section, "configs"))
-		return name;
-	const struct md_secret *o = store_by_name(e->s, streq(section, "secrets") ? STORE_SECRET : STORE_CONFIG, name);
-	return (o ? smap_get(&o->spec.labels, LABEL_VERSION_OF) : NULL) ?: name;
+	const struct str_map *labels;
+	if (streq(section, "volumes"))
+		return md_key_in_stack(e->stack, name);
+
+	if (streq(section, "networks")) {
+		const struct md_network *o = store_by_name(e->s, STORE_NETWORK, name);
+		labels = o ? &o->spec.labels : NULL;
+	} else {
+		const struct md_secret *o =
+			store_by_name(e->s, streq(section, "secrets") ? STORE_SECRET : STORE_CONFIG, name);
+		labels = o ? &o->spec.labels : NULL;
+	}
+	if (!labels || !streq(smap_get(labels, MD_LABEL_STACK), e->stack))
+		return NULL;
+	return md_key_in_stack(e->stack, smap_get(labels, LABEL_VERSION_OF) ?: name);
 }
 
 /* The key of an object in the file. declare: one that is not the stack's gets an entry in its section. */
 static const char *key_of(struct edit *e, const char *section, const char *name, bool declare)
 {
-	const char *key = section ? md_key_in_stack(e->stack, unversioned(e, section, name)) : name;
+	const char *key = section ? own_key(e, section, name) : name;
 	if (!key && declare)
 		strs_addf(&e->objects, "%s\n%s: {%s}", section, name,
 		          streq(section, "volumes") ? "" : "external: true");
 	return key ?: name;
+}
+
+/* The file's name for a member of a flag's value; NULL: it is not known. */
+static const char *member_key(const char *name)
+{
+	static const char *const same[] = { "gid", "mode", "protocol", "published", "source", "target", "type", "uid" };
+	static const char *const renamed[][2] = {
+		{ "destination", "target" }, { "dst", "target" }, { "readonly", "read_only" },
+		{ "ro", "read_only" },       { "src", "source" },
+	};
+
+	for (size_t i = 0; i < ARRAY_SIZE(same); i++)
+		if (streq(name, same[i]))
+			return name;
+	for (size_t i = 0; i < ARRAY_SIZE(renamed); i++)
+		if (streq(name, renamed[i][0]))
+			return renamed[i][1];
+	return NULL;
 }
 
 /* "source=a,target=/b" is the long syntax of ports, volumes, secrets and configs. */
@@ -140,13 +170,34 @@ static void put_members(struct edit *e, const struct flag *flag, const char *val
 	const char *section = mount && typed && !strstr(value, "type=volume") ? NULL : flag->section;
 	buf_puts(out, mount && !typed ? "{type: volume, " : "{");
 	for (char *rest = copy, *text; (text = strsep(&rest, ","));) {
-		const char *key = strsep(&text, "=");
+		const char *key = member_key(strsep(&text, "="));
+		if (!key) {
+			e->inexpressible = true;
+			return;
+		}
+
 		buf_printf(out, "%s: ", key);
-		if (!text || (is_number(text) && !streq(key, "uid") && !streq(key, "gid")))
-			buf_puts(out, text ?: "true");
+		if (!text || streq(key, "read_only"))
+			buf_puts(out, text && strchr("0fF", *text) ? "false" : "true");
+		else if (streq(key, "source"))
+			put_text(out, key_of(e, section, text, true));
+		else if (is_number(text) && !streq(key, "uid") && !streq(key, "gid"))
+			buf_puts(out, text);
 		else
-			put_text(out, streq(key, "source") ? key_of(e, section, text, true) : text);
+			put_text(out, text);
 		buf_puts(out, rest ? ", " : "}");
+	}
+}
+
+/* Without a target, a task gets a secret or config under its key, which may differ from its name. */
+static void put_name(struct edit *e, const struct flag *flag, const char *name, struct buf *out)
+{
+	bool file = streq(flag->section, "secrets") || streq(flag->section, "configs");
+	if (file && own_key(e, flag->section, name)) {
+		CLEAN_FREE char *members = xasprintf("source=%s,target=%s", name, name);
+		put_members(e, flag, members, out);
+	} else {
+		put_text(out, key_of(e, flag->section, name, true));
 	}
 }
 
@@ -164,7 +215,7 @@ static void put_line(struct edit *e, const struct flag *flag, const char *key, c
 	else if (flag->form == ITEM && value[n] && (flag->section || streq(key, "ports")))
 		put_members(e, flag, value, out);
 	else
-		put_text(out, key_of(e, flag->section, value, true));
+		put_name(e, flag, value, out);
 }
 
 /* ---- flags ---- */
@@ -183,13 +234,56 @@ static void add_flag(struct edit *e, const struct flag *flag, const char *value)
 	CLEAN_BUF struct buf line = { 0 };
 	const char *from = flag->form == REMOVAL ? flag->path : cancelled_list(e, flag, value), *key = flag->path;
 	if (from) {
-		strs_addf(&e->removals, "# remove %s from %s", key_of(e, flag->section, value, false), from);
+		strs_addf(&e->comments, "# remove %s from %s", key_of(e, flag->section, value, false), from);
 		return;
 	}
 	for (const char *dot; (dot = strchr(key, '.')); key = dot + 1)
 		buf_printf(&line, "%.*s\n", (int)(dot - key), key);
 	put_line(e, flag, key, value, &line);
 	strs_add(&e->settings, buf_str(&line));
+}
+
+/* A service is on the network "default" only while its file names no other. */
+static void keep_default_network(struct edit *e)
+{
+	const struct md_task_spec *task = &e->svc->spec.task;
+	const struct md_network *only =
+		task->networks.n == 1 ? store_get(e->s, STORE_NETWORK, task->networks.v[0].target) : NULL;
+	if (!only)
+		return;
+
+	const char *key = own_key(e, "networks", only->spec.name);
+	if (streq(key, "default"))
+		strs_add_once(&e->settings, "networks\n- \"default\"");
+	else if (!key) /* The file may have given that name to "default". */
+		strs_add_once(&e->comments, "# if the service has no key networks yet, also list default");
+}
+
+/* Some keys of a file switch others off, or on. This adds what makes up for that. */
+static void offset_side_effects(struct edit *e, const char *flag, const char *value, const struct str_list *words)
+{
+	static const char *const short_limits[][2] = { { "--limit-cpu", "cpus" },
+		                                       { "--limit-memory", "mem_limit" },
+		                                       { "--limit-pids", "pids_limit" } };
+	const struct md_task_spec *task = &e->svc->spec.task;
+
+	if (streq(flag, "--network-add") && !strs_has(words, "--network-rm"))
+		keep_default_network(e);
+
+	/* restart_policy replaces all of "restart: on-failure:3". */
+	if (streq(flag, "--restart-condition") && task->restart && task->restart->max_attempts.v)
+		strs_addf(&e->settings, "deploy\nrestart_policy\nmax_attempts: %llu",
+		          (unsigned long long)task->restart->max_attempts.v);
+
+	/* A log driver refuses the options of another. */
+	if (streq(flag, "--log-driver") && task->log_driver && !streq(task->log_driver->name, value))
+		LIST_EACH(&task->log_driver->options, const struct str_pair, option)
+			strs_addf(&e->comments, "# remove %s from logging.options", option->key);
+
+	/* A deploy refuses a short key below the limit, and a limit of 0 leaves it in force. */
+	for (size_t i = 0; i < ARRAY_SIZE(short_limits); i++)
+		if (streq(flag, short_limits[i][0]) && task->resources && task->resources->limits)
+			strs_addf(&e->comments, "# remove %s if the service has that key", short_limits[i][1]);
 }
 
 /* words: the flags and their values. False: a file cannot express one of them. */
@@ -203,9 +297,12 @@ static bool add_flags(struct edit *e, const struct str_list *words)
 			flag++;
 		if (flag == flags + ARRAY_SIZE(flags) || (!equals && ++i == words->n))
 			return false;
-		add_flag(e, flag, equals ? equals + 1 : words->v[i]);
+
+		const char *value = equals ? equals + 1 : words->v[i];
+		add_flag(e, flag, value);
+		offset_side_effects(e, name, value, words);
 	}
-	return true;
+	return !e->inexpressible;
 }
 
 /* Writes each key once, above all the lines that it has. */
@@ -228,8 +325,8 @@ static void put_edit(struct edit *e, const char *note, struct str_list *out)
 	strs_addf(out, "# in the file of stack %s%s%s", e->stack, note ? ", " : "", note ?: "");
 	strs_add(out, "services:");
 	strs_addf(out, "  %s:", md_key_in_stack(e->stack, name) ?: name);
-	for (size_t i = 0; i < e->removals.n; i++)
-		strs_addf(out, "    %s", e->removals.v[i]);
+	for (size_t i = 0; i < e->comments.n; i++)
+		strs_addf(out, "    %s", e->comments.v[i]);
 	put_tree(&e->settings, 2, out);
 	put_tree(&e->objects, 0, out);
 }
@@ -248,7 +345,7 @@ static bool convert(const struct store *s, const char *command, struct str_list 
 	bool done = e.stack && add_flags(&e, &(struct str_list){ words.v, words.n - 1 });
 	if (done)
 		put_edit(&e, note, out);
-	strs_clear(&e.removals);
+	strs_clear(&e.comments);
 	strs_clear(&e.settings);
 	strs_clear(&e.objects);
 	return done;

@@ -313,13 +313,13 @@ static void advice_for_a_stack_is_lines_for_its_file(void **state)
 	smap_set(&web->spec.labels, "com.docker.stack.namespace", "shop");
 	add_service(2, "alone", "");
 	assess("alone");
-	assert_string_equal(as_lines("update --limit-memory 0 --label-add 'a=$b '\\''\"' --limit-pids 9 shop_web"),
+	assert_string_equal(as_lines("update --limit-memory 8M --label-add 'a=$b '\\''\"' --limit-pids 9 shop_web"),
 	                    "    deploy:\n      labels:\n        a: \"$$b '\\\"\"\n"
-	                    "      resources:\n        limits:\n          memory: \"0\"\n          pids: 9");
+	                    "      resources:\n        limits:\n          memory: \"8M\"\n          pids: 9");
 	assert_string_equal(as_lines("update --publish-rm target=81 --publish-add published=8080,target=80 shop_web"),
 	                    "    # remove target=81 from ports\n    ports:\n      - {published: 8080, target: 80}");
-	assert_string_equal(as_lines("update --network-add shop_back --network-add outer shop_web"),
-	                    "    networks:\n      - \"back\"\n      - \"outer\"\nnetworks:\n  outer: {external: true}");
+	assert_string_equal(as_lines("update --network-add name=a,alias=b shop_web"),
+	                    "meshctl service update --network-add name=a,alias=b shop_web");
 	assert_string_equal(
 		as_lines("update --mount-add source=V,target=/d --read-only=false shop_web   # a note"),
 		"    read_only: false\n    volumes:\n      - {type: volume, source: \"V\", target: \"/d\"}\n"
