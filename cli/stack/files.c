@@ -104,9 +104,17 @@ static const char *variable(void *arg, const char *name)
 
 	if (value)
 		return value;
+	if (cv_get(in->variables, name))
+		return cv_at(in->variables, name);
+
+	if (in->dotenv.fault.code && !in->dotenv.wanted && !streq(name, "COMPOSE_PROFILES"))
+		in->dotenv.wanted = arena_str(&in->arena, name, strlen(name));
+	if (cv_get(in->dotenv.variables, name))
+		return cv_at(in->dotenv.variables, name);
+
 	if (cv_get(in->unread, name))
 		cv_set(&in->arena, in->passed_over, name, cv_get(in->unread, name));
-	return cv_get(in->variables, name) ? cv_at(in->variables, name) : NULL;
+	return NULL;
 }
 
 static int read_variables(struct stack_files *in, const struct compose_opts *from, const char *path, struct cv *map,
@@ -173,6 +181,9 @@ static int load(struct stack_files *in, const struct compose_opts *from, struct 
 	in->opts = source_record(&in->recorder, in->files.data, in->files.len);
 	in->source = in->recorder.record;
 	int rc = compose_load(&in->compose, in->files.data, in->files.len, &in->opts, err);
+	if (in->dotenv.wanted)
+		return mesh_fail(err, MESH_E_INVALID, "cannot look up the variable %.100s: %s", in->dotenv.wanted,
+		                 in->dotenv.fault.msg);
 	if (rc < 0)
 		return with_advice(in, rc, err);
 	if (dotenv_matters(in))
@@ -221,6 +232,11 @@ static int load_named(struct stack_files *in, const struct stack_names *names, c
 		if (rc < 0)
 			return rc;
 		in->variables = map;
+	}
+	if (names->dotenv) {
+		/* The file may be only for a mount, in a program's own syntax. A fault counts when a variable is wanted. */
+		in->dotenv.variables = cv_new(&in->arena, CV_MAP, NULL);
+		(void)read_variables(in, from, names->dotenv, in->dotenv.variables, &in->dotenv.fault);
 	}
 	if (!in->variables) {
 		/* A fault in a file that nobody named stops no deploy. */

@@ -24,9 +24,10 @@
 	{ "profile", 0, F_LIST, "strings", NULL, "Also take the services with this profile" }
 /* clang-format on */
 
-/* The values of STACK_FILES_FLAGS. None is NULL. */
+/* The values of STACK_FILES_FLAGS. No list is NULL. */
 struct stack_names {
 	const struct str_list *files, *env_files, *profiles;
+	const char *dotenv; /* a .env that another flag names, or NULL; env_files have priority */
 };
 
 /* It starts zeroed, does not move, and needs stack_files_fini also after an error. */
@@ -46,6 +47,11 @@ struct stack_files {
 	struct cv *variables;   /* of --env-file */
 	struct cv *unread;      /* of a .env that no flag names */
 	struct cv *passed_over; /* those of unread that the loader asked for */
+	struct {
+		struct cv *variables;
+		struct mesh_err fault;
+		const char *wanted; /* a variable that the loader has looked for in it */
+	} dotenv;                   /* of stack_names */
 	json_t *replayed;
 	struct source_recorder recorder;
 	struct compose_opts opts;

@@ -63,23 +63,31 @@ static int read_file_secrets(struct cli *c, const char *stack, json_t *body, str
 	return rc;
 }
 
-static int read_repository(struct cli *c, json_t *body, struct mesh_err *err)
+/* Puts the settings that flags name into body, except --file-secret. */
+static int read_settings(struct cli *c, json_t *body, struct mesh_err *err)
 {
 	static const char *const texts[][2] = { { "branch", "Branch" },
 		                                { "key-secret", "KeySecret" },
 		                                { "registry-secret", "RegistrySecret" },
 		                                { "webhook-secret", "WebhookSecret" } };
+	static const char *const lists[][2] = { { "compose-file", "Files" },
+		                                { "env-file", "EnvFiles" },
+		                                { "profile", "Profiles" } };
 	struct bytes hosts = { 0 };
 
 	for (size_t i = 0; i < ARRAY_SIZE(texts); i++)
-		jset(body, texts[i][1], json_string(flag_str(c, texts[i][0])));
-	jset(body, "URL", json_string(c->args[0]));
-	jset(body, "Files", spec_list(flag_list(c, "compose-file")));
-	jset(body, "EnvFiles", spec_list(flag_list(c, "env-file")));
-	jset(body, "Profiles", spec_list(flag_list(c, "profile")));
-	jset(body, "Prune", json_boolean(flag_bool(c, "prune")));
-	jset(body, "Interval", json_integer(flag_int(c, "interval")));
-	jset(body, "Env", json_array());
+		if (flag_given(c, texts[i][0]))
+			jset(body, texts[i][1], json_string(flag_str(c, texts[i][0])));
+	for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
+		if (flag_given(c, lists[i][0]))
+			jset(body, lists[i][1], spec_list(flag_list(c, lists[i][0])));
+	if (flag_given(c, "prune"))
+		jset(body, "Prune", json_boolean(flag_bool(c, "prune")));
+	if (flag_given(c, "interval"))
+		jset(body, "Interval", json_integer(flag_int(c, "interval")));
+	if (flag_given(c, "env"))
+		jset(body, "Env", json_array());
+
 	int rc = read_variables(flag_list(c, "env"), jo(body, "Env"), err);
 	if (rc || !flag_given(c, "known-hosts"))
 		return rc;
@@ -90,32 +98,43 @@ static int read_repository(struct cli *c, json_t *body, struct mesh_err *err)
 	return rc;
 }
 
-static int begin(struct cli *c, const char *stack, struct mesh_err *err)
+static int send_settings(struct cli *c, const char *stack, const char *route, json_t *body, struct mesh_err *err)
 {
-	JSON_CLEAN body = json_object();
 	JSON_CLEAN answer = NULL;
-	int rc = read_repository(c, body, err);
+	int rc = read_file_secrets(c, stack, body, err);
 
-	if (rc || (rc = read_file_secrets(c, stack, body, err)) ||
-	    (rc = api_post(c, body, &answer, err, PATH "/repository", stack)))
+	if (rc)
 		return rc;
+	rc = api_post(c, body, &answer, err, PATH "/%s", stack, route);
 	EACH(text, jo(answer, "Warnings"))
 		fprintf(stderr, "warning: %s\n", json_string_value(text));
+	return rc;
+}
+
+static int begin(struct cli *c, const char *stack, json_t *settings, struct mesh_err *err)
+{
+	jset(settings, "URL", json_string(c->args[0]));
+	int rc = send_settings(c, stack, "repository", settings, err);
+	if (rc)
+		return explain(rc, err);
+
 	printf("Stack %s follows %s\n", stack, c->args[0]);
 	fflush(stdout);
 	return 0;
 }
 
-static int resume(struct cli *c, const char *stack, struct mesh_err *err)
+/* Earlier daemons have only the route "resume", which ignores all settings but the files from secrets. */
+static int resume(struct cli *c, const char *stack, json_t *settings, struct mesh_err *err)
 {
-	JSON_CLEAN body = json_object();
+	if (!json_object_size(settings))
+		return explain(send_settings(c, stack, "resume", settings, err), err);
 
-	for (size_t i = 0; i < c->cmd->nflags; i++)
-		if (c->vals[i].set && !streq(c->cmd->flags[i].name, "detach") &&
-		    !streq(c->cmd->flags[i].name, "file-secret"))
-			return mesh_fail(err, MESH_E_USAGE, "--%s needs the URL, and all other settings again",
-			                 c->cmd->flags[i].name);
-	return read_file_secrets(c, stack, body, err) ?: api_post(c, body, NULL, err, PATH "/resume", stack);
+	int rc = send_settings(c, stack, "settings", settings, err);
+	if (rc && err->cause == CAUSE_NO_ROUTE)
+		return mesh_fail(err, MESH_E_USAGE,
+		                 "this daemon cannot change single settings: upgrade it, or give the URL and all "
+		                 "settings again");
+	return rc;
 }
 
 static const char *problem_of(const json_t *f)
@@ -169,7 +188,12 @@ static int run_follow(struct cli *c, struct mesh_err *err)
 
 	if (rc)
 		return rc;
-	rc = explain(c->nargs == 2 ? begin(c, stack, err) : resume(c, stack, err), err);
+	JSON_CLEAN settings = json_object();
+	rc = read_settings(c, settings, err);
+	if (rc)
+		return rc;
+
+	rc = c->nargs == 2 ? begin(c, stack, settings, err) : resume(c, stack, settings, err);
 	return rc || flag_bool(c, "detach") ? rc : await_release(c, stack, err);
 }
 
@@ -194,15 +218,16 @@ const struct command stack_follow_command = {
 	.name = "follow",
 	.usage = "[URL] STACK",
 	.summary = "Build and deploy a stack at each push to a git repository",
-	.more = "Whoever can push to the branch controls the nodes. Without a URL, the stack keeps its\n"
-		"settings and deploys the branch now, also after a rollback or a failed build;\n"
-		"--file-secret then adds to them.",
+	.more = "Whoever can push to the branch controls the nodes. A URL replaces all settings. Without one,\n"
+		"only the named settings change, and the branch is deployed now, also after a rollback or\n"
+		"a failed build.",
 	FLAGS(follow_flags),
 	.run = run_follow,
 	.min = 1,
 	.max = 2,
 	.comp = "stack",
 	.example = "  meshctl stack follow https://git.example.org/shop.git --branch main -c stack.yml shop\n"
+		   "  meshctl stack follow --env TAG=2 shop\n"
 		   "  meshctl stack follow shop",
 };
 

@@ -7,6 +7,7 @@
 #include <sys/prctl.h>
 
 #include "base/os/fs.h"
+#include "base/text/path.h"
 #include "base/text/utf8.h"
 #include "cli/core/api.h"
 #include "cli/core/registry.h"
@@ -46,6 +47,17 @@ static struct str_list list_of(const json_t *array)
 	for (size_t i = 0; i < json_array_size(array); i++)
 		strs_add(&l, json_string_value(json_array_get(array, i)));
 	return l;
+}
+
+/* The .env that --file-secret names in the folder of the stack file, or else at the top. NULL: it names neither. */
+static char *named_dotenv(const struct repository *r, const char *folder)
+{
+	CLEAN_FREE char *path = xasprintf("%s/.env", repository_path(r, folder));
+	CLEAN_FREE char *beside = path_clean(path);
+
+	if (json_object_get(r->secrets, beside))
+		return TAKE(beside);
+	return json_object_get(r->secrets, ".env") ? xstrdup(".env") : NULL;
 }
 
 /* ---- paths in the plan ---- */
@@ -144,8 +156,8 @@ static int deploy(struct cli *c, const json_t *job, const char *commit, struct m
 	CLEAN_FREE char *root = xasprintf(REPOSITORY_ROOT, js(job, "Stack"));
 	CLEAN_FREE char *first = xasprintf("%s/%s", root, files.n ? files.v[0] : "");
 	CLEAN_CLOSE int checkout = beneath_open(AT_FDCWD, GIT_CHECKOUT, err);
-	struct repository repository = { js(job, "Stack"), root, checkout, jo(job, "FileSecrets"),
-		                         jo(job, "Contents") };
+	struct repository repository = { js(job, "Stack"),    root,    checkout, jo(job, "FileSecrets"),
+		                         jo(job, "Contents"), .cli = c };
 	struct deploy d = { c, job, js(job, "Stack"), commit, &repository };
 	struct stack_files in = { 0 };
 
@@ -158,7 +170,8 @@ static int deploy(struct cli *c, const json_t *job, const char *commit, struct m
 		                           .ship = repository_ship,
 		                           .arg = &repository,
 		                           .workdir = dirname(first) };
-	int rc = stack_files_read(&in, &(struct stack_names){ &files, &env_files, &profiles }, &from, err);
+	CLEAN_FREE char *dotenv = named_dotenv(&repository, from.workdir);
+	int rc = stack_files_read(&in, &(struct stack_names){ &files, &env_files, &profiles, dotenv }, &from, err);
 	if (!rc)
 		rc = build_and_submit(&d, &in, err);
 	stack_files_fini(&in);

@@ -64,7 +64,7 @@ int md_json_parse(const void *p, size_t n, json_t **out, struct mesh_err *err) M
 /* Borrows the string at key; "" if there is none. */
 const char *md_json_text(const json_t *o, const char *key);
 /*
- * obj must be zeroed; on error it holds what was read and must still be cleared. at: path to start from, may be "".
+ * Fields of obj that j lacks stay. On error obj holds what was read and must still be cleared. at: path to start from, may be "".
  * unknown (may be NULL) collects the paths of non-empty members that s does not know.
  */
 int md_json_read(const struct schema *s, void *obj, const json_t *j, const char *at, struct str_list *unknown,

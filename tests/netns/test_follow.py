@@ -7,6 +7,7 @@ import hashlib
 import hmac
 import json
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -117,6 +118,57 @@ def test_webhooks_deploy_until_a_rollback(door: Door, tmp_path: Path) -> None:
     wait_for(lambda: not readers(lab, 2), what="no reader without a webhook")
     lab.meshctl(1, "stack", "rm", "shop")
     assert lab.get(1, "/_mesh/follows") == []
+
+
+def test_a_dotenv_that_is_named_is_read(lab: Lab, tmp_path: Path) -> None:
+    def change(*flags: str, rc: int = 0) -> str:
+        p = lab.meshctl(1, "stack", "follow", *flags, "shop", rc=rc)
+        return str(p.stdout + p.stderr)
+
+    def run_commands(text: str, dotenv: str) -> None:
+        [(secret, flags)] = re.findall(r"meshctl secret create (\S+) \.env\s[& ]*meshctl stack follow (.*) shop", text)
+        lab.meshctl(1, "secret", "create", secret, "-", stdin=dotenv)
+        assert "warning" not in change(*flags.split())
+
+    repo, text = Repository(tmp_path), idle("environment: ['V=${WORD:-default} ${MORE:-default}']")
+    repo.push({"stack.yml": text, "sub/stack.yml": text, "sub/.env": "MORE=git", "plain.yml": idle()})
+    follow(lab, repo.bare)
+    run_commands((Path(__file__).parents[2] / "docs/guides/following.md").read_text(), "WORD=secret")
+    assert container(lab)["Env"] == ["V=secret default"]
+    [advice] = re.findall(r"is not read, but sets MORE: add (.*)", change("-c", "sub/stack.yml"))
+    change(*advice.split())
+    assert container(lab)["Env"] == ["V=secret git"]
+
+    said = follow(lab, repo.bare, "--env-file", ".env", rc=1)
+    assert "no longer has --env-file sub/.env --file-secret .env=shop-env\n" in said
+    run_commands(said, "WORD=second")
+    assert container(lab)["Env"] == ["V=second default"]
+
+    lab.meshctl(1, "secret", "create", "broken", "-", stdin="WORD='open")
+    assert "cannot look up the variable WORD: sub/.env" in change("-c", "./sub/stack.yml", "--env-file", "/dev/null", "--file-secret", "sub/.env=broken", rc=1)
+    change("-c", "plain.yml", "--file-secret", ".env=broken")
+    lab.meshctl(1, "stack", "rm", "shop")
+
+
+def test_one_setting_changes_and_the_others_stay(lab: Lab, tmp_path: Path) -> None:
+    def settings() -> dict[str, Any]:
+        return {key: value for key, value in lab.get(1, "/_mesh/follows/shop")["Repository"].items() if value}
+
+    repo = Repository(tmp_path)
+    repo.push({"stack.yml": idle("environment: [A, AB]")})
+    lab.meshctl(1, "secret", "create", "word", "-", stdin="{}")
+    assert "follows no repository" in lab.meshctl(1, "stack", "follow", "--prune", "shop", rc=1).stderr
+    follow(lab, repo.bare, "-e", "A=1", "-e", "AB=0", "-e", "AB=2", "--prune", "--interval", "1h", "--file-secret", "a=word", "--profile", "old")
+    want = settings()
+    for flags, key, value in [("--registry-secret=word", "RegistrySecret", "word"), ("--profile=new", "Profiles", ["new"]), ("--prune=false", "Prune", None),
+                              ("--env=A=3 --file-secret=b=word", "FileSecrets", {"a": "word", "b": "word"}), ("--registry-secret=", "RegistrySecret", None)]:
+        lab.meshctl(1, "stack", "follow", *flags.split(), "shop")
+        want = {k: v for k, v in {**want, key: value}.items() if v}
+        assert settings() == want
+    assert container(lab)["Env"] == ["A=3", "AB=2"]
+    lab.meshctl(1, "stack", "follow", "--key-secret", "none", "shop", rc=1)
+    assert settings() == want
+    lab.meshctl(1, "stack", "rm", "shop")
 
 
 def test_a_repository_reads_nothing_of_the_manager(lab: Lab, tmp_path: Path) -> None:

@@ -22,6 +22,21 @@ const char *repository_path(const struct repository *r, const char *path)
 	return *rest ? rest : ".";
 }
 
+/* An existing secret may have other contents, so the advice names a new one. */
+static char *unused_secret_name(const struct repository *r, const char *wish)
+{
+	JSON_CLEAN secrets = NULL;
+	char *name = xstrdup(wish);
+
+	if (api_get(r->cli, &secrets, NULL, "/secrets"))
+		return name;
+	for (unsigned n = 2; list_find(secrets, "Spec.Name", name); n++) {
+		free(name);
+		name = xasprintf("%.58s-%u", wish, n);
+	}
+	return name;
+}
+
 /* The commands that take a file from a secret. A path that a shell would read differently is left to the user. */
 static char *secret_commands(const struct repository *r, const char *path)
 {
@@ -36,8 +51,9 @@ static char *secret_commands(const struct repository *r, const char *path)
 		if (isalnum((unsigned char)*c))
 			buf_put(&name, c, 1);
 	}
-	return xasprintf("meshctl secret create %1$s %2$s && meshctl stack follow --file-secret %2$s=%1$s %3$s",
-	                 buf_str(&name), file, r->stack);
+	CLEAN_FREE char *unused = unused_secret_name(r, buf_str(&name));
+	return xasprintf("meshctl secret create %1$s %2$s && meshctl stack follow --file-secret %2$s=%1$s %3$s", unused,
+	                 file, r->stack);
 }
 
 int repository_read(void *arg, const char *path, size_t max, struct buf *out, struct mesh_err *err)

@@ -15,6 +15,7 @@ struct repository {
 	int checkout;
 	const json_t *secrets, *contents; /* {path: name of a secret}, {path: base64} */
 	struct pack pack;
+	struct cli *cli; /* asks which names of secrets are taken */
 };
 
 /* A path outside the root stays absolute, which beneath_open refuses. */

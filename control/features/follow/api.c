@@ -82,16 +82,47 @@ static void reply_warnings(struct req *r)
 	req_reply_close(r, 200, &w);
 }
 
-static void api_follow_repository(struct req *r)
+static void warn_of_old_nodes(struct req *r, const struct md_repository *given)
 {
-	if (streq(r->method, "POST") && !req_decode_data(r, &md_repository_schema))
-		return;
-	const struct md_repository *given = r->data;
 	STORE_EACH(r->store, STORE_NODE, struct md_node, n)
-		if (given && !streq(given->webhook_secret, "") && n->description.level < MD_RELEASES_LEVEL)
+		if (!streq(given->webhook_secret, "") && n->description.level < MD_RELEASES_LEVEL)
 			strs_addf(&r->warnings, "node %s runs a version that takes no webhooks: upgrade it",
 			          md_node_name(n));
+}
+
+static void api_follow_repository(struct req *r)
+{
+	if (streq(r->method, "POST")) {
+		if (!req_decode_data(r, &md_repository_schema))
+			return;
+		warn_of_old_nodes(r, r->data);
+		follow_warn_of_losses(r->store, r->arg[0], r->data, &r->warnings);
+	}
 	req_change(r, set_repository, reply_warnings);
+}
+
+static int change_settings(struct req *r, struct store_tx *tx, struct mesh_err *err)
+{
+	return follow_change(tx, r->arg[0], r->data, err);
+}
+
+static void free_changes(void *changes)
+{
+	json_decref(changes);
+}
+
+static void api_follow_settings(struct req *r)
+{
+	SCH_LOCAL(md_repository, given);
+	json_t *changes = req_json(r);
+	if (!changes)
+		return;
+	req_keep(r, changes, free_changes);
+	if (req_decode(r, &md_repository_schema, &given))
+		return;
+
+	warn_of_old_nodes(r, &given);
+	req_change(r, change_settings, reply_warnings);
 }
 
 static int set_notify(struct req *r, struct store_tx *tx, struct mesh_err *err)
@@ -139,6 +170,7 @@ const struct route follow_routes[] = {
 	{ "GET", "/_mesh/follows/{}", api_follow_inspect, R_MANAGER | R_READ_ONLY },
 	{ "POST", "/_mesh/follows/{}/repository", api_follow_repository, R_MANAGER },
 	{ "DELETE", "/_mesh/follows/{}/repository", api_follow_repository, R_MANAGER },
+	{ "POST", "/_mesh/follows/{}/settings", api_follow_settings, R_MANAGER },
 	{ "POST", "/_mesh/follows/{}/resume", api_follow_resume, R_MANAGER },
 	{ "POST", "/_mesh/follows/{}/notify", api_follow_notify, R_MANAGER },
 	{ "DELETE", "/_mesh/follows/{}/notify", api_follow_notify, R_MANAGER },

@@ -186,6 +186,61 @@ int follow_set_repository(struct store_tx *tx, const char *stack, const char *id
 	return 0;
 }
 
+/* variable: "NAME=VALUE", of which only the name counts. */
+static bool sets_variable(const struct md_repository *r, const char *variable)
+{
+	for (size_t i = 0; i < r->env.n; i++)
+		if (!strncmp(r->env.v[i], variable, strcspn(variable, "=") + 1))
+			return true;
+	return false;
+}
+
+void follow_warn_of_losses(const struct store *s, const char *stack, const struct md_repository *next,
+                           struct str_list *warnings)
+{
+	const struct md_follow *f = store_by_name(s, STORE_FOLLOW, stack);
+	const struct md_repository *old = f ? f->repository : NULL;
+	CLEAN_BUF struct buf lost = { 0 };
+	if (!old)
+		return;
+
+	for (size_t i = 0; i < old->env.n; i++)
+		if (!sets_variable(next, old->env.v[i]))
+			buf_printf(&lost, " --env %.*s", (int)strcspn(old->env.v[i], "="), old->env.v[i]);
+	for (size_t i = 0; i < old->env_files.n; i++)
+		if (!strs_has(&next->env_files, old->env_files.v[i]))
+			buf_printf(&lost, " --env-file %s", old->env_files.v[i]);
+	LIST_EACH(&old->file_secrets, const struct str_pair, file)
+		if (!smap_get(&next->file_secrets, file->key))
+			buf_printf(&lost, " --file-secret %s=%s", file->key, file->value);
+
+	if (lost.len)
+		strs_addf(warnings, "a URL replaces all settings, so stack %s no longer has%s", stack, buf_str(&lost));
+}
+
+int follow_change(struct store_tx *tx, const char *stack, const json_t *changes, struct mesh_err *err)
+{
+	const struct md_follow *f = store_by_name(store_tx_base(tx), STORE_FOLLOW, stack);
+	const struct md_repository *old = f ? f->repository : NULL;
+	SCH_LOCAL(md_repository, next);
+	if (!old)
+		return follows_nothing(stack, err);
+
+	sch_copy(&md_repository_schema, &next, old);
+	int rc = md_json_read(&md_repository_schema, &next, changes, "", NULL, err);
+	if (rc)
+		return rc;
+
+	/* Of two values of one variable, the last counts. */
+	for (size_t i = old->env.n; i--;)
+		if (!sets_variable(&next, old->env.v[i]))
+			strs_add(&next.env, old->env.v[i]);
+	LIST_EACH(&old->file_secrets, const struct str_pair, file)
+		if (!smap_get(&next.file_secrets, file->key))
+			smap_set(&next.file_secrets, file->key, file->value);
+	return follow_set_repository(tx, stack, NULL, &next, err);
+}
+
 static uint64_t last_ended(const struct store *s, const char *stack)
 {
 	uint64_t last = 0;

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "control/manager/store/store.h"
+#include "control/model/json.h"
 #include "control/model/stacks/follow.h"
 
 /* These two replace the settings; NULL removes them. id: for the stack's object, if it has none yet. */
@@ -10,6 +11,11 @@ int follow_set_repository(struct store_tx *tx, const char *stack, const char *id
                           struct mesh_err *err) MESH_MUST_CHECK;
 int follow_set_notify(struct store_tx *tx, const char *stack, const char *id, const struct md_notify *n,
                       struct mesh_err *err) MESH_MUST_CHECK;
+/* Names the sources of variables and files that the stack has, and that the settings next lack. */
+void follow_warn_of_losses(const struct store *s, const char *stack, const struct md_repository *next,
+                           struct str_list *warnings);
+/* Replaces the settings that changes has as members. Variables and files from secrets are replaced one by one. */
+int follow_change(struct store_tx *tx, const char *stack, const json_t *changes, struct mesh_err *err) MESH_MUST_CHECK;
 /* Has the branch deployed anew, in whichever state. file_secrets: are added to its settings; may be NULL. */
 int follow_resume(struct store_tx *tx, const char *stack, const struct str_map *file_secrets,
                   struct mesh_err *err) MESH_MUST_CHECK;
