@@ -30,6 +30,7 @@
 #define LOG "\tlog stdout len %d format raw local0\n"
 #define HAS(flag) "{ var(txn.flags) -m sub " flag " }"
 #define IS_TLS "var(sess.scheme) -m str https"
+#define REPEATABLE "{ method GET HEAD OPTIONS }"
 #define MATCHED "{ var(txn.match) -m found }"
 #define ANSWER(status, text) "return status " #status " content-type text/plain string \"" text "\\n\""
 #define NOT_FOUND ANSWER(404, "No service answers at this name and path.")
@@ -110,17 +111,20 @@ static void put_upload_watch(struct buf *out)
 }
 
 /*
- * When a task closes without an answer, HAProxy 2.6 refuses the stream of a client of HTTP/2, and logs nothing. After the last
- * retry that client gets status 502 instead. The rules run for each attempt, and only the last attempt waits in them.
+ * When a task closes without an answer, HAProxy refuses the client's stream or closes its kept connection, and logs nothing.
+ * Clients take both for "not processed", and send the request again. So the last attempt waits in an action of script.c,
+ * which answers with a status. The rules run for each attempt.
  */
 static void put_no_answer(struct buf *out)
 {
 	buf_printf(out,
 	           ".if feature(LUA)\n"
-	           "\ttcp-response content set-var(txn.attempts) var(txn.attempts,0),add(1) if { fc_http_major 2 }\n"
+	           "\thttp-request set-var(txn.attempts) int(%d) unless " REPEATABLE "\n"
+	           "\thttp-request set-var(txn.sent_ms) date(0,ms)\n"
+	           "\ttcp-response content set-var(txn.attempts) var(txn.attempts,0),add(1)\n"
 	           "\ttcp-response content lua.no_answer if { var(txn.attempts) -m int gt %d }\n"
 	           ".endif\n",
-	           RETRIES);
+	           RETRIES, RETRIES);
 }
 
 /* After an upgrade to HTTP/2 the proxy would not see the client's requests. HAProxy 3.0 removes only the first header. */
@@ -158,7 +162,7 @@ static void put_defaults(struct buf *out)
 	put_no_answer(out);
 	buf_puts(out, "\toption abortonclose\n"
 	              "\tretry-on conn-failure empty-response\n"
-	              "\thttp-request disable-l7-retry unless { method GET HEAD OPTIONS }\n");
+	              "\thttp-request disable-l7-retry unless " REPEATABLE "\n");
 }
 
 /* line is for the meter. The access log needs more of it. */

@@ -104,12 +104,25 @@ static const char watch_upload[] =
 	"\treturn act.YIELD\n"
 	"end)\n";
 
-static const char no_answer[] = "core.register_action('no_answer', { 'tcp-res' }, function(txn)\n"
-				"\tif txn.res:input() > 0 then return act.CONTINUE end\n"
-				"\tif txn.res:may_recv() then return act.YIELD end\n"
-				"\ttxn:done({ status = 502, headers = { ['content-type'] = { 'text/plain' } },\n"
-				"\t\tbody = 'The service has closed the connection without an answer.\\n' })\n"
-				"end)\n";
+/*
+ * A task's own REFUSED_STREAM (7) is true, and is passed on; HAProxy 2.6 does not show it. A time limit looks like a closed
+ * connection here, so the clock tells them apart.
+ */
+static const char no_answer[] =
+	"local function fail(txn, status, text)\n"
+	"\ttxn:done({ status = status, headers = { ['content-type'] = { 'text/plain' } }, body = text })\n"
+	"end\n"
+	"core.register_action('no_answer', { 'tcp-res' }, function(txn)\n"
+	"\tif txn.res:input() > 0 then return act.CONTINUE end\n"
+	"\tif txn.res:may_recv() then return act.YIELD end\n"
+	"\tlocal client_left = txn.req:output() == 0 and not txn.req:may_recv()\n"
+	"\tlocal task_refused = txn.f.bs_rst_code and txn.f:bs_rst_code() == 7\n"
+	"\tif client_left or task_refused then return act.CONTINUE end\n"
+	"\tif txn.f:date(0, 'ms') - txn:get_var('txn.sent_ms') > 0.95 * txn.f:cur_server_timeout() then\n"
+	"\t\tfail(txn, 504, 'The service has not answered in time.\\n')\n"
+	"\tend\n"
+	"\tfail(txn, 502, 'The service has closed the connection without an answer.\\n')\n"
+	"end)\n";
 
 void door_script(struct buf *out)
 {

@@ -1,0 +1,117 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""What a client gets when a task has read its request and does not answer. support/bare_proxy.py has the picture.
+
+Clients repeat a request after REFUSED_STREAM, and when a kept connection closes. So each request here is the second of its connection.
+"""
+import asyncio
+import contextlib
+import itertools
+import socket
+import struct
+from collections.abc import Iterator
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+from bare_proxy import NODE, PATIENCE_S, PORT, Proxy, haproxy_version, target
+from http_wire import PREFACE, REFUSED_STREAM, Broken, Http1, Http2, Refused, Stream, read_all, value
+from machines import Network
+from meshlab import wait_for
+
+TASK = "10.0.0.2"
+Version = type[Http1] | type[Http2]
+VERSIONS: list[Version] = [Http1, Http2]
+
+
+class Site:
+    """A task of both versions of HTTP. The path says how a request ends."""
+
+    def __init__(self) -> None:
+        self.unanswered = 0
+        self.handlers: list[asyncio.Task[None]] = []
+
+    async def handle(self, x: Http1 | Stream, writer: asyncio.StreamWriter) -> None:
+        path = value(await x.head(), ":path")
+        await read_all(x)
+        if path == "/":
+            await x.send_head([(":status", "204")], end=True)
+            return
+
+        self.unanswered += 1
+        if path == "/reset":
+            writer.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+        if path in ("/close", "/reset"):
+            writer.close()
+        elif path == "/cancel":
+            x.reset()
+        elif path == "/refuse":
+            x.reset(REFUSED_STREAM)
+
+    async def connected(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        with contextlib.closing(writer), contextlib.suppress(Broken, EOFError, OSError, asyncio.CancelledError):
+            begin = await reader.readexactly(len(PREFACE))
+            if begin == PREFACE:
+                await Http2(reader, writer, lambda s: self.handlers.append(asyncio.create_task(self.handle(s, writer)))).reading
+                return
+            x = Http1(reader, writer, begin)
+            while True:
+                await self.handle(x, writer)
+
+
+async def ask(c: Http1 | Http2, method: str, host: str, path: str) -> str:
+    x: Http1 | Stream = c if isinstance(c, Http1) else Stream(c)
+    await x.send_head([(":method", method), (":scheme", "http"), (":authority", host), (":path", path)], end=method == "GET")
+    if method != "GET":
+        await x.send(b"pay")
+        await x.end()
+    return value(await x.head(), ":status")
+
+
+def outcome(p: Proxy, version: Version, method: str, host: str, path: str, reload: bool = False) -> tuple[str, int]:
+    """The status, and how often the task has read the request."""
+    async def run() -> tuple[str, int]:
+        site, s = Site(), p.machine.socket()
+        with p.machine.entered():
+            server = await asyncio.start_server(site.connected, TASK, PORT)
+        s.connect((NODE, 80))
+        c = version(*await asyncio.open_connection(sock=s))
+        with contextlib.closing(server), contextlib.closing(c.writer):
+            assert await ask(c, "GET", "h2c.test" if host == "h2c.test" else "web.test", "/") == "204"
+            if reload:
+                assert p.start() == ""
+            return await ask(c, method, host, path), site.unanswered
+
+    return asyncio.run(asyncio.wait_for(run(), PATIENCE_S))
+
+
+@pytest.fixture
+def p(network: Network, tmp_path: Path) -> Iterator[Proxy]:
+    proxy = Proxy(network.machine("door"), tmp_path)
+    proxy.route("web", "web.test", tasks=0)
+    proxy.route("h2c", "h2c.test", tasks=0, targets=[target("web")], protocol="h2c")
+    proxy.route("hasty", "hasty.test", tasks=0, targets=[target("web")])
+    proxy.routes["hasty"]["routes"] = [{**proxy.routes["hasty"], "options": {"timeout": "1s"}}]
+    proxy.tasks.append(SimpleNamespace(service="web", name="web", address=TASK, state="serving", node="here", kill=lambda: None))
+    proxy.apply()
+    yield proxy
+    proxy.close()
+
+
+def test_a_request_that_a_task_has_read_gets_a_status(p: Proxy) -> None:
+    cases = list(itertools.product(VERSIONS, ["POST", "PATCH"], ["web.test", "h2c.test"], ["/close", "/reset", "/cancel"]))
+    for case in cases:
+        assert outcome(p, *case) == ("502", 1), case
+    wait_for(lambda: sum(line[0] == "502" for line in p.requests()) == len(cases), what="a line for each")
+
+    assert outcome(p, Http1, "GET", "web.test", "/close")[0] == "502"
+    assert outcome(p, Http2, "POST", "hasty.test", "/hang") == ("504", 1)
+    assert p.warnings() == [] and "Lua" not in p.errors()
+    assert outcome(p, Http1, "POST", "web.test", "/close", reload=True) == ("502", 1)
+
+
+def test_a_refusal_by_the_task_is_passed_on_where_haproxy_shows_it(p: Proxy) -> None:
+    if haproxy_version() < (3, 0):
+        assert outcome(p, Http2, "POST", "h2c.test", "/refuse") == ("502", 1)
+        return
+    with pytest.raises(Refused):
+        outcome(p, Http2, "POST", "h2c.test", "/refuse")
