@@ -32,6 +32,9 @@ void api_collect_write(struct jw *w, const struct store *s, const struct map *re
                        const char *key);
 /* Why the node has no record; NULL: it has one. */
 const char *api_collect_error(const struct map *records, const struct map *errors, const char *node);
+/* Fills disks with node id -> struct wire_volumes, from the answers to WIRE_VOLUMES_CALL. */
+void api_disks_init(struct map *disks, const struct map *records);
+void api_disks_fini(struct map *disks);
 
 /* ---- lists.c ---- */
 

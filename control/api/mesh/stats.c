@@ -2,6 +2,7 @@
 /* Asks all nodes the same and puts their answers into one document, as for /_mesh/stats. */
 #include "base/core/mem.h"
 #include "control/api/mesh/handlers.h"
+#include "control/model/wire/wire.h"
 
 /* A node that needs longer is listed with an error. */
 #define COLLECT_MS 2000
@@ -154,6 +155,24 @@ void api_collect_write(struct jw *w, const struct store *s, const struct map *re
 	}
 	jw_close(w, ']');
 	jw_close(w, '}');
+}
+
+void api_disks_init(struct map *disks, const struct map *records)
+{
+	MAP_FOREACH(records, e) {
+		struct wire_volumes *w = sch_new(&wire_volumes_schema);
+		if (md_json_decode(&wire_volumes_schema, w, e->value, strlen(e->value), NULL, NULL))
+			sch_free(&wire_volumes_schema, w);
+		else
+			map_put(disks, e->key, w);
+	}
+}
+
+void api_disks_fini(struct map *disks)
+{
+	MAP_FOREACH(disks, e)
+		sch_free(&wire_volumes_schema, e->value);
+	map_fini(disks);
 }
 
 static void write_stats(struct jw *w, const struct store *s, const struct map *records, const struct map *errors)

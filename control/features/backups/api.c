@@ -12,6 +12,7 @@
 
 #define NOT_CONFIGURED "the cluster makes no backups: see 'meshctl backup configure --help'"
 #define COPIES_MAX 10000
+#define DISKS_MS 10000
 #define HOLDINGS_MS 10000
 
 /* ---- settings and runs ---- */
@@ -162,10 +163,21 @@ static void api_backup_images(struct req *r)
 
 /* ---- a restore ---- */
 
+static void answer_targets(struct req *r, const struct store *s, const struct map *records)
+{
+	struct map disks = { 0 };
+	struct jw w = { 0 };
+
+	api_disks_init(&disks, records);
+	targets_choose(s, &disks, r->data);
+	api_disks_fini(&disks);
+	md_json_write(&w, &targets_schema, r->data);
+	req_reply_json(r, 200, &w);
+}
+
 static void api_backup_targets(struct req *r)
 {
 	struct targets *all = req_decode_data(r, &targets_schema);
-	struct jw w = { 0 };
 	if (!all)
 		return;
 	bool valid = all->copies.n <= COPIES_MAX;
@@ -175,9 +187,7 @@ static void api_backup_targets(struct req *r)
 		req_error(r, 400, "expected at most %d copies, each with Volume and From", COPIES_MAX);
 		return;
 	}
-	targets_choose(r->store, all);
-	md_json_write(&w, &targets_schema, all);
-	req_reply_json(r, 200, &w);
+	api_collect_then(r, DISKS_MS, WIRE_VOLUMES_CALL, &(struct str_list){ 0 }, answer_targets);
 }
 
 const struct route backups_routes[] = {

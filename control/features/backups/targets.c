@@ -7,6 +7,7 @@
 #include "control/manager/store/restoring.h"
 #include "control/model/nodes/replace.h"
 #include "control/model/volumes/volumes.h"
+#include "control/model/wire/wire.h"
 
 static const char *const action_texts[] = { "none", "keep", "fill", "replace" };
 _Static_assert(ARRAY_SIZE(action_texts) == TARGET_ACTION_MAX, "one text an action");
@@ -35,6 +36,7 @@ SCHEMA(SF_LIST(1, "Copies", copies, &target_schema, SCH_ALWAYS),
 
 struct choice {
 	const struct store *s;
+	const struct map *disks;
 	const struct targets *all;
 	struct target *t;
 	const struct md_volume *v; /* NULL: managers know no such volume */
@@ -42,10 +44,10 @@ struct choice {
 	const struct map *suited;  /* for each saved copy, the ids of the nodes that may run its services */
 };
 
-static struct choice choice_of(const struct store *s, const struct targets *all, const struct map *suited,
-                               struct target *t)
+static struct choice choice_of(const struct store *s, const struct map *disks, const struct targets *all,
+                               const struct map *suited, struct target *t)
 {
-	struct choice x = { s, all, t, store_by_name(s, STORE_VOLUME, t->volume), .suited = suited };
+	struct choice x = { s, disks, all, t, store_by_name(s, STORE_VOLUME, t->volume), .suited = suited };
 	LIST_EACH(&all->copies, const struct target, o)
 		x.several |= o != t && streq(o->volume, t->volume);
 	return x;
@@ -77,14 +79,52 @@ static const struct md_node *holder_of(const struct choice *x, const struct md_v
 	return n && !md_node_absent(n) && !is_taken(x, n->meta.id) ? n : NULL;
 }
 
+/*
+ * Returns what the node has just said of the copy, and borrows from that. The store may be the saved one, and hears late that
+ * files are gone. It counts only for a copy that the node cannot list.
+ */
+static struct wire_volume on_disk(const struct choice *x, const struct md_volume_copy *c)
+{
+	const struct wire_volumes *disk = map_get(x->disks, c->node.s);
+
+	for (size_t i = 0; disk && i < disk->volumes.n; i++)
+		if (streq(disk->volumes.v[i].name, x->t->volume))
+			return disk->volumes.v[i];
+	if (disk && !disk->partial)
+		return (struct wire_volume){ .missing = true };
+	return (struct wire_volume){ .empty = c->empty, .missing = c->missing, .containers = c->containers };
+}
+
+static bool is_empty(const struct choice *x, const struct md_volume_copy *c)
+{
+	const struct wire_volume found = on_disk(x, c);
+	return found.missing || found.empty;
+}
+
+/* A node that the restore has paused runs no task. Those that the store shows on it are from the backup. */
+static bool has_task(const struct choice *x, const struct md_node *n)
+{
+	if (n->spec.availability == MD_AVAIL_PAUSE &&
+	    streq(smap_get(&n->spec.labels, MD_LABEL_RESTORE), MD_RESTORE_PAUSED))
+		return false;
+
+	struct store_list tasks = store_tasks_of_node(x->s, n->meta.id);
+	for (size_t i = 0; i < tasks.n; i++)
+		if (md_task_wanted(tasks.v[i]) && md_task_mounts(tasks.v[i], x->t->volume, false))
+			return true;
+	return false;
+}
+
 /* A task may write an empty copy at any moment. */
 static bool is_vacant(const struct choice *x, const struct md_volume_copy *c)
 {
-	struct store_list tasks = store_tasks_of_node(x->s, c->node.s);
-	for (size_t i = 0; i < tasks.n; i++)
-		if (md_task_wanted(tasks.v[i]) && md_task_mounts(tasks.v[i], x->t->volume, false))
-			return false;
-	return (c->empty || x->t->options) && !c->containers.n;
+	const struct wire_volume found = on_disk(x, c);
+
+	if (found.missing)
+		return true;
+	if (found.containers.n || has_task(x, store_get(x->s, STORE_NODE, c->node.s)))
+		return false;
+	return found.empty || x->t->options;
 }
 
 /* The node to which an earlier run has restored the saved copy, or NULL. */
@@ -131,7 +171,7 @@ static void choose_restored_copy(const struct choice *x)
 		return;
 	if (x->all->force) {
 		decide(x, n, TARGET_REPLACE);
-	} else if (!c || (c->empty && is_vacant(x, c))) {
+	} else if (!c || (is_empty(x, c) && is_vacant(x, c))) {
 		decide(x, n, TARGET_FILL);
 	} else {
 		decide(x, n, TARGET_KEEP);
@@ -193,7 +233,7 @@ static const struct md_service *refusing(const struct store *s, const struct tar
 static bool has_files(const struct choice *x, const struct md_node *n)
 {
 	const struct md_volume_copy *c = md_volume_copy_on(x->v, n->meta.id);
-	return c && !c->missing && !c->empty && !x->t->options;
+	return c && !is_empty(x, c) && !x->t->options;
 }
 
 static bool suits(const struct choice *x, const struct target *t, const struct md_node *n)
@@ -262,20 +302,31 @@ static void choose_node(const struct choice *x)
 	}
 }
 
+static bool has_a_copy(const struct store *s, const struct targets *all, const struct md_node *n)
+{
+	LIST_EACH(&all->copies, const struct target, t)
+		if (md_volume_copy_on(store_by_name(s, STORE_VOLUME, t->volume), n->meta.id))
+			return true;
+	return false;
+}
+
 /* A node that is silent may yet come back, and its tasks are not given up before it is down. */
-static bool is_awaited(const struct md_node *n)
+static bool is_awaited(const struct store *s, const struct map *disks, const struct targets *all,
+                       const struct md_node *n)
 {
 	if (n->status.state != MD_NODE_READY)
 		return n->status.state != MD_NODE_DOWN;
+	if (!map_has(disks, n->meta.id) && has_a_copy(s, all, n))
+		return true;
 	return !n->volumes_known && n->description.level >= MD_VOLUMES_LEVEL;
 }
 
-void targets_choose(const struct store *s, struct targets *all)
+void targets_choose(const struct store *s, const struct map *disks, struct targets *all)
 {
 	static void (*const steps[])(const struct choice *) = { choose_restored_copy, choose_own_copy,
 		                                                choose_other_copy, choose_node };
 	STORE_EACH(s, STORE_NODE, struct md_node, n)
-		if (is_awaited(n))
+		if (is_awaited(s, disks, all, n))
 			strs_add(&all->awaited, md_node_name(n));
 	if (all->awaited.n)
 		return;
@@ -287,7 +338,7 @@ void targets_choose(const struct store *s, struct targets *all)
 				map_put(&suited[i], n->meta.id, suited);
 	for (size_t i = 0; i < ARRAY_SIZE(steps); i++)
 		LIST_EACH(&all->copies, struct target, t) {
-			const struct choice x = choice_of(s, all, suited, t);
+			const struct choice x = choice_of(s, disks, all, suited, t);
 			if (!t->node)
 				steps[i](&x);
 		}

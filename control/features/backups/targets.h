@@ -33,5 +33,5 @@ struct targets {
 };
 extern const struct schema targets_schema;
 
-/* Fills in the choices, and `awaited`. They hold only if that is empty. */
-void targets_choose(const struct store *s, struct targets *all);
+/* Fills in the choices, and `awaited`. They hold only if that is empty. disks: node id -> its fresh struct wire_volumes. */
+void targets_choose(const struct store *s, const struct map *disks, struct targets *all);

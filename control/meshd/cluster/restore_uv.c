@@ -121,6 +121,7 @@ static int put_node(struct meshd *m, struct store *s, bool paused, struct mesh_e
 	agent_describe(m->agent, &n->description);
 	options_describe(m->opt, &n->description);
 	network_describe(m->network, &n->description);
+	n->description.level = store_level_known; /* nobody waits for the volumes of a node without a level */
 	int rc = apply(s, tx, err);
 	if (rc)
 		return rc;

@@ -8,24 +8,6 @@
 #define NODES_MS 5000
 #define MEASURE_NS (500 * NS_PER_MS)
 
-void api_disks_init(struct map *disks, const struct map *records)
-{
-	MAP_FOREACH(records, e) {
-		struct wire_volumes *w = sch_new(&wire_volumes_schema);
-		if (md_json_decode(&wire_volumes_schema, w, e->value, strlen(e->value), NULL, NULL))
-			sch_free(&wire_volumes_schema, w);
-		else
-			map_put(disks, e->key, w);
-	}
-}
-
-void api_disks_fini(struct map *disks)
-{
-	MAP_FOREACH(disks, e)
-		sch_free(&wire_volumes_schema, e->value);
-	map_fini(disks);
-}
-
 static void write_losses(struct jw *w, const struct evidence *e, const struct md_node *n)
 {
 	CLEAN_LOSSES struct losses lost = { 0 };

@@ -5,6 +5,7 @@
 #include "control/features/backups/targets.h"
 #include "control/features/volumes/copies/copies.h"
 #include "control/manager/store/restoring.h"
+#include "control/model/wire/wire.h"
 #include "control/why/inquiry.h"
 #include "tests/support/orch_services.h"
 
@@ -121,16 +122,34 @@ static void save(struct targets *all, const char *volume, node_id from)
 	*LIST_ADD(&all->copies) = (struct target){ xstrdup(volume), xstrdup(from.s) };
 }
 
-static void assert_targets(struct world *w, const struct targets *saved, const char *want)
+static void assert_with_disks(struct world *w, const struct map *disks, const struct targets *saved, const char *want)
 {
 	static const char *const actions[] = { "none", "keep", "fill", "replace" };
 	CLEAN_BUF struct buf text = { 0 };
 	SCH_LOCAL(targets, all);
 	sch_copy(&targets_schema, &all, saved);
-	targets_choose(w->s, &all);
+	targets_choose(w->s, disks, &all);
+	strs_put(&text, &all.awaited, ",");
+	if (all.awaited.n)
+		buf_puts(&text, " is awaited;");
 	LIST_EACH(&all.copies, const struct target, t)
 		buf_printf(&text, "%s %s;", t->missed ? "missed" : actions[t->action], t->hostname ?: "-");
 	assert_string_equal(buf_str(&text), want);
+}
+
+/* Each disk has files in the copies that the store shows on it. */
+static void assert_targets(struct world *w, const struct targets *saved, const char *want)
+{
+	CLEAN_MAP struct map disks = { 0 };
+	STORE_EACH(w->s, STORE_VOLUME, struct md_volume, v)
+		LIST_EACH(&v->copies, const struct md_volume_copy, c) {
+			struct wire_volumes *disk = MAP_ENSURE(&disks, c->node.s, struct wire_volumes);
+			LIST_ADD(&disk->volumes)->name = xstrdup(v->name);
+		}
+
+	assert_with_disks(w, &disks, saved, want);
+	MAP_FOREACH(&disks, e)
+		sch_free(&wire_volumes_schema, e->value);
 }
 
 static void needs_b(struct md_service_spec *s)
@@ -182,6 +201,42 @@ static void data_of_a_living_node_stays(void **state)
 	assert_targets(&w, &all, "keep a;keep a;fill b;keep a;fill b;");
 	all.force = true;
 	assert_targets(&w, &all, "replace a;fill b;fill b;keep a;fill b;");
+	world_close(&w);
+}
+
+static void only_a_disk_says_that_it_has_data(void **state)
+{
+	struct world w;
+	CLEAN_MAP struct map disks = { 0 };
+	SCH_LOCAL(wire_volumes, disk);
+	SCH_LOCAL(targets, all);
+	(void)state;
+	begin(&w);
+	node_id b = add_node(&w, "b", MD_NODE_READY);
+	add_copy(&w, "second", b, COPY_CURRENT);
+	save(&all, "second", b);
+	world_add_service(&w, "db", 1, needs_b);
+	const struct md_service *db = store_by_name(w.s, STORE_SERVICE, "db");
+	IN_TX(&w, {
+		struct md_task *t = store_tx_create(tx, STORE_TASK, "task000000000000000000000");
+		sch_copy(&md_task_spec_schema, &t->spec, &db->spec.task);
+		mesh_id_set(t->service.s, db->meta.id);
+		t->node = b;
+		t->desired_state = t->status.state = MD_TASK_RUNNING;
+	});
+	assert_with_disks(&w, &disks, &all, "b is awaited;none -;");
+
+	map_put(&disks, b.s, &disk);
+	assert_with_disks(&w, &disks, &all, "fill b;");
+
+	/* An empty volume stays if its task really runs. */
+	*LIST_ADD(&disk.volumes) = (struct wire_volume){ xstrdup("second"), .empty = true };
+	assert_with_disks(&w, &disks, &all, "keep b;");
+	WORLD_EDIT(&w, STORE_NODE, b.s, struct md_node, n, restoring_pause(n));
+	assert_with_disks(&w, &disks, &all, "fill b;");
+
+	disk.volumes.v[0].empty = false;
+	assert_with_disks(&w, &disks, &all, "keep b;");
 	world_close(&w);
 }
 
@@ -271,6 +326,7 @@ int main(void)
 		cmocka_unit_test(a_failed_run_is_repeated_once_and_then_late),
 		cmocka_unit_test(volumes_of_one_node_go_where_all_their_tasks_may_run),
 		cmocka_unit_test(data_of_a_living_node_stays),
+		cmocka_unit_test(only_a_disk_says_that_it_has_data),
 		cmocka_unit_test(a_second_run_restores_only_what_is_missing),
 		cmocka_unit_test(a_worker_names_only_an_image_whose_services_it_has_run),
 		cmocka_unit_test(advice_names_a_former_node_by_its_id),
