@@ -176,9 +176,13 @@ static int list_repository(struct cli *c, json_t *rows, struct list_view *view, 
 	CLEAN_VEC struct saved_list states = { 0 };
 	JSON_CLEAN env = NULL;
 
-	if (restic_read_env(flag_str(c, "env-file"), &env, err) ||
-	    restic_list(&(struct restic){ flag_str(c, "repository"), env }, &all, err))
+	if (restic_read_env(flag_str(c, "env-file"), &env, err))
 		return err->code;
+	struct restic restic = { flag_str(c, "repository"), env };
+	if (restic_list(&restic, &all, err))
+		return err->code;
+	restic_print_warning(&restic);
+
 	catalog_states(&all, "", &states);
 	for (size_t i = 0; i < states.len; i++)
 		add_row(rows, saved_tag(states.data[i], "backup"), saved_is_complete(states.data[i]),

@@ -344,6 +344,10 @@ static int make_backup(struct run *r, struct mesh_err *err)
 {
 	if (open_repository(r, err))
 		return err->code;
+	CLEAN_FREE char *warning = restic_password_warning(&r->restic);
+	if (warning)
+		strs_add(&r->left.warnings, warning);
+
 	save_volumes(r);
 	save_images(r);
 	bool complete = !r->left.errors.n;

@@ -14,7 +14,7 @@
 #include <sys/wait.h>
 
 #include "base/os/sandbox_root.h"
-#include "cli/compose/dotenv.h"
+#include "base/text/credentials.h"
 #include "cli/core/show.h"
 #include "cli/stack/checkout/sandbox.h"
 
@@ -26,37 +26,91 @@
 #define MOUNT_POINT "/sys" /* every machine has it, and the sandbox needs nothing below it */
 /* restic takes a lock of its own host name for stale if it sees no such process, and the sandbox sees none. */
 #define HOSTNAME "meshd"
+#define PASSWORD "RESTIC_PASSWORD"
+#define CUT_PASSWORD "MESH_CUT_PASSWORD" /* what version 0.3.0 has read from the same file, if that differs */
+#define PASSWORD_MIN 10
 
 /* ---- variables ---- */
 
-static const char *no_variable(void *arg, const char *name)
+/* Returns NULL if the variable is not set. */
+static const char *variable_get(const json_t *env, const char *name)
 {
-	(void)arg, (void)name;
-	return NULL;
+	const char *value = NULL;
+
+	EACH(one, env) {
+		const char *text = json_string_value(one);
+		if (starts_with(text, name) && text[strlen(name)] == '=')
+			value = text + strlen(name) + 1;
+	}
+	return value;
 }
 
-/* The parser's error may quote a password. */
+static void add_cut_password(const struct bytes *file, struct str_map *variables)
+{
+	CLEAN_CREDENTIALS struct credentials former = { 0 };
+
+	if (credentials_parse(file->p, file->n, CREDENTIALS_ENV_CUT, &former, NULL))
+		return;
+	const char *cut = smap_get(&former.variables, PASSWORD);
+	if (!streq(cut, "") && !streq(cut, smap_get(variables, PASSWORD)))
+		smap_set(variables, CUT_PASSWORD, cut);
+}
+
 int restic_read_env(const char *path, json_t **out, struct mesh_err *err)
 {
-	CLEAN_BUF struct buf text = { 0 };
+	CLEAN_CREDENTIALS struct credentials c = { 0 };
 	struct bytes file = { 0 };
-	struct arena arena = { 0 };
 
 	if (read_input(path, ENV_MAX, &file, err))
 		return err->code;
-	buf_put(&text, file.p, file.n);
+	int rc = credentials_parse(file.p, file.n, CREDENTIALS_ENV, &c, err);
+	add_cut_password(&file, &c.variables);
 	free(file.p);
-	struct cv *map = cv_new(&arena, CV_MAP, NULL);
-	bool wrong = dotenv_parse(&arena, &text, path, &(struct compose_env){ no_variable }, map, NULL);
+	if (rc)
+		return mesh_wrap(err, rc, "%s must have lines NAME=VALUE, one of them for " PASSWORD, path);
+
+	for (size_t i = 0; i < c.warnings.n; i++)
+		fprintf(stderr, "WARNING: %s: %s.\n", path, c.warnings.v[i]);
+	if (streq(smap_get(&c.variables, PASSWORD), ""))
+		return mesh_fail(err, MESH_E_INVALID, "%s must have lines NAME=VALUE, one of them for " PASSWORD, path);
+
 	*out = json_array();
-	for (size_t i = 0; i < map->n && !wrong; i++)
-		wrong = !map->items[i].v->s ||
-		        json_array_append_new(*out, json_sprintf("%s=%s", map->items[i].key, map->items[i].v->s));
-	wrong = wrong || streq(cv_at(map, "RESTIC_PASSWORD"), "");
-	arena_fini(&arena);
-	return wrong ? mesh_fail(err, MESH_E_INVALID, "%s must have lines NAME=VALUE, one of them for RESTIC_PASSWORD",
-	                         path)
-	             : 0;
+	LIST_EACH(&c.variables, const struct str_pair, v)
+		if (json_array_append_new(*out, json_sprintf("%s=%s", v->key, v->value)))
+			return mesh_fail(err, MESH_E_INVALID, "%s is not UTF-8: save it in that encoding", path);
+	return 0;
+}
+
+/* All users of the cluster see this text, and a URL may have a login. A key that root writes is readable only by root. */
+static char *passwd_command(const char *repository)
+{
+	if (*repository != '/')
+		return xstrdup("restic -r REPOSITORY key passwd");
+	return xasprintf("cd '%.300s' && restic -r . key passwd && chown -R --reference=config keys",
+	                 strchr(repository, '\'') ? "REPOSITORY" : repository);
+}
+
+char *restic_password_warning(const struct restic *r)
+{
+	if (!r->cut && strlen(variable_get(r->env, PASSWORD) ?: "") >= PASSWORD_MIN)
+		return NULL;
+
+	CLEAN_FREE char *command = passwd_command(r->repository);
+	return xasprintf(
+		"the repository's password is short%s without each $ and the name after it (ab$Cd_1-e became "
+		"ab-e). Change it with `%s`. Then put the new one into the file between single quotes, and run "
+		"`meshctl backup configure --env-file FILE`.",
+		r->cut ? ": meshd 0.3.0 has read " PASSWORD
+		       : ". If " PASSWORD " in your file is longer, meshd 0.3.0 has read it",
+		command);
+}
+
+void restic_print_warning(const struct restic *r)
+{
+	CLEAN_FREE char *text = restic_password_warning(r);
+
+	if (text)
+		fprintf(stderr, "WARNING: %s\n", text);
 }
 
 /* ---- in the child processes ---- */
@@ -83,6 +137,8 @@ static bool set_variables(const struct call *call)
 	EACH(one, call->r->env)
 		if (putenv(xstrdup(json_string_value(one))))
 			return false;
+	if (call->r->cut && setenv(PASSWORD, call->r->cut, 1))
+		return false;
 	return !unsetenv("RESTIC_REPOSITORY_FILE") && !unsetenv("RESTIC_PASSWORD_FILE") &&
 	       !unsetenv("RESTIC_PASSWORD_COMMAND") && !setenv("RESTIC_REPOSITORY", call->repository, 1);
 }
@@ -264,11 +320,27 @@ int restic_run(const struct restic *r, const char *const *args, struct buf *out,
 	return restic_end(&s, err);
 }
 
-int restic_list(const struct restic *r, struct catalog *out, struct mesh_err *err)
+static int list_snapshots(const struct restic *r, struct catalog *out, struct mesh_err *err)
 {
 	CLEAN_BUF struct buf json = { 0 };
 
 	if (RESTIC(r, &json, err, "snapshots", "--no-lock", "--json", "--tag", CATALOG_TAG))
 		return err->code;
 	return catalog_parse(buf_str(&json), json.len, out, err);
+}
+
+int restic_list(struct restic *r, struct catalog *out, struct mesh_err *err)
+{
+	const char *cut = variable_get(r->env, CUT_PASSWORD);
+	int rc = list_snapshots(r, out, err);
+
+	if (!rc || !cut || r->cut || !strstr(err->msg, "wrong password"))
+		return rc;
+
+	*err = (struct mesh_err){ 0 };
+	r->cut = cut;
+	rc = list_snapshots(r, out, err);
+	if (rc)
+		r->cut = NULL; /* a new repository must never get it */
+	return rc;
 }

@@ -19,6 +19,7 @@ struct restic {
 	const char *repository;
 	const json_t *env; /* an array of "NAME=VALUE" */
 	bool writes;       /* else it takes no locks either */
+	const char *cut;   /* the password as version 0.3.0 has read it, if only that opens the repository */
 };
 
 struct restic_stream {
@@ -29,8 +30,11 @@ struct restic_stream {
 	const char *repository;
 };
 
-/* Reads a file of variables, as .env is read. *out is an array for struct restic. */
+/* Reads a file of credentials, and prints its warnings. *out is an array for struct restic. */
 int restic_read_env(const char *path, json_t **out, struct mesh_err *err) MESH_MUST_CHECK;
+/* Says that the password of a repository that has opened is short, or returns NULL. The caller frees the text. */
+char *restic_password_warning(const struct restic *r);
+void restic_print_warning(const struct restic *r);
 
 /* args ends with NULL. feeds: the caller writes the stream, and else reads it. restic_end must follow. */
 int restic_begin(const struct restic *r, const char *const *args, bool feeds, struct restic_stream *out,
@@ -41,5 +45,6 @@ void restic_commit(struct restic_stream *s);
 int restic_end(struct restic_stream *s, struct mesh_err *err) MESH_MUST_CHECK;
 /* Runs it to its end, and appends its output to out, which may be NULL. */
 int restic_run(const struct restic *r, const char *const *args, struct buf *out, struct mesh_err *err) MESH_MUST_CHECK;
-int restic_list(const struct restic *r, struct catalog *out, struct mesh_err *err) MESH_MUST_CHECK;
+/* This call comes first, because it sets r->cut. */
+int restic_list(struct restic *r, struct catalog *out, struct mesh_err *err) MESH_MUST_CHECK;
 #define RESTIC(r, out, err, ...) restic_run(r, (const char *const[]){ __VA_ARGS__, NULL }, out, err)

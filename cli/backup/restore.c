@@ -533,7 +533,11 @@ static int run_restore(struct cli *c, struct mesh_err *err)
 	if (restic_read_env(flag_str(c, "env-file"), &env, err) || api_get(c, &info, err, "/info"))
 		return err->code;
 	r.restic = (struct restic){ flag_str(c, "repository"), env };
-	int rc = restic_list(&r.restic, &all, err) ?: restore(&r, &all, info, err);
+	if (restic_list(&r.restic, &all, err))
+		return err->code;
+	restic_print_warning(&r.restic);
+
+	int rc = restore(&r, &all, info, err);
 	vec_fini(&r.volumes);
 	vec_fini(&r.images);
 	json_decref(r.targets);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* What users and ACME servers give as certificates, and what uacme says: only PEM and one printable line come out. */
 #include "base/core/mem.h"
-#include "control/features/door/certs/dns.h"
 #include "control/features/door/certs/failure.h"
 #include "control/features/door/helpers/acme/trace.c"
 #include "control/features/door/x509/bundle.h"
@@ -46,7 +45,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	struct failure f;
 	struct trace trace;
 	struct trace_filter filter = { 0 };
-	struct buf variables = { 0 };
 	read_bundle(data, size);
 	read_der(data, size);
 	if (!bundle_read_roots(text, &roots, NULL) && strstr(roots, "PRIVATE KEY-"))
@@ -60,9 +58,5 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	for (const char *line = text; line; line = strchr(line + !!*line, '\n'))
 		if (trace_filter_line(&filter, line + (*line == '\n'), 1800000000) && filter.wait_s < 0)
 			abort();
-	if (!dns01_variables_parse(&(struct bytes){ (uint8_t *)data, size }, &variables, NULL) &&
-	    variables.len > size + 1)
-		abort();
-	buf_fini(&variables);
 	return 0;
 }

@@ -116,7 +116,7 @@ def test_volumes_are_saved_and_restored(managers: Lab, tmp_path: Path) -> None:
     rows.write_text("later")
     backup(l, "run")
     _, first = backup(l, "ls", "-q").split()
-    assert backup(l, "ls", "-q", *repo.flags) == backup(l, "ls", "-q")
+    assert l.meshctl(1, "backup", "ls", "-q", *repo.flags).stdout == backup(l, "ls", "-q")
     files.write_text("latest")
     restore = ("restore", *repo.flags, "--yes")
     l.meshctl(1, "volume", "rm", "bound")
@@ -140,6 +140,26 @@ def test_volumes_are_saved_and_restored(managers: Lab, tmp_path: Path) -> None:
         pack.write_bytes(bytes(pack.stat().st_size))
     assert "restic" in backup(l, *restore, "--volume", "rows", "--force", rc=1) and rows.read_text() == "rows"
     assert "check of the repository has failed" in backup(l, "run", rc=1)
+
+
+def test_a_password_with_a_dollar(managers: Lab, tmp_path: Path) -> None:
+    """The repository has the password that version 0.3.0 has read from the file."""
+    l, repo, whole = managers, Restic(tmp_path), f"{PASSWORD}$Qm2xVw9"
+    rows = keeper(l, "rows", 1)
+    l.meshctl(1, "service", "scale", "rows=0")
+    assert "password is short. If" in backup(l, "ls", *repo.flags)
+    repo.env_file.write_text(f"RESTIC_PASSWORD={whole}\nRESTIC_COMPRESSION=off # faster\n")
+    assert "line 2: a # after a blank" in backup(l, "configure", *repo.flags)
+    said = backup(l, "run")
+    assert "password is short: meshd 0.3.0" in said and PASSWORD not in said
+    wait_for(lambda: not l.running("rows"), 30, "the task to stop")
+    rows.unlink()  # the managers still believe that the volume has data
+    assert "password is short" in backup(l, "restore", *repo.flags, "--volume", "rows", "--yes") and rows.read_text() == "rows"
+
+    subprocess.run(said.split("`")[1], shell=True, check=True, input=whole, text=True,
+                   env={"PATH": os.environ["PATH"], "HOME": str(tmp_path), "RESTIC_PASSWORD": PASSWORD})
+    said = backup(l, "ls", *repo.flags)
+    assert "complete" in said and "is short" not in said
 
 
 def test_a_failed_run_replaces_and_expires_nothing(managers: Lab, tmp_path: Path) -> None:

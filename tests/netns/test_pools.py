@@ -121,11 +121,11 @@ def test_a_leader_dies_before_the_provider_answers(fresh_lab: Fresh, tmp_path: P
 
 def refused(fresh_lab: Fresh, tmp_path: Path) -> tuple[Lab, str, str]:
     """Makes a pool whose provider quotes the token in a refusal, until the file "raised" exists. Returns the token too, and what the commands said."""
-    token = "made-up-token-0123456789"
-    script = f'[ "$TOKEN" = {token} ] || exit 3; [ "$1" != create ] || [ -e raised ] || {{ echo "quota of $TOKEN" >&2; exit 3; }}; exec $lab "$1"'
+    token = "made-up$token-0123456789"
+    script = f'[ "$TOKEN" = \'{token}\' ] || exit 3; [ "$1" != create ] || [ -e raised ] || {{ echo "quota of $TOKEN" >&2; exit 3; }}; exec $lab "$1"'
     lab = fresh_lab(nodes=1, plane="nft", env=wrapped(tmp_path, script))
     lab.meshctl(1, "secret", "create", "bare", "-", stdin=token)
-    lab.meshctl(1, "secret", "create", "cloud", "-", stdin=f'export TOKEN="{token}"\r\n')
+    lab.meshctl(1, "secret", "create", "cloud", "-", stdin=f'export TOKEN="{token}"\r\nZONE=a #b\r\n')
     said = create(lab, "--max", "2", "--credentials-secret", "bare", driver="wrapped", rc=1).stderr
     assert "must have lines NAME=VALUE" in said
     said += create(lab, "--min", "1", "--max", "2", "--credentials-secret", "cloud", driver="wrapped", rc=1).stderr
@@ -135,6 +135,7 @@ def refused(fresh_lab: Fresh, tmp_path: Path) -> tuple[Lab, str, str]:
 def test_nobody_sees_or_removes_the_credentials(fresh_lab: Fresh, tmp_path: Path) -> None:
     lab, token, said = refused(fresh_lab, tmp_path)
     assert "keeps trying: on n1" in said and "quota of ***" in said and "backing off" in pool(lab, "ls").stdout
+    assert "secret cloud: line 2: a # after a blank" in said
     seen = said + pool(lab, "inspect", "p").stdout + lab.log(1)
     assert token not in seen and "PRIVATE KEY" not in seen
     assert "in use by pool p" in lab.meshctl(1, "secret", "rm", "cloud", rc=1).stderr

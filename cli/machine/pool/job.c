@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* meshctl machine pool job: one effect of a pool, for the leader. Key and credentials reach no disk and no argument. */
+#include <errno.h>
 #include <signal.h>
 #include <sys/prctl.h>
 
+#include "base/text/credentials.h"
 #include "base/text/utf8.h"
-#include "cli/compose/dotenv.h"
 #include "cli/machine/driver/driver.h"
 #include "cli/machine/driver/enroll.h"
 #include "cli/machine/driver/key.h"
@@ -17,35 +18,23 @@ struct job {
 	const json_t *in;
 	json_t *out;
 	struct driver driver;
-	struct str_list secrets;
+	struct credentials credentials;
 };
 
-static const char *no_variable(void *arg, const char *name)
-{
-	(void)arg, (void)name;
-	return NULL;
-}
-
-/* The parser's error may quote the text. */
 static int set_credentials(struct job *j, struct mesh_err *err)
 {
-	CLEAN_BUF struct buf text = { 0 };
-	struct arena arena = { 0 };
-	struct cv *map = cv_new(&arena, CV_MAP, NULL);
+	const char *text = js(j->in, "Credentials"), *secret = js(j->in, "CredentialsSecret");
+	struct mesh_err why = { 0 };
 
-	buf_puts(&text, js(j->in, "Credentials"));
-	bool wrong = text.len &&
-	             (dotenv_parse(&arena, &text, "secret", &(struct compose_env){ no_variable }, map, err) || !map->n);
-	for (size_t i = 0; i < map->n && !wrong; i++) {
-		const char *value = map->items[i].v->s;
-		wrong = !value || setenv(map->items[i].key, value, 1);
-		if (!wrong && strlen(value) >= SECRET_MIN)
-			strs_add(&j->secrets, value);
-	}
-	arena_fini(&arena);
-	return wrong ? mesh_fail(err, DRIVER_REFUSED, "secret %s must have lines NAME=VALUE",
-	                         js(j->in, "CredentialsSecret"))
-	             : 0;
+	if (credentials_parse(text, strlen(text), CREDENTIALS_ENV, &j->credentials, &why))
+		return mesh_fail(err, DRIVER_REFUSED, "secret %s must have lines NAME=VALUE: %s", secret, why.msg);
+	if (*text && !j->credentials.variables.n)
+		return mesh_fail(err, DRIVER_REFUSED, "secret %s must have lines NAME=VALUE", secret);
+
+	LIST_EACH(&j->credentials.variables, const struct str_pair, v)
+		if (setenv(v->key, v->value, 1))
+			return mesh_fail(err, -errno, "cannot set the variables of secret %s", secret);
+	return 0;
 }
 
 /* ---- the verbs ---- */
@@ -138,12 +127,20 @@ static json_t *error_text(const struct job *j, const char *error)
 	JSON_CLEAN info = NULL;
 	CLEAN_FREE char *text = xstrdup(error);
 
-	for (size_t i = 0; i < j->secrets.n; i++)
-		for (char *at = text; (at = strstr(at, j->secrets.v[i])); at++)
-			memset(at, '*', strlen(j->secrets.v[i]));
+	LIST_EACH(&j->credentials.variables, const struct str_pair, v) {
+		size_t n = strlen(v->value);
+		for (char *at = text; n >= SECRET_MIN && (at = strstr(at, v->value)); at++)
+			memset(at, '*', n);
+	}
 	text[utf8_span(text, strlen(text))] = 0;
 	const char *manager = api_get(j->c, &info, NULL, "/info") ? "the leader" : js(info, "Name");
-	return json_sprintf("on %s: %s", manager, text);
+	if (!j->credentials.warnings.n)
+		return json_sprintf("on %s: %s", manager, text);
+
+	CLEAN_BUF struct buf warnings = { 0 };
+	strs_put(&warnings, &j->credentials.warnings, ". ");
+	return json_sprintf("on %s: %s (secret %s: %.400s)", manager, text, js(j->in, "CredentialsSecret"),
+	                    buf_str(&warnings));
 }
 
 static int run_job(struct cli *c, struct mesh_err *err)
@@ -159,7 +156,7 @@ static int run_job(struct cli *c, struct mesh_err *err)
 		jset(out, "Error", error_text(&j, mesh_err_text(err, rc)) ?: json_string(mesh_code_text(rc)));
 		jset(out, "Refused", json_boolean(rc == DRIVER_REFUSED));
 	}
-	strs_clear(&j.secrets);
+	credentials_fini(&j.credentials);
 	return json_dumpf(out, stdout, JSON_COMPACT) ? 1 : 0;
 }
 

@@ -66,9 +66,23 @@ static int put_file(const struct order *o, const char *name, const void *p, size
 
 static int put_variables(const struct order *o, const struct store *s, struct mesh_err *err)
 {
+	const struct md_acme_settings *settings = certs_settings(s);
+	CLEAN_CREDENTIALS struct credentials c = { 0 };
+	int rc = dns01_variables(s, settings, &c, err);
+	if (rc)
+		return rc;
+	for (size_t i = 0; i < c.warnings.n; i++)
+		log_warn("a part of the credentials for DNS is not used secret=%s reason=\"%s\"", settings->dns_secret,
+		         c.warnings.v[i]);
+
 	struct buf text = { 0 };
-	int rc = dns01_variables(s, certs_settings(s), &text, err);
-	if (!rc && text.len)
+	size_t size = 1;
+	LIST_EACH(&c.variables, const struct str_pair, v)
+		size += strlen(v->key) + strlen(v->value) + strlen("=\n");
+	buf_reserve(&text, size); /* a buffer that grows would leave a copy behind */
+	LIST_EACH(&c.variables, const struct str_pair, v)
+		buf_printf(&text, "%s=%s\n", v->key, v->value);
+	if (text.len)
 		rc = put_file(o, ACME_FILE_VARIABLES, text.data, text.len, err);
 	buf_fini_secret(&text);
 	return rc;

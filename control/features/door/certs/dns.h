@@ -2,6 +2,7 @@
 /* Role: the settings of the challenge dns-01: which names it proves, and with which credentials. Pure. */
 #pragma once
 
+#include "base/text/credentials.h"
 #include "control/manager/store/store.h"
 #include "control/model/routes/certificate.h"
 
@@ -11,11 +12,6 @@ bool dns01_proves(const struct md_acme_settings *settings, const char *host);
 /* Seconds between setting a record and asking the server to look. */
 unsigned dns01_wait_s(const struct md_acme_settings *settings);
 
-/*
- * Reads lines NAME=VALUE, which may have "export" and quotes, and appends them without these. The caller wipes out.
- * MESH_E_INVALID: the error has a line's number, never its text.
- */
-int dns01_variables_parse(const struct bytes *text, struct buf *out, struct mesh_err *err) MESH_MUST_CHECK;
-/* The same for the secret that the settings name, if any. */
-int dns01_variables(const struct store *s, const struct md_acme_settings *settings, struct buf *out,
+/* Reads the secret that the settings name, if any. No value has a newline. */
+int dns01_variables(const struct store *s, const struct md_acme_settings *settings, struct credentials *out,
                     struct mesh_err *err) MESH_MUST_CHECK;

@@ -820,9 +820,9 @@ static void test_a_name_and_its_wildcard_take_turns_at_their_record(void **state
 static void test_the_settings_of_dns_are_checked(void **state)
 {
 	(void)state;
-	static const char text[] = "# token\r\nexport A=\"b c\"\r\n\nD=$(e)=' \n";
+	static const char text[] = "# token\r\nexport A=\"b c\"\r\n\nD=$(e)='$$ # \n";
 	char *domains[] = { TEXT("meshd.org") };
-	struct buf variables = { 0 };
+	CLEAN_CREDENTIALS struct credentials dns = { 0 };
 	add_secret("good", (struct bytes){ xmemdup(text, strlen(text)), strlen(text) });
 	add_secret("bare", (struct bytes){ xmemdup("A=1\ntoken", 9), 9 });
 	assert_int_equal(CONFIGURE(.dns_provider = TEXT("../cf")), MESH_E_INVALID);
@@ -835,9 +835,9 @@ static void test_the_settings_of_dns_are_checked(void **state)
 	                 0);
 	const struct md_acme_settings *set = certs_settings(w.s);
 	assert_true(dns01_proves(set, SHOP) && dns01_proves(set, "*.a.org") && !dns01_proves(set, "notmeshd.org"));
-	assert_int_equal(dns01_variables(w.s, set, &variables, NULL), 0);
-	assert_string_equal(buf_str(&variables), "A=b c\nD=$(e)='\n");
-	buf_fini(&variables);
+	assert_int_equal(dns01_variables(w.s, set, &dns, NULL), 0);
+	assert_string_equal(smap_get(&dns.variables, "A"), "b c");
+	assert_string_equal(smap_get(&dns.variables, "D"), "$(e)='$$ #");
 	assert_int_equal(certs_check_removal(w.s, store_by_name(w.s, STORE_SECRET, "good"), &w.err), MESH_E_IN_USE);
 }
 
