@@ -58,3 +58,12 @@ bool path_keeps_data(const char *path)
 			return false;
 	return !suffix || strcmp(suffix, ".sock");
 }
+
+bool path_is_scratch(const char *path)
+{
+	static const char *const directories[] = { "/run", "/tmp", "/var/cache", "/var/log", "/var/run", "/var/tmp" };
+	for (size_t i = 0; i < ARRAY_SIZE(directories); i++)
+		if (path_below(path, directories[i]))
+			return true;
+	return false;
+}

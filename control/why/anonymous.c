@@ -5,23 +5,13 @@
 #include "control/model/volumes/volumes.h"
 #include "control/why/inquiry.h"
 
-/* Many images declare one of these as a volume. No program expects to find its data there again. */
-static bool is_scratch(const char *path)
-{
-	static const char *const directories[] = { "/run", "/tmp", "/var/cache", "/var/log", "/var/run", "/var/tmp" };
-	for (size_t i = 0; i < ARRAY_SIZE(directories); i++)
-		if (path_below(path, directories[i]))
-			return true;
-	return false;
-}
-
 /* volume: its path in the task, and its name. */
 static bool is_left_behind(const struct inquiry *q, const struct str_pair *volume)
 {
 	LIST_EACH(&q->service->slot_volumes, const struct md_slot_volume, kept)
 		if (streq(kept->name, volume->value))
 			return false;
-	return !q->job && !is_scratch(volume->key) &&
+	return !q->job && !path_is_scratch(volume->key) &&
 	       !streq(smap_get(&q->service->spec.labels, MD_LABEL_VOLUMES), MD_VOLUMES_DISPOSABLE);
 }
 

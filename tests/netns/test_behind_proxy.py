@@ -140,6 +140,27 @@ def test_the_address_of_a_stopped_task_leads_to_a_serving_one(lab: Lab, fronts: 
     wait_for(lambda: all("refused" in ask(lab, f, a) for f in fronts for a in both), 30, "refusals")
 
 
+def test_a_task_with_its_own_data_answers_for_itself_or_not_at_all(lab: Lab, fronts: list[Task]) -> None:
+    tasks = lab.create("--name", "web", "--replicas", "2", "--network", "shop", "--stop-grace-period", "10m", "--hostname", "web-{{.Task.Slot}}",
+                       "--mount", "type=volume,target=/data", IMAGE, n=2)
+    listening(lab, "web")
+    lab.wait_in_force()
+    holds = "import socket, sys; all = [socket.create_connection((a, 8000)) for a in sys.argv[1:]]; input('open\\n')"
+    caller = script(lab, fronts[0], holds, *(address(t, "shop") for t in tasks))
+    assert caller.stdout.readline() == "open\n"
+
+    lab.meshctl(1, "service", "scale", "-d", "web=1")
+    old = wait_for(lambda: [t for t in lab.tasks("web") if t["DesiredState"] != "running"], 30, "a task to be chosen")[0]
+    both = addresses(old, "shop")
+    wait_drained(lab, old)
+    assert [ask(lab, f, a) for f in fronts for a in both] == [f"web-{old['Slot']}"] * 4
+
+    caller.communicate("\n")
+    wait_for(lambda: len(lab.tasks("web")) == 1, 30, "the task to end")
+    lab.wait_in_force()
+    assert all("refused" in ask(lab, f, a) for f in fronts for a in both)
+
+
 def test_a_connection_waits_for_the_successor_of_the_only_task(lab: Lab, fronts: list[Task]) -> None:
     old = lab.create("--name", "web", "--network", "shop", IMAGE, *HELD)[0]
     listening(lab, "web")

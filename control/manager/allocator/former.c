@@ -1,10 +1,17 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/manager/allocator/former.h"
 
+#include "control/manager/allocator/own_data.h"
+
 static bool is_kept(const struct store *s, const struct md_attachment *a)
 {
 	const struct md_network *n = store_get(s, STORE_NETWORK, a->network.s);
 	return n && !n->spec.ingress && !a->lan && a->addresses.n;
+}
+
+service_id former_service(const struct store *s, const struct md_task *t)
+{
+	return task_has_own_data(s, t) ? (service_id){ 0 } : t->service;
 }
 
 void former_keep(struct store_tx *tx, const struct md_task *t)
@@ -17,7 +24,7 @@ void former_keep(struct store_tx *tx, const struct md_task *t)
 		if (!is_kept(s, &t->attachments.v[i]))
 			continue;
 		f = f ? f : store_tx_create(tx, STORE_FORMER, t->meta.id);
-		f->service = t->service;
+		f->service = former_service(s, t);
 		/* Whole seconds, so that one transaction deletes many. */
 		f->until = (store_tx_now(tx) + FORMER_NS + NS_PER_SEC - 1) / NS_PER_SEC * NS_PER_SEC;
 		struct md_attachment *a = LIST_ADD(&f->attachments);

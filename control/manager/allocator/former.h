@@ -16,6 +16,8 @@ static inline bool former_is_due(const struct md_task *t)
 {
 	return t->desired_state > MD_TASK_RUNNING && t->known && !ID_EMPTY(t->service) && !t->job_iteration;
 }
+/* The service to which the addresses of t lead. It is empty if no other task may answer for t. */
+service_id former_service(const struct store *s, const struct md_task *t);
 /* To be called in the transaction that ends t. */
 void former_keep(struct store_tx *tx, const struct md_task *t);
 /* Deletes those whose minute is over, max at most. Returns when to call it again; INT64_MAX: there are none. */

@@ -385,7 +385,7 @@ static bool fill_former(const struct store *s, const struct world_ref *ref, void
 		const struct md_attachment *att = f ? &f->attachments.v[i] : &t->attachments.v[i];
 		if (!streq(att->network.s, ref->network) || !att->addresses.n)
 			continue;
-		o->service = f ? f->service : t->service;
+		o->service = f ? f->service : former_service(s, t);
 		o->addr = md_addr4(att->addresses.v[0]);
 		o->until = f ? f->until : INT64_MAX;
 		return true;

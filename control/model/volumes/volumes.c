@@ -171,7 +171,7 @@ const struct md_volume_copy *md_volume_follower(const struct md_volume *v, const
 
 /* ---- mounts ---- */
 
-static bool is_named(const struct md_mount *m)
+bool md_mount_is_named(const struct md_mount *m)
 {
 	return (m->type == MD_MOUNT_VOLUME || m->type == MD_MOUNT_UNSET) && m->source && *m->source;
 }
@@ -234,7 +234,7 @@ static char *source_of(const struct owner *o, const struct md_mount *m, uint64_t
 /* The same for a named volume only. */
 static char *name_of(const struct owner *o, const struct md_mount *m, uint64_t slot)
 {
-	return is_named(m) ? source_of(o, m, slot) : NULL;
+	return md_mount_is_named(m) ? source_of(o, m, slot) : NULL;
 }
 
 bool md_service_runs_alone(const struct md_service_spec *s)
@@ -258,6 +258,11 @@ static const struct str_map *options_of(const struct md_mount *m)
 	return m->volume && m->volume->driver && !md_mount_plugin(m) ? &m->volume->driver->options : &none;
 }
 
+bool md_mount_is_shared(const struct md_mount *m)
+{
+	return md_mount_plugin(m) || md_volume_options_shared(options_of(m));
+}
+
 /* own: no other slot has a volume of this name. */
 static bool is_exclusive(const struct md_service_spec *s, const struct md_mount *m, bool own)
 {
@@ -271,8 +276,7 @@ static bool is_exclusive(const struct md_service_spec *s, const struct md_mount 
 static enum md_affinity affinity_of(const struct md_service_spec *s, const struct md_mount *m, bool own)
 {
 	const char *label = smap_get(&s->labels, MD_LABEL_VOLUMES);
-	if (s->mode.global || s->mode.global_job || md_mount_plugin(m) || md_volume_options_shared(options_of(m)) ||
-	    streq(label, MD_VOLUMES_SHARED))
+	if (s->mode.global || s->mode.global_job || md_mount_is_shared(m) || streq(label, MD_VOLUMES_SHARED))
 		return MD_AFFINITY_NONE;
 	return own && !streq(label, MD_VOLUMES_DISPOSABLE) ? MD_AFFINITY_REQUIRED : MD_AFFINITY_PREFERRED;
 }
@@ -344,7 +348,7 @@ void md_volume_uses_fini(struct md_volume_uses *u)
 bool md_spec_has_volumes(const struct md_task_spec *spec)
 {
 	for (size_t i = 0; spec->container && i < spec->container->mounts.n; i++)
-		if (is_named(&spec->container->mounts.v[i]))
+		if (md_mount_is_named(&spec->container->mounts.v[i]))
 			return true;
 	return false;
 }
@@ -395,8 +399,9 @@ bool md_service_exclusive(const struct md_service *s)
 	for (size_t i = 0; c && i < c->mounts.n; i++) {
 		const struct md_mount *m = &c->mounts.v[i];
 		CLEAN_FREE char *name = name_of(&o, m, global ? 0 : 1);
-		bool of_task = is_named(m) && (strstr(m->source, ".Task.ID") || strstr(m->source, ".Task.Name"));
-		if (is_named(m) && !name && !of_task && is_exclusive(&s->spec, m, true))
+		bool of_task =
+			md_mount_is_named(m) && (strstr(m->source, ".Task.ID") || strstr(m->source, ".Task.Name"));
+		if (md_mount_is_named(m) && !name && !of_task && is_exclusive(&s->spec, m, true))
 			return true;
 	}
 	return strongest(s).exclusive;
@@ -420,7 +425,7 @@ const struct md_mount *md_service_mount(const struct md_service *s, const struct
 	for (size_t i = 0; c && i < c->mounts.n; i++) {
 		const struct md_mount *m = &c->mounts.v[i];
 		CLEAN_FREE char *pattern = NULL;
-		if (!is_named(m) || strncmp(m->source, name, strcspn(m->source, "{")))
+		if (!md_mount_is_named(m) || strncmp(m->source, name, strcspn(m->source, "{")))
 			continue;
 		if (!tmpl_expand_str(&vars, m->source, &pattern, NULL) && !fnmatch(pattern, name, 0))
 			return m;

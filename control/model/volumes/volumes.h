@@ -151,6 +151,10 @@ char *md_task_mount_name(const struct md_task *t, const struct md_mount *m);
 void md_task_volumes(const struct md_task *t, bool writes, struct str_list *out);
 /* Does the task mount the volume of this name? writes: read-only mounts do not count. */
 bool md_task_mounts(const struct md_task *t, const char *name, bool writes);
+/* Does it mount a named volume? */
+bool md_mount_is_named(const struct md_mount *m);
+/* Do its driver or options say that the volume's data is not on the node's disks? */
+bool md_mount_is_shared(const struct md_mount *m);
 /* Is it a bind mount in which a task can leave files on its node's disk? */
 bool md_mount_leaves_files(const struct md_mount *m);
 /* Adds the sources of such mounts that a node makes if they are missing, and that no other slot has at the same time. */
