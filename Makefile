@@ -134,7 +134,7 @@ ifneq ($(VERSION),$(file <$(B)/version))
 endif
 $(B)/version:
 	@mkdir -p $(@D); echo $(VERSION) >$@
-$(call obj,base/core/version.c) build/fuzz/obj/base/version.o: $(B)/version
+$(call obj,base/core/version.c): $(B)/version
 $(call obj,base/core/version.c): ALL_CFLAGS += $(VERSION_FLAGS)
 
 # meshctl loads wolfSSL and libmicrohttpd when it needs them, by the name of the library that the headers belong to.
@@ -247,13 +247,13 @@ SIM_LDFLAGS := -Wl,-z,muldefs $(patsubst %,-Wl$(comma)--wrap=%,raft_node_open ra
 $(B)/libbelow.a: $(call obj,$(call under,$(addprefix control/,model loop net blocking distribution),*.c))
 $(B)/tests/sim/test_core: $(call obj,$(call under,control/manager,*.c)) $(B)/libbelow.a
 $(B)/tests/sim/test_core: private LIBS := $(B)/libbelow.a $(B)/libdataplane.a $(B)/libbase.a
-include tests/sanitized.mk
+include tests/sanitized.mk tests/fuzz/fuzz.mk
 
 # CHECK has options and rings for tests/run.py. That builds the tests in C while the live rings wait.
 RUN_TESTS := /usr/bin/python3 tests/run.py --build $(B)
 .PHONY: quick live-programs c-programs
 live-programs: all images $(TOOLS) $(B)/bench/loadgen $(N)/meshd $(B)/before/meshd $(WITHOUT) $(ESCAPE)
-c-programs: $(filter $(B)/tests/sim/%,$(TESTS)) $(call sanitized,$(TESTS)) $(S)/meshd
+c-programs: $(filter $(B)/tests/sim/%,$(TESTS)) $(call sanitized,$(TESTS)) $(S)/meshd $(F)/sample
 quick: all images includes $(filter-out $(B)/tests/fuzz/%,$(TESTS)) ## includes, unit, golden, most of bpf, and a few seeds of the simulators
 	$(Q)$(RUN_TESTS) --scope quick $(or $(CHECK),unit golden bpf sim)
 check: deps ## install what is missing, build, run every test ring
@@ -265,9 +265,9 @@ run-check: live-programs includes
 	$(Q)$(RUN_TESTS) --scope check --sanitized --make c-programs -m 'not long' $(SINCE:%=--since %) $(CHECK)
 
 # A test of wide takes its S3 server from clients.
-PARTS ?= lint clients wide ebpf seeds san vm distros
+PARTS ?= lint clients wide ebpf seeds san fuzz vm distros
 .PHONY: check-long $(foreach part,wide ebpf seeds,check-$(part) run-check-$(part))
-check-long: ## takes hours: check-PART for each of PARTS (lint clients wide ebpf seeds san vm distros)
+check-long: ## takes hours: check-PART for each of PARTS (lint clients wide ebpf seeds san fuzz vm distros)
 	+$(Q)rc=0; for part in $(PARTS); do began=$$(date +%s) how=passed; \
 	  $(MAKE) --no-print-directory check-$$part || how=FAILED rc=1; \
 	  set -- "$$@" "check-$$part: $$how, $$(($$(date +%s) - began)) s"; done; printf '%s\n' "$$@"; exit $$rc
@@ -358,27 +358,6 @@ lint-c:
 	  xargs -r cppcheck -j "$$((3 * $$(nproc)))" --quiet --enable=warning,performance,portability --inline-suppr --error-exitcode=1 -I. \
 	  --include=tests/cppcheck.h --suppress=missingIncludeSystem --suppress=internalAstError --suppress=legacyUninitvar --suppress=varFuncNullUB --suppress='*:*/bpf/*' \
 	  --suppress='*:bench/path/*' --suppress=arrayIndexOutOfBoundsCond:tests/*
-
-# Coverage-guided, for as long as FUZZ_SECONDS allows each target; the corpus replays in `make check`.
-FUZZ_SECONDS ?= 60
-FUZZ_BIN := $(patsubst tests/fuzz/%.c,build/fuzz/%,$(FUZZ_SRC))
-FUZZ_FLAGS := -std=gnu11 -D_GNU_SOURCE -g -O1 -fno-omit-frame-pointer -ffunction-sections -fdata-sections -w \
-        $(call cflags_of,libnl-3.0) -I. -I$(B)/gen
-FUZZ_LIB := $(patsubst %.c,build/fuzz/obj/%.o,$(BASE_SRC) $(DP_SRC) $(CONTROL_SRC))
-build/fuzz/obj/base/version.o: FUZZ_FLAGS += $(VERSION_FLAGS)
-build/fuzz/obj/%.o: %.c | $(SKELS)
-	@mkdir -p $(@D)
-	$(Q)$(CLANG) $(FUZZ_FLAGS) -fsanitize=fuzzer-no-link,address,undefined -c -o $@ $<
-build/fuzz/lib.a: $(FUZZ_LIB)
-	$(Q)rm -f $@; ar rcs $@ $^
-build/fuzz/%: tests/fuzz/%.c build/fuzz/lib.a
-	@echo "  FUZZ  $@"; mkdir -p $(@D)
-	$(Q)$(CLANG) $(FUZZ_FLAGS) -fsanitize=fuzzer,address,undefined -Wl,--gc-sections -o $@ $< build/fuzz/lib.a $(LIBS_ALL) -lyaml -pthread
-fuzz: deps ## fuzz every decoder for FUZZ_SECONDS each (default 60)
-	$(THEN) run-fuzz
-run-fuzz: $(FUZZ_BIN)
-	$(Q)for f in $(FUZZ_BIN); do n=$${f##*/fuzz_}; mkdir -p build/fuzz/corpus-$$n; echo "== $$n"; \
-	  $$f -max_total_time=$(FUZZ_SECONDS) -print_final_stats=0 build/fuzz/corpus-$$n $$(ls -d tests/fuzz/corpus/$$n 2>/dev/null) 2>build/fuzz/$$n.log || { tail -n 40 build/fuzz/$$n.log; exit 1; }; tail -n 1 build/fuzz/$$n.log; done
 
 # ---- benchmarks: each prints a table with its peers and writes JSON into build/ -----------------
 bench-scheduler: deps ## placements a second at 1 000 and 5 000 simulated nodes

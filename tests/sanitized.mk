@@ -21,7 +21,9 @@ $(call sanitized,$(call obj,$(DP_SRC) $(TEST_SRC))): | $(SKELS)
 SAN_HOT ?= base/% %/wal_format.c %/test_scheduler.c %/test_rekey.c %/plan/hold.c %/state/hset.c control/manager/store/%
 $(call sanitized,$(call obj,$(filter $(SAN_HOT),$(MESHD_SRC) $(TEST_SRC)))): SAN_OPT += -O1 -fno-omit-frame-pointer
 
-$(S)/libmesh.a: $(call sanitized,$(call obj,$(CONTROL_SRC) $(DP_SRC) $(filter-out base/core/version.c,$(BASE_SRC)))) $(call obj,base/core/version.c)
+# The objects of a library in the folder $(1). Only the ordinary build is given the version.
+library_in = $(patsubst %.c,$(1)/obj/%.o,$(CONTROL_SRC) $(DP_SRC) $(filter-out base/core/version.c,$(BASE_SRC))) $(call obj,base/core/version.c)
+$(S)/libmesh.a: $(call library_in,$(S))
 
 $(foreach s,$(TEST_SRC),$(eval $(call sanitized,$(call program,$(s)): $(call obj,$(s)))))
 $(call sanitized,$(TESTS)): $(S)/libmesh.a | $(B)/mesh-shim $(S)/mesh-shim $(S)/mesh-registry $(S)/images
