@@ -5,16 +5,24 @@
 #include "control/features/door/node/webhooks.h"
 #include "control/meshd/scrape.h"
 
+static unsigned long accepted;
+
+/* The seeds "signed-*" have the secret of "blog". GitLab's token stays right when the body changes. */
 static const char *secret_of(void *arg, const char *stack)
 {
 	(void)arg;
+	if (starts_with(stack, "blog"))
+		return "sesame";
 	return streq(stack, "shop") ? "no input knows this" : NULL;
 }
 
 static bool pushed(void *arg, const char *stack)
 {
-	(void)arg, (void)stack;
-	abort();
+	(void)arg;
+	if (!starts_with(stack, "blog"))
+		abort();
+	accepted++;
+	return streq(stack, "blog");
 }
 
 static struct api api = { .ops = &(const struct api_ops){ .webhook_secret = secret_of, .pushed = pushed } };

@@ -2,7 +2,29 @@
 #include "tests/fuzz/fuzz_httpd.c"
 #include "tests/fuzz/replay.h"
 
+#define CORPUS "tests/fuzz/corpus/httpd"
+
+static void test_seeds_pass_each_kind_of_signature(void **state)
+{
+	(void)state;
+	accepted = 0;
+	replay_file(CORPUS "/signed-github", 0);
+	replay_file(CORPUS "/signed-gitea", 0);
+	replay_file(CORPUS "/signed-gitlab", 0);
+	assert_int_equal(accepted, 3);
+}
+
+static void test_corpus_is_survived(void **state)
+{
+	(void)state;
+	assert_true(replay_corpus(CORPUS, 2000) >= 9);
+}
+
 int main(void)
 {
-	return replay_main("tests/fuzz/corpus/httpd", 2000, 6);
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_seeds_pass_each_kind_of_signature),
+		cmocka_unit_test(test_corpus_is_survived),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
 }
