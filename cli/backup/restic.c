@@ -270,7 +270,7 @@ static int explain(char *text, int status, const char *repository, struct mesh_e
 {
 	bool locked = strstr(text, "already locked"),
 	     denied = strstr(text, SANDBOX_SHARED) && strstr(text, "permission denied");
-	const char *fatal = NULL, *last = NULL;
+	const char *fatal = NULL, *last = NULL, *hint = geteuid() ? "" : sandbox_hint(text);
 
 	if (locked)
 		return mesh_fail(err, MESH_E_IN_USE,
@@ -289,7 +289,7 @@ static int explain(char *text, int status, const char *repository, struct mesh_e
 	}
 	if (!last)
 		return mesh_fail(err, MESH_E_RUNTIME, "restic has ended with status %d", status);
-	return mesh_fail(err, MESH_E_RUNTIME, "restic: %.400s", fatal ?: last);
+	return mesh_fail(err, MESH_E_RUNTIME, "restic: %.400s%s", fatal ?: last, hint);
 }
 
 int restic_end(struct restic_stream *s, struct mesh_err *err)

@@ -159,8 +159,8 @@ static int explain(const char *errors, struct mesh_err *err)
 	if (strstr(errors, "terminal prompts disabled"))
 		return mesh_fail(err, MESH_E_UNAUTHORIZED,
 		                 "a server asks for a login: check the URL, and give a token with --key-secret");
-	return mesh_fail(err, MESH_E_RUNTIME, "%.*s", (int)strcspn(errors, "\r\n") ?: 20,
-	                 *errors ? errors : "git has failed");
+	return mesh_fail(err, MESH_E_RUNTIME, "%.*s%s", (int)strcspn(errors, "\r\n") ?: 20,
+	                 *errors ? errors : "git has failed", sandbox_hint(errors));
 }
 
 int git_fetch(const json_t *job, bool files, json_t *result, struct mesh_err *err)

@@ -107,6 +107,16 @@ int sandbox_run(const struct sandbox *s, int (*fn)(const void *arg), const void 
 		supervise(s, fn, arg, timeout_s);
 	int status = status_of(pid);
 	if (status == 128 + SIGALRM)
-		return mesh_fail(err, MESH_E_TIMEOUT, "git has not ended within %u s", timeout_s);
+		return mesh_fail(err, MESH_E_TIMEOUT, "git, which runs as user %u, has not ended within %u s", s->user,
+		                 timeout_s);
 	return status < 0 ? mesh_fail(err, status, "cannot start git") : status;
+}
+
+const char *sandbox_hint(const char *errors)
+{
+	_Static_assert(SANDBOX_USER == 65532, "the text names the user");
+	static const char unreached[] = "Failed to connect|unable to connect|connect to host|Could not resolve|"
+					"unable to look up|dial tcp";
+
+	return text_has_any(errors, unreached) ? " (it runs as user 65532, which a firewall must let out)" : "";
 }

@@ -28,3 +28,5 @@ int sandbox_put(const struct sandbox *s, const char *name, const char *text, str
 /* Calls fn inside, in the home directory, and returns its exit status or a negative code. No process outlasts fn. */
 int sandbox_run(const struct sandbox *s, int (*fn)(const void *arg), const void *arg, unsigned timeout_s,
                 struct mesh_err *err) MESH_MUST_CHECK;
+/* Returns an ending for a message, which names the sandbox's user if git or restic has reached no server, or "". */
+const char *sandbox_hint(const char *errors);

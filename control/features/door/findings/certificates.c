@@ -23,9 +23,9 @@ static const struct remedy {
 	[CAUSE_ACME_STAGING] = { "name the server for production again (meshctl certificate configure --directory "
 	                         "URL)" },
 	[CAUSE_DNS_NO_SCRIPTS] = { "install the package acme.sh on every manager, and order again", true },
-	[CAUSE_DNS_PROVIDER] = { "correct the provider or its credentials (meshctl certificate configure "
-	                         "--dns-provider NAME "
-	                         "--dns-secret SECRET)" },
+	[CAUSE_DNS_PROVIDER] = { "let user 65531 on the leader reach the provider, or correct the provider or its "
+	                         "credentials (meshctl certificate configure --dns-provider NAME --dns-secret "
+	                         "SECRET)" },
 	[CAUSE_DNS_RECORD] = { "check that the record is set in the right zone, or give it more time (meshctl "
 	                       "certificate configure "
 	                       "--dns-wait DURATION); then order again",
@@ -33,8 +33,8 @@ static const struct remedy {
 	[CAUSE_ACME_NO_CLIENT] = { "install the package uacme on every manager, and order again", true },
 	[CAUSE_ACME_TLS] = { "name the root of the ACME server's own certificate (meshctl certificate "
 	                     "configure --root FILE)" },
-	[CAUSE_ACME_UNREACHABLE] = { "let the leader reach the ACME server, or correct its URL (meshctl certificate "
-	                             "configure --directory URL)" },
+	[CAUSE_ACME_UNREACHABLE] = { "let the leader reach the ACME server, also as user 65533, or correct its URL "
+	                             "(meshctl certificate configure --directory URL)" },
 	[CAUSE_ACME_CONTACT] = { "correct the account's contact (meshctl certificate configure --email ADDRESS)" },
 	[CAUSE_ACME_BINDING] = { "name the binding that the authority has given you (meshctl "
 	                         "certificate configure --eab-id ID --eab-key FILE)" },

@@ -424,7 +424,7 @@ static void test_a_failing_renewal_keeps_the_certificate_and_is_told(void **stat
 	await_order();
 	refuse(SHOP, "uacme: curl_get: GET https://ca.test/ failed: Timeout\nuacme: failed to fetch directory\n");
 	assert_why("shop", FINDING_WARNING, "ends in 30 days, and its renewal has failed: the call to https://ca.test/",
-	           "reach");
+	           "reach the ACME server, also as user 65533");
 	run(31 * DAY);
 	assert_why("shop", FINDING_ERROR, "expired 24 h ago", NULL);
 	assert_int_equal(version(SHOP), granted);
