@@ -12,6 +12,7 @@
 #include <seccomp.h>
 #include <signal.h>
 #include <stdio.h>
+#include <sys/fsuid.h>
 #include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <sys/mount.h>
@@ -33,13 +34,18 @@ static const char common_calls[] =
 	"clock_gettime gettimeofday time nanosleep clock_nanosleep restart_syscall "
 	"rt_sigaction rt_sigprocmask rt_sigreturn sigaltstack";
 
+bool confine_is_unsupported(int error)
+{
+	return error == ENOSYS || error == EINVAL || error == EPERM || error == EACCES || error == ENODEV ||
+	       error == EOPNOTSUPP;
+}
+
 /* Returns step if the kernel, or the container around meshd, does not offer it. */
 static unsigned left_out(bool done, unsigned step, const char *what)
 {
 	if (done)
 		return 0;
-	if (errno == ENOSYS || errno == EINVAL || errno == EPERM || errno == EACCES || errno == ENODEV ||
-	    errno == EOPNOTSUPP)
+	if (confine_is_unsupported(errno))
 		return step;
 	fprintf(stderr, "%s: cannot %s: %s\n", program_invocation_short_name, what, strerror(errno));
 	_exit(CONFINE_FAILED);
@@ -62,6 +68,13 @@ static bool enter_empty_root(bool with_random)
 		return false;
 	CLEAN_CLOSE int root = fsmount(fs, FSMOUNT_CLOEXEC, with_random ? 0 : MOUNT_ATTR_RDONLY);
 	return root >= 0 && (!with_random || add_random(root)) && !fchdir(root) && !chroot(".");
+}
+
+static bool enter_root(const struct confine *c)
+{
+	if (c->enter_root)
+		return c->enter_root();
+	return c->has_root || enter_empty_root(c->random);
 }
 
 static bool bound_caps(uint64_t keep)
@@ -175,6 +188,9 @@ static bool limit_calls(const struct confine *c)
 		(void)seccomp_attr_set(filter, SCMP_FLTATR_CTL_SSB, 1); /* Linux 4.16 does not know it */
 	if (!rc)
 		rc = seccomp_load(filter);
+	/* libseccomp turns the kernel's EPERM into EFAULT. */
+	if (rc == -EFAULT && errno == EPERM)
+		rc = -EPERM;
 	seccomp_release(filter);
 	malloc_trim(0); /* frees the pages in which the filter was made */
 	has_filter = !rc;
@@ -202,6 +218,27 @@ static void lift_process_limit(void)
 	(void)setrlimit(RLIMIT_NPROC, &limit); /* a fork that fails is reported */
 }
 
+/* Hides the process's memory from others of its user, and ties it to its parent. Each change of a user undoes both. */
+static unsigned seal(const struct confine *c, pid_t parent)
+{
+	if (!c->outlives && (prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0) || getppid() != parent))
+		_exit(CONFINE_FAILED);
+	return left_out(!prctl(PR_SET_DUMPABLE, 0, 0, 0, 0), CONFINE_USER, "hide its memory");
+}
+
+/* The last steps. A process that lacks any step loses root as its user for files. */
+static unsigned finish(const struct confine *c, pid_t parent, unsigned out)
+{
+	if (out)
+		setfsuid(geteuid());
+	out |= seal(c, parent);
+	if (!left_out(c->any_call || limit_calls(c), CONFINE_CALLS, "limit its system calls"))
+		return out;
+
+	setfsuid(geteuid());
+	return out | seal(c, parent) | CONFINE_CALLS;
+}
+
 unsigned confine(const struct confine *c)
 {
 	pid_t parent = getppid();
@@ -209,18 +246,15 @@ unsigned confine(const struct confine *c)
 	(void)prctl(PR_SET_NAME, c->name, 0, 0, 0); /* it fails only for a bad address */
 	if (c->forks)
 		lift_process_limit();
-	unsigned out =
-		left_out(c->has_root || enter_empty_root(c->random), CONFINE_FOLDER, "change its root directory");
+
+	unsigned out = left_out(enter_root(c), CONFINE_FOLDER, "change its root directory");
 	out |= left_out(bound_caps(c->caps), CONFINE_CAPS, "give up capabilities");
 	out |= left_out(!c->user || become(c->user), CONFINE_USER, "change its user");
+	if (c->counts_as_root && keep_caps(c->caps | CONFINE_CAP(CAP_SETUID)))
+		setfsuid(0);
 	out |= left_out(keep_caps(c->caps) && !prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0), CONFINE_CAPS,
 	                "give up capabilities");
-	/* Other processes of that user cannot read this one's memory then. */
-	out |= left_out(!prctl(PR_SET_DUMPABLE, 0, 0, 0, 0), CONFINE_USER, "hide its memory");
-	/* A change of the user clears this setting. */
-	if (!c->outlives && (prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0) || getppid() != parent))
-		_exit(CONFINE_FAILED);
-	return out | left_out(c->any_call || limit_calls(c), CONFINE_CALLS, "limit its system calls");
+	return finish(c, parent, out);
 }
 
 #define DENY(call)                                                                                                     \

@@ -44,6 +44,14 @@ struct confine {
 	bool has_root;    /* it keeps its root directory; otherwise it gets an empty one */
 	bool random;      /* its empty root has /dev/urandom */
 	bool outlives;    /* it goes on when the thread that started it ends */
+	/* It gets its root directory from this, instead of an empty one. False: errno says why not. */
+	bool (*enter_root)(void);
+	/*
+	 * Its user for files stays root, without capabilities. The kernel judges by that user who may use a disk's reserve,
+	 * and whose sockets a firewall sees. Either no call of the process takes a path, or its root is read-only and has
+	 * no secret. This does not apply if a step is left out.
+	 */
+	bool counts_as_root;
 	/*
 	 * System calls, with blanks between them. Every process may use memory, clocks and its own signals, and read, write,
 	 * poll and close its descriptors. No memory becomes executable unless "mmap" is named. Other calls fail with ENOSYS.
@@ -63,5 +71,7 @@ unsigned confine(const struct confine *c);
  * Returns its pid, 0 in the copy, or -errno.
  */
 pid_t confine_fork(const char *name, int channel);
+/* Does this errno say that the kernel, or the container around meshd, does not offer a step? */
+bool confine_is_unsupported(int error);
 /* A process that changes its root itself calls this before, so that a sanitizer can still write its reports. */
 void confine_open_reports(void);

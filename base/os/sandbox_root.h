@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role:   furnishes the root directory of a sandbox, for git and for buildah. The new root is the working directory, in
- *         a mount namespace of the caller. It needs only libc, so that mesh-shim can link it too.
+ * Role:   furnishes the root directory of a sandbox. The new root is the working directory, in a
+ *         mount namespace of the caller. It needs only libc, so that mesh-shim can link it too.
  * Errors: false, with errno.
  */
 #pragma once
@@ -14,9 +14,16 @@
 bool sandbox_show(const char *path, const char *inside, bool writable) MESH_MUST_CHECK;
 /* Shows each path at its own place, for reading. The list ends with NULL. */
 bool sandbox_show_all(const char *const *paths) MESH_MUST_CHECK;
+/* Shows the loader's files outside /usr. */
+bool sandbox_show_loader(void) MESH_MUST_CHECK;
 /*
- * Shows what programs need besides /usr: the loader's files, the resolver's, and the roots of TLS. Those of
- * SSL_CERT_FILE are at SANDBOX_ROOTS.
+ * Shows the resolver's files and the roots of TLS to every user of the sandbox, also those that are links or that only
+ * root may read. It shows no private key that the machine hides from its users.
+ */
+bool sandbox_show_network(void) MESH_MUST_CHECK;
+/*
+ * Shows what programs need besides /usr: those two, and the other files of the certificates' folders as they are. The
+ * roots of SSL_CERT_FILE are at SANDBOX_ROOTS.
  */
 bool sandbox_show_system(void) MESH_MUST_CHECK;
 #define SANDBOX_ROOTS "/roots.pem"

@@ -18,6 +18,7 @@
 #include "control/helpers/layer/layer.h"
 #include "control/helpers/proxy/proxy.h"
 #include "control/helpers/shared/fence.h"
+#include "control/helpers/shared/jail.h"
 #include "control/helpers/shim/shim.h"
 #include "control/helpers/socket/keep.h"
 #include "dataplane/parts/dns/resolver/main.h"
@@ -25,7 +26,8 @@
 
 static int probe_main(void)
 {
-	uint8_t left_out = (uint8_t)confine(&(struct confine){ .name = CONFINED_PROBE, .user = CONFINE_FILES });
+	uint8_t left_out = jail_probe() ? 0 : CONFINE_FOLDER;
+	left_out |= (uint8_t)confine(&(struct confine){ .name = CONFINED_PROBE, .user = CONFINE_FILES });
 	return channel_send(CHANNEL_FD, &left_out, 1, NULL, 0) != 0;
 }
 

@@ -1,15 +1,16 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """The table of processes in the manual, against /proc, and against a build whose processes try to get out (tests/support/escape.c)."""
 import contextlib
+import errno
 import json
 import lzma
 import os
 import re
+import shlex
 import shutil
 import socket
 import ssl
 import subprocess
-import sys
 import tarfile
 import tempfile
 import threading
@@ -20,11 +21,13 @@ from pathlib import Path
 import pytest
 
 from door import Door
+from kernel import failing
 from meshlab import BUILD, IMAGE, IMAGES, MESHD, ROOT, Lab, run, wait_for
 
 CAPS = {"CHOWN": 0, "DAC_OVERRIDE": 1, "FOWNER": 3, "FSETID": 4, "NET_ADMIN": 12, "NET_RAW": 13, "SYS_ADMIN": 21, "MKNOD": 27, "SETFCAP": 31}
 # What a process with a list of calls may do all the same.
 MAY = {"mesh-registry": {"socket", "code"}, "mesh-proxy": {"socket"}, "xz": {"program", "code"}, "mesh-fence": {"socket", "state"}}
+COUNT_AS_ROOT = {"mesh-shim", "mesh-registry", "mesh-metrics", "mesh-webhooks"}  # and mesh-archive, if it writes files
 P256 = bytes.fromhex("2a8648ce3d03010703420004")  # a public key follows
 
 
@@ -55,7 +58,9 @@ def differences(row: Row, pid: int) -> list[str]:
         folder = "the machine's"
     else:
         folder = {(): "empty", ("dev",): "only `/dev/urandom`"}.get(tuple(os.listdir(root)), "its own")
+    name, for_files = status["Name"], status["Uid"].split()[3]
     checks = {f"user {status['Uid']}": status["Uid"].split()[0] in row.users,
+              f"user for files {for_files}": name == "mesh-archive" or for_files in (["0"] if name in COUNT_AS_ROOT else row.users),
               f"capabilities {status['CapPrm']}": not int(status["CapPrm"], 16) & ~row.caps,
               f"root directory: {folder}": folder == row.root or (folder, row.root) == ("empty", "its own"),
               "no list of calls": status["Seccomp"] == "2" or not row.has_list}
@@ -200,21 +205,8 @@ def test_a_process_cannot_speak_as_a_user_or_a_manager(scene: Scene, port: int) 
     wait_for(lambda: events() == before + 1, what="the event")
 
 
-NO_SECCOMP = f"""#!{sys.executable}
-import ctypes, errno, os, sys
-lib = ctypes.CDLL("libseccomp.so.2")
-lib.seccomp_init.restype = ctypes.c_void_p
-rules = ctypes.c_void_p(lib.seccomp_init(0x7fff0000))
-for call in b"seccomp", b"fsopen":
-    assert not lib.seccomp_rule_add(rules, 0x50000 | errno.EPERM, lib.seccomp_syscall_resolve_name(call), 0)
-only = (ctypes.c_uint64 * 3)(4 << 32, 22, 0)  # the first argument equals PR_SET_SECCOMP
-assert not lib.seccomp_rule_add_array(rules, 0x50000 | errno.EINVAL, lib.seccomp_syscall_resolve_name(b"prctl"), 1, only) and not lib.seccomp_load(rules)
-os.execv("{MESHD}", ["meshd", *sys.argv[1:]])
-"""
-
-
 def test_a_kernel_that_cannot_confine_is_named(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
-    (tmp_path / "meshd").write_text(NO_SECCOMP)
+    (tmp_path / "meshd").write_text(f'#!/bin/sh\nexec {shlex.join([*failing("fsopen", errno.EPERM), *failing("seccomp", errno.EPERM), MESHD])} "$@"\n')
     (tmp_path / "meshd").chmod(0o755)
     lab = fresh_lab(nodes=2, plane="nft", images=False, env={"MESHD": str(tmp_path / "meshd")})
     found = json.loads(lab.meshctl(1, "doctor", "--full", "--no-connect", rc=None).stdout)["Findings"]

@@ -1,11 +1,14 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """What the programs that unpack and copy files can reach. Each waits for more input while the test looks at it in /proc."""
 import contextlib
+import errno
 import fcntl
+import gzip
 import io
 import lzma
 import os
 import random
+import socket
 import stat
 import subprocess
 import tarfile
@@ -14,7 +17,8 @@ from pathlib import Path
 
 import pytest
 
-from meshlab import BUILD, wait_for
+from kernel import failing, only_reserve
+from meshlab import BUILD, run, wait_for
 
 pytestmark = pytest.mark.usefixtures("machine")
 SHIM = os.path.join(BUILD, "mesh-shim")
@@ -152,3 +156,31 @@ def test_files_for_a_container_open_no_device(tmp_path: Path) -> None:
             with pytest.raises(PermissionError):
                 device.read_bytes()
         assert Path(f"/proc/{container.pid}/root{tmp_path}/mount/device").read_bytes() == b""
+
+
+def mode(name: str, *args: str | Path) -> list[str]:
+    """Its standard input is also its channel to the daemon."""
+    return ["bash", "-c", 'exec -a "$0" "$@" 3<&0', name, SHIM, *map(str, args)]
+
+
+def test_an_archive_may_use_the_reserve_of_the_disk(tmp_path: Path) -> None:
+    (tmp_path / "archive").write_bytes(gzip.compress(bytes(100_000)))
+    with only_reserve(tmp_path) as disk:
+        run(*mode("mesh-layer", "decompress", tmp_path / "archive", disk / "plain"))
+        assert (disk / "plain").stat().st_size == 100_000
+
+
+@pytest.mark.parametrize("call", ["unshare", "open_tree"], ids=["xz", "folder"])
+def test_nothing_is_unpacked_after_a_failed_jail(tmp_path: Path, call: str) -> None:
+    with tarfile.open(tmp_path / "archive", "w:xz") as archive:
+        archive.add(__file__, "file")
+    said = run(*failing(call, errno.ENOMEM), *mode("mesh-layer", "extract", tmp_path / "archive", tmp_path), rc=1).stderr
+    assert "Cannot allocate memory" in said and not (tmp_path / "file").exists()
+
+
+@pytest.mark.parametrize("call", ["fsopen", "unshare", "mount", "open_tree", "reboot"])
+def test_the_probe_of_doctor_tries_each_kind_of_root(call: str) -> None:
+    ours, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
+    with ours, theirs:
+        subprocess.run([*failing(call, errno.EPERM), *mode("mesh-confine")], stdin=theirs.fileno(), check=True)
+        assert ours.recv(1)[0] == (0 if call == "reboot" else 4)  # CONFINE_FOLDER

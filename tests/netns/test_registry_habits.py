@@ -6,6 +6,7 @@ Docker Hub is played by a proxy there.
 """
 import base64
 import email.utils
+import errno
 import json
 import os
 import random
@@ -17,7 +18,8 @@ from pathlib import Path
 
 import pytest
 
-from meshlab import BUILD, wait_for
+from kernel import failing, only_reserve
+from meshlab import BUILD, run, wait_for
 from mock_registry import Request, Server, Site, entry, layer
 
 PASSWORD = base64.b64encode(b"alice:s3cret").decode()
@@ -32,11 +34,13 @@ class Place(Site):
     def __init__(self, pid: int, folder: Path, pem: str) -> None:
         super().__init__(f"/proc/{pid}/ns/net")
         self.pid, self.folder, self.pem, self.pulls = pid, folder, pem, 0
+        self.etc = Path(f"/proc/{pid}/root/etc")
+        self.before: list[str] = []
         self.image("team/app:1", LAYER)
         (folder / "auth").write_text(json.dumps({"auths": {"any": {"auth": PASSWORD}}}))
 
     def enter(self, *argv: str) -> list[str]:
-        return ["nsenter", "-t", str(self.pid), "-n", "-m", *argv]
+        return ["nsenter", "-t", str(self.pid), "-n", "-m", *self.before, *argv]
 
     def start(self, ref: str, *flags: str, **env: str) -> subprocess.Popen[str]:
         self.pulls += 1
@@ -53,6 +57,12 @@ class Place(Site):
         said = p.communicate(timeout=120)[1]
         assert (p.returncode == 0) == works, said
         return said
+
+    def poll(self, server: Server, roots: str) -> str:
+        """Runs git in the sandbox that restic has too, and returns its error."""
+        job = json.dumps({"URL": f"{server.url}/app.git", "Folder": str(self.folder / "git")})
+        command = self.enter("env", "-i", f"SSL_CERT_FILE={roots}", f"{BUILD}/meshctl", "stack", "follow-job")
+        return str(json.loads(run(*command, stdin=job).stdout)["Error"])
 
     def secure(self, name: str = "registry.corp.localhost") -> Server:
         return self.serve(pem=self.pem, name=name)
@@ -234,12 +244,15 @@ def test_two_pulls_download_a_layer_once(place: Place, tmp_path: Path, first: st
 
 def test_a_registry_is_read_without_rights(place: Place, tmp_path: Path) -> None:
     go: list[bool] = []
+    run("install", "-D", "-m", "600", place.pem, f"{place.etc}/ssl/certs/with-key.pem")
     registry = place.serve(lambda r: r.for_layer and not wait_for(lambda: go, 60, "the look at the process"))
     monitor = place.start(f"{registry.host}/team/app:1", "-i", "-k", str(tmp_path / "partial"), MESH_TOKEN="s3cret")
     assert monitor.stderr and "ready\n" in iter(monitor.stderr.readline, "")
     process = Path("/proc", Path(f"/proc/{monitor.pid}/task/{monitor.pid}/children").read_text().strip())
     status = dict(line.split(":\t") for line in (process / "status").read_text().splitlines() if ":\t" in line)
-    assert (status["Name"], status["Uid"].split(), int(status["CapPrm"], 16), status["Seccomp"]) == ("mesh-registry", ["65524"] * 4, 0, "2")
+    assert (status["Name"], status["Uid"].split(), int(status["CapPrm"], 16), status["Seccomp"]) == ("mesh-registry", ["65524"] * 3 + ["0"], 0, "2")
+    assert all(line.split()[3].startswith("ro,") for line in (process / "mounts").read_text().splitlines())
+    assert not any((process / "root" / path).exists() for path in ("bin", "roots.pem", "etc/ssl/certs/with-key.pem"))
     assert not Path(f"{process}/root{tmp_path}").exists() and not any(fd.is_dir() for fd in (process / "fd").iterdir())
     assert b"s3cret" not in (process / "environ").read_bytes()
     go.append(True)
@@ -253,14 +266,57 @@ def test_keys_and_names_of_the_machine_reach_the_confined_process(place: Place) 
     registry.tls.verify_mode = ssl.CERT_REQUIRED
     registry.tls.load_verify_locations(place.pem)
     proxy = place.serve(lambda r: r.tunnel(registry))
-    etc = Path(f"/proc/{place.pid}/root/etc")
-    (etc / "hosts").write_text("127.0.0.1 proxy.test\n")
+    (place.etc / "hosts").write_text("127.0.0.1 proxy.test\n")
     way = {"HTTPS_PROXY": proxy.url.replace("127.0.0.1", "proxy.test")}
     place.pull(registry, works=False, **way)
-    own = etc / "docker/certs.d" / registry.host
+    own = place.etc / "docker/certs.d" / registry.host
     own.mkdir(0o700, parents=True)
     for name in "client.cert", "client.key":
         (own / name).touch(0o600)
         (own / name).write_text(Path(place.pem).read_text())
     place.pull(registry, works=True, **way)
     assert proxy.seen
+
+
+@pytest.mark.parametrize("kind", ["private", "link"])
+@pytest.mark.parametrize("what", ["hosts", "certificate"])
+def test_files_that_only_root_reads_or_that_are_links(place: Place, tmp_path: Path, what: str, kind: str) -> None:
+    """The link leads through "/", as systemd's link at /etc/resolv.conf does."""
+    hashed = run("openssl", "x509", "-noout", "-hash", "-in", place.pem).stdout.strip()
+    files = {"hosts": place.etc / "hosts", "certificate": place.etc / f"ssl/certs/{hashed}.0"}
+    run("install", "-D", "-m", "644", place.pem + ".crt", str(files["certificate"]))
+    files["hosts"].write_text("127.0.0.1 registry-1.docker.io\n")
+    if kind == "link":
+        run("mv", str(files[what]), str(tmp_path / what))
+        files[what].symlink_to(f"../../..{tmp_path}/{what}")
+    else:
+        os.chown(files[what], 1000, 1000)
+        files[what].chmod(0o600)
+    run("openssl", "req", "-x509", "-key", place.pem, "-subj", "/CN=other", "-out", f"{place.etc}/other.pem")
+    server = place.secure("registry-1.docker.io")
+    place.pull(server, SSL_CERT_FILE="/etc/other.pem")
+    assert "not found" in place.poll(server, f"/etc/ssl/certs/{hashed}.0") and server.count("GET", "/app.git")
+
+
+def test_a_pull_may_use_the_reserve_of_the_disk(place: Place, tmp_path: Path) -> None:
+    with only_reserve(tmp_path) as place.folder:
+        (place.folder / "auth").write_bytes((tmp_path / "auth").read_bytes())
+        place.pull(place.serve())
+
+
+@pytest.mark.parametrize("lacking", ["", "chroot", "seccomp"])
+def test_a_firewall_that_lets_only_root_connect(place: Place, lacking: str) -> None:
+    """A process that is not fully confined must not open files as root. Its errors then name its user."""
+    server = place.serve()
+    run(*place.enter("nft", "table ip own { chain out { type filter hook output priority 0; meta skuid != 0 reject with tcp reset; }; }"))
+    assert "as user 65532" in place.poll(server, "")
+    place.before = failing(lacking, errno.EPERM) if lacking else []
+    posted = run(*place.enter(f"{BUILD}/mesh-registry", "post"), stdin=f"{server.url}/v2/\n\n{{}}", rc=1 if lacking else 0)
+    for said in posted.stderr, place.pull(server, works=not lacking):
+        assert not lacking or "as user 65524" in said
+
+
+def test_no_registry_is_read_after_a_failed_chroot(place: Place) -> None:
+    server = place.serve()
+    place.before = failing("chroot", errno.ENOMEM)
+    assert "cannot change its root directory" in place.pull(server, works=False) and not server.seen

@@ -190,7 +190,9 @@ int httpd_main(const struct httpd_site *site)
 	static struct server s;
 	s.site = site;
 	(void)mallopt(M_MMAP_THRESHOLD, 128 << 10); /* the memory of a large body returns to the kernel */
-	confine(&(struct confine){ .name = site->name, .user = site->user, .calls = "accept4" });
+	/* For a firewall, a connection belongs to the user that has accepted it. */
+	confine(&(struct confine){
+		.name = site->name, .user = site->user, .counts_as_root = true, .calls = "accept4" });
 	while (turn(&s))
 		;
 	return 1;

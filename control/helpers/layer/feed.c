@@ -294,11 +294,9 @@ static void *hash_all(void *arg)
 
 static _Noreturn void become_tool(const char *name)
 {
-	static const char *const programs[] = { "/usr/bin", "/usr/local/bin", NULL };
-	(void)jail_enter_system(programs); /* in the machine's root, its user finds only what all may read */
 	confine(&(struct confine){ .name = name,
 	                           .user = CONFINE_FILES,
-	                           .has_root = true,
+	                           .enter_root = jail_enter_programs,
 	                           .threads = true,
 	                           .calls = JAIL_READ_CALLS "execve mmap mprotect arch_prctl set_tid_address prlimit64 "
 	                                                    "pipe pipe2 fadvise64" });

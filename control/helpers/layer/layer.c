@@ -66,6 +66,7 @@ static void give_up_root(void)
 	jail_forget_environment();
 	confine(&(struct confine){ .name = "mesh-archive",
 	                           .user = CONFINE_FILES,
+	                           .counts_as_root = true,
 	                           .calls = FEED_CALLS "pread64 pwrite64 ftruncate",
 	                           .threads = true });
 }

@@ -352,10 +352,11 @@ static int unreachable(const struct attempt *a, CURL *h, CURLcode rc, const char
 		*os = (char)(*os | 0x20); /* in the middle of a sentence */
 	bool plain = rc == CURLE_UNSUPPORTED_PROTOCOL;
 	const char *text = plain ? "it has no TLS" : *os ? os : *a->why ? a->why : curl_easy_strerror(rc);
-	const char *hint = plain ? "; to allow that, name the registry in /etc/mesh/insecure-registries"
-	                   : strstr(a->why, "wrong version number")
-	                           ? "; if it speaks plain HTTP, name it in /etc/mesh/insecure-registries"
-	                           : "";
+	const char *hint = transport_hint(rc);
+	if (plain)
+		hint = "; to allow that, name the registry in /etc/mesh/insecure-registries";
+	else if (strstr(a->why, "wrong version number"))
+		hint = "; if it speaks plain HTTP, name it in /etc/mesh/insecure-registries";
 	if (a->proxy && !plain)
 		return mesh_fail_as(err, cause_of(rc), MESH_E_NOT_FOUND, "%s, through the proxy in %s: %s%s", who,
 		                    a->proxy, text, hint);

@@ -50,6 +50,6 @@ int post_main(void)
 	if (status)
 		fprintf(stderr, "the webhook answered with status %ld\n", status);
 	else
-		fprintf(stderr, "the webhook was not reached: %s\n", curl_easy_strerror(code));
+		fprintf(stderr, "the webhook was not reached: %s%s\n", curl_easy_strerror(code), transport_hint(code));
 	return 1;
 }

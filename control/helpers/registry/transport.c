@@ -107,23 +107,11 @@ void trust_apply(const struct trust *t, CURL *h)
 
 /* ---- rights ----------------------------------------------------------------------------------- */
 
+static unsigned left_out;
+
 /* The C library loads the modules of nsswitch.conf at the first lookup, which needs mmap. Some of them ask a daemon. */
 void transport_confine(void)
 {
-	static const char *const shown[] = {
-		"/etc/nsswitch.conf",
-		"/etc/host.conf",
-		"/etc/gai.conf",
-		"/run/systemd/resolve",
-		"/var/run/nscd",
-		"/run/avahi-daemon",
-		"/var/run/avahi-daemon",
-		"/var/run/nslcd",
-		"/var/lib/sss/pipes",
-		"/usr/share/ca-certificates",
-		"/usr/local/share/ca-certificates",
-		NULL,
-	};
 	static const struct confine_only only[] = {
 		{ "socket", 0, AF_INET },
 		{ "socket", 0, AF_INET6 },
@@ -135,17 +123,27 @@ void transport_confine(void)
 	};
 	curl_global_init(CURL_GLOBAL_DEFAULT); /* reads OpenSSL's settings */
 	sandbox_keep_only_proxies();
-	(void)jail_enter_system(shown); /* in the machine's root, its user finds only what all may read */
-	confine(&(struct confine){
+	left_out = confine(&(struct confine){
 		.name = "mesh-registry",
 		.user = CONFINE_REGISTRY,
-		.has_root = true,
+		.enter_root = jail_enter_network,
+		.counts_as_root = true,
 		.threads = true,
 		.only = only,
 		.calls = JAIL_READ_CALLS CONFINE_EPOLL
 		"mmap pwrite64 ftruncate flock pipe pipe2 eventfd2 socketpair select pselect6 alarm setitimer "
 		"bind connect shutdown sendmmsg getsockname getpeername getsockopt setsockopt "
 		"uname getuid geteuid getgid getegid" });
+}
+
+const char *transport_hint(CURLcode code)
+{
+	_Static_assert(CONFINE_REGISTRY == 65524, "the text names the user");
+	bool unreached = code == CURLE_COULDNT_CONNECT || code == CURLE_COULDNT_RESOLVE_HOST ||
+	                 code == CURLE_COULDNT_RESOLVE_PROXY || code == CURLE_OPERATION_TIMEDOUT;
+	if (!unreached || !left_out || getuid() != CONFINE_REGISTRY)
+		return "";
+	return "; mesh-registry runs as user 65524, which a firewall must let out";
 }
 
 /* ---- servers ---------------------------------------------------------------------------------- */

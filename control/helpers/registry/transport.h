@@ -22,6 +22,8 @@ void trust_apply(const struct trust *t, CURL *h);
 
 /* Leaves the process only what libcurl and name lookups need. Of its variables, those for proxies stay. */
 void transport_confine(void);
+/* Returns an ending for the message of that failure if it may be because the process does not count as root, or "". */
+const char *transport_hint(CURLcode code);
 
 /* Sets the proxy for a request to url. Returns the name of the variable that names it; NULL: there is none. */
 const char *proxy_apply(CURL *h, const char *url);

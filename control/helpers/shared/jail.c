@@ -16,6 +16,7 @@
 #include "base/os/sandbox_root.h"
 
 #define DIRECTORY (O_RDONLY | O_DIRECTORY | O_CLOEXEC)
+#define MOUNT_POINT "/sys" /* every machine has it, and no root shows anything below it */
 
 static int copy_mount(int dir, unsigned flags)
 {
@@ -54,16 +55,27 @@ static bool restrict_mount(int tree, unsigned flags)
 	return !mount_setattr(tree, "", AT_EMPTY_PATH | AT_RECURSIVE, &a, sizeof(a)) || restrict_by_child(tree, flags);
 }
 
+static int restricted_mount(int dir, unsigned flags)
+{
+	int tree = copy_mount(dir, flags);
+	if (tree < 0 || restrict_mount(tree, flags))
+		return tree;
+	close(tree);
+	return -1;
+}
+
 int jail_open(int dir, const char *path, unsigned flags)
 {
-	int plain = openat(dir, path, DIRECTORY), tree = plain < 0 ? -1 : copy_mount(plain, flags);
-	if (tree < 0)
+	int plain = openat(dir, path, DIRECTORY);
+	if (plain < 0)
+		return -1;
+
+	int tree = restricted_mount(plain, flags);
+	if (tree < 0 && confine_is_unsupported(errno))
 		return plain;
-	if (!restrict_mount(tree, flags)) {
-		close(tree);
-		return plain;
-	}
 	close(plain);
+	if (tree < 0)
+		return -1;
 	/* The descriptor of the tree stays open, because newer kernels drop the mounts below it when it is closed. */
 	return openat(tree, ".", DIRECTORY);
 }
@@ -74,29 +86,58 @@ bool jail_enter(int dir)
 	return !fchdir(dir) && !chroot(".");
 }
 
-static bool go_to_new_tmpfs(void)
-{
-	int fs = fsopen("tmpfs", FSOPEN_CLOEXEC);
-	if (fs < 0)
-		return false;
-	bool made = !fsconfig(fs, FSCONFIG_SET_STRING, "mode", "0755", 0) &&
-	            !fsconfig(fs, FSCONFIG_CMD_CREATE, NULL, NULL, 0);
-	int root = made ? fsmount(fs, FSMOUNT_CLOEXEC, 0) : -1;
-	close(fs);
-	if (root < 0)
-		return false;
-	made = attach_privately(root);
-	close(root);
-	return made;
-}
-
-bool jail_enter_system(const char *const *paths)
+/* The new root must not cover "/": a link such as /etc/resolv.conf -> ../run/... would then lead into it. */
+static bool begin_root(void)
 {
 	static const char *const libraries[] = { "/usr/lib", "/usr/lib64", "/usr/local/lib", NULL };
-	confine_open_reports();
 	umask(022);
-	return go_to_new_tmpfs() && sandbox_show_system() && sandbox_show_all(libraries) && sandbox_show_all(paths) &&
-	       !chroot(".");
+	return !unshare(CLONE_NEWNS) && !mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) &&
+	       !mount("tmpfs", MOUNT_POINT, "tmpfs", 0, "mode=0755") && !chdir(MOUNT_POINT) && sandbox_show_loader() &&
+	       sandbox_show_all(libraries);
+}
+
+static bool finish_root(void)
+{
+	return !mount(NULL, ".", NULL, MS_BIND | MS_REMOUNT | MS_RDONLY, NULL) && !chroot(".");
+}
+
+bool jail_enter_programs(void)
+{
+	static const char *const programs[] = { "/bin", "/usr/bin", "/usr/local/bin", NULL };
+	return begin_root() && sandbox_show_all(programs) && finish_root();
+}
+
+bool jail_enter_network(void)
+{
+	static const char *const lookups[] = {
+		"/etc/nsswitch.conf",     "/etc/host.conf",
+		"/etc/gai.conf",          "/run/systemd/resolve",
+		"/var/run/nscd/socket",   "/run/avahi-daemon",
+		"/var/run/avahi-daemon",  "/var/run/nslcd",
+		"/var/lib/sss/pipes/nss", NULL,
+	};
+	return begin_root() && sandbox_show_network() && sandbox_show_all(lookups) && finish_root();
+}
+
+static bool enter_any_folder(void)
+{
+	int tree = restricted_mount(open("/etc", DIRECTORY), JAIL_READ_ONLY | JAIL_MOUNTS);
+	return tree >= 0 && jail_enter(tree);
+}
+
+static bool works_in_child(bool (*enter)(void))
+{
+	int status;
+	pid_t child = fork();
+	if (!child)
+		_exit(!enter());
+	return child > 0 && TEMP_FAILURE_RETRY(waitpid(child, &status, 0)) == child && !status;
+}
+
+bool jail_probe(void)
+{
+	return works_in_child(jail_enter_programs) && works_in_child(jail_enter_network) &&
+	       works_in_child(enter_any_folder);
 }
 
 void jail_forget_environment(void)

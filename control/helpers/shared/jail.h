@@ -34,17 +34,19 @@ enum jail_flag {
 };
 /*
  * Opens a directory as a mount of its own, from which ".." does not lead out and in which no device can be opened. Where
- * the kernel makes no such mount, it opens the directory itself. Returns the descriptor, or -1 with errno.
+ * the kernel offers no such mount, it opens the directory itself. Returns the descriptor, or -1 with errno.
  */
 int jail_open(int dir, const char *path, unsigned flags);
 /* Makes the directory the root and the working directory. False: errno says why not. */
 bool jail_enter(int dir);
 
-/*
- * Gives the process a root that has the machine's libraries, what sandbox_show_system shows, and these paths, all for
- * reading. The list ends with NULL. False: the kernel does not allow it, and the root is still the machine's.
- */
-bool jail_enter_system(const char *const *paths);
+/* Read-only roots with the machine's libraries, for enter_root of struct confine. The first also has its programs. */
+bool jail_enter_programs(void);
+/* This one has what name lookups need, and the certificates that the machine trusts. */
+bool jail_enter_network(void);
+
+/* Tries those two and the mount of jail_open, in child processes. False: one of them does not work on this machine. */
+bool jail_probe(void);
 
 /* Wipes the variables that the process has from the daemon. */
 void jail_forget_environment(void);

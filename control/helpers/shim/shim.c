@@ -228,6 +228,7 @@ static void give_up_root(void)
 	                           .user = CONFINE_SHIM,
 	                           .has_root = true,
 	                           .outlives = true,
+	                           .counts_as_root = true,
 	                           .calls = "accept4 setsockopt wait4 lseek",
 	                           .only = resize });
 }

@@ -183,7 +183,7 @@ static void test_killed_monitor(void **state)
 	struct seen *s = assign(f, t);
 	UNTIL(f, s->last.state == MD_TASK_RUNNING);
 	UNTIL(f, !shell("grep -q '^Seccomp:.2' /proc/%d/status", s->attach_pid));
-	assert_int_equal(shell("test $(grep -Ec '^(Uid:(.%d){4}|CapPrm:.0+)$' /proc/%d/status) = 2", CONFINE_SHIM,
+	assert_int_equal(shell("test $(grep -Ec '^(Uid:(.%d){3}.0|CapPrm:.0+)$' /proc/%d/status) = 2", CONFINE_SHIM,
 	                       s->attach_pid),
 	                 0);
 
