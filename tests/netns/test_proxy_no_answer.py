@@ -91,6 +91,8 @@ def p(network: Network, tmp_path: Path) -> Iterator[Proxy]:
     proxy.route("h2c", "h2c.test", tasks=0, targets=[target("web")], protocol="h2c")
     proxy.route("hasty", "hasty.test", tasks=0, targets=[target("web")])
     proxy.routes["hasty"]["routes"] = [{**proxy.routes["hasty"], "options": {"timeout": "1s"}}]
+    proxy.route("zip", "zip.test", tasks=0, targets=[target("web")])
+    proxy.routes["zip"]["routes"] = [{**proxy.routes["zip"], "options": {"compress": "true"}}]
     proxy.tasks.append(SimpleNamespace(service="web", name="web", address=TASK, state="serving", node="here", kill=lambda: None))
     proxy.apply()
     yield proxy
@@ -115,3 +117,8 @@ def test_a_refusal_by_the_task_is_passed_on_where_haproxy_shows_it(p: Proxy) -> 
         return
     with pytest.raises(Refused):
         outcome(p, Http2, "POST", "h2c.test", "/refuse")
+
+
+def test_a_request_without_an_answer_ends_on_a_route_that_compresses(p: Proxy) -> None:
+    assert outcome(p, Http2, "POST", "zip.test", "/close") == ("502", 1)
+    wait_for(lambda: "fe=http" not in p.runtime("show sess"), what="the request to end")

@@ -67,6 +67,16 @@ static const char one_route[] = "core.register_fetches('one_route', function(txn
 				"end)\n";
 
 /*
+ * Answers in place of the task. Only a done() without an answer ends the request's side too, and a stream with a filter, such
+ * as the compressor, would wait for that for ever.
+ */
+static const char fail[] =
+	"local function fail(txn, status, text)\n"
+	"\tpcall(txn.done, txn)\n"
+	"\ttxn:done({ status = status, headers = { ['content-type'] = { 'text/plain' } }, body = text })\n"
+	"end\n";
+
+/*
  * An upload that no task takes blocks its connection of HTTP/2, and so the earlier uploads for which the task's threads
  * wait. It is refused when none of them has moved for 10 s, and further ones of that connection after 1 s.
  * A thread has all streams of its connections. HAProxy calls the action anew at each event, and twice a second.
@@ -96,10 +106,7 @@ static const char watch_upload[] =
 	"end\n"
 	"core.register_action('watch_upload', { 'tcp-res' }, function(txn)\n"
 	"\tif txn.res:input() > 0 or not txn.res:may_recv() then return act.CONTINUE end\n"
-	"\tif is_stuck(txn) then\n"
-	"\t\ttxn:done({ status = 503, headers = { ['content-type'] = { 'text/plain' } },\n"
-	"\t\t\tbody = 'The service cannot take so many large uploads at once.\\n' })\n"
-	"\tend\n"
+	"\tif is_stuck(txn) then fail(txn, 503, 'The service cannot take so many large uploads at once.\\n') end\n"
 	"\tact.wake_time(500)\n"
 	"\treturn act.YIELD\n"
 	"end)\n";
@@ -109,9 +116,6 @@ static const char watch_upload[] =
  * connection here, so the clock tells them apart.
  */
 static const char no_answer[] =
-	"local function fail(txn, status, text)\n"
-	"\ttxn:done({ status = status, headers = { ['content-type'] = { 'text/plain' } }, body = text })\n"
-	"end\n"
 	"core.register_action('no_answer', { 'tcp-res' }, function(txn)\n"
 	"\tif txn.res:input() > 0 then return act.CONTINUE end\n"
 	"\tif txn.res:may_recv() then return act.YIELD end\n"
@@ -133,6 +137,7 @@ void door_script(struct buf *out)
 	buf_puts(out, decode);
 	buf_puts(out, is_ambiguous);
 	buf_puts(out, one_route);
+	buf_puts(out, fail);
 	buf_puts(out, watch_upload);
 	buf_puts(out, no_answer);
 }
