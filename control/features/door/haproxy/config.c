@@ -31,6 +31,7 @@
 #define HAS(flag) "{ var(txn.flags) -m sub " flag " }"
 #define IS_TLS "var(sess.scheme) -m str https"
 #define REPEATABLE "{ method GET HEAD OPTIONS }"
+#define WHOLE "{ var(txn.whole) -m found }"
 #define MATCHED "{ var(txn.match) -m found }"
 #define ANSWER(status, text) "return status " #status " content-type text/plain string \"" text "\\n\""
 #define NOT_FOUND ANSWER(404, "No service answers at this name and path.")
@@ -122,9 +123,22 @@ static void put_no_answer(struct buf *out)
 	           "\thttp-request set-var(txn.attempts) int(%d) unless " REPEATABLE "\n"
 	           "\thttp-request set-var(txn.sent_ms) date(0,ms)\n"
 	           "\ttcp-response content set-var(txn.attempts) var(txn.attempts,0),add(1)\n"
-	           "\ttcp-response content lua.no_answer if { var(txn.attempts) -m int gt %d }\n"
+	           "\ttcp-response content lua.no_answer if { var(txn.attempts) -m int gt %d } !" WHOLE "\n"
 	           ".endif\n",
 	           RETRIES, RETRIES);
+}
+
+/*
+ * A request that has come whole waits in a condition instead, and needs Lua only if no answer comes. HAProxy then passes the
+ * task's close on as soon as the client sends or a rule pauses, so this is not for open requests or for routes with options.
+ * A condition in the defaults would not be tested again.
+ */
+static void put_cheap_wait(struct buf *out)
+{
+	buf_puts(out, ".if feature(LUA)\n"
+	              "\thttp-request set-var(txn.whole) int(1) if !" REPEATABLE " { internal.htx.has_eom }\n"
+	              "\ttcp-response content lua.no_answer if " WHOLE " !{ res.ver -m found }\n"
+	              ".endif\n");
 }
 
 /* After an upgrade to HTTP/2 the proxy would not see the client's requests. HAProxy 3.0 removes only the first header. */
@@ -601,6 +615,8 @@ static void put_backend(struct buf *out, const struct door_backend *b)
 		              "\thttp-after-response set-status 308 if { status 503 }\n");
 	if (b->rules)
 		buf_puts(out, b->rules);
+	else if (b->mode == DOOR_MODE_HTTP || b->mode == DOOR_MODE_H2C)
+		put_cheap_wait(out);
 	if (b->sleeps)
 		buf_puts(out, "\ttimeout connect 15s\n\tno option srvtcpka # probes would keep it awake\n");
 	if (b->by_load)
