@@ -24,15 +24,15 @@ VERSIONS: list[Version] = [Http1, Http2]
 
 
 class Site:
-    """A task of both versions of HTTP. The path says how a request ends."""
+    """A task of both versions of HTTP. The path says how a request ends. With "?open" the client does not end its body."""
 
     def __init__(self) -> None:
         self.unanswered = 0
         self.handlers: list[asyncio.Task[None]] = []
 
     async def handle(self, x: Http1 | Stream, writer: asyncio.StreamWriter) -> None:
-        path = value(await x.head(), ":path")
-        await read_all(x)
+        path, _, query = value(await x.head(), ":path").partition("?")
+        await (x.read() if query == "open" else read_all(x))
         if path == "/":
             await x.send_head([(":status", "204")], end=True)
             return
@@ -44,6 +44,8 @@ class Site:
             writer.close()
         elif path == "/cancel":
             x.reset()
+        elif path == "/invalid":
+            writer.write(b"HTTP/1.1 200 OK\r\nContent-Length: none\r\n\r\n")
         elif path == "/refuse":
             x.reset(REFUSED_STREAM)
 
@@ -60,10 +62,11 @@ class Site:
 
 async def ask(c: Http1 | Http2, method: str, host: str, path: str) -> str:
     x: Http1 | Stream = c if isinstance(c, Http1) else Stream(c)
-    await x.send_head([(":method", method), (":scheme", "http"), (":authority", host), (":path", path)], end=method == "GET")
-    if method != "GET":
+    await x.send_head([(":method", method), (":scheme", "http"), (":authority", host), (":path", path)], end=method != "POST")
+    if method == "POST":
         await x.send(b"pay")
-        await x.end()
+        if not path.endswith("?open"):
+            await x.end()
     return value(await x.head(), ":status")
 
 
@@ -122,3 +125,9 @@ def test_a_refusal_by_the_task_is_passed_on_where_haproxy_shows_it(p: Proxy) -> 
 def test_a_request_without_an_answer_ends_on_a_route_that_compresses(p: Proxy) -> None:
     assert outcome(p, Http2, "POST", "zip.test", "/close") == ("502", 1)
     wait_for(lambda: "fe=http" not in p.runtime("show sess"), what="the request to end")
+
+
+def test_an_invalid_answer_gets_a_status(p: Proxy) -> None:
+    for version in VERSIONS:
+        assert outcome(p, version, "PATCH", "web.test", "/invalid") == ("502", 1)
+        assert outcome(p, version, "POST", "web.test", "/invalid?open") == ("502", 1)

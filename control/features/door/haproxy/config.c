@@ -114,7 +114,7 @@ static void put_upload_watch(struct buf *out)
 /*
  * When a task closes without an answer, HAProxy refuses the client's stream or closes its kept connection, and logs nothing.
  * Clients take both for "not processed", and send the request again. So the last attempt waits in an action of script.c,
- * which answers with a status. The rules run for each attempt.
+ * which answers with a status. The rules run for each attempt. "ended" only tells the action that no event will follow.
  */
 static void put_no_answer(struct buf *out)
 {
@@ -123,7 +123,9 @@ static void put_no_answer(struct buf *out)
 	           "\thttp-request set-var(txn.attempts) int(%d) unless " REPEATABLE "\n"
 	           "\thttp-request set-var(txn.sent_ms) date(0,ms)\n"
 	           "\ttcp-response content set-var(txn.attempts) var(txn.attempts,0),add(1)\n"
-	           "\ttcp-response content lua.no_answer if { var(txn.attempts) -m int gt %d } !" WHOLE "\n"
+	           "\tacl last var(txn.attempts) -m int gt %d\n"
+	           "\tacl ended wait_end,set-var(txn.waited) -m found\n"
+	           "\ttcp-response content lua.no_answer if last !" WHOLE " ended || last !" WHOLE "\n"
 	           ".endif\n",
 	           RETRIES, RETRIES);
 }

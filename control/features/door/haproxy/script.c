@@ -113,12 +113,17 @@ static const char watch_upload[] =
 
 /*
  * A task's own REFUSED_STREAM (7) is true, and is passed on; HAProxy 2.6 does not show it. A time limit looks like a closed
- * connection here, so the clock tells them apart.
+ * connection here, so the clock tells them apart. An invalid answer of HTTP/1.1 shows only as an event that brings nothing.
  */
 static const char no_answer[] =
 	"core.register_action('no_answer', { 'tcp-res' }, function(txn)\n"
 	"\tif txn.res:input() > 0 then return act.CONTINUE end\n"
-	"\tif txn.res:may_recv() then return act.YIELD end\n"
+	"\tif txn.res:may_recv() then\n"
+	"\t\tlocal waited = txn:get_var('txn.waited') or txn:get_var('txn.whole')\n"
+	"\t\tif waited and txn.f:bc_http_major() == 1 then return act.CONTINUE end\n"
+	"\t\ttxn:set_var('txn.waited', 1)\n"
+	"\t\treturn act.YIELD\n"
+	"\tend\n"
 	"\tlocal client_left = txn.req:output() == 0 and not txn.req:may_recv()\n"
 	"\tlocal task_refused = txn.f.bs_rst_code and txn.f:bs_rst_code() == 7\n"
 	"\tif client_left or task_refused then return act.CONTINUE end\n"
