@@ -40,7 +40,9 @@ class Site:
         self.unanswered += 1
         if path == "/reset":
             writer.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
-        if path in ("/close", "/reset"):
+        if path == "/hints":
+            await x.send_head([(":status", "103")])
+        if path in ("/close", "/reset", "/hints"):
             writer.close()
         elif path == "/cancel":
             x.reset()
@@ -67,7 +69,9 @@ async def ask(c: Http1 | Http2, method: str, host: str, path: str) -> str:
         await x.send(b"pay")
         if not path.endswith("?open"):
             await x.end()
-    return value(await x.head(), ":status")
+    while (status := value(await x.head(), ":status")) == "103":
+        pass
+    return status
 
 
 def outcome(p: Proxy, version: Version, method: str, host: str, path: str, reload: bool = False) -> tuple[str, int]:
@@ -131,3 +135,13 @@ def test_an_invalid_answer_gets_a_status(p: Proxy) -> None:
     for version in VERSIONS:
         assert outcome(p, version, "PATCH", "web.test", "/invalid") == ("502", 1)
         assert outcome(p, version, "POST", "web.test", "/invalid?open") == ("502", 1)
+
+
+def test_an_open_stream_gets_a_status(p: Proxy) -> None:
+    for version, path in itertools.product(VERSIONS, ["/close?open", "/reset?open", "/cancel?open"]):
+        assert outcome(p, version, "POST", "h2c.test", path) == ("502", 1), (version, path)
+    if haproxy_version() < (2, 8):
+        assert outcome(p, Http2, "POST", "h2c.test", "/hints") == ("502", 1)
+
+    wait_for(lambda: "fe=http" not in p.runtime("show sess"), what="the requests to end")
+    assert "Lua" not in p.errors()

@@ -121,7 +121,6 @@ static void put_no_answer(struct buf *out)
 	buf_printf(out,
 	           ".if feature(LUA)\n"
 	           "\thttp-request set-var(txn.attempts) int(%d) unless " REPEATABLE "\n"
-	           "\thttp-request set-var(txn.sent_ms) date(0,ms)\n"
 	           "\ttcp-response content set-var(txn.attempts) var(txn.attempts,0),add(1)\n"
 	           "\tacl last var(txn.attempts) -m int gt %d\n"
 	           "\tacl ended wait_end,set-var(txn.waited) -m found\n"
@@ -141,6 +140,18 @@ static void put_cheap_wait(struct buf *out)
 	              "\thttp-request set-var(txn.whole) int(1) if !" REPEATABLE " { internal.htx.has_eom }\n"
 	              "\ttcp-response content lua.no_answer if " WHOLE " !{ res.ver -m found }\n"
 	              ".endif\n");
+}
+
+/*
+ * HAProxy 2.6 skips all rules when a task fails during an open request, such as a stream of gRPC. Only a filter still runs.
+ * It costs each request of its backend some time, so only the backends of HTTP/2 have it.
+ */
+static void put_no_answer_filter(struct buf *out)
+{
+	buf_puts(out, ".if version_before(2.8)\n.if feature(LUA)\n"
+	              "\tfilter lua.no_answer\n"
+	              "\thttp-after-response set-var(txn.answered) int(1)\n"
+	              ".endif\n.endif\n");
 }
 
 /* After an upgrade to HTTP/2 the proxy would not see the client's requests. HAProxy 3.0 removes only the first header. */
@@ -174,6 +185,7 @@ static void put_defaults(struct buf *out)
 	buf_printf(out, "\ndefaults tasks\n\tmode http\n%s\tretries %d\n", backend, RETRIES);
 	put_upgrade_removal(out);
 	put_reuse(out);
+	rule(out, "tcp-response content", "set-var(txn.sent_ms,ifnotexists) date(0,ms)"); /* before any rule waits */
 	put_upload_watch(out);
 	put_no_answer(out);
 	buf_puts(out, "\toption abortonclose\n"
@@ -511,6 +523,8 @@ static void put_internal(struct buf *out, const struct door_want *w)
 		put_next_head(out, h2 ? "internal.h2c" : "internal.http");
 		buf_printf(out, "\tserver next 127.0.0.1:%d send-proxy-v2%s\n", DOOR_INTERNAL_NEXT_PORT,
 		           h2 ? DOOR_H2_WORDS : "");
+		if (h2)
+			put_no_answer_filter(out);
 	}
 }
 
@@ -558,6 +572,7 @@ void door_config_head(const struct door_want *w, unsigned cpus, struct buf *out)
 		buf_puts(out, DOOR_WEBHOOK_BACKEND);
 	put_next_backend(out, w, "next.http", "");
 	put_next_backend(out, w, "next.h2c", DOOR_H2_WORDS);
+	put_no_answer_filter(out);
 }
 
 static void put_request_words(const struct door_backend *b, const struct door_server *s, struct buf *out)
@@ -608,8 +623,10 @@ static void put_backend(struct buf *out, const struct door_backend *b)
 		put_preface_check(out);
 	if (b->mode == DOOR_MODE_H2C) /* a client that reads slowly would hold up the others on its connection */
 		rule(out, "http-reuse", "safe");
-	if (b->mode == DOOR_MODE_H2C)
+	if (b->mode == DOOR_MODE_H2C) {
 		rule(out, "http-response", DOOR_LINE_GRPC_RULE);
+		put_no_answer_filter(out);
+	}
 	if (b->mode == DOOR_MODE_ACME) /* a task without port 80 may answer the challenge over TLS */
 		buf_puts(out, "\tretries 0\n"
 		              "\thttp-after-response set-header location https://%[var(txn.host)]%[var(txn.path)]"

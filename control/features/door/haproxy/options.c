@@ -365,7 +365,7 @@ static void put_compression(const struct door_options_of *o, struct buf *out)
 	if (!value || streq(value, "false"))
 		return;
 	door_option_list(streq(value, "true") ? COMPRESSED_TYPES : value, &types);
-	buf_puts(out, "\tcompression algo gzip\n");
+	buf_puts(out, "\tfilter compression\n\tcompression algo gzip\n");
 	for (size_t i = 0; i < types.n; i++)
 		buf_printf(out, "\tcompression type %s\n", types.v[i]);
 	put_stream_exception(&types, out);

@@ -133,6 +133,28 @@ static const char no_answer[] =
 	"\tfail(txn, 502, 'The service has closed the connection without an answer.\\n')\n"
 	"end)\n";
 
+/*
+ * The filter answers a request that ends without any answer. HAProxy looks a callback up at each event that the class names,
+ * and builds its costly arguments only if it finds one. So the filter counts the lookups for the two heads, and has a
+ * callback only while the answer's head is missing.
+ */
+static const char no_answer_filter[] =
+	"local function on_end(_, txn, channel)\n"
+	"\tlocal answered = txn:get_var('txn.answered') or txn.res:input() > 0\n"
+	"\tif channel:is_resp() or answered or txn.res:may_recv() then return filter.CONTINUE end\n"
+	"\tif not txn:get_var('txn.sent_ms') then fail(txn, 503, 'No task has accepted the connection.\\n') end\n"
+	"\tfail(txn, 502, 'The service has closed the connection without an answer.\\n')\n"
+	"end\n"
+	"local callbacks = {}\n"
+	"function callbacks.__index(request, name)\n"
+	"\tif name == 'http_headers' then request.heads = request.heads + 1 end\n"
+	"\tif name == 'end_analyze' and request.heads == 1 then return on_end end\n"
+	"end\n"
+	"local class = { id = 'no_answer', flags = filter.FLT_CFG_FL_HTX, end_analyze = on_end }\n"
+	"function class.http_headers() end\n"
+	"function class.new() return setmetatable({ heads = 0 }, callbacks) end\n"
+	"core.register_filter('no_answer', class, function(copy) return copy end)\n";
+
 void door_script(struct buf *out)
 {
 	buf_puts(out, "-- meshd writes this file, and undoes changes to it.\n"
@@ -145,4 +167,5 @@ void door_script(struct buf *out)
 	buf_puts(out, fail);
 	buf_puts(out, watch_upload);
 	buf_puts(out, no_answer);
+	buf_puts(out, no_answer_filter);
 }
