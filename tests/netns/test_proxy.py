@@ -38,7 +38,7 @@ def answers(c: Client, n: int, *headers: str) -> dict[str | int, int]:
 
 
 def wait_reused(c: Client, task: Task) -> None:
-    """HAProxy closes a connection that is idle for a second, so a client that is held up may need another series."""
+    """HAProxy closes a connection that is idle for half a second, so a client that is held up may need another series."""
     def no_new_connection() -> bool:
         before = task.accepted
         return answers(c, 6)[task.name] > 1 and task.accepted == before

@@ -582,7 +582,7 @@ static void put_request_words(const struct door_backend *b, const struct door_se
 	if (door_server_weight(b, s) != 1)
 		buf_printf(out, " weight %u", door_server_weight(b, s));
 	if (b->mode != DOOR_MODE_TLS)
-		buf_puts(out, DOOR_POOL_WORDS);
+		buf_puts(out, h2 ? DOOR_POOL_WORDS : DOOR_HTTP1_POOL_WORDS);
 	if (h2)
 		buf_puts(out, DOOR_H2_WORDS);
 	if (s->tls)

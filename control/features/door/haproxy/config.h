@@ -5,6 +5,8 @@
 #include "control/features/door/haproxy/want.h"
 
 #define DOOR_POOL_WORDS " pool-max-conn -1 pool-purge-delay 1s"
+/* An idle connection lasts three delays. Servers of HTTP/1.1 close theirs without notice, some after a second. */
+#define DOOR_HTTP1_POOL_WORDS " pool-max-conn -1 pool-purge-delay 250ms"
 #define DOOR_H2_WORDS " proto h2 ws h1"
 
 /* Appends all but the backends of services. A change of this part needs a new process. */
