@@ -137,7 +137,12 @@ def test_an_invalid_answer_gets_a_status(p: Proxy) -> None:
         assert outcome(p, version, "POST", "web.test", "/invalid?open") == ("502", 1)
 
 
-def test_an_open_stream_gets_a_status(p: Proxy) -> None:
+@pytest.mark.parametrize("options", [{}, {"match.method": "GET,POST", "compress": "true"}], ids=["plain", "options"])
+def test_an_open_stream_gets_a_status(p: Proxy, options: dict[str, str]) -> None:
+    if options:
+        p.routes["h2c"]["routes"] = [{**p.routes["h2c"], "options": options}]
+        p.apply()
+
     for version, path in itertools.product(VERSIONS, ["/close?open", "/reset?open", "/cancel?open"]):
         assert outcome(p, version, "POST", "h2c.test", path) == ("502", 1), (version, path)
     if haproxy_version() < (2, 8):

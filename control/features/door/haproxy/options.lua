@@ -50,7 +50,7 @@ end
 local function action(name, arguments, run)
 	core.register_action(name, { 'http-req' }, function(txn, ...)
 		local ok, thrown = pcall(run, txn, ...)
-		if ok then return txn:set_var('txn.passed', 1) end
+		if ok then txn:set_var('txn.passed', 1) return end -- HAProxy 2.6 would take a result for the request's filter.
 		if type(thrown) ~= 'table' then error(thrown) end
 		await_short_body(txn)
 		txn:done(thrown)
