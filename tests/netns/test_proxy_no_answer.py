@@ -146,7 +146,7 @@ def test_an_open_stream_gets_a_status(p: Proxy, options: dict[str, str]) -> None
     for version, path in itertools.product(VERSIONS, ["/close?open", "/reset?open", "/cancel?open"]):
         assert outcome(p, version, "POST", "h2c.test", path) == ("502", 1), (version, path)
     if haproxy_version() < (2, 8):
-        assert outcome(p, Http2, "POST", "h2c.test", "/hints") == ("502", 1)
+        assert outcome(p, Http2, "POST", "h2c.test", "/hints?open") == ("502", 1)
 
     wait_for(lambda: "fe=http" not in p.runtime("show sess"), what="the requests to end")
     assert "Lua" not in p.errors()

@@ -154,6 +154,14 @@ static void put_no_answer_filter(struct buf *out)
 	              ".endif\n.endif\n");
 }
 
+/* This rule chooses no backend. It tells the filter that the request is open, and no other request runs before the filter begins. */
+static void put_open_mark(struct buf *out)
+{
+	buf_puts(out, ".if version_before(2.8)\n.if feature(LUA)\n"
+	              "\tuse_backend next.h2c if !{ internal.htx.has_eom } { int(0),lua.mark_open -m found } FALSE\n"
+	              ".endif\n.endif\n");
+}
+
 /* After an upgrade to HTTP/2 the proxy would not see the client's requests. HAProxy 3.0 removes only the first header. */
 static void put_upgrade_removal(struct buf *out)
 {
@@ -419,6 +427,7 @@ static void put_choice(struct buf *out, const struct door_want *w)
 	rule(out, kind, "allow unless " HAS(DOOR_FLAG_RULES));
 	put_rules(out, kind, w, FORBIDDEN);
 	put_stopping(out);
+	put_open_mark(out);
 	rule(out, "acl", "grpc req.fhdr(content-type) -m reg ^application/grpc($|[+;])");
 	if (door_spares_used(w)) {
 		rule(out, "acl", "lent var(txn.backend),map_str(" DOOR_MARKS_FILE "),set-var(txn.spare) -m found");
@@ -517,6 +526,7 @@ static void put_internal(struct buf *out, const struct door_want *w)
 	rule(out, kind, "set-var(txn.flags) var(txn.match),field(1,|)");
 	put_rules(out, kind, w, ANSWER(403, "The network policy does not allow this call."));
 	rule(out, kind, "set-var(txn.backend) str(internal) if { stopping }");
+	put_open_mark(out);
 	rule(out, "use_backend", "%[var(txn.backend)].h2c if { fc_http_major 2 }");
 	rule(out, "use_backend", "%[var(txn.backend)].http");
 	for (int h2 = 0; h2 < 2; h2++) {

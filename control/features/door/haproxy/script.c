@@ -134,7 +134,7 @@ static const char no_answer[] =
 	"end)\n";
 
 /*
- * The filter answers a request that ends without any answer. HAProxy looks a callback up at each event that the class names,
+ * The filter answers an open request that ends without any answer. HAProxy looks a callback up at each event that the class names,
  * and builds its costly arguments only if it finds one. So the filter counts the lookups for the two heads, and has a
  * callback only while the answer's head is missing.
  */
@@ -152,7 +152,13 @@ static const char no_answer_filter[] =
 	"end\n"
 	"local class = { id = 'no_answer', flags = filter.FLT_CFG_FL_HTX, end_analyze = on_end }\n"
 	"function class.http_headers() end\n"
-	"function class.new() return setmetatable({ heads = 0 }, callbacks) end\n"
+	"local next_is_open = false\n"
+	"core.register_converters('mark_open', function() next_is_open = true end)\n"
+	"function class.new()\n"
+	"\tif not next_is_open then return end\n"
+	"\tnext_is_open = false\n"
+	"\treturn setmetatable({ heads = 0 }, callbacks)\n"
+	"end\n"
 	"core.register_filter('no_answer', class, function(copy) return copy end)\n";
 
 void door_script(struct buf *out)
