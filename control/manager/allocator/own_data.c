@@ -29,7 +29,7 @@ static bool differs_by_task(const struct md_service *svc, const char *text)
 
 static bool holds_data(const struct md_mount *m)
 {
-	if (!m->target || path_is_scratch(m->target))
+	if (!m->target)
 		return false;
 	return md_mount_leaves_files(m) || (md_mount_is_named(m) && !m->read_only);
 }
@@ -69,6 +69,8 @@ static void add_signs(const struct store *s, const struct md_task *t, const stru
 		if (!holds_data(m))
 			continue;
 		out->source |= differs_by_task(svc, m->source);
+		if (path_is_scratch(m->target))
+			continue;
 		out->bind |= !shared && m->type == MD_MOUNT_BIND;
 		out->local_volume |= !shared && m->type != MD_MOUNT_BIND && is_local(s, t, m);
 	}
