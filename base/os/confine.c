@@ -226,16 +226,22 @@ static unsigned seal(const struct confine *c, pid_t parent)
 	return left_out(!prctl(PR_SET_DUMPABLE, 0, 0, 0, 0), CONFINE_USER, "hide its memory");
 }
 
+static void set_owner_of_files(uid_t user, gid_t group)
+{
+	setfsuid(user);
+	setfsgid(group);
+}
+
 /* The last steps. A process that lacks any step loses root as its user for files. */
 static unsigned finish(const struct confine *c, pid_t parent, unsigned out)
 {
 	if (out)
-		setfsuid(geteuid());
+		set_owner_of_files(geteuid(), getegid());
 	out |= seal(c, parent);
 	if (!left_out(c->any_call || limit_calls(c), CONFINE_CALLS, "limit its system calls"))
 		return out;
 
-	setfsuid(geteuid());
+	set_owner_of_files(geteuid(), getegid());
 	return out | seal(c, parent) | CONFINE_CALLS;
 }
 
@@ -250,8 +256,8 @@ unsigned confine(const struct confine *c)
 	unsigned out = left_out(enter_root(c), CONFINE_FOLDER, "change its root directory");
 	out |= left_out(bound_caps(c->caps), CONFINE_CAPS, "give up capabilities");
 	out |= left_out(!c->user || become(c->user), CONFINE_USER, "change its user");
-	if (c->counts_as_root && keep_caps(c->caps | CONFINE_CAP(CAP_SETUID)))
-		setfsuid(0);
+	if (c->counts_as_root && keep_caps(c->caps | CONFINE_CAP(CAP_SETUID) | CONFINE_CAP(CAP_SETGID)))
+		set_owner_of_files(0, 0);
 	out |= left_out(keep_caps(c->caps) && !prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0), CONFINE_CAPS,
 	                "give up capabilities");
 	return finish(c, parent, out);

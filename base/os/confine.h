@@ -47,7 +47,7 @@ struct confine {
 	/* It gets its root directory from this, instead of an empty one. False: errno says why not. */
 	bool (*enter_root)(void);
 	/*
-	 * Its user for files stays root, without capabilities. The kernel judges by that user who may use a disk's reserve,
+	 * Its user and group for files stay root, without capabilities. The kernel judges by that user who may use a disk's reserve,
 	 * and whose sockets a firewall sees. Either no call of the process takes a path, or its root is read-only and has
 	 * no secret. This does not apply if a step is left out.
 	 */

@@ -10,6 +10,7 @@ import errno
 import json
 import os
 import random
+import socket
 import ssl
 import subprocess
 import time
@@ -20,6 +21,7 @@ import pytest
 
 from kernel import failing, only_reserve
 from meshlab import BUILD, run, wait_for
+from nshttp import socket_in
 from mock_registry import Request, Server, Site, entry, layer
 
 PASSWORD = base64.b64encode(b"alice:s3cret").decode()
@@ -308,12 +310,27 @@ def test_a_pull_may_use_the_reserve_of_the_disk(place: Place, tmp_path: Path) ->
 def test_a_firewall_that_lets_only_root_connect(place: Place, lacking: str) -> None:
     """A process that is not fully confined must not open files as root. Its errors then name its user."""
     server = place.serve()
-    run(*place.enter("nft", "table ip own { chain out { type filter hook output priority 0; meta skuid != 0 reject with tcp reset; }; }"))
+    run(*place.enter("nft", "table ip own { chain out { type filter hook output priority 0; meta skuid != 0 reject with tcp reset;"
+                            " meta skgid != 0 reject with tcp reset; }; }"))
     assert "as user 65532" in place.poll(server, "")
     place.before = failing(lacking, errno.EPERM) if lacking else []
     posted = run(*place.enter(f"{BUILD}/mesh-registry", "post"), stdin=f"{server.url}/v2/\n\n{{}}", rc=1 if lacking else 0)
     for said in posted.stderr, place.pull(server, works=not lacking):
         assert not lacking or "as user 65524" in said
+
+
+def test_a_name_server_with_a_link_in_its_address_is_asked(place: Place) -> None:
+    run(*place.enter("ip", "address", "add", "fe80::53/64", "dev", "lo", "nodad"))
+    (place.etc / "nsswitch.conf").write_text("hosts: dns\n")
+    (place.etc / "resolv.conf").write_text("nameserver fe80::53%lo\n")
+    with socket_in(f"/proc/{place.pid}/ns/net", socket.AF_INET6, socket.SOCK_DGRAM) as server:
+        server.bind(("::", 53))
+        server.settimeout(30)
+        with place.start("registry.test/team/app:1") as pull:
+            try:
+                assert b"registry" in server.recv(512)
+            finally:
+                pull.kill()
 
 
 def test_no_registry_is_read_after_a_failed_chroot(place: Place) -> None:

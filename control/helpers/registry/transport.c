@@ -119,6 +119,7 @@ void transport_confine(void)
 		{ "socket", 0, AF_NETLINK },
 		{ "ioctl", 1, FIONREAD },
 		{ "ioctl", 1, FIONBIO },
+		{ "ioctl", 1, SIOCGIFINDEX }, /* for a name server such as fe80::1%eth0 */
 		{ 0 },
 	};
 	curl_global_init(CURL_GLOBAL_DEFAULT); /* reads OpenSSL's settings */
