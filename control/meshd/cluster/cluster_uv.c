@@ -38,6 +38,7 @@ struct step {
 	void *arg;
 	uv_timer_t timeout;
 	bool timed, manager;
+	bool welcomed;            /* the session of a node that joins has opened */
 	char outside[64];         /* join: the address of the router that this node is behind, or empty */
 	struct str_list remotes;  /* join: the addresses of managers, */
 	size_t tried;             /* how many of them were tried, */
@@ -292,8 +293,14 @@ static void on_join_undone(void *arg)
 {
 	struct step *s = arg;
 	struct mesh_err err = { 0 };
-	int rc = mesh_fail(&err, MESH_E_TIMEOUT, "%s",
-	                   s->m->error[0] ? s->m->error : "the manager accepted this node but did not open a session");
+	const char *why = "the manager accepted this node but did not open a session";
+	if (s->m->error[0])
+		why = s->m->error;
+	else if (s->welcomed)
+		why = "the manager accepted this node, but its copy of the state did not arrive in time: managers must "
+		      "reach each other's advertised address, and before 0.3.1 within a round trip of about 100 ms";
+
+	int rc = mesh_fail(&err, MESH_E_TIMEOUT, "%s", why);
 	if (s->manager && s->outside[0])
 		rc = mesh_fail(
 			&err, rc,
@@ -335,6 +342,8 @@ static void join_done(struct meshd *m)
 /* A node that joins as a manager has joined when its store is up to date and it votes (cluster_managed). */
 void cluster_welcomed(struct meshd *m)
 {
+	if (joining)
+		joining->welcomed = true;
 	if (joining && !joining->manager)
 		join_done(m);
 }

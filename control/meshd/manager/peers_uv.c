@@ -27,6 +27,7 @@ struct peer {
 	bool answers, unwanted, full;
 	bool known;               /* it has answered before */
 	bool calls;               /* it has just connected to this manager: it can be reached */
+	bool called_back;         /* this attempt has begun after such a call */
 	uint64_t began, next_try; /* uv_now */
 	uint64_t heard;           /* when it last sent something on its own connection */
 	unsigned failed;
@@ -109,6 +110,7 @@ static void on_frame(void *arg, struct net_conn *c, uint16_t type, uint32_t stre
 		str_set(&p->said, ((struct peer_hello *)msg)->addr);
 		p->failed = 0;
 		p->known = true;
+		p->calls = false;
 		set_answers(p, true);
 	} else {
 		manager_on_peer_message(p->all->mgr, bytes[0], msg);
@@ -143,7 +145,6 @@ static void on_close(void *arg, struct net_conn *c, const struct mesh_err *err)
 	if (p->answers || p->calls || !p->began) /* !began: it was silent long enough */
 		wait = 0;
 	p->next_try = uv_now(ps->timer.loop) + (wait > RETRY_MAX_MS ? RETRY_MAX_MS : wait);
-	p->calls = false;
 	p->failed++;
 	set_answers(p, false);
 	if (ps->closing || p->unwanted)
@@ -162,6 +163,8 @@ static void try_connect(struct peer *p)
 	char host[64];
 	uint16_t port;
 	p->began = uv_now(m->loop);
+	p->called_back = p->calls;
+	p->calls = false;
 	/* The store's address has its turn too: if both managers have moved, no hello arrives. */
 	const char *addr = p->failed % 3 == 2 ? p->addr : addr_of(p);
 	int rc = address_resolve(addr, MESH_PORT, false, host, &port, &err);
@@ -179,7 +182,8 @@ static void try_connect(struct peer *p)
 /* Now and then it has more time, in case the way is long or the machine busy. */
 static uint64_t patience(const struct peer *p)
 {
-	return p->failed % 8 == (p->known ? 7 : 0) ? OPEN_MS : AGAIN_MS;
+	unsigned long_turn = p->known ? 7 : 0;
+	return p->called_back || p->failed % 8 == long_turn ? OPEN_MS : AGAIN_MS;
 }
 
 /* Nothing arrives there, so the next attempt does not wait for what was sent. */
@@ -276,17 +280,17 @@ void peers_follow(struct peers *ps)
 			(void)want(ps, n->meta.id, n->manager->addr);
 }
 
-/* What it sends arrives, so it can be reached. */
+/* What it sends arrives, so it can be reached. Only an attempt from before that may be stuck; a later one is just slow. */
 static void connect_now(struct peer *p)
 {
 	struct peers *ps = p->all;
 	if (p->answers || p->unwanted || ps->closing)
 		return;
 	p->next_try = 0;
-	p->calls = p->conn != NULL;
+	p->calls = true;
 	if (!p->conn)
 		look_now(ps);
-	else if (uv_now(ps->timer.loop) - p->began > TICK_MS)
+	else if (!p->called_back && uv_now(ps->timer.loop) - net_progress_ms(p->conn) > TICK_MS)
 		give_up(p);
 }
 
