@@ -7,6 +7,7 @@
 
 #include "base/core/map.h"
 #include "base/core/mem.h"
+#include "base/os/confine.h"
 #include "base/os/log.h"
 #include "control/net/ca.h"
 #include "control/net/fork_server.h"
@@ -183,6 +184,9 @@ static void on_forked(void *arg, int code, const struct confined *process, int i
 
 	if (code) {
 		struct mesh_err why = MESH_ERR(code, "cannot start " TLS_PROCESS_NAME);
+		if (code == -EAGAIN)
+			(void)mesh_wrap(&why, code, "user %d has reached a limit of processes (ulimit -Hu, TasksMax)",
+			                CONFINE_TLS);
 		log_warn("a connection is closed reason=\"%s\"", why.msg);
 		end(p, &why);
 	}

@@ -1,15 +1,20 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Crowds at the API's port for TLS, and nodes that are far away and behind a proxy."""
 import contextlib
+import os
+import socket
 import ssl
 from collections.abc import Callable
 from pathlib import Path
+
+import pytest
 
 from machines import Cluster, Network
 from meshlab import MESHCTL, MESHD, Lab, wait_for
 from tls_clients import TlsClients
 
-LIMIT = 280  # of a daemon with 1280 descriptors; that is more than the handshakes that run at once
+FILES = 1536
+BURST = 280  # more than the handshakes that run at once
 X25519_SHARE = bytes.fromhex("00330024001d0020")  # in a ServerHello; the key follows
 PROXY = """
 listen managers
@@ -40,21 +45,26 @@ def server_key_share(clients: TlsClients) -> bytes:
 
 
 def test_a_burst_is_served_and_the_limit_is_named(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
-    (tmp_path / "meshd").write_text(f'#!/bin/bash\nulimit -S -n 1280 -u 50\nexec -a meshd {MESHD} "$@"\n')
+    (tmp_path / "meshd").write_text(f'#!/bin/bash\nulimit -S -n {FILES} -u 50\nexec -a meshd {MESHD} "$@"\n')
     (tmp_path / "meshd").chmod(0o755)
     lab = fresh_lab(nodes=1, plane="nft", images=False, env={"MESHD": str(tmp_path / "meshd"), "MESHD_API": "tcp://0.0.0.0:2376"})
     clients = TlsClients(lab)
 
     with contextlib.ExitStack() as kept:
-        for _ in range(LIMIT):
-            kept.enter_context(clients.get("/events"))
-        for program in MESHCTL, "docker":
-            assert f"limit of {LIMIT} connections" in lab.client(program, "node", "ls", env=clients.env, rc=1).stderr
-        assert "too many connections over TLS" in lab.log(1)
+        with pytest.raises(AssertionError, match=" 503 "):
+            for _ in range(FILES):
+                kept.enter_context(clients.get("/events"))
+        assert FILES * 0.7 < len(os.listdir(f"/proc/{lab.pid(1)}/fd")) < FILES * 0.8
+        for _ in range(20):  # these take the numbers of descriptors that the daemon has closed meanwhile
+            local = kept.enter_context(socket.socket(socket.AF_UNIX))
+            local.connect(lab.sock(1))
         lab.meshctl(1, "node", "ls")
+        for program in MESHCTL, "docker":
+            assert "reached its limit of" in lab.client(program, "node", "ls", env=clients.env, rc=1).stderr
+        assert "too many connections over TLS" in lab.log(1)
 
     wait_for(lambda: not lab.node_exec(1, "ss", "-Htn", "exclude", "time-wait", "exclude", "listening", "sport = 2376").stdout, what="their end")
-    assert clients.burst(LIMIT) == [200] * LIMIT
+    assert clients.burst(BURST) == [200] * BURST
 
     # The processes are copies of one, and must not share its random numbers.
     assert server_key_share(clients) != server_key_share(clients)
@@ -75,3 +85,8 @@ def test_a_far_manager_joins_through_a_proxy_that_passes_only_tls(network: Netwo
     wait_for(lambda: [n["ManagerStatus"]["Reachability"] for n in n2.get("/nodes")] == ["reachable"] * 2, what="two managers")
     n2.meshctl("config", "create", "far", "-", stdin="written at n2")
     assert [c["Spec"]["Name"] for c in n1.get("/configs")] == ["far"]
+
+    # Each calls for votes while the other connects to it.
+    n2.stop()
+    n2.start(driver="nft")
+    wait_for(lambda: n2.meshctl("node", "update", "--label-add", "far=yes", "n2"), 40, "a leader")

@@ -20,7 +20,7 @@
 
 #define SERVED_MAX 1500 /* one port-forward has up to 1000 */
 #define VISITS_MAX 3000 /* with those that wait */
-#define FDS_PER_VISIT 4 /* it has three, so a quarter of the daemon's descriptors stays free */
+#define FDS_PER_VISIT 4 /* a handshake has three, and Raft needs some too */
 #define WARN_EVERY_MS 60000
 #define HANDSHAKE_MS 10000
 #define KEEPALIVE_S 30
@@ -34,6 +34,7 @@ struct visit {
 	struct tls_process *process;
 	struct tls_relay *relay;       /* without TLS */
 	uint8_t key[ECDSA_SPKI_BYTES]; /* of the user */
+	int inside;                    /* the number of the descriptor that the HTTP server has got */
 	bool read_only;
 	bool entered;  /* the HTTP server serves it */
 	char from[64]; /* address of the client */
@@ -45,7 +46,8 @@ struct tls_listener {
 	const struct tls_listener_ops *ops;
 	void *arg;
 	struct VEC(struct visit *) visits;
-	size_t served, served_max, visits_max;
+	size_t served;
+	rlim_t files_max; /* the daemon's limit of descriptors */
 	uint64_t next_warning_ms;
 };
 
@@ -103,8 +105,8 @@ static void warn_of_limit(const struct visit *v, const char *what)
 		return;
 
 	l->next_warning_ms = now + WARN_EVERY_MS;
-	log_warn("the API has too many connections over TLS, and %s from=%s served=%zu waiting=%zu", what, v->from,
-	         l->served, l->visits.len - l->served);
+	log_warn("the API has too many connections over TLS, and %s from=%s served=%zu waiting=%zu nofile=%llu", what,
+	         v->from, l->served, l->visits.len - l->served, (unsigned long long)l->files_max);
 }
 
 /* The time that a client waits behind other users does not count towards its handshake. */
@@ -116,6 +118,17 @@ static void restart_timers_behind(const struct visit *v)
 			(void)uv_timer_start(&l->visits.data[i]->timer, on_timer, HANDSHAKE_MS, 0);
 }
 
+/*
+ * Has the daemon used so many eighths of its descriptors? A new one gets the lowest free number, so that of a visit tells. What
+ * a request opens, such as logs, counts too.
+ */
+static bool is_short_of_files(const struct visit *v, unsigned eighths)
+{
+	int fd = 0;
+	(void)uv_fileno((const uv_handle_t *)&v->tcp, &fd); /* it fails only for a closed handle */
+	return (rlim_t)MAX(fd, v->inside) >= v->listener->files_max / 8 * eighths;
+}
+
 static void on_open(void *arg, int fd, const struct monitor_event *done)
 {
 	struct visit *v = arg;
@@ -125,12 +138,13 @@ static void on_open(void *arg, int fd, const struct monitor_event *done)
 		visit_close(v);
 		return;
 	}
+	v->inside = fd;
 	restart_timers_behind(v);
 
 	/* The time limit of the handshake also ends a client that does not read its refusal. */
-	if (v->listener->served >= v->listener->served_max) {
+	if (v->listener->served >= SERVED_MAX || is_short_of_files(v, 6)) {
 		warn_of_limit(v, "refuses new ones");
-		v->listener->ops->refuse(v->listener->arg, fd, (unsigned)v->listener->served_max);
+		v->listener->ops->refuse(v->listener->arg, fd, (unsigned)MAX(v->listener->served, 1));
 		return;
 	}
 
@@ -222,9 +236,10 @@ static int begin(struct visit *v, uv_stream_t *listener)
 }
 
 /* Strangers who only connect cannot keep others out: the one that has waited longest goes. */
-static void make_room(struct tls_listener *l)
+static void make_room(struct tls_listener *l, const struct visit *newest)
 {
-	if (l->plain || l->visits.len <= l->visits_max)
+	bool full = l->visits.len > MIN(VISITS_MAX, l->files_max / FDS_PER_VISIT) || is_short_of_files(newest, 7);
+	if (l->plain || !full)
 		return;
 
 	for (size_t i = 0; i < l->visits.len; i++) {
@@ -251,7 +266,7 @@ static void on_connection(uv_stream_t *h, int status)
 	if (begin(v, h))
 		visit_close(v);
 	else
-		make_room(l);
+		make_room(l, v);
 }
 
 static bool is_loopback(const struct sockaddr_storage *ss)
@@ -291,13 +306,11 @@ static void on_listener_closed(uv_handle_t *h)
 	free(l);
 }
 
-/* Clients must leave descriptors for the files and the connections of Raft. */
-static void set_limits(struct tls_listener *l)
+static rlim_t files_max(void)
 {
 	struct rlimit files = { RLIM_INFINITY };
 	(void)getrlimit(RLIMIT_NOFILE, &files); /* it fails only for bad arguments */
-	l->visits_max = MIN(VISITS_MAX, files.rlim_cur / FDS_PER_VISIT);
-	l->served_max = MIN(SERVED_MAX, l->visits_max - l->visits_max / 8);
+	return files.rlim_cur;
 }
 
 int tls_listener_open(uv_loop_t *loop, const char *url, const struct str_list *names,
@@ -312,7 +325,7 @@ int tls_listener_open(uv_loop_t *loop, const char *url, const struct str_list *n
 	*l = (struct tls_listener){ .plain = plain, .ops = ops, .arg = arg, .keys = tls_server_keys_new(names) };
 	(void)uv_tcp_init(loop, &l->tcp); /* cannot fail */
 	l->tcp.data = l;
-	set_limits(l);
+	l->files_max = files_max();
 	rc = uv_tcp_bind(&l->tcp, (struct sockaddr *)&at, 0);
 	if (!rc)
 		rc = uv_listen((uv_stream_t *)&l->tcp, SERVED_MAX, on_connection);
