@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* stack history and stack rollback. */
+#include "cli/compose/compose.h"
 #include "cli/core/show.h"
 #include "cli/stack/release/objects.h"
 #include "cli/stack/release/same.h"
@@ -218,6 +219,53 @@ static void name_target(const struct release_request *r, const json_t *releases)
 	printf("\n");
 }
 
+/* Returns -1 if the spec does not decide the number of tasks. */
+static long long replicas_of(const json_t *spec)
+{
+	if (!jo(spec, "Mode.Replicated.Replicas") || json_object_get(jo(spec, "Labels"), "mesh.autoscale"))
+		return -1;
+	return ji(spec, "Mode.Replicated.Replicas");
+}
+
+static long long planned_replicas(const json_t *plan, const char *service)
+{
+	return replicas_of(jo(list_find(jo(plan, "Services"), "Spec.Name", service), "Spec"));
+}
+
+/* release is the newest one, and newest is its plan. target is the plan to which the stack goes back. */
+static int warn_of_replicas(struct cli *c, const json_t *release, const json_t *newest, const json_t *target,
+                            struct mesh_err *err)
+{
+	CLEAN_FREE char *label = xasprintf(STACK_LABEL "=%s", c->args[0]);
+	CLEAN_FREE char *filter = api_filter1("label", label);
+	JSON_CLEAN services = NULL;
+	int rc = api_get(c, &services, err, "/services?filters=%s", filter);
+
+	if (rc)
+		return rc;
+
+	/* A release that has not completed may never have set its replicas. */
+	bool passes_over = !flag_given(c, "to") && streq(js(release, "State"), "completed") &&
+	                   !json_equal(jo(newest, "Services"), jo(target, "Services"));
+	EACH(one, services) {
+		const char *name = js(one, "Spec.Name");
+		long long now = ji(one, "Spec.Mode.Replicated.Replicas"), released = planned_replicas(newest, name);
+
+		if (passes_over && released >= 0 && now != released)
+			fprintf(stderr,
+			        "warning: service %s was scaled from %lld to %lld by hand or by docker's client. That "
+			        "is no step to undo, so this rollback goes further back. To undo only the scaling: "
+			        "meshctl stack rollback --to %lld %s\n",
+			        name, released, now, (long long)ji(release, "Number"), c->args[0]);
+		if (now > 0 && planned_replicas(target, name) == 0)
+			fprintf(stderr,
+			        "warning: service %s has 0 replicas in that release, so this rollback stops it. To "
+			        "start it again: meshctl service scale %s=%lld\n",
+			        name, name, now);
+	}
+	return 0;
+}
+
 static int run_rollback(struct cli *c, struct mesh_err *err)
 {
 	struct release_request r = { .stack = c->args[0], .prune = true };
@@ -251,6 +299,10 @@ static int run_rollback(struct cli *c, struct mesh_err *err)
 	if (!flag_bool(c, "with-jobs"))
 		leave_jobs_out(&r, newest, prunable);
 	fflush(stdout);
+
+	rc = warn_of_replicas(c, json_array_get(jo(stack, "Releases"), 0), newest, kept, err);
+	if (rc)
+		return rc;
 	return release_submit(c, &r, err);
 }
 

@@ -62,6 +62,24 @@ def test_a_rollback_brings_back_services_networks_and_secrets(lab: Lab) -> None:
     assert "has no releases" in lab.meshctl(1, "stack", "history", "s", rc=1).stderr
 
 
+def test_a_rollback_warns_of_replicas(lab: Lab) -> None:
+    def file(version: int, replicas: int) -> str:
+        return text({"web": {"environment": [f"V={version}"], "deploy": {**QUICK, "replicas": replicas}}})
+
+    def warnings(*flags: str) -> str:
+        return str(lab.meshctl(1, "stack", "rollback", "-q", *flags, "s").stderr)
+
+    for version in 1, 2:
+        deploy(lab, file(version, 0), "--detach=false")
+    assert not warnings("--dry-run")
+    lab.docker(1, "stack", "deploy", "-c", "-", "s", stdin=file(2, 1))
+    assert "was scaled" not in warnings("--dry-run", "--to", "1")
+    said = warnings()
+    assert "s_web was scaled from 0 to 1" in said and "rollback --to 2 s\n" in said and "s_web has 0 replicas" in said
+    assert not warnings("--to", "2")
+    lab.meshctl(1, "stack", "rm", "s")
+
+
 def test_a_stack_of_dockers_client_has_a_way_back(lab: Lab) -> None:
     lab.docker(1, "stack", "deploy", "-c", "-", "s", stdin=text({"web": {**IDLE, "environment": ["A=1"], "ports": ["8080:80"]}}))
     before = lab.get(1, "/services/s_web")["Spec"]
