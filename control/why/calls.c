@@ -5,11 +5,80 @@
 
 #include "base/text/text.h"
 #include "control/model/labels/labels.h"
+#include "control/model/labels/pod.h"
 #include "control/why/inquiry.h"
+#include "control/why/split.h"
 
 #define ASKED_NS (600 * NS_PER_SEC) /* a task that runs on without the name for so long does not need it */
 #define LASTS_NS (70 * NS_PER_SEC)  /* a task that runs on without asking again causes no alarm */
 #define NAMES_MAX 4
+
+/* ---- who needs a network ---- */
+
+/* The members of a split come before its owner, whose update is refused until they have the network. */
+static void collect_tied(const struct store *s, const struct md_service *v, struct map *seen, struct why_services *out)
+{
+	struct md_labels labels = { 0 };
+	if (!v || map_has(seen, v->meta.id))
+		return;
+	map_put(seen, v->meta.id, NULL);
+
+	if (!md_labels_parse(&v->spec.labels, &labels, NULL))
+		LIST_EACH(&labels.split, const struct md_share, share)
+			collect_tied(s, store_service_named(s, &v->spec.labels, share->service), seen, out);
+	md_labels_fini(&labels);
+	vec_push(out, v);
+
+	STORE_EACH(s, STORE_SERVICE, struct md_service, mate)
+		if (md_pod_same(&mate->spec.labels, &v->spec.labels))
+			collect_tied(s, mate, seen, out);
+}
+
+void why_add_network(struct inquiry *q, struct finding *f, const struct md_service *v, const struct md_network *network,
+                     const char *flags)
+{
+	CLEAN_MAP struct map seen = { 0 };
+	CLEAN_VEC struct why_services all = { 0 };
+
+	collect_tied(q->s, v, &seen, &all);
+	for (size_t i = 0; i < all.len; i++)
+		if (!network || !md_service_network(all.data[i], network->meta.id))
+			finding_update(f, all.data[i]->spec.name, NULL, "%s", flags);
+}
+
+static void advise_network(struct inquiry *q, struct finding *f, const struct md_network *n)
+{
+	why_add_network(q, f, q->service, n, why_text(q, "--network-add %s", n->spec.name));
+}
+
+/* Returns another service of the caller's pod that is not on the network, or NULL. */
+static const struct md_service *mate_without(const struct inquiry *q, const struct md_network *n)
+{
+	STORE_EACH(q->s, STORE_SERVICE, struct md_service, mate)
+		if (mate != q->service && md_pod_same(&mate->spec.labels, &q->service->spec.labels) &&
+		    !md_service_network(mate, n->meta.id))
+			return mate;
+	return NULL;
+}
+
+/* An update changes one service of a pod at a time, so nothing refuses this state. */
+static void assess_pod_networks(struct inquiry *q)
+{
+	CLEAN_VEC struct why_networks own = why_networks_of(q->s, q->service);
+
+	for (size_t i = 0; i < own.len; i++) {
+		const struct md_network *n = own.data[i];
+		const struct md_service *mate = mate_without(q, n);
+		if (!mate)
+			continue;
+
+		struct finding *f = why_add(q, FINDING_WARNING, FOUND_NETWORK,
+		                            "its calls on network %s may fail, because %s of its pod is not on it",
+		                            n->spec.name, mate->spec.name);
+		finding_mend(f, "give all services of the pod the same networks");
+		advise_network(q, f, n);
+	}
+}
 
 /* ---- who has a name ---- */
 
@@ -106,15 +175,15 @@ static struct finding *tell_apart(struct inquiry *q, int severity, const char *n
 	                 why_network_names(q, o->service));
 	finding_mend(f, "put both on one network");
 	if (o->network) {
-		why_update(q, f, "--network-add %s", o->network->spec.name);
+		advise_network(q, f, o->network);
 		return f;
 	}
 	const char *network = own.len ? own.data[0]->spec.name : why_text(q, "%s-net", other);
 	if (!own.len) {
 		finding_command(f, "meshctl network create --driver overlay %s-net", other);
-		why_update(q, f, "--network-add %s-net", other);
+		why_add_network(q, f, q->service, NULL, why_text(q, "--network-add %s-net", other));
 	}
-	finding_update(f, other, NULL, "--network-add %s", network);
+	why_add_network(q, f, o->service, own.len ? own.data[0] : NULL, why_text(q, "--network-add %s", network));
 	return f;
 }
 
@@ -155,7 +224,7 @@ static struct finding *tell_outer_name(struct inquiry *q, int severity, const ch
 	}
 	f = why_add(q, severity, FOUND_INTERNAL, "it asks for the name %s, but has only internal networks", name);
 	finding_mend(f, "give it a network that is not internal, too");
-	why_update(q, f, "--network-add NETWORK");
+	why_add_network(q, f, q->service, NULL, "--network-add NETWORK");
 	return f;
 }
 
@@ -241,7 +310,7 @@ static void assess_no_route(struct inquiry *q)
 	                            "it seems to call the outside, but has only internal networks");
 	finding_evidence(f, "log: %s", line);
 	finding_mend(f, "give it a network that is not internal, too");
-	why_update(q, f, "--network-add NETWORK");
+	why_add_network(q, f, q->service, NULL, "--network-add NETWORK");
 }
 
 void why_assess_calls(struct inquiry *q)
@@ -249,6 +318,7 @@ void why_assess_calls(struct inquiry *q)
 	CLEAN_STRS struct str_list told = { 0 };
 	if (!q->wanted || (q->job && q->complete >= q->wanted))
 		return;
+	assess_pod_networks(q);
 	assess_names(q, why_is_failing(q), &told);
 	if (!told.n)
 		assess_no_route(q);

@@ -83,7 +83,7 @@ static void mend_drop(struct inquiry *q, struct finding *f, const struct why_dro
 		finding_mend(f, "give the caller %s",
 		             streq(d->reason, "internal") ? "a network that is not internal"
 		                                          : "the network of that address");
-		finding_update(f, from->spec.name, NULL, "--network-add NETWORK");
+		why_add_network(q, f, from, NULL, "--network-add NETWORK");
 	} else if (text_has_any(d->reason, "no_backend|wake_late|refusal") && to && to != q->service) {
 		finding_mend(f, "fix the service that is called");
 		finding_command(f, "meshctl why %s", to->spec.name);

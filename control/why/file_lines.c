@@ -319,20 +319,40 @@ static void put_tree(struct str_list *entries, int depth, struct str_list *out)
 	}
 }
 
-static void put_edit(struct edit *e, const char *note, struct str_list *out)
+/* The edits of several services of a stack make one piece of YAML, in which no key may come twice. */
+struct block {
+	const char *stack; /* NULL: no further edit may join it */
+	struct str_list services, objects;
+};
+
+static void end_block(struct block *b, struct str_list *out)
+{
+	put_tree(&b->objects, 0, out);
+	strs_clear(&b->services);
+	strs_clear(&b->objects);
+}
+
+static void put_edit(struct edit *e, const char *note, struct block *b, struct str_list *out)
 {
 	const char *name = e->svc->spec.name;
-	strs_addf(out, "# in the file of stack %s%s%s", e->stack, note ? ", " : "", note ?: "");
-	strs_add(out, "services:");
+	if (note || !b->stack || !streq(b->stack, e->stack) || strs_has(&b->services, name)) {
+		end_block(b, out);
+		strs_addf(out, "# in the file of stack %s%s%s", e->stack, note ? ", " : "", note ?: "");
+		strs_add(out, "services:");
+	}
+	b->stack = note ? NULL : e->stack;
+	strs_add(&b->services, name);
+
 	strs_addf(out, "  %s:", md_key_in_stack(e->stack, name) ?: name);
 	for (size_t i = 0; i < e->comments.n; i++)
 		strs_addf(out, "    %s", e->comments.v[i]);
 	put_tree(&e->settings, 2, out);
-	put_tree(&e->objects, 0, out);
+	for (size_t i = 0; i < e->objects.n; i++)
+		strs_add_once(&b->objects, e->objects.v[i]);
 }
 
 /* Returns whether lines stand for the command. */
-static bool convert(const struct store *s, const char *command, struct str_list *out)
+static bool convert(const struct store *s, const char *command, struct block *b, struct str_list *out)
 {
 	CLEAN_STRS struct str_list words = { 0 };
 	const char *name = starts_with(command, SCALE) ? command + strlen(SCALE) : "", *equals = strchr(name, '=');
@@ -344,7 +364,7 @@ static bool convert(const struct store *s, const char *command, struct str_list 
 	e.stack = e.svc ? smap_get(&e.svc->spec.labels, MD_LABEL_STACK) : NULL;
 	bool done = e.stack && add_flags(&e, &(struct str_list){ words.v, words.n - 1 });
 	if (done)
-		put_edit(&e, note, out);
+		put_edit(&e, note, b, out);
 	strs_clear(&e.comments);
 	strs_clear(&e.settings);
 	strs_clear(&e.objects);
@@ -354,9 +374,11 @@ static bool convert(const struct store *s, const char *command, struct str_list 
 void why_advise_files(const struct store *s, struct finding *f)
 {
 	struct str_list kept = { 0 };
+	struct block block = { 0 };
 	for (size_t i = 0; i < f->commands.n; i++)
-		if (!convert(s, f->commands.v[i], &f->lines))
+		if (!convert(s, f->commands.v[i], &block, &f->lines))
 			strs_add(&kept, f->commands.v[i]);
+	end_block(&block, &f->lines);
 	strs_clear(&f->commands);
 	f->commands = kept;
 }

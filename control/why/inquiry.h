@@ -166,6 +166,12 @@ void why_allow(struct inquiry *q, struct finding *f, const struct md_service *fr
 const char *why_label_with(struct inquiry *q, const struct md_service *v, const char *label, const char *name);
 
 /* calls.c */
+/*
+ * Advises flags that add a network, for v and all services that must have its networks: those of its pod and its split.
+ * Those that are on the network are left out. network is NULL if it is not known.
+ */
+void why_add_network(struct inquiry *q, struct finding *f, const struct md_service *v, const struct md_network *network,
+                     const char *flags);
 void why_assess_calls(struct inquiry *q);
 
 /* traffic.c */

@@ -188,11 +188,11 @@ static void tell_dropped(struct inquiry *q, const struct failure *x, const struc
 	if (streq(x->call->reason, "internal")) {
 		f = add(q, x, FOUND_INTERNAL, "but has only internal networks");
 		finding_mend(f, "give it a network that is not internal, too");
-		why_update(q, f, "--network-add NETWORK");
+		why_add_network(q, f, q->service, NULL, "--network-add NETWORK");
 	} else if (streq(x->call->reason, "isolated")) {
 		f = add(q, x, FOUND_NETWORK, "at an address of a network that it is not on");
 		finding_mend(f, "give it that network, and call services by their names");
-		why_update(q, f, "--network-add NETWORK");
+		why_add_network(q, f, q->service, NULL, "--network-add NETWORK");
 	} else if (streq(x->call->reason, "unknown_dst")) {
 		/* A call by name gets here too, if its task has ended at that moment. */
 		if (x->severity == FINDING_INFO && has_moved_on(x->of, x->call))

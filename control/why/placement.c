@@ -286,7 +286,7 @@ static void tell_pending(struct inquiry *q, const struct md_task *t, size_t coun
 		finding_evidence(f, "%s", err);
 		finding_mend(f, "free what the error names, or move the service to a larger network");
 		finding_command(f, "meshctl network create --driver overlay --subnet SUBNET NETWORK");
-		why_update(q, f, "--network-rm OLD --network-add NETWORK");
+		why_add_network(q, f, q->service, NULL, "--network-rm OLD --network-add NETWORK");
 	}
 }
 

@@ -33,6 +33,33 @@ static void names_count_while_they_are_on_another_network(void **state)
 	assert_string_equal(assess("web"), "");
 }
 
+static void a_network_is_advised_for_all_of_a_pod_and_a_split(void **state)
+{
+	(void)state;
+	struct md_service *side = add_service(2, "side", "");
+	web = add_service(1, "web", "");
+	add_service(3, "green", "");
+	attach(add_service(4, "db", ""), 2, "db");
+	smap_set(&side->spec.labels, "mesh.pod", "p");
+	smap_set(&web->spec.labels, "mesh.pod", "p");
+	smap_set(&web->spec.labels, "mesh.split", "web=100,green=0");
+	struct md_task *t = add_task(web, MD_TASK_RUNNING, 50);
+	CLEAN_FREE char *names = xasprintf("{'Names':[{'Task':'%s','Name':'db'}]}", t->meta.id);
+	assert_int_equal(send_record(t->node.s, t, names), 0);
+	expect("web", "",
+	       "net2 green|meshctl service update --network-add net2 web|"
+	       "meshctl service update --network-add net2 side\n");
+
+	attach(store_tx_edit(tx, STORE_SERVICE, id('s', 1)), 2, "web");
+	for (unsigned k = 1; k <= 3; k++) {
+		struct md_service *v = store_tx_edit(tx, STORE_SERVICE, id('s', k));
+		smap_set(&v->spec.labels, "com.docker.stack.namespace", "shop");
+	}
+	expect("web", "",
+	       "|services:|  green:|    networks:|      - \"net2\"|  side:|    networks:|      - \"net2\""
+	       "|networks:|  net2: {external: true}\n");
+}
+
 static void the_name_of_the_machine_needs_no_dns_server(void **state)
 {
 	(void)state;
@@ -204,6 +231,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(calls_that_no_node_counts_are_untried),
 		TEST(names_count_while_they_are_on_another_network),
+		TEST(a_network_is_advised_for_all_of_a_pod_and_a_split),
 		TEST(the_name_of_the_machine_needs_no_dns_server),
 		TEST(calls_are_judged_by_their_outcomes),
 		TEST(a_failure_stays_until_the_next_client),
