@@ -81,6 +81,11 @@ int restic_read_env(const char *path, json_t **out, struct mesh_err *err)
 	return 0;
 }
 
+bool restic_has_cut_password(const json_t *env)
+{
+	return variable_get(env, CUT_PASSWORD);
+}
+
 /* All users of the cluster see this text, and a URL may have a login. A key that root writes is readable only by root. */
 static char *passwd_command(const char *repository)
 {
@@ -329,13 +334,27 @@ static int list_snapshots(const struct restic *r, struct catalog *out, struct me
 	return catalog_parse(buf_str(&json), json.len, out, err);
 }
 
+static void add_quotes_hint(struct mesh_err *err)
+{
+	size_t n = strlen(err->msg);
+
+	snprintf(err->msg + n, sizeof(err->msg) - n,
+	         ". If you have added single quotes to " PASSWORD " since meshd 0.3.0 made the repository, take them "
+	         "away until you have changed the repository's password: 0.3.0 left out each $NAME");
+}
+
 int restic_list(struct restic *r, struct catalog *out, struct mesh_err *err)
 {
 	const char *cut = variable_get(r->env, CUT_PASSWORD);
 	int rc = list_snapshots(r, out, err);
 
-	if (!rc || !cut || r->cut || !strstr(err->msg, "wrong password"))
+	if (!rc || r->cut || !strstr(err->msg, "wrong password"))
 		return rc;
+	if (!cut) {
+		if (strchr(variable_get(r->env, PASSWORD) ?: "", '$'))
+			add_quotes_hint(err);
+		return rc;
+	}
 
 	*err = (struct mesh_err){ 0 };
 	r->cut = cut;

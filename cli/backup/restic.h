@@ -32,6 +32,8 @@ struct restic_stream {
 
 /* Reads a file of credentials, and prints its warnings. *out is an array for struct restic. */
 int restic_read_env(const char *path, json_t **out, struct mesh_err *err) MESH_MUST_CHECK;
+/* Does version 0.3.0 read another password from the file of these variables? */
+bool restic_has_cut_password(const json_t *env);
 /* Says that the password of a repository that has opened is short, or returns NULL. The caller frees the text. */
 char *restic_password_warning(const struct restic *r);
 void restic_print_warning(const struct restic *r);

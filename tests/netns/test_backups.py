@@ -148,6 +148,8 @@ def test_a_password_with_a_dollar(managers: Lab, tmp_path: Path) -> None:
     rows = keeper(l, "rows", 1)
     l.meshctl(1, "service", "scale", "rows=0")
     assert "password is short. If" in backup(l, "ls", *repo.flags)
+    repo.env_file.write_text(f"RESTIC_PASSWORD='{whole}'\n")
+    assert "If you have added single quotes" in l.meshctl(1, "backup", "ls", *repo.flags, rc=1).stderr
     repo.env_file.write_text(f"RESTIC_PASSWORD={whole}\nRESTIC_COMPRESSION=off # faster\n")
     assert "line 2: a # after a blank" in backup(l, "configure", *repo.flags)
     said = backup(l, "run")
