@@ -16,6 +16,7 @@ struct dotenv {
 	struct cv *map;
 	struct cv at; /* the file and line of the current variable */
 	const char *p;
+	struct str_list warnings;
 };
 
 static const char *lookup(void *arg, const char *name)
@@ -71,6 +72,16 @@ static bool read_quoted(struct dotenv *r, struct buf *out)
 	return true;
 }
 
+/* The text after the $ may be a part of a password, so the warning does not have it. */
+static void warn_of_unset(struct dotenv *r, const char *name)
+{
+	if (r->warnings.n < MAX_FAULTS)
+		strs_addf(&r->warnings,
+		          "%.300s:%u: the value of %.100s loses a $ and the name after it, because no such variable is "
+		          "set. To keep them, put the value between single quotes",
+		          r->at.file, r->at.line, name);
+}
+
 static int read_value(struct dotenv *r, const char *name, struct mesh_err *err)
 {
 	const struct compose_env env = { lookup, r };
@@ -89,6 +100,8 @@ static int read_value(struct dotenv *r, const char *name, struct mesh_err *err)
 		             need ? need : "its variables cannot be filled in; single quotes keep a $ as it is");
 	if (!rc)
 		cv_set(r->a, r->map, name, cv_str(r->a, value, &r->at));
+	if (!rc && unset.n)
+		warn_of_unset(r, name);
 	strs_clear(&unset);
 	buf_fini(&text);
 	return rc;
@@ -119,7 +132,7 @@ static int read_variable(struct dotenv *r, struct mesh_err *err)
 }
 
 int dotenv_parse(struct arena *a, struct buf *text, const char *file, const struct compose_env *env, struct cv *map,
-                 struct mesh_err *err)
+                 struct str_list *warnings, struct mesh_err *err)
 {
 	int rc = text_plain(text, file, err);
 	struct dotenv r = { a, env, map, { .file = arena_str(a, file, strlen(file)), .line = 1 }, buf_str(text) };
@@ -140,6 +153,10 @@ int dotenv_parse(struct arena *a, struct buf *text, const char *file, const stru
 		for (; from < r.p; from++)
 			r.at.line += *from == '\n';
 	}
+
+	for (size_t i = 0; warnings && !faults && i < r.warnings.n; i++)
+		strs_add_once(warnings, r.warnings.v[i]);
+	strs_clear(&r.warnings);
 	return faults ? MESH_E_INVALID : 0;
 }
 

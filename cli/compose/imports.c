@@ -204,7 +204,7 @@ static int scope_read(struct loader *l, struct scope *s, const char *path, const
 	l->files++;
 	l->bytes += text.len;
 	rc = check_totals(l, at, err);
-	return rc < 0 ? rc : dotenv_parse(l->ck.a, &text, path, &o->env, s->variables, err);
+	return rc < 0 ? rc : dotenv_parse(l->ck.a, &text, path, &o->env, s->variables, &l->ck.c->warnings, err);
 }
 
 static int scope_fill(struct loader *l, struct scope *s, const struct cv *entry, const char *folder,

@@ -87,7 +87,7 @@ static bool parse_both_ways(struct env_reader *r, const struct buf *text, const 
 
 	buf_put(&first, text->data, text->len);
 	buf_put(&second, text->data, text->len);
-	if (dotenv_parse(ck->a, &first, path, &ck->c->opts->env, parsed, NULL) < 0)
+	if (dotenv_parse(ck->a, &first, path, &ck->c->opts->env, parsed, &ck->c->warnings, NULL) < 0)
 		return false;
 	*r->env = *parsed;
 	if (env_text_read(&second, path, env_file_line, &literal, NULL, NULL))
@@ -112,14 +112,14 @@ static int parse_env_file(struct env_reader *r, struct buf *text, const char *pa
 	if (streq(cv_at(r->at, "format"), "raw"))
 		return env_text_read(text, path, env_file_line, r, NULL, err);
 	if (r->rules == AS_COMPOSE)
-		return dotenv_parse(r->ck->a, text, path, env, r->env, err);
+		return dotenv_parse(r->ck->a, text, path, env, r->env, &r->ck->c->warnings, err);
 	if (r->rules == AS_BOTH && parse_both_ways(r, text, path))
 		return 0;
 	buf_put(&trial, buf_str(text), text->len);
 	int rc = env_text_read(&trial, path, any_line, NULL, NULL, err);
 	if (!rc)
 		return env_text_read(text, path, env_file_line, r, &r->ck->c->warnings, err);
-	if (dotenv_parse(r->ck->a, text, path, env, r->env, NULL) < 0)
+	if (dotenv_parse(r->ck->a, text, path, env, r->env, &r->ck->c->warnings, NULL) < 0)
 		return rc;
 	warn_at(r->ck, r->at, "%.400s, so all of that file is read as docker compose reads it", err->msg);
 	return 0;

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/core/buf.h"
+#include "base/text/path.h"
 #include "cli/compose/dotenv.h"
 #include "cli/core/api.h"
 #include "cli/core/text.h"
@@ -90,6 +91,8 @@ void stack_files_fini(struct stack_files *in)
 	vec_fini(&in->files);
 	compose_fini(&in->compose);
 	strs_clear(&in->profiles);
+	strs_clear(&in->warnings);
+	strs_clear(&in->dotenv.warnings);
 	arena_fini(&in->arena);
 	json_decref(in->source);
 	json_decref(in->replayed);
@@ -109,8 +112,10 @@ static const char *variable(void *arg, const char *name)
 
 	if (in->dotenv.fault.code && !in->dotenv.wanted && !streq(name, "COMPOSE_PROFILES"))
 		in->dotenv.wanted = arena_str(&in->arena, name, strlen(name));
-	if (cv_get(in->dotenv.variables, name))
+	if (cv_get(in->dotenv.variables, name)) {
+		in->dotenv.used = true;
 		return cv_at(in->dotenv.variables, name);
+	}
 
 	if (cv_get(in->unread, name))
 		cv_set(&in->arena, in->passed_over, name, cv_get(in->unread, name));
@@ -118,13 +123,13 @@ static const char *variable(void *arg, const char *name)
 }
 
 static int read_variables(struct stack_files *in, const struct compose_opts *from, const char *path, struct cv *map,
-                          struct mesh_err *err)
+                          struct str_list *warnings, struct mesh_err *err)
 {
 	struct buf text = { 0 };
 	int rc = streq(path, "/dev/null") ? 0 : from->read(from->arg, path, ENV_FILE_MAX, &text, err);
 
 	if (!rc)
-		rc = dotenv_parse(&in->arena, &text, path, &from->env, map, err);
+		rc = dotenv_parse(&in->arena, &text, path, &from->env, map, warnings, err);
 	buf_fini(&text);
 	return rc;
 }
@@ -186,6 +191,10 @@ static int load(struct stack_files *in, const struct compose_opts *from, struct 
 		                 in->dotenv.fault.msg);
 	if (rc < 0)
 		return with_advice(in, rc, err);
+
+	if (in->dotenv.used)
+		strs_add_all(&in->compose.warnings, &in->dotenv.warnings);
+	strs_add_all(&in->compose.warnings, &in->warnings);
 	if (dotenv_matters(in))
 		strs_add(&in->compose.warnings, dotenv_advice(in));
 	return 0;
@@ -221,26 +230,46 @@ static int add_files(struct stack_files *in, const struct str_list *given, const
 	return rc;
 }
 
+static bool has_path(const struct str_list *paths, const char *path)
+{
+	for (size_t i = 0; i < paths->n; i++) {
+		CLEAN_FREE char *clean = path_clean(paths->v[i]);
+		if (streq(clean, path))
+			return true;
+	}
+	return false;
+}
+
 static int load_named(struct stack_files *in, const struct stack_names *names, const struct compose_opts *from,
                       struct mesh_err *err)
 {
 	struct cv *map = cv_new(&in->arena, CV_MAP, NULL);
+	struct compose_opts with_dotenv = *from;
 
 	split_commas(names->profiles, &in->profiles);
-	for (size_t i = 0; i < names->env_files->n; i++) {
-		int rc = read_variables(in, from, names->env_files->v[i], map, err);
-		if (rc < 0)
-			return rc;
-		in->variables = map;
-	}
-	if (names->dotenv) {
+	if (names->dotenv && !has_path(names->env_files, names->dotenv)) {
 		/* The file may be only for a mount, in a program's own syntax. A fault counts when a variable is wanted. */
 		in->dotenv.variables = cv_new(&in->arena, CV_MAP, NULL);
-		(void)read_variables(in, from, names->dotenv, in->dotenv.variables, &in->dotenv.fault);
+		(void)read_variables(in, from, names->dotenv, in->dotenv.variables, &in->dotenv.warnings,
+		                     &in->dotenv.fault);
 	}
+
+	in->env = from->env;
+	with_dotenv.env = (struct compose_env){ variable, in };
+	for (size_t i = 0; i < names->env_files->n; i++) {
+		const char *path = names->env_files->v[i];
+		in->variables = map;
+		int rc = read_variables(in, &with_dotenv, path, map, &in->warnings, err);
+		if (rc < 0)
+			return rc;
+		if (in->dotenv.wanted)
+			return mesh_fail(err, MESH_E_INVALID, "cannot look up a variable for %.100s: %s", path,
+			                 in->dotenv.fault.msg);
+	}
+
 	if (!in->variables) {
 		/* A fault in a file that nobody named stops no deploy. */
-		(void)read_variables(in, from, dotenv_name(in), map, NULL);
+		(void)read_variables(in, from, dotenv_name(in), map, NULL, NULL);
 		in->unread = map;
 		in->passed_over = cv_new(&in->arena, CV_MAP, NULL);
 	}

@@ -27,7 +27,7 @@
 /* The values of STACK_FILES_FLAGS. No list is NULL. */
 struct stack_names {
 	const struct str_list *files, *env_files, *profiles;
-	const char *dotenv; /* a .env that another flag names, or NULL; env_files have priority */
+	const char *dotenv; /* a .env that another flag names, or NULL; it is read before env_files */
 };
 
 /* It starts zeroed, does not move, and needs stack_files_fini also after an error. */
@@ -44,11 +44,14 @@ struct stack_files {
 	struct str_list profiles;
 	struct compose_env env; /* has priority over variables */
 	struct arena arena;
-	struct cv *variables;   /* of --env-file */
-	struct cv *unread;      /* of a .env that no flag names */
-	struct cv *passed_over; /* those of unread that the loader asked for */
+	struct cv *variables;     /* of --env-file */
+	struct cv *unread;        /* of a .env that no flag names */
+	struct cv *passed_over;   /* those of unread that the loader asked for */
+	struct str_list warnings; /* about the lines of --env-file */
 	struct {
 		struct cv *variables;
+		struct str_list warnings;
+		bool used; /* a value has come from it */
 		struct mesh_err fault;
 		const char *wanted; /* a variable that the loader has looked for in it */
 	} dotenv;                   /* of stack_names */

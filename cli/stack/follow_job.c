@@ -137,6 +137,8 @@ static int build_and_submit(const struct deploy *d, struct stack_files *in, stru
 	JSON_CLEAN plan = NULL;
 	int rc = stack_files_plan(d->c, in, d->stack, &plan, err);
 
+	if (!rc)
+		repository_warn_of_unused(d->files, &in->compose.warnings);
 	stack_print_warnings(&in->compose);
 	if (rc)
 		return rc;
@@ -176,6 +178,7 @@ static int deploy(struct cli *c, const json_t *job, const char *commit, struct m
 		rc = build_and_submit(&d, &in, err);
 	stack_files_fini(&in);
 	pack_fini(&repository.pack);
+	strs_clear(&repository.used);
 	return rc;
 }
 

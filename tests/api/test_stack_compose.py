@@ -15,6 +15,16 @@ def config(folder: Path, *flags: str, **env: str) -> subprocess.CompletedProcess
     return subprocess.run([MESHCTL, "stack", "config", "-c", "s.yml", *flags], cwd=folder, env=env, capture_output=True, text=True, timeout=20)
 
 
+def test_a_value_that_loses_a_dollar_causes_a_warning(tmp_path: Path) -> None:
+    (tmp_path / ".env").write_text("A='k7$Qm2'\nG=k7$Qm2-x\nH=\"$Qm2abc\"\nB=$A${C:-}$$\n")
+    (tmp_path / "part.yml").write_text(plain := "services: {s: {image: a, environment: {G: $G}}}")
+    for text, flags in (plain, "--env-file .env"), ("include: [part.yml]", ""), ("services: {s: {image: a, env_file: [{path: .env}]}}", ""):
+        (tmp_path / "s.yml").write_text(text)
+        p = config(tmp_path, *flags.split())
+        assert "k7-x" in p.stdout and "Qm2" not in p.stderr and p.stderr.count("single quotes") == 2, text
+        assert ".env:2: the value of G loses" in p.stderr and ".env:3: the value of H loses" in p.stderr
+
+
 def test_dotenv_is_read_by_flag_and_named_without(tmp_path: Path) -> None:
     advice = ".env is not read, but sets TAG: add --env-file .env"
     (tmp_path / "s.yml").write_text("services: {s: {image: 'a:${TAG:-1}'}}")

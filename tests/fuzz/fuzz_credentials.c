@@ -54,7 +54,7 @@ static void check_former(const uint8_t *p, size_t n)
 	int rc = credentials_parse(p, n, CREDENTIALS_ENV_CUT, &c, NULL);
 
 	buf_put(&text, p, n);
-	if (!dotenv_parse(&arena, &text, "", &(struct compose_env){ no_variable }, map, NULL) && map->n < 1000 &&
+	if (!dotenv_parse(&arena, &text, "", &(struct compose_env){ no_variable }, map, NULL, NULL) && map->n < 1000 &&
 	    arena.text < (1u << 20)) {
 		assert(!rc && c.variables.n == map->n);
 		CV_EACH(map, it)

@@ -150,6 +150,19 @@ def test_a_dotenv_that_is_named_is_read(lab: Lab, tmp_path: Path) -> None:
     lab.meshctl(1, "stack", "rm", "shop")
 
 
+def test_an_env_file_sees_the_dotenv_and_losses_are_told(lab: Lab, tmp_path: Path) -> None:
+    repo = Repository(tmp_path)
+    repo.push({"stack.yml": idle("environment: [URL], volumes: ['./key:/key:ro']"), "prod.env": "HOST=db\nURL=${P:-default}@$HOST"})
+    lab.meshctl(1, "secret", "create", "vars", "-", stdin="HOST=test\nP=${P:-}k7$Qm2-x")
+    flags = ["--env-file=prod.env", "--file-secret=key=vars"]
+    for first in "/dev/null", "./.env":
+        said = follow(lab, repo.bare, "--file-secret=.env=vars", "--env-file", first, *flags)
+        assert container(lab)["Env"] == ["URL=k7-x@db"]
+        assert said.count(".env:2: the value of P loses") == 1 and "Qm2" not in said and "nothing reads" not in said
+    assert "add --env-file .env.production" in follow(lab, repo.bare, "--file-secret=.env.production=vars", *flags)
+    lab.meshctl(1, "stack", "rm", "shop")
+
+
 def test_one_setting_changes_and_the_others_stay(lab: Lab, tmp_path: Path) -> None:
     def settings() -> dict[str, Any]:
         return {key: value for key, value in lab.get(1, "/_mesh/follows/shop")["Repository"].items() if value}

@@ -58,11 +58,12 @@ static char *secret_commands(const struct repository *r, const char *path)
 
 int repository_read(void *arg, const char *path, size_t max, struct buf *out, struct mesh_err *err)
 {
-	const struct repository *r = arg;
+	struct repository *r = arg;
 	CLEAN_FREE char *clean = path_clean(repository_path(r, path));
 	const char *coded = json_string_value(json_object_get(r->contents, clean));
 
 	if (coded) { /* a secret is smaller than any max */
+		strs_add_once(&r->used, clean);
 		base64_decode_lenient(coded, out);
 		return 0;
 	}
@@ -76,7 +77,7 @@ int repository_read(void *arg, const char *path, size_t max, struct buf *out, st
 	return rc;
 }
 
-static void add_secrets(const struct repository *r, const char *path, json_t *answer)
+static void add_secrets(struct repository *r, const char *path, json_t *answer)
 {
 	const char *file;
 	json_t *name;
@@ -84,8 +85,10 @@ static void add_secrets(const struct repository *r, const char *path, json_t *an
 	jset(answer, "Secrets", json_object());
 	json_object_foreach((json_t *)r->secrets, file, name) {
 		CLEAN_FREE char *whole = xasprintf("%s/%s", r->root, file);
-		if (path_below(whole, path))
-			json_object_set(jo(answer, "Secrets"), path_below(whole, path), name);
+		if (!path_below(whole, path))
+			continue;
+		strs_add_once(&r->used, file);
+		json_object_set(jo(answer, "Secrets"), path_below(whole, path), name);
 	}
 }
 
@@ -112,6 +115,19 @@ int repository_ship(void *arg, const char *stack, const char *path, bool writabl
 		     json_sprintf("%s is not in the repository, so it counts as a folder for data. If it is a file: %s",
 		                  inside, commands));
 	return 0;
+}
+
+void repository_warn_of_unused(const struct repository *r, struct str_list *warnings)
+{
+	const char *file;
+	json_t *name;
+
+	json_object_foreach((json_t *)r->secrets, file, name)
+		if (!strs_has(&r->used, file))
+			strs_addf(warnings,
+			          "nothing reads or mounts --file-secret %s=%s. If it has variables for the stack "
+			          "file, add --env-file %s, and repeat any other --env-file",
+			          file, js(name, ""), file);
 }
 
 /* The loader asks only for what was not shipped. Whether a node has it, the leader cannot know. */

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "base/core/buf.h"
+#include "base/core/schema.h"
 #include "cli/stack/ship/pack.h"
 
 #define REPOSITORY_ROOT "/srv/mesh/%s" /* and the stack */
@@ -15,11 +16,15 @@ struct repository {
 	int checkout;
 	const json_t *secrets, *contents; /* {path: name of a secret}, {path: base64} */
 	struct pack pack;
-	struct cli *cli; /* asks which names of secrets are taken */
+	struct cli *cli;      /* asks which names of secrets are taken */
+	struct str_list used; /* the paths of secrets that were read or mounted; the owner clears it */
 };
 
 /* A path outside the root stays absolute, which beneath_open refuses. */
 const char *repository_path(const struct repository *r, const char *path);
+
+/* Adds a warning for each file from a secret that the loader has not asked for. */
+void repository_warn_of_unused(const struct repository *r, struct str_list *warnings);
 
 /* The callbacks of compose_opts; arg is a struct repository. */
 int repository_read(void *arg, const char *path, size_t max, struct buf *out, struct mesh_err *err) MESH_MUST_CHECK;
