@@ -327,13 +327,13 @@ check-vm: deps vm-deps ## on Debian's stock kernel in qemu, a guest for each of 
 run-check-vm: live-programs $(filter $(B)/tests/bpf/%,$(TESTS)) run-deb-before
 	$(Q)tests/vm/check.sh $(B) $(VM_SECONDS)
 includes: $(call obj,$(MESHD_SRC) $(CLI_SRC) $(SHIM_SRC) $(REGISTRY_SRC)) ## check that includes and calls only point where docs/architecture.md says they may
-	$(Q)/usr/bin/python3 -B -m pytest -qq --noconftest -p no:cacheprovider tests/test_calls.py tests/test_runner.py
+	$(Q)/usr/bin/python3 -B -m pytest -qq --noconftest -p no:cacheprovider $(wildcard tests/test_*.py)
 	$(Q)/usr/bin/python3 tests/calls.py $(B)/obj '$(MESHD_SRC)' '$(CLI_SRC) $(BASE_SRC)' '$(SHIM_SRC)' '$(REGISTRY_SRC) $(CONTROL_SRC) $(BASE_SRC)'
 	$(Q)/usr/bin/python3 tests/includes.py && /usr/bin/python3 tests/tags.py && /usr/bin/python3 tests/layouts.py && /usr/bin/python3 tests/mutations.py --check
 	$(Q)/usr/bin/python3 tests/support/advice_list.py
 golden-update: all tests ## rewrite the golden files from what the code says now
 	$(Q)GOLDEN_UPDATE=1 $(RUN_TESTS) golden
-lint: deps ## formatting, shellcheck, pyflakes, mypy, include arrows: on all code, tests too; cppcheck on new code
+lint: deps ## formatting, shellcheck, pyflakes, mypy, include arrows: on all code, tests too; cppcheck and nested ?: on new code
 	$(THEN) run-lint
 .PHONY: lint-scripts lint-c
 run-lint: lint-scripts lint-c
@@ -346,11 +346,14 @@ lint-scripts:
 	$(Q)/usr/bin/python3 tests/typecheck.py
 # cppcheck takes minutes for all sources, so it reads those that have changed since a commit on which `make check-lint` passed.
 CPPCHECK_SINCE ?= b49d1d14
+# Lines that are newer than this commit may not nest a ?:.
+NESTED_SINCE := d29cbe61
 .PHONY: check-lint
 check-lint: ## lint, with cppcheck on all sources
 	$(THEN) lint CPPCHECK_SINCE=
 lint-c:
 	$(Q)clang-format --dry-run -Werror $(shell git ls-files '*.c' '*.h')
+	$(Q)/usr/bin/python3 tests/nested_conditionals.py --since $(NESTED_SINCE)
 	@# internalAstError: cppcheck 2.10 loses its way in loop macros and compound literals, not in the code.
 	@# varFuncNullUB: NULL is a pointer here. bench/path: its die() does not return, which cppcheck does not see.
 	@# With one job for each processor, cppcheck leaves them idle for a third of the time.
