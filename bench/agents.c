@@ -18,6 +18,8 @@
 #include "base/core/map.h"
 #include "base/core/mem.h"
 #include "base/core/version.h"
+#include "control/model/wire/hello.h"
+#include "control/model/wire/tasks.h"
 #include "control/net/ca.h"
 #include "control/model/wire/wire.h"
 #include "control/net/confined/process.h"

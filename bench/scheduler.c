@@ -16,6 +16,10 @@
 #include "control/manager/orchestrator/bootstrap.h"
 #include "control/manager/orchestrator/orchestrator.h"
 #include "control/manager/scheduler/scheduler.h"
+#include "control/model/objects/cluster.h"
+#include "control/model/objects/node.h"
+#include "control/model/objects/service.h"
+#include "control/model/objects/task.h"
 
 #define TASKS_PER_SERVICE 150
 #define NOMAD_C1M 3750.0 /* placements a second, published */

@@ -33,6 +33,7 @@
 #include "control/agent/volume/volume_disk.h"
 #include "control/agent/volume/volume_keep.h"
 #include "control/model/log/driver.h"
+#include "control/model/objects/node.h"
 #include "control/process/child_uv.h"
 
 /* ---- open, close ---- */

@@ -6,7 +6,7 @@
 #pragma once
 
 #include "control/model/gojson_read.h"
-#include "control/model/model.h"
+#include "control/model/objects/container_spec.h"
 
 struct image_config { /* what meshd reads from an image's configuration */
 	struct str_list entrypoint, cmd, env;

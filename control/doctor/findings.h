@@ -7,7 +7,7 @@
 #pragma once
 
 #include "control/findings/finding.h"
-#include "control/model/model.h"
+#include "control/model/objects/common.h"
 
 #define DOCTOR_NAT_PORT 3 /* added to the tunnel's port: that of nodes behind NAT (dataplane/parts/nat/) */
 

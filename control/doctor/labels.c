@@ -2,6 +2,10 @@
 #include "control/doctor/labels.h"
 
 #include "base/core/mem.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/node.h"
+#include "control/model/objects/secret.h"
+#include "control/model/objects/service.h"
 
 #define PROBLEMS_MAX 50 /* of a report */
 

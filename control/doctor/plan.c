@@ -2,6 +2,7 @@
 /* Which connections doctor and why open. Each would succeed in a healthy cluster, and none starts a task. */
 #include "control/doctor/planner.h"
 #include "control/findings/hooks.h"
+#include "control/model/objects/service.h"
 
 static void choose_nodes(struct planner *pl)
 {

@@ -4,6 +4,9 @@
 #include "control/doctor/planner.h"
 #include "control/model/labels/labels.h"
 #include "control/model/labels/publish.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/service.h"
+#include "control/model/objects/task.h"
 #include "dataplane/state/substitutes.h"
 
 #define CONTAINER "container '" /* begins the process of a standalone container's port (agent_describe) */

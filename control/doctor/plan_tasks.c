@@ -5,6 +5,10 @@
 #include "control/doctor/planner.h"
 #include "control/model/labels/labels.h"
 #include "control/model/labels/pod.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/node.h"
+#include "control/model/objects/service.h"
+#include "control/model/objects/task.h"
 
 /* Such a task may have a firewall of its own. */
 static bool rules_its_network(const struct md_task *t)

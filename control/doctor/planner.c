@@ -4,6 +4,9 @@
 #include <stdio.h>
 
 #include "control/model/labels/labels.h"
+#include "control/model/objects/node.h"
+#include "control/model/objects/service.h"
+#include "control/model/objects/task.h"
 
 size_t planner_at_most(struct planner *pl, size_t n, size_t max)
 {

@@ -6,6 +6,10 @@
 #include "base/core/map.h"
 #include "base/text/prom.h"
 #include "control/api/swarm/view.h"
+#include "control/model/objects/cluster.h"
+#include "control/model/objects/node.h"
+#include "control/model/objects/service.h"
+#include "control/model/objects/task.h"
 #include "control/net/ca.h"
 #include "control/net/x509.h"
 

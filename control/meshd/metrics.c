@@ -13,6 +13,8 @@
 #include "control/meshd/worker/network.h"
 #include "control/meshd/worker/outcomes.h"
 #include "control/meshd/worker/session.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/service.h"
 
 static void tasks(struct buf *b, const struct store *s)
 {

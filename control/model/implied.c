@@ -3,6 +3,7 @@
 #include "control/model/implied.h"
 
 #include "base/core/mem.h"
+#include "control/model/objects/service.h"
 
 static void spell_word(int *value, const int *like, int implied)
 {

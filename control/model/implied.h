@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "control/model/model.h"
+#include "control/model/objects/common.h"
 
 /* These name the implied values, in a copy that is to be shown. Parts that the spec does not have stay absent. */
 void md_service_spell_out(struct md_service *s);

@@ -2,6 +2,7 @@
 #include "control/rpc/ask.h"
 
 #include "control/loop/handle_uv.h"
+#include "control/model/objects/node.h"
 #include "control/rpc/mux.h"
 
 struct part {

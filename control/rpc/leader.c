@@ -2,6 +2,7 @@
 #include "control/rpc/leader.h"
 
 #include "control/model/unsure.h"
+#include "control/model/wire/tasks.h"
 
 #define ANSWER_MS 60000
 #define NEEDS_MS 5000 /* enough for an election */

@@ -2,6 +2,7 @@
 /* Assesses the files that tasks have written into anonymous volumes. The next task of a slot gets new volumes. */
 #include "base/text/path.h"
 #include "control/model/labels/labels.h"
+#include "control/model/objects/service.h"
 #include "control/model/volumes/volumes.h"
 #include "control/why/inquiry.h"
 

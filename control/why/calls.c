@@ -6,6 +6,8 @@
 #include "base/text/text.h"
 #include "control/model/labels/labels.h"
 #include "control/model/labels/pod.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/service.h"
 #include "control/why/inquiry.h"
 #include "control/why/split.h"
 

@@ -5,6 +5,8 @@
 #include "control/doctor/checked.h"
 #include "control/model/labels/labels.h"
 #include "control/model/nodes/replace.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/service.h"
 
 #define LINES_MAX 12        /* of one service */
 #define UNANSWERED_LEVEL 17 /* of the nodes that report requests without an answer */

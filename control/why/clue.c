@@ -7,6 +7,7 @@
 #include "base/text/path.h"
 #include "base/text/text.h"
 #include "control/model/labels/labels.h"
+#include "control/model/objects/service.h"
 #include "control/why/paths.h"
 
 #define SECRETS "/run/secrets/"

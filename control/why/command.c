@@ -2,6 +2,7 @@
 /* Assesses the command line of a task: a program that cannot be run, and flags of meshctl that stand behind the image. */
 #include <ctype.h>
 
+#include "control/model/objects/service.h"
 #include "control/why/inquiry.h"
 #include "control/why/paths.h"
 

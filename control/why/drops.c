@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Assesses the packets that nodes have dropped while they watched. */
 #include "control/model/labels/labels.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/service.h"
 #include "control/why/inquiry.h"
 
 #define TOLD_MAX 4

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Assesses the errors that a running program logs again and again, or that have ended its start. */
+#include "control/model/objects/service.h"
 #include "control/why/inquiry.h"
 #include "control/why/paths.h"
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Assesses a program that has ended, by its exit code and its log. */
+#include "control/model/objects/service.h"
 #include "control/why/inquiry.h"
 
 static const char *meaning_of(int64_t code)

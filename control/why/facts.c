@@ -2,6 +2,7 @@
 #include "control/why/facts.h"
 
 #include "control/model/json.h"
+#include "control/model/objects/endpoint.h"
 
 #define RECORD_MAX (256u << 10)
 #define ALL_MAX 16384 /* names, drops, outcomes, requests and silent nodes of all nodes, each */

@@ -8,7 +8,7 @@
 #pragma once
 
 #include "base/core/map.h"
-#include "control/model/model.h"
+#include "control/model/objects/common.h"
 #include "dataplane/state/outcomes.h"
 
 #define WHY_CALL "why"    /* its arguments: "task=ID", "names" (with the outcomes), "watch", "requests=SERVICE_ID" */

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Assesses a service by its tasks that have failed: do they still fail, since when, and what has that done to an update? */
 #include "control/model/labels/labels.h"
+#include "control/model/objects/cluster.h"
+#include "control/model/objects/service.h"
 #include "control/why/inquiry.h"
 
 #define RECENT_NS (3600 * NS_PER_SEC)  /* older failures of a service that runs again are not told */

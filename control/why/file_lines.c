@@ -6,6 +6,9 @@
 #include "base/spec/label_places.h"
 #include "control/model/labels/advice.h"
 #include "control/model/labels/labels.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/secret.h"
+#include "control/model/objects/service.h"
 
 #define UPDATE FINDING_SERVICE "update "
 #define SCALE FINDING_SERVICE "scale "

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The one table of guesses about the logs of other programs: what a line says, what is then checked, and what why advises. */
 #include "control/model/labels/pod.h"
+#include "control/model/objects/secret.h"
+#include "control/model/objects/service.h"
 #include "control/why/clue.h"
 
 #define NOT(checks) ((uint64_t)(checks) << 32)

@@ -2,6 +2,7 @@
 /* Assesses the result of a health check by its exit code, its output and the task's sockets. */
 #include <ctype.h>
 
+#include "control/model/objects/service.h"
 #include "control/why/digest.h"
 #include "control/why/inquiry.h"
 

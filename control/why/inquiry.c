@@ -5,6 +5,8 @@
 
 #include "control/model/labels/labels.h"
 #include "control/model/nodes/replace.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/service.h"
 
 #define PERIOD_NS (60 * NS_PER_SEC) /* work that starts again no more often is meant to end */
 

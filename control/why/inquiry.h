@@ -10,6 +10,7 @@
 
 #include "base/os/clock.h"
 #include "control/findings/hooks.h"
+#include "control/model/objects/task.h"
 #include "control/why/says.h"
 #include "control/why/why.h"
 

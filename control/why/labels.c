@@ -3,6 +3,8 @@
 #include "control/why/inquiry.h"
 
 #include "control/model/labels/idle_labels.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/service.h"
 
 /* network: the one that has the label; may be NULL. */
 static void tell(struct inquiry *q, const struct md_idle_label *l, const struct md_network *network)

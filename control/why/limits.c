@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Assesses the limits that tasks have reached. */
+#include "control/model/objects/service.h"
 #include "control/why/inquiry.h"
 
 #define MIB (1LL << 20)

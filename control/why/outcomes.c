@@ -4,6 +4,8 @@
 
 #include "control/model/labels/labels.h"
 #include "control/model/labels/pod.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/service.h"
 #include "control/why/split.h"
 
 #define TOLD_MAX 4

@@ -7,6 +7,7 @@
 #include "control/model/nodes/reboot.h"
 #include "control/model/labels/pod.h"
 #include "control/model/nodes/replace.h"
+#include "control/model/objects/service.h"
 #include "control/model/volumes/volumes.h"
 #include "control/why/inquiry.h"
 

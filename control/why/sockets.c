@@ -5,6 +5,7 @@
 #include "control/model/labels/labels.h"
 #include "control/model/labels/pod.h"
 #include "control/model/labels/publish.h"
+#include "control/model/objects/service.h"
 #include "control/why/inquiry.h"
 #include "dataplane/state/listener.h"
 #include "dataplane/state/substitutes.h"

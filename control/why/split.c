@@ -2,6 +2,7 @@
 #include "control/why/split.h"
 
 #include "control/model/labels/labels.h"
+#include "control/model/objects/service.h"
 
 void why_split_members(const struct store *s, const struct md_service *v, struct why_services *out)
 {

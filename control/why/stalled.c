@@ -4,6 +4,7 @@
 
 #include "control/model/labels/labels.h"
 #include "control/model/labels/pod.h"
+#include "control/model/objects/service.h"
 #include "control/why/inquiry.h"
 
 #define REQUESTS_MIN 3

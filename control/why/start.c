@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Assesses a task whose program never ran, by the error of its node. */
+#include "control/model/objects/service.h"
 #include "control/why/inquiry.h"
 
 static const char *image_of(struct inquiry *q, const struct md_task *t)

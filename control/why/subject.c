@@ -2,6 +2,8 @@
 /* Finds what a question is about, and the tasks that the nodes should report on. */
 #include "base/text/text.h"
 #include "control/model/labels/labels.h"
+#include "control/model/objects/node.h"
+#include "control/model/objects/service.h"
 #include "control/why/inquiry.h"
 #include "control/why/split.h"
 

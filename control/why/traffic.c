@@ -3,6 +3,8 @@
 #include "control/model/labels/labels.h"
 #include "control/model/network/lan.h"
 #include "control/model/labels/publish.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/service.h"
 #include "control/why/inquiry.h"
 
 #define PORTS_MAX 6

@@ -5,6 +5,7 @@
 
 #include "cli/dashboard/guard.c"
 #include "control/api/access/ticket.h"
+#include "control/model/objects/cluster.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)

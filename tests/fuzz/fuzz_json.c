@@ -5,7 +5,12 @@
 
 #include "base/core/mem.h"
 #include "control/model/json.h"
-#include "control/model/model.h"
+#include "control/model/objects/cluster.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/node.h"
+#include "control/model/objects/secret.h"
+#include "control/model/objects/service.h"
+#include "control/model/objects/task.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)

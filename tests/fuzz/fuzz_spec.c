@@ -5,6 +5,8 @@
 #include "base/spec/routes/route.h"
 #include "control/manager/admission/checks.h"
 #include "control/model/labels/publish.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/service.h"
 #include "tests/support/check_spec.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);

@@ -4,6 +4,9 @@
 #include <stdlib.h>
 
 #include "control/model/json.h"
+#include "control/model/objects/node.h"
+#include "control/model/objects/service.h"
+#include "control/model/objects/task.h"
 #include "control/why/digest.h"
 #include "control/why/why.h"
 

@@ -4,10 +4,12 @@
 #include <stdlib.h>
 
 #include "base/core/mem.h"
+#include "control/model/objects/service.h"
 #include "control/model/wire/busy.h"
 #include "control/model/wire/peer.h"
 #include "control/model/routes/state.h"
 #include "control/model/wire/reboot.h"
+#include "control/model/wire/tasks.h"
 #include "control/model/wire/usage.h"
 #include "control/model/wire/wire.h"
 

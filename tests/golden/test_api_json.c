@@ -10,6 +10,12 @@
 #include "base/core/mem.h"
 #include "control/api/swarm/view.h"
 #include "control/model/json.h"
+#include "control/model/objects/cluster.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/node.h"
+#include "control/model/objects/secret.h"
+#include "control/model/objects/service.h"
+#include "control/model/objects/task.h"
 #include "tests/support/test.h"
 
 #define DIR_NAME "tests/golden/api_json"

@@ -5,6 +5,9 @@
 #include <stdio.h>
 
 #include "control/manager/store/store.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/service.h"
+#include "control/model/objects/task.h"
 
 struct holdings {
 	const struct store *s;

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "control/manager/orchestrator/members.h"
+#include "control/model/objects/service.h"
 #include "tests/sim/truth.h"
 
 #define REGISTER "register00000000000000000"

@@ -9,6 +9,7 @@
 #include <sys/param.h>
 
 #include "control/model/labels/labels.h"
+#include "control/model/objects/levels.h"
 #include "dataplane/parts/outliers/detect.h"
 #include "tests/support/orch_services.h"
 

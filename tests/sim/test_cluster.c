@@ -6,6 +6,8 @@
  *
  * MESH_SIM_SEEDS: the number of seeds (default 300). MESH_SIM_SEED: only this one, with a trace on stderr.
  */
+#include "control/model/objects/levels.h"
+#include "control/model/objects/network.h"
 #include "tests/sim/faults.h"
 #include "tests/support/test.h"
 

@@ -19,6 +19,7 @@
 #include "control/manager/orchestrator/state.h"
 #include "control/model/labels/labels.h"
 #include "control/model/labels/pod.h"
+#include "control/model/objects/levels.h"
 #include "control/model/volumes/stamp.h"
 #include "control/model/volumes/standby.h"
 #include "tests/support/orch_services.h"

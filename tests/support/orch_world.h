@@ -11,6 +11,9 @@
 #include "base/os/clock.h"
 #include "control/manager/orchestrator/bootstrap.h"
 #include "control/manager/orchestrator/orchestrator.h"
+#include "control/model/objects/cluster.h"
+#include "control/model/objects/node.h"
+#include "control/model/objects/service.h"
 #include "tests/support/task_moves.h"
 
 struct world {

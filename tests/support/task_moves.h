@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "control/model/model.h"
+#include "control/model/objects/task.h"
 
 enum task_writer { TASK_BY_LEADER, TASK_BY_NODE };
 

@@ -6,6 +6,10 @@
 
 #include "base/os/clock.h"
 #include "control/model/json.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/node.h"
+#include "control/model/objects/service.h"
+#include "control/model/objects/task.h"
 #include "control/why/why.h"
 #include "tests/support/commit.h"
 

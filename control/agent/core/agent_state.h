@@ -18,6 +18,7 @@
 #include "control/agent/task/view.h"
 #include "control/blocking/work_uv.h"
 #include "control/image/images.h"
+#include "control/model/objects/network.h"
 
 #define AGENT_CREATES_MAX 4
 

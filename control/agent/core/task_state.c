@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #include "base/os/io.h"
+#include "control/model/objects/task.h"
 
 static struct tk_action *act(struct tk_actions *out, enum tk_action_kind kind)
 {

@@ -12,7 +12,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "control/model/model.h"
+#include "control/model/objects/common.h"
 
 enum tk_phase {
 	TK_NEW,

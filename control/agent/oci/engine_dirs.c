@@ -8,6 +8,7 @@
 #include "base/core/mem.h"
 #include "base/text/path.h"
 #include "control/blocking/remote.h"
+#include "control/model/objects/container_spec.h"
 
 /* An empty directory does not count: "docker run -v" creates its source. A share is not asked. */
 static bool has_data(const char *path)

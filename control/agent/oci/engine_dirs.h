@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "control/model/model.h"
+#include "control/model/objects/common.h"
 
 #define ENGINE_ROOT "/var/lib/docker"
 

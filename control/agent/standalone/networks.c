@@ -11,6 +11,7 @@
 #include "control/agent/standalone/addresses.h"
 #include "control/agent/standalone/stored.h"
 #include "control/model/network/lan.h"
+#include "control/model/objects/node.h"
 
 #define BRIDGE "bridge"
 #define FOLDER "networks"

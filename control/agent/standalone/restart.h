@@ -2,7 +2,7 @@
 /* Role: restart policies of standalone containers: does an ended one run again, and after which delay? Pure. */
 #pragma once
 
-#include "control/model/model.h"
+#include "control/model/objects/task_spec.h"
 
 #define AGAIN_FIRST_MS 100
 #define AGAIN_MAX_MS 60000

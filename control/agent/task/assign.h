@@ -3,7 +3,7 @@
 #pragma once
 
 #include "control/agent/core/callback.h"
-#include "control/model/model.h"
+#include "control/model/objects/common.h"
 #include "dataplane/dp.h"
 
 /* What a task refers to. Borrowed during agent_assign only. */

@@ -8,7 +8,7 @@
  */
 #pragma once
 
-#include "control/model/model.h"
+#include "control/model/objects/container_spec.h"
 
 enum health_verdict { HEALTH_STARTING, HEALTH_HEALTHY, HEALTH_UNHEALTHY };
 struct health_count {

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "control/agent/core/callback.h"
-#include "control/model/model.h"
+#include "control/model/objects/task_spec.h"
 
 /* Freezes all processes of a container, or lets them run again, then calls cb. */
 void agent_pause_container(struct agent *a, const char *id, bool on, agent_done_fn cb, void *arg);

@@ -6,6 +6,7 @@
 #include <sys/socket.h>
 
 #include "control/agent/core/record.h"
+#include "control/model/objects/node.h"
 
 /* Managers choose the ports of the routing mesh below these. */
 #define FIRST_PORT 49153

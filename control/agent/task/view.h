@@ -3,7 +3,7 @@
 #pragma once
 
 #include "control/agent/core/callback.h"
-#include "control/model/model.h"
+#include "control/model/objects/common.h"
 
 #define AGENT_PROBES 5
 struct agent_probe { /* one run of a health check; wall clock, ns */

@@ -4,6 +4,7 @@
 #include "base/text/base64.h"
 #include "base/core/mem.h"
 #include "base/core/sha256.h"
+#include "control/model/objects/cluster.h"
 
 #define TEXT_MAX 1024
 

@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "control/model/model.h"
+#include "control/model/objects/common.h"
 
 #define TICKET_DASHBOARD_MAX 280
 

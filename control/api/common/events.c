@@ -18,6 +18,8 @@
 #include "control/model/network/address.h"
 #include "control/model/volumes/move.h"
 #include "control/model/nodes/pool.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/service.h"
 #include "control/model/volumes/volumes.h"
 
 #define HISTORY_MAX 65536 /* a power of two */

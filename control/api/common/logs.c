@@ -7,6 +7,7 @@
 #include "base/core/mem.h"
 #include "control/api/http/duplex.h"
 #include "control/model/log/source.h"
+#include "control/model/objects/service.h"
 
 #define LOOK_AGAIN_MS 300 /* how often a followed service is checked for new tasks and lost logs */
 

@@ -10,6 +10,8 @@
 #include "control/agent/task/log.h"
 #include "control/image/images.h"
 #include "control/manager/store/store.h"
+#include "control/model/objects/cluster.h"
+#include "control/model/objects/node.h"
 #include "control/model/wire/wire.h"
 #include "control/rpc/ask.h"
 

@@ -11,6 +11,7 @@
 #include "control/api/engine/containers.h"
 #include "control/model/network/builtin_networks.h"
 #include "control/model/container/host_config.h"
+#include "control/model/objects/network.h"
 
 /* The facts that filters are compared with. */
 struct facts {

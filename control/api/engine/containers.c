@@ -14,6 +14,7 @@
 #include "control/api/engine/containers.h"
 #include "control/model/container/host_config.h"
 #include "control/model/network/lan.h"
+#include "control/model/objects/network.h"
 
 bool api_means_task(const char *ref, const struct md_task *t, const char *container_id)
 {

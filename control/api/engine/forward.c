@@ -11,6 +11,7 @@
 #include "control/model/unsure.h"
 #include "control/api/engine/containers.h"
 #include "control/api/http/duplex.h"
+#include "control/model/objects/levels.h"
 
 #define ID_ANSWER_MAX 4096
 #define MASKED_MAX (4 * API_BODY_MAX)

@@ -6,6 +6,7 @@
 #include "control/agent/containers.h"
 #include "control/agent/standalone/networks.h"
 #include "control/api/engine/containers.h"
+#include "control/model/objects/network.h"
 
 typedef void (*link_fn)(void *arg, const char *owner, const char *link);
 

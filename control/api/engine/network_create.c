@@ -13,6 +13,7 @@
 #include "control/model/network/ipam.h"
 #include "control/model/labels/labels.h"
 #include "control/model/network/lan.h"
+#include "control/model/objects/network.h"
 
 struct net_ipam_config {
 	char *subnet, *ip_range, *gateway;

@@ -18,6 +18,8 @@
 #include "control/api/swarm/view.h"
 #include "control/model/network/builtin_networks.h"
 #include "control/model/labels/labels.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/service.h"
 
 /* ---- built-in names -------------------------------------------------------------------------- */
 

@@ -4,7 +4,7 @@
 
 #include <jansson.h>
 
-#include "control/model/model.h"
+#include "control/model/objects/common.h"
 
 /* t has its attachment with privileges. body: the request to create it. */
 int run_networks_read(const json_t *body, struct md_task *t, struct str_list *warnings,

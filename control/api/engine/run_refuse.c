@@ -10,6 +10,7 @@
 #include "control/manager/admission/spec_faults.h"
 #include "control/model/container/host_config.h"
 #include "control/model/log/driver.h"
+#include "control/model/objects/task_spec.h"
 
 #define UNSUPPORTED(err, ...) mesh_fail(err, MESH_E_UNSUPPORTED, __VA_ARGS__)
 

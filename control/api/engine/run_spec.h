@@ -8,7 +8,7 @@
 
 #include <jansson.h>
 
-#include "control/model/model.h"
+#include "control/model/objects/common.h"
 
 /*
  * out must be zeroed; clear it also after an error. Networks are names here; ports whose host port is to be chosen have

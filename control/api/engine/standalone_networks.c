@@ -9,6 +9,7 @@
 #include "control/agent/standalone/networks.h"
 #include "control/api/swarm/view.h"
 #include "control/model/network/lan.h"
+#include "control/model/objects/network.h"
 
 struct on {
 	struct jw *w;

@@ -10,6 +10,7 @@
 #include "control/api/common/filters.h"
 #include "control/api/engine/containers.h"
 #include "control/api/engine/volume_node.h"
+#include "control/model/objects/levels.h"
 #include "control/model/volumes/volumes.h"
 
 static void write_map_or_null(struct jw *w, const char *key, const struct str_map *m)

@@ -13,6 +13,8 @@
 #include "control/doctor/checked.h"
 #include "control/model/labels/publish.h"
 #include "control/model/nodes/replace.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/service.h"
 
 #define DOCTOR_MS 20000
 #define SERVICES_MS 9000 /* for the connections of why, which a node that hangs must not hold up for long */

@@ -6,6 +6,7 @@
 #include "control/api/mesh/handlers.h"
 #include "control/model/stacks/history.h"
 #include "control/model/implied.h"
+#include "control/model/objects/network.h"
 
 /* The changes repeat values under other keys, so a read-only user's specs are masked before they are compared. */
 static json_t *spec_json(const struct req *r, const struct md_service_spec *spec)

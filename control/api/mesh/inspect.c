@@ -3,6 +3,7 @@
 #include "base/core/mem.h"
 #include "base/core/version.h"
 #include "control/api/mesh/handlers.h"
+#include "control/model/objects/service.h"
 
 void api_mesh_node(struct req *r)
 {

@@ -2,6 +2,7 @@
 /* POST /_mesh/networks/{id}/update: turns IPv6 of the ingress network on or off while services run. */
 #include "control/api/mesh/handlers.h"
 #include "control/manager/allocator/allocator.h"
+#include "control/model/objects/network.h"
 
 struct network_update {
 	struct opt_bool ipv6;

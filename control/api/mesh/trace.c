@@ -11,6 +11,7 @@
 #include "base/core/mem.h"
 #include "control/api/mesh/handlers.h"
 #include "control/model/network/address.h"
+#include "control/model/objects/service.h"
 #include "control/why/why.h"
 
 /* How long events are held back for older ones of slower nodes. */

@@ -4,6 +4,7 @@
 #include "control/api/mesh/why.h"
 #include "control/model/labels/labels.h"
 #include "control/model/nodes/replace.h"
+#include "control/model/objects/service.h"
 
 #define ASK_MS 3000 /* a node that needs longer is named as one that has not answered */
 

@@ -4,6 +4,7 @@
  * tasks have run for a while, and again and again while it has a problem. A cluster at rest is asked nothing.
  */
 #include "control/api/mesh/why.h"
+#include "control/model/objects/service.h"
 
 #define TICK_MS 500
 #define FAILED_MS 500

@@ -9,6 +9,7 @@
 #include "control/api/swarm/versions.h"
 #include "control/manager/feature/feature.h"
 #include "control/model/container/tmpl.h"
+#include "control/model/objects/service.h"
 #include "control/model/routes/certificate.h"
 
 #define SECRET_MAX (500u << 10)

@@ -9,6 +9,7 @@
 #include "control/manager/admission/spec_faults.h"
 #include "control/manager/exposure/openings.h"
 #include "control/manager/orchestrator/rebalance.h"
+#include "control/model/objects/service.h"
 
 /* ---- reading ---------------------------------------------------------------------------------- */
 

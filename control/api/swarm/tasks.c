@@ -4,6 +4,7 @@
 #include "control/api/swarm/handlers.h"
 #include "control/api/swarm/view.h"
 #include "control/manager/orchestrator/replace.h"
+#include "control/model/objects/service.h"
 
 static bool up_to_date(const struct store *s, const struct md_task *t)
 {

@@ -5,6 +5,8 @@
 #include "base/spec/secret_labels.h"
 #include "control/manager/feature/feature.h"
 #include "control/model/labels/labels.h"
+#include "control/model/objects/secret.h"
+#include "control/model/objects/service.h"
 
 static bool is_version_of(const struct md_secret *o, const struct md_secret *base)
 {

@@ -10,6 +10,9 @@
 #include "control/model/labels/labels.h"
 #include "control/model/network/ipam.h"
 #include "control/model/nodes/replace.h"
+#include "control/model/objects/cluster.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/service.h"
 
 /* ---- services --------------------------------------------------------------------------------- */
 

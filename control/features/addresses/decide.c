@@ -3,6 +3,7 @@
 #include "base/core/mem.h"
 #include "control/features/addresses/addresses.h"
 #include "control/model/nodes/replace.h"
+#include "control/model/objects/levels.h"
 
 struct step {
 	struct store_tx *tx;

@@ -6,6 +6,11 @@
 #include "control/model/labels/egress.h"
 #include "control/model/labels/labels.h"
 #include "control/model/labels/pod.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/node.h"
+#include "control/model/objects/service.h"
+#include "control/model/objects/task.h"
 #include "dataplane/state/egress.h"
 
 #define LABEL "label " MD_LABEL_EGRESS ": "

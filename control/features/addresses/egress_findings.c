@@ -6,6 +6,8 @@
 #include "control/model/network/address.h"
 #include "control/model/labels/egress.h"
 #include "control/model/nodes/replace.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/service.h"
 #include "dataplane/state/egress.h"
 
 /* The service's address of one protocol; NULL: it names none. */

@@ -8,6 +8,8 @@
 #include "control/manager/orchestrator/state.h"
 #include "control/model/labels/egress.h"
 #include "control/model/labels/labels.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/service.h"
 
 struct state {
 	bool senders_agree; /* with the tasks */

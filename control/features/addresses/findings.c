@@ -4,6 +4,7 @@
 #include "base/core/mem.h"
 #include "control/features/addresses/addresses.h"
 #include "control/model/nodes/replace.h"
+#include "control/model/objects/network.h"
 
 #define CAUSE "address"
 #define SETTLED_NS (15 * NS_PER_SEC) /* after a takeover; by then the leader knows whether the former holder is dead */

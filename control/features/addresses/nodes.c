@@ -7,6 +7,9 @@
 #include "control/manager/scheduler/scheduler.h"
 #include "control/model/labels/labels.h"
 #include "control/model/labels/publish.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/service.h"
 
 static bool matches(const char *addr, const char *other, bool whole_subnet)
 {

@@ -9,6 +9,8 @@
 #include "control/model/labels/labels.h"
 #include "control/model/network/lan.h"
 #include "control/model/labels/publish.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/service.h"
 
 int address_find(const struct store *s, const char *ref, const struct md_address **out, struct mesh_err *err)
 {

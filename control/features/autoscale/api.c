@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Wakes a service for clients that the data plane does not see. */
 #include "control/api/common/handler.h"
+#include "control/model/objects/service.h"
 
 static void api_mesh_service_wake(struct req *r)
 {

@@ -7,6 +7,7 @@
 
 #include "base/os/clock.h"
 #include "control/model/labels/labels.h"
+#include "control/model/objects/service.h"
 #include "dataplane/state/state.h"
 
 /* The level of the store that has struct md_scale. */

@@ -4,6 +4,7 @@
 #include "control/api/http/http.h"
 #include "control/features/backups/runs.h"
 #include "control/manager/feature/feature.h"
+#include "control/model/objects/secret.h"
 
 static int check_secret_removal(const struct store *s, const struct md_secret *secret, struct mesh_err *err)
 {

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* What doctor and why say about backups. */
 #include "control/features/backups/runs.h"
+#include "control/model/objects/service.h"
 #include "control/model/volumes/volumes.h"
 #include "control/why/inquiry.h"
 

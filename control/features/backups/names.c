@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/backups/names.h"
 
+#include "control/model/objects/service.h"
+#include "control/model/objects/task.h"
+
 static bool has_image(const struct md_task_spec *spec, const char *image)
 {
 	return spec->container && streq(spec->container->image, image);

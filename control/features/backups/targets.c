@@ -6,6 +6,8 @@
 #include "control/manager/scheduler/scheduler.h"
 #include "control/manager/store/restoring.h"
 #include "control/model/nodes/replace.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/service.h"
 #include "control/model/volumes/volumes.h"
 #include "control/model/wire/wire.h"
 

@@ -4,6 +4,7 @@
 #include <sys/param.h>
 
 #include "base/core/mem.h"
+#include "control/model/objects/task.h"
 
 static enum dp_port_fault fault_at(const struct md_task *t, uint32_t port)
 {

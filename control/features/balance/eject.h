@@ -3,7 +3,8 @@
 #pragma once
 
 #include "base/core/map.h"
-#include "control/model/model.h"
+#include "control/model/objects/common.h"
+#include "dataplane/state/port_fault.h"
 
 #define EJECT_ERRORS_LEVEL 17 /* of the store, and of the nodes whose proxies follow mesh.eject.errors */
 

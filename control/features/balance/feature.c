@@ -7,6 +7,9 @@
 #include "control/manager/admission/admission.h"
 #include "control/manager/dispatcher/dispatcher.h"
 #include "control/model/labels/labels.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/service.h"
+#include "control/model/objects/task.h"
 #include "dataplane/state/listener.h"
 
 static bool publishes_sctp(const struct md_service_spec *spec)

@@ -2,6 +2,7 @@
 /* What why says about tasks that are ejected, or get less than their share. */
 #include "control/features/balance/leader.h"
 #include "control/features/balance/weights.h"
+#include "control/model/objects/service.h"
 #include "control/why/inquiry.h"
 
 #define TOLD_MAX 3 /* tasks of one service */

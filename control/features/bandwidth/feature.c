@@ -6,6 +6,9 @@
 #include "control/manager/dispatcher/world.h"
 #include "control/manager/feature/feature.h"
 #include "control/model/labels/labels.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/service.h"
+#include "control/model/objects/task.h"
 
 /* Tasks that run stay where they are when a label changes. */
 static int check_nodes(const struct store *s, const struct md_service *svc, struct mesh_err *err)

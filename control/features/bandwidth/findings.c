@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* What why says about the queues of tasks. */
 #include "control/model/labels/labels.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/node.h"
+#include "control/model/objects/service.h"
 #include "control/why/inquiry.h"
 
 static const struct why_queue *queue_of(const struct inquiry *q, const struct md_task *t, bool out)

@@ -12,6 +12,10 @@
 #include "control/manager/admission/rpc_error.h"
 #include "control/model/routes/certificate.h"
 #include "control/model/nodes/replace.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/service.h"
+#include "control/model/objects/task.h"
 
 #define NEEDS_PORTS "names need the ports 80 and 443 of every node"
 

@@ -9,6 +9,8 @@
 #include "control/features/door/routes/calls.h"
 #include "control/model/labels/advice.h"
 #include "control/model/labels/labels.h"
+#include "control/model/objects/secret.h"
+#include "control/model/objects/service.h"
 
 static int add_users(const struct store *s, const struct str_map *labels, const char *name, struct str_map *out,
                      struct mesh_err *err)

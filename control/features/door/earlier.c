@@ -6,6 +6,9 @@
 #include "control/features/door/certs/own.h"
 #include "control/features/door/roots.h"
 #include "control/features/door/routes/port.h"
+#include "control/model/objects/secret.h"
+#include "control/model/objects/service.h"
+#include "control/model/objects/task.h"
 
 /* Has b each label of a that begins with prefix? */
 static bool has_all(const struct str_map *a, const struct str_map *b, const char *prefix)

@@ -17,6 +17,10 @@
 #include "control/features/door/ways.h"
 #include "control/manager/orchestrator/tasks.h"
 #include "control/model/labels/labels.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/secret.h"
+#include "control/model/objects/service.h"
 
 static bool has_tcp_port(const struct dp_listeners *l, uint32_t port)
 {

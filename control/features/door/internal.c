@@ -3,6 +3,9 @@
 
 #include "control/features/door/targets.h"
 #include "control/manager/dispatcher/world.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/service.h"
+#include "control/model/objects/task.h"
 
 bool internal_awaits_tasks(const struct store *s, const struct md_service *svc)
 {

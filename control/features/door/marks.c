@@ -11,6 +11,11 @@
 #include "control/manager/feature/feature.h"
 #include "control/model/routes/certificate.h"
 #include "control/model/labels/labels.h"
+#include "control/model/objects/cluster.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/secret.h"
+#include "control/model/objects/service.h"
+#include "control/model/objects/task.h"
 
 /* A variant may have the users or the login service of another service's route. */
 static void mark_heirs(struct disp *d)

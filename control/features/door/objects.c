@@ -17,6 +17,9 @@
 #include "control/manager/store/secret_text.h"
 #include "control/model/stacks/follow.h"
 #include "control/model/labels/labels.h"
+#include "control/model/objects/node.h"
+#include "control/model/objects/service.h"
+#include "control/model/wire/tasks.h"
 
 /* What cannot be found stays empty, and the node then lets nobody in. */
 static void put_auth(const struct store *s, const struct md_service *svc, const struct md_http *h, struct door_route *r)

@@ -9,6 +9,7 @@
 #include "control/features/door/helpers/acme/acme.h"
 #include "control/features/door/marks.h"
 #include "control/features/door/x509/authority.h"
+#include "control/model/objects/cluster.h"
 
 #define ORDER_MINUTES 10 /* a DNS program may wait for all servers of a zone */
 

@@ -3,6 +3,9 @@
 
 #include "base/spec/routes/route.h"
 #include "control/manager/orchestrator/state.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/node.h"
+#include "control/model/objects/service.h"
 
 static bool needs_proxies(const struct md_service *s)
 {

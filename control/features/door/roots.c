@@ -5,6 +5,7 @@
 #include "base/spec/routes/options.h"
 #include "control/features/door/certs/own.h"
 #include "control/features/door/x509/bundle.h"
+#include "control/model/objects/secret.h"
 
 static int read_roots(const struct store *s, const struct str_map *labels, const char *name, char **pem,
                       struct mesh_err *err)

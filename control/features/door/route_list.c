@@ -13,6 +13,9 @@
 #include "control/model/routes/certificate.h"
 #include "control/model/labels/labels.h"
 #include "control/model/nodes/replace.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/service.h"
+#include "control/model/objects/task.h"
 
 static const char *const state_text[] = { "serving", "asleep", "no tasks", "no port", "taken", "closed" };
 static const struct sch_enum state_names = { state_text, ROUTE_STATE_MAX };

@@ -2,6 +2,9 @@
 #include "control/features/door/setup.h"
 
 #include "base/spec/routes/route.h"
+#include "control/model/objects/cluster.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/node.h"
 
 const struct md_door_setup *door_setup_of(const struct store *s)
 {

@@ -5,6 +5,8 @@
 #include "control/features/door/routes/port.h"
 #include "control/manager/dispatcher/world.h"
 #include "control/manager/feature/feature.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/service.h"
 
 /* A service as the data plane has it on the ingress network; NULL: it is not there. Free it with sch_free. */
 static struct dp_service *on_ingress(const struct store *s, const struct md_service *svc)

@@ -8,6 +8,8 @@
 #include "control/features/door/certs/own.h"
 #include "control/features/door/routes/variants.h"
 #include "control/model/labels/publish.h"
+#include "control/model/objects/secret.h"
+#include "control/model/objects/service.h"
 
 static void admit_users(const struct store *s, const struct str_map *labels, const struct md_http *r, struct guard *g)
 {

@@ -7,6 +7,8 @@
 #include "control/api/common/push.h"
 #include "control/features/follow/requests.h"
 #include "control/model/labels/labels.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/service.h"
 
 /* The URL at a name of the stack, or else of any service. NULL: the front door has no such name. */
 static char *webhook_url(const struct store *s, const char *stack)

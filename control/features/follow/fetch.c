@@ -6,6 +6,8 @@
 #include "control/manager/store/secret_text.h"
 #include "control/model/json.h"
 #include "control/model/labels/labels.h"
+#include "control/model/objects/secret.h"
+#include "control/model/objects/task.h"
 
 #define T follow_result
 SCHEMA(SF(1, STR, "Commit", commit, 0),

@@ -7,6 +7,7 @@
 #include "control/features/follow/fetch.h"
 #include "control/features/follow/webhook.h"
 #include "control/model/json.h"
+#include "control/model/wire/tasks.h"
 
 #define RETRY_NS (60 * NS_PER_SEC) /* after a fetch that has failed, if the interval is longer */
 

@@ -8,6 +8,8 @@
 #include "base/text/path.h"
 #include "control/api/common/notice.h"
 #include "control/manager/store/secret_text.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/secret.h"
 #include "control/model/stacks/release.h"
 
 #define SETTINGS_MAX (64u << 10)

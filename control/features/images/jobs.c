@@ -8,6 +8,8 @@
 #include "control/effects/jobs.h"
 #include "control/features/images/spare.h"
 #include "control/manager/store/needed_images.h"
+#include "control/model/objects/node.h"
+#include "control/model/objects/service.h"
 
 #define SOON_MS 3000 /* tasks fetch their images first, and that may be the second copy */
 #define EVERY_MS 30000

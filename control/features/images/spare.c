@@ -2,6 +2,7 @@
 #include "control/features/images/spare.h"
 
 #include "base/core/mem.h"
+#include "control/model/objects/node.h"
 
 static const char *id_on(const struct spare_node *x)
 {

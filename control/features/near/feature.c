@@ -5,6 +5,9 @@
 #include "control/manager/dispatcher/dispatcher.h"
 #include "control/manager/feature/feature.h"
 #include "control/model/labels/labels.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/service.h"
 
 static const char *near_of(const struct md_service *svc)
 {

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* What why says about nodes for which mesh.near cannot hold. */
 #include "control/model/labels/labels.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/node.h"
+#include "control/model/objects/service.h"
 #include "control/why/inquiry.h"
 
 static void assess_node_label(struct inquiry *q, const char *key)

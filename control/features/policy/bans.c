@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/os/clock.h"
+#include "control/model/objects/bans.h"
 #include "dataplane/state/bans.h"
 
 struct place {

@@ -10,6 +10,8 @@
 #include "control/model/labels/labels.h"
 #include "control/model/network/lan.h"
 #include "control/model/labels/publish.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/service.h"
 
 /* "outside" stands for everybody there, so it is an address that no narrower range has. */
 #define ANYBODY "4000::1"

@@ -10,6 +10,10 @@
 #include "control/manager/dispatcher/dispatcher.h"
 #include "control/manager/orchestrator/state.h"
 #include "control/model/labels/pod.h"
+#include "control/model/objects/bans.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/service.h"
 
 /* ---- rules ---- */
 

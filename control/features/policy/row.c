@@ -5,6 +5,8 @@
 #include "control/features/policy/check.h"
 #include "control/features/policy/rules.h"
 #include "control/model/labels/labels.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/service.h"
 
 /* One direction of a service's rules, and where its words go. */
 struct side {

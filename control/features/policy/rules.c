@@ -2,6 +2,7 @@
 #include "control/features/policy/rules.h"
 
 #include "control/model/labels/pod.h"
+#include "control/model/objects/service.h"
 
 static void put_rule(struct dp_service *o, bool to, const struct md_policy_rule *a, const char *service)
 {

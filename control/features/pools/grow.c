@@ -9,6 +9,8 @@
 #include "control/features/pools/trial.h"
 #include "control/manager/orchestrator/agenda.h"
 #include "control/manager/orchestrator/tasks.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/service.h"
 #include "control/model/volumes/volumes.h"
 
 #define WAITED (2 * NS_PER_SEC) /* a task that has waited for less may get the room of one that stops */

@@ -3,6 +3,7 @@
 
 #include "control/manager/store/secret_text.h"
 #include "control/model/json.h"
+#include "control/model/objects/node.h"
 
 const char *const pool_verb_names[POOL_VERB_MAX] = { "list", "create", "join", "remove", "clean", "survey" };
 

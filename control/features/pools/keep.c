@@ -3,6 +3,9 @@
 
 #include "control/features/volumes/feature.h"
 #include "control/manager/feature/feature.h"
+#include "control/model/objects/cluster.h"
+#include "control/model/objects/node.h"
+#include "control/model/objects/service.h"
 #include "control/model/volumes/move.h"
 
 char *keep_for_role(const struct md_node *n)

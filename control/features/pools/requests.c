@@ -5,6 +5,9 @@
 #include "control/features/pools/keep.h"
 #include "control/features/pools/state.h"
 #include "control/manager/store/secret_text.h"
+#include "control/model/objects/cluster.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/secret.h"
 
 #define SPEC_MAX (32u << 10)
 #define NAME_MAX_LEN 40

@@ -8,6 +8,7 @@
 
 #include "control/features/pools/job.h"
 #include "control/manager/orchestrator/state.h"
+#include "control/model/objects/node.h"
 
 #define POOL_LIST_LAG (120 * NS_PER_SEC) /* for so long a provider's list may lack a change */
 #define POOL_REBOOT (300 * NS_PER_SEC)   /* for so long a machine that is down may be rebooting */

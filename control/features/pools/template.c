@@ -2,6 +2,7 @@
 #include "control/features/pools/template.h"
 
 #include "control/manager/store/store.h"
+#include "control/model/objects/node.h"
 
 struct md_node_description *template_learn(const struct md_node_description *d)
 {

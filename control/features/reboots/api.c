@@ -2,6 +2,7 @@
 /* The routes of reboots. Their progress is in the nodes' objects. */
 #include "control/api/common/handler.h"
 #include "control/features/reboots/steps.h"
+#include "control/model/objects/levels.h"
 
 struct reboot_request {
 	struct str_list nodes;

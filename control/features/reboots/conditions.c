@@ -4,6 +4,8 @@
 #include <stdio.h>
 
 #include "control/manager/orchestrator/home.h"
+#include "control/model/objects/cluster.h"
+#include "control/model/objects/levels.h"
 #include "control/model/stacks/release.h"
 #include "control/model/volumes/move.h"
 #include "control/model/volumes/volumes.h"

@@ -7,6 +7,8 @@
 #include "control/findings/hooks.h"
 #include "control/model/calendar/zone.h"
 #include "control/model/nodes/reboot.h"
+#include "control/model/objects/cluster.h"
+#include "control/model/objects/levels.h"
 
 static int admit_cluster(const struct md_cluster_spec *spec, const struct md_cluster *old, struct mesh_err *err)
 {

@@ -5,6 +5,7 @@
 #include "control/features/reboots/steps.h"
 #include "control/features/reboots/window.h"
 #include "control/model/calendar/zone.h"
+#include "control/model/objects/cluster.h"
 
 #define LOOK_NS NS_PER_SEC
 #define WINDOW_LOOK_NS (20 * NS_PER_SEC)

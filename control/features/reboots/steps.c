@@ -2,6 +2,7 @@
 #include "control/features/reboots/steps.h"
 
 #include "control/manager/orchestrator/state.h"
+#include "control/model/objects/levels.h"
 
 static bool is_in(const struct md_node *n, int state)
 {

@@ -4,6 +4,7 @@
 #include "control/features/releases/history.h"
 #include "control/manager/admission/service_spec.h"
 #include "control/model/labels/labels.h"
+#include "control/model/objects/secret.h"
 
 struct stage stage_try(const struct stage *below)
 {

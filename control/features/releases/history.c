@@ -9,6 +9,8 @@
 #include "control/model/implied.h"
 #include "control/model/labels/cron.h"
 #include "control/model/labels/labels.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/secret.h"
 
 static int by_number(const void *a, const void *b)
 {

@@ -10,6 +10,7 @@
 #include "control/features/releases/rollout.h"
 #include "control/features/releases/start.h"
 #include "control/model/labels/labels.h"
+#include "control/model/objects/task.h"
 
 #define TIMEOUT (300 * NS_PER_SEC)
 #define STARTING_TIMEOUT (3600 * NS_PER_SEC) /* while a task pulls its image or becomes healthy, and none has failed */

@@ -9,6 +9,7 @@
 #include "control/model/labels/cron.h"
 #include "control/model/stacks/release.h"
 #include "control/model/nodes/replace.h"
+#include "control/model/objects/task.h"
 
 #define MONITOR (5 * NS_PER_SEC)
 

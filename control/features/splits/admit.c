@@ -4,6 +4,9 @@
 #include "base/core/mem.h"
 #include "control/model/labels/advice.h"
 #include "control/model/labels/labels.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/node.h"
+#include "control/model/objects/service.h"
 
 /* NULL for the service itself and for a missing one. That is allowed, since a stack creates its services one by one. */
 static const struct md_service *other_named(const struct store *s, const struct md_service_spec *spec, const char *name)

@@ -4,6 +4,8 @@
 #include "control/manager/dispatcher/world.h"
 #include "control/manager/feature/feature.h"
 #include "control/model/labels/labels.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/service.h"
 
 /* Missing services get no share; if all are missing, the service serves itself. */
 static void put_split(const struct store *s, const struct md_service *svc, const struct md_labels *t,

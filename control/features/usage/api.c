@@ -6,6 +6,7 @@
 #include "control/api/common/handler.h"
 #include "control/features/usage/usage.h"
 #include "control/model/nodes/replace.h"
+#include "control/model/objects/service.h"
 
 static const char *const service_figures[USAGE_MAX] = {
 	[USAGE_CPU] = "CPU",

@@ -3,6 +3,9 @@
 
 #include <math.h>
 
+#include "control/model/objects/service.h"
+#include "control/model/objects/task.h"
+
 /* A counter that went down began again. */
 static double rate(uint64_t before, uint64_t now, double seconds)
 {

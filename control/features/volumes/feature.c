@@ -17,6 +17,7 @@
 #include "control/manager/orchestrator/edit.h"
 #include "control/manager/orchestrator/place.h"
 #include "control/model/labels/labels.h"
+#include "control/model/objects/cluster.h"
 #include "control/model/volumes/volumes.h"
 
 struct volumes {

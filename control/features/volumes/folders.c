@@ -3,6 +3,7 @@
 
 #include "control/manager/orchestrator/agenda.h"
 #include "control/model/labels/pod.h"
+#include "control/model/objects/levels.h"
 
 #define UNUSED_MAX 64                      /* folders that a node's list keeps although no service names them */
 #define DATA_MAX (4 * (WIRE_DATA_MAX + 1)) /* entries of a report that are read */

@@ -8,6 +8,7 @@
 
 #include "control/features/volumes/copies/plan.h"
 #include "control/manager/orchestrator/slots.h"
+#include "control/model/objects/node.h"
 #include "control/model/wire/wire.h"
 
 /* Stores where the service's folders are: on the node on which a task runs with them. disks: as volumes_disks. */

@@ -11,6 +11,7 @@
 #include "control/manager/orchestrator/pods.h"
 #include "control/model/volumes/plugins.h"
 #include "control/model/labels/pod.h"
+#include "control/model/objects/levels.h"
 
 struct tasks VEC(const void *);
 

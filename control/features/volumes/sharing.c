@@ -4,6 +4,9 @@
 #include "control/features/volumes/copies/copies.h"
 #include "control/features/volumes/moves/requests.h"
 #include "control/model/labels/labels.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/node.h"
+#include "control/model/objects/service.h"
 
 struct nodes VEC(const struct md_node *);
 

@@ -5,6 +5,8 @@
 #include "control/manager/allocator/allocator.h"
 #include "control/model/labels/labels.h"
 #include "control/model/labels/publish.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/service.h"
 
 static bool on_network(const struct md_service_spec *s, const struct md_network *n)
 {

@@ -3,6 +3,8 @@
 
 #include "base/core/map.h"
 #include "control/model/labels/labels.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/service.h"
 
 #define WARNINGS_MAX 3 /* for one service */
 

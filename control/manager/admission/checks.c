@@ -13,6 +13,8 @@
 #include "control/model/network/lan.h"
 #include "control/model/labels/publish.h"
 #include "control/model/nodes/replace.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/service.h"
 
 int admission_check_constraints(const struct str_list *constraints, struct mesh_err *err)
 {

@@ -5,6 +5,9 @@
 #include "control/model/labels/labels.h"
 #include "control/model/network/lan.h"
 #include "control/model/labels/pod.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/service.h"
 
 int admission_check_lan(const struct store *s, const struct md_network_spec *spec, struct mesh_err *err)
 {

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/manager/admission/order.h"
 #include "control/model/labels/labels.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/service.h"
 
 static bool share_a_host_port(const struct md_endpoint_spec *a, const struct md_endpoint_spec *b)
 {

@@ -3,6 +3,8 @@
 #include "base/core/mem.h"
 #include "control/manager/admission/checks.h"
 #include "control/model/labels/pod.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/service.h"
 
 static int check_alone(const struct store *s, const struct md_service_spec *spec, struct mesh_err *err)
 {

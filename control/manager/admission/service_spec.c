@@ -13,6 +13,9 @@
 #include "control/model/network/builtin_networks.h"
 #include "control/model/log/driver.h"
 #include "control/model/container/tmpl.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/secret.h"
+#include "control/model/objects/service.h"
 
 #define MIN_NANO_CPUS 1000000
 #define MIN_MEMORY (4 << 20)

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "control/manager/store/store.h"
+#include "control/model/objects/container_spec.h"
 
 /* Fills in the defaults that the engine shows, and checks each field. MESH_E_INVALID, MESH_E_UNSUPPORTED. */
 int service_spec_check(struct md_service_spec *s, struct mesh_err *err) MESH_MUST_CHECK;

@@ -12,6 +12,7 @@
 #include "control/model/labels/labels.h"
 #include "control/model/log/driver.h"
 #include "control/model/container/tmpl.h"
+#include "control/model/objects/service.h"
 
 /* ---- lists of faults ---- */
 

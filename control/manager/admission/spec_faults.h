@@ -8,7 +8,7 @@
  */
 #pragma once
 
-#include "control/model/model.h"
+#include "control/model/objects/common.h"
 
 int spec_refuse_container(const struct md_task_spec *t, struct mesh_err *err) MESH_MUST_CHECK;
 /* old: the stored spec; NULL for a new service. */

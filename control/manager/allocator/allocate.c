@@ -5,6 +5,8 @@
 #include "control/manager/allocator/books.h"
 #include "control/model/labels/labels.h"
 #include "control/model/labels/publish.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/service.h"
 
 static const char *proto_text(int protocol)
 {

@@ -12,7 +12,7 @@
 #pragma once
 
 #include "base/net/cidr.h"
-#include "control/model/model.h"
+#include "control/model/objects/task.h"
 #include "dataplane/state/state.h"
 
 #define ALLOC_VNI_FIRST 4096u

@@ -6,6 +6,10 @@
 
 #include "control/model/network/ipam.h"
 #include "control/model/network/lan.h"
+#include "control/model/objects/cluster.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/node.h"
+#include "control/model/objects/service.h"
 
 struct alloc *alloc_new(void)
 {

@@ -2,6 +2,8 @@
 #include "control/manager/allocator/former.h"
 
 #include "control/manager/allocator/own_data.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/network.h"
 
 static bool is_kept(const struct store *s, const struct md_attachment *a)
 {

@@ -8,6 +8,7 @@
 
 #include "base/os/clock.h"
 #include "control/manager/store/store.h"
+#include "control/model/objects/task.h"
 
 #define FORMER_NS (60 * NS_PER_SEC)
 

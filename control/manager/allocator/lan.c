@@ -3,6 +3,7 @@
 
 #include "control/manager/allocator/books.h"
 #include "control/model/network/lan.h"
+#include "control/model/objects/node.h"
 
 struct search {
 	const struct alloc *a;

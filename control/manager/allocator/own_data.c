@@ -6,6 +6,7 @@
 #include "control/model/container/tmpl.h"
 #include "control/model/labels/labels.h"
 #include "control/model/labels/pod.h"
+#include "control/model/objects/service.h"
 #include "control/model/volumes/volumes.h"
 
 /* What the specs of a task and of its pod say. */

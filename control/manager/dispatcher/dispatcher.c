@@ -6,6 +6,10 @@
 #include "control/manager/feature/feature.h"
 #include "control/model/labels/labels.h"
 #include "control/model/labels/pod.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/service.h"
+#include "control/model/wire/tasks.h"
 
 /* ---- helpers ---- */
 

@@ -7,6 +7,7 @@
 #include "control/manager/dispatcher/dispatcher.h"
 #include "control/manager/dispatcher/presence.h"
 #include "control/manager/dispatcher/world.h"
+#include "control/model/objects/task.h"
 
 /* An object, as every node that may see it should have it. */
 struct item {

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "control/manager/dispatcher/dispatcher_int.h"
+#include "control/model/wire/tasks.h"
 
 #define PART_CHANGES 2000 /* changes in one message, which keeps it far below a frame's limit */
 #define PART_TASKS 64

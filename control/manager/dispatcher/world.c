@@ -12,6 +12,10 @@
 #include "control/model/labels/pod.h"
 #include "control/model/labels/publish.h"
 #include "control/model/container/tmpl.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/service.h"
+#include "control/model/wire/tasks.h"
 
 void world_key(char out[WORLD_KEY_MAX], char kind, const char *id, const char *network)
 {

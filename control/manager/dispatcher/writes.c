@@ -4,6 +4,8 @@
 #include "control/manager/allocator/former.h"
 #include "control/manager/dispatcher/dispatcher_int.h"
 #include "control/manager/feature/feature.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/service.h"
 
 /* Counts the nodes that the leader misses, and decides whether it suspects itself. */
 static struct presence_now survey(struct disp *d, int64_t now)

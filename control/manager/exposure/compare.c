@@ -3,6 +3,7 @@
 
 #include "base/net/ip_addr.h"
 #include "base/spec/routes/options.h"
+#include "control/model/objects/service.h"
 
 #define SHOWN_MAX 6 /* elements of a list in a message */
 #define EVERYBODY "::/0"

@@ -3,6 +3,8 @@
 
 #include "control/manager/feature/feature.h"
 #include "control/model/labels/publish.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/service.h"
 
 /* ---- guards ---- */
 

@@ -4,6 +4,8 @@
 #include "base/spec/routes/further.h"
 #include "control/manager/feature/feature.h"
 #include "control/manager/store/emitted.h"
+#include "control/model/objects/secret.h"
+#include "control/model/objects/service.h"
 #include "control/model/routes/certificate.h"
 
 static bool has_split(const struct md_service *svc)

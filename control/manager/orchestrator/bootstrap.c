@@ -3,6 +3,9 @@
 
 #include "base/core/mem.h"
 #include "control/manager/allocator/allocator.h"
+#include "control/model/objects/cluster.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/node.h"
 #include "dataplane/state/state.h"
 
 /* Creates an object with the contents of from, except its id, versions and times. */

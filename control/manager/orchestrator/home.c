@@ -8,6 +8,7 @@
 #include "control/model/labels/pod.h"
 #include "control/model/nodes/reboot.h"
 #include "control/model/nodes/replace.h"
+#include "control/model/objects/levels.h"
 
 static bool is_away(const struct md_task *t)
 {

@@ -7,6 +7,7 @@
 #include "control/manager/orchestrator/slots.h"
 #include "control/manager/orchestrator/tasks.h"
 #include "control/model/labels/pod.h"
+#include "control/model/objects/levels.h"
 
 /* ---- absent nodes ---- */
 

@@ -4,6 +4,8 @@
 #include "base/os/clock.h"
 #include "base/core/mem.h"
 #include "base/net/underlay.h"
+#include "control/model/objects/cluster.h"
+#include "control/model/objects/node.h"
 
 #define CERT_LIFE_NS (90 * 24 * 3600 * NS_PER_SEC) /* default lifetime of a node's certificate */
 

@@ -19,6 +19,7 @@
 #include "control/model/labels/labels.h"
 #include "control/model/labels/pod.h"
 #include "control/model/nodes/replace.h"
+#include "control/model/objects/network.h"
 #include "control/model/volumes/volumes.h"
 
 /* ---- following the store ---- */

@@ -5,6 +5,7 @@
 #include "control/manager/orchestrator/room.h"
 #include "control/manager/orchestrator/slots.h"
 #include "control/manager/orchestrator/tasks.h"
+#include "control/model/objects/node.h"
 
 static bool spec_reserves(const struct md_task_spec *spec)
 {

@@ -12,6 +12,7 @@
 #include "control/manager/orchestrator/updater.h"
 #include "control/manager/scheduler/last_resort.h"
 #include "control/model/labels/pod.h"
+#include "control/model/objects/levels.h"
 
 #define TRIES 5000 /* tasks that one step tries to place, so that it ends soon; the rest waits for the next one */
 

@@ -7,6 +7,7 @@
 
 #include "base/core/mem.h"
 #include "control/model/labels/labels.h"
+#include "control/model/objects/node.h"
 
 static bool in_pod(const struct md_service *s, const struct md_task *t)
 {

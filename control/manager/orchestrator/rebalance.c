@@ -8,6 +8,7 @@
 #include "control/manager/orchestrator/slots.h"
 #include "control/manager/orchestrator/tasks.h"
 #include "control/model/labels/pod.h"
+#include "control/model/objects/node.h"
 
 struct place {
 	const struct md_node *node;

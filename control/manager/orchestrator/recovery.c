@@ -3,6 +3,10 @@
 
 #include "base/core/mem.h"
 #include "control/manager/feature/feature.h"
+#include "control/model/objects/cluster.h"
+#include "control/model/objects/node.h"
+#include "control/model/objects/service.h"
+#include "control/model/objects/task.h"
 
 static void set_role(struct store_tx *tx, struct md_node *n, int role)
 {

@@ -3,6 +3,7 @@
 
 #include "control/manager/allocator/allocator.h"
 #include "control/manager/orchestrator/state.h"
+#include "control/model/objects/network.h"
 
 #define FILLING 90 /* percent of the addresses in use */
 #define ROOMY 80

@@ -2,6 +2,8 @@
 #include "control/manager/orchestrator/roots.h"
 
 #include "base/core/mem.h"
+#include "control/model/objects/cluster.h"
+#include "control/model/objects/node.h"
 
 enum roots_step roots_step(const struct store *s, const char *trusted)
 {

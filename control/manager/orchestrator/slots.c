@@ -14,6 +14,8 @@
 #include "control/manager/orchestrator/restart.h"
 #include "control/manager/orchestrator/tasks.h"
 #include "control/manager/orchestrator/updater.h"
+#include "control/model/objects/cluster.h"
+#include "control/model/objects/levels.h"
 
 const char *slot_key(uint64_t num, const char *node, char out[SLOT_KEY_MAX])
 {

@@ -15,6 +15,7 @@
 #pragma once
 
 #include "control/manager/orchestrator/state.h"
+#include "control/model/objects/service.h"
 
 struct view {
 	const struct md_task *t;

@@ -4,6 +4,7 @@
 #include "control/manager/orchestrator/edit.h"
 #include "control/manager/orchestrator/state.h"
 #include "control/model/labels/labels.h"
+#include "control/model/objects/network.h"
 
 #define CONTAINERS_MAX 5000 /* on one node */
 

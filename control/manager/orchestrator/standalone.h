@@ -6,6 +6,7 @@
 #pragma once
 
 #include "control/manager/orchestrator/orchestrator.h"
+#include "control/model/wire/tasks.h"
 #include "control/model/wire/wire.h"
 
 void orch_standalone(struct orch *orch);

@@ -8,6 +8,7 @@
 #include "control/manager/orchestrator/pods.h"
 #include "control/model/labels/labels.h"
 #include "control/model/labels/pod.h"
+#include "control/model/objects/levels.h"
 
 #define AWAITED_OTHER_S 15 /* another command may be another kind of program */
 

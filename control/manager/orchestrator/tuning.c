@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/manager/orchestrator/tuning.h"
 
+#include "control/model/objects/cluster.h"
+
 #define TICK_MS 50
 #define ELECTION_TICKS 10
 #define HEARTBEAT_TICKS 1

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "control/manager/raft/raft.h"
-#include "control/model/model.h"
+#include "control/model/objects/common.h"
 
 /*
  * MESH_E_INVALID for numbers that would break the cluster; 0 in want means the default. What now (NULL: a new swarm) has

@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "base/core/mem.h"
+#include "control/model/objects/node.h"
 #include "dataplane/state/state.h"
 
 static const struct {

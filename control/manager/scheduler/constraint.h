@@ -8,7 +8,7 @@
  */
 #pragma once
 
-#include "control/model/model.h"
+#include "control/model/objects/common.h"
 
 enum constraint_key {
 	CONSTRAINT_ID,

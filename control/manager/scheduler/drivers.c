@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/manager/scheduler/drivers.h"
 
+#include "control/model/objects/node.h"
 #include "control/model/volumes/plugins.h"
 
 void driver_needs_of(const struct md_task *t, sched_volume_fn find, void *arg, struct driver_needs *out)

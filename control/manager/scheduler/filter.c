@@ -10,6 +10,8 @@
 #include "control/model/container/shipped.h"
 #include "control/model/labels/labels.h"
 #include "control/model/network/lan.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/node.h"
 
 bool sched_enforces_policy(const struct md_node *node)
 {

@@ -3,6 +3,9 @@
 
 #include <stdio.h>
 
+#include "control/model/objects/service.h"
+#include "control/model/objects/task.h"
+
 #define KEY_MAX 32
 
 /* The slots of a global service are its nodes. */

@@ -3,6 +3,8 @@
 #include "control/manager/scheduler/nodes.h"
 
 #include "base/os/clock.h"
+#include "control/model/objects/node.h"
+#include "control/model/objects/task.h"
 
 #define FAILURE_WINDOW (5 * 60 * NS_PER_SEC)
 

@@ -7,6 +7,7 @@
 #include "control/manager/scheduler/constraint.h"
 #include "control/manager/scheduler/drivers.h"
 #include "control/manager/scheduler/scheduler.h"
+#include "control/model/objects/task_spec.h"
 
 /* A hash table from node index to number of tasks, for one service. */
 struct counts {

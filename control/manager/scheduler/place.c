@@ -4,6 +4,8 @@
  * tasks, so a choice is an intersection of sets. Single nodes are examined only when a set yields them.
  */
 #include "control/manager/scheduler/nodes.h"
+#include "control/model/objects/node.h"
+#include "control/model/objects/task.h"
 
 /* Up to this many candidates are compared one by one; more are intersected with the sets by number of tasks. */
 #define FEW 64

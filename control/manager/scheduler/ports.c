@@ -3,6 +3,8 @@
 #include <stdio.h>
 
 #include "control/manager/scheduler/nodes.h"
+#include "control/model/objects/node.h"
+#include "control/model/objects/task.h"
 
 void sched_published_by(struct sched *s, sched_publisher_fn who, void *arg)
 {

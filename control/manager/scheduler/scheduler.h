@@ -14,7 +14,7 @@
  */
 #pragma once
 
-#include "control/model/model.h"
+#include "control/model/objects/common.h"
 
 struct sched;
 struct sched *sched_new(struct mesh_rng *rng);

@@ -23,6 +23,7 @@
  *     the files of a release; the backups of the cluster.
  */
 #include "control/manager/store/store_impl.h"
+#include "control/model/objects/cluster.h"
 
 #ifndef STORE_LEVEL /* tests build a program of an earlier level */
 #define STORE_LEVEL 17

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/manager/store/needed_images.h"
+#include "control/model/objects/node.h"
+#include "control/model/objects/task.h"
 #include "control/model/stacks/release.h"
 
 static void add(struct map *out, const struct md_task_spec *spec, char *service)

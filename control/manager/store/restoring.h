@@ -3,6 +3,7 @@
 #pragma once
 
 #include "control/manager/store/store.h"
+#include "control/model/objects/node.h"
 
 /* While a node has this label, a saved volume is not back yet, and nodes that join are paused. */
 #define MD_LABEL_RESTORE "mesh.restore"

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/manager/store/secret_text.h"
 
+#include "control/model/objects/secret.h"
+
 int secret_text(const struct store *s, const char *name, char **text, struct mesh_err *err)
 {
 	*text = NULL;

@@ -12,7 +12,7 @@
 
 #include "base/core/buf.h"
 #include "base/core/map.h"
-#include "control/model/model.h"
+#include "control/model/objects/common.h"
 
 enum store_kind {
 	STORE_CLUSTER,

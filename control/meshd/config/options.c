@@ -16,6 +16,7 @@
 #include "base/core/version.h"
 #include "control/image/images.h"
 #include "control/meshd/config/config_file.h"
+#include "control/model/objects/node.h"
 #include "control/net/users/tls_listener.h"
 
 #define CONFIG_MAX (1u << 20)

@@ -12,7 +12,7 @@
 #include "base/core/err.h"
 #include "base/os/log.h"
 #include "control/agent/oci/engine_socket.h"
-#include "control/model/model.h"
+#include "control/model/objects/common.h"
 
 #define CONFIG_FILE "/etc/mesh/meshd.conf"
 #define OPTION_ROWS 34

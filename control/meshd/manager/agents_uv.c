@@ -20,6 +20,7 @@
 #include "control/meshd/manager/peers.h"
 #include "control/meshd/manager/run_requests.h"
 #include "control/meshd/manager/trust.h"
+#include "control/model/wire/hello.h"
 
 void agents_host(const struct agent_session *s, char out[64])
 {

@@ -16,6 +16,7 @@
 #include "control/meshd/manager/manager_int.h"
 #include "control/meshd/manager/roots.h"
 #include "control/meshd/manager/run_requests.h"
+#include "control/model/objects/network.h"
 
 #define RETRY_MS 200
 #define PIECE 500            /* tasks */

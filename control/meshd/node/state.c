@@ -14,6 +14,7 @@
 #include "base/core/mem.h"
 #include "control/manager/store/store.h"
 #include "control/meshd/node/address.h"
+#include "control/model/objects/node.h"
 
 #define FORMAT "meshd state %u\n"
 #define MAGIC 0x6d657368u /* "mesh" */

@@ -3,6 +3,7 @@
 
 #include "base/core/mem.h"
 #include "base/net/underlay.h"
+#include "control/model/objects/node.h"
 #include "control/net/pair.h"
 
 void behind_nat_secrets(const struct node_state *st, struct dp_delta *delta)

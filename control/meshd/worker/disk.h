@@ -7,6 +7,7 @@
 
 #include "control/doctor/findings.h"
 #include "control/meshd/config/options.h"
+#include "control/model/objects/node.h"
 
 /* A file system. */
 struct disk_usage {

@@ -15,6 +15,7 @@
 #include "control/meshd/manager/lost_log.h"
 #include "control/meshd/worker/doctor.h"
 #include "control/meshd/worker/network.h"
+#include "control/model/objects/network.h"
 
 #define SAVED_MAX (8 << 20)
 #define FIGHT 3             /* ip_forward turned off this often: another program keeps doing it */

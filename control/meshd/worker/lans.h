@@ -2,7 +2,7 @@
 /* Role: translates between the model and the data plane for macvlan and ipvlan networks. Pure. */
 #pragma once
 
-#include "control/model/model.h"
+#include "control/model/objects/common.h"
 #include "dataplane/dp.h"
 
 void lans_describe(const struct dp_host *host, struct md_node_description *out);

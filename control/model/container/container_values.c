@@ -7,7 +7,7 @@
 
 #include "base/device/device.h"
 #include "base/core/mem.h"
-#include "control/model/model.h"
+#include "control/model/objects/task_spec.h"
 
 size_t md_line_length(const char *text)
 {

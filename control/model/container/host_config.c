@@ -5,6 +5,7 @@
 #include "base/core/mem.h"
 #include "base/text/path.h"
 #include "control/model/json.h"
+#include "control/model/objects/task.h"
 
 #define T md_run_config
 SCHEMA(SF(1, STRS, "ExposedPorts", exposed, 0),

@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "control/model/model.h"
+#include "control/model/objects/common.h"
 
 #define MD_RUN_CONFIG "Config" /* the key of md_run_config in the stored JSON; HostConfig has no such member */
 

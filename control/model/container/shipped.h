@@ -3,7 +3,7 @@
 #pragma once
 
 #include "base/spec/shipped.h"
-#include "control/model/model.h"
+#include "control/model/objects/container_spec.h"
 
 /* The strings belong to the spec. */
 struct md_shipped {

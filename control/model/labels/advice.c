@@ -3,6 +3,7 @@
 
 #include "base/core/mem.h"
 #include "control/model/labels/labels.h"
+#include "control/model/objects/service.h"
 
 const char *md_key_in_stack(const char *stack, const char *name)
 {

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/core/mem.h"
+#include "control/model/objects/service.h"
 
 #define LABEL_ZONE MD_LABEL_CRON ".zone"
 #define LABEL_OVERLAP MD_LABEL_CRON ".overlap"

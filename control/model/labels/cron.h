@@ -7,7 +7,7 @@
 #pragma once
 
 #include "control/model/calendar/cron.h"
-#include "control/model/model.h"
+#include "control/model/objects/common.h"
 
 #define MD_LABEL_CRON "mesh.cron"
 #define MD_CRON_RESTARTS 3    /* of a failed task in one run, unless the restart policy has a limit */

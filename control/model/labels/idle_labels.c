@@ -2,6 +2,8 @@
 #include "control/model/labels/idle_labels.h"
 
 #include "base/core/mem.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/service.h"
 
 /* in_force: the names that the same object has at a place where they count; may be NULL. */
 static void find(const struct str_map *labels, enum label_place place, const struct str_map *in_force,

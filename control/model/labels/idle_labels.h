@@ -7,7 +7,7 @@
 
 #include "base/core/map.h"
 #include "base/spec/label_places.h"
-#include "control/model/model.h"
+#include "control/model/objects/common.h"
 
 struct md_idle_label {
 	const char *key, *value;

@@ -13,6 +13,8 @@
 #include "control/model/labels/pod.h"
 #include "control/model/labels/publish.h"
 #include "control/model/nodes/replace.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/service.h"
 #include "control/model/volumes/volumes.h"
 #include "dataplane/state/state.h"
 

@@ -12,7 +12,7 @@
 #include "base/core/err.h"
 #include "base/core/schema.h"
 #include "base/spec/routes/route.h"
-#include "control/model/model.h"
+#include "control/model/objects/common.h"
 #include "control/model/routes/split.h"
 
 #define MD_LABEL_STACK "com.docker.stack.namespace" /* the stack of a service, network, volume or secret */

@@ -3,6 +3,7 @@
 
 #include "base/core/mem.h"
 #include "control/model/labels/labels.h"
+#include "control/model/objects/task.h"
 
 const char *md_pod_name(const struct str_map *labels)
 {

@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "control/model/model.h"
+#include "control/model/objects/common.h"
 
 #define MD_LABEL_POD "mesh.pod"
 #define MD_LABEL_POD_AFTER "mesh.pod.after" /* members, "db,cache", that must run before this one starts */

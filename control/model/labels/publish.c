@@ -4,6 +4,8 @@
 #include <ctype.h>
 
 #include "base/core/mem.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/service.h"
 #include "dataplane/state/listener.h"
 
 #define SEPARATORS ", "

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "control/model/model.h"
+#include "control/model/objects/node.h"
 
 #define MD_LABEL_ADDRESSES "mesh.publish.addresses" /* ranges, for all ports */
 #define MD_LABEL_PORTS "mesh.publish.ports"         /* ADDRESS:[PUBLISHED]:TARGET[/PROTOCOL], ... */

@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "control/model/model.h"
+#include "control/model/objects/common.h"
 
 enum md_log_kind {
 	MD_LOG_FLUENTD,

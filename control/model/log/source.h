@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "control/model/model.h"
+#include "control/model/objects/common.h"
 
 /* Everything is borrowed; NULL is empty. */
 struct md_log_source {

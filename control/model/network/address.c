@@ -2,6 +2,8 @@
 #include "control/model/network/address.h"
 
 #include "base/core/mem.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/node.h"
 
 static const char *const state_texts[] = { "checking", "active", "refused" };
 _Static_assert(ARRAY_SIZE(state_texts) == MD_ADDRESS_STATE_MAX, "one text a state");

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "control/model/model.h"
+#include "control/model/objects/common.h"
 #include "dataplane/state/state.h"
 
 #define MD_ADDRESS_LEVEL 8  /* of the store, and of the nodes that can hold one */

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "base/core/mem.h"
-#include "control/model/model.h"
+#include "control/model/objects/network.h"
 
 #define MD_IPAM_SERIAL "com.docker.network.ipam.serial"
 

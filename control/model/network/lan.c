@@ -6,6 +6,10 @@
 #include "base/core/mem.h"
 #include "base/net/vlan.h"
 #include "control/model/labels/labels.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/node.h"
+#include "control/model/objects/service.h"
 
 #define LINK_NAME_MAX 15
 #define RANGE_MAX 65536u /* addresses of a range that are used */

@@ -8,7 +8,7 @@
 #pragma once
 
 #include "base/net/cidr.h"
-#include "control/model/model.h"
+#include "control/model/objects/task.h"
 #include "dataplane/state/state.h"
 
 /* Ends an entry of md_node_description.links that stands for all VLANs of a link. */

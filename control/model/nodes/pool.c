@@ -2,6 +2,7 @@
 #include "control/model/nodes/pool.h"
 
 #include "base/core/mem.h"
+#include "control/model/objects/node.h"
 
 static const char *const state_texts[] = { "creating", "joining", "ready",  "draining", "stopping",
 	                                   "removing", "down",    "failed", "unknown" };

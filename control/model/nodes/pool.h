@@ -2,7 +2,7 @@
 /* Role: a pool of machines that follows the load, as it is stored (docs/internals/pools.md). */
 #pragma once
 
-#include "control/model/model.h"
+#include "control/model/objects/common.h"
 
 #define MD_POOLS_LEVEL 12 /* of the store */
 #define MD_POOL_MAX 1000  /* machines */

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "base/os/clock.h"
-#include "control/model/model.h"
+#include "control/model/objects/node.h"
 
 #define MD_LABEL_REBOOT_WINDOW "mesh.reboot.window" /* of the swarm */
 #define MD_REBOOT_NS (300 * NS_PER_SEC)             /* for so long a machine that has shut down is expected back */

@@ -4,6 +4,7 @@
 #include "base/os/clock.h"
 #include "base/core/mem.h"
 #include "control/model/labels/pod.h"
+#include "control/model/objects/service.h"
 #include "control/model/volumes/volumes.h"
 
 int64_t md_replace_after(const struct str_map *labels)

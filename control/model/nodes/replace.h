@@ -7,7 +7,7 @@
 #pragma once
 
 #include "base/os/clock.h"
-#include "control/model/model.h"
+#include "control/model/objects/node.h"
 
 #define MD_LABEL_REPLACE_AFTER "mesh.replace.after"
 #define MD_REPLACE_LEVEL 6 /* of the store: earlier managers do not know the label */

@@ -2,6 +2,7 @@
 #include "control/model/routes/certificate.h"
 
 #include "base/core/mem.h"
+#include "control/model/objects/levels.h"
 
 static const char *const source_texts[] = { "cluster", "acme", "secret" };
 _Static_assert(ARRAY_SIZE(source_texts) == MD_CERT_SOURCE_MAX, "one text a source");

@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "control/model/model.h"
+#include "control/model/objects/secret.h"
 
 #define MD_CERTIFICATES_LEVEL 8 /* of the store */
 

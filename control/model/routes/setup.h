@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "control/model/model.h"
+#include "control/model/objects/common.h"
 
 #define MD_DOOR_RANGES_MAX 1000 /* of one list */
 /* Bytes of a message's headers. Room for more makes every request dearer (docs/decisions/measurements.md). */

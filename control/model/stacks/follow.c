@@ -3,6 +3,7 @@
 
 #include "base/core/mem.h"
 #include "base/spec/shipped.h"
+#include "control/model/objects/levels.h"
 #include "control/model/stacks/release.h"
 
 static const char *const state_texts[] = { "pending", "deploying", "deployed", "failed", "suspended" };

@@ -2,7 +2,7 @@
 /* Role: the repository that a stack follows, and the webhook that hears of its releases (docs/internals/following.md). */
 #pragma once
 
-#include "control/model/model.h"
+#include "control/model/objects/common.h"
 
 #define MD_PUSH_PATH "/.well-known/mesh/push/" /* and the stack: where the front door takes webhooks */
 

@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "control/model/model.h"
+#include "control/model/objects/service.h"
 
 #define MD_HISTORY_LEVEL 7           /* of the store */
 #define MD_HISTORY_MAX 10            /* specs, with the present one */

@@ -2,6 +2,7 @@
 #include "control/model/stacks/release.h"
 
 #include "base/core/mem.h"
+#include "control/model/objects/levels.h"
 
 static const char *const states[MD_RELEASE_STATE_MAX] = { "running", "completed", "failed", "superseded" };
 static const char *const actions[MD_ACTION_MAX] = { "keep", "create", "update", "remove" };

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "control/model/model.h"
+#include "control/model/objects/service.h"
 
 enum md_release_state {
 	MD_RELEASE_RUNNING,

@@ -2,6 +2,7 @@
 #include "control/model/volumes/move.h"
 
 #include "base/core/mem.h"
+#include "control/model/objects/levels.h"
 
 static const char *const state_texts[] = {
 	"copying", "paused", "stopping", "finishing", "starting", "done", "cancelled"

@@ -8,7 +8,7 @@
 #pragma once
 
 #include "base/core/map.h"
-#include "control/model/model.h"
+#include "control/model/objects/volume_stamp.h"
 
 #define MD_MOVES_LEVEL 6
 

@@ -3,6 +3,7 @@
 
 #include "base/core/mem.h"
 #include "control/model/labels/labels.h"
+#include "control/model/objects/node.h"
 
 bool md_driver_is_plugin(const char *driver)
 {

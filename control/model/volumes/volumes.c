@@ -11,6 +11,9 @@
 #include "control/model/volumes/plugins.h"
 #include "control/model/volumes/stamp.h"
 #include "control/model/container/tmpl.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/node.h"
+#include "control/model/objects/service.h"
 
 static const char *const takeovers[] = { "", "allowed", "tried", "stopping", "asked" };
 static const struct sch_enum takeover_names = { takeovers, ARRAY_SIZE(takeovers) };

@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "control/model/model.h"
+#include "control/model/objects/task.h"
 
 #define MD_LABEL_VOLUMES "mesh.volumes"
 #define MD_VOLUMES_DISPOSABLE "disposable" /* its tasks may start on empty volumes */

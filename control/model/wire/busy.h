@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "control/model/model.h"
+#include "control/model/objects/common.h"
 
 #define WIRE_BUSY "busy"
 

@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "control/model/model.h"
+#include "control/model/objects/common.h"
 
 #define WIRE_USAGE "usage"
 #define WIRE_USAGE_LEVEL 7 /* of the nodes that know the call */

@@ -1,7 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/model/wire/wire.h"
 
+#include "control/model/objects/node.h"
+#include "control/model/objects/secret.h"
+#include "control/model/objects/task.h"
 #include "control/model/volumes/move.h"
+#include "control/model/wire/hello.h"
+#include "control/model/wire/tasks.h"
 
 #define T wire_hello
 SCHEMA(SF_OBJ(1, "description", description, &md_node_description_schema, 0),

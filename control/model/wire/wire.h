@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "control/model/model.h"
+#include "control/model/objects/volume_stamp.h"
 #include "control/model/routes/delta.h"
 #include "dataplane/state/state.h"
 
@@ -33,25 +33,13 @@ enum wire_kind {
 	WIRE_MOVES,        /* struct wire_moves (move.h) */
 };
 
-struct wire_hello {
-	struct md_node_description description;
-	char *meshd_version;
-	int availability; /* enum md_availability requested at join; ignored later */
-	bool echo;        /* answer each heartbeat with one */
-	bool clone;       /* this daemon was refused as a clone */
-};
+/* These carry whole objects, so they are in hello.h and tasks.h. */
+struct wire_hello;
+struct wire_status;
+struct wire_task;
+struct wire_assign;
+struct wire_run;
 
-struct wire_task_status {
-	task_id task;
-	struct md_task_status status;
-};
-struct wire_status {
-	SCH_LIST(struct wire_task_status) tasks;
-	struct str_list called; /* ids of services that have clients at this node and no task */
-	struct str_list pushed; /* names of stacks whose webhooks this node has accepted */
-	struct str_list reached,
-		unreached; /* ids of nodes that the leader misses: those that answer probes, and those that do not */
-};
 struct wire_ack {
 	uint64_t version;
 };
@@ -76,22 +64,6 @@ struct wire_welcome {
 	int64_t cert_life_ns; /* of new certificates; 0: not said */
 	cluster_id epoch;     /* epoch_name(); empty: not said */
 	bool clone; /* another machine is this node: an empty assignment follows, then the end of the connection */
-};
-
-/* A task with its secrets and configs. */
-struct wire_task {
-	struct md_task task;
-	SCH_LIST(struct md_secret) secrets;
-	SCH_LIST(struct md_config) configs;
-};
-struct wire_assign {
-	uint64_t version;
-	bool snapshot; /* first part of a complete state: the node deletes whatever its parts do not have */
-	bool more;     /* more parts follow; they are applied together */
-	SCH_LIST(struct wire_task) tasks;
-	struct str_list removed; /* task ids */
-	struct dp_delta net;     /* its version and snapshot fields are not used */
-	struct door_delta door;
 };
 
 #define WIRE_PING "ping" /* wire_call.what; answered by NET_END at once, also by releases that do not know it */
@@ -119,17 +91,6 @@ struct wire_end {
 	char *text;
 };
 
-/*
- * What a node asks of the store for an address lease. The manager answers each with a WIRE_RAN of the same number:
- * CREATE once the task has its addresses and its node has been confirmed. Nodes of earlier releases also ask for whole
- * containers, and only they send START.
- */
-enum wire_run_op { WIRE_RUN_CREATE, WIRE_RUN_START, WIRE_RUN_RENAME, WIRE_RUN_REMOVE, WIRE_RUN_MAX };
-struct wire_run {
-	uint64_t number;
-	uint32_t op;
-	struct md_task task; /* CREATE: whole; RENAME: id and name; else the id */
-};
 struct wire_ran {
 	uint64_t number;
 	int64_t code;

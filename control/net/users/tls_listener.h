@@ -12,7 +12,7 @@
 #include <uv.h>
 
 #include "base/core/err.h"
-#include "control/model/model.h"
+#include "control/model/objects/cluster.h"
 
 struct tls_listener;
 struct tls_listener_ops {

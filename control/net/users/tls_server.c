@@ -3,6 +3,7 @@
 
 #include "base/os/clock.h"
 #include "base/core/map.h"
+#include "control/model/objects/cluster.h"
 #include "control/net/ca.h"
 #include "control/net/issue.h"
 

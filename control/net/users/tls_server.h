@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "control/model/model.h"
+#include "control/model/objects/common.h"
 
 struct tls_server_keys;
 /* names: more names and addresses for the certificates, borrowed. */

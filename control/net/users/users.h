@@ -9,7 +9,7 @@
 #pragma once
 
 #include "base/core/err.h"
-#include "control/model/model.h"
+#include "control/model/objects/cluster.h"
 
 #define USER_NAME_MAX 64
 #define USER_DEFAULT_NS (90 * 24 * 3600 * 1000000000LL)

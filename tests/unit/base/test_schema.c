@@ -1,6 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "base/core/mem.h"
-#include "control/model/model.h"
+#include "control/model/objects/cluster.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/node.h"
+#include "control/model/objects/secret.h"
+#include "control/model/objects/service.h"
+#include "control/model/objects/task.h"
 #include "tests/support/test.h"
 
 /* A service with fields of all types. */

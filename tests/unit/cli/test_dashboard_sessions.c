@@ -3,6 +3,7 @@
 #include "tests/support/test.h"
 #include "cli/dashboard/sessions.c"
 #include "control/api/access/ticket.h"
+#include "control/model/objects/cluster.h"
 
 static void a_browsers_link_is_for_its_user_and_for_a_while(void **state)
 {

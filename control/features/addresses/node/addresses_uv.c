@@ -4,6 +4,7 @@
 #include "base/text/prom.h"
 #include "control/features/addresses/node/addresses.h"
 #include "control/model/network/address.h"
+#include "control/model/objects/node.h"
 #include "control/process/child_uv.h"
 
 #define CALL_MS 30000

@@ -12,6 +12,8 @@
 #include "control/blocking/work_uv.h"
 #include "control/effects/node.h"
 #include "control/model/labels/labels.h"
+#include "control/model/objects/task.h"
+#include "control/model/wire/tasks.h"
 
 #define EVERY_MS 1000
 #define COUNT_EVERY (3 * NS_PER_SEC)

@@ -6,6 +6,8 @@
 #include "control/agent/procfs.h"
 #include "control/blocking/work_uv.h"
 #include "control/effects/node.h"
+#include "control/model/objects/task.h"
+#include "control/model/wire/tasks.h"
 
 #define COUNT_EVERY (3 * NS_PER_SEC) /* at most */
 

@@ -10,6 +10,10 @@
 #include "control/features/door/certs/wishes.h"
 #include "control/features/door/x509/authority.h"
 #include "control/model/labels/labels.h"
+#include "control/model/objects/cluster.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/secret.h"
+#include "control/model/objects/service.h"
 
 #define MINUTE (60 * NS_PER_SEC)
 #define HOUR (60 * MINUTE)

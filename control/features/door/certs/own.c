@@ -6,6 +6,8 @@
 #include "base/spec/routes/options.h"
 #include "base/spec/secret_labels.h"
 #include "control/model/labels/labels.h"
+#include "control/model/objects/secret.h"
+#include "control/model/objects/service.h"
 
 #define NAMES_SHOWN 5
 

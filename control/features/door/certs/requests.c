@@ -6,6 +6,8 @@
 #include "control/features/door/certs/dns.h"
 #include "control/features/door/certs/stored.h"
 #include "control/features/door/x509/bundle.h"
+#include "control/model/objects/cluster.h"
+#include "control/model/objects/secret.h"
 
 #define ALNUM "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
 #define HTTPS "https://"

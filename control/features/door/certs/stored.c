@@ -3,6 +3,7 @@
 
 #include "base/os/clock.h"
 #include "control/features/door/x509/authority.h"
+#include "control/model/objects/cluster.h"
 
 #define LETS_ENCRYPT "https://acme-v02.api.letsencrypt.org/directory"
 #define SOON_NS (14 * 86400 * NS_PER_SEC)

@@ -2,6 +2,7 @@
 #include "control/features/door/certs/wishes.h"
 
 #include "base/spec/routes/route.h"
+#include "control/model/objects/service.h"
 
 /* RFC 2606, 6761, 6762 (with appendix G), 7686 and 9476, and ICANN's names for private use. */
 static const char *const private_domains[] = {

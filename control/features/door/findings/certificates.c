@@ -3,6 +3,7 @@
 #include "base/spec/routes/route.h"
 #include "control/features/door/certs/stored.h"
 #include "control/features/door/findings/findings.h"
+#include "control/model/objects/service.h"
 
 #define NAMES_TOLD 3 /* of one service */
 

@@ -7,6 +7,8 @@
 #include "control/features/door/level.h"
 #include "control/features/door/routes/port.h"
 #include "control/model/labels/labels.h"
+#include "control/model/objects/node.h"
+#include "control/model/objects/service.h"
 
 #define INSTEAD "balances connections instead of requests"
 

@@ -4,6 +4,9 @@
 #include "control/features/door/findings/findings.h"
 #include "control/features/door/route_list.h"
 #include "control/features/door/routes/port.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/node.h"
+#include "control/model/objects/service.h"
 
 struct names {
 	size_t routes, backends;     /* checks so far */

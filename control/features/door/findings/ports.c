@@ -5,6 +5,7 @@
 #include "control/features/door/routes/port.h"
 #include "control/model/labels/labels.h"
 #include "control/model/labels/pod.h"
+#include "control/model/objects/service.h"
 
 /* Its first TCP socket that others can reach, or else its first one on loopback. It skips those that calls claim. */
 static const struct why_socket *first_tcp_socket(const struct why_task *facts, const struct route_calls *calls)

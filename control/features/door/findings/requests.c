@@ -7,6 +7,7 @@
 #include "control/features/door/findings/findings.h"
 #include "control/features/door/meter/line.h"
 #include "control/model/labels/labels.h"
+#include "control/model/objects/service.h"
 
 #define FAILURES_MIN 3
 #define STREAKS_MIN 3

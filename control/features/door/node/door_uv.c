@@ -28,6 +28,8 @@
 #include "control/features/door/node/webhooks.h"
 #include "control/features/door/node/verdict.h"
 #include "control/features/door/routes/checks.h"
+#include "control/model/objects/node.h"
+#include "control/model/wire/tasks.h"
 #include "dataplane/state/silence.h"
 
 #define LOOK_MS 1000

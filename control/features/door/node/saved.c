@@ -7,6 +7,7 @@
 
 #include "base/os/fs.h"
 #include "base/core/mem.h"
+#include "control/model/wire/tasks.h"
 #include "control/model/wire/wire.h"
 
 #define PLACE "%s/place"

@@ -7,6 +7,7 @@
 #include "control/model/labels/labels.h"
 #include "control/model/labels/pod.h"
 #include "control/model/labels/publish.h"
+#include "control/model/objects/service.h"
 
 /* 0: the label is not the port of a further route. */
 static uint32_t further_port(const struct str_pair *label)

@@ -5,6 +5,9 @@
 #include "base/spec/routes/options.h"
 #include "control/features/door/level.h"
 #include "control/features/door/routes/port.h"
+#include "control/model/objects/node.h"
+#include "control/model/objects/service.h"
+#include "control/model/objects/task.h"
 
 bool route_checks_due(const struct md_service *svc)
 {

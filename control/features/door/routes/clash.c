@@ -3,6 +3,7 @@
 
 #include "base/spec/routes/further.h"
 #include "base/spec/routes/options.h"
+#include "control/model/objects/service.h"
 
 bool route_may_share(const struct md_service *other, const struct md_http *all)
 {

@@ -4,6 +4,8 @@
 #include <netinet/in.h>
 
 #include "base/spec/routes/further.h"
+#include "control/model/objects/service.h"
+#include "control/model/objects/task.h"
 #include "dataplane/state/listener.h"
 #include "dataplane/state/substitutes.h"
 

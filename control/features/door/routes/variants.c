@@ -6,6 +6,8 @@
 #include "control/features/door/routes/clash.h"
 #include "control/features/door/routes/rank.h"
 #include "control/model/labels/labels.h"
+#include "control/model/objects/secret.h"
+#include "control/model/objects/service.h"
 
 /* Routes with rules can overlap in any combination. Beyond this, a variant gets the protections of all that it may overlap. */
 #define COMBINATIONS_MAX 64

@@ -3,6 +3,8 @@
 #include "base/os/clock.h"
 #include "control/features/policy/api/handlers.h"
 #include "control/features/policy/bans.h"
+#include "control/model/objects/bans.h"
+#include "control/model/objects/levels.h"
 
 #define LONGEST_NS (NS_PER_SEC * 86400 * 365 * 100)
 

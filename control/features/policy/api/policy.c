@@ -3,6 +3,7 @@
 #include "control/features/policy/api/handlers.h"
 #include "control/features/policy/check.h"
 #include "control/features/policy/row.h"
+#include "control/model/objects/service.h"
 
 static void write_strs(struct jw *w, const char *key, const struct str_list *l)
 {

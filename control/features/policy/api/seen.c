@@ -2,6 +2,8 @@
 /* /_mesh/policy/seen: which services are connected with which, from the sockets of all tasks. */
 #include "base/core/mem.h"
 #include "control/features/policy/api/handlers.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/service.h"
 
 /* Who has which IPv4 address of the cluster's networks. */
 struct owners {

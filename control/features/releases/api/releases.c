@@ -13,6 +13,8 @@
 #include "control/manager/admission/spec_faults.h"
 #include "control/manager/feature/feature.h"
 #include "control/model/labels/labels.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/network.h"
 
 #define RELEASE_MAX (6u << 20) /* an entry of the log holds 8 MiB */
 #define STEPS_MAX 5000

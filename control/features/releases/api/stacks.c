@@ -5,6 +5,7 @@
 #include "control/features/releases/history.h"
 #include "control/features/releases/states.h"
 #include "control/manager/feature/feature.h"
+#include "control/model/objects/levels.h"
 
 /* A service that the release has not reached yet is no drift. */
 static void write_drift(struct jw *w, const struct store *s, const struct md_release *newest)

@@ -7,6 +7,7 @@
 #include "control/api/engine/volume_node.h"
 #include "control/features/volumes/api/handlers.h"
 #include "control/features/volumes/node/copy.h"
+#include "control/model/objects/levels.h"
 
 #define FREEZE_MAX_S 60
 #define STEPS 3 /* ready, frozen, thawed */

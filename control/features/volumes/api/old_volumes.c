@@ -3,6 +3,7 @@
 #include "base/core/mem.h"
 #include "control/features/volumes/api/handlers.h"
 #include "control/features/volumes/moves/orders.h"
+#include "control/model/objects/levels.h"
 
 #define NODES_MS 10000
 

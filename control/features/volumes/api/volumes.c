@@ -9,6 +9,8 @@
 #include "control/features/volumes/moves/loss.h"
 #include "control/features/volumes/moves/status.h"
 #include "control/manager/scheduler/scheduler.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/service.h"
 #include "control/model/volumes/backup.h"
 #include "control/model/wire/wire.h"
 

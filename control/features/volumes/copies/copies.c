@@ -5,6 +5,9 @@
 
 #include "base/os/clock.h"
 #include "base/core/mem.h"
+#include "control/model/objects/cluster.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/node.h"
 
 const struct md_volume *volume_get(const struct store_tx *tx, const char *name)
 {

@@ -6,6 +6,9 @@
 #include "base/core/mem.h"
 #include "control/manager/scheduler/scheduler.h"
 #include "control/model/nodes/replace.h"
+#include "control/model/objects/cluster.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/service.h"
 
 /* They are earlier than all that a leader gives, so the disks also correct a backup of an earlier level. */
 enum { MIGRATED_OLD = 1, MIGRATED_CURRENT };

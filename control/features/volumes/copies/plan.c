@@ -9,6 +9,9 @@
 #include "control/manager/scheduler/scheduler.h"
 #include "control/model/labels/advice.h"
 #include "control/model/nodes/reboot.h"
+#include "control/model/objects/cluster.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/service.h"
 #include "control/model/volumes/plugins.h"
 #include "control/model/volumes/stamp.h"
 

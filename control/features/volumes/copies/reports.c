@@ -5,6 +5,8 @@
 
 #include "base/core/mem.h"
 #include "control/features/volumes/copies/generations.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/node.h"
 #include "control/model/volumes/stamp.h"
 #include "control/model/volumes/standby.h"
 

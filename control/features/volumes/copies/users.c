@@ -2,6 +2,7 @@
 #include "control/features/volumes/copies/users.h"
 
 #include "base/core/mem.h"
+#include "control/model/objects/service.h"
 
 static bool keeps_anonymous(const struct md_service *s, const char *name)
 {

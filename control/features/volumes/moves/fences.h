@@ -6,6 +6,7 @@
 #pragma once
 
 #include "control/features/volumes/moves/mover.h"
+#include "control/model/objects/node.h"
 
 #define FENCE_WITNESSES_MIN 2 /* with one, neither side of a cut is most nodes */
 

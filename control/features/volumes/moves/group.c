@@ -8,6 +8,9 @@
 #include "control/manager/scheduler/scheduler.h"
 #include "control/model/volumes/plugins.h"
 #include "control/model/labels/pod.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/node.h"
+#include "control/model/objects/service.h"
 
 static bool is_global(const struct md_service *s)
 {

@@ -4,6 +4,10 @@
 #include "base/core/mem.h"
 #include "control/features/volumes/copies/generations.h"
 #include "control/features/volumes/moves/group.h"
+#include "control/model/objects/cluster.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/node.h"
+#include "control/model/objects/service.h"
 
 const char *const loss_kind_names[LOSS_KIND_MAX] = {
 #define X(id, text) text,

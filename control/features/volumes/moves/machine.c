@@ -22,6 +22,9 @@
 #include "control/features/volumes/moves/requests.h"
 #include "control/manager/orchestrator/edit.h"
 #include "control/manager/orchestrator/tasks.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/node.h"
+#include "control/model/objects/service.h"
 
 #define SHORT_PASS_BYTES (4u << 20)
 #define ROUNDS_MAX 8                /* passes, after which the tasks stop however much they write */

@@ -5,6 +5,7 @@
 #include "control/features/volumes/moves/drain.h"
 #include "control/features/volumes/moves/group.h"
 #include "control/model/labels/pod.h"
+#include "control/model/objects/node.h"
 #include "control/model/volumes/volumes.h"
 
 #define ERROR_MAX 400 /* bytes of a node's text that are stored */

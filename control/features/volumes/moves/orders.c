@@ -8,6 +8,8 @@
 #include "control/features/volumes/moves/fences.h"
 #include "control/features/volumes/moves/group.h"
 #include "control/features/volumes/moves/standby.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/service.h"
 
 static struct wire_moves *list_of(struct map *orders, const char *node)
 {

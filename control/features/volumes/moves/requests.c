@@ -3,6 +3,8 @@
 
 #include "base/core/mem.h"
 #include "control/features/volumes/copies/copies.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/node.h"
 #include "control/model/volumes/plugins.h"
 
 struct md_move *move_create(struct store_tx *tx, const char *id, const struct move_group *g, const struct md_node *to)

@@ -5,6 +5,8 @@
 #include "control/features/volumes/moves/failover.h"
 #include "control/features/volumes/moves/fences.h"
 #include "control/model/nodes/reboot.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/service.h"
 
 #define ERRORS_MAX 4096
 

@@ -6,6 +6,7 @@
 #include "control/features/volumes/moves/group.h"
 #include "control/helpers/shared/fence.h"
 #include "control/manager/scheduler/scheduler.h"
+#include "control/model/objects/service.h"
 
 const char *const status_names[] = { "auto", "manual", "pending", "blocked", "frozen" };
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Restarts of the daemon with running tasks; listing, removing and log rotation. */
 #include "base/os/confine.h"
+#include "control/model/objects/node.h"
 #include "tests/support/agent_fixture.h"
 #include "tests/support/shell.h"
 

@@ -9,6 +9,7 @@
 #include "base/os/fs.h"
 #include "base/core/mem.h"
 #include "control/agent/oci/engine_dirs.h"
+#include "control/model/objects/container_spec.h"
 
 static const struct engine_dirs dirs = { "own", "host" };
 

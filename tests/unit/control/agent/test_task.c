@@ -11,6 +11,7 @@
 #include "base/core/id.h"
 #include "base/core/mem.h"
 #include "control/agent/core/task_state.h"
+#include "control/model/objects/task.h"
 
 static const char *const action_names[] = { "status", "pull",         "prepare", "spawn",  "attach",      "detach",
 	                                    "go",     "watch_listen", "flows",   "health", "health_stop", "timer",

@@ -5,6 +5,10 @@
 #include "base/core/mem.h"
 #include "control/doctor/checked.h"
 #include "control/doctor/connections.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/node.h"
+#include "control/model/objects/service.h"
+#include "control/model/objects/task.h"
 #include "tests/support/commit.h"
 
 #define INGRESS "iiiiiiiiiiiiiiiiiiiiiiiii"

@@ -2,6 +2,7 @@
 /* The leader reboots machines one at a time. n0 is the only manager, unless a test makes more. */
 #include "control/features/reboots/steps.h"
 #include "control/features/reboots/window.h"
+#include "control/model/objects/levels.h"
 #include "tests/support/orch_services.h"
 
 #define EDIT_NODE(w, name, change) WORLD_EDIT(w, STORE_NODE, world_node(w, name)->meta.id, struct md_node, n, change)

@@ -6,6 +6,8 @@
 #include "control/manager/dispatcher/world.h"
 #include "control/manager/feature/feature.h"
 #include "control/model/labels/labels.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/network.h"
 
 extern const struct feature bandwidth_feature, near_feature;
 

@@ -3,6 +3,7 @@
 #include "control/model/implied.h"
 #include "control/model/json.h"
 #include "control/model/labels/labels.h"
+#include "control/model/objects/service.h"
 #include "tests/support/test.h"
 
 /* Texts have ' for ". */

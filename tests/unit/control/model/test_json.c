@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/model/json.h"
-#include "control/model/model.h"
+#include "control/model/objects/secret.h"
+#include "control/model/objects/service.h"
 #include "tests/support/test.h"
 
 static void bad(const struct schema *s, const char *text, const char *want)

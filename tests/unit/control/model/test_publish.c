@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "base/core/mem.h"
 #include "control/model/labels/publish.h"
+#include "control/model/objects/endpoint.h"
 #include "dataplane/state/state.h"
 #include "tests/support/test.h"
 

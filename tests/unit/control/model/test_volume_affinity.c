@@ -3,6 +3,7 @@
 #include "tests/support/test.h"
 
 #include "base/core/mem.h"
+#include "control/model/objects/service.h"
 #include "control/model/volumes/volumes.h"
 
 enum mode { REPLICAS, GLOBAL, JOB };

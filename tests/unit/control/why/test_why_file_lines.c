@@ -2,6 +2,9 @@
 /* Applies each kind of lines that why gives for a stack file, and compares all that a deploy would send before and after. */
 #include "base/os/fs.h"
 #include "control/model/json.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/secret.h"
+#include "control/model/objects/service.h"
 #include "control/why/file_lines.h"
 #include "tests/support/commit.h"
 #include "tests/support/compose.h"

@@ -5,6 +5,7 @@
 #include "base/core/mem.h"
 #include "control/agent/standalone/restart.h"
 #include "control/api/engine/run_spec.h"
+#include "control/model/objects/task.h"
 #include "tests/support/test.h"
 
 static int read_text(const char *text, struct md_task *t, struct mesh_err *err)

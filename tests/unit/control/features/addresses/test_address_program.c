@@ -5,6 +5,7 @@
 
 #include "base/core/mem.h"
 #include "control/features/addresses/node/addresses.h"
+#include "control/model/objects/node.h"
 #include "tests/support/test.h"
 
 #define VIP "192.0.2.50"

@@ -7,6 +7,8 @@
 #include "control/manager/admission/checks.h"
 #include "control/model/labels/egress.h"
 #include "control/model/labels/publish.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/network.h"
 #include "dataplane/state/egress.h"
 #include "tests/support/orch_services.h"
 

@@ -9,6 +9,7 @@
 #include "control/manager/dispatcher/dispatcher.h"
 #include "control/model/labels/labels.h"
 #include "control/model/routes/state.h"
+#include "control/model/wire/tasks.h"
 #include "tests/support/orch_services.h"
 
 #define SHOP "mesh.http.host=shop.test"

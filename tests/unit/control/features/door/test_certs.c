@@ -13,6 +13,10 @@
 #include "control/features/door/objects.h"
 #include "control/features/door/x509/authority.h"
 #include "control/model/labels/labels.h"
+#include "control/model/objects/cluster.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/secret.h"
+#include "control/model/objects/service.h"
 #include "control/why/why.h"
 #include "tests/support/commit.h"
 

@@ -4,6 +4,7 @@
 
 #include "control/features/door/haproxy/routes.h"
 #include "control/features/door/level.h"
+#include "control/model/objects/network.h"
 #include "tests/unit/control/features/door/routes_world.h"
 
 #define API "mesh.http.internal=8000"

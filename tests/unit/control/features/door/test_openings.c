@@ -3,6 +3,8 @@
 #include "control/features/door/level.h"
 #include "control/features/door/x509/authority.h"
 #include "control/manager/exposure/openings.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/network.h"
 #include "tests/unit/control/features/door/routes_world.h"
 
 #define H " mesh.http."

@@ -4,6 +4,7 @@
 #include "control/features/policy/check.h"
 #include "control/manager/dispatcher/world.h"
 #include "control/model/labels/labels.h"
+#include "control/model/objects/network.h"
 #include "tests/support/orch_world.h"
 #include "tests/support/test.h"
 

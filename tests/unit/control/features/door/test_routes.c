@@ -3,6 +3,8 @@
 #include "control/features/door/level.h"
 #include "control/features/door/earlier.h"
 #include "control/features/door/x509/authority.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/network.h"
 #include "tests/unit/control/features/door/routes_world.h"
 
 static void a_name_reaches_the_nodes_that_know_the_door(void **state)

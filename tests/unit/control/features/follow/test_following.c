@@ -5,6 +5,9 @@
 #include "control/features/follow/requests.h"
 #include "control/features/follow/webhook.h"
 #include "control/model/labels/labels.h"
+#include "control/model/objects/cluster.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/task.h"
 #include "tests/support/commit.h"
 
 #define ID "aaaaaaaaaaaaaaaaaaaaaaaaa"

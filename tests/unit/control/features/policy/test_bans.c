@@ -3,6 +3,7 @@
 #include "control/features/policy/bans.h"
 #include "control/manager/dispatcher/world.h"
 #include "control/manager/raft/raft.h"
+#include "control/model/objects/bans.h"
 #include "dataplane/drivers/nft/rules.h"
 #include "tests/support/orch_world.h"
 #include "tests/support/test.h"

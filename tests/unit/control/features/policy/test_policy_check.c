@@ -4,6 +4,7 @@
 
 #include "control/features/policy/check.h"
 #include "control/features/policy/row.h"
+#include "control/model/objects/network.h"
 
 static void add_network(struct world *w, const char *name, const char *subnet, const char *option, bool internal)
 {

@@ -5,6 +5,7 @@
 #include "control/features/volumes/feature.h"
 #include "control/manager/orchestrator/rebalance.h"
 #include "control/manager/orchestrator/tasks.h"
+#include "control/model/objects/levels.h"
 #include "control/model/volumes/volumes.h"
 
 #define WAITS "waits for folder /p/data on n1, which "

@@ -8,6 +8,10 @@
 #include "base/core/map.h"
 #include "base/net/ip_addr.h"
 #include "control/manager/allocator/allocator.h"
+#include "control/model/objects/cluster.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/node.h"
+#include "control/model/objects/service.h"
 #include "tests/support/test.h"
 
 static struct md_network *new_network(const char *id, const char *name, const char *subnet)

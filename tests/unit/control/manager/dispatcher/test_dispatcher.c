@@ -10,6 +10,12 @@
 #include "control/manager/dispatcher/world.h"
 #include "control/model/routes/certificate.h"
 #include "control/model/labels/labels.h"
+#include "control/model/objects/bans.h"
+#include "control/model/objects/cluster.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/service.h"
+#include "control/model/wire/tasks.h"
 #include "tests/support/commit.h"
 #include "tests/support/test.h"
 

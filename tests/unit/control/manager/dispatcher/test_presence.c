@@ -2,6 +2,8 @@
 /* The dispatcher and the orchestrator together, when nodes fall silent. The heartbeat period is 5 s. */
 #include "control/manager/dispatcher/dispatcher.h"
 #include "control/manager/orchestrator/lost.h"
+#include "control/model/objects/levels.h"
+#include "control/model/wire/tasks.h"
 #include "tests/support/orch_services.h"
 
 #define SEC NS_PER_SEC

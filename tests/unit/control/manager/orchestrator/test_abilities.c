@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The orchestrator: tasks leave a node that can no longer encrypt their networks or enforce their policy. */
+#include "control/model/objects/network.h"
 #include "tests/support/orch_services.h"
 
 enum driver { STARTING, EBPF, NO_WIREGUARD, NFT };

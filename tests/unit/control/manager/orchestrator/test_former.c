@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* What the leader keeps of tasks that have stopped: their addresses, and the ports that they listened on. */
 #include "control/manager/allocator/former.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/network.h"
 #include "tests/support/orch_services.h"
 
 static void on_blue(struct md_service_spec *s)

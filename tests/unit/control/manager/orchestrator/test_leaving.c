@@ -3,6 +3,7 @@
 #include "control/manager/orchestrator/home.h"
 #include "control/model/labels/pod.h"
 #include "control/model/nodes/replace.h"
+#include "control/model/objects/levels.h"
 #include "tests/support/orch_services.h"
 
 #define EDIT_NODE(w, name, change) WORLD_EDIT(w, STORE_NODE, world_node(w, name)->meta.id, struct md_node, n, change)

@@ -4,6 +4,8 @@
 
 #include "base/core/mem.h"
 #include "control/manager/orchestrator/quorum.h"
+#include "control/model/objects/cluster.h"
+#include "control/model/objects/node.h"
 #include "tests/support/commit.h"
 #include "tests/support/test.h"
 

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Nodes and addresses for tasks on macvlan networks. */
 #include "control/model/network/lan.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/network.h"
 #include "tests/support/orch_services.h"
 
 static void on_lan(struct md_service_spec *s)

@@ -2,6 +2,8 @@
 /* The orchestrator: updates of services, and the way back. */
 #include "control/manager/admission/admission.h"
 #include "control/manager/orchestrator/room.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/network.h"
 #include "tests/support/orch_services.h"
 
 static void by_two(struct md_service_spec *s)

@@ -2,6 +2,7 @@
 /* The orchestrator: services are made, scaled and removed; tasks fail, and nodes are lost and drained. */
 #include "control/manager/orchestrator/bootstrap.h"
 #include "control/manager/orchestrator/room.h"
+#include "control/model/objects/network.h"
 #include "tests/support/orch_services.h"
 
 static void create_scale_remove(void **state)

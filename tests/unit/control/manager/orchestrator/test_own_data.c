@@ -4,6 +4,8 @@
 #include "control/manager/dispatcher/world.h"
 #include "control/model/labels/labels.h"
 #include "control/model/labels/pod.h"
+#include "control/model/objects/levels.h"
+#include "control/model/objects/network.h"
 #include "control/model/volumes/volumes.h"
 #include "tests/support/orch_services.h"
 

@@ -9,6 +9,8 @@
 #include "control/manager/orchestrator/recovery.h"
 #include "control/manager/raft/seed.h"
 #include "control/manager/raft/wal.h"
+#include "control/model/objects/cluster.h"
+#include "control/model/objects/node.h"
 #include "tests/support/commit.h"
 #include "tests/support/test.h"
 

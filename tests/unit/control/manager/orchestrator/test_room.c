@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* A network says that its addresses run out before they have. */
+#include "control/model/objects/network.h"
 #include "tests/support/orch_world.h"
 #include "tests/support/test.h"
 

@@ -3,6 +3,7 @@
 #include "control/manager/orchestrator/busy.h"
 #include "control/manager/orchestrator/rebalance.h"
 #include "control/manager/orchestrator/replace.h"
+#include "control/model/objects/levels.h"
 #include "tests/support/orch_services.h"
 
 /* The newest task of the slot that is to run, or NULL. */

@@ -2,6 +2,7 @@
 /* The numbers of the swarm's spec: what they mean, and which are refused. */
 #include "base/core/mem.h"
 #include "control/manager/orchestrator/tuning.h"
+#include "control/model/objects/cluster.h"
 #include "tests/support/test.h"
 
 static void assert_usual(const struct md_cluster_spec *s)

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Which tasks go to a node whose disk is nearly full. */
+#include "control/model/objects/levels.h"
 #include "control/model/volumes/volumes.h"
 #include "tests/support/orch_services.h"
 

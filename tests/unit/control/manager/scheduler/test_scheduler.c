@@ -9,6 +9,9 @@
 #include "base/core/map.h"
 #include "control/manager/scheduler/constraint.h"
 #include "control/manager/scheduler/scheduler.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/node.h"
+#include "control/model/objects/task.h"
 #include "tests/support/test.h"
 
 #define GIB (1LL << 30)

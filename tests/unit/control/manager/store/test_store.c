@@ -3,6 +3,11 @@
 
 #include "base/core/mem.h"
 #include "control/manager/store/store.h"
+#include "control/model/objects/cluster.h"
+#include "control/model/objects/network.h"
+#include "control/model/objects/node.h"
+#include "control/model/objects/service.h"
+#include "control/model/objects/task.h"
 #include "tests/support/test.h"
 
 static uint64_t g_index;

@@ -2,7 +2,8 @@
 /* Role: docker's defaults for unset fields of specs. */
 #include "base/os/clock.h"
 #include "base/core/mem.h"
-#include "control/model/model.h"
+#include "control/model/objects/cluster.h"
+#include "control/model/objects/service.h"
 
 static struct opt_i64 or_i64(struct opt_i64 o, int64_t v)
 {

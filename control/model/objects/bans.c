@@ -1,0 +1,13 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/model/objects/bans.h"
+
+#include "control/model/objects/levels.h"
+
+#define T md_ban
+SCHEMA(SF(1, STR, "Address", address, SCH_ALWAYS), SF(2, TIME, "ExpiresAt", until, 0));
+#undef T
+
+#define T md_bans
+SCHEMA(SF_OBJ(1, "", meta, &md_meta_schema, SCH_INLINE | SCH_READONLY),
+       SF_LIST(2, "Bans", bans, &md_ban_schema, SCH_SINCE(MD_BANS_LEVEL)));
+#undef T

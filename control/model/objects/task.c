@@ -1,0 +1,199 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/model/objects/task.h"
+
+#include "base/core/mem.h"
+#include "control/model/objects/levels.h"
+#include "dataplane/state/state.h"
+
+MD_NAMES(md_task_state_names, "new", "allocated", "pending", "assigned", "accepted", "preparing", "ready", "starting",
+         "running", "complete", "shutdown", "failed", "rejected", "remove", "orphaned");
+_Static_assert(ARRAY_SIZE(md_task_state_names_text) == MD_TASK_STATE_MAX, "one text a task state");
+MD_NAMES(md_traffic_names, "", "starting", "serving");
+
+#define T md_container_status
+static SCHEMA(SF(1, STR, "ContainerID", container_id, SCH_ALWAYS),
+              SF(2, I64, "PID", pid, SCH_ALWAYS),
+              SF(3, I64, "ExitCode", exit_code, SCH_ALWAYS));
+#undef T
+
+#define T md_port_status
+static SCHEMA(SF_LIST(1, "Ports", ports, &md_port_schema, 0));
+#undef T
+
+#define T md_task_status
+SCHEMA(SF(1, TIME, "Timestamp", timestamp, SCH_ALWAYS),
+       SF_ENUM(2, "State", state, &md_task_state_names, SCH_ALWAYS),
+       SF(3, STR, "Message", message, 0),
+       SF(4, STR, "Err", err, 0),
+       SF_PTR(5, "ContainerStatus", container, &md_container_status_schema, 0),
+       SF_OBJ(6, "PortStatus", ports, &md_port_status_schema, SCH_ALWAYS),
+       SF_ENUM(7, "traffic", traffic, &md_traffic_names, SCH_INTERNAL),
+       SF(8, STR, "silent", silent, SCH_INTERNAL),
+       SF(9, MAP, "anonymous", anonymous, SCH_INTERNAL | SCH_SINCE(6)),
+       SF(50, STRS, "folders", folders, SCH_INTERNAL | SCH_SINCE(MD_REBOOT_LEVEL)),
+       SF_LIST(12, "listens", listens, &md_port_schema, SCH_INTERNAL | SCH_SINCE(MD_LISTENS_LEVEL)),
+       SF(13, STR, "ingress_ports", ingress_ports, SCH_INTERNAL | SCH_SINCE(MD_RELEASES_LEVEL)),
+       SF(14, U32, "cause", cause, SCH_INTERNAL | SCH_SINCE(MD_CAUSES_LEVEL)),
+ SF_LIST(15, "faults", faults, &dp_port_state_schema, SCH_INTERNAL | SCH_SINCE(MD_BALANCE_LEVEL)));
+#undef T
+
+#define T md_attachment
+SCHEMA(SF(1, ID, "NetworkID", network, 0),
+       SF(2, STRS, "Addresses", addresses, 0),
+       SF(3, STRS, "Aliases", aliases, 0),
+       SF_PTR(4, "lan", lan, &dp_lan_schema, SCH_INTERNAL | SCH_SINCE(MD_NETWORKING_LEVEL)));
+#undef T
+
+#define T md_task
+SCHEMA(SF_OBJ(1, "", meta, &md_meta_schema, SCH_INLINE | SCH_READONLY),
+       SF(2, STR, "Name", name, 0),
+       SF(3, MAP, "Labels", labels, SCH_ALWAYS),
+       SF_OBJ(4, "Spec", spec, &md_task_spec_schema, SCH_ALWAYS),
+       SF(5, ID, "ServiceID", service, 0),
+       SF(6, U64, "Slot", slot, 0),
+       SF(7, ID, "NodeID", node, 0),
+       SF_OBJ(8, "Status", status, &md_task_status_schema, SCH_ALWAYS),
+       SF_ENUM(9, "DesiredState", desired_state, &md_task_state_names, SCH_ALWAYS),
+       /* control/api writes NetworksAttachments, which has the whole network in each attachment. */
+       SF_LIST(10, "attachments", attachments, &md_attachment_schema, SCH_INTERNAL),
+       SF_LIST(11, "GenericResources", generic, &md_generic_schema, 0),
+       SF_PTR(12, "JobIteration", job_iteration, &md_version_schema, 0),
+       SF(13, STR, "service_name", service_name, SCH_INTERNAL),
+       SF(14, MAP, "service_labels", service_labels, SCH_INTERNAL),
+       SF_OBJ(15, "endpoint", endpoint, &md_endpoint_spec_schema, SCH_INTERNAL),
+       SF_OBJ(16, "spec_version", spec_version, &md_version_schema, SCH_INTERNAL),
+       SF(17, BOOL, "drained", drained, SCH_INTERNAL),
+       SF(19, BOOL, "moving", moving, SCH_INTERNAL),
+       SF(18, BOOL, "known", known, SCH_INTERNAL),
+       SF(25, STR, "volume_note", volume_note, SCH_INTERNAL | SCH_SINCE(6)),
+       SF(30, ID, "move", move, SCH_INTERNAL | SCH_SINCE(6)),
+       SF(26, MAP, "anonymous", anonymous, SCH_INTERNAL | SCH_SINCE(6)),
+       SF_LIST(33, "awaited", awaited, &md_port_schema, SCH_INTERNAL | SCH_SINCE(MD_LISTENS_LEVEL)),
+       SF(34, U32, "awaited_s", awaited_s, SCH_INTERNAL | SCH_SINCE(MD_LISTENS_LEVEL)),
+       SF_LIST(35, "copies", copies, &md_stamp_schema, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
+       SF(36, STR, "no_room", no_room, SCH_INTERNAL | SCH_SINCE(MD_RELEASES_LEVEL)),
+       SF(40, U32, "earlier_http_port", earlier_http_port, SCH_INTERNAL | SCH_SINCE(MD_RELEASES_LEVEL)),
+       SF_LIST(41, "ejected", ejected, &dp_port_state_schema, SCH_INTERNAL | SCH_SINCE(MD_BALANCE_LEVEL)),
+       SF(42, U32, "weight", weight, SCH_INTERNAL | SCH_SINCE(MD_BALANCE_LEVEL)),
+       SF(43, BOOL, "stays", stays, SCH_INTERNAL | SCH_SINCE(MD_REBOOT_LEVEL)),
+       SF(44, ID, "home", home, SCH_INTERNAL | SCH_SINCE(MD_REBOOT_LEVEL)),
+       SF(45, U32, "homing", homing, SCH_INTERNAL | SCH_SINCE(MD_REBOOT_LEVEL)));
+#undef T
+
+#define T md_former
+SCHEMA(SF_OBJ(1, "", meta, &md_meta_schema, SCH_INLINE | SCH_READONLY),
+       SF(2, ID, "ServiceID", service, 0),
+       SF_LIST(3, "Attachments", attachments, &md_attachment_schema, 0),
+       SF(4, TIME, "ExpiresAt", until, SCH_SINCE(MD_FORMER_LEVEL)));
+#undef T
+
+const char *md_task_network_of(const struct md_task *t)
+{
+	const struct md_attachment_spec *at = t->spec.attachment;
+	return at && at->privileges && at->privileges->network_of ? at->privileges->network_of : "";
+}
+
+const struct md_network_config *md_task_network(const struct md_task *t, const char *network)
+{
+	for (size_t i = 0; i < t->spec.networks.n; i++)
+		if (streq(t->spec.networks.v[i].target, network))
+			return &t->spec.networks.v[i];
+	return NULL;
+}
+
+const struct md_attachment *md_task_attachment(const struct md_task *t, const char *network)
+{
+	for (size_t i = 0; i < t->attachments.n; i++)
+		if (streq(t->attachments.v[i].network.s, network))
+			return &t->attachments.v[i];
+	return NULL;
+}
+
+static bool names_net_admin(const struct str_list *caps, bool or_all)
+{
+	for (size_t i = 0; i < caps->n; i++)
+		if (!strcasecmp(caps->v[i], "NET_ADMIN") || !strcasecmp(caps->v[i], "CAP_NET_ADMIN") ||
+		    (or_all && !strcasecmp(caps->v[i], "ALL")))
+			return true;
+	return false;
+}
+
+bool md_task_is_router(const struct md_task *t)
+{
+	const struct md_container_spec *c = t->spec.container;
+	const struct md_attachment_spec *at = t->spec.attachment;
+	if (!c || names_net_admin(&c->cap_drop, false))
+		return false;
+	return names_net_admin(&c->cap_add, true) || (at && at->privileges && at->privileges->privileged);
+}
+
+char *md_task_container_name(const struct md_task *t)
+{
+	const char *service = t->service_name ? t->service_name : t->service.s;
+	if (md_task_standalone(t) && t->spec.attachment->name)
+		return xstrdup(t->spec.attachment->name);
+	if (t->slot)
+		return xasprintf("%s.%llu.%s", service, (unsigned long long)t->slot, t->meta.id);
+	return xasprintf("%s.%s.%s", service, t->node.s, t->meta.id);
+}
+
+bool md_task_slot_named(const struct md_task *t, const char *name, const char *ref)
+{
+	size_t n = strlen(ref);
+	return t->slot && n && !strncmp(name, ref, n) && name[n] == '.' && streq(name + n + 1, t->meta.id);
+}
+
+bool md_task_has_result(const struct md_task *t)
+{
+	int state = t->status.state;
+	return state == MD_TASK_COMPLETE || state == MD_TASK_FAILED || state == MD_TASK_REJECTED;
+}
+
+bool md_task_same_slot(const struct md_task *a, const struct md_task *b)
+{
+	return a->slot == b->slot && (a->slot || ID_EQ(a->node, b->node));
+}
+
+bool md_task_failed(const struct md_task *t)
+{
+	return t->status.state == MD_TASK_FAILED || t->status.state == MD_TASK_REJECTED;
+}
+
+enum cause md_task_cause(const struct md_task *t)
+{
+	const char *image = t->spec.container ? t->spec.container->image : NULL;
+
+	if (t->status.cause)
+		return t->status.cause;
+	return legacy_task_cause(t->status.err, t->status.message, image ?: "");
+}
+
+bool md_task_exited(const struct md_task *t)
+{
+	enum cause cause = md_task_cause(t);
+	return cause == CAUSE_EXIT || cause == CAUSE_OUT_OF_MEMORY || cause == CAUSE_UNHEALTHY;
+}
+
+bool md_status_listens(const struct md_task_status *s, uint32_t port)
+{
+	LIST_EACH(&s->listens, const struct md_port, p)
+		if (p->protocol != MD_PROTO_UDP && p->target == port)
+			return true;
+	return false;
+}
+
+bool md_status_answers(const struct md_task_status *s, uint32_t port)
+{
+	LIST_EACH(&s->faults, const struct dp_port_state, p)
+		if (p->port == port)
+			return !dp_port_fails(p->fault);
+	return md_status_listens(s, port);
+}
+
+const struct dp_port_state *md_task_ejected(const struct md_task *t)
+{
+	LIST_EACH(&t->ejected, const struct dp_port_state, p)
+		if (p->fault == DP_PORT_CLOSED || p->fault == DP_PORT_HUNG)
+			return p;
+	return NULL;
+}

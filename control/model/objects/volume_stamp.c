@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/model/objects/volume_stamp.h"
+
+#define T md_pass
+SCHEMA(SF(1, U64, "series", series, 0), SF(2, U64, "number", number, 0));
+#undef T
+
+#define T md_stamp
+SCHEMA(SF(1, STR, "name", name, 0),
+       SF(2, I64, "id", id, 0),
+       SF(3, U64, "least", least, 0),
+       SF(4, U64, "generation", generation, 0),
+       SF(5, ID, "cluster", cluster, 0),
+       SF(6, BOOL, "old", old, 0),
+       SF(7, BOOL, "moved", moved, 0),
+       SF(8, BOOL, "standby", standby, 0),
+       SF(9, BOOL, "diverged", diverged, 0),
+       SF(10, STRS, "services", services, 0),
+       SF_OBJ(11, "pass", pass, &md_pass_schema, 0));
+#undef T

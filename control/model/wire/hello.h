@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: the first message of a session, in which a node describes itself. */
+#pragma once
+
+#include "control/model/objects/node.h"
+#include "control/model/wire/wire.h"
+
+struct wire_hello {
+	struct md_node_description description;
+	char *meshd_version;
+	int availability; /* enum md_availability requested at join; ignored later */
+	bool echo;        /* answer each heartbeat with one */
+	bool clone;       /* this daemon was refused as a clone */
+};
