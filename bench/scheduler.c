@@ -13,7 +13,7 @@
 
 #include "base/os/clock.h"
 #include "bench/measure.h"
-#include "control/manager/orchestrator/bootstrap.h"
+#include "control/manager/swarm/bootstrap.h"
 #include "control/manager/orchestrator/orchestrator.h"
 #include "control/manager/scheduler/scheduler.h"
 #include "control/model/objects/cluster.h"

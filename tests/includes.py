@@ -126,7 +126,7 @@ OWNER = {
 }
 # Pure folders must not include headers for I/O, time or randomness.
 PURE = ["base/core/schema", "control/model/objects/", "control/manager/store/", "control/manager/admission/", "control/manager/allocator/", "control/manager/scheduler/",
-        "control/manager/orchestrator/", "control/manager/dispatcher/", "control/manager/exposure/", "control/manager/feature/", "control/features/", "control/why/", "control/findings/", "control/manager/raft/raft.", "dataplane/state/", "dataplane/parts/shortcut/offers"]
+        "control/manager/orchestrator/", "control/manager/swarm/", "control/manager/dispatcher/", "control/manager/exposure/", "control/manager/feature/", "control/features/", "control/why/", "control/findings/", "control/manager/raft/raft.", "dataplane/state/", "dataplane/parts/shortcut/offers"]
 EFFECTS = r".*_uv\.[ch]|control/features/\w+/(node|transfer|helpers|haproxy|meter|x509)/.*"  # the exceptions in them
 # A part asks the driver what it can do (dataplane/drivers/driver.h), and never which one it is.
 WHICH_DRIVER = r"\bdriver_(ebpf|nft)\b|(streq|strcmp)\(.*driver->name|(!|\bif \(|&& |\|\| )[\w>-]*\bebpf(?![\w,>-])|\bebpf (\?|&&|\|\||[!=]= NULL)"

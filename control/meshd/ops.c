@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "base/core/mem.h"
-#include "control/manager/orchestrator/recovery.h"
+#include "control/manager/swarm/recovery.h"
 #include "control/meshd/cluster/cluster.h"
 #include "control/meshd/cluster/lock.h"
 #include "control/meshd/cluster/restore.h"

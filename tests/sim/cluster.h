@@ -2,7 +2,7 @@
 /* Makes a cluster of simulated daemons from a seed, and ends it. */
 #pragma once
 
-#include "control/manager/orchestrator/bootstrap.h"
+#include "control/manager/swarm/bootstrap.h"
 #include "control/manager/orchestrator/orchestrator.h"
 #include "tests/sim/orders.h"
 

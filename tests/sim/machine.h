@@ -11,7 +11,7 @@
 #include "control/agent/volume/stamps.h"
 #include "control/agent/volume/survey.h"
 #include "control/agent/volume/volume_keep.h"
-#include "control/manager/orchestrator/members.h"
+#include "control/manager/swarm/members.h"
 #include "control/manager/raft/raft_node.h"
 #include "control/meshd/cluster/certificate.h"
 #include "control/meshd/cluster/cluster.h"

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "control/manager/orchestrator/members.h"
+#include "control/manager/swarm/members.h"
 #include "control/model/objects/service.h"
 #include "tests/sim/truth.h"
 

@@ -9,7 +9,7 @@
 #include <stdio.h>
 
 #include "base/os/clock.h"
-#include "control/manager/orchestrator/bootstrap.h"
+#include "control/manager/swarm/bootstrap.h"
 #include "control/manager/orchestrator/orchestrator.h"
 #include "control/model/objects/cluster.h"
 #include "control/model/objects/node.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/api/common/filters.h"
 #include "control/api/swarm/handlers.h"
-#include "control/manager/orchestrator/members.h"
+#include "control/manager/swarm/members.h"
 
 /* The facts that filters are compared with. */
 struct facts {

@@ -8,7 +8,7 @@
 #include "control/manager/admission/service_spec.h"
 #include "control/manager/admission/spec_faults.h"
 #include "control/manager/exposure/openings.h"
-#include "control/manager/orchestrator/rebalance.h"
+#include "control/manager/orchestrator/services/rebalance.h"
 #include "control/model/objects/service.h"
 
 /* ---- reading ---------------------------------------------------------------------------------- */

@@ -9,8 +9,8 @@
 #include "control/api/swarm/handlers.h"
 #include "control/api/swarm/view.h"
 #include "control/manager/feature/feature.h"
-#include "control/manager/orchestrator/quorum.h"
-#include "control/manager/orchestrator/tuning.h"
+#include "control/manager/swarm/quorum.h"
+#include "control/manager/swarm/tuning.h"
 
 #define T api_init_request
 static SCHEMA_AS(init_schema,

@@ -3,7 +3,7 @@
 #include "control/api/common/filters.h"
 #include "control/api/swarm/handlers.h"
 #include "control/api/swarm/view.h"
-#include "control/manager/orchestrator/replace.h"
+#include "control/manager/orchestrator/updates/replace.h"
 #include "control/model/objects/service.h"
 
 static bool up_to_date(const struct store *s, const struct md_task *t)

@@ -5,7 +5,7 @@
 #include "control/features/addresses/egress.h"
 #include "control/manager/dispatcher/dispatcher.h"
 #include "control/manager/dispatcher/world.h"
-#include "control/manager/orchestrator/state.h"
+#include "control/manager/orchestrator/step/state.h"
 #include "control/model/labels/egress.h"
 #include "control/model/labels/labels.h"
 #include "control/model/objects/levels.h"

@@ -5,10 +5,10 @@
 
 #include "control/features/autoscale/scale.h"
 #include "control/features/autoscale/sleep.h"
-#include "control/manager/orchestrator/agenda.h"
-#include "control/manager/orchestrator/edit.h"
-#include "control/manager/orchestrator/slots.h"
-#include "control/manager/orchestrator/tasks.h"
+#include "control/manager/orchestrator/step/agenda.h"
+#include "control/manager/orchestrator/step/edit.h"
+#include "control/manager/orchestrator/step/view.h"
+#include "control/manager/orchestrator/tasks/tasks.h"
 
 #define WAITS_IN_VAIN (10 * NS_PER_SEC)   /* a task that found no place for so long has no room */
 #define WITHHELD_STAYS (600 * NS_PER_SEC) /* its numbers are not renewed sooner: each write outdates clients' copies */

@@ -2,8 +2,9 @@
 #include "control/features/autoscale/resting.h"
 
 #include "control/features/autoscale/scale.h"
-#include "control/manager/orchestrator/agenda.h"
-#include "control/manager/orchestrator/updater.h"
+#include "control/manager/orchestrator/services/slots.h"
+#include "control/manager/orchestrator/step/agenda.h"
+#include "control/manager/orchestrator/updates/updater.h"
 
 static bool has_wanted(const struct slot *s)
 {

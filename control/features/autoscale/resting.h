@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "control/manager/orchestrator/slots.h"
+#include "control/manager/orchestrator/step/view.h"
 
 /* Stops the tasks of a service that sleeps, and says which slots wake. */
 void resting_choose(struct feature_ctx *c, struct reconcile *rec);

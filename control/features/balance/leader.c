@@ -3,10 +3,10 @@
 
 #include "control/features/balance/eject.h"
 #include "control/features/balance/weights.h"
-#include "control/manager/orchestrator/agenda.h"
-#include "control/manager/orchestrator/edit.h"
-#include "control/manager/orchestrator/slots.h"
-#include "control/manager/orchestrator/updater.h"
+#include "control/manager/orchestrator/step/agenda.h"
+#include "control/manager/orchestrator/step/edit.h"
+#include "control/manager/orchestrator/step/view.h"
+#include "control/manager/orchestrator/updates/updater.h"
 #include "control/model/labels/labels.h"
 #include "control/model/nodes/replace.h"
 

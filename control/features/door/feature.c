@@ -15,7 +15,7 @@
 #include "control/features/door/earlier.h"
 #include "control/features/door/routes/port.h"
 #include "control/features/door/ways.h"
-#include "control/manager/orchestrator/tasks.h"
+#include "control/manager/orchestrator/tasks/tasks.h"
 #include "control/model/labels/labels.h"
 #include "control/model/objects/levels.h"
 #include "control/model/objects/network.h"

@@ -2,7 +2,7 @@
 #include "control/features/door/proxies.h"
 
 #include "base/spec/routes/route.h"
-#include "control/manager/orchestrator/state.h"
+#include "control/manager/orchestrator/step/state.h"
 #include "control/model/objects/network.h"
 #include "control/model/objects/node.h"
 #include "control/model/objects/service.h"

@@ -8,7 +8,7 @@
 #include "control/findings/hooks.h"
 #include "control/manager/admission/admission.h"
 #include "control/manager/dispatcher/dispatcher.h"
-#include "control/manager/orchestrator/state.h"
+#include "control/manager/orchestrator/step/state.h"
 #include "control/model/labels/pod.h"
 #include "control/model/objects/bans.h"
 #include "control/model/objects/levels.h"

@@ -2,9 +2,9 @@
 #include "control/features/pools/drain.h"
 
 #include "control/features/pools/keep.h"
-#include "control/manager/orchestrator/edit.h"
-#include "control/manager/orchestrator/pods.h"
-#include "control/manager/orchestrator/tasks.h"
+#include "control/manager/orchestrator/step/edit.h"
+#include "control/manager/orchestrator/tasks/pods.h"
+#include "control/manager/orchestrator/tasks/tasks.h"
 #include "control/model/network/address.h"
 #include "control/model/labels/pod.h"
 

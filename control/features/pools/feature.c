@@ -9,7 +9,7 @@
 #include "control/features/pools/provider.h"
 #include "control/features/pools/requests.h"
 #include "control/features/pools/shrink.h"
-#include "control/manager/orchestrator/agenda.h"
+#include "control/manager/orchestrator/step/agenda.h"
 
 #define TICK NS_PER_SEC
 

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "control/features/volumes/moves/loss.h"
-#include "control/manager/orchestrator/state.h"
+#include "control/manager/orchestrator/step/state.h"
 #include "control/model/nodes/pool.h"
 
 /* What the caller does not count as a reason. */

@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "control/manager/orchestrator/members.h"
+#include "control/manager/swarm/members.h"
 
 static const char *key_of(uint64_t number, char out[24])
 {

@@ -7,7 +7,7 @@
 #pragma once
 
 #include "control/features/pools/job.h"
-#include "control/manager/orchestrator/state.h"
+#include "control/manager/orchestrator/step/state.h"
 #include "control/model/objects/node.h"
 
 #define POOL_LIST_LAG (120 * NS_PER_SEC) /* for so long a provider's list may lack a change */

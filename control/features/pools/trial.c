@@ -3,9 +3,9 @@
 
 #include <stdio.h>
 
-#include "control/manager/orchestrator/agenda.h"
-#include "control/manager/orchestrator/pods.h"
-#include "control/manager/orchestrator/tasks.h"
+#include "control/manager/orchestrator/step/agenda.h"
+#include "control/manager/orchestrator/tasks/pods.h"
+#include "control/manager/orchestrator/tasks/tasks.h"
 #include "control/model/labels/pod.h"
 
 static struct md_task *take(struct trial *tr, struct md_task *t)

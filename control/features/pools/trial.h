@@ -2,7 +2,7 @@
 /* Role: copies of tasks that a scheduler places only to see whether they would fit. Pure. */
 #pragma once
 
-#include "control/manager/orchestrator/state.h"
+#include "control/manager/orchestrator/step/state.h"
 
 /* It starts zeroed but for orch and sched. */
 struct trial {

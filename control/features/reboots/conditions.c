@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "control/manager/orchestrator/home.h"
+#include "control/manager/orchestrator/placement/home.h"
 #include "control/model/objects/cluster.h"
 #include "control/model/objects/levels.h"
 #include "control/model/stacks/release.h"

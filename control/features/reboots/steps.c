@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/reboots/steps.h"
 
-#include "control/manager/orchestrator/state.h"
+#include "control/manager/orchestrator/step/state.h"
 #include "control/model/objects/levels.h"
 
 static bool is_in(const struct md_node *n, int state)

@@ -6,7 +6,7 @@
 #include "control/features/releases/progress.h"
 #include "control/features/releases/rollout.h"
 #include "control/features/releases/start.h"
-#include "control/manager/orchestrator/state.h"
+#include "control/manager/orchestrator/step/state.h"
 #include "control/model/stacks/history.h"
 
 #define TICK (100 * NS_PER_MS)

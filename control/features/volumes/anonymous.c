@@ -2,7 +2,7 @@
 #include "control/features/volumes/anonymous.h"
 
 #include "control/features/volumes/copies/copies.h"
-#include "control/manager/orchestrator/edit.h"
+#include "control/manager/orchestrator/step/edit.h"
 #include "control/model/objects/levels.h"
 
 static const struct slot *slot_numbered(const struct reconcile *rec, uint64_t num)

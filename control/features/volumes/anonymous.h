@@ -2,7 +2,7 @@
 /* Role: the anonymous volumes of a service that can sleep. They are stored in it, and each task of a slot takes them over. Pure. */
 #pragma once
 
-#include "control/manager/orchestrator/slots.h"
+#include "control/manager/orchestrator/step/view.h"
 
 /* Notes and drops them, and keeps the tasks that have them in the history. True: it has noted a new one. */
 bool anonymous_reconcile(struct reconcile *rec);

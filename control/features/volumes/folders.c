@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/volumes/folders.h"
 
-#include "control/manager/orchestrator/agenda.h"
+#include "control/manager/orchestrator/step/agenda.h"
 #include "control/model/labels/pod.h"
 #include "control/model/objects/levels.h"
 

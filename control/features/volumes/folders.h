@@ -7,7 +7,7 @@
 #pragma once
 
 #include "control/features/volumes/copies/plan.h"
-#include "control/manager/orchestrator/slots.h"
+#include "control/manager/orchestrator/step/view.h"
 #include "control/model/objects/node.h"
 #include "control/model/wire/wire.h"
 

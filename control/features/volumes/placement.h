@@ -2,7 +2,7 @@
 /* Role: where tasks with data run, and when they may start. The rules are in copies/plan.h and folders.h. Pure. */
 #pragma once
 
-#include "control/manager/orchestrator/slots.h"
+#include "control/manager/orchestrator/step/view.h"
 
 struct placement {
 	struct orch *orch;

@@ -7,7 +7,7 @@
 #include "base/net/underlay.h"
 #include "control/model/unsure.h"
 #include "control/loop/handle_uv.h"
-#include "control/manager/orchestrator/bootstrap.h"
+#include "control/manager/swarm/bootstrap.h"
 #include "control/meshd/cluster/certificate.h"
 #include "control/meshd/cluster/cluster.h"
 #include "control/meshd/cluster/force_new_cluster.h"

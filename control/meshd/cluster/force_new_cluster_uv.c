@@ -6,7 +6,7 @@
 #include "base/core/map.h"
 #include "base/core/mem.h"
 #include "control/model/unsure.h"
-#include "control/manager/orchestrator/recovery.h"
+#include "control/manager/swarm/recovery.h"
 #include "control/manager/raft/seed.h"
 #include "control/meshd/cluster/force_new_cluster.h"
 #include "control/meshd/cluster/move.h"

@@ -9,7 +9,7 @@
 #include "base/core/map.h"
 #include "base/core/mem.h"
 #include "control/blocking/work_uv.h"
-#include "control/manager/orchestrator/recovery.h"
+#include "control/manager/swarm/recovery.h"
 #include "control/manager/raft/seed.h"
 #include "control/manager/store/restoring.h"
 #include "control/meshd/cluster/certificate.h"

@@ -6,7 +6,7 @@
 #include "base/os/log.h"
 #include "base/core/mem.h"
 #include "base/net/underlay.h"
-#include "control/manager/orchestrator/members.h"
+#include "control/manager/swarm/members.h"
 #include "control/manager/raft/raft.h"
 #include "control/manager/store/restoring.h"
 #include "control/meshd/manager/manager.h"

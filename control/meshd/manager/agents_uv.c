@@ -10,7 +10,7 @@
 #include "control/loop/loop_time.h"
 #include "base/core/mem.h"
 #include "control/effects/jobs.h"
-#include "control/manager/orchestrator/recovery.h"
+#include "control/manager/swarm/recovery.h"
 #include "control/manager/store/restoring.h"
 #include "control/meshd/manager/clones.h"
 #include "control/meshd/manager/finds.h"

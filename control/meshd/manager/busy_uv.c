@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Asks the nodes which tasks of a service are at work, for the orchestrator (control/model/wire/busy.h). */
 #include "base/core/mem.h"
-#include "control/manager/orchestrator/busy.h"
+#include "control/manager/orchestrator/services/busy.h"
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/manager_int.h"
 #include "control/rpc/ask.h"

@@ -8,7 +8,7 @@
 
 #include "base/os/clock.h"
 #include "base/os/log.h"
-#include "control/manager/orchestrator/members.h"
+#include "control/manager/swarm/members.h"
 
 static bool knows_others(const struct node_state *st)
 {

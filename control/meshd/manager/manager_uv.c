@@ -7,7 +7,7 @@
 #include "base/core/mem.h"
 #include "control/api/mesh/why.h"
 #include "control/effects/jobs.h"
-#include "control/manager/orchestrator/tuning.h"
+#include "control/manager/swarm/tuning.h"
 #include "control/meshd/manager/backup.h"
 #include "control/meshd/manager/finds.h"
 #include "control/meshd/manager/lost_log.h"

@@ -7,7 +7,7 @@
 #include "control/loop/loop_time.h"
 #include "base/core/mem.h"
 #include "base/core/version.h"
-#include "control/manager/orchestrator/quorum.h"
+#include "control/manager/swarm/quorum.h"
 #include "control/meshd/manager/lost_log.h"
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/manager_int.h"

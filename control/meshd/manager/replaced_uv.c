@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "base/os/log.h"
 #include "base/core/mem.h"
-#include "control/manager/orchestrator/recovery.h"
+#include "control/manager/swarm/recovery.h"
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/peers.h"
 #include "control/meshd/manager/replaced.h"

@@ -3,7 +3,7 @@
 #include "base/os/clock.h"
 #include "base/os/log.h"
 #include "base/core/mem.h"
-#include "control/manager/orchestrator/roots.h"
+#include "control/manager/swarm/roots.h"
 #include "control/meshd/manager/manager_int.h"
 #include "control/meshd/manager/roots.h"
 #include "control/meshd/manager/update.h"

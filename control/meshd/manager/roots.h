@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Role: rotation of the root certificate: changes the cluster object; orchestrator/roots.h decides when. */
+/* Role: rotation of the root certificate: changes the cluster object; swarm/roots.h decides when. */
 #pragma once
 
 #include "control/meshd/node/meshd.h"

@@ -2,7 +2,7 @@
 /* orch_run decides; this file commits the result, retries when objects changed meanwhile, and answers. */
 #include "base/os/clock.h"
 #include "base/core/mem.h"
-#include "control/manager/orchestrator/standalone.h"
+#include "control/manager/orchestrator/tasks/standalone.h"
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/manager_int.h"
 #include "control/meshd/manager/run_requests.h"

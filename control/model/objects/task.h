@@ -62,7 +62,7 @@ struct md_attachment { /* a task's attachment to one network, from the allocator
 	struct dp_lan *
 		lan; /* internal: of a macvlan or ipvlan network; it comes with the addresses, once the task has a node */
 };
-/* What a task's home means to it (control/manager/orchestrator/home.h). */
+/* What a task's home means to it (control/manager/orchestrator/placement/home.h). */
 enum md_homing { MD_HOME_PREFERRED, MD_HOME_RETURNS, MD_HOME_AWAITED };
 struct md_task {
 	struct md_meta meta;

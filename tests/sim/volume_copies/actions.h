@@ -4,7 +4,7 @@
 
 #include "control/features/pools/keep.h"
 #include "control/features/volumes/moves/drain.h"
-#include "control/manager/orchestrator/recovery.h"
+#include "control/manager/swarm/recovery.h"
 #include "tests/support/move_world.h"
 
 static void set_state(struct moves *x, int k, int state)

@@ -5,7 +5,7 @@
 #include "control/features/volumes/copies/copies.h"
 #include "control/features/volumes/moves/requests.h"
 #include "control/manager/orchestrator/orchestrator.h"
-#include "control/manager/orchestrator/pods.h"
+#include "control/manager/orchestrator/tasks/pods.h"
 #include "control/model/objects/node.h"
 
 #define NEW_MAX 200 /* moves that one step begins */

@@ -2,7 +2,7 @@
 #include "control/features/volumes/moves/fences.h"
 
 #include "control/features/volumes/copies/generations.h"
-#include "control/manager/orchestrator/lost.h"
+#include "control/manager/orchestrator/tasks/lost.h"
 #include "control/model/objects/levels.h"
 
 static bool is_armed(const struct md_fence *f)

@@ -8,7 +8,7 @@
  */
 #pragma once
 
-#include "control/manager/orchestrator/state.h"
+#include "control/manager/orchestrator/step/state.h"
 #include "control/model/volumes/move.h"
 
 struct mover_id {

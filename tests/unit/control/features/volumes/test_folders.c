@@ -3,8 +3,8 @@
 #include "tests/support/orch_services.h"
 
 #include "control/features/volumes/feature.h"
-#include "control/manager/orchestrator/rebalance.h"
-#include "control/manager/orchestrator/tasks.h"
+#include "control/manager/orchestrator/services/rebalance.h"
+#include "control/manager/orchestrator/tasks/tasks.h"
 #include "control/model/objects/levels.h"
 #include "control/model/volumes/volumes.h"
 

@@ -6,7 +6,7 @@
 #include "control/features/volumes/copies/reports.h"
 #include "control/features/volumes/feature.h"
 #include "control/findings/hooks.h"
-#include "control/manager/orchestrator/rebalance.h"
+#include "control/manager/orchestrator/services/rebalance.h"
 #include "control/model/objects/levels.h"
 
 extern const struct feature_findings volumes_findings;

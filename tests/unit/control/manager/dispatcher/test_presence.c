@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The dispatcher and the orchestrator together, when nodes fall silent. The heartbeat period is 5 s. */
 #include "control/manager/dispatcher/dispatcher.h"
-#include "control/manager/orchestrator/lost.h"
+#include "control/manager/orchestrator/tasks/lost.h"
 #include "control/model/objects/levels.h"
 #include "control/model/wire/tasks.h"
 #include "tests/support/orch_services.h"

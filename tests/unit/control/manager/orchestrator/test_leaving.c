@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The tasks of a machine that shuts down. */
-#include "control/manager/orchestrator/home.h"
+#include "control/manager/orchestrator/placement/home.h"
 #include "control/model/labels/pod.h"
 #include "control/model/nodes/replace.h"
 #include "control/model/objects/levels.h"

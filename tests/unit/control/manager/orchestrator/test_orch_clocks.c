@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The orchestrator with times in the store that are not to be trusted: from a wrong clock, or from before a restore. */
-#include "control/manager/orchestrator/recovery.h"
+#include "control/manager/swarm/recovery.h"
 #include "control/model/labels/cron.h"
 #include "tests/support/orch_services.h"
 

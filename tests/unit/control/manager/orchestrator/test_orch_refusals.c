@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The orchestrator: what cannot be placed, has no address or asks for too much, and what users are told. */
 #include "control/manager/admission/checks.h"
-#include "control/manager/orchestrator/standalone.h"
+#include "control/manager/orchestrator/tasks/standalone.h"
 #include "control/model/objects/network.h"
 #include "tests/support/check_spec.h"
 #include "tests/support/orch_services.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The orchestrator: updates of services, and the way back. */
 #include "control/manager/admission/admission.h"
-#include "control/manager/orchestrator/room.h"
+#include "control/manager/orchestrator/placement/room.h"
 #include "control/model/objects/levels.h"
 #include "control/model/objects/network.h"
 #include "tests/support/orch_services.h"

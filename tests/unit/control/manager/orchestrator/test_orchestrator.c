@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The orchestrator: services are made, scaled and removed; tasks fail, and nodes are lost and drained. */
-#include "control/manager/orchestrator/bootstrap.h"
-#include "control/manager/orchestrator/room.h"
+#include "control/manager/swarm/bootstrap.h"
+#include "control/manager/orchestrator/placement/room.h"
 #include "control/model/objects/network.h"
 #include "tests/support/orch_services.h"
 

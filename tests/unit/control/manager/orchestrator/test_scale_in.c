@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Which tasks go when a service needs fewer. */
-#include "control/manager/orchestrator/busy.h"
+#include "control/manager/orchestrator/services/busy.h"
 #include "tests/support/orch_services.h"
 
 static void start(struct world *w, uint64_t replicas, uint64_t then)

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Tasks that run and do not answer, wherever tasks are counted or ordered; and the restart of a single one. */
-#include "control/manager/orchestrator/busy.h"
-#include "control/manager/orchestrator/rebalance.h"
-#include "control/manager/orchestrator/replace.h"
+#include "control/manager/orchestrator/services/busy.h"
+#include "control/manager/orchestrator/services/rebalance.h"
+#include "control/manager/orchestrator/updates/replace.h"
 #include "control/model/objects/levels.h"
 #include "tests/support/orch_services.h"
 

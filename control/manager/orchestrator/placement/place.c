@@ -1,0 +1,379 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/manager/orchestrator/placement/place.h"
+
+#include "control/manager/allocator/lan.h"
+#include "control/manager/orchestrator/placement/home.h"
+#include "control/manager/orchestrator/placement/overlap.h"
+#include "control/manager/orchestrator/step/agenda.h"
+#include "control/manager/orchestrator/step/edit.h"
+#include "control/manager/orchestrator/step/view.h"
+#include "control/manager/orchestrator/tasks/pods.h"
+#include "control/manager/orchestrator/tasks/tasks.h"
+#include "control/manager/orchestrator/updates/updater.h"
+#include "control/manager/scheduler/last_resort.h"
+#include "control/model/labels/pod.h"
+#include "control/model/objects/levels.h"
+
+#define TRIES 5000 /* tasks that one step tries to place, so that it ends soon; the rest waits for the next one */
+
+struct pick {
+	const struct md_task *t;
+	size_t order;
+	bool pod;
+};
+
+static bool is_global(const struct md_task *t)
+{
+	return !t->slot && !ID_EMPTY(t->node);
+}
+
+static int by_spec(const void *x, const void *y, void *orch)
+{
+	const struct pick *a = x, *b = y;
+	int d = is_global(b->t) - is_global(a->t); /* those have no other node to go to */
+	if (!d && (a->pod || b->pod))
+		d = pod_order(orch, a->t, b->t);
+	if (!d)
+		d = strcmp(a->t->service.s, b->t->service.s);
+	if (d)
+		return d;
+	if (a->t->spec_version.index != b->t->spec_version.index)
+		return a->t->spec_version.index < b->t->spec_version.index ? -1 : 1;
+	return a->order < b->order ? -1 : a->order > b->order;
+}
+
+static bool same_group(const struct orch *orch, const struct md_task *a, const struct md_task *b)
+{
+	/* Which LAN addresses a task can get before it is to run depends on its slot. */
+	if (MIN(a->desired_state, b->desired_state) < MD_TASK_RUNNING && alloc_lan_wanted(orch->alloc, a))
+		return false;
+	return ID_EQ(a->service, b->service) && a->spec_version.index == b->spec_version.index;
+}
+
+/* It goes behind the others that wait. */
+static void set_waiting(struct orch *orch, const char *id)
+{
+	map_del(&orch->fresh, id);
+	map_del(&orch->waiting, id);
+	ids_add(&orch->waiting, id);
+}
+
+void place_wait(struct orch *orch, const struct md_task *t, int state, const char *message, enum cause cause,
+                const char *why)
+{
+	set_waiting(orch, t->meta.id);
+	if (t->status.state >= state && streq(t->status.err, why) && streq(t->status.message, message))
+		return;
+	CLEAN_FREE char *said = xstrdup(message); /* a copy: message may be the task's own */
+	struct md_task *e = orch_edit_task(orch, t->meta.id);
+	if (e->status.state < state)
+		e->status.state = state;
+	str_set(&e->status.err, why);
+	e->status.cause = store_level(orch->s) >= MD_CAUSES_LEVEL ? cause : CAUSE_NONE;
+	str_set(&e->status.message, said);
+	home_await(orch, e);
+	e->status.timestamp = orch->now;
+}
+
+void place_assigned(struct orch *orch, struct md_task *t, const char *message)
+{
+	if (alloc_lan_wanted(orch->alloc, t))
+		alloc_lan(orch->alloc, t, sched_node(orch->sched, t->node.s));
+	t->status.state = MD_TASK_ASSIGNED;
+	t->status.timestamp = orch->now;
+	str_set(&t->status.err, NULL);
+	t->status.cause = CAUSE_NONE;
+	str_set(&t->status.message, message);
+	map_del(&orch->fresh, t->meta.id);
+	map_del(&orch->waiting, t->meta.id);
+}
+
+/* Allocates addresses; false when the task has to wait. */
+static bool allocate(struct orch *orch, const struct md_task *t)
+{
+	struct service_state *v = orch_service(orch, t->service.s);
+	if (v->alloc_error) {
+		place_wait(orch, t, MD_TASK_NEW, t->status.message, CAUSE_OTHER, v->alloc_error);
+		return false;
+	}
+	if (t->status.state >= MD_TASK_PENDING)
+		return true;
+	/* Its status says already that the network is full. */
+	if (t->status.err && *t->status.err && !alloc_task_room(orch->alloc, t)) {
+		set_waiting(orch, t->meta.id);
+		return false;
+	}
+	struct mesh_err err = { 0 };
+	struct md_task *e = orch_edit_task(orch, t->meta.id);
+	if (alloc_task(orch->alloc, e, &err)) {
+		place_wait(orch, e, MD_TASK_NEW, e->status.message, CAUSE_OTHER, err.msg);
+		return false;
+	}
+	e->status.state = MD_TASK_PENDING;
+	e->status.timestamp = orch->now;
+	str_set(&e->status.message, "pending task scheduling");
+	str_set(&e->status.err, NULL);
+	e->status.cause = CAUSE_NONE;
+	return true;
+}
+
+static void explain_node(struct orch *orch, const struct md_task *t)
+{
+	char text[SCHED_TEXT_MAX], detail[SCHED_TEXT_MAX];
+	enum cause cause = sched_explain(orch->sched, t, text, detail);
+	CLEAN_FREE char *message = xasprintf("pending task scheduling%s%s", detail[0] ? ": " : "", detail);
+	place_wait(orch, t, MD_TASK_PENDING, message, cause, text);
+}
+
+static void confirm(struct orch *orch, const struct md_task *t)
+{
+	struct md_task *e = orch_edit_task(orch, t->meta.id);
+	if (sched_confirm(orch->sched, e) == SCHED_OK)
+		place_assigned(orch, e, "scheduler confirmed task can run on preassigned node");
+	else
+		explain_node(orch, e);
+}
+
+static bool placed_by_feature(struct orch *orch, const struct md_task *t)
+{
+	CONTEXT_EACH(orch, c, place)
+		if (c->feature->place(c, t))
+			return true;
+	return false;
+}
+
+/* Places v[0..n), tasks of one spec. */
+static void place_group(struct orch *orch, const struct pick *v, size_t n)
+{
+	struct sched_batch *batch = NULL;
+	bool full = false;
+	enum cause cause = CAUSE_OTHER;
+	char text[SCHED_TEXT_MAX] = "", detail[SCHED_TEXT_MAX] = "";
+	CLEAN_FREE char *message = NULL;
+	for (size_t i = 0; i < n && orch->budget > 0; i++) {
+		const char *id = v[i].t->meta.id;
+		if (!allocate(orch, store_tx_get(orch->tx, STORE_TASK, id)))
+			continue;
+		const struct md_task *t = store_tx_get(orch->tx, STORE_TASK, id);
+		if (placed_by_feature(orch, t) || (ID_EMPTY(t->node) && home_place(orch, t))) {
+			sched_batch_free(TAKE(batch)); /* its counts of tasks are out of date */
+			continue;
+		}
+		t = store_tx_get(orch->tx, STORE_TASK, id);
+		if (!ID_EMPTY(t->node)) {
+			confirm(orch, t);
+			continue;
+		}
+		if (md_pod_name(&t->service_labels)) {
+			struct md_task *e = orch_edit_task(orch, id);
+			if (pod_place(orch, e, text))
+				place_assigned(orch, e, "scheduler assigned task to the node of its pod");
+			else
+				place_wait(orch, e, MD_TASK_PENDING,
+				           "pending task scheduling: all tasks of a pod need one node", CAUSE_OTHER,
+				           text);
+			continue;
+		}
+		if (!full) {
+			struct md_task *e = orch_edit_task(orch, id);
+			if (!batch)
+				batch = sched_batch_new(orch->sched, v[0].t, orch->now);
+			if (sched_place(batch, e)) {
+				place_assigned(orch, e, "scheduler assigned task to node");
+				continue;
+			}
+			full = true;
+			cause = sched_explain(orch->sched, e, text, detail);
+			message = xasprintf("pending task scheduling%s%s", detail[0] ? ": " : "", detail);
+		}
+		place_wait(orch, store_tx_get(orch->tx, STORE_TASK, id), MD_TASK_PENDING, message, cause, text);
+	}
+	sched_batch_free(batch);
+}
+
+/* ---- successors of tasks that still run ---- */
+
+/* Notes the slot of a task that waits to run. */
+static void note_waiting(struct map *slots, const struct md_task *t)
+{
+	char key[SLOT_KEY_MAX];
+	if (t && t->desired_state < MD_TASK_RUNNING && !md_task_ended(t))
+		ids_add(slots, slot_key(t->slot, t->node.s, key));
+}
+
+/* The outdated tasks of v's service that stop before their successors start, by slot. The tasks are borrowed. */
+static void find_predecessors(struct orch *orch, const struct pick *v, size_t n, struct map *out)
+{
+	struct map waiting = { 0 };
+	char key[SLOT_KEY_MAX];
+	const struct md_service *svc = store_tx_get(orch->tx, STORE_SERVICE, v[0].t->service.s);
+	if (!svc || update_starts_first(svc))
+		return;
+	for (size_t i = 0; i < n; i++)
+		note_waiting(&waiting, v[i].t);
+	struct store_list all =
+		waiting.count ? store_tasks_of_service(orch->s, svc->meta.id) : (struct store_list){ 0 };
+	for (size_t i = 0; i < all.n; i++)
+		note_waiting(&waiting, all.v[i]);
+	for (size_t i = 0; i < all.n; i++) {
+		const struct md_task *t = store_tx_get(orch->tx, STORE_TASK, ((const struct md_meta *)all.v[i])->id);
+		if (t && task_started(t) && map_has(&waiting, slot_key(t->slot, t->node.s, key)) &&
+		    !orch_task_current(orch, svc, t))
+			map_put(out, key, (void *)t);
+	}
+	map_fini(&waiting);
+}
+
+static bool limited_per_node(const struct md_task *t)
+{
+	return t->spec.placement && t->spec.placement->max_replicas;
+}
+
+/* Records old as if it were stopping, so that like is spread as after the update. A limit for each node still counts it. */
+static void put_leaving(struct orch *orch, const struct md_task *old, const struct md_task *like)
+{
+	struct md_task leaving = *old;
+	if (!limited_per_node(like))
+		leaving.desired_state = MD_TASK_SHUTDOWN;
+	sched_task_put(orch->sched, &leaving);
+}
+
+/* Places tasks of one spec. A successor may take the room of its own predecessor, since the two never run together. */
+static void place_spec(struct orch *orch, const struct pick *v, size_t n)
+{
+	CLEAN_MAP struct map olds = { 0 };
+	char key[SLOT_KEY_MAX];
+	const struct md_task *like = v[0].t;
+	find_predecessors(orch, v, n, &olds);
+	MAP_FOREACH(&olds, e)
+		put_leaving(orch, e->value, like);
+	if (!olds.count || !task_needs_room(like))
+		place_group(orch, v, n);
+	else
+		for (size_t i = 0; i < n; i++) {
+			const struct md_task *old = map_get(&olds, slot_key(v[i].t->slot, v[i].t->node.s, key));
+			if (old)
+				sched_task_del(orch->sched, old->meta.id);
+			place_group(orch, v + i, 1);
+			if (old)
+				put_leaving(orch, old, like);
+		}
+	MAP_FOREACH(&olds, e)
+		sched_task_put(orch->sched, e->value);
+}
+
+/* Tries tasks of one spec that have found no node again, with the nodes whose disks are nearly full. */
+static void place_last_resort(struct orch *orch, const struct pick *v, size_t n)
+{
+	const struct md_service *svc = store_get(orch->s, STORE_SERVICE, v[0].t->service.s);
+	if (!svc || !sched_has_last_resort(orch->sched) || orch->pods_move)
+		return;
+	CLEAN_FREE struct pick *left = xcalloc(n, sizeof(*left));
+	struct map slots = { 0 };
+	size_t count = 0;
+	last_resort_slots(orch->s, v[0].t->service.s, &slots);
+	for (size_t i = 0; i < n; i++) {
+		const struct md_task *t = store_tx_get(orch->tx, STORE_TASK, v[i].t->meta.id);
+		if (t && t->status.state == MD_TASK_PENDING &&
+		    (last_resort_follows(svc, t, &slots) || task_is(orch, svc, t, TASK_BOUND)))
+			left[count++] = v[i];
+	}
+	map_fini(&slots);
+	sched_last_resort(orch->sched, true);
+	if (count)
+		place_spec(orch, left, count);
+	sched_last_resort(orch->sched, false);
+}
+
+/* Makes the task a successor as with stop-first, if it has room without old. Otherwise it goes on waiting. */
+static bool take_room(struct orch *orch, const char *id, const struct md_task *old)
+{
+	struct md_task *t = orch_edit_task(orch, id);
+	const struct pick one = { .t = t };
+	CLEAN_FREE char *why = xstrdup(t->status.err ? t->status.err : "no suitable node");
+	int desired = t->desired_state;
+	t->desired_state = MD_TASK_READY;
+	if (!overlap_lacks_address(orch, t, old)) {
+		sched_task_del(orch->sched, old->meta.id);
+		place_group(orch, &one, 1);
+		place_last_resort(orch, &one, 1);
+		sched_task_put(orch->sched, old);
+		if (t->status.state < MD_TASK_ASSIGNED) {
+			t->desired_state = desired;
+			return false;
+		}
+	}
+	str_set(&t->no_room, why);
+	return true;
+}
+
+/* With start-first: lets one of the tasks of one spec that have found no room take that of its predecessor. */
+static void place_stop_first(struct orch *orch, const struct pick *v, size_t n)
+{
+	const struct md_service *svc = store_tx_get(orch->tx, STORE_SERVICE, v[0].t->service.s);
+	if (!svc || !update_starts_first(svc) || store_level(orch->s) < MD_RELEASES_LEVEL)
+		return;
+	struct overlap o = { 0 };
+	bool surveyed = false;
+	for (size_t i = 0; i < n && orch->budget > 0; i++) {
+		const struct md_task *t = store_tx_get(orch->tx, STORE_TASK, v[i].t->meta.id);
+		if (t->status.state >= MD_TASK_ASSIGNED)
+			continue;
+		if (!surveyed)
+			overlap_init(&o, orch, svc);
+		surveyed = true;
+		const struct md_task *old = overlap_predecessor(&o, t);
+		if (old && take_room(orch, t->meta.id, old))
+			break;
+	}
+	overlap_fini(&o);
+}
+
+/* ---- a step ---- */
+
+/* Adds the first tasks of the set to v, at most max. */
+static void collect(struct orch *orch, struct map *from, size_t max, struct pick *v, size_t *n)
+{
+	size_t end = *n + max;
+	MAP_FOREACH(from, e) {
+		if (*n == end)
+			return;
+		const struct md_task *t = store_tx_get(orch->tx, STORE_TASK, e->key);
+		if (!t || t->desired_state > MD_TASK_RUNNING || t->status.state >= MD_TASK_ASSIGNED) {
+			map_del(from, e->key);
+			continue;
+		}
+		v[*n] = (struct pick){ t, *n, md_pod_name(&t->service_labels) != NULL };
+		(*n)++;
+	}
+}
+
+void orch_place(struct orch *orch)
+{
+	bool asked = orch->retry_waiting;
+	orch->retry_waiting = false;
+	if (asked)
+		orch->retries = orch->waiting.count;
+	size_t fresh = MIN(orch->fresh.count, TRIES), again = MIN(orch->retries, TRIES - fresh), n = 0;
+	bool all = asked && again == orch->waiting.count;
+	orch->retries -= again;
+	if (!fresh && !again)
+		return;
+	CLEAN_FREE struct pick *v = xcalloc(fresh + again, sizeof(*v));
+	orch->budget = STEP_BUDGET; /* a new budget, so that tasks created in this step are placed in it */
+	collect(orch, &orch->fresh, fresh, v, &n);
+	collect(orch, &orch->waiting, again, v, &n);
+	qsort_r(v, n, sizeof(*v), by_spec, orch);
+	for (size_t i = 0, j; i < n && orch->budget > 0; i = j) {
+		for (j = i + 1; j < n && same_group(orch, v[i].t, v[j].t); j++)
+			;
+		place_spec(orch, v + i, j - i);
+		place_last_resort(orch, v + i, j - i);
+		place_stop_first(orch, v + i, j - i);
+	}
+	bool pods = orch->pods.count > 0;
+	map_fini(&orch->pods);
+	/* Tasks beyond the budget are tried in the next step, and those that a pod's first task has left behind. */
+	orch->retry_waiting = (again && orch->budget <= 0) || (pods && !all) || orch->pods_move;
+	orch->pods_move = false;
+}

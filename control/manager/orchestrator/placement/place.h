@@ -1,0 +1,12 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: gives new tasks addresses, then nodes; all tasks of one spec together. */
+#pragma once
+
+#include "control/manager/orchestrator/step/state.h"
+
+void orch_place(struct orch *orch);
+/* Has the task wait in this state at least, and records why if that is new. why may be NULL. */
+void place_wait(struct orch *orch, const struct md_task *t, int state, const char *message, enum cause cause,
+                const char *why);
+/* The scheduler has given the task its node. */
+void place_assigned(struct orch *orch, struct md_task *t, const char *message);

@@ -1,0 +1,441 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/manager/orchestrator/services/slots.h"
+
+#include "control/manager/allocator/lan.h"
+#include "control/manager/orchestrator/placement/home.h"
+#include "control/manager/orchestrator/placement/overlap.h"
+#include "control/manager/orchestrator/step/agenda.h"
+#include "control/manager/orchestrator/step/edit.h"
+#include "control/manager/orchestrator/tasks/leaving.h"
+#include "control/manager/orchestrator/tasks/lost.h"
+#include "control/manager/orchestrator/tasks/pods.h"
+#include "control/manager/orchestrator/tasks/restart.h"
+#include "control/manager/orchestrator/tasks/tasks.h"
+#include "control/manager/orchestrator/updates/updater.h"
+#include "control/model/objects/cluster.h"
+#include "control/model/objects/levels.h"
+
+/* ---- the tasks of a service, sorted into slots ---- */
+
+static int by_slot(const void *x, const void *y)
+{
+	const struct view *a = x, *b = y;
+	if (a->t->slot != b->t->slot)
+		return a->t->slot < b->t->slot ? -1 : 1;
+	int d = a->t->slot ? 0 : strcmp(a->t->node.s, b->t->node.s);
+	if (d)
+		return d;
+	return a->order < b->order ? -1 : a->order > b->order;
+}
+
+void reconcile_init(struct reconcile *rec, struct orch *orch, struct service_state *m, const struct md_service *svc,
+                    const char *id)
+{
+	*rec = (struct reconcile){ .orch = orch, .m = m, .svc = svc, .wake = NEVER };
+	if (svc)
+		rec->mode = md_service_mode_of(&svc->spec);
+	/*
+	 * From the store, without the changes of this transaction. That is enough: a step checks a service before it
+	 * changes any of its tasks, and changes by the dispatcher in the same transaction arrive as events.
+	 */
+	struct store_list tasks = store_tasks_of_service(orch->s, id);
+	rec->one_version = true;
+	bool sorted = true;
+	for (size_t i = 0; i < tasks.n; i++) {
+		const struct md_task *t = tasks.v[i];
+		struct view v = { .t = t, .order = i };
+		if (svc && task_is(orch, svc, t, TASK_HIDDEN))
+			continue;
+		sorted = sorted && (!rec->views.len || by_slot(&rec->views.data[rec->views.len - 1], &v) < 0);
+		v.node = ID_EMPTY(t->node) ? NULL : sched_node(orch->sched, t->node.s);
+		rec->one_version = rec->one_version && svc && t->spec_version.index == svc->spec_version.index;
+		vec_push(&rec->views, v);
+	}
+	if (!sorted)
+		qsort(rec->views.data, rec->views.len, sizeof(struct view), by_slot);
+	for (size_t i = 0, j; i < rec->views.len; i = j) {
+		for (j = i + 1; j < rec->views.len && md_task_same_slot(rec->views.data[i].t, rec->views.data[j].t);
+		     j++)
+			;
+		const struct md_task *t = rec->views.data[i].t;
+		struct slot s = {
+			.v = &rec->views.data[i], .n = j - i, .num = t->slot, .node = t->slot ? "" : t->node.s
+		};
+		vec_push(&rec->slots, s);
+	}
+}
+
+void reconcile_fini(struct reconcile *rec)
+{
+	vec_fini(&rec->views);
+	vec_fini(&rec->slots);
+	sched_matcher_free(rec->match);
+}
+
+/* ---- changes to tasks ---- */
+
+static void view_delete(struct reconcile *rec, struct view *v)
+{
+	orch_delete_task(rec->orch, v->t->meta.id);
+	v->deleted = true;
+}
+
+void slot_create(struct reconcile *rec, struct slot *s, int desired, const struct md_task *replaced)
+{
+	/* Each further task in a run of a job is an attempt, whatever has ended the one before. */
+	if (!replaced && s->last && s->last->t->job_iteration)
+		replaced = s->last->t;
+	if (replaced)
+		restart_note(rec, s, replaced);
+	if (desired == MD_TASK_RUNNING && !pod_may_start(rec->orch, rec->svc, s))
+		desired = MD_TASK_READY;
+	home_inherit(rec, s, orch_new_task(rec->orch, rec->svc, s->num, s->node, desired));
+	rec->created = true;
+}
+
+/* ---- sorting ---- */
+
+/* Has the task ended, or will it never run: not assigned and not wanted, or its node is gone? */
+static bool over(const struct view *v)
+{
+	if (md_task_ended(v->t))
+		return true;
+	if (v->t->status.state < MD_TASK_ASSIGNED)
+		return v->t->desired_state > MD_TASK_RUNNING;
+	return !v->node;
+}
+
+static void retire_dead(struct reconcile *rec, struct slot *s, struct view *v)
+{
+	const struct md_task *t = v->t;
+	update_saw_end(rec, t);
+	/*
+	 * A task that waits for its restart delay may end before it should run, for example without its image. It is
+	 * replaced only when the delay is over, or the spec has changed.
+	 */
+	if (t->desired_state < MD_TASK_RUNNING && orch_task_current(rec->orch, rec->svc, t)) {
+		int64_t at = restart_time(rec, s, v);
+		if (at > rec->orch->now) {
+			wake_at(rec, at);
+			return;
+		}
+	}
+	/* Its machine has stopped it without a word of the leader. */
+	if (t->status.state == MD_TASK_SHUTDOWN && store_level(rec->orch->s) >= MD_REBOOT_LEVEL)
+		orch_edit_task(rec->orch, t->meta.id)->stays = true;
+	view_set_desired(rec, v,
+	                 t->status.state == MD_TASK_COMPLETE && rec->mode >= MD_MODE_REPLICATED_JOB ? MD_TASK_COMPLETE
+	                                                                                            : MD_TASK_SHUTDOWN);
+}
+
+/* Of two tasks of the same kind, the one that is up, else the older one. */
+static struct view *better(struct view *a, struct view *b)
+{
+	return !a || (!task_up(a->t) && task_up(b->t)) ? b : a;
+}
+
+static void file_wanted(struct reconcile *rec, struct slot *s, struct view *v)
+{
+	const struct md_task *t = v->t;
+	const struct md_node *n = v->node;
+	bool placed = !ID_EMPTY(t->node);
+	bool current = orch_task_current(rec->orch, rec->svc, t);
+	bool drained =
+		n && md_node_available(n) == MD_AVAIL_DRAIN && !task_is(rec->orch, rec->svc, t, TASK_OUTLASTS_DRAIN);
+	bool cut_off = n && t->status.state >= MD_TASK_ASSIGNED &&
+	               sched_cannot_serve(rec->orch->sched, n, t, &rec->svc->spec.labels);
+	if (placed && (v->lost || cut_off || drained || task_is(rec->orch, rec->svc, t, TASK_MISPLACED) ||
+	               (current && !sched_matcher_ok(rec->match, n)))) {
+		s->stranded = better(s->stranded, v);
+		s->down = s->down || v->lost || cut_off;
+	} else if (current && placed && t->moving) {
+		s->stranded = better(s->stranded, v);
+		s->moving = true;
+	} else if (!current) {
+		s->outdated = better(s->outdated, v);
+	} else {
+		s->good = better(s->good, v);
+	}
+}
+
+static void slot_sort_out(struct reconcile *rec, struct slot *s)
+{
+	for (size_t i = 0; i < s->n; i++) {
+		struct view *v = &s->v[i];
+		if (v->t->desired_state <= MD_TASK_RUNNING && md_task_ended(v->t))
+			retire_dead(rec, s, v);
+		/* After the clock was set back, the wait for a task that stops begins again (release_time). */
+		if (v->t->desired_state > MD_TASK_RUNNING && !over(v) && v->t->meta.updated_at > rec->orch->now) {
+			struct md_task *e = orch_edit_task(rec->orch, v->t->meta.id);
+			e->meta.updated_at = rec->orch->now;
+			v->t = e;
+		}
+		/* Tasks of removed nodes, and tasks to be removed, are not kept as history. */
+		bool lost = v->t->status.state >= MD_TASK_ASSIGNED && !md_task_ended(v->t) && over(v) &&
+		            !lost_keep_history(rec, s, v);
+		bool unborn = v->t->status.state < MD_TASK_ASSIGNED && over(v);
+		if (lost || unborn || (v->t->desired_state >= MD_TASK_REMOVE && over(v))) {
+			s->live = s->live || v->t->desired_state < MD_TASK_REMOVE;
+			view_delete(rec, v);
+			continue;
+		}
+		if (v->t->desired_state < MD_TASK_REMOVE) {
+			s->live = true;
+			s->last = v;
+		}
+		if (md_task_wanted(v->t))
+			file_wanted(rec, s, v);
+	}
+}
+
+void slots_sort_out(struct reconcile *rec)
+{
+	rec->match = sched_matcher_new(&rec->svc->spec.task);
+	lost_mark(rec);
+	for (size_t i = 0; i < rec->slots.len; i++)
+		slot_sort_out(rec, &rec->slots.data[i]);
+}
+
+/* ---- decisions ---- */
+
+bool still_stopping(const struct slot *s)
+{
+	for (size_t i = 0; i < s->n; i++) {
+		const struct md_task *t = s->v[i].t;
+		if (s->v[i].deleted || md_task_ended(t) || t->desired_state <= MD_TASK_RUNNING ||
+		    t->desired_state >= MD_TASK_REMOVE)
+			continue;
+		if (s->v[i].node && !s->v[i].lost)
+			return true;
+	}
+	return false;
+}
+
+/* Stops all wanted tasks of the slot except these. */
+static void retire_others(struct reconcile *rec, struct slot *s, const struct view *keep, const struct view *keep2)
+{
+	for (size_t i = 0; i < s->n; i++)
+		if (&s->v[i] != keep && &s->v[i] != keep2 && !s->v[i].deleted && md_task_wanted(s->v[i].t))
+			view_set_desired(rec, &s->v[i], MD_TASK_SHUTDOWN);
+}
+
+/* The old task that keeps running until its successor is up, or NULL. */
+static struct view *elder(const struct slot *s)
+{
+	struct view *stays = s->down ? NULL : s->stranded;
+	if (s->outdated && stays)
+		return task_up(s->outdated->t) ? s->outdated : better(s->outdated, stays);
+	return s->outdated ? s->outdated : stays;
+}
+
+/* The task that a user wants replaced (replace.h), or NULL. */
+static struct view *restarted(const struct slot *s)
+{
+	return s->moving && !s->down && !s->stranded->t->spec_version.index ? s->stranded : NULL;
+}
+
+/* With stop-first: the old task that keeps running until its successor is prepared, or NULL. */
+static struct view *predecessor(const struct slot *s)
+{
+	struct view *old = s->outdated ?: restarted(s);
+	return old && task_started(old->t) ? old : NULL;
+}
+
+static bool start_first(const struct reconcile *rec, const struct slot *s)
+{
+	return (s->moving && !restarted(s) && !service_is(rec->svc, SERVICE_ONE_WRITER)) ||
+	       update_starts_first(rec->svc) || leaving_serves_on(rec, s);
+}
+
+/* The slot has no wanted task. */
+static void decide_empty(struct reconcile *rec, struct slot *s)
+{
+	const struct md_task *last = s->last ? s->last->t : NULL;
+	if (last && last->desired_state <= MD_TASK_RUNNING)
+		return; /* ended before it should run; see retire_dead */
+	if (s->wakes) {
+		slot_create(rec, s, s->wakes, NULL);
+		return;
+	}
+	if (lost_ends_slot(rec, s)) {
+		s->finished = true;
+		return;
+	}
+	if (last && md_task_has_result(last) && orch_task_current(rec->orch, rec->svc, last)) {
+		if (!update_retries(rec, s) && !restart_allowed(rec, s)) {
+			s->finished = s->given_up = true;
+			return;
+		}
+		slot_create(rec, s, MD_TASK_READY, last);
+		return;
+	}
+	slot_create(rec, s, still_stopping(s) ? MD_TASK_READY : MD_TASK_RUNNING, NULL);
+}
+
+/*
+ * Gives the slot's task a successor. first: the old one stays until the new one is up; otherwise an outdated one stays
+ * until the new one is prepared. If an earlier successor has failed, the restart policy decides about the next.
+ */
+static void replace(struct reconcile *rec, struct slot *s, bool first)
+{
+	struct view *stays = first ? elder(s) : predecessor(s);
+	retire_others(rec, s, stays, NULL);
+	if (!first && !stays) {
+		slot_create(rec, s, still_stopping(s) ? MD_TASK_READY : MD_TASK_RUNNING, NULL);
+		return;
+	}
+	const struct md_task *last = s->last ? s->last->t : NULL;
+	if (last && md_task_ended(last) && last->desired_state <= MD_TASK_RUNNING)
+		return; /* ended before it should run; see retire_dead */
+	/* An update that is resumed gets a new attempt, whatever the restart policy says. */
+	bool again = last && md_task_has_result(last) && orch_task_current(rec->orch, rec->svc, last) &&
+	             (s->failed || !rec->updating);
+	if (again && !restart_allowed(rec, s)) {
+		s->finished = s->given_up = true;
+		return;
+	}
+	slot_create(rec, s, again || !first ? MD_TASK_READY : MD_TASK_RUNNING, again ? last : NULL);
+}
+
+/* With stop-first the old task stops when the successor's node has the image and has checked the mounts. */
+static void hand_over(struct reconcile *rec, struct slot *s, struct view *old)
+{
+	const struct md_task *t = s->good->t;
+	if (rec->paused) {
+		retire_others(rec, s, old, NULL);
+		return;
+	}
+	int64_t at = restart_time(rec, s, s->good);
+	if (at > rec->orch->now)
+		wake_at(rec, at);
+	bool prepared = t->status.state >= MD_TASK_READY || overlap_lacks_address(rec->orch, t, old->t);
+	bool serves = task_up(old->t);
+	bool stops = prepared && at <= rec->orch->now && (!serves || rec->allowed_stops > 0);
+	rec->allowed_stops -= stops && serves;
+	retire_others(rec, s, s->good, stops ? NULL : old);
+}
+
+static void decide_good(struct reconcile *rec, struct slot *s)
+{
+	const struct md_task *t = s->good->t;
+	bool first = start_first(rec, s) && !t->no_room, waits = t->desired_state < MD_TASK_RUNNING;
+	if (waits && !first && predecessor(s)) {
+		hand_over(rec, s, predecessor(s));
+		return;
+	}
+	bool takes_over = task_up(t) && (!(s->moving || leaving_task(s)) || pod_is_up(rec->orch, t));
+	retire_others(rec, s, s->good, takes_over || !first ? NULL : elder(s));
+	if (!waits || alloc_lan_shared(rec->orch->alloc, t))
+		return;
+	int64_t at = release_time(rec, s, s->good);
+	if (at > rec->orch->now)
+		wake_at(rec, at);
+	/* If it may not start, a step follows when the others of its pod run, or when it is blocked no more. */
+	else if (pod_may_start(rec->orch, rec->svc, s) && !task_is(rec->orch, rec->svc, t, TASK_BLOCKED))
+		view_set_desired(rec, s->good, MD_TASK_RUNNING);
+}
+
+static void decide_outdated(struct reconcile *rec, struct slot *s)
+{
+	if (lost_awaited(s->outdated))
+		return; /* its node cannot stop it */
+	/* A task that should not run yet serves nobody, so the update's limit does not apply. */
+	bool idle = s->outdated->t->desired_state < MD_TASK_RUNNING;
+	/* The update has tolerated a failure here and gone on, so further attempts do not count for its limit. */
+	bool again = rec->updating && s->failed;
+	long *allowed = task_up(s->outdated->t) ? &rec->allowed : &rec->allowed_vacant;
+	if (!idle && !again && *allowed <= 0) {
+		/* If an earlier update left several tasks, one is enough. */
+		retire_others(rec, s, elder(s), NULL);
+		return;
+	}
+	*allowed -= !again;
+	if (s->stranded && s->down)
+		view_set_desired(rec, s->stranded, MD_TASK_SHUTDOWN);
+	replace(rec, s, start_first(rec, s));
+}
+
+static void decide_stranded(struct reconcile *rec, struct slot *s)
+{
+	switch (lost_decide(rec, s)) {
+	case LOST_KEEP:
+		s->finished = rec->mode < MD_MODE_REPLICATED_JOB; /* a job's run goes on */
+		return;
+	case LOST_STOP:
+		retire_others(rec, s, NULL, NULL);
+		s->finished = true;
+		return;
+	case LOST_REPLACE:
+		break;
+	}
+	if (s->down) {
+		if (s->stranded->t->desired_state == MD_TASK_RUNNING &&
+		    orch_task_current(rec->orch, rec->svc, s->stranded->t))
+			restart_note(rec, s, s->stranded->t);
+		lost_tell_pod(rec);
+	}
+	replace(rec, s, start_first(rec, s) && !s->down);
+}
+
+void slot_decide(struct reconcile *rec, struct slot *s)
+{
+	if (rec->orch->budget < SLOT_BUDGET) {
+		orch_dirty(rec->orch, rec->m->id);
+		return;
+	}
+	if (leaving_holds(rec, s))
+		return;
+	if (s->good)
+		decide_good(rec, s);
+	else if (s->outdated)
+		decide_outdated(rec, s);
+	else if (s->stranded)
+		decide_stranded(rec, s);
+	else
+		decide_empty(rec, s);
+}
+
+/* ---- history ---- */
+
+/* The restart delay of a task that waits follows from how the one before it ended. */
+static bool times_restart(const struct slot *s, const struct view *v)
+{
+	if (!s->last || s->last->t->desired_state != MD_TASK_READY || !md_task_has_result(v->t))
+		return false;
+	const struct view *next = v + 1;
+	while (next < s->last && next->deleted)
+		next++;
+	return next == s->last;
+}
+
+static void reap_slot(struct reconcile *rec, struct slot *s, size_t keep)
+{
+	size_t have = 0;
+	for (size_t i = 0; i < s->n; i++)
+		have += !s->v[i].deleted;
+	/* A new leader counts a job's attempts in the history. */
+	uint64_t attempts = s->last && s->last->t->job_iteration ? restart_attempts(s->last->t) : 0;
+	if (attempts && attempts >= keep)
+		keep = attempts < have ? (size_t)attempts + 1 : have;
+	for (size_t i = 0; i < s->n && have > keep; i++) {
+		struct view *v = &s->v[i];
+		/* The newest task stays: the restart policy depends on how it ended. */
+		if (v->deleted || v == s->last || v->t->desired_state <= MD_TASK_RUNNING || !over(v) || v->kept ||
+		    times_restart(s, v))
+			continue;
+		view_delete(rec, v);
+		have--;
+	}
+}
+
+void reap_history(struct reconcile *rec)
+{
+	const struct md_cluster *c = store_cluster(rec->orch->s);
+	struct opt_i64 limit = c ? c->spec.orchestration.task_history : (struct opt_i64){ 0 };
+	int64_t keep = limit.set ? limit.v : 5;
+	if (keep < 0)
+		return;
+	for (size_t i = 0; i < rec->slots.len && rec->orch->budget > 0; i++)
+		if (rec->slots.data[i].n > (size_t)keep)
+			reap_slot(rec, &rec->slots.data[i], (size_t)keep);
+}

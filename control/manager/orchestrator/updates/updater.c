@@ -1,0 +1,501 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/manager/orchestrator/updates/updater.h"
+
+#include <sys/param.h>
+
+#include "control/manager/orchestrator/step/agenda.h"
+#include "control/manager/orchestrator/step/edit.h"
+#include "control/manager/orchestrator/tasks/lost.h"
+#include "control/manager/orchestrator/tasks/restart.h"
+#include "control/manager/orchestrator/tasks/tasks.h"
+#include "control/model/stacks/history.h"
+
+#define UNREACHED_NS (30 * NS_PER_SEC) /* or what the service allows for a start, if that is longer */
+#define ENDED "failure or early termination of task %s"
+
+static const struct md_update_config defaults = {
+	.parallelism = 1, .failure_action = MD_FAILURE_PAUSE, .monitor = 5 * NS_PER_SEC, .order = MD_ORDER_STOP_FIRST
+};
+
+static int state_of(const struct md_service *s)
+{
+	return s->update_status ? s->update_status->state : MD_UPDATE_NONE;
+}
+
+static bool rolls_back(int state)
+{
+	return state == MD_UPDATE_ROLLBACK_STARTED || state == MD_UPDATE_ROLLBACK_PAUSED;
+}
+
+bool update_starts_first(const struct md_service *s)
+{
+	const struct md_update_config *c = rolls_back(state_of(s)) ? s->spec.rollback : s->spec.update;
+	return md_service_mode_of(&s->spec) < MD_MODE_REPLICATED_JOB && c && c->order == MD_ORDER_START_FIRST &&
+	       !service_is(s, SERVICE_EXCLUSIVE);
+}
+
+static struct md_update_status *edit_status(struct reconcile *rec, int state, const char *message)
+{
+	struct md_service *s = orch_edit_service(rec->orch, rec->svc->meta.id);
+	rec->svc = s;
+	if (!s->update_status)
+		s->update_status = XNEW(struct md_update_status);
+	s->update_status->state = state;
+	str_set(&s->update_status->message, message);
+	return s->update_status;
+}
+
+static void forget_progress(struct service_state *m)
+{
+	map_fini(&m->up);
+	map_fini(&m->failed);
+	map_fini(&m->unreached);
+	m->update_total = 0;
+}
+
+void orch_forget_update(struct service_state *m)
+{
+	forget_progress(m);
+	m->update_version = 0;
+}
+
+static int64_t started_at(const struct reconcile *rec)
+{
+	return rec->svc->update_status ? rec->svc->update_status->started_at : 0;
+}
+
+static bool of_this_update(const struct reconcile *rec, const struct md_task *t)
+{
+	return t->meta.created_at >= started_at(rec);
+}
+
+/* A resumed update also monitors the tasks of its earlier attempts. A rollback trusts the tasks that were never replaced. */
+static bool is_monitored(const struct reconcile *rec, const struct md_task *t)
+{
+	return !rec->rolling_back || of_this_update(rec, t);
+}
+
+static int64_t monitor_of(const struct md_update_config *c)
+{
+	return c->monitor > 0 ? c->monitor : defaults.monitor;
+}
+
+/* ---- failures ---- */
+
+static void pause_update(struct reconcile *rec, const char *cause)
+{
+	CLEAN_FREE char *text = xasprintf("%s paused due to %s", rec->rolling_back ? "rollback" : "update", cause);
+	edit_status(rec, rec->rolling_back ? MD_UPDATE_ROLLBACK_PAUSED : MD_UPDATE_PAUSED, text);
+	rec->m->paused_version = rec->svc->spec_version.index;
+	rec->updating = false;
+	rec->paused = true;
+	rec->allowed = 0;
+}
+
+static void roll_back(struct reconcile *rec, const char *cause)
+{
+	CLEAN_FREE char *text = xasprintf("update rolled back due to %s", cause);
+	struct md_update_status *u = edit_status(rec, MD_UPDATE_ROLLBACK_STARTED, text);
+	u->started_at = rec->orch->now;
+	u->completed_at = 0;
+	struct md_service *s = orch_edit_service(rec->orch, rec->svc->meta.id);
+	md_history_keep(s, s->previous_spec, store_level(rec->orch->s), rec->orch->now);
+	struct md_service_spec *before = TAKE(s->previous_spec);
+	sch_clear(&md_service_spec_schema, &s->spec);
+	s->spec = *before;
+	free(before);
+	if (s->previous_spec_version)
+		s->spec_version = *s->previous_spec_version;
+	else
+		s->spec_version.index++;
+	free(TAKE(s->previous_spec_version));
+	store_tx_touch_version(rec->orch->tx, s);
+	forget_progress(rec->m);
+	rec->m->update_version = s->spec_version.index;
+	rec->svc = s;
+	/* The slots were sorted for the other spec, so everything else waits for the next step. */
+	rec->updating = false;
+	rec->allowed = 0;
+	orch_dirty(rec->orch, rec->m->id);
+}
+
+/* A rollback that fails is paused. */
+static void halt(struct reconcile *rec, const char *cause)
+{
+	if (rec->config->failure_action == MD_FAILURE_ROLLBACK && !rec->rolling_back && rec->svc->previous_spec)
+		roll_back(rec, cause);
+	else
+		pause_update(rec, cause);
+}
+
+static void act_on_failure(struct reconcile *rec, const char *task)
+{
+	size_t total = rec->m->update_total ? rec->m->update_total : rec->slots.len;
+	double ratio = total ? (double)rec->m->failed.count / (double)total : 1;
+	if (ratio <= rec->config->max_failure_ratio || rec->config->failure_action == MD_FAILURE_CONTINUE)
+		return;
+	CLEAN_FREE char *cause = xasprintf(ENDED, task);
+	halt(rec, cause);
+}
+
+void update_saw_end(struct reconcile *rec, const struct md_task *t)
+{
+	if (!rec->updating || !orch_task_current(rec->orch, rec->svc, t))
+		return;
+	int64_t up = (int64_t)(intptr_t)map_get(&rec->m->up, t->meta.id);
+	if (up ? rec->orch->now - up > monitor_of(rec->config) : !of_this_update(rec, t))
+		return;
+	/* May be the second time: if a step was refused, so was its reaction to the failure. */
+	ids_add(&rec->m->failed, t->meta.id);
+	act_on_failure(rec, t->meta.id);
+}
+
+/* No setting tolerates this failure: the task does not end, so its slot would never be done. */
+static void check_reach(struct reconcile *rec, const struct md_task *t)
+{
+	CLEAN_FREE char *why = t->status.state == MD_TASK_RUNNING ? task_unreached(rec->orch->s, rec->svc, t) : NULL;
+	if (!why) {
+		map_del(&rec->m->unreached, t->meta.id);
+		return;
+	}
+	int64_t now = rec->orch->now, since = (int64_t)(intptr_t)map_get(&rec->m->unreached, t->meta.id);
+	if (!since || since > now) {
+		since = now;
+		map_put(&rec->m->unreached, t->meta.id, (void *)(intptr_t)since);
+	}
+	/* A program may open its port before it loads. */
+	const struct dp_port_state *ejected = md_task_ejected(t);
+	int64_t loads = ejected && ejected->fault == DP_PORT_HUNG ? rec->config->delay : 0;
+	int64_t until = since + MAX(loads + monitor_of(rec->config), UNREACHED_NS);
+	if (until > now) {
+		wake_at(rec, until);
+		return;
+	}
+	CLEAN_FREE char *cause = xasprintf("failure of task %s: %s", t->meta.id, why);
+	halt(rec, cause);
+}
+
+void update_check_reach(struct reconcile *rec)
+{
+	for (size_t i = 0; i < rec->slots.len && rec->updating; i++)
+		if (rec->slots.data[i].good)
+			check_reach(rec, rec->slots.data[i].good->t);
+}
+
+static bool counts(const struct reconcile *rec, const struct md_task *t)
+{
+	return task_up(t) && !map_has(&rec->m->unreached, t->meta.id);
+}
+
+/* ---- start and progress ---- */
+
+static void read_state(struct reconcile *rec)
+{
+	int state = state_of(rec->svc);
+	uint64_t version = rec->svc->spec_version.index;
+	struct service_state *m = rec->m;
+	/* A client changed the spec while an update was paused, and left the status as it was. */
+	if ((state == MD_UPDATE_PAUSED || state == MD_UPDATE_ROLLBACK_PAUSED) && m->paused_version &&
+	    m->paused_version != version)
+		state = MD_UPDATE_NONE;
+	rec->rolling_back = rolls_back(state);
+	rec->updating = state == MD_UPDATE_UPDATING || state == MD_UPDATE_ROLLBACK_STARTED;
+	const struct md_update_config *c = rec->rolling_back ? rec->svc->spec.rollback : rec->svc->spec.update;
+	rec->config = c ? c : &defaults;
+	if (state == MD_UPDATE_PAUSED || state == MD_UPDATE_ROLLBACK_PAUSED)
+		m->paused_version = version;
+	if (rec->updating && m->update_version != version) {
+		/* Either the spec changed during an update, or this leader is new. */
+		bool known = m->update_version != 0;
+		forget_progress(m);
+		m->update_version = version;
+		if (known && !rec->rolling_back)
+			edit_status(rec, MD_UPDATE_UPDATING, "update in progress")->started_at = rec->orch->now;
+	}
+	if (state == MD_UPDATE_ROLLBACK_STARTED && !rec->svc->update_status->started_at)
+		edit_status(rec, state, rec->svc->update_status->message)->started_at = rec->orch->now;
+	/* After the clock was set back, the update's next tasks would seem older than the update. */
+	if (rec->updating && started_at(rec) > rec->orch->now)
+		edit_status(rec, state, rec->svc->update_status->message)->started_at = rec->orch->now;
+}
+
+/* Number of slots with an outdated task. Called before any task is stopped. */
+static size_t outdated_slots(const struct reconcile *rec)
+{
+	size_t n = 0;
+	if (rec->one_version)
+		return 0;
+	VEC_EACH(&rec->slots, const struct slot, s) {
+		bool old = false;
+		if (rec->mode == MD_MODE_GLOBAL && !node_takes(rec, sched_node(rec->orch->sched, s->node)))
+			continue; /* no replacement can run there */
+		for (size_t j = 0; j < s->n && !old; j++)
+			old = md_task_wanted(s->v[j].t) && !orch_task_current(rec->orch, rec->svc, s->v[j].t);
+		n += old;
+	}
+	return n;
+}
+
+static bool paused(const struct reconcile *rec)
+{
+	int state = state_of(rec->svc);
+	return (state == MD_UPDATE_PAUSED || state == MD_UPDATE_ROLLBACK_PAUSED) &&
+	       (!rec->m->paused_version || rec->m->paused_version == rec->svc->spec_version.index);
+}
+
+static void start_update(struct reconcile *rec, size_t outdated)
+{
+	forget_progress(rec->m);
+	struct md_update_status *u = edit_status(rec, MD_UPDATE_UPDATING, "update in progress");
+	u->started_at = rec->orch->now;
+	u->completed_at = 0;
+	rec->m->update_version = rec->svc->spec_version.index;
+	rec->m->update_total = outdated;
+	rec->m->paused_version = 0;
+	rec->updating = true;
+}
+
+void update_before(struct reconcile *rec)
+{
+	read_state(rec);
+	rec->paused = paused(rec);
+	if (rec->paused)
+		return;
+	if (!rec->updating) {
+		size_t outdated = outdated_slots(rec);
+		if (!outdated)
+			return;
+		start_update(rec, outdated);
+	} else if (!rec->m->update_total) {
+		size_t outdated = outdated_slots(rec);
+		rec->m->update_total = outdated ? outdated : rec->slots.len;
+	}
+}
+
+/* ---- how many slots may be replaced ---- */
+
+/* The newest task of this update that ended by itself in the slot, or NULL. ran: only one that was not rejected. */
+static const struct md_task *failure_in(const struct reconcile *rec, const struct slot *s, bool ran)
+{
+	for (size_t i = s->n; i-- > 0;) {
+		const struct md_task *t = s->v[i].t;
+		if (s->v[i].deleted)
+			continue;
+		if (!orch_task_current(rec->orch, rec->svc, t) || !of_this_update(rec, t))
+			break; /* the tasks before it are older than the update, whatever their times say */
+		if (md_task_has_result(t) && !(ran && t->status.state == MD_TASK_REJECTED))
+			return t;
+	}
+	return NULL;
+}
+
+bool update_retries(const struct reconcile *rec, const struct slot *s)
+{
+	const struct md_task *t = s->last->t;
+	return rec->updating && !rec->rolling_back && !s->failed && !map_has(&rec->m->up, t->meta.id);
+}
+
+/* Does the update go on without the slot? If it tolerates no failure, one that it has not counted frees nothing. */
+static bool is_left(const struct reconcile *rec, const struct slot *s)
+{
+	return s->failed && (rec->config->failure_action == MD_FAILURE_CONTINUE || rec->config->max_failure_ratio > 0);
+}
+
+/* Is the slot between two tasks of the new spec, of which the first is older than this update? A resumed update finds such. */
+static bool restarts_from_before(struct reconcile *rec, const struct slot *s)
+{
+	const struct md_task *t = s->last ? s->last->t : NULL;
+	if (!t || is_left(rec, s) || s->outdated || s->stranded || !s->live || !md_task_has_result(t))
+		return false;
+	if (rec->mode == MD_MODE_GLOBAL && !node_takes(rec, sched_node(rec->orch->sched, s->node)))
+		return false; /* it gets no task */
+	return orch_task_current(rec->orch, rec->svc, t) && (update_retries(rec, s) || restart_allowed(rec, s));
+}
+
+/* Does the slot's task follow one with the new spec that crashed in an earlier attempt of the update? */
+static bool follows_crash(const struct reconcile *rec, const struct slot *s)
+{
+	if (s->failed || s->good == s->v || s->good[-1].deleted)
+		return false;
+	const struct md_task *t = s->good[-1].t;
+	return md_task_has_result(t) && t->status.state != MD_TASK_REJECTED &&
+	       orch_task_current(rec->orch, rec->svc, t);
+}
+
+/* When the task came up. For one that was up before the update, that is the time of its last change. */
+static int64_t up_since(struct reconcile *rec, const struct md_task *t)
+{
+	int64_t up = (int64_t)(intptr_t)map_get(&rec->m->up, t->meta.id);
+	if (up)
+		return up;
+	up = (t->meta.updated_at < started_at(rec) ? t->meta.updated_at : rec->orch->now) | 1;
+	map_put(&rec->m->up, t->meta.id, (void *)(intptr_t)up);
+	return up;
+}
+
+bool update_lets_load(struct reconcile *rec, const struct md_task *t)
+{
+	bool accepts = true;
+	LIST_EACH(&t->status.faults, const struct dp_port_state, p)
+		accepts &= p->fault != DP_PORT_STALLED && p->fault != DP_PORT_HUNG;
+	if (accepts || !rec->updating || !of_this_update(rec, t) || !task_serving(t))
+		return false;
+
+	int64_t until = up_since(rec, t) + rec->config->delay + monitor_of(rec->config);
+	if (until > rec->orch->now)
+		wake_at(rec, until);
+	return until > rec->orch->now;
+}
+
+/* Is it a replica too many for the nodes: its task has found no room, and none of the slot has had a node during this update? */
+static bool is_surplus(const struct reconcile *rec, const struct slot *s)
+{
+	if (s->good->t->status.state != MD_TASK_PENDING || !task_needs_room(s->good->t))
+		return false;
+	for (size_t i = 0; i < s->n; i++) {
+		const struct md_task *t = s->v[i].t;
+		if (!s->v[i].deleted && t->status.state >= MD_TASK_ASSIGNED &&
+		    (md_task_wanted(t) || t->meta.updated_at >= started_at(rec)))
+			return false;
+	}
+	return true;
+}
+
+/* Has the slot a task with the new spec that the update waits for, until it has been up for the update's delay? */
+static bool occupies(struct reconcile *rec, struct slot *s)
+{
+	if (!s->good)
+		return restarts_from_before(rec, s);
+	const struct md_task *t = s->good->t;
+	if (!counts(rec, t)) {
+		/* A task that waited for a node before the update began may wait for ever. */
+		if (!of_this_update(rec, t) && !s->outdated && t->status.state < MD_TASK_ASSIGNED)
+			return false;
+		if (is_surplus(rec, s))
+			return false;
+		/* After a failure the restart policy takes over. A task that is prepared has overcome a rejection. */
+		return !is_left(rec, s) || (t->status.state >= MD_TASK_READY && !failure_in(rec, s, true));
+	}
+	if (!is_monitored(rec, t))
+		return false;
+	if (update_lets_load(rec, t))
+		return true;
+	int64_t wait = rec->config->delay;
+	/* With a short delay, each attempt would stop another replica before the crash repeats. */
+	if (wait < monitor_of(rec->config) && follows_crash(rec, s))
+		wait = monitor_of(rec->config);
+	int64_t until = up_since(rec, t) + wait;
+	if (until > rec->orch->now)
+		wake_at(rec, until);
+	return until > rec->orch->now;
+}
+
+/*
+ * Does no task serve in the slot, while its next one will have the new spec? Such slots remain from an earlier update
+ * that this one replaced, or their node has just gone or come back.
+ */
+static bool vacant(struct reconcile *rec, const struct slot *s)
+{
+	if (s->good || !s->live)
+		return false;
+	if (rec->mode == MD_MODE_GLOBAL && !node_takes(rec, sched_node(rec->orch->sched, s->node)))
+		return false; /* it gets no task */
+	if (s->stranded)
+		return !s->outdated && !task_up(s->stranded->t) && lost_decide(rec, s) == LOST_REPLACE;
+	if (s->outdated)
+		return !task_up(s->outdated->t);
+	if (!s->last || !orch_task_current(rec->orch, rec->svc, s->last->t))
+		return true;
+	return !md_task_has_result(s->last->t) && !lost_ends_slot(rec, s);
+}
+
+void update_count(struct reconcile *rec)
+{
+	rec->allowed = rec->allowed_vacant = 0;
+	rec->allowed_stops = (long)rec->slots.len;
+	if (!rec->updating)
+		return;
+	long busy = 0, waiting = 0, prepared = 0, free = 0;
+	bool first = update_starts_first(rec->svc);
+	for (size_t i = 0; i < rec->slots.len; i++) {
+		struct slot *s = &rec->slots.data[i];
+		const struct md_task *failure = failure_in(rec, s, false);
+		/* A failure from before the clock was set back may be of an earlier update. */
+		s->failed = failure && failure->meta.created_at <= rec->orch->now;
+		bool occupied = occupies(rec, s);
+		busy += occupied;
+		bool waits = occupied && s->outdated && task_up(s->outdated->t);
+		waiting += waits;
+		prepared += waits && (!first || (s->good && s->good->t->no_room));
+		free += vacant(rec, s);
+	}
+	long limit = rec->config->parallelism ? (long)rec->config->parallelism : (long)rec->slots.len + busy + free;
+	/* With stop-first, prepared successors wait for the vacant slots, so these must not wait for them. */
+	rec->allowed_vacant = limit - busy + (free ? prepared : 0);
+	rec->allowed = limit - busy - free; /* vacant slots go first */
+	rec->allowed_stops = limit - (busy - waiting) - free;
+}
+
+/* ---- completion ---- */
+
+/* Does the slot run the new spec, and has its task been watched for the monitor period? */
+static bool slot_done(struct reconcile *rec, const struct slot *s)
+{
+	if (!s->good || !counts(rec, s->good->t) || update_lets_load(rec, s->good->t))
+		return false;
+	if (!of_this_update(rec, s->good->t) || (rec->config->failure_action == MD_FAILURE_CONTINUE && !s->failed))
+		return true;
+	int64_t until = (int64_t)(intptr_t)map_get(&rec->m->up, s->good->t->meta.id) + monitor_of(rec->config);
+	if (until > rec->orch->now)
+		wake_at(rec, until);
+	return until <= rec->orch->now;
+}
+
+/* Does a service that can sleep lack slots? Then its next tasks have to show that the new spec runs. */
+static bool lacks_slots(const struct reconcile *rec)
+{
+	size_t live = 0;
+	for (size_t i = 0; i < rec->slots.len; i++)
+		live += rec->slots.data[i].live;
+	return (!live || live < md_service_wanted(rec->svc)) && service_is(rec->svc, SERVICE_SLEEPS);
+}
+
+/* Does the slot lack a task only because its node is absent, drained or paused? */
+static bool is_away(const struct reconcile *rec, const struct slot *s)
+{
+	if (!s->live || !s->finished || s->given_up)
+		return false;
+	const struct md_node *n = s->num ? NULL : sched_node(rec->orch->sched, s->node);
+	return s->num ? s->stranded != NULL : n && sched_matcher_ok(rec->match, n);
+}
+
+void update_after(struct reconcile *rec)
+{
+	if (!rec->updating || rec->created || lacks_slots(rec))
+		return;
+	const struct md_task *given_up = NULL;
+	bool ran = false, away = false;
+	VEC_EACH(&rec->slots, const struct slot, s) {
+		if (s->live && !s->finished && !slot_done(rec, s))
+			return;
+		ran = ran || (s->live && (!s->finished || s->given_up));
+		away = away || is_away(rec, s);
+		/* The restart policy has ended the slot. A task that exited with 0 has run the new spec. */
+		const struct md_task *t = s->given_up ? failure_in(rec, s, false) : NULL;
+		if (t && (t->status.state != MD_TASK_COMPLETE || s->outdated))
+			given_up = t;
+	}
+	if (away && !ran)
+		return; /* no task has shown that the new spec runs */
+	if (given_up) {
+		CLEAN_FREE char *cause = xasprintf(ENDED, given_up->meta.id);
+		pause_update(rec, cause);
+		return;
+	}
+	struct md_update_status *u =
+		edit_status(rec, rec->rolling_back ? MD_UPDATE_ROLLBACK_COMPLETED : MD_UPDATE_COMPLETED,
+	                    rec->rolling_back ? "rollback completed" : "update completed");
+	u->completed_at = rec->orch->now;
+	forget_progress(rec->m);
+	rec->m->update_version = 0;
+}
