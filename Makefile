@@ -10,8 +10,10 @@ V       ?= 0
 Q       := $(if $(filter 1,$(V)),,@)
 PREFIX  ?= /usr/local
 DESTDIR ?=
+ifeq ($(origin CC),default)
 CC      := gcc
-CLANG   := clang
+endif
+CLANG   ?= clang
 VERSION := $(shell control/meshd/package/version.sh)
 
 comma := ,
@@ -27,20 +29,24 @@ PKGS_DP      := libnl-3.0 libnl-route-3.0 libmnl libnftnl libbpf
 PKGS_CLI     := jansson yaml-0.1 smartcols
 PKGS_REGISTRY := libcurl nettle jansson zlib libseccomp
 
-WARN := -Wall -Wextra -Werror -Wstrict-prototypes -Wmissing-prototypes -Wshadow -Wpointer-arith \
+# A newer compiler has new warnings, so they are errors only with WERROR=1. CI and `make quick` set that.
+WERROR ?= $(if $(filter quick,$(MAKECMDGOALS)),1,0)
+WARN_ERROR := $(if $(filter 1,$(WERROR)),-Werror)
+WARN := -Wall -Wextra $(WARN_ERROR) -Wstrict-prototypes -Wmissing-prototypes -Wshadow -Wpointer-arith \
         -Wwrite-strings -Wvla -Wundef -Wno-missing-field-initializers -Wno-missing-braces -Wno-format-truncation
+# CFLAGS, CPPFLAGS and LDFLAGS belong to the caller, and come after the flags that meshd needs.
 CFLAGS ?= -O2 -g
 # The C library checks sizes only in optimised code, and the sanitizers have checks of their own.
-FORTIFY := $(if $(SAN)$(filter -O0,$(CFLAGS)),,-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
+UNOPTIMISED := $(filter -O0,$(lastword -O0 $(filter -O%,$(CFLAGS))))
+FORTIFY := $(if $(SAN)$(UNOPTIMISED)$(findstring _FORTIFY_SOURCE,$(CPPFLAGS) $(CFLAGS)),,-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
 HARDEN  := -fPIE -fstack-protector-strong -fstack-clash-protection
 RELRO   := -Wl,-z,relro,-z,now,-z,noexecstack
-ALL_CFLAGS := -std=gnu11 -D_GNU_SOURCE -fno-strict-aliasing $(HARDEN) $(FORTIFY) $(WARN) $(CFLAGS) \
-        -I. -I$(B)/gen -MMD -MP
-LDFLAGS ?= -Wl,--as-needed -pthread
-LDFLAGS += -pie $(RELRO)
+ALL_CFLAGS := -std=gnu11 -D_GNU_SOURCE -fno-strict-aliasing $(HARDEN) $(FORTIFY) $(WARN) -I. -I$(B)/gen -MMD -MP \
+        $(CPPFLAGS) $(CFLAGS)
+ALL_LDFLAGS := -Wl,--as-needed -pthread -pie $(RELRO) $(CFLAGS) $(LDFLAGS)
 ifneq ($(SAN),)
 ALL_CFLAGS += -fsanitize=$(SAN) -fno-sanitize-recover=all -fno-omit-frame-pointer
-LDFLAGS    += -fsanitize=$(SAN)
+ALL_LDFLAGS += -fsanitize=$(SAN)
 endif
 
 # ---- what is built -------------------------------------------------------------------------------
@@ -96,30 +102,30 @@ all: $(B)/meshd $(B)/meshctl $(B)/mesh-shim $(B)/mesh-registry ## build meshd, m
 
 $(B)/meshd: $(call obj,control/meshd/main.c) $(LIBS)
 	@echo "  LINK  $@"; mkdir -p $(@D)
-	$(Q)$(CC) $(LDFLAGS) -o $@ $< -Wl,--start-group $(LIBS) -Wl,--end-group $(LIBS_ALL)
+	$(Q)$(CC) $(ALL_LDFLAGS) -o $@ $< -Wl,--start-group $(LIBS) -Wl,--end-group $(LIBS_ALL)
 
 # Static nettle and PCRE: one command needs each, and loading a library would add a seventh to every start.
 $(B)/meshctl: $(call obj,$(CLI_SRC)) $(B)/libbase.a
 	@echo "  LINK  $@"; mkdir -p $(@D)
-	$(Q)$(CC) $(LDFLAGS) -o $@ $(filter %.o,$^) $(B)/libbase.a -l:libnettle.a -l:libpcre2-8.a $(call libs_of,$(PKGS_CLI)) -lm
+	$(Q)$(CC) $(ALL_LDFLAGS) -o $@ $(filter %.o,$^) $(B)/libbase.a -l:libnettle.a -l:libpcre2-8.a $(call libs_of,$(PKGS_CLI)) -lm
 
 # Static: twenty of them must weigh nothing, and they outlive the libraries of their time.
 # A static program cannot have the sanitizers, so a build with SAN takes the sources instead of its objects.
 $(call obj,$(SHIM_SRC)): ALL_CFLAGS += -ffunction-sections
 $(B)/mesh-shim: $(call obj,$(SHIM_SRC))
 	@echo "  LINK  $@"; mkdir -p $(@D)
-	$(Q)$(CC) -static-pie $(RELRO) -pthread -Wl,--gc-sections -o $@ $(if $(SAN),-std=gnu11 -D_GNU_SOURCE -O2 -g -I. $(SHIM_SRC),$^) $(LIBS_SHIM)
+	$(Q)$(CC) $(RELRO) -pthread -Wl,--gc-sections $(filter-out -pie,$(CFLAGS) $(LDFLAGS)) -static-pie -o $@ $(if $(SAN),-std=gnu11 -D_GNU_SOURCE -O2 -g -I. $(SHIM_SRC),$^) $(LIBS_SHIM)
 
 $(B)/mesh-registry: $(call obj,$(REGISTRY_SRC) $(if $(SAN),tests/support/helper_options.c)) $(LIBS)
 	@echo "  LINK  $@"; mkdir -p $(@D)
-	$(Q)$(CC) $(LDFLAGS) -o $@ $(filter %.o,$^) $(LIBS) $(call libs_of,$(PKGS_REGISTRY)) -lm
+	$(Q)$(CC) $(ALL_LDFLAGS) -o $@ $(filter %.o,$^) $(LIBS) $(call libs_of,$(PKGS_REGISTRY)) -lm
 
 $(B)/libbase.a: $(call obj,$(BASE_SRC))
 $(B)/libdataplane.a: $(call obj,$(DP_SRC))
 $(B)/libcontrol.a: $(call obj,$(CONTROL_SRC))
 $(B)/%.a:
 	@echo "  AR    $@"; rm -f $@
-	$(Q)ar rcs $@ $^
+	$(Q)$(AR) rcs $@ $^
 
 $(B)/obj/%.o: %.c
 	@echo "  CC    $<"; mkdir -p $(@D)
@@ -148,11 +154,11 @@ $(call obj,cli/adopt/hosts.c): $(wildcard cli/adopt/steps/*.sh)
 include cli/dashboard/dashboard.mk cli/machine/providers/providers.mk
 
 # ---- BPF -----------------------------------------------------------------------------------------
-MULTIARCH := $(shell $(CC) -print-multiarch 2>/dev/null)
+MULTIARCH := $(shell $(CC) -print-multiarch 2>/dev/null || echo "$$(uname -m)-linux-gnu")
 $(B)/bpf/outcomes.bpf.o: bpf/outcomes/abi.h
 $(B)/bpf/%.bpf.o: bpf/programs/%.bpf.c $(BPF_HEADERS)
 	@echo "  BPF   $<"; mkdir -p $(@D)
-	$(Q)$(CLANG) -O2 -g -target bpf -mcpu=v3 -I. -I/usr/include/$(MULTIARCH) -Wall -Werror -c -o $@ $<
+	$(Q)$(CLANG) -O2 -g -target bpf -mcpu=v3 -I. -I/usr/include/$(MULTIARCH) -Wall $(WARN_ERROR) -c -o $@ $<
 # "gen object" leaves out what only a debugger reads: half of the bytes.
 skeleton = bpftool gen object $(3).o $(1) && bpftool gen skeleton $(3).o name $(subst -,_,$(2))_bpf > $(3).tmp && mv $(3).tmp $(3)
 $(B)/gen/%.skel.h: $(B)/bpf/%.bpf.o
@@ -166,7 +172,7 @@ $(N)/bpf/abi.h: bpf/abi.h tests/support/next_abi.sed
 	$(Q)sed -f tests/support/next_abi.sed $< > $@
 $(N)/bpf/%.bpf.o: bpf/programs/%.bpf.c $(BPF_HEADERS) $(N)/bpf/abi.h
 	@echo "  BPF   $@"; mkdir -p $(@D)
-	$(Q)$(CLANG) -O2 -g -target bpf -mcpu=v3 -I$(N) -I. -I/usr/include/$(MULTIARCH) -Wall -Werror -c -o $@ $<
+	$(Q)$(CLANG) -O2 -g -target bpf -mcpu=v3 -I$(N) -I. -I/usr/include/$(MULTIARCH) -Wall $(WARN_ERROR) -c -o $@ $<
 $(N)/gen/%.skel.h: $(N)/bpf/%.bpf.o
 	@mkdir -p $(@D)
 	$(Q)$(call skeleton,$<,$*,$@)
@@ -180,14 +186,14 @@ $(N)/obj/%.o: %.c
 $(N)/libdataplane.a: $(NEXT_OBJ)
 $(N)/meshd: $(call obj,control/meshd/main.c) $(N)/libdataplane.a $(LIBS) | $(B)/mesh-shim $(B)/mesh-registry
 	@echo "  LINK  $@"; mkdir -p $(@D)
-	$(Q)$(CC) $(LDFLAGS) -o $@ $< -Wl,--start-group $(B)/libcontrol.a $(N)/libdataplane.a $(B)/libbase.a -Wl,--end-group $(LIBS_ALL)
+	$(Q)$(CC) $(ALL_LDFLAGS) -o $@ $< -Wl,--start-group $(B)/libcontrol.a $(N)/libdataplane.a $(B)/libbase.a -Wl,--end-group $(LIBS_ALL)
 	$(Q)ln -sf ../mesh-shim ../mesh-registry $(@D)/
 
 # A daemon without one feature's folder, and without its row in the table.
 WITHOUT := $(foreach f,follow pools door,$(B)/without-$(f)/meshd)
 $(WITHOUT): $(B)/without-%/meshd: control/features/table.c $(B)/meshd
 	@echo "  LINK  $@"; mkdir -p $(@D)
-	$(Q)sed 's/\tX($*)//' $< | $(CC) $(ALL_CFLAGS) -MF /dev/null -xc - -xnone $(LDFLAGS) -fuse-ld=lld -s -o $@ \
+	$(Q)sed 's/\tX($*)//' $< | $(CC) $(ALL_CFLAGS) -MF /dev/null -xc - -xnone $(ALL_LDFLAGS) -fuse-ld=lld -s -o $@ \
 	  $(call obj,$(filter-out $< control/features/$*/%,$(MESHD_SRC))) $(LIBS_ALL)
 	$(Q)ln -sf ../mesh-shim $(@D)/mesh-shim
 
@@ -197,12 +203,12 @@ $(B)/before/level.o: control/manager/store/level.c
 	$(Q)$(CC) $(ALL_CFLAGS) -DSTORE_LEVEL=2 -c -o $@ $<
 $(B)/before/meshd: $(call obj,control/meshd/main.c) $(B)/before/level.o $(LIBS) | $(B)/mesh-shim
 	@echo "  LINK  $@"
-	$(Q)$(CC) $(LDFLAGS) -o $@ $< $(B)/before/level.o -Wl,--start-group $(LIBS) -Wl,--end-group $(LIBS_ALL)
+	$(Q)$(CC) $(ALL_LDFLAGS) -o $@ $< $(B)/before/level.o -Wl,--start-group $(LIBS) -Wl,--end-group $(LIBS_ALL)
 	$(Q)ln -sf ../mesh-shim $(@D)/mesh-shim
 # The same with maps of another layout: the daemon in the package from which the tests upgrade.
 $(B)/before/packaged: $(call obj,control/meshd/main.c) $(B)/before/level.o $(N)/libdataplane.a $(LIBS)
 	@echo "  LINK  $@"
-	$(Q)$(CC) $(LDFLAGS) -o $@ $< $(B)/before/level.o -Wl,--start-group $(B)/libcontrol.a $(N)/libdataplane.a $(B)/libbase.a -Wl,--end-group $(LIBS_ALL)
+	$(Q)$(CC) $(ALL_LDFLAGS) -o $@ $< $(B)/before/level.o -Wl,--start-group $(B)/libcontrol.a $(N)/libdataplane.a $(B)/libbase.a -Wl,--end-group $(LIBS_ALL)
 
 # Programs whose confined processes try to get out.
 ESCAPE := $(addprefix $(B)/escape/,meshd mesh-shim mesh-registry)
@@ -212,13 +218,13 @@ $(B)/escape:
 	@mkdir -p $@
 $(B)/escape/meshd: $(call obj,control/meshd/main.c)
 	@echo "  LINK  $@"
-	$(Q)$(ESCAPE_LINK) $(LDFLAGS) -Wl,--start-group $(LIBS) -Wl,--end-group $(LIBS_ALL)
+	$(Q)$(ESCAPE_LINK) $(ALL_LDFLAGS) -Wl,--start-group $(LIBS) -Wl,--end-group $(LIBS_ALL)
 $(B)/escape/mesh-shim: $(call obj,$(SHIM_SRC))
 	@echo "  LINK  $@"
 	$(Q)$(ESCAPE_LINK) -static-pie -pthread -Wl,--gc-sections $(LIBS_SHIM)
 $(B)/escape/mesh-registry: $(call obj,$(REGISTRY_SRC))
 	@echo "  LINK  $@"
-	$(Q)$(ESCAPE_LINK) $(LDFLAGS) $(LIBS) $(call libs_of,$(PKGS_REGISTRY)) -lm
+	$(Q)$(ESCAPE_LINK) $(ALL_LDFLAGS) $(LIBS) $(call libs_of,$(PKGS_REGISTRY)) -lm
 
 # The image that the demo, the tests and the benchmarks run.
 images: $(B)/images/mesh-demo.tar ## build the demo image
@@ -230,19 +236,19 @@ $(B)/images/mesh-demo.tar: tests/images/build.sh tests/images/echo.c
 $(foreach s,$(TEST_SRC),$(eval $(call program,$(s)): $(call obj,$(s))))
 # Every change links all of these again, and lld is the faster linker.
 FAST_LINK := $(if $(CROSS),,$(if $(wildcard /usr/bin/ld.lld),-fuse-ld=lld))
-$(TESTS) $(TOOLS) $(N)/meshd $(B)/before/meshd: private LDFLAGS += $(FAST_LINK)
+$(TESTS) $(TOOLS) $(N)/meshd $(B)/before/meshd: private ALL_LDFLAGS += $(FAST_LINK)
 $(TESTS): $(LIBS)
 	@echo "  LINK  $@"; mkdir -p $(@D)
-	$(Q)$(CC) $(LDFLAGS) -o $@ $(filter %.o,$^) -Wl,--start-group $(LIBS) -Wl,--end-group $(LIBS_ALL) $(LIBS_TEST)
+	$(Q)$(CC) $(ALL_LDFLAGS) -o $@ $(filter %.o,$^) -Wl,--start-group $(LIBS) -Wl,--end-group $(LIBS_ALL) $(LIBS_TEST)
 $(BENCHES) $(TOOLS): $(B)/%: $(B)/obj/%.o $(LIBS)
 	@echo "  LINK  $@"; mkdir -p $(@D)
-	$(Q)$(CC) $(LDFLAGS) -o $@ $< -Wl,--start-group $(LIBS) -Wl,--end-group $(LIBS_ALL)
+	$(Q)$(CC) $(ALL_LDFLAGS) -o $@ $< -Wl,--start-group $(LIBS) -Wl,--end-group $(LIBS_ALL)
 tests: $(TESTS) $(TOOLS)
 # A data plane starts its resolver from it.
 $(TESTS) $(BENCHES) $(B)/bench/path: | $(B)/mesh-shim
 # Whole daemons in one process: the test's own loop, network, disk and agent come before the libraries' (tests/sim/loop.h).
 SIM_LDFLAGS := -Wl,-z,muldefs $(patsubst %,-Wl$(comma)--wrap=%,raft_node_open raft_new raft_free _exit)
-%/tests/sim/test_managers %/tests/sim/test_features: private LDFLAGS += $(SIM_LDFLAGS)
+%/tests/sim/test_managers %/tests/sim/test_features: private ALL_LDFLAGS += $(SIM_LDFLAGS)
 # The manager's core links with what is below it, and without any feature.
 $(B)/libbelow.a: $(call obj,$(call under,$(addprefix control/,model loop net blocking distribution),*.c))
 $(B)/tests/sim/test_core: $(call obj,$(call under,control/manager,*.c)) $(B)/libbelow.a

@@ -10,7 +10,7 @@ run-check-wide: benchmarks
 
 $(B)/bpf/wrap.bpf.o $(B)/bpf/peer.bpf.o: $(B)/bpf/%.bpf.o: bench/bpf/%.bpf.c $(wildcard bench/bpf/*.h)
 	@echo "  BPF   $<"; mkdir -p $(@D)
-	$(Q)$(CLANG) -O2 -g -target bpf -mcpu=v3 -I. -I/usr/include/$(MULTIARCH) -Wall -Werror -c -o $@ $<
+	$(Q)$(CLANG) -O2 -g -target bpf -mcpu=v3 -I. -I/usr/include/$(MULTIARCH) -Wall $(WARN_ERROR) -c -o $@ $<
 $(B)/gen/wrap.skel.h $(B)/gen/peer.skel.h: $(B)/gen/%.skel.h: $(B)/bpf/%.bpf.o
 	@mkdir -p $(@D)
 	$(Q)bpftool gen skeleton $< name $*_bpf > $@.tmp && mv $@.tmp $@
@@ -19,7 +19,7 @@ $(PACKET_OBJ): | $(SKELS) $(B)/gen/peer.skel.h
 $(PACKET_OBJ) $(B)/obj/bench/scale.o: | $(B)/gen/wrap.skel.h
 $(B)/bench/packet: $(PACKET_OBJ) $(LIBS)
 	@echo "  LINK  $@"; mkdir -p $(@D)
-	$(Q)$(CC) $(LDFLAGS) -o $@ $(PACKET_OBJ) -Wl,--start-group $(LIBS) -Wl,--end-group $(LIBS_ALL)
+	$(Q)$(CC) $(ALL_LDFLAGS) -o $@ $(PACKET_OBJ) -Wl,--start-group $(LIBS) -Wl,--end-group $(LIBS_ALL)
 
 .PHONY: bench-packet
 bench-packet: deps ## what a packet costs in each BPF program, beside a balancer of Katran's structure in the same run
@@ -31,7 +31,7 @@ PATH_OBJ := $(call obj,$(wildcard bench/path/*.c))
 $(PATH_OBJ): | $(SKELS)
 $(B)/bench/path: $(PATH_OBJ) $(LIBS)
 	@echo "  LINK  $@"; mkdir -p $(@D)
-	$(Q)$(CC) $(LDFLAGS) -o $@ $(PATH_OBJ) -Wl,--start-group $(LIBS) -Wl,--end-group $(LIBS_ALL)
+	$(Q)$(CC) $(ALL_LDFLAGS) -o $@ $(PATH_OBJ) -Wl,--start-group $(LIBS) -Wl,--end-group $(LIBS_ALL)
 .PHONY: bench-path bench-peers
 bench-path: deps bench-peers ## CPU an operation: mesh, VIP, overlay beside routing, nft, iptables, HAProxy, VXLAN, Swarm's chain
 	$(THEN) run-bench-path

@@ -8,7 +8,7 @@ SAN_OPT ?= -O0 -g1
 SANITIZE := -fsanitize=address,undefined -fno-sanitize=pointer-overflow,function -fno-sanitize-recover=all
 SAN_CFLAGS = $(filter-out $(CFLAGS) $(FORTIFY) -fPIE -fstack-clash-protection,$(ALL_CFLAGS)) $(SAN_OPT) $(SANITIZE) -DSTATIC_SHIM='"$(B)/mesh-shim"'
 # -no-pie: a test would have 300 000 relocations for the sanitizers' data, which slow its link and each start.
-SAN_LINK = $(SAN_CC) $(LDFLAGS) $(SANITIZE) -no-pie -fuse-ld=lld -Wl,-O0,--threads=1,--build-id=none -o $@ $(filter %.o,$^) $(filter %.a,$^)
+SAN_LINK = $(SAN_CC) $(filter-out $(CFLAGS),$(ALL_LDFLAGS)) $(SANITIZE) -no-pie -fuse-ld=lld -Wl,-O0,--threads=1,--build-id=none -o $@ $(filter %.o,$^) $(filter %.a,$^)
 sanitized = $(patsubst $(B)/%,$(S)/%,$(1))
 
 # gcc warns about the product's code in every build, and about the tests in check-wide.
@@ -46,7 +46,7 @@ $(S)/images: | $(B)/images/mesh-demo.tar
 
 ifeq ($(SAN) $(CC),thread $(SAN_CC))
 $(B)/meshd: $(call obj,tests/support/seen_close.c)
-$(B)/meshd: private LDFLAGS += $(call obj,tests/support/seen_close.c)
+$(B)/meshd: private ALL_LDFLAGS += $(call obj,tests/support/seen_close.c)
 endif
 
 # Live tests start make while these files are being written, so only a make that needs them reads them.

@@ -4,7 +4,7 @@
 define with_compiler
 $(B)/$(1)/bpf/%.bpf.o: bpf/programs/%.bpf.c $(BPF_HEADERS)
 	@echo "  BPF   $$@"; mkdir -p $$(@D)
-	$(Q)$(1) -O2 -g -target bpf -mcpu=v3 -I. -I/usr/include/$(MULTIARCH) -Wall -Werror -c -o $$@ $$<
+	$(Q)$(1) -O2 -g -target bpf -mcpu=v3 -I. -I/usr/include/$(MULTIARCH) -Wall $(WARN_ERROR) -c -o $$@ $$<
 $(B)/$(1)/gen/%.skel.h: $(B)/$(1)/bpf/%.bpf.o
 	@mkdir -p $$(@D)
 	$(Q)$$(call skeleton,$$<,$$*,$$@)
@@ -13,7 +13,7 @@ $(B)/$(1)/load.o: dataplane/drivers/ebpf/load.c $(call obj,dataplane/drivers/ebp
 	$(Q)$$(CC) -I$(B)/$(1)/gen $$(ALL_CFLAGS) -c -o $$@ $$<
 $(B)/$(1)/test_%: $(B)/obj/tests/bpf/test_%.o $(B)/$(1)/load.o $(LIBS)
 	@echo "  LINK  $$@"
-	$(Q)$$(CC) $$(LDFLAGS) $(FAST_LINK) -o $$@ $$< $(B)/$(1)/load.o -Wl,--start-group $(LIBS) -Wl,--end-group $$(LIBS_ALL) -lcmocka
+	$(Q)$$(CC) $$(ALL_LDFLAGS) $(FAST_LINK) -o $$@ $$< $(B)/$(1)/load.o -Wl,--start-group $(LIBS) -Wl,--end-group $$(LIBS_ALL) -lcmocka
 .PHONY: stack-$(1)
 stack-$(1): $(BPF_SRC:bpf/programs/%.c=$(B)/$(1)/bpf/%.o)
 	$(Q)/usr/bin/python3 tests/bpf_stack.py $$^

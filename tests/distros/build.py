@@ -20,7 +20,7 @@ def main() -> None:
     ap.add_argument("target")
     a = ap.parse_args()
     name = f"debian{a.debian}-{a.arch}"
-    env = {k: os.environ[k] for k in ("DEBFULLNAME", "DEBEMAIL", "CHECK", "CFLAGS") if k in os.environ}
+    env = {k: os.environ[k] for k in ("DEBFULLNAME", "DEBEMAIL", "CHECK", "CFLAGS", "CPPFLAGS", "LDFLAGS", "WERROR") if k in os.environ}
     with site(a.cache) as s:
         root = s.cache / name
         if not root.exists():

@@ -8,7 +8,9 @@ ifneq ($(CROSS),)
 MULTIARCH   := $(MACHINE)-linux-gnu
 TOOL_PREFIX := $(MULTIARCH)-
 EMULATOR    := qemu-$(MACHINE)
+ifeq ($(origin CC),file)
 CC          := $(TOOL_PREFIX)gcc
+endif
 cflags_of = $(shell $(TOOL_PREFIX)pkg-config --cflags $(1) 2>/dev/null)
 libs_of   = $(shell $(TOOL_PREFIX)pkg-config --libs $(1) 2>/dev/null)
 ALL_CFLAGS += $(call cflags_of,libnl-3.0)
