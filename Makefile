@@ -86,14 +86,6 @@ LIBS_ALL  := $(call libs_of,$(PKGS_CONTROL) $(PKGS_DP)) -lm
 LIBS_SHIM := -lnettle -lz -lzstd -lseccomp
 LIBS_TEST := -lcmocka -lldns -lyaml
 
-# Packages that only some targets need; daemons that come with one do not start.
-install_missing = for p in $(1); do dpkg-query -W -f='$${Status}' $$p 2>/dev/null | grep -q 'ok installed' || missing="$$missing $$p"; done; \
-	  [ -z "$$missing" ] || { [ -e /usr/sbin/policy-rc.d ] || { printf '\#!/bin/sh\nexit 101\n' >/usr/sbin/policy-rc.d; \
-	  chmod 755 /usr/sbin/policy-rc.d; mine=1; }; export DEBIAN_FRONTEND=noninteractive; \
-	  apt-get install -y --no-install-recommends $$missing >/dev/null 2>&1 || { apt-get update -q >/dev/null 2>&1; \
-	  apt-get install -y --no-install-recommends $$missing >/dev/null; }; rc=$$?; \
-	  [ -z "$$mine" ] || rm -f /usr/sbin/policy-rc.d; (exit $$rc); }
-
 .PHONY: all check check-san check-vm vm-deps clean deb demo demo-down deps fuzz golden-update help images includes install install-files man lint run-lint model mutations sim soak tarball tests uninstall \
         bench-scheduler bench-tasks bench-update $(addprefix run-,check check-san check-vm demo soak fuzz bench-scheduler bench-tasks bench-update)
 .DEFAULT_GOAL := all
@@ -308,7 +300,7 @@ run-check-threads: all images $(B)/bench/loadgen
 CLIENTS ?= $(B)/clients
 .PHONY: check-clients run-check-clients
 check-clients: deps ## Traefik, OpenTofu, Compose and buildx against real daemons, the aws driver against moto; needs micromamba (WORD=tofu: only those)
-	$(Q)$(call install_missing,awscli sudo)
+	$(Q)tests/deps.sh only awscli sudo
 	$(Q)tests/clients/install.sh $(abspath $(CLIENTS))
 	$(THEN) run-check-clients
 run-check-clients: all images $(B)/bench/loadgen
@@ -327,7 +319,7 @@ model: $(B)/tests/bpf/test_differential ## the packet path against a naive model
 	$(Q)MESH_SEEDS=$(SEEDS) $<
 # Only what the guest needs; where it cannot be had, tests/vm/boot.sh says so and skips.
 vm-deps:
-	$(Q)$(call install_missing,qemu-system-x86 kmod cpio busybox-static) || echo "qemu, kmod or cpio cannot be installed here"
+	$(Q)tests/deps.sh only qemu-system-x86 kmod cpio busybox-static || echo "qemu, kmod or cpio cannot be installed here"
 check-vm: deps vm-deps ## on Debian's stock kernel in qemu, a guest for each of VM_PARTS; VM_TESTS=all or a pytest word for more (skips where qemu is missing)
 	$(THEN) run-check-vm
 run-check-vm: live-programs $(filter $(B)/tests/bpf/%,$(TESTS)) run-deb-before
@@ -404,7 +396,7 @@ run-bench-push: all images
 
 .PHONY: bench-volumes
 bench-volumes: deps ## PostgreSQL moves to another node under writes, beside rsync by hand (MB=1000 ROUNDS=3)
-	$(Q)$(call install_missing,postgresql rsync)
+	$(Q)tests/deps.sh only postgresql rsync
 	$(THEN) run-bench-volumes
 run-bench-volumes: all images
 	$(Q)MESH_BUILD=$(B) /usr/bin/python3 -B bench/volumes.py

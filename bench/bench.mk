@@ -39,7 +39,7 @@ run-bench-path: $(B)/bench/path
 	$(Q)$(B)/bench/path -o $(RESULTS)/bench-path.json $(ARGS)
 # Only what benchmarks compare with; nothing of meshd needs it.
 bench-peers: deps
-	$(Q)$(call install_missing,haproxy dnsmasq-base unbound nsd knot dnsperf ipvsadm wireguard-tools)
+	$(Q)tests/deps.sh only haproxy dnsmasq-base unbound nsd knot dnsperf ipvsadm wireguard-tools
 
 # The server of the demo image, for paths that end at no task.
 $(B)/bench/echo-server: tests/images/echo.c
@@ -100,7 +100,7 @@ run-bench-balance: all images $(B)/bench/loadgen
 
 .PHONY: bench-address
 bench-address: deps ## how long an address of the cluster is silent when its node dies or stops, beside keepalived (ROUNDS=5)
-	$(Q)$(call install_missing,keepalived)
+	$(Q)tests/deps.sh only keepalived
 	$(THEN) run-bench-address
 run-bench-address: all images
 	$(Q)MESH_BUILD=$(B) /usr/bin/python3 -B bench/address.py
@@ -109,7 +109,7 @@ run-bench-address: all images
 TRAEFIK ?= $(or $(wildcard $(abspath $(CLIENTS))/bin/traefik),traefik)
 .PHONY: bench-door
 bench-door: deps ## the front door beside Traefik and Caddy: CPU a request, a new task's first request, failed requests, 1000 names
-	$(Q)$(call install_missing,caddy nghttp2-client)
+	$(Q)tests/deps.sh only caddy nghttp2-client
 	$(Q)! command -v micromamba >/dev/null || tests/clients/install.sh $(abspath $(CLIENTS))
 	$(THEN) run-bench-door
 run-bench-door: all images
@@ -131,14 +131,14 @@ run-bench-convergence: all images $(B)/bench/agents $(B)/bench/inforce
 # WORD="writes failover snapshots" picks; LONG=1 kills the leader thirty times instead of five.
 .PHONY: bench-store
 bench-store: deps ## writes to the cluster's store beside etcd, and how long none succeeds when the leader goes
-	$(Q)$(call install_missing,etcd-server)
+	$(Q)tests/deps.sh only etcd-server
 	$(THEN) run-bench-store
 run-bench-store: all images $(B)/bench/writes
 	$(Q)MESH_BUILD=$(B) /usr/bin/python3 bench/store.py $(WORD)
 
 .PHONY: bench-images
 bench-images: deps ## load, pull, start and disk of an image beside podman, warm and cold (ROUNDS=5)
-	$(Q)$(call install_missing,podman runc)
+	$(Q)tests/deps.sh only podman runc
 	$(THEN) run-bench-images
 run-bench-images: all images
 	$(Q)MESH_BUILD=$(B) /usr/bin/python3 bench/images.py

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Installs missing Debian packages. docs/architecture.md says what the product needs them for.
 #   tests/deps.sh [demo|long]      demo: without packages that only tests need; long: with those of the long tests
+#   tests/deps.sh only PACKAGE...  these, for a target that needs more
 set -eu
 build="gcc git make clang llvm pkg-config bpftool linux-libc-dev
  libuv1-dev libnl-3-dev libnl-route-3-dev libmnl-dev libnftnl-dev libbpf-dev libelf-dev zlib1g-dev libzstd-dev
@@ -24,6 +25,7 @@ demo="busybox-static haproxy jq curl skopeo umoci"
 wanted="$build $run $demo"
 [ "${1:-}" = demo ] || wanted="$wanted $test"
 [ "${1:-}" != long ] || wanted="$wanted nginx postgresql redis-server nodejs python3-pip python3-psycopg2 python3-redis default-jdk-headless sudo dnsperf"
+[ "${1:-}" != only ] || { shift; wanted=$*; }
 missing="" count=0
 for p in $wanted; do
 	dpkg-query -W -f='${Status}' "$p" 2>/dev/null | grep -q 'ok installed' || { missing="$missing $p"; count=$((count + 1)); }
@@ -40,11 +42,27 @@ fi
 echo "installing $count Debian packages, which may take some minutes:$missing"
 export DEBIAN_FRONTEND=noninteractive
 work=$(mktemp -d)
-# A daemon that comes with a package (docker-registry) must not start by itself.
+# Prints the links by which servers start at boot, except systemd's own.
+enabled() {
+	for target in default multi-user sockets; do
+		find "${SYSTEMD_UNITS:-/etc/systemd/system}/$target.target.wants" ! -name 'systemd-*' \( -name '*.service' -o -name '*.socket' \) 2>/dev/null || true
+	done
+}
+# Debian enables each server that it installs, also one that comes as a dependency.
+disable_new() {
+	enabled | grep -vxFf "$work/enabled" | while IFS= read -r link; do
+		unit=${link##*/}
+		systemctl disable "$unit" >/dev/null 2>&1 || rm -f "$link"
+		echo "  $unit will not start at boot; systemctl enable $unit changes that"
+	done
+}
+enabled >"$work/enabled"
+# No server may start during the installation.
 policy=${POLICY_RC_D:-/usr/sbin/policy-rc.d}
 own_policy=""
 [ -e "$policy" ] || own_policy=$policy
-trap 'rm -rf "$work" ${own_policy:+"$own_policy"}' EXIT
+trap 'disable_new; rm -rf "$work" ${own_policy:+"$own_policy"}' EXIT
+trap 'exit 1' HUP INT TERM
 if [ -n "$own_policy" ]; then
 	printf '#!/bin/sh\nexit 101\n' >"$policy"
 	chmod 755 "$policy"
@@ -73,10 +91,3 @@ install || {
 	apt-get update -q >/dev/null
 	install
 } || { grep '^E:' "$work/log" >&2; exit 1; }
-# These daemons would run from the next boot on, and fail2ban would guard this machine's ssh.
-for p in $missing; do
-	case $p in
-	bird2) systemctl disable bird.service 2>/dev/null || true ;;
-	fail2ban | nginx | postgresql | prometheus | redis-server | rsyslog) systemctl disable "$p.service" 2>/dev/null || true ;;
-	esac
-done

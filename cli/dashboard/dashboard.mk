@@ -18,7 +18,7 @@ lint-page:
 	$(Q)/usr/bin/tsc -p cli/dashboard
 	$(Q)NODE_PATH=/usr/share/nodejs /usr/bin/eslint --no-eslintrc -c cli/dashboard/eslint.json -f unix cli/dashboard/page
 screenshots: deps ## take the pictures of the dashboard in docs/pictures/ again: three minutes
-	$(Q)$(call install_missing,fonts-inter pngquant)
+	$(Q)tests/deps.sh only fonts-inter pngquant
 	$(THEN) run-screenshots
 run-screenshots: all images
 	$(Q)MESH_BUILD=$(B) /usr/bin/python3 -B tests/screenshots.py

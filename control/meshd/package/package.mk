@@ -58,13 +58,13 @@ ARCH        := $(THIS_ARCH)
 DEBIAN      := $(THIS_DEBIAN)
 ELSEWHERE   := $(filter-out $(THIS_DEBIAN)-$(THIS_ARCH),$(DEBIAN)-$(ARCH))
 ROOTS       ?= build/distros
-roots_need = $(call install_missing,debootstrap debian-archive-keyring iproute2 python3)
+roots_need = tests/deps.sh only debootstrap debian-archive-keyring iproute2 python3
 in_root = $(roots_need) && /usr/bin/python3 -B tests/distros/build.py --cache $(ROOTS) --debian $(or $(DEBIAN),12) --arch $(1) $(2)
 
 .PHONY: check-arm64 check-distros check-emulated run-check-emulated
 check-distros: ## every command of the README on fresh Debian 12 and 13, then reboots, a purge and a recovery (DEBIAN=13: one; CHECK=unit or none narrows its make check)
 	$(Q)$(roots_need)
-	$(Q)$(call install_missing,dnsmasq-base e2fsprogs)
+	$(Q)tests/deps.sh only dnsmasq-base e2fsprogs
 	$(Q)/usr/bin/python3 -B tests/distros/check.py --cache $(ROOTS) --check='$(CHECK)' $(if $(filter command line,$(origin DEBIAN)),--debian $(DEBIAN))
 check-arm64: ## the unit ring built for arm64, under qemu-user
 	$(Q)$(call in_root,arm64,check-emulated)
@@ -81,11 +81,11 @@ deb tarball:
 else
 deb: ## a Debian package, build/meshd_VERSION_ARCH.deb (ARCH=arm64, DEBIAN=13: for other machines)
 	$(Q)$(build_deps)
-	$(Q)$(call install_missing,build-essential debhelper)
+	$(Q)tests/deps.sh only build-essential debhelper
 	$(THEN) run-deb
 tarball: ## build/mesh-VERSION-ARCH.tar.gz with install.sh, for other distributions (ARCH, DEBIAN as for deb)
 	$(Q)$(build_deps)
-	$(Q)$(call install_missing,patchelf)
+	$(Q)tests/deps.sh only patchelf
 	$(THEN) run-tarball
 endif
 
