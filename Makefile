@@ -251,16 +251,22 @@ include tests/sanitized.mk tests/fuzz/fuzz.mk
 RUN_TESTS := /usr/bin/python3 tests/run.py --build $(B)
 .PHONY: quick live-programs c-programs
 live-programs: all images $(TOOLS) $(B)/bench/loadgen $(N)/meshd $(B)/before/meshd $(WITHOUT) $(ESCAPE)
-c-programs: $(filter $(B)/tests/sim/%,$(TESTS)) $(call sanitized,$(TESTS)) $(S)/meshd $(F)/sample
+c-programs: $(filter $(B)/tests/sim/%,$(TESTS)) $(call sanitized,$(TESTS)) $(F)/sample
 quick: all images includes $(filter-out $(B)/tests/fuzz/%,$(TESTS)) ## includes, unit, golden, most of bpf, and a few seeds of the simulators
 	$(Q)$(RUN_TESTS) --scope quick $(or $(CHECK),unit golden bpf sim)
-check: deps ## install what is missing, build, run every test ring
+check: deps ## install what is missing, build, run the tests in C and a live test of each feature
 	$(Q)tests/support/docker_packages.sh $(B)/docker.io
 	$(THEN) run-check SINCE="$$(date +%s)"
 run-check: live-programs includes
 	@# Only the tests load the other layout, so it meets Linux 6.1 only with the clang of Debian 12.
 	$(Q)/usr/bin/python3 tests/bpf_stack.py $(B)/bpf/*.bpf.o $(if $(filter 14.%,$(shell $(CLANG) -dumpversion)),$(N)/bpf/*.bpf.o)
-	$(Q)$(RUN_TESTS) --scope check --sanitized --make c-programs -m 'not long' $(SINCE:%=--since %) $(CHECK)
+	$(Q)$(RUN_TESTS) --part first --scope check --sanitized --make c-programs -m 'not long' $(SINCE:%=--since %) $(CHECK)
+.PHONY: check-rest run-check-rest
+check-rest: deps ## the other live tests of CI, and daemons under the sanitizers
+	$(Q)tests/support/docker_packages.sh $(B)/docker.io
+	$(THEN) run-check-rest
+run-check-rest: live-programs
+	$(Q)$(RUN_TESTS) --part rest --sanitized --make $(S)/meshd -m 'not long' $(CHECK)
 
 # A test of wide takes its S3 server from clients.
 PARTS ?= lint clients wide ebpf seeds san fuzz vm distros
@@ -423,7 +429,7 @@ include control/meshd/package/package.mk
 clean: ## remove build/
 	rm -rf build
 # A target is listed at the first word that matches its name.
-HELP := To begin: all demo demo-down quick check lint clean help; \
+HELP := To begin: all demo demo-down quick check check-rest lint clean help; \
         Installing: install uninstall deb tarball man; \
         While changing the code: deps includes golden-update images screenshots; \
         Long tests: check-.* sim model soak fuzz mutations; \

@@ -34,6 +34,7 @@ import pytest
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "support"))
 import machines  # noqa: E402
 import matrix  # noqa: E402
+import schedule  # noqa: E402
 from costs import CpuClock  # noqa: E402
 from door import Door  # noqa: E402
 from meshlab import BUILD, IMAGES, MESHCTL, MESHD, PATIENCE, ROOT, SLOW, Lab, Site  # noqa: E402
@@ -275,9 +276,17 @@ def mark_redundant(items):
                 item.add_marker("long")
 
 
+def mark_scheduled(items: list[pytest.Item]) -> None:
+    scheduled = schedule.read()
+    for item in items:
+        if schedule.name_of(item.nodeid) in scheduled:
+            item.add_marker("scheduled")
+
+
 @pytest.hookimpl(tryfirst=True)  # before -m selects by the marks
 def pytest_collection_modifyitems(config, items):
     mark_redundant(items)
+    mark_scheduled(items)
     order_files(items)
     leave_out_done(config, items)
 

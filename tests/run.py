@@ -7,6 +7,7 @@ Rings: unit golden sim bpf fuzz netns api; only if named: clients.
 import argparse
 import contextlib
 import glob
+import json
 import os
 import re
 import shutil
@@ -25,6 +26,7 @@ sys.dont_write_bytecode = True
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 sys.path.insert(0, os.path.join(ROOT, "tests", "support"))
 import ending  # noqa: E402
+import schedule  # noqa: E402
 from costs import Cost, CpuClock, profile  # noqa: E402
 
 C_RINGS = ["bpf", "sim", "unit", "golden", "fuzz"]  # those with long programs start first
@@ -33,6 +35,10 @@ PY_RINGS = ["netns", "api"]
 ON_REQUEST = ["clients"]  # needs programs that Debian does not have: make check-clients
 ASAN = "malloc_context_size=6:quarantine_size_mb=64"  # cheaper than the defaults, which a program has when it is run by hand
 CPUS = len(os.sched_getaffinity(0))
+MEMORY_GB = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") >> 30
+OTHER_PARTS = """The rest of the tests:
+  make check-rest   the other live tests, and daemons under the sanitizers; CI runs them too
+  make check-long   hours of long tests, fuzzing, other kernels and distributions"""
 
 
 @dataclass
@@ -74,6 +80,16 @@ class Tally:
         with self.lock:
             self.passed += n
 
+    def add_totals(self, path: Path) -> None:
+        """Adds the results of the earlier runs in the file, and writes the sum back."""
+        if path.exists():
+            passed, failures, skips = json.loads(path.read_text())
+            self.passed += passed
+            self.failures = failures + self.failures
+            self.skips = skips + self.skips
+
+        path.write_text(json.dumps([self.passed, self.failures, self.skips]))
+
     @contextlib.contextmanager
     def phase(self, name: str) -> Iterator[None]:
         def ticks() -> list[int]:
@@ -86,6 +102,12 @@ class Tally:
         spent = [b - a for a, b in zip(before, ticks())]
         nice, idle = (100 * n // max(sum(spent), 1) for n in (spent[1], spent[3] + spent[4]))
         self.phases.append(f"{time.time() - start:5.0f} s  {name} (processors: {idle} % idle, {nice} % at low priority)")
+
+
+def workers_for(cpus: int, memory_gb: int) -> int:
+    """A live test waits for half of its time, so a core serves two workers. Each gets a gigabyte for its labs.
+    All namespaces share the kernel's table of neighbours, which limits their number."""
+    return max(1, min(2 * cpus, memory_gb, 16))
 
 
 def programs(a: argparse.Namespace, rings: list[str], tally: Tally) -> Iterator[Program]:
@@ -197,12 +219,16 @@ def failing_reports(folder: Path, tally: Tally) -> Iterator[dict[str, str]]:
         tally.failures.append(f"{path}: a sanitizer has reported an error")
 
 
+def all_of(*marks: str) -> str:
+    return " and ".join(f"({expression})" for expression in marks if expression)
+
+
 def run_pytest(a: argparse.Namespace, rings: list[str], tally: Tally, title: str = "") -> None:
     """Runs the rings in one pytest. Without a word several processes share its files, since most tests wait for most of their time."""
     paths = [os.path.join(ROOT, "tests", ring) for ring in rings]
     report = os.path.abspath(os.path.join(a.build, "report.xml"))
-    cmd = ["/usr/bin/python3", "-m", "pytest", "-q", "-p", "no:cacheprovider", "--tb=short", f"--junitxml={report}", "-m", a.marks,
-           f"--timeout={a.hung * float(os.environ.get('MESH_TEST_SLOW', '1'))}"]
+    cmd = ["/usr/bin/python3", "-m", "pytest", "-q", "-p", "no:cacheprovider", "--tb=short", f"--junitxml={report}",
+           "-m", all_of(a.marks, schedule.PARTS.get(a.part, "")), f"--timeout={a.hung * float(os.environ.get('MESH_TEST_SLOW', '1'))}"]
     if a.word.endswith(".py"):
         paths = [f for f in (os.path.join(d, a.word) for d in paths) if os.path.exists(f)]
     elif a.word:
@@ -228,7 +254,7 @@ def run_pytest(a: argparse.Namespace, rings: list[str], tally: Tally, title: str
 
 def run_sanitized_daemons(a: argparse.Namespace, rings: list[str], tally: Tally) -> None:
     """Runs the tests marked sanitized against BUILD/san/meshd. One process runs them all, so that they share their labs."""
-    changed = {"build": os.path.join(a.build, "san"), "marks": f"sanitized and ({a.marks})" if a.marks else "sanitized", "workers": 0}
+    changed = {"build": os.path.join(a.build, "san"), "marks": f"sanitized and ({a.marks})" if a.marks else "sanitized", "part": None, "workers": 0}
     run_pytest(argparse.Namespace(**{**vars(a), **changed}), rings, tally, "sanitized daemons")
 
 
@@ -252,7 +278,9 @@ def arguments() -> argparse.Namespace:
     ap.add_argument("--build", default="build")
     ap.add_argument("-k", dest="word", default="", help="part of a C test's path; for netns and api what pytest's -k takes, or a file (test_mesh.py)")
     ap.add_argument("-m", dest="marks", default="", help="what pytest's -m takes: 'not long'")
-    ap.add_argument("--workers", type=int, default=4, help="files of the live rings that run at a time (%(default)s)")
+    ap.add_argument("--part", choices=schedule.PARTS, help="first: the tests in C, and the live ones in tests/schedule.txt; rest: the others of CI")
+    ap.add_argument("--totals", type=Path, metavar="FILE", help="the last line also counts the earlier runs with this file")
+    ap.add_argument("--workers", type=int, default=workers_for(CPUS, MEMORY_GB), help="files of the live rings that run at a time (by the cores: %(default)s)")
     ap.add_argument("--jobs", type=int, default=CPUS + 2, help="tests in C that run at a time (%(default)s)")
     ap.add_argument("--hung", type=int, default=900, metavar="SECONDS", help="a test that takes longer has failed; 0: no limit (%(default)s)")
     ap.add_argument("--scope", choices=SCOPES, default="all", help="how much of the tests in C (%(default)s)")
@@ -264,6 +292,8 @@ def arguments() -> argparse.Namespace:
     a = ap.parse_intermixed_args()
     for ring in set(a.rings) - {*C_RINGS, *PY_RINGS, *ON_REQUEST}:
         sys.exit(f"tests/run.py: no ring named '{ring}'")
+    if a.part == "rest":
+        a.rings = [ring for ring in a.rings if ring not in C_RINGS]
     return a
 
 
@@ -281,13 +311,15 @@ def main() -> int:
         finally:
             tally.live_ended.set()
     if built.result():
-        if a.sanitized:
+        if a.sanitized and a.part != "first":
             run_sanitized_daemons(a, live, tally)
         run_c_rings(a, [ring for ring in C_RINGS if ring in a.rings and ring not in beside], a.jobs, tally)
-    path = Path(a.build, "profile.txt")
+    path = Path(a.build, "profile-rest.txt" if a.part == "rest" else "profile.txt")
     path.write_text("\n".join([*tally.phases, "", profile(tally.costs)]))
+    if a.totals:
+        tally.add_totals(a.totals)
     print(*(f"skipped: {line}" for line in tally.skips), *(f"failed: {line}" for line in tally.failures), *tally.phases,
-          f"{time.time() - (a.since or tally.began):5.0f} s  in all; each test is in {path}",
+          f"{time.time() - (a.since or tally.began):5.0f} s  in all; each test is in {path}", *([OTHER_PARTS] if a.part == "first" else []),
           f"{tally.passed} passed, {len(tally.failures)} failed, {len(tally.skips)} skipped", sep="\n")
     return 1 if tally.failures else 0
 

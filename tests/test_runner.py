@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The runner counts what has failed and ends at SIGTERM, and `make check` keeps a cell of every test."""
+"""The runner counts what has failed and ends at SIGTERM, and CI keeps a cell of every test."""
 import itertools
 import os
 import signal
@@ -28,6 +28,29 @@ def test_the_last_line_counts(script: str, counts: str, tmp_path: Path) -> None:
     p = subprocess.run([sys.executable, TESTS / "run.py", "--build", tmp_path, "-k", "/test_cron.c", "unit"], env={"PATH": "/bin"}, capture_output=True, text=True)
     assert (p.stdout.splitlines()[-1], p.returncode) == (counts, int(" 0 failed" not in counts))
     assert "test_cron" in (tmp_path / "profile.txt").read_text()
+
+
+def test_the_parts_run_each_test_once_and_count_together(tmp_path: Path) -> None:
+    file = tmp_path / "test_parts.py"
+    file.write_text("""import os, pytest
+@pytest.mark.scheduled
+@pytest.mark.sanitized
+def test_first(): assert os.environ["MESH_BUILD"].endswith("/san")
+def test_rest(): pass
+""")
+
+    def part(name: str) -> subprocess.CompletedProcess[str]:
+        options = ["--build", str(tmp_path), "--sanitized", "--part", name, "--totals", str(tmp_path / "totals"), "-k", str(file), "api"]
+        return subprocess.run([sys.executable, TESTS / "run.py", *options], env={"PATH": "/bin"}, capture_output=True, text=True, timeout=120)
+
+    first, rest = part("first"), part("rest")
+    assert first.stdout.endswith("\n0 passed, 1 failed, 0 skipped\n") and "make check-rest" in first.stdout
+    assert rest.stdout.endswith("\n2 passed, 1 failed, 0 skipped\n") and rest.returncode == 1
+
+
+@pytest.mark.parametrize("cpus, memory_gb, workers", [(1, 0, 1), (2, 24, 4), (4, 24, 8), (8, 6, 6), (64, 256, 16)])
+def test_the_workers_follow_the_cores(cpus: int, memory_gb: int, workers: int) -> None:
+    assert run.workers_for(cpus, memory_gb) == workers
 
 
 def test_a_hung_live_test_fails_and_the_next_one_runs(tmp_path: Path) -> None:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Which cells of a test's matrix `make check` leaves to `make check-long`."""
+"""Which cells of a test's matrix CI leaves to `make check-long`."""
 import os
 import zlib
 from collections.abc import Mapping, Sequence
