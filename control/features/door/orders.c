@@ -17,12 +17,12 @@ struct order {
 	struct runner *runner;
 	struct job *job;
 	char *host, *directory, *folder;
-	bool obsolete;
-	char *token; /* of its challenge by HTTP */
-	bool waits;  /* until the proxies have that token */
+	bool obsolete; /* The settings of ACME have changed since the order began. */
+	char *token;   /* The proxies answer the HTTP challenge that has this token. */
+	bool waits;    /* The helper pauses until the proxies have the token. */
 	struct bytes key;
-	bool in_tx;    /* the result is in the transaction under way */
-	char *failure; /* what that stores */
+	bool in_tx;    /* The result is in the transaction under way. */
+	char *failure; /* That transaction stores this error; it is NULL after a success. */
 };
 
 struct certs {
@@ -45,7 +45,7 @@ static void order_free(struct order *o)
 	free(o);
 }
 
-/* Users get one line of these words. The rest may have secrets of a DNS program, so only the log has it. */
+/* The helper's output may have secrets of a DNS program, so only the log gets all of it. Users get one line. */
 static void on_line(void *arg, const char *line)
 {
 	struct order *o = arg;
@@ -72,6 +72,7 @@ static int put_variables(const struct order *o, const struct store *s, struct me
 	int rc = dns01_variables(s, settings, &c, err);
 	if (rc)
 		return rc;
+
 	for (size_t i = 0; i < c.warnings.n; i++)
 		log_warn("a part of the credentials for DNS is not used secret=%s reason=\"%s\"", settings->dns_secret,
 		         c.warnings.v[i]);
@@ -81,37 +82,60 @@ static int put_variables(const struct order *o, const struct store *s, struct me
 	LIST_EACH(&c.variables, const struct str_pair, v)
 		size += strlen(v->key) + strlen(v->value) + strlen("=\n");
 	buf_reserve(&text, size); /* a buffer that grows would leave a copy behind */
+
 	LIST_EACH(&c.variables, const struct str_pair, v)
 		buf_printf(&text, "%s=%s\n", v->key, v->value);
+
 	if (text.len)
 		rc = put_file(o, ACME_FILE_VARIABLES, text.data, text.len, err);
 	buf_fini_secret(&text);
 	return rc;
 }
 
+/* Makes the order's key, and its folder with the signing request. */
+static int put_request(struct order *o, struct mesh_err *err)
+{
+	__attribute__((cleanup(authority_wipe))) struct bytes request = { 0 };
+	int rc = authority_request(o->host, &o->key, &request, err);
+	if (rc)
+		return rc;
+
+	rc = fs_make_dirs(o->folder, 0700, err);
+	if (rc)
+		return rc;
+	return put_file(o, ACME_FILE_REQUEST, request.p, request.n, err);
+}
+
+/* Writes the files that the helper reads. */
 static int prepare(struct order *o, const struct store *s, struct mesh_err *err)
 {
 	const struct md_acme_settings *settings = certs_settings(s);
 	const struct md_secret *account = store_by_name(s, STORE_SECRET, MD_SECRET_ACCOUNT);
-	CLEAN_FREE char *binding = settings->eab_id ? xasprintf("%s:%s", settings->eab_id, settings->eab_key) : NULL;
-	struct bytes request = { 0 };
 	if (!account || !o->directory)
 		return mesh_fail(err, MESH_E_CONFLICT, "the settings of ACME have changed just now");
-	int rc = authority_request(o->host, &o->key, &request, err);
-	if (!rc)
-		rc = fs_make_dirs(o->folder, 0700, err);
-	if (!rc)
-		rc = put_file(o, ACME_FILE_REQUEST, request.p, request.n, err);
-	if (!rc)
-		rc = put_file(o, ACME_FILE_ACCOUNT, account->spec.data.p, account->spec.data.n, err);
-	if (!rc && settings->root)
+
+	int rc = put_request(o, err);
+	if (rc)
+		return rc;
+	rc = put_file(o, ACME_FILE_ACCOUNT, account->spec.data.p, account->spec.data.n, err);
+	if (rc)
+		return rc;
+
+	if (settings->root) {
 		rc = put_file(o, ACME_FILE_ROOT, settings->root, strlen(settings->root), err);
-	if (!rc && binding)
+		if (rc)
+			return rc;
+	}
+	if (settings->eab_id) {
+		CLEAN_FREE char *binding = xasprintf("%s:%s", settings->eab_id, settings->eab_key);
 		rc = put_file(o, ACME_FILE_BINDING, binding, strlen(binding), err);
-	if (!rc && dns01_proves(settings, o->host))
-		rc = put_variables(o, s, err);
-	bytes_set(&request, NULL, 0);
-	return rc;
+		if (rc)
+			return rc;
+	}
+
+	if (dns01_proves(settings, o->host))
+		return put_variables(o, s, err);
+	return 0;
 }
 
 static char *new_folder(struct runner *r)
@@ -119,6 +143,7 @@ static char *new_folder(struct runner *r)
 	struct certs *c = r->data;
 	char id[MESH_ID_LEN + 1];
 	CLEAN_FREE char *all = xasprintf("%s/acme", r->env->run_dir);
+
 	/* A daemon that was killed has left its folders. */
 	if (!c->used_folder)
 		fs_remove_tree(all);
@@ -141,21 +166,31 @@ static struct job *start(struct runner *r, struct order *o)
 	bool by_dns = dns && dns01_proves(settings, o->host);
 	unsigned wait_s = by_dns ? dns01_wait_s(settings) : 0;
 	CLEAN_FREE char *wait = xasprintf("%u", wait_s);
-	const char *argv[] = { ACME_PROGRAM,          o->folder,         o->host, o->directory,
-		               settings->email ?: "", by_dns ? dns : "", wait,    NULL };
+	const char *email = settings->email ?: "";
+	const char *argv[] = { ACME_PROGRAM, o->folder, o->host, o->directory, email, by_dns ? dns : "", wait, NULL };
+	struct job_spec spec = { .argv = argv,
+		                 .in_shim = true,
+		                 .seconds = ORDER_MINUTES * 60 + wait_s,
+		                 .asks = !by_dns,
+		                 .folder = o->folder,
+		                 .on_line = on_line,
+		                 .arg = o };
+
 	log_info("ordering a certificate name=%s directory=%s", o->host, o->directory);
-	return job_spawn(r, &(struct job_spec){ argv, true, ORDER_MINUTES * 60 + wait_s, .asks = !by_dns,
-	                                        .folder = o->folder, .on_line = on_line, .arg = o });
+	return job_spawn(r, &spec);
 }
 
 static void order_begin(struct runner *r, const char *host)
 {
+	struct certs *c = r->data;
 	struct order *o = XNEW(struct order);
-	*o = (struct order){ r, .host = xstrdup(host),
+
+	*o = (struct order){ .runner = r,
+		             .host = xstrdup(host),
 		             .directory = xstrdup(certs_directory(r->env->store, r->env->public_acme)),
 		             .folder = new_folder(r) };
 	o->job = start(r, o);
-	map_put(&((struct certs *)r->data)->orders, host, o);
+	map_put(&c->orders, host, o);
 }
 
 /* ---- the leader's passes ---- */
@@ -165,36 +200,52 @@ static bool has_routes(void *arg)
 	return door_routes_acknowledged(arg);
 }
 
+static struct bytes join_pem(struct buf *chain, const struct bytes *key)
+{
+	size_t size = chain->len + 1 + key->n;
+	struct bytes pem = { xcalloc(1, size), size };
+
+	memcpy(pem.p, buf_str(chain), chain->len);
+	pem.p[chain->len] = '\n';
+	memcpy(pem.p + chain->len + 1, key->p, key->n);
+	return pem;
+}
+
 static void put_result(struct order *o, struct store_tx *tx)
 {
 	struct job *j = o->job;
-	struct certs_result r = { o->host, o->directory, .obsolete = o->obsolete };
+	struct certs_result r = { .host = o->host, .directory = o->directory, .obsolete = o->obsolete };
 	CLEAN_FREE char *late = xasprintf("the order had no result within %d minutes", ORDER_MINUTES);
-	if (j->code == UV_ETIMEDOUT) {
-		r.words = late;
-	} else if (j->error) {
-		r.words = j->code ? buf_str(&j->log) : j->error;
-	} else {
-		r.pem = (struct bytes){ xcalloc(1, j->out.len + 1 + o->key.n), j->out.len + 1 + o->key.n };
-		memcpy(r.pem.p, buf_str(&j->out), j->out.len);
-		r.pem.p[j->out.len] = '\n';
-		memcpy(r.pem.p + j->out.len + 1, o->key.p, o->key.n);
-	}
+
+	if (j->code == UV_ETIMEDOUT)
+		r.output = late;
+	else if (j->error)
+		r.output = j->code ? buf_str(&j->log) : j->error;
+	else
+		r.pem = join_pem(&j->out, &o->key);
 
 	str_set(&o->failure, certs_finish(tx, &r));
 	o->in_tx = true;
 	authority_wipe(&r.pem);
 }
 
-/* Lets an order go on once every proxy answers its challenge. False: it has to wait longer. */
-static bool release(const struct jobs_env *env, struct order *o)
+static bool proxies_answer_challenge(const struct jobs_env *env, const struct order *o)
 {
 	const struct md_acme_account *account = certs_account(env->store);
-	if (account && account->only_tokens && (!strs_has(&account->tokens, o->token) || !has_routes(env->disp)))
-		return false;
+	if (!account || !account->only_tokens)
+		return true;
+	return strs_has(&account->tokens, o->token) && has_routes(env->disp);
+}
+
+static void resume_if_ready(struct runner *r, struct order *o)
+{
+	if (!proxies_answer_challenge(r->env, o)) {
+		runner_due(r, r->now + CERTS_ROUTES_POLL_NS);
+		return;
+	}
+
 	o->waits = false;
 	job_write(o->job, "\n");
-	return true;
 }
 
 static void pass(struct runner *r, struct store_tx *tx)
@@ -207,8 +258,8 @@ static void pass(struct runner *r, struct store_tx *tx)
 			put_result(o, tx);
 		} else if (o->token) {
 			strs_add_once(&tokens, o->token);
-			if (o->waits && !release(r->env, o))
-				runner_due(r, r->now + CERTS_ROUTES_LOOK);
+			if (o->waits)
+				resume_if_ready(r, o);
 		}
 	}
 
@@ -231,6 +282,7 @@ static void settled(struct runner *r, bool applied)
 		o->in_tx = false;
 		if (!stored)
 			continue;
+
 		if (o->failure)
 			log_warn("the order of a certificate has failed name=%s reason=\"%s\"", o->host, o->failure);
 		else
@@ -239,28 +291,33 @@ static void settled(struct runner *r, bool applied)
 		r->due = 0;
 	}
 
-	for (size_t i = 0; applied && i < c->begin.n; i++)
-		order_begin(r, c->begin.v[i]);
+	if (applied)
+		for (size_t i = 0; i < c->begin.n; i++)
+			order_begin(r, c->begin.v[i]);
 	strs_clear(&c->begin);
 }
 
 static bool settings_differ(const struct md_cluster *a, const struct md_cluster *b)
 {
-	if (!a || !b || (!a->acme && !b->acme))
+	if (!a || !b)
 		return false;
-	return !a->acme || !b->acme || !sch_equal(&md_acme_settings_schema, a->acme, b->acme);
+	if (!a->acme || !b->acme)
+		return a->acme != b->acme;
+	return !sch_equal(&md_acme_settings_schema, a->acme, b->acme);
 }
 
 static void on_event(struct runner *r, const struct store_event *ev)
 {
+	struct certs *c = r->data;
 	if (!certs_concerns(ev))
 		return;
+
 	r->due = 0;
 	if (ev->object != STORE_CLUSTER || !settings_differ(ev->old, ev->new))
 		return;
 
 	/* An order with wrong settings may hang for minutes. */
-	MAP_FOREACH(&((struct certs *)r->data)->orders, e) {
+	MAP_FOREACH(&c->orders, e) {
 		struct order *o = e->value;
 		o->obsolete = true;
 		job_cancel(o->job);
@@ -274,5 +331,10 @@ static void close_all(struct runner *r)
 	strs_clear(&c->begin);
 }
 
-const struct feature_jobs door_jobs = { sizeof(struct certs), .pass = pass, .close = close_all, .settled = settled,
-	                                .on_event = on_event };
+const struct feature_jobs door_jobs = {
+	.size = sizeof(struct certs),
+	.pass = pass,
+	.close = close_all,
+	.settled = settled,
+	.on_event = on_event,
+};

@@ -11,20 +11,21 @@
 #include "control/manager/store/store.h"
 #include "control/model/routes/certificate.h"
 
-#define CERTS_ORDERS_MAX 4                  /* at a time */
-#define CERTS_ROUTES_LOOK (250 * NS_PER_MS) /* between two calls of has_routes */
+#define CERTS_ORDERS_MAX 4                     /* So many orders run at a time. */
+#define CERTS_ROUTES_POLL_NS (250 * NS_PER_MS) /* has_routes is polled at this interval. */
 
-/* What the leader knows besides the store. */
+/* The leader knows these things besides the store. */
 struct certs_leader {
 	struct mesh_rng *rng;
 	bool public_acme;         /* without a configured directory, Let's Encrypt is asked for public names */
 	bool has_dns_program;     /* it can prove names by DNS without a provider */
-	const struct map *orders; /* by host: those that run, or whose result is not stored yet */
-	struct str_list tokens;   /* of their challenges by HTTP */
+	const struct map *orders; /* has the hosts whose order runs, or has a result that is not stored yet */
+	struct str_list tokens;   /* has the tokens of these orders' HTTP challenges */
 	/* Has every live node acknowledged the routes, the thumbprint and the tokens that are in the store? */
 	bool (*has_routes)(void *arg);
 	void *arg;
 };
+
 /*
  * Makes the stored certificates match the routes. An order is counted in tx before it begins: the caller begins one for
  * each host in "begin" once tx is committed. Returns the time of the next call, INT64_MAX if only a change asks for one.
@@ -33,12 +34,13 @@ int64_t certs_step(struct store_tx *tx, const struct certs_leader *leader, struc
 /* Can this change of the store give certs_step work? */
 bool certs_concerns(const struct store_event *ev);
 
-/* How an order has ended. All is borrowed. */
+/* A result says how an order has ended. It borrows all that it points to. */
 struct certs_result {
 	const char *host, *directory;
-	struct bytes pem;  /* chain and key; empty: it failed */
-	const char *words; /* of the client, if it failed */
-	bool obsolete;     /* the settings have changed since it began, so a failure does not count */
+	struct bytes pem;   /* has the chain and the key, and is empty after a failure */
+	const char *output; /* is what the ACME client wrote, if it failed */
+	bool obsolete;      /* the settings have changed since it began, so a failure does not count */
 };
+
 /* Stores the certificate, or the failure and the time of the next attempt. Returns the stored failure, or NULL. */
 const char *certs_finish(struct store_tx *tx, const struct certs_result *r);

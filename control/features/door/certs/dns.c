@@ -16,6 +16,7 @@ int dns01_variables(const struct store *s, const struct md_acme_settings *settin
 	const char *name = settings->dns_secret;
 	if (!name)
 		return 0;
+
 	const struct md_secret *secret = store_by_name(s, STORE_SECRET, name);
 	if (!secret || md_secret_managed(secret))
 		return mesh_fail(err, MESH_E_INVALID, "secret %.80s not found: create it from lines NAME=VALUE", name);
@@ -24,6 +25,7 @@ int dns01_variables(const struct store *s, const struct md_acme_settings *settin
 	if (!text->n || text->n > VARIABLES_MAX)
 		return mesh_fail(err, MESH_E_INVALID, "secret %s: it must be a text of 1 to %d bytes", name,
 		                 VARIABLES_MAX);
+
 	int rc = credentials_parse(text->p, text->n, CREDENTIALS_LITERAL, out, err);
 	return rc ? mesh_wrap(err, rc, "secret %s", name) : 0;
 }
@@ -32,17 +34,20 @@ int dns01_check(const struct store *s, const struct md_acme_settings *settings, 
 {
 	const char *provider = settings->dns_provider;
 	CLEAN_CREDENTIALS struct credentials variables = { 0 };
+
 	if (provider && (strlen(provider) > PROVIDER_MAX || provider[strspn(provider, WORD)]))
 		return mesh_fail(err, MESH_E_INVALID, "'%.80s' is no name of a DNS provider, such as cf or aws",
 		                 provider);
 	if (settings->dns_wait_s > WAIT_MAX_S)
 		return mesh_fail(err, MESH_E_INVALID, "the wait for DNS must be an hour at most");
+
 	for (size_t i = 0; i < settings->dns_domains.n; i++) {
 		const char *domain = settings->dns_domains.v[i];
 		if (*domain == '*' || !door_host_is_valid(domain))
 			return mesh_fail(err, MESH_E_INVALID,
 			                 "'%.100s' is no domain in lower case, such as example.com", domain);
 	}
+
 	return dns01_variables(s, settings, &variables, err);
 }
 
@@ -54,8 +59,10 @@ bool dns01_proves(const struct md_acme_settings *settings, const char *host)
 	return *host == '*' || (settings->dns_provider && !settings->dns_domains.n);
 }
 
-/* A DNS program waits by itself. */
+/* Only a provider has a default, because a DNS program waits by itself. */
 unsigned dns01_wait_s(const struct md_acme_settings *settings)
 {
-	return settings->dns_wait_s || !settings->dns_provider ? settings->dns_wait_s : WAIT_DEFAULT_S;
+	if (settings->dns_wait_s)
+		return settings->dns_wait_s;
+	return settings->dns_provider ? WAIT_DEFAULT_S : 0;
 }

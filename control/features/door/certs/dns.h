@@ -6,10 +6,10 @@
 #include "control/manager/store/store.h"
 #include "control/model/routes/certificate.h"
 
-/* MESH_E_INVALID: a setting is wrong, or its secret is missing or damaged. */
+/* Returns MESH_E_INVALID if a setting is wrong, or its secret is missing or damaged. */
 int dns01_check(const struct store *s, const struct md_acme_settings *settings, struct mesh_err *err) MESH_MUST_CHECK;
 bool dns01_proves(const struct md_acme_settings *settings, const char *host);
-/* Seconds between setting a record and asking the server to look. */
+/* Returns the seconds between setting a record and asking the server to check it. */
 unsigned dns01_wait_s(const struct md_acme_settings *settings);
 
 /* Reads the secret that the settings name, if any. No value has a newline. */

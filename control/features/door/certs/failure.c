@@ -12,60 +12,81 @@
 #define DETAIL "\"detail\": \""
 #define TYPE_MAX 40
 #define PROBLEM "the server reported the following error:"
+#define WAIT_DIGITS_MAX 9
 
-static const char *behind(const char *text, const char *start)
+/* Returns the text after the first occurrence of start, ignoring case, or NULL. */
+static const char *after(const char *text, const char *start)
 {
 	const char *at = strcasestr(text, start);
 	return at ? at + strlen(start) : NULL;
 }
 
+enum syntax { PLAIN, IN_JSON };
+
 /* Appends up to the end of the line, or of a JSON string. */
-static void append(struct failure *f, const char *from, bool json)
+static void append(struct failure *f, const char *from, enum syntax syntax)
 {
 	size_t n = strlen(f->text);
-	for (; *from && *from != '\n' && !(json && *from == '"') && n + 1 < sizeof(f->text); from++) {
+
+	for (; *from && n + 1 < sizeof(f->text); from++) {
 		char c = *from;
-		if (json && c == '\\' && from[1])
-			c = strchr("nrt", *++from) ? ' ' : *from;
+		if (c == '\n' || (syntax == IN_JSON && c == '"'))
+			break;
+
+		if (syntax == IN_JSON && c == '\\' && from[1]) {
+			from++;
+			c = strchr("nrt", *from) ? ' ' : *from;
+		}
 		f->text[n++] = c >= ' ' && c <= '~' ? c : '?';
 	}
 	f->text[n] = '\0';
 }
 
-/* A problem may have subproblems, each with a detail of its own. words: from its beginning. */
-static void append_details(struct failure *f, const char *words)
+/* A problem may have subproblems, each with a detail of its own. */
+static void append_details(struct failure *f, const char *output)
 {
-	const char *detail = behind(words, DETAIL), *end = strstr(words, "\n}");
-	append(f, detail ?: "the server gave no reason", true);
-	while (detail && (detail = behind(detail, DETAIL)) && (!end || detail < end)) {
-		append(f, "; ", false);
-		append(f, detail, true);
+	const char *problem = after(output, PROBLEM) ?: output;
+	const char *end = strstr(problem, "\n}");
+	const char *first = after(problem, DETAIL);
+	if (!first) {
+		append(f, "the server gave no reason", PLAIN);
+		return;
+	}
+
+	append(f, first, IN_JSON);
+	for (const char *detail = after(first, DETAIL); detail; detail = after(detail, DETAIL)) {
+		if (end && detail >= end)
+			break;
+		append(f, "; ", PLAIN);
+		append(f, detail, IN_JSON);
 	}
 }
 
 /* Let's Encrypt writes "retry after 2025-01-02 03:04:05 UTC", and wrote "Retry after 2025-01-02T03:04:05Z". */
 static int64_t named_time(const char *detail)
 {
-	const char *at = behind(detail, "retry after ");
+	const char *at = after(detail, "retry after ");
 	char text[] = "2025-01-02T03:04:05Z";
 	int64_t when;
 	if (!at || strnlen(at, sizeof(text)) < strlen(text))
 		return 0;
+
 	memcpy(text, at, strlen(text) - 1);
 	text[strlen("2025-01-02")] = 'T';
 	return clock_parse(text, &when) ? 0 : when;
 }
 
-static const char *last_line(const char *words)
+static const char *last_line(const char *output)
 {
-	const char *last = words;
-	for (const char *p = words; *p; p++)
+	const char *last = output;
+	for (const char *p = output; *p; p++)
 		if (*p == '\n' && p[1] && p[1] != '\n')
 			last = p + 1;
-	return !starts_with(last, "uacme: ") ? last : last + strlen("uacme: ");
+
+	return starts_with(last, "uacme: ") ? last + strlen("uacme: ") : last;
 }
 
-/* By the type of a problem document. */
+/* These rules match the text "TYPE: DETAILS" of a problem document. */
 static const struct cause_rule problems[] = {
 	{ "^rateLimited:", CAUSE_ACME_LIMIT },
 	{ "^invalidContact:|^unsupportedContact:", CAUSE_ACME_CONTACT },
@@ -77,38 +98,56 @@ static const struct cause_rule problems[] = {
 	{ NULL, CAUSE_OTHER },
 };
 
-void failure_read(const char *words, struct failure *out)
+static void read_problem(const char *output, const char *type, struct failure *out)
 {
-	const char *type = behind(words, TYPE), *detail = behind(words, DETAIL);
-	const char *own = behind(words, "mesh-acme: "), *call = behind(words, "curl_get: GET ");
-	const char *wait = behind(words, ACME_SAYS_WAIT);
+	size_t n = strspn(type, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ");
+	snprintf(out->text, sizeof(out->text), "%.*s: ", (int)(n < TYPE_MAX ? n : TYPE_MAX), type);
+	append_details(out, output);
+	out->cause = cause_by_rules(out->text, problems);
+
+	const char *detail = after(output, DETAIL);
+	if (detail && out->cause == CAUSE_ACME_LIMIT)
+		out->retry_at = named_time(detail);
+}
+
+static void read_failed_call(const char *call, struct failure *out)
+{
+	append(out, "the call to ", PLAIN);
+	append(out, call, PLAIN);
+
+	if (text_has_any(out->text, "SSL peer certificate|CA cert"))
+		out->cause = CAUSE_ACME_TLS;
+	else
+		out->cause = CAUSE_ACME_UNREACHABLE;
+}
+
+void failure_read(const char *output, struct failure *out)
+{
+	const char *helper_error = after(output, "mesh-acme: ");
+	const char *type = after(output, TYPE);
+	const char *call = after(output, "curl_get: GET ") ?: after(output, "curl_post: POST ");
+	const char *wait = after(output, ACME_SAYS_WAIT);
+
 	*out = (struct failure){ 0 };
-	if (wait && strspn(wait, "0123456789") < 10)
+	if (wait && strspn(wait, "0123456789") <= WAIT_DIGITS_MAX)
 		out->wait_ns = (int64_t)(uint32_t)strtoul(wait, NULL, 10) * NS_PER_SEC;
-	if (!call)
-		call = behind(words, "curl_post: POST ");
-	if (own) {
-		append(out, own, false);
-		out->cause = cause_in_output(words);
-	} else if (strstr(words, "requires external credentials")) {
-		append(out, "the server requires an external account binding", false);
+
+	if (helper_error) {
+		append(out, helper_error, PLAIN);
+		out->cause = cause_in_output(output);
+	} else if (strstr(output, "requires external credentials")) {
+		append(out, "the server requires an external account binding", PLAIN);
 		out->cause = CAUSE_ACME_BINDING;
 	} else if (type) {
-		size_t n = strspn(type, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ");
-		snprintf(out->text, sizeof(out->text), "%.*s: ", (int)(n < TYPE_MAX ? n : TYPE_MAX), type);
-		append_details(out, behind(words, PROBLEM) ?: words);
-		out->cause = cause_by_rules(out->text, problems);
-		out->retry_at = detail && out->cause == CAUSE_ACME_LIMIT ? named_time(detail) : 0;
-	} else if (detail) {
-		append_details(out, behind(words, PROBLEM) ?: words);
+		read_problem(output, type, out);
+	} else if (after(output, DETAIL)) {
+		append_details(out, output);
 	} else if (call) {
-		append(out, "the call to ", false);
-		append(out, call, false);
-		out->cause = text_has_any(out->text, "SSL peer certificate|CA cert") ? CAUSE_ACME_TLS
-		                                                                     : CAUSE_ACME_UNREACHABLE;
+		read_failed_call(call, out);
 	} else {
-		append(out, last_line(words), false);
+		append(out, last_line(output), PLAIN);
 	}
+
 	if (!*out->text)
-		append(out, "uacme gave no reason", false);
+		append(out, "uacme gave no reason", PLAIN);
 }

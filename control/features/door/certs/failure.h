@@ -10,7 +10,8 @@
 struct failure {
 	char text[4000]; /* one line of printable ASCII, never empty */
 	enum cause cause;
-	int64_t retry_at; /* the time that the server has named in its message, ns since 1970; else 0 */
-	int64_t wait_ns;  /* what it has asked for by Retry-After; else 0 */
+	int64_t retry_at; /* is the time that the server's message names, in ns since 1970, or 0 */
+	int64_t wait_ns;  /* is the pause that the server asks for by Retry-After, or 0 */
 };
-void failure_read(const char *words, struct failure *out);
+
+void failure_read(const char *output, struct failure *out);

@@ -36,18 +36,20 @@ static bool is_email(const char *text)
 
 static int check_settings(const struct md_acme_settings *s, struct mesh_err *err)
 {
-	/* The text is not shown, since it may have a password. */
+	/* The message does not quote the directory, which may have a password. */
 	if (s->directory && !streq(s->directory, MD_ACME_OFF) && !is_directory(s->directory))
 		return INVALID(err, "the directory must be off, or a URL without a user such as "
 		                    "https://ca.example.com/acme/directory");
 	if (s->email && !is_email(s->email))
 		return INVALID(err, "'%.100s' is no e-mail address", s->email);
-	if (!s->eab_id != !s->eab_key)
+
+	if ((s->eab_id && !s->eab_key) || (s->eab_key && !s->eab_id))
 		return INVALID(err, "an external account binding needs both its key id and its key");
 	if (s->eab_id && (!consists_of(s->eab_id, ALNUM "-._") || !consists_of(s->eab_key, ALNUM "-_=")))
 		return INVALID(err,
 		               "the key id of an external account binding has letters, digits and -._, and its key "
 		               "is in base64url");
+
 	if (s->root && strlen(s->root) > ROOT_MAX)
 		return INVALID(err, "the trusted root has more than %d bytes", ROOT_MAX);
 	return 0;
@@ -74,18 +76,25 @@ static int tidy_settings(const struct md_acme_settings *old, const struct md_acm
 			strs_add_once(&out->dns_domains, given->dns_domains.v[i]);
 	if (out->eab_id && !out->eab_key && streq(out->eab_id, old->eab_id))
 		out->eab_key = xstrdup(old->eab_key);
+
 	int rc = check_settings(out, err);
 	if (rc || !out->root)
 		return rc;
+
 	CLEAN_FREE char *text = TAKE(out->root);
 	rc = bundle_read_roots(text, &out->root, err);
 	return rc ? mesh_wrap(err, rc, "the trusted root") : 0;
 }
 
-static void end_pause(struct store_tx *tx, const struct md_secret *secret)
+static struct md_certificate *edit_certificate(struct store_tx *tx, const struct md_secret *secret)
 {
-	struct md_certificate *c = ((struct md_secret *)store_tx_edit(tx, STORE_SECRET, secret->meta.id))->certificate;
-	c->attempts = c->ordering;
+	struct md_secret *edited = store_tx_edit(tx, STORE_SECRET, secret->meta.id);
+	return edited->certificate;
+}
+
+static void end_pause(struct md_certificate *c)
+{
+	c->attempts = c->ordering ? 1 : 0;
 	c->retry_at = 0;
 	str_set(&c->error, NULL);
 }
@@ -95,18 +104,24 @@ int certs_configure(struct store_tx *tx, const struct md_acme_settings *given, s
 	const struct store *s = store_tx_base(tx);
 	const struct md_acme_settings *old = certs_settings(s);
 	SCH_LOCAL(md_acme_settings, next);
+
 	int rc = tidy_settings(old, given, &next, err);
-	if (!rc)
-		rc = dns01_check(s, &next, err);
-	if (!rc && !sch_equal(&md_acme_settings_schema, old, &next)) {
-		struct md_cluster *c = store_tx_edit(tx, STORE_CLUSTER, store_cluster(s)->meta.id);
-		sch_free(&md_acme_settings_schema, c->acme);
-		c->acme = sch_empty(&md_acme_settings_schema, &next) ? NULL : sch_dup(&md_acme_settings_schema, &next);
-		STORE_EACH(s, STORE_SECRET, struct md_secret, secret)
-			if (secret->certificate && secret->certificate->attempts)
-				end_pause(tx, secret);
-	}
-	return rc;
+	if (rc)
+		return rc;
+	rc = dns01_check(s, &next, err);
+	if (rc)
+		return rc;
+	if (sch_equal(&md_acme_settings_schema, old, &next))
+		return 0;
+
+	struct md_cluster *c = store_tx_edit(tx, STORE_CLUSTER, store_cluster(s)->meta.id);
+	sch_free(&md_acme_settings_schema, c->acme);
+	c->acme = sch_empty(&md_acme_settings_schema, &next) ? NULL : sch_dup(&md_acme_settings_schema, &next);
+
+	STORE_EACH(s, STORE_SECRET, struct md_secret, secret)
+		if (secret->certificate && secret->certificate->attempts)
+			end_pause(edit_certificate(tx, secret));
+	return 0;
 }
 
 /* ---- certificates ---- */
@@ -127,9 +142,11 @@ int certs_renew(struct store_tx *tx, const char *host, struct mesh_err *err)
 		               secret->certificate->cover);
 	if (secret->certificate->ordering)
 		return 0;
-	end_pause(tx, secret);
-	struct md_certificate *c = ((struct md_secret *)store_tx_edit(tx, STORE_SECRET, secret->meta.id))->certificate;
-	/* A time in the past, because the leader's clock may be behind this one. */
+
+	struct md_certificate *c = edit_certificate(tx, secret);
+	end_pause(c);
+
+	/* The renewal gets a time in the past, because the leader's clock may be behind this one. */
 	if (c->source == c->wanted || c->wanted == MD_CERT_CLUSTER)
 		c->renew_at = c->not_before;
 	return 0;
@@ -140,17 +157,28 @@ int certs_rotate(struct store_tx *tx, struct mesh_err *err)
 	const struct md_secret *root = store_by_name(store_tx_base(tx), STORE_SECRET, MD_SECRET_AUTHORITY);
 	if (!root)
 		return mesh_fail(err, MESH_E_NOT_FOUND, CERTS_NO_AUTHORITY);
+
 	store_tx_delete(tx, STORE_SECRET, root->meta.id);
 	return 0;
 }
 
-static bool needs(const struct md_secret *of_name, const struct md_secret *secret)
+/* Does the name of c need the secret as its authority, its cover or its ACME account? */
+static bool depends_on(const struct md_certificate *c, const struct md_secret *secret)
 {
-	const struct md_certificate *c = of_name->certificate;
-	return c && !c->unused &&
-	       (of_name == secret || streq(c->origin, secret->meta.id) ||
-	        (secret->certificate && streq(c->cover, secret->certificate->host)) ||
-	        (secret->account && c->wanted == MD_CERT_ACME));
+	if (streq(c->origin, secret->meta.id))
+		return true;
+	if (secret->certificate && streq(c->cover, secret->certificate->host))
+		return true;
+	return secret->account && c->wanted == MD_CERT_ACME;
+}
+
+static const char *replacing_command(const struct md_secret *secret)
+{
+	if (secret->certificate)
+		return "renew";
+	if (secret->account)
+		return "configure --directory off, and remove it then";
+	return "root --rotate";
 }
 
 int certs_check_removal(const struct store *s, const struct md_secret *secret, struct mesh_err *err)
@@ -162,13 +190,15 @@ int certs_check_removal(const struct store *s, const struct md_secret *secret, s
 		                 secret->spec.name);
 	if (!md_secret_managed(secret))
 		return 0;
-	STORE_EACH(s, STORE_SECRET, struct md_secret, one)
-		if (needs(one, secret))
+
+	STORE_EACH(s, STORE_SECRET, struct md_secret, other) {
+		const struct md_certificate *c = other->certificate;
+		if (!c || c->unused)
+			continue;
+		if (other == secret || depends_on(c, secret))
 			return mesh_fail(err, MESH_E_IN_USE,
 			                 "secret '%s' is in use by the route %s; to replace it: meshctl certificate %s",
-			                 secret->spec.name, one->certificate->host,
-			                 secret->certificate ? "renew"
-			                 : secret->account   ? "configure --directory off, and remove it then"
-			                                     : "root --rotate");
+			                 secret->spec.name, c->host, replacing_command(secret));
+	}
 	return 0;
 }

@@ -14,5 +14,5 @@ int certs_configure(struct store_tx *tx, const struct md_acme_settings *settings
 int certs_renew(struct store_tx *tx, const char *host, struct mesh_err *err) MESH_MUST_CHECK;
 /* Drops the authority's root. The leader makes a new one, and signs its names again. */
 int certs_rotate(struct store_tx *tx, struct mesh_err *err) MESH_MUST_CHECK;
-/* MESH_E_IN_USE: it is a secret of the leader that a route needs, or has the credentials for DNS. */
+/* Returns MESH_E_IN_USE for a secret of the leader that a route needs, and for the credentials for DNS. */
 int certs_check_removal(const struct store *s, const struct md_secret *secret, struct mesh_err *err) MESH_MUST_CHECK;

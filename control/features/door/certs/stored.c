@@ -59,7 +59,7 @@ const char *certs_directory(const struct store *s, bool public_acme)
 	return public_acme ? LETS_ENCRYPT : NULL;
 }
 
-/* Within two weeks, or within the last third of a short life. */
+/* Is the certificate within its last two weeks, and within the last third of its life? */
 static bool ends_soon(const struct md_certificate *c, int64_t now)
 {
 	int64_t third = c->not_after / 3 - c->not_before / 3;

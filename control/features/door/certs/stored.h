@@ -8,28 +8,28 @@
 #define CERTS_NO_AUTHORITY                                                                                             \
 	"the cluster has no authority yet: it gets one with the first service that has the label mesh.http.host"
 
-/* The secret with the certificate of a route's host, or NULL. */
+/* Returns the secret with the certificate of a route's host, or NULL. */
 const struct md_secret *certs_of(const struct store *s, const char *host);
-/* The secret whose data clients get for the name of this one: its cover, or itself. */
+/* Returns the secret whose data clients get for the name of this one: its cover, or itself. */
 const struct md_secret *certs_presented(const struct store *s, const struct md_secret *secret);
-/* NULL: there is no ACME account. */
+/* Returns NULL if there is no ACME account. */
 const struct md_acme_account *certs_account(const struct store *s);
-/* With it the proxies answer challenges. NULL: there is no ACME account. */
+/* Returns the thumbprint with which the proxies answer challenges, or NULL if there is no ACME account. */
 const char *certs_thumbprint(const struct store *s);
-/* The certificate of the cluster's authority, PEM, which the caller frees. NULL: there is none yet. */
+/* Returns the certificate of the cluster's authority as PEM, or NULL if there is none yet. The caller frees it. */
 char *certs_root(const struct store *s);
-/* Never NULL. */
+/* Returns the defaults if nothing is configured. */
 const struct md_acme_settings *certs_settings(const struct store *s);
-/* The URL of the ACME directory; NULL: there is none. public_acme: as in struct certs_leader. */
+/* Returns the URL of the ACME directory, or NULL if ACME is off. With public_acme, Let's Encrypt is the default. */
 const char *certs_directory(const struct store *s, bool public_acme);
 
-/* Is it served with the certificate of another name, and waits for nothing? */
+/* Is the name served with the certificate of another name, without waiting for one of its own? */
 static inline bool certs_is_covered(const struct md_certificate *c)
 {
 	return c->cover && !c->error && !c->ordering && c->wanted != MD_CERT_SECRET;
 }
 
-/* Does it only serve until the wanted one comes? One from ACME that outlasts the setting does not. */
+/* Does the certificate only serve until the wanted one comes from ACME or from the user? */
 static inline bool certs_stands_in(const struct md_certificate *c)
 {
 	return c->source != c->wanted && c->wanted != MD_CERT_CLUSTER && !certs_is_covered(c);
@@ -46,6 +46,5 @@ enum certs_state {
 	CERTS_UNUSED, /* no route has the name */
 	CERTS_STATE_MAX
 };
-/* "none", "valid", "pending", "failed", "renewal failed", "expiring", "expired", "unused" */
 extern const struct sch_enum certs_state_names;
 enum certs_state certs_state_of(const struct md_secret *secret, int64_t now);

@@ -4,7 +4,7 @@
 #include "base/spec/routes/route.h"
 #include "control/model/objects/service.h"
 
-/* RFC 2606, 6761, 6762 (with appendix G), 7686 and 9476, and ICANN's names for private use. */
+/* RFC 2606, 6761, 6762 (with appendix G), 7686 and 9476, and ICANN reserve these domains for special or private use. */
 static const char *const private_domains[] = {
 	"test",  "example",     "invalid",  "localhost", "example.com", "example.net", "example.org",
 	"local", "localdomain", "internal", "intranet",  "private",     "corp",        "home",
@@ -13,8 +13,13 @@ static const char *const private_domains[] = {
 
 bool wishes_is_within(const char *host, const char *domain)
 {
-	size_t n = strlen(host), k = strlen(domain);
-	return n >= k && streq(host + n - k, domain) && (n == k || host[n - k - 1] == '.');
+	size_t host_len = strlen(host);
+	size_t domain_len = strlen(domain);
+	if (host_len < domain_len)
+		return false;
+
+	const char *suffix = host + host_len - domain_len;
+	return streq(suffix, domain) && (suffix == host || suffix[-1] == '.');
 }
 
 bool wishes_is_public(const char *host)
@@ -22,13 +27,17 @@ bool wishes_is_public(const char *host)
 	for (size_t i = 0; i < ARRAY_SIZE(private_domains); i++)
 		if (wishes_is_within(host, private_domains[i]))
 			return false;
-	return strchr(*host == '*' ? host + 2 : host, '.') && !strchr(host, '_');
+
+	const char *base = *host == '*' ? host + strlen("*.") : host;
+	return strchr(base, '.') && !strchr(host, '_');
 }
 
-/* Any other directory may be a private one, which signs private names too. */
-static bool is_lets_encrypt(const char *directory)
+/* A directory other than Let's Encrypt may be a private one, which signs private names too. */
+static bool may_sign(const char *directory, const char *host)
 {
-	return strstr(directory, ".api.letsencrypt.org/");
+	if (!directory)
+		return false;
+	return wishes_is_public(host) || !strstr(directory, ".api.letsencrypt.org/");
 }
 
 static struct wish wish_of(const struct store *s, const struct md_service *v, const struct md_http *http,
@@ -36,18 +45,18 @@ static struct wish wish_of(const struct store *s, const struct md_service *v, co
 {
 	struct wish w = { .source = MD_CERT_CLUSTER, .by_label = http->secrets.n || http->issuer != MD_ISSUER_AUTO };
 	struct mesh_err err;
+
 	if (http->secrets.n) {
 		w.source = MD_CERT_SECRET;
 		if (own_find(s, &v->spec.labels, &http->secrets, &w.own, &err))
 			w.error = xstrdup(err.msg);
-	} else if (http->issuer == MD_ISSUER_ACME ||
-	           (!w.by_label && directory && (wishes_is_public(host) || !is_lets_encrypt(directory)))) {
+	} else if (http->issuer == MD_ISSUER_ACME || (!w.by_label && may_sign(directory, host))) {
 		w.source = MD_CERT_ACME;
 	}
 	return w;
 }
 
-/* Takes w. */
+/* Takes ownership of w.error. */
 static void add(struct map *all, const char *host, struct wish w)
 {
 	struct wish *have = map_get(all, host);
@@ -63,22 +72,25 @@ static void add(struct map *all, const char *host, struct wish w)
 void wishes_gather(const struct store *s, const char *directory, struct map *out)
 {
 	STORE_EACH(s, STORE_SERVICE, struct md_service, v) {
-		struct md_http http;
-		if (!md_has_names(&v->spec.labels))
+		__attribute__((cleanup(md_http_fini))) struct md_http http = { 0 };
+		if (!md_has_names(&v->spec.labels) || md_http_parse(&v->spec.labels, &http, NULL))
 			continue;
-		bool valid = !md_http_parse(&v->spec.labels, &http, NULL);
-		MD_HTTP_EACH(&http, r)
-			for (size_t i = 0; valid && door_tls_ends_here(r->tls) && i < r->hosts.n; i++)
+
+		MD_HTTP_EACH(&http, r) {
+			if (!door_tls_ends_here(r->tls))
+				continue;
+			for (size_t i = 0; i < r->hosts.n; i++)
 				add(out, r->hosts.v[i], wish_of(s, v, r, r->hosts.v[i], directory));
-		md_http_fini(&http);
+		}
 	}
 }
 
 void wishes_fini(struct map *wishes)
 {
 	MAP_FOREACH(wishes, e) {
-		free(((struct wish *)e->value)->error);
-		free(e->value);
+		struct wish *wish = e->value;
+		free(wish->error);
+		free(wish);
 	}
 	map_fini(wishes);
 }

@@ -8,12 +8,13 @@
 struct wish {
 	int source;             /* enum md_cert_source */
 	bool by_label;          /* a label has chosen the source */
-	struct own_secrets own; /* MD_CERT_SECRET, unless error is set */
-	char *error;            /* why the secrets were not found */
+	struct own_secrets own; /* is valid with MD_CERT_SECRET, unless error is set */
+	char *error;            /* says why the secrets were not found */
 };
+
 /*
  * Fills out: host -> struct wish, in the order in which the services were created. Of the services of one name, the
- * first that has a label about it decides. directory: NULL if there is no ACME.
+ * first that has a label about it decides. directory is NULL if ACME is off.
  */
 void wishes_gather(const struct store *s, const char *directory, struct map *out);
 void wishes_fini(struct map *wishes);

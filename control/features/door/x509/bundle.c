@@ -10,7 +10,9 @@
 
 #define CERTS_MAX 10
 #define SPKI_MAX 1200
-#define RSA_BYTES_MIN 256 /* 2048 bits: Debian's OpenSSL refuses less */
+#define RSA_BYTES_MIN 256    /* Debian's OpenSSL refuses keys of less than 2048 bits. */
+#define RSA_SPKI_OVERHEAD 32 /* The encoding of a public key adds at least so many bytes to its modulus. */
+#define PKCS1_SHA1 5         /* The OID of SHA-1 with RSA ends in this number; MD2, MD4 and MD5 have lower ones. */
 
 #define INVALID(err, ...) mesh_fail(err, MESH_E_INVALID, __VA_ARGS__)
 
@@ -19,11 +21,13 @@ struct cert {
 	struct x509_info info;
 	bool written;
 };
+
 struct certs {
 	struct cert v[CERTS_MAX];
 	size_t n;
 };
-/* A public key as certificates have it. */
+
+/* A certificate has its public key in this encoding (SubjectPublicKeyInfo). */
 struct spki {
 	uint8_t p[SPKI_MAX];
 	size_t n;
@@ -45,11 +49,13 @@ static int find_key(const struct pem_blocks *all, const struct pem_block **out, 
 {
 	*out = NULL;
 	LIST_EACH(&all->list, const struct pem_block, b) {
-		if (is_key(b) && *out && !bytes_equal(&b->der, &(*out)->der))
+		if (!is_key(b))
+			continue;
+		if (*out && !bytes_equal(&b->der, &(*out)->der))
 			return INVALID(err, "it has more than one private key");
-		if (is_key(b))
-			*out = b;
+		*out = b;
 	}
+
 	if (!*out)
 		return INVALID(err, "it has no private key: put the key's PEM text behind the certificates");
 	if (!(*out)->der.n)
@@ -64,14 +70,16 @@ static bool ecc_public(const struct bytes *der, struct spki *out)
 	int n = 0;
 	if (wc_ecc_init(&k))
 		return false;
+
 	if (!wc_EccPrivateKeyDecode(der->p, &at, &k, (word32)der->n)) {
 		int curve = wc_ecc_get_curve_id(k.idx);
-		/* The public half in the file is not believed. */
-		if ((curve == ECC_SECP256R1 || curve == ECC_SECP384R1 || curve == ECC_SECP521R1) &&
-		    !wc_ecc_make_pub(&k, NULL))
+		bool supported = curve == ECC_SECP256R1 || curve == ECC_SECP384R1 || curve == ECC_SECP521R1;
+		/* The public key is derived anew, because the one in the file may be wrong. */
+		if (supported && !wc_ecc_make_pub(&k, NULL))
 			n = wc_EccPublicKeyToDer(&k, out->p, sizeof(out->p), 1);
 	}
 	wc_ecc_free(&k);
+
 	out->n = n > 0 ? (size_t)n : 0;
 	return n > 0;
 }
@@ -83,18 +91,24 @@ static bool rsa_public(const struct bytes *der, struct spki *out)
 	int n = 0;
 	if (wc_InitRsaKey(k, NULL))
 		return false;
+
 	if (!wc_RsaPrivateKeyDecode(der->p, &at, k, (word32)der->n) && wc_RsaEncryptSize(k) >= RSA_BYTES_MIN)
 		n = wc_RsaKeyToPublicDer(k, out->p, sizeof(out->p));
 	wc_FreeRsaKey(k);
+
 	out->n = n > 0 ? (size_t)n : 0;
 	return n > 0;
 }
 
 static int public_of(const struct pem_block *key, struct spki *out, struct mesh_err *err)
 {
-	bool any = streq(key->label, "PRIVATE KEY");
-	if (((any || streq(key->label, PEM_EC_KEY)) && ecc_public(&key->der, out)) ||
-	    ((any || streq(key->label, "RSA PRIVATE KEY")) && rsa_public(&key->der, out)))
+	bool pkcs8 = streq(key->label, "PRIVATE KEY");
+	bool may_be_ecc = pkcs8 || streq(key->label, PEM_EC_KEY);
+	bool may_be_rsa = pkcs8 || streq(key->label, "RSA PRIVATE KEY");
+
+	if (may_be_ecc && ecc_public(&key->der, out))
+		return 0;
+	if (may_be_rsa && rsa_public(&key->der, out))
 		return 0;
 	return INVALID(err, "its private key is neither RSA of 2048 to 4096 bits nor ECDSA of P-256, P-384 or P-521");
 }
@@ -108,23 +122,31 @@ static int read_certs(const struct pem_blocks *all, struct certs *out, struct me
 			continue;
 		if (out->n == CERTS_MAX)
 			return INVALID(err, "it has more than %d certificates", CERTS_MAX);
+
 		struct cert *c = &out->v[out->n++];
 		c->der = &b->der;
 		if (x509_parse_foreign(b->der.p, b->der.n, &c->info, NULL))
 			return INVALID(err, "its certificate number %zu is damaged, or has more than %d bytes", out->n,
 			               X509_MAX_BYTES);
 	}
-	return out->n ? 0 : INVALID(err, "it has no certificate in PEM, which begins with -----BEGIN CERTIFICATE-----");
+
+	if (!out->n)
+		return INVALID(err, "it has no certificate in PEM, which begins with -----BEGIN CERTIFICATE-----");
+	return 0;
 }
 
-/* MD2, MD4, MD5 and SHA-1 with RSA; SHA-1 with ECDSA. */
+/* RSA is weak with MD2, MD4, MD5 and SHA-1, and ECDSA with SHA-1. */
 static bool has_weak_signature(const struct x509_info *c)
 {
 	static const uint8_t rsa[] = { 0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 0x01, 0x01 };
 	static const uint8_t ecdsa_sha1[] = { 0x2a, 0x86, 0x48, 0xce, 0x3d, 0x04, 0x01 };
-	struct x509_span a = c->algorithm;
-	return span_equal(a, (struct x509_span){ ecdsa_sha1, sizeof(ecdsa_sha1) }) ||
-	       (a.n == sizeof(rsa) + 1 && !memcmp(a.p, rsa, sizeof(rsa)) && a.p[sizeof(rsa)] <= 5);
+	struct x509_span oid = c->algorithm;
+
+	if (span_equal(oid, (struct x509_span){ ecdsa_sha1, sizeof(ecdsa_sha1) }))
+		return true;
+
+	bool is_rsa = oid.n == sizeof(rsa) + 1 && !memcmp(oid.p, rsa, sizeof(rsa));
+	return is_rsa && oid.p[sizeof(rsa)] <= PKCS1_SHA1;
 }
 
 /* wolfSSL reads the parts that x509_parse_foreign skips. Its other objections, as to unknown extensions, do not count. */
@@ -133,8 +155,9 @@ static int check_cert(const struct cert *c, struct mesh_err *err)
 	CLEAN_FREE DecodedCert *dc = XNEW(DecodedCert);
 	wc_InitDecodedCert(dc, c->der->p, (word32)c->der->n, NULL);
 	int rc = wc_ParseCert(dc, CERT_TYPE, NO_VERIFY, NULL);
-	bool small = dc->keyOID == RSAk && c->info.spki.n < RSA_BYTES_MIN + 32;
+	bool small = dc->keyOID == RSAk && c->info.spki.n < RSA_BYTES_MIN + RSA_SPKI_OVERHEAD;
 	wc_FreeDecodedCert(dc);
+
 	if (rc == ASN_PARSE_E || rc == ASN_OBJECT_ID_E || rc == BUFFER_E)
 		return INVALID(err, "one of its certificates is damaged");
 	if (small || has_weak_signature(&c->info))
@@ -144,24 +167,27 @@ static int check_cert(const struct cert *c, struct mesh_err *err)
 	return 0;
 }
 
-/* Of several certificates for the key, the one that lasts longest. */
+/* Among the certificates for the key, returns the one that lasts longest, or NULL. */
 static struct cert *leaf_of(struct certs *all, const struct spki *key)
 {
 	struct cert *best = NULL;
-	for (struct cert *c = all->v; c < all->v + all->n; c++)
-		if (span_equal(c->info.spki, (struct x509_span){ key->p, key->n }) &&
-		    (!best || c->info.not_after > best->info.not_after))
+	for (struct cert *c = all->v; c < all->v + all->n; c++) {
+		if (!span_equal(c->info.spki, (struct x509_span){ key->p, key->n }))
+			continue;
+		if (!best || c->info.not_after > best->info.not_after)
 			best = c;
+	}
 	return best;
 }
 
 /* Roots are left out: a client uses only its own. */
 static struct cert *issuer_of(struct certs *all, const struct cert *of)
 {
-	for (struct cert *c = all->v; c < all->v + all->n; c++)
-		if (!c->written && span_equal(c->info.subject, of->info.issuer) &&
-		    !span_equal(c->info.subject, c->info.issuer))
+	for (struct cert *c = all->v; c < all->v + all->n; c++) {
+		bool is_root = span_equal(c->info.subject, c->info.issuer);
+		if (!c->written && !is_root && span_equal(c->info.subject, of->info.issuer))
 			return c;
+	}
 	return NULL;
 }
 
@@ -182,24 +208,32 @@ static int assemble(const struct pem_blocks *blocks, struct bundle *out, struct 
 	struct certs certs = { 0 };
 	const struct pem_block *key;
 	struct spki spki;
-	struct buf pem = { 0 };
-	int rc;
-	if ((rc = read_certs(blocks, &certs, err)) || (rc = find_key(blocks, &key, err)) ||
-	    (rc = public_of(key, &spki, err)))
+
+	int rc = read_certs(blocks, &certs, err);
+	if (rc)
 		return rc;
+	rc = find_key(blocks, &key, err);
+	if (rc)
+		return rc;
+	rc = public_of(key, &spki, err);
+	if (rc)
+		return rc;
+
 	struct cert *leaf = leaf_of(&certs, &spki);
 	if (!leaf)
 		return INVALID(err, "its private key belongs to none of its certificates");
+
+	__attribute__((cleanup(buf_fini_secret))) struct buf pem = { 0 };
 	rc = write_chain(&certs, leaf, &pem, err);
-	if (!rc) {
-		pem_put(&pem, key->label, &key->der);
-		bytes_set(&out->pem, pem.data, pem.len);
-		x509_dns_names(&leaf->info, &out->names);
-		out->not_before = leaf->info.not_before;
-		out->not_after = leaf->info.not_after;
-	}
-	buf_fini_secret(&pem);
-	return rc;
+	if (rc)
+		return rc;
+
+	pem_put(&pem, key->label, &key->der);
+	bytes_set(&out->pem, pem.data, pem.len);
+	x509_dns_names(&leaf->info, &out->names);
+	out->not_before = leaf->info.not_before;
+	out->not_after = leaf->info.not_after;
+	return 0;
 }
 
 int bundle_read(const void *text, size_t n, struct bundle *out, struct mesh_err *err)
@@ -207,9 +241,11 @@ int bundle_read(const void *text, size_t n, struct bundle *out, struct mesh_err 
 	struct pem_blocks blocks;
 	*out = (struct bundle){ 0 };
 	crypto_init();
+
 	int rc = pem_read(text, n, &blocks, err);
 	if (!rc)
 		rc = assemble(&blocks, out, err);
+
 	pem_fini(&blocks);
 	crypto_trim();
 	return rc;
@@ -223,23 +259,24 @@ void bundle_fini(struct bundle *b)
 
 int bundle_read_roots(const char *text, char **out, struct mesh_err *err)
 {
-	struct pem_blocks blocks;
+	CLEAN_PEM struct pem_blocks blocks = { 0 };
 	CLEAN_BUF struct buf pem = { 0 };
 	int rc = pem_read(text, strlen(text), &blocks, err);
-	for (size_t i = 0; !rc && i < blocks.list.n; i++) {
+	if (rc)
+		return rc;
+
+	for (size_t i = 0; i < blocks.list.n; i++) {
 		const struct pem_block *b = &blocks.list.v[i];
 		struct x509_info info;
 		if (is_key(b))
-			rc = INVALID(err, "it has a private key: give the certificate alone");
-		else if (!streq(b->label, PEM_CERTIFICATE) || x509_parse_foreign(b->der.p, b->der.n, &info, NULL))
-			rc = INVALID(err, "its PEM block number %zu is no certificate", i + 1);
-		else
-			pem_put(&pem, PEM_CERTIFICATE, &b->der);
+			return INVALID(err, "it has a private key: give the certificate alone");
+		if (!streq(b->label, PEM_CERTIFICATE) || x509_parse_foreign(b->der.p, b->der.n, &info, NULL))
+			return INVALID(err, "its PEM block number %zu is no certificate", i + 1);
+		pem_put(&pem, PEM_CERTIFICATE, &b->der);
 	}
-	if (!rc && !pem.len)
-		rc = INVALID(err, "it has no certificate in PEM, which begins with -----BEGIN CERTIFICATE-----");
-	if (!rc)
-		*out = buf_take_str(&pem);
-	pem_fini(&blocks);
-	return rc;
+	if (!pem.len)
+		return INVALID(err, "it has no certificate in PEM, which begins with -----BEGIN CERTIFICATE-----");
+
+	*out = buf_take_str(&pem);
+	return 0;
 }

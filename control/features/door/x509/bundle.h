@@ -14,6 +14,7 @@ struct bundle {
 	struct str_list names;         /* the certificate's DNS names, in lower case */
 	int64_t not_before, not_after; /* of the certificate; ns since 1970 */
 };
+
 /* The blocks may be in any order, with other text between them. Dates and trust are not checked. */
 int bundle_read(const void *text, size_t n, struct bundle *out, struct mesh_err *err) MESH_MUST_CHECK;
 void bundle_fini(struct bundle *b);

@@ -12,14 +12,18 @@
 
 struct pem_block {
 	char *label;
-	struct bytes der; /* empty: the block is encrypted */
+	struct bytes der; /* is empty if the block is encrypted */
 };
+
 struct pem_blocks {
 	SCH_LIST(struct pem_block) list;
 };
-/* Skips text between blocks. MESH_E_INVALID: a block is damaged, or there are too many. */
+
+/* Skips text between blocks. Returns MESH_E_INVALID if a block is damaged, or if there are too many. */
 int pem_read(const void *text, size_t n, struct pem_blocks *out, struct mesh_err *err) MESH_MUST_CHECK;
 void pem_fini(struct pem_blocks *b);
-/* The first block with this label, or NULL. */
+#define CLEAN_PEM __attribute__((cleanup(pem_fini)))
+
+/* Returns the first block with this label, or NULL. */
 const struct pem_block *pem_find(const struct pem_blocks *b, const char *label);
 void pem_put(struct buf *out, const char *label, const struct bytes *der);
