@@ -71,11 +71,27 @@ SCHEMA(SF_LIST(1, "Routes", routes, &row_schema, SCH_ALWAYS),
 static bool serves_on_ingress(const struct store *s, const struct md_task *t)
 {
 	const struct md_node *node = store_get(s, STORE_NODE, t->node.s);
-	return md_task_wanted(t) && t->status.state == MD_TASK_RUNNING && t->status.traffic == MD_TRAFFIC_SERVING &&
-	       md_task_on_ingress(t) && node && !md_node_absent(node);
+	if (!node || md_node_absent(node) || !md_task_on_ingress(t))
+		return false;
+	return md_task_wanted(t) && t->status.state == MD_TASK_RUNNING && t->status.traffic == MD_TRAFFIC_SERVING;
 }
 
-/* port: the one that the route names; 0: that of each task. Returns a task that lacks it, or NULL. r may be NULL. */
+/* Returns the port of the route's earlier entry that has the task, or else the given port. r may be NULL. */
+static uint32_t named_port(const struct door_route *r, const struct md_task *task, uint32_t port)
+{
+	if (!r)
+		return port;
+
+	LIST_EACH(&r->earlier, const struct door_earlier, earlier)
+		if (strs_has(&earlier->tasks, task->meta.id))
+			port = earlier->port;
+	return port;
+}
+
+/*
+ * Fills t. port is the one that the route names, or 0 if each task is called at its own. r may be NULL.
+ * Returns a serving task that does not listen on its port, or NULL.
+ */
 static const struct md_task *count_tasks(const struct store *s, const struct door_route *r,
                                          const struct door_target *from, uint32_t port, struct route_target *t)
 {
@@ -89,30 +105,33 @@ static const struct md_task *count_tasks(const struct store *s, const struct doo
 		                    .sleeps = from->sleeps };
 
 	for (size_t i = 0; i < l.n; i++) {
-		if (!serves_on_ingress(s, l.v[i]))
+		const struct md_task *task = l.v[i];
+		if (!serves_on_ingress(s, task))
 			continue;
-		uint32_t own = port;
-		for (size_t k = 0; r && k < r->earlier.n; k++)
-			if (strs_has(&r->earlier.v[k].tasks, ((const struct md_task *)l.v[i])->meta.id))
-				own = r->earlier.v[k].port;
-		if (route_task_accepts(l.v[i], own ? own : route_task_port(s, svc, l.v[i]))) {
+
+		uint32_t task_port = named_port(r, task, port);
+		if (!task_port)
+			task_port = route_task_port(s, svc, task);
+
+		if (route_task_accepts(task, task_port)) {
 			t->tasks++;
-			continue;
+		} else {
+			t->portless++;
+			portless = task;
 		}
-		t->portless++;
-		portless = l.v[i];
 	}
 	return portless;
 }
 
-/* Returns why a task gets no requests; NULL: all do, or that is as it should be. The caller frees it. */
+/* Adds a target to the row. Returns which fault keeps requests from one of its tasks, or NULL. The caller frees it. */
 static char *put_target(const struct store *s, const struct door_route *r, const struct door_target *from,
                         struct route_row *row)
 {
 	struct route_target *t = LIST_ADD(&row->targets);
 	const struct md_task *portless = count_tasks(s, r, from, r->port, t);
 	for (size_t i = 0; i < r->rules.n; i++)
-		t->by_rule |= ID_EQ(r->rules.v[i].service, from->service);
+		if (ID_EQ(r->rules.v[i].service, from->service))
+			t->by_rule = true;
 	if (!portless)
 		return NULL;
 
@@ -129,13 +148,16 @@ static char *put_login(const struct store *s, const struct door_route *r, struct
 	if (!r->auth || door_auth_url_parse(smap_get(&r->options, DOOR_AUTH_FORWARD), &url, NULL))
 		return NULL;
 
-	struct route_target *t = row->login = XNEW(struct route_target);
+	struct route_target *t = XNEW(struct route_target);
+	row->login = t;
 	const struct md_task *portless = count_tasks(s, NULL, r->auth, url.port, t);
+
 	const struct md_service *login = store_get(s, STORE_SERVICE, t->service.s);
 	if (smap_get(&login->spec.labels, MD_LABEL_HTTP DOOR_BACKEND_TLS) && t->port == route_service_port(s, login))
 		return xasprintf(
 			"its login service %s speaks TLS at that port: name one without TLS in " DOOR_AUTH_FORWARD,
 			t->name);
+
 	if (t->tasks || (t->sleeps && !portless))
 		return NULL;
 	if (!portless)
@@ -147,34 +169,47 @@ static char *put_login(const struct store *s, const struct door_route *r, struct
 	                 t->name, portless->status.ingress_ports ? portless->status.ingress_ports : "others");
 }
 
-/* What a client finds whom no rule of a split has chosen. */
+/* Returns the state for a client that matches no rule of a split. */
 static enum route_state state_of(const struct route_row *row)
 {
-	bool portless = false, sleeps = false;
+	bool portless = false;
+	bool sleeps = false;
+
 	LIST_EACH(&row->targets, const struct route_target, t) {
-		if (t->weight && t->tasks)
+		if (!t->weight)
+			continue;
+		if (t->tasks)
 			return ROUTE_SERVING;
-		portless |= t->weight && t->portless;
-		sleeps |= t->weight && t->sleeps;
+		if (t->portless)
+			portless = true;
+		if (t->sleeps)
+			sleeps = true;
 	}
-	return portless ? ROUTE_NO_PORT : sleeps ? ROUTE_ASLEEP : ROUTE_NO_TASKS;
+
+	if (portless)
+		return ROUTE_NO_PORT;
+	return sleeps ? ROUTE_ASLEEP : ROUTE_NO_TASKS;
 }
 
 static void put_state(const struct store *s, const struct md_service *svc, const struct md_http *h,
                       const struct door_route *r, struct route_row *row)
 {
-	CLEAN_FREE char *portless = NULL, *roots = NULL;
+	CLEAN_FREE char *portless = NULL;
+	CLEAN_FREE char *roots = NULL;
 	struct mesh_err fault;
-	for (size_t i = 0; r && i < r->targets.n; i++) {
-		CLEAN_FREE char *why = put_target(s, r, &r->targets.v[i], row);
-		if (!portless)
-			portless = TAKE(why);
-	}
+
+	if (r)
+		for (size_t i = 0; i < r->targets.n; i++) {
+			CLEAN_FREE char *why = put_target(s, r, &r->targets.v[i], row);
+			if (!portless)
+				portless = TAKE(why);
+		}
 
 	if (auth_fault(s, &svc->spec.labels, h, &fault) || roots_of_route(s, &svc->spec.labels, h, &roots, &fault))
 		row->message = xstrdup(fault.msg);
 	else if (r)
 		row->message = put_login(s, r, row);
+
 	row->state = row->message ? ROUTE_CLOSED : state_of(row);
 	if (row->state == ROUTE_NO_PORT)
 		row->message = TAKE(portless);
@@ -186,80 +221,94 @@ static struct route_certificate *certificate_of(const struct store *s, const cha
 	const struct md_certificate *c = secret ? secret->certificate : NULL;
 	if (!c)
 		return NULL;
+
 	const struct md_certificate *presented = certs_presented(s, secret)->certificate;
-	bool has = secret->spec.data.n;
 	struct route_certificate *out = XNEW(struct route_certificate);
-	*out = (struct route_certificate){ .source = has ? presented->source : c->wanted,
-		                           .stands_in = has && certs_stands_in(c),
-		                           .not_after = has ? presented->not_after : 0,
-		                           .renew_at = presented->renew_at,
-		                           .error = xstrdup(c->error) };
+	out->source = c->wanted;
+	out->renew_at = presented->renew_at;
+	out->error = xstrdup(c->error);
+
+	if (secret->spec.data.n) {
+		out->source = presented->source;
+		out->stands_in = certs_stands_in(c);
+		out->not_after = presented->not_after;
+	}
 	return out;
 }
 
-/* Does a variant of h before it take all these requests? */
+/* Does a variant that precedes h take all its requests for this host and path? */
 static bool is_replaced(const struct md_http *all, const struct md_http *h, const char *host, const char *path)
 {
-	LIST_EACH(&all->further, const struct md_http, v)
-		if (v->base_path && (!h->base_path || v < h) && streq(v->name, h->name) &&
-		    strs_same_set(&v->also, &h->also) && streq(v->paths.v[0], path) && strs_has(&v->hosts, host))
+	LIST_EACH(&all->further, const struct md_http, v) {
+		bool precedes = v->base_path && (!h->base_path || v < h);
+		if (!precedes || !streq(v->name, h->name) || !strs_same_set(&v->also, &h->also))
+			continue;
+		if (streq(v->paths.v[0], path) && strs_has(&v->hosts, host))
 			return true;
+	}
 	return false;
 }
 
-/* like: what all rows of the service have in common. */
-static void put_host(const struct store *s, const struct route_row *like, const struct md_http *all,
+/* Adds a copy of common for each path of the host. taken says which older service has the host, or is NULL. */
+static void put_host(const struct store *s, const struct route_row *common, const struct md_http *all,
                      const struct md_http *h, const char *host, const char *taken, struct route_list *out)
 {
+	const char *scheme = h->tls == DOOR_TLS_OFF ? "http" : "https";
+
 	for (size_t i = 0; i < h->paths.n; i++) {
 		const char *path = h->paths.v[i];
 		if (is_replaced(all, h, host, path))
 			continue;
+
 		struct route_row *row = LIST_ADD(&out->routes);
-		sch_copy(&row_schema, row, like);
+		sch_copy(&row_schema, row, common);
 		row->host = xstrdup(host);
 		row->path = xstrdup(path);
-		row->url = xasprintf("%s://%s%s", h->tls == DOOR_TLS_OFF ? "http" : "https", host, path[1] ? path : "");
+		row->url = xasprintf("%s://%s%s", scheme, host, path[1] ? path : "");
+
 		if (taken) {
 			row->state = ROUTE_TAKEN;
 			str_set(&row->message, taken);
+		} else if (door_tls_ends_here(h->tls)) {
+			row->certificate = certificate_of(s, host);
 		}
-		row->certificate = door_tls_ends_here(h->tls) && !taken ? certificate_of(s, host) : NULL;
 	}
 }
 
-/* NULL: it has none. */
+/* Returns NULL if the route has no rules. */
 static char *rules_of(const struct md_http *h)
 {
 	CLEAN_STRS struct str_list rules = { 0 };
 	struct buf text = { 0 };
+
 	door_options_list_rules(&h->options, &rules);
 	strs_add_all(&rules, &h->also);
 	strs_put(&text, &rules, " ");
 	return rules.n ? buf_take_str(&text) : NULL;
 }
 
-/* h: one of all. r: what the nodes get for it; may be NULL. */
+/* h is one of the routes in all. r is what the nodes get for it, and may be NULL. */
 static void put_route(const struct store *s, const struct md_service *svc, const struct md_http *all,
                       const struct md_http *h, const struct door_route *r, struct route_list *out)
 {
-	struct route_row like = { .service_name = xstrdup(svc->spec.name),
-		                  .tls = h->tls,
-		                  .protocol = h->protocol,
-		                  .route = xstrdup(h->name),
-		                  .rules = rules_of(h) };
-	mesh_id_set(like.service.s, svc->meta.id);
+	struct route_row common = { .service_name = xstrdup(svc->spec.name),
+		                    .tls = h->tls,
+		                    .protocol = h->protocol,
+		                    .route = xstrdup(h->name),
+		                    .rules = rules_of(h) };
+	mesh_id_set(common.service.s, svc->meta.id);
 	LIST_EACH(&h->options, const struct str_pair, p)
 		if (!starts_with(p->key, DOOR_MATCH))
-			strs_add(&like.options, p->key);
-	put_state(s, svc, h, r, &like);
+			strs_add(&common.options, p->key);
+	put_state(s, svc, h, r, &common);
+
 	for (size_t i = 0; i < h->hosts.n; i++) {
 		CLEAN_FREE char *taken = NULL;
 		if (!r || !strs_has(&r->hosts, h->hosts.v[i]))
 			route_older_rival(s, svc, all, h->hosts.v[i], &taken);
-		put_host(s, &like, all, h, h->hosts.v[i], taken, out);
+		put_host(s, &common, all, h, h->hosts.v[i], taken, out);
 	}
-	sch_clear(&row_schema, &like);
+	sch_clear(&row_schema, &common);
 }
 
 static void put_service(const struct store *s, const struct md_service *svc, struct route_list *out)
@@ -267,11 +316,16 @@ static void put_service(const struct store *s, const struct md_service *svc, str
 	struct md_http all;
 	struct door_route *r = door_route_of(s, svc);
 	size_t i = 0;
+
 	if (md_http_parse(&svc->spec.labels, &all, NULL) == 0) {
 		route_add_variants(s, svc, &all);
-		MD_HTTP_EACH(&all, h)
-			put_route(s, svc, &all, h, r && r->routes.n ? &r->routes.v[i++] : r, out);
+		MD_HTTP_EACH(&all, h) {
+			const struct door_route *sent = r && r->routes.n ? &r->routes.v[i] : r;
+			put_route(s, svc, &all, h, sent, out);
+			i++;
+		}
 	}
+
 	sch_free(&door_route_schema, r);
 	md_http_fini(&all);
 }
@@ -286,31 +340,55 @@ static bool has_options(const struct store *s, const struct route_list *l)
 	return false;
 }
 
-static void put_problem(const struct store *s, const struct md_node *n, struct route_list *out)
+/* Returns why the node does not answer for the routes in l as it should, or NULL. */
+static const char *problem_of(const struct store *s, const struct md_node *n, const struct route_list *l)
 {
 	const struct md_node_description *d = &n->description;
-	const char *text = d->level && d->level < MD_DOOR_LEVEL
-	                           ? "it runs a version without the front door, and answers for no name: upgrade it"
-	                           : d->proxy_problem;
-	if (streq(text, "") && d->level && d->level < MD_RELEASES_LEVEL && has_options(s, out))
-		text = "it runs a version without options of routes, and answers 404 for services that have any: "
+
+	if (d->level && d->level < MD_DOOR_LEVEL)
+		return "it runs a version without the front door, and answers for no name: upgrade it";
+	if (d->proxy_problem && *d->proxy_problem)
+		return d->proxy_problem;
+	if (d->level && d->level < MD_RELEASES_LEVEL && has_options(s, l))
+		return "it runs a version without options of routes, and answers 404 for services that have any: "
 		       "upgrade it";
-	if (streq(text, "") && door_setup_of(s) && door_setup_ignored_by(n))
-		text = "it runs a version that ignores the settings of meshctl route configure: upgrade it";
-	if (n->status.state != MD_NODE_READY || !text || !*text)
-		return;
-	struct route_problem *p = LIST_ADD(&out->problems);
-	mesh_id_set(p->node.s, n->meta.id);
-	p->hostname = xstrdup(d->hostname ? d->hostname : n->meta.id);
-	p->text = xstrdup(text);
+	if (door_setup_of(s) && door_setup_ignored_by(n))
+		return "it runs a version that ignores the settings of meshctl route configure: upgrade it";
+	return NULL;
+}
+
+static void put_problems(const struct store *s, struct route_list *out)
+{
+	STORE_EACH(s, STORE_NODE, struct md_node, n) {
+		const char *text = problem_of(s, n, out);
+		if (!text || n->status.state != MD_NODE_READY)
+			continue;
+
+		struct route_problem *p = LIST_ADD(&out->problems);
+		mesh_id_set(p->node.s, n->meta.id);
+		p->hostname = xstrdup(n->description.hostname ?: n->meta.id);
+		p->text = xstrdup(text);
+	}
 }
 
 static int by_host_and_path(const void *x, const void *y)
 {
-	const struct route_row *a = x, *b = y;
+	const struct route_row *a = x;
+	const struct route_row *b = y;
+
 	int order = strcmp(a->host, b->host);
-	order = order ? order : strcmp(a->path, b->path);
-	return order ? order : strcmp(a->service_name, b->service_name);
+	if (order)
+		return order;
+	order = strcmp(a->path, b->path);
+	if (order)
+		return order;
+	return strcmp(a->service_name, b->service_name);
+}
+
+static void sort_rows(struct route_list *l)
+{
+	if (l->routes.n)
+		qsort(l->routes.v, l->routes.n, sizeof(*l->routes.v), by_host_and_path);
 }
 
 static bool has_internal(const struct store *s)
@@ -321,19 +399,24 @@ static bool has_internal(const struct store *s)
 	return false;
 }
 
-void route_list_make(const struct store *s, const struct md_service *only, struct route_list *out)
+void route_list_all(const struct store *s, struct route_list *out)
 {
 	*out = (struct route_list){ 0 };
-	if (only)
-		put_service(s, only, out);
-	else
-		STORE_EACH(s, STORE_SERVICE, struct md_service, svc)
-			if (md_has_names(&svc->spec.labels))
-				put_service(s, svc, out);
+	STORE_EACH(s, STORE_SERVICE, struct md_service, svc)
+		if (md_has_names(&svc->spec.labels))
+			put_service(s, svc, out);
+	sort_rows(out);
+
+	if (out->routes.n || has_internal(s))
+		put_problems(s, out);
+}
+
+void route_list_of_service(const struct store *s, const struct md_service *svc, struct route_list *out)
+{
+	*out = (struct route_list){ 0 };
+	put_service(s, svc, out);
+	sort_rows(out);
+
 	if (out->routes.n)
-		qsort(out->routes.v, out->routes.n, sizeof(*out->routes.v), by_host_and_path);
-	else if (only || !has_internal(s))
-		return;
-	STORE_EACH(s, STORE_NODE, struct md_node, n)
-		put_problem(s, n, out);
+		put_problems(s, out);
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role:  the routes as users see them, with what keeps one from answering. It asks about the objects that the nodes get
- *        (door.h).
+ * Role:  the routes as users see them, with what keeps one from answering. The list is made from the objects that the
+ *        nodes get (objects.h).
  * Owner: a list owns everything in it (sch_clear). Its JSON is the answer of GET /_mesh/routes.
  * Pure.
  */
@@ -12,7 +12,7 @@
 enum route_state {
 	ROUTE_SERVING,
 	ROUTE_ASLEEP,   /* the next request wakes a service */
-	ROUTE_NO_TASKS, /* none serves */
+	ROUTE_NO_TASKS, /* no task serves */
 	ROUTE_NO_PORT,  /* tasks serve, but it is not known on which port */
 	ROUTE_TAKEN,    /* an older service has the name (control/features/door/routes/clash.h) */
 	ROUTE_CLOSED,   /* a secret is missing, or its login service does not answer */
@@ -23,44 +23,48 @@ struct route_target {
 	service_id service;
 	char *name;
 	uint32_t weight;
-	uint32_t tasks;    /* those that get requests */
-	uint32_t portless; /* those that serve, and would get requests if their port were known */
-	uint32_t port;     /* of the newest task; 0: not known */
+	uint32_t tasks;    /* so many tasks get requests */
+	uint32_t portless; /* so many serve, and would get requests if their port were known */
+	uint32_t port;     /* the route names it, or the newest task has it; it is 0 if unknown */
 	bool sleeps;
 	bool by_rule; /* a rule of the split sends clients to it */
 };
+
 struct route_certificate {
 	int source;        /* enum md_cert_source */
 	bool stands_in;    /* it is served until the one that was asked for has come */
-	int64_t not_after; /* 0: there is none yet */
-	int64_t renew_at;  /* 0: the cluster does not renew it */
+	int64_t not_after; /* is 0 until there is a certificate */
+	int64_t renew_at;  /* is 0 if the cluster does not renew it */
 	char *error;
 };
-/* One path of one name. */
+
+/* A row describes one path of one name. */
 struct route_row {
 	char *host, *path, *url;
 	service_id service;
 	char *service_name;
 	int tls, protocol;       /* enum door_tls, enum door_protocol */
 	int state;               /* enum route_state */
-	char *message;           /* with ROUTE_TAKEN: by whom; with ROUTE_CLOSED and ROUTE_NO_PORT: why */
-	char *route;             /* the name of a further one */
-	char *rules;             /* of door_options_rules */
-	struct str_list options; /* the keys of the others */
+	char *message;           /* explains ROUTE_TAKEN, ROUTE_CLOSED and ROUTE_NO_PORT */
+	char *route;             /* names a further route, and is NULL for the main one */
+	char *rules;             /* lists what a request must match; may be NULL */
+	struct str_list options; /* has the keys of the options that are not rules */
 	SCH_LIST(struct route_target) targets;
-	struct route_target *login;            /* the service of auth.forward; NULL: none */
-	struct route_certificate *certificate; /* NULL: the route needs none, or the leader has not made one yet */
+	struct route_target *login;            /* is the service of auth.forward, or NULL */
+	struct route_certificate *certificate; /* is NULL if the route needs none, or has none yet */
 };
-/* A node that does not answer for the names as it should. */
+
+/* A problem says why a node does not answer for the names as it should. */
 struct route_problem {
 	node_id node;
 	char *hostname, *text;
 };
+
 struct route_list {
 	SCH_LIST(struct route_row) routes; /* by host, then by path */
 	SCH_LIST(struct route_problem) problems;
 };
 extern const struct schema route_list_schema;
 
-/* only: the one service to list; NULL: all. */
-void route_list_make(const struct store *s, const struct md_service *only, struct route_list *out);
+void route_list_all(const struct store *s, struct route_list *out);
+void route_list_of_service(const struct store *s, const struct md_service *svc, struct route_list *out);

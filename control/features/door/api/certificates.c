@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The certificates of the front door, the root of the cluster's authority, and the settings of ACME. */
+/* These handlers serve the front door's certificates, the root of the cluster's authority, and the settings of ACME. */
 #include <ctype.h>
 
 #include "base/os/clock.h"
@@ -25,6 +25,7 @@ static void put_row(struct jw *w, const struct store *store, const struct md_sec
 {
 	const struct md_certificate *presented = certs_presented(store, s)->certificate;
 	struct row row = { *s->certificate, certs_state_of(s, now), s->meta.version.index };
+
 	row.certificate.source = presented->source;
 	row.certificate.not_before = presented->not_before;
 	row.certificate.not_after = presented->not_after;
@@ -36,6 +37,7 @@ void api_mesh_certificate_list(struct req *r)
 {
 	const char *host = req_query(r, "host");
 	int64_t now = clock_wall_ns();
+
 	struct jw w = jw_begin('[');
 	STORE_EACH(r->store, STORE_SECRET, struct md_secret, s)
 		if (s->certificate && (!host || !strcasecmp(host, s->certificate->host)))
@@ -53,14 +55,19 @@ static SCHEMA(SF(1, STRS, "Hosts", hosts, 0));
 static int renew(struct req *r, struct store_tx *tx, struct mesh_err *err)
 {
 	const struct renewal *q = r->data;
-	int rc = q->hosts.n ? 0 : mesh_fail(err, MESH_E_INVALID, "the request has no Hosts");
-	for (size_t i = 0; !rc && i < q->hosts.n; i++) {
+	if (!q->hosts.n)
+		return mesh_fail(err, MESH_E_INVALID, "the request has no Hosts");
+
+	for (size_t i = 0; i < q->hosts.n; i++) {
 		CLEAN_FREE char *host = xstrdup(q->hosts.v[i] ? q->hosts.v[i] : "");
 		for (char *c = host; *c; c++)
 			*c = (char)tolower((unsigned char)*c);
-		rc = certs_renew(tx, host, err);
+
+		int rc = certs_renew(tx, host, err);
+		if (rc)
+			return rc;
 	}
-	return rc;
+	return 0;
 }
 
 void api_mesh_certificate_renew(struct req *r)
@@ -78,6 +85,7 @@ void api_mesh_certificate_root(struct req *r)
 		req_error(r, 404, CERTS_NO_AUTHORITY);
 		return;
 	}
+
 	struct jw w = jw_begin('{');
 	jw_kstr(&w, "Root", pem);
 	req_reply_close(r, 200, &w);
@@ -109,11 +117,12 @@ static SCHEMA_AS(shown_schema,
 void api_mesh_acme_inspect(struct req *r)
 {
 	struct api_local_state local;
-	struct jw w = { 0 };
 	api_local(r->api, &local);
-	md_json_write(
-		&w, &shown_schema,
-		&(struct shown_settings){ *certs_settings(r->store), certs_directory(r->store, local.public_acme) });
+
+	struct shown_settings shown = { .set = *certs_settings(r->store),
+		                        .in_use = certs_directory(r->store, local.public_acme) };
+	struct jw w = { 0 };
+	md_json_write(&w, &shown_schema, &shown);
 	req_reply_json(r, 200, &w);
 }
 

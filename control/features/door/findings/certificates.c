@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The certificates of a service's names. */
+/* Assesses the certificates of a service's names. */
 #include "base/spec/routes/route.h"
 #include "control/features/door/certs/stored.h"
 #include "control/features/door/findings/findings.h"
 #include "control/model/objects/service.h"
 
-#define NAMES_TOLD 3 /* of one service */
+#define NAMES_TOLD 3 /* At most so many names of one service get a warning or an error. */
 
 static const struct remedy {
 	const char *mend;
-	bool again; /* it ends with a new order */
+	bool order_again;
 } remedies[] = {
 	[CAUSE_OTHER] = { "fix that, and order again", true },
 	[CAUSE_ACME_LIMIT] = { "wait: the next order comes when the server allows it" },
@@ -51,6 +51,14 @@ static const struct remedy {
 	                           true },
 };
 
+static const struct remedy *remedy_of(const struct md_certificate *c)
+{
+	uint32_t cause = c->cause ?: legacy_certificate_cause(c->error);
+	if (cause < ARRAY_SIZE(remedies) && remedies[cause].mend)
+		return &remedies[cause];
+	return &remedies[CAUSE_OTHER];
+}
+
 static void tell_order(struct inquiry *q, struct finding *f, const struct md_certificate *c)
 {
 	if (c->ordering)
@@ -61,10 +69,9 @@ static void tell_order(struct inquiry *q, struct finding *f, const struct md_cer
 	if (!c->error)
 		return;
 
-	uint32_t cause = c->cause ?: legacy_certificate_cause(c->error);
-	const struct remedy *r = &remedies[cause < ARRAY_SIZE(remedies) && remedies[cause].mend ? cause : CAUSE_OTHER];
+	const struct remedy *r = remedy_of(c);
 	finding_mend(f, "%s", r->mend);
-	if (r->again)
+	if (r->order_again)
 		finding_command(f, "meshctl certificate renew %s", why_quote(q, c->host));
 }
 
@@ -79,15 +86,17 @@ static const char *stand_in(struct inquiry *q, const struct md_certificate *c)
 {
 	if (c->cover)
 		return why_text(q, "that of %s", c->cover);
-	return c->source == MD_CERT_CLUSTER ? "one of the cluster's authority, of which browsers warn"
-	                                    : "the earlier one";
+	if (c->source == MD_CERT_CLUSTER)
+		return "one of the cluster's authority, of which browsers warn";
+	return "the earlier one";
 }
 
-/* NULL: all is well. */
+/* Adds a finding about the certificate. Returns NULL if all is well with it. */
 static struct finding *finding_of(struct inquiry *q, const struct md_secret *secret)
 {
 	const struct md_certificate *c = secret->certificate;
 	const char *error = c->error ? why_text(q, ": %s", c->error) : "";
+
 	switch (certs_state_of(secret, q->now)) {
 	case CERTS_NONE:
 		return why_add(q, FINDING_ERROR, FOUND_CERTIFICATE, "%s has no certificate%s", c->host, error);
@@ -117,26 +126,37 @@ static struct finding *finding_of(struct inquiry *q, const struct md_secret *sec
 	}
 }
 
+/* Returns whether it has added a warning or an error. */
 static bool assess_name(struct inquiry *q, const char *host)
 {
 	const struct md_secret *secret = certs_of(q->s, host);
 	struct finding *f = secret ? finding_of(q, secret) : NULL;
-	if (f && secret->certificate->wanted == MD_CERT_SECRET)
+	if (!f)
+		return false;
+
+	if (secret->certificate->wanted == MD_CERT_SECRET)
 		tell_own(q, f);
-	else if (f)
+	else
 		tell_order(q, f, secret->certificate);
-	return f && f->severity >= FINDING_WARNING;
+	return f->severity >= FINDING_WARNING;
 }
 
 void why_assess_certificates(struct inquiry *q)
 {
-	struct md_http http;
+	__attribute__((cleanup(md_http_fini))) struct md_http http = { 0 };
+	if (md_http_parse(&q->service->spec.labels, &http, NULL))
+		return;
+
 	CLEAN_STRS struct str_list hosts = { 0 };
-	bool valid = !md_http_parse(&q->service->spec.labels, &http, NULL);
-	MD_HTTP_EACH(&http, r)
-		for (size_t i = 0; valid && door_tls_ends_here(r->tls) && i < r->hosts.n; i++)
+	MD_HTTP_EACH(&http, r) {
+		if (!door_tls_ends_here(r->tls))
+			continue;
+		for (size_t i = 0; i < r->hosts.n; i++)
 			strs_add_once(&hosts, r->hosts.v[i]);
-	for (size_t i = 0, told = 0; i < hosts.n && told < NAMES_TOLD; i++)
-		told += assess_name(q, hosts.v[i]);
-	md_http_fini(&http);
+	}
+
+	size_t told = 0;
+	for (size_t i = 0; i < hosts.n && told < NAMES_TOLD; i++)
+		if (assess_name(q, hosts.v[i]))
+			told++;
 }

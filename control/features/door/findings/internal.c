@@ -23,16 +23,23 @@ static const char *problem_of(const struct md_node *n)
 static void assess_nodes(struct inquiry *q)
 {
 	const struct md_node *first = NULL;
-	size_t ready = 0, faulty = 0;
+	size_t ready = 0;
+	size_t faulty = 0;
+
 	STORE_EACH(q->s, STORE_NODE, struct md_node, n) {
 		if (n->status.state != MD_NODE_READY)
 			continue;
 		ready++;
-		faulty += problem_of(n) != NULL;
-		first = first || !problem_of(n) ? first : n;
+
+		if (!problem_of(n))
+			continue;
+		faulty++;
+		if (!first)
+			first = n;
 	}
 	if (!first)
 		return;
+
 	struct finding *f =
 		why_add(q, FINDING_WARNING, FOUND_PROXY, "the proxy of %s: %s", md_node_name(first), problem_of(first));
 	finding_evidence(f, "without a proxy that answers, a node " INSTEAD);
@@ -46,6 +53,7 @@ void why_assess_internal(struct inquiry *q)
 {
 	if (!md_has_internal(&q->service->spec.labels))
 		return;
+
 	const struct md_service *other = internal_unreached_share(q->s, q->service);
 	if (other) {
 		struct finding *f = why_add(q, FINDING_WARNING, FOUND_ROUTE,
@@ -72,19 +80,44 @@ void why_tell_internal(struct inquiry *q)
 		          ports);
 }
 
-/* Its first TCP socket that others can reach at a port that the label lacks. */
+static bool has_port(const struct md_internal *ports, uint32_t port)
+{
+	for (size_t i = 0; i < ports->n; i++)
+		if (ports->v[i] == port)
+			return true;
+	return false;
+}
+
+/* Returns the task's first TCP socket that others can reach at a port that the label lacks, or NULL. */
 static const struct why_socket *other_socket(const struct why_task *facts, const struct md_internal *ports)
 {
-	LIST_EACH(&facts->sockets, const struct why_socket, s) {
-		bool named = false;
-		for (size_t i = 0; i < ports->n; i++)
-			named |= ports->v[i] == s->port;
-		if (!named && s->protocol == MD_PROTO_TCP && !ip_text_is_loopback(s->addr))
+	LIST_EACH(&facts->sockets, const struct why_socket, s)
+		if (!has_port(ports, s->port) && s->protocol == MD_PROTO_TCP && !ip_text_is_loopback(s->addr))
 			return s;
-	}
 	return NULL;
 }
 
+static void tell_wrong_port(struct inquiry *q, const struct md_task *t, const struct md_internal *ports, uint32_t port)
+{
+	const struct why_task *facts = why_facts_of(q, t);
+	const struct why_socket *other = other_socket(facts, ports);
+	int severity = why_severity_by_age(why_uptime(q, t), other != NULL);
+	struct finding *f = why_add(q, severity, other ? FOUND_PORT : FOUND_LISTEN,
+	                            MD_LABEL_HTTP_INTERNAL " names port %u, but the program listens on %s", port,
+	                            why_sockets(q, facts));
+
+	if (!other) {
+		finding_mend(f, "the log may say what the program waits for");
+		why_show_log(q, f, t);
+		return;
+	}
+
+	finding_mend(f, "name the ports that other tasks call");
+	if (ports->n == 1)
+		why_update(q, f, "--label-add " MD_LABEL_HTTP_INTERNAL "=%u", other->port);
+}
+
+/* Returns whether it has added a finding. */
 static bool assess_port(struct inquiry *q, const struct md_task *t, const struct md_internal *ports, uint32_t port)
 {
 	const struct why_task *facts = why_facts_of(q, t);
@@ -95,24 +128,15 @@ static bool assess_port(struct inquiry *q, const struct md_task *t, const struct
 		return false;
 
 	const struct why_socket *local = at ?: why_socket_at(facts, MD_PROTO_TCP, port, true);
-	const struct why_socket *other = local ?: other_socket(facts, ports);
-	int severity = why_severity_by_age(why_uptime(q, t), other);
-	struct finding *f;
 	if (local) {
-		f = why_add(q, severity, FOUND_LOOPBACK, "the program listens on %s, where the proxy cannot reach it",
-		            why_socket_text(q, local));
+		int severity = why_severity_by_age(why_uptime(q, t), true);
+		struct finding *f = why_add(q, severity, FOUND_LOOPBACK,
+		                            "the program listens on %s, where the proxy cannot reach it",
+		                            why_socket_text(q, local));
 		why_mend_address(q, f, local);
 	} else {
-		f = why_add(q, severity, other ? FOUND_PORT : FOUND_LISTEN,
-		            MD_LABEL_HTTP_INTERNAL " names port %u, but the program listens on %s", port,
-		            why_sockets(q, facts));
-		finding_mend(f, other ? "name the ports that other tasks call"
-		                      : "the log may say what the program waits for");
+		tell_wrong_port(q, t, ports, port);
 	}
-	if (!other)
-		why_show_log(q, f, t);
-	else if (!local && ports->n == 1)
-		why_update(q, f, "--label-add " MD_LABEL_HTTP_INTERNAL "=%u", other->port);
 	return true;
 }
 
@@ -121,6 +145,7 @@ bool why_assess_internal_ports(struct inquiry *q, const struct md_task *t)
 	struct md_internal ports;
 	if (!md_task_on_ingress(t) || md_internal_parse(&q->service->spec.labels, &ports, NULL))
 		return false;
+
 	for (size_t i = 0; i < ports.n; i++)
 		if (assess_port(q, t, &ports, ports.v[i]))
 			return true;

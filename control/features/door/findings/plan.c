@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Plans the connections for names. No request goes to a task, so the three parts of its way are tried one by one. */
+/* Plans the doctor's checks of names. It sends no request to a task, so it tries the three parts of the way one by one. */
 #include "control/doctor/planner.h"
 #include "control/features/door/findings/findings.h"
 #include "control/features/door/route_list.h"
@@ -9,8 +9,8 @@
 #include "control/model/objects/service.h"
 
 struct names {
-	size_t routes, backends;     /* checks so far */
-	struct str_list http, https; /* ids of the services whose clients come to that port */
+	size_t routes, backends;     /* count the checks so far */
+	struct str_list http, https; /* have the ids of the services whose clients come to that port */
 };
 
 /* A problem of a proxy is a finding of its own. */
@@ -36,6 +36,7 @@ static void add_task(struct planner *pl, const struct md_task *t, uint32_t port,
 	CLEAN_FREE char *name = planner_task_name(t);
 	if (!route_task_accepts(t, port) || !planner_ingress_address(pl->s, t, &order.address))
 		return;
+
 	planner_inside(pl, DOCTOR_PROGRAM, t, order.address, port);
 	for (size_t k = 0; k < pl->nodes.len; k++) {
 		const struct md_node *n = pl->nodes.data[k];
@@ -45,29 +46,42 @@ static void add_task(struct planner *pl, const struct md_task *t, uint32_t port,
 	}
 }
 
+static bool has_encrypted_network(const struct store *s, const struct md_service *v)
+{
+	LIST_EACH(&v->spec.task.networks, const struct md_network_config, on) {
+		const struct md_network *net = on->target ? store_get(s, STORE_NETWORK, on->target) : NULL;
+		if (net && md_network_encrypted(&net->spec))
+			return true;
+	}
+	return false;
+}
+
 static void add_backend(struct planner *pl, struct doctor_check *c, const struct route_target *to)
 {
 	const struct md_service *v = store_get(pl->s, STORE_SERVICE, to->service.s);
 	CLEAN_VEC struct planner_tasks all = { 0 };
 	size_t before = pl->out->attempts.len;
-	bool encrypted = false;
-	LIST_EACH(&v->spec.task.networks, const struct md_network_config, on) {
-		const struct md_network *net = on->target ? store_get(pl->s, STORE_NETWORK, on->target) : NULL;
-		encrypted |= net && md_network_encrypted(&net->spec);
-	}
+	bool encrypted = has_encrypted_network(pl->s, v);
+
 	vec_push(&pl->out->ports, ((struct doctor_port){ .target = to->port }));
 	planner_serving(pl, v, &all);
 	for (size_t i = 0; i < all.len; i++)
 		add_task(pl, all.data[i], to->port, encrypted);
+
 	if (pl->out->attempts.len == before)
 		c->skipped = PLANNER_UNSERVED;
 }
 
-/* done: the checks of the service's earlier rows. */
+/* done has the titles of the checks for the service's earlier rows, so that none is planned twice. */
 static void add_target(struct planner *pl, struct names *all, const struct md_service *v, const struct route_target *to,
                        bool sleeps, struct str_list *done)
 {
-	CLEAN_FREE char *what = xasprintf("from the proxies to %s%s%.0u", to->name, to->port ? ":" : "", to->port);
+	CLEAN_FREE char *what = NULL;
+	if (to->port)
+		what = xasprintf("from the proxies to %s:%u", to->name, to->port);
+	else
+		what = xasprintf("from the proxies to %s", to->name);
+
 	if (strs_has(done, what))
 		return;
 	strs_add(done, what);
@@ -89,7 +103,9 @@ static void add_backends(struct planner *pl, struct names *all, const struct md_
 {
 	bool sleeps = false;
 	LIST_EACH(&row->targets, const struct route_target, to)
-		sleeps |= may_sleep(pl, to);
+		if (may_sleep(pl, to))
+			sleeps = true;
+
 	LIST_EACH(&row->targets, const struct route_target, to)
 		if (to->weight || to->by_rule)
 			add_target(pl, all, v, to, sleeps, done);
@@ -101,10 +117,12 @@ static void add_service(struct planner *pl, struct names *all, const struct md_s
 {
 	SCH_LOCAL(route_list, l);
 	CLEAN_STRS struct str_list done = { 0 };
-	route_list_make(pl->s, v, &l);
+
+	route_list_of_service(pl->s, v, &l);
 	LIST_EACH(&l.routes, const struct route_row, row) {
 		if (row->state == ROUTE_TAKEN)
 			continue;
+
 		strs_add_once(row->tls == DOOR_TLS_OFF ? &all->http : &all->https, v->meta.id);
 		struct doctor_check *c = planner_check(pl, v, xasprintf("the proxies' route for %s", row->url));
 		if (planner_spend(pl, c, &all->routes))
@@ -113,12 +131,14 @@ static void add_service(struct planner *pl, struct names *all, const struct md_s
 	}
 }
 
-/* Takes services. */
+/* Takes ownership of services. */
 static void add_port(struct planner *pl, uint16_t port, struct str_list services)
 {
 	if (!services.n)
 		return;
-	planner_check(pl, NULL, xasprintf("port %u of the front door", port))->services = services;
+
+	struct doctor_check *c = planner_check(pl, NULL, xasprintf("port %u of the front door", port));
+	c->services = services;
 	vec_push(&pl->out->ports, ((struct doctor_port){ .door = true, .target = port }));
 	for (size_t k = 0; k < pl->nodes.len; k++)
 		if (has_proxy(pl->nodes.data[k]))
@@ -137,6 +157,7 @@ void planner_names(struct planner *pl)
 		else
 			planner_spend(pl, planner_check(pl, v, xstrdup("its names")), &all.routes);
 	}
+
 	add_port(pl, DOOR_HTTP_PORT, all.http);
 	add_port(pl, DOOR_HTTPS_PORT, all.https);
 }

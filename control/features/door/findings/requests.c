@@ -11,18 +11,27 @@
 
 #define FAILURES_MIN 3
 #define STREAKS_MIN 3
-#define SHARE_TOLD 50 /* percent; a short run of errors takes no more from a task */
+#define SHARE_TOLD 50 /* a short run of errors leaves a task at least this percentage of its share */
 #define TASKS_TOLD 3
 #define CALLERS_TOLD 8
 #define LOGGED_NS (10 * NS_PER_SEC) /* an error that was logged longer before a request is not its cause */
 
-/* The requests for one name or of one caller, on all nodes. */
+/* A refusal has a status 4xx. All other failures are errors. */
+enum failure_kind { FAILURE_ERROR, FAILURE_REFUSAL };
+enum clients { CLIENTS_ALL, CLIENTS_INTERNAL };
+
+/* A streak sums the failures in a row for one name or of one caller, on all nodes. */
 struct streak {
-	int64_t served_ns;  /* 0: none has succeeded */
-	int64_t refused_ns; /* since the last 4xx; 0: none is known */
+	int64_t served_ns;  /* is the time since the last success, or 0 if there was none */
+	int64_t refused_ns; /* is the time since the last refusal, or 0 if none is known */
 	uint64_t failures;
 	const struct why_requests *last;
 };
+
+static enum failure_kind kind_of(const struct why_requests *r)
+{
+	return r->code / 100 == 4 ? FAILURE_REFUSAL : FAILURE_ERROR;
+}
 
 static bool is_internal(const struct why_requests *r)
 {
@@ -33,34 +42,44 @@ static const char *whose(struct inquiry *q, const struct why_requests *r)
 {
 	if (streq(r->name, DOOR_NO_CALLER))
 		return "from containers";
-	return why_text(q, "%s %.253s", is_internal(r) ? "from" : "for", r->name + is_internal(r));
+	if (is_internal(r))
+		return why_text(q, "from %.253s", r->name + strlen(DOOR_CALLER));
+	return why_text(q, "for %.253s", r->name);
 }
 
-/* The last minute of one name or caller, on all nodes. */
+/* This sums the last minute of one name or caller, on all nodes. */
 struct minute {
 	const struct why_requests *of;
 	unsigned long long requests, failed, ms;
-	uint32_t streaks; /* the most of one node, because a single outage is a streak on each */
-	int64_t error_ns; /* 0: not known */
+	uint32_t streaks; /* is the highest count of one node, because a single outage is a streak on each */
+	int64_t error_ns; /* is the time since the last failure, or 0 if that is not known */
 };
 struct minutes VEC(struct minute);
 
 static int by_trouble(const void *a, const void *b)
 {
-	const struct minute *x = a, *y = b;
+	const struct minute *x = a;
+	const struct minute *y = b;
+
 	if (x->failed != y->failed)
 		return x->failed < y->failed ? 1 : -1;
-	return x->requests != y->requests ? (x->requests < y->requests ? 1 : -1) : strcmp(x->of->name, y->of->name);
+	if (x->requests != y->requests)
+		return x->requests < y->requests ? 1 : -1;
+	return strcmp(x->of->name, y->of->name);
 }
 
-/* Those with the most failures come first. */
-static struct minutes last_minutes(const struct inquiry *q, bool only_callers)
+/* Returns a sum for each name or caller. Those with the most failures come first. */
+static struct minutes last_minutes(const struct inquiry *q, enum clients clients)
 {
 	struct map sums = { 0 };
 	struct minutes all = { 0 };
+
 	LIST_EACH(&q->facts->requests, const struct why_requests, r) {
-		if (!streq(r->service.s, q->service->meta.id) || (only_callers && !is_internal(r)) || !r->recent)
+		if (!streq(r->service.s, q->service->meta.id) || !r->recent)
 			continue;
+		if (clients == CLIENTS_INTERNAL && !is_internal(r))
+			continue;
+
 		struct minute *m = MAP_ENSURE(&sums, r->name, struct minute);
 		m->of = r;
 		m->requests += r->recent;
@@ -70,6 +89,7 @@ static struct minutes last_minutes(const struct inquiry *q, bool only_callers)
 		if (r->error_ns > 0 && (!m->error_ns || r->error_ns < m->error_ns))
 			m->error_ns = r->error_ns;
 	}
+
 	MAP_FOREACH(&sums, e)
 		vec_push(&all, *(struct minute *)e->value);
 	map_free_values(&sums);
@@ -80,9 +100,10 @@ static struct minutes last_minutes(const struct inquiry *q, bool only_callers)
 
 static void put_callers(struct inquiry *q, struct str_list *out)
 {
-	CLEAN_VEC struct minutes all = last_minutes(q, true);
+	CLEAN_VEC struct minutes all = last_minutes(q, CLIENTS_INTERNAL);
 	if (!all.len)
 		return;
+
 	for (const struct minute *c = all.data; c < all.data + MIN(all.len, CALLERS_TOLD); c++)
 		strs_addf(out, "requests %s: %llu in the last minute, %llu failed, %.1f ms on average", whose(q, c->of),
 		          c->requests, c->failed, (double)c->ms / (double)c->requests);
@@ -95,37 +116,47 @@ void why_tell_callers(struct inquiry *q)
 	put_callers(q, &q->out->traffic);
 }
 
-/* A 4xx of the program ends only the failures of the proxy. */
+/* A later success ends all failures. A later 4xx of the program ends only the failures of the proxy. */
 static bool is_over(const struct streak *s, const struct why_requests *r)
 {
-	return (s->served_ns && s->served_ns < r->failed_ns) ||
-	       (!r->by_task && s->refused_ns && s->refused_ns < r->failed_ns);
+	if (s->served_ns && s->served_ns < r->failed_ns)
+		return true;
+	return !r->by_task && s->refused_ns && s->refused_ns < r->failed_ns;
 }
 
-/* refusals: the streak is one of 4xx. */
-static struct streak longest_streak(const struct inquiry *q, bool refusals)
+static struct streak longest_streak(const struct inquiry *q, enum failure_kind kind)
 {
 	struct map names = { 0 };
 	struct streak longest = { 0 };
+
 	LIST_EACH(&q->facts->requests, const struct why_requests, r) {
 		if (!streq(r->service.s, q->service->meta.id))
 			continue;
+
 		struct streak *s = MAP_ENSURE(&names, r->name, struct streak);
 		if (r->served_ns && (!s->served_ns || r->served_ns < s->served_ns))
 			s->served_ns = r->served_ns;
-		if (r->code / 100 == 4 && (!s->refused_ns || r->failed_ns < s->refused_ns))
+		if (kind_of(r) == FAILURE_REFUSAL && (!s->refused_ns || r->failed_ns < s->refused_ns))
 			s->refused_ns = r->failed_ns;
 	}
+
 	LIST_EACH(&q->facts->requests, const struct why_requests, r) {
-		struct streak *s = streq(r->service.s, q->service->meta.id) ? map_get(&names, r->name) : NULL;
-		if (!s || !r->failures || r->failed_ns <= 0 || (r->code / 100 == 4) != refusals || is_over(s, r))
+		if (!streq(r->service.s, q->service->meta.id))
 			continue;
+		if (!r->failures || r->failed_ns <= 0 || kind_of(r) != kind)
+			continue;
+
+		struct streak *s = map_get(&names, r->name);
+		if (is_over(s, r))
+			continue;
+
 		s->failures += r->failures;
 		if (!s->last || r->failed_ns < s->last->failed_ns)
 			s->last = r;
 		if (s->failures > longest.failures)
 			longest = *s;
 	}
+
 	map_free_values(&names);
 	return longest;
 }
@@ -166,11 +197,13 @@ static void show_callees(struct inquiry *q, struct finding *f, const struct str_
 	}
 }
 
-/* Returns whether the failure was no error status. */
-static bool advise_without_error(struct inquiry *q, struct finding *f, const struct why_requests *r)
+static bool has_error_status(const struct why_requests *r)
 {
-	if (r->code >= 400 || r->grpc)
-		return false;
+	return r->code >= 400 || r->grpc;
+}
+
+static void advise_without_error(struct finding *f, const struct why_requests *r)
+{
 	if (!r->code)
 		finding_mend(
 			f,
@@ -186,8 +219,6 @@ static bool advise_without_error(struct inquiry *q, struct finding *f, const str
 			"header X-Forwarded-Proto, or be told its public URL");
 	else
 		finding_mend(f, "see where they lead, with curl -IL, and check the labels " MD_LABEL_HTTP "redirect*");
-	finding_command(f, "meshctl service logs --tail 100 %s", q->name);
-	return true;
 }
 
 static const char *outcome_of(struct inquiry *q, const struct why_requests *r, bool past)
@@ -198,19 +229,23 @@ static const char *outcome_of(struct inquiry *q, const struct why_requests *r, b
 		return past ? "ended with a broken connection" : "end with a broken connection";
 	if (r->code < 400 && !r->grpc)
 		return past ? "were redirected in a circle" : "are redirected in a circle";
-	return why_text(q, "%s status %s from %s", past ? "got" : "get",
-	                r->grpc ? door_grpc_text(r->grpc) : why_text(q, "%u", r->code),
-	                r->by_task ? "the program" : "the proxy");
+
+	const char *verb = past ? "got" : "get";
+	const char *status = r->grpc ? door_grpc_text(r->grpc) : why_text(q, "%u", r->code);
+	const char *sender = r->by_task ? "the program" : "the proxy";
+	return why_text(q, "%s status %s from %s", verb, status, sender);
 }
 
-static void advise(struct inquiry *q, struct finding *f, const struct streak *s, const struct str_list *callees)
+static void advise_on_error(struct inquiry *q, struct finding *f, const struct streak *s,
+                            const struct str_list *callees)
 {
 	bool tls = smap_get(&q->service->spec.labels, MD_LABEL_HTTP DOOR_BACKEND_TLS);
+
 	if (s->last->code == 400 && !s->served_ns)
 		finding_mend(f, "the program may not accept this host name%s",
 		             tls ? ""
 		                 : "; or its port expects TLS, which needs the label " MD_LABEL_HTTP DOOR_BACKEND_TLS);
-	else if (s->last->code / 100 == 4)
+	else if (kind_of(s->last) == FAILURE_REFUSAL)
 		finding_mend(f, "nothing, if those requests were wrong; otherwise check which paths and host names the "
 		                "program serves");
 	else if (s->last->by_task && callees->n)
@@ -233,41 +268,63 @@ static void advise(struct inquiry *q, struct finding *f, const struct streak *s,
 		finding_mend(f, "the port gives no valid HTTP answer. If it speaks TLS, set the label " MD_LABEL_HTTP
 		                        DOOR_BACKEND_TLS "; if gRPC, " MD_LABEL_HTTP
 		                "protocol=h2c; if it is the wrong one, " MD_LABEL_HTTP "port");
-	finding_command(f, "meshctl service logs --tail 100 %s", q->name);
 }
 
-/* Returns whether there is one. */
-static bool assess_streak(struct inquiry *q, bool refusals)
+static void advise(struct inquiry *q, struct finding *f, const struct streak *s, const struct str_list *callees)
 {
-	CLEAN_STRS struct str_list callees = { 0 };
-	struct streak s = longest_streak(q, refusals);
+	if (has_error_status(s->last))
+		advise_on_error(q, f, s, callees);
+	else
+		advise_without_error(f, s->last);
+
+	finding_command(f, "meshctl service logs --tail 100 %s", q->name);
+	for (size_t i = 0; i < callees->n; i++)
+		finding_command(f, "meshctl service logs --tail 100 %s", callees->v[i]);
+}
+
+static void show_streak(struct inquiry *q, struct finding *f, const struct streak *s)
+{
+	const char *success = "no success is known";
+	if (s->served_ns)
+		success = why_text(q, "the last success was %s ago", why_span(q, s->served_ns));
+
+	finding_evidence(f, "%llu have failed in a row, the last one %s ago; %s", (unsigned long long)s->failures,
+	                 why_span(q, s->last->failed_ns), success);
+	put_callers(q, &f->evidence); /* meshctl shows the traffic only of a service that is well */
+	show_logged_error(q, f, s->last->failed_ns);
+}
+
+/* Returns whether it has added a finding. */
+static bool assess_streak(struct inquiry *q, enum failure_kind kind)
+{
+	struct streak s = longest_streak(q, kind);
 	if (s.failures < FAILURES_MIN)
 		return false;
-	bool changed = has_changed_within(q, s.last->failed_ns), explained = why_is_explained(q);
-	bool by_client = refusals && (s.last->code > 400 || s.served_ns); /* scanners ask for pages that do not exist */
+
+	bool changed = has_changed_within(q, s.last->failed_ns);
+	bool explained = why_is_explained(q);
+	/* Scanners ask for pages that do not exist. */
+	bool by_client = kind == FAILURE_REFUSAL && (s.last->code > 400 || s.served_ns);
 	/* Some programs reset the connection after a whole answer. */
 	bool unsure = s.last->code == 200 && !s.last->grpc && !error_at(q, s.last->failed_ns);
 	struct finding *f = why_add(q, changed || by_client || unsure ? FINDING_INFO : FINDING_WARNING, FOUND_REQUESTS,
 	                            "requests %s %s", whose(q, s.last), outcome_of(q, s.last, changed));
+
 	if (s.last->code / 100 == 3) /* the first redirects of a circle have counted as successes */
 		s.served_ns = why_success_age(q);
-	finding_evidence(f, "%llu have failed in a row, the last one %s ago; %s", (unsigned long long)s.failures,
-	                 why_span(q, s.last->failed_ns),
-	                 s.served_ns ? why_text(q, "the last success was %s ago", why_span(q, s.served_ns))
-	                             : "no success is known");
-	put_callers(q, &f->evidence); /* meshctl shows the traffic only of a service that is well */
-	show_logged_error(q, f, s.last->failed_ns);
+	show_streak(q, f, &s);
+
+	CLEAN_STRS struct str_list callees = { 0 };
 	if (!by_client)
 		why_callees(q, &callees);
 	show_callees(q, f, &callees, s.last->failed_ns);
+
 	if (changed)
 		finding_mend(f, "the service or its tasks have changed since: send a request, and ask again");
 	else if (explained)
 		finding_mend(f, "begin with the other findings, which may be the cause");
-	else if (!advise_without_error(q, f, s.last))
+	else
 		advise(q, f, &s, &callees);
-	for (size_t i = 0; i < callees.n && !changed && !explained; i++)
-		finding_command(f, "meshctl service logs --tail 100 %s", callees.v[i]);
 	return true;
 }
 
@@ -275,26 +332,32 @@ static bool assess_streak(struct inquiry *q, bool refusals)
 static void assess_minute(struct inquiry *q)
 {
 	CLEAN_STRS struct str_list callees = { 0 };
-	CLEAN_VEC struct minutes all = last_minutes(q, false);
+	CLEAN_VEC struct minutes all = last_minutes(q, CLIENTS_ALL);
 	const struct minute *m = all.data;
 	if (!all.len || m->streaks < STREAKS_MIN || has_changed_within(q, m->error_ns) || why_is_explained(q))
 		return;
 
 	bool most = m->failed > m->requests / 2;
-	struct finding *f = why_add(q, most ? FINDING_WARNING : FINDING_INFO, FOUND_REQUESTS,
-	                            "%s requests %s have failed", most ? "most" : "some", whose(q, m->of));
+	int severity = most ? FINDING_WARNING : FINDING_INFO;
+	struct finding *f = why_add(q, severity, FOUND_REQUESTS, "%s requests %s have failed", most ? "most" : "some",
+	                            whose(q, m->of));
+
 	finding_evidence(f, "%llu of %llu in the last minute, the last one %s ago", m->failed, m->requests,
 	                 why_span(q, m->error_ns));
 	show_logged_error(q, f, m->error_ns);
 	why_callees(q, &callees);
 	show_callees(q, f, &callees, m->error_ns);
+
 	finding_mend(f, "unless that has passed, find in the logs which requests fail");
 	finding_command(f, "meshctl service logs --tail 100 %s", q->name);
 }
 
+/* Returns whether it has added a finding. Only the first such finding lists the callers. */
 static bool assess_share(struct inquiry *q, const struct md_task *t, bool first)
 {
-	uint32_t lowest = SHARE_TOLD, nodes = 0;
+	uint32_t lowest = SHARE_TOLD;
+	uint32_t nodes = 0;
+
 	LIST_EACH(&q->facts->shares, const struct why_share, share)
 		if (streq(share->task.s, t->meta.id) && share->percent < SHARE_TOLD) {
 			lowest = MIN(lowest, share->percent);
@@ -316,16 +379,29 @@ static bool assess_share(struct inquiry *q, const struct md_task *t, bool first)
 	return true;
 }
 
-void why_assess_requests(struct inquiry *q)
+static void assess_shares(struct inquiry *q)
 {
 	size_t told = 0;
-	bool whole = q->running.len && !q->only;
-	bool failing = whole && assess_streak(q, false);
-	TASK_EACH(&q->running, t)
-		if (told < TASKS_TOLD)
-			told += assess_share(q, t, !told);
-	if (!whole || failing)
+	TASK_EACH(&q->running, t) {
+		if (assess_share(q, t, told == 0))
+			told++;
+		if (told == TASKS_TOLD)
+			return;
+	}
+}
+
+void why_assess_requests(struct inquiry *q)
+{
+	if (!q->running.len || q->only) {
+		assess_shares(q);
 		return;
+	}
+
+	bool failing = assess_streak(q, FAILURE_ERROR);
+	assess_shares(q);
+	if (failing)
+		return;
+
 	assess_minute(q);
-	(void)assess_streak(q, true);
+	(void)assess_streak(q, FAILURE_REFUSAL);
 }

@@ -17,6 +17,7 @@ static void assess_taken(struct inquiry *q, const struct route_list *l)
 	LIST_EACH(&l->routes, const struct route_row, row) {
 		if (row->state != ROUTE_TAKEN)
 			continue;
+
 		struct finding *f = why_add(q, FINDING_ERROR, FOUND_ROUTE,
 		                            "it gets no requests for %s: an older service has the name", row->host);
 		finding_evidence(f, "%s", row->message);
@@ -31,6 +32,7 @@ static void assess_closed(struct inquiry *q, const struct route_list *l)
 	LIST_EACH(&l->routes, const struct route_row, row) {
 		if (row->state != ROUTE_CLOSED)
 			continue;
+
 		bool logs_in = strs_has(&row->options, DOOR_AUTH_BASIC) || strs_has(&row->options, DOOR_AUTH_FORWARD) ||
 		               strs_has(&row->options, DOOR_AUTH_CLIENT);
 		struct finding *f =
@@ -46,13 +48,14 @@ static void assess_closed(struct inquiry *q, const struct route_list *l)
 	}
 }
 
-/* The service's own tasks have findings of their own (sockets.c). */
+/* Reports another service of the split that lacks the port. ports.c assesses the service's own tasks. */
 static void assess_split_ports(struct inquiry *q, const struct route_list *l)
 {
 	LIST_EACH(&l->routes, const struct route_row, row)
 		LIST_EACH(&row->targets, const struct route_target, t) {
 			if (t->tasks || !t->portless || streq(t->service.s, q->service->meta.id))
 				continue;
+
 			struct finding *f =
 				why_add(q, row->state == ROUTE_NO_PORT ? FINDING_ERROR : FINDING_WARNING, FOUND_ROUTE,
 			                "its split names %s, whose tasks lack the port of %s", t->name, row->url);
@@ -62,16 +65,24 @@ static void assess_split_ports(struct inquiry *q, const struct route_list *l)
 		}
 }
 
-/* The service is the login service of others. */
+static bool any_task_accepts(const struct inquiry *q, uint32_t port)
+{
+	for (size_t i = 0; i < q->running.len; i++)
+		if (route_task_accepts(q->running.data[i], port))
+			return true;
+	return false;
+}
+
+/* Reports the routes that use this service for logins, but name a port on which it does not listen. */
 static void assess_logins(struct inquiry *q)
 {
+	if (!q->running.len)
+		return;
+
 	CLEAN_VEC struct route_calls calls = { 0 };
 	route_calls_of(q->s, q->service, &q->service->spec.labels, &calls);
 	VEC_EACH(&calls, const struct route_call, c) {
-		bool accepted = !q->running.len || c->kind != ROUTE_CALL_LOGIN;
-		for (size_t i = 0; i < q->running.len; i++)
-			accepted |= route_task_accepts(q->running.data[i], c->port);
-		if (accepted)
+		if (c->kind != ROUTE_CALL_LOGIN || any_task_accepts(q, c->port))
 			continue;
 
 		struct finding *f =
@@ -87,7 +98,10 @@ static void assess_logins(struct inquiry *q)
 static bool assess_target(struct inquiry *q, const char *name)
 {
 	const struct md_service *other = store_service_named(q->s, &q->service->spec.labels, name);
-	if (other && auth_is_bypassed(&q->service->spec.labels, &other->spec.labels)) {
+	if (!other)
+		return false;
+
+	if (auth_is_bypassed(&q->service->spec.labels, &other->spec.labels)) {
 		struct finding *f = why_add(
 			q, FINDING_WARNING, FOUND_ROUTE,
 			"its split names %s, which gets no requests because they would evade its authentication",
@@ -96,8 +110,10 @@ static bool assess_target(struct inquiry *q, const char *name)
 		why_update(q, f, "--label-add " MD_LABEL_HTTP "auth.basic=SECRET");
 		return true;
 	}
-	if (!other || md_behind_door(&other->spec.labels))
+
+	if (md_behind_door(&other->spec.labels))
 		return false;
+
 	struct finding *f = why_add(q, FINDING_WARNING, FOUND_ROUTE,
 	                            "its split names %s, which gets no requests because the proxy cannot reach it",
 	                            other->spec.name);
@@ -108,27 +124,34 @@ static bool assess_target(struct inquiry *q, const char *name)
 
 static void assess_targets(struct inquiry *q)
 {
-	struct md_labels l;
-	bool done = md_labels_parse(&q->service->spec.labels, &l, NULL);
-	for (size_t i = 0; i < l.split.n && !done; i++)
-		done = assess_target(q, l.split.v[i].service);
-	for (size_t i = 0; i < l.split_rules.part.n && !done; i++)
-		done = assess_target(q, l.split_rules.part.v[i].service);
-	md_labels_fini(&l);
+	__attribute__((cleanup(md_labels_fini))) struct md_labels l = { 0 };
+	if (md_labels_parse(&q->service->spec.labels, &l, NULL))
+		return;
+
+	for (size_t i = 0; i < l.split.n; i++)
+		if (assess_target(q, l.split.v[i].service))
+			return;
+	for (size_t i = 0; i < l.split_rules.part.n; i++)
+		if (assess_target(q, l.split_rules.part.v[i].service))
+			return;
 }
 
 static void assess_clients(struct inquiry *q)
 {
 	struct door_route *r = door_route_of(q->s, q->service);
-	for (size_t i = 0; r && i < r->targets.n; i++) {
-		const struct door_target *t = &r->targets.v[i];
+	if (!r)
+		return;
+
+	LIST_EACH(&r->targets, const struct door_target, t) {
 		if (!t->closed || t->clients.n)
 			continue;
+
 		const struct md_service *svc = store_get(q->s, STORE_SERVICE, t->service.s);
 		const char *from = smap_get(&svc->spec.labels, MD_LABEL_ALLOW_FROM);
 		/* A rule for one port counts from when a task is known to listen on it. */
 		if (from && strchr(from, ':') && !q->running.len)
 			continue;
+
 		struct finding *f = why_add(q, FINDING_WARNING, FOUND_ROUTE,
 		                            "the proxy refuses every client, because the policy of %s admits none "
 		                            "from outside",
@@ -146,8 +169,11 @@ static void assess_proxies(struct inquiry *q, const struct route_list *l)
 	size_t ready = 0;
 	if (!l->problems.n)
 		return;
+
 	STORE_EACH(q->s, STORE_NODE, struct md_node, n)
-		ready += n->status.state == MD_NODE_READY;
+		if (n->status.state == MD_NODE_READY)
+			ready++;
+
 	const struct route_problem *first = &l->problems.v[0];
 	struct finding *f = why_add(q, l->problems.n == ready ? FINDING_ERROR : FINDING_WARNING, FOUND_PROXY,
 	                            "the front door of %s: %s", first->hostname, first->text);
@@ -160,7 +186,8 @@ static void assess_proxies(struct inquiry *q, const struct route_list *l)
 static void assess_names(struct inquiry *q)
 {
 	struct route_list l;
-	route_list_make(q->s, q->service, &l);
+	route_list_of_service(q->s, q->service, &l);
+
 	assess_taken(q, &l);
 	assess_closed(q, &l);
 	assess_targets(q);
@@ -184,20 +211,24 @@ static void of_service(struct inquiry *q)
 static const char *where_to(struct inquiry *q, const struct route_row *row)
 {
 	uint32_t port = row->targets.n == 1 ? row->targets.v[0].port : 0;
+	const char *task = port ? why_text(q, "port %u of a task", port) : "a task";
+	if (row->tls == DOOR_TLS_PASSTHROUGH)
+		return why_text(q, "%s, which ends TLS itself", task);
+
 	CLEAN_BUF struct buf how = { 0 };
 	if (row->rules)
 		buf_printf(&how, ", if %s", row->rules);
 	if (row->options.n)
 		buf_puts(&how, ", with ");
 	strs_put(&how, &row->options, ", ");
-	return why_text(q, "%s%s", port ? why_text(q, "port %u of a task", port) : "a task",
-	                row->tls == DOOR_TLS_PASSTHROUGH ? ", which ends TLS itself" : buf_str(&how));
+	return why_text(q, "%s%s", task, buf_str(&how));
 }
 
 static void tell_proxies(struct inquiry *q)
 {
 	const struct md_door_setup *setup = door_setup_of(q->s);
 	const char *version = smap_get(&q->service->spec.labels, MD_LABEL_HTTP_PROXY_PROTOCOL);
+
 	if (setup && setup->trusted_proxies.n)
 		strs_add(&q->out->traffic,
 		         "from outside: trusted proxies name the client in X-Forwarded-For (meshctl route configure)");
@@ -212,11 +243,17 @@ static size_t tell_ways_in(struct inquiry *q)
 {
 	struct route_list l;
 	size_t told = 0;
-	route_list_make(q->s, q->service, &l);
-	LIST_EACH(&l.routes, const struct route_row, row)
-		if (row->state != ROUTE_TAKEN && told++ < URLS_MAX)
+
+	route_list_of_service(q->s, q->service, &l);
+	LIST_EACH(&l.routes, const struct route_row, row) {
+		if (row->state == ROUTE_TAKEN)
+			continue;
+		if (told < URLS_MAX)
 			strs_add(&q->out->traffic,
 			         why_text(q, "from outside: %s on every node leads to %s", row->url, where_to(q, row)));
+		told++;
+	}
+
 	if (told)
 		tell_proxies(q);
 	if (told > URLS_MAX)
@@ -230,7 +267,8 @@ static void of_cluster(const struct store *s, int64_t now, struct findings *out)
 {
 	SCH_LOCAL(route_list, l);
 	(void)now;
-	route_list_make(s, NULL, &l);
+
+	route_list_all(s, &l);
 	LIST_EACH(&l.problems, const struct route_problem, p)
 		finding_add(out, FINDING_ERROR, "proxy", p->hostname,
 		            "fix that on the node; meshd keeps trying, and needs no restart", "its front door: %s",

@@ -255,7 +255,7 @@ static inline const char *targets(const char *name)
 static inline int listed_state(const char *name)
 {
 	struct route_list l;
-	route_list_make(w.s, world_service(&w, name), &l);
+	route_list_of_service(w.s, world_service(&w, name), &l);
 	int state = l.routes.n ? l.routes.v[0].state : -1;
 	sch_clear(&route_list_schema, &l);
 	return state;

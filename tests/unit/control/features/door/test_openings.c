@@ -99,7 +99,7 @@ static void a_route_gets_the_protections_of_those_that_it_overtakes(void **state
 	OPENED("shop: those who pass auth.basic can now reach it through shop.test/admin/stats");
 
 	struct route_list l;
-	route_list_make(w.s, NULL, &l);
+	route_list_all(w.s, &l);
 	assert_int_equal(l.routes.n, 6);
 	LIST_EACH(&l.routes, const struct route_row, row)
 		assert_int_equal(strs_has(&row->options, "auth.basic"), starts_with(row->path, "/admin"));

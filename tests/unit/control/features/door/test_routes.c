@@ -292,7 +292,7 @@ static void a_split_follows_the_services_that_it_names(void **state)
 	assert_string_equal(rule->value, "yes");
 	assert_string_equal(rule->service.s, world_service(&w, "beta")->meta.id);
 	struct route_list l;
-	route_list_make(w.s, world_service(&w, "shop"), &l);
+	route_list_of_service(w.s, world_service(&w, "shop"), &l);
 	const struct route_target *listed = l.routes.v[0].targets.v;
 	assert_true(!listed[0].by_rule && !listed[1].by_rule && listed[2].by_rule);
 	sch_clear(&route_list_schema, &l);
@@ -475,7 +475,7 @@ static const char *listed_message(const char *name)
 {
 	static char text[400];
 	SCH_LOCAL(route_list, l);
-	route_list_make(w.s, world_service(&w, name), &l);
+	route_list_of_service(w.s, world_service(&w, name), &l);
 	snprintf(text, sizeof(text), "%s",
 	         l.routes.v[l.routes.n - 1].message ? l.routes.v[l.routes.n - 1].message : "");
 	return text;
@@ -715,7 +715,7 @@ static void no_node_ignores_the_settings_in_silence(void **state)
 	new_dispatcher(); /* another leader, and n1 is old again */
 	run();
 	assert_non_null(door.settings.setup);
-	route_list_make(w.s, NULL, &l);
+	route_list_all(w.s, &l);
 	assert_non_null(strstr(l.problems.v[0].text, "ignores the settings"));
 	sch_clear(&route_list_schema, &l);
 	assert_int_equal(try_setup(0), 0);
