@@ -21,14 +21,16 @@
 
 static const uint32_t door_ports[] = { DOOR_HTTP_PORT, DOOR_HTTPS_PORT };
 
-/* The first of its published ports that is one of the proxy's; 0: none. */
+/* Returns the first published port that the proxy needs for itself, or 0. */
 static uint32_t door_port_in(const struct md_endpoint_spec *e)
 {
-	for (size_t i = 0; e && i < e->ports.n; i++)
-		for (size_t k = 0; k < ARRAY_SIZE(door_ports); k++)
-			if (md_port_key(e->ports.v[i].protocol, e->ports.v[i].published) ==
-			    md_port_key(MD_PROTO_TCP, door_ports[k]))
-				return door_ports[k];
+	if (!e)
+		return 0;
+
+	LIST_EACH(&e->ports, const struct md_port, p)
+		for (size_t i = 0; i < ARRAY_SIZE(door_ports); i++)
+			if (md_port_key(p->protocol, p->published) == md_port_key(MD_PROTO_TCP, door_ports[i]))
+				return door_ports[i];
 	return 0;
 }
 
@@ -40,18 +42,23 @@ static const struct md_service *other_with_names(const struct store *s, const ch
 	return NULL;
 }
 
-/* A service that has such a port already may be updated: it got the port at the moment at which another got a name. */
 static int check_own_ports(const struct store *s, const struct md_service_spec *spec, const struct md_service *old,
                            struct mesh_err *err)
 {
 	uint32_t port = door_port_in(spec->endpoint);
-	if (port && md_has_names(&spec->labels))
+	if (!port)
+		return 0;
+	if (md_has_names(&spec->labels))
 		return mesh_fail(err, MESH_E_INVALID,
 		                 "label " MD_LABEL_HTTP_HOST ": " NEEDS_PORTS ", so the service cannot publish port %u "
 		                 "itself, and need not: remove that port",
 		                 port);
-	bool had = old && door_port_in(old->spec.endpoint);
-	const struct md_service *other = port && !had ? other_with_names(s, old ? old->meta.id : "") : NULL;
+
+	/* A service can get such a port at the moment at which another gets a name. It may still be updated. */
+	if (old && door_port_in(old->spec.endpoint))
+		return 0;
+
+	const struct md_service *other = other_with_names(s, old ? old->meta.id : "");
 	if (!other)
 		return 0;
 	return mesh_fail(err, MESH_E_INVALID,
@@ -61,11 +68,13 @@ static int check_own_ports(const struct store *s, const struct md_service_spec *
 	                 port, other->spec.name);
 }
 
-/* The first name of the cluster takes the ports. */
-static int check_ports_free(const struct admission *a, const char *self, struct mesh_err *err)
+static int check_service_ports(const struct store *s, const char *self, struct mesh_err *err)
 {
-	STORE_EACH(a->store, STORE_SERVICE, struct md_service, other) {
-		uint32_t port = streq(other->meta.id, self) ? 0 : door_port_in(other->spec.endpoint);
+	STORE_EACH(s, STORE_SERVICE, struct md_service, other) {
+		if (streq(other->meta.id, self))
+			continue;
+
+		uint32_t port = door_port_in(other->spec.endpoint);
 		if (port)
 			return mesh_fail(err, MESH_E_INVALID,
 			                 "label " MD_LABEL_HTTP_HOST ": " NEEDS_PORTS
@@ -73,16 +82,32 @@ static int check_ports_free(const struct admission *a, const char *self, struct 
 			                 "give it a name instead of that port, or another port",
 			                 other->spec.name, port);
 	}
-	STORE_EACH(a->store, STORE_TASK, struct md_task, t) {
-		uint32_t port = md_task_standalone(t) && !md_task_ended(t) ? door_port_in(&t->endpoint) : 0;
+	return 0;
+}
+
+static int check_container_ports(const struct store *s, struct mesh_err *err)
+{
+	STORE_EACH(s, STORE_TASK, struct md_task, t) {
+		if (!md_task_standalone(t) || md_task_ended(t))
+			continue;
+
+		uint32_t port = door_port_in(&t->endpoint);
 		if (port)
 			return mesh_fail(err, MESH_E_INVALID,
 			                 "label " MD_LABEL_HTTP_HOST ": " NEEDS_PORTS
 			                 ", and container '%s' publishes port %u",
 			                 t->spec.attachment->name ? t->spec.attachment->name : t->meta.id, port);
 	}
-	STORE_EACH(a->store, STORE_NODE, struct md_node, n)
-		for (size_t i = 0; i < ARRAY_SIZE(door_ports) && !md_node_absent(n); i++) {
+	return 0;
+}
+
+static int check_host_ports(const struct store *s, struct mesh_err *err)
+{
+	STORE_EACH(s, STORE_NODE, struct md_node, n) {
+		if (md_node_absent(n))
+			continue;
+
+		for (size_t i = 0; i < ARRAY_SIZE(door_ports); i++) {
 			const struct md_host_port *h =
 				md_host_port_find(&n->description, md_port_key(MD_PROTO_TCP, door_ports[i]));
 			if (h)
@@ -93,15 +118,29 @@ static int check_ports_free(const struct admission *a, const char *self, struct 
 				                 door_ports[i], md_node_name(n),
 				                 h->process && *h->process ? h->process : "a process of the host");
 		}
+	}
 	return 0;
 }
 
-static int check_place(const struct store *s, const struct md_service_spec *spec, const char *label,
-                       struct mesh_err *err)
+/* The first name of the cluster needs the ports 80 and 443 to be free on every node. */
+static int check_ports_free(const struct store *s, const char *self, struct mesh_err *err)
+{
+	int rc = check_service_ports(s, self, err);
+	if (rc)
+		return rc;
+	rc = check_container_ports(s, err);
+	if (rc)
+		return rc;
+	return check_host_ports(s, err);
+}
+
+static int check_reachable(const struct store *s, const struct md_service_spec *spec, const char *label,
+                           struct mesh_err *err)
 {
 	if (store_level(s) < MD_DOOR_LEVEL)
 		return mesh_fail(err, MESH_E_INVALID,
 		                 "label %s: needs a version of meshd that not all managers run yet", label);
+
 	for (size_t i = 0; i < spec->task.networks.n; i++) {
 		const char *target = spec->task.networks.v[i].target;
 		if (streq(target, "host") || streq(target, "none"))
@@ -110,6 +149,7 @@ static int check_place(const struct store *s, const struct md_service_spec *spec
 			                 "network '%s' cannot join: leave that network out",
 			                 label, target);
 	}
+
 	STORE_EACH(s, STORE_NETWORK, struct md_network, n)
 		if (n->spec.ingress)
 			return 0;
@@ -122,26 +162,31 @@ static int check_place(const struct store *s, const struct md_service_spec *spec
 static int check_rivals(const struct store *s, const struct md_service_spec *spec, const char *self,
                         struct mesh_err *err)
 {
-	struct md_http h;
-	int rc = md_http_parse(&spec->labels, &h, err);
-	MD_HTTP_EACH(&h, r)
-		for (size_t i = 0; i < r->hosts.n && !rc; i++) {
+	__attribute__((cleanup(md_http_fini))) struct md_http all = { 0 };
+	int rc = md_http_parse(&spec->labels, &all, err);
+	if (rc)
+		return rc;
+
+	MD_HTTP_EACH(&all, r)
+		for (size_t i = 0; i < r->hosts.n; i++) {
 			CLEAN_FREE char *why = NULL;
-			if (route_rival(s, self, &h, r->hosts.v[i], &why))
-				rc = mesh_fail(err, MESH_E_CONFLICT, "label " MD_LABEL_HTTP_HOST ": %s", why);
-			else
-				rc = route_check_own(&h, r, r->hosts.v[i], err);
+			if (route_rival(s, self, &all, r->hosts.v[i], &why))
+				return mesh_fail(err, MESH_E_CONFLICT, "label " MD_LABEL_HTTP_HOST ": %s", why);
+
+			rc = route_check_own(&all, r, r->hosts.v[i], err);
+			if (rc)
+				return rc;
 		}
-	md_http_fini(&h);
-	return rc;
+	return 0;
 }
 
-/* A node below the label's level would not serve the route. So the label must not cost a service its name. */
+/* Refuses a label while a node is below its level, because that node would stop serving the route. */
 static int check_level(const struct store *s, const char *label, unsigned level, struct mesh_err *err)
 {
 	if (store_level(s) < level)
 		return mesh_fail(err, MESH_E_INVALID,
 		                 "label %s: needs a version of meshd that not all managers run yet", label);
+
 	STORE_EACH(s, STORE_NODE, struct md_node, n)
 		if (n->status.state == MD_NODE_READY && n->description.level >= MD_DOOR_LEVEL &&
 		    n->description.level < level)
@@ -153,21 +198,31 @@ static int check_level(const struct store *s, const char *label, unsigned level,
 	return 0;
 }
 
+static bool adds_option(const struct str_map *before, const struct str_map *after, const char *key)
+{
+	return md_http_any_has(after, key) && !md_http_any_has(before, key);
+}
+
 static int check_levels(const struct store *s, const struct md_service_spec *spec, const struct md_service *old,
                         struct mesh_err *err)
 {
 	static const struct str_map none;
-	const struct str_map *before = old ? &old->spec.labels : &none;
 	static const char *const newest[] = { DOOR_AUTH_CLIENT, DOOR_HTTP2, DOOR_TIMEOUT, DOOR_TIMEOUT_WEBSOCKET };
+	const struct str_map *before = old ? &old->spec.labels : &none;
+
 	for (size_t i = 0; i < ARRAY_SIZE(newest); i++)
-		if (md_http_any_has(&spec->labels, newest[i]) && !md_http_any_has(before, newest[i])) {
+		if (adds_option(before, &spec->labels, newest[i])) {
 			CLEAN_FREE char *label = xasprintf(MD_LABEL_HTTP "%s", newest[i]);
 			return check_level(s, label, DOOR_HANDSHAKES_LEVEL, err);
 		}
-	if (md_http_any_has(&spec->labels, DOOR_BACKEND_TLS) && !md_http_any_has(before, DOOR_BACKEND_TLS))
+
+	if (adds_option(before, &spec->labels, DOOR_BACKEND_TLS))
 		return check_level(s, MD_LABEL_HTTP DOOR_BACKEND_TLS, MD_PROOF_LEVEL, err);
+
 	const char *label = md_http_first_option(&spec->labels);
-	return label && !md_http_first_option(before) ? check_level(s, label, MD_RELEASES_LEVEL, err) : 0;
+	if (label && !md_http_first_option(before))
+		return check_level(s, label, MD_RELEASES_LEVEL, err);
+	return 0;
 }
 
 static int check_internal(const struct store *s, const struct md_service_spec *spec, const struct md_service *old,
@@ -177,13 +232,17 @@ static int check_internal(const struct store *s, const struct md_service_spec *s
 		return mesh_fail(err, MESH_E_INVALID,
 		                 "label " MD_LABEL_HTTP_INTERNAL
 		                 ": with the endpoint mode dnsrr, callers choose a task themselves: use the mode vip");
-	int rc = check_place(s, spec, MD_LABEL_HTTP_INTERNAL, err);
-	if (rc || (old && md_has_internal(&old->spec.labels)))
+
+	int rc = check_reachable(s, spec, MD_LABEL_HTTP_INTERNAL, err);
+	if (rc)
 		return rc;
+
+	if (old && md_has_internal(&old->spec.labels))
+		return 0;
 	return check_level(s, MD_LABEL_HTTP_INTERNAL, DOOR_INTERNAL_LEVEL, err);
 }
 
-/* A name of a that b has too, or that a wildcard of one of them stands for; NULL: there is none. */
+/* Returns a host of a that overlaps with a host of b, literally or by a wildcard, or NULL. */
 static const char *shared_host(const struct md_http *a, const struct md_http *b)
 {
 	for (size_t i = 0; i < a->hosts.n; i++)
@@ -207,32 +266,40 @@ static int check_clients(const struct store *s, const struct str_map *labels, co
 
 	MD_HTTP_EACH(all, other) {
 		const char *theirs = smap_get(&other->options, DOOR_AUTH_CLIENT);
-		const char *host = theirs && !streq(own, theirs) ? shared_host(r, other) : NULL;
+		if (!theirs || streq(own, theirs))
+			continue;
+
+		const char *host = shared_host(r, other);
 		if (host)
 			return MD_HTTP_FAIL(r->name, DOOR_AUTH_CLIENT, err,
 			                    "another route of %s names %.100s, and a name has one authority: give each "
 			                    "its own name",
 			                    host, theirs);
 	}
+
 	return roots_of_clients(s, labels, r, &pem, err);
 }
 
 static int check_roots(const struct store *s, const struct md_service_spec *spec, struct mesh_err *err)
 {
-	struct md_http all;
+	__attribute__((cleanup(md_http_fini))) struct md_http all = { 0 };
 	int rc = md_http_parse(&spec->labels, &all, err);
+	if (rc)
+		return rc;
+
 	MD_HTTP_EACH(&all, r) {
 		CLEAN_FREE char *pem = NULL;
-		if (!rc)
-			rc = roots_of_route(s, &spec->labels, r, &pem, err);
-		if (!rc)
-			rc = check_clients(s, &spec->labels, &all, r, err);
+		rc = roots_of_route(s, &spec->labels, r, &pem, err);
+		if (rc)
+			return rc;
+		rc = check_clients(s, &spec->labels, &all, r, err);
+		if (rc)
+			return rc;
 	}
-	md_http_fini(&all);
-	return rc;
+	return 0;
 }
 
-/* The way back to the spec before is open, whatever its expressions cost. */
+/* A rollback to the previous spec is allowed, whatever its expressions cost. */
 static int check_expressions(const struct md_service_spec *spec, const struct md_service *old, struct mesh_err *err)
 {
 	if (old && old->previous_spec && !door_budget_check(&spec->labels, &old->previous_spec->labels, NULL))
@@ -240,24 +307,26 @@ static int check_expressions(const struct md_service_spec *spec, const struct md
 	return door_budget_check(&spec->labels, old ? &old->spec.labels : NULL, err);
 }
 
-static void warn(const struct admission *a, char *text)
+static void warn_of_old_nodes(const struct admission *a)
 {
-	strs_add_once(a->warnings, text);
-	free(text);
-}
+	STORE_EACH(a->store, STORE_NODE, struct md_node, n) {
+		bool too_old = n->description.level && n->description.level < MD_DOOR_LEVEL;
+		if (n->status.state != MD_NODE_READY || !too_old)
+			continue;
 
-static void warn_of_nodes(const struct admission *a)
-{
-	STORE_EACH(a->store, STORE_NODE, struct md_node, n)
-		if (n->status.state == MD_NODE_READY && n->description.level && n->description.level < MD_DOOR_LEVEL)
-			warn(a, xasprintf("node %s runs a version without the front door, and answers for no name: "
-			                  "upgrade it",
-			                  md_node_name(n)));
+		CLEAN_FREE char *text =
+			xasprintf("node %s runs a version without the front door, and answers for no name: upgrade it",
+		                  md_node_name(n));
+		strs_add_once(a->warnings, text);
+	}
 }
 
 static int check_secrets(const struct store *s, const struct md_container_spec *c, struct mesh_err *err)
 {
-	for (size_t i = 0; c && i < c->secrets.n; i++) {
+	if (!c)
+		return 0;
+
+	for (size_t i = 0; i < c->secrets.n; i++) {
 		const struct md_secret *secret = store_get(s, STORE_SECRET, c->secrets.v[i].secret.s);
 		if (secret && md_secret_managed(secret))
 			return api_rpc_fail(err, MESH_E_INVALID, "InvalidArgument",
@@ -267,37 +336,66 @@ static int check_secrets(const struct store *s, const struct md_container_spec *
 	return 0;
 }
 
+static int admit_names(const struct admission *a, const struct md_service_spec *spec, const struct md_service *old,
+                       struct mesh_err *err)
+{
+	const char *self = old ? old->meta.id : "";
+	bool was_named = old && md_has_names(&old->spec.labels);
+	int rc;
+
+	if (!was_named && !other_with_names(a->store, self)) {
+		rc = check_ports_free(a->store, self, err);
+		if (rc)
+			return rc;
+	}
+
+	rc = check_levels(a->store, spec, old, err);
+	if (rc)
+		return rc;
+	rc = check_expressions(spec, old, err);
+	if (rc)
+		return rc;
+
+	rc = check_roots(a->store, spec, err);
+	if (rc)
+		return rc;
+	rc = auth_admit(a, spec, err);
+	if (rc)
+		return rc;
+
+	rc = check_rivals(a->store, spec, self, err);
+	if (rc)
+		return rc;
+	rc = own_admit(a->store, spec, old, store_tx_now(a->tx), a->warnings, err);
+	if (rc)
+		return rc;
+
+	if (!was_named)
+		warn_of_old_nodes(a);
+	return 0;
+}
+
 int door_admit(const struct admission *a, const struct md_service_spec *spec, const struct md_service *old,
                struct mesh_err *err)
 {
-	const char *self = old ? old->meta.id : "";
-	bool named = md_has_names(&spec->labels), was_named = old && md_has_names(&old->spec.labels);
+	bool named = md_has_names(&spec->labels);
 	int rc = check_secrets(a->store, spec->task.container, err);
 	if (rc)
 		return rc;
-	if (md_behind_door(&spec->labels))
-		rc = check_place(a->store, spec, named ? MD_LABEL_HTTP_HOST : MD_LABEL_HTTP_PORT, err);
-	if (!rc && md_has_internal(&spec->labels))
+
+	if (md_behind_door(&spec->labels)) {
+		rc = check_reachable(a->store, spec, named ? MD_LABEL_HTTP_HOST : MD_LABEL_HTTP_PORT, err);
+		if (rc)
+			return rc;
+	}
+	if (md_has_internal(&spec->labels)) {
 		rc = check_internal(a->store, spec, old, err);
-	if (!rc)
-		rc = check_own_ports(a->store, spec, old, err);
-	if (rc || !named)
+		if (rc)
+			return rc;
+	}
+
+	rc = check_own_ports(a->store, spec, old, err);
+	if (rc)
 		return rc;
-	if (!was_named && !other_with_names(a->store, self))
-		rc = check_ports_free(a, self, err);
-	if (!rc)
-		rc = check_levels(a->store, spec, old, err);
-	if (!rc)
-		rc = check_expressions(spec, old, err);
-	if (!rc)
-		rc = check_roots(a->store, spec, err);
-	if (!rc)
-		rc = auth_admit(a, spec, err);
-	if (!rc)
-		rc = check_rivals(a->store, spec, self, err);
-	if (!rc)
-		rc = own_admit(a->store, spec, old, store_tx_now(a->tx), a->warnings, err);
-	if (!rc && !was_named)
-		warn_of_nodes(a);
-	return rc;
+	return named ? admit_names(a, spec, old, err) : 0;
 }

@@ -21,6 +21,7 @@ static int add_users(const struct store *s, const struct str_map *labels, const 
 			err, MESH_E_INVALID,
 			"secret %.80s not found: create it with htpasswd -nB USER | meshctl secret create %.80s -",
 			name, name);
+
 	if (htpasswd_parse(&secret->spec.data, out, err))
 		return mesh_wrap(err, MESH_E_INVALID, "secret %s", secret->spec.name);
 	return 0;
@@ -44,28 +45,34 @@ const struct md_service *auth_service(const struct store *s, const struct str_ma
 	struct door_auth_url url;
 	if (!value || door_auth_url_parse(value, &url, err))
 		return NULL;
+
 	const struct md_service *svc = store_service_named(s, labels, url.service);
 	*port = url.port;
 	if (svc && md_behind_door(&svc->spec.labels))
 		return svc;
-	CLEAN_FREE char *advice = svc ? md_label_advice(svc, svc->spec.name, MD_LABEL_HTTP_PORT, "auto") : NULL;
-	if (svc)
+
+	if (svc) {
+		CLEAN_FREE char *advice = md_label_advice(svc, svc->spec.name, MD_LABEL_HTTP_PORT, "auto");
 		mesh_fail(err, MESH_E_INVALID, "the proxy does not reach the tasks of '%s', so nobody gets in: %s",
 		          svc->spec.name, advice);
-	else
+	} else {
 		mesh_fail(err, MESH_E_INVALID, "nobody gets in until there is a service '%s'", url.service);
+	}
 	md_http_blame(r->name, DOOR_AUTH_FORWARD, MESH_E_INVALID, err);
 	return NULL;
 }
 
 int auth_fault(const struct store *s, const struct str_map *labels, const struct md_http *r, struct mesh_err *err)
 {
-	CLEAN_SMAP struct str_map users = { 0 };
-	if (smap_get(&r->options, DOOR_AUTH_FORWARD) && !auth_service(s, labels, r, &(uint32_t){ 0 }, err))
+	uint32_t port;
+	if (smap_get(&r->options, DOOR_AUTH_FORWARD) && !auth_service(s, labels, r, &port, err))
 		return MESH_E_INVALID;
+
 	CLEAN_FREE char *authority = NULL;
 	if (roots_of_clients(s, labels, r, &authority, err))
 		return MESH_E_INVALID;
+
+	CLEAN_SMAP struct str_map users = { 0 };
 	return auth_users(s, labels, r, &users, err);
 }
 
@@ -82,33 +89,39 @@ bool auth_is_bypassed(const struct str_map *owner, const struct str_map *target)
 
 /* ---- admission ---- */
 
-/* Adds the hashes of all routes as keys. */
+/* Adds the password hashes of all routes to out, as keys. Those that were read before a failure are added too. */
 static int gather_hashes(const struct store *s, const struct str_map *labels, struct map *out, struct mesh_err *err)
 {
-	struct md_http all;
+	__attribute__((cleanup(md_http_fini))) struct md_http all = { 0 };
 	int rc = md_http_parse(labels, &all, err);
+	if (rc)
+		return rc;
+
 	MD_HTTP_EACH(&all, r) {
 		CLEAN_SMAP struct str_map users = { 0 };
-		if (!rc)
-			rc = auth_users(s, labels, r, &users, err);
+		rc = auth_users(s, labels, r, &users, err);
 		LIST_EACH(&users, const struct str_pair, user)
 			map_put(out, user->value, NULL);
+		if (rc)
+			return rc;
 	}
-	md_http_fini(&all);
-	return rc;
+	return 0;
 }
 
 static int check_users(const struct store *s, const struct md_service_spec *spec, struct mesh_err *err)
 {
 	CLEAN_MAP struct map hashes = { 0 };
-	unsigned ms = 0;
 	if (gather_hashes(s, &spec->labels, &hashes, err))
 		return MESH_E_INVALID;
 	if (!hashes.count)
 		return 0;
+
+	/* The fault of another service is no reason to refuse this one. The list of routes shows it. */
 	STORE_EACH(s, STORE_SERVICE, struct md_service, other)
 		if (!streq(other->spec.name, spec->name) && authenticates(&other->spec.labels))
-			(void)gather_hashes(s, &other->spec.labels, &hashes, NULL); /* its routes say what is wrong */
+			(void)gather_hashes(s, &other->spec.labels, &hashes, NULL);
+
+	unsigned ms = 0;
 	MAP_FOREACH(&hashes, e)
 		ms += htpasswd_crypt_ms(e->key);
 	if (ms <= HTPASSWD_START_MAX_MS)
@@ -133,7 +146,7 @@ static int check_split(const struct store *s, const struct md_service_spec *owne
 }
 
 /* A missing service is no error, since a stack creates its services one by one. */
-static void warn(const struct admission *a, const struct md_service_spec *spec)
+static void add_warnings(const struct admission *a, const struct md_service_spec *spec)
 {
 	struct md_http all;
 	if (!md_http_parse(&spec->labels, &all, NULL))
@@ -143,6 +156,7 @@ static void warn(const struct admission *a, const struct md_service_spec *spec)
 				strs_add_once(a->warnings, fault.msg);
 		}
 	md_http_fini(&all);
+
 	if (spec->endpoint && spec->endpoint->ports.n)
 		strs_add_once(a->warnings,
 		              MD_LABEL_HTTP "auth.* protects the service's names, but not its published ports");
@@ -151,14 +165,17 @@ static void warn(const struct admission *a, const struct md_service_spec *spec)
 int auth_admit(const struct admission *a, const struct md_service_spec *spec, struct mesh_err *err)
 {
 	if (authenticates(&spec->labels)) {
-		warn(a, spec);
+		add_warnings(a, spec);
 		return check_users(a->store, spec, err);
 	}
 	if (!md_names_services(&spec->labels))
 		return 0;
-	STORE_EACH(a->store, STORE_SERVICE, struct md_service, other)
-		if (!streq(other->spec.name, spec->name) && authenticates(&other->spec.labels) &&
-		    check_split(a->store, spec, other, err))
+
+	STORE_EACH(a->store, STORE_SERVICE, struct md_service, other) {
+		if (streq(other->spec.name, spec->name) || !authenticates(&other->spec.labels))
+			continue;
+		if (check_split(a->store, spec, other, err))
 			return MESH_E_INVALID;
+	}
 	return 0;
 }

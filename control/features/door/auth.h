@@ -8,13 +8,16 @@
 #include "base/spec/routes/route.h"
 #include "control/manager/admission/admission.h"
 
-/* Adds name -> hash, for a route with auth.basic. labels: its service's. */
+/* Adds each user of the route's auth.basic to out, with the hash as value. labels are those of its service. */
 int auth_users(const struct store *s, const struct str_map *labels, const struct md_http *r, struct str_map *out,
                struct mesh_err *err) MESH_MUST_CHECK;
-/* The service of auth.forward, and the port of its URL. NULL without an error: the route has none. */
+/*
+ * Returns the service that auth.forward names, and sets port to that of its URL. Returns NULL after an error, and
+ * also if the route has no such option.
+ */
 const struct md_service *auth_service(const struct store *s, const struct str_map *labels, const struct md_http *r,
                                       uint32_t *port, struct mesh_err *err);
-/* Why the route lets nobody in; 0: it does. */
+/* Fails if the route lets nobody in, because a secret or its login service cannot be used. */
 int auth_fault(const struct store *s, const struct str_map *labels, const struct md_http *r,
                struct mesh_err *err) MESH_MUST_CHECK;
 /* Would a split of the first service lead past the authentication of the second? */

@@ -39,6 +39,7 @@ int roots_of_clients(const struct store *s, const struct str_map *labels, const 
 	CLEAN_STRS struct str_list names = { 0 };
 	CLEAN_BUF struct buf all = { 0 };
 	*pem = NULL;
+
 	door_option_list(smap_get(&r->options, DOOR_AUTH_CLIENT), &names);
 	for (size_t i = 0; i < names.n; i++) {
 		CLEAN_FREE char *one = NULL;
@@ -46,6 +47,7 @@ int roots_of_clients(const struct store *s, const struct str_map *labels, const 
 			return md_http_blame(r->name, DOOR_AUTH_CLIENT, MESH_E_INVALID, err);
 		buf_puts(&all, one);
 	}
+
 	*pem = all.len ? buf_take_str(&all) : NULL;
 	return 0;
 }

@@ -24,6 +24,7 @@ static int check_versions(const struct store *s, struct mesh_err *err)
 		return mesh_fail(
 			err, MESH_E_INVALID,
 			"the settings of the front door need a version of meshd that not all managers run yet");
+
 	STORE_EACH(s, STORE_NODE, struct md_node, n)
 		if (door_setup_ignored_by(n))
 			return mesh_fail(
@@ -40,9 +41,11 @@ int door_setup_change(struct store_tx *tx, const struct md_door_setup *given, st
 	sch_copy(&md_door_setup_schema, &next, given);
 	if (md_door_setup_tidy(&next, err))
 		return MESH_E_INVALID;
+
 	bool defaults = sch_empty(&md_door_setup_schema, &next);
 	if (!defaults && check_versions(s, err))
 		return MESH_E_INVALID;
+
 	struct md_cluster *c = store_tx_edit(tx, STORE_CLUSTER, store_cluster(s)->meta.id);
 	sch_free(&md_door_setup_schema, c->door);
 	c->door = defaults ? NULL : sch_dup(&md_door_setup_schema, &next);
