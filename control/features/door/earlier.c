@@ -10,7 +10,7 @@
 #include "control/model/objects/service.h"
 #include "control/model/objects/task.h"
 
-/* Has b each label of a that begins with prefix? */
+/* Does b have each label of a that begins with prefix, with the same value? */
 static bool has_all(const struct str_map *a, const struct str_map *b, const char *prefix)
 {
 	LIST_EACH(a, const struct str_pair, p)
@@ -30,25 +30,26 @@ bool route_task_is_earlier(const struct md_service *svc, const struct md_task *t
 	return md_has_names(own) && !agree(own, &svc->spec.labels, MD_LABEL_HTTP);
 }
 
-/* The route of the same name. A route that is new calls a port as another route did. NULL: none did. */
+/* Returns the route in all that has the name of h, or else one that calls the port of h, or NULL. */
 static const struct md_http *counterpart(const struct md_http *all, const struct md_http *h)
 {
 	MD_HTTP_EACH(all, r)
 		if (r->name ? streq(r->name, h->name) : !h->name)
 			return r;
+
 	MD_HTTP_EACH(all, r)
 		if (!h->port || r->port == h->port)
 			return r;
 	return NULL;
 }
 
-/* Returns the new entry; NULL: the route calls tasks with these labels like all others. */
+/* Returns the new entry, or NULL if the route calls tasks with these labels like all others. */
 static struct door_earlier *add_entry(const struct store *s, const struct str_map *labels, const struct md_http *was,
                                       const struct md_http *h, struct door_route *r)
 {
 	uint32_t port = was->name ? was->port : 0;
-	if (port == r->port && was->protocol == h->protocol && was->proxy_protocol == h->proxy_protocol &&
-	    agree(&was->options, &h->options, DOOR_BACKEND_TLS))
+	bool same_protocols = was->protocol == h->protocol && was->proxy_protocol == h->proxy_protocol;
+	if (port == r->port && same_protocols && agree(&was->options, &h->options, DOOR_BACKEND_TLS))
 		return NULL;
 
 	struct door_earlier *e = LIST_ADD(&r->earlier);
@@ -64,11 +65,12 @@ static struct door_earlier *add_entry(const struct store *s, const struct str_ma
 static struct door_earlier *entry_for(const struct store *s, const struct str_map *labels, const struct md_http *h,
                                       struct door_route *r)
 {
-	struct md_http all;
-	const struct md_http *was = md_http_parse(labels, &all, NULL) ? NULL : counterpart(&all, h);
-	struct door_earlier *e = was ? add_entry(s, labels, was, h, r) : NULL;
-	md_http_fini(&all);
-	return e;
+	__attribute__((cleanup(md_http_fini))) struct md_http all = { 0 };
+	if (md_http_parse(labels, &all, NULL))
+		return NULL;
+
+	const struct md_http *was = counterpart(&all, h);
+	return was ? add_entry(s, labels, was, h, r) : NULL;
 }
 
 /* The store lists tasks by age, so those of one spec follow each other. */
@@ -78,10 +80,12 @@ void route_put_earlier(const struct store *s, const struct md_service *svc, cons
 	struct store_list l = store_tasks_of_service(s, svc->meta.id);
 	const struct str_map *last = NULL;
 	struct door_earlier *e = NULL;
+
 	for (size_t i = 0; i < l.n; i++) {
 		const struct md_task *t = l.v[i];
 		if (md_task_ended(t) || !route_task_is_earlier(svc, t))
 			continue;
+
 		const struct str_map *labels = route_task_labels(svc, t);
 		if (!last || !agree(last, labels, MD_LABEL_HTTP))
 			e = entry_for(s, labels, h, r);
@@ -94,8 +98,10 @@ void route_put_earlier(const struct store *s, const struct md_service *svc, cons
 static bool names_root(const struct store *s, const struct str_map *labels, const char *secret)
 {
 	LIST_EACH(labels, const struct str_pair, p) {
-		const struct md_secret *root =
-			md_http_label_is(p->key, DOOR_BACKEND_ROOT) ? own_secret_named(s, labels, p->value) : NULL;
+		if (!md_http_label_is(p->key, DOOR_BACKEND_ROOT))
+			continue;
+
+		const struct md_secret *root = own_secret_named(s, labels, p->value);
 		if (root && streq(root->meta.id, secret))
 			return true;
 	}
@@ -104,8 +110,11 @@ static bool names_root(const struct store *s, const struct str_map *labels, cons
 
 bool route_earlier_use_secret(const struct store *s, const struct md_service *svc, const char *secret)
 {
+	if (!md_has_names(&svc->spec.labels))
+		return false;
+
 	struct store_list l = store_tasks_of_service(s, svc->meta.id);
-	for (size_t i = 0; i < l.n && md_has_names(&svc->spec.labels); i++)
+	for (size_t i = 0; i < l.n; i++)
 		if (!md_task_ended(l.v[i]) && names_root(s, route_task_labels(svc, l.v[i]), secret))
 			return true;
 	return false;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The hooks of the front door. */
+/* The core calls the front door through these hooks. */
 #include <netinet/in.h>
 
 #include "base/text/prom.h"
@@ -30,11 +30,12 @@ static bool has_tcp_port(const struct dp_listeners *l, uint32_t port)
 	return false;
 }
 
-static void await(struct md_task *t, int protocol, uint32_t port)
+static void await_port(struct md_task *t, int protocol, uint32_t port)
 {
 	LIST_EACH(&t->awaited, const struct md_port, p)
 		if (p->protocol == protocol && p->target == port)
 			return;
+
 	*LIST_ADD(&t->awaited) = (struct md_port){ .protocol = protocol, .target = port };
 	t->awaited_s = TASK_AWAITED_S;
 }
@@ -44,39 +45,67 @@ static bool is_own(const struct route_call *c)
 	return c->kind == ROUTE_CALL_MAIN || c->kind == ROUTE_CALL_FURTHER || c->kind == ROUTE_CALL_INTERNAL;
 }
 
+/* Did the earlier tasks listen on all ports that the service's own routes call? */
+static bool had_all_ports(const struct listened *earlier, const struct route_calls *calls)
+{
+	VEC_EACH(calls, const struct route_call, call) {
+		if (!is_own(call))
+			continue;
+
+		bool listened = call->port ? has_tcp_port(&earlier->ports, call->port) : earlier->ports.n > 0;
+		if (!listened)
+			return false;
+	}
+	return true;
+}
+
+static void await_called_ports(const struct store *s, const struct md_service *svc, const struct listened *earlier,
+                               struct md_task *t)
+{
+	CLEAN_VEC struct route_calls calls = { 0 };
+	bool inherits_ports = t->awaited.n > 0;
+
+	route_calls_of(s, svc, &svc->spec.labels, &calls);
+	if (!inherits_ports && had_all_ports(earlier, &calls))
+		return;
+
+	VEC_EACH(&calls, const struct route_call, call)
+		if (is_own(call) && (call->port || !inherits_ports))
+			await_port(t, MD_PROTO_TCP, call->port);
+}
+
 /* A task behind the front door is waited for even if earlier tasks did not have its ports. */
 static void new_task(struct feature_ctx *c, const struct md_service *svc, const struct listened *earlier,
                      struct md_task *t)
 {
-	CLEAN_VEC struct route_calls calls = { 0 };
 	if (!md_is_proxied(&svc->spec.labels))
 		return;
+
 	const struct store *s = c->orch->s;
-	const struct md_task *before = store_level(s) >= MD_RELEASES_LEVEL && md_behind_door(&svc->spec.labels)
-	                                       ? route_last_reached(s, svc)
-	                                       : NULL;
+	const struct md_task *before = NULL;
+	if (store_level(s) >= MD_RELEASES_LEVEL && md_behind_door(&svc->spec.labels))
+		before = route_last_reached(s, svc);
 	t->earlier_http_port = before ? route_task_port(s, svc, before) : 0;
 	if (!earlier)
 		return;
+
 	/* The ports of a task that the proxies did not reach say nothing about this one. */
-	for (size_t i = 0; before && !md_http_port(&svc->spec.labels) && i < before->status.listens.n; i++)
-		await(t, before->status.listens.v[i].protocol, before->status.listens.v[i].target);
-	bool inherits = t->awaited.n, as_earlier = !inherits;
-	route_calls_of(s, svc, &svc->spec.labels, &calls);
-	VEC_EACH(&calls, const struct route_call, call)
-		if (is_own(call))
-			as_earlier &= call->port ? has_tcp_port(&earlier->ports, call->port) : earlier->ports.n > 0;
-	VEC_EACH(&calls, const struct route_call, call)
-		if (is_own(call) && !as_earlier && (call->port || !inherits))
-			await(t, MD_PROTO_TCP, call->port);
+	if (before && !md_http_port(&svc->spec.labels))
+		LIST_EACH(&before->status.listens, const struct md_port, p)
+			await_port(t, p->protocol, p->target);
+	await_called_ports(s, svc, earlier, t);
 }
 
-/* The proxies may call a service with rules, because they hold their clients to these. */
+/* The proxies may call a service that has a policy, because they apply that policy to their clients. */
 static void extend_service(const struct store *s, const struct md_service *svc, const struct md_network *net,
                            const struct md_labels *labels, struct dp_service *o)
 {
-	(void)s, (void)labels;
-	if (net->spec.ingress && md_is_proxied(&svc->spec.labels) && (o->policy || md_network_closed(&net->spec)))
+	(void)s;
+	(void)labels;
+
+	if (!net->spec.ingress || !md_is_proxied(&svc->spec.labels))
+		return;
+	if (o->policy || md_network_closed(&net->spec))
 		mesh_id_set(LIST_ADD(&o->rules)->service.s, DP_PROXY_SERVICE);
 }
 
@@ -85,15 +114,19 @@ static void extend_endpoint(const struct store *s, const struct md_task *t, stru
 	const struct md_network *net = store_get(s, STORE_NETWORK, o->network.s);
 	if (!net || !net->spec.ingress)
 		return;
+
 	/* A task that is on the ingress network for the proxies alone must not meet other tasks there. */
 	o->proxy_only = !md_endpoint_has_ingress(&t->endpoint) && !md_task_network(t, o->network.s);
 	for (size_t i = 0; i < t->attachments.n; i++) {
 		const struct md_network *n = store_get(s, STORE_NETWORK, t->attachments.v[i].network.s);
-		o->encrypted |= n && md_network_encrypted(&n->spec);
+		if (n && md_network_encrypted(&n->spec))
+			o->encrypted = true;
 	}
+
 	const struct md_service *svc = store_get(s, STORE_SERVICE, t->service.s);
 	if (svc && md_behind_door(&svc->spec.labels))
 		o->http_port = route_task_port(s, svc, t);
+
 	/* While an update waits for this task, the old ones get its requests. */
 	if (!t->earlier_http_port || t->known)
 		return;
@@ -123,6 +156,7 @@ static void prom(const struct store *s, int64_t now, struct buf *out)
 	(void)now;
 	static const char expiry[] = "mesh_http_certificate_expiry_timestamp_seconds";
 	static const char failing[] = "mesh_http_certificate_failing";
+
 	prom_family(out, expiry, "gauge", "When the certificate of a name ends.");
 	STORE_EACH(s, STORE_SECRET, struct md_secret, v)
 		if (md_certificate_served(v)) {
@@ -130,6 +164,7 @@ static void prom(const struct store *s, int64_t now, struct buf *out)
 			prom_u64(out, expiry, prom_seconds(presented->not_after), "name", v->certificate->host,
 			         "source", md_cert_source_names.names[presented->source], PROM_END);
 		}
+
 	prom_family(out, failing, "gauge", "Has the last attempt to get or renew the certificate of a name failed?");
 	STORE_EACH(s, STORE_SECRET, struct md_secret, v)
 		if (v->certificate && !v->certificate->unused)

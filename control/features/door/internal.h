@@ -5,9 +5,12 @@
 #include "control/manager/store/store.h"
 #include "control/model/routes/delta.h"
 
-/* Do its tasks serve, but none yet where the proxies reach them? Nodes balance connections meanwhile. */
+/* Does the service have serving tasks, but none on the ingress network? Nodes balance connections meanwhile. */
 bool internal_awaits_tasks(const struct store *s, const struct md_service *svc);
-/* A service of its split that the proxies do not reach, or NULL. Nodes balance connections then, so that it gets its share. */
+/*
+ * Returns a service in the split of svc that the proxies do not reach, or NULL. Nodes balance connections then, so
+ * that this service gets its share.
+ */
 const struct md_service *internal_unreached_share(const struct store *s, const struct md_service *svc);
-/* What the proxies get for the service; NULL: nothing. Free it with sch_free. */
+/* Returns the route that the proxies get for the service, or NULL. The caller frees it with sch_free. */
 struct door_route *internal_route_of(const struct store *s, const struct md_service *svc);

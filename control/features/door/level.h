@@ -2,7 +2,7 @@
 /* Role: which nodes know the newest features of the front door. */
 #pragma once
 
-/* Of the store, and of the nodes that know auth.client, http2 and timeout*, and check the handshakes of tasks. */
+/* From this level on, the store and nodes know auth.client, http2 and timeout*, and nodes check tasks' handshakes. */
 #define DOOR_HANDSHAKES_LEVEL 16
-/* Of the store, and of the nodes that know mesh.http.internal. */
+/* From this level on, the store and nodes know mesh.http.internal. */
 #define DOOR_INTERNAL_LEVEL 17

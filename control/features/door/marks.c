@@ -18,7 +18,7 @@
 #include "control/model/objects/task.h"
 
 /* A variant may have the users or the login service of another service's route. */
-static void mark_heirs(struct disp *d)
+static void mark_inheritors(struct disp *d)
 {
 	STORE_EACH(disp_store(d), STORE_SERVICE, struct md_service, svc)
 		if (route_may_inherit(svc))
@@ -29,16 +29,19 @@ static void mark_heirs(struct disp *d)
 static void mark_routes_to(struct disp *d, const struct md_service *svc)
 {
 	disp_mark(d, 'R', svc->meta.id, NULL);
+
 	struct store_list naming = store_services_naming(disp_store(d));
-	bool logins = false;
+	bool any_login = false;
 	for (size_t i = 0; i < naming.n; i++) {
 		const struct md_service *other = naming.v[i];
 		if (md_has_names(&other->spec.labels))
 			disp_mark(d, 'R', other->meta.id, NULL);
-		logins = logins || md_http_any_has(&other->spec.labels, DOOR_AUTH_FORWARD);
+		if (!any_login)
+			any_login = md_http_any_has(&other->spec.labels, DOOR_AUTH_FORWARD);
 	}
-	if (logins)
-		mark_heirs(d);
+
+	if (any_login)
+		mark_inheritors(d);
 }
 
 static void mark_ingress_endpoints(struct disp *d, const struct md_service *svc)
@@ -56,7 +59,7 @@ static bool is_behind(const struct md_service *svc)
 	return svc && md_behind_door(&svc->spec.labels);
 }
 
-/* Whether other services get one of its names depends on svc (control/features/door/routes/clash.h). svc may be NULL. */
+/* Marks the routes that may compete with svc for a name (routes/clash.h). svc may be NULL. */
 static void mark_sharers(struct disp *d, const struct md_service *svc)
 {
 	struct md_http h = { 0 };
@@ -72,6 +75,7 @@ static void mark_guesses(struct disp *d, const struct md_service *svc)
 {
 	if (!route_calls_others(svc))
 		return;
+
 	STORE_EACH(disp_store(d), STORE_SERVICE, struct md_service, other)
 		if (is_behind(other) && !md_http_port(&other->spec.labels)) {
 			mark_ingress_endpoints(d, other);
@@ -105,46 +109,58 @@ static void mark_all_internal(struct disp *d)
 		mark_internal(d, svc);
 }
 
-static void service_event(struct disp *d, const struct md_service *old, const struct md_service *new)
+static void service_event(struct disp *d, const struct md_service *before, const struct md_service *after)
 {
-	const struct md_service *svc = is_behind(new) ? new : old;
+	const struct md_service *svc = is_behind(after) ? after : before;
 	if (!svc || !is_behind(svc))
 		return;
+
 	mark_routes_to(d, svc);
-	bool same = old && new &&sch_equal(&md_service_spec_schema, &old->spec, &new->spec);
-	if (!same || old->spec_version.index != new->spec_version.index)
+
+	bool same_spec = before && after && sch_equal(&md_service_spec_schema, &before->spec, &after->spec);
+	if (!same_spec || before->spec_version.index != after->spec_version.index)
 		mark_ingress_endpoints(d, svc);
-	if (same)
+	if (same_spec)
 		return;
 
-	mark_sharers(d, old);
-	mark_sharers(d, new);
-	mark_guesses(d, route_calls_others(new) ? new : old);
+	mark_sharers(d, before);
+	mark_sharers(d, after);
+	mark_guesses(d, route_calls_others(after) ? after : before);
 }
 
 static bool listen_alike(const struct md_task_status *a, const struct md_task_status *b)
 {
-	for (size_t i = 0; i < a->listens.n && i < b->listens.n; i++)
+	if (a->listens.n != b->listens.n)
+		return false;
+
+	for (size_t i = 0; i < a->listens.n; i++)
 		if (!sch_equal(&md_port_schema, &a->listens.v[i], &b->listens.v[i]))
 			return false;
-	return a->listens.n == b->listens.n;
+	return true;
 }
 
 /* A route names the tasks of its service that it calls in an earlier way, and those that it checks. */
 static void mark_calls(struct disp *d, const struct md_task *t)
 {
 	const struct md_service *svc = store_get(disp_store(d), STORE_SERVICE, t->service.s);
-	if (svc && md_has_names(&svc->spec.labels) && (route_checks_due(svc) || route_task_is_earlier(svc, t)))
+	if (!svc || !md_has_names(&svc->spec.labels))
+		return;
+	if (route_checks_due(svc) || route_task_is_earlier(svc, t))
 		disp_mark(d, 'R', svc->meta.id, NULL);
+}
+
+static bool same_proxy(const struct md_node *a, const struct md_node *b)
+{
+	return a->description.level == b->description.level && streq(a->proxy_addr, b->proxy_addr) &&
+	       streq(a->description.proxy_problem, b->description.proxy_problem);
 }
 
 /* Whether a node checks its tasks depends on its proxy. */
 static void mark_checks(struct disp *d, const struct md_node *old, const struct md_node *new)
 {
-	if (!old || !new ||
-	    (old->description.level == new->description.level &&streq(old->proxy_addr, new->proxy_addr) &&
-	     streq(old->description.proxy_problem, new->description.proxy_problem)))
+	if (!old || !new || same_proxy(old, new))
 		return;
+
 	STORE_EACH(disp_store(d), STORE_SERVICE, struct md_service, svc)
 		if (route_checks_due(svc)) {
 			disp_mark(d, 'R', svc->meta.id, NULL);
@@ -157,6 +173,7 @@ static void task_event(struct disp *d, const struct md_task *old, const struct m
 {
 	if (!old || !new || listen_alike(&old->status, &new->status))
 		return;
+
 	const struct md_service *svc = store_get(disp_store(d), STORE_SERVICE, new->service.s);
 	if (is_behind(svc) && (service_is(svc, SERVICE_SLEEPS) || md_has_policy(&svc->spec.labels)))
 		mark_routes_to(d, svc);
@@ -179,7 +196,7 @@ static void mark_secret(struct disp *d, const struct md_secret *secret)
 
 static void mark_routes_with_secrets(struct disp *d)
 {
-	mark_heirs(d);
+	mark_inheritors(d);
 	STORE_EACH(disp_store(d), STORE_SERVICE, struct md_service, svc)
 		if (md_http_any_has(&svc->spec.labels, DOOR_AUTH_BASIC) ||
 		    md_http_any_has(&svc->spec.labels, DOOR_AUTH_CLIENT) ||
@@ -206,6 +223,7 @@ static void mark_all(struct disp *d)
 	mark_setup(d, store_cluster(disp_store(d)));
 	if (store_count(disp_store(d), STORE_FOLLOW))
 		disp_mark(d, 'T', "", NULL);
+
 	STORE_EACH(disp_store(d), STORE_SECRET, struct md_secret, secret)
 		mark_secret(d, secret);
 	STORE_EACH(disp_store(d), STORE_NODE, struct md_node, n)
@@ -218,6 +236,7 @@ void door_mark_objects(struct disp *d, const struct store_event *ev)
 		mark_all(d);
 		return;
 	}
+
 	const void *o = ev->new ? ev->new : ev->old;
 	switch (ev->object) {
 	case STORE_SERVICE:

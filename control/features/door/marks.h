@@ -4,7 +4,7 @@
 
 #include "control/manager/dispatcher/dispatcher.h"
 
-/* ev NULL: marks all. */
+/* This is the feature's hook "mark", which marks all objects if ev is NULL. */
 void door_mark_objects(struct disp *d, const struct store_event *ev);
 /* Have all live nodes acknowledged the present routes and settings? */
 bool door_routes_acknowledged(const struct disp *d);

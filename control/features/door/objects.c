@@ -21,6 +21,8 @@
 #include "control/model/objects/service.h"
 #include "control/model/wire/tasks.h"
 
+#define CHANGE_WEIGHT 32 /* One change fills a message as much as so many changes of the data plane do. */
+
 /* What cannot be found stays empty, and the node then lets nobody in. */
 static void put_auth(const struct store *s, const struct md_service *svc, const struct md_http *h, struct door_route *r)
 {
@@ -30,22 +32,25 @@ static void put_auth(const struct store *s, const struct md_service *svc, const 
 		LIST_EACH(&users, const struct str_pair, user)
 			buf_printf(&lines, "%s:%s\n", user->key, user->value);
 	r->users = (struct bytes){ lines.data, lines.len };
+
 	if (roots_of_clients(s, &svc->spec.labels, h, &r->authority, NULL))
 		free(TAKE(r->authority));
 
 	SCH_LOCAL(door_route, call);
-	const struct door_target *t =
-		door_target_for(s, auth_service(s, &svc->spec.labels, h, &call.port, NULL), &call);
+	const struct md_service *login = auth_service(s, &svc->spec.labels, h, &call.port, NULL);
+	const struct door_target *t = door_target_for(s, login, &call);
 	r->auth = t ? sch_dup(&door_target_schema, t) : NULL;
-	r->encrypted |= call.encrypted;
+	if (call.encrypted)
+		r->encrypted = true;
 }
 
-/* h: one of the routes in l. */
+/* h is one of the routes in l. */
 static void put_route(const struct store *s, const struct md_service *svc, const struct md_labels *l,
                       const struct md_http *h, struct door_route *r)
 {
 	mesh_id_set(r->service.s, svc->meta.id);
 	r->name = xstrdup(svc->spec.name);
+
 	for (size_t i = 0; i < h->hosts.n; i++)
 		if (!route_older_rival(s, svc, &l->http, h->hosts.v[i], NULL))
 			strs_add(&r->hosts, h->hosts.v[i]);
@@ -54,6 +59,7 @@ static void put_route(const struct store *s, const struct md_service *svc, const
 	r->base_path = xstrdup(h->base_path);
 	r->within = h->base_path ? xstrdup(h->paths.v[0]) : NULL;
 	strs_add_all(&r->also, &h->also);
+
 	r->route_name = xstrdup(h->name);
 	r->port = h->name ? h->port : 0;
 	r->protocol = h->protocol;
@@ -62,6 +68,7 @@ static void put_route(const struct store *s, const struct md_service *svc, const
 	r->affinity_s = l->affinity_s;
 	r->by_load = md_by_load(&svc->spec.labels);
 	r->local = l->local;
+
 	strs_add_all(&r->sources, &l->sources);
 	strs_add_all(&r->addresses, &l->addresses);
 	door_put_targets(s, svc, l, r);
@@ -79,6 +86,7 @@ static void put_inner_routes(const struct store *s, const struct md_service *svc
 {
 	strs_clear(&outer->addresses);
 	strs_add(&outer->addresses, "0.0.0.0");
+
 	MD_HTTP_EACH(&l->http, h) {
 		struct door_route *r = LIST_ADD(&outer->routes);
 		put_route(s, svc, l, h, r);
@@ -87,6 +95,7 @@ static void put_inner_routes(const struct store *s, const struct md_service *svc
 		put_calls(s, svc, h, r);
 		if (roots_of_route(s, &svc->spec.labels, h, &r->roots, NULL))
 			free(TAKE(r->roots));
+
 		for (size_t i = 0; i < r->hosts.n; i++)
 			strs_add_once(&outer->hosts, r->hosts.v[i]);
 		for (size_t i = 0; i < r->paths.n; i++)
@@ -99,6 +108,7 @@ struct door_route *door_route_of(const struct store *s, const struct md_service 
 	struct md_labels l;
 	if (!md_has_names(&svc->spec.labels))
 		return NULL;
+
 	struct door_route *r = XNEW(struct door_route);
 	if (md_labels_parse(&svc->spec.labels, &l, NULL) == 0) {
 		route_add_variants(s, svc, &l.http);
@@ -109,6 +119,7 @@ struct door_route *door_route_of(const struct store *s, const struct md_service 
 			put_calls(s, svc, &l.http, r);
 	}
 	md_labels_fini(&l);
+
 	if (!r->hosts.n || !r->targets.n)
 		sch_free(&door_route_schema, TAKE(r));
 	return r;
@@ -125,9 +136,12 @@ static bool fill_route(const struct store *s, const struct world_ref *ref, void 
 {
 	struct door_change *c = change;
 	const struct md_service *svc = store_get(s, STORE_SERVICE, ref->id);
-	sch_free(&door_route_schema, c->route);
-	c->route = !svc ? NULL : c->kind == DOOR_INTERNAL ? internal_route_of(s, svc) : door_route_of(s, svc);
-	return c->route;
+	sch_free(&door_route_schema, TAKE(c->route));
+	if (!svc)
+		return false;
+
+	c->route = c->kind == DOOR_INTERNAL ? internal_route_of(s, svc) : door_route_of(s, svc);
+	return c->route != NULL;
 }
 
 static void name_internal(const struct world_ref *ref, bool del, void *change)
@@ -149,6 +163,7 @@ static bool fill_cert(const struct store *s, const struct world_ref *ref, void *
 	const struct md_secret *secret = store_get(s, STORE_SECRET, ref->id);
 	if (!secret || !md_certificate_served(secret))
 		return false;
+
 	strs_add(&o->hosts, secret->certificate->host);
 	const struct bytes *pem = &certs_presented(s, secret)->spec.data;
 	bytes_set(&o->pem, pem->p, pem->n);
@@ -168,6 +183,7 @@ static void put_webhooks(const struct store *s, struct str_map *out)
 		char *secret;
 		if (secret_text(s, name, &secret, NULL))
 			continue;
+
 		if (secret)
 			smap_set(out, f->stack, secret);
 		free_secret(secret);
@@ -178,6 +194,7 @@ static bool fill_settings(const struct store *s, const struct world_ref *ref, vo
 {
 	struct door_change *c = change;
 	(void)ref;
+
 	c->settings = XNEW(struct door_settings);
 	const struct md_acme_account *account = certs_account(s);
 	if (account) {
@@ -185,7 +202,11 @@ static bool fill_settings(const struct store *s, const struct world_ref *ref, vo
 		c->settings->only_tokens = account->only_tokens;
 		strs_add_all(&c->settings->tokens, &account->tokens);
 	}
-	c->settings->setup = door_setup_of(s) ? sch_dup(&md_door_setup_schema, door_setup_of(s)) : NULL;
+
+	const struct md_door_setup *setup = door_setup_of(s);
+	if (setup)
+		c->settings->setup = sch_dup(&md_door_setup_schema, setup);
+
 	put_webhooks(s, &c->settings->webhooks);
 	return c->settings->webhooks.n || c->settings->thumbprint || c->settings->setup;
 }
@@ -196,12 +217,13 @@ static bool fill_proxy(const struct store *s, const struct world_ref *ref, void 
 	const struct md_node *n = store_get(s, STORE_NODE, ref->id);
 	if (!n || !n->proxy_addr || !streq(n->proxy_network.s, ref->network))
 		return false;
+
 	o->service = (service_id){ DP_PROXY_SERVICE };
 	o->addr = xstrdup(n->proxy_addr);
 	o->state = DP_STARTING; /* no client is sent to a proxy over the ingress network */
 	o->proxy = true;
 	mesh_id_set(o->node.s, n->meta.id);
-	strs_addf(&o->names, "proxy.%s", md_node_name(n)); /* for traces */
+	strs_addf(&o->names, "proxy.%s", md_node_name(n)); /* traces show this name */
 	return true;
 }
 
@@ -210,7 +232,7 @@ static void *append(struct wire_assign *message)
 	return LIST_ADD(&message->door.changes);
 }
 
-static const struct world_list door_list = { &door_change_schema, append, 32 };
+static const struct world_list door_list = { &door_change_schema, append, CHANGE_WEIGHT };
 
 const struct world_kind door_kinds[] = {
 	{ 'R', MD_DOOR_LEVEL, &door_list, name_route, fill_route },

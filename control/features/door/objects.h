@@ -10,5 +10,5 @@
 #include "control/model/routes/delta.h"
 
 extern const struct world_kind door_kinds[];
-/* The route of a service; NULL: it has no name, or there is no ingress network. Free it with sch_free. */
+/* Returns NULL if the service has no name, or there is no ingress network. The caller frees the route with sch_free. */
 struct door_route *door_route_of(const struct store *s, const struct md_service *svc);

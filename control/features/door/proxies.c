@@ -12,7 +12,7 @@ static bool needs_proxies(const struct md_service *s)
 	return s && (md_has_names(&s->spec.labels) || md_has_internal(&s->spec.labels));
 }
 
-/* Proxies finish its requests after its service has lost the label. */
+/* The proxies finish the requests to such a task even after its service has lost mesh.http.internal. */
 static bool gets_calls(const struct md_task *t)
 {
 	return t && !md_task_ended(t) && md_has_internal(&t->service_labels);
@@ -47,7 +47,7 @@ static bool concerns_proxies(const struct store_event *ev)
 static bool may_find_room(const struct feature_ctx *c)
 {
 	const struct proxies *p = c->data;
-	return p->lack && p->seen != alloc_changes(c->orch->alloc);
+	return p->exhausted && p->seen_changes != alloc_changes(c->orch->alloc);
 }
 
 void proxies_on_event(struct feature_ctx *c, const struct store_event *ev)
@@ -56,11 +56,12 @@ void proxies_on_event(struct feature_ctx *c, const struct store_event *ev)
 		c->due = 0;
 }
 
-/* The network on which proxies need addresses; NULL: they need none. */
+/* Returns the id of the network on which proxies need addresses, or NULL if they need none. */
 static const char *network_of_proxies(const struct alloc *a, const struct store *s)
 {
 	if (store_level(s) < MD_DOOR_LEVEL)
 		return NULL;
+
 	STORE_EACH(s, STORE_SERVICE, struct md_service, svc)
 		if (needs_proxies(svc))
 			return alloc_ingress(a);
@@ -70,23 +71,27 @@ static const char *network_of_proxies(const struct alloc *a, const struct store 
 	return NULL;
 }
 
-/* False: the address is not to be kept. */
+/* Reserves the address of the node's proxy. Returns false if the proxy must give it up. */
 static bool keep_address(struct alloc *a, const char *net, const struct md_node *n)
 {
 	uint32_t addr;
-	if (!net || !can_run_proxy(n) || !streq(n->proxy_network.s, net) || cidr_parse_addr(n->proxy_addr, &addr))
+	if (!net || !can_run_proxy(n) || !streq(n->proxy_network.s, net))
 		return false;
+	if (cidr_parse_addr(n->proxy_addr, &addr))
+		return false;
+
 	alloc_reserve(a, addr);
 	return true;
 }
 
-/* False: none is free. */
+/* Returns false if no address is free. */
 static bool give_address(struct alloc *a, const char *net, struct store_tx *tx, const char *node)
 {
 	char text[CIDR_TEXT_MAX];
 	uint32_t addr;
 	if (!alloc_reserve_next(a, &addr))
 		return false;
+
 	struct md_node *n = store_tx_edit(tx, STORE_NODE, node);
 	mesh_id_set(n->proxy_network.s, net);
 	str_set(&n->proxy_addr, cidr_format_addr(addr, text));
@@ -97,26 +102,32 @@ void proxies_step(struct feature_ctx *c)
 {
 	if (c->due && !may_find_room(c))
 		return;
+
 	struct proxies *p = c->data;
 	struct alloc *a = c->orch->alloc;
 	struct store_tx *tx = c->orch->tx;
 	const struct store *s = store_tx_base(tx);
 	const char *net = network_of_proxies(a, s);
 	c->due = NEVER;
-	p->lack = false;
+	p->exhausted = false;
+
 	alloc_unreserve_all(a);
 	STORE_EACH(s, STORE_NODE, struct md_node, stored) {
 		const struct md_node *n = store_tx_get(tx, STORE_NODE, stored->meta.id);
 		if (!n || !n->proxy_addr || keep_address(a, net, n))
 			continue;
+
 		struct md_node *e = store_tx_edit(tx, STORE_NODE, stored->meta.id);
 		e->proxy_network = (network_id){ 0 };
 		free(TAKE(e->proxy_addr));
 	}
+
 	STORE_EACH(s, STORE_NODE, struct md_node, stored) {
 		const struct md_node *n = store_tx_get(tx, STORE_NODE, stored->meta.id);
-		if (net && can_run_proxy(n) && !n->proxy_addr)
-			p->lack |= !give_address(a, net, tx, stored->meta.id);
+		if (!net || !can_run_proxy(n) || n->proxy_addr)
+			continue;
+		if (!give_address(a, net, tx, stored->meta.id))
+			p->exhausted = true;
 	}
-	p->seen = alloc_changes(a);
+	p->seen_changes = alloc_changes(a);
 }

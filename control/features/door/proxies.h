@@ -8,10 +8,10 @@
 #include "control/manager/feature/feature.h"
 
 struct proxies {
-	bool lack;     /* one has found no free address */
-	uint64_t seen; /* alloc_changes, after the last step */
+	bool exhausted;        /* The last step found no free address for a proxy. */
+	uint64_t seen_changes; /* alloc_changes returned this after the last step. */
 };
 
 void proxies_on_event(struct feature_ctx *c, const struct store_event *ev);
-/* Records the addresses that proxies have, and gives or takes some. It comes before other addresses are given. */
+/* Reserves, assigns and releases the addresses of proxies. It must run before other addresses are assigned. */
 void proxies_step(struct feature_ctx *c);

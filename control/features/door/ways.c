@@ -29,6 +29,7 @@ static void admit_secrets(const struct store *s, const struct str_map *labels, c
 		const struct md_secret *secret = own_secret_named(s, labels, names->v[i]);
 		if (!secret)
 			continue;
+
 		CLEAN_FREE char *hash = xasprintf("%" PRIx64, hash64(secret->spec.data.p, secret->spec.data.n));
 		guard_admit(g, hash);
 	}
@@ -43,6 +44,7 @@ static void add_protection(const struct store *s, const struct str_map *labels, 
 	const char *value = smap_get(&r->options, key);
 	CLEAN_FREE char *url = streq(key, DOOR_AUTH_FORWARD) ? route_login_url(s, labels, value) : NULL;
 	door_option_list(url ?: value, &parts);
+
 	g->by_address = streq(key, "sources");
 	if (streq(key, DOOR_AUTH_BASIC))
 		admit_users(s, labels, r, g);
@@ -53,7 +55,7 @@ static void add_protection(const struct store *s, const struct str_map *labels, 
 			guard_admit(g, parts.v[i]);
 }
 
-/* w has its service. */
+/* The caller has set w->service. */
 static void add_guards(const struct store *s, const struct md_service *svc, const struct md_labels *labels,
                        const struct md_http *r, struct way *w)
 {
@@ -62,6 +64,7 @@ static void add_guards(const struct store *s, const struct md_service *svc, cons
 	for (size_t i = 0; i < protections.n; i++)
 		if (smap_get(&r->options, protections.v[i]))
 			add_protection(s, &svc->spec.labels, r, protections.v[i], w);
+
 	way_guard_ranges(w, "mesh.publish.sources", &labels->sources);
 	way_guard_ranges(w, MD_LABEL_ADDRESSES, &labels->addresses);
 	way_guard_clients(w, r->name && r->port ? r->port : md_http_port(&w->service->spec.labels));
@@ -82,8 +85,10 @@ static void add_route(const struct store *s, const struct md_service *svc, const
 {
 	for (size_t i = 0; i < r->paths.n; i++) {
 		struct way *w = LIST_ADD(&out->ways);
-		*w = (struct way){ target, .path = xstrdup(r->paths.v[i]),
-			           .rank = route_rank_in(svc, all, r, r->paths.v[i]), .rewrites = rewrites_of(r),
+		*w = (struct way){ .service = target,
+			           .path = xstrdup(r->paths.v[i]),
+			           .rank = route_rank_in(svc, all, r, r->paths.v[i]),
+			           .rewrites = rewrites_of(r),
 			           .port = r->port == all->port ? 0 : r->port };
 		strs_add_all(&w->hosts, &r->hosts);
 		door_options_list_rules(&r->options, &w->rules);
@@ -99,10 +104,12 @@ void door_expose(const struct store *s, const struct md_service *svc, const stru
 	struct md_http all;
 	if (!md_has_names(&svc->spec.labels))
 		return;
+
 	if (!md_http_parse(&svc->spec.labels, &all, NULL)) {
 		route_add_variants(s, svc, &all);
 		exposure_targets(s, svc, labels, &targets);
 	}
+
 	for (size_t i = 0; i < targets.len; i++) {
 		const struct md_service *target = targets.data[i];
 		if (!md_behind_door(&target->spec.labels) || auth_is_bypassed(&svc->spec.labels, &target->spec.labels))
