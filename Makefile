@@ -33,7 +33,7 @@ PKGS_REGISTRY := libcurl nettle jansson zlib libseccomp
 WERROR ?= $(if $(filter quick,$(MAKECMDGOALS)),1,0)
 WARN_ERROR := $(if $(filter 1,$(WERROR)),-Werror)
 WARN := -Wall -Wextra $(WARN_ERROR) -Wstrict-prototypes -Wmissing-prototypes -Wshadow -Wpointer-arith \
-        -Wwrite-strings -Wvla -Wundef -Wno-missing-field-initializers -Wno-missing-braces -Wno-format-truncation
+        -Wwrite-strings -Wvla -Wundef -Wno-missing-field-initializers -Wno-missing-braces -Wno-format-truncation -Wno-unknown-warning-option
 # CFLAGS, CPPFLAGS and LDFLAGS belong to the caller, and come after the flags that meshd needs.
 CFLAGS ?= -O2 -g
 # The C library checks sizes only in optimised code, and the sanitizers have checks of their own.
