@@ -22,7 +22,6 @@
 #include "control/agent/oci/engine_socket.h"
 #include "control/agent/task/assign.h"
 #include "control/image/images.h"
-#include "control/model/wire/tasks.h"
 #include "control/model/wire/wire.h"
 #include "dataplane/dp.h"
 

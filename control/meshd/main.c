@@ -36,6 +36,7 @@
 #include "control/meshd/worker/outcomes.h"
 #include "control/meshd/worker/port.h"
 #include "control/meshd/worker/session.h"
+#include "control/model/objects/task.h"
 #include "control/net/confined/process.h"
 
 static struct meshd daemon_;

@@ -15,6 +15,7 @@
 #include "control/meshd/worker/session.h"
 #include "control/model/objects/network.h"
 #include "control/model/objects/service.h"
+#include "control/model/objects/task.h"
 
 static void tasks(struct buf *b, const struct store *s)
 {

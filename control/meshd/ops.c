@@ -16,6 +16,7 @@
 #include "control/meshd/worker/session.h"
 #include "control/model/labels/publish.h"
 #include "control/model/nodes/replace.h"
+#include "control/model/objects/task.h"
 #include "control/model/routes/state.h"
 #include "control/net/users/users.h"
 #include "control/rpc/streams/logs.h"

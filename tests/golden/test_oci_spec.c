@@ -8,6 +8,7 @@
 
 #include "base/core/mem.h"
 #include "control/agent/oci/spec.h"
+#include "control/model/objects/task.h"
 #include "tests/support/test.h"
 
 #define DIR "tests/golden/oci"

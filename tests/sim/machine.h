@@ -29,6 +29,7 @@
 #include "control/meshd/worker/port.h"
 #include "control/meshd/worker/session.h"
 #include "control/features/images/node/share.h"
+#include "control/model/objects/task.h"
 #include "tests/sim/disk.h"
 #include "tests/sim/links.h"
 #include "tests/sim/raft_rules.h"

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "control/manager/swarm/members.h"
+#include "control/model/objects/secret.h"
 #include "control/model/objects/service.h"
 #include "tests/sim/truth.h"
 

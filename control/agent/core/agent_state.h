@@ -19,6 +19,7 @@
 #include "control/blocking/work_uv.h"
 #include "control/image/images.h"
 #include "control/model/objects/network.h"
+#include "control/model/objects/task.h"
 
 #define AGENT_CREATES_MAX 4
 

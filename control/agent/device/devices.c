@@ -10,6 +10,7 @@
 #include "base/core/mem.h"
 #include "control/agent/device/cdi.h"
 #include "base/os/fs.h"
+#include "control/model/objects/task.h"
 
 #define DEPTH_MAX 8
 

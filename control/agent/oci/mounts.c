@@ -14,6 +14,7 @@
 #include "control/helpers/shared/subpath.h"
 #include "control/helpers/shim/shim.h"
 #include "control/model/container/shipped.h"
+#include "control/model/objects/task.h"
 
 struct mounts {
 	json_t *list;

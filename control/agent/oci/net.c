@@ -7,6 +7,7 @@
 #include "control/agent/oci/parts.h"
 #include "control/model/container/container_values.h"
 #include "control/model/labels/labels.h"
+#include "control/model/objects/task.h"
 
 static void put_text(struct buf *b, const char *before, const char *text, const char *after)
 {

@@ -8,6 +8,7 @@
 #include "base/core/mem.h"
 #include "control/agent/oci/parts.h"
 #include "control/model/container/container_values.h"
+#include "control/model/objects/task.h"
 
 #define DEFAULT_PATH "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 

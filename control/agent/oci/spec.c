@@ -8,6 +8,7 @@
 #include "control/agent/oci/parts.h"
 #include "control/model/log/driver.h"
 #include "control/model/container/container_values.h"
+#include "control/model/objects/task.h"
 
 /* ---- json ---- */
 

@@ -15,6 +15,7 @@
 #include "control/image/images.h"
 #include "control/model/container/host_config.h"
 #include "control/model/container/tmpl.h"
+#include "control/model/objects/task_spec.h"
 
 struct oci_host {                     /* what this machine can do */
 	uint64_t caps;                /* meshd's bounding set */

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "control/agent/agent.h"
+#include "control/model/objects/task.h"
 
 /* First VNI of this node's networks. VXLAN's VNIs have 24 bits, so no packet from another node can match one. */
 #define AGENT_VNI_FIRST 0x1000000u

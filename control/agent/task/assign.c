@@ -22,6 +22,7 @@
 #include "control/model/container/shipped.h"
 #include "control/model/labels/pod.h"
 #include "base/os/fs.h"
+#include "control/model/objects/secret.h"
 #include "control/model/volumes/stamp.h"
 
 static void make_ids(struct atask *t)

@@ -8,6 +8,7 @@
 #include "control/api/http/duplex.h"
 #include "control/model/log/source.h"
 #include "control/model/objects/service.h"
+#include "control/model/objects/task.h"
 
 #define LOOK_AGAIN_MS 300 /* how often a followed service is checked for new tasks and lost logs */
 

@@ -7,6 +7,7 @@
 #include "control/agent/volume/volume_disk.h"
 #include "control/api/engine/handlers.h"
 #include "control/api/engine/standalone_networks.h"
+#include "control/model/objects/task.h"
 
 /*
  * Finds this node's container by the request's first argument. False: the request is answered, with 404 or by the

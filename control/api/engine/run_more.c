@@ -8,6 +8,7 @@
 #include "control/agent/containers.h"
 #include "control/agent/oci/spec.h"
 #include "control/api/engine/run_limits.h"
+#include "control/model/objects/task.h"
 
 /* ---- ports of -P ---- */
 

@@ -11,6 +11,7 @@
 #include "control/manager/admission/spec_faults.h"
 #include "control/model/network/builtin_networks.h"
 #include "control/model/labels/publish.h"
+#include "control/model/objects/task.h"
 
 /* ---- networks ---- */
 

@@ -17,6 +17,7 @@
 #include "control/manager/admission/spec_faults.h"
 #include "control/model/container/host_config.h"
 #include "control/model/json.h"
+#include "control/model/objects/task.h"
 
 #define AUTO __attribute__((cleanup(json_drop))) json_t *
 static void json_drop(json_t **j)

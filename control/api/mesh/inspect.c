@@ -4,6 +4,7 @@
 #include "base/core/version.h"
 #include "control/api/mesh/handlers.h"
 #include "control/model/objects/service.h"
+#include "control/model/objects/task.h"
 
 void api_mesh_node(struct req *r)
 {

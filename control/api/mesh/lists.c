@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Short lists of the whole cluster, for clients that ask often: its tasks, and the images of its nodes. */
 #include "control/api/mesh/handlers.h"
+#include "control/model/objects/task.h"
 
 void api_mesh_task_list(struct req *r)
 {

@@ -12,6 +12,7 @@
 #include "control/api/mesh/handlers.h"
 #include "control/model/network/address.h"
 #include "control/model/objects/service.h"
+#include "control/model/objects/task.h"
 #include "control/why/why.h"
 
 /* How long events are held back for older ones of slower nodes. */

@@ -5,6 +5,7 @@
  */
 #include "control/api/mesh/why.h"
 #include "control/model/objects/service.h"
+#include "control/model/objects/task.h"
 
 #define TICK_MS 500
 #define FAILED_MS 500

@@ -5,6 +5,7 @@
 #include "control/api/swarm/view.h"
 #include "control/manager/orchestrator/updates/replace.h"
 #include "control/model/objects/service.h"
+#include "control/model/objects/task.h"
 
 static bool up_to_date(const struct store *s, const struct md_task *t)
 {

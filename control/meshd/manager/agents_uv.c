@@ -21,6 +21,7 @@
 #include "control/meshd/manager/run_requests.h"
 #include "control/meshd/manager/trust.h"
 #include "control/model/wire/hello.h"
+#include "control/model/wire/tasks.h"
 
 void agents_host(const struct agent_session *s, char out[64])
 {

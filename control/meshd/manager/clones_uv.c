@@ -8,6 +8,7 @@
 #include "control/meshd/manager/clones.h"
 #include "control/meshd/manager/manager_int.h"
 #include "control/model/wire/hello.h"
+#include "control/model/wire/tasks.h"
 
 #define LOOK_MS 50
 #define ANSWER_NS NS_PER_SEC /* a session that is silent for so long after a ping is half open */

@@ -17,6 +17,7 @@
 #include "control/meshd/manager/roots.h"
 #include "control/meshd/manager/run_requests.h"
 #include "control/model/objects/network.h"
+#include "control/model/wire/tasks.h"
 
 #define RETRY_MS 200
 #define PIECE 500            /* tasks */

@@ -5,6 +5,7 @@
 #include "control/loop/loop_time.h"
 #include "base/core/mem.h"
 #include "control/meshd/manager/rate_limit.h"
+#include "control/model/wire/tasks.h"
 
 #define CONNECTIONS_MAX 16 /* per node; a manager needs three */
 #define TEXT_MAX (64u << 10)

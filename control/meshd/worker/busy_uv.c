@@ -7,6 +7,7 @@
 #include "control/agent/procfs.h"
 #include "control/blocking/work_uv.h"
 #include "control/meshd/node/meshd.h"
+#include "control/model/objects/task.h"
 
 #define WATCH_MS 100
 #define COMPUTES 25 /* percent of a CPU, or of the task's limit */

@@ -25,6 +25,7 @@
 #include "control/model/labels/pod.h"
 #include "control/model/labels/publish.h"
 #include "control/model/objects/network.h"
+#include "control/model/objects/task.h"
 #include "control/net/pair.h"
 #include "dataplane/dp.h"
 #include "dataplane/state/listener.h"

@@ -8,6 +8,7 @@
 #include "control/loop/handle_uv.h"
 #include "control/meshd/node/meshd.h"
 #include "control/meshd/worker/network.h"
+#include "control/model/objects/task.h"
 
 #define PAUSE_MS 5000
 #define TASKS_A_PAUSE 100

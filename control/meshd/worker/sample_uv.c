@@ -8,6 +8,7 @@
 #include "control/blocking/work_uv.h"
 #include "control/meshd/node/meshd.h"
 #include "control/meshd/worker/disk.h"
+#include "control/model/objects/task.h"
 
 struct sampled {
 	task_id task;

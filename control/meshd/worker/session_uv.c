@@ -18,6 +18,7 @@
 #include "control/meshd/worker/serve.h"
 #include "control/meshd/worker/session.h"
 #include "control/model/wire/hello.h"
+#include "control/model/wire/tasks.h"
 #include "control/rpc/mux.h"
 
 #define RETRY_MIN_MS 100

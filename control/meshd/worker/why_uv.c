@@ -12,6 +12,7 @@
 #include "control/meshd/worker/network.h"
 #include "control/meshd/worker/outcomes.h"
 #include "control/meshd/worker/rule_search.h"
+#include "control/model/objects/task.h"
 #include "control/why/digest.h"
 #include "control/why/paths.h"
 #include "dataplane/dp.h"

@@ -30,6 +30,7 @@ struct md_service;
 struct md_service_spec;
 struct md_task;
 struct md_task_spec;
+struct md_task_status;
 
 /* This defines the API's texts for the values of an enum. */
 #define MD_NAMES(var, ...)                                                                                             \

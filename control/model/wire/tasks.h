@@ -34,12 +34,6 @@ struct wire_assign {
 	struct door_delta door;
 };
 
-/*
- * What a node asks of the store for an address lease. The manager answers each with a WIRE_RAN of the same number:
- * CREATE once the task has its addresses and its node has been confirmed. Nodes of earlier releases also ask for whole
- * containers, and only they send START.
- */
-enum wire_run_op { WIRE_RUN_CREATE, WIRE_RUN_START, WIRE_RUN_RENAME, WIRE_RUN_REMOVE, WIRE_RUN_MAX };
 struct wire_run {
 	uint64_t number;
 	uint32_t op;

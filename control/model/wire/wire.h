@@ -91,6 +91,12 @@ struct wire_end {
 	char *text;
 };
 
+/*
+ * What a node asks of the store for an address lease. The manager answers each with a WIRE_RAN of the same number:
+ * CREATE once the task has its addresses and its node has been confirmed. Nodes of earlier releases also ask for whole
+ * containers, and only they send START.
+ */
+enum wire_run_op { WIRE_RUN_CREATE, WIRE_RUN_START, WIRE_RUN_RENAME, WIRE_RUN_REMOVE, WIRE_RUN_MAX };
 struct wire_ran {
 	uint64_t number;
 	int64_t code;

@@ -5,6 +5,7 @@
 #include "base/os/clock.h"
 #include "base/text/log_position.h"
 #include "base/core/map.h"
+#include "control/model/objects/task.h"
 
 struct part {
 	struct api_logs *logs;

@@ -14,6 +14,7 @@
 #include "control/features/door/meter/tally.h"
 #include "control/model/routes/setup.h"
 #include "control/model/routes/state.h"
+#include "control/model/wire/tasks.h"
 
 /* While lines come, a timer reads them: a wake-up for each line would cost as much as its request. */
 #define READ_EVERY_MS 50

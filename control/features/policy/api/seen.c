@@ -4,6 +4,7 @@
 #include "control/features/policy/api/handlers.h"
 #include "control/model/objects/network.h"
 #include "control/model/objects/service.h"
+#include "control/model/objects/task.h"
 
 /* Who has which IPv4 address of the cluster's networks. */
 struct owners {

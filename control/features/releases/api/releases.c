@@ -15,6 +15,7 @@
 #include "control/model/labels/labels.h"
 #include "control/model/objects/levels.h"
 #include "control/model/objects/network.h"
+#include "control/model/objects/secret.h"
 
 #define RELEASE_MAX (6u << 20) /* an entry of the log holds 8 MiB */
 #define STEPS_MAX 5000

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* A task on its node: its image, its end, its limits and its files. */
 #include "control/agent/standalone/networks.h"
+#include "control/model/objects/secret.h"
 #include "tests/support/agent_fixture.h"
 
 static void test_runs_and_ends(void **state)

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* A manager and a node in one process, over loopback: calls on the session and at the node port, and requests to the leader. */
+#include "control/model/wire/tasks.h"
 #include "control/rpc/ask.h"
 #include "control/rpc/leader.h"
 #include "control/rpc/mux.h"
