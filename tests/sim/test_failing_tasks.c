@@ -146,7 +146,7 @@ static void run(struct site *x, int seconds)
 			shares_count(&x->shares, l, now);
 		x->ends[x->tick % ENDS_MAX].len = 0;
 		if (now % NS_PER_SEC == 0)
-			shares_look(&x->shares, now);
+			shares_update(&x->shares, now);
 		if (!x->shares.changed)
 			continue;
 		x->shares.changed = false;
@@ -235,7 +235,7 @@ static void the_last_task_gets_its_share_again(void **state)
 	run(&x, 12);
 	assert_true(x.task[0].weight < 10);
 	x.lowered = 0;
-	shares_look(&x.shares, 60 * NS_PER_SEC);
+	shares_update(&x.shares, 60 * NS_PER_SEC);
 	shares_each(&x.shares, set_weight, &x);
 	assert_int_equal(x.lowered, 0);
 	end(&x);

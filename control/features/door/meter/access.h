@@ -12,7 +12,7 @@
 
 /* clang-format off */
 #define DOOR_ACCESS_TEXT(fetch, max) "%[" fetch ",bytes(0," #max "),hex]:"
-/* Keeps the request as it came. */
+/* This rule saves the request as the client has sent it. */
 #define DOOR_ACCESS_RULE "set-var-fmt(txn.request) " \
 	DOOR_ACCESS_TEXT("http_auth_user", 64) \
 	DOOR_ACCESS_TEXT("method", 20) \
@@ -24,5 +24,5 @@
 /* clang-format on */
 #define DOOR_ACCESS_FIELDS " %ci %[date] %B %[var(txn.request,-)]"
 
-/* Appends a line of the combined log format, if l has these fields. service: its name, or NULL. */
+/* Appends a line in the combined log format, if l has DOOR_ACCESS_FIELDS. service is a name, and may be NULL. */
 void door_access_format(const struct door_line *l, const char *service, struct buf *out);

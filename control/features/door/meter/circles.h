@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role:  finds redirects that lead in a circle: each asked for the target of the one before, again and again.
+ * Role:  finds redirects that lead in a circle: each request asks for the target of the redirect before it.
  * Rules: the proxy adds "/>FROM>TO" to the name in the line of a redirect (line.h). Both are checksums of whole URLs.
  * Pure:  the time is a parameter. A zeroed struct knows no redirects.
  */
@@ -10,7 +10,10 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* The last rules of a frontend. Other answers pass only the first. Requests of HTTP/2 have a whole URL already. */
+/*
+ * These rules come last in a frontend. An answer that is no redirect passes only the first one.
+ * Requests of HTTP/2 have a whole URL already.
+ */
 /* clang-format off */
 #define DOOR_CIRCLE_RULES \
 	"\thttp-after-response allow unless { status 301:308 } { res.fhdr(location),set-var(txn.to) -m found } " \
@@ -28,11 +31,12 @@ struct door_circles {
 	struct door_chain {
 		uint32_t to, redirects;
 		int64_t began_at, last_at;
-	} chains[256]; /* by their last target */
+	} chains[256]; /* indexed by the checksum of their last target */
 };
 
 /*
- * Notes the redirect in a line, if it has one. True: it continues a circle. succeeded_at: when its service last sent a page.
- * Visitors who are sent back and forth between two pages, some in each direction, get pages in between.
+ * Notes the redirect in a line, if it has one, and returns whether it continues a circle.
+ * succeeded_at is when the service last sent a page. A page breaks the chain, because visitors who are sent between
+ * two URLs, some in each direction, would otherwise look like one circle.
  */
 bool door_circles_follow(struct door_circles *c, const char *line, size_t n, int64_t succeeded_at, int64_t now);

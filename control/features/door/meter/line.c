@@ -4,11 +4,12 @@
 #include "base/core/mem.h"
 
 enum field { STATUS, QUEUE_MS, CONNECT_MS, ANSWER_MS, ALL_MS, NUMBERS };
-#define DIGITS_MAX 9
+#define DIGITS_MAX 9 /* further digits of a number are ignored */
+#define STATUS_MAX 999
 
 #define GRPC_UNKNOWN 2
 
-/* With the statuses of HTTP that google/rpc/code.proto gives them. */
+/* Each status of gRPC stands for the status of HTTP that google/rpc/code.proto gives it. */
 static const struct {
 	const char *text;
 	uint32_t code;
@@ -51,11 +52,13 @@ static struct word word_before(struct word w, char c)
 	return (struct word){ w.p, at ? (size_t)(at - w.p) : w.n };
 }
 
-/* Empty if w has no c. */
+/* Returns an empty word if w has no c. */
 static struct word word_after(struct word w, char c)
 {
 	const char *at = memchr(w.p, c, w.n);
-	return at ? (struct word){ at + 1, w.n - (size_t)(at + 1 - w.p) } : (struct word){ w.p, 0 };
+	if (!at)
+		return (struct word){ w.p, 0 };
+	return (struct word){ at + 1, w.n - (size_t)(at + 1 - w.p) };
 }
 
 /* out gets the id that w begins with, perhaps after a "-", or nothing. */
@@ -77,11 +80,13 @@ static bool number_parse(struct word w, int64_t *out)
 		*out = -1;
 		return true;
 	}
+
 	*out = 0;
 	for (size_t i = 0; i < w.n; i++) {
 		if (w.p[i] < '0' || w.p[i] > '9')
 			return false;
-		*out = i < DIGITS_MAX ? *out * 10 + (w.p[i] - '0') : *out;
+		if (i < DIGITS_MAX)
+			*out = *out * 10 + (w.p[i] - '0');
 	}
 	return w.n > 0;
 }
@@ -92,40 +97,60 @@ static uint32_t grpc_parse(struct word w)
 	int64_t status;
 	if (!number_parse(w, &status))
 		return 0;
-	return status >= 0 && status < (int64_t)ARRAY_SIZE(grpc_statuses) ? (uint32_t)status : GRPC_UNKNOWN;
+	if (status < 0 || status >= (int64_t)ARRAY_SIZE(grpc_statuses))
+		return GRPC_UNKNOWN;
+	return (uint32_t)status;
 }
 
-/* A server of HTTP/2 may reset a stream after a whole answer. */
+/* In HAProxy's termination state, the first letter is the side (S: server), and the second the phase (D: data). */
 static enum door_abort abort_parse(struct word service)
 {
 	struct word state = word_after(service, '!');
-	if (state.n < 2 || state.p[1] != 'D' || memmem(service.p, service.n, ".h2c", strlen(".h2c")))
+	if (state.n < 2 || state.p[1] != 'D')
 		return DOOR_ABORT_NONE;
-	return *state.p == 'S' ? DOOR_ABORT_TASK : DOOR_ABORT_CLIENT;
+
+	/* A server of HTTP/2 may reset a stream after a whole answer. */
+	if (memmem(service.p, service.n, ".h2c", strlen(".h2c")))
+		return DOOR_ABORT_NONE;
+	return state.p[0] == 'S' ? DOOR_ABORT_TASK : DOOR_ABORT_CLIENT;
+}
+
+static void set_timing(struct door_line *out, const int64_t numbers[NUMBERS])
+{
+	out->forwarded = numbers[QUEUE_MS] >= 0;
+	out->answered = numbers[CONNECT_MS] >= 0 && numbers[ANSWER_MS] >= 0;
+
+	int64_t ms = numbers[ALL_MS];
+	if (out->answered)
+		ms = numbers[QUEUE_MS] + numbers[CONNECT_MS] + numbers[ANSWER_MS];
+	out->ms = out->forwarded && ms > 0 ? (uint32_t)ms : 0;
 }
 
 bool door_line_parse(const char *text, size_t n, struct door_line *out)
 {
-	const char *p = text, *end = text + n;
-	int64_t v[NUMBERS];
+	const char *p = text;
+	const char *end = text + n;
+	int64_t numbers[NUMBERS];
 	for (size_t i = 0; i < NUMBERS; i++)
-		if (!number_parse(next_word(&p, end), &v[i]))
+		if (!number_parse(next_word(&p, end), &numbers[i]))
 			return false;
-	struct word name = next_word(&p, end), service = next_word(&p, end);
-	name = word_before(word_before(name, '/'), ':');
-	if (!name.n || name.n > DOOR_HOST_MAX || !service.n || v[STATUS] > 999)
+
+	struct word route = next_word(&p, end);
+	struct word service = next_word(&p, end);
+	struct word name = word_before(word_before(route, '/'), ':');
+	if (!name.n || name.n > DOOR_HOST_MAX || !service.n || numbers[STATUS] > STATUS_MAX)
 		return false;
-	out->code = v[STATUS] < 0 ? DOOR_CODE_NONE : (uint32_t)v[STATUS];
+
+	out->code = numbers[STATUS] < 0 ? DOOR_CODE_NONE : (uint32_t)numbers[STATUS];
 	out->more = p;
 	out->more_len = (size_t)(end - p);
-	out->forwarded = v[QUEUE_MS] >= 0;
-	out->answered = v[CONNECT_MS] >= 0 && v[ANSWER_MS] >= 0;
-	int64_t ms = out->answered ? v[QUEUE_MS] + v[CONNECT_MS] + v[ANSWER_MS] : v[ALL_MS];
-	out->ms = out->forwarded && ms > 0 ? (uint32_t)ms : 0;
+	set_timing(out, numbers);
+
 	memcpy(out->name, name.p, name.n);
 	out->name[name.n] = '\0';
 	if (streq(out->name, "-"))
 		out->name[0] = '\0';
+
 	struct word server = word_after(service, '/');
 	id_parse(service, out->service.s);
 	id_parse(server, out->task.s);

@@ -14,11 +14,13 @@
 #include "base/spec/routes/route.h"
 
 /*
- * HAProxy's log-format for a request. name gives the host of the route as its label has it, such as *.example.com; a
- * port or a path may follow, and "-" means no route. For a request between tasks it gives DOOR_CALLER and the name of the
- * caller's service, or DOOR_NO_CALLER. service gives a word that begins with the id of the service that was to answer,
- * perhaps after a "-"; any other word means that the proxy has answered by itself. The server, the termination state and
- * gRPC's status end that word, where older daemons ignore them. server begins with the id of the task, perhaps after a "-".
+ * This is HAProxy's log-format for a request. Each argument is a piece of such a format.
+ * - name gives the host of the route as its label has it, such as *.example.com. A port or a path may follow, and "-"
+ *   means no route. Between tasks it gives DOOR_CALLER and the name of the caller's service, or DOOR_NO_CALLER.
+ * - service gives a word that begins with the id of the service that was to answer, perhaps after a "-". Any other
+ *   word means that the proxy has answered by itself.
+ * - server gives a word that begins with the id of the task, perhaps after a "-".
+ * The server, the termination state and gRPC's status are appended to the service's word, where older daemons ignore them.
  */
 #define DOOR_LINE_REQUEST(name, service, server)                                                                       \
 	"%ST %Tw %Tc %Tr %Ta " name " " service "/" server "!%ts/%[var(txn.grpc,-)]"
@@ -26,35 +28,36 @@
 #define DOOR_NO_CALLER DOOR_CALLER "-"
 /* A call that fails before its first message has the status among its headers. HAProxy cannot read trailers. */
 #define DOOR_LINE_GRPC_RULE "set-var(txn.grpc) res.hdr_val(grpc-status)"
-/* The same for a connection whose TLS is passed through. */
+/* This is the log-format for a connection whose TLS is passed through. */
 #define DOOR_LINE_PASSED(name, service) "1 -1 -1 -1 -1 " name " " service
 #define DOOR_LINE_MAX 4000 /* bytes; HAProxy cuts longer ones. A pipe keeps a write of this size whole */
 
-/* Besides the status codes of HTTP. */
+/* A line has one of these codes if it has no status of HTTP. */
 #define DOOR_CODE_NONE 0   /* the client has left before an answer */
 #define DOOR_CODE_PASSED 1 /* a connection whose TLS was passed through */
 
 #define DOOR_GRPC_UNAVAILABLE 14
 
-/* The side that HAProxy blames for an answer of HTTP/1 that has broken off after the status 200. */
+/* HAProxy blames one side when an answer of HTTP/1 breaks off after the status 200. */
 enum door_abort { DOOR_ABORT_NONE, DOOR_ABORT_TASK, DOOR_ABORT_CLIENT };
 
 struct door_line {
 	uint32_t code;
-	uint32_t grpc;  /* the status of a failed gRPC call; 0: none was seen */
+	uint32_t grpc;  /* the status of a failed gRPC call, or 0 */
 	bool forwarded; /* the proxy has called a task, or tried to */
 	bool answered;  /* the status is a task's */
 	enum door_abort abort;
-	uint32_t ms;                  /* of a forwarded one: until the answer's headers came, or the request failed */
-	char name[DOOR_HOST_MAX + 1]; /* empty: no route has the request's host */
-	service_id service;           /* empty: none was chosen */
-	task_id task;                 /* the last one that was tried; empty: none */
+	uint32_t ms;                  /* how long a forwarded request took to its answer's headers, or to fail */
+	char name[DOOR_HOST_MAX + 1]; /* is empty if no route has the request's host */
+	service_id service;           /* is empty if the proxy has chosen no service */
+	task_id task;                 /* the last task that was tried, if any */
 	const char *more;             /* the fields of access.h; borrowed from the text */
 	size_t more_len;
 };
-/* text has no newline. False: it is no such line. */
+
+/* Parses a line without its newline. Returns false if it is malformed. */
 bool door_line_parse(const char *text, size_t n, struct door_line *out);
 /* Has the service failed, and not the client? That is 5xx, or a status of gRPC that stands for one. */
 bool door_line_failed(const struct door_line *l);
-/* "UNAVAILABLE" for 14. */
+/* Returns the name of a status, such as "UNAVAILABLE" for 14. */
 const char *door_grpc_text(uint32_t status);

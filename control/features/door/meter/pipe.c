@@ -13,10 +13,12 @@ int door_requests_open(const char *run_dir)
 	CLEAN_FREE char *path = xasprintf("%s/" DOOR_REQUESTS_FILE, run_dir);
 	if (mkfifo(path, 0600) && errno != EEXIST)
 		return -errno;
+
 	/* With both directions, a writer gets no SIGPIPE and a reader no end of file while the other is away. */
 	int fd = open(path, O_RDWR | O_NONBLOCK | O_CLOEXEC | O_NOFOLLOW);
 	if (fd < 0)
 		return -errno;
+
 	(void)fcntl(fd, F_SETPIPE_SZ, DOOR_REQUESTS_BYTES); /* a smaller pipe works, too */
 	return fd;
 }

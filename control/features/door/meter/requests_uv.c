@@ -18,7 +18,7 @@
 
 /* While lines come, a timer reads them: a wake-up for each line would cost as much as its request. */
 #define READ_EVERY_MS 50
-#define LOOK_EVERY_MS 1000
+#define REPORT_EVERY_MS 1000
 
 struct sent {
 	struct wire_requests requests;
@@ -27,15 +27,15 @@ struct sent {
 
 struct requests {
 	const struct node_env *env;
-	int fd; /* of the pipe; -1: it is not open */
+	int fd; /* the pipe, or -1 until it is open */
 	bool warned;
 	uv_poll_t poll; /* while fd is open */
-	uv_timer_t read, look;
+	uv_timer_t read_timer, report_timer;
 	unsigned handles;
 	struct tally tally;
 	struct access_log *log;
 	struct map sent;        /* service id -> struct sent */
-	struct wire_loads last; /* the rates of the last look */
+	struct wire_loads last; /* the latest rates of autoscaled services */
 };
 
 /* A daemon that has not heard its settings yet keeps as many lines as the pipe would. */
@@ -55,29 +55,42 @@ static void add_share(void *arg, const char *service, const char *task, uint32_t
 	map_put(arg, task, (void *)(uintptr_t)percent);
 }
 
-static void tell_shares(struct requests *r)
+static void publish_shares(struct requests *r)
 {
 	CLEAN_MAP struct map percent = { 0 };
 	if (!r->tally.shares.changed)
 		return;
+
 	r->tally.shares.changed = false;
 	shares_each(&r->tally.shares, add_share, &percent);
 	NODE_PARTS_CALL(r->env->parts, lower_shares, &percent);
 }
 
-/* Reads at most what the pipe holds, so that a fast proxy cannot keep the loop here. False: nothing had come. */
+/* Reads at most what the pipe holds, so that a fast proxy cannot keep the loop here. Returns the count of bytes. */
+static size_t drain_pipe(struct requests *r)
+{
+	if (r->fd < 0)
+		return 0;
+
+	char bytes[1 << 16];
+	size_t total = 0;
+	while (total < DOOR_REQUESTS_BYTES) {
+		ssize_t n = read(r->fd, bytes, sizeof(bytes));
+		if (n <= 0)
+			break;
+		tally_feed(&r->tally, bytes, (size_t)n, clock_mono_ns());
+		total += (size_t)n;
+	}
+	return total;
+}
+
+/* Returns false if the pipe was empty. */
 static bool read_lines(struct requests *r)
 {
-	char bytes[1 << 16];
-	size_t all = 0;
-	ssize_t n;
-	while (r->fd >= 0 && all < DOOR_REQUESTS_BYTES && (n = read(r->fd, bytes, sizeof(bytes))) > 0) {
-		tally_feed(&r->tally, bytes, (size_t)n, clock_mono_ns());
-		all += (size_t)n;
-	}
+	size_t bytes = drain_pipe(r);
 	write_access_log(r);
-	tell_shares(r);
-	return all > 0;
+	publish_shares(r);
+	return bytes > 0;
 }
 
 static void on_readable(uv_poll_t *p, int status, int events);
@@ -87,6 +100,7 @@ static void on_read_timer(uv_timer_t *t)
 	struct requests *r = t->data;
 	if (read_lines(r))
 		return;
+
 	uv_timer_stop(t);
 	uv_poll_start(&r->poll, UV_READABLE, on_readable);
 }
@@ -94,47 +108,67 @@ static void on_read_timer(uv_timer_t *t)
 static void on_readable(uv_poll_t *p, int status, int events)
 {
 	struct requests *r = p->data;
-	(void)status, (void)events;
+	(void)status;
+	(void)events;
+
 	uv_poll_stop(p);
-	uv_timer_start(&r->read, on_read_timer, READ_EVERY_MS, READ_EVERY_MS);
+	uv_timer_start(&r->read_timer, on_read_timer, READ_EVERY_MS, READ_EVERY_MS);
 }
 
 /* ---- reports ---- */
 
-static bool worth_saying(const struct sent *s, const struct wire_requests *is, int64_t now)
+static bool is_worth_sending(const struct sent *s, const struct wire_requests *current, int64_t now)
 {
-	return !s || !is->rate || now - s->at >= WIRE_LOAD_EVERY || loads_notable(s->requests.rate, is->rate, 1000) ||
-	       loads_notable(s->requests.answer_ns, is->answer_ns, NS_PER_MS);
+	if (!s || !current->rate)
+		return true;
+	if (now - s->at >= WIRE_LOAD_EVERY)
+		return true;
+	return loads_notable(s->requests.rate, current->rate, 1000) ||
+	       loads_notable(s->requests.answer_ns, current->answer_ns, NS_PER_MS);
+}
+
+static void note_sent(struct requests *r, const struct wire_requests *current, int64_t now)
+{
+	free(map_del(&r->sent, current->service.s));
+	if (!current->rate)
+		return;
+
+	struct sent *s = XNEW(struct sent);
+	*s = (struct sent){ .requests = *current, .at = now };
+	map_put(&r->sent, current->service.s, s);
 }
 
 static void report(struct requests *r, int64_t now)
 {
-	SCH_LOCAL(wire_loads, news);
-	LIST_EACH(&r->last.requests, const struct wire_requests, is) {
-		struct sent *s = map_get(&r->sent, is->service.s);
-		if (!worth_saying(s, is, now))
+	SCH_LOCAL(wire_loads, changes);
+	LIST_EACH(&r->last.requests, const struct wire_requests, current) {
+		if (!is_worth_sending(map_get(&r->sent, current->service.s), current, now))
 			continue;
-		*LIST_ADD(&news.requests) = *is;
-		free(map_del(&r->sent, is->service.s));
-		if (!is->rate)
-			continue;
-		s = XNEW(struct sent);
-		*s = (struct sent){ *is, now };
-		map_put(&r->sent, is->service.s, s);
+		*LIST_ADD(&changes.requests) = *current;
+		note_sent(r, current, now);
 	}
-	if (news.requests.n && !rpc_leader_send(r->env->leader, WIRE_LOAD, &news))
-		MAP_FOREACH(&r->sent, e) /* nobody listens: a new manager is told all */
-			((struct sent *)e->value)->at = 0;
+	if (!changes.requests.n)
+		return;
+
+	if (!rpc_leader_send(r->env->leader, WIRE_LOAD, &changes)) {
+		/* No manager listens, so the next one needs all rates. */
+		MAP_FOREACH(&r->sent, e) {
+			struct sent *s = e->value;
+			s->at = 0;
+		}
+	}
 }
 
-static void on_look(uv_timer_t *t)
+static void on_report_timer(uv_timer_t *t)
 {
 	struct requests *r = t->data;
 	struct wire_loads all = { 0 };
 	int64_t now = clock_mono_ns();
+
 	(void)read_lines(r);
 	tally_report(&r->tally, now, &all);
-	tell_shares(r);
+	publish_shares(r);
+
 	sch_clear(&wire_loads_schema, &r->last);
 	for (size_t i = 0; i < all.requests.n; i++) {
 		const char *service = all.requests.v[i].service.s;
@@ -144,6 +178,7 @@ static void on_look(uv_timer_t *t)
 			free(map_del(&r->sent, service));
 	}
 	sch_clear(&wire_loads_schema, &all);
+
 	report(r, now);
 	if (r->tally.whole && !r->tally.routes.count && !r->tally.demands.count)
 		uv_timer_stop(t);
@@ -151,26 +186,38 @@ static void on_look(uv_timer_t *t)
 
 /* ---- life ---- */
 
+static int open_pipe(struct requests *r)
+{
+	CLEAN_CLOSE int fd = door_requests_open(r->env->run_dir);
+	if (fd < 0)
+		return fd;
+	int rc = uv_poll_init(r->env->loop, &r->poll, fd);
+	if (rc)
+		return rc;
+
+	r->fd = TAKE_FD(fd);
+	r->poll.data = r;
+	r->handles++;
+	uv_poll_start(&r->poll, UV_READABLE, on_readable);
+	return 0;
+}
+
 static void start(struct requests *r)
 {
 	if (r->fd < 0) {
-		CLEAN_CLOSE int fd = door_requests_open(r->env->run_dir);
-		int rc = fd < 0 ? fd : uv_poll_init(r->env->loop, &r->poll, fd);
+		int rc = open_pipe(r);
 		if (rc && !r->warned)
 			log_warn("the proxy's requests are not counted file=%s/%s error=\"%s\"", r->env->run_dir,
 			         DOOR_REQUESTS_FILE, strerror(-rc));
-		r->warned = rc;
+		r->warned = rc != 0;
 		if (rc)
 			return;
-		r->fd = TAKE_FD(fd);
-		r->poll.data = r;
-		r->handles++;
-		uv_poll_start(&r->poll, UV_READABLE, on_readable);
 	}
-	if (uv_is_active((uv_handle_t *)&r->look))
+
+	if (uv_is_active((uv_handle_t *)&r->report_timer))
 		return;
-	r->tally.looked_at = 0; /* lines that have waited in the pipe are no rate */
-	uv_timer_start(&r->look, on_look, 0, LOOK_EVERY_MS);
+	r->tally.reported_at = 0; /* lines that have waited in the pipe must not count for a rate */
+	uv_timer_start(&r->report_timer, on_report_timer, 0, REPORT_EVERY_MS);
 }
 
 static void requests_follow(void *self, const struct wire_assign *a)
@@ -186,6 +233,7 @@ static void requests_write(void *self, struct jw *w)
 	struct requests *r = self;
 	(void)read_lines(r);
 	tally_write(&r->tally, w);
+
 	jw_kopen(w, "Requests", '[');
 	for (size_t i = 0; i < r->last.requests.n; i++)
 		md_json_write(w, &wire_requests_schema, &r->last.requests.v[i]);
@@ -211,9 +259,11 @@ static void *requests_open(const struct node_env *env)
 	struct requests *r = XNEW(struct requests);
 	*r = (struct requests){ .env = env, .fd = -1, .handles = 2 };
 	r->log = access_log_open(*env->agent);
-	uv_timer_init(env->loop, &r->read);
-	uv_timer_init(env->loop, &r->look);
-	r->read.data = r->look.data = r;
+
+	uv_timer_init(env->loop, &r->read_timer);
+	uv_timer_init(env->loop, &r->report_timer);
+	r->read_timer.data = r->report_timer.data = r;
+
 	if (door_requests_exist(env->run_dir))
 		start(r); /* a proxy has outlived the last daemon, and no manager may answer */
 	return r;
@@ -224,6 +274,7 @@ static void on_closed(uv_handle_t *h)
 	struct requests *r = h->data;
 	if (--r->handles)
 		return;
+
 	if (r->fd >= 0)
 		close(r->fd);
 	map_free_values(&r->sent);
@@ -236,12 +287,13 @@ static void requests_close(void *self)
 {
 	struct requests *r = self;
 	shares_follow(&r->tally.shares, &(struct map){ 0 });
-	tell_shares(r);
+	publish_shares(r);
 	access_log_close(TAKE(r->log));
+
 	if (r->fd >= 0)
 		uv_close((uv_handle_t *)&r->poll, on_closed);
-	uv_close((uv_handle_t *)&r->read, on_closed);
-	uv_close((uv_handle_t *)&r->look, on_closed);
+	uv_close((uv_handle_t *)&r->read_timer, on_closed);
+	uv_close((uv_handle_t *)&r->report_timer, on_closed);
 }
 
 const struct node_hooks door_session = {

@@ -14,15 +14,15 @@
 
 struct door_shares {
 	struct map services; /* service id -> its tasks */
-	bool changed;        /* a share has; the owner clears it */
+	bool changed;        /* is set when a share changes, and cleared by the owner */
 };
 
 void shares_fini(struct door_shares *s);
 /* Judges the tasks of these services, a set of ids, and forgets all others. */
 void shares_follow(struct door_shares *s, const struct map *services);
 void shares_count(struct door_shares *s, const struct door_line *l, int64_t now);
-/* Is called about once a second. */
-void shares_look(struct door_shares *s, int64_t now);
+/* Recomputes the shares. The owner calls it about once a second. */
+void shares_update(struct door_shares *s, int64_t now);
 /* Calls fn for each task that gets less than DOOR_SHARE_FULL percent of its share. */
 void shares_each(const struct door_shares *s,
                  void (*fn)(void *arg, const char *service, const char *task, uint32_t percent), void *arg);

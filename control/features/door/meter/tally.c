@@ -10,7 +10,7 @@
 #include "control/features/door/meter/access.h"
 
 #define RATE_MIN 20 /* thousandths a second; less counts as none */
-#define CALLER_LASTS_NS (3600 * NS_PER_SEC)
+#define CALLER_TIMEOUT_NS (3600 * NS_PER_SEC)
 #define SWEEP_EVERY_NS (60 * NS_PER_SEC)
 #define PERIOD_NS (10 * NS_PER_SEC)
 #define PERIODS 6 /* they make the last minute */
@@ -18,36 +18,42 @@
 /* The proxy's clock has whole milliseconds, so a limit of 1 ms would say little. */
 static const uint32_t limits_ms[] = { 2, 5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10000, 30000 };
 #define LIMITS ARRAY_SIZE(limits_ms)
+#define NUMBER_TEXT_MAX 12
 
 struct code_count {
 	uint32_t code;
 	uint64_t count;
 };
 struct code_counts VEC(struct code_count); /* sorted */
+
 struct period {
 	int64_t number; /* the time, divided by PERIOD_NS */
 	uint32_t requests, failed, streaks;
 	uint64_t ms;
 };
+
 struct row {
 	char *name; /* a host, or DOOR_CALLER and a caller */
 	service_id service;
-	char *service_name;             /* NULL: not known */
+	char *service_name;             /* is NULL until a route gives it */
 	struct code_counts codes, grpc; /* a failed gRPC call is in both */
-	uint64_t failed;                /* by door_line_failed */
+	uint64_t failed;                /* requests for which door_line_failed() is true */
 	struct period recent[PERIODS];
-	uint64_t within[LIMITS + 1], ms; /* of forwarded requests; the last: longer than all limits */
-	uint32_t failures, failure;      /* how many since the last success, and the status of the last */
-	uint32_t failure_grpc;
-	bool by_task;
+	uint64_t buckets[LIMITS + 1]; /* forwarded requests by limits_ms; the last bucket has no limit */
+	uint64_t ms;                  /* the total time of forwarded requests */
+
+	uint32_t failures;                   /* since the last success */
+	uint32_t failure_code, failure_grpc; /* the statuses of the last failure */
+	bool by_task;                        /* the last failure was a task's answer */
 	int64_t failed_at, served_at, heard_at;
-	bool routed;
-	int64_t succeeded_at; /* the last page; unlike served_at, no redirect and no refusal */
+	bool routed;          /* match_routes() marks the rows that stay */
+	int64_t succeeded_at; /* when the last page was sent; served_at also counts redirects and refusals */
 	task_id succeeded_by;
 	int64_t error_at; /* the last request that recent counts as failed */
 };
+
 struct demand {
-	uint64_t count, ms; /* since the last look */
+	uint64_t count, ms; /* since the last report */
 	double rate, busy;  /* requests a second, and how many are under way on average */
 };
 
@@ -73,11 +79,12 @@ void tally_fini(struct tally *t)
 		row_free(e->value);
 	MAP_FOREACH(&t->demands, e)
 		free(e->value);
+
 	forget_routes(t);
 	shares_fini(&t->shares);
 	map_fini(&t->rows);
 	map_fini(&t->demands);
-	buf_fini(&t->rest);
+	buf_fini(&t->partial);
 	buf_fini(&t->access);
 	*t = (struct tally){ 0 };
 }
@@ -86,20 +93,26 @@ void tally_fini(struct tally *t)
 
 #define KEY_MAX (DOOR_HOST_MAX + MESH_ID_LEN + 2)
 
+static const service_id no_service;
+
 static bool is_caller(const char *name)
 {
 	return *name == *DOOR_CALLER;
 }
 
-static bool is_valid(const char *name)
+static bool name_is_valid(const char *name)
 {
 	static const char letters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-";
-	return is_caller(name) ? name[1] && !name[1 + strspn(name + 1, letters)] : door_host_is_valid(name);
+	if (!is_caller(name))
+		return door_host_is_valid(name);
+
+	const char *caller = name + strlen(DOOR_CALLER);
+	return *caller && strspn(caller, letters) == strlen(caller);
 }
 
 static const char *key_of(const char *name, const service_id *service, char key[KEY_MAX])
 {
-	size_t n = strnlen(name, DOOR_HOST_MAX);
+	size_t n = MIN(strlen(name), DOOR_HOST_MAX);
 	memcpy(key, name, n);
 	key[n] = ' ';
 	memcpy(key + n + 1, service->s, sizeof(service->s));
@@ -112,9 +125,11 @@ void tally_follow(struct tally *t, bool snapshot, const struct door_delta *d)
 		forget_routes(t);
 		t->whole = t->changed = true;
 	}
+
 	LIST_EACH(&d->changes, const struct door_change, c) {
 		if ((c->kind != DOOR_ROUTE && c->kind != DOOR_INTERNAL) || !c->route)
 			continue;
+
 		CLEAN_FREE char *key =
 			xasprintf("%s%s", c->kind == DOOR_INTERNAL ? DOOR_CALLER : "", c->route->service.s);
 		sch_free(&door_route_schema, map_del(&t->routes, key));
@@ -139,7 +154,7 @@ static void mark(struct tally *t, const char *host, const service_id *service, c
 		mark_row(r, service_name);
 }
 
-/* out: service id -> struct door_target, borrowed. */
+/* Adds the route's targets to out, by their services' ids. They are borrowed. */
 static void add_targets(struct map *out, const struct door_route *route)
 {
 	LIST_EACH(&route->targets, struct door_target, to)
@@ -153,7 +168,7 @@ static void mark_callers(struct tally *t, const struct map *targets, int64_t now
 		struct row *r = e->value;
 		const struct door_target *to = map_get(targets, r->service.s);
 		bool exists = to || (ID_EMPTY(r->service) && t->routes.count);
-		if (is_caller(r->name) && exists && now - r->heard_at < CALLER_LASTS_NS)
+		if (is_caller(r->name) && exists && now - r->heard_at < CALLER_TIMEOUT_NS)
 			mark_row(r, to ? to->name : NULL);
 	}
 }
@@ -161,35 +176,27 @@ static void mark_callers(struct tally *t, const struct map *targets, int64_t now
 static void follow_shares(struct tally *t, const struct map *targets)
 {
 	CLEAN_MAP struct map services = { 0 };
-	MAP_FOREACH(targets, e)
-		if (((const struct door_target *)e->value)->avoids_errors)
+	MAP_FOREACH(targets, e) {
+		const struct door_target *target = e->value;
+		if (target->avoids_errors)
 			map_put(&services, e->key, NULL);
+	}
 	shares_follow(&t->shares, &services);
 }
 
-static void match_routes(struct tally *t, int64_t now)
+static void mark_hosts(struct tally *t, const struct door_route *route)
 {
-	const service_id none = { { 0 } };
-	CLEAN_MAP struct map targets = { 0 };
-	if (!t->whole || !t->changed)
-		return;
-	t->changed = false;
-	MAP_FOREACH(&t->routes, e) {
-		const struct door_route *route = e->value;
-		add_targets(&targets, route);
-		LIST_EACH(&route->routes, const struct door_route, inner)
-			add_targets(&targets, inner);
-		for (size_t i = 0; i < route->hosts.n; i++) {
-			mark(t, route->hosts.v[i], &none, NULL);
-			mark(t, route->hosts.v[i], &route->service, route->name);
-			for (size_t k = 0; k < route->targets.n; k++)
-				mark(t, route->hosts.v[i], &route->targets.v[k].service, route->targets.v[k].name);
-		}
+	for (size_t i = 0; i < route->hosts.n; i++) {
+		const char *host = route->hosts.v[i];
+		mark(t, host, &no_service, NULL);
+		mark(t, host, &route->service, route->name);
+		LIST_EACH(&route->targets, const struct door_target, target)
+			mark(t, host, &target->service, target->name);
 	}
-	if (t->routes.count)
-		mark(t, "", &none, NULL);
-	mark_callers(t, &targets, now);
-	follow_shares(t, &targets);
+}
+
+static void sweep_rows(struct tally *t)
+{
 	MAP_FOREACH(&t->rows, e) {
 		struct row *r = e->value;
 		if (r->routed)
@@ -199,20 +206,48 @@ static void match_routes(struct tally *t, int64_t now)
 	}
 }
 
-static struct row *row_of(struct tally *t, const struct door_line *l)
+/* Gives the rows the names of their services, and frees those that belong to no route. */
+static void match_routes(struct tally *t, int64_t now)
+{
+	if (!t->whole || !t->changed)
+		return;
+	t->changed = false;
+
+	CLEAN_MAP struct map targets = { 0 };
+	MAP_FOREACH(&t->routes, e) {
+		const struct door_route *route = e->value;
+		add_targets(&targets, route);
+		LIST_EACH(&route->routes, const struct door_route, inner)
+			add_targets(&targets, inner);
+		mark_hosts(t, route);
+	}
+	if (t->routes.count)
+		mark(t, "", &no_service, NULL);
+	mark_callers(t, &targets, now);
+
+	follow_shares(t, &targets);
+	sweep_rows(t);
+}
+
+static struct row *ensure_row(struct tally *t, const struct door_line *l)
 {
 	char key[KEY_MAX];
-	struct row *r = map_get(&t->rows, key_of(l->name, &l->service, key));
+	const char *name = l->name;
+	const service_id *service = &l->service;
+	struct row *r = map_get(&t->rows, key_of(name, service, key));
 	if (r)
 		return r;
-	bool named = is_valid(l->name) && t->rows.count < TALLY_ROWS_MAX;
-	const char *name = named ? l->name : is_caller(l->name) ? DOOR_NO_CALLER : "";
-	const service_id service = named ? l->service : (service_id){ { 0 } };
-	r = map_get(&t->rows, key_of(name, &service, key));
-	if (r)
-		return r;
+
+	if (!name_is_valid(name) || t->rows.count >= TALLY_ROWS_MAX) {
+		name = is_caller(name) ? DOOR_NO_CALLER : "";
+		service = &no_service;
+		r = map_get(&t->rows, key_of(name, service, key));
+		if (r)
+			return r;
+	}
+
 	r = XNEW(struct row);
-	*r = (struct row){ .name = xstrdup(name), .service = service };
+	*r = (struct row){ .name = xstrdup(name), .service = *service };
 	map_put(&t->rows, key, r);
 	t->changed = true;
 	return r;
@@ -225,6 +260,7 @@ static void count_code(struct code_counts *all, uint32_t code)
 	size_t i = 0;
 	while (i < all->len && all->data[i].code < code)
 		i++;
+
 	if (i == all->len || all->data[i].code != code) {
 		vec_push(all, (struct code_count){ 0 });
 		memmove(&all->data[i + 1], &all->data[i], (all->len - 1 - i) * sizeof(*all->data));
@@ -233,9 +269,14 @@ static void count_code(struct code_counts *all, uint32_t code)
 	all->data[i].count++;
 }
 
+static bool is_4xx(uint32_t code)
+{
+	return code / 100 == 4;
+}
+
 static bool is_failing(const struct row *r)
 {
-	return r->failures && r->failure / 100 != 4;
+	return r->failures && !is_4xx(r->failure_code);
 }
 
 static void count_recent(struct row *r, const struct door_line *l, int64_t now)
@@ -244,46 +285,79 @@ static void count_recent(struct row *r, const struct door_line *l, int64_t now)
 	struct period *p = &r->recent[number % PERIODS];
 	if (p->number != number)
 		*p = (struct period){ .number = number };
+
 	p->requests++;
 	p->ms += l->ms;
 	if (!door_line_failed(l))
 		return;
+
 	p->failed++;
-	p->streaks += l->forwarded && !is_failing(r);
+	if (l->forwarded && !is_failing(r))
+		p->streaks++;
 	r->error_at = now;
 }
 
 /* A program that refuses one request after another may be misconfigured. One that asks for a login works. */
 static bool refuses_all(const struct row *r, const struct door_line *l)
 {
-	return l->answered && !is_failing(r) && l->code / 100 == 4 && l->code != 401;
+	return l->answered && !is_failing(r) && is_4xx(l->code) && l->code != 401;
 }
 
-/* A program whose pages all fail still answers 404 when the browser asks for an icon. */
-static void count_result(struct row *r, const struct door_line *l, bool circles, int64_t now)
+/* HAProxy writes 400 when the client stops waiting. */
+static bool client_has_left(const struct door_line *l)
 {
-	/* HAProxy writes 400 when the client stops waiting. */
-	bool silent = l->code == DOOR_CODE_NONE || (l->code == 400 && !l->answered);
-	bool failed = door_line_failed(l) || l->abort == DOOR_ABORT_TASK || silent || circles;
-	/* HAProxy 3.0 blames the client for half of the answers that a task breaks off. */
-	if (l->abort == DOOR_ABORT_CLIENT && r->failures && r->failure == 200)
+	return l->code == DOOR_CODE_NONE || (l->code == 400 && !l->answered);
+}
+
+static void count_failure(struct row *r, const struct door_line *l, int64_t now)
+{
+	r->failures++;
+	r->failure_code = client_has_left(l) ? DOOR_CODE_NONE : l->code;
+	r->failure_grpc = door_line_failed(l) ? l->grpc : 0;
+	r->by_task = l->answered;
+	r->failed_at = now;
+}
+
+static void count_served(struct row *r, const struct door_line *l, int64_t now)
+{
+	/* A program whose pages all fail still answers 404 when the browser asks for an icon. */
+	if (l->code == 404 && r->by_task)
 		return;
-	if (failed || refuses_all(r, l)) {
-		if (failed && r->failure / 100 == 4)
-			r->failures = 0;
-		r->failures++;
-		r->failure = silent ? DOOR_CODE_NONE : l->code;
-		r->failure_grpc = door_line_failed(l) ? l->grpc : 0;
-		r->by_task = l->answered;
-		r->failed_at = now;
-	} else if (l->answered && !(l->code == 404 && r->by_task)) {
-		r->failures = 0;
-		r->served_at = now;
-		if (l->code < 300 || l->code == 304) {
-			r->succeeded_at = now;
-			r->succeeded_by = l->task;
-		}
+
+	r->failures = 0;
+	r->served_at = now;
+	if (l->code < 300 || l->code == 304) {
+		r->succeeded_at = now;
+		r->succeeded_by = l->task;
 	}
+}
+
+static void count_result(struct row *r, const struct door_line *l, bool in_circle, int64_t now)
+{
+	/* HAProxy 3.0 blames the client for half of the answers that a task breaks off. */
+	if (l->abort == DOOR_ABORT_CLIENT && r->failures && r->failure_code == 200)
+		return;
+
+	bool failed = door_line_failed(l) || l->abort == DOOR_ABORT_TASK || client_has_left(l) || in_circle;
+	if (failed) {
+		if (is_4xx(r->failure_code))
+			r->failures = 0;
+		count_failure(r, l, now);
+	} else if (refuses_all(r, l)) {
+		count_failure(r, l, now);
+	} else if (l->answered) {
+		count_served(r, l, now);
+	}
+}
+
+static void count_duration(struct row *r, uint32_t ms)
+{
+	size_t i = 0;
+	while (i < LIMITS && ms > limits_ms[i])
+		i++;
+
+	r->buckets[i]++;
+	r->ms += ms;
 }
 
 static void count_demand(struct tally *t, const struct row *r, uint32_t ms)
@@ -293,11 +367,17 @@ static void count_demand(struct tally *t, const struct row *r, uint32_t ms)
 	d->ms += ms;
 }
 
-/* A new row has no name yet. */
+/* Until the routes have come, the id stands for the name. */
+static const char *service_text(const struct row *r)
+{
+	return r->service_name ? r->service_name : r->service.s;
+}
+
+/* The routes are asked first, because a new row does not have its service's name yet. */
 static const char *service_name_of(const struct tally *t, const struct row *r)
 {
 	const struct door_route *route = map_get(&t->routes, r->service.s);
-	return route ? route->name : r->service_name ? r->service_name : r->service.s;
+	return route ? route->name : service_text(r);
 }
 
 static void count_line(struct tally *t, const char *text, size_t n, int64_t now)
@@ -305,91 +385,113 @@ static void count_line(struct tally *t, const char *text, size_t n, int64_t now)
 	struct door_line l;
 	if (!door_line_parse(text, n, &l))
 		return;
-	struct row *r = row_of(t, &l);
+
+	struct row *r = ensure_row(t, &l);
 	if (l.more_len && !is_caller(l.name))
 		door_access_format(&l, service_name_of(t, r), &t->access);
+
 	r->heard_at = now;
-	r->failed += door_line_failed(&l);
+	if (door_line_failed(&l))
+		r->failed++;
 	count_code(&r->codes, l.code);
 	if (l.grpc)
 		count_code(&r->grpc, l.grpc);
 	count_recent(r, &l, now);
-	bool circles = door_circles_follow(&t->circles, text, n, r->succeeded_at, now);
-	if (l.forwarded || circles)
-		count_result(r, &l, circles, now);
+
+	bool in_circle = door_circles_follow(&t->circles, text, n, r->succeeded_at, now);
+	if (l.forwarded || in_circle)
+		count_result(r, &l, in_circle, now);
 	if (!l.forwarded)
 		return;
-	size_t i = 0;
-	while (i < LIMITS && l.ms > limits_ms[i])
-		i++;
-	r->within[i]++;
-	r->ms += l.ms;
+
+	count_duration(r, l.ms);
 	shares_count(&t->shares, &l, now);
 	if (!ID_EMPTY(r->service))
 		count_demand(t, r, l.ms);
 }
 
 /* The beginning of a line that is too long is enough to refuse it. */
-static void keep(struct buf *rest, const char *p, size_t n)
+static void keep_partial(struct buf *partial, const char *p, size_t n)
 {
-	size_t room = DOOR_LINE_MAX + 1 - rest->len;
-	buf_put(rest, p, n < room ? n : room);
+	size_t room = DOOR_LINE_MAX + 1 - partial->len;
+	buf_put(partial, p, MIN(n, room));
+}
+
+/* Counts the line that ends with these bytes. Its beginning may have come earlier. */
+static void finish_line(struct tally *t, const char *text, size_t len, int64_t now)
+{
+	if (t->partial.len) {
+		keep_partial(&t->partial, text, len);
+		text = (const char *)t->partial.data;
+		len = t->partial.len;
+	}
+
+	if (len <= DOOR_LINE_MAX)
+		count_line(t, text, len, now);
+	t->partial.len = 0;
 }
 
 void tally_feed(struct tally *t, const char *p, size_t n, int64_t now)
 {
 	const char *end = p + n;
-	for (const char *newline; p < end && (newline = memchr(p, '\n', (size_t)(end - p))); p = newline + 1) {
-		const char *text = p;
-		size_t len = (size_t)(newline - p);
-		if (t->rest.len) {
-			keep(&t->rest, p, len);
-			text = (const char *)t->rest.data;
-			len = t->rest.len;
+	while (p < end) {
+		const char *newline = memchr(p, '\n', (size_t)(end - p));
+		if (!newline) {
+			keep_partial(&t->partial, p, (size_t)(end - p));
+			break;
 		}
-		if (len <= DOOR_LINE_MAX)
-			count_line(t, text, len, now);
-		t->rest.len = 0;
+		finish_line(t, p, (size_t)(newline - p), now);
+		p = newline + 1;
 	}
-	if (p < end)
-		keep(&t->rest, p, (size_t)(end - p));
+
 	match_routes(t, now);
 }
 
-/* Half of each rate comes from the last look, half from before. */
+/* Half of each rate comes from the time since the last report, and half from before. */
 static void update_rates(struct demand *d, double seconds)
 {
-	double rate = (double)d->count / seconds, busy = (double)d->ms / 1000 / seconds;
-	bool known = d->rate > 0;
-	d->rate = known ? (d->rate + rate) / 2 : rate;
-	d->busy = known ? (d->busy + busy) / 2 : busy;
-	d->count = d->ms = 0;
+	double rate = (double)d->count / seconds;
+	double busy = (double)d->ms / 1000 / seconds;
+	if (d->rate > 0) {
+		rate = (d->rate + rate) / 2;
+		busy = (d->busy + busy) / 2;
+	}
+
+	*d = (struct demand){ .rate = rate, .busy = busy };
+}
+
+/* A service whose requests have ended is reported with a rate of 0, and then forgotten. */
+static void report_demands(struct tally *t, double seconds, struct wire_loads *out)
+{
+	MAP_FOREACH(&t->demands, e) {
+		struct demand *d = e->value;
+		update_rates(d, seconds);
+
+		struct wire_requests *r = LIST_ADD(&out->requests);
+		mesh_id_set(r->service.s, e->key);
+		if (d->rate * 1000 >= RATE_MIN) {
+			r->rate = (uint64_t)(d->rate * 1000);
+			r->answer_ns = (uint64_t)(d->busy / d->rate * NS_PER_SEC);
+		} else {
+			free(map_del(&t->demands, e->key));
+		}
+	}
 }
 
 void tally_report(struct tally *t, int64_t now, struct wire_loads *out)
 {
-	bool measured = t->looked_at && now > t->looked_at;
 	if (now - t->swept_at >= SWEEP_EVERY_NS) {
 		t->swept_at = now;
 		t->changed = true;
 	}
 	match_routes(t, now);
-	shares_look(&t->shares, now);
-	MAP_FOREACH(&t->demands, e) {
-		struct demand *d = e->value;
-		if (measured) {
-			struct wire_requests *r = LIST_ADD(&out->requests);
-			mesh_id_set(r->service.s, e->key);
-			update_rates(d, (double)(now - t->looked_at) / NS_PER_SEC);
-			if (d->rate * 1000 >= RATE_MIN) {
-				r->rate = (uint64_t)(d->rate * 1000);
-				r->answer_ns = (uint64_t)(d->busy / d->rate * NS_PER_SEC);
-				continue;
-			}
-		}
-		free(map_del(&t->demands, e->key));
-	}
-	t->looked_at = now;
+	shares_update(&t->shares, now);
+
+	if (t->reported_at && now > t->reported_at)
+		report_demands(t, (double)(now - t->reported_at) / NS_PER_SEC, out);
+	else
+		map_free_values(&t->demands);
+	t->reported_at = now;
 }
 
 /* ---- output ---- */
@@ -405,7 +507,7 @@ static void explain_row(const struct row *r, int64_t now, struct why_requests *o
 		.service = r->service,
 		.name = xstrdup(r->name),
 		.failures = r->failures,
-		.code = r->failure,
+		.code = r->failure_code,
 		.grpc = r->failure_grpc,
 		.by_task = r->by_task,
 		.failed_ns = age_of(r->failed_at, now),
@@ -414,6 +516,7 @@ static void explain_row(const struct row *r, int64_t now, struct why_requests *o
 		.succeeded_by = r->succeeded_by,
 		.error_ns = age_of(r->error_at, now),
 	};
+
 	for (const struct period *p = r->recent; p < r->recent + PERIODS; p++) {
 		if (now / PERIOD_NS - p->number >= PERIODS)
 			continue;
@@ -424,19 +527,27 @@ static void explain_row(const struct row *r, int64_t now, struct why_requests *o
 	}
 }
 
-struct explaining {
+struct explain_context {
 	const struct map *asked;
 	struct why_record *out;
 };
 
 static void explain_share(void *arg, const char *service, const char *task, uint32_t percent)
 {
-	const struct explaining *x = arg;
+	const struct explain_context *x = arg;
 	if (!map_has(x->asked, service) || x->out->shares.n == WHY_REQUESTS_MAX)
 		return;
+
 	struct why_share *share = LIST_ADD(&x->out->shares);
 	mesh_id_set(share->task.s, task);
 	share->percent = percent;
+}
+
+static void explain_if_asked(const struct explain_context *x, const struct row *r, int64_t now)
+{
+	if (!map_has(x->asked, r->service.s) || x->out->requests.n == WHY_REQUESTS_MAX)
+		return;
+	explain_row(r, now, LIST_ADD(&x->out->requests));
 }
 
 void tally_explain(const struct tally *t, const struct str_list *services, int64_t now, struct why_record *out)
@@ -444,27 +555,27 @@ void tally_explain(const struct tally *t, const struct str_list *services, int64
 	CLEAN_MAP struct map asked = { 0 };
 	for (size_t i = 0; i < services->n; i++)
 		map_put(&asked, services->v[i], NULL);
-	for (int failing = 1; failing >= 0; failing--)
-		MAP_FOREACH(&t->rows, e) {
-			const struct row *r = e->value;
-			if (is_failing(r) != failing || !map_has(&asked, r->service.s) ||
-			    out->requests.n == WHY_REQUESTS_MAX)
-				continue;
-			explain_row(r, now, LIST_ADD(&out->requests));
-		}
-	shares_each(&t->shares, explain_share, &(struct explaining){ &asked, out });
+
+	struct explain_context x = { .asked = &asked, .out = out };
+	MAP_FOREACH(&t->rows, e)
+		if (is_failing(e->value))
+			explain_if_asked(&x, e->value, now);
+	MAP_FOREACH(&t->rows, e)
+		if (!is_failing(e->value))
+			explain_if_asked(&x, e->value, now);
+
+	shares_each(&t->shares, explain_share, &x);
 }
 
-static const char *code_text(uint32_t code, char text[12])
+static const char *code_text(uint32_t code, char text[NUMBER_TEXT_MAX])
 {
-	snprintf(text, 12, "%u", code);
-	return code == DOOR_CODE_NONE ? "none" : code == DOOR_CODE_PASSED ? "passthrough" : text;
-}
+	if (code == DOOR_CODE_NONE)
+		return "none";
+	if (code == DOOR_CODE_PASSED)
+		return "passthrough";
 
-/* Until the routes have come, the id stands for the name. */
-static const char *service_text(const struct row *r)
-{
-	return r->service_name ? r->service_name : r->service.s;
+	snprintf(text, NUMBER_TEXT_MAX, "%u", code);
+	return text;
 }
 
 /* Requests for host names and those between tasks are shown apart, so that a sum over the first is the front door's. */
@@ -473,45 +584,74 @@ static const struct view {
 	const char *member, *key, *label;
 	const char *requests, *requests_help, *grpc, *seconds;
 } views[] = {
-	{ false, "Names", "Name", "name", "mesh_http_requests_total", "Requests that have ended at this node's proxy.",
-	  "mesh_http_grpc_errors_total", "mesh_http_response_seconds" },
-	{ true, "Callers", "Caller", "caller", "mesh_http_internal_requests_total",
-	  "Requests of this node's tasks that have ended at its proxy.", "mesh_http_internal_grpc_errors_total",
-	  "mesh_http_internal_response_seconds" },
+	{ .callers = false,
+	  .member = "Names",
+	  .key = "Name",
+	  .label = "name",
+	  .requests = "mesh_http_requests_total",
+	  .requests_help = "Requests that have ended at this node's proxy.",
+	  .grpc = "mesh_http_grpc_errors_total",
+	  .seconds = "mesh_http_response_seconds" },
+	{ .callers = true,
+	  .member = "Callers",
+	  .key = "Caller",
+	  .label = "caller",
+	  .requests = "mesh_http_internal_requests_total",
+	  .requests_help = "Requests of this node's tasks that have ended at its proxy.",
+	  .grpc = "mesh_http_internal_grpc_errors_total",
+	  .seconds = "mesh_http_internal_response_seconds" },
 };
-#define ROWS_EACH(t, view, e)                                                                                          \
-	MAP_FOREACH(&(t)->rows, e)                                                                                     \
-		if (is_caller(((const struct row *)e->value)->name) == (view)->callers)
+
+static bool view_has(const struct view *v, const struct row *r)
+{
+	return is_caller(r->name) == v->callers;
+}
 
 static const char *name_text(const struct row *r)
 {
-	return streq(r->name, DOOR_NO_CALLER) ? "" : r->name + is_caller(r->name);
+	if (streq(r->name, DOOR_NO_CALLER))
+		return "";
+	if (is_caller(r->name))
+		return r->name + strlen(DOOR_CALLER);
+	return r->name;
+}
+
+static void write_buckets(const struct row *r, struct jw *w)
+{
+	jw_kopen(w, "Within", '{');
+	for (size_t i = 0; i <= LIMITS; i++) {
+		if (!r->buckets[i])
+			continue;
+
+		char limit[NUMBER_TEXT_MAX] = "+Inf";
+		if (i < LIMITS)
+			snprintf(limit, sizeof(limit), "%u", limits_ms[i]);
+		jw_kint(w, limit, (int64_t)r->buckets[i]);
+	}
+	jw_close(w, '}');
 }
 
 static void write_row(const struct view *v, const struct row *r, struct jw *w)
 {
-	char text[12];
+	char text[NUMBER_TEXT_MAX];
 	jw_open(w, '{');
 	jw_kstr(w, v->key, name_text(r));
 	jw_kstr(w, "ServiceID", r->service.s);
 	jw_kstr(w, "Service", service_text(r));
+
 	jw_kopen(w, "Codes", '{');
 	VEC_EACH(&r->codes, const struct code_count, c)
 		jw_kint(w, code_text(c->code, text), (int64_t)c->count);
 	jw_close(w, '}');
+
 	jw_kopen(w, "GRPCErrors", '{');
 	VEC_EACH(&r->grpc, const struct code_count, c)
 		jw_kint(w, door_grpc_text(c->code), (int64_t)c->count);
 	jw_close(w, '}');
+
 	jw_kint(w, "Failed", (int64_t)r->failed);
 	jw_kint(w, "Milliseconds", (int64_t)r->ms);
-	jw_kopen(w, "Within", '{');
-	for (size_t i = 0; i <= LIMITS; i++) {
-		snprintf(text, sizeof(text), "%u", i < LIMITS ? limits_ms[i] : 0);
-		if (r->within[i])
-			jw_kint(w, i < LIMITS ? text : "+Inf", (int64_t)r->within[i]);
-	}
-	jw_close(w, '}');
+	write_buckets(r, w);
 	jw_close(w, '}');
 }
 
@@ -519,15 +659,16 @@ void tally_write(const struct tally *t, struct jw *w)
 {
 	for (const struct view *v = views; v < views + ARRAY_SIZE(views); v++) {
 		jw_kopen(w, v->member, '[');
-		ROWS_EACH(t, v, e)
-		write_row(v, e->value, w);
+		MAP_FOREACH(&t->rows, e)
+			if (view_has(v, e->value))
+				write_row(v, e->value, w);
 		jw_close(w, ']');
 	}
 }
 
 static void prom_codes(const struct view *v, const struct row *r, struct buf *out)
 {
-	char text[12];
+	char text[NUMBER_TEXT_MAX];
 	VEC_EACH(&r->codes, const struct code_count, c)
 		prom_u64(out, v->requests, c->count, v->label, name_text(r), "service", service_text(r), "code",
 		         code_text(c->code, text), PROM_END);
@@ -542,38 +683,51 @@ static void prom_grpc(const struct view *v, const struct row *r, struct buf *out
 
 static void prom_histogram(const struct view *v, const struct row *r, struct buf *out)
 {
-	const char *name = name_text(r), *service = service_text(r);
-	uint64_t all = 0, count = 0;
-	char le[16], metric[64];
+	uint64_t all = 0;
 	for (size_t i = 0; i <= LIMITS; i++)
-		all += r->within[i];
+		all += r->buckets[i];
 	if (!all)
 		return;
+
+	const char *name = name_text(r);
+	const char *service = service_text(r);
+	uint64_t count = 0;
+	char metric[64];
 	snprintf(metric, sizeof(metric), "%s_bucket", v->seconds);
 	for (size_t i = 0; i <= LIMITS; i++) {
-		count += r->within[i];
-		snprintf(le, sizeof(le), "%g", i < LIMITS ? limits_ms[i] / 1000.0 : 0);
-		prom_u64(out, metric, count, v->label, name, "service", service, "le", i < LIMITS ? le : "+Inf",
-		         PROM_END);
+		count += r->buckets[i];
+		char limit[NUMBER_TEXT_MAX] = "+Inf";
+		if (i < LIMITS)
+			snprintf(limit, sizeof(limit), "%g", limits_ms[i] / 1000.0);
+		prom_u64(out, metric, count, v->label, name, "service", service, "le", limit, PROM_END);
 	}
+
 	snprintf(metric, sizeof(metric), "%s_sum", v->seconds);
 	prom_f64(out, metric, (double)r->ms / 1000, v->label, name, "service", service, PROM_END);
 	snprintf(metric, sizeof(metric), "%s_count", v->seconds);
 	prom_u64(out, metric, all, v->label, name, "service", service, PROM_END);
 }
 
+static void prom_view(const struct tally *t, const struct view *v, struct buf *out)
+{
+	prom_family(out, v->requests, "counter", v->requests_help);
+	MAP_FOREACH(&t->rows, e)
+		if (view_has(v, e->value))
+			prom_codes(v, e->value, out);
+
+	prom_family(out, v->grpc, "counter", "gRPC calls that have failed before their first message.");
+	MAP_FOREACH(&t->rows, e)
+		if (view_has(v, e->value))
+			prom_grpc(v, e->value, out);
+
+	prom_family(out, v->seconds, "histogram", "Time until a task's answer began, of those that went to a task.");
+	MAP_FOREACH(&t->rows, e)
+		if (view_has(v, e->value))
+			prom_histogram(v, e->value, out);
+}
+
 void tally_prom(const struct tally *t, struct buf *out)
 {
-	for (const struct view *v = views; v < views + ARRAY_SIZE(views); v++) {
-		prom_family(out, v->requests, "counter", v->requests_help);
-		ROWS_EACH(t, v, e)
-		prom_codes(v, e->value, out);
-		prom_family(out, v->grpc, "counter", "gRPC calls that have failed before their first message.");
-		ROWS_EACH(t, v, e)
-		prom_grpc(v, e->value, out);
-		prom_family(out, v->seconds, "histogram",
-		            "Time until a task's answer began, of those that went to a task.");
-		ROWS_EACH(t, v, e)
-		prom_histogram(v, e->value, out);
-	}
+	for (size_t i = 0; i < ARRAY_SIZE(views); i++)
+		prom_view(t, &views[i], out);
 }

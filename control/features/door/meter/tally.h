@@ -23,12 +23,12 @@ struct tally {
 	struct map routes;  /* service id -> struct door_route; DOOR_CALLER begins the key of an internal one */
 	struct map demands; /* service id -> its rates */
 	struct door_shares shares;
-	struct buf rest;   /* the beginning of a line */
-	struct buf access; /* lines for the access log, until the owner takes them */
-	bool whole;        /* routes has all of the cluster */
-	bool changed;      /* a row may belong to no route */
-	int64_t looked_at; /* the last tally_report */
-	int64_t swept_at;  /* the last search for callers that are gone */
+	struct buf partial;  /* a line whose end has not come yet */
+	struct buf access;   /* lines for the access log, until the owner takes them */
+	bool whole;          /* routes has all routes of the cluster */
+	bool changed;        /* a row may belong to no route */
+	int64_t reported_at; /* the last tally_report */
+	int64_t swept_at;    /* the last search for callers that are gone */
 };
 
 void tally_fini(struct tally *t);
@@ -37,13 +37,16 @@ void tally_follow(struct tally *t, bool snapshot, const struct door_delta *d);
 /* Counts the lines among these bytes. One that is cut off is completed by the next call. */
 void tally_feed(struct tally *t, const char *p, size_t n, int64_t now);
 /*
- * Is called about once a second. Appends the rates of the services that have had requests lately, and once more those
+ * Appends the rates of the services that have had requests lately, and a last rate of 0 for those
  * whose requests have ended. The first call only begins the measurement. Forgets the rows of routes that are gone,
- * and of callers that have been silent for an hour. Judges the shares.
+ * and of callers that have been silent for an hour. Updates the shares. The owner calls it about once a second.
  */
 void tally_report(struct tally *t, int64_t now, struct wire_loads *out);
-/* Adds how the last requests of these services have ended, and their tasks' lowered shares. If there is no room for all names, those that fail come first. */
+/*
+ * Adds how the last requests of these services have ended, and their tasks' lowered shares.
+ * If there is no room for all names, those that fail come first.
+ */
 void tally_explain(const struct tally *t, const struct str_list *services, int64_t now, struct why_record *out);
-/* The members Names and Callers, as docs/reference/api.md describes them. */
+/* Writes the members Names and Callers, as docs/reference/api.md describes them. */
 void tally_write(const struct tally *t, struct jw *w);
 void tally_prom(const struct tally *t, struct buf *out);

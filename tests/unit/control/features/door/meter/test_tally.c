@@ -173,7 +173,7 @@ static void memory_is_bounded_without_routes(void **state)
 	assert_true(exports(&t, "{name=\"\",service=\"\",code=\"200\"} 8\n"));
 	for (int i = 0; i < 1000; i++)
 		feed(&t, "500 0 0 0 0 a.test a line without an end");
-	assert_true(t.rest.len <= DOOR_LINE_MAX + 1);
+	assert_true(t.partial.len <= DOOR_LINE_MAX + 1);
 	feed(&t, "\n");
 	assert_false(exports(&t, "code=\"500\""));
 	tally_fini(&t);
