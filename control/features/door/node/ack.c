@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/door/node/ack.h"
 
-void door_ack_received(struct door_ack *a, uint64_t version, bool snapshot, bool concerns, uint64_t now_ms)
+void door_ack_received(struct door_ack *a, uint64_t version, bool snapshot, bool concerns_proxy, uint64_t now_ms)
 {
 	if (snapshot)
 		a->kernel = a->proxy = a->needed = 0;
 	a->received = version;
-	if (concerns)
+	if (concerns_proxy)
 		a->needed = version;
+
 	if (a->proxy >= a->needed)
 		door_ack_proxy(a, version, now_ms);
 	else if (!a->deadline)
@@ -24,6 +25,7 @@ void door_ack_proxy(struct door_ack *a, uint64_t version, uint64_t now_ms)
 {
 	if (version > a->received)
 		return;
+
 	if (version >= a->needed) {
 		a->proxy = a->received;
 		a->deadline = 0;
@@ -36,6 +38,10 @@ void door_ack_proxy(struct door_ack *a, uint64_t version, uint64_t now_ms)
 
 uint64_t door_ack_due(struct door_ack *a, uint64_t now_ms)
 {
-	a->late |= a->deadline && now_ms >= a->deadline;
-	return a->late || a->kernel < a->proxy ? a->kernel : a->proxy;
+	if (a->deadline && now_ms >= a->deadline)
+		a->late = true;
+
+	if (a->late || a->kernel < a->proxy)
+		return a->kernel;
+	return a->proxy;
 }

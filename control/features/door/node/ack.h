@@ -13,13 +13,13 @@
 struct door_ack {
 	uint64_t received, kernel, proxy;
 	uint64_t needed;   /* the last version that changed something for the proxy */
-	uint64_t deadline; /* for the proxy's next progress; 0: it is not behind */
+	uint64_t deadline; /* for the proxy's next progress, or 0 if it is not behind */
 	bool late;
 };
 
-/* A snapshot may come from another leader, whose numbers are others. concerns: the proxy has to apply it. */
-void door_ack_received(struct door_ack *a, uint64_t version, bool snapshot, bool concerns, uint64_t now_ms);
+/* Notes a message of the leader. A snapshot resets the versions, because it may come from another leader. */
+void door_ack_received(struct door_ack *a, uint64_t version, bool snapshot, bool concerns_proxy, uint64_t now_ms);
 void door_ack_kernel(struct door_ack *a, uint64_t version);
 void door_ack_proxy(struct door_ack *a, uint64_t version, uint64_t now_ms);
-/* The version to acknowledge; 0: none. */
+/* Returns the version to acknowledge, or 0 if there is none. */
 uint64_t door_ack_due(struct door_ack *a, uint64_t now_ms);

@@ -22,23 +22,37 @@ void door_handover_narrow(struct door_handover *h, const struct door_want *w, co
 	door_proxied_keep(&h->listening, &next);
 }
 
-void door_handover_tell(struct door_handover *h, bool works, struct dp *dp)
+static void send_if_changed(struct door_handover *h, struct dp_proxied_list *list, struct dp *dp)
 {
-	struct dp_proxied_list list = { 0 };
-	if (!dp || (works && !h->known))
-		return;
-	for (size_t i = 0; works && i < h->listening.len; i++)
-		vec_push(&list, h->listening.data[i]);
-	uint64_t hash = (list.len ? hash64(list.data, list.len * sizeof(*list.data)) : 0) | 1;
-	if (hash != h->told)
-		dp_set_proxied(dp, &list);
-	h->told = hash;
-	vec_fini(&list);
+	uint64_t hash = list->len ? hash64(list->data, list->len * sizeof(*list->data)) : 0;
+	hash |= 1; /* 0 would mean that nothing was sent */
+
+	if (hash != h->sent_hash)
+		dp_set_proxied(dp, list);
+	h->sent_hash = hash;
 }
 
-void door_handover_forget_told(struct door_handover *h)
+void door_handover_publish(struct door_handover *h, struct dp *dp)
 {
-	h->told = 0;
+	if (!dp || !h->known)
+		return;
+
+	CLEAN_VEC struct dp_proxied_list copy = { 0 };
+	for (size_t i = 0; i < h->listening.len; i++)
+		vec_push(&copy, h->listening.data[i]);
+	send_if_changed(h, &copy, dp);
+}
+
+void door_handover_withdraw(struct door_handover *h, struct dp *dp)
+{
+	CLEAN_VEC struct dp_proxied_list empty = { 0 };
+	if (dp)
+		send_if_changed(h, &empty, dp);
+}
+
+void door_handover_forget_sent(struct door_handover *h)
+{
+	h->sent_hash = 0;
 }
 
 void door_handover_fini(struct door_handover *h)

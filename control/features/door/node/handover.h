@@ -10,18 +10,20 @@
 
 struct door_handover {
 	struct dp_proxied_list listening;
-	bool known;    /* listening is that of the process */
-	uint64_t told; /* hash of what the data plane has; 0: not known */
+	bool known;         /* listening describes the process that runs */
+	uint64_t sent_hash; /* the hash of the list that the data plane has, or 0 if that is not known */
 };
 
-/* The process has w, and this address. */
+/* Notes that the process listens as w says, on the address proxy. */
 void door_handover_set(struct door_handover *h, const struct door_want *w, const char *proxy);
-/* A process that has w is about to replace it. */
+/* Keeps only the listeners that w has too, because a process with w is about to take over. */
 void door_handover_narrow(struct door_handover *h, const struct door_want *w, const char *proxy);
-/* No process runs, or will with these listeners. */
+/* Notes that no process listens. */
 void door_handover_clear(struct door_handover *h);
-/* dp may be NULL. */
-void door_handover_tell(struct door_handover *h, bool works, struct dp *dp);
-/* Another data plane has opened. */
-void door_handover_forget_told(struct door_handover *h);
+/* Has the data plane pass connections to the listeners, if those are known. dp may be NULL. */
+void door_handover_publish(struct door_handover *h, struct dp *dp);
+/* Has the data plane pass no connections to the proxy. dp may be NULL. */
+void door_handover_withdraw(struct door_handover *h, struct dp *dp);
+/* Forgets what was sent, so that a new data plane gets the list too. */
+void door_handover_forget_sent(struct door_handover *h);
 void door_handover_fini(struct door_handover *h);

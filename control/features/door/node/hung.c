@@ -12,24 +12,39 @@
 
 #define TEXT_MAX 4096
 
-/* The supervisor, and then its children, oldest first. */
+/* These are the letters for a thread's state in proc_pid_stat(5). */
+#define STATES_BUSY "RD"
+#define STATES_IDLE "STt"
+#define STATES_STOPPED "T"
+
+/* Lists the supervisor, and then its children, oldest first. */
 static struct door_processes processes_of(pid_t supervisor)
 {
-	struct door_processes all = { { supervisor }, 1 };
-	char text[TEXT_MAX], *at = text;
+	char text[TEXT_MAX];
 	proc_text(text, sizeof(text), "/proc/%d/task/%d/children", supervisor, supervisor);
-	for (long pid; all.n < DOOR_PROCESSES_MAX && (pid = strtol(at, &at, 10)) > 0;)
+
+	struct door_processes all = { .v = { supervisor }, .n = 1 };
+	char *at = text;
+	while (all.n < DOOR_PROCESSES_MAX) {
+		long pid = strtol(at, &at, 10);
+		if (pid <= 0)
+			break;
 		all.v[all.n++] = (pid_t)pid;
+	}
 	return all;
 }
 
-/* states: letters of proc_pid_stat(5). */
 static bool has_thread_in(pid_t pid, const char *states)
 {
-	char text[TEXT_MAX];
 	CLEAN_FREE char *path = xasprintf("/proc/%d/task", pid);
 	CLEAN_DIR DIR *threads = opendir(path);
-	for (const struct dirent *e; threads && (e = readdir(threads));) {
+	if (!threads)
+		return false;
+
+	const struct dirent *e;
+	while ((e = readdir(threads))) {
+		/* The file begins with "PID (NAME) STATE". */
+		char text[TEXT_MAX];
 		const char *end = strrchr(proc_text(text, sizeof(text), "%s/%s/stat", path, e->d_name), ')');
 		if (end && end[1] && end[2] && strchr(states, end[2]))
 			return true;
@@ -40,17 +55,28 @@ static bool has_thread_in(pid_t pid, const char *states)
 bool door_process_is_busy(pid_t supervisor)
 {
 	struct door_processes all = processes_of(supervisor);
-	return has_thread_in(all.v[all.n - 1], "RD");
+	return has_thread_in(all.v[all.n - 1], STATES_BUSY);
 }
 
-/* A process that has got a successor gets SIGUSR1. */
-static bool hangs(pid_t pid)
+static bool has_pending(pid_t pid, int signo)
 {
 	static const char key[] = "\nShdPnd:";
 	char text[TEXT_MAX];
-	const char *pending = strstr(proc_text(text, sizeof(text), "/proc/%d/status", pid), key);
-	bool unhandled = pending && strtoull(pending + strlen(key), NULL, 16) & 1ull << (SIGUSR1 - 1);
-	return !has_thread_in(pid, "RD") && has_thread_in(pid, unhandled ? "STt" : "T");
+	const char *line = strstr(proc_text(text, sizeof(text), "/proc/%d/status", pid), key);
+	if (!line)
+		return false;
+
+	unsigned long long pending = strtoull(line + strlen(key), NULL, 16);
+	return pending & (1ull << (signo - 1));
+}
+
+/* The supervisor sends SIGUSR1 to a process that has got a successor. A healthy one handles it at once. */
+static bool hangs(pid_t pid)
+{
+	bool unhandled = has_pending(pid, SIGUSR1);
+	if (has_thread_in(pid, STATES_BUSY))
+		return false;
+	return has_thread_in(pid, unhandled ? STATES_IDLE : STATES_STOPPED);
 }
 
 static bool is_among(const struct door_processes *all, pid_t pid)
@@ -61,10 +87,12 @@ static bool is_among(const struct door_processes *all, pid_t pid)
 	return false;
 }
 
-size_t door_hung_end(pid_t supervisor, struct door_processes *suspects)
+size_t door_hung_kill(pid_t supervisor, struct door_processes *suspects)
 {
-	struct door_processes all = processes_of(supervisor), before = *suspects;
+	struct door_processes all = processes_of(supervisor);
+	struct door_processes before = *suspects;
 	size_t killed = 0;
+
 	suspects->n = 0;
 	for (size_t i = 0; i < all.n; i++) {
 		if (!hangs(all.v[i]))

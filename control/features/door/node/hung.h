@@ -18,7 +18,7 @@ struct door_processes {
 /* Does the newest process work, or wait for a CPU or the disk? */
 bool door_process_is_busy(pid_t supervisor);
 /*
- * Finds the processes that are stopped, or sleep although they have a signal to handle. Kills those that suspects had
- * already, and leaves the others there. Returns how many it has killed.
+ * Finds the processes that are stopped, or sleep although they have a signal to handle. Kills those that were suspects
+ * already, and makes the others the new suspects. Returns how many it has killed.
  */
-size_t door_hung_end(pid_t supervisor, struct door_processes *suspects);
+size_t door_hung_kill(pid_t supervisor, struct door_processes *suspects);

@@ -15,7 +15,7 @@
 
 #define SBIN "/usr/local/sbin:/usr/sbin:/sbin"
 #define ACCOUNT "haproxy"
-#define SPARE_ID 65529 /* Debian and systemd give it to nobody */
+#define SPARE_ID 65529 /* Debian and systemd give this id to no account */
 
 static bool is_program(const char *path)
 {
@@ -35,13 +35,17 @@ char *door_program_find(const char *name, struct mesh_err *err)
 			name);
 		return NULL;
 	}
+
 	const char *path = getenv("PATH");
 	CLEAN_FREE char *dirs = xasprintf("%s:" SBIN, path ? path : "");
-	for (char *rest = dirs, *dir; (dir = strsep(&rest, ":"));) {
+	char *rest = dirs;
+	while (rest) {
+		const char *dir = strsep(&rest, ":");
 		CLEAN_FREE char *file = xasprintf("%s/%s", dir, name);
 		if (*dir == '/' && is_program(file))
 			return TAKE(file);
 	}
+
 	(void)mesh_fail(err, MESH_E_NOT_FOUND, "HAProxy is not installed: run 'apt install haproxy' on this node");
 	return NULL;
 }
@@ -49,8 +53,11 @@ char *door_program_find(const char *name, struct mesh_err *err)
 struct door_user door_user_find(void)
 {
 	char text[4096];
-	struct passwd entry, *found = NULL;
-	if (getpwnam_r(ACCOUNT, &entry, text, sizeof(text), &found) || !found || !entry.pw_uid || !entry.pw_gid)
+	struct passwd entry;
+	struct passwd *found = NULL;
+
+	int rc = getpwnam_r(ACCOUNT, &entry, text, sizeof(text), &found);
+	if (rc || !found || !entry.pw_uid || !entry.pw_gid)
 		return (struct door_user){ SPARE_ID, SPARE_ID };
 	return (struct door_user){ entry.pw_uid, entry.pw_gid };
 }
@@ -58,9 +65,12 @@ struct door_user door_user_find(void)
 int door_dir_make(const char *dir, struct door_user user, struct mesh_err *err)
 {
 	int rc = fs_make_dirs(dir, 0700, err);
-	if (!rc && (chown(dir, 0, user.gid) || chmod(dir, S_ISGID | 0750)))
+	if (rc)
+		return rc;
+
+	if (chown(dir, 0, user.gid) || chmod(dir, S_ISGID | 0750))
 		return mesh_fail(err, -errno, "%s: %s", dir, strerror(errno));
-	return rc;
+	return 0;
 }
 
 /* Stands in for a socket of IPv6 on a kernel without it. It gets a random abstract name, and no clients. */
@@ -68,41 +78,70 @@ static int listen_unused(void)
 {
 	const struct sockaddr_un unnamed = { AF_UNIX };
 	CLEAN_CLOSE int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-	if (fd < 0 || bind(fd, (const struct sockaddr *)&unnamed, sizeof(sa_family_t)) || listen(fd, 0) ||
-	    shutdown(fd, SHUT_WR))
+	if (fd < 0)
+		return -errno;
+
+	if (bind(fd, (const struct sockaddr *)&unnamed, sizeof(sa_family_t)))
+		return -errno;
+	if (listen(fd, 0) || shutdown(fd, SHUT_WR))
 		return -errno;
 	return TAKE_FD(fd);
+}
+
+/* Binds fd to all addresses of its family. Returns 0, or -1 with errno. */
+static int bind_any(int fd, int family, uint16_t port)
+{
+	const int on = 1;
+	if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)))
+		return -1;
+
+	if (family == AF_INET) {
+		const struct sockaddr_in any4 = { .sin_family = AF_INET, .sin_port = htons(port) };
+		return bind(fd, (const struct sockaddr *)&any4, sizeof(any4));
+	}
+
+	const struct sockaddr_in6 any6 = { .sin6_family = AF_INET6, .sin6_port = htons(port) };
+	if (setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof(on)))
+		return -1;
+	return bind(fd, (const struct sockaddr *)&any6, sizeof(any6));
 }
 
 static int listen_on(int family, uint16_t port)
 {
-	const struct sockaddr_in any4 = { .sin_family = AF_INET, .sin_port = htons(port) };
-	const struct sockaddr_in6 any6 = { .sin6_family = AF_INET6, .sin6_port = htons(port) };
-	const int on = 1;
-	bool six = family == AF_INET6;
 	CLEAN_CLOSE int fd = socket(family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+	if (fd < 0 && family == AF_INET6 && errno == EAFNOSUPPORT)
+		return listen_unused();
 	if (fd < 0)
-		return six && errno == EAFNOSUPPORT ? listen_unused() : -errno;
-	if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) ||
-	    (six && setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof(on))) ||
-	    (six ? bind(fd, (const struct sockaddr *)&any6, sizeof(any6))
-	         : bind(fd, (const struct sockaddr *)&any4, sizeof(any4))) ||
-	    listen(fd, INT_MAX))
+		return -errno;
+
+	if (bind_any(fd, family, port) || listen(fd, INT_MAX))
 		return -errno;
 	return TAKE_FD(fd);
 }
 
-int door_ports_open(int fds[DOOR_PORT_SOCKETS], unsigned *taken, struct mesh_err *err)
+int door_ports_open(int fds[DOOR_PORT_SOCKETS], unsigned *failed_port, struct mesh_err *err)
 {
+	static const struct {
+		int family;
+		uint16_t port;
+	} sockets[DOOR_PORT_SOCKETS] = {
+		{ AF_INET, DOOR_HTTP_PORT },
+		{ AF_INET, DOOR_HTTPS_PORT },
+		{ AF_INET6, DOOR_HTTP_PORT },
+		{ AF_INET6, DOOR_HTTPS_PORT },
+	};
+
 	for (size_t i = 0; i < DOOR_PORT_SOCKETS; i++)
 		fds[i] = -1;
+
 	for (size_t i = 0; i < DOOR_PORT_SOCKETS; i++) {
-		*taken = i % 2 ? DOOR_HTTPS_PORT : DOOR_HTTP_PORT;
-		int rc = fds[i] = listen_on(i < 2 ? AF_INET : AF_INET6, (uint16_t)*taken);
-		if (rc >= 0)
-			continue;
-		door_ports_close(fds);
-		return mesh_fail(err, rc, "cannot listen on port %u: %s", *taken, strerror(-rc));
+		int fd = listen_on(sockets[i].family, sockets[i].port);
+		if (fd < 0) {
+			door_ports_close(fds);
+			*failed_port = sockets[i].port;
+			return mesh_fail(err, fd, "cannot listen on port %u: %s", *failed_port, strerror(-fd));
+		}
+		fds[i] = fd;
 	}
 	return 0;
 }

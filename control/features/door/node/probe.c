@@ -30,8 +30,12 @@ static int connect_empty(uint16_t port)
 {
 	const struct sockaddr_in at = { AF_INET, htons(port), { htonl(INADDR_LOOPBACK) } };
 	CLEAN_CLOSE int fd = socket(AF_INET, STREAM, 0);
-	if (fd < 0 || (connect(fd, (const struct sockaddr *)&at, sizeof(at)) && errno != EINPROGRESS) ||
-	    shutdown(fd, SHUT_WR))
+	if (fd < 0)
+		return -1;
+
+	if (connect(fd, (const struct sockaddr *)&at, sizeof(at)) && errno != EINPROGRESS)
+		return -1;
+	if (shutdown(fd, SHUT_WR))
 		return -1;
 	return TAKE_FD(fd);
 }
@@ -41,7 +45,9 @@ static bool waits_for_proxy(int fd)
 {
 	struct tcp_info info = { 0 };
 	socklen_t n = sizeof(info);
-	return fd >= 0 && !getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &n) && info.tcpi_state == TCP_FIN_WAIT2;
+	if (fd < 0 || getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &n))
+		return false;
+	return info.tcpi_state == TCP_FIN_WAIT2;
 }
 
 void door_probe_open(struct door_probe *p, const char *dir)
@@ -49,16 +55,24 @@ void door_probe_open(struct door_probe *p, const char *dir)
 	int fd = socket(AF_UNIX, STREAM, 0);
 	if (fd < 0)
 		return;
+
 	send_request(fd, dir, PROXY_LINE "GET " DOOR_PROBE_URI " HTTP/1.0\r\n\r\n");
-	*p = (struct door_probe){ true, fd, { connect_empty(DOOR_HTTP_PORT), connect_empty(DOOR_HTTPS_PORT) } };
+	*p = (struct door_probe){ .open = true, .request = fd };
+	p->ports[0] = connect_empty(DOOR_HTTP_PORT);
+	p->ports[1] = connect_empty(DOOR_HTTPS_PORT);
 }
 
 /* Any status counts, because the process of an earlier release does not know the URI. */
 bool door_probe_answered(const struct door_probe *p)
 {
-	char answer[sizeof("HTTP/")] = "";
-	if (!p->open || recv(p->request, answer, sizeof(answer) - 1, MSG_PEEK) <= 0 || !streq(answer, "HTTP/"))
+	if (!p->open)
 		return false;
+
+	char answer[sizeof("HTTP/")] = "";
+	ssize_t n = recv(p->request, answer, sizeof(answer) - 1, MSG_PEEK);
+	if (n <= 0 || !streq(answer, "HTTP/"))
+		return false;
+
 	for (size_t i = 0; i < DOOR_PROBE_PORTS; i++)
 		if (waits_for_proxy(p->ports[i]))
 			return false;
@@ -69,6 +83,7 @@ void door_probe_close(struct door_probe *p)
 {
 	if (!p->open)
 		return;
+
 	close(p->request);
 	for (size_t i = 0; i < DOOR_PROBE_PORTS; i++)
 		if (p->ports[i] >= 0)
@@ -90,11 +105,16 @@ int door_probe_route(const char *dir, const char *route)
 int door_probe_route_result(int fd)
 {
 	char line[sizeof("HTTP/1.1 204")] = "";
-	const char *status = line + strlen("HTTP/1.1 ");
 	ssize_t n = recv(fd, line, sizeof(line) - 1, 0);
+	if (n < 0 && errno == EAGAIN)
+		return -EAGAIN;
 	if (n <= 0)
-		return n && errno == EAGAIN ? -EAGAIN : -ECONNRESET;
+		return -ECONNRESET;
+
+	const char *status = line + strlen("HTTP/1.1 ");
 	if (streq(status, "204"))
 		return 0;
-	return streq(status, "410") ? -ENOENT : -ENOTSUP;
+	if (streq(status, "410"))
+		return -ENOENT;
+	return -ENOTSUP;
 }

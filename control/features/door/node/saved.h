@@ -11,9 +11,9 @@
 /* Does the supervisor have the ports 80 and 443? One of an earlier release has them for as long as it runs. */
 enum door_ports { DOOR_PORTS_FIXED, DOOR_PORTS_OPEN, DOOR_PORTS_CLOSED };
 
-/* Where the proxy is on the ingress network. */
+/* A place says where the proxy is on the ingress network. */
 struct door_place {
-	node_id node; /* its task, to the data plane */
+	node_id node; /* the data plane knows the proxy as a task with this id */
 	network_id network;
 	char addr[IP_ADDR_TEXT_MAX];
 	unsigned ports; /* enum door_ports */
@@ -26,7 +26,7 @@ bool door_program_note(const char *dir, const char *program);
 
 int door_state_save(const char *dir, const struct door_state *s, const node_id *self,
                     struct mesh_err *err) MESH_MUST_CHECK;
-/* s is empty before. Its version stays 0. */
+/* Fills s, which must be empty, and leaves its version 0. Returns false if no state is saved. */
 bool door_state_load(const char *dir, struct door_state *s, node_id *self);
-/* Removes the saved state. None is better than one that is older than the proxy's. */
+/* Removes the saved state, so that the next daemon does not load one that is older than the proxy's. */
 void door_state_forget(const char *dir);

@@ -12,10 +12,10 @@
 #include "control/features/door/node/machine.h"
 
 enum supervisor_event {
-	SUPERVISOR_UP,      /* a process runs that nobody has asked for now: at the first event, or after a crash */
-	SUPERVISOR_DOWN,    /* none runs; text says why, and is empty before the first start */
-	SUPERVISOR_LOADED,  /* the answer to supervisor_load */
-	SUPERVISOR_REFUSED, /* the other answer; text says why */
+	SUPERVISOR_UP,      /* HAProxy runs; this is the first event, or follows a start that meshd has not asked for */
+	SUPERVISOR_DOWN,    /* HAProxy does not run; text says why, and is empty before the first start */
+	SUPERVISOR_LOADED,  /* supervisor_load has succeeded */
+	SUPERVISOR_REFUSED, /* supervisor_load has failed; text says why */
 	SUPERVISOR_GONE,    /* the connection has ended; the last event */
 };
 typedef void (*supervisor_fn)(void *arg, enum supervisor_event what, const char *text);
@@ -24,20 +24,22 @@ struct supervisor_setup {
 	const char *dir, *shim;
 	struct door_user user;
 	const int *ports; /* DOOR_PORT_SOCKETS, all -1 for none; the caller closes them */
-	int requests;     /* HAProxy's standard output; -1: none */
+	int requests;     /* HAProxy's standard output, or -1 */
 };
-/* It outlives the daemon. Its network namespace exists from the first event on. */
+/* Starts a supervisor, which outlives the daemon. Its network namespace exists from the first event on. */
 int supervisor_spawn(uv_loop_t *loop, const struct supervisor_setup *s, struct mesh_err *err) MESH_MUST_CHECK;
-/* The process that runs for dir, or 0. */
+/* Returns the id of the supervisor of dir, or 0 if none runs. */
 pid_t supervisor_pid(const char *dir);
-/* Ends it with its HAProxy. Blocks until the ports are free, which takes some milliseconds. */
+/* Ends the supervisor and its HAProxy. Blocks until the ports are free, which takes some milliseconds. */
 void supervisor_end(const char *dir);
 
-/* Connects to the one of dir. NULL: none runs. */
+/* Connects to the supervisor of dir. Returns NULL if none runs. */
 struct supervisor *supervisor_open(uv_loop_t *loop, const char *dir, supervisor_fn fn, void *arg);
 /* Asks for a new process of program. */
 void supervisor_load(struct supervisor *s, const char *program);
-/* The next process gets these DOOR_PORT_SOCKETS, or with NULL none. One of an earlier release ignores it. */
+/* Gives the next HAProxy these DOOR_PORT_SOCKETS. A supervisor of an earlier release ignores it. */
 void supervisor_give_ports(struct supervisor *s, const int *ports);
-/* Leaves it running. s may be NULL. */
+/* Has the supervisor close its ports, so that the next HAProxy gets none. One of an earlier release ignores it. */
+void supervisor_drop_ports(struct supervisor *s);
+/* Closes the connection, and leaves the supervisor running. s may be NULL. */
 void supervisor_close(struct supervisor *s);

@@ -12,7 +12,7 @@
 
 struct api;
 
-/* What has come of a push. It begins as zeros. */
+/* A door_push collects the messages of one push. It begins zeroed. */
 struct door_push {
 	bool begun;
 	struct webhook_question question;
@@ -26,7 +26,7 @@ const char *door_push_take(struct door_push *push, struct api *api, const void *
 /* Another push may begin afterwards. */
 void door_push_fini(struct door_push *push);
 
-/* dir: the proxy's. *api may be NULL, and may change. NULL, with errno: it cannot listen. */
+/* Listens in dir, the proxy's directory, or returns NULL and sets errno. *api may be NULL, and may change. */
 struct door_webhooks *door_webhooks_open(uv_loop_t *loop, const char *dir, struct api *const *api);
 /* w may be NULL. */
 void door_webhooks_close(struct door_webhooks *w);

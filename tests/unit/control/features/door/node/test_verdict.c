@@ -4,7 +4,7 @@
 #include "control/features/door/node/verdict.h"
 #include "tests/support/test.h"
 
-/* signs: a letter for each look. The result has '+' serves, '.' starts, '?' slow, '-' certainly silent, 'R' replaced. */
+/* signs: a letter for each poll. The result has '+' serves, '.' starts, '?' slow, '-' certainly silent, 'R' replaced. */
 static const char *after(const char *signs)
 {
 	static const char letters[] = "asxbi";
@@ -12,7 +12,7 @@ static const char *after(const char *signs)
 	struct door_verdict v = { 0 };
 	size_t i = 0;
 	for (; signs[i]; i++) {
-		bool replaced = door_verdict_look(&v, (enum door_sign)(strchr(letters, signs[i]) - letters));
+		bool replaced = door_verdict_update(&v, (enum door_sign)(strchr(letters, signs[i]) - letters));
 		out[i] = replaced ? 'R' : v.serves ? '+' : !v.silent ? '.' : v.certain ? '-' : '?';
 	}
 	out[i] = '\0';
@@ -29,20 +29,20 @@ static void only_an_idle_process_is_replaced_at_once(void **state)
 	assert_string_equal(after("ii"), ".R");
 }
 
-static unsigned replacements(enum door_sign sign, unsigned looks)
+static unsigned replacements(enum door_sign sign, unsigned polls)
 {
 	struct door_verdict v = { .serves = true };
 	unsigned n = 0;
-	while (looks--)
-		n += door_verdict_look(&v, sign);
+	while (polls--)
+		n += door_verdict_update(&v, sign);
 	return n;
 }
 
 static void replacements_that_do_not_help_become_rare(void **state)
 {
 	(void)state;
-	assert_int_equal(replacements(DOOR_SIGN_BUSY, VERDICT_BUSY_LOOKS - 1), 0);
-	assert_int_equal(replacements(DOOR_SIGN_BUSY, VERDICT_BUSY_LOOKS), 1);
+	assert_int_equal(replacements(DOOR_SIGN_BUSY, VERDICT_BUSY_POLLS - 1), 0);
+	assert_int_equal(replacements(DOOR_SIGN_BUSY, VERDICT_BUSY_POLLS), 1);
 	assert_int_equal(replacements(DOOR_SIGN_IDLE, 3600), 13);
 }
 
