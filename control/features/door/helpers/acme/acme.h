@@ -15,7 +15,7 @@
 #define ACME_SAYS_TOKEN "http-01 token "
 #define ACME_SAYS_WAIT "the server's Retry-After in seconds: "
 
-/* The files in FOLDER. The last three may be missing. */
+/* These files are in FOLDER. The last three may be missing. */
 #define ACME_FILE_ACCOUNT "account.pem" /* the account's key */
 #define ACME_FILE_REQUEST "order.csr"
 #define ACME_FILE_ROOT "root.pem"       /* the only roots that may sign the certificate of DIRECTORY's server */

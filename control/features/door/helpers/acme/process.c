@@ -52,18 +52,22 @@ void acme_end_with(pid_t parent)
 
 static bool is_kept(const char *variable)
 {
-	size_t n = strcspn(variable, "="), suffix = strlen("_proxy");
-	return !strncmp(variable, "PATH=", strlen("PATH=")) ||
-	       (n > suffix && !strncasecmp(variable + n - suffix, "_proxy", suffix));
+	if (!strncmp(variable, "PATH=", strlen("PATH=")))
+		return true;
+
+	size_t name_len = strcspn(variable, "=");
+	size_t suffix_len = strlen("_proxy");
+	return name_len > suffix_len && !strncasecmp(variable + name_len - suffix_len, "_proxy", suffix_len);
 }
 
 void acme_become(uid_t user, pid_t parent)
 {
-	size_t kept = 0;
 	const struct confine as = { .name = ACME_PROGRAM, .user = user, .has_root = true, .any_call = true };
 	if (confine(&as) & CONFINE_USER)
 		acme_fail("cannot become the user %u", user);
 	acme_end_with(parent);
+
+	size_t kept = 0;
 	for (size_t i = 0; environ[i]; i++)
 		if (is_kept(environ[i]))
 			environ[kept++] = environ[i];

@@ -10,11 +10,11 @@
 _Noreturn __attribute__((format(printf, 1, 2))) void acme_fail(const char *fmt, ...);
 /* Fails with "cannot WHAT" and errno, unless done. */
 void acme_must(bool done, const char *what);
-/* Returns the child's status, or 128 and its signal. */
+/* Returns the child's exit status, or 128 plus the signal that has ended it. */
 int acme_wait_for(pid_t pid);
 /* Makes this process end with its parent. A change of the user cancels that. */
 void acme_end_with(pid_t parent);
-/* The same, after giving up all privileges, and all variables but PATH and those of proxies. */
+/* Gives up all privileges, and all variables but PATH and those of proxies. It also calls acme_end_with(). */
 void acme_become(uid_t user, pid_t parent);
 /* Names the cause of the failure that follows. */
 void acme_blame(enum cause cause);

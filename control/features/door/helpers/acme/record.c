@@ -14,6 +14,9 @@
 #define USER 65531 /* has no account, and is not uacme's, so neither sees the other's keys */
 #define HOME "dns"
 #define RECORD_MAX 300
+#define EXIT_NO_SCRIPTS 127 /* provider_script has not found acme.sh */
+
+enum action { ACTION_SET, ACTION_REMOVE };
 
 /*
  * Takes PROVIDER, add or rm, RECORD and VALUE. The scripts need the functions of acme.sh, which runs its arguments as a
@@ -33,57 +36,73 @@ static const char provider_script[] = "mesh_fail() { echo \"" ACME_PROGRAM ": $1
 				      ". \"$mesh_scripts/$mesh_name.sh\"\n"
 				      "\"${mesh_name}_$mesh_verb\" \"$mesh_record\" \"$mesh_value\"\n";
 
-static bool is_program(const struct record_setter *by)
+static bool is_program(const struct record_setter *setter)
 {
-	return *by->name == '/';
+	return *setter->name == '/';
 }
 
 static void put_variables(char *lines)
 {
-	for (char *line; (line = strsep(&lines, "\n"));)
-		acme_must(!*line || !putenv(line), "set a variable");
+	while (lines) {
+		char *line = strsep(&lines, "\n");
+		if (*line)
+			acme_must(!putenv(line), "set a variable");
+	}
 }
 
-static int call(const struct record_setter *by, bool sets, const char *host, const char *value)
+/* Runs the program or the provider's script, and returns its exit status. */
+static int run_setter(const struct record_setter *setter, enum action action, const char *host, const char *value)
 {
-	char record[RECORD_MAX];
-	pid_t self = getpid(), pid = fork();
+	pid_t parent = getpid();
+	pid_t pid = fork();
 	acme_must(pid >= 0, "start a program");
 	if (pid)
 		return acme_wait_for(pid);
-	snprintf(record, sizeof(record), "_acme-challenge.%s%s", host, is_program(by) ? "." : "");
-	acme_must(!chdir(is_program(by) ? "/" : HOME) && dup2(STDERR_FILENO, STDOUT_FILENO) >= 0, "redirect a program");
-	if (is_program(by)) {
-		acme_end_with(self);
-		put_variables(by->variables);
-		execl(by->name, by->name, sets ? "present" : "cleanup", record, value, (char *)NULL);
+
+	char record[RECORD_MAX];
+	const char *dir = is_program(setter) ? "/" : HOME;
+	snprintf(record, sizeof(record), "_acme-challenge.%s%s", host, is_program(setter) ? "." : "");
+	acme_must(!chdir(dir) && dup2(STDERR_FILENO, STDOUT_FILENO) >= 0, "redirect a program");
+
+	if (is_program(setter)) {
+		const char *verb = action == ACTION_SET ? "present" : "cleanup";
+		acme_end_with(parent);
+		put_variables(setter->variables);
+		execl(setter->name, setter->name, verb, record, value, (char *)NULL);
 	} else {
-		acme_become(USER, self);
-		put_variables(by->variables);
-		execl("/bin/sh", "sh", "-c", provider_script, "sh", by->name, sets ? "add" : "rm", record, value,
-		      (char *)NULL);
+		const char *verb = action == ACTION_SET ? "add" : "rm";
+		acme_become(USER, parent);
+		put_variables(setter->variables);
+		execl("/bin/sh", "sh", "-c", provider_script, "sh", setter->name, verb, record, value, (char *)NULL);
 	}
-	acme_fail("cannot start %s: %s", by->name, strerror(errno));
+	acme_fail("cannot start %s: %s", setter->name, strerror(errno));
 }
 
-void record_set(const struct record_setter *by, const char *host, const char *value)
+static _Noreturn void fail_to_set(const struct record_setter *setter, const char *host, int status)
 {
-	acme_must(is_program(by) || (!mkdir(HOME, 0700) && !lchown(HOME, USER, USER)),
-	          "make a folder for the DNS provider");
-	int status = call(by, true, host, value);
-	if (status)
-		acme_blame(is_program(by)  ? CAUSE_DNS_PROGRAM
-		           : status == 127 ? CAUSE_DNS_NO_SCRIPTS
-		                           : CAUSE_DNS_PROVIDER);
-	if (status && is_program(by))
-		acme_fail("%s present _acme-challenge.%s. has ended with status %d", by->name, host, status);
-	if (status)
-		acme_fail("the DNS provider %s has not set _acme-challenge.%s; the leader's log has its reason",
-		          by->name, host);
-	sleep(by->wait_s);
+	if (is_program(setter)) {
+		acme_blame(CAUSE_DNS_PROGRAM);
+		acme_fail("%s present _acme-challenge.%s. has ended with status %d", setter->name, host, status);
+	}
+
+	acme_blame(status == EXIT_NO_SCRIPTS ? CAUSE_DNS_NO_SCRIPTS : CAUSE_DNS_PROVIDER);
+	acme_fail("the DNS provider %s has not set _acme-challenge.%s; the leader's log has its reason", setter->name,
+	          host);
 }
 
-bool record_remove(const struct record_setter *by, const char *host, const char *value)
+void record_set(const struct record_setter *setter, const char *host, const char *value)
 {
-	return !call(by, false, host, value);
+	if (!is_program(setter))
+		acme_must(!mkdir(HOME, 0700) && !lchown(HOME, USER, USER), "make a folder for the DNS provider");
+
+	int status = run_setter(setter, ACTION_SET, host, value);
+	if (status)
+		fail_to_set(setter, host, status);
+
+	sleep(setter->wait_s);
+}
+
+bool record_remove(const struct record_setter *setter, const char *host, const char *value)
+{
+	return run_setter(setter, ACTION_REMOVE, host, value) == 0;
 }

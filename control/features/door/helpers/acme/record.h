@@ -10,5 +10,5 @@ struct record_setter {
 	unsigned wait_s;  /* after the record is set */
 };
 /* The process ends if the record cannot be set. A provider gets a folder in the working directory. */
-void record_set(const struct record_setter *by, const char *host, const char *value);
-bool record_remove(const struct record_setter *by, const char *host, const char *value);
+void record_set(const struct record_setter *setter, const char *host, const char *value);
+bool record_remove(const struct record_setter *setter, const char *host, const char *value);

@@ -14,12 +14,14 @@
 #define HEAD(status) "HTTP/1.0 " status "\r\nContent-Type: application/json\r\nReplay-Nonce: %s\r\n"
 #define ORDER "/order"
 #define AUTHORIZATION "/authz"
+#define BACKLOG 8
 
 static void answer(int fd, const struct trace *t, const char *host, const char *type, const char *url)
 {
 	char start[sizeof("POST " ORDER)] = "";
 	if (recv(fd, start, sizeof(start) - 1, MSG_WAITALL) <= 0)
 		return;
+
 	if (!strcmp(start, "POST " ORDER))
 		dprintf(fd,
 		        HEAD("201 Created") "Location: %s\r\n\r\n"
@@ -32,7 +34,7 @@ static void answer(int fd, const struct trace *t, const char *host, const char *
 		                       "\"challenges\":[{\"status\":\"pending\","
 		                       "\"type\":\"%s\",\"url\":\"%s\",\"token\":\"%s\"}]}",
 		        t->nonce, host, type, t->challenge, t->token);
-	else /* without a nonce, so that uacme keeps the unused one for the challenge */
+	else /* the directory has no nonce, so that uacme keeps the unused one for the challenge */
 		dprintf(fd,
 		        "HTTP/1.0 200 OK\r\nContent-Type: application/json\r\n\r\n"
 		        "{\"newNonce\":\"%s\",\"newAccount\":\"%s\",\"newOrder\":\"%s" ORDER "\"}",
@@ -48,27 +50,41 @@ static void finish(int fd)
 	close(fd);
 }
 
-pid_t replay_start(const struct trace *t, const char *host, const char *type, uid_t user, char url[REPLAY_URL_MAX])
+/* Returns a socket that listens on a free port, and gives its URL. */
+static int listen_on_loopback(char url[REPLAY_URL_MAX])
 {
-	static const struct timeval patience = { .tv_sec = 10 };
+	static const char what[] = "listen on " REPLAY_HOST;
 	struct sockaddr_in at = { .sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
 	socklen_t size = sizeof(at);
-	int listener = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-	acme_must(listener >= 0 && !bind(listener, (struct sockaddr *)&at, size) && !listen(listener, 8) &&
-	                  !getsockname(listener, (struct sockaddr *)&at, &size),
-	          "listen on " REPLAY_HOST);
+
+	int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	acme_must(fd >= 0, what);
+	acme_must(!bind(fd, (struct sockaddr *)&at, size), what);
+	acme_must(!listen(fd, BACKLOG), what);
+	acme_must(!getsockname(fd, (struct sockaddr *)&at, &size), what);
+
 	snprintf(url, REPLAY_URL_MAX, "http://" REPLAY_HOST ":%u", ntohs(at.sin_port));
-	pid_t self = getpid(), pid = fork();
+	return fd;
+}
+
+pid_t replay_start(const struct trace *t, const char *host, const char *type, uid_t user, char url[REPLAY_URL_MAX])
+{
+	static const struct timeval timeout = { .tv_sec = 10 };
+	int listener = listen_on_loopback(url);
+
+	pid_t parent = getpid();
+	pid_t pid = fork();
 	acme_must(pid >= 0, "start a process");
 	if (pid) {
 		close(listener);
 		return pid;
 	}
-	acme_become(user, self);
+
+	acme_become(user, parent);
 	signal(SIGPIPE, SIG_IGN);
 	for (;;) {
 		int fd = accept4(listener, NULL, NULL, SOCK_CLOEXEC);
-		acme_must(fd >= 0 && !setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof(patience)),
+		acme_must(fd >= 0 && !setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof(timeout)),
 		          "accept a connection");
 		answer(fd, t, host, type, url);
 		finish(fd);

@@ -9,19 +9,26 @@
 
 /* Each text is printable ASCII without spaces, quotes and backslashes. */
 struct trace {
-	char new_nonce[TRACE_TEXT_MAX], new_account[TRACE_TEXT_MAX], order[TRACE_TEXT_MAX],
-		challenge[TRACE_TEXT_MAX]; /* URLs */
+	/* These four are URLs. */
+	char new_nonce[TRACE_TEXT_MAX];
+	char new_account[TRACE_TEXT_MAX];
+	char order[TRACE_TEXT_MAX];
+	char challenge[TRACE_TEXT_MAX];
+
 	char token[TRACE_TEXT_MAX];
 	char nonce[TRACE_TEXT_MAX]; /* the server's last one, which no request has used */
 };
-/* Reads the order at whose challenge uacme gave up. False: a part is missing, such as a challenge of this type. */
-bool trace_read(const char *words, const char *type, struct trace *out);
+/*
+ * Reads the order at whose challenge uacme gave up.
+ * Returns false if a part is missing, such as a challenge of this type.
+ */
+bool trace_read(const char *output, const char *type, struct trace *out);
 
-/* Follows the lines of one run. It begins zeroed. */
+/* A filter follows the lines of one run of uacme. It begins zeroed. */
 struct trace_filter {
 	enum { TRACE_MESSAGE, TRACE_HEADERS, TRACE_OTHER } part;
-	int64_t asked_s; /* by the last answer */
-	int64_t wait_s;  /* the same, if that answer was a refusal; else 0 */
+	int64_t asked_s; /* the Retry-After in the headers that are being read */
+	int64_t wait_s;  /* the Retry-After of the last answer if that was a refusal, else 0 */
 };
-/* Returns whether the line is a message, and no trace of a request. now: in s since 1970. */
+/* Returns whether the line is a message, and no trace of a request. now is in seconds since 1970. */
 bool trace_filter_line(struct trace_filter *f, const char *line, int64_t now);

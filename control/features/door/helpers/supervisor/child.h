@@ -7,7 +7,7 @@
 #include <sys/types.h>
 
 #define CHILD_SOCKETS "runtime"            /* the only folder in which the supervisor can write */
-#define CHILD_RUNTIME CHILD_SOCKETS "/new" /* its runtime socket, until it answers */
+#define CHILD_RUNTIME CHILD_SOCKETS "/new" /* the runtime socket of a process that has not answered yet */
 #define CHILD_CURRENT CHILD_SOCKETS "/current"
 #define CHILD_WHY_MAX 1000
 
@@ -17,16 +17,16 @@ struct child_setup {
 	gid_t gid;
 	int errors; /* its standard error */
 };
-/* Returns its id, or -errno. *ready becomes readable when it answers on its runtime socket, or has ended. */
+/* Returns the new process's id, or -errno. *ready becomes readable when it answers on its runtime socket, or has ended. */
 pid_t child_start(const struct child_setup *s, int *ready);
 
-/* What processes have written to standard error. A zeroed one is empty. */
-struct child_words {
-	char line[CHILD_WHY_MAX];   /* not complete yet */
-	char alerts[CHILD_WHY_MAX]; /* the first ones, a line each */
+/* A child_log keeps the telling lines of HAProxy's standard error. A zeroed one is empty. */
+struct child_log {
+	char line[CHILD_WHY_MAX];   /* the line that is being read */
+	char alerts[CHILD_WHY_MAX]; /* the first alerts, a line each */
 	char other[CHILD_WHY_MAX];  /* the last line that is not of HAProxy's log: the loader's, for example */
 	size_t len;
 };
-void child_words_add(struct child_words *w, const char *p, size_t n);
-/* Why a process has ended with this status of waitpid. */
-void child_why(const struct child_words *w, int status, char out[CHILD_WHY_MAX]);
+void child_log_add(struct child_log *log, const char *p, size_t n);
+/* Writes why a process has ended with this status of waitpid. */
+void child_why(const struct child_log *log, int status, char out[CHILD_WHY_MAX]);

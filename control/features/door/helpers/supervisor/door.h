@@ -20,11 +20,11 @@
 
 #define DOOR_PROGRAM "mesh-door"
 
-/* In the directory. */
+/* These files are in DIRECTORY. */
 #define DOOR_CONTROL "control.sock"
 #define DOOR_LOCK "lock"
 
-/* It may inherit the four TCP sockets of enum door_fd, and inherits its listening control socket. */
+/* mesh-door may inherit the four TCP sockets of enum door_fd, and inherits its listening control socket. */
 #define DOOR_FD_CONTROL DOOR_FD_RUNTIME
 
 #define DOOR_MESSAGE_MAX 1024
