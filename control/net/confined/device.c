@@ -9,15 +9,22 @@
 #include <wolfssl/wolfcrypt/cryptocb.h>
 #include <wolfssl/wolfcrypt/error-crypt.h>
 
-size_t device_call(uint8_t kind, const struct buf *body, void *answer, size_t cap)
+void device_send(uint8_t kind, const struct buf *body)
 {
 	CLEAN_BUF struct buf message = { 0 };
 	buf_put_u8(&message, kind);
 	buf_put(&message, body->data, body->len);
+
 	if (channel_send(CHANNEL_FD, message.data, message.len, NULL, 0))
 		_exit(1);
-	ssize_t n = cap ? channel_receive(CHANNEL_FD, answer, cap, NULL) : 0;
-	if (cap && n <= 0)
+}
+
+size_t device_call(uint8_t kind, const struct buf *body, void *answer, size_t cap)
+{
+	device_send(kind, body);
+
+	ssize_t n = channel_receive(CHANNEL_FD, answer, cap, NULL);
+	if (n <= 0)
 		_exit(1);
 	return (size_t)n;
 }
@@ -28,6 +35,7 @@ static int on_hash(struct device *d, const wc_CryptoInfo *info)
 	const wc_Sha256 *sha = info->hash.sha256;
 	if (info->hash.type != WC_HASH_TYPE_SHA256 || !info->hash.in || !(sha->flags & WC_HASH_FLAG_WILLCOPY))
 		return CRYPTOCB_UNAVAILABLE;
+
 	if (!sha->loLen)
 		buf_clear(&d->transcript);
 	if (d->transcript.len + info->hash.inSz > MONITOR_TRANSCRIPT_MAX)
@@ -54,10 +62,12 @@ static int on_operation(int id, wc_CryptoInfo *info, void *arg)
 {
 	struct device *d = arg;
 	(void)id;
+
 	if (info->algo_type == WC_ALGO_TYPE_HASH)
 		return on_hash(d, info);
 	if (info->algo_type != WC_ALGO_TYPE_PK)
 		return CRYPTOCB_UNAVAILABLE;
+
 	if (info->pk.type == WC_PK_TYPE_ECDSA_SIGN) {
 		word32 *n = info->pk.eccsign.outlen;
 		*n = (word32)device_call(MONITOR_SIGN, &d->transcript, info->pk.eccsign.out, *n);

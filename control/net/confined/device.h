@@ -11,10 +11,12 @@
 
 struct device {
 	struct buf transcript;
-	size_t signed_bytes; /* of the transcript, by the other end */
+	size_t signed_bytes; /* how much of the transcript the other end has signed */
 	uint8_t signature[ECDSA_BYTES];
 };
 bool device_register(struct device *d);
 
-/* Sends the daemon one message. If cap is not 0, returns the length of its answer. It ends the process on failure. */
+/* Sends the daemon a message that has no answer. It ends the process on failure. */
+void device_send(uint8_t kind, const struct buf *body);
+/* Sends the daemon a message, and returns the length of its answer. It ends the process on failure. */
 size_t device_call(uint8_t kind, const struct buf *body, void *answer, size_t cap);
