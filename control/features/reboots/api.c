@@ -18,8 +18,10 @@ static SCHEMA(SF(1, STRS, "Nodes", nodes, 0),
 
 static int find_nodes(const struct store *s, struct reboot_request *q, struct mesh_err *err)
 {
-	if (q->all == (q->nodes.n > 0))
+	bool names_some = q->nodes.n > 0;
+	if (q->all == names_some)
 		return mesh_fail(err, MESH_E_INVALID, "name either some nodes, or all");
+
 	strs_clear(&q->ids);
 	for (size_t i = 0; i < q->nodes.n; i++) {
 		const void *found;
@@ -28,9 +30,12 @@ static int find_nodes(const struct store *s, struct reboot_request *q, struct me
 			return rc;
 		strs_add(&q->ids, ((const struct md_meta *)found)->id);
 	}
+	if (!q->all)
+		return 0;
+
 	/* A drained machine that is off is not waited for. */
 	STORE_EACH(s, STORE_NODE, struct md_node, n)
-		if (q->all && (n->status.state == MD_NODE_READY || n->spec.availability != MD_AVAIL_DRAIN))
+		if (n->status.state == MD_NODE_READY || n->spec.availability != MD_AVAIL_DRAIN)
 			strs_add(&q->ids, n->meta.id);
 	return 0;
 }
@@ -40,17 +45,27 @@ static int request(struct req *r, struct store_tx *tx, struct mesh_err *err)
 	struct reboot_request *q = r->data;
 	if (store_level(r->store) < MD_REBOOT_LEVEL)
 		return mesh_fail(err, MESH_E_VERSION, REBOOT_TOO_OLD);
+
 	int rc = find_nodes(r->store, q, err);
-	reboots_cancel(tx, NULL);
-	for (size_t i = 0; i < q->ids.n && !rc; i++)
+	if (rc)
+		return rc;
+
+	reboots_clear_failed(tx);
+	for (size_t i = 0; i < q->ids.n; i++) {
 		rc = reboot_request(tx, store_get(r->store, STORE_NODE, q->ids.v[i]), q->if_required, err);
-	return rc;
+		if (rc)
+			return rc;
+	}
+	return 0;
 }
 
 static void reply(struct req *r)
 {
+	const struct reboot_request *q = r->data;
+	const struct reboot_request answer = { .nodes = q->ids };
+
 	struct jw w = { 0 };
-	md_json_write(&w, &reboot_request_schema, &(struct reboot_request){ ((struct reboot_request *)r->data)->ids });
+	md_json_write(&w, &reboot_request_schema, &answer);
 	req_reply_json(r, 200, &w);
 }
 
@@ -62,9 +77,11 @@ static void api_reboot(struct req *r)
 
 static int cancel(struct req *r, struct store_tx *tx, struct mesh_err *err)
 {
-	(void)r, (void)err;
-	reboots_cancel(tx, NULL);
-	reboots_cancel(tx, "a user has cancelled it");
+	(void)r;
+	(void)err;
+
+	reboots_clear_failed(tx);
+	reboots_cancel_waiting(tx, "a user has cancelled it");
 	return 0;
 }
 

@@ -10,19 +10,32 @@
 #include "control/model/objects/cluster.h"
 #include "control/model/objects/levels.h"
 
+static int check_window(const char *text, struct mesh_err *err)
+{
+	struct reboot_window w;
+	int rc = reboot_window_parse(text, &w, err);
+	if (rc)
+		return rc;
+
+	struct zone *z = NULL;
+	rc = zone_load(w.zone, &z, err);
+	if (rc)
+		return rc;
+	zone_free(z);
+	return 0;
+}
+
 static int admit_cluster(const struct md_cluster_spec *spec, const struct md_cluster *old, struct mesh_err *err)
 {
 	const char *text = smap_get(&spec->labels, MD_LABEL_REBOOT_WINDOW);
-	struct reboot_window w;
-	struct zone *z = NULL;
-	if (!text || (old && streq(text, smap_get(&old->spec.labels, MD_LABEL_REBOOT_WINDOW))))
+	if (!text)
 		return 0;
+	if (old && streq(text, smap_get(&old->spec.labels, MD_LABEL_REBOOT_WINDOW)))
+		return 0;
+
 	if (old && old->level < MD_REBOOT_LEVEL)
 		return mesh_fail(err, MESH_E_VERSION, REBOOT_TOO_OLD);
-	int rc = reboot_window_parse(text, &w, err) ?: zone_load(w.zone, &z, err);
-	if (z)
-		zone_free(z);
-	return rc;
+	return check_window(text, err);
 }
 
 static bool has_failed(const struct md_node *n)
@@ -37,6 +50,7 @@ static void prom(const struct store *s, int64_t now, struct buf *out)
 	STORE_EACH(s, STORE_NODE, struct md_node, n)
 		prom_u64(out, "mesh_node_reboot_required", n->description.reboot_required, "node", md_node_name(n),
 		         PROM_END);
+
 	prom_family(out, "mesh_node_reboot_failed", "gauge", "Has the node's reboot by the leader failed?");
 	STORE_EACH(s, STORE_NODE, struct md_node, n)
 		prom_u64(out, "mesh_node_reboot_failed", has_failed(n), "node", md_node_name(n), PROM_END);

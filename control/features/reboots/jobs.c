@@ -7,8 +7,8 @@
 #include "control/model/calendar/zone.h"
 #include "control/model/objects/cluster.h"
 
-#define LOOK_NS NS_PER_SEC
-#define WINDOW_LOOK_NS (20 * NS_PER_SEC)
+#define POLL_NS NS_PER_SEC
+#define WINDOW_POLL_NS (20 * NS_PER_SEC)
 #define ANSWER_MS 30000
 
 struct state {
@@ -17,26 +17,31 @@ struct state {
 	node_id called;
 };
 
-/* Sets the time of the next look too. */
+/* If the cluster has a window, this also schedules the next pass. */
 static bool window_is_open(struct runner *r)
 {
 	const struct md_cluster *c = store_cluster(r->env->store);
 	const char *text = c ? smap_get(&c->spec.labels, MD_LABEL_REBOOT_WINDOW) : NULL;
 	struct reboot_window w;
-	struct zone *z = NULL;
-	if (!text || reboot_window_parse(text, &w, NULL) || zone_load(w.zone, &z, NULL))
+	if (!text || reboot_window_parse(text, &w, NULL))
 		return false;
-	int64_t now = r->now / NS_PER_SEC, local = now + zone_offset(z, now);
+
+	struct zone *z = NULL;
+	if (zone_load(w.zone, &z, NULL))
+		return false;
+	int64_t now = r->now / NS_PER_SEC;
+	int64_t local = now + zone_offset(z, now);
 	zone_free(z);
-	runner_due(r, r->now + WINDOW_LOOK_NS);
+
+	runner_due(r, r->now + WINDOW_POLL_NS);
 	return reboot_window_open(&w, local);
 }
 
-static void take_answer(struct state *s, struct reboot_news *news)
+static void take_answer(struct state *s, struct reboot_input *input)
 {
 	const struct buf *record = s->call->error ? NULL : map_get(&s->call->records, s->called.s);
-	if (record && !sch_decode(&wire_reboot_schema, &news->answer, record->data, record->len))
-		news->node = s->called.s;
+	if (record && !sch_decode(&wire_reboot_schema, &input->answer, record->data, record->len))
+		input->node = s->called.s;
 	job_free(TAKE(s->call));
 }
 
@@ -46,8 +51,9 @@ static void call(struct runner *r, const struct reboot_call *c)
 	CLEAN_STRS struct str_list args = { 0 };
 	if (c->boot)
 		strs_add(&args, c->boot);
+
 	mesh_id_set(s->called.s, c->node->meta.id);
-	s->ask_at = r->now + LOOK_NS;
+	s->ask_at = r->now + POLL_NS;
 	s->call = job_ask(r, &(struct rpc_question){ WIRE_REBOOT, args, ANSWER_MS, s->called.s });
 }
 
@@ -56,36 +62,47 @@ static void pass(struct runner *r, struct store_tx *tx)
 	struct state *s = r->data;
 	if (!s->leads_since || r->set_back)
 		s->leads_since = s->ask_at = r->now;
-	struct reboot_news news = { window_is_open(r), s->leads_since };
+
+	struct reboot_input input = { .window_open = window_is_open(r), .leads_since = s->leads_since };
 	if (s->call && s->call->ended)
-		take_answer(s, &news);
-	struct reboot_call next = reboots_step(r->env->orch, tx, &news);
-	sch_clear(&wire_reboot_schema, &news.answer);
+		take_answer(s, &input);
+	struct reboot_call next = reboots_step(r->env->orch, tx, &input);
+	sch_clear(&wire_reboot_schema, &input.answer);
+
 	if (next.asks && !s->call && r->now >= s->ask_at)
 		call(r, &next);
 	if (next.node)
-		runner_due(r, r->now + LOOK_NS);
+		runner_due(r, r->now + POLL_NS);
 }
 
 static void on_event(struct runner *r, const struct store_event *ev)
 {
-	const struct md_node *was = ev->old, *n = ev->new;
+	const struct md_node *old = ev->old;
+	const struct md_node *n = ev->new;
 	if (ev->object == STORE_CLUSTER)
 		runner_wake(r);
-	if (ev->object != STORE_NODE || !was || !n)
+	if (ev->object != STORE_NODE || !old || !n)
 		return;
-	bool changed = n->reboot && (!was->reboot || was->reboot->state != n->reboot->state);
+
+	bool changed = n->reboot && (!old->reboot || old->reboot->state != n->reboot->state);
 	if (changed)
 		log_info("a reboot has a new state hostname=%s state=%s reason=\"%s\"", md_node_name(n),
 		         md_reboot_state_names.names[n->reboot->state], n->reboot->message ?: "");
-	if (changed || n->description.reboot_required > was->description.reboot_required)
+
+	bool newly_required = n->description.reboot_required && !old->description.reboot_required;
+	if (changed || newly_required)
 		runner_wake(r);
 }
 
 static void close_all(struct runner *r)
 {
-	job_free(((struct state *)r->data)->call);
+	struct state *s = r->data;
+	job_free(s->call);
 }
 
-const struct feature_jobs reboots_jobs = { sizeof(struct state), .pass = pass, .close = close_all,
-	                                   .on_event = on_event };
+const struct feature_jobs reboots_jobs = {
+	.size = sizeof(struct state),
+	.pass = pass,
+	.close = close_all,
+	.on_event = on_event,
+};

@@ -12,6 +12,7 @@ struct reboot_window {
 	unsigned from, to; /* minutes after midnight; it ends on the next day unless to is larger */
 	char zone[64];
 };
+
 int reboot_window_parse(const char *text, struct reboot_window *out, struct mesh_err *err) MESH_MUST_CHECK;
-/* local: seconds since 1970 on a clock of its zone. */
+/* Returns whether the window is open at local, which counts seconds since 1970 on a clock of the window's zone. */
 bool reboot_window_open(const struct reboot_window *w, int64_t local);

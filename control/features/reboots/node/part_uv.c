@@ -11,9 +11,10 @@
 #include "control/model/wire/reboot.h"
 #include "control/process/child_uv.h"
 
-#define REQUIRED "/run/reboot-required"
-#define LOOK_MS 5000
+#define REQUIRED_FILE "/run/reboot-required"
+#define POLL_MS 5000
 #define SYSTEMCTL_MS 20000
+#define EXIT_BY_SIGNAL 128 /* the signal's number is added */
 
 struct part {
 	const struct node_env *env;
@@ -24,46 +25,68 @@ struct part {
 	bool ordered; /* systemd has accepted the reboot */
 };
 
-/* systemd.exec(5) has the variable. */
-static bool is_unit(void)
+/* systemd sets this variable to the id of the process that it starts: see systemd.exec(5). */
+static bool is_systemd_unit(void)
 {
 	const char *pid = getenv("SYSTEMD_EXEC_PID");
 	return pid && atoi(pid) == getpid();
 }
 
 /* The nodes of a lab have network namespaces of their own, and are not the machine. */
-static bool is_required(void)
+static bool is_lab_node(void)
 {
-	struct stat own, first;
-	bool lab = !is_unit() && !stat("/proc/self/ns/net", &own) && !stat("/proc/1/ns/net", &first) &&
-	           own.st_ino != first.st_ino;
-	return !lab && !access(REQUIRED, F_OK);
+	if (is_systemd_unit())
+		return false;
+
+	struct stat own, init;
+	if (stat("/proc/self/ns/net", &own) || stat("/proc/1/ns/net", &init))
+		return false;
+	return own.st_ino != init.st_ino;
 }
 
-static void look(uv_timer_t *t)
+static bool is_required(void)
 {
-	struct part *p = CONTAINER_OF(t, struct part, timer);
-	bool was = p->required;
-	p->required = is_required();
-	if (p->required != was)
-		p->env->changed(p->env->arg);
+	return !is_lab_node() && !access(REQUIRED_FILE, F_OK);
+}
+
+static void poll_required(struct part *p)
+{
+	bool required = is_required();
+	if (required == p->required)
+		return;
+
+	p->required = required;
+	p->env->changed(p->env->arg);
+}
+
+static void on_timer(uv_timer_t *t)
+{
+	poll_required(CONTAINER_OF(t, struct part, timer));
+}
+
+/* The first daemon after a boot makes up a name for it, and later ones read that. */
+static void name_boot(struct part *p)
+{
+	CLEAN_BUF struct buf text = { 0 };
+	if (!fs_read(p->path, MESH_ID_LEN, &text, NULL) && text.len == MESH_ID_LEN) {
+		memcpy(p->boot, text.data, MESH_ID_LEN);
+		return;
+	}
+
+	struct mesh_err err = { 0 };
+	mesh_id_make(p->env->rng, p->boot);
+	if (fs_write(p->path, p->boot, MESH_ID_LEN, 0644, FS_CACHED, &err))
+		log_warn("a restart of the daemon will look like a boot reason=\"%s\"", err.msg);
 }
 
 static void *on_open(const struct node_env *env)
 {
 	struct part *p = XNEW(struct part);
-	CLEAN_BUF struct buf text = { 0 };
-	struct mesh_err err = { 0 };
-	*p = (struct part){ env, .path = xasprintf("%s/boot", env->run_dir), .required = is_required() };
-	if (!fs_read(p->path, MESH_ID_LEN, &text, NULL) && text.len == MESH_ID_LEN) {
-		memcpy(p->boot, text.data, MESH_ID_LEN);
-	} else {
-		mesh_id_make(env->rng, p->boot);
-		if (fs_write(p->path, p->boot, MESH_ID_LEN, 0644, FS_CACHED, &err))
-			log_warn("a restart of the daemon will look like a boot reason=\"%s\"", err.msg);
-	}
+	*p = (struct part){ .env = env, .path = xasprintf("%s/boot", env->run_dir), .required = is_required() };
+	name_boot(p);
+
 	(void)uv_timer_init(env->loop, &p->timer); /* cannot fail */
-	(void)uv_timer_start(&p->timer, look, LOOK_MS, LOOK_MS);
+	(void)uv_timer_start(&p->timer, on_timer, POLL_MS, POLL_MS);
 	return p;
 }
 
@@ -74,10 +97,11 @@ static void on_close(void *self)
 	handle_close_free(&p->timer, p);
 }
 
-/* The next start is a boot, also where the folder is on a disk. */
+/* Removes the boot's name at a shutdown, because a run directory on a disk would keep it. */
 static void last_work(void *self)
 {
-	(void)unlink(((struct part *)self)->path); /* it may be gone */
+	const struct part *p = self;
+	(void)unlink(p->path); /* it may be gone */
 }
 
 static void describe(void *self, struct md_node_description *d)
@@ -91,57 +115,70 @@ static void describe(void *self, struct md_node_description *d)
 
 struct request {
 	struct part *part;
-	struct rpc_call *call; /* NULL: the leader has gone */
+	struct rpc_call *call; /* is NULL once the leader has gone; part must not be used then */
 	struct child *child;
-	bool orders;
+	bool is_order; /* the leader wants the reboot now, and does not only ask */
 };
 
+/* Returns the work that a reboot would cut off, or NULL. */
 static const char *busy_with(const struct part *p)
 {
-	for (const struct req *r = *p->env->api ? (*p->env->api)->reqs : NULL; r && !p->ordered; r = r->next)
-		if (r->route && r->route->flags & R_BACKUP)
+	const struct api *api = *p->env->api;
+	if (!api || p->ordered)
+		return NULL;
+
+	for (const struct req *r = api->reqs; r; r = r->next)
+		if (r->route && (r->route->flags & R_BACKUP))
 			return "a backup or a restore that runs there";
 	return NULL;
 }
 
+/* Answers the leader if it still waits, and frees q. refusal is NULL if the machine can reboot. */
 static void answer(struct request *q, const char *refusal)
 {
-	if (q->call)
-		rpc_answer(q->call,
-		           &(struct wire_reboot){ q->part->required, (char *)busy_with(q->part), (char *)refusal });
+	if (q->call) {
+		const struct wire_reboot reply = {
+			.required = q->part->required,
+			.busy = (char *)busy_with(q->part),
+			.refusal = (char *)refusal,
+		};
+		rpc_answer(q->call, &reply);
+	}
 	free(q);
 }
 
 static void systemctl(struct request *q, const char *const *argv, child_done done)
 {
-	q->child = child_run(
-		q->part->env->loop,
-		&(struct child_spec){ { .argv = argv }, .timeout_ms = SYSTEMCTL_MS, .on_done = done, .arg = q });
+	const struct child_spec spec = { { .argv = argv }, .timeout_ms = SYSTEMCTL_MS, .on_done = done, .arg = q };
+	q->child = child_run(q->part->env->loop, &spec);
 }
 
 static void on_ordered(void *arg, int code, struct buf *out, struct buf *errout)
 {
 	struct request *q = arg;
 	(void)out;
-	/* The shutdown may end systemctl by a signal. */
-	CLEAN_FREE char *why = code > 0 && code < 128
-	                               ? xasprintf("systemctl reboot has failed: %.300s", child_complaint(errout))
-	                               : NULL;
+
+	/* The shutdown may end systemctl by a signal, which is no failure. */
+	CLEAN_FREE char *refusal = NULL;
+	if (code > 0 && code < EXIT_BY_SIGNAL)
+		refusal = xasprintf("systemctl reboot has failed: %.300s", child_complaint(errout));
+
 	if (q->call)
-		q->part->ordered = !code;
-	answer(q, why);
+		q->part->ordered = code == 0;
+	answer(q, refusal);
 }
 
 static void on_checked(void *arg, int code, struct buf *out, struct buf *errout)
 {
 	struct request *q = arg;
 	(void)errout;
+
 	if (q->call && code < 0) {
 		rpc_fail(TAKE(q->call), code, "systemctl does not answer");
 		answer(q, NULL);
 	} else if (code || !streq(buf_str(out), "enabled\n")) {
 		answer(q, "meshd would not start at its boot; run there: systemctl enable meshd");
-	} else if (q->call && q->orders && !busy_with(q->part)) {
+	} else if (q->call && q->is_order && !busy_with(q->part)) {
 		log_info("the leader reboots this machine");
 		systemctl(q, (const char *[]){ "systemctl", "reboot", NULL }, on_ordered);
 	} else {
@@ -161,9 +198,10 @@ static void serve(struct rpc_call *call)
 	const struct str_list *args = &call->request->args;
 	struct part *p = call->context;
 	struct request *q = XNEW(struct request);
-	*q = (struct request){ p, call, .orders = args->n == 1 && streq(args->v[0], p->boot) };
-	look(&p->timer);
-	if (!is_unit()) {
+	*q = (struct request){ .part = p, .call = call, .is_order = args->n == 1 && streq(args->v[0], p->boot) };
+
+	poll_required(p);
+	if (!is_systemd_unit()) {
 		answer(q, "its meshd is no unit of systemd, so nothing would start it again; reboot it by hand");
 	} else if (p->ordered) {
 		answer(q, NULL);
@@ -175,5 +213,10 @@ static void serve(struct rpc_call *call)
 
 static const struct rpc_method methods[] = { { WIRE_REBOOT, &wire_reboot_schema, serve }, { 0 } };
 
-const struct node_hooks reboots_agent = { on_open, on_close, .methods = methods, .last_work = last_work,
-	                                  .describe = describe };
+const struct node_hooks reboots_agent = {
+	.open = on_open,
+	.close = on_close,
+	.methods = methods,
+	.last_work = last_work,
+	.describe = describe,
+};

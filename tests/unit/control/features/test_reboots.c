@@ -35,16 +35,16 @@ static void begin(struct world *w)
 /* Some passes of the leader, in which each call is answered. */
 static void lead(struct world *w)
 {
-	struct reboot_news news = { .window = window, .answer = says };
+	struct reboot_input input = { .window_open = window, .answer = says };
 	node_id asked;
 	for (int i = 0; i < 8; i++) {
 		struct store_tx *tx = store_tx_new(w->s, w->now);
-		struct reboot_call c = reboots_step(w->b, tx, &news);
+		struct reboot_call c = reboots_step(w->b, tx, &input);
 		if (c.asks && c.boot)
 			snprintf(ordered, sizeof(ordered), "%s", md_node_name(c.node));
 		if (c.asks)
 			mesh_id_set(asked.s, c.node->meta.id);
-		news.node = c.asks ? asked.s : NULL;
+		input.node = c.asks ? asked.s : NULL;
 		assert_int_equal(world_commit(w, tx), 0);
 		world_settle(w);
 	}
