@@ -17,27 +17,30 @@ static struct {
 	uint8_t buf[2 * MESSAGE_MAX];
 	size_t at, len;
 } in;
-static int record = -1;
+static int record_fd = -1;
 
 void channel_record(int fd)
 {
-	record = fd;
+	record_fd = fd;
 }
 
 bool channel_recorded(void)
 {
-	return record >= 0;
+	return record_fd >= 0;
 }
 
 static void add_to_record(const void *p, size_t n)
 {
-	if (record < 0 || (tree_has_room(record, RECORD_ROOM) && !write_all(record, p, n)))
+	if (record_fd < 0)
 		return;
-	(void)!ftruncate(record, 0); /* it only frees space */
-	record = -1;
+
+	if (!tree_has_room(record_fd, RECORD_ROOM) || write_all(record_fd, p, n)) {
+		(void)!ftruncate(record_fd, 0); /* This only frees space. */
+		record_fd = -1;
+	}
 }
 
-static _Noreturn void cut(void)
+static _Noreturn void fail_peer_gone(void)
 {
 	tree_stop(VOLUME_EXIT_CUT, "the other end of the copy has gone");
 }
@@ -49,8 +52,8 @@ void channel_refuse(void)
 
 void channel_flush(void)
 {
-	if (write_all(1, out.buf, out.len))
-		cut();
+	if (write_all(STDOUT_FILENO, out.buf, out.len))
+		fail_peer_gone();
 	out.len = 0;
 }
 
@@ -67,6 +70,7 @@ void channel_put(enum message_type type, const void *fixed, size_t n, const void
 	append(&head, sizeof(head));
 	append(fixed, n);
 	append(rest, rest_size);
+
 	if (out.len >= FLUSH_BYTES)
 		channel_flush();
 }
@@ -78,13 +82,15 @@ static const uint8_t *take(size_t n)
 		in.len -= in.at;
 		in.at = 0;
 	}
+
 	while (in.len - in.at < n) {
-		ssize_t got = read(0, in.buf + in.len, sizeof(in.buf) - in.len);
+		ssize_t got = read(STDIN_FILENO, in.buf + in.len, sizeof(in.buf) - in.len);
 		if (got <= 0)
-			cut();
+			fail_peer_gone();
 		add_to_record(in.buf + in.len, (size_t)got);
 		in.len += (size_t)got;
 	}
+
 	in.at += n;
 	return in.buf + in.at - n;
 }
@@ -93,6 +99,10 @@ void channel_get(struct message *m)
 {
 	struct message_head head;
 	memcpy(&head, take(sizeof(head)), sizeof(head));
-	if (head.size > MESSAGE_MAX || !message_decode(head.type, take(head.size), head.size, m))
+	if (head.size > MESSAGE_MAX)
+		channel_refuse();
+
+	const uint8_t *body = take(head.size);
+	if (!message_decode(head.type, body, head.size, m))
 		channel_refuse();
 }

@@ -19,16 +19,16 @@
 #include "control/helpers/shared/fence.h"
 #include "dataplane/probe/probe.h"
 
-#define WITNESS_BITS 8 /* of a token; the others are the time of sending, in milliseconds */
+#define WITNESS_BITS 8 /* The low bits of a token name the witness. The others are the time of sending, in ms. */
 
 struct fence {
 	uint64_t generation, released;
-	uint64_t frozen; /* as in its file, which a full disk may lack */
+	uint64_t frozen; /* This is the generation for FENCE_FROZEN, which a full disk may lack. */
 	struct ip_addr addrs[FENCE_WITNESSES_MAX];
 	struct fence_watch watch;
 	struct prober *prober;
 	struct prober_config tunnel;
-	uint64_t key; /* hides the fields of tokens, so that other probes' tokens are invalid here */
+	uint64_t key; /* It masks each token, so that the tokens of other probes are invalid here. */
 };
 
 static int64_t now_ns(void)
@@ -45,7 +45,7 @@ static void write_text(const char *path, const char *text, int flags)
 	int fd = open(path, O_WRONLY | O_CLOEXEC | flags, 0600);
 	if (fd < 0)
 		return;
-	(void)!write(fd, text, strlen(text)); /* the next round tries again */
+	(void)!write(fd, text, strlen(text)); /* The next round tries again. */
 	close(fd);
 }
 
@@ -58,7 +58,7 @@ static void write_number(const char *path, uint64_t number)
 		(void)rename("number.tmp", path);
 }
 
-/* An address that cannot be read is that of a silent witness. False: there is no order. */
+/* A witness whose address cannot be parsed counts as silent. Returns false if there is no order. */
 static bool read_order(struct fence *f)
 {
 	CLEAN_FILE FILE *file = fopen(FENCE_ORDER, "re");
@@ -72,12 +72,15 @@ static bool read_order(struct fence *f)
 		f->watch = (struct fence_watch){ .began = now_ns(),
 			                         .armed = fence_read_number(FENCE_ARMED) == generation };
 	f->generation = generation;
-	f->watch.armed |= armed;
+	if (armed)
+		f->watch.armed = true;
 
 	size_t n = 0;
-	for (; n < FENCE_WITNESSES_MAX && fscanf(file, "%63s", addr) == 1; n++)
+	while (n < FENCE_WITNESSES_MAX && fscanf(file, "%63s", addr) == 1) {
 		if (ip_addr_parse(addr, &f->addrs[n], NULL))
 			f->addrs[n] = (struct ip_addr){ 0 };
+		n++;
+	}
 	f->watch.witnesses = n;
 	return true;
 }
@@ -90,6 +93,7 @@ static bool read_tunnel(struct prober_config *c)
 	FILE *file = fopen(FENCE_TUNNEL, "re");
 	if (!file)
 		return false;
+
 	int words = fscanf(file, "%63s %63s %hu %15s", source, self, &c->port, device);
 	fclose(file);
 	if (words != 4)
@@ -108,6 +112,7 @@ static void open_prober(struct fence *f)
 		return;
 	if (f->prober && !memcmp(&c, &f->tunnel, sizeof(c)))
 		return;
+
 	prober_close(f->prober);
 	memcpy(&f->tunnel, &c, sizeof(c));
 	if (!c.vxlan_ifindex || prober_open(&c, &f->prober, NULL))
@@ -117,10 +122,17 @@ static void open_prober(struct fence *f)
 static void send_probes(struct fence *f)
 {
 	uint64_t now_ms = (uint64_t)(now_ns() / NS_PER_MS);
-	for (size_t i = 0; f->prober && i < f->watch.witnesses; i++)
-		if (!ip_addr_is_none(&f->addrs[i])) /* a probe that cannot leave is an unanswered one */
-			(void)!prober_send(f->prober, &f->addrs[i], PROBE_SIZE_MIN,
-			                   (now_ms << WITNESS_BITS | i) ^ f->key);
+	if (!f->prober)
+		return;
+
+	for (size_t i = 0; i < f->watch.witnesses; i++) {
+		if (ip_addr_is_none(&f->addrs[i]))
+			continue;
+
+		/* A probe that cannot be sent counts as unanswered. */
+		uint64_t token = (now_ms << WITNESS_BITS) | i;
+		(void)!prober_send(f->prober, &f->addrs[i], PROBE_SIZE_MIN, token ^ f->key);
+	}
 }
 
 static void take_answer(struct fence *f, uint64_t token)
@@ -129,6 +141,7 @@ static void take_answer(struct fence *f, uint64_t token)
 	uint64_t sent_ms = token >> WITNESS_BITS;
 	if (i >= f->watch.witnesses || sent_ms > (uint64_t)(now_ns() / NS_PER_MS))
 		return;
+
 	int64_t sent = (int64_t)sent_ms * NS_PER_MS;
 	if (sent > f->watch.began && sent > f->watch.heard[i])
 		f->watch.heard[i] = sent;
@@ -137,28 +150,40 @@ static void take_answer(struct fence *f, uint64_t token)
 /* The socket also gets the answers to the daemon's probes. It has room for those of a round. */
 static void read_answers(struct fence *f)
 {
-	for (uint64_t token; f->prober && prober_read(f->prober, &token);)
+	if (!f->prober)
+		return;
+
+	uint64_t token;
+	while (prober_read(f->prober, &token))
 		take_answer(f, token ^ f->key);
 }
 
 /* ---- tasks ---- */
 
-/* It is done in each round, because a task may start, or a backup may thaw one. */
+static void freeze_task(const char *id)
+{
+	char path[512];
+	snprintf(path, sizeof(path), FENCE_ENDING "/%s", id);
+	if (fence_is_offline(fence_read_number(path)) || id[0] == '.')
+		return;
+
+	char text[16], freezer[512];
+	snprintf(path, sizeof(path), FENCE_TASKS "/%s", id);
+	CLEAN_FILE FILE *file = fopen(path, "re");
+	if (file && fscanf(file, "%15s %511[^\n]", text, freezer) == 2)
+		write_text(freezer, text, 0);
+}
+
+/* Each round freezes the tasks again, because a task may start, or a backup may thaw one. */
 static void freeze_tasks(void)
 {
 	DIR *d = opendir(FENCE_TASKS);
-	for (const struct dirent *e; d && (e = readdir(d));) {
-		char path[512], text[16];
-		snprintf(path, sizeof(path), FENCE_ENDING "/%s", e->d_name);
-		if (fence_is_offline(fence_read_number(path)))
-			continue;
-		snprintf(path, sizeof(path), FENCE_TASKS "/%s", e->d_name);
-		CLEAN_FILE FILE *file = e->d_name[0] == '.' ? NULL : fopen(path, "re");
-		if (file && fscanf(file, "%15s %511[^\n]", text, path) == 2)
-			write_text(path, text, 0);
-	}
-	if (d)
-		closedir(d);
+	if (!d)
+		return;
+
+	for (const struct dirent *e = readdir(d); e; e = readdir(d))
+		freeze_task(e->d_name);
+	closedir(d);
 }
 
 static void stay_frozen(const struct fence *f)
@@ -168,11 +193,14 @@ static void stay_frozen(const struct fence *f)
 	freeze_tasks();
 }
 
-/* False: nothing is left to do. */
+/* Returns false if nothing is left to do. */
 static bool decide(struct fence *f)
 {
-	if (f->frozen && f->frozen == f->released && !rename(FENCE_FROZEN, FENCE_RELEASED))
+	bool released = f->frozen && f->frozen == f->released;
+	if (released && !rename(FENCE_FROZEN, FENCE_RELEASED))
 		f->frozen = 0;
+
+	/* No new freeze begins until the daemon has dealt with the tasks of the released one. */
 	if (!f->frozen && !access(FENCE_RELEASED, F_OK))
 		return true;
 
@@ -186,14 +214,14 @@ static bool decide(struct fence *f)
 }
 
 /* The leader counts on this program, also when the machine is overloaded. */
-static void take_precedence(void)
+static void raise_priority(void)
 {
-	(void)sched_setscheduler(0, SCHED_RR,
-	                         &(struct sched_param){ .sched_priority = 1 }); /* a cgroup may forbid it */
+	const struct sched_param param = { .sched_priority = 1 };
+	(void)sched_setscheduler(0, SCHED_RR, &param); /* A cgroup may forbid it. */
 	write_text("/proc/self/oom_score_adj", "-1000", 0);
 }
 
-/* It stays root, because it writes the files of cgroups. It opens its sockets again when the tunnel changes. */
+/* mesh-fence stays root, because it writes the files of cgroups. It opens its sockets again when the tunnel changes. */
 static const struct confine rights = {
 	.name = FENCE_PROGRAM,
 	.caps = CONFINE_CAP(CAP_DAC_OVERRIDE) | CONFINE_CAP(CAP_NET_ADMIN) | CONFINE_CAP(CAP_NET_RAW),
@@ -207,11 +235,16 @@ int fence_main(const char *dir)
 {
 	static struct fence f;
 	(void)signal(SIGHUP, SIG_IGN);
-	int lock = chdir(dir) ? -1 : open(FENCE_LOCK, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-	if (lock < 0 || fcntl(lock, F_SETLK, &(struct flock){ .l_type = F_WRLCK }) ||
-	    getrandom(&f.key, sizeof(f.key), 0) != sizeof(f.key))
+	if (chdir(dir))
 		return 1;
-	take_precedence();
+
+	int lock = open(FENCE_LOCK, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+	if (lock < 0 || fcntl(lock, F_SETLK, &(struct flock){ .l_type = F_WRLCK }))
+		return 1;
+	if (getrandom(&f.key, sizeof(f.key), 0) != sizeof(f.key))
+		return 1;
+
+	raise_priority();
 	confine(&rights);
 	f.frozen = fence_read_number(FENCE_FROZEN);
 

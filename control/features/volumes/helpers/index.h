@@ -21,14 +21,15 @@
 struct index_key {
 	uint64_t a, b;
 };
-struct index_stamp { /* all zeros: the file must be read to know whether it has changed */
+/* A file whose stamp is all zeros must be read to know whether it has changed. */
+struct index_stamp {
 	uint64_t device, inode;
 	int64_t ctime, ctime_nsec;
 };
 struct index_file {
 	struct index_key key;
 	struct index_stamp stamp;
-	int64_t size; /* -1: it is not a regular file */
+	int64_t size; /* It is -1 for anything but a regular file. */
 };
 struct index_block {
 	uint32_t number;
@@ -41,7 +42,7 @@ static inline const struct index_block *index_blocks(const struct index_file *f)
 	return (const struct index_block *)(f + 1);
 }
 
-/* A set of keys, each with a pointer. */
+/* This hash table maps keys to pointers. */
 struct index_table {
 	struct index_slot {
 		struct index_key key;
@@ -50,15 +51,15 @@ struct index_table {
 	size_t n, cap;
 };
 const void *index_get(const struct index_table *t, struct index_key key);
-/* value is not NULL. False: no memory. */
+/* value must not be NULL. Returns false if memory runs out. */
 bool index_put(struct index_table *t, struct index_key key, const void *value);
-/* Puts each struct index_file of these bytes, which are aligned to 8, into t. False: they are no index. */
+/* Puts each struct index_file of these bytes, which are aligned to 8, into t. Returns false if they are no index. */
 bool index_decode(struct index_table *t, const void *p, size_t n);
 
-/* The key of a name in the directory with the key parent. That of the top directory is zeros. */
+/* Returns the key of a name in the directory with the key parent. The key of the top directory is zeros. */
 struct index_key index_key_of(struct index_key parent, const char *name);
 /* Each thread that hashes calls it. */
 void index_hash_init(const uint8_t secret[16]);
-/* n: at most INDEX_BLOCK. False: the bytes are all zeros, and have no hash. */
+/* n must not exceed INDEX_BLOCK. Returns false if the bytes are all zeros, which have no hash. */
 bool index_hash(const uint8_t *p, size_t n, uint32_t number, struct index_block *out);
 bool index_zeros(const uint8_t *p, size_t n);

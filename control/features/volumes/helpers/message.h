@@ -21,8 +21,8 @@
 
 _Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "messages are structs as they are in memory");
 
-#define MESSAGE_VERSION 2      /* a receiver of version 1 lacks ENTRY_ADOPT */
-#define MESSAGE_MAX (1u << 20) /* of a body */
+#define MESSAGE_VERSION 2      /* A receiver of version 1 lacks ENTRY_ADOPT. */
+#define MESSAGE_MAX (1u << 20) /* No body has more bytes. */
 #define MESSAGE_TOKEN 16
 
 enum message_type {
@@ -39,11 +39,11 @@ enum message_type {
 	MESSAGE_TYPE_MAX
 };
 enum {
-	ENTRY_POOLED = 1 << 0, /* the name is a link to the file of the pool with this key */
-	ENTRY_FRESH = 1 << 1,  /* the receiver's file is replaced by an empty one; otherwise it is changed in place */
-	ENTRY_SAME = 1 << 2,   /* nothing has changed since the last pass */
-	ENTRY_AGAIN = 1 << 3,  /* the file has had another name in this pass */
-	ENTRY_ADOPT = 1 << 4,  /* the file that the receiver has under this name becomes that of the pool */
+	ENTRY_POOLED = 1 << 0, /* The name is a link to the file of the pool with this key. */
+	ENTRY_FRESH = 1 << 1,  /* The receiver's file is replaced by an empty one, and not changed in place. */
+	ENTRY_SAME = 1 << 2,   /* Nothing has changed since the last pass. */
+	ENTRY_AGAIN = 1 << 3,  /* The file has had another name in this pass. */
+	ENTRY_ADOPT = 1 << 4,  /* The file that the receiver has under this name becomes that of the pool. */
 };
 
 struct message_head {
@@ -57,16 +57,18 @@ struct message_begin {
 	uint8_t secret[16];
 	uint64_t total_bytes, scan;
 };
-struct message_entry { /* then the name, NUL, the target of a symbolic link, NUL, and the extended attributes */
+/* An entry is followed by the name, NUL, the target of a symbolic link, NUL, and the extended attributes. */
+struct message_entry {
 	struct index_key key;
 	int64_t size, mtime;
 	uint32_t mtime_nsec, mode, uid, gid, major, minor, flags, unused;
 };
-struct message_range { /* DATA: then the bytes */
+/* In DATA, the bytes follow the range. */
+struct message_range {
 	int64_t offset, size;
 };
 struct message_close {
-	uint8_t sum[32]; /* SHA-256 of the file's blocks in the index */
+	uint8_t sum[32]; /* This is the SHA-256 of the file's blocks in the index. */
 };
 _Static_assert(sizeof(struct message_entry) == 64 && sizeof(struct message_begin) == 32, "messages have no padding");
 
@@ -81,23 +83,23 @@ struct message {
 		uint64_t done_bytes;
 		uint8_t token[MESSAGE_TOKEN];
 	};
-	const char *name, *link; /* ENTRY; the name is "" for the top directory */
-	const uint8_t *rest;     /* ENTRY: its extended attributes; DATA, INDEX: the bytes */
+	const char *name, *link; /* Only an ENTRY has these. The name of the top directory is "". */
+	const uint8_t *rest;     /* It has the extended attributes of an ENTRY, or the bytes of DATA or INDEX. */
 	size_t rest_size;
 };
 
-/* out borrows from p. False: the message is malformed. */
+/* out borrows from p. Returns false if the message is malformed. */
 bool message_decode(uint32_t type, const uint8_t *p, size_t n, struct message *out);
 
 /* ---- channel.c: messages on standard input and output. An error ends the process. ---- */
 
-/* The body is both parts. It is buffered until channel_flush. */
+/* Sends a message whose body is fixed and then rest. It is buffered until channel_flush. */
 void channel_put(enum message_type type, const void *fixed, size_t n, const void *rest, size_t rest_size);
 void channel_flush(void);
 /* out is valid until the next call. */
 void channel_get(struct message *out);
 _Noreturn void channel_refuse(void);
-/* Writes all further input also to fd. */
+/* Writes all further input also to fd. -1 ends the recording. */
 void channel_record(int fd);
-/* Has all of it been written? A record that would fill the disk is given up. */
+/* Returns whether the recording is complete. One that would fill the disk is given up. */
 bool channel_recorded(void);

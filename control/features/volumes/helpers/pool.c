@@ -49,24 +49,32 @@ struct rebuild {
 	FILE *list;
 	int pool;
 	struct pair next;
-	bool more;
+	bool has_next;
 };
+
+static void read_pair(struct rebuild *r)
+{
+	r->has_next = fread(&r->next, sizeof(r->next), 1, r->list) == 1;
+}
 
 static void rebuild_dir(struct rebuild *r, int dir, struct index_key key)
 {
 	struct tree_names names = tree_list(dir);
-	for (size_t i = 0; i < names.n && r->more; i++) {
-		char pooled[POOL_NAME];
+	for (size_t i = 0; i < names.n; i++) {
+		if (!r->has_next)
+			break;
+
 		struct index_key path = index_key_of(key, names.v[i]);
-		int below = openat(dir, names.v[i], O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-		if (below >= 0) {
-			rebuild_dir(r, below, path);
-			close(below);
+		int subdir = openat(dir, names.v[i], O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+		if (subdir >= 0) {
+			rebuild_dir(r, subdir, path);
+			close(subdir);
 		} else if (!memcmp(&path, &r->next.path, sizeof(path))) {
+			char pooled[POOL_NAME];
 			pool_name(r->next.key, pooled);
 			if (linkat(dir, names.v[i], r->pool, pooled, 0))
 				tree_fail("link");
-			r->more = fread(&r->next, sizeof(r->next), 1, r->list);
+			read_pair(r);
 		}
 	}
 	tree_names_free(&names);
@@ -75,7 +83,7 @@ static void rebuild_dir(struct rebuild *r, int dir, struct index_key key)
 void pool_rebuild(int work, int top, int pool)
 {
 	struct rebuild r = { .list = open_list(work, O_RDONLY, "r"), .pool = pool };
-	r.more = fread(&r.next, sizeof(r.next), 1, r.list);
+	read_pair(&r);
 	rebuild_dir(&r, top, (struct index_key){ 0 });
-	(void)fclose(r.list); /* it was only read */
+	(void)fclose(r.list); /* The list was only read. */
 }

@@ -11,7 +11,7 @@
 #include "control/features/volumes/helpers/index.h"
 
 #define POOL_NAME 33
-#define POOL_LIST "links" /* in WORK */
+#define POOL_LIST "links" /* This file is in WORK. */
 
 void pool_name(struct index_key key, char out[POOL_NAME]);
 /* Begins a new list in work. */

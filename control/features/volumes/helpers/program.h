@@ -25,16 +25,16 @@
 
 #define VOLUME_PROGRAM "mesh-volume"
 #define VOLUME_TREE "_data"
-#define VOLUME_PASS "pass" /* in WORK: what an end remembers of the last pass */
-#define VOLUME_POOL "pool" /* in the receiver's WORK: second names of files, to be deleted before the copy is used */
+#define VOLUME_PASS "pass" /* This file in WORK has what an end remembers of the last pass. */
+#define VOLUME_POOL "pool" /* This folder in the receiver's WORK (pool.h) must go before the copy is used. */
 
 enum volume_exit {
 	VOLUME_EXIT_FAILED = 1,
-	VOLUME_EXIT_CHANGED, /* a file changed during "still" */
-	VOLUME_EXIT_FULL,    /* the disk has too little room */
-	VOLUME_EXIT_INVALID, /* the archive is damaged */
-	VOLUME_EXIT_CUT,     /* the other end has gone */
-	VOLUME_EXIT_LATE,    /* thaw: the time was over */
+	VOLUME_EXIT_CHANGED, /* A file changed during "still". */
+	VOLUME_EXIT_FULL,    /* The disk has too little room. */
+	VOLUME_EXIT_INVALID, /* The archive is damaged. */
+	VOLUME_EXIT_CUT,     /* The other end has gone. */
+	VOLUME_EXIT_LATE,    /* The time of "thaw" ran out. */
 };
 
 int volume_main(int argc, char **argv);

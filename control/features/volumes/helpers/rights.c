@@ -16,34 +16,51 @@ static void enter(int root)
 		tree_fail("chroot");
 }
 
-/* A reader needs CAP_FOWNER for O_NOATIME, and writes its index. Its mount of the volume is read-only. */
-static void drop_rights(bool writes)
+static void enter_own_descriptors(void)
 {
-	jail_forget_environment();
-	confine(&(struct confine){ .name = VOLUME_PROGRAM,
-	                           .caps = JAIL_TRUSTED_CAP |
-	                                   (writes ? JAIL_WRITE_CAPS : JAIL_READ_CAPS | CONFINE_CAP(CAP_FOWNER)),
-	                           .has_root = true,
-	                           .calls = CALLS,
-	                           .threads = true });
+	int fds = open("/proc/self/fd", O_PATH | O_DIRECTORY | O_CLOEXEC);
+	enter(fds);
+	close(fds);
 }
 
-void rights_for_copy(bool writes)
+static void drop_rights(uint64_t kept_caps)
 {
-	int own = open("/proc/self/fd", O_PATH | O_DIRECTORY | O_CLOEXEC);
-	enter(own);
-	close(own);
-	drop_rights(writes);
-}
-
-void rights_for_archive(int top)
-{
-	if (top >= 0) {
-		enter(top);
-		drop_rights(true);
-		return;
-	}
 	jail_forget_environment();
 	confine(&(struct confine){
-		.name = "mesh-archive", .user = CONFINE_FILES, .calls = FEED_CALLS, .threads = true });
+		.name = VOLUME_PROGRAM,
+		.caps = JAIL_TRUSTED_CAP | kept_caps,
+		.has_root = true,
+		.calls = CALLS,
+		.threads = true,
+	});
+}
+
+/* A reader needs CAP_FOWNER for O_NOATIME, and writes its index. Its mount of the volume is read-only. */
+void rights_for_reading(void)
+{
+	enter_own_descriptors();
+	drop_rights(JAIL_READ_CAPS | CONFINE_CAP(CAP_FOWNER));
+}
+
+void rights_for_receiving(void)
+{
+	enter_own_descriptors();
+	drop_rights(JAIL_WRITE_CAPS);
+}
+
+void rights_for_unpacking(int top)
+{
+	enter(top);
+	drop_rights(JAIL_WRITE_CAPS);
+}
+
+void rights_for_listing(void)
+{
+	jail_forget_environment();
+	confine(&(struct confine){
+		.name = "mesh-archive",
+		.user = CONFINE_FILES,
+		.calls = FEED_CALLS,
+		.threads = true,
+	});
 }

@@ -6,9 +6,10 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
-/* Its root is the list of its own descriptors in /proc, which tree_fd_path needs. It cannot fork afterwards. */
-void rights_for_copy(bool writes);
-/* Its root is top. -1: it only checks an archive, and needs no root. */
-void rights_for_archive(int top);
+/* These two make /proc/self/fd the root directory, which tree_fd_path needs. The process cannot fork afterwards. */
+void rights_for_reading(void);
+void rights_for_receiving(void);
+/* Makes top the root directory. */
+void rights_for_unpacking(int top);
+/* A process that only checks an archive needs no files, and does not stay root. */
+void rights_for_listing(void);

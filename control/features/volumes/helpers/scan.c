@@ -9,11 +9,16 @@
 #include "control/features/volumes/helpers/blocks.h"
 #include "control/features/volumes/helpers/tree.h"
 
+enum key_source {
+	KEY_FROM_PATH,
+	KEY_FROM_NAME, /* In the pool, the name of a file is its key. */
+};
+
 static struct {
 	uint8_t buf[64 << 10];
 	size_t len;
 	uint64_t bytes, total_bytes;
-	struct index_table linked; /* the inodes with several names that were seen */
+	struct index_table linked; /* These inodes have several names, and were seen already. */
 } scan;
 
 static void flush(void)
@@ -22,7 +27,7 @@ static void flush(void)
 	scan.len = 0;
 }
 
-static void note(const void *p, size_t n)
+static void append(const void *p, size_t n)
 {
 	if (scan.len + n > sizeof(scan.buf))
 		flush();
@@ -35,7 +40,7 @@ static void on_block(void *arg, const struct block *b)
 	(void)arg;
 	scan.bytes += b->n;
 	if (!b->zeros)
-		note(&b->hash, sizeof(b->hash));
+		append(&b->hash, sizeof(b->hash));
 	if (tree_progress_due())
 		tree_progress(0, scan.total_bytes, 0);
 }
@@ -44,9 +49,10 @@ static void scan_file(int found, const struct stat *st, struct index_key key)
 {
 	uint8_t sum[32];
 	int fd = tree_open(found, O_RDONLY);
-	note(&(struct index_file){ .key = key, .size = st->st_size }, sizeof(struct index_file));
+
+	append(&(struct index_file){ .key = key, .size = st->st_size }, sizeof(struct index_file));
 	blocks_read(fd, st->st_size, on_block, NULL, sum);
-	note(&(struct index_block){ .number = INDEX_END }, sizeof(struct index_block));
+	append(&(struct index_block){ .number = INDEX_END }, sizeof(struct index_block));
 	close(fd);
 }
 
@@ -61,24 +67,31 @@ static bool is_first_name(const struct stat *st)
 	return true;
 }
 
-static void scan_dir(int dir, struct index_key key, bool pool)
+static bool parse_pool_name(const char *name, struct index_key *key)
+{
+	return sscanf(name, "%16" SCNx64 "%16" SCNx64, &key->a, &key->b) == 2;
+}
+
+static void scan_dir(int dir, struct index_key key, enum key_source keys)
 {
 	struct tree_names names = tree_list(dir);
 	for (size_t i = 0; i < names.n; i++) {
 		struct stat st;
-		struct index_key own = index_key_of(key, names.v[i]);
+		struct index_key child_key = index_key_of(key, names.v[i]);
 		size_t mark = tree_enter(names.v[i]);
 		int found = tree_find(dir, names.v[i], &st);
 		if (found < 0)
 			tree_fail("open");
+
 		if (S_ISDIR(st.st_mode)) {
 			int fd = tree_open(found, O_RDONLY | O_DIRECTORY);
-			scan_dir(fd, own, false);
+			scan_dir(fd, child_key, KEY_FROM_PATH);
 			close(fd);
-		} else if (S_ISREG(st.st_mode) && is_first_name(&st) &&
-		           (!pool || sscanf(names.v[i], "%16" SCNx64 "%16" SCNx64, &own.a, &own.b) == 2)) {
-			scan_file(found, &st, own);
+		} else if (S_ISREG(st.st_mode) && is_first_name(&st)) {
+			if (keys == KEY_FROM_PATH || parse_pool_name(names.v[i], &child_key))
+				scan_file(found, &st, child_key);
 		}
+
 		close(found);
 		tree_leave(mark);
 	}
@@ -88,11 +101,12 @@ static void scan_dir(int dir, struct index_key key, bool pool)
 uint64_t scan_send(int top, int pool, uint64_t total_bytes)
 {
 	scan.total_bytes = total_bytes;
-	scan_dir(pool, (struct index_key){ 0 }, true);
-	scan_dir(top, (struct index_key){ 0 }, false);
+	scan_dir(pool, (struct index_key){ 0 }, KEY_FROM_NAME);
+	scan_dir(top, (struct index_key){ 0 }, KEY_FROM_PATH);
+
 	if (scan.len)
 		flush();
-	flush();
+	flush(); /* An empty piece ends the index. */
 	channel_flush();
 	return scan.bytes;
 }

@@ -4,5 +4,5 @@
 
 #include "control/features/volumes/helpers/index.h"
 
-/* Returns the bytes of data in the files. total_bytes: the sender's, for progress. */
+/* Returns the bytes of data in the files. total_bytes is the sender's total, which progress lines show. */
 uint64_t scan_send(int top, int pool, uint64_t total_bytes);

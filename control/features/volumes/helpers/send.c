@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 #include <sys/random.h>
 #include <sys/sysmacros.h>
 #include <sys/vfs.h>
@@ -17,37 +18,44 @@
 #include "control/features/volumes/helpers/unchanged.h"
 #include "control/features/volumes/helpers/verbs.h"
 
-#define SETTLED_SECONDS 3 /* more than a tick of any file system's times */
+#define SETTLED_SECONDS 3 /* No file system's timestamps are as coarse as this. */
 #define PAGE 4096
+#define INDEX_FILE "index"
+
+/* A receiver's index may have INDEX_BASE_BYTES, and a byte more for each DISK_BYTES_PER_INDEX_BYTE of this disk. */
+#define INDEX_BASE_BYTES (64u << 20)
+#define DISK_BYTES_PER_INDEX_BYTE 64
 
 static struct {
-	struct index_table old, seen; /* seen: pooled files of this pass */
-	FILE *index;                  /* the next one */
-	dev_t device;                 /* of the top directory; its number may change with a reboot */
+	struct index_table old;
+	struct index_table seen; /* This pass has sent these pooled files. */
+	FILE *index;             /* This index is written for the next pass. */
+	dev_t device;            /* The top directory is on this device, whose number a reboot may change. */
 	uint64_t done_bytes;
 	uint8_t secret[16];
-	bool still, adopts; /* adopts: the receiver knows ENTRY_ADOPT */
+	bool still;
+	bool receiver_adopts; /* The receiver knows ENTRY_ADOPT. */
 } pass;
 
 /* ---- the index ---- */
 
-static FILE *create(int work, const char *name)
+static FILE *create_index(int work)
 {
-	tree_remove(work, name);
-	int fd = openat(work, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+	tree_remove(work, INDEX_FILE);
+	int fd = openat(work, INDEX_FILE, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 	FILE *f = fd < 0 ? NULL : fdopen(fd, "w");
 	if (!f)
 		tree_fail("write the index of the copy");
 	return f;
 }
 
-static void note(FILE *index, const void *p, size_t n)
+static void write_index(FILE *index, const void *p, size_t n)
 {
 	if (fwrite(p, 1, n, index) != n)
 		tree_fail("write the index of the copy");
 }
 
-static void finish(FILE *index)
+static void close_index(FILE *index)
 {
 	if (fclose(index))
 		tree_fail("write the index of the copy");
@@ -58,27 +66,33 @@ static void fetch_index(int work, int top)
 {
 	struct statfs fs;
 	struct message m;
-	FILE *index = create(work, "index");
-	uint64_t left = (64u << 20) + (fstatfs(top, &fs) ? 0 : (uint64_t)fs.f_blocks * (uint64_t)fs.f_bsize / 64);
+	FILE *index = create_index(work);
+
+	uint64_t left = INDEX_BASE_BYTES;
+	if (!fstatfs(top, &fs))
+		left += (uint64_t)fs.f_blocks * (uint64_t)fs.f_bsize / DISK_BYTES_PER_INDEX_BYTE;
+
 	do {
 		channel_get(&m);
 		if (m.type != MESSAGE_INDEX || m.rest_size > left)
 			channel_refuse();
 		left -= m.rest_size;
-		note(index, m.rest, m.rest_size);
+		write_index(index, m.rest, m.rest_size);
 	} while (m.rest_size);
-	finish(index);
+	close_index(index);
 }
 
 static void load_index(int work)
 {
 	struct stat st;
-	int fd = openat(work, "index", O_RDONLY | O_CLOEXEC);
+	int fd = openat(work, INDEX_FILE, O_RDONLY | O_CLOEXEC);
 	if (fd < 0 || fstat(fd, &st))
 		tree_fail("read the index of the copy");
+
 	const void *p = st.st_size ? mmap(NULL, (size_t)st.st_size, PROT_READ, MAP_PRIVATE, fd, 0) : NULL;
 	if (p == MAP_FAILED)
 		tree_fail("read the index of the copy");
+
 	if (!index_decode(&pass.old, p, (size_t)st.st_size))
 		tree_stop(VOLUME_EXIT_FAILED, "the index of the copy is damaged");
 	close(fd);
@@ -92,20 +106,24 @@ static struct index_stamp stamp_of(const struct stat *st)
 }
 
 /*
- * Will every change from now on give the file another ctime? Not within the tick of its last change. And a write
- * through mmap sets the time only if its page is clean, so the pages are written back first. That is known to work on
- * these file systems, and it does not on tmpfs.
+ * Returns whether every change from now on gives the file another ctime. A change within the tick of the last one does
+ * not. A write through mmap sets the time only if its page is clean, so the pages are written back first. That is known
+ * to work on ext4, XFS and Btrfs, and it does not on tmpfs.
  */
 static bool make_changes_visible(int fd, const struct stat *st)
 {
 	struct statfs fs;
 	if (time(NULL) - st->st_ctim.tv_sec < SETTLED_SECONDS || fstatfs(fd, &fs))
 		return false;
+
 	uint32_t kind = (uint32_t)fs.f_type;
 	if (kind != EXT4_SUPER_MAGIC && kind != XFS_SUPER_MAGIC && kind != BTRFS_SUPER_MAGIC)
 		return false;
+	if (!S_ISREG(st->st_mode))
+		return true;
+
 	const unsigned all = SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
-	return !S_ISREG(st->st_mode) || !sync_file_range(fd, 0, 0, all);
+	return !sync_file_range(fd, 0, 0, all);
 }
 
 /* ---- data ---- */
@@ -115,14 +133,15 @@ static void advance(uint64_t bytes)
 	pass.done_bytes += bytes;
 	if (!tree_progress_due())
 		return;
+
 	channel_put(MESSAGE_PROGRESS, &pass.done_bytes, sizeof(pass.done_bytes), NULL, 0);
 	channel_flush();
 }
 
 struct file {
-	const struct index_block *old; /* the next block that the receiver has */
+	const struct index_block *old; /* This is the next block that the receiver has. */
 	int64_t size, old_size;
-	struct message_range run; /* adjacent blocks go in one message */
+	struct message_range run; /* Adjacent blocks go in one message. */
 };
 static uint8_t run_data[16 * INDEX_BLOCK];
 
@@ -135,8 +154,10 @@ static void flush_run(struct file *f)
 
 static void send_data(struct file *f, int64_t offset, const uint8_t *p, size_t n)
 {
-	if (offset != f->run.offset + f->run.size || (size_t)f->run.size + n > sizeof(run_data))
+	bool adjacent = offset == f->run.offset + f->run.size;
+	if (!adjacent || (size_t)f->run.size + n > sizeof(run_data))
 		flush_run(f);
+
 	if (!f->run.size)
 		f->run.offset = offset;
 	memcpy(run_data + f->run.size, p, n);
@@ -145,8 +166,9 @@ static void send_data(struct file *f, int64_t offset, const uint8_t *p, size_t n
 
 static void send_hole(const struct file *f, uint32_t first, uint32_t last)
 {
-	int64_t from = (int64_t)first * INDEX_BLOCK, to = ((int64_t)last + 1) * INDEX_BLOCK;
-	struct message_range hole = { from, (to < f->size ? to : f->size) - from };
+	int64_t from = (int64_t)first * INDEX_BLOCK;
+	int64_t to = ((int64_t)last + 1) * INDEX_BLOCK;
+	struct message_range hole = { .offset = from, .size = MIN(to, f->size) - from };
 	if (hole.size > 0)
 		channel_put(MESSAGE_HOLE, &hole, sizeof(hole), NULL, 0);
 }
@@ -161,39 +183,59 @@ static void drop_before(struct file *f, uint32_t number)
 		send_hole(f, first, f->old[-1].number);
 }
 
+/* old is the receiver's block at the same place, or NULL if its index has none there. */
+static bool receiver_has(const struct file *f, const struct block *b, const struct index_block *old)
+{
+	/* Zeros that are new to the receiver are sent, so that space which a program has reserved stays reserved. */
+	if (b->zeros)
+		return !old && b->offset < f->old_size;
+	return old && !memcmp(old, &b->hash, sizeof(*old));
+}
+
 static void on_block(void *arg, const struct block *b)
 {
 	struct file *f = arg;
+	const struct index_block *old = NULL;
 	drop_before(f, b->hash.number);
-	const struct index_block *had = f->old->number == b->hash.number ? f->old++ : NULL;
+	if (f->old->number == b->hash.number)
+		old = f->old++;
+
 	if (!b->zeros)
-		note(pass.index, &b->hash, sizeof(b->hash));
+		write_index(pass.index, &b->hash, sizeof(b->hash));
 	advance(b->n);
-	/* Zeros that are new to the receiver are sent, so that space which a program has reserved stays reserved. */
-	if (b->zeros ? !had && b->offset < f->old_size : had && !memcmp(had, &b->hash, sizeof(*had)))
+	if (receiver_has(f, b, old))
 		return;
-	if (b->holes && had)
-		send_hole(f, had->number, had->number);
+
+	if (b->has_holes && old)
+		send_hole(f, old->number, old->number);
 	for (size_t at = 0; at < b->n; at += PAGE) {
-		size_t n = b->n - at < PAGE ? b->n - at : PAGE;
-		if (!b->holes || !index_zeros(b->p + at, n))
+		size_t n = MIN(b->n - at, PAGE);
+		if (!b->has_holes || !index_zeros(b->p + at, n))
 			send_data(f, b->offset + (int64_t)at, b->p + at, n);
 	}
 }
 
-static const struct index_block no_more = { .number = INDEX_END };
+static const struct index_block end_of_blocks = { .number = INDEX_END };
 
 static void send_blocks(int fd, int64_t size, const struct index_file *old)
 {
-	struct file f = { .old = old ? index_blocks(old) : &no_more, .size = size, .old_size = old ? old->size : 0 };
+	struct file f = { .old = &end_of_blocks, .size = size };
+	struct index_block *known = NULL;
+	if (old) {
+		f.old = index_blocks(old);
+		f.old_size = old->size;
+		if (pass.still)
+			known = unchanged_find(fd, size, old, pass.secret);
+	}
+
 	struct message_close end;
-	struct blocks read;
-	struct index_block *known = old && pass.still ? unchanged_find(fd, size, old, pass.secret) : NULL;
-	blocks_init(&read);
-	read.known = known;
-	blocks_read_to(&read, fd, size, on_block, &f);
-	blocks_sum(&read, end.sum);
+	struct blocks reader;
+	blocks_init(&reader);
+	reader.known = known;
+	blocks_read_to(&reader, fd, size, on_block, &f);
+	blocks_sum(&reader, end.sum);
 	free(known);
+
 	drop_before(&f, INDEX_END);
 	flush_run(&f);
 	channel_put(MESSAGE_CLOSE, &end, sizeof(end), NULL, 0);
@@ -201,7 +243,7 @@ static void send_blocks(int fd, int64_t size, const struct index_file *old)
 
 /* ---- names ---- */
 
-/* fd: the file whose link and attributes are sent too; -1: none. */
+/* Also sends the link target and the extended attributes of fd, unless fd is -1. */
 static void send_entry(const char *name, const struct stat *st, struct index_key key, uint32_t flags, int fd)
 {
 	static uint8_t rest[NAME_MAX + 1 + PATH_MAX + TREE_XATTRS_MAX];
@@ -215,13 +257,18 @@ static void send_entry(const char *name, const struct stat *st, struct index_key
 		                   .major = major(st->st_rdev),
 		                   .minor = minor(st->st_rdev),
 		                   .flags = flags };
+
 	size_t n = strlen(name) + 1;
 	memcpy(rest, name, n);
-	ssize_t link = fd >= 0 && S_ISLNK(st->st_mode) ? readlinkat(fd, "", (char *)rest + n, PATH_MAX - 1) : 0;
-	if (link < 0)
-		tree_fail("read");
-	n += (size_t)link;
+
+	if (fd >= 0 && S_ISLNK(st->st_mode)) {
+		ssize_t link_len = readlinkat(fd, "", (char *)rest + n, PATH_MAX - 1);
+		if (link_len < 0)
+			tree_fail("read");
+		n += (size_t)link_len;
+	}
 	rest[n++] = 0;
+
 	if (fd >= 0)
 		n += tree_xattrs_get(fd, rest + n);
 	channel_put(MESSAGE_ENTRY, &e, sizeof(e), rest, n);
@@ -232,6 +279,7 @@ static void check_still(int fd)
 	struct stat st;
 	if (!pass.still)
 		return;
+
 	if (fstat(fd, &st))
 		tree_fail("stat");
 	tree_check_still(&st);
@@ -242,18 +290,22 @@ static void send_same(const char *name, const struct stat *st, const struct inde
 	size_t n = 0;
 	while (index_blocks(old)[n].number != INDEX_END)
 		n++;
+
 	send_entry(name, st, old->key, flags | ENTRY_SAME, -1);
-	note(pass.index, old, sizeof(*old) + (n + 1) * sizeof(no_more));
+	write_index(pass.index, old, sizeof(*old) + (n + 1) * sizeof(end_of_blocks));
 	if (S_ISREG(st->st_mode))
-		advance((uint64_t)(st->st_blocks * 512 < st->st_size ? st->st_blocks * 512 : st->st_size));
+		advance(tree_file_bytes(st));
 }
 
 static void send_file(int found, const char *name, const struct stat *st, struct index_key path)
 {
-	struct index_key key = path;
 	bool regular = S_ISREG(st->st_mode);
-	uint32_t flags = st->st_nlink > 1 || (regular && st->st_size >= INDEX_POOLED_BYTES) ? ENTRY_POOLED : 0;
-	if (flags) {
+	bool pooled = st->st_nlink > 1 || (regular && st->st_size >= INDEX_POOLED_BYTES);
+	struct index_key key = path;
+	uint32_t flags = 0;
+
+	if (pooled) {
+		flags = ENTRY_POOLED;
 		key = (struct index_key){ st->st_dev ^ pass.device, st->st_ino };
 		if (index_get(&pass.seen, key)) {
 			send_entry(name, st, key, flags | ENTRY_AGAIN, -1);
@@ -262,56 +314,66 @@ static void send_file(int found, const char *name, const struct stat *st, struct
 		if (!index_put(&pass.seen, key, &pass))
 			tree_fail("memory");
 	}
-	struct index_file now = { key, stamp_of(st), regular ? st->st_size : -1 };
+
+	struct index_file now = { .key = key, .stamp = stamp_of(st), .size = regular ? st->st_size : -1 };
 	const struct index_file *old = index_get(&pass.old, key);
 	if (old && !memcmp(old, &now, sizeof(now))) {
 		send_same(name, st, old, flags);
 		return;
 	}
-	if (!old && flags && pass.adopts)
+
+	/* A file that is new to the pool may be known by its path. Only a regular file is changed in place. */
+	if (!old && pooled && pass.receiver_adopts)
 		old = index_get(&pass.old, path);
 	if (old && (!regular || old->size < 0))
 		old = NULL;
-	if (old && memcmp(&old->key, &key, sizeof(key)))
+
+	if (!old)
+		flags |= ENTRY_FRESH;
+	else if (memcmp(&old->key, &key, sizeof(key)))
 		flags |= ENTRY_ADOPT;
+
 	int fd = regular ? tree_open(found, O_RDONLY) : found;
 	if (pass.still || !make_changes_visible(fd, st))
 		now.stamp = (struct index_stamp){ 0 };
-	note(pass.index, &now, sizeof(now));
-	send_entry(name, st, key, flags | (old ? 0 : ENTRY_FRESH), fd);
+
+	write_index(pass.index, &now, sizeof(now));
+	send_entry(name, st, key, flags, fd);
 	if (regular) {
 		send_blocks(fd, st->st_size, old);
 		close(fd);
 	}
-	note(pass.index, &no_more, sizeof(no_more));
+	write_index(pass.index, &end_of_blocks, sizeof(end_of_blocks));
 }
 
 static void send_dir(int dir, const char *name, const struct stat *own, struct index_key key, int depth)
 {
 	if (depth == TREE_DEPTH_MAX)
 		tree_stop(VOLUME_EXIT_FAILED, "%.300s: is more than %d directories deep", tree_path(), TREE_DEPTH_MAX);
+
 	struct tree_names names = tree_list(dir);
 	send_entry(name, own, key, 0, dir);
+
 	for (size_t i = 0; i < names.n; i++) {
 		struct stat st;
 		size_t mark = tree_enter(names.v[i]);
-		int fd = tree_find(dir, names.v[i], &st);
-		if (fd < 0) {
+		int found = tree_find(dir, names.v[i], &st);
+		if (found < 0) {
 			tree_vanished();
 		} else if (S_ISDIR(st.st_mode)) {
-			int found = fd;
-			fd = tree_open(found, O_RDONLY | O_DIRECTORY);
+			int fd = tree_open(found, O_RDONLY | O_DIRECTORY);
 			close(found);
 			send_dir(fd, names.v[i], &st, index_key_of(key, names.v[i]), depth + 1);
-		} else {
-			send_file(fd, names.v[i], &st, index_key_of(key, names.v[i]));
-			check_still(fd);
-		}
-		if (fd >= 0)
 			close(fd);
+		} else {
+			send_file(found, names.v[i], &st, index_key_of(key, names.v[i]));
+			check_still(found);
+			close(found);
+		}
 		tree_leave(mark);
 		advance(0);
 	}
+
 	check_still(dir);
 	tree_names_free(&names);
 	channel_put(MESSAGE_UP, NULL, 0, NULL, 0);
@@ -323,44 +385,63 @@ static void fill_randomly(uint8_t p[16])
 		tree_fail("getrandom");
 }
 
-void copy_send(const char *data, int work, bool still)
+/* Answers HELLO, and loads the index of what the receiver has. */
+static void begin_pass(int work, int top, struct pass *last)
 {
-	struct message hello;
-	struct pass last;
-	struct stat st;
-	int top = tree_open_data(data);
-	rights_for_copy(false);
-	pass.still = still;
-	if (still)
-		tree_begin_still();
-	channel_get(&hello);
-	if (hello.type != MESSAGE_HELLO || !hello.hello.version)
+	struct message m;
+	channel_get(&m);
+	if (m.type != MESSAGE_HELLO || !m.hello.version)
 		channel_refuse();
-	pass.adopts = hello.hello.version > 1;
-	bool scan = !pass_take(work, &last) || memcmp(last.token, hello.hello.token, MESSAGE_TOKEN);
+	pass.receiver_adopts = m.hello.version > 1;
+
+	bool has_last = pass_take(work, last);
+	bool scan = !has_last || memcmp(last->token, m.hello.token, MESSAGE_TOKEN);
 	if (scan) {
-		fill_randomly(last.secret);
-		last.total_bytes = tree_bytes(top);
+		fill_randomly(last->secret);
+		last->total_bytes = tree_bytes(top);
 	}
-	struct message_begin begin = { .total_bytes = last.total_bytes, .scan = scan };
-	memcpy(begin.secret, last.secret, sizeof(begin.secret));
-	memcpy(pass.secret, last.secret, sizeof(pass.secret));
-	index_hash_init(last.secret);
+	memcpy(pass.secret, last->secret, sizeof(pass.secret));
+	index_hash_init(last->secret);
+
+	struct message_begin begin = { .total_bytes = last->total_bytes, .scan = scan };
+	memcpy(begin.secret, last->secret, sizeof(begin.secret));
 	channel_put(MESSAGE_BEGIN, &begin, sizeof(begin), NULL, 0);
 	channel_flush();
+
 	if (scan)
 		fetch_index(work, top);
 	load_index(work);
-	pass.index = create(work, "index"); /* the old one stays mapped */
+	pass.index = create_index(work); /* The old index stays mapped. */
+}
+
+static void end_pass(int work, struct pass *last)
+{
+	close_index(pass.index);
+	fill_randomly(last->token);
+	last->total_bytes = pass.done_bytes;
+	pass_save(work, last);
+
+	channel_put(MESSAGE_PROGRESS, &pass.done_bytes, sizeof(pass.done_bytes), NULL, 0);
+	channel_put(MESSAGE_END, last->token, sizeof(last->token), NULL, 0);
+	channel_flush();
+}
+
+void copy_send(const char *data, int work, enum read_mode mode)
+{
+	int top = tree_open_data(data);
+	rights_for_reading();
+	pass.still = mode == READ_STILL;
+	if (pass.still)
+		tree_begin_still();
+
+	struct pass last;
+	begin_pass(work, top, &last);
+
+	struct stat st;
 	if (fstat(top, &st))
 		tree_fail(data);
 	pass.device = st.st_dev;
 	send_dir(top, "", &st, (struct index_key){ 0 }, 0);
-	finish(pass.index);
-	fill_randomly(last.token);
-	last.total_bytes = pass.done_bytes;
-	pass_save(work, &last);
-	channel_put(MESSAGE_PROGRESS, &pass.done_bytes, sizeof(pass.done_bytes), NULL, 0);
-	channel_put(MESSAGE_END, last.token, sizeof(last.token), NULL, 0);
-	channel_flush();
+
+	end_pass(work, &last);
 }

@@ -24,21 +24,21 @@
 _Noreturn void tree_stop(enum volume_exit status, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Fails with errno, for the file that tree_enter has named. */
 _Noreturn void tree_fail(const char *what);
-/* The other end is this child process. If it has gone, its exit status becomes that of this process. */
+/* Names the child process that is the other end. If that fails, its exit status becomes that of this process. */
 void tree_wait_for(pid_t child);
 void *tree_alloc(void *old, size_t bytes);
 
 /* Adds a name to the path that errors show. Returns what tree_leave needs to take it off. */
 size_t tree_enter(const char *name);
 void tree_leave(size_t mark);
-/* "." or "./a/b". It is cut off at PATH_MAX. */
+/* Returns the path that errors show, such as "." or "./a/b". It is cut off at PATH_MAX. */
 const char *tree_path(void);
 
 /* Opens a directory, which is created if it is missing. */
 int tree_make_dir(int dir, const char *name);
 /* Opens a directory with jail_open (control/helpers/shared/jail.h). */
 int tree_open_jail(int dir, const char *path, unsigned flags);
-/* The same for the files of a volume, which are only read. */
+/* Opens the files of a volume as a read-only jail. */
 int tree_open_data(const char *path);
 /* Waits until no other process works in the directory. Returns dir. */
 int tree_lock(int dir);
@@ -46,24 +46,26 @@ int tree_lock(int dir);
 int tree_open_work(const char *path, unsigned flags);
 
 struct tree_names {
-	char **v; /* in the order of strcmp, without "." and ".." */
+	char **v; /* The names are in the order of strcmp, without "." and "..". */
 	size_t n;
 };
 struct tree_names tree_list(int dir);
 void tree_names_free(struct tree_names *names);
 
-/* A descriptor without access, and its status. -1: the name is gone. */
+/* Returns a descriptor without access (O_PATH) and fills st. Returns -1 if the name is gone. */
 int tree_find(int dir, const char *name, struct stat *st);
 /* Opens the file or directory that tree_find has found. */
 int tree_open(int found, int flags);
-/* A path that leads to fd's file itself, also if that is a symbolic link. It is valid until the next call.
- * It needs the root of rights_for_copy. */
+/* Returns a path that leads to fd's file itself, also if that is a symbolic link. It is valid until the next call.
+ * It needs the root directory of rights_for_reading or rights_for_receiving. */
 const char *tree_fd_path(int fd);
 /* Removes a name and all below it. A missing name is no error. */
 void tree_remove(int dir, const char *name);
-/* The bytes of data in all files below dir. */
+/* Returns the bytes of data in a file, without its holes. */
+uint64_t tree_file_bytes(const struct stat *st);
+/* Returns the bytes of data in all files below dir. */
 uint64_t tree_bytes(int dir);
-/* Finds the first data at or after *from in a file of this size. False: only holes follow. */
+/* Finds the first data at or after *from in a file of this size. Returns false if only holes follow. */
 bool tree_extent(int fd, int64_t size, int64_t *from, int64_t *to);
 /* Reads n bytes; those beyond the end of the file are zeros. */
 void tree_read(int fd, void *to, size_t n, int64_t offset);
@@ -72,20 +74,20 @@ void tree_read(int fd, void *to, size_t n, int64_t offset);
 
 /* Returns the number of bytes in out. */
 size_t tree_xattrs_get(int fd, uint8_t out[TREE_XATTRS_MAX]);
-/* Gives the file exactly these attributes. False: it had them. */
+/* Gives the file exactly these attributes. Returns false if it had them already. */
 bool tree_xattrs_set(int fd, const uint8_t *list, size_t n);
 
 /* ---- a tree that must not change ---- */
 
 /* From now on, tree_check_still and tree_vanished fail for files that change. */
 void tree_begin_still(void);
-/* st: of a file, taken after all else of it was read. */
+/* st must have been taken after all else of the file was read. */
 void tree_check_still(const struct stat *st);
 void tree_vanished(void);
 
 /* Fails unless the disk of dir has room for this many more bytes, and a reserve for the node's tasks. */
 void tree_check_room(int dir, uint64_t bytes);
 bool tree_has_room(int dir, uint64_t bytes);
-/* True about five times a second. */
+/* Returns true about five times a second. */
 bool tree_progress_due(void);
 void tree_progress(uint64_t done, uint64_t total, uint64_t sent);
