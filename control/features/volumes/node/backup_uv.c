@@ -13,11 +13,11 @@ struct volume_backup {
 	struct agent *a;
 	const struct volume_backup_ops *ops;
 	void *arg;
-	struct str_list names, paths; /* of the one volume */
+	struct str_list names, paths; /* Each list has one entry, for the volume. */
 	char *top;
-	char *folder; /* of the snapshot; NULL: none is made */
+	char *folder; /* The snapshot is made here. It is NULL for a direct backup. */
 	struct snapshot *snapshot;
-	struct freeze *freeze; /* without a snapshot */
+	struct freeze *freeze; /* Only a direct backup has a freeze of its own. */
 	int64_t frozen_at_ns;
 	struct volume_job *job;
 	struct volume_backup_facts facts;
@@ -32,6 +32,7 @@ void volume_backup_cancel(struct volume_backup *b)
 	freeze_end(b->freeze);
 	volume_holds_drop(b->a, b);
 	staging_discard(b->a, b->folder);
+
 	strs_clear(&b->names);
 	strs_clear(&b->paths);
 	free(b->top);
@@ -44,6 +45,7 @@ static void end(struct volume_backup *b, int code, const struct mesh_err *err)
 	const struct volume_backup_ops *ops = b->ops;
 	void *arg = b->arg;
 	struct mesh_err why = { 0 };
+
 	if (code == MESH_E_EXHAUSTED && !ops->on_step)
 		(void)mesh_fail(&why, code, "the snapshot does not fit (%s): --no-snapshot does without one", err->msg);
 	else if (code == MESH_E_OUT_OF_SEQUENCE)
@@ -51,6 +53,7 @@ static void end(struct volume_backup *b, int code, const struct mesh_err *err)
 		                "%s, though its tasks were frozen: is it also mounted by its path?", err->msg);
 	else if (code)
 		why = *err;
+
 	if (code) {
 		(void)mesh_wrap(&why, code, "backup of volume %s", b->names.v[0]);
 		log_warn("a backup has failed reason=\"%s\"", why.msg);
@@ -58,6 +61,7 @@ static void end(struct volume_backup *b, int code, const struct mesh_err *err)
 		log_info("a volume was backed up volume=%s frozen_tasks=%u frozen_ms=%lld", b->names.v[0],
 		         b->facts.frozen, (long long)(b->facts.frozen_ns / NS_PER_MS));
 	}
+
 	volume_backup_cancel(b);
 	ops->on_end(arg, why.code, &why);
 }
@@ -71,6 +75,7 @@ static bool on_data(void *arg, const uint8_t *p, size_t n)
 		end(b, MESH_E_CLOSED, &(struct mesh_err){ MESH_E_CLOSED, "the client has left" });
 		return true;
 	}
+
 	b->begun = true;
 	return b->ops->on_data(b->arg, p, n);
 }
@@ -80,9 +85,12 @@ static void on_packed(void *arg, int code, const struct mesh_err *err)
 	struct volume_backup *b = arg;
 	struct mesh_err why = *err;
 	b->job = NULL;
+
 	if (b->freeze)
 		b->facts.frozen_ns = clock_mono_ns() - b->frozen_at_ns;
-	end(b, b->freeze && !code ? freeze_check(b->freeze, &why) : code, &why);
+	if (b->freeze && !code)
+		code = freeze_check(b->freeze, &why);
+	end(b, code, &why);
 }
 
 static void pack(struct volume_backup *b, const char *data)
@@ -90,6 +98,7 @@ static void pack(struct volume_backup *b, const char *data)
 	static const struct volume_job_ops ops = { .on_data = on_data, .on_end = on_packed, .no_input = true };
 	const char *args[] = { "pack", data, b->freeze ? "still" : "live", b->top, NULL };
 	struct mesh_err err = { 0 };
+
 	if (volume_job_start(b->a, args, &ops, b, &b->job, &err))
 		end(b, err.code, &err);
 }
@@ -131,6 +140,7 @@ static void on_snapshot(void *arg, int code, const struct mesh_err *err)
 		end(b, code, err);
 		return;
 	}
+
 	CLEAN_FREE char *data = xasprintf("%s/%s/" VOLUME_TREE, b->folder, b->names.v[0]);
 	on_step(b);
 	pack(b, data);
@@ -138,32 +148,48 @@ static void on_snapshot(void *arg, int code, const struct mesh_err *err)
 
 static int start(struct volume_backup *b, const struct volume_backup_spec *spec, struct mesh_err *err)
 {
-	const struct freeze_spec freeze = { &b->names, spec->freeze_max_s, "--max-freeze allows more" };
+	const struct freeze_spec freeze = {
+		.volumes = &b->names,
+		.max_s = spec->freeze_max_s,
+		.advice = "--max-freeze allows more",
+	};
 	if (spec->direct) {
 		b->frozen_at_ns = clock_mono_ns();
 		b->freeze = freeze_start(b->a, &freeze, on_frozen, b);
 		b->facts.frozen = freeze_count(b->freeze);
 		return 0;
 	}
-	b->folder = staging_make(b->a, STAGING_BACKUP, NULL, err);
-	const struct snapshot_spec snapshot = { freeze,      &b->paths, b->folder, b->ops->on_step ? on_step : NULL,
-		                                on_snapshot, b };
-	return b->folder ? snapshot_start(b->a, &snapshot, &b->snapshot, err) : err->code;
+
+	b->folder = staging_make_unique(b->a, STAGING_BACKUP, err);
+	if (!b->folder)
+		return err->code;
+
+	const struct snapshot_spec snapshot = {
+		.freeze = freeze,
+		.paths = &b->paths,
+		.folder = b->folder,
+		.on_step = b->ops->on_step ? on_step : NULL,
+		.on_end = on_snapshot,
+		.arg = b,
+	};
+	return snapshot_start(b->a, &snapshot, &b->snapshot, err);
 }
 
-/* The directory with the volume's files. The caller frees it. */
+/* Returns the directory with the volume's files. The caller frees it. */
 static char *data_of(struct agent *a, const char *name, struct mesh_err *err)
 {
 	struct agent_volume v;
 	char *data = NULL;
 	if (volume_check_local(a, name, err) || agent_volume_get(a, name, &v, err))
 		return NULL;
+
 	enum volume_kind kind = volume_kind_of(&v.options);
 	if (kind == VOLUME_MOUNTED && !volume_mounted(v.mountpoint))
 		(void)mesh_fail(err, MESH_E_CONFLICT, "volume %s is mounted from %s only while a container uses it",
 		                name, smap_get(&v.options, "device"));
 	else
 		data = xstrdup(kind == VOLUME_BIND ? smap_get(&v.options, "device") : v.mountpoint);
+
 	sch_clear(&agent_volume_schema, &v);
 	return data;
 }
@@ -174,11 +200,13 @@ int agent_volume_backup(struct agent *a, const struct volume_backup_spec *spec, 
 	CLEAN_FREE char *data = data_of(a, spec->name, err);
 	if (!data)
 		return err->code;
+
 	struct volume_backup *b = XNEW(struct volume_backup);
 	*b = (struct volume_backup){ .a = a, .ops = ops, .arg = arg };
 	strs_add(&b->names, spec->name);
 	strs_add(&b->paths, data);
 	str_set(&b->top, spec->top);
+
 	volume_hold(a, b, spec->name, "is being backed up", false);
 	if (start(b, spec, err)) {
 		volume_backup_cancel(b);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Role: what the files of this folder share, and the agent's calls at its start and end. */
+/* Role: what the files of this folder share. */
 #pragma once
 
 #include "control/agent/core/agent_state.h"
@@ -8,7 +8,7 @@
 
 /* ---- job_uv.c ---- */
 
-/* args: those after the program's name, ending with NULL. */
+/* args has the arguments after the program's name, and ends with NULL. */
 int volume_job_start(struct agent *a, const char *const *args, const struct volume_job_ops *ops, void *arg,
                      struct volume_job **out, struct mesh_err *err) MESH_MUST_CHECK;
 /* Sends last as the end of its input, and lets it end by itself. No callback follows. */
@@ -20,26 +20,28 @@ void volume_job_dismiss(struct volume_job *j, const char *last);
 #define STAGING_RESTORE ".restore-"
 #define STAGING_STANDBY ".standby-"
 
-/* Creates a folder of volumes/ that only root may enter; a NULL id gets a new one. The caller frees the path. */
+/* Creates a folder of volumes/ that only root may enter. Returns its path, which the caller frees, or NULL. */
 char *staging_make(struct agent *a, const char *prefix, const char *id, struct mesh_err *err);
-/* MESH_E_INVALID unless the id and the volume of an order are safe in a path. */
+/* Creates such a folder with a random id. */
+char *staging_make_unique(struct agent *a, const char *prefix, struct mesh_err *err);
+/* Fails with MESH_E_INVALID unless the id and the volume of an order are safe in a path. */
 int staging_check_names(const char *id, const char *name, struct mesh_err *err) MESH_MUST_CHECK;
-/* Deletes such a folder, or one in it, in the background. path may be NULL. */
+/* Deletes a staging folder, or one in it, in the background. path may be NULL. */
 void staging_discard(struct agent *a, const char *path);
 /* Discards all folders with this prefix, but those whose id is in keep. */
 void staging_discard_all(struct agent *a, const char *prefix, const struct str_list *keep);
-/* MESH_E_CONFLICT: a container runs with the volume. */
+/* Fails with MESH_E_CONFLICT if a container runs with the volume. */
 int staging_check_stopped(struct agent *a, const char *name, struct mesh_err *err) MESH_MUST_CHECK;
-/* The files that a copy may replace. */
+/* This says which files a copy may replace. */
 enum replace {
 	REPLACE_NONE,
 	REPLACE_LEFT_BY_MOVE,
-	REPLACE_STANDBY, /* the same files, but they stay in the folder of the copy */
+	REPLACE_STANDBY, /* It replaces what REPLACE_LEFT_BY_MOVE does, but keeps that in the copy's folder. */
 	REPLACE_ALL
 };
 /*
- * MESH_E_CONFLICT unless the copy may replace the volume of its name: no container runs with that, its files are in its own
- * directory, and replace covers them. A missing volume may be replaced.
+ * Fails with MESH_E_CONFLICT unless the copy may replace the volume of its name: no container runs with that, its files
+ * are in its own directory, and replace covers them. A missing volume may be replaced.
  */
 int staging_may_install(struct agent *a, const struct agent_volume *copy, enum replace replace,
                         struct mesh_err *err) MESH_MUST_CHECK;
@@ -64,7 +66,7 @@ struct freeze;
 struct freeze_spec {
 	const struct str_list *volumes;
 	int max_s;
-	const char *advice; /* a constant: what to do if that was too short */
+	const char *advice; /* This constant text tells the user what to do if max_s was too short. */
 };
 /*
  * Freezes the running tasks that may write the volumes, and holds back those that would start with one. cb is called when
@@ -73,7 +75,7 @@ struct freeze_spec {
  */
 struct freeze *freeze_start(struct agent *a, const struct freeze_spec *spec, agent_done_fn cb, void *arg);
 unsigned freeze_count(const struct freeze *f);
-/* MESH_E_OUT_OF_SEQUENCE if somebody has thawed a task, for example to stop it. */
+/* Fails with MESH_E_OUT_OF_SEQUENCE if somebody has thawed a task, for example to stop it. */
 int freeze_check(const struct freeze *f, struct mesh_err *err) MESH_MUST_CHECK;
 /* Thaws the tasks and frees f, which may be NULL. No callback follows. */
 void freeze_end(struct freeze *f);

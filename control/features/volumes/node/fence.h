@@ -13,14 +13,14 @@
 struct fence_env {
 	uv_loop_t *loop;
 	struct agent *agent;
-	struct inventory *const *inventory;                      /* it changes with the session */
-	bool (*tunnel)(void *arg, char out[DP_TUNNEL_TEXT_MAX]); /* false: not known yet */
+	struct inventory *const *inventory;                      /* The inventory changes with the session. */
+	bool (*tunnel)(void *arg, char out[DP_TUNNEL_TEXT_MAX]); /* Returns false if the tunnel is not known yet. */
 	void *arg;
 };
 /* Goes on with the order that an earlier daemon has left. */
 struct fence *fence_open(const struct fence_env *env);
 void fence_follow(struct fence *f, const struct wire_fence *order);
-/* The node is in no cluster any more: kills what is frozen, and ends mesh-fence. */
+/* Kills the frozen tasks and ends mesh-fence. Call it when the node has left its cluster. */
 void fence_end(struct fence *f);
 /* mesh-fence goes on. The memory is freed by the loop. */
 void fence_close(struct fence *f);

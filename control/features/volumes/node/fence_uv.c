@@ -12,7 +12,7 @@
 #include "control/model/nodes/replace.h"
 #include "control/process/child_uv.h"
 
-#define LOOK_MS 250
+#define POLL_MS 250
 
 _Static_assert(MD_WITNESSES_MAX <= FENCE_WITNESSES_MAX, "mesh-fence probes all witnesses");
 _Static_assert(2 * FENCE_SILENCE_NS <= MD_FENCED_NS, "the leader waits twice as long as a fence");
@@ -20,21 +20,21 @@ _Static_assert(2 * FENCE_SILENCE_NS <= MD_FENCED_NS, "the leader waits twice as 
 struct fence {
 	struct fence_env env;
 	uv_timer_t timer;
-	struct wire_fence order; /* generation 0: this daemon has got none */
-	bool written;            /* the files have that order */
-	bool frozen, failed;     /* it has been logged */
+	struct wire_fence order; /* Its generation is 0 until this daemon gets an order. */
+	bool written;            /* The files have that order. */
+	bool frozen, failed;     /* The last poll found these, so they have been logged. */
 	char tunnel[DP_TUNNEL_TEXT_MAX];
 };
 
 /* ---- files ---- */
 
-static uint64_t number_in(const struct fence *f, const char *file)
+static uint64_t read_number(const struct fence *f, const char *file)
 {
 	CLEAN_FREE char *path = fenced_path(f->env.agent, file, NULL);
 	return fence_read_number(path);
 }
 
-static int put(const struct fence *f, const char *file, const char *name, const char *text, struct mesh_err *err)
+static int write_file(const struct fence *f, const char *file, const char *name, const char *text, struct mesh_err *err)
 {
 	CLEAN_FREE char *path = fenced_path(f->env.agent, file, name);
 	return fs_write(path, text, strlen(text), 0600, FS_CACHED, err);
@@ -44,35 +44,54 @@ static void remove_others(const struct fence *f, const char *folder, const struc
 {
 	CLEAN_FREE char *path = fenced_path(f->env.agent, folder, NULL);
 	CLEAN_DIR DIR *d = opendir(path);
-	for (const struct dirent *e; d && (e = readdir(d));)
+	if (!d)
+		return;
+
+	for (const struct dirent *e = readdir(d); e; e = readdir(d))
 		if (e->d_name[0] != '.' && !strs_has(keep, e->d_name))
-			(void)unlinkat(dirfd(d), e->d_name, 0); /* the next look tries again */
+			(void)unlinkat(dirfd(d), e->d_name, 0); /* The next poll tries again. */
+}
+
+static int make_folders(const struct fence *f, struct mesh_err *err)
+{
+	static const char *const folders[] = { FENCE_VOLUMES, FENCE_TASKS, FENCE_ENDING };
+	for (size_t i = 0; i < ARRAY_SIZE(folders); i++) {
+		CLEAN_FREE char *path = fenced_path(f->env.agent, folders[i], NULL);
+		if (fs_make_dirs(path, 0700, err))
+			return err->code;
+	}
+	return 0;
 }
 
 /* The tasks are listed before the order is written, so a generation is armed only with all of them. */
 static int write_order(const struct fence *f, struct mesh_err *err)
 {
 	const struct wire_fence *o = &f->order;
-	struct agent *a = f->env.agent;
-	CLEAN_FREE char *volumes = fenced_path(a, FENCE_VOLUMES, NULL), *tasks = fenced_path(a, FENCE_TASKS, NULL);
-	CLEAN_FREE char *ending = fenced_path(a, FENCE_ENDING, NULL);
-	if (fs_make_dirs(volumes, 0700, err) || fs_make_dirs(tasks, 0700, err) || fs_make_dirs(ending, 0700, err))
+	if (make_folders(f, err))
 		return err->code;
-	for (size_t i = 0; i < o->volumes.n; i++)
-		if (volume_name_ok(o->volumes.v[i]) && put(f, FENCE_VOLUMES, o->volumes.v[i], "", err))
+
+	for (size_t i = 0; i < o->volumes.n; i++) {
+		if (!volume_name_ok(o->volumes.v[i]))
+			continue;
+		if (write_file(f, FENCE_VOLUMES, o->volumes.v[i], "", err))
 			return err->code;
+	}
 	remove_others(f, FENCE_VOLUMES, &o->volumes);
-	MAP_FOREACH(&a->tasks, e)
-		if (tk_has_shim(&((const struct atask *)e->value)->sm) && fenced_enlist(e->value, err))
+
+	MAP_FOREACH(&f->env.agent->tasks, e) {
+		struct atask *t = e->value;
+		if (tk_has_shim(&t->sm) && fenced_enlist(t, err))
 			return err->code;
+	}
 
 	CLEAN_BUF struct buf b = { 0 };
 	buf_printf(&b, "%" PRIu64 " %d %" PRIu64 "\n", o->generation, o->armed, o->released);
 	for (size_t i = 0; i < o->witnesses.n; i++) {
 		struct ip_addr ip;
-		buf_printf(&b, "%s\n", ip_addr_parse(o->witnesses.v[i], &ip, NULL) ? "none" : o->witnesses.v[i]);
+		bool valid = !ip_addr_parse(o->witnesses.v[i], &ip, NULL);
+		buf_printf(&b, "%s\n", valid ? o->witnesses.v[i] : "none");
 	}
-	return put(f, FENCE_ORDER, NULL, buf_str(&b), err);
+	return write_file(f, FENCE_ORDER, NULL, buf_str(&b), err);
 }
 
 static int write_tunnel(struct fence *f, struct mesh_err *err)
@@ -80,7 +99,8 @@ static int write_tunnel(struct fence *f, struct mesh_err *err)
 	char text[DP_TUNNEL_TEXT_MAX];
 	if (!f->env.tunnel(f->env.arg, text) || streq(text, f->tunnel))
 		return 0;
-	if (put(f, FENCE_TUNNEL, NULL, text, err))
+
+	if (write_file(f, FENCE_TUNNEL, NULL, text, err))
 		return err->code;
 	strcpy(f->tunnel, text);
 	return 0;
@@ -94,58 +114,82 @@ static void unlist_tasks(const struct fence *f)
 	CLEAN_STRS struct str_list keep = { 0 };
 	MAP_FOREACH(&f->env.agent->tasks, e) {
 		const struct atask *t = e->value;
-		if (t->rec.volumes.n && tk_has_shim(&t->sm) && (fenced_has_volume(t) || fenced_now(t->a, e->key)))
+		if (!t->rec.volumes.n || !tk_has_shim(&t->sm))
+			continue;
+		if (fenced_has_volume(t) || fenced_now(t->a, e->key))
 			strs_add(&keep, e->key);
 	}
+
 	remove_others(f, FENCE_TASKS, &keep);
 	remove_others(f, FENCE_ENDING, &keep);
 }
 
-/* A task that still finishes has no network, so it may go on. */
+/* A task that a user has paused, or that a backup or a snapshot has frozen, stays frozen. */
+static void thaw_task(const struct atask *t, const char *id)
+{
+	if (t->paused || t->frozen)
+		return;
+
+	int rc = cgroup_freeze(&t->a->cg, t->cg, false, 0);
+	if (rc && tk_running(&t->sm))
+		log_error("a task stays frozen task=%s", id);
+}
+
+/* Thaws the listed tasks, and kills the other fenced ones. A task that is shutting down has no network, so it may go on. */
 static void end_freeze(const struct fence *f, const struct str_list *thawed)
 {
 	MAP_FOREACH(&f->env.agent->tasks, e) {
 		const struct atask *t = e->value;
-		if (!fenced_now(t->a, e->key) || (fenced_finishes(t) && !strs_has(thawed, e->key)))
+		if (!fenced_now(t->a, e->key))
 			continue;
-		if (!strs_has(thawed, e->key))
+
+		bool finishing = fenced_finishes(t);
+		if (strs_has(thawed, e->key))
+			thaw_task(t, e->key);
+		else if (!finishing)
 			fenced_kill(t);
-		else if (!t->paused && !t->frozen && cgroup_freeze(&t->a->cg, t->cg, false, 0) && tk_running(&t->sm))
-			log_error("a task stays frozen task=%s", e->key);
 	}
 }
 
 static void remove_file(const struct fence *f, const char *file)
 {
 	CLEAN_FREE char *path = fenced_path(f->env.agent, file, NULL);
-	(void)unlink(path); /* it may not exist */
+	(void)unlink(path); /* The file may not exist. */
 }
 
 /* The leader's order comes back unarmed, so the tasks do not freeze again while the same witnesses are silent. */
 static void release_by_owner(struct fence *f)
 {
 	CLEAN_STRS struct str_list wanted = { 0 };
-	MAP_FOREACH(&f->env.agent->tasks, e)
-		if (((const struct atask *)e->value)->sm.desired <= MD_TASK_RUNNING)
+	MAP_FOREACH(&f->env.agent->tasks, e) {
+		const struct atask *t = e->value;
+		if (t->sm.desired <= MD_TASK_RUNNING)
 			strs_add(&wanted, e->key);
+	}
 	end_freeze(f, &wanted);
+
 	remove_file(f, FENCE_ARMED);
-	f->order.armed = f->written = false;
+	f->order.armed = false;
+	f->written = false;
 	log_warn("the owner has ended the freeze of tasks with standbys");
 }
 
 /* Only the order that has released the freeze says which tasks go on. */
 static void release_if_due(struct fence *f)
 {
-	uint64_t released = number_in(f, FENCE_RELEASED);
-	if (released && released == f->order.released) {
+	uint64_t released = read_number(f, FENCE_RELEASED);
+	if (!released)
+		return;
+
+	if (released == f->order.released) {
 		end_freeze(f, &f->order.thawed);
 		log_info("the leader has ended the freeze of tasks with standbys tasks=%zu", f->order.thawed.n);
-	} else if (released && released == number_in(f, FENCE_THAWED)) {
+	} else if (released == read_number(f, FENCE_THAWED)) {
 		release_by_owner(f);
 	} else {
 		return;
 	}
+
 	remove_file(f, FENCE_RELEASED);
 	remove_file(f, FENCE_THAWED);
 }
@@ -157,16 +201,23 @@ static bool program_runs(const struct fence *f)
 	struct flock lock = { .l_type = F_WRLCK };
 	CLEAN_FREE char *path = fenced_path(f->env.agent, FENCE_LOCK, NULL);
 	CLEAN_CLOSE int fd = open(path, O_RDWR | O_CLOEXEC);
-	return fd >= 0 && !fcntl(fd, F_GETLK, &lock) && lock.l_type != F_UNLCK;
+	if (fd < 0 || fcntl(fd, F_GETLK, &lock))
+		return false;
+	return lock.l_type != F_UNLCK;
 }
 
 static int start_program(const struct fence *f, struct mesh_err *err)
 {
 	CLEAN_FREE char *dir = fenced_path(f->env.agent, "", NULL);
-	const char *argv[] = { FENCE_PROGRAM, dir, NULL }, *env[] = { NULL }, *shim = f->env.agent->shim;
+	const char *argv[] = { FENCE_PROGRAM, dir, NULL };
+	const char *env[] = { NULL };
+	const char *shim = f->env.agent->shim;
 	const int no_pipes[] = { -1 };
+
 	int rc = child_start_detached(f->env.loop, &(struct spawn){ shim, argv, env, .fds = no_pipes, .n_fds = 1 });
-	return rc ? mesh_fail(err, rc, "cannot start %s", shim) : 0;
+	if (rc)
+		return mesh_fail(err, rc, "cannot start %s", shim);
+	return 0;
 }
 
 static bool has_volumes(const struct fence *f)
@@ -175,21 +226,30 @@ static bool has_volumes(const struct fence *f)
 	return !volume_empty(path);
 }
 
-static int keep_up(struct fence *f, bool runs, struct mesh_err *err)
+static int reconcile(struct fence *f, bool running, struct mesh_err *err)
 {
-	if (f->order.generation && !f->written && write_order(f, err))
+	bool unwritten = f->order.generation && !f->written;
+	if (unwritten && write_order(f, err))
 		return err->code;
 	f->written = true;
+
 	if (write_tunnel(f, err))
 		return err->code;
-	return runs || (!has_volumes(f) && !number_in(f, FENCE_FROZEN)) ? 0 : start_program(f, err);
+
+	if (running)
+		return 0;
+	if (has_volumes(f) || read_number(f, FENCE_FROZEN))
+		return start_program(f, err);
+	return 0;
 }
 
-static void look(uv_timer_t *timer)
+static void on_poll(uv_timer_t *timer)
 {
 	struct fence *f = CONTAINER_OF(timer, struct fence, timer);
 	struct mesh_err err = { 0 };
-	bool runs = program_runs(f), failed = keep_up(f, runs, &err);
+
+	bool running = program_runs(f);
+	bool failed = reconcile(f, running, &err) != 0;
 	if (failed && !f->failed)
 		log_error("no standby can take over from this node by itself reason=\"%s\"", err.msg);
 	f->failed = failed;
@@ -204,8 +264,14 @@ static void look(uv_timer_t *timer)
 		log_warn("most nodes are silent, so tasks whose standbys may take over are frozen until the leader's "
 		         "word");
 	f->frozen = frozen;
-	inventory_fence(*f->env.inventory, runs && !failed ? number_in(f, FENCE_ARMED) : 0, frozen);
-	if (!runs && !frozen && !failed && !has_volumes(f))
+
+	uint64_t armed = 0;
+	if (running && !failed)
+		armed = read_number(f, FENCE_ARMED);
+	inventory_fence(*f->env.inventory, armed, frozen);
+
+	bool idle = !running && !frozen && !failed;
+	if (idle && !has_volumes(f))
 		uv_timer_stop(timer);
 }
 
@@ -213,17 +279,18 @@ struct fence *fence_open(const struct fence_env *env)
 {
 	struct fence *f = XNEW(struct fence);
 	f->env = *env;
-	(void)uv_timer_init(env->loop, &f->timer); /* cannot fail */
-	if (number_in(f, FENCE_ORDER))
-		uv_timer_start(&f->timer, look, 0, LOOK_MS);
+	(void)uv_timer_init(env->loop, &f->timer); /* It cannot fail. */
+
+	if (read_number(f, FENCE_ORDER))
+		uv_timer_start(&f->timer, on_poll, 0, POLL_MS);
 	return f;
 }
 
-/* A restored leader may know of no fence. A freeze then lasts until it has heard of it. */
+/* A restored leader may know of no fence. A freeze then lasts until that leader has heard of it. */
 void fence_follow(struct fence *f, const struct wire_fence *order)
 {
 	struct wire_fence next = *order;
-	if (!next.volumes.n && !number_in(f, FENCE_ORDER))
+	if (!next.volumes.n && !read_number(f, FENCE_ORDER))
 		return;
 	next.generation = MAX(next.generation, 1);
 	if (sch_equal(&wire_fence_schema, &next, &f->order))
@@ -231,8 +298,8 @@ void fence_follow(struct fence *f, const struct wire_fence *order)
 
 	sch_replace(&wire_fence_schema, &f->order, &next);
 	f->written = false;
-	uv_timer_start(&f->timer, look, LOOK_MS, LOOK_MS);
-	look(&f->timer);
+	uv_timer_start(&f->timer, on_poll, POLL_MS, POLL_MS);
+	on_poll(&f->timer);
 }
 
 void fence_end(struct fence *f)
@@ -240,6 +307,7 @@ void fence_end(struct fence *f)
 	CLEAN_FREE char *dir = fenced_path(f->env.agent, "", NULL);
 	uv_timer_stop(&f->timer);
 	end_freeze(f, &(struct str_list){ 0 });
+
 	fs_remove_tree(dir);
 	sch_clear(&wire_fence_schema, &f->order);
 	f->tunnel[0] = '\0';

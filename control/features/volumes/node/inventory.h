@@ -21,9 +21,9 @@ void inventory_welcomed(struct inventory *v);
 /* A volume may have been created, removed or written. v may be NULL. */
 void inventory_changed(struct inventory *v);
 
-/* The same if the leader waits for it. */
+/* Reports a change at once, because the leader waits for it. v may be NULL. */
 void inventory_hurry(struct inventory *v);
-/* The state of the node's fence, which the reports carry. v may be NULL. */
+/* Sets the state of the node's fence, which the reports carry. v may be NULL. */
 void inventory_fence(struct inventory *v, uint64_t armed, uint64_t frozen);
 /* Lists the volumes, and calls done once: when the leader has stored that, or after some seconds. v may be NULL. */
 void inventory_sync(struct inventory *v, rpc_ran_fn done, void *arg);

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/volumes/node/inventory.h"
 
+#include <sys/param.h>
+
 #include "base/os/clock.h"
 #include "base/core/mem.h"
 #include "control/agent/volume/survey.h"
@@ -8,8 +10,8 @@
 #define EVERY_MS 10000
 #define SOON_MS 50
 #define LEADER_MS 3000
-#define LIST_REST 10     /* a pause of so many times its duration follows a listing ... */
-#define MEASURE_REST 200 /* ... and a measurement */
+#define LIST_PAUSE_FACTOR 10     /* The pause after a listing is this many times its duration. */
+#define MEASURE_PAUSE_FACTOR 200 /* The pause after a measurement is this many times its duration. */
 #define ASK_NS (500 * NS_PER_MS)
 #define MEASURE_NS (3600 * NS_PER_SEC)
 
@@ -21,7 +23,7 @@ struct question {
 struct waiter {
 	rpc_ran_fn done;
 	void *arg;
-	uint64_t until; /* uv_now: so long it waits for a leader */
+	uint64_t deadline; /* It waits for a leader until this uv_now. */
 };
 
 /* Listing goes on while a measurement takes minutes, so the two are separate surveys. */
@@ -30,16 +32,16 @@ struct inventory {
 	uv_timer_t timer;
 	struct wire_volumes last;
 	uint64_t armed, frozen;
-	bool told;               /* the leader has last */
-	bool listing, measuring; /* on a thread */
-	bool again;              /* something has changed since the listing began */
-	bool wanted;             /* a leader has asked for reports */
-	bool hurry;              /* and somebody waits for that */
+	bool reported;           /* The list in the field last was sent to the leader. */
+	bool listing, measuring; /* Such a survey runs on a thread. */
+	bool changed;            /* Something has changed since the listing began. */
+	bool wanted;             /* A leader has asked for reports. */
+	bool hurry;              /* The next listing follows the running one at once. */
 	bool closing, closed;
-	uint64_t list_began, list_after, measure_began, measure_after; /* uv_now */
+	uint64_t list_began, list_after, measure_began, measure_after; /* These are times of uv_now. */
 	struct VEC(struct question *) questions;
 	struct VEC(struct waiter) waiters;
-	size_t covered; /* so many waiters came before the listing began */
+	size_t covered; /* This many waiters came before the listing began. */
 };
 
 static const struct mesh_err no_report = { MESH_E_NO_LEADER, "this node cannot report its volumes to a manager" };
@@ -50,6 +52,7 @@ static void free_when_done(struct inventory *v)
 {
 	if (!v->closed || v->listing || v->measuring)
 		return;
+
 	sch_clear(&wire_volumes_schema, &v->last);
 	vec_fini(&v->questions);
 	vec_fini(&v->waiters);
@@ -58,11 +61,15 @@ static void free_when_done(struct inventory *v)
 
 static void list_soon(struct inventory *v)
 {
-	uint64_t now = uv_now(v->env.loop), wait = v->list_after > now + SOON_MS ? v->list_after - now : SOON_MS;
-	if (v->listing)
-		v->again = true;
-	else if (!uv_is_active((uv_handle_t *)&v->timer) || uv_timer_get_due_in(&v->timer) > wait)
-		uv_timer_start(&v->timer, on_timer, wait, 0);
+	if (v->listing) {
+		v->changed = true;
+		return;
+	}
+
+	uint64_t now = uv_now(v->env.loop);
+	uint64_t wait_ms = MAX(v->list_after, now + SOON_MS) - now;
+	if (!uv_is_active((uv_handle_t *)&v->timer) || uv_timer_get_due_in(&v->timer) > wait_ms)
+		uv_timer_start(&v->timer, on_timer, wait_ms, 0);
 }
 
 static int by_name(const void *name, const void *volume)
@@ -70,19 +77,21 @@ static int by_name(const void *name, const void *volume)
 	return strcmp(name, ((const struct wire_volume *)volume)->name);
 }
 
-/* Gives the volumes of `to` that have data the sizes in `from`. all: also those that have a size. */
-static void take_sizes(struct wire_volumes *to, const struct wire_volumes *from, bool all)
+/* Copies a volume's size from another survey, if that has measured it and the volume has data in both. */
+static void copy_size(struct wire_volume *to, const struct wire_volumes *from)
 {
-	for (size_t i = 0; from->volumes.n && i < to->volumes.n; i++) {
-		struct wire_volume *w = &to->volumes.v[i];
-		const struct wire_volume *f = bsearch(w->name, from->volumes.v, from->volumes.n, sizeof(*f), by_name);
-		if (!f || f->size < 0 || f->empty || w->empty || f->created_at != w->created_at ||
-		    (w->size >= 0 && !all))
-			continue;
-		w->size = f->size;
-		w->used = f->used;
-		w->written_at = f->written_at;
-	}
+	if (to->empty || !from->volumes.n)
+		return;
+
+	const struct wire_volume *known = bsearch(to->name, from->volumes.v, from->volumes.n, sizeof(*known), by_name);
+	if (!known || known->created_at != to->created_at)
+		return;
+	if (known->size < 0 || known->empty)
+		return;
+
+	to->size = known->size;
+	to->used = known->used;
+	to->written_at = known->written_at;
 }
 
 /* Takes next, and tells the leader if it is news. */
@@ -90,10 +99,13 @@ static void publish(struct inventory *v, struct wire_volumes *next)
 {
 	next->armed = v->armed;
 	next->frozen = v->frozen;
-	v->told = v->told && sch_equal(&wire_volumes_schema, next, &v->last);
+	if (v->reported && !sch_equal(&wire_volumes_schema, next, &v->last))
+		v->reported = false;
+
 	sch_clear(&wire_volumes_schema, &v->last);
 	v->last = *next;
-	v->told = v->told || rpc_leader_send(v->env.leader, WIRE_VOLUMES, &v->last);
+	if (!v->reported)
+		v->reported = rpc_leader_send(v->env.leader, WIRE_VOLUMES, &v->last);
 }
 
 static void on_measured(void *arg, const struct wire_volumes *found)
@@ -104,13 +116,16 @@ static void on_measured(void *arg, const struct wire_volumes *found)
 		free_when_done(v);
 		return;
 	}
+
 	uint64_t now = uv_now(v->env.loop);
-	v->measure_after = now + (now - v->measure_began) * MEASURE_REST;
+	v->measure_after = now + (now - v->measure_began) * MEASURE_PAUSE_FACTOR;
 	if (!found)
 		return;
+
 	struct wire_volumes next;
 	sch_copy(&wire_volumes_schema, &next, &v->last);
-	take_sizes(&next, found, true);
+	for (size_t i = 0; i < next.volumes.n; i++)
+		copy_size(&next.volumes.v[i], found);
 	publish(v, &next);
 }
 
@@ -118,6 +133,7 @@ static void measure_if_due(struct inventory *v)
 {
 	if (v->measuring || !v->last.volumes.n || uv_now(v->env.loop) < v->measure_after)
 		return;
+
 	v->measuring = true;
 	v->measure_began = uv_now(v->env.loop);
 	agent_survey_volumes(v->env.agent, MEASURE_NS, on_measured, v);
@@ -145,14 +161,24 @@ static void serve_waiters(struct inventory *v, bool listed)
 {
 	for (; v->covered; v->covered--) {
 		struct waiter w = v->waiters.data[0];
-		if (listed && !v->env.leader->conn && uv_now(v->env.loop) < w.until)
+		if (listed && !v->env.leader->conn && uv_now(v->env.loop) < w.deadline)
 			return;
+
 		vec_remove(&v->waiters, 0);
 		if (listed)
 			rpc_leader_volumes(v->env.leader, &v->last, w.done, w.arg);
 		else
 			w.done(w.arg, no_report.code, &no_report);
 	}
+}
+
+static uint64_t next_listing_ms(const struct inventory *v)
+{
+	if (v->hurry)
+		return 0;
+	if (v->waiters.len)
+		return LEADER_MS / 4;
+	return EVERY_MS;
 }
 
 static void on_listed(void *arg, const struct wire_volumes *found)
@@ -163,19 +189,27 @@ static void on_listed(void *arg, const struct wire_volumes *found)
 		free_when_done(v);
 		return;
 	}
+
 	if (found) {
 		struct wire_volumes next;
 		sch_copy(&wire_volumes_schema, &next, found);
-		take_sizes(&next, &v->last, false);
+		for (size_t i = 0; i < next.volumes.n; i++)
+			if (next.volumes.v[i].size < 0)
+				copy_size(&next.volumes.v[i], &v->last);
 		publish(v, &next);
 	}
-	answer_all(v, found);
-	serve_waiters(v, found);
-	uint64_t now = uv_now(v->env.loop), rest = (now - v->list_began) * LIST_REST;
-	v->list_after = now + (rest < EVERY_MS ? rest : EVERY_MS);
-	uv_timer_start(&v->timer, on_timer, v->hurry ? 0 : v->waiters.len ? LEADER_MS / 4 : EVERY_MS, 0);
-	if (v->again)
+
+	bool listed = found != NULL;
+	answer_all(v, listed);
+	serve_waiters(v, listed);
+
+	uint64_t now = uv_now(v->env.loop);
+	uint64_t pause_ms = (now - v->list_began) * LIST_PAUSE_FACTOR;
+	v->list_after = now + MIN(pause_ms, EVERY_MS);
+	uv_timer_start(&v->timer, on_timer, next_listing_ms(v), 0);
+	if (v->changed)
 		list_soon(v);
+
 	measure_if_due(v);
 }
 
@@ -183,9 +217,11 @@ static void on_timer(uv_timer_t *t)
 {
 	struct inventory *v = CONTAINER_OF(t, struct inventory, timer);
 	v->listing = true;
-	v->again = v->hurry = false;
+	v->changed = false;
+	v->hurry = false;
 	v->covered = v->waiters.len;
 	v->list_began = uv_now(t->loop);
+
 	agent_survey_volumes(v->env.agent, v->questions.len ? ASK_NS : 0, on_listed, v);
 }
 
@@ -213,6 +249,7 @@ void inventory_fence(struct inventory *v, uint64_t armed, uint64_t frozen)
 {
 	if (!v || (v->armed == armed && v->frozen == frozen))
 		return;
+
 	v->armed = armed;
 	v->frozen = frozen;
 	inventory_hurry(v);
@@ -224,6 +261,7 @@ void inventory_sync(struct inventory *v, rpc_ran_fn done, void *arg)
 		done(arg, no_report.code, &no_report);
 		return;
 	}
+
 	vec_push(&v->waiters, ((struct waiter){ done, arg, uv_now(v->env.loop) + LEADER_MS }));
 	list_now(v);
 }
@@ -231,7 +269,7 @@ void inventory_sync(struct inventory *v, rpc_ran_fn done, void *arg)
 void inventory_welcomed(struct inventory *v)
 {
 	v->wanted = true;
-	v->told = false;
+	v->reported = false;
 	list_now(v);
 }
 

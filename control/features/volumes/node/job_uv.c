@@ -12,7 +12,7 @@ struct volume_job {
 	const struct volume_job_ops *ops;
 	void *arg;
 	struct child *child;
-	char why[700];
+	char error[700];
 };
 
 static const struct volume_job_ops no_ops;
@@ -41,37 +41,48 @@ static void on_done(void *arg, int status, struct buf *out, struct buf *errout)
 {
 	CLEAN_FREE struct volume_job *j = arg;
 	struct mesh_err err = { 0 };
-	(void)out, (void)errout;
+	(void)out;
+	(void)errout;
+
 	if (status == UV_ECANCELED) {
 		(void)mesh_fail(&err, MESH_E_CLOSED, "the node's daemon stops");
-		volumes_sweep_soon(j->a); /* it may have written into a folder while that was deleted */
+		volumes_sweep_soon(j->a); /* The program may have written into a folder while that was deleted. */
 	} else if (status == UV_ETIMEDOUT) {
 		(void)mesh_fail(&err, MESH_E_TIMEOUT, "the volume's disk or share does not answer");
-	} else if (status && *j->why) {
-		(void)mesh_fail(&err, code_of(status), "%s", j->why);
+	} else if (status && *j->error) {
+		(void)mesh_fail(&err, code_of(status), "%s", j->error);
 	} else if (status) {
 		(void)mesh_fail(&err, code_of(status), VOLUME_PROGRAM " ended with status %d", status);
 	}
+
 	if (j->ops->on_end)
 		j->ops->on_end(j->arg, err.code, &err);
 	agent_unpend(j->a);
+}
+
+static bool parse_progress(const char *line, struct volume_progress *p)
+{
+	return sscanf(line, "progress %" SCNu64 " %" SCNu64 " %" SCNu64, &p->done_bytes, &p->total_bytes,
+	              &p->sent_bytes) == 3;
 }
 
 static void on_line(void *arg, const char *line)
 {
 	struct volume_job *j = arg;
 	struct volume_progress p;
-	if (starts_with(line, "error ") && !*j->why)
-		snprintf(j->why, sizeof(j->why), "%s", line + 6);
-	else if (j->ops->on_progress && sscanf(line, "progress %" SCNu64 " %" SCNu64 " %" SCNu64, &p.done_bytes,
-	                                       &p.total_bytes, &p.sent_bytes) == 3)
+
+	if (starts_with(line, "error ") && !*j->error)
+		snprintf(j->error, sizeof(j->error), "%s", line + strlen("error "));
+	else if (j->ops->on_progress && parse_progress(line, &p))
 		j->ops->on_progress(j->arg, &p);
 }
 
 static bool on_out(void *arg, const uint8_t *p, size_t n)
 {
 	struct volume_job *j = arg;
-	return !j->ops->on_data || j->ops->on_data(j->arg, p, n);
+	if (!j->ops->on_data)
+		return true;
+	return j->ops->on_data(j->arg, p, n);
 }
 
 static void on_written(void *arg, size_t n)
@@ -88,7 +99,7 @@ void volume_job_resume(struct volume_job *j)
 
 void volume_job_write(struct volume_job *j, const void *p, size_t n)
 {
-	(void)child_write(j->child, p, n); /* callers limit the queue by on_written */
+	(void)child_write(j->child, p, n); /* Callers limit the queue by on_written. */
 }
 
 void volume_job_cancel(struct volume_job *j)
@@ -107,14 +118,16 @@ void volume_job_dismiss(struct volume_job *j, const char *last)
 int volume_job_start(struct agent *a, const char *const *args, const struct volume_job_ops *ops, void *arg,
                      struct volume_job **out, struct mesh_err *err)
 {
-	size_t n = 0;
 	if (a->closing)
 		return mesh_fail(err, MESH_E_CLOSED, "the node's daemon stops");
+
+	size_t n = 0;
 	while (args[n])
 		n++;
 	CLEAN_FREE const char **argv = xcalloc(n + 2, sizeof(*argv));
 	argv[0] = VOLUME_PROGRAM;
 	memcpy(argv + 1, args, n * sizeof(*argv));
+
 	CLEAN_FREE struct volume_job *j = XNEW(struct volume_job);
 	*j = (struct volume_job){ .a = a, .ops = ops, .arg = arg };
 	const struct child_spec spec = {
@@ -125,6 +138,7 @@ int volume_job_start(struct agent *a, const char *const *args, const struct volu
 	int rc = child_start(a->loop, &spec, &j->child);
 	if (rc)
 		return mesh_fail(err, rc, "%s", a->shim);
+
 	a->pending++;
 	*out = TAKE(j);
 	return 0;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The folders and programs of both ends of a move. control/features/volumes/transfer carries their bytes. */
+/* Sets up the folders and programs of both ends of a move. control/features/volumes/transfer carries their bytes. */
 #include <errno.h>
 #include <stdio.h>
 #include <sys/statvfs.h>
@@ -14,16 +14,23 @@
 #include "control/blocking/fstab.h"
 #include "control/features/volumes/node/copy_int.h"
 
-#define STAGING_MOVE ".move-" /* with a folder for each volume: the sender's index, or the receiver's copy */
-#define INDEXES "moves"       /* in the run directory, which is in memory: the same for a sender whose disk is full */
-#define INDEX_SHARE 256       /* two indexes take this part of the size of their files */
+/* The folder of a move has a folder for each volume, with the sender's index or the receiver's copy. */
+#define STAGING_MOVE ".move-"
+/* A sender whose disk is full keeps its indexes in this folder of the run directory, which is in memory. */
+#define INDEXES "moves"
+
+#define INDEX_SHARE 256 /* The old and the new index together take 1/256 of the size of their files. */
 #define INDEX_SPARE_BYTES (16 << 20)
+#define INDEX_SPARE_INODES 64
 
 static void discard_indexes(const struct agent *a, const struct str_list *keep)
 {
 	CLEAN_FREE char *all = xasprintf("%s/" INDEXES, a->run_dir);
 	CLEAN_DIR DIR *d = opendir(all);
-	for (const struct dirent *e; d && (e = readdir(d));) {
+	if (!d)
+		return;
+
+	for (const struct dirent *e = readdir(d); e; e = readdir(d)) {
 		CLEAN_FREE char *path = xasprintf("%s/%s", all, e->d_name);
 		if (volume_name_ok(e->d_name) && !strs_has(keep, e->d_name))
 			fs_remove_tree(path);
@@ -40,13 +47,14 @@ void agent_moves_follow(struct agent *a, const struct volume_move *moves, size_t
 		for (size_t k = 0; k < moves[i].names->n; k++)
 			volume_hold(a, &a->volume_holds, moves[i].names->v[k], "is being moved", moves[i].hold_starts);
 	}
+
 	staging_discard_all(a, STAGING_MOVE, &ids);
 	discard_indexes(a, &ids);
 	strs_clear(&ids);
 	shim_spawn_waiting(a);
 }
 
-static char *work_of(struct agent *a, const char *id, const char *name, struct mesh_err *err)
+static char *prepare_work_path(struct agent *a, const char *id, const char *name, struct mesh_err *err)
 {
 	CLEAN_FREE char *folder = staging_make(a, STAGING_MOVE, id, err);
 	return folder ? xasprintf("%s/%s", folder, name) : NULL;
@@ -55,37 +63,51 @@ static char *work_of(struct agent *a, const char *id, const char *name, struct m
 static bool is_full(const char *dir)
 {
 	struct statvfs fs;
-	return !statvfs(dir, &fs) && fs.f_blocks &&
-	       (fs.f_bfree < fs.f_blocks / INDEX_SHARE + INDEX_SPARE_BYTES / fs.f_frsize ||
-	        (fs.f_files && fs.f_ffree < 64));
+	if (statvfs(dir, &fs) || !fs.f_blocks)
+		return false;
+
+	bool lacks_blocks = fs.f_bfree < fs.f_blocks / INDEX_SHARE + INDEX_SPARE_BYTES / fs.f_frsize;
+	bool lacks_inodes = fs.f_files && fs.f_ffree < INDEX_SPARE_INODES;
+	return lacks_blocks || lacks_inodes;
 }
 
 /* An index stays in memory once it is there, because a pass without it reads all files again. */
-static char *index_of(struct agent *a, const char *id, const char *name, struct mesh_err *err)
+static char *prepare_index_path(struct agent *a, const char *id, const char *name, struct mesh_err *err)
 {
 	CLEAN_FREE char *folder = xasprintf("%s/" INDEXES "/%s", a->run_dir, id);
-	char *on_disk = access(folder, F_OK) && !is_full(a->volumes_dir) ? work_of(a, id, name, NULL) : NULL;
-	if (on_disk)
-		return on_disk;
-	return fs_make_dirs(folder, 0700, err) ? NULL : xasprintf("%s/%s", folder, name);
+	bool in_memory = !access(folder, F_OK);
+	if (!in_memory && !is_full(a->volumes_dir)) {
+		char *on_disk = prepare_work_path(a, id, name, NULL);
+		if (on_disk)
+			return on_disk;
+	}
+
+	if (fs_make_dirs(folder, 0700, err))
+		return NULL;
+	return xasprintf("%s/%s", folder, name);
 }
 
 int move_source_get(struct agent *a, const struct wire_move *o, const char *name, struct agent_volume *meta,
                     struct mesh_err *err)
 {
 	SCH_LOCAL(wire_volume, found);
-	if (staging_check_names(o->id, name, err) ||
-	    md_copy_usable(name, volume_find(a->volumes_dir, name, &found), md_stamp_named(&o->sent, name), err))
+	if (staging_check_names(o->id, name, err))
 		return err->code;
+
+	const struct wire_volume *on_disk = volume_find(a->volumes_dir, name, &found);
+	if (md_copy_usable(name, on_disk, md_stamp_named(&o->sent, name), err))
+		return err->code;
+
 	int rc = agent_volume_get(a, name, meta, err);
 	if (rc)
 		return rc;
 	if (volume_kind_of(&meta->options) != VOLUME_PLAIN)
 		return mesh_fail(err, MESH_E_UNSUPPORTED, "its files are in %s, which is not moved",
 		                 smap_get(&meta->options, "device"));
-	CLEAN_FREE char *late = fstab_missing(meta->mountpoint, false);
-	if (late)
-		return mesh_fail(err, MESH_E_CONFLICT, "%s of " FSTAB " is not mounted", late);
+
+	CLEAN_FREE char *unmounted = fstab_missing(meta->mountpoint, false);
+	if (unmounted)
+		return mesh_fail(err, MESH_E_CONFLICT, "%s of " FSTAB " is not mounted", unmounted);
 
 	const struct md_stamp *target = o->counted ? md_stamp_named(&o->received, name) : NULL;
 	meta->pass = target ? md_passes_next(&meta->passes, target->generation) : (struct md_pass){ 0 };
@@ -95,45 +117,61 @@ int move_source_get(struct agent *a, const struct wire_move *o, const char *name
 int agent_move_send(struct agent *a, const struct wire_move *o, const char *name, const struct volume_job_ops *ops,
                     void *arg, struct agent_volume *meta, struct volume_job **out, struct mesh_err *err)
 {
-	const struct atask *t = volume_mounted_by(a, name, o->last); /* a move stops only tasks of services */
+	const struct atask *t = volume_mounted_by(a, name, o->last); /* A move stops only tasks of services. */
 	if (move_source_get(a, o, name, meta, err))
 		return err->code;
-	meta->taken_at = 0; /* a standby that has just been put in use may still have one */
+	meta->taken_at = 0; /* A standby that has just been put in use may still have this time. */
 	if (t)
 		return mesh_fail(err, MESH_E_CONFLICT, "the container %s still runs with it", t->name);
-	CLEAN_FREE char *work = index_of(a, o->id, name, err);
+
+	CLEAN_FREE char *work = prepare_index_path(a, o->id, name, err);
+	if (!work)
+		return err->code;
+
 	const char *args[] = { "send", meta->mountpoint, work, o->last ? "still" : "live", NULL };
-	return work ? volume_job_start(a, args, ops, arg, out, err) : err->code;
+	return volume_job_start(a, args, ops, arg, out, err);
 }
 
 /* A link or a mount would lead the copy to another disk. */
 static bool is_on_disk_of(const char *dir, const char *path)
 {
 	struct stat disk, st;
-	return !stat(dir, &disk) && !lstat(path, &st) && S_ISDIR(st.st_mode) && st.st_dev == disk.st_dev &&
-	       !volume_mounted(path);
+	if (stat(dir, &disk) || lstat(path, &st))
+		return false;
+	return S_ISDIR(st.st_mode) && st.st_dev == disk.st_dev && !volume_mounted(path);
 }
 
 /*
- * The copy begins with the files of an earlier one. One that a move has left stops being a volume, and becomes work. A
- * standby must stay whole, so it is named in *seed.
+ * Lets the new copy begin with the files of an old one. A copy that a move has left stops being a volume, and is renamed
+ * to work. A standby must stay whole, so *seed only gets its path.
  */
-static int take_earlier(struct agent *a, const struct agent_volume *meta, const char *work, char **seed,
-                        struct mesh_err *err)
+static int reuse_old_copy(struct agent *a, const struct agent_volume *meta, const char *work, char **seed,
+                          struct mesh_err *err)
 {
 	SCH_LOCAL(wire_volume, found);
-	CLEAN_FREE char *own = xasprintf("%s/%s", a->volumes_dir, meta->name);
-	CLEAN_FREE char *data = xasprintf("%s/" VOLUME_TREE, own);
-	if (!volume_find(a->volumes_dir, meta->name, &found) || found.created_at != meta->created_at ||
-	    !found.stamp.old || md_copy_replaceable(&found, meta->created_at, &meta->stamp, &meta->passes, NULL))
+	if (!volume_find(a->volumes_dir, meta->name, &found))
 		return 0;
-	if (found.stamp.standby)
+	if (found.created_at != meta->created_at || !found.stamp.old)
+		return 0;
+	if (md_copy_replaceable(&found, meta->created_at, &meta->stamp, &meta->passes, NULL))
+		return 0;
+
+	CLEAN_FREE char *dir = xasprintf("%s/%s", a->volumes_dir, meta->name);
+	CLEAN_FREE char *data = xasprintf("%s/" VOLUME_TREE, dir);
+	if (found.stamp.standby) {
 		*seed = TAKE(data);
-	if (*seed || !found.stamp.moved || !access(work, F_OK) || !is_on_disk_of(a->volumes_dir, own) ||
-	    !is_on_disk_of(a->volumes_dir, data))
 		return 0;
+	}
+
+	if (!found.stamp.moved || !access(work, F_OK))
+		return 0;
+	if (!is_on_disk_of(a->volumes_dir, dir) || !is_on_disk_of(a->volumes_dir, data))
+		return 0;
+
 	(void)volume_disown(a->volumes_dir, meta->name);
-	return rename(own, work) ? mesh_fail(err, -errno, "cannot rename '%s'", own) : 0;
+	if (rename(dir, work))
+		return mesh_fail(err, -errno, "cannot rename '%s'", dir);
+	return 0;
 }
 
 int agent_move_receive(struct agent *a, const char *id, const struct agent_volume *meta,
@@ -142,14 +180,21 @@ int agent_move_receive(struct agent *a, const char *id, const struct agent_volum
 	/* What would stop the last pass stops the first one, while the tasks still run. */
 	if (staging_check_names(id, meta->name, err) || staging_may_install(a, meta, REPLACE_LEFT_BY_MOVE, err))
 		return err->code;
-	CLEAN_FREE char *work = work_of(a, id, meta->name, err), *seed = NULL;
+
+	CLEAN_FREE char *work = prepare_work_path(a, id, meta->name, err);
 	if (!work)
 		return err->code;
+
 	if (!volume_try_lock(meta->name))
 		return mesh_fail(err, MESH_E_CONFLICT, "the node's own copy is being changed");
-	int rc = take_earlier(a, meta, work, &seed, err);
+	CLEAN_FREE char *seed = NULL;
+	int rc = reuse_old_copy(a, meta, work, &seed, err);
 	volume_unlock(&meta->name, 1);
-	return rc ? rc : volume_job_start(a, (const char *[]){ "receive", work, seed, NULL }, ops, arg, out, err);
+	if (rc)
+		return rc;
+
+	const char *args[] = { "receive", work, seed, NULL };
+	return volume_job_start(a, args, ops, arg, out, err);
 }
 
 struct volume_install *agent_move_install(struct agent *a, const char *id, const struct agent_volume *metas, size_t n,

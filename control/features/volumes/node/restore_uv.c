@@ -16,13 +16,13 @@ struct volume_restore {
 	const struct volume_restore_ops *ops;
 	void *arg;
 	struct agent_volume meta;
-	char *folder; /* NULL: the program needs none */
+	char *folder; /* It is NULL for "list" and "fill", which need no staging folder. */
 	struct volume_job *job;
 	enum replace replace;
 	bool full;
 	size_t queued;
 	uint64_t bytes;
-	struct buf folders; /* the program's output */
+	struct buf folders; /* The program prints the archive's top folders, each with a NUL. */
 };
 
 void volume_restore_cancel(struct volume_restore *r)
@@ -31,6 +31,7 @@ void volume_restore_cancel(struct volume_restore *r)
 		volume_job_cancel(r->job);
 	volume_holds_drop(r->a, r);
 	staging_discard(r->a, r->folder);
+
 	sch_clear(&agent_volume_schema, &r->meta);
 	buf_fini(&r->folders);
 	free(r->folder);
@@ -42,48 +43,63 @@ static void end(void *arg, int code, const struct mesh_err *err)
 	struct volume_restore *r = arg;
 	struct mesh_err why = *err;
 	struct volume_restore_facts facts = { .bytes = r->bytes };
+
 	const char *folders = buf_str(&r->folders);
 	for (size_t at = 0; at < r->folders.len; at += strlen(folders + at) + 1)
 		strs_add(&facts.folders, folders + at);
+
 	if (r->meta.name && code)
 		(void)mesh_wrap(&why, code, "restore of volume %s", r->meta.name);
 	else if (r->meta.name)
 		log_info("a volume was restored volume=%s bytes=%llu", r->meta.name, (unsigned long long)r->bytes);
+
 	r->ops->on_end(r->arg, code, &facts, &why);
 	strs_clear(&facts.folders);
 	volume_restore_cancel(r);
 }
 
 /* A move or a backup would go on with the old files. */
-static int check_free(struct agent *a, const char *name, struct mesh_err *err)
+static int check_not_held(struct agent *a, const char *name, struct mesh_err *err)
 {
 	const char *why = volume_held(a, name);
-	return why ? mesh_fail(err, MESH_E_CONFLICT, "volume %s %s: try again when that has ended", name, why) : 0;
+	if (why)
+		return mesh_fail(err, MESH_E_CONFLICT, "volume %s %s: try again when that has ended", name, why);
+	return 0;
 }
 
 static void on_unpacked(void *arg, int code, const struct mesh_err *err)
 {
 	struct volume_restore *r = arg;
 	struct mesh_err why = *err;
+
 	r->job = NULL;
 	volume_holds_drop(r->a, r);
-	if (code || !r->folder || (code = check_free(r->a, r->meta.name, &why))) {
+	if (code || !r->folder) {
 		end(r, code, &why);
 		return;
 	}
+
+	code = check_not_held(r->a, r->meta.name, &why);
+	if (code) {
+		end(r, code, &why);
+		return;
+	}
+
 	volume_hold(r->a, r, r->meta.name, "is being restored", false);
 	(void)staging_install(r->a, r->folder, &r->meta, 1, r->replace, end, r);
 }
 
 static bool on_folders(void *arg, const uint8_t *p, size_t n)
 {
-	buf_put(&((struct volume_restore *)arg)->folders, p, n);
+	struct volume_restore *r = arg;
+	buf_put(&r->folders, p, n);
 	return true;
 }
 
 static void on_progress(void *arg, const struct volume_progress *p)
 {
-	((struct volume_restore *)arg)->bytes = p->done_bytes;
+	struct volume_restore *r = arg;
+	r->bytes = p->done_bytes;
 }
 
 static void on_written(void *arg, size_t n)
@@ -92,6 +108,7 @@ static void on_written(void *arg, size_t n)
 	r->queued -= n;
 	if (!r->full || r->queued > QUEUE_FULL / 2)
 		return;
+
 	r->full = false;
 	r->ops->on_room(r->arg);
 }
@@ -100,6 +117,7 @@ bool volume_restore_write(struct volume_restore *r, const void *p, size_t n)
 {
 	if (!r->job)
 		return true;
+
 	volume_job_write(r->job, p, n);
 	r->queued += n;
 	r->full = r->queued > QUEUE_FULL;
@@ -112,20 +130,48 @@ static int make_top(const char *work, const char *old, struct mesh_err *err)
 	struct stat st;
 	CLEAN_FREE char *top = xasprintf("%s/" VOLUME_TREE, work);
 	int rc = fs_make_dirs(top, 0755, err);
-	if (!rc && old && !stat(old, &st) && (chown(top, st.st_uid, st.st_gid) || chmod(top, st.st_mode & 07777)))
-		rc = mesh_fail(err, -errno, "%s", top);
-	return rc;
+	if (rc)
+		return rc;
+
+	if (!old || stat(old, &st))
+		return 0;
+	if (chown(top, st.st_uid, st.st_gid) || chmod(top, st.st_mode & 07777))
+		return mesh_fail(err, -errno, "%s", top);
+	return 0;
 }
 
-static const struct volume_job_ops job_ops = { on_folders, on_written, on_progress, .on_end = on_unpacked };
+static const struct volume_job_ops job_ops = {
+	.on_data = on_folders,
+	.on_written = on_written,
+	.on_progress = on_progress,
+	.on_end = on_unpacked,
+};
 
-/* The volume is a directory of the machine. */
+/* Restores into a volume that is a directory of the machine, which cannot be exchanged. */
 static int start_fill(struct volume_restore *r, const char *folder, struct mesh_err *err)
 {
 	const char *args[] = { "fill", smap_get(&r->meta.options, "device"), folder, NULL };
-	if (check_free(r->a, r->meta.name, err) || staging_check_stopped(r->a, r->meta.name, err))
+	if (check_not_held(r->a, r->meta.name, err) || staging_check_stopped(r->a, r->meta.name, err))
 		return err->code;
+
 	volume_hold(r->a, r, r->meta.name, "is being restored", false);
+	return volume_job_start(r->a, args, &job_ops, r, &r->job, err);
+}
+
+static int start_unpack(struct volume_restore *r, const struct volume_restore_spec *spec, struct mesh_err *err)
+{
+	if (check_not_held(r->a, spec->name, err) || staging_may_install(r->a, &r->meta, r->replace, err))
+		return err->code;
+
+	r->folder = staging_make_unique(r->a, STAGING_RESTORE, err);
+	if (!r->folder)
+		return err->code;
+	CLEAN_FREE char *work = xasprintf("%s/%s", r->folder, r->meta.name);
+	if (make_top(work, r->meta.mountpoint, err))
+		return err->code;
+
+	const char *args[] = { "unpack", work, spec->folder, NULL };
+	volume_hold(r->a, r, spec->name, "is being restored", false);
 	return volume_job_start(r->a, args, &job_ops, r, &r->job, err);
 }
 
@@ -135,29 +181,24 @@ static int start(struct volume_restore *r, const struct volume_restore_spec *spe
 		return volume_job_start(r->a, (const char *[]){ "list", NULL }, &job_ops, r, &r->job, err);
 	if (!volume_name_ok(spec->name))
 		return mesh_fail(err, MESH_E_INVALID, "\"%.64s\" is not the name of a volume", spec->name);
+
 	if (volume_read(r->a->volumes_dir, spec->name, &r->meta)) {
 		r->meta = (struct agent_volume){ .name = xstrdup(spec->name),
 			                         .driver = xstrdup("local"),
 			                         .created_at = clock_wall_ns() };
 		smap_set_all(&r->meta.labels, &spec->labels);
 	}
-	if (volume_kind_of(&r->meta.options) == VOLUME_BIND)
+
+	switch (volume_kind_of(&r->meta.options)) {
+	case VOLUME_BIND:
 		return start_fill(r, spec->folder, err);
-	if (volume_kind_of(&r->meta.options) == VOLUME_MOUNTED)
+	case VOLUME_MOUNTED:
 		return mesh_fail(err, MESH_E_UNSUPPORTED,
 		                 "volume %s is a mount of %s, which is not replaced: restore under another name",
 		                 spec->name, smap_get(&r->meta.options, "device"));
-	if (check_free(r->a, spec->name, err) || staging_may_install(r->a, &r->meta, r->replace, err))
-		return err->code;
-	r->folder = staging_make(r->a, STAGING_RESTORE, NULL, err);
-	if (!r->folder)
-		return err->code;
-	CLEAN_FREE char *work = xasprintf("%s/%s", r->folder, r->meta.name);
-	if (make_top(work, r->meta.mountpoint, err))
-		return err->code;
-	volume_hold(r->a, r, spec->name, "is being restored", false);
-	return volume_job_start(r->a, (const char *[]){ "unpack", work, spec->folder, NULL }, &job_ops, r, &r->job,
-	                        err);
+	default:
+		return start_unpack(r, spec, err);
+	}
 }
 
 int agent_volume_restore(struct agent *a, const struct volume_restore_spec *spec, const struct volume_restore_ops *ops,
@@ -167,6 +208,7 @@ int agent_volume_restore(struct agent *a, const struct volume_restore_spec *spec
 	*r = (struct volume_restore){
 		.a = a, .ops = ops, .arg = arg, .replace = spec->replace ? REPLACE_ALL : REPLACE_NONE
 	};
+
 	if (start(r, spec, err)) {
 		volume_restore_cancel(r);
 		return err->code;

@@ -9,14 +9,14 @@
 #include "control/features/volumes/node/copy_int.h"
 
 struct snapshot;
-/* What it points to must outlast the snapshot. */
+/* What the spec points to must outlast the snapshot. */
 struct snapshot_spec {
 	struct freeze_spec freeze;
-	const struct str_list *paths; /* the directory of each volume */
-	const char *folder;           /* gets NAME/_data for each */
-	/* May be NULL. Otherwise it is called before and after the freeze, and snapshot_proceed must follow each call. */
+	const struct str_list *paths; /* It has the directory of each volume. */
+	const char *folder;           /* This folder gets NAME/_data for each volume. */
+	/* If it is set, it is called before and after the freeze, and snapshot_proceed must follow each call. */
 	void (*on_step)(void *arg);
-	agent_done_fn on_end; /* the tasks are thawed; codes as in struct volume_job_ops */
+	agent_done_fn on_end; /* It is called after the thaw, with the codes of struct volume_job_ops. */
 	void *arg;
 };
 
@@ -25,7 +25,7 @@ int snapshot_start(struct agent *a, const struct snapshot_spec *spec, struct sna
 /* It may call on_end before it returns. */
 void snapshot_proceed(struct snapshot *s);
 struct volume_backup_facts snapshot_facts(const struct snapshot *s);
-/* When the tasks were frozen, by the wall clock. */
+/* Returns when the tasks were frozen, by the wall clock. */
 int64_t snapshot_time(const struct snapshot *s);
 /* Cancels it if it runs. The files stay. s may be NULL. */
 void snapshot_free(struct snapshot *s);

@@ -3,8 +3,8 @@
 
 #include "base/os/clock.h"
 
-#define QUICK_NS (500 * NS_PER_MS) /* after a pass that took longer, another one catches up first */
-#define FEW_BYTES (32 << 20)       /* unless it was a second one, and copied less than this */
+#define QUICK_NS (500 * NS_PER_MS) /* The freeze follows a live pass that took no longer than this. */
+#define FEW_BYTES (32 << 20)       /* The freeze also follows a repeated pass that copied less than this. */
 #define LIVE_PASSES_MAX 3
 #define FREEZES_MAX 3
 
@@ -20,10 +20,10 @@ struct snapshot {
 	struct freeze *freeze;
 	bool may_thaw;
 	unsigned live_passes, freezes, frozen;
-	int64_t since_ns; /* when the pass or the freeze began */
+	int64_t since_ns; /* The pass or the freeze began at this time. */
 	int64_t frozen_ns, taken_at;
 	size_t running;
-	struct part parts[]; /* one for each volume */
+	struct part parts[]; /* Each volume has one part. */
 };
 
 static void on_part_end(void *arg, int code, const struct mesh_err *err);
@@ -34,6 +34,7 @@ static void stop(struct snapshot *s)
 		if (s->parts[i].job)
 			volume_job_cancel(TAKE(s->parts[i].job));
 	s->running = 0;
+
 	if (s->freeze)
 		s->frozen_ns += clock_mono_ns() - s->since_ns;
 	freeze_end(TAKE(s->freeze));
@@ -41,7 +42,8 @@ static void stop(struct snapshot *s)
 
 static void on_progress(void *arg, const struct volume_progress *p)
 {
-	((struct part *)arg)->progress = *p;
+	struct part *part = arg;
+	part->progress = *p;
 }
 
 static int start_pass(struct snapshot *s, struct mesh_err *err)
@@ -51,9 +53,11 @@ static int start_pass(struct snapshot *s, struct mesh_err *err)
 		                                   .no_input = true };
 	if (!s->freeze)
 		s->since_ns = clock_mono_ns();
+
 	for (size_t i = 0; i < s->spec.paths->n; i++) {
 		CLEAN_FREE char *work = xasprintf("%s/%s", s->spec.folder, s->spec.freeze.volumes->v[i]);
 		const char *args[] = { "snapshot", s->spec.paths->v[i], work, s->freeze ? "still" : "live", NULL };
+
 		s->parts[i].s = s;
 		if (volume_job_start(s->a, args, &ops, &s->parts[i], &s->parts[i].job, err)) {
 			stop(s);
@@ -68,7 +72,9 @@ static int start_pass(struct snapshot *s, struct mesh_err *err)
 static void end(struct snapshot *s, struct mesh_err err)
 {
 	stop(s);
-	if (err.code == MESH_E_OUT_OF_SEQUENCE && !s->spec.on_step && s->freezes < FREEZES_MAX && !start_pass(s, &err))
+
+	bool retry = err.code == MESH_E_OUT_OF_SEQUENCE && !s->spec.on_step && s->freezes < FREEZES_MAX;
+	if (retry && start_pass(s, &err) == 0)
 		return;
 	s->spec.on_end(s->spec.arg, err.code, &err);
 }
@@ -78,6 +84,7 @@ static void thaw_if_due(struct snapshot *s)
 	struct mesh_err err = { 0 };
 	if (s->running || !s->may_thaw)
 		return;
+
 	err.code = freeze_check(s->freeze, &err);
 	end(s, err);
 }
@@ -87,6 +94,7 @@ static void on_frozen(void *arg, int code, const struct mesh_err *err)
 	struct snapshot *s = arg;
 	struct mesh_err why = *err;
 	s->taken_at = clock_wall_ns();
+
 	if (code || start_pass(s, &why))
 		end(s, why);
 	else if (s->spec.on_step)
@@ -103,17 +111,22 @@ static void freeze(struct snapshot *s)
 
 static bool has_caught_up(const struct snapshot *s)
 {
+	if (clock_mono_ns() - s->since_ns <= QUICK_NS)
+		return true;
+	if (s->live_passes >= LIVE_PASSES_MAX)
+		return true;
+
 	uint64_t copied = 0;
 	for (size_t i = 0; i < s->spec.paths->n; i++)
 		copied += s->parts[i].progress.sent_bytes;
-	return clock_mono_ns() - s->since_ns <= QUICK_NS || s->live_passes >= LIVE_PASSES_MAX ||
-	       (s->live_passes > 1 && copied < FEW_BYTES);
+	return s->live_passes > 1 && copied < FEW_BYTES;
 }
 
 static void after_live_pass(struct snapshot *s)
 {
 	struct mesh_err err = { 0 };
 	s->live_passes++;
+
 	if (!has_caught_up(s)) {
 		if (start_pass(s, &err))
 			end(s, err);
@@ -130,6 +143,7 @@ static void on_part_end(void *arg, int code, const struct mesh_err *err)
 	struct snapshot *s = p->s;
 	p->job = NULL;
 	s->running--;
+
 	if (code)
 		end(s, *err);
 	else if (s->freeze)
@@ -144,6 +158,7 @@ void snapshot_proceed(struct snapshot *s)
 		freeze(s);
 		return;
 	}
+
 	s->may_thaw = true;
 	thaw_if_due(s);
 }
@@ -154,6 +169,7 @@ int snapshot_start(struct agent *a, const struct snapshot_spec *spec, struct sna
 	*s = (struct snapshot){ .a = a, .spec = *spec, .may_thaw = !spec->on_step };
 	if (start_pass(s, err))
 		return err->code;
+
 	*out = TAKE(s);
 	return 0;
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The folders in which copies are made, and the step that makes a copy a volume. */
+/* Manages the folders in which copies are made, and turns a finished copy into a volume. */
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -18,7 +18,7 @@
 #include "control/features/volumes/node/copy_int.h"
 #include "base/os/fs.h"
 
-/* In the folder of a standby: "INODE NAME" of each copy that is whole and on disk, until the next pass. */
+/* This file in a standby's folder lists "INODE NAME" of each copy that is whole and on disk, until the next pass. */
 #define RENAMES "_renames"
 
 int staging_check_names(const char *id, const char *name, struct mesh_err *err)
@@ -30,10 +30,17 @@ int staging_check_names(const char *id, const char *name, struct mesh_err *err)
 
 char *staging_make(struct agent *a, const char *prefix, const char *id, struct mesh_err *err)
 {
-	char fresh[20];
-	snprintf(fresh, sizeof(fresh), "%016llx", (unsigned long long)mesh_rng_next(&a->rng));
-	CLEAN_FREE char *path = xasprintf("%s/%s%s", a->volumes_dir, prefix, id ? id : fresh);
-	return fs_make_dirs(path, 0700, err) ? NULL : TAKE(path);
+	CLEAN_FREE char *path = xasprintf("%s/%s%s", a->volumes_dir, prefix, id);
+	if (fs_make_dirs(path, 0700, err))
+		return NULL;
+	return TAKE(path);
+}
+
+char *staging_make_unique(struct agent *a, const char *prefix, struct mesh_err *err)
+{
+	char id[20];
+	snprintf(id, sizeof(id), "%016llx", (unsigned long long)mesh_rng_next(&a->rng));
+	return staging_make(a, prefix, id, err);
 }
 
 void staging_discard(struct agent *a, const char *path)
@@ -41,6 +48,7 @@ void staging_discard(struct agent *a, const char *path)
 	struct mesh_err err = { 0 };
 	if (!path)
 		return;
+
 	int rc = volume_hide(a->volumes_dir, path + strlen(a->volumes_dir) + 1, &err);
 	if (!rc)
 		volumes_sweep_soon(a);
@@ -51,10 +59,13 @@ void staging_discard(struct agent *a, const char *path)
 void staging_discard_all(struct agent *a, const char *prefix, const struct str_list *keep)
 {
 	CLEAN_DIR DIR *d = opendir(a->volumes_dir);
-	size_t n = strlen(prefix);
-	for (struct dirent *e; d && (e = readdir(d));) {
-		if (strncmp(e->d_name, prefix, n) || (keep && strs_has(keep, e->d_name + n)))
+	if (!d)
+		return;
+
+	for (const struct dirent *e = readdir(d); e; e = readdir(d)) {
+		if (!starts_with(e->d_name, prefix) || strs_has(keep, e->d_name + strlen(prefix)))
 			continue;
+
 		CLEAN_FREE char *path = xasprintf("%s/%s", a->volumes_dir, e->d_name);
 		staging_discard(a, path);
 	}
@@ -82,32 +93,45 @@ int staging_check_stopped(struct agent *a, const char *name, struct mesh_err *er
 	                 t->name);
 }
 
+static int check_existing(struct agent *a, const struct agent_volume *copy, const struct agent_volume *existing,
+                          enum replace replace, struct mesh_err *err)
+{
+	if (volume_kind_of(&existing->options) != VOLUME_PLAIN)
+		return mesh_fail(err, MESH_E_CONFLICT,
+		                 "volume %s has driver options: its files are in %s, which is not replaced", copy->name,
+		                 smap_get(&existing->options, "device"));
+	if (volume_remote(a, existing->mountpoint))
+		return mesh_fail(
+			err, MESH_E_CONFLICT,
+			"volume %s has files on a share (by a mount or a symbolic link), which is not replaced",
+			copy->name);
+
+	if (is_from_another_node(replace))
+		return check_left_by_move(a, copy, volume_empty(existing->mountpoint), err);
+	if (replace == REPLACE_NONE && !volume_empty(existing->mountpoint))
+		return mesh_fail(err, MESH_E_CONFLICT,
+		                 "volume %s has files: --force replaces all of them, or restore under another name",
+		                 copy->name);
+	return 0;
+}
+
 int staging_may_install(struct agent *a, const struct agent_volume *copy, enum replace replace, struct mesh_err *err)
 {
 	const char *name = copy->name;
-	struct agent_volume v;
-	int rc = 0;
 	if (volume_check_local(a, name, err) || staging_check_stopped(a, name, err))
 		return MESH_E_CONFLICT;
 	if (replace == REPLACE_STANDBY && volume_held_still(a, name))
 		return mesh_fail(err, MESH_E_CONFLICT, "volume %s %s", name, volume_held_still(a, name));
-	if (volume_read(a->volumes_dir, name, &v))
-		return is_from_another_node(replace) ? check_left_by_move(a, copy, false, err) : 0;
-	if (volume_kind_of(&v.options) != VOLUME_PLAIN)
-		rc = mesh_fail(err, MESH_E_CONFLICT,
-		               "volume %s has driver options: its files are in %s, which is not replaced", name,
-		               smap_get(&v.options, "device"));
-	else if (volume_remote(a, v.mountpoint))
-		rc = mesh_fail(err, MESH_E_CONFLICT,
-		               "volume %s has files on a share (by a mount or a symbolic link), which is not replaced",
-		               name);
-	else if (is_from_another_node(replace))
-		rc = check_left_by_move(a, copy, volume_empty(v.mountpoint), err);
-	else if (replace == REPLACE_NONE && !volume_empty(v.mountpoint))
-		rc = mesh_fail(err, MESH_E_CONFLICT,
-		               "volume %s has files: --force replaces all of them, or restore under another name",
-		               name);
-	sch_clear(&agent_volume_schema, &v);
+
+	struct agent_volume existing;
+	if (volume_read(a->volumes_dir, name, &existing)) {
+		if (is_from_another_node(replace))
+			return check_left_by_move(a, copy, false, err);
+		return 0;
+	}
+
+	int rc = check_existing(a, copy, &existing, replace, err);
+	sch_clear(&agent_volume_schema, &existing);
 	return rc;
 }
 
@@ -120,54 +144,82 @@ struct volume_install {
 	enum replace replace;
 	struct str_list locked;
 	bool cancelled;
-	bool creates; /* users are told of new volumes, which a refreshed standby is not */
+	bool creates; /* Users are told of new volumes. A refreshed standby is not new. */
 	agent_done_fn cb;
 	void *arg;
 	int rc;
 	struct mesh_err err;
 };
 
-/* mesh-volume reads foreign bytes, so it may have put a link or a device where the daemon will mount or write. */
-static int check_left(const char *own, struct mesh_err *err)
+/* Returns NULL unless path itself is a directory, and not a link to one. */
+static DIR *open_real_dir(const char *path)
 {
 	struct stat st;
-	CLEAN_DIR DIR *d = lstat(own, &st) || !S_ISDIR(st.st_mode) ? NULL : opendir(own);
-	if (!d || fstatat(dirfd(d), VOLUME_TREE, &st, AT_SYMLINK_NOFOLLOW) || !S_ISDIR(st.st_mode))
-		return mesh_fail(err, MESH_E_CORRUPT, "'%s/" VOLUME_TREE "' is no directory", own);
+	if (lstat(path, &st) || !S_ISDIR(st.st_mode))
+		return NULL;
+	return opendir(path);
+}
 
-	for (const struct dirent *e; (e = readdir(d));)
-		if (!fstatat(dirfd(d), e->d_name, &st, AT_SYMLINK_NOFOLLOW) && !S_ISDIR(st.st_mode) &&
-		    (!S_ISREG(st.st_mode) || st.st_nlink > 1) && unlinkat(dirfd(d), e->d_name, 0))
-			return mesh_fail(err, -errno, "cannot remove '%s/%s'", own, e->d_name);
+/* mesh-volume reads foreign bytes, so it may have put a link or a device where the daemon will mount or write. */
+static int sanitize_folder(const char *copy_dir, struct mesh_err *err)
+{
+	struct stat st;
+	CLEAN_DIR DIR *d = open_real_dir(copy_dir);
+	if (!d || fstatat(dirfd(d), VOLUME_TREE, &st, AT_SYMLINK_NOFOLLOW) || !S_ISDIR(st.st_mode))
+		return mesh_fail(err, MESH_E_CORRUPT, "'%s/" VOLUME_TREE "' is no directory", copy_dir);
+
+	for (const struct dirent *e = readdir(d); e; e = readdir(d)) {
+		if (fstatat(dirfd(d), e->d_name, &st, AT_SYMLINK_NOFOLLOW))
+			continue;
+
+		bool plain_file = S_ISREG(st.st_mode) && st.st_nlink <= 1;
+		if (plain_file || S_ISDIR(st.st_mode))
+			continue;
+		if (unlinkat(dirfd(d), e->d_name, 0))
+			return mesh_fail(err, -errno, "cannot remove '%s/%s'", copy_dir, e->d_name);
+	}
 	return 0;
 }
 
-/* Leaves in the copy's folder what a volume has. The pool's links would count as names of the files. */
+/* Leaves in the copy's folder only what a volume has. The pool's links would count as names of the files. */
 static int prepare_one(const char *folder, const struct agent_volume *v, struct mesh_err *err)
 {
-	CLEAN_FREE char *own = xasprintf("%s/%s", folder, v->name);
-	CLEAN_FREE char *pass = xasprintf("%s/" VOLUME_PASS, own);
-	CLEAN_FREE char *pool = xasprintf("%s/" VOLUME_POOL, own);
-	if (check_left(own, err))
+	CLEAN_FREE char *copy_dir = xasprintf("%s/%s", folder, v->name);
+	CLEAN_FREE char *pass = xasprintf("%s/" VOLUME_PASS, copy_dir);
+	CLEAN_FREE char *pool = xasprintf("%s/" VOLUME_POOL, copy_dir);
+
+	if (sanitize_folder(copy_dir, err))
 		return err->code;
 	if (unlink(pass) && errno != ENOENT)
 		return mesh_fail(err, -errno, "cannot remove '%s'", pass);
+
 	fs_remove_tree(pool);
 	if (!access(pool, F_OK))
 		return mesh_fail(err, MESH_E_RUNTIME, "cannot remove '%s'", pool);
-	return chmod(own, 0755) ? mesh_fail(err, -errno, "%s", own) : volume_rewrite(folder, v, err);
+
+	if (chmod(copy_dir, 0755))
+		return mesh_fail(err, -errno, "%s", copy_dir);
+	return volume_rewrite(folder, v, err);
 }
 
-/* A restore keeps what the volume is. Over an old copy it makes a new volume, whose files no other copy has. */
+/* A restore keeps the volume's identity. Over an old copy it makes a new volume, whose files no other copy has. */
 static void take_identity(const char *dir, struct agent_volume *v)
 {
 	SCH_LOCAL(wire_volume, found);
-	bool same = volume_find(dir, v->name, &found) && !found.missing && !found.stamp.old;
-	sch_replace(&md_stamp_schema, &v->stamp, same ? &found.stamp : &(struct md_stamp){ 0 });
-	v->created_at = same ? found.created_at : clock_wall_ns();
+	bool exists = volume_find(dir, v->name, &found) && !found.missing;
+
+	if (exists && !found.stamp.old) {
+		sch_replace(&md_stamp_schema, &v->stamp, &found.stamp);
+		v->created_at = found.created_at;
+		md_passes_set(&v->passes, &found.passes);
+	} else {
+		sch_replace(&md_stamp_schema, &v->stamp, &(struct md_stamp){ 0 });
+		v->created_at = clock_wall_ns();
+		md_passes_set(&v->passes, &(struct md_passes){ 0 });
+	}
+
 	v->taken_at = 0;
 	v->pass = (struct md_pass){ 0 };
-	md_passes_set(&v->passes, same ? &found.passes : &(struct md_passes){ 0 });
 }
 
 static unsigned long long inode_of(const char *folder, const char *name)
@@ -177,10 +229,11 @@ static unsigned long long inode_of(const char *folder, const char *name)
 	return lstat(path, &st) ? 0 : st.st_ino;
 }
 
-static int note_renames(struct volume_install *in)
+static int write_renames(struct volume_install *in)
 {
 	CLEAN_FREE char *path = xasprintf("%s/" RENAMES, in->folder);
 	CLEAN_BUF struct buf b = { 0 };
+
 	LIST_EACH(&in->volumes.make, const struct agent_volume, v)
 		buf_printf(&b, "%llu %s\n", inode_of(in->folder, v->name), v->name);
 	return fs_write(path, b.data, b.len, 0600, FS_SYNC, &in->err);
@@ -190,27 +243,35 @@ static int note_renames(struct volume_install *in)
 int staging_forget_renames(const char *folder, struct mesh_err *err)
 {
 	CLEAN_FREE char *path = xasprintf("%s/" RENAMES, folder);
-	return unlink(path) && errno != ENOENT ? mesh_fail(err, -errno, "cannot remove '%s'", path) : 0;
+	if (unlink(path) && errno != ENOENT)
+		return mesh_fail(err, -errno, "cannot remove '%s'", path);
+	return 0;
 }
 
 static void prepare_run(struct work *w)
 {
 	struct volume_install *in = CONTAINER_OF(w, struct volume_install, w);
 	const char *dir = agent_of(w)->volumes_dir;
+
 	LIST_EACH(&in->volumes.make, const struct agent_volume, v) {
 		CLEAN_FREE char *data = xasprintf("%s/%s/" VOLUME_TREE, dir, v->name);
 		strs_add(&in->locked, v->name);
 		strs_add(&in->locked, data);
-		in->creates |= in->replace != REPLACE_STANDBY || !inode_of(dir, v->name);
+		if (in->replace != REPLACE_STANDBY || !inode_of(dir, v->name))
+			in->creates = true;
 	}
 	volume_lock(in->locked.v, in->locked.n);
-	for (size_t i = 0; i < in->volumes.make.n && !in->rc; i++) {
+
+	LIST_EACH(&in->volumes.make, struct agent_volume, v) {
 		if (!is_from_another_node(in->replace))
-			take_identity(dir, &in->volumes.make.v[i]);
-		in->rc = prepare_one(in->folder, &in->volumes.make.v[i], &in->err);
+			take_identity(dir, v);
+		in->rc = prepare_one(in->folder, v, &in->err);
+		if (in->rc)
+			return;
 	}
-	if (!in->rc && in->replace == REPLACE_STANDBY && in->volumes.make.n > 1)
-		in->rc = note_renames(in);
+
+	if (in->replace == REPLACE_STANDBY && in->volumes.make.n > 1)
+		in->rc = write_renames(in);
 }
 
 static int rename_one(struct agent *a, const char *folder, const char *name, struct mesh_err *err)
@@ -218,26 +279,44 @@ static int rename_one(struct agent *a, const char *folder, const char *name, str
 	CLEAN_FREE char *from = xasprintf("%s/%s", folder, name);
 	CLEAN_FREE char *to = xasprintf("%s/%s", a->volumes_dir, name);
 	CLEAN_FREE char *data = xasprintf("%s/" VOLUME_TREE, to);
+
 	if (!rename(from, to))
 		return 0;
-	if ((errno == ENOTEMPTY || errno == EEXIST) && !renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_EXCHANGE))
+
+	bool exists = errno == ENOTEMPTY || errno == EEXIST;
+	if (exists && !renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_EXCHANGE))
 		return 0;
 	if (errno != EINVAL)
 		return mesh_fail(err, -errno, "cannot make the volume '%s'", to);
+
+	/* The file system cannot exchange two names. */
 	if (!volume_empty(data))
 		return mesh_fail(err, MESH_E_CONFLICT,
 		                 "the node's file system cannot replace volume %s in one step: remove it there first",
 		                 name);
+
 	int rc = volume_hide(a->volumes_dir, name, err);
-	return !rc && rename(from, to) ? mesh_fail(err, -errno, "cannot make the volume '%s'", to) : rc;
+	if (rc)
+		return rc;
+	if (rename(from, to))
+		return mesh_fail(err, -errno, "cannot make the volume '%s'", to);
+	return 0;
 }
 
 static void sync_run(struct work *w)
 {
 	struct volume_install *in = CONTAINER_OF(w, struct volume_install, w);
-	in->rc = fs_sync_dir(agent_of(w)->volumes_dir, &in->err);
-	for (size_t i = 0; i < in->volumes.make.n && !in->rc; i++)
-		in->rc = volume_remember(agent_of(w)->volumes_dir, &in->volumes.make.v[i], &in->err);
+	const char *dir = agent_of(w)->volumes_dir;
+
+	in->rc = fs_sync_dir(dir, &in->err);
+	if (in->rc)
+		return;
+
+	LIST_EACH(&in->volumes.make, const struct agent_volume, v) {
+		in->rc = volume_remember(dir, v, &in->err);
+		if (in->rc)
+			return;
+	}
 }
 
 static void install_end(struct work *w, int status)
@@ -245,16 +324,34 @@ static void install_end(struct work *w, int status)
 	CLEAN_FREE struct volume_install *in = CONTAINER_OF(w, struct volume_install, w);
 	if (status)
 		in->rc = work_fail(&in->err, status, "syncing the volumes");
+
 	if (!in->rc && in->replace != REPLACE_STANDBY)
 		staging_discard(agent_of(w), in->folder);
 	if (!in->rc && in->creates)
 		volumes_made(agent_of(w), &in->volumes);
+
 	in->cb(in->arg, in->rc, &in->err);
 	volume_needs_clear(&in->volumes);
 	free(in->folder);
 }
 
 /* No container starts between the checks and the renames, because both are in one turn of the loop. */
+static int rename_all(struct agent *a, struct volume_install *in)
+{
+	LIST_EACH(&in->volumes.make, const struct agent_volume, v) {
+		int rc = staging_may_install(a, v, in->replace, &in->err);
+		if (rc)
+			return rc;
+	}
+
+	LIST_EACH(&in->volumes.make, const struct agent_volume, v) {
+		int rc = rename_one(a, in->folder, v->name, &in->err);
+		if (rc)
+			return rc;
+	}
+	return 0;
+}
+
 static void prepare_done(struct work *w, int status)
 {
 	struct volume_install *in = CONTAINER_OF(w, struct volume_install, w);
@@ -262,17 +359,16 @@ static void prepare_done(struct work *w, int status)
 		in->rc = work_fail(&in->err, status, "installing the volumes");
 	if (in->cancelled)
 		in->rc = mesh_fail(&in->err, MESH_E_CLOSED, "it was cancelled");
-	for (size_t i = 0; i < in->volumes.make.n && !in->rc; i++)
-		in->rc = staging_may_install(agent_of(w), &in->volumes.make.v[i], in->replace, &in->err);
-	for (size_t i = 0; i < in->volumes.make.n && !in->rc; i++)
-		in->rc = rename_one(agent_of(w), in->folder, in->volumes.make.v[i].name, &in->err);
+
+	if (!in->rc)
+		in->rc = rename_all(agent_of(w), in);
 	volume_unlock(in->locked.v, in->locked.n);
 	strs_clear(&in->locked);
-	if (in->rc) {
+
+	if (in->rc)
 		install_end(w, 0);
-		return;
-	}
-	work_group_start(&agent_of(w)->work, w, WORK_DISK, sync_run, install_end);
+	else
+		work_group_start(&agent_of(w)->work, w, WORK_DISK, sync_run, install_end);
 }
 
 struct volume_install *staging_install(struct agent *a, const char *folder, const struct agent_volume *metas, size_t n,
@@ -284,6 +380,7 @@ struct volume_install *staging_install(struct agent *a, const char *folder, cons
 		struct agent_volume *v = LIST_ADD(&in->volumes.make);
 		sch_copy(&agent_volume_schema, v, &metas[i]);
 	}
+
 	work_group_start(&a->work, &in->w, WORK_DISK, prepare_run, prepare_done);
 	return in;
 }
@@ -300,8 +397,12 @@ static int install_late(struct agent *a, const char *folder, const char *name, s
 	SCH_LOCAL(agent_volume, v);
 	if (volume_read(folder, name, &v))
 		return mesh_fail(err, MESH_E_CORRUPT, "its description in %s cannot be read", folder);
-	if (staging_may_install(a, &v, REPLACE_STANDBY, err) || rename_one(a, folder, name, err) ||
-	    fs_sync_dir(a->volumes_dir, err))
+	if (staging_may_install(a, &v, REPLACE_STANDBY, err))
+		return err->code;
+
+	if (rename_one(a, folder, name, err))
+		return err->code;
+	if (fs_sync_dir(a->volumes_dir, err))
 		return err->code;
 	return volume_remember(a->volumes_dir, &v, err);
 }
@@ -311,33 +412,47 @@ static void roll_forward(struct agent *a, const char *folder)
 {
 	CLEAN_FREE char *path = xasprintf("%s/" RENAMES, folder);
 	CLEAN_FILE FILE *f = fopen(path, "re");
-	CLEAN_STRS struct str_list left = { 0 };
-	struct mesh_err err = { 0 };
-	bool begun = false;
+	if (!f)
+		return;
+
+	CLEAN_STRS struct str_list pending = { 0 };
+	bool any_renamed = false;
+	unsigned long long inode;
 	char name[256];
-	for (unsigned long long inode; f && fscanf(f, "%llu %255s", &inode, name) == 2 && volume_name_ok(name);) {
+	while (fscanf(f, "%llu %255s", &inode, name) == 2) {
+		if (!volume_name_ok(name))
+			break;
+
 		if (inode_of(folder, name) == inode)
-			strs_add(&left, name);
+			strs_add(&pending, name);
 		else
-			begun = true;
+			any_renamed = true;
 	}
-	for (size_t i = 0; begun && i < left.n; i++) {
-		volume_lock(&left.v[i], 1);
-		if (install_late(a, folder, left.v[i], &err))
-			log_warn("a standby is older than the others of its tasks volume=%s reason=\"%s\"", left.v[i],
-			         err.msg);
-		volume_unlock(&left.v[i], 1);
+	if (!any_renamed)
+		return;
+
+	struct mesh_err err = { 0 };
+	for (size_t i = 0; i < pending.n; i++) {
+		volume_lock(&pending.v[i], 1);
+		if (install_late(a, folder, pending.v[i], &err))
+			log_warn("a standby is older than the others of its tasks volume=%s reason=\"%s\"",
+			         pending.v[i], err.msg);
+		volume_unlock(&pending.v[i], 1);
 	}
 }
 
 void copies_discard_leftovers(struct agent *a)
 {
 	CLEAN_DIR DIR *d = opendir(a->volumes_dir);
-	for (const struct dirent *e; d && (e = readdir(d));) {
-		CLEAN_FREE char *folder = xasprintf("%s/%s", a->volumes_dir, e->d_name);
-		if (starts_with(e->d_name, STAGING_STANDBY))
-			roll_forward(a, folder);
+	if (d) {
+		for (const struct dirent *e = readdir(d); e; e = readdir(d)) {
+			CLEAN_FREE char *folder = xasprintf("%s/%s", a->volumes_dir, e->d_name);
+			if (starts_with(e->d_name, STAGING_STANDBY))
+				roll_forward(a, folder);
+		}
 	}
-	staging_discard_all(a, STAGING_BACKUP, NULL);
-	staging_discard_all(a, STAGING_RESTORE, NULL);
+
+	const struct str_list keep_none = { 0 };
+	staging_discard_all(a, STAGING_BACKUP, &keep_none);
+	staging_discard_all(a, STAGING_RESTORE, &keep_none);
 }
