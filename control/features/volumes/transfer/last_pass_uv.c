@@ -21,13 +21,18 @@ static void last_pass_free(struct last_pass *p)
 
 static void on_frame(void *arg, uint16_t type, uint32_t stream, const uint8_t *p, size_t n)
 {
-	(void)arg, (void)type, (void)stream, (void)p, (void)n;
+	(void)arg;
+	(void)type;
+	(void)stream;
+	(void)p;
+	(void)n;
 }
 
 static void on_end(void *arg, enum rpc_dial_state state, const struct mesh_err *err)
 {
 	struct last_pass *p = arg;
 	(void)state;
+
 	if (err->code)
 		log_warn("a standby lacks the last writes volume=%s reason=\"%s\"", p->volume,
 		         mesh_err_text(err, err->code));
@@ -42,8 +47,9 @@ static void ask(struct transfers *t, const struct wire_move *o)
 	char *args[] = { (char *)(uintptr_t)o->id };
 	const struct wire_call call = { (char *)(uintptr_t)TRANSFER_CALL, .args = { .v = args, .n = 1 } };
 	struct mesh_err err = { 0 };
+
 	struct last_pass *p = XNEW(struct last_pass);
-	*p = (struct last_pass){ t, .volume = xstrdup(o->volumes.v[0]) };
+	*p = (struct last_pass){ .t = t, .volume = xstrdup(o->volumes.v[0]) };
 	vec_push(&t->last_passes, p);
 
 	p->dial = rpc_dial(t->env.port, o->to.s, NULL, &call, &ops, p, &err);
@@ -54,13 +60,13 @@ static void ask(struct transfers *t, const struct wire_move *o)
 void transfers_last_passes_begin(struct transfers *t)
 {
 	LIST_EACH(&t->orders.moves, const struct wire_move, o)
-		if (o->every_ns && o->volumes.n && ID_EQ(o->from, rpc_port_self(t->env.port)))
+		if (order_is_standby(o) && o->volumes.n && ID_EQ(o->from, rpc_port_self(t->env.port)))
 			ask(t, o);
 }
 
 bool transfers_last_passes_run(const struct transfers *t)
 {
-	return t->last_passes.len;
+	return t->last_passes.len > 0;
 }
 
 void last_passes_cancel(struct transfers *t)

@@ -3,10 +3,10 @@
 #include "control/features/volumes/transfer/transfer_int.h"
 
 #define WINDOW (4u << 20)
-#define WINDOW_SLACK (1u << 20) /* a sender stops after the frame that has filled the window */
+#define WINDOW_SLACK (1u << 20) /* A sender stops only after the frame that has filled the window. */
 #define SILENT_TICKS 15
 
-static void tell_taken(struct link *l)
+static void send_window(struct link *l)
 {
 	struct buf b = { 0 };
 	buf_put_u32(&b, (uint32_t)l->taken);
@@ -18,7 +18,7 @@ static void tell_taken(struct link *l)
 bool link_send(struct link *l, const uint8_t *p, size_t n)
 {
 	if (l->conn)
-		(void)net_send(l->conn, NET_DATA, 1, p, n); /* the window limits the queue */
+		(void)net_send(l->conn, NET_DATA, 1, p, n); /* The window limits the queue. */
 	l->in_flight += n;
 	return l->in_flight < WINDOW;
 }
@@ -28,34 +28,56 @@ void link_written(struct link *l, size_t n)
 	l->queued -= n;
 	l->taken += n;
 	if (l->conn && l->taken >= WINDOW / 8)
-		tell_taken(l);
+		send_window(l);
 }
 
-bool link_frame(struct link *l, uint16_t type, const uint8_t *p, size_t n)
+static bool receive_data(struct link *l, const uint8_t *p, size_t n)
 {
-	l->silent_ticks = 0;
-	if (type == NET_DATA && n && l->queued + n <= WINDOW + WINDOW_SLACK) {
-		if (l->job) {
-			l->queued += n;
-			volume_job_write(l->job, p, n);
-		}
-		return true;
-	}
-	if (type != NET_WINDOW || n != 4)
+	if (!n || l->queued + n > WINDOW + WINDOW_SLACK)
 		return false;
+
+	if (l->job) {
+		l->queued += n;
+		volume_job_write(l->job, p, n);
+	}
+	return true;
+}
+
+static bool receive_window(struct link *l, const uint8_t *p, size_t n)
+{
+	if (n != sizeof(uint32_t))
+		return false;
+
 	struct rd r = rd_of(p, n);
 	size_t taken = rd_u32(&r);
 	if (taken > l->in_flight)
 		return false;
+
 	l->in_flight -= taken;
 	if (l->job && l->in_flight < WINDOW)
 		volume_job_resume(l->job);
 	return true;
 }
 
+bool link_frame(struct link *l, uint16_t type, const uint8_t *p, size_t n)
+{
+	l->silent_ticks = 0;
+
+	switch (type) {
+	case NET_DATA:
+		return receive_data(l, p, n);
+	case NET_WINDOW:
+		return receive_window(l, p, n);
+	default:
+		return false;
+	}
+}
+
 bool link_tick(struct link *l)
 {
 	if (l->conn)
-		tell_taken(l);
-	return ++l->silent_ticks <= SILENT_TICKS;
+		send_window(l);
+
+	l->silent_ticks++;
+	return l->silent_ticks <= SILENT_TICKS;
 }

@@ -9,55 +9,61 @@
 #include "base/os/log.h"
 #include "control/features/volumes/transfer/transfer_int.h"
 
-#define AGAIN_MS 50      /* doubled up to a tick; the sender may get its order later than this node */
-#define CALLING_MS 10000 /* for a connection that the sender accepts */
-#define DIAL_MS 60000    /* the limits of the connection and of the link come first */
-#define RETRY_MS 1000ull /* after a failed pass of a standby; doubled up to its interval */
+#define REDIAL_MS 50     /* The sender may get its order later than this node. The delay doubles up to a tick. */
+#define CALLING_MS 10000 /* The sender must accept a call within this time. */
+#define DIAL_MS 60000    /* The timeouts of the connection and of the link are shorter. */
+#define RETRY_MS 1000ull /* A standby waits this long after a failed pass. The delay doubles up to its interval. */
+#define RETRY_DOUBLINGS_MAX 20
 
 enum state {
-	WAITING, /* for the pass before it to end */
+	WAITING, /* The pass before this one has not ended yet. */
 	CALLING,
 	COPYING,
 	INSTALLING,
-	OVER, /* its report is final, or a standby waits for its next pass */
+	OVER, /* The report is final, or a standby waits for its next pass. */
 };
 
 struct receiver {
 	struct transfers *t;
 	struct wire_move order;
 	enum state state;
-	bool dropped; /* its order is gone: it is freed when nothing runs */
+	bool dropped; /* The order is gone, so the receiver is freed when nothing runs. */
 	struct link link;
 	struct rpc_dial *dial;
-	bool sent, received;                 /* the sender's and this node's program have succeeded */
-	SCH_LIST(struct agent_volume) metas; /* of the volumes that were begun */
-	size_t at;                           /* the volume that is being fetched */
-	struct volume_progress before, now;  /* of the earlier volumes, and of that one */
+	bool sent, received;                      /* The sender's program has succeeded, and this node's has. */
+	SCH_LIST(struct agent_volume) metas;      /* Each volume that was begun has one. */
+	size_t volume_index;                      /* This volume of the order is being fetched. */
+	struct volume_progress finished, current; /* finished is the sum of the earlier volumes. */
 	struct volume_install *install;
-	uint64_t calling_since, again_ms;
-	uint64_t began, ended; /* the pass, by uv_now */
-	unsigned failures;     /* in a row */
+	uint64_t calling_since, redial_ms;
+	uint64_t began, ended; /* These are the times of the pass, by uv_now. */
+	unsigned failures;     /* This many passes have failed in a row. */
 	char *error;
-	struct rpc_call *asked; /* the sender waits for a pass out of turn */
-	bool answers;           /* the pass that runs began after it had asked */
-	uv_timer_t tick, again;
+	struct rpc_call *request; /* With this call, the sender waits for a pass out of turn. */
+	bool serves_request;      /* The running pass began after that request. */
+	uv_timer_t tick;
+	uv_timer_t wakeup; /* It starts the next call, or the next pass of a standby. */
 	int handles;
 };
 
-static void call(struct receiver *r);
+static void call_sender(struct receiver *r);
 static void on_due(uv_timer_t *timer);
 
 static void report(const struct receiver *r)
 {
+	if (r->dropped)
+		return;
+	if (order_is_standby(&r->order) && r->state != OVER)
+		return;
+
 	struct wire_moved m = { .pass = r->order.pass,
 		                .done = r->state == OVER && !r->error,
-		                .total_bytes = r->before.total_bytes + r->now.total_bytes,
-		                .done_bytes = r->before.done_bytes + r->now.done_bytes,
-		                .sent_bytes = r->before.sent_bytes + r->now.sent_bytes,
+		                .total_bytes = r->finished.total_bytes + r->current.total_bytes,
+		                .done_bytes = r->finished.done_bytes + r->current.done_bytes,
+		                .sent_bytes = r->finished.sent_bytes + r->current.sent_bytes,
 		                .error = r->error };
 	mesh_id_set(m.id, r->order.id);
-	if (!r->dropped && (!r->order.every_ns || r->state == OVER))
-		(void)rpc_leader_send(r->t->env.leader, WIRE_MOVED, &m); /* the next leader is told anew */
+	(void)rpc_leader_send(r->t->env.leader, WIRE_MOVED, &m); /* The next leader is told anew. */
 }
 
 /* ---- the end ---- */
@@ -68,13 +74,16 @@ static void on_timer_closed(uv_handle_t *h)
 {
 	struct receiver *r = h->data;
 	struct transfers *t = r->t;
-	if (--r->handles)
+	r->handles--;
+	if (r->handles)
 		return;
+
 	vec_remove_item(&t->receivers, r);
 	sch_list_clear(&agent_volume_schema, &r->metas);
 	sch_clear(&wire_move_schema, &r->order);
 	free(r->error);
 	free(r);
+
 	start_waiting(t);
 	transfers_check_stopped(t);
 }
@@ -84,57 +93,73 @@ static void maybe_free(struct receiver *r)
 	if (!r->dropped || r->install || uv_is_closing((uv_handle_t *)&r->tick))
 		return;
 	uv_close((uv_handle_t *)&r->tick, on_timer_closed);
-	uv_close((uv_handle_t *)&r->again, on_timer_closed);
+	uv_close((uv_handle_t *)&r->wakeup, on_timer_closed);
 }
 
 static void stop(struct receiver *r)
 {
 	r->state = OVER;
 	uv_timer_stop(&r->tick);
-	uv_timer_stop(&r->again);
+	uv_timer_stop(&r->wakeup);
+
 	r->link.conn = NULL;
 	if (r->link.job)
 		volume_job_cancel(TAKE(r->link.job));
 	rpc_dial_cancel(TAKE(r->dial));
 }
 
-static void schedule(struct receiver *r)
+static uint64_t next_pass_at(const struct receiver *r)
 {
-	if (!r->order.every_ns || r->state != OVER)
-		return;
-	uint64_t now = uv_now(r->t->env.loop), every = (uint64_t)r->order.every_ns / NS_PER_MS;
-	uint64_t due = r->failures ? r->ended + MIN(every, RETRY_MS << MIN(r->failures - 1, 20)) : r->began + every;
-	uv_timer_start(&r->again, on_due, due > now && !r->asked ? due - now : 0, 0);
+	uint64_t every_ms = (uint64_t)r->order.every_ns / NS_PER_MS;
+	if (!r->failures)
+		return r->began + every_ms;
+
+	uint64_t backoff_ms = RETRY_MS << MIN(r->failures - 1, RETRY_DOUBLINGS_MAX);
+	return r->ended + MIN(every_ms, backoff_ms);
 }
 
-/* why: NULL if the pass has succeeded. */
+static void schedule(struct receiver *r)
+{
+	if (!order_is_standby(&r->order) || r->state != OVER)
+		return;
+
+	uint64_t now = uv_now(r->t->env.loop);
+	uint64_t due = r->request ? now : next_pass_at(r);
+	uv_timer_start(&r->wakeup, on_due, due > now ? due - now : 0, 0);
+}
+
+/* Answers the sender's request, if there is one. why is NULL if the pass has succeeded. */
 static void answer(struct receiver *r, const char *why)
 {
-	if (r->asked && why)
-		rpc_fail(TAKE(r->asked), MESH_E_RUNTIME, why);
-	else if (r->asked)
-		rpc_end(TAKE(r->asked), 0, NULL);
-	r->answers = false;
+	if (r->request && why)
+		rpc_fail(TAKE(r->request), MESH_E_RUNTIME, why);
+	else if (r->request)
+		rpc_end(TAKE(r->request), 0, NULL);
+	r->serves_request = false;
 }
 
 static void end_pass(struct receiver *r)
 {
 	r->ended = uv_now(r->t->env.loop);
 	r->failures = r->error ? r->failures + 1 : 0;
+
 	stop(r);
 	report(r);
-	if (r->answers)
+	if (r->serves_request)
 		answer(r, r->error);
 	schedule(r);
 }
 
-/* node: where it has happened. */
+/* Ends the pass with an error that has happened on node. */
 static void fail(struct receiver *r, const node_id *node, const char *why)
 {
 	const char *name = rpc_port_name(r->t->env.port, node->s);
-	r->error = r->at < r->order.volumes.n ? xasprintf("volume %s on %s: %s", r->order.volumes.v[r->at], name, why)
-	                                      : xasprintf("%s: %s", name, why);
-	if (r->order.every_ns)
+	if (r->volume_index < r->order.volumes.n)
+		r->error = xasprintf("volume %s on %s: %s", r->order.volumes.v[r->volume_index], name, why);
+	else
+		r->error = xasprintf("%s: %s", name, why);
+
+	if (order_is_standby(&r->order))
 		log_warn("a standby was not refreshed reason=\"%s\"", r->error);
 	else
 		log_warn("a pass of a move has failed move=%s pass=%u reason=\"%s\"", r->order.id, r->order.pass,
@@ -144,13 +169,13 @@ static void fail(struct receiver *r, const node_id *node, const char *why)
 
 static void succeed(struct receiver *r)
 {
-	if (r->order.every_ns)
+	if (order_is_standby(&r->order))
 		log_info("a standby was refreshed volume=%s bytes=%llu sent=%llu", r->order.volumes.v[0],
-		         (unsigned long long)r->before.total_bytes, (unsigned long long)r->before.sent_bytes);
+		         (unsigned long long)r->finished.total_bytes, (unsigned long long)r->finished.sent_bytes);
 	else
 		log_info("volumes came from another node move=%s pass=%u last=%d bytes=%llu sent=%llu", r->order.id,
-		         r->order.pass, r->order.last, (unsigned long long)r->before.total_bytes,
-		         (unsigned long long)r->before.sent_bytes);
+		         r->order.pass, r->order.last, (unsigned long long)r->finished.total_bytes,
+		         (unsigned long long)r->finished.sent_bytes);
 	end_pass(r);
 }
 
@@ -159,6 +184,7 @@ static void on_installed(void *arg, int code, const struct mesh_err *err)
 	struct receiver *r = arg;
 	r->install = NULL;
 	inventory_hurry(*r->t->env.inventory);
+
 	if (r->dropped) {
 		maybe_free(r);
 	} else if (code) {
@@ -173,12 +199,12 @@ static void on_installed(void *arg, int code, const struct mesh_err *err)
 
 static void next_volume(struct receiver *r)
 {
-	if (r->at < r->order.volumes.n) {
+	if (r->volume_index < r->order.volumes.n) {
 		r->state = CALLING;
 		r->calling_since = uv_now(r->t->env.loop);
-		r->again_ms = AGAIN_MS;
-		call(r);
-	} else if (r->order.every_ns) {
+		r->redial_ms = REDIAL_MS;
+		call_sender(r);
+	} else if (order_is_standby(&r->order)) {
 		r->state = INSTALLING;
 		r->install =
 			agent_standby_install(r->t->env.agent, r->order.id, r->metas.v, r->metas.n, on_installed, r);
@@ -190,31 +216,36 @@ static void next_volume(struct receiver *r)
 	}
 }
 
-static void maybe_whole(struct receiver *r)
+static void finish_volume_if_done(struct receiver *r)
 {
 	if (!r->sent || !r->received)
 		return;
-	r->before.done_bytes += r->now.done_bytes;
-	r->before.total_bytes += r->now.total_bytes;
-	r->before.sent_bytes += r->now.sent_bytes;
-	r->now = (struct volume_progress){ 0 };
-	r->at++;
+
+	r->finished.done_bytes += r->current.done_bytes;
+	r->finished.total_bytes += r->current.total_bytes;
+	r->finished.sent_bytes += r->current.sent_bytes;
+	r->current = (struct volume_progress){ 0 };
+
+	r->volume_index++;
 	next_volume(r);
 }
 
 static bool on_data(void *arg, const uint8_t *p, size_t n)
 {
-	return link_send(&((struct receiver *)arg)->link, p, n);
+	struct receiver *r = arg;
+	return link_send(&r->link, p, n);
 }
 
 static void on_written(void *arg, size_t n)
 {
-	link_written(&((struct receiver *)arg)->link, n);
+	struct receiver *r = arg;
+	link_written(&r->link, n);
 }
 
 static void on_progress(void *arg, const struct volume_progress *p)
 {
-	((struct receiver *)arg)->now = *p;
+	struct receiver *r = arg;
+	r->current = *p;
 }
 
 static void on_job_end(void *arg, int code, const struct mesh_err *err)
@@ -222,33 +253,60 @@ static void on_job_end(void *arg, int code, const struct mesh_err *err)
 	struct receiver *r = arg;
 	r->link.job = NULL;
 	r->received = !code;
+
 	if (code)
 		fail(r, &r->order.to, mesh_err_text(err, code));
 	else
-		maybe_whole(r);
+		finish_volume_if_done(r);
+}
+
+static int start_job(struct receiver *r, const struct agent_volume *meta, struct mesh_err *err)
+{
+	static const struct volume_job_ops ops = {
+		.on_data = on_data,
+		.on_written = on_written,
+		.on_progress = on_progress,
+		.on_end = on_job_end,
+	};
+
+	if (order_is_standby(&r->order))
+		return agent_standby_receive(r->t->env.agent, r->order.id, meta, &ops, r, &r->link.job, err);
+	return agent_move_receive(r->t->env.agent, r->order.id, meta, &ops, r, &r->link.job, err);
+}
+
+/* Returns whether meta describes a snapshot of the volume that the leader's stamp names. stamp may be NULL. */
+static bool is_ordered_snapshot(const struct agent_volume *meta, const struct md_stamp *stamp)
+{
+	if (!stamp || meta->taken_at <= 0)
+		return false;
+	return !stamp->id || stamp->id == meta->created_at;
 }
 
 /* Only labels, the time and the passes are taken over: options from another node could make this one mount anything. */
-static void take_meta(struct receiver *r, const uint8_t *p, size_t n)
+static void receive_meta(struct receiver *r, const uint8_t *p, size_t n)
 {
-	static const struct volume_job_ops ops = { on_data, on_written, on_progress, .on_end = on_job_end };
 	struct agent_volume *meta = LIST_ADD(&r->metas);
-	struct mesh_err err = { 0 };
 	r->state = COPYING;
 	if (sch_decode(&agent_volume_schema, meta, p, n)) {
 		fail(r, &r->order.from, "its description cannot be read");
 		return;
 	}
+
 	smap_clear(&meta->options);
-	str_set(&meta->name, r->order.volumes.v[r->at]);
+	str_set(&meta->name, r->order.volumes.v[r->volume_index]);
 	str_set(&meta->driver, "local");
 	const struct md_stamp *stamp = md_stamp_named(&r->order.received, meta->name);
 	sch_replace(&md_stamp_schema, &meta->stamp, stamp ? stamp : &(struct md_stamp){ 0 });
-	meta->taken_at = r->order.every_ns ? r->metas.v[0].taken_at : 0;
-	if (r->order.every_ns && (!stamp || meta->taken_at <= 0 || (stamp->id && stamp->id != meta->created_at)))
+
+	bool standby = order_is_standby(&r->order);
+	meta->taken_at = standby ? r->metas.v[0].taken_at : 0;
+	if (standby && !is_ordered_snapshot(meta, stamp)) {
 		fail(r, &r->order.from, "it is not the volume that the leader has named");
-	else if ((r->order.every_ns ? agent_standby_receive : agent_move_receive)(r->t->env.agent, r->order.id, meta,
-	                                                                          &ops, r, &r->link.job, &err))
+		return;
+	}
+
+	struct mesh_err err = { 0 };
+	if (start_job(r, meta, &err))
 		fail(r, &r->order.to, err.msg);
 }
 
@@ -261,27 +319,28 @@ static void on_frame(void *arg, uint16_t type, uint32_t stream, const uint8_t *p
 {
 	struct receiver *r = arg;
 	(void)stream;
+
 	if (type == NET_CALL && r->state == CALLING)
-		take_meta(r, p, n);
+		receive_meta(r, p, n);
 	else if (!link_frame(&r->link, type, p, n))
 		fail(r, &r->order.from, "it sent a frame that does not belong to a copy");
 }
 
-static void on_again(uv_timer_t *timer)
+static void on_redial(uv_timer_t *timer)
 {
-	call(timer->data);
+	call_sender(timer->data);
 }
 
 static void call_failed(struct receiver *r, const struct mesh_err *err)
 {
 	if (may_call_again(r)) {
-		uv_timer_start(&r->again, on_again, r->again_ms, 0);
-		r->again_ms = 2 * r->again_ms < LINK_TICK_MS ? 2 * r->again_ms : LINK_TICK_MS;
+		uv_timer_start(&r->wakeup, on_redial, r->redial_ms, 0);
+		r->redial_ms = MIN(2 * r->redial_ms, LINK_TICK_MS);
 		return;
 	}
-	CLEAN_FREE char *why =
-		xasprintf("%s: %s", r->state == CALLING ? "the node cannot be reached" : "the connection was lost",
-	                  mesh_err_text(err, MESH_E_CLOSED));
+
+	const char *what = r->state == CALLING ? "the node cannot be reached" : "the connection was lost";
+	CLEAN_FREE char *why = xasprintf("%s: %s", what, mesh_err_text(err, MESH_E_CLOSED));
 	fail(r, &r->order.from, why);
 }
 
@@ -290,6 +349,7 @@ static void on_end(void *arg, enum rpc_dial_state state, const struct mesh_err *
 	struct receiver *r = arg;
 	r->dial = NULL;
 	r->link.conn = NULL;
+
 	if (state != RPC_ANSWERED || (err->code == MESH_E_FORBIDDEN && may_call_again(r))) {
 		call_failed(r, err);
 	} else if (err->code || r->state != COPYING) {
@@ -298,18 +358,21 @@ static void on_end(void *arg, enum rpc_dial_state state, const struct mesh_err *
 		r->sent = true;
 		if (r->link.job)
 			volume_job_write(r->link.job, NULL, 0);
-		maybe_whole(r);
+		finish_volume_if_done(r);
 	}
 }
 
-static void call(struct receiver *r)
+static void call_sender(struct receiver *r)
 {
 	static const struct rpc_dial_ops ops = { on_frame, on_end, DIAL_MS, DIAL_MS };
-	char *args[] = { r->order.id, r->order.volumes.v[r->at] };
+	char *args[] = { r->order.id, r->order.volumes.v[r->volume_index] };
 	struct wire_call want = { (char *)(uintptr_t)TRANSFER_CALL, .since = r->order.pass,
-		                  .until = r->at ? r->metas.v[0].taken_at : 0, .args = { .v = args, .n = 2 } };
+		                  .until = r->volume_index ? r->metas.v[0].taken_at : 0,
+		                  .args = { .v = args, .n = 2 } };
 	struct mesh_err err = { 0 };
-	r->sent = r->received = false;
+
+	r->sent = false;
+	r->received = false;
 	r->dial = rpc_dial(r->t->env.port, r->order.from.s, NULL, &want, &ops, r, &err);
 	if (r->dial)
 		r->link = (struct link){ .conn = r->dial->conn };
@@ -331,9 +394,11 @@ static void on_due(uv_timer_t *timer)
 	struct receiver *r = timer->data;
 	sch_list_clear(&agent_volume_schema, &r->metas);
 	str_set(&r->error, NULL);
-	r->before = r->now = (struct volume_progress){ 0 };
-	r->at = 0;
-	r->answers = r->asked;
+	r->finished = (struct volume_progress){ 0 };
+	r->current = (struct volume_progress){ 0 };
+	r->volume_index = 0;
+
+	r->serves_request = r->request != NULL;
 	r->began = uv_now(timer->loop);
 	uv_timer_start(&r->tick, on_tick, LINK_TICK_MS, LINK_TICK_MS);
 	next_volume(r);
@@ -357,35 +422,52 @@ bool receiver_is_done(const struct transfers *t, const struct wire_move *order)
 	return r && r->state == OVER && !r->error;
 }
 
-static void on_asker_gone(void *arg)
+static void on_request_gone(void *arg)
 {
 	struct receiver *r = arg;
-	r->asked = NULL;
-	r->answers = false;
+	r->request = NULL;
+	r->serves_request = false;
+}
+
+/* Returns the receiver of the standby that the call names, or NULL. The caller must be that standby's source. */
+static struct receiver *find_requested(const struct transfers *t, const struct rpc_call *call)
+{
+	const struct wire_move *o = transfers_order(t, call->request->args.v[0]);
+	if (!o || !order_is_standby(o))
+		return NULL;
+	if (!ID_EQ(o->from, net_peer_of(call->conn)->node))
+		return NULL;
+	return find(t, o);
 }
 
 void receivers_serve(struct transfers *t, struct rpc_call *call)
 {
-	const struct wire_move *o = transfers_order(t, call->request->args.v[0]);
-	struct receiver *r = o && o->every_ns && ID_EQ(o->from, net_peer_of(call->conn)->node) ? find(t, o) : NULL;
-	if (!r || r->asked) {
+	struct receiver *r = find_requested(t, call);
+	if (!r || r->request) {
 		rpc_fail(call, MESH_E_FORBIDDEN, "the leader has not told it to keep this standby");
 		return;
 	}
-	r->asked = call;
-	rpc_defer(call, on_asker_gone, r);
+
+	r->request = call;
+	rpc_defer(call, on_request_gone, r);
 	schedule(r);
 }
 
-/* The passes of a move work in one folder. */
+static bool has_earlier_pass(const struct transfers *t, size_t index)
+{
+	const char *id = t->receivers.data[index]->order.id;
+	for (size_t i = 0; i < index; i++)
+		if (streq(t->receivers.data[i]->order.id, id))
+			return true;
+	return false;
+}
+
+/* The passes of a move work in one folder, so each waits until the one before it is freed. */
 static void start_waiting(struct transfers *t)
 {
 	for (size_t i = 0; i < t->receivers.len; i++) {
 		struct receiver *r = t->receivers.data[i];
-		bool waits = false;
-		for (size_t k = 0; k < i; k++)
-			waits |= streq(t->receivers.data[k]->order.id, r->order.id);
-		if (r->state == WAITING && !waits)
+		if (r->state == WAITING && !has_earlier_pass(t, i))
 			next_volume(r);
 	}
 }
@@ -395,38 +477,53 @@ static void add(struct transfers *t, const struct wire_move *o)
 	struct receiver *r = XNEW(struct receiver);
 	*r = (struct receiver){ .t = t, .began = uv_now(t->env.loop), .handles = 2 };
 	sch_copy(&wire_move_schema, &r->order, o);
-	(void)uv_timer_init(t->env.loop, &r->tick); /* neither can fail */
-	(void)uv_timer_init(t->env.loop, &r->again);
-	r->tick.data = r->again.data = r;
+
+	(void)uv_timer_init(t->env.loop, &r->tick); /* Neither call can fail. */
+	(void)uv_timer_init(t->env.loop, &r->wakeup);
+	r->tick.data = r;
+	r->wakeup.data = r;
 	uv_timer_start(&r->tick, on_tick, LINK_TICK_MS, LINK_TICK_MS);
+
 	vec_push(&t->receivers, r);
 }
 
 /* The stamps and the interval of a standby change under one id. */
 static void update(struct receiver *r, const struct wire_move *o)
 {
-	report(r); /* a new leader has not heard it */
-	if (!r->order.every_ns || !o->every_ns)
+	report(r); /* A new leader has not heard the report. */
+	if (!order_is_standby(&r->order) || !order_is_standby(o))
 		return;
+
 	md_stamps_set(&r->order.received, &o->received);
 	r->order.every_ns = o->every_ns;
 	schedule(r);
+}
+
+static bool is_still_ordered(const struct receiver *r)
+{
+	const struct wire_move *o = transfers_order(r->t, r->order.id);
+	return o && o->pass == r->order.pass && strs_same_set(&o->volumes, &r->order.volumes);
+}
+
+static void drop(struct receiver *r)
+{
+	r->dropped = true;
+	answer(r, "the node keeps that standby no more");
+
+	stop(r);
+	if (r->install)
+		volume_install_cancel(r->install);
+	maybe_free(r);
 }
 
 void receivers_follow(struct transfers *t)
 {
 	for (size_t i = 0; i < t->receivers.len; i++) {
 		struct receiver *r = t->receivers.data[i];
-		const struct wire_move *o = transfers_order(t, r->order.id);
-		if (r->dropped || (o && o->pass == r->order.pass && strs_same_set(&o->volumes, &r->order.volumes)))
-			continue;
-		r->dropped = true;
-		answer(r, "the node keeps that standby no more");
-		stop(r);
-		if (r->install)
-			volume_install_cancel(r->install);
-		maybe_free(r);
+		if (!r->dropped && !is_still_ordered(r))
+			drop(r);
 	}
+
 	LIST_EACH(&t->orders.moves, const struct wire_move, o) {
 		struct receiver *r = find(t, o);
 		if (r)
@@ -434,5 +531,6 @@ void receivers_follow(struct transfers *t)
 		else if (o->pass && o->volumes.n && ID_EQ(o->to, rpc_port_self(t->env.port)))
 			add(t, o);
 	}
+
 	start_waiting(t);
 }

@@ -22,9 +22,16 @@ void transfers_hold(struct transfers *t)
 	size_t n = 0;
 	for (size_t i = 0; i < t->orders.moves.n; i++) {
 		const struct wire_move *o = &t->orders.moves.v[i];
-		if (!o->every_ns)
-			moves[n++] = (struct volume_move){ o->id, &o->volumes, o->last && !receiver_is_done(t, o) };
+		if (order_is_standby(o))
+			continue;
+
+		moves[n++] = (struct volume_move){
+			.id = o->id,
+			.names = &o->volumes,
+			.hold_starts = o->last && !receiver_is_done(t, o),
+		};
 	}
+
 	agent_moves_follow(t->env.agent, moves, n);
 	agent_standbys_follow(t->env.agent, &t->orders);
 }
@@ -37,7 +44,7 @@ void transfers_serve(struct transfers *t, struct rpc_call *call)
 		senders_serve(t, call);
 }
 
-static void take(struct transfers *t, const struct wire_moves *orders)
+static void set_orders(struct transfers *t, const struct wire_moves *orders)
 {
 	sch_replace(&wire_moves_schema, &t->orders, orders);
 	senders_follow(t);
@@ -47,18 +54,19 @@ static void take(struct transfers *t, const struct wire_moves *orders)
 void transfers_follow(struct transfers *t, const struct wire_moves *orders)
 {
 	fence_follow(t->env.fence, &orders->fence);
-	take(t, orders);
+	set_orders(t, orders);
 	transfers_hold(t);
 }
 
 void transfers_stop(struct transfers *t, bool keep, void (*cb)(void *arg), void *arg)
 {
 	last_passes_cancel(t);
-	take(t, &(struct wire_moves){ 0 });
+	set_orders(t, &(struct wire_moves){ 0 });
 	if (!keep) {
 		transfers_hold(t);
 		fence_end(t->env.fence);
 	}
+
 	t->stopped = cb;
 	t->stopped_arg = arg;
 	transfers_check_stopped(t);
@@ -66,8 +74,11 @@ void transfers_stop(struct transfers *t, bool keep, void (*cb)(void *arg), void 
 
 void transfers_check_stopped(struct transfers *t)
 {
-	if (t->stopped && !t->senders.len && !t->receivers.len)
-		TAKE(t->stopped)(t->stopped_arg);
+	if (!t->stopped || t->senders.len || t->receivers.len)
+		return;
+
+	void (*stopped)(void *arg) = TAKE(t->stopped);
+	stopped(t->stopped_arg);
 }
 
 void transfers_free(struct transfers *t)

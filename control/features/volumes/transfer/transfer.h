@@ -29,7 +29,7 @@ struct transfers_env {
 	struct agent *agent;
 	struct rpc_leader *leader;
 	struct rpc_port *port;
-	struct inventory *const *inventory; /* it changes with the session */
+	struct inventory *const *inventory; /* The inventory changes with the session. */
 	struct fence *fence;
 };
 struct transfers *transfers_new(const struct transfers_env *env);
@@ -37,10 +37,10 @@ struct transfers *transfers_new(const struct transfers_env *env);
 void transfers_serve(struct transfers *t, struct rpc_call *call);
 /* Takes the leader's whole list of orders. */
 void transfers_follow(struct transfers *t, const struct wire_moves *orders);
-/* When the machine shuts down and its tasks have ended: refreshes the standbys of its volumes once more. */
+/* Refreshes the standbys of this node's volumes once more. Call it at a shutdown, when the tasks have ended. */
 void transfers_last_passes_begin(struct transfers *t);
 bool transfers_last_passes_run(const struct transfers *t);
-/* Ends all passes. keep: what they have received stays on the disk, for the next daemon. */
+/* Ends all passes. With keep, what they have received stays on the disk, for the next daemon. */
 void transfers_stop(struct transfers *t, bool keep, void (*cb)(void *arg), void *arg);
-/* After transfers_stop has called back. */
+/* Call it after transfers_stop has called back. */
 void transfers_free(struct transfers *t);

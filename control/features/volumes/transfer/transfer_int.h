@@ -13,11 +13,17 @@ struct transfers {
 	struct VEC(struct sender *) senders;
 	struct VEC(struct receiver *) receivers;
 	struct VEC(struct last_pass *) last_passes;
-	struct map snapshots; /* id of an order -> its last whole struct standby_snapshot */
+	struct map snapshots; /* It maps the id of an order to its last whole struct standby_snapshot. */
 };
+
+static inline bool order_is_standby(const struct wire_move *o)
+{
+	return o->every_ns != 0;
+}
+
 /* Ends a stop if no sender or receiver is left; t may be freed then. */
 void transfers_check_stopped(struct transfers *t);
-/* NULL: there is none. */
+/* Returns NULL if no order has this id. */
 const struct wire_move *transfers_order(const struct transfers *t, const char *id);
 /* Tells the agent which volumes are being moved, and which of them no container may start with. */
 void transfers_hold(struct transfers *t);
@@ -29,17 +35,17 @@ void transfers_hold(struct transfers *t);
 struct link {
 	struct net_conn *conn;
 	struct volume_job *job;
-	size_t in_flight; /* sent, and not yet taken by the other end's program */
-	size_t queued;    /* received, and not yet taken by this end's */
-	size_t taken;     /* of which the other end has not been told */
+	size_t in_flight; /* These bytes were sent, and the other end's program has not taken them yet. */
+	size_t queued;    /* These bytes were received, and this end's program has not taken them yet. */
+	size_t taken;     /* This end's program has taken these bytes, and the other end has not been told. */
 	unsigned silent_ticks;
 };
-/* As volume_job_ops.on_data and on_written. */
+/* These two implement volume_job_ops.on_data and on_written. */
 bool link_send(struct link *l, const uint8_t *p, size_t n);
 void link_written(struct link *l, size_t n);
-/* Takes NET_DATA or NET_WINDOW. False: it is another frame, or the other end exceeds its window. */
+/* Takes NET_DATA or NET_WINDOW. Returns false for any other frame, or if the other end exceeds its window. */
 bool link_frame(struct link *l, uint16_t type, const uint8_t *p, size_t n);
-/* Tells the other end that this one is alive. False: the other one has been silent for too long. */
+/* Tells the other end that this one is alive. Returns false if the other one has been silent for too long. */
 bool link_tick(struct link *l);
 
 /* ---- sender_uv.c, receiver_uv.c: start and end what the orders say ---- */
@@ -49,7 +55,7 @@ void receivers_follow(struct transfers *t);
 /* These answer the two forms of TRANSFER_CALL. */
 void senders_serve(struct transfers *t, struct rpc_call *call);
 void receivers_serve(struct transfers *t, struct rpc_call *call);
-/* Has this node made the copies of the order's pass volumes? */
+/* Returns whether this node has completed the order's pass. After a last pass, the copies are volumes then. */
 bool receiver_is_done(const struct transfers *t, const struct wire_move *order);
 
 /* ---- last_pass_uv.c ---- */
