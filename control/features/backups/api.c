@@ -24,14 +24,21 @@ static void api_backup_inspect(struct req *r)
 		req_error(r, 404, NOT_CONFIGURED);
 		return;
 	}
+
 	struct md_backup shown = *b;
-	struct md_notify notify = b->notify ? *b->notify : (struct md_notify){ 0 };
-	CLEAN_FREE char *origin = b->notify ? notice_origin(notify.url) : NULL,
-			*repository = backup_repository_shown(b);
-	struct jw w = { 0 };
-	notify.url = origin;
-	shown.notify = b->notify ? &notify : NULL;
+	CLEAN_FREE char *repository = backup_repository_shown(b);
 	shown.spec.repository = repository;
+
+	struct md_notify notify;
+	CLEAN_FREE char *origin = NULL;
+	if (b->notify) {
+		origin = notice_origin(b->notify->url);
+		notify = *b->notify;
+		notify.url = origin;
+		shown.notify = &notify;
+	}
+
+	struct jw w = { 0 };
 	md_json_write(&w, &md_backup_schema, &shown);
 	req_reply_json(r, 200, &w);
 }
@@ -47,60 +54,75 @@ static void api_backup_configure(struct req *r)
 		req_change(r, configure, req_reply_ok);
 }
 
-static int remove_or_run(struct req *r, struct store_tx *tx, struct mesh_err *err)
+static int remove_settings(struct req *r, struct store_tx *tx, struct mesh_err *err)
 {
 	if (!backup_get(r->store))
 		return mesh_fail(err, MESH_E_NOT_FOUND, NOT_CONFIGURED);
-	if (streq(r->method, "DELETE"))
-		store_tx_delete(tx, STORE_BACKUP, MD_BACKUP_ID);
-	else
-		((struct md_backup *)store_tx_edit(tx, STORE_BACKUP, MD_BACKUP_ID))->status.asked = true;
+
+	store_tx_delete(tx, STORE_BACKUP, MD_BACKUP_ID);
 	return 0;
 }
 
-static void api_backup_change(struct req *r)
+static void api_backup_remove(struct req *r)
 {
-	req_change(r, remove_or_run, req_reply_ok);
+	req_change(r, remove_settings, req_reply_ok);
+}
+
+static int request_run(struct req *r, struct store_tx *tx, struct mesh_err *err)
+{
+	if (!backup_get(r->store))
+		return mesh_fail(err, MESH_E_NOT_FOUND, NOT_CONFIGURED);
+
+	struct md_backup *b = store_tx_edit(tx, STORE_BACKUP, MD_BACKUP_ID);
+	b->status.asked = true;
+	return 0;
+}
+
+static void api_backup_run(struct req *r)
+{
+	req_change(r, request_run, req_reply_ok);
 }
 
 /* ---- images ---- */
 
 struct holder {
 	const char *node;
-	struct wire_holdings has;
+	struct wire_holdings holdings;
 };
 struct holders VEC(struct holder);
 
-/* What the nodes say of one image. */
+/* This sums up the nodes' answers about one image. */
 struct held {
-	const char *id; /* NULL: no node that has answered has it */
+	const char *id; /* The id is NULL if no node that has answered has the image. */
 	bool in_registry;
 };
 
-static struct held held_by(const struct holders *all, const char *image)
+static struct held find_held(const struct holders *all, const char *image)
 {
 	struct held out = { 0 };
 	VEC_EACH(all, const struct holder, node)
-		LIST_EACH(&node->has.images, const struct wire_holding, h)
+		LIST_EACH(&node->holdings.images, const struct wire_holding, h)
 			if (streq(h->image, image) && !streq(h->id, "")) {
 				out.id = h->id;
-				out.in_registry |= h->in_registry;
+				if (h->in_registry)
+					out.in_registry = true;
 			}
 	return out;
 }
 
-/* Do all nodes that have the name mean this image, and have they run all its services? */
+/* Returns true if the name stands for this id on all nodes that have it, and they have run all services with the name. */
 static bool has_run(const struct store *s, const struct holders *all, const char *image, const char *id)
 {
 	CLEAN_STRS struct str_list nodes = { 0 };
 	VEC_EACH(all, const struct holder, node)
-		LIST_EACH(&node->has.images, const struct wire_holding, h) {
+		LIST_EACH(&node->holdings.images, const struct wire_holding, h) {
 			if (!streq(h->image, image) || streq(h->id, "") || h->nameless)
 				continue;
 			if (!streq(h->id, id))
 				return false;
 			strs_add(&nodes, node->node);
 		}
+
 	return name_is_decided_by(s, image, &nodes);
 }
 
@@ -111,13 +133,19 @@ static bool has_run(const struct store *s, const struct holders *all, const char
 static void write_image(struct jw *w, struct images *im, const struct store *s, const struct holders *all,
                         const char *image)
 {
-	struct held held = held_by(all, image);
+	struct held held = find_held(all, image);
 	if (held.in_registry)
 		return;
+
 	const struct image *here = images_find_spare(im, image);
 	const char *error = NULL;
-	if (held.id && !here && !images_fetching(im, image, &error) && !error)
-		images_fetch_spare(im, image, strchr(image, '@') ? NULL : held.id);
+	if (held.id && !here) {
+		bool fetching = images_fetching(im, image, &error);
+		bool has_digest = strchr(image, '@');
+		if (!fetching && !error)
+			images_fetch_spare(im, image, has_digest ? NULL : held.id);
+	}
+
 	jw_open(w, '{');
 	jw_kstr(w, "Image", image);
 	jw_kstr(w, "ID", here ? here->id : NULL);
@@ -134,6 +162,7 @@ static void answer_images(struct req *r, const struct store *s, const struct map
 	CLEAN_MAP struct map needed = { 0 };
 	if (!need_images(r))
 		return;
+
 	MAP_FOREACH(records, e) {
 		struct wire_holdings one = { 0 };
 		if (md_json_decode(&wire_holdings_schema, &one, e->value, strlen(e->value), NULL, NULL))
@@ -146,8 +175,9 @@ static void answer_images(struct req *r, const struct store *s, const struct map
 	MAP_FOREACH(&needed, e)
 		write_image(&w, api_images(r->api), s, &all, e->key);
 	req_reply_close(r, 200, &w);
+
 	VEC_EACH(&all, struct holder, one)
-		sch_clear(&wire_holdings_schema, &one->has);
+		sch_clear(&wire_holdings_schema, &one->holdings);
 }
 
 static void api_backup_images(struct req *r)
@@ -157,6 +187,7 @@ static void api_backup_images(struct req *r)
 	needed_images(r->store, &needed);
 	MAP_FOREACH(&needed, e)
 		strs_add(&images, e->key);
+
 	api_collect_binary(r, &(struct rpc_question){ "holdings", images, HOLDINGS_MS }, &wire_holdings_schema,
 	                   answer_images);
 }
@@ -171,8 +202,17 @@ static void answer_targets(struct req *r, const struct store *s, const struct ma
 	api_disks_init(&disks, records);
 	targets_choose(s, &disks, r->data);
 	api_disks_fini(&disks);
+
 	md_json_write(&w, &targets_schema, r->data);
 	req_reply_json(r, 200, &w);
+}
+
+static bool are_valid(const struct targets *all)
+{
+	LIST_EACH(&all->copies, const struct target, t)
+		if (!t->volume || !t->from)
+			return false;
+	return all->copies.n <= COPIES_MAX;
 }
 
 static void api_backup_targets(struct req *r)
@@ -180,21 +220,19 @@ static void api_backup_targets(struct req *r)
 	struct targets *all = req_decode_data(r, &targets_schema);
 	if (!all)
 		return;
-	bool valid = all->copies.n <= COPIES_MAX;
-	LIST_EACH(&all->copies, const struct target, t)
-		valid = valid && t->volume && t->from;
-	if (!valid) {
+	if (!are_valid(all)) {
 		req_error(r, 400, "expected at most %d copies, each with Volume and From", COPIES_MAX);
 		return;
 	}
+
 	api_collect_then(r, DISKS_MS, WIRE_VOLUMES_CALL, &(struct str_list){ 0 }, answer_targets);
 }
 
 const struct route backups_routes[] = {
 	{ "GET", "/_mesh/backup", api_backup_inspect, R_MANAGER | R_READ_ONLY },
 	{ "POST", "/_mesh/backup", api_backup_configure, R_MANAGER },
-	{ "DELETE", "/_mesh/backup", api_backup_change, R_MANAGER },
-	{ "POST", "/_mesh/backup/run", api_backup_change, R_MANAGER },
+	{ "DELETE", "/_mesh/backup", api_backup_remove, R_MANAGER },
+	{ "POST", "/_mesh/backup/run", api_backup_run, R_MANAGER },
 	{ "POST", "/_mesh/backup/images", api_backup_images, R_MANAGER },
 	{ "POST", "/_mesh/backup/targets", api_backup_targets, R_MANAGER },
 	{ 0 },

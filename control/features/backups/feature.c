@@ -21,6 +21,7 @@ static void restored(struct store_tx *tx, const char *self)
 	(void)self;
 	if (!b)
 		return;
+
 	b->status.paused = true;
 	b->status.asked = false;
 	b->status.started_at = 0;
@@ -31,11 +32,14 @@ static void prom(const struct store *s, int64_t now, struct buf *out)
 	const struct md_backup *b = backup_get(s);
 	if (!b)
 		return;
+
 	prom_family(out, "mesh_backup_failed", "gauge",
 	            "Has the last backup of the cluster failed, wholly or in part?");
 	prom_u64(out, "mesh_backup_failed", b->status.errors.n > 0, PROM_END);
+
 	prom_family(out, "mesh_backup_late", "gauge", "Is a backup not complete three hours after its time?");
 	prom_u64(out, "mesh_backup_late", backup_is_late(b, now), PROM_END);
+
 	prom_family(out, "mesh_volume_backup_timestamp_seconds", "gauge", "When the last backup of a volume began.");
 	LIST_EACH(&b->status.volumes, const struct md_backup_volume, v)
 		prom_u64(out, "mesh_volume_backup_timestamp_seconds", prom_seconds(v->saved_at), "volume", v->name,

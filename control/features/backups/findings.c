@@ -7,23 +7,25 @@
 
 #define CAUSE "backup"
 
-/* Returns NULL if all is well. The caller frees the text. */
-static char *trouble(const struct md_backup *b, int64_t now, const char **mend)
+/* Returns what is wrong with the backups and sets *remedy, or returns NULL if nothing is. The caller frees the text. */
+static char *describe_problem(const struct md_backup *b, int64_t now, const char **remedy)
 {
 	const struct md_backup_status *st = &b->status;
 	char span[CLOCK_TEXT_MAX];
+
 	if (st->paused) {
-		*mend = "when the volumes are back, resume them";
+		*remedy = "when the volumes are back, resume them";
 		return xstrdup("backups are paused because the swarm was restored");
 	}
 	if (st->errors.n) {
-		*mend = "fix that, and try again";
+		*remedy = "fix that, and try again";
 		return xasprintf("the last backup has failed: %s%s", st->errors.v[0],
 		                 st->errors.n > 1 ? "; and more" : "");
 	}
 	if (!backup_is_late(b, now))
 		return NULL;
-	*mend = st->started_at ? "check the leader's link to the repository, and wait for the run" : "make one now";
+
+	*remedy = st->started_at ? "check the leader's link to the repository, and wait for the run" : "make one now";
 	return xasprintf("the backup is %s late", duration_format_human(now - st->due_at, span));
 }
 
@@ -37,11 +39,13 @@ static void of_cluster(const struct store *s, int64_t now, struct findings *out)
 	const struct md_backup *b = backup_get(s);
 	if (!b)
 		return;
-	const char *mend;
-	CLEAN_FREE char *text = trouble(b, now, &mend);
+
+	const char *remedy;
+	CLEAN_FREE char *text = describe_problem(b, now, &remedy);
 	if (text)
 		finding_mend(finding_add(out, severity_of(b, now), CAUSE, NULL, NULL, "%s", text),
-		             "%s: meshctl backup run", mend);
+		             "%s: meshctl backup run", remedy);
+
 	for (size_t i = 0; i < b->status.warnings.n; i++)
 		finding_add(out, FINDING_INFO, CAUSE, NULL, NULL, "%s", b->status.warnings.v[i]);
 	if (b->notify && b->notify->error)
@@ -54,28 +58,36 @@ static void of_cluster(const struct store *s, int64_t now, struct findings *out)
 static void of_subject(struct inquiry *q, const struct why_subject *subject)
 {
 	const struct md_backup *b = backup_get(q->s);
-	const char *mend;
-	CLEAN_FREE char *text = b && subject->kind == WHY_CLUSTER ? trouble(b, q->now, &mend) : NULL;
+	if (!b || subject->kind != WHY_CLUSTER)
+		return;
+
+	const char *remedy;
+	CLEAN_FREE char *text = describe_problem(b, q->now, &remedy);
 	if (!text)
 		return;
+
 	q->kind = WHY_CLUSTER;
 	q->name = "";
 	struct finding *f = why_add(q, severity_of(b, q->now), FOUND_BACKUP, "%s", text);
 	for (size_t i = 1; i < b->status.errors.n; i++)
 		finding_evidence(f, "%s", b->status.errors.v[i]);
-	finding_mend(f, "%s", mend);
+	finding_mend(f, "%s", remedy);
 	finding_command(f, "meshctl backup run");
 }
 
-/* These are notes, because a warning would pass for the reason why the service fails. */
-static void tell_volume(struct inquiry *q, const struct md_backup *b, const char *name)
+/* The finding is only a note, because a warning would pass for the reason why the service fails. */
+static void note_volume(struct inquiry *q, const struct md_backup *b, const char *name)
 {
-	int64_t at = md_backup_time(b, name);
-	const char *mend;
-	CLEAN_FREE char *text = trouble(b, q->now, &mend);
-	struct finding *f = at ? why_add(q, FINDING_INFO, FOUND_BACKUP, "the last backup of volume %s was made %s ago",
-	                                 name, why_span(q, q->now - at))
-	                       : why_add(q, FINDING_INFO, FOUND_BACKUP, "volume %s has no backup", name);
+	int64_t saved_at = md_backup_time(b, name);
+	struct finding *f;
+	if (saved_at)
+		f = why_add(q, FINDING_INFO, FOUND_BACKUP, "the last backup of volume %s was made %s ago", name,
+		            why_span(q, q->now - saved_at));
+	else
+		f = why_add(q, FINDING_INFO, FOUND_BACKUP, "volume %s has no backup", name);
+
+	const char *remedy;
+	CLEAN_FREE char *text = describe_problem(b, q->now, &remedy);
 	if (text)
 		finding_evidence(f, "%s", text);
 }
@@ -86,13 +98,16 @@ static void of_data(struct inquiry *q)
 	CLEAN_STRS struct str_list names = { 0 };
 	if (!b)
 		return;
+
 	TASK_EACH(&q->all, t)
 		md_task_volumes(t, false, &names);
 	STORE_EACH(q->s, STORE_VOLUME, struct md_volume, v)
 		if (strs_has(&names, v->name) || md_volume_copy_of(v, q->service->spec.name))
-			tell_volume(q, b, v->name);
+			note_volume(q, b, v->name);
 }
 
-const struct feature_findings backups_findings = { .of_subject = of_subject,
-	                                           .of_data = of_data,
-	                                           .of_cluster = of_cluster };
+const struct feature_findings backups_findings = {
+	.of_subject = of_subject,
+	.of_data = of_data,
+	.of_cluster = of_cluster,
+};

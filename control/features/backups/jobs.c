@@ -9,15 +9,15 @@
 
 #define RUN_S (48 * 3600)
 #define POST_S 60
-#define LOOK_NS (250 * NS_PER_MS)
-#define LOOKS_MAX 120 /* a node that keeps losing its connection stays ready */
+#define POLL_NS (250 * NS_PER_MS)
+#define POLLS_MAX 120 /* The wait has a limit, because a node that keeps losing its connection stays ready. */
 
 struct backups {
 	struct job *run, *post;
-	bool run_in_tx, post_in_tx; /* its result is in the transaction under way */
-	int64_t event;              /* of the post */
+	bool run_in_tx, post_in_tx; /* The job's result is in the transaction under way. */
+	int64_t event_at;           /* The post is about the event of this time. */
 	int64_t post_due;
-	unsigned looks; /* for nodes, before the run */
+	unsigned polls; /* The run has been put off this often for an unconnected node. */
 };
 
 struct search {
@@ -29,7 +29,9 @@ static void find_unconnected(void *arg, const char *node, bool connected, uint64
 {
 	struct search *s = arg;
 	const struct md_node *n = store_get(s->store, STORE_NODE, node);
-	(void)sent, (void)acked;
+	(void)sent;
+	(void)acked;
+
 	if (!connected && n && n->status.state == MD_NODE_READY)
 		s->found = n;
 }
@@ -37,21 +39,28 @@ static void find_unconnected(void *arg, const char *node, bool connected, uint64
 /* A ready node has no connection for a moment after an election, or while its daemon restarts. */
 static bool awaits_node(struct runner *r)
 {
-	struct backups *l = r->data;
+	struct backups *jobs = r->data;
 	struct search s = { r->env->store };
 	disp_each_session(r->env->disp, find_unconnected, &s);
-	l->looks = s.found && l->looks < LOOKS_MAX ? l->looks + 1 : 0;
-	if (l->looks == 1)
+	if (!s.found || jobs->polls >= POLLS_MAX) {
+		jobs->polls = 0;
+		return false;
+	}
+
+	jobs->polls++;
+	if (jobs->polls == 1)
 		log_info("a backup waits for a node to connect hostname=%s", md_node_name(s.found));
-	return l->looks;
+	return true;
 }
 
 static void start_run(struct runner *r, const struct md_backup *b)
 {
 	static const char *const argv[] = { "meshctl", "backup", "job", NULL };
+	struct backups *jobs = r->data;
 	struct buf input = { 0 };
+
 	backup_job_input(b, &input);
-	((struct backups *)r->data)->run = job_spawn(r, &(struct job_spec){ argv, .seconds = RUN_S, .input = &input });
+	jobs->run = job_spawn(r, &(struct job_spec){ argv, .seconds = RUN_S, .input = &input });
 	buf_fini_secret(&input);
 }
 
@@ -67,79 +76,104 @@ static void end_run(struct job *j, struct store_tx *tx)
 
 static void pass_run(struct runner *r, const struct md_backup *b, struct store_tx *tx)
 {
-	struct backups *l = r->data;
-	if (!b->status.started_at)
+	struct backups *jobs = r->data;
+	if (!b->status.started_at) {
 		runner_due(r, backup_start_if_due(tx, b));
-	else if (!l->run && awaits_node(r))
-		runner_due(r, r->now + LOOK_NS);
-	else if (!l->run)
-		start_run(r, b);
-	else if ((l->run_in_tx = l->run->ended))
-		end_run(l->run, tx);
+		return;
+	}
+
+	if (!jobs->run) {
+		if (awaits_node(r))
+			runner_due(r, r->now + POLL_NS);
+		else
+			start_run(r, b);
+		return;
+	}
+
+	jobs->run_in_tx = jobs->run->ended;
+	if (jobs->run->ended)
+		end_run(jobs->run, tx);
 }
 
 static void start_post(struct runner *r, const struct md_backup *b)
 {
 	static const char *const argv[] = { "mesh-registry", "post", NULL };
-	struct backups *l = r->data;
+	struct backups *jobs = r->data;
 	CLEAN_BUF struct buf json = { 0 };
 	struct buf input = { 0 };
 	struct mesh_err err = { 0 };
-	l->event = backup_notice(b, r->now, &json);
-	if (!l->event)
+
+	jobs->event_at = backup_notice(b, r->now, &json);
+	if (!jobs->event_at)
 		return;
+
 	int rc = notice_input(r->env->store, b->notify, buf_str(&json), &input, &err);
-	l->post = rc ? job_refused(r, err.msg)
-	             : job_spawn(r, &(struct job_spec){ argv, .seconds = POST_S, .input = &input });
+	if (rc)
+		jobs->post = job_refused(r, err.msg);
+	else
+		jobs->post = job_spawn(r, &(struct job_spec){ argv, .seconds = POST_S, .input = &input });
 	buf_fini_secret(&input);
+}
+
+static void end_post(struct runner *r, struct store_tx *tx)
+{
+	struct backups *jobs = r->data;
+	struct md_backup *b = store_tx_edit(tx, STORE_BACKUP, MD_BACKUP_ID);
+	const char *error = jobs->post->error;
+
+	jobs->post_due = error ? r->now + notice_delay_ns(b->notify) : 0;
+	jobs->post_in_tx = true;
+	if (notice_attempted(b->notify, error))
+		b->notify->failure = jobs->event_at;
 }
 
 static void pass_post(struct runner *r, const struct md_backup *b, struct store_tx *tx)
 {
-	struct backups *l = r->data;
+	struct backups *jobs = r->data;
 	if (!backup_is_late(b, r->now))
 		runner_due(r, b->status.due_at + BACKUP_LATE_NS);
-	if (!l->post && l->post_due > r->now && !r->set_back)
-		runner_due(r, l->post_due);
-	else if (!l->post)
-		start_post(r, b);
-	if (!l->post || !l->post->ended)
-		return;
 
-	struct md_notify *n = ((struct md_backup *)store_tx_edit(tx, STORE_BACKUP, MD_BACKUP_ID))->notify;
-	l->post_due = l->post->error ? r->now + notice_delay_ns(n) : 0;
-	l->post_in_tx = true;
-	if (notice_attempted(n, l->post->error))
-		n->failure = l->event;
+	if (!jobs->post) {
+		if (jobs->post_due > r->now && !r->set_back)
+			runner_due(r, jobs->post_due);
+		else
+			start_post(r, b);
+	}
+
+	if (jobs->post && jobs->post->ended)
+		end_post(r, tx);
 }
 
 static void pass(struct runner *r, struct store_tx *tx)
 {
 	const struct md_backup *b = backup_get(r->env->store);
-	if (b)
-		pass_run(r, b, tx);
-	if (b && b->notify)
+	if (!b)
+		return;
+
+	pass_run(r, b, tx);
+	if (b->notify)
 		pass_post(r, b, tx);
 }
 
 static void settled(struct runner *r, bool applied)
 {
-	struct backups *l = r->data;
-	if (applied && l->run_in_tx)
-		job_free(TAKE(l->run));
-	if (applied && l->post_in_tx)
-		job_free(TAKE(l->post));
-	if (l->run_in_tx || l->post_in_tx)
+	struct backups *jobs = r->data;
+	if (applied && jobs->run_in_tx)
+		job_free(TAKE(jobs->run));
+	if (applied && jobs->post_in_tx)
+		job_free(TAKE(jobs->post));
+
+	if (jobs->run_in_tx || jobs->post_in_tx)
 		r->due = 0;
-	l->run_in_tx = l->post_in_tx = false;
+	jobs->run_in_tx = jobs->post_in_tx = false;
 }
 
 static void close_all(struct runner *r)
 {
-	struct backups *l = r->data;
-	job_free(l->run);
-	job_free(l->post);
-	*l = (struct backups){ 0 };
+	struct backups *jobs = r->data;
+	job_free(jobs->run);
+	job_free(jobs->post);
+	*jobs = (struct backups){ 0 };
 }
 
 /* New settings make a run begin again. */
@@ -147,15 +181,27 @@ static void on_event(struct runner *r, const struct store_event *ev)
 {
 	if (ev->object != STORE_BACKUP)
 		return;
-	const struct md_backup *was = ev->old, *is = ev->new;
+
+	const struct md_backup *old = ev->old;
+	const struct md_backup *new = ev->new;
 	r->due = 0;
-	if (!was || !is || was->meta.version.index != is->meta.version.index)
+	if (!old || !new || old->meta.version.index != new->meta.version.index) {
 		close_all(r);
-	else if (was->status.runs != is->status.runs && is->status.errors.n)
-		log_warn("a backup of the cluster has failed reason=\"%s\"", is->status.errors.v[0]);
-	else if (was->status.runs != is->status.runs)
-		log_info("a backup of the cluster is complete volumes=%zu", is->status.volumes.n);
+		return;
+	}
+
+	if (old->status.runs == new->status.runs)
+		return;
+	if (new->status.errors.n)
+		log_warn("a backup of the cluster has failed reason=\"%s\"", new->status.errors.v[0]);
+	else
+		log_info("a backup of the cluster is complete volumes=%zu", new->status.volumes.n);
 }
 
-const struct feature_jobs backups_jobs = { sizeof(struct backups), .pass = pass, .close = close_all, .settled = settled,
-	                                   .on_event = on_event };
+const struct feature_jobs backups_jobs = {
+	.size = sizeof(struct backups),
+	.pass = pass,
+	.close = close_all,
+	.settled = settled,
+	.on_event = on_event,
+};

@@ -15,8 +15,9 @@ bool name_is_decided_by(const struct store *s, const char *image, const struct s
 	STORE_EACH(s, STORE_TASK, struct md_task, t)
 		if (!ID_EMPTY(t->service) && has_image(&t->spec, image) && strs_has(nodes, t->node.s))
 			strs_add_once(&services, t->service.s);
+
 	STORE_EACH(s, STORE_SERVICE, struct md_service, v)
 		if (has_image(&v->spec.task, image) && !strs_has(&services, v->meta.id))
 			return false;
-	return services.n;
+	return services.n > 0;
 }

@@ -5,7 +5,7 @@
 #include "control/manager/store/store.h"
 
 /*
- * Have these nodes got a task with the image, and one of each service that names it? Then they have chosen what those services
- * run already.
+ * Returns true if these nodes have a task with the image, and a task of every service that names it. Such nodes have
+ * already decided what those services run.
  */
 bool name_is_decided_by(const struct store *s, const char *image, const struct str_list *nodes);

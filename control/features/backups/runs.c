@@ -11,7 +11,10 @@
 #include "control/model/volumes/volumes.h"
 
 #define SETTINGS_MAX (64u << 10)
-#define KEEP_MAX 3660
+#define KEEP_MAX_DAYS 3660
+#define DEFAULT_KEEP_DAYS 14
+#define DEFAULT_TIME "03:00"
+#define DAY_NS (86400 * NS_PER_SEC)
 
 #define T backup_result
 SCHEMA(SF(1, BOOL, "Opened", opened, 0),
@@ -26,11 +29,12 @@ SCHEMA(SF(1, BOOL, "Opened", opened, 0),
 
 /* ---- the schedule ---- */
 
-static int parse_at(const char *at, struct cron *out, struct mesh_err *err)
+static int parse_schedule(const char *at, struct cron *out, struct mesh_err *err)
 {
 	char hour[3], minute[3], rest;
 	if (sscanf(at, "%2[0-9]:%2[0-9]%c", hour, minute, &rest) != 2)
 		return cron_parse(at, out, err);
+
 	CLEAN_FREE char *daily = xasprintf("%s %s * * *", minute, hour);
 	return cron_parse(daily, out, err);
 }
@@ -38,24 +42,32 @@ static int parse_at(const char *at, struct cron *out, struct mesh_err *err)
 /* A leader that lacks the zone's file goes by UTC. */
 static int64_t next_time(const struct md_backup_spec *spec, int64_t after)
 {
-	struct cron at;
-	struct zone *z = NULL;
-	if (parse_at(spec->at, &at, NULL) || (zone_load(spec->zone, &z, NULL) && zone_load("UTC", &z, NULL)))
-		return after + 86400 * NS_PER_SEC;
-	int64_t next = cron_next(&at, z, after / NS_PER_SEC) * NS_PER_SEC;
-	zone_free(z);
+	struct cron schedule;
+	if (parse_schedule(spec->at, &schedule, NULL))
+		return after + DAY_NS;
+
+	struct zone *zone = NULL;
+	int rc = zone_load(spec->zone, &zone, NULL);
+	if (rc)
+		rc = zone_load("UTC", &zone, NULL);
+	if (rc)
+		return after + DAY_NS;
+
+	int64_t next = cron_next(&schedule, zone, after / NS_PER_SEC) * NS_PER_SEC;
+	zone_free(zone);
 	return next;
 }
 
 /* ---- settings ---- */
 
-/* restic's sftp needs files of SSH, and no setting holds a file. */
+/* The kind sftp: is refused, because it needs SSH's files, and no setting holds a file. */
 static int check_repository(const char *repository, struct mesh_err *err)
 {
 	static const char *const kinds[] = { "/", "s3:", "b2:", "azure:", "gs:", "swift:", "rest:", "rclone:" };
 	for (size_t i = 0; i < ARRAY_SIZE(kinds); i++)
 		if (starts_with(repository, kinds[i]))
 			return 0;
+
 	return mesh_fail(err, MESH_E_INVALID,
 	                 "the repository must begin with s3:, b2:, azure:, gs:, swift:, rest: or rclone:, or be an "
 	                 "absolute path on the managers");
@@ -74,17 +86,24 @@ static int check_spec(const struct md_backup_spec *spec, struct mesh_err *err)
 	CLEAN_BUF struct buf encoded = { 0 };
 	struct cron at;
 	struct zone *z = NULL;
+
 	sch_encode(&md_backup_spec_schema, spec, &encoded);
 	if (encoded.len > SETTINGS_MAX)
 		return mesh_fail(err, MESH_E_INVALID, "the settings are larger than %u KiB", SETTINGS_MAX >> 10);
+
 	if (!spec->repository || !has_password(&spec->env))
 		return mesh_fail(err, MESH_E_INVALID,
 		                 "backups need --repository, and an --env-file that sets RESTIC_PASSWORD");
-	if (spec->keep > KEEP_MAX)
-		return mesh_fail(err, MESH_E_INVALID, "backups are kept for at most %d days", KEEP_MAX);
-	if (parse_at(spec->at, &at, err))
+	if (spec->keep > KEEP_MAX_DAYS)
+		return mesh_fail(err, MESH_E_INVALID, "backups are kept for at most %d days", KEEP_MAX_DAYS);
+	if (parse_schedule(spec->at, &at, err))
 		return mesh_wrap(err, MESH_E_INVALID, "the time is neither HH:MM nor a cron expression");
-	int rc = check_repository(spec->repository, err) ?: zone_load(spec->zone, &z, err);
+
+	int rc = check_repository(spec->repository, err);
+	if (rc)
+		return rc;
+
+	rc = zone_load(spec->zone, &z, err);
 	if (z)
 		zone_free(z);
 	return rc;
@@ -92,15 +111,33 @@ static int check_spec(const struct md_backup_spec *spec, struct mesh_err *err)
 
 static void merge_spec(struct md_backup_spec *spec, const struct md_backup_spec *given)
 {
-	const struct md_backup_spec merged = { given->repository ?: spec->repository,
-		                               given->env.n ? given->env : spec->env,
-		                               given->at ?: spec->at ?: (char *)"03:00",
-		                               given->zone ?: spec->zone ?: (char *)"UTC",
-		                               given->keep ?: spec->keep ?: 14 };
+	struct md_backup_spec merged = *spec;
+	if (given->repository)
+		merged.repository = given->repository;
+	if (given->env.n)
+		merged.env = given->env;
+	if (given->at)
+		merged.at = given->at;
+	if (given->zone)
+		merged.zone = given->zone;
+	if (given->keep)
+		merged.keep = given->keep;
+
+	/* The merged spec borrows from the old one, so it is copied before that is freed. */
 	struct md_backup_spec copy = { 0 };
 	sch_copy(&md_backup_spec_schema, &copy, &merged);
 	sch_clear(&md_backup_spec_schema, spec);
 	*spec = copy;
+}
+
+static void set_defaults(struct md_backup_spec *spec)
+{
+	if (!spec->at)
+		spec->at = xstrdup(DEFAULT_TIME);
+	if (!spec->zone)
+		spec->zone = xstrdup("UTC");
+	if (!spec->keep)
+		spec->keep = DEFAULT_KEEP_DAYS;
 }
 
 static int set_notify(struct store_tx *tx, struct md_backup *b, const struct md_notify *n, struct mesh_err *err)
@@ -108,7 +145,9 @@ static int set_notify(struct store_tx *tx, struct md_backup *b, const struct md_
 	sch_free(&md_notify_schema, TAKE(b->notify));
 	if (streq(n->url, ""))
 		return 0;
-	b->notify = sch_dup(&md_notify_schema, &(struct md_notify){ n->url, n->secret, .failure = store_tx_now(tx) });
+
+	const struct md_notify notify = { .url = n->url, .secret = n->secret, .failure = store_tx_now(tx) };
+	b->notify = sch_dup(&md_notify_schema, &notify);
 	return notice_check(store_tx_base(tx), n, err);
 }
 
@@ -117,8 +156,11 @@ int backup_configure(struct store_tx *tx, const struct md_backup *given, struct 
 	if (store_level(store_tx_base(tx)) < MD_BACKUP_LEVEL)
 		return mesh_fail(err, MESH_E_UNSUPPORTED,
 		                 "a manager runs a version without backups: upgrade all managers");
-	struct md_backup *b =
-		store_tx_edit(tx, STORE_BACKUP, MD_BACKUP_ID) ?: store_tx_create(tx, STORE_BACKUP, MD_BACKUP_ID);
+
+	struct md_backup *b = store_tx_edit(tx, STORE_BACKUP, MD_BACKUP_ID);
+	if (!b)
+		b = store_tx_create(tx, STORE_BACKUP, MD_BACKUP_ID);
+
 	struct md_backup_status *st = &b->status;
 	if (given->spec.repository && !streq(given->spec.repository, b->spec.repository)) {
 		uint64_t runs = st->runs;
@@ -127,9 +169,16 @@ int backup_configure(struct store_tx *tx, const struct md_backup *given, struct 
 	}
 
 	merge_spec(&b->spec, &given->spec);
+	set_defaults(&b->spec);
 	int rc = check_spec(&b->spec, err);
-	if (rc || (given->notify && (rc = set_notify(tx, b, given->notify, err))))
+	if (rc)
 		return rc;
+	if (given->notify) {
+		rc = set_notify(tx, b, given->notify, err);
+		if (rc)
+			return rc;
+	}
+
 	if (given->spec.at || given->spec.zone || !st->next_at)
 		st->next_at = next_time(&b->spec, store_tx_now(tx));
 	/* A new schedule does not excuse a backup that is missing already. */
@@ -141,15 +190,19 @@ int backup_configure(struct store_tx *tx, const struct md_backup *given, struct 
 
 char *backup_repository_shown(const struct md_backup *b)
 {
-	const char *text = b->spec.repository, *scheme = strstr(text, "://"), *at = strrchr(text, '@');
-	if (!scheme || !at || at < scheme)
+	const char *text = b->spec.repository;
+	const char *scheme_end = strstr(text, "://");
+	const char *login_end = strrchr(text, '@');
+	if (!scheme_end || !login_end || login_end < scheme_end)
 		return xstrdup(text);
-	return xasprintf("%.*s%s", (int)(scheme + 3 - text), text, at + 1);
+
+	const char *login = scheme_end + strlen("://");
+	return xasprintf("%.*s%s", (int)(login - text), text, login_end + 1);
 }
 
 /* ---- a run ---- */
 
-/* A backup saves the cluster as it is, so no restore goes on after it. Paused nodes stay so. */
+/* Removes the labels of a restore from the nodes, because a new backup ends the restore. Paused nodes stay paused. */
 static void end_restore(struct store_tx *tx)
 {
 	STORE_EACH(store_tx_base(tx), STORE_NODE, struct md_node, n) {
@@ -157,6 +210,7 @@ static void end_restore(struct store_tx *tx)
 		LIST_EACH(&n->spec.labels, const struct str_pair, l)
 			if (!streq(l->key, MD_LABEL_RESTORE) && !starts_with(l->key, MD_LABEL_RESTORED))
 				smap_set(&kept, l->key, l->value);
+
 		if (kept.n < n->spec.labels.n) {
 			struct md_node *e = store_tx_edit(tx, STORE_NODE, n->meta.id);
 			smap_clear(&e->spec.labels);
@@ -171,14 +225,17 @@ int64_t backup_start_if_due(struct store_tx *tx, const struct md_backup *b)
 	int64_t now = store_tx_now(tx);
 	if (b->status.started_at || (b->status.paused && !b->status.asked))
 		return INT64_MAX;
-	struct md_backup_status *st = &((struct md_backup *)store_tx_edit(tx, STORE_BACKUP, MD_BACKUP_ID))->status;
+
+	struct md_backup *edited = store_tx_edit(tx, STORE_BACKUP, MD_BACKUP_ID);
+	struct md_backup_status *st = &edited->status;
 	int64_t next = next_time(&b->spec, now);
-	if (st->next_at > next) { /* the clock was set back */
+	if (st->next_at > next) { /* The clock was set back. */
 		st->next_at = next;
 		st->due_at = MIN(st->due_at, next);
 	}
 	if (!st->asked && now < st->next_at)
 		return st->next_at;
+
 	st->started_at = now;
 	st->asked = st->paused = false;
 	end_restore(tx);
@@ -221,25 +278,32 @@ void backup_ended(struct store_tx *tx, const struct backup_result *r)
 	struct md_backup *b = store_tx_edit(tx, STORE_BACKUP, MD_BACKUP_ID);
 	struct md_backup_status *st = &b->status;
 	int64_t now = store_tx_now(tx);
+
 	set_texts(&st->errors, &r->errors);
 	set_texts(&st->warnings, &r->warnings);
 	if (r->stored)
 		set_volumes(store_tx_base(tx), st, &r->volumes);
-	if (r->opened)
+
+	if (r->opened) {
+		st->opened = true;
 		sch_list_clear(&md_backup_kept_schema, &st->kept);
+	}
 	for (size_t i = 0; i < MIN(r->kept.n, BACKUP_KEPT_MAX); i++)
 		sch_copy(&md_backup_kept_schema, LIST_ADD(&st->kept), &r->kept.v[i]);
-	st->opened |= r->opened;
-	st->reads += r->read;
+	if (r->read)
+		st->reads++;
 
 	st->next_at = next_time(&b->spec, now);
 	if (r->complete) {
 		st->complete_at = st->started_at;
 		st->due_at = st->next_at;
 	}
+
+	/* An incomplete run is repeated once. */
 	st->repeats = !r->complete && !st->repeats;
 	if (st->repeats)
 		st->next_at = MIN(st->next_at, now + BACKUP_REPEAT_NS);
+
 	st->runs++;
 	st->started_at = 0;
 	st->ended_at = now;
@@ -250,12 +314,12 @@ void backup_ended(struct store_tx *tx, const struct backup_result *r)
 int64_t backup_notice(const struct md_backup *b, int64_t now, struct buf *json)
 {
 	const struct md_backup_status *st = &b->status;
-	int64_t failed = st->errors.n ? st->ended_at : 0,
-		late = backup_is_late(b, now) ? st->due_at + BACKUP_LATE_NS : 0;
-	if (!b->notify || MAX(failed, late) <= b->notify->failure)
+	int64_t failed_at = st->errors.n ? st->ended_at : 0;
+	int64_t late_at = backup_is_late(b, now) ? st->due_at + BACKUP_LATE_NS : 0;
+	if (!b->notify || MAX(failed_at, late_at) <= b->notify->failure)
 		return 0;
 
-	bool has_failed = failed > b->notify->failure;
+	bool has_failed = failed_at > b->notify->failure;
 	CLEAN_BUF struct buf message = { 0 };
 	char due[CLOCK_TEXT_MAX];
 	if (has_failed)
@@ -263,13 +327,15 @@ int64_t backup_notice(const struct md_backup *b, int64_t now, struct buf *json)
 	else
 		buf_printf(&message, "the one of %s is not complete yet%s", clock_format(st->due_at, due),
 		           st->paused ? ", because the swarm was restored" : "");
-	CLEAN_FREE char *text = xasprintf("Backup: %s: %.1000s", has_failed ? "failed" : "late", buf_str(&message));
+
+	const char *state = has_failed ? "failed" : "late";
+	CLEAN_FREE char *text = xasprintf("Backup: %s: %.1000s", state, buf_str(&message));
 	struct jw w = jw_begin('{');
-	jw_kstr(&w, "State", has_failed ? "failed" : "late");
+	jw_kstr(&w, "State", state);
 	jw_kstr(&w, "Message", buf_str(&message));
 	jw_ktime(&w, "CompleteAt", st->complete_at);
 	jw_kstr(&w, "text", text);
 	jw_close(&w, '}');
 	*json = w.b;
-	return MAX(failed, late);
+	return MAX(failed_at, late_at);
 }

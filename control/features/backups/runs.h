@@ -11,10 +11,11 @@
 #include "control/manager/store/store.h"
 #include "control/model/volumes/backup.h"
 
-#define BACKUP_LATE_NS (3 * 3600 * NS_PER_SEC) /* after its time */
+/* A backup is late if it is not complete this long after its scheduled time. */
+#define BACKUP_LATE_NS (3 * 3600 * NS_PER_SEC)
 /* restic counts the lock of a killed run as stale after 30 minutes. */
 #define BACKUP_REPEAT_NS (35 * 60 * NS_PER_SEC)
-#define BACKUP_TEXTS_MAX 50 /* errors or warnings of a run */
+#define BACKUP_TEXTS_MAX 50 /* The store keeps this many errors of a run, and as many warnings. */
 #define BACKUP_KEPT_MAX 1000
 
 static inline const struct md_backup *backup_get(const struct store *s)
@@ -24,7 +25,7 @@ static inline const struct md_backup *backup_get(const struct store *s)
 
 /* Changes the settings that `given` has. A webhook without a URL is removed. */
 int backup_configure(struct store_tx *tx, const struct md_backup *given, struct mesh_err *err) MESH_MUST_CHECK;
-/* The repository without a login. The caller frees it. */
+/* Returns the repository's address without its login. The caller frees it. */
 char *backup_repository_shown(const struct md_backup *b);
 
 /* Marks a run as started if one is due. Returns when to ask again. */
@@ -32,11 +33,11 @@ int64_t backup_start_if_due(struct store_tx *tx, const struct md_backup *b);
 void backup_job_input(const struct md_backup *b, struct buf *out);
 
 struct backup_result {
-	bool opened;             /* the repository exists, and `kept` is what it has */
-	bool stored;             /* it has got a backup */
-	bool complete;           /* that lacks nothing */
-	bool read;               /* a part of the repository was read back, and is intact */
-	struct str_list volumes; /* of which the backup has all copies */
+	bool opened;             /* The repository exists, and `kept` lists its backups. */
+	bool stored;             /* The run has written a backup. */
+	bool complete;           /* The new backup lacks nothing. */
+	bool read;               /* A part of the repository was read back, and is intact. */
+	struct str_list volumes; /* The backup has all copies of these volumes. */
 	struct str_list errors, warnings;
 	SCH_LIST(struct md_backup_kept) kept;
 };
@@ -47,5 +48,6 @@ static inline bool backup_is_late(const struct md_backup *b, int64_t now)
 {
 	return now >= b->status.due_at + BACKUP_LATE_NS;
 }
-/* Writes the post about a failed or late run that is yet to be made, and returns the time of that event. 0: there is none. */
+
+/* Writes the pending post about a failed or late run. Returns the time of that event, or 0 if no post is pending. */
 int64_t backup_notice(const struct md_backup *b, int64_t now, struct buf *json);

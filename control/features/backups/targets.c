@@ -36,64 +36,87 @@ SCHEMA(SF_LIST(1, "Copies", copies, &target_schema, SCH_ALWAYS),
        SF(3, STRS, "Awaited", awaited, SCH_ALWAYS | SCH_READONLY));
 #undef T
 
+/* A choice holds what is needed to place one saved copy, the target. */
 struct choice {
 	const struct store *s;
 	const struct map *disks;
 	const struct targets *all;
 	struct target *t;
-	const struct md_volume *v; /* NULL: managers know no such volume */
-	bool several;              /* the backup has more copies of it */
-	const struct map *suited;  /* for each saved copy, the ids of the nodes that may run its services */
+	const struct md_volume *v; /* The volume is NULL if the managers do not know it. */
+	bool several;              /* The backup has other copies of the volume. */
+	const struct map *suited;  /* Each saved copy has a set of the nodes that may run its services. */
 };
 
 static struct choice choice_of(const struct store *s, const struct map *disks, const struct targets *all,
                                const struct map *suited, struct target *t)
 {
-	struct choice x = { s, disks, all, t, store_by_name(s, STORE_VOLUME, t->volume), .suited = suited };
-	LIST_EACH(&all->copies, const struct target, o)
-		x.several |= o != t && streq(o->volume, t->volume);
+	struct choice x = {
+		.s = s,
+		.disks = disks,
+		.all = all,
+		.t = t,
+		.v = store_by_name(s, STORE_VOLUME, t->volume),
+		.suited = suited,
+	};
+
+	LIST_EACH(&all->copies, const struct target, other)
+		if (other != t && streq(other->volume, t->volume))
+			x.several = true;
 	return x;
+}
+
+/* Returns true if services are bound to the copy on the node from which the target was saved. */
+static bool has_bound_services(const struct choice *x)
+{
+	const struct md_volume_copy *former = md_volume_copy_on(x->v, x->t->from);
+	return former && former->services.n;
 }
 
 static void decide(const struct choice *x, const struct md_node *n, enum target_action action)
 {
-	const struct md_volume_copy *former = md_volume_copy_on(x->v, x->t->from);
 	x->t->action = action;
 	x->t->node = xstrdup(n->meta.id);
 	x->t->hostname = xstrdup(md_node_name(n));
-	x->t->use = action == TARGET_FILL && (!x->several || (former && former->services.n));
+	x->t->use = action == TARGET_FILL && (!x->several || has_bound_services(x));
 }
 
 static bool is_taken(const struct choice *x, const char *node)
 {
-	LIST_EACH(&x->all->copies, const struct target, o)
-		if (streq(o->volume, x->t->volume) && streq(o->node, node))
+	LIST_EACH(&x->all->copies, const struct target, other)
+		if (streq(other->volume, x->t->volume) && streq(other->node, node))
 			return true;
 	return false;
 }
 
 /* ---- copies that living nodes have ---- */
 
-/* NULL: the copy is out of reach, or its node is the target of another one. */
+/* Returns the node with the copy, or NULL if the copy is out of reach or the node is the target of another one. */
 static const struct md_node *holder_of(const struct choice *x, const struct md_volume_copy *c)
 {
-	const struct md_node *n = c && !c->missing ? store_get(x->s, STORE_NODE, c->node.s) : NULL;
-	return n && !md_node_absent(n) && !is_taken(x, n->meta.id) ? n : NULL;
+	if (!c || c->missing)
+		return NULL;
+
+	const struct md_node *n = store_get(x->s, STORE_NODE, c->node.s);
+	if (!n || md_node_absent(n) || is_taken(x, n->meta.id))
+		return NULL;
+	return n;
 }
 
 /*
- * Returns what the node has just said of the copy, and borrows from that. The store may be the saved one, and hears late that
- * files are gone. It counts only for a copy that the node cannot list.
+ * Returns the node's fresh report of the copy, and borrows from it. The store is used only for a copy that the node cannot
+ * list, because the store may come from the backup, and learns late that files are gone.
  */
 static struct wire_volume on_disk(const struct choice *x, const struct md_volume_copy *c)
 {
 	const struct wire_volumes *disk = map_get(x->disks, c->node.s);
 
-	for (size_t i = 0; disk && i < disk->volumes.n; i++)
-		if (streq(disk->volumes.v[i].name, x->t->volume))
-			return disk->volumes.v[i];
-	if (disk && !disk->partial)
-		return (struct wire_volume){ .missing = true };
+	if (disk) {
+		for (size_t i = 0; i < disk->volumes.n; i++)
+			if (streq(disk->volumes.v[i].name, x->t->volume))
+				return disk->volumes.v[i];
+		if (!disk->partial)
+			return (struct wire_volume){ .missing = true };
+	}
 	return (struct wire_volume){ .empty = c->empty, .missing = c->missing, .containers = c->containers };
 }
 
@@ -117,7 +140,7 @@ static bool has_task(const struct choice *x, const struct md_node *n)
 	return false;
 }
 
-/* A task may write an empty copy at any moment. */
+/* An empty copy is not vacant while it is in use, because a task may write to it at any moment. */
 static bool is_vacant(const struct choice *x, const struct md_volume_copy *c)
 {
 	const struct wire_volume found = on_disk(x, c);
@@ -129,7 +152,7 @@ static bool is_vacant(const struct choice *x, const struct md_volume_copy *c)
 	return found.empty || x->t->options;
 }
 
-/* The node to which an earlier run has restored the saved copy, or NULL. */
+/* Returns the node to which an earlier run has restored the saved copy, or NULL. */
 static const struct md_node *restored_on(const struct choice *x)
 {
 	CLEAN_FREE char *label = xasprintf(MD_LABEL_RESTORED "%s", x->t->volume);
@@ -139,24 +162,30 @@ static const struct md_node *restored_on(const struct choice *x)
 	return NULL;
 }
 
-/* Has a node of an unfinished restore made its copy anew, in place of the saved one? */
+/* Returns true if a node of an unfinished restore has made its copy anew, in place of the saved one. */
 static bool is_new(const struct choice *x, const struct md_node *n)
 {
+	if (!smap_get(&n->spec.labels, MD_LABEL_RESTORE))
+		return false;
+
 	const struct md_volume_copy *c = md_volume_copy_on(x->v, n->meta.id);
-	return smap_get(&n->spec.labels, MD_LABEL_RESTORE) && c->created_at - NS_PER_SEC > x->t->saved_at &&
-	       !restored_on(x);
+	bool newer_than_backup = c->created_at - NS_PER_SEC > x->t->saved_at;
+	return newer_than_backup && !restored_on(x);
 }
 
-/* idle: the volume's services do not use that copy. */
-static void keep(const struct choice *x, const struct md_node *n, bool idle)
+/* A copy is idle if the volume's services do not use it. */
+enum copy_usage { COPY_IN_USE, COPY_IDLE };
+
+static void keep(const struct choice *x, const struct md_node *n, enum copy_usage usage)
 {
 	decide(x, n, TARGET_KEEP);
 	x->t->missed = is_new(x, n);
+
 	if (x->t->missed)
 		x->t->why = xasprintf("node %s has begun with an empty volume. To replace that, stop its services, and "
 		                      "add: --volume %s --force",
 		                      md_node_name(n), x->t->volume);
-	else if (idle)
+	else if (usage == COPY_IDLE)
 		x->t->why =
 			xasprintf("node %s has another copy with data. To go on with that: meshctl volume use %s %s",
 		                  md_node_name(n), x->t->volume, store_node_ref(x->s, n->meta.id, NULL));
@@ -164,13 +193,19 @@ static void keep(const struct choice *x, const struct md_node *n, bool idle)
 		x->t->why = xasprintf("node %s has data in it, or uses it", md_node_name(n));
 }
 
-/* Nothing on a disk tells the copies of replicas apart. */
+/* Chooses the node of an earlier run by its label, because nothing on a disk tells the copies of replicas apart. */
 static void choose_restored_copy(const struct choice *x)
 {
-	const struct md_node *n = x->several ? restored_on(x) : NULL;
-	const struct md_volume_copy *c = n ? md_volume_copy_on(x->v, n->meta.id) : NULL;
-	if (!n || is_taken(x, n->meta.id) || (c && c->old))
+	if (!x->several)
 		return;
+
+	const struct md_node *n = restored_on(x);
+	if (!n || is_taken(x, n->meta.id))
+		return;
+	const struct md_volume_copy *c = md_volume_copy_on(x->v, n->meta.id);
+	if (c && c->old)
+		return;
+
 	if (x->all->force) {
 		decide(x, n, TARGET_REPLACE);
 	} else if (!c || (is_empty(x, c) && is_vacant(x, c))) {
@@ -188,37 +223,53 @@ static void choose_own_copy(const struct choice *x)
 	const struct md_node *n = holder_of(x, c);
 	if (!n || c->old || !c->reported)
 		return;
+
 	if (x->all->force)
 		decide(x, n, TARGET_REPLACE);
 	else if (is_vacant(x, c))
 		decide(x, n, TARGET_FILL);
 	else
-		keep(x, n, false);
+		keep(x, n, COPY_IN_USE);
 }
 
-/* Such a copy is that of an earlier restore, or may be later than the backup. A standby's next pass would overwrite it. */
+/*
+ * Chooses another copy that has data. It comes from an earlier restore, or may be newer than the backup. A standby
+ * counts too, because its next pass would overwrite it with the restored data.
+ */
 static void choose_other_copy(const struct choice *x)
 {
-	for (size_t i = 0; x->v && i < x->v->copies.n && !x->t->node; i++) {
-		const struct md_volume_copy *c = &x->v->copies.v[i];
+	if (!x->v || (x->all->force && !x->several))
+		return;
+
+	LIST_EACH(&x->v->copies, const struct md_volume_copy, c) {
 		const struct md_node *n = holder_of(x, c);
-		if (!n || is_vacant(x, c) || (c->old && !c->standby) || (x->all->force && !x->several))
+		if (!n || is_vacant(x, c))
 			continue;
+		if (c->old && !c->standby)
+			continue;
+
 		if (x->all->force && is_new(x, n))
 			decide(x, n, TARGET_REPLACE);
+		else if (c->standby || !x->several)
+			keep(x, n, COPY_IDLE);
 		else
-			keep(x, n, c->standby || !x->several);
+			keep(x, n, COPY_IN_USE);
+		return;
 	}
 }
 
 /* ---- a new place ---- */
 
-/* A service with the volume that the node may not run, or NULL. Constraints may give each of several copies other services. */
-static const struct md_service *refusing(const struct store *s, const struct target *t, const struct md_node *n)
+/*
+ * Returns a service with the volume that rules the node out, or NULL. Constraints may give each copy other services, so
+ * the node need only suit one of them, and all that are bound to the saved copy.
+ */
+static const struct md_service *refusing_service(const struct store *s, const struct target *t, const struct md_node *n)
 {
 	const struct md_volume_copy *c = md_volume_copy_on(store_by_name(s, STORE_VOLUME, t->volume), t->from);
 	const struct md_service *found = NULL;
 	bool runs_one = false;
+
 	STORE_EACH(s, STORE_SERVICE, struct md_service, v) {
 		if (!md_service_mount(v, n, t->volume))
 			continue;
@@ -229,6 +280,7 @@ static const struct md_service *refusing(const struct store *s, const struct tar
 		else
 			found = v;
 	}
+
 	return runs_one ? NULL : found;
 }
 
@@ -243,30 +295,65 @@ static bool suits(const struct choice *x, const struct target *t, const struct m
 	return map_has(&x->suited[t - x->all->copies.v], n->meta.id);
 }
 
+enum likeness { OTHER_NODE, SAME_HOSTNAME, SAME_NODE };
+
 /*
- * Volumes that were on one node stay together, because a task or a pod may need all of them. In this order, a node is better
- * if it has no files in the volume, gets one of the others, suits more of them, is or is named as the former node, and gets
- * fewer volumes of other nodes. The result is positive.
+ * A rank says how well a node fits a saved copy. Its siblings are the copies that were saved from the same node. They
+ * stay together, because a task or a pod may need all of them.
  */
-static int64_t rank_of(const struct choice *x, const struct md_node *n)
+struct rank {
+	bool has_files; /* The node has files in the volume. */
+	bool gets_sibling;
+	size_t suited_siblings; /* The node may run the services of this many, the copy itself included. */
+	enum likeness likeness; /* This compares the node with the one from which the copy was saved. */
+	size_t foreign_copies;  /* The node gets this many copies that are no siblings. */
+};
+
+static struct rank rank_of(const struct choice *x, const struct md_node *n)
 {
-	int64_t suited = 0, neighbours = 0, strangers = 0, many = (int64_t)x->all->copies.n + 1;
-	LIST_EACH(&x->all->copies, const struct target, o) {
-		bool together = streq(o->from, x->t->from), there = streq(o->node, n->meta.id);
-		suited += together && suits(x, o, n);
-		neighbours += together && there;
-		strangers += !together && there;
+	struct rank rank = { .has_files = has_files(x, n), .likeness = OTHER_NODE };
+	if (streq(n->meta.id, x->t->from))
+		rank.likeness = SAME_NODE;
+	else if (streq(n->description.hostname, x->t->from_hostname))
+		rank.likeness = SAME_HOSTNAME;
+
+	LIST_EACH(&x->all->copies, const struct target, other) {
+		bool sibling = streq(other->from, x->t->from);
+		if (sibling && suits(x, other, n))
+			rank.suited_siblings++;
+
+		if (!streq(other->node, n->meta.id))
+			continue;
+		if (sibling)
+			rank.gets_sibling = true;
+		else
+			rank.foreign_copies++;
 	}
-	int64_t same = streq(n->meta.id, x->t->from) ? 2 : streq(n->description.hostname, x->t->from_hostname);
-	return (((!has_files(x, n) * 2 + (neighbours > 0)) * many + suited) * 3 + same + 1) * many - strangers;
+	return rank;
+}
+
+static bool is_better(const struct rank *a, const struct rank *b)
+{
+	if (a->has_files != b->has_files)
+		return !a->has_files;
+	if (a->gets_sibling != b->gets_sibling)
+		return a->gets_sibling;
+	if (a->suited_siblings != b->suited_siblings)
+		return a->suited_siblings > b->suited_siblings;
+	if (a->likeness != b->likeness)
+		return a->likeness > b->likeness;
+	return a->foreign_copies < b->foreign_copies;
 }
 
 static char *why_refused(const struct md_service *v, const struct md_node *n)
 {
 	const struct md_placement *p = v->spec.task.placement;
 	struct constraints parsed = { 0 };
-	int unmet = p && !constraints_parse(&p->constraints, &parsed, NULL) ? constraints_unmet(&parsed, n) : -1;
+	int unmet = -1;
+	if (p && !constraints_parse(&p->constraints, &parsed, NULL))
+		unmet = constraints_unmet(&parsed, n);
 	constraints_fini(&parsed);
+
 	if (unmet < 0)
 		return xasprintf("no node has a platform of service %s. Join one", v->spec.name);
 	return xasprintf("no node may run service %s. Join or label one, or: meshctl service update -d "
@@ -274,30 +361,45 @@ static char *why_refused(const struct md_service *v, const struct md_node *n)
 	                 v->spec.name, p->constraints.v[unmet], v->spec.name);
 }
 
+static bool is_candidate(const struct choice *x, const struct md_node *n)
+{
+	if (n->status.state != MD_NODE_READY || n->spec.availability == MD_AVAIL_DRAIN)
+		return false;
+	if (is_taken(x, n->meta.id))
+		return false;
+
+	bool may_replace = x->all->force && !x->several;
+	return may_replace || !has_files(x, n);
+}
+
 static void choose_node(const struct choice *x)
 {
-	const struct md_node *best = NULL, *refused = NULL;
-	int64_t best_rank = 0;
+	const struct md_node *best = NULL;
+	const struct md_node *refused = NULL;
+	struct rank best_rank = { 0 };
+
 	STORE_EACH(x->s, STORE_NODE, struct md_node, n) {
-		if (n->status.state != MD_NODE_READY || n->spec.availability == MD_AVAIL_DRAIN ||
-		    is_taken(x, n->meta.id) || (has_files(x, n) && (!x->all->force || x->several)))
+		if (!is_candidate(x, n))
 			continue;
-		int64_t rank = suits(x, x->t, n) ? rank_of(x, n) : 0;
-		if (!rank)
+		if (!suits(x, x->t, n)) {
 			refused = n;
-		if (rank > best_rank) {
+			continue;
+		}
+
+		const struct rank rank = rank_of(x, n);
+		if (!best || is_better(&rank, &best_rank)) {
 			best = n;
 			best_rank = rank;
 		}
 	}
 
-	const struct md_volume_copy *former = md_volume_copy_on(x->v, x->t->from);
-	x->t->bound = former && former->services.n;
+	x->t->bound = has_bound_services(x);
 	if (best) {
-		decide(x, best, has_files(x, best) ? TARGET_REPLACE : TARGET_FILL);
-		x->t->use |= !x->several;
+		decide(x, best, best_rank.has_files ? TARGET_REPLACE : TARGET_FILL);
+		if (!x->several)
+			x->t->use = true;
 	} else if (refused) {
-		x->t->why = why_refused(refusing(x->s, x->t, refused), refused);
+		x->t->why = why_refused(refusing_service(x->s, x->t, refused), refused);
 	} else {
 		x->t->why =
 			xstrdup("each node has a copy of its own, or is drained. Join another one, and restore again");
@@ -327,6 +429,7 @@ void targets_choose(const struct store *s, const struct map *disks, struct targe
 {
 	static void (*const steps[])(const struct choice *) = { choose_restored_copy, choose_own_copy,
 		                                                choose_other_copy, choose_node };
+
 	STORE_EACH(s, STORE_NODE, struct md_node, n)
 		if (is_awaited(s, disks, all, n))
 			strs_add(&all->awaited, md_node_name(n));
@@ -336,14 +439,16 @@ void targets_choose(const struct store *s, const struct map *disks, struct targe
 	CLEAN_FREE struct map *suited = xcalloc(all->copies.n + 1, sizeof(*suited));
 	for (size_t i = 0; i < all->copies.n; i++)
 		STORE_EACH(s, STORE_NODE, struct md_node, n)
-			if (n->status.state == MD_NODE_READY && !refusing(s, &all->copies.v[i], n))
+			if (n->status.state == MD_NODE_READY && !refusing_service(s, &all->copies.v[i], n))
 				map_put(&suited[i], n->meta.id, suited);
+
 	for (size_t i = 0; i < ARRAY_SIZE(steps); i++)
 		LIST_EACH(&all->copies, struct target, t) {
 			const struct choice x = choice_of(s, disks, all, suited, t);
 			if (!t->node)
 				steps[i](&x);
 		}
+
 	for (size_t i = 0; i < all->copies.n; i++)
 		map_fini(&suited[i]);
 }

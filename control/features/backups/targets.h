@@ -5,33 +5,40 @@
 #include "control/manager/store/store.h"
 
 enum target_action {
-	TARGET_NONE,    /* no node can take it */
-	TARGET_KEEP,    /* the node has data in that volume, which stays */
-	TARGET_FILL,    /* the node has none */
-	TARGET_REPLACE, /* it has, and the user wants the backup's */
+	TARGET_NONE,    /* No node can take the copy. */
+	TARGET_KEEP,    /* The node has data in the volume, and keeps it. */
+	TARGET_FILL,    /* The node has no data in the volume. */
+	TARGET_REPLACE, /* The node has data, but the user wants that of the backup. */
 	TARGET_ACTION_MAX
 };
 
 struct target {
-	/* Of the saved copy: */
+	/* The client describes the saved copy in these fields. */
 	char *volume;
-	char *from, *from_hostname; /* its node */
-	bool options; /* it has driver options. No node reports such a volume as empty, and each fills only an empty one */
-	int64_t saved_at; /* when its backup began, in whole seconds */
-	/* The choice: */
+	char *from, *from_hostname; /* The copy was saved from this node. */
+	/* The volume has driver options. No node reports such a volume as empty, but a node fills only an empty one. */
+	bool options;
+	int64_t saved_at; /* The backup began at this time, which is cut to whole seconds. */
+
+	/* targets_choose fills in these fields. */
 	int action; /* enum target_action */
 	char *node, *hostname;
-	bool use;    /* "volume use" has to follow, with --from if the volume has several saved copies */
-	bool missed; /* of TARGET_KEEP: the node's data has begun on an empty volume during this restore */
-	bool bound;  /* services are bound to the lost copy, so their tasks wait for it */
-	char *why;   /* of TARGET_NONE and TARGET_KEEP, with what to do */
+	bool use;    /* "volume use" has to follow, with --from if the volume has several saved copies. */
+	bool missed; /* The data that the node keeps has begun on an empty volume during this restore. */
+	bool bound;  /* Services are bound to the lost copy, so their tasks wait for it. */
+	char *why;   /* This text explains TARGET_NONE or TARGET_KEEP, and says what to do. */
 };
+
+/* A client sends this request, and gets it back with the choices. */
 struct targets {
 	SCH_LIST(struct target) copies;
 	bool force;
-	struct str_list awaited; /* names of the nodes that are neither down, nor ready with a list of their volumes */
+	struct str_list awaited; /* The nodes with these names are neither down, nor ready with a list of volumes. */
 };
 extern const struct schema targets_schema;
 
-/* Fills in the choices, and `awaited`. They hold only if that is empty. disks: node id -> its fresh struct wire_volumes. */
+/*
+ * Fills in `awaited` and, if no node is awaited, the choices. `disks` maps a node's id to the struct wire_volumes that it
+ * has just sent.
+ */
 void targets_choose(const struct store *s, const struct map *disks, struct targets *all);
