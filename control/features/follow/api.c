@@ -10,40 +10,66 @@
 #include "control/model/objects/levels.h"
 #include "control/model/objects/service.h"
 
-/* The URL at a name of the stack, or else of any service. NULL: the front door has no such name. */
+/* Returns the URL for pushes at the service's first host name, or NULL if the front door cannot take them there. */
+static char *webhook_url_at(const struct md_service *svc, const char *stack)
+{
+	struct md_http http = { 0 };
+	char *url = NULL;
+
+	int rc = md_http_parse(&svc->spec.labels, &http, NULL);
+	bool has_exact_host = !rc && http.hosts.n && *http.hosts.v[0] != '*';
+	if (has_exact_host && http.tls != DOOR_TLS_PASSTHROUGH) {
+		const char *scheme = http.tls == DOOR_TLS_OFF ? "http" : "https";
+		url = xasprintf("%s://%s" MD_PUSH_PATH "%s", scheme, http.hosts.v[0], stack);
+	}
+
+	md_http_fini(&http);
+	return url;
+}
+
+/* Returns the URL at a host name of the stack, or else of any service. Returns NULL if no name is suitable. */
 static char *webhook_url(const struct store *s, const char *stack)
 {
 	char *url = NULL;
-	STORE_EACH(s, STORE_SERVICE, struct md_service, v) {
-		struct md_http h = { 0 };
-		if (!md_has_names(&v->spec.labels) || (url && !streq(smap_get(&v->spec.labels, MD_LABEL_STACK), stack)))
+	STORE_EACH(s, STORE_SERVICE, struct md_service, svc) {
+		if (!md_has_names(&svc->spec.labels))
 			continue;
-		if (!md_http_parse(&v->spec.labels, &h, NULL) && h.hosts.n && *h.hosts.v[0] != '*' &&
-		    h.tls != DOOR_TLS_PASSTHROUGH) {
+		if (url && !streq(smap_get(&svc->spec.labels, MD_LABEL_STACK), stack))
+			continue;
+
+		char *candidate = webhook_url_at(svc, stack);
+		if (candidate) {
 			free(url);
-			url = xasprintf("http%s://%s" MD_PUSH_PATH "%s", h.tls == DOOR_TLS_OFF ? "" : "s", h.hosts.v[0],
-			                stack);
+			url = candidate;
 		}
-		md_http_fini(&h);
 	}
 	return url;
 }
 
-/* Logs and messages may quote files, which a read-only user does not see. */
 static void write_follow(struct jw *w, const struct req *r, const struct md_follow *f)
 {
 	struct md_follow shown = *f;
-	struct md_notify notify = f->notify ? *f->notify : (struct md_notify){ 0 };
-	CLEAN_FREE char *origin = f->notify ? notice_origin(notify.url) : NULL;
-	CLEAN_FREE char *webhook =
-		f->repository && !streq(f->repository->webhook_secret, "") ? webhook_url(r->store, f->stack) : NULL;
+	struct md_notify notify;
+	CLEAN_FREE char *origin = NULL;
+	if (f->notify) {
+		origin = notice_origin(f->notify->url);
+		notify = *f->notify;
+		notify.url = origin;
+		shown.notify = &notify;
+	}
+
+	/* Logs and messages may quote files, which a read-only user must not see. */
 	char hidden[] = "only users with full rights see why";
-	notify.url = origin;
-	shown.notify = f->notify ? &notify : NULL;
-	if (r->read_only_user)
+	if (r->read_only_user) {
 		shown.status.log = NULL;
-	if (r->read_only_user && f->status.state == MD_FOLLOW_FAILED)
-		shown.status.message = hidden;
+		if (f->status.state == MD_FOLLOW_FAILED)
+			shown.status.message = hidden;
+	}
+
+	CLEAN_FREE char *webhook = NULL;
+	if (f->repository && !streq(f->repository->webhook_secret, ""))
+		webhook = webhook_url(r->store, f->stack);
+
 	jw_open(w, '{');
 	md_json_members(w, &md_follow_schema, &shown, 0, md_follow_schema.n);
 	jw_kstr(w, "Webhook", webhook);
@@ -66,6 +92,7 @@ static void api_follow_inspect(struct req *r)
 		req_error(r, 404, "stack %.80s follows no repository", r->arg[0]);
 		return;
 	}
+
 	write_follow(&w, r, f);
 	req_reply_json(r, 200, &w);
 }
@@ -86,21 +113,33 @@ static void reply_warnings(struct req *r)
 
 static void warn_of_old_nodes(struct req *r, const struct md_repository *given)
 {
+	if (streq(given->webhook_secret, ""))
+		return;
+
 	STORE_EACH(r->store, STORE_NODE, struct md_node, n)
-		if (!streq(given->webhook_secret, "") && n->description.level < MD_RELEASES_LEVEL)
+		if (n->description.level < MD_RELEASES_LEVEL)
 			strs_addf(&r->warnings, "node %s runs a version that takes no webhooks: upgrade it",
 			          md_node_name(n));
 }
 
 static void api_follow_repository(struct req *r)
 {
-	if (streq(r->method, "POST")) {
-		if (!req_decode_data(r, &md_repository_schema))
-			return;
-		warn_of_old_nodes(r, r->data);
-		follow_warn_of_losses(r->store, r->arg[0], r->data, &r->warnings);
-	}
+	if (!req_decode_data(r, &md_repository_schema))
+		return;
+
+	warn_of_old_nodes(r, r->data);
+	follow_warn_of_losses(r->store, r->arg[0], r->data, &r->warnings);
 	req_change(r, set_repository, reply_warnings);
+}
+
+static int clear_repository(struct req *r, struct store_tx *tx, struct mesh_err *err)
+{
+	return follow_clear_repository(tx, r->arg[0], err);
+}
+
+static void api_follow_repository_remove(struct req *r)
+{
+	req_change(r, clear_repository, reply_warnings);
 }
 
 static int change_settings(struct req *r, struct store_tx *tx, struct mesh_err *err)
@@ -136,30 +175,47 @@ static int set_notify(struct req *r, struct store_tx *tx, struct mesh_err *err)
 
 static void api_follow_notify(struct req *r)
 {
-	if (!streq(r->method, "POST") || req_decode_data(r, &md_notify_schema))
+	if (req_decode_data(r, &md_notify_schema))
 		req_change(r, set_notify, reply_warnings);
+}
+
+static int clear_notify(struct req *r, struct store_tx *tx, struct mesh_err *err)
+{
+	return follow_clear_notify(tx, r->arg[0], err);
+}
+
+static void api_follow_notify_remove(struct req *r)
+{
+	req_change(r, clear_notify, reply_warnings);
 }
 
 static int resume(struct req *r, struct store_tx *tx, struct mesh_err *err)
 {
 	const struct md_repository *given = r->data;
-	return follow_resume(tx, r->arg[0], given && given->file_secrets.n ? &given->file_secrets : NULL, err);
+	const struct str_map none = { 0 };
+	return follow_resume(tx, r->arg[0], given ? &given->file_secrets : &none, err);
 }
 
 static void api_follow_resume(struct req *r)
 {
-	if (!r->body.len || req_decode_data(r, &md_repository_schema))
-		req_change(r, resume, req_reply_ok);
+	if (r->body.len && !req_decode_data(r, &md_repository_schema))
+		return;
+	req_change(r, resume, req_reply_ok);
 }
 
 /* Pushes that come in at the front door do not pass here (control/features/door/node/webhooks.h). */
 static void api_follow_push(struct req *r)
 {
-	const char *token = req_header(r, "X-Gitlab-Token") ?: "", *why;
+	const char *token = req_header(r, "X-Gitlab-Token") ?: "";
 	char digest[72];
 	sha256_text(token, strlen(token), digest);
-	const struct push_proof proof = { req_header(r, "X-Hub-Signature-256"), req_header(r, "X-Gitea-Signature"),
-		                          digest };
+	const struct push_proof proof = {
+		.github = req_header(r, "X-Hub-Signature-256"),
+		.gitea = req_header(r, "X-Gitea-Signature"),
+		.gitlab = digest,
+	};
+
+	const char *why;
 	unsigned status = push_report(r->api, r->arg[0], &proof, &r->body, &why);
 	if (why)
 		req_error(r, status, "%s", why);
@@ -171,11 +227,11 @@ const struct route follow_routes[] = {
 	{ "GET", "/_mesh/follows", api_follow_list, R_MANAGER | R_READ_ONLY },
 	{ "GET", "/_mesh/follows/{}", api_follow_inspect, R_MANAGER | R_READ_ONLY },
 	{ "POST", "/_mesh/follows/{}/repository", api_follow_repository, R_MANAGER },
-	{ "DELETE", "/_mesh/follows/{}/repository", api_follow_repository, R_MANAGER },
+	{ "DELETE", "/_mesh/follows/{}/repository", api_follow_repository_remove, R_MANAGER },
 	{ "POST", "/_mesh/follows/{}/settings", api_follow_settings, R_MANAGER },
 	{ "POST", "/_mesh/follows/{}/resume", api_follow_resume, R_MANAGER },
 	{ "POST", "/_mesh/follows/{}/notify", api_follow_notify, R_MANAGER },
-	{ "DELETE", "/_mesh/follows/{}/notify", api_follow_notify, R_MANAGER },
+	{ "DELETE", "/_mesh/follows/{}/notify", api_follow_notify_remove, R_MANAGER },
 	{ "POST", MD_PUSH_PATH "{}", api_follow_push, R_WEBHOOK },
 	{ 0 },
 };

@@ -23,39 +23,55 @@ bool follow_builds(const struct md_follow_status *st)
 	return st->state == MD_FOLLOW_DEPLOYING && !st->release;
 }
 
-/* A registry may deny access to a repository that does not exist yet. */
+/* Errors of the registry count too, because it may deny access to a repository that does not exist yet. */
+static bool means_missing_image(enum cause cause)
+{
+	return cause == CAUSE_NO_IMAGE || (cause >= CAUSE_REGISTRY_LOGIN && cause <= CAUSE_REGISTRY_ERROR);
+}
+
 static bool lacked_image(const struct store *s, const struct md_release_step *step, const char *image)
 {
 	struct store_list tasks = store_tasks_of_service(s, step->service.s);
 	for (size_t i = 0; i < tasks.n; i++) {
 		const struct md_task *t = tasks.v[i];
-		enum cause cause = md_task_cause(t);
-		if (t->spec.container && streq(t->spec.container->image, image) &&
-		    t->meta.updated_at >= step->started_at &&
-		    (cause == CAUSE_NO_IMAGE || (cause >= CAUSE_REGISTRY_LOGIN && cause <= CAUSE_REGISTRY_ERROR)))
+		if (!t->spec.container || !streq(t->spec.container->image, image))
+			continue;
+		if (t->meta.updated_at >= step->started_at && means_missing_image(md_task_cause(t)))
 			return true;
 	}
 	return false;
 }
 
-/* The list stays empty after a later release or update, which another attempt would undo. */
+static unsigned count_attempts(const struct store *s, const char *stack, const char *commit)
+{
+	unsigned attempts = 0;
+	STORE_EACH(s, STORE_RELEASE, struct md_release, r)
+		if (streq(r->stack, stack) && streq(r->commit, commit))
+			attempts++;
+	return attempts;
+}
+
+/*
+ * Lists the images for lack of which the commit's release has failed. The list stays empty after a later release or
+ * update, which another attempt would undo.
+ */
 static void missing_images(const struct store *s, const struct md_follow *f, struct str_list *out)
 {
-	const struct md_release *r =
-		f->status.state == MD_FOLLOW_FAILED ? follow_newest_release(s, f->stack, NULL) : NULL;
-	const struct md_release_plan *plan = r ? store_get(s, STORE_PLAN, r->meta.id) : NULL;
-	unsigned attempts = 0;
-	if (!plan || r->number != f->status.release || md_release_is_overtaken(r))
+	if (f->status.state != MD_FOLLOW_FAILED)
 		return;
-	STORE_EACH(s, STORE_RELEASE, struct md_release, one)
-		attempts += streq(one->stack, f->stack) && streq(one->commit, r->commit);
-	if (attempts >= FOLLOW_ATTEMPTS)
+
+	const struct md_release *r = follow_newest_release(s, f->stack);
+	if (!r || r->number != f->status.release || md_release_is_overtaken(r))
+		return;
+	const struct md_release_plan *plan = store_get(s, STORE_PLAN, r->meta.id);
+	if (!plan || count_attempts(s, f->stack, r->commit) >= FOLLOW_ATTEMPTS)
 		return;
 
 	LIST_EACH(&plan->services, const struct md_planned_service, p) {
 		const struct md_release_step *step = md_release_step(r, p->spec.name);
 		const struct md_container_spec *c = p->spec.task.container;
-		if (c && step && step->state == MD_STEP_FAILED && lacked_image(s, step, c->image))
+		bool failed = step && step->state == MD_STEP_FAILED;
+		if (failed && c && lacked_image(s, step, c->image))
 			strs_add_once(out, c->image);
 	}
 }
@@ -76,6 +92,7 @@ static int put_files(struct jw *w, const struct store *s, const struct str_map *
 		const struct md_secret *secret;
 		if (follow_file_secret(s, file->value, &secret, err))
 			return MESH_E_INVALID;
+
 		char *text = base64_dup(secret->spec.data.p, secret->spec.data.n, false);
 		jw_kstr(w, file->key, text);
 		free_secret(text);
@@ -84,12 +101,28 @@ static int put_files(struct jw *w, const struct store *s, const struct str_map *
 	return 0;
 }
 
+static int put_secrets(struct jw *w, const struct store *s, const struct md_follow *f, struct mesh_err *err)
+{
+	const struct md_repository *r = f->repository;
+	int rc = put_secret(w, "Key", s, r->key_secret, err);
+	if (rc)
+		return rc;
+	rc = put_secret(w, "Logins", s, r->registry_secret, err);
+	if (rc)
+		return rc;
+
+	if (!follow_builds(&f->status))
+		return 0;
+	return put_files(w, s, &r->file_secrets, err);
+}
+
 int follow_job_input(const struct store *s, const struct md_follow *f, const char *folder, struct buf *out,
                      struct mesh_err *err)
 {
 	const struct md_repository *r = f->repository;
 	CLEAN_STRS struct str_list missing = { 0 };
 	missing_images(s, f, &missing);
+
 	struct jw w = jw_begin('{');
 	md_json_members(&w, &md_repository_schema, r, 0, md_repository_schema.n);
 	jw_kstrs(&w, "Env", &r->env);
@@ -99,12 +132,9 @@ int follow_job_input(const struct store *s, const struct md_follow *f, const cha
 	jw_kbool(&w, "Deploy", follow_builds(&f->status));
 	jw_kstr(&w, "Commit", f->status.commit);
 	jw_kstrs(&w, "MissingImages", &missing);
-	int rc = put_secret(&w, "Key", s, r->key_secret, err);
-	if (!rc)
-		rc = put_secret(&w, "Logins", s, r->registry_secret, err);
-	if (!rc && follow_builds(&f->status))
-		rc = put_files(&w, s, &r->file_secrets, err);
+	int rc = put_secrets(&w, s, f, err);
 	jw_close(&w, '}');
+
 	*out = w.b;
 	return rc;
 }
@@ -117,23 +147,48 @@ static bool has_services(const struct store *s, const char *stack)
 	return false;
 }
 
-static const char *end_of(const char *log)
+static const char *log_tail(const char *log)
 {
 	if (!log || strlen(log) <= FOLLOW_LOG_MAX)
 		return log;
+
 	log += strlen(log) - FOLLOW_LOG_MAX;
-	const char *line = strchr(log, '\n');
-	return line && line[1] ? line + 1 : log;
+	const char *newline = strchr(log, '\n');
+	return newline && newline[1] ? newline + 1 : log;
 }
 
-const struct md_release *follow_newest_release(const struct store *s, const char *stack, const char *commit)
+const struct md_release *follow_newest_release(const struct store *s, const char *stack)
 {
 	const struct md_release *newest = NULL;
 	STORE_EACH(s, STORE_RELEASE, struct md_release, r)
-		if (streq(r->stack, stack) && (!commit || streq(r->commit, commit)) &&
-		    (!newest || r->number > newest->number))
+		if (streq(r->stack, stack) && (!newest || r->number > newest->number))
 			newest = r;
 	return newest;
+}
+
+/* Returns the release that a deploy job has made, or NULL if there is none to wait for. */
+static const struct md_release *release_of_job(const struct store *s, const char *stack,
+                                               const struct follow_result *result)
+{
+	if (result->error || store_level(s) < MD_STATES_LEVEL)
+		return NULL;
+	if (!result->commit)
+		return follow_newest_release(s, stack);
+
+	const struct md_release *newest = NULL;
+	STORE_EACH(s, STORE_RELEASE, struct md_release, r) {
+		if (!streq(r->stack, stack) || !streq(r->commit, result->commit))
+			continue;
+		if (!newest || r->number > newest->number)
+			newest = r;
+	}
+	return newest;
+}
+
+static struct md_follow_status *edit_status(struct store_tx *tx, const struct md_follow *f)
+{
+	struct md_follow *edited = store_tx_edit(tx, STORE_FOLLOW, f->meta.id);
+	return &edited->status;
 }
 
 void follow_await_release(struct store_tx *tx, const struct md_follow *f)
@@ -145,11 +200,13 @@ void follow_await_release(struct store_tx *tx, const struct md_follow *f)
 	if (r && r->state == MD_RELEASE_RUNNING)
 		return;
 
-	struct md_follow_status *st = &((struct md_follow *)store_tx_edit(tx, STORE_FOLLOW, f->meta.id))->status;
+	struct md_follow_status *st = edit_status(tx, f);
 	unsigned long long number = st->release;
-	st->state = r && r->state == MD_RELEASE_FAILED ? MD_FOLLOW_FAILED : MD_FOLLOW_DEPLOYED;
+	bool failed = r && r->state == MD_RELEASE_FAILED;
+	st->state = failed ? MD_FOLLOW_FAILED : MD_FOLLOW_DEPLOYED;
 	st->since = store_tx_now(tx);
-	if (st->state == MD_FOLLOW_FAILED)
+
+	if (failed)
 		st->message = xasprintf("release %llu has failed: %s", number, r->message ?: "");
 	else if (!r || r->state == MD_RELEASE_SUPERSEDED)
 		st->message = xasprintf("release %llu was superseded by another deploy", number);
@@ -160,38 +217,54 @@ static bool still_misses_images(const struct store *s, const struct md_follow *f
 {
 	CLEAN_STRS struct str_list missing = { 0 };
 	missing_images(s, f, &missing);
-	return missing.n;
+	return missing.n > 0;
+}
+
+static bool needs_deploy(const struct store *s, const struct md_follow *f, const struct md_follow_status *st,
+                         const struct follow_result *r)
+{
+	if (st->state == MD_FOLLOW_PENDING || !streq(st->commit, r->commit))
+		return true;
+	return r->arrived && still_misses_images(s, f);
+}
+
+static void end_build(struct store_tx *tx, const struct md_follow *f, const struct follow_result *r)
+{
+	struct md_follow_status *st = edit_status(tx, f);
+	const struct md_release *release = release_of_job(store_tx_base(tx), f->stack, r);
+	if (release)
+		st->release = release->number;
+	else
+		follow_enter(st, r->error ? MD_FOLLOW_FAILED : MD_FOLLOW_DEPLOYED, store_tx_now(tx));
+
+	free(st->message);
+	free(st->log);
+	st->message = xstrdup(r->error);
+	st->log = xstrdup(log_tail(r->log));
 }
 
 void follow_job_ended(struct store_tx *tx, const struct md_follow *f, const struct follow_result *r)
 {
-	struct md_follow_status *st = &((struct md_follow *)store_tx_edit(tx, STORE_FOLLOW, f->meta.id))->status;
+	const struct store *s = store_tx_base(tx);
+	struct md_follow_status *st = edit_status(tx, f);
+
 	if (r->host_keys)
 		str_set(&st->host_keys, r->host_keys);
 	str_set(&st->fetch_error, r->error);
 	if (r->error && !r->final)
 		return;
+
+	bool was_deployed = st->state == MD_FOLLOW_DEPLOYED || st->release;
 	if (follow_builds(st)) {
-		const struct store *s = store_tx_base(tx);
-		const struct md_release *made = r->error || store_level(s) < MD_STATES_LEVEL
-		                                        ? NULL
-		                                        : follow_newest_release(s, f->stack, r->commit);
-		if (made)
-			st->release = made->number;
-		else
-			follow_enter(st, r->error ? MD_FOLLOW_FAILED : MD_FOLLOW_DEPLOYED, store_tx_now(tx));
-		free(st->message);
-		free(st->log);
-		st->message = xstrdup(r->error);
-		st->log = xstrdup(end_of(r->log));
-	} else if ((st->state == MD_FOLLOW_DEPLOYED || st->release) && !has_services(store_tx_base(tx), f->stack)) {
+		end_build(tx, f, r);
+	} else if (was_deployed && !has_services(s, f->stack)) {
 		/* "docker stack rm" removes the services one by one, and names no stack. */
 		follow_suspend(tx, f->stack, "all its services were removed");
 		return;
-	} else if (st->state == MD_FOLLOW_PENDING || !streq(st->commit, r->commit) ||
-	           (r->arrived && still_misses_images(store_tx_base(tx), f))) {
+	} else if (needs_deploy(s, f, st, r)) {
 		follow_enter(st, MD_FOLLOW_DEPLOYING, store_tx_now(tx));
 	}
+
 	if (r->commit)
 		str_set(&st->commit, r->commit);
 }

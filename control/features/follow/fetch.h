@@ -14,7 +14,8 @@
 #include "control/model/stacks/release.h"
 
 #define FOLLOW_LOG_MAX (16u << 10)
-#define FOLLOW_ATTEMPTS 5 /* releases of one commit, because a node may fail to get an image that the leader finds */
+/* A commit gets at most this many releases, because a node may keep failing to pull an image that the leader finds. */
+#define FOLLOW_ATTEMPTS 5
 
 struct follow_result {
 	char *commit, *host_keys, *error, *log;
@@ -22,13 +23,13 @@ struct follow_result {
 };
 extern const struct schema follow_result_schema;
 
-/* Is a commit to be built and released? In all other states the job only polls. */
+/* Returns true if a commit is to be built and released. In all other states the job only polls. */
 bool follow_builds(const struct md_follow_status *st);
 int follow_job_input(const struct store *s, const struct md_follow *f, const char *folder, struct buf *out,
                      struct mesh_err *err) MESH_MUST_CHECK;
-/* The job was started for the present state of f. A poll without news changes nothing. */
+/* Stores the result of a job that was started for the present state of f. A poll without news changes nothing. */
 void follow_job_ended(struct store_tx *tx, const struct md_follow *f, const struct follow_result *r);
 /* Stores how the release of the commit has ended, if it has. */
 void follow_await_release(struct store_tx *tx, const struct md_follow *f);
-/* commit NULL: of any. NULL: none is kept. */
-const struct md_release *follow_newest_release(const struct store *s, const char *stack, const char *commit);
+/* Returns NULL if the store keeps no release of the stack. */
+const struct md_release *follow_newest_release(const struct store *s, const char *stack);

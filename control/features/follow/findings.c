@@ -11,18 +11,23 @@ static void show_log(struct finding *f, const char *log)
 {
 	CLEAN_FREE char *copy = xstrdup(log);
 	CLEAN_STRS struct str_list lines = { 0 };
-	for (char *rest = copy, *line; (line = strsep(&rest, "\r\n"));)
+	char *rest = copy;
+	while (rest) {
+		const char *line = strsep(&rest, "\r\n");
 		if (*line)
 			strs_add(&lines, line);
-	for (size_t i = lines.n > LINES_SHOWN ? lines.n - LINES_SHOWN : 0; i < lines.n; i++)
+	}
+
+	size_t first = lines.n > LINES_SHOWN ? lines.n - LINES_SHOWN : 0;
+	for (size_t i = first; i < lines.n; i++)
 		finding_evidence(f, "log: %.300s", lines.v[i]);
 }
 
-/* A later deploy by hand has replaced that failure. */
-static void assess_failed_release(struct inquiry *q, const struct md_follow *o)
+/* A failed release is not reported once a later deploy by hand has replaced it. */
+static void assess_failed_release(struct inquiry *q, const struct md_follow *follow)
 {
-	const struct md_follow_status *st = &o->status;
-	const struct md_release *newest = follow_newest_release(q->s, o->stack, NULL);
+	const struct md_follow_status *st = &follow->status;
+	const struct md_release *newest = follow_newest_release(q->s, follow->stack);
 	if (!newest || newest->number != st->release)
 		return;
 
@@ -32,22 +37,25 @@ static void assess_failed_release(struct inquiry *q, const struct md_follow *o)
 	finding_mend(f, "push a commit that fixes it, or roll the stack back");
 }
 
-static void assess_repository(struct inquiry *q, const struct md_follow *o)
+static void assess_repository(struct inquiry *q, const struct md_follow *follow)
 {
-	const struct md_follow_status *st = &o->status;
-	const char *commit = st->commit ?: "", *age = why_span(q, q->now - st->since);
+	const struct md_follow_status *st = &follow->status;
+	const char *commit = st->commit ?: "";
+	const char *age = why_span(q, q->now - st->since);
 	struct finding *f;
+
 	if (st->fetch_error) {
-		f = why_add(q, FINDING_WARNING, FOUND_REPOSITORY, "the leader cannot fetch %s: %s", o->repository->url,
-		            st->fetch_error);
+		f = why_add(q, FINDING_WARNING, FOUND_REPOSITORY, "the leader cannot fetch %s: %s",
+		            follow->repository->url, st->fetch_error);
 		finding_mend(f, "fix what that says, or check the URL, the branch and the key; the leader tries again "
 		                "within a minute");
 	} else if (follow_builds(st)) {
 		why_add(q, FINDING_INFO, FOUND_REPOSITORY, "the leader has been building commit %.12s for %s", commit,
 		        age);
 	}
+
 	if (st->state == MD_FOLLOW_FAILED && st->release) {
-		assess_failed_release(q, o);
+		assess_failed_release(q, follow);
 	} else if (st->state == MD_FOLLOW_FAILED) {
 		f = why_add(q, FINDING_ERROR, FOUND_BUILD, "commit %.12s failed %s ago, and has changed nothing",
 		            commit, age);
@@ -55,39 +63,49 @@ static void assess_repository(struct inquiry *q, const struct md_follow *o)
 		show_log(f, st->log);
 		finding_mend(f, "fix that in the cluster or by a commit; these show more of the log, and try this "
 		                "commit again");
-		finding_command(f, "meshctl stack following --log %s", o->stack);
-		finding_command(f, "meshctl stack follow %s", o->stack);
+		finding_command(f, "meshctl stack following --log %s", follow->stack);
+		finding_command(f, "meshctl stack follow %s", follow->stack);
 	} else if (st->state == MD_FOLLOW_SUSPENDED) {
 		f = why_add(q, FINDING_INFO, FOUND_REPOSITORY, "pushes have not been deployed for %s: %s", age,
 		            st->message ?: "");
 		finding_mend(f, "when the branch is right, follow it again");
-		finding_command(f, "meshctl stack follow %s", o->stack);
+		finding_command(f, "meshctl stack follow %s", follow->stack);
 	}
 }
 
-static void assess_notify(struct inquiry *q, const struct md_follow *o)
+static void assess_notify(struct inquiry *q, const struct md_follow *follow)
 {
 	struct finding *f = why_add(q, FINDING_WARNING, FOUND_WEBHOOK, "the end of a release was not posted%s: %s",
-	                            o->notify->attempts ? " yet" : "", o->notify->error);
+	                            follow->notify->attempts ? " yet" : "", follow->notify->error);
 	finding_mend(f, "let the leader reach the webhook, or name another one");
-	finding_command(f, "meshctl stack notify URL %s", o->stack);
+	finding_command(f, "meshctl stack notify URL %s", follow->stack);
+}
+
+/* Returns NULL if the subject is neither a stack nor a service of one. */
+static const char *stack_of(const struct store *s, const struct why_subject *subject)
+{
+	if (subject->kind == WHY_STACK)
+		return subject->name;
+	if (subject->kind != WHY_SERVICE)
+		return NULL;
+
+	const struct md_service *svc = store_get(s, STORE_SERVICE, subject->id);
+	return svc ? smap_get(&svc->spec.labels, MD_LABEL_STACK) : NULL;
 }
 
 static void of_subject(struct inquiry *q, const struct why_subject *subject)
 {
-	const struct md_service *v = subject->kind == WHY_SERVICE ? store_get(q->s, STORE_SERVICE, subject->id) : NULL;
-	const char *stack = v                            ? smap_get(&v->spec.labels, MD_LABEL_STACK)
-	                    : subject->kind == WHY_STACK ? subject->name
-	                                                 : NULL;
-	STORE_EACH(q->s, STORE_FOLLOW, struct md_follow, o) {
-		if (subject->kind != WHY_CLUSTER && !streq(o->stack, stack))
+	const char *stack = stack_of(q->s, subject);
+	STORE_EACH(q->s, STORE_FOLLOW, struct md_follow, follow) {
+		if (subject->kind != WHY_CLUSTER && !streq(follow->stack, stack))
 			continue;
+
 		q->kind = WHY_STACK;
-		q->name = o->stack;
-		if (o->repository)
-			assess_repository(q, o);
-		if (o->notify && o->notify->error)
-			assess_notify(q, o);
+		q->name = follow->stack;
+		if (follow->repository)
+			assess_repository(q, follow);
+		if (follow->notify && follow->notify->error)
+			assess_notify(q, follow);
 	}
 }
 

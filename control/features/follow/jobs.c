@@ -9,61 +9,83 @@
 #include "control/model/json.h"
 #include "control/model/wire/tasks.h"
 
-#define RETRY_NS (60 * NS_PER_SEC) /* after a fetch that has failed, if the interval is longer */
+#define RETRY_NS (60 * NS_PER_SEC) /* A failed fetch is repeated after this time at the latest. */
 
 enum job_kind { JOB_POLL, JOB_DEPLOY, JOB_POST, JOB_KIND_MAX };
 static const struct {
-	unsigned at_once, minutes;
-} limits[JOB_KIND_MAX] = { [JOB_POLL] = { 16, 1 }, [JOB_DEPLOY] = { 3, 60 }, [JOB_POST] = { 8, 1 } };
+	unsigned at_once, seconds;
+} limits[JOB_KIND_MAX] = {
+	[JOB_POLL] = { .at_once = 16, .seconds = 60 },
+	[JOB_DEPLOY] = { .at_once = 3, .seconds = 3600 },
+	[JOB_POST] = { .at_once = 8, .seconds = 60 },
+};
 
-/* Runs one job at a time. */
+/* A queue runs one job at a time. */
 struct queue {
 	struct job *job;
 	enum job_kind kind;
-	unsigned *count; /* of the jobs of that kind */
-	bool in_tx;      /* the job's result is in the transaction under way */
+	unsigned *count; /* This points to the follower's counter for the job's kind. */
+	bool in_tx;      /* The job's result is in the transaction under way. */
 	int64_t due;
 };
 
 struct stack {
 	struct queue fetch, post;
-	struct webhook_event event; /* of the post */
+	struct webhook_event event; /* The present post is about this event. */
 };
 
 struct follower {
-	struct map stacks; /* id of the md_follow -> struct stack */
+	struct map stacks; /* This maps the id of an md_follow to its struct stack. */
 	unsigned jobs[JOB_KIND_MAX];
 };
 
-static void drop(struct queue *q)
+static void drop_job(struct queue *q)
 {
 	if (q->job)
-		--*q->count;
+		(*q->count)--;
 	job_free(TAKE(q->job));
 	q->in_tx = false;
 }
 
-/* False: it is too early, or too many of its kind run. */
-static bool start(struct runner *r, struct queue *q, enum job_kind kind, const struct md_follow *f)
+static struct job *spawn(struct runner *r, enum job_kind kind, const struct md_follow *f)
 {
 	static const char *const fetch[] = { "meshctl", "stack", "follow-job", NULL };
 	static const char *const post[] = { "mesh-registry", "post", NULL };
-	struct follower *l = r->data;
-	if (q->due > r->now)
+	struct buf input = { 0 };
+	struct job_spec spec = { .seconds = limits[kind].seconds, .input = &input };
+	struct mesh_err err = { 0 };
+	int rc;
+
+	if (kind == JOB_POST) {
+		spec.argv = post;
+		rc = webhook_input(r->env->store, f, &input, &err);
+	} else {
+		CLEAN_FREE char *folder = xasprintf("%s/checkout", r->env->run_dir);
+		spec.argv = fetch;
+		rc = follow_job_input(r->env->store, f, folder, &input, &err);
+	}
+
+	struct job *job = rc ? job_refused(r, err.msg) : job_spawn(r, &spec);
+	buf_fini_secret(&input);
+	return job;
+}
+
+/* Returns false if the job is not due yet, or too many of its kind run. */
+static bool start(struct runner *r, struct queue *q, enum job_kind kind, const struct md_follow *f)
+{
+	struct follower *follower = r->data;
+	if (q->due > r->now) {
 		runner_due(r, q->due);
-	if (q->due > r->now || l->jobs[kind] == limits[kind].at_once)
+		return false;
+	}
+	if (follower->jobs[kind] == limits[kind].at_once)
 		return false;
 
-	CLEAN_FREE char *folder = xasprintf("%s/checkout", r->env->run_dir);
-	struct buf input = { 0 };
-	struct mesh_err err = { 0 };
-	const struct job_spec spec = { kind == JOB_POST ? post : fetch, .seconds = 60 * limits[kind].minutes,
-		                       .input = &input };
-	int rc = kind == JOB_POST ? webhook_input(r->env->store, f, &input, &err)
-	                          : follow_job_input(r->env->store, f, folder, &input, &err);
-	*q = (struct queue){ rc ? job_refused(r, err.msg) : job_spawn(r, &spec), kind, &l->jobs[kind], .due = q->due };
-	++*q->count;
-	buf_fini_secret(&input);
+	q->job = spawn(r, kind, f);
+	q->kind = kind;
+	q->in_tx = false;
+	q->count = &follower->jobs[kind];
+	(*q->count)++;
 	return true;
 }
 
@@ -95,7 +117,9 @@ static void pass_fetch(struct runner *r, struct queue *q, const struct md_follow
 		follow_await_release(tx, f);
 	if (q->job || !f->repository || f->status.state == MD_FOLLOW_SUSPENDED)
 		return;
-	if (start(r, q, follow_builds(&f->status) ? JOB_DEPLOY : JOB_POLL, f))
+
+	enum job_kind kind = follow_builds(&f->status) ? JOB_DEPLOY : JOB_POLL;
+	if (start(r, q, kind, f))
 		q->due = r->now + f->repository->interval;
 }
 
@@ -107,15 +131,16 @@ static void pass_post(struct runner *r, struct stack *s, const struct md_follow 
 		q->in_tx = true;
 		q->due = q->job->error ? r->now + notice_delay_ns(f->notify) : 0;
 	}
+
 	if (!q->job && webhook_next(r->env->store, f, &s->event))
 		start(r, q, JOB_POST, f);
 }
 
 static void pass(struct runner *r, struct store_tx *tx)
 {
-	struct follower *l = r->data;
+	struct follower *follower = r->data;
 	STORE_EACH(r->env->store, STORE_FOLLOW, struct md_follow, f) {
-		struct stack *s = MAP_ENSURE(&l->stacks, f->meta.id, struct stack);
+		struct stack *s = MAP_ENSURE(&follower->stacks, f->meta.id, struct stack);
 		if (r->set_back)
 			s->fetch.due = s->post.due = 0;
 		pass_post(r, s, f, tx);
@@ -127,15 +152,17 @@ static void settle(struct runner *r, struct queue *q, bool applied)
 {
 	if (!q->in_tx)
 		return;
+
 	q->in_tx = false;
 	if (applied)
-		drop(q);
+		drop_job(q);
 	r->due = 0;
 }
 
 static void settled(struct runner *r, bool applied)
 {
-	MAP_FOREACH(&((struct follower *)r->data)->stacks, e) {
+	struct follower *follower = r->data;
+	MAP_FOREACH(&follower->stacks, e) {
 		struct stack *s = e->value;
 		settle(r, &s->fetch, applied);
 		settle(r, &s->post, applied);
@@ -147,56 +174,78 @@ static void settled(struct runner *r, bool applied)
 /* The repository of a pushed stack is polled as soon as its present job has ended. */
 static void on_status(struct runner *r, const struct wire_status *status)
 {
-	struct follower *l = r->data;
+	struct follower *follower = r->data;
 	for (size_t i = 0; i < status->pushed.n; i++) {
 		const struct md_follow *f = store_by_name(r->env->store, STORE_FOLLOW, status->pushed.v[i]);
-		if (f)
-			MAP_ENSURE(&l->stacks, f->meta.id, struct stack)->fetch.due = r->due = 0;
+		if (!f)
+			continue;
+
+		struct stack *s = MAP_ENSURE(&follower->stacks, f->meta.id, struct stack);
+		s->fetch.due = 0;
+		r->due = 0;
 	}
 }
 
 static void stack_free(struct stack *s)
 {
-	drop(&s->fetch);
-	drop(&s->post);
+	drop_job(&s->fetch);
+	drop_job(&s->post);
 	free(s);
 }
 
-static void on_changed(struct stack *s, const struct md_follow *was, const struct md_follow *is)
+static void on_changed(struct stack *s, const struct md_follow *old, const struct md_follow *new)
 {
-	const struct md_follow_status *st = &is->status;
-	bool entered = was->status.state != st->state || !streq(was->status.commit, st->commit);
-	if (was->generation != is->generation)
-		drop(&s->fetch);
-	if (was->generation != is->generation || (follow_builds(st) && !follow_builds(&was->status)))
+	const struct md_follow_status *st = &new->status;
+	bool state_changed = old->status.state != st->state || !streq(old->status.commit, st->commit);
+	bool interrupted = old->generation != new->generation;
+	bool begins_build = follow_builds(st) && !follow_builds(&old->status);
+
+	if (interrupted)
+		drop_job(&s->fetch);
+	if (interrupted || begins_build)
 		s->fetch.due = 0;
-	if (!is->notify || !is->notify->attempts)
+	if (!new->notify || !new->notify->attempts)
 		s->post.due = 0;
-	if (entered && is->repository)
-		log_info("a followed stack has a new state stack=%s state=%s commit=%.12s", is->stack,
+
+	if (state_changed && new->repository)
+		log_info("a followed stack has a new state stack=%s state=%s commit=%.12s", new->stack,
 		         md_follow_state_names.names[st->state], st->commit ?: "");
-	if (st->fetch_error && !was->status.fetch_error)
-		log_warn("cannot fetch the repository of a stack; trying again stack=%s reason=\"%s\"", is->stack,
+	if (st->fetch_error && !old->status.fetch_error)
+		log_warn("cannot fetch the repository of a stack; trying again stack=%s reason=\"%s\"", new->stack,
 		         st->fetch_error);
 }
 
 static void on_event(struct runner *r, const struct store_event *ev)
 {
-	struct follower *l = r->data;
-	const struct md_follow *was = ev->object == STORE_FOLLOW ? ev->old : NULL;
-	struct stack *s = was ? map_get(&l->stacks, was->meta.id) : NULL;
-	if (s && ev->new)
-		on_changed(s, was, ev->new);
-	else if (s)
-		stack_free(map_del(&l->stacks, was->meta.id));
-	if (ev->object == STORE_FOLLOW || (ev->object == STORE_RELEASE && l->stacks.count))
+	struct follower *follower = r->data;
+	if (ev->object == STORE_RELEASE && follower->stacks.count)
 		r->due = 0;
+	if (ev->object != STORE_FOLLOW)
+		return;
+
+	r->due = 0;
+	const struct md_follow *old = ev->old;
+	struct stack *s = old ? map_get(&follower->stacks, old->meta.id) : NULL;
+	if (!s)
+		return;
+
+	if (ev->new)
+		on_changed(s, old, ev->new);
+	else
+		stack_free(map_del(&follower->stacks, old->meta.id));
 }
 
 static void close_all(struct runner *r)
 {
-	map_fini_with(&((struct follower *)r->data)->stacks, stack_free);
+	struct follower *follower = r->data;
+	map_fini_with(&follower->stacks, stack_free);
 }
 
-const struct feature_jobs follow_jobs = { sizeof(struct follower), .pass = pass,         .close = close_all,
-	                                  .settled = settled,      .on_event = on_event, .on_status = on_status };
+const struct feature_jobs follow_jobs = {
+	.size = sizeof(struct follower),
+	.pass = pass,
+	.close = close_all,
+	.settled = settled,
+	.on_event = on_event,
+	.on_status = on_status,
+};

@@ -13,15 +13,18 @@
 #include "control/model/stacks/release.h"
 
 #define SETTINGS_MAX (64u << 10)
+#define STACK_NAME_MAX 50
+#define DEFAULT_INTERVAL_NS (60 * NS_PER_SEC)
+#define INTERVAL_MAX_NS (86400 * NS_PER_SEC)
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-"
 
 /* ---- checks ---- */
 
-/* Has the text no control character, and none of these? */
-static bool is_free_of(const char *text, const char *these)
+/* Returns true if the text has neither a control character nor a forbidden one. */
+static bool is_free_of(const char *text, const char *forbidden)
 {
 	for (; *text; text++)
-		if (iscntrl((unsigned char)*text) || strchr(these, *text))
+		if (iscntrl((unsigned char)*text) || strchr(forbidden, *text))
 			return false;
 	return true;
 }
@@ -31,24 +34,46 @@ static bool is_http(const char *url)
 	return starts_with(url, "https://") || starts_with(url, "http://");
 }
 
-/* "[USER@]HOST:PATH". With two colons, git would run a helper of that name. */
+/* Returns true for the form "[USER@]HOST:PATH". */
 static bool is_scp_like(const char *url)
 {
-	const char *end = url + strspn(url, NAME_CHARACTERS "@");
-	if (*end == '[' && strchr(end, ']'))
-		end = strchr(end, ']') + 1;
-	return end > url && *url != '-' && *end == ':' && end[1] && end[1] != ':' && !strstr(url, "://");
+	if (*url == '-' || strstr(url, "://"))
+		return false;
+
+	const char *host_end = url + strspn(url, NAME_CHARACTERS "@");
+	if (*host_end == '[' && strchr(host_end, ']'))
+		host_end = strchr(host_end, ']') + 1;
+	if (host_end == url || *host_end != ':')
+		return false;
+
+	/* For "NAME::PATH", git would run the helper program of that name. */
+	const char *path = host_end + 1;
+	return *path && *path != ':';
+}
+
+/* The URL must have a scheme. With HTTP a user name alone counts as a login, because it may be a token. */
+static bool has_login(const char *url)
+{
+	const char *authority = strstr(url, "://") + strlen("://");
+	bool has_user = authority[strcspn(authority, "@/")] == '@';
+	if (!has_user)
+		return false;
+
+	bool has_password = authority[strcspn(authority, ":@")] == ':';
+	return has_password || is_http(url);
 }
 
 static int check_url(const char *url, struct mesh_err *err)
 {
 	bool remote = is_http(url) || starts_with(url, "ssh://") || starts_with(url, "git://");
-	if (!is_free_of(url, "\"\\") || !(remote || is_scp_like(url) || *url == '/' || starts_with(url, "file:///")))
+	bool local = *url == '/' || starts_with(url, "file:///");
+	bool supported = remote || local || is_scp_like(url);
+
+	if (!supported || !is_free_of(url, "\"\\"))
 		return mesh_fail(err, MESH_E_INVALID,
 		                 "the repository must be https://, http://, ssh://, git://, USER@HOST:PATH, or an "
 		                 "absolute path on the managers");
-	const char *host = remote ? strstr(url, "://") + 3 : "";
-	if (host[strcspn(host, "@/")] == '@' && (is_http(url) || host[strcspn(host, ":@")] == ':'))
+	if (remote && has_login(url))
 		return mesh_fail(err, MESH_E_INVALID,
 		                 "every user could read the login in this URL: put USER:PASSWORD into a secret, and "
 		                 "name that with --key-secret");
@@ -58,10 +83,21 @@ static int check_url(const char *url, struct mesh_err *err)
 int follow_file_secret(const struct store *s, const char *name, const struct md_secret **out, struct mesh_err *err)
 {
 	/* The cluster's own secrets have a colon in their names. */
-	*out = !name || strchr(name, ':') ? NULL : store_by_name(s, STORE_SECRET, name);
-	return *out ? 0
-	            : mesh_fail(err, MESH_E_INVALID, "secret %.100s does not exist: see 'meshctl secret create'",
-	                        name ?: "");
+	bool allowed = name && !strchr(name, ':');
+
+	*out = allowed ? store_by_name(s, STORE_SECRET, name) : NULL;
+	if (!*out)
+		return mesh_fail(err, MESH_E_INVALID, "secret %.100s does not exist: see 'meshctl secret create'",
+		                 name ?: "");
+	return 0;
+}
+
+static bool is_path_in_repository(const char *path)
+{
+	CLEAN_FREE char *clean = path_clean(path);
+	if (!streq(clean, path))
+		return false;
+	return *clean != '/' && !streq(clean, ".") && !path_below(clean, "..");
 }
 
 static int check_file_secrets(const struct store *s, const struct str_map *files, struct mesh_err *err)
@@ -70,9 +106,9 @@ static int check_file_secrets(const struct store *s, const struct str_map *files
 	if (files->n && store_level(s) < SHIPPED_LEVEL)
 		return mesh_fail(err, MESH_E_UNSUPPORTED,
 		                 "a manager runs a version that takes no files from secrets: upgrade all managers");
+
 	LIST_EACH(files, const struct str_pair, file) {
-		CLEAN_FREE char *clean = path_clean(file->key);
-		if (!streq(clean, file->key) || *clean == '/' || streq(clean, ".") || path_below(clean, ".."))
+		if (!is_path_in_repository(file->key))
 			return mesh_fail(err, MESH_E_INVALID,
 			                 "'%.200s' is no path of a file in the repository, such as secrets/db",
 			                 file->key);
@@ -88,16 +124,22 @@ static int check_repository(const struct store *s, const struct md_repository *r
 	sch_encode(&md_repository_schema, r, &encoded);
 	if (encoded.len > SETTINGS_MAX)
 		return mesh_fail(err, MESH_E_INVALID, "the settings are larger than %u KiB", SETTINGS_MAX >> 10);
+
 	if (r->branch && !is_free_of(r->branch, " ~^:?*[\\"))
 		return mesh_fail(err, MESH_E_INVALID, "'%.100s' is no name of a branch", r->branch);
 	if (!r->files.n)
 		return mesh_fail(err, MESH_E_INVALID, "specify a Compose file of the repository (with --compose-file)");
-	if (r->interval && (r->interval < NS_PER_SEC || r->interval > 86400 * NS_PER_SEC))
+	if (r->interval && (r->interval < NS_PER_SEC || r->interval > INTERVAL_MAX_NS))
 		return mesh_fail(err, MESH_E_INVALID, "the interval must be between 1s and 24h");
+
 	if (secret_text_check(s, r->key_secret, err) || secret_text_check(s, r->registry_secret, err) ||
 	    secret_text_check(s, r->webhook_secret, err))
 		return MESH_E_INVALID;
-	return check_file_secrets(s, &r->file_secrets, err) ?: check_url(r->url ?: "", err);
+	int rc = check_file_secrets(s, &r->file_secrets, err);
+	if (rc)
+		return rc;
+
+	return check_url(r->url ?: "", err);
 }
 
 static int check_stack(const struct store *s, const char *stack, struct mesh_err *err)
@@ -105,7 +147,7 @@ static int check_stack(const struct store *s, const char *stack, struct mesh_err
 	if (store_level(s) < MD_RELEASES_LEVEL)
 		return mesh_fail(err, MESH_E_UNSUPPORTED,
 		                 "a manager runs a version without releases: upgrade all managers");
-	if (!isalnum((unsigned char)*stack) || stack[strspn(stack, NAME_CHARACTERS)] || strlen(stack) > 50)
+	if (!isalnum((unsigned char)*stack) || stack[strspn(stack, NAME_CHARACTERS)] || strlen(stack) > STACK_NAME_MAX)
 		return mesh_fail(err, MESH_E_INVALID, "invalid stack name: \"%.80s\"", stack);
 	return 0;
 }
@@ -122,8 +164,9 @@ int follow_check_unused(const struct store *s, const struct md_secret *o, struct
 {
 	const char *secret = o->spec.name;
 	STORE_EACH(s, STORE_FOLLOW, struct md_follow, f) {
-		if ((f->repository && names_secret(f->repository, secret)) ||
-		    (f->notify && streq(f->notify->secret, secret)))
+		bool for_repository = f->repository && names_secret(f->repository, secret);
+		bool for_webhook = f->notify && streq(f->notify->secret, secret);
+		if (for_repository || for_webhook)
 			return mesh_fail(err, MESH_E_IN_USE,
 			                 "secret '%s' is in use by stack %s, for its repository or a webhook", secret,
 			                 f->stack);
@@ -143,17 +186,25 @@ void follow_enter(struct md_follow_status *st, enum md_follow_state state, int64
 	free(TAKE(st->log));
 }
 
-/* id NULL: returns NULL if the stack has no object. */
-static struct md_follow *edit(struct store_tx *tx, const char *stack, const char *id)
+/* Returns NULL if the stack has neither a repository nor a webhook. */
+static struct md_follow *edit(struct store_tx *tx, const char *stack)
 {
 	const struct md_follow *old = store_by_name(store_tx_base(tx), STORE_FOLLOW, stack);
-	if (old || !id)
-		return old ? store_tx_edit(tx, STORE_FOLLOW, old->meta.id) : NULL;
+	return old ? store_tx_edit(tx, STORE_FOLLOW, old->meta.id) : NULL;
+}
+
+/* Returns NULL only if the transaction has deleted the stack's object. */
+static struct md_follow *edit_or_create(struct store_tx *tx, const char *stack, const char *id)
+{
+	if (store_by_name(store_tx_base(tx), STORE_FOLLOW, stack))
+		return edit(tx, stack);
+
 	struct md_follow *f = store_tx_create(tx, STORE_FOLLOW, id);
 	f->stack = xstrdup(stack);
 	return f;
 }
 
+/* Enters a state, and makes the leader drop the poll or build under way. */
 static void interrupt(struct store_tx *tx, struct md_follow *f, enum md_follow_state state)
 {
 	f->generation++;
@@ -170,25 +221,43 @@ int follow_set_repository(struct store_tx *tx, const char *stack, const char *id
                           struct mesh_err *err)
 {
 	int rc = check_stack(store_tx_base(tx), stack, err);
-	if (rc || (r && (rc = check_repository(store_tx_base(tx), r, err))))
+	if (rc)
 		return rc;
-	struct md_follow *f = edit(tx, stack, r ? id : NULL);
-	if (!f || (!r && !f->repository))
+	rc = check_repository(store_tx_base(tx), r, err);
+	if (rc)
+		return rc;
+
+	struct md_follow *f = edit_or_create(tx, stack, id);
+	if (!f)
 		return follows_nothing(stack, err);
-	sch_free(&md_repository_schema, TAKE(f->repository));
+
+	sch_free(&md_repository_schema, f->repository);
+	f->repository = sch_dup(&md_repository_schema, r);
+	f->repository->interval = r->interval ?: DEFAULT_INTERVAL_NS;
 	interrupt(tx, f, MD_FOLLOW_PENDING);
-	if (r) {
-		f->repository = sch_dup(&md_repository_schema, r);
-		f->repository->interval = r->interval ?: 60 * NS_PER_SEC;
-	} else if (f->notify) {
-		sch_clear(&md_follow_status_schema, &f->status);
-	} else {
-		follow_remove(tx, stack);
-	}
 	return 0;
 }
 
-/* variable: "NAME=VALUE", of which only the name counts. */
+int follow_clear_repository(struct store_tx *tx, const char *stack, struct mesh_err *err)
+{
+	int rc = check_stack(store_tx_base(tx), stack, err);
+	if (rc)
+		return rc;
+
+	struct md_follow *f = edit(tx, stack);
+	if (!f || !f->repository)
+		return follows_nothing(stack, err);
+
+	sch_free(&md_repository_schema, TAKE(f->repository));
+	interrupt(tx, f, MD_FOLLOW_PENDING);
+	if (f->notify)
+		sch_clear(&md_follow_status_schema, &f->status);
+	else
+		follow_remove(tx, stack);
+	return 0;
+}
+
+/* The variable has the form "NAME=VALUE", and only its name is compared. */
 static bool sets_variable(const struct md_repository *r, const char *variable)
 {
 	for (size_t i = 0; i < r->env.n; i++)
@@ -240,7 +309,8 @@ int follow_change(struct store_tx *tx, const char *stack, const json_t *changes,
 	LIST_EACH(&old->file_secrets, const struct str_pair, file)
 		if (!smap_get(&next.file_secrets, file->key))
 			smap_set(&next.file_secrets, file->key, file->value);
-	return follow_set_repository(tx, stack, NULL, &next, err);
+
+	return follow_set_repository(tx, stack, f->meta.id, &next, err);
 }
 
 static uint64_t last_ended(const struct store *s, const char *stack)
@@ -252,50 +322,83 @@ static uint64_t last_ended(const struct store *s, const char *stack)
 	return last;
 }
 
+static int has_no_webhook(const char *stack, struct mesh_err *err)
+{
+	return mesh_fail(err, MESH_E_NOT_FOUND, "stack %s posts to no webhook", stack);
+}
+
 int follow_set_notify(struct store_tx *tx, const char *stack, const char *id, const struct md_notify *n,
                       struct mesh_err *err)
 {
 	const struct store *s = store_tx_base(tx);
 	int rc = check_stack(s, stack, err);
-	if (rc || (n && (rc = notice_check(s, n, err))))
+	if (rc)
 		return rc;
-	struct md_follow *f = edit(tx, stack, n ? id : NULL);
-	if (!f || (!n && !f->notify))
-		return mesh_fail(err, MESH_E_NOT_FOUND, "stack %s posts to no webhook", stack);
+	rc = notice_check(s, n, err);
+	if (rc)
+		return rc;
+
+	struct md_follow *f = edit_or_create(tx, stack, id);
+	if (!f)
+		return has_no_webhook(stack, err);
+
+	/* Earlier events count as posted. */
+	const struct md_notify notify = {
+		.url = n->url,
+		.secret = n->secret,
+		.release = last_ended(s, stack),
+		.failure = f->status.since,
+	};
+	sch_free(&md_notify_schema, f->notify);
+	f->notify = sch_dup(&md_notify_schema, &notify);
+	store_tx_touch_version(tx, f);
+	return 0;
+}
+
+int follow_clear_notify(struct store_tx *tx, const char *stack, struct mesh_err *err)
+{
+	int rc = check_stack(store_tx_base(tx), stack, err);
+	if (rc)
+		return rc;
+
+	struct md_follow *f = edit(tx, stack);
+	if (!f || !f->notify)
+		return has_no_webhook(stack, err);
+
 	sch_free(&md_notify_schema, TAKE(f->notify));
 	store_tx_touch_version(tx, f);
-	if (n)
-		f->notify = sch_dup(&md_notify_schema,
-		                    &(struct md_notify){ n->url, n->secret, last_ended(s, stack), f->status.since });
-	else if (!f->repository)
+	if (!f->repository)
 		follow_remove(tx, stack);
 	return 0;
 }
 
 int follow_resume(struct store_tx *tx, const char *stack, const struct str_map *file_secrets, struct mesh_err *err)
 {
-	struct md_follow *f = edit(tx, stack, NULL);
+	struct md_follow *f = edit(tx, stack);
 	if (!f || !f->repository)
 		return follows_nothing(stack, err);
+
 	interrupt(tx, f, MD_FOLLOW_PENDING);
-	if (!file_secrets)
+	if (!file_secrets->n)
 		return 0;
+
 	smap_set_all(&f->repository->file_secrets, file_secrets);
 	return check_repository(store_tx_base(tx), f->repository, err);
 }
 
 void follow_suspend(struct store_tx *tx, const char *stack, const char *why)
 {
-	struct md_follow *f = edit(tx, stack, NULL);
+	struct md_follow *f = edit(tx, stack);
 	if (!f || !f->repository)
 		return;
+
 	interrupt(tx, f, MD_FOLLOW_SUSPENDED);
 	f->status.message = xstrdup(why);
 }
 
 void follow_first_release(struct store_tx *tx, const char *stack)
 {
-	struct md_follow *f = edit(tx, stack, NULL);
+	struct md_follow *f = edit(tx, stack);
 	if (f && f->notify)
 		f->notify->release = 0;
 }
