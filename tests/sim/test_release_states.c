@@ -91,11 +91,11 @@ static void run(struct team *t, uint64_t seconds)
 
 static const struct md_release *run_to_the_end(struct team *t)
 {
-	for (int i = 0; release_find(t->w.s, "s", 0)->state == MD_RELEASE_RUNNING; i++) {
+	for (int i = 0; release_newest(t->w.s, "s")->state == MD_RELEASE_RUNNING; i++) {
 		CHECK(t, i < 1500);
 		run(t, 1);
 	}
-	return release_find(t->w.s, "s", 0);
+	return release_newest(t->w.s, "s");
 }
 
 /* ---- the clients ---- */

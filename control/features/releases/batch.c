@@ -10,7 +10,8 @@ struct stage stage_try(const struct stage *below)
 {
 	struct stage st = *below;
 	st.a.tx = store_tx_new(below->a.store, store_tx_now(below->a.tx));
-	st.a.store = st.draft = store_draft_new(below->a.store);
+	st.draft = store_draft_new(below->a.store);
+	st.a.store = st.draft;
 	return st;
 }
 
@@ -32,30 +33,43 @@ void batch_clear(struct batch *b)
 struct candidate {
 	const struct md_service *old;
 	struct md_service_spec spec;
-	struct md_service expected; /* it stands for the service in the checks of the others */
+	struct md_service expected; /* This stands in for the service while the other candidates are checked. */
 };
+
+/* Replaces the name of a credential spec's config by its id. */
+static void resolve_credential_spec(const struct store *s, struct md_container_spec *c)
+{
+	if (!c || !c->privileges || !c->privileges->credential_spec)
+		return;
+
+	struct md_credential_spec *credentials = c->privileges->credential_spec;
+	const struct md_config *config = store_by_name(s, STORE_CONFIG, credentials->config);
+	if (config)
+		str_set(&credentials->config, config->meta.id);
+}
 
 static void fill_spec(const struct stage *st, const struct md_service_spec *given, struct candidate *c)
 {
 	sch_copy(&md_service_spec_schema, &c->spec, given);
 	smap_set(&c->spec.labels, MD_LABEL_STACK, st->stack);
 	c->spec.task.force_update = c->old ? c->old->spec.task.force_update : 0;
-	if (streq(c->spec.task.runtime, "container")) /* admission knows a spec from a file by its lack of one */
+	resolve_credential_spec(st->draft, c->spec.task.container);
+
+	/* Admission recognises a spec from a Compose file by its lack of a runtime. */
+	if (streq(c->spec.task.runtime, "container"))
 		free(TAKE(c->spec.task.runtime));
-	const struct md_privileges *p = c->spec.task.container ? c->spec.task.container->privileges : NULL;
-	const struct md_config *config =
-		p && p->credential_spec ? store_by_name(st->draft, STORE_CONFIG, p->credential_spec->config) : NULL;
-	if (config)
-		str_set(&p->credential_spec->config, config->meta.id);
 }
 
-static void announce(const struct stage *st, struct candidate *c)
+/* Puts the service into the draft as it is expected to become. An invalid spec is left for admit to report. */
+static void stage_expected(const struct stage *st, struct candidate *c)
 {
 	struct md_service *e = &c->expected;
 	struct mesh_err err = { 0 };
+
 	sch_copy(&md_service_spec_schema, &e->spec, &c->spec);
 	if (service_spec_check(&e->spec, &err) || service_spec_resolve(st->draft, &e->spec, &err))
 		return;
+
 	if (c->old)
 		e->meta = c->old->meta;
 	else
@@ -67,9 +81,11 @@ static void announce(const struct stage *st, struct candidate *c)
 
 static bool asks_for(const struct md_endpoint_spec *e, const struct md_port *p)
 {
-	for (size_t i = 0; e && i < e->ports.n; i++)
-		if (md_port_key(e->ports.v[i].protocol, e->ports.v[i].published) ==
-		    md_port_key(p->protocol, p->published))
+	if (!e)
+		return false;
+
+	LIST_EACH(&e->ports, const struct md_port, wanted)
+		if (md_port_key(wanted->protocol, wanted->published) == md_port_key(p->protocol, p->published))
 			return true;
 	return false;
 }
@@ -77,14 +93,21 @@ static bool asks_for(const struct md_endpoint_spec *e, const struct md_port *p)
 static void drop_port(struct md_port *v, size_t *n, size_t i)
 {
 	sch_clear(&md_port_schema, &v[i]);
-	memmove(&v[i], &v[i + 1], (--*n - i) * sizeof(*v));
+	(*n)--;
+	memmove(&v[i], &v[i + 1], (*n - i) * sizeof(*v));
 }
 
-/* The allocator frees a service's ports when it has got its new ones, so two that exchange theirs would wait for each other. */
+/*
+ * Frees the published ports that the new spec lacks. The allocator would free them only after it has assigned the new
+ * ones, so two services that exchange their ports would wait for each other.
+ */
 static void give_up_ports(struct md_service *svc)
 {
 	struct md_endpoint *e = &svc->endpoint;
-	for (size_t i = e->spec.ports.n; e->ports.n == e->spec.ports.n && i--;) {
+	if (e->ports.n != e->spec.ports.n)
+		return;
+
+	for (size_t i = e->spec.ports.n; i--;) {
 		if (!e->spec.ports.v[i].published || asks_for(svc->spec.endpoint, &e->spec.ports.v[i]))
 			continue;
 		drop_port(e->ports.v, &e->ports.n, i);
@@ -99,19 +122,27 @@ static bool admit(const struct stage *st, struct batch_item *item, struct candid
 	char id[MESH_ID_LEN + 1];
 	a.warnings = &item->warnings;
 	a.by_release = true;
-	if (c->old)
+
+	/* The candidate's stand-in leaves the draft before the candidate itself is checked. */
+	int rc;
+	if (c->old) {
 		store_draft_put(st->draft, STORE_SERVICE, c->old);
-	else if (*c->expected.meta.id)
-		store_draft_remove(st->draft, STORE_SERVICE, c->expected.meta.id);
-	int rc = c->old ? admission_update_service(&a, c->old, &c->spec, false, &err)
-	                : admission_create_service(&a, &c->spec, st->rng, id, &err);
+		rc = admission_update_service(&a, c->old, &c->spec, false, &err);
+	} else {
+		if (*c->expected.meta.id)
+			store_draft_remove(st->draft, STORE_SERVICE, c->expected.meta.id);
+		rc = admission_create_service(&a, &c->spec, st->rng, id, &err);
+	}
+
 	if (rc) {
 		strs_add_once(&item->errors, mesh_err_text(&err, rc));
 		admission_list_errors(&a, &c->spec, c->old, &item->errors);
-		if (c->old) /* what it gives up is no reason to refuse another */
+		/* What the refused service would have given up is no reason to refuse another one. */
+		if (c->old)
 			store_draft_remove(st->draft, STORE_SERVICE, c->old->meta.id);
 		return false;
 	}
+
 	struct md_service *svc = store_tx_edit(a.tx, STORE_SERVICE, c->old ? c->old->meta.id : id);
 	give_up_ports(svc);
 	store_draft_put(st->draft, STORE_SERVICE, svc);
@@ -122,17 +153,19 @@ bool batch_admit(const struct stage *st, struct batch *b)
 {
 	CLEAN_FREE struct candidate *all = xcalloc(b->len + 1, sizeof(*all));
 	bool admitted = true;
+
 	for (size_t i = 0; i < b->len; i++) {
 		struct candidate *c = &all[i];
 		c->old = stack_service(st->draft, st->stack, b->data[i].name);
 		if (b->data[i].spec) {
 			fill_spec(st, b->data[i].spec, c);
-			announce(st, c);
+			stage_expected(st, c);
 		} else if (c->old) {
 			store_draft_remove(st->draft, STORE_SERVICE, c->old->meta.id);
 			store_tx_delete(st->a.tx, STORE_SERVICE, c->old->meta.id);
 		}
 	}
+
 	for (size_t i = 0; i < b->len; i++) {
 		if (b->data[i].spec && !admit(st, &b->data[i], &all[i]))
 			admitted = false;

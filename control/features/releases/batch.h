@@ -7,22 +7,22 @@
 
 #include "control/manager/admission/admission.h"
 
-/* Where changes go. a.store is draft, which also shows them. */
+/* A stage collects changes in a.tx. They are visible at once in `draft`, which is the same store as a.store. */
 struct stage {
 	struct admission a;
 	struct store *draft;
 	struct mesh_rng *rng;
 	const char *stack;
-	bool foresees; /* it stands for a time when all jobs have ended */
+	bool assumes_jobs_ended; /* The stage simulates a later time, so no step waits for a running job. */
 };
-/* Opens a stage on top of another, whose changes stage_drop discards. */
+/* Opens a trial stage on top of another one. stage_drop discards the trial's changes. */
 struct stage stage_try(const struct stage *below);
 void stage_drop(struct stage *trial);
 #define CLEAN_STAGE __attribute__((cleanup(stage_drop)))
 
 struct batch_item {
 	const char *name;
-	const struct md_service_spec *spec; /* NULL: the service is removed */
+	const struct md_service_spec *spec; /* The spec is NULL if the service is to be removed. */
 	struct str_list errors, warnings;
 };
 struct batch VEC(struct batch_item);

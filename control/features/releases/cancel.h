@@ -9,8 +9,8 @@
 #include "control/manager/feature/feature.h"
 #include "control/model/stacks/release.h"
 
-/* Call it before the steps of next start. s: the state before it. */
+/* This must run before the steps of `next` start. The store s does not have `next` yet. */
 void cancel_for_release(const struct store *s, struct store_tx *tx, const struct md_release *next);
-/* The hook feature.admitted. */
+/* This is the feature's hook `admitted`. */
 void cancel_for_update(const struct admission *a, enum spec_origin origin, struct md_service *svc,
                        const struct md_service *old);

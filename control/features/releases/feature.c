@@ -9,12 +9,12 @@
 #include "control/manager/orchestrator/step/state.h"
 #include "control/model/stacks/history.h"
 
-#define TICK (100 * NS_PER_MS)
+#define TICK_NS (100 * NS_PER_MS)
 
 struct driver {
-	struct map running; /* id of a release -> its marks, a struct map */
-	bool sweep;         /* a stack may have lost its last object */
-	bool judged;        /* in this step */
+	struct map running; /* This maps the id of a running release to its marks for release_progress. */
+	bool sweep;         /* A stack may have lost its last object. */
+	bool ticked;        /* The releases were due in the leader's present step. */
 };
 
 static void marks_free(struct map *marks)
@@ -26,29 +26,39 @@ static void marks_free(struct map *marks)
 
 static void driver_close(struct feature_ctx *c)
 {
-	map_fini_with(&((struct driver *)c->data)->running, marks_free);
+	struct driver *d = c->data;
+	map_fini_with(&d->running, marks_free);
 }
 
 static void sweep_soon(struct feature_ctx *c)
 {
-	((struct driver *)c->data)->sweep = true;
+	struct driver *d = c->data;
+	d->sweep = true;
 	c->due = 0;
+}
+
+static bool can_belong_to_stack(enum store_kind k)
+{
+	return k == STORE_SERVICE || k == STORE_NETWORK || k == STORE_SECRET || k == STORE_CONFIG;
 }
 
 static void on_event(struct feature_ctx *c, const struct store_event *ev)
 {
 	struct driver *d = c->data;
 	enum store_kind k = ev->object;
-	if (!ev->new && (k == STORE_SERVICE || k == STORE_NETWORK || k == STORE_SECRET || k == STORE_CONFIG) &&
-	    store_count(c->orch->s, STORE_RELEASE))
+	bool deleted = !ev->new;
+
+	if (deleted && can_belong_to_stack(k) && store_count(c->orch->s, STORE_RELEASE))
 		sweep_soon(c);
 	if (k != STORE_RELEASE)
 		return;
-	const struct md_release *r = ev->new ? ev->new : ev->old;
-	if (!ev->new || r->state != MD_RELEASE_RUNNING) {
+
+	const struct md_release *r = deleted ? ev->old : ev->new;
+	if (deleted || r->state != MD_RELEASE_RUNNING) {
 		marks_free(map_del(&d->running, r->meta.id));
 		return;
 	}
+
 	(void)MAP_ENSURE(&d->running, r->meta.id, struct map);
 	c->due = 0;
 }
@@ -57,13 +67,16 @@ static void step(struct feature_ctx *c)
 {
 	struct driver *d = c->data;
 	struct orch *orch = c->orch;
-	d->judged = c->due <= orch->now;
-	if (!d->judged)
+
+	d->ticked = c->due <= orch->now;
+	if (!d->ticked)
 		return;
-	c->due = d->running.count ? orch->now + TICK : NEVER;
+	c->due = d->running.count ? orch->now + TICK_NS : NEVER;
+
 	if (d->sweep)
 		releases_sweep(orch->tx);
 	d->sweep = false;
+
 	MAP_FOREACH(&d->running, e) {
 		struct md_release *r = store_tx_edit(orch->tx, STORE_RELEASE, e->key);
 		if (r)
@@ -71,7 +84,7 @@ static void step(struct feature_ctx *c)
 	}
 }
 
-/* The manager that admitted the release has looked for the time zone. */
+/* Accepts every time zone, because the manager that admitted the release has checked it. */
 static int any_zone(const char *name, struct zone **out, struct mesh_err *err)
 {
 	(void)name;
@@ -86,17 +99,23 @@ static void after_step(struct feature_ctx *c)
 	struct driver *d = c->data;
 	struct orch *orch = c->orch;
 	bool started = false;
-	if (!d->judged || !d->running.count)
+	if (!d->ticked || !d->running.count)
 		return;
+
 	struct store *draft = store_draft_new(orch->s);
 	MAP_FOREACH(&d->running, e) {
 		struct md_release *r = store_tx_edit(orch->tx, STORE_RELEASE, e->key);
 		if (!r)
 			continue;
+
 		const struct stage st = {
-			{ .store = draft, .tx = orch->tx, .load_zone = any_zone }, draft, orch->rng, r->stack
+			.a = { .store = draft, .tx = orch->tx, .load_zone = any_zone },
+			.draft = draft,
+			.rng = orch->rng,
+			.stack = r->stack,
 		};
-		started = started || release_start(&st, r, release_plan(orch->s, r));
+		if (!started)
+			started = release_start(&st, r, release_plan(orch->s, r));
 		release_conclude(r, orch->now);
 	}
 	store_draft_free(draft);
@@ -107,6 +126,7 @@ static void before_update(const struct admission *a, enum spec_origin origin, st
 {
 	if (origin != SPEC_DEPLOYED || !job_has_failed(a->store, svc) || !md_same_but_credentials(spec, &svc->spec))
 		return;
+
 	spec->task.force_update++;
 	strs_add(a->warnings, "the job has failed, so it runs again");
 }

@@ -3,33 +3,47 @@
 #include "control/features/releases/history.h"
 #include "control/why/inquiry.h"
 
-/* A service that has its new spec speaks for itself, so a failure that is over raises no alarm. */
+/* Lists the services whose step has not started, and which differ from the release's plan. */
+static void list_undeployed(const struct store *s, const struct md_release *r, struct str_list *out)
+{
+	CLEAN_STRS struct str_list drift = { 0 };
+	stack_drift(s, r->stack, release_plan(s, r), &drift);
+
+	LIST_EACH(&r->steps, const struct md_release_step, step) {
+		if (step->started_at || step->state == MD_STEP_COMPLETED || step->spec_version == MD_STEP_OVERTAKEN)
+			continue;
+		if (strs_has(&drift, step->name))
+			strs_add(out, step->name);
+	}
+}
+
+/* A service that has got its new spec has findings of its own, so a failure that is over raises no alarm here. */
 static void of_stack(struct inquiry *q, const char *stack)
 {
-	const struct md_release *r = release_find(q->s, stack, 0);
-	CLEAN_STRS struct str_list drift = { 0 };
-	CLEAN_STRS struct str_list missing = { 0 };
+	const struct md_release *r = release_newest(q->s, stack);
 	if (!r || r->state == MD_RELEASE_COMPLETED)
 		return;
-	stack_drift(q->s, stack, release_plan(q->s, r), &drift);
-	for (size_t i = 0; i < r->steps.n; i++) {
-		const struct md_release_step *step = &r->steps.v[i];
-		if (!step->started_at && step->state != MD_STEP_COMPLETED && step->spec_version != MD_STEP_OVERTAKEN &&
-		    strs_has(&drift, step->name))
-			strs_add(&missing, step->name);
-	}
+
+	CLEAN_STRS struct str_list missing = { 0 };
+	list_undeployed(q->s, r, &missing);
 	if (!missing.n)
 		return;
-	bool runs = r->state == MD_RELEASE_RUNNING;
+
+	unsigned long long number = r->number;
+	const char *names = why_join(q, &missing);
+	struct finding *f;
 	q->kind = WHY_STACK;
 	q->name = stack;
-	struct finding *f =
-		why_add(q, runs ? FINDING_INFO : FINDING_ERROR, FOUND_RELEASE, "release %llu has not deployed %s%s",
-	                (unsigned long long)r->number, why_join(q, &missing), runs ? " yet" : "");
+	if (r->state == MD_RELEASE_RUNNING) {
+		f = why_add(q, FINDING_INFO, FOUND_RELEASE, "release %llu has not deployed %s yet", number, names);
+		finding_mend(f, "the leader goes on by itself");
+	} else {
+		f = why_add(q, FINDING_ERROR, FOUND_RELEASE, "release %llu has not deployed %s", number, names);
+		finding_mend(f, "fix that and deploy again, or roll the stack back");
+	}
+
 	if (r->message)
 		finding_evidence(f, "%s", r->message);
-	finding_mend(f, "%s",
-	             runs ? "the leader goes on by itself" : "fix that and deploy again, or roll the stack back");
 	finding_command(f, "meshctl stack history %s", stack);
 }
 

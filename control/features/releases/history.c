@@ -14,8 +14,12 @@
 
 static int by_number(const void *a, const void *b)
 {
-	const struct md_release *const *x = a, *const *y = b;
-	return ((*x)->number > (*y)->number) - ((*x)->number < (*y)->number);
+	const struct md_release *x = *(const struct md_release *const *)a;
+	const struct md_release *y = *(const struct md_release *const *)b;
+
+	if (x->number == y->number)
+		return 0;
+	return x->number < y->number ? -1 : 1;
 }
 
 void releases_of(const struct store *s, const char *stack, struct releases *out)
@@ -27,12 +31,20 @@ void releases_of(const struct store *s, const char *stack, struct releases *out)
 		qsort(out->data, out->len, sizeof(*out->data), by_number);
 }
 
+const struct md_release *release_newest(const struct store *s, const char *stack)
+{
+	CLEAN_VEC struct releases all = { 0 };
+	releases_of(s, stack, &all);
+	return all.len ? all.data[all.len - 1] : NULL;
+}
+
 const struct md_release *release_find(const struct store *s, const char *stack, uint64_t number)
 {
 	CLEAN_VEC struct releases all = { 0 };
 	releases_of(s, stack, &all);
+
 	for (size_t i = all.len; i--;)
-		if (!number || all.data[i]->number == number)
+		if (all.data[i]->number == number)
 			return all.data[i];
 	return NULL;
 }
@@ -63,17 +75,23 @@ static uint64_t version_of(const struct md_meta *m)
 
 void stack_version(const struct store *s, const char *stack, char out[STACK_VERSION_LEN + 1])
 {
-	const struct md_release *newest = release_find(s, stack, 0);
+	const struct md_release *newest = release_newest(s, stack);
 	uint64_t sum = newest ? version_of(&newest->meta) : 0;
 	STORE_EACH(s, STORE_SERVICE, struct md_service, svc)
 		if (stack_has(stack, svc))
 			sum += version_of(&svc->meta);
+
 	snprintf(out, STACK_VERSION_LEN + 1, "%016" PRIx64, sum);
+}
+
+bool spec_is_job(const struct md_service_spec *spec)
+{
+	return md_service_mode_of(spec) >= MD_MODE_REPLICATED_JOB;
 }
 
 bool spec_runs_once(const struct md_service_spec *spec)
 {
-	return md_service_mode_of(spec) >= MD_MODE_REPLICATED_JOB && !smap_get(&spec->labels, MD_LABEL_CRON);
+	return spec_is_job(spec) && !smap_get(&spec->labels, MD_LABEL_CRON);
 }
 
 /* ---- plans ---- */
@@ -95,23 +113,33 @@ static void name_file(const struct store *s, enum store_kind k, char id[MESH_ID_
 	memset(id, 0, MESH_ID_LEN + 1);
 }
 
+/* Replaces the ids of the container's secrets and configs by their names. */
+static void name_files(const struct store *s, struct md_container_spec *c)
+{
+	for (size_t i = 0; i < c->secrets.n; i++)
+		name_file(s, STORE_SECRET, c->secrets.v[i].secret.s, &c->secrets.v[i].secret_name);
+	for (size_t i = 0; i < c->configs.n; i++)
+		name_file(s, STORE_CONFIG, c->configs.v[i].config.s, &c->configs.v[i].config_name);
+	if (!c->privileges || !c->privileges->credential_spec)
+		return;
+
+	struct md_credential_spec *credentials = c->privileges->credential_spec;
+	const struct md_config *config = store_get(s, STORE_CONFIG, credentials->config);
+	if (config)
+		str_set(&credentials->config, config->spec.name);
+}
+
 struct md_planned_service *plan_add(struct md_release_plan *plan, const struct store *s,
                                     const struct md_service_spec *spec)
 {
 	struct md_planned_service *p = LIST_ADD(&plan->services);
 	sch_copy(&md_service_spec_schema, &p->spec, spec);
-	struct md_container_spec *c = p->spec.task.container;
 	p->spec.task.force_update = 0;
+
 	name_networks(s, p->spec.task.networks.v, p->spec.task.networks.n);
 	name_networks(s, p->spec.networks.v, p->spec.networks.n);
-	for (size_t i = 0; c && i < c->secrets.n; i++)
-		name_file(s, STORE_SECRET, c->secrets.v[i].secret.s, &c->secrets.v[i].secret_name);
-	for (size_t i = 0; c && i < c->configs.n; i++)
-		name_file(s, STORE_CONFIG, c->configs.v[i].config.s, &c->configs.v[i].config_name);
-	struct md_credential_spec *credentials = c && c->privileges ? c->privileges->credential_spec : NULL;
-	const struct md_config *config = credentials ? store_get(s, STORE_CONFIG, credentials->config) : NULL;
-	if (config)
-		str_set(&credentials->config, config->spec.name);
+	if (p->spec.task.container)
+		name_files(s, p->spec.task.container);
 	return p;
 }
 
@@ -125,12 +153,13 @@ void plan_add_others(struct md_release_plan *plan, const struct store *s, const 
 bool plan_has(const struct md_release_plan *plan, const struct md_service_spec *spec)
 {
 	const struct md_planned_service *p = md_planned_service(plan, spec->name);
-	SCH_LOCAL(md_service_spec, like);
+	SCH_LOCAL(md_service_spec, respelled);
 	if (!p)
 		return false;
-	sch_copy(&md_service_spec_schema, &like, spec);
-	md_service_spec_spell_like(&like, &p->spec);
-	return md_same_but_credentials(&like, &p->spec);
+
+	sch_copy(&md_service_spec_schema, &respelled, spec);
+	md_service_spec_spell_like(&respelled, &p->spec);
+	return md_same_but_credentials(&respelled, &p->spec);
 }
 
 bool plan_same(const struct md_release_plan *a, const struct md_release_plan *b)
@@ -145,9 +174,11 @@ void stack_drift(const struct store *s, const char *stack, const struct md_relea
 {
 	SCH_LOCAL(md_release_plan, present);
 	plan_add_others(&present, s, stack);
-	LIST_EACH(&present.services, const struct md_planned_service, is)
-		if (!plan_has(plan, &is->spec))
-			strs_add(out, is->spec.name);
+
+	LIST_EACH(&present.services, const struct md_planned_service, p)
+		if (!plan_has(plan, &p->spec))
+			strs_add(out, p->spec.name);
+
 	for (size_t i = 0; i < plan->services.n; i++)
 		if (!stack_service(s, stack, plan->services.v[i].spec.name))
 			strs_add(out, plan->services.v[i].spec.name);
@@ -157,11 +188,12 @@ bool plan_only_scales(const struct md_release_plan *from, const struct md_releas
 {
 	bool scales = false;
 	for (size_t i = 0; i < to->services.n; i++) {
-		const struct md_service_spec *is = &to->services.v[i].spec;
-		const struct md_planned_service *was = md_planned_service(from, is->name);
-		if (!was || !md_same_but_replicas(&was->spec, is))
+		const struct md_service_spec *updated = &to->services.v[i].spec;
+		const struct md_planned_service *old = md_planned_service(from, updated->name);
+		if (!old || !md_same_but_replicas(&old->spec, updated))
 			return false;
-		scales |= md_service_replicas(&was->spec) != md_service_replicas(is);
+		if (md_service_replicas(&old->spec) != md_service_replicas(updated))
+			scales = true;
 	}
 	return scales && from->services.n == to->services.n;
 }
@@ -178,22 +210,30 @@ static void forget(struct store_tx *tx, const struct md_release *r)
 void releases_trim(struct store_tx *tx, const char *stack, size_t coming, uint64_t way_back)
 {
 	CLEAN_VEC struct releases all = { 0 };
-	size_t major = coming, scaling = 0, unchanged = 0;
+	size_t major = coming;
+	size_t scaling = 0;
+	size_t unchanged = 0;
 	bool came_up = false;
 
 	releases_of(store_tx_base(tx), stack, &all);
 	for (size_t i = all.len; i--;) {
 		const struct md_release *r = all.data[i];
 		bool needed = r->number == way_back || (!came_up && r->state == MD_RELEASE_COMPLETED);
-		came_up |= r->state == MD_RELEASE_COMPLETED;
+		if (r->state == MD_RELEASE_COMPLETED)
+			came_up = true;
 
 		bool has_room;
-		if (r->unchanged)
-			has_room = ++unchanged <= 1;
-		else if (r->only_scales)
-			has_room = ++scaling <= RELEASES_KEPT && major < RELEASES_KEPT;
-		else
-			has_room = ++major <= RELEASES_KEPT || !coming;
+		if (r->unchanged) {
+			unchanged++;
+			has_room = unchanged <= 1;
+		} else if (r->only_scales) {
+			scaling++;
+			has_room = scaling <= RELEASES_KEPT && major < RELEASES_KEPT;
+		} else {
+			major++;
+			has_room = major <= RELEASES_KEPT || !coming;
+		}
+
 		if (!has_room && !needed)
 			forget(tx, r);
 	}
@@ -219,6 +259,7 @@ void releases_sweep(struct store_tx *tx)
 	CLEAN_MAP struct map stacks = { 0 };
 	if (!store_count(s, STORE_RELEASE))
 		return;
+
 	STORE_EACH(s, STORE_SERVICE, struct md_service, o)
 		note_stack(&stacks, &o->spec.labels);
 	STORE_EACH(s, STORE_NETWORK, struct md_network, o)
@@ -227,10 +268,12 @@ void releases_sweep(struct store_tx *tx)
 		note_stack(&stacks, &o->spec.labels);
 	STORE_EACH(s, STORE_CONFIG, struct md_config, o)
 		note_stack(&stacks, &o->spec.labels);
+
 	/* A release that has pruned all services can be rolled back. */
 	STORE_EACH(s, STORE_RELEASE, struct md_release, r)
-		if (!release_plan(s, r)->services.n && r == release_find(s, r->stack, 0))
+		if (!release_plan(s, r)->services.n && r == release_newest(s, r->stack))
 			map_put(&stacks, r->stack, NULL);
+
 	STORE_EACH(s, STORE_RELEASE, struct md_release, r)
 		if (!map_has(&stacks, r->stack))
 			forget(tx, r);
@@ -240,8 +283,13 @@ void releases_sweep(struct store_tx *tx)
 
 static bool label_names(const struct str_pair *label, const char *stack, const char *name)
 {
-	CLEAN_FREE char *words = spec_label_names_secrets(label->key) ? xstrdup(label->value) : NULL;
-	for (char *rest = words, *word; (word = strsep(&rest, ", "));) {
+	if (!spec_label_names_secrets(label->key))
+		return false;
+
+	CLEAN_FREE char *words = xstrdup(label->value);
+	char *rest = words;
+	while (rest) {
+		const char *word = strsep(&rest, ", ");
 		CLEAN_FREE char *full = xasprintf("%s_%s", stack ? stack : "", word);
 		if (streq(word, name) || streq(full, name))
 			return true;
@@ -249,24 +297,44 @@ static bool label_names(const struct str_pair *label, const char *stack, const c
 	return false;
 }
 
-static bool spec_names(const struct md_service_spec *spec, enum store_kind k, const char *name)
+static bool names_config(const struct md_container_spec *c, const char *name)
 {
-	const struct md_container_spec *c = spec ? spec->task.container : NULL;
-	for (size_t i = 0; c && k == STORE_CONFIG && i < c->configs.n; i++)
+	for (size_t i = 0; i < c->configs.n; i++)
 		if (streq(c->configs.v[i].config_name, name))
 			return true;
-	for (size_t i = 0; c && k == STORE_SECRET && i < c->secrets.n; i++)
+	return false;
+}
+
+static bool names_secret(const struct md_container_spec *c, const struct str_map *labels, const char *name)
+{
+	for (size_t i = 0; i < c->secrets.n; i++)
 		if (streq(c->secrets.v[i].secret_name, name))
 			return true;
-	for (size_t i = 0; c && k == STORE_SECRET && i < spec->labels.n; i++)
-		if (label_names(&spec->labels.v[i], smap_get(&spec->labels, MD_LABEL_STACK), name))
+
+	LIST_EACH(labels, const struct str_pair, label)
+		if (label_names(label, smap_get(labels, MD_LABEL_STACK), name))
 			return true;
+	return false;
+}
+
+static bool spec_names(const struct md_service_spec *spec, enum store_kind k, const char *name)
+{
+	if (!spec || !spec->task.container)
+		return false;
+
+	if (k == STORE_CONFIG)
+		return names_config(spec->task.container, name);
+	if (k == STORE_SECRET)
+		return names_secret(spec->task.container, &spec->labels, name);
 	return false;
 }
 
 static bool plan_names(const struct md_release_plan *plan, enum store_kind k, const char *name)
 {
-	for (size_t i = 0; plan && i < plan->services.n; i++)
+	if (!plan)
+		return false;
+
+	for (size_t i = 0; i < plan->services.n; i++)
 		if (spec_names(&plan->services.v[i].spec, k, name))
 			return true;
 	return false;
@@ -277,6 +345,7 @@ bool releases_need(const struct store_tx *tx, const struct md_release_plan *next
 	STORE_EACH(store_tx_base(tx), STORE_SERVICE, struct md_service, svc)
 		if (spec_names(&svc->spec, k, name) || spec_names(svc->previous_spec, k, name))
 			return true;
+
 	STORE_EACH(store_tx_base(tx), STORE_PLAN, struct md_release_plan, plan)
 		if (plan_names(store_tx_get(tx, STORE_PLAN, plan->meta.id), k, name))
 			return true;

@@ -12,10 +12,13 @@
 #include "control/model/labels/labels.h"
 #include "control/model/objects/task.h"
 
-#define TIMEOUT (300 * NS_PER_SEC)
-#define STARTING_TIMEOUT (3600 * NS_PER_SEC) /* while a task pulls its image or becomes healthy, and none has failed */
-#define STARTED_TIMEOUT (30 * NS_PER_SEC)    /* of the condition service_started */
-#define GIVEN_UP (3 * NS_PER_SEC)            /* a task that may start again has a successor within milliseconds */
+#define DEFAULT_TIMEOUT_NS (300 * NS_PER_SEC)
+/* This limit applies while a task pulls its image or becomes healthy, and none has failed. */
+#define STARTING_TIMEOUT_NS (3600 * NS_PER_SEC)
+/* A step waits this long for a dependency with the condition service_started. */
+#define STARTED_TIMEOUT_NS (30 * NS_PER_SEC)
+/* A failed task that may start again has a successor within milliseconds, so none comes after this time. */
+#define GIVEN_UP_NS (3 * NS_PER_SEC)
 
 struct judge {
 	const struct store *s;
@@ -24,23 +27,27 @@ struct judge {
 	int64_t now;
 };
 
+/* A mark records when a step last made progress, and how far it had come. */
 struct mark {
 	int64_t at;
 	uint64_t phase, done;
 };
 
-/* Returns how long done has not grown. It is counted anew in another phase. */
+/* Returns the time since `done` last grew, or `phase` last changed. */
 static int64_t idle_time(const struct judge *j, const char *name, uint64_t phase, uint64_t done)
 {
 	struct mark *m = MAP_ENSURE(j->marks, name, struct mark);
-	if (!m->at || m->at > j->now || phase != m->phase || done > m->done)
-		*m = (struct mark){ j->now, phase, done };
+	bool clock_set_back = m->at > j->now;
+	bool advanced = phase != m->phase || done > m->done;
+
+	if (!m->at || clock_set_back || advanced)
+		*m = (struct mark){ .at = j->now, .phase = phase, .done = done };
 	return j->now - m->at;
 }
 
 static int64_t timeout_of(const struct md_release *r)
 {
-	return r->timeout ? r->timeout : TIMEOUT;
+	return r->timeout ? r->timeout : DEFAULT_TIMEOUT_NS;
 }
 
 /* The arguments may point into the present message. */
@@ -51,11 +58,12 @@ static MESH_PRINTF(3, 4) void set_step(struct md_release_step *step, int state, 
 	va_start(ap, fmt);
 	vsnprintf(text, sizeof(text), fmt, ap);
 	va_end(ap);
+
 	step->state = state;
 	str_set(&step->message, *text ? text : NULL);
 }
 
-/* The service's key in the file. */
+/* Returns the service's name without its stack, as the Compose file has it. */
 static const char *short_name(const struct md_release *r, const char *name)
 {
 	size_t n = strlen(r->stack);
@@ -64,61 +72,106 @@ static const char *short_name(const struct md_release *r, const char *name)
 
 /* ---- steps that run ---- */
 
+/* Returns what holds the tasks up, or "" if nothing is known. */
 static const char *obstacle_of(const struct rollout *o)
 {
-	const struct md_task *t = o->unplaced ? o->unplaced : o->failure;
-	return t && t->status.err ? t->status.err : o->unreached;
+	const struct md_task *t = o->unplaced ?: o->failure;
+	if (t && t->status.err)
+		return t->status.err;
+	return o->unreached;
 }
 
-/* The waits that the spec asks for do not count. */
+/* Nothing is subtracted from a time that is used up, so that several huge waits cannot overflow it. */
+static int64_t subtract_wait(int64_t idle, int64_t wait)
+{
+	return idle > 0 ? idle - wait : idle;
+}
+
+/* The waits that the spec asks for do not count as idle time. */
 static bool is_stalled(const struct judge *j, const struct md_service *svc, const struct rollout *o, int64_t idle)
 {
-	const struct md_container_spec *c = svc->spec.task.container;
-	bool replaces = svc->update_status && !o->unplaced, sound = !o->failure && !o->unplaced && !*o->unreached;
-	const int64_t waits[] = { !j->r->timeout && o->starting && sound ? STARTING_TIMEOUT : timeout_of(j->r),
-		                  rollout_monitor(svc), replaces && svc->spec.update ? svc->spec.update->delay : 0,
-		                  replaces && svc->spec.rollback ? svc->spec.rollback->delay : 0,
-		                  replaces && c ? c->stop_grace_period.v : 0 };
-	for (size_t i = 0; i < ARRAY_SIZE(waits) && idle > 0; i++)
-		idle -= waits[i];
-	return idle > 0 && !(o->job && o->running && sound);
+	const struct md_service_spec *spec = &svc->spec;
+	bool no_errors = !o->failure && !o->unplaced && !*o->unreached;
+	if (o->job && o->running && no_errors)
+		return false;
+
+	int64_t timeout = timeout_of(j->r);
+	if (!j->r->timeout && o->starting && no_errors)
+		timeout = STARTING_TIMEOUT_NS;
+	idle = subtract_wait(idle, timeout);
+	idle = subtract_wait(idle, rollout_monitor(svc));
+
+	bool replaces_tasks = svc->update_status && !o->unplaced;
+	if (replaces_tasks) {
+		if (spec->update)
+			idle = subtract_wait(idle, spec->update->delay);
+		if (spec->rollback)
+			idle = subtract_wait(idle, spec->rollback->delay);
+		if (spec->task.container)
+			idle = subtract_wait(idle, spec->task.container->stop_grace_period.v);
+	}
+	return idle > 0;
+}
+
+static const char *stall_reason(const struct rollout *o)
+{
+	const char *obstacle = obstacle_of(o);
+	if (*obstacle)
+		return obstacle;
+	if (o->starting)
+		return "a task is still starting";
+	if (rollout_converged(o))
+		return "its tasks do not stay up, or do not serve";
+	return "no node takes its tasks";
 }
 
 static void judge_stall(const struct judge *j, struct md_release_step *step, const struct md_service *svc,
                         const struct rollout *o)
 {
 	int64_t idle = idle_time(j, step->name, svc->spec_version.index, rollout_done(o));
-	const char *why = obstacle_of(o);
 	if (!is_stalled(j, svc, o, idle)) {
-		set_step(step, MD_STEP_RUNNING, "%s", why);
+		set_step(step, MD_STEP_RUNNING, "%s", obstacle_of(o));
 		return;
 	}
-	if (!*why)
-		why = o->starting            ? "a task is still starting"
-		      : rollout_converged(o) ? "its tasks do not stay up, or do not serve"
-		                             : "no node takes its tasks";
+
 	set_step(step, MD_STEP_FAILED, "no progress for %" PRId64 " s, with %" PRIu64 " of %" PRIu64 " tasks: %s",
-	         (int64_t)(idle / NS_PER_SEC), rollout_done(o), o->wanted, why);
+	         (int64_t)(idle / NS_PER_SEC), rollout_done(o), o->wanted, stall_reason(o));
+}
+
+/* A rollback from before the release does not count. It keeps its status through a step that replaces no task. */
+static bool is_rolled_back(const struct md_release_step *step, const struct md_service *svc)
+{
+	if (!svc->update_status || svc->update_status->state < MD_UPDATE_ROLLBACK_STARTED)
+		return false;
+	return svc->spec_version.index != step->spec_version;
+}
+
+/* Returns true if a task has failed, and no other one is going to start. */
+static bool has_given_up(const struct rollout *o, int64_t now)
+{
+	if (rollout_converged(o) || o->unfinished || !o->failure)
+		return false;
+
+	bool clock_set_back = o->changed_at > now;
+	return clock_set_back || now - o->changed_at > GIVEN_UP_NS;
 }
 
 static void judge_running(const struct judge *j, struct md_release_step *step, const struct md_service *svc)
 {
-	static const struct md_update_status none;
-	const struct md_update_status *u = svc->update_status ? svc->update_status : &none;
 	const struct rollout o = rollout_of(j->s, svc, step->started_at);
-	const char *why = obstacle_of(&o), *colon = *why ? ": " : "";
-	/* A rollback from before the release goes on through a step that replaces no task. */
-	bool undone = u->state >= MD_UPDATE_ROLLBACK_STARTED && svc->spec_version.index != step->spec_version;
-	int64_t quiet = o.changed_at > j->now ? INT64_MAX : j->now - o.changed_at;
-	if (u->state == MD_UPDATE_PAUSED || u->state == MD_UPDATE_ROLLBACK_PAUSED)
-		set_step(step, MD_STEP_FAILED, "%s%s%s", u->message ? u->message : "paused", colon, why);
-	else if (undone && rollout_converged(&o))
+	const char *why = obstacle_of(&o);
+	const char *colon = *why ? ": " : "";
+	bool rolled_back = is_rolled_back(step, svc);
+
+	if (service_update_is_paused(svc))
+		set_step(step, MD_STEP_FAILED, "%s%s%s", svc->update_status->message ?: "paused", colon, why);
+	else if (rolled_back && rollout_converged(&o))
 		set_step(step, MD_STEP_FAILED, "service update rolled back%s%s", colon, why);
-	else if (!undone && o.failure && step->spec_version == MD_STEP_OVERTAKEN)
+	else if (!rolled_back && o.failure && step->spec_version == MD_STEP_OVERTAKEN)
 		set_step(step, MD_STEP_FAILED, "a task failed, and another update took over%s%s", colon, why);
 	else if (o.resting || (rollout_converged(&o) && rollout_is_stable(&o, svc, j->now)))
 		set_step(step, MD_STEP_COMPLETED, "%s", "");
-	else if (!rollout_converged(&o) && !o.unfinished && o.failure && quiet > GIVEN_UP)
+	else if (has_given_up(&o, j->now))
 		set_step(step, MD_STEP_FAILED, "%s has failed, and its tasks do not start again%s%s",
 		         o.job ? "the job" : "it", colon, why);
 	else if (o.cancelled && !o.failure)
@@ -132,35 +185,62 @@ static void judge_running(const struct judge *j, struct md_release_step *step, c
 static void drop_dependency(struct md_release_step *step, size_t i)
 {
 	sch_clear(&md_dependency_schema, &step->after.v[i]);
-	memmove(&step->after.v[i], &step->after.v[i + 1], (--step->after.n - i) * sizeof(*step->after.v));
+	step->after.n--;
+	memmove(&step->after.v[i], &step->after.v[i + 1], (step->after.n - i) * sizeof(*step->after.v));
 }
 
-/* The old tasks of a service count as started, so it and those that depend on it are updated together. */
+/* Returns true if the step of a service has come far enough for its present tasks to decide the condition. */
+static bool tasks_decide(const struct md_release_step *step, const struct md_service *svc, int condition)
+{
+	/* The old tasks of a service count as started, so it and those that depend on it are updated together. */
+	if (condition == MD_CONDITION_STARTED)
+		return step->state != MD_STEP_WAITING || !step->after.n;
+
+	/* The other conditions need tasks of this release. */
+	switch (step->state) {
+	case MD_STEP_WAITING:
+	case MD_STEP_FAILED:
+		return false;
+	case MD_STEP_RUNNING:
+		return svc->spec_version.index >= step->spec_version;
+	default:
+		return true;
+	}
+}
+
 static bool is_met(const struct store *s, const struct md_release *r, const struct md_dependency *d)
 {
 	const struct md_release_step *other = md_release_step(r, d->service);
 	const struct md_service *svc = stack_service(s, r->stack, d->service);
-	bool exact = d->condition != MD_CONDITION_STARTED;
-	if (!svc || (other && other->state == MD_STEP_WAITING && (exact || other->after.n)))
+	if (!svc)
 		return false;
-	if (other && exact &&
-	    (other->state == MD_STEP_FAILED ||
-	     (other->state == MD_STEP_RUNNING && svc->spec_version.index < other->spec_version)))
-		return false; /* what runs is not of this release */
+	if (other && !tasks_decide(other, svc, d->condition))
+		return false;
+
 	const struct rollout o = rollout_of(s, svc, INT64_MAX);
 	return rollout_meets(&o, d->condition);
 }
 
-void release_meet(const struct store *s, struct md_release *r)
+static const char *condition_word(const struct md_dependency *d)
 {
-	for (size_t i = 0; i < r->steps.n; i++) {
-		struct md_release_step *step = &r->steps.v[i];
-		for (size_t k = step->after.n; step->state == MD_STEP_WAITING && k--;)
-			if (is_met(s, r, &step->after.v[k]))
-				drop_dependency(step, k);
-		if (step->state == MD_STEP_WAITING && step->after.n)
-			set_step(step, MD_STEP_WAITING, "waits for service %s (%s)", step->after.v[0].service,
-			         md_condition_names.names[step->after.v[0].condition] + strlen("service_"));
+	return md_condition_names.names[d->condition] + strlen("service_");
+}
+
+void release_drop_met_dependencies(const struct store *s, struct md_release *r)
+{
+	LIST_EACH(&r->steps, struct md_release_step, step) {
+		if (step->state != MD_STEP_WAITING)
+			continue;
+
+		for (size_t i = step->after.n; i--;)
+			if (is_met(s, r, &step->after.v[i]))
+				drop_dependency(step, i);
+
+		if (step->after.n) {
+			const struct md_dependency *first = &step->after.v[0];
+			set_step(step, MD_STEP_WAITING, "waits for service %s (%s)", first->service,
+			         condition_word(first));
+		}
 	}
 }
 
@@ -170,20 +250,29 @@ static void judge_dependency(const struct judge *j, struct md_release_step *step
 	const struct md_release_step *other = md_release_step(j->r, d->service);
 	const struct md_service *svc = stack_service(j->s, j->r->stack, d->service);
 	const char *name = short_name(j->r, d->service);
+
 	if (other && other->state == MD_STEP_WAITING)
 		return;
 	if (!svc) {
 		set_step(step, MD_STEP_FAILED, "depends_on: service %s is gone", d->service);
 		return;
 	}
+
 	const struct rollout o = rollout_of(j->s, svc, INT64_MAX);
-	int64_t limit = d->condition == MD_CONDITION_STARTED ? STARTED_TIMEOUT : timeout_of(j->r);
+	int64_t limit = d->condition == MD_CONDITION_STARTED ? STARTED_TIMEOUT_NS : timeout_of(j->r);
 	bool failed = other && other->state == MD_STEP_FAILED;
-	bool watched = other && other->state == MD_STEP_RUNNING; /* that step has a limit of its own */
-	if (!failed && o.job && (watched || o.running) && d->condition != MD_CONDITION_STARTED)
-		return;
-	if (!failed && idle_time(j, d->service, svc->spec_version.index, rollout_done(&o)) <= limit)
-		return;
+	if (!failed) {
+		/* A job may run for any time, and its own step fails if it stalls. */
+		bool watched = other && other->state == MD_STEP_RUNNING;
+		bool job_under_way = o.job && (watched || o.running);
+		if (job_under_way && d->condition != MD_CONDITION_STARTED)
+			return;
+
+		int64_t idle = idle_time(j, d->service, svc->spec_version.index, rollout_done(&o));
+		if (idle <= limit)
+			return;
+	}
+
 	if (d->condition == MD_CONDITION_STARTED || !d->required) {
 		strs_add(&step->passed_over, d->service);
 		drop_dependency(step, i);
@@ -192,22 +281,42 @@ static void judge_dependency(const struct judge *j, struct md_release_step *step
 	} else {
 		set_step(step, MD_STEP_FAILED,
 		         "depends_on %s: not %s after %" PRId64 " s (%" PRIu64 " of %" PRIu64 " tasks)", name,
-		         md_condition_names.names[d->condition] + strlen("service_"), (int64_t)(limit / NS_PER_SEC),
-		         rollout_done(&o), o.wanted);
+		         condition_word(d), (int64_t)(limit / NS_PER_SEC), rollout_done(&o), o.wanted);
 	}
+}
+
+/* A step without dependencies waits for a running job without a limit, and for admission until the timeout. */
+static void judge_blocked(const struct judge *j, struct md_release_step *step, size_t started)
+{
+	if (release_awaited_job(j->s, j->r, release_plan(j->s, j->r), step)) {
+		free(map_del(j->marks, step->name));
+		return;
+	}
+	if (!step->message)
+		return;
+
+	/* The step keeps the message with which release_start has refused it. */
+	int64_t idle = idle_time(j, step->name, 0, started);
+	if (idle > timeout_of(j->r))
+		step->state = MD_STEP_FAILED;
 }
 
 static void judge_waiting(const struct judge *j, struct md_release_step *step, size_t started)
 {
-	const struct md_service *svc = stack_service(j->s, j->r->stack, step->name);
-	if (step->action == MD_ACTION_UPDATE && !svc)
+	if (step->action == MD_ACTION_UPDATE && !stack_service(j->s, j->r->stack, step->name)) {
 		set_step(step, MD_STEP_FAILED, "the service was removed");
-	else if (!step->after.n && release_awaited_job(j->s, j->r, release_plan(j->s, j->r), step))
-		free(map_del(j->marks, step->name));
-	else if (!step->after.n && step->message && idle_time(j, step->name, 0, started) > timeout_of(j->r))
-		step->state = MD_STEP_FAILED; /* release_start has refused it all the time */
-	for (size_t i = step->after.n; step->state == MD_STEP_WAITING && i--;)
+		return;
+	}
+	if (!step->after.n) {
+		judge_blocked(j, step, started);
+		return;
+	}
+
+	for (size_t i = step->after.n; i--;) {
 		judge_dependency(j, step, i);
+		if (step->state != MD_STEP_WAITING)
+			return;
+	}
 }
 
 /* ---- the release ---- */
@@ -219,7 +328,8 @@ static void skip_rest(struct md_release *r, const char *why)
 			set_step(&r->steps.v[i], MD_STEP_SKIPPED, "%s", why);
 }
 
-static void blame(struct md_release *r, const struct md_release_step *step)
+/* Gives the release the message of this step, or no message if the step is NULL. */
+static void set_release_message(struct md_release *r, const struct md_release_step *step)
 {
 	free(r->message);
 	r->message = step ? xasprintf("service %s: %s", short_name(r, step->name), step->message) : NULL;
@@ -233,15 +343,34 @@ static const struct md_release_step *first_with_message(const struct md_release 
 	return NULL;
 }
 
+/* Returns the step whose message best explains the state of the release, or NULL. */
+static const struct md_release_step *worst_step(const struct md_release *r)
+{
+	static const int worst_first[] = { MD_STEP_FAILED, MD_STEP_SKIPPED, MD_STEP_RUNNING, MD_STEP_WAITING };
+
+	for (size_t i = 0; i < ARRAY_SIZE(worst_first); i++) {
+		const struct md_release_step *step = first_with_message(r, worst_first[i]);
+		if (step)
+			return step;
+	}
+	return NULL;
+}
+
 void release_conclude(struct md_release *r, int64_t now)
 {
-	const struct md_release_step *failed = first_with_message(r, MD_STEP_FAILED);
-	const struct md_release_step *cancelled = first_with_message(r, MD_STEP_SKIPPED);
-	blame(r, failed ?: cancelled ?: first_with_message(r, MD_STEP_RUNNING) ?: first_with_message(r, MD_STEP_WAITING));
-	for (size_t i = 0; i < r->steps.n; i++)
-		if (r->steps.v[i].state <= MD_STEP_RUNNING)
+	const struct md_release_step *worst = worst_step(r);
+	set_release_message(r, worst);
+
+	LIST_EACH(&r->steps, const struct md_release_step, step)
+		if (step->state <= MD_STEP_RUNNING)
 			return;
-	r->state = failed ? MD_RELEASE_FAILED : cancelled ? MD_RELEASE_SUPERSEDED : MD_RELEASE_COMPLETED;
+
+	if (!worst)
+		r->state = MD_RELEASE_COMPLETED;
+	else if (worst->state == MD_STEP_FAILED)
+		r->state = MD_RELEASE_FAILED;
+	else
+		r->state = MD_RELEASE_SUPERSEDED;
 	r->ended_at = now;
 }
 
@@ -253,9 +382,11 @@ void release_cancel(struct md_release *r, const char *service)
 
 void release_supersede(struct md_release *r, int64_t now)
 {
-	const struct md_release_step *bad =
-		first_with_message(r, MD_STEP_FAILED) ?: first_with_message(r, MD_STEP_RUNNING);
-	blame(r, bad);
+	const struct md_release_step *bad = first_with_message(r, MD_STEP_FAILED);
+	if (!bad)
+		bad = first_with_message(r, MD_STEP_RUNNING);
+
+	set_release_message(r, bad);
 	skip_rest(r, "");
 	r->state = bad ? MD_RELEASE_FAILED : MD_RELEASE_SUPERSEDED;
 	r->ended_at = now;
@@ -263,23 +394,29 @@ void release_supersede(struct md_release *r, int64_t now)
 
 void release_progress(const struct store *s, struct md_release *r, struct map *marks, int64_t now)
 {
-	const struct judge j = { s, r, marks, now };
+	const struct judge j = { .s = s, .r = r, .marks = marks, .now = now };
 	size_t started = 0;
-	for (size_t i = 0; i < r->steps.n; i++) {
-		struct md_release_step *step = &r->steps.v[i];
+
+	LIST_EACH(&r->steps, struct md_release_step, step) {
+		if (step->state != MD_STEP_WAITING)
+			started++;
+		if (step->state != MD_STEP_RUNNING)
+			continue;
+
 		const struct md_service *svc = store_get(s, STORE_SERVICE, step->service.s);
-		started += step->state != MD_STEP_WAITING;
-		if (step->state == MD_STEP_RUNNING && svc)
+		if (svc)
 			judge_running(&j, step, svc);
-		else if (step->state == MD_STEP_RUNNING)
+		else
 			set_step(step, MD_STEP_FAILED, "the service was removed");
 	}
-	release_meet(s, r);
-	for (size_t i = 0; i < r->steps.n; i++) {
-		if (r->steps.v[i].state != MD_STEP_WAITING)
+
+	release_drop_met_dependencies(s, r);
+	LIST_EACH(&r->steps, struct md_release_step, step) {
+		if (step->state != MD_STEP_WAITING)
 			continue;
-		judge_waiting(&j, &r->steps.v[i], started);
-		if (r->steps.v[i].state == MD_STEP_FAILED)
+
+		judge_waiting(&j, step, started);
+		if (step->state == MD_STEP_FAILED)
 			skip_rest(r, "");
 	}
 }

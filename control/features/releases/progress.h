@@ -6,8 +6,11 @@
 #include "control/model/stacks/release.h"
 
 /* Drops the dependencies that are met now. */
-void release_meet(const struct store *s, struct md_release *r);
-/* marks: when each step last made progress. It starts zeroed, also on a new leader, and needs map_free_values. */
+void release_drop_met_dependencies(const struct store *s, struct md_release *r);
+/*
+ * Updates the states of the steps. `marks` records when each step last made progress. It starts empty, also on a new
+ * leader, and the caller frees it with map_free_values.
+ */
 void release_progress(const struct store *s, struct md_release *r, struct map *marks, int64_t now);
 /* Ends the release if all its steps are over. */
 void release_conclude(struct md_release *r, int64_t now);

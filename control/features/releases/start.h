@@ -10,6 +10,6 @@
  * present state refuses goes on waiting, with the reason, and so does one whose job is running. Returns whether any step has started.
  */
 bool release_start(const struct stage *st, struct md_release *r, const struct md_release_plan *plan);
-/* The name of the running job for which the step has to wait; NULL: none. */
+/* Returns the name of the running job for which the step has to wait, or NULL. */
 const char *release_awaited_job(const struct store *s, const struct md_release *r, const struct md_release_plan *plan,
                                 const struct md_release_step *step);

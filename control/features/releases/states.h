@@ -7,17 +7,17 @@
 
 #include "control/features/releases/history.h"
 
-/* Does a service run a version that no release gave it? now: the stack's services, by plan_add_others. */
-bool stack_was_changed(const struct store *s, const char *stack, const struct md_release_plan *now);
-/* Puts back into now the services that were removed or scaled to 0 by hand, if the release with the plan next runs them. */
-void stack_fill_gaps(const struct store *s, const char *stack, struct md_release_plan *now,
+/* Returns true if a service runs a version that no release gave it. The caller fills `present` with plan_add_others. */
+bool stack_was_changed(const struct store *s, const char *stack, const struct md_release_plan *present);
+/* Puts the services that were removed or scaled to 0 by hand back into `present`, if the plan `next` runs them. */
+void stack_fill_gaps(const struct store *s, const char *stack, struct md_release_plan *present,
                      const struct md_release_plan *next);
-/* The plan of the newest release that completed; NULL: none has. */
+/* Returns the plan of the newest completed release, or NULL if none has completed. */
 const struct md_release_plan *stack_last_up(const struct store *s, const char *stack);
-/* Has that plan this spec, which is one of a plan too? */
+/* Returns true if the newest completed release has this spec, which must be in the form that plan_add gives it. */
 bool stack_has_run(const struct store *s, const char *stack, const struct md_service_spec *spec);
 /*
- * The number of the release that came up before the last change; 0: none is kept. All that a deploy has changed counts. Of the
- * changes by hand, only another version does.
+ * Returns the number of the release that came up before the last change, or 0 if it is not kept. Every change by a deploy
+ * counts. A change by hand counts only if it makes another version.
  */
 uint64_t stack_way_back(const struct store *s, const char *stack);

@@ -13,6 +13,7 @@ static void write_drift(struct jw *w, const struct store *s, const struct md_rel
 	CLEAN_STRS struct str_list drift = { 0 };
 	if (newest)
 		stack_drift(s, newest->stack, release_plan(s, newest), &drift);
+
 	jw_kopen(w, "Drift", '[');
 	for (size_t i = 0; i < drift.n; i++) {
 		const struct md_release_step *step = md_release_step(newest, drift.v[i]);
@@ -28,6 +29,7 @@ static void api_mesh_stack_inspect(struct req *r)
 	char version[STACK_VERSION_LEN + 1];
 	releases_of(r->store, r->arg[0], &all);
 	stack_version(r->store, r->arg[0], version);
+
 	struct jw w = jw_begin('{');
 	jw_kstr(&w, "Name", r->arg[0]);
 	jw_kstr(&w, "Version", version);
@@ -35,6 +37,7 @@ static void api_mesh_stack_inspect(struct req *r)
 	jw_kbool(&w, "ShipsFiles", store_level(r->store) >= SHIPPED_LEVEL);
 	jw_kint(&w, "WayBack", (int64_t)stack_way_back(r->store, r->arg[0]));
 	write_drift(&w, r->store, all.len ? all.data[all.len - 1] : NULL);
+
 	jw_kopen(&w, "Releases", '[');
 	for (size_t i = all.len; i--;)
 		md_json_write(&w, &md_release_schema, all.data[i]);
@@ -42,19 +45,27 @@ static void api_mesh_stack_inspect(struct req *r)
 	req_reply_close(r, 200, &w);
 }
 
-/* The release of ?release=N, or the newest. NULL: it has answered. */
+/* Returns the release of ?release=N, or else the newest. Returns NULL after it has answered with an error. */
 static const struct md_release *need_release(struct req *r)
 {
+	const char *stack = r->arg[0];
 	struct mesh_err err = { 0 };
 	int64_t number;
-	if (!req_goes_on(r, req_number(r, "release", 0, &number, &err), &err))
+	int rc = req_number(r, "release", 0, &number, &err);
+	if (!req_goes_on(r, rc, &err))
 		return NULL;
-	const struct md_release *found = release_find(r->store, r->arg[0], (uint64_t)number);
-	if (!found && number)
-		req_error(r, 404, "stack %.80s has no release %lld: see meshctl stack history %.80s", r->arg[0],
-		          (long long)number, r->arg[0]);
-	else if (!found)
-		req_error(r, 404, "stack %.80s has no releases: meshctl stack deploy makes one", r->arg[0]);
+
+	if (!number) {
+		const struct md_release *newest = release_newest(r->store, stack);
+		if (!newest)
+			req_error(r, 404, "stack %.80s has no releases: meshctl stack deploy makes one", stack);
+		return newest;
+	}
+
+	const struct md_release *found = release_find(r->store, stack, (uint64_t)number);
+	if (!found)
+		req_error(r, 404, "stack %.80s has no release %lld: see meshctl stack history %.80s", stack,
+		          (long long)number, stack);
 	return found;
 }
 
@@ -64,6 +75,7 @@ static void api_mesh_stack_release(struct req *r)
 	struct jw w = { 0 };
 	if (!found)
 		return;
+
 	md_json_write(&w, &md_release_schema, found);
 	req_reply_json(r, 200, &w);
 }
@@ -73,6 +85,7 @@ static void api_mesh_stack_plan(struct req *r)
 	const struct md_release *found = need_release(r);
 	if (!found)
 		return;
+
 	const struct md_release_plan *plan = release_plan(r->store, found);
 	struct jw w = jw_begin('{');
 	md_json_members(&w, &md_release_plan_schema, plan, 0, md_release_plan_schema.n);
@@ -86,13 +99,17 @@ static void api_mesh_stack_plan(struct req *r)
 static void api_mesh_stack_source(struct req *r)
 {
 	const struct md_release *found = need_release(r);
-	const char *source = found ? release_plan(r->store, found)->source : NULL;
-	struct jw w = { 0 };
-	if (found && !source)
+	if (!found)
+		return;
+
+	const char *source = release_plan(r->store, found)->source;
+	if (!source) {
 		req_error(r, 404, "release %llu of stack %s was made from no file that the cluster has",
 		          (unsigned long long)found->number, found->stack);
-	if (!source)
 		return;
+	}
+
+	struct jw w = { 0 };
 	jw_raw(&w, source);
 	req_reply_json(r, 200, &w);
 }

@@ -74,8 +74,8 @@ static void run(int seconds)
 	} while (0)
 #define assert_release(want, part)                                                                                     \
 	do {                                                                                                           \
-		assert_says(release_find(w.s, "s", 0)->message, part);                                                 \
-		assert_string_equal(md_release_state_names.names[release_find(w.s, "s", 0)->state], want);             \
+		assert_says(release_newest(w.s, "s")->message, part);                                                  \
+		assert_string_equal(md_release_state_names.names[release_newest(w.s, "s")->state], want);              \
 	} while (0)
 
 static int open_world(void **state)
@@ -466,7 +466,7 @@ static void a_rollback_does_not_switch_off_what_was_off_for_a_deploy(void **stat
 	by_hand(RM, "s_web", NULL, -1);
 	deploy_version(3, 2);
 	assert_way_back("v2*2");
-	assert_int_equal(release_find(w.s, "s", 0)->number, 3);
+	assert_int_equal(release_newest(w.s, "s")->number, 3);
 
 	deploy_version(3, 4);
 	by_hand(UPDATE, "s_web", NULL, 0);
@@ -611,7 +611,7 @@ static void a_later_intent_ends_the_attempts_of_a_job(void **state)
 		world_add_node(&w, "later");
 		for (int second = 0; second < 20; second++, run(1))
 			assert_null(wanted_task("s_job"));
-		assert_int_not_equal(release_find(w.s, "s", 0)->state, MD_RELEASE_RUNNING);
+		assert_int_not_equal(release_newest(w.s, "s")->state, MD_RELEASE_RUNNING);
 		assert_int_not_equal(release_find(w.s, "s", 2)->state, MD_RELEASE_COMPLETED);
 
 		deploy(201, "%s", job);
@@ -654,7 +654,7 @@ static void scaling_restarts_and_the_same_job_cancel_nothing(void **state)
 	by_hand(FORCE, "s_job", NULL, -1);
 	run(10);
 	assert_release("running", "");
-	assert_int_equal(md_release_step(release_find(w.s, "s", 0), "s_web")->state, MD_STEP_WAITING);
+	assert_int_equal(md_release_step(release_newest(w.s, "s"), "s_web")->state, MD_STEP_WAITING);
 
 	by_hand(UPDATE, "s_worker", "v3", -1);
 	deploy(201, MIGRATION("long", "", JOB) "," WEB_AFTER_JOB("v3"));
