@@ -12,6 +12,7 @@ static void write_losses(struct jw *w, const struct evidence *e, const struct md
 {
 	CLEAN_LOSSES struct losses lost = { 0 };
 	loss_of_node(e, n, &lost);
+
 	jw_kopen(w, "Data", '[');
 	VEC_EACH(&lost, const struct loss, l) {
 		jw_open(w, '{');
@@ -30,7 +31,7 @@ static void write_losses(struct jw *w, const struct evidence *e, const struct md
 static void answer_for_nodes(struct req *r, const struct store *s, const struct map *records)
 {
 	struct map disks = { 0 };
-	struct evidence e = { s, &disks };
+	struct evidence e = { .s = s, .disks = &disks };
 	struct jw w = jw_begin('{');
 	api_disks_init(&disks, records);
 	req_query_all(r, "node", &e.going);
@@ -65,6 +66,7 @@ static void on_surveyed(void *arg, const struct wire_volumes *found)
 	CLEAN_REQ struct req *r = arg;
 	if (!req_live(r))
 		return;
+
 	struct jw w = jw_begin('{');
 	write_losses(&w, &(struct evidence){ .own = found }, NULL);
 	req_reply_close(r, 200, &w);

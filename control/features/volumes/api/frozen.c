@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* What this node's fence has frozen, and the owner's word that ends it. Neither needs a manager. */
+/* These routes list and thaw what this node's fence has frozen. Neither needs a manager. */
 #include "control/agent/volume/fenced.h"
 #include "control/features/volumes/api/handlers.h"
 #include "control/helpers/shared/fence.h"
@@ -10,6 +10,7 @@ void api_mesh_node_frozen(struct req *r)
 	struct jw w = jw_begin('{');
 	if (api_agent(r->api))
 		fenced_volumes(api_agent(r->api), &volumes);
+
 	jw_kstrs(&w, "Volumes", &volumes);
 	jw_kstr(&w, "Check", FENCE_THAW_CHECK);
 	req_reply_close(r, 200, &w);

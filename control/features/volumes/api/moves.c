@@ -29,16 +29,18 @@ void api_mesh_move_inspect(struct req *r)
 		req_error(r, 404, "move %.100s not found", r->arg[0]);
 		return;
 	}
+
 	write_move(&w, r->store, m);
 	req_reply_json(r, 200, &w);
 }
 
-/* The request's data is the id of its move; "": there is nothing to move. */
+/* The request's data is the id of its move, or "" if there is nothing to move. */
 static void answer(struct req *r)
 {
 	const struct store *s = r->api->ops->store(r->api->arg);
 	const struct md_move *m = s ? store_get(s, STORE_MOVE, r->data) : NULL;
 	struct jw w = { 0 };
+
 	if (m) {
 		write_move(&w, s, m);
 	} else {
@@ -53,7 +55,10 @@ static int begin(struct req *r, struct store_tx *tx, struct mesh_err *err)
 	const void *node;
 	int rc = store_find(r->store, STORE_NODE, req_query(r, "node"), &node, err);
 	api_new_id(r->api, r->data);
-	return rc ? rc : move_request(tx, r->arg[0], node, r->data, err);
+	if (rc)
+		return rc;
+
+	return move_request(tx, r->arg[0], node, r->data, err);
 }
 
 void api_mesh_volume_move(struct req *r)

@@ -12,21 +12,33 @@ static bool can_check(const struct store *s, const struct md_node *n)
 	return n && n->description.level >= MD_STAMPS_LEVEL && store_level(s) >= MD_STAMPS_LEVEL;
 }
 
+/* Writes the volumes whose copy on the node a prune could have removed. */
+static void write_left(struct jw *w, const struct store *s, const struct md_node *n)
+{
+	const struct evidence stored = { .s = s };
+
+	jw_kopen(w, "Left", '[');
+	STORE_EACH(s, STORE_VOLUME, struct md_volume, v)
+		if (move_copy_spare(&stored, v, md_volume_copy_on(v, n->meta.id), true))
+			jw_str(w, v->name);
+	jw_close(w, ']');
+}
+
 static void write_node(struct jw *w, const struct store *s, const struct md_node *n, const struct map *records,
                        const struct map *errors)
 {
-	const char *error = can_check(s, n) ? api_collect_error(records, errors, n->meta.id)
-	                                    : "copies can be checked once that node and all managers are upgraded";
+	const char *error;
+	if (can_check(s, n))
+		error = api_collect_error(records, errors, n->meta.id);
+	else
+		error = "copies can be checked once that node and all managers are upgraded";
+
 	jw_open(w, '{');
 	jw_kstr(w, "ID", n->meta.id);
 	jw_kstr(w, "Hostname", n->description.hostname);
 	if (error) {
 		jw_kstr(w, "Error", error);
-		jw_kopen(w, "Left", '[');
-		STORE_EACH(s, STORE_VOLUME, struct md_volume, v)
-			if (move_copy_spare(&(struct evidence){ s }, v, md_volume_copy_on(v, n->meta.id), true))
-				jw_str(w, v->name);
-		jw_close(w, ']');
+		write_left(w, s, n);
 	} else {
 		jw_kraw(w, "Pruned", map_get(records, n->meta.id));
 	}
@@ -46,23 +58,29 @@ static void write_nodes(struct jw *w, const struct store *s, const struct map *r
 static void add_copies(struct str_list *args, const struct evidence *e, const struct md_volume *v, bool named)
 {
 	LIST_EACH(&v->copies, const struct md_volume_copy, c) {
-		CLEAN_FREE char *arg = xasprintf("@%s %s %lld %llu", c->node.s, v->name, (long long)c->created_at,
-		                                 (unsigned long long)c->generation);
-		if (move_copy_spare(e, v, c, named) && can_check(e->s, store_get(e->s, STORE_NODE, c->node.s)))
-			strs_add(args, arg);
+		const struct md_node *n = store_get(e->s, STORE_NODE, c->node.s);
+		if (move_copy_spare(e, v, c, named) && can_check(e->s, n))
+			strs_addf(args, "@%s %s %lld %llu", c->node.s, v->name, (long long)c->created_at,
+			          (unsigned long long)c->generation);
 	}
 }
 
 static void prune(struct req *r, const struct store *s, const struct map *records)
 {
-	CLEAN_STRS struct str_list names = { 0 }, args = { 0 };
-	struct map disks = { 0 };
+	CLEAN_STRS struct str_list names = { 0 };
 	req_query_all(r, "name", &names);
+
+	CLEAN_STRS struct str_list args = { 0 };
+	struct map disks = { 0 };
+	const struct evidence fresh = { .s = s, .disks = &disks };
 	api_disks_init(&disks, records);
-	STORE_EACH(s, STORE_VOLUME, struct md_volume, v)
-		if (!names.n || strs_has(&names, v->name))
-			add_copies(&args, &(struct evidence){ s, &disks }, v, names.n);
+	STORE_EACH(s, STORE_VOLUME, struct md_volume, v) {
+		bool named = strs_has(&names, v->name);
+		if (named || !names.n)
+			add_copies(&args, &fresh, v, named);
+	}
 	api_disks_fini(&disks);
+
 	api_collect_for(r, NODES_MS, "prune-volumes", &args, write_nodes);
 }
 
@@ -76,5 +94,6 @@ void api_mesh_volume_prune(struct req *r)
 			req_error(r, 404, "volume %.200s not found", names.v[i]);
 			return;
 		}
+
 	api_collect_then(r, NODES_MS / 2, WIRE_VOLUMES_CALL, &(struct str_list){ 0 }, prune);
 }

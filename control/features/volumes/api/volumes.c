@@ -14,7 +14,8 @@
 #include "control/model/volumes/backup.h"
 #include "control/model/wire/wire.h"
 
-static bool has_volumes(struct req *r)
+/* Returns false after it has answered with an error. */
+static bool need_volumes(struct req *r)
 {
 	if (store_level(r->store) >= MD_VOLUMES_LEVEL)
 		return true;
@@ -26,9 +27,9 @@ static bool has_volumes(struct req *r)
 
 struct listing {
 	const struct store *s;
-	struct map fresh; /* node id -> struct wire_volumes, of the nodes that have answered */
-	struct map users; /* "NODE/VOLUME" -> struct str_list of the services that have a task with it there */
-	struct str_map states, messages, mends; /* by the names of the volumes that have a status */
+	struct map fresh; /* This maps the id of each node that has answered to its struct wire_volumes. */
+	struct map users; /* This maps "NODE/VOLUME" to a struct str_list of the services with a task on that copy. */
+	struct str_map states, messages, remedies; /* The keys are the names of the volumes that have a status. */
 };
 
 static void note_status(void *arg, const struct volume_status *st)
@@ -36,7 +37,7 @@ static void note_status(void *arg, const struct volume_status *st)
 	struct listing *l = arg;
 	smap_set(&l->states, st->volume->name, status_names[st->state]);
 	smap_set(&l->messages, st->volume->name, st->text);
-	smap_set(&l->mends, st->volume->name, st->mend ?: "");
+	smap_set(&l->remedies, st->volume->name, st->mend ?: "");
 }
 
 static void note_user(struct listing *l, const struct md_task *t, const char *volume)
@@ -46,20 +47,28 @@ static void note_user(struct listing *l, const struct md_task *t, const char *vo
 	strs_add_once(names, t->service_name);
 }
 
+static void note_task(struct listing *l, const struct md_task *t)
+{
+	bool placed = !ID_EMPTY(t->node) && !*t->move;
+	if (!md_task_wanted(t) || !placed || !md_task_has_volumes(t))
+		return;
+	const struct md_service *svc = store_get(l->s, STORE_SERVICE, t->service.s);
+	if (!svc)
+		return;
+
+	struct md_volume_uses uses = { 0 };
+	md_task_volume_uses(svc, t, &uses);
+	for (size_t i = 0; i < uses.use.n; i++)
+		note_user(l, t, uses.use.v[i].name);
+	md_volume_uses_fini(&uses);
+}
+
 static void listing_open(struct listing *l, const struct map *records)
 {
 	api_disks_init(&l->fresh, records);
 	status_each(l->s, clock_wall_ns(), note_status, l);
-	STORE_EACH(l->s, STORE_TASK, struct md_task, t) {
-		bool uses = md_task_wanted(t) && !ID_EMPTY(t->node) && !*t->move && md_task_has_volumes(t);
-		const struct md_service *svc = uses ? store_get(l->s, STORE_SERVICE, t->service.s) : NULL;
-		struct md_volume_uses u = { 0 };
-		if (svc)
-			md_task_volume_uses(svc, t, &u);
-		for (size_t i = 0; i < u.use.n; i++)
-			note_user(l, t, u.use.v[i].name);
-		md_volume_uses_fini(&u);
-	}
+	STORE_EACH(l->s, STORE_TASK, struct md_task, t)
+		note_task(l, t);
 }
 
 static void listing_close(struct listing *l)
@@ -72,82 +81,121 @@ static void listing_close(struct listing *l)
 	map_fini(&l->users);
 	smap_clear(&l->states);
 	smap_clear(&l->messages);
-	smap_clear(&l->mends);
+	smap_clear(&l->remedies);
 }
 
 static const struct wire_volume *fresh_of(const struct listing *l, const char *node, const char *name)
 {
 	const struct wire_volumes *w = map_get(&l->fresh, node);
-	for (size_t i = 0; w && i < w->volumes.n; i++)
+	if (!w)
+		return NULL;
+
+	for (size_t i = 0; i < w->volumes.n; i++)
 		if (streq(w->volumes.v[i].name, name))
 			return &w->volumes.v[i];
 	return NULL;
 }
 
-/* Those with a task on the copy, those that are bound to it, and those that are bound to none and may come to it. */
+/* Lists the services that have a task on the copy, are bound to it, or are bound to no copy and may come to this one. */
 static void services_of(const struct listing *l, const char *volume, const struct md_volume_copy *c,
                         struct str_list *out)
 {
 	CLEAN_FREE char *key = xasprintf("%s/%s", c->node.s, volume);
 	const struct str_list *running = map_get(&l->users, key);
-	for (size_t i = 0; running && i < running->n; i++)
-		strs_add(out, running->v[i]);
+	if (running)
+		strs_add_all(out, running);
+
 	for (size_t i = 0; i < c->services.n; i++)
 		if (!strs_has(out, c->services.v[i]) && store_by_name(l->s, STORE_SERVICE, c->services.v[i]))
 			strs_add(out, c->services.v[i]);
+
 	const struct md_node *n = store_get(l->s, STORE_NODE, c->node.s);
+	if (!n || c->old)
+		return;
+
+	const struct md_volume *v = store_by_name(l->s, STORE_VOLUME, volume);
 	CLEAN_VEC struct volume_services named = { 0 };
-	if (n && !c->old)
-		volume_services(l->s, volume, n, &named);
+	volume_services(l->s, volume, n, &named);
 	for (size_t i = 0; i < named.len; i++) {
 		const struct md_service_spec *spec = &named.data[i]->spec;
-		if (!md_volume_copy_of(store_by_name(l->s, STORE_VOLUME, volume), spec->name) &&
-		    sched_node_matches(&spec->task, n))
+		if (!md_volume_copy_of(v, spec->name) && sched_node_matches(&spec->task, n))
 			strs_add_once(out, spec->name);
 	}
 }
 
-static const char *state_of(const struct md_volume_copy *c, bool missing, bool used)
+static const char *state_of(const struct md_volume_copy *c, const struct str_list *services)
 {
-	if (missing)
+	if (c->missing)
 		return "missing";
 	if (c->old)
 		return c->standby ? "standby" : "old";
-	return used ? "in use" : "unused";
+	if (services->n || c->containers.n)
+		return "in use";
+	return "unused";
 }
 
-static void write_copy(struct jw *w, const struct listing *l, const char *volume, const struct md_volume_copy *c)
+/* Returns the stored copy with what its node has just reported. The result borrows from both. */
+static struct md_volume_copy refreshed(const struct listing *l, const char *volume, const struct md_volume_copy *stored)
 {
-	const struct md_node *n = store_get(l->s, STORE_NODE, c->node.s);
-	const struct wire_volume *fresh = fresh_of(l, c->node.s, volume);
-	const struct str_list *containers = fresh ? &fresh->containers : &c->containers;
-	CLEAN_STRS struct str_list services = { 0 };
-	services_of(l, volume, c, &services);
-	jw_open(w, '{');
+	const struct wire_volume *fresh = fresh_of(l, stored->node.s, volume);
+	struct md_volume_copy c = *stored;
+	if (!fresh)
+		return c;
+
+	c.containers = fresh->containers;
+	c.missing = fresh->missing;
+	c.empty = fresh->empty;
+	if (fresh->size >= 0)
+		c.size = fresh->size;
+	if (stored->taken_at && fresh->taken_at)
+		c.taken_at = fresh->taken_at;
+	return c;
+}
+
+static bool has_own_writes(const struct listing *l, const char *volume, const struct md_volume_copy *c)
+{
+	const struct evidence evidence = { .s = l->s, .disks = &l->fresh };
+	const struct md_volume *v = store_by_name(l->s, STORE_VOLUME, volume);
+	return loss_of_copy(&evidence, v, c) == COPY_REPLACED;
+}
+
+static void write_node(struct jw *w, const struct store *s, const struct md_volume_copy *c)
+{
+	const struct md_node *n = store_get(s, STORE_NODE, c->node.s);
+
 	jw_kstr(w, "NodeID", c->node.s);
 	jw_kstr(w, "Hostname", n ? n->description.hostname : c->hostname);
-	if (streq(store_node_ref(l->s, c->node.s, c->hostname), c->node.s))
+	if (streq(store_node_ref(s, c->node.s, c->hostname), c->node.s))
 		jw_kbool(w, "Namesake", true);
 	jw_kstr(w, "NodeState", n ? md_node_state_names.names[n->status.state] : "removed");
-	jw_kstr(w, "State", state_of(c, fresh ? fresh->missing : c->missing, services.n || containers->n));
-	jw_kint(w, "Generation", (int64_t)c->generation);
-	jw_kbool(w, "Diverged", c->diverged);
-	jw_kbool(w, "OwnWrites",
-	         loss_of_copy(&(struct evidence){ l->s, &l->fresh }, store_by_name(l->s, STORE_VOLUME, volume), c) ==
-	                 COPY_REPLACED);
-	if (c->standby && c->taken_at) {
-		int64_t taken_at = fresh && fresh->taken_at ? fresh->taken_at : c->taken_at;
-		jw_ktime(w, "TakenAt", taken_at);
-		jw_kint(w, "AgeSeconds", MAX(clock_wall_ns() - taken_at, 0) / NS_PER_SEC);
+}
+
+static void write_copy(struct jw *w, const struct listing *l, const char *volume, const struct md_volume_copy *stored)
+{
+	const struct md_volume_copy c = refreshed(l, volume, stored);
+	CLEAN_STRS struct str_list services = { 0 };
+	services_of(l, volume, stored, &services);
+
+	jw_open(w, '{');
+	write_node(w, l->s, stored);
+	jw_kstr(w, "State", state_of(&c, &services));
+	jw_kint(w, "Generation", (int64_t)c.generation);
+	jw_kbool(w, "Diverged", c.diverged);
+	jw_kbool(w, "OwnWrites", has_own_writes(l, volume, stored));
+
+	if (c.standby && c.taken_at) {
+		jw_ktime(w, "TakenAt", c.taken_at);
+		jw_kint(w, "AgeSeconds", MAX(clock_wall_ns() - c.taken_at, 0) / NS_PER_SEC);
 	}
-	if (c->error)
-		jw_kstr(w, "Error", c->error);
-	jw_kint(w, "Size", fresh && fresh->size >= 0 ? fresh->size : c->size);
-	jw_kbool(w, "Empty", fresh ? fresh->empty : c->empty);
-	jw_kstr(w, "Driver", c->driver ? c->driver : "local");
-	jw_kbool(w, "Shared", c->shared);
+	if (c.error)
+		jw_kstr(w, "Error", c.error);
+
+	jw_kint(w, "Size", c.size);
+	jw_kbool(w, "Empty", c.empty);
+	jw_kstr(w, "Driver", c.driver ?: "local");
+	jw_kbool(w, "Shared", c.shared);
 	jw_kstrs(w, "Services", &services);
-	jw_kstrs(w, "Containers", containers);
+	jw_kstrs(w, "Containers", &c.containers);
 	jw_close(w, '}');
 }
 
@@ -156,29 +204,56 @@ static void write_status(struct jw *w, const struct listing *l, const struct md_
 	const struct md_volume_copy *source = md_volume_current(v);
 	if (!smap_get(&l->states, v->name))
 		return;
+
 	jw_kopen(w, "Status", '{');
 	jw_kstr(w, "State", smap_get(&l->states, v->name));
 	jw_kstr(w, "NodeID", source ? source->node.s : "");
 	jw_kstr(w, "Message", smap_get(&l->messages, v->name));
-	jw_kstr(w, "Remedy", smap_get(&l->mends, v->name));
+	jw_kstr(w, "Remedy", smap_get(&l->remedies, v->name));
 	jw_close(w, '}');
+}
+
+/* Returns why the list may lack volumes of the node, or NULL if it has them all. */
+static const char *why_incomplete(const struct listing *l, const struct md_node *n)
+{
+	const struct wire_volumes *fresh = map_get(&l->fresh, n->meta.id);
+	if (fresh)
+		return fresh->partial ? "it has too many to list, or cannot read one" : NULL;
+
+	if (n->volumes_known)
+		return NULL;
+	if (n->description.level < MD_VOLUMES_LEVEL)
+		return "it is not upgraded yet";
+	return "it has not reported them yet";
 }
 
 static void write_warnings(struct jw *w, const struct listing *l)
 {
 	jw_kopen(w, "Warnings", '[');
 	STORE_EACH(l->s, STORE_NODE, struct md_node, n) {
-		const struct wire_volumes *fresh = map_get(&l->fresh, n->meta.id);
-		bool old = n->description.level < MD_VOLUMES_LEVEL;
-		if (fresh ? !fresh->partial : n->volumes_known)
+		const char *why = why_incomplete(l, n);
+		if (!why)
 			continue;
-		CLEAN_FREE char *text = xasprintf("Volumes of node %s may be missing: %s.", md_node_name(n),
-		                                  fresh ? "it has too many to list, or cannot read one"
-		                                  : old ? "it is not upgraded yet"
-		                                        : "it has not reported them yet");
+
+		CLEAN_FREE char *text = xasprintf("Volumes of node %s may be missing: %s.", md_node_name(n), why);
 		jw_str(w, text);
 	}
 	jw_close(w, ']');
+}
+
+static void write_volume(struct jw *w, const struct listing *l, const struct md_volume *v, int64_t backup_at)
+{
+	jw_open(w, '{');
+	jw_kstr(w, "Name", v->name);
+	write_status(w, l, v);
+	if (backup_at)
+		jw_ktime(w, "BackupAt", backup_at);
+
+	jw_kopen(w, "Copies", '[');
+	LIST_EACH(&v->copies, const struct md_volume_copy, c)
+		write_copy(w, l, v->name, c);
+	jw_close(w, ']');
+	jw_close(w, '}');
 }
 
 /* A node that does not answer is listed with what it reported last. */
@@ -188,59 +263,59 @@ static void write_list(struct jw *w, const struct store *s, const struct map *re
 	struct listing l = { .s = s };
 	(void)errors;
 	listing_open(&l, records);
+
 	jw_open(w, '{');
 	jw_kopen(w, "Volumes", '[');
-	STORE_EACH(s, STORE_VOLUME, struct md_volume, v) {
-		if (!v->copies.n)
-			continue;
-		jw_open(w, '{');
-		jw_kstr(w, "Name", v->name);
-		write_status(w, &l, v);
-		if (md_backup_time(backup, v->name))
-			jw_ktime(w, "BackupAt", md_backup_time(backup, v->name));
-		jw_kopen(w, "Copies", '[');
-		for (size_t i = 0; i < v->copies.n; i++)
-			write_copy(w, &l, v->name, &v->copies.v[i]);
-		jw_close(w, ']');
-		jw_close(w, '}');
-	}
+	STORE_EACH(s, STORE_VOLUME, struct md_volume, v)
+		if (v->copies.n)
+			write_volume(w, &l, v, md_backup_time(backup, v->name));
 	jw_close(w, ']');
 	if (backup)
 		jw_kbool(w, "Backups", true);
 	write_warnings(w, &l);
 	jw_close(w, '}');
+
 	listing_close(&l);
 }
 
 static void api_mesh_volume_list(struct req *r)
 {
 	const struct str_list none = { 0 };
-	if (has_volumes(r))
+	if (need_volumes(r))
 		api_collect(r, WIRE_VOLUMES_CALL, &none, write_list);
 }
 
 /* ---- forget and use ---- */
 
-/* The id of the node that ?from= names, which may have been removed; NULL: there is no such parameter. */
-static const char *from_of(struct req *r)
+/*
+ * Returns the id of the node that ?from= names, which may have been removed. Returns the parameter itself if it names no
+ * node with a copy, and NULL if the request has none.
+ */
+static const char *source_node(struct req *r)
 {
 	const char *ref = req_query(r, "from");
-	const struct md_volume *v = store_by_name(r->store, STORE_VOLUME, r->arg[0]);
-	const void *node;
 	if (!ref || !*ref)
 		return NULL;
-	if (!store_find(r->store, STORE_NODE, ref, &node, NULL) &&
-	    md_volume_copy_on(v, ((const struct md_meta *)node)->id))
-		return ((const struct md_meta *)node)->id;
-	for (size_t i = 0; v && i < v->copies.n; i++)
-		if (streq(v->copies.v[i].hostname, ref))
-			return v->copies.v[i].node.s;
+	const struct md_volume *v = store_by_name(r->store, STORE_VOLUME, r->arg[0]);
+	if (!v)
+		return ref;
+
+	const void *found;
+	if (store_find(r->store, STORE_NODE, ref, &found, NULL) == 0) {
+		const struct md_node *n = found;
+		if (md_volume_copy_on(v, n->meta.id))
+			return n->meta.id;
+	}
+
+	LIST_EACH(&v->copies, const struct md_volume_copy, c)
+		if (streq(c->hostname, ref))
+			return c->node.s;
 	return ref;
 }
 
 static int forget(struct req *r, struct store_tx *tx, struct mesh_err *err)
 {
-	return volume_forget(tx, r->arg[0], from_of(r), err);
+	return volume_forget(tx, r->arg[0], source_node(r), err);
 }
 
 static int use(struct req *r, struct store_tx *tx, struct mesh_err *err)
@@ -249,19 +324,22 @@ static int use(struct req *r, struct store_tx *tx, struct mesh_err *err)
 	const void *node;
 	if (!ref || !*ref)
 		return mesh_fail(err, MESH_E_INVALID, "the request names no node");
+
 	int rc = store_find(r->store, STORE_NODE, ref, &node, err);
-	return rc ? rc : volume_use(tx, r->arg[0], node, from_of(r), err);
+	if (rc)
+		return rc;
+	return volume_use(tx, r->arg[0], node, source_node(r), err);
 }
 
 static void api_mesh_volume_forget(struct req *r)
 {
-	if (has_volumes(r))
+	if (need_volumes(r))
 		req_change(r, forget, req_reply_no_content);
 }
 
 static void api_mesh_volume_use(struct req *r)
 {
-	if (has_volumes(r))
+	if (need_volumes(r))
 		req_change(r, use, req_reply_no_content);
 }
 
