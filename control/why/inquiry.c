@@ -8,19 +8,26 @@
 #include "control/model/objects/network.h"
 #include "control/model/objects/service.h"
 
-#define PERIOD_NS (60 * NS_PER_SEC) /* work that starts again no more often is meant to end */
+#define PERIOD_NS (60 * NS_PER_SEC)     /* Work that starts again no more often is meant to end. */
+#define LAST_ERROR_NS (15 * NS_PER_SEC) /* An older error does not explain the end of a task. */
 
 /* ---- tasks ---- */
+
+bool why_has_current_spec(const struct inquiry *q, const struct md_task *t)
+{
+	return t->spec_version.index == q->service->spec_version.index;
+}
 
 bool why_is_server(const struct md_task *t)
 {
 	return t->endpoint.ports.n || md_is_proxied(&t->service_labels);
 }
 
-/* A migration, a backup with a restart delay, a worker that renews itself. A server with clients must not end. */
+/* A migration, a backup with a restart delay and a worker that renews itself may end. A server with clients must not. */
 static bool may_end(const struct md_task *t)
 {
 	const struct md_restart_policy *p = t->spec.restart;
+
 	if (t->job_iteration)
 		return true;
 	if (why_is_server(t))
@@ -39,27 +46,32 @@ bool why_has_failed(const struct md_task *t)
 bool why_is_cancelled(const struct inquiry *q)
 {
 	const struct md_job_status *j = q->service->job_status;
-	return j && j->clock == MD_JOB_CANCELLED && q->complete < q->wanted && !q->running.len && !q->starting.len;
+	if (!j || j->clock != MD_JOB_CANCELLED)
+		return false;
+	return q->complete < q->wanted && !q->running.len && !q->starting.len;
 }
 
 static bool of_this_run(const struct md_service *v, const struct md_task *t)
 {
-	return !v->job_status || (t->job_iteration ? t->job_iteration->index : 0) == v->job_status->iteration.index;
+	uint64_t iteration = t->job_iteration ? t->job_iteration->index : 0;
+	return !v->job_status || iteration == v->job_status->iteration.index;
 }
 
+/* The task of a global service no longer counts once its node is removed or drained. */
 static bool is_gone(const struct inquiry *q, const struct md_task *t)
 {
 	const struct md_node *n = store_get(q->s, STORE_NODE, t->node.s);
 	return !t->slot && (!n || md_node_available(n) == MD_AVAIL_DRAIN);
 }
 
-/* Has the task done the work of its slot? Outside a job, that holds until a later one is told to run. */
+/* Returns whether the task has done the work of its slot. Outside a job, that holds until a later one is told to run. */
 static bool is_done(const struct inquiry *q, const struct md_task *t)
 {
 	if (t->status.state != MD_TASK_COMPLETE || why_has_failed(t))
 		return false;
 	if (q->job)
 		return true;
+
 	TASK_EACH(&q->all, later)
 		if (later->meta.created_at > t->meta.created_at && md_task_same_slot(later, t) &&
 		    later->desired_state != MD_TASK_READY)
@@ -71,12 +83,15 @@ static void sort_task(struct inquiry *q, const struct md_task *t)
 {
 	const struct md_node *n = store_get(q->s, STORE_NODE, t->node.s);
 	int state = t->status.state;
+	int last_wanted_state = q->job ? MD_TASK_COMPLETE : MD_TASK_RUNNING;
+
 	if (why_has_failed(t)) {
-		if (t->spec_version.index == q->service->spec_version.index && !is_gone(q, t))
+		if (why_has_current_spec(q, t) && !is_gone(q, t))
 			vec_push(&q->failed, t);
 	} else if (state == MD_TASK_COMPLETE) {
-		q->complete += is_done(q, t);
-	} else if (md_task_ended(t) || t->desired_state > (q->job ? MD_TASK_COMPLETE : MD_TASK_RUNNING)) {
+		if (is_done(q, t))
+			q->complete++;
+	} else if (md_task_ended(t) || t->desired_state > last_wanted_state) {
 		return;
 	} else if (state < MD_TASK_ASSIGNED) {
 		vec_push(&q->pending, t);
@@ -94,6 +109,7 @@ static uint64_t count_nodes(const struct inquiry *q)
 {
 	const struct why_tasks *all[] = { &q->running, &q->starting, &q->pending, &q->away, &q->failed };
 	CLEAN_MAP struct map nodes = { 0 };
+
 	for (size_t i = 0; i < ARRAY_SIZE(all); i++)
 		TASK_EACH(all[i], t)
 			map_put(&nodes, t->node.s, NULL);
@@ -105,37 +121,58 @@ static uint64_t count_nodes(const struct inquiry *q)
 
 static int by_creation(const void *a, const void *b)
 {
-	const struct md_task *x = *(const struct md_task *const *)a, *y = *(const struct md_task *const *)b;
-	int order = (x->meta.created_at > y->meta.created_at) - (x->meta.created_at < y->meta.created_at);
-	return order ?: strcmp(x->meta.id, y->meta.id);
+	const struct md_task *x = *(const struct md_task *const *)a;
+	const struct md_task *y = *(const struct md_task *const *)b;
+
+	if (x->meta.created_at != y->meta.created_at)
+		return x->meta.created_at < y->meta.created_at ? -1 : 1;
+	return strcmp(x->meta.id, y->meta.id);
 }
 
-static void sort_tasks(struct inquiry *q, const struct md_service *service, const struct md_task *only)
+static void sort_tasks(struct inquiry *q)
+{
+	struct store_list l = store_tasks_of_service(q->s, q->service->meta.id);
+	for (size_t i = 0; i < l.n; i++)
+		vec_push(&q->all, l.v[i]);
+
+	TASK_EACH(&q->all, t) {
+		if (t->desired_state == MD_TASK_REMOVE || !of_this_run(q->service, t))
+			continue;
+		if (!q->only || md_task_same_slot(t, q->only))
+			sort_task(q, t);
+	}
+
+	if (q->failed.len)
+		qsort(q->failed.data, q->failed.len, sizeof(*q->failed.data), by_creation);
+}
+
+static uint64_t count_wanted(const struct inquiry *q)
+{
+	const struct md_replicated_job *job = q->service->spec.mode.replicated_job;
+
+	if (q->only)
+		return 1;
+	if (job)
+		return job->total_completions.set ? job->total_completions.v : 1;
+	if (md_service_mode_of(&q->service->spec) == MD_MODE_REPLICATED)
+		return md_service_wanted(q->service);
+	return count_nodes(q);
+}
+
+static void set_service(struct inquiry *q, const struct md_service *service, const struct md_task *only)
 {
 	static const struct md_container_spec none;
 	enum md_service_mode mode = md_service_mode_of(&service->spec);
-	const struct md_replicated_job *job = service->spec.mode.replicated_job;
-	struct store_list l = store_tasks_of_service(q->s, service->meta.id);
+
 	q->kind = WHY_SERVICE;
 	q->name = service->spec.name;
 	q->service = service;
 	q->spec = service->spec.task.container ?: &none;
 	q->only = only;
 	q->job = mode == MD_MODE_REPLICATED_JOB || mode == MD_MODE_GLOBAL_JOB;
-	for (size_t i = 0; i < l.n; i++)
-		vec_push(&q->all, l.v[i]);
-	TASK_EACH(&q->all, t)
-		if (t->desired_state != MD_TASK_REMOVE && of_this_run(service, t) &&
-		    (!only || md_task_same_slot(t, only)))
-			sort_task(q, t);
-	if (q->failed.len)
-		qsort(q->failed.data, q->failed.len, sizeof(*q->failed.data), by_creation);
-	if (only || (job && !job->total_completions.set))
-		q->wanted = 1;
-	else if (job)
-		q->wanted = job->total_completions.v;
-	else
-		q->wanted = mode == MD_MODE_REPLICATED ? md_service_wanted(service) : count_nodes(q);
+
+	sort_tasks(q);
+	q->wanted = count_wanted(q);
 }
 
 struct inquiry inquiry_of(const struct store *s, const struct why_facts *facts, int64_t now,
@@ -144,7 +181,7 @@ struct inquiry inquiry_of(const struct store *s, const struct why_facts *facts, 
 	static const struct why_facts none;
 	struct inquiry q = { .s = s, .facts = facts ?: &none, .now = now };
 	if (service)
-		sort_tasks(&q, service, only);
+		set_service(&q, service, only);
 	return q;
 }
 
@@ -170,6 +207,11 @@ const struct why_task *why_facts_of(const struct inquiry *q, const struct md_tas
 const struct why_task *why_running_facts(const struct inquiry *q)
 {
 	return q->running.len ? why_facts_of(q, q->running.data[0]) : NULL;
+}
+
+bool why_listens_nowhere(const struct why_task *facts)
+{
+	return facts->sockets_known && !facts->sockets.n;
 }
 
 int64_t why_uptime(const struct inquiry *q, const struct md_task *t)
@@ -208,6 +250,7 @@ const char *why_quote(struct inquiry *q, const char *text)
 	struct buf b = { 0 };
 	if (text && *text && !text[strspn(text, plain)])
 		return text;
+
 	buf_puts(&b, "'");
 	for (const char *p = text ?: ""; *p; p++)
 		if (*p == '\'')
@@ -230,6 +273,7 @@ const char *why_join(struct inquiry *q, const struct str_list *l)
 {
 	enum { SHOWN = 6 };
 	struct buf b = { 0 };
+
 	for (size_t i = 0; i < l->n && i < SHOWN; i++)
 		buf_printf(&b, "%s%s", i ? ", " : "", l->v[i]);
 	if (l->n > SHOWN)
@@ -239,10 +283,16 @@ const char *why_join(struct inquiry *q, const struct str_list *l)
 
 const char *why_span(struct inquiry *q, int64_t ns)
 {
-	long long s = MAX(ns, 0) / NS_PER_SEC;
-	if (s < 2 * 3600)
-		return s < 120 ? why_text(q, "%lld s", s) : why_text(q, "%lld min", s / 60);
-	return s < 48 * 3600L ? why_text(q, "%lld h", s / 3600) : why_text(q, "%lld days", s / 86400);
+	enum { MINUTE = 60, HOUR = 60 * MINUTE, DAY = 24 * HOUR };
+	long long seconds = MAX(ns, 0) / NS_PER_SEC;
+
+	if (seconds / MINUTE < 2)
+		return why_text(q, "%lld s", seconds);
+	if (seconds / HOUR < 2)
+		return why_text(q, "%lld min", seconds / MINUTE);
+	if (seconds / DAY < 2)
+		return why_text(q, "%lld h", seconds / HOUR);
+	return why_text(q, "%lld days", seconds / DAY);
 }
 
 const char *why_host(const struct inquiry *q, const char *node)
@@ -269,17 +319,24 @@ const char *why_network_names(struct inquiry *q, const struct md_service *v)
 const struct why_error *why_last_error(const struct inquiry *q, const struct md_task *t, size_t i)
 {
 	const struct why_task *facts = why_facts_of(q, t);
-	const struct why_error *e = i < facts->errors.n ? &facts->errors.v[facts->errors.n - 1 - i] : NULL;
-	return e && e->last_ns < 15 * NS_PER_SEC ? e : NULL;
+	if (i >= facts->errors.n)
+		return NULL;
+
+	const struct why_error *e = &facts->errors.v[facts->errors.n - 1 - i];
+	return e->last_ns < LAST_ERROR_NS ? e : NULL;
 }
 
 const char *why_log_says(const struct inquiry *q, const struct md_task *t, const char *parts)
 {
-	const struct str_list *log = &why_facts_of(q, t)->log;
-	const struct why_error *e;
-	for (size_t i = 0; (e = why_last_error(q, t, i)); i++)
+	for (size_t i = 0;; i++) {
+		const struct why_error *e = why_last_error(q, t, i);
+		if (!e)
+			break;
 		if (text_has_any(e->text, parts))
 			return e->text;
+	}
+
+	const struct str_list *log = &why_facts_of(q, t)->log;
 	for (size_t i = log->n; i-- > 0;)
 		if (text_has_any(log->v[i], parts))
 			return log->v[i];
@@ -291,7 +348,9 @@ const char *why_log_says(const struct inquiry *q, const struct md_task *t, const
 struct finding *why_add(struct inquiry *q, int severity, enum finding_code code, const char *fmt, ...)
 {
 	struct finding *f = LIST_ADD(&q->out->findings);
-	*f = (struct finding){ severity, .kind = q->kind, .name = xstrdup(q->name), .text = FORMATTED(fmt) };
+	*f = (struct finding){
+		.severity = severity, .kind = q->kind, .name = xstrdup(q->name), .text = FORMATTED(fmt)
+	};
 	finding_set_code(f, code);
 	return f;
 }
@@ -316,14 +375,18 @@ void why_show_log(struct inquiry *q, struct finding *f, const struct md_task *t)
 	const struct str_list *log = &why_facts_of(q, t)->log;
 	const char *error = map_get(&q->facts->errors, t->node.s);
 	size_t lines = WHY_LOG_SHOWN;
+
 	for (size_t i = WHY_LOG_SHOWN; i-- > 0;) {
 		const struct why_error *e = why_last_error(q, t, i);
-		if (e && e->traced)
+		if (!e)
+			continue;
+		if (e->traced)
 			lines = 1;
-		if (e && (e->traced || e->lines >= lines)) /* others are among the last lines */
+		if (e->traced || e->lines >= lines) /* Any other error is among the last lines. */
 			why_show_error(f, e);
 	}
-	for (size_t i = log->n > lines ? log->n - lines : 0; i < log->n; i++)
+
+	for (size_t i = log->n - MIN(log->n, lines); i < log->n; i++)
 		finding_evidence(f, "log: %s", log->v[i]);
 	if (!log->n && error)
 		finding_evidence(f, "%s has not sent the log: %s", why_host(q, t->node.s), error);

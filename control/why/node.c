@@ -4,18 +4,25 @@
 #include "control/model/nodes/replace.h"
 #include "control/why/inquiry.h"
 
+/* Returns the word by which a command names the node. */
+static const char *node_argument(struct inquiry *q, const struct md_node *n)
+{
+	return why_quote(q, store_node_ref(q->s, n->meta.id, NULL));
+}
+
 void why_await_boot(struct inquiry *q, struct finding *f, const struct md_node *n)
 {
 	finding_mend(f, "wait for its boot, or switch it on");
 	if (n->spec.availability != MD_AVAIL_DRAIN)
 		finding_command(f, "meshctl node update --availability drain %s   # if it is to stay off",
-		                why_quote(q, store_node_ref(q->s, n->meta.id, NULL)));
+		                node_argument(q, n));
 }
 
 static void assess_presence(struct inquiry *q, const struct md_node *n)
 {
-	const char *host = why_quote(q, store_node_ref(q->s, n->meta.id, NULL));
+	const char *host = node_argument(q, n);
 	struct finding *f;
+
 	if (n->status.state != MD_NODE_READY && n->description.leaving) {
 		f = why_add(q, FINDING_ERROR, FOUND_DOWN, "the machine has shut down in order, and is not back yet");
 		why_await_boot(q, f, n);
@@ -25,6 +32,7 @@ static void assess_presence(struct inquiry *q, const struct md_node *n)
 			finding_evidence(f, "the leader: %s", n->status.message);
 		if (n->status.addr && *n->status.addr)
 			finding_evidence(f, "it last connected from %s", n->status.addr);
+
 		finding_mend(f,
 		             "start the machine and its daemon, and check its way to port 2377 of the managers; remove "
 		             "a node that is gone for good");
@@ -38,24 +46,33 @@ static void assess_presence(struct inquiry *q, const struct md_node *n)
 		finding_mend(f, "open that port between the managers");
 		finding_command(f, "meshctl doctor");
 	}
+}
+
+static void assess_availability(struct inquiry *q, const struct md_node *n)
+{
 	if (n->description.leaving && n->status.state == MD_NODE_READY) {
 		why_add(q, FINDING_INFO, FOUND_AVAILABILITY,
 		        "the machine is shutting down, and takes tasks again when it is back");
-	} else if (n->spec.availability != MD_AVAIL_ACTIVE) {
-		f = why_add(q, FINDING_WARNING, FOUND_AVAILABILITY, "it is %s, so it gets no %stasks",
-		            n->spec.availability == MD_AVAIL_DRAIN ? "drained" : "paused",
-		            n->spec.availability == MD_AVAIL_DRAIN ? "" : "new ");
-		finding_mend(f, "unless that is meant, let it take tasks again");
-		finding_command(f, "meshctl node update --availability active %s", host);
+		return;
 	}
+	if (n->spec.availability == MD_AVAIL_ACTIVE)
+		return;
+
+	struct finding *f;
+	if (n->spec.availability == MD_AVAIL_DRAIN)
+		f = why_add(q, FINDING_WARNING, FOUND_AVAILABILITY, "it is drained, so it gets no tasks");
+	else
+		f = why_add(q, FINDING_WARNING, FOUND_AVAILABILITY, "it is paused, so it gets no new tasks");
+	finding_mend(f, "unless that is meant, let it take tasks again");
+	finding_command(f, "meshctl node update --availability active %s", node_argument(q, n));
 }
 
 static void take_from_doctor(struct inquiry *q, const struct findings *doctor)
 {
-	for (size_t i = 0; doctor && i < doctor->n; i++) {
-		const struct finding *d = &doctor->v[i];
+	LIST_EACH(doctor, const struct finding, d) {
 		if (d->severity == FINDING_OK || (!streq(d->name, q->name) && !streq(d->peer, q->name)))
 			continue;
+
 		const char *pair = d->peer && *d->peer ? why_text(q, "%s and %s: ", d->name, d->peer) : "";
 		struct finding *f = why_add(q, d->severity, FOUND_NONE, "%s%s", pair, d->text);
 		str_set(&f->cause, d->cause);
@@ -63,20 +80,39 @@ static void take_from_doctor(struct inquiry *q, const struct findings *doctor)
 	}
 }
 
+static size_t count_running(const struct store *s, const struct md_node *n)
+{
+	struct store_list l = store_tasks_of_node(s, n->meta.id);
+	size_t running = 0;
+
+	for (size_t i = 0; i < l.n; i++) {
+		const struct md_task *t = l.v[i];
+		if (t->status.state == MD_TASK_RUNNING && md_task_wanted(t))
+			running++;
+	}
+	return running;
+}
+
+static char *summary_of(const struct store *s, const struct md_node *n)
+{
+	const char *role = n->manager && n->manager->leader ? "leader" : md_node_role_names.names[n->spec.role];
+	const char *state = md_node_state_names.names[n->status.state];
+	if (md_node_absent(n))
+		return xasprintf("%s, %s", role, state);
+
+	size_t running = count_running(s, n);
+	return xasprintf("%s, %s, runs %zu task%s", role, state, running, running == 1 ? "" : "s");
+}
+
 void why_assess_node(struct inquiry *q, const struct md_node *n, const struct findings *doctor)
 {
-	struct store_list l = store_tasks_of_node(q->s, n->meta.id);
-	size_t running = 0;
 	q->kind = WHY_NODE;
 	q->name = why_host(q, n->meta.id);
-	for (size_t i = 0; i < l.n; i++)
-		running += ((const struct md_task *)l.v[i])->status.state == MD_TASK_RUNNING && md_task_wanted(l.v[i]);
-	q->out->summary = xasprintf(
-		"%s, %s%s", n->manager && n->manager->leader ? "leader" : md_node_role_names.names[n->spec.role],
-		md_node_state_names.names[n->status.state],
-		md_node_absent(n) ? "" : why_text(q, ", runs %zu task%s", running, running == 1 ? "" : "s"));
+	q->out->summary = summary_of(q->s, n);
+
 	assess_presence(q, n);
-	if (!md_node_absent(n))
+	assess_availability(q, n);
+	if (doctor && !md_node_absent(n))
 		take_from_doctor(q, doctor);
-	why_assess_drops(q, n->meta.id);
+	why_assess_node_drops(q, n->meta.id);
 }

@@ -10,8 +10,8 @@
 #include "dataplane/state/listener.h"
 #include "dataplane/state/substitutes.h"
 
-#define ELSEWHERE_NS (15 * NS_PER_SEC) /* until one that listens elsewhere is not taken to be starting */
-#define NEVER_NS (60 * NS_PER_SEC)     /* the same for any other; its node waits as long */
+#define ELSEWHERE_NS (15 * NS_PER_SEC) /* A program that listens elsewhere counts as starting for so long. */
+#define NEVER_NS (60 * NS_PER_SEC)     /* Any other program gets this time, and its node waits as long. */
 
 static int protocol_of(int protocol)
 {
@@ -25,10 +25,12 @@ const char *why_protocol_name(int protocol)
 
 const char *why_socket_text(struct inquiry *q, const struct why_socket *s)
 {
-	bool six = strchr(s->addr, ':');
-	return why_text(q, "%s%.46s%s:%u%s%s", six ? "[" : "", s->addr, six ? "]" : "", s->port,
-	                s->protocol == MD_PROTO_UDP ? "/udp" : "",
-	                s->v6only && !ip_text_is_loopback(s->addr) ? " (IPv6 only)" : "");
+	const char *protocol = s->protocol == MD_PROTO_UDP ? "/udp" : "";
+	const char *remark = s->v6only && !ip_text_is_loopback(s->addr) ? " (IPv6 only)" : "";
+
+	if (strchr(s->addr, ':'))
+		return why_text(q, "[%.46s]:%u%s%s", s->addr, s->port, protocol, remark);
+	return why_text(q, "%.46s:%u%s%s", s->addr, s->port, protocol, remark);
 }
 
 const char *why_sockets(struct inquiry *q, const struct why_task *t)
@@ -39,35 +41,59 @@ const char *why_sockets(struct inquiry *q, const struct why_task *t)
 	return all.n ? why_join(q, &all) : "nothing";
 }
 
+static bool has_port(const struct why_socket *s, int protocol, uint32_t port)
+{
+	return protocol_of(s->protocol) == protocol_of(protocol) && s->port == port;
+}
+
+/* A socket that takes only IPv6 is the last choice. */
 const struct why_socket *why_socket_at(const struct why_task *t, int protocol, uint32_t port, bool loopback)
 {
 	const struct why_socket *found = NULL;
-	LIST_EACH(&t->sockets, const struct why_socket, s)
-		if (protocol_of(s->protocol) == protocol_of(protocol) && s->port == port &&
-		    ip_text_is_loopback(s->addr) == loopback && (!found || found->v6only))
-			found = s;
+
+	LIST_EACH(&t->sockets, const struct why_socket, s) {
+		if (!has_port(s, protocol, port) || ip_text_is_loopback(s->addr) != loopback)
+			continue;
+		if (!s->v6only)
+			return s;
+		found = s;
+	}
 	return found;
+}
+
+const struct why_socket *why_reachable_socket(const struct why_task *t, int protocol, uint32_t port)
+{
+	return why_socket_at(t, protocol, port, false);
+}
+
+const struct why_socket *why_loopback_socket(const struct why_task *t, int protocol, uint32_t port)
+{
+	return why_socket_at(t, protocol, port, true);
 }
 
 bool why_has_only_ipv4(const struct why_task *t, uint32_t port)
 {
 	LIST_EACH(&t->sockets, const struct why_socket, s)
-		if (protocol_of(s->protocol) == MD_PROTO_TCP && s->port == port && strchr(s->addr, ':') &&
-		    !ip_text_is_loopback(s->addr))
+		if (has_port(s, MD_PROTO_TCP, port) && strchr(s->addr, ':') && !ip_text_is_loopback(s->addr))
 			return false;
-	return t->sockets.n < WHY_SOCKETS_MAX && why_socket_at(t, MD_PROTO_TCP, port, false);
+	return t->sockets.n < WHY_SOCKETS_MAX && why_reachable_socket(t, MD_PROTO_TCP, port);
 }
 
-/* Without the sockets, the task's status tells. It also tells whether an IPv6 socket is enough on the task's networks. */
+/* Returns whether no socket of the task listens for the published port. */
 static bool is_silent(const struct inquiry *q, const struct md_task *t, const struct md_port *p)
 {
-	const struct why_task *facts = why_facts_of(q, t);
-	const struct why_socket *s = why_socket_at(facts, p->protocol, p->target, false);
 	/* Sockets of SCTP are not listed, and the feature "balance" tells of an ejected task. */
-	if (p->protocol == MD_PROTO_SCTP ||
-	    (p->protocol != MD_PROTO_UDP && dp_port_fault_of(&t->ejected, p->target) == DP_PORT_CLOSED))
+	if (p->protocol == MD_PROTO_SCTP)
 		return false;
-	if (!facts->sockets_known || facts->sockets.n == WHY_SOCKETS_MAX || (s && s->v6only))
+	if (p->protocol != MD_PROTO_UDP && dp_port_fault_of(&t->ejected, p->target) == DP_PORT_CLOSED)
+		return false;
+
+	const struct why_task *facts = why_facts_of(q, t);
+	const struct why_socket *s = why_reachable_socket(facts, p->protocol, p->target);
+	bool all_known = facts->sockets_known && facts->sockets.n != WHY_SOCKETS_MAX;
+
+	/* The task's status stands in for unknown sockets. It also tells whether IPv6 is enough on its networks. */
+	if (!all_known || (s && s->v6only))
 		return t->status.silent &&
 		       silent_has(t->status.silent, md_ip_protocol(protocol_of(p->protocol)), p->target);
 	return !s;
@@ -81,11 +107,19 @@ static bool is_target(const struct md_task *t, int protocol, uint32_t port)
 	return false;
 }
 
-/* The socket that was probably meant: the same port with the other protocol, else the lowest port that is not published. */
+static bool is_likelier(const struct why_socket *a, const struct why_socket *b)
+{
+	if (ip_text_is_loopback(a->addr) != ip_text_is_loopback(b->addr))
+		return !ip_text_is_loopback(a->addr);
+	return a->port < b->port;
+}
+
+/* Returns the socket that was probably meant: the same port with the other protocol, else the lowest unpublished port. */
 static const struct why_socket *meant_socket(const struct md_task *t, const struct why_task *facts,
                                              const struct md_port *p)
 {
 	const struct why_socket *best = NULL;
+
 	LIST_EACH(&facts->sockets, const struct why_socket, s) {
 		if (is_target(t, s->protocol, s->port))
 			continue;
@@ -93,33 +127,51 @@ static const struct why_socket *meant_socket(const struct md_task *t, const stru
 			return s;
 		if (protocol_of(s->protocol) != protocol_of(p->protocol))
 			continue;
-		int order = best ? ip_text_is_loopback(s->addr) - ip_text_is_loopback(best->addr) : -1;
-		if (order < 0 || (!order && s->port < best->port))
+		if (!best || is_likelier(s, best))
 			best = s;
 	}
 	return best;
 }
 
+static bool is_listen_variable(const char *key)
+{
+	return text_has_any(key, "listen|bind") || streq(key, "HOST") || streq(key, "HOSTNAME") || streq(key, "ADDR");
+}
+
+/* Advises 0.0.0.0 in place of addr, if the arguments have addr exactly once, or if only variables have it. */
+static void advise_any_address(struct inquiry *q, struct finding *f, const char *addr)
+{
+	const char *args = why_words(q, &q->spec->args, 0);
+	const char *at = strstr(args, addr);
+	if (at) {
+		if (!strstr(at + 1, addr))
+			why_update(q, f, "--args %s",
+			           why_quotef(q, "%.*s0.0.0.0%s", (int)(at - args), args, at + strlen(addr)));
+		return;
+	}
+
+	for (size_t i = 0; i < q->spec->env.n; i++) {
+		const char *line = q->spec->env.v[i];
+		const char *equals = strchr(line, '=');
+		if (!equals)
+			continue;
+
+		const char *key = why_text(q, "%.*s", (int)(equals - line), line);
+		const char *value = equals + 1;
+		if (is_listen_variable(key) && starts_with(value, addr))
+			why_update(q, f, "--env-add %s", why_quotef(q, "%s=0.0.0.0%s", key, value + strlen(addr)));
+	}
+}
+
 void why_mend_address(struct inquiry *q, struct finding *f, const struct why_socket *s)
 {
 	const char *addr = ip_text_is_loopback(s->addr) ? s->addr : "[::]";
-	const char *names[] = { why_text(q, "[%s]", addr), addr, "localhost" };
+	const char *spellings[] = { why_text(q, "[%s]", addr), addr, "localhost" };
+
 	finding_mend(f, "make the program listen on 0.0.0.0, by its flag, variable or configuration file");
-	for (size_t k = 0; k < ARRAY_SIZE(names) && !f->commands.n; k++) {
-		const char *args = why_words(q, &q->spec->args, 0), *at = strstr(args, names[k]);
-		if (at && !strstr(at + 1, names[k]))
-			why_update(q, f, "--args %s",
-			           why_quotef(q, "%.*s0.0.0.0%s", (int)(at - args), args, at + strlen(names[k])));
-		for (size_t i = 0; !at && i < q->spec->env.n; i++) {
-			const char *line = q->spec->env.v[i], *value = strchr(line, '=');
-			const char *key = why_text(q, "%.*s", (int)strcspn(line, "="), line);
-			bool own = text_has_any(key, "listen|bind") || streq(key, "HOST") || streq(key, "HOSTNAME") ||
-			           streq(key, "ADDR");
-			if (value && own && starts_with(value + 1, names[k]))
-				why_update(q, f, "--env-add %s",
-				           why_quotef(q, "%s=0.0.0.0%s", key, value + 1 + strlen(names[k])));
-		}
-	}
+	for (size_t i = 0; i < ARRAY_SIZE(spellings); i++)
+		if (!f->commands.n)
+			advise_any_address(q, f, spellings[i]);
 	if (!f->commands.n)
 		why_update(q, f, "--env-add VARIABLE=0.0.0.0");
 }
@@ -132,26 +184,40 @@ static const char *port_flag(struct inquiry *q, const struct md_port *p, int pro
 	return why_text(q, "%starget=%u%s%s", published, target, named, p->mode == MD_PUBLISH_HOST ? ",mode=host" : "");
 }
 
+/* Returns the address to which the published port is limited, or NULL. */
+static const char *single_address(struct inquiry *q, const struct md_port *p)
+{
+	const struct md_endpoint *e = &q->service->endpoint;
+	CLEAN_STRS struct str_list only = { 0 };
+
+	for (size_t i = 0; i < e->ports.n; i++) {
+		if (md_port_key(e->ports.v[i].protocol, e->ports.v[i].target) == md_port_key(p->protocol, p->target))
+			md_service_port_addresses(q->service, i, &only);
+		if (only.n)
+			break;
+	}
+	if (!only.n)
+		return NULL;
+
+	/* A range comes from a label that the user wrote, and that label stays. */
+	const char *prefix = strchr(only.v[0], '/');
+	const char *host_prefix = strchr(only.v[0], ':') ? "/128" : "/32";
+	if (prefix && !streq(prefix, host_prefix))
+		return NULL;
+	return why_text(q, "%.*s", (int)strcspn(only.v[0], "/"), only.v[0]);
+}
+
 /* The port that takes the place of one that is open on a single address stays on that address. */
 static const char *new_port_flag(struct inquiry *q, const struct md_port *old, const struct md_port *p,
                                  const struct why_socket *s)
 {
-	const struct md_endpoint *e = &q->service->endpoint;
-	const char *flag = port_flag(q, p, s->protocol, s->port);
-	CLEAN_STRS struct str_list only = { 0 };
-	for (size_t i = 0; i < e->ports.n && !only.n; i++)
-		if (md_port_key(e->ports.v[i].protocol, e->ports.v[i].target) ==
-		    md_port_key(old->protocol, old->target))
-			md_service_port_addresses(q->service, i, &only);
-	const char *bits = only.n ? strchr(only.v[0], '/') : NULL;
-	/* A range comes from a label that the user wrote, and that stays. */
-	if (only.n && (!bits || streq(bits, strchr(only.v[0], ':') ? "/128" : "/32"))) {
-		const char *addr = why_text(q, "%.*s", (int)strcspn(only.v[0], "/"), only.v[0]);
-		flag = why_quotef(q, strchr(addr, ':') ? "[%s]:%s:%u/%s" : "%s:%s:%u/%s", addr,
-		                  p->published ? why_text(q, "%u", p->published) : "", s->port,
-		                  why_protocol_name(s->protocol));
-	}
-	return flag;
+	const char *addr = single_address(q, old);
+	if (!addr)
+		return port_flag(q, p, s->protocol, s->port);
+
+	const char *host = strchr(addr, ':') ? why_text(q, "[%s]", addr) : addr;
+	const char *published = p->published ? why_text(q, "%u", p->published) : "";
+	return why_quotef(q, "%s:%s:%u/%s", host, published, s->port, why_protocol_name(s->protocol));
 }
 
 static void mend_port(struct inquiry *q, struct finding *f, const struct md_port *p, const struct why_socket *s)
@@ -161,6 +227,7 @@ static void mend_port(struct inquiry *q, struct finding *f, const struct md_port
 		right.published = p->target;
 		finding_evidence(f, "--publish takes the port of the nodes first, then the port of the program");
 	}
+
 	finding_mend(f, "publish the port on which the program listens%s",
 	             ip_text_is_loopback(s->addr) ? ", and make it listen on 0.0.0.0" : "");
 	why_update(q, f, "--publish-rm %s --publish-add %s", port_flag(q, p, p->protocol, p->target),
@@ -168,35 +235,62 @@ static void mend_port(struct inquiry *q, struct finding *f, const struct md_port
 }
 
 /* A program that listens on nothing yet may just start slowly. */
-int why_severity_by_age(int64_t up, bool elsewhere)
+int why_severity_by_age(int64_t uptime_ns, bool elsewhere)
 {
-	if (up >= (elsewhere ? ELSEWHERE_NS : NEVER_NS))
+	int64_t patience_ns = elsewhere ? ELSEWHERE_NS : NEVER_NS;
+
+	if (uptime_ns >= patience_ns)
 		return FINDING_ERROR;
-	return elsewhere && up >= WHY_LATE_NS ? FINDING_WARNING : FINDING_INFO;
+	if (elsewhere && uptime_ns >= WHY_LATE_NS)
+		return FINDING_WARNING;
+	return FINDING_INFO;
 }
 
-/* all: no published port of the task has a listener. */
-static int severity_of(struct inquiry *q, const struct md_task *t, const struct md_port *p, bool all, bool elsewhere)
+/* all_silent says that no published port has a listener. */
+static int severity_of(struct inquiry *q, const struct md_task *t, const struct md_port *p, bool all_silent,
+                       bool elsewhere)
 {
-	int64_t up = why_uptime(q, t);
-	bool expected = strs_has(&why_facts_of(q, t)->exposed,
-	                         why_text(q, "%u/%s", p->target, why_protocol_name(p->protocol))) &&
-	                !why_socket_at(why_facts_of(q, t), p->protocol, p->target, true);
-	int severity = why_severity_by_age(up, (elsewhere || !all) && !expected);
-	if (severity == FINDING_INFO && elsewhere && up >= ELSEWHERE_NS)
+	const struct why_task *facts = why_facts_of(q, t);
+	int64_t uptime_ns = why_uptime(q, t);
+
+	/* The program is expected to open a port that its image exposes, even if it has opened others first. */
+	bool exposed = strs_has(&facts->exposed, why_text(q, "%u/%s", p->target, why_protocol_name(p->protocol)));
+	bool expected = exposed && !why_loopback_socket(facts, p->protocol, p->target);
+	bool has_listener = elsewhere || !all_silent;
+	int severity = why_severity_by_age(uptime_ns, has_listener && !expected);
+
+	if (severity == FINDING_INFO && elsewhere && uptime_ns >= ELSEWHERE_NS)
 		return FINDING_WARNING;
 	/* A router may forward the port without a socket. */
-	return severity == FINDING_ERROR && (!all || md_task_is_router(t)) ? FINDING_WARNING : severity;
+	if (severity == FINDING_ERROR && (!all_silent || md_task_is_router(t)))
+		return FINDING_WARNING;
+	return severity;
 }
 
-/* Does another task with the same spec take connections at this TCP port? Then the spec is right. port 0: at any. */
+/* Siblings have the same spec. If one of them works, the spec is right. */
+static bool is_sibling(const struct md_task *a, const struct md_task *b)
+{
+	return a != b && a->spec_version.index == b->spec_version.index;
+}
+
+static bool sibling_listens(const struct inquiry *q, const struct md_task *t)
+{
+	TASK_EACH(&q->running, other)
+		if (is_sibling(other, t) && other->status.listens.n)
+			return true;
+	return false;
+}
+
+/* Returns whether a sibling takes connections at this TCP port, or at any if the port is 0. */
 static bool sibling_answers(const struct inquiry *q, const struct md_task *t, uint32_t port)
 {
-	TASK_EACH(&q->running, o) {
-		if (o == t || o->spec_version.index != t->spec_version.index)
+	if (!port)
+		return sibling_listens(q, t);
+
+	TASK_EACH(&q->running, other) {
+		if (!is_sibling(other, t) || !md_status_answers(&other->status, port))
 			continue;
-		bool silent = silent_has(o->status.silent ?: "", md_ip_protocol(MD_PROTO_TCP), port);
-		if (port ? md_status_answers(&o->status, port) && !silent : o->status.listens.n)
+		if (!silent_has(other->status.silent ?: "", md_ip_protocol(MD_PROTO_TCP), port))
 			return true;
 	}
 	return false;
@@ -211,7 +305,7 @@ static void tell_standby(struct inquiry *q, const struct md_task *t, const struc
 	finding_mend(f, "nothing, if it is a standby or still starts; else the log may say what it waits for");
 }
 
-static void tell_silent(struct inquiry *q, const struct md_task *t, const struct md_port *p, bool all)
+static void tell_silent(struct inquiry *q, const struct md_task *t, const struct md_port *p, bool all_silent)
 {
 	if (p->protocol != MD_PROTO_UDP && p->mode != MD_PUBLISH_HOST && sibling_answers(q, t, p->target)) {
 		tell_standby(q, t, p);
@@ -219,32 +313,34 @@ static void tell_silent(struct inquiry *q, const struct md_task *t, const struct
 	}
 
 	const struct why_task *facts = why_facts_of(q, t);
-	const struct why_socket *local = why_socket_at(facts, p->protocol, p->target, true);
-	const struct why_socket *same = local ?: why_socket_at(facts, p->protocol, p->target, false);
+	const struct why_socket *local = why_loopback_socket(facts, p->protocol, p->target);
+	const struct why_socket *same = local ?: why_reachable_socket(facts, p->protocol, p->target);
 	/* The other sockets of a pod may be those of other programs. */
 	const struct why_socket *other = same || md_pod_name(&t->service_labels) ? NULL : meant_socket(t, facts, p);
 	const char *port = why_text(q, "%u/%s", p->target, why_protocol_name(p->protocol));
-	int severity = severity_of(q, t, p, all, same || other);
+	int severity = severity_of(q, t, p, all_silent, same || other);
 	struct finding *f;
+
 	if (same) {
-		f = why_add(q, severity, all ? FOUND_LOOPBACK : FOUND_SOME_PORTS,
+		f = why_add(q, severity, all_silent ? FOUND_LOOPBACK : FOUND_SOME_PORTS,
 		            "the program listens on %s, where clients cannot reach it", why_socket_text(q, same));
 		why_mend_address(q, f, same);
 	} else if (other) {
-		f = why_add(q, severity, all ? FOUND_PORT : FOUND_SOME_PORTS,
+		const char *protocol = p->protocol == MD_PROTO_UDP && other->protocol != MD_PROTO_UDP ? "/tcp" : "";
+		f = why_add(q, severity, all_silent ? FOUND_PORT : FOUND_SOME_PORTS,
 		            "the published port leads to %s, but the program listens on %s%s", port,
-		            why_socket_text(q, other),
-		            p->protocol == MD_PROTO_UDP && other->protocol != MD_PROTO_UDP ? "/tcp" : "");
+		            why_socket_text(q, other), protocol);
 		mend_port(q, f, p, other);
 	} else {
-		f = why_add(q, severity, all ? FOUND_LISTEN : FOUND_SOME_PORTS,
-		            "nothing listens on the published port %s%s", port,
-		            severity == FINDING_ERROR || !all ? "" : " yet");
+		const char *yet = all_silent && severity != FINDING_ERROR ? " yet" : "";
+		f = why_add(q, severity, all_silent ? FOUND_LISTEN : FOUND_SOME_PORTS,
+		            "nothing listens on the published port %s%s", port, yet);
 		finding_mend(f,
 		             "the log may say what the program waits for; if it starts slowly, give it a health check; "
 		             "if it is no server for that port, do not publish it");
 		finding_command(f, "meshctl service logs %s", q->name);
 	}
+
 	if (facts->sockets_known)
 		finding_evidence(f, "%s has run for %s and listens on %s", why_task_name(q, t),
 		                 why_span(q, why_uptime(q, t)), why_sockets(q, facts));
@@ -252,29 +348,38 @@ static void tell_silent(struct inquiry *q, const struct md_task *t, const struct
 		why_show_log(q, f, t);
 }
 
-/* Returns the first port without a listener. While another has one, those of a range may be opened on demand. */
-static const struct md_port *silent_port(const struct inquiry *q, const struct md_task *t, bool *all)
+static bool is_silent_on_all(const struct inquiry *q, const struct md_task *t)
 {
-	const struct md_port *first = NULL, *single = NULL, *v = t->endpoint.ports.v;
-	*all = true;
-	LIST_EACH(&t->endpoint.ports, const struct md_port, p) {
-		bool silent = is_silent(q, t, p);
-		*all &= silent;
-		if (!first && silent)
-			first = p;
-		if (!single && silent && !LISTENER_IN_RANGE(v, t->endpoint.ports.n, (size_t)(p - v)))
-			single = p;
-	}
-	return *all ? first : single;
+	LIST_EACH(&t->endpoint.ports, const struct md_port, p)
+		if (!is_silent(q, t, p))
+			return false;
+	return true;
+}
+
+/* Returns the first port without a listener. While another has one, those of a range may be opened on demand. */
+static const struct md_port *silent_port(const struct inquiry *q, const struct md_task *t)
+{
+	const struct md_port *ports = t->endpoint.ports.v;
+	size_t n = t->endpoint.ports.n;
+
+	if (n && is_silent_on_all(q, t))
+		return &ports[0];
+
+	for (size_t i = 0; i < n; i++)
+		if (is_silent(q, t, &ports[i]) && !LISTENER_IN_RANGE(ports, n, i))
+			return &ports[i];
+	return NULL;
 }
 
 static bool is_called_in_vain(const struct inquiry *q, uint32_t port)
 {
 	LIST_EACH(&q->facts->outcomes, const struct why_outcomes, o)
-		LIST_EACH(&o->of.calls, const struct outcome_call, c)
-			if (c->kind == OUTCOME_SERVICE && c->port == port && streq(c->peer, q->name) &&
-			    c->failures.count && outcome_age_ns(&o->of, c->failures.last_ms) < NEVER_NS)
+		LIST_EACH(&o->of.calls, const struct outcome_call, c) {
+			if (c->kind != OUTCOME_SERVICE || c->port != port || !streq(c->peer, q->name))
+				continue;
+			if (c->failures.count && outcome_age_ns(&o->of, c->failures.last_ms) < NEVER_NS)
 				return true;
+		}
 	return false;
 }
 
@@ -283,20 +388,23 @@ static void assess_unpublished(struct inquiry *q, const struct md_task *t)
 {
 	const struct why_task *facts = why_facts_of(q, t);
 	const struct why_socket *local = NULL;
+
 	LIST_EACH(&facts->sockets, const struct why_socket, s) {
 		if (s->protocol == MD_PROTO_UDP)
 			continue;
 		if (!ip_text_is_loopback(s->addr))
 			return;
-		local = local ?: s;
+		if (!local)
+			local = s;
 	}
-	if (!local || md_pod_name(&t->service_labels) || sibling_answers(q, t, 0))
+	if (!local || md_pod_name(&t->service_labels) || sibling_listens(q, t))
 		return;
-	bool meant =
-		why_uptime(q, t) >= WHY_LATE_NS &&
-		(strs_has(&facts->exposed, why_text(q, "%u/tcp", local->port)) || is_called_in_vain(q, local->port));
+
+	bool exposed = strs_has(&facts->exposed, why_text(q, "%u/tcp", local->port));
+	bool should_serve = why_uptime(q, t) >= WHY_LATE_NS && (exposed || is_called_in_vain(q, local->port));
+
 	struct finding *f =
-		why_add(q, meant ? FINDING_WARNING : FINDING_INFO, FOUND_LOOPBACK_ONLY,
+		why_add(q, should_serve ? FINDING_WARNING : FINDING_INFO, FOUND_LOOPBACK_ONLY,
 	                "the program listens only on %s, where other services cannot reach it", why_sockets(q, facts));
 	why_mend_address(q, f, local);
 }
@@ -313,52 +421,80 @@ static void tell_awaited(struct inquiry *q, const struct md_task *t)
 	struct finding *f = why_add(q, FINDING_INFO, FOUND_SLOW,
 	                            "%s is starting until it listens on %s, as the tasks before it did",
 	                            why_task_name(q, t), port ? why_text(q, "port %u", port) : "a port");
+
 	finding_evidence(f, "it has run for %s and listens on %s", why_span(q, why_uptime(q, t)),
 	                 why_sockets(q, why_facts_of(q, t)));
 	why_show_log(q, f, t);
+
 	finding_mend(f, "after %u s it counts as running all the same; the log may say what the program waits for",
 	             t->awaited_s);
 	finding_command(f, "meshctl service logs %s", q->name);
 }
 
-/* Do the clients of the service's ports go to other services only? */
+/* Returns whether a split sends all clients of the service to other services. */
 static bool passes_clients_on(const struct inquiry *q)
 {
 	struct md_labels l = { 0 };
-	bool own = md_labels_parse(&q->service->spec.labels, &l, NULL) || !l.split.n;
-	for (size_t i = 0; i < l.split.n; i++)
-		own |= l.split.v[i].weight &&
-		       store_service_named(q->s, &q->service->spec.labels, l.split.v[i].service) == q->service;
+	int rc = md_labels_parse(&q->service->spec.labels, &l, NULL);
+	bool passes_on = !rc && l.split.n;
+
+	LIST_EACH(&l.split, const struct md_share, share)
+		if (share->weight && store_service_named(q->s, &q->service->spec.labels, share->service) == q->service)
+			passes_on = false;
+
 	md_labels_fini(&l);
-	return !own;
+	return passes_on;
+}
+
+struct port_survey {
+	const struct md_task *task; /* This task has a silent port. One whose sockets are known is preferred. */
+	const struct md_port *port;
+	bool some_listen; /* A task listens on a published port, or seems to. */
+};
+
+static void survey_task(const struct inquiry *q, const struct md_task *t, struct port_survey *survey)
+{
+	bool known = why_facts_of(q, t)->sockets_known;
+	const struct md_port *p = silent_port(q, t);
+	if (!p) {
+		if (known || t->status.traffic == MD_TRAFFIC_SERVING)
+			survey->some_listen = true;
+		return;
+	}
+
+	if (!is_silent_on_all(q, t))
+		survey->some_listen = true;
+	if (!survey->task || (known && !why_facts_of(q, survey->task)->sockets_known)) {
+		survey->task = t;
+		survey->port = p;
+	}
 }
 
 void why_assess_sockets(struct inquiry *q)
 {
-	const struct md_task *worst = NULL, *awaited = NULL;
-	const struct md_port *port = NULL;
-	bool none = true;
 	if (q->job || passes_clients_on(q))
 		return;
-	for (size_t i = 0; i < q->running.len + q->starting.len; i++) {
-		const struct md_task *t =
-			i < q->running.len ? q->running.data[i] : q->starting.data[i - q->running.len];
-		bool all, known = why_facts_of(q, t)->sockets_known;
-		if (i >= q->running.len && !(known && waits_to_listen(t)))
-			continue;
-		awaited = i >= q->running.len ? t : awaited;
-		const struct md_port *p = silent_port(q, t, &all);
-		none &= p ? all : !known && t->status.traffic != MD_TRAFFIC_SERVING;
-		if (p && (!worst || known > why_facts_of(q, worst)->sockets_known)) {
-			worst = t;
-			port = p;
+
+	struct port_survey survey = { 0 };
+	const struct md_task *awaited = NULL;
+	TASK_EACH(&q->running, t)
+		survey_task(q, t, &survey);
+	TASK_EACH(&q->starting, t)
+		if (why_facts_of(q, t)->sockets_known && waits_to_listen(t)) {
+			awaited = t;
+			survey_task(q, t, &survey);
 		}
-	}
-	if (worst)
-		tell_silent(q, worst, port, none);
-	else if (FINDERS_FIRST(of_listeners, q, awaited))
+
+	if (survey.task) {
+		tell_silent(q, survey.task, survey.port, !survey.some_listen);
 		return;
-	else if (awaited)
+	}
+
+	bool told_by_feature = FINDERS_FIRST(of_listeners, q, awaited);
+	if (told_by_feature)
+		return;
+
+	if (awaited)
 		tell_awaited(q, awaited);
 	else if (q->running.len && !q->running.data[0]->endpoint.ports.n)
 		assess_unpublished(q, q->running.data[0]);

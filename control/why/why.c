@@ -19,24 +19,37 @@ SCHEMA(SF_ENUM(1, "Kind", kind, &why_kind_names, SCH_ALWAYS),
        SF(10, STRS, "Unknown", unknown, SCH_ALWAYS));
 #undef T
 
-/* A crash or a failed check is often the effect of a call that fails, so the call comes first. */
-static int weight_of(const struct finding *f)
+static bool is_about_a_call(const struct finding *f)
 {
-	return 2 * f->severity + FINDING_IS(f, FOUND_NETWORK, FOUND_NAME, FOUND_INTERNAL, FOUND_CALLEE, FOUND_POLICY);
+	return FINDING_IS(f, FOUND_NETWORK, FOUND_NAME, FOUND_INTERNAL, FOUND_CALLEE, FOUND_POLICY);
 }
 
-/* The worst come first, and equal ones keep their order. */
+/* Copies the findings of one severity to out, and returns their number. */
+static size_t copy_of_severity(const struct findings *all, int severity, struct finding *out)
+{
+	size_t n = 0;
+
+	/* A crash or a failed check is often the effect of a call that fails, so the calls come first. */
+	LIST_EACH(all, const struct finding, f)
+		if (f->severity == severity && is_about_a_call(f))
+			out[n++] = *f;
+	LIST_EACH(all, const struct finding, f)
+		if (f->severity == severity && !is_about_a_call(f))
+			out[n++] = *f;
+	return n;
+}
+
+/* Puts the worst findings first, keeps the order of equal ones, and sets a->well. */
 static void sort_findings(struct why_answer *a)
 {
-	struct finding *sorted = xcalloc(a->findings.n + 1, sizeof(*sorted));
+	CLEAN_FREE struct finding *sorted = xcalloc(a->findings.n + 1, sizeof(*sorted));
 	size_t n = 0;
-	for (int weight = 2 * FINDING_SEVERITY_MAX; weight >= 0; weight--)
-		for (size_t i = 0; i < a->findings.n; i++)
-			if (weight_of(&a->findings.v[i]) == weight)
-				sorted[n++] = a->findings.v[i];
+
+	for (int severity = FINDING_SEVERITY_MAX; severity >= 0; severity--)
+		n += copy_of_severity(&a->findings, severity, sorted + n);
 	if (n)
 		memcpy(a->findings.v, sorted, n * sizeof(*sorted));
-	free(sorted);
+
 	a->well = !n || a->findings.v[0].severity < FINDING_WARNING;
 }
 
@@ -44,6 +57,7 @@ static void assess_job(struct inquiry *q)
 {
 	const struct md_job_status *j = q->service->job_status;
 	struct finding *f;
+
 	if (j && j->error) {
 		f = why_add(q, FINDING_ERROR, FOUND_SCHEDULE, "the job has no next time: %s", j->error);
 		finding_mend(f, "install the package tzdata on every manager, or give the times in UTC");
@@ -70,6 +84,7 @@ static void assess_count(struct inquiry *q)
 	if (q->wanted || sleeps(q) || md_service_mode_of(&q->service->spec) != MD_MODE_REPLICATED ||
 	    smap_get(&q->service->spec.labels, MD_LABEL_SPLIT))
 		return;
+
 	struct finding *f = why_add(q, FINDING_INFO, FOUND_SCALED, "it is scaled to 0 tasks, so nothing answers");
 	finding_mend(f, "unless that is meant, scale it up");
 	finding_command(f, "meshctl service scale %s=1", q->name);
@@ -80,10 +95,12 @@ static void assess_withheld(struct inquiry *q)
 	const struct md_scale *scale = q->service->scale;
 	if (!scale || !scale->withheld)
 		return;
+
 	struct finding *f =
 		why_add(q, FINDING_WARNING, FOUND_KEPT_CONNECTIONS, "it is not scaled up: %s", scale->withheld);
 	finding_mend(f, "have each HTTP request balanced, or let the clients "
 	                "renew their connections; if they find new tasks by themselves, say so");
+
 	if (q->service->spec.task.networks.n && !md_has_internal(&q->service->spec.labels))
 		why_update(q, f, "--label-add " MD_LABEL_HTTP_INTERNAL "=PORT");
 	if (!md_has_names(&q->service->spec.labels))
@@ -95,6 +112,7 @@ static char *summary_of(struct inquiry *q)
 {
 	const struct md_job_status *j = q->service->job_status;
 	unsigned long long wanted = q->wanted;
+
 	if (q->job && j && j->clock == MD_JOB_RESTS && !q->failed.len)
 		return xasprintf("the job runs next in %s", why_span(q, j->next_execution - q->now));
 	if (q->job)
@@ -104,8 +122,9 @@ static char *summary_of(struct inquiry *q)
 		return xasprintf("%llu of %llu tasks are complete", wanted, wanted);
 	if (sleeps(q))
 		return xstrdup("it sleeps, and its next client wakes it");
-	return xasprintf("%zu of %llu tasks run%s", q->running.len, wanted,
-	                 q->starting.len && !q->failed.len ? why_text(q, ", %zu starting", q->starting.len) : "");
+
+	const char *starting = q->starting.len && !q->failed.len ? why_text(q, ", %zu starting", q->starting.len) : "";
+	return xasprintf("%zu of %llu tasks run%s", q->running.len, wanted, starting);
 }
 
 static void assess_service(struct inquiry *q)
@@ -115,6 +134,7 @@ static void assess_service(struct inquiry *q)
 		why_tell_finished(q);
 	else
 		why_assess_failures(q);
+
 	why_assess_placement(q);
 	FINDERS_EACH(f, of_data)
 		f->findings->of_data(q);
@@ -122,47 +142,63 @@ static void assess_service(struct inquiry *q)
 		why_assess_update(q);
 		return;
 	}
+
 	why_assess_health(q);
 	why_assess_arguments(q);
 	why_assess_sockets(q);
 	why_assess_checked(q);
 	why_assess_calls(q);
 	why_assess_limits(q);
-	why_assess_drops(q, NULL);
+	why_assess_service_drops(q);
 	why_assess_paths(q);
 	FINDERS_EACH(f, of_service)
 		f->findings->of_service(q);
+
 	why_assess_update(q);
 	assess_job(q);
 	assess_count(q);
 	assess_withheld(q);
 	why_assess_errors(q);
 	why_assess_stalled(q);
-	why_assess_anonymous(q); /* it comes last, because it explains no other fault */
+	why_assess_anonymous(q); /* This comes last, because it explains no other fault. */
+}
+
+/* Returns the words that follow "it was stopped". */
+static const char *stop_reason(const struct inquiry *q, const struct md_task *t)
+{
+	const struct md_node *n = store_get(q->s, STORE_NODE, t->node.s);
+
+	if (!why_has_current_spec(q, t))
+		return " for an update";
+	if (t->stays || (n && n->description.leaving))
+		return " for the shutdown of its machine";
+	if (n && n->spec.availability == MD_AVAIL_DRAIN)
+		return ", and its node is drained";
+	return "";
 }
 
 /* A task that has ended is explained by its own end, and one that has not by the state of its slot. */
-static char *assess_task(struct inquiry *q, const struct md_task *t)
+static void assess_task(struct inquiry *q, const struct md_task *t)
 {
-	const char *state = md_task_state_names.names[t->status.state];
-	const struct md_node *n = store_get(q->s, STORE_NODE, t->node.s);
-	const char *drained = n && n->spec.availability == MD_AVAIL_DRAIN ? ", and its node is drained" : "";
-	if (t->stays || (n && n->description.leaving))
-		drained = " for the shutdown of its machine";
 	struct finding *f = NULL;
 	if (why_has_failed(t))
 		f = why_failed(q, FINDING_ERROR, t);
 	else if (!md_task_ended(t))
 		assess_service(q);
 	else if (t->status.state != MD_TASK_COMPLETE)
-		f = why_add(q, FINDING_INFO, FOUND_STOPPED, "it was stopped%s",
-		            t->spec_version.index != q->service->spec_version.index ? " for an update" : drained);
+		f = why_add(q, FINDING_INFO, FOUND_STOPPED, "it was stopped%s", stop_reason(q, t));
+
 	if (f && !streq(t->status.err, ""))
 		finding_evidence(f, "error: %s", t->status.err);
+}
+
+static char *summary_of_task(const struct inquiry *q, const struct md_task *t)
+{
+	const char *state = md_task_state_names.names[t->status.state];
 	return ID_EMPTY(t->node) ? xstrdup(state) : xasprintf("%s, on %s", state, why_host(q, t->node.s));
 }
 
-/* Both ends of a dropped call have the same finding, and all services with names that of a proxy. */
+/* Both ends of a dropped call get the same finding, and all services with host names get the same one about a proxy. */
 static bool is_repeated(const struct why_answer *a, const struct finding *f)
 {
 	LIST_EACH(&a->findings, const struct finding, told)
@@ -171,11 +207,11 @@ static bool is_repeated(const struct why_answer *a, const struct finding *f)
 	return false;
 }
 
-/* Moves the findings of one service that are at least as bad as least. */
-static void take_findings(struct why_answer *out, struct why_answer *from, int least)
+/* Moves the findings of one service into the answer. */
+static void take_findings(struct why_answer *out, struct why_answer *from, int min_severity)
 {
 	LIST_EACH(&from->findings, struct finding, f)
-		if (f->severity >= least && !is_repeated(out, f)) {
+		if (f->severity >= min_severity && !is_repeated(out, f)) {
 			*LIST_ADD(&out->findings) = *f;
 			*f = (struct finding){ 0 };
 		}
@@ -190,8 +226,10 @@ static bool add_service(const struct inquiry *all, const struct why_subject *sub
 	SCH_LOCAL(why_answer, one);
 	INQUIRY(q, all->s, all->facts, all->now, v, only);
 	q.out = &one;
+
 	if (only) {
-		all->out->summary = assess_task(&q, only);
+		assess_task(&q, only);
+		all->out->summary = summary_of_task(&q, only);
 	} else if (subject->kind == WHY_NODE) {
 		const struct md_task *t = why_worst_failure(&q);
 		if (t && streq(t->node.s, subject->id))
@@ -200,6 +238,7 @@ static bool add_service(const struct inquiry *all, const struct why_subject *sub
 		assess_service(&q);
 	}
 	sort_findings(&one);
+
 	if (single && (!only || md_task_wanted(only)))
 		why_tell_traffic(&q);
 	if (single) {
@@ -211,37 +250,55 @@ static bool add_service(const struct inquiry *all, const struct why_subject *sub
 		all->out->summary = summary_of(&q);
 	if (subject->kind == WHY_STACK)
 		why_tell_entries(&q, &all->out->traffic);
+
 	why_tell_checked(&q, all->out);
 	strs_add_all(&all->out->traffic, &one.traffic);
 	take_findings(all->out, &one, with_notes ? FINDING_INFO : FINDING_WARNING);
 	return one.well;
 }
 
+static char *summary_of_subject(const struct why_subject *subject, size_t services, size_t well)
+{
+	/* A service, task or node that still exists has got a summary of its own. */
+	if (subject->kind != WHY_CLUSTER && subject->kind != WHY_STACK)
+		return xstrdup("it was removed just now");
+	if (!services)
+		return xstrdup("there are no services");
+	return xasprintf("%zu of %zu services are well", well, services);
+}
+
 void why_assess(const struct store *s, const struct why_subject *subject, const struct why_facts *facts,
                 const struct findings *doctor, int64_t now, struct why_answer *out)
 {
 	const struct md_node *node = subject->kind == WHY_NODE ? store_get(s, STORE_NODE, subject->id) : NULL;
-	size_t count = 0, well = 0;
 	*out = (struct why_answer){ .kind = subject->kind, .name = xstrdup(subject->name), .id = xstrdup(subject->id) };
 	INQUIRY(q, s, facts, now, NULL, NULL);
 	q.out = out;
+
 	why_tell_checked_subject(&q);
 	FINDERS_EACH(f, of_stack)
 		if (subject->kind == WHY_STACK)
 			f->findings->of_stack(&q, subject->name);
 	if (node)
 		why_assess_node(&q, node, doctor);
+
+	size_t count = 0;
+	size_t well = 0;
 	for (size_t i = 0; i < subject->services.n; i++) {
 		const struct md_service *v = store_get(s, STORE_SERVICE, subject->services.v[i]);
-		count += v != NULL;
-		well += v && add_service(&q, subject, v);
+		if (!v)
+			continue;
+
+		count++;
+		if (add_service(&q, subject, v))
+			well++;
 	}
+
 	FINDERS_EACH(f, of_subject)
 		f->findings->of_subject(&q, subject);
-	const char *sum = count ? why_text(&q, "%zu of %zu services are well", well, count) : "there are no services";
-	bool many = subject->kind == WHY_CLUSTER || subject->kind == WHY_STACK;
 	if (!out->summary)
-		out->summary = xstrdup(many ? sum : "it was removed just now");
+		out->summary = summary_of_subject(subject, count, well);
+
 	LIST_EACH(&out->findings, struct finding, f)
 		why_advise_files(s, f);
 	sort_findings(out);
@@ -250,19 +307,20 @@ void why_assess(const struct store *s, const struct why_subject *subject, const 
 bool why_is_starting(const struct store *s, const struct md_service *service)
 {
 	INQUIRY(q, s, NULL, 0, service, NULL);
-	return q.starting.len;
+	return q.starting.len > 0;
 }
 
 void why_tell_doctor(const struct why_answer *a, struct findings *out)
 {
 	CLEAN_MAP struct map told = { 0 };
 	LIST_EACH(&a->findings, const struct finding, f) {
-		/* The doctor's own checks tell these. */
+		/* The doctor has checks of its own for these codes. */
 		if (FINDING_IS(f, FOUND_VOLUME, FOUND_PORT_TAKEN, FOUND_PROXY, FOUND_LABEL, FOUND_BACKUP) ||
 		    map_has(&told, f->name))
 			continue;
+
 		map_put(&told, f->name, NULL);
-		finding_mend(finding_add(out, f->severity, "service", NULL, NULL, "%s: %s", f->name, f->text),
-		             "%s; more: meshctl why %s", f->mend ?: "", f->name);
+		struct finding *copy = finding_add(out, f->severity, "service", NULL, NULL, "%s: %s", f->name, f->text);
+		finding_mend(copy, "%s; more: meshctl why %s", f->mend ?: "", f->name);
 	}
 }

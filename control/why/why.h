@@ -14,24 +14,25 @@
 struct why_answer {
 	int kind; /* enum why_kind */
 	char *name, *id;
-	bool well; /* no finding is a warning or an error */
+	bool well; /* No finding is a warning or an error. */
 	char *summary;
-	struct findings findings; /* the worst first */
+	struct findings findings; /* The worst comes first. */
 	struct str_list traffic;
 	struct str_list checked, untried;
-	struct str_list unknown; /* what no question can try */
+	struct str_list unknown; /* No question can try these things. */
 };
 extern const struct schema why_answer_schema;
 
-/* What a question is about. It holds ids, because the store changes while the nodes answer. */
+/* A subject is what a question is about. It holds ids, because the store changes while the nodes answer. */
 struct why_subject {
 	enum why_kind kind;
 	char *name, *id;
-	struct str_list services; /* of a service: itself, then those of its split */
+	struct str_list services; /* For a service, its own id comes before those of its split. */
 };
+
 /*
- * Finds what a name or id means: a service, else a stack, a node, a task. kind: only that one; WHY_CLUSTER: any. The empty
- * name means all services. MESH_E_NOT_FOUND suggests a similar name.
+ * Finds what a name or id means: a service, else a stack, a node, a task. A kind other than WHY_CLUSTER limits the search
+ * to that kind. The empty name means all services. The message of MESH_E_NOT_FOUND suggests a similar name.
  */
 int why_subject_find(const struct store *s, const char *name, enum why_kind kind, struct why_subject *out,
                      struct mesh_err *err) MESH_MUST_CHECK;
@@ -43,18 +44,18 @@ void why_choose_tasks(const struct store *s, const struct why_subject *subject, 
 /* Adds tasks of each service that the reported tasks have called in vain, or while requests to them fail. */
 void why_choose_callees(const struct store *s, const struct why_facts *facts, struct map *out);
 
-/* doctor: the findings of the doctor, of which those about the subject's node are taken over; may be NULL. */
+/* The answer about a node takes over the doctor's findings about that node. doctor may be NULL. */
 void why_assess(const struct store *s, const struct why_subject *subject, const struct why_facts *facts,
                 const struct findings *doctor, int64_t now, struct why_answer *out);
 
-/* The oldest failure of the service's present spec in the store. False: there is none. The caller frees out->text. */
+/* Finds the oldest stored failure of the service's present spec, or returns false. The caller frees out->text. */
 bool why_first_failure(const struct store *s, const struct md_service *service, const struct why_facts *facts,
                        struct why_first *out);
 
-/* The rule of a policy that has caused the drop; NULL: none has. The caller frees it. */
+/* Returns the rule of a policy that has caused the drop, or NULL. The caller frees it. */
 char *why_rule_of_drop(const struct store *s, const struct why_drop *d);
 
-/* Has the service a task that its node is still preparing or starting? */
+/* Returns whether a node is still preparing or starting a task of the service. */
 bool why_is_starting(const struct store *s, const struct md_service *service);
 
 /* Keeps only the services whose running tasks have an anonymous volume that no later task will get. */
