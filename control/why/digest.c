@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #define DIGITS "0123456789"
-#define MESSAGE_LINES 12 /* that an error may have above its frames */
+#define MESSAGE_LINES 12 /* An error may have so many lines above its frames. */
 #define LIBRARIES                                                                                                      \
 	"-packages/|/lib/python|<frozen "                                                                              \
 	"|node:|node_modules/|<anonymous>)|java.base/|org.springframework.|/src/runtime/|/pkg/mod/"
@@ -15,12 +15,15 @@ static void clean(const char *text, size_t n, char out[WHY_LINE_MAX + 1])
 {
 	size_t len = 0;
 	for (size_t i = 0; i < n && len < WHY_LINE_MAX; i++) {
-		if (text[i] != '\033')
-			out[len++] = (unsigned char)text[i] < ' ' ? ' ' : text[i];
-		else
+		if (text[i] == '\033') {
+			/* An escape sequence ends with a letter. */
 			while (i < n && !isalpha((unsigned char)text[i]))
 				i++;
+		} else {
+			out[len++] = (unsigned char)text[i] < ' ' ? ' ' : text[i];
+		}
 	}
+
 	while (len && out[len - 1] == ' ')
 		len--;
 	out[len] = '\0';
@@ -30,23 +33,27 @@ static void clean(const char *text, size_t n, char out[WHY_LINE_MAX + 1])
 static bool same_but_numbers(const char *a, const char *b)
 {
 	bool cut = strlen(a) >= WHY_LINE_MAX - 1 || strlen(b) >= WHY_LINE_MAX - 1;
-	for (;; a++, b++) {
+
+	for (;;) {
 		a += strspn(a, DIGITS);
 		b += strspn(b, DIGITS);
 		if (!*a || !*b)
 			return cut || *a == *b;
 		if (*a != *b)
 			return false;
+		a++;
+		b++;
 	}
 }
 
-/* Makes it the newest error. */
+/* Appends the error. It replaces an earlier occurrence, or else the oldest error if the list is full. */
 static struct why_error *add_error(struct why_task *t, const char *text, int64_t age_ns)
 {
 	struct why_error e = { .text = xstrdup(text), .count = 1, .first_ns = age_ns, .last_ns = age_ns };
 	size_t i = 0;
 	while (i < t->errors.n && !same_but_numbers(t->errors.v[i].text, text))
 		i++;
+
 	if (i < t->errors.n) {
 		e.count += t->errors.v[i].count;
 		e.lines = t->errors.v[i].lines;
@@ -56,6 +63,7 @@ static struct why_error *add_error(struct why_task *t, const char *text, int64_t
 	} else {
 		(void)LIST_ADD(&t->errors);
 	}
+
 	free(t->errors.v[i].text);
 	free(t->errors.v[i].place);
 	memmove(t->errors.v + i, t->errors.v + i + 1, (t->errors.n - i - 1) * sizeof(e));
@@ -63,18 +71,32 @@ static struct why_error *add_error(struct why_task *t, const char *text, int64_t
 	return &t->errors.v[t->errors.n - 1];
 }
 
-/* The word must not be part of a path or a name, nor be a key. */
-static bool has_error_word(const char *line)
+/* The word has n bytes. It does not count as a key, as in error=0 or "error":null. */
+static bool is_error_word(const char *word, size_t n)
 {
 	static const char *const words[] = { "error", "fatal", "failed",    "critical", "crit",   "emerg",    "severe",
 		                             "panic", "err",   "exception", "denied",   "noauth", "wrongpass" };
-	for (const char *p = line; *p; p += *p != '\0') {
+
+	if (word[n] == '=' || starts_with(word + n, "\":"))
+		return false;
+
+	for (size_t i = 0; i < ARRAY_SIZE(words); i++)
+		if (strlen(words[i]) == n && !strncasecmp(word, words[i], n))
+			return true;
+	return false;
+}
+
+/* Slashes, dots and dashes separate no words, so a part of a path or of a name does not count. */
+static bool has_error_word(const char *line)
+{
+	for (const char *p = line; *p;) {
 		size_t n = strcspn(p, " []():,\"=|");
-		for (size_t i = 0; i < ARRAY_SIZE(words); i++)
-			if (strlen(words[i]) == n && !strncasecmp(p, words[i], n) && p[n] != '=' &&
-			    !starts_with(p + n, "\":"))
-				return true;
+		if (is_error_word(p, n))
+			return true;
+
 		p += n;
+		if (*p)
+			p++;
 	}
 	return text_has_any(line, SAYS_BAD_OPTION "|" SAYS_NO_SPACE "|" SAYS_READ_ONLY);
 }
@@ -84,40 +106,53 @@ static void add_line(struct why_digest *d, const char *text)
 	struct str_list *log = &d->facts->log;
 	if (log->n == WHY_LOG_LINES) {
 		free(log->v[0]);
-		memmove(log->v, log->v + 1, --log->n * sizeof(*log->v));
+		log->n--;
+		memmove(log->v, log->v + 1, log->n * sizeof(*log->v));
 	}
 	strs_add(log, text);
+
 	LIST_EACH(&d->facts->errors, struct why_error, e)
 		e->lines++;
-	d->fresh += d->fresh < MESSAGE_LINES;
+	if (d->lines_since_trace < MESSAGE_LINES)
+		d->lines_since_trace++;
 	d->trace = WHY_TRACE_NONE;
 }
 
-/* Java, Node and Go print the error above its frames. Its message may have more lines. */
-static void begin_frames(struct why_digest *d, enum why_trace trace, int64_t age_ns)
+/* Java, Node and Go print the error above its frames, perhaps in several lines. Returns the line that names it, or NULL. */
+static const char *error_above(const struct why_digest *d, enum why_trace trace)
 {
 	const struct str_list *log = &d->facts->log;
 	const char *words = trace == WHY_TRACE_GO ? "panic|fatal error|SIGABRT" : "error|exception";
-	size_t up = 1;
-	while (up <= d->fresh && !text_has_any(log->v[log->n - up], words))
-		up++;
-	if (up <= d->fresh) {
-		struct why_error *e = add_error(d->facts, log->v[log->n - up], age_ns);
+
+	for (size_t up = 1; up <= d->lines_since_trace; up++)
+		if (text_has_any(log->v[log->n - up], words))
+			return log->v[log->n - up];
+	return NULL;
+}
+
+static void begin_frames(struct why_digest *d, enum why_trace trace, int64_t age_ns)
+{
+	const char *line = error_above(d, trace);
+	if (line) {
+		struct why_error *e = add_error(d->facts, line, age_ns);
 		e->traced = true;
-		e->count -= e->count > 1 && has_error_word(e->text); /* it was counted as a line */
+		if (e->count > 1 && has_error_word(e->text))
+			e->count--; /* why_digest_line has counted this occurrence already. */
 	}
-	d->placed = up > d->fresh;
-	d->fresh = 0;
+
+	d->skip_frames = !line;
+	d->lines_since_trace = 0;
 	d->trace = trace;
 }
 
 /* The first frame outside of libraries is where the user can look. */
 static void add_frame(struct why_digest *d, const char *frame)
 {
-	if (d->placed || text_has_any(frame, LIBRARIES))
+	if (d->skip_frames || text_has_any(frame, LIBRARIES))
 		return;
+
 	str_set(&d->facts->errors.v[d->facts->errors.n - 1].place, frame);
-	d->placed = true;
+	d->skip_frames = true;
 }
 
 /* Each reader returns whether it has taken the line. text is the line without its indentation. */
@@ -125,21 +160,26 @@ static void add_frame(struct why_digest *d, const char *frame)
 static bool read_python(struct why_digest *d, const char *text, bool indented, int64_t age_ns)
 {
 	bool frame = indented && starts_with(text, "File \"") && strstr(text, "\", line ");
-	if (frame && !text_has_any(text, LIBRARIES))
-		snprintf(d->place, sizeof(d->place), "%s", text + strlen("File "));
 	if (frame) {
+		if (!text_has_any(text, LIBRARIES))
+			snprintf(d->place, sizeof(d->place), "%s", text + strlen("File "));
 		d->trace = WHY_TRACE_PYTHON;
-	} else if (d->trace != WHY_TRACE_PYTHON) {
+		return true;
+	}
+
+	if (d->trace != WHY_TRACE_PYTHON)
 		return strstr(text, "Traceback (most recent call last):") ||
 		       starts_with(text, "During handling of the above") ||
 		       starts_with(text, "The above exception was");
-	} else if (!indented) {
+
+	/* The first line without indentation ends the trace, and is its error. */
+	if (!indented) {
 		add_line(d, text);
 		struct why_error *e = add_error(d->facts, text, age_ns);
 		e->traced = true;
 		e->place = *d->place ? xstrdup(d->place) : NULL;
 		d->place[0] = '\0';
-		d->fresh = 0;
+		d->lines_since_trace = 0;
 	}
 	return true;
 }
@@ -154,11 +194,14 @@ static bool read_java_or_node(struct why_digest *d, const char *text, bool inden
 			add_frame(d, text + strlen("at "));
 		return true;
 	}
+
 	if (d->trace != WHY_TRACE_AT)
 		return starts_with(text, "----- Native stack trace");
+
 	/* Node goes on with the error's properties, which may be errors with frames. */
-	return indented ? !strstr(text, "Error: ")
-	                : streq(text, "}") || starts_with(text, "Node.js v") || starts_with(text, "Emitted '");
+	if (indented)
+		return !strstr(text, "Error: ");
+	return streq(text, "}") || starts_with(text, "Node.js v") || starts_with(text, "Emitted '");
 }
 
 static bool read_go(struct why_digest *d, char *text, bool indented, int64_t age_ns)
@@ -170,8 +213,11 @@ static bool read_go(struct why_digest *d, char *text, bool indented, int64_t age
 	}
 	if (d->trace != WHY_TRACE_GO)
 		return false;
+
+	/* A frame has two lines: the function, and below it the indented file. */
 	if (!indented)
 		return text[strcspn(text, " (")] == '(' || starts_with(text, "created by ") || starts_with(text, "...");
+
 	text[strcspn(text, " ")] = '\0';
 	add_frame(d, text);
 	return true;
@@ -183,9 +229,16 @@ void why_digest_line(struct why_digest *d, const char *text, size_t n, int64_t a
 	clean(text, n, line);
 	char *words = line + strspn(line, " ");
 	bool indented = words > line;
-	if (!*words || read_python(d, words, indented, age_ns) || read_java_or_node(d, words, indented, age_ns) ||
-	    read_go(d, words, indented, age_ns))
+	if (!*words)
 		return;
+
+	if (read_python(d, words, indented, age_ns))
+		return;
+	if (read_java_or_node(d, words, indented, age_ns))
+		return;
+	if (read_go(d, words, indented, age_ns))
+		return;
+
 	add_line(d, words);
 	if (has_error_word(words))
 		(void)add_error(d->facts, words, age_ns);

@@ -12,12 +12,12 @@
 enum why_trace { WHY_TRACE_NONE, WHY_TRACE_PYTHON, WHY_TRACE_AT, WHY_TRACE_GO };
 
 struct why_digest {
-	struct why_task *facts;       /* gets log and errors */
-	enum why_trace trace;         /* the one that is being read */
-	size_t fresh;                 /* lines of the log since the last trace */
-	bool placed;                  /* no further frame of it is wanted */
-	char place[WHY_LINE_MAX + 1]; /* of a Python trace, whose error comes last */
+	struct why_task *facts;       /* The digest fills its log and errors. */
+	enum why_trace trace;         /* This kind of stack trace is being read. */
+	size_t lines_since_trace;     /* The count stops at the length of the longest message. */
+	bool skip_frames;             /* The trace has no error, or the error has its place already. */
+	char place[WHY_LINE_MAX + 1]; /* A Python trace has its error last, so its place waits here. */
 };
 
-/* age_ns: how long before the task's end, or before now, the line was written. */
+/* Reads a line that was written age_ns before the task's end, or before now if the task runs. */
 void why_digest_line(struct why_digest *d, const char *text, size_t n, int64_t age_ns);

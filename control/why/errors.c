@@ -4,22 +4,28 @@
 #include "control/why/inquiry.h"
 #include "control/why/paths.h"
 
-#define START_NS (30 * NS_PER_SEC) /* programs wait for each other at first */
+#define START_NS (30 * NS_PER_SEC) /* Programs wait for each other at first, and log errors meanwhile. */
 #define RECENT_NS (120 * NS_PER_SEC)
 #define REPEATS_MIN 4
-#define LINES_PER_ERROR 8 /* with more, the program also does other work */
+#define LINES_PER_ERROR 8 /* A program that logs more lines for each error also does other work. */
+#define BURST_MS 10000    /* Repeats within this time are a single burst, unless their count reaches BURST_COUNT. */
+#define BURST_COUNT 20
+#define SLACK_MS 2000
 
-/* An error is over when it has missed two of its turns. */
-static bool goes_on(const struct why_error *e)
+/* An error is over when it has stayed away for twice its mean interval. Its count must be at least 2. */
+static bool is_ongoing(const struct why_error *e)
 {
 	if (e->last_ns < -START_NS || e->last_ns > RECENT_NS || e->first_ns < e->last_ns)
 		return false;
+
 	int64_t span_ms = e->first_ns / NS_PER_MS - e->last_ns / NS_PER_MS;
-	return (span_ms >= 10000 || e->count >= 20) && e->last_ns / NS_PER_MS <= 2000 + 2 * span_ms / (e->count - 1);
+	if (span_ms < BURST_MS && e->count < BURST_COUNT)
+		return false;
+	return e->last_ns / NS_PER_MS <= SLACK_MS + 2 * span_ms / (e->count - 1);
 }
 
-/* No client causes these. A database's "permission denied for table" is a client's mistake. */
-static bool is_of_files(const struct why_error *e)
+/* No client causes an error of the file system. A database's "permission denied for table" is a client's mistake. */
+static bool is_file_error(const struct why_error *e)
 {
 	return text_has_any(e->text, "permission denied|" SAYS_NO_SPACE "|" SAYS_READ_ONLY) &&
 	       !text_has_any(e->text, SAYS_NO_GRANT);
@@ -28,20 +34,25 @@ static bool is_of_files(const struct why_error *e)
 /* Servers also log the mistakes of their clients as errors, such as a wrong password or a missing page other than "/". */
 static bool is_own_failure(const struct why_task *facts, const struct why_error *e)
 {
-	if (text_has_any(e->text, "refused")) /* the outcomes know whether that is over, or the callee still starts */
+	/* The outcomes of connections know better whether a refusal is over, or whether the callee still starts. */
+	if (text_has_any(e->text, "refused"))
 		return false;
-	bool no_clients = facts->sockets_known && !facts->sockets.n;
-	return e->lines / LINES_PER_ERROR < e->count &&
-	       (no_clients || e->traced || is_of_files(e) || text_has_any(e->text, SAYS_OWN_FAILURE));
+	if (e->lines / LINES_PER_ERROR >= e->count)
+		return false;
+
+	return why_listens_nowhere(facts) || e->traced || is_file_error(e) || text_has_any(e->text, SAYS_OWN_FAILURE);
 }
 
-/* Has a request succeeded since the error began, and has none failed after it? */
+/* Returns whether a request has succeeded since the error began, and none has failed after that one. */
 static bool requests_succeed(const struct inquiry *q, const struct why_error *e)
 {
 	int64_t age = why_success_age(q);
-	LIST_EACH(&q->facts->requests, const struct why_requests, r)
-		if (streq(r->service.s, q->service->meta.id) && r->failures && r->code / 100 != 4 && r->failed_ns < age)
+
+	LIST_EACH(&q->facts->requests, const struct why_requests, r) {
+		bool server_error = r->failures && r->code / 100 != 4;
+		if (streq(r->service.s, q->service->meta.id) && server_error && r->failed_ns < age)
 			return false;
+	}
 	return age && age <= e->first_ns;
 }
 
@@ -65,10 +76,18 @@ static void show_mount(struct inquiry *q, struct finding *f, const struct md_tas
 /* The first process of nginx keeps the port open after all its workers have failed. */
 static bool start_has_failed(const struct why_task *facts)
 {
-	const struct why_error *last = facts->errors.n ? &facts->errors.v[facts->errors.n - 1] : NULL;
-	if (!last || !facts->log.n || !streq(last->text, facts->log.v[facts->log.n - 1]) ||
-	    last->last_ns < NS_PER_SEC || facts->ran_ns < last->last_ns || facts->ran_ns - last->last_ns > WHY_LATE_NS)
+	if (!facts->errors.n || !facts->log.n)
 		return false;
+
+	const struct why_error *last = &facts->errors.v[facts->errors.n - 1];
+	bool silent_since = streq(last->text, facts->log.v[facts->log.n - 1]) && last->last_ns >= NS_PER_SEC;
+	if (!silent_since)
+		return false;
+
+	bool came_at_start = facts->ran_ns >= last->last_ns && facts->ran_ns - last->last_ns <= WHY_LATE_NS;
+	if (!came_at_start)
+		return false;
+
 	LIST_EACH(&facts->errors, const struct why_error, e)
 		if (text_has_any(e->text, "emerg]"))
 			return true;
@@ -79,6 +98,7 @@ static void assess_start(struct inquiry *q, const struct md_task *t)
 {
 	if (why_is_explained(q) || why_has_health_check(q, t) || !start_has_failed(why_facts_of(q, t)))
 		return;
+
 	struct finding *f = why_add(q, FINDING_WARNING, FOUND_LOG,
 	                            "the program runs, but has logged nothing since a fatal error at its start");
 	why_show_log(q, f, t);
@@ -89,10 +109,14 @@ static void assess_start(struct inquiry *q, const struct md_task *t)
 const struct why_error *why_newest_error(const struct inquiry *q, bool traced)
 {
 	const struct why_error *newest = NULL;
+
 	TASK_EACH(&q->running, t)
-		LIST_EACH(&why_facts_of(q, t)->errors, const struct why_error, e)
-			if ((e->traced || !traced) && (!newest || e->last_ns <= newest->last_ns))
+		LIST_EACH(&why_facts_of(q, t)->errors, const struct why_error, e) {
+			if (traced && !e->traced)
+				continue;
+			if (!newest || e->last_ns <= newest->last_ns)
 				newest = e;
+		}
 	return newest;
 }
 
@@ -102,6 +126,7 @@ static void mention_trace(struct inquiry *q)
 	const struct why_error *e = why_newest_error(q, true);
 	if (!e || e->last_ns > RECENT_NS)
 		return;
+
 	struct finding *f = why_add(q, FINDING_INFO, FOUND_LOG, "the program runs, but has logged a stack trace %s ago",
 	                            why_span(q, MAX(e->last_ns, 0)));
 	why_show_error(f, e);
@@ -109,47 +134,77 @@ static void mention_trace(struct inquiry *q)
 	finding_command(f, "meshctl service logs --tail 100 %s", q->name);
 }
 
-/* The newest error is told, unless an earlier one is twice as frequent. */
+struct repeated_error {
+	const struct why_error *error;
+	const struct md_task *task;
+	bool own; /* The program itself fails, and does not just log the mistake of a client. */
+};
+
+/* The program's own failures come first. Then the later error wins, unless the earlier one is twice as frequent. */
+static bool outranks(const struct repeated_error *later, const struct repeated_error *earlier)
+{
+	if (later->own != earlier->own)
+		return later->own;
+	return 2 * (uint64_t)later->error->count > earlier->error->count;
+}
+
+/* Replaces *worst if the task repeats an error that outranks it. */
+static void find_repeated(const struct inquiry *q, const struct md_task *t, struct repeated_error *worst)
+{
+	const struct why_task *facts = why_facts_of(q, t);
+
+	LIST_EACH(&facts->errors, const struct why_error, e) {
+		if (e->count < REPEATS_MIN || why_uptime(q, t) <= START_NS)
+			continue;
+
+		bool own = is_own_failure(facts, e) && !(e->traced && requests_succeed(q, e));
+		bool lasts = is_ongoing(e) || (own && why_hit_last_client(q, t, e->last_ns));
+		struct repeated_error candidate = { .error = e, .task = t, .own = own };
+		if (lasts && (!worst->error || outranks(&candidate, worst)))
+			*worst = candidate;
+	}
+}
+
+static void tell_repeated(struct inquiry *q, const struct repeated_error *r)
+{
+	const struct why_error *e = r->error;
+	struct finding *f = why_add(q, r->own ? FINDING_WARNING : FINDING_INFO, FOUND_LOG,
+	                            "the program runs, but logs the same error again and again");
+
+	why_show_error(f, e);
+	finding_evidence(f, "%u times in the last %s, in %s", e->count, why_span(q, e->first_ns),
+	                 why_task_name(q, r->task));
+	if (!r->own && requests_succeed(q, e))
+		finding_evidence(f, "a request has succeeded since it began, the last one %s ago",
+		                 why_span(q, why_success_age(q)));
+
+	if (r->own && r->task->spec.container) {
+		bool denied = text_has_any(e->text, "permission denied");
+		if (denied && why_guess_as(q, f, r->task, e->text, SAYS_DENIED))
+			return;
+		show_mount(q, f, r->task, e->text);
+	}
+
+	if (r->own)
+		finding_mend(f, "fix what the log says, in this service or in the one that it calls");
+	else
+		finding_mend(f, "nothing, if the mistake is a client's or will pass");
+	finding_command(f, "meshctl service logs --tail 100 %s", q->name);
+}
+
 void why_assess_errors(struct inquiry *q)
 {
-	const struct why_error *worst = NULL;
-	const struct md_task *task = NULL;
-	bool own = false;
+	struct repeated_error worst = { 0 };
+
 	TASK_EACH(&q->running, t) {
 		assess_start(q, t);
-		LIST_EACH(&why_facts_of(q, t)->errors, const struct why_error, e) {
-			bool its = is_own_failure(why_facts_of(q, t), e) && !(e->traced && requests_succeed(q, e));
-			bool lasts = e->count >= REPEATS_MIN &&
-			             (goes_on(e) || (its && why_hit_last_client(q, t, e->last_ns)));
-			if (why_uptime(q, t) > START_NS && lasts &&
-			    (!worst || (its == own ? 2 * (uint64_t)e->count > worst->count : its))) {
-				worst = e;
-				task = t;
-				own = its;
-			}
-		}
+		find_repeated(q, t, &worst);
 	}
 	if (why_is_explained(q))
 		return;
-	if (!worst) {
+
+	if (worst.error)
+		tell_repeated(q, &worst);
+	else
 		mention_trace(q);
-		return;
-	}
-	struct finding *f = why_add(q, own ? FINDING_WARNING : FINDING_INFO, FOUND_LOG,
-	                            "the program runs, but logs the same error again and again");
-	why_show_error(f, worst);
-	finding_evidence(f, "%u times in the last %s, in %s", worst->count, why_span(q, worst->first_ns),
-	                 why_task_name(q, task));
-	if (!own && requests_succeed(q, worst))
-		finding_evidence(f, "a request has succeeded since it began, the last one %s ago",
-		                 why_span(q, why_success_age(q)));
-	if (own && task->spec.container && text_has_any(worst->text, "permission denied") &&
-	    why_guess_as(q, f, task, worst->text, SAYS_DENIED))
-		return;
-	if (own && task->spec.container)
-		show_mount(q, f, task, worst->text);
-	finding_mend(f, "%s",
-	             own ? "fix what the log says, in this service or in the one that it calls"
-	                 : "nothing, if the mistake is a client's or will pass");
-	finding_command(f, "meshctl service logs --tail 100 %s", q->name);
 }

@@ -1,11 +1,14 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The one table of guesses about the logs of other programs: what a line says, what is then checked, and what why advises. */
+/* Holds all guesses about the logs of other programs: what a line says, what is then checked, and what why advises. */
 #include "control/model/labels/pod.h"
 #include "control/model/objects/secret.h"
 #include "control/model/objects/service.h"
 #include "control/why/clue.h"
 
-#define NOT(checks) ((uint64_t)(checks) << 32)
+/* The lower half of a row's checks must pass, and the upper half must fail. */
+#define NOT_SHIFT 32
+#define NOT(checks) ((uint64_t)(checks) << NOT_SHIFT)
+
 #define NEW_MOUNT "--mount-rm {mount} --mount-add MOUNT"
 #define SAYS_NODE_HEAP "JavaScript heap out of memory"
 #define SAYS_NO_CAPABILITY "operation not permitted|are you root"
@@ -72,6 +75,7 @@ static void add_secret(struct clue *c, struct finding *f)
 	struct inquiry *q = c->q;
 	const char *name = smap_get(&c->words, "secret");
 	const struct md_secret *secret = why_secret_named(q, name);
+
 	show_secrets(c, f);
 	if (!secret)
 		finding_command(f, "meshctl secret create %s FILE", why_quote(q, name));
@@ -85,10 +89,10 @@ static void add_secret(struct clue *c, struct finding *f)
 /* A row applies to the newest line that says its words, if that passes its checks. The first row that applies wins. */
 static const struct guess {
 	const char *says;
-	uint64_t checks;          /* enum check, and NOT of others */
-	const char *mend, *flags; /* flags: of "service update". Both may have {words} of the clue. */
-	const char *also;         /* further words, of which the line must have one */
-	const char *like;         /* the rows for these words decide */
+	uint64_t checks;          /* These are bits of enum check, some of them inside NOT(). */
+	const char *mend, *flags; /* The flags are those of "service update". Both may have {words} of the clue. */
+	const char *also;         /* The line must also have one of these words. */
+	const char *like;         /* The line is treated as if it said these words. */
 	void (*then)(struct clue *c, struct finding *f);
 } guesses[] = {
 	{ "\"|'", QUOTED, "the quotes of {quoted} are part of its value: set it without them" },
@@ -232,44 +236,70 @@ static const struct guess {
 
 /* ---- applying it ---- */
 
-/* Puts the clue's words into the first n bytes of a text. */
-static const char *filled(struct clue *c, const char *text, size_t n)
+/* Returns the first n bytes of the text, with each {name} replaced by that word of the clue. */
+static const char *expand(struct clue *c, const char *text, size_t n)
 {
-	const char *open = memchr(text, '{', n), *close = open ? strchr(open, '}') : NULL;
+	const char *open = memchr(text, '{', n);
 	if (!open)
 		return why_text(c->q, "%.*s", (int)n, text);
-	const char *value = smap_get(&c->words, why_text(c->q, "%.*s", (int)(close - open - 1), open + 1));
-	return why_text(c->q, "%.*s%s%s", (int)(open - text), text, value ?: "",
-	                filled(c, close + 1, n - (size_t)(close + 1 - text)));
+
+	const char *close = strchr(open, '}');
+	const char *name = why_text(c->q, "%.*s", (int)(close - open - 1), open + 1);
+	const char *value = smap_get(&c->words, name) ?: "";
+	const char *rest = expand(c, close + 1, n - (size_t)(close + 1 - text));
+	return why_text(c->q, "%.*s%s%s", (int)(open - text), text, value, rest);
 }
 
 /* An argument with a word of the clue is quoted for the shell. */
 static void add_flags(struct clue *c, struct finding *f, const char *flags)
 {
 	CLEAN_BUF struct buf b = { 0 };
-	for (size_t n; (n = strcspn(flags, " ")); flags += n + (flags[n] == ' ')) {
-		const char *arg = filled(c, flags, n);
+
+	while (*flags) {
+		size_t n = strcspn(flags, " ");
+		const char *arg = expand(c, flags, n);
 		buf_printf(&b, " %s", memchr(flags, '{', n) ? why_quote(c->q, arg) : arg);
+		flags += n;
+		flags += strspn(flags, " ");
 	}
+
 	why_update(c->q, f, "%s", buf_str(&b) + 1);
 }
 
+static bool passes_checks(const struct guess *g, const struct clue *c)
+{
+	uint32_t required = (uint32_t)g->checks;
+	uint32_t forbidden = (uint32_t)(g->checks >> NOT_SHIFT);
+	return (c->passed & required) == required && !(c->passed & forbidden);
+}
+
+static void advise(const struct guess *g, struct clue *c, struct finding *f)
+{
+	if (g->mend)
+		finding_mend(f, "%s", expand(c, g->mend, strlen(g->mend)));
+	if (g->flags)
+		add_flags(c, f, g->flags);
+	if (g->then)
+		g->then(c, f);
+}
+
+/* Sets the row's remedy and returns true if the row applies to the line. */
 static bool apply(const struct guess *g, struct inquiry *q, struct finding *f, const struct md_task *t,
                   const char *line)
 {
 	if (g->also && !text_has_any(line, g->also))
 		return false;
-	struct clue c = { q, t, line };
+
+	struct clue c = { .q = q, .t = t, .line = line };
 	clue_examine(&c);
-	bool holds = ((c.passed | NOT(~c.passed)) & g->checks) == g->checks;
-	if (holds && g->mend)
-		finding_mend(f, "%s", filled(&c, g->mend, strlen(g->mend)));
-	if (holds && g->flags)
-		add_flags(&c, f, g->flags);
-	if (holds && g->then)
-		g->then(&c, f);
+	bool applies = passes_checks(g, &c);
+	if (applies)
+		advise(g, &c, f);
 	smap_clear(&c.words);
-	return holds && (!g->like || why_guess_as(q, f, t, line, g->like));
+
+	if (applies && g->like)
+		return why_guess_as(q, f, t, line, g->like);
+	return applies;
 }
 
 bool why_guess_as(struct inquiry *q, struct finding *f, const struct md_task *t, const char *line, const char *says)
@@ -283,20 +313,33 @@ bool why_guess_as(struct inquiry *q, struct finding *f, const struct md_task *t,
 /* The program has gone on after a warning, and after a line that stands well above its last error. */
 static bool is_aside(const struct why_task *facts, const char *line)
 {
-	const struct why_error *last = facts->errors.n ? &facts->errors.v[facts->errors.n - 1] : NULL;
-	for (size_t i = 0; last && i + last->lines + WHY_LOG_SHOWN < facts->log.n; i++)
-		if (facts->log.v[i] == line)
-			return true;
-	return facts->log.n && !streq(line, facts->log.v[facts->log.n - 1]) && text_has_any(line, SAYS_ASIDE) &&
-	       !text_has_any(line, "error|fatal");
+	if (!facts->log.n)
+		return false;
+
+	if (facts->errors.n) {
+		const struct why_error *last = &facts->errors.v[facts->errors.n - 1];
+		for (size_t i = 0; i + last->lines + WHY_LOG_SHOWN < facts->log.n; i++)
+			if (facts->log.v[i] == line)
+				return true;
+	}
+
+	if (streq(line, facts->log.v[facts->log.n - 1]))
+		return false;
+	return text_has_any(line, SAYS_ASIDE) && !text_has_any(line, "error|fatal");
 }
 
 bool why_guess(struct inquiry *q, struct finding *f, const struct md_task *t)
 {
-	for (const struct guess *g = guesses; t->spec.container && g < guesses + ARRAY_SIZE(guesses); g++) {
+	if (!t->spec.container)
+		return false;
+
+	for (const struct guess *g = guesses; g < guesses + ARRAY_SIZE(guesses); g++) {
 		const char *line = why_log_says(q, t, g->says);
-		if (!line || is_aside(why_facts_of(q, t), line) || !apply(g, q, f, t, line))
+		if (!line || is_aside(why_facts_of(q, t), line))
 			continue;
+		if (!apply(g, q, f, t, line))
+			continue;
+
 		why_show_log(q, f, t);
 		finding_evidence(f, "log: %s", line);
 		return true;

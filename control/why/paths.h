@@ -8,10 +8,10 @@
 #include "control/why/facts.h"
 #include "control/why/says.h"
 
-/* The first absolute path in the line; NULL: it has none. */
+/* Returns the first absolute path in the line, or NULL. */
 char *why_path_in(const char *line);
 char *why_path_parent(const char *path);
 /* Adds the path of each line that complains of a missing or read-only file, and its parent. */
 void why_paths_of(const struct why_task *t, struct str_list *out);
-/* The file that the log's last line calls missing, as in "sh: NAME: not found"; NULL: it says no such thing. */
+/* Returns the file that the log's last line calls missing, as in "sh: NAME: not found", or NULL. */
 char *why_missed_file(const struct why_task *t);

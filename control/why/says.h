@@ -11,9 +11,9 @@
 #define SAYS_NO_FILE "no such file|ENOENT"
 #define SAYS_MISSING SAYS_NO_FILE "|Cannot find module"
 #define SAYS_DENIED "permission denied|EACCES|not permitted"
-#define SAYS_NO_GRANT "denied for |denied to |publickey" /* a server refuses, and not the kernel */
+#define SAYS_NO_GRANT "denied for |denied to |publickey" /* A server refuses, and not the kernel. */
 #define SAYS_NO_INTERPRETER "exec container process|error while loading shared|bad interpreter"
-/* How env, of coreutils and of busybox, reports the first line of a script with Windows line ends. */
+/* The env of coreutils and of busybox says this about the first line of a script with Windows line ends. */
 #define SAYS_CR "\\r': No such|\\r’: No such| ': No such"
 /* A program's usage text often follows such a line, and would push it out of the last lines. */
 #define SAYS_BAD_OPTION "unknown flag|unknown option|unrecognized option|invalid option|illegal option"
