@@ -6,11 +6,13 @@
 #include "control/why/inquiry.h"
 #include "control/why/paths.h"
 
-/* Flags of "service create", with the flag of "service update" that does the same. */
+#define AT_ONCE_NS (5 * NS_PER_SEC) /* A program that rejects its arguments ends within this time. */
+
+/* Each row has a flag of "service create", and the flag of "service update" that does the same. */
 static const struct flag {
 	const char *names, *update;
-	const char *value; /* what its value contains; NULL: it has none */
-	bool telling;      /* programs hardly have such a flag */
+	const char *value; /* The flag's value contains this text. It is NULL if the flag takes no value. */
+	bool distinctive;  /* Other programs hardly have such a flag. */
 } flags[] = {
 	{ " -p --publish ", "--publish-add", ":", true },
 	{ " --publish ", "--publish-add", "", true },
@@ -30,56 +32,95 @@ static const struct flag {
 	{ " --detach ", NULL, NULL, false },
 };
 
-/* "8080:80", and not the address of "httpd -p 127.0.0.1:80". */
+/* Accepts "8080:80", but not the address in "httpd -p 127.0.0.1:80". */
 static bool is_port_pair(const char *text)
 {
 	size_t n = strspn(text, "0123456789");
 	return n && text[n] == ':' && isdigit((unsigned char)text[n + 1]);
 }
 
-/* The flag at args[i]; *value is its value, and *used how many arguments both take. */
-static const struct flag *flag_at(struct inquiry *q, const struct str_list *args, size_t i, const char **value,
-                                  size_t *used)
+static bool accepts_value(const struct flag *f, const char *value)
 {
-	const char *arg = args->v[i], *equals = strchr(arg, '=');
-	const char *name = why_text(q, " %.*s ", (int)strcspn(arg, "="), arg);
-	const char *next = i + 1 < args->n ? args->v[i + 1] : NULL, *given = equals ? equals + 1 : next;
-	for (const struct flag *f = flags; *arg == '-' && f < flags + ARRAY_SIZE(flags); f++) {
-		*value = f->value ? given : NULL;
-		*used = *value && !equals ? 2 : 1;
-		if (!strstr(f->names, name) || (f->value && (!*value || !strstr(*value, f->value))))
-			continue;
-		if (!streq(f->value, ":") || is_port_pair(*value))
-			return f;
-	}
-	return NULL;
+	if (!value || !strstr(value, f->value))
+		return false;
+	return !streq(f->value, ":") || is_port_pair(value);
 }
 
-/* Returns NULL if no flag is in the wrong place. sure: the first argument was taken for the program. */
-static struct finding *misplaced_flags(struct inquiry *q, int severity, const struct str_list *args, bool sure)
+struct flag_match {
+	const struct flag *flag; /* It is NULL if the argument is no flag of the table. */
+	const char *value;
+	size_t length; /* The flag and its value take so many arguments. */
+};
+
+static struct flag_match flag_at(struct inquiry *q, const struct str_list *args, size_t i)
+{
+	const char *arg = args->v[i];
+	if (*arg != '-')
+		return (struct flag_match){ 0 };
+
+	const char *name = why_text(q, " %.*s ", (int)strcspn(arg, "="), arg);
+	const char *equals = strchr(arg, '=');
+	const char *next = i + 1 < args->n ? args->v[i + 1] : NULL;
+	const char *value = equals ? equals + 1 : next;
+
+	for (const struct flag *f = flags; f < flags + ARRAY_SIZE(flags); f++) {
+		if (!strstr(f->names, name))
+			continue;
+		if (!f->value)
+			return (struct flag_match){ .flag = f, .length = 1 };
+		if (accepts_value(f, value))
+			return (struct flag_match){ .flag = f, .value = value, .length = equals ? 1 : 2 };
+	}
+	return (struct flag_match){ 0 };
+}
+
+/* Returns the flag as "service update" takes it, with a space at its end, or "" if it takes none. */
+static const char *update_flag(struct inquiry *q, const struct flag_match *m)
+{
+	if (!m->flag->update)
+		return "";
+	if (!m->value)
+		return why_text(q, "%s ", m->flag->update);
+	return why_text(q, "%s %s ", m->flag->update, why_quote(q, m->value));
+}
+
+/* FIRST_WAS_RUN says that the task has failed because its first argument, a flag, was taken for the program. */
+enum first_argument { FIRST_UNKNOWN, FIRST_WAS_RUN };
+
+/* Returns NULL if no flag is in the wrong place. */
+static struct finding *misplaced_flags(struct inquiry *q, int severity, const struct str_list *args,
+                                       enum first_argument role)
 {
 	CLEAN_STRS struct str_list rest = { 0 };
-	const char *moved = "", *first = sure ? args->v[0] : NULL, *value;
-	for (size_t i = 0, used; i < args->n; i += used) {
-		const struct flag *f = flag_at(q, args, i, &value, &used);
-		if (f && (f->telling || (first && !rest.n) || (!i && severity > FINDING_INFO))) {
-			first = first ?: args->v[i];
-			if (f->update)
-				moved = why_text(q, "%s%s %s%s", moved, f->update, value ? why_quote(q, value) : "",
-				                 value ? " " : "");
+	const char *moved = "";
+	const char *first = role == FIRST_WAS_RUN ? args->v[0] : NULL;
+
+	for (size_t i = 0; i < args->n;) {
+		/* A flag that other programs have too counts only at the beginning of the arguments. */
+		bool suspect = (first && !rest.n) || (i == 0 && severity > FINDING_INFO);
+		struct flag_match m = flag_at(q, args, i);
+
+		if (m.flag && (m.flag->distinctive || suspect)) {
+			if (!first)
+				first = args->v[i];
+			moved = why_text(q, "%s%s", moved, update_flag(q, &m));
+			i += m.length;
 		} else {
-			used = 1;
 			strs_add(&rest, args->v[i]);
+			i++;
 		}
 	}
 	if (!first)
 		return NULL;
+
 	struct finding *f =
 		why_add(q, severity, FOUND_FLAGS,
 	                "`%s` stands after the image, so it went to the container and not to meshctl", first);
 	finding_evidence(f, "the container's arguments: %.*s", WHY_LINE_MAX, why_words(q, args, 0));
 	finding_mend(f, "put the flags of meshctl before the image");
-	const char *program = sure && rest.n && *rest.v[0] == '-' ? "PROGRAM " : "";
+
+	bool lacks_program = role == FIRST_WAS_RUN && rest.n && *rest.v[0] == '-';
+	const char *program = lacks_program ? "PROGRAM " : "";
 	why_update(q, f, "%s--args %s", moved, why_quotef(q, "%s%s", program, why_words(q, &rest, 0)));
 	return f;
 }
@@ -87,11 +128,11 @@ static struct finding *misplaced_flags(struct inquiry *q, int severity, const st
 /* The first argument is a flag, and was taken for the program. */
 static struct finding *flags_for_program(struct inquiry *q, int severity, const struct md_task *t)
 {
-	const struct str_list *args = &t->spec.container->args, *own = &why_facts_of(q, t)->cmd;
-	const char *value;
-	size_t used;
-	if (flag_at(q, args, 0, &value, &used))
-		return misplaced_flags(q, severity, args, true);
+	const struct str_list *args = &t->spec.container->args;
+	const struct str_list *own = &why_facts_of(q, t)->cmd;
+	if (flag_at(q, args, 0).flag)
+		return misplaced_flags(q, severity, args, FIRST_WAS_RUN);
+
 	struct finding *f = why_add(q, severity, FOUND_FLAGS,
 	                            "`%.80s` stands after the image, where the program's name belongs", args->v[0]);
 	finding_evidence(f, "the container's arguments: %.*s", WHY_LINE_MAX, why_words(q, args, 0));
@@ -106,7 +147,7 @@ static bool has_entrypoint(const struct md_container_spec *c)
 	return c->command.n && *c->command.v[0];
 }
 
-/* The words of which the first is the task's program. */
+/* Returns the list, of the spec or of the image, whose first word is the task's program. */
 static const struct str_list *program_words(const struct md_container_spec *c, const struct why_task *facts)
 {
 	if (has_entrypoint(c))
@@ -116,11 +157,12 @@ static const struct str_list *program_words(const struct md_container_spec *c, c
 	return c->args.n ? &c->args : &facts->cmd;
 }
 
-/* The arguments that follow those words if they are an entrypoint; otherwise "". */
+/* Returns the arguments that follow the result of program_words if that is an entrypoint, and otherwise "". */
 static const char *arguments_after(struct inquiry *q, const struct md_task *t, const struct str_list *words)
 {
 	const struct md_container_spec *c = t->spec.container;
 	const struct why_task *facts = why_facts_of(q, t);
+
 	if (words == &facts->entrypoint)
 		return why_words(q, c->args.n ? &c->args : &facts->cmd, 0);
 	return words == &c->command ? why_words(q, &c->args, 0) : "";
@@ -133,8 +175,11 @@ static void mend_program(struct inquiry *q, struct finding *f, const struct md_t
 	const struct why_task *facts = why_facts_of(q, t);
 	const char *flag = words == &c->command || words == &facts->entrypoint ? "--entrypoint" : "--args";
 	const char *rest = words->n > 1 ? why_text(q, " %s", why_words(q, words, 1)) : "";
-	if (words == &facts->entrypoint && !c->args.n && facts->cmd.n) /* another entrypoint drops the image's CMD */
+
+	/* Another entrypoint drops the image's CMD, so the advice repeats that as arguments. */
+	if (words == &facts->entrypoint && !c->args.n && facts->cmd.n)
 		flag = why_text(q, "%s %s %s", "--args", why_quote(q, arguments_after(q, t, words)), flag);
+
 	if (strchr(program, ' ')) {
 		finding_mend(f, "the program and its arguments were given as one word: take the quotes away");
 		why_update(q, f, "%s %s", flag, why_quotef(q, "%s%s", program, rest));
@@ -145,7 +190,9 @@ static void mend_program(struct inquiry *q, struct finding *f, const struct md_t
 		finding_mend(f, "name a program that the image has, with its directory if that is not in PATH");
 		why_update(q, f, "%s %s", flag, why_quotef(q, "PROGRAM%s", rest));
 	}
-	if (words != &facts->entrypoint && words != &facts->cmd && facts->entrypoint.n + facts->cmd.n)
+
+	bool from_image = words == &facts->entrypoint || words == &facts->cmd;
+	if (!from_image && (facts->entrypoint.n || facts->cmd.n))
 		finding_evidence(f, "the image's own command: %.120s%s%.120s", why_words(q, &facts->entrypoint, 0),
 		                 facts->entrypoint.n && facts->cmd.n ? " " : "", why_words(q, &facts->cmd, 0));
 }
@@ -157,15 +204,22 @@ static struct finding *mounted_program(struct inquiry *q, int severity, const st
 	struct why_given g = why_given_at(q, t, path);
 	if (*path != '/' || (!m && !g.file))
 		return NULL;
-	struct finding *f = why_add(q, severity, FOUND_COMMAND, "%.120s %s (exit code 127)", path,
-	                            g.file ? why_text(q, "of the %s %s cannot be run", g.kind, g.name)
-	                                   : why_text(q, "is not in the mount at %s, or cannot be run", m->target));
+
+	const char *fault;
+	const char *first_step = "";
+	if (g.file) {
+		fault = why_text(q, "of the %s %s cannot be run", g.kind, g.name);
+	} else {
+		fault = why_text(q, "is not in the mount at %s, or cannot be run", m->target);
+		first_step = why_text(q, "if the mount on %s lacks it, correct the path or the mount; otherwise ",
+		                      why_host(q, t->node.s));
+	}
+
+	struct finding *f = why_add(q, severity, FOUND_COMMAND, "%.120s %s (exit code 127)", path, fault);
 	if (why_facts_of(q, t)->program && !g.file)
 		finding_evidence(f, "the image has %.120s, but the mount hides it", path);
 	finding_mend(f, "%scheck that the file has no Windows line ends (CRLF), and that the image has its interpreter",
-	             g.file ? ""
-	                    : why_text(q, "if the mount on %s lacks it, correct the path or the mount; otherwise ",
-	                               why_host(q, t->node.s)));
+	             first_step);
 	return f;
 }
 
@@ -176,6 +230,7 @@ static struct finding *unable_to_run(struct inquiry *q, int severity, const stru
 	struct finding *f =
 		why_add(q, severity, FOUND_COMMAND, "%s cannot be run (exit code 127)",
 	                program ? why_text(q, "the image has %.120s, but `%.80s`", program, name) : "a script");
+
 	/* A script may have changed PATH or its directory before it called the program. */
 	if (program && *name != '/' && !why_facts_of(q, t)->interpreter)
 		finding_mend(
@@ -191,20 +246,23 @@ static struct finding *missed_by_shell(struct inquiry *q, int severity, const st
 {
 	const struct md_container_spec *c = t->spec.container;
 	CLEAN_FREE char *name = why_missed_file(why_facts_of(q, t));
-	if (!t->status.container || t->status.container->exit_code != 127 || !name)
+	if (!t->status.container || t->status.container->exit_code != WHY_EXIT_NOT_FOUND || !name)
 		return NULL;
+
 	struct finding *f = mounted_program(q, severity, t, why_facts_of(q, t)->program ?: name);
 	if (f)
 		return f;
 	if (why_facts_of(q, t)->program || why_log_says(q, t, SAYS_CR))
 		return unable_to_run(q, severity, t, name);
-	const struct str_list *words = has_entrypoint(c) && streq(c->command.v[0], name) ? &c->command : &c->args;
 	if (*name == '-' && c->args.n && streq(c->args.v[0], name))
 		return flags_for_program(q, severity, t);
+
 	f = why_add(q, severity, FOUND_COMMAND, "the image has no program `%.80s` (exit code 127)", name);
 	if (q->facts->files_hidden)
 		finding_evidence(
 			f, "a script without its interpreter fails alike; a read-only user is not told which it is");
+
+	const struct str_list *words = has_entrypoint(c) && streq(c->command.v[0], name) ? &c->command : &c->args;
 	if (words->n && streq(words->v[0], name)) {
 		mend_program(q, f, t, words);
 	} else {
@@ -214,15 +272,21 @@ static struct finding *missed_by_shell(struct inquiry *q, int severity, const st
 	return f;
 }
 
-/* A variable counts only if the log shows that nothing has expanded it. */
+/* Returns whether the word is an operator or a variable that only a shell understands. */
 static bool is_for_shell(struct inquiry *q, const struct md_task *t, const char *word)
 {
-	const char *variable = strchr(word, '$');
 	if (strchr(word, ' '))
 		return false;
-	return strstr(" && || | > >> 2>&1 ", why_text(q, " %s ", word)) ||
-	       (variable && (isupper((unsigned char)variable[1]) || variable[1] == '{') &&
-	        !strpbrk(word, "|;&<>()`'\"") && why_log_says(q, t, variable));
+	if (strstr(" && || | > >> 2>&1 ", why_text(q, " %s ", word)))
+		return true;
+
+	const char *variable = strchr(word, '$');
+	if (!variable || strpbrk(word, "|;&<>()`'\""))
+		return false;
+
+	/* A variable counts only if the log shows that nothing has expanded it. */
+	bool has_name = isupper((unsigned char)variable[1]) || variable[1] == '{';
+	return has_name && why_log_says(q, t, variable);
 }
 
 static struct finding *needs_shell(struct inquiry *q, int severity, const struct md_task *t)
@@ -230,13 +294,20 @@ static struct finding *needs_shell(struct inquiry *q, int severity, const struct
 	const struct md_container_spec *c = t->spec.container;
 	const char *first = NULL;
 	CLEAN_BUF struct buf line = { 0 };
+
 	for (size_t i = 0; i < c->args.n; i++) {
-		bool bare = i && is_for_shell(q, t, c->args.v[i]);
-		first = bare && !first ? c->args.v[i] : first;
-		buf_printf(&line, "%s%s", i ? " " : "", bare ? c->args.v[i] : why_quote(q, c->args.v[i]));
+		const char *arg = c->args.v[i];
+		bool for_shell = i > 0 && is_for_shell(q, t, arg);
+		if (for_shell && !first)
+			first = arg;
+
+		if (i > 0)
+			buf_puts(&line, " ");
+		buf_puts(&line, for_shell ? arg : why_quote(q, arg));
 	}
 	if (!first)
 		return NULL;
+
 	struct finding *f =
 		why_add(q, severity, t->status.state == MD_TASK_COMPLETE ? FOUND_ENDS : FOUND_CRASH,
 	                "the program has got `%.80s` as an argument, because no shell runs its command", first);
@@ -246,47 +317,73 @@ static struct finding *needs_shell(struct inquiry *q, int severity, const struct
 	return f;
 }
 
+static struct finding *not_executable(struct inquiry *q, int severity, const struct md_task *t,
+                                      const struct str_list *words)
+{
+	const char *program = words->n ? words->v[0] : "";
+	const struct md_mount *m = *program == '/' ? why_mount_of(t, program) : NULL;
+	const char *place = m ? why_text(q, "mount at %s", m->target) : "image";
+	const char *rest = arguments_after(q, t, words);
+
+	struct finding *f = why_add(q, severity, FOUND_COMMAND,
+	                            "`%.80s` is in the %s, but is no program that may be run", program, place);
+	finding_mend(f, "make it executable there (chmod +x), or run it through its interpreter");
+	why_update(q, f, "--entrypoint sh --args %s",
+	           why_quotef(q, "%s%s%s", why_words(q, words, 0), *rest ? " " : "", rest));
+	return f;
+}
+
+/* Explains why the container runtime could not execute the task's program. */
+static struct finding *exec_failed(struct inquiry *q, int severity, const struct md_task *t)
+{
+	const struct md_container_spec *c = t->spec.container;
+	const struct str_list *words = program_words(c, why_facts_of(q, t));
+	const char *program = words->n ? words->v[0] : "";
+
+	if (*program == '-' && words == &c->args)
+		return flags_for_program(q, severity, t);
+	if (md_task_cause(t) == CAUSE_NOT_EXECUTABLE)
+		return not_executable(q, severity, t, words);
+
+	struct finding *f = why_add(q, severity, FOUND_COMMAND, "the image has no program `%.80s`", program);
+	mend_program(q, f, t, words);
+	return f;
+}
+
 struct finding *why_bad_command(struct inquiry *q, int severity, const struct md_task *t)
 {
 	const struct md_container_spec *c = t->spec.container;
 	enum cause cause = md_task_cause(t);
 	if (!c || t->status.state == MD_TASK_REJECTED || cause == CAUSE_OUT_OF_MEMORY)
 		return NULL;
-	const struct str_list *words = program_words(c, why_facts_of(q, t));
-	const char *program = words->n ? words->v[0] : "";
-	bool exec = cause == CAUSE_NO_PROGRAM || cause == CAUSE_NOT_EXECUTABLE;
-	struct finding *f = exec ? NULL : missed_by_shell(q, severity, t);
-	if (!f && (t->status.state == MD_TASK_COMPLETE || md_task_exited(t)))
-		f = needs_shell(q, severity, t);
-	if (f)
-		return f;
-	bool ends_at_once = (!cause || cause == CAUSE_EXIT) && why_facts_of(q, t)->ran_ns <= 5 * NS_PER_SEC;
-	if (!exec)
-		return ends_at_once ? misplaced_flags(q, severity, &c->args, false) : NULL;
-	if (*program == '-' && words == &c->args)
-		return flags_for_program(q, severity, t);
-	if (cause == CAUSE_NOT_EXECUTABLE) {
-		const struct md_mount *m = *program == '/' ? why_mount_of(t, program) : NULL;
-		f = why_add(q, severity, FOUND_COMMAND, "`%.80s` is in the %s, but is no program that may be run",
-		            program, m ? why_text(q, "mount at %s", m->target) : "image");
-		finding_mend(f, "make it executable there (chmod +x), or run it through its interpreter");
-		const char *rest = arguments_after(q, t, words);
-		why_update(q, f, "--entrypoint sh --args %s",
-		           why_quotef(q, "%s%s%s", why_words(q, words, 0), *rest ? " " : "", rest));
-	} else {
-		f = why_add(q, severity, FOUND_COMMAND, "the image has no program `%.80s`", program);
-		mend_program(q, f, t, words);
+
+	bool exec_error = cause == CAUSE_NO_PROGRAM || cause == CAUSE_NOT_EXECUTABLE;
+	if (!exec_error) {
+		struct finding *f = missed_by_shell(q, severity, t);
+		if (f)
+			return f;
 	}
-	return f;
+
+	if (t->status.state == MD_TASK_COMPLETE || md_task_exited(t)) {
+		struct finding *f = needs_shell(q, severity, t);
+		if (f)
+			return f;
+	}
+
+	if (exec_error)
+		return exec_failed(q, severity, t);
+	if ((!cause || cause == CAUSE_EXIT) && why_facts_of(q, t)->ran_ns <= AT_ONCE_NS)
+		return misplaced_flags(q, severity, &c->args, FIRST_UNKNOWN);
+	return NULL;
 }
 
 /* An entrypoint may ignore its arguments, so that the task runs without the port that was meant to be published. */
 void why_assess_arguments(struct inquiry *q)
 {
-	const char *value;
-	size_t used;
-	const struct flag *first = q->spec->args.n ? flag_at(q, &q->spec->args, 0, &value, &used) : NULL;
+	if (!q->running.len || q->failed.len || !q->spec->args.n)
+		return;
+
+	const struct flag *first = flag_at(q, &q->spec->args, 0).flag;
 	bool unpublished = first && streq(first->update, "--publish-add") && !q->service->endpoint.ports.n;
-	if (q->running.len && !q->failed.len)
-		misplaced_flags(q, unpublished ? FINDING_WARNING : FINDING_INFO, &q->spec->args, false);
+	misplaced_flags(q, unpublished ? FINDING_WARNING : FINDING_INFO, &q->spec->args, FIRST_UNKNOWN);
 }

@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Assesses a program that has ended, by its exit code and its log. */
+#include <signal.h>
+
 #include "control/model/objects/service.h"
 #include "control/why/inquiry.h"
+
+#define AT_ONCE_NS (2 * NS_PER_SEC)
 
 static const char *meaning_of(int64_t code)
 {
@@ -21,21 +25,27 @@ static const char *meaning_of(int64_t code)
 		[143] = "SIGTERM: it was told to stop",
 		[159] = "SIGSYS: a forbidden system call",
 	};
-	return (uint64_t)code < ARRAY_SIZE(all) && all[code] ? all[code] : "an error of the program itself";
+
+	if ((uint64_t)code < ARRAY_SIZE(all) && all[code])
+		return all[code];
+	return "an error of the program itself";
 }
 
-static struct finding *has_finished(struct inquiry *q, int severity, const struct md_task *t)
+static struct finding *tell_clean_exit(struct inquiry *q, int severity, const struct md_task *t)
 {
 	const struct why_task *facts = why_facts_of(q, t);
 	const struct md_container_spec *c = t->spec.container ?: q->spec;
 	const struct str_list *words = c->args.n || c->command.n ? &c->args : &facts->cmd;
 	const char *program = words->n == 1 ? basename(words->v[0]) : "";
+	bool at_once = facts->ran_ns > 0 && facts->ran_ns < AT_ONCE_NS;
+
 	struct finding *f = why_add(q, severity, FOUND_ENDS,
 	                            "the program ends %swith exit code 0, but a service has to keep running",
-	                            facts->ran_ns > 0 && facts->ran_ns < 2 * NS_PER_SEC ? "at once " : "");
-	if (c->command.n + words->n)
+	                            at_once ? "at once " : "");
+	if (c->command.n || words->n)
 		finding_evidence(f, "its command: %.120s%s%.120s", why_words(q, &c->command, 0),
 		                 c->command.n ? " " : "", why_words(q, words, 0));
+
 	if (strstr(" sh bash ash python python3 node irb ", why_text(q, " %s ", program)))
 		finding_mend(f, "%s ends when it has no input: give the service a program that keeps running", program);
 	else
@@ -46,22 +56,24 @@ static struct finding *has_finished(struct inquiry *q, int severity, const struc
 	return f;
 }
 
-static struct finding *has_crashed(struct inquiry *q, int severity, const struct md_task *t)
+static struct finding *tell_crash(struct inquiry *q, int severity, const struct md_task *t)
 {
 	int64_t code = t->status.container ? t->status.container->exit_code : 0;
 	/* The first process of a container ignores SIGABRT, so abort() ends it by a fault. */
-	bool aborted = code == 139 && why_log_says(q, t, SAYS_ABORT);
+	bool aborted = code == WHY_EXIT_SIGNAL + SIGSEGV && why_log_says(q, t, SAYS_ABORT);
 	struct finding *f = why_add(q, severity, FOUND_CRASH, "the program fails with exit code %lld (%s)",
 	                            (long long)code, aborted ? "it has aborted itself" : meaning_of(code));
 	if (why_guess(q, f, t))
 		return f;
-	if (code == 137 || code == 143)
+
+	if (code == WHY_EXIT_SIGNAL + SIGKILL || code == WHY_EXIT_SIGNAL + SIGTERM)
 		finding_mend(f, "find out who sends the signal: a user, or a program on the node or in the task");
 	else if (why_facts_of(q, t)->log.n)
 		finding_mend(f, "fix what the log says, in the service's variables, arguments, files or image");
 	else
 		finding_mend(f, "check the program's arguments, variables and log");
 	finding_command(f, "meshctl service logs %s", q->name);
+
 	if (t->spec.container && t->spec.container->read_only)
 		finding_evidence(f, "the service has --read-only, so the program can write only to its mounts");
 	return f;
@@ -70,7 +82,8 @@ static struct finding *has_crashed(struct inquiry *q, int severity, const struct
 struct finding *why_exited(struct inquiry *q, int severity, const struct md_task *t)
 {
 	if (t->status.state == MD_TASK_COMPLETE)
-		return has_finished(q, severity, t);
-	bool killed = md_task_cause(t) == CAUSE_OUT_OF_MEMORY;
-	return killed ? why_out_of_memory(q, severity, t) : has_crashed(q, severity, t);
+		return tell_clean_exit(q, severity, t);
+	if (md_task_cause(t) == CAUSE_OUT_OF_MEMORY)
+		return why_out_of_memory(q, severity, t);
+	return tell_crash(q, severity, t);
 }

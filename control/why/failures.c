@@ -5,10 +5,12 @@
 #include "control/model/objects/service.h"
 #include "control/why/inquiry.h"
 
-#define RECENT_NS (3600 * NS_PER_SEC)  /* older failures of a service that runs again are not told */
-#define SUCCESSOR_NS (3 * NS_PER_SEC)  /* a task that may start again has its successor within milliseconds */
-#define RECOVERED_NS (10 * NS_PER_SEC) /* beyond twice the life of the task that failed last */
-#define UNDONE_NS (300 * NS_PER_SEC)   /* after which an update that was rolled back is only a note */
+#define RECENT_NS (3600 * NS_PER_SEC)  /* Older failures of a service that runs again are not told. */
+#define SUCCESSOR_NS (3 * NS_PER_SEC)  /* A task that may start again has its successor well within this time. */
+#define RECOVERED_NS (10 * NS_PER_SEC) /* A successor must run so much longer than twice the failed task's life. */
+#define UNDONE_NS (300 * NS_PER_SEC)   /* After this time, an update that was rolled back is only a note. */
+#define CRASH_LOOP_FAILURES 3
+#define DEFAULT_TASK_HISTORY 5
 
 struct finding *why_failed(struct inquiry *q, int severity, const struct md_task *t)
 {
@@ -36,12 +38,15 @@ static const char *error_of(const struct md_task *t)
 	return t->status.err && *t->status.err ? t->status.err : "exit code 0";
 }
 
-/* The error, and the last error or line of the log. */
+/* Returns the task's error, with the last error or line of its log. */
 static const char *last_words(struct inquiry *q, const struct md_task *t)
 {
 	const struct str_list *log = &why_facts_of(q, t)->log;
+	if (!log->n)
+		return error_of(t);
+
 	const struct why_error *e = why_last_error(q, t, 0);
-	return log->n ? why_text(q, "%s; log: %s", error_of(t), e ? e->text : log->v[log->n - 1]) : error_of(t);
+	return why_text(q, "%s; log: %s", error_of(t), e ? e->text : log->v[log->n - 1]);
 }
 
 static int64_t ended_at(const struct md_task *t)
@@ -49,63 +54,91 @@ static int64_t ended_at(const struct md_task *t)
 	return MAX(t->status.timestamp, t->meta.created_at);
 }
 
+/* Puts the task's error before all other evidence. */
 static void show_error(struct inquiry *q, struct finding *f, const char *which, const struct md_task *t)
 {
 	finding_evidence(f, "%s, %s ago, of %s: %s", which, why_span(q, q->now - ended_at(t)), why_task_name(q, t),
 	                 error_of(t));
+
 	char *line = f->evidence.v[f->evidence.n - 1];
 	memmove(f->evidence.v + 1, f->evidence.v, (f->evidence.n - 1) * sizeof(line));
 	f->evidence.v[0] = line;
 }
 
-static void show_first(struct inquiry *q, struct finding *f, const struct md_task *last)
+/* Returns the manager's record of the first failure of the present spec, or NULL. */
+static const struct why_first *recorded_first(const struct inquiry *q)
 {
-	const struct why_first *first =
-		q->facts->firsts && !q->only ? map_get(q->facts->firsts, q->service->meta.id) : NULL;
-	const struct md_task *oldest = q->failed.data[0];
-	bool known = first && first->spec_version == q->service->spec_version.index;
-	if (known ? streq(first->task.s, last->meta.id) : oldest == last)
-		return;
-	const char *text = known ? first->text : last_words(q, oldest);
-	const char *ago = why_span(q, q->now - (known ? first->time : ended_at(oldest)));
-	finding_evidence(f, "%s error, %s ago: %s", known && first->sure ? "first" : "oldest known", ago,
-	                 streq(text, last_words(q, last)) ? "the same" : text);
+	if (!q->facts->firsts || q->only)
+		return NULL;
+
+	const struct why_first *first = map_get(q->facts->firsts, q->service->meta.id);
+	return first && first->spec_version == q->service->spec_version.index ? first : NULL;
 }
 
-/* How many tasks of a slot the store keeps. */
+static void show_first(struct inquiry *q, struct finding *f, const struct md_task *last)
+{
+	const struct why_first *first = recorded_first(q);
+	const struct md_task *oldest = q->failed.data[0];
+	const char *first_id = first ? first->task.s : oldest->meta.id;
+	if (streq(first_id, last->meta.id))
+		return;
+
+	const char *which = first && first->sure ? "first" : "oldest known";
+	int64_t failed_at = first ? first->time : ended_at(oldest);
+	const char *text = first ? first->text : last_words(q, oldest);
+	if (streq(text, last_words(q, last)))
+		text = "the same";
+
+	finding_evidence(f, "%s error, %s ago: %s", which, why_span(q, q->now - failed_at), text);
+}
+
+/* Returns how many tasks of a slot the store keeps. */
 static int64_t history_limit(const struct store *s)
 {
 	const struct md_cluster *c = store_cluster(s);
-	struct opt_i64 limit = c ? c->spec.orchestration.task_history : (struct opt_i64){ 0 };
-	int64_t most = limit.set ? limit.v : 5;
-	return most < 0 ? INT64_MAX : most;
+	if (!c || !c->spec.orchestration.task_history.set)
+		return DEFAULT_TASK_HISTORY;
+
+	int64_t limit = c->spec.orchestration.task_history.v;
+	return limit < 0 ? INT64_MAX : limit;
 }
 
 bool why_first_failure(const struct store *s, const struct md_service *service, const struct why_facts *facts,
                        struct why_first *out)
 {
 	INQUIRY(q, s, facts, 0, service, NULL);
-	const struct md_task *t = q.failed.len ? q.failed.data[0] : NULL;
-	/* The last words are missing if it failed while its node answered. */
-	if (!t || (map_has(&q.facts->tasks, t->meta.id) && !why_facts_of(&q, t)->ended))
+	if (!q.failed.len)
 		return false;
-	*out = (struct why_first){ service->spec_version.index, .time = ended_at(t),
+
+	/* If the task failed after its node had reported it, the end of its log is still missing. */
+	const struct md_task *t = q.failed.data[0];
+	if (map_has(&q.facts->tasks, t->meta.id) && !why_facts_of(&q, t)->ended)
+		return false;
+
+	*out = (struct why_first){ .spec_version = service->spec_version.index,
+		                   .time = ended_at(t),
 		                   .text = xstrdup(last_words(&q, t)) };
 	mesh_id_set(out->task.s, t->meta.id);
-	int64_t kept = 1; /* its successor */
+
+	int64_t kept = 1; /* The successor counts towards the limit, too. */
 	TASK_EACH(&q.failed, other)
-		kept += md_task_same_slot(other, t);
+		if (md_task_same_slot(other, t))
+			kept++;
 	out->sure = kept < history_limit(s);
 	return true;
 }
 
 /* ---- slots ---- */
 
+/* The states are ordered from best to worst. */
+enum slot_state { RECOVERED, UNSTABLE, RESTARTING, GIVEN_UP };
+
 struct slot {
-	const struct md_task *last, *next; /* the newest failed task, and a wanted one */
-	size_t failures;                   /* recent ones */
+	const struct md_task *last; /* This task has failed last. */
+	const struct md_task *next; /* This task is wanted now. It may be NULL. */
+	size_t failures;            /* Only recent failures count. */
+	enum slot_state state;
 };
-enum course { RECOVERED, SHAKY, RESTARTING, GIVEN_UP };
 
 static const char *key_of(struct inquiry *q, const struct md_task *t)
 {
@@ -124,49 +157,75 @@ static void fill_slots(struct inquiry *q, struct map *slots)
 	TASK_EACH(&q->failed, t) {
 		struct slot *s = MAP_ENSURE(slots, key_of(q, t), struct slot);
 		s->last = t;
-		s->failures += q->now - ended_at(t) < RECENT_NS;
+		if (q->now - ended_at(t) < RECENT_NS)
+			s->failures++;
 	}
+
 	for (size_t i = 0; i < ARRAY_SIZE(wanted); i++)
 		TASK_EACH(wanted[i], t) {
 			struct slot *s = map_get(slots, key_of(q, t));
-			if (s && !(s->next && is_predecessor(t, s->last)))
+			if (!s)
+				continue;
+			if (!s->next || !is_predecessor(t, s->last))
 				s->next = t;
 		}
 }
 
-/* Has a later task of the slot run and then been stopped, or done its work? Then the failure is over. */
+/* A failure is over if a later task of the slot has done its work, or has run for a while and was then stopped. */
 static bool was_overcome(const struct inquiry *q, const struct md_task *failed)
 {
-	TASK_EACH(&q->all, t)
-		if (md_task_same_slot(t, failed) && t->meta.created_at > failed->meta.created_at &&
-		    !why_has_failed(t) &&
-		    (t->status.state == MD_TASK_COMPLETE ||
-		     (md_task_ended(t) && ended_at(t) - t->meta.created_at > RECOVERED_NS)))
+	TASK_EACH(&q->all, t) {
+		if (!md_task_same_slot(t, failed) || t->meta.created_at <= failed->meta.created_at || why_has_failed(t))
+			continue;
+
+		if (t->status.state == MD_TASK_COMPLETE)
 			return true;
+		if (md_task_ended(t) && ended_at(t) - t->meta.created_at > RECOVERED_NS)
+			return true;
+	}
 	return false;
 }
 
 static bool limits_restarts(const struct inquiry *q, const struct md_task *t)
 {
 	const struct md_restart_policy *p = t->spec.restart;
-	return q->job || (p && (p->condition == MD_RESTART_NONE || p->max_attempts.v ||
-	                        (p->condition == MD_RESTART_ON_FAILURE && t->status.state == MD_TASK_COMPLETE)));
+
+	if (q->job)
+		return true;
+	if (!p)
+		return false;
+	if (p->condition == MD_RESTART_NONE || p->max_attempts.v)
+		return true;
+	return p->condition == MD_RESTART_ON_FAILURE && t->status.state == MD_TASK_COMPLETE;
 }
 
-static enum course course_of(const struct inquiry *q, const struct slot *s)
+static enum slot_state state_of_filled_slot(const struct inquiry *q, const struct slot *s)
 {
-	int64_t life = ended_at(s->last) - s->last->meta.created_at, since = q->now - ended_at(s->last);
-	size_t live = q->running.len + q->starting.len + q->pending.len + q->away.len;
-	bool is_later = s->next && s->next->meta.created_at - ended_at(s->last) > RECOVERED_NS;
-	if (s->next && is_predecessor(s->next, s->last))
+	if (is_predecessor(s->next, s->last))
 		return RESTARTING;
-	if (s->next && s->next->status.state == MD_TASK_RUNNING)
-		return s->failures > 1 && why_uptime(q, s->next) < 2 * life + RECOVERED_NS ? SHAKY : RECOVERED;
-	if (s->next)
-		return is_later && was_overcome(q, s->last) ? RECOVERED : RESTARTING;
-	if (live + q->complete >= q->wanted || (q->job && was_overcome(q, s->last)))
+
+	if (s->next->status.state == MD_TASK_RUNNING) {
+		int64_t life_ns = ended_at(s->last) - s->last->meta.created_at;
+		if (s->failures > 1 && why_uptime(q, s->next) < 2 * life_ns + RECOVERED_NS)
+			return UNSTABLE;
 		return RECOVERED;
-	return since > SUCCESSOR_NS && limits_restarts(q, s->last) ? GIVEN_UP : RESTARTING;
+	}
+
+	bool much_later = s->next->meta.created_at - ended_at(s->last) > RECOVERED_NS;
+	return much_later && was_overcome(q, s->last) ? RECOVERED : RESTARTING;
+}
+
+static enum slot_state state_of_empty_slot(const struct inquiry *q, const struct slot *s)
+{
+	size_t live = q->running.len + q->starting.len + q->pending.len + q->away.len;
+
+	if (live + q->complete >= q->wanted)
+		return RECOVERED;
+	if (q->job && was_overcome(q, s->last))
+		return RECOVERED;
+	if (q->now - ended_at(s->last) > SUCCESSOR_NS && limits_restarts(q, s->last))
+		return GIVEN_UP;
+	return RESTARTING;
 }
 
 static void tell_given_up(struct inquiry *q, int severity, const struct md_task *t)
@@ -180,6 +239,7 @@ static void tell_given_up(struct inquiry *q, int severity, const struct md_task 
 		finding_evidence(f, "it has used its %llu attempts", (unsigned long long)p->max_attempts.v);
 	else if (p && p->condition)
 		finding_evidence(f, "its condition is %s", md_restart_condition_names.names[p->condition]);
+
 	finding_mend(f, "an update that fixes the cause starts it again by itself");
 	finding_update(f, q->name, "only after a fix outside of the service", "--force");
 }
@@ -188,46 +248,54 @@ static void tell_recovered(struct inquiry *q, const struct md_task *t)
 {
 	if (q->now - ended_at(t) >= RECENT_NS || (q->job && q->complete >= q->wanted))
 		return;
+
 	struct finding *f = why_failed(q, FINDING_INFO, t);
 	CLEAN_FREE char *text = f->text;
 	f->text = xasprintf("a task failed %s ago and was replaced: %s", why_span(q, q->now - ended_at(t)), text);
 	show_error(q, f, "last error", t);
+
 	if (f->mend)
 		finding_mend(f, "nothing now; if it happens again: %s", f->mend);
 	finding_drop_commands(f);
 }
 
-/* The slot that is worst off; of several, the one that failed last. */
-static enum course worst_slot(struct inquiry *q, struct slot *worst)
+static bool is_worse(const struct slot *a, const struct slot *b)
+{
+	if (a->state != b->state)
+		return a->state > b->state;
+	return ended_at(a->last) > ended_at(b->last);
+}
+
+/* If no task has failed, the result is RECOVERED and has no last task. */
+static struct slot worst_slot(struct inquiry *q)
 {
 	CLEAN_MAP struct map slots = { 0 };
-	enum course course = RECOVERED;
-	*worst = (struct slot){ 0 };
+	struct slot worst = { .state = RECOVERED };
 	if (q->failed.len)
 		fill_slots(q, &slots);
+
 	MAP_FOREACH(&slots, e) {
 		struct slot *s = e->value;
-		enum course c = course_of(q, s);
-		if (!worst->last || c > course || (c == course && ended_at(s->last) > ended_at(worst->last))) {
-			*worst = *s;
-			course = c;
-		}
+		s->state = s->next ? state_of_filled_slot(q, s) : state_of_empty_slot(q, s);
+		if (!worst.last || is_worse(s, &worst))
+			worst = *s;
 		free(s);
 	}
-	return course;
+	return worst;
 }
 
 const struct md_task *why_worst_failure(struct inquiry *q)
 {
-	struct slot worst;
-	worst_slot(q, &worst);
-	return worst.last;
+	return worst_slot(q).last;
 }
 
 /* A task that has failed while the nodes answered has no facts of its end. An earlier one with the same error stands in. */
 static const struct md_task *with_facts(const struct inquiry *q, const struct md_task *last)
 {
-	for (size_t i = q->failed.len; i-- > 0 && !why_facts_of(q, last)->ended;) {
+	if (why_facts_of(q, last)->ended)
+		return last;
+
+	for (size_t i = q->failed.len; i-- > 0;) {
 		const struct md_task *t = q->failed.data[i];
 		if (why_facts_of(q, t)->ended && streq(t->status.err, last->status.err))
 			return t;
@@ -237,29 +305,32 @@ static const struct md_task *with_facts(const struct inquiry *q, const struct md
 
 void why_assess_failures(struct inquiry *q)
 {
-	struct slot worst;
-	enum course course = worst_slot(q, &worst);
+	struct slot worst = worst_slot(q);
 	if (!worst.last)
 		return;
 	worst.last = with_facts(q, worst.last);
+
 	if (!q->wanted) {
-		if (q->service->scale && worst.failures && !was_overcome(q, worst.last))
-			show_error(q, why_failed(q, FINDING_WARNING, worst.last), "the error of its last wake",
-			           worst.last);
+		if (q->service->scale && worst.failures && !was_overcome(q, worst.last)) {
+			struct finding *f = why_failed(q, FINDING_WARNING, worst.last);
+			show_error(q, f, "the error of its last wake", worst.last);
+		}
 		return;
 	}
-	if ((course == SHAKY || course == RESTARTING) && why_tell_renewed(q, worst.last))
-		return;
-	if (course == RECOVERED) {
+
+	if (worst.state == RECOVERED) {
 		tell_recovered(q, worst.last);
 		return;
 	}
-	bool serves = q->running.len && (course != SHAKY || q->running.len > 1 || worst.failures < 3);
-	int severity = serves ? FINDING_WARNING : FINDING_ERROR;
+	if (worst.state != GIVEN_UP && why_tell_renewed(q, worst.last))
+		return;
+
+	bool only_task_loops = q->running.len == 1 && worst.state == UNSTABLE && worst.failures >= CRASH_LOOP_FAILURES;
+	int severity = only_task_loops ? FINDING_ERROR : why_severity_by_tasks(q);
 	struct finding *f = why_failed(q, severity, worst.last);
 	show_error(q, f, "last error", worst.last);
 	show_first(q, f, worst.last);
-	if (course == GIVEN_UP)
+	if (worst.state == GIVEN_UP)
 		tell_given_up(q, severity, worst.last);
 }
 
@@ -268,10 +339,13 @@ void why_assess_failures(struct inquiry *q)
 const struct md_task *why_failure_rolled_back(const struct inquiry *q)
 {
 	const struct md_task *found = NULL;
-	TASK_EACH(&q->all, t)
-		if (why_has_failed(t) && t->spec_version.index > q->service->spec_version.index &&
-		    (!found || t->meta.created_at > found->meta.created_at))
+
+	TASK_EACH(&q->all, t) {
+		if (!why_has_failed(t) || t->spec_version.index <= q->service->spec_version.index)
+			continue;
+		if (!found || t->meta.created_at > found->meta.created_at)
 			found = t;
+	}
 	return found;
 }
 
@@ -279,15 +353,16 @@ static size_t count_current(const struct inquiry *q)
 {
 	size_t n = 0;
 	TASK_EACH(&q->running, t)
-		n += t->spec_version.index == q->service->spec_version.index;
+		if (why_has_current_spec(q, t))
+			n++;
 	return n;
 }
 
 static bool has_caught_up(struct inquiry *q)
 {
-	struct slot worst;
-	return q->wanted && count_current(q) == q->running.len && q->running.len + q->complete >= q->wanted &&
-	       worst_slot(q, &worst) == RECOVERED;
+	if (!q->wanted || q->running.len + q->complete < q->wanted)
+		return false;
+	return count_current(q) == q->running.len && worst_slot(q).state == RECOVERED;
 }
 
 /* The message names the task, and has the reason if that task has not ended. */
@@ -295,6 +370,7 @@ static void show_halt(struct inquiry *q, struct finding *f, const struct md_upda
 {
 	if (!u->message)
 		return;
+
 	TASK_EACH(&q->all, t)
 		if (why_has_failed(t) && strstr(u->message, t->meta.id)) {
 			finding_evidence(f, "%s: %s", why_task_name(q, t), last_words(q, t));
@@ -306,23 +382,27 @@ static void show_halt(struct inquiry *q, struct finding *f, const struct md_upda
 static void tell_rolled_back(struct inquiry *q, const struct md_update_status *u)
 {
 	const struct md_task *t = why_failure_rolled_back(q);
-	bool runs = u->state == MD_UPDATE_ROLLBACK_STARTED;
-	int severity = runs || q->now - (u->completed_at ?: u->started_at) < UNDONE_NS ? FINDING_WARNING : FINDING_INFO;
+	bool ongoing = u->state == MD_UPDATE_ROLLBACK_STARTED;
+	int64_t changed_at = u->completed_at ?: u->started_at;
+	int severity = ongoing || q->now - changed_at < UNDONE_NS ? FINDING_WARNING : FINDING_INFO;
+
 	struct finding *f =
 		t ? why_failed(q, severity, t) : why_add(q, severity, FOUND_UPDATE, "a new task has failed");
 	CLEAN_FREE char *text = f->text;
 	f->text = xasprintf("the update of %s ago failed and %s rolled back: %s", why_span(q, q->now - u->started_at),
-	                    runs ? "is being" : "was", text);
+	                    ongoing ? "is being" : "was", text);
 	finding_set_code(f, FOUND_UPDATE);
 	f->rolled_back = true;
+
 	if (t)
 		show_error(q, f, "error", t);
 	else
 		show_halt(q, f, u);
+
 	const char *remedy = f->mend ? why_text(q, " (%s)", f->mend) : "";
 	finding_mend(f, "the service has its earlier spec again: send the update again, corrected%s", remedy);
 	if (f->edits_first)
-		finding_drop_commands(f); /* they would change the spec that works */
+		finding_drop_commands(f); /* The commands would change the spec that works. */
 	if (!f->commands.n)
 		finding_command(f, "meshctl service ps --no-trunc %s", q->name);
 }
@@ -333,12 +413,14 @@ static void tell_no_room(struct inquiry *q, bool updating)
 	const char *reason = NULL;
 	for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
 		TASK_EACH(lists[i], t)
-			if (t->no_room && t->spec_version.index == q->service->spec_version.index)
+			if (t->no_room && why_has_current_spec(q, t))
 				reason = t->no_room;
 	if (!reason)
 		return;
+
+	int severity = updating ? FINDING_WARNING : FINDING_INFO;
 	struct finding *f = why_add(
-		q, updating ? FINDING_WARNING : FINDING_INFO, FOUND_STOP_FIRST,
+		q, severity, FOUND_STOP_FIRST,
 		"replicas %s updated stop-first, one at a time: there is no room for a new task beside the old one",
 		updating ? "are" : "were");
 	finding_evidence(f, "%s", reason);
@@ -358,6 +440,7 @@ static bool can_roll_back(const struct inquiry *q)
 {
 	if (!q->service->previous_spec)
 		return false;
+
 	struct md_service_spec before = *q->service->previous_spec;
 	before.task.force_update = q->service->spec.task.force_update;
 	return count_current(q) < q->running.len || !md_template_equal(&before, &q->service->spec);
@@ -382,31 +465,45 @@ static void advise_on_pause(struct inquiry *q, struct finding *f, bool can_retur
 	}
 }
 
+static void tell_paused(struct inquiry *q, const struct md_update_status *u)
+{
+	if (has_caught_up(q)) {
+		why_add(q, FINDING_INFO, FOUND_UPDATE,
+		        "the update was paused when a task ended, but all have its spec by now");
+		return;
+	}
+
+	bool rollback = u->state == MD_UPDATE_ROLLBACK_PAUSED;
+	size_t current = count_current(q);
+	struct finding *f = why_add(q, FINDING_WARNING, FOUND_UPDATE, "the %s is paused, because a new task has failed",
+	                            rollback ? "rollback" : "update");
+	finding_evidence(f, "%zu of %llu tasks run with the new spec, %zu with the one before", current,
+	                 (unsigned long long)q->wanted, q->running.len - current);
+	show_halt(q, f, u);
+	advise_on_pause(q, f, !rollback && can_roll_back(q));
+}
+
+static void tell_progress(struct inquiry *q, const struct md_update_status *u)
+{
+	const char *what = u->state == MD_UPDATE_UPDATING ? "an update" : "a rollback";
+	struct finding *f = why_add(q, FINDING_INFO, FOUND_UPDATING, "%s has been running for %s", what,
+	                            why_span(q, q->now - u->started_at));
+	finding_evidence(f, "%zu of %llu tasks run with the new spec", count_current(q), (unsigned long long)q->wanted);
+}
+
 void why_assess_update(struct inquiry *q)
 {
 	const struct md_update_status *u = q->service->update_status;
 	int state = u ? u->state : MD_UPDATE_NONE;
-	struct finding *f;
-	tell_no_room(q, state == MD_UPDATE_UPDATING || state == MD_UPDATE_ROLLBACK_STARTED);
-	bool paused = state == MD_UPDATE_PAUSED || state == MD_UPDATE_ROLLBACK_PAUSED;
-	if (paused && has_caught_up(q)) {
-		why_add(q, FINDING_INFO, FOUND_UPDATE,
-		        "the update was paused when a task ended, but all have its spec by now");
-	} else if (paused) {
-		f = why_add(q, FINDING_WARNING, FOUND_UPDATE, "the %s is paused, because a new task has failed",
-		            state == MD_UPDATE_PAUSED ? "update" : "rollback");
-		finding_evidence(f, "%zu of %llu tasks run with the new spec, %zu with the one before",
-		                 count_current(q), (unsigned long long)q->wanted, q->running.len - count_current(q));
-		show_halt(q, f, u);
-		advise_on_pause(q, f, state == MD_UPDATE_PAUSED && can_roll_back(q));
-	} else if ((state == MD_UPDATE_ROLLBACK_STARTED || state == MD_UPDATE_ROLLBACK_COMPLETED) &&
-	           !q->service->previous_spec) {
-		tell_rolled_back(q, u); /* a rollback that a user has asked for leaves a previous spec */
-	} else if (state == MD_UPDATE_UPDATING || state == MD_UPDATE_ROLLBACK_STARTED) {
-		f = why_add(q, FINDING_INFO, FOUND_UPDATING, "%s has been running for %s",
-		            state == MD_UPDATE_UPDATING ? "an update" : "a rollback",
-		            why_span(q, q->now - u->started_at));
-		finding_evidence(f, "%zu of %llu tasks run with the new spec", count_current(q),
-		                 (unsigned long long)q->wanted);
-	}
+	bool updating = state == MD_UPDATE_UPDATING || state == MD_UPDATE_ROLLBACK_STARTED;
+	bool rollback = state == MD_UPDATE_ROLLBACK_STARTED || state == MD_UPDATE_ROLLBACK_COMPLETED;
+
+	tell_no_room(q, updating);
+
+	if (state == MD_UPDATE_PAUSED || state == MD_UPDATE_ROLLBACK_PAUSED)
+		tell_paused(q, u);
+	else if (rollback && !q->service->previous_spec)
+		tell_rolled_back(q, u); /* A rollback that a user has asked for leaves a previous spec. */
+	else if (updating)
+		tell_progress(q, u);
 }

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The note about a service that is no job, and whose tasks have ended with 0 as they are meant to. */
+/* Writes the notes about a service that is no job, and whose tasks have ended with 0 as they are meant to. */
 #include "control/why/inquiry.h"
 
-#define WORK_NS (5 * NS_PER_SEC) /* a shell without input, or a server that forks, ends sooner */
+#define WORK_NS (5 * NS_PER_SEC) /* A shell without input, or a server that forks, ends sooner. */
 
 bool why_has_finished(const struct inquiry *q)
 {
@@ -11,7 +11,7 @@ bool why_has_finished(const struct inquiry *q)
 
 void why_tell_finished(struct inquiry *q)
 {
-	bool again = q->starting.len + q->pending.len;
+	bool again = q->starting.len || q->pending.len;
 	struct finding *f =
 		why_add(q, FINDING_INFO, FOUND_FINISHED, "the program has ended with exit code 0, and %s",
 	                again ? "starts again after its restart delay" : "its restart policy leaves it at that");

@@ -8,8 +8,13 @@
 
 #define OUTPUT_SHOWN 3
 #define CURL_METER "% Xferd|Dload |--:--:--"
-#define PATIENCE_NS (10 * NS_PER_SEC) /* the first checks of most programs fail */
-#define OPENING_NS (60 * NS_PER_SEC)  /* for a program that has opened no port yet */
+#define PATIENCE_NS (10 * NS_PER_SEC) /* The first checks of most programs fail. */
+#define OPENING_NS (60 * NS_PER_SEC)  /* A program that has opened no port yet gets more time. */
+#define DEFAULT_TIMEOUT_NS (30 * NS_PER_SEC)
+
+/* The advice doubles a duration that is too short, and adds these seconds. */
+#define EXTRA_TIMEOUT_S 5
+#define EXTRA_START_PERIOD_S 60
 
 static const struct md_health *health_of(const struct md_task *t)
 {
@@ -27,27 +32,31 @@ bool why_has_health_check(const struct inquiry *q, const struct md_task *t)
 	return words_of(q, t)->n && !streq(words_of(q, t)->v[0], "NONE");
 }
 
-/* The check as --health-cmd takes it. */
+/* Returns the check as --health-cmd takes it. */
 static const char *test_of(struct inquiry *q, const struct md_task *t)
 {
 	const struct str_list *test = words_of(q, t);
 	return test->n == 2 && streq(test->v[0], "CMD-SHELL") ? test->v[1] : why_words(q, test, 1);
 }
 
-/* "|| exit 1" hides the shell's exit code. A shell that fails at a redirection says "cannot create". */
 static bool is_not_executable(const struct why_task *t)
 {
-	return text_has_any(t->check_output, "permission denied") &&
-	       (t->check_code == 126 ||
-	        (text_has_any(t->check_output, "^/bin/sh: ") && !text_has_any(t->check_output, "cannot |can't ")));
+	if (!text_has_any(t->check_output, "permission denied"))
+		return false;
+	if (t->check_code == WHY_EXIT_NOT_EXECUTABLE)
+		return true;
+
+	/* "|| exit 1" hides the shell's exit code. A shell that fails at a redirection says "cannot create". */
+	return text_has_any(t->check_output, "^/bin/sh: ") && !text_has_any(t->check_output, "cannot |can't ");
 }
 
 static bool cannot_run(const struct why_task *t)
 {
-	bool misses = text_has_any(t->check_output, "sh: ") &&
-	              text_has_any(t->check_output, ": not found|: command not found");
-	return t->check_code == 126 || t->check_code == 127 || misses || is_not_executable(t) ||
-	       text_has_any(t->check_output, "executable file|syntax error|unrecognized option|invalid option");
+	if (t->check_code == WHY_EXIT_NOT_EXECUTABLE || t->check_code == WHY_EXIT_NOT_FOUND || is_not_executable(t))
+		return true;
+	if (text_has_any(t->check_output, "sh: ") && text_has_any(t->check_output, ": not found|: command not found"))
+		return true;
+	return text_has_any(t->check_output, "executable file|syntax error|unrecognized option|invalid option");
 }
 
 /* Finds ":8000" after a host name. Returns its digits. */
@@ -59,24 +68,35 @@ static const char *port_in(const char *test)
 	return NULL;
 }
 
-/* A task that has ended has no sockets, so its successor's count. */
+/* A task that has ended has no sockets, so the facts of a starting task stand in. */
 static const struct why_task *with_sockets(const struct inquiry *q, const struct md_task *t)
 {
 	const struct why_task *facts = why_facts_of(q, t);
-	for (size_t i = 0; !facts->sockets.n && md_task_ended(t) && i < q->starting.len; i++)
-		facts = why_facts_of(q, q->starting.data[i]);
+	if (facts->sockets.n || !md_task_ended(t))
+		return facts;
+
+	TASK_EACH(&q->starting, successor) {
+		facts = why_facts_of(q, successor);
+		if (facts->sockets.n)
+			break;
+	}
 	return facts;
 }
 
-/* Returns the check with the port on which the program listens; NULL: the port is not the reason. */
+/* Returns the check with the port on which the program listens, or NULL if the port is not at fault. */
 static const char *with_right_port(struct inquiry *q, const char *test, const struct why_task *facts)
 {
 	const char *digits = port_in(test);
-	const struct why_socket *other = NULL;
+	if (!digits)
+		return NULL;
+
 	char *end;
-	unsigned long port = digits ? strtoul(digits, &end, 10) : 0;
-	for (size_t i = 0; port && i < facts->sockets.n; i++) {
-		const struct why_socket *s = &facts->sockets.v[i];
+	unsigned long port = strtoul(digits, &end, 10);
+	if (!port)
+		return NULL;
+
+	const struct why_socket *other = NULL;
+	LIST_EACH(&facts->sockets, const struct why_socket, s) {
 		if (s->port == port)
 			return NULL;
 		if (!other && s->protocol != MD_PROTO_UDP)
@@ -85,29 +105,41 @@ static const char *with_right_port(struct inquiry *q, const char *test, const st
 	return other ? why_text(q, "%.*s%u%s", (int)(digits - test), test, other->port, end) : NULL;
 }
 
-/* The output is read like a log: its last error and its last lines tell most. */
-static void show_output(struct finding *f, const char *output)
+/* Reads the output of a check like a log, without the progress meter of curl. */
+static void digest_output(const char *output, struct why_task *out)
 {
-	SCH_LOCAL(why_task, read);
-	struct why_digest digest = { .facts = &read };
-	for (size_t n; *(output += strspn(output, "\r\n")); output += n) {
-		n = strcspn(output, "\r\n");
-		CLEAN_FREE char *line = xstrndup(output, n);
+	struct why_digest digest = { .facts = out };
+	CLEAN_FREE char *copy = xstrdup(output);
+
+	for (char *rest = copy; rest;) {
+		const char *line = strsep(&rest, "\r\n");
 		const char *text = strstr(line, "curl: (") ?: line;
 		if (!text_has_any(text, CURL_METER))
 			why_digest_line(&digest, text, strlen(text), 0);
 	}
-	if (read.errors.n && read.errors.v[read.errors.n - 1].lines >= OUTPUT_SHOWN)
-		finding_evidence(f, "its output: %s", read.errors.v[read.errors.n - 1].text);
-	for (size_t i = read.log.n > OUTPUT_SHOWN ? read.log.n - OUTPUT_SHOWN : 0; i < read.log.n; i++)
-		finding_evidence(f, "its output: %s", read.log.v[i]);
 }
 
-/* Returns the status from 400 to 499 that curl, wget or Python has printed; 0: there is none. */
+/* Shows the last lines of the output, and its last error if that is not among them. */
+static void show_output(struct finding *f, const char *output)
+{
+	SCH_LOCAL(why_task, digested);
+	digest_output(output, &digested);
+
+	const struct why_error *last = digested.errors.n ? &digested.errors.v[digested.errors.n - 1] : NULL;
+	if (last && last->lines >= OUTPUT_SHOWN)
+		finding_evidence(f, "its output: %s", last->text);
+
+	size_t shown = MIN(digested.log.n, OUTPUT_SHOWN);
+	for (size_t i = digested.log.n - shown; i < digested.log.n; i++)
+		finding_evidence(f, "its output: %s", digested.log.v[i]);
+}
+
+/* Returns the status from 400 to 499 that curl, wget or Python has printed, or 0. */
 static long refusal_in(const char *output)
 {
 	static const char *const before[] = { "returned error: ", "HTTP/1.0 ", "HTTP/1.1 ", "HTTP Error ",
 		                              "response... " };
+
 	for (size_t i = 0; i < ARRAY_SIZE(before); i++) {
 		const char *at = strstr(output, before[i]);
 		long status = at ? strtol(at + strlen(before[i]), NULL, 10) : 0;
@@ -119,34 +151,52 @@ static long refusal_in(const char *output)
 
 #define FAULT(...) why_add(q, severity, FOUND_HEALTH, "the health check " __VA_ARGS__)
 
-struct finding *why_unhealthy(struct inquiry *q, int severity, const struct md_task *t)
+static struct finding *tell_cannot_run(struct inquiry *q, int severity, const struct md_task *t)
 {
-	const struct why_task *facts = why_facts_of(q, t), *live = with_sockets(q, t);
-	const char *test = test_of(q, t), *right = with_right_port(q, test, live);
 	const struct str_list *words = words_of(q, t);
-	long refusal = refusal_in(facts->check_output);
 	struct finding *f;
-	if (cannot_run(facts) && words->n == 2 && streq(words->v[0], "CMD") && strchr(words->v[1], ' ')) {
+
+	if (words->n == 2 && streq(words->v[0], "CMD") && strchr(words->v[1], ' ')) {
 		f = FAULT("cannot run: CMD takes its whole line as a program's name");
 		finding_mend(f, "write CMD-SHELL in place of CMD");
 		why_update(q, f, "--health-cmd %s", why_quote(q, words->v[1]));
-	} else if (is_not_executable(facts)) {
+	} else if (is_not_executable(why_facts_of(q, t))) {
 		f = FAULT("cannot run: the task's user may not execute its program");
 		finding_mend(f, "make that executable (chmod a+rx, or mode=0555 for a config), or run a script through "
 		                "its interpreter");
-	} else if (cannot_run(facts)) {
+	} else {
 		f = FAULT("cannot run: its command is mistyped, or not in the image");
 		finding_mend(f, "correct the check, with a program that the image has");
 		why_update(q, f, "--health-cmd 'COMMAND'");
-	} else if (facts->check_late || legacy_check_is_late(facts->check_output)) {
-		int64_t timeout = health_of(t)->timeout > 0 ? health_of(t)->timeout : 30 * NS_PER_SEC;
+	}
+	return f;
+}
+
+static const char *consequence_for(const struct md_task *t)
+{
+	if (md_task_ended(t))
+		return "was stopped";
+	if (t->status.state == MD_TASK_RUNNING)
+		return "may be stopped soon";
+	return "gets no traffic";
+}
+
+/* Explains a check that runs and fails. corrected is the result of with_right_port. */
+static struct finding *tell_failing(struct inquiry *q, int severity, const struct md_task *t, const char *corrected)
+{
+	const struct why_task *facts = why_facts_of(q, t);
+	long refusal = refusal_in(facts->check_output);
+	struct finding *f;
+
+	if (facts->check_late || legacy_check_is_late(facts->check_output)) {
+		int64_t timeout = health_of(t)->timeout > 0 ? health_of(t)->timeout : DEFAULT_TIMEOUT_NS;
 		f = FAULT("takes longer than its timeout");
 		finding_mend(f, "give it more time, or use a check that ends sooner");
-		why_update(q, f, "--health-timeout %llds", (long long)(timeout / NS_PER_SEC * 2 + 5));
-	} else if (right) {
+		why_update(q, f, "--health-timeout %llds", (long long)(timeout / NS_PER_SEC * 2 + EXTRA_TIMEOUT_S));
+	} else if (corrected) {
 		f = FAULT("asks a port on which the program does not listen");
 		finding_mend(f, "let it ask the program's port");
-		why_update(q, f, "--health-cmd %s", why_quote(q, right));
+		why_update(q, f, "--health-cmd %s", why_quote(q, corrected));
 	} else if (t->status.state == MD_TASK_STARTING && facts->ran_ns < health_of(t)->start_period) {
 		f = FAULT("does not pass yet, so the task gets no traffic");
 		finding_mend(f, "wait: its start period lasts another %s",
@@ -157,43 +207,77 @@ struct finding *why_unhealthy(struct inquiry *q, int severity, const struct md_t
 		                "program accepts");
 		why_update(q, f, "--health-cmd 'COMMAND'");
 	} else {
-		const char *lives = t->status.state == MD_TASK_RUNNING ? "may be stopped soon" : "gets no traffic";
-		f = FAULT("fails, so the task %s", md_task_ended(t) ? "was stopped" : lives);
+		f = FAULT("fails, so the task %s", consequence_for(t));
 		finding_mend(f, "correct the check or what it finds; if the program only starts slowly, give it time");
 		why_update(q, f, "--health-cmd 'COMMAND'");
 		why_update(q, f, "--health-start-period %llds",
-		           (long long)(health_of(t)->start_period / NS_PER_SEC * 2 + 60));
+		           (long long)(health_of(t)->start_period / NS_PER_SEC * 2 + EXTRA_START_PERIOD_S));
 	}
+	return f;
+}
+
+static void show_published_port(struct finding *f, const struct md_task *t, const char *test)
+{
+	const char *digits = port_in(test);
+	if (!digits || t->endpoint.ports.n != 1)
+		return;
+
+	uint32_t target = t->endpoint.ports.v[0].target;
+	if (strtoul(digits, NULL, 10) != target)
+		finding_evidence(f, "the check asks another port than %u, to which the published port leads", target);
+}
+
+struct finding *why_unhealthy(struct inquiry *q, int severity, const struct md_task *t)
+{
+	const struct why_task *facts = why_facts_of(q, t);
+	const struct why_task *live = with_sockets(q, t);
+	const char *test = test_of(q, t);
+	const char *corrected = with_right_port(q, test, live);
+	bool runs = !cannot_run(facts);
+	struct finding *f = runs ? tell_failing(q, severity, t, corrected) : tell_cannot_run(q, severity, t);
+
 	if (*test)
 		finding_evidence(f, "the check: %.*s", WHY_LINE_MAX, test);
 	if (facts->failed_checks && facts->check_code > 0)
 		finding_evidence(f, "it ends with exit code %lld in %s", (long long)facts->check_code,
 		                 why_task_name(q, t));
 	show_output(f, facts->check_output);
-	if (live->sockets_known && !cannot_run(facts))
+
+	if (runs && live->sockets_known)
 		finding_evidence(f, "the program listens on %s", why_sockets(q, live));
-	else if (port_in(test) && t->endpoint.ports.n == 1 &&
-	         strtoul(port_in(test), NULL, 10) != t->endpoint.ports.v[0].target)
-		finding_evidence(f, "the check asks another port than %u, to which the published port leads",
-		                 t->endpoint.ports.v[0].target);
-	if (!cannot_run(facts) && !right)
+	else
+		show_published_port(f, t, test);
+
+	if (runs && !corrected)
 		why_show_log(q, f, t);
 	return f;
 }
 
+static int severity_of(const struct inquiry *q, const struct md_task *t)
+{
+	const struct why_task *facts = why_facts_of(q, t);
+
+	if (cannot_run(facts))
+		return why_severity_by_tasks(q);
+	if (t->status.state == MD_TASK_RUNNING)
+		return facts->failed_checks > 1 ? FINDING_WARNING : FINDING_INFO;
+
+	int64_t patience_ns = why_listens_nowhere(facts) ? OPENING_NS : PATIENCE_NS;
+	bool young = facts->ran_ns < MAX(patience_ns, health_of(t)->start_period);
+	return young ? FINDING_INFO : FINDING_WARNING;
+}
+
+static const struct md_task *first_unhealthy(const struct inquiry *q, const struct why_tasks *tasks)
+{
+	TASK_EACH(tasks, t)
+		if (why_facts_of(q, t)->failed_checks)
+			return t;
+	return NULL;
+}
+
 void why_assess_health(struct inquiry *q)
 {
-	const struct why_tasks *lists[] = { &q->starting, &q->running };
-	for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
-		TASK_EACH(lists[i], t) {
-			const struct why_task *facts = why_facts_of(q, t);
-			if (!facts->failed_checks || WHY_HAS(q, FINDING_WARNING, FOUND_HEALTH))
-				continue;
-			int64_t patience = facts->sockets_known && !facts->sockets.n ? OPENING_NS : PATIENCE_NS;
-			bool young = facts->ran_ns < MAX(patience, health_of(t)->start_period);
-			bool early = t->status.state == MD_TASK_RUNNING ? facts->failed_checks < 2 : young;
-			int severity = early ? FINDING_INFO : FINDING_WARNING;
-			why_unhealthy(q, cannot_run(facts) ? why_severity_by_tasks(q) : severity, t);
-			return;
-		}
+	const struct md_task *t = first_unhealthy(q, &q->starting) ?: first_unhealthy(q, &q->running);
+	if (t && !WHY_HAS(q, FINDING_WARNING, FOUND_HEALTH))
+		why_unhealthy(q, severity_of(q, t), t);
 }

@@ -4,10 +4,17 @@
 #include "control/why/inquiry.h"
 
 #define MIB (1LL << 20)
-#define EARLIER_NS (3600 * NS_PER_SEC) /* an older event is not mentioned */
-#define QUIET_MS 15000                 /* three readings */
+#define EARLIER_NS (3600 * NS_PER_SEC) /* An older event is not mentioned. */
+#define QUIET_MS 15000                 /* A node reads the counters three times in this span. */
 #define KILLED_QUIET_MS 60000
-#define THROTTLED_MS 9000 /* a program may need all its CPU time for so long, as at its start */
+#define THROTTLED_MS 9000 /* A program may need all its CPU time for so long, as at its start. */
+
+/* The advice multiplies a limit, within these bounds. */
+#define ADVISED_MIB_MIN 64
+#define ADVISED_CPUS_MIN 1.0
+#define FEW_FILES 1024 /* A lower limit gets the same advice as this one. */
+#define ADVISED_EXTRA_PIDS 100
+#define PIDS_MODULUS 1000000 /* It keeps the double of a huge limit from overflowing. */
 
 struct reached {
 	const struct md_task *task;
@@ -26,11 +33,12 @@ struct finding *why_out_of_memory(struct inquiry *q, int severity, const struct 
 {
 	long long limit = limits_of(t)->memory_bytes / MIB;
 	struct finding *f;
+
 	if (limits_of(t)->memory_bytes) {
 		f = why_add(q, severity, FOUND_MEMORY,
 		            "the program runs out of memory, and is killed at its limit of %lld MiB", limit);
 		finding_mend(f, "raise the limit, or make the program use less");
-		why_update(q, f, "--limit-memory %lldM", limit < 32 ? 64 : 2 * limit);
+		why_update(q, f, "--limit-memory %lldM", MAX(2 * limit, ADVISED_MIB_MIN));
 	} else {
 		f = why_add(q, severity, FOUND_MEMORY, "%s ran out of memory, and its kernel killed the program",
 		            why_host(q, t->node.s));
@@ -42,10 +50,12 @@ struct finding *why_out_of_memory(struct inquiry *q, int severity, const struct 
 
 bool why_raise_pids(struct inquiry *q, struct finding *f, const struct md_task *t)
 {
-	if (limits_of(t)->pids <= 0)
+	long long limit = limits_of(t)->pids;
+	if (limit <= 0)
 		return false;
-	finding_mend(f, "it has reached its limit of %lld processes: raise that", (long long)limits_of(t)->pids);
-	why_update(q, f, "--limit-pids %lld", (long long)limits_of(t)->pids % 1000000 * 2 + 100);
+
+	finding_mend(f, "it has reached its limit of %lld processes: raise that", limit);
+	why_update(q, f, "--limit-pids %lld", 2 * (limit % PIDS_MODULUS) + ADVISED_EXTRA_PIDS);
 	return true;
 }
 
@@ -76,12 +86,13 @@ static struct finding *tell_cpu(struct inquiry *q, const struct reached *r)
 	const struct outcome_series *s = &r->limit->reached;
 	double cpus = (double)limits_of(r->task)->nano_cpus / 1e9;
 	bool harms = s->last_ms - s->first_ms >= THROTTLED_MS && (has_clients(r->of) || why_is_failing(q));
+
 	struct finding *f = why_add(q, harms ? FINDING_WARNING : FINDING_INFO, FOUND_THROTTLED,
 	                            "the program is slowed down by its limit of %g CPUs", cpus);
 	finding_evidence(f, "it was throttled in %llu %% of the periods in which it ran",
 	                 (unsigned long long)r->limit->value);
 	finding_mend(f, "unless that is meant, raise the limit");
-	why_update(q, f, "--limit-cpu %g", cpus < 0.5 ? 1 : 2 * cpus);
+	why_update(q, f, "--limit-cpu %g", MAX(2 * cpus, ADVISED_CPUS_MIN));
 	return f;
 }
 
@@ -101,8 +112,32 @@ static struct finding *tell_files(struct inquiry *q, const struct reached *r)
 	struct finding *f = why_add(q, severity_of(r, QUIET_MS), FOUND_FILES,
 	                            "the program has reached its limit of %llu open files", limit);
 	finding_mend(f, "raise the limit, unless the program forgets to close files or connections");
-	why_update(q, f, "--ulimit-add nofile=%llu", limit < 1024 ? 4096 : 4 * limit);
+	why_update(q, f, "--ulimit-add nofile=%llu", 4 * MAX(limit, FEW_FILES));
 	return f;
+}
+
+/* Keeps the newest event of each resource, if the outcomes are those of a wanted task of the inquiry. */
+static void keep_newest(const struct inquiry *q, const struct why_outcomes *o,
+                        struct reached newest[OUTCOME_RESOURCE_MAX])
+{
+	if (!o->of.limits.n || o->of.ended_ms)
+		return;
+
+	const struct md_task *t = why_outcomes_task(q, o);
+	if (!t || !streq(t->service.s, q->service->meta.id) || !md_task_wanted(t))
+		return;
+	if (q->only && t != q->only)
+		return;
+
+	LIST_EACH(&o->of.limits, const struct outcome_limit, l) {
+		int64_t age_ns = outcome_age_ns(&o->of, l->reached.last_ms);
+		if (!l->reached.count || age_ns >= EARLIER_NS)
+			continue;
+
+		struct reached *kept = &newest[l->resource];
+		if (!kept->task || age_ns < kept->age_ns)
+			*kept = (struct reached){ .task = t, .of = &o->of, .limit = l, .age_ns = age_ns };
+	}
 }
 
 void why_assess_limits(struct inquiry *q)
@@ -114,20 +149,16 @@ void why_assess_limits(struct inquiry *q)
 		[OUTCOME_FILES] = tell_files,
 	};
 	struct reached newest[OUTCOME_RESOURCE_MAX] = { 0 };
-	LIST_EACH(&q->facts->outcomes, const struct why_outcomes, o) {
-		const struct md_task *t = o->of.limits.n ? why_outcomes_task(q, o) : NULL;
-		if (!t || !streq(t->service.s, q->service->meta.id) || o->of.ended_ms || !md_task_wanted(t) ||
-		    (q->only && t != q->only))
+
+	LIST_EACH(&q->facts->outcomes, const struct why_outcomes, o)
+		keep_newest(q, o, newest);
+
+	for (int i = 0; i < OUTCOME_RESOURCE_MAX; i++) {
+		const struct reached *r = &newest[i];
+		if (!r->task)
 			continue;
-		LIST_EACH(&o->of.limits, const struct outcome_limit, l) {
-			struct reached r = { t, &o->of, l, outcome_age_ns(&o->of, l->reached.last_ms) },
-				       *has = &newest[l->resource];
-			if (l->reached.count && r.age_ns < (has->task ? has->age_ns : EARLIER_NS))
-				*has = r;
-		}
+
+		struct finding *f = tell[i](q, r);
+		finding_evidence(f, "last seen %s ago, in %s", why_span(q, r->age_ns), why_task_name(q, r->task));
 	}
-	for (int i = 0; i < OUTCOME_RESOURCE_MAX; i++)
-		if (newest[i].task)
-			finding_evidence(tell[i](q, &newest[i]), "last seen %s ago, in %s",
-			                 why_span(q, newest[i].age_ns), why_task_name(q, newest[i].task));
 }

@@ -3,15 +3,18 @@
 #include "control/model/objects/service.h"
 #include "control/why/inquiry.h"
 
+/* Returns the name of the task's image. The digest is left out if the name has a tag. */
 static const char *image_of(struct inquiry *q, const struct md_task *t)
 {
 	const char *image = t->spec.container && t->spec.container->image ? t->spec.container->image : "";
-	const char *digest = strchr(image, '@');
-	const char *name = why_text(q, "%.*s", (int)strcspn(image, "@"), image), *last = strrchr(name, '/');
-	return digest && !strchr(last ?: name, ':') ? image : name;
+	const char *name = why_text(q, "%.*s", (int)strcspn(image, "@"), image);
+	const char *last_part = strrchr(name, '/') ?: name;
+	bool has_tag = strchr(last_part, ':');
+
+	return has_tag ? name : image;
 }
 
-/* The registry in an image's name; "" for Docker Hub. */
+/* Returns the registry in an image's name, or "" for Docker Hub. */
 static const char *registry_of(struct inquiry *q, const char *image)
 {
 	size_t n = strcspn(image, "/");
@@ -21,11 +24,12 @@ static const char *registry_of(struct inquiry *q, const char *image)
 
 static void advise_login(struct inquiry *q, struct finding *f, const char *registry)
 {
-	finding_command(f, "meshctl login%s%s", *registry ? " " : "", *registry ? why_quote(q, registry) : "");
+	const char *argument = *registry ? why_quote(q, registry) : "";
+	finding_command(f, "meshctl login%s%s", *argument ? " " : "", argument);
 	why_update(q, f, "--with-registry-auth --force");
 }
 
-/* The length of an image's name without its tag. */
+/* Returns the length of an image's name without its tag. */
 static size_t repository_len(const char *image)
 {
 	const char *last = strrchr(image, '/') ?: image;
@@ -36,9 +40,13 @@ static void show_other_tag(struct inquiry *q, struct finding *f, const char *ima
 {
 	size_t n = repository_len(image);
 	STORE_EACH(q->s, STORE_TASK, struct md_task, t) {
-		const char *other = t->status.state == MD_TASK_RUNNING ? image_of(q, t) : image;
+		if (t->status.state != MD_TASK_RUNNING)
+			continue;
+
+		const char *other = image_of(q, t);
 		if (repository_len(other) != n || strncmp(other, image, n) || streq(other, image))
 			continue;
+
 		finding_evidence(f, "another tag exists: %s runs %s", why_host(q, t->node.s), other);
 		return;
 	}
@@ -46,9 +54,12 @@ static void show_other_tag(struct inquiry *q, struct finding *f, const char *ima
 
 static struct finding *no_image(struct inquiry *q, int severity, const struct md_task *t)
 {
-	const char *image = image_of(q, t), *registry = registry_of(q, image), *host = why_host(q, t->node.s);
+	const char *image = image_of(q, t);
+	const char *registry = registry_of(q, image);
+	const char *host = why_host(q, t->node.s);
 	bool has_login = t->spec.container && !streq(t->spec.container->pull_auth, "");
 	struct finding *f;
+
 	switch (md_task_cause(t)) {
 	case CAUSE_REGISTRY_LOGIN:
 		f = why_add(q, severity, FOUND_LOGIN,
@@ -94,16 +105,18 @@ static struct finding *no_image(struct inquiry *q, int severity, const struct md
 		finding_mend(f, "correct its name or tag; or push it, or load it on a manager");
 		why_update(q, f, "--image IMAGE:TAG");
 	}
+
 	show_other_tag(q, f, image);
 	finding_command(f, "meshctl load -i FILE");
 	return f;
 }
 
-/* The mount whose source or target the error names. */
+/* Returns the mount whose source or target the task's error names, or NULL. The longest match wins. */
 static const struct md_mount *mount_in(const struct md_task *t)
 {
 	const struct md_mount *best = NULL;
 	size_t longest = 0;
+
 	LIST_EACH(&t->spec.container->mounts, const struct md_mount, m) {
 		const char *names[] = { m->source, m->target };
 		for (size_t k = 0; k < ARRAY_SIZE(names); k++)
@@ -120,27 +133,33 @@ static struct finding *no_mount(struct inquiry *q, int severity, const struct md
 	const struct md_mount *m = mount_in(t);
 	const char *host = why_host(q, t->node.s);
 	struct finding *f;
+
 	if (md_task_cause(t) == CAUSE_BIND_SOURCE) {
-		const char *missing = strchr(t->status.err, '/') ?: "PATH"; /* the error ends with it */
+		const char *missing = strchr(t->status.err, '/') ?: "PATH"; /* The error ends with the path. */
 		f = why_add(q, severity, FOUND_MOUNT, "the source of a bind mount, %s, does not exist on %s", missing,
 		            host);
 		finding_mend(f, "correct the path if it is mistyped; otherwise create it on each node that may run the "
 		                "task, or keep the task on a node that has it");
-		if (m && !m->read_only) /* an empty directory is of no use to a program that only reads */
+		if (m && !m->read_only) /* An empty directory is of no use to a program that only reads. */
 			finding_command(f, "mkdir -p %s   # on %s", why_quote(q, missing), host);
 		why_update(q, f, "--constraint-add node.hostname==NODE");
 		return f;
 	}
+
 	if (md_task_cause(t) == CAUSE_VOLUME_COPY) {
 		f = why_add(q, severity, FOUND_MOUNT, "%s refuses its copy of a volume", host);
 		finding_mend(f, "leave the mount as it is, and see which copy has the data");
 		finding_command(f, "meshctl volume ls");
 		return f;
 	}
-	f = why_add(q, severity, FOUND_MOUNT, "%s cannot make the mount%s%s", host, m && m->target ? " at " : "s",
-	            m && m->target ? m->target : "");
+
+	const char *target = m ? m->target : NULL;
+	if (target)
+		f = why_add(q, severity, FOUND_MOUNT, "%s cannot make the mount at %s", host, target);
+	else
+		f = why_add(q, severity, FOUND_MOUNT, "%s cannot make the mounts", host);
 	finding_mend(f, "correct what the error names: the mount's source, target or options, or its server");
-	why_update(q, f, "--mount-rm %s --mount-add MOUNT", m && m->target ? why_quote(q, m->target) : "TARGET");
+	why_update(q, f, "--mount-rm %s --mount-add MOUNT", target ? why_quote(q, target) : "TARGET");
 	return f;
 }
 
@@ -150,6 +169,7 @@ static struct finding *no_capability(struct inquiry *q, int severity, const stru
 	struct finding *f = why_add(q, severity, FOUND_CAPABILITY, "a capability cannot be given");
 	const char *at = strstr(t->status.err, "CAP_");
 	const char *name = at ? why_text(q, "%.*s", (int)strcspn(at, "\" "), at) : "CAPABILITY";
+
 	finding_mend(f, "correct its name, or take it out of the service");
 	if (strs_has(&t->spec.container->cap_drop, name))
 		why_update(q, f, "--cap-add %s", why_quote(q, name));
@@ -158,7 +178,7 @@ static struct finding *no_capability(struct inquiry *q, int severity, const stru
 	return f;
 }
 
-/* NULL: the error is not about this secret or config. */
+/* Returns NULL if the error is not about this secret or config. */
 static struct finding *bad_file(struct inquiry *q, int severity, const char *err, enum finding_code code,
                                 const char *name, const struct md_file_target *file)
 {
@@ -166,6 +186,7 @@ static struct finding *bad_file(struct inquiry *q, int severity, const char *err
 	const char *subject = why_text(q, "%s %s", kind, name);
 	if (!file || !starts_with(err, subject) || !strchr(": ", err[strlen(subject)]))
 		return NULL;
+
 	struct finding *f = why_add(q, severity, code, "a %s cannot be given to the task", kind);
 	finding_mend(f, "a %s cannot be changed: create a correct one, and put it in the place of %s", kind, name);
 	why_give_again(q, f, (struct why_given){ kind, name, file }, "NEW", file->uid ?: "0");
@@ -175,12 +196,18 @@ static struct finding *bad_file(struct inquiry *q, int severity, const char *err
 static struct finding *no_secret_or_config(struct inquiry *q, int severity, const struct md_container_spec *c,
                                            const char *err)
 {
-	struct finding *f = NULL;
-	for (size_t i = 0; c && !f && i < c->secrets.n; i++)
-		f = bad_file(q, severity, err, FOUND_SECRET, c->secrets.v[i].secret_name, c->secrets.v[i].file);
-	for (size_t i = 0; c && !f && i < c->configs.n; i++)
-		f = bad_file(q, severity, err, FOUND_CONFIG, c->configs.v[i].config_name, c->configs.v[i].file);
-	return f;
+	LIST_EACH(&c->secrets, const struct md_secret_ref, secret) {
+		struct finding *f = bad_file(q, severity, err, FOUND_SECRET, secret->secret_name, secret->file);
+		if (f)
+			return f;
+	}
+
+	LIST_EACH(&c->configs, const struct md_config_ref, config) {
+		struct finding *f = bad_file(q, severity, err, FOUND_CONFIG, config->config_name, config->file);
+		if (f)
+			return f;
+	}
+	return NULL;
 }
 
 void why_make_room(struct finding *f, const char *host)
@@ -191,7 +218,7 @@ void why_make_room(struct finding *f, const char *host)
 	finding_command(f, "meshctl image prune --all   # on %s", host);
 }
 
-/* Causes that name the setting at fault. */
+/* Each of these causes names the setting at fault. */
 static const struct setting {
 	enum finding_code code;
 	const char *text, *mend, *flags;
@@ -217,11 +244,12 @@ static const struct setting {
 	                   "--limit-memory 0 --limit-cpu 0 --limit-pids 0" },
 };
 
-/* NULL: the cause says too little. */
+/* Returns NULL if the cause says too little. The task must have an error and a container spec. */
 static struct finding *explain(struct inquiry *q, int severity, const struct md_task *t)
 {
 	enum cause cause = md_task_cause(t);
 	struct finding *f;
+
 	switch (cause) {
 	case CAUSE_DISK_FULL:
 		f = why_add(q, severity, FOUND_DISK, "the node's disk is full");
@@ -242,6 +270,7 @@ static struct finding *explain(struct inquiry *q, int severity, const struct md_
 
 	if (cause >= ARRAY_SIZE(settings) || !settings[cause].code)
 		return NULL;
+
 	const struct setting *s = &settings[cause];
 	f = why_add(q, severity, s->code, "%s", s->text);
 	finding_mend(f, "%s", s->mend);
