@@ -11,8 +11,8 @@
 #include "control/why/inquiry.h"
 #include "control/why/split.h"
 
-#define ASKED_NS (600 * NS_PER_SEC) /* a task that runs on without the name for so long does not need it */
-#define LASTS_NS (70 * NS_PER_SEC)  /* a task that runs on without asking again causes no alarm */
+#define ASKED_NS (600 * NS_PER_SEC) /* A task that runs on without the name for so long does not need it. */
+#define LASTS_NS (70 * NS_PER_SEC)  /* A task that has not asked again for so long causes no alarm. */
 #define NAMES_MAX 4
 
 /* ---- who needs a network ---- */
@@ -84,44 +84,74 @@ static void assess_pod_networks(struct inquiry *q)
 
 /* ---- who has a name ---- */
 
-static bool has_name_on(const struct md_service *v, const struct md_network_config *on, const char *name)
+static bool has_alias(const struct md_network_config *on, const char *name)
 {
-	for (size_t i = 0; on && i < on->aliases.n; i++)
+	for (size_t i = 0; i < on->aliases.n; i++)
 		if (!strcasecmp(on->aliases.v[i], name))
 			return true;
-	return !strcasecmp(v->spec.name, name);
+	return false;
 }
 
 struct owner {
 	const struct md_service *service;
-	const struct md_network *network; /* on which it has the name; NULL: it is on none */
-	bool shared;                      /* the caller is on that network, too */
+	const struct md_network *network; /* The service has the name on this network, which may be NULL. */
+	bool shared;                      /* The caller is on that network, too. */
 };
 
-static int rank_of(const struct inquiry *q, const struct owner *o)
+/* Of several services with a name, the caller is taken to mean the first one with the highest rank. */
+enum owner_rank {
+	OWNER_NONE,
+	OWNER_BY_NAME,
+	OWNER_IN_STACK_OR_ON_NETWORK,
+	OWNER_IN_STACK_AND_ON_NETWORK,
+	OWNER_ON_SHARED_NETWORK,
+};
+
+static enum owner_rank rank_of(const struct inquiry *q, const struct owner *o)
 {
-	const char *stack = smap_get(&q->service->spec.labels, MD_LABEL_STACK);
 	if (!o->service)
-		return 0;
-	return o->shared ? 4 : 1 + !!o->network + streq(stack, smap_get(&o->service->spec.labels, MD_LABEL_STACK));
+		return OWNER_NONE;
+	if (o->shared)
+		return OWNER_ON_SHARED_NETWORK;
+
+	const char *stack = smap_get(&q->service->spec.labels, MD_LABEL_STACK);
+	bool same_stack = streq(stack, smap_get(&o->service->spec.labels, MD_LABEL_STACK));
+	if (same_stack && o->network)
+		return OWNER_IN_STACK_AND_ON_NETWORK;
+	if (same_stack || o->network)
+		return OWNER_IN_STACK_OR_ON_NETWORK;
+	return OWNER_BY_NAME;
 }
 
-/* Of several services with the name, the one on a shared network is meant, else one of the same stack. */
+static struct owner better_owner(const struct inquiry *q, struct owner first, struct owner second)
+{
+	return rank_of(q, &second) > rank_of(q, &first) ? second : first;
+}
+
+static struct owner owner_on(const struct inquiry *q, const struct md_service *v, const struct md_network_config *on)
+{
+	const struct md_network *n = on->target ? store_get(q->s, STORE_NETWORK, on->target) : NULL;
+	struct owner o = { .service = v };
+
+	if (n && !n->spec.ingress) {
+		o.network = n;
+		o.shared = md_service_network(q->service, n->meta.id);
+	}
+	return o;
+}
+
 static struct owner owner_of(const struct inquiry *q, const char *name)
 {
 	struct owner best = { 0 };
-	STORE_EACH(q->s, STORE_SERVICE, struct md_service, v)
-		for (size_t i = 0, count = v->spec.task.networks.n; i <= count; i++) {
-			const struct md_network_config *on = i < count ? &v->spec.task.networks.v[i] : NULL;
-			if (!has_name_on(v, on, name))
-				continue;
-			const struct md_network *n =
-				on && on->target ? store_get(q->s, STORE_NETWORK, on->target) : NULL;
-			n = n && !n->spec.ingress ? n : NULL;
-			struct owner o = { v, n, n && md_service_network(q->service, n->meta.id) };
-			if (rank_of(q, &o) > rank_of(q, &best))
-				best = o;
-		}
+
+	STORE_EACH(q->s, STORE_SERVICE, struct md_service, v) {
+		bool own_name = !strcasecmp(v->spec.name, name);
+		LIST_EACH(&v->spec.task.networks, const struct md_network_config, on)
+			if (own_name || has_alias(on, name))
+				best = better_owner(q, best, owner_on(q, v, on));
+		if (own_name)
+			best = better_owner(q, best, (struct owner){ .service = v });
+	}
 	return best;
 }
 
@@ -131,6 +161,7 @@ static const char *similar_name(const struct inquiry *q, const char *name)
 		LIST_EACH(&v->spec.task.networks, const struct md_network_config, on) {
 			if (v == q->service || !md_service_network(q->service, on->target))
 				continue;
+
 			for (size_t k = 0; k < on->aliases.n; k++)
 				if (text_is_typo(name, on->aliases.v[k]))
 					return on->aliases.v[k];
@@ -147,7 +178,7 @@ static bool is_name_char(char c)
 	return isalnum((unsigned char)c) || c == '_' || c == '-' || c == '.';
 }
 
-/* Does the text have the name as a word of its own? */
+/* Returns whether the text has the name as a word of its own. */
 static bool has_word(const char *text, const char *name)
 {
 	size_t n = strlen(name);
@@ -167,7 +198,7 @@ static const char *line_with(const struct str_list *lines, const char *name)
 
 /* ---- findings ---- */
 
-static struct finding *tell_apart(struct inquiry *q, int severity, const char *name, const struct owner *o)
+static struct finding *tell_no_shared_network(struct inquiry *q, int severity, const char *name, const struct owner *o)
 {
 	const char *other = o->service->spec.name;
 	CLEAN_VEC struct why_networks own = why_networks_of(q->s, q->service);
@@ -175,31 +206,37 @@ static struct finding *tell_apart(struct inquiry *q, int severity, const char *n
 		why_add(q, severity, FOUND_NETWORK, "it calls %s, but shares no network with service %s", name, other);
 	finding_evidence(f, "%s is on %s; %s is on %s", q->name, why_network_names(q, q->service), other,
 	                 why_network_names(q, o->service));
+
 	finding_mend(f, "put both on one network");
 	if (o->network) {
 		advise_network(q, f, o->network);
 		return f;
 	}
-	const char *network = own.len ? own.data[0]->spec.name : why_text(q, "%s-net", other);
-	if (!own.len) {
+
+	const struct md_network *first = own.len ? own.data[0] : NULL;
+	const char *network = first ? first->spec.name : why_text(q, "%s-net", other);
+	if (!first) {
 		finding_command(f, "meshctl network create --driver overlay %s-net", other);
 		why_add_network(q, f, q->service, NULL, why_text(q, "--network-add %s-net", other));
 	}
-	why_add_network(q, f, o->service, own.len ? own.data[0] : NULL, why_text(q, "--network-add %s", network));
+	why_add_network(q, f, o->service, first, why_text(q, "--network-add %s", network));
 	return f;
 }
 
-/* A network that the store lacks is one of each node, such as the host's. */
-static bool has_way_out(const struct inquiry *q)
+/* A network that the store lacks is local to each node, such as the host's, and leads outside. */
+static bool has_egress(const struct inquiry *q)
 {
-	bool closed = false;
+	bool internal = false;
+
 	LIST_EACH(&q->service->spec.task.networks, const struct md_network_config, on) {
 		const struct md_network *n = on->target ? store_get(q->s, STORE_NETWORK, on->target) : NULL;
-		if (!n || (!n->spec.ingress && !n->spec.internal))
+		if (n && n->spec.ingress)
+			continue;
+		if (!n || !n->spec.internal)
 			return true;
-		closed |= !n->spec.ingress;
+		internal = true;
 	}
-	return !closed;
+	return !internal;
 }
 
 /* Docker Desktop and Podman give these names to the machine. */
@@ -209,24 +246,45 @@ static bool is_name_of_machine(const char *name)
 	       streq(name, "host.containers.internal");
 }
 
-static struct finding *tell_outer_name(struct inquiry *q, int severity, const char *name)
+static struct finding *tell_external_name(struct inquiry *q, int severity, const char *name)
 {
 	struct finding *f;
-	if (has_way_out(q)) {
-		f = why_add(q, severity, FOUND_NAME, "it asks for the name %s, which does not resolve", name);
-		if (is_name_of_machine(name)) {
-			finding_mend(f, "let the name lead to the task's own node; if it means a service, use that "
-			                "service's name");
-			why_update(q, f, "--host-add %s:host-gateway", name);
-		} else {
-			finding_mend(f, "correct the name, or give it a DNS server that knows it");
-			why_update(q, f, "--dns-add ADDRESS");
-		}
+
+	if (!has_egress(q)) {
+		f = why_add(q, severity, FOUND_INTERNAL, "it asks for the name %s, but has only internal networks",
+		            name);
+		finding_mend(f, "give it a network that is not internal, too");
+		why_add_network(q, f, q->service, NULL, "--network-add NETWORK");
 		return f;
 	}
-	f = why_add(q, severity, FOUND_INTERNAL, "it asks for the name %s, but has only internal networks", name);
-	finding_mend(f, "give it a network that is not internal, too");
-	why_add_network(q, f, q->service, NULL, "--network-add NETWORK");
+
+	f = why_add(q, severity, FOUND_NAME, "it asks for the name %s, which does not resolve", name);
+	if (is_name_of_machine(name)) {
+		finding_mend(f, "let the name lead to the task's own node; if it means a service, use that "
+		                "service's name");
+		why_update(q, f, "--host-add %s:host-gateway", name);
+	} else {
+		finding_mend(f, "correct the name, or give it a DNS server that knows it");
+		why_update(q, f, "--dns-add ADDRESS");
+	}
+	return f;
+}
+
+/* The finding is only a note, unless the log complains of the name or the name looks mistyped. */
+static struct finding *tell_unowned_name(struct inquiry *q, int severity, const char *name, const char *logged)
+{
+	bool complains = text_has_any(logged, SAYS_UNKNOWN_NAME);
+	if (strchr(name, '.'))
+		return tell_external_name(q, complains ? severity : FINDING_INFO, name);
+
+	const char *similar = similar_name(q, name);
+	struct finding *f = why_add(q, similar || complains ? severity : FINDING_INFO, FOUND_NAME,
+	                            "it asks for the name %s, which no service has", name);
+	if (similar)
+		finding_mend(f, "did you mean %s? Correct the name in its variables or arguments", similar);
+	else
+		finding_mend(f, "correct the name, or create that service on a network of this one");
+	finding_command(f, "meshctl service ls");
 	return f;
 }
 
@@ -244,58 +302,74 @@ static bool has_search_domain(const struct inquiry *q, const struct why_name *as
 static bool assess_name(struct inquiry *q, const struct md_task *t, const struct why_name *asked, int severity)
 {
 	const char *name = starts_with(asked->name, "tasks.") ? asked->name + strlen("tasks.") : asked->name;
-	const char *logged = line_with(&why_facts_of(q, t)->log, name), *similar = NULL;
-	const char *variable = line_with(&q->spec->env, name);
-	bool named = variable || line_with(&q->spec->args, name);
 	struct owner o = owner_of(q, name);
-	struct finding *f;
-	if (!logged && !has_search_domain(q, asked)) /* many programs log the error without the name */
-		logged = why_log_says(q, t, SAYS_LOOKUP_FAILED);
-	if (o.shared || o.service == q->service || (!o.service && !logged && !named))
+	if (o.shared || o.service == q->service)
 		return false;
-	if (o.service) {
-		f = tell_apart(q, severity, name, &o);
-	} else if (strchr(name, '.')) {
-		f = tell_outer_name(q, logged && text_has_any(logged, SAYS_UNKNOWN_NAME) ? severity : FINDING_INFO,
-		                    name);
-	} else {
-		similar = similar_name(q, name);
-		f = why_add(q, similar || (logged && text_has_any(logged, SAYS_UNKNOWN_NAME)) ? severity : FINDING_INFO,
-		            FOUND_NAME, "it asks for the name %s, which no service has", name);
-		if (similar)
-			finding_mend(f, "did you mean %s? Correct the name in its variables or arguments", similar);
-		else
-			finding_mend(f, "correct the name, or create that service on a network of this one");
-		finding_command(f, "meshctl service ls");
-	}
+
+	const char *variable = line_with(&q->spec->env, name);
+	bool in_spec = variable || line_with(&q->spec->args, name);
+	const char *logged = line_with(&why_facts_of(q, t)->log, name);
+	if (!logged && !has_search_domain(q, asked)) /* Many programs log the error without the name. */
+		logged = why_log_says(q, t, SAYS_LOOKUP_FAILED);
+
+	struct finding *f;
+	if (o.service)
+		f = tell_no_shared_network(q, severity, name, &o);
+	else if (logged || in_spec)
+		f = tell_unowned_name(q, severity, name, logged);
+	else
+		return false;
+
 	finding_evidence(f, "%s asked for it %s ago", why_task_name(q, t), why_span(q, asked->age_ns));
-	if (variable) /* its value may have a password */
+	if (variable) /* The value is left out, because it may have a password. */
 		finding_evidence(f, "the name is in the variable %.*s", (int)strcspn(variable, "="), variable);
 	if (logged)
 		finding_evidence(f, "log: %s", logged);
 	return true;
 }
 
-static void assess_names(struct inquiry *q, bool failing, struct str_list *told)
+/* Returns FINDING_OK if the failed lookup no longer matters. */
+static int severity_of_lookup(const struct inquiry *q, const struct md_task *t, int64_t age_ns, bool failing)
 {
-	/* Tasks whose log is known come first. */
-	for (int logs = 1; logs >= 0; logs--)
-		for (size_t i = q->facts->names.n; i-- > 0 && told->n < NAMES_MAX;) {
-			const struct why_name *asked = &q->facts->names.v[i];
-			const struct md_task *t = store_get(q->s, STORE_TASK, asked->task.s);
-			if (!t || !streq(t->service.s, q->service->meta.id) || strs_has(told, asked->name) ||
-			    (q->only && !md_task_same_slot(t, q->only)) || (why_facts_of(q, t)->log.n > 0) != logs)
-				continue;
-			bool unanswered = why_hit_last_client(q, t, asked->age_ns);
-			bool lasts = failing || unanswered || asked->age_ns < LASTS_NS;
-			bool current = t->desired_state <= MD_TASK_COMPLETE && t->desired_state != MD_TASK_SHUTDOWN &&
-			               (unanswered || asked->age_ns < ASKED_NS);
-			if (md_task_ended(t))
-				current = failing && t->spec_version.index == q->service->spec_version.index;
-			int severity = failing ? why_severity_by_tasks(q) : FINDING_WARNING;
-			if (current && assess_name(q, t, asked, lasts ? severity : FINDING_INFO))
-				strs_add(told, asked->name);
-		}
+	if (md_task_ended(t))
+		return failing && why_has_current_spec(q, t) ? why_severity_by_tasks(q) : FINDING_OK;
+	if (t->desired_state > MD_TASK_COMPLETE || t->desired_state == MD_TASK_SHUTDOWN)
+		return FINDING_OK;
+
+	bool hit_client = why_hit_last_client(q, t, age_ns);
+	if (!hit_client && age_ns >= ASKED_NS)
+		return FINDING_OK;
+	if (failing)
+		return why_severity_by_tasks(q);
+	return hit_client || age_ns < LASTS_NS ? FINDING_WARNING : FINDING_INFO;
+}
+
+enum log_state { LOG_KNOWN, LOG_UNKNOWN };
+
+/* Assesses the failed lookups of those tasks whose log is in the given state. */
+static void assess_names(struct inquiry *q, enum log_state state, bool failing, struct str_list *told)
+{
+	for (size_t i = q->facts->names.n; i-- > 0;) {
+		if (told->n >= NAMES_MAX)
+			return;
+
+		const struct why_name *asked = &q->facts->names.v[i];
+		const struct md_task *t = store_get(q->s, STORE_TASK, asked->task.s);
+		if (!t || !streq(t->service.s, q->service->meta.id))
+			continue;
+		if (q->only && !md_task_same_slot(t, q->only))
+			continue;
+
+		enum log_state log = why_facts_of(q, t)->log.n ? LOG_KNOWN : LOG_UNKNOWN;
+		if (log != state || strs_has(told, asked->name))
+			continue;
+
+		int severity = severity_of_lookup(q, t, asked->age_ns, failing);
+		if (severity == FINDING_OK)
+			continue;
+		if (assess_name(q, t, asked, severity))
+			strs_add(told, asked->name);
+	}
 }
 
 /* A task on internal networks has no route to the outside. Its call ends before TCP begins, so only the log has it. */
@@ -305,9 +379,13 @@ static void assess_no_route(struct inquiry *q)
 	const struct md_task *t = failing ? why_worst_failure(q) : NULL;
 	if (!t && q->running.len)
 		t = q->running.data[0];
-	const char *line = t && !has_way_out(q) ? why_log_says(q, t, SAYS_NO_ROUTE) : NULL;
+
+	if (!t || has_egress(q))
+		return;
+	const char *line = why_log_says(q, t, SAYS_NO_ROUTE);
 	if (!line)
 		return;
+
 	struct finding *f = why_add(q, failing ? why_severity_by_tasks(q) : FINDING_INFO, FOUND_INTERNAL,
 	                            "it seems to call the outside, but has only internal networks");
 	finding_evidence(f, "log: %s", line);
@@ -320,9 +398,15 @@ void why_assess_calls(struct inquiry *q)
 	CLEAN_STRS struct str_list told = { 0 };
 	if (!q->wanted || (q->job && q->complete >= q->wanted))
 		return;
+
 	assess_pod_networks(q);
-	assess_names(q, why_is_failing(q), &told);
+
+	/* Each name is told once, if possible of a task whose log is known. */
+	bool failing = why_is_failing(q);
+	assess_names(q, LOG_KNOWN, failing, &told);
+	assess_names(q, LOG_UNKNOWN, failing, &told);
 	if (!told.n)
 		assess_no_route(q);
+
 	why_assess_connections(q);
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* What the doctor's connections have shown of a service (control/doctor/checked.h). */
+/* Says what was checked of a service, and what the doctor's connections have shown (control/doctor/checked.h). */
 #include "control/why/inquiry.h"
 
 #include "control/doctor/checked.h"
@@ -8,8 +8,8 @@
 #include "control/model/objects/levels.h"
 #include "control/model/objects/service.h"
 
-#define LINES_MAX 12        /* of one service */
-#define UNANSWERED_LEVEL 17 /* of the nodes that report requests without an answer */
+#define LINES_MAX 12        /* A service gets so many lines in each list. */
+#define UNANSWERED_LEVEL 17 /* From this level on, nodes report requests without an answer. */
 
 static const struct doctor_checked *checked_of(const struct inquiry *q)
 {
@@ -22,6 +22,7 @@ static const struct why_requests *last_success(const struct inquiry *q)
 {
 	static const struct why_requests none;
 	const struct why_requests *last = &none;
+
 	LIST_EACH(&q->facts->requests, const struct why_requests, r)
 		if (streq(r->service.s, q->service->meta.id) && r->succeeded_ns > 0 &&
 		    (last == &none || r->succeeded_ns < last->succeeded_ns))
@@ -39,6 +40,7 @@ void why_assess_checked(struct inquiry *q)
 	if (WHY_HAS(q, FINDING_ERROR, FOUND_CRASH, FOUND_MEMORY, FOUND_ENDS, FOUND_HEALTH, FOUND_LISTEN, FOUND_PORT,
 	            FOUND_LOOPBACK))
 		return;
+
 	LIST_EACH(&checked_of(q)->failed, const struct finding, d) {
 		struct finding *f = why_add(q, d->severity, FOUND_CONNECT, "%s", d->text);
 		finding_evidence(f, "%s has tried it just now", d->name);
@@ -57,17 +59,26 @@ static void add_lines(struct str_list *out, const char *prefix, const struct str
 
 static void tell_tasks(struct inquiry *q, const char *prefix, struct why_answer *out)
 {
-	size_t seen = 0, serving = q->complete;
+	size_t seen = 0;
+	size_t serving = q->complete;
 	const char *silent = NULL;
+
 	TASK_EACH(&q->running, t) {
-		seen += map_has(&q->facts->tasks, t->meta.id);
-		serving += t->status.traffic != MD_TRAFFIC_STARTING;
-		silent = map_has(&q->facts->errors, t->node.s) ? t->node.s : silent;
+		if (map_has(&q->facts->tasks, t->meta.id))
+			seen++;
+		if (t->status.traffic != MD_TRAFFIC_STARTING)
+			serving++;
+		if (map_has(&q->facts->errors, t->node.s))
+			silent = t->node.s;
 	}
-	bool tested = seen && why_has_health_check(q, q->running.data[0]);
-	if (seen && !*prefix)
+
+	if (seen && !*prefix) {
+		bool tested = why_has_health_check(q, q->running.data[0]) || why_success_age(q);
+		const char *caveat = tested ? "" : "; it has no health check, and no request was sent";
 		strs_addf(&out->checked, "what the nodes know of %zu running task%s%s", seen, seen == 1 ? "" : "s",
-		          tested || why_success_age(q) ? "" : "; it has no health check, and no request was sent");
+		          caveat);
+	}
+
 	if (silent)
 		strs_addf(&out->untried, "%sits tasks on %s: that node has not answered", prefix, why_host(q, silent));
 	if (!q->job && serving < q->wanted)
@@ -83,34 +94,43 @@ static void tell_uncounted(struct inquiry *q, const char *prefix, struct why_ans
 		const char *reason = old ? "its node is of an older release" : why_facts_of(q, t)->uncounted;
 		if (!reason)
 			continue;
+
 		strs_addf(&out->untried, "%sthe calls of %s: %.200s", prefix, why_task_name(q, t), reason);
 		return;
 	}
 }
 
-/* No list of words finds every error, and no client shows whether such a program works. */
+/* A worker has no client that shows whether it works, and no list of words finds every error in its log. */
 static void tell_worker(struct inquiry *q, struct why_answer *out)
 {
 	const struct why_task *facts = why_running_facts(q);
-	if (facts && facts->sockets_known && !facts->sockets.n && facts->log.n && !why_is_explained(q))
+	if (facts && why_listens_nowhere(facts) && facts->log.n && !why_is_explained(q))
 		strs_addf(&out->untried, "whether its work succeeds; its log ends with: %s",
 		          facts->log.v[facts->log.n - 1]);
 }
 
-/* A success counts for the tasks that were there, and not if its own task has ended. */
+/* A success is out of date if the task that served it has ended, or if all running tasks were created after it. */
 static bool is_current(const struct inquiry *q, const struct why_requests *r)
 {
+	if (!q->running.len)
+		return true;
+
 	const struct md_task *by = store_get(q->s, STORE_TASK, r->succeeded_by.s);
 	bool ended = by ? !md_task_wanted(by) : !ID_EMPTY(r->succeeded_by);
+	if (ended)
+		return false;
+
 	TASK_EACH(&q->running, t)
-		if (!ended && q->now - t->meta.created_at >= r->succeeded_ns)
+		if (q->now - t->meta.created_at >= r->succeeded_ns)
 			return true;
-	return !q->running.len;
+	return false;
 }
 
 static const char *recent_failures(struct inquiry *q)
 {
-	unsigned long long all = 0, failed = 0;
+	unsigned long long all = 0;
+	unsigned long long failed = 0;
+
 	LIST_EACH(&q->facts->requests, const struct why_requests, r)
 		if (streq(r->service.s, q->service->meta.id)) {
 			all += r->recent;
@@ -139,6 +159,7 @@ static void tell_requests(struct inquiry *q, const char *prefix, struct why_answ
 	else
 		strs_addf(&out->checked, "%sa request to it succeeded %s ago%s", prefix, why_span(q, age),
 		          recent_failures(q));
+
 	if (md_has_names(labels))
 		strs_addf(&out->unknown,
 		          "%swhether public DNS leads its host names here, and clients trust their certificates",
@@ -150,6 +171,7 @@ static void tell_older_node(struct inquiry *q, struct why_answer *out)
 {
 	if (!md_is_proxied(&q->service->spec.labels) && !q->service->endpoint.ports.n)
 		return;
+
 	STORE_EACH(q->s, STORE_NODE, struct md_node, n)
 		if (n->description.level < UNANSWERED_LEVEL && !md_node_absent(n)) {
 			strs_add_once(&out->unknown, "whether requests get no answer on the nodes of an older release");
@@ -164,6 +186,7 @@ void why_tell_checked(struct inquiry *q, struct why_answer *out)
 	const char *prefix = single ? "" : why_text(q, "%s: ", q->name);
 	if (out->kind == WHY_NODE || (q->only && md_task_ended(q->only)))
 		return;
+
 	tell_tasks(q, prefix, out);
 	if (single)
 		tell_worker(q, out);
@@ -180,21 +203,25 @@ void why_tell_checked(struct inquiry *q, struct why_answer *out)
 
 void why_tell_checked_subject(struct inquiry *q)
 {
-	size_t passed = 0, untried = 0;
 	if (q->out->kind == WHY_NODE)
 		strs_add(&q->out->checked, "its state, and the checks of meshctl doctor");
 	if (q->out->kind == WHY_CLUSTER)
 		strs_add(&q->out->unknown,
 		         "whether requests succeed: meshctl why SERVICE says if it has seen a success");
+
 	if (!q->facts->checked) {
 		strs_add(&q->out->untried, "ports and names: only a plain meshctl why connects to them");
 		return;
 	}
+
+	size_t passed = 0;
+	size_t untried = 0;
 	MAP_FOREACH(q->facts->checked, e) {
 		const struct doctor_checked *c = e->value;
 		passed += c->passed.n;
 		untried += c->untried.n;
 	}
+
 	if (q->out->kind == WHY_CLUSTER && passed)
 		strs_addf(&q->out->checked, "%zu of %zu ports, names and networks, by connections", passed,
 		          passed + untried);

@@ -9,21 +9,26 @@
 #include "control/why/split.h"
 
 #define TOLD_MAX 4
-#define PEERS_MAX 8                   /* in the lines about traffic */
-#define QUIET_MS 10000                /* a program that does not try again for so long goes on without the call */
-#define REPEATED_MS 1000              /* failures within this time are one attempt */
-#define BURST 4                       /* so many failures are several attempts, however close */
-#define EARLIER_NS (600 * NS_PER_SEC) /* an older failure is not mentioned */
-#define SETTLED_NS (60 * NS_PER_SEC)  /* by then a program listens on all its ports */
-#define FRESH_NS (3 * NS_PER_SEC)
+#define PEERS_MAX 8                   /* The lines about traffic name so many peers. */
+#define QUIET_MS 10000                /* A program that does not try again for so long goes on without the call. */
+#define REPEATED_MS 1000              /* Failures within this time are one attempt. */
+#define BURST 4                       /* So many failures are several attempts, however close they are. */
+#define EARLIER_NS (600 * NS_PER_SEC) /* An older failure is not mentioned. */
+#define SETTLED_NS (60 * NS_PER_SEC)  /* After this time, a program listens on all its ports. */
+#define FRESH_NS (3 * NS_PER_SEC)     /* So young a failure shows the present state of the callee. */
 
-/* A peer that has not answered since a call to it failed. */
+/* The peer of this call has not answered since the call failed. */
 struct failure {
 	const struct md_task *task;
 	const struct task_outcomes *of;
 	const struct outcome_call *call;
 	int severity;
 };
+
+static int64_t age_of(const struct failure *x)
+{
+	return outcome_age_ns(x->of, x->call->failures.last_ms);
+}
 
 const struct md_task *why_outcomes_task(const struct inquiry *q, const struct why_outcomes *o)
 {
@@ -76,20 +81,23 @@ static bool has_fallen_back(const struct task_outcomes *o, const struct outcome_
 {
 	if (failed->kind != OUTCOME_ADDRESS || failed->failure == OUTCOME_DROPPED)
 		return false;
-	LIST_EACH(&o->calls, const struct outcome_call, c)
-		if (!c->inbound && c->kind == OUTCOME_ADDRESS && c->port == failed->port && c->answered_ms &&
-		    c->answered_ms + REPEATED_MS >= failed->failures.last_ms)
+
+	LIST_EACH(&o->calls, const struct outcome_call, c) {
+		if (c->inbound || c->kind != OUTCOME_ADDRESS || c->port != failed->port)
+			continue;
+		if (c->answered_ms && c->answered_ms + REPEATED_MS >= failed->failures.last_ms)
 			return true;
+	}
 	return false;
 }
 
-static bool goes_on(const struct task_outcomes *o, const struct outcome_call *c)
+static bool keeps_failing(const struct task_outcomes *o, const struct outcome_call *c)
 {
 	return c->failures.last_ms - c->failures.first_ms >= REPEATED_MS &&
 	       outcome_series_lasts(&c->failures, o->now_ms, QUIET_MS);
 }
 
-/* Has the program found its peer at another address? */
+/* Returns whether the program has since reached the same port at another address. */
 static bool has_moved_on(const struct task_outcomes *o, const struct outcome_call *failed)
 {
 	LIST_EACH(&o->calls, const struct outcome_call, c)
@@ -105,31 +113,46 @@ static bool has_moved_on(const struct task_outcomes *o, const struct outcome_cal
 static bool awaits_client(const struct task_outcomes *o, const struct outcome_call *c)
 {
 	uint64_t client_ms = why_last_client_ms(o);
-	bool repeated = c->failures.last_ms - c->failures.first_ms >= REPEATED_MS ||
-	                (c->failures.count >= BURST && hit_last_client(o, outcome_age_ns(o, c->failures.last_ms)));
-	if (!client_ms || client_ms + QUIET_MS < c->failures.first_ms || !repeated)
+	if (!client_ms || client_ms + QUIET_MS < c->failures.first_ms)
 		return false;
-	return c->kind == OUTCOME_SERVICE || (client_ms <= c->failures.last_ms + QUIET_MS && !has_moved_on(o, c));
+
+	bool repeated = c->failures.last_ms - c->failures.first_ms >= REPEATED_MS;
+	bool burst = c->failures.count >= BURST && hit_last_client(o, outcome_age_ns(o, c->failures.last_ms));
+	if (!repeated && !burst)
+		return false;
+
+	if (c->kind == OUTCOME_SERVICE)
+		return true;
+	return client_ms <= c->failures.last_ms + QUIET_MS && !has_moved_on(o, c);
 }
 
-/* FINDING_OK: the failure is not worth a word. */
+/* Returns whether the call was still failing when its task, one of the present spec, failed. */
+static bool was_fatal(const struct inquiry *q, const struct failure *x)
+{
+	if (!why_has_failed(x->task) || !why_has_current_spec(q, x->task))
+		return false;
+	return outcome_series_lasts(&x->call->failures, x->of->ended_ms, QUIET_MS) && !has_fallen_back(x->of, x->call);
+}
+
+/* Returns FINDING_OK if the failure is not worth a finding. */
 static int severity_of(const struct inquiry *q, const struct failure *x, bool failing)
 {
 	const struct outcome_call *c = x->call;
+
 	if (!c->failures.count || c->kind == OUTCOME_OTHERS)
 		return FINDING_OK;
-	if (md_task_ended(x->task)) {
-		bool fatal = failing && why_has_failed(x->task) &&
-		             x->task->spec_version.index == q->service->spec_version.index &&
-		             outcome_series_lasts(&c->failures, x->of->ended_ms, QUIET_MS) &&
-		             !has_fallen_back(x->of, c);
-		return fatal ? why_severity_by_tasks(q) : FINDING_OK;
-	}
-	if (md_task_wanted(x->task) && awaits_client(x->of, c) && !has_fallen_back(x->of, c))
-		return FINDING_WARNING;
-	if (!md_task_wanted(x->task) || outcome_age_ns(x->of, c->failures.last_ms) > EARLIER_NS)
+	if (md_task_ended(x->task))
+		return failing && was_fatal(q, x) ? why_severity_by_tasks(q) : FINDING_OK;
+	if (!md_task_wanted(x->task))
 		return FINDING_OK;
-	return goes_on(x->of, c) && !has_fallen_back(x->of, c) ? FINDING_WARNING : FINDING_INFO;
+
+	if (awaits_client(x->of, c) && !has_fallen_back(x->of, c))
+		return FINDING_WARNING;
+	if (age_of(x) > EARLIER_NS)
+		return FINDING_OK;
+	if (keeps_failing(x->of, c) && !has_fallen_back(x->of, c))
+		return FINDING_WARNING;
+	return FINDING_INFO;
 }
 
 /* ---- findings ---- */
@@ -141,45 +164,53 @@ static const char *peer_text(struct inquiry *q, const struct outcome_call *c)
 
 static const char *failure_text(const struct outcome_call *c)
 {
-	static const char *const texts[OUTCOME_MAX] = { "failed", "refused", "timed out",
-		                                        "unreachable or given up at once", "dropped" };
+	static const char *const texts[OUTCOME_MAX] = {
+		[OUTCOME_ANSWERED] = "failed",     [OUTCOME_REFUSED] = "refused",
+		[OUTCOME_TIMED_OUT] = "timed out", [OUTCOME_ABORTED] = "unreachable or given up at once",
+		[OUTCOME_DROPPED] = "dropped",
+	};
 	return texts[c->failure];
 }
 
+/* Adds the finding "it calls PEER, REST", with the failed connections as its evidence. */
 static struct finding *add(struct inquiry *q, const struct failure *x, enum finding_code code, const char *rest)
 {
 	const struct outcome_call *c = x->call;
-	struct finding *f =
-		why_add(q, x->severity, code, "%s %s %s, %s", md_pod_name(&q->service->spec.labels) ? "its pod" : "it",
-	                x->severity > FINDING_INFO ? "calls" : "has called", peer_text(q, c), rest);
+	const char *caller = md_pod_name(&q->service->spec.labels) ? "its pod" : "it";
+	const char *verb = x->severity > FINDING_INFO ? "calls" : "has called";
+	struct finding *f = why_add(q, x->severity, code, "%s %s %s, %s", caller, verb, peer_text(q, c), rest);
+
 	const char *answer = "none was answered";
 	if (c->answered_ms)
 		answer = why_text(q, "the last answer came %s ago", why_span(q, outcome_age_ns(x->of, c->answered_ms)));
 	finding_evidence(f, "%s: %llu connection%s of %s, the last one %s ago; %s", failure_text(c),
 	                 (unsigned long long)c->failures.count, c->failures.count == 1 ? "" : "s",
-	                 why_task_name(q, x->task), why_span(q, outcome_age_ns(x->of, c->failures.last_ms)), answer);
+	                 why_task_name(q, x->task), why_span(q, age_of(x)), answer);
 	return f;
 }
 
 static void tell_forbidden(struct inquiry *q, const struct failure *x, const struct md_service *callee)
 {
 	bool outbound = streq(x->call->reason, "allow_to");
-	const char *to = smap_get(&q->service->spec.labels, MD_LABEL_ALLOW_TO), *rule = NULL;
-	CLEAN_FREE char *of_callee = NULL;
+	const char *allowed = smap_get(&q->service->spec.labels, MD_LABEL_ALLOW_TO);
+	CLEAN_FREE char *rule = NULL;
+
 	if (callee)
-		rule = of_callee = FINDERS_FIRST(forbidding_rule, q->s, q->service, callee, x->call->port);
+		rule = FINDERS_FIRST(forbidding_rule, q->s, q->service, callee, x->call->port);
 	else if (!outbound)
-		rule = "its network denies by default";
-	else if (to && !strstr(to, x->call->peer))
-		rule = why_text(q, MD_LABEL_ALLOW_TO "=%s", to);
+		rule = xstrdup("its network denies by default");
+	else if (allowed && !strstr(allowed, x->call->peer))
+		rule = xasprintf(MD_LABEL_ALLOW_TO "=%s", allowed);
 	if (!rule)
 		return;
+
 	struct finding *f = add(q, x, FOUND_POLICY, "which a rule forbids");
 	finding_evidence(f, "the rule: %s", rule);
 	if (callee || !outbound) {
 		why_allow(q, f, q->service, callee, outbound);
 		return;
 	}
+
 	finding_mend(f, "if the call is meant to be, allow it");
 	why_update(q, f, "--label-add %s", why_label_with(q, q->service, MD_LABEL_ALLOW_TO, x->call->peer));
 }
@@ -187,6 +218,7 @@ static void tell_forbidden(struct inquiry *q, const struct failure *x, const str
 static void tell_dropped(struct inquiry *q, const struct failure *x, const struct md_service *callee)
 {
 	struct finding *f;
+
 	if (streq(x->call->reason, "internal")) {
 		f = add(q, x, FOUND_INTERNAL, "but has only internal networks");
 		finding_mend(f, "give it a network that is not internal, too");
@@ -209,6 +241,28 @@ static void tell_dropped(struct inquiry *q, const struct failure *x, const struc
 	}
 }
 
+static void advise_port(struct inquiry *q, struct finding *f, const struct md_service *callee,
+                        const struct why_task *facts, uint32_t port)
+{
+	const char *name = callee->spec.name;
+
+	if (!facts->sockets.n || why_loopback_socket(facts, MD_PROTO_TCP, port)) {
+		finding_mend(f, "make %s listen on 0.0.0.0:%u", name, port);
+		finding_command(f, "meshctl why %s", name);
+		return;
+	}
+
+	finding_mend(
+		f,
+		"call the port on which it listens: correct the address in the variables, arguments or configs of %s",
+		q->name);
+	LIST_EACH(&callee->endpoint.ports, const struct md_port, p)
+		if (p->published == port && p->target != port)
+			finding_mend(f, "%u is its published port, for clients outside: services call %s:%u", port,
+			             name, p->target);
+	finding_command(f, "meshctl service inspect --pretty %s", q->name);
+}
+
 static void tell_wrong_port(struct inquiry *q, const struct failure *x, const struct md_service *callee,
                             const struct why_task *facts)
 {
@@ -216,6 +270,7 @@ static void tell_wrong_port(struct inquiry *q, const struct failure *x, const st
 	const char *listens = why_text(q, "%s listens on %s", name, why_sockets(q, facts));
 	const struct md_service *split = why_split_of(q->s, callee);
 	const char *shared = split ? why_text(q, "%s:%u", split->spec.name, x->call->port) : NULL;
+
 	/* The services of a split share one finding, whose peer is the split's port. */
 	const char *key = why_text(q, "%s %s", shared ?: "", name);
 	LIST_EACH(&q->out->findings, struct finding, told)
@@ -224,50 +279,43 @@ static void tell_wrong_port(struct inquiry *q, const struct failure *x, const st
 				finding_evidence(told, "%s", listens);
 			return;
 		}
+
 	struct finding *f = add(q, x, FOUND_CALLEE, why_text(q, "but %s", listens));
 	f->peer = xstrdup(shared);
 	strs_add(&q->wrong_ports, key);
 	if (shared)
 		finding_evidence(f, "a split divides the calls to %s", shared);
-	if (!facts->sockets.n || why_socket_at(facts, MD_PROTO_TCP, x->call->port, true)) {
-		finding_mend(f, "make %s listen on 0.0.0.0:%u", name, x->call->port);
-		finding_command(f, "meshctl why %s", name);
-		return;
-	}
-	finding_mend(
-		f,
-		"call the port on which it listens: correct the address in the variables, arguments or configs of %s",
-		q->name);
-	LIST_EACH(&callee->endpoint.ports, const struct md_port, p)
-		if (p->published == x->call->port && p->target != x->call->port)
-			finding_mend(f, "%u is its published port, for clients outside: services call %s:%u",
-			             x->call->port, name, p->target);
-	finding_command(f, "meshctl service inspect --pretty %s", q->name);
+	advise_port(q, f, callee, facts, x->call->port);
 }
 
-/* facts: of a task that runs; NULL: none does. A service that sleeps starts with the call. */
-static bool is_starting(const struct inquiry *q, const struct why_task *facts)
+/* A service that sleeps counts as starting, because the call wakes it. */
+static bool is_starting(const struct inquiry *q)
 {
+	const struct why_task *facts = why_running_facts(q);
+
 	if (q->failed.len)
 		return false;
 	if (facts)
-		return facts->sockets_known && !facts->sockets.n && facts->ran_ns < SETTLED_NS;
+		return why_listens_nowhere(facts) && facts->ran_ns < SETTLED_NS;
 	if (q->starting.len)
 		return q->now - q->starting.data[0]->meta.created_at < SETTLED_NS;
 	return q->service->scale && !q->wanted;
 }
 
-/* False: no service of the callee's split is known to lack the port. */
+/* Returns false if no service of the callee's split is known to lack the port. */
 static bool tell_split(struct inquiry *q, const struct failure *x, const struct md_service *callee)
 {
 	CLEAN_VEC struct why_services all = { 0 };
 	bool told = false;
+
 	why_split_members(q->s, callee, &all);
 	WHY_EACH(&all, struct md_service, v) {
 		INQUIRY(member, q->s, q->facts, q->now, v, NULL);
 		const struct why_task *facts = why_running_facts(&member);
-		if (facts && facts->sockets_known && !is_starting(&member, facts) &&
-		    !why_socket_at(facts, MD_PROTO_TCP, x->call->port, false)) {
+		if (!facts || !facts->sockets_known || is_starting(&member))
+			continue;
+
+		if (!why_reachable_socket(facts, MD_PROTO_TCP, x->call->port)) {
 			tell_wrong_port(q, x, member.service, facts);
 			told = true;
 		}
@@ -275,7 +323,7 @@ static bool tell_split(struct inquiry *q, const struct failure *x, const struct 
 	return told;
 }
 
-/* The shared network whose IPv6 explains a refusal; NULL: none does. A client that goes on to IPv4 leaves no failures. */
+/* Returns the shared network whose IPv6 explains a refusal, or NULL. A client that goes on to IPv4 leaves no failures. */
 static const struct md_network *unserved_ipv6(const struct inquiry *callee, const struct failure *x)
 {
 	const struct md_service *caller = store_get(callee->s, STORE_SERVICE, x->task->service.s);
@@ -283,8 +331,9 @@ static const struct md_network *unserved_ipv6(const struct inquiry *callee, cons
 	if (!caller || !facts || x->call->failure != OUTCOME_REFUSED || !why_has_only_ipv4(facts, x->call->port))
 		return NULL;
 
-	int64_t age_ns = outcome_age_ns(x->of, x->call->failures.last_ms);
+	int64_t age_ns = age_of(x);
 	bool was_ready = age_ns <= FRESH_NS || (facts->ran_ns > SETTLED_NS && age_ns < facts->ran_ns - SETTLED_NS);
+
 	CLEAN_VEC struct why_networks all = why_networks_of(callee->s, callee->service);
 	WHY_EACH(&all, struct md_network, n)
 		if (n->spec.ipv6_enabled && md_service_network(caller, n->meta.id) &&
@@ -300,56 +349,76 @@ static void advise_ipv6(struct finding *f, const struct md_network *n, const str
 	finding_mend(f, "make %.80s listen on [::]:%u too", c->peer, c->port);
 }
 
-static void tell_callee(struct inquiry *q, struct failure x, const struct inquiry *other)
+static void tell_call_to_itself(struct inquiry *q, const struct failure *x)
 {
-	const struct why_task *facts = why_running_facts(other);
-	const char *name = other->service->spec.name;
-	bool refused = x.call->failure == OUTCOME_REFUSED, known = facts && facts->sockets_known;
-	bool listens = known && why_socket_at(facts, MD_PROTO_TCP, x.call->port, false);
-	const char *rest = refused ? "which refuses the connection" : "which does not answer";
-	int64_t age_ns = outcome_age_ns(x.of, x.call->failures.last_ms);
-	const struct md_network *six = unserved_ipv6(other, &x);
-	if (refused && tell_split(q, &x, other->service))
+	struct finding *f = add(q, x, FOUND_CALLEE, "which is this service itself");
+	finding_mend(f, "correct the name, or let it listen before it calls itself");
+	finding_command(f, "meshctl service inspect --pretty %s", q->service->spec.name);
+}
+
+/* Adds a finding whose remedy is to fix the callee, or to wait for it. */
+static void refer_to_callee(struct inquiry *q, const struct failure *x, const struct inquiry *callee, const char *rest)
+{
+	struct finding *f = add(q, x, FOUND_CALLEE, rest);
+
+	if (x->severity > FINDING_INFO) {
+		bool neither_runs = !q->running.len && !callee->running.len;
+		if (neither_runs && q->spec->health && callee->spec->health)
+			finding_evidence(f, "only healthy tasks get connections, so services whose health checks need "
+			                    "each other never start");
+		finding_mend(f, "fix that service first");
+	} else {
+		finding_mend(f, "let the program try again until that service answers");
+	}
+	finding_command(f, "meshctl why %s", callee->name);
+}
+
+static void tell_callee(struct inquiry *q, struct failure x, const struct inquiry *callee)
+{
+	bool refused = x.call->failure == OUTCOME_REFUSED;
+	if (refused && tell_split(q, &x, callee->service))
 		return;
-	if (six) {
-		advise_ipv6(add(q, &x, FOUND_CALLEE, "which listens only on IPv4"), six, x.call);
+
+	const struct md_network *ipv6 = unserved_ipv6(callee, &x);
+	if (ipv6) {
+		struct finding *f = add(q, &x, FOUND_CALLEE, "which listens only on IPv4");
+		advise_ipv6(f, ipv6, x.call);
 		return;
 	}
-	if (is_starting(other, facts)) {
+
+	const struct why_task *facts = why_running_facts(callee);
+	bool known = facts && facts->sockets_known;
+	bool listens = known && why_reachable_socket(facts, MD_PROTO_TCP, x.call->port);
+	bool old_refusal = refused && age_of(&x) > FRESH_NS;
+
+	if (is_starting(callee)) {
 		x.severity = FINDING_INFO;
-		rest = "which is still starting";
-	} else if (listens && ((refused && age_ns > FRESH_NS) || age_ns > facts->ran_ns)) {
+		refer_to_callee(q, &x, callee, "which is still starting");
+	} else if (listens && (old_refusal || age_of(&x) > facts->ran_ns)) {
 		x.severity = FINDING_INFO;
-		rest = "which was not ready then, and listens now";
+		refer_to_callee(q, &x, callee, "which was not ready then, and listens now");
 	} else if (refused && known && !listens) {
-		tell_wrong_port(q, &x, other->service, facts);
-		return;
-	} else if (!facts && other->service == q->service) {
-		struct finding *own = add(q, &x, FOUND_CALLEE, "which is this service itself");
-		finding_mend(own, "correct the name, or let it listen before it calls itself");
-		finding_command(own, "meshctl service inspect --pretty %s", name);
-		return;
-	} else if (!facts && !smap_get(&other->service->spec.labels, MD_LABEL_SPLIT)) {
-		rest = why_text(q, "but no task of %s runs", name);
+		tell_wrong_port(q, &x, callee->service, facts);
+	} else if (!facts && callee->service == q->service) {
+		tell_call_to_itself(q, &x);
+	} else if (!facts && !smap_get(&callee->service->spec.labels, MD_LABEL_SPLIT)) {
+		refer_to_callee(q, &x, callee, why_text(q, "but no task of %s runs", callee->name));
+	} else {
+		refer_to_callee(q, &x, callee, refused ? "which refuses the connection" : "which does not answer");
 	}
-	struct finding *f = add(q, &x, FOUND_CALLEE, rest);
-	if (x.severity > FINDING_INFO && !facts && !q->running.len && q->spec->health && other->spec->health)
-		finding_evidence(f, "only healthy tasks get connections, so services whose health checks need each "
-		                    "other never start");
-	finding_mend(f, "%s",
-	             x.severity > FINDING_INFO ? "fix that service first"
-	                                       : "let the program try again until that service answers");
-	finding_command(f, "meshctl why %s", name);
 }
 
 /* Health checks call localhost while the program starts, and have findings of their own. */
 static void tell_localhost(struct inquiry *q, const struct failure *x)
 {
 	const struct why_task *facts = why_facts_of(q, x->task);
-	if (x->task->status.state < MD_TASK_RUNNING || facts->failed_checks || x->call->failure != OUTCOME_REFUSED ||
-	    why_socket_at(facts, MD_PROTO_TCP, x->call->port, false) ||
-	    why_socket_at(facts, MD_PROTO_TCP, x->call->port, true))
+	uint32_t port = x->call->port;
+
+	if (x->task->status.state < MD_TASK_RUNNING || facts->failed_checks || x->call->failure != OUTCOME_REFUSED)
 		return;
+	if (why_reachable_socket(facts, MD_PROTO_TCP, port) || why_loopback_socket(facts, MD_PROTO_TCP, port))
+		return;
+
 	struct finding *f =
 		add(q, x, FOUND_LOCALHOST, "where nothing listens: in a task, localhost is the task itself");
 	finding_mend(f, "if it means another service, call that by its name");
@@ -358,22 +427,25 @@ static void tell_localhost(struct inquiry *q, const struct failure *x)
 
 static void tell_outside(struct inquiry *q, const struct failure *x)
 {
-	bool refused = x->call->failure == OUTCOME_REFUSED;
-	struct finding *f =
-		add(q, x, FOUND_OUTSIDE, refused ? "which refuses the connection" : "which does not answer");
-	finding_mend(f, "check the address, and %s",
-	             refused ? "that a server listens there on that port"
-	                     : "the routes and firewalls between the node and it");
-	if (!refused)
+	if (x->call->failure == OUTCOME_REFUSED) {
+		struct finding *f = add(q, x, FOUND_OUTSIDE, "which refuses the connection");
+		finding_mend(f, "check the address, and that a server listens there on that port");
+	} else {
+		struct finding *f = add(q, x, FOUND_OUTSIDE, "which does not answer");
+		finding_mend(f, "check the address, and the routes and firewalls between the node and it");
 		finding_command(f, "meshctl doctor");
+	}
 }
 
 static void tell(struct inquiry *q, const struct failure *x)
 {
-	const struct md_service *callee =
-		x->call->kind == OUTCOME_SERVICE ? store_by_name(q->s, STORE_SERVICE, x->call->peer) : NULL;
-	if (x->call->kind == OUTCOME_SERVICE && !callee)
-		return;
+	const struct md_service *callee = NULL;
+	if (x->call->kind == OUTCOME_SERVICE) {
+		callee = store_by_name(q->s, STORE_SERVICE, x->call->peer);
+		if (!callee)
+			return;
+	}
+
 	if (x->call->failure == OUTCOME_DROPPED) {
 		tell_dropped(q, x, callee);
 	} else if (callee) {
@@ -386,58 +458,82 @@ static void tell(struct inquiry *q, const struct failure *x)
 	}
 }
 
-/* Keeps the worst failure for each peer, and of equal ones the newest. worst: peer -> struct failure */
+static bool is_worse(const struct failure *a, const struct failure *b)
+{
+	if (a->severity != b->severity)
+		return a->severity > b->severity;
+	return age_of(a) < age_of(b);
+}
+
+/* Keeps the worst failure of each peer in worst, which maps the peer's text to a struct failure. */
 static void collect(struct inquiry *q, const struct md_task *t, const struct task_outcomes *o, struct map *worst)
 {
 	bool failing = why_is_failing(q);
 	LIST_EACH(&o->calls, const struct outcome_call, c) {
-		struct failure x = { t, o, c };
+		struct failure x = { .task = t, .of = o, .call = c };
 		x.severity = severity_of(q, &x, failing);
 		if (x.severity == FINDING_OK)
 			continue;
-		struct failure *has = MAP_ENSURE(worst, peer_text(q, c), struct failure);
-		if (x.severity > has->severity ||
-		    (x.severity == has->severity &&
-		     outcome_age_ns(o, c->failures.last_ms) < outcome_age_ns(has->of, has->call->failures.last_ms)))
-			*has = x;
+
+		struct failure *kept = MAP_ENSURE(worst, peer_text(q, c), struct failure);
+		if (!kept->call || is_worse(&x, kept))
+			*kept = x;
 	}
 }
 
 /* A mistake that may be the caller's is no alarm for the called service. */
-static void tell_caller(struct inquiry *q, const struct md_task *t, const struct task_outcomes *o,
-                        struct str_list *told)
+static void tell_caller(struct inquiry *q, const struct failure *x)
 {
-	LIST_EACH(&o->calls, const struct outcome_call, c) {
-		if (c->kind != OUTCOME_SERVICE || !streq(c->peer, q->name) || !goes_on(o, c) || told->n == TOLD_MAX ||
-		    strs_has(told, t->service_name))
-			continue;
-		strs_add(told, t->service_name);
-		const struct md_network *six = unserved_ipv6(q, &(struct failure){ t, o, c });
-		if (six) {
-			advise_ipv6(why_add(q, FINDING_WARNING, FOUND_CALLER,
-			                    "it listens only on IPv4, and calls of %s to its port %u are refused",
-			                    t->service_name, c->port),
-			            six, c);
-			continue;
-		}
-		struct finding *f = why_add(q, FINDING_INFO, FOUND_CALLER, "calls of %s to its port %u fail: %s",
-		                            t->service_name, c->port, failure_text(c));
-		finding_mend(f, "ask about the caller");
-		finding_command(f, "meshctl why %s", t->service_name);
+	const char *caller = x->task->service_name;
+	const struct md_network *ipv6 = unserved_ipv6(q, x);
+	struct finding *f;
+
+	if (ipv6) {
+		f = why_add(q, FINDING_WARNING, FOUND_CALLER,
+		            "it listens only on IPv4, and calls of %s to its port %u are refused", caller,
+		            x->call->port);
+		advise_ipv6(f, ipv6, x->call);
+		return;
 	}
+
+	f = why_add(q, FINDING_INFO, FOUND_CALLER, "calls of %s to its port %u fail: %s", caller, x->call->port,
+	            failure_text(x->call));
+	finding_mend(f, "ask about the caller");
+	finding_command(f, "meshctl why %s", caller);
+}
+
+/* Assesses the calls that a task of another service makes to this one. told has the callers with a finding so far. */
+static void assess_caller(struct inquiry *q, const struct md_task *t, const struct task_outcomes *o,
+                          struct str_list *told)
+{
+	if (!t->service_name || md_task_ended(t))
+		return;
+	if (told->n == TOLD_MAX || strs_has(told, t->service_name))
+		return;
+
+	LIST_EACH(&o->calls, const struct outcome_call, c)
+		if (c->kind == OUTCOME_SERVICE && streq(c->peer, q->name) && keeps_failing(o, c)) {
+			strs_add(told, t->service_name);
+			tell_caller(q, &(struct failure){ .task = t, .of = o, .call = c });
+			return;
+		}
 }
 
 void why_assess_connections(struct inquiry *q)
 {
 	CLEAN_STRS struct str_list callers = { 0 };
 	struct map worst = { 0 };
+
 	LIST_EACH(&q->facts->outcomes, const struct why_outcomes, o) {
 		const struct md_task *t = why_outcomes_task(q, o);
-		if (t && is_own(q, t))
+		if (!t)
+			continue;
+		if (is_own(q, t))
 			collect(q, t, &o->of, &worst);
-		else if (t && t->service_name && !md_task_ended(t) && q->running.len && !q->only)
-			tell_caller(q, t, &o->of, &callers);
+		else if (q->running.len && !q->only)
+			assess_caller(q, t, &o->of, &callers);
 	}
+
 	size_t most = q->out->findings.n + TOLD_MAX;
 	for (int severity = FINDING_ERROR; severity > FINDING_OK; severity--)
 		MAP_FOREACH(&worst, e) {
@@ -456,10 +552,14 @@ void why_callees(const struct inquiry *q, struct str_list *out)
 		const struct md_task *t = why_outcomes_task(q, o);
 		if (!t || !is_own(q, t) || md_task_ended(t))
 			continue;
-		LIST_EACH(&o->of.calls, const struct outcome_call, c)
-			if (!c->inbound && c->kind == OUTCOME_SERVICE && c->answered_ms && out->n < PEERS_MAX &&
-			    !streq(c->peer, q->name) && store_by_name(q->s, STORE_SERVICE, c->peer))
+
+		LIST_EACH(&o->of.calls, const struct outcome_call, c) {
+			if (c->inbound || c->kind != OUTCOME_SERVICE || !c->answered_ms)
+				continue;
+			if (out->n < PEERS_MAX && !streq(c->peer, q->name) &&
+			    store_by_name(q->s, STORE_SERVICE, c->peer))
 				strs_add_once(out, c->peer);
+		}
 	}
 }
 
@@ -474,6 +574,7 @@ static void add_sums(struct inquiry *q, const struct task_outcomes *o, struct ma
 			continue;
 		const char *key = c->inbound ? why_text(q, "from %.80s to port %u", c->peer, c->port)
 		                             : why_text(q, "to %s", peer_text(q, c));
+
 		struct sum *s = MAP_ENSURE(sums, key, struct sum);
 		s->answered += c->n[OUTCOME_ANSWERED];
 		for (int i = OUTCOME_REFUSED; i < OUTCOME_MAX; i++)
@@ -485,16 +586,21 @@ void why_tell_connections(struct inquiry *q)
 {
 	struct map sums = { 0 };
 	size_t told = 0;
+
 	LIST_EACH(&q->facts->outcomes, const struct why_outcomes, o) {
 		const struct md_task *t = why_outcomes_task(q, o);
 		if (t && is_own(q, t) && !md_task_ended(t))
 			add_sums(q, &o->of, &sums);
 	}
+
 	MAP_FOREACH(&sums, e) {
+		if (told == PEERS_MAX)
+			break;
+		told++;
+
 		const struct sum *s = e->value;
-		if (told++ < PEERS_MAX)
-			strs_addf(&q->out->traffic, "connections %s: %llu answered%s", e->key, s->answered,
-			          s->failed ? why_text(q, ", %llu failed", s->failed) : "");
+		const char *failed = s->failed ? why_text(q, ", %llu failed", s->failed) : "";
+		strs_addf(&q->out->traffic, "connections %s: %llu answered%s", e->key, s->answered, failed);
 	}
 	map_fini_with(&sums, free);
 }

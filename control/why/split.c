@@ -6,12 +6,16 @@
 
 void why_split_members(const struct store *s, const struct md_service *v, struct why_services *out)
 {
+	if (!smap_get(&v->spec.labels, MD_LABEL_SPLIT))
+		return;
+
 	struct md_labels l = { 0 };
-	bool splits = smap_get(&v->spec.labels, MD_LABEL_SPLIT) && !md_labels_parse(&v->spec.labels, &l, NULL);
-	for (size_t i = 0; splits && i < l.split.n; i++) {
-		const struct md_service *member = store_service_named(s, &v->spec.labels, l.split.v[i].service);
-		if (member && l.split.v[i].weight)
-			vec_push(out, member);
+	if (md_labels_parse(&v->spec.labels, &l, NULL) == 0) {
+		LIST_EACH(&l.split, const struct md_share, share) {
+			const struct md_service *member = store_service_named(s, &v->spec.labels, share->service);
+			if (member && share->weight)
+				vec_push(out, member);
+		}
 	}
 	md_labels_fini(&l);
 }
@@ -19,11 +23,14 @@ void why_split_members(const struct store *s, const struct md_service *v, struct
 void why_split_rule_targets(const struct store *s, const struct md_service *v, struct why_services *out)
 {
 	struct md_split_rules rules = { 0 };
-	bool valid = !md_split_rules_parse(&v->spec.labels, &rules, NULL);
-	for (size_t i = 0; valid && i < rules.part.n; i++) {
-		const struct md_service *target = store_service_named(s, &v->spec.labels, rules.part.v[i].service);
-		if (target)
-			vec_push(out, target);
+
+	if (md_split_rules_parse(&v->spec.labels, &rules, NULL) == 0) {
+		for (size_t i = 0; i < rules.part.n; i++) {
+			const struct md_service *target =
+				store_service_named(s, &v->spec.labels, rules.part.v[i].service);
+			if (target)
+				vec_push(out, target);
+		}
 	}
 	md_split_rules_fini(&rules);
 }

@@ -13,5 +13,5 @@ struct why_services VEC(const struct md_service *);
 void why_split_members(const struct store *s, const struct md_service *v, struct why_services *out);
 /* Adds the services that get chosen clients of v, whatever the weights are. */
 void why_split_rule_targets(const struct store *s, const struct md_service *v, struct why_services *out);
-/* The first service whose split gives member a share; NULL: none. */
+/* Returns the first service whose split gives member a share, or NULL. */
 const struct md_service *why_split_of(const struct store *s, const struct md_service *member);

@@ -19,10 +19,25 @@ static bool has_one_port(const struct why_task *facts)
 	return true;
 }
 
+static bool seems_to_hang(const struct inquiry *q, const struct why_task *facts)
+{
+	const struct str_map *labels = &q->service->spec.labels;
+
+	/* Only a proxy shows that no other request succeeds. The tasks of a pod see each other's sockets. */
+	if (!md_is_proxied(labels) || md_pod_name(labels))
+		return false;
+	if (!has_one_port(facts) || facts->stalled_ns <= LONG_POLL_NS)
+		return false;
+
+	int64_t success_ns = why_success_age(q);
+	return !success_ns || success_ns > LONG_POLL_NS;
+}
+
 void why_assess_stalled(struct inquiry *q)
 {
 	const struct md_task *worst = NULL;
 	unsigned long long count = 0;
+
 	TASK_EACH(&q->running, t) {
 		const struct why_task *facts = why_facts_of(q, t);
 		count += facts->stalled;
@@ -32,17 +47,14 @@ void why_assess_stalled(struct inquiry *q)
 	if (!worst || count < REQUESTS_MIN || why_is_explained(q))
 		return;
 
-	/* Only a proxy shows that no other request succeeds. The tasks of a pod see each other's sockets. */
-	const struct str_map *labels = &q->service->spec.labels;
-	int64_t age = MAX(why_facts_of(q, worst)->stalled_ns, 0), success = why_success_age(q);
-	bool in_pod = md_pod_name(labels);
-	bool hangs = md_is_proxied(labels) && !in_pod && has_one_port(why_facts_of(q, worst)) && age > LONG_POLL_NS &&
-	             (!success || success > LONG_POLL_NS);
+	const struct why_task *facts = why_facts_of(q, worst);
+	int severity = seems_to_hang(q, facts) ? FINDING_WARNING : FINDING_INFO;
+	const char *receiver = md_pod_name(&q->service->spec.labels) ? "its pod" : "the program";
+
 	struct finding *f =
-		why_add(q, hangs ? FINDING_WARNING : FINDING_INFO, FOUND_REQUESTS,
-	                "requests have reached %s, and have no answer yet", in_pod ? "its pod" : "the program");
-	finding_evidence(f, "%llu connections have one; the oldest came %s ago, to %s", count, why_span(q, age),
-	                 why_task_name(q, worst));
+		why_add(q, severity, FOUND_REQUESTS, "requests have reached %s, and have no answer yet", receiver);
+	finding_evidence(f, "%llu connections have one; the oldest came %s ago, to %s", count,
+	                 why_span(q, facts->stalled_ns), why_task_name(q, worst));
 	finding_mend(
 		f,
 		"unless they are long polls or need no answer, the program hangs or is slow: find what it waits for");

@@ -16,11 +16,12 @@ static void assess_taken_ports(struct inquiry *q)
 			const struct md_host_port *h = md_service_port_listener(&n->description, q->service, p);
 			if (!h || p->mode == MD_PUBLISH_HOST)
 				continue;
-			struct finding *f = why_add(q, FINDING_WARNING, FOUND_PORT_TAKEN,
-			                            "on %s, %s has the published port %u/%s, and gets its clients",
-			                            why_host(q, n->meta.id),
-			                            h->process && *h->process ? h->process : "a program of the host",
-			                            p->published, why_protocol_name(p->protocol));
+
+			const char *process = h->process && *h->process ? h->process : "a program of the host";
+			struct finding *f =
+				why_add(q, FINDING_WARNING, FOUND_PORT_TAKEN,
+			                "on %s, %s has the published port %u/%s, and gets its clients",
+			                why_host(q, n->meta.id), process, p->published, why_protocol_name(p->protocol));
 			finding_mend(f, "stop that program, or publish another port");
 			why_update(q, f, "--publish-rm %u/%s --publish-add PORT:%u/%s", p->target,
 			           why_protocol_name(p->protocol), p->target, why_protocol_name(p->protocol));
@@ -35,9 +36,11 @@ static void assess_log_driver(struct inquiry *q)
 		const char *trouble = why_facts_of(q, t)->log_trouble;
 		if (!trouble)
 			continue;
+
 		struct finding *f = why_add(q, FINDING_WARNING, FOUND_LOG_DRIVER,
 		                            "the receiver of the log of %s takes nothing", why_task_name(q, t));
 		finding_evidence(f, "%.*s", WHY_LINE_MAX, trouble);
+
 		const struct md_driver *log = t->spec.log_driver;
 		bool has_address = !log || !streq(log->name, "journald");
 		finding_mend(f, "start the receiver, %sor keep the log on the node",
@@ -55,6 +58,7 @@ static void assess_firewall(struct inquiry *q)
 		const struct why_task *facts = why_facts_of(q, t);
 		if (!facts->blocked || !facts->unblock)
 			continue;
+
 		struct finding *f =
 			why_add(q, FINDING_WARNING, FOUND_FIREWALL, "%s: %s", why_host(q, t->node.s), facts->blocked);
 		finding_mend(f, "%s", facts->unblock);
@@ -62,35 +66,48 @@ static void assess_firewall(struct inquiry *q)
 	}
 }
 
+static void tell_paused(struct inquiry *q, const struct md_task *t)
+{
+	struct finding *f =
+		why_add(q, FINDING_WARNING, FOUND_PAUSED, "%s is paused, and answers nobody", why_task_name(q, t));
+	finding_mend(f, "let it run again");
+	finding_command(f, "docker -H unix:///run/mesh/mesh.sock unpause %s   # on %s",
+	                why_quotef(q, "%.12s", t->status.container->container_id ?: ""), why_host(q, t->node.s));
+}
+
+/* Adds a finding and returns true if the task's node does not answer the probes of another node. */
+static bool assess_tunnel(struct inquiry *q, const struct md_task *t)
+{
+	LIST_EACH(&q->facts->silences, const struct why_silence, s) {
+		if (!ID_EQ(s->to, t->node))
+			continue;
+
+		struct finding *f = why_add(q, FINDING_WARNING, FOUND_TUNNEL,
+		                            "%s does not reach %s: its probes through the tunnel get no answer",
+		                            why_host(q, s->from.s), why_task_name(q, t));
+		finding_mend(f, "open the tunnel's UDP port between the nodes; the doctor looks for the rule that "
+		                "drops it");
+		finding_command(f, "meshctl doctor");
+		return true;
+	}
+	return false;
+}
+
 void why_assess_paths(struct inquiry *q)
 {
-	bool paused = false, silent = false;
 	assess_taken_ports(q);
 	assess_log_driver(q);
 	assess_firewall(q);
+
+	bool told_paused = false;
+	bool told_tunnel = false;
 	TASK_EACH(&q->running, t) {
-		if (!paused && why_facts_of(q, t)->paused && t->status.container) {
-			struct finding *f = why_add(q, FINDING_WARNING, FOUND_PAUSED,
-			                            "%s is paused, and answers nobody", why_task_name(q, t));
-			finding_mend(f, "let it run again");
-			finding_command(f, "docker -H unix:///run/mesh/mesh.sock unpause %s   # on %s",
-			                why_quotef(q, "%.12s", t->status.container->container_id ?: ""),
-			                why_host(q, t->node.s));
-			paused = true;
+		if (!told_paused && why_facts_of(q, t)->paused && t->status.container) {
+			tell_paused(q, t);
+			told_paused = true;
 		}
-		for (size_t k = 0; !silent && k < q->facts->silences.n; k++) {
-			const struct why_silence *s = &q->facts->silences.v[k];
-			if (!ID_EQ(s->to, t->node))
-				continue;
-			struct finding *f = why_add(q, FINDING_WARNING, FOUND_TUNNEL,
-			                            "%s does not reach %s: its probes through the tunnel get no answer",
-			                            why_host(q, s->from.s), why_task_name(q, t));
-			finding_mend(f,
-			             "open the tunnel's UDP port between the nodes; the doctor looks for the rule that "
-			             "drops it");
-			finding_command(f, "meshctl doctor");
-			silent = true;
-		}
+		if (!told_tunnel)
+			told_tunnel = assess_tunnel(q, t);
 	}
 }
 
@@ -98,31 +115,47 @@ void why_assess_paths(struct inquiry *q)
 
 #define tell(q, ...) strs_addf(&(q)->out->traffic, __VA_ARGS__)
 
-static const char *some_address(const struct inquiry *q, const struct md_port *p)
+static const char *example_address(const struct inquiry *q, const struct md_port *p)
 {
 	STORE_EACH(q->s, STORE_NODE, struct md_node, n) {
+		if (n->status.state != MD_NODE_READY || streq(n->status.addr, ""))
+			continue;
+
 		bool has_task = q->running.len && streq(q->running.data[0]->node.s, n->meta.id);
-		if (n->status.state == MD_NODE_READY && n->status.addr && *n->status.addr &&
-		    (p->mode != MD_PUBLISH_HOST || has_task))
+		if (p->mode != MD_PUBLISH_HOST || has_task)
 			return n->status.addr;
 	}
 	return NULL;
 }
 
+/* Returns a clause that names the addresses of port number i or an example, or "". */
+static const char *address_clause(struct inquiry *q, const struct md_labels *l, size_t i)
+{
+	const struct md_port *p = &q->service->endpoint.ports.v[i];
+	CLEAN_STRS struct str_list only = { 0 };
+
+	md_service_port_addresses(q->service, i, &only);
+	if (only.n)
+		return why_text(q, ", only at %s,", why_join(q, &only));
+	if (l->local == MD_LOCAL_REQUIRE || !p->published)
+		return "";
+
+	const char *addr = example_address(q, p);
+	if (!addr)
+		return "";
+	return why_text(q, strchr(addr, ':') ? " (such as [%s]:%u)" : " (such as %s:%u)", addr, p->published);
+}
+
 static void tell_port(struct inquiry *q, const struct md_labels *l, size_t i)
 {
 	const struct md_port *p = &q->service->endpoint.ports.v[i];
-	bool own = p->mode == MD_PUBLISH_HOST || l->local == MD_LOCAL_REQUIRE;
-	const char *addr = l->local == MD_LOCAL_REQUIRE || !p->published ? NULL : some_address(q, p), *where = "";
-	CLEAN_STRS struct str_list only = { 0 };
-	md_service_port_addresses(q->service, i, &only);
-	if (only.n)
-		where = why_text(q, ", only at %s,", why_join(q, &only));
-	else if (addr)
-		where = why_text(q, strchr(addr, ':') ? " (such as [%s]:%u)" : " (such as %s:%u)", addr, p->published);
-	tell(q, "from outside: %s/%s of %s%s leads to port %u of %s",
-	     p->published ? why_text(q, "port %u", p->published) : "a free port", why_protocol_name(p->protocol),
-	     own ? "each node with a task" : "every node", where, p->target, own ? "that task" : "a task");
+	bool local = p->mode == MD_PUBLISH_HOST || l->local == MD_LOCAL_REQUIRE;
+	const char *port = p->published ? why_text(q, "port %u", p->published) : "a free port";
+	const char *nodes = local ? "each node with a task" : "every node";
+	const char *task = local ? "that task" : "a task";
+
+	tell(q, "from outside: %s/%s of %s%s leads to port %u of %s", port, why_protocol_name(p->protocol), nodes,
+	     address_clause(q, l, i), p->target, task);
 }
 
 static void tell_ports(struct inquiry *q, const struct md_labels *l)
@@ -131,8 +164,10 @@ static void tell_ports(struct inquiry *q, const struct md_labels *l)
 	size_t routes = FINDERS_FIRST(tell_ways_in, q);
 	for (size_t i = 0; i < e->ports.n && i < PORTS_MAX; i++)
 		tell_port(q, l, i);
+
 	if (e->ports.n > PORTS_MAX)
 		tell(q, "from outside: %zu more ports", e->ports.n - PORTS_MAX);
+
 	if (!md_has_names(&q->service->spec.labels) && md_behind_door(&q->service->spec.labels))
 		tell(q, "from outside: it gets the requests that the split of a service with a name gives it");
 	else if (!routes && !e->ports.n && smap_get(&q->service->spec.labels, MD_LABEL_STACK))
@@ -159,8 +194,16 @@ static void tell_lan(struct inquiry *q, const struct md_network *n)
 			strs_addf(&places, "%s on %s of %s", at->addresses.v[0], at->lan->parent,
 			          why_host(q, t->node.s));
 	}
+
 	tell(q, "on %s network %s: all ports, from the LAN but not from a task's own node%s%s", n->spec.driver.name,
 	     n->spec.name, places.n ? ", at " : "", why_join(q, &places));
+}
+
+static void tell_overlay(struct inquiry *q, const struct md_network *n, const struct str_list *aliases)
+{
+	const char *callers = md_network_closed(&n->spec) ? ", for callers that mesh.allow.from names" : "";
+	tell(q, "on network %s: as %s%s%s (%s)%s", n->spec.name, q->name, aliases->n ? " or " : "",
+	     why_join(q, aliases), virtual_ip(q, n->meta.id), callers);
 }
 
 static void tell_networks(struct inquiry *q)
@@ -172,10 +215,9 @@ static void tell_networks(struct inquiry *q)
 		else if (md_network_lan(&n->spec))
 			tell_lan(q, n);
 		else if (!n->spec.ingress)
-			tell(q, "on network %s: as %s%s%s (%s)%s", n->spec.name, q->name, on->aliases.n ? " or " : "",
-			     why_join(q, &on->aliases), virtual_ip(q, n->meta.id),
-			     md_network_closed(&n->spec) ? ", for callers that mesh.allow.from names" : "");
+			tell_overlay(q, n, &on->aliases);
 	}
+
 	if (!q->service->spec.task.networks.n)
 		tell(q, "from other services: it is on no overlay network, so none can call it by name");
 }
@@ -183,7 +225,7 @@ static void tell_networks(struct inquiry *q)
 static void tell_tasks(struct inquiry *q)
 {
 	CLEAN_STRS struct str_list serving = { 0 };
-	const struct why_task *most = NULL; /* a standby has fewer sockets */
+	const struct why_task *most = NULL; /* The task with the most sockets is shown, since a standby has fewer. */
 	TASK_EACH(&q->running, t) {
 		const struct why_task *facts = why_facts_of(q, t);
 		if (t->status.traffic == MD_TRAFFIC_SERVING)
@@ -191,6 +233,7 @@ static void tell_tasks(struct inquiry *q)
 		if (facts->sockets_known && (!most || facts->sockets.n > most->sockets.n))
 			most = facts;
 	}
+
 	if (serving.n)
 		tell(q, "to %s", why_join(q, &serving));
 	if (most)
@@ -214,16 +257,20 @@ void why_tell_traffic(struct inquiry *q)
 		{ MD_LABEL_SPLIT_FROM, "these clients go to a service of their own:" },
 	};
 	struct md_labels l = { 0 };
+
 	if (q->job)
 		return;
-	(void)!md_labels_parse(&q->service->spec.labels, &l, NULL); /* admission has checked them */
+
+	(void)!md_labels_parse(&q->service->spec.labels, &l, NULL); /* Admission has checked the labels. */
 	tell_ports(q, &l);
 	tell_networks(q);
+
 	for (size_t i = 0; i < ARRAY_SIZE(limits); i++) {
 		const char *value = smap_get(&q->service->spec.labels, limits[i].label);
 		if (value)
 			tell(q, "%s %s (%s)", limits[i].text, value, limits[i].label);
 	}
+
 	tell_tasks(q);
 	md_labels_fini(&l);
 }
@@ -233,9 +280,13 @@ void why_tell_entries(struct inquiry *q, struct str_list *out)
 	CLEAN_STRS struct str_list ports = { 0 };
 	LIST_EACH(&q->service->endpoint.ports, const struct md_port, p)
 		strs_addf(&ports, "%u/%s", p->published, why_protocol_name(p->protocol));
+
 	const char *hosts = smap_get(&q->service->spec.labels, MD_LABEL_HTTP_HOST);
 	const char *entries = ports.n ? why_text(q, "published at %s", why_join(q, &ports)) : "not published";
-	if (hosts)
-		entries = why_text(q, "named %s%s%s", hosts, ports.n ? ", " : "", ports.n ? entries : "");
+	if (hosts && ports.n)
+		entries = why_text(q, "named %s, %s", hosts, entries);
+	else if (hosts)
+		entries = why_text(q, "named %s", hosts);
+
 	strs_add(out, why_text(q, "%s: %s, on %s", q->name, entries, why_network_names(q, q->service)));
 }
