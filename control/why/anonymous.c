@@ -6,12 +6,13 @@
 #include "control/model/volumes/volumes.h"
 #include "control/why/inquiry.h"
 
-/* volume: its path in the task, and its name. */
+/* The key of volume is its path in the task, and the value is its name. */
 static bool is_left_behind(const struct inquiry *q, const struct str_pair *volume)
 {
 	LIST_EACH(&q->service->slot_volumes, const struct md_slot_volume, kept)
 		if (streq(kept->name, volume->value))
 			return false;
+
 	return !q->job && !path_is_scratch(volume->key) &&
 	       !streq(smap_get(&q->service->spec.labels, MD_LABEL_VOLUMES), MD_VOLUMES_DISPOSABLE);
 }
@@ -31,10 +32,11 @@ void why_keep_anonymous(const struct store *s, struct why_subject *subject)
 	struct str_list kept = { 0 };
 	for (size_t i = 0; i < subject->services.n; i++) {
 		const struct md_service *v = store_get(s, STORE_SERVICE, subject->services.v[i]);
-		bool changes = subject->kind != WHY_SERVICE || streq(subject->id, subject->services.v[i]);
-		if (v && changes && may_leave_files(s, v))
+		bool asked_for = subject->kind != WHY_SERVICE || streq(subject->id, subject->services.v[i]);
+		if (v && asked_for && may_leave_files(s, v))
 			strs_add(&kept, v->meta.id);
 	}
+
 	strs_clear(&subject->services);
 	subject->services = kept;
 }
@@ -55,6 +57,7 @@ static void advise(struct inquiry *q, struct finding *f, const struct md_task *t
 	const char *stack = smap_get(&q->service->spec.labels, MD_LABEL_STACK);
 	const char *host = why_quote(q, why_host(q, t->node.s));
 	const char *named = stack ? why_quotef(q, "%s_VOLUME", stack) : "VOLUME";
+
 	finding_mend(f,
 	             "stop its clients' writes, copy the files into a named volume, and mount that at exactly this "
 	             "path. Do not scale it to 0 before: that deletes them. If they may be lost, %s",
@@ -70,6 +73,7 @@ static void tell(struct inquiry *q, const struct md_task *t, const struct str_pa
 	struct finding *f = why_add(
 		q, FINDING_WARNING, FOUND_ANONYMOUS_VOLUME,
 		"no later task will get the files in %s: after an update or a restart they are missing", volume->key);
+
 	finding_evidence(f, "%s has them in the anonymous volume %s", why_task_name(q, t), volume->value);
 	if (above && above->source && *above->source)
 		finding_evidence(f, "they are not in %s, which is mounted at %s", above->source, above->target);
@@ -84,6 +88,7 @@ void why_assess_anonymous(struct inquiry *q)
 			if (strs_has(&told, volume->key) || !is_left_behind(q, volume) ||
 			    !strs_has(&why_facts_of(q, t)->written, volume->value))
 				continue;
+
 			strs_add(&told, volume->key);
 			tell(q, t, volume);
 		}

@@ -5,7 +5,7 @@
 #include "control/model/objects/endpoint.h"
 
 #define RECORD_MAX (256u << 10)
-#define ALL_MAX 16384 /* names, drops, outcomes, requests and silent nodes of all nodes, each */
+#define ALL_MAX 16384 /* Each list of the facts holds so many entries, of all nodes together. */
 
 #define T why_socket
 static SCHEMA_AS(socket_schema,
@@ -85,10 +85,22 @@ static SCHEMA_AS(drop_schema,
 #undef T
 
 #define T why_requests
-static SCHEMA_AS(requests_schema, SF(1, ID, "Service", service, 0), SF(2, STR, "Name", name, 0), SF(3, U32, "Failures", failures, 0),
-SF(4, U32, "Code", code, 0), SF(5, BOOL, "ByTask", by_task, 0), SF(6, I64, "Failed", failed_ns, 0), SF(7, I64, "Served", served_ns, 0),
-SF(8, U32, "GRPC", grpc, 0), SF(9, U32, "Recent", recent, 0), SF(10, U32, "RecentFailed", recent_failed, 0), SF(11, U64, "RecentMilliseconds", recent_ms, 0),
-SF(12, I64, "Succeeded", succeeded_ns, 0), SF(13, ID, "SucceededBy", succeeded_by, 0), SF(14, U32, "RecentStreaks", recent_streaks, 0), SF(15, I64, "Error", error_ns, 0));
+static SCHEMA_AS(requests_schema,
+                 SF(1, ID, "Service", service, 0),
+                 SF(2, STR, "Name", name, 0),
+                 SF(3, U32, "Failures", failures, 0),
+                 SF(4, U32, "Code", code, 0),
+                 SF(5, BOOL, "ByTask", by_task, 0),
+                 SF(6, I64, "Failed", failed_ns, 0),
+                 SF(7, I64, "Served", served_ns, 0),
+                 SF(8, U32, "GRPC", grpc, 0),
+                 SF(9, U32, "Recent", recent, 0),
+                 SF(10, U32, "RecentFailed", recent_failed, 0),
+                 SF(11, U64, "RecentMilliseconds", recent_ms, 0),
+                 SF(12, I64, "Succeeded", succeeded_ns, 0),
+                 SF(13, ID, "SucceededBy", succeeded_by, 0),
+                 SF(14, U32, "RecentStreaks", recent_streaks, 0),
+                 SF(15, I64, "Error", error_ns, 0));
 #undef T
 
 #define T why_share
@@ -102,11 +114,11 @@ SCHEMA(SF_PTR(1, "Task", task, &why_task_schema, 0),
        SF(4, STRS, "Silent", silent, 0),
        SF_LIST(5, "Totals", totals, &drop_schema, 0),
        SF_PTR(6, "Outcomes", outcomes, &task_outcomes_schema, 0),
-SF_LIST(7, "Requests", requests, &requests_schema, 0),
-SF_LIST(8, "Shares", shares, &share_schema, 0));
+       SF_LIST(7, "Requests", requests, &requests_schema, 0),
+       SF_LIST(8, "Shares", shares, &share_schema, 0));
 #undef T
 
-static void fill(char **text)
+static void empty_if_null(char **text)
 {
 	if (!*text)
 		*text = xstrdup("");
@@ -115,14 +127,17 @@ static void fill(char **text)
 static void add_task(struct why_facts *f, const struct map *tasks, const char *node, struct why_record *r)
 {
 	struct why_task *t = r->task;
-	if (!t || !map_has(tasks, t->id.s) || !streq(map_get(tasks, t->id.s), node) || t->log.n > WHY_LOG_LINES ||
-	    t->sockets.n > WHY_SOCKETS_MAX || t->errors.n > WHY_ERRORS_MAX)
+	if (!t || !map_has(tasks, t->id.s) || !streq(map_get(tasks, t->id.s), node))
 		return;
-	for (size_t i = 0; i < t->sockets.n; i++)
-		fill(&t->sockets.v[i].addr);
+	if (t->log.n > WHY_LOG_LINES || t->sockets.n > WHY_SOCKETS_MAX || t->errors.n > WHY_ERRORS_MAX)
+		return;
+
+	LIST_EACH(&t->sockets, struct why_socket, s)
+		empty_if_null(&s->addr);
 	LIST_EACH(&t->errors, struct why_error, e)
-		fill(&e->text);
-	fill(&t->check_output);
+		empty_if_null(&e->text);
+	empty_if_null(&t->check_output);
+
 	r->task = NULL;
 	sch_free(&why_task_schema, map_put(&f->tasks, t->id.s, t));
 }
@@ -131,8 +146,10 @@ static void add_outcomes(struct why_facts *f, const char *node, struct task_outc
 {
 	if (!t || t->calls.n > OUTCOME_CALLS_MAX || t->limits.n > OUTCOME_RESOURCE_MAX || f->outcomes.n >= ALL_MAX)
 		return;
+
 	LIST_EACH(&t->calls, struct outcome_call, c)
-		fill(&c->peer);
+		empty_if_null(&c->peer);
+
 	struct why_outcomes *o = LIST_ADD(&f->outcomes);
 	mesh_id_set(o->node.s, node);
 	o->of = *t;
@@ -146,7 +163,7 @@ static void copy_drop(struct why_drop *d, const char *node, const struct why_dro
 		&d->reason, &d->text, &d->from, &d->from_name, &d->to, &d->to_name, &d->target, &d->network
 	};
 	for (size_t i = 0; i < ARRAY_SIZE(texts); i++)
-		fill(texts[i]);
+		empty_if_null(texts[i]);
 	mesh_id_set(d->node.s, node);
 }
 
@@ -155,20 +172,25 @@ int why_facts_add(struct why_facts *f, const struct map *tasks, const char *node
 	SCH_LOCAL(why_record, r);
 	if (n > RECORD_MAX || md_json_decode(&why_record_schema, &r, json, n, NULL, NULL))
 		return MESH_E_INVALID;
+
 	add_task(f, tasks, node, &r);
 	add_outcomes(f, node, r.outcomes);
+
 	for (size_t i = 0; i < r.names.n && i < WHY_NAMES_MAX && f->names.n < ALL_MAX; i++)
 		if (r.names.v[i].name)
 			sch_copy(&name_schema, LIST_ADD(&f->names), &r.names.v[i]);
+
 	for (size_t i = 0; i < r.requests.n && i < WHY_REQUESTS_MAX && f->requests.n < ALL_MAX; i++)
 		if (r.requests.v[i].name)
 			sch_copy(&requests_schema, LIST_ADD(&f->requests), &r.requests.v[i]);
 	for (size_t i = 0; i < r.shares.n && i < WHY_REQUESTS_MAX && f->shares.n < ALL_MAX; i++)
 		*LIST_ADD(&f->shares) = r.shares.v[i];
+
 	for (size_t i = 0; i < r.drops.n && i < WHY_DROPS_MAX && f->drops.n < ALL_MAX; i++)
 		copy_drop(LIST_ADD(&f->drops), node, &r.drops.v[i]);
 	for (size_t i = 0; i < r.totals.n && i < WHY_DROPS_MAX && f->totals.n < ALL_MAX; i++)
 		copy_drop(LIST_ADD(&f->totals), node, &r.totals.v[i]);
+
 	for (size_t i = 0; i < r.silent.n && f->silences.n < ALL_MAX; i++) {
 		if (!mesh_id_valid(r.silent.v[i]))
 			continue;
@@ -198,10 +220,12 @@ void why_facts_fini(struct why_facts *f)
 		sch_free(&why_task_schema, e->value);
 	map_fini(&f->tasks);
 	map_fini_with(&f->errors, free);
+
 	sch_list_clear(&name_schema, &f->names);
 	sch_list_clear(&drop_schema, &f->drops);
 	sch_list_clear(&drop_schema, &f->totals);
 	sch_list_clear(&requests_schema, &f->requests);
+
 	LIST_EACH(&f->outcomes, struct why_outcomes, o)
 		sch_clear(&task_outcomes_schema, &o->of);
 	free(f->outcomes.v);

@@ -11,9 +11,10 @@
 #include "control/model/objects/common.h"
 #include "dataplane/state/outcomes.h"
 
-#define WHY_CALL "why"    /* its arguments: "task=ID", "names" (with the outcomes), "watch", "requests=SERVICE_ID" */
-#define WHY_WATCH_MS 1200 /* a client repeats a lost SYN after one second */
-#define WHY_TASKS_MAX 256 /* of one node in one answer */
+/* The arguments of the call are "task=ID", "names" (which includes the outcomes), "watch" and "requests=SERVICE_ID". */
+#define WHY_CALL "why"
+#define WHY_WATCH_MS 1200 /* A client repeats a lost SYN after one second. */
+#define WHY_TASKS_MAX 256 /* A node reports at most so many tasks in one answer. */
 #define WHY_LOG_LINES 20
 #define WHY_ERRORS_MAX 8
 #define WHY_LINE_MAX 240
@@ -28,80 +29,97 @@ struct why_socket {
 	uint16_t port;
 	bool v6only;
 };
-/* As struct dp_queue. */
+
+/* The members mean the same as in struct dp_queue. */
 struct why_queue {
 	uint64_t bits_per_s, bytes, drops;
 };
-/* An error in a log. Lines that differ only in numbers count as one. */
+
+/* Lines of a log that differ only in numbers count as one error. */
 struct why_error {
 	char *text;
-	char *place;               /* the program's own frame in its stack trace; may be NULL */
-	bool traced;               /* it came with a stack trace */
-	uint32_t count, lines;     /* lines: all of the log since its first time, without frames */
-	int64_t first_ns, last_ns; /* before the task's end, or before now */
+	char *place; /* This is the program's own frame in the stack trace, or NULL. */
+	bool traced; /* The error came with a stack trace. */
+	uint32_t count;
+	uint32_t lines;            /* So many lines, without frames, have followed its first occurrence. */
+	int64_t first_ns, last_ns; /* The ages count from the task's end, or from now. */
 };
+
 struct why_task {
 	task_id id;
-	int64_t ran_ns; /* how long its program has run, until now or until its end */
+	int64_t ran_ns; /* The program has run so long, until now or until its end. */
 	bool ended, paused;
-	struct str_list log;               /* the last lines that are no frames, oldest first */
-	SCH_LIST(struct why_error) errors; /* oldest first */
-	/* Of its image: */
+
+	/* Both lists have the oldest entry first. The log has only the last lines, and no frames of stack traces. */
+	struct str_list log;
+	SCH_LIST(struct why_error) errors;
+
+	/* These members describe the task's image. */
 	struct str_list entrypoint, cmd, exposed, health_test;
 	char *user;
-	char *similar;     /* a program whose name is almost that of one that was not found */
-	char *program;     /* where it has the file of why_missed_file */
-	char *interpreter; /* what that script names after "#!", if the image lacks it */
-	/* Of the paths in its errors (paths.h): those where the image has files, and those where it has none. */
+	char *similar;     /* This program has almost the name of one that was not found. */
+	char *program;     /* The image has the file of why_missed_file at this path. */
+	char *interpreter; /* That file names this program after "#!", and the image lacks it. */
+	/* Of the paths in the log (paths.h), the image has files at those in filled, and none at those in bare. */
 	struct str_list filled, bare;
-	/* Of its last health check: */
-	uint32_t failed_checks; /* in a row */
-	int64_t check_code;     /* -1: it took too long, or did not start */
+
+	/* These members describe the last health check. */
+	uint32_t failed_checks; /* So many checks have failed in a row. */
+	int64_t check_code;     /* The code is -1 if the check took too long or did not start. */
 	bool check_late;
 	char *check_output;
-	char *log_trouble;       /* why the receiver of its log driver takes nothing */
-	char *blocked, *unblock; /* the firewall rule that closes its node's way out, and the remedy */
-	char *uncounted;         /* why its node counts no connections */
-	uint32_t stalled;        /* as in struct dp_accepted */
+
+	char *log_trouble;       /* This says why the receiver of the log driver takes nothing. */
+	char *blocked, *unblock; /* These name the firewall rule that blocks the node's egress, and the remedy. */
+	char *uncounted;         /* This says why the node counts no connections. */
+	uint32_t stalled;        /* So many connections have a request without an answer (struct dp_accepted). */
 	int64_t stalled_ns;
 	bool sockets_known;
-	SCH_LIST(struct why_socket) sockets;    /* those that listen */
-	struct why_queue *queue_in, *queue_out; /* NULL: not known */
-	struct str_list written;                /* the names of its anonymous volumes in which it has written files */
+	SCH_LIST(struct why_socket) sockets;    /* Only listening sockets are reported. */
+	struct why_queue *queue_in, *queue_out; /* A queue that is not known is NULL. */
+	struct str_list written;                /* The task has written files into these anonymous volumes. */
 };
-/* A name that a task has asked for, and that did not resolve. */
+
+/* A task has asked for this name, and it did not resolve. */
 struct why_name {
 	task_id task;
 	char *name;
 	int64_t age_ns;
 };
-/* Packets that were dropped for one reason between the same two ends. The texts are those of struct dp_event. */
+
+/* Counts the packets that were dropped for one reason between two ends. The texts are those of struct dp_event. */
 struct why_drop {
 	char *reason, *text, *from, *from_name, *to, *to_name, *target, *network;
 	uint64_t count;
-	node_id node; /* set by the manager */
+	node_id node; /* The manager sets this member. */
 };
-/* How the requests for a name have ended that one node's proxy has sent to a service. */
+
+/* Sums up the requests for one name that one node's proxy has sent to a service. */
 struct why_requests {
 	service_id service;
-	char *name;        /* a host, or a caller as in control/features/door/meter/line.h */
-	uint32_t failures; /* since the last success; all of them are 4xx, or none is */
-	uint32_t code;     /* of the last failure; 0: it had none; 200: it broke off; 3xx: it led in a circle */
-	bool by_task;      /* a task has sent that status, and not the proxy */
-	int64_t failed_ns, served_ns;   /* since the last failure and the last success; 0: there was none */
-	int64_t succeeded_ns;           /* the same for a success that was no redirect and no 4xx */
-	task_id succeeded_by;           /* empty: not known */
-	uint32_t grpc;                  /* the status of the last failure, if that was a gRPC call */
-	uint32_t recent, recent_failed; /* requests of the last minute */
-	uint64_t recent_ms;             /* the sum of their latencies */
-	uint32_t recent_streaks;        /* how often they have begun to fail */
-	int64_t error_ns;               /* since the last one that recent_failed counts */
+	char *name;        /* The name is a host, or a caller as in control/features/door/meter/line.h. */
+	uint32_t failures; /* So many have failed since the last success. Either all of them are 4xx, or none is. */
+	/* The last failure's status is 0 if it had none, 200 if it broke off, and 3xx for a loop of redirects. */
+	uint32_t code;
+	bool by_task;                 /* A task has sent that status, and not the proxy. */
+	int64_t failed_ns, served_ns; /* These are the ages of the last failure and success, or 0 without one. */
+	int64_t succeeded_ns;         /* Unlike served_ns, this age counts no redirect and no 4xx. */
+	task_id succeeded_by;         /* The id is empty if the task is not known. */
+	uint32_t grpc;                /* This is the status of the last failure, if that was a gRPC call. */
+
+	/* These members cover the last minute. */
+	uint32_t recent, recent_failed;
+	uint64_t recent_ms;      /* This is the sum of the latencies. */
+	uint32_t recent_streaks; /* Requests have begun to fail so many times. */
+	int64_t error_ns;        /* This is the age of the last failure that recent_failed counts. */
 };
+
 /* One node's proxy gives a task fewer requests, because of its errors. */
 struct why_share {
 	task_id task;
 	uint32_t percent;
 };
+
 struct why_record {
 	SCH_LIST(struct why_requests) requests;
 	SCH_LIST(struct why_share) shares;
@@ -109,26 +127,29 @@ struct why_record {
 	struct task_outcomes *outcomes;
 	SCH_LIST(struct why_name) names;
 	SCH_LIST(struct why_drop) drops;
-	SCH_LIST(struct why_drop) totals; /* of each reason since the node's start, without ends */
-	struct str_list silent;           /* ids of the nodes that do not answer its probes */
+	SCH_LIST(struct why_drop) totals; /* These count each reason since the node's start, and name no ends. */
+	struct str_list silent;           /* The nodes with these ids do not answer its probes. */
 };
 extern const struct schema why_task_schema, why_record_schema;
 
-/* The first failure of a service's spec. The store keeps only the last tasks of each slot. */
+/* Records the first failure of a service's spec, because the store keeps only the last tasks of each slot. */
 struct why_first {
 	uint64_t spec_version;
 	task_id task;
 	int64_t time;
 	char *text;
-	bool sure; /* false: the store may have had earlier ones */
+	bool sure; /* The store cannot have dropped an earlier failure. */
 };
+
 struct why_silence {
 	node_id from, to;
 };
+
 struct why_outcomes {
 	node_id node;
 	struct task_outcomes of;
 };
+
 struct why_facts {
 	struct map tasks;  /* task id -> struct why_task */
 	struct map errors; /* node id -> why it has not answered */
@@ -139,17 +160,17 @@ struct why_facts {
 	SCH_LIST(struct why_requests) requests;
 	SCH_LIST(struct why_share) shares;
 	SCH_LIST(struct why_silence) silences;
-	const struct map *checked; /* of doctor_checked_make; borrowed. NULL: no connection was tried */
-	const struct map *firsts;  /* service id -> struct why_first; borrowed, may be NULL */
-	bool files_hidden;         /* by why_facts_hide_files */
+	const struct map *checked; /* This is borrowed from doctor_checked_make, or NULL if nothing was tried. */
+	const struct map *firsts;  /* This maps service ids to struct why_first. It is borrowed, and may be NULL. */
+	bool files_hidden;         /* why_facts_hide_files has run. */
 };
 
 /*
- * Adds a record of a node, within the limits above. tasks: task id -> id of its node, for the tasks that were asked for.
- * MESH_E_INVALID: it is no record.
+ * Adds a record of a node, within the limits above. tasks maps the id of each task that was asked for to that of its node.
+ * Returns MESH_E_INVALID if the JSON is no record.
  */
 int why_facts_add(struct why_facts *f, const struct map *tasks, const char *node, const char *json,
                   size_t n) MESH_MUST_CHECK;
-/* Drops what only a user may know who can read the files of images. */
+/* Drops the facts about the files of images, for a user who may not read those. */
 void why_facts_hide_files(struct why_facts *f);
 void why_facts_fini(struct why_facts *f);

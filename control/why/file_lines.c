@@ -14,18 +14,18 @@
 #define SCALE FINDING_SERVICE "scale "
 
 enum form {
-	TEXT,    /* key: "value" */
-	PLAIN,   /* key: value, for numbers and booleans */
-	PAIR,    /* K=V is a member of a mapping */
-	ITEM,    /* an element of a list */
-	REMOVAL, /* a comment says what to take out */
+	TEXT,    /* The value is written in quotes. */
+	PLAIN,   /* The value is a number or a boolean, and has no quotes. */
+	PAIR,    /* The value K=V becomes a member of a mapping. */
+	ITEM,    /* The value becomes an element of a list. */
+	REMOVAL, /* A comment says what to take out. */
 };
 
-/* The flags of "service update" that why advises. */
+/* Each flag of "service update" that why advises has a row with its place in a stack file. */
 static const struct flag {
 	const char *name, *path;
 	enum form form;
-	const char *section; /* of the file, if the value names one of its objects */
+	const char *section; /* If this is set, the value names an object in this section of the file. */
 } flags[] = {
 	{ "--args", "command", TEXT },
 	{ "--cap-add", "cap_add", ITEM },
@@ -77,38 +77,62 @@ struct edit {
 	const struct store *s;
 	const struct md_service *svc;
 	const char *stack;
-	struct str_list comments; /* what the user must do by hand */
-	struct str_list settings; /* the keys above a line and the line itself, with line breaks between them */
-	struct str_list objects;  /* the same for sections other than services */
-	bool inexpressible;       /* a value has no lines, so the command stays */
+	struct str_list comments; /* These say what the user must do by hand. */
+	struct str_list settings; /* Each has the keys above a line and the line itself, joined by line breaks. */
+	struct str_list objects;  /* These are like settings, but for sections other than services. */
+	bool inexpressible;       /* A value has no lines, so the command stays. */
 };
 
 /* ---- values ---- */
 
-/* Undoes why_quote. Returns the note that follows the words, or NULL. */
-static const char *split_words(const char *p, struct str_list *out)
+/* Undoes why_quote for the word at p, and adds it to out. Returns the end of the word. */
+static const char *read_word(const char *p, struct str_list *out)
 {
-	while (*(p += strspn(p, " ")) && *p != '#') {
-		CLEAN_BUF struct buf word = { 0 };
-		for (bool quoted = false; *p && (quoted || *p != ' '); p++)
-			if (*p == '\'')
-				quoted = !quoted;
-			else
-				buf_put(&word, !quoted && *p == '\\' && p[1] ? ++p : p, 1);
-		strs_add(out, buf_str(&word));
+	CLEAN_BUF struct buf word = { 0 };
+	bool quoted = false;
+
+	for (; *p; p++) {
+		if (*p == '\'') {
+			quoted = !quoted;
+			continue;
+		}
+		if (!quoted && *p == ' ')
+			break;
+		if (!quoted && *p == '\\' && p[1])
+			p++;
+		buf_put(&word, p, 1);
 	}
-	return *p ? p + strspn(p, "# ") : NULL;
+
+	strs_add(out, buf_str(&word));
+	return p;
 }
 
-/* A stack file doubles each $. */
+/* Splits a command into its words. Returns the note that follows them after a #, or NULL. */
+static const char *split_words(const char *p, struct str_list *out)
+{
+	for (;;) {
+		p += strspn(p, " ");
+		if (!*p)
+			return NULL;
+		if (*p == '#')
+			return p + strspn(p, "# ");
+		p = read_word(p, out);
+	}
+}
+
+/* Writes a quoted string of YAML. A stack file doubles each $. */
 static void put_text(struct buf *out, const char *text)
 {
 	buf_puts(out, "\"");
 	for (const char *p = text; *p; p++)
 		if (iscntrl((unsigned char)*p))
 			buf_printf(out, "\\x%02x", *p);
+		else if (*p == '$')
+			buf_puts(out, "$$");
+		else if (*p == '"' || *p == '\\')
+			buf_printf(out, "\\%c", *p);
 		else
-			buf_printf(out, "%s%c", *p == '$' ? "$" : *p == '"' || *p == '\\' ? "\\" : "", *p);
+			buf_put(out, p, 1);
 	buf_puts(out, "\"");
 }
 
@@ -117,7 +141,7 @@ static bool is_number(const char *text)
 	return *text && !text[strspn(text, "0123456789")];
 }
 
-/* The key of one of the stack's own objects, or NULL. A file knows a secret without its version. */
+/* Returns the key of one of the stack's own objects, or NULL. A file knows a secret without its version. */
 static const char *own_key(const struct edit *e, const char *section, const char *name)
 {
 	const struct str_map *labels;
@@ -132,22 +156,30 @@ static const char *own_key(const struct edit *e, const char *section, const char
 			store_by_name(e->s, streq(section, "secrets") ? STORE_SECRET : STORE_CONFIG, name);
 		labels = o ? &o->spec.labels : NULL;
 	}
+
 	if (!labels || !streq(smap_get(labels, MD_LABEL_STACK), e->stack))
 		return NULL;
 	return md_key_in_stack(e->stack, smap_get(labels, LABEL_VERSION_OF) ?: name);
 }
 
-/* The key of an object in the file. declare: one that is not the stack's gets an entry in its section. */
-static const char *key_of(struct edit *e, const char *section, const char *name, bool declare)
+/* Returns what the file calls an object of the section. Without a section, the name is no object's and stays. */
+static const char *key_of(const struct edit *e, const char *section, const char *name)
 {
-	const char *key = section ? own_key(e, section, name) : name;
-	if (!key && declare)
-		strs_addf(&e->objects, "%s\n%s: {%s}", section, name,
-		          streq(section, "volumes") ? "" : "external: true");
-	return key ?: name;
+	if (!section)
+		return name;
+	return own_key(e, section, name) ?: name;
 }
 
-/* The file's name for a member of a flag's value; NULL: it is not known. */
+/* Writes the key of an object. One that is not the stack's own also gets an entry in its section. */
+static void put_reference(struct edit *e, const char *section, const char *name, struct buf *out)
+{
+	if (section && !own_key(e, section, name))
+		strs_addf(&e->objects, "%s\n%s: {%s}", section, name,
+		          streq(section, "volumes") ? "" : "external: true");
+	put_text(out, key_of(e, section, name));
+}
+
+/* Returns the file's name for a member of a flag's value, or NULL if it is not known. */
 static const char *member_key(const char *name)
 {
 	static const char *const same[] = { "gid", "mode", "protocol", "published", "source", "target", "type", "uid" };
@@ -169,10 +201,13 @@ static const char *member_key(const char *name)
 static void put_members(struct edit *e, const struct flag *flag, const char *value, struct buf *out)
 {
 	CLEAN_FREE char *copy = xstrdup(value);
-	bool mount = streq(flag->path, "volumes"), typed = strstr(value, "type=");
+	bool mount = streq(flag->path, "volumes");
+	bool typed = strstr(value, "type=");
 	const char *section = mount && typed && !strstr(value, "type=volume") ? NULL : flag->section;
+
 	buf_puts(out, mount && !typed ? "{type: volume, " : "{");
-	for (char *rest = copy, *text; (text = strsep(&rest, ","));) {
+	for (char *rest = copy; rest;) {
+		char *text = strsep(&rest, ",");
 		const char *key = member_key(strsep(&text, "="));
 		if (!key) {
 			e->inexpressible = true;
@@ -183,7 +218,7 @@ static void put_members(struct edit *e, const struct flag *flag, const char *val
 		if (!text || streq(key, "read_only"))
 			buf_puts(out, text && strchr("0fF", *text) ? "false" : "true");
 		else if (streq(key, "source"))
-			put_text(out, key_of(e, section, text, true));
+			put_reference(e, section, text, out);
 		else if (is_number(text) && !streq(key, "uid") && !streq(key, "gid"))
 			buf_puts(out, text);
 		else
@@ -200,22 +235,26 @@ static void put_name(struct edit *e, const struct flag *flag, const char *name, 
 		CLEAN_FREE char *members = xasprintf("source=%s,target=%s", name, name);
 		put_members(e, flag, members, out);
 	} else {
-		put_text(out, key_of(e, flag->section, name, true));
+		put_reference(e, flag->section, name, out);
 	}
 }
 
 static void put_line(struct edit *e, const struct flag *flag, const char *key, const char *value, struct buf *out)
 {
-	size_t n = strcspn(value, "=");
+	const char *equals = strchr(value, '=');
+
 	if (flag->form == PAIR) {
-		buf_printf(out, "%s\n%.*s: ", key, (int)n, value);
-		value += n + !!value[n];
+		buf_printf(out, "%s\n%.*s: ", key, (int)strcspn(value, "="), value);
+		value = equals ? equals + 1 : "";
+	} else if (flag->form == ITEM) {
+		buf_printf(out, "%s\n- ", key);
 	} else {
-		buf_printf(out, flag->form == ITEM ? "%s\n- " : "%s: ", key);
+		buf_printf(out, "%s: ", key);
 	}
+
 	if (flag->form == PLAIN || streq(key, "ulimits"))
 		buf_puts(out, value);
-	else if (flag->form == ITEM && value[n] && (flag->section || streq(key, "ports")))
+	else if (flag->form == ITEM && equals && (flag->section || streq(key, "ports")))
 		put_members(e, flag, value, out);
 	else
 		put_name(e, flag, value, out);
@@ -227,21 +266,31 @@ static void put_line(struct edit *e, const struct flag *flag, const char *key, c
 static const char *cancelled_list(const struct edit *e, const struct flag *flag, const char *value)
 {
 	const struct md_container_spec *c = e->svc->spec.task.container;
-	if (c && streq(flag->name, "--cap-add") && strs_has(&c->cap_drop, value))
+	if (!c)
+		return NULL;
+
+	if (streq(flag->name, "--cap-add") && strs_has(&c->cap_drop, value))
 		return "cap_drop";
-	return c && streq(flag->name, "--cap-drop") && strs_has(&c->cap_add, value) ? "cap_add" : NULL;
+	if (streq(flag->name, "--cap-drop") && strs_has(&c->cap_add, value))
+		return "cap_add";
+	return NULL;
 }
 
 static void add_flag(struct edit *e, const struct flag *flag, const char *value)
 {
-	CLEAN_BUF struct buf line = { 0 };
-	const char *from = flag->form == REMOVAL ? flag->path : cancelled_list(e, flag, value), *key = flag->path;
+	const char *from = flag->form == REMOVAL ? flag->path : cancelled_list(e, flag, value);
 	if (from) {
-		strs_addf(&e->comments, "# remove %s from %s", key_of(e, flag->section, value, false), from);
+		strs_addf(&e->comments, "# remove %s from %s", key_of(e, flag->section, value), from);
 		return;
 	}
-	for (const char *dot; (dot = strchr(key, '.')); key = dot + 1)
+
+	CLEAN_BUF struct buf line = { 0 };
+	const char *key = flag->path;
+	for (const char *dot = strchr(key, '.'); dot; dot = strchr(key, '.')) {
 		buf_printf(&line, "%.*s\n", (int)(dot - key), key);
+		key = dot + 1;
+	}
+
 	put_line(e, flag, key, value, &line);
 	strs_add(&e->settings, buf_str(&line));
 }
@@ -289,16 +338,27 @@ static void offset_side_effects(struct edit *e, const char *flag, const char *va
 			strs_addf(&e->comments, "# remove %s if the service has that key", short_limits[i][1]);
 }
 
-/* words: the flags and their values. False: a file cannot express one of them. */
+static const struct flag *flag_named(const char *name)
+{
+	for (size_t i = 0; i < ARRAY_SIZE(flags); i++)
+		if (streq(flags[i].name, name))
+			return &flags[i];
+	return NULL;
+}
+
+/* The words are flags and their values. Returns false if a file cannot express one of them. */
 static bool add_flags(struct edit *e, const struct str_list *words)
 {
 	for (size_t i = 0; i < words->n; i++) {
 		CLEAN_FREE char *name = xstrndup(words->v[i], strcspn(words->v[i], "="));
+		const struct flag *flag = flag_named(name);
+		if (!flag)
+			return false;
+
 		const char *equals = strchr(words->v[i], '=');
-		const struct flag *flag = flags;
-		while (flag < flags + ARRAY_SIZE(flags) && !streq(flag->name, name))
-			flag++;
-		if (flag == flags + ARRAY_SIZE(flags) || (!equals && ++i == words->n))
+		if (!equals)
+			i++; /* The value is the next word. */
+		if (i == words->n)
 			return false;
 
 		const char *value = equals ? equals + 1 : words->v[i];
@@ -313,18 +373,25 @@ static void put_tree(struct str_list *entries, int depth, struct str_list *out)
 {
 	strs_sort(entries);
 	for (size_t i = 0; i < entries->n; i++) {
-		const char *entry = entries->v[i], *p = entry;
+		const char *entry = entries->v[i];
+		const char *previous = i > 0 ? entries->v[i - 1] : "";
+		const char *p = entry;
 		int indent = 2 * depth;
-		for (const char *end; (end = strchr(p, '\n')); p = end + 1, indent += 2)
-			if (!i || strncmp(entries->v[i - 1], entry, (size_t)(end + 1 - entry)) != 0)
+
+		for (const char *end = strchr(p, '\n'); end; end = strchr(p, '\n')) {
+			bool written = strncmp(previous, entry, (size_t)(end + 1 - entry)) == 0;
+			if (!written)
 				strs_addf(out, "%*s%.*s:", indent, "", (int)(end - p), p);
+			p = end + 1;
+			indent += 2;
+		}
 		strs_addf(out, "%*s%s", indent, "", p);
 	}
 }
 
 /* The edits of several services of a stack make one piece of YAML, in which no key may come twice. */
 struct block {
-	const char *stack; /* NULL: no further edit may join it */
+	const char *stack; /* It is NULL if no further edit may join the block. */
 	struct str_list services, objects;
 };
 
@@ -338,9 +405,14 @@ static void end_block(struct block *b, struct str_list *out)
 static void put_edit(struct edit *e, const char *note, struct block *b, struct str_list *out)
 {
 	const char *name = e->svc->spec.name;
-	if (note || !b->stack || !streq(b->stack, e->stack) || strs_has(&b->services, name)) {
+	bool joins_block = !note && b->stack && streq(b->stack, e->stack) && !strs_has(&b->services, name);
+
+	if (!joins_block) {
 		end_block(b, out);
-		strs_addf(out, "# in the file of stack %s%s%s", e->stack, note ? ", " : "", note ?: "");
+		if (note)
+			strs_addf(out, "# in the file of stack %s, %s", e->stack, note);
+		else
+			strs_addf(out, "# in the file of stack %s", e->stack);
 		strs_add(out, "services:");
 	}
 	b->stack = note ? NULL : e->stack;
@@ -354,20 +426,42 @@ static void put_edit(struct edit *e, const char *note, struct block *b, struct s
 		strs_add_once(&b->objects, e->objects.v[i]);
 }
 
-/* Returns whether lines stand for the command. */
+/* Returns "FLAGS SERVICE" for a command that updates or scales a service, and otherwise NULL. The caller frees it. */
+static char *update_arguments(const char *command)
+{
+	if (starts_with(command, UPDATE))
+		return xstrdup(command + strlen(UPDATE));
+	if (!starts_with(command, SCALE))
+		return NULL;
+
+	const char *name = command + strlen(SCALE);
+	const char *equals = strchr(name, '=');
+	return equals ? xasprintf("--replicas%s %.*s", equals, (int)(equals - name), name) : NULL;
+}
+
+/* Adds the lines that replace the command. Returns false if there are none. */
 static bool convert(const struct store *s, const char *command, struct block *b, struct str_list *out)
 {
-	CLEAN_STRS struct str_list words = { 0 };
-	const char *name = starts_with(command, SCALE) ? command + strlen(SCALE) : "", *equals = strchr(name, '=');
-	CLEAN_FREE char *scale = equals ? xasprintf("--replicas%s %.*s", equals, (int)(equals - name), name) : NULL;
-	if (!scale && !starts_with(command, UPDATE))
+	CLEAN_FREE char *arguments = update_arguments(command);
+	if (!arguments)
 		return false;
-	const char *note = split_words(scale ?: command + strlen(UPDATE), &words);
-	struct edit e = { s, words.n ? store_by_name(s, STORE_SERVICE, words.v[words.n - 1]) : NULL };
-	e.stack = e.svc ? smap_get(&e.svc->spec.labels, MD_LABEL_STACK) : NULL;
-	bool done = e.stack && add_flags(&e, &(struct str_list){ words.v, words.n - 1 });
+
+	CLEAN_STRS struct str_list words = { 0 };
+	const char *note = split_words(arguments, &words);
+	if (!words.n)
+		return false;
+
+	const struct md_service *svc = store_by_name(s, STORE_SERVICE, words.v[words.n - 1]);
+	const char *stack = svc ? smap_get(&svc->spec.labels, MD_LABEL_STACK) : NULL;
+	if (!stack)
+		return false;
+
+	struct edit e = { .s = s, .svc = svc, .stack = stack };
+	struct str_list flag_words = { .v = words.v, .n = words.n - 1 };
+	bool done = add_flags(&e, &flag_words);
 	if (done)
 		put_edit(&e, note, b, out);
+
 	strs_clear(&e.comments);
 	strs_clear(&e.settings);
 	strs_clear(&e.objects);
@@ -378,10 +472,12 @@ void why_advise_files(const struct store *s, struct finding *f)
 {
 	struct str_list kept = { 0 };
 	struct block block = { 0 };
+
 	for (size_t i = 0; i < f->commands.n; i++)
 		if (!convert(s, f->commands.v[i], &block, &f->lines))
 			strs_add(&kept, f->commands.v[i]);
 	end_block(&block, &f->lines);
+
 	strs_clear(&f->commands);
 	f->commands = kept;
 }

@@ -5,5 +5,5 @@
 #include "control/findings/finding.h"
 #include "control/manager/store/store.h"
 
-/* Moves such commands of the finding to its lines. One that no file can express, such as --force, stays. */
+/* Turns the commands that update or scale such a service into lines. One that no file can express, such as --force, stays. */
 void why_advise_files(const struct store *s, struct finding *f);

@@ -1,21 +1,26 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The labels of a service, its containers and its networks that have no effect where they are. */
+/* Finds the labels of a service, its containers and its networks that have no effect where they are. */
 #include "control/why/inquiry.h"
 
 #include "control/model/labels/idle_labels.h"
 #include "control/model/objects/network.h"
 #include "control/model/objects/service.h"
 
-/* network: the one that has the label; may be NULL. */
-static void tell(struct inquiry *q, const struct md_idle_label *l, const struct md_network *network)
+static struct finding *add_finding(struct inquiry *q, const char *prefix, const struct md_idle_label *l)
 {
-	const char *of = network ? why_text(q, "network %s: ", network->spec.name) : "";
-	struct finding *f = why_add(q, l->open ? FINDING_ERROR : FINDING_INFO, FOUND_LABEL, "%s%s", of, l->text);
+	return why_add(q, l->open ? FINDING_ERROR : FINDING_INFO, FOUND_LABEL, "%s%s", prefix, l->text);
+}
 
-	if (network) {
-		finding_mend(f, "create the network again without that label, because it cannot be changed");
-		return;
-	}
+static void tell_network_label(struct inquiry *q, const struct md_idle_label *l, const struct md_network *network)
+{
+	struct finding *f = add_finding(q, why_text(q, "network %s: ", network->spec.name), l);
+	finding_mend(f, "create the network again without that label, because it cannot be changed");
+}
+
+static void tell_service_label(struct inquiry *q, const struct md_idle_label *l)
+{
+	struct finding *f = add_finding(q, "", l);
+
 	finding_mend(f, "move the label%s", l->open ? ": until then it guards nothing" : "");
 	if (l->place == LABEL_CONTAINER && label_belongs(l->key, LABEL_SERVICE))
 		why_update(q, f, "--container-label-rm %s --label-add %s", why_quote(q, l->key),
@@ -29,13 +34,13 @@ void why_assess_labels(struct inquiry *q)
 
 	md_idle_labels_of_service(&q->service->spec, &idle);
 	VEC_EACH(&idle, const struct md_idle_label, l)
-		tell(q, l, NULL);
+		tell_service_label(q, l);
 	md_idle_labels_fini(&idle);
 
 	WHY_EACH(&networks, struct md_network, n) {
 		md_idle_labels_of_network(&n->spec, &idle);
 		VEC_EACH(&idle, const struct md_idle_label, l)
-			tell(q, l, n);
+			tell_network_label(q, l, n);
 		md_idle_labels_fini(&idle);
 	}
 }

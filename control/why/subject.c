@@ -7,27 +7,39 @@
 #include "control/why/inquiry.h"
 #include "control/why/split.h"
 
-static bool found(struct why_subject *out, enum why_kind kind, const char *name, const char *id)
+#define ID_PREFIX_MIN 6 /* A shorter word that happens to begin an id is more likely a mistyped name. */
+#define CONTAINER_PREFIX_MIN 12
+#define SAMPLE_OF_SUBJECT 16 /* The nodes report so many tasks of the service that the question names. */
+#define SAMPLE_OF_OTHERS 2
+
+enum match {
+	MATCH_EXACT,  /* Only a name or a whole id matches. */
+	MATCH_PREFIX, /* The beginning of an id matches, too. */
+};
+
+static void set_subject(struct why_subject *out, enum why_kind kind, const char *name, const char *id)
 {
 	out->kind = kind;
 	out->name = xstrdup(name ?: "");
 	out->id = xstrdup(id);
-	return true;
 }
 
-/* exact: by name or whole id only. */
-static const void *find(const struct store *s, enum store_kind kind, const char *name, bool exact)
+static const void *find(const struct store *s, enum store_kind kind, const char *name, enum match match)
 {
 	const void *o = store_get(s, kind, name);
 	if (!o && kind != STORE_TASK)
 		o = store_by_name(s, kind, name);
-	return o || exact || store_find(s, kind, name, &o, NULL) == 0 ? o : NULL;
+	if (o || match == MATCH_EXACT)
+		return o;
+
+	int rc = store_find(s, kind, name, &o, NULL);
+	return rc ? NULL : o;
 }
 
-/* The services of its split answer its clients, so they belong to the question. */
-static bool find_service(const struct store *s, const char *name, bool exact, struct why_subject *out)
+/* The services of a split answer the clients of its owner, so they belong to a question about that. */
+static bool find_service(const struct store *s, const char *name, enum match match, struct why_subject *out)
 {
-	const struct md_service *v = find(s, STORE_SERVICE, name, exact);
+	const struct md_service *v = find(s, STORE_SERVICE, name, match);
 	CLEAN_VEC struct why_services all = { 0 };
 	if (!v)
 		return false;
@@ -37,63 +49,98 @@ static bool find_service(const struct store *s, const char *name, bool exact, st
 	why_split_rule_targets(s, v, &all);
 	WHY_EACH(&all, struct md_service, member)
 		strs_add_once(&out->services, member->meta.id);
-	return found(out, WHY_SERVICE, v->spec.name, v->meta.id);
+
+	set_subject(out, WHY_SERVICE, v->spec.name, v->meta.id);
+	return true;
 }
 
-static bool find_stack(const struct store *s, const char *name, bool exact, struct why_subject *out)
+static bool find_stack(const struct store *s, const char *name, enum match match, struct why_subject *out)
 {
 	STORE_EACH(s, STORE_SERVICE, struct md_service, v)
-		if (exact && streq(smap_get(&v->spec.labels, MD_LABEL_STACK), name))
+		if (match == MATCH_EXACT && streq(smap_get(&v->spec.labels, MD_LABEL_STACK), name))
 			strs_add(&out->services, v->meta.id);
-	return (out->services.n || store_by_name(s, STORE_FOLLOW, name)) && found(out, WHY_STACK, name, "");
+	if (!out->services.n && !store_by_name(s, STORE_FOLLOW, name))
+		return false;
+
+	set_subject(out, WHY_STACK, name, "");
+	return true;
 }
 
-/* Its services are those that have a task on it which has failed. */
-static bool find_node(const struct store *s, const char *name, bool exact, struct why_subject *out)
+/* A question about a node includes the services that have a failed task on it. */
+static bool find_node(const struct store *s, const char *name, enum match match, struct why_subject *out)
 {
-	const struct md_node *n = find(s, STORE_NODE, name, exact);
-	struct store_list l = n ? store_tasks_of_node(s, n->meta.id) : (struct store_list){ 0 };
+	const struct md_node *n = find(s, STORE_NODE, name, match);
+	if (!n)
+		return false;
+
+	struct store_list l = store_tasks_of_node(s, n->meta.id);
 	for (size_t i = 0; i < l.n; i++) {
 		const struct md_task *t = l.v[i];
 		if (why_has_failed(t) && !ID_EMPTY(t->service))
 			strs_add_once(&out->services, t->service.s);
 	}
-	return n && found(out, WHY_NODE, n->description.hostname, n->meta.id);
+
+	set_subject(out, WHY_NODE, n->description.hostname, n->meta.id);
+	return true;
 }
 
-/* "web.1" means the slot's newest task. "web.1.<task id>", the name of its container, and its container's id mean one task. */
-static const struct md_task *task_named(const struct store *s, const char *name, bool exact)
+/* Both "web.1" and the whole name match the container "web.1.<task id>". */
+static bool has_container_name(const struct md_task *t, const char *name)
+{
+	CLEAN_FREE char *whole = md_task_container_name(t);
+	if (!starts_with(whole, name))
+		return false;
+
+	char next = whole[strlen(name)];
+	return next == '.' || next == '\0';
+}
+
+static bool has_container_id(const struct md_task *t, const char *prefix)
+{
+	const char *id = t->status.container ? t->status.container->container_id : NULL;
+	return id && starts_with(id, prefix);
+}
+
+static const struct md_task *newest_match(struct store_list tasks, const char *name,
+                                          bool (*matches)(const struct md_task *t, const char *name))
 {
 	const struct md_task *newest = NULL;
-	CLEAN_FREE char *service = xstrndup(name, strcspn(name, "."));
-	const struct md_service *v = store_by_name(s, STORE_SERVICE, service);
-	if (!v && (exact || strlen(name) < 12))
-		return NULL;
-	struct store_list l = v ? store_tasks_of_service(s, v->meta.id) : store_all(s, STORE_TASK);
-	for (size_t i = 0; i < l.n; i++) {
-		const struct md_task *t = l.v[i];
-		const char *id = t->status.container ? t->status.container->container_id : NULL;
-		CLEAN_FREE char *whole = v ? md_task_container_name(t) : NULL;
-		bool meant = v ? starts_with(whole, name) && (whole[strlen(name)] == '.' || !whole[strlen(name)])
-		               : id && starts_with(id, name);
-		if (meant && strchr(name, '.') == (v ? name + strlen(service) : NULL) &&
-		    (!newest || t->meta.created_at >= newest->meta.created_at))
+
+	for (size_t i = 0; i < tasks.n; i++) {
+		const struct md_task *t = tasks.v[i];
+		if (matches(t, name) && (!newest || t->meta.created_at >= newest->meta.created_at))
 			newest = t;
 	}
 	return newest;
 }
 
-static bool find_task(const struct store *s, const char *name, bool exact, struct why_subject *out)
+/* "web.1" means the slot's newest task. The name or the id of a container means its task. */
+static const struct md_task *task_named(const struct store *s, const char *name, enum match match)
 {
-	const struct md_task *t = find(s, STORE_TASK, name, exact) ?: task_named(s, name, exact);
+	CLEAN_FREE char *service = xstrndup(name, strcspn(name, "."));
+	const struct md_service *v = store_by_name(s, STORE_SERVICE, service);
+
+	if (strchr(name, '.'))
+		return v ? newest_match(store_tasks_of_service(s, v->meta.id), name, has_container_name) : NULL;
+	if (v || match == MATCH_EXACT || strlen(name) < CONTAINER_PREFIX_MIN)
+		return NULL;
+	return newest_match(store_all(s, STORE_TASK), name, has_container_id);
+}
+
+static bool find_task(const struct store *s, const char *name, enum match match, struct why_subject *out)
+{
+	const struct md_task *t = find(s, STORE_TASK, name, match) ?: task_named(s, name, match);
 	if (!t || ID_EMPTY(t->service))
 		return false;
+
 	CLEAN_FREE char *whole = md_task_container_name(t);
 	char *id = strrchr(whole, '.');
 	if (id)
 		*id = '\0';
+
 	strs_add(&out->services, t->service.s);
-	return found(out, WHY_TASK, whole, t->meta.id);
+	set_subject(out, WHY_TASK, whole, t->meta.id);
+	return true;
 }
 
 static const char *similar_name(const struct store *s, const char *name)
@@ -101,8 +148,9 @@ static const char *similar_name(const struct store *s, const char *name)
 	STORE_EACH(s, STORE_SERVICE, struct md_service, v) {
 		const char *stack = smap_get(&v->spec.labels, MD_LABEL_STACK);
 		size_t n = stack ? strlen(stack) : 0;
-		if (text_is_typo(name, v->spec.name) ||
-		    (n && strlen(v->spec.name) > n && streq(v->spec.name + n + 1, name)))
+		bool is_key_in_stack = n && strlen(v->spec.name) > n && streq(v->spec.name + n + 1, name);
+
+		if (is_key_in_stack || text_is_typo(name, v->spec.name))
 			return v->spec.name;
 		if (stack && text_is_typo(name, stack))
 			return stack;
@@ -115,29 +163,45 @@ void why_subject_all(const struct store *s, struct why_subject *out)
 	*out = (struct why_subject){ 0 };
 	STORE_EACH(s, STORE_SERVICE, struct md_service, v)
 		strs_add(&out->services, v->meta.id);
-	found(out, WHY_CLUSTER, "", "");
+	set_subject(out, WHY_CLUSTER, "", "");
+}
+
+static bool find_subject(const struct store *s, const char *name, enum why_kind kind, enum match match,
+                         struct why_subject *out)
+{
+	static const struct {
+		enum why_kind kind;
+		bool (*find)(const struct store *s, const char *name, enum match match, struct why_subject *out);
+	} order[] = {
+		{ WHY_SERVICE, find_service },
+		{ WHY_STACK, find_stack },
+		{ WHY_NODE, find_node },
+		{ WHY_TASK, find_task },
+	};
+
+	for (size_t i = 0; i < ARRAY_SIZE(order); i++) {
+		if (kind != WHY_CLUSTER && kind != order[i].kind)
+			continue;
+		if (order[i].find(s, name, match, out))
+			return true;
+	}
+	return false;
 }
 
 int why_subject_find(const struct store *s, const char *name, enum why_kind kind, struct why_subject *out,
                      struct mesh_err *err)
 {
-	static const struct {
-		enum why_kind kind;
-		bool (*find)(const struct store *s, const char *name, bool exact, struct why_subject *out);
-	} order[] = { { WHY_SERVICE, find_service },
-		      { WHY_STACK, find_stack },
-		      { WHY_NODE, find_node },
-		      { WHY_TASK, find_task } };
 	*out = (struct why_subject){ 0 };
 	if (!*name) {
 		why_subject_all(s, out);
 		return 0;
 	}
-	/* A short word that happens to begin an id is more likely a mistyped name. */
-	for (int exact = 1; exact >= (strlen(name) < 6); exact--)
-		for (size_t i = 0; i < ARRAY_SIZE(order); i++)
-			if ((kind == WHY_CLUSTER || kind == order[i].kind) && order[i].find(s, name, exact, out))
-				return 0;
+
+	if (find_subject(s, name, kind, MATCH_EXACT, out))
+		return 0;
+	if (strlen(name) >= ID_PREFIX_MIN && find_subject(s, name, kind, MATCH_PREFIX, out))
+		return 0;
+
 	const char *similar = similar_name(s, name);
 	CLEAN_FREE char *hint = similar ? xasprintf(". Did you mean %s?", similar) : xstrdup("");
 	return mesh_fail(err, MESH_E_NOT_FOUND, "no %s is called %.80s%s",
@@ -160,60 +224,88 @@ static void choose(const struct md_task *t, struct map *out)
 		map_put(out, t->meta.id, xstrdup(t->node.s));
 }
 
-/* Takes the first tasks, and as many of those that have an error or do not serve. */
-static void choose_some(const struct why_tasks *l, size_t some, struct map *out)
+/* Chooses the first count tasks, and as many of the others that have a silent port or do not serve yet. */
+static void choose_sample(const struct why_tasks *l, size_t count, struct map *out)
 {
-	size_t seen = 0, odd = 0;
-	TASK_EACH(l, t)
-		if (seen++ < some || ((t->status.silent || t->status.traffic == MD_TRAFFIC_STARTING) && odd++ < some))
+	size_t suspects = 0;
+
+	for (size_t i = 0; i < l->len; i++) {
+		const struct md_task *t = l->data[i];
+		bool suspect = t->status.silent || t->status.traffic == MD_TRAFFIC_STARTING;
+
+		if (i < count) {
 			choose(t, out);
+		} else if (suspect && suspects < count) {
+			choose(t, out);
+			suspects++;
+		}
+	}
 }
 
 void why_choose_tasks(const struct store *s, const struct why_subject *subject, int64_t now, struct map *out)
 {
 	const struct md_task *only = subject->kind == WHY_TASK ? store_get(s, STORE_TASK, subject->id) : NULL;
 	choose(only, out);
+
 	for (size_t i = 0; i < subject->services.n; i++) {
 		const struct md_service *v = store_get(s, STORE_SERVICE, subject->services.v[i]);
 		if (!v)
 			continue;
-		size_t some = subject->services.n == 1 || streq(subject->id, v->meta.id) ? 16 : 2;
+
 		INQUIRY(q, s, NULL, now, v, only);
-		choose(q.failed.len ? q.failed.data[0] : NULL, out);
+		if (q.failed.len)
+			choose(q.failed.data[0], out);
 		choose(why_worst_failure(&q), out);
 		choose(why_failure_rolled_back(&q), out);
-		choose_some(&q.starting, some, out);
-		choose_some(&q.running, some, out);
+
+		bool is_subject = subject->services.n == 1 || streq(subject->id, v->meta.id);
+		size_t count = is_subject ? SAMPLE_OF_SUBJECT : SAMPLE_OF_OTHERS;
+		choose_sample(&q.starting, count, out);
+		choose_sample(&q.running, count, out);
 	}
 }
 
 static bool requests_fail(const struct why_facts *facts, const struct md_task *t)
 {
 	LIST_EACH(&facts->requests, const struct why_requests, r)
-		if (t && (r->failures || r->recent_failed) && ID_EQ(r->service, t->service))
+		if ((r->failures || r->recent_failed) && ID_EQ(r->service, t->service))
 			return true;
 	return false;
+}
+
+/* Chooses running tasks of the service with this name, and of the services of its split. */
+static void choose_callee(const struct store *s, const char *name, struct map *out)
+{
+	const struct md_service *callee = store_by_name(s, STORE_SERVICE, name);
+	if (!callee)
+		return;
+
+	CLEAN_VEC struct why_services all = { 0 };
+	vec_push(&all, callee);
+	why_split_members(s, callee, &all);
+
+	WHY_EACH(&all, struct md_service, v) {
+		INQUIRY(q, s, NULL, 0, v, NULL);
+		choose_sample(&q.running, SAMPLE_OF_OTHERS, out);
+	}
 }
 
 void why_choose_callees(const struct store *s, const struct why_facts *facts, struct map *out)
 {
 	CLEAN_MAP struct map seen = { 0 };
+
 	LIST_EACH(&facts->outcomes, const struct why_outcomes, o) {
-		bool failing = requests_fail(facts, store_get(s, STORE_TASK, o->of.task.s));
+		if (!map_has(&facts->tasks, o->of.task.s))
+			continue;
+
+		const struct md_task *t = store_get(s, STORE_TASK, o->of.task.s);
+		bool failing = t && requests_fail(facts, t);
 		LIST_EACH(&o->of.calls, const struct outcome_call, c) {
-			if (c->kind != OUTCOME_SERVICE || c->inbound || !(c->failures.count || failing) ||
-			    map_has(&seen, c->peer) || !map_has(&facts->tasks, o->of.task.s))
+			if (c->kind != OUTCOME_SERVICE || c->inbound || map_has(&seen, c->peer))
 				continue;
-			const struct md_service *callee = store_by_name(s, STORE_SERVICE, c->peer);
-			map_put(&seen, c->peer, NULL);
-			if (!callee)
-				continue;
-			CLEAN_VEC struct why_services all = { 0 };
-			vec_push(&all, callee);
-			why_split_members(s, callee, &all);
-			WHY_EACH(&all, struct md_service, v) {
-				INQUIRY(q, s, NULL, 0, v, NULL);
-				choose_some(&q.running, 2, out);
+			if (c->failures.count || failing) {
+				map_put(&seen, c->peer, NULL);
+				choose_callee(s, c->peer, out);
 			}
 		}
 	}
