@@ -9,26 +9,29 @@
 #include "control/manager/store/store.h"
 
 enum route_call_kind {
-	ROUTE_CALL_MAIN,     /* the service's main route */
-	ROUTE_CALL_FURTHER,  /* a further route of the service */
-	ROUTE_CALL_INTERNAL, /* mesh.http.internal of the service */
-	ROUTE_CALL_SPLIT,    /* a further route of a service whose split names it */
-	ROUTE_CALL_LOGIN,    /* auth.forward of any service, if it has a port */
-	ROUTE_CALL_POD,      /* any of these, for another service of its pod */
+	ROUTE_CALL_MAIN,     /* The service's main route names the port. */
+	ROUTE_CALL_FURTHER,  /* A further route of the service names it. */
+	ROUTE_CALL_INTERNAL, /* The service's mesh.http.internal names it. */
+	ROUTE_CALL_SPLIT,    /* A further route of a service that splits to this one names it. */
+	ROUTE_CALL_LOGIN,    /* The option auth.forward of any service names it. */
+	ROUTE_CALL_POD,      /* The port is called for another service of the pod. */
 };
 
 struct route_call {
 	enum route_call_kind kind;
 	const struct md_service *by;
-	const char *label; /* of that service */
-	uint32_t port;     /* 0: the one that is guessed */
+	const char *label; /* This label of the service "by" names the port. */
+	uint32_t port;     /* The port is 0 if it is guessed. */
 };
 struct route_calls VEC(struct route_call);
 
-/* labels: those of the service to which a task keeps. The first entry is that of the main route, if it is behind the door. */
+/*
+ * Fills the table for a task that keeps to these labels of its service. If the service is behind the door, the first
+ * entry is that of the main route.
+ */
 void route_calls_of(const struct store *s, const struct md_service *svc, const struct str_map *labels,
                     struct route_calls *out);
-/* The entry that forbids the main route to guess this port, or NULL. */
+/* Returns the entry that forbids the main route to guess this port, or NULL. */
 const struct route_call *route_calls_claim(const struct route_calls *calls, uint32_t port);
 
 /* Can the labels of svc put entries into the tables of other services? svc may be NULL. */

@@ -12,40 +12,58 @@
 bool route_checks_due(const struct md_service *svc)
 {
 	int state = svc->update_status ? svc->update_status->state : MD_UPDATE_NONE;
-	return state != MD_UPDATE_NONE && state != MD_UPDATE_COMPLETED && state != MD_UPDATE_ROLLBACK_COMPLETED &&
-	       (md_http_any_has(&svc->spec.labels, DOOR_BACKEND_TLS) || md_http_any_has(&svc->spec.labels, "protocol"));
+	if (state == MD_UPDATE_NONE || state == MD_UPDATE_COMPLETED || state == MD_UPDATE_ROLLBACK_COMPLETED)
+		return false;
+
+	return md_http_any_has(&svc->spec.labels, DOOR_BACKEND_TLS) || md_http_any_has(&svc->spec.labels, "protocol");
 }
 
-/* A node whose proxy does not work would hold the update up for a fault that is not the task's. */
 static bool is_checked_by_its_node(const struct store *s, const struct md_service *svc, const struct md_task *t)
 {
-	const struct md_node *n = store_get(s, STORE_NODE, t->node.s);
-	return t->status.state == MD_TASK_RUNNING && t->status.ingress_ports &&
-	       route_task_labels(svc, t) == &svc->spec.labels && n && n->description.level >= DOOR_HANDSHAKES_LEVEL &&
-	       n->proxy_addr && streq(n->description.proxy_problem, "");
+	if (t->status.state != MD_TASK_RUNNING || !t->status.ingress_ports)
+		return false;
+	if (route_task_labels(svc, t) != &svc->spec.labels)
+		return false;
+
+	const struct md_node *node = store_get(s, STORE_NODE, t->node.s);
+	if (!node || node->description.level < DOOR_HANDSHAKES_LEVEL)
+		return false;
+
+	/* A node whose proxy does not work would hold the update up for a fault that is not the task's. */
+	return node->proxy_addr && streq(node->description.proxy_problem, "");
 }
 
-/* 0: the route needs no handshake with the task, or has had it. */
+/* Returns 0 if the route needs no handshake with the task, or has had it. */
 static uint32_t unchecked_port(const struct store *s, const struct md_service *svc, const struct md_http *h,
                                const struct md_task *t)
 {
 	if (h->protocol != DOOR_H2C && !smap_get(&h->options, DOOR_BACKEND_TLS))
 		return 0;
+
 	uint32_t port = h->name && h->port ? h->port : route_task_port(s, svc, t);
+	if (!route_task_accepts(t, port))
+		return 0;
+
 	CLEAN_FREE char *word = xasprintf(" " DOOR_CHECKED, port);
-	return route_task_accepts(t, port) && !strstr(t->status.ingress_ports, word) ? port : 0;
+	return strstr(t->status.ingress_ports, word) ? 0 : port;
 }
 
 void route_put_checks(const struct store *s, const struct md_service *svc, const struct md_http *h,
                       struct door_route *r)
 {
-	struct store_list l =
-		route_checks_due(svc) ? store_tasks_of_service(s, svc->meta.id) : (struct store_list){ 0 };
-	for (size_t i = 0; i < l.n; i++) {
-		const struct md_task *t = l.v[i];
-		uint32_t port = is_checked_by_its_node(s, svc, t) ? unchecked_port(s, svc, h, t) : 0;
+	if (!route_checks_due(svc))
+		return;
+
+	struct store_list tasks = store_tasks_of_service(s, svc->meta.id);
+	for (size_t i = 0; i < tasks.n; i++) {
+		const struct md_task *t = tasks.v[i];
+		if (!is_checked_by_its_node(s, svc, t))
+			continue;
+
+		uint32_t port = unchecked_port(s, svc, h, t);
 		if (!port)
 			continue;
+
 		struct door_check *c = LIST_ADD(&r->checks);
 		mesh_id_set(c->task.s, t->meta.id);
 		c->port = port;
@@ -65,19 +83,26 @@ static char *advice(const struct md_http *h, uint32_t port)
 		port, h->protocol == DOOR_H2C ? "HTTP/2 inside TLS" : "TLS");
 }
 
+static char *first_unchecked(const struct store *s, const struct md_service *svc, const struct md_http *all,
+                             const struct md_task *t)
+{
+	MD_HTTP_EACH(all, h) {
+		uint32_t port = unchecked_port(s, svc, h, t);
+		if (port)
+			return advice(h, port);
+	}
+	return NULL;
+}
+
 char *route_task_unchecked(const struct store *s, const struct md_service *svc, const struct md_task *t)
 {
-	struct md_http all;
-	char *why = NULL;
 	if (!route_checks_due(svc) || !is_checked_by_its_node(s, svc, t))
 		return NULL;
 
-	if (!md_http_parse(&svc->spec.labels, &all, NULL))
-		MD_HTTP_EACH(&all, h) {
-			uint32_t port = why ? 0 : unchecked_port(s, svc, h, t);
-			if (port)
-				why = advice(h, port);
-		}
+	struct md_http all;
+	char *why = NULL;
+	if (md_http_parse(&svc->spec.labels, &all, NULL) == 0)
+		why = first_unchecked(s, svc, &all, t);
 	md_http_fini(&all);
 	return why;
 }

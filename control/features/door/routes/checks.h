@@ -8,12 +8,15 @@
 #include "control/manager/store/store.h"
 #include "control/model/routes/delta.h"
 
-#define DOOR_CHECKED "%u/checked" /* with the port */
+#define DOOR_CHECKED "%u/checked" /* The number is the port. */
 
-/* Has the service such routes, and an update that is not complete? */
+/* Does the service have routes that may need a handshake, and an update that is not complete? */
 bool route_checks_due(const struct md_service *svc);
-/* Fills r->checks. h: the route of the service from which r was made. */
+/* Fills r->checks. h is the route of the service from which r was made. */
 void route_put_checks(const struct store *s, const struct md_service *svc, const struct md_http *h,
                       struct door_route *r);
-/* Which handshake with the task has not succeeded, and what to do; NULL: all have. The caller frees it. */
+/*
+ * Says which handshake with the task has not succeeded, and what to do. Returns NULL if all have. The caller frees the
+ * text.
+ */
 char *route_task_unchecked(const struct store *s, const struct md_service *svc, const struct md_task *t);

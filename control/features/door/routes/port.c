@@ -9,7 +9,7 @@
 #include "dataplane/state/listener.h"
 #include "dataplane/state/substitutes.h"
 
-#define DISCARD_PORT 9 /* no program of a container listens there */
+#define DISCARD_PORT 9 /* No program of a container listens on this port. */
 
 /* A task stays when only its placement or the registry's credentials change. */
 static bool runs_spec(const struct md_task *t, const struct md_service_spec *spec, const struct md_version *version)
@@ -18,6 +18,7 @@ static bool runs_spec(const struct md_task *t, const struct md_service_spec *spe
 		return true;
 	if (!t->spec.container || !spec->task.container)
 		return false;
+
 	struct md_container_spec c = *spec->task.container;
 	c.pull_auth = t->spec.container->pull_auth;
 	return sch_equal(&md_container_spec_schema, &c, t->spec.container);
@@ -42,11 +43,15 @@ static bool has_tcp_port(const struct md_port *v, size_t n, uint32_t port)
 
 static bool listens_on(const struct md_task_status *s, uint32_t port)
 {
-	return s->ingress_ports ? silent_has(s->ingress_ports, IPPROTO_TCP, port)
-	                        : has_tcp_port(s->listens.v, s->listens.n, port);
+	if (s->ingress_ports)
+		return silent_has(s->ingress_ports, IPPROTO_TCP, port);
+	return has_tcp_port(s->listens.v, s->listens.n, port);
 }
 
-/* Both lists are bounded, and earlier releases send only the second. */
+/*
+ * Could the status omit a port on which the task listens? Both ingress_ports and listens are bounded, and earlier
+ * releases send only listens.
+ */
 static bool may_omit(const struct md_task_status *s, uint32_t port)
 {
 	if (s->ingress_ports)
@@ -67,39 +72,51 @@ void route_task_calls(const struct store *s, const struct md_service *svc, const
 
 static uint32_t guessed_port(const struct md_task *t, const struct route_calls *calls, uint32_t usual)
 {
-	uint32_t port = 0, earlier = t->earlier_http_port;
-	size_t n = 0;
+	uint32_t port = 0;
+	size_t candidates = 0;
 	LIST_EACH(&t->status.listens, const struct md_port, p) {
 		if (p->protocol == MD_PROTO_UDP || p->target > UINT16_MAX || route_calls_claim(calls, p->target))
 			continue;
 		if (p->target == usual)
 			return usual;
 		port = p->target;
-		n++;
+		candidates++;
 	}
 
-	if (earlier && route_calls_claim(calls, earlier))
-		earlier = 0;
-	if (earlier && listens_on(&t->status, earlier))
-		return earlier;
-	/* The task before it had this port for something else, such as metrics. */
-	if (earlier && has_tcp_port(t->awaited.v, t->awaited.n, port) && !md_http_port(&t->service_labels) &&
-	    port != earlier)
-		return 0;
-	return n == 1 ? port : 0;
+	uint32_t earlier = t->earlier_http_port;
+	if (earlier && !route_calls_claim(calls, earlier)) {
+		if (listens_on(&t->status, earlier))
+			return earlier;
+
+		/* The task before this one may have had the port for something else, such as metrics. */
+		bool had_other_use = port != earlier && has_tcp_port(t->awaited.v, t->awaited.n, port);
+		if (had_other_use && !md_http_port(&t->service_labels))
+			return 0;
+	}
+
+	return candidates == 1 ? port : 0;
+}
+
+static uint32_t usual_port(const struct str_map *labels)
+{
+	bool passthrough = streq(smap_get(labels, MD_LABEL_HTTP_TLS), door_tls_names.names[DOOR_TLS_PASSTHROUGH]);
+	return passthrough ? DOOR_HTTPS_PORT : DOOR_HTTP_PORT;
 }
 
 uint32_t route_task_port(const struct store *s, const struct md_service *svc, const struct md_task *t)
 {
-	CLEAN_VEC struct route_calls calls = { 0 };
-	const struct str_map *now = &svc->spec.labels, *own = route_task_labels(svc, t);
-	if (md_http_port(own))
-		return md_http_port(own);
+	const struct str_map *task_labels = route_task_labels(svc, t);
+	uint32_t port = md_http_port(task_labels);
+	if (port)
+		return port;
 
-	bool passes = streq(smap_get(now, MD_LABEL_HTTP_TLS), door_tls_names.names[DOOR_TLS_PASSTHROUGH]);
-	route_calls_of(s, svc, own, &calls);
-	uint32_t port = guessed_port(t, &calls, passes ? DOOR_HTTPS_PORT : DOOR_HTTP_PORT);
-	return port ? port : md_http_port(now);
+	CLEAN_VEC struct route_calls calls = { 0 };
+	route_calls_of(s, svc, task_labels, &calls);
+	port = guessed_port(t, &calls, usual_port(&svc->spec.labels));
+	if (port)
+		return port;
+
+	return md_http_port(&svc->spec.labels);
 }
 
 uint32_t route_waking_port(const struct store *s, const struct md_service *svc)
@@ -111,27 +128,31 @@ uint32_t route_waking_port(const struct store *s, const struct md_service *svc)
 
 uint32_t route_service_port(const struct store *s, const struct md_service *svc)
 {
-	struct store_list l = store_tasks_of_service(s, svc->meta.id);
 	uint32_t port = md_http_port(&svc->spec.labels);
-	int64_t newest = INT64_MIN;
 	if (port)
 		return port;
-	for (size_t i = 0; i < l.n; i++) {
-		const struct md_task *t = l.v[i];
-		uint32_t its = t->meta.created_at >= newest ? route_task_port(s, svc, t) : 0;
-		if (!its)
+
+	struct store_list tasks = store_tasks_of_service(s, svc->meta.id);
+	int64_t newest = INT64_MIN;
+	for (size_t i = 0; i < tasks.n; i++) {
+		const struct md_task *t = tasks.v[i];
+		if (t->meta.created_at < newest)
 			continue;
-		port = its;
-		newest = t->meta.created_at;
+
+		uint32_t task_port = route_task_port(s, svc, t);
+		if (task_port) {
+			port = task_port;
+			newest = t->meta.created_at;
+		}
 	}
 	return port;
 }
 
 const struct md_task *route_last_reached(const struct store *s, const struct md_service *svc)
 {
-	struct store_list l = store_tasks_of_service(s, svc->meta.id);
-	for (size_t i = l.n; i-- > 0;) {
-		const struct md_task *t = l.v[i];
+	struct store_list tasks = store_tasks_of_service(s, svc->meta.id);
+	for (size_t i = tasks.n; i-- > 0;) {
+		const struct md_task *t = tasks.v[i];
 		if (t->known && t->status.listens.n && route_task_accepts(t, route_task_port(s, svc, t)))
 			return t;
 	}
@@ -147,29 +168,41 @@ static bool redirects(const struct str_map *labels)
 }
 
 /* A wrong label of another service must not hold up the updates of this one. So its port counts if a task has had it. */
-static bool is_due(const struct store *s, const struct md_service *svc, const struct route_call *c)
+static bool is_required(const struct store *s, const struct md_service *svc, const struct route_call *c)
 {
 	if (c->kind == ROUTE_CALL_MAIN || c->kind == ROUTE_CALL_FURTHER || c->kind == ROUTE_CALL_INTERNAL)
 		return true;
 	if (c->kind == ROUTE_CALL_POD || (c->kind == ROUTE_CALL_SPLIT && c->by == svc))
 		return false;
 
-	struct store_list l = store_tasks_of_service(s, svc->meta.id);
-	for (size_t i = 0; i < l.n; i++)
-		if (listens_on(&((const struct md_task *)l.v[i])->status, c->port))
+	struct store_list tasks = store_tasks_of_service(s, svc->meta.id);
+	for (size_t i = 0; i < tasks.n; i++) {
+		const struct md_task *t = tasks.v[i];
+		if (listens_on(&t->status, c->port))
 			return true;
+	}
 	return false;
+}
+
+/* Returns the claim on the task's last TCP port if all of them are claimed, and otherwise NULL. */
+static const struct route_call *claim_on_all_ports(const struct md_task *t, const struct route_calls *calls)
+{
+	const struct route_call *claim = NULL;
+	LIST_EACH(&t->status.listens, const struct md_port, p) {
+		if (p->protocol == MD_PROTO_UDP)
+			continue;
+
+		claim = route_calls_claim(calls, p->target);
+		if (!claim)
+			return NULL;
+	}
+	return claim;
 }
 
 static char *why_no_guess(const struct md_task *t, const struct route_calls *calls)
 {
-	const struct route_call *claim = NULL;
-	bool all = true;
-	LIST_EACH(&t->status.listens, const struct md_port, p)
-		if (p->protocol != MD_PROTO_UDP)
-			all &= (claim = route_calls_claim(calls, p->target)) != NULL;
-
-	if (!all || !claim)
+	const struct route_call *claim = claim_on_all_ports(t, calls);
+	if (!claim)
 		return xstrdup("the front door does not know which of its ports to call; set " MD_LABEL_HTTP_PORT);
 	if (!claim->port)
 		return xasprintf("the front door would guess the same port for it as for %s, which is in its pod and "
@@ -181,28 +214,34 @@ static char *why_no_guess(const struct md_task *t, const struct route_calls *cal
 
 char *route_task_unreached(const struct store *s, const struct md_service *svc, const struct md_task *t)
 {
-	CLEAN_VEC struct route_calls calls = { 0 };
-	const char *has = t->status.ingress_ports ? t->status.ingress_ports : "others";
-	if (!md_is_proxied(&svc->spec.labels) || (!t->status.ingress_ports && !t->status.listens.n))
-		return NULL;
-	/* A service that has never listened may exist for its redirects alone. */
-	if (streq(has, "none") && !t->earlier_http_port && redirects(&svc->spec.labels))
+	bool ports_known = t->status.ingress_ports || t->status.listens.n;
+	if (!md_is_proxied(&svc->spec.labels) || !ports_known)
 		return NULL;
 
+	const char *open_ports = t->status.ingress_ports ? t->status.ingress_ports : "others";
+	bool has_no_port = streq(open_ports, "none");
+	/* A service that has never listened may exist for its redirects alone. */
+	if (has_no_port && !t->earlier_http_port && redirects(&svc->spec.labels))
+		return NULL;
+
+	CLEAN_VEC struct route_calls calls = { 0 };
 	route_task_calls(s, svc, t, &calls);
 	VEC_EACH(&calls, const struct route_call, c) {
 		uint32_t port = c->port ? c->port : route_task_port(s, svc, t);
-		if (route_task_accepts(t, port) || !is_due(s, svc, c))
+		if (route_task_accepts(t, port) || !is_required(s, svc, c))
 			continue;
+
 		if (c->kind == ROUTE_CALL_INTERNAL)
 			return xasprintf(MD_LABEL_HTTP_INTERNAL " names port %u, but on 0.0.0.0 it listens on %.200s",
-			                 port, has);
-		if (streq(has, "none"))
+			                 port, open_ports);
+		if (has_no_port)
 			return xstrdup("it has no port that the front door can reach; it must listen on 0.0.0.0");
 		if (!port)
 			return why_no_guess(t, &calls);
-		return xasprintf("the front door calls port %u%s%s, but it listens on %.200s", port,
-		                 c->by == svc ? "" : " for ", c->by == svc ? "" : c->by->spec.name, has);
+		if (c->by == svc)
+			return xasprintf("the front door calls port %u, but it listens on %.200s", port, open_ports);
+		return xasprintf("the front door calls port %u for %s, but it listens on %.200s", port,
+		                 c->by->spec.name, open_ports);
 	}
 	return NULL;
 }

@@ -12,20 +12,25 @@
 /* Routes with rules can overlap in any combination. Beyond this, a variant gets the protections of all that it may overlap. */
 #define COMBINATIONS_MAX 64
 
-/* The routes of one service. */
+/* A site is a service with its parsed routes. */
 struct site {
 	const struct md_service *svc;
 	struct md_http all;
 };
+struct sites VEC(struct site);
 
-/* One path of a route that comes after the one whose variants are made. */
+/* A route states a protection in its own labels, or inherits it from its main route. */
+enum origin { ORIGIN_STATED, ORIGIN_INHERITED };
+
+/* A source of protections is one path of a route that comes after the one whose variants are made. */
 struct source {
 	const struct md_service *svc;
 	const struct md_http *route;
 	const char *path;
-	bool by_wildcard;        /* it has the names only by a wildcard */
-	struct str_list decides; /* the protections that it has, or sets to "none" */
-	char *order;             /* of two sources of a protection, the first one counts */
+	bool by_wildcard;        /* The route has the names only by a wildcard. */
+	struct str_list decides; /* The route has these protections, or sets them to "none". */
+	enum origin origin;
+	char *rank;
 };
 
 struct search {
@@ -33,10 +38,10 @@ struct search {
 	const struct md_service *svc;
 	const struct md_http *route;
 	struct VEC(struct source) sources;
-	struct md_http *out; /* has the variants as its further routes */
+	struct md_http *out; /* The variants are collected as its further routes. */
 };
 
-static size_t place_of(const struct md_http *all, const struct md_http *r)
+static size_t index_of(const struct md_http *all, const struct md_http *r)
 {
 	return r == all ? 0 : (size_t)(r - all->further.v) + 1;
 }
@@ -46,8 +51,9 @@ char *route_rank_in(const struct md_service *svc, const struct md_http *all, con
 	const struct md_http *base = all;
 	while (!streq(base->name, r->name))
 		base = md_http_next(all, base);
-	return route_rank(&r->options, r->base_path ?: path, svc->meta.id, place_of(all, base),
-	                  r->base_path ? place_of(all, r) : 0);
+
+	size_t variant = r->base_path ? index_of(all, r) : 0;
+	return route_rank(&r->options, r->base_path ?: path, svc->meta.id, index_of(all, base), variant);
 }
 
 bool route_may_inherit(const struct md_service *svc)
@@ -62,8 +68,11 @@ bool route_may_inherit(const struct md_service *svc)
 
 static bool has_host(const struct source *from, const char *host)
 {
-	CLEAN_FREE char *wildcard = from->by_wildcard ? xasprintf("*%s", host + strcspn(host, ".")) : NULL;
-	return !streq(wildcard, host) && strs_has(&from->route->hosts, wildcard ?: host);
+	if (!from->by_wildcard)
+		return strs_has(&from->route->hosts, host);
+
+	CLEAN_FREE char *wildcard = xasprintf("*%s", host + strcspn(host, "."));
+	return !streq(wildcard, host) && strs_has(&from->route->hosts, wildcard);
 }
 
 static bool shares_host(const struct source *from, const struct str_list *hosts)
@@ -74,57 +83,81 @@ static bool shares_host(const struct source *from, const struct str_list *hosts)
 	return false;
 }
 
-/* stated: it is for the protections that the route's own labels name. Else it is for those of its main route. */
-static void add_source(struct search *x, struct source from, const char *rank, bool stated)
+static bool has_origin(const struct source *from, const char *protection, enum origin origin)
 {
-	CLEAN_STRS struct str_list all = { 0 };
-	door_protections(&all);
-	for (size_t i = 0; i < all.n; i++)
-		if (md_http_label_of(&from.svc->spec.labels, from.route->name, all.v[i])
-		            ? stated
-		            : !stated && smap_get(&from.route->options, all.v[i]))
-			strs_add(&from.decides, all.v[i]);
+	if (md_http_label_of(&from->svc->spec.labels, from->route->name, protection))
+		return origin == ORIGIN_STATED;
+	return origin == ORIGIN_INHERITED && smap_get(&from->route->options, protection);
+}
+
+/* Adds a source for the route's protections of this origin, if it has any. */
+static void add_source(struct search *search, struct source from, const char *rank, enum origin origin)
+{
+	CLEAN_STRS struct str_list protections = { 0 };
+	door_protections(&protections);
+	for (size_t i = 0; i < protections.n; i++)
+		if (has_origin(&from, protections.v[i], origin))
+			strs_add(&from.decides, protections.v[i]);
 	if (!from.decides.n)
 		return;
-	from.order = xasprintf("%d %d %s", !stated, from.by_wildcard, rank);
-	vec_push(&x->sources, from);
+
+	from.origin = origin;
+	from.rank = xstrdup(rank);
+	vec_push(&search->sources, from);
 }
 
 /*
- * A main route cannot say "none", and services share a name by paths, as a login service does with its site. So these get
- * only the protections of longer paths, and so does a name under a wildcard.
+ * A route takes protections only from longer paths, unless it is a further route and the source is of the same service.
+ * The reasons are that a main route cannot say "none", and that services share a name by paths, as a login service
+ * does with its site. A name under a wildcard also takes only the protections of longer paths.
  */
-static void add_sources(struct search *x, const struct md_service *svc, const struct md_http *all, const char *path,
-                        const char *rank)
+static void add_sources(struct search *search, const struct md_service *svc, const struct md_http *all,
+                        const char *path, const char *rank)
 {
-	bool own = svc == x->svc;
-	MD_HTTP_EACH(all, r)
-		for (size_t i = 0; r != x->route && i < r->paths.n; i++) {
-			struct source from = { svc, r, r->paths.v[i] };
+	bool same_service = svc == search->svc;
+	bool takes_any_path = same_service && search->route->name;
+
+	MD_HTTP_EACH(all, r) {
+		if (r == search->route)
+			continue;
+
+		for (size_t i = 0; i < r->paths.n; i++) {
+			struct source from = { .svc = svc, .route = r, .path = r->paths.v[i] };
 			bool longer = strlen(from.path) > strlen(path);
-			if (!longer && !(own && x->route->name))
+			if (!longer && !takes_any_path)
 				continue;
-			CLEAN_FREE char *theirs = route_rank_in(svc, all, r, from.path);
-			if (strcmp(rank, theirs) < 0 && shares_host(&from, &x->route->hosts)) {
-				add_source(x, from, theirs, true);
-				if (!own)
-					add_source(x, from, theirs, false);
+
+			CLEAN_FREE char *their_rank = route_rank_in(svc, all, r, from.path);
+			if (strcmp(rank, their_rank) < 0 && shares_host(&from, &search->route->hosts)) {
+				add_source(search, from, their_rank, ORIGIN_STATED);
+				if (!same_service)
+					add_source(search, from, their_rank, ORIGIN_INHERITED);
 			}
+
 			from.by_wildcard = true;
-			if (own && longer && shares_host(&from, &x->route->hosts))
-				add_source(x, from, theirs, true);
+			if (same_service && longer && shares_host(&from, &search->route->hosts))
+				add_source(search, from, their_rank, ORIGIN_STATED);
 		}
+	}
 }
 
-static int by_order(const void *a, const void *b)
+/* Of two sources of a protection, the first one in this order counts. */
+static int by_precedence(const void *left, const void *right)
 {
-	return strcmp(((const struct source *)a)->order, ((const struct source *)b)->order);
+	const struct source *a = left;
+	const struct source *b = right;
+
+	if (a->origin != b->origin)
+		return a->origin == ORIGIN_STATED ? -1 : 1;
+	if (a->by_wildcard != b->by_wildcard)
+		return a->by_wildcard ? 1 : -1;
+	return strcmp(a->rank, b->rank);
 }
 
 static void source_fini(struct source *from)
 {
 	strs_clear(&from->decides);
-	free(from->order);
+	free(from->rank);
 }
 
 /* ---- protections ---- */
@@ -134,10 +167,16 @@ static char *full_secret_names(const struct store *s, const struct str_map *labe
 	CLEAN_STRS struct str_list names = { 0 };
 	struct buf text = { 0 };
 	door_option_list(value, &names);
+
 	for (size_t i = 0; i < names.n; i++) {
 		const struct md_secret *secret = own_secret_named(s, labels, names.v[i]);
-		/* No secret has a name that ends with a dot, so the route stays closed. */
-		buf_printf(&text, "%s%s%s", i ? "," : "", secret ? secret->spec.name : names.v[i], secret ? "" : ".");
+		if (i > 0)
+			buf_puts(&text, ",");
+
+		if (secret)
+			buf_puts(&text, secret->spec.name);
+		else /* No secret has a name that ends with a dot, so the route stays closed. */
+			buf_printf(&text, "%s.", names.v[i]);
 	}
 	return buf_take_str(&text);
 }
@@ -152,35 +191,43 @@ char *route_login_url(const struct store *s, const struct str_map *labels, const
 }
 
 /* The names of secrets and services are relative to a stack, and the variant may belong to another one. */
-static void options_of(const struct search *x, const struct source *from, struct str_map *out)
+static void options_of(const struct search *search, const struct source *from, struct str_map *out)
 {
 	const struct str_map *labels = &from->svc->spec.labels;
 	LIST_EACH(&from->route->options, const struct str_pair, p) {
-		CLEAN_FREE char *label = xasprintf(MD_LABEL_HTTP "%s", p->key), *value = NULL;
-		if (from->svc != x->svc && spec_label_names_secrets(label))
-			value = full_secret_names(x->s, labels, p->value);
-		else if (from->svc != x->svc && streq(p->key, DOOR_AUTH_FORWARD))
-			value = route_login_url(x->s, labels, p->value);
+		CLEAN_FREE char *label = xasprintf(MD_LABEL_HTTP "%s", p->key);
+		CLEAN_FREE char *value = NULL;
+
+		if (from->svc != search->svc && spec_label_names_secrets(label))
+			value = full_secret_names(search->s, labels, p->value);
+		else if (from->svc != search->svc && streq(p->key, DOOR_AUTH_FORWARD))
+			value = route_login_url(search->s, labels, p->value);
 		smap_set(out, p->key, value ?: p->value);
 	}
 }
 
-/* A source that says "none" leaves v what it has from its main route. rest gets what is still undecided. */
-static void protect(const struct search *x, struct md_http *v, const struct source *from,
+/*
+ * Gives the variant v those undecided protections that the source decides, and appends the others to rest. Where the
+ * source says "none", v keeps what it has from its main route.
+ */
+static void protect(const struct search *search, struct md_http *v, const struct source *from,
                     const struct str_list *undecided, struct str_list *rest)
 {
 	CLEAN_SMAP struct str_map theirs = { 0 };
-	options_of(x, from, &theirs);
-	for (size_t i = 0; i < undecided->n; i++)
-		if (!strs_has(&from->decides, undecided->v[i]))
-			strs_add(rest, undecided->v[i]);
-		else if (smap_get(&theirs, undecided->v[i]))
-			door_options_replace(&v->options, undecided->v[i], &theirs);
+	options_of(search, from, &theirs);
+
+	for (size_t i = 0; i < undecided->n; i++) {
+		const char *protection = undecided->v[i];
+		if (!strs_has(&from->decides, protection))
+			strs_add(rest, protection);
+		else if (smap_get(&theirs, protection))
+			door_options_replace(&v->options, protection, &theirs);
+	}
 }
 
 /* ---- variants ---- */
 
-/* A copy of r without names and paths. */
+/* Returns a copy of r without hosts and paths. */
 static struct md_http copy_of(const struct md_http *r, const char *base_path)
 {
 	struct md_http v = { .port = r->port,
@@ -194,14 +241,17 @@ static struct md_http copy_of(const struct md_http *r, const char *base_path)
 	return v;
 }
 
-/* Makes the variant for the requests that both match. False: there are none. */
+/* Makes the variant for the requests that both match. Returns false if there are none. */
 static bool narrow(const struct md_http *wide, const struct source *from, struct md_http *out)
 {
-	CLEAN_STRS struct str_list mine = { 0 }, theirs = { 0 };
 	const char *path = wide->paths.v[0];
 	bool deeper = door_path_is_under(from->path, path);
-	if ((!deeper && !door_path_is_under(path, from->path)) || !shares_host(from, &wide->hosts))
+	bool paths_overlap = deeper || door_path_is_under(path, from->path);
+	if (!paths_overlap || !shares_host(from, &wide->hosts))
 		return false;
+
+	CLEAN_STRS struct str_list mine = { 0 };
+	CLEAN_STRS struct str_list theirs = { 0 };
 	door_options_list_rules(&wide->options, &mine);
 	strs_add_all(&mine, &wide->also);
 	door_options_list_rules(&from->route->options, &theirs);
@@ -236,92 +286,135 @@ static bool same_options(const struct str_map *a, const struct str_map *b)
 }
 
 /* Gives v, for all its requests, the first of each undecided protection that the sources from this one on have. */
-static void protect_whole(const struct search *x, struct md_http *v, size_t first, const struct str_list *undecided)
+static void protect_whole(const struct search *search, struct md_http *v, size_t first,
+                          const struct str_list *undecided)
 {
-	for (size_t i = x->sources.len; i-- > first;) {
+	for (size_t i = search->sources.len; i-- > first;) {
 		CLEAN_STRS struct str_list rest = { 0 };
 		struct md_http both;
-		if (!narrow(v, &x->sources.data[i], &both))
+		if (!narrow(v, &search->sources.data[i], &both))
 			continue;
+
 		md_http_fini(&both);
-		protect(x, v, &x->sources.data[i], undecided, &rest);
+		protect(search, v, &search->sources.data[i], undecided, &rest);
 	}
+}
+
+/* Does a variant take all requests of the route from which it was narrowed? */
+static bool covers(const struct md_http *v, const struct md_http *wide)
+{
+	return v->hosts.n == wide->hosts.n && v->also.n == wide->also.n && streq(v->paths.v[0], wide->paths.v[0]);
 }
 
 /* Adds the variants of wide for the sources from this one on, in the order in which the proxy must try them. */
-static void add_variants(struct search *x, const struct md_http *wide, size_t first, const struct str_list *undecided)
+static void add_variants(struct search *search, const struct md_http *wide, size_t first,
+                         const struct str_list *undecided)
 {
-	__typeof__(x->out->further) *list = &x->out->further;
-	size_t before = list->n;
-	bool covered = false;
-	for (size_t i = first; i < x->sources.len && !covered; i++) {
-		CLEAN_STRS struct str_list rest = { 0 };
-		struct md_http v;
-		if (!decides_any(&x->sources.data[i], undecided) || !narrow(wide, &x->sources.data[i], &v))
+	struct md_http *out = search->out;
+	size_t before = out->further.n;
+
+	for (size_t i = first; i < search->sources.len; i++) {
+		const struct source *from = &search->sources.data[i];
+		if (!decides_any(from, undecided))
 			continue;
-		protect(x, &v, &x->sources.data[i], undecided, &rest);
-		if (list->n < COMBINATIONS_MAX)
-			add_variants(x, &v, i + 1, &rest);
+
+		struct md_http v;
+		if (!narrow(wide, from, &v))
+			continue;
+
+		CLEAN_STRS struct str_list rest = { 0 };
+		protect(search, &v, from, undecided, &rest);
+		if (out->further.n < COMBINATIONS_MAX)
+			add_variants(search, &v, i + 1, &rest);
 		else
-			protect_whole(x, &v, i + 1, &rest);
-		covered =
-			v.hosts.n == wide->hosts.n && v.also.n == wide->also.n && streq(v.paths.v[0], wide->paths.v[0]);
-		*LIST_ADD(list) = v;
+			protect_whole(search, &v, i + 1, &rest);
+
+		*LIST_ADD(&out->further) = v;
+		if (covers(&v, wide))
+			break;
 	}
-	/* Their requests would come to wide anyway. */
-	while (list->n > before && same_options(&list->v[list->n - 1].options, &wide->options))
-		md_http_fini(&list->v[--list->n]);
+
+	/* The last variants are dropped while they have the options of wide, which gets their requests anyway. */
+	while (out->further.n > before) {
+		struct md_http *last = &out->further.v[out->further.n - 1];
+		if (!same_options(&last->options, &wide->options))
+			break;
+		md_http_fini(last);
+		out->further.n--;
+	}
 }
 
-/* others: the services that share a name with this one. */
-static void add_for_path(struct search *x, const struct md_http *all, const struct site *others, size_t n,
-                         const char *path)
+/* Lists the protections about which the route's own labels say nothing. */
+static void list_undecided(const struct search *search, struct str_list *out)
 {
-	CLEAN_STRS struct str_list protections = { 0 }, undecided = { 0 };
-	CLEAN_FREE char *rank = route_rank_in(x->svc, all, x->route, path);
-	add_sources(x, x->svc, all, path, rank);
-	for (size_t i = 0; i < n; i++)
-		add_sources(x, others[i].svc, &others[i].all, path, rank);
-	if (!x->sources.len)
-		return;
-
-	qsort(x->sources.data, x->sources.len, sizeof(*x->sources.data), by_order);
+	CLEAN_STRS struct str_list protections = { 0 };
 	door_protections(&protections);
+
 	for (size_t i = 0; i < protections.n; i++)
-		if (!md_http_label_of(&x->svc->spec.labels, x->route->name, protections.v[i]))
-			strs_add(&undecided, protections.v[i]);
-	struct md_http whole = copy_of(x->route, path);
-	strs_add_all(&whole.hosts, &x->route->hosts);
+		if (!md_http_label_of(&search->svc->spec.labels, search->route->name, protections.v[i]))
+			strs_add(out, protections.v[i]);
+}
+
+static void add_for_path(struct search *search, const struct md_http *all, const struct sites *others, const char *path)
+{
+	CLEAN_FREE char *rank = route_rank_in(search->svc, all, search->route, path);
+	add_sources(search, search->svc, all, path, rank);
+	VEC_EACH(others, const struct site, other)
+		add_sources(search, other->svc, &other->all, path, rank);
+	if (!search->sources.len)
+		return;
+	qsort(search->sources.data, search->sources.len, sizeof(*search->sources.data), by_precedence);
+
+	CLEAN_STRS struct str_list undecided = { 0 };
+	list_undecided(search, &undecided);
+
+	struct md_http whole = copy_of(search->route, path);
+	strs_add_all(&whole.hosts, &search->route->hosts);
 	strs_add(&whole.paths, path);
-	add_variants(x, &whole, 0, &undecided);
+	add_variants(search, &whole, 0, &undecided);
+
 	md_http_fini(&whole);
-	vec_fini_with(&x->sources, source_fini);
+	vec_fini_with(&search->sources, source_fini);
+}
+
+/* Lists the other services that may share a name with these routes. */
+static void list_other_sites(const struct store *s, const struct md_service *svc, const struct md_http *all,
+                             struct sites *out)
+{
+	STORE_EACH(s, STORE_SERVICE, struct md_service, other) {
+		if (other == svc || !route_may_share(other, all))
+			continue;
+
+		struct site site = { .svc = other };
+		if (md_http_parse(&other->spec.labels, &site.all, NULL))
+			md_http_fini(&site.all);
+		else
+			vec_push(out, site);
+	}
 }
 
 void route_add_variants(const struct store *s, const struct md_service *svc, struct md_http *all)
 {
-	CLEAN_VEC struct VEC(struct site) others = { 0 };
-	struct md_http found = { 0 };
-	bool reaches_out = route_may_inherit(svc);
-	if (!reaches_out && !all->further.n)
+	bool may_inherit = route_may_inherit(svc);
+	if (!may_inherit && !all->further.n)
 		return;
-	STORE_EACH(s, STORE_SERVICE, struct md_service, other) {
-		struct site site = { other };
-		if (!reaches_out || other == svc || !route_may_share(other, all))
-			continue;
-		if (md_http_parse(&other->spec.labels, &site.all, NULL))
-			md_http_fini(&site.all);
-		else
-			vec_push(&others, site);
-	}
 
+	CLEAN_VEC struct sites others = { 0 };
+	if (may_inherit)
+		list_other_sites(s, svc, all, &others);
+
+	struct md_http found = { 0 };
 	MD_HTTP_EACH(all, r) {
-		struct search x = { s, svc, r, .out = &found };
-		for (size_t i = 0; r->tls != DOOR_TLS_PASSTHROUGH && i < r->paths.n; i++)
-			add_for_path(&x, all, others.data, others.len, r->paths.v[i]);
+		if (r->tls == DOOR_TLS_PASSTHROUGH)
+			continue;
+
+		struct search search = { .s = s, .svc = svc, .route = r, .out = &found };
+		for (size_t i = 0; i < r->paths.n; i++)
+			add_for_path(&search, all, &others, r->paths.v[i]);
 	}
 	LIST_EACH(&found.further, struct md_http, v)
 		*LIST_ADD(&all->further) = *v;
+
 	free(found.further.v);
 	VEC_EACH(&others, struct site, site)
 		md_http_fini(&site->all);

@@ -11,9 +11,12 @@
 
 /* Appends the variants of all routes of svc to all->further. Each has the name of its route. */
 void route_add_variants(const struct store *s, const struct md_service *svc, struct md_http *all);
-/* Cheap. False: the service's routes get no protection of another service. */
+/* This is a cheap test. If it returns false, the service's routes get no protection of another service. */
 bool route_may_inherit(const struct md_service *svc);
-/* route_rank for one of all, which may be a variant. */
+/* Returns route_rank for r, which is one of all and may be a variant. */
 char *route_rank_in(const struct md_service *svc, const struct md_http *all, const struct md_http *r, const char *path);
-/* A value of auth.forward, with the full name of the service that it means under these labels. The caller frees it. */
+/*
+ * Returns a value of auth.forward with the full name of the service that it means under these labels. The caller frees
+ * it.
+ */
 char *route_login_url(const struct store *s, const struct str_map *labels, const char *value);
