@@ -4,7 +4,7 @@
 
 #include "control/features/door/haproxy/want.h"
 
-/* Fills certs and cert_problem, which must be empty. refused: as for door_want_update. */
+/* Fills certs and cert_problem, which must be empty. door_want_update describes refused. */
 void door_certs_plan(struct door_want *w, const struct door_state *s, const struct map *refused);
 /* Wipes the keys. */
 void door_certs_fini(struct map *certs);

@@ -5,31 +5,33 @@
 #include "control/features/door/haproxy/backends.h"
 #include "control/features/door/haproxy/options.h"
 
-#define PASSED "3" /* a result in "show servers state" */
+#define PASSED "3" /* "show servers state" has this result for a check that has passed. */
 enum { SERVER_BACKEND = 1, SERVER_NAME = 3, SERVER_RESULT = 11 };
 
 static const struct door_server *server_named(const struct door_backend *b, const char *name)
 {
-	for (size_t i = 0; b && i < b->servers.len; i++)
-		if (streq(b->servers.data[i].name, name))
-			return &b->servers.data[i];
+	VEC_EACH(&b->servers, const struct door_server, s)
+		if (streq(s->name, name))
+			return s;
 	return NULL;
 }
 
-/* s: has its place. tls and name may be NULL. */
+/* s has its address already. tls is NULL for a check without TLS, and sni is NULL for one that sends no name. */
 static void add_server(struct door_want *w, struct door_backend *b, struct door_server s, const char *tls,
-                       const char *name)
+                       const char *sni)
 {
-	if (tls)
-		s.tls = door_tls_words_keep(
-			w, xasprintf("%s check-ssl%s%s", tls, name ? " check-sni " : "", name ? name : ""));
+	if (tls && sni)
+		s.tls = door_tls_words_keep(w, xasprintf("%s check-ssl check-sni %s", tls, sni));
+	else if (tls)
+		s.tls = door_tls_words_keep(w, xasprintf("%s check-ssl", tls));
 	s.id = 0;
 	door_server_mark(&s);
+
 	if (!server_named(b, s.name))
 		vec_push(&b->servers, s);
 }
 
-/* The names behind a wildcard are not known, so the proxy tries one of them, and none. */
+/* The names behind a wildcard are not known, so the proxy tries "www", and also a handshake without a name. */
 static void add_names(struct door_want *w, struct door_backend *b, const struct door_server *s,
                       const struct door_route *r, const char *tls)
 {
@@ -43,10 +45,14 @@ static void add_names(struct door_want *w, struct door_backend *b, const struct 
 		const char *host = r->hosts.v[i];
 		if (!door_host_is_valid(host))
 			continue;
-		CLEAN_FREE char *name = *host == '*' ? xasprintf("www%s", host + 1) : xstrdup(host);
-		add_server(w, b, *s, tls, name);
-		if (*host == '*')
+
+		if (host[0] == '*') {
+			CLEAN_FREE char *www = xasprintf("www%s", host + 1);
+			add_server(w, b, *s, tls, www);
 			add_server(w, b, *s, tls, NULL);
+		} else {
+			add_server(w, b, *s, tls, host);
+		}
 	}
 }
 
@@ -55,23 +61,27 @@ void door_checks_add(struct door_want *w, const struct door_state *s, const stru
 {
 	bool h2 = r->protocol == DOOR_H2C;
 	CLEAN_FREE char *tls = door_options_tls(&r->options, r->roots);
-	if (!tls && (!h2 || smap_get(&r->options, DOOR_BACKEND_TLS)))
+	bool cleartext_h2 = h2 && !smap_get(&r->options, DOOR_BACKEND_TLS);
+	if (!tls && !cleartext_h2)
 		return;
 
 	const char *name = h2 ? DOOR_CHECK_H2_BACKEND : DOOR_CHECK_BACKEND;
 	struct door_backend *b = MAP_ENSURE(&w->backends, name, struct door_backend);
 	strcpy(b->name, name);
 	b->mode = h2 ? DOOR_MODE_CHECK_H2 : DOOR_MODE_CHECK;
+
 	LIST_EACH(&r->checks, const struct door_check, c) {
 		const struct dp_endpoint *e = map_get(&s->endpoints, c->task.s);
-		struct door_server one = { .proxy_protocol = r->proxy_protocol };
-		if (e && (ID_EMPTY(e->node) || ID_EQ(e->node, node->self)) && mesh_id_valid(c->task.s) &&
-		    door_server_place(c->task.s, e->addr, c->port, &one))
-			add_names(w, b, &one, r, tls);
+		if (!e || !door_endpoint_is_local(e, node) || !mesh_id_valid(c->task.s))
+			continue;
+
+		struct door_server server = { .proxy_protocol = r->proxy_protocol };
+		if (door_server_set_address(c->task.s, e->addr, c->port, &server))
+			add_names(w, b, &server, r, tls);
 	}
 }
 
-bool door_checks_run(const struct door_want *w, const char *backend)
+bool door_checks_pending(const struct door_want *w, const char *backend)
 {
 	const struct door_backend *b = map_get(&w->backends, backend);
 	return b && b->servers.len;
@@ -80,14 +90,20 @@ bool door_checks_run(const struct door_want *w, const char *backend)
 void door_checks_parse(const struct door_want *w, const char *answer, size_t n,
                        void (*passed)(void *arg, const char *task, uint32_t port), void *arg)
 {
-	struct door_words words;
-	for (struct rd all = rd_of(answer, n), line; door_next_line(&all, &line);) {
+	struct rd rest = rd_of(answer, n);
+	struct rd line;
+
+	while (door_next_line(&rest, &line)) {
+		struct door_words words;
 		door_words_parse(line, &words);
 		const struct door_backend *b = map_get(&w->backends, words.v[SERVER_BACKEND]);
-		const struct door_server *s =
-			b && door_mode_checks(b->mode) ? server_named(b, words.v[SERVER_NAME]) : NULL;
+		if (!b || !door_mode_is_check(b->mode))
+			continue;
+
+		const struct door_server *s = server_named(b, words.v[SERVER_NAME]);
 		if (!s || !streq(words.v[SERVER_RESULT], PASSED))
 			continue;
+
 		CLEAN_FREE char *task = xstrndup(s->name, MESH_ID_LEN);
 		passed(arg, task, s->port);
 	}

@@ -14,7 +14,7 @@
 #define DOOR_ASK_CHECKS "show servers state " DOOR_CHECK_BACKEND
 #define DOOR_ASK_CHECKS_H2 "show servers state " DOOR_CHECK_H2_BACKEND
 
-static inline bool door_mode_checks(enum door_mode mode)
+static inline bool door_mode_is_check(enum door_mode mode)
 {
 	return mode == DOOR_MODE_CHECK || mode == DOOR_MODE_CHECK_H2;
 }
@@ -22,8 +22,8 @@ static inline bool door_mode_checks(enum door_mode mode)
 /* Adds the servers for r->checks. A route that may have some adds the backend, so that an update needs no reload. */
 void door_checks_add(struct door_want *w, const struct door_state *s, const struct door_node *node,
                      const struct door_route *r);
-/* Has this backend a server? */
-bool door_checks_run(const struct door_want *w, const char *backend);
+/* Does this backend have a server to check? */
+bool door_checks_pending(const struct door_want *w, const char *backend);
 /* Calls passed for each wanted server whose check has succeeded, by the answer to one of the questions above. */
 void door_checks_parse(const struct door_want *w, const char *answer, size_t n,
                        void (*passed)(void *arg, const char *task, uint32_t port), void *arg);

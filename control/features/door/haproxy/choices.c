@@ -16,8 +16,11 @@ bool door_choices_rules_valid(const struct door_route *r)
 		CLEAN_FREE char *key = xstrdup(r->also.v[i]);
 		struct str_pair rule = { .value = key };
 		rule.key = strsep(&rule.value, "=");
-		if (!rule.value || !starts_with(key, DOOR_MATCH) ||
-		    door_options_check(NULL, &(struct str_map){ &rule, 1 }, NULL))
+		if (!rule.value || !starts_with(key, DOOR_MATCH))
+			return false;
+
+		struct str_map options = { .v = &rule, .n = 1 };
+		if (door_options_check(NULL, &options, NULL))
 			return false;
 	}
 	return true;
@@ -28,16 +31,20 @@ static int by_rank(const void *a, const void *b)
 	return strcmp(((const struct door_choice *)a)->rank, ((const struct door_choice *)b)->rank);
 }
 
-/* key: "path", "header.NAME" and so on. */
+/* The key is a kind and perhaps a name, such as "path" or "header.NAME". */
 static void put_rule(struct buf *out, const char *key, const char *value)
 {
+	size_t kind_len = strcspn(key, ".");
+	const char *name = key[kind_len] ? key + kind_len + 1 : "";
+
 	CLEAN_REGEX struct door_regex regex = { 0 };
-	size_t kind = strcspn(key, ".");
-	buf_printf(out, "%.*s|", (int)kind, key);
-	door_options_word(out, key[kind] ? key + kind + 1 : "");
+	if (!streq(key, "method") && door_regex_parse(value, &regex, NULL) == 0)
+		value = buf_str(&regex.pcre);
+
+	buf_printf(out, "%.*s|", (int)kind_len, key);
+	door_options_word(out, name);
 	buf_puts(out, "|");
-	door_options_word(out,
-	                  streq(key, "method") || door_regex_parse(value, &regex, NULL) ? value : buf_str(&regex.pcre));
+	door_options_word(out, value);
 	buf_puts(out, "\n");
 }
 
@@ -48,36 +55,50 @@ static void put_choice(struct buf *out, const struct door_choice *c)
 	buf_puts(out, "route|");
 	door_options_word(out, prefix);
 	buf_printf(out, "|%s\n", c->target);
+	if (!c->valid)
+		return;
+
 	LIST_EACH(&c->route->options, const struct str_pair, p)
-		if (c->valid && starts_with(p->key, DOOR_MATCH))
+		if (starts_with(p->key, DOOR_MATCH))
 			put_rule(out, p->key + strlen(DOOR_MATCH), p->value);
-	for (size_t i = 0; c->valid && i < c->route->also.n; i++) {
+
+	for (size_t i = 0; i < c->route->also.n; i++) {
 		const char *rule = c->route->also.v[i] + strlen(DOOR_MATCH);
 		CLEAN_FREE char *key = xstrndup(rule, strcspn(rule, "="));
 		put_rule(out, key, rule + strlen(key) + 1);
 	}
 }
 
-void door_choices_put(struct door_choices *c, const char *host, struct map *entries)
+static void put_list(struct map *entries, const char *host, const struct buf *text)
 {
-	CLEAN_BUF struct buf text = { 0 };
-	CLEAN_FREE char *name = xasprintf("%s/", host);
 	char mark[DOOR_MARK_MAX];
-	size_t n = 0;
-	if (c->all.len)
-		qsort(c->all.data, c->all.len, sizeof(*c->all.data), by_rank);
-	VEC_EACH(&c->all, struct door_choice, one) {
-		put_choice(&text, one);
-		free(one->target);
-		free(one->rank);
-	}
-	buf_puts(&text, "end\n");
-	door_mark(text.data, text.len, mark);
-	for (struct rd all = rd_of(text.data, text.len), line; door_next_line(&all, &line); n++) {
-		CLEAN_FREE char *key = xasprintf("=choice/%s/%zu/", mark, n);
+	door_mark(text->data, text->len, mark);
+
+	struct rd rest = rd_of(text->data, text->len);
+	struct rd line;
+	for (size_t number = 0; door_next_line(&rest, &line); number++) {
+		CLEAN_FREE char *key = xasprintf("=choice/%s/%zu/", mark, number);
 		free(map_put(entries, key, xstrndup((const char *)line.p, rd_left(&line))));
 	}
-	free(map_put(entries, name, xasprintf(DOOR_CHOOSE "%s|%s|none", host, mark)));
+
+	CLEAN_FREE char *host_key = xasprintf("%s/", host);
+	free(map_put(entries, host_key, xasprintf(DOOR_CHOOSE "%s|%s|none", host, mark)));
+}
+
+void door_choices_put(struct door_choices *c, const char *host, struct map *entries)
+{
+	if (c->all.len)
+		qsort(c->all.data, c->all.len, sizeof(*c->all.data), by_rank);
+
+	CLEAN_BUF struct buf text = { 0 };
+	VEC_EACH(&c->all, struct door_choice, choice) {
+		put_choice(&text, choice);
+		free(choice->target);
+		free(choice->rank);
+	}
+	buf_puts(&text, "end\n");
+	put_list(entries, host, &text);
+
 	vec_fini(&c->all);
 	free(c);
 }

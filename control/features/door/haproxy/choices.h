@@ -10,15 +10,15 @@
 
 #include "control/features/door/haproxy/want.h"
 
-#define DOOR_CHOOSE "choose|" /* begins the value of such a name */
+#define DOOR_CHOOSE "choose|" /* The value of a name that has a list begins with this. */
 
-/* One path of a route. */
+/* A choice is one path of a route. */
 struct door_choice {
 	const struct door_route *route;
 	const char *path;
-	char *target; /* FLAGS|SERVICE|BACKEND */
-	char *rank;   /* of route_rank */
-	bool valid;   /* the route has passed door_options_check and door_choices_rules_valid */
+	char *target; /* The form is FLAGS|SERVICE|BACKEND. */
+	char *rank;   /* The text comes from route_rank. */
+	bool valid;   /* The route has passed door_options_check and door_choices_rules_valid. */
 };
 struct door_choices {
 	struct VEC(struct door_choice) all;

@@ -4,14 +4,14 @@
 #include "control/features/door/haproxy/layout.h"
 #include "control/model/routes/setup.h"
 
-#define HOPS_MAX 5         /* trusted proxies in a row */
-#define RANGES_PER_LINE 50 /* HAProxy reads 64 words */
+#define HOPS_MAX 5         /* The door looks past this many trusted proxies in a row. */
+#define RANGES_PER_LINE 50 /* HAProxy reads 64 words of a line. */
 
 /* A node always reaches its own ports. */
 #define FROM_ELSEWHERE "{ dst,set-var(sess.node) -m found } !{ src,strcmp(sess.node) eq 0 }"
 #define BANNED "{ src,map_ip(" DOOR_BANS_FILE ") -m found } " FROM_ELSEWHERE
 #define RELAYED "{ var(txn.hop0) -m found }"
-/* Proxies also write 192.0.2.7:4000, [2001:db8::7]:4000 and ::ffff:192.0.2.7. What is no address gives no sample. */
+/* Proxies also write 192.0.2.7:4000, [2001:db8::7]:4000 and ::ffff:192.0.2.7. A text that is no address gives no sample. */
 #define BARE_ADDRESS "'regsub(\"^\\[?(::ffff:)?([0-9]+[.][0-9.]+|[0-9a-f:]+).*\",\"\\2\",i)',ipmask(32,128)"
 
 static void plan_ranges(struct ban_list *out, const struct str_list *texts)
@@ -27,6 +27,7 @@ void door_clients_plan(struct door_want *w, const struct md_door_setup *setup)
 	w->access_log = setup && setup->access_log;
 	if (!setup)
 		return;
+
 	plan_ranges(&w->trusted, &setup->trusted_proxies);
 	plan_ranges(&w->proxy_protocol, &setup->proxy_protocol);
 }
@@ -64,6 +65,7 @@ void door_clients_connection(const struct door_want *w, struct buf *out)
 	buf_puts(out, "\ttcp-request connection reject if " BANNED "\n");
 	if (!w->proxy_protocol.len)
 		return;
+
 	put_acl(out, "balancer", &w->proxy_protocol);
 	buf_puts(out, "\ttcp-request connection expect-proxy layer4 if balancer " FROM_ELSEWHERE "\n"
 	              "\ttcp-request session set-src src," BARE_ADDRESS " if { fc_rcvd_proxy }\n"
@@ -81,11 +83,13 @@ static void put_hops(const struct door_want *w, struct buf *out)
 	put_acl(out, "trusted", &w->trusted);
 	buf_puts(out, "\thttp-request set-var(txn.hop0) src if trusted\n"
 	              "\thttp-request replace-header X-Forwarded-For '^.*\"(.*)' '-\\1' if " RELAYED "\n");
+
 	for (int hop = 1; hop <= HOPS_MAX; hop++)
 		buf_printf(out,
 		           "\thttp-request set-src req.hdr(x-forwarded-for,-%d)," BARE_ADDRESS ",set-var(txn.hop%d) "
 		           "if { var(txn.hop%d) -m found } trusted\n",
 		           hop, hop, hop - 1);
+
 	buf_puts(out, "\thttp-request set-var(txn.proto) str(https) if " RELAYED
 	              " { req.hdr(x-forwarded-proto,-1) -m str -i https wss }\n");
 	/* The connection stays open, because it has the requests of other clients too. */
@@ -94,19 +98,22 @@ static void put_hops(const struct door_want *w, struct buf *out)
 }
 
 /* CGI and its heirs read "_" in a header's name as "-". The condition spares most requests a regex for each header. */
-void door_clients_request(const struct door_want *w, bool tls, struct buf *out)
+void door_clients_request(const struct door_want *w, enum door_frontend frontend, struct buf *out)
 {
 	const char *client = w->trusted.len ? "%[src]" : "%[var(sess.address)]";
+	const char *scheme = frontend == DOOR_FRONTEND_HTTPS ? "https" : "%[var(sess.scheme)]";
+
 	buf_puts(out, "\thttp-request reject if " BANNED "\n");
 	if (w->trusted.len)
 		put_hops(w, out);
+
 	buf_printf(out,
 	           "\thttp-request del-header ^(x.forwarded|x.real.ip$|forwarded$) -m reg "
 	           "if { req.hdr_names -m sub forwarded real }\n"
 	           "\thttp-request add-header X-Forwarded-For %s\n"
 	           "\thttp-request add-header X-Real-IP %s\n"
 	           "\thttp-request add-header X-Forwarded-Proto %s\n",
-	           client, client, tls ? "https" : "%[var(sess.scheme)]");
-	if (w->trusted.len && !tls)
+	           client, client, scheme);
+	if (w->trusted.len && frontend == DOOR_FRONTEND_HTTP)
 		buf_puts(out, "\thttp-request set-header X-Forwarded-Proto https if { var(txn.proto) -m found }\n");
 }

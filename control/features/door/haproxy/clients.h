@@ -14,5 +14,5 @@ bool door_clients_is_proxy(const struct door_want *w, const struct ip_addr *peer
 
 /* Appends a frontend's rules for a new connection: bans, and the PROXY protocol. */
 void door_clients_connection(const struct door_want *w, struct buf *out);
-/* Appends those for a request: bans, and the headers that name the client. They read sess.address and sess.scheme. */
-void door_clients_request(const struct door_want *w, bool tls, struct buf *out);
+/* Appends the rules for a request: bans, and the headers that name the client. They read sess.address and sess.scheme. */
+void door_clients_request(const struct door_want *w, enum door_frontend frontend, struct buf *out);

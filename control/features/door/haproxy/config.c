@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/door/haproxy/config.h"
 
+#include <sys/param.h>
+
 #include "control/features/door/haproxy/backends.h"
 #include "control/features/door/haproxy/checks.h"
 #include "control/features/door/haproxy/choices.h"
@@ -16,14 +18,16 @@
 #include "control/features/door/meter/access.h"
 #include "control/features/door/meter/circles.h"
 
-#define THREADS_MAX 8            /* each has memory of its own for every server */
-#define WAIT_S 30                /* of a request, for a task that starts */
-#define WAITING_MAX 2000         /* requests of one backend; each keeps a buffer and a descriptor */
-#define OPTIONS_BUFFER_MIN 24576 /* an answer of an authentication service must fit into one (options.lua) */
-#define WATCHED_BYTES 1000000    /* a smaller upload fits into the buffers on its way */
-#define CALLER_WAIT_S 5          /* of a request, for the address of its task */
-#define HELLO_S 10               /* for the first message of TLS */
+#define THREADS_MAX 8            /* Each thread has memory of its own for every server. */
+#define WAIT_S 30                /* A request waits this long for a task that starts. */
+#define WAITING_MAX 2000         /* Each request that waits for a backend keeps a buffer and a descriptor. */
+#define OPTIONS_BUFFER_MIN 24576 /* An answer of an authentication service must fit into one buffer. */
+#define WATCHED_BYTES 1000000    /* A smaller upload fits into the buffers on its way. */
+#define CALLER_WAIT_S 5          /* A request waits this long for its caller's address to be in the map. */
+#define HELLO_S 10               /* A client has this long to send its ClientHello. */
 #define RETRIES 3
+#define TLS_SESSIONS_MAX 2000
+#define REWRITE_RESERVE_BYTES 1024 /* This is HAProxy's default for tune.maxrewrite. */
 
 #define LOOKUP "map_beg(" DOOR_ROUTES_FILE ")"
 #define EXACT "map_str(" DOOR_ROUTES_FILE ")"
@@ -37,8 +41,9 @@
 #define NOT_FOUND ANSWER(404, "No service answers at this name and path.")
 #define TO_HTTPS "redirect prefix https://%[var(txn.host)] code 308"
 #define FORBIDDEN ANSWER(403, "This service does not accept your address.")
+#define NOT_BALANCED ANSWER(503, "This port is no longer balanced by request: connect again.")
 #define AMBIGUOUS ANSWER(400, "A path must not contain '..', or spell the path of a route in another way.")
-/* Without these, all servers find the same segments in a path, as far as routes can name them. */
+/* If a path does not match this, all servers find the same segments in it, as far as routes can name them. */
 #define UNUSUAL_PATH "'//|/[.]+(/|$)|[;#\\\\]|%(00|2[5d-fD-F]|[3-7])'"
 
 static void rule(struct buf *out, const char *kind, const char *text)
@@ -49,7 +54,9 @@ static void rule(struct buf *out, const char *kind, const char *text)
 /* The tasks need CPUs too, and a request costs less where fewer threads share the work. */
 static unsigned threads_for(unsigned cpus)
 {
-	return cpus < 2 ? 1 : cpus / 2 < THREADS_MAX ? cpus / 2 : THREADS_MAX;
+	if (cpus < 2)
+		return 1;
+	return MIN(cpus / 2, THREADS_MAX);
 }
 
 static void put_global(struct buf *out, unsigned cpus)
@@ -76,11 +83,16 @@ static void put_global(struct buf *out, unsigned cpus)
  */
 static void put_sessions(struct buf *out, const struct door_want *w)
 {
+	int cache_size = w->asks_clients ? 0 : TLS_SESSIONS_MAX;
+	const char *tickets = w->asks_clients ? " no-tls-tickets" : "";
 	char mark[DOOR_MARK_MAX];
+
 	door_handshakes_mark(w, mark);
 	buf_printf(out,
-	           "\ttune.ssl.cachesize %d\n\tssl-default-bind-options ssl-min-ver TLSv1.2%s\n\t# handshakes %s\n",
-	           w->asks_clients ? 0 : 2000, w->asks_clients ? " no-tls-tickets" : "", mark);
+	           "\ttune.ssl.cachesize %d\n"
+	           "\tssl-default-bind-options ssl-min-ver TLSv1.2%s\n"
+	           "\t# handshakes %s\n",
+	           cache_size, tickets, mark);
 }
 
 /*
@@ -90,10 +102,10 @@ static void put_sessions(struct buf *out, const struct door_want *w)
 static void put_reuse(struct buf *out)
 {
 	rule(out, "http-reuse", "always");
-	rule(out, "option", "http-pretend-keepalive"); /* a task that closes at once could destroy its early answer */
+	rule(out, "option", "http-pretend-keepalive"); /* A task that closes at once could destroy its early answer. */
 	rule(out, "http-request",
-	     "add-header connection close if { fc_http_major 2 } { req.fhdr(content-length),set-var(txn.length) -m "
-	     "found } "
+	     "add-header connection close if { fc_http_major 2 } "
+	     "{ req.fhdr(content-length),set-var(txn.length) -m found } "
 	     "!{ req.body_len,strcmp(txn.length) eq 0 }");
 }
 
@@ -183,6 +195,7 @@ static void put_defaults(struct buf *out)
 				      "\tsrvtcpka-intvl 5s\n"
 				      "\tsrvtcpka-cnt 4\n"
 				      "\toption redispatch 1\n";
+
 	buf_puts(out, "\ndefaults clients\n"
 	              "\ttimeout client 10m\n"
 	              "\ttimeout client-fin 30s\n"
@@ -190,10 +203,12 @@ static void put_defaults(struct buf *out)
 	              "\tclitcpka-idle 2m\n"
 	              "\toption dontlognull\n");
 	buf_printf(out, "\ndefaults streams\n\tmode tcp\n%s\tretries %d\n", backend, RETRIES);
+
 	buf_printf(out, "\ndefaults tasks\n\tmode http\n%s\tretries %d\n", backend, RETRIES);
 	put_upgrade_removal(out);
 	put_reuse(out);
-	rule(out, "tcp-response content", "set-var(txn.sent_ms,ifnotexists) date(0,ms)"); /* before any rule waits */
+	/* The time must be noted before any rule waits. */
+	rule(out, "tcp-response content", "set-var(txn.sent_ms,ifnotexists) date(0,ms)");
 	put_upload_watch(out);
 	put_no_answer(out);
 	buf_puts(out, "\toption abortonclose\n"
@@ -201,7 +216,7 @@ static void put_defaults(struct buf *out)
 	              "\thttp-request disable-l7-retry unless " REPEATABLE "\n");
 }
 
-/* line is for the meter. The access log needs more of it. */
+/* line is the format that the meter reads. The access log appends fields to it. */
 static void put_log(struct buf *out, const struct door_want *w, const char *line)
 {
 	buf_printf(out, LOG "\tlog-format '%s%s'\n", DOOR_LINE_MAX, line, w->access_log ? DOOR_ACCESS_FIELDS : "");
@@ -244,18 +259,22 @@ static void put_policy(struct buf *out, const char *kind, const char *forbidden)
 	           kind, forbidden);
 }
 
-/* Sets txn.backend for a route with the flag DOOR_FLAG_RULES. w is NULL for TLS that is passed through. */
-static void put_rules(struct buf *out, const char *kind, const struct door_want *w, const char *forbidden)
+/* Refuses a request to an address on which the route does not answer, or from a source that it does not accept. */
+static void put_address_limits(struct buf *out, const char *kind, const char *absent, const char *forbidden)
 {
-	const char *absent = w ? NOT_FOUND : "reject";
 	rule(out, kind, "set-var(txn.service) var(txn.match),field(3,|)");
 	rule(out, kind, "set-var-fmt(txn.node) /%[dst,hex,length]/%[dst,hex]");
 	rule(out, kind, "set-var-fmt(txn.client) /%[src,hex,length]/%[src,hex]");
+
 	buf_printf(out, "\t%s %s if { str(=address/),concat(,txn.service),concat(,txn.node)," LOOKUP " -m str no }\n",
 	           kind, absent);
 	buf_printf(out, "\t%s %s if { str(=source/),concat(,txn.service),concat(,txn.client)," LOOKUP " -m str no }\n",
 	           kind, forbidden);
+}
 
+/* Sets txn.backend by the weights of a split, and txn.rule by the client's address. */
+static void put_split(struct buf *out, const char *kind)
+{
 	buf_printf(out, "\t%s set-var(txn.number) rand(%d),hex\n", kind, DOOR_SHARES);
 	buf_printf(out, "\t%s set-var(txn.number) src,crc32(1),mod(%d),hex if " HAS(DOOR_FLAG_AFFINITY) "\n", kind,
 	           DOOR_SHARES);
@@ -263,23 +282,48 @@ static void put_rules(struct buf *out, const char *kind, const struct door_want 
 
 	rule(out, kind, "set-var(txn.rule) str(none|-)");
 	rule(out, kind, "set-var(txn.rule) str(=range/),concat(,txn.service),concat(,txn.client)," LOOKUP);
-	if (w) {
-		put_named_rules(out, "header", "req.fhdr", &w->headers);
-		put_named_rules(out, "cookie", "req.cook", &w->cookies);
-	}
+}
+
+/* Lets txn.rule override the weights, checks the policy of the chosen backend, and waits for its first task. */
+static void put_admission(struct buf *out, const char *kind, const char *done, const char *forbidden)
+{
 	rule(out, kind, "set-var(txn.backend) var(txn.rule),field(2,|) unless { var(txn.rule) -m end |- }");
 	put_policy(out, kind, forbidden);
-	put_wait(out, kind, w ? "allow" : "accept");
-	put_policy(out, kind, forbidden); /* it may have changed meanwhile */
+	put_wait(out, kind, done);
+	put_policy(out, kind, forbidden); /* The policy may have changed during the wait. */
+}
+
+/* Sets txn.backend for a request whose route has the flag DOOR_FLAG_RULES. */
+static void put_http_rules(struct buf *out, const struct door_want *w, const char *forbidden)
+{
+	static const char kind[] = "http-request";
+
+	put_address_limits(out, kind, NOT_FOUND, forbidden);
+	put_split(out, kind);
+	put_named_rules(out, "header", "req.fhdr", &w->headers);
+	put_named_rules(out, "cookie", "req.cook", &w->cookies);
+	put_admission(out, kind, "allow", forbidden);
+}
+
+/* Sets txn.backend for a connection that is passed through, and whose route has the flag DOOR_FLAG_RULES. */
+static void put_passthrough_rules(struct buf *out)
+{
+	static const char kind[] = "tcp-request content";
+
+	put_address_limits(out, kind, "reject", "reject");
+	put_split(out, kind);
+	put_admission(out, kind, "accept", "reject");
 }
 
 /* While a name is passed through, port 443 first reads the name that the client asks for. */
 static void put_sni_frontend(struct buf *out, const struct door_want *w)
 {
 	static const char kind[] = "tcp-request content";
+
 	buf_printf(out, "\nfrontend sni from clients\n\tmode tcp\n\tbind fd@%d,fd@%d\n", DOOR_FD_HTTPS, DOOR_FD_HTTPS6);
 	put_log(out, w, DOOR_LINE_PASSED("%[var(txn.name,-)]", "%b"));
 	door_clients_connection(w, out);
+
 	buf_printf(out, "\ttcp-request inspect-delay %ds\n", HELLO_S + WAIT_S);
 	rule(out, kind, "reject unless { req.ssl_sni -m reg ^[A-Za-z0-9_.-]+$ }");
 	rule(out, kind, "set-var(txn.host) req.ssl_sni,lower,rtrim(.)");
@@ -287,34 +331,45 @@ static void put_sni_frontend(struct buf *out, const struct door_want *w)
 	rule(out, kind, "set-var(txn.parent) var(txn.host),field(2,.,0) unless " MATCHED);
 	rule(out, kind, "set-var(txn.match) str(=sni/*.),concat(,txn.parent,/)," LOOKUP " unless " MATCHED);
 	put_fields(out, kind);
+
 	rule(out, kind, "set-log-level silent unless " HAS(DOOR_FLAG_PASSED));
 	rule(out, kind, "accept unless " HAS(DOOR_FLAG_PASSED));
 	rule(out, kind, "set-var(txn.backend) var(txn.match),field(4,|)");
 	rule(out, kind, "accept unless " HAS(DOOR_FLAG_RULES));
-	put_rules(out, kind, NULL, "reject");
+	put_passthrough_rules(out);
 	rule(out, "use_backend", "%[var(txn.backend)].tls if " HAS(DOOR_FLAG_PASSED));
 	rule(out, "default_backend", "tls");
+
 	buf_puts(out, "\nbackend tls from streams\n\tno option srvtcpka\n\tserver tls unix@" DOOR_TLS_SOCKET
 	              " send-proxy-v2\n");
 }
 
-static void put_listeners(struct buf *out, const struct door_want *w, bool tls)
+static void put_binds(struct buf *out, const struct door_want *w, enum door_frontend frontend)
+{
+	static const char ssl[] = "ssl crt-list " DOOR_CERTS_FILE " strict-sni alpn h2,http/1.1";
+
+	if (frontend == DOOR_FRONTEND_HTTP) {
+		if (!w->portless)
+			buf_printf(out, "\tbind fd@%d,fd@%d\n", DOOR_FD_HTTP, DOOR_FD_HTTP6);
+		buf_printf(out, "\tbind fd@%d accept-proxy name next\n", DOOR_FD_NEXT);
+	} else if (w->passthrough) {
+		buf_printf(out, "\tbind fd@%d accept-proxy %s\n", DOOR_FD_TLS, ssl);
+	} else {
+		buf_printf(out, "\tbind fd@%d,fd@%d %s\n", DOOR_FD_HTTPS, DOOR_FD_HTTPS6, ssl);
+	}
+}
+
+static void put_listeners(struct buf *out, const struct door_want *w, enum door_frontend frontend)
 {
 	static const char session[] = "tcp-request session";
-	static const char ssl[] = "ssl crt-list " DOOR_CERTS_FILE " strict-sni alpn h2,http/1.1";
-	if (!tls && !w->portless)
-		buf_printf(out, "\tbind fd@%d,fd@%d\n", DOOR_FD_HTTP, DOOR_FD_HTTP6);
-	if (!tls)
-		buf_printf(out, "\tbind fd@%d accept-proxy name next\n", DOOR_FD_NEXT);
-	else if (w->passthrough)
-		buf_printf(out, "\tbind fd@%d accept-proxy %s\n", DOOR_FD_TLS, ssl);
-	else
-		buf_printf(out, "\tbind fd@%d,fd@%d %s\n", DOOR_FD_HTTPS, DOOR_FD_HTTPS6, ssl);
+
+	put_binds(out, w, frontend);
 	door_clients_connection(w, out);
-	rule(out, session, "set-var-fmt(sess.address) %[src]"); /* as text, for all its requests */
+
+	rule(out, session, "set-var-fmt(sess.address) %[src]"); /* The address is formatted once for all requests. */
 	rule(out, session, "set-var(sess.scheme) ssl_fc,iif(https,http)");
 	rule(out, session, "set-var(sess.scheme) str(https) if { so_name next } { dst_port 443 }");
-	door_handshakes_session(w, tls, out);
+	door_handshakes_session(w, frontend, out);
 	rule(out, "acl", "tls " IS_TLS);
 }
 
@@ -335,7 +390,7 @@ static void put_next_head(struct buf *out, const char *name)
 	rule(out, "http-reuse", "never");
 	rule(out, "no option", "srvtcpka");
 	rule(out, "retry-on", "conn-failure");
-	rule(out, "timeout server", "24d"); /* the next process has the route's limits */
+	rule(out, "timeout server", "24d"); /* The next process applies the route's limits. */
 	rule(out, "timeout tunnel", "24d");
 	rule(out, "http-request", "set-log-level silent");
 }
@@ -343,20 +398,24 @@ static void put_next_head(struct buf *out, const char *name)
 static void put_next_backend(struct buf *out, const struct door_want *w, const char *name, const char *options)
 {
 	put_next_head(out, name);
-	rule(out, "http-request", "set-src var(sess.address)"); /* the next process finds the client itself */
+	rule(out, "http-request", "set-src var(sess.address)"); /* The next process finds the client itself. */
 	rule(out, "http-request", "set-dst-port int(80)");
 	rule(out, "http-request", "set-dst-port int(443) if { " IS_TLS " }");
+
 	const char *client = door_handshakes_pass_on(w, out);
 	buf_printf(out, "\tserver next unix@" DOOR_NEXT_SOCKET " send-proxy-v2%s%s\n", options, client);
 }
 
 /* Most requests are for a name that has one service and no rules. They skip all that follows, an eighth of their CPU time. */
-static void put_shortcut(struct buf *out, bool tls)
+static void put_shortcut(struct buf *out, enum door_frontend frontend)
 {
+	const char *no_challenge = frontend == DOOR_FRONTEND_HTTPS ? "" : "!{ path_beg /.well-known/ } ";
+	const char *scheme = frontend == DOOR_FRONTEND_HTTPS ? "=https" : "=,sess.scheme";
+
 	buf_printf(out,
 	           "\thttp-request allow if %s{ req.fhdr(host),set-var(txn.name),concat(%s),"
 	           "map_str(" DOOR_ROUTES_FILE "),set-var(txn.backend) -m found }\n",
-	           tls ? "" : "!{ path_beg /.well-known/ } ", tls ? "=https" : "=,sess.scheme");
+	           no_challenge, scheme);
 	rule(out, "http-request", "unset-var(txn.name)");
 }
 
@@ -364,7 +423,9 @@ static void put_shortcut(struct buf *out, bool tls)
 static void put_path_check(struct buf *out)
 {
 	static const char refuse[] = "http-request " AMBIGUOUS " if " HAS(DOOR_FLAG_PATH) " unusual";
-	rule(out, "acl", "unusual var(txn.path,//) -m reg " UNUSUAL_PATH); /* also a target without a path */
+
+	/* A target without a path counts as unusual too. */
+	rule(out, "acl", "unusual var(txn.path,//) -m reg " UNUSUAL_PATH);
 	buf_printf(out, ".if feature(LUA)\n\t%s !{ lua.one_route -m str yes }\n.else\n\t%s\n.endif\n", refuse, refuse);
 }
 
@@ -392,10 +453,12 @@ static void put_route_probe(struct buf *out)
 static void put_lookup(struct buf *out, const struct door_want *w)
 {
 	static const char kind[] = "http-request";
+
 	rule(out, kind, NOT_FOUND " unless { req.fhdr(host) -m reg ^[A-Za-z0-9_.-]+(:[0-9]*)?$ }");
 	rule(out, kind, "set-var(txn.host) req.fhdr(host),field(1,:),lower,rtrim(.)");
 	rule(out, kind, "set-var(txn.path) path");
 	put_challenge(out);
+
 	rule(out, kind, "set-var(txn.match) var(txn.host),concat(,txn.path,/)," LOOKUP);
 	rule(out, kind, "set-var(txn.parent) var(txn.host),field(2,.,0) unless " MATCHED);
 	rule(out, kind,
@@ -404,30 +467,41 @@ static void put_lookup(struct buf *out, const struct door_want *w)
 		buf_puts(out, ".if feature(LUA)\n\thttp-request lua.choose if { var(txn.match) -m beg " DOOR_CHOOSE
 		              " }\n.endif\n");
 	rule(out, kind, NOT_FOUND " unless " MATCHED);
+
 	rule(out, kind, "set-var(txn.match) var(txn.match),field(2,|),concat(=held),map_str(" DOOR_ROUTES_FILE ")");
 	put_fields(out, kind);
-	rule(out, "acl", "secure req.fhdr(x-forwarded-proto) -m str https"); /* a trusted proxy may have ended TLS */
+}
+
+/* Redirects or refuses a request that has come by a scheme which its route does not serve. */
+static void put_scheme_check(struct buf *out, const struct door_want *w)
+{
+	static const char kind[] = "http-request";
+
+	rule(out, "acl", "secure req.fhdr(x-forwarded-proto) -m str https"); /* A trusted proxy may have ended TLS. */
 	rule(out, kind, TO_HTTPS " if !tls " HAS(DOOR_FLAG_REDIRECT) " !secure !" HAS(DOOR_FLAG_PASSED));
 	if (w->passthrough)
 		rule(out, kind, TO_HTTPS " if !tls " HAS(DOOR_FLAG_PASSED) " !challenge");
+
 	/* A browser sends a name on the connection of another one that the certificate covers. After 421 it connects anew. */
 	rule(out, kind, ANSWER(421, "This name needs a connection of its own.") " if tls " HAS(DOOR_FLAG_PASSED));
 	rule(out, kind, NOT_FOUND " if tls " HAS(DOOR_FLAG_PLAIN));
-	put_path_check(out);
 }
 
 /* Sets txn.backend, and txn.mode if that is not "http". */
 static void put_choice(struct buf *out, const struct door_want *w)
 {
 	static const char kind[] = "http-request";
+
 	rule(out, kind, "set-var(txn.backend) var(txn.match),field(4,|)");
 	rule(out, kind, "set-var(txn.mode) str(h2c) if " HAS(DOOR_FLAG_H2C));
 	if (w->passthrough)
 		rule(out, kind, "set-var(txn.mode) str(acme) if " HAS(DOOR_FLAG_PASSED));
+
 	rule(out, kind, "allow unless " HAS(DOOR_FLAG_RULES));
-	put_rules(out, kind, w, FORBIDDEN);
+	put_http_rules(out, w, FORBIDDEN);
 	put_stopping(out);
 	put_open_mark(out);
+
 	rule(out, "acl", "grpc req.fhdr(content-type) -m reg ^application/grpc($|[+;])");
 	if (door_spares_used(w)) {
 		rule(out, "acl", "lent var(txn.backend),map_str(" DOOR_MARKS_FILE "),set-var(txn.spare) -m found");
@@ -439,33 +513,40 @@ static void put_choice(struct buf *out, const struct door_want *w)
 }
 
 /* TLS has a frontend of its own, whose rules need not ask for the scheme or look for an ACME challenge. */
-static void put_http_frontend(struct buf *out, const struct door_want *w, bool tls)
+static void put_http_frontend(struct buf *out, const struct door_want *w, enum door_frontend frontend)
 {
-	buf_printf(out, "\nfrontend %s from clients\n", tls ? "https" : "http");
+	buf_printf(out, "\nfrontend %s from clients\n", frontend == DOOR_FRONTEND_HTTPS ? "https" : "http");
 	buf_puts(out, "\tmode http\n"
 	              "\ttimeout http-request 30s\n"
 	              "\ttimeout http-keep-alive 2m\n"
 	              "\toption http-no-delay # or each part of a stream waits 200 ms for the next\n"
 	              "\toption contstats # counts the bytes of an upload while it runs\n"
 	              "\toption http-ignore-probes\n");
-	put_log(out, w,
-	        door_spares_used(w) ? DOOR_LINE_REQUEST("%[var(txn.name,-)]", "%[var(txn.borrower,-)]%b", "%s")
-	                            : DOOR_LINE_REQUEST("%[var(txn.name,-)]", "%b", "%s"));
-	put_listeners(out, w, tls);
+	if (door_spares_used(w))
+		put_log(out, w, DOOR_LINE_REQUEST("%[var(txn.name,-)]", "%[var(txn.borrower,-)]%b", "%s"));
+	else
+		put_log(out, w, DOOR_LINE_REQUEST("%[var(txn.name,-)]", "%b", "%s"));
+
+	put_listeners(out, w, frontend);
 	rule(out, "option", "idle-close-on-response");
-	if (!tls)
+	if (frontend == DOOR_FRONTEND_HTTP)
 		rule(out, "monitor-uri", DOOR_PROBE_URI);
-	door_handshakes_request(w, tls, out);
+
+	door_handshakes_request(w, frontend, out);
 	put_stopping(out);
 	if (w->access_log)
 		rule(out, "http-request", DOOR_ACCESS_RULE);
-	door_clients_request(w, tls, out);
+	door_clients_request(w, frontend, out);
+
 	if (w->webhooks)
 		rule(out, "http-request", DOOR_WEBHOOK_RULE);
-	put_shortcut(out, tls);
-	if (!tls)
+	put_shortcut(out, frontend);
+	if (frontend == DOOR_FRONTEND_HTTP)
 		put_route_probe(out);
+
 	put_lookup(out, w);
+	put_scheme_check(out, w);
+	put_path_check(out);
 	put_choice(out, w);
 	buf_puts(out, DOOR_CIRCLE_RULES);
 }
@@ -482,11 +563,14 @@ static void put_auth_frontend(struct buf *out)
 /* A task may connect before its address is in the map. */
 static void put_caller(struct buf *out)
 {
-	static const char session[] = "tcp-request session", kind[] = "http-request";
+	static const char session[] = "tcp-request session";
+	static const char kind[] = "http-request";
+
 	rule(out, session, "set-var-fmt(sess.route) =internal/%[dst]/%[dst_port]/");
 	rule(out, session, "set-var-fmt(sess.address) %[src]");
 	rule(out, session, "set-var-fmt(sess.task) '=caller/%[src,hex,regsub(\"^.*(........)$\",\"\\1\")]/'");
 	rule(out, session, "set-var(sess.caller) var(sess.task)," EXACT);
+
 	rule(out, kind, "allow if { stopping } { str(internal),set-var(txn.backend) -m found }");
 	rule(out, "acl", "known var(sess.caller) -m found");
 	buf_printf(out, ".if feature(LUA)\n\t%s lua.find_caller %d unless known\n.endif\n", kind, CALLER_WAIT_S);
@@ -494,11 +578,12 @@ static void put_caller(struct buf *out)
 	rule(out, kind, ANSWER(503, "The proxy of this node does not know the calling task.") " unless known");
 }
 
-/* The frontend for this node's tasks. They speak to it as to a task, so it chooses the protocol that they speak. */
-static void put_internal(struct buf *out, const struct door_want *w)
+/* This frontend serves this node's tasks. They speak to it as to a task, so it keeps the protocol that they speak. */
+static void put_internal_frontend(struct buf *out, const struct door_want *w)
 {
 	static const char kind[] = "http-request";
 	char ip[IP_ADDR_TEXT_MAX];
+
 	buf_puts(out, "\nfrontend internal from clients\n"
 	              "\tmode http\n"
 	              "\ttimeout client 24d\n"
@@ -509,46 +594,55 @@ static void put_internal(struct buf *out, const struct door_want *w)
 	buf_printf(out, LOG "\tlog-format '%s'\n", DOOR_LINE_MAX,
 	           DOOR_LINE_REQUEST("%[var(sess.caller,-)]", "%[var(txn.backend,-)]:%b",
 	                             "%[srv_name,map_str(" DOOR_MARKS_FILE ")]%s"));
+
 	VEC_EACH(&w->listeners, const struct door_listener, l)
 		buf_printf(out, "\tbind %s:%u\n", ip_addr_format(&l->ip, ip), l->port);
 	buf_printf(out, "\tbind 127.0.0.1:%d accept-proxy\n", DOOR_INTERNAL_NEXT_PORT);
+
 	put_caller(out);
 	rule(out, kind, "del-header ^x.forwarded.caller -m reg if { req.hdr_names -m sub caller }");
 	rule(out, kind, "add-header " DOOR_CALLER_HEADER " %[var(sess.caller),bytes(1)]");
 	rule(out, kind, "add-header " DOOR_CALLER_ADDRESS_HEADER " %[var(sess.address)]");
+
 	rule(out, kind,
-	     ANSWER(503,
-	            "This port is no longer balanced by request: connect again.") " hdr connection close unless { "
-	                                                                          "var(sess.route)," EXACT
-	                                                                          ",set-var(txn.match),field(4,|),set-"
-	                                                                          "var(txn.backend) -m found }");
+	     NOT_BALANCED " hdr connection close unless { var(sess.route)," EXACT
+	                  ",set-var(txn.match),field(4,|),set-var(txn.backend) -m found }");
 	rule(out, kind, "allow unless { var(txn.match) -m beg " DOOR_FLAG_RULES " }");
 	rule(out, kind, "set-var(txn.flags) var(txn.match),field(1,|)");
-	put_rules(out, kind, w, ANSWER(403, "The network policy does not allow this call."));
+	put_http_rules(out, w, ANSWER(403, "The network policy does not allow this call."));
 	rule(out, kind, "set-var(txn.backend) str(internal) if { stopping }");
+
 	put_open_mark(out);
 	rule(out, "use_backend", "%[var(txn.backend)].h2c if { fc_http_major 2 }");
 	rule(out, "use_backend", "%[var(txn.backend)].http");
-	for (int h2 = 0; h2 < 2; h2++) {
-		put_next_head(out, h2 ? "internal.h2c" : "internal.http");
-		buf_printf(out, "\tserver next 127.0.0.1:%d send-proxy-v2%s\n", DOOR_INTERNAL_NEXT_PORT,
-		           h2 ? DOOR_H2_WORDS : "");
-		if (h2)
-			put_no_answer_filter(out);
-	}
+}
+
+static void put_internal_next_backend(struct buf *out, const char *name, const char *options)
+{
+	put_next_head(out, name);
+	buf_printf(out, "\tserver next 127.0.0.1:%d send-proxy-v2%s\n", DOOR_INTERNAL_NEXT_PORT, options);
+}
+
+static void put_internal(struct buf *out, const struct door_want *w)
+{
+	put_internal_frontend(out, w);
+	put_internal_next_backend(out, "internal.http", "");
+	put_internal_next_backend(out, "internal.h2c", DOOR_H2_WORDS);
+	put_no_answer_filter(out);
 }
 
 /* A body fills a buffer up to the reserve for added headers, which HAProxy limits to half of it. */
 static void put_buffers(struct buf *out, const struct door_want *w)
 {
-	size_t reserve = 1024 + w->header_room;
-	size_t size =
-		w->header_bytes + w->header_bytes / 8 + w->header_room; /* the eighth is the index of the headers */
+	size_t reserve = REWRITE_RESERVE_BYTES + w->header_room;
+	uint32_t header_index_bytes = w->header_bytes / 8;
+	size_t size = w->header_bytes + header_index_bytes + w->header_room;
 	if (w->options && size < OPTIONS_BUFFER_MIN)
 		size = OPTIONS_BUFFER_MIN;
+
 	if (w->header_room)
 		buf_printf(out, "\ttune.maxrewrite %zu\n", reserve);
-	buf_printf(out, "\ttune.bufsize %zu\n", size > 2 * reserve ? size : 2 * reserve);
+	buf_printf(out, "\ttune.bufsize %zu\n", MAX(size, 2 * reserve));
 }
 
 void door_config_head(const struct door_want *w, unsigned cpus, struct buf *out)
@@ -559,6 +653,7 @@ void door_config_head(const struct door_want *w, unsigned cpus, struct buf *out)
 	/* In HAProxy 2.6.12 a request fails if it calls both a shared script and one of its thread. */
 	buf_puts(out, "\n.if feature(LUA)\nglobal\n\tlua-load-per-thread " DOOR_SCRIPT_FILE "\n.endif\n");
 	put_defaults(out);
+
 	/* HAProxy keeps a map only if a rule names it. It reads this one first, so no mark is newer than its file. */
 	buf_puts(out, "\nbackend marks from streams\n\tacl marks str(config),map(" DOOR_MARKS_FILE ") -m found\n");
 	buf_puts(out, "\nbackend uploads from streams\n\tstick-table type string len 36 size 64k expire 1s store "
@@ -567,17 +662,19 @@ void door_config_head(const struct door_want *w, unsigned cpus, struct buf *out)
 		out,
 		"\nbackend waiting from streams\n\tstick-table type string len %d size 64k expire 1m store conn_cur\n",
 		DOOR_NAME_MAX);
+
 	if (w->options) {
 		buf_puts(out, "\n.if feature(LUA)\nglobal\n\tlua-load-per-thread " DOOR_OPTIONS_FILE "\n.endif\n");
 		put_auth_frontend(out);
 	}
 	if (w->passthrough && !w->portless)
 		put_sni_frontend(out, w);
-	put_http_frontend(out, w, false);
+	put_http_frontend(out, w, DOOR_FRONTEND_HTTP);
 	if (!w->portless)
-		put_http_frontend(out, w, true);
+		put_http_frontend(out, w, DOOR_FRONTEND_HTTPS);
 	if (w->listeners.len)
 		put_internal(out, w);
+
 	if (w->webhooks)
 		buf_puts(out, DOOR_WEBHOOK_BACKEND);
 	put_next_backend(out, w, "next.http", "");
@@ -588,9 +685,11 @@ void door_config_head(const struct door_want *w, unsigned cpus, struct buf *out)
 static void put_request_words(const struct door_backend *b, const struct door_server *s, struct buf *out)
 {
 	bool h2 = b->mode == DOOR_MODE_H2C || s->h2;
+	uint32_t weight = door_server_weight(b, s);
+
 	buf_printf(out, " id %u", s->id);
-	if (door_server_weight(b, s) != 1)
-		buf_printf(out, " weight %u", door_server_weight(b, s));
+	if (weight != 1)
+		buf_printf(out, " weight %u", weight);
 	if (b->mode != DOOR_MODE_TLS)
 		buf_puts(out, h2 ? DOOR_POOL_WORDS : DOOR_HTTP1_POOL_WORDS);
 	if (h2)
@@ -609,7 +708,7 @@ static void put_check_words(const struct door_backend *b, const struct door_serv
 void door_config_server(const struct door_backend *b, const struct door_server *s, struct buf *out)
 {
 	buf_printf(out, "%s:%u", s->addr, s->port);
-	if (door_mode_checks(b->mode))
+	if (door_mode_is_check(b->mode))
 		put_check_words(b, s, out);
 	else
 		put_request_words(b, s, out);
@@ -625,29 +724,43 @@ static void put_preface_check(struct buf *out)
 	rule(out, "tcp-check expect", "min-recv 9 rbinary ^......040000000000");
 }
 
-static void put_backend(struct buf *out, const struct door_backend *b)
+static void put_mode_rules(struct buf *out, enum door_mode mode)
 {
-	buf_printf(out, "\nbackend %s from %s\n", b->name,
-	           b->mode == DOOR_MODE_TLS || door_mode_checks(b->mode) ? "streams" : "tasks");
-	if (b->mode == DOOR_MODE_CHECK_H2)
+	switch (mode) {
+	case DOOR_MODE_CHECK_H2:
 		put_preface_check(out);
-	if (b->mode == DOOR_MODE_H2C) /* a client that reads slowly would hold up the others on its connection */
+		break;
+	case DOOR_MODE_H2C:
+		/* A client that reads slowly would hold up the others on a shared connection. */
 		rule(out, "http-reuse", "safe");
-	if (b->mode == DOOR_MODE_H2C) {
 		rule(out, "http-response", DOOR_LINE_GRPC_RULE);
 		put_no_answer_filter(out);
-	}
-	if (b->mode == DOOR_MODE_ACME) /* a task without port 80 may answer the challenge over TLS */
+		break;
+	case DOOR_MODE_ACME:
+		/* A task without port 80 may answer the challenge over TLS. */
 		buf_puts(out, "\tretries 0\n"
 		              "\thttp-after-response set-header location https://%[var(txn.host)]%[var(txn.path)]"
 		              " if { status 503 }\n"
 		              "\thttp-after-response set-status 308 if { status 503 }\n");
+		break;
+	default:
+		break;
+	}
+}
+
+static void put_backend(struct buf *out, const struct door_backend *b)
+{
+	bool tcp = b->mode == DOOR_MODE_TLS || door_mode_is_check(b->mode);
+	buf_printf(out, "\nbackend %s from %s\n", b->name, tcp ? "streams" : "tasks");
+
+	put_mode_rules(out, b->mode);
 	if (b->rules)
 		buf_puts(out, b->rules);
 	else if (b->mode == DOOR_MODE_HTTP || b->mode == DOOR_MODE_H2C)
 		put_cheap_wait(out);
 	if (b->sleeps)
 		buf_puts(out, "\ttimeout connect 15s\n\tno option srvtcpka # probes would keep it awake\n");
+
 	if (b->by_load)
 		rule(out, "balance", "leastconn");
 	if (b->affinity_s)
@@ -657,21 +770,30 @@ static void put_backend(struct buf *out, const struct door_backend *b)
 		           "\tstick-table type ipv6 size 64k expire %us\n"
 		           "\tstick on src\n",
 		           b->affinity_s);
-	for (size_t i = 0; i < b->servers.len; i++) {
-		buf_printf(out, "\tserver %s ", b->servers.data[i].name);
-		door_config_server(b, &b->servers.data[i], out);
+
+	VEC_EACH(&b->servers, const struct door_server, s) {
+		buf_printf(out, "\tserver %s ", s->name);
+		door_config_server(b, s, out);
 		buf_put_u8(out, '\n');
 	}
 	door_slots_config(b, out);
 }
 
-static void put_spares(struct buf *out, const struct door_want *w, bool sleeps)
+static void put_spare(struct buf *out, enum door_spare_kind kind, unsigned number, enum door_mode mode)
 {
-	for (unsigned i = 0, n = door_spares_count(w, sleeps); i < 2 * n; i++) {
-		struct door_backend b = { .mode = i % 2 ? DOOR_MODE_H2C : DOOR_MODE_HTTP, .sleeps = sleeps };
-		door_spare_name(sleeps, i / 2, i % 2 ? ".h2c" : ".http", b.name);
-		put_backend(out, &b);
-		rule(out, "http-request", "set-var(txn.borrower) var(txn.backend)");
+	struct door_backend b = { .mode = mode, .sleeps = kind == DOOR_SPARE_SLEEPING };
+
+	door_spare_name(kind, number, mode == DOOR_MODE_H2C ? ".h2c" : ".http", b.name);
+	put_backend(out, &b);
+	rule(out, "http-request", "set-var(txn.borrower) var(txn.backend)");
+}
+
+static void put_spares(struct buf *out, const struct door_want *w, enum door_spare_kind kind)
+{
+	unsigned count = door_spares_count(w, kind);
+	for (unsigned i = 0; i < count; i++) {
+		put_spare(out, kind, i, DOOR_MODE_HTTP);
+		put_spare(out, kind, i, DOOR_MODE_H2C);
 	}
 }
 
@@ -681,6 +803,7 @@ void door_config_backends(const struct door_want *w, struct buf *out)
 		buf_printf(out, "\n%s", (const char *)e->value);
 	MAP_FOREACH(&w->backends, e)
 		put_backend(out, e->value);
-	put_spares(out, w, false);
-	put_spares(out, w, true);
+
+	put_spares(out, w, DOOR_SPARE_ORDINARY);
+	put_spares(out, w, DOOR_SPARE_SLEEPING);
 }

@@ -10,7 +10,7 @@
 
 struct door_files {
 	char *dir;
-	struct map marks; /* file -> the mark of what was written */
+	struct map marks; /* This maps each file to the mark of what was written. */
 };
 
 /*

@@ -5,8 +5,8 @@
 #include "control/features/door/haproxy/layout.h"
 #include "control/features/door/haproxy/options.h"
 
-#define NOBODY "none"                 /* in place of the mark of an authority */
-#define CLIENT_HEADER "x-mesh-client" /* has sess.client: the mark of the authority, "|" and the subject */
+#define NOBODY "none"                 /* This replaces the mark of an authority when no client may enter. */
+#define CLIENT_HEADER "x-mesh-client" /* It carries sess.client: the mark of the authority, "|" and the subject. */
 #define LOOKUP "map_beg(" DOOR_ROUTES_FILE ")"
 #define SESSION "\ttcp-request session "
 #define REQUEST "\thttp-request "
@@ -14,7 +14,7 @@
 #define MISDIRECTED ANSWER(421, "This name needs a connection of its own.")
 
 struct handshake {
-	char authority[DOOR_MARK_MAX]; /* a mark or NOBODY; empty: no route asks for a certificate */
+	char authority[DOOR_MARK_MAX]; /* This is a mark or NOBODY, or is empty if no route asks for a certificate. */
 	bool http1;
 };
 
@@ -31,11 +31,13 @@ static bool verifies(const struct handshake *h)
 static void refuse_all(struct door_want *w, const char *host, struct handshake *h)
 {
 	strcpy(h->authority, NOBODY);
-	if (!w->problem)
-		w->problem =
-			xasprintf("the routes of %s, or of its wildcard, name different authorities in " MD_LABEL_HTTP
-		                          DOOR_AUTH_CLIENT ", so they let nobody in: give them the same",
-		                  host);
+	if (w->problem)
+		return;
+
+	w->problem = xasprintf(
+		"the routes of %s, or of its wildcard, name different authorities in " MD_LABEL_HTTP DOOR_AUTH_CLIENT
+		", so they let nobody in: give them the same",
+		host);
 }
 
 static void add_route(struct door_want *w, const struct door_route *r)
@@ -47,11 +49,17 @@ static void add_route(struct door_want *w, const struct door_route *r)
 		w->asks_clients = true;
 	}
 
-	for (size_t i = 0; i < r->hosts.n && (*mark || is_http1(r)); i++) {
+	bool http1 = is_http1(r);
+	if (!*mark && !http1)
+		return;
+
+	for (size_t i = 0; i < r->hosts.n; i++) {
 		if (!door_host_is_valid(r->hosts.v[i]))
 			continue;
+
 		struct handshake *h = MAP_ENSURE(&w->handshakes, r->hosts.v[i], struct handshake);
-		h->http1 |= is_http1(r);
+		if (http1)
+			h->http1 = true;
 		if (!h->authority[0])
 			strcpy(h->authority, mark);
 		else if (*mark && !streq(h->authority, mark))
@@ -71,11 +79,13 @@ void door_handshakes_plan(struct door_want *w, const struct door_state *s, struc
 		struct handshake *h = e->value;
 		if (!h->authority[0])
 			continue;
-		CLEAN_FREE char *wildcard = xasprintf("*%s", e->key + strcspn(e->key, ".")),
-				*key = xasprintf("=authority/%s/", e->key);
-		const struct handshake *above = map_get(&w->handshakes, wildcard);
-		if (verifies(above) && !streq(above->authority, h->authority))
+
+		CLEAN_FREE char *wildcard = xasprintf("*%s", e->key + strcspn(e->key, "."));
+		const struct handshake *parent = map_get(&w->handshakes, wildcard);
+		if (verifies(parent) && !streq(parent->authority, h->authority))
 			refuse_all(w, e->key, h);
+
+		CLEAN_FREE char *key = xasprintf("=authority/%s/", e->key);
 		free(map_put(entries, key, xstrdup(h->authority)));
 	}
 }
@@ -88,6 +98,7 @@ void door_handshakes_mark(const struct door_want *w, char out[DOOR_MARK_MAX])
 		const struct handshake *h = e->value;
 		strs_addf(&lines, "%s %s %d", e->key, h->authority, h->http1);
 	}
+
 	door_text_of_lines(&all, &lines);
 	strcpy(out, all.mark);
 	buf_fini(&all.text);
@@ -97,14 +108,17 @@ void door_handshakes_mark(const struct door_want *w, char out[DOOR_MARK_MAX])
 void door_handshakes_options(const struct door_want *w, const struct str_list *hosts, struct buf *out)
 {
 	const struct handshake *first = map_get(&w->handshakes, hosts->v[0]);
-	bool asks = verifies(first), http1 = false;
+	bool verify = verifies(first);
+	bool http1 = false;
 	for (size_t i = 0; i < hosts->n; i++) {
 		const struct handshake *h = map_get(&w->handshakes, hosts->v[i]);
-		asks = asks && h && streq(h->authority, first->authority);
-		http1 |= h && h->http1;
+		if (verify && (!h || !streq(h->authority, first->authority)))
+			verify = false;
+		if (h && h->http1)
+			http1 = true;
 	}
 
-	if (asks)
+	if (verify)
 		buf_printf(out, "[verify optional ca-file " DOOR_ROOTS_FILE "%s] ", first->authority,
 		           http1 ? " alpn http/1.1" : "");
 	else if (http1)
@@ -112,10 +126,11 @@ void door_handshakes_options(const struct door_want *w, const struct str_list *h
 }
 
 /* A resumed session says "verified" even if that was for another name. The configuration resumes none, and this checks it. */
-void door_handshakes_session(const struct door_want *w, bool tls, struct buf *out)
+void door_handshakes_session(const struct door_want *w, enum door_frontend frontend, struct buf *out)
 {
-	if (!w->asks_clients || !tls)
+	if (!w->asks_clients || frontend != DOOR_FRONTEND_HTTPS)
 		return;
+
 	buf_puts(out, SESSION "set-var(sess.sni) ssl_fc_sni,lower\n");
 	buf_puts(out, SESSION "set-var(sess.parent) var(sess.sni),field(2,.,0)\n");
 	buf_puts(out, SESSION "set-var(sess.authority) str(=authority/*.),concat(,sess.parent,/)," LOOKUP "\n");
@@ -125,11 +140,12 @@ void door_handshakes_session(const struct door_want *w, bool tls, struct buf *ou
 }
 
 /* Only a process that removes the header from its clients' requests sends the name in its PROXY header. */
-void door_handshakes_request(const struct door_want *w, bool tls, struct buf *out)
+void door_handshakes_request(const struct door_want *w, enum door_frontend frontend, struct buf *out)
 {
 	if (!w->asks_clients)
 		return;
-	if (!tls)
+
+	if (frontend == DOOR_FRONTEND_HTTP)
 		buf_puts(out, REQUEST "set-var(sess.client) req.fhdr(" CLIENT_HEADER ") "
 		                      "if { so_name next } { fc_pp_authority,lower,set-var(sess.sni) -m len gt 0 }\n");
 	buf_puts(out, REQUEST "del-header " CLIENT_HEADER "\n");
@@ -139,6 +155,7 @@ const char *door_handshakes_pass_on(const struct door_want *w, struct buf *out)
 {
 	if (!w->asks_clients)
 		return "";
+
 	buf_puts(out, REQUEST "add-header " CLIENT_HEADER " %[var(sess.client)] if { var(sess.client) -m found }\n");
 	return " proxy-v2-options authority";
 }
@@ -167,6 +184,7 @@ void door_handshakes_client(const struct door_route *r, struct buf *out)
 	buf_puts(out, MISDIRECTED " if { var(sess.sni) -m found } !own_name\n");
 	buf_printf(out, "%s unless own_name { var(sess.client) -m beg %s| }\n",
 	           ANSWER(403, "This service needs a client certificate."), mark);
+
 	buf_printf(out, REQUEST "set-header %s %%[var(sess.client),bytes(%zu)]\n",
 	           header ? header : DOOR_SUBJECT_HEADER, strlen(mark) + 1);
 }

@@ -10,19 +10,22 @@
 #include "control/features/door/haproxy/want.h"
 
 #define DOOR_SUBJECT_HEADER "X-Forwarded-Client-Subject"
-#define DOOR_SUBJECT_ROOM 1024 /* bytes */
+#define DOOR_SUBJECT_ROOM 1024 /* The subject may take this many bytes. */
 
 /* Fills handshakes and asks_clients, and adds to roots and problem. entries gets keys of the map of routes. */
 void door_handshakes_plan(struct door_want *w, const struct door_state *s, struct map *entries);
-/* Differs whenever the result of door_handshakes_options may. */
+/* Makes a mark that differs whenever the result of door_handshakes_options may. */
 void door_handshakes_mark(const struct door_want *w, char out[DOOR_MARK_MAX]);
-/* Appends the options of the line of the crt-list that has these names, and a space; or nothing. */
+/* Appends the options of the line of the crt-list that has these names, and a space, if the line needs any. */
 void door_handshakes_options(const struct door_want *w, const struct str_list *hosts, struct buf *out);
 
 /* These append rules of a frontend: for its sessions, and for its requests. */
-void door_handshakes_session(const struct door_want *w, bool tls, struct buf *out);
-void door_handshakes_request(const struct door_want *w, bool tls, struct buf *out);
-/* The rules by which a process that stops tells the next one about the client. Returns the words for that server. */
+void door_handshakes_session(const struct door_want *w, enum door_frontend frontend, struct buf *out);
+void door_handshakes_request(const struct door_want *w, enum door_frontend frontend, struct buf *out);
+/*
+ * Appends the rules by which a process that stops tells the next one about the client. Returns the words for the
+ * server that leads to the next process.
+ */
 const char *door_handshakes_pass_on(const struct door_want *w, struct buf *out);
 
 /* These append rules of a route's backends, if it has the option. */

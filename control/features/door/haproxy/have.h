@@ -14,17 +14,18 @@ extern const char *const door_questions[DOOR_QUESTION_MAX];
 /* A server that gets no more requests is given one of these addresses. A change of address closes idle connections. */
 #define DOOR_RETIRED_ADDR "127.0.0.2"
 #define DOOR_RETIRED_ADDR_2 "127.0.0.3"
+bool door_is_retired_addr(const char *addr);
 
 struct door_have_server {
-	char name[DOOR_NAME_MAX]; /* in the process; a slot that is lent is found under its borrower's name */
-	bool ready;               /* not in maintenance */
-	bool retired;             /* it has one of the addresses above */
+	char name[DOOR_NAME_MAX]; /* This is its name in the process. The key of a lent slot is its borrower's name. */
+	bool ready;               /* The server is not in maintenance. */
+	bool retired;             /* The server has one of the addresses above. */
 	uint32_t weight;
 };
 struct door_have {
-	unsigned major;      /* of its version; 0: not known */
-	struct map marks;    /* "config", or a file's name -> its mark */
-	struct map backends; /* name -> struct map: server's name -> struct door_have_server */
+	unsigned major;      /* This is the first number of HAProxy's version, or 0 if it is not known. */
+	struct map marks;    /* This maps "config" and the names of files to their marks, and also has the loans. */
+	struct map backends; /* Each backend has a struct map of struct door_have_server. The keys are names. */
 };
 
 /* Adds an answer. They must come in the order of the questions. */
@@ -32,7 +33,10 @@ void door_have_parse(struct door_have *h, enum door_question q, const char *answ
 void door_have_fini(struct door_have *h);
 
 #define DOOR_WORDS_MAX 16
-/* The first words of a line. A word with other characters than those of our names is empty, as are missing ones. */
+/*
+ * These are the first words of a line. A word is empty if it is missing, too long, or has a character that our names
+ * do not have.
+ */
 struct door_words {
 	char v[DOOR_WORDS_MAX][2 * DOOR_NAME_MAX];
 };

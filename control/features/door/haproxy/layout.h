@@ -14,23 +14,23 @@
 #define DOOR_OPTIONS_FILE "options.lua"
 #define DOOR_CERTS_FILE "certs.list"
 #define DOOR_CERTS_DIR "certs"
-#define DOOR_ROOTS_FILE DOOR_CERTS_DIR "/root-%s.pem" /* with the mark of its text */
+#define DOOR_ROOTS_FILE DOOR_CERTS_DIR "/root-%s.pem" /* The name has the mark of the file's text. */
 
-/* Unix stream sockets. HAProxy's user connects to the last two, and no other user may: they trust their callers. */
+/* These are Unix stream sockets. Only HAProxy's user may connect to the last two, because they trust their callers. */
 #define DOOR_RUNTIME_SOCKET "runtime.sock"
-#define DOOR_NEXT_SOCKET "next.sock" /* a process that stops passes its last requests to the newest one */
-#define DOOR_TLS_SOCKET "tls.sock"   /* while a name is passed through, TLS of the other names ends here */
+#define DOOR_NEXT_SOCKET "next.sock" /* A process that stops passes its last requests to the newest one. */
+#define DOOR_TLS_SOCKET "tls.sock"   /* While a name is passed through, TLS of the other names ends here. */
 
 /*
- * The setting tcp_wmem of its network namespace, which has only the connections to tasks. HAProxy stops reading a whole
- * connection of HTTP/2 while one task takes nothing, so the kernel holds an upload that waits for a thread.
+ * This is tcp_wmem in the proxy's network namespace, which has only the connections to tasks. HAProxy stops reading a
+ * whole connection of HTTP/2 while one task takes nothing, so the kernel holds an upload that waits for a thread.
  */
 #define DOOR_TCP_WMEM "4096 16777216 16777216"
 
 /* HAProxy answers a request for this URI itself, and does not log it. */
 #define DOOR_PROBE_HOST "door.invalid"
 #define DOOR_PROBE_URI "http://" DOOR_PROBE_HOST "/"
-/* So it does if this header asks for a route, "HOST/PATH/": with 204 if it has one, else with 410. */
+/* This header asks for a route, as "HOST/PATH/". HAProxy answers 204 if it has the route, and otherwise 410. */
 #define DOOR_PROBE_HEADER "x-route"
 
 /* The sockets of IPv6 have IPV6_V6ONLY. */

@@ -9,29 +9,35 @@
 
 #include "control/features/door/haproxy/want.h"
 
-/* The frontend through which options.lua asks an authentication service. It listens on the proxy's own loopback device. */
+/* options.lua asks an authentication service through a frontend at this port of the proxy's own loopback device. */
 #define DOOR_AUTH_PORT 8001
-#define DOOR_AUTH_HEADER "x-mesh-backend" /* has the stem */
+#define DOOR_AUTH_HEADER "x-mesh-backend" /* The header carries the stem of that service's backends. */
 #define DOOR_AUTH_RULES "\thttp-request del-header " DOOR_AUTH_HEADER "\n\ttimeout server 30s\n"
-/* The rules of a route that the node cannot serve as its labels demand. Without a condition, later rules cause warnings. */
+/*
+ * A route gets these rules if the node cannot serve it as its labels demand. Without the condition, later rules would
+ * cause warnings.
+ */
 #define DOOR_CLOSED_RULES "\thttp-request return status 503 if TRUE\n"
 
-struct door_options_of {
+struct door_options_ctx {
 	const struct door_route *service;
-	const struct door_route *route; /* one of the service's; its options have passed door_options_check */
-	const char *auth;               /* the stem of its authentication service; "": there is none */
-	struct map *entries;            /* gets keys of the map of routes */
-	struct map *sections;           /* gets what the rules name; as in struct door_want */
-	struct map *roots;              /* the same */
+	const struct door_route *route; /* The options of this route of the service have passed door_options_check. */
+	const char *auth;               /* This is the stem of its authentication service, or "" if it has none. */
+	struct map *entries;            /* The plan adds keys of the map of routes here. */
+	struct map *sections;           /* The plan adds to door_want.sections here. */
+	struct map *roots;              /* The plan adds to door_want.roots here. */
 };
 /* Appends the lines. They differ whenever the route's protection does. */
-void door_options_plan(const struct door_options_of *o, struct buf *out);
-/* The words of a server for TLS; NULL: it has none, or the options are not valid, or roots are missing. The caller frees. */
+void door_options_plan(const struct door_options_ctx *o, struct buf *out);
+/*
+ * Returns the words of a server for TLS, which the caller frees. Returns NULL if the options ask for no TLS or are not
+ * valid, or if the roots that they need are missing.
+ */
 char *door_options_tls(const struct str_map *options, const char *roots);
 /* Adds the file of these certificates to the roots of a struct door_want. pem may be NULL. */
 void door_options_add_roots(struct map *roots, const char *pem);
-/* For struct door_want. */
+/* Returns the door_want.header_room that these options need. */
 size_t door_options_header_room(const struct str_map *options);
-/* Appends a text as options.lua reads it. NULL is empty. */
+/* Appends a text as options.lua reads it. NULL counts as the empty text. */
 void door_options_word(struct buf *out, const char *text);
 void door_options_script(struct buf *out);

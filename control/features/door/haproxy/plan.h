@@ -10,22 +10,26 @@
 
 #include "control/features/door/haproxy/have.h"
 
-#define DOOR_MARK_CONFIG "config" /* the key of the mark of door_config_head */
-#define DOOR_VERSION "@?"         /* in a command's first line: the version that the last "prepare map" has answered */
+#define DOOR_MARK_CONFIG "config" /* The mark of door_config_head has this key. */
+/* In the first line of a command, this stands for the version that the last "prepare map" has answered. */
+#define DOOR_VERSION "@?"
+
+#define DOOR_EMPTY_ANSWER NULL
+#define DOOR_ANY_ANSWER ""
 
 struct door_command {
-	char *text;         /* without the last newline */
-	const char *expect; /* a part of the answer; NULL: the answer is empty; "": any will do */
-	bool waits;         /* it may be sent only when all before it have succeeded */
+	char *text;         /* The text lacks the last newline. */
+	const char *expect; /* This is a text that the answer must contain, DOOR_EMPTY_ANSWER or DOOR_ANY_ANSWER. */
+	bool waits;         /* The command may be sent only when all before it have succeeded. */
 };
 struct door_plan {
 	struct VEC(struct door_command) commands;
-	bool reload; /* after the commands */
+	bool reload; /* A new process must start after the commands. */
 };
 
 /*
- * config: the mark of the wanted door_config_head. bans_before: an earlier list of bans; if the proxy has that one, it
- * gets only the difference.
+ * config is the mark of the wanted door_config_head. bans_before is an earlier list of bans, or NULL. If the proxy has
+ * that list, it gets only the difference.
  */
 void door_plan(const struct door_want *w, const char *config, const struct door_text *bans_before,
                const struct door_have *h, struct door_plan *out);
@@ -38,14 +42,16 @@ void door_plan_hold(struct door_plan *p, const struct door_want *w, const struct
 
 /*
  * A request that was running when its server was retired leaves an idle connection, for which the task's drain would
- * wait. Plans to close these, from the answer to DOOR_ASK_CONNECTIONS. True: retired servers still have connections.
+ * wait. Plans to close these, from the answer to DOOR_ASK_CONNECTIONS.
+ * Returns whether retired servers still have connections.
  */
 #define DOOR_ASK_CONNECTIONS "show servers conn"
 bool door_plan_idle(const char *answer, size_t n, struct door_plan *out);
 
 /*
  * Plans to end the requests and streams of clients that a policy no longer accepts, from the answer to
- * DOOR_ASK_SESSIONS. h needs only its marks. True: some are too young, and the question is to be asked again.
+ * DOOR_ASK_SESSIONS. h needs only its marks. Returns true if some are too young to be ended safely, so that the
+ * question must be asked again.
  */
 #define DOOR_ASK_SESSIONS "show sess"
 bool door_plan_forbidden(const struct door_want *w, const struct door_have *h, const char *answer, size_t n,

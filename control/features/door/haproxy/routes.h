@@ -36,14 +36,14 @@
 
 #define DOOR_SHARES 65536
 
-/* The words in FLAGS. None is a part of another. */
-#define DOOR_FLAG_REDIRECT "redirect" /* port 80 sends clients to 443 */
-#define DOOR_FLAG_PLAIN "plain"       /* port 443 does not serve it */
-#define DOOR_FLAG_PASSED "passed"     /* its TLS is passed through */
-#define DOOR_FLAG_PATH "path"         /* another path of the host may have another route */
+/* These are the words in FLAGS. None is a part of another. */
+#define DOOR_FLAG_REDIRECT "redirect" /* Port 80 sends clients to 443. */
+#define DOOR_FLAG_PLAIN "plain"       /* Port 443 does not serve the route. */
+#define DOOR_FLAG_PASSED "passed"     /* The route's TLS is passed through. */
+#define DOOR_FLAG_PATH "path"         /* Another path of the host may have another route. */
 #define DOOR_FLAG_H2C "h2c"
-#define DOOR_FLAG_RULES "rules"       /* it has keys for addresses, clients, a split or a wait */
-#define DOOR_FLAG_AFFINITY "affinity" /* a client keeps its share */
+#define DOOR_FLAG_RULES "rules"       /* The route has keys for addresses, clients, a split or a wait. */
+#define DOOR_FLAG_AFFINITY "affinity" /* A client keeps its share. */
 
 /* Fills backends, listeners, routes, headers, cookies, clients, passthrough, options, sections, roots, guards and problem, which must be empty. */
 void door_routes_plan(struct door_want *w, const struct door_state *s, const struct door_node *node);

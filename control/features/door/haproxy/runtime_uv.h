@@ -12,9 +12,9 @@
 #include "control/features/door/haproxy/plan.h"
 
 struct door_runtime_calls {
-	/* The answer to the command with this index, if it is the expected one; borrowed. May be NULL. */
+	/* Borrows the answer to the command with this index, if it is the expected one. The callback may be NULL. */
 	void (*answer)(void *arg, size_t index, const char *text, size_t n);
-	/* All commands have succeeded (err is NULL), or not. refused: NULL, or the command whose answer err has. */
+	/* err is NULL on success. refused is NULL, or the command that HAProxy has refused with the text in err. */
 	void (*done)(void *arg, const struct mesh_err *err, const struct door_command *refused);
 };
 

@@ -165,6 +165,7 @@ void door_script(struct buf *out)
 {
 	buf_puts(out, "-- meshd writes this file, and undoes changes to it.\n"
 	              "local routes = Map.new('" DOOR_ROUTES_FILE "', Map._beg)\n");
+
 	buf_puts(out, wait_action);
 	buf_puts(out, find_caller);
 	buf_puts(out, decode);

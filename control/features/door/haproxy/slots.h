@@ -16,4 +16,4 @@ void door_slots_config(const struct door_backend *b, struct buf *out);
 bool door_slot_needed(const struct door_have *h, const struct door_backend *b, const struct door_server *s);
 /* Lists the free slots among the servers of one backend. The names are borrowed. */
 struct door_slots VEC(const char *);
-void door_slots_free(const struct map *servers, struct door_slots *out);
+void door_slots_list_unused(const struct map *servers, struct door_slots *out);

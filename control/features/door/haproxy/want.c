@@ -21,10 +21,12 @@ static void plan_bans(struct door_text *out, const struct door_state *s)
 			struct ban ban;
 			if (ban_parse(list->addresses.v[i], &ban, NULL))
 				continue;
+
 			snprintf(line, sizeof(line), "%s 1", ban_format(&ban, text));
 			strs_add(&lines, line);
 		}
 	}
+
 	door_text_of_lines(out, &lines);
 }
 
@@ -38,17 +40,16 @@ static void clear_routes(struct door_want *w)
 	vec_fini(&w->trusted);
 	vec_fini(&w->proxy_protocol);
 	map_free_values(&w->sections);
-	w->sections = (struct map){ 0 };
 	map_free_values(&w->roots);
-	w->roots = (struct map){ 0 };
 	smap_clear(&w->guards);
 	map_free_values(&w->tls_words);
-	w->tls_words = (struct map){ 0 };
 	map_free_values(&w->handshakes);
-	w->handshakes = (struct map){ 0 };
-	w->header_room = 0;
-	w->passthrough = w->options = w->asks_clients = false;
 	free(TAKE(w->problem));
+
+	w->header_room = 0;
+	w->passthrough = false;
+	w->options = false;
+	w->asks_clients = false;
 }
 
 static void clear_certs(struct door_want *w)
@@ -62,14 +63,17 @@ void door_want_update(struct door_want *w, const struct door_state *s, unsigned 
 {
 	char before[DOOR_MARK_MAX], after[DOOR_MARK_MAX];
 	door_handshakes_mark(w, before);
+
 	clear_routes(w);
 	w->header_bytes = md_door_header_bytes(s->settings.setup);
 	door_clients_plan(w, s->settings.setup);
 	w->portless = node->portless;
-	w->webhooks = s->settings.webhooks.n;
+	w->webhooks = s->settings.webhooks.n > 0;
 	door_routes_plan(w, s, node);
+
 	if ((changed & DOOR_CHANGED_BANS) || !w->bans.mark[0])
 		plan_bans(&w->bans, s);
+
 	door_handshakes_mark(w, after);
 	if ((changed & DOOR_CHANGED_CERTS) || !streq(before, after)) {
 		clear_certs(w);

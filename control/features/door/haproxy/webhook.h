@@ -4,7 +4,7 @@
 
 #include "control/model/stacks/follow.h"
 
-#define DOOR_WEBHOOK_SOCKET "webhook.sock" /* in its working directory */
+#define DOOR_WEBHOOK_SOCKET "webhook.sock" /* The socket is in HAProxy's working directory. */
 
 #define DOOR_WEBHOOK_RULE "allow if { path_beg " MD_PUSH_PATH " } { str(webhook),set-var(txn.backend) -m found }"
 /*
