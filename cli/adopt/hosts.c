@@ -2,8 +2,8 @@
 #include "cli/adopt/hosts.h"
 
 #include <stdarg.h>
-#include <time.h>
 
+#include "cli/core/poller.h"
 #include "cli/core/program.h"
 #include "cli/core/show.h"
 #include "cli/core/units.h"
@@ -331,11 +331,12 @@ int adoption_ask(struct adoption *a, const char *question, const char *refused, 
 int adoption_await(struct adoption *a, double seconds, int (*check)(struct adoption *, void *, struct mesh_err *),
                    void *arg, struct mesh_err *err)
 {
-	const struct timespec pause = { .tv_nsec = 200000000 };
+	struct poller poller = { .interval_ns = 200 * NS_PER_MS,
+		                 .deadline_ns = clock_mono_ns() + (int64_t)(seconds * 1e9) };
 
-	for (int64_t begin = clock_wall_ns();; nanosleep(&pause, NULL)) {
+	for (;; poller_sleep(&poller)) {
 		int rc = check(a, arg, err);
-		if (!rc || (double)(clock_wall_ns() - begin) > seconds * 1e9)
+		if (!rc || poller_expired(&poller))
 			return rc;
 	}
 }

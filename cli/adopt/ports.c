@@ -5,6 +5,7 @@
 
 #include "base/net/ip_addr.h"
 #include "cli/adopt/plan/probes.h"
+#include "cli/core/poller.h"
 #include "cli/core/program.h"
 #include "cli/core/units.h"
 
@@ -145,10 +146,11 @@ static double seconds_since(int64_t ns)
 /* A port that has opened is told at once. One that has closed gets time, because its program may still be starting. */
 static int await_same(struct adoption *a, const json_t *before, struct mesh_err *err)
 {
-	double timeout = a->late.code ? 0 : (double)flag_int(a->c, "timeout") / 1e9;
-	int64_t begin = clock_wall_ns(), starting_ns = begin;
+	int64_t timeout_ns = a->late.code ? 0 : flag_int(a->c, "timeout");
+	struct poller poller = { .interval_ns = NS_PER_SEC, .deadline_ns = clock_mono_ns() + timeout_ns };
+	int64_t starting_ns = clock_wall_ns();
 
-	for (bool told = false;; sleep(1)) {
+	for (bool told = false;; poller_sleep(&poller)) {
 		bool opened = false;
 		int rc = connect_all(a, err);
 		json_t *changed = probes_changed(before, a->probes);
@@ -162,7 +164,7 @@ static int await_same(struct adoption *a, const json_t *before, struct mesh_err 
 				adoption_say(a, "Waiting for port %.0f of %s", jf(p, "Port"), js(p, "Of"));
 			told = true;
 		}
-		if (rc || !json_array_size(changed) || opened || seconds_since(begin) > timeout ||
+		if (rc || !json_array_size(changed) || opened || poller_expired(&poller) ||
 		    seconds_since(starting_ns) > SPREAD_SECONDS)
 			return rc;
 	}

@@ -5,12 +5,12 @@
 #include "cli/backup/commands.h"
 #include "cli/backup/restic.h"
 #include "cli/commands.h"
+#include "cli/core/poller.h"
 #include "cli/core/show.h"
 #include "cli/stack/checkout/sandbox.h"
 
 #define PATH "/_mesh/backup"
-#define POLL_US 200000
-#define LEADERLESS_MAX 150 /* questions in a row that an election may fail */
+#define POLL_NS (200 * NS_PER_MS)
 
 static void print_texts(const char *prefix, const json_t *texts)
 {
@@ -131,15 +131,16 @@ static const struct command configure_command = {
 /* *out is the backup object after that run. */
 static int await_run(struct cli *c, int64_t number, json_t **out, struct mesh_err *err)
 {
-	for (int failures = 0;; usleep(POLL_US)) {
+	struct poller poller = { .interval_ns = POLL_NS };
+
+	for (;; poller_sleep(&poller)) {
 		json_decref(TAKE(*out));
-		*err = (struct mesh_err){ 0 };
 		int rc = api_get(c, out, err, PATH);
-		if (rc && (mesh_code_http(rc) != 503 || ++failures == LEADERLESS_MAX))
-			return rc;
-		if (rc)
+		if (poller_retries(&poller, rc, err))
 			continue;
-		failures = 0;
+		if (rc)
+			return rc;
+
 		if (ji(*out, "Status.Runs") >= number)
 			return 0;
 		if (!jb(*out, "Status.Asked") && !*js(*out, "Status.StartedAt"))

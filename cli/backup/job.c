@@ -9,6 +9,7 @@
 #include "base/text/utf8.h"
 #include "cli/backup/commands.h"
 #include "cli/backup/restic.h"
+#include "cli/core/poller.h"
 #include "cli/volume/snapshot.h"
 #include "cli/volume/stack_parts.h"
 
@@ -203,13 +204,21 @@ static bool is_coming(const json_t *image)
 
 static int list_images(struct run *r, json_t **all, struct mesh_err *err)
 {
-	for (int64_t end = clock_mono_ns() + FETCH_MAX_NS;; sleep(1)) {
+	struct poller poller = { .interval_ns = NS_PER_SEC,
+		                 .deadline_ns = clock_mono_ns() + FETCH_MAX_NS,
+		                 .needs_first_answer = true };
+
+	for (;; poller_sleep(&poller)) {
+		int rc = api_post(r->c, NULL, all, err, "/_mesh/backup/images");
+		if (poller_retries(&poller, rc, err))
+			continue;
+		if (rc)
+			return rc;
+
 		bool coming = false;
-		if (api_post(r->c, NULL, all, err, "/_mesh/backup/images"))
-			return err->code;
 		EACH(image, *all)
 			coming |= is_coming(image);
-		if (!coming || clock_mono_ns() > end)
+		if (!coming || poller_expired(&poller))
 			return 0;
 		json_decref(TAKE(*all));
 	}

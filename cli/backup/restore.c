@@ -8,13 +8,14 @@
 #include "base/os/clock.h"
 #include "cli/backup/commands.h"
 #include "cli/backup/restic.h"
+#include "cli/core/poller.h"
 #include "cli/core/show.h"
 #include "cli/core/units.h"
 #include "cli/image/image.h"
 #include "cli/volume/parts.h"
 
 #define NODES_MAX_NS (180 * NS_PER_SEC) /* until each former node has reported, or is down */
-#define POLL_US 250000
+#define POLL_NS (250 * NS_PER_MS)
 #define RESTORE_LABEL "mesh.restore" /* of nodes (control/manager/store/restoring.h) */
 
 struct restore {
@@ -246,7 +247,9 @@ static void print_join(struct cli *c)
 static int find_targets(struct restore *r, struct mesh_err *err)
 {
 	JSON_CLEAN body = json_pack("{s:b,s:[]}", "Force", flag_bool(r->c, "force"), "Copies");
-	const int64_t end = clock_mono_ns() + NODES_MAX_NS;
+	struct poller poller = { .interval_ns = POLL_NS,
+		                 .deadline_ns = clock_mono_ns() + NODES_MAX_NS,
+		                 .needs_first_answer = true };
 
 	for (size_t i = 0; i < r->volumes.len; i++) {
 		const struct saved *s = r->volumes.data[i];
@@ -257,21 +260,26 @@ static int find_targets(struct restore *r, struct mesh_err *err)
 		                                    "FromHostname", saved_tag(s, "hostname"))))
 			return mesh_fail(err, MESH_E_CORRUPT, "the tags of snapshot %.8s are no text", s->id);
 	}
-	for (bool told = false;; told = true, usleep(POLL_US)) {
+	for (bool told = false;; poller_sleep(&poller)) {
 		JSON_CLEAN answer = NULL;
-		if (api_post(r->c, body, &answer, err, "/_mesh/backup/targets"))
-			return err->code;
+		int rc = api_post(r->c, body, &answer, err, "/_mesh/backup/targets");
+		if (poller_retries(&poller, rc, err))
+			continue;
+		if (rc)
+			return rc;
+
 		const char *awaited = json_string_value(json_array_get(jo(answer, "Awaited"), 0));
 		if (!awaited) {
 			r->targets = json_incref(jo(answer, "Copies"));
 			return 0;
 		}
-		if (clock_mono_ns() > end)
+		if (poller_expired(&poller))
 			return mesh_fail(err, MESH_E_TIMEOUT,
 			                 "node %s is not down, and does not list its volumes: see 'meshctl why %s'",
 			                 awaited, awaited);
 		if (!told)
 			printf("Waiting until each node has listed its volumes, or is down...\n");
+		told = true;
 		fflush(stdout);
 	}
 }

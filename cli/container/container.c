@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/core/buf.h"
+#include "cli/core/poller.h"
 #include "cli/core/terminal.h"
 #include "cli/core/api.h"
 #include "cli/commands.h"
@@ -491,15 +492,14 @@ static int stats_once(struct cli *c, bool clear, struct mesh_err *err)
 
 static int run_stats(struct cli *c, struct mesh_err *err)
 {
+	struct poller poller = { .interval_ns = NS_PER_SEC };
 	bool stream = !flag_bool(c, "no-stream");
-	int rc;
 
-	do {
-		rc = stats_once(c, stream && isatty(1), err);
-		if (stream && !rc)
-			sleep(1);
-	} while (stream && !rc);
-	return rc;
+	for (;; poller_sleep(&poller)) {
+		int rc = stats_once(c, stream && isatty(1), err);
+		if (rc || !stream)
+			return rc;
+	}
 }
 
 static const struct flag ps_flags[] = {

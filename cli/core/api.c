@@ -37,11 +37,25 @@ const char *api_prefix(const struct cli *c)
 	return prefix;
 }
 
+static int code_of_status(int status)
+{
+	switch (status) {
+	case 404:
+		return MESH_E_NOT_FOUND;
+	case 409:
+		return MESH_E_CONFLICT;
+	case 503:
+		return API_UNAVAILABLE;
+	default:
+		return MESH_E_RUNTIME;
+	}
+}
+
 static int refused(int status, const char *body, struct mesh_err *err)
 {
 	json_t *j = json_loads(body, JSON_DECODE_ANY, NULL);
 	const char *message = j ? js(j, "message") : "";
-	int code = status == 404 ? MESH_E_NOT_FOUND : status == 409 ? MESH_E_CONFLICT : MESH_E_RUNTIME;
+	int code = code_of_status(status);
 
 	if (!*message)
 		message = *body ? body : status == 403 ? "this user may not do that" : "no message";

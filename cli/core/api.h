@@ -14,6 +14,8 @@
 #include "cli/core/http.h"
 
 #define API_REFUSAL "Error response from daemon: " /* stands before the message of the daemon */
+/* Every 503 has this code. The cause of the error tells whether the leader or something else is missing. */
+#define API_UNAVAILABLE MESH_E_NO_LEADER
 
 /* path is a printf format without the version prefix. Escape user input in it with url_escape. */
 int api_get(struct cli *c, json_t **out, struct mesh_err *err, const char *path, ...) MESH_MUST_CHECK MESH_PRINTF(4, 5);

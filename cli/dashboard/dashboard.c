@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* meshctl dashboard: starts the server, prints links, and waits. */
+#include "cli/core/poller.h"
 #include "cli/dashboard/dashboard.h"
 
 #include <errno.h>
 #include <ifaddrs.h>
 #include <netdb.h>
-#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 
@@ -16,7 +16,7 @@
 #include "cli/core/ssh.h"
 #include "cli/core/tls.h"
 
-#define REVIEW_MS 1000
+#define REVIEW_NS NS_PER_SEC
 #define PEM_BYTES (1u << 20)
 #define NAMES_MAX 32 /* addresses of a machine that its certificate gets */
 
@@ -229,6 +229,7 @@ static int learn_rights(struct cli *c, struct dashboard *d, struct mesh_err *err
 
 static _Noreturn void serve(const struct dashboard *d)
 {
+	struct poller poller = { .interval_ns = REVIEW_NS };
 	char typed[256];
 	ssize_t n;
 
@@ -236,8 +237,9 @@ static _Noreturn void serve(const struct dashboard *d)
 		if (memchr(typed, '\n', (size_t)n))
 			print_link(d);
 	for (;;) {
-		(void)poll(NULL, 0, d->site.tls ? REVIEW_MS : -1);
-		team_review(d);
+		poller_sleep(&poller);
+		if (d->site.tls)
+			team_review(d);
 	}
 }
 

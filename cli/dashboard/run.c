@@ -4,18 +4,19 @@
  * the one that runs, and a stack is checked, compared and deployed by the code of the command line.
  */
 #include <errno.h>
-#include <poll.h>
 #include <signal.h>
 #include <spawn.h>
 #include <sys/mman.h>
 #include <sys/wait.h>
 
 #include "base/os/io.h"
+#include "cli/core/poller.h"
 #include "cli/dashboard/allowed.h"
 #include "cli/dashboard/dashboard.h"
 #include "cli/stack/files.h"
 
 #define WORDS_MAX 1000
+#define POLL_MAX_NS (50 * NS_PER_MS)
 #define RUN_NS (15 * 60 * NS_PER_SEC)
 #define OUTPUT_BYTES (16u << 20)
 
@@ -115,13 +116,15 @@ static int spawn(const struct run *x, pid_t *pid, struct mesh_err *err)
 /* Returns the exit status. The end of the session ends the command. */
 static int wait_for(const struct dashboard *d, const struct session *who, pid_t pid)
 {
-	int64_t end = clock_mono_ns() + RUN_NS;
+	struct poller poller = { .interval_ns = NS_PER_MS, .deadline_ns = clock_mono_ns() + RUN_NS };
 	int status = 0;
 
-	for (int ms = 1; !waitpid(pid, &status, WNOHANG); ms += ms < 50) {
-		if (clock_mono_ns() > end || !sessions_alive(d->sessions, who))
+	while (!waitpid(pid, &status, WNOHANG)) {
+		if (poller_expired(&poller) || !sessions_alive(d->sessions, who))
 			kill(pid, SIGKILL);
-		(void)poll(NULL, 0, ms);
+		poller_sleep(&poller);
+		if (poller.interval_ns < POLL_MAX_NS)
+			poller.interval_ns += NS_PER_MS;
 	}
 	return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
 }

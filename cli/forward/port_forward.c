@@ -13,12 +13,13 @@
 #include "base/net/relay.h"
 #include "cli/commands.h"
 #include "cli/core/dial.h"
+#include "cli/core/poller.h"
 #include "cli/core/ssh.h"
 #include "cli/forward/client.h"
 
 #define SENDER_IDLE_NS (60 * NS_PER_SEC)
 #define SWEEP_MS 5000
-#define NO_FILES_US 100000
+#define NO_FILES_NS (100 * NS_PER_MS)
 
 union address {
 	struct sockaddr any;
@@ -156,7 +157,7 @@ static void take_connection(struct forwarder *f, const struct listener *l)
 	if (fd >= 0)
 		client_start(&f->target, l->port, fd);
 	else if (errno == EMFILE || errno == ENFILE) /* the connection waits until another one ends */
-		usleep(NO_FILES_US);
+		poller_sleep(&(struct poller){ .interval_ns = NO_FILES_NS });
 }
 
 /* Starts a client for a new sender. NULL: no descriptor is left. */

@@ -6,12 +6,13 @@
 #include "base/os/clock.h"
 #include "base/os/thread.h"
 #include "cli/container/names.h"
+#include "cli/core/poller.h"
 
 #define WAIT_NS (30 * NS_PER_SEC)
 #define ANSWER_MS 30000
-#define RETRY_US 200000
-#define WAKE_US 300000 /* the shortest idle time of a service is a second */
-#define LOGINS 8       /* by default sshd drops logins when ten are under way */
+#define RETRY_NS (200 * NS_PER_MS)
+#define WAKE_NS (300 * NS_PER_MS) /* the shortest idle time of a service is a second */
+#define LOGINS 8                  /* by default sshd drops logins when ten are under way */
 
 /* *path: how a request names the container that takes a connection now. */
 static int choose(const struct target *t, struct cli *c, char **path, struct mesh_err *err)
@@ -48,8 +49,9 @@ static void *keep_awake(void *arg)
 {
 	const struct target *t = arg;
 	struct cli own = { .host = t->cli->host };
+	struct poller poller = { .interval_ns = WAKE_NS };
 
-	for (;; usleep(WAKE_US))
+	for (;; poller_sleep(&poller))
 		if (t->clients)
 			(void)wake(t, &own, NULL); /* the connections report a daemon that fails */
 	return NULL;
@@ -90,15 +92,16 @@ int target_open(struct target *t, struct cli *c, const char *name, struct mesh_e
 static int upgrade(const struct target *t, struct cli *c, struct remote_port port, struct mesh_err *err)
 {
 	CLEAN_FREE char *refused = NULL;
+	struct poller poller = { .interval_ns = RETRY_NS, .deadline_ns = clock_mono_ns() + WAIT_NS };
 
-	for (int64_t deadline = clock_mono_ns() + WAIT_NS;; usleep(RETRY_US)) {
+	for (;; poller_sleep(&poller)) {
 		CLEAN_FREE char *container = NULL;
 		int rc = choose(t, c, &container, err);
 		bool has_no_task = rc == MESH_E_CONFLICT;
 
 		if (!rc)
 			rc = request(c, container, port, true, err);
-		if (!rc || clock_mono_ns() > deadline)
+		if (!rc || poller_expired(&poller))
 			return rc;
 		if (has_no_task || c->http->parser.status == 503)
 			continue;

@@ -9,12 +9,12 @@
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/core/buf.h"
 #include "base/core/mem.h"
 #include "cli/core/http.h"
+#include "cli/core/poller.h"
 #include "cli/core/program.h"
 #include "cli/lab/lab.h"
 
@@ -255,12 +255,11 @@ static void log_tail(const struct lab *l, int node, char *out, size_t cap)
 int lab_daemon_wait(const struct lab *l, int node, int timeout_ms, struct mesh_err *err)
 {
 	char sock[LAB_STR], tail[500];
-	const struct timespec pause = { .tv_nsec = 20 * 1000000 };
-	struct timespec t0, t;
+	struct poller poller = { .interval_ns = 20 * NS_PER_MS,
+		                 .deadline_ns = clock_mono_ns() + timeout_ms * NS_PER_MS };
 
 	lab_socket(l, node, sock);
 	CLEAN_FREE char *host = xasprintf("unix://%s", sock);
-	clock_gettime(CLOCK_MONOTONIC, &t0);
 	for (;;) {
 		struct http *h = http_new(host);
 		struct http_request req = { .method = "GET", .path = "/_ping", .timeout_ms = 2000 };
@@ -271,13 +270,11 @@ int lab_daemon_wait(const struct lab *l, int node, int timeout_ms, struct mesh_e
 		if (!rc && status == 200)
 			return 0;
 		pid_t pid = lab_daemon_pid(l, node);
-		clock_gettime(CLOCK_MONOTONIC, &t);
-		long ms = (t.tv_sec - t0.tv_sec) * 1000 + (t.tv_nsec - t0.tv_nsec) / 1000000;
-		if (pid < 0 || ms > timeout_ms) {
+		if (pid < 0 || poller_expired(&poller)) {
 			log_tail(l, node, tail, sizeof(tail));
 			return mesh_fail(err, MESH_E_TIMEOUT, "n%d %s; the end of its log:\n%s", node,
 			                 pid < 0 ? "died" : "does not answer", tail);
 		}
-		nanosleep(&pause, NULL);
+		poller_sleep(&poller);
 	}
 }

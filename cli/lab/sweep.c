@@ -19,18 +19,12 @@
 #include "base/os/fs.h"
 #include "base/core/map.h"
 #include "base/core/mem.h"
+#include "cli/core/poller.h"
 #include "cli/lab/lab.h"
 #include "cli/core/units.h"
 
 #define STOP_WAIT_S 5
 #define CGROOT "/sys/fs/cgroup"
-
-static void pause_ms(long ms)
-{
-	const struct timespec ts = { .tv_nsec = ms * 1000000 };
-
-	nanosleep(&ts, NULL);
-}
 
 /* Does the entry belong to this lab? mesh-<name>-nK, -rK, -sw or -client. */
 static bool ours(const char *entry, const char *name)
@@ -257,10 +251,14 @@ static size_t kill_round(const char *name, const struct str_list *groups, const 
 
 static int kill_all(const char *name, const struct str_list *groups, const struct str_list *netns, struct mesh_err *err)
 {
+	struct poller poller = { .interval_ns = 5 * NS_PER_MS };
+
 	for (int round = 0; round < 200; round++) {
 		if (!kill_round(name, groups, netns))
 			return 0;
-		pause_ms(round < 20 ? 5 : 50);
+		if (round == 20)
+			poller.interval_ns = 50 * NS_PER_MS;
+		poller_sleep(&poller);
 	}
 	return mesh_fail(err, MESH_E_TIMEOUT, "processes of lab '%s' do not die", name);
 }
@@ -315,6 +313,7 @@ static int rmdir_visit(const char *path, const struct stat *st, int type, struct
 
 static int remove_cgroups(const char *name, const struct str_list *groups, struct mesh_err *err)
 {
+	struct poller poller = { .interval_ns = 10 * NS_PER_MS };
 	const char *left = NULL;
 
 	/* A cgroup stays busy for a moment after its last process has ended. */
@@ -327,7 +326,7 @@ static int remove_cgroups(const char *name, const struct str_list *groups, struc
 		}
 		if (!left)
 			return 0;
-		pause_ms(10);
+		poller_sleep(&poller);
 	}
 	return mesh_fail(err, -EBUSY, "lab '%s': removing %s", name, left);
 }

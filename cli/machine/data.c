@@ -2,8 +2,8 @@
 #include "cli/machine/data.h"
 
 #include <stdio.h>
-#include <time.h>
 
+#include "cli/core/poller.h"
 #include "cli/core/show.h"
 #include "cli/core/units.h"
 #include "cli/volume/on_node.h"
@@ -142,11 +142,13 @@ static int follow(struct machine *m, const json_t *move, struct mesh_err *err)
 
 int data_await_moves(struct cluster *cl, struct machine *m, bool force, struct mesh_err *err)
 {
-	static const struct timespec pause = { .tv_nsec = 500000000 };
+	struct poller poller = { .interval_ns = 500 * NS_PER_MS };
 
-	for (int quiet = 0; quiet < QUIET_LOOKS; nanosleep(&pause, NULL)) {
+	for (int quiet = 0; quiet < QUIET_LOOKS; poller_sleep(&poller)) {
 		JSON_CLEAN moves = NULL;
 		int rc = api_get(cl->c, &moves, err, "/_mesh/moves");
+		if (poller_retries(&poller, rc, err))
+			continue;
 		if (rc == MESH_E_NOT_FOUND) /* managers of earlier releases move nothing */
 			return 0;
 		const json_t *move = rc ? NULL : open_move(moves, m->node);

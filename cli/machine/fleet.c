@@ -7,9 +7,9 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <time.h>
 
 #include "cli/core/api.h"
+#include "cli/core/poller.h"
 #include "cli/machine/facts.h"
 #include "cli/machine/scripts.h"
 #include "cli/core/units.h"
@@ -282,23 +282,33 @@ int machine_install(struct machine *m, struct mesh_err *err)
 	return install(m, archive, err);
 }
 
+static int await_data_plane(struct cli *there, struct mesh_err *err)
+{
+	struct poller poller = { .interval_ns = 200 * NS_PER_MS, .deadline_ns = clock_mono_ns() + DRIVER_NS };
+
+	for (;; poller_sleep(&poller)) {
+		JSON_CLEAN node = NULL;
+		int rc = api_get(there, &node, err, "/_mesh/node");
+		if (poller_retries(&poller, rc, err))
+			continue;
+		if (rc)
+			return rc;
+
+		if (*js(node, "DataPlane"))
+			return facts_assess_driver(js(node, "DataPlane"), err);
+		if (poller_expired(&poller))
+			return mesh_fail(err, MESH_E_TIMEOUT,
+			                 "its data plane does not start: see `journalctl -u meshd` there");
+	}
+}
+
 int machine_await_driver(struct machine *m, struct mesh_err *err)
 {
-	const struct timespec pause = { .tv_nsec = 200000000 };
 	struct cli there = { 0 };
 	int rc = remote_api(&m->at, &there, err);
 
-	for (int64_t end = clock_wall_ns() + DRIVER_NS; !rc; nanosleep(&pause, NULL)) {
-		JSON_CLEAN node = NULL;
-		rc = api_get(&there, &node, err, "/_mesh/node");
-		if (!rc && *js(node, "DataPlane")) {
-			rc = facts_assess_driver(js(node, "DataPlane"), err);
-			break;
-		}
-		if (!rc && clock_wall_ns() > end)
-			rc = mesh_fail(err, MESH_E_TIMEOUT,
-			               "its data plane does not start: see `journalctl -u meshd` there");
-	}
+	if (!rc)
+		rc = await_data_plane(&there, err);
 	remote_api_fini(&there);
 	return rc;
 }

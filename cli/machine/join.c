@@ -3,9 +3,9 @@
 
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 
 #include "cli/core/api.h"
+#include "cli/core/poller.h"
 #include "cli/core/units.h"
 #include "cli/machine/facts.h"
 
@@ -98,10 +98,11 @@ static void assess(struct fleet *f, const struct cluster *cl, bool keep_firewall
 /* The join of an interrupted command may still be under way. */
 static int check_settled(struct machine *m, struct mesh_err *err)
 {
+	struct poller poller = { .interval_ns = NS_PER_SEC };
 	int rc = machine_check(m, err);
 
 	for (int i = 0; !rc && i < PENDING_S && starts_with(js(m->facts, "node"), "pending"); i++) {
-		sleep(1);
+		poller_sleep(&poller);
 		json_decref(TAKE(m->facts));
 		rc = machine_check(m, err);
 	}
@@ -138,13 +139,17 @@ static int install(struct machine *m, struct mesh_err *err)
 /* The state of the daemon there, in *info. Waits while it joins. */
 static int await_node(struct cli *there, json_t **info, struct mesh_err *err)
 {
-	const struct timespec pause = { .tv_nsec = 200000000 };
+	struct poller poller = { .interval_ns = 200 * NS_PER_MS,
+		                 .deadline_ns = clock_mono_ns() + READY_NS,
+		                 .needs_first_answer = true };
 
-	for (int64_t end = clock_wall_ns() + READY_NS;; nanosleep(&pause, NULL)) {
+	for (;; poller_sleep(&poller)) {
 		int rc = api_get(there, info, err, "/info");
+		if (poller_retries(&poller, rc, err))
+			continue;
 		if (rc)
 			return rc;
-		if (strcmp(js(*info, "Swarm.LocalNodeState"), "pending") || clock_wall_ns() > end)
+		if (strcmp(js(*info, "Swarm.LocalNodeState"), "pending") || poller_expired(&poller))
 			return 0;
 		json_decref(TAKE(*info));
 	}
@@ -206,16 +211,14 @@ static int join(struct machine *m, struct mesh_err *err)
 /* Waits until the cluster counts on every machine. */
 static void await_ready(struct fleet *f, struct cluster *cl)
 {
-	const struct timespec pause = { .tv_nsec = 300000000 };
-	int64_t end = clock_wall_ns() + READY_NS;
+	struct poller poller = { .interval_ns = 300 * NS_PER_MS, .deadline_ns = clock_mono_ns() + READY_NS };
 	struct mesh_err err = { 0 };
-	size_t left;
 
 	for (size_t i = 0; i < f->all.len; i++)
 		if (f->all.data[i].rc >= 0 && f->joined)
 			f->joined(&f->all.data[i], cl);
-	do {
-		left = 0;
+	for (;; poller_sleep(&poller)) {
+		size_t left = 0;
 		int rc = cluster_refresh(cl, &err);
 		for (size_t i = 0; i < f->all.len; i++) {
 			struct machine *m = &f->all.data[i];
@@ -225,18 +228,20 @@ static void await_ready(struct fleet *f, struct cluster *cl)
 			if (!rc && n && !strcmp(js(n, "Status.State"), "ready")) {
 				m->rc = cluster_label(cl, m->node, &m->labels, &m->why);
 				/* A new node's reports change its version. */
-				bool again = m->rc && m->why.cause == CAUSE_OUT_OF_SEQUENCE && clock_wall_ns() < end;
+				bool again = m->rc && m->why.cause == CAUSE_OUT_OF_SEQUENCE && !poller_expired(&poller);
 				m->rc = again ? 0 : m->rc ? m->rc : 1;
 				if (m->rc < 0)
 					machine_say(m, "failed: %s", m->why.msg);
-			} else if (clock_wall_ns() > end) {
+			} else if (poller_expired(&poller)) {
 				m->rc = mesh_fail(&m->why, MESH_E_TIMEOUT, "the cluster does not see it as ready%s%s",
 				                  rc ? ": " : "", rc ? err.msg : "");
 				machine_say(m, "failed: %s", m->why.msg);
 			}
 			left += m->rc == 0;
 		}
-	} while (left && !nanosleep(&pause, NULL));
+		if (!left)
+			return;
+	}
 }
 
 static int finish(struct machine *m, struct mesh_err *err)

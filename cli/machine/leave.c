@@ -2,16 +2,16 @@
 #include "cli/machine/leave.h"
 
 #include <string.h>
-#include <time.h>
 
 #include "cli/core/api.h"
+#include "cli/core/poller.h"
 #include "cli/core/units.h"
 #include "cli/machine/data.h"
 #include "cli/machine/scripts.h"
 #include "cli/volume/drain.h"
 
 #define DRAIN_NS (120 * NS_PER_SEC)
-static const struct timespec pause_ = { .tv_nsec = 300000000 };
+#define POLL_NS (300 * NS_PER_MS)
 
 /* The cluster must not be asked through the machine that leaves it. */
 static int step_aside(struct cluster *cl, const char *node, struct mesh_err *err)
@@ -76,9 +76,31 @@ int leave_move_data(struct removal *r, struct mesh_err *err)
 	return rc ?: data_await_moves(r->cl, r->m, r->force, err);
 }
 
+static int await_tasks_gone(struct removal *r, struct mesh_err *err)
+{
+	struct poller poller = { .interval_ns = POLL_NS, .deadline_ns = clock_mono_ns() + DRAIN_NS };
+
+	for (;; poller_sleep(&poller)) {
+		size_t left;
+		int rc = count_tasks(r->cl, r->m->node, &left, err);
+		if (poller_retries(&poller, rc, err))
+			continue;
+		if (rc || !left)
+			return rc;
+
+		const char *verb = left == 1 ? " is" : "s are";
+		machine_say(r->m, "%zu task%s moving to other machines", left, verb);
+		if (!poller_expired(&poller))
+			continue;
+		if (r->force)
+			return 0;
+		return mesh_fail(err, MESH_E_TIMEOUT, "%zu task%s still there: --force ends %s", left, verb,
+		                 left == 1 ? "it" : "them");
+	}
+}
+
 int leave_drain(struct removal *r, struct mesh_err *err)
 {
-	size_t left;
 	int rc = step_aside(r->cl, r->m->node, err);
 
 	if (!rc)
@@ -87,29 +109,21 @@ int leave_drain(struct removal *r, struct mesh_err *err)
 		return rc; /* a dead node never reports the end of its tasks */
 	if (!rc && r->m->rc >= 0)
 		rc = data_await_moves(r->cl, r->m, r->force, err);
-	int64_t end = clock_wall_ns() + DRAIN_NS;
-	while (!rc && !(rc = count_tasks(r->cl, r->m->node, &left, err)) && left) {
-		machine_say(r->m, "%zu task%s moving to other machines", left, left == 1 ? " is" : "s are");
-		if (clock_wall_ns() > end && !r->force)
-			return mesh_fail(err, MESH_E_TIMEOUT, "%zu task%s still there: --force ends %s", left,
-			                 left == 1 ? " is" : "s are", left == 1 ? "it" : "them");
-		if (clock_wall_ns() > end)
-			return 0;
-		nanosleep(&pause_, NULL);
-	}
-	return rc;
+	if (rc)
+		return rc;
+	return await_tasks_gone(r, err);
 }
 
 int leave_demote(struct removal *r, struct mesh_err *err)
 {
-	int64_t end = clock_wall_ns() + DRAIN_NS;
+	struct poller poller = { .interval_ns = POLL_NS, .deadline_ns = clock_mono_ns() + DRAIN_NS };
 	int rc = set_node(r->cl, r->m->node, "Role", "worker", true, err);
 
-	for (; !rc; nanosleep(&pause_, NULL)) {
+	for (; !rc; poller_sleep(&poller)) {
 		int unanswered = cluster_refresh(r->cl, err); /* an election follows if it was the leader */
 		if (!unanswered && !jo(cluster_node(r->cl, r->m->node), "ManagerStatus"))
 			return 0;
-		if (clock_wall_ns() > end)
+		if (poller_expired(&poller))
 			return unanswered ?: mesh_fail(err, MESH_E_TIMEOUT, "it is still a manager");
 	}
 	return rc;

@@ -14,6 +14,7 @@
 
 #include "base/os/clock.h"
 #include "cli/core/api.h"
+#include "cli/core/poller.h"
 #include "cli/core/ssh.h"
 
 #define OUTPUT_MAX (1u << 20)
@@ -328,19 +329,33 @@ void remote_api_fini(struct cli *c)
 
 #define DEMOTION_NS (30 * NS_PER_SEC)
 
+/* A node hears of its demotion after the leader shows it, and refuses to leave until then. */
+static int await_worker_role(struct cli *there, json_t **info, struct mesh_err *err)
+{
+	struct poller poller = { .interval_ns = 300 * NS_PER_MS,
+		                 .deadline_ns = clock_mono_ns() + DEMOTION_NS,
+		                 .needs_first_answer = true };
+
+	for (;; poller_sleep(&poller)) {
+		int rc = api_get(there, info, err, "/info");
+		if (poller_retries(&poller, rc, err))
+			continue;
+		if (rc || !jb(*info, "Swarm.ControlAvailable") || poller_expired(&poller))
+			return rc;
+		json_decref(TAKE(*info));
+	}
+}
+
 int remote_leave(struct remote *r, bool forced, bool is_worker, struct mesh_err *err)
 {
 	struct cli there = { 0 };
 	JSON_CLEAN info = NULL;
 	int rc = remote_api(r, &there, err);
-	int64_t end = clock_mono_ns() + DEMOTION_NS;
 
-	/* A node hears of its demotion after the leader shows it, and refuses to leave until then. */
-	while (!rc && !(rc = api_get(&there, &info, err, "/info")) && is_worker && !forced &&
-	       jb(info, "Swarm.ControlAvailable") && clock_mono_ns() < end) {
-		json_decref(TAKE(info));
-		nanosleep(&(struct timespec){ .tv_nsec = 300000000 }, NULL);
-	}
+	if (!rc && is_worker && !forced)
+		rc = await_worker_role(&there, &info, err);
+	else if (!rc)
+		rc = api_get(&there, &info, err, "/info");
 	if (!rc && strcmp(js(info, "Swarm.LocalNodeState"), "inactive"))
 		rc = api_post(&there, NULL, NULL, err, "/swarm/leave%s", forced ? "?force=1" : "");
 	remote_api_fini(&there);

@@ -5,6 +5,7 @@
 
 #include "base/os/clock.h"
 #include "cli/core/api.h"
+#include "cli/core/poller.h"
 #include "cli/observe/policy.h"
 #include "cli/core/show.h"
 
@@ -40,13 +41,16 @@ static int look(struct cli *c, struct seen *s, struct mesh_err *err)
 
 static int watch(struct cli *c, struct seen *s, struct mesh_err *err)
 {
-	int64_t end = clock_mono_ns() + flag_int(c, "for");
-	int rc = look(c, s, err);
-	for (int64_t left; !rc && (left = end - clock_mono_ns()) > 0;) {
-		usleep((useconds_t)((left < EVERY_NS ? left : EVERY_NS) / 1000));
-		rc = look(c, s, err);
+	struct poller poller = { .interval_ns = EVERY_NS, .deadline_ns = clock_mono_ns() + flag_int(c, "for") };
+
+	for (;; poller_sleep(&poller)) {
+		int rc = look(c, s, err);
+		int64_t left_ns = poller.deadline_ns - clock_mono_ns();
+		if (rc || left_ns <= 0) /* A failure is not waited out, because the record would have a gap. */
+			return rc;
+		if (left_ns < poller.interval_ns)
+			poller.interval_ns = left_ns;
 	}
-	return rc;
 }
 
 /* The full names of the services that the arguments mean. */

@@ -3,9 +3,9 @@
 
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 
 #include "base/core/map.h"
+#include "cli/core/poller.h"
 #include "cli/core/terminal.h"
 #include "cli/core/api.h"
 #include "cli/core/format.h"
@@ -504,16 +504,15 @@ static int print_rows(const json_t *rows, const char *format, struct mesh_err *e
 
 int top_traffic(struct cli *c, struct mesh_err *err)
 {
-	int64_t ns = flag_int(c, "interval");
+	struct poller poller = { .interval_ns = flag_int(c, "interval") };
 	bool once = flag_bool(c, "no-stream"), names = flag_bool(c, "names");
 	JSON_CLEAN before = NULL;
-	if (ns < NS_PER_SEC / 10)
+	if (poller.interval_ns < NS_PER_SEC / 10)
 		return mesh_fail(err, MESH_E_USAGE, "--interval: at least 100ms");
 	int rc = api_get(c, &before, err, "/_mesh/stats");
 	while (rc >= 0) {
-		const struct timespec t = { ns / NS_PER_SEC, ns % NS_PER_SEC };
 		json_t *after = NULL;
-		nanosleep(&t, NULL);
+		poller_sleep(&poller);
 		rc = api_get(c, &after, err, "/_mesh/stats");
 		if (rc < 0)
 			break;

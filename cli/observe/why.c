@@ -86,7 +86,7 @@ static int ask(struct cli *c, json_t **answer, struct mesh_err *err)
 		             !flag_bool(c, "no-connect"));
 	if (rc && err->cause == CAUSE_NO_ROUTE)
 		return mesh_fail(err, rc, "this daemon cannot explain: it is no meshd, or an older one");
-	if (rc != MESH_E_RUNTIME)
+	if (rc != MESH_E_RUNTIME && rc != API_UNAVAILABLE)
 		return rc;
 	if (err->cause == CAUSE_NO_LEADER)
 		*answer = own_answer(

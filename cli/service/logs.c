@@ -10,6 +10,7 @@
 #include "base/text/log_position.h"
 #include "base/core/map.h"
 #include "base/core/schema.h"
+#include "cli/core/poller.h"
 #include "cli/core/terminal.h"
 #include "cli/core/api.h"
 #include "cli/service/service.h"
@@ -221,14 +222,16 @@ static int read_to_end(struct logs *l, const char *base, const char *since, stru
 	int rc = read_logs(l, base, tail, since, err);
 	if (!l->resumes || !l->connected)
 		return rc;
-	for (int64_t end = 0; rc && !is_refused(l);) {
+
+	struct poller poller = { .interval_ns = NS_PER_SEC };
+	while (rc && !is_refused(l)) {
 		if (l->connected) {
 			fprintf(stderr, LOG_NOTICE "are delayed: %s; connecting again)\n", mesh_err_text(err, rc));
-			end = clock_mono_ns() + RECONNECT_S * NS_PER_SEC;
+			poller.deadline_ns = clock_mono_ns() + RECONNECT_S * NS_PER_SEC;
 		}
-		if (clock_mono_ns() > end)
+		if (poller_expired(&poller))
 			break;
-		sleep(1);
+		poller_sleep(&poller);
 		*err = (struct mesh_err){ 0 };
 		rc = read_again(l, base, since, err);
 	}

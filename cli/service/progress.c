@@ -9,6 +9,7 @@
 
 #include "base/core/map.h"
 #include "cli/core/api.h"
+#include "cli/core/poller.h"
 #include "cli/service/findings.h"
 #include "cli/service/progress.h"
 #include "cli/service/route.h"
@@ -18,9 +19,7 @@
 
 #define BARS_MAX 20
 #define UNREACHED " listen port loopback which-port " /* causes of findings: no client reaches the tasks */
-#define POLL_MS 200
-/* A request may fail while the managers elect a leader. It is repeated for this long. */
-#define PATIENCE_NS (20 * NS_PER_SEC)
+#define POLL_NS (200 * NS_PER_MS)
 /* A failed task that may start again has a successor within milliseconds. */
 #define GIVEN_UP_NS (3 * NS_PER_SEC)
 /* A program that listens on none of its published ports is waited for as long as its node does. */
@@ -72,14 +71,6 @@ struct watch {
 	bool completed;    /* that step has completed */
 	char failure[160]; /* of a job's newest failed task */
 };
-
-static int64_t mono_ns(void)
-{
-	struct timespec ts;
-
-	clock_gettime(CLOCK_MONOTONIC, &ts);
-	return (int64_t)ts.tv_sec * NS_PER_SEC + ts.tv_nsec;
-}
 
 static bool node_active(const struct watch *w, const char *id)
 {
@@ -313,7 +304,7 @@ static bool update_job(struct watch *w)
 	if (n.active || n.complete >= want || !*w->failure)
 		w->idle_since = 0;
 	else if (!w->idle_since)
-		w->idle_since = mono_ns();
+		w->idle_since = clock_mono_ns();
 	return n.complete >= want;
 }
 
@@ -463,8 +454,8 @@ static int look_at_findings(struct watch *w, bool converged, struct mesh_err *er
 	w->reporter->fresh = false;
 	const json_t *f = reporter_find(w->reporter, name, " restarts ");
 	/* A database may have its port on 127.0.0.1 while it sets itself up. */
-	const char *final =
-		mono_ns() - w->began < SILENT_NS ? " command flags which-port " : " command flags which-port loopback ";
+	const char *final = clock_mono_ns() - w->began < SILENT_NS ? " command flags which-port "
+	                                                           : " command flags which-port loopback ";
 	if (!f && !is_error(f = reporter_find(w->reporter, name, final)))
 		f = NULL;
 	if (f && strcmp(state, "updating") && strcmp(state, "rollback_started"))
@@ -489,7 +480,7 @@ static enum verdict look_at_ports(struct watch *w, int64_t since, bool first, bo
 	bool never = is_error(unreachable(w)) && streq(js(unreachable(w), "Cause"), "listen");
 	/* A program may open another port long before the published one, so that does not fail the command. */
 	bool fails = is_error(unreachable(w)) && !never && !streq(js(unreachable(w), "Cause"), "port");
-	if (fails || (!never && mono_ns() - since < SILENT_NS)) {
+	if (fails || (!never && clock_mono_ns() - since < SILENT_NS)) {
 		screen_line(&w->screen, "verify",
 		            routes_has_names(w->service) ? "Waiting until the tasks listen for requests..."
 		                                         : "Waiting until the tasks listen on a published port...");
@@ -528,16 +519,19 @@ static const json_t *with_id(const json_t *services, const char *id)
 	return NULL;
 }
 
+static volatile sig_atomic_t interrupted;
+
 int progress_release(struct cli *c, const char *stack, int64_t number, json_t **release, struct mesh_err *err)
 {
 	CLEAN_FREE char *name = url_dup(stack);
 	CLEAN_FREE char *path = xasprintf("/_mesh/stacks/%s/status?release=%lld", name, (long long)number);
+	struct poller poller = { .interval_ns = POLL_NS };
 
-	for (int64_t end = mono_ns() + PATIENCE_NS;; usleep(POLL_MS * 1000)) {
+	for (;; poller_sleep(&poller)) {
 		int rc = fetch(&(struct watch){ .c = c }, path, release, err);
 		if (!rc || rc == MESH_E_NOT_FOUND)
 			return rc;
-		if (mono_ns() > end)
+		if (interrupted || !poller_retries(&poller, rc, err))
 			return mesh_wrap(err, rc,
 			                 "the release goes on, but cannot be watched (see `meshctl stack history %s`)",
 			                 stack);
@@ -587,7 +581,6 @@ static int look_at_step(struct watch *w, bool converged, struct mesh_err *err)
 	                 name);
 }
 
-static volatile sig_atomic_t interrupted;
 static void on_interrupt(int sig)
 {
 	(void)sig;
@@ -604,15 +597,15 @@ static bool update(struct watch *w, bool *job)
 
 static int watch_loop(struct watch *w, struct mesh_err *err)
 {
-	const struct timespec pause = { .tv_nsec = POLL_MS * 1000000 };
-	int64_t converged_at = 0, failing_since = 0;
+	struct poller poller = { .interval_ns = POLL_NS };
+	int64_t converged_at = 0;
 	bool converged = false, job, stable = false, reached;
 	char last[256] = "", text[128];
 	enum verdict v;
 
 	for (unsigned turn = 0;; turn++) {
 		if (turn > (w->over ? 1 : 0))
-			nanosleep(&pause, NULL);
+			poller_sleep(&poller);
 		if (interrupted) {
 			if (!converged && !w->screen.quiet)
 				printf("Operation continuing in background.\nUse `meshctl service ps %s` to check "
@@ -621,6 +614,8 @@ static int watch_loop(struct watch *w, struct mesh_err *err)
 			return 0;
 		}
 		int rc = fetch_step(w, err);
+		if (rc && interrupted)
+			continue;
 		if (rc)
 			return rc;
 		rc = fetch_service(w, err);
@@ -636,7 +631,8 @@ static int watch_loop(struct watch *w, struct mesh_err *err)
 			decided = decided || (jo(w->service, "Autoscale") && !ji(w->service, "Autoscale.Target"));
 			bool was_stable = stable;
 			stable = converged && decided &&
-			         (w->completed || mono_ns() - converged_at >= (monitor ? monitor : 5 * NS_PER_SEC));
+			         (w->completed ||
+			          clock_mono_ns() - converged_at >= (monitor ? monitor : 5 * NS_PER_SEC));
 			if (stable && look_at_ports(w, converged_at, !was_stable, &reached) == OVER) {
 				snprintf(text, sizeof(text), "Service %s converged", w->name);
 				if (reached)
@@ -650,14 +646,10 @@ static int watch_loop(struct watch *w, struct mesh_err *err)
 			}
 			rc = fetch_rest(w, err);
 		}
-		if (rc < 0) {
-			int64_t now = mono_ns();
-			failing_since = failing_since ? failing_since : now;
-			if (rc == MESH_E_NOT_FOUND || now - failing_since > PATIENCE_NS)
-				return rc;
+		if (poller_retries(&poller, rc, err))
 			continue;
-		}
-		failing_since = 0;
+		if (rc < 0)
+			return rc;
 		if (waits_for_its_time(w)) {
 			CLEAN_FREE char *next = local_time_of(js(w->service, "JobStatus.NextExecution"));
 			if (*js(w->service, "JobStatus.Error"))
@@ -674,7 +666,7 @@ static int watch_loop(struct watch *w, struct mesh_err *err)
 				printf("job complete\n");
 			return 0;
 		}
-		if (w->idle_since && mono_ns() - w->idle_since > GIVEN_UP_NS) {
+		if (w->idle_since && clock_mono_ns() - w->idle_since > GIVEN_UP_NS) {
 			reporter_look(w->reporter, js(w->service, "Spec.Name"), true, &w->screen);
 			return mesh_fail(err, MESH_E_RUNTIME,
 			                 "the job has failed, and its tasks do not start again: %s", w->failure);
@@ -692,9 +684,9 @@ static int watch_loop(struct watch *w, struct mesh_err *err)
 		if (rc < 0 || (w->completed && !converged))
 			return rc;
 		if (converged) {
-			converged_at = converged_at ? converged_at : mono_ns();
+			converged_at = converged_at ? converged_at : clock_mono_ns();
 			int64_t monitor = ji(w->service, "Spec.UpdateConfig.Monitor");
-			int64_t wait = (monitor ? monitor : 5 * NS_PER_SEC) - (mono_ns() - converged_at);
+			int64_t wait = (monitor ? monitor : 5 * NS_PER_SEC) - (clock_mono_ns() - converged_at);
 			if (wait >= 0) {
 				/* as in docker, the countdown of 5 seconds begins with 5 */
 				int64_t s = (wait - 1) / NS_PER_SEC + 1;
@@ -718,7 +710,7 @@ static int watch_service(struct reporter *r, struct watch w, bool quiet, struct 
 	w.c = r->c;
 	w.reporter = r;
 	w.bars = wide_enough();
-	w.began = mono_ns();
+	w.began = clock_mono_ns();
 	w.screen.tty = isatty(1);
 	w.screen.quiet = quiet;
 	interrupted = 0;
@@ -757,12 +749,13 @@ int progress_update(struct cli *c, const char *name, const json_t *before, bool 
 /* The leader sees the end a moment after the client. */
 static int await_end(struct cli *c, const struct stack_watch *s, struct mesh_err *err)
 {
+	struct poller poller = { .interval_ns = POLL_NS / 2 };
 	JSON_CLEAN release = NULL;
 	int rc;
 
 	while (!(rc = progress_release(c, s->stack, s->release, &release, err)) &&
 	       streq(js(release, "State"), "running"))
-		usleep(POLL_MS * 1000 / 2);
+		poller_sleep(&poller);
 	if (!rc && streq(js(release, "State"), "failed"))
 		return mesh_fail(err, MESH_E_RUNTIME, "release %lld has failed: %s", (long long)s->release,
 		                 js(release, "Message"));

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "cli/core/api.h"
+#include "cli/core/poller.h"
 #include "cli/service/service.h"
 #include "cli/core/show.h"
 
@@ -60,24 +61,32 @@ static void print_moves(const char *service, const json_t *nodes, json_t *was, c
 static int rebalance_watch(struct cli *c, const char *name, const char *id, json_t *was, struct mesh_err *err)
 {
 	JSON_CLEAN nodes = NULL;
-	int moves = 0, rc = api_get(c, &nodes, err, "/nodes");
+	struct poller poller = { .interval_ns = 100 * NS_PER_MS };
+	int moves = 0;
 
-	for (bool more = true; more && !rc;) {
+	for (;; poller_sleep(&poller)) {
 		JSON_CLEAN state = NULL;
 		JSON_CLEAN is = NULL;
-		rc = api_get(c, &state, err, "/_mesh/services/%s", id);
-		more = !rc && ji(state, "Rebalance");
+		int rc = nodes ? 0 : api_get(c, &nodes, err, "/nodes");
+		if (!rc)
+			rc = api_get(c, &state, err, "/_mesh/services/%s", id);
 		if (!rc)
 			rc = places_of(c, id, &is, err);
+		if (poller_retries(&poller, rc, err))
+			continue;
 		if (rc)
-			break;
+			return rc;
+
 		print_moves(name, nodes, was, is, &moves);
-		if (more)
-			usleep(100000);
+		if (!ji(state, "Rebalance"))
+			break;
 	}
-	if (!rc)
-		printf(moves ? "%s: %d task%s moved\n" : "%s: even already\n", name, moves, moves == 1 ? "" : "s");
-	return rc;
+
+	if (moves)
+		printf("%s: %d task%s moved\n", name, moves, moves == 1 ? "" : "s");
+	else
+		printf("%s: even already\n", name);
+	return 0;
 }
 
 static int rebalance_one(struct cli *c, const char *name, struct mesh_err *err)

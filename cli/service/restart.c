@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "cli/core/api.h"
+#include "cli/core/poller.h"
 #include "cli/core/screen.h"
 #include "cli/service/service.h"
 
@@ -70,12 +71,14 @@ static bool has_stopped(const json_t *t)
 
 /* Returns 1 while the restart goes on. */
 static int look(struct cli *c, const char *name, const json_t *old, json_t *before, struct screen *screen,
-                struct mesh_err *err)
+                struct poller *poller, struct mesh_err *err)
 {
 	JSON_CLEAN tasks = NULL;
 	JSON_CLEAN traffic = NULL;
 	int rc = list_tasks(c, "service", js(old, "ServiceID"), &tasks, err)
 	                 ?: api_get(c, &traffic, err, "/_mesh/services/%s", js(old, "ServiceID"));
+	if (poller_retries(poller, rc, err))
+		return 1;
 	if (rc < 0)
 		return rc;
 
@@ -109,8 +112,9 @@ int service_restart_task(struct cli *c, const char *name, const json_t *task, st
 	if (flag_bool(c, "detach"))
 		return 0;
 
-	while ((rc = look(c, name, task, before, &screen, err)) > 0)
-		usleep(100000);
+	struct poller poller = { .interval_ns = 100 * NS_PER_MS };
+	while ((rc = look(c, name, task, before, &screen, &poller, err)) > 0)
+		poller_sleep(&poller);
 	screen_free(&screen);
 	return rc;
 }

@@ -3,12 +3,13 @@
 
 #include "base/text/path.h"
 #include "cli/core/api.h"
+#include "cli/core/poller.h"
 #include "cli/core/show.h"
 #include "cli/core/spec.h"
 #include "cli/stack/release/objects.h"
 #include "cli/stack/stack.h"
 
-#define POLL_MS 100
+#define POLL_NS (100 * NS_PER_MS)
 #define KNOWN_HOSTS_MAX (32u << 10)
 #define PATH "/_mesh/follows/%s"
 
@@ -145,9 +146,13 @@ static const char *problem_of(const json_t *f)
 /* The leader's deadlines bound this wait. */
 static int await_release(struct cli *c, const char *stack, struct mesh_err *err)
 {
-	for (long long told = 0;; pause_ms(POLL_MS)) {
+	struct poller poller = { .interval_ns = POLL_NS };
+
+	for (long long told = 0;; poller_sleep(&poller)) {
 		JSON_CLEAN f = NULL;
 		int rc = api_get(c, &f, err, PATH, stack);
+		if (poller_retries(&poller, rc, err))
+			continue;
 		if (rc)
 			return rc;
 		if (!jo(f, "Repository"))

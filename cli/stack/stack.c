@@ -15,6 +15,7 @@
 #include "base/core/map.h"
 #include "cli/core/api.h"
 #include "cli/commands.h"
+#include "cli/core/poller.h"
 #include "cli/core/show.h"
 #include "cli/compose/compose.h"
 #include "cli/stack/kept.h"
@@ -22,7 +23,7 @@
 #include "cli/stack/release/objects.h"
 #include "cli/stack/stack.h"
 
-#define POLL_MS 150
+#define POLL_NS (150 * NS_PER_MS)
 
 /* ---- ls ------------------------------------------------------------------------------------------ */
 
@@ -361,31 +362,32 @@ static int tasks_left(struct cli *c, const json_t *ids, size_t *left, struct mes
 	return 0;
 }
 
-static int wait_tasks(struct cli *c, json_t *services, int64_t deadline, struct mesh_err *err)
+static int wait_tasks(struct cli *c, json_t *services, int64_t deadline_ns, struct mesh_err *err)
 {
 	JSON_CLEAN ids = json_object();
-	size_t left = 1;
+	struct poller poller = { .interval_ns = POLL_NS, .deadline_ns = deadline_ns };
 
 	EACH(s, services) {
 		json_object_set_new(ids, js(s, "ID"), json_true());
 	}
-	while (left) {
+	for (;; poller_sleep(&poller)) {
+		size_t left;
 		int rc = tasks_left(c, ids, &left, err);
-		if (rc < 0)
+		if (poller_retries(&poller, rc, err))
+			continue;
+		if (rc || !left)
 			return rc;
-		if (left && mono_ms() > deadline)
+		if (poller_expired(&poller))
 			return mesh_fail(err, MESH_E_TIMEOUT,
 			                 "%zu task%s still running after the services were removed", left,
 			                 left == 1 ? " is" : "s are");
-		if (left)
-			pause_ms(POLL_MS);
 	}
-	return 0;
 }
 
 /* Removes networks. One can be removed when all its tasks have ended on every node, so this retries. */
-static int remove_networks(struct cli *c, json_t *nets, int64_t deadline)
+static int remove_networks(struct cli *c, json_t *nets, int64_t deadline_ns)
 {
+	struct poller poller = { .interval_ns = POLL_NS, .deadline_ns = deadline_ns };
 	int failed = 0;
 
 	EACH(n, nets) {
@@ -394,8 +396,8 @@ static int remove_networks(struct cli *c, json_t *nets, int64_t deadline)
 		printf("Removing network %s\n", js(n, "Name"));
 		fflush(stdout);
 		while ((rc = api_delete(c, NULL, &why, "/networks/%s", js(n, "Id"))) < 0 && rc != MESH_E_NOT_FOUND &&
-		       mono_ms() < deadline)
-			pause_ms(POLL_MS);
+		       !poller_expired(&poller))
+			poller_sleep(&poller);
 		if (rc < 0 && rc != MESH_E_NOT_FOUND) {
 			fprintf(stderr, "failed to remove network %s: %s\n", js(n, "Name"), why.msg);
 			failed++;
@@ -411,7 +413,7 @@ static int rm_one(struct cli *c, const char *stack, struct mesh_err *err)
 	JSON_CLEAN configs = NULL;
 	JSON_CLEAN nets = NULL;
 	bool detach = flag_bool(c, "detach");
-	int64_t deadline = mono_ms() + flag_int(c, "wait-timeout") / 1000000;
+	int64_t deadline_ns = clock_mono_ns() + (detach ? 0 : flag_int(c, "wait-timeout"));
 	CLEAN_FREE char *name = url_dup(stack);
 	/* A release that still runs would create services. */
 	int failed = 0, rc = api_delete(c, NULL, err, "/_mesh/stacks/%s", name);
@@ -433,10 +435,10 @@ static int rm_one(struct cli *c, const char *stack, struct mesh_err *err)
 	}
 	failed = stack_remove(c, "services", "service", services);
 	if (!detach && !failed)
-		rc = wait_tasks(c, services, deadline, err);
+		rc = wait_tasks(c, services, deadline_ns, err);
 	failed += stack_remove(c, "secrets", "secret", secrets);
 	failed += stack_remove(c, "configs", "config", configs);
-	failed += remove_networks(c, nets, detach ? 0 : deadline);
+	failed += remove_networks(c, nets, deadline_ns);
 	if (rc < 0)
 		return rc;
 	return failed ? mesh_fail(err, MESH_E_RUNTIME, "failed to remove some resources from stack: %s", stack) : 0;

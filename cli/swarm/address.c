@@ -6,10 +6,11 @@
 #include "base/os/clock.h"
 #include "cli/commands.h"
 #include "cli/core/api.h"
+#include "cli/core/poller.h"
 #include "cli/core/show.h"
 
 #define PATH "/_mesh/addresses"
-#define LOOK_US 100000
+#define POLL_NS (100 * NS_PER_MS)
 #define WAIT_NS (40 * NS_PER_SEC) /* longer than the leader waits for a check or a move, and an election */
 
 static const char *first_problem(const json_t *a)
@@ -36,15 +37,18 @@ static int follow(struct cli *c, const json_t *begun, struct mesh_err *err)
 {
 	CLEAN_FREE char *id = url_dup(js(begun, "ID"));
 	struct mesh_err why = { 0 };
+	struct poller poller = { .interval_ns = POLL_NS, .deadline_ns = clock_mono_ns() + WAIT_NS };
 
-	for (int64_t end = clock_mono_ns() + WAIT_NS; clock_mono_ns() < end; usleep(LOOK_US)) {
+	for (; !poller_expired(&poller); poller_sleep(&poller)) {
 		JSON_CLEAN a = NULL;
 		why = (struct mesh_err){ 0 };
 		int rc = api_get(c, &a, &why, PATH "/%s", id);
+		if (poller_retries(&poller, rc, NULL))
+			continue;
 		if (rc == MESH_E_NOT_FOUND)
 			return mesh_fail(err, rc, "%s was removed meanwhile", c->args[0]);
 		if (rc)
-			continue;
+			break;
 		rc = verdict(a, js(begun, "TargetNodeID"), err);
 		if (!rc && flag_bool(c, "quiet"))
 			printf("%s\n", js(a, "Address"));

@@ -7,6 +7,7 @@
 
 #include "base/core/sha256.h"
 #include "cli/core/api.h"
+#include "cli/core/poller.h"
 #include "cli/core/screen.h"
 #include "cli/core/show.h"
 #include "cli/swarm/swarm.h"
@@ -78,7 +79,9 @@ static bool show_rotation(struct screen *s, const json_t *swarm, json_t *nodes)
 
 static int watch_rotation(struct cli *c, struct screen *s, struct mesh_err *err)
 {
-	for (;; usleep(200000)) {
+	struct poller poller = { .interval_ns = 200 * NS_PER_MS };
+
+	for (;; poller_sleep(&poller)) {
 		JSON_CLEAN swarm = NULL;
 		JSON_CLEAN nodes = NULL;
 		if (interrupted) {
@@ -89,6 +92,8 @@ static int watch_rotation(struct cli *c, struct screen *s, struct mesh_err *err)
 		int rc = api_get(c, &swarm, err, "/swarm");
 		if (!rc)
 			rc = api_get(c, &nodes, err, "/nodes");
+		if (poller_retries(&poller, rc, err))
+			continue;
 		if (rc < 0)
 			return rc;
 		if (show_rotation(s, swarm, nodes))

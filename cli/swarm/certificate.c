@@ -5,11 +5,12 @@
 #include "base/os/clock.h"
 #include "cli/commands.h"
 #include "cli/core/api.h"
+#include "cli/core/poller.h"
 #include "cli/core/show.h"
 
 #define PATH "/_mesh/certificates"
 #define FILE_MAX 100000
-#define LOOK_US 250000
+#define POLL_NS (250 * NS_PER_MS)
 #define RENEW_WAIT_NS (900 * NS_PER_SEC)
 #define ROOT_WAIT_NS (60 * NS_PER_SEC)
 
@@ -73,10 +74,13 @@ static int certificate_of(struct cli *c, const char *host, json_t **out, struct 
 static int await_renewal(struct cli *c, const char *host, int64_t version, struct mesh_err *err)
 {
 	bool told = false;
+	struct poller poller = { .interval_ns = POLL_NS, .deadline_ns = clock_mono_ns() + RENEW_WAIT_NS };
 
-	for (int64_t end = clock_mono_ns() + RENEW_WAIT_NS; clock_mono_ns() < end; usleep(LOOK_US)) {
+	for (; !poller_expired(&poller); poller_sleep(&poller)) {
 		JSON_CLEAN now = NULL;
 		int rc = certificate_of(c, host, &now, err);
+		if (poller_retries(&poller, rc, err))
+			continue;
 		if (rc)
 			return rc;
 		if (!now || jb(now, "Unused"))
@@ -127,12 +131,24 @@ static bool signs_names(const json_t *all)
 	return false;
 }
 
+static int await_root(struct cli *c, json_t **answer, struct mesh_err *err)
+{
+	struct poller poller = { .interval_ns = POLL_NS, .deadline_ns = clock_mono_ns() + ROOT_WAIT_NS };
+
+	for (;; poller_sleep(&poller)) {
+		int rc = api_get(c, answer, err, PATH "/root");
+		if (poller_retries(&poller, rc, err))
+			continue;
+		if (rc != MESH_E_NOT_FOUND || poller_expired(&poller))
+			return rc;
+	}
+}
+
 static int certificate_root(struct cli *c, struct mesh_err *err)
 {
 	JSON_CLEAN answer = NULL;
 	JSON_CLEAN all = NULL;
 	bool rotates = flag_bool(c, "rotate");
-	int64_t end = clock_mono_ns() + ROOT_WAIT_NS;
 	int rc = rotates ? api_post(c, NULL, NULL, err, PATH "/root/rotate") : 0;
 
 	if (!rc && rotates)
@@ -143,10 +159,7 @@ static int certificate_root(struct cli *c, struct mesh_err *err)
 		fprintf(stderr, "The root is removed. The next name that needs one gets a new root.\n");
 		return 0;
 	}
-	while ((rc = api_get(c, &answer, err, PATH "/root")) == MESH_E_NOT_FOUND && rotates && clock_mono_ns() < end) {
-		json_decref(TAKE(answer));
-		usleep(LOOK_US);
-	}
+	rc = rotates ? await_root(c, &answer, err) : api_get(c, &answer, err, PATH "/root");
 	if (!rc)
 		fputs(js(answer, "Root"), stdout);
 	return rc;

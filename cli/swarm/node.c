@@ -8,6 +8,7 @@
 #include "base/os/clock.h"
 #include "cli/core/api.h"
 #include "cli/commands.h"
+#include "cli/core/poller.h"
 #include "cli/core/show.h"
 #include "cli/core/spec.h"
 #include "cli/core/units.h"
@@ -16,7 +17,7 @@
 #include "cli/volume/on_node.h"
 
 #define DEMOTION_NS (20 * NS_PER_SEC)
-#define LOOK_US 100000
+#define POLL_NS (100 * NS_PER_MS)
 
 /* The node's name or id, escaped for a path. "self" is the node that is asked. The caller frees it. */
 static int node_ref(struct cli *c, const char *name, char **out, struct mesh_err *err)
@@ -438,11 +439,16 @@ static int run_demote(struct cli *c, struct mesh_err *err)
 /* The leader takes a demoted node out of Raft a moment later, and refuses its removal until then. */
 static void await_demotion(struct cli *c, const char *ref)
 {
-	for (int64_t end = clock_mono_ns() + DEMOTION_NS; clock_mono_ns() < end; usleep(LOOK_US)) {
+	struct poller poller = { .interval_ns = POLL_NS,
+		                 .deadline_ns = clock_mono_ns() + DEMOTION_NS,
+		                 .needs_first_answer = true };
+
+	for (; !poller_expired(&poller); poller_sleep(&poller)) {
 		JSON_CLEAN node = NULL;
-		struct mesh_err ignored = { 0 }; /* the removal reports it */
-		if (api_get(c, &node, &ignored, "/nodes/%s", ref) || !jo(node, "ManagerStatus") ||
-		    !streq(js(node, "Spec.Role"), "worker"))
+		int rc = api_get(c, &node, NULL, "/nodes/%s", ref); /* The removal reports a failure. */
+		if (poller_retries(&poller, rc, NULL))
+			continue;
+		if (rc || !jo(node, "ManagerStatus") || !streq(js(node, "Spec.Role"), "worker"))
 			return;
 	}
 }

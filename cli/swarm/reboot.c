@@ -5,8 +5,9 @@
 #include <unistd.h>
 
 #include "base/os/clock.h"
+#include "cli/core/poller.h"
 
-#define LOOK_US 500000
+#define POLL_NS (500 * NS_PER_MS)
 #define SILENCE_NS (900 * NS_PER_SEC) /* the manager that is asked may be the one that reboots */
 
 const char *node_machine_state(const json_t *n)
@@ -62,12 +63,15 @@ static void show(struct watch *w, const json_t *nodes)
 
 static int watch(struct cli *c, struct watch *w, struct mesh_err *err)
 {
-	for (int64_t heard = clock_mono_ns(), told = 0;; usleep(LOOK_US)) {
+	struct poller poller = { .interval_ns = POLL_NS, .patience_ns = SILENCE_NS };
+
+	for (int64_t heard = clock_mono_ns(), told = 0;; poller_sleep(&poller)) {
 		JSON_CLEAN nodes = NULL;
 		struct mesh_err why = { 0 };
 		int rc = api_get(c, &nodes, &why, "/nodes");
 		int64_t silent = clock_mono_ns() - heard;
-		if (rc && silent > SILENCE_NS)
+		bool retries = poller_retries(&poller, rc, NULL);
+		if (rc && !retries)
 			return mesh_fail(err, rc, "no manager has answered for 15 minutes: %s",
 			                 mesh_err_text(&why, rc));
 		if (rc && silent > 5 * NS_PER_SEC && told != heard) {

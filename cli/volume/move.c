@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* volume move and volume moves: begins, follows, cancels and lists moves of volumes between nodes. */
+#include "cli/core/poller.h"
 #include "cli/volume/commands.h"
 
 #include <stdio.h>
@@ -10,9 +11,8 @@
 #include "cli/core/show.h"
 #include "cli/core/units.h"
 
-#define LOOK_US 200000
-#define FAILURES 3                     /* in a row, after which the command stops waiting */
-#define NO_ANSWER_NS (30 * NS_PER_SEC) /* managers elect a leader within seconds */
+#define POLL_NS (200 * NS_PER_MS)
+#define FAILURES 3 /* in a row, after which the command stops waiting */
 
 static bool in_state(const json_t *m, const char *state)
 {
@@ -93,20 +93,22 @@ static int follow(struct cli *c, const json_t *begun, struct mesh_err *err)
 {
 	struct screen s = { .tty = isatty(STDOUT_FILENO), .quiet = flag_bool(c, "quiet") };
 	CLEAN_FREE char *id = url_dup(js(begun, "ID"));
-	int64_t answered = clock_mono_ns();
+	struct poller poller = { .interval_ns = POLL_NS };
 	int rc = 1;
 
 	show(&s, begun);
 	while (rc > 0) {
 		JSON_CLEAN m = NULL;
 		struct mesh_err why = { 0 };
-		usleep(LOOK_US);
+		poller_sleep(&poller);
 		int got = api_get(c, &m, &why, "/_mesh/moves/%s", id);
-		if (got == MESH_E_NOT_FOUND || (got && clock_mono_ns() - answered > NO_ANSWER_NS))
-			rc = mesh_fail(err, got, "cannot follow the move (run the command again): %s", why.msg);
-		if (got)
+		if (poller_retries(&poller, got, NULL))
 			continue;
-		answered = clock_mono_ns();
+		if (got) {
+			rc = mesh_fail(err, got, "cannot follow the move (run the command again): %s", why.msg);
+			break;
+		}
+
 		show(&s, m);
 		rc = verdict(c, m, ji(begun, "Failures"), err);
 		if (!rc && !s.quiet)

@@ -6,10 +6,11 @@
 #include "base/os/clock.h"
 #include "base/core/mem.h"
 #include "base/text/path.h"
+#include "cli/core/poller.h"
 
 #define STACK_LABEL "com.docker.stack.namespace"
 #define REPORT_WAIT_NS (3 * NS_PER_SEC)
-#define REPORT_POLL_US 100000
+#define REPORT_POLL_NS (100 * NS_PER_MS)
 
 struct choice {
 	struct cli *c;
@@ -248,14 +249,17 @@ static bool lists_all_mounted(const struct choice *x, const json_t *all)
 /* A task may run before its node has reported its new volume. */
 static int list_volumes(const struct choice *x, json_t **all, struct mesh_err *err)
 {
-	const int64_t end = clock_mono_ns() + REPORT_WAIT_NS;
+	struct poller poller = { .interval_ns = REPORT_POLL_NS,
+		                 .deadline_ns = clock_mono_ns() + REPORT_WAIT_NS,
+		                 .needs_first_answer = true };
 
-	for (;;) {
+	for (;; poller_sleep(&poller)) {
 		int rc = api_get(x->c, all, err, "/_mesh/volumes");
-		if (rc || lists_all_mounted(x, *all) || clock_mono_ns() > end)
+		if (poller_retries(&poller, rc, err))
+			continue;
+		if (rc || lists_all_mounted(x, *all) || poller_expired(&poller))
 			return rc;
 		json_decref(TAKE(*all));
-		usleep(REPORT_POLL_US);
 	}
 }
 

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* meshctl volume thaw: the owner says that the tasks which this node's fence has frozen may go on. */
-#include <poll.h>
 #include <stdio.h>
 
 #include "cli/core/api.h"
+#include "cli/core/poller.h"
 #include "cli/core/show.h"
 #include "cli/volume/commands.h"
 
 #define LOOKS 100
-#define LOOK_MS 100
+#define POLL_NS (100 * NS_PER_MS)
 
 static bool is_frozen(const json_t *answer)
 {
@@ -34,12 +34,16 @@ void volume_warn_of_frozen(struct cli *c)
 
 static int await_thaw(struct cli *c, struct mesh_err *err)
 {
-	for (int i = 0; i < LOOKS; i++) {
+	struct poller poller = { .interval_ns = POLL_NS };
+
+	for (int answers = 0; answers < LOOKS; poller_sleep(&poller)) {
 		JSON_CLEAN answer = NULL;
 		int rc = api_get(c, &answer, err, "/_mesh/node/frozen");
+		if (poller_retries(&poller, rc, err))
+			continue;
 		if (rc || !is_frozen(answer))
 			return rc;
-		(void)poll(NULL, 0, LOOK_MS);
+		answers++;
 	}
 	return mesh_fail(err, MESH_E_CONFLICT, "the tasks are still frozen; the daemon's log may say why");
 }

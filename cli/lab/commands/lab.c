@@ -6,7 +6,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -14,6 +13,7 @@
 #include "cli/core/api.h"
 #include "cli/core/command.h"
 #include "cli/core/format.h"
+#include "cli/core/poller.h"
 #include "cli/lab/driver/verbs.h"
 #include "cli/lab/lab.h"
 #include "cli/core/units.h"
@@ -124,8 +124,8 @@ static int count_ready(struct cli *s, int *ready, int *managers, struct mesh_err
 
 static int wait_ready(const struct lab *l, struct mesh_err *err)
 {
-	const struct timespec pause = { .tv_nsec = 50 * 1000000 };
-	int64_t deadline = clock_wall_ns() + (READY_TIMEOUT_S + READY_NODE_S * l->nodes) * NS_PER_SEC;
+	int64_t timeout_ns = (READY_TIMEOUT_S + READY_NODE_S * l->nodes) * NS_PER_SEC;
+	struct poller poller = { .interval_ns = 50 * NS_PER_MS, .deadline_ns = clock_mono_ns() + timeout_ns };
 	struct cli s = session(l, 1);
 	int ready = 0, managers = 0, rc;
 
@@ -133,14 +133,14 @@ static int wait_ready(const struct lab *l, struct mesh_err *err)
 		rc = count_ready(&s, &ready, &managers, err);
 		if (!rc && ready == l->nodes && managers == l->managers)
 			break;
-		if (clock_wall_ns() > deadline) {
+		if (poller_expired(&poller)) {
 			if (!rc)
 				rc = mesh_fail(err, MESH_E_TIMEOUT,
 				               "%d of %d nodes are ready, %d of %d managers reachable", ready, l->nodes,
 				               managers, l->managers);
 			break;
 		}
-		nanosleep(&pause, NULL);
+		poller_sleep(&poller);
 	}
 	session_end(&s);
 	return rc;

@@ -2,9 +2,9 @@
 /* meshctl machine upgrade: one machine after the other, the leader last. */
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 
 #include "cli/core/api.h"
+#include "cli/core/poller.h"
 #include "cli/machine/commands/commands.h"
 #include "cli/machine/driver/driver.h"
 #include "cli/machine/facts.h"
@@ -79,10 +79,10 @@ static bool is_back(struct machine *m, struct mesh_err *err)
 
 static int await_upgraded(struct machine *m, struct cluster *cl, struct mesh_err *err)
 {
-	const struct timespec pause = { .tv_nsec = 300000000 };
+	struct poller poller = { .interval_ns = 300 * NS_PER_MS, .deadline_ns = clock_mono_ns() + READY_NS };
 	struct mesh_err last = { 0 };
 
-	for (int64_t end = clock_wall_ns() + READY_NS; clock_wall_ns() < end; nanosleep(&pause, NULL)) {
+	for (; !poller_expired(&poller); poller_sleep(&poller)) {
 		if (!is_back(m, &last) || cluster_refresh(cl, &last))
 			continue;
 		const json_t *n = cluster_node(cl, m->node);

@@ -6,9 +6,11 @@
 
 #include "base/os/clock.h"
 #include "cli/core/api.h"
+#include "cli/core/poller.h"
 #include "cli/core/program.h"
 #include "cli/machine/join.h"
 
+#define LOGIN_INTERVAL_MAX_NS (6 * NS_PER_SEC)
 #define BOOT_MINUTES 10
 
 /* cloud-init also reports harmless errors, so the checks decide whether the machine is usable. */
@@ -81,19 +83,24 @@ static int log_in(struct machine *m, const char *known_hosts, struct mesh_err *e
 
 int enroll_await_boot(struct machine *m, const char *known_hosts, struct mesh_err *err)
 {
-	int64_t end_ms = clock_mono_ms() + BOOT_MINUTES * 60000;
+	struct poller poller = { .interval_ns = NS_PER_SEC,
+		                 .deadline_ns = clock_mono_ns() + BOOT_MINUTES * 60 * NS_PER_SEC };
 
 	if (remote_is_local(&m->at))
 		return 0;
 	machine_say(m, "waiting for ssh at %s", m->at.target);
-	for (unsigned pause_s = 1;; pause_s += pause_s < 6) { /* sshd and ufw block a source that tries too often */
+	for (;;) {
 		int rc = log_in(m, known_hosts, err);
 		if (rc != MESH_E_CLOSED && rc != MESH_E_FORBIDDEN && rc != MESH_E_RUNTIME)
 			return rc;
-		if (clock_mono_ms() > end_ms)
+		if (poller_expired(&poller))
 			return mesh_wrap(err, rc, "no login by ssh within %d minutes", BOOT_MINUTES);
 		machine_say(m, "waiting for ssh (%s)", err->msg);
-		sleep(pause_s);
+		poller_sleep(&poller);
+
+		/* sshd and ufw block a source that tries too often. */
+		if (poller.interval_ns < LOGIN_INTERVAL_MAX_NS)
+			poller.interval_ns += NS_PER_SEC;
 	}
 }
 

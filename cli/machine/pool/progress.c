@@ -2,10 +2,10 @@
 #include "cli/machine/pool/progress.h"
 
 #include "base/os/clock.h"
+#include "cli/core/poller.h"
 #include "cli/core/screen.h"
 
-#define POLL_US 200000
-#define NO_LEADER_MS 60000
+#define POLL_NS (200 * NS_PER_MS)
 
 const json_t *pool_machine(const json_t *pool, const char *name)
 {
@@ -36,16 +36,16 @@ int pool_progress(struct cli *c, const char *name, const char *machine, pool_don
 {
 	CLEAN_FREE char *escaped = url_dup(name);
 	struct screen screen = { .tty = isatty(STDOUT_FILENO) };
+	struct poller poller = { .interval_ns = POLL_NS };
 	int rc;
 
-	for (int64_t answered = clock_mono_ms();; usleep(POLL_US)) {
+	for (;; poller_sleep(&poller)) {
 		JSON_CLEAN pool = NULL;
 		rc = api_get(c, &pool, err, POOLS "/%s", escaped);
-		if (rc && mesh_code_http(rc) == 503 && clock_mono_ms() - answered < NO_LEADER_MS)
+		if (poller_retries(&poller, rc, err))
 			continue;
 		if (rc && rc != MESH_E_NOT_FOUND)
 			break;
-		answered = clock_mono_ms();
 		show(&screen, pool, machine);
 		if ((rc = done(pool, machine, err)) <= 0)
 			break;

@@ -1,26 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "cli/stack/release/objects.h"
 
-#include <time.h>
-
 #include "cli/compose/compose.h"
 #include "cli/core/api.h"
 #include "cli/core/show.h"
-
-void pause_ms(int ms)
-{
-	struct timespec ts = { ms / 1000, ms % 1000 * 1000000L };
-
-	nanosleep(&ts, NULL);
-}
-
-int64_t mono_ms(void)
-{
-	struct timespec ts;
-
-	clock_gettime(CLOCK_MONOTONIC, &ts);
-	return (int64_t)ts.tv_sec * 1000 + ts.tv_nsec / 1000000;
-}
 
 int stack_name_check(const char *name, struct mesh_err *err)
 {

@@ -12,5 +12,3 @@ int stack_objects(struct cli *c, const char *kind, const char *stack, json_t **o
                   struct mesh_err *err) MESH_MUST_CHECK;
 /* Did a request to /_mesh/stacks end with rc because the daemon is older, or behind a proxy for Docker's routes? */
 bool stack_route_missing(const struct cli *c, int rc);
-void pause_ms(int ms);
-int64_t mono_ms(void);

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "cli/stack/release/stepwise.h"
 
+#include "cli/core/poller.h"
 #include "cli/service/findings.h"
 #include "cli/service/progress.h"
 #include "cli/stack/release/objects.h"
 #include "cli/stack/release/same.h"
 
-#define POLL_MS 150
+#define POLL_NS (150 * NS_PER_MS)
 #define WAIT_MS 300000
 #define STARTED_WAIT_MS 30000 /* then the deploy goes on without the dependency */
 #define PORTS_WAIT_MS 10000
@@ -59,12 +60,17 @@ static int wait_for(struct steps *d, const char *service, const json_t *dep, str
 	const char *condition = js(dep, "Condition");
 	const char *name = js(dep, "Service"), *key = js(step_named(d->list, "service", name), "Key");
 	bool started = !strcmp(condition, "service_started"), said = false;
-	int64_t begin = mono_ms(), limit = started ? STARTED_WAIT_MS : d->r->wait_timeout_ms ?: WAIT_MS;
+	int64_t begin = clock_mono_ms();
+	int64_t timeout_ms = d->r->wait_timeout_ms ?: WAIT_MS;
+	int64_t limit = started ? STARTED_WAIT_MS : timeout_ms;
+	struct poller poller = { .interval_ns = POLL_NS, .deadline_ns = clock_mono_ns() + limit * NS_PER_MS };
 	struct status st;
 	struct reporter reporter __attribute__((cleanup(reporter_fini))) = { .c = d->c };
 
-	for (;; pause_ms(POLL_MS)) {
+	for (;; poller_sleep(&poller)) {
 		int rc = status_of(d, name, &st, err);
+		if (poller_retries(&poller, rc, err))
+			continue;
 		if (rc < 0)
 			return mesh_wrap(err, rc, "service %s: depends_on", service);
 		if (satisfied(&st, condition))
@@ -75,13 +81,13 @@ static int wait_for(struct steps *d, const char *service, const json_t *dep, str
 			                 "replicated-job or "
 			                 "global-job",
 			                 service, key);
-		if (!said && mono_ms() - begin > 2000) {
+		if (!said && clock_mono_ms() - begin > 2000) {
 			printf("Waiting for service %s (%s)\n", name, condition + strlen("service_"));
 			fflush(stdout);
 			said = true;
 		}
 		reporter_look(&reporter, name, false, NULL);
-		if (mono_ms() - begin > limit)
+		if (poller_expired(&poller))
 			break;
 	}
 	if (started || !jb(dep, "Required")) {
@@ -147,10 +153,14 @@ static int post_update(struct steps *d, json_t *spec, const json_t *old, const c
 /* The leader frees a port a moment after the update. If it is late, the service that wants the port is refused. */
 static void await_ports(struct steps *d, const char *name)
 {
-	for (int64_t end = mono_ms() + PORTS_WAIT_MS; mono_ms() < end; pause_ms(POLL_MS)) {
+	struct poller poller = { .interval_ns = POLL_NS, .deadline_ns = clock_mono_ns() + PORTS_WAIT_MS * NS_PER_MS };
+
+	for (; !poller_expired(&poller); poller_sleep(&poller)) {
 		JSON_CLEAN s = NULL;
-		if (api_get(d->c, &s, NULL, "/services/%s", name) < 0 ||
-		    !stack_drops_port(jo(s, "Endpoint.Spec"), jo(s, "Spec.EndpointSpec")))
+		int rc = api_get(d->c, &s, NULL, "/services/%s", name);
+		if (poller_retries(&poller, rc, NULL))
+			continue;
+		if (rc || !stack_drops_port(jo(s, "Endpoint.Spec"), jo(s, "Spec.EndpointSpec")))
 			return;
 	}
 }

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "cli/stack/release/wait.h"
 
+#include "cli/core/poller.h"
 #include "cli/service/findings.h"
 #include "cli/service/progress.h"
 #include "cli/stack/release/objects.h"
 
-#define POLL_MS 100
+#define POLL_NS (100 * NS_PER_MS)
 #define SILENT_MS 2000
 
 struct waiter {
@@ -31,7 +32,8 @@ static void tell_wait(struct waiter *w, const json_t *release, const json_t *sta
 		return;
 	if (dep)
 		reporter_look(&w->reporter, name, false, NULL);
-	if (mono_ms() - w->since < SILENT_MS || !*js(state, "Message") || !first_time(w, "wait", js(state, "Message")))
+	if (clock_mono_ms() - w->since < SILENT_MS || !*js(state, "Message") ||
+	    !first_time(w, "wait", js(state, "Message")))
 		return;
 	if (condition)
 		printf("Waiting for service %s (%s)\n", name, condition + 1);
@@ -53,7 +55,7 @@ static void tell_begin(struct waiter *w, const json_t *step, const json_t *state
 	if (is_new && step_is(step, "service", "keep") && step_is(state, NULL, "update")) /* a job that has failed */
 		jset(decided, "Action", json_string("update"));
 	step_print(w->s, decided);
-	w->since = mono_ms();
+	w->since = clock_mono_ms();
 }
 
 /* Returns whether a step still waits. */
@@ -88,16 +90,17 @@ static bool tell(struct waiter *w, const json_t *release)
 
 int release_wait(struct steps *s, json_t *admitted, struct mesh_err *err)
 {
-	struct waiter w = { .s = s, .reporter.c = s->c, .since = mono_ms() };
+	struct waiter w = { .s = s, .reporter.c = s->c, .since = clock_mono_ms() };
 	CLEAN_STRS struct str_list ids = { 0 };
 	const struct stack_watch watch = { s->r->stack, ji(admitted, "Number"), &ids, s->services };
 	JSON_CLEAN release = json_incref(admitted);
+	struct poller poller = { .interval_ns = POLL_NS };
 	const json_t *state;
 	size_t i;
 	int rc = 0;
 
 	while (!rc && tell(&w, release) && !s->r->only_admit) {
-		pause_ms(POLL_MS);
+		poller_sleep(&poller);
 		rc = progress_release(s->c, watch.stack, watch.release, &release, err);
 	}
 	reporter_fini(&w.reporter);

@@ -3,6 +3,7 @@
 #include "tests/support/test.h"
 #include "cli/core/api.c"
 #include "cli/core/http.c"
+#include "cli/core/poller.c"
 #include "cli/core/ssh.c"
 #include "cli/core/units.c"
 #include "cli/machine/remote.c"

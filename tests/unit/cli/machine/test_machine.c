@@ -3,6 +3,7 @@
 #include "tests/support/test.h"
 #include "cli/core/api.c"
 #include "cli/core/http.c"
+#include "cli/core/poller.c"
 #include "cli/machine/driver/reach.c"
 #include "cli/machine/facts.c"
 #include "cli/machine/package.c"

@@ -8,6 +8,7 @@
 #include "cli/core/format.c"
 #include "cli/core/terminal.c"
 #include "cli/core/http.c"
+#include "cli/core/poller.c"
 #include "tests/support/no_daemon.h"
 #include "cli/core/table.c"
 #include "cli/core/units.c"
