@@ -155,6 +155,7 @@ int main(int argc, char **argv)
 	int rc;
 
 	signal(SIGPIPE, SIG_DFL);
+	signal(SIGCHLD, SIG_DFL); /* While it is ignored, the kernel drops the exit status of each child. */
 	terminal_guard();
 	if (argc == 2 && (!strcmp(argv[1], "--version") || !strcmp(argv[1], "-v")))
 		return print_version();

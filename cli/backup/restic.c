@@ -6,15 +6,14 @@
 #include <poll.h>
 #include <sched.h>
 #include <signal.h>
-#include <spawn.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 
 #include "base/os/sandbox_root.h"
 #include "base/text/credentials.h"
+#include "cli/core/program.h"
 #include "cli/core/show.h"
 #include "cli/stack/checkout/sandbox.h"
 
@@ -127,15 +126,6 @@ struct call {
 	bool feeds;
 };
 
-static int wait_for(pid_t pid)
-{
-	int status;
-
-	if (TEMP_FAILURE_RETRY(waitpid(pid, &status, 0)) < 0)
-		return 1;
-	return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
-}
-
 /* Arguments are public, so the repository is a variable too. */
 static bool set_variables(const struct call *call)
 {
@@ -152,10 +142,7 @@ static int run_restic(const void *arg)
 {
 	const struct call *call = arg;
 	CLEAN_VEC struct VEC(const char *) argv = { 0 };
-	posix_spawnattr_t how;
-	sigset_t heeded;
 	char byte;
-	pid_t pid;
 
 	vec_push(&argv, "restic");
 	vec_push(&argv, "--no-cache");
@@ -164,16 +151,14 @@ static int run_restic(const void *arg)
 	for (const char *const *word = call->args; *word; word++)
 		vec_push(&argv, *word);
 	vec_push(&argv, NULL);
-	sigemptyset(&heeded);
-	sigaddset(&heeded, SIGINT);
-	posix_spawnattr_init(&how);
-	posix_spawnattr_setsigdefault(&how, &heeded);
-	posix_spawnattr_setflags(&how, POSIX_SPAWN_SETSIGDEF);
-	if (!set_variables(call) || posix_spawnp(&pid, "restic", NULL, &how, (char *const *)argv.data, environ)) {
+
+	const struct program restic = { .argv = argv.data, .reset_signal = SIGINT };
+	pid_t pid = set_variables(call) ? program_start(&restic, NULL) : -1;
+	if (pid < 0) {
 		dprintf(STDERR_FILENO, "it is not installed: apt install restic, on every manager\n");
 		return 1;
 	}
-	int status = wait_for(pid);
+	int status = program_wait(pid);
 	return status ?: !call->feeds && recv(STDOUT_FILENO, &byte, 1, MSG_DONTWAIT) != 1;
 }
 
@@ -212,24 +197,34 @@ static int run_confined(struct call call, struct mesh_err *err)
 	return sandbox_run(&s, run_inside, &call, 0, err);
 }
 
+struct child {
+	struct call call;
+	const int *pair;
+	int errors;
+	pid_t parent;
+};
+
 /* A restic that is fed has a process group of its own, in which only it heeds SIGINT. */
-static _Noreturn void run_child(const struct call *call, const int pair[2], int errors, pid_t parent)
+static int run_child(const void *arg)
 {
+	const struct child *child = arg;
+	const struct call *call = &child->call;
+	const int *pair = child->pair;
 	struct mesh_err err = { 0 };
 	int nothing = open("/dev/null", O_RDWR | O_CLOEXEC);
 
 	if (dup2(call->feeds ? pair[1] : nothing, STDIN_FILENO) < 0 ||
-	    dup2(call->feeds ? nothing : pair[1], STDOUT_FILENO) < 0 || dup2(errors, STDERR_FILENO) < 0 ||
+	    dup2(call->feeds ? nothing : pair[1], STDOUT_FILENO) < 0 || dup2(child->errors, STDERR_FILENO) < 0 ||
 	    dup2(call->feeds ? pair[0] : nothing, OUR_END) < 0 || fcntl(OUR_END, F_SETFD, 0) ||
-	    prctl(PR_SET_PDEATHSIG, SIGKILL) || getppid() != parent)
-		_exit(1);
+	    prctl(PR_SET_PDEATHSIG, SIGKILL) || getppid() != child->parent)
+		return 1;
 	closefrom(OUR_END + 1);
 	if (call->feeds && (signal(SIGINT, SIG_IGN) == SIG_ERR || setpgid(0, 0)))
-		_exit(1);
+		return 1;
 	int status = geteuid() ? run_restic(call) : run_confined(*call, &err);
 	if (status < 0)
 		dprintf(STDERR_FILENO, "%s\n", err.msg);
-	_exit(status < 0 ? 1 : status);
+	return status < 0 ? 1 : status;
 }
 
 /* ---- in this process ---- */
@@ -244,11 +239,13 @@ int restic_begin(const struct restic *r, const char *const *args, bool feeds, st
 		return mesh_fail(err, -errno, "cannot start restic");
 	CLEAN_CLOSE int ours = pair[0], theirs = pair[1];
 	(void)signal(SIGPIPE, SIG_IGN);
-	pid_t self = getpid(), pid = feeds || write(ours, "", 1) == 1 ? fork() : -1;
-	if (pid < 0)
+	if (!feeds && write(ours, "", 1) != 1)
 		return mesh_fail(err, -errno, "cannot start restic");
-	if (!pid)
-		run_child(&(struct call){ r, args, r->repository, feeds }, pair, errors, self);
+
+	const struct child child = { { r, args, r->repository, feeds }, pair, errors, getpid() };
+	pid_t pid = program_fork(run_child, &child);
+	if (pid < 0)
+		return mesh_fail(err, pid, "cannot start restic");
 	*out = (struct restic_stream){ pid, TAKE_FD(ours), TAKE_FD(errors), feeds, r->repository };
 	return 0;
 }
@@ -305,7 +302,7 @@ int restic_end(struct restic_stream *s, struct mesh_err *err)
 	if (s->open)
 		interrupt(s);
 	close(s->fd);
-	int status = wait_for(s->pid);
+	int status = program_wait(s->pid);
 	off_t size = lseek(errors, 0, SEEK_END);
 	(void)!pread(errors, text, ERRORS_MAX, size > ERRORS_MAX ? size - ERRORS_MAX : 0);
 	return status ? explain(text, status, s->repository, err) : 0;

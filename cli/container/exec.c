@@ -16,6 +16,7 @@
 #include "cli/core/api.h"
 #include "cli/container/exec.h"
 #include "cli/container/names.h"
+#include "cli/core/program.h"
 #include "cli/core/show.h"
 #include "cli/core/spec.h"
 
@@ -118,30 +119,35 @@ static void send_size(struct cli *c, const char *kind, const char *id)
 	http_free(side.http);
 }
 
-static struct cli *resize_cli;
-static const char *resize_id, *resize_kind;
+struct resizer {
+	struct cli *c;
+	const char *kind, *id;
+	sigset_t signals;
+};
+
 static pid_t resize_child;
+
+static int send_sizes(const void *arg)
+{
+	const struct resizer *r = arg;
+	int sig;
+
+	prctl(PR_SET_PDEATHSIG, SIGKILL);
+	while (sigwait(&r->signals, &sig) == 0)
+		send_size(r->c, r->kind, r->id);
+	return 0;
+}
 
 /* A child process sends each change of the window's size, so that pump need not handle signals. */
 static void follow_size(struct cli *c, const char *kind, const char *id)
 {
-	sigset_t set;
-	int sig;
+	struct resizer r = { c, kind, id };
 
-	resize_cli = c;
-	resize_id = id;
-	resize_kind = kind;
 	send_size(c, kind, id);
-	sigemptyset(&set);
-	sigaddset(&set, SIGWINCH);
-	sigprocmask(SIG_BLOCK, &set, NULL);
-	resize_child = fork();
-	if (resize_child)
-		return;
-	prctl(PR_SET_PDEATHSIG, SIGKILL);
-	while (sigwait(&set, &sig) == 0)
-		send_size(resize_cli, resize_kind, resize_id);
-	_exit(0);
+	sigemptyset(&r.signals);
+	sigaddset(&r.signals, SIGWINCH);
+	sigprocmask(SIG_BLOCK, &r.signals, NULL);
+	resize_child = program_fork(send_sizes, &r);
 }
 
 int attach_terminal(struct cli *c, struct terminal_use *use, int sock, const struct buf *early, struct mesh_err *err)

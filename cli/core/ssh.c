@@ -9,13 +9,13 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
-#include <sys/wait.h>
 
 #include "base/os/io.h"
 #include "base/core/mem.h"
 #include "base/os/thread.h"
 #include "cli/commands.h"
 #include "cli/core/dial.h"
+#include "cli/core/program.h"
 
 #define LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
 
@@ -118,7 +118,7 @@ static void *end_child(void *arg)
 	if (process >= 0 && poll(p, 2, -1) > 0 && !poll(&p[1], 1, 1000))
 		kill(c->pid, SIGTERM);
 	close(c->sock);
-	(void)waitpid(c->pid, NULL, 0);
+	(void)program_wait(c->pid);
 	return NULL;
 }
 
@@ -149,17 +149,12 @@ static const char **arguments(const char *url, const struct ssh_call *call, cons
 	return args;
 }
 
-static _Noreturn void run_ssh(const char **args, int sock)
+static int run_ssh(const void *program)
 {
-	sigset_t none;
+	int rc = program_exec(program, NULL);
 
-	sigemptyset(&none);
-	sigprocmask(SIG_SETMASK, &none, NULL);
-	dup2(sock, 0);
-	dup2(sock, 1);
-	execvp(args[0], (char **)(uintptr_t)args);
-	fprintf(stderr, "cannot run ssh: %s\n", strerror(errno));
-	_exit(127);
+	fprintf(stderr, "cannot run ssh: %s\n", mesh_code_text(rc));
+	return 127;
 }
 
 int ssh_connect(const char *url, struct mesh_err *err)
@@ -175,11 +170,10 @@ int ssh_connect(const char *url, struct mesh_err *err)
 	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair))
 		return mesh_fail(err, -errno, "socket");
 	CLEAN_FREE const char **args = arguments(url, &call, control);
+	const struct program ssh = { .argv = args, PROGRAM_FDS(pair[1], pair[1]), .unblock_signals = true };
 	struct ssh_child *c = XNEW(struct ssh_child);
-	*c = (struct ssh_child){ fork(), pair[1] };
-	if (!c->pid)
-		run_ssh(args, pair[1]);
-	rc = c->pid < 0 ? -errno : thread_start(&thread, end_child, c);
+	*c = (struct ssh_child){ program_fork(run_ssh, &ssh), pair[1] };
+	rc = c->pid < 0 ? c->pid : thread_start(&thread, end_child, c);
 	if (rc) {
 		free(c);
 		close(pair[0]);

@@ -6,41 +6,58 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/os/io.h"
 #include "base/core/mem.h"
 #include "cli/core/program.h"
 
-/* input, if not negative, is the standard input. first, if not NULL, is written before the program's output. */
+struct tar_child {
+	const struct program *program;
+	const struct buf *first;
+	int parent_end, child_end;
+};
+
+/* The child writes the first bytes, because they may not fit into the pipe before the parent reads. */
+static int run_tar(const void *arg)
+{
+	const struct tar_child *child = arg;
+	struct mesh_err err = { 0 };
+
+	close(child->parent_end);
+	if (child->first && write_all(child->child_end, child->first->data, child->first->len))
+		return 1;
+
+	int rc = program_exec(child->program, &err);
+	fprintf(stderr, "%s\n", mesh_err_text(&err, rc));
+	return 127;
+}
+
+/* A tar that writes has input as its standard input. first, if not NULL, is written before the program's output. */
 static pid_t start(const char *const *argv, bool in, int input, const struct buf *first, int *fd, struct mesh_err *err)
 {
 	int p[2];
+
 	if (pipe2(p, O_CLOEXEC))
 		return mesh_fail(err, -errno, "pipe");
-	pid_t pid = fork();
-	if (!pid) {
-		dup2(p[in ? 0 : 1], in ? 0 : 1);
-		close(p[in ? 1 : 0]);
-		if ((input >= 0 && dup2(input, 0) < 0) || (first && write_all(1, first->data, first->len)))
-			_exit(1);
-		execvp(argv[0], (char *const *)argv);
-		fprintf(stderr, "%s: %s\n", argv[0], strerror(errno));
-		_exit(127);
+	int ours = in ? p[1] : p[0];
+	CLEAN_CLOSE int theirs = in ? p[0] : p[1];
+
+	const struct program reader = { .argv = argv, PROGRAM_FDS(theirs) };
+	const struct program writer = { .argv = argv, PROGRAM_FDS(input, theirs) };
+	const struct tar_child child = { in ? &reader : &writer, first, ours, theirs };
+	pid_t pid = program_fork(run_tar, &child);
+	if (pid < 0) {
+		close(ours);
+		return mesh_fail(err, pid, "fork");
 	}
-	int saved = errno;
-	close(p[in ? 0 : 1]);
-	*fd = p[in ? 1 : 0];
-	if (pid > 0)
-		return pid;
-	close(*fd);
-	return mesh_fail(err, -saved, "fork");
+	*fd = ours;
+	return pid;
 }
 
 pid_t tar_start(const char *const *argv, bool in, int *fd, struct mesh_err *err)
 {
-	return start(argv, in, -1, NULL, fd, err);
+	return start(argv, in, PROGRAM_INHERIT, NULL, fd, err);
 }
 
 pid_t tar_pack(const struct buf *first, const char *dir, const struct buf *names, int *fd, struct mesh_err *err)
@@ -121,11 +138,9 @@ void tar_put(struct buf *archive, const char *name, const void *p, size_t n)
 
 int tar_wait(pid_t pid, struct mesh_err *err)
 {
-	int status;
-	while (waitpid(pid, &status, 0) < 0)
-		if (errno != EINTR)
-			return mesh_fail(err, -errno, "tar");
-	return WIFEXITED(status) && !WEXITSTATUS(status)
-	               ? 0
-	               : mesh_fail(err, MESH_E_RUNTIME, "tar could not copy all of it");
+	int status = program_wait(pid);
+
+	if (status < 0)
+		return mesh_fail(err, status, "tar");
+	return status ? mesh_fail(err, MESH_E_RUNTIME, "tar could not copy all of it") : 0;
 }

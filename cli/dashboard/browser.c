@@ -2,11 +2,10 @@
 #include <fcntl.h>
 #include <netinet/in.h>
 #include <signal.h>
-#include <spawn.h>
 #include <stdio.h>
-#include <sys/wait.h>
 
 #include "base/os/thread.h"
+#include "cli/core/program.h"
 #include "cli/dashboard/dashboard.h"
 
 static const char *variable(const char *name)
@@ -18,7 +17,7 @@ static const char *variable(const char *name)
 
 static void *reap(void *pid)
 {
-	(void)waitpid((pid_t)(intptr_t)pid, NULL, 0);
+	(void)program_wait((pid_t)(intptr_t)pid);
 	return NULL;
 }
 
@@ -28,30 +27,23 @@ bool browser_open(const char *link)
 	bool screen = (variable("DISPLAY") || variable("WAYLAND_DISPLAY")) && !variable("SUDO_USER");
 	const char *given = variable("BROWSER");
 	CLEAN_FREE char *program = given ? xstrndup(given, strcspn(given, ": ")) : xstrdup("xdg-open");
-	char *const argv[] = { program, (char *)(uintptr_t)link, NULL };
-	posix_spawn_file_actions_t files;
-	posix_spawnattr_t attr;
+	const struct program browser = {
+		.argv = (const char *[]){ program, link, NULL },
+		PROGRAM_FDS(PROGRAM_DEV_NULL, PROGRAM_DEV_NULL, PROGRAM_DEV_NULL),
+		.own_session = true, /* The browser outlives a Ctrl-C. */
+		.reset_signal = SIGPIPE,
+	};
 	pthread_t thread;
-	sigset_t pipe;
-	pid_t pid;
 
 	if (!given && !screen)
 		return false;
-	sigemptyset(&pipe);
-	sigaddset(&pipe, SIGPIPE);
-	posix_spawnattr_init(&attr);
-	posix_spawnattr_setsigdefault(&attr, &pipe);
-	/* In a session of its own, the browser outlives a Ctrl-C. */
-	posix_spawnattr_setflags(&attr, POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGDEF);
-	posix_spawn_file_actions_init(&files);
-	for (int fd = 0; fd < 3; fd++)
-		posix_spawn_file_actions_addopen(&files, fd, "/dev/null", O_RDWR, 0);
-	int rc = posix_spawnp(&pid, program, &files, &attr, argv, environ);
-	posix_spawn_file_actions_destroy(&files);
-	posix_spawnattr_destroy(&attr);
-	if (!rc && !thread_start(&thread, reap, (void *)(intptr_t)pid))
+
+	pid_t pid = program_start(&browser, NULL);
+	if (pid < 0)
+		return false;
+	if (!thread_start(&thread, reap, (void *)(intptr_t)pid))
 		pthread_detach(thread);
-	return !rc;
+	return true;
 }
 
 /* A socket that its program has closed has the inode 0, and shows the user 0. */

@@ -5,12 +5,11 @@
  */
 #include <errno.h>
 #include <signal.h>
-#include <spawn.h>
 #include <sys/mman.h>
-#include <sys/wait.h>
 
 #include "base/os/io.h"
 #include "cli/core/poller.h"
+#include "cli/core/program.h"
 #include "cli/dashboard/allowed.h"
 #include "cli/dashboard/dashboard.h"
 #include "cli/stack/files.h"
@@ -87,46 +86,40 @@ static int open_files(struct run *x, const char *input, struct mesh_err *err)
 }
 
 /* The strings are borrowed. */
-static char **terminated(const struct str_list *l)
+static const char **terminated(const struct str_list *l)
 {
 	return memcpy(xcalloc(l->n + 1, sizeof(char *)), l->v, l->n * sizeof(char *));
 }
 
 static int spawn(const struct run *x, pid_t *pid, struct mesh_err *err)
 {
-	CLEAN_FREE char **argv = terminated(&x->argv);
-	CLEAN_FREE char **env = terminated(&x->env);
-	posix_spawn_file_actions_t files;
-	posix_spawnattr_t attr;
-	sigset_t none;
+	CLEAN_FREE const char **argv = terminated(&x->argv);
+	CLEAN_FREE const char **env = terminated(&x->env);
+	const struct program meshctl = {
+		.argv = argv,
+		.file = "/proc/self/exe",
+		.env = env,
+		PROGRAM_FDS(x->fd[0], x->fd[1], x->fd[2]),
+		.unblock_signals = true,
+	};
 
-	sigemptyset(&none);
-	posix_spawnattr_init(&attr);
-	posix_spawnattr_setsigmask(&attr, &none);
-	posix_spawnattr_setflags(&attr, POSIX_SPAWN_SETSIGMASK);
-	posix_spawn_file_actions_init(&files);
-	for (int i = 0; i < 3; i++)
-		posix_spawn_file_actions_adddup2(&files, x->fd[i], i);
-	int rc = posix_spawn(pid, "/proc/self/exe", &files, &attr, argv, env);
-	posix_spawn_file_actions_destroy(&files);
-	posix_spawnattr_destroy(&attr);
-	return rc ? mesh_fail(err, -rc, "cannot run meshctl") : 0;
+	*pid = program_start(&meshctl, NULL);
+	return *pid < 0 ? mesh_fail(err, *pid, "cannot run meshctl") : 0;
 }
 
 /* Returns the exit status. The end of the session ends the command. */
 static int wait_for(const struct dashboard *d, const struct session *who, pid_t pid)
 {
 	struct poller poller = { .interval_ns = NS_PER_MS, .deadline_ns = clock_mono_ns() + RUN_NS };
-	int status = 0;
 
-	while (!waitpid(pid, &status, WNOHANG)) {
+	while (!program_has_ended(pid)) {
 		if (poller_expired(&poller) || !sessions_alive(d->sessions, who))
 			kill(pid, SIGKILL);
 		poller_sleep(&poller);
 		if (poller.interval_ns < POLL_MAX_NS)
 			poller.interval_ns += NS_PER_MS;
 	}
-	return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+	return program_wait(pid);
 }
 
 static json_t *output_of(int fd)

@@ -10,6 +10,7 @@
 #include "base/os/io.h"
 #include "base/core/mem.h"
 #include "base/text/text.h"
+#include "cli/core/program.h"
 #include "cli/core/tar.h"
 #include "cli/image/ignore.h"
 
@@ -239,6 +240,26 @@ static bool is_archive(struct buf *b)
 	return b->len >= TAR_BLOCK && memchr(b->data, 0, TAR_BLOCK);
 }
 
+struct stdin_copy {
+	struct buf *pending;
+	const int *pipe;
+};
+
+static int copy_stdin(const void *arg)
+{
+	const struct stdin_copy *copy = arg;
+
+	close(copy->pipe[0]);
+	while (copy->pending->len) {
+		if (write_all(copy->pipe[1], copy->pending->data, copy->pending->len))
+			return 1;
+		buf_clear(copy->pending);
+		if (read_stdin(copy->pending, 1, NULL))
+			return 1;
+	}
+	return 0;
+}
+
 /* A child writes what has been read, and then the rest. */
 static int pass_on(struct build_context *x, struct buf *in, struct mesh_err *err)
 {
@@ -246,19 +267,8 @@ static int pass_on(struct build_context *x, struct buf *in, struct mesh_err *err
 
 	if (pipe2(p, O_CLOEXEC))
 		return mesh_fail(err, -errno, "pipe");
-	x->pid = fork();
-	if (!x->pid) {
-		close(p[0]);
-		while (in->len) {
-			if (write_all(p[1], in->data, in->len))
-				_exit(1);
-			buf_clear(in);
-			if (read_stdin(in, 1, NULL))
-				_exit(1);
-		}
-		_exit(0);
-	}
-	int rc = x->pid < 0 ? mesh_fail(err, -errno, "fork") : 0;
+	x->pid = program_fork(copy_stdin, &(struct stdin_copy){ in, p });
+	int rc = x->pid < 0 ? mesh_fail(err, x->pid, "fork") : 0;
 	close(p[1]);
 	if (rc)
 		close(p[0]);

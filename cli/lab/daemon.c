@@ -8,7 +8,6 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/core/buf.h"
@@ -109,11 +108,41 @@ static void set_size(const char *variable, double value)
 	(void)(value > 0 ? setenv(variable, text, 1) : unsetenv(variable));
 }
 
-/* report: a pipe that gets the error of a failed exec, and closes when it succeeds. */
-static _Noreturn void daemon_exec(const struct lab *l, int node, const char *meshd, int log, int report)
+struct daemon_place {
+	const struct lab *lab;
+	int node;
+};
+
+/* Gives the daemon's process the namespaces and the variables of its node. */
+static int prepare_daemon(const void *arg, struct mesh_err *err)
+{
+	const struct daemon_place *place = arg;
+	char run[LAB_STR];
+
+	lab_run_dir(place->lab, place->node, run);
+	int rc = lab_enter(place->lab, place->node, err);
+	if (rc < 0)
+		return rc;
+	if (chdir("/") < 0)
+		return mesh_fail(err, -errno, "/");
+
+	(void)setenv("MESHD_CONFIG", "", 1); /* the machine's own daemon has that file */
+	/* No name in a lab is anybody's. A variable, because earlier releases would refuse the flag. */
+	(void)setenv("MESHD_PUBLIC_ACME", "off", 1);
+	/* Each node has its own volume plugins, and none of the machine. */
+	CLEAN_FREE char *plugins = xasprintf("%s/plugins", run);
+	(void)setenv("MESHD_PLUGIN_DIR", plugins, 1);
+	const struct lab_machine *m = &place->lab->machines[place->node];
+	if (*m->name) {
+		set_size("MESHD_NODE_CPUS", (double)m->nano_cpus / 1e9);
+		set_size("MESHD_NODE_MEMORY", (double)m->memory_bytes);
+	}
+	return 0;
+}
+
+static pid_t start_daemon(const struct lab *l, int node, const char *meshd, int log, struct mesh_err *err)
 {
 	char name[LAB_STR], state[LAB_STR], run[LAB_STR], sock[LAB_STR], host[LAB_STR], addr[LAB_STR];
-	struct mesh_err err = { 0 };
 
 	lab_cgroup(l, node, name);
 	lab_state_dir(l, node, state);
@@ -121,35 +150,33 @@ static _Noreturn void daemon_exec(const struct lab *l, int node, const char *mes
 	lab_socket(l, node, sock);
 	lab_address(l, node, addr);
 	lab_node_name(l, node, host);
-	setsid();
-	CLEAN_CLOSE int null = open("/dev/null", O_RDONLY | O_CLOEXEC);
-	dup2(null, 0);
-	dup2(log, 1);
-	dup2(log, 2);
-	(void)close_range(3, ~0U, CLOSE_RANGE_CLOEXEC); /* the caller may wait for the end of a pipe */
-	signal(SIGPIPE, SIG_DFL);
-	if (lab_enter(l, node, &err) < 0 || chdir("/") < 0) {
-		dprintf(report, "%s", err.msg);
-		_exit(126);
-	}
-	(void)setenv("MESHD_CONFIG", "", 1); /* the machine's own daemon has that file */
-	/* No name in a lab is anybody's. A variable, because earlier releases would refuse the flag. */
-	(void)setenv("MESHD_PUBLIC_ACME", "off", 1);
-	/* Each node has its own volume plugins, and none of the machine. */
-	CLEAN_FREE char *plugins = xasprintf("%s/plugins", run);
-	(void)setenv("MESHD_PLUGIN_DIR", plugins, 1);
+
 	const struct lab_machine *m = &l->machines[node];
-	if (*m->name) {
-		set_size("MESHD_NODE_CPUS", (double)m->nano_cpus / 1e9);
-		set_size("MESHD_NODE_MEMORY", (double)m->memory_bytes);
-	}
 	const char *level = getenv("MESH_LOG_LEVEL");
 	const char *plane = *m->data_plane ? m->data_plane : lab_data_plane(l->data_plane, node);
-	execl(meshd, "meshd", "--name", name, "--state", state, "--run", run, "--socket", sock, "--hostname", host,
-	      "--advertise-addr", addr, "--data-plane", plane ? plane : "auto", "--xdp", l->xdp ? "on" : "off",
-	      "--docker-socket", "tasks", "--log-level", level && *level ? level : "info", (char *)NULL);
-	dprintf(report, "%s: %s", meshd, strerror(errno));
-	_exit(127);
+	/* clang-format off */
+	const char *argv[] = {
+		"meshd", "--name", name, "--state", state, "--run", run, "--socket", sock, "--hostname", host,
+		"--advertise-addr", addr,
+		"--data-plane", plane ? plane : "auto",
+		"--xdp", l->xdp ? "on" : "off",
+		"--docker-socket", "tasks",
+		"--log-level", level && *level ? level : "info",
+		NULL
+	};
+	/* clang-format on */
+
+	const struct program program = {
+		.argv = argv,
+		.file = meshd,
+		PROGRAM_FDS(PROGRAM_DEV_NULL, log, log),
+		.close_other_fds = true, /* The caller of meshctl may wait for the end of a pipe. */
+		.own_session = true,
+		.reset_signal = SIGPIPE,
+		.prepare = prepare_daemon,
+		.prepare_arg = &(struct daemon_place){ l, node },
+	};
+	return program_start(&program, err);
 }
 
 int lab_daemon_start(const struct lab *l, int node, struct mesh_err *err)
@@ -172,23 +199,12 @@ int lab_daemon_start(const struct lab *l, int node, struct mesh_err *err)
 	CLEAN_CLOSE int log = open(log_path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
 	if (log < 0)
 		return mesh_fail(err, -errno, "%s", log_path);
-	int report[2];
-	if (pipe2(report, O_CLOEXEC) < 0)
-		return mesh_fail(err, -errno, "pipe");
-	pid_t pid = fork();
-	if (pid == 0)
-		daemon_exec(l, node, meshd, log, report[1]);
-	int saved = errno;
-	close(report[1]);
-	char why[512];
-	ssize_t n = pid < 0 ? -1 : read(report[0], why, sizeof(why) - 1);
-	close(report[0]);
+
+	struct mesh_err why = { 0 };
+	pid_t pid = start_daemon(l, node, meshd, log, &why);
 	if (pid < 0)
-		return mesh_fail(err, -saved, "fork");
-	if (n > 0) {
-		(void)waitpid(pid, NULL, 0);
-		return mesh_fail(err, MESH_E_RUNTIME, "starting n%d: %.*s", node, (int)n, why);
-	}
+		return mesh_fail(err, MESH_E_RUNTIME, "starting n%d: %s", node, why.msg);
+
 	pid_path(l, node, path);
 	FILE *f = fopen(path, "we");
 	if (!f || fprintf(f, "%d\n", (int)pid) < 0)
@@ -196,12 +212,6 @@ int lab_daemon_start(const struct lab *l, int node, struct mesh_err *err)
 	if (f && fclose(f) && !rc)
 		rc = mesh_fail(err, -errno, "%s", path);
 	return rc;
-}
-
-/* Reaps the daemon if it is our child and has exited. A zombie still has a pid. */
-static bool exited(pid_t pid)
-{
-	return waitpid(pid, NULL, WNOHANG) == pid;
 }
 
 int lab_daemon_stop(const struct lab *l, int node, bool hard, struct mesh_err *err)
@@ -231,8 +241,9 @@ int lab_daemon_stop(const struct lab *l, int node, bool hard, struct mesh_err *e
 	if (poll(&p, 1, 20000) <= 0)
 		return mesh_fail(err, MESH_E_TIMEOUT, "n%d (pid %d) does not die", node, (int)pid);
 gone:
-	(void)exited(pid);
-	(void)unlink(path); /* may be gone already */
+	if (program_has_ended(pid))
+		(void)program_wait(pid); /* This fails unless the daemon is our child. */
+	(void)unlink(path);              /* may be gone already */
 	return 0;
 }
 

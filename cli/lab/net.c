@@ -11,25 +11,14 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/vfs.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/core/buf.h"
 #include "base/core/mem.h"
+#include "cli/core/program.h"
 #include "cli/lab/lab.h"
 
 #define BPF_FS_MAGIC 0xcafe4a11
-
-/* Runs in the child, which can report errors only by its exit status and stderr. */
-static void run_child(const char *const *argv, int in, int out)
-{
-	dup2(in, 0);
-	dup2(out, 1);
-	dup2(out, 2);
-	execvp(argv[0], (char *const *)argv);
-	dprintf(2, "%s: %s", argv[0], strerror(errno));
-	_exit(127);
-}
 
 static void drain(int fd, struct buf *out)
 {
@@ -42,60 +31,59 @@ static void drain(int fd, struct buf *out)
 
 int lab_run(const char *const *argv, const char *text, struct mesh_err *err)
 {
-	int in[2], out[2], status;
-	struct buf said = { 0 };
+	const struct buf input = { .data = (uint8_t *)text, .len = text ? strlen(text) : 0 };
+	CLEAN_CLOSE int in = program_input(&input, err);
+	int ends[2];
 
-	if (pipe2(in, O_CLOEXEC) < 0 || pipe2(out, O_CLOEXEC) < 0)
+	if (in < 0)
+		return in;
+	if (pipe2(ends, O_CLOEXEC) < 0)
 		return mesh_fail(err, -errno, "pipe");
-	pid_t pid = fork();
-	if (pid == 0)
-		run_child(argv, in[0], out[1]);
-	close(in[0]);
-	close(out[1]);
-	if (pid < 0) {
-		int saved = errno;
-		close(in[1]);
-		close(out[0]);
-		return mesh_fail(err, -saved, "fork");
-	}
-	/* The text is smaller than a pipe's buffer, so this write does not block. */
-	if (text && write(in[1], text, strlen(text)) < 0)
-		buf_printf(&said, "writing to %s: %s ", argv[0], strerror(errno));
-	close(in[1]);
-	drain(out[0], &said);
-	close(out[0]);
-	while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
-		;
-	int rc = 0;
-	if (!WIFEXITED(status) || WEXITSTATUS(status)) {
-		char *line = buf_take_str(&said);
-		line[strcspn(line, "\n")] = 0;
-		rc = mesh_fail(err, MESH_E_RUNTIME, "%s: %s", argv[0], *line ? line : "failed");
-		free(line);
-	}
-	buf_fini(&said);
-	return rc;
+	CLEAN_CLOSE int out = ends[0];
+
+	struct mesh_err why = { 0 };
+	pid_t pid = program_start(&(struct program){ .argv = argv, PROGRAM_FDS(in, ends[1], ends[1]) }, &why);
+	close(ends[1]);
+	if (pid < 0)
+		return mesh_fail(err, MESH_E_RUNTIME, "%s: %s", argv[0], why.msg);
+
+	CLEAN_BUF struct buf said = { 0 };
+	drain(out, &said);
+	if (!program_wait(pid))
+		return 0;
+
+	CLEAN_FREE char *line = buf_take_str(&said);
+	line[strcspn(line, "\n")] = 0;
+	return mesh_fail(err, MESH_E_RUNTIME, "%s: %s", argv[0], *line ? line : "failed");
 }
 
-/* report: a pipe that gets the error of s->open, and closes when it succeeds. */
-static _Noreturn void run_server(const struct lab *l, const struct lab_server *s, int report)
+struct server_child {
+	const struct lab *lab;
+	const struct lab_server *server;
+	int report; /* This pipe gets the error of server->open, and closes when that succeeds. */
+};
+
+static int run_server(const void *arg)
 {
+	const struct server_child *child = arg;
+	const struct lab *l = child->lab;
+	const struct lab_server *s = child->server;
 	struct mesh_err why = { 0 };
 	int fds[LAB_NODES_MAX + 1], null = open("/dev/null", O_RDWR);
 
 	setsid();
 	(void)prctl(PR_SET_NAME, s->name);
 	/* Closes inherited descriptors: a pipe would stay open, a lock would stay taken. */
-	if (chdir("/") < 0 || dup2(null, 0) < 0 || dup2(null, 1) < 0 || dup2(null, 2) < 0 || dup2(report, 3) < 0 ||
-	    close_range(4, ~0U, 0) < 0)
-		_exit(1);
+	if (chdir("/") < 0 || dup2(null, 0) < 0 || dup2(null, 1) < 0 || dup2(null, 2) < 0 ||
+	    dup2(child->report, 3) < 0 || close_range(4, ~0U, 0) < 0)
+		return 1;
 	if (s->open(l, fds, &why) < 0) {
 		dprintf(3, "%s", why.msg);
-		_exit(1);
+		return 1;
 	}
 	close(3);
 	s->serve(l, fds);
-	_exit(1);
+	return 1;
 }
 
 int lab_server_start(const struct lab *l, const struct lab_server *s, struct mesh_err *err)
@@ -105,16 +93,13 @@ int lab_server_start(const struct lab *l, const struct lab_server *s, struct mes
 	if (pipe2(report, O_CLOEXEC) < 0)
 		return mesh_fail(err, -errno, "pipe");
 	fflush(NULL);
-	pid_t pid = fork();
-	if (pid == 0)
-		run_server(l, s, report[1]);
-	int saved = errno;
+	pid_t pid = program_fork(run_server, &(struct server_child){ l, s, report[1] });
 	close(report[1]);
 	char why[256];
 	ssize_t n = pid < 0 ? -1 : read(report[0], why, sizeof(why) - 1);
 	close(report[0]);
 	if (pid < 0)
-		return mesh_fail(err, -saved, "fork");
+		return mesh_fail(err, pid, "fork");
 	return n > 0 ? mesh_fail(err, MESH_E_RUNTIME, "%.*s", (int)n, why) : 0;
 }
 
@@ -128,22 +113,31 @@ static int ip_batch(const char *netns, struct buf *commands, struct mesh_err *er
 	return rc;
 }
 
+struct sysctl_write {
+	const char *netns, *path, *value;
+};
+
+static int write_sysctl(const void *arg)
+{
+	const struct sysctl_write *w = arg;
+	char path[LAB_STR];
+
+	snprintf(path, sizeof(path), "/run/netns/%s", w->netns);
+	CLEAN_CLOSE int netns = open(path, O_RDONLY | O_CLOEXEC);
+	if (netns < 0 || setns(netns, CLONE_NEWNET) < 0)
+		return 1;
+
+	CLEAN_CLOSE int file = open(w->path, O_WRONLY | O_CLOEXEC);
+	return file < 0 || write(file, w->value, strlen(w->value)) < 0;
+}
+
 /* Writes a file of /proc/sys/net in a namespace, from a child process. */
 static void netns_sysctl(const char *netns, const char *path, const char *value)
 {
-	char ns[LAB_STR];
-	pid_t pid = fork();
+	pid_t pid = program_fork(write_sysctl, &(struct sysctl_write){ netns, path, value });
 
-	snprintf(ns, sizeof(ns), "/run/netns/%s", netns);
-	if (pid == 0) {
-		int fd = open(ns, O_RDONLY | O_CLOEXEC);
-		if (fd < 0 || setns(fd, CLONE_NEWNET) < 0)
-			_exit(1);
-		int f = open(path, O_WRONLY | O_CLOEXEC);
-		_exit(f < 0 || write(f, value, strlen(value)) < 0);
-	}
 	if (pid > 0)
-		(void)waitpid(pid, NULL, 0); /* errors are ignored: this kernel may not have the file */
+		(void)program_wait(pid); /* errors are ignored: this kernel may not have the file */
 }
 
 /*
@@ -347,18 +341,28 @@ int lab_port_state(int sock, int node)
 	return ioctl(sock, SIOCGIFFLAGS, &req) < 0 ? -1 : req.ifr_flags & IFF_UP ? 1 : 0;
 }
 
+struct link_query {
+	const struct lab *lab;
+	int node;
+};
+
+static int read_link_state(const void *arg)
+{
+	const struct link_query *query = arg;
+
+	if (lab_enter_netns(query->lab, -1, NULL) < 0)
+		return -1;
+	return lab_port_state(socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0), query->node);
+}
+
 int lab_link_get(const struct lab *l, int node)
 {
-	int status;
-	pid_t pid = fork();
+	pid_t pid = program_fork(read_link_state, &(struct link_query){ l, node });
 
-	if (pid == 0)
-		_exit(lab_enter_netns(l, -1, NULL) < 0
-		              ? -1
-		              : lab_port_state(socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0), node));
-	if (pid < 0 || waitpid(pid, &status, 0) < 0 || !WIFEXITED(status) || WEXITSTATUS(status) > 1)
+	if (pid < 0)
 		return -1;
-	return WEXITSTATUS(status);
+	int state = program_wait_or(pid, -1);
+	return state > 1 ? -1 : state;
 }
 
 int lab_enter(const struct lab *l, int node, struct mesh_err *err)

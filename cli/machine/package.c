@@ -10,6 +10,7 @@
 #include "base/os/fs.h"
 #include "base/core/version.h"
 #include "cli/core/api.h"
+#include "cli/core/program.h"
 #include "cli/machine/facts.h"
 #include "cli/machine/remote.h"
 #include "cli/machine/scripts.h"
@@ -139,17 +140,15 @@ static const json_t *describe(struct packages *p, const char *name)
 {
 	struct buf script = { 0 }, said = { 0 };
 	json_t *facts = json_object_get(p->built_for, name);
-	char part[512];
 
 	if (facts)
 		return facts;
 	shell_set(&script, "file", name);
 	buf_puts(&script, script_describe);
-	FILE *f = popen(buf_str(&script), "re");
-	for (size_t n; f && said.len < DESCRIPTION_MAX && (n = fread(part, 1, sizeof(part), f));)
-		buf_put(&said, part, n);
-	if (f)
-		pclose(f);
+	const char *argv[] = { "/bin/sh", "-c", buf_str(&script), NULL };
+	(void)!program_run(argv, &(struct buf){ 0 }, false, &said, NULL); /* A failure leaves no facts to parse. */
+	if (said.len > DESCRIPTION_MAX)
+		said.len = DESCRIPTION_MAX;
 	if (facts_parse(buf_str(&said), said.len, &facts, NULL))
 		facts = json_object();
 	if (!p->built_for)
@@ -208,20 +207,21 @@ static void look_beside(struct packages *p)
 
 static void pack_own(struct packages *p)
 {
-	char dir[] = "/tmp/mesh-package-XXXXXX", line[PATH_MAX] = "";
+	char dir[] = "/tmp/mesh-package-XXXXXX";
 
 	if (!mkdtemp(dir))
 		return;
 	p->dir = xstrdup(dir);
 	CLEAN_FREE char *script = xasprintf("%s/pack.sh", dir);
-	CLEAN_FREE char *command = xasprintf("sh %s %s", script, dir);
 	if (fs_write(script, script_pack, strlen(script_pack), 0600, FS_CACHED, NULL))
 		return;
-	FILE *f = popen(command, "re");
-	if (f && fgets(line, sizeof(line), f))
-		line[strcspn(line, "\n")] = 0;
-	if (f && pclose(f) == 0 && *line)
-		p->own = xstrdup(line);
+
+	CLEAN_BUF struct buf said = { 0 };
+	if (program_run((const char *[]){ "sh", script, dir, NULL }, &(struct buf){ 0 }, false, &said, NULL))
+		return;
+	size_t length = strcspn(buf_str(&said), "\n");
+	if (length)
+		p->own = xstrndup(buf_str(&said), length);
 }
 
 /* The files that are installed here, if they are of this program's build and fit. */

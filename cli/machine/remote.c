@@ -4,17 +4,16 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/sendfile.h>
 #include <sys/socket.h>
-#include <sys/wait.h>
 
 #include "base/os/clock.h"
 #include "cli/core/api.h"
 #include "cli/core/poller.h"
+#include "cli/core/program.h"
 #include "cli/core/ssh.h"
 
 #define OUTPUT_MAX (1u << 20)
@@ -111,23 +110,13 @@ static void ssh_args(const struct remote *r, bool ask, const char *command, stru
 	strs_add(out, whole);
 }
 
-/* Starts args with these descriptors as 0, 1 and 2; errors < 0: those of this process. */
+/* Starts args with these descriptors as 0, 1 and 2. */
 static pid_t start(struct str_list *args, int input, int output, int errors)
 {
-	posix_spawn_file_actions_t fds;
-	char **argv = xcalloc(args->n + 1, sizeof(*argv));
-	pid_t pid = -1;
+	CLEAN_FREE const char **argv = xcalloc(args->n + 1, sizeof(*argv));
 
 	memcpy(argv, args->v, args->n * sizeof(*argv));
-	posix_spawn_file_actions_init(&fds);
-	posix_spawn_file_actions_adddup2(&fds, input, 0);
-	posix_spawn_file_actions_adddup2(&fds, output, 1);
-	if (errors >= 0)
-		posix_spawn_file_actions_adddup2(&fds, errors, 2);
-	int rc = posix_spawnp(&pid, argv[0], &fds, NULL, argv, environ);
-	posix_spawn_file_actions_destroy(&fds);
-	free(argv);
-	return rc ? -rc : pid;
+	return program_start(&(struct program){ .argv = argv, PROGRAM_FDS(input, output, errors) }, NULL);
 }
 
 /* ---- running ------------------------------------------------------------------------------------- */
@@ -201,13 +190,14 @@ static int run_once(struct remote *r, struct remote_run *run, bool ask, bool *re
 {
 	struct str_list args = { 0 };
 	struct buf errors = { 0 };
-	int status = 0;
 
 	CLEAN_CLOSE int input = input_of(run, err);
 	CLEAN_CLOSE int output = memfd_create("output", MFD_CLOEXEC);
-	CLEAN_CLOSE int said = ask ? -1 : memfd_create("errors", MFD_CLOEXEC);
+	CLEAN_CLOSE int said = ask ? PROGRAM_INHERIT : memfd_create("errors", MFD_CLOEXEC);
 	if (input < 0)
 		return input;
+	if (output < 0)
+		return mesh_fail(err, -errno, "cannot run ssh");
 	CLEAN_FREE char *command =
 		xasprintf("sh -c \"eval \\\"\\$(head -c %zu)\\\"\"", strlen(run->settings) + strlen(run->script));
 	ssh_args(r, ask, command, &args);
@@ -215,11 +205,9 @@ static int run_once(struct remote *r, struct remote_run *run, bool ask, bool *re
 	strs_clear(&args);
 	if (pid < 0)
 		return mesh_fail(err, pid, "cannot run ssh");
-	while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
-		;
+	int status = program_wait_or(pid, 255);
 	read_all(output, run->out_max ?: OUTPUT_MAX, &run->out);
 	read_all(said, OUTPUT_MAX, &errors);
-	status = WIFEXITED(status) ? WEXITSTATUS(status) : 255;
 	*refused = status == 255 && (strstr(buf_str(&errors), "Permission denied") ||
 	                             strstr(buf_str(&errors), "Host key verification failed"));
 	int rc = status ? failed(r, status, &errors, err) : 0;
@@ -250,16 +238,15 @@ void remote_fini(struct remote *r)
 {
 	if (r->socket && !r->borrowed && !access(r->socket, F_OK)) {
 		struct str_list end = { 0 };
-		CLEAN_CLOSE int null = open("/dev/null", O_RDWR | O_CLOEXEC);
 		CLEAN_FREE char *path = xasprintf("-oControlPath=%s", r->socket);
 		strs_add(&end, "ssh");
 		strs_add(&end, path);
 		strs_add(&end, "-Oexit");
 		strs_add(&end, "--");
 		strs_add(&end, r->target);
-		pid_t pid = start(&end, null, null, null);
+		pid_t pid = start(&end, PROGRAM_DEV_NULL, PROGRAM_DEV_NULL, PROGRAM_DEV_NULL);
 		if (pid > 0)
-			(void)waitpid(pid, NULL, 0);
+			(void)program_wait(pid);
 		strs_clear(&end);
 	}
 	free(r->target);
@@ -277,9 +264,8 @@ int remote_dial(const struct remote *r, const char *command, struct mesh_err *er
 
 	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair))
 		return mesh_fail(err, -errno, "socket");
-	CLEAN_CLOSE int null = open("/dev/null", O_WRONLY | O_CLOEXEC);
 	ssh_args(r, false, command, &args);
-	pid_t pid = start(&args, pair[1], pair[1], null);
+	pid_t pid = start(&args, pair[1], pair[1], PROGRAM_DEV_NULL);
 	strs_clear(&args);
 	close(pair[1]);
 	if (pid > 0)

@@ -7,7 +7,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -16,6 +15,7 @@
 #include "cli/core/api.h"
 #include "cli/commands.h"
 #include "cli/core/poller.h"
+#include "cli/core/program.h"
 #include "cli/core/show.h"
 #include "cli/compose/compose.h"
 #include "cli/stack/kept.h"
@@ -184,6 +184,19 @@ static int log_child(struct cli *c, const char *id, int fd)
 	return rc ? 1 : 0;
 }
 
+struct log_reader {
+	struct cli *c;
+	const char *service_id;
+	int output;
+};
+
+static int run_log_reader(const void *arg)
+{
+	const struct log_reader *reader = arg;
+
+	return log_child(reader->c, reader->service_id, reader->output);
+}
+
 static int log_spawn(struct cli *c, struct sources *s, const char *id, struct mesh_err *err)
 {
 	int ends[2];
@@ -193,13 +206,11 @@ static int log_spawn(struct cli *c, struct sources *s, const char *id, struct me
 		return mesh_fail(err, -errno, "pipe");
 	fflush(stdout);
 	one.fd = ends[0];
-	one.pid = fork();
-	if (!one.pid)
-		_exit(log_child(c, id, ends[1]));
+	one.pid = program_fork(run_log_reader, &(struct log_reader){ c, id, ends[1] });
 	close(ends[1]);
 	if (one.pid < 0) {
 		close(ends[0]);
-		return mesh_fail(err, -errno, "fork");
+		return mesh_fail(err, one.pid, "fork");
 	}
 	vec_push(&s->all, one);
 	return 0;
@@ -271,7 +282,7 @@ static int cmp_line(const void *a, const void *b)
 
 static int log_finish(struct sources *s)
 {
-	int status, worst = 0;
+	int worst = 0;
 
 	if (s->lines.n)
 		qsort(s->lines.v, s->lines.n, sizeof(*s->lines.v), cmp_line);
@@ -281,9 +292,7 @@ static int log_finish(struct sources *s)
 	for (size_t i = 0; i < s->all.len; i++) {
 		if (s->all.data[i].fd >= 0)
 			close(s->all.data[i].fd);
-		while (waitpid(s->all.data[i].pid, &status, 0) < 0 && errno == EINTR)
-			;
-		worst |= WIFEXITED(status) ? WEXITSTATUS(status) : 1;
+		worst |= program_wait_or(s->all.data[i].pid, 1);
 		buf_fini(&s->all.data[i].pending);
 	}
 	strs_clear(&s->lines);

@@ -5,6 +5,7 @@
 
 #include "cli/core/api.c"
 #include "cli/core/http.c"
+#include "cli/core/program.c"
 #include "cli/core/units.c"
 #include "cli/lab/driver/request.c"
 #include "cli/lab/names.c"

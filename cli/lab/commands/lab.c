@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/wait.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -14,6 +13,7 @@
 #include "cli/core/command.h"
 #include "cli/core/format.h"
 #include "cli/core/poller.h"
+#include "cli/core/program.h"
 #include "cli/lab/driver/verbs.h"
 #include "cli/lab/lab.h"
 #include "cli/core/units.h"
@@ -475,10 +475,9 @@ static int exec_in(const struct lab *l, int node, char **argv, struct mesh_err *
 		setenv("DOCKER_HOST", host, 1);
 	}
 	fflush(NULL);
-	execvp(argv[0], argv);
-	int saved = errno;
-	fprintf(stderr, "%s: %s\n", argv[0], strerror(saved));
-	return saved == ENOENT ? 127 : 126;
+	rc = program_exec(&(struct program){ .argv = (const char *const *)argv }, NULL);
+	fprintf(stderr, "%s: %s\n", argv[0], mesh_code_text(rc));
+	return rc == -ENOENT ? 127 : 126;
 }
 
 static char **after_dashes(char **args)
@@ -543,11 +542,9 @@ static int lab_logs(struct cli *c, struct mesh_err *err)
 		return rc;
 	lab_state_dir(&l, node, dir);
 	CLEAN_FREE char *path = xasprintf("%s/meshd.log", dir);
-	if (flag_bool(c, "follow"))
-		execlp("tail", "tail", "-n", flag_str(c, "tail"), "-F", path, (char *)NULL);
-	else
-		execlp("tail", "tail", "-n", flag_str(c, "tail"), path, (char *)NULL);
-	return mesh_fail(err, -errno, "tail");
+	const char *once[] = { "tail", "-n", flag_str(c, "tail"), path, NULL };
+	const char *follow[] = { "tail", "-n", flag_str(c, "tail"), "-F", path, NULL };
+	return program_exec(&(struct program){ .argv = flag_bool(c, "follow") ? follow : once }, err);
 }
 
 /* The demo is installed in PREFIX/share/mesh; in a checkout it is in tests/. */
@@ -566,8 +563,9 @@ static int lab_demo(struct cli *c, struct mesh_err *err)
 	for (size_t i = 0; i < ARRAY_SIZE(places); i++) {
 		snprintf(script, sizeof(script), places[i][0], self);
 		snprintf(image, sizeof(image), places[i][1], self);
+		const char *argv[] = { "sh", script, ctl, image, flag_str(c, "name"), NULL };
 		if (!access(script, R_OK) && !access(image, R_OK))
-			execlp("sh", "sh", script, ctl, image, flag_str(c, "name"), (char *)NULL);
+			program_exec(&(struct program){ .argv = argv }, NULL);
 	}
 	return mesh_fail(err, MESH_E_NOT_FOUND, "the demo is not installed (%s/../share/mesh)", self);
 }

@@ -6,6 +6,7 @@
 
 #include "cli/core/api.h"
 #include "cli/commands.h"
+#include "cli/core/program.h"
 #include "cli/machine/commands/commands.h"
 #include "cli/machine/pool/commands.h"
 #include "cli/machine/created/record.h"
@@ -25,27 +26,28 @@ static int known(const json_t *book, const char *name, const json_t **out, struc
 
 static int become(const struct str_list *args, struct mesh_err *err)
 {
-	char **argv = xcalloc(args->n + 1, sizeof(*argv));
+	CLEAN_FREE const char **argv = xcalloc(args->n + 1, sizeof(*argv));
 
 	memcpy(argv, args->v, args->n * sizeof(*argv));
 	fflush(stdout);
-	execvp(argv[0], argv);
-	int rc = mesh_fail(err, -errno, "cannot run %s", argv[0]);
-	free(argv);
-	return rc;
+	int rc = program_exec(&(struct program){ .argv = argv }, NULL);
+	return mesh_fail(err, rc, "cannot run %s", argv[0]);
 }
 
 /* As sshd does, a shell reads the words. */
 static int enter_lab(const json_t *m, const struct str_list *words, struct mesh_err *err)
 {
-	struct buf command = { 0 };
+	CLEAN_BUF struct buf command = { 0 };
+	const char *lab = js(m, "DriverOptions.lab");
+	const char *name = js(m, "Name");
+	const char *shell = getenv("SHELL") ?: "sh";
+	const char *option = words->n ? "-c" : NULL; /* Without words, the arguments end after the shell. */
 
 	strs_put(&command, words, " ");
-	execl("/proc/self/exe", "meshctl", "lab", "exec", "--name", js(m, "DriverOptions.lab"), js(m, "Name"), "--",
-	      getenv("SHELL") ?: "sh", words->n ? "-c" : NULL, buf_str(&command), (char *)NULL);
-	int rc = mesh_fail(err, -errno, "cannot run meshctl lab exec");
-	buf_fini(&command);
-	return rc;
+	const char *argv[] = { "meshctl", "lab", "exec", "--name",          lab, name,
+		               "--",      shell, option, buf_str(&command), NULL };
+	int rc = program_exec(&(struct program){ .argv = argv, .file = "/proc/self/exe" }, NULL);
+	return mesh_fail(err, rc, "cannot run meshctl lab exec");
 }
 
 static int run_ssh(struct cli *c, struct mesh_err *err)

@@ -5,11 +5,11 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
+#include <sys/syscall.h>
 
 #include "base/os/clock.h"
 #include "base/core/id.h"
 #include "base/os/io.h"
-#include "base/os/spawn.h"
 #include "cli/core/terminal.h"
 #include "cli/core/api.h"
 #include "cli/core/program.h"
@@ -76,8 +76,12 @@ static void read_some(struct run *r, struct pollfd *from, bool is_answer)
 }
 
 /* Reads until the driver has ended; a process that it leaves behind may keep the pipes open. */
-static int collect(struct run *r, int pidfd, int output, int errors, struct mesh_err *err)
+static int collect(struct run *r, pid_t pid, int output, int errors, struct mesh_err *err)
 {
+	CLEAN_CLOSE int pidfd = (int)syscall(SYS_pidfd_open, pid, 0);
+	if (pidfd < 0)
+		return mesh_fail(err, -errno, "cannot watch its process");
+
 	struct pollfd fds[] = { { pidfd, POLLIN }, { output, POLLIN }, { errors, POLLIN } };
 	int64_t end_ms = clock_mono_ms() + CALL_MINUTES * 60000, left_ms;
 
@@ -105,18 +109,25 @@ static int execute(struct run *r, const char *program, const char *verb, int inp
 {
 	CLEAN_PIPE int output[2] = { -1, -1 }, errors[2] = { -1, -1 }, alive[2] = { -1, -1 };
 	const char *argv[] = { "/bin/sh", "-c", supervised, program, verb, NULL };
-	pid_t pid;
 
 	if (pipe2(output, O_CLOEXEC) || pipe2(errors, O_CLOEXEC) || pipe2(alive, O_CLOEXEC))
 		return mesh_fail(err, -errno, "pipe");
-	const int fds[] = { input, output[1], errors[1], alive[0] };
-	const struct spawn s = { .argv = argv, .fds = fds, .n_fds = ARRAY_SIZE(fds), .close_others = true };
-	CLEAN_CLOSE int pidfd = spawn_start(&s, &pid);
-	if (pidfd < 0)
-		return mesh_fail(err, pidfd, "cannot run %s", program);
-	int rc = collect(r, pidfd, output[0], errors[0], err);
+
+	const struct program shell = {
+		.argv = argv,
+		PROGRAM_FDS(input, output[1], errors[1], alive[0]),
+		.close_other_fds = true,
+		.own_session = true,
+		.unblock_signals = true,
+		.reset_signal = PROGRAM_ALL_SIGNALS,
+	};
+	pid_t pid = program_start(&shell, NULL);
+	if (pid < 0)
+		return mesh_fail(err, pid, "cannot run %s", program);
+
+	int rc = collect(r, pid, output[0], errors[0], err);
 	(void)kill(-pid, SIGKILL); /* the group exists until its leader is reaped */
-	int status = spawn_reap(pid);
+	int status = program_wait(pid);
 	end_line(r);
 	if (rc || !status)
 		return rc;

@@ -9,11 +9,11 @@
 #include <stdio.h>
 #include <sys/mount.h>
 #include <sys/prctl.h>
-#include <sys/wait.h>
 
 #include "base/os/fs.h"
 #include "base/core/mem.h"
 #include "base/os/sandbox_root.h"
+#include "cli/core/program.h"
 
 int sandbox_open(struct sandbox *s, const char *folder, const char *shared, struct mesh_err *err)
 {
@@ -75,37 +75,39 @@ static void enter(const struct sandbox *s)
 	     "privileges");
 }
 
-static int status_of(pid_t pid)
-{
-	int status;
+struct sandbox_call {
+	const struct sandbox *sandbox;
+	int (*fn)(const void *arg);
+	const void *arg;
+	unsigned timeout_s;
+};
 
-	if (pid < 0 || TEMP_FAILURE_RETRY(waitpid(pid, &status, 0)) < 0)
-		return -errno;
-	return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+static int call_inside(const void *arg)
+{
+	const struct sandbox_call *call = arg;
+
+	enter(call->sandbox);
+	return call->fn(call->arg);
 }
 
 /* fn runs in the first process of a PID namespace, whose end kills all others. */
-static _Noreturn void supervise(const struct sandbox *s, int (*fn)(const void *), const void *arg, unsigned timeout_s)
+static int supervise(const void *arg)
 {
+	const struct sandbox_call *call = arg;
+
 	must(!prctl(PR_SET_PDEATHSIG, SIGKILL) && !unshare(CLONE_NEWNS | CLONE_NEWPID | CLONE_NEWIPC), "namespaces");
-	pid_t pid = fork();
+	pid_t pid = program_fork(call_inside, call);
 	must(pid >= 0, "fork");
-	if (!pid) {
-		enter(s);
-		_exit(fn(arg));
-	}
-	alarm(timeout_s);
-	_exit(status_of(pid));
+	alarm(call->timeout_s);
+	return program_wait(pid);
 }
 
 int sandbox_run(const struct sandbox *s, int (*fn)(const void *arg), const void *arg, unsigned timeout_s,
                 struct mesh_err *err)
 {
-	pid_t pid = fork();
+	pid_t pid = program_fork(supervise, &(struct sandbox_call){ s, fn, arg, timeout_s });
+	int status = pid < 0 ? pid : program_wait(pid);
 
-	if (!pid)
-		supervise(s, fn, arg, timeout_s);
-	int status = status_of(pid);
 	if (status == 128 + SIGALRM)
 		return mesh_fail(err, MESH_E_TIMEOUT, "git, which runs as user %u, has not ended within %u s", s->user,
 		                 timeout_s);

@@ -2,6 +2,7 @@
 /* What ssh is started with for -H ssh://. */
 #include "base/core/buf.h"
 #include "tests/support/test.h"
+#include "cli/core/program.c"
 #include "cli/core/ssh.c"
 #include "tests/support/no_daemon.h"
 

@@ -4,6 +4,7 @@
 
 #include "base/core/id.h"
 #include "tests/support/test.h"
+#include "cli/core/program.c"
 #include "cli/lab/names.c"
 #include "cli/lab/net.c"
 #include "cli/lab/resolver.c"

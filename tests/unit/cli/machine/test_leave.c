@@ -4,6 +4,7 @@
 #include "cli/core/api.c"
 #include "cli/core/http.c"
 #include "cli/core/poller.c"
+#include "cli/core/program.c"
 #include "cli/core/ssh.c"
 #include "cli/core/units.c"
 #include "cli/machine/remote.c"

@@ -8,6 +8,7 @@
 #include "cli/machine/facts.c"
 #include "cli/machine/package.c"
 #include "cli/machine/remote.c"
+#include "cli/core/program.c"
 #include "cli/core/ssh.c"
 #include "cli/core/units.c"
 #include "tests/support/no_daemon.h"
