@@ -5,6 +5,7 @@
   cli -> HTTP API     control -> dataplane -> bpf/abi.h     everyone -> base
   in control/:  model <- net <- manager <- doctor, why <- api <- features <- meshd
 
+In cli/, only one file sleeps and only one starts programs.
 tests/calls.py checks the calls between all folders, by the built objects.
 """
 import os
@@ -131,6 +132,26 @@ EFFECTS = r".*_uv\.[ch]|control/features/\w+/(node|transfer|helpers|haproxy|mete
 # A part asks the driver what it can do (dataplane/drivers/driver.h), and never which one it is.
 WHICH_DRIVER = r"\bdriver_(ebpf|nft)\b|(streq|strcmp)\(.*driver->name|(!|\bif \(|&& |\|\| )[\w>-]*\bebpf(?![\w,>-])|\bebpf (\?|&&|\|\||[!=]= NULL)"
 IMPURE = r"uv\.h|sys/socket\.h|time\.h|sys/random\.h|jansson\.h|unistd\.h|sys/epoll\.h"
+# In cli/, only the file that owns a mechanism makes these calls.
+CLI_MECHANISMS = {
+    "cli/core/poller": r"(u|nano|clock_nano|thrd_)?sleep\(|pause\(|p?poll\(\s*(NULL|[^,;]+,\s*0)\s*,|p?select\(\s*0\s*,|SYS_\w*sleep",
+    "cli/core/program": r"(v?fork|_Fork|forkpty|clone|daemon|posix_spawnp?|popen|system|f?exec[lv]p?e?|execveat|spawn_(start|run|call))\("
+                        r"|SYS_(v?fork|clone|exec)",
+}
+NOT_CODE = re.compile(r"""/\*.*?\*/|//[^\n]*|"(\\.|[^"\\])*"|'(\\.|[^'\\])*'""", re.S)
+
+
+def second_mechanisms(path: str, source: str) -> list[str]:
+    """The places where a file of cli/ sleeps or starts a program by itself."""
+    code = NOT_CODE.sub(lambda m: "\n" * m[0].count("\n"), source)
+    found = []
+    for owner, calls in CLI_MECHANISMS.items():
+        if path == f"{owner}.c":
+            continue
+        for call in re.finditer(rf"(?<![\w.>])({calls})", code):
+            line = code.count("\n", 0, call.start()) + 1
+            found.append(f"{path}:{line}: use {owner}.h instead of {call[0].partition('(')[0]}")
+    return found
 
 
 def with_one_user(includers: dict[str, set[str]]) -> list[str]:
@@ -159,6 +180,8 @@ def main():
                 if not folder:
                     bad.append(f"{path}: its folder has no row in MAY")
                     continue
+                if top == "cli":
+                    bad += second_mechanisms(path, Path(d, f).read_text())
                 for n, line in enumerate(open(os.path.join(d, f)), 1):
                     if path.startswith(("dataplane/parts/", "dataplane/node/")) and re.search(WHICH_DRIVER, line):
                         bad.append(f"{path}:{n}: this tests which driver runs; ask struct driver what it can do")
