@@ -106,13 +106,15 @@ static void assess_start(struct inquiry *q, const struct md_task *t)
 		finding_mend(f, "fix what the log says, in the service's variables, arguments, files or image");
 }
 
-const struct why_error *why_newest_error(const struct inquiry *q, bool traced)
+enum error_filter { ANY_ERROR, ONLY_TRACES };
+
+static const struct why_error *newest_error(const struct inquiry *q, enum error_filter filter)
 {
 	const struct why_error *newest = NULL;
 
 	TASK_EACH(&q->running, t)
 		LIST_EACH(&why_facts_of(q, t)->errors, const struct why_error, e) {
-			if (traced && !e->traced)
+			if (filter == ONLY_TRACES && !e->traced)
 				continue;
 			if (!newest || e->last_ns <= newest->last_ns)
 				newest = e;
@@ -120,10 +122,15 @@ const struct why_error *why_newest_error(const struct inquiry *q, bool traced)
 	return newest;
 }
 
+const struct why_error *why_newest_error(const struct inquiry *q)
+{
+	return newest_error(q, ANY_ERROR);
+}
+
 /* One trace proves no fault, but "nothing is wrong" would mislead beside it. */
 static void mention_trace(struct inquiry *q)
 {
-	const struct why_error *e = why_newest_error(q, true);
+	const struct why_error *e = newest_error(q, ONLY_TRACES);
 	if (!e || e->last_ns > RECENT_NS)
 		return;
 

@@ -120,8 +120,6 @@ const char *why_sockets(struct inquiry *q, const struct why_task *t);
 const struct why_socket *why_reachable_socket(const struct why_task *t, int protocol, uint32_t port);
 /* Returns the socket that listens on the port at a loopback address, or NULL. */
 const struct why_socket *why_loopback_socket(const struct why_task *t, int protocol, uint32_t port);
-/* Acts as why_loopback_socket if loopback is set, and otherwise as why_reachable_socket. */
-const struct why_socket *why_socket_at(const struct why_task *t, int protocol, uint32_t port, bool loopback);
 const char *why_protocol_name(int protocol);
 const char *why_socket_text(struct inquiry *q, const struct why_socket *s);
 void why_mend_address(struct inquiry *q, struct finding *f, const struct why_socket *s);
@@ -225,8 +223,8 @@ void why_tell_checked_subject(struct inquiry *q);
 bool why_is_explained(const struct inquiry *q);
 /* Adds nothing if why_is_explained holds. */
 void why_assess_errors(struct inquiry *q);
-/* Returns the last error that a running task has logged, or NULL. If traced is set, only stack traces count. */
-const struct why_error *why_newest_error(const struct inquiry *q, bool traced);
+/* Returns the last error that a running task has logged, or NULL. */
+const struct why_error *why_newest_error(const struct inquiry *q);
 
 /* stalled.c */
 void why_assess_stalled(struct inquiry *q);

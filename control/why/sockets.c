@@ -47,7 +47,7 @@ static bool has_port(const struct why_socket *s, int protocol, uint32_t port)
 }
 
 /* A socket that takes only IPv6 is the last choice. */
-const struct why_socket *why_socket_at(const struct why_task *t, int protocol, uint32_t port, bool loopback)
+static const struct why_socket *socket_at(const struct why_task *t, int protocol, uint32_t port, bool loopback)
 {
 	const struct why_socket *found = NULL;
 
@@ -63,12 +63,12 @@ const struct why_socket *why_socket_at(const struct why_task *t, int protocol, u
 
 const struct why_socket *why_reachable_socket(const struct why_task *t, int protocol, uint32_t port)
 {
-	return why_socket_at(t, protocol, port, false);
+	return socket_at(t, protocol, port, false);
 }
 
 const struct why_socket *why_loopback_socket(const struct why_task *t, int protocol, uint32_t port)
 {
-	return why_socket_at(t, protocol, port, true);
+	return socket_at(t, protocol, port, true);
 }
 
 bool why_has_only_ipv4(const struct why_task *t, uint32_t port)

@@ -121,13 +121,13 @@ static void tell_wrong_port(struct inquiry *q, const struct md_task *t, const st
 static bool assess_port(struct inquiry *q, const struct md_task *t, const struct md_internal *ports, uint32_t port)
 {
 	const struct why_task *facts = why_facts_of(q, t);
-	const struct why_socket *at = why_socket_at(facts, MD_PROTO_TCP, port, false);
+	const struct why_socket *at = why_reachable_socket(facts, MD_PROTO_TCP, port);
 	bool reached =
 		at && (!t->status.ingress_ports || why_uptime(q, t) < WHY_LATE_NS || route_task_accepts(t, port));
 	if (reached || !facts->sockets_known || facts->sockets.n >= WHY_SOCKETS_MAX)
 		return false;
 
-	const struct why_socket *local = at ?: why_socket_at(facts, MD_PROTO_TCP, port, true);
+	const struct why_socket *local = at ?: why_loopback_socket(facts, MD_PROTO_TCP, port);
 	if (local) {
 		int severity = why_severity_by_age(why_uptime(q, t), true);
 		struct finding *f = why_add(q, severity, FOUND_LOOPBACK,

@@ -46,7 +46,7 @@ static struct finding *tell_http_port(struct inquiry *q, const struct md_task *t
                                       const struct route_calls *calls)
 {
 	const struct why_task *facts = why_facts_of(q, t);
-	const struct why_socket *local = port ? why_socket_at(facts, MD_PROTO_TCP, port, true) : NULL;
+	const struct why_socket *local = port ? why_loopback_socket(facts, MD_PROTO_TCP, port) : NULL;
 	const struct why_socket *other = local ? local : first_tcp_socket(facts, calls);
 
 	/* The task listens, but other routes may have claimed all its ports. */
@@ -105,7 +105,7 @@ static bool lacks_listener(const struct why_task *facts, const struct md_task *t
 {
 	bool all_known = facts->sockets_known && facts->sockets.n < WHY_SOCKETS_MAX;
 	if (port)
-		return all_known && !why_socket_at(facts, MD_PROTO_TCP, port, false);
+		return all_known && !why_reachable_socket(facts, MD_PROTO_TCP, port);
 	return all_known || listens_on_several(t, calls);
 }
 

@@ -171,7 +171,7 @@ static bool has_changed_within(const struct inquiry *q, int64_t ns)
 
 static const struct why_error *error_at(const struct inquiry *q, int64_t failed_ns)
 {
-	const struct why_error *e = why_newest_error(q, false);
+	const struct why_error *e = why_newest_error(q);
 	return e && MAX(e->last_ns, 0) - LOGGED_NS < failed_ns ? e : NULL;
 }
 
