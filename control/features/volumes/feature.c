@@ -26,7 +26,7 @@ struct volumes {
 	struct mover mover;
 	struct standbys standbys;
 	struct map disks; /* node id -> struct wire_volumes */
-	bool folders;     /* a node has had one (folders.h) */
+	bool folders;     /* Some node has had a folder (folders.h). */
 };
 
 /* Warns when a volume that one task has written gets several writers. */
@@ -35,6 +35,7 @@ static void warn_of_writers(const struct admission *a, const struct md_service *
 	struct md_volume_uses u;
 	if (!old || !md_service_runs_alone(&old->spec) || md_labels_replaceable(&next->spec.labels))
 		return;
+
 	md_volume_uses(next, 1, &u);
 	LIST_EACH(&u.use, const struct md_volume_use, use)
 		if (use->affinity == MD_AFFINITY_PREFERRED && use->exclusive)
@@ -46,19 +47,30 @@ static void warn_of_writers(const struct admission *a, const struct md_service *
 	md_volume_uses_fini(&u);
 }
 
-/* Says that updates will not keep to their order, unless the request only changes a number or a label. */
+static bool starts_first(const struct md_service_spec *spec)
+{
+	return spec->update && spec->update->order == MD_ORDER_START_FIRST;
+}
+
+/* Warns that updates will not keep to their order, unless the request only changes a number or a label. */
+static void warn_of_order(const struct admission *a, const struct md_service *old, const struct md_service *next)
+{
+	if (old && starts_first(&old->spec) && md_template_equal(&old->spec, &next->spec))
+		return;
+
+	if (starts_first(&next->spec) && md_service_exclusive(next))
+		strs_add(a->warnings, "the service is updated stop-first, so that two tasks never write one volume. If "
+		                      "they may: label mesh.volumes=shared, which also lets it start on any node");
+}
+
 static int admit_service(const struct admission *a, const struct md_service_spec *spec, const struct md_service *old,
                          struct mesh_err *err)
 {
 	const struct md_service next = { .spec = *spec };
-	bool said = old && old->spec.update && old->spec.update->order == MD_ORDER_START_FIRST &&
-	            md_template_equal(&old->spec, spec);
-	if (!said && spec->update && spec->update->order == MD_ORDER_START_FIRST && md_service_exclusive(&next))
-		strs_add(a->warnings, "the service is updated stop-first, so that two tasks never write one volume. If "
-		                      "they may: label "
-		                      "mesh.volumes=shared, which also lets it start on any node");
+	warn_of_order(a, old, &next);
 	warn_of_writers(a, old, &next);
 	status_warn(a->tx, &next, a->warnings);
+
 	return standby_admit(store_tx_base(a->tx), spec, old, err);
 }
 
@@ -109,6 +121,7 @@ static void on_move(struct orch *orch, const struct md_move *old, const struct m
 {
 	if (!m || (old && old->state == m->state))
 		return;
+
 	struct store_list tasks = store_tasks_of_node(orch->s, m->from.s);
 	for (size_t i = 0; i < tasks.n; i++)
 		orch_dirty(orch, ((const struct md_task *)tasks.v[i])->service.s);
@@ -118,14 +131,24 @@ static void on_move(struct orch *orch, const struct md_move *old, const struct m
 /* Reports change a volume often, but only what gives a copy another generation concerns its tasks. */
 static void on_volume(struct volumes *v, const struct md_volume *was, const struct md_volume *is)
 {
-	bool changed = !is || !was || was->copies.n != is->copies.n, given_up = false;
-	for (size_t i = 0; is && i < is->copies.n; i++) {
-		const struct md_volume_copy *c = &is->copies.v[i], *before = md_volume_copy_on(was, c->node.s);
-		changed |= !before || before->generation != c->generation || before->takeover != c->takeover;
-		given_up |= before && before->generation != c->generation && c->old && (c->missing || !c->reported);
+	if (!is) {
+		placement_review(&v->placement, was->name);
+		return;
 	}
+
+	bool changed = !was || was->copies.n != is->copies.n;
+	bool given_up = false;
+	LIST_EACH(&is->copies, const struct md_volume_copy, c) {
+		const struct md_volume_copy *before = md_volume_copy_on(was, c->node.s);
+		bool restamped = before && before->generation != c->generation;
+		if (!before || restamped || before->takeover != c->takeover)
+			changed = true;
+		if (restamped && c->old && (c->missing || !c->reported))
+			given_up = true;
+	}
+
 	if (changed)
-		placement_review(&v->placement, (is ? is : was)->name);
+		placement_review(&v->placement, is->name);
 	if (given_up)
 		volume_reports_sweep(v->reports);
 }
@@ -134,8 +157,10 @@ static void on_volume(struct volumes *v, const struct md_volume *was, const stru
 static void on_node(struct volumes *v, const struct md_node *was, const struct md_node *is)
 {
 	if (was && (!is || !was->volumes_known || is->spec.availability == MD_AVAIL_DRAIN))
-		placement_review(&v->placement, NULL);
-	v->folders |= is && is->folders.n;
+		placement_review_all(&v->placement);
+
+	if (is && is->folders.n)
+		v->folders = true;
 	if (was && !is)
 		disk_free(map_del(&v->disks, was->meta.id));
 }
@@ -148,65 +173,103 @@ static void restored(struct store_tx *tx, const char *self)
 			move_cancel(tx, m->meta.id, "the swarm was restored");
 }
 
+static void on_cluster(struct volumes *v, const struct md_cluster *was, const struct md_cluster *is)
+{
+	if (was && is && was->level != is->level)
+		volume_reports_again(v->reports);
+}
+
+static bool tasks_may_await_data(const struct volumes *v, const struct store *s)
+{
+	if (store_count(s, STORE_VOLUME) || v->placement.users.count || v->folders)
+		return true;
+
+	const struct md_cluster *cluster = store_cluster(s);
+	return cluster && cluster->volumes_since;
+}
+
+static void on_node_or_service(struct volumes *v, struct orch *orch, enum store_event_kind kind)
+{
+	if (kind == STORE_DELETED && store_count(orch->s, STORE_VOLUME))
+		volume_reports_sweep(v->reports);
+
+	/* The node for which a task waits, or the reason that it gives, may be another now. */
+	if (tasks_may_await_data(v, orch->s))
+		orch->retry_waiting = true;
+}
+
 static void on_event(struct feature_ctx *c, const struct store_event *ev)
 {
 	struct volumes *v = c->data;
-	struct orch *orch = c->orch;
-	const struct md_cluster *was = ev->old, *is = ev->new;
 	mover_event(&v->mover, ev);
 	standbys_event(&v->standbys, ev);
-	if (ev->object == STORE_VOLUME)
+
+	switch (ev->object) {
+	case STORE_VOLUME:
 		on_volume(v, ev->old, ev->new);
-	if (ev->object == STORE_NODE)
+		c->orch->retry_waiting = true;
+		break;
+	case STORE_NODE:
 		on_node(v, ev->old, ev->new);
-	if (ev->object == STORE_MOVE)
-		on_move(orch, ev->old, ev->new);
-	if (ev->object == STORE_TASK)
+		on_node_or_service(v, c->orch, ev->kind);
+		break;
+	case STORE_SERVICE:
+		if (ev->old)
+			on_node_or_service(v, c->orch, ev->kind);
+		break;
+	case STORE_MOVE:
+		on_move(c->orch, ev->old, ev->new);
+		break;
+	case STORE_TASK:
 		placement_on_task(&v->placement, ev->old, ev->new);
-	if (ev->object == STORE_CLUSTER && was && is && was->level != is->level)
-		volume_reports_again(v->reports);
-	if ((ev->object == STORE_NODE || ev->object == STORE_SERVICE) && ev->kind == STORE_DELETED &&
-	    store_count(orch->s, STORE_VOLUME))
-		volume_reports_sweep(v->reports);
-	/* The node for which a task waits, or the reason that it gives, may be another now. */
-	if (ev->object == STORE_VOLUME)
-		orch->retry_waiting = true;
-	if (ev->object == STORE_NODE || (ev->object == STORE_SERVICE && ev->old))
-		orch->retry_waiting = orch->retry_waiting || store_count(orch->s, STORE_VOLUME) ||
-		                      v->placement.users.count || v->folders ||
-		                      (store_cluster(orch->s) && store_cluster(orch->s)->volumes_since);
+		break;
+	case STORE_CLUSTER:
+		on_cluster(v, ev->old, ev->new);
+		break;
+	default:
+		break;
+	}
+
 	update_due(c);
+}
+
+static struct volumes *volumes_of(struct orch *orch)
+{
+	return orch_feature(orch, &volumes_feature)->data;
 }
 
 void volumes_connected(struct orch *orch, const char *node)
 {
-	volume_reports_connected(((struct volumes *)orch_feature(orch, &volumes_feature)->data)->reports, node);
+	volume_reports_connected(volumes_of(orch)->reports, node);
 }
 
 void volumes_report(struct orch *orch, const char *node, const struct wire_volumes *report)
 {
 	struct feature_ctx *c = orch_feature(orch, &volumes_feature);
-	volume_reports_put(((struct volumes *)c->data)->reports, node, report);
-	folders_report(orch, map_get(volumes_disks(orch), node), report);
+	struct volumes *v = c->data;
+
+	volume_reports_put(v->reports, node, report);
+	folders_report(orch, map_get(&v->disks, node), report);
 	if (store_get(orch->s, STORE_NODE, node))
-		disk_free(map_put(&((struct volumes *)c->data)->disks, node, sch_dup(&wire_volumes_schema, report)));
+		disk_free(map_put(&v->disks, node, sch_dup(&wire_volumes_schema, report)));
 	update_due(c);
 }
 
 const struct map *volumes_disks(struct orch *orch)
 {
-	return &((struct volumes *)orch_feature(orch, &volumes_feature)->data)->disks;
+	return &volumes_of(orch)->disks;
 }
 
 static void confirm(struct orch *orch, void (*fn)(void *arg, const char *node, uint64_t number), void *arg)
 {
-	volume_reports_confirm(((struct volumes *)orch_feature(orch, &volumes_feature)->data)->reports, fn, arg);
+	volume_reports_confirm(volumes_of(orch)->reports, fn, arg);
 }
 
 void volumes_moved(struct orch *orch, const char *node, const struct wire_moved *r, int64_t now)
 {
 	struct feature_ctx *c = orch_feature(orch, &volumes_feature);
 	struct volumes *v = c->data;
+
 	mover_report(&v->mover, orch->s, node, r, now);
 	standbys_report(&v->standbys, node, r);
 	update_due(c);
@@ -228,13 +291,18 @@ static void reconcile(struct feature_ctx *c, struct reconcile *rec)
 	struct volumes *v = c->data;
 	placement_adopt(&v->placement, rec);
 	folders_note(rec, &v->disks);
-	if (rec->mode == MD_MODE_REPLICATED && anonymous_reconcile(rec))
-		volume_reports_again(v->reports); /* the node's report of the new one was passed over so far */
+	if (rec->mode != MD_MODE_REPLICATED)
+		return;
+
+	/* A node's report of an anonymous volume is passed over until a service has recorded the volume. */
+	if (anonymous_reconcile(rec))
+		volume_reports_again(v->reports);
 }
 
 static void after_services(struct feature_ctx *c)
 {
-	int64_t moves_at = mover_step(&((struct volumes *)c->data)->mover);
+	struct volumes *v = c->data;
+	int64_t moves_at = mover_step(&v->mover);
 	c->due = MIN(c->due, moves_at);
 	update_due(c);
 }
@@ -242,7 +310,9 @@ static void after_services(struct feature_ctx *c)
 static void new_task(struct feature_ctx *c, const struct md_service *svc, const struct listened *earlier,
                      struct md_task *t)
 {
-	(void)c, (void)earlier;
+	(void)c;
+	(void)earlier;
+
 	for (size_t i = 0; i < svc->slot_volumes.n; i++)
 		if (svc->slot_volumes.v[i].slot == t->slot)
 			smap_set(&t->anonymous, svc->slot_volumes.v[i].target, svc->slot_volumes.v[i].name);
@@ -294,6 +364,7 @@ static bool waits_for_move(struct orch *orch, struct volumes *v, const struct md
 	const struct md_move *m = mover_holds(&v->mover, t);
 	if (!m)
 		return false;
+
 	CLEAN_FREE char *why = xasprintf(MD_VOLUME_WAITS " %s, which is moving to %s", m->volumes.v[0],
 	                                 store_node_name(orch->s, m->to.s));
 	place_wait(orch, t, MD_TASK_PENDING, "pending task scheduling", CAUSE_AWAITS_MOVE, why);
@@ -306,6 +377,7 @@ static bool waits_for_writer(struct orch *orch, struct volumes *v, const struct 
 	const struct md_task *writer = t->desired_state == MD_TASK_RUNNING ? placement_writer(&v->placement, t) : NULL;
 	if (!writer)
 		return false;
+
 	CLEAN_FREE char *message = xasprintf("pending task scheduling: task %s still has its volume", writer->meta.id);
 	place_wait(orch, t, MD_TASK_PENDING, message, CAUSE_NONE, NULL);
 	return true;
@@ -324,10 +396,13 @@ static void place_near_data(struct orch *orch, struct volumes *v, struct md_task
 static bool place(struct feature_ctx *c, const struct md_task *t)
 {
 	struct orch *orch = c->orch;
-	if (waits_for_move(orch, c->data, t) || (!*t->move && waits_for_writer(orch, c->data, t)))
+	if (waits_for_move(orch, c->data, t))
+		return true;
+	if (!*t->move && waits_for_writer(orch, c->data, t))
 		return true;
 	if (!ID_EMPTY(t->node) || !placement_matters(orch, t))
 		return false;
+
 	place_near_data(orch, c->data, orch_edit_task(orch, t->meta.id));
 	update_due(c);
 	return true;
@@ -357,9 +432,11 @@ static void prom(const struct store *s, int64_t now, struct buf *out)
 		out, "mesh_volume_status", "gauge",
 		"Whether a volume with a standby can fail over: auto, manual, pending, blocked or frozen; always 1.");
 	status_each(s, now, put_status, out);
+
 	prom_family(out, "mesh_volume_standby_interval_seconds", "gauge",
 	            "How often a volume asks for its standby to be refreshed.");
 	standby_each_wish(s, put_interval, out);
+
 	prom_family(out, "mesh_volume_standby_age_seconds", "gauge", "The age of the files in a volume's standby.");
 	STORE_EACH(s, STORE_VOLUME, struct md_volume, v) {
 		const struct md_volume_copy *c = md_volume_standby(v);
@@ -367,6 +444,7 @@ static void prom(const struct store *s, int64_t now, struct buf *out)
 			prom_u64(out, "mesh_volume_standby_age_seconds", prom_seconds(MAX(now - c->taken_at, 0)),
 			         "volume", v->name, "node", c->hostname, PROM_END);
 	}
+
 	prom_family(out, "mesh_volume_missing", "gauge",
 	            "A copy that no command has removed is not on its disk; always 1.");
 	STORE_EACH(s, STORE_VOLUME, struct md_volume, v)
@@ -374,6 +452,7 @@ static void prom(const struct store *s, int64_t now, struct buf *out)
 			if (c->missing)
 				prom_u64(out, "mesh_volume_missing", 1, "volume", v->name, "node", c->hostname, "id",
 				         c->node.s, PROM_END);
+
 	prom_family(out, "mesh_volume_diverged", "gauge", "An old copy may have writes that no task sees; always 1.");
 	STORE_EACH(s, STORE_VOLUME, struct md_volume, v)
 		LIST_EACH(&v->copies, const struct md_volume_copy, c)

@@ -10,9 +10,9 @@ extern const struct feature volumes_feature;
 
 /* A node has a new session. */
 void volumes_connected(struct orch *orch, const char *node);
-/* All named volumes of a node. */
+/* Takes a node's report of all its named volumes. */
 void volumes_report(struct orch *orch, const char *node, const struct wire_volumes *report);
-/* node id -> the last struct wire_volumes that this leader has got from it. Borrowed. */
+/* Returns a borrowed map from node ids to the last struct wire_volumes that this leader has got from each. */
 const struct map *volumes_disks(struct orch *orch);
-/* A pass of a move or standby. now: on the clock of the steps. */
+/* Takes a node's report about a pass of a move or standby. now is on the clock of the steps. */
 void volumes_moved(struct orch *orch, const char *node, const struct wire_moved *r, int64_t now);

@@ -32,6 +32,7 @@ void placement_fini(struct placement *pl)
 		free(e->value);
 	}
 	map_fini(&pl->users);
+
 	map_fini(&pl->left);
 	forget_slots(pl);
 }
@@ -47,11 +48,15 @@ static void review_users(struct orch *orch, const struct map *users)
 
 void placement_review(struct placement *pl, const char *volume)
 {
-	if (volume && map_has(&pl->users, volume))
-		review_users(pl->orch, map_get(&pl->users, volume));
-	if (!volume)
-		MAP_FOREACH(&pl->users, e)
-			review_users(pl->orch, e->value);
+	const struct map *users = map_get(&pl->users, volume);
+	if (users)
+		review_users(pl->orch, users);
+}
+
+void placement_review_all(struct placement *pl)
+{
+	MAP_FOREACH(&pl->users, e)
+		review_users(pl->orch, e->value);
 }
 
 static void list_volumes(const struct md_task *t, struct str_list *names)
@@ -60,29 +65,49 @@ static void list_volumes(const struct md_task *t, struct str_list *names)
 		md_task_volumes(t, false, names);
 }
 
+static void add_user(struct placement *pl, const char *volume, const struct md_task *t)
+{
+	struct map *users = MAP_ENSURE(&pl->users, volume, struct map);
+	map_put(users, t->meta.id, (void *)(uintptr_t)(t->slot + 1));
+}
+
+static void remove_user(struct placement *pl, const char *volume, const struct md_task *t)
+{
+	struct map *users = map_get(&pl->users, volume);
+	if (!users)
+		return;
+	if (!map_del(users, t->meta.id))
+		return;
+
+	map_put(&pl->left, volume, pl);
+	pl->orch->retry_waiting = true;
+
+	if (!users->count) {
+		map_fini(users);
+		free(map_del(&pl->users, volume));
+	}
+}
+
 void placement_on_task(struct placement *pl, const struct md_task *old, const struct md_task *t)
 {
-	CLEAN_STRS struct str_list had = { 0 }, has = { 0 };
+	/* A service that was created again waits for the folders of the earlier one's tasks. */
+	bool removed = old && old->service_name && old->desired_state == MD_TASK_REMOVE;
+	if (removed && (!t || md_task_ended(t))) {
+		const struct md_service *namesake = store_by_name(pl->orch->s, STORE_SERVICE, old->service_name);
+		if (namesake)
+			orch_dirty(pl->orch, namesake->meta.id);
+	}
+
+	CLEAN_STRS struct str_list had = { 0 };
+	CLEAN_STRS struct str_list has = { 0 };
 	list_volumes(old, &had);
 	list_volumes(t, &has);
-	/* A service that was created again waits for the folders of the earlier one's tasks. */
-	bool ends = old && old->service_name && old->desired_state == MD_TASK_REMOVE && (!t || md_task_ended(t));
-	const struct md_service *heir = ends ? store_by_name(pl->orch->s, STORE_SERVICE, old->service_name) : NULL;
-	if (heir)
-		orch_dirty(pl->orch, heir->meta.id);
+
 	for (size_t i = 0; i < has.n; i++)
-		map_put(MAP_ENSURE(&pl->users, has.v[i], struct map), t->meta.id, (void *)(uintptr_t)(t->slot + 1));
-	for (size_t i = 0; i < had.n; i++) {
-		struct map *users = strs_has(&has, had.v[i]) ? NULL : map_get(&pl->users, had.v[i]);
-		if (!users || !map_del(users, old->meta.id))
-			continue;
-		map_put(&pl->left, had.v[i], pl);
-		pl->orch->retry_waiting = true;
-		if (users->count)
-			continue;
-		map_fini(users);
-		free(map_del(&pl->users, had.v[i]));
-	}
+		add_user(pl, has.v[i], t);
+	for (size_t i = 0; i < had.n; i++)
+		if (!strs_has(&has, had.v[i]))
+			remove_user(pl, had.v[i], old);
 }
 
 void placement_begin(struct placement *pl)
@@ -95,11 +120,14 @@ void placement_begin(struct placement *pl)
 
 /* ---- one writer ---- */
 
-/* Is the volume the same on all nodes? */
+/* Is it a slot's own volume that is the same on all nodes? */
 static bool is_everywhere(struct orch *orch, const struct md_volume_use *use, const struct md_task *o)
 {
+	if (!o->slot || !use->own)
+		return false;
+
 	const struct md_volume_copy *c = md_volume_copy_on(volume_get(orch->tx, use->name), o->node.s);
-	return o->slot && use->own && (use->affinity == MD_AFFINITY_NONE || (c && c->shared));
+	return use->affinity == MD_AFFINITY_NONE || (c && c->shared);
 }
 
 /* Could o write the volume while t does? */
@@ -110,12 +138,16 @@ static bool collides(struct orch *orch, const struct md_task *t, const struct md
 		return false;
 	if (ID_EQ(o->node, t->node))
 		return true;
+
 	/* The restart policy and mesh.replace.after decide how long a task on an absent node is waited for. */
 	const struct md_node *n = sched_node(orch->sched, o->node.s);
 	if (!n || n->status.state != MD_NODE_READY)
 		return false;
+
 	/* A task that is moving stays until its successor, which avoids its node, is up. */
-	return ID_EMPTY(t->node) ? !(o->moving && md_task_wanted(o)) : is_everywhere(orch, use, o);
+	if (ID_EMPTY(t->node))
+		return !(o->moving && md_task_wanted(o));
+	return is_everywhere(orch, use, o);
 }
 
 /* Services that run may share a volume. A task that is on its way out may be the same program under its former name. */
@@ -130,12 +162,15 @@ static const struct md_task *writer_of(struct placement *pl, const struct md_tas
 	const struct map *users = use->exclusive ? map_get(&pl->users, use->name) : NULL;
 	if (!users)
 		return NULL;
+
 	MAP_FOREACH(users, e) {
 		if (!use->own && (uintptr_t)e->value != t->slot + 1)
 			continue;
+
 		const struct md_task *o = store_tx_get(pl->orch->tx, STORE_TASK, e->key);
-		if (o && !md_task_ended(o) && !streq(e->key, t->meta.id) && comes_before(pl->orch, t, o) &&
-		    collides(pl->orch, t, o, use))
+		if (!o || md_task_ended(o) || streq(e->key, t->meta.id))
+			continue;
+		if (comes_before(pl->orch, t, o) && collides(pl->orch, t, o, use))
 			return o;
 	}
 	return NULL;
@@ -143,43 +178,57 @@ static const struct md_task *writer_of(struct placement *pl, const struct md_tas
 
 const struct md_task *placement_writer(struct placement *pl, const struct md_task *t)
 {
+	const struct md_task *writer = folders_writer(pl->orch->tx, t);
+	if (writer)
+		return writer;
+
 	const struct md_service *svc = pl->users.count ? store_tx_get(pl->orch->tx, STORE_SERVICE, t->service.s) : NULL;
-	const struct md_task *found = folders_writer(pl->orch->tx, t);
-	struct md_volume_uses u;
 	if (!svc)
-		return found;
-	md_task_volume_uses(svc, t, &u);
-	for (size_t i = 0; i < u.use.n && !found; i++)
-		found = writer_of(pl, t, &u.use.v[i]);
-	md_volume_uses_fini(&u);
-	return found;
+		return NULL;
+
+	CLEAN_VOLUME_USES struct md_volume_uses uses = { 0 };
+	md_task_volume_uses(svc, t, &uses);
+	LIST_EACH(&uses.use, const struct md_volume_use, use) {
+		writer = writer_of(pl, t, use);
+		if (writer)
+			return writer;
+	}
+	return NULL;
 }
 
 /* ---- plans ---- */
 
-/* The stored tasks that may have had the volumes of this slot. */
-static struct store_list earlier_tasks(struct placement *pl, const struct md_service *svc, uint64_t slot)
+static void index_by_slot(struct placement *pl, const struct md_service *svc, struct store_list tasks)
 {
-	struct orch *orch = pl->orch;
-	struct store_list all = store_tasks_of_service(orch->s, svc->meta.id);
-	char key[SLOT_KEY_MAX];
-	if (md_service_runs_alone(&svc->spec))
-		return all;
-	if (!streq(pl->sorted.s, svc->meta.id)) {
-		forget_slots(pl);
-		mesh_id_set(pl->sorted.s, svc->meta.id);
-		for (size_t i = 0; i < all.n; i++) {
-			struct tasks *l =
-				map_get(&pl->slots, slot_key(((const struct md_task *)all.v[i])->slot, "", key));
-			if (!l)
-				map_put(&pl->slots, key, l = XNEW(struct tasks));
-			vec_push(l, all.v[i]);
-		}
+	forget_slots(pl);
+	mesh_id_set(pl->sorted.s, svc->meta.id);
+
+	for (size_t i = 0; i < tasks.n; i++) {
+		const struct md_task *t = tasks.v[i];
+		char key[SLOT_KEY_MAX];
+		struct tasks *of_slot = MAP_ENSURE(&pl->slots, slot_key(t->slot, "", key), struct tasks);
+		vec_push(of_slot, t);
 	}
-	const struct tasks *l = map_get(&pl->slots, slot_key(slot, "", key));
-	return l ? (struct store_list){ l->data, l->len } : (struct store_list){ 0 };
 }
 
+/* Returns the stored tasks that may have had the volumes of this slot. */
+static struct store_list earlier_tasks(struct placement *pl, const struct md_service *svc, uint64_t slot)
+{
+	struct store_list all = store_tasks_of_service(pl->orch->s, svc->meta.id);
+	if (md_service_runs_alone(&svc->spec))
+		return all;
+
+	if (!streq(pl->sorted.s, svc->meta.id))
+		index_by_slot(pl, svc, all);
+
+	char key[SLOT_KEY_MAX];
+	const struct tasks *of_slot = map_get(&pl->slots, slot_key(slot, "", key));
+	if (!of_slot)
+		return (struct store_list){ 0 };
+	return (struct store_list){ of_slot->data, of_slot->len };
+}
+
+/* Is the service another member of the task's pod, and has it volumes? */
 static bool is_mate(const struct md_service *s, const struct md_task *t)
 {
 	return !streq(s->meta.id, t->service.s) && md_pod_same(&s->spec.labels, &t->service_labels) &&
@@ -192,6 +241,7 @@ bool placement_matters(struct orch *orch, const struct md_task *t)
 		return false;
 	if (md_task_has_volumes(t) || folders_home(orch->s, orch->tx, t))
 		return true;
+
 	if (md_pod_name(&t->service_labels))
 		STORE_EACH(orch->s, STORE_SERVICE, struct md_service, s)
 			if (is_mate(s, t))
@@ -206,6 +256,7 @@ static void plan_mates(struct placement *pl, const struct md_task *t, struct vol
 	STORE_EACH(orch->s, STORE_SERVICE, struct md_service, s) {
 		if (!is_mate(s, t) || (md_service_wanted(s) < t->slot && t->slot > 1))
 			continue;
+
 		struct md_task mate = { .spec = s->spec.task,
 			                .slot = t->slot,
 			                .service_name = s->spec.name,
@@ -216,7 +267,7 @@ static void plan_mates(struct placement *pl, const struct md_task *t, struct vol
 	}
 }
 
-/* The slot's task that is being moved to another node, or NULL. */
+/* Returns the slot's task that is being moved to another node, or NULL. */
 static const struct md_task *moving_task(struct placement *pl, const struct md_service *svc, const struct md_task *t)
 {
 	struct orch *orch = pl->orch;
@@ -231,46 +282,69 @@ static const struct md_task *moving_task(struct placement *pl, const struct md_s
 
 /* ---- placing ---- */
 
-/* Places t as if it had no volumes, but only on `node` (nullable) and on none of `avoid`. False: why has the reason. */
-static bool place_among(struct orch *orch, struct md_task *t, const char *node, const struct str_list *avoid,
-                        char why[SCHED_TEXT_MAX])
+/* Places t as if it had these constraints too, and no volumes. If it returns false, why has the reason. */
+static bool place_constrained(struct orch *orch, struct md_task *t, const struct str_list *constraints,
+                              char why[SCHED_TEXT_MAX])
 {
-	char detail[SCHED_TEXT_MAX], rule[MESH_ID_LEN + 16];
 	struct md_placement *own = t->spec.placement;
 	t->spec.placement = own ? sch_dup(&md_placement_schema, own) : sch_new(&md_placement_schema);
-	for (size_t i = 0; i < avoid->n + !!node; i++) {
-		snprintf(rule, sizeof(rule), "node.id%s%s",
-		         i < avoid->n ? "!=" : "==", i < avoid->n ? avoid->v[i] : node);
-		strs_add(&t->spec.placement->constraints, rule);
-	}
+	strs_add_all(&t->spec.placement->constraints, constraints);
+
 	bool placed;
 	if (md_pod_name(&t->service_labels)) {
 		placed = pod_place(orch, t, why);
 	} else {
+		char detail[SCHED_TEXT_MAX];
 		struct sched_batch *batch = sched_batch_new(orch->sched, t, orch->now);
 		placed = sched_place(batch, t);
 		sched_batch_free(batch);
 		if (!placed)
 			sched_explain(orch->sched, t, why, detail);
 	}
+
 	sch_free(&md_placement_schema, t->spec.placement);
 	t->spec.placement = own;
 	return placed;
 }
 
-/* False: why has the reason. */
-static bool place_on(struct orch *orch, struct md_task *t, const char *node, char why[SCHED_TEXT_MAX])
+static bool place_avoiding(struct orch *orch, struct md_task *t, const struct str_list *nodes, char why[SCHED_TEXT_MAX])
+{
+	CLEAN_STRS struct str_list constraints = { 0 };
+	for (size_t i = 0; i < nodes->n; i++)
+		strs_addf(&constraints, "node.id!=%s", nodes->v[i]);
+	return place_constrained(orch, t, &constraints, why);
+}
+
+/* Says why the node that t names does not take it. */
+static void explain_refusal(struct orch *orch, const struct md_task *t, char why[SCHED_TEXT_MAX])
 {
 	char text[SCHED_TEXT_MAX], detail[SCHED_TEXT_MAX];
+	sched_explain(orch->sched, t, text, detail);
+
+	const char *reason = "not all tasks of its pod fit there";
+	if (detail[0])
+		reason = detail;
+	else if (strchr(text, '('))
+		reason = text;
+	snprintf(why, SCHED_TEXT_MAX, "%s", reason);
+}
+
+/* If it returns false, why has the reason. */
+static bool place_on(struct orch *orch, struct md_task *t, const char *node, char why[SCHED_TEXT_MAX])
+{
 	bool pod = md_pod_name(&t->service_labels);
-	if (pod && place_among(orch, t, node, &(struct str_list){ 0 }, why))
-		return true;
+	if (pod) {
+		CLEAN_STRS struct str_list constraints = { 0 };
+		strs_addf(&constraints, "node.id==%s", node);
+		if (place_constrained(orch, t, &constraints, why))
+			return true;
+	}
+
 	mesh_id_set(t->node.s, node);
 	if (!pod && sched_confirm(orch->sched, t) == SCHED_OK)
 		return true;
-	sched_explain(orch->sched, t, text, detail);
-	const char *reason = detail[0] ? detail : strchr(text, '(') ? text : "not all tasks of its pod fit there";
-	snprintf(why, SCHED_TEXT_MAX, "%s", reason);
+
+	explain_refusal(orch, t, why);
 	t->node = (node_id){ 0 };
 	return false;
 }
@@ -281,12 +355,16 @@ static bool place_preferred(struct orch *orch, struct md_task *t, const struct v
 	char why[SCHED_TEXT_MAX];
 	if (md_pod_name(&t->service_labels) && pod_has_node(orch, t))
 		return false;
-	if (!ID_EMPTY(p->last) && !strs_has(&p->avoid, p->last.s) && place_on(orch, t, p->last.s, why))
+
+	bool may_return = !ID_EMPTY(p->last) && !strs_has(&p->avoid, p->last.s);
+	if (may_return && place_on(orch, t, p->last.s, why))
 		return true;
+
 	for (size_t i = 0; i < p->prefer.n; i++) {
 		const char *node = p->prefer.v[i];
-		if (!strs_has(&p->avoid, node) && !sched_count(orch->sched, t->service.s, node) &&
-		    place_on(orch, t, node, why))
+		if (strs_has(&p->avoid, node) || sched_count(orch->sched, t->service.s, node))
+			continue;
+		if (place_on(orch, t, node, why))
 			return true;
 	}
 	return false;
@@ -298,8 +376,15 @@ static bool place_at_home(struct placement *pl, struct md_task *t, const struct 
 {
 	struct orch *orch = pl->orch;
 	const struct md_node *n = store_get(orch->s, STORE_NODE, p->node.s);
-	if (p->folders_of ? !folders_keep(orch->tx, t) : !p->bound || !mover_keeps(pl->mover, t, n))
+
+	bool outlasts_drain;
+	if (p->folders_of)
+		outlasts_drain = folders_keep(orch->tx, t);
+	else
+		outlasts_drain = p->bound && mover_keeps(pl->mover, t, n);
+	if (!outlasts_drain)
 		return place_on(orch, t, p->node.s, why);
+
 	struct md_node active = *n;
 	active.spec.availability = MD_AVAIL_ACTIVE;
 	sched_node_put(orch->sched, &active);
@@ -311,21 +396,35 @@ static bool place_at_home(struct placement *pl, struct md_task *t, const struct 
 /* If the task goes to the only unchecked copy, it does not matter what that has. */
 static bool place_unchecked(struct orch *orch, struct md_task *t, const struct volume_plan *p)
 {
-	char why[SCHED_TEXT_MAX];
+	if (p->unchecked_on.n != 1 || md_pod_name(&t->service_labels))
+		return false;
+
 	const char *node = p->unchecked_on.v[0];
-	return p->unchecked_on.n == 1 && (ID_EMPTY(p->node) || streq(p->node.s, node)) && strs_has(&p->prefer, node) &&
-	       !strs_has(&p->avoid, node) && !md_pod_name(&t->service_labels) && place_on(orch, t, node, why);
+	if (!ID_EMPTY(p->node) && !streq(p->node.s, node))
+		return false;
+	if (!strs_has(&p->prefer, node) || strs_has(&p->avoid, node))
+		return false;
+
+	char why[SCHED_TEXT_MAX];
+	return place_on(orch, t, node, why);
+}
+
+static bool has_reported_copy(const struct md_volume *v)
+{
+	LIST_EACH(&v->copies, const struct md_volume_copy, c)
+		if (c->reported)
+			return true;
+	return false;
 }
 
 static bool has_unknown_external(const struct store_tx *tx, const struct md_task *t)
 {
 	CLEAN_STRS struct str_list names = { 0 };
 	md_task_volumes(t, false, &names);
+
 	for (size_t i = 0; i < names.n; i++) {
 		const struct md_volume *v = volume_get(tx, names.v[i]);
-		bool known = false;
-		for (size_t k = 0; v && k < v->copies.n; k++)
-			known |= v->copies.v[k].reported;
+		bool known = v && has_reported_copy(v);
 		if (!known && md_task_external(t, names.v[i]))
 			return true;
 	}
@@ -339,11 +438,13 @@ static void avoid_without_plugins(struct orch *orch, const struct md_task *t, st
 	bool any = false;
 	if (!has_unknown_external(orch->tx, t))
 		return;
+
 	STORE_EACH(orch->s, STORE_NODE, struct md_node, n)
 		if (!md_node_has_plugin(n, NULL))
 			strs_add(&without, n->meta.id);
 		else if (!strs_has(avoid, n->meta.id) && sched_node_matches(&t->spec, n))
 			any = true;
+
 	if (any)
 		strs_add_all(avoid, &without);
 }
@@ -355,40 +456,72 @@ static bool place_anew(struct orch *orch, struct md_task *t, const struct volume
 	strs_add_all(&avoid, &p->avoid);
 	sharing_unsuited(orch->tx, store_tx_get(orch->tx, STORE_SERVICE, t->service.s), t, &avoid);
 	avoid_without_plugins(orch, t, &avoid);
-	return (avoid.n > p->avoid.n && place_among(orch, t, NULL, &avoid, why)) ||
-	       place_among(orch, t, NULL, &p->avoid, why);
+
+	if (avoid.n > p->avoid.n && place_avoiding(orch, t, &avoid, why))
+		return true;
+	return place_avoiding(orch, t, &p->avoid, why);
+}
+
+/* Places a task whose plan names its node. */
+static enum cause place_bound(struct placement *pl, struct md_task *t, struct volume_plan *p, char **why)
+{
+	if (strs_has(&p->avoid, p->node.s)) {
+		strs_clear(&p->avoid);
+		strs_add(&p->avoid, p->node.s);
+		*why = volume_plan_why_avoided(p, pl->orch->tx, "none with its other volumes");
+		return CAUSE_AWAITS_VOLUME;
+	}
+
+	char refusal[SCHED_TEXT_MAX] = "";
+	if (place_at_home(pl, t, p, refusal))
+		return CAUSE_NONE;
+
+	*why = volume_plan_why(p, pl->orch->tx, refusal);
+	return CAUSE_AWAITS_VOLUME;
+}
+
+/* Places a task whose plan only prefers and avoids nodes. */
+static enum cause place_unbound(struct orch *orch, struct md_task *t, struct volume_plan *p,
+                                const struct md_task *moving, char **why)
+{
+	if (!moving && place_preferred(orch, t, p))
+		return CAUSE_NONE;
+	if (moving && md_task_wanted(moving))
+		strs_add(&p->avoid, moving->node.s);
+
+	char refusal[SCHED_TEXT_MAX] = "";
+	if (place_anew(orch, t, p, refusal))
+		return CAUSE_NONE;
+
+	if (p->old) {
+		*why = volume_plan_why_avoided(p, orch->tx, "no suitable node");
+		return CAUSE_AWAITS_VOLUME;
+	}
+	*why = xstrdup(refusal);
+	return CAUSE_OTHER;
 }
 
 static enum cause place_by_plan(struct placement *pl, struct md_task *t, struct volume_plan *p,
                                 const struct md_task *moving, char **why)
 {
 	struct orch *orch = pl->orch;
-	char refusal[SCHED_TEXT_MAX] = "";
 	if (p->why) {
 		*why = TAKE(p->why);
-	} else if (p->unchecked.n) {
+		return CAUSE_AWAITS_VOLUME;
+	}
+
+	if (p->unchecked.n) {
 		if (place_unchecked(orch, t, p))
 			return CAUSE_NONE;
 		volume_plan_check(p, orch->tx, t);
 		*why = xasprintf("tries another node if %s finds volume %s still empty",
 		                 store_node_name(orch->s, p->unchecked_on.v[0]), p->unchecked.v[0]);
 		return CAUSE_OTHER;
-	} else if (!ID_EMPTY(p->node) && strs_has(&p->avoid, p->node.s)) {
-		strs_clear(&p->avoid);
-		strs_add(&p->avoid, p->node.s);
-		*why = volume_plan_why_avoided(p, orch->tx, "none with its other volumes");
-	} else if (!ID_EMPTY(p->node)) {
-		if (!place_at_home(pl, t, p, refusal))
-			*why = volume_plan_why(p, orch->tx, refusal);
-	} else if (moving || !place_preferred(orch, t, p)) {
-		if (moving && md_task_wanted(moving))
-			strs_add(&p->avoid, moving->node.s);
-		if (place_anew(orch, t, p, refusal))
-			return CAUSE_NONE;
-		*why = p->old ? volume_plan_why_avoided(p, orch->tx, "no suitable node") : xstrdup(refusal);
-		return p->old ? CAUSE_AWAITS_VOLUME : CAUSE_OTHER;
 	}
-	return *why ? CAUSE_AWAITS_VOLUME : CAUSE_NONE;
+
+	if (!ID_EMPTY(p->node))
+		return place_bound(pl, t, p, why);
+	return place_unbound(orch, t, p, moving, why);
 }
 
 enum cause placement_assign(struct placement *pl, struct md_task *t, char **why)
@@ -397,6 +530,7 @@ enum cause placement_assign(struct placement *pl, struct md_task *t, char **why)
 	const struct md_service *svc = store_tx_get(orch->tx, STORE_SERVICE, t->service.s);
 	bool stored = store_level(orch->s) >= MD_VOLUMES_LEVEL;
 	struct volume_plan p = { 0 };
+
 	enum cause cause = sharing_gather(pl->mover, svc, t, why);
 	if (cause)
 		return cause;
@@ -406,6 +540,7 @@ enum cause placement_assign(struct placement *pl, struct md_task *t, char **why)
 	if (stored && md_pod_name(&t->service_labels))
 		plan_mates(pl, t, &p);
 	folders_plan(&p, orch->tx, t);
+
 	cause = place_by_plan(pl, t, &p, moving_task(pl, svc, t), why);
 	volume_plan_fini(&p);
 	if (cause || !stored)
@@ -413,73 +548,86 @@ enum cause placement_assign(struct placement *pl, struct md_task *t, char **why)
 
 	free(t->volume_note);
 	t->volume_note = volume_plan_note(orch->tx, &(struct volume_claim){ svc, t, earlier_tasks(pl, svc, t->slot) });
-	volume_plan_take(orch->tx, svc, t, true);
+	volume_plan_take(orch->tx, svc, t, VOLUME_TAKE_PLANNED);
 	volume_plan_expect(orch->tx, t);
 	return CAUSE_NONE;
 }
 
 /* ---- running tasks ---- */
 
+static bool is_scaling_down(const struct reconcile *rec)
+{
+	size_t live = 0;
+	for (size_t i = 0; i < rec->slots.len; i++)
+		if (rec->slots.data[i].live)
+			live++;
+	return rec->mode == MD_MODE_REPLICATED && live > 1 && live > md_service_wanted(rec->svc);
+}
+
 void placement_adopt(struct placement *pl, struct reconcile *rec)
 {
 	if (store_level(rec->orch->s) < MD_VOLUMES_LEVEL || !pl->users.count)
 		return;
-	/* While it is scaled down, it is not known which replica stays. */
-	size_t live = 0;
-	for (size_t i = 0; i < rec->slots.len; i++)
-		live += rec->slots.data[i].live;
-	if (rec->mode == MD_MODE_REPLICATED && live > 1 && live > md_service_wanted(rec->svc) &&
-	    !md_service_by_slot(rec->svc))
+	/* While a service is scaled down, it is not known which replica stays. */
+	if (is_scaling_down(rec) && !md_service_by_slot(rec->svc))
 		return;
-	VEC_EACH(&rec->views, const struct view, v)
-		if (!v->deleted && v->t->slot && !*v->t->move && task_started(v->t) && md_task_has_volumes(v->t))
-			volume_plan_take(rec->orch->tx, rec->svc, v->t, false);
+
+	VEC_EACH(&rec->views, const struct view, v) {
+		if (v->deleted || !v->t->slot || *v->t->move)
+			continue;
+		if (task_started(v->t) && md_task_has_volumes(v->t))
+			volume_plan_take(rec->orch->tx, rec->svc, v->t, VOLUME_TAKE_RUNNING);
+	}
 }
 
 bool placement_at_home(const struct store_tx *tx, const struct md_service *svc, const struct md_task *t)
 {
-	struct md_volume_uses u;
-	bool home = false;
-	md_task_volume_uses(svc, t, &u);
-	for (size_t i = 0; i < u.use.n && !home; i++) {
-		const struct md_volume *v = volume_get(tx, u.use.v[i].name);
-		const struct md_volume_copy *bound = md_volume_copy_of(v, svc->spec.name),
-					    *here = md_volume_copy_on(v, t->node.s);
-		home = u.use.v[i].affinity != MD_AFFINITY_NONE && here &&
-		       (bound ? here == bound : md_volume_copy_has_data(here));
+	CLEAN_VOLUME_USES struct md_volume_uses uses = { 0 };
+	md_task_volume_uses(svc, t, &uses);
+
+	LIST_EACH(&uses.use, const struct md_volume_use, use) {
+		const struct md_volume *v = volume_get(tx, use->name);
+		const struct md_volume_copy *here = md_volume_copy_on(v, t->node.s);
+		if (use->affinity == MD_AFFINITY_NONE || !here)
+			continue;
+
+		const struct md_volume_copy *bound = md_volume_copy_of(v, svc->spec.name);
+		if (here == bound || (!bound && md_volume_copy_has_data(here)))
+			return true;
 	}
-	md_volume_uses_fini(&u);
-	return home;
+	return false;
 }
 
 bool placement_misplaced(const struct store_tx *tx, const struct md_service *svc, const struct md_task *t)
 {
-	struct md_volume_uses u;
-	bool wrong = false;
 	if (!t->slot || *t->move || !md_task_has_volumes(t) || store_level(store_tx_base(tx)) < MD_STAMPS_LEVEL)
 		return false;
-	md_task_volume_uses(svc, t, &u);
-	LIST_EACH(&u.use, const struct md_volume_use, use) {
+
+	CLEAN_VOLUME_USES struct md_volume_uses uses = { 0 };
+	md_task_volume_uses(svc, t, &uses);
+	LIST_EACH(&uses.use, const struct md_volume_use, use) {
 		const struct md_volume *v = volume_get(tx, use->name);
-		const struct md_volume_copy *bound = md_volume_copy_of(v, svc->spec.name),
-					    *here = md_volume_copy_on(v, t->node.s);
+		const struct md_volume_copy *here = md_volume_copy_on(v, t->node.s);
 		if (here && here->takeover == MD_TAKEOVER_TRIED)
 			continue;
+
+		const struct md_volume_copy *bound = md_volume_copy_of(v, svc->spec.name);
 		bool away = use->affinity == MD_AFFINITY_REQUIRED && bound && bound != here && !bound->shared;
-		wrong |= (away || (here && here->old)) && !generations_awaited(store_tx_base(tx), v, &t->spec);
+		bool on_old_copy = here && here->old;
+		if ((away || on_old_copy) && !generations_awaited(store_tx_base(tx), v, &t->spec))
+			return true;
 	}
-	md_volume_uses_fini(&u);
-	return wrong;
+	return false;
 }
 
 bool placement_bound(const struct store *s, const struct md_service *svc, const struct md_task *t)
 {
-	struct md_volume_uses uses = { 0 };
-	bool bound = false;
+	CLEAN_VOLUME_USES struct md_volume_uses uses = { 0 };
 	md_task_volume_uses(svc, t, &uses);
-	for (size_t i = 0; i < uses.use.n; i++)
-		bound |= uses.use.v[i].affinity == MD_AFFINITY_REQUIRED &&
-		         md_volume_current(store_by_name(s, STORE_VOLUME, uses.use.v[i].name));
-	md_volume_uses_fini(&uses);
-	return bound;
+
+	LIST_EACH(&uses.use, const struct md_volume_use, use)
+		if (use->affinity == MD_AFFINITY_REQUIRED &&
+		    md_volume_current(store_by_name(s, STORE_VOLUME, use->name)))
+			return true;
+	return false;
 }

@@ -10,7 +10,7 @@ struct placement {
 	/* Volume -> map of task id -> slot + 1: the tasks that have a node and have not ended. */
 	struct map users;
 	struct map left; /* the volumes that a task has left since the last step; others may have waited for that */
-	/* During a step: the stored tasks of one service by slot. */
+	/* During a step, slots has the stored tasks of this service by their slots. */
 	service_id sorted;
 	struct map slots;
 };
@@ -18,22 +18,23 @@ struct placement {
 void placement_fini(struct placement *pl);
 /* A task was created, changed or deleted in the store. */
 void placement_on_task(struct placement *pl, const struct md_task *old, const struct md_task *t);
-/* Has the services of the volume's tasks checked again; NULL: of all volumes. */
+/* Has the services of the volume's tasks checked again. */
 void placement_review(struct placement *pl, const char *volume);
+void placement_review_all(struct placement *pl);
 /* A step begins. */
 void placement_begin(struct placement *pl);
 
-/* A task that must end before t may start, because both would write one volume or folder; or NULL. */
+/* Returns a task that must end before t may start, because both would write one volume or folder; or NULL. */
 const struct md_task *placement_writer(struct placement *pl, const struct md_task *t);
 /* Does a volume or folder of the task, or of its pod, have a say in where it runs? */
 bool placement_matters(struct orch *orch, const struct md_task *t);
-/* Gives such a task its node and records it. Else returns why it waits, with a text that the caller frees. */
+/* Gives a task for which placement matters its node. Otherwise returns why it waits, with a text that the caller frees. */
 enum cause placement_assign(struct placement *pl, struct md_task *t, char **why);
 /* Binds the service to the copies that its running tasks have: after an upgrade, or after it was scaled down to one. */
 void placement_adopt(struct placement *pl, struct reconcile *rec);
 /* Is the task on a copy that its service is bound to or, if there is none, on one with data? */
 bool placement_at_home(const struct store_tx *tx, const struct md_service *svc, const struct md_task *t);
-/* Is it on an old copy, or away from the one that binds it? */
+/* Is the task on an old copy, or away from the one that binds it? */
 bool placement_misplaced(const struct store_tx *tx, const struct md_service *svc, const struct md_task *t);
-/* Is it bound to a volume that exists? */
+/* Is the task bound to a volume that exists? */
 bool placement_bound(const struct store *s, const struct md_service *svc, const struct md_task *t);

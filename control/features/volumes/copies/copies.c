@@ -23,6 +23,7 @@ struct md_volume *volume_edit(struct store_tx *tx, const char *name)
 	struct md_volume *v = store_tx_edit(tx, STORE_VOLUME, id);
 	if (v)
 		return v;
+
 	v = store_tx_create(tx, STORE_VOLUME, id);
 	v->name = xstrdup(name);
 	return v;
@@ -51,10 +52,13 @@ void volume_copy_drop(struct store_tx *tx, struct md_volume *v, const char *node
 	struct md_volume_copy *c = volume_copy_edit(v, node);
 	if (!c)
 		return;
+
 	sch_clear(&md_volume_copy_schema, c);
-	memmove(c, c + 1, (size_t)(v->copies.v + --v->copies.n - c) * sizeof(*c));
+	v->copies.n--;
+	memmove(c, c + 1, (size_t)(v->copies.v + v->copies.n - c) * sizeof(*c));
 	if (v->copies.n || v->forgotten)
 		return;
+
 	char id[MESH_ID_LEN + 1];
 	mesh_id_set(id, v->meta.id);
 	store_tx_delete(tx, STORE_VOLUME, id);
@@ -64,10 +68,13 @@ void volume_copy_drop(struct store_tx *tx, struct md_volume *v, const char *node
 
 uint64_t volume_next_generation(const struct store_tx *tx, const struct md_volume *v)
 {
+	if (store_level(store_tx_base(tx)) < MD_STAMPS_LEVEL)
+		return 0;
+
 	uint64_t last = (uint64_t)MAX(store_tx_now(tx), 0) / NS_PER_MS;
 	LIST_EACH(&v->copies, const struct md_volume_copy, c)
 		last = MAX(last, c->generation);
-	return store_level(store_tx_base(tx)) < MD_STAMPS_LEVEL ? 0 : last + 1;
+	return last + 1;
 }
 
 void volume_restamp(const struct store_tx *tx, struct md_volume *v, struct md_volume_copy *c)
@@ -100,6 +107,7 @@ void volume_copy_set(struct md_volume_copy *c, enum copy_role role)
 	c->diverged = role == COPY_DIVERGED;
 	if (c->old)
 		strs_clear(&c->services);
+
 	c->refresh_ns = 0;
 	str_set(&c->group, NULL);
 	str_set(&c->error, NULL);
@@ -109,12 +117,14 @@ void volume_copy_set(struct md_volume_copy *c, enum copy_role role)
 
 bool volume_unbind(struct md_volume_copy *c, const char *service)
 {
-	size_t kept = 0, had = c->services.n;
+	size_t had = c->services.n;
+	size_t kept = 0;
 	for (size_t i = 0; i < had; i++)
 		if (streq(c->services.v[i], service))
 			free(c->services.v[i]);
 		else
 			c->services.v[kept++] = c->services.v[i];
+
 	c->services.n = kept;
 	return kept < had;
 }
@@ -126,17 +136,23 @@ void volume_bind(struct store_tx *tx, const char *name, const char *service, con
 	struct md_volume_copy *to = volume_copy_add(v, node);
 	strs_add_once(&to->services, service);
 	volume_restamp(tx, v, to);
+
 	LIST_EACH(&v->copies, struct md_volume_copy, c)
 		if (c != to && volume_unbind(c, service))
 			volume_restamp(tx, v, c);
 	v->forgotten = false;
 }
 
-/* The data of a volume on a server is the same on all nodes, so none has an old copy. */
 static void give_up(const struct store_tx *tx, struct md_volume *v, struct md_volume_copy *c, enum copy_role role)
 {
+	/* The data of a volume on a server is the same on all nodes, so none has an old copy. */
+	if (c->shared)
+		role = COPY_CURRENT;
+	else if (c->diverged)
+		role = COPY_DIVERGED;
+
 	strs_clear(&c->services);
-	volume_copy_set(c, c->shared ? COPY_CURRENT : c->diverged ? COPY_DIVERGED : role);
+	volume_copy_set(c, role);
 	volume_restamp(tx, v, c);
 }
 
@@ -144,8 +160,10 @@ void volume_switch(struct store_tx *tx, const char *name, const char *from, cons
                    enum copy_role role)
 {
 	struct md_volume *v = volume_edit(tx, name);
-	struct md_volume_copy *next = volume_copy_add(v, to), *last = volume_copy_edit(v, from);
+	struct md_volume_copy *next = volume_copy_add(v, to);
+	struct md_volume_copy *last = volume_copy_edit(v, from);
 	bool goes_back = next->old && role != COPY_MOVED;
+
 	volume_copy_set(next, COPY_CURRENT);
 	v->forgotten = false;
 	if (last && last != next) {
@@ -153,10 +171,12 @@ void volume_switch(struct store_tx *tx, const char *name, const char *from, cons
 			strs_add_once(&next->services, last->services.v[i]);
 		give_up(tx, v, last, role);
 	}
+
 	/* Earlier copies may have writes that this one lacks, so nothing may replace them any more. */
 	LIST_EACH(&v->copies, struct md_volume_copy, c)
 		if (goes_back && (c->moved || c->standby))
 			give_up(tx, v, c, role);
+
 	volume_restamp(tx, v, next);
 }
 
@@ -166,7 +186,10 @@ void volume_switch(struct store_tx *tx, const char *name, const char *from, cons
 static int check_unused(const struct store *s, const struct md_volume *v, const struct md_volume_copy *c,
                         struct mesh_err *err)
 {
-	const struct md_task *t = c->old ? NULL : volume_wanted_user(s, v->name, c->node.s);
+	if (c->old)
+		return 0;
+
+	const struct md_task *t = volume_wanted_user(s, v->name, c->node.s);
 	if (!t)
 		return 0;
 	return mesh_fail(err, MESH_E_CONFLICT,
@@ -177,18 +200,21 @@ static int check_unused(const struct store *s, const struct md_volume *v, const 
 static size_t copies_in_use(const struct md_volume *v, const char *except)
 {
 	size_t n = 0;
-	for (size_t i = 0; v && i < v->copies.n; i++)
-		n += v->copies.v[i].services.n && !streq(v->copies.v[i].node.s, except);
+	LIST_EACH(&v->copies, const struct md_volume_copy, c)
+		if (c->services.n && !streq(c->node.s, except))
+			n++;
 	return n;
 }
 
-/* Is the copy one of those that a request gives up? */
-static bool is_meant(const struct md_volume_copy *c, const char *from, const char *keep)
+/* A request that names a node with --from spares the copies that are in use on other nodes. */
+static bool request_gives_up(const struct md_volume_copy *c, const char *from, const char *keep)
 {
-	return !streq(c->node.s, keep) && (!from || !c->services.n || streq(c->node.s, from));
+	if (streq(c->node.s, keep))
+		return false;
+	return !from || !c->services.n || streq(c->node.s, from);
 }
 
-/* keep: the node whose copy stays, or "". */
+/* keep is the node whose copy stays, or "". */
 static int check_request(const struct store_tx *tx, const struct md_volume *v, const char *from, const char *keep,
                          struct mesh_err *err)
 {
@@ -200,11 +226,15 @@ static int check_request(const struct store_tx *tx, const struct md_volume *v, c
 			"volume %s: several copies are in use (meshctl volume ls). Name the one to give up with "
 			"--from NODE",
 			v->name);
-	int rc = 0;
-	for (size_t i = 0; i < v->copies.n && !rc; i++)
-		if (is_meant(&v->copies.v[i], from, keep))
-			rc = check_unused(store_tx_base(tx), v, &v->copies.v[i], err);
-	return rc;
+
+	LIST_EACH(&v->copies, const struct md_volume_copy, c) {
+		if (!request_gives_up(c, from, keep))
+			continue;
+		int rc = check_unused(store_tx_base(tx), v, c, err);
+		if (rc)
+			return rc;
+	}
+	return 0;
 }
 
 /* Copies that turn up later with an earlier generation were given up too, unless the user has named a single one. */
@@ -223,15 +253,37 @@ int volume_forget(struct store_tx *tx, const char *name, const char *from, struc
 {
 	if (!volume_get(tx, name) && !volume_awaited(store_tx_base(tx), name))
 		return not_found(name, err);
+
 	struct md_volume *v = volume_edit(tx, name);
 	int rc = check_request(tx, v, from, "", err);
 	if (rc)
 		return rc;
+
 	for (size_t i = 0; i < v->copies.n; i++)
-		if (is_meant(&v->copies.v[i], from, ""))
+		if (request_gives_up(&v->copies.v[i], from, ""))
 			give_up(tx, v, &v->copies.v[i], COPY_GIVEN_UP);
 	v->forgotten = true;
 	note_choice(tx, v, from);
+	return 0;
+}
+
+/* Checks that the user can choose c, the node's copy, which may be NULL. */
+static int check_choice(const char *name, const struct md_node *node, const struct md_volume_copy *c,
+                        struct mesh_err *err)
+{
+	/* Of a node that does not report its volumes, only the user knows what it has. */
+	bool reports = node->volumes_known || node->description.level >= MD_VOLUMES_LEVEL;
+	if (!c && reports)
+		return mesh_fail(
+			err, MESH_E_NOT_FOUND,
+			"volume %s: node %s has no copy of it. To bring the data there: meshctl volume move %s %s",
+			name, node->description.hostname, name, node->description.hostname);
+	if (!c)
+		return 0;
+
+	if (c->missing || (c->standby && !c->reported))
+		return mesh_fail(err, MESH_E_CONFLICT, "volume %s: the copy on %s %s", name, c->hostname,
+		                 c->missing ? "is missing from its disk" : "is not whole yet");
 	return 0;
 }
 
@@ -241,30 +293,31 @@ int volume_use(struct store_tx *tx, const char *name, const struct md_node *node
 	const struct md_volume *known = volume_get(tx, name);
 	if (!known && !volume_awaited(store_tx_base(tx), name))
 		return not_found(name, err);
-	/* Of a node that does not report its volumes, only the user knows what it has. */
-	if ((node->volumes_known || node->description.level >= MD_VOLUMES_LEVEL) &&
-	    !md_volume_copy_on(known, node->meta.id))
-		return mesh_fail(
-			err, MESH_E_NOT_FOUND,
-			"volume %s: node %s has no copy of it. To bring the data there: meshctl volume move %s %s",
-			name, node->description.hostname, name, node->description.hostname);
-	const struct md_volume_copy *has = md_volume_copy_on(known, node->meta.id);
-	if (has && (has->missing || (has->standby && !has->reported)))
-		return mesh_fail(err, MESH_E_CONFLICT, "volume %s: the copy on %s %s", name, has->hostname,
-		                 has->missing ? "is missing from its disk" : "is not whole yet");
-	enum copy_role role = has && (has->standby || has->diverged) ? COPY_DIVERGED : COPY_GIVEN_UP;
-	struct md_volume *v = volume_edit(tx, name);
-	int rc = check_request(tx, v, from, node->meta.id, err);
+
+	const struct md_volume_copy *chosen = md_volume_copy_on(known, node->meta.id);
+	int rc = check_choice(name, node, chosen, err);
 	if (rc)
 		return rc;
+
+	enum copy_role role_of_others = COPY_GIVEN_UP;
+	if (chosen && (chosen->standby || chosen->diverged))
+		role_of_others = COPY_DIVERGED;
+
+	struct md_volume *v = volume_edit(tx, name);
+	rc = check_request(tx, v, from, node->meta.id, err);
+	if (rc)
+		return rc;
+
 	LIST_EACH(&v->copies, struct md_volume_copy, c)
 		if (md_volume_copy_ahead(c, md_volume_copy_on(v, node->meta.id)))
 			give_up(tx, v, c, COPY_DIVERGED);
-	volume_switch(tx, name, node->meta.id, node, role);
+	volume_switch(tx, name, node->meta.id, node, role_of_others);
+
 	int64_t id = md_volume_copy_on(v, node->meta.id)->created_at;
 	LIST_EACH(&v->copies, const struct md_volume_copy, c)
-		if (is_meant(c, from, node->meta.id) && !(c->old && c->created_at == id))
-			volume_switch(tx, name, c->node.s, node, role);
+		if (request_gives_up(c, from, node->meta.id) && !(c->old && c->created_at == id))
+			volume_switch(tx, name, c->node.s, node, role_of_others);
+
 	note_choice(tx, v, from);
 	return 0;
 }

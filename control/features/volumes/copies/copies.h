@@ -8,21 +8,24 @@
 
 #include "control/features/volumes/copies/users.h"
 
-/* By name, with the transaction's changes; NULL: managers know no such volume. */
+/* Returns the volume with the transaction's changes, or NULL if the managers know no such volume. */
 const struct md_volume *volume_get(const struct store_tx *tx, const char *name);
-/* The volume to change; it is created if managers do not know it. */
+/* Returns the volume for editing, and creates it if the managers do not know it. */
 struct md_volume *volume_edit(struct store_tx *tx, const char *name);
 
-/* The node's copy; if there is none, one that is not reported yet is added. */
+/* Returns the node's copy. If there is none, it adds one that is not reported yet. */
 struct md_volume_copy *volume_copy_add(struct md_volume *v, const struct md_node *node);
-/* Removes the node's copy, and with the last copy the volume. Then v is invalid. */
+/* Removes the node's copy. Removing the last one may delete the volume, which makes v invalid. */
 void volume_copy_drop(struct store_tx *tx, struct md_volume *v, const char *node);
-/* The node's copy, or NULL. */
+/* Returns the node's copy, or NULL. */
 struct md_volume_copy *volume_copy_edit(struct md_volume *v, const char *node);
 
 /* ---- generations (control/model/volumes/stamp.h). Below MD_STAMPS_LEVEL they stay 0. ---- */
 
-/* One that is later than those of all copies of v. It counts milliseconds, so it is later than forgotten ones too. */
+/*
+ * Returns a generation later than those of all copies of v. Generations count milliseconds, so it is also later than
+ * those of copies that the store has forgotten.
+ */
 uint64_t volume_next_generation(const struct store_tx *tx, const struct md_volume *v);
 /* Gives the copy the next generation, after a change that its node has to write down. */
 void volume_restamp(const struct store_tx *tx, struct md_volume *v, struct md_volume_copy *c);
@@ -32,9 +35,9 @@ void volume_stamp_add(struct md_stamps *l, const struct store *s, const char *na
 /* ---- what a copy is ---- */
 
 enum copy_role { COPY_CURRENT, COPY_GIVEN_UP, COPY_MOVED, COPY_STANDBY, COPY_DIVERGED };
-/* It leaves the generation as it is. Only a current copy keeps its services. */
+/* Gives the copy a role, but no new generation. Only a current copy keeps its services. */
 void volume_copy_set(struct md_volume_copy *c, enum copy_role role);
-/* False: the service was not bound to the copy. */
+/* Returns false if the service was not bound to the copy. */
 bool volume_unbind(struct md_volume_copy *c, const char *service);
 /* Binds the service to the node's copy, and to no other. */
 void volume_bind(struct store_tx *tx, const char *name, const char *service, const struct md_node *node);
@@ -42,7 +45,9 @@ void volume_bind(struct store_tx *tx, const char *name, const char *service, con
 void volume_switch(struct store_tx *tx, const char *name, const char *from, const struct md_node *to,
                    enum copy_role role);
 
-/* ---- changes that requests make. MESH_E_NOT_FOUND; MESH_E_CONFLICT: a task runs on a copy that would become old. ---- */
+/* ---- changes that requests make ---- */
+
+/* Both may return MESH_E_NOT_FOUND, or MESH_E_CONFLICT if, for example, a task runs on a copy that would become old. */
 
 /*
  * Lets the next task start on an empty volume: the copies become old. from (nullable) names the node of the copy to give

@@ -10,7 +10,7 @@
 #include "control/model/objects/levels.h"
 #include "control/model/objects/service.h"
 
-/* They are earlier than all that a leader gives, so the disks also correct a backup of an earlier level. */
+/* These generations precede all that a leader gives, so the disks also correct a backup of an earlier level. */
 enum { MIGRATED_OLD = 1, MIGRATED_CURRENT };
 
 /* ---- two copies that claim one place ---- */
@@ -21,15 +21,18 @@ static bool is_disposable(const struct store *s, const char *service)
 	return svc && streq(smap_get(&svc->spec.labels, MD_LABEL_VOLUMES), MD_VOLUMES_DISPOSABLE);
 }
 
-/* The earlier one gets no new generation, because its own disk may yet report a later one. */
+/* The earlier copy is not restamped, because its own disk may yet report a later generation. */
 static void settle_pair(const struct store *s, const struct md_volume_copy *later, struct md_volume_copy *earlier)
 {
 	bool replaced = earlier->created_at == later->created_at;
-	for (size_t i = 0; i < later->services.n; i++)
-		if (volume_unbind(earlier, later->services.v[i]) && !is_disposable(s, later->services.v[i]))
+	for (size_t i = 0; i < later->services.n; i++) {
+		bool was_bound = volume_unbind(earlier, later->services.v[i]);
+		if (was_bound && !is_disposable(s, later->services.v[i]))
 			replaced = true;
+	}
 	if (!replaced || earlier->shared)
 		return;
+
 	volume_copy_set(earlier, COPY_DIVERGED);
 	earlier->generation++;
 }
@@ -44,7 +47,9 @@ static void settle(const struct store *s, struct md_volume *v, struct md_volume_
 		else
 			settle_pair(s, o, c);
 	}
-	v->forgotten = v->forgotten && c->old;
+
+	if (!c->old)
+		v->forgotten = false;
 }
 
 /* ---- reports ---- */
@@ -53,8 +58,10 @@ static enum copy_role role_of(const struct md_stamp *s)
 {
 	if (!s->old)
 		return COPY_CURRENT;
-	if (s->standby || s->moved)
-		return s->standby ? COPY_STANDBY : COPY_MOVED;
+	if (s->standby)
+		return COPY_STANDBY;
+	if (s->moved)
+		return COPY_MOVED;
 	return s->diverged ? COPY_DIVERGED : COPY_GIVEN_UP;
 }
 
@@ -66,6 +73,7 @@ static void take_stamp(const struct store *s, struct md_volume *v, struct md_vol
 	strs_clear(&c->services);
 	if (ours)
 		strs_add_all(&c->services, &stamp->services);
+
 	volume_copy_set(c, role_of(stamp));
 	c->generation = stamp->generation;
 	if (ours)
@@ -77,14 +85,21 @@ static bool went_back(const struct md_volume_copy *c, const struct wire_volume *
 {
 	if (c->created_at != w->created_at)
 		return w->created_at < c->created_at;
+
 	/* A new standby was to be made where managers knew no copy. */
-	return w->stamp.generation < (c->standby && !c->on_disk ? c->generation : c->on_disk);
+	if (c->standby && !c->on_disk)
+		return w->stamp.generation < c->generation;
+	return w->stamp.generation < c->on_disk;
 }
 
-/* Is it not the copy about which the managers have decided? A service goes on with a volume that was made anew. */
+/* Has the disk another copy than the one about which the managers have decided? */
 static bool is_another(const struct md_volume_copy *c, const struct wire_volume *w)
 {
-	return c->created_at ? c->created_at != w->created_at && !c->services.n : w->stamp.old;
+	if (!c->created_at)
+		return w->stamp.old;
+
+	/* A service that is bound to the copy goes on with a volume that was made anew. */
+	return c->created_at != w->created_at && !c->services.n;
 }
 
 /* The user may have chosen a copy that its node had yet to report. */
@@ -93,22 +108,31 @@ static bool is_chosen(const struct md_volume *v, const struct md_volume_copy *c)
 	return !c->old && c->generation && c->generation < v->chosen;
 }
 
+/* Was the copy in use before the user chose another one? */
+static bool predates_choice(const struct md_volume *v, const struct md_volume_copy *c, const struct md_stamp *stamp)
+{
+	uint64_t chosen = c->generation ? v->chosen : MAX(v->chosen, v->chosen_before);
+	return stamp->services.n && stamp->generation < chosen && !is_chosen(v, c);
+}
+
 void generations_merge(struct store_tx *tx, struct md_volume *v, struct md_volume_copy *c, const struct wire_volume *w)
 {
 	const struct md_stamp *stamp = &w->stamp;
 	/* A takeover that was given up leaves its generation to the standby. A restored store may not know that. */
 	bool withdrawn = c->takeover && stamp->generation == c->generation && stamp->old;
-	bool news = stamp->generation > c->generation || withdrawn || is_another(c, w);
-	uint64_t chosen = c->generation ? v->chosen : MAX(v->chosen, v->chosen_before);
-	bool given_up = (news || !c->created_at) && stamp->services.n && stamp->generation < chosen && !is_chosen(v, c);
-	bool suspect = !news && went_back(c, w) && !(c->old && (stamp->moved || stamp->standby));
+	bool disk_wins = stamp->generation > c->generation || withdrawn || is_another(c, w);
+	bool given_up = (disk_wins || !c->created_at) && predates_choice(v, c, stamp);
+	bool replaceable = c->old && (stamp->moved || stamp->standby);
+	bool suspect = !disk_wins && went_back(c, w) && !replaceable;
+
 	c->created_at = w->created_at;
 	c->on_disk = stamp->generation;
+
 	if ((given_up || suspect) && !w->shared) {
 		volume_copy_set(c, COPY_DIVERGED);
 		c->generation = MAX(c->generation, stamp->generation);
 		volume_restamp(tx, v, c);
-	} else if (news) {
+	} else if (disk_wins) {
 		take_stamp(store_tx_base(tx), v, c, stamp);
 	}
 }
@@ -121,10 +145,11 @@ void generations_migrate(struct store_tx *tx, const char *name)
 		const struct md_volume_copy *was = &volume_get(tx, name)->copies.v[i];
 		if (was->generation || (!was->old && !was->services.n))
 			continue;
+
 		struct md_volume *v = volume_edit(tx, name);
 		struct md_volume_copy *c = &v->copies.v[i];
 		const struct md_volume_copy *current = md_volume_current(v);
-		/* Those levels let replicas run on old copies, and called any volume on the target of a move moved. */
+		/* Earlier levels let replicas run on old copies, and called any volume on the target of a move moved. */
 		if (c->old && (c->shared || volume_wanted_user(store_tx_base(tx), name, c->node.s)))
 			volume_copy_set(c, COPY_CURRENT);
 		else if (c->moved && (!current || current->created_at != c->created_at))
@@ -140,22 +165,27 @@ void generations_doubt(struct store_tx *tx, const char *self)
 	const struct store *s = store_tx_base(tx);
 	if (store_level(s) < MD_VOLUMES_LEVEL)
 		return;
+
 	struct md_cluster *cluster = store_tx_edit(tx, STORE_CLUSTER, store_cluster(s)->meta.id);
 	STORE_EACH(s, STORE_NODE, struct md_node, n) {
 		struct md_node *e = store_tx_edit(tx, STORE_NODE, n->meta.id);
 		e->volumes_known = false;
 		e->fence.armed = e->fence.frozen = 0;
 		e->fence.silent_since = 0;
-		e->lost_manager |= n->manager && !streq(n->meta.id, self) && store_level(s) >= MD_STAMPS_LEVEL;
+		if (n->manager && !streq(n->meta.id, self) && store_level(s) >= MD_STAMPS_LEVEL)
+			e->lost_manager = true;
 		cluster->volumes_since = MAX(cluster->volumes_since, n->meta.created_at + 1);
 	}
+
 	STORE_EACH(s, STORE_VOLUME, struct md_volume, v) {
 		const struct md_volume_copy *heir = md_volume_heir(v);
 		if (v->chosen && store_level(s) >= MD_PROOF_LEVEL)
 			volume_edit(tx, v->name)->chosen_before = MAX(v->chosen, v->chosen_before);
 		if (v->chosen)
 			volume_edit(tx, v->name)->chosen = 0;
-		if (heir) /* a task may have been sent there after the backup */
+
+		/* A task may have been sent to the standby after the backup. */
+		if (heir)
 			volume_copy_edit(volume_edit(tx, v->name), heir->node.s)->takeover = MD_TAKEOVER_STOPPING;
 	}
 }
@@ -168,30 +198,52 @@ bool generations_unknown(const struct store *s, const struct md_volume *v, const
 	return !n->lost_manager || n->status.state != MD_NODE_DOWN || md_volume_copy_on(v, n->meta.id);
 }
 
-/* lost: the managers count that the restore has given up, also while they are absent. */
+/* Returns a node whose copy has been missing ever since the restore, or NULL. */
+static const struct md_node *node_of_unseen_copy(const struct store *s, const struct md_volume *v)
+{
+	LIST_EACH(&v->copies, const struct md_volume_copy, c) {
+		const struct md_node *n = c->unseen ? store_get(s, STORE_NODE, c->node.s) : NULL;
+		if (n)
+			return n;
+	}
+	return NULL;
+}
+
+/* Says whether the managers that a restore has given up count while they are absent. */
+enum lost_managers { LOST_MANAGERS_AWAITED, LOST_MANAGERS_IGNORED };
+
 static const struct md_node *find_awaited(const struct store *s, const struct md_volume *v,
-                                          const struct md_task_spec *spec, bool lost)
+                                          const struct md_task_spec *spec, enum lost_managers lost)
 {
 	if (!store_cluster(s)->epochs.n)
 		return NULL;
+
 	bool chosen = v && v->chosen;
-	for (size_t i = 0; v && !chosen && i < v->copies.n; i++)
-		if (v->copies.v[i].unseen && store_get(s, STORE_NODE, v->copies.v[i].node.s))
-			return store_get(s, STORE_NODE, v->copies.v[i].node.s);
-	STORE_EACH(s, STORE_NODE, struct md_node, n)
-		if ((!md_node_absent(n) || (!chosen && (lost || !n->lost_manager))) && generations_unknown(s, v, n) &&
-		    n->description.level >= MD_VOLUMES_LEVEL && (!spec || sched_node_matches(spec, n)))
+	if (v && !chosen) {
+		const struct md_node *n = node_of_unseen_copy(s, v);
+		if (n)
 			return n;
+	}
+
+	STORE_EACH(s, STORE_NODE, struct md_node, n) {
+		bool ignored = n->lost_manager && lost == LOST_MANAGERS_IGNORED;
+		if (md_node_absent(n) && (chosen || ignored))
+			continue;
+		if (!generations_unknown(s, v, n) || n->description.level < MD_VOLUMES_LEVEL)
+			continue;
+		if (!spec || sched_node_matches(spec, n))
+			return n;
+	}
 	return NULL;
 }
 
 const struct md_node *generations_awaited(const struct store *s, const struct md_volume *v,
                                           const struct md_task_spec *spec)
 {
-	return find_awaited(s, v, spec, true);
+	return find_awaited(s, v, spec, LOST_MANAGERS_AWAITED);
 }
 
 const struct md_node *generations_rival(const struct store *s, const struct md_volume *v)
 {
-	return find_awaited(s, v, NULL, false);
+	return find_awaited(s, v, NULL, LOST_MANAGERS_IGNORED);
 }

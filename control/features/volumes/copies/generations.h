@@ -14,12 +14,18 @@ void generations_merge(struct store_tx *tx, struct md_volume *v, struct md_volum
 /* Gives the copies from before MD_STAMPS_LEVEL their first generations. */
 void generations_migrate(struct store_tx *tx, const char *name);
 
-/* The store may be behind the disks from now on. self: the only manager. */
+/* Notes after a restore that the store may be behind the disks. self is the id of the only manager. */
 void generations_doubt(struct store_tx *tx, const char *self);
 /* Has the node been there since before an upgrade or restore, without reporting its volumes? v may be NULL. */
 bool generations_unknown(const struct store *s, const struct md_volume *v, const struct md_node *n);
-/* A node that may have a later generation than the restored store knows, or NULL. spec, if not NULL, limits the nodes. */
+/*
+ * Returns a node that may have a later generation than the restored store knows, or NULL. If spec is not NULL, a node
+ * that has not reported at all counts only if it matches spec.
+ */
 const struct md_node *generations_awaited(const struct store *s, const struct md_volume *v,
                                           const struct md_task_spec *spec);
-/* One of those that may also run tasks. By the restore the user has said that an absent manager does not. */
+/*
+ * Like generations_awaited, but for nodes that may also run tasks. By restoring the swarm, the user has said that an
+ * absent manager runs none.
+ */
 const struct md_node *generations_rival(const struct store *s, const struct md_volume *v);

@@ -15,14 +15,15 @@
 #include "control/model/volumes/plugins.h"
 #include "control/model/volumes/stamp.h"
 
-#define FAILURES_MAX 3 /* of a slot on one node, after which a preference for that node ends */
+#define FAILURES_MAX 3 /* A slot stops preferring a node after so many failures on it. */
+#define HOSTS_NAMED_MAX 3
 
 /* One volume of a claim. */
-struct ask {
+struct claimed_volume {
 	const struct store_tx *tx;
-	const struct volume_claim *c;
+	const struct volume_claim *claim;
 	const char *name;
-	const struct md_volume *v; /* NULL: managers know no copy */
+	const struct md_volume *v; /* It is NULL if the managers know no copy. */
 };
 
 static const struct md_node *node_of(const struct store_tx *tx, const char *id)
@@ -33,42 +34,57 @@ static const struct md_node *node_of(const struct store_tx *tx, const char *id)
 static const char *hostname_of(const struct store_tx *tx, const struct md_volume *v, const char *node)
 {
 	const struct md_node *n = node_of(tx, node);
+	if (n)
+		return n->description.hostname ?: node;
+
 	const struct md_volume_copy *c = md_volume_copy_on(v, node);
-	const char *name = n ? n->description.hostname : c ? c->hostname : NULL;
-	return name ? name : node;
+	return c && c->hostname ? c->hostname : node;
 }
 
-static size_t n_copies(const struct ask *a)
+static size_t n_copies(const struct claimed_volume *cv)
 {
-	return a->v ? a->v->copies.n : 0;
+	return cv->v ? cv->v->copies.n : 0;
 }
 
 /* ---- earlier tasks ---- */
 
-/* The newest earlier task that had the volume on a node, or NULL. ran: one that its node rejected does not count. */
-static const struct md_task *last_user(const struct ask *a, bool ran)
+/* Returns the newest earlier task with the volume that got a node, or NULL. */
+static const struct md_task *last_assigned(const struct claimed_volume *cv)
 {
-	for (size_t i = a->c->earlier.n; i-- > 0;) {
-		const struct md_task *t = a->c->earlier.v[i];
-		bool began = t->status.state >= MD_TASK_STARTING && t->status.state != MD_TASK_REJECTED;
-		if (t->status.state >= MD_TASK_ASSIGNED && (began || !ran) && md_task_mounts(t, a->name, false))
+	for (size_t i = cv->claim->earlier.n; i-- > 0;) {
+		const struct md_task *t = cv->claim->earlier.v[i];
+		if (t->status.state >= MD_TASK_ASSIGNED && md_task_mounts(t, cv->name, false))
 			return t;
 	}
 	return NULL;
 }
 
-static size_t failures_on(const struct ask *a, const char *node)
+/* Returns the newest earlier task with the volume that its node may have started, or NULL. */
+static const struct md_task *last_started(const struct claimed_volume *cv)
+{
+	for (size_t i = cv->claim->earlier.n; i-- > 0;) {
+		const struct md_task *t = cv->claim->earlier.v[i];
+		bool started = t->status.state >= MD_TASK_STARTING && t->status.state != MD_TASK_REJECTED;
+		if (started && md_task_mounts(t, cv->name, false))
+			return t;
+	}
+	return NULL;
+}
+
+static size_t failures_on(const struct claimed_volume *cv, const char *node)
 {
 	size_t n = 0;
-	for (size_t i = 0; i < a->c->earlier.n; i++) {
-		const struct md_task *t = a->c->earlier.v[i];
-		n += streq(t->node.s, node) && md_task_failed(t);
+	for (size_t i = 0; i < cv->claim->earlier.n; i++) {
+		const struct md_task *t = cv->claim->earlier.v[i];
+		if (streq(t->node.s, node) && md_task_failed(t))
+			n++;
 	}
 	return n;
 }
 
 /* ---- the copy that binds ---- */
 
+/* Can the node, which may be NULL, be asked to check a copy on its disk? */
 static bool can_check(const struct store_tx *tx, const struct md_node *n)
 {
 	return n && n->status.state == MD_NODE_READY &&
@@ -79,61 +95,103 @@ static bool can_check(const struct store_tx *tx, const struct md_node *n)
  * Is the copy known to be of no use? The node has rejected the task before it made the volume, or tasks keep failing there
  * and have written nothing. Another node may then do better.
  */
-static bool never_filled(const struct ask *a, const struct md_volume_copy *c)
+static bool never_filled(const struct claimed_volume *cv, const struct md_volume_copy *c)
 {
-	const struct md_task *last = c->reported && !c->empty ? NULL : last_user(a, false);
-	const struct md_node *n = last ? node_of(a->tx, c->node.s) : NULL;
-	if (!n || !n->volumes_known || !ID_EQ(last->node, c->node) ||
-	    volume_user(store_tx_base(a->tx), a->name, c->node.s))
+	if (c->reported && !c->empty)
 		return false;
+
+	const struct md_task *last = last_assigned(cv);
+	if (!last || !ID_EQ(last->node, c->node))
+		return false;
+
+	const struct md_node *n = node_of(cv->tx, c->node.s);
+	if (!n || !n->volumes_known || volume_user(store_tx_base(cv->tx), cv->name, c->node.s))
+		return false;
+
 	if (!c->reported)
-		return last->status.state == MD_TASK_REJECTED && !last_user(a, true);
-	return can_check(a->tx, n) && md_task_failed(last) && failures_on(a, c->node.s) >= FAILURES_MAX;
+		return last->status.state == MD_TASK_REJECTED && !last_started(cv);
+	return can_check(cv->tx, n) && md_task_failed(last) && failures_on(cv, c->node.s) >= FAILURES_MAX;
 }
 
-/* The node on which the service last ran with the volume, unless that is known to have no data in it. */
-static const char *last_node(const struct ask *a)
+/* Returns the node on which the service last ran with the volume, or NULL if that is known to have no data in it. */
+static const char *last_node(const struct claimed_volume *cv)
 {
-	const struct md_task *t = last_user(a, true);
-	const struct md_node *n = t ? node_of(a->tx, t->node.s) : NULL;
-	const struct md_volume_copy *c = n ? md_volume_copy_on(a->v, n->meta.id) : NULL;
-	if (!n || (c && (c->old || c->shared || never_filled(a, c))))
+	const struct md_task *t = last_started(cv);
+	const struct md_node *n = t ? node_of(cv->tx, t->node.s) : NULL;
+	if (!n)
 		return NULL;
-	bool may_have = c && (md_volume_copy_has_data(c) || !can_check(a->tx, n));
-	return !n->volumes_known || !md_task_ended(t) || may_have ? n->meta.id : NULL;
+
+	const struct md_volume_copy *c = md_volume_copy_on(cv->v, n->meta.id);
+	if (c && (c->old || c->shared || never_filled(cv, c)))
+		return NULL;
+
+	bool may_have_data = c && (md_volume_copy_has_data(c) || !can_check(cv->tx, n));
+	if (!n->volumes_known || !md_task_ended(t) || may_have_data)
+		return n->meta.id;
+	return NULL;
 }
 
-static bool used_by_another(const struct ask *a, const struct md_volume_copy *c)
+static bool used_by_another(const struct claimed_volume *cv, const struct md_volume_copy *c)
 {
 	for (size_t i = 0; i < c->services.n; i++)
-		if (!streq(c->services.v[i], a->c->service->spec.name) &&
-		    store_by_name(store_tx_base(a->tx), STORE_SERVICE, c->services.v[i]))
+		if (!streq(c->services.v[i], cv->claim->service->spec.name) &&
+		    store_by_name(store_tx_base(cv->tx), STORE_SERVICE, c->services.v[i]))
 			return true;
 	return false;
 }
 
-/* How well a copy suits a service that is bound to none; 0: not at all. */
-static int rank_of(const struct ask *a, const struct md_volume_copy *c)
+/* These keys say how well a copy suits a service that is bound to none. The weightiest comes first. */
+struct rank {
+	bool used_by_another;
+	bool allowed; /* The task's constraints allow its node, or another service uses it. */
+	bool bound;   /* A service is bound to it, if only one that was removed. */
+	int64_t written_at;
+};
+
+static bool ranks_higher(const struct rank *a, const struct rank *b)
 {
-	if (c->old || !md_volume_copy_has_data(c) || never_filled(a, c))
-		return 0;
-	const struct md_node *n = node_of(a->tx, c->node.s);
-	bool allowed = n && sched_node_matches(&a->c->task->spec, n), another = used_by_another(a, c);
-	/* Constraints that keep two services apart give each a copy of its own. */
-	if (n && !allowed && another)
-		return 0;
-	return 1 + 4 * (allowed || another) + 2 * another + (c->services.n > 0);
+	if (a->used_by_another != b->used_by_another)
+		return a->used_by_another;
+	if (a->allowed != b->allowed)
+		return a->allowed;
+	if (a->bound != b->bound)
+		return a->bound;
+	return a->written_at > b->written_at;
 }
 
-/* Among equals it is the one that was written last. */
-static const struct md_volume_copy *best_copy(const struct ask *a)
+/* Returns false if the copy does not suit the service at all. */
+static bool rank_copy(const struct claimed_volume *cv, const struct md_volume_copy *c, struct rank *out)
+{
+	if (c->old || !md_volume_copy_has_data(c) || never_filled(cv, c))
+		return false;
+
+	const struct md_node *n = node_of(cv->tx, c->node.s);
+	bool matches = n && sched_node_matches(&cv->claim->task->spec, n);
+	bool another = used_by_another(cv, c);
+	/* Constraints that keep two services apart give each a copy of its own. */
+	if (n && !matches && another)
+		return false;
+
+	*out = (struct rank){
+		.used_by_another = another,
+		.allowed = matches || another,
+		.bound = c->services.n > 0,
+		.written_at = c->written_at,
+	};
+	return true;
+}
+
+static const struct md_volume_copy *best_copy(const struct claimed_volume *cv)
 {
 	const struct md_volume_copy *best = NULL;
-	int best_rank = 0;
-	for (size_t i = 0; i < n_copies(a); i++) {
-		const struct md_volume_copy *c = &a->v->copies.v[i];
-		int rank = rank_of(a, c);
-		if (rank > best_rank || (rank && rank == best_rank && c->written_at > best->written_at)) {
+	struct rank best_rank = { 0 };
+
+	for (size_t i = 0; i < n_copies(cv); i++) {
+		const struct md_volume_copy *c = &cv->v->copies.v[i];
+		struct rank rank;
+		if (!rank_copy(cv, c, &rank))
+			continue;
+		if (!best || ranks_higher(&rank, &best_rank)) {
 			best = c;
 			best_rank = rank;
 		}
@@ -141,17 +199,21 @@ static const struct md_volume_copy *best_copy(const struct ask *a)
 	return best;
 }
 
-/* The node that has the service's data, or NULL. */
-static const char *home_of(const struct ask *a)
+/* Returns the node that has the service's data, or NULL. */
+static const char *home_of(const struct claimed_volume *cv)
 {
-	const struct md_volume_copy *c = md_volume_copy_of(a->v, a->c->service->spec.name);
-	if (c && !c->shared && !never_filled(a, c))
-		return c->node.s;
-	if (a->v && a->v->forgotten)
+	const struct md_volume_copy *bound = md_volume_copy_of(cv->v, cv->claim->service->spec.name);
+	if (bound && !bound->shared && !never_filled(cv, bound))
+		return bound->node.s;
+	if (cv->v && cv->v->forgotten)
 		return NULL;
-	const char *last = last_node(a);
-	c = last ? NULL : best_copy(a);
-	return c ? c->node.s : last;
+
+	const char *last = last_node(cv);
+	if (last)
+		return last;
+
+	const struct md_volume_copy *best = best_copy(cv);
+	return best ? best->node.s : NULL;
 }
 
 /* ---- messages ---- */
@@ -164,6 +226,7 @@ static void put_forget(struct buf *b, const struct str_list *volumes, const char
 		buf_printf(b, " --from %s", from);
 }
 
+/* Takes why. A plan keeps the first reason that it gets. */
 static void set_why(struct volume_plan *p, char *why)
 {
 	if (p->why)
@@ -194,6 +257,7 @@ static char *why_missing(const struct store_tx *tx, const char *name, const char
 	struct buf b = { 0 };
 	buf_printf(&b, MD_VOLUME_WAITS " %s, which is missing from the disk of %s", name, host);
 	put_no_failover(&b, volume_get(tx, name));
+
 	buf_puts(&b, ". To go on: mount that disk");
 	if (store_cluster(store_tx_base(tx))->epochs.n)
 		buf_puts(&b, ", or let a machine that got the volume after the swarm's backup join again");
@@ -224,15 +288,18 @@ static char *why_no_takeover(const struct volume_plan *p, const struct store_tx 
 	const struct md_node *n = node_of(tx, p->node.s);
 	const struct md_node *home = lost ? node_of(tx, lost->node.s) : NULL;
 	const char *shutdown = home ? md_node_shutdown(home) : NULL;
+	const char *lost_host = lost ? lost->hostname : "a node";
+
 	struct buf b = { 0 };
-	buf_printf(&b, MD_VOLUME_WAITS " %s on %s, which %s. Its standby does not take over: %s ", v->name,
-	           lost ? lost->hostname : "a node", shutdown ?: "is down", p->hostname);
+	buf_printf(&b, MD_VOLUME_WAITS " %s on %s, which %s. Its standby does not take over: %s ", v->name, lost_host,
+	           shutdown ?: "is down", p->hostname);
 	if (!n || n->status.state != MD_NODE_READY)
 		buf_puts(&b, "is down too");
 	else if (md_node_available(n) != MD_AVAIL_ACTIVE)
 		buf_printf(&b, "has the availability %s", md_availability_names.names[md_node_available(n)]);
 	else
 		buf_printf(&b, "does not take the task: %s", refusal);
+
 	buf_printf(&b,
 	           ". To go on with the standby: let %s take the task, or meshctl volume use %s %s and then meshctl "
 	           "volume move %s NODE",
@@ -249,40 +316,57 @@ char *folder_way_out(const struct store *s, const char *service)
 	return xasprintf("To start elsewhere without its files: %s", advice);
 }
 
+static void put_node_state(struct buf *b, const struct md_node *n, const char *refusal)
+{
+	if (!n)
+		buf_puts(b, "was removed");
+	else if (n->status.state != MD_NODE_READY)
+		buf_puts(b, "is down");
+	else if (n->spec.availability != MD_AVAIL_ACTIVE)
+		buf_printf(b, "is %s", n->spec.availability == MD_AVAIL_DRAIN ? "drained" : "paused");
+	else
+		buf_printf(b, "does not take the task: %s", refusal);
+}
+
+static void put_advice(struct buf *b, const struct volume_plan *p, const struct store_tx *tx, const struct md_node *n)
+{
+	if (p->folders_of) {
+		CLEAN_FREE char *way_out = folder_way_out(store_tx_base(tx), p->folders_of);
+		buf_printf(b, ". %s", way_out);
+		return;
+	}
+
+	if (n && n->status.state == MD_NODE_READY) {
+		buf_printf(b, ". To take the data elsewhere: meshctl volume move %s NODE", p->volumes.v[0]);
+	} else {
+		put_no_failover(b, volume_get(tx, p->volumes.v[0]));
+		for (size_t i = 0; i < p->volumes.n; i++)
+			put_standby(b, tx, p->volumes.v[i]);
+	}
+	put_forget(b, &p->volumes, p->from);
+}
+
 char *volume_plan_why(const struct volume_plan *p, const struct store_tx *tx, const char *refusal)
 {
-	const struct md_node *n = node_of(tx, p->node.s);
-	struct buf b = { 0 };
 	if (p->takeover)
 		return why_no_takeover(p, tx, refusal);
-	buf_printf(&b, "%s%s ", p->folders_of ? MD_FOLDER_WAITS : MD_VOLUME_WAITS, p->volumes.n > 1 ? "s" : "");
+
+	struct buf b = { 0 };
+	const char *waits = p->folders_of ? MD_FOLDER_WAITS : MD_VOLUME_WAITS;
+	buf_printf(&b, "%s%s ", waits, p->volumes.n > 1 ? "s" : "");
 	strs_put(&b, &p->volumes, ", ");
 	buf_printf(&b, " on %s, which ", p->hostname);
-	if (n && md_node_shutdown(n)) { /* its data is expected back, so nothing is to be given up */
+
+	const struct md_node *n = node_of(tx, p->node.s);
+	if (n && md_node_shutdown(n)) {
+		/* The node's data is expected back, so the advice gives nothing up. */
 		buf_puts(&b, md_node_shutdown(n));
 		put_no_failover(&b, volume_get(tx, p->volumes.v[0]));
 		buf_puts(&b, ". To go on: let that machine boot");
-		return buf_take_str(&b);
+	} else {
+		put_node_state(&b, n, refusal);
+		put_advice(&b, p, tx, n);
 	}
-	bool reached = n && n->status.state == MD_NODE_READY;
-	if (!reached)
-		buf_puts(&b, n ? "is down" : "was removed");
-	else if (n->spec.availability != MD_AVAIL_ACTIVE)
-		buf_printf(&b, "is %s", n->spec.availability == MD_AVAIL_DRAIN ? "drained" : "paused");
-	else
-		buf_printf(&b, "does not take the task: %s", refusal);
-	if (p->folders_of) {
-		CLEAN_FREE char *way_out = folder_way_out(store_tx_base(tx), p->folders_of);
-		buf_printf(&b, ". %s", way_out);
-		return buf_take_str(&b);
-	}
-	if (reached)
-		buf_printf(&b, ". To take the data elsewhere: meshctl volume move %s NODE", p->volumes.v[0]);
-	else
-		put_no_failover(&b, volume_get(tx, p->volumes.v[0]));
-	for (size_t i = 0; !reached && i < p->volumes.n; i++)
-		put_standby(&b, tx, p->volumes.v[i]);
-	put_forget(&b, &p->volumes, p->from);
 	return buf_take_str(&b);
 }
 
@@ -292,6 +376,7 @@ char *volume_plan_why_avoided(const struct volume_plan *p, const struct store_tx
 	const struct md_volume_copy *c = md_volume_copy_on(volume_get(tx, p->old), p->avoid.v[0]);
 	if (c && c->missing)
 		return why_missing(tx, p->old, host);
+
 	return xasprintf(MD_VOLUME_WAITS
 	                 " %s: %s has an old copy, and of the others there is %s. To go on with that copy: "
 	                 "meshctl volume use %s %s. To start empty there: meshctl volume rm %s, on %s",
@@ -300,24 +385,27 @@ char *volume_plan_why_avoided(const struct volume_plan *p, const struct store_tx
 
 /* ---- volumes that bind ---- */
 
-static bool several_in_use(const struct ask *a)
+static bool several_in_use(const struct claimed_volume *cv)
 {
 	size_t n = 0;
-	for (size_t i = 0; i < n_copies(a); i++)
-		n += a->v->copies.v[i].services.n > 0;
+	for (size_t i = 0; i < n_copies(cv); i++)
+		if (cv->v->copies.v[i].services.n)
+			n++;
 	return n > 1;
 }
 
 /* The volume is on node, and the task's other volumes are elsewhere. */
-static char *why_apart(const struct volume_plan *p, const struct ask *a, const char *node)
+static char *why_apart(const struct volume_plan *p, const struct claimed_volume *cv, const char *node)
 {
-	const char *name = a->name, *host = hostname_of(a->tx, a->v, node), *other = p->volumes.v[0];
-	const struct md_volume_copy *here = md_volume_copy_on(a->v, p->node.s),
-				    *there = md_volume_copy_on(volume_get(a->tx, other), node);
+	const char *name = cv->name;
+	const char *host = hostname_of(cv->tx, cv->v, node);
+	const char *other = p->volumes.v[0];
+	const struct md_volume_copy *here = md_volume_copy_on(cv->v, p->node.s);
+	const struct md_volume_copy *there = md_volume_copy_on(volume_get(cv->tx, other), node);
 	struct buf b = { 0 };
 
 	buf_printf(&b, MD_VOLUME_WAITS " %s: it is on %s, but volume %s is on %s", name, host, other, p->hostname);
-	/* Half of a failover by hand: a move would join files of two moments. */
+	/* If the user has failed over only one of the two, a move would join files of two moments. */
 	if (here && here->standby)
 		buf_printf(&b, ". To go on with its standby there: meshctl volume use %s %s", name, p->hostname);
 	else if (there && there->standby)
@@ -328,52 +416,59 @@ static char *why_apart(const struct volume_plan *p, const struct ask *a, const c
 	return buf_take_str(&b);
 }
 
-static void require(struct volume_plan *p, const struct ask *a, const char *node)
+static void require(struct volume_plan *p, const struct claimed_volume *cv, const char *node)
 {
-	const char *host = hostname_of(a->tx, a->v, node);
-	const struct md_volume_copy *c = md_volume_copy_on(a->v, node);
+	const char *host = hostname_of(cv->tx, cv->v, node);
+	const struct md_volume_copy *c = md_volume_copy_on(cv->v, node);
 	if (c && c->missing)
-		set_why(p, why_missing(a->tx, a->name, host));
+		set_why(p, why_missing(cv->tx, cv->name, host));
+
 	/* A node that is away may have made a pass after its last report. */
-	bool compares = can_check(a->tx, node_of(a->tx, node)) && !p->takeover;
-	const struct md_volume_copy *ahead = compares ? md_volume_ahead(a->v, c) : NULL;
+	bool compares = can_check(cv->tx, node_of(cv->tx, node)) && !p->takeover;
+	const struct md_volume_copy *ahead = compares ? md_volume_ahead(cv->v, c) : NULL;
 	if (ahead)
-		set_why(p, why_behind(a->name, host, ahead));
+		set_why(p, why_behind(cv->name, host, ahead));
+
 	if (!ID_EMPTY(p->node) && !streq(p->node.s, node)) {
-		set_why(p, why_apart(p, a, node));
+		set_why(p, why_apart(p, cv, node));
 		return;
 	}
+
 	mesh_id_set(p->node.s, node);
 	str_set(&p->hostname, host);
-	strs_add_once(&p->volumes, a->name);
-	p->bound = p->bound || (c && strs_has(&c->services, a->c->service->spec.name));
-	if (several_in_use(a))
-		str_set(&p->from, store_node_ref(store_tx_base(a->tx), node, host));
+	strs_add_once(&p->volumes, cv->name);
+	if (c && strs_has(&c->services, cv->claim->service->spec.name))
+		p->bound = true;
+	if (several_in_use(cv))
+		str_set(&p->from, store_node_ref(store_tx_base(cv->tx), node, host));
 }
 
-/* Their nodes would refuse the task. */
-static void avoid_old_copies(struct volume_plan *p, const struct ask *a)
+/* A node with an old or missing copy would refuse the task. */
+static void avoid_old_copies(struct volume_plan *p, const struct claimed_volume *cv)
 {
-	for (size_t i = 0; i < n_copies(a); i++) {
-		const struct md_volume_copy *c = &a->v->copies.v[i];
-		if ((!c->old && !c->missing) || !node_of(a->tx, c->node.s))
+	for (size_t i = 0; i < n_copies(cv); i++) {
+		const struct md_volume_copy *c = &cv->v->copies.v[i];
+		if ((!c->old && !c->missing) || !node_of(cv->tx, c->node.s))
 			continue;
+
 		strs_add_once(&p->avoid, c->node.s);
 		if (!p->old)
-			p->old = xstrdup(a->name);
+			p->old = xstrdup(cv->name);
 	}
 }
 
-/* A report is up to ten seconds old, and files may have come since. */
-static void mind_empty_copies(struct volume_plan *p, const struct ask *a)
+/* Lists the empty copies that their nodes have to check again, because a report is up to ten seconds old. */
+static void list_unchecked_copies(struct volume_plan *p, const struct claimed_volume *cv)
 {
-	const struct md_stamp *asked = md_stamp_named(&a->c->task->copies, a->name);
-	for (size_t i = 0; i < n_copies(a); i++) {
-		const struct md_volume_copy *c = &a->v->copies.v[i];
-		if (c->old || !c->empty || used_by_another(a, c) || !can_check(a->tx, node_of(a->tx, c->node.s)) ||
-		    (asked && c->on_disk >= asked->generation))
+	const struct md_stamp *asked = md_stamp_named(&cv->claim->task->copies, cv->name);
+	for (size_t i = 0; i < n_copies(cv); i++) {
+		const struct md_volume_copy *c = &cv->v->copies.v[i];
+		if (c->old || !c->empty || used_by_another(cv, c) || !can_check(cv->tx, node_of(cv->tx, c->node.s)))
 			continue;
-		strs_add_once(&p->unchecked, a->name);
+		if (asked && c->on_disk >= asked->generation)
+			continue;
+
+		strs_add_once(&p->unchecked, cv->name);
 		strs_add_once(&p->unchecked_on, c->node.s);
 	}
 }
@@ -385,6 +480,7 @@ void volume_plan_check(const struct volume_plan *p, struct store_tx *tx, struct 
 		if (!md_stamp_named(&t->copies, v->name))
 			*LIST_ADD(&t->copies) =
 				(struct md_stamp){ xstrdup(v->name), .generation = volume_next_generation(tx, v) };
+
 		LIST_EACH(&v->copies, struct md_volume_copy, c)
 			if (!c->old && strs_has(&p->unchecked_on, c->node.s))
 				c->generation = MAX(c->generation, md_stamp_named(&t->copies, v->name)->generation);
@@ -395,166 +491,218 @@ static bool is_later(const struct md_volume_copy *a, const struct md_volume_copy
 {
 	if (a->standby != b->standby)
 		return a->standby;
-	return a->standby ? a->taken_at > b->taken_at : a->generation > b->generation;
+	if (a->standby)
+		return a->taken_at > b->taken_at;
+	return a->generation > b->generation;
 }
 
-/* Returns NULL if no node has one with data. */
-static const struct md_volume_copy *latest_old_copy(const struct ask *a)
+/* Returns NULL if no node has an old copy with data. */
+static const struct md_volume_copy *latest_old_copy(const struct claimed_volume *cv)
 {
 	const struct md_volume_copy *best = NULL;
-	for (size_t i = 0; i < n_copies(a); i++) {
-		const struct md_volume_copy *c = &a->v->copies.v[i];
-		if (c->old && md_volume_copy_has_data(c) && node_of(a->tx, c->node.s) && (!best || is_later(c, best)))
+	for (size_t i = 0; i < n_copies(cv); i++) {
+		const struct md_volume_copy *c = &cv->v->copies.v[i];
+		if (!c->old || !md_volume_copy_has_data(c) || !node_of(cv->tx, c->node.s))
+			continue;
+		if (!best || is_later(c, best))
 			best = c;
 	}
 	return best;
 }
 
 /* No copy is in use. An old one with data must not be passed over without the user's word. */
-static void mind_old_copies(struct volume_plan *p, const struct ask *a)
+static void check_old_copies(struct volume_plan *p, const struct claimed_volume *cv)
 {
 	/* A service that is bound to a copy that was never made has been allowed an empty one already. */
-	bool allowed = md_volume_copy_of(a->v, a->c->service->spec.name);
-	for (size_t i = 0; i < n_copies(a); i++)
-		allowed = allowed || (!a->v->copies.v[i].old && used_by_another(a, &a->v->copies.v[i]));
-	const struct md_volume_copy *c = latest_old_copy(a);
-	if (c && !a->v->forgotten && !allowed)
+	if (md_volume_copy_of(cv->v, cv->claim->service->spec.name))
+		return;
+	for (size_t i = 0; i < n_copies(cv); i++)
+		if (!cv->v->copies.v[i].old && used_by_another(cv, &cv->v->copies.v[i]))
+			return;
+
+	const struct md_volume_copy *c = latest_old_copy(cv);
+	if (c && !cv->v->forgotten)
 		set_why(p, xasprintf(MD_VOLUME_WAITS
 		                     " %s: the copy in use is gone, and %s has an old one. To go on with that: "
 		                     "meshctl volume use %s %s. To start empty: meshctl volume forget %s",
-		                     a->name, c->hostname, a->name,
-		                     store_node_ref(store_tx_base(a->tx), c->node.s, c->hostname), a->name));
+		                     cv->name, c->hostname, cv->name,
+		                     store_node_ref(store_tx_base(cv->tx), c->node.s, c->hostname), cv->name));
 }
 
-static bool is_unknown(const struct ask *a, const struct md_node *n)
+static bool is_unknown(const struct claimed_volume *cv, const struct md_node *n)
 {
-	return generations_unknown(store_tx_base(a->tx), a->v, n) && sched_node_matches(&a->c->task->spec, n);
+	return generations_unknown(store_tx_base(cv->tx), cv->v, n) && sched_node_matches(&cv->claim->task->spec, n);
+}
+
+static bool slot_was_assigned(const struct volume_claim *c)
+{
+	for (size_t i = 0; i < c->earlier.n; i++) {
+		const struct md_task *t = c->earlier.v[i];
+		if (t->slot == c->task->slot && t->status.state >= MD_TASK_ASSIGNED)
+			return true;
+	}
+	return false;
+}
+
+static char *why_unknown(const char *name, const struct str_list *hosts)
+{
+	struct buf b = { 0 };
+	buf_printf(&b, MD_VOLUME_WAITS " %s: it may be on a node that is down or not upgraded (", name);
+	strs_put(&b, hosts, ", ");
+	buf_printf(&b, "). If you know where: meshctl volume use %s NODE. To start empty: meshctl volume forget %s",
+	           name, name);
+	return buf_take_str(&b);
 }
 
 /* A service from before the upgrade may have left its data on a node that has not reported since. */
-static void mind_unknown_nodes(struct volume_plan *p, const struct ask *a)
+static void check_unknown_nodes(struct volume_plan *p, const struct claimed_volume *cv)
 {
-	const struct store *s = store_tx_base(a->tx);
-	int64_t since = store_cluster(s)->volumes_since;
-	if (a->c->service->meta.created_at >= since || (a->v && (a->v->forgotten || a->v->chosen)))
+	const struct store *s = store_tx_base(cv->tx);
+	bool new_service = cv->claim->service->meta.created_at >= store_cluster(s)->volumes_since;
+	bool user_decided = cv->v && (cv->v->forgotten || cv->v->chosen);
+	if (new_service || user_decided || slot_was_assigned(cv->claim))
 		return;
-	for (size_t i = 0; i < a->c->earlier.n; i++) {
-		const struct md_task *t = a->c->earlier.v[i];
-		if (t->slot == a->c->task->slot && t->status.state >= MD_TASK_ASSIGNED)
-			return;
-	}
+
 	CLEAN_STRS struct str_list hosts = { 0 };
 	const char *node = NULL;
 	STORE_EACH(s, STORE_NODE, struct md_node, stored) {
-		const struct md_node *n = node_of(a->tx, stored->meta.id);
-		if (!is_unknown(a, n))
+		const struct md_node *n = node_of(cv->tx, stored->meta.id);
+		if (!is_unknown(cv, n))
 			continue;
+
 		node = n->meta.id;
-		if (hosts.n <= 3)
-			strs_add(&hosts, hosts.n < 3 ? hostname_of(a->tx, NULL, node) : "...");
+		if (hosts.n < HOSTS_NAMED_MAX)
+			strs_add(&hosts, hostname_of(cv->tx, NULL, node));
+		else if (hosts.n == HOSTS_NAMED_MAX)
+			strs_add(&hosts, "...");
 	}
-	if (hosts.n == 1 && !best_copy(a)) {
-		require(p, a, node);
-	} else if (hosts.n) {
-		struct buf b = { 0 };
-		buf_printf(&b, MD_VOLUME_WAITS " %s: it may be on a node that is down or not upgraded (", a->name);
-		strs_put(&b, &hosts, ", ");
-		buf_printf(&b,
-		           "). If you know where: meshctl volume use %s NODE. To start empty: meshctl volume forget %s",
-		           a->name, a->name);
-		set_why(p, buf_take_str(&b));
-	}
+
+	if (hosts.n == 1 && !best_copy(cv))
+		require(p, cv, node);
+	else if (hosts.n)
+		set_why(p, why_unknown(cv->name, &hosts));
 }
 
 /* ---- volumes that give a preference ---- */
 
-static int by_worth(const void *x, const void *y)
+static int by_preference(const void *x, const void *y)
 {
-	const struct md_volume_copy *a = *(const struct md_volume_copy *const *)x,
-				    *b = *(const struct md_volume_copy *const *)y;
-	if (!a->services.n != !b->services.n)
-		return a->services.n ? -1 : 1;
+	const struct md_volume_copy *a = *(const struct md_volume_copy *const *)x;
+	const struct md_volume_copy *b = *(const struct md_volume_copy *const *)y;
+	bool a_bound = a->services.n > 0;
+	bool b_bound = b->services.n > 0;
+
+	if (a_bound != b_bound)
+		return a_bound ? -1 : 1;
 	if (a->empty != b->empty)
 		return a->empty ? 1 : -1;
 	if (a->written_at != b->written_at)
 		return a->written_at > b->written_at ? -1 : 1;
-	return a < b ? -1 : a > b;
+	if (a != b)
+		return a < b ? -1 : 1;
+	return 0;
 }
 
-static void prefer_copies(struct volume_plan *p, const struct ask *a)
+static void prefer_copies(struct volume_plan *p, const struct claimed_volume *cv)
 {
 	if (p->prefer.n)
-		return; /* the first volume with copies decides */
-	CLEAN_FREE const struct md_volume_copy **v = xcalloc(n_copies(a) + 1, sizeof(*v));
+		return; /* The first volume with copies decides. */
+
+	CLEAN_FREE const struct md_volume_copy **v = xcalloc(n_copies(cv) + 1, sizeof(*v));
 	size_t n = 0;
-	for (size_t i = 0; i < n_copies(a); i++) {
-		const struct md_volume_copy *c = &a->v->copies.v[i];
-		if (!c->old && c->reported && failures_on(a, c->node.s) < FAILURES_MAX)
+	for (size_t i = 0; i < n_copies(cv); i++) {
+		const struct md_volume_copy *c = &cv->v->copies.v[i];
+		if (!c->old && c->reported && failures_on(cv, c->node.s) < FAILURES_MAX)
 			v[n++] = c;
 	}
-	qsort(v, n, sizeof(*v), by_worth);
+
+	qsort(v, n, sizeof(*v), by_preference);
 	for (size_t i = 0; i < n; i++)
 		strs_add(&p->prefer, v[i]->node.s);
 }
 
-static void prefer_last(struct volume_plan *p, const struct ask *a)
+static void prefer_last(struct volume_plan *p, const struct claimed_volume *cv)
 {
-	const struct md_task *t = last_user(a, true);
-	const struct md_volume_copy *c = t ? md_volume_copy_on(a->v, t->node.s) : NULL;
-	if (t && ID_EMPTY(p->last) && !(c && c->old) && failures_on(a, t->node.s) < FAILURES_MAX)
+	const struct md_task *t = last_started(cv);
+	if (!t || !ID_EMPTY(p->last))
+		return;
+
+	const struct md_volume_copy *c = md_volume_copy_on(cv->v, t->node.s);
+	if (c && c->old)
+		return;
+	if (failures_on(cv, t->node.s) < FAILURES_MAX)
 		p->last = t->node;
 }
 
-static void add_required(struct volume_plan *p, const struct ask *a)
+/* ---- a claim ---- */
+
+static char *why_restored(const struct claimed_volume *cv, const struct md_node *late, const char *home)
 {
-	const struct md_node *late = generations_awaited(store_tx_base(a->tx), a->v, &a->c->task->spec);
-	const char *home = home_of(a);
+	const char *ref = store_node_ref(store_tx_base(cv->tx), late->meta.id, NULL);
+	const char *verb = home ? "use" : "forget";
+	const char *operand = home ? " NODE" : "";
+
+	return xasprintf(MD_VOLUME_WAITS
+	                 " %s: the swarm was restored, and %s, which may have a later copy, has not reported since. "
+	                 "To go on without that node: meshctl node rm %s, or meshctl volume %s %s%s",
+	                 cv->name, md_node_name(late), ref, verb, cv->name, operand);
+}
+
+static void add_required(struct volume_plan *p, const struct claimed_volume *cv)
+{
+	const struct md_node *late = generations_awaited(store_tx_base(cv->tx), cv->v, &cv->claim->task->spec);
+	const char *home = home_of(cv);
 	if (late)
-		set_why(p, xasprintf(MD_VOLUME_WAITS
-		                     " %s: the swarm was restored, and %s, which may have a later copy, has not "
-		                     "reported since. "
-		                     "To go on without that node: meshctl node rm %s, or meshctl volume %s %s%s",
-		                     a->name, md_node_name(late),
-		                     store_node_ref(store_tx_base(a->tx), late->meta.id, NULL), home ? "use" : "forget",
-		                     a->name, home ? " NODE" : ""));
-	const struct md_volume_copy *heir = md_volume_heir(a->v), *lost = heir ? md_volume_current(a->v) : NULL;
+		set_why(p, why_restored(cv, late, home));
+
+	const struct md_volume_copy *heir = md_volume_heir(cv->v);
+	const struct md_volume_copy *lost = heir ? md_volume_current(cv->v) : NULL;
 	if (heir && heir->takeover > MD_TAKEOVER_TRIED)
-		set_why(p, why_recalled(a->name, lost ? lost->hostname : "NODE", heir));
+		set_why(p, why_recalled(cv->name, lost ? lost->hostname : "NODE", heir));
+
 	if (lost && streq(home, lost->node.s)) {
 		p->takeover = true;
-		require(p, a, heir->node.s);
+		require(p, cv, heir->node.s);
 	} else if (home) {
-		require(p, a, home);
+		require(p, cv, home);
 	} else {
-		avoid_old_copies(p, a);
-		mind_old_copies(p, a);
-		mind_empty_copies(p, a);
-		prefer_copies(p, a);
+		avoid_old_copies(p, cv);
+		check_old_copies(p, cv);
+		list_unchecked_copies(p, cv);
+		prefer_copies(p, cv);
 	}
+
 	/* A copy that the service is not known to have used may be an earlier state of what another node has. */
-	const struct md_volume_copy *c = home ? md_volume_copy_on(a->v, home) : NULL;
+	const struct md_volume_copy *c = home ? md_volume_copy_on(cv->v, home) : NULL;
 	if (!c || !c->services.n)
-		mind_unknown_nodes(p, a);
+		check_unknown_nodes(p, cv);
 }
 
 void volume_plan_add(struct volume_plan *p, const struct store_tx *tx, const struct volume_claim *c)
 {
-	struct md_volume_uses u;
-	md_task_volume_uses(c->service, c->task, &u);
-	LIST_EACH(&u.use, const struct md_volume_use, use) {
-		const struct ask a = { tx, c, use->name, volume_get(tx, use->name) };
-		if (md_volume_plugin(a.v, c->service->spec.name))
-			continue; /* the scheduler knows which nodes have it */
-		if (use->affinity == MD_AFFINITY_REQUIRED)
-			add_required(p, &a);
-		else
-			avoid_old_copies(p, &a);
-		if (use->affinity == MD_AFFINITY_PREFERRED) {
-			prefer_last(p, &a);
-			prefer_copies(p, &a);
+	CLEAN_VOLUME_USES struct md_volume_uses uses = { 0 };
+	md_task_volume_uses(c->service, c->task, &uses);
+
+	LIST_EACH(&uses.use, const struct md_volume_use, use) {
+		const struct claimed_volume cv = { tx, c, use->name, volume_get(tx, use->name) };
+		/* The scheduler knows which nodes have a plugin's volume. */
+		if (md_volume_plugin(cv.v, c->service->spec.name))
+			continue;
+
+		switch (use->affinity) {
+		case MD_AFFINITY_REQUIRED:
+			add_required(p, &cv);
+			break;
+		case MD_AFFINITY_PREFERRED:
+			avoid_old_copies(p, &cv);
+			prefer_last(p, &cv);
+			prefer_copies(p, &cv);
+			break;
+		case MD_AFFINITY_NONE:
+			avoid_old_copies(p, &cv);
+			break;
 		}
 	}
-	md_volume_uses_fini(&u);
 }
 
 void volume_plan_fini(struct volume_plan *p)
@@ -574,65 +722,98 @@ void volume_plan_fini(struct volume_plan *p)
 
 /* ---- a task that has its node ---- */
 
-/* Another node that has data under the name, or NULL. old: old copies count. */
-static const char *other_holder(const struct ask *a, bool old)
+/* Returns another node whose copy has data and is not old, or NULL. */
+static const char *other_current_holder(const struct claimed_volume *cv)
 {
-	const char *here = a->c->task->node.s;
-	for (size_t i = 0; i < n_copies(a); i++) {
-		const struct md_volume_copy *c = &a->v->copies.v[i];
-		if (!streq(c->node.s, here) && (old || !c->old) && !never_filled(a, c) &&
-		    (md_volume_copy_has_data(c) || (old && c->shared)))
+	for (size_t i = 0; i < n_copies(cv); i++) {
+		const struct md_volume_copy *c = &cv->v->copies.v[i];
+		if (ID_EQ(c->node, cv->claim->task->node) || c->old || never_filled(cv, c))
+			continue;
+		if (md_volume_copy_has_data(c))
 			return c->node.s;
 	}
-	/* A node that was lost may not have reported what its task wrote last. */
-	const struct md_task *t = last_user(a, true);
-	return old && t && !md_task_ended(t) && !streq(t->node.s, here) ? t->node.s : NULL;
+	return NULL;
 }
 
-/* Another node that may have data under the name, or NULL. */
-static const char *unknown_holder(const struct ask *a)
+/* Returns another node that has any data under the volume's name, or NULL. */
+static const char *other_holder(const struct claimed_volume *cv)
 {
-	STORE_EACH(store_tx_base(a->tx), STORE_NODE, struct md_node, n)
-		if (!streq(n->meta.id, a->c->task->node.s) && is_unknown(a, node_of(a->tx, n->meta.id)))
+	for (size_t i = 0; i < n_copies(cv); i++) {
+		const struct md_volume_copy *c = &cv->v->copies.v[i];
+		if (ID_EQ(c->node, cv->claim->task->node) || never_filled(cv, c))
+			continue;
+		if (md_volume_copy_has_data(c) || c->shared)
+			return c->node.s;
+	}
+
+	/* A node that was lost may not have reported what its task wrote last. */
+	const struct md_task *t = last_started(cv);
+	if (t && !md_task_ended(t) && !ID_EQ(t->node, cv->claim->task->node))
+		return t->node.s;
+	return NULL;
+}
+
+/* Returns another node that has not reported its volumes and may have this one, or NULL. */
+static const char *unknown_holder(const struct claimed_volume *cv)
+{
+	STORE_EACH(store_tx_base(cv->tx), STORE_NODE, struct md_node, n)
+		if (!streq(n->meta.id, cv->claim->task->node.s) && is_unknown(cv, node_of(cv->tx, n->meta.id)))
 			return n->meta.id;
 	return NULL;
 }
 
-static char *note_of(const struct ask *a, bool binds)
+static char *note_of_empty_start(const struct claimed_volume *cv, enum md_affinity affinity, const char *host)
 {
-	const char *node = a->c->task->node.s, *host = hostname_of(a->tx, a->v, node);
-	const struct md_volume_copy *here = md_volume_copy_on(a->v, node);
-	const struct md_task *last = last_user(a, true);
-	bool again = last && streq(last->node.s, node);
-	if (here && (here->shared || strs_has(&here->services, a->c->service->spec.name)))
-		return NULL;
-	bool empty = !again && !(here && md_volume_copy_has_data(here));
-	const char *other = empty || binds ? other_holder(a, empty) : NULL;
-	const char *unknown = !other && empty && binds ? unknown_holder(a) : NULL;
+	const char *other = other_holder(cv);
+	if (other)
+		return xasprintf("volume %s starts empty on %s, while %s has data under that name", cv->name, host,
+		                 hostname_of(cv->tx, cv->v, other));
+
+	const char *unknown = affinity == MD_AFFINITY_REQUIRED ? unknown_holder(cv) : NULL;
 	if (unknown)
 		return xasprintf("volume %s is new on %s, but %s has not reported its volumes since the upgrade",
-		                 a->name, host, hostname_of(a->tx, a->v, unknown));
-	if (!other)
+		                 cv->name, host, hostname_of(cv->tx, cv->v, unknown));
+	return NULL;
+}
+
+static char *note_of(const struct claimed_volume *cv, enum md_affinity affinity)
+{
+	const char *node = cv->claim->task->node.s;
+	const char *host = hostname_of(cv->tx, cv->v, node);
+	const struct md_volume_copy *here = md_volume_copy_on(cv->v, node);
+	if (here && (here->shared || strs_has(&here->services, cv->claim->service->spec.name)))
 		return NULL;
-	return xasprintf(empty ? "volume %s starts empty on %s, while %s has data under that name"
-	                       : "volume %s is the copy on %s; %s has another with data",
-	                 a->name, host, hostname_of(a->tx, a->v, other));
+
+	const struct md_task *last = last_started(cv);
+	bool ran_here = last && streq(last->node.s, node);
+	bool has_data = here && md_volume_copy_has_data(here);
+	if (!ran_here && !has_data)
+		return note_of_empty_start(cv, affinity, host);
+
+	const char *other = affinity == MD_AFFINITY_REQUIRED ? other_current_holder(cv) : NULL;
+	if (other)
+		return xasprintf("volume %s is the copy on %s; %s has another with data", cv->name, host,
+		                 hostname_of(cv->tx, cv->v, other));
+	return NULL;
 }
 
 char *volume_plan_note(const struct store_tx *tx, const struct volume_claim *c)
 {
-	struct md_volume_uses u;
-	char *note = NULL;
 	if (streq(smap_get(&c->service->spec.labels, MD_LABEL_VOLUMES), MD_VOLUMES_DISPOSABLE))
 		return NULL;
-	md_task_volume_uses(c->service, c->task, &u);
-	for (size_t i = 0; i < u.use.n && !note; i++) {
-		const struct ask a = { tx, c, u.use.v[i].name, volume_get(tx, u.use.v[i].name) };
-		if (u.use.v[i].affinity != MD_AFFINITY_NONE)
-			note = note_of(&a, u.use.v[i].affinity == MD_AFFINITY_REQUIRED);
+
+	CLEAN_VOLUME_USES struct md_volume_uses uses = { 0 };
+	md_task_volume_uses(c->service, c->task, &uses);
+	LIST_EACH(&uses.use, const struct md_volume_use, use) {
+		if (use->affinity == MD_AFFINITY_NONE)
+			continue;
+
+		const struct claimed_volume cv = { tx, c, use->name, volume_get(tx, use->name) };
+		char *note = note_of(&cv, use->affinity);
+		if (note)
+			return note;
 	}
-	md_volume_uses_fini(&u);
-	return note;
+	return NULL;
 }
 
 /* Has the service another task on the copy that it is bound to? Scaling down leaves two for a moment. */
@@ -647,25 +828,37 @@ static bool stays_in_use(const struct store_tx *tx, const struct md_task *t, con
 	return false;
 }
 
-void volume_plan_take(struct store_tx *tx, const struct md_service *s, const struct md_task *t, bool planned)
+static bool should_bind(const struct store_tx *tx, const struct md_service *s, const struct md_task *t,
+                        const struct md_volume_use *use, enum volume_take mode)
+{
+	if (!use->own || use->affinity == MD_AFFINITY_NONE)
+		return false;
+
+	const struct md_volume *v = volume_get(tx, use->name);
+	const struct md_volume_copy *bound = md_volume_copy_of(v, s->spec.name);
+	const struct md_volume_copy *here = md_volume_copy_on(v, t->node.s);
+	if (here && (here == bound || here->shared || here->old))
+		return false;
+	if (bound && stays_in_use(tx, t, use->name, bound->node.s))
+		return false;
+	if (mode == VOLUME_TAKE_PLANNED)
+		return true;
+
+	bool bound_elsewhere = bound && !bound->shared && use->affinity == MD_AFFINITY_REQUIRED;
+	return !bound_elsewhere && !generations_awaited(store_tx_base(tx), v, &t->spec);
+}
+
+void volume_plan_take(struct store_tx *tx, const struct md_service *s, const struct md_task *t, enum volume_take mode)
 {
 	const struct md_node *n = node_of(tx, t->node.s);
-	struct md_volume_uses u;
-	md_task_volume_uses(s, t, &u);
-	for (size_t i = 0; n && i < u.use.n; i++) {
-		const char *name = u.use.v[i].name;
-		const struct md_volume *v = volume_get(tx, name);
-		const struct md_volume_copy *bound = md_volume_copy_of(v, s->spec.name),
-					    *here = md_volume_copy_on(v, t->node.s);
-		if (!u.use.v[i].own || u.use.v[i].affinity == MD_AFFINITY_NONE ||
-		    (here && (here == bound || here->shared || here->old)) ||
-		    (bound && stays_in_use(tx, t, name, bound->node.s)))
-			continue;
-		bool binds = bound && !bound->shared && u.use.v[i].affinity == MD_AFFINITY_REQUIRED;
-		if (planned || (!binds && !generations_awaited(store_tx_base(tx), v, &t->spec)))
-			volume_bind(tx, name, s->spec.name, n);
-	}
-	md_volume_uses_fini(&u);
+	if (!n)
+		return;
+
+	CLEAN_VOLUME_USES struct md_volume_uses uses = { 0 };
+	md_task_volume_uses(s, t, &uses);
+	LIST_EACH(&uses.use, const struct md_volume_use, use)
+		if (should_bind(tx, s, t, use, mode))
+			volume_bind(tx, use->name, s->spec.name, n);
 }
 
 /* The task's stamp makes the standby the copy in use. */
@@ -679,33 +872,44 @@ static void expect_takeover(struct store_tx *tx, struct md_task *t, const char *
 		                       .generation = c->generation };
 	if (lost)
 		next.services = lost->services;
+
 	c->takeover = MD_TAKEOVER_TRIED;
 	volume_stamp_add(&t->copies, store_tx_base(tx), name, &next);
 	t->copies.v[t->copies.n - 1].pass = c->pass;
 }
 
+static void expect_copy(const struct store *s, struct md_task *t, const struct md_volume *v,
+                        const struct md_volume_copy *c)
+{
+	volume_stamp_add(&t->copies, s, v->name, c);
+	struct md_stamp *stamp = &t->copies.v[t->copies.n - 1];
+
+	const struct md_volume_copy *follower = md_volume_follower(v, c);
+	if (follower)
+		stamp->pass = follower->pass;
+
+	/* A disk may come back with the copy that the user has given up. */
+	if (!c->created_at && c->generation >= v->chosen)
+		stamp->least = v->chosen;
+}
+
 void volume_plan_expect(struct store_tx *tx, struct md_task *t)
 {
-	CLEAN_STRS struct str_list names = { 0 };
 	sch_list_clear(&md_stamp_schema, &t->copies);
-	if (store_level(store_tx_base(tx)) >= MD_STAMPS_LEVEL)
-		md_task_volumes(t, false, &names);
+	if (store_level(store_tx_base(tx)) < MD_STAMPS_LEVEL)
+		return;
+
+	CLEAN_STRS struct str_list names = { 0 };
+	md_task_volumes(t, false, &names);
 	for (size_t i = 0; i < names.n; i++) {
 		const struct md_volume *v = volume_get(tx, names.v[i]);
 		const struct md_volume_copy *c = md_volume_copy_on(v, t->node.s);
 		if (!c || c->shared)
 			continue;
-		if (c->takeover == MD_TAKEOVER_ALLOWED || c->takeover == MD_TAKEOVER_TRIED) {
+
+		if (c->takeover == MD_TAKEOVER_ALLOWED || c->takeover == MD_TAKEOVER_TRIED)
 			expect_takeover(tx, t, names.v[i]);
-			continue;
-		}
-		volume_stamp_add(&t->copies, store_tx_base(tx), v->name, c);
-		struct md_stamp *stamp = &t->copies.v[t->copies.n - 1];
-		const struct md_volume_copy *follower = md_volume_follower(v, c);
-		if (follower)
-			stamp->pass = follower->pass;
-		/* A disk may come back with the copy that the user has given up. */
-		if (!c->created_at && c->generation >= v->chosen)
-			stamp->least = v->chosen;
+		else
+			expect_copy(store_tx_base(tx), t, v, c);
 	}
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role:   where a task's volumes let it run, and what to tell the user if that is nowhere (docs/guides/volumes.md).
- * Pure:   reads a transaction; only the last three functions change it.
+ * Pure:   reads a transaction; only the functions that take it without const change it.
  * Owner:  a plan starts zeroed, and volume_plan_fini frees what it has.
  */
 #pragma once
@@ -9,7 +9,7 @@
 #include "control/features/volumes/copies/copies.h"
 
 struct volume_plan {
-	node_id node;            /* the task runs there or waits; empty: no volume binds it */
+	node_id node;            /* The task runs there or waits. It is empty if no volume binds the task. */
 	struct str_list volumes; /* the volumes that bind it to node */
 	char *folders_of;        /* if those are folders (folders.h): the service of the first one */
 	char *from;              /* the hostname of node, if commands must name it because several copies are in use */
@@ -23,7 +23,7 @@ struct volume_plan {
 	/* The volumes with a copy that binds no task because a report says empty, and whose nodes have to look again. */
 	struct str_list unchecked;
 	struct str_list unchecked_on; /* those nodes */
-	char *why;                    /* no node will do */
+	char *why;                    /* If no node will do, this says why. */
 };
 
 /* A task to be placed, with the earlier tasks of its service, oldest first. They may be limited to those of its slot. */
@@ -36,21 +36,23 @@ struct volume_claim {
 /* Adds what the claim's volumes ask for. The members of a pod are added to one plan. */
 void volume_plan_add(struct volume_plan *p, const struct store_tx *tx, const struct volume_claim *c);
 void volume_plan_fini(struct volume_plan *p);
-/* Why the task waits although the plan has a node. refusal: the scheduler's reason. Caller frees. */
+/* Says why the task waits although the plan has a node. refusal is the scheduler's reason. The caller frees it. */
 char *volume_plan_why(const struct volume_plan *p, const struct store_tx *tx, const char *refusal);
-/* The same if no node without an old copy takes the task. */
+/* Says why the task waits if no node without an old copy takes it. The caller frees the text. */
 char *volume_plan_why_avoided(const struct volume_plan *p, const struct store_tx *tx, const char *refusal);
 
-/* What the user should know if the task starts on its node: NULL, or a text that the caller frees. */
+/* Returns what the user should know if the task starts on its node, or NULL. The caller frees it. */
 char *volume_plan_note(const struct store_tx *tx, const struct volume_claim *c);
 /* Has the nodes look at the unchecked copies, by a new generation that the task notes. */
 void volume_plan_check(const struct volume_plan *p, struct store_tx *tx, struct md_task *t);
-/*
- * Binds the service to the copies on the task's node, for the volumes that no other slot has. planned: the task has just
- * got its node by a plan; otherwise the service leaves no copy that binds it.
- */
-void volume_plan_take(struct store_tx *tx, const struct md_service *s, const struct md_task *t, bool planned);
+
+enum volume_take {
+	VOLUME_TAKE_PLANNED, /* The task has just got its node by a plan. */
+	VOLUME_TAKE_RUNNING, /* The task has started already, so its service leaves no copy that binds it. */
+};
+/* Binds the service to the copies on the task's node, for the volumes that no other slot has. */
+void volume_plan_take(struct store_tx *tx, const struct md_service *s, const struct md_task *t, enum volume_take mode);
 /* Names in the task the copies that its node must have, and notes a takeover as tried. */
 void volume_plan_expect(struct store_tx *tx, struct md_task *t);
-/* A sentence that says how the service's tasks stop waiting for their folders. The caller frees it. */
+/* Returns a sentence that says how the service's tasks stop waiting for their folders. The caller frees it. */
 char *folder_way_out(const struct store *s, const char *service);

@@ -11,7 +11,9 @@
 #include "control/model/volumes/standby.h"
 
 #define CHANGES_MAX 1000 /* copies that one transaction changes; a report is never split */
-#define NUMBERS_MAX 1024
+#define QUESTIONS_MAX 1024
+#define NAME_LEN_MAX 255
+#define NAME_CHARS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-"
 #define SERVICES_MAX 256
 #define GENERATION_MAX (1ull << 53)
 #define SIZE_STEP (1 << 20)
@@ -22,9 +24,9 @@ struct report {
 	struct map removed; /* names of copies in use that the node has ceased to list during its session */
 	bool partial;
 	uint64_t armed, frozen;
-	bool former; /* it is of an earlier session */
-	bool shrunk; /* the store may have copies on the node that it does not list */
-	int64_t due; /* when to compare it with the store; 0: now */
+	bool former; /* The report is of an earlier session. */
+	bool shrunk; /* The store may have copies on the node that the report does not list. */
+	int64_t due; /* The report is compared with the store at this time, or at once if it is 0. */
 };
 
 /* A report whose node waits until it is stored. */
@@ -35,8 +37,8 @@ struct question {
 
 struct volume_reports {
 	struct map nodes; /* id -> struct report */
-	int64_t due;      /* the earliest of the reports' */
-	int64_t now;      /* of the last call */
+	int64_t due;      /* the earliest time at which a report is due */
+	int64_t now;      /* the time of the last volume_reports_store */
 	bool sweep;
 	struct VEC(struct question) questions;
 };
@@ -52,6 +54,7 @@ static void report_free(struct report *p)
 {
 	if (!p)
 		return;
+
 	MAP_FOREACH(&p->volumes, e)
 		sch_free(&wire_volume_schema, e->value);
 	map_fini(&p->volumes);
@@ -69,7 +72,7 @@ void volume_reports_free(struct volume_reports *r)
 static bool is_name(const char *s)
 {
 	size_t n = s ? strlen(s) : 0;
-	return n && n <= 255 && strspn(s, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-") == n;
+	return n && n <= NAME_LEN_MAX && strspn(s, NAME_CHARS) == n;
 }
 
 static void add_names(struct str_list *to, const struct str_list *names, size_t max)
@@ -79,7 +82,8 @@ static void add_names(struct str_list *to, const struct str_list *names, size_t 
 			strs_add_once(to, names->v[i]);
 }
 
-static struct wire_volume *checked_copy(const struct wire_volume *said)
+/* Duplicates what a node has reported of a volume, with all values and lists within their limits. */
+static struct wire_volume *sanitized_dup(const struct wire_volume *said)
 {
 	struct wire_volume w = *said;
 	w.size = MAX(w.size, -1);
@@ -87,8 +91,10 @@ static struct wire_volume *checked_copy(const struct wire_volume *said)
 	w.every_ns = w.every_ns < NS_PER_SEC ? 0 : MIN(w.every_ns, MD_STANDBY_EVERY_MAX);
 	w.taken_at = MAX(w.taken_at, 0);
 	w.max_age_ns = MAX(w.max_age_ns, 0);
-	w.driver = w.driver && strlen(w.driver) <= 255 ? w.driver : NULL;
+	if (w.driver && strlen(w.driver) > NAME_LEN_MAX)
+		w.driver = NULL;
 	w.stamp.generation = MIN(w.stamp.generation, GENERATION_MAX);
+
 	w.containers = w.stamp.services = (struct str_list){ 0 };
 	w.passes = (struct md_passes){ 0 };
 	struct wire_volume *kept = sch_dup(&wire_volume_schema, &w);
@@ -104,6 +110,7 @@ static void note_removed(struct report *p, const struct report *last)
 	MAP_FOREACH(&last->volumes, e)
 		if (!map_has(&p->volumes, e->key) && !((const struct wire_volume *)e->value)->stamp.old)
 			map_put(&p->removed, e->key, p);
+
 	MAP_FOREACH(&last->removed, e)
 		if (!map_has(&p->volumes, e->key) && p->removed.count < WIRE_VOLUMES_MAX)
 			map_put(&p->removed, e->key, p);
@@ -116,28 +123,45 @@ void volume_reports_connected(struct volume_reports *r, const char *node)
 		p->former = true;
 }
 
-void volume_reports_put(struct volume_reports *r, const char *node, const struct wire_volumes *report)
+static struct report *report_new(const struct wire_volumes *report)
 {
 	struct report *p = XNEW(struct report);
 	p->armed = MIN(report->armed, GENERATION_MAX);
 	p->frozen = MIN(report->frozen, GENERATION_MAX);
 	p->partial = report->partial || report->volumes.n > WIRE_VOLUMES_MAX;
+
 	for (size_t i = 0; i < report->volumes.n && i < WIRE_VOLUMES_MAX; i++) {
 		const struct wire_volume *w = &report->volumes.v[i];
 		if (is_name(w->name))
-			sch_free(&wire_volume_schema, map_put(&p->volumes, w->name, checked_copy(w)));
+			sch_free(&wire_volume_schema, map_put(&p->volumes, w->name, sanitized_dup(w)));
 	}
+	return p;
+}
+
+static bool may_have_shrunk(const struct report *p, const struct report *last)
+{
+	if (!last || last->shrunk || last->partial)
+		return true;
+
+	MAP_FOREACH(&last->volumes, e)
+		if (!map_has(&p->volumes, e->key))
+			return true;
+	return false;
+}
+
+void volume_reports_put(struct volume_reports *r, const char *node, const struct wire_volumes *report)
+{
 	struct question q = { .number = report->number };
 	mesh_id_set(q.node.s, node);
-	if (q.number && r->questions.len < NUMBERS_MAX)
+	if (q.number && r->questions.len < QUESTIONS_MAX)
 		vec_push(&r->questions, q);
+
+	struct report *p = report_new(report);
 	struct report *last = map_put(&r->nodes, node, p);
-	p->shrunk = !last || last->shrunk || last->partial;
-	if (last)
-		MAP_FOREACH(&last->volumes, e)
-			p->shrunk = p->shrunk || !map_has(&p->volumes, e->key);
+	p->shrunk = may_have_shrunk(p, last);
 	if (last && !last->former)
 		note_removed(p, last);
+
 	report_free(last);
 	r->due = 0;
 }
@@ -148,8 +172,10 @@ void volume_reports_confirm(struct volume_reports *r, void (*fn)(void *arg, cons
 	for (size_t i = r->questions.len; i-- > 0;) {
 		const struct question q = r->questions.data[i];
 		const struct report *p = map_get(&r->nodes, q.node.s);
-		if (p && !p->due && r->due != INT64_MAX)
+		bool pending = p && !p->due && r->due != INT64_MAX;
+		if (pending)
 			continue;
+
 		vec_remove(&r->questions, i);
 		fn(arg, q.node.s, q.number);
 	}
@@ -187,43 +213,78 @@ static bool has_proofs(const struct store_tx *tx)
 
 static bool same_passes(const struct md_volume_copy *c, const struct wire_volume *w)
 {
-	return !memcmp(&c->pass, &w->pass, sizeof(c->pass)) && c->passes.n == w->passes.n &&
-	       (!c->passes.n || !memcmp(c->passes.v, w->passes.v, c->passes.n * sizeof(*c->passes.v)));
+	if (memcmp(&c->pass, &w->pass, sizeof(c->pass)) || c->passes.n != w->passes.n)
+		return false;
+	return !c->passes.n || !memcmp(c->passes.v, w->passes.v, c->passes.n * sizeof(*c->passes.v));
 }
 
-/* A new container may block the drain of a service's volume. */
-static bool is_news(const struct md_volume_copy *c, const struct wire_volume *w, const struct md_node *n)
+/* Has the report a change that is stored at once from MD_STAMPS_LEVEL on? */
+static bool is_urgent_with_stamps(const struct md_volume_copy *c, const struct wire_volume *w, const struct md_node *n)
 {
-	return c->missing || (c->services.n && w->containers.n > c->containers.n) ||
-	       (c->on_disk != w->stamp.generation && n->description.level >= MD_STAMPS_LEVEL) ||
-	       c->taken_at != w->taken_at || c->every_ns != w->every_ns || c->failover != w->failover ||
-	       c->anonymous != w->anonymous || !streq(c->driver, w->driver) || (!c->used && w->used && w->size >= 0);
+	/* A new container may block the drain of a service's volume. */
+	bool new_container = c->services.n && w->containers.n > c->containers.n;
+	bool restamped = c->on_disk != w->stamp.generation && n->description.level >= MD_STAMPS_LEVEL;
+	bool standby_changed = c->taken_at != w->taken_at || c->every_ns != w->every_ns || c->failover != w->failover;
+	bool kind_changed = c->anonymous != w->anonymous || !streq(c->driver, w->driver);
+	bool first_measured = !c->used && w->used && w->size >= 0;
+
+	return c->missing || new_container || restamped || standby_changed || kind_changed || first_measured;
 }
 
-/* When the report of a copy is to be stored; INT64_MAX: it has nothing new. */
+/* Has the report a change that is stored at once? */
+static bool is_urgent(const struct store_tx *tx, const struct md_volume_copy *c, const struct wire_volume *w,
+                      const struct md_node *n)
+{
+	if (has_stamps(tx) && is_urgent_with_stamps(c, w, n))
+		return true;
+	if (has_proofs(tx) && (!same_passes(c, w) || c->max_age_ns != w->max_age_ns))
+		return true;
+
+	bool filled = c->empty && !w->empty;
+	bool replaced = c->shared != w->shared || c->created_at != w->created_at;
+	bool renamed = !streq(c->hostname, n->description.hostname);
+	bool first_measured = c->size < 0 && w->size >= 0;
+	return !c->reported || filled || replaced || renamed || first_measured;
+}
+
+static int64_t size_change(const struct store_tx *tx, const struct md_volume_copy *c, const struct wire_volume *w)
+{
+	if (w->size < 0)
+		return 0;
+
+	int64_t change = llabs(w->size - c->size);
+	if (has_stamps(tx))
+		change = MAX(change, llabs(w->used - c->used));
+	return change;
+}
+
+/* Returns when the report of a copy is to be stored, or INT64_MAX if it has nothing new. */
 static int64_t store_time(const struct store_tx *tx, const struct wire_volume *w, const struct md_node *n)
 {
 	const struct md_volume_copy *c = md_volume_copy_on(volume_get(tx, w->name), n->meta.id);
 	int64_t now = store_tx_now(tx);
-	if (w->missing)
-		return has_stamps(tx) && !(c && c->missing && n->volumes_known) ? now : INT64_MAX;
-	if (c && has_stamps(tx) && is_news(c, w, n))
+
+	if (w->missing) {
+		bool known = c && c->missing && n->volumes_known;
+		return has_stamps(tx) && !known ? now : INT64_MAX;
+	}
+	if (!c || is_urgent(tx, c, w, n))
 		return now;
-	if (c && has_proofs(tx) && (!same_passes(c, w) || c->max_age_ns != w->max_age_ns))
+
+	int64_t change = size_change(tx, c, w);
+	bool doubled = change >= SIZE_STEP && w->size / 2 >= c->size;
+	if (doubled)
 		return now;
-	if (!c || !c->reported || (c->empty && !w->empty) || c->shared != w->shared || c->created_at != w->created_at ||
-	    !streq(c->hostname, n->description.hostname) || (c->size < 0 && w->size >= 0))
-		return now;
+
 	int64_t last = c->stored_at > now ? now - VOLUME_STORE_LATE : c->stored_at;
-	int64_t change = w->size < 0 ? 0 : llabs(w->size - c->size);
-	if (w->size >= 0 && has_stamps(tx))
-		change = MAX(change, llabs(w->used - c->used));
-	if (change >= SIZE_STEP && w->size / 2 >= c->size)
-		return now;
-	if ((change >= SIZE_STEP && change >= c->size / 8) || c->empty != w->empty ||
-	    !strs_same_set(&c->containers, &w->containers))
+	bool resized = change >= SIZE_STEP && change >= c->size / 8;
+	if (resized || c->empty != w->empty || !strs_same_set(&c->containers, &w->containers))
 		return last + VOLUME_STORE_SOON;
-	return change || (w->size >= 0 && w->written_at != c->written_at) ? last + VOLUME_STORE_LATE : INT64_MAX;
+
+	bool written = w->size >= 0 && w->written_at != c->written_at;
+	if (change || written)
+		return last + VOLUME_STORE_LATE;
+	return INT64_MAX;
 }
 
 /*
@@ -234,9 +295,11 @@ static const char *former_self(const struct store_tx *tx, const struct md_volume
                                const struct md_node *n)
 {
 	LIST_EACH(&v->copies, const struct md_volume_copy, c) {
+		if (!c->reported || c->created_at != w->created_at || !streq(c->hostname, n->description.hostname))
+			continue;
+
 		const struct md_node *was = store_tx_get(tx, STORE_NODE, c->node.s);
-		if (c->reported && c->created_at == w->created_at && streq(c->hostname, n->description.hostname) &&
-		    (!was || (was->status.state != MD_NODE_READY && was->meta.created_at < n->meta.created_at)))
+		if (!was || (was->status.state != MD_NODE_READY && was->meta.created_at < n->meta.created_at))
 			return c->node.s;
 	}
 	return NULL;
@@ -247,7 +310,8 @@ static void store_copy(struct store_tx *tx, const struct wire_volume *w, const s
 	struct md_volume *v = volume_edit(tx, w->name);
 	const char *former = md_volume_copy_on(v, n->meta.id) ? NULL : former_self(tx, v, w, n);
 	if (former)
-		mesh_id_set(v->copies.v[md_volume_copy_on(v, former) - v->copies.v].node.s, n->meta.id);
+		mesh_id_set(volume_copy_edit(v, former)->node.s, n->meta.id);
+
 	struct md_volume_copy *c = volume_copy_add(v, n);
 	c->reported = true;
 	c->empty = w->empty;
@@ -255,24 +319,30 @@ static void store_copy(struct store_tx *tx, const struct wire_volume *w, const s
 	c->unseen = w->missing && (c->unseen || !n->volumes_known);
 	if (w->missing)
 		return;
+
 	if (has_stamps(tx) && n->description.level >= MD_STAMPS_LEVEL)
 		generations_merge(tx, v, c, w);
 	if (has_proofs(tx) && c->taken_at != w->taken_at)
 		c->seen_at = store_tx_now(tx);
+
 	if (has_stamps(tx)) {
 		c->anonymous = w->anonymous;
 		/* The event of a failover says how old the files are, so that stays until the switch. */
-		c->taken_at = c->takeover && !w->taken_at ? c->taken_at : w->taken_at;
+		if (!c->takeover || w->taken_at)
+			c->taken_at = w->taken_at;
 		c->every_ns = w->every_ns;
 		c->failover = w->failover;
-		c->used = w->size >= 0 ? w->used : c->used;
+		if (w->size >= 0)
+			c->used = w->used;
 		str_set(&c->driver, w->driver);
 	}
+
 	if (has_proofs(tx)) {
 		c->max_age_ns = w->max_age_ns;
 		c->pass = w->pass;
 		md_passes_set(&c->passes, &w->passes);
 	}
+
 	c->shared = w->shared;
 	c->created_at = w->created_at;
 	c->stored_at = store_tx_now(tx);
@@ -291,24 +361,28 @@ static size_t store_report(struct store_tx *tx, struct report *p, const char *no
 	int64_t now = store_tx_now(tx);
 	size_t changed = 0;
 	const struct md_node *n = store_tx_get(tx, STORE_NODE, node);
+
 	p->due = INT64_MAX;
 	MAP_FOREACH(&p->volumes, e) {
 		const struct wire_volume *w = e->value;
 		if (w->anonymous && !volume_get(tx, w->name))
 			continue;
+
 		int64_t at = store_time(tx, w, n);
 		if (at > now) {
-			p->due = at < p->due ? at : p->due;
+			p->due = MIN(p->due, at);
 			continue;
 		}
 		store_copy(tx, w, n);
 		changed++;
 	}
+
 	if (!n->volumes_known) {
 		struct md_node *e = store_tx_edit(tx, STORE_NODE, node);
 		e->volumes_known = true;
 		e->lost_manager = false;
 	}
+
 	if (has_proofs(tx) && (n->fence.armed != p->armed || n->fence.frozen != p->frozen)) {
 		struct md_node *e = store_tx_edit(tx, STORE_NODE, node);
 		e->fence.armed = p->armed;
@@ -326,19 +400,24 @@ static bool keeps_driver(const struct store *s, const struct md_volume *v, const
 	CLEAN_VEC struct volume_services users = { 0 };
 	if (c->driver && v->copies.n == 1)
 		volume_services(s, v->name, &node, &users);
-	return users.len;
+	return users.len > 0;
 }
 
-/* p: the node's report, NULL if it is not to be compared now. */
+/* p is the node's report, or NULL if that is not to be compared now. */
 static bool is_gone(const struct store_tx *tx, const struct md_volume *v, const struct md_volume_copy *c,
                     const struct report *p)
 {
 	const struct store *s = store_tx_base(tx);
 	if (!store_tx_get(tx, STORE_NODE, c->node.s))
 		return !volume_bound_services(s, c) && !keeps_driver(s, v, c);
-	if (!p || (p->partial && (c->services.n || c->old)) || map_has(&p->volumes, v->name) ||
-	    (!c->on_disk && !c->missing && volume_user(s, v->name, c->node.s)))
+
+	if (!p || map_has(&p->volumes, v->name))
 		return false;
+	if (p->partial && (c->services.n || c->old))
+		return false;
+	if (!c->on_disk && !c->missing && volume_user(s, v->name, c->node.s))
+		return false;
+
 	/* A service may be bound to a node before the node has the volume. */
 	return c->reported || (!volume_bound_services(s, c) && !c->refresh_ns);
 }
@@ -355,10 +434,13 @@ static bool is_awaited(const struct store_tx *tx, const struct md_volume *v, con
 		return false;
 	if (!c->on_disk)
 		return volume_bound_services(s, c);
-	return volume_tied_service(s, c) && !(p && map_has(&p->removed, v->name));
+
+	bool removed_by_user = p && map_has(&p->removed, v->name);
+	return volume_tied_service(s, c) && !removed_by_user;
 }
 
-static void drop(struct store_tx *tx, const struct md_volume *v, const struct md_volume_copy *c, const struct report *p)
+static void drop_or_mark_missing(struct store_tx *tx, const struct md_volume *v, const struct md_volume_copy *c,
+                                 const struct report *p)
 {
 	node_id node = c->node;
 	if (!is_awaited(tx, v, c, p)) {
@@ -375,10 +457,12 @@ static void trim_services(struct store_tx *tx, const char *volume, size_t copy)
 {
 	const struct store *s = store_tx_base(tx);
 	const struct md_volume_copy *c = &volume_get(tx, volume)->copies.v[copy];
-	size_t removed = c->services.n - volume_bound_services(s, c), kept = 0;
+	size_t removed = c->services.n - volume_bound_services(s, c);
 	if (removed <= REMOVED_SERVICES_MAX)
 		return;
+
 	struct str_list *names = &volume_edit(tx, volume)->copies.v[copy].services;
+	size_t kept = 0;
 	for (size_t i = 0; i < names->n; i++)
 		if (removed > REMOVED_SERVICES_MAX && !store_by_name(s, STORE_SERVICE, names->v[i])) {
 			free(names->v[i]);
@@ -395,21 +479,27 @@ static void release_anonymous(struct store_tx *tx, const char *volume, size_t co
 	const struct md_volume_copy *c = &volume_get(tx, volume)->copies.v[copy];
 	if (!c->anonymous || !c->services.n || volume_bound_services(store_tx_base(tx), c))
 		return;
+
 	struct md_volume *v = volume_edit(tx, volume);
 	strs_clear(&v->copies.v[copy].services);
 	volume_restamp(tx, v, &v->copies.v[copy]);
 }
 
-/* compared: node id -> struct report. */
+/* compared maps the ids of nodes to their struct report. A sweep also looks at the copies on all other nodes. */
 static void drop_gone(struct store_tx *tx, const struct map *compared, bool sweep)
 {
 	STORE_EACH(store_tx_base(tx), STORE_VOLUME, struct md_volume, stored) {
 		const struct md_volume *v = store_tx_get(tx, STORE_VOLUME, stored->meta.id);
-		for (size_t i = v ? v->copies.n : 0; i-- > 0; v = store_tx_get(tx, STORE_VOLUME, stored->meta.id)) {
+		if (!v)
+			continue;
+
+		for (size_t i = v->copies.n; i-- > 0;) {
+			/* An edit in the last round has replaced the volume in the transaction. */
+			v = store_tx_get(tx, STORE_VOLUME, stored->meta.id);
 			node_id node = v->copies.v[i].node;
 			const struct report *p = map_get(compared, node.s);
 			if ((p || sweep) && is_gone(tx, v, &v->copies.v[i], p)) {
-				drop(tx, v, &v->copies.v[i], p);
+				drop_or_mark_missing(tx, v, &v->copies.v[i], p);
 			} else if (sweep) {
 				trim_services(tx, stored->name, i);
 				release_anonymous(tx, stored->name, i);
@@ -422,31 +512,36 @@ int64_t volume_reports_store(struct volume_reports *r, struct store_tx *tx)
 {
 	int64_t now = store_tx_now(tx);
 	if (now < r->now)
-		volume_reports_again(r); /* the clock was set back */
+		volume_reports_again(r); /* The clock was set back. */
 	r->now = now;
+
 	if (store_level(store_tx_base(tx)) < MD_VOLUMES_LEVEL)
 		r->due = INT64_MAX;
 	if (r->due > now)
 		return r->due;
+
 	CLEAN_MAP struct map compared = { 0 };
 	size_t changed = 0;
 	r->due = INT64_MAX;
 	if (r->sweep && has_stamps(tx))
 		STORE_EACH(store_tx_base(tx), STORE_VOLUME, struct md_volume, v)
 			generations_migrate(tx, v->name);
+
 	MAP_FOREACH(&r->nodes, e) {
 		struct report *p = e->value;
 		if (!store_tx_get(tx, STORE_NODE, e->key)) {
 			report_free(map_del(&r->nodes, e->key));
 			continue;
 		}
+
 		if (p->due <= now && changed < CHANGES_MAX)
 			changed += store_report(tx, p, e->key);
 		if (p->shrunk || r->sweep)
 			map_put(&compared, e->key, p);
 		p->shrunk = false;
-		r->due = p->due < r->due ? p->due : r->due;
+		r->due = MIN(r->due, p->due);
 	}
+
 	if (compared.count || r->sweep)
 		drop_gone(tx, &compared, r->sweep);
 	r->sweep = false;

@@ -21,7 +21,7 @@ void volume_reports_free(struct volume_reports *r);
 void volume_reports_put(struct volume_reports *r, const char *node, const struct wire_volumes *report);
 /* The node has a new session, so its next report does not show what a command has removed. */
 void volume_reports_connected(struct volume_reports *r, const char *node);
-/* After the last transaction was committed: calls fn for the numbers of the reports that are stored, once each. */
+/* Calls fn once for the number of each report that is stored. The last transaction must have been committed. */
 void volume_reports_confirm(struct volume_reports *r, void (*fn)(void *arg, const char *node, uint64_t number),
                             void *arg);
 /* A node or a service was removed: the next volume_reports_store drops the copies that nobody waits for. */
@@ -29,5 +29,8 @@ void volume_reports_sweep(struct volume_reports *r);
 /* All reports are compared with the store again, as after a refused transaction. */
 void volume_reports_again(struct volume_reports *r);
 bool volume_reports_pending(const struct volume_reports *r);
-/* Stores what is due. Below MD_VOLUMES_LEVEL it stores nothing. Returns when to call it again; INT64_MAX: after a report. */
+/*
+ * Stores what is due, and nothing below MD_VOLUMES_LEVEL. Returns when to call it again, or INT64_MAX if nothing is due
+ * before the next report.
+ */
 int64_t volume_reports_store(struct volume_reports *r, struct store_tx *tx);

@@ -21,8 +21,11 @@ void volume_services(const struct store *s, const char *name, const struct md_no
 
 const struct md_task *volume_wanted_user(const struct store *s, const char *name, const char *node)
 {
+	if (!store_get(s, STORE_NODE, node))
+		return NULL;
+
 	struct store_list l = store_tasks_of_node(s, node);
-	for (size_t i = 0; i < l.n && store_get(s, STORE_NODE, node); i++) {
+	for (size_t i = 0; i < l.n; i++) {
 		const struct md_task *t = l.v[i];
 		if (md_task_wanted(t) && !ID_EMPTY(t->service) && !*t->move && md_task_mounts(t, name, false))
 			return t;
@@ -53,7 +56,8 @@ size_t volume_bound_services(const struct store *s, const struct md_volume_copy 
 {
 	size_t n = 0;
 	for (size_t i = 0; i < c->services.n; i++)
-		n += store_by_name(s, STORE_SERVICE, c->services.v[i]) != NULL;
+		if (store_by_name(s, STORE_SERVICE, c->services.v[i]))
+			n++;
 	return n;
 }
 
@@ -67,14 +71,17 @@ const char *volume_tied_service(const struct store *s, const struct md_volume_co
 	return NULL;
 }
 
-/* A rollback may need a named volume again that the spec has dropped. */
 bool volume_needed(const struct store *s, const char *name, const struct md_volume_copy *c)
 {
-	const struct md_node *node = store_get(s, STORE_NODE, c->node.s);
-	CLEAN_VEC struct volume_services services = { 0 };
+	/* A rollback may need a named volume again that the spec has dropped. */
 	if (!c->anonymous && volume_bound_services(s, c))
 		return true;
-	if (node)
-		volume_services(s, name, node, &services);
-	return services.len;
+
+	const struct md_node *node = store_get(s, STORE_NODE, c->node.s);
+	if (!node)
+		return false;
+
+	CLEAN_VEC struct volume_services services = { 0 };
+	volume_services(s, name, node, &services);
+	return services.len > 0;
 }

@@ -11,17 +11,19 @@
 
 struct volume_services VEC(const struct md_service *);
 
-/* Adds the services whose specs would mount it there, whether or not they have a task. */
+#define CLEAN_VOLUME_USES __attribute__((cleanup(md_volume_uses_fini)))
+
+/* Adds the services whose specs would mount the volume on the node, whether or not they have a task. */
 void volume_services(const struct store *s, const char *name, const struct md_node *node, struct volume_services *out);
-/* A task on the node that mounts the volume and has not ended, or NULL. Its service may be gone. */
+/* Returns a task on the node that mounts the volume and has not ended, or NULL. Its service may be gone. */
 const struct md_task *volume_user(const struct store *s, const char *name, const char *node);
-/* The same for a task that should go on. On a silent node it may still run. */
+/* Returns a task on the node that mounts the volume and should keep running, or NULL. The node may be silent. */
 const struct md_task *volume_wanted_user(const struct store *s, const char *name, const char *node);
 /* Does a task without a node want the volume? */
 bool volume_awaited(const struct store *s, const char *name);
-/* How many of the services that are bound to the copy exist. */
+/* Counts the services that are bound to the copy and still exist. */
 size_t volume_bound_services(const struct store *s, const struct md_volume_copy *c);
-/* The name of one of them that runs only where its volumes are, or NULL. */
+/* Returns the name of a service that is bound to the copy and runs only where its volumes are, or NULL. */
 const char *volume_tied_service(const struct store *s, const struct md_volume_copy *c);
 /* Is a service bound to the copy, or does a spec name it? */
 bool volume_needed(const struct store *s, const char *name, const struct md_volume_copy *c);
