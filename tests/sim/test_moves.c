@@ -518,9 +518,9 @@ static void settle_and_check(struct moves *x)
 	set_scale(&x->w, "parts", 2);
 	run_s(x, 20);
 	for (int v = 0; v < VOLUMES; v++) {
-		const struct md_move *m = move_of(x->w.s, volume_names[v], NULL);
+		const struct md_move *m = move_of(x->w.s, volume_names[v]);
 		if (m && request(x, volume_names[v], (int)(node_by_id(x, m->to.s) - x->nodes), NULL) == 0 &&
-		    streq(move_of(x->w.s, volume_names[v], NULL)->to.s, x->nodes[0].id))
+		    streq(move_of(x->w.s, volume_names[v])->to.s, x->nodes[0].id))
 			(void)!request(x, volume_names[v], -1, NULL);
 	}
 	run_s(x, 100);

@@ -9,45 +9,73 @@
 #include "control/why/inquiry.h"
 
 #define CAUSE "volume"
-#define SAID_MAX 20 /* findings of each kind; a lost node may have hundreds of volumes */
+#define PER_KIND_MAX 20 /* Findings of each kind are limited, because a lost node may have hundreds of volumes. */
 
 static const char *ref_of(const struct store *s, const struct md_volume_copy *c)
 {
 	return store_node_ref(s, c->node.s, c->hostname);
 }
 
-/* The name of the node with a copy or folder that the task is bound to, or NULL. */
+/* Returns the name of the node with a copy or folder that the task is bound to, or NULL. */
 static const char *awaited_node(const struct store *s, const struct md_task *t)
 {
 	const struct md_service *svc = store_get(s, STORE_SERVICE, t->service.s);
-	const struct md_volume_copy *c = NULL;
-	struct md_volume_uses u = { 0 };
+	CLEAN_VOLUME_USES struct md_volume_uses uses = { 0 };
 	if (svc)
-		md_task_volume_uses(svc, t, &u);
-	for (size_t i = 0; i < u.use.n && !c; i++)
-		c = md_volume_copy_of(store_by_name(s, STORE_VOLUME, u.use.v[i].name), t->service_name);
-	md_volume_uses_fini(&u);
+		md_task_volume_uses(svc, t, &uses);
+
+	LIST_EACH(&uses.use, const struct md_volume_use, use) {
+		const struct md_volume *v = store_by_name(s, STORE_VOLUME, use->name);
+		const struct md_volume_copy *c = md_volume_copy_of(v, t->service_name);
+		if (c)
+			return c->hostname;
+	}
+
 	const struct md_node *home = folders_home(s, NULL, t);
-	return c ? c->hostname : home ? md_node_name(home) : NULL;
+	return home ? md_node_name(home) : NULL;
 }
 
-/* A task's reason is the fact, and then sentences that say what to do. */
+/* The error of a waiting task has the fact first, and then sentences that say what to do. */
+static void add_waiting(const struct store *s, const struct md_task *t, struct findings *out)
+{
+	const char *why = t->status.err;
+	size_t fact_len = strlen(why);
+	CLEAN_FREE char *advice = NULL;
+
+	const char *mend = strstr(why, ". To ");
+	if (mend) {
+		fact_len = (size_t)(mend - why);
+		advice = xasprintf("t%s", mend + strlen(". T"));
+	}
+
+	finding_add(out, FINDING_ERROR, CAUSE, awaited_node(s, t), advice, "task %s.%llu %.*s", t->service_name,
+	            (unsigned long long)t->slot, (int)fact_len, why);
+}
+
 static void find_waiting(const struct store *s, struct findings *out)
 {
 	size_t n = 0;
 	STORE_EACH(s, STORE_TASK, struct md_task, t) {
-		const char *why = t->status.err;
-		if (!md_task_wanted(t) || !why || !md_task_awaits_volume(t) || n++ >= SAID_MAX)
+		if (!md_task_wanted(t) || !t->status.err || !md_task_awaits_volume(t))
 			continue;
-		const char *mend = strstr(why, ". To ");
-		CLEAN_FREE char *advice = mend ? xasprintf("t%s", mend + strlen(". T")) : NULL;
-		int fact = (int)(mend ? (size_t)(mend - why) : strlen(why));
-		finding_add(out, FINDING_ERROR, CAUSE, awaited_node(s, t), advice, "task %s.%llu %.*s", t->service_name,
-		            (unsigned long long)t->slot, fact, why);
+		if (n < PER_KIND_MAX)
+			add_waiting(s, t, out);
+		n++;
 	}
-	if (n > SAID_MAX)
+
+	if (n > PER_KIND_MAX)
 		finding_add(out, FINDING_ERROR, CAUSE, NULL, "meshctl service ps SERVICE says for which",
-		            "%zu more tasks wait for a volume", n - SAID_MAX);
+		            "%zu more tasks wait for a volume", n - PER_KIND_MAX);
+}
+
+/* Has the copy data that nothing uses, and that no move, standby or failover explains? */
+static bool is_stray(const struct store *s, const struct md_volume *v, const struct md_volume_copy *c)
+{
+	if (c->moved || c->standby || c->diverged)
+		return false;
+	if (c->missing || !c->reported || !md_volume_copy_has_data(c))
+		return false;
+	return !c->containers.n && !volume_wanted_user(s, v->name, c->node.s);
 }
 
 /* Returns how many findings it has added. */
@@ -55,14 +83,18 @@ static size_t find_strays(const struct store *s, const struct md_volume *v, stru
 {
 	const struct md_volume_copy *home = md_volume_current(v);
 	const char *service = home ? volume_tied_service(s, home) : NULL;
-	for (size_t i = 0; service && i < v->copies.n; i++) {
-		const struct md_volume_copy *c = &v->copies.v[i];
-		if (c == home || c->moved || c->standby || c->diverged || c->missing || !c->reported ||
-		    !md_volume_copy_has_data(c) || c->containers.n || volume_wanted_user(s, v->name, c->node.s))
+	if (!service)
+		return 0;
+
+	LIST_EACH(&v->copies, const struct md_volume_copy, c) {
+		if (c == home || !is_stray(s, v, c))
 			continue;
-		finding_mend(finding_add(out, c->old ? FINDING_INFO : FINDING_WARNING, CAUSE, c->hostname, NULL,
-		                         "it has data in volume %s that no task sees: service %s uses the copy on %s",
-		                         v->name, service, home->hostname),
+
+		struct finding *f =
+			finding_add(out, c->old ? FINDING_INFO : FINDING_WARNING, CAUSE, c->hostname, NULL,
+		                    "it has data in volume %s that no task sees: service %s uses the copy on %s",
+		                    v->name, service, home->hostname);
+		finding_mend(f,
 		             "if this copy is the right one: meshctl service scale %s=0, meshctl volume use %s %s, and "
 		             "scale it up again. If not: meshctl volume rm %s, on %s",
 		             service, v->name, ref_of(s, c), v->name, c->hostname);
@@ -74,105 +106,147 @@ static size_t find_strays(const struct store *s, const struct md_volume *v, stru
 static size_t find_diverged(const struct store *s, const struct md_volume *v, struct findings *out)
 {
 	size_t had = out->n;
-	LIST_EACH(&v->copies, const struct md_volume_copy, c)
-		if (md_volume_copy_diverged(c))
-			finding_mend(
-				finding_add(out, FINDING_WARNING, CAUSE, c->hostname, NULL,
-			                    "its copy of volume %s is diverged: it may have writes that no task sees",
-			                    v->name),
-				"save them with meshctl volume backup --node %s %s FILE, and remove the copy: "
-				"meshctl "
-				"volume rm --node %s %s. To go back to it: scale its services to 0, and meshctl "
-				"volume use %s %s",
-				ref_of(s, c), v->name, ref_of(s, c), v->name, v->name, ref_of(s, c));
+	LIST_EACH(&v->copies, const struct md_volume_copy, c) {
+		if (!md_volume_copy_diverged(c))
+			continue;
+
+		const char *node = ref_of(s, c);
+		struct finding *f =
+			finding_add(out, FINDING_WARNING, CAUSE, c->hostname, NULL,
+		                    "its copy of volume %s is diverged: it may have writes that no task sees", v->name);
+		finding_mend(f,
+		             "save them with meshctl volume backup --node %s %s FILE, and remove the copy: "
+		             "meshctl volume rm --node %s %s. To go back to it: scale its services to 0, and "
+		             "meshctl volume use %s %s",
+		             node, v->name, node, v->name, v->name, node);
+	}
 	return out->n - had;
 }
 
 static void find_failing_moves(const struct store *s, struct findings *out)
 {
-	size_t n = 0;
+	size_t found = 0;
 	STORE_EACH(s, STORE_MOVE, struct md_move, m) {
-		if (!md_move_open(m) || !m->error || n++ >= SAID_MAX)
+		if (!md_move_open(m) || !m->error)
 			continue;
+		if (++found > PER_KIND_MAX)
+			return;
+
 		const char *to = store_node_name(s, m->to.s);
-		finding_mend(finding_add(out, FINDING_WARNING, CAUSE, store_node_name(s, m->from.s), NULL,
-		                         "volume %s has not moved to %s: %s", m->volumes.v[0], to, m->error),
-		             "fix that, and go on with meshctl volume move %s %s", m->volumes.v[0], to);
+		struct finding *f = finding_add(out, FINDING_WARNING, CAUSE, store_node_name(s, m->from.s), NULL,
+		                                "volume %s has not moved to %s: %s", m->volumes.v[0], to, m->error);
+		finding_mend(f, "fix that, and go on with meshctl volume move %s %s", m->volumes.v[0], to);
 	}
 }
 
-/* A service that sleeps has no task that would say so. Returns how many findings it has added. */
+/*
+ * Finds a volume that cannot leave its drained node. A service that sleeps has no task that would say so. Returns how many
+ * findings it has added.
+ */
 static size_t find_left_behind(const struct store *s, const struct md_volume *v, struct findings *out)
 {
 	const struct md_volume_copy *home = md_volume_current(v);
-	const struct md_node *n = home && home->reported ? store_get(s, STORE_NODE, home->node.s) : NULL;
-	if (!n || n->spec.availability != MD_AVAIL_DRAIN || home->shared || !volume_tied_service(s, home) ||
-	    move_of(s, v->name, NULL))
+	if (!home || !home->reported || home->shared)
 		return 0;
-	finding_mend(finding_add(out, FINDING_WARNING, CAUSE, home->hostname, NULL,
-	                         "it is drained, and volume %s of service %s cannot leave it", v->name,
-	                         volume_tied_service(s, home)),
-	             "meshctl volume move %s NODE says what a node lacks", v->name);
+
+	const struct md_node *n = store_get(s, STORE_NODE, home->node.s);
+	if (!n || n->spec.availability != MD_AVAIL_DRAIN)
+		return 0;
+
+	const char *service = volume_tied_service(s, home);
+	if (!service || move_of(s, v->name))
+		return 0;
+
+	struct finding *f = finding_add(out, FINDING_WARNING, CAUSE, home->hostname, NULL,
+	                                "it is drained, and volume %s of service %s cannot leave it", v->name, service);
+	finding_mend(f, "meshctl volume move %s NODE says what a node lacks", v->name);
 	return 1;
 }
 
 static void find_folders_left(const struct store *s, struct findings *out)
 {
-	size_t said = 0;
-	STORE_EACH(s, STORE_NODE, struct md_node, n)
-		LIST_EACH(&n->folders, const struct md_folder, f)
-			if (n->spec.availability == MD_AVAIL_DRAIN && folder_binds(s, f) && said++ < SAID_MAX) {
-				CLEAN_FREE char *way_out = folder_way_out(s, f->service);
-				finding_mend(finding_add(out, FINDING_WARNING, CAUSE, md_node_name(n), NULL,
-				                         "it is drained, and folder %s of service %s cannot leave it",
-				                         f->path, f->service),
-				             "end the drain. %s", way_out);
-			}
+	size_t found = 0;
+	STORE_EACH(s, STORE_NODE, struct md_node, n) {
+		if (n->spec.availability != MD_AVAIL_DRAIN)
+			continue;
+
+		LIST_EACH(&n->folders, const struct md_folder, folder) {
+			if (!folder_binds(s, folder))
+				continue;
+			if (++found > PER_KIND_MAX)
+				return;
+
+			CLEAN_FREE char *way_out = folder_way_out(s, folder->service);
+			struct finding *f = finding_add(out, FINDING_WARNING, CAUSE, md_node_name(n), NULL,
+			                                "it is drained, and folder %s of service %s cannot leave it",
+			                                folder->path, folder->service);
+			finding_mend(f, "end the drain. %s", way_out);
+		}
+	}
 }
 
 static size_t find_missing(const struct store *s, const struct md_volume *v, struct findings *out)
 {
 	size_t had = out->n;
-	LIST_EACH(&v->copies, const struct md_volume_copy, c)
-		if (c->missing)
-			finding_mend(finding_add(out, c->old ? FINDING_WARNING : FINDING_ERROR, CAUSE, c->hostname,
-			                         NULL,
-			                         "volume %s is missing from its disk, and no command has removed it",
-			                         v->name),
-			             "mount that disk. If the data is gone for good: meshctl volume rm --node %s %s",
-			             ref_of(s, c), v->name);
+	LIST_EACH(&v->copies, const struct md_volume_copy, c) {
+		if (!c->missing)
+			continue;
+
+		struct finding *f =
+			finding_add(out, c->old ? FINDING_WARNING : FINDING_ERROR, CAUSE, c->hostname, NULL,
+		                    "volume %s is missing from its disk, and no command has removed it", v->name);
+		finding_mend(f, "mount that disk. If the data is gone for good: meshctl volume rm --node %s %s",
+		             ref_of(s, c), v->name);
+	}
 	return out->n - had;
 }
 
 static int severity_of(const struct volume_status *st)
 {
-	return st->state == STATUS_FROZEN    ? FINDING_ERROR
-	       : st->state == STATUS_BLOCKED ? FINDING_WARNING
-	                                     : FINDING_INFO;
+	switch (st->state) {
+	case STATUS_FROZEN:
+		return FINDING_ERROR;
+	case STATUS_BLOCKED:
+		return FINDING_WARNING;
+	default:
+		return FINDING_INFO;
+	}
 }
 
 struct status_search {
 	struct findings *out;
-	size_t said[FINDING_SEVERITY_MAX];
+	size_t found[FINDING_SEVERITY_MAX];
 };
 
 static void find_status(void *arg, const struct volume_status *st)
 {
 	struct status_search *search = arg;
-	if (search->said[severity_of(st)]++ < SAID_MAX)
-		finding_add(search->out, severity_of(st), CAUSE, st->node, st->mend, "%s", st->text);
+	int severity = severity_of(st);
+
+	if (search->found[severity] < PER_KIND_MAX)
+		finding_add(search->out, severity, CAUSE, st->node, st->mend, "%s", st->text);
+	search->found[severity]++;
+}
+
+static void find_copy_faults(const struct store *s, struct findings *out)
+{
+	size_t found = 0;
+	STORE_EACH(s, STORE_VOLUME, struct md_volume, v) {
+		found += find_strays(s, v, out);
+		found += find_diverged(s, v, out);
+		found += find_left_behind(s, v, out);
+		found += find_missing(s, v, out);
+		if (found >= PER_KIND_MAX)
+			return;
+	}
 }
 
 static void of_cluster(const struct store *s, int64_t now, struct findings *out)
 {
-	size_t n = 0;
 	find_waiting(s, out);
 	find_failing_moves(s, out);
 	find_folders_left(s, out);
-	STORE_EACH(s, STORE_VOLUME, struct md_volume, v)
-		if (n < SAID_MAX)
-			n += find_strays(s, v, out) + find_diverged(s, v, out) + find_left_behind(s, v, out) +
-			     find_missing(s, v, out);
+	find_copy_faults(s, out);
 	status_each(s, now, find_status, &(struct status_search){ out });
 }
 
@@ -213,9 +287,11 @@ static bool awaits_choice(const struct md_volume *v)
 static void tell_status(void *arg, const struct volume_status *st)
 {
 	struct inquiry *q = arg;
-	if (!md_volume_copy_of(st->volume, q->service->spec.name) ||
-	    (st->state == STATUS_BLOCKED && awaits_choice(st->volume)))
+	if (!md_volume_copy_of(st->volume, q->service->spec.name))
 		return;
+	if (st->state == STATUS_BLOCKED && awaits_choice(st->volume))
+		return;
+
 	struct finding *f = why_add(q, severity_of(st), FOUND_VOLUME, "%s", st->text);
 	if (st->mend)
 		finding_mend(f, "%s", st->mend);
@@ -237,19 +313,27 @@ static bool has_clients(const struct inquiry *q)
 static void assess_split(struct inquiry *q, const char *name)
 {
 	const struct md_volume *v = store_by_name(q->s, STORE_VOLUME, name);
-	CLEAN_STRS struct str_list hosts = { 0 }, empty = { 0 };
-	bool written = false, has_data = false;
+	CLEAN_STRS struct str_list hosts = { 0 };
+	CLEAN_STRS struct str_list empty = { 0 };
+	bool written = false;
+	bool has_data = false;
+
 	TASK_EACH(&q->running, t) {
 		const struct md_volume_copy *c = md_volume_copy_on(v, t->node.s);
 		if (!c || c->shared || !c->reported || !md_task_mounts(t, name, false))
 			continue;
+
 		strs_add_once(&hosts, why_host(q, t->node.s));
 		if (c->empty)
 			strs_add_once(&empty, why_host(q, t->node.s));
-		has_data |= !c->empty;
-		written |= md_task_mounts(t, name, true);
+		else
+			has_data = true;
+		if (md_task_mounts(t, name, true))
+			written = true;
 	}
-	if (hosts.n < 2 || (!written && !(has_data && empty.n)))
+
+	bool may_differ = written || (has_data && empty.n);
+	if (hosts.n < 2 || !may_differ)
 		return;
 
 	struct finding *f = why_add(q, has_data && has_clients(q) ? FINDING_WARNING : FINDING_INFO, FOUND_SPLIT_VOLUME,
@@ -265,7 +349,8 @@ static void assess_split(struct inquiry *q, const char *name)
 /* Many programs can share files, so this is only a note. */
 static void assess_writers(struct inquiry *q, const char *name)
 {
-	CLEAN_STRS struct str_list once = { 0 }, twice = { 0 };
+	CLEAN_STRS struct str_list once = { 0 };
+	CLEAN_STRS struct str_list twice = { 0 };
 	for (size_t i = 0; i < q->running.len; i++) {
 		const char *host = why_host(q, q->running.data[i]->node.s);
 		if (md_task_mounts(q->running.data[i], name, true))
@@ -273,10 +358,11 @@ static void assess_writers(struct inquiry *q, const char *name)
 	}
 	if (!twice.n)
 		return;
-	finding_mend(why_add(q, FINDING_INFO, FOUND_SHARED_VOLUME,
-	                     "several of its tasks on %s write the same volume %s", why_join(q, &twice), name),
-	             "nothing, if the program is made for that. Two database servers damage their files: run one "
-	             "replica");
+
+	struct finding *f = why_add(q, FINDING_INFO, FOUND_SHARED_VOLUME,
+	                            "several of its tasks on %s write the same volume %s", why_join(q, &twice), name);
+	finding_mend(f, "nothing, if the program is made for that. Two database servers damage their files: run one "
+	                "replica");
 }
 
 static void assess_replicas(struct inquiry *q)
@@ -284,6 +370,7 @@ static void assess_replicas(struct inquiry *q)
 	struct md_volume_uses u;
 	if (q->running.len < 2 || md_labels_replaceable(&q->service->spec.labels))
 		return;
+
 	md_task_volume_uses(q->service, q->running.data[0], &u);
 	LIST_EACH(&u.use, const struct md_volume_use, use)
 		if (use->affinity == MD_AFFINITY_PREFERRED) {
@@ -298,9 +385,11 @@ static void of_data(struct inquiry *q)
 	assess_replicas(q);
 	if (md_spec_has_volumes(&q->service->spec.task))
 		status_each(q->s, q->now, tell_status, q);
+
 	STORE_EACH(q->s, STORE_VOLUME, struct md_volume, v) {
 		if (!md_volume_copy_of(v, q->service->spec.name))
 			continue;
+
 		LIST_EACH(&v->copies, const struct md_volume_copy, c)
 			if (md_volume_copy_diverged(c))
 				tell_diverged(q, v, c);

@@ -12,7 +12,7 @@
 /* Begins and ends the moves of all drains. */
 void drain_decide(struct mover *mv);
 
-/* to: where the group goes; NULL: nowhere, and why says what blocks it. */
+/* The group goes to the node `to`. If that is NULL, why says what blocks it. */
 typedef void (*drain_plan_fn)(void *arg, const struct move_group *g, int64_t bytes, const struct md_node *to,
                               const char *why);
 /* Calls fn for each group as a drain of the node would decide now, on any manager. It changes nothing. */

@@ -23,13 +23,17 @@ int failover_check_setup(const struct store_tx *tx, const struct standby_set *se
 		                 set->without);
 	if (!n)
 		return mesh_fail(err, MESH_E_CONFLICT, "a node that was removed may still run its tasks");
+
 	for (size_t i = 0; i < set->group.volumes.n; i++)
 		if (fence_check(store_tx_base(tx), n, set->group.volumes.v[i], err))
 			return MESH_E_CONFLICT;
 	return 0;
 }
 
-/* A machine that has shut down in order is expected back with all its data, and so is one that may have. *due: when that ends. */
+/*
+ * A machine that has shut down in order is expected back with all its data, and so is one that may have. While it is
+ * expected, due gets the end of that time.
+ */
 static int check_gone(const struct mover *mv, const struct md_node *n, int64_t *due, struct mesh_err *err)
 {
 	if (n->status.state != MD_NODE_DOWN)
@@ -38,9 +42,13 @@ static int check_gone(const struct mover *mv, const struct md_node *n, int64_t *
 		return mesh_fail(err, MESH_E_CONFLICT,
 		                 "most nodes have not found the machine of %s silent, so its tasks may still run",
 		                 md_node_name(n));
-	if (!(n->description.leaving || n->unheard) || mv->now >= n->fence.silent_since + MD_REBOOT_NS)
+
+	bool may_reboot = n->description.leaving || n->unheard;
+	int64_t back_by = n->fence.silent_since + MD_REBOOT_NS;
+	if (!may_reboot || mv->now >= back_by)
 		return 0;
-	*due = n->fence.silent_since + MD_REBOOT_NS;
+
+	*due = back_by;
 	return mesh_fail(err, MESH_E_CONFLICT, "%s %s, and gets five minutes to come back", md_node_name(n),
 	                 n->description.leaving ? "has shut down in order"
 	                                        : "has not been heard since the managers booted");
@@ -50,12 +58,15 @@ static int check_gone(const struct mover *mv, const struct md_node *n, int64_t *
 static int check_fresh(const struct md_volume_copy *c, int64_t silent_since, int64_t max_age_ns, struct mesh_err *err)
 {
 	char age_text[CLOCK_TEXT_MAX], max_text[CLOCK_TEXT_MAX];
-	int64_t age = silent_since - (c->seen_at ? MIN(c->taken_at, c->seen_at) : c->taken_at);
+	int64_t taken_at = c->seen_at ? MIN(c->taken_at, c->seen_at) : c->taken_at;
+	int64_t age = silent_since - taken_at;
 	if (age <= max_age_ns)
 		return 0;
-	return mesh_fail(
-		err, MESH_E_CONFLICT, "its files are %s older than the silence, and " MD_LABEL_COPIES_MAX_AGE " is %s",
-		duration_format(age - age % NS_PER_SEC + NS_PER_SEC, age_text), duration_format(max_age_ns, max_text));
+
+	int64_t rounded_up = age - age % NS_PER_SEC + NS_PER_SEC;
+	return mesh_fail(err, MESH_E_CONFLICT,
+	                 "its files are %s older than the silence, and " MD_LABEL_COPIES_MAX_AGE " is %s",
+	                 duration_format(rounded_up, age_text), duration_format(max_age_ns, max_text));
 }
 
 static int check_standbys(const struct mover *mv, const struct standby_set *set, int64_t silent_since,
@@ -63,6 +74,7 @@ static int check_standbys(const struct mover *mv, const struct standby_set *set,
 {
 	const struct str_list *names = &set->group.volumes;
 	const struct md_volume_copy *first = md_volume_standby(volume_get(mv->tx, names->v[0]));
+
 	for (size_t i = 0; i < names->n; i++) {
 		const struct md_volume *v = volume_get(mv->tx, names->v[i]);
 		const struct md_volume_copy *c = md_volume_standby(v);
@@ -77,15 +89,21 @@ static int check_standbys(const struct mover *mv, const struct standby_set *set,
 	return 0;
 }
 
-static int check(const struct mover *mv, const struct standby_set *set, int64_t *due, struct mesh_err *err)
+static int check_failover(const struct mover *mv, const struct standby_set *set, int64_t *due, struct mesh_err *err)
 {
+	int rc = failover_check_setup(mv->tx, set, err);
+	if (rc)
+		return rc;
+
 	const struct md_node *n = store_tx_get(mv->tx, STORE_NODE, set->group.from.s);
-	if (failover_check_setup(mv->tx, set, err) || check_gone(mv, n, due, err))
-		return MESH_E_CONFLICT;
+	rc = check_gone(mv, n, due, err);
+	if (rc)
+		return rc;
+
 	return check_standbys(mv, set, n->fence.silent_since, err);
 }
 
-/* Writes are given up only for a task that waits, and not while one should go on where they are. */
+/* A failover gives up writes. So it needs a task that waits, and none that should keep running on the lost node. */
 static bool is_needed(const struct mover *mv, const struct standby_set *set)
 {
 	bool awaited = false;
@@ -93,7 +111,8 @@ static bool is_needed(const struct mover *mv, const struct standby_set *set)
 		const struct md_volume *v = volume_get(mv->tx, set->group.volumes.v[i]);
 		if (volume_wanted_user(mv->s, v->name, set->group.from.s) || generations_awaited(mv->s, v, NULL))
 			return false;
-		awaited = awaited || volume_awaited(mv->s, v->name);
+		if (!awaited)
+			awaited = volume_awaited(mv->s, v->name);
 	}
 	return awaited;
 }
@@ -105,9 +124,9 @@ struct takeover {
 	struct str_list volumes;
 	node_id node;
 	uint64_t generation;
-	int state;   /* the furthest of theirs */
-	bool used;   /* a disk has the generation */
-	bool unused; /* all disks have the one below */
+	int state;   /* the furthest enum md_takeover of any of them */
+	bool used;   /* One of them has the generation on disk, so a task may have run. */
+	bool unused; /* All have the generation below on disk, so no task has run. */
 };
 
 static void takeover_init(struct takeover *t, const struct store_tx *tx, const struct md_volume_copy *heir)
@@ -117,20 +136,24 @@ static void takeover_init(struct takeover *t, const struct store_tx *tx, const s
 		const struct md_volume_copy *c = md_volume_copy_on(volume_get(tx, stored->name), t->node.s);
 		if (!c || !c->takeover || c->generation != t->generation || !streq(c->group, heir->group))
 			continue;
+
 		strs_add(&t->volumes, stored->name);
 		t->state = MAX(t->state, c->takeover);
-		t->used = t->used || c->on_disk == t->generation;
-		t->unused = t->unused && c->on_disk == t->generation - 1;
+		if (c->on_disk == t->generation)
+			t->used = true;
+		if (c->on_disk != t->generation - 1)
+			t->unused = false;
 	}
 }
 
-/* The generation below stays free for the question whether a task has run. */
-static void begin(struct store_tx *tx, const struct str_list *names)
+/* A takeover skips one generation, with which the leader can later ask whether a task has run (failover.h). */
+static void takeover_begin(struct store_tx *tx, const struct str_list *names)
 {
 	node_id node = md_volume_standby(volume_get(tx, names->v[0]))->node;
 	uint64_t generation = 0;
 	for (size_t i = 0; i < names->n; i++)
 		generation = MAX(generation, volume_next_generation(tx, volume_get(tx, names->v[i])) + 1);
+
 	for (size_t i = 0; i < names->n; i++) {
 		struct md_volume_copy *c = edit_copy(tx, names->v[i], node.s);
 		c->takeover = MD_TAKEOVER_ALLOWED;
@@ -153,8 +176,11 @@ static bool is_proven(const struct store_tx *tx, const struct takeover *t)
 {
 	for (size_t i = 0; i < t->volumes.n; i++) {
 		const struct md_volume_copy *lost = md_volume_current(volume_get(tx, t->volumes.v[i]));
-		const struct md_node *n = lost ? store_tx_get(tx, STORE_NODE, lost->node.s) : NULL;
-		if (!lost || (n && !n->fence.silent_since))
+		if (!lost)
+			return false;
+
+		const struct md_node *n = store_tx_get(tx, STORE_NODE, lost->node.s);
+		if (n && !n->fence.silent_since)
 			return false;
 	}
 	return true;
@@ -182,7 +208,7 @@ static int next_state(const struct mover *mv, const struct takeover *t)
 	}
 }
 
-static void follow(struct mover *mv, const struct takeover *t)
+static void takeover_follow(struct mover *mv, const struct takeover *t)
 {
 	const struct md_node *to = store_tx_get(mv->tx, STORE_NODE, t->node.s);
 	if (t->used && to) {
@@ -195,9 +221,11 @@ static void follow(struct mover *mv, const struct takeover *t)
 		const char *name = t->volumes.v[i];
 		if (md_volume_copy_on(volume_get(mv->tx, name), t->node.s)->takeover == state)
 			continue;
+
 		struct md_volume_copy *c = edit_copy(mv->tx, name, t->node.s);
 		c->takeover = state;
-		if (!state) /* a task that was stopped may still be writing its stamp */
+		/* A task that was stopped may still be writing its stamp. */
+		if (state == MD_TAKEOVER_NONE)
 			volume_restamp(mv->tx, volume_edit(mv->tx, name), c);
 	}
 }
@@ -211,8 +239,9 @@ void failover_follow(struct mover *mv)
 		struct takeover t;
 		if (!heir || strs_has(&seen, v->name) || generations_awaited(mv->s, v, NULL))
 			continue;
+
 		takeover_init(&t, mv->tx, heir);
-		follow(mv, &t);
+		takeover_follow(mv, &t);
 		strs_add_all(&seen, &t.volumes);
 		strs_clear(&t.volumes);
 	}
@@ -224,6 +253,7 @@ static void note_reason(struct store_tx *tx, const struct standby_set *set, cons
 {
 	if (store_level(store_tx_base(tx)) < MD_PROOF_LEVEL)
 		return;
+
 	for (size_t i = 0; i < set->group.volumes.n; i++) {
 		const char *name = set->group.volumes.v[i];
 		if (!streq(md_volume_current(volume_get(tx, name))->no_failover, reason))
@@ -236,17 +266,26 @@ int64_t failover_decide(struct mover *mv, const struct standby_set *set, bool lo
 	const struct str_list *names = &set->group.volumes;
 	struct mesh_err err = { 0 };
 	int64_t due = INT64_MAX;
+
 	size_t allowed = 0;
 	for (size_t i = 0; i < names->n; i++) {
 		const struct md_volume_copy *heir = md_volume_heir(volume_get(mv->tx, names->v[i]));
 		if (heir && heir->takeover > MD_TAKEOVER_ALLOWED)
 			return due;
-		allowed += heir != NULL;
+		if (heir)
+			allowed++;
 	}
 
-	bool asked = lost && set->failover, refused = asked && check(mv, set, &due, &err);
-	bool begins = asked && !refused && is_needed(mv, set);
-	note_reason(mv->tx, set, refused ? err.msg : NULL);
+	const char *refusal = NULL;
+	bool begins = false;
+	if (lost && set->failover) {
+		if (check_failover(mv, set, &due, &err))
+			refusal = err.msg;
+		else
+			begins = is_needed(mv, set);
+	}
+
+	note_reason(mv->tx, set, refusal);
 	if (begins && allowed == names->n)
 		return due;
 
@@ -256,6 +295,6 @@ int64_t failover_decide(struct mover *mv, const struct standby_set *set, bool lo
 			edit_copy(mv->tx, names->v[i], heir->node.s)->takeover = MD_TAKEOVER_NONE;
 	}
 	if (begins)
-		begin(mv->tx, names);
+		takeover_begin(mv->tx, names);
 	return due;
 }

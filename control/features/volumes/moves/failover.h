@@ -17,13 +17,13 @@
 #include "control/features/volumes/moves/mover.h"
 #include "control/features/volumes/moves/set.h"
 
-/* MESH_E_CONFLICT: the set would not fail over, whatever happened to its node. */
+/* Returns MESH_E_CONFLICT if the set would not fail over, whatever happened to its node. */
 int failover_check_setup(const struct store_tx *tx, const struct standby_set *set,
                          struct mesh_err *err) MESH_MUST_CHECK;
-/* Takes the takeovers that have begun through their states. After fences_judge. */
+/* Takes the takeovers that have begun through their states. The caller has called fences_judge. */
 void failover_follow(struct mover *mv);
 /*
- * Begins a takeover, or notes why there is none. lost: a copy in use is missing, or its node is down or removed. Returns when
- * to call it again; INT64_MAX: after a change.
+ * Begins a takeover, or notes why there is none. lost says that a copy in use is missing, or that its node is down or
+ * removed. Returns when to call it again, or INT64_MAX if nothing is due before the next change.
  */
 int64_t failover_decide(struct mover *mv, const struct standby_set *set, bool lost);

@@ -10,6 +10,12 @@ static bool is_armed(const struct md_fence *f)
 	return f->volumes.n && f->armed == f->generation;
 }
 
+static struct md_fence *edit_fence(struct store_tx *tx, const struct md_node *n)
+{
+	struct md_node *e = store_tx_edit(tx, STORE_NODE, n->meta.id);
+	return &e->fence;
+}
+
 /* ---- the verdict ---- */
 
 bool fence_node_gone(const struct mover *mv, const struct md_node *n)
@@ -30,11 +36,12 @@ void fences_judge(struct mover *mv)
 		const struct md_node *n = store_tx_get(mv->tx, STORE_NODE, stored->meta.id);
 		if (!n)
 			continue;
+
 		int64_t since = md_node_absent(n) ? n->fence.silent_since : 0;
 		if (!since && fence_node_gone(mv, n))
 			since = mv->now - silence_of(mv, n);
 		if (since != n->fence.silent_since)
-			((struct md_node *)store_tx_edit(mv->tx, STORE_NODE, n->meta.id))->fence.silent_since = since;
+			edit_fence(mv->tx, n)->silent_since = since;
 	}
 }
 
@@ -46,6 +53,7 @@ int fence_check(const struct store *s, const struct md_node *n, const char *volu
 		return mesh_fail(err, MESH_E_CONFLICT,
 		                 "%s runs a version that does not freeze its tasks when it is cut off",
 		                 md_node_name(n));
+
 	if (!n->fence.witnesses.n)
 		return mesh_fail(err, MESH_E_CONFLICT,
 		                 "it takes two other nodes that are up to tell the loss of %s from a cut link",
@@ -66,9 +74,11 @@ static void choose_witnesses(const struct store_tx *tx, const struct md_node *of
 		if (n && n->status.state != MD_NODE_DOWN)
 			strs_add(out, n->meta.id);
 	}
+
 	STORE_EACH(store_tx_base(tx), STORE_NODE, struct md_node, n)
 		if (out->n < MD_WITNESSES_MAX && n->status.state == MD_NODE_READY && !streq(n->meta.id, of->meta.id))
 			strs_add_once(out, n->meta.id);
+
 	if (out->n < FENCE_WITNESSES_MIN)
 		strs_clear(out);
 }
@@ -77,7 +87,10 @@ const struct md_node *fence_rival(const struct store *s, const struct md_node *n
 {
 	STORE_EACH(s, STORE_VOLUME, struct md_volume, v) {
 		const struct md_volume_copy *c = md_volume_copy_on(v, n->meta.id);
-		const struct md_node *rival = c && c->services.n ? generations_rival(s, v) : NULL;
+		if (!c || !c->services.n)
+			continue;
+
+		const struct md_node *rival = generations_rival(s, v);
 		if (rival)
 			return rival;
 	}
@@ -85,13 +98,15 @@ const struct md_node *fence_rival(const struct store *s, const struct md_node *n
 }
 
 /* A new generation voids the proof of the last one, so it goes only to a node that hears it, or that has nothing to prove. */
-static void order(struct store_tx *tx, const struct md_node *n, const struct str_list *wanted)
+static void update_fence(struct store_tx *tx, const struct md_node *n, const struct str_list *wanted)
 {
 	const struct md_fence *f = &n->fence;
-	CLEAN_STRS struct str_list volumes = { 0 }, witnesses = { 0 };
 	bool hears = n->status.state == MD_NODE_READY && n->volumes_known;
 	if (wanted && !hears)
 		return;
+
+	CLEAN_STRS struct str_list volumes = { 0 };
+	CLEAN_STRS struct str_list witnesses = { 0 };
 	if (wanted && n->description.level >= MD_PROOF_LEVEL)
 		choose_witnesses(tx, n, &witnesses);
 	if (witnesses.n)
@@ -101,10 +116,14 @@ static void order(struct store_tx *tx, const struct md_node *n, const struct str
 	if (!releases && strs_same_set(&volumes, &f->volumes) && strs_same_set(&witnesses, &f->witnesses))
 		return;
 
-	struct md_fence *e = &((struct md_node *)store_tx_edit(tx, STORE_NODE, n->meta.id))->fence;
-	e->generation = MAX(MAX(e->generation, e->frozen), (uint64_t)MAX(store_tx_now(tx), 0) / NS_PER_MS) + 1;
-	e->released = releases ? e->frozen : e->released;
+	struct md_fence *e = edit_fence(tx, n);
+	uint64_t last = MAX(e->generation, e->frozen);
+	uint64_t now_ms = (uint64_t)MAX(store_tx_now(tx), 0) / NS_PER_MS;
+	e->generation = MAX(last, now_ms) + 1;
+	if (releases)
+		e->released = e->frozen;
 	e->silent_since = 0;
+
 	strs_clear(&e->volumes);
 	strs_add_all(&e->volumes, &volumes);
 	strs_clear(&e->witnesses);
@@ -115,17 +134,20 @@ void fences_order(struct store_tx *tx, const struct map *wanted)
 {
 	if (store_level(store_tx_base(tx)) < MD_PROOF_LEVEL)
 		return;
+
 	STORE_EACH(store_tx_base(tx), STORE_NODE, struct md_node, stored) {
 		const struct md_node *n = store_tx_get(tx, STORE_NODE, stored->meta.id);
 		if (n)
-			order(tx, n, map_get(wanted, n->meta.id));
+			update_fence(tx, n, map_get(wanted, n->meta.id));
 	}
 }
 
-static bool goes_on(const struct store *s, const struct md_task *t)
+/* May the task go on after a freeze? It may not if another copy has taken over, or is about to. */
+static bool may_thaw(const struct store *s, const struct md_task *t)
 {
 	CLEAN_STRS struct str_list names = { 0 };
 	md_task_volumes(t, false, &names);
+
 	for (size_t i = 0; i < names.n; i++) {
 		const struct md_volume *v = store_by_name(s, STORE_VOLUME, names.v[i]);
 		const struct md_volume_copy *c = md_volume_copy_on(v, t->node.s);
@@ -138,15 +160,20 @@ static bool goes_on(const struct store *s, const struct md_task *t)
 void fence_order_of(const struct store *s, const struct md_node *n, struct wire_fence *out)
 {
 	const struct md_fence *f = &n->fence;
-	*out = (struct wire_fence){ f->generation, is_armed(f), .released = f->released };
+	*out = (struct wire_fence){ .generation = f->generation, .armed = is_armed(f), .released = f->released };
 	strs_add_all(&out->volumes, &f->volumes);
 	for (size_t i = 0; i < f->witnesses.n; i++) {
 		const struct md_node *w = store_get(s, STORE_NODE, f->witnesses.v[i]);
-		strs_add(&out->witnesses, w && md_node_data_path(w) ? md_node_data_path(w) : "");
+		const char *addr = w ? md_node_data_path(w) : NULL;
+		strs_add(&out->witnesses, addr ?: "");
 	}
+	if (!f->released)
+		return;
 
 	struct store_list tasks = store_tasks_of_node(s, n->meta.id);
-	for (size_t i = 0; f->released && i < tasks.n; i++)
-		if (goes_on(s, tasks.v[i]))
-			strs_add(&out->thawed, ((const struct md_task *)tasks.v[i])->meta.id);
+	for (size_t i = 0; i < tasks.n; i++) {
+		const struct md_task *t = tasks.v[i];
+		if (may_thaw(s, t))
+			strs_add(&out->thawed, t->meta.id);
+	}
 }

@@ -8,22 +8,22 @@
 #include "control/features/volumes/moves/mover.h"
 #include "control/model/objects/node.h"
 
-#define FENCE_WITNESSES_MIN 2 /* with one, neither side of a cut is most nodes */
+#define FENCE_WITNESSES_MIN 2 /* With one witness, neither side of a cut has a majority. */
 
 /* Has the node reported a freeze that the leader has not ended? */
 static inline bool fence_frozen(const struct md_fence *f)
 {
 	return f->frozen && f->frozen != f->released;
 }
-/* The node for whose report such a freeze lasts, because a restored store may not know of a failover. NULL: none. */
+/* A restored store may not know of a failover. Returns the node whose report the freeze of n waits for, or NULL. */
 const struct md_node *fence_rival(const struct store *s, const struct md_node *n);
 /* Notes since when a node is proven to run none of its fenced tasks, and forgets that when it is back. */
 void fences_judge(struct mover *mv);
-/* Do most nodes find it silent at this moment, and for long enough? */
+/* Do most nodes find the node silent at this moment, and for long enough? */
 bool fence_node_gone(const struct mover *mv, const struct md_node *n);
-/* Gives each node the fence that it needs, and ends freezes. wanted: id of a node -> struct str_list of volumes. */
+/* Gives each node the fence that it needs, and ends freezes. wanted maps node ids to a struct str_list of volumes. */
 void fences_order(struct store_tx *tx, const struct map *wanted);
-/* MESH_E_CONFLICT: the node would not freeze the tasks of this volume. */
+/* Returns MESH_E_CONFLICT if the node would not freeze the tasks of this volume. */
 int fence_check(const struct store *s, const struct md_node *n, const char *volume,
                 struct mesh_err *err) MESH_MUST_CHECK;
 /* Fills the order for the node. */

@@ -19,29 +19,29 @@ struct move_group {
 	struct VEC(struct move_slot) slots; /* also those without a task */
 };
 
-/* The group of these volumes' copies on a node. */
+/* Finds the group of these volumes' copies on a node. */
 void move_group_init(struct move_group *g, const struct store_tx *tx, const char *from, const struct str_list *volumes);
 void move_group_of(struct move_group *g, const struct store_tx *tx, const char *from, const char *volume);
 void move_group_fini(struct move_group *g);
-/* MESH_E_CONFLICT: it can go nowhere. */
+/* Returns MESH_E_CONFLICT if the group can go nowhere. */
 int move_group_check(const struct move_group *g, const struct store_tx *tx, struct mesh_err *err) MESH_MUST_CHECK;
 /*
- * MESH_E_CONFLICT: the node cannot take it, because of its state, constraints, or data of its own. The scheduler checks
- * resources and ports.
+ * Returns MESH_E_CONFLICT if the node cannot take the group, because of its state, constraints, or data of its own. The
+ * scheduler checks resources and ports.
  */
 int move_group_fits(const struct move_group *g, const struct store_tx *tx, const struct md_node *to,
                     struct mesh_err *err) MESH_MUST_CHECK;
-/* MESH_E_CONFLICT: the node's disk has no room for it beside the bytes that are arriving from other moves. */
+/* Returns MESH_E_CONFLICT if the node's disk has no room for the group beside the bytes that are arriving. */
 int move_group_space(const struct move_group *g, const struct store_tx *tx, const struct md_node *to, int64_t arriving,
                      struct mesh_err *err) MESH_MUST_CHECK;
-/* Bytes that a move, which may be NULL, has yet to bring to a node. */
+/* Returns the bytes that a move, which may be NULL, has yet to bring to a node. */
 int64_t move_arriving(const struct store_tx *tx, const struct md_move *m, const char *node);
 
 /* Does the task mount one of the volumes, or belong to a pod whose slot is bound to one? Its node does not matter. */
 bool move_takes(const struct store *s, const struct md_move *m, const struct md_task *t);
 /* Is the task's slot, or its pod's, bound to one of the volumes? Such a task can only run where they are. */
 bool move_binds(const struct store *s, const struct str_list *volumes, const struct md_task *t);
-/* The open move of a volume away from a node, or NULL. from NULL: from any node. */
-const struct md_move *move_of(const struct store *s, const char *volume, const char *from);
-/* Bytes in the blocks of the volumes' copies on a node, as far as they are measured. */
+/* Returns the open move of a volume, or NULL. */
+const struct md_move *move_of(const struct store *s, const char *volume);
+/* Returns the bytes in the blocks of the volumes' copies on a node, as far as they are measured. */
 int64_t move_bytes(const struct store_tx *tx, const struct str_list *volumes, const char *node);

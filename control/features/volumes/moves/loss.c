@@ -15,9 +15,12 @@ const char *const loss_kind_names[LOSS_KIND_MAX] = {
 #undef X
 };
 
-static const struct wire_volume *listed(const struct wire_volumes *disk, const char *name)
+static const struct wire_volume *listed_volume(const struct wire_volumes *disk, const char *name)
 {
-	for (size_t i = 0; disk && i < disk->volumes.n; i++)
+	if (!disk)
+		return NULL;
+
+	for (size_t i = 0; i < disk->volumes.n; i++)
 		if (streq(disk->volumes.v[i].name, name))
 			return &disk->volumes.v[i];
 	return NULL;
@@ -37,16 +40,22 @@ enum copy_verdict loss_of_copy(const struct evidence *e, const struct md_volume 
 	if (!used)
 		return COPY_ONLY;
 
-	if (!is_ready(e->s, used->node.s) || !used->reported || used->missing || move_of(e->s, v->name, NULL) ||
-	    generations_awaited(e->s, v, NULL))
+	if (!is_ready(e->s, used->node.s) || !used->reported || used->missing)
 		return COPY_UNPROVEN;
-	const struct wire_volume *seen = e->disks ? listed(map_get(e->disks, used->node.s), v->name) : NULL;
-	if (e->disks && (!seen || seen->missing || seen->created_at != used->created_at))
+	if (move_of(e->s, v->name) || generations_awaited(e->s, v, NULL))
 		return COPY_UNPROVEN;
 
-	bool emptied = (seen ? seen->empty : used->empty) && !c->empty;
-	if (c->diverged || (!c->moved && !c->standby) || used->created_at != c->created_at || emptied ||
-	    md_volume_copy_ahead(c, used))
+	bool used_is_empty = used->empty;
+	if (e->disks) {
+		const struct wire_volume *seen = listed_volume(map_get(e->disks, used->node.s), v->name);
+		if (!seen || seen->missing || seen->created_at != used->created_at)
+			return COPY_UNPROVEN;
+		used_is_empty = seen->empty;
+	}
+
+	bool earlier_state = (c->moved || c->standby) && used->created_at == c->created_at;
+	bool emptied = used_is_empty && !c->empty;
+	if (c->diverged || !earlier_state || emptied || md_volume_copy_ahead(c, used))
 		return COPY_REPLACED;
 	return COPY_REDUNDANT;
 }
@@ -59,7 +68,7 @@ struct inquiry {
 	const struct wire_volumes *disk; /* may be NULL */
 	bool unseen;                     /* the disk may have got files that it has not told of */
 	struct losses *out;
-	size_t first; /* of out */
+	size_t first; /* This node's losses begin at this index of out. */
 };
 
 static void loss_fini(struct loss *l)
@@ -73,14 +82,15 @@ void losses_fini(struct losses *l)
 	vec_fini_with(l, loss_fini);
 }
 
-/* Takes reason. */
-static void add(struct inquiry *q, struct loss l, const char *name, char *reason)
+/* Adds the loss unless the node has one of that kind and name. It takes reason. */
+static void add_loss(struct inquiry *q, struct loss l, const char *name, char *reason)
 {
 	for (size_t i = q->first; i < q->out->len; i++)
 		if (q->out->data[i].kind == l.kind && streq(q->out->data[i].name, name)) {
 			free(reason);
 			return;
 		}
+
 	l.name = xstrdup(name);
 	l.reason = reason;
 	vec_push(q->out, l);
@@ -88,10 +98,10 @@ static void add(struct inquiry *q, struct loss l, const char *name, char *reason
 
 static void add_plain(struct inquiry *q, enum loss_kind kind, const char *name, char *reason)
 {
-	add(q, (struct loss){ kind, .size = -1 }, name, reason);
+	add_loss(q, (struct loss){ kind, .size = -1 }, name, reason);
 }
 
-static const struct md_volume *stored(const struct inquiry *q, const char *name)
+static const struct md_volume *stored_volume(const struct inquiry *q, const char *name)
 {
 	return q->node ? store_by_name(q->e->s, STORE_VOLUME, name) : NULL;
 }
@@ -101,12 +111,12 @@ static bool is_disposable(const struct volume_services *users)
 	for (size_t i = 0; i < users->len; i++)
 		if (!streq(smap_get(&users->data[i]->spec.labels, MD_LABEL_VOLUMES), MD_VOLUMES_DISPOSABLE))
 			return false;
-	return users->len;
+	return users->len > 0;
 }
 
 static void add_volume(struct inquiry *q, enum loss_kind kind, const char *name, int64_t size)
 {
-	const struct md_volume *v = stored(q, name);
+	const struct md_volume *v = stored_volume(q, name);
 	const struct md_volume_copy *c = q->node ? md_volume_copy_on(v, q->node->meta.id) : NULL;
 	CLEAN_VEC struct volume_services users = { 0 };
 	if (q->node)
@@ -115,27 +125,30 @@ static void add_volume(struct inquiry *q, enum loss_kind kind, const char *name,
 		return;
 
 	bool moves = c && !c->old && volume_bound_services(q->e->s, c);
-	add(q, (struct loss){ kind, .size = size, .moves = moves }, name,
-	    xasprintf("it has data of volume %.100s", name));
+	add_loss(q, (struct loss){ kind, .size = size, .moves = moves }, name,
+	         xasprintf("it has data of volume %.100s", name));
 }
 
-static void add_volumes(struct inquiry *q)
+static void add_listed_volumes(struct inquiry *q)
 {
-	for (size_t i = 0; q->disk && i < q->disk->volumes.n; i++) {
-		const struct wire_volume *w = &q->disk->volumes.v[i];
-		if (w->name && !w->empty && !w->shared)
-			add_volume(q, w->anonymous && q->node && !stored(q, w->name) ? LOSS_TASK_VOLUME : LOSS_VOLUME,
-			           w->name, w->size);
-	}
-	if (!q->node)
-		return;
+	LIST_EACH(&q->disk->volumes, const struct wire_volume, w) {
+		if (!w->name || w->empty || w->shared)
+			continue;
 
+		bool ends_with_task = w->anonymous && q->node && !stored_volume(q, w->name);
+		add_volume(q, ends_with_task ? LOSS_TASK_VOLUME : LOSS_VOLUME, w->name, w->size);
+	}
+}
+
+static void add_stored_volumes(struct inquiry *q)
+{
 	STORE_EACH(q->e->s, STORE_VOLUME, struct md_volume, v) {
 		const struct md_volume_copy *c = md_volume_copy_on(v, q->node->meta.id);
 		if (!c || c->shared)
 			continue;
-		bool filled = !c->empty && !listed(q->disk, v->name);
-		if (q->unseen || filled || volume_bound_services(q->e->s, c))
+
+		bool unlisted_data = !c->empty && !listed_volume(q->disk, v->name);
+		if (q->unseen || unlisted_data || volume_bound_services(q->e->s, c))
 			add_volume(q, LOSS_VOLUME, v->name, c->empty ? -1 : c->size);
 	}
 }
@@ -145,9 +158,9 @@ static void add_bind(struct inquiry *q, const char *service, const char *source,
 	const struct md_service *svc = service && q->node ? store_by_name(q->e->s, STORE_SERVICE, service) : NULL;
 	if (svc && md_labels_replaceable(&svc->spec.labels))
 		return;
-	add_plain(q, LOSS_BIND, source,
-	          xasprintf("%s%.100s %s %.100s on it", service ? "service " : "a container", service ?: "", does,
-	                    source));
+
+	const char *who = service ? "service " : "a container";
+	add_plain(q, LOSS_BIND, source, xasprintf("%s%.100s %s %.100s on it", who, service ?: "", does, source));
 }
 
 /* A task may write what its node has not reported yet. */
@@ -166,7 +179,7 @@ static void add_mounts(struct inquiry *q, const struct md_task *t)
 	if (alive && q->unseen)
 		md_task_volumes(t, true, &names);
 	for (size_t i = 0; i < names.n; i++)
-		if (!md_volume_copy_on(stored(q, names.v[i]), q->node->meta.id))
+		if (!md_volume_copy_on(stored_volume(q, names.v[i]), q->node->meta.id))
 			add_volume(q, LOSS_VOLUME, names.v[i], -1);
 }
 
@@ -182,10 +195,13 @@ static bool has_second_copy(const struct inquiry *q, const char *id)
 {
 	if (!id || !q->node || !q->e->disks)
 		return false;
-	MAP_FOREACH(q->e->disks, other)
-		if (!streq(other->key, q->node->meta.id) && !strs_has(&q->e->going, other->key) &&
-		    is_ready(q->e->s, other->key) && has_image(other->value, id))
+
+	MAP_FOREACH(q->e->disks, other) {
+		if (streq(other->key, q->node->meta.id) || strs_has(&q->e->going, other->key))
+			continue;
+		if (is_ready(q->e->s, other->key) && has_image(other->value, id))
 			return true;
+	}
 	return false;
 }
 
@@ -197,16 +213,25 @@ static void add_container(struct inquiry *q, const char *name)
 static void add_data(struct inquiry *q, const struct wire_data *d)
 {
 	const char *name = d->name ?: "";
-	if (d->kind == WIRE_CONTAINER)
+
+	switch (d->kind) {
+	case WIRE_CONTAINER:
 		add_container(q, name);
-	else if (d->kind == WIRE_LOOSE_VOLUME)
+		break;
+	case WIRE_LOOSE_VOLUME:
 		add_volume(q, LOSS_VOLUME, name, -1);
-	else if (d->kind == WIRE_BIND)
+		break;
+	case WIRE_BIND:
 		add_bind(q, d->service, name, "has left files in");
-	else if (d->kind != WIRE_IMAGE)
+		break;
+	case WIRE_IMAGE:
+		if (!d->cached && !has_second_copy(q, d->id))
+			add_plain(q, LOSS_IMAGE, name, xasprintf("it has the only copy of image %.100s", name));
+		break;
+	default:
 		add_plain(q, LOSS_UNKNOWN, NULL, xstrdup("it has data that only a later release knows"));
-	else if (!d->cached && !has_second_copy(q, d->id))
-		add_plain(q, LOSS_IMAGE, name, xasprintf("it has the only copy of image %.100s", name));
+		break;
+	}
 }
 
 static void add_doubts(struct inquiry *q)
@@ -216,6 +241,7 @@ static void add_doubts(struct inquiry *q)
 		add_plain(q, LOSS_UNKNOWN, NULL,
 		          xstrdup("it has not reported its volumes since the swarm was restored, and may serve the "
 		                  "original"));
+
 	if (q->disk && q->disk->partial)
 		add_plain(q, LOSS_UNKNOWN, NULL, xstrdup("it cannot list all its volumes"));
 	if (!q->disk || q->unseen)
@@ -224,17 +250,34 @@ static void add_doubts(struct inquiry *q)
 
 void loss_of_node(const struct evidence *e, const struct md_node *n, struct losses *out)
 {
-	struct inquiry q = { e, n, e->own, n && n->status.state != MD_NODE_READY, out, out->len };
+	struct inquiry q = {
+		.e = e,
+		.node = n,
+		.disk = e->own,
+		.unseen = n && n->status.state != MD_NODE_READY,
+		.out = out,
+		.first = out->len,
+	};
 	if (!q.disk && n && e->disks)
 		q.disk = map_get(e->disks, n->meta.id);
 
-	add_volumes(&q);
-	struct store_list tasks = n ? store_tasks_of_node(e->s, n->meta.id) : (struct store_list){ 0 };
-	for (size_t i = 0; i < tasks.n; i++)
-		add_mounts(&q, tasks.v[i]);
-	if (q.disk && q.disk->standalone) /* an earlier release names only this one */
-		add_container(&q, q.disk->standalone);
-	for (size_t i = 0; q.disk && i < q.disk->data.n; i++)
-		add_data(&q, &q.disk->data.v[i]);
+	if (q.disk)
+		add_listed_volumes(&q);
+
+	if (n) {
+		add_stored_volumes(&q);
+		struct store_list tasks = store_tasks_of_node(e->s, n->meta.id);
+		for (size_t i = 0; i < tasks.n; i++)
+			add_mounts(&q, tasks.v[i]);
+	}
+
+	if (q.disk) {
+		/* An earlier release names only this one container. */
+		if (q.disk->standalone)
+			add_container(&q, q.disk->standalone);
+		LIST_EACH(&q.disk->data, const struct wire_data, d)
+			add_data(&q, d);
+	}
+
 	add_doubts(&q);
 }

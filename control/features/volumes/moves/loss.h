@@ -11,8 +11,8 @@
 #include "control/model/wire/wire.h"
 
 struct evidence {
-	const struct store *s; /* NULL: no manager can be asked */
-	/* node id -> struct wire_volumes, as its disk has said it last. NULL: the stored reports stand for them. */
+	const struct store *s; /* It is NULL if no manager can be asked. */
+	/* Maps node ids to the struct wire_volumes that each has sent last. If it is NULL, the stored reports count. */
 	const struct map *disks;
 	const struct wire_volumes *own; /* if not NULL, a later answer of the node in question */
 	struct str_list going;          /* ids of nodes that go too, so that their copies prove nothing */
@@ -24,7 +24,7 @@ enum copy_verdict {
 	COPY_REPLACED,  /* the copy in use is well, but may lack files of this one */
 	COPY_REDUNDANT, /* the copy in use is well, and has gone on from this one's files */
 };
-/* c may be NULL. */
+/* Says how far the copy in use makes up for c, which may be NULL. */
 enum copy_verdict loss_of_copy(const struct evidence *e, const struct md_volume *v, const struct md_volume_copy *c);
 
 #define LOSS_KINDS(X)                                                                                                  \
@@ -48,7 +48,7 @@ struct loss {
 	enum loss_kind kind;
 	char *name;   /* NULL if nothing is known */
 	char *reason; /* "it has data of volume rows" */
-	int64_t size; /* -1: not known */
+	int64_t size; /* -1 if it is not known */
 	bool moves;   /* a drain tries to move it */
 };
 struct losses VEC(struct loss);

@@ -19,7 +19,7 @@ struct mover {
 	struct map heard; /* id of a move -> struct mover_heard */
 	bool pending;     /* a step is due */
 	bool drains;      /* the next step looks for data on drained nodes */
-	/* during a step: */
+	/* The rest is valid during a step. */
 	struct store_tx *tx;
 	const struct store *s;
 	int64_t now, wake;
@@ -30,12 +30,15 @@ void mover_fini(struct mover *mv);
 void mover_event(struct mover *mv, const struct store_event *ev);
 /* The last step's transaction was refused. */
 void mover_retry(struct mover *mv);
-/* A node's report. One about a move to another node is ignored. now: on the clock of the steps. */
+/* Takes a node's report, unless it is about a move to another node. now is on the clock of the steps. */
 void mover_report(struct mover *mv, const struct store *s, const char *node, const struct wire_moved *r, int64_t now);
 
-/* Before the services are checked: begins and ends the moves of drains. It changes no task. */
+/* Begins and ends the moves of drains, before the services are checked. It changes no task. */
 void mover_begin(struct mover *mv, struct store_tx *tx);
-/* After the services, before tasks are placed. Returns when to call it again; INT64_MAX: after a change. */
+/*
+ * Advances the moves, after the services are checked and before tasks are placed. Returns when to call it again, or
+ * INT64_MAX if nothing is due before the next change.
+ */
 int64_t mover_step(struct mover *mv);
 
 /* ---- questions of the orchestrator, between mover_begin and the end of the step ---- */
@@ -44,9 +47,9 @@ int64_t mover_step(struct mover *mv);
 bool mover_hides(const struct mover *mv, const struct md_task *t);
 /* Is the node, which may be NULL, drained, and may the task run there all the same because its data has not left? */
 bool mover_keeps(const struct mover *mv, const struct md_task *t, const struct md_node *n);
-/* The open move of a volume, or NULL. */
+/* Returns the open move of a volume, or NULL. */
 const struct md_move *mover_moving(const struct mover *mv, const char *volume);
-/* The move for whose end a new task has to wait, or NULL. */
+/* Returns the move for whose end a new task has to wait, or NULL. */
 const struct md_move *mover_holds(const struct mover *mv, const struct md_task *t);
 
 /* ---- between this folder's files ---- */
@@ -59,6 +62,6 @@ static inline const struct md_move *mover_move(const struct mover *mv, size_t i)
 {
 	return store_tx_get(mv->tx, STORE_MOVE, mv->ids.data[i].s);
 }
-/* A node's error as one line of limited length, for terminals. Caller frees. */
+/* Returns a node's error as one line of limited length, for terminals. The caller frees it. */
 char *mover_clean_text(const char *text);
 void machine_decide(struct mover *mv, const struct md_move *m);

@@ -39,60 +39,83 @@ static void add_order(struct wire_moves *l, const struct store *s, const struct 
 		               .last = m->state == MD_MOVE_FINISHING };
 	mesh_id_set(o.id, m->meta.id);
 	o.counted = o.last && counts_passes(s, m->from.s) && counts_passes(s, m->to.s);
+
 	struct wire_move *made = LIST_ADD(&l->moves);
 	sch_copy(&wire_move_schema, made, &o);
-	for (size_t i = 0; m->generation && i < m->volumes.n; i++) {
+	if (!m->generation)
+		return;
+
+	for (size_t i = 0; i < m->volumes.n; i++) {
 		const char *name = m->volumes.v[i];
 		const struct md_volume_copy *c = md_volume_copy_on(store_by_name(s, STORE_VOLUME, name), m->from.s);
 		if (c)
 			volume_stamp_add(&made->sent, s, name, c);
-		/* Nobody takes it for the data before the move has ended. */
+		/* The received copy is stamped as old, so that no task uses it before the move has ended. */
 		volume_stamp_add(&made->received, s, name,
 		                 &(struct md_volume_copy){ .generation = m->generation, .old = true, .moved = true });
 	}
 }
 
-/* A user who removes such a copy by its name relies on the one in use. */
+/* Is it an old copy with data, while the copy in use is not known to be well? Removing it may then lose the last one. */
 static bool may_be_last(const struct store *s, const struct md_volume *v, const struct md_volume_copy *c)
 {
-	return !c->empty && !c->missing && loss_of_copy(&(struct evidence){ s }, v, c) == COPY_UNPROVEN &&
-	       !move_of(s, v->name, NULL);
+	if (c->empty || c->missing)
+		return false;
+	return loss_of_copy(&(struct evidence){ s }, v, c) == COPY_UNPROVEN && !move_of(s, v->name);
 }
 
 /* A plain prune takes what nobody needs, and of needed volumes what a move has left. What a user has given up stays. */
 static bool is_kept(const struct store *s, const struct md_volume *v, const struct md_volume_copy *c)
 {
+	const struct evidence stored = { .s = s };
 	bool given_up = c->old && !c->moved && !c->standby && !c->empty;
-	bool last = c->standby ? !c->empty && loss_of_copy(&(struct evidence){ s }, v, c) != COPY_REDUNDANT
-	                       : may_be_last(s, v, c);
-	if (c->refresh_ns || c->diverged || given_up || last || generations_awaited(s, v, NULL))
+	if (c->refresh_ns || c->diverged || given_up || generations_awaited(s, v, NULL))
 		return true;
-	return !move_copy_spare(&(struct evidence){ s }, v, c, false) && volume_needed(s, v->name, c);
+
+	if (c->standby && !c->empty && loss_of_copy(&stored, v, c) != COPY_REDUNDANT)
+		return true;
+	if (!c->standby && may_be_last(s, v, c))
+		return true;
+
+	return !move_copy_spare(&stored, v, c, false) && volume_needed(s, v->name, c);
+}
+
+/* Returns the order that the standbys of one group share, and adds it if the list lacks it. */
+static struct wire_move *standby_order(struct wire_moves *l, const struct store *s, const struct md_volume_copy *source,
+                                       const struct md_volume_copy *standby)
+{
+	char id[MESH_ID_LEN + 1];
+	standby_order_id(source, standby, id);
+	LIST_EACH(&l->moves, struct wire_move, listed)
+		if (streq(listed->id, id))
+			return listed;
+
+	struct wire_move *o = LIST_ADD(&l->moves);
+	*o = (struct wire_move){
+		.from = source->node,
+		.to = standby->node,
+		.pass = 1,
+		.every_ns = standby->refresh_ns,
+	};
+	mesh_id_set(o->id, id);
+	o->counted = counts_passes(s, source->node.s) && counts_passes(s, standby->node.s);
+	return o;
 }
 
 static void add_standby(struct map *orders, const struct store *s, const struct md_volume *v,
                         const struct md_volume_copy *c)
 {
 	const struct md_volume_copy *source = md_volume_current(v);
-	const struct md_move *m = move_of(s, v->name, NULL);
-	char id[MESH_ID_LEN + 1];
-	if (!source || source->created_at != c->created_at || (m && md_move_holds(m)) || c->takeover ||
-	    generations_awaited(s, v, NULL))
+	if (!source || source->created_at != c->created_at)
 		return;
-	standby_order_id(source, c, id);
-	for (int end = 0; end < 2; end++) {
-		struct wire_moves *l = list_of(orders, end ? c->node.s : source->node.s);
-		struct wire_move *o = NULL;
-		LIST_EACH(&l->moves, struct wire_move, has)
-			o = streq(has->id, id) ? has : o;
-		if (!o) {
-			o = LIST_ADD(&l->moves);
-			*o = (struct wire_move){
-				.from = source->node, .to = c->node, .pass = 1, .every_ns = c->refresh_ns
-			};
-			mesh_id_set(o->id, id);
-			o->counted = counts_passes(s, source->node.s) && counts_passes(s, c->node.s);
-		}
+
+	const struct md_move *m = move_of(s, v->name);
+	if ((m && md_move_holds(m)) || c->takeover || generations_awaited(s, v, NULL))
+		return;
+
+	const char *nodes[] = { source->node.s, c->node.s };
+	for (size_t i = 0; i < ARRAY_SIZE(nodes); i++) {
+		struct wire_move *o = standby_order(list_of(orders, nodes[i]), s, source, c);
 		strs_add(&o->volumes, v->name);
 		volume_stamp_add(&o->sent, s, v->name, source);
 		volume_stamp_add(&o->received, s, v->name, c);
@@ -118,47 +141,64 @@ static void add_stamp(struct map *orders, const struct store *s, const struct md
                       const struct md_volume_copy *c)
 {
 	struct md_volume_copy stamped = *c;
-	stamped.generation -= c->takeover == MD_TAKEOVER_ASKED;
-	if (c->takeover && c->takeover != MD_TAKEOVER_ASKED)
+	if (c->takeover == MD_TAKEOVER_ASKED)
+		stamped.generation--;
+	else if (c->takeover != MD_TAKEOVER_NONE)
 		return;
+
 	if (c->on_disk < stamped.generation && c->reported && (!c->unseen || v->chosen))
 		volume_stamp_add(&list_of(orders, c->node.s)->stamps, s, v->name, &stamped);
+}
+
+static void add_copy(struct map *orders, const struct store *s, const struct md_volume *v,
+                     const struct md_volume_copy *c)
+{
+	if (is_kept(s, v, c))
+		strs_add(&list_of(orders, c->node.s)->kept, v->name);
+	if (c->old)
+		strs_add(&list_of(orders, c->node.s)->old, v->name);
+	if (may_be_last(s, v, c))
+		strs_add(&list_of(orders, c->node.s)->last, v->name);
+
+	add_stamp(orders, s, v, c);
+	if (c->anonymous && c->services.n)
+		keep_unreported(orders, s, v);
+	if (c->refresh_ns)
+		add_standby(orders, s, v, c);
+}
+
+static void add_move(struct map *orders, const struct store *s, const struct md_move *m)
+{
+	const struct md_node *from = store_get(s, STORE_NODE, m->from.s);
+	const struct md_node *to = store_get(s, STORE_NODE, m->to.s);
+	if (!md_move_open(m) || !from || !to)
+		return;
+
+	for (size_t i = 0; i < m->volumes.n; i++) {
+		keep(orders, m->from.s, m->volumes.v[i]);
+		keep(orders, m->to.s, m->volumes.v[i]);
+	}
+
+	if (m->pass) {
+		add_order(list_of(orders, m->from.s), s, m, from, to);
+		add_order(list_of(orders, m->to.s), s, m, from, to);
+	}
 }
 
 void move_orders_init(struct map *out, const struct store *s)
 {
 	*out = (struct map){ 0 };
+
 	STORE_EACH(s, STORE_VOLUME, struct md_volume, v)
-		LIST_EACH(&v->copies, const struct md_volume_copy, c) {
-			if (is_kept(s, v, c))
-				strs_add(&list_of(out, c->node.s)->kept, v->name);
-			if (c->old)
-				strs_add(&list_of(out, c->node.s)->old, v->name);
-			if (may_be_last(s, v, c))
-				strs_add(&list_of(out, c->node.s)->last, v->name);
-			add_stamp(out, s, v, c);
-			if (c->anonymous && c->services.n)
-				keep_unreported(out, s, v);
-			if (c->refresh_ns)
-				add_standby(out, s, v, c);
-		}
+		LIST_EACH(&v->copies, const struct md_volume_copy, c)
+			add_copy(out, s, v, c);
+
 	STORE_EACH(s, STORE_NODE, struct md_node, n)
 		if (n->fence.generation)
 			fence_order_of(s, n, &list_of(out, n->meta.id)->fence);
-	STORE_EACH(s, STORE_MOVE, struct md_move, m) {
-		const struct md_node *from = store_get(s, STORE_NODE, m->from.s),
-				     *to = store_get(s, STORE_NODE, m->to.s);
-		if (!md_move_open(m) || !from || !to)
-			continue;
-		for (size_t i = 0; i < m->volumes.n; i++) {
-			keep(out, m->from.s, m->volumes.v[i]);
-			keep(out, m->to.s, m->volumes.v[i]);
-		}
-		if (!m->pass)
-			continue;
-		add_order(list_of(out, m->from.s), s, m, from, to);
-		add_order(list_of(out, m->to.s), s, m, from, to);
-	}
+
+	STORE_EACH(s, STORE_MOVE, struct md_move, m)
+		add_move(out, s, m);
 }
 
 static bool has_volumes(const struct md_service *s)
@@ -166,21 +206,40 @@ static bool has_volumes(const struct md_service *s)
 	return md_spec_has_volumes(&s->spec.task) || s->slot_volumes.n;
 }
 
+static bool node_change_matters(const struct md_node *was, const struct md_node *is)
+{
+	if (!was || !is)
+		return true;
+
+	bool addr_changed =
+		!streq(was->status.addr, is->status.addr) || !streq(md_node_data_path(was), md_node_data_path(is));
+	bool fence_changed = was->fence.generation != is->fence.generation || was->fence.armed != is->fence.armed ||
+	                     was->fence.frozen != is->fence.frozen;
+	bool state_changed = was->description.level != is->description.level || was->status.state != is->status.state ||
+	                     was->volumes_known != is->volumes_known;
+	return addr_changed || fence_changed || state_changed;
+}
+
 bool move_orders_affected(const struct store_event *ev)
 {
-	const struct md_node *was = ev->old, *is = ev->new;
-	if (ev->object == STORE_NODE)
-		return !was || !is || !streq(was->status.addr, is->status.addr) ||
-		       !streq(md_node_data_path(was), md_node_data_path(is)) ||
-		       was->fence.generation != is->fence.generation || was->fence.armed != is->fence.armed ||
-		       was->fence.frozen != is->fence.frozen || was->description.level != is->description.level ||
-		       was->status.state != is->status.state || was->volumes_known != is->volumes_known;
-	if (ev->object == STORE_SERVICE)
+	switch (ev->object) {
+	case STORE_NODE:
+		return node_change_matters(ev->old, ev->new);
+	case STORE_SERVICE:
 		return ev->kind != STORE_UPDATED || has_volumes(ev->old) || has_volumes(ev->new);
-	return ev->object == STORE_MOVE || ev->object == STORE_VOLUME;
+	case STORE_MOVE:
+	case STORE_VOLUME:
+		return true;
+	default:
+		return false;
+	}
 }
 
 bool move_copy_spare(const struct evidence *e, const struct md_volume *v, const struct md_volume_copy *c, bool named)
 {
-	return c && !c->standby && loss_of_copy(e, v, c) >= (named ? COPY_REPLACED : COPY_REDUNDANT);
+	if (!c || c->standby)
+		return false;
+
+	enum copy_verdict verdict = loss_of_copy(e, v, c);
+	return verdict == COPY_REDUNDANT || (named && verdict == COPY_REPLACED);
 }

@@ -11,5 +11,8 @@
 void move_orders_init(struct map *out, const struct store *s);
 /* Can this change of the store change any node's list? */
 bool move_orders_affected(const struct store_event *ev);
-/* May a prune take the copy, which may be NULL? named: the user has named its volume, and so gives up its own writes. */
+/*
+ * May a prune take the copy, which may be NULL? named says that the user has named its volume, and so gives up writes that
+ * only this copy has.
+ */
 bool move_copy_spare(const struct evidence *e, const struct md_volume *v, const struct md_volume_copy *c, bool named);

@@ -7,7 +7,7 @@
 
 #include "control/features/volumes/moves/group.h"
 
-/* MESH_E_CONFLICT: the group can go nowhere, or its node does not answer. */
+/* Returns MESH_E_CONFLICT if the group can go nowhere, or its node does not answer. */
 int move_check_source(const struct store_tx *tx, const struct move_group *g, struct mesh_err *err) MESH_MUST_CHECK;
 /* Creates the move of a group that has passed its checks. id must be new. */
 struct md_move *move_create(struct store_tx *tx, const char *id, const struct move_group *g, const struct md_node *to);
@@ -15,11 +15,14 @@ struct md_move *move_create(struct store_tx *tx, const char *id, const struct mo
 void move_cancel(struct store_tx *tx, const char *id, const char *why);
 
 /*
- * A user's request. id comes with a new id, and gets that of the move: another one if it was under way already, "" if the
- * volume is on that node. MESH_E_NOT_FOUND, MESH_E_CONFLICT.
+ * Begins or resumes a move. The caller puts a new id into id. That gets the id of the move if it was under way already,
+ * or "" if the volume is on that node. The errors are MESH_E_NOT_FOUND and MESH_E_CONFLICT.
  */
 int move_request(struct store_tx *tx, const char *volume, const struct md_node *to, char id[MESH_ID_LEN + 1],
                  struct mesh_err *err) MESH_MUST_CHECK;
-/* id gets that of the move. MESH_E_NOT_FOUND: none is open. MESH_E_CONFLICT: a drain would begin it again. */
+/*
+ * Cancels the volume's move, and puts its id into id. Returns MESH_E_NOT_FOUND if none is open, and MESH_E_CONFLICT if a
+ * drain would begin it again.
+ */
 int move_request_cancel(struct store_tx *tx, const char *volume, char id[MESH_ID_LEN + 1],
                         struct mesh_err *err) MESH_MUST_CHECK;

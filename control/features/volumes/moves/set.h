@@ -6,7 +6,7 @@
 
 struct standby_set {
 	struct move_group group;      /* only its volumes that ask for a standby, sorted */
-	bool failover;                /* one of them asks for that */
+	bool failover;                /* At least one of these volumes asks for a failover. */
 	char *without;                /* a volume of the group that would not fail over, or NULL */
-	int64_t every_ns, max_age_ns; /* the shortest */
+	int64_t every_ns, max_age_ns; /* the shortest times that any of the volumes asks for */
 };

@@ -10,16 +10,22 @@
 
 const char *const status_names[] = { "auto", "manual", "pending", "blocked", "frozen" };
 
+#define PASS_GRACE_NS (60 * NS_PER_SEC)
 #define MEND_MANAGERS "have three managers that are up (meshctl node promote NODE), or keep the volume on a worker"
 
-/* Only a leader promotes a standby. */
+/* Only a leader promotes a standby, so the managers must keep their majority without n. */
 static int check_managers(const struct store *s, const struct md_node *n, struct mesh_err *err)
 {
-	size_t all = 0, left = 0;
+	size_t all = 0;
+	size_t left = 0;
 	STORE_EACH(s, STORE_NODE, struct md_node, o) {
-		all += o->manager != NULL;
-		left += o != n && o->manager && o->manager->reachability == MD_REACH_REACHABLE;
+		if (!o->manager)
+			continue;
+		all++;
+		if (o != n && o->manager->reachability == MD_REACH_REACHABLE)
+			left++;
 	}
+
 	if (!n || !n->manager || left * 2 > all)
 		return 0;
 	if (all == 1)
@@ -33,10 +39,12 @@ static int check_room(const struct store_tx *tx, const struct md_volume *v, cons
 {
 	CLEAN_STRS struct str_list name = { 0 };
 	strs_add(&name, v->name);
+
 	LIST_EACH(&v->copies, const struct md_volume_copy, c) {
 		const struct md_node *n = c->refresh_ns ? store_tx_get(tx, STORE_NODE, c->node.s) : NULL;
 		if (!n || (!n->description.disk && !n->description.disk_free))
 			continue;
+
 		double needed = 2 * (double)(move_bytes(tx, &name, source->node.s) - move_bytes(tx, &name, c->node.s));
 		double room = (double)n->description.disk_free;
 		if (needed > room + 1e6)
@@ -47,7 +55,35 @@ static int check_room(const struct store_tx *tx, const struct md_volume *v, cons
 	return 0;
 }
 
-/* Returns the remedy, or NULL if all is well. A standby is late if it has missed two passes, and a minute for the third. */
+/* Returns why the last pass of a standby has failed, or NULL. */
+static const char *pass_error(const struct md_volume *v)
+{
+	for (size_t i = v->copies.n; i-- > 0;)
+		if (v->copies.v[i].error)
+			return v->copies.v[i].error;
+	return NULL;
+}
+
+static int check_passes(const struct store_tx *tx, const struct volume_status *st, int64_t age, struct mesh_err *err)
+{
+	const char *error = pass_error(st->volume);
+	if (error)
+		return mesh_fail(err, MESH_E_CONFLICT, "%s", error);
+
+	int rc = standby_check(tx, st->volume, err);
+	if (rc)
+		return rc;
+
+	/* A standby is late if it has missed two passes, and has had a minute for the third. */
+	if (age > 2 * st->wish.every_ns + PASS_GRACE_NS)
+		return mesh_fail(err, MESH_E_CONFLICT, "its passes are late");
+	if (st->wish.failover && age > md_standby_max_age(&st->wish))
+		return mesh_fail(err, MESH_E_CONFLICT,
+		                 "it is too old to take over by itself (" MD_LABEL_COPIES_MAX_AGE ")");
+	return 0;
+}
+
+/* Puts the fault into err and returns its remedy. Returns NULL if all is well. */
 static const char *find_fault(const struct store_tx *tx, const struct volume_status *st, int64_t age,
                               struct mesh_err *err)
 {
@@ -57,70 +93,79 @@ static const char *find_fault(const struct store_tx *tx, const struct volume_sta
 	if (source && check_room(tx, v, source, err))
 		return "make room on that disk, or drain its node so that another one gets the standby";
 
-	const char *why = NULL;
-	LIST_EACH(&v->copies, const struct md_volume_copy, c)
-		if (c->error)
-			why = c->error;
-	if (!why && source && st->wish.failover && check_managers(s, store_get(s, STORE_NODE, source->node.s), err)) {
-		(void)mesh_wrap(err, MESH_E_CONFLICT, "it cannot take over by itself");
-		return MEND_MANAGERS;
+	if (source && st->wish.failover && !pass_error(v)) {
+		const struct md_node *n = store_get(s, STORE_NODE, source->node.s);
+		if (check_managers(s, n, err)) {
+			(void)mesh_wrap(err, MESH_E_CONFLICT, "it cannot take over by itself");
+			return MEND_MANAGERS;
+		}
 	}
-	bool fails = why || standby_check(tx, v, err);
-	if (!fails && age > 2 * st->wish.every_ns + 60 * NS_PER_SEC)
-		why = "its passes are late";
-	else if (!fails && st->wish.failover && age > md_standby_max_age(&st->wish))
-		why = "it is too old to take over by itself (" MD_LABEL_COPIES_MAX_AGE ")";
-	if (why)
-		(void)mesh_fail(err, MESH_E_CONFLICT, "%s", why);
-	else if (!fails)
+
+	if (check_passes(tx, st, age, err) == 0)
 		return NULL;
-	return md_volume_refusing(v) ? "meshctl why says how to choose between the two copies"
-	                             : "meshctl volume ls shows its copies; the next pass follows by itself";
+	if (md_volume_refusing(v))
+		return "meshctl why says how to choose between the two copies";
+	return "meshctl volume ls shows its copies; the next pass follows by itself";
 }
 
-/* The node whose fence has frozen a task of the volume, or NULL. The report of an absent node says nothing of now. */
+/* Returns the node whose fence has frozen a task of the volume, or NULL. */
 static const struct md_node *frozen_on(const struct store *s, const struct volume_status *st)
 {
 	const struct md_volume_copy *c = md_volume_current(st->volume);
-	const struct md_node *n = c ? store_get(s, STORE_NODE, c->node.s) : NULL;
-	bool frozen = n && n->status.state == MD_NODE_READY && fence_frozen(&n->fence);
-	return frozen && st->wish.failover && volume_wanted_user(s, st->volume->name, c->node.s) ? n : NULL;
+	if (!c || !st->wish.failover)
+		return NULL;
+
+	/* The last report of an absent node may be out of date. */
+	const struct md_node *n = store_get(s, STORE_NODE, c->node.s);
+	if (!n || n->status.state != MD_NODE_READY || !fence_frozen(&n->fence))
+		return NULL;
+	return volume_wanted_user(s, st->volume->name, c->node.s) ? n : NULL;
 }
 
-static void decide(const struct store_tx *tx, struct volume_status *st, struct buf *text, struct buf *mend)
+static void describe_freeze(const struct store *s, const struct md_node *n, struct volume_status *st, struct buf *text,
+                            struct buf *mend)
 {
-	const struct store *s = store_tx_base(tx);
-	const char *name = st->volume->name;
-	const struct md_node *n = frozen_on(s, st), *rival = n ? fence_rival(s, n) : NULL;
-	if (n) {
-		st->state = STATUS_FROZEN;
-		st->node = md_node_name(n);
-		buf_printf(text, "the tasks of volume %s are frozen, because most nodes were silent to %s", name,
-		           st->node);
-		if (rival)
-			buf_printf(text, ". The swarm was restored, and %s has not said whether it has taken over",
-			           md_node_name(rival));
-		buf_printf(mend, FENCE_THAW_CHECK ". Then, on %s: meshctl volume thaw", st->node);
-		return;
-	}
+	st->state = STATUS_FROZEN;
+	st->node = md_node_name(n);
 
+	buf_printf(text, "the tasks of volume %s are frozen, because most nodes were silent to %s", st->volume->name,
+	           st->node);
+	const struct md_node *rival = fence_rival(s, n);
+	if (rival)
+		buf_printf(text, ". The swarm was restored, and %s has not said whether it has taken over",
+		           md_node_name(rival));
+
+	buf_printf(mend, FENCE_THAW_CHECK ". Then, on %s: meshctl volume thaw", st->node);
+}
+
+static void describe_standby(const struct store_tx *tx, struct volume_status *st, struct buf *text, struct buf *mend)
+{
+	const char *name = st->volume->name;
 	const struct md_volume_copy *c = md_volume_standby(st->volume);
-	int64_t age = c ? MAX(store_tx_now(tx) - c->taken_at, 0) : 0;
-	char age_text[CLOCK_TEXT_MAX];
-	struct mesh_err err = { 0 };
-	const char *remedy = find_fault(tx, st, age, &err);
-	st->state = remedy ? STATUS_BLOCKED : !c ? STATUS_PENDING : st->wish.failover ? STATUS_AUTO : STATUS_MANUAL;
-	st->node = c ? c->hostname : NULL;
-	if (c)
+	int64_t age = 0;
+	if (c) {
+		char age_text[CLOCK_TEXT_MAX];
+		age = MAX(store_tx_now(tx) - c->taken_at, 0);
+		st->node = c->hostname;
 		buf_printf(text, "the standby of volume %s is %s old", name,
 		           duration_format(age - age % NS_PER_SEC, age_text));
-	else
+	} else {
 		buf_printf(text, "volume %s has no whole standby yet", name);
-	if (st->state == STATUS_AUTO)
-		buf_puts(text, ", and can take over by itself");
+	}
+
+	struct mesh_err err = { 0 };
+	const char *remedy = find_fault(tx, st, age, &err);
 	if (remedy) {
+		st->state = STATUS_BLOCKED;
 		buf_printf(text, ": %s", err.msg);
 		buf_puts(mend, remedy);
+	} else if (!c) {
+		st->state = STATUS_PENDING;
+	} else if (st->wish.failover) {
+		st->state = STATUS_AUTO;
+		buf_puts(text, ", and can take over by itself");
+	} else {
+		st->state = STATUS_MANUAL;
 	}
 }
 
@@ -133,9 +178,17 @@ struct visit {
 static void visit(void *arg, const struct md_volume *v, const struct md_standby *wish)
 {
 	const struct visit *how = arg;
-	struct volume_status st = { v, *wish };
-	CLEAN_BUF struct buf text = { 0 }, mend = { 0 };
-	decide(how->tx, &st, &text, &mend);
+	const struct store *s = store_tx_base(how->tx);
+	struct volume_status st = { .volume = v, .wish = *wish };
+	CLEAN_BUF struct buf text = { 0 };
+	CLEAN_BUF struct buf mend = { 0 };
+
+	const struct md_node *frozen = frozen_on(s, &st);
+	if (frozen)
+		describe_freeze(s, frozen, &st, &text, &mend);
+	else
+		describe_standby(how->tx, &st, &text, &mend);
+
 	st.text = buf_str(&text);
 	st.mend = mend.len ? buf_str(&mend) : NULL;
 	how->fn(how->arg, &st);
@@ -156,18 +209,30 @@ struct deploy {
 	struct str_list told; /* volumes whose status is that of the new spec */
 };
 
-/* A deploy may be the one that changes the labels. */
 static void warn_of_status(void *arg, const struct volume_status *st)
 {
 	static const struct md_node any;
 	struct deploy *d = arg;
 	const struct md_mount *m = md_service_mount(d->next, &any, st->volume->name);
-	const struct md_standby wish = standby_wish_of_mount(m);
-	if (!m || (wish.given && (!wish.every_ns || wish.failover != st->wish.failover)))
+	if (!m)
 		return;
+
+	/* The status does not hold for a deploy that changes the labels. */
+	const struct md_standby wish = standby_wish_of_mount(m);
+	if (wish.given && (!wish.every_ns || wish.failover != st->wish.failover))
+		return;
+
 	strs_add(&d->told, st->volume->name);
 	if (st->state >= STATUS_BLOCKED)
 		strs_addf(d->warnings, "%s; %s", st->text, st->mend);
+}
+
+/* home is the copy in use, or NULL. */
+static bool may_hold_volume(const struct md_node *n, const struct md_service *svc, const struct md_volume_copy *home)
+{
+	if (home)
+		return streq(home->node.s, n->meta.id);
+	return n->spec.availability == MD_AVAIL_ACTIVE && sched_node_matches(&svc->spec.task, n);
 }
 
 /* The volume has no status yet, so each node counts that may get it. */
@@ -177,13 +242,16 @@ static void warn_of_nodes(const struct store *s, const struct deploy *d, const c
 	struct mesh_err err = { 0 };
 	const char *at = NULL;
 	size_t up = 0;
+
 	STORE_EACH(s, STORE_NODE, struct md_node, n) {
-		bool may = home ? streq(home->node.s, n->meta.id)
-		                : n->spec.availability == MD_AVAIL_ACTIVE && sched_node_matches(&d->next->spec.task, n);
-		up += n->status.state != MD_NODE_DOWN;
-		if (may && !at && check_managers(s, n, &err))
+		if (n->status.state != MD_NODE_DOWN)
+			up++;
+		if (at || !may_hold_volume(n, d->next, home))
+			continue;
+		if (check_managers(s, n, &err))
 			at = md_node_name(n);
 	}
+
 	if (up <= FENCE_WITNESSES_MIN)
 		strs_addf(d->warnings, "volume %s cannot fail over: it takes three nodes that are up", name);
 	else if (at)
@@ -197,6 +265,7 @@ void status_warn(const struct store_tx *tx, const struct md_service *next, struc
 	struct deploy d = { next, warnings };
 	if (!md_spec_has_volumes(&next->spec.task))
 		return;
+
 	status_each(store_tx_base(tx), store_tx_now(tx), warn_of_status, &d);
 	LIST_EACH(&c->mounts, const struct md_mount, m)
 		if (m->source && standby_wish_of_mount(m).failover && !strs_has(&d.told, m->source))
