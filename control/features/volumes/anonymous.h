@@ -4,5 +4,8 @@
 
 #include "control/manager/orchestrator/step/view.h"
 
-/* Notes and drops them, and keeps the tasks that have them in the history. True: it has noted a new one. */
+/*
+ * Records and drops the service's anonymous volumes, and keeps the tasks that have them in the history. Returns true if
+ * it has recorded a new one.
+ */
 bool anonymous_reconcile(struct reconcile *rec);

@@ -11,18 +11,18 @@
 #include "control/model/objects/node.h"
 #include "control/model/wire/wire.h"
 
-/* Stores where the service's folders are: on the node on which a task runs with them. disks: as volumes_disks. */
+/* Stores each folder of the service in the node on which a task runs with it. disks comes from volumes_disks. */
 void folders_note(struct reconcile *rec, const struct map *disks);
 /* Has the services checked whose folders are new in a node's report. was may be NULL. */
 void folders_report(struct orch *orch, const struct wire_volumes *was, const struct wire_volumes *is);
 
-/* The node with a folder that binds the task or its pod, or NULL. A task on another node has none. */
+/* Returns the node with a folder that binds the task or its pod, or NULL. A task on another node has none. */
 const struct md_node *folders_home(const struct store *s, const struct store_tx *tx, const struct md_task *t);
 /* Does the folder, which is in the node's list, bind its service? */
 bool folder_binds(const struct store *s, const struct md_folder *f);
 /* Is the task's home drained, and may the task run there all the same? */
 bool folders_keep(const struct store_tx *tx, const struct md_task *t);
-/* A task of the same slot that has yet to stop at the task's home, or NULL. */
+/* Returns a task of the same slot that has yet to stop at the task's home, or NULL. */
 const struct md_task *folders_writer(const struct store_tx *tx, const struct md_task *t);
 /* Adds what the task's folders ask for, unless volumes have decided. */
 void folders_plan(struct volume_plan *p, const struct store_tx *tx, const struct md_task *t);

@@ -23,9 +23,11 @@ static void *on_open(const struct node_env *env)
 	struct agent *a = *env->agent;
 	p->env = env;
 	copies_discard_leftovers(a);
+
 	p->fence = fence_open(&(struct fence_env){ env->loop, a, &p->inventory, env->tunnel, env->arg });
 	if (!*env->in_swarm)
 		fence_end(p->fence);
+
 	p->transfers =
 		transfers_new(&(struct transfers_env){ env->loop, a, env->leader, env->port, &p->inventory, p->fence });
 	return p;
@@ -40,17 +42,20 @@ static void on_close(void *self)
 
 static void on_stop(void *self, struct node_stop *stop)
 {
-	transfers_stop(((struct part *)self)->transfers, stop->keep, node_stop_next, stop);
+	const struct part *p = self;
+	transfers_stop(p->transfers, stop->keep, node_stop_next, stop);
 }
 
 static void last_work(void *self)
 {
-	transfers_last_passes_begin(((struct part *)self)->transfers);
+	const struct part *p = self;
+	transfers_last_passes_begin(p->transfers);
 }
 
 static const char *works(void *self)
 {
-	return transfers_last_passes_run(((struct part *)self)->transfers) ? "the last passes of standbys" : NULL;
+	const struct part *p = self;
+	return transfers_last_passes_run(p->transfers) ? "the last passes of standbys" : NULL;
 }
 
 static void on_stamped(struct agent *a, void *env)
@@ -71,18 +76,22 @@ static void on_moves(void *self, const struct wire_moves *orders)
 
 static void on_change(void *self)
 {
-	inventory_changed(((struct part *)self)->inventory);
+	const struct part *p = self;
+	inventory_changed(p->inventory);
 }
 
 static void on_sync(void *self, rpc_ran_fn done, void *arg)
 {
-	inventory_sync(((struct part *)self)->inventory, done, arg);
+	const struct part *p = self;
+	inventory_sync(p->inventory, done, arg);
 }
 
 static void prom(void *self, struct buf *out)
 {
+	const struct part *p = self;
 	CLEAN_STRS struct str_list frozen = { 0 };
-	fenced_volumes(*((struct part *)self)->env->agent, &frozen);
+	fenced_volumes(*p->env->agent, &frozen);
+
 	prom_family(out, "mesh_volumes_frozen", "gauge",
 	            "Volumes whose tasks this node has frozen, because a standby may take over.");
 	prom_u64(out, "mesh_volumes_frozen", frozen.n, PROM_END);
@@ -90,12 +99,14 @@ static void prom(void *self, struct buf *out)
 
 static void serve_transfer(struct rpc_call *call)
 {
-	transfers_serve(((struct part *)call->context)->transfers, call);
+	const struct part *p = call->context;
+	transfers_serve(p->transfers, call);
 }
 
 static void serve_volumes(struct rpc_call *call)
 {
-	inventory_serve(((struct part *)call->context)->inventory, call);
+	const struct part *p = call->context;
+	inventory_serve(p->inventory, call);
 }
 
 static const struct rpc_method methods[] = {
@@ -104,16 +115,18 @@ static const struct rpc_method methods[] = {
 	{ 0 },
 };
 
-const struct node_hooks volumes_agent = { on_open,
-	                                  on_close,
-	                                  .stop = on_stop,
-	                                  .methods = methods,
-	                                  .last_work = last_work,
-	                                  .works = works,
-	                                  .moves = on_moves,
-	                                  .volumes_changed = on_change,
-	                                  .sync_volumes = on_sync,
-	                                  .prom = prom };
+const struct node_hooks volumes_agent = {
+	.open = on_open,
+	.close = on_close,
+	.stop = on_stop,
+	.methods = methods,
+	.last_work = last_work,
+	.works = works,
+	.moves = on_moves,
+	.volumes_changed = on_change,
+	.sync_volumes = on_sync,
+	.prom = prom,
+};
 
 static void *begin_session(const struct node_env *env)
 {
@@ -124,13 +137,15 @@ static void *begin_session(const struct node_env *env)
 
 static void end_session(void *self)
 {
-	inventory_close(TAKE(((struct part *)self)->inventory));
+	struct part *p = self;
+	inventory_close(TAKE(p->inventory));
 }
 
 static void on_welcome(void *self, const struct wire_welcome *w)
 {
+	const struct part *p = self;
 	if (w->volumes)
-		inventory_welcomed(((struct part *)self)->inventory);
+		inventory_welcomed(p->inventory);
 }
 
-const struct node_hooks volumes_session = { begin_session, end_session, .welcomed = on_welcome };
+const struct node_hooks volumes_session = { .open = begin_session, .close = end_session, .welcomed = on_welcome };

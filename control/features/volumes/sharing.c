@@ -10,6 +10,7 @@
 
 struct nodes VEC(const struct md_node *);
 
+/* Adds the names of the volumes that bind the slot to a node. */
 static void add_binding(const struct md_service *s, uint64_t slot, struct str_list *names)
 {
 	struct md_volume_uses u;
@@ -22,22 +23,42 @@ static void add_binding(const struct md_service *s, uint64_t slot, struct str_li
 
 /* ---- the first task of a group ---- */
 
-/* Keeps the nodes that match the spec, or the one with this id. False: none would be left, so all stay. */
-static bool narrow(struct nodes *nodes, const struct md_task_spec *spec, const char *id, struct str_list *dropped)
+/* Keeps the nodes that match the spec, and adds the others to dropped. If none matches, it keeps all and returns false. */
+static bool narrow_to_spec(struct nodes *nodes, const struct md_task_spec *spec, struct str_list *dropped)
 {
 	CLEAN_VEC struct nodes others = { 0 };
 	size_t kept = 0;
 	for (size_t i = 0; i < nodes->len; i++) {
 		const struct md_node *n = nodes->data[i];
-		if (id ? streq(n->meta.id, id) : sched_node_matches(spec, n))
+		if (sched_node_matches(spec, n))
 			nodes->data[kept++] = n;
 		else
 			vec_push(&others, n);
 	}
-	for (size_t i = 0; kept && i < others.len; i++)
+	if (!kept)
+		return false;
+
+	for (size_t i = 0; i < others.len; i++)
 		strs_add(dropped, others.data[i]->meta.id);
-	nodes->len = kept ? kept : nodes->len;
-	return kept;
+	nodes->len = kept;
+	return true;
+}
+
+/* If one of the nodes has this id, keeps only that one and adds the others to dropped. */
+static void narrow_to_node(struct nodes *nodes, const char *id, struct str_list *dropped)
+{
+	const struct md_node *kept = NULL;
+	for (size_t i = 0; i < nodes->len; i++)
+		if (streq(nodes->data[i]->meta.id, id))
+			kept = nodes->data[i];
+	if (!kept)
+		return;
+
+	for (size_t i = 0; i < nodes->len; i++)
+		if (nodes->data[i] != kept)
+			strs_add(dropped, nodes->data[i]->meta.id);
+	nodes->data[0] = kept;
+	nodes->len = 1;
 }
 
 void sharing_unsuited(const struct store_tx *tx, const struct md_service *svc, const struct md_task *t,
@@ -45,57 +66,91 @@ void sharing_unsuited(const struct store_tx *tx, const struct md_service *svc, c
 {
 	const struct store *s = store_tx_base(tx);
 	CLEAN_STRS struct str_list names = { 0 };
-	CLEAN_VEC struct nodes nodes = { 0 };
 	add_binding(svc, t->slot, &names);
-	size_t own = names.n;
-	if (own)
-		STORE_EACH(s, STORE_NODE, struct md_node, n)
-			if (sched_node_matches(&t->spec, n))
-				vec_push(&nodes, n);
-	for (size_t i = 0; i < names.n && nodes.len > 1; i++) {
+	size_t n_own = names.n;
+	if (!n_own)
+		return;
+
+	CLEAN_VEC struct nodes nodes = { 0 };
+	STORE_EACH(s, STORE_NODE, struct md_node, n)
+		if (sched_node_matches(&t->spec, n))
+			vec_push(&nodes, n);
+
+	/* The list of names grows by the volumes of each user that can run beside the task. */
+	for (size_t i = 0; i < names.n; i++) {
+		if (nodes.len <= 1)
+			return;
+
 		CLEAN_VEC struct volume_services users = { 0 };
-		const struct md_volume_copy *c = i < own ? NULL : md_volume_current(volume_get(tx, names.v[i]));
 		volume_services(s, names.v[i], nodes.data[0], &users);
-		for (size_t k = 0; k < users.len; k++)
-			if (!streq(users.data[k]->meta.id, svc->meta.id) &&
-			    narrow(&nodes, &users.data[k]->spec.task, NULL, out))
-				add_binding(users.data[k], t->slot, &names);
+		for (size_t k = 0; k < users.len; k++) {
+			const struct md_service *user = users.data[k];
+			if (streq(user->meta.id, svc->meta.id))
+				continue;
+			if (narrow_to_spec(&nodes, &user->spec.task, out))
+				add_binding(user, t->slot, &names);
+		}
+
+		const struct md_volume_copy *c = i < n_own ? NULL : md_volume_current(volume_get(tx, names.v[i]));
 		if (c && md_volume_copy_has_data(c))
-			(void)narrow(&nodes, NULL, c->node.s, out);
+			narrow_to_node(&nodes, c->node.s, out);
 	}
 }
 
-/* ---- a later one ---- */
+/* ---- a later task of a group ---- */
 
+/* Returns the copy with data that the service would use, or NULL. */
 static const struct md_volume_copy *copy_for(const struct store_tx *tx, const struct md_service *svc, const char *name)
 {
 	const struct md_volume *v = volume_get(tx, name);
 	const struct md_volume_copy *c = md_volume_copy_of(v, svc->spec.name);
-	c = c ? c : md_volume_current(v);
+	if (!c)
+		c = md_volume_current(v);
 	return c && md_volume_copy_has_data(c) ? c : NULL;
 }
 
-/* A new service does not interrupt the services of another stack that have data. */
+/* May the group of the copy c move for the sake of svc? */
+static bool group_may_move(const struct store_tx *tx, const struct move_group *g, const struct md_service *svc,
+                           const struct md_volume_copy *c, const struct md_node *to)
+{
+	if (!g->slots.len || to->description.level < MD_STAMPS_LEVEL || move_group_check(g, tx, NULL))
+		return false;
+
+	const char *stack = smap_get(&svc->spec.labels, MD_LABEL_STACK);
+	VEC_EACH(&g->slots, const struct move_slot, s) {
+		if (!sched_node_matches(&s->service->spec.task, to))
+			return false;
+
+		/* A new service does not interrupt the services of another stack that have data. */
+		bool same_stack = stack && streq(smap_get(&s->service->spec.labels, MD_LABEL_STACK), stack);
+		if (!same_stack && c->reported && !c->empty)
+			return false;
+	}
+	return true;
+}
+
 static bool may_move(const struct store_tx *tx, const struct md_service *svc, const char *name,
                      const struct md_node *to)
 {
-	const struct md_volume_copy *c = copy_for(tx, svc, name),
-				    *there = md_volume_copy_on(volume_get(tx, name), to->meta.id);
-	const char *stack = smap_get(&svc->spec.labels, MD_LABEL_STACK);
-	struct move_group g;
-	if (strs_has(&c->services, svc->spec.name) || (there && !there->old && md_volume_copy_has_data(there)))
+	const struct md_volume_copy *c = copy_for(tx, svc, name);
+	if (strs_has(&c->services, svc->spec.name))
 		return false;
+
+	const struct md_volume_copy *there = md_volume_copy_on(volume_get(tx, name), to->meta.id);
+	if (there && !there->old && md_volume_copy_has_data(there))
+		return false;
+
+	struct move_group g;
 	move_group_of(&g, tx, c->node.s, name);
-	bool may = g.slots.len && to->description.level >= MD_STAMPS_LEVEL && !move_group_check(&g, tx, NULL);
-	VEC_EACH(&g.slots, const struct move_slot, s) {
-		bool related = stack && streq(smap_get(&s->service->spec.labels, MD_LABEL_STACK), stack);
-		may = may && sched_node_matches(&s->service->spec.task, to) && (related || !c->reported || c->empty);
-	}
+	bool may = group_may_move(tx, &g, svc, c, to);
 	move_group_fini(&g);
 	return may;
 }
 
-/* The bytes that have to move for the task to run on the node; negative: it cannot. first gets a volume that has to. */
+/*
+ * Returns the bytes that have to move for the task to run on the node, or -1 if they cannot. first gets the volume to move
+ * first.
+ */
 static double cost_of(const struct store_tx *tx, const struct md_service *svc, const struct str_list *names,
                       const struct md_node *n, const char **first)
 {
@@ -106,26 +161,31 @@ static double cost_of(const struct store_tx *tx, const struct md_service *svc, c
 			continue;
 		if (!may_move(tx, svc, names->v[i], n))
 			return -1;
+
 		bytes += (double)MAX(c->size, 1);
 		*first = names->v[i];
 	}
 	return bytes;
 }
 
+/* Are all the volumes with data on one node, on which the service may run? */
 static bool are_usable(const struct store_tx *tx, const struct md_service *svc, const struct str_list *names)
 {
 	const struct md_node *home = NULL;
 	for (size_t i = 0; i < names->n; i++) {
 		const struct md_volume_copy *c = copy_for(tx, svc, names->v[i]);
 		const struct md_node *n = c ? store_tx_get(tx, STORE_NODE, c->node.s) : NULL;
-		if (n && ((home && n != home) || !sched_node_matches(&svc->spec.task, n)))
+		if (!n)
+			continue;
+
+		if ((home && n != home) || !sched_node_matches(&svc->spec.task, n))
 			return false;
-		home = n ? n : home;
+		home = n;
 	}
 	return true;
 }
 
-/* A task tries it once. */
+/* A task does not begin a move again that was cancelled during its life. */
 static bool was_cancelled(const struct mover *mv, const char *name, const struct md_task *t)
 {
 	STORE_EACH(mv->s, STORE_MOVE, struct md_move, m)
@@ -134,30 +194,43 @@ static bool was_cancelled(const struct mover *mv, const char *name, const struct
 	return false;
 }
 
-enum cause sharing_gather(struct mover *mv, const struct md_service *svc, const struct md_task *t, char **why)
+/* Returns the node to which the fewest bytes have to move, or NULL. name gets the volume to move first. */
+static const struct md_node *cheapest_target(const struct mover *mv, const struct md_service *svc,
+                                             const struct md_task *t, const struct str_list *names, const char **name)
 {
-	CLEAN_STRS struct str_list names = { 0 };
-	const struct md_node *to = NULL;
-	const char *name = NULL;
+	const struct md_node *best = NULL;
 	double least = 0;
-	add_binding(svc, t->slot, &names);
-	if (are_usable(mv->tx, svc, &names))
-		return CAUSE_NONE;
+
 	STORE_EACH(mv->s, STORE_NODE, struct md_node, n) {
+		bool active = n->status.state == MD_NODE_READY && md_node_available(n) == MD_AVAIL_ACTIVE;
+		if (!active || !sched_node_matches(&t->spec, n))
+			continue;
+
 		const char *first = NULL;
-		bool takes = n->status.state == MD_NODE_READY && md_node_available(n) == MD_AVAIL_ACTIVE &&
-		             sched_node_matches(&t->spec, n);
-		double cost = takes ? cost_of(mv->tx, svc, &names, n, &first) : -1;
-		if (cost > 0 && (!to || cost < least)) {
-			to = n;
-			name = first;
+		double cost = cost_of(mv->tx, svc, names, n, &first);
+		if (cost > 0 && (!best || cost < least)) {
+			best = n;
+			*name = first;
 			least = cost;
 		}
 	}
+	return best;
+}
+
+enum cause sharing_gather(struct mover *mv, const struct md_service *svc, const struct md_task *t, char **why)
+{
+	CLEAN_STRS struct str_list names = { 0 };
+	add_binding(svc, t->slot, &names);
+	if (are_usable(mv->tx, svc, &names))
+		return CAUSE_NONE;
+
+	const char *name = NULL;
+	const struct md_node *to = cheapest_target(mv, svc, t, &names, &name);
 	if (!to || was_cancelled(mv, name, t))
 		return CAUSE_NONE;
-	struct mesh_err err = { 0 };
+
 	if (!mover_moving(mv, name)) {
+		struct mesh_err err = { 0 };
 		struct mover_id id = { 0 };
 		mesh_id_make(mv->orch->rng, id.s);
 		if (move_request(mv->tx, name, to, id.s, &err)) {
@@ -168,7 +241,8 @@ enum cause sharing_gather(struct mover *mv, const struct md_service *svc, const 
 	}
 
 	const struct md_move *m = mover_moving(mv, name);
-	if (m)
-		*why = xasprintf(MD_VOLUME_WAITS " %s, which is moving to %s", name, store_node_name(mv->s, m->to.s));
-	return m ? CAUSE_AWAITS_MOVE : CAUSE_NONE;
+	if (!m)
+		return CAUSE_NONE;
+	*why = xasprintf(MD_VOLUME_WAITS " %s, which is moving to %s", name, store_node_name(mv->s, m->to.s));
+	return CAUSE_AWAITS_MOVE;
 }

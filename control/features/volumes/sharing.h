@@ -4,7 +4,7 @@
 
 #include "control/features/volumes/moves/mover.h"
 
-/* For a task that no copy binds yet: adds the ids of the nodes to which the other users of its volumes could not follow. */
+/* Adds the ids of the nodes to which the other users of the task's volumes could not follow. No copy binds it yet. */
 void sharing_unsuited(const struct store_tx *tx, const struct md_service *svc, const struct md_task *t,
                       struct str_list *out);
 /*
