@@ -400,6 +400,9 @@ static int run_update(struct cli *c, struct mesh_err *err)
 	"  mesh.balance=least-connections          new connections go by the load of the tasks\n"                      \
 	"  mesh.eject=false                        a task that does not answer keeps its share\n"                      \
 	"  mesh.eject.errors=true                  a task that answers with errors gets fewer requests\n"              \
+	"  mesh.stateful=true                      each slot keeps its address and its name\n"                         \
+	"  mesh.ready=COMMAND                      only tasks in which it succeeds get new clients\n"                  \
+	"  mesh.ready.interval=1s                  how often that command runs\n"                                      \
 	"  mesh.near=node,node.labels.zone         the virtual IP prefers tasks that share this with the caller\n"     \
 	"  mesh.egress=ADDRESS                     the cluster's address for outbound traffic\n"                       \
 	"  mesh.bandwidth.in=100mbit               what each task may receive\n"                                       \

@@ -16,6 +16,8 @@
 	X(bandwidth)                                                                                                   \
 	X(near)                                                                                                        \
 	X(balance)                                                                                                     \
+	X(stateful)                                                                                                    \
+	X(ready)                                                                                                       \
 	X(releases)                                                                                                    \
 	X(follow)                                                                                                      \
 	X(pools)                                                                                                       \

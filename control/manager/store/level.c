@@ -21,12 +21,13 @@
  * 16: client certificates, HTTP/2 and timeouts of routes; the handshakes that an update waits for.
  * 17: ports whose requests are balanced between tasks; fewer requests for tasks that fail;
  *     the files of a release; the backups of the cluster.
+ * 18: the members of stateful services; the readiness of tasks.
  */
 #include "control/manager/store/store_impl.h"
 #include "control/model/objects/cluster.h"
 
 #ifndef STORE_LEVEL /* tests build a program of an earlier level */
-#define STORE_LEVEL 17
+#define STORE_LEVEL 18
 #endif
 
 const unsigned store_level_known = STORE_LEVEL;

@@ -12,6 +12,8 @@
 #include "control/model/labels/egress.h"
 #include "control/model/labels/pod.h"
 #include "control/model/labels/publish.h"
+#include "control/model/labels/ready.h"
+#include "control/model/labels/stateful.h"
 #include "control/model/nodes/replace.h"
 #include "control/model/objects/network.h"
 #include "control/model/objects/service.h"
@@ -81,7 +83,7 @@ static int on_balance(const char *label, const char *value, struct md_labels *t,
 	return none_of(label, value, "round-robin, least-connections", err);
 }
 
-static int on_eject(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
+static int on_boolean(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
 {
 	(void)t;
 	return streq(value, "true") || streq(value, "false") ? 0 : none_of(label, value, "true, false", err);
@@ -453,8 +455,8 @@ static const struct {
 	{ MD_LABEL_AFFINITY, on_affinity },
 	{ "mesh.affinity.timeout", on_timeout },
 	{ MD_LABEL_BALANCE, on_balance },
-	{ MD_LABEL_EJECT, on_eject },
-	{ MD_LABEL_EJECT_ERRORS, on_eject },
+	{ MD_LABEL_EJECT, on_boolean },
+	{ MD_LABEL_EJECT_ERRORS, on_boolean },
 	{ MD_LABEL_NEAR, on_near },
 	{ MD_LABEL_BANDWIDTH_IN, on_bandwidth },
 	{ MD_LABEL_BANDWIDTH_OUT, on_bandwidth },
@@ -476,6 +478,9 @@ static const struct {
 	{ "mesh.autoscale.wake", on_wake },
 	{ MD_LABEL_BALANCED, on_balanced },
 	{ MD_LABEL_VOLUMES, on_volumes },
+	{ MD_LABEL_STATEFUL, on_boolean },
+	{ MD_LABEL_READY, on_group },
+	{ MD_LABEL_READY_INTERVAL, on_group },
 	{ MD_LABEL_POD, on_pod },
 	{ MD_LABEL_POD_AFTER, on_after },
 	{ MD_LABEL_CRON, on_group },
@@ -575,6 +580,8 @@ int md_labels_parse(const struct str_map *labels, struct md_labels *out, struct 
 		rc = mesh_fail(err, MESH_E_INVALID,
 		               "label mesh.affinity.timeout: means nothing without mesh.affinity=client");
 	if (!rc)
+		rc = md_ready_validate(labels, err);
+	if (!rc)
 		rc = md_split_rules_parse(labels, &out->split_rules, err);
 	if (!rc)
 		rc = md_http_parse(labels, &out->http, err);
@@ -661,5 +668,6 @@ void md_labels_fini(struct md_labels *t)
 bool md_template_equal(const struct md_service_spec *a, const struct md_service_spec *b)
 {
 	return sch_equal(&md_task_spec_schema, &a->task, &b->task) && md_endpoint_equal(a->endpoint, b->endpoint) &&
-	       md_service_on_ingress(a) == md_service_on_ingress(b) && md_egress_same(&a->labels, &b->labels);
+	       md_service_on_ingress(a) == md_service_on_ingress(b) && md_egress_same(&a->labels, &b->labels) &&
+	       md_is_stateful(&a->labels) == md_is_stateful(&b->labels) && md_ready_same(&a->labels, &b->labels);
 }

@@ -14,3 +14,4 @@
 #define MD_CAUSES_LEVEL 14     /* of the store that has the causes of errors */
 #define MD_BALANCE_LEVEL 14    /* of the store, and of the nodes that eject tasks, weigh them and carry SCTP */
 #define MD_REBOOT_LEVEL 15     /* of the store, and of the nodes that reboot on order */
+#define MD_MEMBERS_LEVEL 18    /* of the store, and of the nodes that know mesh.stateful and mesh.ready */

@@ -20,6 +20,13 @@ static SCHEMA(SF(1, STR, "ContainerID", container_id, SCH_ALWAYS),
 static SCHEMA(SF_LIST(1, "Ports", ports, &md_port_schema, 0));
 #undef T
 
+#define T md_readiness
+static SCHEMA(SF(1, BOOL, "Ready", ready, SCH_ALWAYS),
+              SF(2, TIME, "Since", since, 0),
+              SF(3, I64, "ExitCode", exit_code, SCH_ALWAYS),
+              SF(4, STR, "Output", output, 0));
+#undef T
+
 #define T md_task_status
 SCHEMA(SF(1, TIME, "Timestamp", timestamp, SCH_ALWAYS),
        SF_ENUM(2, "State", state, &md_task_state_names, SCH_ALWAYS),
@@ -34,7 +41,8 @@ SCHEMA(SF(1, TIME, "Timestamp", timestamp, SCH_ALWAYS),
        SF_LIST(12, "listens", listens, &md_port_schema, SCH_INTERNAL | SCH_SINCE(MD_LISTENS_LEVEL)),
        SF(13, STR, "ingress_ports", ingress_ports, SCH_INTERNAL | SCH_SINCE(MD_RELEASES_LEVEL)),
        SF(14, U32, "cause", cause, SCH_INTERNAL | SCH_SINCE(MD_CAUSES_LEVEL)),
- SF_LIST(15, "faults", faults, &dp_port_state_schema, SCH_INTERNAL | SCH_SINCE(MD_BALANCE_LEVEL)));
+       SF_LIST(15, "faults", faults, &dp_port_state_schema, SCH_INTERNAL | SCH_SINCE(MD_BALANCE_LEVEL)),
+       SF_PTR(16, "Readiness", readiness, &md_readiness_schema, SCH_SINCE(MD_MEMBERS_LEVEL)));
 #undef T
 
 #define T md_attachment

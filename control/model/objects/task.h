@@ -37,6 +37,13 @@ struct md_container_status {
 struct md_port_status {
 	SCH_LIST(struct md_port) ports;
 };
+/* This is the result of a task's readiness check (control/model/labels/ready.h). */
+struct md_readiness {
+	bool ready;
+	int64_t since; /* The task became ready, or not ready, at this time. */
+	int64_t exit_code;
+	char *output;
+};
 struct md_task_status {
 	int64_t timestamp;
 	int state; /* enum md_task_state */
@@ -53,6 +60,7 @@ struct md_task_status {
 	uint32_t cause; /* internal: enum cause, of err or of its wait; read it with md_task_cause */
 	struct dp_port_states
 		faults; /* internal: TCP ports that take no connections, and open ones that listens lacks */
+	struct md_readiness *readiness; /* It is NULL until a check has ended. */
 };
 struct dp_lan;
 struct md_attachment { /* a task's attachment to one network, from the allocator */

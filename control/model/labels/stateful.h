@@ -1,0 +1,10 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: the label mesh.stateful, with which each slot of a service is a member with a lasting address and name. */
+#pragma once
+
+#include "base/core/schema.h"
+
+#define MD_LABEL_STATEFUL "mesh.stateful"
+
+/* The labels are those of a service, or a task's copy of them. */
+bool md_is_stateful(const struct str_map *labels);
