@@ -332,7 +332,7 @@ int adoption_await(struct adoption *a, double seconds, int (*check)(struct adopt
                    void *arg, struct mesh_err *err)
 {
 	struct poller poller = { .interval_ns = 200 * NS_PER_MS,
-		                 .deadline_ns = clock_mono_ns() + (int64_t)(seconds * 1e9) };
+		                 .deadline_ns = poller_deadline((int64_t)(seconds * 1e9)) };
 
 	for (;; poller_sleep(&poller)) {
 		int rc = check(a, arg, err);

@@ -147,7 +147,7 @@ static double seconds_since(int64_t ns)
 static int await_same(struct adoption *a, const json_t *before, struct mesh_err *err)
 {
 	int64_t timeout_ns = a->late.code ? 0 : flag_int(a->c, "timeout");
-	struct poller poller = { .interval_ns = NS_PER_SEC, .deadline_ns = clock_mono_ns() + timeout_ns };
+	struct poller poller = { .interval_ns = NS_PER_SEC, .deadline_ns = poller_deadline(timeout_ns) };
 	int64_t starting_ns = clock_wall_ns();
 
 	for (bool told = false;; poller_sleep(&poller)) {

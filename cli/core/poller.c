@@ -6,6 +6,13 @@
 /* A request after a failure may cost a new login by ssh. */
 #define FAILING_INTERVAL_NS NS_PER_SEC
 
+int64_t poller_deadline(int64_t timeout_ns)
+{
+	int64_t now_ns = clock_mono_ns();
+
+	return timeout_ns > INT64_MAX - now_ns ? INT64_MAX : now_ns + timeout_ns;
+}
+
 void poller_sleep(const struct poller *p)
 {
 	int64_t ns = p->interval_ns;

@@ -35,6 +35,8 @@ struct poller {
 	int64_t failing_since_ns;
 };
 
+/* Returns the deadline that lies timeout_ns ahead. A huge timeout does not overflow. */
+int64_t poller_deadline(int64_t timeout_ns);
 /* Sleeps for the interval, and at least a second while requests fail. A signal with a handler ends the sleep. */
 void poller_sleep(const struct poller *p);
 bool poller_expired(const struct poller *p);

@@ -14,7 +14,7 @@
 
 #define OUTPUT_MAX_BYTES (4u << 20)
 
-/* All sources are copied first, because one of them may have the number that another is to get. */
+/* A source is copied first if it has a number that the program is to get. */
 static int install_fds(const struct program *p)
 {
 	int copies[PROGRAM_FDS_MAX] = { 0 };
@@ -26,7 +26,7 @@ static int install_fds(const struct program *p)
 		int source = is_null ? open("/dev/null", O_RDWR | O_CLOEXEC) : p->fds[i];
 		if (source < 0)
 			return -errno;
-		copies[i] = fcntl(source, F_DUPFD_CLOEXEC, PROGRAM_FDS_MAX);
+		copies[i] = source < p->n_fds ? fcntl(source, F_DUPFD_CLOEXEC, PROGRAM_FDS_MAX) : source;
 		if (copies[i] < 0)
 			return -errno;
 	}

@@ -110,7 +110,7 @@ static int spawn(const struct run *x, pid_t *pid, struct mesh_err *err)
 /* Returns the exit status. The end of the session ends the command. */
 static int wait_for(const struct dashboard *d, const struct session *who, pid_t pid)
 {
-	struct poller poller = { .interval_ns = NS_PER_MS, .deadline_ns = clock_mono_ns() + RUN_NS };
+	struct poller poller = { .interval_ns = NS_PER_MS, .deadline_ns = poller_deadline(RUN_NS) };
 
 	while (!program_has_ended(pid)) {
 		if (poller_expired(&poller) || !sessions_alive(d->sessions, who))

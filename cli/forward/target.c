@@ -92,7 +92,7 @@ int target_open(struct target *t, struct cli *c, const char *name, struct mesh_e
 static int upgrade(const struct target *t, struct cli *c, struct remote_port port, struct mesh_err *err)
 {
 	CLEAN_FREE char *refused = NULL;
-	struct poller poller = { .interval_ns = RETRY_NS, .deadline_ns = clock_mono_ns() + WAIT_NS };
+	struct poller poller = { .interval_ns = RETRY_NS, .deadline_ns = poller_deadline(WAIT_NS) };
 
 	for (;; poller_sleep(&poller)) {
 		CLEAN_FREE char *container = NULL;

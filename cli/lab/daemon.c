@@ -267,7 +267,7 @@ int lab_daemon_wait(const struct lab *l, int node, int timeout_ms, struct mesh_e
 {
 	char sock[LAB_STR], tail[500];
 	struct poller poller = { .interval_ns = 20 * NS_PER_MS,
-		                 .deadline_ns = clock_mono_ns() + timeout_ms * NS_PER_MS };
+		                 .deadline_ns = poller_deadline(timeout_ms * NS_PER_MS) };
 
 	lab_socket(l, node, sock);
 	CLEAN_FREE char *host = xasprintf("unix://%s", sock);

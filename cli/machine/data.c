@@ -142,13 +142,15 @@ static int follow(struct machine *m, const json_t *move, struct mesh_err *err)
 
 int data_await_moves(struct cluster *cl, struct machine *m, bool force, struct mesh_err *err)
 {
-	struct poller poller = { .interval_ns = 500 * NS_PER_MS };
+	struct poller poller = { .interval_ns = 500 * NS_PER_MS, .needs_first_answer = force };
 
 	for (int quiet = 0; quiet < QUIET_LOOKS; poller_sleep(&poller)) {
 		JSON_CLEAN moves = NULL;
 		int rc = api_get(cl->c, &moves, err, "/_mesh/moves");
-		if (poller_retries(&poller, rc, err))
+		if (poller_retries(&poller, rc, err)) {
+			quiet = 0; /* A new leader may not have begun the next move yet. */
 			continue;
+		}
 		if (rc == MESH_E_NOT_FOUND) /* managers of earlier releases move nothing */
 			return 0;
 		const json_t *move = rc ? NULL : open_move(moves, m->node);

@@ -284,7 +284,7 @@ int machine_install(struct machine *m, struct mesh_err *err)
 
 static int await_data_plane(struct cli *there, struct mesh_err *err)
 {
-	struct poller poller = { .interval_ns = 200 * NS_PER_MS, .deadline_ns = clock_mono_ns() + DRIVER_NS };
+	struct poller poller = { .interval_ns = 200 * NS_PER_MS, .deadline_ns = poller_deadline(DRIVER_NS) };
 
 	for (;; poller_sleep(&poller)) {
 		JSON_CLEAN node = NULL;

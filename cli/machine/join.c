@@ -140,7 +140,7 @@ static int install(struct machine *m, struct mesh_err *err)
 static int await_node(struct cli *there, json_t **info, struct mesh_err *err)
 {
 	struct poller poller = { .interval_ns = 200 * NS_PER_MS,
-		                 .deadline_ns = clock_mono_ns() + READY_NS,
+		                 .deadline_ns = poller_deadline(READY_NS),
 		                 .needs_first_answer = true };
 
 	for (;; poller_sleep(&poller)) {
@@ -211,7 +211,7 @@ static int join(struct machine *m, struct mesh_err *err)
 /* Waits until the cluster counts on every machine. */
 static void await_ready(struct fleet *f, struct cluster *cl)
 {
-	struct poller poller = { .interval_ns = 300 * NS_PER_MS, .deadline_ns = clock_mono_ns() + READY_NS };
+	struct poller poller = { .interval_ns = 300 * NS_PER_MS, .deadline_ns = poller_deadline(READY_NS) };
 	struct mesh_err err = { 0 };
 
 	for (size_t i = 0; i < f->all.len; i++)

@@ -78,7 +78,7 @@ int leave_move_data(struct removal *r, struct mesh_err *err)
 
 static int await_tasks_gone(struct removal *r, struct mesh_err *err)
 {
-	struct poller poller = { .interval_ns = POLL_NS, .deadline_ns = clock_mono_ns() + DRAIN_NS };
+	struct poller poller = { .interval_ns = POLL_NS, .deadline_ns = poller_deadline(DRAIN_NS) };
 
 	for (;; poller_sleep(&poller)) {
 		size_t left;
@@ -116,7 +116,7 @@ int leave_drain(struct removal *r, struct mesh_err *err)
 
 int leave_demote(struct removal *r, struct mesh_err *err)
 {
-	struct poller poller = { .interval_ns = POLL_NS, .deadline_ns = clock_mono_ns() + DRAIN_NS };
+	struct poller poller = { .interval_ns = POLL_NS, .deadline_ns = poller_deadline(DRAIN_NS) };
 	int rc = set_node(r->cl, r->m->node, "Role", "worker", true, err);
 
 	for (; !rc; poller_sleep(&poller)) {

@@ -319,7 +319,7 @@ void remote_api_fini(struct cli *c)
 static int await_worker_role(struct cli *there, json_t **info, struct mesh_err *err)
 {
 	struct poller poller = { .interval_ns = 300 * NS_PER_MS,
-		                 .deadline_ns = clock_mono_ns() + DEMOTION_NS,
+		                 .deadline_ns = poller_deadline(DEMOTION_NS),
 		                 .needs_first_answer = true };
 
 	for (;; poller_sleep(&poller)) {

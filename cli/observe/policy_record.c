@@ -41,7 +41,7 @@ static int look(struct cli *c, struct seen *s, struct mesh_err *err)
 
 static int watch(struct cli *c, struct seen *s, struct mesh_err *err)
 {
-	struct poller poller = { .interval_ns = EVERY_NS, .deadline_ns = clock_mono_ns() + flag_int(c, "for") };
+	struct poller poller = { .interval_ns = EVERY_NS, .deadline_ns = poller_deadline(flag_int(c, "for")) };
 
 	for (;; poller_sleep(&poller)) {
 		int rc = look(c, s, err);

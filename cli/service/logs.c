@@ -227,7 +227,7 @@ static int read_to_end(struct logs *l, const char *base, const char *since, stru
 	while (rc && !is_refused(l)) {
 		if (l->connected) {
 			fprintf(stderr, LOG_NOTICE "are delayed: %s; connecting again)\n", mesh_err_text(err, rc));
-			poller.deadline_ns = clock_mono_ns() + RECONNECT_S * NS_PER_SEC;
+			poller.deadline_ns = poller_deadline(RECONNECT_S * NS_PER_SEC);
 		}
 		if (poller_expired(&poller))
 			break;

@@ -521,14 +521,20 @@ static const json_t *with_id(const json_t *services, const char *id)
 
 static volatile sig_atomic_t interrupted;
 
-int progress_release(struct cli *c, const char *stack, int64_t number, json_t **release, struct mesh_err *err)
+static int fetch_release(struct cli *c, const char *stack, int64_t number, json_t **release, struct mesh_err *err)
 {
 	CLEAN_FREE char *name = url_dup(stack);
 	CLEAN_FREE char *path = xasprintf("/_mesh/stacks/%s/status?release=%lld", name, (long long)number);
+
+	return fetch(&(struct watch){ .c = c }, path, release, err);
+}
+
+int progress_release(struct cli *c, const char *stack, int64_t number, json_t **release, struct mesh_err *err)
+{
 	struct poller poller = { .interval_ns = POLL_NS };
 
 	for (;; poller_sleep(&poller)) {
-		int rc = fetch(&(struct watch){ .c = c }, path, release, err);
+		int rc = fetch_release(c, stack, number, release, err);
 		if (!rc || rc == MESH_E_NOT_FOUND)
 			return rc;
 		if (interrupted || !poller_retries(&poller, rc, err))
@@ -614,8 +620,6 @@ static int watch_loop(struct watch *w, struct mesh_err *err)
 			return 0;
 		}
 		int rc = fetch_step(w, err);
-		if (rc && interrupted)
-			continue;
 		if (rc)
 			return rc;
 		rc = fetch_service(w, err);
@@ -770,7 +774,7 @@ int progress_stack(struct cli *c, const struct stack_watch *s, bool quiet, struc
 	int rc = 0;
 
 	for (size_t i = 0; i < s->ids->n && !rc && !interrupted; i++) {
-		if (s->release && !over && !progress_release(c, s->stack, s->release, &release, NULL) &&
+		if (s->release && !over && !fetch_release(c, s->stack, s->release, &release, NULL) &&
 		    (over = streq(js(release, "State"), "completed")))
 			reporter_look(&r, NULL, true, NULL);
 		struct watch w = { .name = s->ids->v[i],

@@ -422,7 +422,7 @@ static int rm_one(struct cli *c, const char *stack, struct mesh_err *err)
 	JSON_CLEAN configs = NULL;
 	JSON_CLEAN nets = NULL;
 	bool detach = flag_bool(c, "detach");
-	int64_t deadline_ns = clock_mono_ns() + (detach ? 0 : flag_int(c, "wait-timeout"));
+	int64_t deadline_ns = poller_deadline(detach ? 0 : flag_int(c, "wait-timeout"));
 	CLEAN_FREE char *name = url_dup(stack);
 	/* A release that still runs would create services. */
 	int failed = 0, rc = api_delete(c, NULL, err, "/_mesh/stacks/%s", name);

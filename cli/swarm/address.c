@@ -37,7 +37,7 @@ static int follow(struct cli *c, const json_t *begun, struct mesh_err *err)
 {
 	CLEAN_FREE char *id = url_dup(js(begun, "ID"));
 	struct mesh_err why = { 0 };
-	struct poller poller = { .interval_ns = POLL_NS, .deadline_ns = clock_mono_ns() + WAIT_NS };
+	struct poller poller = { .interval_ns = POLL_NS, .deadline_ns = poller_deadline(WAIT_NS) };
 
 	for (; !poller_expired(&poller); poller_sleep(&poller)) {
 		JSON_CLEAN a = NULL;

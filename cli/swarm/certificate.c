@@ -74,7 +74,7 @@ static int certificate_of(struct cli *c, const char *host, json_t **out, struct 
 static int await_renewal(struct cli *c, const char *host, int64_t version, struct mesh_err *err)
 {
 	bool told = false;
-	struct poller poller = { .interval_ns = POLL_NS, .deadline_ns = clock_mono_ns() + RENEW_WAIT_NS };
+	struct poller poller = { .interval_ns = POLL_NS, .deadline_ns = poller_deadline(RENEW_WAIT_NS) };
 
 	for (; !poller_expired(&poller); poller_sleep(&poller)) {
 		JSON_CLEAN now = NULL;
@@ -133,7 +133,7 @@ static bool signs_names(const json_t *all)
 
 static int await_root(struct cli *c, json_t **answer, struct mesh_err *err)
 {
-	struct poller poller = { .interval_ns = POLL_NS, .deadline_ns = clock_mono_ns() + ROOT_WAIT_NS };
+	struct poller poller = { .interval_ns = POLL_NS, .deadline_ns = poller_deadline(ROOT_WAIT_NS) };
 
 	for (;; poller_sleep(&poller)) {
 		int rc = api_get(c, answer, err, PATH "/root");

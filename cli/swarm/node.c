@@ -440,7 +440,7 @@ static int run_demote(struct cli *c, struct mesh_err *err)
 static void await_demotion(struct cli *c, const char *ref)
 {
 	struct poller poller = { .interval_ns = POLL_NS,
-		                 .deadline_ns = clock_mono_ns() + DEMOTION_NS,
+		                 .deadline_ns = poller_deadline(DEMOTION_NS),
 		                 .needs_first_answer = true };
 
 	for (; !poller_expired(&poller); poller_sleep(&poller)) {

@@ -70,7 +70,8 @@ static int watch(struct cli *c, struct watch *w, struct mesh_err *err)
 		struct mesh_err why = { 0 };
 		int rc = api_get(c, &nodes, &why, "/nodes");
 		int64_t silent = clock_mono_ns() - heard;
-		bool retries = poller_retries(&poller, rc, NULL);
+		/* The list always exists, so a 404 comes from a proxy whose manager reboots. */
+		bool retries = poller_retries(&poller, rc == MESH_E_NOT_FOUND ? API_UNAVAILABLE : rc, NULL);
 		if (rc && !retries)
 			return mesh_fail(err, rc, "no manager has answered for 15 minutes: %s",
 			                 mesh_err_text(&why, rc));

@@ -250,7 +250,7 @@ static bool lists_all_mounted(const struct choice *x, const json_t *all)
 static int list_volumes(const struct choice *x, json_t **all, struct mesh_err *err)
 {
 	struct poller poller = { .interval_ns = REPORT_POLL_NS,
-		                 .deadline_ns = clock_mono_ns() + REPORT_WAIT_NS,
+		                 .deadline_ns = poller_deadline(REPORT_WAIT_NS),
 		                 .needs_first_answer = true };
 
 	for (;; poller_sleep(&poller)) {

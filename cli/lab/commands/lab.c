@@ -125,7 +125,7 @@ static int count_ready(struct cli *s, int *ready, int *managers, struct mesh_err
 static int wait_ready(const struct lab *l, struct mesh_err *err)
 {
 	int64_t timeout_ns = (READY_TIMEOUT_S + READY_NODE_S * l->nodes) * NS_PER_SEC;
-	struct poller poller = { .interval_ns = 50 * NS_PER_MS, .deadline_ns = clock_mono_ns() + timeout_ns };
+	struct poller poller = { .interval_ns = 50 * NS_PER_MS, .deadline_ns = poller_deadline(timeout_ns) };
 	struct cli s = session(l, 1);
 	int ready = 0, managers = 0, rc;
 

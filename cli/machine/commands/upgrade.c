@@ -79,7 +79,7 @@ static bool is_back(struct machine *m, struct mesh_err *err)
 
 static int await_upgraded(struct machine *m, struct cluster *cl, struct mesh_err *err)
 {
-	struct poller poller = { .interval_ns = 300 * NS_PER_MS, .deadline_ns = clock_mono_ns() + READY_NS };
+	struct poller poller = { .interval_ns = 300 * NS_PER_MS, .deadline_ns = poller_deadline(READY_NS) };
 	struct mesh_err last = { 0 };
 
 	for (; !poller_expired(&poller); poller_sleep(&poller)) {

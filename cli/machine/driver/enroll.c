@@ -84,7 +84,7 @@ static int log_in(struct machine *m, const char *known_hosts, struct mesh_err *e
 int enroll_await_boot(struct machine *m, const char *known_hosts, struct mesh_err *err)
 {
 	struct poller poller = { .interval_ns = NS_PER_SEC,
-		                 .deadline_ns = clock_mono_ns() + BOOT_MINUTES * 60 * NS_PER_SEC };
+		                 .deadline_ns = poller_deadline(BOOT_MINUTES * 60 * NS_PER_SEC) };
 
 	if (remote_is_local(&m->at))
 		return 0;

@@ -63,7 +63,7 @@ static int wait_for(struct steps *d, const char *service, const json_t *dep, str
 	int64_t begin = clock_mono_ms();
 	int64_t timeout_ms = d->r->wait_timeout_ms ?: WAIT_MS;
 	int64_t limit = started ? STARTED_WAIT_MS : timeout_ms;
-	struct poller poller = { .interval_ns = POLL_NS, .deadline_ns = clock_mono_ns() + limit * NS_PER_MS };
+	struct poller poller = { .interval_ns = POLL_NS, .deadline_ns = poller_deadline(limit * NS_PER_MS) };
 	struct status st;
 	struct reporter reporter __attribute__((cleanup(reporter_fini))) = { .c = d->c };
 
@@ -153,7 +153,7 @@ static int post_update(struct steps *d, json_t *spec, const json_t *old, const c
 /* The leader frees a port a moment after the update. If it is late, the service that wants the port is refused. */
 static void await_ports(struct steps *d, const char *name)
 {
-	struct poller poller = { .interval_ns = POLL_NS, .deadline_ns = clock_mono_ns() + PORTS_WAIT_MS * NS_PER_MS };
+	struct poller poller = { .interval_ns = POLL_NS, .deadline_ns = poller_deadline(PORTS_WAIT_MS * NS_PER_MS) };
 
 	for (; !poller_expired(&poller); poller_sleep(&poller)) {
 		JSON_CLEAN s = NULL;

@@ -44,12 +44,19 @@ static void a_failure_before_the_first_answer_may_be_final(void **state)
 	assert_true(retries_after(&p, 0));
 }
 
+static void a_huge_timeout_has_not_expired(void **state)
+{
+	(void)state;
+	assert_false(poller_expired(&(struct poller){ .deadline_ns = poller_deadline(INT64_MAX) }));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(each_outage_gets_the_whole_patience),
 		cmocka_unit_test(a_longer_patience_ends_at_the_deadline),
 		cmocka_unit_test(a_failure_before_the_first_answer_may_be_final),
+		cmocka_unit_test(a_huge_timeout_has_not_expired),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
