@@ -109,7 +109,7 @@ static void tell_worker(struct inquiry *q, struct why_answer *out)
 		          facts->log.v[facts->log.n - 1]);
 }
 
-/* A success is out of date if the task that served it has ended, or if all running tasks were created after it. */
+/* While tasks run, a success is out of date if its task has ended, or if all of them were created after it. */
 static bool is_current(const struct inquiry *q, const struct why_requests *r)
 {
 	if (!q->running.len)

@@ -9,7 +9,7 @@
 
 #define ID_PREFIX_MIN 6 /* A shorter word that happens to begin an id is more likely a mistyped name. */
 #define CONTAINER_PREFIX_MIN 12
-#define SAMPLE_OF_SUBJECT 16 /* The nodes report so many tasks of the service that the question names. */
+#define SAMPLE_OF_SUBJECT 16 /* So many tasks of each state are examined for the service in question. */
 #define SAMPLE_OF_OTHERS 2
 
 enum match {

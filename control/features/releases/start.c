@@ -41,7 +41,7 @@ struct choice {
 
 enum removals {
 	REMOVE_IF_DUE, /* A service is removed with the last other step, or with one that needs its volume. */
-	REMOVE_ALL,    /* All are removed now, which frees their ports and names. */
+	REMOVE_ALL,    /* All but running jobs are removed now, which frees their ports and names. */
 };
 
 static bool has_schedule(const struct md_service_spec *spec)

@@ -53,7 +53,7 @@ static bool runs_tasks(const struct md_planned_service *p)
 
 /*
  * Returns true if the spec comes from the last completed release or a later one. A release that has not completed may
- * have left a service as it was, or rolled it back.
+ * have left a service as it was, or rolled it back. A job that runs once always counts.
  */
 static bool comes_from_release(const struct store *s, const struct releases *all, const struct md_service_spec *spec)
 {

@@ -51,7 +51,7 @@ struct build {
 struct destination {
 	char flags[64];
 	const char *stem;
-	bool simple; /* The route needs no flag but that of its TLS, so it may get a shortcut. */
+	bool simple; /* The route needs no flags but those of TLS and affinity, so it may get a shortcut. */
 };
 
 /* This says what an IPv6 range means that contains ::ffff:0:0/96, such as ::/0. */

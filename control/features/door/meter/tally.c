@@ -47,7 +47,7 @@ struct row {
 	bool by_task;                        /* the last failure was a task's answer */
 	int64_t failed_at, served_at, heard_at;
 	bool routed;          /* match_routes() marks the rows that stay */
-	int64_t succeeded_at; /* when the last page was sent; served_at also counts redirects and refusals */
+	int64_t succeeded_at; /* The last page was sent then; served_at also counts redirects and some 4xx. */
 	task_id succeeded_by;
 	int64_t error_at; /* the last request that recent counts as failed */
 };

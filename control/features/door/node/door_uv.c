@@ -983,9 +983,9 @@ static void *door_open(const struct node_env *env)
 	*d = (struct door){ .loop = loop, .env = env, .dir = dir_of(env->run_dir) };
 
 	/*
- * Until the data plane reports, the node is assumed to encrypt, so that no task is left out.
- * The kernel never sends in clear what must be encrypted.
- */
+	 * Until the data plane reports, the node is assumed to encrypt, so that no task is left out.
+	 * The kernel never sends in clear what must be encrypted.
+	 */
 	d->node = (struct door_node){ .silent = &d->silent,
 		                      .lowered = &d->lowered,
 		                      .encrypts = true,

@@ -23,8 +23,8 @@ void blocks_read(int fd, int64_t size, block_fn fn, void *arg, uint8_t sum[32]);
 struct blocks {
 	int64_t at; /* The bytes before this offset have been read. */
 	struct sha256_ctx sha;
-	const struct index_block
-		*known; /* These whole blocks are not read, and fn gets only their hashes. It may be NULL. */
+	/* These whole blocks are not read, and fn gets only their hashes. It may be NULL. */
+	const struct index_block *known;
 };
 void blocks_init(struct blocks *r);
 /* size must be a multiple of INDEX_BLOCK, or the size of the file. */

@@ -446,7 +446,8 @@ static void decide_set(struct step *step, const struct standby_set *set)
 	if (kept && !set->without)
 		strs_add_all(MAP_ENSURE(&step->fenced, set->group.from.s, struct str_list), names);
 
-	step->standbys->due = MIN(step->standbys->due, failover_decide(step->mv, set, lost));
+	int64_t due = failover_decide(step->mv, set, lost);
+	step->standbys->due = MIN(step->standbys->due, due);
 	if (!lost && !switching)
 		refresh(step, set);
 }
