@@ -27,11 +27,13 @@ void catalog_add_tag(struct str_list *args, const char *key, const char *value)
 	CLEAN_BUF struct buf b = { 0 };
 
 	buf_printf(&b, "--tag=%s=", key);
-	for (const unsigned char *p = (const unsigned char *)value; *p; p++)
+	for (const unsigned char *p = (const unsigned char *)value; *p; p++) {
 		if (isgraph(*p) && !strchr(",%", *p))
 			buf_put(&b, p, 1);
 		else
 			buf_printf(&b, "%%%02X", *p);
+	}
+
 	strs_add(args, buf_str(&b));
 }
 
@@ -41,63 +43,98 @@ static void add_unescaped(struct str_list *tags, const char *text)
 
 	for (const char *p = text; *p; p++) {
 		bool escaped = *p == '%' && isxdigit((unsigned char)p[1]) && isxdigit((unsigned char)p[2]);
-		buf_put_u8(&b, escaped ? (uint8_t)strtoul((char[]){ p[1], p[2], 0 }, NULL, 16) : (uint8_t)*p);
-		p += escaped ? 2 : 0;
+		if (escaped) {
+			const char hex[] = { p[1], p[2], '\0' };
+			buf_put_u8(&b, (uint8_t)strtoul(hex, NULL, 16));
+			p += 2;
+		} else {
+			buf_put_u8(&b, (uint8_t)*p);
+		}
 	}
+
 	strs_add(tags, buf_str(&b));
 }
 
+/* Returns NULL if the tag has another key. */
 static const char *value_of(const char *tag, const char *key)
 {
-	return starts_with(tag, key) && tag[strlen(key)] == '=' ? tag + strlen(key) + 1 : NULL;
+	size_t len = strlen(key);
+
+	if (!starts_with(tag, key) || tag[len] != '=')
+		return NULL;
+	return tag + len + 1;
 }
 
 const char *saved_tag(const struct saved *s, const char *key)
 {
-	for (size_t i = 0; i < s->tags.n; i++)
-		if (value_of(s->tags.v[i], key))
-			return value_of(s->tags.v[i], key);
+	for (size_t i = 0; i < s->tags.n; i++) {
+		const char *value = value_of(s->tags.v[i], key);
+		if (value)
+			return value;
+	}
 	return "";
 }
 
 void saved_tags(const struct saved *s, const char *key, struct str_list *out)
 {
-	for (size_t i = 0; i < s->tags.n; i++)
-		if (value_of(s->tags.v[i], key))
-			strs_add(out, value_of(s->tags.v[i], key));
+	for (size_t i = 0; i < s->tags.n; i++) {
+		const char *value = value_of(s->tags.v[i], key);
+		if (value)
+			strs_add(out, value);
+	}
 }
 
-static bool same(const struct saved *a, const struct saved *b, const char *key)
+static bool same_tag(const struct saved *a, const struct saved *b, const char *key)
 {
 	return streq(saved_tag(a, key), saved_tag(b, key));
+}
+
+static bool is_state(const struct saved *s)
+{
+	return *saved_tag(s, "state");
 }
 
 /* ---- the list ---- */
 
 static int newest_first(const void *x, const void *y)
 {
-	const struct saved *a = x, *b = y;
+	const struct saved *a = x;
+	const struct saved *b = y;
 
-	return strcmp(saved_tag(b, "backup"), saved_tag(a, "backup")) ?: strcmp(a->path, b->path);
+	int by_backup = strcmp(saved_tag(b, "backup"), saved_tag(a, "backup"));
+	if (by_backup)
+		return by_backup;
+	return strcmp(a->path, b->path);
 }
 
-/* Ids and paths become arguments of restic. */
+static bool has_backup_tags(const struct saved *s)
+{
+	int64_t began;
+
+	return strs_has(&s->tags, CATALOG_TAG) && clock_parse(saved_tag(s, "backup"), &began) == 0;
+}
+
 static void add_snapshot(struct catalog *c, const json_t *snapshot)
 {
 	const char *id = json_string_value(json_object_get(snapshot, "id")) ?: "";
 	const char *path = json_string_value(json_array_get(json_object_get(snapshot, "paths"), 0));
+
+	/* Ids and paths become arguments of restic, so they must not look like options. */
+	if (!isxdigit((unsigned char)*id) || !path || *path != '/')
+		return;
+
 	const json_t *tags = json_object_get(snapshot, "tags");
 	struct saved s = { 0 };
-	int64_t began;
-
 	for (size_t i = 0; i < json_array_size(tags); i++)
 		add_unescaped(&s.tags, json_string_value(json_array_get(tags, i)) ?: "");
-	if (!isxdigit((unsigned char)*id) || !path || *path != '/' || !strs_has(&s.tags, CATALOG_TAG) ||
-	    clock_parse(saved_tag(&s, "backup"), &began)) {
+	if (!has_backup_tags(&s)) {
 		strs_clear(&s.tags);
 		return;
 	}
-	*LIST_ADD(c) = (struct saved){ xstrdup(id), xstrdup(path), s.tags };
+
+	s.id = xstrdup(id);
+	s.path = xstrdup(path);
+	*LIST_ADD(c) = s;
 }
 
 int catalog_parse(const char *json, size_t n, struct catalog *out, struct mesh_err *err)
@@ -106,6 +143,7 @@ int catalog_parse(const char *json, size_t n, struct catalog *out, struct mesh_e
 
 	if (!json_is_array(all) && !json_is_null(all))
 		return mesh_fail(err, MESH_E_PROTOCOL, "restic's list of snapshots cannot be read");
+
 	for (size_t i = 0; i < json_array_size(all); i++)
 		add_snapshot(out, json_array_get(all, i));
 	if (out->n)
@@ -127,14 +165,14 @@ void catalog_fini(struct catalog *c)
 void catalog_states(const struct catalog *c, const char *cluster, struct saved_list *out)
 {
 	LIST_EACH(c, const struct saved, s)
-		if (*saved_tag(s, "state") && (!*cluster || streq(saved_tag(s, "cluster"), cluster)))
+		if (is_state(s) && (!*cluster || streq(saved_tag(s, "cluster"), cluster)))
 			vec_push(out, s);
 }
 
 bool catalog_is_mixed(const struct saved_list *states)
 {
 	for (size_t i = 1; i < states->len; i++)
-		if (!same(states->data[i], states->data[0], "cluster"))
+		if (!same_tag(states->data[i], states->data[0], "cluster"))
 			return true;
 	return false;
 }
@@ -145,56 +183,79 @@ bool catalog_is_mixed(const struct saved_list *states)
 void catalog_named(const struct saved_list *states, const char *from, struct saved_list *out)
 {
 	for (size_t i = 0; i < states->len; i++) {
-		const char *cluster = saved_tag(states->data[i], "cluster"),
-			   *name = saved_tag(states->data[i], "backup");
-		CLEAN_FREE char *both = xasprintf("%s/%s", cluster, name);
-		if (starts_with(name, from) || streq(cluster, from) || (strchr(from, '/') && starts_with(both, from)))
-			vec_push(out, states->data[i]);
+		const struct saved *state = states->data[i];
+		const char *cluster = saved_tag(state, "cluster");
+		const char *name = saved_tag(state, "backup");
+		CLEAN_FREE char *full_name = xasprintf("%s/%s", cluster, name);
+
+		bool matches_full_name = strchr(from, '/') && starts_with(full_name, from);
+		if (starts_with(name, from) || streq(cluster, from) || matches_full_name)
+			vec_push(out, state);
 	}
 }
 
-/* A file is named after its node only while the volume has several copies. */
+static bool replaces(const struct saved *later, const struct saved *s)
+{
+	if (streq(later->path, s->path))
+		return true;
+	if (*saved_tag(s, "image") && same_tag(s, later, "image"))
+		return true;
+
+	/* A file is named after its node only while the volume has several copies. */
+	bool different_copies = strchr(s->path, '@') && strchr(later->path, '@');
+	return *saved_tag(s, "volume") && same_tag(s, later, "volume") && !different_copies;
+}
+
 static bool is_replaced(const struct saved *s, const struct saved_list *later)
 {
-	for (size_t i = 0; i < later->len; i++) {
-		const struct saved *o = later->data[i];
-		bool several = strchr(s->path, '@') && strchr(o->path, '@');
-		if (streq(o->path, s->path) || (*saved_tag(s, "volume") && same(s, o, "volume") && !several) ||
-		    (*saved_tag(s, "image") && same(s, o, "image")))
+	for (size_t i = 0; i < later->len; i++)
+		if (replaces(later->data[i], s))
 			return true;
-	}
 	return false;
+}
+
+/* Adds those volumes and images of one backup that out does not have yet. */
+static void add_contents(const struct catalog *c, const struct saved *state, struct saved_list *out)
+{
+	LIST_EACH(c, const struct saved, s) {
+		bool in_backup = same_tag(s, state, "backup") && same_tag(s, state, "cluster");
+		if (in_backup && !is_state(s) && !is_replaced(s, out))
+			vec_push(out, s);
+	}
 }
 
 void catalog_contents(const struct catalog *c, const struct saved *state, struct saved_list *out)
 {
 	CLEAN_VEC struct saved_list states = { 0 };
-	bool begun = false;
-
 	catalog_states(c, saved_tag(state, "cluster"), &states);
-	for (size_t i = 0; i < states.len; i++) {
-		const struct saved *at = states.data[i];
-		begun = begun || at == state;
-		LIST_EACH(c, const struct saved, s)
-			if (begun && same(s, at, "backup") && same(s, at, "cluster") && !*saved_tag(s, "state") &&
-			    !is_replaced(s, out))
-				vec_push(out, s);
-		if (begun && saved_is_complete(at))
+
+	size_t first = 0;
+	while (first < states.len && states.data[first] != state)
+		first++;
+
+	for (size_t i = first; i < states.len; i++) {
+		add_contents(c, states.data[i], out);
+		if (saved_is_complete(states.data[i]))
 			return;
 	}
 }
 
 /* ---- expiry ---- */
 
-/* The latest complete backup of the day of states[*at], or else its latest. *at moves to the day before. */
+/* Returns the latest complete backup of the day of states[*at], or else the day's latest. *at moves to the day before. */
 static const struct saved *best_of_day(const struct saved_list *states, size_t *at)
 {
 	const struct saved *best = states->data[*at];
 	const char *day = saved_tag(best, "backup");
 
-	for (; *at < states->len && !strncmp(saved_tag(states->data[*at], "backup"), day, DAY_LEN); ++*at)
-		if (!saved_is_complete(best) && saved_is_complete(states->data[*at]))
-			best = states->data[*at];
+	for (; *at < states->len; ++*at) {
+		const struct saved *state = states->data[*at];
+		if (strncmp(saved_tag(state, "backup"), day, DAY_LEN) != 0)
+			break;
+		if (!saved_is_complete(best) && saved_is_complete(state))
+			best = state;
+	}
+
 	return best;
 }
 
@@ -208,13 +269,20 @@ void catalog_expired(const struct catalog *c, const char *cluster, int64_t now, 
 	catalog_name(now, today);
 	catalog_name(now - DAY_NS, yesterday);
 	catalog_states(c, cluster, &states);
-	for (size_t at = 0; at < states.len && days;) {
+
+	size_t at = 0;
+	while (at < states.len && days > 0) {
 		const struct saved *best = best_of_day(&states, &at);
-		strs_add(&kept, saved_tag(best, "backup"));
-		days -= saved_is_complete(best) && strcmp(saved_tag(best, "backup"), today) <= 0;
+		const char *name = saved_tag(best, "backup");
+		strs_add(&kept, name);
+		if (saved_is_complete(best) && strcmp(name, today) <= 0)
+			days--;
 	}
-	LIST_EACH(c, const struct saved, s)
-		if (streq(saved_tag(s, "cluster"), cluster) && strcmp(saved_tag(s, "backup"), yesterday) <= 0 &&
-		    !strs_has(&kept, saved_tag(s, "backup")))
+
+	LIST_EACH(c, const struct saved, s) {
+		const char *name = saved_tag(s, "backup");
+		bool recent = strcmp(name, yesterday) > 0;
+		if (streq(saved_tag(s, "cluster"), cluster) && !recent && !strs_has(&kept, name))
 			strs_add(out, s->id);
+	}
 }

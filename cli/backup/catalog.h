@@ -16,44 +16,49 @@
 #include "base/core/schema.h"
 
 #define CATALOG_TAG "meshd"
-/* restic encrypts the file already. With its password in this place, a change of that would lock the earlier backups. */
+/*
+ * The cluster's state has a fixed passphrase, because restic encrypts the file already. If restic's password were the
+ * passphrase, a change of the password would make the earlier backups unreadable.
+ */
 #define CATALOG_PASSPHRASE "X-Mesh-Passphrase: cmVzdGlj\r\n" /* "restic" */
 #define CATALOG_NAME_MAX 32
 
 struct saved {
 	char *id, *path;
-	struct str_list tags; /* without escapes */
+	struct str_list tags; /* The escapes are decoded. */
 };
 struct catalog {
-	struct saved *v; /* by their backups, the newest first */
+	struct saved *v; /* The snapshots of the newest backup come first. */
 	size_t n;
 };
 struct saved_list VEC(const struct saved *);
 
-/* Reads the output of "restic snapshots --json". Snapshots of other programs are passed over. */
+/* Reads the output of "restic snapshots --json". Snapshots of other programs are skipped. */
 int catalog_parse(const char *json, size_t n, struct catalog *out, struct mesh_err *err) MESH_MUST_CHECK;
 void catalog_fini(struct catalog *c);
 #define CLEAN_CATALOG __attribute__((cleanup(catalog_fini)))
 
-/* The name of a backup that begins at this time. */
+/* Returns the name of a backup that begins at this time. */
 const char *catalog_name(int64_t ns, char out[CATALOG_NAME_MAX]);
 /* Adds a tag to the arguments of "restic backup". */
 void catalog_add_tag(struct str_list *args, const char *key, const char *value);
-/* The first value of a tag; "": it has none. */
+/* Returns the first value of a tag, or "" if the snapshot lacks the tag. */
 const char *saved_tag(const struct saved *s, const char *key);
+/* Adds all values of a tag to out. */
 void saved_tags(const struct saved *s, const char *key, struct str_list *out);
+
 static inline bool saved_is_complete(const struct saved *state)
 {
 	return streq(saved_tag(state, "state"), "complete");
 }
 
-/* The state of each backup, the newest first. cluster "": of all. */
+/* Adds the state snapshot of each backup of the cluster, the newest first. The cluster "" stands for all clusters. */
 void catalog_states(const struct catalog *c, const char *cluster, struct saved_list *out);
-/* Are the states of more than one cluster? */
+/* Do the states belong to more than one cluster? */
 bool catalog_is_mixed(const struct saved_list *states);
-/* The states that `from` names: the beginning of a backup's name, "CLUSTER", or "CLUSTER/" and such a beginning. */
+/* Adds the states that `from` names: the beginning of a backup's name, "CLUSTER", or "CLUSTER/" and such a beginning. */
 void catalog_named(const struct saved_list *states, const char *from, struct saved_list *out);
-/* The volumes and images of a backup. What an incomplete one lacks comes from those before it. */
+/* Adds the volumes and images of a backup. What an incomplete one lacks comes from those before it. */
 void catalog_contents(const struct catalog *c, const struct saved *state, struct saved_list *out);
 /*
  * Adds the ids of the cluster's snapshots that may go after a complete backup at the time `now`. All of the last 24 hours stay.
