@@ -22,28 +22,31 @@ static void print_texts(const char *prefix, const json_t *texts)
 
 static int print_settings(struct cli *c, struct mesh_err *err)
 {
-	JSON_CLEAN b = NULL;
+	JSON_CLEAN backup = NULL;
 
-	if (api_get(c, &b, err, PATH))
+	if (api_get(c, &backup, err, PATH))
 		return err->code;
-	CLEAN_FREE char *next = local_time_of(js(b, "Status.NextAt"));
-	printf("Repository: %s\nAt:         %s (%s)\nKeep:       %lld days\n", js(b, "Spec.Repository"),
-	       js(b, "Spec.At"), js(b, "Spec.Zone"), (long long)ji(b, "Spec.Keep"));
-	if (jo(b, "Notify"))
-		printf("Notify:     %s\n", js(b, "Notify.URL"));
-	printf("Next run:   %s\n", jb(b, "Status.Paused") ? "none until 'meshctl backup run'" : next);
+
+	CLEAN_FREE char *next = local_time_of(js(backup, "Status.NextAt"));
+	printf("Repository: %s\nAt:         %s (%s)\nKeep:       %lld days\n", js(backup, "Spec.Repository"),
+	       js(backup, "Spec.At"), js(backup, "Spec.Zone"), (long long)ji(backup, "Spec.Keep"));
+	if (jo(backup, "Notify"))
+		printf("Notify:     %s\n", js(backup, "Notify.URL"));
+	printf("Next run:   %s\n", jb(backup, "Status.Paused") ? "none until 'meshctl backup run'" : next);
 	return 0;
 }
 
-/* An older leader tries only the whole password, which does not open a repository that has the cut one. */
+/* A leader before 0.3.1 tries only the whole password, which does not open a repository made with the cut password. */
 static int check_managers(struct cli *c, struct mesh_err *err)
 {
 	JSON_CLEAN nodes = NULL;
 
 	if (api_get(c, &nodes, err, "/nodes"))
 		return err->code;
-	EACH(n, nodes)
-		if (jo(n, "ManagerStatus") && strverscmp(js(n, "Description.Engine.EngineVersion"), "0.3.1") < 0)
+
+	EACH(n, nodes) {
+		const char *version = js(n, "Description.Engine.EngineVersion");
+		if (jo(n, "ManagerStatus") && strverscmp(version, "0.3.1") < 0)
 			return mesh_fail(
 				err, MESH_E_INVALID,
 				"%.100s: the password has a $NAME that meshd 0.3.0 left out, and manager %.64s "
@@ -51,30 +54,37 @@ static int check_managers(struct cli *c, struct mesh_err *err)
 				"leave out --env-file to keep the stored credentials. Only for a new "
 				"repository, put the password between single quotes",
 				flag_str(c, "env-file"), js(n, "Description.Hostname"));
+	}
+
 	return 0;
 }
 
 static int read_settings(struct cli *c, json_t *body, struct mesh_err *err)
 {
-	static const char *const texts[][2] = { { "repository", "Spec.Repository" },
-		                                { "at", "Spec.At" },
-		                                { "zone", "Spec.Zone" },
-		                                { "notify", "Notify.URL" },
-		                                { "notify-secret", "Notify.Secret" } };
+	static const struct {
+		const char *flag, *field;
+	} texts[] = {
+		{ "repository", "Spec.Repository" },
+		{ "at", "Spec.At" },
+		{ "zone", "Spec.Zone" },
+		{ "notify", "Notify.URL" },
+		{ "notify-secret", "Notify.Secret" },
+	};
 	JSON_CLEAN env = NULL;
 
 	if (flag_given(c, "notify-secret") && !flag_given(c, "notify"))
 		return mesh_fail(err, MESH_E_USAGE, "--notify-secret needs --notify");
 	if (flag_given(c, "keep") && flag_int(c, "keep") < 1)
 		return mesh_fail(err, MESH_E_USAGE, "--keep must be at least 1");
+
 	if (flag_given(c, "env-file") && restic_read_env(flag_str(c, "env-file"), &env, err))
 		return err->code;
 	if (restic_has_cut_password(env) && check_managers(c, err))
 		return err->code;
 
 	for (size_t i = 0; i < ARRAY_SIZE(texts); i++)
-		if (flag_given(c, texts[i][0]))
-			jset(body, texts[i][1], json_string(flag_str(c, texts[i][0])));
+		if (flag_given(c, texts[i].flag))
+			jset(body, texts[i].field, json_string(flag_str(c, texts[i].flag)));
 	if (flag_given(c, "keep"))
 		jset(body, "Spec.Keep", json_integer(flag_int(c, "keep")));
 	if (env)
@@ -88,11 +98,19 @@ static int run_configure(struct cli *c, struct mesh_err *err)
 
 	if (read_settings(c, body, err))
 		return err->code;
-	if (flag_bool(c, "rm"))
-		return json_object_size(body) ? mesh_fail(err, MESH_E_USAGE, "--rm takes no other flag")
-		                              : api_delete(c, NULL, err, PATH);
-	if ((json_object_size(body) && api_post(c, body, NULL, err, PATH)) || print_settings(c, err))
+
+	bool has_changes = json_object_size(body) > 0;
+	if (flag_bool(c, "rm")) {
+		if (has_changes)
+			return mesh_fail(err, MESH_E_USAGE, "--rm takes no other flag");
+		return api_delete(c, NULL, err, PATH);
+	}
+
+	if (has_changes && api_post(c, body, NULL, err, PATH))
 		return err->code;
+	if (print_settings(c, err))
+		return err->code;
+
 	if (*flag_str(c, "repository") == '/')
 		printf("\nEvery manager needs that folder, with an owner other than root. To make "
 		       "it: " RESTIC_MAKE_FOLDER "\n",
@@ -128,7 +146,7 @@ static const struct command configure_command = {
 
 /* ---- run ---- */
 
-/* *out is the backup object after that run. */
+/* Waits until the run with this number has ended. *out is then the backup object. */
 static int await_run(struct cli *c, int64_t number, json_t **out, struct mesh_err *err)
 {
 	struct poller poller = { .interval_ns = POLL_NS };
@@ -150,20 +168,28 @@ static int await_run(struct cli *c, int64_t number, json_t **out, struct mesh_er
 
 static int run_now(struct cli *c, struct mesh_err *err)
 {
-	JSON_CLEAN b = NULL;
+	JSON_CLEAN backup = NULL;
 
-	if (api_get(c, &b, err, PATH) || api_post(c, NULL, NULL, err, PATH "/run"))
+	if (api_get(c, &backup, err, PATH))
+		return err->code;
+	if (api_post(c, NULL, NULL, err, PATH "/run"))
 		return err->code;
 	if (flag_bool(c, "detach"))
 		return 0;
-	if (await_run(c, ji(b, "Status.Runs") + 1 + (*js(b, "Status.StartedAt") != 0), &b, err))
+
+	/* A run that is under way ends before the requested one begins. */
+	int64_t number = ji(backup, "Status.Runs") + 1;
+	if (*js(backup, "Status.StartedAt"))
+		number++;
+	if (await_run(c, number, &backup, err))
 		return err->code;
 
-	print_texts("WARNING: ", jo(b, "Status.Warnings"));
-	print_texts("ERROR: ", jo(b, "Status.Errors"));
-	if (json_array_size(jo(b, "Status.Errors")))
+	print_texts("WARNING: ", jo(backup, "Status.Warnings"));
+	print_texts("ERROR: ", jo(backup, "Status.Errors"));
+	if (json_array_size(jo(backup, "Status.Errors")))
 		return 1;
-	printf("Backup %s is complete.\n", js(json_array_get(jo(b, "Status.Kept"), 0), "Name"));
+
+	printf("Backup %s is complete.\n", js(json_array_get(jo(backup, "Status.Kept"), 0), "Name"));
 	return 0;
 }
 
@@ -201,7 +227,8 @@ static int list_repository(struct cli *c, json_t *rows, struct list_view *view, 
 
 	if (restic_read_env(flag_str(c, "env-file"), &env, err))
 		return err->code;
-	struct restic restic = { flag_str(c, "repository"), env };
+
+	struct restic restic = { .repository = flag_str(c, "repository"), .env = env };
 	if (restic_list(&restic, &all, err))
 		return err->code;
 	restic_print_warning(&restic);
@@ -219,18 +246,26 @@ static int run_list(struct cli *c, struct mesh_err *err)
 {
 	struct list_view view = { columns, ARRAY_SIZE(columns), TABLE, "Name" };
 	JSON_CLEAN rows = json_array();
-	JSON_CLEAN b = NULL;
+	JSON_CLEAN backup = NULL;
 
 	if (flag_given(c, "repository") != flag_given(c, "env-file"))
 		return mesh_fail(err, MESH_E_USAGE, "give both --repository and --env-file, or neither");
-	if (flag_given(c, "repository") ? list_repository(c, rows, &view, err) : api_get(c, &b, err, PATH))
-		return err->code;
-	EACH(one, jo(b, "Status.Kept"))
-		add_row(rows, js(one, "Name"), jb(one, "Complete"), "");
+
+	if (flag_given(c, "repository")) {
+		if (list_repository(c, rows, &view, err))
+			return err->code;
+	} else {
+		if (api_get(c, &backup, err, PATH))
+			return err->code;
+		EACH(kept, jo(backup, "Status.Kept"))
+			add_row(rows, js(kept, "Name"), jb(kept, "Complete"), "");
+	}
+
 	int rc = list_print(&view, rows, flag_str(c, "format"), flag_bool(c, "quiet"), err);
 	fflush(stdout);
-	print_texts("WARNING: the last run has failed: ", jo(b, "Status.Errors"));
-	if (*js(b, "Status.StartedAt"))
+
+	print_texts("WARNING: the last run has failed: ", jo(backup, "Status.Errors"));
+	if (*js(backup, "Status.StartedAt"))
 		fprintf(stderr, "A run is under way.\n");
 	return rc;
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Makes one backup for the leader (control/features/backups/runs.h). All goes from the API to restic without a file. */
+/* Makes one backup for the leader (control/features/backups/runs.h). The data streams from the API to restic. */
 #include <errno.h>
 #include <signal.h>
 #include <sys/prctl.h>
@@ -14,8 +14,8 @@
 #include "cli/volume/stack_parts.h"
 
 #define FREEZE_MAX_NS (60 * NS_PER_SEC)
-#define FETCH_MAX_NS (1800 * NS_PER_SEC) /* for the images that the leader gets from other nodes */
-#define READ_PARTS 30                    /* each run reads one of so many parts of the repository back */
+#define FETCH_MAX_NS (1800 * NS_PER_SEC) /* The leader has this long to fetch images from other nodes. */
+#define READ_PARTS 30                    /* Each run reads one of so many parts of the repository back. */
 
 struct run {
 	struct cli *c;
@@ -25,38 +25,44 @@ struct run {
 	const char *cluster;
 	int64_t began;
 	struct left_out left;
-	struct str_list saved; /* names of volumes */
+	struct str_list volume_names;
 	json_t *result;
 };
 
-static void fail(struct run *r, const char *what, const char *name, struct mesh_err *err)
+/* Moves err into the errors of the run. */
+static void record_failure(struct run *r, const char *what, const char *name, struct mesh_err *err)
 {
 	strs_addf(&r->left.errors, "%s %s is not saved: %s", what, name, err->msg);
 	*err = (struct mesh_err){ 0 };
 }
 
-static int run_with(struct run *r, const struct str_list *args, struct restic_stream *feed, struct mesh_err *err)
+/* Returns the arguments with a NULL at their end. The caller frees the array, which borrows the texts. */
+static const char **argv_of(const struct str_list *args)
 {
-	CLEAN_FREE const char **argv = xcalloc(args->n + 1, sizeof(*argv));
+	const char **argv = xcalloc(args->n + 1, sizeof(*argv));
 
 	memcpy(argv, args->v, args->n * sizeof(*argv));
-	return feed ? restic_begin(&r->restic, argv, true, feed, err) : restic_run(&r->restic, argv, NULL, err);
+	return argv;
 }
 
 /* ---- one file ---- */
 
-/* A write fails only if restic has ended, which then says why. */
-static int feed(struct http *from, struct restic_stream *to, struct mesh_err *err)
+static int copy_body(struct http *from, struct restic_stream *to, struct mesh_err *err)
 {
 	CLEAN_BUF struct buf b = { 0 };
+	int more;
 
-	for (int more = 1; more; buf_clear(&b)) {
+	do {
 		more = http_read(from, &b, err);
 		if (more < 0)
 			return mesh_wrap(err, more, "its archive was broken off (the node's log says why)");
+
+		/* A write fails only if restic has ended, and restic_end then says why. */
 		if (write_all(to->fd, b.data, b.len))
 			return 0;
-	}
+		buf_clear(&b);
+	} while (more);
+
 	restic_commit(to);
 	return 0;
 }
@@ -74,17 +80,28 @@ static int store(struct run *r, struct http *from, const char *file, const struc
 	catalog_add_tag(&args, "backup", catalog_name(r->began, name));
 	catalog_add_tag(&args, "cluster", r->cluster);
 	strs_add_all(&args, tags);
-	if (run_with(r, &args, &s, err))
+
+	CLEAN_FREE const char **argv = argv_of(&args);
+	if (restic_begin(&r->restic, argv, RESTIC_INPUT, &s, err))
 		return err->code;
-	int broken = feed(from, &s, err), rc = restic_end(&s, broken ? NULL : err);
-	return broken ?: rc;
+
+	int rc = copy_body(from, &s, err);
+	if (rc) {
+		(void)!restic_end(&s, NULL); /* restic only reports that it was interrupted. */
+		return rc;
+	}
+	return restic_end(&s, err);
 }
 
 static int store_answer(struct run *r, struct http_request req, const char *file, const struct str_list *tags,
                         struct mesh_err *err)
 {
 	req.method = "GET";
-	return api_stream(r->c, &req, err) ?: store(r, r->c->http, file, tags, err);
+	int rc = api_stream(r->c, &req, err);
+	if (rc)
+		return rc;
+
+	return store(r, r->c->http, file, tags, err);
 }
 
 /* ---- volumes ---- */
@@ -93,7 +110,7 @@ static void fail_volume(struct run *r, struct part *p, const char *name, struct 
 {
 	p->failed = true;
 	strs_add(&r->left.lacking, p->volume);
-	fail(r, "volume", name, err);
+	record_failure(r, "volume", name, err);
 }
 
 static void add_pairs(struct str_list *tags, const char *key, json_t *pairs)
@@ -107,7 +124,7 @@ static void add_pairs(struct str_list *tags, const char *key, json_t *pairs)
 	}
 }
 
-/* volume: as its node describes it. */
+/* volume is the node's description of the volume. */
 static int store_volume(struct run *r, const struct part *p, const char *name, const json_t *volume,
                         struct mesh_err *err)
 {
@@ -121,25 +138,29 @@ static int store_volume(struct run *r, const struct part *p, const char *name, c
 		catalog_add_tag(&tags, "stack", p->stack);
 	add_pairs(&tags, "label", jo(volume, "Labels"));
 	add_pairs(&tags, "option", jo(volume, "Options"));
+
 	return store(r, p->http, file, &tags, err);
 }
 
 /* A part that has failed leaves the group, and the others are taken again. Returns when they are ready to be read. */
 static void take_snapshots(struct run *r, struct parts *group, const struct str_list *names)
 {
-	CLEAN_FREE bool *told = xcalloc(group->n + 1, sizeof(*told));
+	const struct snapshot_options options = { .max_freeze_ns = FREEZE_MAX_NS };
+	CLEAN_FREE bool *recorded = xcalloc(group->n + 1, sizeof(*recorded));
 	struct mesh_err err = { 0 };
 	int64_t frozen_ms = 0;
 
-	while (snapshot_together(r->c, group, &(struct snapshot_options){ FREEZE_MAX_NS }, &frozen_ms, &err))
-		for (size_t i = 0; i < group->n; i++)
-			if (group->v[i].failed && !told[i]) {
+	while (snapshot_together(r->c, group, &options, &frozen_ms, &err)) {
+		for (size_t i = 0; i < group->n; i++) {
+			if (group->v[i].failed && !recorded[i]) {
 				fail_volume(r, &group->v[i], names->v[i], &err);
-				told[i] = true;
+				recorded[i] = true;
 			}
+		}
+	}
 }
 
-/* The archives have no top folder, so the folders of `members` only name the files. */
+/* The archives have no top folder, so the folder of a member is only used as the name of its file. */
 static void save_group(struct run *r, struct part *members, size_t n)
 {
 	CLEAN_PARTS struct parts group = { 0 };
@@ -166,15 +187,19 @@ static void save_group(struct run *r, struct part *members, size_t n)
 		if (!p->failed && store_volume(r, p, names.v[i], json_array_get(volumes, i), &err))
 			fail_volume(r, p, names.v[i], &err);
 		http_free(TAKE(p->http));
-		strs_add_once(&r->saved, p->volume);
+		strs_add_once(&r->volume_names, p->volume);
 	}
 }
 
 static int by_group(const void *x, const void *y)
 {
-	const struct part *a = x, *b = y;
+	const struct part *a = x;
+	const struct part *b = y;
 
-	return strcmp(a->group, b->group) ?: strcmp(a->folder, b->folder);
+	int order = strcmp(a->group, b->group);
+	if (order)
+		return order;
+	return strcmp(a->folder, b->folder);
 }
 
 static void save_volumes(struct run *r)
@@ -186,20 +211,30 @@ static void save_volumes(struct run *r)
 		strs_addf(&r->left.errors, "no volume is saved: %s", err.msg);
 		return;
 	}
+
 	if (all.n)
 		qsort(all.v, all.n, sizeof(*all.v), by_group);
-	for (size_t at = 0, end; at < all.n; at = end) {
-		for (end = at + 1; end < all.n && streq(all.v[at].group, all.v[end].group); end++)
-			;
-		save_group(r, &all.v[at], end - at);
+
+	size_t first = 0;
+	while (first < all.n) {
+		size_t end = first + 1;
+		while (end < all.n && streq(all.v[first].group, all.v[end].group))
+			end++;
+
+		save_group(r, &all.v[first], end - first);
+		first = end;
 	}
 }
 
 /* ---- images ---- */
 
-static bool is_coming(const json_t *image)
+/* Is the leader still fetching one of the images from another node? */
+static bool is_fetching(const json_t *images)
 {
-	return jb(image, "Held") && !*js(image, "ID") && !*js(image, "Error");
+	EACH(image, images)
+		if (jb(image, "Held") && !*js(image, "ID") && !*js(image, "Error"))
+			return true;
+	return false;
 }
 
 static int list_images(struct run *r, json_t **all, struct mesh_err *err)
@@ -215,10 +250,7 @@ static int list_images(struct run *r, json_t **all, struct mesh_err *err)
 		if (rc)
 			return rc;
 
-		bool coming = false;
-		EACH(image, *all)
-			coming |= is_coming(image);
-		if (!coming || poller_expired(&poller))
+		if (!is_fetching(*all) || poller_expired(&poller))
 			return 0;
 		json_decref(TAKE(*all));
 	}
@@ -227,7 +259,9 @@ static int list_images(struct run *r, json_t **all, struct mesh_err *err)
 /* Stores the image with all names under which services need it. */
 static int store_image(struct run *r, const json_t *all, const char *id, struct mesh_err *err)
 {
-	CLEAN_FREE char *file = xasprintf("image@%.12s.tar", strchr(id, ':') ? strchr(id, ':') + 1 : id);
+	const char *colon = strchr(id, ':');
+	const char *digest = colon ? colon + 1 : id;
+	CLEAN_FREE char *file = xasprintf("image@%.12s.tar", digest);
 	CLEAN_STRS struct str_list tags = { 0 };
 	CLEAN_BUF struct buf url = { 0 };
 
@@ -236,6 +270,7 @@ static int store_image(struct run *r, const json_t *all, const char *id, struct 
 		const char *name = js(image, "Image");
 		if (!streq(js(image, "ID"), id))
 			continue;
+
 		catalog_add_tag(&tags, "image", name);
 		if (jb(image, "Named")) {
 			buf_puts(&url, "&names=");
@@ -249,10 +284,11 @@ static int store_image(struct run *r, const json_t *all, const char *id, struct 
 			          name, id);
 		}
 	}
+
 	return store_answer(r, (struct http_request){ .path = buf_str(&url) }, file, &tags, err);
 }
 
-/* Of an image that no node has, only an earlier backup shows that no registry has it either. */
+/* If no node has an image, only an earlier backup of it shows that it does not come from a registry. */
 static bool was_saved(const struct run *r, const char *image)
 {
 	CLEAN_STRS struct str_list names = { 0 };
@@ -262,6 +298,22 @@ static bool was_saved(const struct run *r, const char *image)
 	return strs_has(&names, image);
 }
 
+/* Records an error for an image that the leader lacks, unless a registry may have it. */
+static void record_missing_image(struct run *r, const json_t *image)
+{
+	const char *name = js(image, "Image");
+
+	if (jb(image, "Held")) {
+		const char *reason = *js(image, "Error") ? js(image, "Error") : "that takes too long";
+		strs_addf(&r->left.errors, "image %s is not saved: the leader cannot fetch it: %s", name, reason);
+	} else if (was_saved(r, name)) {
+		strs_addf(&r->left.errors,
+		          "image %s is not saved: no node that answers has it; 'meshctl backup restore' brings "
+		          "it back",
+		          name);
+	}
+}
+
 static void save_images(struct run *r)
 {
 	JSON_CLEAN all = NULL;
@@ -269,24 +321,23 @@ static void save_images(struct run *r)
 
 	if (list_images(r, &all, &err))
 		strs_addf(&r->left.errors, "no image is saved: %s", err.msg);
+
 	EACH(image, all) {
-		const char *name = js(image, "Image"), *id = js(image, "ID");
-		if (!*id && jb(image, "Held"))
-			strs_addf(&r->left.errors, "image %s is not saved: the leader cannot fetch it: %s", name,
-			          *js(image, "Error") ? js(image, "Error") : "that takes too long");
-		else if (!*id && was_saved(r, name))
-			strs_addf(&r->left.errors,
-			          "image %s is not saved: no node that answers has it; 'meshctl backup restore' brings "
-			          "it back",
-			          name);
-		else if (*id && list_find(all, "ID", id) == image && store_image(r, all, id, &err))
-			fail(r, "image", name, &err);
+		const char *id = js(image, "ID");
+		if (!*id) {
+			record_missing_image(r, image);
+			continue;
+		}
+
+		bool first_with_id = list_find(all, "ID", id) == image;
+		if (first_with_id && store_image(r, all, id, &err))
+			record_failure(r, "image", js(image, "Image"), &err);
 	}
 }
 
 /* ---- the repository ---- */
 
-static int list(struct run *r, struct mesh_err *err)
+static int read_catalog(struct run *r, struct mesh_err *err)
 {
 	catalog_fini(&r->catalog);
 	int rc = restic_list(&r->restic, &r->catalog, err);
@@ -294,90 +345,138 @@ static int list(struct run *r, struct mesh_err *err)
 	return rc;
 }
 
-/* "unlock" removes only stale locks. */
 static int open_repository(struct run *r, struct mesh_err *err)
 {
-	struct mesh_err second = { 0 };
-
-	if (!list(r, err))
-		return RESTIC(&r->restic, NULL, err, "unlock");
+	if (read_catalog(r, err) == 0)
+		return RESTIC(&r->restic, err, "unlock"); /* This removes only stale locks. */
 	if (!jb(r->job, "Create"))
 		return err->code;
-	if (!RESTIC(&r->restic, NULL, &second, "init"))
-		*err = (struct mesh_err){ 0 };
-	else if (!strstr(second.msg, "already"))
-		*err = second;
-	return err->code;
+
+	struct mesh_err create_err = { 0 };
+	int rc = restic_create(&r->restic, &create_err);
+	if (rc == MESH_E_CONFLICT)
+		return err->code; /* The repository exists, and err says why it has not opened. */
+
+	*err = create_err;
+	return rc;
 }
 
 static int read_back(struct run *r, struct mesh_err *err)
 {
-	CLEAN_FREE char *part =
-		xasprintf("--read-data-subset=%d/%d", (int)(ji(r->job, "Reads") % READ_PARTS) + 1, READ_PARTS);
-	int rc = RESTIC(&r->restic, NULL, err, "check", part);
+	int part = (int)(ji(r->job, "Reads") % READ_PARTS) + 1;
+	CLEAN_FREE char *subset = xasprintf("--read-data-subset=%d/%d", part, READ_PARTS);
 
+	int rc = RESTIC(&r->restic, err, "check", subset);
 	jset(r->result, "Read", json_boolean(!rc));
-	return rc ? mesh_wrap(err, rc, "the backup is stored, but the check of the repository has failed") : 0;
+	if (rc)
+		return mesh_wrap(err, rc, "the backup is stored, but the check of the repository has failed");
+	return 0;
 }
 
-static int expire(struct run *r, struct mesh_err *err)
+static int remove_snapshots(struct run *r, const struct str_list *ids, struct mesh_err *err)
 {
 	CLEAN_STRS struct str_list args = { 0 };
 
 	strs_add(&args, "forget");
 	strs_add(&args, "--prune");
-	size_t words = args.n;
-	catalog_expired(&r->catalog, r->cluster, r->began, (unsigned)ji(r->job, "Keep"), &args);
-	if (args.n == words)
+	strs_add_all(&args, ids);
+
+	CLEAN_FREE const char **argv = argv_of(&args);
+	int rc = restic_run(&r->restic, argv, err);
+	if (rc)
+		return rc;
+
+	return read_catalog(r, err);
+}
+
+static int expire(struct run *r, struct mesh_err *err)
+{
+	CLEAN_STRS struct str_list ids = { 0 };
+
+	catalog_expired(&r->catalog, r->cluster, r->began, (unsigned)ji(r->job, "Keep"), &ids);
+	if (!ids.n)
 		return 0;
-	int rc = run_with(r, &args, NULL, err) ?: list(r, err);
-	return rc ? mesh_wrap(err, rc, "the backup is stored, but earlier ones were not removed") : 0;
+
+	int rc = remove_snapshots(r, &ids, err);
+	if (rc)
+		return mesh_wrap(err, rc, "the backup is stored, but earlier ones were not removed");
+	return 0;
 }
 
 /* ---- the run ---- */
 
-static int save_state(struct run *r, bool complete, struct mesh_err *err)
+static bool is_complete(const struct run *r)
 {
+	return r->left.errors.n == 0;
+}
+
+static int save_state(struct run *r, struct mesh_err *err)
+{
+	const struct http_request req = { .path = "/_mesh/swarm/backup", .headers = CATALOG_PASSPHRASE };
 	CLEAN_STRS struct str_list tags = { 0 };
 
-	catalog_add_tag(&tags, "state", complete ? "complete" : "incomplete");
-	int rc = store_answer(r, (struct http_request){ .path = "/_mesh/swarm/backup", .headers = CATALOG_PASSPHRASE },
-	                      "cluster", &tags, err);
+	catalog_add_tag(&tags, "state", is_complete(r) ? "complete" : "incomplete");
+	int rc = store_answer(r, req, "cluster", &tags, err);
+
 	jset(r->result, "Stored", json_boolean(!rc));
-	jset(r->result, "Complete", json_boolean(!rc && complete));
-	return rc ? mesh_wrap(err, rc, "the state of the cluster is not saved") : 0;
+	jset(r->result, "Complete", json_boolean(!rc && is_complete(r)));
+	if (rc)
+		return mesh_wrap(err, rc, "the state of the cluster is not saved");
+	return 0;
 }
 
 /* Nothing expires after an incomplete backup, or from a damaged repository. */
+static int maintain_repository(struct run *r, struct mesh_err *err)
+{
+	int rc = read_back(r, err);
+	if (rc)
+		return rc;
+
+	return is_complete(r) ? expire(r, err) : 0;
+}
+
 static int make_backup(struct run *r, struct mesh_err *err)
 {
 	if (open_repository(r, err))
 		return err->code;
+
 	CLEAN_FREE char *warning = restic_password_warning(&r->restic);
 	if (warning)
 		strs_add(&r->left.warnings, warning);
 
 	save_volumes(r);
 	save_images(r);
-	bool complete = !r->left.errors.n;
-	if (save_state(r, complete, err) || list(r, err))
+	if (save_state(r, err))
+		return err->code;
+	if (read_catalog(r, err))
 		return err->code;
 
-	int rc = read_back(r, err) ?: complete ? expire(r, err) : 0;
-	if (rc != MESH_E_IN_USE)
-		return rc;
-	strs_add(&r->left.warnings, err->msg);
-	return 0;
+	int rc = maintain_repository(r, err);
+	if (rc == MESH_E_IN_USE) {
+		strs_add(&r->left.warnings, err->msg);
+		return 0;
+	}
+	return rc;
 }
 
-static json_t *texts_of(const struct str_list *l, const struct str_list *without)
+/* Each text is cut off where it stops being UTF-8. */
+static json_t *texts_of(const struct str_list *l)
 {
 	json_t *array = json_array();
 
 	for (size_t i = 0; i < l->n; i++)
-		if (!without || !strs_has(without, l->v[i]))
-			json_array_append_new(array, json_stringn(l->v[i], utf8_span(l->v[i], strlen(l->v[i]))));
+		json_array_append_new(array, json_stringn(l->v[i], utf8_span(l->v[i], strlen(l->v[i]))));
 	return array;
+}
+
+static json_t *saved_volumes(const struct run *r)
+{
+	CLEAN_STRS struct str_list saved = { 0 };
+
+	for (size_t i = 0; i < r->volume_names.n; i++)
+		if (!strs_has(&r->left.lacking, r->volume_names.v[i]))
+			strs_add(&saved, r->volume_names.v[i]);
+	return texts_of(&saved);
 }
 
 static void write_result(const struct run *r)
@@ -389,10 +488,11 @@ static void write_result(const struct run *r)
 	for (size_t i = 0; i < states.len; i++)
 		json_array_append_new(kept, json_pack("{s:s,s:b}", "Name", saved_tag(states.data[i], "backup"),
 		                                      "Complete", saved_is_complete(states.data[i])));
+
 	jset(r->result, "Kept", kept);
-	jset(r->result, "Volumes", texts_of(&r->saved, &r->left.lacking));
-	jset(r->result, "Errors", texts_of(&r->left.errors, NULL));
-	jset(r->result, "Warnings", texts_of(&r->left.warnings, NULL));
+	jset(r->result, "Volumes", saved_volumes(r));
+	jset(r->result, "Errors", texts_of(&r->left.errors));
+	jset(r->result, "Warnings", texts_of(&r->left.warnings));
 }
 
 static int run_job(struct cli *c, struct mesh_err *err)
@@ -405,18 +505,22 @@ static int run_job(struct cli *c, struct mesh_err *err)
 		return mesh_fail(err, MESH_E_USAGE, "this command is started by meshd");
 	if (api_get(c, &swarm, err, "/swarm"))
 		return err->code;
-	struct run r = { c,
-		         job,
-		         { js(job, "Repository"), jo(job, "Env"), true },
-		         .cluster = js(swarm, "ID"),
-		         .began = clock_wall_ns(),
-		         .result = result };
+
+	struct run r = {
+		.c = c,
+		.job = job,
+		.restic = { .repository = js(job, "Repository"), .env = jo(job, "Env"), .writes = true },
+		.cluster = js(swarm, "ID"),
+		.began = clock_wall_ns(),
+		.result = result,
+	};
 	if (make_backup(&r, err))
 		strs_add(&r.left.errors, err->msg);
 	write_result(&r);
+
 	catalog_fini(&r.catalog);
 	left_out_fini(&r.left);
-	strs_clear(&r.saved);
+	strs_clear(&r.volume_names);
 	return json_dumpfd(result, STDOUT_FILENO, 0) ? 1 : 0;
 }
 

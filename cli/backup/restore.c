@@ -14,59 +14,83 @@
 #include "cli/image/image.h"
 #include "cli/volume/parts.h"
 
-#define NODES_MAX_NS (180 * NS_PER_SEC) /* until each former node has reported, or is down */
+#define NODES_MAX_NS (180 * NS_PER_SEC) /* Each former node has this long to report, or to count as down. */
 #define POLL_NS (250 * NS_PER_MS)
-#define RESTORE_LABEL "mesh.restore" /* of nodes (control/manager/store/restoring.h) */
+#define RESTORE_LABEL "mesh.restore" /* Nodes carry this label (control/manager/store/restoring.h). */
 
 struct restore {
 	struct cli *c;
 	struct restic restic;
 	const struct saved *state;
 	struct saved_list volumes, images;
-	bool whole;          /* it is not for one stack or volume */
-	json_t *targets;     /* one for each of the volumes (control/features/backups/targets.h) */
-	size_t failed, left; /* volumes whose restore has failed, or has not begun */
-	bool unfinished;     /* a saved copy is on no node */
-	bool unguarded;      /* its tasks would start on an empty volume */
+	bool whole;         /* The restore is not limited to one stack or volume. */
+	json_t *targets;    /* This array has an entry for each volume (control/features/backups/targets.h). */
+	bool volume_failed; /* The restore of a volume was tried, and has failed. */
+	bool omitted;       /* A volume was skipped, or an image or its name is missing. */
+	bool unfinished;    /* A saved copy is on no node. */
+	bool unguarded;     /* A task would start on an empty volume. */
 };
+
+/* Has the daemon sent a whole answer with an error status on this connection, which may be NULL? */
+static bool was_refused(const struct http *http)
+{
+	return http && http->parser.state == HP_DONE && http->parser.status >= 400;
+}
 
 /* Sends a file of the repository to the daemon. The errors of an image come in the answer's stream. */
 static int send_file(struct restore *r, const struct saved *s, struct http_request req, json_t **answer,
                      struct mesh_err *err)
 {
+	const char *const args[] = { "dump", s->id, s->path, NULL };
 	struct restic_stream from = { 0 };
-	struct mesh_err why = { 0 };
 
-	http_free(TAKE(r->c->http)); /* a body that is a stream cannot be sent again if an idle connection was closed */
-	if (restic_begin(&r->restic, (const char *const[]){ "dump", s->id, s->path, NULL }, false, &from, err))
+	/* The request gets a new connection, because a stream cannot be sent again if an idle one was closed. */
+	http_free(TAKE(r->c->http));
+	if (restic_begin(&r->restic, args, RESTIC_OUTPUT, &from, err))
 		return err->code;
+
 	req.type = "application/octet-stream";
 	req.body_fd = from.fd;
-	int rc = *saved_tag(s, "image") ? image_messages(r->c, &req, stdout, NULL, err)
-	                                : api_call(r->c, &req, answer, err);
+	int rc;
+	if (*saved_tag(s, "image"))
+		rc = image_messages(r->c, &req, stdout, NULL, err);
+	else
+		rc = api_call(r->c, &req, answer, err);
+	bool refused = was_refused(r->c->http);
 	http_free(TAKE(r->c->http));
+
 	/* After a refusal of the daemon, restic only says that its output was closed. */
-	if (restic_end(&from, &why) && !starts_with(err->msg, API_REFUSAL))
-		return mesh_fail(err, why.code, "%s", why.msg);
+	struct mesh_err restic_err = { 0 };
+	if (restic_end(&from, &restic_err) && !refused)
+		return mesh_fail(err, restic_err.code, "%s", restic_err.msg);
 	return rc;
 }
 
-static int ask(const struct restore *r, const char *question, struct mesh_err *err)
+static bool user_agrees(const struct restore *r, const char *question)
 {
 	fflush(stdout);
-	return flag_bool(r->c, "yes") || confirm(question)
-	               ? 0
-	               : mesh_fail(err, MESH_E_CLOSED, "stopped; --yes goes on without a question");
+	return flag_bool(r->c, "yes") || confirm(question);
+}
+
+static int require_consent(const struct restore *r, const char *question, struct mesh_err *err)
+{
+	if (!user_agrees(r, question))
+		return mesh_fail(err, MESH_E_CLOSED, "stopped; --yes goes on without a question");
+	return 0;
 }
 
 /* ---- which backup ---- */
 
 static bool is_selected(const struct cli *c, const struct saved *s)
 {
-	const char *stack = flag_str(c, "stack"), *volume = flag_str(c, "volume");
+	const char *stack = flag_str(c, "stack");
+	const char *volume = flag_str(c, "volume");
 
-	return *saved_tag(s, "volume") && (!*stack || streq(saved_tag(s, "stack"), stack)) &&
-	       (!*volume || streq(saved_tag(s, "volume"), volume));
+	if (!*saved_tag(s, "volume"))
+		return false;
+	if (*stack && !streq(saved_tag(s, "stack"), stack))
+		return false;
+	return !*volume || streq(saved_tag(s, "volume"), volume);
 }
 
 static bool has_image(struct cli *c, const char *name)
@@ -77,7 +101,7 @@ static bool has_image(struct cli *c, const char *name)
 	return !api_get(c, &here, NULL, "/images/%s/json", path);
 }
 
-/* A name that this machine has already keeps its image. */
+/* Does this machine lack one of the image's names? */
 static bool is_missing(struct cli *c, const struct saved *image)
 {
 	CLEAN_STRS struct str_list names = { 0 };
@@ -89,42 +113,54 @@ static bool is_missing(struct cli *c, const struct saved *image)
 	return false;
 }
 
-static void take_contents(struct restore *r, const struct catalog *all, const struct saved *state)
+/* Adds what is to be restored from one backup to r->volumes and r->images. */
+static void select_contents(struct restore *r, const struct catalog *all, const struct saved *state)
 {
 	CLEAN_VEC struct saved_list contents = { 0 };
 
 	catalog_contents(all, state, &contents);
-	for (size_t i = 0; i < contents.len; i++)
-		if (is_selected(r->c, contents.data[i]))
-			vec_push(&r->volumes, contents.data[i]);
-		else if (r->whole && is_missing(r->c, contents.data[i]))
-			vec_push(&r->images, contents.data[i]);
-	r->state = r->whole || r->volumes.len ? state : NULL;
+	for (size_t i = 0; i < contents.len; i++) {
+		const struct saved *s = contents.data[i];
+		if (is_selected(r->c, s))
+			vec_push(&r->volumes, s);
+		else if (r->whole && is_missing(r->c, s))
+			vec_push(&r->images, s);
+	}
 }
 
-/* cluster: of this node; "": it is in none. */
+/* cluster is the id of this node's cluster, or "" if the node is in none. */
 static int choose_backup(struct restore *r, const struct catalog *all, const char *cluster, struct mesh_err *err)
 {
-	CLEAN_VEC struct saved_list states = { 0 }, named = { 0 };
+	CLEAN_VEC struct saved_list states = { 0 };
+	CLEAN_VEC struct saved_list named = { 0 };
 
 	catalog_states(all, cluster, &states);
-	if (!states.len && all->n && *cluster && r->whole)
+	bool only_other_clusters = *cluster && all->n && !states.len;
+	if (only_other_clusters && r->whole)
 		return mesh_fail(err, MESH_E_CONFLICT,
 		                 "the backups are of another cluster. Name a --stack or a --volume, or restore on a "
 		                 "machine that is in no cluster");
 	if (!states.len)
 		catalog_states(all, "", &states);
+
 	catalog_named(&states, flag_str(r->c, "from"), &named);
 	if (catalog_is_mixed(&named))
 		return mesh_fail(err, MESH_E_CONFLICT,
 		                 "the repository has backups of several clusters, which 'meshctl backup ls "
 		                 "--repository' shows. Name one with --from CLUSTER or --from CLUSTER/DAY");
-	for (size_t i = 0; i < named.len && !r->state; i++)
-		take_contents(r, all, named.data[i]);
-	if (r->state)
-		return 0;
-	return mesh_fail(err, MESH_E_NOT_FOUND, "the repository has no backup%s%s: see 'meshctl backup ls'",
-	                 *flag_str(r->c, "from") ? " of that time" : "", r->whole ? "" : " with such a volume");
+
+	for (size_t i = 0; i < named.len; i++) {
+		select_contents(r, all, named.data[i]);
+		if (r->whole || r->volumes.len) {
+			r->state = named.data[i];
+			return 0;
+		}
+	}
+
+	const char *of_time = *flag_str(r->c, "from") ? " of that time" : "";
+	const char *with_volume = r->whole ? "" : " with such a volume";
+	return mesh_fail(err, MESH_E_NOT_FOUND, "the repository has no backup%s%s: see 'meshctl backup ls'", of_time,
+	                 with_volume);
 }
 
 static void print_backup(const struct restore *r)
@@ -136,7 +172,7 @@ static void print_backup(const struct restore *r)
 	       saved_is_complete(r->state) ? "" : "; it is incomplete, so earlier ones fill in");
 }
 
-/* The line is not ended. */
+/* The caller ends the line. */
 static void print_volume(const struct restore *r, const struct saved *s)
 {
 	printf("  volume %s of node %s", saved_tag(s, "volume"), saved_tag(s, "hostname"));
@@ -149,15 +185,18 @@ static void print_volume(const struct restore *r, const struct saved *s)
 /* The archive lacks the names that only workers had (control/features/backups/names.h). */
 static int name_image(struct cli *c, const struct saved *image, struct mesh_err *err)
 {
-	CLEAN_STRS struct str_list names = { 0 }, ran = { 0 };
+	CLEAN_STRS struct str_list names = { 0 };
+	CLEAN_STRS struct str_list ran = { 0 };
 	char id[13] = "";
 
-	(void)sscanf(image->path, "/image@%12[0-9a-f]", id); /* the daemon refuses an empty one */
+	(void)sscanf(image->path, "/image@%12[0-9a-f]", id); /* The daemon refuses an empty id. */
 	saved_tags(image, "image", &names);
 	saved_tags(image, "ran", &ran);
+
 	for (size_t i = 0; i < ran.n; i++)
 		if (!has_image(c, ran.v[i]) && image_tag(c, id, ran.v[i], err))
 			return err->code;
+
 	for (size_t i = 0; i < names.n; i++)
 		if (!has_image(c, names.v[i]))
 			return mesh_fail(
@@ -167,31 +206,46 @@ static int name_image(struct cli *c, const struct saved *image, struct mesh_err 
 	return 0;
 }
 
+static int load_image(struct restore *r, const struct saved *image, struct mesh_err *err)
+{
+	const struct http_request req = { .method = "POST", .path = "/images/load?quiet=1" };
+
+	int rc = send_file(r, image, req, NULL, err);
+	if (rc)
+		return rc;
+
+	return name_image(r->c, image, err);
+}
+
 static void load_images(struct restore *r)
 {
 	for (size_t i = 0; i < r->images.len; i++) {
 		const struct saved *image = r->images.data[i];
 		struct mesh_err err = { 0 };
-		int rc = send_file(r, image, (struct http_request){ .method = "POST", .path = "/images/load?quiet=1" },
-		                   NULL, &err)
-		                 ?: name_image(r->c, image, &err);
-		if (rc)
+
+		if (load_image(r, image, &err)) {
 			fprintf(stderr, "Image %s is not restored: %s\n", saved_tag(image, "image"), err.msg);
-		r->left += rc != 0;
+			r->omitted = true;
+		}
 	}
 }
 
-/* spec: the path of a service's image, such as shop:2@sha256:ID. Images of registries are not here, and are skipped. */
-static void tag_pinned(struct restore *r, const json_t *services, const char *spec)
+/* Gives an image such as shop:2@sha256:ID its name. An image of a registry is not on this machine, and is skipped. */
+static void tag_pinned(struct restore *r, const char *pinned)
 {
-	EACH(v, services) {
-		const char *pinned = js(v, spec), *id = strchr(pinned, '@');
-		CLEAN_FREE char *name = xstrndup(pinned, strcspn(pinned, "@"));
-		struct mesh_err err = { 0 };
-		if (!id || has_image(r->c, name) || !has_image(r->c, id + 1) || !image_tag(r->c, id + 1, name, &err))
-			continue;
+	const char *at = strchr(pinned, '@');
+	if (!at)
+		return;
+
+	const char *id = at + 1;
+	CLEAN_FREE char *name = xstrndup(pinned, (size_t)(at - pinned));
+	if (has_image(r->c, name) || !has_image(r->c, id))
+		return;
+
+	struct mesh_err err = { 0 };
+	if (image_tag(r->c, id, name, &err)) {
 		fprintf(stderr, "Image %s has not got its name back: %s\n", pinned, err.msg);
-		r->left++;
+		r->omitted = true;
 	}
 }
 
@@ -202,16 +256,19 @@ static int restore_tags(struct restore *r, struct mesh_err *err)
 
 	if (api_get(r->c, &services, err, "/services"))
 		return err->code;
-	tag_pinned(r, services, "Spec.TaskTemplate.ContainerSpec.Image");
-	tag_pinned(r, services, "PreviousSpec.TaskTemplate.ContainerSpec.Image");
+
+	EACH(service, services)
+		tag_pinned(r, js(service, "Spec.TaskTemplate.ContainerSpec.Image"));
+	EACH(service, services)
+		tag_pinned(r, js(service, "PreviousSpec.TaskTemplate.ContainerSpec.Image"));
 	return 0;
 }
 
 static int make_cluster(struct restore *r, struct mesh_err *err)
 {
 	CLEAN_FREE char *advertise = url_dup(flag_str(r->c, "advertise-addr"));
-	CLEAN_FREE char *listen = url_dup(flag_str(r->c, "listen-addr")),
-			*data = url_dup(flag_str(r->c, "data-path-addr"));
+	CLEAN_FREE char *listen = url_dup(flag_str(r->c, "listen-addr"));
+	CLEAN_FREE char *data = url_dup(flag_str(r->c, "data-path-addr"));
 	CLEAN_FREE char *url = xasprintf("/_mesh/swarm/restore?pause=1&advertiseAddr=%s&listenAddr=%s&dataPathAddr=%s",
 	                                 advertise, listen, data);
 
@@ -223,12 +280,13 @@ static int make_cluster(struct restore *r, struct mesh_err *err)
 		putchar('\n');
 	}
 	printf("Each volume goes to a node that may run its task, unless a node that comes back has it.\n");
-	if (ask(r, "Restore the cluster?", err))
+	if (require_consent(r, "Restore the cluster?", err))
 		return err->code;
+
 	load_images(r);
-	return send_file(r, r->state,
-	                 (struct http_request){ .method = "POST", .path = url, .headers = CATALOG_PASSPHRASE }, NULL,
-	                 err);
+
+	const struct http_request req = { .method = "POST", .path = url, .headers = CATALOG_PASSPHRASE };
+	return send_file(r, r->state, req, NULL, err);
 }
 
 static void print_join(struct cli *c)
@@ -236,13 +294,26 @@ static void print_join(struct cli *c)
 	JSON_CLEAN info = NULL;
 	JSON_CLEAN swarm = NULL;
 
-	if (!api_get(c, &info, NULL, "/info") && !api_get(c, &swarm, NULL, "/swarm"))
-		printf("The cluster is restored. Other machines join it with:\n\n    meshctl swarm join --token %s "
-		       "%s\n\n",
-		       js(swarm, "JoinTokens.Worker"), js(json_array_get(jo(info, "Swarm.RemoteManagers"), 0), "Addr"));
+	if (api_get(c, &info, NULL, "/info") || api_get(c, &swarm, NULL, "/swarm"))
+		return;
+
+	const json_t *manager = json_array_get(jo(info, "Swarm.RemoteManagers"), 0);
+	printf("The cluster is restored. Other machines join it with:\n\n    meshctl swarm join --token %s "
+	       "%s\n\n",
+	       js(swarm, "JoinTokens.Worker"), js(manager, "Addr"));
 }
 
 /* ---- volumes ---- */
+
+/* Returns NULL if a tag is not UTF-8. */
+static json_t *describe_copy(const struct saved *s)
+{
+	bool has_options = *saved_tag(s, "option");
+
+	return json_pack("{s:s,s:b,s:s,s:s,s:s}", "SavedAt", saved_tag(s, "backup"), "Options", has_options, "Volume",
+	                 saved_tag(s, "volume"), "From", saved_tag(s, "node"), "FromHostname",
+	                 saved_tag(s, "hostname"));
+}
 
 static int find_targets(struct restore *r, struct mesh_err *err)
 {
@@ -253,14 +324,12 @@ static int find_targets(struct restore *r, struct mesh_err *err)
 
 	for (size_t i = 0; i < r->volumes.len; i++) {
 		const struct saved *s = r->volumes.data[i];
-		if (json_array_append_new(jo(body, "Copies"),
-		                          json_pack("{s:s,s:b,s:s,s:s,s:s}", "SavedAt", saved_tag(s, "backup"),
-		                                    "Options", *saved_tag(s, "option"), "Volume",
-		                                    saved_tag(s, "volume"), "From", saved_tag(s, "node"),
-		                                    "FromHostname", saved_tag(s, "hostname"))))
+		if (json_array_append_new(jo(body, "Copies"), describe_copy(s)))
 			return mesh_fail(err, MESH_E_CORRUPT, "the tags of snapshot %.8s are no text", s->id);
 	}
-	for (bool told = false;; poller_sleep(&poller)) {
+
+	bool announced = false;
+	for (;; poller_sleep(&poller)) {
 		JSON_CLEAN answer = NULL;
 		int rc = api_post(r->c, body, &answer, err, "/_mesh/backup/targets");
 		if (poller_retries(&poller, rc, err))
@@ -277,19 +346,26 @@ static int find_targets(struct restore *r, struct mesh_err *err)
 			return mesh_fail(err, MESH_E_TIMEOUT,
 			                 "node %s is not down, and does not list its volumes: see 'meshctl why %s'",
 			                 awaited, awaited);
-		if (!told)
+
+		if (!announced)
 			printf("Waiting until each node has listed its volumes, or is down...\n");
-		told = true;
+		announced = true;
 		fflush(stdout);
 	}
 }
 
-static bool is_written(const json_t *target)
+static bool replaces_files(const json_t *target)
 {
-	return streq(js(target, "Action"), "fill") || streq(js(target, "Action"), "replace");
+	return streq(js(target, "Action"), "replace");
 }
 
-static bool has_several(const struct restore *r, const json_t *target)
+static bool is_written(const json_t *target)
+{
+	return streq(js(target, "Action"), "fill") || replaces_files(target);
+}
+
+/* Does another saved copy of the same volume have a node? */
+static bool has_other_copy(const struct restore *r, const json_t *target)
 {
 	EACH(other, r->targets)
 		if (other != target && streq(js(other, "Volume"), js(target, "Volume")) && *js(other, "NodeID"))
@@ -297,41 +373,60 @@ static bool has_several(const struct restore *r, const json_t *target)
 	return false;
 }
 
-/* Returns how many volumes are to be written. Fewer nodes have no room for the copies of all replicas, which is no failure. */
-static size_t print_targets(struct restore *r)
+static void print_target(const struct restore *r, const struct saved *s, const json_t *target)
 {
-	size_t written = 0;
-
-	EACH(t, r->targets) {
-		bool kept = streq(js(t, "Action"), "keep");
-		print_volume(r, r->volumes.data[t_i]);
-		if (is_written(t))
-			printf(": to node %s%s\n", js(t, "Hostname"),
-			       streq(js(t, "Action"), "replace") ? ", IN PLACE OF ITS FILES" : "");
-		else
-			printf(": not restored, because %s\n", js(t, "Why"));
-		written += is_written(t);
-		bool nowhere = !kept && !is_written(t), lost = nowhere && !has_several(r, t);
-		r->left += lost || jb(t, "Missed") || (kept && !r->whole);
-		r->unfinished |= nowhere || jb(t, "Missed");
-		r->unguarded |= lost && !jb(t, "Bound");
-	}
-	return written;
+	print_volume(r, s);
+	if (is_written(target))
+		printf(": to node %s%s\n", js(target, "Hostname"),
+		       replaces_files(target) ? ", IN PLACE OF ITS FILES" : "");
+	else
+		printf(": not restored, because %s\n", js(target, "Why"));
 }
 
-static char *restore_url(const struct saved *s, const json_t *target, bool dry)
+/* Records in r what remains undone for this target. */
+static void assess_target(struct restore *r, const json_t *target)
 {
-	CLEAN_FREE char *volume = xstrdup(js(target, "Volume")), *node = xstrdup(js(target, "NodeID"));
+	if (jb(target, "Missed")) {
+		r->omitted = true;
+		r->unfinished = true;
+	}
+
+	if (is_written(target))
+		return;
+	if (streq(js(target, "Action"), "keep")) {
+		if (!r->whole)
+			r->omitted = true;
+		return;
+	}
+
+	/* A smaller cluster has no node for the copy of each replica. That is no failure if one copy has a node. */
+	r->unfinished = true;
+	if (has_other_copy(r, target))
+		return;
+
+	r->omitted = true;
+	if (!jb(target, "Bound"))
+		r->unguarded = true;
+}
+
+enum restore_mode { RESTORE_WRITE, RESTORE_DRY_RUN };
+
+static char *restore_url(const struct saved *s, const json_t *target, enum restore_mode mode)
+{
+	CLEAN_FREE char *volume = xstrdup(js(target, "Volume"));
+	CLEAN_FREE char *node = xstrdup(js(target, "NodeID"));
 	CLEAN_STRS struct str_list labels = { 0 };
 	CLEAN_BUF struct buf query = { 0 };
 
-	buf_printf(&query, "force=%d&dryRun=%d", streq(js(target, "Action"), "replace"), dry);
+	buf_printf(&query, "force=%d&dryRun=%d", replaces_files(target), mode == RESTORE_DRY_RUN);
 	saved_tags(s, "label", &labels);
 	for (size_t i = 0; i < labels.n; i++) {
 		buf_puts(&query, "&label=");
 		url_escape(&query, labels.v[i]);
 	}
-	return part_url(&(struct part){ volume, node, (char *)"" }, "restore", buf_str(&query));
+
+	const struct part part = { .volume = volume, .node = node, .folder = (char *)"" };
+	return part_url(&part, "restore", buf_str(&query));
 }
 
 /* The options name a folder or a device of the machine, which only its owner can prepare. */
@@ -340,27 +435,30 @@ static int check_options(struct cli *c, const struct saved *s, const json_t *tar
 	CLEAN_STRS struct str_list options = { 0 };
 	CLEAN_BUF struct buf flags = { 0 };
 	CLEAN_FREE char *name = url_dup(js(target, "Volume"));
-	JSON_CLEAN there = NULL;
+	JSON_CLEAN existing = NULL;
 
 	saved_tags(s, "option", &options);
-	if (!options.n || !api_get(c, &there, NULL, "/_mesh/volumes/%s?node=%s", name, js(target, "NodeID")))
+	if (!options.n)
 		return 0;
+	if (api_get(c, &existing, NULL, "/_mesh/volumes/%s?node=%s", name, js(target, "NodeID")) == 0)
+		return 0;
+
 	strs_put(&flags, &options, " -o ");
 	return mesh_fail(err, MESH_E_NOT_FOUND,
 	                 "it has driver options. Make its device on node %s, and there: meshctl volume create -o %s %s",
 	                 js(target, "Hostname"), buf_str(&flags), js(target, "Volume"));
 }
 
-/* A refusal of the real request would be read only after the whole archive was sent. */
+/* Makes a dry run, because a refusal of the real request would be read only after the whole archive was sent. */
 static int check_volume(struct restore *r, const struct saved *s, const json_t *target, struct mesh_err *err)
 {
-	CLEAN_FREE char *url = restore_url(s, target, true);
+	int rc = check_options(r->c, s, target, err);
+	if (rc)
+		return rc;
 
-	return check_options(r->c, s, target, err)
-	               ?: api_call(r->c,
-	                           &(struct http_request){
-					   .method = "PUT", .path = url, .type = "application/x-tar", .body = "" },
-	                           NULL, err);
+	CLEAN_FREE char *url = restore_url(s, target, RESTORE_DRY_RUN);
+	struct http_request req = { .method = "PUT", .path = url, .type = "application/x-tar", .body = "" };
+	return api_call(r->c, &req, NULL, err);
 }
 
 static int update_node(struct cli *c, const json_t *node, struct mesh_err *err)
@@ -369,10 +467,16 @@ static int update_node(struct cli *c, const json_t *node, struct mesh_err *err)
 	                (long long)ji(node, "Version.Index"));
 }
 
-/* "": the node takes no part in an unfinished restore. */
+/* Returns "" if the node takes no part in an unfinished restore. */
 static const char *restore_label(const json_t *node)
 {
 	return json_string_value(json_object_get(jo(node, "Spec.Labels"), RESTORE_LABEL)) ?: "";
+}
+
+/* A file is named VOLUME@NODE if the volume had several copies. */
+static bool is_one_of_several(const struct saved *s)
+{
+	return strchr(s->path, '@');
 }
 
 /* A later run learns from this label which saved copy the node has. */
@@ -383,8 +487,9 @@ static int note_restored(struct cli *c, const struct saved *s, const json_t *tar
 
 	if (api_get(c, &node, err, "/nodes/%s", js(target, "NodeID")))
 		return err->code;
-	if (!*restore_label(node) && !strchr(s->path, '@'))
+	if (!*restore_label(node) && !is_one_of_several(s))
 		return 0;
+
 	if (!json_is_object(jo(node, "Spec.Labels")))
 		jset(node, "Spec.Labels", json_object());
 	json_object_set(jo(node, "Spec.Labels"), label, jo(target, "From"));
@@ -393,14 +498,17 @@ static int note_restored(struct cli *c, const struct saved *s, const json_t *tar
 
 static int restore_volume(struct restore *r, const struct saved *s, const json_t *target, struct mesh_err *err)
 {
-	CLEAN_FREE char *url = restore_url(s, target, false), *name = url_dup(js(target, "Volume"));
-	CLEAN_FREE char *from = url_dup(strchr(s->path, '@') ? js(target, "From") : "");
+	CLEAN_FREE char *url = restore_url(s, target, RESTORE_WRITE);
+	CLEAN_FREE char *name = url_dup(js(target, "Volume"));
+	CLEAN_FREE char *from = url_dup(is_one_of_several(s) ? js(target, "From") : "");
 	JSON_CLEAN answer = NULL;
 	char size[32];
 
-	if (check_volume(r, s, target, err) ||
-	    send_file(r, s, (struct http_request){ .method = "PUT", .path = url }, &answer, err))
+	if (check_volume(r, s, target, err))
 		return err->code;
+	if (send_file(r, s, (struct http_request){ .method = "PUT", .path = url }, &answer, err))
+		return err->code;
+
 	if (note_restored(r->c, s, target, err))
 		return mesh_wrap(err, err->code, "its files are there, but the node's label does not say so");
 	if (jb(target, "Use") &&
@@ -410,76 +518,92 @@ static int restore_volume(struct restore *r, const struct saved *s, const json_t
 		                 "volume use %s %s'",
 		                 saved_tag(s, "hostname"), js(target, "From"), js(target, "Volume"),
 		                 js(target, "NodeID"));
+
 	format_size((double)ji(answer, "Size"), 4, size, sizeof(size));
 	printf("Volume %s restored on node %s (%s).\n", js(target, "Volume"), js(target, "Hostname"), size);
 	fflush(stdout);
 	return 0;
 }
 
-/* While one volume of a stack is in use, --force replaces none. */
 static int restore_volumes(struct restore *r, struct mesh_err *err)
 {
 	if (find_targets(r, err))
 		return err->code;
-	if (!print_targets(r))
+
+	bool writes_any = false;
+	EACH(t, r->targets) {
+		print_target(r, r->volumes.data[t_i], t);
+		assess_target(r, t);
+		if (is_written(t))
+			writes_any = true;
+	}
+	if (!writes_any)
 		return 0;
-	EACH(t, r->targets)
-		if (is_written(t) && flag_bool(r->c, "force") && check_volume(r, r->volumes.data[t_i], t, err))
-			return err->code;
-	if (ask(r, "Restore these volumes?", err))
+
+	/* While one volume of a stack is in use, --force replaces none. */
+	if (flag_bool(r->c, "force")) {
+		EACH(t, r->targets)
+			if (is_written(t) && check_volume(r, r->volumes.data[t_i], t, err))
+				return err->code;
+	}
+	if (require_consent(r, "Restore these volumes?", err))
 		return err->code;
 
 	EACH(t, r->targets) {
-		struct mesh_err why = { 0 };
-		if (!is_written(t) || !restore_volume(r, r->volumes.data[t_i], t, &why))
-			continue;
-		fprintf(stderr, "Volume %s is not restored: %s\n", js(t, "Volume"), why.msg);
-		r->failed++;
+		struct mesh_err volume_err = { 0 };
+		if (is_written(t) && restore_volume(r, r->volumes.data[t_i], t, &volume_err)) {
+			fprintf(stderr, "Volume %s is not restored: %s\n", js(t, "Volume"), volume_err.msg);
+			r->volume_failed = true;
+		}
 	}
 	return 0;
 }
 
 /* ---- the end ---- */
 
-static bool is_held(const json_t *node)
+static bool is_paused_by_restore(const json_t *node)
 {
 	return streq(restore_label(node), "paused") && streq(js(node, "Spec.Availability"), "pause");
 }
 
-static int release(struct restore *r, const char *id, struct mesh_err *err)
+static int release_node(struct restore *r, const char *id, struct mesh_err *err)
 {
 	JSON_CLEAN node = NULL;
 
 	if (api_get(r->c, &node, err, "/nodes/%s", id))
 		return err->code;
-	if (is_held(node))
+
+	if (is_paused_by_restore(node))
 		jset(node, "Spec.Availability", json_string("active"));
 	if (r->unfinished)
 		json_object_set_new(jo(node, "Spec.Labels"), RESTORE_LABEL, json_string("unfinished"));
 	else
 		json_object_del(jo(node, "Spec.Labels"), RESTORE_LABEL);
+
 	return update_node(r->c, node, err);
 }
 
-static int conclude(struct restore *r, struct mesh_err *err)
+static void print_paused_nodes(const json_t *nodes)
 {
-	CLEAN_BUF struct buf former = { 0 };
-	JSON_CLEAN backup = NULL;
-	JSON_CLEAN nodes = NULL;
-	bool holds = r->failed || r->unguarded;
-
-	if (api_get(r->c, &nodes, err, "/nodes"))
-		return err->code;
-	EACH(n, nodes) {
-		if (holds && is_held(n))
+	EACH(n, nodes)
+		if (is_paused_by_restore(n))
 			printf("\nNode %s starts no task until all is restored, or until: meshctl node update "
 			       "--availability active %s\n",
 			       js(n, "Description.Hostname"), js(n, "ID"));
-		if (!holds && *restore_label(n) && release(r, js(n, "ID"), err))
-			return err->code;
-	}
-	if (holds || api_get(r->c, &backup, NULL, "/_mesh/backup") || !jb(backup, "Status.Paused"))
-		return 0;
+}
+
+static bool backups_are_paused(struct cli *c)
+{
+	JSON_CLEAN backup = NULL;
+
+	if (api_get(c, &backup, NULL, "/_mesh/backup"))
+		return false;
+	return jb(backup, "Status.Paused");
+}
+
+static void print_next_steps(const struct restore *r, const json_t *nodes)
+{
+	CLEAN_BUF struct buf former = { 0 };
 
 	EACH(n, nodes)
 		if (streq(js(n, "Status.State"), "down"))
@@ -488,47 +612,81 @@ static int conclude(struct restore *r, struct mesh_err *err)
 		printf("\nRemove the former nodes, if they are gone for good. That warns of the old copies on their "
 		       "disks:\n\n    meshctl node rm%s\n",
 		       buf_str(&former));
+
 	if (r->unfinished)
 		printf("\nNot every saved volume is on a node. Machines that join are paused until you restore "
 		       "again.\n");
 	printf("\n'meshctl doctor' names what still waits. Backups are paused; when all is well, resume them:\n\n"
 	       "    meshctl backup run\n");
+}
+
+/* Lets the paused nodes start tasks, unless a volume that the tasks need is missing. */
+static int finish_cluster(struct restore *r, struct mesh_err *err)
+{
+	JSON_CLEAN nodes = NULL;
+
+	if (api_get(r->c, &nodes, err, "/nodes"))
+		return err->code;
+	if (r->volume_failed || r->unguarded) {
+		print_paused_nodes(nodes);
+		return 0;
+	}
+
+	EACH(n, nodes)
+		if (*restore_label(n) && release_node(r, js(n, "ID"), err))
+			return err->code;
+
+	if (backups_are_paused(r->c))
+		print_next_steps(r, nodes);
 	return 0;
+}
+
+static bool is_in_cluster(const json_t *info)
+{
+	return !streq(js(info, "Swarm.LocalNodeState"), "inactive");
+}
+
+static int restore_whole(struct restore *r, const json_t *info, struct mesh_err *err)
+{
+	if (!is_in_cluster(info)) {
+		if (make_cluster(r, err))
+			return err->code;
+		print_join(r->c);
+	} else if (r->images.len && user_agrees(r, "Load the images that this node lacks?")) {
+		load_images(r);
+	}
+
+	if (restore_tags(r, err) || restore_volumes(r, err))
+		return mesh_wrap(err, err->code, "the same command goes on with the volumes later");
+	return finish_cluster(r, err);
 }
 
 static int restore(struct restore *r, const struct catalog *all, const json_t *info, struct mesh_err *err)
 {
-	bool alone = streq(js(info, "Swarm.LocalNodeState"), "inactive");
-
-	if (alone ? !r->whole : !jb(info, "Swarm.ControlAvailable"))
+	bool possible_here = is_in_cluster(info) ? jb(info, "Swarm.ControlAvailable") : r->whole;
+	if (!possible_here)
 		return mesh_fail(
 			err, MESH_E_INVALID,
 			"volumes are restored on a manager, and the whole cluster on a machine that is in none");
+
 	if (choose_backup(r, all, js(info, "Swarm.Cluster.ID"), err))
 		return err->code;
 	print_backup(r);
-	if (alone && make_cluster(r, err))
-		return err->code;
-	if (alone)
-		print_join(r->c);
-	else if (r->images.len && !ask(r, "Load the images that this node lacks?", NULL))
-		load_images(r);
-	if ((r->whole && restore_tags(r, err)) || restore_volumes(r, err))
-		return r->whole ? mesh_wrap(err, err->code, "the same command goes on with the volumes later")
-		                : err->code;
-	if (r->whole && conclude(r, err))
-		return err->code;
 
-	if (r->failed || r->left)
-		return mesh_fail(err, MESH_E_RUNTIME,
-		                 "not all was restored. The same command restores what is missing%s",
-		                 r->whole || flag_bool(r->c, "force") ? "" : ", and with --force it replaces data");
-	return 0;
+	int rc = r->whole ? restore_whole(r, info, err) : restore_volumes(r, err);
+	if (rc)
+		return rc;
+	if (!r->volume_failed && !r->omitted)
+		return 0;
+
+	bool suggest_force = !r->whole && !flag_bool(r->c, "force");
+	return mesh_fail(err, MESH_E_RUNTIME, "not all was restored. The same command restores what is missing%s",
+	                 suggest_force ? ", and with --force it replaces data" : "");
 }
 
 static int run_restore(struct cli *c, struct mesh_err *err)
 {
-	struct restore r = { c, .whole = !*flag_str(c, "stack") && !*flag_str(c, "volume") };
+	struct restore r = { .c = c, .whole = !*flag_str(c, "stack") && !*flag_str(c, "volume") };
 	CLEAN_CATALOG struct catalog all = { 0 };
 	JSON_CLEAN env = NULL;
 	JSON_CLEAN info = NULL;
@@ -538,9 +696,13 @@ static int run_restore(struct cli *c, struct mesh_err *err)
 		                 "give --repository and --env-file, as for 'meshctl backup configure'");
 	if (r.whole && flag_bool(c, "force"))
 		return mesh_fail(err, MESH_E_USAGE, "--force needs --stack or --volume");
-	if (restic_read_env(flag_str(c, "env-file"), &env, err) || api_get(c, &info, err, "/info"))
+
+	if (restic_read_env(flag_str(c, "env-file"), &env, err))
 		return err->code;
-	r.restic = (struct restic){ flag_str(c, "repository"), env };
+	if (api_get(c, &info, err, "/info"))
+		return err->code;
+
+	r.restic = (struct restic){ .repository = flag_str(c, "repository"), .env = env };
 	if (restic_list(&r.restic, &all, err))
 		return err->code;
 	restic_print_warning(&r.restic);
