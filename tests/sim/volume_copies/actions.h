@@ -165,25 +165,25 @@ static void prune(struct moves *x, int k)
 }
 
 /* volume prune --old [VOLUME]. It must never take what the next task has to find, and without a name no write at all. */
-static void prune_old_copies(struct moves *x, int v, bool named)
+static void prune_old_copies(struct moves *x, int v, enum prune_scope scope)
 {
 	for (int k = 0; k < NODES; k++) {
 		struct move_node *n = &x->nodes[k];
 		const struct md_volume_copy *c = md_volume_copy_on(stored(x, v), n->id);
-		if (!is_reachable(x, n) || !move_copy_spare(&(struct evidence){ x->w.s }, stored(x, v), c, named) ||
+		if (!is_reachable(x, n) || !move_copy_spare(&(struct evidence){ x->w.s }, stored(x, v), c, scope) ||
 		    is_written(n, v) ||
 		    md_copy_prunable(found_on(n, v),
 		                     &(struct md_stamp){ .id = c->created_at, .generation = c->generation }, NULL))
 			continue;
 		bool last = x->heads[v].len == 1 && x->heads[v].data[0].write == n->disk[v].has;
-		replace_copy(x, n, v, (struct copy){ 0 }, named && !last);
+		replace_copy(x, n, v, (struct copy){ 0 }, scope == PRUNE_ALSO_REPLACED && !last);
 	}
 }
 
 static void prune_old(struct moves *x, int v)
 {
-	prune_old_copies(x, v, false);
-	prune_old_copies(x, v, true);
+	prune_old_copies(x, v, PRUNE_REDUNDANT);
+	prune_old_copies(x, v, PRUNE_ALSO_REPLACED);
 }
 
 static size_t given_back; /* copies with files */

@@ -61,7 +61,7 @@ static void only_a_copy_that_another_has_gone_on_from_is_deleted_unasked(void **
 	assert_int_equal(choose(&x, "data", 1), 0);
 	run_s(&x, 5);
 	remove_service(&x, "db");
-	prune_old_copies(&x, 0, false);
+	prune_old_copies(&x, 0, PRUNE_REDUNDANT);
 	prune(&x, 2);
 	assert_that(&x, !give_back(&x, 2) && x.nodes[2].disk[0].has);
 	moves_close(&x);
@@ -327,7 +327,7 @@ static void a_disk_that_was_set_back_overwrites_no_standby(void **state)
 		x.nodes[0].slow = false;
 		run_s(&x, 20);
 		assert_that(&x, waits(&x, "db", "the disk of n0 was set back or emptied"));
-		prune_old_copies(&x, 0, false);
+		prune_old_copies(&x, 0, PRUNE_REDUNDANT);
 		assert_that(&x, !give_back(&x, standby) && x.nodes[standby].disk[0].has == today);
 
 		/* Passes to another standby do not make up for those that the disk has lost. */

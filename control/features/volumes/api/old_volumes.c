@@ -19,7 +19,7 @@ static void write_left(struct jw *w, const struct store *s, const struct md_node
 
 	jw_kopen(w, "Left", '[');
 	STORE_EACH(s, STORE_VOLUME, struct md_volume, v)
-		if (move_copy_spare(&stored, v, md_volume_copy_on(v, n->meta.id), true))
+		if (move_copy_spare(&stored, v, md_volume_copy_on(v, n->meta.id), PRUNE_ALSO_REPLACED))
 			jw_str(w, v->name);
 	jw_close(w, ']');
 }
@@ -55,11 +55,12 @@ static void write_nodes(struct jw *w, const struct store *s, const struct map *r
 	jw_close(w, '}');
 }
 
-static void add_copies(struct str_list *args, const struct evidence *e, const struct md_volume *v, bool named)
+static void add_copies(struct str_list *args, const struct evidence *e, const struct md_volume *v,
+                       enum prune_scope scope)
 {
 	LIST_EACH(&v->copies, const struct md_volume_copy, c) {
 		const struct md_node *n = store_get(e->s, STORE_NODE, c->node.s);
-		if (move_copy_spare(e, v, c, named) && can_check(e->s, n))
+		if (move_copy_spare(e, v, c, scope) && can_check(e->s, n))
 			strs_addf(args, "@%s %s %lld %llu", c->node.s, v->name, (long long)c->created_at,
 			          (unsigned long long)c->generation);
 	}
@@ -75,9 +76,10 @@ static void prune(struct req *r, const struct store *s, const struct map *record
 	const struct evidence fresh = { .s = s, .disks = &disks };
 	api_disks_init(&disks, records);
 	STORE_EACH(s, STORE_VOLUME, struct md_volume, v) {
-		bool named = strs_has(&names, v->name);
-		if (named || !names.n)
-			add_copies(&args, &fresh, v, named);
+		if (!names.n)
+			add_copies(&args, &fresh, v, PRUNE_REDUNDANT);
+		else if (strs_has(&names, v->name))
+			add_copies(&args, &fresh, v, PRUNE_ALSO_REPLACED);
 	}
 	api_disks_fini(&disks);
 

@@ -77,7 +77,7 @@ static bool is_kept(const struct store *s, const struct md_volume *v, const stru
 	if (!c->standby && may_be_last(s, v, c))
 		return true;
 
-	return !move_copy_spare(&stored, v, c, false) && volume_needed(s, v->name, c);
+	return !move_copy_spare(&stored, v, c, PRUNE_REDUNDANT) && volume_needed(s, v->name, c);
 }
 
 /* Returns the order that the standbys of one group share, and adds it if the list lacks it. */
@@ -235,11 +235,12 @@ bool move_orders_affected(const struct store_event *ev)
 	}
 }
 
-bool move_copy_spare(const struct evidence *e, const struct md_volume *v, const struct md_volume_copy *c, bool named)
+bool move_copy_spare(const struct evidence *e, const struct md_volume *v, const struct md_volume_copy *c,
+                     enum prune_scope scope)
 {
 	if (!c || c->standby)
 		return false;
 
 	enum copy_verdict verdict = loss_of_copy(e, v, c);
-	return verdict == COPY_REDUNDANT || (named && verdict == COPY_REPLACED);
+	return verdict == COPY_REDUNDANT || (scope == PRUNE_ALSO_REPLACED && verdict == COPY_REPLACED);
 }

@@ -11,8 +11,12 @@
 void move_orders_init(struct map *out, const struct store *s);
 /* Can this change of the store change any node's list? */
 bool move_orders_affected(const struct store_event *ev);
-/*
- * May a prune take the copy, which may be NULL? named says that the user has named its volume, and so gives up writes that
- * only this copy has.
- */
-bool move_copy_spare(const struct evidence *e, const struct md_volume *v, const struct md_volume_copy *c, bool named);
+
+enum prune_scope {
+	PRUNE_REDUNDANT,     /* The prune takes only copies that have no writes of their own. */
+	PRUNE_ALSO_REPLACED, /* The user has named the volume, and so gives up writes that only a replaced copy has. */
+};
+
+/* May a prune take the copy, which may be NULL? */
+bool move_copy_spare(const struct evidence *e, const struct md_volume *v, const struct md_volume_copy *c,
+                     enum prune_scope scope);
