@@ -85,7 +85,7 @@ MAY = {
     "control/features": ["control/manager/feature/"],
     **{f"control/features/{name}": [*BELOW_FEATURES, f"control/features/{name}/", *more] for name, more in FEATURES.items()},
     "control/rpc": ["base/", "control/loop/", "control/model/", "control/net/", "control/rpc/", "control/manager/store/store.h"],
-    "control/rpc/streams": ["base/", "control/loop/", "control/rpc/", "control/api/common/ops.h"],
+    "control/rpc/streams": ["base/", "control/loop/", "control/model/", "control/rpc/", "control/api/common/ops.h"],
     "control/distribution": ["base/", "control/model/", "control/distribution/"],
     **{folder: SHIM for folder in SHIM_FOLDERS},
     "control/helpers/httpd": [*SHIM, "base/core/buf.h", "base/core/mem.h"],
