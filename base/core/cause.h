@@ -92,6 +92,8 @@ enum cause {
 	/* A machine has shut down in order: it has cut a job off, or a task waits for it. */
 	CAUSE_SHUT_DOWN,
 	CAUSE_AWAITS_NODE,
+	/* The swarm went on from a saved state, and a job's task waits for its node to say whether it has run. */
+	CAUSE_AWAITS_REPORT,
 };
 
 /* Our child programs name a cause by a line of their standard error: this, and its number. */
@@ -120,3 +122,6 @@ enum cause legacy_api_cause(const char *message);
 /* These read the output of a health check, and the text of a finding about an update. */
 bool legacy_check_is_late(const char *output);
 bool legacy_is_rolled_back(const char *text);
+/* These read the message of a task's status, and a warning about a release. */
+bool legacy_awaits_report(const char *message);
+bool legacy_is_idle_label(const char *warning);

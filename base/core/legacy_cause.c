@@ -124,3 +124,13 @@ bool legacy_is_rolled_back(const char *text)
 {
 	return strstr(text, "rolled back");
 }
+
+bool legacy_awaits_report(const char *message)
+{
+	return streq(message, "waiting for its node to say what became of it");
+}
+
+bool legacy_is_idle_label(const char *warning)
+{
+	return strstr(warning, " has no effect as ");
+}

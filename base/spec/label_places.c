@@ -110,16 +110,16 @@ char *label_idle(const char *key, enum label_place place)
 	if (!l)
 		return places[place].hides_unknown
 		               ? NULL
-		               : xasprintf("%.200s" LABEL_IDLE "%s: meshd knows no such label", key, here);
+		               : xasprintf("%.200s has no effect as %s: meshd knows no such label", key, here);
 	if (!has_place(l, place))
-		return xasprintf("%.200s" LABEL_IDLE "%s: make it %s (%s)", key, here, places[l->place].name,
+		return xasprintf("%.200s has no effect as %s: make it %s (%s)", key, here, places[l->place].name,
 		                 places[l->place].how);
 
 	CLEAN_FREE char *name = bare_name(key);
 	if (!streq(name, key))
-		return xasprintf("%.200s" LABEL_IDLE "%s: write it without blanks and quotes", key, here);
+		return xasprintf("%.200s has no effect as %s: write it without blanks and quotes", key, here);
 	if (fnmatch(l->pattern, key, 0) != 0)
-		return xasprintf("%.200s" LABEL_IDLE "%s: write it in lower case", key, here);
+		return xasprintf("%.200s has no effect as %s: write it in lower case", key, here);
 	return NULL;
 }
 

@@ -18,8 +18,6 @@ enum label_place {
 	LABEL_PLACE_MAX
 };
 
-#define LABEL_IDLE " has no effect as " /* is in each text of label_idle */
-
 /*
  * Says that the name has no effect at this place, and where it has. The caller frees the text. NULL: it has an effect
  * there, or is none of ours, or is unknown at a place that refuses unknown names itself.

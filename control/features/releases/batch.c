@@ -3,6 +3,7 @@
 
 #include "control/features/releases/history.h"
 #include "control/manager/admission/service_spec.h"
+#include "control/model/labels/idle_labels.h"
 #include "control/model/labels/labels.h"
 #include "control/model/objects/secret.h"
 
@@ -26,6 +27,7 @@ void batch_clear(struct batch *b)
 	for (size_t i = 0; i < b->len; i++) {
 		strs_clear(&b->data[i].errors);
 		strs_clear(&b->data[i].warnings);
+		strs_clear(&b->data[i].idle_labels);
 	}
 	vec_fini(b);
 }
@@ -122,6 +124,10 @@ static bool admit(const struct stage *st, struct batch_item *item, struct candid
 	char id[MESH_ID_LEN + 1];
 	a.warnings = &item->warnings;
 	a.by_release = true;
+
+	struct md_idle_labels idle = { 0 };
+	md_idle_labels_of_service(&c->spec, &idle);
+	md_idle_labels_warn(&idle, &item->idle_labels);
 
 	/* The candidate's stand-in leaves the draft before the candidate itself is checked. */
 	int rc;

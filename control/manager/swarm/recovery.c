@@ -4,6 +4,7 @@
 #include "base/core/mem.h"
 #include "control/manager/feature/feature.h"
 #include "control/model/objects/cluster.h"
+#include "control/model/objects/levels.h"
 #include "control/model/objects/node.h"
 #include "control/model/objects/service.h"
 #include "control/model/objects/task.h"
@@ -14,6 +15,12 @@ static void set_role(struct store_tx *tx, struct md_node *n, int role)
 		return;
 	n->spec.role = role;
 	store_tx_touch_version(tx, n);
+}
+
+/* An older leader writes only the message, and leaves the cause that the task had. */
+bool alone_awaits_report(const struct md_task *t)
+{
+	return t->status.cause == CAUSE_AWAITS_REPORT || legacy_awaits_report(t->status.message);
 }
 
 void alone_orphan(struct md_task *t, int64_t now)
@@ -38,7 +45,9 @@ static void doubt_task(struct store_tx *tx, const struct md_task *t)
 	} else {
 		if (e->status.state < MD_TASK_STARTING)
 			e->status.state = MD_TASK_STARTING; /* a node starts no such task that it does not have */
-		str_set(&e->status.message, ALONE_UNREPORTED);
+		str_set(&e->status.message, "waiting for its node to say what became of it");
+		if (store_level(store_tx_base(tx)) >= MD_CAUSES_LEVEL)
+			e->status.cause = CAUSE_AWAITS_REPORT;
 	}
 }
 

@@ -14,8 +14,8 @@ struct alone {
 	uint64_t member;  /* of Raft */
 	const char *addr; /* host:port where the others find it */
 };
-/* The message of a job's task until its node says what became of it. */
-#define ALONE_UNREPORTED "waiting for its node to say what became of it"
+/* Does this task of a job wait for its node to say whether it has run since the state was saved? */
+bool alone_awaits_report(const struct md_task *t);
 /* Ends a job's task that may have run. The job does not try again. */
 void alone_orphan(struct md_task *t, int64_t now);
 /*

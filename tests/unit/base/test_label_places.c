@@ -35,7 +35,7 @@ static void each_name_has_one_place(void **state)
 		for (enum label_place place = 0; place < LABEL_PLACE_MAX; place++) {
 			CLEAN_FREE char *text = label_idle(t[i].key, place);
 			assert_int_equal(text == NULL, place == t[i].place);
-			assert_true(!text || (strstr(text, LABEL_IDLE) && !strstr(text, "(null)")));
+			assert_true(!text || (strstr(text, " has no effect as ") && !strstr(text, "(null)")));
 		}
 	}
 }

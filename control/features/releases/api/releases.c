@@ -2,6 +2,7 @@
 /* Takes a release: one list of steps for the networks, secrets, configs and services of a stack. */
 #include "control/features/releases/api/handlers.h"
 
+#include "base/spec/label_places.h"
 #include "base/spec/shipped.h"
 #include "control/api/common/body.h"
 #include "control/api/engine/network_create.h"
@@ -46,6 +47,19 @@ static void note_all(json_t *list, enum store_kind kind, const char *name, const
 {
 	for (size_t i = 0; i < messages->n; i++)
 		note(list, kind, name, messages->v[i]);
+}
+
+/* idle_labels has those of the warnings that are about a label without effect. */
+static void note_warnings(struct attempt *t, enum store_kind kind, const char *name, const struct str_list *warnings,
+                          const struct str_list *idle_labels)
+{
+	for (size_t i = 0; i < warnings->n; i++) {
+		note(t->warnings, kind, name, warnings->v[i]);
+
+		json_t *added = json_array_get(t->warnings, json_array_size(t->warnings) - 1);
+		const char *cause = strs_has(idle_labels, warnings->v[i]) ? "label" : "other";
+		json_object_set_new(added, "Cause", json_string(cause));
+	}
 }
 
 /* ---- reading ---- */
@@ -189,7 +203,7 @@ static void draft_service(struct attempt *t, const struct step *step)
 	if (read_service(&t->draft, step, &warnings, &err))
 		note(t->errors, step->kind, step->name, err.msg);
 	else
-		note_all(t->warnings, step->kind, step->name, &warnings);
+		note_warnings(t, step->kind, step->name, &warnings, &(struct str_list){ 0 });
 }
 
 static void draft_network(struct attempt *t, const struct step *step)
@@ -284,6 +298,19 @@ static void *admit_object(struct attempt *t, const struct stage *st, const struc
 	return created;
 }
 
+static void find_idle_network_labels(const json_t *spec, struct str_list *out)
+{
+	json_t *labels = json_object_get(spec, "Labels");
+	const char *key;
+	json_t *value;
+
+	json_object_foreach(labels, key, value) {
+		CLEAN_FREE char *text = label_idle(key, LABEL_NETWORK);
+		if (text)
+			strs_add(out, text);
+	}
+}
+
 static void try_objects(struct attempt *t, const struct stage *trial)
 {
 	struct step step;
@@ -293,7 +320,11 @@ static void try_objects(struct attempt *t, const struct stage *trial)
 
 		CLEAN_STRS struct str_list warnings = { 0 };
 		void *created = admit_object(t, trial, &step, &warnings);
-		note_all(t->warnings, step.kind, step.name, &warnings);
+
+		CLEAN_STRS struct str_list idle_labels = { 0 };
+		if (step.kind == STORE_NETWORK)
+			find_idle_network_labels(step.spec, &idle_labels);
+		note_warnings(t, step.kind, step.name, &warnings, &idle_labels);
 
 		if (created) {
 			/* A network gets a subnet for the trial, so that its addresses can be counted. */
@@ -430,7 +461,8 @@ static void check(struct attempt *t, const struct stage *st)
 
 	for (size_t i = 0; i < verdicts.len; i++) {
 		note_all(t->errors, STORE_SERVICE, verdicts.data[i].name, &verdicts.data[i].errors);
-		note_all(t->warnings, STORE_SERVICE, verdicts.data[i].name, &verdicts.data[i].warnings);
+		note_warnings(t, STORE_SERVICE, verdicts.data[i].name, &verdicts.data[i].warnings,
+		              &verdicts.data[i].idle_labels);
 	}
 }
 

@@ -298,8 +298,7 @@ static bool slot_unknown(struct reconcile *rec, struct slot *s)
 	struct view *v = s->last;
 	if (!v)
 		return false;
-	if (md_task_wanted(v->t) && streq(v->t->status.message, ALONE_UNREPORTED) && v->node &&
-	    v->node->status.state == MD_NODE_DOWN) {
+	if (md_task_wanted(v->t) && alone_awaits_report(v->t) && v->node && v->node->status.state == MD_NODE_DOWN) {
 		struct md_task *e = orch_edit_task(rec->orch, v->t->meta.id);
 		alone_orphan(e, rec->orch->now);
 		v->t = e;
