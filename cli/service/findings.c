@@ -73,6 +73,13 @@ void reporter_fini(struct reporter *r)
 	json_decref(TAKE(r->answer));
 }
 
+static bool tells_of_rollback(const json_t *f)
+{
+	if (jo(f, "RolledBack"))
+		return jb(f, "RolledBack");
+	return streq(js(f, "Cause"), "update") && legacy_is_rolled_back(js(f, "Text"));
+}
+
 static void tell_news(struct reporter *r, struct screen *screen)
 {
 	const json_t *f;
@@ -81,8 +88,7 @@ static void tell_news(struct reporter *r, struct screen *screen)
 	json_array_foreach(jo(r->answer, "Findings"), i, f) {
 		CLEAN_FREE char *key = xasprintf("%s %s", js(f, "Name"), js(f, "Cause"));
 		/* A waiting command says itself what becomes of its update. */
-		bool rolled_back = streq(js(f, "Cause"), "update") &&
-		                   (jb(f, "RolledBack") || legacy_is_rolled_back(js(f, "Text")));
+		bool rolled_back = tells_of_rollback(f);
 		if (streq(js(f, "Severity"), "info") || map_has(&r->told, key) ||
 		    (rolled_back && map_has(&r->told, js(f, "Name"))))
 			continue;

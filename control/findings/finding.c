@@ -21,7 +21,7 @@ SCHEMA_AS(why_finding_schema,
           SF(7, STR, "Mend", mend, SCH_ALWAYS),
           SF(8, STRS, "Commands", commands, SCH_ALWAYS),
           SF(9, STR, "peer", peer, SCH_INTERNAL),
-          SF(10, BOOL, "RolledBack", rolled_back, 0),
+          SF(10, BOOL, "RolledBack", rolled_back, SCH_ALWAYS),
           SF(11, STRS, "Lines", lines, 0));
 
 SCHEMA_AS(doctor_finding_schema,

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The remedies that "meshctl why" derives from a log, a command line and an image. */
+#include "control/model/objects/levels.h"
 #include "control/why/file_lines.h"
 #include "tests/support/why_world.h"
 
@@ -282,6 +283,17 @@ static void a_late_check_is_known_by_its_flag_or_an_older_text(void **state)
 	}
 }
 
+static void the_words_of_a_check_do_not_make_it_late(void **state)
+{
+	(void)state;
+	struct md_task *t = add_task(add_service(1, "web", ""), MD_TASK_RUNNING, 100);
+	struct md_node *n = store_tx_edit(tx, STORE_NODE, t->node.s);
+	n->description.level = MD_CAUSES_LEVEL;
+	report(t, "'FailedChecks':3,'CheckCode':1,'CheckOutput':'the query exceeded timeout'");
+	expect("web", "warning health", "the query exceeded timeout");
+	assert_null(strstr(assess("web"), "--health-timeout"));
+}
+
 static void words_in_a_command_do_not_hide_that_it_changes_the_stack(void **state)
 {
 	(void)state;
@@ -354,6 +366,7 @@ int main(void)
 		TEST(a_port_in_use_names_the_pod),
 		TEST(another_entrypoint_keeps_the_arguments),
 		TEST(a_late_check_is_known_by_its_flag_or_an_older_text),
+		TEST(the_words_of_a_check_do_not_make_it_late),
 		TEST(words_in_a_command_do_not_hide_that_it_changes_the_stack),
 		TEST(advice_for_a_stack_is_lines_for_its_file),
 		TEST(a_name_in_a_reason_is_no_resource),
