@@ -103,6 +103,7 @@ enum cause legacy_api_cause(const char *message)
 {
 	static const struct cause_rule rules[] = {
 		{ "^page not found", CAUSE_NO_ROUTE },
+		{ "^No such image|^image with reference ", CAUSE_NO_IMAGE },
 		{ "^The swarm does not have a leader", CAUSE_NO_LEADER },
 		{ "^This node is not a swarm manager", CAUSE_NOT_MANAGER },
 		{ "^update out of sequence", CAUSE_OUT_OF_SEQUENCE },

@@ -34,7 +34,7 @@ static int pull_and_post(struct cli *c, json_t *body, json_t **made, struct mesh
 	if (!rc)
 		rc = post(c, body, made, err);
 	/* A network or another container may be what is missing. */
-	if (rc != MESH_E_NOT_FOUND || !streq(when, "missing") || !strcasestr(err->msg, "image"))
+	if (rc != MESH_E_NOT_FOUND || !streq(when, "missing") || err->cause != CAUSE_NO_IMAGE)
 		return rc;
 	if (!flag_bool(c, "quiet"))
 		fprintf(stderr, "Unable to find image '%s' locally\n", image);

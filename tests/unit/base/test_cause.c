@@ -77,6 +77,8 @@ static void texts_of_older_nodes_are_translated(void **state)
 		if (legacy_task_cause(rows[i].err, NULL, rows[i].image) != rows[i].cause)
 			fail_msg("%s: cause %d", rows[i].err, legacy_task_cause(rows[i].err, NULL, rows[i].image));
 	assert_int_equal(legacy_task_cause("outcome unknown", "node removed", "a"), CAUSE_NODE_REMOVED);
+	assert_int_equal(legacy_api_cause("No such image: a:latest"), CAUSE_NO_IMAGE);
+	assert_int_equal(legacy_api_cause("network images not found"), CAUSE_OTHER);
 	assert_int_equal(legacy_api_cause("service a: the tasks of a pod stay together"), CAUSE_TASKS_STAY);
 	assert_int_equal(legacy_api_cause("rpc error: code = Unknown desc = update out of sequence"),
 	                 CAUSE_OUT_OF_SEQUENCE);
