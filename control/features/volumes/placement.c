@@ -324,7 +324,7 @@ static void explain_refusal(struct orch *orch, const struct md_task *t, char why
 	const char *reason = "not all tasks of its pod fit there";
 	if (detail[0])
 		reason = detail;
-	else if (strchr(text, '('))
+	else if (sched_refuses(orch->sched, t))
 		reason = text;
 	snprintf(why, SCHED_TEXT_MAX, "%s", reason);
 }

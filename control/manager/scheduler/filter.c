@@ -394,6 +394,21 @@ static enum cause add_detail(const struct ask *a, const struct snode *n, enum sc
 	return CAUSE_NONE;
 }
 
+bool sched_refuses(struct sched *s, const struct md_task *t)
+{
+	bool refused = false;
+	struct ask a;
+
+	ask_init(&a, s, t);
+	for (uint32_t i = 0; i < s->nodes.len; i++) {
+		const struct snode *n = &s->nodes.data[i];
+		if (n->node && streq(t->node.s, n->node->meta.id))
+			refused = verdict(&a, n, i) != SCHED_OK;
+	}
+	ask_fini(&a);
+	return refused;
+}
+
 enum cause sched_explain(struct sched *s, const struct md_task *t, char text[SCHED_TEXT_MAX],
                          char detail[SCHED_TEXT_MAX])
 {

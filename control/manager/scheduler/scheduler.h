@@ -110,6 +110,8 @@ void sched_batch_free(struct sched_batch *b);
 bool sched_place(struct sched_batch *b, struct md_task *t);
 /* For a task whose node is given: checks whether it can run there, sets t->generic and records it. */
 enum sched_filter sched_confirm(struct sched *s, struct md_task *t);
+/* Does a filter refuse the task on its given node? This records nothing. */
+bool sched_refuses(struct sched *s, const struct md_task *t);
 
 #define SCHED_TEXT_MAX 256
 /*
