@@ -272,9 +272,9 @@ static void on_base(void *arg, int code, const struct image *i, const struct mes
 		next_base(b);
 }
 
-static void on_pulling(void *arg, const char *line)
+static void on_pulling(void *arg, const struct images_line *line)
 {
-	job_say(arg, "%s", line);
+	job_say(arg, "%s", line->text);
 }
 
 static void pull_base(struct build *b, const char *ref)

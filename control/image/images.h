@@ -83,8 +83,21 @@ int64_t images_bytes(const struct images *im, const struct image *const *v, size
 int64_t images_shared_bytes(const struct images *im, const struct image *i);
 
 typedef void (*images_cb)(void *arg, int code, const struct image *image, const struct mesh_err *err);
-/* Progress as text for the user ("Loading layer 3/5"); may be NULL. */
-typedef void (*images_progress)(void *arg, const char *line);
+
+enum images_line_kind {
+	IMAGES_LINE_STEP,
+	IMAGES_LINE_LOADED,     /* The line names an image that a load has added. */
+	IMAGES_LINE_REPOSITORY, /* The line names the repository of a push. */
+	IMAGES_LINE_PUSHED,     /* The line ends a push, and has tag, digest and size. */
+};
+struct images_line {
+	enum images_line_kind kind;
+	const char *text; /* This is for the user: "Loading layer 3/5". */
+	const char *tag, *digest;
+	long long size;
+};
+/* A progress callback may be NULL. It borrows the line. */
+typedef void (*images_progress)(void *arg, const struct images_line *line);
 /*
  * Pulls ref. policy_always false: if the image is here, succeeds without asking the registry.
  * platform: as image_platform_parse takes it, or NULL for this machine's. auth: X-Registry-Auth (base64 JSON) or NULL.

@@ -138,6 +138,8 @@ void job_end(struct job *j, int code, const struct image *image, const struct me
 void job_fail_as(struct job *j, enum cause cause, int code, const char *fmt, ...) MESH_PRINTF(4, 5);
 #define job_fail(j, ...) job_fail_as(j, CAUSE_NONE, __VA_ARGS__)
 void job_say(struct job *j, const char *fmt, ...) MESH_PRINTF(2, 3); /* sends a line of progress to all waiters */
+/* Does the same for a line of another kind than a step. The format gives its text. */
+void job_say_as(struct job *j, struct images_line line, const char *fmt, ...) MESH_PRINTF(3, 4);
 /* Renames a directory at once, then deletes it on a thread. */
 void image_discard(struct images *im, const char *dir);
 

@@ -139,13 +139,24 @@ void job_fail_as(struct job *j, enum cause cause, int code, const char *fmt, ...
 		job_end(j, err.code, NULL, &err);
 }
 
-void job_say(struct job *j, const char *fmt, ...)
+#define LINE_TEXT_MAX 2000
+
+void job_say_as(struct job *j, struct images_line line, const char *fmt, ...)
 {
-	char line[2000];
-	FORMAT_ARGS(line, fmt);
+	char text[LINE_TEXT_MAX];
+	FORMAT_ARGS(text, fmt);
+	line.text = text;
+
 	for (size_t i = 0; i < j->waiters.len; i++)
 		if (j->waiters.data[i].progress)
-			j->waiters.data[i].progress(j->waiters.data[i].arg, line);
+			j->waiters.data[i].progress(j->waiters.data[i].arg, &line);
+}
+
+void job_say(struct job *j, const char *fmt, ...)
+{
+	char text[LINE_TEXT_MAX];
+	FORMAT_ARGS(text, fmt);
+	job_say_as(j, (struct images_line){ IMAGES_LINE_STEP }, "%s", text);
 }
 
 bool job_step_ok(struct job *j, int code, struct buf *errout, const char *what)

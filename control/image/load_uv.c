@@ -90,10 +90,10 @@ static void announce(struct job *j, const struct new_image *n)
 {
 	char familiar[512];
 	if (!n->tags.n)
-		job_say(j, "Loaded image ID: %s", n->id);
+		job_say_as(j, (struct images_line){ IMAGES_LINE_LOADED }, "Loaded image ID: %s", n->id);
 	for (size_t i = 0; i < n->tags.n; i++) {
 		image_ref_familiar(n->tags.v[i], familiar);
-		job_say(j, "Loaded image: %s", familiar);
+		job_say_as(j, (struct images_line){ IMAGES_LINE_LOADED }, "Loaded image: %s", familiar);
 	}
 }
 

@@ -44,7 +44,10 @@ static void on_pushed(void *arg, int code, struct buf *out, struct buf *errout)
 		image_add_digest(img, j->ref, digest);
 	if (image_index_save(j->im, &err))
 		log_warn("the digest of a pushed image is not kept error=\"%s\"", err.msg);
-	job_say(j, "%s: digest: %s size: %lld", strrchr(j->ref, ':') + 1, digest, size);
+
+	const char *tag = strrchr(j->ref, ':') + 1;
+	struct images_line line = { .kind = IMAGES_LINE_PUSHED, .tag = tag, .digest = digest, .size = size };
+	job_say_as(j, line, "%s: digest: %s size: %lld", tag, digest, size);
 	job_end(j, 0, img, NULL);
 }
 
@@ -84,7 +87,8 @@ static void start(struct job *j)
 	if (rc)
 		return;
 	const char *name = strrchr(j->ref, '/');
-	job_say(j, "The push refers to repository [%.*s]", (int)(name - j->ref + (long)strcspn(name, "@:")), j->ref);
+	job_say_as(j, (struct images_line){ IMAGES_LINE_REPOSITORY }, "The push refers to repository [%.*s]",
+	           (int)(name - j->ref + (long)strcspn(name, "@:")), j->ref);
 	for (size_t i = 0; i < j->hold.n; i++)
 		job_say(j, "%.12s: Preparing", j->hold.v[i] + 7);
 }

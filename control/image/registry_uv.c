@@ -230,7 +230,7 @@ static void on_logged_in(void *arg, int code, struct buf *out, struct buf *errou
 		return;
 	}
 	const struct waiter *w = j->waiters.data;
-	w->progress(w->arg, buf_str(out));
+	w->progress(w->arg, &(struct images_line){ .text = buf_str(out) });
 	mesh_wipe(out->data, out->len);
 	job_end(j, 0, NULL, NULL);
 }

@@ -70,11 +70,11 @@ static void say_text(struct building *b, const char *fmt, ...)
 	say(b, json_pack("{s:s}", "stream", text));
 }
 
-static void on_line(void *arg, const char *line)
+static void on_line(void *arg, const struct images_line *line)
 {
 	struct building *b = arg;
 	if (!b->quiet)
-		say_text(b, "%s\n", line);
+		say_text(b, "%s\n", line->text);
 }
 
 static void on_built(void *arg, int code, const struct image *i, const struct mesh_err *err)

@@ -234,31 +234,27 @@ static void say_line(struct image_reply *b, const char *text, const char *end)
 	say(b, &w);
 }
 
-/* SDKs read a pushed image's digest from here. line: "TAG: digest: DIGEST size: BYTES" */
-static void say_pushed(struct image_reply *b, const char *line)
+/* SDKs read a pushed image's digest from here. */
+static void say_pushed(struct image_reply *b, const struct images_line *line)
 {
-	char tag[129], digest[80];
-	long long size = 0;
-	if (sscanf(line, "%128[^:]: digest: %79s size: %lld", tag, digest, &size) < 2)
-		return;
 	struct jw w = jw_begin('{');
 	jw_kraw(&w, "progressDetail", "{}");
 	jw_kopen(&w, "aux", '{');
-	jw_kstr(&w, "Tag", tag);
-	jw_kstr(&w, "Digest", digest);
-	jw_kint(&w, "Size", size);
+	jw_kstr(&w, "Tag", line->tag);
+	jw_kstr(&w, "Digest", line->digest);
+	jw_kint(&w, "Size", line->size);
 	jw_close(&w, '}');
 	jw_close(&w, '}');
 	say(b, &w);
 }
 
-void image_reply_progress(void *arg, const char *line)
+void image_reply_progress(void *arg, const struct images_line *line)
 {
 	struct image_reply *b = arg;
-	if (b->quiet && !starts_with(line, "Loaded image"))
+	if (b->quiet && line->kind != IMAGES_LINE_LOADED)
 		return;
-	say_line(b, line, streq(b->key, "stream") ? "\n" : "");
-	if (b->push)
+	say_line(b, line->text, streq(b->key, "stream") ? "\n" : "");
+	if (line->kind == IMAGES_LINE_PUSHED)
 		say_pushed(b, line);
 }
 

@@ -36,7 +36,7 @@ struct image_reply;
 struct image_reply *image_reply_new(struct req *r, const char *key, const char *name, bool push);
 /* If the client goes away before image_reply_done, images_abandon is called with job_arg. */
 void image_reply_watch(struct image_reply *b, void *job_arg);
-void image_reply_progress(void *arg, const char *line);
+void image_reply_progress(void *arg, const struct images_line *line);
 void image_reply_done(void *arg, int code, const struct image *i, const struct mesh_err *err);
 /* Loads the archive and answers r. */
 void image_load_reply(struct req *r, const char *path, enum images_origin origin);

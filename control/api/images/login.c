@@ -5,8 +5,9 @@
 #include "control/api/images/handlers.h"
 #include "control/api/images/images.h"
 
-static void on_accepted(void *arg, const char *token)
+static void on_accepted(void *arg, const struct images_line *line)
 {
+	const char *token = line->text;
 	struct req *r = arg;
 	if (!req_live(r))
 		return;

@@ -349,10 +349,10 @@ struct pushing {
 	char *auth;
 };
 
-static void on_push_line(void *arg, const char *line)
+static void on_push_line(void *arg, const struct images_line *line)
 {
 	struct pushing *p = arg;
-	if (!p->at || !starts_with(line, "The push refers")) /* the repository is named once */
+	if (!p->at || line->kind != IMAGES_LINE_REPOSITORY) /* the repository is named once */
 		image_reply_progress(p->b, line);
 }
 

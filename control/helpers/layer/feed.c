@@ -18,6 +18,9 @@
 #include "control/helpers/layer/compression.h"
 #include "control/helpers/shared/jail.h"
 
+/* A reader returns this very string if its input ends too early. */
+static const char cut_off[] = "unexpected EOF";
+
 enum reader { TO_CALLER, TO_HASH, READERS };
 
 static struct {
@@ -28,6 +31,7 @@ static struct {
 	uint64_t made, done[READERS]; /* pieces produced; pieces that each reader has finished */
 	bool ended, held;             /* held: the caller is using a piece */
 	char why[FEED_WHY];           /* the error; "": none */
+	int code;                     /* This is the errno that goes with why. */
 } ring = { .lock = PTHREAD_MUTEX_INITIALIZER, .moved = PTHREAD_COND_INITIALIZER };
 
 static struct {
@@ -71,8 +75,10 @@ static void slot_full(size_t n)
 static void end(const char *why)
 {
 	pthread_mutex_lock(&ring.lock);
-	if (why)
+	if (why) {
 		snprintf(ring.why, sizeof(ring.why), "%s", why);
+		ring.code = why == cut_off ? ENODATA : EINVAL;
+	}
 	ring.ended = true;
 	pthread_cond_broadcast(&ring.moved);
 	pthread_mutex_unlock(&ring.lock);
@@ -155,7 +161,7 @@ static const char *copy(void)
 		if (n)
 			slot_full(n);
 		if (n < FEED_PIECE)
-			return from.left > 0 ? "unexpected EOF" : NULL;
+			return from.left > 0 ? cut_off : NULL;
 	}
 }
 
@@ -198,7 +204,7 @@ static const char *gunzip(void)
 			slot_full(FEED_PIECE - z.avail_out);
 		if (z.avail_out) {
 			(void)inflateEnd(&z);
-			return inside ? "unexpected EOF" : NULL;
+			return inside ? cut_off : NULL;
 		}
 	}
 }
@@ -243,7 +249,7 @@ static const char *unzstd_with(ZSTD_DStream *z)
 	}
 	if (out.pos)
 		slot_full(out.pos);
-	return inside ? "unexpected EOF" : NULL;
+	return inside ? cut_off : NULL;
 }
 
 static const char *unzstd(void)
@@ -407,5 +413,5 @@ int feed_end(char hash[65], char why[FEED_WHY])
 	hex_format(sum, sizeof(sum), hash);
 	if (*ring.why)
 		snprintf(why, FEED_WHY, "%s", ring.why);
-	return *ring.why ? EINVAL : 0;
+	return ring.code;
 }

@@ -33,5 +33,8 @@ int feed_start(int fd, int64_t offset, int64_t size, char why[FEED_WHY]);
  * returns.
  */
 ssize_t feed_next(const char **piece);
-/* Call it at the end. hash: SHA-256 of all pieces, in hexadecimal digits. 0, or an errno with why. */
+/*
+ * Call it at the end. hash gets the SHA-256 of all pieces, in hexadecimal digits. Returns 0, or an errno with why:
+ * ENODATA if the file is cut off.
+ */
 int feed_end(char hash[65], char why[FEED_WHY]);

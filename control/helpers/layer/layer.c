@@ -123,7 +123,11 @@ static int decompress(char **argv)
 			break;
 	if (ferror(to) | fclose(to))
 		return fail(argv[1], strerror(errno));
-	return feed_end(hash, why) ? fail("archive", strstr(why, "EOF") ? "unexpected end of file" : why) : 0;
+
+	int rc = feed_end(hash, why);
+	if (rc)
+		return fail("archive", rc == ENODATA ? "unexpected end of file" : why);
+	return 0;
 }
 
 static int unpack(char **argv)

@@ -78,9 +78,9 @@ static void on_done(void *arg, int code, const struct image *image, const struct
 	f->err = err ? *err : (struct mesh_err){ 0 };
 }
 
-static void on_line(void *arg, const char *line)
+static void on_line(void *arg, const struct images_line *line)
 {
-	buf_printf(&((struct fixture *)arg)->said, "%s\n", line);
+	buf_printf(&((struct fixture *)arg)->said, "%s\n", line->text);
 }
 
 static void pull(struct fixture *f, const char *repo, const char *auth)
