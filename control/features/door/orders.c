@@ -218,9 +218,11 @@ static void put_result(struct order *o, struct store_tx *tx)
 	CLEAN_FREE char *late = xasprintf("the order had no result within %d minutes", ORDER_MINUTES);
 
 	if (j->code == UV_ETIMEDOUT)
-		r.output = late;
+		r.reason = late;
+	else if (j->error && j->code)
+		r.output = buf_str(&j->log);
 	else if (j->error)
-		r.output = j->code ? buf_str(&j->log) : j->error;
+		r.reason = j->error;
 	else
 		r.pem = join_pem(&j->out, &o->key);
 

@@ -660,14 +660,28 @@ static int64_t pause_after_failure(const struct md_certificate *c, const struct 
 	return pause;
 }
 
-static void fail(struct md_certificate *c, const char *output, const struct store_tx *tx)
+static void record_failure(struct md_certificate *c, const struct failure *f, const struct store_tx *tx)
 {
 	int64_t now = store_tx_now(tx);
+
+	c->retry_at = now + pause_after_failure(c, f, now);
+	set_error(store_tx_base(tx), c, f->cause, f->text);
+}
+
+static void fail(struct md_certificate *c, const char *reason, const struct store_tx *tx)
+{
+	struct failure f;
+
+	failure_init(reason, &f);
+	record_failure(c, &f, tx);
+}
+
+static void fail_by_output(struct md_certificate *c, const char *output, const struct store_tx *tx)
+{
 	struct failure f;
 
 	failure_read(output, &f);
-	c->retry_at = now + pause_after_failure(c, &f, now);
-	set_error(store_tx_base(tx), c, f.cause, f.text);
+	record_failure(c, &f, tx);
 }
 
 static void succeed(struct store_tx *tx, struct md_secret *secret, const struct certs_result *r, const struct bundle *b)
@@ -705,8 +719,10 @@ const char *certs_finish(struct store_tx *tx, const struct certs_result *r)
 	if (!r->pem.n && r->obsolete) {
 		c->attempts = 0;
 		c->retry_at = 0;
+	} else if (r->reason) {
+		fail(c, r->reason, tx);
 	} else if (!r->pem.n) {
-		fail(c, r->output, tx);
+		fail_by_output(c, r->output, tx);
 	} else if (bundle_read(r->pem.p, r->pem.n, &b, &err)) {
 		mesh_wrap(&err, MESH_E_INVALID, "the server's answer is of no use");
 		fail(c, err.msg, tx);

@@ -40,6 +40,7 @@ struct certs_result {
 	struct bytes pem;   /* has the chain and the key, and is empty after a failure */
 	const char *output; /* is what the ACME client wrote, if it failed */
 	bool obsolete;      /* the settings have changed since it began, so a failure does not count */
+	const char *reason; /* replaces output if meshd itself has found the failure */
 };
 
 /* Stores the certificate, or the failure and the time of the next attempt. Returns the stored failure, or NULL. */

@@ -151,3 +151,9 @@ void failure_read(const char *output, struct failure *out)
 	if (!*out->text)
 		append(out, "uacme gave no reason", PLAIN);
 }
+
+void failure_init(const char *reason, struct failure *out)
+{
+	*out = (struct failure){ .cause = CAUSE_OTHER };
+	append(out, reason, PLAIN);
+}

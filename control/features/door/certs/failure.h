@@ -15,3 +15,5 @@ struct failure {
 };
 
 void failure_read(const char *output, struct failure *out);
+/* Makes a failure of a reason that meshd has worded itself. Its words are not interpreted. */
+void failure_init(const char *reason, struct failure *out);
