@@ -94,6 +94,7 @@ enum cause {
 	CAUSE_AWAITS_NODE,
 	/* The swarm went on from a saved state, and a job's task waits for its node to say whether it has run. */
 	CAUSE_AWAITS_REPORT,
+	CAUSE_AWAITS_MEMBER,
 };
 
 /* Our child programs name a cause by a line of their standard error: this, and its number. */

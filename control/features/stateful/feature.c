@@ -3,9 +3,25 @@
 #include "base/core/mem.h"
 #include "control/manager/admission/admission.h"
 #include "control/manager/feature/feature.h"
+#include "control/model/labels/labels.h"
 #include "control/model/labels/stateful.h"
 #include "control/model/objects/levels.h"
 #include "control/model/objects/service.h"
+
+static int check_lasting_slots(const struct md_service_spec *spec, struct mesh_err *err)
+{
+	enum md_service_mode mode = md_service_mode_of(spec);
+
+	if (mode != MD_MODE_REPLICATED && mode != MD_MODE_GLOBAL)
+		return mesh_fail(err, MESH_E_INVALID,
+		                 "label " MD_LABEL_STATEFUL
+		                 ": a job has no lasting slots: use the mode replicated or global");
+	if (smap_get(&spec->labels, MD_LABEL_AUTOSCALE))
+		return mesh_fail(err, MESH_E_INVALID,
+		                 "label " MD_LABEL_STATEFUL ": " MD_LABEL_AUTOSCALE
+		                 " would add and remove members: set the replicas by hand");
+	return 0;
+}
 
 static int admit_service(const struct admission *a, const struct md_service_spec *spec, const struct md_service *old,
                          struct mesh_err *err)
@@ -17,6 +33,8 @@ static int admit_service(const struct admission *a, const struct md_service_spec
 	if (store_level(a->store) < MD_MEMBERS_LEVEL)
 		return mesh_fail(err, MESH_E_INVALID,
 		                 "label " MD_LABEL_STATEFUL ": needs a version of meshd that not all managers run yet");
+	if (md_is_stateful(&spec->labels) && check_lasting_slots(spec, err))
+		return MESH_E_INVALID;
 	return 0;
 }
 

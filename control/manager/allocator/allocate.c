@@ -684,14 +684,37 @@ static int give_this(struct anet *n, const char *want, struct aholder *h, char t
 	return 0;
 }
 
-static int attach(struct md_task *t, struct anet *n, const struct md_network_config *c, struct aholder *h,
-                  struct mesh_err *err)
+static int give_members(struct anet *n, const struct md_attachment *member, struct aholder *h,
+                        char text[IP_ADDR_TEXT_MAX + 4], struct mesh_err *err)
+{
+	CLEAN_FREE char *ipv4 = md_addr4(member->addresses.v[0]);
+	uint32_t addr;
+	if (cidr_parse_addr(ipv4, &addr))
+		return mesh_fail(err, MESH_E_INVALID, "network '%s': the member's address %.60s is invalid", n->name,
+		                 member->addresses.v[0]);
+
+	holder_take(h, n, addr);
+	snprintf(text, IP_ADDR_TEXT_MAX + 4, "%s", member->addresses.v[0]);
+	return 0;
+}
+
+static int attach(const struct alloc *a, struct md_task *t, struct anet *n, const struct md_network_config *c,
+                  struct aholder *h, struct mesh_err *err)
 {
 	char text[IP_ADDR_TEXT_MAX + 4];
 	const struct str_list *aliases = c ? &c->aliases : NULL;
-	int rc = c && c->ipv4 ? give_this(n, c->ipv4, h, text, err) : give_addr(n, h, text, err);
+	const struct md_attachment *member = anet_member(a, n, t);
+	int rc;
+
+	if (member)
+		rc = give_members(n, member, h, text, err);
+	else if (c && c->ipv4)
+		rc = give_this(n, c->ipv4, h, text, err);
+	else
+		rc = give_addr(n, h, text, err);
 	if (rc)
 		return rc;
+
 	struct md_attachment *at = LIST_ADD(&t->attachments);
 	mesh_id_set(at->network.s, n->id);
 	strs_add(&at->addresses, text);
@@ -718,13 +741,13 @@ static int attach_all(struct alloc *a, struct md_task *t, struct aholder *h, str
 			continue;
 		rc = find_net(a, c->target, &n, err);
 		if (!rc && !n->lan && !(n == a->ingress && entered))
-			rc = attach(t, n, c, h, err);
+			rc = attach(a, t, n, c, h, err);
 	}
 	if (rc || !entered)
 		return rc;
 	if (!a->ingress || !a->ingress->subnet.bits)
 		return mesh_fail(err, MESH_E_NOT_FOUND, "no ingress network");
-	return attach(t, a->ingress, NULL, h, err);
+	return attach(a, t, a->ingress, NULL, h, err);
 }
 
 int alloc_task(struct alloc *a, struct md_task *t, struct mesh_err *err)
@@ -773,8 +796,10 @@ bool alloc_task_room(const struct alloc *a, const struct md_task *t)
 {
 	if (md_task_on_ingress(t) && !net_room(a->ingress))
 		return false;
-	for (size_t i = 0; i < t->spec.networks.n; i++)
-		if (t->spec.networks.v[i].target && !net_room(anet_of(a, t->spec.networks.v[i].target)))
+	LIST_EACH(&t->spec.networks, const struct md_network_config, c) {
+		const struct anet *n = c->target ? anet_of(a, c->target) : NULL;
+		if (n && !net_room(n) && !anet_member(a, n, t))
 			return false;
+	}
 	return true;
 }

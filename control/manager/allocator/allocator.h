@@ -22,6 +22,7 @@
 #define ALLOC_INGRESS_BITS 20u
 
 struct alloc;
+struct md_member;
 struct alloc *alloc_new(void);
 void alloc_free(struct alloc *a);
 
@@ -41,6 +42,9 @@ void alloc_service_put(struct alloc *a, const struct md_service *s);
 void alloc_service_del(struct alloc *a, const char *id);
 void alloc_task_put(struct alloc *a, const struct md_task *t);
 void alloc_task_del(struct alloc *a, const char *id);
+/* Later tasks of the member's slot get its addresses. */
+void alloc_member_put(struct alloc *a, const struct md_member *m);
+void alloc_member_del(struct alloc *a, const char *id);
 void alloc_former_put(struct alloc *a, const struct md_former *f);
 void alloc_former_del(struct alloc *a, const struct md_former *f);
 

@@ -4,9 +4,11 @@
 
 #include <stdio.h>
 
+#include "control/model/labels/stateful.h"
 #include "control/model/network/ipam.h"
 #include "control/model/network/lan.h"
 #include "control/model/objects/cluster.h"
+#include "control/model/objects/member.h"
 #include "control/model/objects/network.h"
 #include "control/model/objects/node.h"
 #include "control/model/objects/service.h"
@@ -72,6 +74,9 @@ void alloc_free(struct alloc *a)
 	}
 	MAP_FOREACH(&a->hosts, e)
 		holder_free(e->value);
+	MAP_FOREACH(&a->members, e)
+		sch_free(&md_member_schema, e->value);
+	map_fini(&a->members);
 	map_fini(&a->hosts);
 	map_fini_with(&a->lan, alan_free);
 	map_free_values(&a->left);
@@ -612,6 +617,34 @@ void alloc_task_put(struct alloc *a, const struct md_task *t)
 void alloc_task_del(struct alloc *a, const char *id)
 {
 	holder_del(a, &a->tasks, id);
+}
+
+/* A member holds its addresses like a task of its slot that never ends. */
+void alloc_member_put(struct alloc *a, const struct md_member *m)
+{
+	const struct md_task like = { .meta = m->meta,
+		                      .service = m->service,
+		                      .slot = m->slot,
+		                      .node = m->node,
+		                      .attachments = { .v = m->attachments.v, .n = m->attachments.n } };
+
+	alloc_task_put(a, &like);
+	sch_free(&md_member_schema, map_put(&a->members, m->meta.id, sch_dup(&md_member_schema, m)));
+}
+
+void alloc_member_del(struct alloc *a, const char *id)
+{
+	alloc_task_del(a, id);
+	sch_free(&md_member_schema, map_del(&a->members, id));
+}
+
+const struct md_attachment *anet_member(const struct alloc *a, const struct anet *n, const struct md_task *t)
+{
+	char id[MESH_ID_LEN + 1];
+	if (!a->members.count || !md_is_stateful(&t->service_labels))
+		return NULL;
+
+	return md_member_attachment(map_get(&a->members, md_member_id_of(t, id)), n->id);
 }
 
 /* The records of the attachment's network, and the key of its address there; NULL: there are none. */

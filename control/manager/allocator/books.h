@@ -75,7 +75,8 @@ struct alloc {
 	struct map nets;     /* id -> struct anet */
 	struct map by_name;  /* name -> struct anet */
 	struct map services; /* id -> struct aholder */
-	struct map tasks;    /* id -> struct aholder */
+	struct map tasks;    /* id of a task or a member -> struct aholder */
+	struct map members;  /* id -> struct md_member */
 	struct map nodes;    /* id -> struct anode */
 	struct map routed; /* id of a routed address of the cluster, or of a macvlan or ipvlan network -> struct cidr */
 	struct map ports;  /* "protocol/port" -> struct str_list of service ids, never empty */
@@ -107,6 +108,8 @@ bool anet_held(const struct anet *n, uint32_t addr);
 const struct alan *alan_of(const struct alloc *a, const struct ip_addr *ip);
 /* A text that the tasks of one slot have in common; NULL without a service. The caller frees it. */
 char *alan_slot(const struct md_task *t);
+/* Returns the attachment of t's member to the network, or NULL. */
+const struct md_attachment *anet_member(const struct alloc *a, const struct anet *n, const struct md_task *t);
 void holder_take(struct aholder *h, struct anet *n, uint32_t addr);
 void holder_release(struct alloc *a, struct aholder *h);
 const char *port_owner(const struct alloc *a, uint32_t key);

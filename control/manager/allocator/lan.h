@@ -4,7 +4,8 @@
  * Unique: among all such networks, the nodes' own addresses and those of the cluster. A task holds its address until it
  *         has ended, also on a node that is down.
  * Shared: in a full range, a task that is not to run yet gets the address of an earlier task of its slot. It must not
- *         start while alloc_lan_shared() is true.
+ *         start while alloc_lan_shared() is true. A stateful task shares only the address of its member, whose holder
+ *         decides when it starts.
  */
 #pragma once
 

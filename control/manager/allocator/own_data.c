@@ -6,6 +6,7 @@
 #include "control/model/container/tmpl.h"
 #include "control/model/labels/labels.h"
 #include "control/model/labels/pod.h"
+#include "control/model/labels/stateful.h"
 #include "control/model/objects/service.h"
 #include "control/model/volumes/volumes.h"
 
@@ -115,6 +116,9 @@ bool task_has_own_data(const struct store *s, const struct md_task *t)
 	const struct md_service *svc = store_get(s, STORE_SERVICE, t->service.s);
 	if (!svc)
 		return false;
+
+	if (md_is_stateful(&svc->spec.labels) || md_is_stateful(&t->service_labels))
+		return true;
 
 	struct signs signs = signs_of(s, svc, t);
 	if (signs.source || signs.alias)

@@ -7,6 +7,7 @@
 #include "control/model/labels/labels.h"
 #include "control/model/labels/pod.h"
 #include "control/model/objects/levels.h"
+#include "control/model/objects/member.h"
 #include "control/model/objects/network.h"
 #include "control/model/objects/service.h"
 #include "control/model/wire/tasks.h"
@@ -119,6 +120,18 @@ static void mark_former(struct disp *d, const struct md_former *f)
 {
 	for (size_t i = 0; i < f->attachments.n; i++)
 		disp_mark(d, 'f', f->meta.id, f->attachments.v[i].network.s);
+}
+
+/* Which task of a slot has endpoints depends on its member. */
+static void mark_tasks_of_member(struct disp *d, const struct md_member *m)
+{
+	struct store_list l = store_tasks_of_service(d->store, m->service.s);
+
+	for (size_t i = 0; i < l.n; i++) {
+		const struct md_task *t = l.v[i];
+		if (t->slot == m->slot && (t->slot || ID_EQ(t->node, m->node)) && !md_task_ended(t))
+			mark_task(d, t);
+	}
 }
 
 static void mark_tasks_of_node(struct disp *d, const char *node)
@@ -272,6 +285,9 @@ static void on_store(void *arg, const struct store_event *ev)
 			mark_service(d, ev->old);
 		mark_service(d, o);
 		names_event(d, ev->old, ev->new);
+		break;
+	case STORE_MEMBER:
+		mark_tasks_of_member(d, o);
 		break;
 	case STORE_FORMER:
 		mark_former(d, o);

@@ -8,11 +8,13 @@
 #include "control/manager/allocator/former.h"
 #include "control/manager/feature/feature.h"
 #include "control/model/labels/labels.h"
+#include "control/model/labels/stateful.h"
 #include "control/model/network/lan.h"
 #include "control/model/labels/pod.h"
 #include "control/model/labels/publish.h"
 #include "control/model/container/tmpl.h"
 #include "control/model/objects/levels.h"
+#include "control/model/objects/member.h"
 #include "control/model/objects/network.h"
 #include "control/model/objects/service.h"
 #include "control/model/wire/tasks.h"
@@ -331,6 +333,22 @@ bool world_task_holds_networks(const struct md_task *t)
 	return !ID_EMPTY(t->node) && !md_task_ended(t);
 }
 
+/* All tasks of a member have its address, and nodes must know only the one that may use it. */
+static bool may_use_address(const struct store *s, const struct md_task *t, const struct md_attachment *att)
+{
+	char id[MESH_ID_LEN + 1];
+	bool stateful = md_is_stateful(&t->service_labels);
+	if (!stateful && !store_members_of_service(s, t->service.s).n)
+		return true;
+
+	const struct md_member *m = store_get(s, STORE_MEMBER, md_member_id_of(t, id));
+	if (m && streq(m->holder.s, t->meta.id))
+		return true;
+	if (md_member_has_address(m, att))
+		return false;
+	return !stateful || t->status.state >= MD_TASK_STARTING;
+}
+
 static bool fill_endpoint(const struct store *s, const struct world_ref *ref, void *change)
 {
 	struct dp_endpoint *o = ((struct dp_change *)change)->endpoint;
@@ -342,7 +360,7 @@ static bool fill_endpoint(const struct store *s, const struct world_ref *ref, vo
 	for (size_t i = 0; state >= 0 && i < t->attachments.n; i++)
 		if (streq(t->attachments.v[i].network.s, ref->network))
 			att = &t->attachments.v[i];
-	if (!att || !att->addresses.n)
+	if (!att || !att->addresses.n || !may_use_address(s, t, att))
 		return false;
 	if (state == DP_SERVING && !pod_runs(s, t))
 		state = t->known ? DP_DRAINING : DP_STARTING;

@@ -19,6 +19,7 @@
 #include "control/model/labels/labels.h"
 #include "control/model/labels/pod.h"
 #include "control/model/nodes/replace.h"
+#include "control/model/objects/member.h"
 #include "control/model/objects/network.h"
 #include "control/model/volumes/volumes.h"
 
@@ -76,6 +77,11 @@ static bool node_differs(const struct md_node *a, const struct md_node *b)
 
 static void on_node(struct orch *orch, const char *id, const struct md_node *old, const struct md_node *n)
 {
+	/* A member may wait for the fence of its holder's node, or for that node's removal. */
+	if (old && store_count(orch->s, STORE_MEMBER) && (!n || n->fence.silent_since != old->fence.silent_since)) {
+		orch_dirty_node(orch, id);
+		orch->retry_waiting = true;
+	}
 	if (old && n && !node_differs(old, n))
 		return;
 	if (n) {
@@ -147,6 +153,19 @@ static void on_former(struct orch *orch, const struct md_former *old, const stru
 		orch->formers_at = 0;
 }
 
+static void on_member(struct orch *orch, const struct md_member *old, const struct md_member *m)
+{
+	const struct md_member *any = m ? m : old;
+
+	if (m)
+		alloc_member_put(orch->alloc, m);
+	else
+		alloc_member_del(orch->alloc, any->meta.id);
+	if (old)
+		orch->retry_waiting = true;
+	orch_dirty(orch, any->service.s);
+}
+
 static void on_event(void *arg, const struct store_event *ev)
 {
 	struct orch *orch = arg;
@@ -168,6 +187,9 @@ static void on_event(void *arg, const struct store_event *ev)
 		break;
 	case STORE_FORMER:
 		on_former(orch, ev->old, ev->new);
+		break;
+	case STORE_MEMBER:
+		on_member(orch, ev->old, ev->new);
 		break;
 	case STORE_CLUSTER:
 		if (ev->new) {
@@ -500,6 +522,13 @@ static void put_back(struct orch *orch, const struct touched *t)
 		if (map_has(&orch->services, t->id))
 			orch_forget_update(map_get(&orch->services, t->id));
 		orch_dirty(orch, t->id);
+		break;
+	case STORE_MEMBER:
+		if (o)
+			alloc_member_put(orch->alloc, o);
+		else
+			alloc_member_del(orch->alloc, t->id);
+		orch_dirty(orch, t->service);
 		break;
 	case STORE_NETWORK:
 		alloc_network_del(orch->alloc, t->id);

@@ -12,6 +12,7 @@
 #include "control/model/nodes/replace.h"
 #include "control/model/objects/bans.h"
 #include "control/model/objects/cluster.h"
+#include "control/model/objects/member.h"
 #include "control/model/objects/network.h"
 #include "control/model/objects/secret.h"
 #include "control/model/volumes/backup.h"
@@ -32,7 +33,7 @@ static const struct {
 	[STORE_FORMER] = { "former_addresses", &md_former_schema }, [STORE_ADDRESS] = { "address", &md_address_schema },
 	[STORE_FOLLOW] = { "follow", &md_follow_schema },           [STORE_RELEASE] = { "release", &md_release_schema },
 	[STORE_PLAN] = { "release_plan", &md_release_plan_schema }, [STORE_POOL] = { "pool", &md_pool_schema },
-	[STORE_BACKUP] = { "backup", &md_backup_schema },
+	[STORE_BACKUP] = { "backup", &md_backup_schema },           [STORE_MEMBER] = { "member", &md_member_schema },
 };
 
 const char *store_kind_name(enum store_kind k)
@@ -213,12 +214,19 @@ static const char *mark_of(const struct md_service *svc)
 	return svc && md_names_services(&svc->spec.labels) ? NAMING : NULL;
 }
 
+static const char *service_of(const struct md_member *m)
+{
+	return m ? m->service.s : NULL;
+}
+
 static void reindex(struct store *s, enum store_kind k, const void *old, const void *new, uint64_t seq)
 {
 	index_move(&s->tables[k].names, old ? store_name_of(k, old) : NULL, new ? store_name_of(k, new) : NULL, seq,
 	           new);
 	if (k == STORE_SERVICE)
 		index_move(&s->tables[k].marked, mark_of(old), mark_of(new), seq, new);
+	if (k == STORE_MEMBER)
+		index_move(&s->tables[k].marked, service_of(old), service_of(new), seq, new);
 	if (k != STORE_TASK)
 		return;
 	const struct md_task *a = old, *b = new;
@@ -489,6 +497,11 @@ const void *store_next(const struct store *s, enum store_kind k, uint64_t *nth)
 struct store_list store_services_naming(const struct store *s)
 {
 	return olist_view(map_get(&s->tables[STORE_SERVICE].marked, NAMING));
+}
+
+struct store_list store_members_of_service(const struct store *s, const char *service)
+{
+	return olist_view(map_get(&s->tables[STORE_MEMBER].marked, service));
 }
 
 struct store_list store_tasks_of_service(const struct store *s, const char *service)

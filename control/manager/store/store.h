@@ -32,6 +32,7 @@ enum store_kind {
 	STORE_PLAN,
 	STORE_POOL,
 	STORE_BACKUP,
+	STORE_MEMBER,
 	STORE_KIND_MAX
 };
 /* "cluster", "node", ...; and the schema of each kind. */
@@ -98,6 +99,7 @@ const void *store_next(const struct store *s, enum store_kind k, uint64_t *nth);
 struct store_list store_services_naming(const struct store *s);
 struct store_list store_tasks_of_service(const struct store *s, const char *service);
 struct store_list store_tasks_of_node(const struct store *s, const char *node);
+struct store_list store_members_of_service(const struct store *s, const char *service);
 /* The one cluster object, or NULL before init. */
 const struct md_cluster *store_cluster(const struct store *s);
 /* Index of the last command applied. */

@@ -27,7 +27,7 @@ struct store_row {
 struct store_table {
 	struct map rows;   /* id -> struct store_row */
 	struct map names;  /* name -> struct store_olist */
-	struct map marked; /* of services: "naming" -> struct store_olist */
+	struct map marked; /* "naming" for services, and the id of their service for members -> struct store_olist */
 	struct store_olist all;
 	bool borrowed; /* by a draft, from its base */
 };

@@ -7,11 +7,13 @@
 #include "control/manager/orchestrator/step/agenda.h"
 #include "control/manager/orchestrator/step/edit.h"
 #include "control/manager/orchestrator/step/view.h"
+#include "control/manager/orchestrator/tasks/members.h"
 #include "control/manager/orchestrator/tasks/pods.h"
 #include "control/manager/orchestrator/tasks/tasks.h"
 #include "control/manager/orchestrator/updates/updater.h"
 #include "control/manager/scheduler/last_resort.h"
 #include "control/model/labels/pod.h"
+#include "control/model/labels/stateful.h"
 #include "control/model/objects/levels.h"
 
 #define TRIES 5000 /* tasks that one step tries to place, so that it ends soon; the rest waits for the next one */
@@ -44,8 +46,9 @@ static int by_spec(const void *x, const void *y, void *orch)
 
 static bool same_group(const struct orch *orch, const struct md_task *a, const struct md_task *b)
 {
-	/* Which LAN addresses a task can get before it is to run depends on its slot. */
-	if (MIN(a->desired_state, b->desired_state) < MD_TASK_RUNNING && alloc_lan_wanted(orch->alloc, a))
+	/* Which LAN addresses a task can get as a member, or before it is to run, depends on its slot. */
+	bool by_slot = MIN(a->desired_state, b->desired_state) < MD_TASK_RUNNING || md_is_stateful(&a->service_labels);
+	if (by_slot && alloc_lan_wanted(orch->alloc, a))
 		return false;
 	return ID_EQ(a->service, b->service) && a->spec_version.index == b->spec_version.index;
 }
@@ -77,8 +80,10 @@ void place_wait(struct orch *orch, const struct md_task *t, int state, const cha
 
 void place_assigned(struct orch *orch, struct md_task *t, const char *message)
 {
-	if (alloc_lan_wanted(orch->alloc, t))
+	if (alloc_lan_wanted(orch->alloc, t)) {
 		alloc_lan(orch->alloc, t, sched_node(orch->sched, t->node.s));
+		member_follow(orch, t);
+	}
 	t->status.state = MD_TASK_ASSIGNED;
 	t->status.timestamp = orch->now;
 	str_set(&t->status.err, NULL);
@@ -109,6 +114,7 @@ static bool allocate(struct orch *orch, const struct md_task *t)
 		place_wait(orch, e, MD_TASK_NEW, e->status.message, CAUSE_OTHER, err.msg);
 		return false;
 	}
+	member_follow(orch, e);
 	e->status.state = MD_TASK_PENDING;
 	e->status.timestamp = orch->now;
 	str_set(&e->status.message, "pending task scheduling");
@@ -142,6 +148,17 @@ static bool placed_by_feature(struct orch *orch, const struct md_task *t)
 	return false;
 }
 
+/* The task gets no node meanwhile, so that it can go to the absent one when that is back. */
+static bool waits_for_member(struct orch *orch, const struct md_task *t)
+{
+	CLEAN_FREE char *why = member_wait_reason(orch, t);
+	if (!why)
+		return false;
+
+	place_wait(orch, t, MD_TASK_PENDING, "pending task scheduling", CAUSE_AWAITS_MEMBER, why);
+	return true;
+}
+
 /* Places v[0..n), tasks of one spec. */
 static void place_group(struct orch *orch, const struct pick *v, size_t n)
 {
@@ -164,6 +181,8 @@ static void place_group(struct orch *orch, const struct pick *v, size_t n)
 			confirm(orch, t);
 			continue;
 		}
+		if (waits_for_member(orch, t))
+			continue;
 		if (md_pod_name(&t->service_labels)) {
 			struct md_task *e = orch_edit_task(orch, id);
 			if (pod_place(orch, e, text))

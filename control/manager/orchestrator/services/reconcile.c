@@ -5,6 +5,7 @@
 #include "control/manager/orchestrator/services/slots.h"
 #include "control/manager/orchestrator/step/agenda.h"
 #include "control/manager/orchestrator/step/edit.h"
+#include "control/manager/orchestrator/tasks/members.h"
 #include "control/manager/orchestrator/tasks/tasks.h"
 #include "control/manager/orchestrator/updates/updater.h"
 
@@ -113,6 +114,7 @@ void orch_reconcile(struct orch *orch, const char *id)
 	m->wake = NEVER;
 	reconcile_init(&rec, orch, m, svc, id);
 	if (!svc) {
+		members_decide(&rec);
 		remove_all(&rec, id);
 		reconcile_fini(&rec);
 		return;
@@ -130,6 +132,7 @@ void orch_reconcile(struct orch *orch, const char *id)
 	if (rec.svc->spec_version.index == version) {
 		CONTEXT_EACH(orch, c, reconcile)
 			c->feature->reconcile(c, &rec);
+		members_decide(&rec);
 		decide(&rec);
 		if (!job)
 			update_after(&rec);

@@ -8,6 +8,7 @@
 #include "control/manager/orchestrator/step/edit.h"
 #include "control/manager/orchestrator/tasks/leaving.h"
 #include "control/manager/orchestrator/tasks/lost.h"
+#include "control/manager/orchestrator/tasks/members.h"
 #include "control/manager/orchestrator/tasks/pods.h"
 #include "control/manager/orchestrator/tasks/restart.h"
 #include "control/manager/orchestrator/tasks/tasks.h"
@@ -87,7 +88,7 @@ void slot_create(struct reconcile *rec, struct slot *s, int desired, const struc
 		replaced = s->last->t;
 	if (replaced)
 		restart_note(rec, s, replaced);
-	if (desired == MD_TASK_RUNNING && !pod_may_start(rec->orch, rec->svc, s))
+	if (desired == MD_TASK_RUNNING && (!pod_may_start(rec->orch, rec->svc, s) || member_in_use(rec, s, NULL)))
 		desired = MD_TASK_READY;
 	home_inherit(rec, s, orch_new_task(rec->orch, rec->svc, s->num, s->node, desired));
 	rec->created = true;
@@ -315,6 +316,12 @@ static void hand_over(struct reconcile *rec, struct slot *s, struct view *old)
 	retire_others(rec, s, s->good, stops ? NULL : old);
 }
 
+static void let_run(struct reconcile *rec, struct view *v)
+{
+	view_set_desired(rec, v, MD_TASK_RUNNING);
+	member_follow(rec->orch, v->t);
+}
+
 static void decide_good(struct reconcile *rec, struct slot *s)
 {
 	const struct md_task *t = s->good->t;
@@ -325,14 +332,15 @@ static void decide_good(struct reconcile *rec, struct slot *s)
 	}
 	bool takes_over = task_up(t) && (!(s->moving || leaving_task(s)) || pod_is_up(rec->orch, t));
 	retire_others(rec, s, s->good, takes_over || !first ? NULL : elder(s));
-	if (!waits || alloc_lan_shared(rec->orch->alloc, t))
+	member_explain_wait(rec, s->good);
+	if (!waits || alloc_lan_shared(rec->orch->alloc, t) || member_in_use(rec, s, t))
 		return;
 	int64_t at = release_time(rec, s, s->good);
 	if (at > rec->orch->now)
 		wake_at(rec, at);
 	/* If it may not start, a step follows when the others of its pod run, or when it is blocked no more. */
 	else if (pod_may_start(rec->orch, rec->svc, s) && !task_is(rec->orch, rec->svc, t, TASK_BLOCKED))
-		view_set_desired(rec, s->good, MD_TASK_RUNNING);
+		let_run(rec, s->good);
 }
 
 static void decide_outdated(struct reconcile *rec, struct slot *s)

@@ -5,6 +5,7 @@
 
 #include "control/manager/orchestrator/step/agenda.h"
 #include "control/manager/orchestrator/step/edit.h"
+#include "control/manager/orchestrator/tasks/members.h"
 #include "control/manager/orchestrator/tasks/pods.h"
 #include "control/model/labels/labels.h"
 #include "control/model/labels/pod.h"
@@ -111,6 +112,7 @@ struct md_task *orch_new_task(struct orch *orch, const struct md_service *svc, u
 		c->feature->new_task(c, svc, earlier, t);
 	if (earlier && earlier->ports.n && !t->awaited.n)
 		await_listeners(earlier, t);
+	member_follow(orch, t);
 	ids_add(&orch->fresh, id);
 	return t;
 }
