@@ -143,6 +143,8 @@ $(call obj,cli/core/tls.c): $(B)/gen/wolfssl_soname.h
 $(call obj,control/features/door/haproxy/options.c): control/features/door/haproxy/options.lua
 $(call obj,cli/machine/scripts.c): $(wildcard cli/machine/*.sh)
 $(call obj,cli/adopt/hosts.c): $(wildcard cli/adopt/steps/*.sh)
+# These objects embed files by assembler statements, whose symbols link-time optimisation loses.
+$(call obj,control/features/door/haproxy/options.c cli/machine/scripts.c cli/adopt/hosts.c page_files.c): ALL_CFLAGS += -fno-lto
 include cli/dashboard/dashboard.mk cli/machine/providers/providers.mk
 
 # ---- BPF -----------------------------------------------------------------------------------------
