@@ -37,8 +37,8 @@ void door_words_parse(struct rd line, struct door_words *out)
 		size_t n = (size_t)(line.p - begin);
 		if (!plain || n >= sizeof(out->v[i]))
 			n = 0;
-		memcpy(out->v[i], begin, n);
 		out->v[i][n] = '\0';
+		memcpy(out->v[i], begin, n);
 
 		if (line.p < line.end)
 			line.p++;
