@@ -32,6 +32,7 @@ static void adopt_sm(struct atask *t)
 	int state = t->rec.task.status.state;
 	t->sm.state = state;
 	t->sm.has_health = t->rec.health;
+	t->verdict_adopted = t->rec.task.status.readiness && t->rec.task.status.readiness->ready;
 	t->sm.attached = true;
 	t->sm.desired = t->rec.task.desired_state;
 	t->sm.drained = t->rec.task.drained;

@@ -199,6 +199,7 @@ void agent_close(struct agent *a, void (*cb)(void *arg), void *arg)
 		struct atask *t = map_get(&a->tasks, ids.v[i]);
 		t->works++;
 		health_stop(t);
+		ready_check_stop(t);
 		atask_close_handle(t, &t->timer, &t->timer_on);
 		atask_close_handle(t, &t->slow, &t->slow_on);
 		atask_close_handle(t, &t->sock, &t->sock_on);

@@ -18,6 +18,7 @@ struct candidate {
 	size_t share;    /* whose task: index in the split */
 	bool silent;     /* new flows avoid it, because its node does not answer */
 	bool lost;       /* that has lasted, so its flows may get other tasks */
+	bool unready;    /* It gets no new flows even if no other task does. */
 	size_t nearness; /* higher is nearer; 0: it shares nothing of dp_service.near with this node */
 };
 struct build {
@@ -108,6 +109,7 @@ static void add_part(struct build *b, const struct plan_in *in, const service_id
 			                      .weight = ep->weight ? ep->weight : 1,
 			                      .state = ended ? DP_DRAINING : silence_own_state(ep) },
 			               .share = share,
+			               .unready = ep->unready,
 			               .nearness =
 			                       dp_nearness(&in->desired->nodes, &in->desired->self, &b->s->near, ep),
 			               .silent = silence && silence >= avoided_from(b->s),
@@ -185,7 +187,7 @@ static void keep_last(struct build *b)
 		if (b->found.data[i].b.state == DP_SERVING && !b->found.data[i].b.spare)
 			return;
 	for (size_t i = 0; i < b->found.len; i++)
-		if (b->found.data[i].b.state == DP_DRAINING && !b->found.data[i].b.spare)
+		if (b->found.data[i].b.state == DP_DRAINING && !b->found.data[i].b.spare && !b->found.data[i].unready)
 			b->found.data[i].b.state = DP_SERVING;
 }
 

@@ -71,6 +71,7 @@ SCHEMA(SF(1, ID, "task", task, 0),
        SF(14, BOOL, "proxy", proxy, 0),
        SF(15, BOOL, "proxy_only", proxy_only, 0),
        SF(16, BOOL, "encrypted", encrypted, 0),
+       SF(30, BOOL, "unready", unready, 0),
        SF(20, BOOL, "suspected", suspected, 0),
        SF(21, STR, "addr6", addr6, 0),
        SF_LIST(22, "ports", ports, &dp_port_state_schema, 0));
@@ -250,4 +251,12 @@ bool dp_addresses_meet(const struct str_list *a, const struct str_list *b)
 			if (address_meets(a->v[i], b->v[k]))
 				return true;
 	return !a->n || !b->n;
+}
+
+void dp_endpoint_set_unready(struct dp_endpoint *e)
+{
+	e->unready = true;
+	e->suspected = false;
+	if (e->state == DP_SERVING)
+		e->state = DP_DRAINING;
 }

@@ -104,9 +104,11 @@ struct dp_endpoint {
 	bool proxy_only; /* on the ingress network: it publishes no port, and exchanges packets with proxies alone */
 	bool encrypted;  /* on the ingress network: its packets from and to proxies are encrypted between nodes */
 	bool suspected;  /* it drains only because the leader misses its node */
+	bool unready;    /* It has not passed its readiness check. It starts or drains, and is no last resort. */
 	/* The TCP ports on which it has listened. At one with a fault it is ejected: other tasks get the new connections. */
 	struct dp_port_states ports;
 };
+void dp_endpoint_set_unready(struct dp_endpoint *e);
 /* The service of a proxy's endpoint, for rules of the policy. Its task is the id of its node. */
 #define DP_PROXY_SERVICE "00000000000000000000proxy"
 

@@ -165,7 +165,8 @@ struct atask {
 	unsigned events;     /* running calls of atask_event; the last one to end saves the record if save_due */
 	bool save_due;
 	unsigned closing_handles;
-	struct health *health;
+	struct health *health, *ready_check;
+	bool verdict_adopted; /* An earlier daemon has found it ready. Its status is withheld until the next check ends. */
 	char health_text[16];
 	struct waiters waiters;  /* for its end */
 	struct waiters settlers; /* until it is no longer atask_starting or atask_attaching */

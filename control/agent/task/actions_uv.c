@@ -101,6 +101,8 @@ void atask_report(struct atask *t)
 	const struct md_task_status *s = &t->rec.task.status;
 	if (atask_standalone(t)) /* managers do not know standalone containers */
 		return;
+	if (t->verdict_adopted && s->traffic == MD_TRAFFIC_SERVING)
+		return;
 	t->end_withheld = s->state > MD_TASK_RUNNING && plugin_task_mounted(t);
 	if (!t->end_withheld)
 		t->a->ops->on_status(t->a->arg, t->rec.task.meta.id, s);
@@ -339,6 +341,7 @@ void atask_event(struct atask *t, const struct tk_event *e)
 	tk_step(&t->sm, e, &todo);
 	for (size_t i = 0; i < todo.n; i++)
 		act_on(t, &todo.v[i]);
+	ready_check_follow(t);
 	if (before != TK_END && t->sm.phase == TK_END)
 		on_end(t);
 	if (!--t->events && t->save_due)

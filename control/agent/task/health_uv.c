@@ -2,20 +2,28 @@
 #include "control/agent/task/health_uv.h"
 
 #include <stdio.h>
+#include <sys/param.h>
 
 #include "base/os/clock.h"
 #include "base/os/log.h"
 #include "control/loop/loop_time.h"
+#include "control/agent/core/record.h"
 #include "control/agent/core/work.h"
 #include "control/agent/task/actions.h"
 #include "control/agent/task/events.h"
 #include "control/agent/task/health.h"
+#include "control/agent/task/readiness.h"
 #include "control/agent/volume/fenced.h"
+#include "control/model/labels/ready.h"
+
+#define READY_TIMEOUT_MIN_NS (5 * NS_PER_SEC)
 
 struct health {
 	struct agent *a;
 	struct atask *t; /* valid until health_stop */
+	void (*on_result)(struct health *h, bool ok);
 	struct health_count count;
+	struct readiness_pace pace;
 	struct str_list argv;
 	int64_t timeout, began;
 	int64_t began_turns; /* when it began, by turns_now() */
@@ -65,31 +73,39 @@ static void set_health(struct atask *t, const char *text)
 	}
 }
 
+/* Returns the probe that has just ended. The caller frees its output. */
+static struct agent_probe last_probe(const struct health *h, const char *check)
+{
+	int64_t now = clock_wall_ns();
+	struct agent_probe p = { .start = now - (clock_mono_ns() - h->began), .end = now, .code = h->code };
+	if (!h->timed_out) {
+		p.output = xstrndup(h->last, h->last_len);
+		return p;
+	}
+
+	bool whole = h->timeout % NS_PER_SEC == 0;
+	p.code = -1;
+	p.late = true;
+	p.output = xasprintf("%s check exceeded timeout (%lld%s)%s%.*s", check,
+	                     (long long)(h->timeout / (whole ? NS_PER_SEC : NS_PER_MS)), whole ? "s" : "ms",
+	                     h->last_len ? ": " : "", (int)h->last_len, h->last);
+	return p;
+}
+
 /* Adds the result to those that docker inspect shows. */
 static void keep_result(struct health *h, bool ok)
 {
 	struct agent_probes *ps = &h->t->probes;
-	int64_t now = clock_wall_ns();
 	if (ps->n == AGENT_PROBES) {
 		free(ps->v[0].output);
 		memmove(ps->v, ps->v + 1, (AGENT_PROBES - 1) * sizeof(*ps->v));
 		ps->n--;
 	}
-	bool whole = h->timeout % NS_PER_SEC == 0;
-	CLEAN_FREE char *late =
-		!h->timed_out ? NULL
-			      : xasprintf("Health check exceeded timeout (%lld%s)%s%.*s",
-	                                  (long long)(h->timeout / (whole ? NS_PER_SEC : NS_PER_MS)),
-	                                  whole ? "s" : "ms", h->last_len ? ": " : "", (int)h->last_len, h->last);
-	ps->v[ps->n++] = (struct agent_probe){ .start = now - (clock_mono_ns() - h->began),
-		                               .end = now,
-		                               .code = h->timed_out ? -1 : h->code,
-		                               .late = h->timed_out,
-		                               .output = late ? TAKE(late) : xstrndup(h->last, h->last_len) };
+	ps->v[ps->n++] = last_probe(h, "Health");
 	ps->failing = ok ? 0 : ps->failing + 1;
 }
 
-static void result(struct health *h, bool ok)
+static void on_health_result(struct health *h, bool ok)
 {
 	struct atask *t = h->t;
 	keep_result(h, ok);
@@ -104,6 +120,27 @@ static void result(struct health *h, bool ok)
 	bool healthy = h->count.verdict == HEALTH_HEALTHY;
 	set_health(t, healthy ? "healthy" : "unhealthy");
 	atask_event(t, &(struct tk_event){ .kind = healthy ? TK_HEALTHY : TK_UNHEALTHY });
+}
+
+/* The interval counts from the start of one check to the start of the next. */
+static void on_ready_result(struct health *h, bool ok)
+{
+	struct atask *t = h->t;
+	if (ok)
+		h->count.verdict = HEALTH_HEALTHY; /* This ends the early probes. */
+	int64_t wait = h->began + health_wait(&h->count, h->began) - clock_mono_ns();
+	uv_update_time(h->a->loop);
+	uv_timer_start(&h->timer, on_next, (uint64_t)MAX(wait / NS_PER_MS, 1), 0);
+
+	struct agent_probe probe = last_probe(h, "Readiness");
+	bool changed = readiness_take(&t->rec.task.status, &h->pace, &probe);
+	free(probe.output);
+	if (!changed && !t->verdict_adopted)
+		return;
+
+	t->verdict_adopted = false;
+	atask_report(t);
+	atask_save(t);
 }
 
 static bool on_data(void *arg, int stream, const uint8_t *p, size_t n)
@@ -127,7 +164,7 @@ static void on_exit_(void *arg, int code, const struct mesh_err *err)
 	if (h->stopping)
 		maybe_close(h);
 	else
-		result(h, code == 0 && !h->timed_out);
+		h->on_result(h, code == 0 && !h->timed_out);
 }
 
 /* The agent closes, and has ended the probe. */
@@ -167,7 +204,8 @@ static void on_next(uv_timer_t *timer)
 	struct health *h = timer->data;
 	struct mesh_err err = { 0 };
 	struct agent_exec_spec spec = { .cmd = h->argv };
-	if (h->t->paused || is_frozen(h->t)) { /* a paused container cannot answer */
+	/* A paused container cannot answer. It stays healthy, but is not ready. */
+	if ((h->t->paused && h == h->t->health) || is_frozen(h->t)) {
 		schedule(h);
 		return;
 	}
@@ -179,36 +217,46 @@ static void on_next(uv_timer_t *timer)
 	if (agent_exec_start(h->t->a, h->t->rec.container_id, &spec, &ops, h, &h->exec, &err)) {
 		log_debug("health check cannot run task=%s reason=%s", h->t->rec.task.meta.id, err.msg);
 		h->exec = NULL;
-		result(h, false);
+		if (h == h->t->ready_check)
+			on_data(h, STDERR_FILENO, (const uint8_t *)err.msg, strlen(err.msg));
+		h->on_result(h, false);
 		return;
 	}
 	uv_timer_start(&h->timer, on_timeout, (uint64_t)(h->timeout / NS_PER_MS), 0);
+}
+
+static struct health *check_new(struct atask *t, const struct md_health *md,
+                                void (*on_result)(struct health *h, bool ok))
+{
+	struct health *h = XNEW(struct health);
+	h->on_result = on_result;
+	h->a = t->a;
+	h->t = t;
+	h->timeout = md->timeout;
+	health_command(md, &h->argv);
+	health_begin(&h->count, md, clock_mono_ns());
+
+	uv_timer_init(t->a->loop, &h->timer);
+	h->timer.data = h;
+	t->a->pending++;
+	return h;
 }
 
 void health_start(struct atask *t, const struct md_health *md)
 {
 	if (t->health)
 		return;
-	struct health *h = t->health = XNEW(struct health);
-	h->a = t->a;
-	h->t = t;
-	h->timeout = md->timeout;
-	health_command(md, &h->argv);
-	health_begin(&h->count, md, clock_mono_ns());
+	struct health *h = t->health = check_new(t, md, on_health_result);
 	/* A task with a health check is in TK_RUN here only if it was taken over after a restart of meshd, healthy. */
 	bool was_healthy = tk_gated(&t->sm) && t->sm.phase == TK_RUN;
 	if (was_healthy)
 		h->count.verdict = HEALTH_HEALTHY;
 	set_health(t, was_healthy ? "healthy" : "starting");
-	uv_timer_init(t->a->loop, &h->timer);
-	h->timer.data = h;
-	t->a->pending++;
 	schedule(h);
 }
 
-void health_stop(struct atask *t)
+static void check_stop(struct health *h)
 {
-	struct health *h = TAKE(t->health);
 	if (!h)
 		return;
 	h->stopping = true;
@@ -216,4 +264,32 @@ void health_stop(struct atask *t)
 	if (h->exec)
 		agent_exec_kill(h->exec);
 	maybe_close(h);
+}
+
+void health_stop(struct atask *t)
+{
+	check_stop(TAKE(t->health));
+}
+
+void ready_check_stop(struct atask *t)
+{
+	check_stop(TAKE(t->ready_check));
+}
+
+void ready_check_follow(struct atask *t)
+{
+	const struct str_map *labels = &t->rec.task.service_labels;
+	if (!tk_running(&t->sm) || t->sm.phase > TK_STOP || t->a->closing) {
+		ready_check_stop(t);
+		return;
+	}
+	if (t->ready_check || !md_ready_command(labels))
+		return;
+
+	int64_t interval = md_ready_interval_ns(labels);
+	struct md_health check = { .interval = interval, .timeout = MAX(interval, READY_TIMEOUT_MIN_NS) };
+	md_ready_test(labels, &check.test);
+	t->ready_check = check_new(t, &check, on_ready_result);
+	strs_clear(&check.test);
+	uv_timer_start(&t->ready_check->timer, on_next, 0, 0);
 }

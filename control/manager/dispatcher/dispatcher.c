@@ -3,6 +3,7 @@
 
 #include "control/manager/allocator/former.h"
 #include "control/manager/dispatcher/dispatcher_int.h"
+#include "control/manager/dispatcher/readiness.h"
 #include "control/manager/feature/feature.h"
 #include "control/model/labels/labels.h"
 #include "control/model/labels/pod.h"
@@ -197,6 +198,12 @@ static void mark_mates(struct disp *d, const struct md_task *t)
 			mark_task(d, l.v[i]);
 }
 
+void disp_mark_pod(struct disp *d, const struct md_task *t)
+{
+	mark_task(d, t);
+	mark_mates(d, t);
+}
+
 static void task_event(struct disp *d, const struct md_task *old, const struct md_task *new)
 {
 	if (new &&world_task_holds_networks(new))
@@ -209,6 +216,7 @@ static void task_event(struct disp *d, const struct md_task *old, const struct m
 	if (new)
 		mark_task(d, new);
 	mark_mates(d, t);
+	readiness_task_changed(d, t);
 	if (new &&must_drain(new))
 		map_put(&d->draining, t->meta.id, d);
 	else
@@ -317,7 +325,7 @@ struct disp *disp_new(struct store *store, const struct disp_config *c, int64_t 
 	d->store = store;
 	d->config = *c;
 	STORE_EACH(store, STORE_NODE, struct md_node, n) {
-		session_add(d, n, now);
+		readiness_follow_node(d, session_add(d, n, now));
 		disp_mark(d, 'N', n->meta.id, NULL);
 	}
 	STORE_EACH(store, STORE_NETWORK, struct md_network, n)
@@ -347,6 +355,7 @@ void disp_free(struct disp *d)
 	map_fini(&d->first);
 	map_fini(&d->draining);
 	map_fini(&d->unknown);
+	map_fini(&d->old_verdicts);
 	for (size_t i = 0; i < d->statuses.len; i++)
 		sch_clear(&md_task_status_schema, &d->statuses.data[i].status);
 	vec_fini(&d->statuses);
@@ -379,6 +388,8 @@ static struct item *item_new(const struct disp *d, const char *key)
 	if (s)
 		c->node->missed = s->probed;
 	i->serves = key[0] == 'e' && c->endpoint->state == DP_SERVING;
+	if (key[0] == 'e')
+		readiness_apply(d, c->endpoint);
 	CLEAN_BUF struct buf b = { 0 };
 	sch_encode(i->list->schema, i->change, &b);
 	i->sig = hash64(b.data, b.len);
@@ -471,7 +482,7 @@ void disp_connect(struct disp *d, const char *node, const char *addr, const stru
 		return;
 	forget_sent(s);
 	s->is.connected = s->fresh = true;
-	s->waits = false;
+	s->waits = s->was_silent = false;
 	s->acked = 0;
 	s->level = desc ? desc->level : 0;
 	str_set(&s->addr, addr);

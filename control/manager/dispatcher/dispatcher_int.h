@@ -13,7 +13,7 @@
 struct item {
 	const struct world_list *list;
 	void *change;
-	bool serves;  /* an endpoint that is SERVING */
+	bool serves;  /* an endpoint that is SERVING, or would be if it were ready */
 	uint64_t sig; /* hash of its encoding */
 	bool served;  /* an endpoint that has been SERVING */
 };
@@ -35,6 +35,7 @@ struct session { /* one for every node of the store, connected or not */
 	bool fresh;
 	bool met;           /* it has connected to this leader */
 	bool probed;        /* the other nodes are asked to probe it */
+	bool was_silent;    /* It was missed on its present connection, and its verdicts are not current yet. */
 	bool stored_absent; /* before the last step */
 	unsigned level;     /* of its release, which would refuse a whole message with a kind that it does not know */
 	enum world_node state;
@@ -77,12 +78,15 @@ struct disp {
 	bool stepping;    /* a transaction is under way */
 	bool wake;        /* disp_step has work although nothing is queued */
 	uint64_t version;
+	struct map old_verdicts; /* This maps a task's id to its enum verdict_age, as a pointer. */
 	struct doubt doubt;
 	bool doubts;
 };
 
 /* May the node have the object of this key? */
 bool disp_sees(const struct disp *d, const struct session *s, const char *key);
+/* Marks the endpoints of the task, and of the other tasks of its pod. */
+void disp_mark_pod(struct disp *d, const struct md_task *t);
 /* Rebuilds the marked items. */
 void disp_refresh(struct disp *d);
 void disp_set_state(struct disp *d, struct session *s, enum world_node state);

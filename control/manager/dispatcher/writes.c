@@ -3,6 +3,7 @@
 
 #include "control/manager/allocator/former.h"
 #include "control/manager/dispatcher/dispatcher_int.h"
+#include "control/manager/dispatcher/readiness.h"
 #include "control/manager/feature/feature.h"
 #include "control/model/objects/levels.h"
 #include "control/model/objects/service.h"
@@ -61,6 +62,7 @@ static int64_t liveness(struct disp *d, struct session *s, struct presence_now i
 	int64_t next = presence_step(&s->is, &d->config, &in);
 	int64_t judged_at = probed ? presence_judge(&s->is, &d->config, &n->fence, in.now) : PRESENCE_NEVER;
 	disp_set_state(d, s, presence_traffic(&s->is));
+	readiness_follow_node(d, s);
 	return judged_at < next ? judged_at : next;
 }
 
@@ -300,8 +302,10 @@ void disp_settled(struct disp *d, bool applied)
 		str_set(&s->addr, NULL);
 		sch_free(&md_node_description_schema, TAKE(s->desc));
 	}
-	for (size_t i = 0; i < d->in_flight; i++)
+	for (size_t i = 0; i < d->in_flight; i++) {
+		readiness_status_stored(d, &d->statuses.data[i]);
 		sch_clear(&md_task_status_schema, &d->statuses.data[i].status);
+	}
 	if (d->in_flight)
 		memmove(d->statuses.data, d->statuses.data + d->in_flight,
 		        (d->statuses.len - d->in_flight) * sizeof(*d->statuses.data));

@@ -15,6 +15,8 @@
 int md_ready_validate(const struct str_map *labels, struct mesh_err *err) MESH_MUST_CHECK;
 /* Returns NULL if there is no check. */
 const char *md_ready_command(const struct str_map *labels);
+/* Adds the command to an empty list, in the form of a health check's test. There must be a check. */
+void md_ready_test(const struct str_map *labels, struct str_list *test);
 int64_t md_ready_interval_ns(const struct str_map *labels);
 /* Do both have the same check at the same interval, or none? */
 bool md_ready_same(const struct str_map *a, const struct str_map *b);

@@ -109,7 +109,7 @@ static void add_endpoint(struct draft *z, const struct map *services, const stru
 		return;
 	const struct known *k = ID_EMPTY(e->service) ? NULL : map_get(services, e->service.s);
 	const struct dp_service *s = k ? k->s : NULL;
-	bool first = k && e->state == DP_STARTING && e->runs &&
+	bool first = k && e->state == DP_STARTING && e->runs && !e->unready &&
 	             (!k->served || (before && zone_get(before, before->first, e->task.s)));
 	if (first)
 		map_put(&z->first, e->task.s, z);

@@ -27,7 +27,7 @@ static enum rank rank_of(const struct dp_endpoint *e, const struct door_node *no
                          const struct door_backend *b, uint32_t port)
 {
 	bool here = door_endpoint_is_local(e, node);
-	if (!here && local == DP_LOCAL_REQUIRE)
+	if (e->unready || (!here && local == DP_LOCAL_REQUIRE))
 		return RANK_NEVER;
 
 	/* With affinity only a long silence counts, because the proxy would store another task for the client. */
@@ -193,7 +193,7 @@ static uint32_t port_of(const struct selection *sel, const struct door_server *s
 
 static bool starts_within_reach(const struct selection *sel, const struct dp_endpoint *e)
 {
-	if (e->state != DP_STARTING)
+	if (e->state != DP_STARTING || e->unready)
 		return false;
 	return sel->local != DP_LOCAL_REQUIRE || door_endpoint_is_local(e, sel->node);
 }
