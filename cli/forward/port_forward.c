@@ -273,7 +273,8 @@ const struct command cmd_port_forward = {
 	.usage = "SERVICE|CONTAINER [LOCAL:]PORT[/udp]...",
 	.summary = "Reach ports of a service or container from this machine",
 	.more = "The ports need not be published. Each connection goes through the API to the service's\n"
-		"running task with the lowest number. With :PORT any free local port is taken.",
+		"running task with the lowest number, or with mesh.ready to a ready one.\n"
+		"With :PORT any free local port is taken.",
 	FLAGS(flags),
 	.run = run_port_forward,
 	.min = 2,

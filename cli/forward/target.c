@@ -14,12 +14,39 @@
 #define WAKE_NS (300 * NS_PER_MS) /* the shortest idle time of a service is a second */
 #define LOGINS 8                  /* by default sshd drops logins when ten are under way */
 
+/* Takes the task that became ready last, because an earlier verdict may be that of a node which is cut off. */
+static int choose_ready(const struct target *t, struct cli *c, char **id, struct mesh_err *err)
+{
+	CLEAN_FREE char *filter = api_filter1("service", t->name);
+	JSON_CLEAN tasks = NULL;
+	json_t *best = NULL;
+	int rc = api_get(c, &tasks, err, "/tasks?filters=%s", filter);
+
+	if (rc < 0)
+		return rc;
+	EACH(task, tasks) {
+		bool runs = streq(js(task, "DesiredState"), "running") && streq(js(task, "Status.State"), "running");
+		if (!runs || !json_is_true(jo(task, "Status.Readiness.Ready")))
+			continue;
+		if (!best || strcmp(js(task, "Status.Readiness.Since"), js(best, "Status.Readiness.Since")) > 0)
+			best = task;
+	}
+
+	if (!best)
+		return mesh_fail(err, MESH_E_CONFLICT, "service %s has no ready task. To see why: meshctl why %s",
+		                 t->name, t->name);
+	*id = xstrdup(js(best, "Status.ContainerStatus.ContainerID"));
+	return 0;
+}
+
 /* *path: how a request names the container that takes a connection now. */
 static int choose(const struct target *t, struct cli *c, char **path, struct mesh_err *err)
 {
 	JSON_CLEAN info = NULL;
 	JSON_CLEAN service = NULL;
 
+	if (t->has_ready_check)
+		return choose_ready(t, c, path, err);
 	if (t->is_service)
 		return container_of_service(c, t->name, true, path, err);
 	int rc = container_or_service(c, t->name, &info, &service, err);
@@ -77,6 +104,7 @@ int target_open(struct target *t, struct cli *c, const char *name, struct mesh_e
 	if (rc)
 		return rc;
 	*t = (struct target){ c, name, service != NULL, jo(service, "Autoscale") && !ji(service, "Autoscale.Min") };
+	t->has_ready_check = json_object_get(jo(service, "Spec.Labels"), "mesh.ready") != NULL;
 	sem_init(&t->logins, 0, LOGINS);
 	rc = check(t, c, err);
 	if (rc && err->cause == CAUSE_NO_ROUTE)
@@ -99,6 +127,8 @@ static int upgrade(const struct target *t, struct cli *c, struct remote_port por
 		int rc = choose(t, c, &container, err);
 		bool has_no_task = rc == MESH_E_CONFLICT;
 
+		if (has_no_task && t->has_ready_check && !t->sleeps)
+			return rc;
 		if (!rc)
 			rc = request(c, container, port, true, err);
 		if (!rc || poller_expired(&poller))

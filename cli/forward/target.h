@@ -22,6 +22,7 @@ struct target {
 	bool sleeps;         /* the service may scale to zero */
 	atomic_uint clients; /* open connections, counted by the caller */
 	sem_t logins;        /* limits the connections to the daemon that are being opened */
+	bool has_ready_check;
 };
 
 /* Finds the target, and checks that this user may connect to it. Keeps it awake from now on whenever it has clients. */

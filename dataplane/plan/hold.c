@@ -297,6 +297,13 @@ void hold_take(struct hold *h, const struct hold_packet *in, int64_t now, struct
 	if (!hold_parse(in->ip, in->len, &p.head))
 		return;
 	bool begins = p.head.proto == IPPROTO_UDP || (p.head.tcp & (SYN | ACK | RST)) == SYN;
+	if (in->refuses && !in->serves) {
+		if (begins && p.head.proto == IPPROTO_TCP)
+			answer(&p, RST | ACK, 0, p.head.seq + 1, out);
+		h->counts.unready++;
+		return;
+	}
+
 	bool trusted = in->from != HOLD_OUTSIDE || in->at_once || in->serves;
 	if (!begins && (trusted || !(p.head.tcp & RST)))
 		return;

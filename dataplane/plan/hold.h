@@ -61,6 +61,7 @@ struct hold_packet {
 	bool at_once;     /* its clients need not prove that they are there */
 	bool serves;      /* it has a serving task by now */
 	bool drains;      /* it has a draining task, which gets the packets that begin no flow */
+	bool refuses;     /* It does not sleep, but its tasks are not ready, so nothing waits. */
 };
 void hold_take(struct hold *h, const struct hold_packet *p, int64_t now, struct hold_ops *out);
 /* Sends on what waits for services that have a serving task now. */
@@ -74,6 +75,7 @@ struct hold_counts {
 	uint64_t passed;  /* packets that a task got in the end */
 	uint64_t refused; /* packets that waited in vain */
 	uint64_t full;    /* packets for which there was no room */
+	uint64_t unready; /* packets that found no ready task */
 };
 struct hold_counts hold_counts(const struct hold *h);
 

@@ -103,7 +103,8 @@ static bool service_equal(const struct item *a, const struct item *b)
 {
 	if (a->svc.vni != b->svc.vni || a->svc.direct_return != b->svc.direct_return ||
 	    a->svc.encrypted != b->svc.encrypted || a->svc.affinity_s != b->svc.affinity_s ||
-	    a->svc.wake != b->svc.wake || a->backends.len != b->backends.len || a->ranges.len != b->ranges.len)
+	    a->svc.wake != b->svc.wake || a->svc.refuses != b->svc.refuses || a->backends.len != b->backends.len ||
+	    a->ranges.len != b->ranges.len)
 		return false;
 	if (!ip_eq(&a->svc.search.next, &b->svc.search.next) || a->svc.search.steps != b->svc.search.steps)
 		return false;

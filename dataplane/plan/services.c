@@ -339,11 +339,20 @@ static void add_search(const struct plan_in *in, struct build *b)
 	vec_fini(&answering);
 }
 
+static bool has_unready_task(const struct build *b)
+{
+	VEC_EACH(&b->found, const struct candidate, c)
+		if (c->unready)
+			return true;
+	return false;
+}
+
 static void finish(struct plan_run *w, struct build *b)
 {
 	struct item *it = b->it;
 	for (size_t i = 0; i < b->found.len && b->s->split.n; i++)
 		b->found.data[i].b.spare = !weight_of(b->s, b->found.data[i].share);
+	it->svc.refuses = b->s->ports.n && !b->s->wake && has_unready_task(b);
 	keep_last(b);
 	avoid_silent(b);
 	if (b->s->local != DP_LOCAL_OFF)

@@ -110,6 +110,30 @@ bool others_serve(const struct desired *d, const struct map *down, const task_id
 	return false;
 }
 
+static bool service_stands_by(const struct desired *d, const struct dp_endpoint *self)
+{
+	char key[DESIRED_KEY_MAX];
+	snprintf(key, sizeof(key), "s %s/%s", self->service.s, self->network.s);
+	const struct desired_entry *entry = desired_entry(d, key);
+
+	for (size_t i = 0; entry && i < entry->n; i++) {
+		const struct dp_endpoint *e = entry->by[i];
+		if (e->unready && e->state == DP_DRAINING && !ID_EQ(e->task, self->task))
+			return true;
+	}
+	return false;
+}
+
+bool others_stand_by(const struct desired *d, const task_id *t)
+{
+	MAP_FOREACH(&d->networks, n) {
+		const struct dp_endpoint *self = endpoint_on(d, t, n->key);
+		if (self && service_stands_by(d, self))
+			return true;
+	}
+	return false;
+}
+
 static const struct dp_service *service_of(const struct desired *d, const struct dp_endpoint *e)
 {
 	char key[DESIRED_KEY_MAX];

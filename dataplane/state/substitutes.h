@@ -18,6 +18,8 @@ bool silent_has(const char *text, int protocol, uint32_t target);
  * ended. False also where the service is not known on this node.
  */
 bool others_serve(const struct desired *d, const struct map *down, const task_id *t, const struct dp_port *port);
+/* Does another task of t's service run without being ready? It may become ready only when t has stopped. */
+bool others_stand_by(const struct desired *d, const task_id *t);
 /* Was t's service scaled to 0 or removed? Then no successor waits for the end of t. */
 bool nobody_follows(const struct desired *d, const task_id *t);
 /* Is t one of a service's tasks on a network that this node knows? */

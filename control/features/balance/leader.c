@@ -8,6 +8,7 @@
 #include "control/manager/orchestrator/step/view.h"
 #include "control/manager/orchestrator/updates/updater.h"
 #include "control/model/labels/labels.h"
+#include "control/model/labels/ready.h"
 #include "control/model/nodes/replace.h"
 
 /* Clients of a service without a virtual IP choose a task themselves. */
@@ -23,7 +24,7 @@ static bool is_backend(const struct store *s, const struct md_task *t)
 	if (!t || !md_task_wanted(t) || t->status.state != MD_TASK_RUNNING || t->status.traffic != MD_TRAFFIC_SERVING)
 		return false;
 	const struct md_node *n = store_get(s, STORE_NODE, t->node.s);
-	return n && !md_node_absent(n);
+	return n && !md_node_absent(n) && !md_task_unready(t);
 }
 
 /* ---- ejection ------------------------------------------------------------------------------------- */

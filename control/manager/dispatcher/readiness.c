@@ -37,7 +37,18 @@ static bool is_unready(const struct disp *d, const struct md_task *t)
 	return age == VERDICT_OLD && service_has_ready_task(d, &t->service);
 }
 
-/* A successor that waits for its start has no verdict yet, and does not count. */
+/* While a task is replaced, its slot has two. */
+static bool slot_is_ready(const struct disp *d, const struct store_list *on_node, const struct md_task *t)
+{
+	for (size_t i = 0; i < on_node->n; i++) {
+		const struct md_task *other = on_node->v[i];
+		bool same_slot = ID_EQ(other->service, t->service) && other->slot == t->slot;
+		if (same_slot && !md_task_ended(other) && !is_unready(d, other))
+			return true;
+	}
+	return false;
+}
+
 static bool has_unready_mate(const struct disp *d, const struct md_task *t)
 {
 	if (!md_pod_name(&t->service_labels))
@@ -46,8 +57,7 @@ static bool has_unready_mate(const struct disp *d, const struct md_task *t)
 	struct store_list l = store_tasks_of_node(d->store, t->node.s);
 	for (size_t i = 0; i < l.n; i++) {
 		const struct md_task *mate = l.v[i];
-		bool started = mate->status.state >= MD_TASK_STARTING || mate->desired_state == MD_TASK_RUNNING;
-		if (md_pod_mates(t, mate) && started && !md_task_ended(mate) && is_unready(d, mate))
+		if (md_pod_mates(t, mate) && !md_task_ended(mate) && is_unready(d, mate) && !slot_is_ready(d, &l, mate))
 			return true;
 	}
 	return false;

@@ -15,6 +15,7 @@
 #include "control/meshd/worker/discover.h"
 #include "control/meshd/worker/disk.h"
 #include "control/meshd/worker/network.h"
+#include "control/meshd/worker/own_verdicts.h"
 #include "control/meshd/worker/serve.h"
 #include "control/meshd/worker/session.h"
 #include "control/model/wire/hello.h"
@@ -49,6 +50,8 @@ struct session {
 	struct wire_assign pending; /* assignment whose last part has not arrived */
 	struct md_node_description *described;
 	struct discovery discovery;
+	struct own_verdicts verdicts;
+	uint64_t version; /* of the last assignment */
 	uv_timer_t retry, beat, leaderless;
 	int handles;
 	void (*closed)(void *arg);
@@ -201,6 +204,8 @@ static void finish_assign(struct session *s)
 	a.net.version = a.version;
 	a.net.snapshot = a.snapshot;
 	a.net.self = s->m->st.node;
+	s->version = a.version;
+	own_verdicts_follow(&s->verdicts, &s->statuses, &a);
 	NODE_PARTS_CALL(&s->m->parts, follow, &a);
 
 	struct dp_delta *d = xmemdup(&a.net, sizeof(a.net));
@@ -558,6 +563,7 @@ static void session_gone(struct session *s)
 	MAP_FOREACH(&s->statuses, e)
 		sch_free(&md_task_status_schema, e->value);
 	map_fini(&s->statuses);
+	own_verdicts_fini(&s->verdicts);
 	map_fini(&s->probed);
 	sch_clear(&wire_assign_schema, &s->pending);
 	free(s->addr);
@@ -587,9 +593,24 @@ void session_close(struct session *s, bool say_leave, void (*cb)(void *arg), voi
 	net_close(s->conn, NULL);
 }
 
+/* The change repeats the last version, so it acknowledges nothing new. */
+static void apply_own_verdict(struct session *s, const char *task, const struct md_task_status *st)
+{
+	struct wire_assign a = { .version = s->version, .net = { .version = s->version, .self = s->m->st.node } };
+	if (s->closing)
+		return;
+
+	own_verdicts_take(&s->verdicts, task, st, &a.net);
+	if (!a.net.changes.n)
+		return;
+	NODE_PARTS_CALL(&s->m->parts, follow, &a);
+	network_submit(s->m->network, xmemdup(&a.net, sizeof(a.net)));
+}
+
 void session_status(struct session *s, const char *task, const struct md_task_status *st)
 {
 	sch_free(&md_task_status_schema, map_put(&s->statuses, task, sch_dup(&md_task_status_schema, st)));
+	apply_own_verdict(s, task, st);
 	if (!s->welcomed)
 		return;
 	SCH_LOCAL(wire_status, one);

@@ -285,6 +285,7 @@ struct ebpf_service {
 	struct ebpf_search search;
 	/* Unless off: without a serving task, packets that begin a flow go to ebpf_set_hold()'s device. */
 	enum dp_wake wake;
+	bool refuses; /* While no task serves, the daemon resets new connections to its published ports. */
 };
 /* Rebuilds the table when the serving set or weights changed; the table depends on the set alone. */
 int ebpf_set_service(struct ebpf *e, const struct ebpf_service *s, struct mesh_err *err) MESH_MUST_CHECK;

@@ -18,7 +18,7 @@ static struct abi_range_key range_key(const struct service *s, const struct ebpf
 static uint32_t flags_of(const struct ebpf_service *w)
 {
 	uint32_t flags = (w->direct_return ? SERVICE_DIRECT : 0) | (w->affinity_s ? SERVICE_AFFINITY : 0) |
-	                 (w->wake ? SERVICE_SLEEPS : 0) | (w->encrypted ? SERVICE_ENCRYPTED : 0);
+	                 (w->wake || w->refuses ? SERVICE_SLEEPS : 0) | (w->encrypted ? SERVICE_ENCRYPTED : 0);
 
 	for (size_t i = 0; i < w->n_ranges; i++)
 		flags |= w->ranges[i].dialled ? SERVICE_DIALLED : SERVICE_SOURCES;

@@ -454,7 +454,7 @@ static void new_flow_rules(struct rules *r, const struct rules_in *in, const str
 	if (c.len) {
 		choose_by_port(body, svc, &c, choose_at_port, &group);
 	} else {
-		wake(in, svc->svc.wake || group, body);
+		wake(in, svc->svc.wake || svc->svc.refuses || group, body);
 		refuse(r, body, svc->svc.key, false);
 	}
 	vec_fini(&c);
@@ -520,7 +520,7 @@ void rules_published(struct rules *r, const struct rules_in *in, const struct it
 	suspected_rule(&body, in, svc);
 	new_flow_rules(r, in, svc, 0, &body);
 	if (!c.len) {
-		wake(in, svc->svc.wake || loopback_group(in, svc), &lo);
+		wake(in, svc->svc.wake || svc->svc.refuses || loopback_group(in, svc), &lo);
 		refuse(r, &lo, svc->svc.key, false);
 	} else {
 		loopback_rules(&lo, &c);

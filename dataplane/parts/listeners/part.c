@@ -269,8 +269,8 @@ static void poll_flows(struct listeners_part *self, struct dp_task *t)
 	 * No other task takes new clients: they wait for this one's successor, which matters more than connections at
 	 * rest.
 	 */
-	bool alone = began - t->watch.flows_at >= ALONE_NS &&
-	             !others_serve(&node->desired, &node->down, &t->id, NULL) &&
+	bool urgent = began - t->watch.flows_at >= ALONE_NS || others_stand_by(&node->desired, &t->id);
+	bool alone = urgent && !others_serve(&node->desired, &node->down, &t->id, NULL) &&
 	             !nobody_follows(&node->desired, &t->id) && !sleep_takes(self->sleep, t);
 
 	if (!alone) {

@@ -182,7 +182,12 @@ static const struct item *item_at(const struct node *node, uint64_t service)
 	return plan_table_get(&node->have, &like);
 }
 
-/* The service that a packet is for; NULL: none that sleeps. */
+static bool sends_packets_here(const struct item *svc)
+{
+	return svc->svc.wake || svc->svc.refuses;
+}
+
+/* The service that a packet is for; NULL: none that sleeps or refuses. */
 static const struct item *dialled(const struct node *node, const struct hold_head *p)
 {
 	struct item like = { .kind = ITEM_VIP, .addr.b = { [10] = 0xff, [11] = 0xff } };
@@ -199,7 +204,7 @@ static const struct item *dialled(const struct node *node, const struct hold_hea
 	const struct ebpf_split_range *range = svc && port ? plan_range_of(svc, &p->src) : NULL;
 	if (range && range->sleeper)
 		svc = item_at(node, range->sleeper);
-	return svc && svc->svc.wake ? svc : NULL;
+	return svc && sends_packets_here(svc) ? svc : NULL;
 }
 
 static bool serves(void *arg, uint64_t service)
@@ -251,7 +256,8 @@ static void read_packets(struct sleep_part *self)
 			                 .service = svc->svc.key,
 			                 .at_once = svc->svc.wake == DP_WAKE_SYN,
 			                 .serves = serves(node, svc->svc.key),
-			                 .drains = drains(svc) };
+			                 .drains = drains(svc),
+			                 .refuses = svc->svc.refuses };
 		hold_take(self->h, &p, now, &ops);
 	}
 	run_ops(node, &ops);
@@ -312,7 +318,7 @@ static void on_before_tables(void *arg, struct pass *pass)
 {
 	struct sleep_part *self = arg;
 	VEC_EACH(&pass->ops, const struct plan_op, op)
-		if (!self->h && !op->del && op->item->kind == ITEM_SERVICE && op->item->svc.wake)
+		if (!self->h && !op->del && op->item->kind == ITEM_SERVICE && sends_packets_here(op->item))
 			open_device(self);
 }
 
@@ -355,6 +361,8 @@ static void on_report(void *arg, struct dp_stats *out)
 	struct hold_counts c = self->h ? hold_counts(self->h) : (struct hold_counts){ 0 };
 	add(out, DROP_WAKE_LATE, c.refused);
 	add(out, DROP_WAKE_FULL, c.full);
+	if (c.unready)
+		add(out, DROP_NO_BACKEND, c.unready);
 }
 
 static void on_remove(void *arg)

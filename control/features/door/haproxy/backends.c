@@ -248,6 +248,16 @@ static bool add_placeholder(struct door_backend *b, const struct selection *sel,
 	return true;
 }
 
+static bool has_unready_task(const struct selection *sel)
+{
+	MAP_FOREACH(door_state_tasks(sel->state, &sel->target->service), entry) {
+		const struct dp_endpoint *e = entry->value;
+		if (e->unready)
+			return true;
+	}
+	return false;
+}
+
 static enum door_fitness choose_servers(struct door_backend *b, const struct selection *sel)
 {
 	bool starting = false;
@@ -267,7 +277,9 @@ static enum door_fitness choose_servers(struct door_backend *b, const struct sel
 			return DOOR_FIT;
 	}
 
-	add_placeholder(b, sel, "none", NOWHERE_ADDR, NOWHERE_PORT);
+	/* A backend without servers answers 503 at once. */
+	if (starting || !has_unready_task(sel))
+		add_placeholder(b, sel, "none", NOWHERE_ADDR, NOWHERE_PORT);
 	return starting ? DOOR_STARTING : DOOR_UNFIT;
 }
 

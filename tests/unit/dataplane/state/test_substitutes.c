@@ -92,6 +92,15 @@ static void test_who_else_serves(void **state)
 	assert_false(others_serve(&d, &down, &a, &tls));
 	map_put(&down, "c", &d); /* the task has ended here, but the manager does not know yet */
 	assert_false(others_serve(&d, &down, &a, NULL));
+
+	assert_false(others_stand_by(&d, &a));
+	struct dp_endpoint *replica = task("b", "web", DP_SERVING, NULL);
+	dp_endpoint_set_unready(replica);
+	delta = XNEW(struct dp_delta);
+	put(delta, DP_ENDPOINT, replica);
+	desired_apply(&d, delta);
+	assert_true(others_stand_by(&d, &a));
+	assert_false(others_stand_by(&d, &(task_id){ "b" }) || others_serve(&d, &down, &a, NULL));
 	map_fini(&down);
 	desired_fini(&d);
 }
