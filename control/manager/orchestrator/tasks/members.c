@@ -133,8 +133,12 @@ static bool is_wanted(const struct reconcile *rec, const struct md_member *m, co
 {
 	if (!has_members(rec->orch, rec->svc))
 		return false;
-	if (rec->mode == MD_MODE_REPLICATED)
-		return m->slot && (m->slot <= md_service_wanted(rec->svc) || (s && s->live));
+
+	/* A service without replicas is only stopped, for example while its volumes are restored. */
+	if (rec->mode == MD_MODE_REPLICATED) {
+		uint64_t replicas = md_service_wanted(rec->svc);
+		return m->slot && (!replicas || m->slot <= replicas || (s && s->live));
+	}
 
 	const struct md_node *n = sched_node(rec->orch->sched, m->node.s);
 	return n && sched_matcher_ok(rec->match, n);
