@@ -366,6 +366,15 @@ static void tell_lan_full(struct inquiry *q, struct finding *f, const struct md_
 	             "ask for fewer tasks, update with the order stop-first, or use a network with a wider --ip-range");
 }
 
+static void tell_member_waits(struct inquiry *q, const struct md_task *t)
+{
+	struct finding *f = why_add(q, why_severity_by_tasks(q), FOUND_DOWN, "%s cannot take over its address yet",
+	                            why_task_name(q, t));
+
+	finding_evidence(f, "%s", t->status.err);
+	finding_mend(f, "bring that node back, or switch its machine off and remove it");
+}
+
 static void tell_pending(struct inquiry *q, const struct md_task *t, size_t count)
 {
 	const char *err = t->status.err;
@@ -377,6 +386,8 @@ static void tell_pending(struct inquiry *q, const struct md_task *t, size_t coun
 	if (home && md_task_cause(t) == CAUSE_AWAITS_NODE) {
 		f = why_add(q, severity, FOUND_DOWN, "%s %s %s", who, count > 1 ? "are" : "is", err);
 		why_await_boot(q, f, home);
+	} else if (md_task_cause(t) == CAUSE_AWAITS_MEMBER) {
+		tell_member_waits(q, t);
 	} else if (md_task_awaits_volume(t)) {
 		tell_volume(q, md_task_cause(t) == CAUSE_AWAITS_MOVE ? FINDING_INFO : severity, t);
 	} else if (md_task_cause(t) == CAUSE_AWAITS_LAN_ADDRESS) {
@@ -451,6 +462,8 @@ static bool tell_slow(struct inquiry *q, const struct md_task *t)
 	if (slow && md_task_cause(t) == CAUSE_AWAITS_PATH) {
 		f = why_add(q, FINDING_WARNING, FOUND_SLOW, "%s is %s", who, t->status.err);
 		finding_mend(f, "check the file server or disk behind it");
+	} else if (md_task_cause(t) == CAUSE_AWAITS_MEMBER) {
+		tell_member_waits(q, t);
 	} else if (md_task_cause(t) == CAUSE_AWAITS_PLUGIN) {
 		f = why_add(q, FINDING_WARNING, FOUND_SLOW, "%s is %s", who, t->status.err);
 		finding_mend(f, "read the plugin's log on %s", host);
