@@ -4,6 +4,7 @@
 
 #include "control/model/labels/cron.h"
 #include "control/model/labels/pod.h"
+#include "control/model/labels/stateful.h"
 #include "tests/sim/cluster.h"
 
 #define FILES_MAX 8
@@ -29,6 +30,7 @@ static struct file {
 	uint64_t replicas;
 	unsigned min, max; /* max 0: not autoscaled; min 0: it sleeps */
 	enum data data;
+	bool stateful, on_overlay;
 	const struct file *pod;   /* the first service of its pod, whose volume it shares */
 	const struct file *split; /* gets half of its traffic */
 	struct md_update_config update;
@@ -190,6 +192,8 @@ static void put_labels(const struct file *f, struct md_service_spec *s)
 		label(s, MD_LABEL_POD, "pod");
 	if (f->pod && f->pod != f)
 		label(s, MD_LABEL_POD_AFTER, "%s", f->pod->name);
+	if (f->stateful)
+		label(s, MD_LABEL_STATEFUL, "true");
 	if (f->split)
 		label(s, "mesh.split", "%s=50,%s=50", f->name, f->split->name);
 	if (f->overlap) {
@@ -228,6 +232,8 @@ static void file_spec(const struct file *f, struct md_service_spec *out)
 		*LIST_ADD(&c->mounts) = (struct md_mount){ .type = MD_MOUNT_VOLUME,
 			                                   .source = volume_name(f, "{{.Task.Slot}}"),
 			                                   .target = xstrdup(DATA_PATH) };
+	if (f->on_overlay)
+		LIST_ADD(&out->task.networks)->target = xstrdup("blue");
 	out->task.restart = XNEW(struct md_restart_policy);
 	*out->task.restart = (struct md_restart_policy){ .condition = is_job(f) ? f->restart : MD_RESTART_ANY,
 		                                         .delay = { true, SEC },

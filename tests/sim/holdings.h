@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "control/manager/store/store.h"
+#include "control/model/labels/stateful.h"
 #include "control/model/objects/network.h"
 #include "control/model/objects/service.h"
 #include "control/model/objects/task.h"
@@ -22,6 +23,14 @@ static bool still_holds(const struct holdings *h, const char *id)
 	return t ? !md_task_ended(t) : store_get(h->s, STORE_SERVICE, id) || store_get(h->s, STORE_NETWORK, id);
 }
 
+/* All tasks of a member are given its addresses. members.h checks that they take turns. */
+static bool same_member(const struct holdings *h, const char *a, const char *b)
+{
+	const struct md_task *x = store_get(h->s, STORE_TASK, a), *y = store_get(h->s, STORE_TASK, b);
+
+	return x && y && md_is_stateful(&x->service_labels) && ID_EQ(x->service, y->service) && md_task_same_slot(x, y);
+}
+
 static void take_hold(struct holdings *h, const char *what, const char *owner)
 {
 	const char *had = map_get(&h->owners, what);
@@ -31,7 +40,7 @@ static void take_hold(struct holdings *h, const char *what, const char *owner)
 	}
 	if (!had)
 		map_put(&h->owners, what, xstrdup(owner));
-	else if (strcmp(had, owner))
+	else if (strcmp(had, owner) && !same_member(h, had, owner))
 		snprintf(h->wrong, sizeof(h->wrong), "%s given to %s while %s holds it", what, owner, had);
 }
 
@@ -83,6 +92,9 @@ static void check_formers(struct holdings *h, const struct md_task *t)
 {
 	size_t most =
 		store_count(h->s, STORE_TASK) + store_count(h->s, STORE_SERVICE) + store_count(h->s, STORE_FORMER);
+	if (md_is_stateful(&t->service_labels))
+		return; /* It gets the former address of its own slot. */
+
 	STORE_EACH(h->s, STORE_FORMER, struct md_former, f)
 		for (size_t i = 0; i < f->attachments.n; i++)
 			for (size_t k = 0; k < t->attachments.n; k++) {

@@ -23,7 +23,9 @@ struct volume {
 struct program {
 	char id[MESH_ID_LEN + 1];
 	struct file *file;
-	uint64_t slot; /* of a global service: the machine's number, from 1 */
+	uint64_t slot;    /* of a global service: the machine's number, from 1 */
+	char address[24]; /* A member has this one on its overlay. */
+	bool scaled_away;
 	uint64_t iteration;
 	unsigned release;
 	enum quality image;

@@ -4,6 +4,7 @@
 
 #include "control/model/volumes/move.h"
 #include "control/model/volumes/volumes.h"
+#include "tests/sim/members.h"
 #include "tests/sim/programs.h"
 
 /* How often the draws have met each case. A property proves nothing about a case that they never meet. */
@@ -226,12 +227,14 @@ static void check_signal(const struct program *p)
 {
 	const struct file *f = p->file;
 	uint64_t down = 0;
+	if (p->alive)
+		check_member(p);
 	if (!down_by_update(p, p))
 		return;
 	EACH_PROGRAM(o)
 	down += o->file == f && down_by_update(o, p);
 	/* The old task stops first all the same where both could write one volume. */
-	bool first = f->update.order == MD_ORDER_START_FIRST && !f->data;
+	bool first = f->update.order == MD_ORDER_START_FIRST && !f->data && !f->stateful;
 	uint64_t allowed = first ? 0 : f->update.parallelism;
 	CHECK(down <= allowed, "too many down: the update of %s stops slot %llu, so %llu are down, and %llu may be",
 	      SLOT(p), (unsigned long long)down, (unsigned long long)allowed);
@@ -298,6 +301,7 @@ static void check_begin(const struct program *p)
 {
 	check_one_writer(p);
 	check_data(p);
+	check_member(p);
 	if (is_job(p->file))
 		check_job(p);
 }
@@ -311,6 +315,7 @@ static void on_task(const struct md_task *was, const struct md_task *t)
 			tell("%s.%llu %.6s release %u on n%d is %s, wanted %s %s", SLOT(p), p->id, p->release,
 			     host_of(t->node.s), md_task_state_names.names[t->status.state],
 			     md_task_state_names.names[t->desired_state], t->status.err ? t->status.err : "");
+	member_on_task(p, t);
 	if (p->volume && t->status.state >= MD_TASK_ASSIGNED && (!was || was->status.state < MD_TASK_ASSIGNED))
 		p->forgotten = p->volume->forgotten;
 	if (t->status.state == MD_TASK_COMPLETE && !p->complete_at)
@@ -340,6 +345,7 @@ static void on_scale(const struct file *f, uint64_t was, uint64_t is)
 	if (was == is)
 		return;
 	tell("%s wants %llu tasks", f->name, (unsigned long long)is);
+	members_on_scale(f, is);
 	if (!f->max)
 		return;
 	reached.sleeps += !is && sleeps(f);

@@ -19,6 +19,7 @@
 #define AT_REST (9 * SEC)       /* longer than the services' times for sleep and scaling in */
 #define CLOCKS_AHEAD (50 * SEC) /* so that two times of the jobs come during the faults */
 #define SEEDS_DEFAULT 100
+#define MEMBER_SEEDS 1000000 /* The seeds from this one on have stateful services. */
 
 /* ---- faults ---- */
 
@@ -220,6 +221,16 @@ static bool all_created(void)
 	return true;
 }
 
+/* The second service of a pod is stateful only sometimes. */
+static void draw_members(void)
+{
+	for (struct file *f = files; f < files + n_files; f++) {
+		bool follows = f->pod && f->pod != f;
+		f->stateful = !is_job(f) && !f->max && (!follows || chance(50));
+		f->on_overlay = true;
+	}
+}
+
 static void begin(uint64_t seed)
 {
 	cluster_begin_with(seed, seed % 3 ? 3 : 1, seed % 3 ? 1 : 2);
@@ -235,6 +246,8 @@ static void begin(uint64_t seed)
 	for (int i = 0; i < n_machines; i++)
 		machines[i].skew = CLOCKS_AHEAD;
 	draw_files();
+	if (seed >= MEMBER_SEEDS)
+		draw_members();
 	while (!all_created())
 		run_until(sim.now + 200 * MS);
 }
@@ -290,6 +303,21 @@ static void test_seeds(void **state)
 	REACHED(REACHED_CHECK)
 }
 
+static void test_seeds_with_members(void **state)
+{
+	const char *many = getenv("MESH_SIM_SEEDS");
+	uint64_t seeds = (many ? strtoull(many, NULL, 10) : SEEDS_DEFAULT) / 3;
+	(void)state;
+	if (getenv("MESH_SIM_SEED"))
+		skip();
+
+	for (uint64_t i = 0; i < seeds; i++)
+		(void)run(MEMBER_SEEDS + i);
+	assert_true(members_reached.restarts >= seeds / 10);
+	assert_true(members_reached.moves >= seeds / 10);
+	assert_true(members_reached.waits >= seeds / 10);
+}
+
 /* Each of these has found a fault that the first hundred miss. */
 static void test_seeds_that_found_faults(void **state)
 {
@@ -314,6 +342,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_seeds),
+		cmocka_unit_test(test_seeds_with_members),
 		cmocka_unit_test(test_seeds_that_found_faults),
 		cmocka_unit_test(test_same_seed_same_trace),
 	};

@@ -118,8 +118,9 @@ static void on_change(void *arg, const struct store_event *ev)
 	struct mesh_err err = { 0 };
 	(void)arg;
 	RULE(holdings_follow(&truth.holdings, ev));
-	/* A volume's id follows from its name, and former addresses have that of their task. */
-	if (ev->kind == STORE_CREATED && ev->object != STORE_VOLUME && ev->object != STORE_FORMER)
+	/* A volume's id follows from its name, a member's from its slot, and former addresses have that of their task. */
+	if (ev->kind == STORE_CREATED && ev->object != STORE_MEMBER && ev->object != STORE_VOLUME &&
+	    ev->object != STORE_FORMER)
 		CHECK(!map_put(&truth.born, is->id, &truth), "%s %s is created twice", store_kind_name(ev->object),
 		      is->id);
 	if (ev->object != STORE_TASK || !t)

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Nodes and addresses for tasks on macvlan networks. */
+#include "control/model/labels/stateful.h"
 #include "control/model/network/lan.h"
 #include "control/model/objects/levels.h"
 #include "control/model/objects/network.h"
@@ -153,6 +154,45 @@ static void test_a_node_is_told_what_it_lacks(void **state)
 	assert_lacks(&n, &d, "link eth1.4095 is missing");
 }
 
+static void stateful(struct md_service_spec *s)
+{
+	smap_set(&s->labels, MD_LABEL_STATEFUL, "true");
+	image2(s);
+}
+
+/* The member begins on n1 with 192.0.2.8, is updated there, moves to n2, and is updated again. */
+static void move_member(const char *range2, unsigned expected)
+{
+	struct world w;
+	open_with(&w, "192.0.2.8/32", range2, 1);
+	WORLD_EDIT(&w, STORE_CLUSTER, store_cluster(w.s)->meta.id, struct md_cluster, c, c->level = MD_MEMBERS_LEVEL);
+	EDIT_NODE(&w, "n1", n->description.level = MD_MEMBERS_LEVEL);
+
+	world_update(&w, "web", stateful);
+	world_run_for(&w, 60 * NS_PER_SEC);
+	assert_running(&w, "web", "bb:2", 1);
+	assert_int_equal(in_use(&w), 1 << 8);
+
+	EDIT_NODE(&w, "n2", n->description.level = MD_MEMBERS_LEVEL);
+	EDIT_NODE(&w, "n1", n->spec.availability = MD_AVAIL_DRAIN);
+	world_run_for(&w, 60 * NS_PER_SEC);
+	assert_int_equal(in_use(&w), 1u << expected);
+
+	world_new_leader(&w);
+	world_update(&w, "web", image3);
+	world_run_for(&w, 60 * NS_PER_SEC);
+	assert_running(&w, "web", "bb:3", 1);
+	assert_int_equal(in_use(&w), 1u << expected);
+	world_close(&w);
+}
+
+static void test_a_member_keeps_its_address_where_the_range_has_it(void **state)
+{
+	(void)state;
+	move_member("192.0.2.0/28", 8);
+	move_member("192.0.2.16/30", 16);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -160,6 +200,7 @@ int main(void)
 		cmocka_unit_test(test_tasks_go_where_addresses_are_left_and_are_updated_in_full_ranges),
 		cmocka_unit_test(test_a_task_on_a_lost_node_keeps_its_address_until_the_node_is_removed),
 		cmocka_unit_test(test_a_node_is_told_what_it_lacks),
+		cmocka_unit_test(test_a_member_keeps_its_address_where_the_range_has_it),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
