@@ -133,6 +133,8 @@ static bool is_wanted(const struct reconcile *rec, const struct md_member *m, co
 {
 	if (!has_members(rec->orch, rec->svc))
 		return false;
+	if (s && (s->good || s->outdated || s->stranded))
+		return true;
 
 	/* A service without replicas is only stopped, for example while its volumes are restored. */
 	if (rec->mode == MD_MODE_REPLICATED) {

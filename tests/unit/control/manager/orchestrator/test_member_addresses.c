@@ -259,6 +259,39 @@ static void test_a_refused_step_leaves_no_address_behind(void **state)
 	world_close(&w);
 }
 
+static void patient_global(struct md_service_spec *s)
+{
+	on_blue(s);
+	s->mode.global = XNEW(struct md_empty);
+	smap_set(&s->labels, "mesh.replace.after", "never");
+}
+
+static void add_label_and_leave_n1(struct md_service_spec *s)
+{
+	add_label(s);
+	if (!s->task.placement)
+		s->task.placement = XNEW(struct md_placement);
+	strs_add(&s->task.placement->constraints, "node.hostname!=n1");
+}
+
+static void test_a_member_stays_while_its_absent_node_keeps_the_task(void **state)
+{
+	struct world w;
+	(void)state;
+	open_with(&w, 3, patient_global);
+	WORLD_EDIT(&w, STORE_NODE, world_node(&w, "n1")->meta.id, struct md_node, n, n->status.state = MD_NODE_DOWN);
+
+	world_update(&w, "db", add_label_and_leave_n1);
+	world_run(&w);
+	assert_false(orch_pending(w.b));
+	assert_int_equal(store_count(w.s, STORE_MEMBER), 3);
+
+	WORLD_EDIT(&w, STORE_NODE, world_node(&w, "n1")->meta.id, struct md_node, n, n->status.state = MD_NODE_READY);
+	world_run_for(&w, A_WHILE);
+	assert_int_equal(store_count(w.s, STORE_MEMBER), 2);
+	world_close(&w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -268,6 +301,7 @@ int main(void)
 		cmocka_unit_test(test_a_slot_that_comes_back_waits_for_its_last_task),
 		cmocka_unit_test(test_a_lost_node_is_waited_for_until_it_is_removed),
 		cmocka_unit_test(test_a_refused_step_leaves_no_address_behind),
+		cmocka_unit_test(test_a_member_stays_while_its_absent_node_keeps_the_task),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
