@@ -8,7 +8,6 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from conftest import each_plane
 from meshlab import IMAGE, Lab, wait_for
 from services import addresses, on_node, overlay, vip
 
@@ -42,7 +41,7 @@ def move(lab: Lab, source: int, target: int) -> None:
     lab.meshctl(1, "service", "update", "-d", "--constraint-rm", f"node.hostname==n{source}", "--constraint-add", f"node.hostname==n{target}", "db")
 
 
-@each_plane
+@pytest.mark.parametrize("lab", ["ebpf", "nft", "mixed"], indirect=True)
 def test_a_member_is_reached_at_one_address_wherever_it_runs(lab: Lab) -> None:
     clients = start_clients(lab)
     task, = lab.create(*DB, *on_node(2), "-p", "8461:8000", IMAGE)
@@ -61,7 +60,7 @@ def test_a_member_is_reached_at_one_address_wherever_it_runs(lab: Lab) -> None:
         lab.curl(f"http://{lab.at(1)}:8461/")
 
 
-@each_plane
+@pytest.mark.parametrize("lab", ["ebpf", "nft", "mixed"], indirect=True)
 def test_a_member_gets_its_address_again_in_the_network_of_its_pod(lab: Lab) -> None:
     clients = start_clients(lab)
     pod = ["--label", "mesh.pod=db"]
