@@ -224,6 +224,8 @@ void dp_destroy(struct dp *d);
 const char *dp_driver_text(const struct dp *d);
 /* Why it is not the ebpf driver. */
 enum cause dp_driver_cause(const struct dp *d);
+/* Returns why the ebpf driver did not start, or "". */
+const char *dp_driver_failure(const struct dp *d);
 
 /* Takes delta. Several queued deltas may be applied in one pass; the last version is reported. */
 void dp_submit(struct dp *d, struct dp_delta *delta);

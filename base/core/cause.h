@@ -8,6 +8,7 @@
 #pragma once
 
 #include <stdbool.h>
+#include <stdint.h>
 
 enum cause {
 	CAUSE_NONE, /* nothing has failed, or an older release wrote the text (base/core/legacy_cause.c) */
@@ -95,6 +96,8 @@ enum cause {
 	/* The swarm went on from a saved state, and a job's task waits for its node to say whether it has run. */
 	CAUSE_AWAITS_REPORT,
 	CAUSE_AWAITS_MEMBER,
+	/* The leader does not hear a node. */
+	CAUSE_NO_HEARTBEAT,
 };
 
 /* Our child programs name a cause by a line of their standard error: this, and its number. */
@@ -113,6 +116,14 @@ enum cause cause_by_rules(const char *text, const struct cause_rule *rules);
 /* Classifies the complaint of crun or runc. What it quotes is the user's, and does not count. */
 enum cause cause_of_runtime(const char *text);
 
+/* The writer of a waiting task's status says where the parts of its texts are. 0 stands for a part that is absent. */
+struct wait_parts {
+	uint32_t fact_len;   /* The error begins with the fact. */
+	uint32_t advice_at;  /* Its advice begins here, after the word "To". */
+	uint32_t detail_at;  /* The scheduler's detail begins here in the message. */
+	bool advises_forget; /* One way out is to forget a volume. */
+};
+
 /* ---- legacy_cause.c: the texts of releases that send no cause, and of the Engine API, which has none ---- */
 
 /* image: the task's, which may contain any word. */
@@ -126,3 +137,14 @@ bool legacy_is_rolled_back(const char *text);
 /* These read the message of a task's status, and a warning about a release. */
 bool legacy_awaits_report(const char *message);
 bool legacy_is_idle_label(const char *warning);
+/* These read a task's status. The caller frees the subject, which is NULL if the error names none. */
+char *legacy_task_subject(enum cause cause, const char *err);
+struct wait_parts legacy_wait_parts(const char *err, const char *message);
+/* These read the messages of a node's status and of an update. */
+enum cause legacy_node_cause(const char *message);
+bool legacy_update_blames(const char *message, const char *task);
+/* Returns why eBPF does not start, or NULL. The caller frees it. */
+char *legacy_driver_failure(const char *driver);
+/* These read why the Engine API cannot list a cluster's objects, and why a pull or push has failed. */
+enum cause legacy_outage_cause(const char *message);
+bool legacy_wants_login(const char *message, const char *image);

@@ -54,6 +54,7 @@ int mesh_fail(struct mesh_err *err, int code, const char *fmt, ...)
 		snprintf(err->msg + n, sizeof(err->msg) - (size_t)n, ": %s", mesh_code_text(code));
 	err->code = code;
 	err->cause = code == -ENOSPC || code == -EDQUOT ? CAUSE_DISK_FULL : CAUSE_NONE;
+	err->subject[0] = 0;
 	return code;
 }
 
@@ -61,6 +62,13 @@ int mesh_because(struct mesh_err *err, enum cause cause, int code)
 {
 	if (err && code && !err->cause)
 		err->cause = cause;
+	return code;
+}
+
+int mesh_about(struct mesh_err *err, const char *subject, int code)
+{
+	if (err && code && subject && strlen(subject) < sizeof(err->subject))
+		memcpy(err->subject, subject, strlen(subject) + 1);
 	return code;
 }
 

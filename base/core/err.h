@@ -50,6 +50,7 @@ struct mesh_err {
 	int code;      /* 0, or the negative code that was returned */
 	char msg[760]; /* one line, without a newline or a full stop at the end */
 	enum cause cause;
+	char subject[256]; /* This is the name or path that is at fault. It may be empty. */
 };
 
 /* The text of a code alone ("not found", strerror for -errno). Never NULL. */
@@ -63,13 +64,15 @@ int mesh_fail(struct mesh_err *err, int code, const char *fmt, ...) MESH_PRINTF(
 /* Gives err (may be NULL) the cause if code is an error and it has none yet. Returns code. */
 int mesh_because(struct mesh_err *err, enum cause cause, int code);
 #define mesh_fail_as(err, cause, ...) mesh_because(err, cause, mesh_fail(err, __VA_ARGS__))
-/* The same as a value: struct mesh_err err = MESH_ERR(MESH_E_TIMEOUT, "no answer from %s", name); */
+/* mesh_fail as a value: struct mesh_err err = MESH_ERR(MESH_E_TIMEOUT, "no answer from %s", name); */
 #define MESH_ERR(...)                                                                                                  \
 	({                                                                                                             \
 		struct mesh_err _err = { 0 };                                                                          \
 		mesh_fail(&_err, __VA_ARGS__);                                                                         \
 		_err;                                                                                                  \
 	})
+/* Gives err (may be NULL) the subject if code is an error and the subject fits. Returns code. */
+int mesh_about(struct mesh_err *err, const char *subject, int code);
 /* Prefixes err->msg with "fmt: ". Returns err->code, or code when err is NULL. */
 int mesh_wrap(struct mesh_err *err, int code, const char *fmt, ...) MESH_PRINTF(3, 4);
 /* The message of err, or the text of code when err is NULL or empty. Never NULL. */

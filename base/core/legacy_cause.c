@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Older nodes, stores below level 14 and the Engine API have texts without causes. These tables know those texts. */
+/* Older nodes, stores of lower levels and the Engine API have texts without causes. These tables know those texts. */
 #include <string.h>
 
 #include "base/core/cause.h"
@@ -134,4 +134,87 @@ bool legacy_awaits_report(const char *message)
 bool legacy_is_idle_label(const char *warning)
 {
 	return strstr(warning, " has no effect as ");
+}
+
+char *legacy_task_subject(enum cause cause, const char *err)
+{
+	const char *at;
+
+	switch (cause) {
+	case CAUSE_MOUNT:
+		return xstrdup(err); /* The mount's source or target may be anywhere in it. */
+	case CAUSE_BIND_SOURCE:
+		at = strchr(err, '/');
+		return at ? xstrdup(at) : NULL;
+	case CAUSE_CAPABILITY:
+		at = strstr(err, "CAP_");
+		return at ? xstrndup(at, strcspn(at, "\" ")) : NULL;
+	case CAUSE_SECRET:
+	case CAUSE_CONFIG:
+		at = strchr(err, ' ');
+		return at ? xstrndup(at + 1, strcspn(at + 1, ": ")) : NULL;
+	default:
+		return NULL;
+	}
+}
+
+struct wait_parts legacy_wait_parts(const char *err, const char *message)
+{
+	struct wait_parts parts = { .fact_len = (uint32_t)strlen(err) };
+
+	const char *advice = strstr(err, ". To ");
+	if (advice) {
+		parts.fact_len = (uint32_t)(advice - err);
+		parts.advice_at = parts.fact_len + (uint32_t)strlen(". To ");
+		parts.advises_forget = strstr(advice, "volume forget");
+	}
+
+	const char *detail = strstr(message, ": ");
+	if (detail)
+		parts.detail_at = (uint32_t)(detail + strlen(": ") - message);
+	return parts;
+}
+
+enum cause legacy_node_cause(const char *message)
+{
+	return message && starts_with(message, "no heartbeat") ? CAUSE_NO_HEARTBEAT : CAUSE_OTHER;
+}
+
+bool legacy_update_blames(const char *message, const char *task)
+{
+	return strstr(message, task);
+}
+
+/* The text is "nft: eBPF does not start (REASON); cannot ...". */
+char *legacy_driver_failure(const char *driver)
+{
+	const char *bracket = strchr(driver, '(');
+	if (!bracket)
+		return NULL;
+
+	const char *why = bracket + 1;
+	const char *end = strstr(why, "); cannot ");
+	return end ? xstrndup(why, (size_t)(end - why)) : xstrdup(why);
+}
+
+enum cause legacy_outage_cause(const char *message)
+{
+	static const struct cause_rule rules[] = {
+		{ "not a swarm manager", CAUSE_NOT_MANAGER },
+		{ "leader", CAUSE_NO_LEADER },
+		{ NULL, CAUSE_OTHER },
+	};
+	return cause_by_rules(message, rules);
+}
+
+bool legacy_wants_login(const char *message, const char *image)
+{
+	CLEAN_FREE char *text = xstrdup(message);
+
+	/* The image's name does not count. A name of one bare word cannot be told from the registry's words. */
+	if (strpbrk(image, "/:"))
+		for (char *at = text; (at = strstr(at, image)); at += strlen(image))
+			memset(at, '_', strlen(image));
+
+	return text_has_any(text, "unauthorized|denied|authentication required|no basic auth");
 }

@@ -58,6 +58,23 @@ char *relay_rights(const struct session *who)
 	return who->read_only ? xasprintf("X-Mesh-Read-Only: %s\r\n", *who->user ? who->user : "dashboard") : NULL;
 }
 
+/* Adds the field "outage" to the daemon's error, if the page has a title for its cause. */
+static void name_outage(struct buf *body)
+{
+	JSON_CLEAN error = json_loads(buf_str(body), 0, NULL);
+	if (!json_is_object(error))
+		return;
+
+	enum cause cause = (enum cause)ji(error, "Cause") ?: legacy_outage_cause(js(error, "message"));
+	if (cause != CAUSE_NOT_MANAGER && cause != CAUSE_NO_LEADER)
+		return;
+
+	json_object_set_new(error, "outage", json_string(cause == CAUSE_NO_LEADER ? "no-leader" : "not-manager"));
+	CLEAN_FREE char *text = json_dumps(error, JSON_COMPACT);
+	buf_clear(body);
+	buf_puts(body, text);
+}
+
 void relay_request(const struct dashboard *d, const struct session *who, struct request *r, const char *target)
 {
 	CLEAN_FREE char *rights = relay_rights(who);
@@ -74,7 +91,12 @@ void relay_request(const struct dashboard *d, const struct session *who, struct 
 		req.body = buf_str(&r->body);
 		req.body_len = r->body.len;
 	}
-	if (relay_call(d, &req, &status, &body, &err))
+
+	rc = relay_call(d, &req, &status, &body, &err);
+	if (!rc && status >= 500)
+		name_outage(&body);
+
+	if (rc)
 		request_reply_json(r, 502, json_pack("{s:o}", "message", json_of_text(err.msg, strlen(err.msg))));
 	else /* Whatever the daemon calls it, a browser must not take it for a page or a script. */
 		request_reply(r, (unsigned)status, "application/json", body.data, body.len);

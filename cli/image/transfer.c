@@ -13,16 +13,13 @@
 /* Says how to log in, if a registry has refused a client without credentials. Returns rc. */
 static int hint_login(int rc, const char *image, const char *auth, struct mesh_err *err)
 {
-	static const char *const signs[] = { "unauthorized", "denied", "authentication required", "no basic auth" };
+	if (rc >= 0 || rc == -EACCES || auth || !legacy_wants_login(err->msg, image))
+		return rc;
+
 	CLEAN_FREE char *server = registry_of(image);
 	CLEAN_FREE char *said = xstrdup(err->msg);
-
-	for (size_t i = 0; rc < 0 && rc != -EACCES && !auth && i < ARRAY_SIZE(signs); i++)
-		if (strcasestr(said, signs[i]))
-			return mesh_fail(
-				err, MESH_E_UNAUTHORIZED, "%.600s\nIf the image needs a login: meshctl login%s%s", said,
-				streq(server, REGISTRY_HUB) ? "" : " ", streq(server, REGISTRY_HUB) ? "" : server);
-	return rc;
+	return mesh_fail(err, MESH_E_UNAUTHORIZED, "%.600s\nIf the image needs a login: meshctl login%s%s", said,
+	                 streq(server, REGISTRY_HUB) ? "" : " ", streq(server, REGISTRY_HUB) ? "" : server);
 }
 
 int image_pull(struct cli *c, const char *image, const char *platform, FILE *out, struct mesh_err *err)

@@ -364,22 +364,26 @@ bool facts_assess(const json_t *facts, const struct wanted *w, json_t *findings)
 	return ok;
 }
 
-/* dataplane/drivers/choose.c writes "nft: eBPF does not start (REASON); cannot ...". */
-int facts_assess_driver(const char *driver, struct mesh_err *err)
+/* node is the answer of /_mesh/node or /_mesh/nodes/ID. Its DataPlane begins with the name of the driver. */
+int facts_assess_driver(const json_t *node, struct mesh_err *err)
 {
-	const char *why = strchr(driver, '(');
+	const char *driver = js(node, "DataPlane");
 
 	if (!strncmp(driver, "none: ", 6))
 		return mesh_fail(err, MESH_E_RUNTIME,
 		                 "it is a node, but has no data plane: %s. See `journalctl -u meshd` there",
 		                 driver + 6);
-	if (!why++ || legacy_driver_cause(driver) != CAUSE_BPF_VERIFIER)
+
+	enum cause cause = (enum cause)ji(node, "DriverCause") ?: legacy_driver_cause(driver);
+	if (cause != CAUSE_BPF_VERIFIER)
 		return 0;
-	const char *end = strstr(why, "); cannot ");
+
+	const char *failure = js(node, "DriverFailure");
+	CLEAN_FREE char *why = *failure ? xstrdup(failure) : legacy_driver_failure(driver);
 	return mesh_fail(err, MESH_E_RUNTIME,
-	                 "it is a node, but has fallen back to the nft driver: %.*s. This is a fault of this build of "
+	                 "it is a node, but has fallen back to the nft driver: %s. This is a fault of this build of "
 	                 "meshd: install another with `meshctl machine upgrade`, and report the verifier's line",
-	                 (int)(end ? (size_t)(end - why) : strlen(why)), why);
+	                 why ?: driver);
 }
 
 unsigned facts_work(const json_t *facts, const struct wanted *w)

@@ -47,7 +47,7 @@ bool facts_assess_networks(const json_t *facts, const json_t *networks, json_t *
  * driver: what a node says of its data plane. Fails if it has none, or has nft because the verifier refuses our programs.
  * A kernel without eBPF is no failure.
  */
-int facts_assess_driver(const char *driver, struct mesh_err *err) MESH_MUST_CHECK;
+int facts_assess_driver(const json_t *node, struct mesh_err *err) MESH_MUST_CHECK;
 
 enum work {
 	WORK_INSTALL = 1,

@@ -295,7 +295,7 @@ static int await_data_plane(struct cli *there, struct mesh_err *err)
 			return rc;
 
 		if (*js(node, "DataPlane"))
-			return facts_assess_driver(js(node, "DataPlane"), err);
+			return facts_assess_driver(node, err);
 		if (poller_expired(&poller))
 			return mesh_fail(err, MESH_E_TIMEOUT,
 			                 "its data plane does not start: see `journalctl -u meshd` there");

@@ -44,7 +44,9 @@ static void op_local(void *arg, struct api_local_state *out)
 		                         .offers = &m->opt->offers,
 		                         .public_acme = m->opt->public_acme,
 		                         .disk = disk_trouble(m->disk),
-		                         .data_plane = network_driver(m->network) };
+		                         .data_plane = network_driver(m->network),
+		                         .driver_cause = network_driver_cause(m->network),
+		                         .driver_failure = network_driver_failure(m->network) };
 	if (m->in_swarm && !m->locked && m->error[0] && m->session && !session_welcomed(m->session) && !m->manager)
 		out->state = "error";
 	if (m->locked)

@@ -330,18 +330,18 @@ static bool slot_has_running_task(const struct inquiry *q, const struct md_task 
 static void tell_volume(struct inquiry *q, int severity, const struct md_task *t)
 {
 	const char *err = t->status.err;
-	const char *advice = strstr(err, ". To ");
-	size_t fact_len = advice ? (size_t)(advice - err) : strlen(err);
-	struct finding *f = why_add(q, severity, FOUND_VOLUME, "%s %.*s", why_task_name(q, t), (int)fact_len, err);
+	struct wait_parts parts = md_task_wait_parts(t);
+	struct finding *f =
+		why_add(q, severity, FOUND_VOLUME, "%s %.*s", why_task_name(q, t), (int)parts.fact_len, err);
 
-	if (!advice) {
+	if (!parts.advice_at) {
 		finding_mend(f, "wait until the move has ended");
 		finding_command(f, "meshctl volume ls --all-nodes");
 		return;
 	}
 
-	finding_mend(f, "to %s", advice + strlen(". To "));
-	if (strstr(advice, "volume forget") && slot_has_running_task(q, t))
+	finding_mend(f, "to %s", err + parts.advice_at);
+	if (parts.advises_forget && slot_has_running_task(q, t))
 		finding_mend(f,
 		             "%s. A task still uses the volume, so scale the service to 0 before that, and up "
 		             "afterwards",

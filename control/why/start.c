@@ -111,8 +111,8 @@ static struct finding *no_image(struct inquiry *q, int severity, const struct md
 	return f;
 }
 
-/* Returns the mount whose source or target the task's error names, or NULL. The longest match wins. */
-static const struct md_mount *mount_in(const struct md_task *t)
+/* Returns the mount whose source or target the subject of the task's error has, or NULL. The longest match wins. */
+static const struct md_mount *mount_in(const struct md_task *t, const char *subject)
 {
 	const struct md_mount *best = NULL;
 	size_t longest = 0;
@@ -120,7 +120,7 @@ static const struct md_mount *mount_in(const struct md_task *t)
 	LIST_EACH(&t->spec.container->mounts, const struct md_mount, m) {
 		const char *names[] = { m->source, m->target };
 		for (size_t k = 0; k < ARRAY_SIZE(names); k++)
-			if (names[k] && strlen(names[k]) > longest && strstr(t->status.err, names[k])) {
+			if (names[k] && strlen(names[k]) > longest && strstr(subject, names[k])) {
 				best = m;
 				longest = strlen(names[k]);
 			}
@@ -130,12 +130,13 @@ static const struct md_mount *mount_in(const struct md_task *t)
 
 static struct finding *no_mount(struct inquiry *q, int severity, const struct md_task *t)
 {
-	const struct md_mount *m = mount_in(t);
+	CLEAN_FREE char *subject = md_task_subject(t);
+	const struct md_mount *m = mount_in(t, subject ?: "");
 	const char *host = why_host(q, t->node.s);
 	struct finding *f;
 
 	if (md_task_cause(t) == CAUSE_BIND_SOURCE) {
-		const char *missing = strchr(t->status.err, '/') ?: "PATH"; /* The error ends with the path. */
+		const char *missing = subject ?: "PATH";
 		f = why_add(q, severity, FOUND_MOUNT, "the source of a bind mount, %s, does not exist on %s", missing,
 		            host);
 		finding_mend(f, "correct the path if it is mistyped; otherwise create it on each node that may run the "
@@ -167,8 +168,8 @@ static struct finding *no_mount(struct inquiry *q, int severity, const struct md
 static struct finding *no_capability(struct inquiry *q, int severity, const struct md_task *t)
 {
 	struct finding *f = why_add(q, severity, FOUND_CAPABILITY, "a capability cannot be given");
-	const char *at = strstr(t->status.err, "CAP_");
-	const char *name = at ? why_text(q, "%.*s", (int)strcspn(at, "\" "), at) : "CAPABILITY";
+	CLEAN_FREE char *subject = md_task_subject(t);
+	const char *name = subject ?: "CAPABILITY";
 
 	finding_mend(f, "correct its name, or take it out of the service");
 	if (strs_has(&t->spec.container->cap_drop, name))
@@ -178,14 +179,10 @@ static struct finding *no_capability(struct inquiry *q, int severity, const stru
 	return f;
 }
 
-/* Returns NULL if the error is not about this secret or config. */
-static struct finding *bad_file(struct inquiry *q, int severity, const char *err, enum finding_code code,
-                                const char *name, const struct md_file_target *file)
+static struct finding *bad_file(struct inquiry *q, int severity, enum finding_code code, const char *name,
+                                const struct md_file_target *file)
 {
 	const char *kind = code == FOUND_SECRET ? "secret" : "config";
-	const char *subject = why_text(q, "%s %s", kind, name);
-	if (!file || !starts_with(err, subject) || !strchr(": ", err[strlen(subject)]))
-		return NULL;
 
 	struct finding *f = why_add(q, severity, code, "a %s cannot be given to the task", kind);
 	finding_mend(f, "a %s cannot be changed: create a correct one, and put it in the place of %s", kind, name);
@@ -193,20 +190,22 @@ static struct finding *bad_file(struct inquiry *q, int severity, const char *err
 	return f;
 }
 
-static struct finding *no_secret_or_config(struct inquiry *q, int severity, const struct md_container_spec *c,
-                                           const char *err)
+/* Returns NULL if the error is about none that the task has as a file. */
+static struct finding *no_secret_or_config(struct inquiry *q, int severity, const struct md_task *t)
 {
-	LIST_EACH(&c->secrets, const struct md_secret_ref, secret) {
-		struct finding *f = bad_file(q, severity, err, FOUND_SECRET, secret->secret_name, secret->file);
-		if (f)
-			return f;
-	}
+	const struct md_container_spec *c = t->spec.container;
+	enum cause cause = md_task_cause(t);
+	CLEAN_FREE char *name = md_task_subject(t);
+	if (!name)
+		return NULL;
 
-	LIST_EACH(&c->configs, const struct md_config_ref, config) {
-		struct finding *f = bad_file(q, severity, err, FOUND_CONFIG, config->config_name, config->file);
-		if (f)
-			return f;
-	}
+	LIST_EACH(&c->secrets, const struct md_secret_ref, secret)
+		if (cause == CAUSE_SECRET && secret->file && streq(secret->secret_name, name))
+			return bad_file(q, severity, FOUND_SECRET, name, secret->file);
+
+	LIST_EACH(&c->configs, const struct md_config_ref, config)
+		if (cause == CAUSE_CONFIG && config->file && streq(config->config_name, name))
+			return bad_file(q, severity, FOUND_CONFIG, name, config->file);
 	return NULL;
 }
 
@@ -261,7 +260,7 @@ static struct finding *explain(struct inquiry *q, int severity, const struct md_
 		return no_mount(q, severity, t);
 	case CAUSE_SECRET:
 	case CAUSE_CONFIG:
-		return no_secret_or_config(q, severity, t->spec.container, t->status.err);
+		return no_secret_or_config(q, severity, t);
 	case CAUSE_CAPABILITY:
 		return no_capability(q, severity, t);
 	default:

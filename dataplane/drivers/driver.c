@@ -67,6 +67,7 @@ static int choose_again(struct node *node, int code, struct mesh_err *err)
 	node->driver = choice.drv;
 	node->driver_cause = choice.cause;
 	memcpy(node->driver_text, choice.text, sizeof(node->driver_text));
+	snprintf(node->driver_failure, sizeof(node->driver_failure), "%.160s", probed.why);
 	*err = (struct mesh_err){ 0 };
 	return 0;
 }

@@ -35,6 +35,7 @@ struct node {
 	char *pin_dir;
 	char driver_text[DP_DRIVER_TEXT];
 	enum cause driver_cause;
+	char driver_failure[161];   /* This says why the ebpf driver did not start, if it was tried. */
 	const char *driver_problem; /* static; NULL: there is none */
 
 	struct desired desired;

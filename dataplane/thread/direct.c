@@ -17,6 +17,11 @@ enum cause dp_driver_cause(const struct dp *d)
 	return d->node.driver_cause;
 }
 
+const char *dp_driver_failure(const struct dp *d)
+{
+	return d->node.driver_failure;
+}
+
 const char *dp_driver_text(const struct dp *d)
 {
 	return d->node.driver_text;

@@ -122,7 +122,7 @@ static int keep_build(struct machine *m, struct cluster *cl, struct mesh_err *er
 	int rc = api_get(cl->c, &node, err, "/_mesh/nodes/%s", m->node);
 
 	if (!rc)
-		rc = facts_assess_driver(js(node, "DataPlane"), err);
+		rc = facts_assess_driver(node, err);
 	if (!rc)
 		machine_say(m, "has meshd %s already", m->fleet->release);
 	return rc;

@@ -133,6 +133,7 @@ struct atask {
 	char *dir, *cg, *name;
 	struct buf files; /* secrets and configs for the shim, wiped once sent; without files_set: why there are none */
 	enum cause files_cause; /* why they are not set */
+	char *files_subject;    /* the secret or config at fault */
 	bool files_set;
 	char *paths;   /* those of its user that it mounts, as a text; NULL: none */
 	char *awaited; /* see atask_await */

@@ -53,9 +53,13 @@ static void end(struct tk *t, struct tk_actions *out)
 		act(out, TK_A_FORGET);
 }
 
-static void reject(struct tk *t, struct tk_actions *out, enum cause cause, const char *text)
+static void reject(struct tk *t, struct tk_actions *out, const struct tk_event *e, const char *text)
 {
-	report(t, out, MD_TASK_REJECTED, "preparing", cause, "%s", text ? text : "");
+	size_t at = out->n;
+	report(t, out, MD_TASK_REJECTED, "preparing", e->cause, "%s", text ? text : "");
+	if (out->n > at)
+		out->v[at].subject = e->subject;
+
 	end(t, out);
 }
 
@@ -393,7 +397,7 @@ static void on_unmounted(struct tk *t, const struct tk_event *e, struct tk_actio
 		return;
 	snprintf(why, sizeof(why), "%.300s is in /etc/fstab, and is not mounted", e->text ? e->text : "");
 	if (t->standalone) {
-		reject(t, out, e->cause, why);
+		reject(t, out, e, why);
 		return;
 	}
 
@@ -433,7 +437,7 @@ void tk_step(struct tk *t, const struct tk_event *e, struct tk_actions *out)
 		break;
 	case TK_IMAGE_FAILED:
 		if (t->phase == TK_IMAGE)
-			reject(t, out, e->cause, e->text);
+			reject(t, out, e, e->text);
 		break;
 	case TK_PREPARED:
 		if (t->phase != TK_PREPARE)
@@ -445,7 +449,7 @@ void tk_step(struct tk *t, const struct tk_event *e, struct tk_actions *out)
 		break;
 	case TK_PREPARE_FAILED:
 		if (t->phase == TK_PREPARE)
-			reject(t, out, e->cause, e->text);
+			reject(t, out, e, e->text);
 		break;
 	case TK_SLOW:
 		if (!t->standalone && (t->phase == TK_PREPARE || t->phase == TK_CREATE))

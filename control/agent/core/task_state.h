@@ -66,10 +66,11 @@ struct tk_event {
 	int64_t ms;
 	enum cause cause; /* of text */
 	const char *text;
+	const char *subject; /* of text; may be NULL */
 };
 
 enum tk_action_kind {
-	TK_A_STATUS, /* state, traffic, cause, msg, err */
+	TK_A_STATUS, /* state, traffic, cause, subject, msg, err */
 	TK_A_PULL,
 	TK_A_PREPARE,
 	TK_A_SPAWN,
@@ -93,6 +94,7 @@ struct tk_action {
 	int state, traffic;
 	int64_t ms;
 	enum cause cause;
+	const char *subject; /* It is borrowed from the event, and may be NULL. */
 	char msg[160], err[512];
 };
 struct tk_actions {

@@ -368,7 +368,7 @@ int oci_mounts_make(const struct oci_in *in, struct oci_out *out, json_t **list,
 	int rc = 0;
 	ms.hc = md_host_config_of(in->task);
 	for (size_t i = 0; i < c->mounts.n && !rc; i++)
-		rc = mount_one(&ms, &c->mounts.v[i], err);
+		rc = mesh_about(err, c->mounts.v[i].target, mount_one(&ms, &c->mounts.v[i], err));
 	mount_shipped(&ms);
 	for (size_t i = 0; !rc && in->image && i < in->image->volumes.n; i++) {
 		struct md_mount m = { .type = MD_MOUNT_VOLUME };

@@ -31,10 +31,13 @@ int oci_caps_of(const struct oci_in *in, uint64_t *out, struct mesh_err *err)
 		if (!strcasecmp(c->cap_add.v[i], "ALL"))
 			caps |= in->host->caps;
 		else if (cap < 0)
-			return mesh_fail(err, MESH_E_INVALID, "unknown capability: \"%s\"", c->cap_add.v[i]);
+			return mesh_about(
+				err, c->cap_add.v[i],
+				mesh_fail(err, MESH_E_INVALID, "unknown capability: \"%s\"", c->cap_add.v[i]));
 		else if (cap > in->host->cap_last || !(in->host->caps >> cap & 1))
-			return mesh_fail(err, MESH_E_UNSUPPORTED, "capability %s is not available on this node",
-			                 oci_cap_name(cap));
+			return mesh_about(err, oci_cap_name(cap),
+			                  mesh_fail(err, MESH_E_UNSUPPORTED,
+			                            "capability %s is not available on this node", oci_cap_name(cap)));
 		else
 			caps |= 1ull << cap;
 	}
@@ -43,7 +46,9 @@ int oci_caps_of(const struct oci_in *in, uint64_t *out, struct mesh_err *err)
 		if (cap >= 0)
 			caps &= ~(1ull << cap);
 		else if (strcasecmp(c->cap_drop.v[i], "ALL"))
-			return mesh_fail(err, MESH_E_INVALID, "unknown capability: \"%s\"", c->cap_drop.v[i]);
+			return mesh_about(
+				err, c->cap_drop.v[i],
+				mesh_fail(err, MESH_E_INVALID, "unknown capability: \"%s\"", c->cap_drop.v[i]));
 	}
 	*out = caps & in->host->caps;
 	return 0;

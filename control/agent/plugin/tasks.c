@@ -96,7 +96,8 @@ static void finish(struct providing *p, const struct mesh_err *err)
 
 static void fail(struct providing *p, const char *why)
 {
-	const struct mesh_err err = MESH_ERR(MESH_E_RUNTIME, "volume %s: %s", p->v->name, why);
+	struct mesh_err err = MESH_ERR(MESH_E_RUNTIME, "volume %s: %s", p->v->name, why);
+	mesh_about(&err, p->v->name, err.code);
 	finish(p, &err);
 }
 

@@ -127,6 +127,7 @@ static void report_status(struct atask *t, const struct tk_action *act)
 	s->state = act->state;
 	s->traffic = act->traffic;
 	s->cause = act->cause;
+	str_set(&s->subject, act->subject);
 	str_set(&s->message, act->msg);
 	str_set(&s->err, act->err[0] ? act->err : NULL);
 	/* Clients count on it from STARTING on, and use the container as soon as it has a name. */

@@ -160,9 +160,11 @@ static int put_shipped(struct atask *t, size_t index, const struct md_shipped *o
 	for (const char *name = strtok_r(names, " ", &save); name; name = strtok_r(NULL, " ", &save)) {
 		const struct md_config *part = config_at(t->rec.task.spec.container, d, name);
 		if (!part || tar.len > SHIPPED_MAX)
-			return mesh_fail_as(err, CAUSE_CONFIG, MESH_E_NOT_FOUND,
-			                    "config %.100s with the files for %.200s %s: deploy the stack again", name,
-			                    one->target, part ? "makes them too large" : "not found");
+			return mesh_about(
+				err, name,
+				mesh_fail_as(err, CAUSE_CONFIG, MESH_E_NOT_FOUND,
+			                     "config %.100s with the files for %.200s %s: deploy the stack again", name,
+			                     one->target, part ? "makes them too large" : "not found"));
 		buf_put(&tar, part->spec.data.p, part->spec.data.n);
 		mtime = MAX(mtime, part->meta.created_at / NS_PER_SEC);
 	}
@@ -182,10 +184,14 @@ static int gather(struct atask *t, const struct agent_deps *d, struct mesh_err *
 		const struct md_secret_ref *r = &c->secrets.v[i];
 		const struct md_secret *s = secret_of(d, r->secret.s);
 		if (!s)
-			return mesh_fail_as(err, CAUSE_SECRET, MESH_E_NOT_FOUND, "secret %s not found", r->secret_name);
+			return mesh_about(err, r->secret_name,
+			                  mesh_fail_as(err, CAUSE_SECRET, MESH_E_NOT_FOUND, "secret %s not found",
+			                               r->secret_name));
 		int rc = put_contents(t, n, r->file, s->spec.templating, &s->spec.data, d, err);
 		if (rc)
-			return mesh_because(err, CAUSE_SECRET, mesh_wrap(err, rc, "secret %s", r->secret_name));
+			return mesh_about(
+				err, r->secret_name,
+				mesh_because(err, CAUSE_SECRET, mesh_wrap(err, rc, "secret %s", r->secret_name)));
 	}
 	for (size_t i = 0; c && i < c->configs.n; i++, n++) {
 		const struct md_config_ref *r = &c->configs.v[i];
@@ -193,10 +199,14 @@ static int gather(struct atask *t, const struct agent_deps *d, struct mesh_err *
 		if (md_shipped_is_part(c, r))
 			continue;
 		if (!s)
-			return mesh_fail_as(err, CAUSE_CONFIG, MESH_E_NOT_FOUND, "config %s not found", r->config_name);
+			return mesh_about(err, r->config_name,
+			                  mesh_fail_as(err, CAUSE_CONFIG, MESH_E_NOT_FOUND, "config %s not found",
+			                               r->config_name));
 		int rc = put_contents(t, n, r->file, s->spec.templating, &s->spec.data, d, err);
 		if (rc)
-			return mesh_because(err, CAUSE_CONFIG, mesh_wrap(err, rc, "config %s", r->config_name));
+			return mesh_about(
+				err, r->config_name,
+				mesh_because(err, CAUSE_CONFIG, mesh_wrap(err, rc, "config %s", r->config_name)));
 	}
 	struct md_shipped one;
 	int rc = 0;
@@ -223,6 +233,7 @@ static void take_deps(struct atask *t, const struct agent_deps *d)
 	buf_clear(&t->files);
 	buf_puts(&t->files, err.msg);
 	t->files_cause = err.cause;
+	str_set(&t->files_subject, err.subject);
 }
 
 void atask_configure(struct atask *t)

@@ -36,10 +36,12 @@ static int check_kind(const json_t *mount, const char *files, const char *rootfs
 	if (fd < 0 || fstat(fd, &to) || (!secret && stat(source, &from)) ||
 	    S_ISDIR(from.st_mode) == S_ISDIR(to.st_mode))
 		return 0;
-	return mesh_fail_as(err, CAUSE_MOUNT, MESH_E_INVALID,
-	                    "invalid mount config: %s is a %s, and the image has a %s at %s: choose another target",
-	                    secret ? "a secret or config" : source, S_ISDIR(from.st_mode) ? "directory" : "file",
-	                    S_ISDIR(to.st_mode) ? "directory" : "file", target);
+	return mesh_about(
+		err, target,
+		mesh_fail_as(err, CAUSE_MOUNT, MESH_E_INVALID,
+	                     "invalid mount config: %s is a %s, and the image has a %s at %s: choose another target",
+	                     secret ? "a secret or config" : source, S_ISDIR(from.st_mode) ? "directory" : "file",
+	                     S_ISDIR(to.st_mode) ? "directory" : "file", target));
 }
 
 int mount_check_kinds(const char *json, const char *dir, const char *rootfs, struct mesh_err *err)
@@ -62,7 +64,7 @@ int mount_check_subpaths(const struct str_list *subpaths, struct mesh_err *err)
 		if (fd >= 0)
 			continue;
 		subpath_why(subpaths->v[i + 1], why, sizeof(why));
-		return mesh_fail(err, MESH_E_INVALID, "%s", why);
+		return mesh_about(err, subpaths->v[i + 1], mesh_fail(err, MESH_E_INVALID, "%s", why));
 	}
 	return 0;
 }

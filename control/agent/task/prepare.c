@@ -39,7 +39,7 @@ static int copy_up(const struct prep *p, const struct oci_copy *c, struct mesh_e
 	/* A leader below MD_STAMPS_LEVEL does not say which volumes arrive. */
 	if (p->awaits_move && (!p->volumes.arriving.n || strs_has(&p->volumes.arriving, c->path)))
 		return 0;
-	return volume_fill(p->volumes_dir, p->rootfs, c, err);
+	return mesh_about(err, c->target, volume_fill(p->volumes_dir, p->rootfs, c, err));
 }
 
 static int write_files(const struct prep *p, struct mesh_err *err)
@@ -100,10 +100,12 @@ static int make_task_dirs(struct prep *p, struct mesh_err *err)
 	}
 	for (size_t i = 0; i < p->out.sources.n; i++)
 		if (stat(p->out.sources.v[i], &st))
-			return mesh_fail_as(
-				err, CAUSE_BIND_SOURCE, MESH_E_INVALID,
-				"invalid mount config for type \"bind\": bind source path does not exist: %s",
-				p->out.sources.v[i]);
+			return mesh_about(
+				err, p->out.sources.v[i],
+				mesh_fail_as(
+					err, CAUSE_BIND_SOURCE, MESH_E_INVALID,
+					"invalid mount config for type \"bind\": bind source path does not exist: %s",
+					p->out.sources.v[i]));
 	return 0;
 }
 
@@ -153,8 +155,10 @@ int prep_await_path(const char *path)
 
 void prep_run(struct prep *p, const struct work *w)
 {
-	for (size_t i = 0; i < p->volumes.make.n && !p->rc; i++)
+	for (size_t i = 0; i < p->volumes.make.n && !p->rc; i++) {
 		p->rc = mesh_because(&p->err, CAUSE_MOUNT, volume_make(p->volumes_dir, &p->volumes.make.v[i], &p->err));
+		mesh_about(&p->err, p->volumes.make.v[i].name, p->rc);
+	}
 	if (!p->rc)
 		p->rc = make_task_dirs(p, &p->err);
 	if (!p->rc)

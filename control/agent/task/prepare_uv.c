@@ -63,19 +63,22 @@ static void unref(struct preparation *pr)
 	free(pr);
 }
 
-static void finish_with(struct preparation *pr, enum tk_event_kind kind, enum cause cause, const char *text)
+static void finish_with(struct preparation *pr, const struct tk_event *e)
 {
 	struct atask *t = pr->t;
 	atask_await(t, NULL);
-	atask_event(t, &(struct tk_event){ .kind = kind, .cause = cause, .text = text });
+	atask_event(t, e);
 	t->works--; /* not earlier: atask_event would free a removed task */
 	atask_maybe_gone(t);
 	unref(pr);
 }
 
-static void fail(struct preparation *pr, enum cause cause, const char *why)
+static void fail(struct preparation *pr, enum cause cause, int code, const struct mesh_err *err)
 {
-	finish_with(pr, TK_PREPARE_FAILED, cause, why);
+	struct tk_event e = { .kind = TK_PREPARE_FAILED, .cause = cause, .text = mesh_err_text(err, code) };
+	if (err && *err->subject)
+		e.subject = err->subject;
+	finish_with(pr, &e);
 }
 
 /* ---- steps ---- */
@@ -106,8 +109,11 @@ static void on_step(struct work *w, int status)
 		(void)work_fail(&err, rc, "preparing the task");
 	else
 		err = pr->p.err;
+	if (rc == MESH_E_TIMEOUT)
+		mesh_about(&err, pr->t->awaited, rc);
+
 	if (rc)
-		fail(pr, err.cause, mesh_err_text(&err, rc));
+		fail(pr, err.cause, rc, &err);
 	else
 		CONTAINER_OF(w, struct step, w)->next(pr);
 }
@@ -122,7 +128,8 @@ static void step_start(struct preparation *pr, struct step settings, work_fn run
 {
 	struct atask *t = pr->t;
 	if (!is_wanted(t)) {
-		fail(pr, CAUSE_OTHER, "cancelled");
+		finish_with(pr,
+		            &(struct tk_event){ .kind = TK_PREPARE_FAILED, .cause = CAUSE_OTHER, .text = "cancelled" });
 		return;
 	}
 	struct step *s = xmemdup(&settings, sizeof(settings));
@@ -154,7 +161,7 @@ static void on_files(struct preparation *pr)
 	if (t->rec.task.status.state < MD_TASK_READY && !runs_again)
 		agent_emit(t, "create", NULL, NULL);
 	volumes_made(t->a, &pr->p.volumes);
-	finish_with(pr, TK_PREPARED, CAUSE_NONE, NULL);
+	finish_with(pr, &(struct tk_event){ .kind = TK_PREPARED });
 }
 
 static void write_files(struct preparation *pr)
@@ -183,7 +190,7 @@ static void next_path(struct preparation *pr)
 static void on_mounted(void *arg, int code, const struct mesh_err *err)
 {
 	if (code)
-		fail(arg, CAUSE_MOUNT, mesh_err_text(err, code));
+		fail(arg, CAUSE_MOUNT, code, err);
 	else
 		next_path(arg);
 }
@@ -229,7 +236,9 @@ static int make_spec(struct preparation *pr, struct mesh_err *err)
 	if (!rootfs)
 		return err->code;
 	if (!t->files_set)
-		return mesh_fail_as(err, t->files_cause, MESH_E_NOT_FOUND, "%s", (const char *)buf_str(&t->files));
+		return mesh_about(
+			err, t->files_subject,
+			mesh_fail_as(err, t->files_cause, MESH_E_NOT_FOUND, "%s", (const char *)buf_str(&t->files)));
 	int rc = pr->plugins.provided ? 0 : joined_find(t, &pr->joined, err);
 	if (rc)
 		return rc;
@@ -255,7 +264,7 @@ static void configure(struct preparation *pr);
 static void on_provided(void *arg, int code, const struct mesh_err *err)
 {
 	if (code)
-		fail(arg, CAUSE_MOUNT, mesh_err_text(err, code));
+		fail(arg, CAUSE_MOUNT, code, err);
 	else
 		configure(arg);
 }
@@ -276,12 +285,13 @@ static void configure(struct preparation *pr)
 	struct atask *t = pr->t;
 	struct prep *p = &pr->p;
 	if (!is_wanted(t) || make_spec(pr, &p->err)) {
-		fail(pr, p->err.cause, p->err.msg);
+		fail(pr, p->err.cause, MESH_E_CLOSED, &p->err);
 		return;
 	}
 	CLEAN_FREE char *mount = missing_mount(pr);
 	if (mount) {
-		finish_with(pr, TK_UNMOUNTED, CAUSE_MOUNT, mount);
+		finish_with(pr, &(struct tk_event){
+					.kind = TK_UNMOUNTED, .cause = CAUSE_MOUNT, .text = mount, .subject = mount });
 		return;
 	}
 	binds_note(t->a->state_dir, &t->rec.task);

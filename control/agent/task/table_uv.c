@@ -30,6 +30,7 @@ void atask_free(struct atask *t)
 	free(t->name);
 	free(t->paths);
 	free(t->awaited);
+	free(t->files_subject);
 	free(t);
 }
 

@@ -52,6 +52,7 @@ static void on_mounted(void *arg, int code, struct buf *out, struct buf *errout)
 		                : denied             ? "permission denied"
 		                : why                ? why + 7
 		                                     : text);
+	mesh_about(&err, m->v.name, err.code);
 	finish(m, code ? err.code : 0, &err);
 }
 
@@ -108,7 +109,7 @@ static void on_looked_up(struct work *w, int status)
 	}
 	int rc = mesh_fail(&err, MESH_E_NOT_FOUND, "volume %s: cannot find the address of its server %s: %s",
 	                   l->m->v.name, l->name, status ? mesh_code_text(status) : gai_strerror(l->rc));
-	finish(l->m, rc, &err);
+	finish(l->m, mesh_about(&err, l->m->v.name, rc), &err);
 }
 
 static void lookup_free(struct work *w)

@@ -49,6 +49,8 @@ struct api_local_state {   /* what this node knows about itself, for /info and /
 	const char *node_id, *node_addr, *hostname;
 	const char *epoch;                 /* of the swarm that it manages or is connected to; may be NULL or "" */
 	const char *data_plane;            /* "ebpf", or "nft: " and the reason */
+	enum cause driver_cause;           /* why it is nft */
+	const char *driver_failure;        /* why the ebpf driver did not start, or "" */
 	const struct str_map *labels;      /* of the engine; may be NULL */
 	const struct md_resources *offers; /* generic resources; may be NULL */
 	bool public_acme;                  /* the option of that name */

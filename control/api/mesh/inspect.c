@@ -6,6 +6,15 @@
 #include "control/model/objects/service.h"
 #include "control/model/objects/task.h"
 
+static void write_fallback(struct jw *w, enum cause cause, const char *failure)
+{
+	if (!cause)
+		return;
+
+	jw_kint(w, "DriverCause", cause);
+	jw_kstr(w, "DriverFailure", failure ?: "");
+}
+
 void api_mesh_node(struct req *r)
 {
 	struct api_local_state l;
@@ -18,6 +27,7 @@ void api_mesh_node(struct req *r)
 	jw_kstr(&w, "Error", l.error);
 	jw_kbool(&w, "Manager", l.manager);
 	jw_kstr(&w, "DataPlane", l.data_plane);
+	write_fallback(&w, l.driver_cause, l.driver_failure);
 	jw_kstr(&w, "Version", mesh_version);
 	if (l.disk) {
 		jw_key(&w, "Disk");
@@ -36,6 +46,7 @@ void api_mesh_node_inspect(struct req *r)
 	jw_kstr(&w, "ID", n->meta.id);
 	jw_kstr(&w, "Hostname", d->hostname);
 	jw_kstr(&w, "DataPlane", d->data_plane);
+	write_fallback(&w, d->driver_cause, d->driver_failure);
 	jw_kstr(&w, "FastPath", d->fast_path);
 	jw_kstr(&w, "BulkTCP", d->bulk_tcp);
 	jw_kstr(&w, "DataPathAddr", d->data_path_addr);

@@ -385,12 +385,18 @@ static bool waits_for_writer(struct orch *orch, struct volumes *v, const struct 
 
 static void place_near_data(struct orch *orch, struct volumes *v, struct md_task *t)
 {
-	CLEAN_FREE char *why = NULL;
+	struct volume_wait why = { 0 };
 	enum cause cause = placement_assign(&v->placement, t, &why);
-	if (!cause)
+	if (!cause) {
 		place_assigned(orch, t, "scheduler assigned task to node");
-	else
-		place_wait(orch, t, MD_TASK_PENDING, "pending task scheduling", cause, why);
+		return;
+	}
+
+	if (!why.parts.advice_at)
+		why.parts.fact_len = (uint32_t)why.text.len;
+	place_wait(orch, t, MD_TASK_PENDING, "pending task scheduling", cause, buf_str(&why.text));
+	place_note_parts(orch, t, why.parts);
+	buf_fini(&why.text);
 }
 
 static bool place(struct feature_ctx *c, const struct md_task *t)

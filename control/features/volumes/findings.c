@@ -39,17 +39,11 @@ static const char *awaited_node(const struct store *s, const struct md_task *t)
 static void add_waiting(const struct store *s, const struct md_task *t, struct findings *out)
 {
 	const char *why = t->status.err;
-	size_t fact_len = strlen(why);
-	CLEAN_FREE char *advice = NULL;
-
-	const char *mend = strstr(why, ". To ");
-	if (mend) {
-		fact_len = (size_t)(mend - why);
-		advice = xasprintf("t%s", mend + strlen(". T"));
-	}
+	struct wait_parts parts = md_task_wait_parts(t);
+	CLEAN_FREE char *advice = parts.advice_at ? xasprintf("to %s", why + parts.advice_at) : NULL;
 
 	finding_add(out, FINDING_ERROR, CAUSE, awaited_node(s, t), advice, "task %s.%llu %.*s", t->service_name,
-	            (unsigned long long)t->slot, (int)fact_len, why);
+	            (unsigned long long)t->slot, (int)parts.fact_len, why);
 }
 
 static void find_waiting(const struct store *s, struct findings *out)
@@ -180,7 +174,7 @@ static void find_folders_left(const struct store *s, struct findings *out)
 			struct finding *f = finding_add(out, FINDING_WARNING, CAUSE, md_node_name(n), NULL,
 			                                "it is drained, and folder %s of service %s cannot leave it",
 			                                folder->path, folder->service);
-			finding_mend(f, "end the drain. %s", way_out);
+			finding_mend(f, "end the drain. To %s", way_out);
 		}
 	}
 }

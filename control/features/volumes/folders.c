@@ -160,7 +160,7 @@ const struct md_task *folders_writer(const struct store_tx *tx, const struct md_
 
 void folders_plan(struct volume_plan *p, const struct store_tx *tx, const struct md_task *t)
 {
-	if (!ID_EMPTY(p->node) || p->why)
+	if (!ID_EMPTY(p->node) || p->why.text.len)
 		return;
 
 	CLEAN_VEC struct bonds bonds = { 0 };
@@ -176,11 +176,11 @@ void folders_plan(struct volume_plan *p, const struct store_tx *tx, const struct
 	VEC_EACH(&bonds, const struct bond, b)
 		if (b->node == first->node) {
 			strs_add_once(&p->volumes, b->folder->path);
-		} else if (!p->why) {
+		} else if (!p->why.text.len) {
 			CLEAN_FREE char *way_out = folder_way_out(store_tx_base(tx), b->folder->service);
-			p->why = xasprintf(MD_FOLDER_WAITS " %s: it is on %s, but folder %s is on %s. %s",
-			                   b->folder->path, md_node_name(b->node), first->folder->path, p->hostname,
-			                   way_out);
+			buf_printf(&p->why.text, MD_FOLDER_WAITS " %s: it is on %s, but folder %s is on %s",
+			           b->folder->path, md_node_name(b->node), first->folder->path, p->hostname);
+			buf_puts(volume_wait_advice(&p->why), way_out);
 		}
 }
 

@@ -463,7 +463,7 @@ static bool place_anew(struct orch *orch, struct md_task *t, const struct volume
 }
 
 /* Places a task whose plan names its node. */
-static enum cause place_bound(struct placement *pl, struct md_task *t, struct volume_plan *p, char **why)
+static enum cause place_bound(struct placement *pl, struct md_task *t, struct volume_plan *p, struct volume_wait *why)
 {
 	if (strs_has(&p->avoid, p->node.s)) {
 		strs_clear(&p->avoid);
@@ -482,7 +482,7 @@ static enum cause place_bound(struct placement *pl, struct md_task *t, struct vo
 
 /* Places a task whose plan only prefers and avoids nodes. */
 static enum cause place_unbound(struct orch *orch, struct md_task *t, struct volume_plan *p,
-                                const struct md_task *moving, char **why)
+                                const struct md_task *moving, struct volume_wait *why)
 {
 	if (!moving && place_preferred(orch, t, p))
 		return CAUSE_NONE;
@@ -497,16 +497,17 @@ static enum cause place_unbound(struct orch *orch, struct md_task *t, struct vol
 		*why = volume_plan_why_avoided(p, orch->tx, "no suitable node");
 		return CAUSE_AWAITS_VOLUME;
 	}
-	*why = xstrdup(refusal);
+	buf_puts(&why->text, refusal);
 	return CAUSE_OTHER;
 }
 
 static enum cause place_by_plan(struct placement *pl, struct md_task *t, struct volume_plan *p,
-                                const struct md_task *moving, char **why)
+                                const struct md_task *moving, struct volume_wait *why)
 {
 	struct orch *orch = pl->orch;
-	if (p->why) {
-		*why = TAKE(p->why);
+	if (p->why.text.len) {
+		*why = p->why;
+		p->why = (struct volume_wait){ 0 };
 		return CAUSE_AWAITS_VOLUME;
 	}
 
@@ -514,8 +515,8 @@ static enum cause place_by_plan(struct placement *pl, struct md_task *t, struct 
 		if (place_unchecked(orch, t, p))
 			return CAUSE_NONE;
 		volume_plan_check(p, orch->tx, t);
-		*why = xasprintf("tries another node if %s finds volume %s still empty",
-		                 store_node_name(orch->s, p->unchecked_on.v[0]), p->unchecked.v[0]);
+		buf_printf(&why->text, "tries another node if %s finds volume %s still empty",
+		           store_node_name(orch->s, p->unchecked_on.v[0]), p->unchecked.v[0]);
 		return CAUSE_OTHER;
 	}
 
@@ -524,7 +525,7 @@ static enum cause place_by_plan(struct placement *pl, struct md_task *t, struct 
 	return place_unbound(orch, t, p, moving, why);
 }
 
-enum cause placement_assign(struct placement *pl, struct md_task *t, char **why)
+enum cause placement_assign(struct placement *pl, struct md_task *t, struct volume_wait *why)
 {
 	struct orch *orch = pl->orch;
 	const struct md_service *svc = store_tx_get(orch->tx, STORE_SERVICE, t->service.s);

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "control/manager/orchestrator/step/view.h"
+#include "control/features/volumes/copies/wait.h"
 
 struct placement {
 	struct orch *orch;
@@ -29,7 +30,7 @@ const struct md_task *placement_writer(struct placement *pl, const struct md_tas
 /* Does a volume or folder of the task, or of its pod, have a say in where it runs? */
 bool placement_matters(struct orch *orch, const struct md_task *t);
 /* Gives a task for which placement matters its node. Otherwise returns why it waits, with a text that the caller frees. */
-enum cause placement_assign(struct placement *pl, struct md_task *t, char **why);
+enum cause placement_assign(struct placement *pl, struct md_task *t, struct volume_wait *why);
 /* Binds the service to the copies that its running tasks have: after an upgrade, or after it was scaled down to one. */
 void placement_adopt(struct placement *pl, struct reconcile *rec);
 /* Is the task on a copy that its service is bound to or, if there is none, on one with data? */

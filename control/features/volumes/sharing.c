@@ -217,7 +217,8 @@ static const struct md_node *cheapest_target(const struct mover *mv, const struc
 	return best;
 }
 
-enum cause sharing_gather(struct mover *mv, const struct md_service *svc, const struct md_task *t, char **why)
+enum cause sharing_gather(struct mover *mv, const struct md_service *svc, const struct md_task *t,
+                          struct volume_wait *why)
 {
 	CLEAN_STRS struct str_list names = { 0 };
 	add_binding(svc, t->slot, &names);
@@ -234,7 +235,8 @@ enum cause sharing_gather(struct mover *mv, const struct md_service *svc, const 
 		struct mover_id id = { 0 };
 		mesh_id_make(mv->orch->rng, id.s);
 		if (move_request(mv->tx, name, to, id.s, &err)) {
-			*why = xasprintf(MD_VOLUME_WAITS " %s, which it shares with other services: %s", name, err.msg);
+			buf_printf(&why->text, MD_VOLUME_WAITS " %s, which it shares with other services: %s", name,
+			           err.msg);
 			return CAUSE_AWAITS_VOLUME;
 		}
 		vec_push(&mv->ids, id);
@@ -243,6 +245,6 @@ enum cause sharing_gather(struct mover *mv, const struct md_service *svc, const 
 	const struct md_move *m = mover_moving(mv, name);
 	if (!m)
 		return CAUSE_NONE;
-	*why = xasprintf(MD_VOLUME_WAITS " %s, which is moving to %s", name, store_node_name(mv->s, m->to.s));
+	buf_printf(&why->text, MD_VOLUME_WAITS " %s, which is moving to %s", name, store_node_name(mv->s, m->to.s));
 	return CAUSE_AWAITS_MOVE;
 }

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "control/features/volumes/moves/mover.h"
+#include "control/features/volumes/copies/wait.h"
 
 /* Adds the ids of the nodes to which the other users of the task's volumes could not follow. No copy binds it yet. */
 void sharing_unsuited(const struct store_tx *tx, const struct md_service *svc, const struct md_task *t,
@@ -11,4 +12,5 @@ void sharing_unsuited(const struct store_tx *tx, const struct md_service *svc, c
  * If services that came earlier have put the task's volumes where it cannot use them, moves these to a node that suits
  * all. Returns why the task waits, with a text that the caller frees.
  */
-enum cause sharing_gather(struct mover *mv, const struct md_service *svc, const struct md_task *t, char **why);
+enum cause sharing_gather(struct mover *mv, const struct md_service *svc, const struct md_task *t,
+                          struct volume_wait *why);

@@ -298,6 +298,7 @@ void admission_swap_specs(struct md_service *s)
 	/* started_at 0: the updater sets it when it starts. */
 	s->update_status->state = MD_UPDATE_ROLLBACK_STARTED;
 	s->update_status->started_at = s->update_status->completed_at = 0;
+	s->update_status->failed_task = (task_id){ 0 };
 	str_set(&s->update_status->message, "manually requested rollback");
 }
 

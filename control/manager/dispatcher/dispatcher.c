@@ -529,6 +529,10 @@ void disp_describe(struct disp *d, const char *node, const struct md_node_descri
 	s->desc = sch_dup(&md_node_description_schema, desc);
 	s->news_in_flight = false;
 	d->wake = true;
+	if (s->desc && store_level(d->store) < MD_MEMBERS_LEVEL) {
+		s->desc->driver_cause = CAUSE_NONE;
+		free(TAKE(s->desc->driver_failure));
+	}
 	if (s->desc && store_level(d->store) < MD_REBOOT_LEVEL) {
 		free(TAKE(s->desc->boot));
 		s->desc->reboot_required = false;

@@ -66,17 +66,17 @@ static int64_t liveness(struct disp *d, struct session *s, struct presence_now i
 	return judged_at < next ? judged_at : next;
 }
 
-#define NO_HEARTBEAT "no heartbeat"
-
 /* The message of a node's status, for a state. Caller frees. */
 static char *message_of(const struct disp *d, int state)
 {
 	char time[CLOCK_TEXT_MAX];
 	if (state == MD_NODE_DISCONNECTED && d->doubts)
-		return xasprintf(NO_HEARTBEAT
-		                 " from most nodes; the leader suspects its own network, and waits up to %s",
-		                 duration_format(d->config.doubt_ns, time));
-	return xstrdup(state == MD_NODE_DOWN ? "heartbeat failure" : state == MD_NODE_DISCONNECTED ? NO_HEARTBEAT : "");
+		return xasprintf(
+			"no heartbeat from most nodes; the leader suspects its own network, and waits up to %s",
+			duration_format(d->config.doubt_ns, time));
+	if (state == MD_NODE_DISCONNECTED)
+		return xstrdup("no heartbeat");
+	return xstrdup(state == MD_NODE_DOWN ? "heartbeat failure" : "");
 }
 
 /* Managers that have just booted cannot tell a crash from a shutdown of the nodes that they have not heard yet. */
@@ -103,7 +103,8 @@ static void write_node(const struct disp *d, struct session *s, struct store_tx 
 	if (s->is.heard_at == PRESENCE_NEVER)
 		want = n->status.state; /* joined, but never connected: its state stays as created */
 	/* A message of others, such as why the node was demoted, stays while its state does. */
-	bool ours = n->status.message && starts_with(n->status.message, NO_HEARTBEAT);
+	enum cause cause = n->status.cause ?: legacy_node_cause(n->status.message);
+	bool ours = cause == CAUSE_NO_HEARTBEAT;
 	CLEAN_FREE char *message = want != n->status.state || ours ? message_of(d, want) : NULL;
 	/* Fields that managers decide stay; the node's address, state and description are replaced. */
 	bool news = want != n->status.state || (message && !streq(message, n->status.message)) ||
@@ -117,6 +118,8 @@ static void write_node(const struct disp *d, struct session *s, struct store_tx 
 	e->unheard &= !s->met;
 	if (message)
 		str_set(&e->status.message, message);
+	if (message && store_level(store_tx_base(tx)) >= MD_MEMBERS_LEVEL)
+		e->status.cause = want == MD_NODE_DISCONNECTED ? CAUSE_NO_HEARTBEAT : CAUSE_OTHER;
 	e->status.state = want;
 	if (s->addr)
 		str_set(&e->status.addr, s->addr);
@@ -150,6 +153,9 @@ static void write_status(const struct pending_status *p, struct store_tx *tx)
 		free(TAKE(e->status.ingress_ports));
 	if (store_level(store_tx_base(tx)) < MD_CAUSES_LEVEL)
 		e->status.cause = CAUSE_NONE;
+	if (store_level(store_tx_base(tx)) < MD_MEMBERS_LEVEL)
+		free(TAKE(e->status.subject));
+	free(TAKE(e->status.parts)); /* Only the leader writes them. */
 	if (store_level(store_tx_base(tx)) < MD_BALANCE_LEVEL)
 		e->status.faults.n = 0;
 	if (store_level(store_tx_base(tx)) < MD_REBOOT_LEVEL)

@@ -21,7 +21,9 @@
  * 16: client certificates, HTTP/2 and timeouts of routes; the handshakes that an update waits for.
  * 17: ports whose requests are balanced between tasks; fewer requests for tasks that fail;
  *     the files of a release; the backups of the cluster.
- * 18: the members of stateful services; the readiness of tasks.
+ * 18: the members of stateful services; the readiness of tasks;
+ *     the subjects and parts of tasks' errors, the causes of nodes' messages and drivers;
+ *     the task that has halted an update.
  */
 #include "control/manager/store/store_impl.h"
 #include "control/model/objects/cluster.h"

@@ -86,10 +86,13 @@ void runs_on_task(struct manager *mgr, const struct md_task *t)
 		answer(q, 0, NULL);
 		return;
 	}
-	const char *more = t->status.message ? strstr(t->status.message, ": ") : NULL;
+
+	uint32_t detail_at = md_task_wait_parts(t).detail_at;
+	const char *detail = detail_at ? t->status.message + detail_at : "";
+	const char *colon = detail_at ? ": " : "";
 	bool lease = *md_task_network_of(t); /* otherwise a container of an earlier release's node */
 	CLEAN_FREE char *why = xasprintf(
-		"%s%s%s", lease ? "" : "cannot run the container on this node: ", t->status.err, more ? more : "");
+		"%s%s%s%s", lease ? "" : "cannot run the container on this node: ", t->status.err, colon, detail);
 	/* The task stays in the store until the node asks for its removal. */
 	answer(q, MESH_E_CONFLICT, why);
 }

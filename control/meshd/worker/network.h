@@ -37,6 +37,7 @@ void network_resign(struct network *n, bool machine);
 #define NETWORK_MARK "mesh" /* prefix of our devices, tables and chains */
 const char *network_driver(const struct network *n);
 enum cause network_driver_cause(const struct network *n);
+const char *network_driver_failure(const struct network *n);
 /* Is the port published by a service, or open in a process of the host? Writes which into who. */
 bool network_port_taken(const struct network *n, const struct md_port *p, char who[96]);
 /* Fails while the data plane is not open. */

@@ -744,6 +744,11 @@ enum cause network_driver_cause(const struct network *n)
 	return n->open ? dp_driver_cause(n->dp) : CAUSE_NONE;
 }
 
+const char *network_driver_failure(const struct network *n)
+{
+	return n->open ? dp_driver_failure(n->dp) : "";
+}
+
 const char *network_driver(const struct network *n)
 {
 	return n->driver;

@@ -315,6 +315,9 @@ static struct md_node_description *describe(struct session *s)
 	d->leaving = m->machine_leaves;
 	d->level = store_level_known;
 	network_describe(m->network, d);
+	d->driver_cause = network_driver_cause(m->network);
+	if (*network_driver_failure(m->network))
+		str_set(&d->driver_failure, network_driver_failure(m->network));
 	disk_describe(m->disk, d);
 	struct bytes issuer = net_identity_issuer(m->identity);
 	d->tls.trust_root = ca_pem_of(net_identity_root(m->identity));

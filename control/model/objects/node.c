@@ -75,6 +75,8 @@ SCHEMA(SF(1, STR, "Hostname", hostname, 0),
        SF(32, STR, "bulk_tcp", bulk_tcp, SCH_INTERNAL | SCH_SINCE(MD_NETWORKING_LEVEL)),
        SF(33, STR, "fast_path", fast_path, SCH_INTERNAL), /* it needs no level: each session reports it again */
        SF(34, STR, "boot", boot, SCH_INTERNAL | SCH_SINCE(MD_REBOOT_LEVEL)),
+       SF(60, U32, "driver_cause", driver_cause, SCH_INTERNAL | SCH_SINCE(MD_MEMBERS_LEVEL)),
+       SF(61, STR, "driver_failure", driver_failure, SCH_INTERNAL | SCH_SINCE(MD_MEMBERS_LEVEL)),
        SF(35, BOOL, "RebootRequired", reboot_required, SCH_SINCE(MD_REBOOT_LEVEL)));
 #undef T
 
@@ -88,6 +90,7 @@ SCHEMA(SF(1, STR, "Name", name, 0),
 #define T md_node_status
 SCHEMA(SF_ENUM(1, "State", state, &md_node_state_names, SCH_ALWAYS),
        SF(2, STR, "Message", message, 0),
+       SF(60, U32, "cause", cause, SCH_INTERNAL | SCH_SINCE(MD_MEMBERS_LEVEL)),
        SF(3, STR, "Addr", addr, 0));
 #undef T
 

@@ -46,6 +46,8 @@ struct md_node_description {
 	struct md_engine engine;
 	struct md_tls_info tls;
 	char *data_plane;                         /* internal: driver in use and why, "ebpf" / "nft: <reason>" */
+	uint32_t driver_cause;                    /* internal: enum cause, why the driver is nft */
+	char *driver_failure;                     /* internal: why the ebpf driver did not start */
 	char *data_path_addr;                     /* internal: address for VXLAN packets to this node */
 	struct str_list host_addrs;               /* internal: all addresses of the host, for published ports */
 	SCH_LIST(struct md_host_port) host_ports; /* internal */
@@ -82,6 +84,7 @@ struct md_node_status {
 	int state; /* enum md_node_state */
 	char *message;
 	char *addr;
+	uint32_t cause; /* internal: enum cause, of the message */
 };
 struct md_manager_status {
 	bool leader;

@@ -2,6 +2,7 @@
 #include "control/model/objects/service.h"
 
 #include "base/core/mem.h"
+#include "control/model/objects/levels.h"
 
 MD_NAMES(md_failure_action_names, "", "pause", "continue", "rollback");
 MD_NAMES(md_update_order_names, "", "stop-first", "start-first");
@@ -47,6 +48,7 @@ SCHEMA(SF(1, STR, "Name", name, SCH_ALWAYS),
 
 #define T md_update_status
 static SCHEMA(SF_ENUM(1, "State", state, &md_update_state_names, 0),
+              SF(60, ID, "failed_task", failed_task, SCH_INTERNAL | SCH_SINCE(MD_MEMBERS_LEVEL)),
               SF(2, TIME, "StartedAt", started_at, 0),
               SF(3, TIME, "CompletedAt", completed_at, 0),
               SF(4, STR, "Message", message, 0));

@@ -49,7 +49,8 @@ struct md_service_spec {
 	struct md_endpoint_spec *endpoint;
 };
 struct md_update_status {
-	int state; /* enum md_update_state */
+	int state;           /* enum md_update_state */
+	task_id failed_task; /* internal: the task that has paused the update, or begun the rollback */
 	int64_t started_at, completed_at;
 	char *message;
 };

@@ -27,6 +27,13 @@ static SCHEMA(SF(1, BOOL, "Ready", ready, SCH_ALWAYS),
               SF(4, STR, "Output", output, 0));
 #undef T
 
+#define T wait_parts
+static SCHEMA(SF(1, U32, "fact_len", fact_len, 0),
+              SF(2, U32, "advice_at", advice_at, 0),
+              SF(3, U32, "detail_at", detail_at, 0),
+              SF(4, BOOL, "advises_forget", advises_forget, 0));
+#undef T
+
 #define T md_task_status
 SCHEMA(SF(1, TIME, "Timestamp", timestamp, SCH_ALWAYS),
        SF_ENUM(2, "State", state, &md_task_state_names, SCH_ALWAYS),
@@ -41,6 +48,8 @@ SCHEMA(SF(1, TIME, "Timestamp", timestamp, SCH_ALWAYS),
        SF_LIST(12, "listens", listens, &md_port_schema, SCH_INTERNAL | SCH_SINCE(MD_LISTENS_LEVEL)),
        SF(13, STR, "ingress_ports", ingress_ports, SCH_INTERNAL | SCH_SINCE(MD_RELEASES_LEVEL)),
        SF(14, U32, "cause", cause, SCH_INTERNAL | SCH_SINCE(MD_CAUSES_LEVEL)),
+       SF(60, STR, "subject", subject, SCH_INTERNAL | SCH_SINCE(MD_MEMBERS_LEVEL)),
+       SF_PTR(61, "parts", parts, &wait_parts_schema, SCH_INTERNAL | SCH_SINCE(MD_MEMBERS_LEVEL)),
        SF_LIST(15, "faults", faults, &dp_port_state_schema, SCH_INTERNAL | SCH_SINCE(MD_BALANCE_LEVEL)),
        SF_PTR(16, "Readiness", readiness, &md_readiness_schema, SCH_SINCE(MD_MEMBERS_LEVEL)));
 #undef T
@@ -174,6 +183,27 @@ enum cause md_task_cause(const struct md_task *t)
 	if (t->status.cause)
 		return t->status.cause;
 	return legacy_task_cause(t->status.err, t->status.message, image ?: "");
+}
+
+char *md_task_subject(const struct md_task *t)
+{
+	if (!streq(t->status.subject, ""))
+		return xstrdup(t->status.subject);
+	return legacy_task_subject(md_task_cause(t), t->status.err ?: "");
+}
+
+struct wait_parts md_task_wait_parts(const struct md_task *t)
+{
+	const char *err = t->status.err ?: "";
+	const char *message = t->status.message ?: "";
+	if (!t->status.parts)
+		return legacy_wait_parts(err, message);
+
+	struct wait_parts parts = *t->status.parts;
+	parts.fact_len = (uint32_t)strnlen(err, parts.fact_len);
+	parts.advice_at = (uint32_t)strnlen(err, parts.advice_at);
+	parts.detail_at = (uint32_t)strnlen(message, parts.detail_at);
+	return parts;
 }
 
 bool md_task_exited(const struct md_task *t)

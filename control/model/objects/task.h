@@ -57,7 +57,9 @@ struct md_task_status {
 	SCH_LIST(struct md_port) listens; /* internal: protocol and target of the ports that it listens on */
 	/* Internal, behind the front door: the TCP ports of its ingress address, like silent, or "none". NULL: not known. */
 	char *ingress_ports;
-	uint32_t cause; /* internal: enum cause, of err or of its wait; read it with md_task_cause */
+	uint32_t cause;           /* internal: enum cause, of err or of its wait; read it with md_task_cause */
+	char *subject;            /* internal: read it with md_task_subject */
+	struct wait_parts *parts; /* internal: read them with md_task_wait_parts */
 	struct dp_port_states
 		faults; /* internal: TCP ports that take no connections, and open ones that listens lacks */
 	struct md_readiness *readiness; /* It is NULL until a check has ended. */
@@ -122,6 +124,13 @@ extern const struct schema md_task_status_schema, md_attachment_schema, md_task_
 
 /* Why the task has failed or waits, also if an older release has said so. */
 enum cause md_task_cause(const struct md_task *t);
+/*
+ * Returns what the task's error is about, or NULL: a capability, a secret, a config, or a text with the source or target
+ * of a mount. The caller frees it.
+ */
+char *md_task_subject(const struct md_task *t);
+/* The parts lie within the task's error and message. */
+struct wait_parts md_task_wait_parts(const struct md_task *t);
 /* Has it failed with an exit code of its program? */
 bool md_task_exited(const struct md_task *t);
 /* Has listens this TCP port? Does the task take connections there, even if late, as far as its node knows? */

@@ -84,10 +84,31 @@ static void texts_of_older_nodes_are_translated(void **state)
 	                 CAUSE_OUT_OF_SEQUENCE);
 }
 
+static void the_name_of_an_image_asks_for_no_login(void **state)
+{
+	(void)state;
+	assert_false(legacy_wants_login("No such image: r.test/denied:1", "r.test/denied:1"));
+	assert_true(legacy_wants_login("pull access denied for r.test/denied:1", "r.test/denied:1"));
+	assert_true(legacy_wants_login("denied: requested access", "e"));
+}
+
+static void a_subject_lasts_as_long_as_its_error(void **state)
+{
+	struct mesh_err err = { 0 };
+	(void)state;
+
+	mesh_wrap(&err, mesh_about(&err, "/data", mesh_fail(&err, -EIO, "read")), "mount");
+	assert_string_equal(err.subject, "/data");
+	mesh_fail(&err, -EIO, "write");
+	assert_string_equal(err.subject, "");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(the_first_to_know_names_the_cause),
+		cmocka_unit_test(the_name_of_an_image_asks_for_no_login),
+		cmocka_unit_test(a_subject_lasts_as_long_as_its_error),
 		cmocka_unit_test(names_of_users_do_not_count_in_the_text_of_a_runtime),
 		cmocka_unit_test(only_a_whole_line_of_a_child_names_a_cause),
 		cmocka_unit_test(texts_of_older_nodes_are_translated),

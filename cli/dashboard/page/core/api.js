@@ -9,10 +9,11 @@ const PATIENCE_MS = 40000;
 export const session = {};
 
 export class ApiError extends Error {
-	/** @param {number} status 0: no answer came @param {string} message */
-	constructor(status, message) {
+	/** @param {number} status 0: no answer came @param {string} message @param {string} [outage] see relay.c */
+	constructor(status, message, outage) {
 		super(message);
 		this.status = status;
+		this.outage = outage;
 	}
 }
 
@@ -33,7 +34,7 @@ async function request(method, path, body, signal) {
 		session.refusal = { message: 'This browser has no session.', ...value };
 		redraw();
 	}
-	if (!answer.ok) throw new ApiError(answer.status, value?.message ?? `${answer.status} ${answer.statusText}`);
+	if (!answer.ok) throw new ApiError(answer.status, value?.message ?? `${answer.status} ${answer.statusText}`, value?.outage);
 	return value;
 }
 

@@ -7,7 +7,7 @@ import { messageOf } from './format.js';
 /** @typedef {import('./types.js').ClusterEvent} ClusterEvent */
 /**
  * @template T
- * @typedef {{value?: T, error?: string, status?: number, busy: boolean, refresh: () => void}} Answer status: of the error
+ * @typedef {{value?: T, error?: string, status?: number, outage?: string, busy: boolean, refresh: () => void}} Answer status, outage: of the error
  */
 
 const RETRY_MS = 3000;
@@ -36,10 +36,11 @@ export function watch(path, signal, { on, every, got } = {}) {
 	async function fetchOnce() {
 		answer.busy = true;
 		try {
-			Object.assign(answer, { value: await get(path, signal), error: undefined, status: undefined });
+			Object.assign(answer, { value: await get(path, signal), error: undefined, status: undefined, outage: undefined });
 			got?.(answer.value);
 		} catch (error) {
-			Object.assign(answer, { error: messageOf(error), status: error instanceof ApiError ? error.status : 0 });
+			const refusal = error instanceof ApiError ? error : undefined;
+			Object.assign(answer, { error: messageOf(error), status: refusal?.status ?? 0, outage: refusal?.outage });
 		}
 		answer.busy = false;
 		redraw();

@@ -55,12 +55,20 @@ function navigation() {
 				h('button.plain.last', { onclick: signOut }, 'Sign out'))));
 }
 
+/** @param {number | undefined} status @param {string | undefined} outage */
+function troubleTitle(status, outage) {
+	if (status === 0) return 'No connection to meshctl';
+	if (status === 502) return 'No connection to the daemon';
+	if (status === 404) return 'This manager\'s meshd is too old for the dashboard';
+	if (outage === 'not-manager') return 'The dashboard needs a manager';
+	if (outage === 'no-leader') return 'The cluster has no leader';
+	return 'The cluster does not answer';
+}
+
 function troubleNotice() {
-	const { error, status } = trouble() ?? {};
+	const { error, status, outage } = trouble() ?? {};
 	if (!error) return undefined;
-	const title = status === 0 ? 'No connection to meshctl' : status === 502 ? 'No connection to the daemon'
-		: status === 404 ? 'This manager\'s meshd is too old for the dashboard' : /not a swarm manager/i.test(error) ? 'The dashboard needs a manager'
-			: /leader/i.test(error) ? 'The cluster has no leader' : 'The cluster does not answer';
+	const title = troubleTitle(status, outage);
 	return h('div.trouble', null, notice('warning', h('b', null, title), h('p', null, error),
 		h('p.quiet', null, isLoaded() ? 'This is the last known state. The page tries again by itself.' : 'The page tries again by itself.')));
 }

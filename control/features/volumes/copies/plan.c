@@ -218,19 +218,26 @@ static const char *home_of(const struct claimed_volume *cv)
 
 /* ---- messages ---- */
 
-static void put_forget(struct buf *b, const struct str_list *volumes, const char *from)
+static void advise_forget(struct volume_wait *w, const char *name)
 {
-	buf_printf(b, ". To start empty: meshctl volume forget ");
-	strs_put(b, volumes, " ");
+	buf_printf(volume_wait_advice(w), "start empty: meshctl volume forget %s", name);
+	w->parts.advises_forget = true;
+}
+
+static void put_forget(struct volume_wait *w, const struct str_list *volumes, const char *from)
+{
+	CLEAN_BUF struct buf names = { 0 };
+	strs_put(&names, volumes, " ");
+	advise_forget(w, buf_str(&names));
 	if (from)
-		buf_printf(b, " --from %s", from);
+		buf_printf(&w->text, " --from %s", from);
 }
 
 /* Takes why. A plan keeps the first reason that it gets. */
-static void set_why(struct volume_plan *p, char *why)
+static void set_why(struct volume_plan *p, struct volume_wait why)
 {
-	if (p->why)
-		free(why);
+	if (p->why.text.len)
+		buf_fini(&why.text);
 	else
 		p->why = why;
 }
@@ -243,45 +250,50 @@ static void put_no_failover(struct buf *b, const struct md_volume *v)
 		buf_printf(b, ". Its standby does not take over: %s", c->no_failover);
 }
 
-static void put_standby(struct buf *b, const struct store_tx *tx, const char *name)
+static void put_standby(struct volume_wait *w, const struct store_tx *tx, const char *name)
 {
 	const struct md_volume *v = volume_get(tx, name);
 	const struct md_volume_copy *c = md_volume_standby(v);
 	if (c)
-		buf_printf(b, ". To go on with the standby: meshctl volume use %s %s", name,
+		buf_printf(volume_wait_advice(w), "go on with the standby: meshctl volume use %s %s", name,
 		           store_node_ref(store_tx_base(tx), c->node.s, c->hostname));
 }
 
-static char *why_missing(const struct store_tx *tx, const char *name, const char *host)
+static struct volume_wait why_missing(const struct store_tx *tx, const char *name, const char *host)
 {
-	struct buf b = { 0 };
-	buf_printf(&b, MD_VOLUME_WAITS " %s, which is missing from the disk of %s", name, host);
-	put_no_failover(&b, volume_get(tx, name));
+	struct volume_wait w = { 0 };
+	buf_printf(&w.text, MD_VOLUME_WAITS " %s, which is missing from the disk of %s", name, host);
+	put_no_failover(&w.text, volume_get(tx, name));
 
-	buf_puts(&b, ". To go on: mount that disk");
+	buf_puts(volume_wait_advice(&w), "go on: mount that disk");
 	if (store_cluster(store_tx_base(tx))->epochs.n)
-		buf_puts(&b, ", or let a machine that got the volume after the swarm's backup join again");
-	put_standby(&b, tx, name);
-	buf_printf(&b, ". To start empty: meshctl volume forget %s", name);
-	return buf_take_str(&b);
+		buf_puts(&w.text, ", or let a machine that got the volume after the swarm's backup join again");
+	put_standby(&w, tx, name);
+	advise_forget(&w, name);
+	return w;
 }
 
-static char *why_recalled(const char *name, const char *host, const struct md_volume_copy *heir)
+static struct volume_wait why_recalled(const char *name, const char *host, const struct md_volume_copy *heir)
 {
-	return xasprintf(MD_VOLUME_WAITS " %s on %s, until %s has said whether a task has run on its standby. To go on "
-	                                 "without that: meshctl volume use %s %s",
-	                 name, host, heir->hostname, name, host);
+	struct volume_wait w = { 0 };
+	buf_printf(&w.text, MD_VOLUME_WAITS " %s on %s, until %s has said whether a task has run on its standby", name,
+	           host, heir->hostname);
+	buf_printf(volume_wait_advice(&w), "go on without that: meshctl volume use %s %s", name, host);
+	return w;
 }
 
-static char *why_behind(const char *name, const char *host, const struct md_volume_copy *ahead)
+static struct volume_wait why_behind(const char *name, const char *host, const struct md_volume_copy *ahead)
 {
-	return xasprintf(MD_VOLUME_WAITS
-	                 " %s: the disk of %s was set back or emptied, and the standby on %s has later files. To go on "
-	                 "with those: meshctl volume use %s %s. To go on without them: meshctl volume use %s %s",
-	                 name, host, ahead->hostname, name, ahead->hostname, name, host);
+	struct volume_wait w = { 0 };
+	buf_printf(&w.text,
+	           MD_VOLUME_WAITS " %s: the disk of %s was set back or emptied, and the standby on %s has later files",
+	           name, host, ahead->hostname);
+	buf_printf(volume_wait_advice(&w), "go on with those: meshctl volume use %s %s", name, ahead->hostname);
+	buf_printf(volume_wait_advice(&w), "go on without them: meshctl volume use %s %s", name, host);
+	return w;
 }
 
-static char *why_no_takeover(const struct volume_plan *p, const struct store_tx *tx, const char *refusal)
+static struct volume_wait why_no_takeover(const struct volume_plan *p, const struct store_tx *tx, const char *refusal)
 {
 	const struct md_volume *v = volume_get(tx, p->volumes.v[0]);
 	const struct md_volume_copy *lost = md_volume_current(v);
@@ -290,30 +302,30 @@ static char *why_no_takeover(const struct volume_plan *p, const struct store_tx 
 	const char *shutdown = home ? md_node_shutdown(home) : NULL;
 	const char *lost_host = lost ? lost->hostname : "a node";
 
-	struct buf b = { 0 };
-	buf_printf(&b, MD_VOLUME_WAITS " %s on %s, which %s. Its standby does not take over: %s ", v->name, lost_host,
-	           shutdown ?: "is down", p->hostname);
+	struct volume_wait w = { 0 };
+	buf_printf(&w.text, MD_VOLUME_WAITS " %s on %s, which %s. Its standby does not take over: %s ", v->name,
+	           lost_host, shutdown ?: "is down", p->hostname);
 	if (!n || n->status.state != MD_NODE_READY)
-		buf_puts(&b, "is down too");
+		buf_puts(&w.text, "is down too");
 	else if (md_node_available(n) != MD_AVAIL_ACTIVE)
-		buf_printf(&b, "has the availability %s", md_availability_names.names[md_node_available(n)]);
+		buf_printf(&w.text, "has the availability %s", md_availability_names.names[md_node_available(n)]);
 	else
-		buf_printf(&b, "does not take the task: %s", refusal);
+		buf_printf(&w.text, "does not take the task: %s", refusal);
 
-	buf_printf(&b,
-	           ". To go on with the standby: let %s take the task, or meshctl volume use %s %s and then meshctl "
+	buf_printf(volume_wait_advice(&w),
+	           "go on with the standby: let %s take the task, or meshctl volume use %s %s and then meshctl "
 	           "volume move %s NODE",
 	           p->hostname, v->name, p->hostname, v->name);
 	if (!shutdown)
-		put_forget(&b, &p->volumes, p->from);
-	return buf_take_str(&b);
+		put_forget(&w, &p->volumes, p->from);
+	return w;
 }
 
 char *folder_way_out(const struct store *s, const char *service)
 {
 	CLEAN_FREE char *advice = md_label_advice(store_by_name(s, STORE_SERVICE, service), service, MD_LABEL_VOLUMES,
 	                                          MD_VOLUMES_DISPOSABLE);
-	return xasprintf("To start elsewhere without its files: %s", advice);
+	return xasprintf("start elsewhere without its files: %s", advice);
 }
 
 static void put_node_state(struct buf *b, const struct md_node *n, const char *refusal)
@@ -328,59 +340,63 @@ static void put_node_state(struct buf *b, const struct md_node *n, const char *r
 		buf_printf(b, "does not take the task: %s", refusal);
 }
 
-static void put_advice(struct buf *b, const struct volume_plan *p, const struct store_tx *tx, const struct md_node *n)
+static void put_advice(struct volume_wait *w, const struct volume_plan *p, const struct store_tx *tx,
+                       const struct md_node *n)
 {
 	if (p->folders_of) {
 		CLEAN_FREE char *way_out = folder_way_out(store_tx_base(tx), p->folders_of);
-		buf_printf(b, ". %s", way_out);
+		buf_puts(volume_wait_advice(w), way_out);
 		return;
 	}
 
 	if (n && n->status.state == MD_NODE_READY) {
-		buf_printf(b, ". To take the data elsewhere: meshctl volume move %s NODE", p->volumes.v[0]);
+		buf_printf(volume_wait_advice(w), "take the data elsewhere: meshctl volume move %s NODE",
+		           p->volumes.v[0]);
 	} else {
-		put_no_failover(b, volume_get(tx, p->volumes.v[0]));
+		put_no_failover(&w->text, volume_get(tx, p->volumes.v[0]));
 		for (size_t i = 0; i < p->volumes.n; i++)
-			put_standby(b, tx, p->volumes.v[i]);
+			put_standby(w, tx, p->volumes.v[i]);
 	}
-	put_forget(b, &p->volumes, p->from);
+	put_forget(w, &p->volumes, p->from);
 }
 
-char *volume_plan_why(const struct volume_plan *p, const struct store_tx *tx, const char *refusal)
+struct volume_wait volume_plan_why(const struct volume_plan *p, const struct store_tx *tx, const char *refusal)
 {
 	if (p->takeover)
 		return why_no_takeover(p, tx, refusal);
 
-	struct buf b = { 0 };
+	struct volume_wait w = { 0 };
 	const char *waits = p->folders_of ? MD_FOLDER_WAITS : MD_VOLUME_WAITS;
-	buf_printf(&b, "%s%s ", waits, p->volumes.n > 1 ? "s" : "");
-	strs_put(&b, &p->volumes, ", ");
-	buf_printf(&b, " on %s, which ", p->hostname);
+	buf_printf(&w.text, "%s%s ", waits, p->volumes.n > 1 ? "s" : "");
+	strs_put(&w.text, &p->volumes, ", ");
+	buf_printf(&w.text, " on %s, which ", p->hostname);
 
 	const struct md_node *n = node_of(tx, p->node.s);
 	if (n && md_node_shutdown(n)) {
 		/* The node's data is expected back, so the advice gives nothing up. */
-		buf_puts(&b, md_node_shutdown(n));
-		put_no_failover(&b, volume_get(tx, p->volumes.v[0]));
-		buf_puts(&b, ". To go on: let that machine boot");
+		buf_puts(&w.text, md_node_shutdown(n));
+		put_no_failover(&w.text, volume_get(tx, p->volumes.v[0]));
+		buf_puts(volume_wait_advice(&w), "go on: let that machine boot");
 	} else {
-		put_node_state(&b, n, refusal);
-		put_advice(&b, p, tx, n);
+		put_node_state(&w.text, n, refusal);
+		put_advice(&w, p, tx, n);
 	}
-	return buf_take_str(&b);
+	return w;
 }
 
-char *volume_plan_why_avoided(const struct volume_plan *p, const struct store_tx *tx, const char *refusal)
+struct volume_wait volume_plan_why_avoided(const struct volume_plan *p, const struct store_tx *tx, const char *refusal)
 {
 	const char *host = hostname_of(tx, volume_get(tx, p->old), p->avoid.v[0]);
 	const struct md_volume_copy *c = md_volume_copy_on(volume_get(tx, p->old), p->avoid.v[0]);
 	if (c && c->missing)
 		return why_missing(tx, p->old, host);
 
-	return xasprintf(MD_VOLUME_WAITS
-	                 " %s: %s has an old copy, and of the others there is %s. To go on with that copy: "
-	                 "meshctl volume use %s %s. To start empty there: meshctl volume rm %s, on %s",
-	                 p->old, host, refusal, p->old, host, p->old, host);
+	struct volume_wait w = { 0 };
+	buf_printf(&w.text, MD_VOLUME_WAITS " %s: %s has an old copy, and of the others there is %s", p->old, host,
+	           refusal);
+	buf_printf(volume_wait_advice(&w), "go on with that copy: meshctl volume use %s %s", p->old, host);
+	buf_printf(volume_wait_advice(&w), "start empty there: meshctl volume rm %s, on %s", p->old, host);
+	return w;
 }
 
 /* ---- volumes that bind ---- */
@@ -395,25 +411,27 @@ static bool several_in_use(const struct claimed_volume *cv)
 }
 
 /* The volume is on node, and the task's other volumes are elsewhere. */
-static char *why_apart(const struct volume_plan *p, const struct claimed_volume *cv, const char *node)
+static struct volume_wait why_apart(const struct volume_plan *p, const struct claimed_volume *cv, const char *node)
 {
 	const char *name = cv->name;
 	const char *host = hostname_of(cv->tx, cv->v, node);
 	const char *other = p->volumes.v[0];
 	const struct md_volume_copy *here = md_volume_copy_on(cv->v, p->node.s);
 	const struct md_volume_copy *there = md_volume_copy_on(volume_get(cv->tx, other), node);
-	struct buf b = { 0 };
+	struct volume_wait w = { 0 };
 
-	buf_printf(&b, MD_VOLUME_WAITS " %s: it is on %s, but volume %s is on %s", name, host, other, p->hostname);
+	buf_printf(&w.text, MD_VOLUME_WAITS " %s: it is on %s, but volume %s is on %s", name, host, other, p->hostname);
 	/* If the user has failed over only one of the two, a move would join files of two moments. */
 	if (here && here->standby)
-		buf_printf(&b, ". To go on with its standby there: meshctl volume use %s %s", name, p->hostname);
+		buf_printf(volume_wait_advice(&w), "go on with its standby there: meshctl volume use %s %s", name,
+		           p->hostname);
 	else if (there && there->standby)
-		buf_printf(&b, ". To go on with the standby of %s: meshctl volume use %s %s", other, other, host);
+		buf_printf(volume_wait_advice(&w), "go on with the standby of %s: meshctl volume use %s %s", other,
+		           other, host);
 	else
-		buf_printf(&b, ". To bring them together: meshctl volume move %s %s", name, p->hostname);
-	buf_printf(&b, ". To start empty: meshctl volume forget %s", name);
-	return buf_take_str(&b);
+		buf_printf(volume_wait_advice(&w), "bring them together: meshctl volume move %s %s", name, p->hostname);
+	advise_forget(&w, name);
+	return w;
 }
 
 static void require(struct volume_plan *p, const struct claimed_volume *cv, const char *node)
@@ -510,6 +528,18 @@ static const struct md_volume_copy *latest_old_copy(const struct claimed_volume 
 	return best;
 }
 
+static struct volume_wait why_gone(const struct claimed_volume *cv, const struct md_volume_copy *old)
+{
+	const char *ref = store_node_ref(store_tx_base(cv->tx), old->node.s, old->hostname);
+	struct volume_wait w = { 0 };
+
+	buf_printf(&w.text, MD_VOLUME_WAITS " %s: the copy in use is gone, and %s has an old one", cv->name,
+	           old->hostname);
+	buf_printf(volume_wait_advice(&w), "go on with that: meshctl volume use %s %s", cv->name, ref);
+	advise_forget(&w, cv->name);
+	return w;
+}
+
 /* No copy is in use. An old one with data must not be passed over without the user's word. */
 static void check_old_copies(struct volume_plan *p, const struct claimed_volume *cv)
 {
@@ -522,11 +552,7 @@ static void check_old_copies(struct volume_plan *p, const struct claimed_volume 
 
 	const struct md_volume_copy *c = latest_old_copy(cv);
 	if (c && !cv->v->forgotten)
-		set_why(p, xasprintf(MD_VOLUME_WAITS
-		                     " %s: the copy in use is gone, and %s has an old one. To go on with that: "
-		                     "meshctl volume use %s %s. To start empty: meshctl volume forget %s",
-		                     cv->name, c->hostname, cv->name,
-		                     store_node_ref(store_tx_base(cv->tx), c->node.s, c->hostname), cv->name));
+		set_why(p, why_gone(cv, c));
 }
 
 static bool is_unknown(const struct claimed_volume *cv, const struct md_node *n)
@@ -544,14 +570,14 @@ static bool slot_was_assigned(const struct volume_claim *c)
 	return false;
 }
 
-static char *why_unknown(const char *name, const struct str_list *hosts)
+static struct volume_wait why_unknown(const char *name, const struct str_list *hosts)
 {
-	struct buf b = { 0 };
-	buf_printf(&b, MD_VOLUME_WAITS " %s: it may be on a node that is down or not upgraded (", name);
-	strs_put(&b, hosts, ", ");
-	buf_printf(&b, "). If you know where: meshctl volume use %s NODE. To start empty: meshctl volume forget %s",
-	           name, name);
-	return buf_take_str(&b);
+	struct volume_wait w = { 0 };
+	buf_printf(&w.text, MD_VOLUME_WAITS " %s: it may be on a node that is down or not upgraded (", name);
+	strs_put(&w.text, hosts, ", ");
+	buf_printf(&w.text, "). If you know where: meshctl volume use %s NODE", name);
+	advise_forget(&w, name);
+	return w;
 }
 
 /* A service from before the upgrade may have left its data on a node that has not reported since. */
@@ -636,16 +662,20 @@ static void prefer_last(struct volume_plan *p, const struct claimed_volume *cv)
 
 /* ---- a claim ---- */
 
-static char *why_restored(const struct claimed_volume *cv, const struct md_node *late, const char *home)
+static struct volume_wait why_restored(const struct claimed_volume *cv, const struct md_node *late, const char *home)
 {
 	const char *ref = store_node_ref(store_tx_base(cv->tx), late->meta.id, NULL);
 	const char *verb = home ? "use" : "forget";
 	const char *operand = home ? " NODE" : "";
 
-	return xasprintf(MD_VOLUME_WAITS
-	                 " %s: the swarm was restored, and %s, which may have a later copy, has not reported since. "
-	                 "To go on without that node: meshctl node rm %s, or meshctl volume %s %s%s",
-	                 cv->name, md_node_name(late), ref, verb, cv->name, operand);
+	struct volume_wait w = { .parts.advises_forget = !home };
+	buf_printf(&w.text,
+	           MD_VOLUME_WAITS
+	           " %s: the swarm was restored, and %s, which may have a later copy, has not reported since",
+	           cv->name, md_node_name(late));
+	buf_printf(volume_wait_advice(&w), "go on without that node: meshctl node rm %s, or meshctl volume %s %s%s",
+	           ref, verb, cv->name, operand);
+	return w;
 }
 
 static void add_required(struct volume_plan *p, const struct claimed_volume *cv)
@@ -716,7 +746,7 @@ void volume_plan_fini(struct volume_plan *p)
 	free(p->old);
 	strs_clear(&p->unchecked);
 	strs_clear(&p->unchecked_on);
-	free(p->why);
+	buf_fini(&p->why.text);
 	*p = (struct volume_plan){ 0 };
 }
 

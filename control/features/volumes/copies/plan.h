@@ -7,6 +7,7 @@
 #pragma once
 
 #include "control/features/volumes/copies/copies.h"
+#include "control/features/volumes/copies/wait.h"
 
 struct volume_plan {
 	node_id node;            /* The task runs there or waits. It is empty if no volume binds the task. */
@@ -23,7 +24,7 @@ struct volume_plan {
 	/* The volumes with a copy that binds no task because a report says empty, and whose nodes have to look again. */
 	struct str_list unchecked;
 	struct str_list unchecked_on; /* those nodes */
-	char *why;                    /* If no node will do, this says why. */
+	struct volume_wait why;       /* If no node will do, this says why. */
 };
 
 /* A task to be placed, with the earlier tasks of its service, oldest first. They may be limited to those of its slot. */
@@ -37,9 +38,9 @@ struct volume_claim {
 void volume_plan_add(struct volume_plan *p, const struct store_tx *tx, const struct volume_claim *c);
 void volume_plan_fini(struct volume_plan *p);
 /* Says why the task waits although the plan has a node. refusal is the scheduler's reason. The caller frees it. */
-char *volume_plan_why(const struct volume_plan *p, const struct store_tx *tx, const char *refusal);
+struct volume_wait volume_plan_why(const struct volume_plan *p, const struct store_tx *tx, const char *refusal);
 /* Says why the task waits if no node without an old copy takes it. The caller frees the text. */
-char *volume_plan_why_avoided(const struct volume_plan *p, const struct store_tx *tx, const char *refusal);
+struct volume_wait volume_plan_why_avoided(const struct volume_plan *p, const struct store_tx *tx, const char *refusal);
 
 /* Returns what the user should know if the task starts on its node, or NULL. The caller frees it. */
 char *volume_plan_note(const struct store_tx *tx, const struct volume_claim *c);
@@ -54,5 +55,5 @@ enum volume_take {
 void volume_plan_take(struct store_tx *tx, const struct md_service *s, const struct md_task *t, enum volume_take mode);
 /* Names in the task the copies that its node must have, and notes a takeover as tried. */
 void volume_plan_expect(struct store_tx *tx, struct md_task *t);
-/* Returns a sentence that says how the service's tasks stop waiting for their folders. The caller frees it. */
+/* Says how the service's tasks stop waiting for their folders, in words that follow "To". The caller frees it. */
 char *folder_way_out(const struct store *s, const char *service);

@@ -72,10 +72,21 @@ void place_wait(struct orch *orch, const struct md_task *t, int state, const cha
 	if (e->status.state < state)
 		e->status.state = state;
 	str_set(&e->status.err, why);
+	free(TAKE(e->status.parts));
 	e->status.cause = store_level(orch->s) >= MD_CAUSES_LEVEL ? cause : CAUSE_NONE;
 	str_set(&e->status.message, said);
 	home_await(orch, e);
 	e->status.timestamp = orch->now;
+}
+
+void place_note_parts(const struct orch *orch, struct md_task *t, struct wait_parts parts)
+{
+	if (store_level(orch->s) < MD_MEMBERS_LEVEL)
+		return;
+
+	if (!t->status.parts)
+		t->status.parts = XNEW(struct wait_parts);
+	*t->status.parts = parts;
 }
 
 void place_assigned(struct orch *orch, struct md_task *t, const char *message)
@@ -88,6 +99,7 @@ void place_assigned(struct orch *orch, struct md_task *t, const char *message)
 	t->status.timestamp = orch->now;
 	str_set(&t->status.err, NULL);
 	t->status.cause = CAUSE_NONE;
+	free(TAKE(t->status.parts));
 	str_set(&t->status.message, message);
 	map_del(&orch->fresh, t->meta.id);
 	map_del(&orch->waiting, t->meta.id);
@@ -123,12 +135,17 @@ static bool allocate(struct orch *orch, const struct md_task *t)
 	return true;
 }
 
-static void explain_node(struct orch *orch, const struct md_task *t)
+static void explain_node(struct orch *orch, struct md_task *t)
 {
 	char text[SCHED_TEXT_MAX], detail[SCHED_TEXT_MAX];
 	enum cause cause = sched_explain(orch->sched, t, text, detail);
 	CLEAN_FREE char *message = xasprintf("pending task scheduling%s%s", detail[0] ? ": " : "", detail);
 	place_wait(orch, t, MD_TASK_PENDING, message, cause, text);
+
+	struct wait_parts parts = { .fact_len = (uint32_t)strlen(text) };
+	if (detail[0])
+		parts.detail_at = (uint32_t)(strlen(message) - strlen(detail));
+	place_note_parts(orch, t, parts);
 }
 
 static void confirm(struct orch *orch, const struct md_task *t)

@@ -9,6 +9,7 @@
 #include "control/manager/orchestrator/tasks/restart.h"
 #include "control/manager/orchestrator/tasks/tasks.h"
 #include "control/model/stacks/history.h"
+#include "control/model/objects/levels.h"
 
 #define UNREACHED_NS (30 * NS_PER_SEC) /* or what the service allows for a start, if that is longer */
 #define ENDED "failure or early termination of task %s"
@@ -40,6 +41,8 @@ static struct md_update_status *edit_status(struct reconcile *rec, int state, co
 	rec->svc = s;
 	if (!s->update_status)
 		s->update_status = XNEW(struct md_update_status);
+	if (s->update_status->state != state)
+		s->update_status->failed_task = (task_id){ 0 };
 	s->update_status->state = state;
 	str_set(&s->update_status->message, message);
 	return s->update_status;
@@ -82,20 +85,28 @@ static int64_t monitor_of(const struct md_update_config *c)
 
 /* ---- failures ---- */
 
-static void pause_update(struct reconcile *rec, const char *cause)
+static void note_failed_task(const struct reconcile *rec, struct md_update_status *u, const char *task)
+{
+	if (store_level(rec->orch->s) >= MD_MEMBERS_LEVEL)
+		mesh_id_set(u->failed_task.s, task);
+}
+
+static void pause_update(struct reconcile *rec, const char *task, const char *cause)
 {
 	CLEAN_FREE char *text = xasprintf("%s paused due to %s", rec->rolling_back ? "rollback" : "update", cause);
-	edit_status(rec, rec->rolling_back ? MD_UPDATE_ROLLBACK_PAUSED : MD_UPDATE_PAUSED, text);
+	int state = rec->rolling_back ? MD_UPDATE_ROLLBACK_PAUSED : MD_UPDATE_PAUSED;
+	note_failed_task(rec, edit_status(rec, state, text), task);
 	rec->m->paused_version = rec->svc->spec_version.index;
 	rec->updating = false;
 	rec->paused = true;
 	rec->allowed = 0;
 }
 
-static void roll_back(struct reconcile *rec, const char *cause)
+static void roll_back(struct reconcile *rec, const char *task, const char *cause)
 {
 	CLEAN_FREE char *text = xasprintf("update rolled back due to %s", cause);
 	struct md_update_status *u = edit_status(rec, MD_UPDATE_ROLLBACK_STARTED, text);
+	note_failed_task(rec, u, task);
 	u->started_at = rec->orch->now;
 	u->completed_at = 0;
 	struct md_service *s = orch_edit_service(rec->orch, rec->svc->meta.id);
@@ -120,12 +131,12 @@ static void roll_back(struct reconcile *rec, const char *cause)
 }
 
 /* A rollback that fails is paused. */
-static void halt(struct reconcile *rec, const char *cause)
+static void halt(struct reconcile *rec, const char *task, const char *cause)
 {
 	if (rec->config->failure_action == MD_FAILURE_ROLLBACK && !rec->rolling_back && rec->svc->previous_spec)
-		roll_back(rec, cause);
+		roll_back(rec, task, cause);
 	else
-		pause_update(rec, cause);
+		pause_update(rec, task, cause);
 }
 
 static void act_on_failure(struct reconcile *rec, const char *task)
@@ -135,7 +146,7 @@ static void act_on_failure(struct reconcile *rec, const char *task)
 	if (ratio <= rec->config->max_failure_ratio || rec->config->failure_action == MD_FAILURE_CONTINUE)
 		return;
 	CLEAN_FREE char *cause = xasprintf(ENDED, task);
-	halt(rec, cause);
+	halt(rec, task, cause);
 }
 
 void update_saw_end(struct reconcile *rec, const struct md_task *t)
@@ -172,7 +183,7 @@ static void check_reach(struct reconcile *rec, const struct md_task *t)
 		return;
 	}
 	CLEAN_FREE char *cause = xasprintf("failure of task %s: %s", t->meta.id, why);
-	halt(rec, cause);
+	halt(rec, t->meta.id, cause);
 }
 
 void update_check_reach(struct reconcile *rec)
@@ -489,7 +500,7 @@ void update_after(struct reconcile *rec)
 		return; /* no task has shown that the new spec runs */
 	if (given_up) {
 		CLEAN_FREE char *cause = xasprintf(ENDED, given_up->meta.id);
-		pause_update(rec, cause);
+		pause_update(rec, given_up->meta.id, cause);
 		return;
 	}
 	struct md_update_status *u =

@@ -312,15 +312,28 @@ static void drivers(void **state)
 	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		struct mesh_err err = { 0 };
-		assert_int_equal(facts_assess_driver(rows[i][0], &err), rows[i][1] ? MESH_E_RUNTIME : 0);
+		JSON_CLEAN node = json_pack("{s:s}", "DataPlane", rows[i][0]);
+		assert_int_equal(facts_assess_driver(node, &err), rows[i][1] ? MESH_E_RUNTIME : 0);
 		assert_non_null(strstr(err.msg, rows[i][1] ? rows[i][1] : ""));
 	}
+}
+
+static void the_cause_of_a_driver_counts_before_its_text(void **state)
+{
+	struct mesh_err err = { 0 };
+	JSON_CLEAN node = json_pack("{s:s,s:i,s:s}", "DataPlane", "nft: other words", "DriverCause", CAUSE_BPF_VERIFIER,
+	                            "DriverFailure", "R5");
+	(void)state;
+
+	assert_int_equal(facts_assess_driver(node, &err), MESH_E_RUNTIME);
+	assert_non_null(strstr(err.msg, "nft driver: R5. This"));
 }
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(answers),
+		cmocka_unit_test(the_cause_of_a_driver_counts_before_its_text),
 		cmocka_unit_test(findings),
 		cmocka_unit_test(addresses),
 		cmocka_unit_test(drivers),

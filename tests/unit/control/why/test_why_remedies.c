@@ -351,10 +351,25 @@ static void a_name_in_a_reason_is_no_resource(void **state)
 	expect("web", "error placement", "with room|meshctl service update --reserve-memory SIZE web\n");
 }
 
+static void a_volume_named_like_a_word_of_the_error_is_not_blamed(void **state)
+{
+	(void)state;
+	web = add_service(
+		1, "web",
+		"'ContainerSpec':{'Mounts':[{'Source':'config','Target':'/c'},{'Source':'/f','Target':'/etc'}]}");
+	struct md_task *t = add_task(web, MD_TASK_REJECTED, 2);
+	t->status.cause = CAUSE_MOUNT;
+	str_set(&t->status.err, "invalid mount config: /f is a file, and the image has a directory at /etc");
+	str_set(&t->status.subject, "/etc");
+
+	expect("web", "error mount", "--mount-rm /etc ");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(the_log_chooses_the_remedy),
+		TEST(a_volume_named_like_a_word_of_the_error_is_not_blamed),
 		TEST(the_error_of_a_trace_chooses_the_remedy),
 		TEST(flags_behind_an_image_with_an_entrypoint),
 		TEST(a_program_that_an_entrypoint_misses),

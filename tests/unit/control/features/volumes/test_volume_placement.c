@@ -761,10 +761,39 @@ static void a_volume_of_a_plugin_counts_in_the_step_that_stores_it(void **state)
 	world_close(&w);
 }
 
+static void a_name_in_the_fact_is_no_advice(void **state)
+{
+	(void)state;
+	for (unsigned level = MD_MEMBERS_LEVEL - 1; level <= MD_MEMBERS_LEVEL; level++) {
+		struct world w;
+		cluster(&w);
+		db_on_n0(&w, rows);
+		report(&w, "n0", "rows", MB, 1);
+		set_level(&w, level, false);
+		WORLD_EDIT(&w, STORE_NODE, world_node(&w, "n0")->meta.id, struct md_node, n, {
+			str_set(&n->description.hostname, "a. To b");
+			n->status.state = MD_NODE_DOWN;
+		});
+		world_run_for(&w, 60 * NS_PER_SEC);
+
+		const struct md_task *t = newest(&w, "db");
+		struct wait_parts parts = md_task_wait_parts(t);
+		assert_true(parts.advises_forget);
+		if (level == MD_MEMBERS_LEVEL) {
+			assert_int_equal(parts.fact_len, strlen("waits for volume rows on a. To b, which is down"));
+			assert_string_equal(t->status.err + parts.advice_at, "start empty: meshctl volume forget rows");
+		} else {
+			assert_null(t->status.parts);
+		}
+		world_close(&w);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_task_stays_with_its_volume),
+		cmocka_unit_test(a_name_in_the_fact_is_no_advice),
 		cmocka_unit_test(it_waits_for_a_lost_node_until_the_user_gives_it_up),
 		cmocka_unit_test(each_reason_to_wait_is_said),
 		cmocka_unit_test(a_machine_that_joins_again_has_its_volumes),

@@ -818,11 +818,41 @@ static void only_releases_that_know_former_addresses_get_them(void **state)
 	assert_true(task(w, 1)->drained);
 }
 
+static void subjects_and_driver_causes_wait_for_their_level(void **state)
+{
+	struct world *w = *state;
+	serve_at_level(w, MD_MEMBERS_LEVEL);
+	for (unsigned level = MD_MEMBERS_LEVEL - 1; level <= MD_MEMBERS_LEVEL; level++) {
+		struct store_tx *tx = begin(w);
+		((struct md_cluster *)store_tx_edit(tx, STORE_CLUSTER, id_of('c', 1)))->level = level;
+		commit_tx(w->store, tx);
+
+		struct wire_status st = { 0 };
+		struct wire_task_status *t = LIST_ADD(&st.tasks);
+		mesh_id_set(t->task.s, id_of('t', 1));
+		t->status = (struct md_task_status){ .state = MD_TASK_RUNNING, .subject = xstrdup("/data") };
+		disp_status(w->d, id_of('n', 1), &st);
+		sch_clear(&wire_status_schema, &st);
+
+		step(w);
+		assert_int_equal(task(w, 1)->status.subject != NULL, level == MD_MEMBERS_LEVEL);
+
+		struct md_node_description is = { .driver_cause = CAUSE_BPF_VERIFIER,
+			                          .driver_failure = (char[]){ "R5" } };
+		disp_connect(w->d, id_of('n', 1), "172.31.0.11", &is, w->now);
+		step(w);
+		const struct md_node *n = store_get(w->store, STORE_NODE, id_of('n', 1));
+		assert_int_equal(n->description.driver_cause != CAUSE_NONE, level == MD_MEMBERS_LEVEL);
+		assert_int_equal(n->description.driver_failure != NULL, level == MD_MEMBERS_LEVEL);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 		T(snapshot_holds_only_what_a_node_needs),
+		T(subjects_and_driver_causes_wait_for_their_level),
 		T(interest_comes_and_goes_with_tasks),
 		T(a_task_stops_only_after_all_nodes_acknowledged),
 		T(a_task_is_known_once_all_nodes_acknowledged_that_it_serves),

@@ -700,11 +700,33 @@ static void a_replacement_is_an_attempt(void **state)
 	assert_int_equal(tasks(c, "web"), 2);
 }
 
+static void the_cause_of_a_message_is_stored_from_its_level_on(void **state)
+{
+	(void)state;
+	for (unsigned level = MD_MEMBERS_LEVEL - 1; level <= MD_MEMBERS_LEVEL; level++) {
+		struct cluster *c = cluster(5);
+		WORLD_EDIT(&c->w, STORE_CLUSTER, store_cluster(c->w.s)->meta.id, struct md_cluster, x,
+		           x->level = level);
+		for (int k = 1; k < 5; k++)
+			c->link[k] = CUT;
+		run(c, 40 * SEC);
+		assert_int_equal(status(c, 3)->cause, level == MD_MEMBERS_LEVEL ? CAUSE_NO_HEARTBEAT : CAUSE_NONE);
+
+		connect_node(c, 1);
+		connect_node(c, 2);
+		run(c, 5 * SEC);
+		assert_string_equal(status(c, 3)->message, "no heartbeat");
+		if (level < MD_MEMBERS_LEVEL)
+			teardown(NULL);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 #define T(f) cmocka_unit_test_teardown(f, teardown)
 		T(tasks_are_replaced_after_three_periods),
+		T(the_cause_of_a_message_is_stored_from_its_level_on),
 		T(a_node_that_returns_in_time_finds_nothing_changed),
 		T(a_machine_that_answers_again_has_time_to_connect),
 		T(an_update_waits_for_the_silent_task_only),

@@ -821,10 +821,36 @@ static void a_slot_whose_new_task_loses_its_node_goes_first(void **state)
 	world_close(&w);
 }
 
+static void the_failed_task_is_stored_from_its_level_on(void **state)
+{
+	(void)state;
+	for (unsigned level = MD_MEMBERS_LEVEL - 1; level <= MD_MEMBERS_LEVEL; level++) {
+		struct world w;
+		three_nodes(&w);
+		WORLD_EDIT(&w, STORE_CLUSTER, store_cluster(w.s)->meta.id, struct md_cluster, c, c->level = level);
+		world_add_service(&w, "web", 3, NULL);
+		world_run_for(&w, NS_PER_SEC);
+		world_update(&w, "web", image2);
+		world_run(&w);
+
+		CLEAN_FREE char *failed = xstrdup(newest(&w, "web")->meta.id);
+		world_status(&w, failed, MD_TASK_FAILED, 0);
+		world_run_for(&w, 30 * NS_PER_SEC);
+		assert_string_equal(world_service(&w, "web")->update_status->failed_task.s,
+		                    level == MD_MEMBERS_LEVEL ? failed : "");
+
+		world_update(&w, "web", image3);
+		world_run(&w);
+		assert_true(ID_EMPTY(world_service(&w, "web")->update_status->failed_task));
+		world_close(&w);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(not_completed_while_all_nodes_are_away),
+		cmocka_unit_test(the_failed_task_is_stored_from_its_level_on),
 		cmocka_unit_test(a_resumed_update_counts_a_slot_that_crashes),
 		cmocka_unit_test(a_retried_release_costs_no_further_replica),
 		cmocka_unit_test(a_resumed_update_does_not_wait_for_a_task_that_has_stayed_up),
