@@ -114,6 +114,12 @@ def test_a_restart_keeps_the_primary_and_a_cut_does_not(door: Door, tmp_path: Pa
     assert published(lab) == {"n3"}
     lab.verb("start", 3)
     assert published(lab) == {"n3"}
+
+    # The new daemon goes on checking.
+    set_ready(tmp_path)
+    wait_ready(lab, "db")
+    assert {lab.dial(a, 8080) for a in lab.addresses} == {"refused"}
+    set_ready(tmp_path, "n3")
     wait_ready(lab, "db", 3)
 
     lab.verb("cut", 3)
