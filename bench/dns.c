@@ -99,7 +99,7 @@ static struct dns_zone *make_zone(void)
 		ep[i] = &e[i];
 	}
 	/* never freed */
-	return dns_zone_new(&net, sp, NAMES, ep, TASKS * TASK_NAMES, NULL);
+	return dns_zone_new(&(struct dns_zone_in){ &net, sp, NAMES, ep, TASKS * TASK_NAMES });
 }
 
 static void run_ours(void)

@@ -47,6 +47,33 @@ bool peer_has_policy(const struct node *node, const task_id *task, const struct 
 	return net->closed || (s && s->policy);
 }
 
+static bool are_members_on(const struct node *node, const network_id *network, const task_id *task,
+                           const struct ip_addr *ip)
+{
+	const struct dp_network *net = map_get(&node->desired.networks, network->s);
+	const struct dp_endpoint *e = peer_endpoint(node, task, network);
+	const struct dp_service *own = e ? peer_service(node, &e->service, network) : NULL;
+	if (!net || !own || !own->stateful)
+		return false;
+
+	const struct dp_service *other = peer_at(node, net, ip).service;
+	return other && other->stateful;
+}
+
+bool peer_is_fellow_member(const struct node *node, const struct dp_task *t, const struct ip_addr *ip)
+{
+	if (!node->desired.members.count)
+		return false;
+
+	for (size_t i = 0; i < t->nets.n; i++)
+		if (are_members_on(node, &t->nets.v[i].network, &t->id, ip))
+			return true;
+	for (size_t i = 0; i < t->lans.n; i++)
+		if (are_members_on(node, &t->lans.v[i].want.network, &t->id, ip))
+			return true;
+	return false;
+}
+
 /* ---- addresses without an owner ------------------------------------------------------------------- */
 
 static bool in_subnet(const struct ebpf_network *n, const struct ip_addr *ip)

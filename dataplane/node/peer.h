@@ -14,6 +14,8 @@ struct ip_addr peer_plain(const struct dp_network *net, const struct ip_addr *ip
 struct dp_policy_end peer_at(const struct node *node, const struct dp_network *net, const struct ip_addr *ip);
 /* Is it limited with whom the task may connect on that network? */
 bool peer_has_policy(const struct node *node, const task_id *task, const struct dp_network *net);
+/* Is t a member of a stateful service, and has another member, of any service, this address? */
+bool peer_is_fellow_member(const struct node *node, const struct dp_task *t, const struct ip_addr *ip);
 
 /* The networks of this node, and whether ip is an address of one of them that no task and no service has. */
 struct peer_nets VEC(const struct ebpf_network *);

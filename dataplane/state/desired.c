@@ -11,14 +11,14 @@
 static const struct schema *const schemas[DP_KIND_MAX] = {
 	[DP_NODE] = &dp_node_schema,         [DP_NETWORK] = &dp_network_schema,     [DP_SERVICE] = &dp_service_schema,
 	[DP_ENDPOINT] = &dp_endpoint_schema, [DP_BANS] = &dp_bans_schema,           [DP_FORMER] = &dp_former_schema,
-	[DP_ADDRESS] = &dp_address_schema,   [DP_BANDWIDTH] = &dp_bandwidth_schema,
+	[DP_ADDRESS] = &dp_address_schema,   [DP_BANDWIDTH] = &dp_bandwidth_schema, [DP_MEMBER] = &dp_member_schema,
 };
 
 /* NULL for endpoints, which are in by_network. */
 static struct map *map_of(struct desired *d, int kind)
 {
-	struct map *maps[DP_KIND_MAX] = { &d->nodes,      &d->networks, &d->services,  NULL,
-		                          &d->bans.lists, &d->formers,  &d->addresses, &d->bandwidths };
+	struct map *maps[DP_KIND_MAX] = { &d->nodes,   &d->networks,  &d->services,   NULL,       &d->bans.lists,
+		                          &d->formers, &d->addresses, &d->bandwidths, &d->members };
 	return maps[kind];
 }
 
@@ -42,6 +42,8 @@ static void **object_of(struct dp_change *c)
 		return (void **)&c->address;
 	case DP_BANDWIDTH:
 		return (void **)&c->bandwidth;
+	case DP_MEMBER:
+		return (void **)&c->member;
 	default:
 		return NULL;
 	}
@@ -66,6 +68,7 @@ static const char *key_of(int kind, const void *obj, char out[KEY_MAX])
 {
 	const struct dp_service *s = obj;
 	const struct dp_former *f = obj;
+	const struct dp_member *m = obj;
 	switch (kind) {
 	case DP_NODE:
 		return ((const struct dp_node *)obj)->id.s;
@@ -79,6 +82,8 @@ static const char *key_of(int kind, const void *obj, char out[KEY_MAX])
 		return ((const struct dp_bandwidth *)obj)->service.s;
 	case DP_SERVICE:
 		return JOIN(out, KEY_MAX, "", s->id.s, "/", s->network.s);
+	case DP_MEMBER:
+		return JOIN(out, KEY_MAX, "", m->id, "/", m->network.s);
 	default:
 		return JOIN(out, KEY_MAX, "", f->task.s, "/", f->network.s);
 	}
@@ -306,6 +311,8 @@ static void touch(struct desired *d, int kind, const void *obj)
 		map_put(&d->dirty_nets, ((const struct dp_network *)obj)->id.s, d);
 	else if (kind == DP_SERVICE)
 		map_put(&d->dirty_nets, ((const struct dp_service *)obj)->network.s, d);
+	else if (kind == DP_MEMBER)
+		map_put(&d->dirty_nets, ((const struct dp_member *)obj)->network.s, d);
 	else if (kind == DP_ADDRESS)
 		d->addresses_dirty = true;
 }

@@ -32,6 +32,7 @@ struct desired {
 	struct map formers;    /* "task/network" -> struct dp_former */
 	struct map addresses;  /* id -> struct dp_address */
 	struct map bandwidths; /* service id -> struct dp_bandwidth */
+	struct map members;    /* "id/network" -> struct dp_member */
 	struct bans bans;
 	struct map by_network; /* network id -> struct desired_net, which owns its endpoints */
 	struct map entries;    /* key -> struct desired_entry; none is empty */

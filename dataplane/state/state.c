@@ -9,8 +9,8 @@
 
 static const char *const state_text[] = { "starting", "serving", "draining" };
 const struct sch_enum dp_backend_state_names = { state_text, DP_BACKEND_STATE_MAX };
-static const char *const kind_text[] = { "node", "network", "service", "endpoint",
-	                                 "bans", "former",  "address", "bandwidth" };
+static const char *const kind_text[] = { "node",   "network", "service",   "endpoint", "bans",
+	                                 "former", "address", "bandwidth", "member" };
 static const struct sch_enum kind_names = { kind_text, DP_KIND_MAX };
 
 #define T dp_node
@@ -123,7 +123,17 @@ SCHEMA(SF(1, ID, "id", id, 0),
        SF(18, BOOL, "stopped", stopped, 0),
        SF_LIST(19, "split_ranges", split_ranges, &dp_split_range_schema, 0),
        SF(20, STRS, "near", near, 0),
-       SF(21, STR, "stack", stack, 0));
+       SF(21, STR, "stack", stack, 0),
+       SF(24, BOOL, "stateful", stateful, 0),
+       SF(25, U32, "direct", direct, 0));
+#undef T
+#define T dp_member
+SCHEMA(SF(1, ID, "id", id, 0),
+       SF(2, ID, "network", network, 0),
+       SF(3, ID, "service", service, 0),
+       SF(4, STR, "name", name, 0),
+       SF(5, STR, "addr", addr, 0),
+       SF(6, STR, "addr6", addr6, 0));
 #undef T
 #define T dp_bandwidth
 SCHEMA(SF(1, ID, "service", service, 0),
@@ -173,7 +183,8 @@ SCHEMA(SF_ENUM(1, "kind", kind, &kind_names, 0),
        SF_PTR(7, "bans", bans, &dp_bans_schema, 0),
        SF_PTR(8, "former", former, &dp_former_schema, 0),
        SF_PTR(9, "address", address, &dp_address_schema, 0),
-       SF_PTR(10, "bandwidth", bandwidth, &dp_bandwidth_schema, 0));
+       SF_PTR(10, "bandwidth", bandwidth, &dp_bandwidth_schema, 0),
+       SF_PTR(11, "member", member, &dp_member_schema, 0));
 #undef T
 #define T dp_delta
 SCHEMA(SF(1, U64, "version", version, 0),

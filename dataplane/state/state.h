@@ -171,6 +171,9 @@ enum dp_policy {
 	DP_POLICY_CLOSED = 4, /* as if the network were closed */
 };
 
+/* For these askers the names of a service resolve to its only member, and not to its virtual IP. */
+enum dp_direct { DP_DIRECT_NOBODY, DP_DIRECT_PEERS, DP_DIRECT_ALL };
+
 /* A service on one network. Key: service + network. */
 struct dp_service {
 	service_id id;
@@ -192,10 +195,22 @@ struct dp_service {
 	SCH_LIST(struct dp_rule) rules;
 	SCH_LIST(struct dp_split_range) split_ranges; /* their services are in split, too */
 	struct str_list
-		near; /* what a task should share with its caller, best first: DP_NEAR_NODE, or a node's label */
-	char *stack;  /* its tasks prefer the names of this stack; may be NULL */
+		near;    /* what a task should share with its caller, best first: DP_NEAR_NODE, or a node's label */
+	char *stack;     /* its tasks prefer the names of this stack; may be NULL */
+	bool stateful;   /* Its tasks are members. The tasks of all such services are each other's peers. */
+	uint32_t direct; /* enum dp_direct */
 };
 #define DP_NEAR_NODE "node"
+
+/* A slot of a stateful service has this name, also without a task. Key: id + network. Only nodes that know this kind get it. */
+struct dp_member {
+	char id[MESH_ID_LEN + 1];
+	network_id network;
+	service_id service;
+	char *name;
+	char *addr, *addr6; /* as in dp_endpoint */
+};
+extern const struct schema dp_member_schema;
 
 enum dp_direction { DP_IN, DP_OUT, DP_DIRECTION_MAX }; /* as a task sees it */
 /* The limits of each task of a service, which may be on no network. Only nodes that know this kind get it. */
@@ -290,6 +305,7 @@ enum dp_kind {
 	DP_FORMER,
 	DP_ADDRESS,
 	DP_BANDWIDTH,
+	DP_MEMBER,
 	DP_KIND_MAX
 };
 
@@ -305,6 +321,7 @@ struct dp_change {
 	struct dp_former *former;
 	struct dp_address *address;
 	struct dp_bandwidth *bandwidth;
+	struct dp_member *member;
 };
 
 struct dp_delta {

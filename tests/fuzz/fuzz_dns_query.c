@@ -16,7 +16,7 @@ static struct dns_zone *fuzz_zone(void)
 	struct dp_endpoint e = { .addr = (char *)"10.0.1.5", .state = DP_SERVING, .names = { names, 1 } };
 	const struct dp_service *s[] = { &web };
 	const struct dp_endpoint *es[] = { &e };
-	return dns_zone_new(&net, s, 1, es, 1, NULL);
+	return dns_zone_new(&(struct dns_zone_in){ &net, s, 1, es, 1 });
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)

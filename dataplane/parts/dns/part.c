@@ -25,6 +25,7 @@ static struct dns_zone *build_zone(const struct dns_part *self, const struct dp_
 	struct node *node = self->node;
 	struct VEC(const struct dp_service *) services = { 0 };
 	struct VEC(const struct dp_endpoint *) endpoints = { 0 };
+	struct VEC(const struct dp_member *) members = { 0 };
 	const struct desired_net *on = map_get(&node->desired.by_network, net->id.s);
 
 	if (on) {
@@ -36,9 +37,26 @@ static struct dns_zone *build_zone(const struct dns_part *self, const struct dp_
 				vec_push(&endpoints, ep);
 		}
 	}
+	MAP_FOREACH(&node->desired.members, e) {
+		const struct dp_member *m = e->value;
+		if (ID_EQ(m->network, net->id))
+			vec_push(&members, m);
+	}
+
 	CLEAN_FREE struct dp_endpoint *copies = names_avoid(&node->silent, endpoints.data, endpoints.len);
-	struct dns_zone *z = dns_zone_new(net, services.data, services.len, endpoints.data, endpoints.len,
-	                                  dns_server_zone(self->server, net->id.s));
+	const struct dns_zone_in in = {
+		.net = net,
+		.services = services.data,
+		.n_services = services.len,
+		.endpoints = endpoints.data,
+		.n_endpoints = endpoints.len,
+		.members = members.data,
+		.n_members = members.len,
+		.attached = &node->tasks,
+		.before = dns_server_zone(self->server, net->id.s),
+	};
+	struct dns_zone *z = dns_zone_new(&in);
+	vec_fini(&members);
 	vec_fini(&services);
 	vec_fini(&endpoints);
 	return z;
@@ -134,12 +152,25 @@ static void serve(struct dns_part *self, const struct dp_attach *a, const struct
 	dns_server_set_task(self->server, &task, udp, tcp);
 }
 
+/* The task gets its names here before its program runs. The leader hears of its start only a moment later. */
+static void touch_names(struct desired *desired, const task_id *task)
+{
+	MAP_FOREACH(&desired->networks, net) {
+		const struct dp_endpoint *e = desired_endpoint(desired, task->s, net->key);
+		if (e && e->hostname && !e->runs && !ID_EMPTY(e->service))
+			map_put(&desired->dirty_nets, net->key, desired);
+	}
+}
+
 int dns_attach(struct dns_part *self, const struct dp_attach *a, const struct dp_task *t, int ns, struct mesh_err *err)
 {
 	int udp, tcp, rc = resolver_sockets(self, a, ns, &udp, &tcp, err);
-	if (!rc)
-		serve(self, a, t, udp, tcp);
-	return rc;
+	if (rc)
+		return rc;
+
+	serve(self, a, t, udp, tcp);
+	touch_names(&self->node->desired, &a->task);
+	return 0;
 }
 
 void dns_attach_early(struct dns_part *self, const struct dp_attach *a)

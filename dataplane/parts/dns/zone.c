@@ -34,9 +34,11 @@ bool dns_zone_internal(const struct dns_zone *z)
 	return z->internal;
 }
 
-static bool find(const struct dns_zone *z, const char *name, struct dns_found *out)
+static bool find(const struct dns_zone *z, const service_id *caller, const char *name, struct dns_found *out)
 {
-	const struct zone_name *n = zone_get(z, z->names, name);
+	const struct zone_name *n = zone_get(z, z->peer_names, name);
+	if (!n || !zone_get(z, z->stateful, caller->s))
+		n = zone_get(z, z->names, name);
 	if (!n)
 		return false;
 	*out = (struct dns_found){
@@ -50,7 +52,7 @@ static bool find(const struct dns_zone *z, const char *name, struct dns_found *o
 }
 
 /* "web.blue" on the network blue: the part before the suffix. */
-static bool find_scoped(const struct dns_zone *z, const char *name, struct dns_found *out)
+static bool find_scoped(const struct dns_zone *z, const service_id *caller, const char *name, struct dns_found *out)
 {
 	const char *suffix = at(z, z->suffix_at);
 	size_t n = strlen(name), s = strlen(suffix);
@@ -59,21 +61,29 @@ static bool find_scoped(const struct dns_zone *z, const char *name, struct dns_f
 		return false;
 	memcpy(head, name, n - s);
 	head[n - s] = '\0';
-	return find(z, head, out);
+	return find(z, caller, head, out);
 }
 
-enum dns_outcome dns_lookup(struct dns_zone *const *zones, size_t n, const char *name, struct dns_found *out)
+static enum dns_outcome find_in_any(struct dns_zone *const *zones, size_t n, const service_id *caller, const char *name,
+                                    struct dns_found *out)
 {
 	*out = (struct dns_found){ 0 };
 	if (!*name)
 		return DNS_UNKNOWN;
 	for (size_t i = 0; i < n; i++)
-		if (find(zones[i], name, out))
+		if (find(zones[i], caller, name, out))
 			return DNS_FOUND;
 	for (size_t i = 0; i < n; i++)
-		if (find_scoped(zones[i], name, out))
+		if (find_scoped(zones[i], caller, name, out))
 			return DNS_FOUND;
 	return DNS_UNKNOWN;
+}
+
+enum dns_outcome dns_lookup(struct dns_zone *const *zones, size_t n, const char *name, struct dns_found *out)
+{
+	static const service_id nobody;
+
+	return find_in_any(zones, n, &nobody, name, out);
 }
 
 enum dns_outcome dns_lookup_from(struct dns_zone *const *zones, size_t n, const service_id *caller, const char *name,
@@ -85,10 +95,10 @@ enum dns_outcome dns_lookup_from(struct dns_zone *const *zones, size_t n, const 
 	for (size_t i = 0; i < n && stack; i++) {
 		const uint32_t *own_at = zone_get(zones[i], zones[i]->stacks, stack);
 		const struct dns_zone *own = own_at ? at(zones[i], *own_at) : NULL;
-		if (own && (find(own, name, out) || find_scoped(own, name, out)))
+		if (own && (find(own, caller, name, out) || find_scoped(own, caller, name, out)))
 			return DNS_FOUND;
 	}
-	return dns_lookup(zones, n, name, out);
+	return find_in_any(zones, n, caller, name, out);
 }
 
 static bool in_subnet(const struct dns_zone *z, const struct ip_addr *ip)

@@ -6,7 +6,8 @@
  * Names:  service and its aliases -> VIP, or the serving tasks for dnsrr; tasks.<those> -> the serving tasks, and those
  *         that run and began while none served: members of a cluster may become healthy only once they have found each
  *         other; a task's own names, and its host name unless a service has that -> its address, whatever its state.
- *         All of them also with ".<network name>".
+ *         A task that has not started has its host name only while no started one has it. Members have the names of
+ *         docs/reference/members.md. All of them also with ".<network name>".
  */
 #pragma once
 
@@ -15,13 +16,23 @@
 
 struct dns_zone;
 
-/*
- * Copies what it needs. The services and endpoints are those of this network. before: the zone that is replaced, or
- * NULL; it knows which tasks began while none served.
- */
-struct dns_zone *dns_zone_new(const struct dp_network *net, const struct dp_service *const *services, size_t n_services,
-                              const struct dp_endpoint *const *endpoints, size_t n_endpoints,
-                              const struct dns_zone *before);
+/* A zone is made of these objects of one network. */
+struct dns_zone_in {
+	const struct dp_network *net;
+	const struct dp_service *const *services;
+	size_t n_services;
+	const struct dp_endpoint *const *endpoints;
+	size_t n_endpoints;
+	const struct dp_member *const *members;
+	size_t n_members;
+	/* The tasks with these ids have started on this node, even if the leader does not know it yet. May be NULL. */
+	const struct map *attached;
+	/* The zone that is replaced knows which tasks began while none served. May be NULL. */
+	const struct dns_zone *before;
+};
+
+/* Copies what it needs. */
+struct dns_zone *dns_zone_new(const struct dns_zone_in *in);
 void dns_zone_free(struct dns_zone *z);
 size_t dns_zone_size(const struct dns_zone *z);
 /* Does the service sleep, and does a lookup of its name wake it? */

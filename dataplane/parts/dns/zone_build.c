@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Collects the names of a network in maps, and writes them as a zone. */
 #include <stdio.h>
+#include <strings.h>
 
 #include "dataplane/parts/dns/zone_format.h"
 
 struct name {
 	struct VEC(struct ip_addr) ips;
 	bool service; /* a service's, or an alias of one */
+	bool started; /* A member has this name, or a task that has started has it as its host name. */
 	service_id asleep;
 };
 
@@ -14,8 +16,8 @@ struct name {
 struct draft {
 	const struct dp_network *net;
 	char *suffix;
-	struct map names; /* -> struct name */
-	struct map ptrs, first, asleep, stack_of;
+	struct map names, peer_names; /* -> struct name */
+	struct map ptrs, first, asleep, stateful, stack_of;
 	struct map stacks; /* -> struct draft */
 };
 
@@ -70,6 +72,8 @@ static void add_service(struct draft *z, const struct dp_service *s)
 {
 	struct ip_addr vip;
 	bool has_vip = s->vip && *s->vip && ip_addr_parse(s->vip, &vip, NULL) == 0;
+	if (s->stateful)
+		map_put(&z->stateful, s->id.s, z);
 	if (s->name && *s->name)
 		add_service_name(z, s->name, has_vip ? &vip : NULL);
 	for (size_t i = 0; i < s->aliases.n; i++)
@@ -88,77 +92,227 @@ static void mark_asleep(struct draft *z, const struct dp_service *s)
 	}
 }
 
-static void add_backend(struct draft *z, const struct dp_service *s, const char *name, const struct ip_addr *ip)
+/* Adds an address to the service's name and to its aliases, each with this prefix. */
+static void add_backend(struct draft *z, const struct dp_service *s, const char *prefix, const struct ip_addr *ip)
 {
-	if (!s->vip || !*s->vip)
-		add_ip(name_of(z, "", name), ip);
-	add_ip(name_of(z, "tasks.", name), ip);
+	if (s->name && *s->name)
+		add_ip(name_of(z, prefix, s->name), ip);
+	for (size_t i = 0; i < s->aliases.n; i++)
+		add_ip(name_of(z, prefix, s->aliases.v[i]), ip);
 }
 
 /* A service, and whether one of its tasks serves. */
 struct known {
 	const struct dp_service *s;
 	bool served;
+	size_t members;
 };
 
+/* Only the endpoints of services say whether their task runs. */
+static bool has_started(const struct dns_zone_in *in, const struct dp_endpoint *e)
+{
+	if (e->runs || e->state == DP_SERVING || ID_EMPTY(e->service))
+		return true;
+	return in->attached && map_has(in->attached, e->task.s);
+}
+
 static void add_endpoint(struct draft *z, const struct map *services, const struct dp_endpoint *e, const char *addr,
-                         const struct dns_zone *before)
+                         const struct dns_zone_in *in)
 {
 	struct ip_addr ip;
 	if (ip_addr_parse(addr, &ip, NULL) != 0)
 		return;
+	const struct dns_zone *before = in->before;
 	const struct known *k = ID_EMPTY(e->service) ? NULL : map_get(services, e->service.s);
 	const struct dp_service *s = k ? k->s : NULL;
 	bool first = k && e->state == DP_STARTING && e->runs && !e->unready &&
 	             (!k->served || (before && zone_get(before, before->first, e->task.s)));
 	if (first)
 		map_put(&z->first, e->task.s, z);
-	if (s && (e->state == DP_SERVING || first)) {
-		if (s->name && *s->name)
-			add_backend(z, s, s->name, &ip);
-		for (size_t i = 0; i < s->aliases.n; i++)
-			add_backend(z, s, s->aliases.v[i], &ip);
-	}
+
+	bool serves = e->state == DP_SERVING || first;
+	if (s && serves && (!s->vip || !*s->vip))
+		add_backend(z, s, "", &ip);
+	if (s && (serves || (s->stateful && has_started(in, e))))
+		add_backend(z, s, "tasks.", &ip);
+
 	for (size_t i = 0; i < e->names.n; i++)
 		add_ip(name_of(z, "", e->names.v[i]), &ip);
 	struct name *own = e->hostname && *e->hostname ? name_of(z, "", e->hostname) : NULL;
-	if (own && !own->service)
+	if (own && !own->service && has_started(in, e)) {
+		own->started = true;
 		add_ip(own, &ip);
+	}
+
 	char text[IP_ADDR_TEXT_MAX];
 	if (e->names.n && e->names.v[0])
 		free(map_put(&z->ptrs, ip_addr_format(&ip, text), xasprintf("%s%s", e->names.v[0], z->suffix)));
 }
 
-static struct draft *draft_new(const struct dp_network *net, const struct dp_service *const *services,
-                               size_t n_services, const struct dp_endpoint *const *endpoints, size_t n_endpoints,
-                               const struct dns_zone *before)
+/* addr may be NULL. */
+static void add_address(struct name *n, const char *addr)
+{
+	struct ip_addr ip;
+
+	if (ip_addr_parse(addr, &ip, NULL) == 0)
+		add_ip(n, &ip);
+}
+
+/* Many programs end if a name does not resolve, so tasks that start together need each other's host names in advance. */
+static void add_hostname_in_advance(struct draft *z, const struct dp_endpoint *e)
+{
+	if (!e->hostname || e->state != DP_STARTING)
+		return;
+
+	struct name *n = name_of(z, "", e->hostname);
+	if (!n || n->service || n->started)
+		return;
+
+	add_address(n, e->addr);
+	add_address(n, e->addr6);
+}
+
+/* ---- members -------------------------------------------------------------------------------------- */
+
+static void remove_address(struct name *n, const char *addr)
+{
+	struct ip_addr ip;
+	size_t kept = 0;
+
+	if (ip_addr_parse(addr, &ip, NULL) != 0)
+		return;
+
+	for (size_t i = 0; i < n->ips.len; i++)
+		if (memcmp(&n->ips.data[i], &ip, sizeof(ip)) != 0)
+			n->ips.data[kept++] = n->ips.data[i];
+	n->ips.len = kept;
+}
+
+/* The member takes the place of its service's virtual IP. Other services that have the name keep it. */
+static void lead_to_member(struct name *n, const struct dp_service *s, const struct dp_member *m)
+{
+	if (!n)
+		return;
+
+	remove_address(n, s->vip);
+	add_address(n, m->addr);
+	add_address(n, m->addr6);
+}
+
+static bool is_name_of(const struct dp_service *s, const char *name)
+{
+	for (size_t i = 0; i < s->aliases.n; i++)
+		if (strcasecmp(s->aliases.v[i], name) == 0)
+			return true;
+	return s->name && strcasecmp(s->name, name) == 0;
+}
+
+static void set_ptr(struct draft *z, const char *addr, const char *name)
+{
+	struct ip_addr ip;
+	char text[IP_ADDR_TEXT_MAX];
+
+	if (ip_addr_parse(addr, &ip, NULL) == 0)
+		free(map_put(&z->ptrs, ip_addr_format(&ip, text), xstrdup(name)));
+}
+
+static void add_member(struct draft *z, const struct dp_service *s, const struct dp_member *m)
+{
+	struct name *n = name_of(z, "", m->name);
+	if (!n || (n->service && !is_name_of(s, m->name)))
+		return;
+
+	n->started = true;
+	lead_to_member(n, s, m);
+	set_ptr(z, m->addr, m->name);
+	set_ptr(z, m->addr6, m->name);
+}
+
+/* Returns the entry that these askers get. That of peers begins as a copy of everybody's. */
+static struct name *name_for(struct draft *z, enum dp_direct askers, const char *name)
+{
+	struct name *common = name_of(z, "", name);
+	if (!common || askers == DP_DIRECT_ALL)
+		return common;
+
+	char buf[ZONE_NAME_MAX + 1];
+	const char *key = lowered(buf, "", name);
+	struct name *n = map_get(&z->peer_names, key);
+	if (n)
+		return n;
+
+	n = XNEW(struct name);
+	n->asleep = common->asleep;
+	VEC_EACH(&common->ips, const struct ip_addr, ip)
+		vec_push(&n->ips, *ip);
+	map_put(&z->peer_names, key, n);
+	return n;
+}
+
+static void add_only_members(struct draft *z, const struct map *services, const struct dns_zone_in *in,
+                             enum dp_direct askers)
+{
+	for (size_t i = 0; i < in->n_members; i++) {
+		const struct dp_member *m = in->members[i];
+		const struct known *k = map_get(services, m->service.s);
+		if (!k || k->members != 1 || k->s->direct != askers)
+			continue;
+
+		lead_to_member(name_for(z, askers, k->s->name), k->s, m);
+		for (size_t a = 0; a < k->s->aliases.n; a++)
+			lead_to_member(name_for(z, askers, k->s->aliases.v[a]), k->s, m);
+	}
+}
+
+static void add_members(struct draft *z, const struct map *services, const struct dns_zone_in *in)
+{
+	for (size_t i = 0; i < in->n_members; i++) {
+		struct known *k = map_get(services, in->members[i]->service.s);
+		if (!k)
+			continue;
+
+		k->members++;
+		add_member(z, k->s, in->members[i]);
+	}
+
+	add_only_members(z, services, in, DP_DIRECT_ALL);
+	add_only_members(z, services, in, DP_DIRECT_PEERS);
+}
+
+/* ---- drafts --------------------------------------------------------------------------------------- */
+
+static struct draft *draft_new(const struct dns_zone_in *in)
 {
 	struct draft *z = XNEW(struct draft);
 	char buf[ZONE_NAME_MAX + 1];
-	z->suffix = xstrdup(lowered(buf, ".", net->name ? net->name : ""));
-	z->net = net;
+	z->suffix = xstrdup(lowered(buf, ".", in->net->name ? in->net->name : ""));
+	z->net = in->net;
 	struct map by_id = { 0 };
-	CLEAN_FREE struct known *known = xcalloc(n_services + 1, sizeof(*known));
-	for (size_t i = 0; i < n_services; i++) {
-		add_service(z, services[i]);
-		known[i].s = services[i];
-		map_put(&by_id, services[i]->id.s, &known[i]);
+	CLEAN_FREE struct known *known = xcalloc(in->n_services + 1, sizeof(*known));
+	for (size_t i = 0; i < in->n_services; i++) {
+		add_service(z, in->services[i]);
+		known[i].s = in->services[i];
+		map_put(&by_id, in->services[i]->id.s, &known[i]);
 	}
-	for (size_t i = 0; i < n_endpoints; i++) {
-		struct known *k = endpoints[i]->state == DP_SERVING ? map_get(&by_id, endpoints[i]->service.s) : NULL;
+	for (size_t i = 0; i < in->n_endpoints; i++) {
+		struct known *k =
+			in->endpoints[i]->state == DP_SERVING ? map_get(&by_id, in->endpoints[i]->service.s) : NULL;
 		if (k)
 			k->served = true;
 	}
-	for (size_t i = 0; i < n_services; i++)
+	for (size_t i = 0; i < in->n_services; i++)
 		if (known[i].s->wake == DP_WAKE_LOOKUP && !known[i].served)
 			mark_asleep(z, known[i].s);
-	for (size_t i = 0; i < n_endpoints; i++) {
-		add_endpoint(z, &by_id, endpoints[i], endpoints[i]->addr, before);
-		add_endpoint(z, &by_id, endpoints[i], endpoints[i]->addr6, before);
+	for (size_t i = 0; i < in->n_endpoints; i++) {
+		add_endpoint(z, &by_id, in->endpoints[i], in->endpoints[i]->addr, in);
+		add_endpoint(z, &by_id, in->endpoints[i], in->endpoints[i]->addr6, in);
 	}
+	add_members(z, &by_id, in);
+	for (size_t i = 0; i < in->n_endpoints; i++)
+		add_hostname_in_advance(z, in->endpoints[i]);
 	/* Services' VIPs have names too. */
-	for (size_t i = 0; i < n_services; i++) {
-		const struct dp_service *s = services[i];
+	for (size_t i = 0; i < in->n_services; i++) {
+		const struct dp_service *s = in->services[i];
 		struct ip_addr vip;
 		char text[IP_ADDR_TEXT_MAX];
 		if (s->name && *s->name && s->vip && ip_addr_parse(s->vip, &vip, NULL) == 0)
@@ -175,6 +329,10 @@ static void draft_free(struct draft *z)
 			draft_free(e->value);
 	MAP_FOREACH(&z->names, e)
 		vec_fini(&((struct name *)e->value)->ips);
+	MAP_FOREACH(&z->peer_names, e)
+		vec_fini(&((struct name *)e->value)->ips);
+	map_free_values(&z->peer_names);
+	map_fini(&z->stateful);
 	map_fini(&z->stacks);
 	map_free_values(&z->stack_of);
 	map_free_values(&z->names);
@@ -281,43 +439,48 @@ static void put_zone(struct buf *out, const struct draft *draft)
 	z.ptrs = put_table(&w, &draft->ptrs, put_text);
 	z.first = put_table(&w, &draft->first, NULL);
 	z.asleep = put_table(&w, &draft->asleep, NULL);
+	z.stateful = put_table(&w, &draft->stateful, NULL);
+	z.peer_names = put_table(&w, &draft->peer_names, put_name);
 	z.stack_of = put_table(&w, &draft->stack_of, put_text);
 	z.stacks = put_table(&w, &draft->stacks, put_stack);
 	z.size = next_at(&w);
 	memcpy(out->data + w.start, &z, sizeof(z));
 }
 
-struct members {
+struct stack_objects {
 	struct VEC(const struct dp_service *) services;
 	struct VEC(const struct dp_endpoint *) endpoints;
 };
 
-struct dns_zone *dns_zone_new(const struct dp_network *net, const struct dp_service *const *services, size_t n_services,
-                              const struct dp_endpoint *const *endpoints, size_t n_endpoints,
-                              const struct dns_zone *before)
+struct dns_zone *dns_zone_new(const struct dns_zone_in *in)
 {
-	struct draft *z = draft_new(net, services, n_services, endpoints, n_endpoints, before);
+	struct draft *z = draft_new(in);
 	CLEAN_MAP struct map stacks = { 0 };
-	for (size_t i = 0; i < n_services; i++) {
-		const char *stack = services[i]->stack;
+	for (size_t i = 0; i < in->n_services; i++) {
+		const char *stack = in->services[i]->stack;
 		if (!stack || !*stack)
 			continue;
-		struct members *m = MAP_ENSURE(&stacks, stack, struct members);
-		vec_push(&m->services, services[i]);
-		free(map_put(&z->stack_of, services[i]->id.s, xstrdup(stack)));
+		struct stack_objects *m = MAP_ENSURE(&stacks, stack, struct stack_objects);
+		vec_push(&m->services, in->services[i]);
+		free(map_put(&z->stack_of, in->services[i]->id.s, xstrdup(stack)));
 	}
-	for (size_t i = 0; i < n_endpoints; i++) {
-		const char *stack = map_get(&z->stack_of, endpoints[i]->service.s);
-		struct members *m = stack ? map_get(&stacks, stack) : NULL;
+	for (size_t i = 0; i < in->n_endpoints; i++) {
+		const char *stack = map_get(&z->stack_of, in->endpoints[i]->service.s);
+		struct stack_objects *m = stack ? map_get(&stacks, stack) : NULL;
 		if (m)
-			vec_push(&m->endpoints, endpoints[i]);
+			vec_push(&m->endpoints, in->endpoints[i]);
 	}
 	MAP_FOREACH(&stacks, e) {
-		CLEAN_FREE struct members *m = e->value;
+		CLEAN_FREE struct stack_objects *m = e->value;
 		struct draft *own = z;
-		if (m->services.len < n_services)
-			own = draft_new(net, m->services.data, m->services.len, m->endpoints.data, m->endpoints.len,
-			                before);
+		if (m->services.len < in->n_services) {
+			struct dns_zone_in part = *in;
+			part.services = m->services.data;
+			part.n_services = m->services.len;
+			part.endpoints = m->endpoints.data;
+			part.n_endpoints = m->endpoints.len;
+			own = draft_new(&part);
+		}
 		map_put(&z->stacks, e->key, own);
 		vec_fini(&m->services);
 		vec_fini(&m->endpoints);

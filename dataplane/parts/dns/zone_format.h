@@ -36,8 +36,10 @@ struct dns_zone {
 	struct zone_table names; /* lower case -> struct zone_name */
 	struct zone_table ptrs;  /* address text -> name text */
 	struct zone_table first; /* ids of tasks that run but do not serve, and began while none of their service did */
-	struct zone_table asleep;   /* ids of the services that a lookup wakes */
-	struct zone_table stack_of; /* service id -> name of its stack */
+	struct zone_table asleep;     /* ids of the services that a lookup wakes */
+	struct zone_table stateful;   /* ids of the services whose tasks are peers */
+	struct zone_table peer_names; /* the names that have other addresses for peers -> struct zone_name */
+	struct zone_table stack_of;   /* service id -> name of its stack */
 	struct zone_table stacks; /* stack -> offset of the zone of its services alone; 0 if this zone has no others */
 };
 

@@ -242,7 +242,10 @@ static bool serves(const struct dp_task *t, const struct sd_socks *listening, ui
 	return false;
 }
 
-/* Those whose peer has left the network do not count: nobody would acknowledge their end. */
+/*
+ * Those whose peer has left the network do not count: nobody would acknowledge their end. Neither do those between
+ * members, which stay open as long as both run.
+ */
 static size_t open_connections(const struct node *node, const struct dp_task *t)
 {
 	struct sd_socks listening = { 0 }, socks = { 0 };
@@ -255,7 +258,8 @@ static size_t open_connections(const struct node *node, const struct dp_task *t)
 		log_debug("sock_diag task=%s error=%s", t->id.s, mesh_code_text(rc));
 	for (size_t i = 0; i < socks.len; i++)
 		n += !is_loopback(&socks.data[i].local) && serves(t, &listening, socks.data[i].port) &&
-		     !peer_gone_from(node, t, &socks.data[i].peer);
+		     !peer_gone_from(node, t, &socks.data[i].peer) &&
+		     !peer_is_fellow_member(node, t, &socks.data[i].peer);
 	vec_fini(&listening);
 	vec_fini(&socks);
 	return rc ? 1 : n;

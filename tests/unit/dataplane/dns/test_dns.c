@@ -385,7 +385,7 @@ static struct dns_zone *blue_zone(void)
 	e3.hostname = (char *)"Primary";
 	const struct dp_service *s[] = { &web, &db };
 	const struct dp_endpoint *e[] = { &e1, &e2, &e3, &e4 };
-	return dns_zone_new(&net, s, 2, e, 4, NULL);
+	return dns_zone_new(&(struct dns_zone_in){ &net, s, 2, e, 4 });
 }
 
 static void expect(struct dns_zone *z, const char *name, const char *want)
@@ -442,8 +442,9 @@ static void test_the_own_stack_goes_first(void **state)
 	struct dp_endpoint e = endpoint("a", "10.0.1.5", DP_SERVING, NULL, 0);
 	const struct dp_service *s[] = { &a, &b };
 	const struct dp_endpoint *es[] = { &e };
-	struct dns_zone *z[] = { dns_zone_new(&net, s, 2, es, 1, NULL), dns_zone_new(&net, s, 1, es, 1, NULL),
-		                 dns_zone_new(&net, s + 1, 1, NULL, 0, NULL) };
+	struct dns_zone *z[] = { dns_zone_new(&(struct dns_zone_in){ &net, s, 2, es, 1 }),
+		                 dns_zone_new(&(struct dns_zone_in){ &net, s, 1, es, 1 }),
+		                 dns_zone_new(&(struct dns_zone_in){ &net, s + 1, 1 }) };
 	static const struct {
 		size_t zone, zones;
 		service_id caller;
@@ -479,7 +480,7 @@ static void test_names_over_ipv6(void **state)
 	struct ip_addr vip = ip_of("fd00:1::a00:102"), other = ip_of("fd00:1::a00:163"), far = ip_of("fd00:2::a00:102");
 	(void)state;
 	mesh_id_set(web.id.s, "web");
-	struct dns_zone *z = dns_zone_new(&net, s, 1, NULL, 0, NULL);
+	struct dns_zone *z = dns_zone_new(&(struct dns_zone_in){ &net, s, 1 });
 	assert_int_equal(dns_lookup(&z, 1, "web", &f), DNS_FOUND);
 	ldns_pkt *p = answer(&a, &f, DNS_NOERROR, 512, 0);
 	char *t = rdata_text(p, 0);
@@ -494,7 +495,7 @@ static void test_names_over_ipv6(void **state)
 	assert_int_equal(dns_lookup_ptr(&z, 1, &vip, &f), DNS_FOUND);
 	assert_string_equal(f.ptr, "web.blue");
 	net.ipv6_only = true; /* the name is known, and has no such record */
-	struct dns_zone *six = dns_zone_new(&net, s, 1, NULL, 0, NULL);
+	struct dns_zone *six = dns_zone_new(&(struct dns_zone_in){ &net, s, 1 });
 	for (int i = 0; i < 2; i++) {
 		assert_int_equal(dns_lookup(&six, 1, "web", &f), DNS_FOUND);
 		a.type = i ? LDNS_RR_TYPE_AAAA : LDNS_RR_TYPE_A;
@@ -546,7 +547,7 @@ static void test_first_members(void **state)
 			if (steps[i].state[k] >= 0)
 				there[n++] = &e[k];
 		}
-		struct dns_zone *next = dns_zone_new(&net, s, 1, there, n, z);
+		struct dns_zone *next = dns_zone_new(&(struct dns_zone_in){ &net, s, 1, there, n, .before = z });
 		dns_zone_free(z);
 		z = next;
 		expect(z, "tasks.es", steps[i].want);

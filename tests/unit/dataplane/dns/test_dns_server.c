@@ -73,7 +73,7 @@ static struct dns_zone *make_zone(const char *vip, bool internal)
 	struct dp_network net = { .name = (char *)"blue", .subnet = (char *)"10.0.1.0/24", .internal = internal };
 	struct dp_service web = { .name = (char *)"web", .vip = (char *)vip };
 	const struct dp_service *s[] = { &web };
-	return dns_zone_new(&net, s, 1, NULL, 0, NULL);
+	return dns_zone_new(&(struct dns_zone_in){ &net, s, 1 });
 }
 
 static void send_query(uint16_t id, const char *name)

@@ -190,8 +190,9 @@ static void begin(const char *part)
 
 	assert_int_equal(socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, heard), 0);
 	assert_int_equal(dns_server_start(&(struct dns_server_config){ "/dev/null", on_wake }, &server, NULL), 0);
-	dns_server_set_zone(server, "blue",
-	                    dns_zone_new(&net, (const struct dp_service *[]){ &asleep, &awake }, 2, NULL, 0, NULL));
+	dns_server_set_zone(
+		server, "blue",
+		dns_zone_new(&(struct dns_zone_in){ &net, (const struct dp_service *[]){ &asleep, &awake }, 2 }));
 	dns_server_set_task(server, &task, udp, tcp);
 }
 
