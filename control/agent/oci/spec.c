@@ -8,6 +8,7 @@
 #include "control/agent/oci/parts.h"
 #include "control/model/log/driver.h"
 #include "control/model/container/container_values.h"
+#include "control/model/labels/stateful.h"
 #include "control/model/objects/task.h"
 
 /* ---- json ---- */
@@ -46,8 +47,8 @@ const struct md_privilege_spec *oci_privileges(const struct oci_in *in)
 
 int oci_hostname(const struct oci_in *in, char **out, struct mesh_err *err)
 {
-	const char *own = in->task->spec.container->hostname;
-	bool machine = (!own || !*own) && md_task_network(in->task, "host");
+	const char *own = md_hostname_template(&in->task->spec, &in->task->service_labels);
+	bool machine = !*own && md_task_network(in->task, "host");
 	int rc = tmpl_expand_str(in->vars, machine ? "{{.Node.Hostname}}" : own, out, err);
 	if (!rc)
 		(*out)[md_line_length(*out)] = '\0';

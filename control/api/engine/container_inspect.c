@@ -11,6 +11,7 @@
 #include "control/agent/task/oci_ctx.h"
 #include "control/api/engine/containers.h"
 #include "control/model/container/host_config.h"
+#include "control/model/labels/stateful.h"
 
 static void write_health(struct jw *w, const struct agent_container *c)
 {
@@ -220,7 +221,8 @@ void view_container_config(struct jw *w, struct api *a, const struct agent_conta
 	jw_kopen(w, "Config", '{');
 	const struct md_attachment_spec *at = c->task->spec.attachment;
 	const char *usual = md_task_network(c->task, "host") ? "{{.Node.Hostname}}" : "";
-	CLEAN_FREE char *hostname = agent_expand(api_agent(a), c, either(sp->hostname, usual), false);
+	const char *own = md_hostname_template(&c->task->spec, &c->task->service_labels);
+	CLEAN_FREE char *hostname = agent_expand(api_agent(a), c, either(own, usual), false);
 	jw_kstr(w, "Hostname", either(hostname, short_id));
 	jw_kstr(w, "Domainname", at && at->privileges ? at->privileges->domainname : NULL);
 	jw_kstr(w, "User", either(sp->user, im ? im->user : ""));

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* These are the hooks of mesh.stateful. */
 #include "base/core/mem.h"
+#include "control/features/stateful/names.h"
 #include "control/manager/admission/admission.h"
 #include "control/manager/feature/feature.h"
 #include "control/model/labels/labels.h"
@@ -35,7 +36,7 @@ static int admit_service(const struct admission *a, const struct md_service_spec
 		                 "label " MD_LABEL_STATEFUL ": needs a version of meshd that not all managers run yet");
 	if (md_is_stateful(&spec->labels) && check_lasting_slots(spec, err))
 		return MESH_E_INVALID;
-	return 0;
+	return member_names_admit(spec, err);
 }
 
 static bool outdates(const struct str_map *new, const struct str_map *labels)
@@ -57,6 +58,9 @@ static bool has_trait(const struct md_service *svc, enum service_trait trait)
 
 const struct feature stateful_feature = {
 	.admit_service = admit_service,
+	.kinds = member_names_kinds,
+	.mark = member_names_mark,
+	.extend_service = member_names_extend_service,
 	.outdates = outdates,
 	.label_level = level_of,
 	.service_is = has_trait,

@@ -190,7 +190,7 @@ static void put_task_names(const struct store *s, const struct md_task *t, const
                            const struct str_list *aliases, struct dp_endpoint *o)
 {
 	const struct md_node *n = store_get(s, STORE_NODE, t->node.s);
-	const char *hostname = t->spec.container ? t->spec.container->hostname : NULL;
+	const char *hostname = md_hostname_template(&t->spec, &t->service_labels);
 	char slot[MESH_ID_LEN + 8];
 	if (t->slot)
 		snprintf(slot, sizeof(slot), "%llu", (unsigned long long)t->slot);
@@ -213,7 +213,7 @@ static void put_task_names(const struct store *s, const struct md_task *t, const
 		if (!shared && !tmpl_expand_str(&v, aliases->v[i], &own, NULL))
 			strs_add(&o->names, own);
 	}
-	if (hostname && *hostname && tmpl_expand_str(&v, hostname, &o->hostname, NULL))
+	if (*hostname && tmpl_expand_str(&v, hostname, &o->hostname, NULL))
 		o->hostname = NULL; /* the task's node reports the error */
 }
 

@@ -8,3 +8,7 @@
 
 /* The labels are those of a service, or a task's copy of them. */
 bool md_is_stateful(const struct str_map *labels);
+
+struct md_task_spec;
+/* Returns the template of a task's host name: that of its spec, or the default of members, or "". */
+const char *md_hostname_template(const struct md_task_spec *spec, const struct str_map *labels);
