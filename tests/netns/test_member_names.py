@@ -43,6 +43,11 @@ def test_a_name_lasts_as_long_as_its_slot(lab: Lab) -> None:
     lab.run(["kill", "-KILL", str(second["Status"]["ContainerStatus"]["PID"])])
     wait_for(lambda: lookup(lab, asker, "tasks.db")[0] == [address(first, "net")], what="the end of the second task")
     assert lookup(lab, asker, "db-2")[0] == [address(second, "net")]
+
+    lab.verb("kill", 1)
+    lab.verb("start", 1)
+    lab.wait_nodes()
+    sleeper(lab, "--network", "net", name="later")  # All nodes know this task, so they have the state of the new leader.
     assert "name = db-2\n" in lab.exec(asker, "nslookup", address(second, "net"), "127.0.0.11").stdout
 
     lab.meshctl(1, "service", "scale", "-d", "db=1")
@@ -53,7 +58,8 @@ def test_a_name_lasts_as_long_as_its_slot(lab: Lab) -> None:
 def test_members_reach_each_other_before_they_serve(lab: Lab) -> None:
     """Each opens its port for clients only after it has reached the other. Their successors wait for that port, and start together."""
     overlay(lab, "net")
-    for name, other, node, flags in ("a", "b", "n1", ["--label", "mesh.ready=true"]), ("b", "a", "n2", []):
+    for name, other, node in ("a", "b", "n1"), ("b", "a", "n2"):
+        flags = ["--label", "mesh.ready=true"] if name == "a" else []
         program = f"nc -ll -p 7000 -e cat & until nc -w 1 {other} 7000 -e true; do sleep 0.1; done; nc -ll -p 7001 -e cat"
         lab.meshctl(1, "service", "create", "-d", "--name", name, *MEMBER, *flags, "--constraint", f"node.hostname=={node}", "--stop-signal", "SIGKILL",
                     "--restart-delay", "100ms", "--health-cmd", "nc 127.0.0.1 7001 -e true", "--health-interval", "200ms", "--health-retries", "300",
