@@ -8,7 +8,6 @@
 struct name {
 	struct VEC(struct ip_addr) ips;
 	bool service; /* a service's, or an alias of one */
-	bool started; /* A member has this name, or a task that has started has it as its host name. */
 	service_id asleep;
 };
 
@@ -139,10 +138,8 @@ static void add_endpoint(struct draft *z, const struct map *services, const stru
 	for (size_t i = 0; i < e->names.n; i++)
 		add_ip(name_of(z, "", e->names.v[i]), &ip);
 	struct name *own = e->hostname && *e->hostname ? name_of(z, "", e->hostname) : NULL;
-	if (own && !own->service && has_started(in, e)) {
-		own->started = true;
+	if (own && !own->service && has_started(in, e))
 		add_ip(own, &ip);
-	}
 
 	char text[IP_ADDR_TEXT_MAX];
 	if (e->names.n && e->names.v[0])
@@ -156,20 +153,6 @@ static void add_address(struct name *n, const char *addr)
 
 	if (ip_addr_parse(addr, &ip, NULL) == 0)
 		add_ip(n, &ip);
-}
-
-/* Many programs end if a name does not resolve, so tasks that start together need each other's host names in advance. */
-static void add_hostname_in_advance(struct draft *z, const struct dp_endpoint *e)
-{
-	if (!e->hostname || e->state != DP_STARTING)
-		return;
-
-	struct name *n = name_of(z, "", e->hostname);
-	if (!n || n->service || n->started)
-		return;
-
-	add_address(n, e->addr);
-	add_address(n, e->addr6);
 }
 
 /* ---- members -------------------------------------------------------------------------------------- */
@@ -222,7 +205,6 @@ static void add_member(struct draft *z, const struct dp_service *s, const struct
 	if (!n || (n->service && !is_name_of(s, m->name)))
 		return;
 
-	n->started = true;
 	lead_to_member(n, s, m);
 	set_ptr(z, m->addr, m->name);
 	set_ptr(z, m->addr6, m->name);
@@ -308,8 +290,6 @@ static struct draft *draft_new(const struct dns_zone_in *in)
 		add_endpoint(z, &by_id, in->endpoints[i], in->endpoints[i]->addr6, in);
 	}
 	add_members(z, &by_id, in);
-	for (size_t i = 0; i < in->n_endpoints; i++)
-		add_hostname_in_advance(z, in->endpoints[i]);
 	/* Services' VIPs have names too. */
 	for (size_t i = 0; i < in->n_services; i++) {
 		const struct dp_service *s = in->services[i];

@@ -83,7 +83,7 @@ static void test_a_hostname_leads_to_started_tasks(void **state)
 	struct dp_endpoint *next = add_task(&app, "front", "10.0.1.6");
 
 	(void)state;
-	expect(&db, "front", "10.0.1.6"); /* Tasks that start with it must not fail for its name. */
+	expect(&db, "front", ""); /* The name exists, so no outside server is asked for it. */
 
 	struct dp_endpoint *old = add_task(&app, "Front", "10.0.1.5");
 	old->runs = true;
