@@ -152,7 +152,7 @@ MULTIARCH := $(shell $(CC) -print-multiarch 2>/dev/null || echo "$$(uname -m)-li
 $(B)/bpf/outcomes.bpf.o: bpf/outcomes/abi.h
 $(B)/bpf/%.bpf.o: bpf/programs/%.bpf.c $(BPF_HEADERS)
 	@echo "  BPF   $<"; mkdir -p $(@D)
-	$(Q)$(CLANG) -O2 -g -target bpf -mcpu=v3 -I. -I/usr/include/$(MULTIARCH) -Wall $(WARN_ERROR) -c -o $@ $<
+	$(Q)$(CLANG) -O2 -g -target bpf -mcpu=v3 -fdebug-compilation-dir=. -I. -I/usr/include/$(MULTIARCH) -Wall $(WARN_ERROR) -c -o $@ $<
 # "gen object" leaves out what only a debugger reads: half of the bytes.
 skeleton = bpftool gen object $(3).o $(1) && bpftool gen skeleton $(3).o name $(subst -,_,$(2))_bpf > $(3).tmp && mv $(3).tmp $(3)
 $(B)/gen/%.skel.h: $(B)/bpf/%.bpf.o

@@ -1,7 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The commands that make would run for a packager's compiler and flags."""
+"""A packager builds with a compiler and flags of their own, and without root."""
+import filecmp
 import os
+import shutil
 import subprocess
+import tempfile
 from pathlib import Path
 
 import pytest
@@ -36,3 +39,15 @@ def test_each_command_has_the_callers_flags_and_meshds_own(given_by: str, tmp_pa
 @pytest.mark.parametrize("argument, errors", [("all", False), ("WERROR=1", True), ("quick", True)])
 def test_warnings_are_errors_only_for_developers(argument: str, errors: bool, tmp_path: Path) -> None:
     assert {"-Werror" in words for words in commands(tmp_path, argument) if "-c" in words} == {errors}
+
+
+def test_any_user_builds_the_same_image() -> None:
+    if os.geteuid() != 0:
+        pytest.skip("probed for root: not root")
+
+    with tempfile.TemporaryDirectory() as folder:
+        shutil.copytree(f"{ROOT}/tests/images", f"{folder}/source")
+        os.chmod(folder, 0o777)
+        for user in 0, 65534:
+            subprocess.run(["source/build.sh", f"{folder}/{user}.tar"], cwd=folder, user=user, group=user, env={"PATH": "/usr/bin:/bin", "HOME": folder}, check=True)
+        assert filecmp.cmp(f"{folder}/0.tar", f"{folder}/65534.tar", shallow=False)

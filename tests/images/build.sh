@@ -15,7 +15,7 @@ ${CC:-${TOOL_PREFIX:-}gcc} -std=gnu11 -D_GNU_SOURCE -O2 -Wall -static -o "$work/
 cd "$work"
 umoci init --layout l
 umoci new --image l:1
-umoci unpack --image l:1 b >/dev/null
+umoci unpack --rootless --image l:1 b >/dev/null
 root=b/rootfs
 mkdir -p $root/bin $root/etc $root/tmp $root/root $root/var/www
 chmod 1777 $root/tmp
@@ -25,7 +25,7 @@ cp echo $root/bin/echo-server
 printf 'root:x:0:0:root:/root:/bin/sh\nnobody:x:65534:65534:nobody:/:/bin/false\n' >$root/etc/passwd
 printf 'root:x:0:\nnobody:x:65534:\n' >$root/etc/group
 find $root -exec touch -h -d @1700000000 {} +
-umoci repack --image l:1 b >/dev/null
+umoci repack --history.created 2024-01-01T00:00:00Z --image l:1 b >/dev/null
 for v in 1 2; do
 	[ $v = 1 ] || umoci tag --image l:1 $v
 	umoci config --image l:$v --created 2024-01-01T00:00:00Z --config.cmd /bin/echo-server --config.exposedports 8000/tcp \
@@ -40,8 +40,8 @@ done
 mkdir all
 cp 1/* all/ 2>/dev/null || true
 cp -n 2/*.json 2/*.tar all/ 2>/dev/null || true
+rm -f all/manifest.json all/repositories
 jq -s 'add' 1/manifest.json 2/manifest.json >all/manifest.json
-rm -f all/repositories
 # shellcheck disable=SC2046 # names of digests
 tar -C all -cf "$out.tmp" --sort=name --mtime=@1700000000 --owner=0 --group=0 --numeric-owner $(cd all && ls)
 mv "$out.tmp" "$out"
