@@ -67,6 +67,8 @@ int drain_print_plan(struct cli *c, const char *ref, bool stops, FILE *to, struc
 		        "service update --label-add mesh.volumes=disposable SERVICE, or the same under "
 		        "deploy.labels in its stack's file\n",
 		        stops ? "stops, and waits for the node" : "keeps running there");
+	EACH(note, jo(plan, "Members"))
+		fprintf(to, "Stateful service %s\n", json_string_value(note) ?: "");
 	return (int)(moves + left + folders);
 }
 

@@ -83,7 +83,7 @@ static int send_record(const char *node, const struct md_task *t, const char *te
 	return rc;
 }
 
-static void report(const struct md_task *t, const char *members)
+static inline void report(const struct md_task *t, const char *members)
 {
 	CLEAN_FREE char *json = xasprintf("{'Task':{'ID':'%s',%s}}", t->meta.id, members);
 	assert_int_equal(send_record(t->node.s, t, json), 0);

@@ -272,7 +272,7 @@ static void count_tasks(const struct orch *orch, const struct md_service *svc, s
 		/* The update of a spec that has just changed begins later in this step. */
 		in->updating |= !svc->update_status && !orch_task_current(orch, svc, t);
 		in->running += t->status.state == MD_TASK_RUNNING;
-		in->serving += task_up(t);
+		in->serving += task_ready(t);
 		in->ejected += task_serving(t) == SERVING_EJECTED;
 		in->hung |= md_task_ejected(t) && md_task_ejected(t)->fault == DP_PORT_HUNG;
 		placed += t->status.state >= MD_TASK_ASSIGNED;

@@ -3,6 +3,7 @@
 
 #include "control/features/volumes/feature.h"
 #include "control/manager/feature/feature.h"
+#include "control/model/labels/stateful.h"
 #include "control/model/objects/cluster.h"
 #include "control/model/objects/node.h"
 #include "control/model/objects/service.h"
@@ -74,6 +75,8 @@ char *keep_for_data(struct orch *orch, const struct md_node *n, const struct wir
 
 char *keep_for_task(const struct md_service *svc)
 {
+	if (md_is_stateful(&svc->spec.labels))
+		return xasprintf("a member of service %s would have to stop", svc->spec.name);
 	if (service_is(svc, SERVICE_BOUND) || service_is(svc, SERVICE_ONE_WRITER))
 		return xasprintf("service %s would have to stop for its volume", svc->spec.name);
 	return NULL;

@@ -4,6 +4,9 @@
 #include <stdio.h>
 
 #include "control/manager/orchestrator/placement/home.h"
+#include "control/manager/orchestrator/tasks/turns.h"
+#include "control/model/labels/ready.h"
+#include "control/model/labels/stateful.h"
 #include "control/model/objects/cluster.h"
 #include "control/model/objects/levels.h"
 #include "control/model/stacks/release.h"
@@ -83,6 +86,10 @@ static char *work_on_node(const struct store *s, const struct md_node *n)
 		const struct md_service *v = store_get(s, STORE_SERVICE, t->service.s);
 		if (v && is_paused(v) && t->spec_version.index != v->spec_version.index)
 			return xasprintf("the paused update of service %s: roll it back, or resume it", v->spec.name);
+
+		char *member = turn_awaited_in_store(s, t);
+		if (member)
+			return member;
 	}
 	return NULL;
 }
@@ -118,30 +125,60 @@ char *reboot_obstacle(const struct store *s, const struct md_node *n)
 
 /* ---- after ---- */
 
-static uint64_t tasks_up(const struct store *s, const char *service)
+static uint64_t count_tasks(const struct store *s, const char *service, bool (*is)(const struct md_task *))
 {
 	struct store_list tasks = store_tasks_of_service(s, service);
 	uint64_t up = 0;
 	for (size_t i = 0; i < tasks.n; i++) {
 		const struct md_task *t = tasks.v[i];
-		if (task_up(t) && !t->moving)
+		if (is(t) && !t->moving)
 			up++;
 	}
 	return up;
 }
 
+static bool is_unready(const struct md_task *t)
+{
+	return task_serving(t) == SERVING_UNREADY;
+}
+
+static bool has_unready_member(const struct store *s, const struct md_service *v)
+{
+	SIBLINGS_EACH(s, v, other)
+		if (count_tasks(s, other->meta.id, is_unready))
+			return true;
+	return count_tasks(s, v->meta.id, is_unready) > 0;
+}
+
+bool reboot_stops_primary(const struct store *s, const struct md_node *n)
+{
+	struct store_list tasks = store_tasks_of_node(s, n->meta.id);
+	for (size_t i = 0; i < tasks.n; i++) {
+		const struct md_task *t = tasks.v[i];
+		if (!md_is_stateful(&t->service_labels) || !task_ready(t))
+			continue;
+
+		const struct md_service *v = store_get(s, STORE_SERVICE, t->service.s);
+		if (v && has_unready_member(s, v))
+			return true;
+	}
+	return false;
+}
+
 void reboot_note_serving(const struct store *s, const struct md_node *n, struct str_map *out)
 {
 	struct store_list tasks = store_tasks_of_node(s, n->meta.id);
-	char count[24];
 	for (size_t i = 0; i < tasks.n; i++) {
 		const struct md_task *t = tasks.v[i];
 		bool serves = !ID_EMPTY(t->service) && !t->job_iteration && task_up(t);
 		if (!serves || smap_get(out, t->service.s))
 			continue;
 
-		snprintf(count, sizeof(count), "%llu", (unsigned long long)tasks_up(s, t->service.s));
-		smap_set(out, t->service.s, count);
+		CLEAN_BUF struct buf counts = { 0 };
+		buf_printf(&counts, "%llu", (unsigned long long)count_tasks(s, t->service.s, task_up));
+		if (md_ready_command(&t->service_labels))
+			buf_printf(&counts, " %llu", (unsigned long long)count_tasks(s, t->service.s, task_ready));
+		smap_set(out, t->service.s, buf_str(&counts));
 	}
 }
 
@@ -169,16 +206,27 @@ static bool has_returning_task(struct orch *orch, const struct md_service *v)
 	return false;
 }
 
-static char *unrecovered_service(struct orch *orch, const struct md_service *v, uint64_t up_before)
+static char *unrecovered_service(struct orch *orch, const struct md_service *v, const char *counts)
 {
+	char *rest;
+	uint64_t up_before = strtoull(counts, &rest, 10);
+	uint64_t ready_before = strtoull(rest, NULL, 10);
+
 	if (!is_paused(v) && has_returning_task(orch, v))
 		return xasprintf("the tasks of service %s to return", v->spec.name);
 
-	uint64_t up = tasks_up(orch->s, v->meta.id);
+	uint64_t up = count_tasks(orch->s, v->meta.id, task_up);
 	uint64_t wanted = MIN(up_before, tasks_wanted(orch->s, v));
 	if (up < wanted)
 		return xasprintf("service %s, which has %llu of %llu tasks up", v->spec.name, (unsigned long long)up,
 		                 (unsigned long long)wanted);
+
+	/* A sibling may have taken over as the primary. */
+	uint64_t ready = count_tasks(orch->s, v->meta.id, task_ready);
+	wanted = MIN(wanted, ready_before);
+	if (ready < wanted && !service_has_siblings(orch->s, v))
+		return xasprintf("service %s, which has %llu of %llu tasks ready", v->spec.name,
+		                 (unsigned long long)ready, (unsigned long long)wanted);
 	return NULL;
 }
 
@@ -212,7 +260,7 @@ char *reboot_unrecovered(struct orch *orch, const struct md_node *n, int64_t now
 		if (!v)
 			continue;
 
-		why = unrecovered_service(orch, v, strtoull(serving->v[i].value, NULL, 10));
+		why = unrecovered_service(orch, v, serving->v[i].value);
 		if (why)
 			return why;
 	}

@@ -16,3 +16,5 @@ char *reboot_obstacle(const struct store *s, const struct md_node *n);
 void reboot_note_serving(const struct store *s, const struct md_node *n, struct str_map *out);
 /* Returns what has not yet recovered from the node's reboot. */
 char *reboot_unrecovered(struct orch *orch, const struct md_node *n, int64_t now);
+/* Has the node a ready member of a stateful service that also has members which are not ready? */
+bool reboot_stops_primary(const struct store *s, const struct md_node *n);

@@ -162,13 +162,15 @@ static void await_recovery(struct orch *orch, struct store_tx *tx, const struct 
 
 /* ---- the queue ---- */
 
-/* Workers go first and the leader last, so that leadership changes once. */
-enum rank { RANK_UNDER_WAY, RANK_WORKER, RANK_FOLLOWER, RANK_LEADER };
+/* Workers go first and the leader last, so that leadership changes once. Only a primary goes later, for the same reason. */
+enum rank { RANK_UNDER_WAY, RANK_WORKER, RANK_FOLLOWER, RANK_LEADER, RANK_PRIMARY };
 
-static enum rank rank_of(const struct md_node *n)
+static enum rank rank_of(const struct store *s, const struct md_node *n)
 {
 	if (md_reboot_under_way(n))
 		return RANK_UNDER_WAY;
+	if (reboot_stops_primary(s, n))
+		return RANK_PRIMARY;
 	if (!n->manager)
 		return RANK_WORKER;
 	return n->manager->leader ? RANK_LEADER : RANK_FOLLOWER;
@@ -180,7 +182,7 @@ static const struct md_node *next_node(const struct store *s)
 	STORE_EACH(s, STORE_NODE, struct md_node, n) {
 		if (!n->reboot || n->reboot->state >= MD_REBOOT_DONE)
 			continue;
-		if (!next || rank_of(n) < rank_of(next))
+		if (!next || rank_of(s, n) < rank_of(s, next))
 			next = n;
 	}
 	return next;

@@ -113,11 +113,13 @@ static bool is_stalled(const struct judge *j, const struct md_service *svc, cons
 	return idle > 0;
 }
 
-static const char *stall_reason(const struct rollout *o)
+static const char *stall_reason(const struct md_service *svc, const struct rollout *o)
 {
 	const char *obstacle = obstacle_of(o);
 	if (*obstacle)
 		return obstacle;
+	if (svc->update_status && svc->update_status->waits_at)
+		return svc->update_status->message;
 	if (o->starting)
 		return "a task is still starting";
 	if (rollout_converged(o))
@@ -135,7 +137,7 @@ static void judge_stall(const struct judge *j, struct md_release_step *step, con
 	}
 
 	set_step(step, MD_STEP_FAILED, "no progress for %" PRId64 " s, with %" PRIu64 " of %" PRIu64 " tasks: %s",
-	         (int64_t)(idle / NS_PER_SEC), rollout_done(o), o->wanted, stall_reason(o));
+	         (int64_t)(idle / NS_PER_SEC), rollout_done(o), o->wanted, stall_reason(svc, o));
 }
 
 /* A rollback from before the release does not count. It keeps its status through a step that replaces no task. */

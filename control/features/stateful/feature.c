@@ -56,7 +56,10 @@ static bool has_trait(const struct md_service *svc, enum service_trait trait)
 	return of_members && md_is_stateful(&svc->spec.labels);
 }
 
+extern const struct feature_findings stateful_findings;
+
 const struct feature stateful_feature = {
+	.findings = &stateful_findings,
 	.admit_service = admit_service,
 	.kinds = member_names_kinds,
 	.mark = member_names_mark,

@@ -8,6 +8,7 @@
 #include "control/features/volumes/folders.h"
 #include "control/features/volumes/sharing.h"
 #include "control/manager/orchestrator/step/agenda.h"
+#include "control/manager/orchestrator/tasks/apart.h"
 #include "control/manager/orchestrator/tasks/pods.h"
 #include "control/model/volumes/plugins.h"
 #include "control/model/labels/pod.h"
@@ -295,7 +296,7 @@ static bool place_constrained(struct orch *orch, struct md_task *t, const struct
 		placed = pod_place(orch, t, why);
 	} else {
 		char detail[SCHED_TEXT_MAX];
-		struct sched_batch *batch = sched_batch_new(orch->sched, t, orch->now);
+		struct sched_batch *batch = apart_batch_new(orch, t);
 		placed = sched_place(batch, t);
 		sched_batch_free(batch);
 		if (!placed)

@@ -300,6 +300,7 @@ void admission_swap_specs(struct md_service *s)
 	s->update_status->started_at = s->update_status->completed_at = 0;
 	s->update_status->failed_task = (task_id){ 0 };
 	str_set(&s->update_status->message, "manually requested rollback");
+	s->update_status->waits_at = 0;
 }
 
 /* sv: the changed copy of old, whose previous spec is the one to go back to. */

@@ -28,6 +28,7 @@ struct sched_batch {
 	struct bits out;              /* not to be considered: full nodes, and those in bad */
 	struct bits bad;              /* nodes with too many failures, used when no other node fits */
 	struct VEC(struct bits) have; /* number of this service's tasks -> nodes; [0]: nodes with any */
+	struct VEC(const struct sservice *) avoided;
 };
 
 static bool better(const struct key *a, const struct key *b)
@@ -59,6 +60,8 @@ static struct key key_of(struct sched_batch *b, uint32_t index)
 	switch (b->strategy) {
 	case STRATEGY_SPREAD:
 		k.first = of_service;
+		for (size_t i = 0; i < b->avoided.len; i++)
+			k.first += counts_get(&b->avoided.data[i]->on, index);
 		k.second = n->tasks;
 		break;
 	case STRATEGY_BINPACK:
@@ -139,11 +142,19 @@ struct sched_batch *sched_batch_new(struct sched *s, const struct md_task *like,
 	return b;
 }
 
+void sched_batch_avoid(struct sched_batch *b, const char *service)
+{
+	const struct sservice *other = map_get(&b->s->services, service);
+	if (other)
+		vec_push(&b->avoided, other);
+}
+
 void sched_batch_free(struct sched_batch *b)
 {
 	if (!b)
 		return;
 	vec_fini_with(&b->have, bits_fini);
+	vec_fini(&b->avoided);
 	bits_fini(&b->out);
 	bits_fini(&b->bad);
 	ask_fini(&b->ask);
@@ -214,6 +225,9 @@ static bool fewest_tasks(struct sched_batch *b, uint32_t *index)
 
 static bool spread(struct sched_batch *b, const struct bits *leaf, uint32_t *index)
 {
+	if (b->avoided.len)
+		return candidates(b, leaf, ANY) && best_of(b, index);
+
 	for (uint32_t have = 0; have < b->have.len; have++) {
 		if (have && !b->have.data[have].count)
 			continue;

@@ -102,6 +102,8 @@ enum sched_filter {
 /* For placing tasks of the same spec one after the other. like is borrowed until the batch is freed. */
 struct sched_batch;
 struct sched_batch *sched_batch_new(struct sched *s, const struct md_task *like, int64_t now);
+/* The batch is spread as if the tasks of this other service were its own. */
+void sched_batch_avoid(struct sched_batch *b, const char *service);
 void sched_batch_free(struct sched_batch *b);
 /*
  * Sets t->node and t->generic and records the task; false when no node can take it. While a batch is in use, only these

@@ -28,8 +28,9 @@ struct md_reboot {
 	bool if_required;
 	bool by_window;
 	/* internal, from the order on: */
-	char *boot;             /* the one that is to end */
-	struct str_map serving; /* id of a service on the node -> how many of its tasks were up */
+	char *boot; /* the one that is to end */
+	struct str_map
+		serving; /* id of a service on the node -> how many of its tasks were up; with mesh.ready "UP READY" */
 };
 extern const struct schema md_reboot_schema;
 

@@ -51,7 +51,12 @@ static SCHEMA(SF_ENUM(1, "State", state, &md_update_state_names, 0),
               SF(60, ID, "failed_task", failed_task, SCH_INTERNAL | SCH_SINCE(MD_MEMBERS_LEVEL)),
               SF(2, TIME, "StartedAt", started_at, 0),
               SF(3, TIME, "CompletedAt", completed_at, 0),
-              SF(4, STR, "Message", message, 0));
+              SF(4, STR, "Message", message, 0),
+              SF(5, U32, "waits_at", waits_at, SCH_INTERNAL | SCH_SINCE(MD_MEMBERS_LEVEL)));
+#undef T
+
+#define T md_ready_before
+static SCHEMA(SF(1, U64, "ready", ready, 0), SF(2, U64, "slots", slots, 0), SF(3, BOOL, "unchecked", unchecked, 0));
 #undef T
 
 #define T md_job_status
@@ -100,7 +105,8 @@ SCHEMA(SF_OBJ(1, "", meta, &md_meta_schema, SCH_INLINE | SCH_READONLY),
        SF_LIST(12, "slot_volumes", slot_volumes, &md_slot_volume_schema, SCH_INTERNAL | SCH_SINCE(6)),
        SF_LIST(13, "earlier_specs", earlier, &md_earlier_spec_schema, SCH_INTERNAL | SCH_SINCE(7)),
        SF(14, U64, "spec_number", spec_number, SCH_INTERNAL | SCH_SINCE(7)),
-       SF(15, I64, "spec_since", spec_since, SCH_INTERNAL | SCH_SINCE(7)));
+       SF(15, I64, "spec_since", spec_since, SCH_INTERNAL | SCH_SINCE(7)),
+       SF_PTR(16, "ready_before", ready_before, &md_ready_before_schema, SCH_INTERNAL | SCH_SINCE(MD_MEMBERS_LEVEL)));
 #undef T
 
 enum md_service_mode md_service_mode_of(const struct md_service_spec *s)

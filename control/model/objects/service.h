@@ -53,6 +53,13 @@ struct md_update_status {
 	task_id failed_task; /* internal: the task that has paused the update, or begun the rollback */
 	int64_t started_at, completed_at;
 	char *message;
+	uint32_t
+		waits_at; /* internal: from this offset on the message says what the update waits for; 0: it does not */
+};
+/* internal: how many slots of a service with mesh.ready were ready when its update began. */
+struct md_ready_before {
+	uint64_t ready, slots;
+	bool unchecked; /* The tasks had no check, so it is unknown how many will pass it. */
 };
 /* internal: has the job a label mesh.cron (control/model/labels/cron.h), and has its present iteration begun? */
 enum md_job_clock {
@@ -109,6 +116,7 @@ struct md_service {
 	SCH_LIST(struct md_earlier_spec) earlier; /* internal: oldest first */
 	uint64_t spec_number;                     /* internal: 0 until the history begins */
 	int64_t spec_since;                       /* internal */
+	struct md_ready_before *ready_before;     /* internal: NULL outside updates */
 };
 
 extern const struct sch_enum md_failure_action_names, md_update_order_names, md_update_state_names;

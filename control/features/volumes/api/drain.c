@@ -6,6 +6,7 @@
 #include "control/features/volumes/api/handlers.h"
 #include "control/features/volumes/copies/users.h"
 #include "control/features/volumes/folders.h"
+#include "control/manager/orchestrator/tasks/apart.h"
 
 struct plan_writer {
 	const struct store *s;
@@ -117,6 +118,11 @@ void api_mesh_drain_plan(struct req *r)
 		if (folder_binds(r->store, f))
 			write_left(&x.w, "bind", f->path, f->service);
 	jw_close(&x.w, ']');
+
+	CLEAN_STRS struct str_list members = { 0 };
+	apart_drain_notes(r->store, n, &members);
+	if (members.n)
+		jw_kstrs(&x.w, "Members", &members);
 
 	strs_clear(&x.planned);
 	req_reply_close(r, 200, &x.w);

@@ -5,6 +5,7 @@
 #include "control/features/volumes/copies/copies.h"
 #include "control/features/volumes/moves/requests.h"
 #include "control/manager/orchestrator/orchestrator.h"
+#include "control/manager/orchestrator/tasks/apart.h"
 #include "control/manager/orchestrator/tasks/pods.h"
 #include "control/model/objects/node.h"
 
@@ -58,7 +59,7 @@ struct load {
 
 static struct load load_of(const struct mover *mv, const struct md_task *sum, const struct md_node *n)
 {
-	struct load l = { .replicas = sched_count(mv->orch->sched, sum->service.s, n->meta.id) };
+	struct load l = { .replicas = apart_count(mv->s, mv->orch->sched, sum->service.s, n->meta.id) };
 
 	for (size_t i = 0; i < mv->ids.len; i++) {
 		const struct md_move *m = mover_move(mv, i);

@@ -22,6 +22,8 @@
 #include "control/features/volumes/moves/requests.h"
 #include "control/manager/orchestrator/step/edit.h"
 #include "control/manager/orchestrator/tasks/tasks.h"
+#include "control/manager/orchestrator/tasks/turns.h"
+#include "control/model/labels/stateful.h"
 #include "control/model/objects/levels.h"
 #include "control/model/objects/node.h"
 #include "control/model/objects/service.h"
@@ -510,6 +512,9 @@ static void wait_for_update(struct run *r, const struct md_task *t)
 	int state = s && s->update_status ? s->update_status->state : MD_UPDATE_NONE;
 	if (state != MD_UPDATE_UPDATING && state != MD_UPDATE_ROLLBACK_STARTED)
 		return;
+	/* Members take turns anyway, and the update may be waiting for this one. */
+	if (md_is_stateful(&s->spec.labels))
+		return;
 
 	struct store_list l = store_tasks_of_service(r->mv->s, s->meta.id);
 	for (size_t i = 0; i < l.n; i++) {
@@ -521,6 +526,48 @@ static void wait_for_update(struct run *r, const struct md_task *t)
 		bool up = o->desired_state == MD_TASK_RUNNING && o->status.state == MD_TASK_RUNNING;
 		if (n && is_present(n) && !up)
 			wait_for(r, "the update of %s.%llu", o->service_name, (unsigned long long)o->slot);
+	}
+}
+
+/* Does another move, which has met no trouble, take this task? */
+static bool moves_too(const struct run *r, const struct md_task *t)
+{
+	for (size_t i = 0; i < r->mv->ids.len; i++) {
+		const struct md_move *o = mover_move(r->mv, i);
+		if (!o || streq(o->meta.id, r->m->meta.id) || o->state != MD_MOVE_COPYING || o->failures)
+			continue;
+
+		const struct md_node *to = store_get(r->mv->s, STORE_NODE, o->to.s);
+		if (to && is_present(to) && ID_EQ(o->from, t->node) && move_takes(r->mv->s, o, t))
+			return true;
+	}
+	return false;
+}
+
+static bool takes_unready_task(const struct run *r)
+{
+	for (size_t i = 0; i < r->users.len; i++)
+		if (task_serving(r->users.data[i]) == SERVING_UNREADY)
+			return true;
+	return false;
+}
+
+static void wait_for_members(struct run *r, const struct md_task *t)
+{
+	CLEAN_FREE char *what = turn_awaited(r->mv->tx, t);
+	if (what)
+		wait_for(r, "%s", what);
+
+	/* Members that are not ready go first. A move that has such a task never waits for that, so no two wait for each other. */
+	if (!md_is_stateful(&t->service_labels) || !task_ready(t) || takes_unready_task(r))
+		return;
+
+	struct store_list l = store_tasks_of_service(r->mv->s, t->service.s);
+	for (size_t i = 0; i < l.n; i++) {
+		const struct md_task *o = l.v[i];
+		if (task_serving(o) == SERVING_UNREADY && moves_too(r, o))
+			wait_for(r, "the move of %s.%llu, which is not ready and goes first", o->service_name,
+			         (unsigned long long)o->slot);
 	}
 }
 
@@ -576,6 +623,8 @@ static void copying(struct run *r)
 		prepare_successor(r, r->users.data[i]);
 	for (size_t i = 0; i < r->users.len; i++)
 		wait_for_update(r, r->users.data[i]);
+	for (size_t i = 0; i < r->users.len; i++)
+		wait_for_members(r, r->users.data[i]);
 	if (sibling_holds_tasks(r))
 		wait_for(r, "another move from %s to end", r->from->description.hostname);
 

@@ -7,6 +7,7 @@
 #include "control/manager/orchestrator/step/agenda.h"
 #include "control/manager/orchestrator/step/edit.h"
 #include "control/manager/orchestrator/step/view.h"
+#include "control/manager/orchestrator/tasks/apart.h"
 #include "control/manager/orchestrator/tasks/members.h"
 #include "control/manager/orchestrator/tasks/pods.h"
 #include "control/manager/orchestrator/tasks/tasks.h"
@@ -213,7 +214,7 @@ static void place_group(struct orch *orch, const struct pick *v, size_t n)
 		if (!full) {
 			struct md_task *e = orch_edit_task(orch, id);
 			if (!batch)
-				batch = sched_batch_new(orch->sched, v[0].t, orch->now);
+				batch = apart_batch_new(orch, v[0].t);
 			if (sched_place(batch, e)) {
 				place_assigned(orch, e, "scheduler assigned task to node");
 				continue;

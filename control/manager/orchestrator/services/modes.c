@@ -9,6 +9,7 @@
 #include "control/manager/orchestrator/tasks/leaving.h"
 #include "control/manager/orchestrator/tasks/lost.h"
 #include "control/manager/orchestrator/tasks/tasks.h"
+#include "control/manager/orchestrator/tasks/turns.h"
 #include "control/manager/orchestrator/updates/updater.h"
 #include "control/manager/swarm/recovery.h"
 #include "control/model/labels/pod.h"
@@ -177,7 +178,7 @@ static void decide_node(struct reconcile *rec, struct slot *s)
 {
 	const struct md_node *n = sched_node(rec->orch->sched, s->node);
 	if (lost_awaited(s->good) || lost_awaited(s->outdated) || lost_decide(rec, s) == LOST_KEEP ||
-	    leaving_holds(rec, s)) {
+	    leaving_holds(rec, s) || turn_holds_stranded(rec, s)) {
 		s->finished = rec->mode == MD_MODE_GLOBAL; /* an update does not wait for the node; a job's run does */
 	} else if (s->down || !node_keeps_tasks(n) || !sched_matcher_ok(rec->match, n)) {
 		leave_node(rec, s);

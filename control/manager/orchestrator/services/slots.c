@@ -12,6 +12,8 @@
 #include "control/manager/orchestrator/tasks/pods.h"
 #include "control/manager/orchestrator/tasks/restart.h"
 #include "control/manager/orchestrator/tasks/tasks.h"
+#include "control/manager/orchestrator/tasks/turns.h"
+#include "control/manager/orchestrator/updates/readiness.h"
 #include "control/manager/orchestrator/updates/updater.h"
 #include "control/model/objects/cluster.h"
 #include "control/model/objects/levels.h"
@@ -71,6 +73,7 @@ void reconcile_fini(struct reconcile *rec)
 	vec_fini(&rec->views);
 	vec_fini(&rec->slots);
 	sched_matcher_free(rec->match);
+	free(rec->waits);
 }
 
 /* ---- changes to tasks ---- */
@@ -129,10 +132,12 @@ static void retire_dead(struct reconcile *rec, struct slot *s, struct view *v)
 	                                                                                            : MD_TASK_SHUTDOWN);
 }
 
-/* Of two tasks of the same kind, the one that is up, else the older one. */
+/* Of two tasks of the same kind, the one that is ready, else the one that is up, else the older one. */
 static struct view *better(struct view *a, struct view *b)
 {
-	return !a || (!task_up(a->t) && task_up(b->t)) ? b : a;
+	if (!a || (!task_ready(a->t) && task_ready(b->t)))
+		return b;
+	return !task_up(a->t) && task_up(b->t) ? b : a;
 }
 
 static void file_wanted(struct reconcile *rec, struct slot *s, struct view *v)
@@ -225,7 +230,7 @@ static struct view *elder(const struct slot *s)
 {
 	struct view *stays = s->down ? NULL : s->stranded;
 	if (s->outdated && stays)
-		return task_up(s->outdated->t) ? s->outdated : better(s->outdated, stays);
+		return better(s->outdated, stays);
 	return s->outdated ? s->outdated : stays;
 }
 
@@ -302,7 +307,7 @@ static void replace(struct reconcile *rec, struct slot *s, bool first)
 static void hand_over(struct reconcile *rec, struct slot *s, struct view *old)
 {
 	const struct md_task *t = s->good->t;
-	if (rec->paused) {
+	if (rec->paused || (old == s->outdated && readiness_goes_later(rec, old->t))) {
 		retire_others(rec, s, old, NULL);
 		return;
 	}
@@ -312,6 +317,8 @@ static void hand_over(struct reconcile *rec, struct slot *s, struct view *old)
 	bool prepared = t->status.state >= MD_TASK_READY || overlap_lacks_address(rec->orch, t, old->t);
 	bool serves = task_up(old->t);
 	bool stops = prepared && at <= rec->orch->now && (!serves || rec->allowed_stops > 0);
+	if (stops && old == s->outdated)
+		stops = !turn_holds_outdated(rec, old->t) && readiness_claim_stop(rec, old->t);
 	rec->allowed_stops -= stops && serves;
 	retire_others(rec, s, s->good, stops ? NULL : old);
 }
@@ -331,6 +338,8 @@ static void decide_good(struct reconcile *rec, struct slot *s)
 		return;
 	}
 	bool takes_over = task_up(t) && (!(s->moving || leaving_task(s)) || pod_is_up(rec->orch, t));
+	if (takes_over && first && elder(s))
+		takes_over = readiness_hands_over(rec, elder(s)->t, t);
 	retire_others(rec, s, s->good, takes_over || !first ? NULL : elder(s));
 	member_explain_wait(rec, s->good);
 	if (!waits || alloc_lan_shared(rec->orch->alloc, t) || member_in_use(rec, s, t))
@@ -352,7 +361,9 @@ static void decide_outdated(struct reconcile *rec, struct slot *s)
 	/* The update has tolerated a failure here and gone on, so further attempts do not count for its limit. */
 	bool again = rec->updating && s->failed;
 	long *allowed = task_up(s->outdated->t) ? &rec->allowed : &rec->allowed_vacant;
-	if (!idle && !again && *allowed <= 0) {
+	bool has_turn = again ? !readiness_goes_later(rec, s->outdated->t)
+	                      : *allowed > 0 && readiness_lets_replace(rec, s->outdated->t);
+	if (!idle && !has_turn) {
 		/* If an earlier update left several tasks, one is enough. */
 		retire_others(rec, s, elder(s), NULL);
 		return;
@@ -391,7 +402,7 @@ void slot_decide(struct reconcile *rec, struct slot *s)
 		orch_dirty(rec->orch, rec->m->id);
 		return;
 	}
-	if (leaving_holds(rec, s))
+	if (leaving_holds(rec, s) || turn_holds_stranded(rec, s))
 		return;
 	if (s->good)
 		decide_good(rec, s);

@@ -2,6 +2,7 @@
 #include "control/manager/orchestrator/step/serving.h"
 
 #include "base/core/mem.h"
+#include "control/model/labels/ready.h"
 #include "control/model/objects/node.h"
 #include "control/model/objects/task.h"
 
@@ -22,6 +23,9 @@ enum serving task_serving(const struct md_task *t)
 		return SERVING_NOT;
 	if (t->status.traffic >= MD_TRAFFIC_SERVING ? !t->known : t->endpoint.ports.n > 0)
 		return SERVING_NOT;
+	/* A task that wants no clients may well close its port. */
+	if (md_task_unready(t))
+		return SERVING_UNREADY;
 	if (md_task_ejected(t))
 		return SERVING_EJECTED;
 

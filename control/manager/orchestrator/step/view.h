@@ -33,6 +33,15 @@ struct slot {
 	int wakes; /* if a feature sets it: the desired state of its next task, whatever the restart policy says */
 };
 
+/* These are numbers of slots (updates/readiness.h). */
+struct ready_count {
+	uint64_t slots;     /* They have a node. */
+	uint64_t now;       /* They have a ready task. */
+	uint64_t needed;    /* So many must be ready for the update to go on. */
+	uint64_t first;     /* Their outdated task is not ready, and has no successor. */
+	uint64_t replacing; /* The update waits for their new task. */
+};
+
 struct reconcile {
 	struct orch *orch;
 	struct service_state *m;
@@ -49,6 +58,8 @@ struct reconcile {
 	long allowed;        /* how many serving slots may be replaced now */
 	long allowed_vacant; /* the same for slots where no task serves */
 	long allowed_stops;  /* how many serving tasks may be stopped for a successor that is not up */
+	struct ready_count ready;
+	char *waits; /* the ready tasks or the member that it waits for, or NULL */
 	int64_t wake;
 };
 

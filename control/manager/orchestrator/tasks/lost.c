@@ -53,7 +53,7 @@ static bool any_serves(struct orch *orch, const struct md_service *svc)
 	struct store_list l = store_tasks_of_service(orch->s, svc->meta.id);
 	for (size_t i = 0; i < l.n; i++) {
 		const struct md_task *t = l.v[i];
-		const struct md_node *n = task_up(t) ? sched_node(orch->sched, t->node.s) : NULL;
+		const struct md_node *n = task_ready(t) ? sched_node(orch->sched, t->node.s) : NULL;
 		if (n &&
 		    (n->status.state == MD_NODE_READY || (n->status.state == MD_NODE_DISCONNECTED &&
 		                                          !absence_of(orch, n->meta.id, orch->now)->last.unreached)))

@@ -3,6 +3,7 @@
 
 #include "control/manager/orchestrator/step/agenda.h"
 #include "control/manager/orchestrator/step/edit.h"
+#include "control/manager/orchestrator/tasks/apart.h"
 #include "control/model/labels/pod.h"
 
 #include "base/core/mem.h"
@@ -137,7 +138,7 @@ static bool find_node(struct orch *orch, const struct md_task *t, node_id *node,
 	bool found = !ID_EMPTY(t->home) && sched_confirm(orch->sched, sum) == SCHED_OK;
 	if (!found) {
 		sum->node = (node_id){ 0 };
-		struct sched_batch *batch = sched_batch_new(orch->sched, sum, orch->now);
+		struct sched_batch *batch = apart_batch_new(orch, sum);
 		found = sched_place(batch, sum);
 		sched_batch_free(batch);
 	}

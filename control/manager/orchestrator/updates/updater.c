@@ -8,6 +8,9 @@
 #include "control/manager/orchestrator/tasks/lost.h"
 #include "control/manager/orchestrator/tasks/restart.h"
 #include "control/manager/orchestrator/tasks/tasks.h"
+#include "control/manager/orchestrator/tasks/turns.h"
+#include "control/manager/orchestrator/updates/readiness.h"
+#include "control/model/labels/stateful.h"
 #include "control/model/stacks/history.h"
 #include "control/model/objects/levels.h"
 
@@ -44,6 +47,8 @@ static struct md_update_status *edit_status(struct reconcile *rec, int state, co
 	if (s->update_status->state != state)
 		s->update_status->failed_task = (task_id){ 0 };
 	s->update_status->state = state;
+	if (!streq(s->update_status->message, message))
+		s->update_status->waits_at = 0;
 	str_set(&s->update_status->message, message);
 	return s->update_status;
 }
@@ -398,7 +403,7 @@ static bool occupies(struct reconcile *rec, struct slot *s)
 	int64_t until = up_since(rec, t) + wait;
 	if (until > rec->orch->now)
 		wake_at(rec, until);
-	return until > rec->orch->now;
+	return readiness_awaited(rec, s) || until > rec->orch->now;
 }
 
 /*
@@ -420,31 +425,53 @@ static bool vacant(struct reconcile *rec, const struct slot *s)
 	return !md_task_has_result(s->last->t) && !lost_ends_slot(rec, s);
 }
 
+static void mark_failed_slots(struct reconcile *rec)
+{
+	VEC_EACH(&rec->slots, struct slot, s) {
+		const struct md_task *failure = failure_in(rec, s, false);
+		/* A failure from before the clock was set back may be of an earlier update. */
+		s->failed = failure && failure->meta.created_at <= rec->orch->now;
+	}
+}
+
 void update_count(struct reconcile *rec)
 {
 	rec->allowed = rec->allowed_vacant = 0;
 	rec->allowed_stops = (long)rec->slots.len;
+	if (rec->updating)
+		mark_failed_slots(rec);
+	readiness_count(rec);
 	if (!rec->updating)
 		return;
+
 	long busy = 0, waiting = 0, prepared = 0, free = 0;
 	bool first = update_starts_first(rec->svc);
 	for (size_t i = 0; i < rec->slots.len; i++) {
 		struct slot *s = &rec->slots.data[i];
-		const struct md_task *failure = failure_in(rec, s, false);
-		/* A failure from before the clock was set back may be of an earlier update. */
-		s->failed = failure && failure->meta.created_at <= rec->orch->now;
 		bool occupied = occupies(rec, s);
 		busy += occupied;
 		bool waits = occupied && s->outdated && task_up(s->outdated->t);
+		/* A task that a user restarts waits for its turn to stop, as an outdated one does. */
+		if (occupied && s->moving && !s->stranded->t->spec_version.index && task_up(s->stranded->t))
+			waits = true;
 		waiting += waits;
 		prepared += waits && (!first || (s->good && s->good->t->no_room));
 		free += vacant(rec, s);
 	}
 	long limit = rec->config->parallelism ? (long)rec->config->parallelism : (long)rec->slots.len + busy + free;
+	bool stateful = md_is_stateful(&rec->svc->spec.labels);
+	if (stateful)
+		limit = 1;
+
 	/* With stop-first, prepared successors wait for the vacant slots, so these must not wait for them. */
 	rec->allowed_vacant = limit - busy + (free ? prepared : 0);
 	rec->allowed = limit - busy - free; /* vacant slots go first */
 	rec->allowed_stops = limit - (busy - waiting) - free;
+	rec->ready.replacing = (uint64_t)(busy + free);
+
+	/* Members that are down may become healthy only together. */
+	if (stateful)
+		rec->allowed_vacant = (long)rec->slots.len;
 }
 
 /* ---- completion ---- */
@@ -452,7 +479,7 @@ void update_count(struct reconcile *rec)
 /* Does the slot run the new spec, and has its task been watched for the monitor period? */
 static bool slot_done(struct reconcile *rec, const struct slot *s)
 {
-	if (!s->good || !counts(rec, s->good->t) || update_lets_load(rec, s->good->t))
+	if (!s->good || !counts(rec, s->good->t) || update_lets_load(rec, s->good->t) || readiness_awaited(rec, s))
 		return false;
 	if (!of_this_update(rec, s->good->t) || (rec->config->failure_action == MD_FAILURE_CONTINUE && !s->failed))
 		return true;
@@ -480,7 +507,7 @@ static bool is_away(const struct reconcile *rec, const struct slot *s)
 	return s->num ? s->stranded != NULL : n && sched_matcher_ok(rec->match, n);
 }
 
-void update_after(struct reconcile *rec)
+static void complete_if_done(struct reconcile *rec)
 {
 	if (!rec->updating || rec->created || lacks_slots(rec))
 		return;
@@ -503,10 +530,53 @@ void update_after(struct reconcile *rec)
 		pause_update(rec, given_up->meta.id, cause);
 		return;
 	}
+	if (!readiness_restored(rec))
+		return;
+
 	struct md_update_status *u =
 		edit_status(rec, rec->rolling_back ? MD_UPDATE_ROLLBACK_COMPLETED : MD_UPDATE_COMPLETED,
 	                    rec->rolling_back ? "rollback completed" : "update completed");
 	u->completed_at = rec->orch->now;
 	forget_progress(rec->m);
 	rec->m->update_version = 0;
+	free(TAKE(orch_edit_service(rec->orch, rec->svc->meta.id)->ready_before));
+}
+
+/* Returns the member that keeps the update from the next healthy one, or NULL. The caller frees it. */
+static char *awaited_member(const struct reconcile *rec)
+{
+	VEC_EACH(&rec->slots, const struct slot, s)
+		if (s->outdated && task_up(s->outdated->t) && !lost_awaited(s->outdated))
+			return turn_awaited(rec->orch->tx, s->outdated->t);
+	return NULL;
+}
+
+/* The message keeps its beginning, which may give the reason for a rollback. */
+static void tell_wait(struct reconcile *rec)
+{
+	const struct md_update_status *u = rec->svc->update_status;
+	if (!rec->waits)
+		rec->waits = awaited_member(rec);
+	if (!rec->waits)
+		(void)readiness_restored(rec); /* It sets rec->waits if too few are ready. */
+	if (!u->message || (!rec->waits && !u->waits_at))
+		return;
+
+	size_t kept = u->waits_at ? strnlen(u->message, u->waits_at) : strlen(u->message);
+	CLEAN_BUF struct buf text = { 0 };
+	buf_printf(&text, "%.*s", (int)kept, u->message);
+	if (rec->waits)
+		buf_printf(&text, ": waits for %s", rec->waits);
+
+	if (!streq(buf_str(&text), u->message))
+		edit_status(rec, u->state, buf_str(&text))->waits_at = rec->waits ? (uint32_t)kept : 0;
+}
+
+void update_after(struct reconcile *rec)
+{
+	complete_if_done(rec);
+
+	int state = state_of(rec->svc);
+	if (state == MD_UPDATE_UPDATING || state == MD_UPDATE_ROLLBACK_STARTED)
+		tell_wait(rec);
 }

@@ -3,9 +3,7 @@
 #include "control/features/reboots/steps.h"
 #include "control/features/reboots/window.h"
 #include "control/model/objects/levels.h"
-#include "tests/support/orch_services.h"
-
-#define EDIT_NODE(w, name, change) WORLD_EDIT(w, STORE_NODE, world_node(w, name)->meta.id, struct md_node, n, change)
+#include "tests/support/turn_world.h"
 
 static struct wire_reboot says; /* what nodes answer */
 static bool window;
@@ -294,9 +292,65 @@ static void windows(void **state)
 			fail_msg("accepted: %s", wrong[i]);
 }
 
+static void begin_with_members(struct world *w)
+{
+	begin(w);
+	program = (struct program){ 0 };
+	WORLD_EDIT(w, STORE_CLUSTER, store_cluster(w->s)->meta.id, struct md_cluster, c, c->level = MD_MEMBERS_LEVEL);
+	for (int i = 0; i < 3; i++) {
+		CLEAN_FREE char *name = xasprintf("n%d", i);
+		EDIT_NODE(w, name, n->description.level = MD_MEMBERS_LEVEL);
+	}
+	world_add_service(w, "db", 3, database);
+}
+
+static void it_waits_for_members_and_their_readiness(void **state)
+{
+	struct world w;
+	(void)state;
+	begin_with_members(&w);
+	program.sick_slot = 3;
+	warm_up(&w);
+	assert_int_equal(request(&w, "n1", false), 0);
+	lead(&w);
+	assert_reboot(&w, "n1", MD_REBOOT_WAITING, "member db.3 to be healthy");
+
+	program.sick_slot = 0;
+	warm_up(&w);
+	lead(&w);
+	goes_off(&w, "n1");
+	boots(&w, "n1");
+	world_run(&w);
+	lead(&w);
+	assert_reboot(&w, "n1", MD_REBOOT_RECOVERING, "2 of 3 tasks ready");
+
+	warm_up(&w);
+	lead(&w);
+	assert_reboot(&w, "n1", MD_REBOOT_DONE, "");
+	world_close(&w);
+}
+
+static void the_node_of_a_primary_goes_last(void **state)
+{
+	struct world w;
+	(void)state;
+	begin_with_members(&w);
+	warm_up(&w);
+	program.elects = true;
+	mesh_id_set(program.primary.s, task_of(&w, "db", 1)->meta.id);
+	warm_up(&w);
+
+	request_all(&w);
+	lead(&w);
+	assert_string_equal(ordered, "n2");
+	world_close(&w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(it_waits_for_members_and_their_readiness),
+		cmocka_unit_test(the_node_of_a_primary_goes_last),
 		cmocka_unit_test(one_goes_at_a_time_and_replicas_return),
 		cmocka_unit_test(it_says_what_it_waits_for),
 		cmocka_unit_test(a_machine_that_does_not_return_stops_all),
