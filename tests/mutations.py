@@ -155,7 +155,7 @@ MUTATIONS = [
      "if (r->users.len) {\n\t\twait_for(r, \"%s.%llu to end\"",
      "if (r->users.len > 8) {\n\t\twait_for(r, \"%s.%llu to end\""),
     ("features: an update is completed before its tasks are up",
-     "if (!s->good || !counts(rec, s->good->t) || update_lets_load(rec, s->good->t))\n\t\treturn false;\n\tif (!of_this_update",
+     "if (!s->good || !counts(rec, s->good->t) || update_lets_load(rec, s->good->t) || readiness_awaited(rec, s))\n\t\treturn false;\n\tif (!of_this_update",
      "if (!s->good)\n\t\treturn false;\n\tif (!of_this_update"),
     ("features: an update of a sleeping service is not tried",
      "(scale_asleep(old) && starts_update(",
