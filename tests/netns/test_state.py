@@ -58,6 +58,13 @@ def kept(lab):
             "door": front_door(lab), "releases": releases(lab), "pools": pools(lab), **out}
 
 
+def member_address(lab: Lab) -> str:
+    """Returns the address that the next task of the stateful service gets."""
+    lab.meshctl(1, "service", "scale", "-d", "member=1")
+    attached = wait_for(lambda: [t for t in lab.tasks("member") if t.get("NetworksAttachments")], 30, "the member's task")
+    return str(attached[0]["NetworksAttachments"][0]["Addresses"][0])
+
+
 def same(want, have):
     """Fields may have come, none may be gone."""
     if isinstance(want, dict):
@@ -101,6 +108,8 @@ def test_a_state_of_each_level_opens(fresh_lab):
             want = json.load(f)
         restart(lab, archive=archive)
         have = kept(lab)
+        if "member" in want:
+            have["member"] = member_address(lab)
         for kind, objects in want.items():
             assert same(objects, have[kind]), (archive, kind, objects, have[kind])
         lab.meshctl(1, "config", "create", "new", "-", stdin="it can be changed")
@@ -208,8 +217,15 @@ def make(level):
                 "--label", "mesh.eject.errors=true", "kept:1")
             ctl("backup", "configure", "--repository", "/nonexistent", "--env-file", "-", "--keep", "30", "--zone", "Europe/Berlin",
                 stdin="RESTIC_PASSWORD=made-up")
+        more = {}
+        if level >= 18:
+            lab.create("--name", "member", "--network", "shop", "--label", "mesh.stateful=true", "--label", "mesh.ready=echo primary", IMAGE)
+            more["member"] = member_address(lab)
+            ctl("service", "scale", "member=0")
+            wait_for(lambda: not lab.tasks("member"), 30, "the task of member to be gone")
+            ctl("service", "create", "-d", "--name", "after-member", "--network", "shop", "--replicas", "0", IMAGE)  # a new address would follow its virtual IP
         with open(f"{STATE}/level-{level}.json", "w") as f:
-            json.dump(kept(lab), f, indent=1, sort_keys=True)
+            json.dump({**kept(lab), **more}, f, indent=1, sort_keys=True)
             f.write("\n")
         lab.verb("stop", 1)
         subprocess.run(["tar", "--numeric-owner", "--exclude=./meshd.log", "--exclude=./lock", "--exclude=./images", "-C", lab.state(1), "-cJf",
