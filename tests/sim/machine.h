@@ -373,6 +373,12 @@ void network_describe(struct network *n, struct md_node_description *d)
 	NODE_PARTS_CALL(n->env.parts, describe, d);
 }
 
+enum cause network_driver_cause(const struct network *n)
+{
+	(void)n;
+	return CAUSE_NONE;
+}
+
 /* Machines keep their addresses. */
 bool move_choose(struct meshd *m)
 {
