@@ -116,6 +116,7 @@ def test_only_the_node_that_translates_uses_its_stack(site: Site) -> None:
 def test_a_task_reaches_no_other_network_and_has_no_other_address(site: Site) -> None:
     there = site.there.address("net")
     forged = there.rsplit(".", 1)[0] + ".200"
+    site.here.wait_answer(there, 8000)  # Without the peer's MAC address, only a forged ARP request would leave the task.
     site.here.ip(f"addr add {forged}/32 dev lo")
     for task, source, reason in [(site.apart, "", "isolated"), (site.here, forged, "spoof")]:
         before = site.n1.drops(reason)
