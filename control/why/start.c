@@ -128,6 +128,21 @@ static const struct md_mount *mount_in(const struct md_task *t, const char *subj
 	return best;
 }
 
+/* Only its node knows the name of an anonymous volume. Returns NULL unless exactly one such volume has a driver's options. */
+static const struct md_mount *anonymous_with_driver(const struct md_task *t)
+{
+	const struct md_mount *found = NULL;
+
+	LIST_EACH(&t->spec.container->mounts, const struct md_mount, m) {
+		if (!streq(m->source, "") || !m->volume || !m->volume->driver)
+			continue;
+		if (found)
+			return NULL;
+		found = m;
+	}
+	return found;
+}
+
 static struct finding *no_mount(struct inquiry *q, int severity, const struct md_task *t)
 {
 	CLEAN_FREE char *subject = md_task_subject(t);
@@ -153,6 +168,9 @@ static struct finding *no_mount(struct inquiry *q, int severity, const struct md
 		finding_command(f, "meshctl volume ls");
 		return f;
 	}
+
+	if (!m)
+		m = anonymous_with_driver(t);
 
 	const char *target = m ? m->target : NULL;
 	if (target)
