@@ -37,7 +37,7 @@ ASAN = "malloc_context_size=6:quarantine_size_mb=64"  # cheaper than the default
 CPUS = len(os.sched_getaffinity(0))
 MEMORY_GB = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") >> 30
 OTHER_PARTS = """The rest of the tests:
-  make check-rest   the other live tests, and daemons under the sanitizers; CI runs them too
+  make check-rest   the other live tests, and daemons and simulators under the sanitizers; CI runs them too
   make check-long   hours of long tests, fuzzing, other kernels and distributions"""
 
 
@@ -111,6 +111,7 @@ def workers_for(cpus: int, memory_gb: int) -> int:
 
 
 def programs(a: argparse.Namespace, rings: list[str], tally: Tally) -> Iterator[Program]:
+    """The first part runs each program from one build. The rest has the other builds: the sanitized simulators, and those of other compilers."""
     scope = SCOPES[a.scope]
     for ring in rings:
         for source in sorted(glob.glob(os.path.join(ROOT, "tests", ring, "**", "test_*.c"), recursive=True)):
@@ -118,12 +119,11 @@ def programs(a: argparse.Namespace, rings: list[str], tally: Tally) -> Iterator[
             plain, sanitized = (os.path.abspath(os.path.join(a.build, top, name)) for top in ("tests", "san/tests"))
             if a.word not in source:
                 continue
-            if ring == "sim" and a.sanitized:  # a seed takes many times as long there
-                yield Program(plain)
+            if a.part != "rest":
+                yield from (Program(sanitized if a.sanitized and ring != "sim" else plain, args=args) for args in scope.runs.get(name, [[]]))
+            if a.part != "first" and ring == "sim" and a.sanitized:  # a seed takes many times as long there
                 yield Program(sanitized, {"MESH_SIM_SEEDS": str(a.sanitized_seeds), "SEEDS": "1"})
-            else:
-                yield from (Program(sanitized if a.sanitized else plain, args=args) for args in scope.runs.get(name, [[]]))
-        if ring == "bpf":
+        if a.part != "first" and ring == "bpf":
             yield from of_other_compilers(a, scope.other_compilers, tally)
 
 
@@ -265,7 +265,7 @@ def run_in_background(a: argparse.Namespace, rings: list[str], tally: Tally) -> 
         with tally.phase(f"make {a.make}"):
             # The jobs of the make that has started the tests are not available here; its variables are.
             env = dict(os.environ, MAKEFLAGS=re.sub(r" (-j|--jobserver)\S*", "", os.environ.get("MAKEFLAGS", "")))
-            p = subprocess.run(["make", f"-j{CPUS}", f"B={a.build}", a.make], cwd=ROOT, env=env, stdout=subprocess.DEVNULL)
+            p = subprocess.run(["make", f"-j{CPUS}", f"B={a.build}", *a.make.split()], cwd=ROOT, env=env, stdout=subprocess.DEVNULL)
         if p.returncode:
             tally.failures.append(f"make {a.make}: ended with {p.returncode}")
             return False
@@ -286,14 +286,14 @@ def arguments() -> argparse.Namespace:
     ap.add_argument("--scope", choices=SCOPES, default="all", help="how much of the tests in C (%(default)s)")
     ap.add_argument("--sanitized", action="store_true", help="take the tests in C from BUILD/san; the simulators, and live tests marked sanitized, run from both builds")
     ap.add_argument("--sanitized-seeds", type=int, default=2, metavar="N", help="seeds of each sanitized simulator (%(default)s)")
-    ap.add_argument("--make", metavar="TARGET", help="builds the tests in C, beside the live rings")
+    ap.add_argument("--make", metavar="TARGETS", help="builds the tests in C, beside the live rings")
     ap.add_argument("--since", type=int, metavar="TIME", help="when the build began, as `date +%%s` prints it")
     ap.add_argument("rings", nargs="*", default=C_RINGS + PY_RINGS)
     a = ap.parse_intermixed_args()
     for ring in set(a.rings) - {*C_RINGS, *PY_RINGS, *ON_REQUEST}:
         sys.exit(f"tests/run.py: no ring named '{ring}'")
     if a.part == "rest":
-        a.rings = [ring for ring in a.rings if ring not in C_RINGS]
+        a.rings = [ring for ring in a.rings if ring not in ("unit", "golden", "fuzz")]
     return a
 
 

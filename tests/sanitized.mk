@@ -50,6 +50,6 @@ $(B)/meshd: private ALL_LDFLAGS += $(call obj,tests/support/seen_close.c)
 endif
 
 # Live tests start make while these files are being written, so only a make that needs them reads them.
-ifneq ($(filter c-programs $(S)/%,$(MAKECMDGOALS)),)
+ifneq ($(filter c-programs c-programs-rest $(S)/%,$(MAKECMDGOALS)),)
 -include $(shell find $(S)/obj -name '*.d' 2>/dev/null)
 endif

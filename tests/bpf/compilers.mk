@@ -18,8 +18,8 @@ $(B)/$(1)/test_%: $(B)/obj/tests/bpf/test_%.o $(B)/$(1)/load.o $(LIBS)
 stack-$(1): $(BPF_SRC:bpf/programs/%.c=$(B)/$(1)/bpf/%.o)
 	$(Q)/usr/bin/python3 tests/bpf_stack.py $$^
 tests: $(B)/$(1)/test_programs $(B)/$(1)/test_handover
-c-programs: $(B)/$(1)/test_programs
-run-check: stack-$(1)
+c-programs-rest: $(B)/$(1)/test_programs
+run-check-rest: stack-$(1)
 endef
 # The ordinary tests have the programs of $(CLANG).
 OTHER_CLANGS := $(shell for c in clang-14 clang-19; do p=$$(command -v $$c) && ! [ "$$p" -ef "$$(command -v $(CLANG))" ] && echo $$c; done)
