@@ -251,9 +251,11 @@ include tests/sanitized.mk tests/fuzz/fuzz.mk
 
 # CHECK has options and rings for tests/run.py. That builds the tests in C while the live rings wait.
 RUN_TESTS := /usr/bin/python3 tests/run.py --build $(B)
-.PHONY: quick live-programs c-programs
+.PHONY: quick live-programs c-programs c-programs-rest
 live-programs: all images $(TOOLS) $(B)/bench/loadgen $(N)/meshd $(B)/before/meshd $(WITHOUT) $(ESCAPE)
-c-programs: $(filter $(B)/tests/sim/%,$(TESTS)) $(call sanitized,$(TESTS)) $(F)/sample
+SIMULATORS := $(filter $(B)/tests/sim/%,$(TESTS))
+c-programs: $(SIMULATORS) $(call sanitized,$(filter-out $(SIMULATORS),$(TESTS))) $(F)/sample
+c-programs-rest: $(call sanitized,$(SIMULATORS)) $(S)/meshd
 quick: all images includes $(filter-out $(B)/tests/fuzz/%,$(TESTS)) ## includes, unit, golden, most of bpf, and a few seeds of the simulators
 	$(Q)$(RUN_TESTS) --scope quick $(or $(CHECK),unit golden bpf sim)
 check: deps ## install what is missing, build, run the tests in C and a live test of each feature
@@ -264,11 +266,11 @@ run-check: live-programs includes
 	$(Q)/usr/bin/python3 tests/bpf_stack.py $(B)/bpf/*.bpf.o $(if $(filter 14.%,$(shell $(CLANG) -dumpversion)),$(N)/bpf/*.bpf.o)
 	$(Q)$(RUN_TESTS) --part first --scope check --sanitized --make c-programs -m 'not long' $(SINCE:%=--since %) $(CHECK)
 .PHONY: check-rest run-check-rest
-check-rest: deps ## the other live tests of CI, and daemons under the sanitizers
+check-rest: deps ## the other live tests of CI, and daemons and simulators under the sanitizers
 	$(Q)tests/support/docker_packages.sh $(B)/docker.io
 	$(THEN) run-check-rest
 run-check-rest: live-programs
-	$(Q)$(RUN_TESTS) --part rest --sanitized --make $(S)/meshd -m 'not long' $(CHECK)
+	$(Q)$(RUN_TESTS) --part rest --scope check --sanitized --make c-programs-rest -m 'not long' $(CHECK)
 
 # A test of wide takes its S3 server from clients.
 PARTS ?= lint clients wide ebpf seeds san fuzz vm distros
@@ -289,12 +291,12 @@ run-check-ebpf: live-programs
 	$(Q)MESH_ANY_PLANE=auto $(RUN_TESTS) -m any_plane $(CHECK) netns api
 check-seeds: deps ## 5000 schedules in the simulator of features, 1000 in the others (MESH_SIM_SEEDS)
 	$(THEN) run-check-seeds
-run-check-seeds: $(filter $(B)/tests/sim/%,$(TESTS))
+run-check-seeds: $(SIMULATORS)
 	$(Q)$(RUN_TESTS) --scope seeds --hung 14400 $(CHECK) sim
 # These go through most of the daemon.
 SAN_TESTS ?= test_metrics or test_trace or test_doctor or test_scale_in or test_exit_codes or test_images
 check-san: deps ## more seeds and mutations, and real daemons, under ASan and UBSan (SAN_TESTS: pytest's -k for netns); then ThreadSanitizer
-	$(Q)$(RUN_TESTS) --sanitized --sanitized-seeds 40 --make c-programs sim fuzz
+	$(Q)$(RUN_TESTS) --sanitized --sanitized-seeds 40 --make 'c-programs c-programs-rest' sim fuzz
 	$(THEN) SAN=address,undefined run-check-san
 	$(THEN) run-check-threads
 run-check-san: all $(TOOLS) images $(B)/bench/loadgen
@@ -342,12 +344,13 @@ golden-update: all tests ## rewrite the golden files from what the code says now
 lint: deps ## formatting, shellcheck, pyflakes, mypy, include arrows: on all code, tests too; cppcheck and nested ?: on new code
 	$(THEN) run-lint
 .PHONY: lint-scripts lint-c
+linted = $(or $(wildcard $(shell git ls-files --cached --others --exclude-standard $(1))),$(error make lint needs a clone of the repository: git lists no files here))
 run-lint: lint-scripts lint-c
 lint-scripts:
 	$(Q)/usr/bin/python3 tests/includes.py && /usr/bin/python3 tests/tags.py && /usr/bin/python3 tests/layouts.py
-	$(Q)shellcheck $(shell git ls-files '*.sh' .ci/run)
-	$(Q)pyflakes3 $(shell git ls-files '*.py')
-	$(Q)luacheck -q --std lua53 --globals act core Map Regex ROUTES_FILE AUTH_PORT AUTH_HEADER REGEX_HEAD REGEX_STEPS --max-line-length 170 -- $(shell git ls-files '*.lua')
+	$(Q)shellcheck $(call linted,'*.sh' .ci/run)
+	$(Q)pyflakes3 $(call linted,'*.py')
+	$(Q)luacheck -q --std lua53 --globals act core Map Regex ROUTES_FILE AUTH_PORT AUTH_HEADER REGEX_HEAD REGEX_STEPS --max-line-length 170 -- $(call linted,'*.lua')
 	$(Q)/usr/bin/python3 tests/links.py
 	$(Q)/usr/bin/python3 tests/typecheck.py
 # cppcheck takes minutes for all sources, so it reads those that have changed since a commit on which `make check-lint` passed.
@@ -358,7 +361,7 @@ NESTED_SINCE := d29cbe61
 check-lint: ## lint, with cppcheck on all sources
 	$(THEN) lint CPPCHECK_SINCE=
 lint-c:
-	$(Q)clang-format --dry-run -Werror $(shell git ls-files '*.c' '*.h')
+	$(Q)clang-format --dry-run -Werror $(call linted,'*.c' '*.h')
 	$(Q)/usr/bin/python3 tests/nested_conditionals.py --since $(NESTED_SINCE)
 	@# internalAstError: cppcheck 2.10 loses its way in loop macros and compound literals, not in the code.
 	@# varFuncNullUB: NULL is a pointer here. bench/path: its die() does not return, which cppcheck does not see.

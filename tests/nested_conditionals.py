@@ -63,7 +63,7 @@ def nested(source: str) -> Iterator[list[int]]:
         elif token in (")", "]", "}") and len(stack) > 1:
             yield from bracket.end_expression()
             stack.pop()
-            if not bracket.is_block and not re.fullmatch(r"if|while|switch|\w*EACH\w*|\w+_foreach", bracket.follows):
+            if not bracket.is_block and not re.fullmatch(r"if|while|switch|(\w+_)?(FOR)?EACH(_\w+)?|\w+_for_?each", bracket.follows):
                 stack[-1].inner += bracket.earlier
         elif token in (";", ",") or (token == "=" and not bracket.own):
             bracket.is_block |= token == ";"
@@ -73,7 +73,7 @@ def nested(source: str) -> Iterator[list[int]]:
 
 
 def git(*args: str) -> str:
-    return subprocess.run(["git", *args], check=True, stdout=subprocess.PIPE, text=True, errors="replace").stdout
+    return subprocess.run(["git", "-c", "core.quotePath=false", *args], check=True, stdout=subprocess.PIPE, text=True, errors="replace").stdout
 
 
 def all_lines(path: str) -> set[int]:
@@ -81,13 +81,13 @@ def all_lines(path: str) -> set[int]:
 
 
 def new_lines(commit: str) -> dict[str, set[int]]:
-    """Returns the lines of each file that were written after the commit. The lines of a renamed file keep their age."""
+    """Returns the lines of each file that were written after the commit. The lines of a file that `git mv` has moved keep their age."""
     lines = {path: all_lines(path) for path in git("ls-files", "--others", "--exclude-standard", *SOURCES).splitlines()}
 
     path = ""
     for row in git("diff", "--no-color", "--no-ext-diff", "--no-prefix", "--diff-filter=d", "-M", "-w", "-U0", commit, "--", *SOURCES).splitlines():
         if row.startswith("+++ "):
-            path = row.removeprefix("+++ ")
+            path = row.removeprefix("+++ ").removesuffix("\t")
         elif hunk := HUNK.match(row):
             first, count = int(hunk[1]), int(hunk[2] or 1)
             lines.setdefault(path, set()).update(range(first, first + count))
