@@ -3,7 +3,8 @@
 PACKAGE   := control/meshd/package
 include $(PACKAGE)/cross.mk
 UNITS     ?= $(PREFIX)/lib/systemd/system
-ZSH       ?= $(PREFIX)/share/zsh/site-functions
+# oh-my-zsh exports this name, so only an argument of make changes it.
+ZSH       := $(PREFIX)/share/zsh/site-functions
 FIREWALLD ?= /etc/firewalld/services
 # Who made the package: name and address as in DEBFULLNAME and DEBEMAIL.
 MAINTAINER = $(or $(DEBFULLNAME),mesh) <$(or $(DEBEMAIL),meshd@localhost)>

@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: GPL-2.0-or-later
-# Prints the version of the source tree in the current directory: RELEASE+TIME.SOURCE (docs/internals/contributing.md).
+# Prints the version of the source tree in the current directory: RELEASE+TIME.SOURCE (docs/internals/packaging.md).
 #   0.2.0+20260301120000.g1a2b3c4            a commit
 #   0.2.0+20260301121500.g1a2b3c4.d5e6f7a8   a commit with changes, and their checksum
 #   0.2.0+20260301120000.s9b8c7d6            a tree without git, and the checksum of its files
