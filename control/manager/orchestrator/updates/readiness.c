@@ -214,12 +214,16 @@ bool readiness_lets_replace(struct reconcile *rec, const struct md_task *old)
 	return readiness_restored(rec);
 }
 
-/* Is the old task the last that serves, while no task has passed the service's first check? */
-static bool is_last_unchecked(const struct reconcile *rec)
+/* Is the old task the last that serves, with no sign that it is a primary whose end lets another task take over? */
+static bool is_last_replica(const struct reconcile *rec)
 {
 	const struct md_ready_before *before = rec->svc->ready_before;
-	return before && before->unchecked && rec->ready.now == 1 && !goes_on_anyway(rec) &&
-	       !md_is_stateful(&rec->svc->spec.labels);
+	if (!before || rec->ready.now != 1 || md_is_stateful(&rec->svc->spec.labels))
+		return false;
+
+	if (before->unchecked)
+		return !goes_on_anyway(rec);
+	return before->ready > 1 && goes_on_anyway(rec);
 }
 
 bool readiness_claim_stop(struct reconcile *rec, const struct md_task *old)
@@ -227,7 +231,7 @@ bool readiness_claim_stop(struct reconcile *rec, const struct md_task *old)
 	if (!rec->ready.needed || !rec->ready.now || !task_ready(old))
 		return true;
 
-	if (is_last_unchecked(rec) && rec->ready.slots > 1) {
+	if (is_last_replica(rec) && rec->ready.slots > 1) {
 		str_set(&rec->waits, "a new task to be ready, before the last old one stops");
 		return false;
 	}
@@ -269,7 +273,7 @@ bool readiness_hands_over(struct reconcile *rec, const struct md_task *old, cons
 
 	if (!md_task_unready(next) || !task_ready(old))
 		return true;
-	if (may_become_ready(rec, next) || is_last_unchecked(rec))
+	if (may_become_ready(rec, next) || is_last_replica(rec))
 		return false;
 	return readiness_claim_stop(rec, old);
 }

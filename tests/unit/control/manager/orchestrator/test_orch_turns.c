@@ -244,6 +244,26 @@ static void a_first_check_that_never_passes_leaves_an_old_task(void **state)
 	world_close(&w);
 }
 
+static void an_update_that_goes_on_anyway_keeps_the_last_replica(void **state)
+{
+	void (*const releases[])(struct md_service_spec *) = { cold, cold_first };
+	(void)state;
+
+	for (size_t i = 0; i < ARRAY_SIZE(releases); i++) {
+		struct world w;
+		begin(&w, WEB, 3, checked);
+		update(&w, goes_on);
+
+		update(&w, releases[i]);
+		assert_running(&w, "s", "bb:1", 1);
+		assert_int_equal(program.least_ready, 1);
+
+		update(&w, image2);
+		assert_update(&w, "s", MD_UPDATE_COMPLETED, "completed");
+		world_close(&w);
+	}
+}
+
 static void the_label_comes_and_goes(void **state)
 {
 	struct world w;
@@ -432,6 +452,7 @@ int main(void)
 		cmocka_unit_test(no_parallelism_takes_the_last_ready_task),
 		cmocka_unit_test(the_number_follows_scaling),
 		cmocka_unit_test(a_first_check_that_never_passes_leaves_an_old_task),
+		cmocka_unit_test(an_update_that_goes_on_anyway_keeps_the_last_replica),
 		cmocka_unit_test(the_label_comes_and_goes),
 		cmocka_unit_test(a_database_gets_both_labels),
 		cmocka_unit_test(the_primary_goes_last),
