@@ -3,6 +3,7 @@
 
     n1 (manager)    n2    n3        Each node has a client on the overlay.
 """
+import re
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -100,6 +101,30 @@ def test_a_standby_takes_the_address_and_the_lost_node_learns_that(fresh_lab: Ca
     wait_for(lambda: lab.get(1, f"/tasks/{first['ID']}")["Status"]["State"] != "running", 60, "the frozen task to end")
     lab.wait_in_force()
     assert_reached(lab, clients, second)
+
+
+@pytest.mark.any_plane
+def test_a_lost_member_with_a_volume_gets_advice_that_starts_it(fresh_lab: Callable[..., Lab]) -> None:
+    def advice(pattern: str) -> list[str]:
+        said = lab.meshctl(1, "why", "db", rc=None).stdout
+        assert re.search(pattern, said), said
+        return re.findall(r"meshctl ((?:node|volume) (?:demote|rm --force|forget) \w+)", said)
+
+    lab = fresh_lab(managers=3)
+    overlay(lab, "peers")
+    lab.meshctl(1, "swarm", "update", "--dispatcher-heartbeat", "1s")
+    lost = 3 if lab.leader() == 2 else 2
+    first, = lab.create(*DB, *STATEFUL, *on_node(lost), "--mount", "src=rows,dst=/d", IMAGE)
+    lab.exec(first, "touch", "/d/row")
+    lab.meshctl(1, "service", "update", "-d", "--constraint-rm", f"node.hostname==n{lost}", "db")
+    lab.verb("cut", lost)
+
+    commands = wait_for(lambda: advice("may still run"), 60, "the advice about the node")
+    assert commands == [f"node demote n{lost}", f"node rm --force n{lost}"]
+    for command in commands:
+        lab.meshctl(1, *command.split())
+    lab.meshctl(1, *wait_for(lambda: advice("volume forget"), 20, "the advice about the volume")[0].split(), stdin="y\n")
+    successor(lab, first)
 
 
 @pytest.mark.any_plane

@@ -166,7 +166,7 @@ static bool placed_by_feature(struct orch *orch, const struct md_task *t)
 	return false;
 }
 
-/* The task gets no node meanwhile, so that it can go to the absent one when that is back. */
+/* The task gets no node meanwhile, so that it can go to the absent one when that is back. No advice about its volumes would start it. */
 static bool waits_for_member(struct orch *orch, const struct md_task *t)
 {
 	CLEAN_FREE char *why = member_wait_reason(orch, t);
@@ -190,6 +190,8 @@ static void place_group(struct orch *orch, const struct pick *v, size_t n)
 		if (!allocate(orch, store_tx_get(orch->tx, STORE_TASK, id)))
 			continue;
 		const struct md_task *t = store_tx_get(orch->tx, STORE_TASK, id);
+		if (ID_EMPTY(t->node) && waits_for_member(orch, t))
+			continue;
 		if (placed_by_feature(orch, t) || (ID_EMPTY(t->node) && home_place(orch, t))) {
 			sched_batch_free(TAKE(batch)); /* its counts of tasks are out of date */
 			continue;
@@ -199,8 +201,6 @@ static void place_group(struct orch *orch, const struct pick *v, size_t n)
 			confirm(orch, t);
 			continue;
 		}
-		if (waits_for_member(orch, t))
-			continue;
 		if (md_pod_name(&t->service_labels)) {
 			struct md_task *e = orch_edit_task(orch, id);
 			if (pod_place(orch, e, text))

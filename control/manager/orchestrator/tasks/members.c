@@ -281,9 +281,11 @@ char *member_wait_reason(const struct orch *orch, const struct md_task *t)
 	if (!n || !md_node_absent(n))
 		return NULL;
 
+	const char *ref = store_node_ref(orch->s, n->meta.id, NULL);
+	CLEAN_FREE char *demote = n->spec.role == MD_ROLE_MANAGER ? xasprintf("meshctl node demote %s; ", ref) : NULL;
 	return xasprintf("waiting for node %s, where this member may still run; "
-	                 "if that machine is gone for good: meshctl node rm --force %s",
-	                 md_node_name(n), store_node_ref(orch->s, n->meta.id, NULL));
+	                 "if that machine is gone for good: %smeshctl node rm --force %s",
+	                 md_node_name(n), demote ?: "", ref);
 }
 
 void member_explain_wait(struct reconcile *rec, struct view *v)
