@@ -4,6 +4,7 @@
 #include "control/api/swarm/handlers.h"
 #include "control/api/swarm/view.h"
 #include "control/manager/orchestrator/updates/replace.h"
+#include "control/model/labels/ready.h"
 #include "control/model/objects/service.h"
 #include "control/model/objects/task.h"
 
@@ -76,10 +77,27 @@ static int check_states(const struct filters *f, struct mesh_err *err)
 	return 0;
 }
 
-static void write_task(struct jw *w, const struct store *s, const void *t, uint64_t flags)
+/* Clients ask for the tasks that are up to date only to show the progress of an update. */
+#define FOR_PROGRESS 1
+
+/* Does the update of the task's service wait, while the task runs and is not ready? */
+static bool holds_up_update(const struct store *s, const struct md_task *t)
 {
-	(void)flags;
-	view_task(w, s, t);
+	const struct md_service *svc = store_get(s, STORE_SERVICE, t->service.s);
+	if (!svc || !svc->ready_before || !svc->update_status || !svc->update_status->waits_at)
+		return false;
+
+	return t->status.state == MD_TASK_RUNNING && md_task_unready(t);
+}
+
+/* Docker's client reports success as soon as all tasks run, whatever the update's status says. */
+static void write_task(struct jw *w, const struct store *s, const void *task, uint64_t flags)
+{
+	struct md_task shown = *(const struct md_task *)task;
+
+	if ((flags & FOR_PROGRESS) && holds_up_update(s, &shown))
+		shown.status.state = MD_TASK_STARTING;
+	view_task(w, s, &shown);
 }
 
 /* Chooses the shortest list of tasks that contains all matches. */
@@ -91,7 +109,7 @@ static struct list *list_tasks(const struct store *s, const struct filters *f)
 		all = store_tasks_of_service(s, services->v[0]);
 	else if (nodes && nodes->n == 1)
 		all = store_tasks_of_node(s, nodes->v[0]);
-	struct list *l = list_new(STORE_TASK, write_task, 0);
+	struct list *l = list_new(STORE_TASK, write_task, filters_get(f, "_up-to-date") ? FOR_PROGRESS : 0);
 	for (size_t i = 0; i < all.n; i++)
 		if (task_matches(f, s, all.v[i]))
 			list_add(l, all.v[i]);
