@@ -32,6 +32,13 @@ def hold(lab: Lab, task: Any, target: str) -> Any:
     return p
 
 
+def test_why_warns_of_two_members_with_one_name(lab: Lab) -> None:
+    overlay(lab, "net")
+    for name in "a", "b":
+        lab.create("--name", name, *MEMBER, "--hostname", "db-{{.Task.Slot}}", IMAGE)
+    assert "a member of b has the name db-1 too" in lab.meshctl(1, "why", "a", rc=1).stdout
+
+
 @pytest.mark.sanitized
 def test_a_name_lasts_as_long_as_its_slot(lab: Lab) -> None:
     overlay(lab, "net")

@@ -59,6 +59,13 @@ static char *name_of(const struct md_service_spec *spec, const struct slot *slot
 	return name;
 }
 
+char *member_name(const struct store *s, const struct md_service *svc, const struct md_member *m)
+{
+	const struct slot slot = { svc->meta.id, m->slot, store_get(s, STORE_NODE, m->node.s), SOME_ID };
+
+	return name_of(&svc->spec, &slot);
+}
+
 /* ---- admission ---- */
 
 static bool is_resolvable(const char *name)
@@ -146,14 +153,13 @@ static bool fill_member(const struct store *s, const struct world_ref *ref, void
 	if (!svc || !md_is_stateful(&svc->spec.labels))
 		return false;
 
-	const struct slot slot = { svc->meta.id, m->slot, store_get(s, STORE_NODE, m->node.s), SOME_ID };
 	struct dp_endpoint addresses = { 0 };
 
 	md_endpoint_addresses(attachment, &addresses);
 	o->addr = addresses.addr;
 	o->addr6 = addresses.addr6;
 	o->service = m->service;
-	o->name = name_of(&svc->spec, &slot);
+	o->name = member_name(s, svc, m);
 	return o->name != NULL;
 }
 

@@ -5,6 +5,11 @@
 #include "control/manager/dispatcher/world.h"
 #include "control/manager/feature/feature.h"
 
+struct md_member;
+
+/* Returns NULL if the hostname needs a value that the member lacks. The caller frees the name. */
+char *member_name(const struct store *s, const struct md_service *svc, const struct md_member *m);
+
 /* Refuses the spec of a stateful service unless its hostname gives each slot a lasting name of its own. */
 int member_names_admit(const struct md_service_spec *spec, struct mesh_err *err) MESH_MUST_CHECK;
 
