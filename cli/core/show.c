@@ -242,6 +242,33 @@ static json_t *task_row(const json_t *t, const json_t *nodes, const char *name, 
 	                 "DesiredState", desired, "CurrentState", current, "Error", error, "Ports", ports);
 }
 
+/* Returns the verdict of the task's readiness check with its output, or "" if there is none. */
+static char *readiness_text(const json_t *t, bool whole)
+{
+	const json_t *verdict = jo(t, "Status.Readiness");
+	if (!verdict)
+		return xstrdup("");
+
+	const char *word = json_is_true(jo(verdict, "Ready")) ? "yes" : "no";
+	if (!*js(verdict, "Output"))
+		return xstrdup(word);
+
+	CLEAN_FREE char *output = whole ? xstrdup(js(verdict, "Output")) : ellipsis(js(verdict, "Output"), 30);
+	for (char *p = output; *p; p++)
+		if (iscntrl((unsigned char)*p))
+			*p = ' ';
+	return xasprintf("%s: \"%s\"", word, output);
+}
+
+/* A list without readiness checks has the fields of Docker's. */
+static bool shows_readiness(const json_t *tasks, const char *format)
+{
+	EACH(t, tasks)
+		if (jo(t, "Status.Readiness"))
+			return true;
+	return strstr(format, ".Ready") != NULL;
+}
+
 static const struct column task_columns[] = {
 	{ "ID", "ID" },
 	{ "Name", "NAME" },
@@ -251,12 +278,14 @@ static const struct column task_columns[] = {
 	{ "CurrentState", "CURRENT STATE" },
 	{ "Error", "ERROR" },
 	{ "Ports", "PORTS" },
+	{ "Ready", "READY" },
 };
-static const struct list_view task_view = {
-	task_columns, ARRAY_SIZE(task_columns),
-	"table {{.ID}}\t{{.Name}}\t{{.Image}}\t{{.Node}}\t{{.DesiredState}}\t{{.CurrentState}}\t{{.Error}}\t{{.Ports}}",
-	"ID"
-};
+#define TASK_TABLE                                                                                                     \
+	"table "                                                                                                       \
+	"{{.ID}}\t{{.Name}}\t{{.Image}}\t{{.Node}}\t{{.DesiredState}}\t{{.CurrentState}}\t{{.Error}}\t{{.Ports}}"
+static const struct list_view task_view = { task_columns, ARRAY_SIZE(task_columns) - 1, TASK_TABLE, "ID" };
+static const struct list_view task_view_with_readiness = { task_columns, ARRAY_SIZE(task_columns),
+	                                                   TASK_TABLE "\t{{.Ready}}", "ID" };
 
 int tasks_print(struct cli *c, json_t *tasks, struct mesh_err *err)
 {
@@ -282,15 +311,21 @@ int tasks_print(struct cli *c, json_t *tasks, struct mesh_err *err)
 	}
 	sort_rows(tasks, "_order");
 	const char *before = "";
+	bool readiness = shows_readiness(tasks, format);
 	EACH(t, tasks) {
 		const char *name = js(t, "_name");
 		/* -q prints whole ids. Only the table shows earlier tasks of a slot as a tree. */
 		bool table = !*format || !strncmp(format, "table", 5), child = table && !strcmp(name, before);
-		json_array_append_new(rows, task_row(t, nodes, name, child, no_trunc || flag_bool(c, "quiet"),
-		                                     table && table_fits()));
+		bool fitted = table && table_fits();
+		json_t *row = task_row(t, nodes, name, child, no_trunc || flag_bool(c, "quiet"), fitted);
+		if (readiness) {
+			CLEAN_FREE char *text = readiness_text(t, no_trunc || fitted);
+			json_object_set_new(row, "Ready", json_string(text));
+		}
+		json_array_append_new(rows, row);
 		before = name;
 	}
-	rc = list_print(&task_view, rows, format, flag_bool(c, "quiet"), err);
+	rc = list_print(readiness ? &task_view_with_readiness : &task_view, rows, format, flag_bool(c, "quiet"), err);
 	(void)fflush(stdout); /* main reports an error of the stream */
 	/* The table has cut off the command that ends the wait for a volume. */
 	EACH(t, tasks)

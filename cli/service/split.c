@@ -45,7 +45,24 @@ bool service_has_split(const json_t *service)
 
 enum { MISSING = -1, ASLEEP = -2 };
 
-/* Counts the running tasks of the service name or stack_name, or returns MISSING or ASLEEP. */
+/* Counts the running tasks, without those that fail the check of mesh.ready. */
+static int ready_tasks(struct cli *c, const json_t *service)
+{
+	CLEAN_FREE char *filter = api_filter1("service", js(service, "ID"));
+	JSON_CLEAN tasks = NULL;
+	int ready = 0;
+
+	bool checked = json_object_get(jo(service, "Spec.Labels"), "mesh.ready");
+	if (!checked || api_get(c, &tasks, NULL, "/tasks?filters=%s", filter))
+		return (int)ji(service, "ServiceStatus.RunningTasks");
+
+	EACH(t, tasks)
+		if (streq(js(t, "DesiredState"), "running") && jb(t, "Status.Readiness.Ready"))
+			ready++;
+	return ready;
+}
+
+/* Counts the ready tasks of the service name or stack_name, or returns MISSING or ASLEEP. */
 static int tasks_of(struct cli *c, const char *name, const char *stack)
 {
 	CLEAN_FREE char *full = xasprintf("%s_%s", stack, name);
@@ -61,7 +78,7 @@ static int tasks_of(struct cli *c, const char *name, const char *stack)
 			if (strcmp(js(s, "Spec.Name"), names[i]))
 				continue;
 			bool asleep = jo(s, "Autoscale") && !ji(s, "Autoscale.Min") && !ji(s, "Autoscale.Target");
-			return asleep ? ASLEEP : (int)ji(s, "ServiceStatus.RunningTasks");
+			return asleep ? ASLEEP : ready_tasks(c, s);
 		}
 	}
 	return MISSING;

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "control/model/labels/labels.h"
+#include "control/model/labels/ready.h"
 #include "control/model/objects/node.h"
 #include "control/model/objects/service.h"
 #include "control/model/objects/task.h"
@@ -60,7 +61,7 @@ bool planner_may_sleep(const struct md_service *v)
 bool planner_is_serving(const struct md_task *t)
 {
 	return t->status.state == MD_TASK_RUNNING && t->desired_state == MD_TASK_RUNNING && t->known &&
-	       t->status.container && t->status.container->container_id;
+	       !md_task_unready(t) && t->status.container && t->status.container->container_id;
 }
 
 const struct md_service *planner_service(const struct planner *pl, size_t i)

@@ -41,24 +41,29 @@ static const char *test_of(struct inquiry *q, const struct md_task *t)
 	return test->n == 2 && streq(test->v[0], "CMD-SHELL") ? test->v[1] : why_words(q, test, 1);
 }
 
-static bool is_not_executable(const struct why_task *t)
+static bool is_not_executable(int64_t code, const char *output)
 {
-	if (!text_has_any(t->check_output, "permission denied"))
+	if (!text_has_any(output, "permission denied"))
 		return false;
-	if (t->check_code == WHY_EXIT_NOT_EXECUTABLE)
+	if (code == WHY_EXIT_NOT_EXECUTABLE)
 		return true;
 
 	/* "|| exit 1" hides the shell's exit code. A shell that fails at a redirection says "cannot create". */
-	return text_has_any(t->check_output, "^/bin/sh: ") && !text_has_any(t->check_output, "cannot |can't ");
+	return text_has_any(output, "^/bin/sh: ") && !text_has_any(output, "cannot |can't ");
+}
+
+bool why_check_cannot_run(int64_t code, const char *output)
+{
+	if (code == WHY_EXIT_NOT_EXECUTABLE || code == WHY_EXIT_NOT_FOUND || is_not_executable(code, output))
+		return true;
+	if (text_has_any(output, "sh: ") && text_has_any(output, ": not found|: command not found"))
+		return true;
+	return text_has_any(output, "executable file|syntax error|unrecognized option|invalid option");
 }
 
 static bool cannot_run(const struct why_task *t)
 {
-	if (t->check_code == WHY_EXIT_NOT_EXECUTABLE || t->check_code == WHY_EXIT_NOT_FOUND || is_not_executable(t))
-		return true;
-	if (text_has_any(t->check_output, "sh: ") && text_has_any(t->check_output, ": not found|: command not found"))
-		return true;
-	return text_has_any(t->check_output, "executable file|syntax error|unrecognized option|invalid option");
+	return why_check_cannot_run(t->check_code, t->check_output);
 }
 
 /* Finds ":8000" after a host name. Returns its digits. */
@@ -156,13 +161,14 @@ static long refusal_in(const char *output)
 static struct finding *tell_cannot_run(struct inquiry *q, int severity, const struct md_task *t)
 {
 	const struct str_list *words = words_of(q, t);
+	const struct why_task *facts = why_facts_of(q, t);
 	struct finding *f;
 
 	if (words->n == 2 && streq(words->v[0], "CMD") && strchr(words->v[1], ' ')) {
 		f = FAULT("cannot run: CMD takes its whole line as a program's name");
 		finding_mend(f, "write CMD-SHELL in place of CMD");
 		why_update(q, f, "--health-cmd %s", why_quote(q, words->v[1]));
-	} else if (is_not_executable(why_facts_of(q, t))) {
+	} else if (is_not_executable(facts->check_code, facts->check_output)) {
 		f = FAULT("cannot run: the task's user may not execute its program");
 		finding_mend(f, "make that executable (chmod a+rx, or mode=0555 for a config), or run a script through "
 		                "its interpreter");

@@ -132,7 +132,16 @@ void why_assess_sockets(struct inquiry *q);
 /* health.c */
 struct finding *why_unhealthy(struct inquiry *q, int severity, const struct md_task *t);
 bool why_has_health_check(const struct inquiry *q, const struct md_task *t);
+/* Returns whether the exit code and the output of a check show that its command did not run. output may be NULL. */
+bool why_check_cannot_run(int64_t code, const char *output);
 void why_assess_health(struct inquiry *q);
+
+/* readiness.c */
+/* Returns whether the checks of mesh.ready in the task and in its pod have passed. That is true if there are none. */
+bool why_is_ready(const struct inquiry *q, const struct md_task *t);
+/* Counts the running tasks that are ready. */
+size_t why_count_ready(const struct inquiry *q);
+void why_assess_readiness(struct inquiry *q);
 
 /* command.c */
 /* Returns NULL if the task has not failed for its command line. */

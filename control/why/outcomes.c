@@ -394,6 +394,8 @@ static void tell_callee(struct inquiry *q, struct failure x, const struct inquir
 	if (is_starting(callee)) {
 		x.severity = FINDING_INFO;
 		refer_to_callee(q, &x, callee, "which is still starting");
+	} else if (callee->running.len && !why_count_ready(callee)) {
+		refer_to_callee(q, &x, callee, why_text(q, "but no task of %s is ready", callee->name));
 	} else if (listens && (old_refusal || age_of(&x) > facts->ran_ns)) {
 		x.severity = FINDING_INFO;
 		refer_to_callee(q, &x, callee, "which was not ready then, and listens now");
@@ -408,13 +410,15 @@ static void tell_callee(struct inquiry *q, struct failure x, const struct inquir
 	}
 }
 
-/* Health checks call localhost while the program starts, and have findings of their own. */
+/* Checks of health and readiness call localhost while the program starts, and have findings of their own. */
 static void tell_localhost(struct inquiry *q, const struct failure *x)
 {
 	const struct why_task *facts = why_facts_of(q, x->task);
 	uint32_t port = x->call->port;
 
 	if (x->task->status.state < MD_TASK_RUNNING || facts->failed_checks || x->call->failure != OUTCOME_REFUSED)
+		return;
+	if (!why_is_ready(q, x->task))
 		return;
 	if (why_reachable_socket(facts, MD_PROTO_TCP, port) || why_loopback_socket(facts, MD_PROTO_TCP, port))
 		return;

@@ -477,8 +477,10 @@ void why_assess_sockets(struct inquiry *q)
 
 	struct port_survey survey = { 0 };
 	const struct md_task *awaited = NULL;
+	/* A task that wants no clients may well close its port. */
 	TASK_EACH(&q->running, t)
-		survey_task(q, t, &survey);
+		if (why_is_ready(q, t))
+			survey_task(q, t, &survey);
 	TASK_EACH(&q->starting, t)
 		if (why_facts_of(q, t)->sockets_known && waits_to_listen(t)) {
 			awaited = t;

@@ -124,7 +124,9 @@ static char *summary_of(struct inquiry *q)
 		return xstrdup("it sleeps, and its next client wakes it");
 
 	const char *starting = q->starting.len && !q->failed.len ? why_text(q, ", %zu starting", q->starting.len) : "";
-	return xasprintf("%zu of %llu tasks run%s", q->running.len, wanted, starting);
+	size_t ready = why_count_ready(q);
+	const char *of_them = ready < q->running.len ? why_text(q, ", %zu ready", ready) : "";
+	return xasprintf("%zu of %llu tasks run%s%s", q->running.len, wanted, of_them, starting);
 }
 
 static void assess_service(struct inquiry *q)
@@ -144,6 +146,7 @@ static void assess_service(struct inquiry *q)
 	}
 
 	why_assess_health(q);
+	why_assess_readiness(q);
 	why_assess_arguments(q);
 	why_assess_sockets(q);
 	why_assess_checked(q);

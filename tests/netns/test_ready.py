@@ -104,6 +104,32 @@ def test_only_ready_tasks_get_new_clients(door: Door, tmp_path: Path) -> None:
     assert {t["ID"] for t in lab.running("db")} == {t["ID"] for t in tasks}
 
 
+def test_who_is_ready_is_shown(door: Door, tmp_path: Path) -> None:
+    lab = door.lab
+    lab.meshctl(1, "network", "create", "-d", "overlay", "back")
+    lab.create("--name", "app", "--network", "back", IMAGE)
+    lab.create("--name", "db", "--mode", "global", "--network", "back", "-p", "8080:8000", "-l", "mesh.http.host=db.test", *checked(tmp_path), IMAGE, n=3)
+    (tmp_path / "n2").write_text("primary\x1b[31m")
+    wait_ready(lab, "db", 2)
+
+    shown = lab.meshctl(1, "service", "ps", "--no-trunc", "--format", "{{.Node}} {{.Ready}}", "db").stdout
+    assert 'n2 yes: "primary [31m"' in shown and "n3 no: \"cat: can't open '/roles/n3'" in shown
+    assert "READY" in lab.meshctl(1, "service", "ps", "db").stdout and "READY" not in lab.meshctl(1, "service", "ps", "app").stdout
+    metric = re.findall(r'^mesh_service_task_ready{service="db".*node="(\w+)"} (\d)', lab.node(1).get("/metrics"), re.M)
+    assert sorted(metric) == [("n1", "0"), ("n2", "1"), ("n3", "0")]
+
+    door.wait("db.test")
+    said = lab.meshctl(1, "why", "db").stdout
+    assert "3 of 3 tasks run, 1 ready" in said and "db on n2 has been ready" in said and "\x1b" not in said
+    lab.meshctl(1, "doctor")
+    assert "1 task" in lab.meshctl(1, "route", "ls").stdout
+
+    set_ready(tmp_path)
+    wait_ready(lab, "db")
+    said = wait_for(lambda: lab.meshctl(1, "why", "db", rc=1).stdout, what="the warning")
+    assert re.findall("^(?:WARNING|ERROR) +(.*)", said, re.M) == ["no task is ready, so none gets new clients"]
+
+
 def test_a_restart_keeps_the_primary_and_a_cut_does_not(door: Door, tmp_path: Path) -> None:
     lab = door.lab
     set_ready(tmp_path, "n3")
@@ -129,6 +155,21 @@ def test_a_restart_keeps_the_primary_and_a_cut_does_not(door: Door, tmp_path: Pa
     lab.verb("heal", 3)
     wait_ready(lab, "db", 2)
     assert published(lab) == {"n2"}
+
+
+def test_no_client_reports_success_while_an_update_waits(door: Door, tmp_path: Path, cli: Any) -> None:
+    lab = door.lab
+    set_ready(tmp_path, "1")
+    first, = lab.create("--name", "db", "-e", "V=1", "--update-monitor", "1ms", "--stop-grace-period", "1s", *checked(tmp_path, "cat /roles/$V"), IMAGE)
+    wait_ready(lab, "db", lab.node_number(first))
+
+    client = lab.spawn(None, MESHCTL if cli.name == "meshctl" else "docker", "service", "update", "-q", "--env-add", "V=2", "db", env=lab.node(1).client_env())
+    wait_for(lambda: "0 of 1" in lab.get(1, "/services/db")["UpdateStatus"]["Message"], what="the update to wait")
+    with pytest.raises(subprocess.TimeoutExpired):
+        client.wait(2)
+
+    set_ready(tmp_path, "2")
+    assert client.wait(60) == 0
 
 
 def test_a_check_that_hangs_has_failed(door: Door, tmp_path: Path) -> None:

@@ -116,6 +116,8 @@ ADVICE = [
     Advice("allow-address", "--network open -l mesh.allow.to=db " + calls("CLIENT:8000"), "policy", "--label-add"),
     Advice("split-login", named("login") + " -l mesh.split=split-login=1,locked=1 IMG", "route", "auth.basic", {"SECRET": "users"},
            then=f"meshctl service create --name locked {named('locked')} -l mesh.http.auth.basic=users IMG"),
+    Advice("ready-typo", "-l mesh.ready=wgte IMG", "ready", "--label-add", {"COMMAND": "true"}),
+    Advice("by-slot", "--hostname db-{{.Task.Slot}} --mount src=rows-{{.Task.Slot}},dst=/d IMG", "stateful", "--label-add"),
     Advice("drained", "--restart-delay 1s IMG", "placement", "--availability", then="meshctl node update --availability drain n1"),
 ]
 

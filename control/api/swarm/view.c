@@ -235,6 +235,14 @@ static void explain(const struct store *s, const struct md_task *t, char *out, s
 		         (unsigned long long)scale->target, scale->why ? scale->why : "");
 }
 
+/* The last verdict of a readiness check says nothing about a task that has ended, or whose node is absent. */
+static bool verdict_holds(const struct store *s, const struct md_task *t)
+{
+	const struct md_node *n = s ? store_get(s, STORE_NODE, t->node.s) : NULL;
+
+	return !md_task_ended(t) && !(n && md_node_absent(n));
+}
+
 void view_task(struct jw *w, const struct store *s, const struct md_task *task)
 {
 	const struct schema *sch = &md_task_schema;
@@ -248,6 +256,8 @@ void view_task(struct jw *w, const struct store *s, const struct md_task *task)
 		explain(s, t, why, sizeof(why));
 	if (why[0])
 		t->status.err = why;
+	if (t->status.readiness && !verdict_holds(s, t))
+		t->status.readiness = NULL;
 	/* The engine counts the slots of a job from 0, and docker's client waits for these numbers. */
 	if (t->job_iteration && t->slot)
 		t->slot--;

@@ -10,6 +10,7 @@
 #include "control/features/door/routes/port.h"
 #include "control/features/door/routes/variants.h"
 #include "control/features/door/setup.h"
+#include "control/model/labels/ready.h"
 #include "control/model/routes/certificate.h"
 #include "control/model/labels/labels.h"
 #include "control/model/nodes/replace.h"
@@ -71,7 +72,7 @@ SCHEMA(SF_LIST(1, "Routes", routes, &row_schema, SCH_ALWAYS),
 static bool serves_on_ingress(const struct store *s, const struct md_task *t)
 {
 	const struct md_node *node = store_get(s, STORE_NODE, t->node.s);
-	if (!node || md_node_absent(node) || !md_task_on_ingress(t))
+	if (!node || md_node_absent(node) || !md_task_on_ingress(t) || md_task_unready(t))
 		return false;
 	return md_task_wanted(t) && t->status.state == MD_TASK_RUNNING && t->status.traffic == MD_TRAFFIC_SERVING;
 }

@@ -28,7 +28,8 @@
  *   Autoscale?: {Min: number, Max: number, Replicas: number, Target: number, Why: string, Withheld?: string}}} Service
  * @typedef {{ID: string, ServiceID: string, NodeID: string, Slot: number, State: string, DesiredState: string, ContainerID: string}} Task
  * @typedef {{ID: string, ServiceID: string, NodeID?: string, Slot?: number, CreatedAt: string, DesiredState: string,
- *   Spec: {ContainerSpec?: ContainerSpec}, Status: {State: string, Timestamp: string, Err?: string}}} FullTask
+ *   Spec: {ContainerSpec?: ContainerSpec}, Status: {State: string, Timestamp: string, Err?: string,
+ *     Readiness?: {Ready: boolean, Output?: string}}}} FullTask
  * @typedef {{Id: string, Name: string, Driver: string, Scope: string, Ingress?: boolean, Internal?: boolean, Attachable?: boolean,
  *   EnableIPv6?: boolean, Options?: Labels, Labels?: Labels, IPAM?: {Config?: {Subnet: string}[]}}} Network
  * @typedef {{Severity: 'ok' | 'info' | 'warning' | 'error', Text: string, Mend: string, Name?: string, Kind?: string, Check?: string,

@@ -25,6 +25,11 @@ const isPast = task => task.DesiredState === 'shutdown' && !['running', 'startin
 /** @type {Column} */
 const ERROR_COLUMN = { title: 'Error', class: 'long', cell: t => t.Status.Err && h('span.error-text', null, t.Status.Err) };
 /** @type {Column} */
+const READY_COLUMN = {
+	title: 'Ready', class: 'long',
+	cell: ({ Status: { Readiness } }) => Readiness && [Readiness.Ready ? badge('ok', 'Ready') : badge('idle', 'Not ready'), ' ', quiet(Readiness.Output ?? '')],
+};
+/** @type {Column} */
 const NODE_COLUMN = { title: 'Node', order: t => nodeName(cluster.nodes.get(t.NodeID ?? '')), cell: t => nodeLink(t.NodeID) };
 
 /** @param {import('../core/types.js').Usage | undefined} usage @returns {Column[]} */
@@ -62,6 +67,7 @@ export function taskList(kind, id, signal) {
 		{ title: 'Task', order: taskName, cell: t => usage ? h('b', { title: t.ID }, taskName(t))
 			: link(['services', cluster.services.get(t.ServiceID)?.Spec.Name ?? t.ServiceID], taskName(t)) },
 		{ title: 'State', order: t => t.Status.State, cell: t => badge(...taskState(t.Status.State, t.DesiredState)) },
+		...tasks.value?.some(t => t.Status.Readiness) ? [READY_COLUMN] : [],
 		...shareColumns(traffic?.value?.Tasks ?? []),
 		...usage ? [NODE_COLUMN] : [],
 		{ title: 'Image', cell: t => mono(imageName(t.Spec.ContainerSpec?.Image)) },
