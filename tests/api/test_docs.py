@@ -85,6 +85,7 @@ def test_every_stack_file_passes_a_dry_run(managers: Lab, tmp_path: Path, reques
     for i, (page, text) in enumerate(files):
         (folder := tmp_path / str(i)).mkdir()
         # A dry run builds nothing, so a service that has only `build` gets an image in its place.
+        text = re.sub(r"^( +)build:\n(\1 .*\n)+", "", text, flags=re.M) if "dockerfile_inline" in text else text
         (folder / "stack.yml").write_text(re.sub(r"^(  [\w-]+:\n    )build: \S+\n(?!    image:)", r"\1image: mesh-demo:1\n", text, flags=re.M), encoding="utf-8")
         for name in re.findall(r"(?:file: |- (?=\S+:ro\b))\./([\w./-]+)", text):
             (folder / name).parent.mkdir(parents=True, exist_ok=True)

@@ -4,23 +4,12 @@
     n1 (manager), n2 ── router ── client
 """
 import json
-import os
 import signal
 from pathlib import Path
 
 from machines import Machine, Network
-from meshlab import IMAGE, MESHCTL, MESHD, wait_for
-
-SYSTEMCTL = '#!/bin/sh\ncase $1 in is-enabled) cat "$0.enabled" ;; reboot) kill -PWR $PPID ;; esac\n'
-
-
-def as_unit(node: Machine, folder: Path) -> dict[str, str]:
-    """Returns the environment with which the node's daemon is to start."""
-    for name, text in {"systemctl": SYSTEMCTL, "meshd": f'#!/bin/sh\nSYSTEMD_EXEC_PID=$$ exec {MESHD} "$@"\n'}.items():
-        (folder / name).write_text(text)
-        (folder / name).chmod(0o755)
-    node.program = str(folder / "meshd")
-    return {"PATH": f"{folder}:{os.environ['PATH']}"}
+from meshlab import IMAGE, MESHCTL, wait_for
+from rebooting import as_unit
 
 
 def serving(n1: Machine, service: str) -> list[str]:
