@@ -122,6 +122,13 @@ bench-inner: deps vm-deps ## gRPC between tasks beside the plain virtual IP, sid
 run-bench-inner: all images
 	$(Q)MESH_BUILD=$(B) TRAEFIK=$(TRAEFIK) /usr/bin/python3 -B bench/inner.py
 
+.PHONY: bench-postgres
+bench-postgres: deps ## from Patroni's promotion to the first write, beside HAProxy's check; the pauses of an update (ROUNDS=20)
+	$(Q)tests/deps.sh only postgresql patroni python3-etcd etcd-server etcd-client
+	$(THEN) run-bench-postgres
+run-bench-postgres: all
+	$(Q)MESH_BUILD=$(B) /usr/bin/python3 -B bench/postgres.py
+
 .PHONY: bench-convergence
 bench-convergence: deps ## a task dies, starts, drains: until the last of 3 nodes, of 200 simulated ones, has it in force
 	$(THEN) run-bench-convergence

@@ -269,10 +269,18 @@ def volumes(r: Any, out: str) -> None:
     measured_or_left_out("rsync", r["rounds"].get("rsync by hand"), out)
 
 
+@short("postgres", ROUNDS=1, UPDATES=0)
+def postgres(r: Any, out: str) -> None:
+    positive([*r["rounds"], r["rows"]], "mesh.ready", "HAProxy")
+    assert not any(r["lost"].values())
+
+
 @pytest.mark.long
 @pytest.mark.usefixtures("machine")
 @pytest.mark.parametrize("name", SHORT)
 def test_a_benchmark_measures_something(name: str, tmp_path: Path) -> None:
+    if name == "postgres" and not shutil.which("patroni"):
+        pytest.skip("probed for Patroni: none; make bench-postgres installs it")
     if name == "volumes" and not glob.glob("/usr/lib/postgresql/*/bin/postgres"):
         pytest.skip("probed for PostgreSQL in /usr/lib/postgresql: none; make bench-volumes installs it")
     variables, check = SHORT[name]
