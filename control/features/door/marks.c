@@ -49,7 +49,7 @@ static void mark_ingress_endpoints(struct disp *d, const struct md_service *svc)
 	struct store_list l = store_tasks_of_service(disp_store(d), svc->meta.id);
 	for (size_t i = 0; i < l.n; i++) {
 		const struct md_task *t = l.v[i];
-		if (t->attachments.n && !md_task_ended(t)) /* the ingress network is the last one */
+		if (t->attachments.n && !md_task_ended(t)) /* The ingress network is the last attachment. */
 			disp_mark(d, 'e', t->meta.id, t->attachments.v[t->attachments.n - 1].network.s);
 	}
 }

@@ -220,10 +220,10 @@ static bool fill_proxy(const struct store *s, const struct world_ref *ref, void 
 
 	o->service = (service_id){ DP_PROXY_SERVICE };
 	o->addr = xstrdup(n->proxy_addr);
-	o->state = DP_STARTING; /* no client is sent to a proxy over the ingress network */
+	o->state = DP_STARTING; /* No client is sent to a proxy over the ingress network. */
 	o->proxy = true;
 	mesh_id_set(o->node.s, n->meta.id);
-	strs_addf(&o->names, "proxy.%s", md_node_name(n)); /* traces show this name */
+	strs_addf(&o->names, "proxy.%s", md_node_name(n)); /* Traces show this name. */
 	return true;
 }
 

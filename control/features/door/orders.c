@@ -11,7 +11,7 @@
 #include "control/features/door/x509/authority.h"
 #include "control/model/objects/cluster.h"
 
-#define ORDER_MINUTES 10 /* a DNS program may wait for all servers of a zone */
+#define ORDER_MINUTES 10 /* An order may take this long, because a DNS program may wait for all servers of a zone. */
 
 struct order {
 	struct runner *runner;
@@ -26,8 +26,8 @@ struct order {
 };
 
 struct certs {
-	struct map orders;     /* host -> struct order */
-	struct str_list begin; /* hosts whose orders begin when the transaction under way is applied */
+	struct map orders;     /* This maps a host to its struct order. */
+	struct str_list begin; /* The orders of these hosts begin when the pending transaction is applied. */
 	bool used_folder;
 };
 
@@ -81,7 +81,7 @@ static int put_variables(const struct order *o, const struct store *s, struct me
 	size_t size = 1;
 	LIST_EACH(&c.variables, const struct str_pair, v)
 		size += strlen(v->key) + strlen(v->value) + strlen("=\n");
-	buf_reserve(&text, size); /* a buffer that grows would leave a copy behind */
+	buf_reserve(&text, size); /* A buffer that grows would leave a copy of the secrets behind. */
 
 	LIST_EACH(&c.variables, const struct str_pair, v)
 		buf_printf(&text, "%s=%s\n", v->key, v->value);

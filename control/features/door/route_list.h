@@ -11,11 +11,11 @@
 
 enum route_state {
 	ROUTE_SERVING,
-	ROUTE_ASLEEP,   /* the next request wakes a service */
-	ROUTE_NO_TASKS, /* no task serves */
-	ROUTE_NO_PORT,  /* tasks serve, but it is not known on which port */
-	ROUTE_TAKEN,    /* an older service has the name (control/features/door/routes/clash.h) */
-	ROUTE_CLOSED,   /* a secret is missing, or its login service does not answer */
+	ROUTE_ASLEEP,   /* The next request wakes a service. */
+	ROUTE_NO_TASKS, /* No task serves. */
+	ROUTE_NO_PORT,  /* Tasks serve, but their port is not known. */
+	ROUTE_TAKEN,    /* An older service has the name (control/features/door/routes/clash.h). */
+	ROUTE_CLOSED,   /* A secret is missing, or the route's login service does not answer. */
 	ROUTE_STATE_MAX
 };
 
@@ -23,18 +23,18 @@ struct route_target {
 	service_id service;
 	char *name;
 	uint32_t weight;
-	uint32_t tasks;    /* so many tasks get requests */
-	uint32_t portless; /* so many serve, and would get requests if their port were known */
-	uint32_t port;     /* the route names it, or the newest task has it; it is 0 if unknown */
+	uint32_t tasks;    /* This many tasks get requests. */
+	uint32_t portless; /* This many tasks serve, and would get requests if their port were known. */
+	uint32_t port;     /* The route names this port, or the newest task has it. It is 0 if unknown. */
 	bool sleeps;
-	bool by_rule; /* a rule of the split sends clients to it */
+	bool by_rule; /* A rule of the split sends clients to this service. */
 };
 
 struct route_certificate {
 	int source;        /* enum md_cert_source */
-	bool stands_in;    /* it is served until the one that was asked for has come */
-	int64_t not_after; /* is 0 until there is a certificate */
-	int64_t renew_at;  /* is 0 if the cluster does not renew it */
+	bool stands_in;    /* This certificate is served until the requested one has come. */
+	int64_t not_after; /* It is 0 until there is a certificate. */
+	int64_t renew_at;  /* It is 0 if the cluster does not renew the certificate. */
 	char *error;
 };
 
@@ -45,13 +45,13 @@ struct route_row {
 	char *service_name;
 	int tls, protocol;       /* enum door_tls, enum door_protocol */
 	int state;               /* enum route_state */
-	char *message;           /* explains ROUTE_TAKEN, ROUTE_CLOSED and ROUTE_NO_PORT */
-	char *route;             /* names a further route, and is NULL for the main one */
-	char *rules;             /* lists what a request must match; may be NULL */
-	struct str_list options; /* has the keys of the options that are not rules */
+	char *message;           /* This explains ROUTE_TAKEN, ROUTE_CLOSED and ROUTE_NO_PORT. */
+	char *route;             /* This names a further route. It is NULL for the main one. */
+	char *rules;             /* This lists what a request must match. It may be NULL. */
+	struct str_list options; /* These are the keys of the options that are not rules. */
 	SCH_LIST(struct route_target) targets;
-	struct route_target *login;            /* is the service of auth.forward, or NULL */
-	struct route_certificate *certificate; /* is NULL if the route needs none, or has none yet */
+	struct route_target *login;            /* This is the service of auth.forward, or NULL. */
+	struct route_certificate *certificate; /* It is NULL if the route needs none, or has none yet. */
 };
 
 /* A problem says why a node does not answer for the names as it should. */
@@ -61,7 +61,7 @@ struct route_problem {
 };
 
 struct route_list {
-	SCH_LIST(struct route_row) routes; /* by host, then by path */
+	SCH_LIST(struct route_row) routes; /* The rows are sorted by host, then by path. */
 	SCH_LIST(struct route_problem) problems;
 };
 extern const struct schema route_list_schema;

@@ -20,7 +20,7 @@ static struct dp_service *on_ingress(const struct store *s, const struct md_serv
 /* A task sees only the proxy's address, so the proxy applies the ranges of mesh.allow.from. */
 static void put_clients(const struct dp_service *dp, uint32_t port, struct door_target *t)
 {
-	t->closed = dp->policy & DP_POLICY_FROM; /* a closed network keeps out only tasks */
+	t->closed = dp->policy & DP_POLICY_FROM; /* A closed network keeps out only tasks. */
 	LIST_EACH(&dp->rules, const struct dp_rule, r)
 		if (!r->to && r->range && (!r->port || r->port == port))
 			strs_add(&t->clients, r->range);
@@ -103,7 +103,8 @@ static void put_rules(const struct store *s, const struct md_service *svc, const
                       struct door_route *r)
 {
 	LIST_EACH(&l->split_rules.part, const struct md_split_rule, from) {
-		if (from->match == DOOR_MATCH_RANGE && !ID_EMPTY(r->network)) /* ranges are those of outside clients */
+		/* Address ranges apply only to outside clients. */
+		if (from->match == DOOR_MATCH_RANGE && !ID_EMPTY(r->network))
 			continue;
 
 		const struct door_target *t = door_target_for(s, split_service(s, svc, r, from->service), r);

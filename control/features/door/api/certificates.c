@@ -10,7 +10,7 @@
 /* ---- certificates ---- */
 
 struct row {
-	struct md_certificate certificate; /* borrowed */
+	struct md_certificate certificate; /* The row borrows what the certificate points to. */
 	int state;
 	uint64_t version;
 };
@@ -105,7 +105,7 @@ void api_mesh_certificate_rotate(struct req *r)
 /* ---- ACME ---- */
 
 struct shown_settings {
-	struct md_acme_settings set; /* borrowed */
+	struct md_acme_settings set; /* What these settings point to is borrowed. */
 	const char *in_use;
 };
 #define T shown_settings

@@ -51,20 +51,20 @@ struct step {
 	struct str_list *begin;
 	const char *directory;
 	int64_t now, next;
-	unsigned keys;                     /* counts the keys that this step has made or read */
-	const struct md_secret *authority; /* is NULL until the cluster has one */
-	bool has_account;                  /* is also set once this step has tried to make one */
+	unsigned keys;                     /* This counts the keys that this step has made or read. */
+	const struct md_secret *authority; /* It is NULL until the cluster has an authority. */
+	bool has_account;                  /* An ACME account exists, or this step has tried to make one. */
 	struct VEC(struct due) due;
-	struct str_list secrets; /* has the ids of the secrets with a certificate */
+	struct str_list secrets; /* These are the ids of the secrets with a certificate. */
 };
 
 /* The step keeps this state while it decides about one name. */
 struct name {
 	const char *host;
 	const struct wish *wish;
-	const struct md_secret *stored; /* is NULL for a new name */
-	struct md_certificate c;        /* will be stored */
-	struct bytes pem;               /* replaces the stored data, unless it is empty */
+	const struct md_secret *stored; /* It is NULL for a new name. */
+	struct md_certificate c;        /* This record will be stored. */
+	struct bytes pem;               /* This replaces the stored data, unless it is empty. */
 };
 
 static void set_error(const struct store *s, struct md_certificate *c, enum cause cause, const char *text)

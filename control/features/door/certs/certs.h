@@ -17,10 +17,10 @@
 /* The leader knows these things besides the store. */
 struct certs_leader {
 	struct mesh_rng *rng;
-	bool public_acme;         /* without a configured directory, Let's Encrypt is asked for public names */
-	bool has_dns_program;     /* it can prove names by DNS without a provider */
-	const struct map *orders; /* has the hosts whose order runs, or has a result that is not stored yet */
-	struct str_list tokens;   /* has the tokens of these orders' HTTP challenges */
+	bool public_acme;         /* Without a configured directory, Let's Encrypt is asked for public names. */
+	bool has_dns_program;     /* The leader can prove names by DNS without a provider. */
+	const struct map *orders; /* The keys are the hosts whose order runs, or has a result that is not stored yet. */
+	struct str_list tokens;   /* These are the tokens of those orders' HTTP challenges. */
 	/* Has every live node acknowledged the routes, the thumbprint and the tokens that are in the store? */
 	bool (*has_routes)(void *arg);
 	void *arg;
@@ -37,10 +37,10 @@ bool certs_concerns(const struct store_event *ev);
 /* A result says how an order has ended. It borrows all that it points to. */
 struct certs_result {
 	const char *host, *directory;
-	struct bytes pem;   /* has the chain and the key, and is empty after a failure */
-	const char *output; /* is what the ACME client wrote, if it failed */
-	bool obsolete;      /* the settings have changed since it began, so a failure does not count */
-	const char *reason; /* replaces output if meshd itself has found the failure */
+	struct bytes pem;   /* This holds the chain and the key. It is empty after a failure. */
+	const char *output; /* The ACME client wrote this, if it failed. */
+	bool obsolete;      /* The settings have changed since the order began, so a failure does not count. */
+	const char *reason; /* This replaces output if meshd itself has found the failure. */
 };
 
 /* Stores the certificate, or the failure and the time of the next attempt. Returns the stored failure, or NULL. */

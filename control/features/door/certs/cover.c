@@ -79,7 +79,7 @@ static void set_cover(struct store_tx *tx, const struct md_secret *secret, const
 
 int64_t cover_choose(struct store_tx *tx, const struct str_list *secrets, const struct map *wishes)
 {
-	CLEAN_MAP struct map best = { 0 }; /* a DNS name -> the secret with the best certificate that has it */
+	CLEAN_MAP struct map best = { 0 }; /* This maps a DNS name to the secret with the best certificate for it. */
 	int64_t now = store_tx_now(tx);
 	int64_t next = INT64_MAX;
 

@@ -8,10 +8,10 @@
 #include "base/core/cause.h"
 
 struct failure {
-	char text[4000]; /* one line of printable ASCII, never empty */
+	char text[4000]; /* The text is one line of printable ASCII, and never empty. */
 	enum cause cause;
-	int64_t retry_at; /* is the time that the server's message names, in ns since 1970, or 0 */
-	int64_t wait_ns;  /* is the pause that the server asks for by Retry-After, or 0 */
+	int64_t retry_at; /* The server's message names this time, in ns since 1970. It is 0 if none is named. */
+	int64_t wait_ns;  /* The server asks for this pause by Retry-After. It is 0 without that header. */
 };
 
 void failure_read(const char *output, struct failure *out);

@@ -36,14 +36,14 @@ static inline bool certs_stands_in(const struct md_certificate *c)
 }
 
 enum certs_state {
-	CERTS_NONE,     /* there is no certificate */
-	CERTS_VALID,    /* it is the wanted one */
-	CERTS_PENDING,  /* another one stands in, and nothing has failed yet */
-	CERTS_FAILED,   /* another one stands in, because the wanted one could not be had */
-	CERTS_RENEWING, /* it is valid, but its renewal has failed */
-	CERTS_EXPIRING, /* that of a user ends soon */
+	CERTS_NONE,     /* There is no certificate. */
+	CERTS_VALID,    /* The certificate is the wanted one. */
+	CERTS_PENDING,  /* Another certificate stands in, and nothing has failed yet. */
+	CERTS_FAILED,   /* Another certificate stands in, because the wanted one could not be obtained. */
+	CERTS_RENEWING, /* The certificate is valid, but its renewal has failed. */
+	CERTS_EXPIRING, /* A certificate that a user has supplied expires soon. */
 	CERTS_EXPIRED,
-	CERTS_UNUSED, /* no route has the name */
+	CERTS_UNUSED, /* No route has the name. */
 	CERTS_STATE_MAX
 };
 extern const struct sch_enum certs_state_names;

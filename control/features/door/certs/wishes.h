@@ -7,9 +7,9 @@
 
 struct wish {
 	int source;             /* enum md_cert_source */
-	bool by_label;          /* a label has chosen the source */
-	struct own_secrets own; /* is valid with MD_CERT_SECRET, unless error is set */
-	char *error;            /* says why the secrets were not found */
+	bool by_label;          /* A label has chosen the source. */
+	struct own_secrets own; /* This is valid with MD_CERT_SECRET, unless error is set. */
+	char *error;            /* This says why the secrets were not found. */
 };
 
 /*

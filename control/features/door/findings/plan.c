@@ -9,8 +9,8 @@
 #include "control/model/objects/service.h"
 
 struct names {
-	size_t routes, backends;     /* count the checks so far */
-	struct str_list http, https; /* have the ids of the services whose clients come to that port */
+	size_t routes, backends;     /* These count the checks so far. */
+	struct str_list http, https; /* These are the ids of the services whose clients come to that port. */
 };
 
 /* A problem of a proxy is a finding of its own. */

@@ -11,10 +11,10 @@
 
 #define FAILURES_MIN 3
 #define STREAKS_MIN 3
-#define SHARE_TOLD 50 /* a short run of errors leaves a task at least this percentage of its share */
+#define SHARE_TOLD 50 /* A short run of errors leaves a task at least this percentage of its share. */
 #define TASKS_TOLD 3
 #define CALLERS_TOLD 8
-#define LOGGED_NS (10 * NS_PER_SEC) /* an error that was logged longer before a request is not its cause */
+#define LOGGED_NS (10 * NS_PER_SEC) /* An error that was logged longer than this before a request is not its cause. */
 
 /* A refusal has a status 4xx. All other failures are errors. */
 enum failure_kind { FAILURE_ERROR, FAILURE_REFUSAL };
@@ -22,8 +22,8 @@ enum clients { CLIENTS_ALL, CLIENTS_INTERNAL };
 
 /* A streak sums the failures in a row for one name or of one caller, on all nodes. */
 struct streak {
-	int64_t served_ns;  /* is the time since the last success, or 0 if there was none */
-	int64_t refused_ns; /* is the time since the last refusal, or 0 if none is known */
+	int64_t served_ns;  /* This is the time since the last success, or 0 if there was none. */
+	int64_t refused_ns; /* This is the time since the last refusal, or 0 if none is known. */
 	uint64_t failures;
 	const struct why_requests *last;
 };
@@ -51,8 +51,8 @@ static const char *whose(struct inquiry *q, const struct why_requests *r)
 struct minute {
 	const struct why_requests *of;
 	unsigned long long requests, failed, ms;
-	uint32_t streaks; /* is the highest count of one node, because a single outage is a streak on each */
-	int64_t error_ns; /* is the time since the last failure, or 0 if that is not known */
+	uint32_t streaks; /* This is the highest count of one node, because a single outage is a streak on each. */
+	int64_t error_ns; /* This is the time since the last failure, or 0 if that is not known. */
 };
 struct minutes VEC(struct minute);
 
@@ -290,7 +290,7 @@ static void show_streak(struct inquiry *q, struct finding *f, const struct strea
 
 	finding_evidence(f, "%llu have failed in a row, the last one %s ago; %s", (unsigned long long)s->failures,
 	                 why_span(q, s->last->failed_ns), success);
-	put_callers(q, &f->evidence); /* meshctl shows the traffic only of a service that is well */
+	put_callers(q, &f->evidence); /* meshctl shows the traffic only of a service that is well. */
 	show_logged_error(q, f, s->last->failed_ns);
 }
 
@@ -310,7 +310,7 @@ static bool assess_streak(struct inquiry *q, enum failure_kind kind)
 	struct finding *f = why_add(q, changed || by_client || unsure ? FINDING_INFO : FINDING_WARNING, FOUND_REQUESTS,
 	                            "requests %s %s", whose(q, s.last), outcome_of(q, s.last, changed));
 
-	if (s.last->code / 100 == 3) /* the first redirects of a circle have counted as successes */
+	if (s.last->code / 100 == 3) /* The first redirects of a loop have counted as successes. */
 		s.served_ns = why_success_age(q);
 	show_streak(q, f, &s);
 

@@ -10,7 +10,7 @@
 enum field { CLIENT, SECONDS, BYTES, REQUEST, FIELD_MAX };
 enum text { USER, METHOD, TARGET, VERSION, REFERER, AGENT, HOST, TEXT_MAX };
 
-#define CODE_CLIENT_LEFT 499 /* as nginx and Traefik write it */
+#define CODE_CLIENT_LEFT 499 /* nginx and Traefik log the same code. */
 
 /* Parts that are missing are empty. */
 static void split(char *text, const char *separator, char **parts, size_t n)
@@ -96,7 +96,7 @@ void door_access_format(const struct door_line *l, const char *service, struct b
 		return;
 
 	buf_puts(out, ip_addr_format(&client, address));
-	put_text(out, " - ", text[USER], " []"); /* readers take the first bracket for the date's */
+	put_text(out, " - ", text[USER], " []"); /* Log parsers take the first bracket for the start of the date. */
 	buf_puts(out, date);
 	put_request(out, text);
 	buf_printf(out, " %03u %llu", logged_code(l->code), strtoull(field[BYTES], NULL, 10));

@@ -6,8 +6,8 @@
 #include "base/core/mem.h"
 #include "base/os/clock.h"
 
-#define REDIRECTS_MIN 8            /* browsers give up after 20 */
-#define FOLLOW_NS (5 * NS_PER_SEC) /* a later request for the target is another visit */
+#define REDIRECTS_MIN 8            /* A chain of this many redirects is a loop. Browsers give up after 20. */
+#define FOLLOW_NS (5 * NS_PER_SEC) /* After this time, a request for the target counts as another visit. */
 
 /* Reads ">DIGITS", and returns what follows. Returns NULL if p begins with something else. */
 static const char *checksum_parse(const char *p, const char *end, uint32_t *out)

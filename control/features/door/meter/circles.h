@@ -31,7 +31,7 @@ struct door_circles {
 	struct door_chain {
 		uint32_t to, redirects;
 		int64_t began_at, last_at;
-	} chains[256]; /* indexed by the checksum of their last target */
+	} chains[256]; /* A chain's index comes from the checksum of its last target. */
 };
 
 /*

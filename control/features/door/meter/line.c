@@ -4,7 +4,7 @@
 #include "base/core/mem.h"
 
 enum field { STATUS, QUEUE_MS, CONNECT_MS, ANSWER_MS, ALL_MS, NUMBERS };
-#define DIGITS_MAX 9 /* further digits of a number are ignored */
+#define DIGITS_MAX 9 /* Further digits of a number are ignored. */
 #define STATUS_MAX 999
 
 #define GRPC_UNKNOWN 2

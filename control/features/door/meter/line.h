@@ -30,11 +30,11 @@
 #define DOOR_LINE_GRPC_RULE "set-var(txn.grpc) res.hdr_val(grpc-status)"
 /* This is the log-format for a connection whose TLS is passed through. */
 #define DOOR_LINE_PASSED(name, service) "1 -1 -1 -1 -1 " name " " service
-#define DOOR_LINE_MAX 4000 /* bytes; HAProxy cuts longer ones. A pipe keeps a write of this size whole */
+#define DOOR_LINE_MAX 4000 /* HAProxy cuts a line after this many bytes. A pipe keeps a write of this size whole. */
 
 /* A line has one of these codes if it has no status of HTTP. */
-#define DOOR_CODE_NONE 0   /* the client has left before an answer */
-#define DOOR_CODE_PASSED 1 /* a connection whose TLS was passed through */
+#define DOOR_CODE_NONE 0   /* The client has left before an answer. */
+#define DOOR_CODE_PASSED 1 /* The line is about a connection whose TLS was passed through. */
 
 #define DOOR_GRPC_UNAVAILABLE 14
 
@@ -43,15 +43,15 @@ enum door_abort { DOOR_ABORT_NONE, DOOR_ABORT_TASK, DOOR_ABORT_CLIENT };
 
 struct door_line {
 	uint32_t code;
-	uint32_t grpc;  /* the status of a failed gRPC call, or 0 */
-	bool forwarded; /* the proxy has called a task, or tried to */
-	bool answered;  /* the status is a task's */
+	uint32_t grpc;  /* This is the status of a failed gRPC call, or 0. */
+	bool forwarded; /* The proxy has called a task, or tried to. */
+	bool answered;  /* The status comes from a task. */
 	enum door_abort abort;
-	uint32_t ms;                  /* how long a forwarded request took to its answer's headers, or to fail */
-	char name[DOOR_HOST_MAX + 1]; /* is empty if no route has the request's host */
-	service_id service;           /* is empty if the proxy has chosen no service */
-	task_id task;                 /* the last task that was tried, if any */
-	const char *more;             /* the fields of access.h; borrowed from the text */
+	uint32_t ms;                  /* A forwarded request took this long to get its answer's headers, or to fail. */
+	char name[DOOR_HOST_MAX + 1]; /* It is empty if no route has the request's host. */
+	service_id service;           /* It is empty if the proxy has chosen no service. */
+	task_id task;                 /* This task was tried last. It is empty if none was tried. */
+	const char *more;             /* This points into the parsed text, at the fields that access.h describes. */
 	size_t more_len;
 };
 

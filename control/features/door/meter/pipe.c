@@ -19,7 +19,7 @@ int door_requests_open(const char *run_dir)
 	if (fd < 0)
 		return -errno;
 
-	(void)fcntl(fd, F_SETPIPE_SZ, DOOR_REQUESTS_BYTES); /* a smaller pipe works, too */
+	(void)fcntl(fd, F_SETPIPE_SZ, DOOR_REQUESTS_BYTES); /* A smaller pipe works, too. */
 	return fd;
 }
 

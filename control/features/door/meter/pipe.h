@@ -10,7 +10,7 @@
 
 #include "base/core/err.h"
 
-#define DOOR_REQUESTS_FILE "door.requests" /* in the run directory */
+#define DOOR_REQUESTS_FILE "door.requests" /* The pipe has this name in the run directory. */
 #define DOOR_REQUESTS_BYTES (1 << 20)
 
 /* Makes the pipe if it is missing. Returns an fd that reads and writes without blocking, or -errno. */

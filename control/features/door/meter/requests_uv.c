@@ -27,15 +27,15 @@ struct sent {
 
 struct requests {
 	const struct node_env *env;
-	int fd; /* the pipe, or -1 until it is open */
+	int fd; /* This is the pipe, or -1 until it is open. */
 	bool warned;
-	uv_poll_t poll; /* while fd is open */
+	uv_poll_t poll; /* This handle is valid while fd is open. */
 	uv_timer_t read_timer, report_timer;
 	unsigned handles;
 	struct tally tally;
 	struct access_log *log;
-	struct map sent;        /* service id -> struct sent */
-	struct wire_loads last; /* the latest rates of autoscaled services */
+	struct map sent;        /* This maps a service id to its struct sent. */
+	struct wire_loads last; /* These are the latest rates of autoscaled services. */
 };
 
 /* A daemon that has not heard its settings yet keeps as many lines as the pipe would. */
@@ -216,7 +216,7 @@ static void start(struct requests *r)
 
 	if (uv_is_active((uv_handle_t *)&r->report_timer))
 		return;
-	r->tally.reported_at = 0; /* lines that have waited in the pipe must not count for a rate */
+	r->tally.reported_at = 0; /* Lines that have waited in the pipe must not count for a rate. */
 	uv_timer_start(&r->report_timer, on_report_timer, 0, REPORT_EVERY_MS);
 }
 
@@ -265,7 +265,7 @@ static void *requests_open(const struct node_env *env)
 	r->read_timer.data = r->report_timer.data = r;
 
 	if (door_requests_exist(env->run_dir))
-		start(r); /* a proxy has outlived the last daemon, and no manager may answer */
+		start(r); /* A proxy has outlived the last daemon, and it may be that no manager answers. */
 	return r;
 }
 

@@ -11,35 +11,37 @@
 #include "base/os/clock.h"
 #include "control/model/routes/delta.h"
 
-#define HISTORY_MAX 50   /* so many earlier requests count beside those since the last update */
-#define ERRORS_MIN 4     /* fewer errors prove nothing */
-#define TIMES_WORSE 5    /* an outlier fails so many times as often as the others */
-#define STRIKES 5        /* updates before a task loses requests; a healthy program may fail for a moment */
-#define SHARE_TRIAL 5    /* percent; errors at this share begin a pause */
-#define SLACK_MS 100     /* is added to each time; tasks keep up while they answer in twice their best time */
-#define BEST_DRIFT 1.001 /* the best time doubles in 12 minutes, so it follows a program that has become slower */
-#define TOLERANCE 10     /* about one in so many requests may fail during a trial, or be abandoned */
+#define HISTORY_MAX 50 /* This many earlier requests count beside those since the last update. */
+#define ERRORS_MIN 4   /* Fewer errors prove nothing. */
+#define TIMES_WORSE 5  /* An outlier fails this many times as often as the others. */
+/* A task loses requests only after this many strikes, because a healthy program may fail for a moment. */
+#define STRIKES 5
+#define SHARE_TRIAL 5 /* Errors at this share, in percent, begin a pause. */
+/* This is added to each response time. Tasks keep up while they answer in twice their best time. */
+#define SLACK_MS 100
+#define BEST_DRIFT 1.001 /* The best time doubles in 12 minutes, so it follows a program that has become slower. */
+#define TOLERANCE 10     /* About one in this many requests may fail during a trial, or be abandoned. */
 #define PAUSE_NS (5 * NS_PER_SEC)
-#define HOLD_NS (60 * NS_PER_SEC)   /* all keep their shares for so long after they have not kept up */
-#define FORGET_NS (30 * NS_PER_SEC) /* a task without requests may be gone */
+#define HOLD_NS (60 * NS_PER_SEC)   /* All tasks keep their shares for this long after they have not kept up. */
+#define FORGET_NS (30 * NS_PER_SEC) /* A task without requests for this long is forgotten, because it may be gone. */
 
 struct answers {
 	double requests, errors;
-	double abandoned; /* requests without an error that the client has given up */
-	double log_ms;    /* the sum of the logarithms of the times of all requests without an error */
+	double abandoned; /* Clients have given up this many requests that had no error. */
+	double log_ms;    /* This sums the logarithms of the times of all requests without an error. */
 };
 
 struct task_stats {
 	struct answers history;
-	uint32_t requests, errors; /* since the last update */
-	uint32_t strikes;          /* updates at which it was an outlier, less those at which it was not */
-	uint32_t share;            /* in percent; it is 0 during a pause */
+	uint32_t requests, errors; /* These count since the last update. */
+	uint32_t strikes;          /* An update adds one for an outlier. Otherwise it removes one at a full share. */
+	uint32_t share;            /* The share is in percent. It is 0 during a pause. */
 	int64_t heard_at, paused_at;
 };
 
 struct service {
-	struct map tasks; /* task id -> struct task_stats */
-	double best_ms;   /* the lowest mean time to answer, or 0 before the first measurement */
+	struct map tasks; /* This maps a task id to its struct task_stats. */
+	double best_ms;   /* This is the lowest mean response time, or 0 before the first measurement. */
 	int64_t held_until;
 };
 
@@ -199,7 +201,7 @@ static bool keeps_up(struct service *v, const struct answers *all)
 	if (answers < ERRORS_MIN)
 		return true;
 
-	double ms = exp(all->log_ms / answers); /* a few slow requests hardly move a geometric mean */
+	double ms = exp(all->log_ms / answers); /* A few slow requests hardly move a geometric mean. */
 	v->best_ms = v->best_ms > 0 ? MIN(v->best_ms * BEST_DRIFT, ms) : ms;
 
 	bool fast = ms <= 2 * v->best_ms;

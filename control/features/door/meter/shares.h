@@ -10,11 +10,11 @@
 #include "base/core/map.h"
 #include "control/features/door/meter/line.h"
 
-#define SHARES_TASKS_MAX 1000 /* of one service; further ones keep their share */
+#define SHARES_TASKS_MAX 1000 /* Further tasks of one service keep their share. */
 
 struct door_shares {
-	struct map services; /* service id -> its tasks */
-	bool changed;        /* is set when a share changes, and cleared by the owner */
+	struct map services; /* This maps a service id to the statistics of its tasks. */
+	bool changed;        /* A share has changed. The owner clears this flag. */
 };
 
 void shares_fini(struct door_shares *s);

@@ -9,11 +9,11 @@
 #include "base/text/prom.h"
 #include "control/features/door/meter/access.h"
 
-#define RATE_MIN 20 /* thousandths a second; less counts as none */
+#define RATE_MIN 20 /* A rate below this many requests in 1000 s counts as none. */
 #define CALLER_TIMEOUT_NS (3600 * NS_PER_SEC)
 #define SWEEP_EVERY_NS (60 * NS_PER_SEC)
 #define PERIOD_NS (10 * NS_PER_SEC)
-#define PERIODS 6 /* they make the last minute */
+#define PERIODS 6 /* This many periods make up the last minute. */
 
 /* The proxy's clock has whole milliseconds, so a limit of 1 ms would say little. */
 static const uint32_t limits_ms[] = { 2, 5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10000, 30000 };
@@ -24,37 +24,37 @@ struct code_count {
 	uint32_t code;
 	uint64_t count;
 };
-struct code_counts VEC(struct code_count); /* sorted */
+struct code_counts VEC(struct code_count); /* The entries are sorted by code. */
 
 struct period {
-	int64_t number; /* the time, divided by PERIOD_NS */
+	int64_t number; /* This is the time divided by PERIOD_NS. */
 	uint32_t requests, failed, streaks;
 	uint64_t ms;
 };
 
 struct row {
-	char *name; /* a host, or DOOR_CALLER and a caller */
+	char *name; /* This is a host, or DOOR_CALLER followed by a caller. */
 	service_id service;
-	char *service_name;             /* is NULL until a route gives it */
-	struct code_counts codes, grpc; /* a failed gRPC call is in both */
-	uint64_t failed;                /* requests for which door_line_failed() is true */
+	char *service_name;             /* It is NULL until a route gives the name. */
+	struct code_counts codes, grpc; /* A failed gRPC call counts in both. */
+	uint64_t failed;                /* This counts the requests for which door_line_failed() is true. */
 	struct period recent[PERIODS];
-	uint64_t buckets[LIMITS + 1]; /* forwarded requests by limits_ms; the last bucket has no limit */
-	uint64_t ms;                  /* the total time of forwarded requests */
+	uint64_t buckets[LIMITS + 1]; /* These count forwarded requests by limits_ms. The last one has no limit. */
+	uint64_t ms;                  /* This is the total time of forwarded requests. */
 
-	uint32_t failures;                   /* since the last success */
-	uint32_t failure_code, failure_grpc; /* the statuses of the last failure */
-	bool by_task;                        /* the last failure was a task's answer */
+	uint32_t failures;                   /* This counts the failures since the last success. */
+	uint32_t failure_code, failure_grpc; /* These are the statuses of the last failure. */
+	bool by_task;                        /* The last failure was a task's answer. */
 	int64_t failed_at, served_at, heard_at;
-	bool routed;          /* match_routes() marks the rows that stay */
+	bool routed;          /* match_routes() sets this in the rows that stay. */
 	int64_t succeeded_at; /* The last page was sent then; served_at also counts redirects and some 4xx. */
 	task_id succeeded_by;
-	int64_t error_at; /* the last request that recent counts as failed */
+	int64_t error_at; /* The last request that `recent` counts as failed came at this time. */
 };
 
 struct demand {
-	uint64_t count, ms; /* since the last report */
-	double rate, busy;  /* requests a second, and how many are under way on average */
+	uint64_t count, ms; /* These sum the requests and their times since the last report. */
+	double rate, busy;  /* These are the requests per second, and how many are under way on average. */
 };
 
 static void row_free(struct row *r)

@@ -19,16 +19,17 @@
 
 struct tally {
 	struct door_circles circles;
-	struct map rows;    /* "NAME SERVICE" -> its counts */
-	struct map routes;  /* service id -> struct door_route; DOOR_CALLER begins the key of an internal one */
-	struct map demands; /* service id -> its rates */
+	struct map rows; /* This maps "NAME SERVICE" to its counts. */
+	/* This maps a service id to its struct door_route. The key of an internal route begins with DOOR_CALLER. */
+	struct map routes;
+	struct map demands; /* This maps a service id to its rates. */
 	struct door_shares shares;
-	struct buf partial;  /* a line whose end has not come yet */
-	struct buf access;   /* lines for the access log, until the owner takes them */
-	bool whole;          /* routes has all routes of the cluster */
-	bool changed;        /* a row may belong to no route */
-	int64_t reported_at; /* the last tally_report */
-	int64_t swept_at;    /* the last search for callers that are gone */
+	struct buf partial;  /* This holds a line whose end has not come yet. */
+	struct buf access;   /* This holds lines for the access log until the owner takes them. */
+	bool whole;          /* `routes` has all routes of the cluster. */
+	bool changed;        /* There may be a row that belongs to no route. */
+	int64_t reported_at; /* tally_report last ran at this time. */
+	int64_t swept_at;    /* The last search for callers that are gone ran at this time. */
 };
 
 void tally_fini(struct tally *t);

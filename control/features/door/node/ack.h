@@ -12,8 +12,8 @@
 
 struct door_ack {
 	uint64_t received, kernel, proxy;
-	uint64_t needed;   /* the last version that changed something for the proxy */
-	uint64_t deadline; /* for the proxy's next progress, or 0 if it is not behind */
+	uint64_t needed;   /* This is the last version that changed something for the proxy. */
+	uint64_t deadline; /* The proxy must make progress by this time. It is 0 if the proxy is not behind. */
 	bool late;
 };
 

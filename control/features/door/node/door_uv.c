@@ -33,8 +33,8 @@
 #include "dataplane/state/silence.h"
 
 #define POLL_MS 1000
-#define LINGER_MS 10000 /* the proxy finishes the requests of tasks after their last route has gone */
-#define HUNG_POLLS 10   /* for so long after a missed answer, hung processes are looked for */
+#define LINGER_MS 10000 /* The proxy stays this long after the last route has gone, to finish the requests of tasks. */
+#define HUNG_POLLS 10   /* After a missed answer, this many polls search for hung processes. */
 
 enum attachment { ATTACH_NONE, ATTACH_PENDING, ATTACH_DONE };
 
@@ -56,32 +56,32 @@ struct door {
 	char *dir;
 
 	struct door_state state;
-	bool saved; /* the directory has this state */
+	bool saved; /* The directory has this state. */
 	struct door_node node;
 	struct map silent, lowered;
 	struct door_ack ack;
 	uint64_t acknowledged;
-	uint64_t bans_version; /* the version of a change of bans that the proxy lacks, or 0 */
+	uint64_t bans_version; /* This is the version of a change of bans that the proxy lacks, or 0. */
 
-	struct supervisor *supervisor; /* is NULL if none runs */
-	struct door_place place;       /* of the supervisor */
-	pid_t pid;                     /* of the supervisor; it is 0 until its namespace is known to exist */
+	struct supervisor *supervisor; /* It is NULL if no supervisor runs. */
+	struct door_place place;       /* The supervisor has this place on the ingress network. */
+	pid_t pid;                     /* The supervisor's pid is 0 until its namespace is known to exist. */
 	enum attachment attachment;
-	bool heard;                     /* the supervisor has said whether HAProxy runs */
-	bool running;                   /* HAProxy runs */
-	bool ever_ran;                  /* HAProxy has run under this supervisor */
-	struct door_proxy *proxy;       /* exists once the supervisor is attached and heard, and the state is known */
-	struct door_webhooks *webhooks; /* exists while proxy does and a stack takes webhooks */
+	bool heard;               /* The supervisor has said whether HAProxy runs. */
+	bool running;             /* HAProxy runs. */
+	bool ever_ran;            /* HAProxy has run under this supervisor. */
+	struct door_proxy *proxy; /* This exists once the supervisor is attached and heard, and the state is known. */
+	struct door_webhooks *webhooks; /* This exists while `proxy` does and a stack takes webhooks. */
 	struct door_handover handover;
 	uint64_t linger_until;
 
 	char *problems[PROBLEM_MAX];
 	char *deaf_link;
-	ino_t sockets[DOOR_PORT_SOCKETS]; /* the listening sockets that this daemon opened last */
+	ino_t sockets[DOOR_PORT_SOCKETS]; /* This daemon opened these listening sockets last. */
 	struct door_probe probe;
 	struct door_verdict verdict;
 	struct door_processes suspects;
-	unsigned hung_polls; /* so many more polls search for hung processes */
+	unsigned hung_polls; /* This many more polls search for hung processes. */
 	uv_timer_t timer;
 };
 
@@ -107,7 +107,7 @@ static bool has_routes(const struct door *d)
 /* The data plane knows itself which addresses a deaf link concerns. */
 static enum dp_fault fault_of(const struct door *d)
 {
-	if (d->state.whole && !d->state.routes.count) /* no client of an address needs the proxy */
+	if (d->state.whole && !d->state.routes.count) /* No client of an address needs the proxy. */
 		return DP_FAULT_NONE;
 	if (d->verdict.silent)
 		return DP_FAULT_PROXY_SILENT;
@@ -431,7 +431,7 @@ static void on_up(struct door *d)
 		log_info("the front door is open address=%s", d->place.addr);
 	d->running = d->ever_ran = true;
 
-	if (!door_probe_answered(&d->probe)) /* the probe may have gone to the previous process */
+	if (!door_probe_answered(&d->probe)) /* The probe may have gone to the previous process. */
 		restart_probe(d);
 	clear_problem(d, PROBLEM_PROCESS);
 }
@@ -550,7 +550,7 @@ static int start(struct door *d, struct door_place *at, struct mesh_err *err)
 	CLEAN_FREE char *program = door_program_find(d->env->haproxy, err);
 	if (!program)
 		return MESH_E_NOT_FOUND;
-	supervisor_end(d->dir); /* one that could not be adopted may still run */
+	supervisor_end(d->dir); /* A supervisor that could not be adopted may still run. */
 
 	struct door_user user = door_user_find();
 	int rc = door_dir_make(d->dir, user, err);
@@ -697,7 +697,7 @@ static void save(struct door *d)
 	if (d->saved || !d->supervisor || !d->state.whole)
 		return;
 
-	d->saved = true; /* after a failure, the next change tries again */
+	d->saved = true; /* After a failure, the next change tries again. */
 	if (door_state_save(d->dir, &d->state, &d->node.self, &err))
 		log_warn("cannot save the front door's state for a restart reason=\"%s\"", err.msg);
 }
@@ -1019,7 +1019,7 @@ static void door_purge(const char *run_dir)
 
 	supervisor_end(dir);
 	fs_remove_tree(dir);
-	(void)unlink(requests); /* it is missing if no proxy has run */
+	(void)unlink(requests); /* The pipe is missing if no proxy has run. */
 }
 
 static void on_closed(uv_handle_t *h)

@@ -25,7 +25,7 @@ void door_handover_narrow(struct door_handover *h, const struct door_want *w, co
 static void send_if_changed(struct door_handover *h, struct dp_proxied_list *list, struct dp *dp)
 {
 	uint64_t hash = list->len ? hash64(list->data, list->len * sizeof(*list->data)) : 0;
-	hash |= 1; /* 0 would mean that nothing was sent */
+	hash |= 1; /* A hash of 0 would mean that nothing was sent. */
 
 	if (hash != h->sent_hash)
 		dp_set_proxied(dp, list);

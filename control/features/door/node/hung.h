@@ -8,7 +8,7 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
-#define DOOR_PROCESSES_MAX 40 /* more than a supervisor has */
+#define DOOR_PROCESSES_MAX 40 /* A supervisor has fewer processes than this. */
 
 struct door_processes {
 	pid_t v[DOOR_PROCESSES_MAX];

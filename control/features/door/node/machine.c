@@ -15,7 +15,7 @@
 
 #define SBIN "/usr/local/sbin:/usr/sbin:/sbin"
 #define ACCOUNT "haproxy"
-#define SPARE_ID 65529 /* Debian and systemd give this id to no account */
+#define SPARE_ID 65529 /* Debian and systemd give this id to no account. */
 
 static bool is_program(const char *path)
 {

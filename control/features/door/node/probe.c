@@ -22,7 +22,7 @@ static void send_request(int fd, const char *dir, const char *request)
 	struct sockaddr_un at = { AF_UNIX };
 	snprintf(at.sun_path, sizeof(at.sun_path), "%s/" DOOR_NEXT_SOCKET, dir);
 	if (!connect(fd, (const struct sockaddr *)&at, sizeof(at)))
-		(void)send(fd, request, strlen(request), MSG_NOSIGNAL); /* a failure shows as no answer */
+		(void)send(fd, request, strlen(request), MSG_NOSIGNAL); /* A failure shows as a missing answer. */
 }
 
 /* On the loopback device a handshake usually ends within connect(). Else shutdown() gives it up. */

@@ -12,7 +12,7 @@
 /* A zeroed probe is closed. */
 struct door_probe {
 	bool open;
-	int request, ports[DOOR_PROBE_PORTS]; /* sockets; a port without a connection has -1 */
+	int request, ports[DOOR_PROBE_PORTS]; /* These are sockets. A port without a connection has -1. */
 };
 
 /* Starts a probe. It stays closed if the daemon gets no socket, which says nothing about the proxy. */

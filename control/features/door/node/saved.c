@@ -12,7 +12,7 @@
 
 #define PLACE "%s/place"
 #define PROGRAM "%s/program"
-#define STATE "%s/state" /* a wire_assign that is a snapshot */
+#define STATE "%s/state" /* This file holds a wire_assign that is a snapshot. */
 #define PLACE_MAX 256
 #define STATE_MAX (256u << 20)
 
@@ -60,7 +60,7 @@ static void add_door(struct wire_assign *a, struct door_change c)
 
 static void state_encode(const struct door_state *s, const node_id *self, struct buf *out)
 {
-	struct wire_assign a = { .snapshot = true, .net.self = *self }; /* borrows the objects */
+	struct wire_assign a = { .snapshot = true, .net.self = *self }; /* The message borrows the objects. */
 	struct door_settings settings = s->settings;
 
 	if (s->ingress)
@@ -103,7 +103,7 @@ static bool state_decode(const struct buf *b, struct door_state *s, node_id *sel
 
 	a.net.snapshot = true;
 	*self = a.net.self;
-	(void)door_state_apply(s, &a.net, &a.door); /* everything has changed */
+	(void)door_state_apply(s, &a.net, &a.door); /* The caller treats everything as changed. */
 	return true;
 }
 
@@ -120,5 +120,5 @@ bool door_state_load(const char *dir, struct door_state *s, node_id *self)
 void door_state_forget(const char *dir)
 {
 	CLEAN_FREE char *path = xasprintf(STATE, dir);
-	(void)unlink(path); /* there may be none */
+	(void)unlink(path); /* The file may be missing. */
 }

@@ -13,7 +13,7 @@ enum door_ports { DOOR_PORTS_FIXED, DOOR_PORTS_OPEN, DOOR_PORTS_CLOSED };
 
 /* A place says where the proxy is on the ingress network. */
 struct door_place {
-	node_id node; /* the data plane knows the proxy as a task with this id */
+	node_id node; /* The data plane knows the proxy as a task with this id. */
 	network_id network;
 	char addr[IP_ADDR_TEXT_MAX];
 	unsigned ports; /* enum door_ports */

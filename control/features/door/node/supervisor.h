@@ -12,19 +12,19 @@
 #include "control/features/door/node/machine.h"
 
 enum supervisor_event {
-	SUPERVISOR_UP,      /* HAProxy runs; this is the first event, or follows a start that meshd has not asked for */
-	SUPERVISOR_DOWN,    /* HAProxy does not run; text says why, and is empty before the first start */
-	SUPERVISOR_LOADED,  /* supervisor_load has succeeded */
-	SUPERVISOR_REFUSED, /* supervisor_load has failed; text says why */
-	SUPERVISOR_GONE,    /* the connection has ended; the last event */
+	SUPERVISOR_UP,      /* HAProxy runs. This event comes first, or follows a start that meshd has not asked for. */
+	SUPERVISOR_DOWN,    /* HAProxy does not run. The text says why, and is empty before the first start. */
+	SUPERVISOR_LOADED,  /* supervisor_load has succeeded. */
+	SUPERVISOR_REFUSED, /* supervisor_load has failed, and text says why. */
+	SUPERVISOR_GONE,    /* The connection has ended. This is the last event. */
 };
 typedef void (*supervisor_fn)(void *arg, enum supervisor_event what, const char *text);
 
 struct supervisor_setup {
 	const char *dir, *shim;
 	struct door_user user;
-	const int *ports; /* DOOR_PORT_SOCKETS, all -1 for none; the caller closes them */
-	int requests;     /* HAProxy's standard output, or -1 */
+	const int *ports; /* These DOOR_PORT_SOCKETS sockets are all -1 if there are none. The caller closes them. */
+	int requests;     /* This becomes HAProxy's standard output. It may be -1. */
 };
 /* Starts a supervisor, which outlives the daemon. Its network namespace exists from the first event on. */
 int supervisor_spawn(uv_loop_t *loop, const struct supervisor_setup *s, struct mesh_err *err) MESH_MUST_CHECK;

@@ -16,7 +16,7 @@
 #include "control/features/door/helpers/supervisor/door.h"
 #include "control/process/child_uv.h"
 
-#define END_MS 3000 /* the wait after SIGTERM, and again after SIGKILL */
+#define END_MS 3000 /* The supervisor gets this long to end after SIGTERM, and again after SIGKILL. */
 #define BACKLOG 4
 
 struct supervisor {
@@ -46,7 +46,7 @@ static int control_listen(const char *dir)
 	if (fd < 0)
 		return fd;
 
-	(void)unlink(at.sun_path); /* an earlier supervisor may have left it */
+	(void)unlink(at.sun_path); /* An earlier supervisor may have left the socket. */
 	if (bind(fd, (const struct sockaddr *)&at, sizeof(at)))
 		return -errno;
 	if (chmod(at.sun_path, 0600) || listen(fd, BACKLOG))
@@ -131,7 +131,7 @@ void supervisor_end(const char *dir)
 		return;
 
 	if (!signal_and_wait(pidfd, SIGTERM))
-		(void)signal_and_wait(pidfd, SIGKILL); /* nothing else can be done */
+		(void)signal_and_wait(pidfd, SIGKILL); /* Nothing else can be done if this fails. */
 }
 
 /* ---- the connection ---- */
@@ -183,13 +183,13 @@ void supervisor_load(struct supervisor *s, const char *program)
 {
 	CLEAN_FREE char *message = xasprintf("load %s", program);
 	if (send(s->fd, message, strlen(message), MSG_NOSIGNAL) < 0)
-		(void)shutdown(s->fd, SHUT_RDWR); /* SUPERVISOR_GONE follows */
+		(void)shutdown(s->fd, SHUT_RDWR); /* SUPERVISOR_GONE follows. */
 }
 
 static void send_ports(struct supervisor *s, const int *ports, size_t n)
 {
 	if (channel_send(s->fd, "ports", strlen("ports"), ports, n))
-		(void)shutdown(s->fd, SHUT_RDWR); /* SUPERVISOR_GONE follows */
+		(void)shutdown(s->fd, SHUT_RDWR); /* SUPERVISOR_GONE follows. */
 }
 
 void supervisor_give_ports(struct supervisor *s, const int *ports)

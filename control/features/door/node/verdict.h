@@ -8,25 +8,25 @@
 #include <stdbool.h>
 
 #define VERDICT_SILENT_POLLS 2
-#define VERDICT_START_POLLS 10 /* for the first answer of a proxy that has no known problem */
-#define VERDICT_BUSY_POLLS 60  /* after which a busy process gets a successor, too */
+#define VERDICT_START_POLLS 10 /* A proxy without a known problem has this many polls for its first answer. */
+#define VERDICT_BUSY_POLLS 60  /* After this many missed polls, even a busy process is replaced. */
 
 /* A sign is the result of one poll. */
 enum door_sign {
 	DOOR_SIGN_ANSWER,
-	DOOR_SIGN_STARTS, /* there is no process to ask yet */
-	DOOR_SIGN_ABSENT, /* there is no process, for a known reason */
-	DOOR_SIGN_BUSY,   /* no answer; the process works, or waits for a CPU or the disk */
-	DOOR_SIGN_IDLE,   /* no answer, and it does nothing */
+	DOOR_SIGN_STARTS, /* There is no process to ask yet. */
+	DOOR_SIGN_ABSENT, /* There is no process, for a known reason. */
+	DOOR_SIGN_BUSY,   /* The process has not answered, but works, or waits for a CPU or the disk. */
+	DOOR_SIGN_IDLE,   /* The process has not answered, and does nothing. */
 };
 
 /* A zeroed verdict is that of a proxy that starts. */
 struct door_verdict {
-	bool serves, silent;    /* both are false while the proxy starts */
-	bool certain;           /* the silent proxy is not merely slow */
-	unsigned missed, idle;  /* polls in a row without an answer, and with DOOR_SIGN_IDLE */
-	unsigned backoff, wait; /* polls between two replacements, and until the next may follow */
-	unsigned steady;        /* polls in a row with an answer */
+	bool serves, silent;    /* Both are false while the proxy starts. */
+	bool certain;           /* The silent proxy is not merely slow. */
+	unsigned missed, idle;  /* These count the polls in a row without an answer, and with DOOR_SIGN_IDLE. */
+	unsigned backoff, wait; /* These count the polls between two replacements, and until the next may follow. */
+	unsigned steady;        /* This counts the polls in a row with an answer. */
 };
 
 /* Takes the result of a poll. Returns true if a new process shall take the sockets over. */

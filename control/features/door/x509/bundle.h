@@ -10,9 +10,9 @@
 #include "base/core/schema.h"
 
 struct bundle {
-	struct bytes pem;              /* the certificate, its issuers without a root, and the key */
-	struct str_list names;         /* the certificate's DNS names, in lower case */
-	int64_t not_before, not_after; /* of the certificate; ns since 1970 */
+	struct bytes pem;              /* This holds the certificate, its issuers without a root, and the key. */
+	struct str_list names;         /* These are the certificate's DNS names, in lower case. */
+	int64_t not_before, not_after; /* The certificate is valid between these times, in ns since 1970. */
 };
 
 /* The blocks may be in any order, with other text between them. Dates and trust are not checked. */

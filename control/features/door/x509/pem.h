@@ -12,7 +12,7 @@
 
 struct pem_block {
 	char *label;
-	struct bytes der; /* is empty if the block is encrypted */
+	struct bytes der; /* It is empty if the block is encrypted. */
 };
 
 struct pem_blocks {

@@ -19,9 +19,9 @@
 #include "control/features/door/helpers/acme/record.h"
 #include "control/features/door/helpers/acme/replay.h"
 
-#define USER 65533 /* Debian gives this id to no account, so no other process may look into uacme */
+#define USER 65533 /* Debian gives this id to no account, so no other process may look into uacme. */
 #define ROOTS_DIR "/etc/ssl/certs"
-#define CHAIN "order-cert.pem" /* uacme derives this name from that of the request */
+#define CHAIN "order-cert.pem" /* uacme derives this name from that of the request. */
 #define HOOK_FD 3
 #define TOKEN_MAX 128
 #define TEXT_MAX (128u << 10)
@@ -36,11 +36,11 @@ struct text {
 
 struct order {
 	const char *directory, *email;
-	const char *type; /* of the challenge */
+	const char *type; /* This is the type of the challenge. */
 	struct record_setter dns;
-	int64_t wait_s; /* the pause that the server has asked for when it refused */
-	bool tracing;   /* all that uacme prints is kept, and it gets no challenge accepted */
-	bool replaying; /* the directory is that of replay.h */
+	int64_t wait_s; /* The server has asked for this pause when it refused. */
+	bool tracing;   /* All that uacme prints is kept, and no challenge is accepted. */
+	bool replaying; /* The directory is the one that replay.h serves. */
 	char host[256], binding[1024];
 	struct text roots, variables;
 };
@@ -112,7 +112,7 @@ static void prepare(const char *folder, struct order *o)
 
 	if (read_text(given, ACME_FILE_BINDING, &t))
 		snprintf(o->binding, sizeof(o->binding), "%s", t.p);
-	(void)read_text(given, ACME_FILE_ROOT, &o->roots); /* without the file they are empty */
+	(void)read_text(given, ACME_FILE_ROOT, &o->roots); /* Without the file, the roots stay empty. */
 	(void)read_text(given, ACME_FILE_VARIABLES, &o->variables);
 
 	/* The keys are removed here, because a daemon that is killed could not. The last two may be missing. */
@@ -215,7 +215,7 @@ static void serve_hook(const struct order *o, int fd)
 	while ((n = read(fd, line, sizeof(line) - 1)) > 0) {
 		line[n] = '\0';
 		bool done = accept_challenge(o, line);
-		(void)send(fd, done ? "0\n" : "1\n", 2, MSG_NOSIGNAL); /* uacme may have ended */
+		(void)send(fd, done ? "0\n" : "1\n", 2, MSG_NOSIGNAL); /* uacme may have ended. */
 	}
 	close(fd);
 }
@@ -278,7 +278,7 @@ static bool uacme(struct order *o, const char *command, const char *argument, st
 		argv[n++] = "--eab";
 		argv[n++] = o->binding;
 	}
-	argv[n++] = "-vvv"; /* only the trace has the headers of an answer */
+	argv[n++] = "-vvv"; /* Only the trace has the headers of an answer. */
 	argv[n++] = "--";
 	argv[n++] = command;
 	if (*argument)

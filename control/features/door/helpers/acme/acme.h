@@ -16,10 +16,10 @@
 #define ACME_SAYS_WAIT "the server's Retry-After in seconds: "
 
 /* These files are in FOLDER. The last three may be missing. */
-#define ACME_FILE_ACCOUNT "account.pem" /* the account's key */
+#define ACME_FILE_ACCOUNT "account.pem" /* This file holds the account's key. */
 #define ACME_FILE_REQUEST "order.csr"
-#define ACME_FILE_ROOT "root.pem"       /* the only roots that may sign the certificate of DIRECTORY's server */
-#define ACME_FILE_BINDING "binding"     /* of an external account: "ID:KEY" */
-#define ACME_FILE_VARIABLES "variables" /* for DNS: lines NAME=VALUE */
+#define ACME_FILE_ROOT "root.pem"       /* Only these roots may sign the certificate of DIRECTORY's server. */
+#define ACME_FILE_BINDING "binding"     /* This file holds "ID:KEY" of an external account. */
+#define ACME_FILE_VARIABLES "variables" /* This file holds lines NAME=VALUE for the DNS challenge. */
 
 int acme_main(int argc, char **argv);

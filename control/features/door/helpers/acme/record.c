@@ -11,10 +11,10 @@
 #include "control/features/door/helpers/acme/acme.h"
 #include "control/features/door/helpers/acme/process.h"
 
-#define USER 65531 /* has no account, and is not uacme's, so neither sees the other's keys */
+#define USER 65531 /* This id has no account and is not uacme's, so neither user sees the other's keys. */
 #define HOME "dns"
 #define RECORD_MAX 300
-#define EXIT_NO_SCRIPTS 127 /* provider_script has not found acme.sh */
+#define EXIT_NO_SCRIPTS 127 /* provider_script exits with this code if it has not found acme.sh. */
 
 enum action { ACTION_SET, ACTION_REMOVE };
 

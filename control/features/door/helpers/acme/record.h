@@ -5,9 +5,9 @@
 #include <stdbool.h>
 
 struct record_setter {
-	const char *name; /* a provider, or the path of a program */
-	char *variables;  /* lines NAME=VALUE */
-	unsigned wait_s;  /* after the record is set */
+	const char *name; /* This is the name of a provider, or the path of a program. */
+	char *variables;  /* Each line has the form NAME=VALUE. */
+	unsigned wait_s;  /* The order waits this long after the record is set. */
 };
 /* The process ends if the record cannot be set. A provider gets a folder in the working directory. */
 void record_set(const struct record_setter *setter, const char *host, const char *value);

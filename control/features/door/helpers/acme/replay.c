@@ -34,7 +34,7 @@ static void answer(int fd, const struct trace *t, const char *host, const char *
 		                       "\"challenges\":[{\"status\":\"pending\","
 		                       "\"type\":\"%s\",\"url\":\"%s\",\"token\":\"%s\"}]}",
 		        t->nonce, host, type, t->challenge, t->token);
-	else /* the directory has no nonce, so that uacme keeps the unused one for the challenge */
+	else /* The directory has no nonce, so that uacme keeps the unused one for the challenge. */
 		dprintf(fd,
 		        "HTTP/1.0 200 OK\r\nContent-Type: application/json\r\n\r\n"
 		        "{\"newNonce\":\"%s\",\"newAccount\":\"%s\",\"newOrder\":\"%s" ORDER "\"}",
@@ -46,7 +46,7 @@ static void finish(int fd)
 {
 	char rest[16384];
 	if (!shutdown(fd, SHUT_WR))
-		(void)recv(fd, rest, sizeof(rest), MSG_WAITALL); /* it returns when the client closes */
+		(void)recv(fd, rest, sizeof(rest), MSG_WAITALL); /* The call returns when the client closes. */
 	close(fd);
 }
 

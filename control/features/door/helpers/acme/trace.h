@@ -16,7 +16,7 @@ struct trace {
 	char challenge[TRACE_TEXT_MAX];
 
 	char token[TRACE_TEXT_MAX];
-	char nonce[TRACE_TEXT_MAX]; /* the server's last one, which no request has used */
+	char nonce[TRACE_TEXT_MAX]; /* This is the server's last nonce, which no request has used. */
 };
 /*
  * Reads the order at whose challenge uacme gave up.
@@ -27,8 +27,8 @@ bool trace_read(const char *output, const char *type, struct trace *out);
 /* A filter follows the lines of one run of uacme. It begins zeroed. */
 struct trace_filter {
 	enum { TRACE_MESSAGE, TRACE_HEADERS, TRACE_OTHER } part;
-	int64_t asked_s; /* the Retry-After in the headers that are being read */
-	int64_t wait_s;  /* the Retry-After of the last answer if that was a refusal, else 0 */
+	int64_t asked_s; /* This is the Retry-After in the headers that are being read. */
+	int64_t wait_s;  /* This is the Retry-After of the last answer if that was a refusal, and otherwise 0. */
 };
 /* Returns whether the line is a message, and no trace of a request. now is in seconds since 1970. */
 bool trace_filter_line(struct trace_filter *f, const char *line, int64_t now);

@@ -71,7 +71,7 @@ pid_t child_start(const struct child_setup *s, int *ready)
 {
 	int runtime = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
 	int client = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-	(void)unlink(CHILD_RUNTIME); /* a process that never answered may have left it */
+	(void)unlink(CHILD_RUNTIME); /* A process that never answered may have left the socket. */
 
 	pid_t pid;
 	if (runtime >= 0 && client >= 0 && queue_command(runtime, client))

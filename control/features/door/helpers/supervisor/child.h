@@ -6,8 +6,8 @@
 #include <stddef.h>
 #include <sys/types.h>
 
-#define CHILD_SOCKETS "runtime"            /* the only folder in which the supervisor can write */
-#define CHILD_RUNTIME CHILD_SOCKETS "/new" /* the runtime socket of a process that has not answered yet */
+#define CHILD_SOCKETS "runtime"            /* The supervisor can write only in this folder. */
+#define CHILD_RUNTIME CHILD_SOCKETS "/new" /* A process has this runtime socket until it has answered. */
 #define CHILD_CURRENT CHILD_SOCKETS "/current"
 #define CHILD_WHY_MAX 1000
 
@@ -15,16 +15,16 @@ struct child_setup {
 	const char *program;
 	uid_t uid;
 	gid_t gid;
-	int errors; /* its standard error */
+	int errors; /* This descriptor becomes the child's standard error. */
 };
 /* Returns the new process's id, or -errno. *ready becomes readable when it answers on its runtime socket, or has ended. */
 pid_t child_start(const struct child_setup *s, int *ready);
 
 /* A child_log keeps the telling lines of HAProxy's standard error. A zeroed one is empty. */
 struct child_log {
-	char line[CHILD_WHY_MAX];   /* the line that is being read */
-	char alerts[CHILD_WHY_MAX]; /* the first alerts, a line each */
-	char other[CHILD_WHY_MAX];  /* the last line that is not of HAProxy's log: the loader's, for example */
+	char line[CHILD_WHY_MAX];   /* This line is being read. */
+	char alerts[CHILD_WHY_MAX]; /* These are the first alerts, one on each line. */
+	char other[CHILD_WHY_MAX];  /* This is the last line that is not from HAProxy's log, such as the loader's. */
 	size_t len;
 };
 void child_log_add(struct child_log *log, const char *p, size_t n);

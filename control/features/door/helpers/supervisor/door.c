@@ -29,34 +29,34 @@
 #include "base/os/io.h"
 #include "control/features/door/helpers/supervisor/child.h"
 
-#define CHECK_MS 2000   /* between checks of the program's file and the control socket's name */
-#define START_MS 120000 /* for a new process to answer */
-#define STEADY_MS 10000 /* a process that has run so long is started again at once */
+#define CHECK_MS 2000   /* The program's file and the control socket's name are checked at this interval. */
+#define START_MS 120000 /* A new process has this long to answer. */
+#define STEADY_MS 10000 /* A process that has run this long is started again at once. */
 #define BACKOFF_MIN_MS 100
 #define BACKOFF_MAX_MS 5000
-#define OLD_MAX 32 /* processes that finish their requests; each has a copy of all certificates */
+#define OLD_MAX 32 /* At most this many old processes finish their requests. Each has a copy of all certificates. */
 
 struct door {
 	struct child_setup setup;
 	char program[DOOR_MESSAGE_MAX];
 	int control, daemon, signals, errors;
 
-	pid_t current;       /* the process that serves, or 0 */
-	unsigned generation; /* of current */
-	int64_t since;       /* when current first answered */
+	pid_t current;       /* This process serves. It is 0 if none does. */
+	unsigned generation; /* This is the generation of the current process. */
+	int64_t since;       /* The current process first answered at this time. */
 
-	pid_t starting;         /* the process that has not answered yet, or 0 */
-	int ready;              /* becomes readable when starting answers or ends */
-	int64_t start_deadline; /* when starting is given up */
-	bool load_queued;       /* meshd has asked for a process that is not started yet */
-	bool reply_due;         /* meshd waits for starting */
+	pid_t starting;         /* This process has not answered yet. It is 0 if none is starting. */
+	int ready;              /* This becomes readable when the starting process answers or ends. */
+	int64_t start_deadline; /* The starting process is given up at this time. */
+	bool load_queued;       /* meshd has asked for a process that is not started yet. */
+	bool reply_due;         /* meshd waits for the starting process. */
 
 	int64_t restart_at, backoff_ms, check_at;
-	struct stat file, next_file; /* of the programs of current and of starting */
-	pid_t old[OLD_MAX];          /* oldest first */
+	struct stat file, next_file; /* These describe the programs of the current and the starting process. */
+	pid_t old[OLD_MAX];          /* The oldest process comes first. */
 	size_t n_old;
 	struct child_log log;
-	char why[CHILD_WHY_MAX]; /* why no process runs */
+	char why[CHILD_WHY_MAX]; /* This says why no process runs. */
 };
 
 static void hang_up(struct door *d)
@@ -158,7 +158,7 @@ static void on_ready(struct door *d)
 	bool answers = recv(d->ready, answer, sizeof(answer), 0) > 0;
 	close(d->ready);
 	d->ready = -1;
-	if (!answers) /* it is ending, and its status will say why */
+	if (!answers) /* The process is ending, and its exit status will say why. */
 		return;
 
 	if (rename(CHILD_RUNTIME, CHILD_CURRENT)) {
@@ -281,7 +281,7 @@ static void set_sysctl(const char *path, const char *value)
 	int fd = open(path, O_WRONLY | O_CLOEXEC);
 	if (fd < 0)
 		return;
-	(void)!write(fd, value, strlen(value)); /* the kernel's default works, too */
+	(void)!write(fd, value, strlen(value)); /* The kernel's default works, too. */
 	close(fd);
 }
 
@@ -294,7 +294,7 @@ static bool enter_namespace(void)
 
 	set_sysctl("/proc/sys/net/ipv4/ip_local_port_range", "1024 65535");
 	set_sysctl("/proc/sys/net/ipv4/tcp_tw_reuse", "1");
-	set_sysctl("/proc/sys/net/ipv4/tcp_retries2", "5"); /* a request to a dead node fails after 12 s */
+	set_sysctl("/proc/sys/net/ipv4/tcp_retries2", "5"); /* A request to a dead node fails after 12 s. */
 	set_sysctl("/proc/sys/net/ipv4/tcp_wmem", DOOR_TCP_WMEM);
 
 	if (getrlimit(RLIMIT_NOFILE, &files))
@@ -321,7 +321,7 @@ static bool listen_at(int fd, const char *name)
 
 static bool make_sockets_folder(void)
 {
-	(void)unlink(DOOR_RUNTIME_SOCKET); /* an earlier supervisor may have left it */
+	(void)unlink(DOOR_RUNTIME_SOCKET); /* An earlier supervisor may have left the socket. */
 
 	if (mkdir(CHILD_SOCKETS, 0700) && errno != EEXIST)
 		return false;

@@ -29,7 +29,7 @@ static void feed(void *request, const char *p, size_t n, struct httpd_reply *out
 		httpd_ask(&q, sizeof(q), &r->body, out);
 	} else if (status) {
 		out->status = status;
-		out->drain = r->http.state != HP_DONE; /* HAProxy may not read the answer if it cannot send the rest */
+		out->drain = r->http.state != HP_DONE; /* HAProxy may not read the answer if it cannot send the rest. */
 		buf_printf(&out->body, "{\"message\":\"%s\"}\n", refusal_text(status));
 	}
 }
