@@ -25,7 +25,7 @@ struct volumes {
 	struct placement placement;
 	struct mover mover;
 	struct standbys standbys;
-	struct map disks; /* node id -> struct wire_volumes */
+	struct map disks; /* This maps a node id to its struct wire_volumes. */
 	bool folders;     /* Some node has had a folder (folders.h). */
 };
 

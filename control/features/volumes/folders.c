@@ -5,8 +5,8 @@
 #include "control/model/labels/pod.h"
 #include "control/model/objects/levels.h"
 
-#define UNUSED_MAX 64                      /* folders that a node's list keeps although no service names them */
-#define DATA_MAX (4 * (WIRE_DATA_MAX + 1)) /* entries of a report that are read */
+#define UNUSED_MAX 64                      /* A node's list keeps at most this many folders that no service names. */
+#define DATA_MAX (4 * (WIRE_DATA_MAX + 1)) /* At most this many entries of a report are read. */
 
 struct bond {
 	const struct md_node *node;

@@ -14,7 +14,7 @@ struct part {
 	const struct node_env *env;
 	struct fence *fence;
 	struct transfers *transfers;
-	struct inventory *inventory; /* NULL without a session */
+	struct inventory *inventory; /* It is NULL without a session. */
 };
 
 static void *on_open(const struct node_env *env)

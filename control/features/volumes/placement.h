@@ -10,7 +10,7 @@ struct placement {
 	struct mover *mover;
 	/* Volume -> map of task id -> slot + 1: the tasks that have a node and have not ended. */
 	struct map users;
-	struct map left; /* the volumes that a task has left since the last step; others may have waited for that */
+	struct map left; /* A task has left these volumes since the last step. Other tasks may have waited for that. */
 	/* During a step, slots has the stored tasks of this service by their slots. */
 	service_id sorted;
 	struct map slots;

@@ -11,19 +11,19 @@
 
 struct volume_plan {
 	node_id node;            /* The task runs there or waits. It is empty if no volume binds the task. */
-	struct str_list volumes; /* the volumes that bind it to node */
-	char *folders_of;        /* if those are folders (folders.h): the service of the first one */
-	char *from;              /* the hostname of node, if commands must name it because several copies are in use */
-	char *hostname;          /* of node */
-	struct str_list avoid;   /* ids of nodes with an old or missing copy */
-	char *old;               /* the volume of the first of them */
-	struct str_list prefer;  /* ids of nodes with a copy, the best first */
-	node_id last;            /* the node of the slot's last task, if a volume makes it the first choice */
-	bool takeover;           /* node has the standbys of copies that are lost */
-	bool bound;              /* its service, or one of its pod, is bound to a copy on node */
+	struct str_list volumes; /* These volumes bind the task to the node. */
+	char *folders_of;        /* If folders (folders.h) bind it instead, this is the service of the first one. */
+	char *from;     /* This is the node's hostname if commands must name it, because several copies are in use. */
+	char *hostname; /* This is the node's hostname. */
+	struct str_list avoid;  /* These are the ids of the nodes with an old or missing copy. */
+	char *old;              /* The first node in `avoid` has an old or missing copy of this volume. */
+	struct str_list prefer; /* These are the ids of the nodes with a copy. The best comes first. */
+	node_id last;           /* This is the node of the slot's last task, if a volume makes it the first choice. */
+	bool takeover;          /* The node has the standbys of copies that are lost. */
+	bool bound;             /* The task's service, or one of its pod, is bound to a copy on the node. */
 	/* The volumes with a copy that binds no task because a report says empty, and whose nodes have to look again. */
 	struct str_list unchecked;
-	struct str_list unchecked_on; /* those nodes */
+	struct str_list unchecked_on; /* These are the nodes that have to look again. */
 	struct volume_wait why;       /* If no node will do, this says why. */
 };
 

@@ -10,18 +10,19 @@
 #include "control/model/volumes/stamp.h"
 #include "control/model/volumes/standby.h"
 
-#define CHANGES_MAX 1000 /* copies that one transaction changes; a report is never split */
+/* A transaction takes no further report after this many changed copies. A report is never split. */
+#define CHANGES_MAX 1000
 #define QUESTIONS_MAX 1024
 #define NAME_LEN_MAX 255
 #define NAME_CHARS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-"
 #define SERVICES_MAX 256
 #define GENERATION_MAX (1ull << 53)
 #define SIZE_STEP (1 << 20)
-#define REMOVED_SERVICES_MAX 4 /* names of removed services that a copy keeps */
+#define REMOVED_SERVICES_MAX 4 /* A copy keeps at most this many names of removed services. */
 
 struct report {
-	struct map volumes; /* name -> struct wire_volume */
-	struct map removed; /* names of copies in use that the node has ceased to list during its session */
+	struct map volumes; /* This maps a name to its struct wire_volume. */
+	struct map removed; /* The keys name the copies in use that the node has ceased to list during its session. */
 	bool partial;
 	uint64_t armed, frozen;
 	bool former; /* The report is of an earlier session. */
@@ -36,9 +37,9 @@ struct question {
 };
 
 struct volume_reports {
-	struct map nodes; /* id -> struct report */
-	int64_t due;      /* the earliest time at which a report is due */
-	int64_t now;      /* the time of the last volume_reports_store */
+	struct map nodes; /* This maps a node id to its struct report. */
+	int64_t due;      /* The earliest report is due at this time. */
+	int64_t now;      /* volume_reports_store last ran at this time. */
 	bool sweep;
 	struct VEC(struct question) questions;
 };

@@ -9,7 +9,7 @@
 #include "control/manager/orchestrator/tasks/pods.h"
 #include "control/model/objects/node.h"
 
-#define NEW_MOVES_MAX 200 /* moves that one step begins */
+#define NEW_MOVES_MAX 200 /* One step begins at most this many moves. */
 #define REASONS_MAX 3
 #define FAILURES_MAX 5 /* A drain tries another target after so many failures in a row. */
 

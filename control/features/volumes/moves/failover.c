@@ -124,7 +124,7 @@ struct takeover {
 	struct str_list volumes;
 	node_id node;
 	uint64_t generation;
-	int state;   /* the furthest enum md_takeover of any of them */
+	int state;   /* This is the furthest enum md_takeover of any of the copies. */
 	bool used;   /* One of them has the generation on disk, so a task may have run. */
 	bool unused; /* All have the generation below on disk, so no task has run. */
 };

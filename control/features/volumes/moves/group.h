@@ -16,7 +16,7 @@ struct move_slot {
 struct move_group {
 	node_id from;
 	struct str_list volumes;
-	struct VEC(struct move_slot) slots; /* also those without a task */
+	struct VEC(struct move_slot) slots; /* This includes the slots without a task. */
 };
 
 /* Finds the group of these volumes' copies on a node. */

@@ -65,8 +65,8 @@ enum copy_verdict loss_of_copy(const struct evidence *e, const struct md_volume 
 struct inquiry {
 	const struct evidence *e;
 	const struct md_node *node;
-	const struct wire_volumes *disk; /* may be NULL */
-	bool unseen;                     /* the disk may have got files that it has not told of */
+	const struct wire_volumes *disk; /* It may be NULL. */
+	bool unseen;                     /* The disk may have got files that the node has not reported. */
 	struct losses *out;
 	size_t first; /* This node's losses begin at this index of out. */
 };

@@ -14,28 +14,28 @@ struct evidence {
 	const struct store *s; /* It is NULL if no manager can be asked. */
 	/* Maps node ids to the struct wire_volumes that each has sent last. If it is NULL, the stored reports count. */
 	const struct map *disks;
-	const struct wire_volumes *own; /* if not NULL, a later answer of the node in question */
-	struct str_list going;          /* ids of nodes that go too, so that their copies prove nothing */
+	const struct wire_volumes *own; /* This is a later answer of the node in question, or NULL. */
+	struct str_list going;          /* The nodes with these ids go too, so their copies prove nothing. */
 };
 
 enum copy_verdict {
-	COPY_ONLY,      /* it is no old copy, or no other one is in use */
-	COPY_UNPROVEN,  /* the copy in use is out of reach, or is changing */
-	COPY_REPLACED,  /* the copy in use is well, but may lack files of this one */
-	COPY_REDUNDANT, /* the copy in use is well, and has gone on from this one's files */
+	COPY_ONLY,      /* The copy is not an old one, or no other copy is in use. */
+	COPY_UNPROVEN,  /* The copy in use is out of reach, or is changing. */
+	COPY_REPLACED,  /* The copy in use is well, but may lack files of this one. */
+	COPY_REDUNDANT, /* The copy in use is well, and has gone on from this one's files. */
 };
 /* Says how far the copy in use makes up for c, which may be NULL. */
 enum copy_verdict loss_of_copy(const struct evidence *e, const struct md_volume *v, const struct md_volume_copy *c);
 
 #define LOSS_KINDS(X)                                                                                                  \
 	X(VOLUME, "volume")                                                                                            \
-	X(TASK_VOLUME, "task volume") /* an anonymous one that ends with its task */                                   \
+	X(TASK_VOLUME, "task volume") /* This anonymous volume ends with its task. */                                  \
 	X(BIND, "bind")                                                                                                \
 	X(CONTAINER, "container")                                                                                      \
 	X(IMAGE, "image")                                                                                              \
-	X(UNKNOWN, "unknown") /* the node has said too little for a list */                                            \
-	X(UNASKED, "unasked") /* only the stored reports are known of its disk */                                      \
-	X(SILENT, "silent")   /* its disk has answered, and cannot be asked any more */
+	X(UNKNOWN, "unknown") /* The node has said too little for a list. */                                           \
+	X(UNASKED, "unasked") /* Only the stored reports of the node's disk are known. */                              \
+	X(SILENT, "silent")   /* The node has reported its disk, and cannot be asked any more. */
 enum loss_kind {
 #define X(id, text) LOSS_##id,
 	LOSS_KINDS(X)
@@ -46,10 +46,10 @@ extern const char *const loss_kind_names[LOSS_KIND_MAX];
 
 struct loss {
 	enum loss_kind kind;
-	char *name;   /* NULL if nothing is known */
-	char *reason; /* "it has data of volume rows" */
-	int64_t size; /* -1 if it is not known */
-	bool moves;   /* a drain tries to move it */
+	char *name;   /* It is NULL if nothing is known. */
+	char *reason; /* An example is "it has data of volume rows". */
+	int64_t size; /* It is -1 if the size is not known. */
+	bool moves;   /* A drain tries to move the data. */
 };
 struct losses VEC(struct loss);
 void losses_fini(struct losses *l);

@@ -46,9 +46,9 @@ struct run {
 	struct mover *mv;
 	const struct md_move *m;
 	const struct md_node *from, *to;               /* A node that was removed is NULL. */
-	struct VEC(const struct md_task *) users;      /* on the source, and not ended */
-	struct VEC(const struct md_task *) successors; /* with the move's mark, and not to be removed */
-	char waits[2 * SCHED_TEXT_MAX];                /* the first thing that it waits for in this step */
+	struct VEC(const struct md_task *) users;      /* These tasks are on the source, and have not ended. */
+	struct VEC(const struct md_task *) successors; /* These have the move's mark, and are not to be removed. */
+	char waits[2 * SCHED_TEXT_MAX]; /* This is the first thing that the move waits for in this step. */
 };
 
 /* ---- small steps ---- */

@@ -8,7 +8,7 @@
 #include "control/model/objects/node.h"
 #include "control/model/volumes/volumes.h"
 
-#define ERROR_MAX 400 /* bytes of a node's text that are stored */
+#define ERROR_MAX 400 /* At most this many bytes of a node's text are stored. */
 
 static void heard_free(struct mover_heard *h)
 {

@@ -16,14 +16,14 @@ struct mover_id {
 };
 struct mover {
 	struct orch *orch;
-	struct map heard; /* id of a move -> struct mover_heard */
-	bool pending;     /* a step is due */
-	bool drains;      /* the next step looks for data on drained nodes */
+	struct map heard; /* This maps the id of a move to its struct mover_heard. */
+	bool pending;     /* A step is due. */
+	bool drains;      /* The next step looks for data on drained nodes. */
 	/* The rest is valid during a step. */
 	struct store_tx *tx;
 	const struct store *s;
 	int64_t now, wake;
-	struct VEC(struct mover_id) ids; /* of all moves, oldest first, with those of this step */
+	struct VEC(struct mover_id) ids; /* This lists all moves, oldest first, including those of this step. */
 };
 
 void mover_fini(struct mover *mv);

@@ -5,8 +5,8 @@
 #include "control/features/volumes/moves/group.h"
 
 struct standby_set {
-	struct move_group group;      /* only its volumes that ask for a standby, sorted */
+	struct move_group group;      /* This has only the volumes that ask for a standby, sorted. */
 	bool failover;                /* At least one of these volumes asks for a failover. */
-	char *without;                /* a volume of the group that would not fail over, or NULL */
-	int64_t every_ns, max_age_ns; /* the shortest times that any of the volumes asks for */
+	char *without;                /* This volume of the group would not fail over. It may be NULL. */
+	int64_t every_ns, max_age_ns; /* These are the shortest times that any of the volumes asks for. */
 };

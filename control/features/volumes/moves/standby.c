@@ -303,8 +303,8 @@ struct step {
 	struct mover *mv;
 	struct store_tx *tx;
 	struct volume_services labelled;
-	struct map seen;   /* names of volumes */
-	struct map fenced; /* id of a node -> struct str_list of the volumes that its fence is for */
+	struct map seen;   /* The keys name the volumes that this step has seen. */
+	struct map fenced; /* This maps a node id to a struct str_list of the volumes that its fence is for. */
 };
 
 void standby_order_id(const struct md_volume_copy *source, const struct md_volume_copy *standby,

@@ -206,7 +206,7 @@ void status_each(const struct store *s, int64_t now, void (*fn)(void *arg, const
 struct deploy {
 	const struct md_service *next;
 	struct str_list *warnings;
-	struct str_list told; /* volumes whose status is that of the new spec */
+	struct str_list told; /* The status of these volumes is that of the new spec. */
 };
 
 static void warn_of_status(void *arg, const struct volume_status *st)

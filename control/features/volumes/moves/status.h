@@ -6,11 +6,11 @@
 
 /* From STATUS_BLOCKED on, the owner has to act. */
 enum status_state {
-	STATUS_AUTO,    /* the standby can take over by itself */
-	STATUS_MANUAL,  /* it waits for "volume use" */
-	STATUS_PENDING, /* its first pass has not ended */
-	STATUS_BLOCKED, /* there can be none, it falls behind, or it would not take over as the labels ask */
-	STATUS_FROZEN,  /* the fence has frozen the tasks */
+	STATUS_AUTO,    /* The standby can take over by itself. */
+	STATUS_MANUAL,  /* The standby waits for "volume use". */
+	STATUS_PENDING, /* The standby's first pass has not ended. */
+	STATUS_BLOCKED, /* No standby is possible, or it falls behind, or would not take over as the labels ask. */
+	STATUS_FROZEN,  /* The fence has frozen the tasks. */
 };
 extern const char *const status_names[];
 
@@ -19,7 +19,7 @@ struct volume_status {
 	const struct md_volume *volume;
 	struct md_standby wish;
 	enum status_state state;
-	const char *node; /* the name of the node with the frozen tasks, or else with the standby; may be NULL */
+	const char *node; /* This names the node with the frozen tasks, or else with the standby. It may be NULL. */
 	const char *text;
 	const char *mend; /* The advice is NULL if nothing is to be done. */
 };
