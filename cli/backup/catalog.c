@@ -8,7 +8,7 @@
 #include "base/go/gojson.h"
 #include "base/os/clock.h"
 
-#define DAY_LEN 10 /* "2027-01-31" */
+#define DAY_LEN 10 /* A day is written as "2027-01-31". */
 #define DAY_NS (86400 * NS_PER_SEC)
 
 /* ---- tags ---- */

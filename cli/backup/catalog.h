@@ -20,7 +20,7 @@
  * The cluster's state has a fixed passphrase, because restic encrypts the file already. If restic's password were the
  * passphrase, a change of the password would make the earlier backups unreadable.
  */
-#define CATALOG_PASSPHRASE "X-Mesh-Passphrase: cmVzdGlj\r\n" /* "restic" */
+#define CATALOG_PASSPHRASE "X-Mesh-Passphrase: cmVzdGlj\r\n" /* The value is "restic" in base64. */
 #define CATALOG_NAME_MAX 32
 
 struct saved {

@@ -151,8 +151,8 @@ struct why_outcomes {
 };
 
 struct why_facts {
-	struct map tasks;  /* task id -> struct why_task */
-	struct map errors; /* node id -> why it has not answered */
+	struct map tasks;  /* This maps a task id to its struct why_task. */
+	struct map errors; /* This maps a node id to the reason why the node has not answered. */
 	SCH_LIST(struct why_name) names;
 	SCH_LIST(struct why_drop) drops;
 	SCH_LIST(struct why_drop) totals;

@@ -6,8 +6,8 @@
 #include "control/model/wire/reboot.h"
 
 #define REBOOT_TOO_OLD "not all managers run a version that reboots machines; upgrade them first"
-#define REBOOT_LIMIT_NS (900 * NS_PER_SEC) /* for a machine to come back, and again for its services */
-#define REBOOT_GRACE_NS (60 * NS_PER_SEC)  /* a new leader hears the nodes before it gives one up */
+#define REBOOT_LIMIT_NS (900 * NS_PER_SEC) /* A machine has this long to come back, and then again for its services. */
+#define REBOOT_GRACE_NS (60 * NS_PER_SEC)  /* A new leader waits this long for a node before it gives up. */
 
 /* Queues the node, unless its reboot is under way. Fails with MESH_E_CONFLICT if reboot_refusal() has a reason. */
 int reboot_request(struct store_tx *tx, const struct md_node *n, bool if_required,
@@ -19,16 +19,16 @@ void reboots_clear_failed(struct store_tx *tx);
 
 struct reboot_input {
 	bool window_open;
-	int64_t leads_since; /* when this manager became the leader */
-	const char *node;    /* the node that has just answered, or NULL */
+	int64_t leads_since; /* This manager became the leader at this time. */
+	const char *node;    /* This node has just answered. It is NULL if none has. */
 	struct wire_reboot answer;
 };
 
 /* The pointers of a call are borrowed from the store. */
 struct reboot_call {
-	const struct md_node *node; /* the node whose turn it is, or NULL if there is nothing to do */
-	bool asks;                  /* the leader is to call the node */
-	const char *boot;           /* the boot that the node is ordered to end, or NULL if the call only asks */
+	const struct md_node *node; /* It is this node's turn. It is NULL if there is nothing to do. */
+	bool asks;                  /* The leader is to call the node. */
+	const char *boot;           /* The node is ordered to end this boot. It is NULL if the call only asks. */
 };
 
 /* Advances the reboot whose turn it is, and returns the call that the leader is to make. */

@@ -10,7 +10,7 @@
 #define WEEK_DAYS 7
 #define EVERY_DAY 0x7f
 #define BLANKS " \t"
-#define THURSDAY 3 /* the first day of 1970 */
+#define THURSDAY 3 /* The first day of 1970 was a Thursday. */
 
 /* Each function that takes p moves *p past what it has read. */
 static bool read_day(const char **p, unsigned *out)

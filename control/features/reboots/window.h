@@ -8,8 +8,9 @@
 #include "base/core/err.h"
 
 struct reboot_window {
-	unsigned days;     /* on which it opens; bit 0 is Monday */
-	unsigned from, to; /* minutes after midnight; it ends on the next day unless to is larger */
+	unsigned days; /* The window opens on these days. Bit 0 is Monday. */
+	/* These are minutes after midnight. Unless `to` is larger, the window ends on the next day. */
+	unsigned from, to;
 	char zone[64];
 };
 

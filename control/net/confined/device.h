@@ -11,7 +11,7 @@
 
 struct device {
 	struct buf transcript;
-	size_t signed_bytes; /* how much of the transcript the other end has signed */
+	size_t signed_bytes; /* The other end has signed this much of the transcript. */
 	uint8_t signature[ECDSA_BYTES];
 };
 bool device_register(struct device *d);

@@ -18,8 +18,8 @@
 #define READ_BYTES 4096
 #define NO_TIMEOUT (-1)
 
-static int outside;            /* the TCP socket */
-static struct bytes peer_cert; /* is empty until the other end has sent one */
+static int outside;            /* This is the TCP socket. */
+static struct bytes peer_cert; /* It is empty until the other end has sent a certificate. */
 
 static _Noreturn void exit_with(const struct mesh_err *why)
 {
@@ -110,7 +110,7 @@ static int session_init(struct tls *t, struct monitor_setup *s, const struct byt
 	if (!ctx || !set_identity(ctx, cert))
 		return mesh_fail(err, MESH_E_TLS, "TLS cannot use this node's certificate");
 	if (s->server)
-		(void)wolfSSL_CTX_no_ticket_TLSv13(ctx); /* fails only for other versions */
+		(void)wolfSSL_CTX_no_ticket_TLSv13(ctx); /* This fails only for other versions of TLS. */
 
 	int verify = SSL_VERIFY_PEER;
 	if (s->users)
@@ -136,7 +136,7 @@ static bool wait_for(short event, int timeout_ms)
 static int send_all(struct buf *out)
 {
 	while (out->len) {
-		(void)wait_for(POLLOUT, NO_TIMEOUT); /* it cannot time out */
+		(void)wait_for(POLLOUT, NO_TIMEOUT); /* The wait cannot time out. */
 
 		ssize_t n = send(outside, out->data, out->len, MSG_NOSIGNAL);
 		if (n >= 0)
@@ -232,7 +232,8 @@ static void report_peer(const struct device *d)
 	CLEAN_BUF struct buf body = { 0 };
 	struct x509_info info;
 	if (peer_cert.n) {
-		(void)!x509_parse(peer_cert.p, peer_cert.n, &info, NULL); /* the daemon refuses a malformed one */
+		/* The daemon refuses a malformed certificate. */
+		(void)!x509_parse(peer_cert.p, peer_cert.n, &info, NULL);
 		put_key(&body, &info);
 		proof_put(&body, &peer_cert, d->signature);
 		buf_put(&body, d->transcript.data, d->signed_bytes);

@@ -14,15 +14,15 @@
 #define REQUIRED_FILE "/run/reboot-required"
 #define POLL_MS 5000
 #define SYSTEMCTL_MS 20000
-#define EXIT_BY_SIGNAL 128 /* the signal's number is added */
+#define EXIT_BY_SIGNAL 128 /* After a signal, the exit code is this plus the signal's number. */
 
 struct part {
 	const struct node_env *env;
 	uv_timer_t timer;
-	char *path; /* of the file with the boot's name, in the folder that a boot empties */
+	char *path; /* This file holds the boot's name, and is in a folder that a boot empties. */
 	char boot[MESH_ID_LEN + 1];
 	bool required;
-	bool ordered; /* systemd has accepted the reboot */
+	bool ordered; /* systemd has accepted the reboot. */
 };
 
 /* systemd sets this variable to the id of the process that it starts: see systemd.exec(5). */
@@ -85,7 +85,7 @@ static void *on_open(const struct node_env *env)
 	*p = (struct part){ .env = env, .path = xasprintf("%s/boot", env->run_dir), .required = is_required() };
 	name_boot(p);
 
-	(void)uv_timer_init(env->loop, &p->timer); /* cannot fail */
+	(void)uv_timer_init(env->loop, &p->timer); /* This call cannot fail. */
 	(void)uv_timer_start(&p->timer, on_timer, POLL_MS, POLL_MS);
 	return p;
 }
@@ -101,7 +101,7 @@ static void on_close(void *self)
 static void last_work(void *self)
 {
 	const struct part *p = self;
-	(void)unlink(p->path); /* it may be gone */
+	(void)unlink(p->path); /* The file may be gone. */
 }
 
 static void describe(void *self, struct md_node_description *d)
@@ -115,9 +115,9 @@ static void describe(void *self, struct md_node_description *d)
 
 struct request {
 	struct part *part;
-	struct rpc_call *call; /* is NULL once the leader has gone; part must not be used then */
+	struct rpc_call *call; /* It is NULL once the leader has gone. `part` must not be used then. */
 	struct child *child;
-	bool is_order; /* the leader wants the reboot now, and does not only ask */
+	bool is_order; /* The leader wants the reboot now, and does not only ask. */
 };
 
 /* Returns the work that a reboot would cut off, or NULL. */
