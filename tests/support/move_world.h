@@ -464,7 +464,7 @@ static inline unsigned volumes_of(const struct md_task *t)
 {
 	CLEAN_STRS struct str_list names = { 0 };
 	unsigned set = 0;
-	md_task_volumes(t, false, &names);
+	md_task_volumes(t, MD_MOUNTS_ALL, &names);
 	for (size_t i = 0; i < names.n; i++)
 		set |= 1u << volume_number(names.v[i]);
 	return set;

@@ -76,7 +76,7 @@ void fenced_volumes(const struct agent *a, struct str_list *out)
 		if (!t->rec.volumes.n || !tk_running(&t->sm) || !fenced_now(a, e->key) || fenced_finishes(t))
 			continue;
 		CLEAN_STRS struct str_list names = { 0 };
-		md_task_volumes(&t->rec.task, false, &names);
+		md_task_volumes(&t->rec.task, MD_MOUNTS_ALL, &names);
 		for (size_t i = 0; i < names.n; i++)
 			strs_add_once(out, names.v[i]);
 	}

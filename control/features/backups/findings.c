@@ -100,7 +100,7 @@ static void of_data(struct inquiry *q)
 		return;
 
 	TASK_EACH(&q->all, t)
-		md_task_volumes(t, false, &names);
+		md_task_volumes(t, MD_MOUNTS_ALL, &names);
 	STORE_EACH(q->s, STORE_VOLUME, struct md_volume, v)
 		if (strs_has(&names, v->name) || md_volume_copy_of(v, q->service->spec.name))
 			note_volume(q, b, v->name);

@@ -135,7 +135,7 @@ static bool has_task(const struct choice *x, const struct md_node *n)
 
 	struct store_list tasks = store_tasks_of_node(x->s, n->meta.id);
 	for (size_t i = 0; i < tasks.n; i++)
-		if (md_task_wanted(tasks.v[i]) && md_task_mounts(tasks.v[i], x->t->volume, false))
+		if (md_task_wanted(tasks.v[i]) && md_task_mounts(tasks.v[i], x->t->volume, MD_MOUNTS_ALL))
 			return true;
 	return false;
 }

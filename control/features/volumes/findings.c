@@ -314,7 +314,7 @@ static void assess_split(struct inquiry *q, const char *name)
 
 	TASK_EACH(&q->running, t) {
 		const struct md_volume_copy *c = md_volume_copy_on(v, t->node.s);
-		if (!c || c->shared || !c->reported || !md_task_mounts(t, name, false))
+		if (!c || c->shared || !c->reported || !md_task_mounts(t, name, MD_MOUNTS_ALL))
 			continue;
 
 		strs_add_once(&hosts, why_host(q, t->node.s));
@@ -322,7 +322,7 @@ static void assess_split(struct inquiry *q, const char *name)
 			strs_add_once(&empty, why_host(q, t->node.s));
 		else
 			has_data = true;
-		if (md_task_mounts(t, name, true))
+		if (md_task_mounts(t, name, MD_MOUNTS_WRITABLE))
 			written = true;
 	}
 
@@ -347,7 +347,7 @@ static void assess_writers(struct inquiry *q, const char *name)
 	CLEAN_STRS struct str_list twice = { 0 };
 	for (size_t i = 0; i < q->running.len; i++) {
 		const char *host = why_host(q, q->running.data[i]->node.s);
-		if (md_task_mounts(q->running.data[i], name, true))
+		if (md_task_mounts(q->running.data[i], name, MD_MOUNTS_WRITABLE))
 			strs_add_once(strs_has(&once, host) ? &twice : &once, host);
 	}
 	if (!twice.n)

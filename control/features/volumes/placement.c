@@ -63,7 +63,7 @@ void placement_review_all(struct placement *pl)
 static void list_volumes(const struct md_task *t, struct str_list *names)
 {
 	if (t && t->service_name && t->status.state >= MD_TASK_ASSIGNED && !md_task_ended(t))
-		md_task_volumes(t, false, names);
+		md_task_volumes(t, MD_MOUNTS_ALL, names);
 }
 
 static void add_user(struct placement *pl, const char *volume, const struct md_task *t)
@@ -135,7 +135,7 @@ static bool is_everywhere(struct orch *orch, const struct md_volume_use *use, co
 static bool collides(struct orch *orch, const struct md_task *t, const struct md_task *o,
                      const struct md_volume_use *use)
 {
-	if (o->desired_state < MD_TASK_RUNNING || *o->move || !md_task_mounts(o, use->name, true))
+	if (o->desired_state < MD_TASK_RUNNING || *o->move || !md_task_mounts(o, use->name, MD_MOUNTS_WRITABLE))
 		return false;
 	if (ID_EQ(o->node, t->node))
 		return true;
@@ -421,7 +421,7 @@ static bool has_reported_copy(const struct md_volume *v)
 static bool has_unknown_external(const struct store_tx *tx, const struct md_task *t)
 {
 	CLEAN_STRS struct str_list names = { 0 };
-	md_task_volumes(t, false, &names);
+	md_task_volumes(t, MD_MOUNTS_ALL, &names);
 
 	for (size_t i = 0; i < names.n; i++) {
 		const struct md_volume *v = volume_get(tx, names.v[i]);

@@ -442,7 +442,7 @@ char *md_task_mount_name(const struct md_task *t, const struct md_mount *m)
 	return name_of(&o, m, t->slot);
 }
 
-void md_task_volumes(const struct md_task *t, bool writes, struct str_list *out)
+void md_task_volumes(const struct md_task *t, enum md_mount_filter filter, struct str_list *out)
 {
 	const struct md_container_spec *c = t->spec.container;
 	LIST_EACH(&t->anonymous, const struct str_pair, v)
@@ -450,17 +450,19 @@ void md_task_volumes(const struct md_task *t, bool writes, struct str_list *out)
 	LIST_EACH(&t->status.anonymous, const struct str_pair, v)
 		strs_add(out, v->value);
 	for (size_t i = 0; c && i < c->mounts.n; i++) {
-		CLEAN_FREE char *name =
-			writes && c->mounts.v[i].read_only ? NULL : md_task_mount_name(t, &c->mounts.v[i]);
+		if (filter == MD_MOUNTS_WRITABLE && c->mounts.v[i].read_only)
+			continue;
+
+		CLEAN_FREE char *name = md_task_mount_name(t, &c->mounts.v[i]);
 		if (name)
 			strs_add(out, name);
 	}
 }
 
-bool md_task_mounts(const struct md_task *t, const char *name, bool writes)
+bool md_task_mounts(const struct md_task *t, const char *name, enum md_mount_filter filter)
 {
 	CLEAN_STRS struct str_list names = { 0 };
-	md_task_volumes(t, writes, &names);
+	md_task_volumes(t, filter, &names);
 	return strs_has(&names, name);
 }
 

@@ -147,10 +147,15 @@ bool md_service_one_writer(const struct md_service *s);
 const struct md_mount *md_service_mount(const struct md_service *s, const struct md_node *node, const char *name);
 /* The name of the volume of one of the task's mounts, if that is the same on all nodes; else NULL. Caller frees. */
 char *md_task_mount_name(const struct md_task *t, const struct md_mount *m);
+/* A filter says which of a task's mounts count. */
+enum md_mount_filter {
+	MD_MOUNTS_ALL,
+	MD_MOUNTS_WRITABLE, /* Read-only mounts do not count. */
+};
 /* Adds the names of the volumes for which md_task_mounts is true. */
-void md_task_volumes(const struct md_task *t, bool writes, struct str_list *out);
-/* Does the task mount the volume of this name? writes: read-only mounts do not count. */
-bool md_task_mounts(const struct md_task *t, const char *name, bool writes);
+void md_task_volumes(const struct md_task *t, enum md_mount_filter filter, struct str_list *out);
+/* Does the task mount the volume of this name? */
+bool md_task_mounts(const struct md_task *t, const char *name, enum md_mount_filter filter);
 /* Does it mount a named volume? */
 bool md_mount_is_named(const struct md_mount *m);
 /* Do its driver or options say that the volume's data is not on the node's disks? */

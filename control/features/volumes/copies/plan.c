@@ -53,7 +53,7 @@ static const struct md_task *last_assigned(const struct claimed_volume *cv)
 {
 	for (size_t i = cv->claim->earlier.n; i-- > 0;) {
 		const struct md_task *t = cv->claim->earlier.v[i];
-		if (t->status.state >= MD_TASK_ASSIGNED && md_task_mounts(t, cv->name, false))
+		if (t->status.state >= MD_TASK_ASSIGNED && md_task_mounts(t, cv->name, MD_MOUNTS_ALL))
 			return t;
 	}
 	return NULL;
@@ -65,7 +65,7 @@ static const struct md_task *last_started(const struct claimed_volume *cv)
 	for (size_t i = cv->claim->earlier.n; i-- > 0;) {
 		const struct md_task *t = cv->claim->earlier.v[i];
 		bool started = t->status.state >= MD_TASK_STARTING && t->status.state != MD_TASK_REJECTED;
-		if (started && md_task_mounts(t, cv->name, false))
+		if (started && md_task_mounts(t, cv->name, MD_MOUNTS_ALL))
 			return t;
 	}
 	return NULL;
@@ -852,7 +852,7 @@ static bool stays_in_use(const struct store_tx *tx, const struct md_task *t, con
 	struct store_list l = store_tasks_of_node(store_tx_base(tx), node);
 	for (size_t i = 0; i < l.n; i++) {
 		const struct md_task *o = store_tx_get(tx, STORE_TASK, ((const struct md_meta *)l.v[i])->id);
-		if (o && ID_EQ(o->service, t->service) && md_task_wanted(o) && md_task_mounts(o, name, false))
+		if (o && ID_EQ(o->service, t->service) && md_task_wanted(o) && md_task_mounts(o, name, MD_MOUNTS_ALL))
 			return true;
 	}
 	return false;
@@ -930,7 +930,7 @@ void volume_plan_expect(struct store_tx *tx, struct md_task *t)
 		return;
 
 	CLEAN_STRS struct str_list names = { 0 };
-	md_task_volumes(t, false, &names);
+	md_task_volumes(t, MD_MOUNTS_ALL, &names);
 	for (size_t i = 0; i < names.n; i++) {
 		const struct md_volume *v = volume_get(tx, names.v[i]);
 		const struct md_volume_copy *c = md_volume_copy_on(v, t->node.s);

@@ -27,7 +27,7 @@ const struct md_task *volume_wanted_user(const struct store *s, const char *name
 	struct store_list l = store_tasks_of_node(s, node);
 	for (size_t i = 0; i < l.n; i++) {
 		const struct md_task *t = l.v[i];
-		if (md_task_wanted(t) && !ID_EMPTY(t->service) && !*t->move && md_task_mounts(t, name, false))
+		if (md_task_wanted(t) && !ID_EMPTY(t->service) && !*t->move && md_task_mounts(t, name, MD_MOUNTS_ALL))
 			return t;
 	}
 	return NULL;
@@ -38,7 +38,7 @@ const struct md_task *volume_user(const struct store *s, const char *name, const
 	struct store_list l = store_tasks_of_node(s, node);
 	for (size_t i = 0; i < l.n; i++) {
 		const struct md_task *t = l.v[i];
-		if (!md_task_ended(t) && t->status.state >= MD_TASK_ASSIGNED && md_task_mounts(t, name, false))
+		if (!md_task_ended(t) && t->status.state >= MD_TASK_ASSIGNED && md_task_mounts(t, name, MD_MOUNTS_ALL))
 			return t;
 	}
 	return NULL;
@@ -47,7 +47,7 @@ const struct md_task *volume_user(const struct store *s, const char *name, const
 bool volume_awaited(const struct store *s, const char *name)
 {
 	STORE_EACH(s, STORE_TASK, struct md_task, t)
-		if (md_task_wanted(t) && ID_EMPTY(t->node) && md_task_mounts(t, name, false))
+		if (md_task_wanted(t) && ID_EMPTY(t->node) && md_task_mounts(t, name, MD_MOUNTS_ALL))
 			return true;
 	return false;
 }

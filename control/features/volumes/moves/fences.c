@@ -146,7 +146,7 @@ void fences_order(struct store_tx *tx, const struct map *wanted)
 static bool may_thaw(const struct store *s, const struct md_task *t)
 {
 	CLEAN_STRS struct str_list names = { 0 };
-	md_task_volumes(t, false, &names);
+	md_task_volumes(t, MD_MOUNTS_ALL, &names);
 
 	for (size_t i = 0; i < names.n; i++) {
 		const struct md_volume *v = store_by_name(s, STORE_VOLUME, names.v[i]);

@@ -95,7 +95,7 @@ bool move_takes(const struct store *s, const struct md_move *m, const struct md_
 		return false;
 
 	for (size_t i = 0; i < m->volumes.n; i++)
-		if (md_task_mounts(t, m->volumes.v[i], false))
+		if (md_task_mounts(t, m->volumes.v[i], MD_MOUNTS_ALL))
 			return true;
 	return md_pod_name(&t->service_labels) && move_binds(s, &m->volumes, t);
 }
@@ -177,7 +177,7 @@ static void add_users(struct move_group *g, const struct store_tx *tx, const cha
 	for (size_t i = tasks.n; i-- > 0;) {
 		const struct md_task *t = tasks.v[i];
 		const struct md_service *s = store_get(store, STORE_SERVICE, t->service.s);
-		if (!s || is_global(s) || *t->move || !md_task_mounts(t, name, false))
+		if (!s || is_global(s) || *t->move || !md_task_mounts(t, name, MD_MOUNTS_ALL))
 			continue;
 
 		/* The newest task of a bound service counts even if it has ended: a service that sleeps has no others. */

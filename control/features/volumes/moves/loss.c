@@ -177,7 +177,7 @@ static void add_mounts(struct inquiry *q, const struct md_task *t)
 
 	CLEAN_STRS struct str_list names = { 0 };
 	if (alive && q->unseen)
-		md_task_volumes(t, true, &names);
+		md_task_volumes(t, MD_MOUNTS_WRITABLE, &names);
 	for (size_t i = 0; i < names.n; i++)
 		if (!md_volume_copy_on(stored_volume(q, names.v[i]), q->node->meta.id))
 			add_volume(q, LOSS_VOLUME, names.v[i], -1);

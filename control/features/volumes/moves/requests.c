@@ -71,7 +71,7 @@ static int check_global_tasks(const struct store_tx *tx, const struct move_group
 		for (size_t k = 0; k < tasks.n; k++) {
 			const struct md_task *t = tasks.v[k];
 			bool global = !t->slot && !ID_EMPTY(t->service);
-			if (global && md_task_wanted(t) && md_task_mounts(t, g->volumes.v[i], false))
+			if (global && md_task_wanted(t) && md_task_mounts(t, g->volumes.v[i], MD_MOUNTS_ALL))
 				return mesh_fail(err, MESH_E_CONFLICT,
 				                 "the global service %s uses %s, and its task cannot leave its node",
 				                 t->service_name, g->volumes.v[i]);

@@ -191,7 +191,7 @@ static bool is_fenced_off(const struct orch *orch, const struct md_task *t)
 		return false;
 
 	for (size_t i = 0; i < n->fence.volumes.n; i++)
-		if (md_task_mounts(t, n->fence.volumes.v[i], false))
+		if (md_task_mounts(t, n->fence.volumes.v[i], MD_MOUNTS_ALL))
 			return true;
 	return false;
 }
