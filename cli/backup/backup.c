@@ -233,7 +233,7 @@ static int list_repository(struct cli *c, json_t *rows, struct list_view *view, 
 		return err->code;
 	restic_print_warning(&restic);
 
-	catalog_states(&all, "", &states);
+	catalog_states(&all, CATALOG_ALL_CLUSTERS, &states);
 	for (size_t i = 0; i < states.len; i++)
 		add_row(rows, saved_tag(states.data[i], "backup"), saved_is_complete(states.data[i]),
 		        saved_tag(states.data[i], "cluster"));

@@ -164,8 +164,9 @@ void catalog_fini(struct catalog *c)
 
 void catalog_states(const struct catalog *c, const char *cluster, struct saved_list *out)
 {
+	bool all = streq(cluster, CATALOG_ALL_CLUSTERS);
 	LIST_EACH(c, const struct saved, s)
-		if (is_state(s) && (!*cluster || streq(saved_tag(s, "cluster"), cluster)))
+		if (is_state(s) && (all || streq(saved_tag(s, "cluster"), cluster)))
 			vec_push(out, s);
 }
 

@@ -52,7 +52,9 @@ static inline bool saved_is_complete(const struct saved *state)
 	return streq(saved_tag(state, "state"), "complete");
 }
 
-/* Adds the state snapshot of each backup of the cluster, the newest first. The cluster "" stands for all clusters. */
+#define CATALOG_ALL_CLUSTERS ""
+
+/* Adds the state snapshot of each backup of the cluster, the newest first. cluster may be CATALOG_ALL_CLUSTERS. */
 void catalog_states(const struct catalog *c, const char *cluster, struct saved_list *out);
 /* Do the states belong to more than one cluster? */
 bool catalog_is_mixed(const struct saved_list *states);

@@ -141,7 +141,7 @@ static int choose_backup(struct restore *r, const struct catalog *all, const cha
 		                 "the backups are of another cluster. Name a --stack or a --volume, or restore on a "
 		                 "machine that is in no cluster");
 	if (!states.len)
-		catalog_states(all, "", &states);
+		catalog_states(all, CATALOG_ALL_CLUSTERS, &states);
 
 	catalog_named(&states, flag_str(r->c, "from"), &named);
 	if (catalog_is_mixed(&named))

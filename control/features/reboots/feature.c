@@ -63,7 +63,7 @@ static void assess(const struct md_node *n, struct findings *out)
 		finding_add(out, FINDING_WARNING, "reboot", name,
 		            "mend that, and reboot the others again; or end this warning: meshctl node reboot --cancel",
 		            "its reboot has failed, so no machine reboots by itself: %s", n->reboot->message ?: "");
-	else if (n->reboot && n->reboot->state < MD_REBOOT_DONE)
+	else if (n->reboot && !md_reboot_ended(n->reboot))
 		finding_add(out, FINDING_INFO, "reboot", name, NULL, "the leader reboots it: %s",
 		            n->reboot->message ?: md_reboot_state_names.names[n->reboot->state]);
 	else if (n->description.reboot_required)

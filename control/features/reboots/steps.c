@@ -28,7 +28,7 @@ static void set_state(struct store_tx *tx, const struct md_node *n, int state, c
 		r->since = store_tx_now(tx);
 	r->state = state;
 	str_set(&r->message, message);
-	if (state >= MD_REBOOT_DONE)
+	if (md_reboot_ended(r))
 		smap_clear(&r->serving);
 }
 
@@ -180,7 +180,7 @@ static const struct md_node *next_node(const struct store *s)
 {
 	const struct md_node *next = NULL;
 	STORE_EACH(s, STORE_NODE, struct md_node, n) {
-		if (!n->reboot || n->reboot->state >= MD_REBOOT_DONE)
+		if (!n->reboot || md_reboot_ended(n->reboot))
 			continue;
 		if (!next || rank_of(s, n) < rank_of(s, next))
 			next = n;

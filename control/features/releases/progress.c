@@ -219,7 +219,7 @@ static bool is_met(const struct store *s, const struct md_release *r, const stru
 	if (other && !tasks_decide(other, svc, d->condition))
 		return false;
 
-	const struct rollout o = rollout_of(s, svc, INT64_MAX);
+	const struct rollout o = rollout_of(s, svc, ROLLOUT_IGNORE_FAILURES);
 	return rollout_meets(&o, d->condition);
 }
 
@@ -260,7 +260,7 @@ static void judge_dependency(const struct judge *j, struct md_release_step *step
 		return;
 	}
 
-	const struct rollout o = rollout_of(j->s, svc, INT64_MAX);
+	const struct rollout o = rollout_of(j->s, svc, ROLLOUT_IGNORE_FAILURES);
 	int64_t limit = d->condition == MD_CONDITION_STARTED ? STARTED_TIMEOUT_NS : timeout_of(j->r);
 	bool failed = other && other->state == MD_STEP_FAILED;
 	if (!failed) {

@@ -19,7 +19,10 @@ struct rollout {
 	char unreached[300]; /* This says why clients do not reach a running task, which is then unfinished. */
 	const struct md_task *failure; /* This is the newest failed task of any spec. It may be NULL. */
 };
-/* Failures before the time `since` do not count. */
+
+#define ROLLOUT_IGNORE_FAILURES INT64_MAX
+
+/* Failures before the time `since` do not count. With ROLLOUT_IGNORE_FAILURES, none does. */
 struct rollout rollout_of(const struct store *s, const struct md_service *svc, int64_t since);
 uint64_t rollout_done(const struct rollout *o);
 bool rollout_converged(const struct rollout *o);

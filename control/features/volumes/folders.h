@@ -16,7 +16,10 @@ void folders_note(struct reconcile *rec, const struct map *disks);
 /* Has the services checked whose folders are new in a node's report. was may be NULL. */
 void folders_report(struct orch *orch, const struct wire_volumes *was, const struct wire_volumes *is);
 
-/* Returns the node with a folder that binds the task or its pod, or NULL. A task on another node has none. */
+/*
+ * Returns the node with a folder that binds the task or its pod, or NULL. A task on another node has none.
+ * It reads the nodes and the task's service as tx has changed them. If tx is NULL, it reads them as they are stored.
+ */
 const struct md_node *folders_home(const struct store *s, const struct store_tx *tx, const struct md_task *t);
 /* Does the folder, which is in the node's list, bind its service? */
 bool folder_binds(const struct store *s, const struct md_folder *f);

@@ -34,6 +34,11 @@ struct md_reboot {
 };
 extern const struct schema md_reboot_schema;
 
+/* Returns whether the reboot is done, skipped, cancelled or failed. */
+static inline bool md_reboot_ended(const struct md_reboot *r)
+{
+	return r->state >= MD_REBOOT_DONE;
+}
 static inline bool md_reboot_under_way(const struct md_node *n)
 {
 	return n->reboot && (n->reboot->state == MD_REBOOT_REBOOTING || n->reboot->state == MD_REBOOT_RECOVERING);

@@ -74,7 +74,7 @@ static void earlier_backups_fill_an_incomplete_one(void **state)
 	add("03e", "03T03", "/image@2.tar", "image=web:1");
 	add("04b", "04T03", "/rows.tar", "volume=rows"); /* its run was killed */
 	CLEAN_CATALOG struct catalog c = parsed();
-	catalog_states(&c, "", &states);
+	catalog_states(&c, CATALOG_ALL_CLUSTERS, &states);
 	catalog_contents(&c, states.data[0], &contents);
 	for (size_t i = 0; i < contents.len; i++)
 		strs_add(&ids, contents.data[i]->id);
@@ -111,7 +111,7 @@ static void backups_of_two_clusters_are_told_apart(void **state)
 	add("02a", "02T03", "/cluster", "state=complete");
 	add("02b", "02T03", "/cluster", "state=complete\",\"cluster=2b");
 	CLEAN_CATALOG struct catalog c = parsed();
-	catalog_states(&c, "", &states);
+	catalog_states(&c, CATALOG_ALL_CLUSTERS, &states);
 	assert_named(&states, "", "01a 02a 02b", true);
 	assert_named(&states, "2027-01-02", "02a 02b", true);
 	assert_named(&states, "2027-01-01", "01a", false);
