@@ -31,6 +31,17 @@ static const char *meaning_of(int64_t code)
 	return "an error of the program itself";
 }
 
+/* Without arguments, these programs read commands from their input, and end when there is none. */
+static bool is_interpreter(const char *program)
+{
+	static const char *const all[] = { "sh", "bash", "ash", "python", "python3", "node", "irb" };
+
+	for (size_t i = 0; i < ARRAY_SIZE(all); i++)
+		if (streq(program, all[i]))
+			return true;
+	return false;
+}
+
 static struct finding *tell_clean_exit(struct inquiry *q, int severity, const struct md_task *t)
 {
 	const struct why_task *facts = why_facts_of(q, t);
@@ -46,7 +57,7 @@ static struct finding *tell_clean_exit(struct inquiry *q, int severity, const st
 		finding_evidence(f, "its command: %.120s%s%.120s", why_words(q, &c->command, 0),
 		                 c->command.n ? " " : "", why_words(q, words, 0));
 
-	if (strstr(" sh bash ash python python3 node irb ", why_text(q, " %s ", program)))
+	if (is_interpreter(program))
 		finding_mend(f, "%s ends when it has no input: give the service a program that keeps running", program);
 	else
 		finding_mend(f, "keep a server in the foreground, not as a daemon; work that ends is a job");

@@ -36,6 +36,7 @@ static int on_hash(struct device *d, const wc_CryptoInfo *info)
 	if (info->hash.type != WC_HASH_TYPE_SHA256 || !info->hash.in || !(sha->flags & WC_HASH_FLAG_WILLCOPY))
 		return CRYPTOCB_UNAVAILABLE;
 
+	/* loLen counts the bytes that wolfSSL has hashed so far, so 0 means that a new transcript begins. */
 	if (!sha->loLen)
 		buf_clear(&d->transcript);
 	if (d->transcript.len + info->hash.inSz > MONITOR_TRANSCRIPT_MAX)

@@ -70,13 +70,18 @@ static bool has_pending(pid_t pid, int signo)
 	return pending & (1ull << (signo - 1));
 }
 
-/* The supervisor sends SIGUSR1 to a process that has got a successor. A healthy one handles it at once. */
 static bool hangs(pid_t pid)
 {
 	bool unhandled = has_pending(pid, SIGUSR1);
 	if (has_thread_in(pid, STATES_BUSY))
 		return false;
-	return has_thread_in(pid, unhandled ? STATES_IDLE : STATES_STOPPED);
+
+	/* The supervisor sends SIGUSR1 to a process that has got a successor. A healthy one wakes to handle it. */
+	if (unhandled)
+		return has_thread_in(pid, STATES_IDLE);
+
+	/* Without that signal, a sleeping process may just wait for requests. Only a stopped one is known to hang. */
+	return has_thread_in(pid, STATES_STOPPED);
 }
 
 static bool is_among(const struct door_processes *all, pid_t pid)
