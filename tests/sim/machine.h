@@ -379,6 +379,12 @@ enum cause network_driver_cause(const struct network *n)
 	return CAUSE_NONE;
 }
 
+const char *network_driver_failure(const struct network *n)
+{
+	(void)n;
+	return "";
+}
+
 /* Machines keep their addresses. */
 bool move_choose(struct meshd *m)
 {
