@@ -24,7 +24,7 @@ def section(title: str) -> str:
 
 
 def packages_of(dockerfile: str) -> list[str]:
-    return re.findall(r"--no-install-recommends ([\w -]+)", dockerfile)[0].split()
+    return str(re.findall(r"--no-install-recommends ([\w -]+)", dockerfile)[0]).split()
 
 
 PACKAGES = packages_of(page("examples/postgres/Dockerfile"))
