@@ -2,8 +2,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """The PostgreSQL of docs/guides/clusters.md changes its primary while clients write.
 
-Each of ROUNDS (20) switchovers gives the time from Patroni's promotion to the first acknowledged row. Two groups of clients see the same switchover: one
-calls db:5432, and the other HAProxy, which asks Patroni at the same interval and believes each answer. Then UPDATES (1) updates show how often writes pause."""
+Each of ROUNDS (20) switchovers gives the time from Patroni's promotion to the first INSERT, and to the first commit, which also waits for a replica.
+Two groups of clients see the same switchover: one calls db:5432, and the other HAProxy, which asks Patroni at the same interval and believes each answer.
+Then UPDATES (1) updates show how often writes pause."""
 import os
 import random
 import re
@@ -18,7 +19,7 @@ import debian_image  # noqa: E402
 from figures import machine, table, write_json  # noqa: E402
 from machines import Network  # noqa: E402
 from meshlab import until  # noqa: E402
-from patroni import PACKAGES, Database, Writer  # noqa: E402
+from patroni import PACKAGES, Database, Row, Writer  # noqa: E402
 from rebooting import Managers  # noqa: E402
 
 ROUNDS = int(os.environ.get("ROUNDS", "20"))
@@ -53,7 +54,7 @@ def promoted_at(cluster: Managers, since: float) -> float:
     return min(at for at in times if at >= since)
 
 
-def switch_over(db: Database, writers: dict[str, Writer]) -> dict[str, float]:
+def switch_over(db: Database, writers: dict[str, Writer]) -> dict[str, dict[str, float]]:
     for writer in writers.values():
         writer.wait_writing()
     former = writers["mesh.ready"].rows()[-1].server
@@ -61,11 +62,15 @@ def switch_over(db: Database, writers: dict[str, Writer]) -> dict[str, float]:
 
     began = time.time()
     db.type_in("Changing the primary")
-    first = {name: until(lambda: [row.time for row in writer.rows(began) if row.server != former], 60, "the new primary", 0.5)[0]
-             for name, writer in writers.items()}
+    for writer in writers.values():
+        until(lambda: [row for row in writer.rows(began) if row.server != former], 60, "the new primary", 0.5)
     promoted = promoted_at(db.cluster, began)
     db.wait_well()
-    return {name: at - promoted for name, at in first.items()}
+
+    def delay(rows: list[Row]) -> float:
+        return next(row.time for row in rows if row.server != former) - promoted
+
+    return {name: {"insert_s": delay(writer.first_inserts(began)), "commit_s": delay(writer.rows(began))} for name, writer in writers.items()}
 
 
 def measure(cluster: Managers) -> dict[str, Any]:
@@ -76,7 +81,7 @@ def measure(cluster: Managers) -> dict[str, Any]:
     rounds = []
     for i in range(ROUNDS):
         rounds.append(switch_over(db, writers))
-        print(f"switchover {i + 1} of {ROUNDS}: " + ", ".join(f"{name} {s:.2f} s" for name, s in rounds[-1].items()), flush=True)
+        print(f"switchover {i + 1} of {ROUNDS}: " + ", ".join(f"{name} {s['insert_s']:.2f} s" for name, s in rounds[-1].items()), flush=True)
 
     updates = [db.observe(writers["mesh.ready"], lambda: db.type_in("Updates and machines")) for _ in range(UPDATES)]
     return {"rounds": rounds, "updates": updates, "rows": {name: len(writer.rows()) for name, writer in writers.items()},
@@ -92,12 +97,15 @@ def main() -> None:
 
     m = machine()
     print(f"\n{m['cpu']}, {m['cores']} cores, kernel {m['kernel']}, load {m['load']:.1f}\n")
-    times = {name: [one[name] for one in result["rounds"]] for name in result["rows"]}
-    peer = statistics.median(times["HAProxy"])
-    table([[name, f"{statistics.median(s):.2f} s", f"{max(s):.2f} s", f"{statistics.median(s) / peer:.2f}", result["rows"][name], result["lost"][name]]
-           for name, s in times.items()], ["promotion to first write", "median", "longest", "of HAProxy", "rows acknowledged", "lost"])
+    for key, title in ("insert_s", "promotion to first INSERT"), ("commit_s", "promotion to first commit"):
+        times = {name: [one[name][key] for one in result["rounds"]] for name in result["rows"]}
+        peer = statistics.median(times["HAProxy"])
+        table([[name, f"{statistics.median(s):.2f} s", f"{max(s):.2f} s", f"{statistics.median(s) / peer:.2f}"] for name, s in times.items()],
+              [title, "median", "longest", "of HAProxy"])
+        print()
+    print(f"{sum(result['lost'].values())} of {sum(result['rows'].values())} acknowledged rows were lost")
     for update in result["updates"]:
-        print(f"\nan update of both services paused writes for {update['pauses_s']} s")
+        print(f"an update of both services paused writes for {update['pauses_s']} s")
 
     write_json("bench-postgres", {"machine": m, **result})
     if any(result["lost"].values()):

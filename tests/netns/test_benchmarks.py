@@ -271,7 +271,8 @@ def volumes(r: Any, out: str) -> None:
 
 @short("postgres", ROUNDS=1, UPDATES=0)
 def postgres(r: Any, out: str) -> None:
-    positive([*r["rounds"], r["rows"]], "mesh.ready", "HAProxy")
+    positive([r["rows"]], "mesh.ready", "HAProxy")
+    positive(r["rounds"][0].values(), "insert_s", "commit_s")
     assert not any(r["lost"].values())
 
 

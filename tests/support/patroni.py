@@ -55,10 +55,18 @@ class Writer:
         cluster.manager.meshctl("service", "create", "-q", "--name", name, "--mode", "global", "--network", "pg_default", "--secret", "db-password",
                                 "--stop-signal", "KILL", "--restart-delay", "0s", "--mount", f"type=bind,src={self.folder},dst=/writer",
                                 "-e", "NODE={{.Node.Hostname}}", "patroni:1",
-                                "sh", "-c", f"exec python3 /writer/patroni_writer.py 'host={host} {settings}' /writer/$NODE.rows", timeout=300)
+                                "sh", "-c", f"exec python3 /writer/patroni_writer.py 'host={host} {settings}' /writer/$NODE", timeout=300)
 
     def rows(self, since: float = 0) -> list[Row]:
-        lines = [line.split() for file in self.folder.glob("*.rows") for line in file.read_text().splitlines(True) if line.endswith("\n")]
+        """Returns the rows whose commit was acknowledged."""
+        return self.read("*.rows", since)
+
+    def first_inserts(self, since: float) -> list[Row]:
+        """Returns the first row of each connection, with the time before its commit."""
+        return self.read("*.connections", since)
+
+    def read(self, pattern: str, since: float) -> list[Row]:
+        lines = [line.split() for file in self.folder.glob(pattern) for line in file.read_text().splitlines(True) if line.endswith("\n")]
         return sorted((Row(row, float(at), server) for row, at, server in lines if float(at) >= since), key=lambda row: row.time)
 
     def wait_writing(self) -> None:
