@@ -354,7 +354,7 @@ lint-scripts:
 	$(Q)/usr/bin/python3 tests/links.py
 	$(Q)/usr/bin/python3 tests/typecheck.py
 # cppcheck takes minutes for all sources, so it reads those that have changed since a commit on which `make check-lint` passed.
-CPPCHECK_SINCE ?= b49d1d14
+CPPCHECK_SINCE ?= 41a18b60
 # Lines that are newer than this commit may not nest a ?:.
 NESTED_SINCE := d29cbe61
 .PHONY: check-lint
