@@ -151,9 +151,31 @@ void request_fail(struct request *r, int code, const struct mesh_err *err)
 
 /* ---- WebSockets ---- */
 
+/*
+ * Before version 1.0, MHD_upgrade_action still writes to a connection that it has allowed the library's thread to free.
+ * That thread calls on_connection first, and waits there for this lock.
+ */
+static pthread_mutex_t closing = PTHREAD_MUTEX_INITIALIZER;
+
+static void on_connection(void *cls, struct MHD_Connection *conn, void **context,
+                          enum MHD_ConnectionNotificationCode code)
+{
+	(void)cls;
+	(void)conn;
+	(void)context;
+	if (code != MHD_CONNECTION_NOTIFY_CLOSED)
+		return;
+
+	pthread_mutex_lock(&closing);
+	pthread_mutex_unlock(&closing);
+}
+
 static void upgrade_close(struct upgrade *u)
 {
+	pthread_mutex_lock(&closing);
 	(void)m.MHD_upgrade_action(u->handle, MHD_UPGRADE_ACTION_CLOSE); /* fails only the second time */
+	pthread_mutex_unlock(&closing);
+
 	buf_fini(&u->early);
 	free(u);
 }
@@ -298,8 +320,9 @@ int server_start(int fd, const char *cert, const char *key, const struct server_
 	s = (struct server){ ops, arg };
 	if (m.MHD_start_daemon(flags, 0, NULL, NULL, on_request, &s, MHD_OPTION_LISTEN_SOCKET, fd,
 	                       MHD_OPTION_URI_LOG_CALLBACK, on_target, NULL, MHD_OPTION_NOTIFY_COMPLETED, on_completed,
-	                       NULL, MHD_OPTION_CONNECTION_LIMIT, CONNECTIONS_MAX, MHD_OPTION_CONNECTION_TIMEOUT,
-	                       IDLE_SECONDS, MHD_OPTION_ARRAY, tls, MHD_OPTION_END))
+	                       NULL, MHD_OPTION_NOTIFY_CONNECTION, on_connection, NULL, MHD_OPTION_CONNECTION_LIMIT,
+	                       CONNECTIONS_MAX, MHD_OPTION_CONNECTION_TIMEOUT, IDLE_SECONDS, MHD_OPTION_ARRAY, tls,
+	                       MHD_OPTION_END))
 		return 0;
 	return cert ? mesh_fail(err, MESH_E_TLS, "TLS cannot use this certificate and key: both must be PEM, and match")
 	            : mesh_fail(err, MESH_E_RUNTIME, "the HTTP server does not start");

@@ -2,6 +2,7 @@
 """The server of `meshctl dashboard` on loopback, without a browser: who gets in, and what it passes on.
 test_remote.py has it over ssh and TLS, and for a team."""
 import json
+import subprocess
 from pathlib import Path
 from typing import Any
 
@@ -34,6 +35,22 @@ def test_a_link_works_once_and_both_secrets_are_needed(lab: Lab) -> None:
     assert events.head["Status"] == anna.ask("DELETE", "/session").status == 200
     events.rest()
     assert events.code == 1011 and anna.ask("GET", "/api/nodes").status == 401
+
+
+def test_streams_that_close_together_do_not_crash_the_server(lab: Lab, tmp_path: Path) -> None:
+    """glibc fills freed memory here, so a use of a freed connection crashes at once."""
+    library = tmp_path / "slow_resume.so"
+    subprocess.run(["gcc", "-shared", "-fPIC", "-o", library, Path(__file__).parents[1] / "support/slow_resume.c"], check=True)
+    served = serve(lab, "--no-open", LD_PRELOAD=str(library), GLIBC_TUNABLES="glibc.malloc.tcache_count=0:glibc.malloc.perturb=165")
+    anna = served.visitor().enter()
+    idle = served.threads()
+    for _ in range(3):
+        streams = [anna.stream("/events") for _ in range(4)]
+        for stream in streams:
+            stream.close()
+            anna.stream("/services/none/logs?stdout=1").rest()
+        wait_for(lambda: served.threads() <= idle, 20, "the streams to end")
+        assert len(anna.get("/nodes")) == 3
 
 
 def test_the_browser_is_started_with_a_link_of_its_own(lab: Lab, tmp_path: Path) -> None:
