@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "base/core/mem.h"
+#include "base/spec/folders.h"
 #include "base/spec/shipped.h"
 
 /* The first pattern that matches counts. */
@@ -43,6 +44,8 @@ static const struct label {
 	{ "mesh.multicast", LABEL_NETWORK_OPTION },
 	{ "mesh.routed", LABEL_NETWORK_OPTION },
 	{ "mesh.backup", LABEL_VOLUME },
+	{ FOLDER_LABEL "/*", LABEL_SERVICE },
+	{ FOLDER_LACKS_LABEL, LABEL_SERVICE },
 	{ "mesh.copies", LABEL_VOLUME, true },
 	{ "mesh.copies.*", LABEL_VOLUME },
 	{ "mesh.manager-candidate", LABEL_NODE, true },

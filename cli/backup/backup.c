@@ -146,10 +146,20 @@ static const struct command configure_command = {
 
 /* ---- run ---- */
 
+/* Prints the text if it differs from *shown. */
+static void print_news(const char *prefix, const char *text, char **shown)
+{
+	if (*text && !streq(text, *shown))
+		fprintf(stderr, "%s%s\n", prefix, text);
+	str_set(shown, text);
+}
+
 /* Waits until the run with this number has ended. *out is then the backup object. */
 static int await_run(struct cli *c, int64_t number, json_t **out, struct mesh_err *err)
 {
 	struct poller poller = { .interval_ns = POLL_NS };
+	CLEAN_FREE char *progress = NULL;
+	CLEAN_FREE char *waiting = NULL;
 
 	for (;; poller_sleep(&poller)) {
 		json_decref(TAKE(*out));
@@ -158,6 +168,11 @@ static int await_run(struct cli *c, int64_t number, json_t **out, struct mesh_er
 			continue;
 		if (rc)
 			return rc;
+
+		if (isatty(STDERR_FILENO))
+			print_news("The leader is ", js(*out, "Status.Progress"), &progress);
+		print_news("Waiting for the repository ('meshctl backup run --cancel' ends the run): ",
+		           js(*out, "Status.Waiting"), &waiting);
 
 		if (ji(*out, "Status.Runs") >= number)
 			return 0;
@@ -170,7 +185,19 @@ static int run_now(struct cli *c, struct mesh_err *err)
 {
 	JSON_CLEAN backup = NULL;
 
+	if (flag_bool(c, "cancel") && flag_bool(c, "force"))
+		return mesh_fail(err, MESH_E_USAGE, "--cancel does not go with --force");
+	if (flag_bool(c, "cancel"))
+		return api_post(c, NULL, NULL, err, PATH "/cancel");
+
 	if (api_get(c, &backup, err, PATH))
+		return err->code;
+	if (jb(backup, "Status.Drill") && !flag_bool(c, "force"))
+		return mesh_fail(
+			err, MESH_E_CONFLICT,
+			"this cluster is a drill, and its data would become the latest backup. Only if it replaces "
+			"the original: meshctl backup run --force");
+	if (flag_bool(c, "force") && *js(backup, "Status.RestoredFrom") && api_post(c, NULL, NULL, err, PATH "/resume"))
 		return err->code;
 	if (api_post(c, NULL, NULL, err, PATH "/run"))
 		return err->code;
@@ -193,12 +220,16 @@ static int run_now(struct cli *c, struct mesh_err *err)
 	return 0;
 }
 
-static const struct flag run_flags[] = { { "detach", 'd', F_BOOL, NULL, NULL, "Do not wait until it has ended" } };
+static const struct flag run_flags[] = {
+	{ "cancel", 0, F_BOOL, NULL, NULL, "End the run that is under way" },
+	{ "detach", 'd', F_BOOL, NULL, NULL, "Do not wait until it has ended" },
+	{ "force", 'f', F_BOOL, NULL, NULL, "End a drill, or a pause though the original has made a backup since" },
+};
 
 static const struct command run_command = {
 	.name = "run",
 	.summary = "Make a backup now",
-	.more = "It also resumes the backups of a restored cluster. The status is 1 if anything has failed.",
+	.more = "It also ends the pause of a restored cluster. The status is 1 if anything has failed.",
 	FLAGS(run_flags),
 	.run = run_now,
 	.example = "  meshctl backup run",
@@ -207,19 +238,47 @@ static const struct command run_command = {
 /* ---- ls ---- */
 
 static const struct column columns[] = {
-	{ "Name", "BACKUP" }, { "Age", "AGE" }, { "State", "STATE" }, { "Cluster", "CLUSTER" }
+	{ "Name", "BACKUP" },     { "Age", "AGE" },           { "State", "STATE" },
+	{ "Cluster", "CLUSTER" }, { "Writer", "WRITTEN BY" }, { "LeftOut", "LEFT OUT" },
 };
 #define TABLE "table {{.Name}}\t{{.Age}}\t{{.State}}"
 
-static void add_row(json_t *rows, const char *name, bool complete, const char *cluster)
+static const char *state_of(const json_t *kept)
 {
-	CLEAN_FREE char *age = age_of(name);
-
-	json_array_append_new(rows, json_pack("{s:s,s:s,s:s,s:s}", "Name", name, "Age", age, "State",
-	                                      complete ? "complete" : "incomplete", "Cluster", cluster));
+	if (jb(kept, "Damaged"))
+		return "damaged";
+	return jb(kept, "Complete") ? "complete" : "incomplete";
 }
 
-static int list_repository(struct cli *c, json_t *rows, struct list_view *view, struct mesh_err *err)
+/* kept is a backup as the daemon's status has it. */
+static void add_row(json_t *rows, const json_t *kept, const char *cluster)
+{
+	CLEAN_FREE char *age = age_of(js(kept, "Name"));
+	CLEAN_BUF struct buf left_out = { 0 };
+
+	EACH(path, jo(kept, "LeftOut"))
+		buf_printf(&left_out, "%s%s", left_out.len ? ", " : "", json_string_value(path) ?: "");
+	json_array_append_new(rows, json_pack("{s:s,s:s,s:s,s:s,s:s,s:s}", "Name", js(kept, "Name"), "Age", age,
+	                                      "State", state_of(kept), "Cluster", cluster, "Writer",
+	                                      *js(kept, "Writer") ? js(kept, "Writer") : CATALOG_ORIGINAL, "LeftOut",
+	                                      buf_str(&left_out)));
+}
+
+/* Returns the table with the columns that tell the rows apart. The caller frees it. */
+static char *table_of(const json_t *rows)
+{
+	bool mixed = false, has_copy = false, leaves_out = false;
+
+	EACH(row, rows) {
+		mixed |= !streq(js(row, "Cluster"), js(json_array_get(rows, 0), "Cluster"));
+		has_copy |= !streq(js(row, "Writer"), CATALOG_ORIGINAL);
+		leaves_out |= *js(row, "LeftOut") != '\0';
+	}
+	return xasprintf(TABLE "%s%s%s", mixed ? "\t{{.Cluster}}" : "", has_copy ? "\t{{.Writer}}" : "",
+	                 leaves_out ? "\t{{.LeftOut}}" : "");
+}
+
+static int list_repository(struct cli *c, json_t *rows, struct mesh_err *err)
 {
 	CLEAN_CATALOG struct catalog all = { 0 };
 	CLEAN_VEC struct saved_list states = { 0 };
@@ -234,17 +293,15 @@ static int list_repository(struct cli *c, json_t *rows, struct list_view *view, 
 	restic_print_warning(&restic);
 
 	catalog_states(&all, CATALOG_ALL_CLUSTERS, &states);
-	for (size_t i = 0; i < states.len; i++)
-		add_row(rows, saved_tag(states.data[i], "backup"), saved_is_complete(states.data[i]),
-		        saved_tag(states.data[i], "cluster"));
-	if (catalog_is_mixed(&states))
-		view->table = TABLE "\t{{.Cluster}}";
+	for (size_t i = 0; i < states.len; i++) {
+		JSON_CLEAN kept = saved_describe(states.data[i]);
+		add_row(rows, kept, saved_tag(states.data[i], "cluster"));
+	}
 	return 0;
 }
 
 static int run_list(struct cli *c, struct mesh_err *err)
 {
-	struct list_view view = { columns, ARRAY_SIZE(columns), TABLE, "Name" };
 	JSON_CLEAN rows = json_array();
 	JSON_CLEAN backup = NULL;
 
@@ -252,21 +309,27 @@ static int run_list(struct cli *c, struct mesh_err *err)
 		return mesh_fail(err, MESH_E_USAGE, "give both --repository and --env-file, or neither");
 
 	if (flag_given(c, "repository")) {
-		if (list_repository(c, rows, &view, err))
+		if (list_repository(c, rows, err))
 			return err->code;
 	} else {
 		if (api_get(c, &backup, err, PATH))
 			return err->code;
 		EACH(kept, jo(backup, "Status.Kept"))
-			add_row(rows, js(kept, "Name"), jb(kept, "Complete"), "");
+			add_row(rows, kept, "");
 	}
 
+	CLEAN_FREE char *table = table_of(rows);
+	const struct list_view view = { columns, ARRAY_SIZE(columns), table, "Name" };
 	int rc = list_print(&view, rows, flag_str(c, "format"), flag_bool(c, "quiet"), err);
 	fflush(stdout);
 
 	print_texts("WARNING: the last run has failed: ", jo(backup, "Status.Errors"));
 	if (*js(backup, "Status.StartedAt"))
 		fprintf(stderr, "A run is under way.\n");
+	if (*js(backup, "Status.Waiting"))
+		fprintf(stderr, "It waits for the repository: %s\n", js(backup, "Status.Waiting"));
+	else if (*js(backup, "Status.Progress"))
+		fprintf(stderr, "The leader is %s.\n", js(backup, "Status.Progress"));
 	return rc;
 }
 

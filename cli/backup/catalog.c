@@ -84,6 +84,16 @@ void saved_tags(const struct saved *s, const char *key, struct str_list *out)
 	}
 }
 
+const char *saved_writer(const struct saved *s)
+{
+	return *saved_tag(s, "writer") ? saved_tag(s, "writer") : CATALOG_ORIGINAL;
+}
+
+char *saved_part(const struct saved *s)
+{
+	return xasprintf("%s%s", saved_tag(s, "backup"), s->path);
+}
+
 static bool same_tag(const struct saved *a, const struct saved *b, const char *key)
 {
 	return streq(saved_tag(a, key), saved_tag(b, key));
@@ -104,7 +114,11 @@ static int newest_first(const void *x, const void *y)
 	int by_backup = strcmp(saved_tag(b, "backup"), saved_tag(a, "backup"));
 	if (by_backup)
 		return by_backup;
-	return strcmp(a->path, b->path);
+
+	int by_path = strcmp(a->path, b->path);
+	if (by_path)
+		return by_path;
+	return strcmp(saved_tag(b, "try"), saved_tag(a, "try"));
 }
 
 static bool has_backup_tags(const struct saved *s)
@@ -137,6 +151,68 @@ static void add_snapshot(struct catalog *c, const json_t *snapshot)
 	*LIST_ADD(c) = s;
 }
 
+/* of is a snapshot of the same cluster and writer. The caller frees the key. */
+static char *file_key(const struct saved *of, const char *part)
+{
+	return xasprintf("%s %s %s", saved_tag(of, "cluster"), saved_writer(of), part);
+}
+
+static void index_files(struct catalog *c)
+{
+	LIST_EACH(c, struct saved, s) {
+		CLEAN_FREE char *part = saved_part(s);
+		CLEAN_FREE char *key = file_key(s, part);
+		if (!is_state(s) && !map_has(&c->files, key))
+			map_put(&c->files, key, s);
+	}
+}
+
+static bool same_backup(const struct saved *a, const struct saved *b)
+{
+	return same_tag(a, b, "backup") && same_tag(a, b, "cluster") && streq(saved_writer(a), saved_writer(b));
+}
+
+/* Adds the files of one backup. Returns false if one of them is gone. */
+static bool add_files(const struct catalog *c, const struct saved *state, struct saved_list *out)
+{
+	CLEAN_STRS struct str_list parts = { 0 };
+	bool whole = true;
+
+	saved_tags(state, "part", &parts);
+	if (!parts.n)
+		LIST_EACH(c, const struct saved, s)
+			if (same_backup(s, state) && !is_state(s))
+				vec_push(out, s);
+
+	for (size_t i = 0; i < parts.n; i++) {
+		CLEAN_FREE char *key = file_key(state, parts.v[i]);
+		const struct saved *s = map_get(&c->files, key);
+		if (s)
+			vec_push(out, s);
+		else
+			whole = false;
+	}
+	return whole;
+}
+
+/* restic does not say which backups need the data that is lost, so all of the cluster count as damaged. */
+static void assess_states(struct catalog *c)
+{
+	CLEAN_MAP struct map latest = { 0 };
+
+	LIST_EACH(c, struct saved, s) {
+		if (!is_state(s))
+			continue;
+		if (!map_has(&latest, saved_tag(s, "cluster")))
+			map_put(&latest, saved_tag(s, "cluster"), s);
+
+		CLEAN_VEC struct saved_list files = { 0 };
+		bool has_files = !*saved_tag(s, "part") || add_files(c, s, &files);
+		s->damaged = *saved_tag(map_get(&latest, saved_tag(s, "cluster")), "damaged");
+		s->complete = streq(saved_tag(s, "state"), "complete") && has_files && !s->damaged;
+	}
+}
+
 int catalog_parse(const char *json, size_t n, struct catalog *out, struct mesh_err *err)
 {
 	JSON_CLEAN all = json_loadb(json, n, JSON_DECODE_ANY, NULL);
@@ -148,6 +224,8 @@ int catalog_parse(const char *json, size_t n, struct catalog *out, struct mesh_e
 		add_snapshot(out, json_array_get(all, i));
 	if (out->n)
 		qsort(out->v, out->n, sizeof(*out->v), newest_first);
+	index_files(out);
+	assess_states(out);
 	return 0;
 }
 
@@ -159,6 +237,7 @@ void catalog_fini(struct catalog *c)
 		strs_clear(&s->tags);
 	}
 	free(c->v);
+	map_fini(&c->files);
 	*c = (struct catalog){ 0 };
 }
 
@@ -176,6 +255,22 @@ bool catalog_is_mixed(const struct saved_list *states)
 		if (!same_tag(states->data[i], states->data[0], "cluster"))
 			return true;
 	return false;
+}
+
+/* A tag that is not UTF-8 is left out. */
+json_t *saved_describe(const struct saved *state)
+{
+	CLEAN_STRS struct str_list paths = { 0 };
+	json_t *left_out = json_array();
+	json_t *o = json_pack("{s:s,s:b,s:b,s:o}", "Name", saved_tag(state, "backup"), "Complete", state->complete,
+	                      "Damaged", state->damaged, "LeftOut", left_out);
+
+	if (!streq(saved_writer(state), CATALOG_ORIGINAL))
+		json_object_set_new(o, "Writer", json_string(saved_writer(state)));
+	saved_tags(state, "left-out", &paths);
+	for (size_t i = 0; o && i < paths.n; i++)
+		json_array_append_new(left_out, json_string(paths.v[i]));
+	return o;
 }
 
 /* ---- a restore ---- */
@@ -215,17 +310,9 @@ static bool is_replaced(const struct saved *s, const struct saved_list *later)
 	return false;
 }
 
-/* Adds those volumes and images of one backup that out does not have yet. */
-static void add_contents(const struct catalog *c, const struct saved *state, struct saved_list *out)
-{
-	LIST_EACH(c, const struct saved, s) {
-		bool in_backup = same_tag(s, state, "backup") && same_tag(s, state, "cluster");
-		if (in_backup && !is_state(s) && !is_replaced(s, out))
-			vec_push(out, s);
-	}
-}
-
-void catalog_contents(const struct catalog *c, const struct saved *state, struct saved_list *out)
+/* Adds the files of the backup to contents, and what it lacks. used gets the states from which they come, and may be NULL. */
+static void gather(const struct catalog *c, const struct saved *state, struct saved_list *contents,
+                   struct saved_list *used)
 {
 	CLEAN_VEC struct saved_list states = { 0 };
 	catalog_states(c, saved_tag(state, "cluster"), &states);
@@ -235,55 +322,111 @@ void catalog_contents(const struct catalog *c, const struct saved *state, struct
 		first++;
 
 	for (size_t i = first; i < states.len; i++) {
-		add_contents(c, states.data[i], out);
-		if (saved_is_complete(states.data[i]))
+		CLEAN_VEC struct saved_list files = { 0 };
+		size_t before = contents->len;
+		bool has_files = add_files(c, states.data[i], &files);
+
+		for (size_t k = 0; k < files.len; k++)
+			if (!is_replaced(files.data[k], contents))
+				vec_push(contents, files.data[k]);
+		if (used && contents->len > before)
+			vec_push(used, states.data[i]);
+
+		/* Damage does not count here, because earlier backups would bring removed volumes back. */
+		if (has_files && streq(saved_tag(states.data[i], "state"), "complete"))
 			return;
 	}
 }
 
+void catalog_contents(const struct catalog *c, const struct saved *state, struct saved_list *out)
+{
+	gather(c, state, out, NULL);
+}
+
+const struct saved *catalog_rival(const struct catalog *c, const char *cluster, const char *writer, const char *after)
+{
+	LIST_EACH(c, const struct saved, s) {
+		bool is_later = strcmp(saved_tag(s, "backup"), after) > 0;
+		if (is_state(s) && is_later && streq(saved_tag(s, "cluster"), cluster) &&
+		    !streq(saved_writer(s), writer))
+			return s;
+	}
+	return NULL;
+}
+
 /* ---- expiry ---- */
 
-/* Returns the latest complete backup of the day of states[*at], or else the day's latest. *at moves to the day before. */
-static const struct saved *best_of_day(const struct saved_list *states, size_t *at)
+static bool same_day(const struct saved *a, const struct saved *b)
 {
-	const struct saved *best = states->data[*at];
-	const char *day = saved_tag(best, "backup");
+	return !strncmp(saved_tag(a, "backup"), saved_tag(b, "backup"), DAY_LEN);
+}
 
-	for (; *at < states->len; ++*at) {
-		const struct saved *state = states->data[*at];
-		if (strncmp(saved_tag(state, "backup"), day, DAY_LEN) != 0)
-			break;
-		if (!saved_is_complete(best) && saved_is_complete(state))
-			best = state;
+/* Is states[at] its writer's latest complete backup among those from first to end, or else its latest? */
+static bool is_best(const struct saved_list *states, size_t first, size_t end, size_t at)
+{
+	const struct saved *state = states->data[at];
+
+	for (size_t i = first; i < end; i++) {
+		const struct saved *other = states->data[i];
+		if (i == at || !streq(saved_writer(other), saved_writer(state)))
+			continue;
+		if (other->complete == state->complete ? i < at : other->complete)
+			return false;
 	}
-
-	return best;
+	return true;
 }
 
 /* A backup from the future, by a clock that was wrong, stays and does not count. */
+static void keep_days(const struct saved_list *states, const char *today, unsigned days, struct saved_list *kept)
+{
+	unsigned complete_days = 0, incomplete_days = 0;
+
+	for (size_t first = 0, end = 0; first < states->len && complete_days < days; first = end) {
+		bool complete = false;
+		for (; end < states->len && same_day(states->data[first], states->data[end]); end++)
+			complete |= states->data[end]->complete;
+
+		bool counts = strcmp(saved_tag(states->data[end - 1], "backup"), today) <= 0;
+		if (counts && complete)
+			complete_days++;
+		if (counts && !complete && ++incomplete_days > days)
+			continue;
+
+		for (size_t i = first; i < end; i++)
+			if (is_best(states, first, end, i))
+				vec_push(kept, states->data[i]);
+	}
+}
+
 void catalog_expired(const struct catalog *c, const char *cluster, int64_t now, unsigned days, struct str_list *out)
 {
 	CLEAN_VEC struct saved_list states = { 0 };
-	CLEAN_STRS struct str_list kept = { 0 };
+	CLEAN_VEC struct saved_list kept = { 0 };
+	CLEAN_VEC struct saved_list files = { 0 };
+	CLEAN_MAP struct map ids = { 0 };
 	char today[CATALOG_NAME_MAX], yesterday[CATALOG_NAME_MAX];
 
 	catalog_name(now, today);
 	catalog_name(now - DAY_NS, yesterday);
 	catalog_states(c, cluster, &states);
 
-	size_t at = 0;
-	while (at < states.len && days > 0) {
-		const struct saved *best = best_of_day(&states, &at);
-		const char *name = saved_tag(best, "backup");
-		strs_add(&kept, name);
-		if (saved_is_complete(best) && strcmp(name, today) <= 0)
-			days--;
+	keep_days(&states, today, days, &kept);
+	if (states.len)
+		gather(c, states.data[0], &files, &kept);
+	for (size_t i = 0; i < states.len; i++)
+		if (strcmp(saved_tag(states.data[i], "backup"), yesterday) > 0)
+			vec_push(&kept, states.data[i]);
+
+	for (size_t i = 0; i < kept.len; i++) {
+		vec_push(&files, kept.data[i]);
+		(void)add_files(c, kept.data[i], &files); /* What is gone needs no keeping. */
 	}
+	for (size_t i = 0; i < files.len; i++)
+		map_put(&ids, files.data[i]->id, &ids);
 
 	LIST_EACH(c, const struct saved, s) {
-		const char *name = saved_tag(s, "backup");
-		bool recent = strcmp(name, yesterday) > 0;
-		if (streq(saved_tag(s, "cluster"), cluster) && !recent && !strs_has(&kept, name))
+		bool recent = strcmp(saved_tag(s, "backup"), yesterday) > 0;
+		if (streq(saved_tag(s, "cluster"), cluster) && !recent && !map_has(&ids, s->id))
 			strs_add(out, s->id);
 	}
 }

@@ -4,11 +4,19 @@
  * Layout: each snapshot is one file, and has the tags CATALOG_TAG, "cluster=ID" and "backup=NAME". The name is the time at
  *         which the run began. The cluster's state is stored last, so a run without it is no backup.
  *
- *         /VOLUME.tar     volume=, node=, hostname=, stack=, and any number of label= and option=
+ *         /VOLUME.tar     volume=, node=, hostname=, stack=, path= of a folder, digest= of the node, and any number of
+ *                         label= and option=. With try=N the run has stored the file again, and the highest N counts.
  *         /image@ID.tar   any number of image=, and ran= for those that the archive lacks and a restore may add
- *         /cluster        state=complete or state=incomplete
+ *         /cluster        state=complete or state=incomplete; damaged=true if the check of the repository has failed;
+ *                         part=NAME/FILE for each file of the backup, which may be that of an earlier one; left-out=PATH
+ *                         for each bind mount that it lacks, and unsaved=SERVICE PATH for those that had files
+ *
+ *         A restored cluster has the id of the original, and adds writer= with another value than CATALOG_ORIGINAL.
+ *         A state without part= has the files with its own name.
  */
 #pragma once
+
+#include <jansson.h>
 
 #include "base/core/buf.h"
 #include "base/core/map.h"
@@ -22,14 +30,19 @@
  */
 #define CATALOG_PASSPHRASE "X-Mesh-Passphrase: cmVzdGlj\r\n" /* The value is "restic" in base64. */
 #define CATALOG_NAME_MAX 32
+#define CATALOG_ORIGINAL "original"
 
 struct saved {
 	char *id, *path;
 	struct str_list tags; /* The escapes are decoded. */
+	/* Only a state has these two. A backup is not complete if one of its files is gone, or if it may be damaged. */
+	bool complete;
+	bool damaged; /* The check of the cluster's latest backup has found that the repository has lost data. */
 };
 struct catalog {
 	struct saved *v; /* The snapshots of the newest backup come first. */
 	size_t n;
+	struct map files; /* It maps cluster, writer, backup and file to the struct saved. */
 };
 struct saved_list VEC(const struct saved *);
 
@@ -49,8 +62,12 @@ void saved_tags(const struct saved *s, const char *key, struct str_list *out);
 
 static inline bool saved_is_complete(const struct saved *state)
 {
-	return streq(saved_tag(state, "state"), "complete");
+	return state->complete;
 }
+
+const char *saved_writer(const struct saved *s);
+/* Returns the value of part= that names the snapshot. The caller frees it. */
+char *saved_part(const struct saved *s);
 
 #define CATALOG_ALL_CLUSTERS ""
 
@@ -62,8 +79,13 @@ bool catalog_is_mixed(const struct saved_list *states);
 void catalog_named(const struct saved_list *states, const char *from, struct saved_list *out);
 /* Adds the volumes and images of a backup. What an incomplete one lacks comes from those before it. */
 void catalog_contents(const struct catalog *c, const struct saved *state, struct saved_list *out);
+/* Returns the newest state that another writer of the cluster has stored after the backup of this name, or NULL. */
+const struct saved *catalog_rival(const struct catalog *c, const char *cluster, const char *writer, const char *after);
 /*
- * Adds the ids of the cluster's snapshots that may go after a complete backup at the time `now`. All of the last 24 hours stay.
- * So does the best backup of each day, back until `days` of them are complete.
+ * Adds the ids of the cluster's snapshots that may go at the time `now`. All of the last 24 hours stay. So does each writer's
+ * best backup of each day, back until `days` of them are complete, but of the days without a complete one only the latest
+ * `days`. Each backup that has the latest copy of something stays too.
  */
 void catalog_expired(const struct catalog *c, const char *cluster, int64_t now, unsigned days, struct str_list *out);
+/* Returns a state as the daemon's status has it (struct md_backup_kept). */
+json_t *saved_describe(const struct saved *state);

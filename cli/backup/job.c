@@ -5,7 +5,6 @@
 #include <sys/prctl.h>
 
 #include "base/os/clock.h"
-#include "base/os/io.h"
 #include "base/text/utf8.h"
 #include "cli/backup/commands.h"
 #include "cli/backup/restic.h"
@@ -16,13 +15,26 @@
 #define FREEZE_MAX_NS (60 * NS_PER_SEC)
 #define FETCH_MAX_NS (1800 * NS_PER_SEC) /* The leader has this long to fetch images from other nodes. */
 #define READ_PARTS 30                    /* Each run reads one of so many parts of the repository back. */
+#define DAY_S 86400
+#define TRY_MEMORY_NS (30 * DAY_S * NS_PER_SEC) /* A volume begins for this long with the try that it has needed. */
+
+/* Each try copies the files that have changed within so many seconds, and reads the others where they are. */
+static const int64_t tries[] = { 1, 7 * DAY_S, INT32_MAX };
+#define LAST_TRY (ARRAY_SIZE(tries) - 1)
+
+enum expiry_room { REPOSITORY_HAS_ROOM, REPOSITORY_IS_FULL };
 
 struct run {
 	struct cli *c;
 	const json_t *job;
 	struct restic restic;
 	struct catalog catalog;
-	const char *cluster;
+	const char *cluster, *writer;
+	struct catalog
+		reusable;      /* It has copies of the files of the latest backup that may stand for unchanged ones. */
+	struct str_list parts; /* It has the value of part= for each file of this backup. */
+	bool damaged;
+	struct str_list later_errors; /* These do not make the backup incomplete. */
 	int64_t began;
 	struct left_out left;
 	struct str_list volume_names;
@@ -35,6 +47,18 @@ static void record_failure(struct run *r, const char *what, const char *name, st
 	strs_addf(&r->left.errors, "%s %s is not saved: %s", what, name, err->msg);
 	*err = (struct mesh_err){ 0 };
 }
+
+static void say_progress(const char *what, const char *name)
+{
+	fprintf(stderr, "progress %s%s%.*s\n", what, *name ? " " : "", (int)strcspn(name, "\r\n"), name);
+}
+
+static void say_waiting(const char *reason)
+{
+	fprintf(stderr, "waiting %s\n", reason);
+}
+
+static int expire(struct run *r, enum expiry_room room, struct mesh_err *err);
 
 /* Returns the arguments with a NULL at their end. The caller frees the array, which borrows the texts. */
 static const char **argv_of(const struct str_list *args)
@@ -55,10 +79,10 @@ static int copy_body(struct http *from, struct restic_stream *to, struct mesh_er
 	do {
 		more = http_read(from, &b, err);
 		if (more < 0)
-			return mesh_wrap(err, more, "its archive was broken off (the node's log says why)");
+			return mesh_wrap(err, MESH_E_OUT_OF_SEQUENCE,
+			                 "its archive was broken off (the node's log says why)");
 
-		/* A write fails only if restic has ended, and restic_end then says why. */
-		if (write_all(to->fd, b.data, b.len))
+		if (!restic_write(to, b.data, b.len))
 			return 0;
 		buf_clear(&b);
 	} while (more);
@@ -67,6 +91,16 @@ static int copy_body(struct http *from, struct restic_stream *to, struct mesh_er
 	return 0;
 }
 
+/* What a failed restic has written would keep the repository full for all other files. */
+static void make_room(struct run *r)
+{
+	struct mesh_err err = { 0 };
+
+	if (expire(r, REPOSITORY_IS_FULL, &err))
+		strs_add_once(&r->left.warnings, err.msg);
+}
+
+/* Returns MESH_E_OUT_OF_SEQUENCE if the daemon has broken the file off. */
 static int store(struct run *r, struct http *from, const char *file, const struct str_list *tags, struct mesh_err *err)
 {
 	CLEAN_STRS struct str_list args = { 0 };
@@ -79,6 +113,7 @@ static int store(struct run *r, struct http *from, const char *file, const struc
 	strs_add(&args, "--tag=" CATALOG_TAG);
 	catalog_add_tag(&args, "backup", catalog_name(r->began, name));
 	catalog_add_tag(&args, "cluster", r->cluster);
+	catalog_add_tag(&args, "writer", r->writer);
 	strs_add_all(&args, tags);
 
 	CLEAN_FREE const char **argv = argv_of(&args);
@@ -88,9 +123,49 @@ static int store(struct run *r, struct http *from, const char *file, const struc
 	int rc = copy_body(from, &s, err);
 	if (rc) {
 		(void)!restic_end(&s, NULL); /* restic only reports that it was interrupted. */
+		err->code = rc;
 		return rc;
 	}
-	return restic_end(&s, err);
+
+	rc = restic_end(&s, err);
+	if (rc == MESH_E_EXHAUSTED)
+		make_room(r);
+	if (!rc)
+		strs_addf(&r->parts, "%s/%s", name, file);
+	return rc;
+}
+
+static bool has_tags(const struct saved *s, const struct str_list *tags)
+{
+	CLEAN_STRS struct str_list own = { 0 };
+
+	for (size_t i = 0; i < s->tags.n; i++) {
+		CLEAN_FREE char *key = xstrdup(s->tags.v[i]);
+		char *value = strchr(key, '=');
+		if (!value)
+			continue;
+		*value = '\0';
+		catalog_add_tag(&own, key, value + 1);
+	}
+
+	for (size_t i = 0; i < tags->n; i++)
+		if (!strs_has(&own, tags->v[i]))
+			return false;
+	return true;
+}
+
+/* Makes a file of the latest backup a part of this one, if it has these tags. They must tell that its contents are the same. */
+static bool reuse(struct run *r, const char *file, const struct str_list *tags)
+{
+	LIST_EACH(&r->reusable, const struct saved, s) {
+		if (!streq(s->path + 1, file) || !has_tags(s, tags))
+			continue;
+
+		CLEAN_FREE char *part = saved_part(s);
+		strs_add(&r->parts, part);
+		return true;
+	}
+	return false;
 }
 
 static int store_answer(struct run *r, struct http_request req, const char *file, const struct str_list *tags,
@@ -124,11 +199,25 @@ static void add_pairs(struct str_list *tags, const char *key, json_t *pairs)
 	}
 }
 
-/* volume is the node's description of the volume. */
-static int store_volume(struct run *r, const struct part *p, const char *name, const json_t *volume,
-                        struct mesh_err *err)
+/* A group has the volumes that are taken at one moment. The lists have an entry for each part. */
+struct group {
+	struct parts parts;
+	struct str_list names; /* These are the names of their files, without the ending. */
+	json_t *volumes;       /* These are the nodes' descriptions. */
+	size_t try;            /* It is an index of tries. */
+	bool repeated;         /* An earlier try of this run has failed. */
+};
+
+static const char *title_of(const struct group *g, size_t i)
 {
-	CLEAN_FREE char *file = xasprintf("%s.tar", name);
+	return g->parts.v[i].path ?: g->names.v[i];
+}
+
+static int store_volume(struct run *r, const struct group *g, size_t i, struct mesh_err *err)
+{
+	const struct part *p = &g->parts.v[i];
+	const json_t *volume = json_array_get(g->volumes, i);
+	CLEAN_FREE char *file = xasprintf("%s.tar", g->names.v[i]);
 	CLEAN_STRS struct str_list tags = { 0 };
 
 	catalog_add_tag(&tags, "volume", p->volume);
@@ -136,59 +225,125 @@ static int store_volume(struct run *r, const struct part *p, const char *name, c
 	catalog_add_tag(&tags, "hostname", p->hostname);
 	if (p->stack)
 		catalog_add_tag(&tags, "stack", p->stack);
+	if (p->path)
+		catalog_add_tag(&tags, "path", p->path);
 	add_pairs(&tags, "label", jo(volume, "Labels"));
 	add_pairs(&tags, "option", jo(volume, "Options"));
 
+	if (p->digest) {
+		catalog_add_tag(&tags, "digest", p->digest);
+		if (reuse(r, file, &tags))
+			return 0;
+	}
+	if (g->repeated)
+		strs_addf(&tags, "--tag=try=%zu", g->try);
+
+	say_progress("saving volume", title_of(g, i));
 	return store(r, p->http, file, &tags, err);
 }
 
-/* A part that has failed leaves the group, and the others are taken again. Returns when they are ready to be read. */
-static void take_snapshots(struct run *r, struct parts *group, const struct str_list *names)
+/*
+ * A part that has failed leaves the group, and the others are taken again. Returns true when they are ready to be read, and
+ * false if the next try may help.
+ */
+static bool take_snapshots(struct run *r, struct group *g)
 {
-	const struct snapshot_options options = { .max_freeze_ns = FREEZE_MAX_NS };
-	CLEAN_FREE bool *recorded = xcalloc(group->n + 1, sizeof(*recorded));
+	const struct snapshot_options options = { .max_freeze_ns = FREEZE_MAX_NS, .settled_s = tries[g->try] };
+	CLEAN_FREE bool *recorded = xcalloc(g->parts.n + 1, sizeof(*recorded));
 	struct mesh_err err = { 0 };
 	int64_t frozen_ms = 0;
 
-	while (snapshot_together(r->c, group, &options, &frozen_ms, &err)) {
-		for (size_t i = 0; i < group->n; i++) {
-			if (group->v[i].failed && !recorded[i]) {
-				fail_volume(r, &group->v[i], names->v[i], &err);
-				recorded[i] = true;
-			}
+	for (size_t i = 0; i < g->parts.n; i++)
+		recorded[i] = g->parts.v[i].failed;
+
+	while (snapshot_together(r->c, &g->parts, &options, &frozen_ms, &err)) {
+		size_t culprit = 0;
+		while (culprit + 1 < g->parts.n && (recorded[culprit] || !g->parts.v[culprit].failed))
+			culprit++;
+
+		if (err.code == MESH_E_CONFLICT && g->try < LAST_TRY) {
+			g->parts.v[culprit].failed = false;
+			return false;
 		}
+		fail_volume(r, &g->parts.v[culprit], title_of(g, culprit), &err);
+		recorded[culprit] = true;
 	}
+	return true;
+}
+
+/* Returns false if the next try may help, because a file that was not copied may have changed. */
+static bool try_group(struct run *r, struct group *g)
+{
+	size_t earlier_parts = r->parts.n;
+	if (!take_snapshots(r, g))
+		return false;
+
+	for (size_t i = 0; i < g->parts.n; i++) {
+		struct part *p = &g->parts.v[i];
+		struct mesh_err err = { 0 };
+
+		int rc = p->failed ? 0 : store_volume(r, g, i, &err);
+		if (rc == MESH_E_OUT_OF_SEQUENCE && g->try < LAST_TRY) {
+			while (r->parts.n > earlier_parts)
+				free(r->parts.v[--r->parts.n]);
+			parts_hang_up(&g->parts);
+			return false;
+		}
+		if (rc)
+			fail_volume(r, p, title_of(g, i), &err);
+		http_free(TAKE(p->http));
+	}
+	return true;
+}
+
+/* Returns the last try that a recent backup of one of the volumes has needed. */
+static size_t first_try(const struct run *r, const struct parts *parts)
+{
+	char since[CATALOG_NAME_MAX];
+	size_t try = 0;
+
+	catalog_name(r->began - TRY_MEMORY_NS, since);
+	LIST_EACH(&r->catalog, const struct saved, s) {
+		size_t needed = strtoul(saved_tag(s, "try"), NULL, 10);
+		if (needed <= try || needed > LAST_TRY || strcmp(saved_tag(s, "backup"), since) < 0)
+			continue;
+
+		LIST_EACH(parts, const struct part, p)
+			if (streq(saved_tag(s, "volume"), p->volume) && streq(saved_tag(s, "cluster"), r->cluster))
+				try = needed;
+	}
+	return try;
 }
 
 /* The archives have no top folder, so the folder of a member is only used as the name of its file. */
 static void save_group(struct run *r, struct part *members, size_t n)
 {
-	CLEAN_PARTS struct parts group = { 0 };
-	CLEAN_STRS struct str_list names = { 0 };
-	JSON_CLEAN volumes = json_array();
+	struct group g = { .volumes = json_array() };
 	struct mesh_err err = { 0 };
 
 	for (struct part *p = members; p < members + n; p++) {
 		JSON_CLEAN volume = NULL;
 		if (api_get(r->c, &volume, &err, "/_mesh/volumes/%s?node=%s", p->volume, p->node)) {
-			fail_volume(r, p, p->folder, &err);
+			fail_volume(r, p, p->path ?: p->folder, &err);
 		} else if (!parts_label_excludes(jo(volume, "Labels"))) {
-			struct part *taken = parts_add(&group, p->volume, p->node, "");
+			struct part *taken = parts_add(&g.parts, p->volume, p->node, "");
 			taken->hostname = xstrdup(p->hostname);
 			taken->stack = xstrdup(p->stack);
-			strs_add(&names, p->folder);
-			json_array_append(volumes, volume);
+			taken->path = xstrdup(p->path);
+			strs_add(&g.names, p->folder);
+			json_array_append(g.volumes, volume);
+			strs_add_once(&r->volume_names, p->volume);
 		}
 	}
 
-	take_snapshots(r, &group, &names);
-	for (size_t i = 0; i < group.n; i++) {
-		struct part *p = &group.v[i];
-		if (!p->failed && store_volume(r, p, names.v[i], json_array_get(volumes, i), &err))
-			fail_volume(r, p, names.v[i], &err);
-		http_free(TAKE(p->http));
-		strs_add_once(&r->volume_names, p->volume);
-	}
+	if (g.parts.n)
+		say_progress("taking a snapshot of", g.parts.v->stack ?: title_of(&g, 0));
+	for (g.try = first_try(r, &g.parts); !try_group(r, &g); g.try++)
+		g.repeated = true;
+
+	parts_fini(&g.parts);
+	strs_clear(&g.names);
+	json_decref(g.volumes);
 }
 
 static int by_group(const void *x, const void *y)
@@ -285,6 +440,10 @@ static int store_image(struct run *r, const json_t *all, const char *id, struct 
 		}
 	}
 
+	if (reuse(r, file, &tags))
+		return 0;
+
+	say_progress("saving image", js(list_find(all, "ID", id), "Image"));
 	return store_answer(r, (struct http_request){ .path = buf_str(&url) }, file, &tags, err);
 }
 
@@ -361,102 +520,182 @@ static int open_repository(struct run *r, struct mesh_err *err)
 	return rc;
 }
 
-static int read_back(struct run *r, struct mesh_err *err)
+/* A copy must not write the latest backup while the original still makes its own. */
+static int end_pause(struct run *r, struct mesh_err *err)
+{
+	const char *from = js(r->job, "RestoredFrom");
+	if (!*from)
+		return 0;
+
+	const struct saved *rival = catalog_rival(&r->catalog, r->cluster, r->writer, from);
+	if (!rival)
+		return api_post(r->c, NULL, NULL, err, "/_mesh/backup/resume");
+
+	bool is_original = streq(saved_writer(rival), CATALOG_ORIGINAL);
+	return mesh_fail(
+		err, MESH_E_CONFLICT,
+		"this cluster is a copy from %.30s, and %s has made a backup since, at %.30s. Nothing is saved, "
+		"and the pause goes on. Only if this cluster replaces that one: meshctl backup run --force",
+		from, is_original ? "the original" : "another copy", saved_tag(rival, "backup"));
+}
+
+/* After damage all is stored again, which brings back what the repository has lost. */
+static void find_reusable(struct run *r)
+{
+	CLEAN_VEC struct saved_list states = { 0 };
+	CLEAN_VEC struct saved_list files = { 0 };
+
+	catalog_states(&r->catalog, r->cluster, &states);
+	if (!jb(r->job, "Reuses") || !states.len || states.data[0]->damaged)
+		return;
+
+	catalog_contents(&r->catalog, states.data[0], &files);
+	for (size_t i = 0; i < files.len; i++) {
+		if (!streq(saved_writer(files.data[i]), r->writer))
+			continue;
+
+		struct saved *copy = LIST_ADD(&r->reusable);
+		*copy = (struct saved){ .path = xstrdup(files.data[i]->path) };
+		strs_add_all(&copy->tags, &files.data[i]->tags);
+	}
+}
+
+/* Returns false if the repository was not found to be intact. */
+static bool read_back(struct run *r)
 {
 	int part = (int)(ji(r->job, "Reads") % READ_PARTS) + 1;
 	CLEAN_FREE char *subset = xasprintf("--read-data-subset=%d/%d", part, READ_PARTS);
+	struct mesh_err err = { 0 };
 
-	int rc = RESTIC(&r->restic, err, "check", subset);
+	say_progress("checking the repository", "");
+	int rc = RESTIC(&r->restic, &err, "check", subset);
 	jset(r->result, "Read", json_boolean(!rc));
-	if (rc)
-		return mesh_wrap(err, rc, "the backup is stored, but the check of the repository has failed");
-	return 0;
+	r->damaged = rc == MESH_E_CORRUPT;
+	if (!rc)
+		return true;
+
+	if (r->damaged) {
+		strs_addf(
+			&r->left.errors,
+			"the check of the repository has failed, so no backup counts as complete until it is repaired "
+			"(see Backups in the manual): %s",
+			err.msg);
+		return false;
+	}
+
+	struct str_list *texts = rc == MESH_E_IN_USE ? &r->left.warnings : &r->later_errors;
+	strs_addf(texts, "the backup is stored, but the check of the repository has failed: %s", err.msg);
+	return false;
 }
 
-static int remove_snapshots(struct run *r, const struct str_list *ids, struct mesh_err *err)
+static bool has_any(const struct catalog *c, const struct str_list *ids)
+{
+	LIST_EACH(c, const struct saved, s)
+		if (strs_has(ids, s->id))
+			return true;
+	return false;
+}
+
+/* Returns MESH_E_FORBIDDEN if the repository keeps the snapshots. Version 0.14 ends with status 0 then. */
+static int forget(struct run *r, const struct str_list *ids, struct mesh_err *err)
 {
 	CLEAN_STRS struct str_list args = { 0 };
 
 	strs_add(&args, "forget");
-	strs_add(&args, "--prune");
 	strs_add_all(&args, ids);
 
 	CLEAN_FREE const char **argv = argv_of(&args);
 	int rc = restic_run(&r->restic, argv, err);
-	if (rc)
+	if (rc == MESH_E_IN_USE || rc == MESH_E_EXHAUSTED)
 		return rc;
 
-	return read_catalog(r, err);
+	rc = read_catalog(r, err);
+	if (rc || !has_any(&r->catalog, ids))
+		return rc;
+	return mesh_fail(err, MESH_E_FORBIDDEN,
+	                 "the repository does not let snapshots be removed. If it is append-only, run 'restic forget' "
+	                 "and 'restic prune' with other credentials");
 }
 
-static int expire(struct run *r, struct mesh_err *err)
+/* A full repository has no room for the copies of partly used packs. */
+static int expire(struct run *r, enum expiry_room room, struct mesh_err *err)
 {
 	CLEAN_STRS struct str_list ids = { 0 };
 
 	catalog_expired(&r->catalog, r->cluster, r->began, (unsigned)ji(r->job, "Keep"), &ids);
-	if (!ids.n)
+	if (!ids.n && room == REPOSITORY_HAS_ROOM)
 		return 0;
 
-	int rc = remove_snapshots(r, &ids, err);
+	say_progress("removing earlier backups", "");
+	int rc = ids.n ? forget(r, &ids, err) : 0;
+	if (!rc && room == REPOSITORY_HAS_ROOM)
+		rc = RESTIC(&r->restic, err, "prune");
+	if (rc == MESH_E_EXHAUSTED || (!rc && room == REPOSITORY_IS_FULL))
+		rc = RESTIC(&r->restic, err, "prune", "--max-repack-size=0");
 	if (rc)
-		return mesh_wrap(err, rc, "the backup is stored, but earlier ones were not removed");
+		return mesh_wrap(err, rc, "earlier backups were not removed");
 	return 0;
 }
 
 /* ---- the run ---- */
 
-static bool is_complete(const struct run *r)
+static void add_tags(struct str_list *tags, const char *key, const struct str_list *values)
 {
-	return r->left.errors.n == 0;
+	for (size_t i = 0; i < values->n; i++)
+		catalog_add_tag(tags, key, values->v[i]);
 }
 
 static int save_state(struct run *r, struct mesh_err *err)
 {
 	const struct http_request req = { .path = "/_mesh/swarm/backup", .headers = CATALOG_PASSPHRASE };
 	CLEAN_STRS struct str_list tags = { 0 };
+	bool complete = !r->left.errors.n;
 
-	catalog_add_tag(&tags, "state", is_complete(r) ? "complete" : "incomplete");
+	catalog_add_tag(&tags, "state", complete ? "complete" : "incomplete");
+	if (r->damaged)
+		catalog_add_tag(&tags, "damaged", "true");
+	add_tags(&tags, "part", &r->parts);
+	add_tags(&tags, "left-out", &r->left.paths);
+	add_tags(&tags, "unsaved", &r->left.unsaved);
+
+	say_progress("saving the state of the cluster", "");
 	int rc = store_answer(r, req, "cluster", &tags, err);
+	if (rc == MESH_E_EXHAUSTED) { /* Earlier backups may have gone since. */
+		http_free(TAKE(r->c->http));
+		rc = store_answer(r, req, "cluster", &tags, err);
+	}
 
 	jset(r->result, "Stored", json_boolean(!rc));
-	jset(r->result, "Complete", json_boolean(!rc && is_complete(r)));
+	jset(r->result, "Complete", json_boolean(!rc && complete));
 	if (rc)
 		return mesh_wrap(err, rc, "the state of the cluster is not saved");
 	return 0;
 }
 
-/* Nothing expires after an incomplete backup, or from a damaged repository. */
-static int maintain_repository(struct run *r, struct mesh_err *err)
-{
-	int rc = read_back(r, err);
-	if (rc)
-		return rc;
-
-	return is_complete(r) ? expire(r, err) : 0;
-}
-
 static int make_backup(struct run *r, struct mesh_err *err)
 {
-	if (open_repository(r, err))
+	say_progress("opening the repository", "");
+	if (open_repository(r, err) || end_pause(r, err))
 		return err->code;
 
 	CLEAN_FREE char *warning = restic_password_warning(&r->restic);
 	if (warning)
 		strs_add(&r->left.warnings, warning);
 
+	find_reusable(r);
 	save_volumes(r);
 	save_images(r);
-	if (save_state(r, err))
-		return err->code;
-	if (read_catalog(r, err))
+	bool intact = read_back(r);
+	if (save_state(r, err) || read_catalog(r, err))
 		return err->code;
 
-	int rc = maintain_repository(r, err);
-	if (rc == MESH_E_IN_USE) {
-		strs_add(&r->left.warnings, err->msg);
+	/* Nothing expires from a repository that may be damaged. */
+	int rc = intact ? expire(r, REPOSITORY_HAS_ROOM, err) : 0;
+	if (rc == MESH_E_IN_USE || rc == MESH_E_FORBIDDEN) {
+		strs_add_once(&r->left.warnings, err->msg);
 		return 0;
 	}
-	return rc;
+	return rc ? mesh_wrap(err, rc, "the backup is stored") : 0;
 }
 
 /* Each text is cut off where it stops being UTF-8. */
@@ -486,8 +725,7 @@ static void write_result(const struct run *r)
 
 	catalog_states(&r->catalog, r->cluster, &states);
 	for (size_t i = 0; i < states.len; i++)
-		json_array_append_new(kept, json_pack("{s:s,s:b}", "Name", saved_tag(states.data[i], "backup"),
-		                                      "Complete", saved_is_complete(states.data[i])));
+		json_array_append_new(kept, saved_describe(states.data[i]));
 
 	jset(r->result, "Kept", kept);
 	jset(r->result, "Volumes", saved_volumes(r));
@@ -509,16 +747,25 @@ static int run_job(struct cli *c, struct mesh_err *err)
 	struct run r = {
 		.c = c,
 		.job = job,
-		.restic = { .repository = js(job, "Repository"), .env = jo(job, "Env"), .writes = true },
+		.restic = { .repository = js(job, "Repository"),
+		            .env = jo(job, "Env"),
+		            .writes = true,
+		            .cache = json_string_value(jo(job, "Cache")),
+		            .on_waiting = say_waiting },
+		.writer = *js(job, "Writer") ? js(job, "Writer") : CATALOG_ORIGINAL,
 		.cluster = js(swarm, "ID"),
 		.began = clock_wall_ns(),
 		.result = result,
 	};
 	if (make_backup(&r, err))
 		strs_add(&r.left.errors, err->msg);
+	strs_add_all(&r.left.errors, &r.later_errors);
 	write_result(&r);
 
 	catalog_fini(&r.catalog);
+	catalog_fini(&r.reusable);
+	strs_clear(&r.parts);
+	strs_clear(&r.later_errors);
 	left_out_fini(&r.left);
 	strs_clear(&r.volume_names);
 	return json_dumpfd(result, STDOUT_FILENO, 0) ? 1 : 0;

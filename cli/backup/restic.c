@@ -11,7 +11,9 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 
+#include "base/os/clock.h"
 #include "base/os/sandbox_root.h"
+#include "base/text/base64.h"
 #include "base/text/credentials.h"
 #include "cli/core/program.h"
 #include "cli/core/show.h"
@@ -29,6 +31,23 @@
 /* This variable has the password that version 0.3.0 has read from the same file, if that differs. */
 #define CUT_PASSWORD "MESH_CUT_PASSWORD"
 #define PASSWORD_MIN 10
+#define CONTENTS "MESH_FILE_" /* With the name of a variable that names a file, it has the file in base64. */
+#define FILE_MAX (32u << 10)
+#define SILENT_NS (10 * NS_PER_SEC) /* A restic that takes no input for this long waits for the repository. */
+
+/* restic, rclone and their libraries read the files that these variables name. */
+static const char *const file_variables[] = {
+	"AWS_CONFIG_FILE",
+	"AWS_SHARED_CREDENTIALS_FILE",
+	"GOOGLE_APPLICATION_CREDENTIALS",
+	"RCLONE_CA_CERT",
+	"RCLONE_CLIENT_CERT",
+	"RCLONE_CLIENT_KEY",
+	"RCLONE_CONFIG",
+	"RESTIC_CACERT",
+	"RESTIC_TLS_CLIENT_CERT",
+	"SSL_CERT_FILE",
+};
 
 /* ---- variables ---- */
 
@@ -57,6 +76,30 @@ static void add_cut_password(const struct bytes *file, struct str_map *variables
 		smap_set(variables, CUT_PASSWORD, cut);
 }
 
+/* A manager lacks the file, and the sandbox would not show it. A path that cannot be read here may be one below /usr there. */
+static void add_files(struct str_map *variables)
+{
+	for (size_t i = 0; i < ARRAY_SIZE(file_variables); i++) {
+		const char *path = smap_get(variables, file_variables[i]);
+		struct mesh_err err = { 0 };
+		struct bytes file = { 0 };
+		if (streq(path, "") || streq(path, "-"))
+			continue;
+
+		if (read_input(path, FILE_MAX, &file, &err)) {
+			if (!starts_with(path, "/usr/") && !starts_with(path, "/etc/ssl/"))
+				fprintf(stderr, "WARNING: restic will not find the file of %s: %s.\n",
+				        file_variables[i], err.msg);
+			continue;
+		}
+
+		CLEAN_FREE char *name = xasprintf(CONTENTS "%s", file_variables[i]);
+		CLEAN_FREE char *coded = base64_dup(file.p, file.n, false);
+		smap_set(variables, name, coded);
+		free(file.p);
+	}
+}
+
 int restic_read_env(const char *path, json_t **out, struct mesh_err *err)
 {
 	CLEAN_CREDENTIALS struct credentials c = { 0 };
@@ -76,6 +119,7 @@ int restic_read_env(const char *path, json_t **out, struct mesh_err *err)
 	if (streq(smap_get(&c.variables, PASSWORD), ""))
 		return mesh_fail(err, MESH_E_INVALID, "%s must have lines NAME=VALUE, one of them for " PASSWORD, path);
 
+	add_files(&c.variables);
 	*out = json_array();
 	LIST_EACH(&c.variables, const struct str_pair, v)
 		if (json_array_append_new(*out, json_sprintf("%s=%s", v->key, v->value)))
@@ -134,7 +178,27 @@ struct call {
 	const char *const *args;
 	const char *repository; /* In the sandbox, a folder has another path than in r. */
 	enum restic_direction direction;
+	bool confined, has_cache;
 };
+
+/* Returns the contents of the file that a variable names, in base64, or NULL. */
+static const char *file_of(const struct restic *r, const char *variable)
+{
+	CLEAN_FREE char *name = xasprintf(CONTENTS "%s", variable);
+
+	return variable_get(r->env, name);
+}
+
+/* In the sandbox, each file is in the home directory, under the name of its variable. */
+static bool set_file_variables(const struct call *call)
+{
+	for (size_t i = 0; call->confined && i < ARRAY_SIZE(file_variables); i++) {
+		CLEAN_FREE char *path = xasprintf("/" SANDBOX_HOME "/%s", file_variables[i]);
+		if (file_of(call->r, file_variables[i]) && setenv(file_variables[i], path, 1))
+			return false;
+	}
+	return true;
+}
 
 /* Every user can read a program's arguments, so the repository is passed in a variable too. */
 static bool set_variables(const struct call *call)
@@ -142,6 +206,8 @@ static bool set_variables(const struct call *call)
 	EACH(one, call->r->env)
 		if (putenv(xstrdup(json_string_value(one))))
 			return false;
+	if (!set_file_variables(call))
+		return false;
 	if (call->r->cut_password && setenv(PASSWORD, call->r->cut_password, 1))
 		return false;
 
@@ -156,8 +222,27 @@ static int run_restic(const void *arg)
 	const struct call *call = arg;
 	CLEAN_VEC struct VEC(const char *) argv = { 0 };
 
+	if (!set_variables(call))
+		return 1;
+
 	vec_push(&argv, "restic");
-	vec_push(&argv, "--no-cache");
+	if (call->has_cache) {
+		vec_push(&argv, "--cache-dir=" SANDBOX_CACHE);
+		vec_push(&argv, "--cleanup-cache");
+	} else {
+		vec_push(&argv, "--no-cache");
+	}
+
+	/* Version 0.14 knows these two only as flags. */
+	static const char *const flags[][2] = { { "RESTIC_CACERT", "--cacert" },
+		                                { "RESTIC_TLS_CLIENT_CERT", "--tls-client-cert" } };
+	for (size_t i = 0; i < ARRAY_SIZE(flags); i++) {
+		const char *path = getenv(flags[i][0]);
+		if (streq(path, ""))
+			continue;
+		vec_push(&argv, flags[i][1]);
+		vec_push(&argv, path);
+	}
 	if (!call->r->writes)
 		vec_push(&argv, "--no-lock");
 	for (const char *const *word = call->args; *word; word++)
@@ -165,7 +250,7 @@ static int run_restic(const void *arg)
 	vec_push(&argv, NULL);
 
 	const struct program restic = { .argv = argv.data, .reset_signal = SIGINT };
-	pid_t pid = set_variables(call) ? program_start(&restic, NULL) : -1;
+	pid_t pid = program_start(&restic, NULL);
 	if (pid < 0) {
 		dprintf(STDERR_FILENO, "it is not installed: apt install restic, on every manager\n");
 		return 1;
@@ -195,6 +280,33 @@ static int run_in_sandbox(const void *arg)
 	return run_restic(arg);
 }
 
+static int put_files(const struct restic *r, const struct sandbox *s, struct mesh_err *err)
+{
+	for (size_t i = 0; i < ARRAY_SIZE(file_variables); i++) {
+		CLEAN_BUF struct buf text = { 0 };
+		if (!file_of(r, file_variables[i]))
+			continue;
+
+		base64_decode_lenient(file_of(r, file_variables[i]), &text);
+		if (sandbox_put(s, file_variables[i], buf_str(&text), err))
+			return err->code;
+	}
+	return 0;
+}
+
+/* Returns the cache of the sandbox's user, or NULL. restic also works without one. The caller frees the path. */
+static char *make_cache(const struct call *call, const struct sandbox *s)
+{
+	/* A check must read the repository itself, and a folder is as fast as a cache. */
+	if (!call->r->cache || streq(call->args[0], "check") || s->shared)
+		return NULL;
+
+	CLEAN_FREE char *path = xasprintf("%s/%u", call->r->cache, s->user);
+	if ((mkdir(call->r->cache, 0700) && errno != EEXIST) || (mkdir(path, 0700) && errno != EEXIST))
+		return NULL;
+	return lchown(path, s->user, s->group) ? NULL : TAKE(path);
+}
+
 /* restic runs as the owner of a repository that is a folder, unless that is root. */
 static int run_confined(struct call call, struct mesh_err *err)
 {
@@ -216,7 +328,14 @@ static int run_confined(struct call call, struct mesh_err *err)
 	if (sandbox_open(&s, MOUNT_POINT, owner.st_uid ? folder : NULL, err))
 		return err->code;
 
+	if (put_files(call.r, &s, err))
+		return err->code;
+
 	s.shared = folder;
+	CLEAN_FREE char *cache = make_cache(&call, &s);
+	s.cache = cache;
+	call.has_cache = cache != NULL;
+	call.confined = true;
 	s.writes = call.r->writes;
 	if (folder)
 		call.repository = SANDBOX_SHARED;
@@ -257,6 +376,14 @@ static bool set_descriptors(const struct child *child)
 	return true;
 }
 
+/* restic removes its lock after SIGINT. The alarm ends this process, and with it the sandbox. */
+static void on_parent_gone(int sig)
+{
+	(void)sig;
+	(void)kill(0, SIGINT);
+	alarm(INTERRUPT_S);
+}
+
 static int run_child(const void *arg)
 {
 	const struct child *child = arg;
@@ -264,14 +391,14 @@ static int run_child(const void *arg)
 
 	if (!set_descriptors(child))
 		return 1;
-	if (prctl(PR_SET_PDEATHSIG, SIGKILL) || getppid() != child->parent)
-		return 1;
 
-	/* A restic that gets input has a process group of its own, in which all other processes ignore SIGINT. */
-	if (call->direction == RESTIC_INPUT) {
-		if (signal(SIGINT, SIG_IGN) == SIG_ERR || setpgid(0, 0))
-			return 1;
-	}
+	/* A restic that may hold a lock has a process group of its own, in which all other processes ignore SIGINT. */
+	bool locks = call->r->writes;
+	if (locks &&
+	    (signal(SIGINT, SIG_IGN) == SIG_ERR || signal(SIGTERM, on_parent_gone) == SIG_ERR || setpgid(0, 0)))
+		return 1;
+	if (prctl(PR_SET_PDEATHSIG, locks ? SIGTERM : SIGKILL) || getppid() != child->parent)
+		return 1;
 
 	struct mesh_err err = { 0 };
 	int status = geteuid() == 0 ? run_confined(*call, &err) : run_restic(call);
@@ -314,10 +441,62 @@ int restic_begin(const struct restic *r, const char *const *args, enum restic_di
 		.pid = pid,
 		.fd = TAKE_FD(ours),
 		.stderr_fd = TAKE_FD(stderr_fd),
+		.is_input = direction == RESTIC_INPUT,
 		.uncommitted = direction == RESTIC_INPUT,
-		.repository = r->repository,
+		.watches_silence = !streq(args[0], "check") && !streq(args[0], "prune"),
+		.restic = r,
 	};
 	return 0;
+}
+
+/* Reads the end of restic's standard error. */
+static void read_errors(const struct restic_stream *s, char errors[ERRORS_MAX + 1])
+{
+	struct stat st = { 0 };
+	(void)fstat(s->stderr_fd, &st); /* Without a size, the beginning is read. */
+
+	ssize_t n = pread(s->stderr_fd, errors, ERRORS_MAX, st.st_size > ERRORS_MAX ? st.st_size - ERRORS_MAX : 0);
+	errors[n > 0 ? n : 0] = '\0';
+}
+
+static void report_waiting(struct restic_stream *s, bool is_silent)
+{
+	char errors[ERRORS_MAX + 1];
+	read_errors(s, errors);
+
+	CLEAN_FREE char *reason = failure_retried(errors);
+	if (!reason && is_silent)
+		reason = xstrdup("restic has not been able to go on for some seconds");
+	if (!reason || streq(reason, s->waits_for))
+		return;
+
+	str_set(&s->waits_for, reason);
+	s->restic->on_waiting(reason);
+}
+
+/* A check or a prune may work for long without a word, so silence counts only where watches_silence is set. */
+static void await(struct restic_stream *s, short events)
+{
+	struct pollfd ready = { .fd = s->fd, .events = events };
+	int64_t since = clock_mono_ns();
+
+	while (!TEMP_FAILURE_RETRY(poll(&ready, 1, 1000)))
+		if (s->restic->on_waiting)
+			report_waiting(s, s->watches_silence && clock_mono_ns() - since > SILENT_NS);
+}
+
+bool restic_write(struct restic_stream *s, const void *p, size_t n)
+{
+	for (size_t done = 0; done < n;) {
+		ssize_t sent = send(s->fd, (const char *)p + done, n - done, MSG_DONTWAIT | MSG_NOSIGNAL);
+		if (sent >= 0)
+			done += (size_t)sent;
+		else if (errno == EAGAIN || errno == EINTR)
+			await(s, POLLOUT);
+		else
+			return false;
+	}
+	return true;
 }
 
 void restic_commit(struct restic_stream *s)
@@ -339,54 +518,14 @@ static void interrupt(const struct restic_stream *s)
 	(void)kill(s->pid, SIGKILL);
 }
 
-/* Returns a copy of restic's last fatal error, or else of its last line. Returns NULL if it has written no line. */
-static char *error_line_dup(const char *errors)
-{
-	CLEAN_FREE char *copy = xstrdup(errors);
-	const char *fatal = NULL;
-	const char *last = NULL;
-
-	for (char *rest = copy; rest;) {
-		const char *line = strsep(&rest, "\r\n");
-		if (starts_with(line, "Fatal: "))
-			fatal = line + strlen("Fatal: ");
-		if (*line)
-			last = line;
-	}
-
-	if (!last)
-		return NULL;
-	return xstrdup(fatal ?: last);
-}
-
-/* errors is restic's standard error, and line is what error_line_dup has found in it. */
-static enum restic_failure classify(const char *errors, const char *line)
-{
-	if (!line)
-		return RESTIC_FAILURE_OTHER;
-
-	if (strstr(errors, "already locked"))
-		return RESTIC_FAILURE_LOCKED;
-	if (strstr(errors, SANDBOX_SHARED) && strstr(errors, "permission denied"))
-		return RESTIC_FAILURE_FOLDER_DENIED;
-	if (strstr(line, "wrong password"))
-		return RESTIC_FAILURE_WRONG_PASSWORD;
-	/* The words are "already exists" or "already initialized", depending on the kind of repository. */
-	if (strstr(line, "already"))
-		return RESTIC_FAILURE_EXISTS;
-	return RESTIC_FAILURE_OTHER;
-}
-
 /* Sets s->failure and err from the standard error of a restic that has failed. */
 static int read_failure(struct restic_stream *s, int status, struct mesh_err *err)
 {
-	char errors[ERRORS_MAX + 1] = "";
-	off_t size = lseek(s->stderr_fd, 0, SEEK_END);
-	off_t offset = size > ERRORS_MAX ? size - ERRORS_MAX : 0;
-	(void)!pread(s->stderr_fd, errors, ERRORS_MAX, offset); /* Without a text, the status is reported. */
+	char errors[ERRORS_MAX + 1];
+	read_errors(s, errors);
 
-	CLEAN_FREE char *line = error_line_dup(errors);
-	s->failure = classify(errors, line);
+	CLEAN_FREE char *line = failure_sentence(errors);
+	s->failure = failure_kind(errors, line);
 
 	if (s->failure == RESTIC_FAILURE_LOCKED)
 		return mesh_fail(err, MESH_E_IN_USE,
@@ -396,9 +535,14 @@ static int read_failure(struct restic_stream *s, int status, struct mesh_err *er
 		return mesh_fail(err, MESH_E_FORBIDDEN,
 		                 "restic does not run as root, and may not use the repository's "
 		                 "folder: chown -R %d %.300s",
-		                 SANDBOX_USER, s->repository);
+		                 SANDBOX_USER, s->restic->repository);
 	if (!line)
 		return mesh_fail(err, MESH_E_RUNTIME, "restic has ended with status %d", status);
+	if (s->failure == RESTIC_FAILURE_FULL)
+		return mesh_fail(err, MESH_E_EXHAUSTED,
+		                 "the repository is full: give it room, or lower --keep. restic: %.300s", line);
+	if (s->failure == RESTIC_FAILURE_DAMAGED)
+		return mesh_fail(err, MESH_E_CORRUPT, "restic: %.400s", line);
 
 	const char *hint = geteuid() == 0 ? sandbox_hint(errors) : "";
 	return mesh_fail(err, MESH_E_RUNTIME, "restic: %.400s%s", line, hint);
@@ -408,7 +552,10 @@ int restic_end(struct restic_stream *s, struct mesh_err *err)
 {
 	if (s->uncommitted)
 		interrupt(s);
+	else if (s->is_input)
+		await(s, POLLRDHUP);
 	close(s->fd);
+	free(TAKE(s->waits_for));
 
 	int status = program_wait(s->pid);
 	int rc = status ? read_failure(s, status, err) : 0;
@@ -417,11 +564,12 @@ int restic_end(struct restic_stream *s, struct mesh_err *err)
 }
 
 /* Appends restic's output to out, or discards it if out is NULL. */
-static void read_output(const struct restic_stream *s, struct buf *out)
+static void read_output(struct restic_stream *s, struct buf *out)
 {
 	char piece[65536];
 
 	for (;;) {
+		await(s, POLLIN);
 		ssize_t n = TEMP_FAILURE_RETRY(read(s->fd, piece, sizeof(piece)));
 		if (n <= 0)
 			return;

@@ -10,6 +10,7 @@
 #include <sys/types.h>
 
 #include "cli/backup/catalog.h"
+#include "cli/backup/failure.h"
 #include "cli/core/api.h"
 
 /* The arguments of this format are the user and the folder. */
@@ -22,6 +23,9 @@ struct restic {
 	bool writes;       /* A restic that does not write takes no locks either. */
 	/* This is the password as version 0.3.0 has read it, if only that opens the repository, and NULL otherwise. */
 	const char *cut_password;
+	const char *cache; /* restic keeps its cache below this folder. It may be NULL. */
+	/* It is called when restic begins to wait for the repository, or has another reason. It may be NULL. */
+	void (*on_waiting)(const char *reason);
 };
 
 enum restic_direction {
@@ -29,22 +33,15 @@ enum restic_direction {
 	RESTIC_INPUT,  /* The caller writes restic's standard input. */
 };
 
-/* restic_end derives the reason of a failure from restic's standard error. */
-enum restic_failure {
-	RESTIC_FAILURE_NONE,
-	RESTIC_FAILURE_OTHER,
-	RESTIC_FAILURE_LOCKED,
-	RESTIC_FAILURE_FOLDER_DENIED,
-	RESTIC_FAILURE_WRONG_PASSWORD,
-	RESTIC_FAILURE_EXISTS,
-};
-
 struct restic_stream {
 	pid_t pid;
 	int fd; /* This socket leads to restic's standard input or output. */
 	int stderr_fd;
+	bool is_input;
 	bool uncommitted; /* The stream is an input that restic_commit has not ended. */
-	const char *repository;
+	const struct restic *restic;
+	bool watches_silence;
+	char *waits_for; /* on_waiting has got this last. */
 	enum restic_failure failure;
 };
 
@@ -59,9 +56,14 @@ void restic_print_warning(const struct restic *r);
 /* Starts restic with args, which end with NULL. After a success, the caller must call restic_end. */
 int restic_begin(const struct restic *r, const char *const *args, enum restic_direction direction,
                  struct restic_stream *out, struct mesh_err *err) MESH_MUST_CHECK;
+/* Writes to its input. Returns false if restic has ended, and restic_end then says why. */
+bool restic_write(struct restic_stream *s, const void *p, size_t n);
 /* Tells restic that its input is complete. */
 void restic_commit(struct restic_stream *s);
-/* Waits for restic, or stops it if its input is uncommitted. Returns MESH_E_IN_USE if the repository is locked. */
+/*
+ * Waits for restic, or stops it if its input is uncommitted. Returns MESH_E_IN_USE if the repository is locked,
+ * MESH_E_EXHAUSTED if it is full, and MESH_E_CORRUPT if a check has found errors.
+ */
 int restic_end(struct restic_stream *s, struct mesh_err *err) MESH_MUST_CHECK;
 
 /* Runs restic to its end, and discards its output. */

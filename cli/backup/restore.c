@@ -6,8 +6,11 @@
 #include <unistd.h>
 
 #include "base/os/clock.h"
+#include "base/spec/folders.h"
+#include "base/text/path.h"
 #include "cli/backup/commands.h"
 #include "cli/backup/restic.h"
+#include "cli/backup/unsaved.h"
 #include "cli/core/poller.h"
 #include "cli/core/show.h"
 #include "cli/core/units.h"
@@ -29,6 +32,7 @@ struct restore {
 	bool omitted;       /* A volume was skipped, or an image or its name is missing. */
 	bool unfinished;    /* A saved copy is on no node. */
 	bool unguarded;     /* A task would start on an empty volume. */
+	size_t held;        /* So many services wait for files that the backup does not have. */
 };
 
 /* Has the daemon sent a whole answer with an error status on this connection, which may be NULL? */
@@ -90,7 +94,8 @@ static bool is_selected(const struct cli *c, const struct saved *s)
 		return false;
 	if (*stack && !streq(saved_tag(s, "stack"), stack))
 		return false;
-	return !*volume || streq(saved_tag(s, "volume"), volume);
+	CLEAN_FREE char *name = folder_name_or_word(volume);
+	return !*volume || streq(saved_tag(s, "volume"), name);
 }
 
 static bool has_image(struct cli *c, const char *name)
@@ -113,6 +118,24 @@ static bool is_missing(struct cli *c, const struct saved *image)
 	return false;
 }
 
+/* Users know a folder by its path. */
+static const char *title_of(const struct saved *s)
+{
+	return *saved_tag(s, "path") ? saved_tag(s, "path") : saved_tag(s, "volume");
+}
+
+/* A folder comes before those in it, and volumes have no path. */
+static int by_path(const void *x, const void *y)
+{
+	const struct saved *a = *(const struct saved *const *)x;
+	const struct saved *b = *(const struct saved *const *)y;
+
+	int order = strcmp(saved_tag(a, "path"), saved_tag(b, "path"));
+	if (order)
+		return order;
+	return strcmp(a->path, b->path);
+}
+
 /* Adds what is to be restored from one backup to r->volumes and r->images. */
 static void select_contents(struct restore *r, const struct catalog *all, const struct saved *state)
 {
@@ -126,6 +149,8 @@ static void select_contents(struct restore *r, const struct catalog *all, const 
 		else if (r->whole && is_missing(r->c, s))
 			vec_push(&r->images, s);
 	}
+	if (r->volumes.len)
+		qsort(r->volumes.data, r->volumes.len, sizeof(*r->volumes.data), by_path);
 }
 
 /* cluster is the id of this node's cluster, or "" if the node is in none. */
@@ -169,14 +194,33 @@ static void print_backup(const struct restore *r)
 
 	printf("Backup %s (%s old) of cluster %s%s\n", saved_tag(r->state, "backup"), age,
 	       saved_tag(r->state, "cluster"),
-	       saved_is_complete(r->state) ? "" : "; it is incomplete, so earlier ones fill in");
+	       saved_is_complete(r->state) || r->state->damaged ? "" : "; it is incomplete, so earlier ones fill in");
+	if (!streq(saved_writer(r->state), CATALOG_ORIGINAL))
+		printf("It was written by a copy of that cluster (%s).\n", saved_writer(r->state));
+	if (r->state->damaged)
+		printf("The repository has lost data, so parts of this backup may fail.\n");
+
+	CLEAN_STRS struct str_list paths = { 0 };
+	saved_tags(r->state, "left-out", &paths);
+	for (size_t i = 0; i < paths.n && !*flag_str(r->c, "volume"); i++)
+		printf("  %s is left out: the backup does not have this bind mount\n", paths.v[i]);
+}
+
+/* Returns the name of the latest backup at whose time the volume had these files. An unchanged one is not stored again. */
+static const char *saved_at(const struct restore *r, const struct saved *s)
+{
+	CLEAN_STRS struct str_list parts = { 0 };
+	CLEAN_FREE char *part = saved_part(s);
+
+	saved_tags(r->state, "part", &parts);
+	return saved_tag(strs_has(&parts, part) ? r->state : s, "backup");
 }
 
 /* The caller ends the line. */
 static void print_volume(const struct restore *r, const struct saved *s)
 {
-	printf("  volume %s of node %s", saved_tag(s, "volume"), saved_tag(s, "hostname"));
-	if (!streq(saved_tag(s, "backup"), saved_tag(r->state, "backup")))
+	printf("  volume %s of node %s", title_of(s), saved_tag(s, "hostname"));
+	if (!streq(saved_at(r, s), saved_tag(r->state, "backup")))
 		printf(", as of %s", saved_tag(s, "backup"));
 }
 
@@ -269,8 +313,10 @@ static int make_cluster(struct restore *r, struct mesh_err *err)
 	CLEAN_FREE char *advertise = url_dup(flag_str(r->c, "advertise-addr"));
 	CLEAN_FREE char *listen = url_dup(flag_str(r->c, "listen-addr"));
 	CLEAN_FREE char *data = url_dup(flag_str(r->c, "data-path-addr"));
-	CLEAN_FREE char *url = xasprintf("/_mesh/swarm/restore?pause=1&advertiseAddr=%s&listenAddr=%s&dataPathAddr=%s",
-	                                 advertise, listen, data);
+	CLEAN_FREE char *backup = url_dup(saved_tag(r->state, "backup"));
+	CLEAN_FREE char *url =
+		xasprintf("/_mesh/swarm/%s?pause=1&backup=%s&advertiseAddr=%s&listenAddr=%s&dataPathAddr=%s",
+	                  flag_bool(r->c, "drill") ? "drill" : "restore", backup, advertise, listen, data);
 
 	printf("This machine becomes the cluster's only manager, with its services, secrets and certificates.\n");
 	for (size_t i = 0; i < r->images.len; i++)
@@ -286,7 +332,11 @@ static int make_cluster(struct restore *r, struct mesh_err *err)
 	load_images(r);
 
 	const struct http_request req = { .method = "POST", .path = url, .headers = CATALOG_PASSPHRASE };
-	return send_file(r, r->state, req, NULL, err);
+	int rc = send_file(r, r->state, req, NULL, err);
+	if (rc == MESH_E_NOT_FOUND && flag_bool(r->c, "drill"))
+		return mesh_fail(err, MESH_E_UNSUPPORTED,
+		                 "this machine runs a meshd that is too old for --drill: upgrade it");
+	return rc;
 }
 
 static void print_join(struct cli *c)
@@ -306,11 +356,12 @@ static void print_join(struct cli *c)
 /* ---- volumes ---- */
 
 /* Returns NULL if a tag is not UTF-8. */
-static json_t *describe_copy(const struct saved *s)
+static json_t *describe_copy(const struct restore *r, const struct saved *s)
 {
 	bool has_options = *saved_tag(s, "option");
 
-	return json_pack("{s:s,s:b,s:s,s:s,s:s}", "SavedAt", saved_tag(s, "backup"), "Options", has_options, "Volume",
+	return json_pack("{s:s,s:s*,s:b,s:s,s:s,s:s}", "SavedAt", saved_at(r, s), "Path",
+	                 *saved_tag(s, "path") ? saved_tag(s, "path") : NULL, "Options", has_options, "Volume",
 	                 saved_tag(s, "volume"), "From", saved_tag(s, "node"), "FromHostname",
 	                 saved_tag(s, "hostname"));
 }
@@ -324,7 +375,7 @@ static int find_targets(struct restore *r, struct mesh_err *err)
 
 	for (size_t i = 0; i < r->volumes.len; i++) {
 		const struct saved *s = r->volumes.data[i];
-		if (json_array_append_new(jo(body, "Copies"), describe_copy(s)))
+		if (json_array_append_new(jo(body, "Copies"), describe_copy(r, s)))
 			return mesh_fail(err, MESH_E_CORRUPT, "the tags of snapshot %.8s are no text", s->id);
 	}
 
@@ -411,14 +462,32 @@ static void assess_target(struct restore *r, const json_t *target)
 
 enum restore_mode { RESTORE_WRITE, RESTORE_DRY_RUN };
 
-static char *restore_url(const struct saved *s, const json_t *target, enum restore_mode mode)
+/* Does this run write a folder around the target's first? That brings files of the same backup, which may be replaced. */
+static bool is_in_written_folder(const struct restore *r, const json_t *target)
+{
+	EACH(other, r->targets) {
+		if (other == target || !is_written(other) || !*js(other, "Path") || !*js(target, "Path"))
+			continue;
+		if (streq(js(other, "NodeID"), js(target, "NodeID")) &&
+		    path_below(js(target, "Path"), js(other, "Path")))
+			return true;
+	}
+	return false;
+}
+
+static char *restore_url(const struct restore *r, const struct saved *s, const json_t *target, enum restore_mode mode)
 {
 	CLEAN_FREE char *volume = xstrdup(js(target, "Volume"));
 	CLEAN_FREE char *node = xstrdup(js(target, "NodeID"));
 	CLEAN_STRS struct str_list labels = { 0 };
 	CLEAN_BUF struct buf query = { 0 };
 
-	buf_printf(&query, "force=%d&dryRun=%d", replaces_files(target), mode == RESTORE_DRY_RUN);
+	buf_printf(&query, "force=%d&dryRun=%d", replaces_files(target) || is_in_written_folder(r, target),
+	           mode == RESTORE_DRY_RUN);
+	if (*saved_tag(s, "path")) {
+		buf_puts(&query, "&path=");
+		url_escape(&query, saved_tag(s, "path"));
+	}
 	saved_tags(s, "label", &labels);
 	for (size_t i = 0; i < labels.n; i++) {
 		buf_puts(&query, "&label=");
@@ -456,7 +525,7 @@ static int check_volume(struct restore *r, const struct saved *s, const json_t *
 	if (rc)
 		return rc;
 
-	CLEAN_FREE char *url = restore_url(s, target, RESTORE_DRY_RUN);
+	CLEAN_FREE char *url = restore_url(r, s, target, RESTORE_DRY_RUN);
 	struct http_request req = { .method = "PUT", .path = url, .type = "application/x-tar", .body = "" };
 	return api_call(r->c, &req, NULL, err);
 }
@@ -498,7 +567,7 @@ static int note_restored(struct cli *c, const struct saved *s, const json_t *tar
 
 static int restore_volume(struct restore *r, const struct saved *s, const json_t *target, struct mesh_err *err)
 {
-	CLEAN_FREE char *url = restore_url(s, target, RESTORE_WRITE);
+	CLEAN_FREE char *url = restore_url(r, s, target, RESTORE_WRITE);
 	CLEAN_FREE char *name = url_dup(js(target, "Volume"));
 	CLEAN_FREE char *from = url_dup(is_one_of_several(s) ? js(target, "From") : "");
 	JSON_CLEAN answer = NULL;
@@ -516,11 +585,10 @@ static int restore_volume(struct restore *r, const struct saved *s, const json_t
 		return mesh_wrap(err, err->code,
 		                 "its files are there. If node %s is gone, run 'meshctl node rm %s' and 'meshctl "
 		                 "volume use %s %s'",
-		                 saved_tag(s, "hostname"), js(target, "From"), js(target, "Volume"),
-		                 js(target, "NodeID"));
+		                 saved_tag(s, "hostname"), js(target, "From"), title_of(s), js(target, "NodeID"));
 
 	format_size((double)ji(answer, "Size"), 4, size, sizeof(size));
-	printf("Volume %s restored on node %s (%s).\n", js(target, "Volume"), js(target, "Hostname"), size);
+	printf("Volume %s restored on node %s (%s).\n", title_of(s), js(target, "Hostname"), size);
 	fflush(stdout);
 	return 0;
 }
@@ -552,7 +620,8 @@ static int restore_volumes(struct restore *r, struct mesh_err *err)
 	EACH(t, r->targets) {
 		struct mesh_err volume_err = { 0 };
 		if (is_written(t) && restore_volume(r, r->volumes.data[t_i], t, &volume_err)) {
-			fprintf(stderr, "Volume %s is not restored: %s\n", js(t, "Volume"), volume_err.msg);
+			fprintf(stderr, "Volume %s is not restored: %s\n", title_of(r->volumes.data[t_i]),
+			        volume_err.msg);
 			r->volume_failed = true;
 		}
 	}
@@ -564,6 +633,14 @@ static int restore_volumes(struct restore *r, struct mesh_err *err)
 static bool is_paused_by_restore(const json_t *node)
 {
 	return streq(restore_label(node), "paused") && streq(js(node, "Spec.Availability"), "pause");
+}
+
+static bool has_paused_node(const json_t *nodes)
+{
+	EACH(n, nodes)
+		if (is_paused_by_restore(n))
+			return true;
+	return false;
 }
 
 static int release_node(struct restore *r, const char *id, struct mesh_err *err)
@@ -592,16 +669,7 @@ static void print_paused_nodes(const json_t *nodes)
 			       js(n, "Description.Hostname"), js(n, "ID"));
 }
 
-static bool backups_are_paused(struct cli *c)
-{
-	JSON_CLEAN backup = NULL;
-
-	if (api_get(c, &backup, NULL, "/_mesh/backup"))
-		return false;
-	return jb(backup, "Status.Paused");
-}
-
-static void print_next_steps(const struct restore *r, const json_t *nodes)
+static void print_next_steps(const struct restore *r, const json_t *nodes, const json_t *backup)
 {
 	CLEAN_BUF struct buf former = { 0 };
 
@@ -616,8 +684,17 @@ static void print_next_steps(const struct restore *r, const json_t *nodes)
 	if (r->unfinished)
 		printf("\nNot every saved volume is on a node. Machines that join are paused until you restore "
 		       "again.\n");
-	printf("\n'meshctl doctor' names what still waits. Backups are paused; when all is well, resume them:\n\n"
-	       "    meshctl backup run\n");
+	if (jb(backup, "Status.Drill"))
+		printf("\n'meshctl doctor' names what still waits. This is a drill: backups, following, pools, "
+		       "scheduled "
+		       "jobs, certificates, cluster addresses and notices are paused. Your services run, and reach "
+		       "what "
+		       "they always do. To end it, discard this machine, or: meshctl swarm leave --force\n");
+	else
+		printf("\n'meshctl doctor' names what still waits. Backups are paused, and so is following. If this "
+		       "was an "
+		       "exercise, leave it at that. If this cluster replaces the original, and all is well, resume "
+		       "them:\n\n    meshctl backup run\n");
 }
 
 /* Lets the paused nodes start tasks, unless a volume that the tasks need is missing. */
@@ -626,6 +703,8 @@ static int finish_cluster(struct restore *r, struct mesh_err *err)
 	JSON_CLEAN nodes = NULL;
 
 	if (api_get(r->c, &nodes, err, "/nodes"))
+		return err->code;
+	if (has_paused_node(nodes) && unsaved_hold(r->c, r->state, &r->held, err))
 		return err->code;
 	if (r->volume_failed || r->unguarded) {
 		print_paused_nodes(nodes);
@@ -636,14 +715,22 @@ static int finish_cluster(struct restore *r, struct mesh_err *err)
 		if (*restore_label(n) && release_node(r, js(n, "ID"), err))
 			return err->code;
 
-	if (backups_are_paused(r->c))
-		print_next_steps(r, nodes);
+	JSON_CLEAN backup = NULL;
+	if (!api_get(r->c, &backup, NULL, "/_mesh/backup") && jb(backup, "Status.Paused"))
+		print_next_steps(r, nodes, backup);
 	return 0;
 }
 
 static bool is_in_cluster(const json_t *info)
 {
 	return !streq(js(info, "Swarm.LocalNodeState"), "inactive");
+}
+
+static bool is_drill(struct cli *c)
+{
+	JSON_CLEAN backup = NULL;
+
+	return !api_get(c, &backup, NULL, "/_mesh/backup") && jb(backup, "Status.Drill");
 }
 
 static int restore_whole(struct restore *r, const json_t *info, struct mesh_err *err)
@@ -669,6 +756,9 @@ static int restore(struct restore *r, const struct catalog *all, const json_t *i
 			err, MESH_E_INVALID,
 			"volumes are restored on a manager, and the whole cluster on a machine that is in none");
 
+	if (flag_bool(r->c, "drill") && is_in_cluster(info) && !is_drill(r->c))
+		return mesh_fail(err, MESH_E_CONFLICT, "a drill begins on a machine that is in no cluster");
+
 	if (choose_backup(r, all, js(info, "Swarm.Cluster.ID"), err))
 		return err->code;
 	print_backup(r);
@@ -676,6 +766,10 @@ static int restore(struct restore *r, const struct catalog *all, const json_t *i
 	int rc = r->whole ? restore_whole(r, info, err) : restore_volumes(r, err);
 	if (rc)
 		return rc;
+	if (!r->volume_failed && !r->omitted && r->held)
+		return mesh_fail(err, MESH_E_RUNTIME,
+		                 "all that the backup has is restored, but %zu %s for data that it lacks", r->held,
+		                 r->held == 1 ? "service waits" : "services wait");
 	if (!r->volume_failed && !r->omitted)
 		return 0;
 
@@ -717,13 +811,15 @@ static int run_restore(struct cli *c, struct mesh_err *err)
 static const struct flag flags[] = {
 	{ "advertise-addr", 0, F_STR, NULL, NULL, "Advertised address (format: \"<ip|interface>[:port]\")" },
 	{ "data-path-addr", 0, F_STR, NULL, NULL, "Address or interface to use for data path traffic" },
+	{ "drill", 0, F_BOOL, NULL, NULL,
+	  "Restore as an exercise: the copy starts nothing that reaches outside by itself" },
 	ENV_FILE_FLAG,
 	{ "force", 'f', F_BOOL, NULL, NULL, "Replace the files that the stack's volumes or the volume have" },
 	{ "from", 0, F_STR, "day", NULL, "A day, name or cluster from 'backup ls' (default: the latest)" },
 	{ "listen-addr", 0, F_STR, "node-addr", "0.0.0.0:2377", "Listen address (format: \"<ip|interface>[:port]\")" },
 	REPOSITORY_FLAG,
 	{ "stack", 0, F_STR, "stack", NULL, "Restore only the volumes of this stack", "stack" },
-	{ "volume", 0, F_STR, "volume", NULL, "Restore only this volume", "volume" },
+	{ "volume", 0, F_STR, "volume", NULL, "Restore only this volume, or the folder of this path", "volume" },
 	{ "yes", 'y', F_BOOL, NULL, NULL, "Do not ask after printing the plan" },
 };
 

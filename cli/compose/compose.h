@@ -28,6 +28,7 @@ struct compose_opts {
 	 * What does the release bring for a bind mount of the stack's own files? NULL: nothing. The caller owns *out, also
 	 * after an error. Each member may be absent:
 	 *   Parts     [names of configs]: an archive that replaces the mount (base/spec/shipped.h)
+	 *   Folder    true: the archive has a folder, and not one file
 	 *   Secrets   {"/db": name}: files below the path; with the key "" the secret replaces the mount
 	 *   Warning   a text
 	 */
@@ -60,6 +61,10 @@ struct compose {
 	struct cv *left_out; /* {service: one of its profiles} */
 	/* For compose_plan, may be NULL: the service as the API lists it with its status, or NULL if there is none. */
 	const json_t *(*deployed)(void *arg, const char *name);
+	/* These two may be NULL too. Does the cluster keep folders as volumes (base/spec/folders.h)? */
+	bool (*keeps_folders)(void *arg);
+	/* Returns a file that a running task of the service has written into its own copy of the files at target, or NULL. */
+	const char *(*written)(void *arg, const json_t *service, const char *target);
 	void *deployed_arg;
 };
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Replaces bind mounts of the stack's own files by the configs and secrets that bring those files to the nodes. */
+#include "base/spec/folders.h"
 #include "base/spec/shipped.h"
 
 #include "base/core/mem.h"
@@ -12,10 +13,10 @@ struct shipping {
 	struct arena *a;
 	const char *name;
 	struct cv *service;
-	const struct cv *mount;
+	struct cv *mount;
 };
 
-static bool is_own(const struct compose_opts *o, const struct cv *mount)
+bool translate_is_own(const struct compose_opts *o, const struct cv *mount)
 {
 	if (!streq(cv_at(mount, "type"), "bind") || *cv_at(mount, "target") != '/')
 		return false;
@@ -62,9 +63,88 @@ static bool has_lost_its_files(const struct shipping *s)
 	const char *target = cv_at(s->mount, "target");
 	CLEAN_FREE char *label = xasprintf(SHIPPED_LABEL "%s", target);
 	const json_t *now = deployed_container(s);
+	const char *shipped = json_string_value(json_object_get(jo(now, "Labels"), label));
 
-	return list_find(jo(now, "Secrets"), "File.Name", target) ||
-	       (!is_writable(s->mount) && json_object_get(jo(now, "Labels"), label));
+	if (list_find(jo(now, "Secrets"), "File.Name", target))
+		return true;
+	if (!shipped || starts_with(shipped, "folder "))
+		return false;
+	/* A name with a dot is taken for a file. A folder that has lost its last file is one for data. */
+	return !is_writable(s->mount) || strchr(basename(target), '.');
+}
+
+/* ---- folders that have both files of the release and data ---- */
+
+/* Does the label with which the service has files at the mount's target now begin with this word? */
+static bool ships_now(const struct shipping *s, const char *word)
+{
+	CLEAN_FREE char *label = xasprintf(SHIPPED_LABEL "%s", cv_at(s->mount, "target"));
+
+	return starts_with(json_string_value(json_object_get(jo(deployed_container(s), "Labels"), label)) ?: "", word);
+}
+
+static bool is_disposable(const struct cv *service)
+{
+	return streq(cv_at(cv_get(cv_get(service, "deploy"), "labels"), "mesh.volumes"), "disposable");
+}
+
+/* Returns the path below the stack's root that stands for the mount's source. */
+static const char *source_below_root(const struct shipping *s)
+{
+	const char *source = cv_at(s->mount, "source");
+	const char *root = arena_printf(s->a, SHIPPED_ROOT, s->p->stack);
+
+	if (path_below(source, root))
+		return source;
+	return arena_printf(s->a, "%s%s", root, path_below(source, s->p->c->opts->workdir) ?: source);
+}
+
+/* Has an earlier deploy shipped files into a folder at this target, and does the service still mount that? */
+static bool mounts_below_root(const struct shipping *s)
+{
+	const json_t *now = list_find(jo(deployed_container(s), "Mounts"), "Target", cv_at(s->mount, "target"));
+	const char *own = source_below_root(s);
+
+	if (!streq(js(now, "Source"), own))
+		return false;
+	return ships_now(s, "folder ") || !streq(own, cv_at(s->mount, "source"));
+}
+
+static bool keeps_writes(const struct shipping *s, const json_t *what)
+{
+	if (!is_writable(s->mount))
+		return false;
+
+	/* The data stays in use when the last file of the release has gone, also in later deploys. */
+	if (mounts_below_root(s))
+		return jb(what, "Folder") || !jo(what, "Parts");
+	return jb(what, "Folder") && jo(what, "Parts") && !is_disposable(s->service) && plan_keeps_folders(s->p);
+}
+
+/* A node must not write into the work tree from which the stack is deployed. */
+static void move_below_root(const struct shipping *s)
+{
+	cv_set(s->a, s->mount, "source", cv_str(s->a, source_below_root(s), s->mount));
+	s->mount->flags |= CV_RELATIVE;
+	cv_set(s->a, cv_member(s->a, s->mount, "bind"), "create_host_path", cv_bool(s->a, true, s->mount));
+}
+
+/* Earlier versions have given each task a copy of such a folder, which ends with the task. */
+static int check_copies(const struct shipping *s, struct mesh_err *err)
+{
+	const struct compose *c = s->p->c;
+	const char *target = cv_at(s->mount, "target");
+	if (!ships_now(s, "rw ") || !c->written)
+		return 0;
+
+	const char *file = c->written(c->deployed_arg, plan_deployed(s->p, s->name), target);
+	if (!file)
+		return 0;
+	return cv_fail(s->mount, err,
+	               "services.%.80s: a task has written %.100s into its own copy of %.100s, which this deploy would "
+	               "delete. Save it with 'meshctl cp', scale the service to 0, and deploy again. If such files may "
+	               "go, add mesh.volumes: disposable under deploy.labels",
+	               s->name, file, target);
 }
 
 /* The key cannot be one of the file, where keys have no colon. */
@@ -86,13 +166,13 @@ static void refer(const struct shipping *s, const char *section, const char *nam
 	cv_add(s->a, cv_get(s->service, section), ref);
 }
 
-static void add_parts(const struct shipping *s, const json_t *parts)
+/* word is the first one of the label (base/spec/shipped.h). */
+static void add_parts(const struct shipping *s, const char *word, const json_t *parts)
 {
 	struct check ck = { s->p->c, s->a };
-	bool read_only = !is_writable(s->mount);
 	CLEAN_BUF struct buf value = { 0 };
 
-	buf_puts(&value, read_only ? "ro" : "rw");
+	buf_puts(&value, word);
 	EACH(part, parts) {
 		buf_printf(&value, " %s", js(part, ""));
 		refer(s, "configs", js(part, ""), js(part, ""));
@@ -100,12 +180,48 @@ static void add_parts(const struct shipping *s, const json_t *parts)
 	cv_set(s->a, cv_member(s->a, s->service, "labels"),
 	       arena_printf(s->a, SHIPPED_LABEL "%s", cv_at(s->mount, "target")),
 	       cv_str(s->a, arena_printf(s->a, "%s", buf_str(&value)), s->mount));
-	if (!read_only)
+	if (streq(word, "rw"))
 		warn_at(&ck, s->mount,
 		        "services.%.80s: each task gets its own copy of the files at %.200s, and what it writes there "
 		        "is "
 		        "not kept. Add :ro, or use a named volume for data",
 		        s->name, cv_at(s->mount, "target"));
+}
+
+static void refer_to_secrets(const struct shipping *s, const json_t *what)
+{
+	const char *rest;
+	json_t *secret;
+
+	json_object_foreach(jo(what, "Secrets"), rest, secret)
+		refer(s, "secrets", js(secret, ""), arena_printf(s->a, "%s%s", cv_at(s->mount, "target"), rest));
+}
+
+/* The mount stays, and its node writes the files of the release into it. */
+static int ship_into_folder(const struct shipping *s, const json_t *what, struct mesh_err *err)
+{
+	struct check ck = { s->p->c, s->a };
+	const char *target = cv_at(s->mount, "target");
+	const json_t *now = list_find(jo(deployed_container(s), "Mounts"), "Target", target);
+	bool stays = streq(js(now, "Source"), source_below_root(s));
+
+	int rc = stays ? 0 : check_data(s, true, err);
+	if (!rc)
+		rc = check_copies(s, err);
+	if (rc)
+		return rc;
+
+	move_below_root(s);
+	if (!stays)
+		warn_at(&ck, s->mount,
+		        "services.%.80s: the files for %.200s are written into %.300s on the task's node, which also "
+		        "keeps "
+		        "what the task writes there. If it only reads them, add :ro",
+		        s->name, target, cv_at(s->mount, "source"));
+	refer_to_secrets(s, what);
+	if (jo(what, "Parts"))
+		add_parts(s, "folder", jo(what, "Parts"));
+	return 0;
 }
 
 /* Returns 1 if the mount has been replaced. */
@@ -115,11 +231,12 @@ static int ship(const struct shipping *s, struct mesh_err *err)
 	struct check ck = { s->p->c, s->a };
 	struct mesh_err why = { 0 };
 	JSON_CLEAN what = NULL;
-	const char *rest;
-	json_t *secret;
 
 	if (o->ship(o->arg, s->p->stack, cv_at(s->mount, "source"), is_writable(s->mount), &what, &why) < 0)
 		return cv_fail(s->mount, err, "services.%.80s: %s", s->name, why.msg);
+	if (keeps_writes(s, what))
+		return ship_into_folder(s, what, err);
+
 	/* A folder that a task may write to has its data beside the secrets. */
 	bool all_secret = json_object_get(jo(what, "Secrets"), "") ||
 	                  (json_object_size(jo(what, "Secrets")) && !is_writable(s->mount));
@@ -131,10 +248,9 @@ static int ship(const struct shipping *s, struct mesh_err *err)
 		               cv_at(s->mount, "target"), js(what, "Warning"));
 	if (jo(what, "Warning"))
 		warn_at(&ck, s->mount, "services.%.80s: %s", s->name, js(what, "Warning"));
-	json_object_foreach(jo(what, "Secrets"), rest, secret)
-		refer(s, "secrets", js(secret, ""), arena_printf(s->a, "%s%s", cv_at(s->mount, "target"), rest));
+	refer_to_secrets(s, what);
 	if (jo(what, "Parts"))
-		add_parts(s, jo(what, "Parts"));
+		add_parts(s, is_writable(s->mount) ? "rw" : "ro", jo(what, "Parts"));
 	return all_secret || jo(what, "Parts");
 }
 
@@ -146,7 +262,7 @@ int translate_shipped(struct plan *p, const char *name, struct cv *service, stru
 
 	CV_EACH(mounts, it) {
 		s.mount = it->v;
-		int rc = is_own(p->c->opts, it->v) ? ship(&s, err) : 0;
+		int rc = translate_is_own(p->c->opts, it->v) ? ship(&s, err) : 0;
 		if (rc < 0)
 			return rc;
 		if (!rc)

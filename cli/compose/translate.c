@@ -5,6 +5,8 @@
 #include <string.h>
 
 #include "base/core/mem.h"
+#include "base/spec/folders.h"
+#include "base/text/path.h"
 #include "cli/compose/networks.h"
 #include "cli/core/api.h"
 
@@ -30,7 +32,7 @@ static bool creates_folder(struct plan *p, const char *name, const struct cv *mo
 	struct check ck = { p->c, &p->c->arena };
 	bool missing = o->missing && o->missing(o->arg, source);
 
-	if (jb(now, "BindOptions.CreateMountpoint"))
+	if (jb(now, "BindOptions.CreateMountpoint") || cv_true(cv_get(cv_get(mount, "bind"), "create_host_path")))
 		return true;
 	if (!missing || (now && ji(service, "ServiceStatus.RunningTasks")))
 		return false;
@@ -48,6 +50,43 @@ static void missing_folders(struct plan *p, const char *name, const struct cv *s
 	CV_EACH(cv_get(s, "volumes"), it)
 		if ((it->v->flags & CV_SHORT) && creates_folder(p, name, it->v))
 			cv_set(a, cv_member(a, it->v, "bind"), "create_host_path", cv_bool(a, true, it->v));
+}
+
+bool plan_keeps_folders(struct plan *p)
+{
+	return p->c->keeps_folders && p->c->keeps_folders(p->c->deployed_arg);
+}
+
+/* Returns the value of FOLDER_LABEL that the mount gets by default, or NULL. */
+static const char *default_backup(const struct plan *p, const struct cv *mount)
+{
+	if (!streq(cv_at(mount, "type"), "bind") || cv_true(cv_get(mount, "read_only")))
+		return NULL;
+	if (!path_keeps_data(cv_at(mount, "source")) && !(mount->flags & CV_RELATIVE))
+		return NULL;
+
+	if (translate_is_own(p->c->opts, mount))
+		return "true";
+	return cv_true(cv_get(cv_get(mount, "bind"), "create_host_path")) ? "false" : NULL;
+}
+
+/* The daemon sees only absolute paths, so labels tell it which ones are the stack's own. */
+static void label_folders(struct plan *p, struct cv *s)
+{
+	struct arena *a = &p->c->arena;
+	if (streq(cv_at(cv_get(cv_get(s, "deploy"), "labels"), "mesh.volumes"), "disposable"))
+		return;
+
+	CV_EACH(cv_get(s, "volumes"), it) {
+		const char *value = default_backup(p, it->v);
+		if (!value || !plan_keeps_folders(p))
+			continue;
+
+		const char *key = arena_printf(a, FOLDER_LABEL "%s", cv_at(it->v, "target"));
+		struct cv *labels = cv_member(a, cv_member(a, s, "deploy"), "labels");
+		if (!cv_get(labels, key))
+			cv_set(a, labels, key, cv_str(a, value, it->v));
+	}
 }
 
 /* Only a job completes. The mode of a service that exists cannot change. */
@@ -99,6 +138,7 @@ int translate(struct plan *p, struct mesh_err *err)
 		if (rc < 0 || (rc = translate_shipped(p, it->key, it->v, err)) < 0)
 			return rc;
 		missing_folders(p, it->key, it->v);
+		label_folders(p, it->v);
 		awaited_jobs(p, it->v);
 		rc = quota_to_cpus(&p->c->arena, it->key, it->v, err);
 	}

@@ -8,3 +8,6 @@
 int translate(struct plan *p, struct mesh_err *err) MESH_MUST_CHECK;
 /* shipped.c: its step for one service. */
 int translate_shipped(struct plan *p, const char *name, struct cv *service, struct mesh_err *err) MESH_MUST_CHECK;
+/* Is it a bind mount of a path in the stack's own folder? */
+bool translate_is_own(const struct compose_opts *o, const struct cv *mount);
+bool plan_keeps_folders(struct plan *p);

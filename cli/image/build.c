@@ -55,6 +55,8 @@ static char *build_url(const json_t *build, const char *file, bool quiet)
 		if (text && !streq(text, "{}") && !streq(text, "[]"))
 			add_query(&url, objects[i][1], text);
 	}
+	if (jo(build, "bases"))
+		add_query(&url, "meshBases", "1");
 	if (ji(build, "shm_size"))
 		buf_printf(&url, "&shmsize=%lld", (long long)ji(build, "shm_size"));
 	return buf_take_str(&url);
@@ -69,7 +71,8 @@ int build_send(struct cli *c, const json_t *build, struct build_context *x, char
 		.method = "POST", .path = url, .type = "application/x-tar", .body_fd = x->fd, .headers = headers
 	};
 
-	return build_context_close(x, image_messages(c, &req, quiet ? NULL : stdout, id, err), err);
+	return build_context_close(x, image_build_messages(c, &req, quiet ? NULL : stdout, id, jo(build, "bases"), err),
+	                           err);
 }
 
 /* ---- the command ---- */

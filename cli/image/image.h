@@ -23,3 +23,6 @@ void image_split_tag(const char *ref, char **repo, char **tag);
 void image_print_pruned(const json_t *item);
 
 extern const struct command cmd_image_prune;
+/* This is image_messages, and appends the names of a build's base images to bases, which may be NULL. */
+int image_build_messages(struct cli *c, struct http_request *req, FILE *out, char **id, json_t *bases,
+                         struct mesh_err *err) MESH_MUST_CHECK;

@@ -6,6 +6,7 @@
 #include "cli/image/image.h"
 
 struct messages {
+	json_t *bases; /* It may be NULL. */
 	FILE *out;
 	bool build;
 	struct screen screen;
@@ -49,6 +50,10 @@ static int take(struct messages *s, const json_t *m, char **id, struct mesh_err 
 
 	if (*error)
 		return mesh_fail(err, MESH_E_RUNTIME, "%s", error);
+	if (*js(m, "meshBase")) {
+		json_array_append(s->bases, jo(m, "meshBase"));
+		return 0;
+	}
 	if (id && *js(m, "aux.ID")) {
 		free(*id);
 		*id = xstrdup(js(m, "aux.ID"));
@@ -60,7 +65,14 @@ static int take(struct messages *s, const json_t *m, char **id, struct mesh_err 
 
 int image_messages(struct cli *c, struct http_request *req, FILE *out, char **id, struct mesh_err *err)
 {
+	return image_build_messages(c, req, out, id, NULL, err);
+}
+
+int image_build_messages(struct cli *c, struct http_request *req, FILE *out, char **id, json_t *bases,
+                         struct mesh_err *err)
+{
 	struct messages s = { .out = out,
+		              .bases = bases,
 		              .build = !strncmp(req->path, "/build", 6),
 		              .screen.tty = out == stdout && isatty(1) };
 	struct buf body = { 0 };

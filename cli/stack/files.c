@@ -15,6 +15,7 @@
 #include "cli/compose/dotenv.h"
 #include "cli/core/api.h"
 #include "cli/core/text.h"
+#include "cli/stack/ship/written.h"
 #include "cli/stack/stack.h"
 
 static const char *env_get(void *arg, const char *name)
@@ -345,6 +346,8 @@ struct deployed {
 	struct cli *c;
 	const char *stack;
 	json_t *services;
+	json_t *about; /* This is the answer about the stack itself. */
+	char *written;
 	int rc;
 	struct mesh_err err;
 };
@@ -364,16 +367,51 @@ static const json_t *deployed_service(void *arg, const char *name)
 	return NULL;
 }
 
+/* An earlier daemon lacks the route or the field. */
+static bool keeps_folders(void *arg)
+{
+	struct deployed *d = arg;
+	CLEAN_FREE char *name = url_dup(d->stack);
+	struct mesh_err err = { 0 };
+
+	if (d->about)
+		return jb(d->about, "KeepsFolders");
+
+	int rc = api_get(d->c, &d->about, &err, "/_mesh/stacks/%s", name);
+	if (rc && rc != MESH_E_NOT_FOUND && !d->rc) {
+		d->rc = rc;
+		d->err = err;
+	}
+	if (!d->about)
+		d->about = json_object();
+	return jb(d->about, "KeepsFolders");
+}
+
+static const char *written(void *arg, const json_t *service, const char *target)
+{
+	struct deployed *d = arg;
+
+	free(d->written);
+	d->written = written_file(d->c, service, target);
+	return d->written;
+}
+
 int stack_files_plan(struct cli *c, struct stack_files *in, const char *stack, json_t **plan, struct mesh_err *err)
 {
 	struct deployed d = { .c = c, .stack = stack };
 
 	in->compose.deployed = c ? deployed_service : NULL;
+	in->compose.keeps_folders = c ? keeps_folders : NULL;
+	in->compose.written = c ? written : NULL;
 	in->compose.deployed_arg = &d;
 	int rc = compose_plan(&in->compose, stack, plan, err);
 	in->compose.deployed = NULL;
+	in->compose.keeps_folders = NULL;
+	in->compose.written = NULL;
 	in->compose.deployed_arg = NULL;
 	json_decref(d.services);
+	json_decref(d.about);
+	free(d.written);
 	if (rc < 0)
 		return with_advice(in, rc, err);
 	if (d.rc < 0 && err)

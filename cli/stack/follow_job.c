@@ -7,6 +7,7 @@
 #include <sys/prctl.h>
 
 #include "base/os/fs.h"
+#include "base/spec/shipped.h"
 #include "base/text/path.h"
 #include "base/text/utf8.h"
 #include "cli/core/api.h"
@@ -24,6 +25,7 @@ struct deploy {
 	const json_t *job;
 	const char *stack, *commit;
 	struct repository *files;
+	json_t *bases; /* All builds append the names of their base images. */
 };
 
 /* ---- what the loader sees ---- */
@@ -81,6 +83,7 @@ static int place_build(const struct deploy *d, json_t *build, struct mesh_err *e
 			return fd;
 	}
 	CLEAN_FREE char *checkout = realpath(GIT_CHECKOUT, NULL);
+	json_object_set(build, "bases", d->bases);
 	jset(build, "context", json_sprintf("%s/%s", checkout, context));
 	return 0;
 }
@@ -151,18 +154,19 @@ static int build_and_submit(const struct deploy *d, struct stack_files *in, stru
 	return submit(d, plan, in->source, err);
 }
 
-static int deploy(struct cli *c, const json_t *job, const char *commit, struct mesh_err *err)
+static int deploy(struct cli *c, const json_t *job, json_t *result, struct mesh_err *err)
 {
 	CLEAN_STRS struct str_list files = list_of(jo(job, "Files")), env_files = list_of(jo(job, "EnvFiles")),
 				   profiles = list_of(jo(job, "Profiles"));
-	CLEAN_FREE char *root = xasprintf(REPOSITORY_ROOT, js(job, "Stack"));
+	CLEAN_FREE char *root = xasprintf(SHIPPED_ROOT, js(job, "Stack"));
 	CLEAN_FREE char *first = xasprintf("%s/%s", root, files.n ? files.v[0] : "");
 	CLEAN_CLOSE int checkout = beneath_open(AT_FDCWD, GIT_CHECKOUT, err);
 	struct repository repository = { js(job, "Stack"),    root,    checkout, jo(job, "FileSecrets"),
 		                         jo(job, "Contents"), .cli = c };
-	struct deploy d = { c, job, js(job, "Stack"), commit, &repository };
+	struct deploy d = { c, job, js(job, "Stack"), js(result, "Commit"), &repository, json_array() };
 	struct stack_files in = { 0 };
 
+	jset(result, "Bases", d.bases);
 	if (checkout < 0)
 		return checkout;
 	first[strcspn(first, ",")] = '\0';
@@ -227,7 +231,7 @@ static int run_job(struct cli *c, struct mesh_err *err)
 		return mesh_fail(err, MESH_E_USAGE, "this command is started by meshd");
 	int rc = git_fetch(job, jb(job, "Deploy"), result, err);
 	if (!rc && jb(job, "Deploy")) {
-		rc = deploy(c, job, js(result, "Commit"), err);
+		rc = deploy(c, job, result, err);
 		jset(result, "Final", json_boolean(rc && is_final(c, rc)));
 	} else if (!rc && streq(js(result, "Commit"), js(job, "Commit"))) {
 		jset(result, "Arrived", json_boolean(images_have_arrived(c, job)));

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 
 #include "base/os/io.h"
+#include "base/spec/folders.h"
 #include "cli/core/terminal.h"
 #include "cli/core/api.h"
 #include "cli/core/units.h"
@@ -264,10 +265,31 @@ static int put(struct cli *c, struct http_request req, int in, json_t **answer, 
 	return rc;
 }
 
+/* Returns the path of a folder for a URL, or "". An archive has only the name of its volume, so the services are asked. */
+static char *path_of_folder(struct cli *c, const char *word)
+{
+	JSON_CLEAN services = NULL;
+
+	if (*word == '/')
+		return url_dup(word);
+	if (!folder_is_name(word) || api_get(c, &services, NULL, "/services"))
+		return xstrdup("");
+
+	EACH(service, services)
+		EACH(m, jo(service, "Spec.TaskTemplate.ContainerSpec.Mounts")) {
+			CLEAN_FREE char *name = folder_name_or_word(js(m, "Source"));
+			if (streq(name, word))
+				return url_dup(js(m, "Source"));
+		}
+	return xstrdup("");
+}
+
 /* in -1: only asks whether it could begin. */
 static int restore_part(struct cli *c, struct part *p, int in, struct mesh_err *err)
 {
-	CLEAN_FREE char *query = xasprintf("force=%d&dryRun=%d", flag_bool(c, "force"), in < 0);
+	CLEAN_FREE char *path = path_of_folder(c, p->volume);
+	CLEAN_FREE char *query =
+		xasprintf("force=%d&dryRun=%d%s%s", flag_bool(c, "force"), in < 0, *path ? "&path=" : "", path);
 	CLEAN_FREE char *url = part_url(p, "restore", query);
 	JSON_CLEAN answer = NULL;
 

@@ -10,7 +10,7 @@
 
 static int post(struct cli *c, const char *volume, const char *verb, const char *node, struct mesh_err *err)
 {
-	CLEAN_FREE char *name = url_dup(volume);
+	CLEAN_FREE char *name = volume_url_name(volume);
 	CLEAN_FREE char *to = url_dup(node);
 	CLEAN_FREE char *from = url_dup(flag_str(c, "from"));
 	int rc = api_post(c, NULL, NULL, err, "/_mesh/volumes/%s/%s?node=%s&from=%s", name, verb, to, from);

@@ -63,7 +63,9 @@ int drain_print_plan(struct cli *c, const char *ref, bool stops, FILE *to, struc
 		      to);
 	if (folders)
 		fprintf(to,
-		        "A folder cannot move, so its task %s. To start it elsewhere without these files: meshctl "
+		        "A folder moves only on request, so its task %s. To take it along: meshctl volume move PATH "
+		        "NODE. "
+		        "To start it elsewhere without these files: meshctl "
 		        "service update --label-add mesh.volumes=disposable SERVICE, or the same under "
 		        "deploy.labels in its stack's file\n",
 		        stops ? "stops, and waits for the node" : "keeps running there");

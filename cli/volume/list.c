@@ -194,6 +194,17 @@ static void add_backup(json_t *row, const json_t *volumes)
 	json_object_set_new(row, "Backup", *age ? json_sprintf("%s ago", age) : json_string("never"));
 }
 
+/* Users know a folder by its path, which all commands take for its name. */
+static void show_path(json_t *row, const json_t *volumes)
+{
+	json_t *path = jo(list_find(volumes, "Name", js(row, "Name")), "Path");
+	if (!path)
+		return;
+
+	json_object_set(row, "Name", path);
+	json_object_set(row, "Mountpoint", path);
+}
+
 static int print_cluster(struct cli *c, const json_t *answer, struct mesh_err *err)
 {
 	JSON_CLEAN rows = json_array();
@@ -208,7 +219,8 @@ static int print_cluster(struct cli *c, const json_t *answer, struct mesh_err *e
 		return rc;
 	EACH(v, jo(answer, "Volumes"))
 		EACH(copy, jo(v, "Copies"))
-			json_array_append_new(rows, row_of(js(v, "Name"), copy, jo(v, "Status")));
+			if (!*js(v, "Path") || !jb(copy, "Shared")) /* A file or a share is no folder. */
+				json_array_append_new(rows, row_of(js(v, "Name"), copy, jo(v, "Status")));
 	merge_local(rows, local, info);
 	EACH(v, rows) {
 		CLEAN_FREE char *order = xasprintf("%s %s", js(v, "Name"), js(v, "Node"));
@@ -225,6 +237,8 @@ static int print_cluster(struct cli *c, const json_t *answer, struct mesh_err *e
 		json_array_append(shown, v);
 		last = js(v, "Name");
 	}
+	EACH(v, shown)
+		show_path(v, jo(answer, "Volumes"));
 	rc = list_print(jb(answer, "Backups") ? &backups_view : &cluster_view, shown, flag_str(c, "format"),
 	                flag_bool(c, "quiet"), err);
 	print_warnings(answer);

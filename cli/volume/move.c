@@ -10,6 +10,7 @@
 #include "cli/core/screen.h"
 #include "cli/core/show.h"
 #include "cli/core/units.h"
+#include "cli/volume/on_node.h"
 
 #define POLL_NS (200 * NS_PER_MS)
 #define FAILURES 3 /* in a row, after which the command stops waiting */
@@ -133,7 +134,7 @@ static int cancel(struct cli *c, const char *name, struct mesh_err *err)
 
 static int volume_move(struct cli *c, struct mesh_err *err)
 {
-	CLEAN_FREE char *name = url_dup(c->args[0]);
+	CLEAN_FREE char *name = volume_url_name(c->args[0]);
 	JSON_CLEAN m = NULL;
 
 	if (flag_bool(c, "cancel"))

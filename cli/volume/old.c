@@ -65,7 +65,7 @@ int volume_prune_old(struct cli *c, struct mesh_err *err)
 	                        "Are you sure you want to continue?"))
 		return 0;
 	for (int k = 0; k < c->nargs; k++) {
-		CLEAN_FREE char *name = url_dup(c->args[k]);
+		CLEAN_FREE char *name = volume_url_name(c->args[k]);
 		buf_printf(&b, "%cname=%s", k ? '&' : '?', name);
 	}
 	CLEAN_FREE char *query = buf_take_str(&b);

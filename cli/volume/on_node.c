@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "base/spec/folders.h"
 #include "cli/core/show.h"
 #include "cli/core/units.h"
 
@@ -21,8 +22,16 @@ json_t *volumes_on_node(struct cli *c, const char *node)
 	return copies;
 }
 
-json_t *volume_copies(struct cli *c, const char *name)
+char *volume_url_name(const char *word)
 {
+	CLEAN_FREE char *name = folder_name_or_word(word);
+
+	return url_dup(name);
+}
+
+json_t *volume_copies(struct cli *c, const char *word)
+{
+	CLEAN_FREE char *name = folder_name_or_word(word);
 	JSON_CLEAN answer = NULL;
 	struct mesh_err ignored = { 0 };
 

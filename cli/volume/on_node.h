@@ -27,3 +27,5 @@ json_t *losses_of_nodes(struct cli *c, const struct str_list *nodes);
 bool losses_describe(const json_t *data, const json_t *copies, struct buf *out);
 /* Names the data of a node that is about to be removed, on standard error. */
 void losses_warn_of_removal(struct cli *c, const char *node, const char *name);
+/* Returns the name for a URL of the volume that a user's word means (folder_name_or_word). The caller frees it. */
+char *volume_url_name(const char *word);

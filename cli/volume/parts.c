@@ -4,6 +4,7 @@
 #include <strings.h>
 
 #include "base/core/mem.h"
+#include "cli/volume/on_node.h"
 
 const char *header_get(const struct str_map *headers, const char *key)
 {
@@ -15,7 +16,7 @@ const char *header_get(const struct str_map *headers, const char *key)
 
 char *part_url(const struct part *p, const char *verb, const char *query)
 {
-	CLEAN_FREE char *name = url_dup(p->volume);
+	CLEAN_FREE char *name = volume_url_name(p->volume);
 	CLEAN_FREE char *node = url_dup(p->node);
 	CLEAN_FREE char *folder = url_dup(p->folder);
 
@@ -158,6 +159,8 @@ void parts_fini(struct parts *l)
 		free(p->hostname);
 		free(p->stack);
 		free(p->group);
+		free(p->path);
+		free(p->digest);
 	}
 	free(l->v);
 }

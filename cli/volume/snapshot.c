@@ -7,8 +7,9 @@
 
 static int begin(struct cli *c, struct part *p, const struct snapshot_options *how, bool steps, struct mesh_err *err)
 {
-	CLEAN_FREE char *query = xasprintf("steps=%d&noSnapshot=%d&maxFreeze=%lld", steps, how->none,
-	                                   (long long)((how->max_freeze_ns + NS_PER_SEC - 1) / NS_PER_SEC));
+	CLEAN_FREE char *query =
+		xasprintf("steps=%d&noSnapshot=%d&settled=%lld&maxFreeze=%lld", steps, how->none,
+	                  (long long)how->settled_s, (long long)((how->max_freeze_ns + NS_PER_SEC - 1) / NS_PER_SEC));
 	CLEAN_FREE char *url = part_url(p, "backup", query);
 	int rc = api_stream(c, &(struct http_request){ .method = "GET", .path = url, .answer = &p->headers }, err);
 
@@ -39,6 +40,7 @@ static struct part *step_all(struct cli *c, struct parts *parts, int64_t *frozen
 		JSON_CLEAN answer = NULL;
 		if (!p->failed && api_post(c, NULL, &answer, err, "%s%s", url, id))
 			return p;
+		str_set(&p->digest, json_string_value(jo(answer, "Digest")));
 		if (ji(answer, "FrozenTasks") && ji(answer, "FrozenMs") > *frozen_ms)
 			*frozen_ms = ji(answer, "FrozenMs");
 	}

@@ -7,6 +7,8 @@
 struct snapshot_options {
 	int64_t max_freeze_ns;
 	bool none; /* the tasks stay frozen until the archive is read; only for one volume */
+	/* If it is not 0, files that have not changed for so many seconds are not copied. A change then breaks the archive off. */
+	int64_t settled_s;
 };
 
 int snapshot_one(struct cli *c, struct part *p, const struct snapshot_options *how,

@@ -5,6 +5,7 @@
 
 #include "base/os/clock.h"
 #include "base/core/mem.h"
+#include "base/spec/folders.h"
 #include "base/text/path.h"
 #include "cli/core/poller.h"
 
@@ -15,7 +16,8 @@
 struct choice {
 	struct cli *c;
 	json_t *services;
-	json_t *mounted; /* "NODE/VOLUME" -> true, for the named volumes of the tasks */
+	json_t *mounted;       /* "NODE/VOLUME" -> true, for the named volumes of the tasks */
+	const json_t *volumes; /* the managers' list */
 	struct parts *parts;
 	struct left_out *left;
 	bool cluster;          /* it is not for one stack */
@@ -91,6 +93,8 @@ static bool is_wanted(const struct choice *x, const json_t *volume, const json_t
 {
 	const char *name = js(volume, "Name");
 
+	if (folder_is_name(name) && (!*js(volume, "Path") || jb(volume, "Unsaved") || jb(copy, "Shared")))
+		return false;
 	if (is_used(x, name, copy))
 		return true;
 	if (!x->cluster || streq(js(copy, "State"), "old") || streq(js(copy, "State"), "standby"))
@@ -134,10 +138,17 @@ static void add_copy(struct choice *x, const json_t *volume, const json_t *copy)
 		warn(x, xasprintf("volume %s is left out: it is a share, a tmpfs or a plugin's.", name));
 		return;
 	}
+	if (*js(volume, "Path") && !jb(copy, "Listed") && streq(state, "ready")) {
+		lack(x, name, is_used(x, name, copy),
+		     xasprintf("folder %s of node %s is left out: the node does not list it, and may need an upgrade.",
+		               js(volume, "Path"), js(copy, "Hostname")));
+		return;
+	}
 	if (!missing && streq(state, "ready")) {
 		CLEAN_FREE char *folder = folder_of(x, volume, copy);
 		struct part *p = parts_add(x->parts, name, js(copy, "NodeID"), folder);
 		p->hostname = xstrdup(js(copy, "Hostname"));
+		p->path = xstrdup(json_string_value(jo(volume, "Path")));
 		const json_t *user = user_of(x, copy);
 		p->stack = xstrdup(json_string_value(json_object_get(jo(user, "Spec.Labels"), STACK_LABEL)));
 		p->group = p->stack ? xstrdup(p->stack) : xasprintf("/%s", user ? js(user, "ID") : folder);
@@ -149,16 +160,90 @@ static void add_copy(struct choice *x, const json_t *volume, const json_t *copy)
 	                     ji(user_of(x, copy), "Spec.Mode.Replicated.Replicas") != 1;
 	bool in_use = is_used(x, name, copy) || json_array_size(jo(copy, "Containers"));
 	lack(x, name, in_use && !empty_replica && !is_label(user_of(x, copy), "disposable"),
-	     xasprintf("volume %s of node %s is left out: %s.", name, js(copy, "Hostname"),
-	               missing ? "it is missing from the disk" : "the node does not answer"));
+	     xasprintf("volume %s of node %s is left out: %s.", *js(volume, "Path") ? js(volume, "Path") : name,
+	               js(copy, "Hostname"), missing ? "it is missing from the disk" : "the node does not answer"));
 }
 
 /* ---- mounts ---- */
 
-static void warn_of_bind(struct choice *x, const char *service, const char *source)
+/* Does a label of the service ask for the bind mount at this target to be saved? */
+static bool asks_to_save(const json_t *service, const char *target)
 {
-	if (path_keeps_data(source))
-		warn(x, xasprintf("bind mount %s of service %s is left out: only volumes are saved.", source, service));
+	CLEAN_FREE char *label = xasprintf(FOLDER_LABEL "%s", target);
+
+	return streq(json_string_value(json_object_get(jo(service, "Spec.Labels"), label)), "true");
+}
+
+/* Is the path in a folder that backups have? */
+static bool is_saved(const struct choice *x, const char *path)
+{
+	EACH(volume, x->volumes) {
+		if (!*js(volume, "Path") || jb(volume, "Unsaved") || !path_below(path, js(volume, "Path")))
+			continue;
+		EACH(copy, jo(volume, "Copies"))
+			if (!jb(copy, "Shared"))
+				return true;
+	}
+	return false;
+}
+
+static void warn_of_bind(struct choice *x, const json_t *service, const char *source, const char *target)
+{
+	const char *name = js(service, "Spec.Name");
+	if (!path_keeps_data(source) || is_saved(x, source))
+		return;
+
+	if (!asks_to_save(service, target)) {
+		strs_add_once(&x->left->paths, source);
+		warn(x, xasprintf("bind mount %s of service %s is left out: only volumes are saved, and folders whose "
+		                  "service has the label " FOLDER_LABEL "%s=true.",
+		                  source, name, target));
+		return;
+	}
+
+	/* A folder that the managers do not list has had no task, or check_folder reports it. */
+	CLEAN_FREE char *volume = folder_name(source);
+	if (list_find(x->volumes, "Name", volume)) {
+		strs_add_once(&x->left->paths, source);
+		warn(x,
+		     xasprintf("bind mount %s of service %s is left out: it is a file, or on a share.", source, name));
+	}
+}
+
+/* Returns the name of the folder that a task's mount is to have in backups, or NULL. The caller frees it. */
+static char *saved_folder(const json_t *service, const json_t *mount)
+{
+	const char *source = js(mount, "Source");
+
+	if (!streq(js(mount, "Type"), "bind") || !path_keeps_data(source))
+		return NULL;
+	return asks_to_save(service, js(mount, "Destination")) ? folder_name(source) : NULL;
+}
+
+static void check_folder(struct choice *x, const json_t *item)
+{
+	CLEAN_FREE char *name = saved_folder(jo(item, "Service"), jo(item, "Mount"));
+	if (!name)
+		return;
+
+	const json_t *copies = jo(list_find(x->volumes, "Name", name), "Copies");
+	if (!list_find(copies, "NodeID", js(item, "NodeID")))
+		lack(x, name, true,
+		     xasprintf("folder %s of service %s is left out: the managers do not list it.",
+		               js(item, "Mount.Source"), js(item, "Service.Spec.Name")));
+}
+
+/* binds has the bind mounts with files, as the nodes have reported them. */
+static void note_unsaved(struct choice *x, const json_t *binds)
+{
+	EACH(bind, binds) {
+		const json_t *service = list_find(x->services, "Spec.Name", js(bind, "Service"));
+		if (!service || is_label(service, "disposable") || is_saved(x, js(bind, "Source")))
+			continue;
+
+		CLEAN_FREE char *text = xasprintf("%s %s", js(bind, "Service"), js(bind, "Source"));
+		strs_add_once(&x->left->unsaved, text);
+	}
 }
 
 static void warn_of_anonymous(struct choice *x, const char *service, const char *target)
@@ -176,7 +261,7 @@ static void check_spec(struct choice *x, const json_t *service)
 
 	json_array_foreach(jo(service, "Spec.TaskTemplate.ContainerSpec.Mounts"), i, m)
 		if (streq(js(m, "Type"), "bind") && !jb(m, "ReadOnly"))
-			warn_of_bind(x, js(service, "Spec.Name"), js(m, "Source"));
+			warn_of_bind(x, service, js(m, "Source"), js(m, "Target"));
 }
 
 /* Only a task's node knows the volumes that its image declares. Adds {"Service","NodeID","Mount"} for each mount. */
@@ -190,10 +275,11 @@ static void inspect_task(struct choice *x, const json_t *service, const json_t *
 		warn(x, xasprintf("a task of service %s does not say what it mounts, so more may be left out: %s",
 		                  js(service, "Spec.Name"), err.msg));
 	EACH(m, jo(container, "Mounts")) {
-		CLEAN_FREE char *key = xasprintf("%s/%s", js(task, "NodeID"), js(m, "Name"));
+		CLEAN_FREE char *folder = saved_folder(service, m);
+		CLEAN_FREE char *key = xasprintf("%s/%s", js(task, "NodeID"), folder ?: js(m, "Name"));
 		json_array_append_new(mounts, json_pack("{s:O,s:s,s:O}", "Service", service, "NodeID",
 		                                        js(task, "NodeID"), "Mount", m));
-		if (*js(m, "Name") && !is_anonymous(js(m, "Name")))
+		if (folder || (*js(m, "Name") && !is_anonymous(js(m, "Name"))))
 			json_object_set_new(x->mounted, key, json_true());
 	}
 }
@@ -218,7 +304,8 @@ static void check_mount(struct choice *x, const json_t *item)
 	CLEAN_FREE char *key = xasprintf("%s/%s", js(item, "NodeID"), name);
 
 	if (streq(js(item, "Mount.Type"), "bind") && jb(item, "Mount.RW"))
-		warn_of_bind(x, service, js(item, "Mount.Source"));
+		warn_of_bind(x, jo(item, "Service"), js(item, "Mount.Source"), js(item, "Mount.Destination"));
+	check_folder(x, item);
 	if (!*name || strs_has(&x->known, key) || is_excluded(x, name))
 		return;
 	if (is_anonymous(name)) {
@@ -241,6 +328,8 @@ static bool lists_all_mounted(const struct choice *x, const json_t *all)
 	json_array_foreach(jo(all, "Volumes"), i, volume)
 		json_array_foreach(jo(volume, "Copies"), k, copy) {
 			CLEAN_FREE char *key = xasprintf("%s/%s", js(copy, "NodeID"), js(volume, "Name"));
+			if (folder_is_name(js(volume, "Name")) && !jb(copy, "Listed"))
+				continue;
 			listed += json_object_get(x->mounted, key) != NULL;
 		}
 	return listed == json_object_size(x->mounted);
@@ -270,13 +359,16 @@ static int choose(struct choice *x, struct mesh_err *err)
 	const json_t *item, *copy;
 	size_t i, k;
 
-	json_array_foreach(x->services, i, item) {
-		check_spec(x, item);
+	json_array_foreach(x->services, i, item)
 		if (inspect_tasks(x, item, mounts, err))
 			return err->code;
-	}
 	if (list_volumes(x, &all, err))
 		return err->code;
+
+	x->volumes = jo(all, "Volumes");
+	json_array_foreach(x->services, i, item)
+		check_spec(x, item);
+	note_unsaved(x, jo(all, "Binds"));
 
 	json_array_foreach(jo(all, "Warnings"), i, item)
 		warn(x, xstrdup(json_string_value(item) ?: ""));
@@ -303,6 +395,8 @@ void left_out_fini(struct left_out *left)
 	strs_clear(&left->warnings);
 	strs_clear(&left->errors);
 	strs_clear(&left->lacking);
+	strs_clear(&left->paths);
+	strs_clear(&left->unsaved);
 }
 
 int parts_of_cluster(struct cli *c, struct parts *out, struct left_out *left, struct mesh_err *err)

@@ -2,6 +2,7 @@
 /* meshctl volume: the commands that docker has too. */
 #include <stdio.h>
 
+#include "base/spec/folders.h"
 #include "cli/commands.h"
 #include "cli/core/api.h"
 #include "cli/core/show.h"
@@ -45,8 +46,21 @@ static void tell_where(struct cli *c, const char *volume)
 		        js(copy, "Hostname"), volume, volume_copy_node(copy), volume);
 }
 
+/* Replaces each path among the arguments by the name of its folder's volume, which names owns. */
+static void name_folders(struct cli *c, struct str_list *names)
+{
+	for (int i = 0; i < c->nargs; i++) {
+		CLEAN_FREE char *name = folder_name_or_word(c->args[i]);
+		strs_add(names, name);
+		c->args[i] = names->v[i];
+	}
+}
+
 static int volume_rm(struct cli *c, struct mesh_err *err)
 {
+	CLEAN_STRS struct str_list names = { 0 };
+	name_folders(c, &names);
+
 	CLEAN_STRS struct str_list absent = { 0 };
 	CLEAN_FREE char *node = url_dup(flag_str(c, "node")),
 			*query = xasprintf("?force=%d&node=%s", flag_bool(c, "force"), node);
@@ -63,6 +77,9 @@ static int volume_rm(struct cli *c, struct mesh_err *err)
 
 static int volume_inspect(struct cli *c, struct mesh_err *err)
 {
+	CLEAN_STRS struct str_list names = { 0 };
+	name_folders(c, &names);
+
 	CLEAN_FREE char *node = url_dup(flag_str(c, "node")), *query = xasprintf("?node=%s", node);
 	bool elsewhere = flag_given(c, "node");
 	for (int i = 0; i < c->nargs && !elsewhere; i++) {

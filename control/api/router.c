@@ -49,6 +49,7 @@ static const struct route routes[] = {
 	{ "POST", "/_mesh/networks/{}/update", api_mesh_network_update, R_MANAGER },
 	{ "GET", "/_mesh/swarm/backup", api_mesh_backup, R_MANAGER | R_BACKUP },
 	{ "POST", "/_mesh/swarm/restore", api_mesh_restore, R_BODY },
+	{ "POST", "/_mesh/swarm/drill", api_mesh_drill, R_BODY },
 
 	{ "POST", "/_mesh/images/load", api_mesh_image_load, 0 },
 	{ "POST", "/_mesh/images/prune", api_mesh_image_prune, R_MANAGER },

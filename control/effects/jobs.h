@@ -26,6 +26,7 @@ struct jobs_env {
 	bool public_acme;
 	void (*wake_at)(void *arg, int64_t at); /* asks for a pass of the leader */
 	void *arg;
+	const char *state_dir;
 };
 
 /* The jobs of one feature. */
@@ -41,7 +42,8 @@ struct runner {
 
 struct feature_jobs {
 	size_t size;
-	bool every_pass; /* its jobs follow from the orchestrator's steps */
+	bool every_pass;     /* its jobs follow from the orchestrator's steps */
+	bool rests_in_drill; /* It gets no pass during a drill (control/manager/store/restoring.h). */
 	/* Puts results into tx, and starts jobs. due is INT64_MAX when it begins. */
 	void (*pass)(struct runner *r, struct store_tx *tx);
 	/* Frees all its jobs. */

@@ -5,6 +5,7 @@
 
 #include "base/os/fs.h"
 #include "base/core/mem.h"
+#include "control/manager/store/restoring.h"
 
 struct jobs {
 	struct jobs_env env;
@@ -203,6 +204,8 @@ int64_t jobs_pass(struct jobs *all, struct store_tx *tx)
 			continue;
 		r->now = now;
 		r->due = INT64_MAX;
+		if (r->hooks->rests_in_drill && restoring_is_drill(all->env.store))
+			continue;
 		r->in_tx = true;
 		r->hooks->pass(r, tx);
 	}
@@ -240,6 +243,9 @@ static void on_store(void *arg, const struct store_event *ev)
 	struct jobs *all = arg;
 	RUNNERS_EACH(all, r, on_event)
 		r->hooks->on_event(r, ev);
+	if (restoring_changes(ev))
+		RUNNERS_EACH(all, r, pass)
+			r->due = 0;
 	wake(all);
 }
 

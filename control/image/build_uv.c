@@ -334,6 +334,8 @@ static void on_unpacked(void *arg, int code, struct buf *out, struct buf *errout
 		return;
 	}
 	image_build_bases(buf_str(&text), &b->args, &b->bases);
+	for (size_t i = 0; i < b->bases.n; i++)
+		job_say_as(&b->job, (struct images_line){ IMAGES_LINE_BASE }, "%s", b->bases.v[i]);
 	b->for_buildkit = image_build_for_buildkit(buf_str(&text));
 	if (image_build_binds(buf_str(&text)) && !strs_has(&b->args, "--no-cache")) {
 		job_say(&b->job, "Building without the cache, which does not see changes behind RUN --mount=type=bind");

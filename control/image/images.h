@@ -86,6 +86,7 @@ typedef void (*images_cb)(void *arg, int code, const struct image *image, const 
 
 enum images_line_kind {
 	IMAGES_LINE_STEP,
+	IMAGES_LINE_BASE,       /* The line is the name of an image that a build begins with. */
 	IMAGES_LINE_LOADED,     /* The line names an image that a load has added. */
 	IMAGES_LINE_REPOSITORY, /* The line names the repository of a push. */
 	IMAGES_LINE_PUSHED,     /* The line ends a push, and has tag, digest and size. */

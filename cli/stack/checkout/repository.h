@@ -9,8 +9,6 @@
 #include "base/core/schema.h"
 #include "cli/stack/ship/pack.h"
 
-#define REPOSITORY_ROOT "/srv/mesh/%s" /* and the stack */
-
 struct repository {
 	const char *stack, *root;
 	int checkout;

@@ -63,6 +63,7 @@ static void enter(const struct sandbox *s)
 
 	must(sandbox_show_system() && sandbox_show_all(visible), "the machine's programs");
 	must(sandbox_show(s->shared, SANDBOX_SHARED, s->writes), s->shared);
+	must(sandbox_show(s->cache, SANDBOX_CACHE, true), s->cache);
 	must(!chroot(".") && !chdir("/" SANDBOX_HOME), "chroot");
 	sandbox_keep_only_proxies();
 	must(!setenv("HOME", "/" SANDBOX_HOME, 1) && !setenv("PATH", "/usr/local/bin:/usr/bin:/bin", 1) &&

@@ -13,12 +13,14 @@
 #define SANDBOX_HOME "home"      /* below the root; it belongs to the sandbox's user */
 #define SANDBOX_USER 65532       /* Debian gives this id to no account */
 #define SANDBOX_SHARED "/origin" /* where the sandbox reads the folder "shared" */
+#define SANDBOX_CACHE "/cache"
 
 struct sandbox {
 	const char *shared; /* may be NULL */
 	uid_t user;
 	gid_t group;
-	bool writes; /* to the shared folder */
+	bool writes;       /* to the shared folder */
+	const char *cache; /* The sandbox may write this folder. It may be NULL. */
 };
 
 /* Covers folder with the root, for this process and until its end, and makes that the working directory. */

@@ -184,6 +184,10 @@ int pack_add(struct pack *p, const struct pack_source *from, json_t *answer, str
 	int rc = json_object_get(p->archives, from->path) ? 0 : put_opened(&w, from->fd, "", 0);
 	if (!rc && w.has_files)
 		json_object_set_new_nocheck(p->archives, from->path, cut(p, &w));
+
+	struct stat st;
+	if (!fstat(from->fd, &st) && S_ISDIR(st.st_mode))
+		jset(answer, "Folder", json_true());
 	if (json_object_get(p->archives, from->path))
 		json_object_set(answer, "Parts", json_object_get(p->archives, from->path));
 	else if (!rc && w.has_folders)

@@ -107,6 +107,7 @@ struct agent {
 	struct VEC(struct volume_hold *) volume_holds;
 	struct VEC(struct volume_mount *) mounts;                /* in progress */
 	struct str_list kept_volumes, old_volumes, last_volumes; /* agent_volumes_keep */
+	struct str_list new_folders;                             /* The leader wants these paths listed as volumes. */
 	bool binds_noted;                                        /* of the tasks that were there at start */
 	struct { /* the last removed containers, for clients that ask for their exit code afterwards */
 		char id[65];

@@ -21,6 +21,7 @@ void agent_free(struct agent *a)
 	strs_clear(&a->kept_volumes);
 	strs_clear(&a->old_volumes);
 	strs_clear(&a->last_volumes);
+	strs_clear(&a->new_folders);
 	strs_clear(&a->cdi_dirs);
 	free(a->plugins);
 	free(a->state_dir);

@@ -9,12 +9,14 @@
 
 #include "base/core/map.h"
 #include "base/core/mem.h"
+#include "base/spec/folders.h"
 #include "base/text/path.h"
 #include "control/agent/oci/parts.h"
 #include "control/helpers/shared/subpath.h"
 #include "control/helpers/shim/shim.h"
 #include "control/model/container/shipped.h"
 #include "control/model/objects/task.h"
+#include "control/model/volumes/stamp.h"
 
 struct mounts {
 	json_t *list;
@@ -58,6 +60,15 @@ static const char *access_of(const struct mounts *ms, const struct md_mount *m)
 	return all || (ms->in->host->rro && !(b && (b->read_only_non_recursive || b->non_recursive))) ? "rro" : "ro";
 }
 
+/* May the node make the source if it is missing? */
+static bool makes_source(const struct md_task *t, const struct md_mount *m, const char *source)
+{
+	CLEAN_FREE char *name = folder_name(source);
+	if (*t->move && md_stamp_named(&t->copies, name)) /* The folder has yet to arrive. */
+		return true;
+	return m->bind && m->bind->create_mountpoint && !strs_has(&t->mounted_files, source);
+}
+
 static int mount_bind(struct mounts *ms, const struct md_mount *m, const char *source, const char *target,
                       struct mesh_err *err)
 {
@@ -77,7 +88,7 @@ static int mount_bind(struct mounts *ms, const struct md_mount *m, const char *s
 	         access_of(ms, m));
 	CLEAN_FREE char *path = engine_dirs_source(&ms->in->engine_dirs, ms->in->task->spec.container, source);
 	add_mount(ms->list, "bind", path, target, options);
-	strs_add(b && b->create_mountpoint ? &ms->out->mkdirs : &ms->out->sources, path);
+	strs_add(makes_source(ms->in->task, m, source) ? &ms->out->mkdirs : &ms->out->sources, path);
 	return 0;
 }
 
@@ -294,6 +305,9 @@ static void mount_shipped(struct mounts *ms)
 {
 	struct md_shipped one;
 	for (size_t n = 0; md_shipped_at(ms->in->task->spec.container, n, &one); n++) {
+		if (one.folder)
+			continue;
+
 		CLEAN_FREE char *source = xasprintf("%s/" SHIM_ARCHIVE "%zu/" SHIPPED_TOP, ms->in->dir, n);
 		add_mount(ms->list, "bind", source, one.target,
 		          one.read_only ? "bind,rprivate,ro,nosuid,nodev" : "bind,rprivate,rw,nosuid,nodev");

@@ -173,6 +173,13 @@ static int put_shipped(struct atask *t, size_t index, const struct md_shipped *o
 	buf_put(&t->files, &sf, sizeof(sf));
 	buf_put(&t->files, &mtime, sizeof(mtime));
 	buf_put(&t->files, tar.data, tar.len);
+	if (!one->folder)
+		return 0;
+
+	struct shim_file folder = { .len = (uint32_t)strlen(one->folder) };
+	snprintf(folder.name, sizeof(folder.name), SHIM_FOLDER "%zu", index);
+	buf_put(&t->files, &folder, sizeof(folder));
+	buf_put(&t->files, one->folder, folder.len);
 	return 0;
 }
 

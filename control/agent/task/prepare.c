@@ -78,6 +78,14 @@ static int make_upper(const struct prep *p, struct mesh_err *err)
 	return chown(path, 0, 0) || chmod(path, 0755) ? mesh_fail(err, -errno, "%s", path) : 0;
 }
 
+static void note_files(struct prep *p, const struct str_list *sources)
+{
+	struct stat st;
+	for (size_t i = 0; i < sources->n; i++)
+		if (!stat(sources->v[i], &st) && !S_ISDIR(st.st_mode))
+			strs_add_once(&p->files, sources->v[i]);
+}
+
 static int make_task_dirs(struct prep *p, struct mesh_err *err)
 {
 	static const char *const subs[] = { "work", "rootfs", "files" };
@@ -106,6 +114,9 @@ static int make_task_dirs(struct prep *p, struct mesh_err *err)
 					err, CAUSE_BIND_SOURCE, MESH_E_INVALID,
 					"invalid mount config for type \"bind\": bind source path does not exist: %s",
 					p->out.sources.v[i]));
+
+	note_files(p, &p->out.mkdirs);
+	note_files(p, &p->out.sources);
 	return 0;
 }
 

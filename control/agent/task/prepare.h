@@ -18,6 +18,7 @@ struct prep {
 	bool check_kinds, check_subpaths; /* see mount_check.h */
 	bool awaits_move;
 	struct str_list folders; /* those of out.mkdirs that meshd has made, now or earlier */
+	struct str_list files;   /* These sources of bind mounts are no directories. */
 	int rc;
 	struct mesh_err err;
 };

@@ -58,6 +58,7 @@ static void unref(struct preparation *pr)
 	free(pr->p.volumes_dir);
 	free(pr->p.state_dir);
 	strs_clear(&pr->p.folders);
+	strs_clear(&pr->p.files);
 	volume_needs_clear(&pr->p.volumes);
 	oci_out_fini(&pr->p.out);
 	free(pr);
@@ -156,8 +157,11 @@ static void on_files(struct preparation *pr)
 	t->learn_seccomp = pr->p.out.learn_seccomp;
 	t->caps = pr->p.out.caps;
 	strs_clear(&t->rec.task.status.folders);
-	if (!md_task_standalone(&t->rec.task))
+	strs_clear(&t->rec.task.status.files);
+	if (!md_task_standalone(&t->rec.task)) {
 		strs_add_all(&t->rec.task.status.folders, &pr->p.folders);
+		strs_add_all(&t->rec.task.status.files, &pr->p.files);
+	}
 	if (t->rec.task.status.state < MD_TASK_READY && !runs_again)
 		agent_emit(t, "create", NULL, NULL);
 	volumes_made(t->a, &pr->p.volumes);

@@ -15,7 +15,7 @@
 #include "base/core/map.h"
 #include "base/core/mem.h"
 #include "base/text/path.h"
-#include "control/agent/volume/volume_disk.h"
+#include "control/agent/volume/folder.h"
 #include "control/blocking/remote.h"
 #include "control/model/volumes/volumes.h"
 
@@ -63,13 +63,6 @@ static bool is_marked(const char *state_dir, const char *source)
 	return !lstat(link, &st);
 }
 
-/* A folder on a share is the same on all nodes. A share below it does not count, which the dot sees to. */
-static bool is_shared(const char *source)
-{
-	CLEAN_FREE char *path = path_clean(source), *inside = xasprintf("%s/.", path);
-	return remote_path(getpid(), "", inside) || remote_link(path);
-}
-
 /* The marks come first, so that neither a crash nor another task finds the folder without them. */
 int binds_make(const char *state_dir, const char *source, struct mesh_err *err)
 {
@@ -82,7 +75,7 @@ int binds_make(const char *state_dir, const char *source, struct mesh_err *err)
 
 bool binds_made(const char *state_dir, const char *source)
 {
-	return is_marked(state_dir, source) && !is_shared(source);
+	return is_marked(state_dir, source) && !folder_is_shared(source);
 }
 
 /* Earlier releases have left no mark, but they wrote the note just before they made the folder. */
@@ -101,7 +94,7 @@ static bool follows_note(int dir, const char *name, const char *source)
 
 static bool find_made(const char *state_dir, int dir, const char *name, const char *source)
 {
-	if (is_shared(source))
+	if (folder_is_shared(source))
 		return false;
 	if (!is_marked(state_dir, source) && follows_note(dir, name, source))
 		mark(state_dir, source);
@@ -122,7 +115,7 @@ static enum source look_at(const char *path)
 	if (stat(path, &st))
 		return errno == ENOENT ? SOURCE_ABSENT : SOURCE_FILES;
 	if (S_ISDIR(st.st_mode))
-		return volume_empty(path) ? SOURCE_EMPTY : SOURCE_FILES;
+		return folder_is_empty(path) ? SOURCE_EMPTY : SOURCE_FILES;
 	return S_ISREG(st.st_mode) && st.st_size ? SOURCE_FILES : SOURCE_EMPTY;
 }
 

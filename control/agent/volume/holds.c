@@ -1,6 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/agent/volume/holds.h"
 
+#include "base/spec/folders.h"
+#include "base/text/path.h"
+#include "control/agent/volume/volume_disk.h"
+#include "control/model/volumes/volumes.h"
+
 struct volume_hold {
 	const void *owner;
 	const char *why;
@@ -44,6 +49,13 @@ const char *volume_held_still(const struct agent *a, const char *name)
 	return NULL;
 }
 
+static bool has_volume(const struct atask *t, const char *name)
+{
+	if (folder_is_name(name))
+		return md_task_mounts(&t->rec.task, name, MD_MOUNTS_ALL);
+	return strs_has(&t->rec.volumes, name);
+}
+
 /* Managers that were restored do not know all tasks that still run, so the node keeps the rule of one writer too. */
 static bool has_stopping_writer(const struct atask *t, const struct md_stamp *copy)
 {
@@ -64,7 +76,7 @@ bool volumes_hold_start(const struct atask *t)
 		if (has_stopping_writer(t, copy))
 			return true;
 	for (size_t i = 0; i < t->a->volume_holds.len; i++)
-		if (t->a->volume_holds.data[i]->starts && strs_has(&t->rec.volumes, t->a->volume_holds.data[i]->name))
+		if (t->a->volume_holds.data[i]->starts && has_volume(t, t->a->volume_holds.data[i]->name))
 			return true;
 	return false;
 }
@@ -73,16 +85,34 @@ const struct atask *volume_mounted_by(struct agent *a, const char *name, bool se
 {
 	MAP_FOREACH(&a->tasks, e) {
 		const struct atask *t = e->value;
-		if ((services || atask_standalone(t)) && tk_has_shim(&t->sm) && !t->queued &&
-		    strs_has(&t->rec.volumes, name))
+		if ((services || atask_standalone(t)) && tk_has_shim(&t->sm) && !t->queued && has_volume(t, name))
 			return t;
 	}
 	return NULL;
 }
 
+/* A task that mounts a path inside the folder writes it too. */
+static bool writes_folder(const struct atask *t, const char *name)
+{
+	const struct md_container_spec *c = t->rec.task.spec.container;
+	SCH_LOCAL(agent_volume, v);
+	if (md_task_mounts(&t->rec.task, name, MD_MOUNTS_WRITABLE))
+		return true;
+	if (!c || !c->mounts.n || volume_read(t->a->volumes_dir, name, &v) || !v.path)
+		return false;
+
+	LIST_EACH(&c->mounts, const struct md_mount, m)
+		if (md_mount_leaves_files(m) && path_below(m->source, v.path))
+			return true;
+	return false;
+}
+
 /* A mount whose source has placeholders is not found by name, and counts as written. */
 bool volume_written_by(const struct atask *t, const char *name)
 {
+	if (folder_is_name(name))
+		return writes_folder(t, name);
+
 	const struct md_container_spec *c = t->rec.task.spec.container;
 	size_t has = 0, reads = 0;
 	for (size_t i = 0; i < t->rec.volumes.n; i++)

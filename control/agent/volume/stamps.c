@@ -2,6 +2,7 @@
 #include "control/agent/volume/stamps.h"
 
 #include "base/os/log.h"
+#include "base/spec/folders.h"
 #include "control/agent/core/work.h"
 #include "control/agent/volume/holds.h"
 #include "control/agent/volume/of_plugin.h"
@@ -55,6 +56,9 @@ void volumes_doubt_empty(struct agent *a)
 
 	(void)volumes_list(a->volumes_dir, &names); /* what cannot be listed cannot be sent either */
 	for (size_t i = 0; i < names.n; i++) {
+		if (folder_is_name(names.v[i])) /* It has no standby. */
+			continue;
+
 		CLEAN_FREE char *data = xasprintf("%s/%s/_data", a->volumes_dir, names.v[i]);
 		CLEAN_FREE char *late = fstab_missing(data, false); /* no pass reads the volume without that disk */
 		if (!late && !map_has(&running, names.v[i]) && !volume_remote(a, data))
@@ -99,6 +103,9 @@ int volumes_check_start(const struct atask *t, struct mesh_err *err)
 {
 	for (size_t i = 0; i < t->rec.volumes.n; i++)
 		if (volume_check(t, t->rec.volumes.v[i], volume_written_by(t, t->rec.volumes.v[i]), err))
+			return err->code;
+	LIST_EACH(&t->rec.task.copies, const struct md_stamp, stamp)
+		if (folder_is_name(stamp->name) && volume_check(t, stamp->name, volume_written_by(t, stamp->name), err))
 			return err->code;
 	if (volumes_need_stamps(t) && !volumes_take_over(t))
 		return mesh_fail(err, MESH_E_RUNTIME,

@@ -7,10 +7,12 @@
 #include "base/os/clock.h"
 #include "control/agent/core/work.h"
 #include "control/agent/volume/binds.h"
+#include "control/agent/volume/folder.h"
 #include "control/agent/volume/of_plugin.h"
 #include "control/agent/volume/volume.h"
 #include "control/agent/volume/volume_disk.h"
 #include "control/agent/volume/volume_options.h"
+#include "control/blocking/remote.h"
 #include "control/image/collect.h"
 #include "control/image/images.h"
 #include "control/model/volumes/standby.h"
@@ -23,7 +25,8 @@ struct survey {
 	struct work w;
 	int64_t patience_ns, until;
 	struct wire_volumes found;
-	struct map of_services; /* names of the volumes of services' tasks */
+	struct str_list folders; /* The leader wants these listed. */
+	struct map of_services;  /* names of the volumes of services' tasks */
 	size_t counts[WIRE_IMAGE + 1];
 	bool failed;
 	agent_survey_fn cb;
@@ -61,6 +64,21 @@ static void measure(const struct survey *s, char *path, struct wire_volume *out)
 		out->written_at = written;
 	}
 	(void)fts_close(tree); /* it was only read */
+}
+
+/* A path that is on a file server or is a file counts as shared, so it binds no task. */
+static void describe_folder(struct survey *s, const struct agent_volume *v, struct wire_volume *w)
+{
+	w->shared = !folder_is_local(v->path);
+	if (w->shared)
+		return;
+
+	CLEAN_FREE char *inside = xasprintf("%s/.", v->path); /* The path may be a symbolic link. */
+	w->empty = folder_is_empty(v->path);
+	if (w->empty)
+		w->size = 0;
+	else if (!remote_path(getpid(), "", v->path))
+		measure(s, inside, w);
 }
 
 /* A file system of a server is never touched, because it may not answer. */
@@ -115,7 +133,9 @@ static void add(struct survey *s, const char *name)
 		add_loose(s, &v);
 		return;
 	}
-	if (!w.missing)
+	if (v.path)
+		describe_folder(s, &v, &w);
+	else if (!w.missing)
 		describe(s, &v, &w);
 	sch_copy(&wire_volume_schema, LIST_ADD(&s->found.volumes), &w);
 }
@@ -124,6 +144,7 @@ static void run(struct work *w)
 {
 	struct survey *s = CONTAINER_OF(w, struct survey, w);
 	CLEAN_STRS struct str_list names = { 0 };
+	folders_register(agent_of(w)->volumes_dir, &s->folders);
 	s->failed = !volumes_list(agent_of(w)->volumes_dir, &names);
 	s->until = clock_mono_ns() + s->patience_ns;
 	for (size_t i = 0; i < names.n; i++)
@@ -206,12 +227,14 @@ static void done(struct work *w, int status)
 	s->cb(s->arg, s->failed ? NULL : &s->found);
 	sch_clear(&wire_volumes_schema, &s->found);
 	map_fini(&s->of_services);
+	strs_clear(&s->folders);
 }
 
 void agent_survey_volumes(struct agent *a, int64_t patience_ns, agent_survey_fn cb, void *arg)
 {
 	struct survey *s = XNEW(struct survey);
 	*s = (struct survey){ .patience_ns = patience_ns, .cb = cb, .arg = arg };
+	strs_add_all(&s->folders, &a->new_folders);
 	MAP_FOREACH(&a->tasks, e) {
 		const struct atask *t = e->value;
 		if (!a->binds_noted) /* an earlier release may have started it */

@@ -7,6 +7,7 @@
 
 #include "base/os/clock.h"
 #include "base/os/log.h"
+#include "base/spec/folders.h"
 #include "control/agent/core/work.h"
 #include "control/agent/volume/holds.h"
 #include "control/agent/volume/stamps.h"
@@ -14,6 +15,7 @@
 #include "control/agent/volume/volume_options.h"
 #include "control/blocking/remote.h"
 #include "control/model/volumes/standby.h"
+#include "control/model/volumes/volumes.h"
 
 /* ---- users ------------------------------------------------------------------------------------ */
 
@@ -23,6 +25,8 @@ static bool uses(const struct atask *t, const char *name)
 	const struct md_container_spec *c = t->rec.task.spec.container;
 	if (t->rec.removed || t->forget)
 		return false;
+	if (folder_is_name(name))
+		return t->sm.phase != TK_END && md_task_mounts(&t->rec.task, name, MD_MOUNTS_ALL);
 	for (size_t i = 0; c && i < c->mounts.n; i++) {
 		const struct md_mount *m = &c->mounts.v[i];
 		if ((m->type == MD_MOUNT_VOLUME || m->type == MD_MOUNT_UNSET) && streq(m->source, name))
@@ -117,7 +121,7 @@ void agent_each_volume(struct agent *a, bool (*fn)(void *arg, const struct agent
 	bool more = true;
 	for (size_t i = 0; i < names.n && more; i++) {
 		struct agent_volume v;
-		if (volume_read(a->volumes_dir, names.v[i], &v))
+		if (folder_is_name(names.v[i]) || volume_read(a->volumes_dir, names.v[i], &v))
 			continue;
 		more = fn(arg, &v);
 		sch_clear(&agent_volume_schema, &v);
@@ -147,6 +151,9 @@ static int check(const struct agent_volume *v, struct mesh_err *err)
 		                 "create %.64s: \"%.64s\" includes invalid characters for a local volume name, only "
 		                 "\"[a-zA-Z0-9][a-zA-Z0-9_.-]\" are allowed",
 		                 v->name, v->name);
+	if (folder_is_name(v->name))
+		return mesh_fail(err, MESH_E_INVALID, "create %s: such a name stands for a folder: mount its path",
+		                 v->name);
 	int rc = volume_options_check(&v->options, err);
 	return rc ? mesh_wrap(err, rc, "create %s", v->name) : 0;
 }
@@ -288,9 +295,10 @@ int agent_volume_remove(struct agent *a, const char *name, bool force, struct me
 	if (rc)
 		return force ? 0 : rc;
 	rc = volume_check_unused(a, name, err);
-	if (!rc)
+	/* The files of a folder stay where they are. */
+	if (!rc && !v.path)
 		rc = unmount(a, v.mountpoint, err);
-	if (!rc && remote_path(getpid(), a->volumes_dir, v.mountpoint))
+	if (!rc && !v.path && remote_path(getpid(), a->volumes_dir, v.mountpoint))
 		rc = mesh_fail(err, MESH_E_CONFLICT, "remove %s: a share is mounted in %s: unmount it first", name,
 		               v.mountpoint);
 	if (!rc) {

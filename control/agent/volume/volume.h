@@ -9,7 +9,7 @@
 #include "control/agent/oci/spec.h"
 #include "control/agent/volume/volume_disk.h"
 
-/* In the order of their names; v is borrowed. */
+/* In the order of their names; v is borrowed. It leaves out folders, which are bind mounts for the Engine API. */
 void agent_each_volume(struct agent *a, bool (*fn)(void *arg, const struct agent_volume *v), void *arg);
 /* out is cleared by the caller (agent_volume_schema). MESH_E_NOT_FOUND "get x: no such volume". */
 int agent_volume_get(struct agent *a, const char *name, struct agent_volume *out, struct mesh_err *err) MESH_MUST_CHECK;

@@ -15,6 +15,7 @@
 #include "base/os/io.h"
 #include "base/os/log.h"
 #include "base/core/mem.h"
+#include "control/agent/volume/folder.h"
 #include "control/agent/volume/lock.h"
 
 #define META_MAX (1u << 20)
@@ -31,7 +32,8 @@ SCHEMA(SF(1, STR, "Name", name, 0),
        SF_OBJ(7, "stamp", stamp, &md_stamp_schema, SCH_INTERNAL),
        SF(8, I64, "taken_at", taken_at, SCH_INTERNAL),
        SF_OBJ(9, "pass", pass, &md_pass_schema, SCH_INTERNAL),
-       SF_LIST(10, "passes", passes, &md_pass_schema, SCH_INTERNAL));
+       SF_LIST(10, "passes", passes, &md_pass_schema, SCH_INTERNAL),
+       SF(11, STR, "path", path, SCH_INTERNAL));
 #undef T
 
 bool volume_name_ok(const char *name)
@@ -60,7 +62,7 @@ int volume_read(const char *dir, const char *name, struct agent_volume *out)
 		return rc;
 	}
 	free(out->mountpoint);
-	out->mountpoint = xasprintf("%s/%s/_data", dir, name);
+	out->mountpoint = out->path ? xstrdup(out->path) : xasprintf("%s/%s/_data", dir, name);
 	return 0;
 }
 
@@ -84,7 +86,8 @@ struct wire_volume *volume_find(const char *dir, const char *name, struct wire_v
 	if (rc == MESH_E_NOT_FOUND && (!known || access(note, F_OK)))
 		return NULL;
 	out->name = xstrdup(name);
-	out->missing = rc || is_absent(v.mountpoint);
+	/* A folder that its owner has deleted is empty, and the next task makes it again. */
+	out->missing = rc || (!v.path && is_absent(v.mountpoint));
 	if (out->missing)
 		return out;
 	out->created_at = v.created_at;
@@ -287,8 +290,11 @@ static void each_folder(const char *dir, void (*fn)(const char *dir, const char 
 static void sweep_one(const char *dir, const char *name)
 {
 	CLEAN_FREE char *path = xasprintf("%s/%s", dir, name);
-	if (starts_with(name, ".gone-"))
-		fs_remove_tree(path);
+	if (!starts_with(name, ".gone-"))
+		return;
+
+	folder_discard_incoming(path);
+	fs_remove_tree(path);
 }
 
 void volumes_sweep(const char *dir)

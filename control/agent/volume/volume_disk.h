@@ -17,6 +17,7 @@ struct agent_volume {
 	struct str_map labels, options;
 	int64_t created_at;
 	char *mountpoint;
+	char *path; /* A folder (folder.h) has its files here, and this is also its mountpoint. It is NULL for other volumes. */
 	struct md_stamp stamp;
 	/* As in struct md_volume_copy: */
 	int64_t taken_at;

@@ -51,6 +51,9 @@ void agent_volumes_keep(struct agent *a, const struct wire_moves *said)
 	set_names(&a->kept_volumes, said ? &said->kept : NULL);
 	set_names(&a->old_volumes, said ? &said->old : NULL);
 	set_names(&a->last_volumes, said ? &said->last : NULL);
+	strs_clear(&a->new_folders);
+	if (said)
+		strs_add_all(&a->new_folders, &said->folders);
 	CLEAN_FREE char *text = as_text(&a->kept_volumes);
 	if (!streq(before, text) && fs_write(path, text, strlen(text), 0600, FS_CACHED, &err))
 		log_warn("cannot store which volumes services need reason=\"%s\"", err.msg);

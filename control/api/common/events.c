@@ -579,22 +579,6 @@ static void on_volume_note(struct api *a, const struct md_task *old, const struc
 	api_event(a, "swarm", "service", "volume", t->service.s, &attrs);
 }
 
-void api_on_node_removed(struct api *a, const struct store *s, const struct md_node *n)
-{
-	LIST_EACH(&n->folders, const struct md_folder, f) {
-		const struct md_service *svc = store_by_name(s, STORE_SERVICE, f->service);
-		if (!svc)
-			continue;
-		CLEAN_SMAP struct str_map attrs = { 0 };
-		CLEAN_FREE char *reason =
-			xasprintf("folder %s is on %s, which was removed: tasks start without its files", f->path,
-		                  md_node_name(n));
-		smap_set(&attrs, "name", f->service);
-		smap_set(&attrs, "reason", reason);
-		api_event(a, "swarm", "service", "volume", svc->meta.id, &attrs);
-	}
-}
-
 /* Tells of each port that has failed in the list, and not in the other. Short stalls would push out all other events. */
 static void tell_ports(struct api *a, const struct md_task *t, const char *action, const struct dp_port_states *list,
                        const struct dp_port_states *other)

@@ -14,7 +14,5 @@ void api_event(struct api *a, const char *scope, const char *type, const char *a
 void api_on_store_event(void *api, const struct store_event *ev);
 /* After the event of a node that has become DOWN: says which services wait for it. */
 void api_on_node_down(struct api *a, const struct store *s, const struct md_node *n);
-/* After the event of a node's removal: says which services had a folder on it. */
-void api_on_node_removed(struct api *a, const struct store *s, const struct md_node *n);
 /* After each event of the store: says which services its command has made more open. */
 void api_on_openings(struct api *a, const struct store *s, const struct store_event *ev);

@@ -104,7 +104,9 @@ struct api_backup_ops {
 struct api_restore;
 struct api_restore_request {
 	const char *passphrase, *advertise_addr, *listen_addr, *data_path_addr; /* addresses may be NULL */
-	bool paused; /* this node gets the availability "pause" */
+	bool paused;        /* this node gets the availability "pause" */
+	const char *backup; /* The state is that of the repository's backup of this name. It may be NULL. */
+	bool drill;
 };
 struct api_restore_ops {
 	void (*on_more)(void *arg); /* after restore_data took less than it was given */

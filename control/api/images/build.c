@@ -18,6 +18,7 @@ struct building {
 	struct images *images;
 	struct stream *stream;
 	bool began, done, quiet, buildkit;
+	bool tells_bases;
 	struct str_list tags;
 };
 
@@ -73,8 +74,12 @@ static void say_text(struct building *b, const char *fmt, ...)
 static void on_line(void *arg, const struct images_line *line)
 {
 	struct building *b = arg;
-	if (!b->quiet)
+	if (line->kind == IMAGES_LINE_BASE) {
+		if (b->tells_bases)
+			say(b, json_pack("{s:s}", "meshBase", line->text));
+	} else if (!b->quiet) {
 		say_text(b, "%s\n", line->text);
+	}
 }
 
 static void on_built(void *arg, int code, const struct image *i, const struct mesh_err *err)
@@ -337,6 +342,7 @@ void api_build(struct req *r)
 		struct building *b = XNEW(struct building);
 		b->r = req_ref(r);
 		b->quiet = req_flag(r, "q");
+		b->tells_bases = req_flag(r, "meshBases");
 		b->buildkit = streq(req_query(r, "version"), "2");
 		strs_add_all(&b->tags, &spec.tags);
 		add_texts(r, &spec.args);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The swarm to a file and back: GET /_mesh/swarm/backup, POST /_mesh/swarm/restore. The passphrase is in a header, in base64. */
+#include "base/os/clock.h"
 #include "base/text/base64.h"
 #include "base/core/mem.h"
 #include "control/api/mesh/handlers.h"
@@ -155,7 +156,9 @@ static void on_done(void *arg, int code, const char *node, const struct mesh_err
 	restoring_free(x);
 }
 
-void api_mesh_restore(struct req *r)
+enum restore_kind { RESTORE_PLAIN, RESTORE_DRILL };
+
+static void restore(struct req *r, enum restore_kind kind)
 {
 	static const struct body_ops taker = { on_body, on_body_end, on_body_gone };
 	static const struct api_restore_ops ops = { on_more, on_done };
@@ -170,6 +173,12 @@ void api_mesh_restore(struct req *r)
 		          "this node is part of a swarm: a backup is restored on a node that is in none (swarm leave)");
 		return;
 	}
+	int64_t saved_at;
+	const char *backup = req_query(r, "backup");
+	if (backup ? clock_parse(backup, &saved_at) != 0 : kind == RESTORE_DRILL) {
+		req_error(r, 400, "backup must be the name of a backup, such as 2027-01-31T03:00:00Z");
+		return;
+	}
 	char *passphrase = take_passphrase(r);
 	if (!passphrase)
 		return;
@@ -177,10 +186,23 @@ void api_mesh_restore(struct req *r)
 		                         .advertise_addr = req_query(r, "advertiseAddr"),
 		                         .listen_addr = req_query(r, "listenAddr"),
 		                         .data_path_addr = req_query(r, "dataPathAddr"),
-		                         .paused = req_flag(r, "pause") };
+		                         .paused = req_flag(r, "pause"),
+		                         .backup = backup,
+		                         .drill = kind == RESTORE_DRILL };
 	struct restoring *x = XNEW(struct restoring);
 	*x = (struct restoring){ .r = req_ref(r), .ops = r->api->ops, .body = true };
 	x->op = r->api->ops->restore_open(r->api->arg, &q, &ops, x);
 	drop_passphrase(passphrase);
 	req_take_body(r, &taker, x);
+}
+
+void api_mesh_restore(struct req *r)
+{
+	restore(r, RESTORE_PLAIN);
+}
+
+/* A drill has a route of its own, because an earlier daemon would ignore a parameter. */
+void api_mesh_drill(struct req *r)
+{
+	restore(r, RESTORE_DRILL);
 }

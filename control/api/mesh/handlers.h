@@ -42,3 +42,4 @@ api_handler api_mesh_task_list, api_mesh_images_of_nodes;
 /* Writes a node's part of GET /_mesh/images. im may be NULL. */
 struct images;
 void api_images_tell(struct images *im, struct jw *w);
+void api_mesh_drill(struct req *r);

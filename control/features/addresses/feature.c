@@ -6,6 +6,7 @@
 #include "control/manager/dispatcher/dispatcher.h"
 #include "control/manager/dispatcher/world.h"
 #include "control/manager/orchestrator/step/state.h"
+#include "control/manager/store/restoring.h"
 #include "control/model/labels/egress.h"
 #include "control/model/labels/labels.h"
 #include "control/model/objects/levels.h"
@@ -67,7 +68,7 @@ static bool fill_address(const struct store *s, const struct world_ref *ref, voi
 {
 	struct dp_address *o = ((struct dp_change *)change)->address;
 	const struct md_address *a = store_get(s, STORE_ADDRESS, ref->id);
-	if (!a || a->state == MD_ADDRESS_REFUSED)
+	if (!a || a->state == MD_ADDRESS_REFUSED || restoring_is_drill(s))
 		return false;
 	o->addr = xstrdup(a->addr);
 	strs_add_all(&o->nodes, &a->nodes);
@@ -83,7 +84,7 @@ static const struct world_kind kinds[] = { { 'a', MD_ADDRESS_LEVEL, &world_datap
 
 static void mark(struct disp *d, const struct store_event *ev)
 {
-	disp_mark_stored(d, 'a', STORE_ADDRESS, ev);
+	disp_mark_stored(d, 'a', STORE_ADDRESS, ev && restoring_changes(ev) ? NULL : ev);
 }
 
 static bool outdates(const struct str_map *new, const struct str_map *labels)

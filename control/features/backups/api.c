@@ -8,6 +8,7 @@
 #include "control/features/backups/runs.h"
 #include "control/features/backups/targets.h"
 #include "control/manager/store/needed_images.h"
+#include "control/manager/store/restoring.h"
 #include "control/rpc/ask.h"
 
 #define NOT_CONFIGURED "the cluster makes no backups: see 'meshctl backup configure --help'"
@@ -58,6 +59,10 @@ static int remove_settings(struct req *r, struct store_tx *tx, struct mesh_err *
 {
 	if (!backup_get(r->store))
 		return mesh_fail(err, MESH_E_NOT_FOUND, NOT_CONFIGURED);
+	if (restoring_is_drill(r->store))
+		return mesh_fail(
+			err, MESH_E_CONFLICT,
+			"this cluster is a drill, which would end with these settings. It makes no backups anyway");
 
 	store_tx_delete(tx, STORE_BACKUP, MD_BACKUP_ID);
 	return 0;
@@ -83,7 +88,47 @@ static void api_backup_run(struct req *r)
 	req_change(r, request_run, req_reply_ok);
 }
 
+static int cancel_run(struct req *r, struct store_tx *tx, struct mesh_err *err)
+{
+	const struct md_backup *b = backup_get(r->store);
+	if (!b)
+		return mesh_fail(err, MESH_E_NOT_FOUND, NOT_CONFIGURED);
+	if (!b->status.started_at && !b->status.asked)
+		return mesh_fail(err, MESH_E_CONFLICT, "no run is under way");
+
+	backup_cancel_run(tx);
+	return 0;
+}
+
+static void api_backup_cancel(struct req *r)
+{
+	req_change(r, cancel_run, req_reply_ok);
+}
+
+static int resume(struct req *r, struct store_tx *tx, struct mesh_err *err)
+{
+	if (!backup_get(r->store))
+		return mesh_fail(err, MESH_E_NOT_FOUND, NOT_CONFIGURED);
+
+	backup_end_pause(tx);
+	return 0;
+}
+
+static void api_backup_resume(struct req *r)
+{
+	req_change(r, resume, req_reply_ok);
+}
+
 /* ---- images ---- */
+
+/* The next push of a followed stack needs the images that it is built from. */
+static void saved_images(const struct store *s, struct map *out)
+{
+	needed_images(s, out);
+	STORE_EACH(s, STORE_FOLLOW, struct md_follow, f)
+		for (size_t i = 0; f->repository && i < f->status.bases.n; i++)
+			map_put(out, f->status.bases.v[i], f->stack);
+}
 
 struct holder {
 	const char *node;
@@ -171,7 +216,7 @@ static void answer_images(struct req *r, const struct store *s, const struct map
 	}
 
 	struct jw w = jw_begin('[');
-	needed_images(s, &needed);
+	saved_images(s, &needed);
 	MAP_FOREACH(&needed, e)
 		write_image(&w, api_images(r->api), s, &all, e->key);
 	req_reply_close(r, 200, &w);
@@ -184,7 +229,7 @@ static void api_backup_images(struct req *r)
 {
 	CLEAN_MAP struct map needed = { 0 };
 	CLEAN_STRS struct str_list images = { 0 };
-	needed_images(r->store, &needed);
+	saved_images(r->store, &needed);
 	MAP_FOREACH(&needed, e)
 		strs_add(&images, e->key);
 
@@ -233,6 +278,8 @@ const struct route backups_routes[] = {
 	{ "POST", "/_mesh/backup", api_backup_configure, R_MANAGER },
 	{ "DELETE", "/_mesh/backup", api_backup_remove, R_MANAGER },
 	{ "POST", "/_mesh/backup/run", api_backup_run, R_MANAGER },
+	{ "POST", "/_mesh/backup/cancel", api_backup_cancel, R_MANAGER },
+	{ "POST", "/_mesh/backup/resume", api_backup_resume, R_MANAGER },
 	{ "POST", "/_mesh/backup/images", api_backup_images, R_MANAGER },
 	{ "POST", "/_mesh/backup/targets", api_backup_targets, R_MANAGER },
 	{ 0 },

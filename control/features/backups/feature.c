@@ -25,6 +25,8 @@ static void restored(struct store_tx *tx, const char *self)
 	b->status.paused = true;
 	b->status.asked = false;
 	b->status.started_at = 0;
+	free(TAKE(b->status.progress));
+	free(TAKE(b->status.waiting));
 }
 
 static void prom(const struct store *s, int64_t now, struct buf *out)
@@ -49,6 +51,7 @@ static void prom(const struct store *s, int64_t now, struct buf *out)
 extern const struct route backups_routes[];
 extern const struct feature_findings backups_findings;
 extern const struct feature_jobs backups_jobs;
+extern const struct node_hooks backups_node;
 
 const struct feature backups_feature = {
 	.check_secret_removal = check_secret_removal,
@@ -57,4 +60,5 @@ const struct feature backups_feature = {
 	.routes = backups_routes,
 	.findings = &backups_findings,
 	.jobs = &backups_jobs,
+	.node = &backups_node,
 };

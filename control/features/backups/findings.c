@@ -13,6 +13,17 @@ static char *describe_problem(const struct md_backup *b, int64_t now, const char
 	const struct md_backup_status *st = &b->status;
 	char span[CLOCK_TEXT_MAX];
 
+	if (st->drill) {
+		*remedy = "discard the cluster when the drill is over. Only if it is to replace the original, end the "
+		          "drill";
+		return xstrdup("this cluster is a drill: backups, following, pools, scheduled jobs, certificates, "
+		               "cluster addresses and notices are paused");
+	}
+	if (st->restored_from) {
+		*remedy = "when the volumes are back and the original is gone for good, resume them";
+		return xstrdup(
+			"backups are paused because the swarm was restored, and no stack follows its repository");
+	}
 	if (st->paused) {
 		*remedy = "when the volumes are back, resume them";
 		return xstrdup("backups are paused because the swarm was restored");
@@ -31,7 +42,7 @@ static char *describe_problem(const struct md_backup *b, int64_t now, const char
 
 static int severity_of(const struct md_backup *b, int64_t now)
 {
-	return backup_is_late(b, now) ? FINDING_ERROR : FINDING_WARNING;
+	return backup_is_late(b, now) && !b->status.drill ? FINDING_ERROR : FINDING_WARNING;
 }
 
 static void of_cluster(const struct store *s, int64_t now, struct findings *out)
@@ -46,6 +57,10 @@ static void of_cluster(const struct store *s, int64_t now, struct findings *out)
 		finding_mend(finding_add(out, severity_of(b, now), CAUSE, NULL, NULL, "%s", text),
 		             "%s: meshctl backup run", remedy);
 
+	if (b->status.waiting)
+		finding_add(out, FINDING_WARNING, CAUSE, NULL,
+		            "check the repository, or end the run: meshctl backup run --cancel",
+		            "the backup waits for the repository: %s", b->status.waiting);
 	for (size_t i = 0; i < b->status.warnings.n; i++)
 		finding_add(out, FINDING_INFO, CAUSE, NULL, NULL, "%s", b->status.warnings.v[i]);
 	if (b->notify && b->notify->error)
@@ -76,9 +91,10 @@ static void of_subject(struct inquiry *q, const struct why_subject *subject)
 }
 
 /* The finding is only a note, because a warning would pass for the reason why the service fails. */
-static void note_volume(struct inquiry *q, const struct md_backup *b, const char *name)
+static void note_volume(struct inquiry *q, const struct md_backup *b, const struct md_volume *v)
 {
-	int64_t saved_at = md_backup_time(b, name);
+	const char *name = md_volume_title(v);
+	int64_t saved_at = md_backup_time(b, v->name);
 	struct finding *f;
 	if (saved_at)
 		f = why_add(q, FINDING_INFO, FOUND_BACKUP, "the last backup of volume %s was made %s ago", name,
@@ -103,7 +119,7 @@ static void of_data(struct inquiry *q)
 		md_task_volumes(t, MD_MOUNTS_ALL, &names);
 	STORE_EACH(q->s, STORE_VOLUME, struct md_volume, v)
 		if (strs_has(&names, v->name) || md_volume_copy_of(v, q->service->spec.name))
-			note_volume(q, b, v->name);
+			note_volume(q, b, v);
 }
 
 const struct feature_findings backups_findings = {

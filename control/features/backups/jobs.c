@@ -1,14 +1,17 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The leader's runs of backups, and its posts about them. A run that the store shows as started is made by whoever leads. */
 #include "base/os/log.h"
+#include "base/text/utf8.h"
 #include "control/api/common/notice.h"
 #include "control/effects/jobs.h"
 #include "control/features/backups/runs.h"
 #include "control/manager/dispatcher/dispatcher.h"
 #include "control/model/json.h"
+#include "control/model/objects/levels.h"
 
 #define RUN_S (48 * 3600)
 #define POST_S 60
+#define TEXT_MAX 500
 #define POLL_NS (250 * NS_PER_MS)
 #define POLLS_MAX 120 /* The wait has a limit, because a node that keeps losing its connection stays ready. */
 
@@ -17,7 +20,8 @@ struct backups {
 	bool run_in_tx, post_in_tx; /* The job's result is in the transaction under way. */
 	int64_t event_at;           /* The post is about the event of this time. */
 	int64_t post_due;
-	unsigned polls; /* The run has been put off this often for an unconnected node. */
+	unsigned polls;           /* The run has been put off this often for an unconnected node. */
+	char *progress, *waiting; /* The run has said this last. */
 };
 
 struct search {
@@ -53,14 +57,57 @@ static bool awaits_node(struct runner *r)
 	return true;
 }
 
-static void start_run(struct runner *r, const struct md_backup *b)
+static char *text_after(const char *line, const char *word)
+{
+	const char *text = line + strlen(word);
+	return xstrndup(text, utf8_span(text, strnlen(text, TEXT_MAX)));
+}
+
+static void on_line(void *arg, const char *line)
+{
+	struct runner *r = arg;
+	struct backups *jobs = r->data;
+
+	if (starts_with(line, "progress ")) {
+		free(TAKE(jobs->waiting));
+		free(jobs->progress);
+		jobs->progress = text_after(line, "progress ");
+	} else if (starts_with(line, "waiting ")) {
+		free(jobs->waiting);
+		jobs->waiting = text_after(line, "waiting ");
+	}
+	runner_wake(r);
+}
+
+static void store_progress(const struct backups *jobs, const struct md_backup *b, struct store_tx *tx)
+{
+	if (store_level(store_tx_base(tx)) < MD_FOLDERS_LEVEL)
+		return;
+	if (streq(b->status.progress, jobs->progress) && streq(b->status.waiting, jobs->waiting))
+		return;
+
+	struct md_backup *edited = store_tx_edit(tx, STORE_BACKUP, MD_BACKUP_ID);
+	str_set(&edited->status.progress, jobs->progress);
+	str_set(&edited->status.waiting, jobs->waiting);
+}
+
+static void drop_run(struct backups *jobs)
+{
+	job_free(TAKE(jobs->run));
+	free(TAKE(jobs->progress));
+	free(TAKE(jobs->waiting));
+}
+
+static void start_run(struct runner *r)
 {
 	static const char *const argv[] = { "meshctl", "backup", "job", NULL };
 	struct backups *jobs = r->data;
 	struct buf input = { 0 };
 
-	backup_job_input(b, &input);
-	jobs->run = job_spawn(r, &(struct job_spec){ argv, .seconds = RUN_S, .input = &input });
+	CLEAN_FREE char *cache = xasprintf("%s/restic-cache", r->env->state_dir);
+	backup_job_input(r->env->store, cache, &input);
+	jobs->run = job_spawn(
+		r, &(struct job_spec){ argv, .seconds = RUN_S, .input = &input, .on_line = on_line, .arg = r });
 	buf_fini_secret(&input);
 }
 
@@ -78,6 +125,7 @@ static void pass_run(struct runner *r, const struct md_backup *b, struct store_t
 {
 	struct backups *jobs = r->data;
 	if (!b->status.started_at) {
+		drop_run(jobs); /* It may have been cancelled. */
 		runner_due(r, backup_start_if_due(tx, b));
 		return;
 	}
@@ -86,13 +134,15 @@ static void pass_run(struct runner *r, const struct md_backup *b, struct store_t
 		if (awaits_node(r))
 			runner_due(r, r->now + POLL_NS);
 		else
-			start_run(r, b);
+			start_run(r);
 		return;
 	}
 
 	jobs->run_in_tx = jobs->run->ended;
 	if (jobs->run->ended)
 		end_run(jobs->run, tx);
+	else
+		store_progress(jobs, b, tx);
 }
 
 static void start_post(struct runner *r, const struct md_backup *b)
@@ -159,7 +209,7 @@ static void settled(struct runner *r, bool applied)
 {
 	struct backups *jobs = r->data;
 	if (applied && jobs->run_in_tx)
-		job_free(TAKE(jobs->run));
+		drop_run(jobs);
 	if (applied && jobs->post_in_tx)
 		job_free(TAKE(jobs->post));
 
@@ -171,7 +221,7 @@ static void settled(struct runner *r, bool applied)
 static void close_all(struct runner *r)
 {
 	struct backups *jobs = r->data;
-	job_free(jobs->run);
+	drop_run(jobs);
 	job_free(jobs->post);
 	*jobs = (struct backups){ 0 };
 }

@@ -8,12 +8,14 @@
 #include "control/manager/store/restoring.h"
 #include "control/model/calendar/cron.h"
 #include "control/model/json.h"
+#include "control/model/objects/levels.h"
 #include "control/model/volumes/volumes.h"
 
 #define SETTINGS_MAX (64u << 10)
 #define KEEP_MAX_DAYS 3660
 #define DEFAULT_KEEP_DAYS 14
 #define DEFAULT_TIME "03:00"
+#define LEFT_OUT_BACKUPS 30 /* The store keeps what was left out for so many backups, and so many paths for each. */
 #define DAY_NS (86400 * NS_PER_SEC)
 
 #define T backup_result
@@ -151,6 +153,20 @@ static int set_notify(struct store_tx *tx, struct md_backup *b, const struct md_
 	return notice_check(store_tx_base(tx), n, err);
 }
 
+/* A drill goes on with another repository. */
+static void forget_repository(struct md_backup_status *st)
+{
+	struct md_backup_status kept = { .runs = st->runs, .writer = TAKE(st->writer) };
+	if (st->drill) {
+		kept.paused = kept.drill = true;
+		kept.restored_at = st->restored_at;
+		kept.restored_from = TAKE(st->restored_from);
+	}
+
+	sch_clear(&md_backup_status_schema, st);
+	*st = kept;
+}
+
 int backup_configure(struct store_tx *tx, const struct md_backup *given, struct mesh_err *err)
 {
 	if (store_level(store_tx_base(tx)) < MD_BACKUP_LEVEL)
@@ -162,11 +178,8 @@ int backup_configure(struct store_tx *tx, const struct md_backup *given, struct 
 		b = store_tx_create(tx, STORE_BACKUP, MD_BACKUP_ID);
 
 	struct md_backup_status *st = &b->status;
-	if (given->spec.repository && !streq(given->spec.repository, b->spec.repository)) {
-		uint64_t runs = st->runs;
-		sch_clear(&md_backup_status_schema, st);
-		*st = (struct md_backup_status){ .runs = runs };
-	}
+	if (given->spec.repository && !streq(given->spec.repository, b->spec.repository))
+		forget_repository(st);
 
 	merge_spec(&b->spec, &given->spec);
 	set_defaults(&b->spec);
@@ -220,6 +233,16 @@ static void end_restore(struct store_tx *tx)
 	}
 }
 
+void backup_end_pause(struct store_tx *tx)
+{
+	struct md_backup *b = store_tx_edit(tx, STORE_BACKUP, MD_BACKUP_ID);
+
+	b->status.paused = b->status.drill = false;
+	b->status.restored_at = 0;
+	free(TAKE(b->status.restored_from));
+	end_restore(tx);
+}
+
 int64_t backup_start_if_due(struct store_tx *tx, const struct md_backup *b)
 {
 	int64_t now = store_tx_now(tx);
@@ -237,18 +260,24 @@ int64_t backup_start_if_due(struct store_tx *tx, const struct md_backup *b)
 		return st->next_at;
 
 	st->started_at = now;
-	st->asked = st->paused = false;
-	end_restore(tx);
+	st->asked = false;
+	if (!st->restored_from) /* Else the run first looks for later backups of the original. */
+		backup_end_pause(tx);
 	return INT64_MAX;
 }
 
-void backup_job_input(const struct md_backup *b, struct buf *out)
+void backup_job_input(const struct store *s, const char *cache, struct buf *out)
 {
+	const struct md_backup *b = backup_get(s);
 	struct jw w = jw_begin('{');
 	md_json_members(&w, &md_backup_spec_schema, &b->spec, 0, md_backup_spec_schema.n);
 	jw_kstrs(&w, "Env", &b->spec.env);
 	jw_kbool(&w, "Create", !b->status.opened);
 	jw_kint(&w, "Reads", b->status.reads);
+	jw_kstr(&w, "Cache", cache);
+	jw_kbool(&w, "Reuses", store_level(s) >= MD_FOLDERS_LEVEL);
+	jw_kstr(&w, "Writer", b->status.writer);
+	jw_kstr(&w, "RestoredFrom", b->status.restored_from);
 	jw_close(&w, '}');
 	*out = w.b;
 }
@@ -273,6 +302,19 @@ static void set_volumes(const struct store *s, struct md_backup_status *st, cons
 	}
 }
 
+static void add_kept(const struct store *s, struct md_backup_status *st, const struct md_backup_kept *given)
+{
+	struct md_backup_kept *kept = LIST_ADD(&st->kept);
+	*kept = (struct md_backup_kept){ .name = xstrdup(given->name), .complete = given->complete };
+	if (store_level(s) < MD_FOLDERS_LEVEL)
+		return;
+
+	kept->damaged = given->damaged;
+	kept->writer = xstrdup(given->writer);
+	for (size_t i = 0; st->kept.n <= LEFT_OUT_BACKUPS && i < MIN(given->left_out.n, LEFT_OUT_BACKUPS); i++)
+		strs_addf(&kept->left_out, "%.300s", given->left_out.v[i]);
+}
+
 void backup_ended(struct store_tx *tx, const struct backup_result *r)
 {
 	struct md_backup *b = store_tx_edit(tx, STORE_BACKUP, MD_BACKUP_ID);
@@ -289,7 +331,7 @@ void backup_ended(struct store_tx *tx, const struct backup_result *r)
 		sch_list_clear(&md_backup_kept_schema, &st->kept);
 	}
 	for (size_t i = 0; i < MIN(r->kept.n, BACKUP_KEPT_MAX); i++)
-		sch_copy(&md_backup_kept_schema, LIST_ADD(&st->kept), &r->kept.v[i]);
+		add_kept(store_tx_base(tx), st, &r->kept.v[i]);
 	if (r->read)
 		st->reads++;
 
@@ -307,6 +349,19 @@ void backup_ended(struct store_tx *tx, const struct backup_result *r)
 	st->runs++;
 	st->started_at = 0;
 	st->ended_at = now;
+	free(TAKE(st->progress));
+	free(TAKE(st->waiting));
+}
+
+void backup_cancel_run(struct store_tx *tx)
+{
+	struct md_backup *b = store_tx_edit(tx, STORE_BACKUP, MD_BACKUP_ID);
+	SCH_LOCAL(backup_result, result);
+
+	strs_add(&result.errors, "the run was cancelled");
+	b->status.asked = false;
+	b->status.repeats = true; /* It counts as the second attempt. */
+	backup_ended(tx, &result);
 }
 
 /* ---- notices ---- */
@@ -316,7 +371,7 @@ int64_t backup_notice(const struct md_backup *b, int64_t now, struct buf *json)
 	const struct md_backup_status *st = &b->status;
 	int64_t failed_at = st->errors.n ? st->ended_at : 0;
 	int64_t late_at = backup_is_late(b, now) ? st->due_at + BACKUP_LATE_NS : 0;
-	if (!b->notify || MAX(failed_at, late_at) <= b->notify->failure)
+	if (!b->notify || st->drill || MAX(failed_at, late_at) <= b->notify->failure)
 		return 0;
 
 	bool has_failed = failed_at > b->notify->failure;

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role:   the settings of backups, when a run is due, and what its end changes in the store. Pure, but for reading time zones.
- * Input:  of "meshctl backup job": JSON with Repository, Env, Keep, Create (a missing repository may be made) and
- *         Reads (how many parts were read back).
+ * Input:  of "meshctl backup job": JSON with Repository, Env, Keep, Create (a missing repository may be made),
+ *         Reads (how many parts were read back), Cache (a folder), Reuses (all managers know backups that share snapshots),
+ *         and Writer and RestoredFrom of the status.
+ * Says:   lines on standard error: "progress TEXT" and "waiting TEXT".
  * Output: JSON of struct backup_result.
  */
 #pragma once
@@ -30,7 +32,11 @@ char *backup_repository_shown(const struct md_backup *b);
 
 /* Marks a run as started if one is due. Returns when to ask again. */
 int64_t backup_start_if_due(struct store_tx *tx, const struct md_backup *b);
-void backup_job_input(const struct md_backup *b, struct buf *out);
+void backup_job_input(const struct store *s, const char *cache, struct buf *out);
+/* Ends the pause after a restore. */
+void backup_end_pause(struct store_tx *tx);
+/* Ends the run under way as failed. It is not repeated. */
+void backup_cancel_run(struct store_tx *tx);
 
 struct backup_result {
 	bool opened;             /* The repository exists, and `kept` lists its backups. */

@@ -27,7 +27,8 @@ static SCHEMA(SF(1, STR, "Volume", volume, 0),
               SF(9, BOOL, "Options", options, 0),
               SF(10, TIME, "SavedAt", saved_at, 0),
               SF(11, BOOL, "Missed", missed, SCH_READONLY),
-              SF(12, BOOL, "Bound", bound, SCH_READONLY));
+              SF(12, BOOL, "Bound", bound, SCH_READONLY),
+              SF(13, STR, "Path", path, 0));
 #undef T
 
 #define T targets
@@ -184,11 +185,11 @@ static void keep(const struct choice *x, const struct md_node *n, enum copy_usag
 	if (x->t->missed)
 		x->t->why = xasprintf("node %s has begun with an empty volume. To replace that, stop its services, and "
 		                      "add: --volume %s --force",
-		                      md_node_name(n), x->t->volume);
+		                      md_node_name(n), x->t->path ?: x->t->volume);
 	else if (usage == COPY_IDLE)
 		x->t->why =
 			xasprintf("node %s has another copy with data. To go on with that: meshctl volume use %s %s",
-		                  md_node_name(n), x->t->volume, store_node_ref(x->s, n->meta.id, NULL));
+		                  md_node_name(n), x->t->path ?: x->t->volume, store_node_ref(x->s, n->meta.id, NULL));
 	else
 		x->t->why = xasprintf("node %s has data in it, or uses it", md_node_name(n));
 }

@@ -335,6 +335,7 @@ static void close_all(struct runner *r)
 
 const struct feature_jobs door_jobs = {
 	.size = sizeof(struct certs),
+	.rests_in_drill = true,
 	.pass = pass,
 	.close = close_all,
 	.settled = settled,

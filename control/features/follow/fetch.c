@@ -3,11 +3,15 @@
 
 #include "base/text/base64.h"
 #include "control/features/follow/requests.h"
+#include "control/manager/store/restoring.h"
 #include "control/manager/store/secret_text.h"
 #include "control/model/json.h"
 #include "control/model/labels/labels.h"
+#include "control/model/objects/levels.h"
 #include "control/model/objects/secret.h"
 #include "control/model/objects/task.h"
+
+#define BASES_MAX 100
 
 #define T follow_result
 SCHEMA(SF(1, STR, "Commit", commit, 0),
@@ -15,12 +19,18 @@ SCHEMA(SF(1, STR, "Commit", commit, 0),
        SF(3, STR, "Error", error, 0),
        SF(4, BOOL, "Final", final, 0),
        SF(5, STR, "log", log, SCH_INTERNAL),
-       SF(6, BOOL, "Arrived", arrived, 0));
+       SF(6, BOOL, "Arrived", arrived, 0),
+       SF(7, STRS, "Bases", bases, 0));
 #undef T
 
 bool follow_builds(const struct md_follow_status *st)
 {
 	return st->state == MD_FOLLOW_DEPLOYING && !st->release;
+}
+
+bool follow_is_held(const struct store *s, const struct md_follow *f)
+{
+	return f->repository && f->status.state != MD_FOLLOW_SUSPENDED && f->status.since < restoring_paused_at(s);
 }
 
 /* Errors of the registry count too, because it may deny access to a repository that does not exist yet. */
@@ -241,6 +251,12 @@ static void end_build(struct store_tx *tx, const struct md_follow *f, const stru
 	free(st->log);
 	st->message = xstrdup(r->error);
 	st->log = xstrdup(log_tail(r->log));
+
+	if (r->error || store_level(store_tx_base(tx)) < MD_FOLDERS_LEVEL)
+		return;
+	strs_clear(&st->bases);
+	for (size_t i = 0; i < r->bases.n && i < BASES_MAX; i++)
+		strs_add_once(&st->bases, r->bases.v[i]);
 }
 
 void follow_job_ended(struct store_tx *tx, const struct md_follow *f, const struct follow_result *r)

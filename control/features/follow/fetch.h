@@ -20,11 +20,14 @@
 struct follow_result {
 	char *commit, *host_keys, *error, *log;
 	bool final, arrived;
+	struct str_list bases;
 };
 extern const struct schema follow_result_schema;
 
 /* Returns true if a commit is to be built and released. In all other states the job only polls. */
 bool follow_builds(const struct md_follow_status *st);
+/* The pause after a restore holds a stack until its owner asks to follow it again. */
+bool follow_is_held(const struct store *s, const struct md_follow *f);
 int follow_job_input(const struct store *s, const struct md_follow *f, const char *folder, struct buf *out,
                      struct mesh_err *err) MESH_MUST_CHECK;
 /* Stores the result of a job that was started for the present state of f. A poll without news changes nothing. */

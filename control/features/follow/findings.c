@@ -73,6 +73,16 @@ static void assess_repository(struct inquiry *q, const struct md_follow *follow)
 	}
 }
 
+static void assess_hold(struct inquiry *q, const struct md_follow *follow)
+{
+	struct finding *f = why_add(q, FINDING_WARNING, FOUND_REPOSITORY,
+	                            "pushes are not deployed, because the cluster was restored from a backup");
+	finding_mend(
+		f,
+		"the next backup ends that pause. To deploy the branch's newest commit before that, follow it again");
+	finding_command(f, "meshctl stack follow %s", follow->stack);
+}
+
 static void assess_notify(struct inquiry *q, const struct md_follow *follow)
 {
 	struct finding *f = why_add(q, FINDING_WARNING, FOUND_WEBHOOK, "the end of a release was not posted%s: %s",
@@ -102,7 +112,9 @@ static void of_subject(struct inquiry *q, const struct why_subject *subject)
 
 		q->kind = WHY_STACK;
 		q->name = follow->stack;
-		if (follow->repository)
+		if (follow_is_held(q->s, follow))
+			assess_hold(q, follow);
+		else if (follow->repository)
 			assess_repository(q, follow);
 		if (follow->notify && follow->notify->error)
 			assess_notify(q, follow);

@@ -6,6 +6,7 @@
 #include "control/effects/jobs.h"
 #include "control/features/follow/fetch.h"
 #include "control/features/follow/webhook.h"
+#include "control/manager/store/restoring.h"
 #include "control/model/json.h"
 #include "control/model/wire/tasks.h"
 
@@ -143,8 +144,10 @@ static void pass(struct runner *r, struct store_tx *tx)
 		struct stack *s = MAP_ENSURE(&follower->stacks, f->meta.id, struct stack);
 		if (r->set_back)
 			s->fetch.due = s->post.due = 0;
-		pass_post(r, s, f, tx);
-		pass_fetch(r, &s->fetch, f, tx);
+		if (!restoring_is_drill(r->env->store))
+			pass_post(r, s, f, tx);
+		if (!follow_is_held(r->env->store, f))
+			pass_fetch(r, &s->fetch, f, tx);
 	}
 }
 

@@ -85,5 +85,5 @@ static void close_all(struct runner *r)
 	map_fini_with((struct map *)r->data, job_free);
 }
 
-const struct feature_jobs pools_jobs = { sizeof(struct map), .every_pass = true, .pass = pass, .close = close_all,
-	                                 .on_event = on_event };
+const struct feature_jobs pools_jobs = { sizeof(struct map), .every_pass = true, .rests_in_drill = true,
+	                                 .pass = pass,       .close = close_all, .on_event = on_event };

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/volumes/feature.h"
 
+#include "base/spec/folders.h"
 #include "base/text/prom.h"
 #include "control/api/http/http.h"
 #include "control/features/volumes/anonymous.h"
@@ -18,6 +19,7 @@
 #include "control/manager/orchestrator/placement/place.h"
 #include "control/model/labels/labels.h"
 #include "control/model/objects/cluster.h"
+#include "control/model/objects/node.h"
 #include "control/model/volumes/volumes.h"
 
 struct volumes {
@@ -26,7 +28,7 @@ struct volumes {
 	struct mover mover;
 	struct standbys standbys;
 	struct map disks; /* This maps a node id to its struct wire_volumes. */
-	bool folders;     /* Some node has had a folder (folders.h). */
+	bool migrates;    /* A node may have the folders of an earlier level (folders.h). */
 };
 
 /* Warns when a volume that one task has written gets several writers. */
@@ -70,8 +72,22 @@ static int admit_service(const struct admission *a, const struct md_service_spec
 	warn_of_order(a, old, &next);
 	warn_of_writers(a, old, &next);
 	status_warn(a->tx, &next, a->warnings);
+	folders_warn(spec, a->warnings);
 
+	int rc = folders_admit(a->store, spec, err);
+	if (rc)
+		return rc;
 	return standby_admit(store_tx_base(a->tx), spec, old, err);
+}
+
+/* A stack's file cannot know of the label, so only the owner's own update removes it. */
+static void before_update(const struct admission *a, enum spec_origin origin, struct md_service *svc,
+                          struct md_service_spec *spec)
+{
+	const char *lacks = smap_get(&svc->spec.labels, FOLDER_LACKS_LABEL);
+	(void)a;
+	if (lacks && origin == SPEC_DEPLOYED)
+		smap_set(&spec->labels, FOLDER_LACKS_LABEL, lacks);
 }
 
 /* ---- following the store and the nodes ---- */
@@ -106,6 +122,7 @@ static void retry(struct feature_ctx *c)
 	volume_reports_again(v->reports);
 	mover_retry(&v->mover);
 	v->standbys.due = 0;
+	v->migrates = true;
 }
 
 static void update_due(struct feature_ctx *c)
@@ -143,6 +160,8 @@ static void on_volume(struct volumes *v, const struct md_volume *was, const stru
 		bool restamped = before && before->generation != c->generation;
 		if (!before || restamped || before->takeover != c->takeover)
 			changed = true;
+		else if (is->path && before->empty != c->empty) /* A folder with a release's files may bind now. */
+			changed = true;
 		if (restamped && c->old && (c->missing || !c->reported))
 			given_up = true;
 	}
@@ -160,7 +179,7 @@ static void on_node(struct volumes *v, const struct md_node *was, const struct m
 		placement_review_all(&v->placement);
 
 	if (is && is->folders.n)
-		v->folders = true;
+		v->migrates = true;
 	if (was && !is)
 		disk_free(map_del(&v->disks, was->meta.id));
 }
@@ -175,13 +194,17 @@ static void restored(struct store_tx *tx, const char *self)
 
 static void on_cluster(struct volumes *v, const struct md_cluster *was, const struct md_cluster *is)
 {
-	if (was && is && was->level != is->level)
-		volume_reports_again(v->reports);
+	if (!was || !is || was->level == is->level)
+		return;
+
+	volume_reports_again(v->reports);
+	placement_review_all(&v->placement);
+	v->migrates = true;
 }
 
 static bool tasks_may_await_data(const struct volumes *v, const struct store *s)
 {
-	if (store_count(s, STORE_VOLUME) || v->placement.users.count || v->folders)
+	if (store_count(s, STORE_VOLUME) || v->placement.users.count)
 		return true;
 
 	const struct md_cluster *cluster = store_cluster(s);
@@ -281,6 +304,10 @@ static void step(struct feature_ctx *c)
 {
 	struct volumes *v = c->data;
 	placement_begin(&v->placement);
+	if (v->migrates)
+		folders_migrate(c->orch->tx);
+	v->migrates = false;
+
 	c->due = volume_reports_store(v->reports, c->orch->tx);
 	mover_begin(&v->mover, c->orch->tx);
 	standbys_step(&v->standbys, &v->mover);
@@ -313,6 +340,7 @@ static void new_task(struct feature_ctx *c, const struct md_service *svc, const 
 	(void)c;
 	(void)earlier;
 
+	strs_add_all(&t->mounted_files, &svc->mounted_files);
 	for (size_t i = 0; i < svc->slot_volumes.n; i++)
 		if (svc->slot_volumes.v[i].slot == t->slot)
 			smap_set(&t->anonymous, svc->slot_volumes.v[i].target, svc->slot_volumes.v[i].name);
@@ -346,15 +374,13 @@ static bool task_has(struct feature_ctx *c, const struct md_service *svc, const 
 	case TASK_BLOCKED:
 		return *t->move || (!ID_EMPTY(t->node) && placement_writer(&v->placement, t));
 	case TASK_OUTLASTS_DRAIN:
-		return *t->move || mover_keeps(&v->mover, t, store_get(c->orch->s, STORE_NODE, t->node.s)) ||
-		       folders_keep(c->orch->tx, t);
+		return *t->move || mover_keeps(&v->mover, t, store_get(c->orch->s, STORE_NODE, t->node.s));
 	case TASK_MISPLACED:
 		return placement_misplaced(c->orch->tx, svc, t);
 	case TASK_HAS_DATA:
-		return placement_at_home(c->orch->tx, svc, t) ||
-		       (!ID_EMPTY(t->node) && folders_home(c->orch->s, c->orch->tx, t));
+		return placement_at_home(c->orch->tx, svc, t);
 	case TASK_BOUND:
-		return placement_bound(c->orch->s, svc, t) || folders_home(c->orch->s, c->orch->tx, t);
+		return placement_bound(c->orch->s, svc, t);
 	}
 	return false;
 }
@@ -368,6 +394,26 @@ static bool waits_for_move(struct orch *orch, struct volumes *v, const struct md
 	CLEAN_FREE char *why = xasprintf(MD_VOLUME_WAITS " %s, which is moving to %s", m->volumes.v[0],
 	                                 store_node_name(orch->s, m->to.s));
 	place_wait(orch, t, MD_TASK_PENDING, "pending task scheduling", CAUSE_AWAITS_MOVE, why);
+	return true;
+}
+
+/* A restore has not brought the files of a bind mount back. */
+static bool waits_for_owner(struct orch *orch, const struct md_task *t)
+{
+	const struct md_service *svc = store_tx_get(orch->tx, STORE_SERVICE, t->service.s);
+	const char *lacks = svc ? smap_get(&svc->spec.labels, FOLDER_LACKS_LABEL) : NULL;
+	if (!lacks)
+		return false;
+
+	struct volume_wait why = { 0 };
+	buf_printf(&why.text, MD_FOLDER_WAITS " %.1000s, which the backup does not have", lacks);
+	buf_printf(
+		volume_wait_advice(&why),
+		"start, with the files that you have put there or without any: meshctl service update --label-rm %s %s",
+		FOLDER_LACKS_LABEL, svc->spec.name);
+	place_wait(orch, t, MD_TASK_PENDING, "pending task scheduling", CAUSE_AWAITS_VOLUME, buf_str(&why.text));
+	place_note_parts(orch, orch_edit_task(orch, t->meta.id), why.parts);
+	buf_fini(&why.text);
 	return true;
 }
 
@@ -402,7 +448,7 @@ static void place_near_data(struct orch *orch, struct volumes *v, struct md_task
 static bool place(struct feature_ctx *c, const struct md_task *t)
 {
 	struct orch *orch = c->orch;
-	if (waits_for_move(orch, c->data, t))
+	if (waits_for_owner(orch, t) || waits_for_move(orch, c->data, t))
 		return true;
 	if (!*t->move && waits_for_writer(orch, c->data, t))
 		return true;
@@ -473,6 +519,7 @@ extern const struct node_hooks volumes_agent, volumes_session;
 
 const struct feature volumes_feature = {
 	.admit_service = admit_service,
+	.before_update = before_update,
 	.size = sizeof(struct volumes),
 	.open = volumes_open,
 	.close = volumes_close,

@@ -2,9 +2,10 @@
 /* What doctor and why say about volumes. */
 #include "base/core/mem.h"
 #include "control/features/volumes/copies/users.h"
-#include "control/features/volumes/folders.h"
 #include "control/features/volumes/moves/group.h"
 #include "control/features/volumes/moves/status.h"
+#include "control/model/objects/node.h"
+#include "control/model/objects/service.h"
 #include "control/model/volumes/volumes.h"
 #include "control/why/inquiry.h"
 
@@ -21,8 +22,10 @@ static const char *awaited_node(const struct store *s, const struct md_task *t)
 {
 	const struct md_service *svc = store_get(s, STORE_SERVICE, t->service.s);
 	CLEAN_VOLUME_USES struct md_volume_uses uses = { 0 };
-	if (svc)
+	if (svc) {
 		md_task_volume_uses(svc, t, &uses);
+		md_task_add_bind_uses(svc, t, &uses);
+	}
 
 	LIST_EACH(&uses.use, const struct md_volume_use, use) {
 		const struct md_volume *v = store_by_name(s, STORE_VOLUME, use->name);
@@ -30,9 +33,7 @@ static const char *awaited_node(const struct store *s, const struct md_task *t)
 		if (c)
 			return c->hostname;
 	}
-
-	const struct md_node *home = folders_home(s, NULL, t);
-	return home ? md_node_name(home) : NULL;
+	return NULL;
 }
 
 /* The error of a waiting task has the fact first, and then sentences that say what to do. */
@@ -76,22 +77,23 @@ static bool is_stray(const struct store *s, const struct md_volume *v, const str
 static size_t find_strays(const struct store *s, const struct md_volume *v, struct findings *out)
 {
 	const struct md_volume_copy *home = md_volume_current(v);
-	const char *service = home ? volume_tied_service(s, home) : NULL;
+	const char *service = home ? volume_tied_service(s, v, home) : NULL;
 	if (!service)
 		return 0;
 
+	const char *title = md_volume_title(v);
 	LIST_EACH(&v->copies, const struct md_volume_copy, c) {
 		if (c == home || !is_stray(s, v, c))
 			continue;
 
 		struct finding *f =
 			finding_add(out, c->old ? FINDING_INFO : FINDING_WARNING, CAUSE, c->hostname, NULL,
-		                    "it has data in volume %s that no task sees: service %s uses the copy on %s",
-		                    v->name, service, home->hostname);
+		                    "it has data in volume %s that no task sees: service %s uses the copy on %s", title,
+		                    service, home->hostname);
 		finding_mend(f,
 		             "if this copy is the right one: meshctl service scale %s=0, meshctl volume use %s %s, and "
 		             "scale it up again. If not: meshctl volume rm %s, on %s",
-		             service, v->name, ref_of(s, c), v->name, c->hostname);
+		             service, title, ref_of(s, c), title, c->hostname);
 		return 1;
 	}
 	return 0;
@@ -140,43 +142,29 @@ static void find_failing_moves(const struct store *s, struct findings *out)
 static size_t find_left_behind(const struct store *s, const struct md_volume *v, struct findings *out)
 {
 	const struct md_volume_copy *home = md_volume_current(v);
-	if (!home || !home->reported || home->shared)
+	if (!home || (!home->reported && !v->path) || home->shared)
 		return 0;
 
 	const struct md_node *n = store_get(s, STORE_NODE, home->node.s);
 	if (!n || n->spec.availability != MD_AVAIL_DRAIN)
 		return 0;
 
-	const char *service = volume_tied_service(s, home);
+	const char *service = volume_tied_service(s, v, home);
 	if (!service || move_of(s, v->name))
 		return 0;
+
+	if (v->path) {
+		struct finding *f = finding_add(
+			out, FINDING_WARNING, CAUSE, home->hostname, NULL,
+			"it is drained, and folder %s of service %s does not leave it by itself", v->path, service);
+		finding_mend(f, "end the drain, or take the folder elsewhere: meshctl volume move %s NODE", v->path);
+		return 1;
+	}
 
 	struct finding *f = finding_add(out, FINDING_WARNING, CAUSE, home->hostname, NULL,
 	                                "it is drained, and volume %s of service %s cannot leave it", v->name, service);
 	finding_mend(f, "meshctl volume move %s NODE says what a node lacks", v->name);
 	return 1;
-}
-
-static void find_folders_left(const struct store *s, struct findings *out)
-{
-	size_t found = 0;
-	STORE_EACH(s, STORE_NODE, struct md_node, n) {
-		if (n->spec.availability != MD_AVAIL_DRAIN)
-			continue;
-
-		LIST_EACH(&n->folders, const struct md_folder, folder) {
-			if (!folder_binds(s, folder))
-				continue;
-			if (++found > PER_KIND_MAX)
-				return;
-
-			CLEAN_FREE char *way_out = folder_way_out(s, folder->service);
-			struct finding *f = finding_add(out, FINDING_WARNING, CAUSE, md_node_name(n), NULL,
-			                                "it is drained, and folder %s of service %s cannot leave it",
-			                                folder->path, folder->service);
-			finding_mend(f, "end the drain. To %s", way_out);
-		}
-	}
 }
 
 static size_t find_missing(const struct store *s, const struct md_volume *v, struct findings *out)
@@ -186,11 +174,11 @@ static size_t find_missing(const struct store *s, const struct md_volume *v, str
 		if (!c->missing)
 			continue;
 
-		struct finding *f =
-			finding_add(out, c->old ? FINDING_WARNING : FINDING_ERROR, CAUSE, c->hostname, NULL,
-		                    "volume %s is missing from its disk, and no command has removed it", v->name);
+		struct finding *f = finding_add(out, c->old ? FINDING_WARNING : FINDING_ERROR, CAUSE, c->hostname, NULL,
+		                                "volume %s is missing from its disk, and no command has removed it",
+		                                md_volume_title(v));
 		finding_mend(f, "mount that disk. If the data is gone for good: meshctl volume rm --node %s %s",
-		             ref_of(s, c), v->name);
+		             ref_of(s, c), md_volume_title(v));
 	}
 	return out->n - had;
 }
@@ -239,7 +227,6 @@ static void of_cluster(const struct store *s, int64_t now, struct findings *out)
 {
 	find_waiting(s, out);
 	find_failing_moves(s, out);
-	find_folders_left(s, out);
 	find_copy_faults(s, out);
 	status_each(s, now, find_status, &(struct status_search){ out });
 }

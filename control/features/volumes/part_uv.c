@@ -70,6 +70,8 @@ static void on_moves(void *self, const struct wire_moves *orders)
 	const struct part *p = self;
 	agent_volumes_keep(*p->env->agent, orders);
 	transfers_follow(p->transfers, orders);
+	if (orders->folders.n)
+		inventory_changed(p->inventory);
 	if (orders->stamps.n)
 		volumes_stamp(*p->env->agent, &orders->stamps, on_stamped, (void *)p->env);
 }

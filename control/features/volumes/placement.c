@@ -5,11 +5,11 @@
 
 #include "control/features/volumes/copies/generations.h"
 #include "control/features/volumes/copies/plan.h"
-#include "control/features/volumes/folders.h"
 #include "control/features/volumes/sharing.h"
 #include "control/manager/orchestrator/step/agenda.h"
 #include "control/manager/orchestrator/tasks/apart.h"
 #include "control/manager/orchestrator/tasks/pods.h"
+#include "control/model/objects/node.h"
 #include "control/model/volumes/plugins.h"
 #include "control/model/labels/pod.h"
 #include "control/model/objects/levels.h"
@@ -62,8 +62,11 @@ void placement_review_all(struct placement *pl)
 
 static void list_volumes(const struct md_task *t, struct str_list *names)
 {
-	if (t && t->service_name && t->status.state >= MD_TASK_ASSIGNED && !md_task_ended(t))
-		md_task_volumes(t, MD_MOUNTS_ALL, names);
+	if (!t || !t->service_name || t->status.state < MD_TASK_ASSIGNED || md_task_ended(t))
+		return;
+
+	md_task_volumes(t, MD_MOUNTS_ALL, names);
+	md_task_binds(t, MD_MOUNTS_ALL, names);
 }
 
 static void add_user(struct placement *pl, const char *volume, const struct md_task *t)
@@ -91,7 +94,7 @@ static void remove_user(struct placement *pl, const char *volume, const struct m
 
 void placement_on_task(struct placement *pl, const struct md_task *old, const struct md_task *t)
 {
-	/* A service that was created again waits for the folders of the earlier one's tasks. */
+	/* A service that was created again waits for the volumes of the earlier one's tasks. */
 	bool removed = old && old->service_name && old->desired_state == MD_TASK_REMOVE;
 	if (removed && (!t || md_task_ended(t))) {
 		const struct md_service *namesake = store_by_name(pl->orch->s, STORE_SERVICE, old->service_name);
@@ -171,6 +174,9 @@ static const struct md_task *writer_of(struct placement *pl, const struct md_tas
 		const struct md_task *o = store_tx_get(pl->orch->tx, STORE_TASK, e->key);
 		if (!o || md_task_ended(o) || streq(e->key, t->meta.id))
 			continue;
+		/* Updates keep their order with a folder, so only a task that stops is waited for. */
+		if (use->path && o->desired_state <= MD_TASK_RUNNING)
+			continue;
 		if (comes_before(pl->orch, t, o) && collides(pl->orch, t, o, use))
 			return o;
 	}
@@ -179,18 +185,18 @@ static const struct md_task *writer_of(struct placement *pl, const struct md_tas
 
 const struct md_task *placement_writer(struct placement *pl, const struct md_task *t)
 {
-	const struct md_task *writer = folders_writer(pl->orch->tx, t);
-	if (writer)
-		return writer;
-
 	const struct md_service *svc = pl->users.count ? store_tx_get(pl->orch->tx, STORE_SERVICE, t->service.s) : NULL;
 	if (!svc)
 		return NULL;
 
 	CLEAN_VOLUME_USES struct md_volume_uses uses = { 0 };
 	md_task_volume_uses(svc, t, &uses);
+	volume_add_task_folders(pl->orch->tx, svc, t, &uses);
 	LIST_EACH(&uses.use, const struct md_volume_use, use) {
-		writer = writer_of(pl, t, use);
+		if (use->path && use->affinity != MD_AFFINITY_REQUIRED)
+			continue;
+
+		const struct md_task *writer = writer_of(pl, t, use);
 		if (writer)
 			return writer;
 	}
@@ -229,33 +235,48 @@ static struct store_list earlier_tasks(struct placement *pl, const struct md_ser
 	return (struct store_list){ of_slot->data, of_slot->len };
 }
 
-/* Is the service another member of the task's pod, and has it volumes? */
-static bool is_mate(const struct md_service *s, const struct md_task *t)
+/* Is the service another member of the task's pod, and has it volumes or folders? */
+static bool is_mate(const struct store_tx *tx, const struct md_service *s, const struct md_task *t)
 {
-	return !streq(s->meta.id, t->service.s) && md_pod_same(&s->spec.labels, &t->service_labels) &&
-	       md_spec_has_volumes(&s->spec.task);
+	if (streq(s->meta.id, t->service.s) || !md_pod_same(&s->spec.labels, &t->service_labels))
+		return false;
+
+	CLEAN_VOLUME_USES struct md_volume_uses folders = { 0 };
+	volume_add_slot_folders(tx, s, t->slot, &folders);
+	return md_spec_has_volumes(&s->spec.task) || folders.use.n;
 }
 
 bool placement_matters(struct orch *orch, const struct md_task *t)
 {
-	if (!t->slot || !store_tx_get(orch->tx, STORE_SERVICE, t->service.s))
+	const struct md_service *svc = t->slot ? store_tx_get(orch->tx, STORE_SERVICE, t->service.s) : NULL;
+	if (!svc)
 		return false;
-	if (md_task_has_volumes(t) || folders_home(orch->s, orch->tx, t))
+
+	CLEAN_VOLUME_USES struct md_volume_uses folders = { 0 };
+	volume_add_task_folders(orch->tx, svc, t, &folders);
+	if (md_task_has_volumes(t) || folders.use.n)
 		return true;
 
 	if (md_pod_name(&t->service_labels))
 		STORE_EACH(orch->s, STORE_SERVICE, struct md_service, s)
-			if (is_mate(s, t))
+			if (is_mate(orch->tx, s, t))
 				return true;
 	return false;
 }
 
-/* A member that sleeps counts too, because the pod must be where its data is when it wakes. */
-static void plan_mates(struct placement *pl, const struct md_task *t, struct volume_plan *p)
+typedef void (*plan_add_fn)(struct volume_plan *p, const struct store_tx *tx, const struct volume_claim *c);
+
+/* Adds the claims of the task and its pod. A member that sleeps counts too, because it must wake where its data is. */
+static void plan_pod(struct placement *pl, const struct md_service *svc, const struct md_task *t, plan_add_fn add,
+                     struct volume_plan *p)
 {
 	struct orch *orch = pl->orch;
+	add(p, orch->tx, &(struct volume_claim){ svc, t, earlier_tasks(pl, svc, t->slot) });
+	if (!md_pod_name(&t->service_labels))
+		return;
+
 	STORE_EACH(orch->s, STORE_SERVICE, struct md_service, s) {
-		if (!is_mate(s, t) || (md_service_wanted(s) < t->slot && t->slot > 1))
+		if (!is_mate(orch->tx, s, t) || (md_service_wanted(s) < t->slot && t->slot > 1))
 			continue;
 
 		struct md_task mate = { .spec = s->spec.task,
@@ -264,7 +285,7 @@ static void plan_mates(struct placement *pl, const struct md_task *t, struct vol
 			                .service_labels = s->spec.labels,
 			                .copies = t->copies };
 		mesh_id_set(mate.service.s, s->meta.id);
-		volume_plan_add(p, orch->tx, &(struct volume_claim){ s, &mate, earlier_tasks(pl, s, t->slot) });
+		add(p, orch->tx, &(struct volume_claim){ s, &mate, earlier_tasks(pl, s, t->slot) });
 	}
 }
 
@@ -378,11 +399,7 @@ static bool place_at_home(struct placement *pl, struct md_task *t, const struct 
 	struct orch *orch = pl->orch;
 	const struct md_node *n = store_get(orch->s, STORE_NODE, p->node.s);
 
-	bool outlasts_drain;
-	if (p->folders_of)
-		outlasts_drain = folders_keep(orch->tx, t);
-	else
-		outlasts_drain = p->bound && mover_keeps(pl->mover, t, n);
+	bool outlasts_drain = p->bound && mover_keeps(pl->mover, t, n);
 	if (!outlasts_drain)
 		return place_on(orch, t, p->node.s, why);
 
@@ -537,11 +554,10 @@ enum cause placement_assign(struct placement *pl, struct md_task *t, struct volu
 	if (cause)
 		return cause;
 
-	if (stored)
-		volume_plan_add(&p, orch->tx, &(struct volume_claim){ svc, t, earlier_tasks(pl, svc, t->slot) });
-	if (stored && md_pod_name(&t->service_labels))
-		plan_mates(pl, t, &p);
-	folders_plan(&p, orch->tx, t);
+	if (stored) {
+		plan_pod(pl, svc, t, volume_plan_add, &p);
+		plan_pod(pl, svc, t, volume_plan_add_folders, &p);
+	}
 
 	cause = place_by_plan(pl, t, &p, moving_task(pl, svc, t), why);
 	volume_plan_fini(&p);
@@ -586,6 +602,7 @@ bool placement_at_home(const struct store_tx *tx, const struct md_service *svc, 
 {
 	CLEAN_VOLUME_USES struct md_volume_uses uses = { 0 };
 	md_task_volume_uses(svc, t, &uses);
+	volume_add_task_folders(tx, svc, t, &uses);
 
 	LIST_EACH(&uses.use, const struct md_volume_use, use) {
 		const struct md_volume *v = volume_get(tx, use->name);
@@ -622,14 +639,36 @@ bool placement_misplaced(const struct store_tx *tx, const struct md_service *svc
 	return false;
 }
 
+static bool has_binding_copy(const struct store *s, const struct md_volume_uses *uses)
+{
+	LIST_EACH(&uses->use, const struct md_volume_use, use) {
+		const struct md_volume_copy *c = md_volume_current(store_by_name(s, STORE_VOLUME, use->name));
+		if (use->affinity == MD_AFFINITY_REQUIRED && c && !(use->path && c->shared))
+			return true;
+	}
+	return false;
+}
+
 bool placement_bound(const struct store *s, const struct md_service *svc, const struct md_task *t)
 {
 	CLEAN_VOLUME_USES struct md_volume_uses uses = { 0 };
 	md_task_volume_uses(svc, t, &uses);
+	volume_add_stored_task_folders(s, svc, t, &uses);
+	if (has_binding_copy(s, &uses))
+		return true;
+	if (!md_pod_name(&t->service_labels))
+		return false;
 
-	LIST_EACH(&uses.use, const struct md_volume_use, use)
-		if (use->affinity == MD_AFFINITY_REQUIRED &&
-		    md_volume_current(store_by_name(s, STORE_VOLUME, use->name)))
-			return true;
+	STORE_EACH(s, STORE_SERVICE, struct md_service, mate) {
+		if (mate == svc || !md_pod_same(&mate->spec.labels, &t->service_labels))
+			continue;
+
+		CLEAN_VOLUME_USES struct md_volume_uses binds = { 0 };
+		md_add_bind_uses(mate, t->slot, &binds);
+		LIST_EACH(&binds.use, const struct md_volume_use, bind)
+			if (bind->affinity == MD_AFFINITY_REQUIRED &&
+			    md_volume_copy_of(store_by_name(s, STORE_VOLUME, bind->name), mate->spec.name))
+				return true;
+	}
 	return false;
 }

@@ -10,15 +10,20 @@
 
 struct nodes VEC(const struct md_node *);
 
-/* Adds the names of the volumes that bind the slot to a node. */
-static void add_binding(const struct md_service *s, uint64_t slot, struct str_list *names)
+static void add_required(const struct md_volume_uses *uses, struct str_list *names)
 {
-	struct md_volume_uses u;
-	md_volume_uses(s, slot, &u);
-	LIST_EACH(&u.use, const struct md_volume_use, use)
+	LIST_EACH(&uses->use, const struct md_volume_use, use)
 		if (use->affinity == MD_AFFINITY_REQUIRED)
 			strs_add_once(names, use->name);
-	md_volume_uses_fini(&u);
+}
+
+/* Adds the names of the volumes and folders that bind the slot to a node. */
+static void add_binding(const struct store_tx *tx, const struct md_service *s, uint64_t slot, struct str_list *names)
+{
+	CLEAN_VOLUME_USES struct md_volume_uses uses = { 0 };
+	md_volume_uses(s, slot, &uses);
+	volume_add_slot_folders(tx, s, slot, &uses);
+	add_required(&uses, names);
 }
 
 /* ---- the first task of a group ---- */
@@ -66,7 +71,7 @@ void sharing_unsuited(const struct store_tx *tx, const struct md_service *svc, c
 {
 	const struct store *s = store_tx_base(tx);
 	CLEAN_STRS struct str_list names = { 0 };
-	add_binding(svc, t->slot, &names);
+	add_binding(tx, svc, t->slot, &names);
 	size_t n_own = names.n;
 	if (!n_own)
 		return;
@@ -88,7 +93,7 @@ void sharing_unsuited(const struct store_tx *tx, const struct md_service *svc, c
 			if (streq(user->meta.id, svc->meta.id))
 				continue;
 			if (narrow_to_spec(&nodes, &user->spec.task, out))
-				add_binding(user, t->slot, &names);
+				add_binding(tx, user, t->slot, &names);
 		}
 
 		const struct md_volume_copy *c = i < n_own ? NULL : md_volume_current(volume_get(tx, names.v[i]));
@@ -221,7 +226,9 @@ enum cause sharing_gather(struct mover *mv, const struct md_service *svc, const 
                           struct volume_wait *why)
 {
 	CLEAN_STRS struct str_list names = { 0 };
-	add_binding(svc, t->slot, &names);
+	CLEAN_VOLUME_USES struct md_volume_uses uses = { 0 };
+	md_volume_uses(svc, t->slot, &uses); /* A folder by itself moves only on request. */
+	add_required(&uses, &names);
 	if (are_usable(mv->tx, svc, &names))
 		return CAUSE_NONE;
 

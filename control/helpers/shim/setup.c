@@ -84,6 +84,15 @@ static int put_file(const struct shim_file *f, const uint8_t *p)
 	return rc;
 }
 
+static int put_by_name(const struct shim_file *f, const uint8_t *p, char *why)
+{
+	if (!strncmp(f->name, SHIM_ARCHIVE, strlen(SHIM_ARCHIVE)))
+		return shipped_unpack(f->name, p, f->len, why);
+	if (!strncmp(f->name, SHIM_FOLDER, strlen(SHIM_FOLDER)))
+		return shipped_merge(f->name, p, f->len, why);
+	return put_file(f, p) ? fail(why, "write a secret") : 0;
+}
+
 /* Secrets and configs are on a tmpfs that only this mount namespace has. */
 static int put_files(const struct conf *c, char *why)
 {
@@ -105,9 +114,8 @@ static int put_files(const struct conf *c, char *why)
 			return fail(why, "secrets");
 		}
 		f.name[sizeof(f.name) - 1] = '\0';
-		bool is_archive = !strncmp(f.name, SHIM_ARCHIVE, strlen(SHIM_ARCHIVE));
-		if (is_archive ? shipped_unpack(f.name, p, f.len, why) : put_file(&f, p))
-			return is_archive ? -1 : fail(why, "write a secret");
+		if (put_by_name(&f, p, why))
+			return -1;
 		p += f.len;
 	}
 	return 0;

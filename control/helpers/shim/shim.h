@@ -65,6 +65,8 @@ struct shim_file {
 };
 /* A file whose name begins so is an int64_t, the time of its files in seconds, and a tar archive for the folder TASK/NAME. */
 #define SHIM_ARCHIVE "shipped-"
+/* A file whose name begins so has the path of a folder, which gets the files of the archive with the same number. */
+#define SHIM_FOLDER "folder-"
 
 int shim_main(void);
 
@@ -77,6 +79,9 @@ int setup_all(const struct conf *c, char why[SHIM_LINE_MAX]);
 /* ---- shipped.c ---- */
 /* Makes the folder from the bytes of a SHIM_ARCHIVE. 0, or -1 with why. */
 int shipped_unpack(const char *folder, const uint8_t *p, size_t n, char why[SHIM_LINE_MAX]);
+
+/* Writes the files of an unpacked archive into the folder that a SHIM_FOLDER of this name has. 0, or -1 with why. */
+int shipped_merge(const char *name, const uint8_t *p, size_t n, char why[SHIM_LINE_MAX]);
 
 /* ---- runtime.c: the OCI runtime; what is simple is done here instead, since each of its starts costs 10 ms ---- */
 /* Runs it to its end. Its exit status, 127 when there is no such program. */

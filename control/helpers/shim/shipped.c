@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Unpacks the files that a release ships, in a child that has their folder as its root and no capabilities. */
+/*
+ * Unpacks the files that a release ships, in a child that has their folder as its root and no capabilities.
+ * A second child writes them into a folder for data.
+ */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -8,9 +11,11 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/core/mem.h"
 #include "base/os/io.h"
 #include "base/spec/shipped.h"
 #include "control/helpers/shared/jail.h"
+#include "control/helpers/shim/merge.h"
 #include "control/helpers/shim/shim.h"
 #include "control/helpers/tar/put.h"
 
@@ -55,17 +60,46 @@ static int unpack(const char *folder, int64_t mtime, char why[TAR_WHY])
 	return !rc && !tar_ended() ? snprintf(why, TAR_WHY, "the archive is cut off") : rc;
 }
 
-static _Noreturn void child(const char *folder, const uint8_t *p, size_t n, int out)
+/* The work of a child gets the name of the task's folder with the archive's files, and the bytes of a struct shim_file. */
+typedef int (*work_fn)(const char *folder, const uint8_t *p, size_t n, char why[TAR_WHY]);
+
+static int unpack_archive(const char *folder, const uint8_t *p, size_t n, char why[TAR_WHY])
 {
-	char why[TAR_WHY] = "";
 	int64_t mtime;
-	if (n < sizeof(mtime) || dup2(out, WHY_FD) < 0)
-		_exit(1);
-	closefrom(WHY_FD + 1);
+	if (n < sizeof(mtime))
+		return 1;
+
 	memcpy(&mtime, p, sizeof(mtime));
 	archive.p = (const char *)p + sizeof(mtime);
 	archive.len = n - sizeof(mtime);
-	int rc = unpack(folder, mtime, why);
+	return unpack(folder, mtime, why);
+}
+
+/* The folder's files may belong to any user. The lock lets the tasks that share the folder take turns. */
+static int merge_into_folder(const char *folder, const uint8_t *p, size_t n, char why[TAR_WHY])
+{
+	CLEAN_FREE char *path = xstrndup((const char *)p, n);
+	CLEAN_FREE char *files = xasprintf("%s/" SHIPPED_TOP, folder);
+	int from = jail_open(AT_FDCWD, files, JAIL_READ_ONLY);
+	int to = from < 0 ? -1 : jail_open(AT_FDCWD, path, 0);
+	if (to < 0 || !merge_lock(to) || !jail_enter(to))
+		return snprintf(why, TAR_WHY, "%.150s: %s", path, strerror(errno));
+
+	jail_forget_environment();
+	confine(&(struct confine){ .name = "mesh-folder",
+	                           .caps = JAIL_READ_CAPS | CONFINE_CAP(CAP_FOWNER),
+	                           .has_root = true,
+	                           .calls = JAIL_WRITE_CALLS "rename renameat renameat2 syncfs" });
+	return merge_files(from, to, why, TAR_WHY);
+}
+
+static _Noreturn void child(work_fn work, const char *folder, const uint8_t *p, size_t n, int out)
+{
+	char why[TAR_WHY] = "";
+	if (dup2(out, WHY_FD) < 0)
+		_exit(1);
+	closefrom(WHY_FD + 1);
+	int rc = work(folder, p, n, why);
 	_exit(write_all(WHY_FD, why, strlen(why)) || rc);
 }
 
@@ -79,22 +113,39 @@ static int refuse(char *why, const char *text)
 	return -1;
 }
 
-int shipped_unpack(const char *folder, const uint8_t *p, size_t n, char why[SHIM_LINE_MAX])
+static int run_child(work_fn work, const char *folder, const uint8_t *p, size_t n, char why[SHIM_LINE_MAX])
 {
-	char said[TAR_WHY] = "", top[64];
+	char said[TAR_WHY] = "";
 	int ends[2], status;
-	struct stat st;
-	if (mkdir(folder, 0700) || pipe2(ends, O_CLOEXEC))
+	if (pipe2(ends, O_CLOEXEC))
 		return refuse(why, strerror(errno));
 	pid_t pid = fork();
 	if (!pid)
-		child(folder, p, n, ends[1]);
+		child(work, folder, p, n, ends[1]);
 	close(ends[1]);
 	bool ended = pid > 0 && TEMP_FAILURE_RETRY(waitpid(pid, &status, 0)) == pid;
 	bool spoke = ended && read(ends[0], said, sizeof(said) - 1) > 0;
 	close(ends[0]);
 	if (!ended || status)
 		return refuse(why, spoke ? said : "mesh-files has failed");
+	return 0;
+}
+
+int shipped_merge(const char *name, const uint8_t *p, size_t n, char why[SHIM_LINE_MAX])
+{
+	char folder[64];
+	snprintf(folder, sizeof(folder), SHIM_ARCHIVE "%s", name + strlen(SHIM_FOLDER));
+	return run_child(merge_into_folder, folder, p, n, why);
+}
+
+int shipped_unpack(const char *folder, const uint8_t *p, size_t n, char why[SHIM_LINE_MAX])
+{
+	char top[64];
+	struct stat st;
+	if (mkdir(folder, 0700))
+		return refuse(why, strerror(errno));
+	if (run_child(unpack_archive, folder, p, n, why))
+		return -1;
 
 	/* The runtime would follow a link here, on the machine. */
 	snprintf(top, sizeof(top), "%s/" SHIPPED_TOP, folder);

@@ -160,6 +160,8 @@ static void write_status(const struct pending_status *p, struct store_tx *tx)
 		e->status.faults.n = 0;
 	if (store_level(store_tx_base(tx)) < MD_REBOOT_LEVEL)
 		strs_clear(&e->status.folders);
+	if (store_level(store_tx_base(tx)) < MD_FOLDERS_LEVEL)
+		strs_clear(&e->status.files);
 	if (md_task_ended(e))
 		former_keep(tx, e);
 	fill_host_ports(e);

@@ -10,6 +10,7 @@
 #include "control/model/container/shipped.h"
 #include "control/model/labels/labels.h"
 #include "control/model/network/lan.h"
+#include "control/model/objects/levels.h"
 #include "control/model/objects/network.h"
 #include "control/model/objects/node.h"
 
@@ -76,6 +77,20 @@ static enum md_disk_state disk_accepted(const struct sched *s, const struct md_t
 	return ID_EMPTY(t->service) ? MD_DISK_FULL : s->last_resort ? MD_DISK_NEARLY_FULL : MD_DISK_OK;
 }
 
+/* Returns the level that a node needs for the files that the release ships, or 0 if it ships none. */
+static uint8_t shipped_level(const struct md_container_spec *c)
+{
+	struct md_shipped one;
+	uint8_t level = 0;
+
+	for (size_t n = 0; md_shipped_at(c, n, &one); n++) {
+		if (one.folder)
+			return MD_FOLDERS_LEVEL;
+		level = SHIPPED_LEVEL;
+	}
+	return level;
+}
+
 void ask_init(struct ask *a, struct sched *s, const struct md_task *like)
 {
 	const struct md_placement *p = like->spec.placement;
@@ -89,7 +104,7 @@ void ask_init(struct ask *a, struct sched *s, const struct md_task *like)
 		           .secret = any_network(s, like, md_network_encrypted),
 		           .lan = any_network(s, like, md_network_lan),
 		           .devices = md_devices(&like->spec) != NULL,
-		           .shipped = md_shipped_at(like->spec.container, 0, &(struct md_shipped){ 0 }),
+		           .shipped = shipped_level(like->spec.container),
 		           .disk = (uint8_t)disk_accepted(s, like),
 		           .fit = fit_ref(s, p, has_policy(s, like, &like->service_labels)),
 		           .service = sched_service(s, like->service.s) };
@@ -252,7 +267,7 @@ enum sched_filter ask_dynamic(const struct ask *a, const struct snode *n, uint32
 		return SCHED_ENCRYPTION;
 	if (a->devices && n->node->description.level < MD_DEVICES_LEVEL)
 		return SCHED_DEVICES;
-	if (a->shipped && n->node->description.level < SHIPPED_LEVEL)
+	if (n->node->description.level < a->shipped)
 		return SCHED_SHIPPED;
 	if (a->level && n->node->description.level < a->level)
 		return SCHED_NETWORKING;

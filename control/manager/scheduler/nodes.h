@@ -115,13 +115,13 @@ struct ask {
 	struct fit *fit;
 	int64_t cpu, memory;
 	uint64_t max_replicas;
-	bool rare;      /* needs generic resources or host ports */
-	bool devices;   /* has the label mesh.devices, which earlier releases ignore */
-	bool shipped;   /* mounts files of a release, which earlier versions leave out */
-	unsigned level; /* nodes below it ignore one of its labels */
-	bool lan;       /* is on a macvlan or ipvlan network */
-	bool secret;    /* is on an encrypted network */
-	uint8_t disk;   /* the worst enum md_disk_state that it accepts */
+	bool rare;       /* needs generic resources or host ports */
+	bool devices;    /* has the label mesh.devices, which earlier releases ignore */
+	uint8_t shipped; /* A node needs this level for the files of its release. */
+	unsigned level;  /* nodes below it ignore one of its labels */
+	bool lan;        /* is on a macvlan or ipvlan network */
+	bool secret;     /* is on an encrypted network */
+	uint8_t disk;    /* the worst enum md_disk_state that it accepts */
 	struct driver_needs drivers;
 	struct sservice *service;
 };

@@ -24,12 +24,14 @@
  * 18: the members of stateful services; the readiness of tasks;
  *     the subjects and parts of tasks' errors, the causes of nodes' messages and drivers;
  *     the task that has halted an update.
+ * 19: the paths of folders that are volumes, and the files that services have mounted; the pause after a restore;
+ *     the progress and the gaps of backups; the base images of followed stacks.
  */
 #include "control/manager/store/store_impl.h"
 #include "control/model/objects/cluster.h"
 
 #ifndef STORE_LEVEL /* tests build a program of an earlier level */
-#define STORE_LEVEL 18
+#define STORE_LEVEL 19
 #endif
 
 const unsigned store_level_known = STORE_LEVEL;

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Role: the labels of nodes in which "meshctl backup restore" keeps its progress. The next backup removes them. Pure. */
+/* Role: the labels of nodes in which "meshctl backup restore" keeps its progress, and its pause. The next backup ends both. Pure. */
 #pragma once
 
 #include "control/manager/store/store.h"
 #include "control/model/objects/node.h"
+#include "control/model/volumes/backup.h"
 
 /* While a node has this label, a saved volume is not back yet, and nodes that join are paused. */
 #define MD_LABEL_RESTORE "mesh.restore"
@@ -23,4 +24,29 @@ static inline bool restoring_is_unfinished(const struct store *s)
 		if (smap_get(&n->spec.labels, MD_LABEL_RESTORE))
 			return true;
 	return false;
+}
+
+/* Returns when the cluster was restored from a backup, or 0 if its owner has ended the pause since. */
+static inline int64_t restoring_paused_at(const struct store *s)
+{
+	const struct md_backup *b = store_get(s, STORE_BACKUP, MD_BACKUP_ID);
+	return b ? b->status.restored_at : 0;
+}
+
+/* During a drill, nothing reaches outside the cluster by itself. */
+static inline bool restoring_is_drill(const struct store *s)
+{
+	const struct md_backup *b = store_get(s, STORE_BACKUP, MD_BACKUP_ID);
+	return b && b->status.drill;
+}
+
+/* Does the event begin or end the pause? */
+static inline bool restoring_changes(const struct store_event *ev)
+{
+	if (ev->object != STORE_BACKUP)
+		return false;
+
+	const struct md_backup *old = ev->old;
+	const struct md_backup *new = ev->new;
+	return (old ? old->status.restored_at : 0) != (new ? new->status.restored_at : 0);
 }

@@ -19,6 +19,7 @@
 #include "control/meshd/manager/backup.h"
 #include "control/meshd/worker/network.h"
 #include "control/model/nodes/pool.h"
+#include "control/model/objects/levels.h"
 #include "control/net/sealed_file.h"
 
 struct api_restore {
@@ -34,6 +35,8 @@ struct api_restore {
 	struct seal_key *key;
 	int rc;
 	struct mesh_err err;
+	char backup[CLOCK_TEXT_MAX]; /* It is "" for a state that comes from no repository. */
+	bool drill;
 	bool paused, working, reads, closed;
 	struct backup_about about; /* what was read, once it was found right */
 	struct store *store;
@@ -130,6 +133,26 @@ static int put_node(struct meshd *m, struct store *s, bool paused, struct mesh_e
 	return apply(s, tx, err);
 }
 
+/* The cluster is a copy until its owner ends this pause. This node is the only manager, so the level may rise. */
+static int begin_pause(struct api_restore *r, struct mesh_err *err)
+{
+	if (!*r->backup || !store_get(r->store, STORE_BACKUP, MD_BACKUP_ID) || store_level_known < MD_FOLDERS_LEVEL)
+		return 0;
+
+	struct store_tx *tx = store_tx_new(r->store, clock_wall_ns());
+	struct md_cluster *c = store_tx_edit(tx, STORE_CLUSTER, store_cluster(r->store)->meta.id);
+	c->level = store_level_known;
+
+	char now[CLOCK_TEXT_MAX];
+	struct md_backup *b = store_tx_edit(tx, STORE_BACKUP, MD_BACKUP_ID);
+	b->status.restored_at = store_tx_now(tx);
+	b->status.drill = r->drill;
+	str_set(&b->status.restored_from, r->backup);
+	free(b->status.writer);
+	b->status.writer = xasprintf("restored-%.19sZ", clock_format(store_tx_now(tx), now));
+	return apply(r->store, tx, err);
+}
+
 static int make_identity(struct meshd *m, const struct md_cluster *c, struct mesh_err *err)
 {
 	struct bytes key = { 0 }, cert = { 0 };
@@ -171,6 +194,8 @@ static int write_swarm(struct api_restore *r, struct mesh_err *err)
 	CLEAN_FREE char *keys = xasprintf("%s/identity", m->opt->state);
 	state_forget_manager(m->opt->state); /* what a crash left */
 	int rc = put_node(m, r->store, r->paused, err);
+	if (!rc)
+		rc = begin_pause(r, err);
 	if (!rc)
 		rc = net_identity_save(m->identity, keys, err);
 	if (!rc)
@@ -318,7 +343,8 @@ struct api_restore *restore_open(struct meshd *m, const struct api_restore_reque
                                  const struct api_restore_ops *ops, void *arg)
 {
 	struct api_restore *r = XNEW(struct api_restore);
-	*r = (struct api_restore){ .m = m, .ops = ops, .arg = arg, .paused = q->paused };
+	*r = (struct api_restore){ .m = m, .ops = ops, .arg = arg, .paused = q->paused, .drill = q->drill };
+	snprintf(r->backup, sizeof(r->backup), "%s", q->backup ?: "");
 	r->passphrase = xstrdup(q->passphrase);
 	r->advertise = xstrdup(q->advertise_addr ? q->advertise_addr : "");
 	r->listen = xstrdup(q->listen_addr ? q->listen_addr : "");

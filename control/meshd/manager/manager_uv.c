@@ -128,8 +128,6 @@ static void on_store(void *arg, const struct store_event *ev)
 	const struct md_node *was = ev->object == STORE_NODE ? ev->old : NULL, *is = ev->new;
 	if (was && is && was->status.state != MD_NODE_DOWN && is->status.state == MD_NODE_DOWN)
 		api_on_node_down(mgr->m->api, mgr->store, is);
-	if (was && !is)
-		api_on_node_removed(mgr->m->api, mgr->store, was);
 }
 
 static void on_fatal(void *arg, const struct mesh_err *err)

@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "base/core/mem.h"
+#include "base/spec/folders.h"
 #include "base/spec/label_places.h"
 #include "base/spec/routes/further.h"
 #include "base/spec/routes/options.h"
@@ -478,6 +479,7 @@ static const struct {
 	{ "mesh.autoscale.wake", on_wake },
 	{ MD_LABEL_BALANCED, on_balanced },
 	{ MD_LABEL_VOLUMES, on_volumes },
+	{ FOLDER_LACKS_LABEL, on_group },
 	{ MD_LABEL_STATEFUL, on_boolean },
 	{ MD_LABEL_READY, on_group },
 	{ MD_LABEL_READY_INTERVAL, on_group },
@@ -557,6 +559,9 @@ static int refuse_unknown(const struct str_map *labels, struct mesh_err *err)
 {
 	for (size_t i = 0; i < labels->n; i++) {
 		const char *key = labels->v[i].key;
+		if (starts_with(key, FOLDER_LABEL "/"))
+			continue; /* The volumes feature checks it. */
+
 		size_t k = 0;
 		while (k < ARRAY_SIZE(known) && !streq(known[k].label, key))
 			k++;

@@ -112,7 +112,7 @@ static SCHEMA(SF(1, U64, "generation", generation, 0),
 #undef T
 
 #define T md_folder
-static SCHEMA(SF(1, STR, "service", service, 0), SF(2, STR, "path", path, 0), SF(3, U64, "slot", slot, 0));
+SCHEMA(SF(1, STR, "service", service, 0), SF(2, STR, "path", path, 0), SF(3, U64, "slot", slot, 0));
 #undef T
 
 static const char *const reboot_states[] = { "waiting", "rebooting", "recovering", "done",

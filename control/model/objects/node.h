@@ -102,7 +102,7 @@ struct md_fence {
 	uint64_t armed, frozen;    /* the generations that the node has reported; 0: none */
 	int64_t silent_since;      /* it has run no such task since; 0: that is not proven */
 };
-/* internal: the source of a bind mount, which the node has made and a task has run with (features/volumes/folders.h). */
+/* Below MD_FOLDERS_LEVEL, leaders have stored the folders that bind services like this (features/volumes/folders.h). */
 struct md_folder {
 	char *service, *path; /* service: its name */
 	uint64_t slot;
@@ -128,7 +128,7 @@ struct md_node {
 extern const struct sch_enum md_node_role_names, md_availability_names, md_node_state_names, md_reachability_names,
 	md_disk_state_names;
 extern const struct schema md_host_port_schema, md_path_schema, md_disk_schema, md_node_description_schema,
-	md_node_spec_schema, md_node_status_schema, md_manager_status_schema, md_node_schema;
+	md_node_spec_schema, md_node_status_schema, md_manager_status_schema, md_folder_schema, md_node_schema;
 
 /* Where the other nodes send its tunnel's packets; NULL or empty: not known. */
 static inline const char *md_node_data_path(const struct md_node *n)

@@ -104,6 +104,7 @@ SCHEMA(SF_OBJ(1, "", meta, &md_meta_schema, SCH_INLINE | SCH_READONLY),
        SF_PTR(11, "mesh.autoscale", scale, &md_scale_schema, SCH_INTERNAL | SCH_SINCE(3)),
        SF_LIST(12, "slot_volumes", slot_volumes, &md_slot_volume_schema, SCH_INTERNAL | SCH_SINCE(6)),
        SF_LIST(13, "earlier_specs", earlier, &md_earlier_spec_schema, SCH_INTERNAL | SCH_SINCE(7)),
+       SF(17, STRS, "mounted_files", mounted_files, SCH_INTERNAL | SCH_SINCE(MD_FOLDERS_LEVEL)),
        SF(14, U64, "spec_number", spec_number, SCH_INTERNAL | SCH_SINCE(7)),
        SF(15, I64, "spec_since", spec_since, SCH_INTERNAL | SCH_SINCE(7)),
        SF_PTR(16, "ready_before", ready_before, &md_ready_before_schema, SCH_INTERNAL | SCH_SINCE(MD_MEMBERS_LEVEL)));

@@ -113,6 +113,8 @@ struct md_service {
 	uint64_t rebalance;                       /* internal: how many tasks may still be moved to even out */
 	struct md_scale *scale;                   /* internal: NULL unless the service is autoscaled */
 	SCH_LIST(struct md_slot_volume) slot_volumes;
+	/* These sources of bind mounts were files when a task ran, so no node makes a folder in their place. */
+	struct str_list mounted_files;
 	SCH_LIST(struct md_earlier_spec) earlier; /* internal: oldest first */
 	uint64_t spec_number;                     /* internal: 0 until the history begins */
 	int64_t spec_since;                       /* internal */

@@ -54,6 +54,7 @@ struct md_task_status {
 	char *silent;                     /* internal: "1514/tcp 30000-30100/udp", published ports without a listener */
 	struct str_map anonymous;         /* internal: path in the container -> name, of its anonymous volumes */
 	struct str_list folders;          /* internal: the sources of its bind mounts that meshd has made */
+	struct str_list files;            /* internal: the sources of its bind mounts that are no directories */
 	SCH_LIST(struct md_port) listens; /* internal: protocol and target of the ports that it listens on */
 	/* Internal, behind the front door: the TCP ports of its ingress address, like silent, or "none". NULL: not known. */
 	char *ingress_ports;
@@ -92,10 +93,11 @@ struct md_task {
 	struct str_map service_labels;
 	struct md_endpoint_spec endpoint;
 	struct md_version spec_version;
-	struct str_map anonymous; /* the anonymous volumes that it takes over from its slot: path -> name */
-	bool moving;              /* a new task of its slot, on another node, replaces it once that runs */
-	bool drained;             /* every live node has acknowledged that no new connection goes to it */
-	bool known;               /* every live node has acknowledged that it serves */
+	struct str_map anonymous;      /* the anonymous volumes that it takes over from its slot: path -> name */
+	struct str_list mounted_files; /* Its service has these (service.h). */
+	bool moving;                   /* a new task of its slot, on another node, replaces it once that runs */
+	bool drained;                  /* every live node has acknowledged that no new connection goes to it */
+	bool known;                    /* every live node has acknowledged that it serves */
 	char *volume_note; /* says that its volume starts empty although another node has data, or which copy was chosen */
 	char move[MESH_ID_LEN + 1]; /* it is prepared for the end of this move (move.h), and has no data yet */
 	/* It is starting until it listens on these ports, for awaited_s at most. Target 0 stands for any port. */

@@ -34,7 +34,8 @@ SCHEMA(SF_ENUM(1, "State", state, &md_follow_state_names, SCH_ALWAYS),
        SF(5, STR, "Log", log, SCH_ALWAYS),
        SF(6, STR, "FetchError", fetch_error, SCH_ALWAYS),
        SF(7, STR, "host_keys", host_keys, SCH_INTERNAL),
- SF(8, U64, "Release", release, SCH_SINCE(MD_STATES_LEVEL)));
+ SF(8, U64, "Release", release, SCH_SINCE(MD_STATES_LEVEL)),
+       SF(9, STRS, "bases", bases, SCH_INTERNAL | SCH_SINCE(MD_FOLDERS_LEVEL)));
 #undef T
 
 #define T md_notify

@@ -32,11 +32,12 @@ struct md_follow_status {
 	int state; /* enum md_follow_state */
 	int64_t since;
 	char *commit;
-	uint64_t release;  /* the number of the commit's; 0: it has none */
-	char *message;     /* why it has failed or is suspended */
-	char *log;         /* the end of the last attempt's output */
-	char *fetch_error; /* of the last poll; the next one tries again */
-	char *host_keys;   /* internal: lines of known_hosts that ssh has added */
+	uint64_t release;      /* the number of the commit's; 0: it has none */
+	char *message;         /* why it has failed or is suspended */
+	char *log;             /* the end of the last attempt's output */
+	char *fetch_error;     /* of the last poll; the next one tries again */
+	char *host_keys;       /* internal: lines of known_hosts that ssh has added */
+	struct str_list bases; /* internal: the images from which the last good commit was built */
 };
 
 struct md_notify {

@@ -2,6 +2,7 @@
 #include "control/model/volumes/backup.h"
 
 #include "base/core/mem.h"
+#include "control/model/objects/levels.h"
 
 #define T md_backup_spec
 SCHEMA(SF(1, STR, "Repository", repository, 0),
@@ -13,7 +14,10 @@ SCHEMA(SF(1, STR, "Repository", repository, 0),
 
 #define T md_backup_kept
 SCHEMA(SF(1, STR, "Name", name, SCH_ALWAYS),
-       SF(2, BOOL, "Complete", complete, SCH_ALWAYS));
+       SF(2, BOOL, "Complete", complete, SCH_ALWAYS),
+       SF(3, BOOL, "Damaged", damaged, SCH_SINCE(MD_FOLDERS_LEVEL)),
+       SF(4, STR, "Writer", writer, SCH_SINCE(MD_FOLDERS_LEVEL)),
+       SF(5, STRS, "LeftOut", left_out, SCH_SINCE(MD_FOLDERS_LEVEL)));
 #undef T
 
 #define T md_backup_volume
@@ -36,7 +40,13 @@ SCHEMA(SF(1, U64, "Runs", runs, SCH_ALWAYS),
        SF(12, STRS, "Errors", errors, SCH_ALWAYS),
        SF(13, STRS, "Warnings", warnings, SCH_ALWAYS),
        SF_LIST(14, "Kept", kept, &md_backup_kept_schema, SCH_ALWAYS),
-       SF_LIST(15, "Volumes", volumes, &md_backup_volume_schema, SCH_ALWAYS));
+       SF_LIST(15, "Volumes", volumes, &md_backup_volume_schema, SCH_ALWAYS),
+       SF(16, STR, "Progress", progress, SCH_SINCE(MD_FOLDERS_LEVEL)),
+       SF(17, STR, "Waiting", waiting, SCH_SINCE(MD_FOLDERS_LEVEL)),
+       SF(18, STR, "Writer", writer, SCH_SINCE(MD_FOLDERS_LEVEL)),
+       SF(19, STR, "RestoredFrom", restored_from, SCH_SINCE(MD_FOLDERS_LEVEL)),
+       SF(20, TIME, "RestoredAt", restored_at, SCH_SINCE(MD_FOLDERS_LEVEL)),
+       SF(21, BOOL, "Drill", drill, SCH_SINCE(MD_FOLDERS_LEVEL)));
 #undef T
 
 #define T md_backup

@@ -19,6 +19,9 @@ struct md_backup_spec {
 struct md_backup_kept {
 	char *name; /* the time at which it began, as in its snapshots' tag */
 	bool complete;
+	bool damaged;             /* The last check has found that the repository has lost data. */
+	char *writer;             /* It is as in the status. */
+	struct str_list left_out; /* These are the sources of bind mounts that the backup does not have. */
 };
 
 struct md_backup_volume {
@@ -38,6 +41,13 @@ struct md_backup_status {
 	int64_t next_at;     /* of the next one */
 	int64_t due_at;      /* the first time of the schedule since the last complete backup */
 	int64_t complete_at; /* when that began */
+	char *progress;      /* The run under way does this. */
+	char *waiting;       /* The run under way waits for the repository, for this reason. */
+	char *writer;        /* This names a restored cluster in its snapshots. It is NULL for the original. */
+	/* These three are set during the pause after "meshctl backup restore". */
+	char *restored_from; /* the name of the backup */
+	int64_t restored_at;
+	bool drill; /* Nothing reaches outside by itself. */
 	/* Of the last run: */
 	struct str_list errors;   /* what has failed */
 	struct str_list warnings; /* what backups never have */

@@ -46,7 +46,8 @@ SCHEMA(SF(1, ID, "id", id, 0),
        SF_LIST(9, "sent", sent, &md_stamp_schema, 0),
        SF_LIST(10, "received", received, &md_stamp_schema, 0),
        SF(11, I64, "every_ns", every_ns, 0),
-       SF(12, BOOL, "counted", counted, 0));
+       SF(12, BOOL, "counted", counted, 0),
+       SF(13, MAP, "paths", paths, 0));
 #undef T
 #define T wire_fence
 SCHEMA(SF(1, U64, "generation", generation, 0),
@@ -62,6 +63,7 @@ SCHEMA(SF_LIST(1, "moves", moves, &wire_move_schema, 0),
        SF(3, STRS, "old", old, 0),
        SF_LIST(4, "stamps", stamps, &md_stamp_schema, 0),
        SF(10, STRS, "last", last, 0),
+       SF(11, STRS, "folders", folders, 0),
        SF_OBJ(20, "fence", fence, &wire_fence_schema, 0));
 #undef T
 #define T wire_moved

@@ -75,7 +75,8 @@ struct wire_move {
 	 * stored move and the pass 1. to reports the end of each pass.
 	 */
 	int64_t every_ns;
-	bool counted; /* both nodes stamp the passes that make a copy (stamp.h) */
+	struct str_map paths; /* This maps the volumes that are folders to their paths. */
+	bool counted;         /* both nodes stamp the passes that make a copy (stamp.h) */
 };
 /* What a node needs of its struct md_fence. */
 struct wire_fence {
@@ -91,6 +92,7 @@ struct wire_moves {
 	struct str_list kept;    /* volumes of this node that services need, also those without a task */
 	struct str_list old;     /* volumes of this node that another node's copy has superseded */
 	struct str_list last;    /* those of them whose successor is out of reach, so that they may be the last copy */
+	struct str_list folders; /* The node is to list these paths as volumes, once they exist. */
 	struct md_stamps stamps; /* those that the node has yet to write to its disk */
 	struct wire_fence fence;
 };

@@ -3,10 +3,13 @@
 
 #include <fnmatch.h>
 #include <stdio.h>
+#include <sys/param.h>
 
 #include "base/core/mem.h"
+#include "base/spec/folders.h"
 #include "base/text/path.h"
 #include "base/core/sha256.h"
+#include "control/model/container/shipped.h"
 #include "control/model/labels/labels.h"
 #include "control/model/volumes/plugins.h"
 #include "control/model/volumes/stamp.h"
@@ -60,7 +63,9 @@ SCHEMA(SF_OBJ(1, "", meta, &md_meta_schema, SCH_INLINE | SCH_READONLY),
        SF_LIST(3, "Copies", copies, &md_volume_copy_schema, SCH_ALWAYS),
        SF(4, BOOL, "forgotten", forgotten, SCH_INTERNAL),
        SF(5, U64, "chosen", chosen, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
-       SF(13, U64, "chosen_before", chosen_before, SCH_INTERNAL | SCH_SINCE(MD_PROOF_LEVEL)));
+       SF(13, U64, "chosen_before", chosen_before, SCH_INTERNAL | SCH_SINCE(MD_PROOF_LEVEL)),
+       SF(14, STR, "path", path, SCH_INTERNAL | SCH_SINCE(MD_FOLDERS_LEVEL)),
+       SF(15, BOOL, "unsaved", unsaved, SCH_INTERNAL | SCH_SINCE(MD_FOLDERS_LEVEL)));
 #undef T
 
 /* ---- copies ---- */
@@ -240,6 +245,16 @@ static char *name_of(const struct owner *o, const struct md_mount *m, uint64_t s
 	return md_mount_is_named(m) ? source_of(o, m, slot) : NULL;
 }
 
+/* Returns the source of a bind mount that may be a folder, or NULL. The caller frees it. */
+static char *path_of(const struct owner *o, const struct md_mount *m, uint64_t slot)
+{
+	if (m->type != MD_MOUNT_BIND || !m->source || !path_keeps_data(m->source))
+		return NULL;
+
+	CLEAN_FREE char *source = source_of(o, m, slot);
+	return source && *source == '/' ? path_clean(source) : NULL;
+}
+
 bool md_service_runs_alone(const struct md_service_spec *s)
 {
 	const struct md_replicated_job *j = s->mode.replicated_job;
@@ -340,10 +355,54 @@ void md_task_volume_uses(const struct md_service *s, const struct md_task *t, st
 	add_slot_volumes(s, t->slot, out);
 }
 
+static void add_bind_use(const struct md_service_spec *s, const struct owner *o, const struct md_container_spec *c,
+                         const struct md_mount *m, uint64_t slot, struct md_volume_uses *out)
+{
+	CLEAN_FREE char *path = path_of(o, m, slot);
+	if (!path)
+		return;
+
+	CLEAN_FREE char *name = folder_name(path);
+	CLEAN_FREE char *next = slot ? path_of(o, m, slot + 1) : NULL;
+	struct md_volume_use *use = use_named(out, name);
+	str_set(&use->path, path);
+	use->by_slot = slot && !streq(path, next);
+	use->own = use->by_slot || md_service_runs_alone(s);
+	use->affinity = affinity_of(s, m, use->own);
+	use->exclusive |= is_exclusive(s, m, use->own);
+
+	CLEAN_FREE char *label = xasprintf(FOLDER_LABEL "%s", m->target ?: "");
+	use->saved |= streq(smap_get(&s->labels, label), "true");
+	use->unsaved |= streq(smap_get(&s->labels, label), "false");
+	use->shipped |= md_shipped_fills(c, m);
+}
+
+static void add_bind_uses(const struct md_service_spec *s, const struct owner *o, const struct md_container_spec *c,
+                          uint64_t slot, struct md_volume_uses *out)
+{
+	if (c)
+		LIST_EACH(&c->mounts, const struct md_mount, m)
+			add_bind_use(s, o, c, m, slot, out);
+}
+
+void md_add_bind_uses(const struct md_service *s, uint64_t slot, struct md_volume_uses *out)
+{
+	const struct owner o = { s->meta.id, s->spec.name, &s->spec.labels };
+	add_bind_uses(&s->spec, &o, s->spec.task.container, slot, out);
+}
+
+void md_task_add_bind_uses(const struct md_service *s, const struct md_task *t, struct md_volume_uses *out)
+{
+	const struct owner o = { t->service.s, t->service_name, &t->service_labels };
+	add_bind_uses(&s->spec, &o, t->spec.container, t->slot, out);
+}
+
 void md_volume_uses_fini(struct md_volume_uses *u)
 {
-	for (size_t i = 0; i < u->use.n; i++)
-		free(u->use.v[i].name);
+	LIST_EACH(&u->use, struct md_volume_use, use) {
+		free(use->name);
+		free(use->path);
+	}
 	free(u->use.v);
 	*u = (struct md_volume_uses){ 0 };
 }
@@ -410,8 +469,32 @@ bool md_service_exclusive(const struct md_service *s)
 	return strongest(s).exclusive;
 }
 
+/* The first slot counts also while the service sleeps or is scaled to 0. */
+static const struct md_mount *bind_of_folder(const struct md_service *s, const char *name)
+{
+	const struct owner o = { s->meta.id, s->spec.name, &s->spec.labels };
+	if (!s->spec.task.container)
+		return NULL;
+
+	LIST_EACH(&s->spec.task.container->mounts, const struct md_mount, m) {
+		bool has_template = m->source && strstr(m->source, "{{");
+		uint64_t last = has_template ? MAX(md_service_wanted(s), 1) : 1;
+
+		for (uint64_t slot = 1; slot <= last; slot++) {
+			CLEAN_FREE char *path = path_of(&o, m, slot);
+			CLEAN_FREE char *own = path ? folder_name(path) : NULL;
+			if (streq(own, name))
+				return m;
+		}
+	}
+	return NULL;
+}
+
 const struct md_mount *md_service_mount(const struct md_service *s, const struct md_node *node, const char *name)
 {
+	if (folder_is_name(name))
+		return bind_of_folder(s, name);
+
 	const struct md_container_spec *c = s->spec.task.container;
 	bool global = s->spec.mode.global || s->spec.mode.global_job;
 	/* These make a pattern of a template. No name has a slash: a later task has another id, and so another volume. */
@@ -459,10 +542,30 @@ void md_task_volumes(const struct md_task *t, enum md_mount_filter filter, struc
 	}
 }
 
+void md_task_binds(const struct md_task *t, enum md_mount_filter filter, struct str_list *out)
+{
+	const struct owner o = { t->service.s, t->service_name, &t->service_labels };
+	if (!t->spec.container)
+		return;
+
+	LIST_EACH(&t->spec.container->mounts, const struct md_mount, m) {
+		if (filter == MD_MOUNTS_WRITABLE && m->read_only)
+			continue;
+
+		CLEAN_FREE char *path = path_of(&o, m, t->slot);
+		CLEAN_FREE char *name = path ? folder_name(path) : NULL;
+		if (name)
+			strs_add(out, name);
+	}
+}
+
 bool md_task_mounts(const struct md_task *t, const char *name, enum md_mount_filter filter)
 {
 	CLEAN_STRS struct str_list names = { 0 };
-	md_task_volumes(t, filter, &names);
+	if (folder_is_name(name))
+		md_task_binds(t, filter, &names);
+	else
+		md_task_volumes(t, filter, &names);
 	return strs_has(&names, name);
 }
 
@@ -475,18 +578,4 @@ bool md_labels_replaceable(const struct str_map *labels)
 bool md_mount_leaves_files(const struct md_mount *m)
 {
 	return m->type == MD_MOUNT_BIND && !m->read_only && m->source && path_keeps_data(m->source);
-}
-
-void md_service_folders(const struct md_service *s, const struct md_task_spec *spec, uint64_t slot,
-                        struct str_list *out)
-{
-	const struct owner o = { s->meta.id, s->spec.name, &s->spec.labels };
-	for (size_t i = 0; slot && spec->container && i < spec->container->mounts.n; i++) {
-		const struct md_mount *m = &spec->container->mounts.v[i];
-		if (!m->bind || !m->bind->create_mountpoint || !md_mount_leaves_files(m))
-			continue;
-		CLEAN_FREE char *path = source_of(&o, m, slot), *next = source_of(&o, m, slot + 1);
-		if (path && (!streq(path, next) || md_service_runs_alone(&s->spec)))
-			strs_add_once(out, path);
-	}
 }

@@ -70,6 +70,8 @@ struct md_volume_copy {
 struct md_volume {
 	struct md_meta meta; /* id: md_volume_id() */
 	char *name;
+	char *path; /* A folder (base/spec/folders.h) has its files here. It comes from a service's spec, never from a node. */
+	bool unsaved; /* The labels of its services keep the folder out of backups. */
 	SCH_LIST(struct md_volume_copy) copies;
 	bool forgotten; /* the user has said that the next task starts on an empty volume */
 	uint64_t
@@ -78,6 +80,11 @@ struct md_volume {
 };
 extern const struct schema md_volume_schema, md_volume_copy_schema;
 
+/* Returns the word by which users know the volume: the path of a folder, or else the name. */
+static inline const char *md_volume_title(const struct md_volume *v)
+{
+	return v->path ?: v->name;
+}
 /* The id follows from the name, so a transaction finds a volume that it has created itself. */
 void md_volume_id(const char *name, char out[MESH_ID_LEN + 1]);
 /* These five return NULL if there is no such copy, or if v is NULL. */
@@ -119,6 +126,10 @@ struct md_volume_use {
 	bool own;       /* the tasks of other slots do not use it at the same time */
 	bool by_slot;   /* each slot has another name */
 	bool exclusive; /* the task writes it, so no other task of its slot may run with it */
+	/* Only the use of a bind mount has the other fields. */
+	char *path;
+	bool saved, unsaved; /* The service's label for the mount is "true", or "false". */
+	bool shipped;        /* The release writes its files into the folder. */
 };
 struct md_volume_uses {
 	SCH_LIST(struct md_volume_use) use;
@@ -127,6 +138,9 @@ struct md_volume_uses {
 void md_volume_uses(const struct md_service *s, uint64_t slot, struct md_volume_uses *out);
 /* The same for the spec that a task of the service has, which may be an earlier one. */
 void md_task_volume_uses(const struct md_service *s, const struct md_task *t, struct md_volume_uses *out);
+/* These two add the bind mounts that may be folders. The store says which of them are (features/volumes/copies/users.h). */
+void md_add_bind_uses(const struct md_service *s, uint64_t slot, struct md_volume_uses *out);
+void md_task_add_bind_uses(const struct md_service *s, const struct md_task *t, struct md_volume_uses *out);
 void md_volume_uses_fini(struct md_volume_uses *u);
 
 /* Does the spec mount a named volume? */
@@ -152,9 +166,11 @@ enum md_mount_filter {
 	MD_MOUNTS_ALL,
 	MD_MOUNTS_WRITABLE, /* Read-only mounts do not count. */
 };
-/* Adds the names of the volumes for which md_task_mounts is true. */
+/* Adds the names of the task's named and anonymous volumes. */
 void md_task_volumes(const struct md_task *t, enum md_mount_filter filter, struct str_list *out);
-/* Does the task mount the volume of this name? */
+/* Adds the names that the sources of the task's bind mounts have as folders. */
+void md_task_binds(const struct md_task *t, enum md_mount_filter filter, struct str_list *out);
+/* Does the task mount the volume or the folder of this name? */
 bool md_task_mounts(const struct md_task *t, const char *name, enum md_mount_filter filter);
 /* Does it mount a named volume? */
 bool md_mount_is_named(const struct md_mount *m);
@@ -162,9 +178,6 @@ bool md_mount_is_named(const struct md_mount *m);
 bool md_mount_is_shared(const struct md_mount *m);
 /* Is it a bind mount in which a task can leave files on its node's disk? */
 bool md_mount_leaves_files(const struct md_mount *m);
-/* Adds the sources of such mounts that a node makes if they are missing, and that no other slot has at the same time. */
-void md_service_folders(const struct md_service *s, const struct md_task_spec *spec, uint64_t slot,
-                        struct str_list *out);
 /* Do the labels of a service say that its files need not be kept on any one node? */
 bool md_labels_replaceable(const struct str_map *labels);
 /* Do the options of the driver "local" name a file system whose data is not on the node's disks? */

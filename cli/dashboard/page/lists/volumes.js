@@ -26,7 +26,7 @@ const progress = move => h('div.flow', { key: move.ID },
 
 /** @type {import('../core/types.js').View} */
 export function volumesView(_, signal) {
-	/** @type {import('../core/watch.js').Answer<{Volumes: {Name: string, Copies: Copy[], BackupAt?: string}[], Backups?: boolean, Warnings: string[]}>} */
+	/** @type {import('../core/watch.js').Answer<{Volumes: {Name: string, Path?: string, Copies: Copy[], BackupAt?: string}[], Backups?: boolean, Warnings: string[]}>} */
 	const volumes = watch('/_mesh/volumes', signal, { on: ['volume', 'service'], every: 10000 });
 	/** @type {import('../core/watch.js').Answer<Move[]>} */
 	const moves = watch('/_mesh/moves', signal, { on: ['volume'], every: 3000 });
@@ -38,7 +38,7 @@ export function volumesView(_, signal) {
 			moving.length > 0 && card('Moves', h('div.flow', null, moving.map(progress))),
 			loaded(volumes, ({ Volumes, Backups, Warnings }) => [
 				Warnings.map(text => notice('warning', text)),
-				Volumes.length ? table('Volumes', Volumes.flatMap(({ Name, Copies, BackupAt }) => Copies.map(copy => ({ Name, BackupAt, ...copy }))).filter(c => matches(c.Name, c.Hostname)),
+				Volumes.length ? table('Volumes', Volumes.flatMap(({ Name, Path, Copies, BackupAt }) => Copies.map(copy => ({ Name: Path ?? Name, Path, BackupAt, ...copy }))).filter(c => matches(c.Name, c.Hostname)),
 					c => `${c.Name} ${c.NodeID}`, [
 						{ title: 'Volume', order: c => c.Name, class: 'long', cell: c => row(h('b', null, c.Name), c.Shared && tag('shared')) },
 						{ title: 'Node', order: c => c.Hostname, cell: c => nodeLink(c.NodeID) },
@@ -46,7 +46,7 @@ export function volumesView(_, signal) {
 						{ title: 'Services', cell: c => serviceLinks(c.Services.flatMap(name => serviceNamed(name) ?? [])) },
 						{ title: 'Size', class: 'number', order: c => c.Size, cell: c => c.Size >= 0 && bytes(c.Size) },
 						// `volume rm` works on the node that meshctl is connected to.
-						{ title: '', class: 'number', cell: c => c.NodeID === local.value?.NodeID && !c.Services.length && !c.Containers.length &&
+						{ title: '', class: 'number', cell: c => c.NodeID === local.value?.NodeID && !c.Path && !c.Services.length && !c.Containers.length &&
 							actionButton('Remove', () => removal('volume', c.Name, `Its files on ${c.Hostname} are deleted for good.`), 'small risky') },
 					]) : empty('volume', 'No volumes yet', 'A volume keeps a task\'s files when the task is replaced. The task then runs on the node that has them.',
 					command('meshctl service create --name db --mount source=rows,target=/data redis')),

@@ -4,6 +4,7 @@
 
 #include "base/os/clock.h"
 #include "base/core/mem.h"
+#include "base/spec/folders.h"
 #include "control/api/engine/volume_node.h"
 #include "control/features/volumes/api/handlers.h"
 #include "control/features/volumes/node/copy.h"
@@ -168,6 +169,8 @@ static void on_step(void *arg, const struct volume_backup_facts *f)
 	struct jw w = jw_begin('{');
 	jw_kint(&w, "FrozenTasks", f->frozen);
 	jw_kint(&w, "FrozenMs", frozen_ms(f));
+	if (*f->digest)
+		jw_kstr(&w, "Digest", f->digest);
 	jw_close(&w, '}');
 	req_reply_json(r, 200, &w);
 }
@@ -213,6 +216,12 @@ static bool read_backup_spec(struct req *r, struct volume_backup_spec *spec)
 		req_error(r, 400, "maxFreeze must be a number of seconds from 1 to %d", FREEZE_LIMIT_S);
 		return false;
 	}
+
+	int64_t settled_s;
+	if (req_number(r, "settled", 0, &settled_s, &err) || settled_s < 0 || settled_s > INT32_MAX) {
+		req_error(r, 400, "settled must be a number of seconds from 0 to %d", INT32_MAX);
+		return false;
+	}
 	if (r->head) { /* A HEAD request would freeze tasks for nothing. */
 		req_error(r, 405, "a backup has no HEAD");
 		return false;
@@ -223,6 +232,7 @@ static bool read_backup_spec(struct req *r, struct volume_backup_spec *spec)
 		.top = folder_of(r),
 		.direct = req_flag(r, "noSnapshot"),
 		.freeze_max_s = (int)freeze_s,
+		.settled_s = (int)settled_s,
 	};
 	if (spec->top && !is_folder_name(spec->top)) {
 		req_error(r, 400, "folder must be one name that does not begin with a dot");
@@ -377,11 +387,13 @@ void api_volume_restore(struct req *r)
 	CLEAN_SMAP struct str_map labels = labels_of(r);
 	const struct volume_restore_spec spec = {
 		.name = r->arg[0],
+		.path = req_query(r, "path"),
 		.folder = folder_of(r),
 		.replace = req_flag(r, "force"),
 		.labels = labels,
 	};
-	if (!volume_is_for_this_node(r, spec.folder ? MD_STAMPS_LEVEL : MD_VOLUMES_LEVEL))
+	unsigned level = spec.folder ? MD_STAMPS_LEVEL : MD_VOLUMES_LEVEL;
+	if (!volume_is_for_this_node(r, folder_is_name(spec.name) ? MD_FOLDERS_LEVEL : level))
 		return;
 
 	/* The header confirms the parameter, which earlier daemons ignore. */

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* What a drain of a node does with its data. */
+#include "base/spec/folders.h"
+#include "base/text/path.h"
 #include "control/features/volumes/moves/drain.h"
 
 #include "base/os/clock.h"
 #include "control/features/volumes/api/handlers.h"
 #include "control/features/volumes/copies/users.h"
-#include "control/features/volumes/folders.h"
 #include "control/manager/orchestrator/tasks/apart.h"
 
 struct plan_writer {
@@ -55,7 +56,7 @@ static void write_left_volumes(struct plan_writer *x, const struct md_node *n)
 {
 	STORE_EACH(x->s, STORE_VOLUME, struct md_volume, v) {
 		const struct md_volume_copy *c = md_volume_copy_on(v, n->meta.id);
-		if (!c || c->shared || strs_has(&x->planned, v->name))
+		if (!c || c->shared || strs_has(&x->planned, v->name) || folder_is_name(v->name))
 			continue;
 
 		const struct md_task *t = volume_wanted_user(x->s, v->name, n->meta.id);
@@ -73,6 +74,36 @@ static bool represents_service(const struct store *s, const struct md_task *t)
 	return md_task_wanted(t) || t->job_iteration || !md_service_wanted(svc);
 }
 
+/* Does the bind mount bind the task's service as a folder? */
+static bool binds_service(const struct store *s, const struct md_task *t, const struct md_mount *m)
+{
+	CLEAN_VOLUME_USES struct md_volume_uses folders = { 0 };
+	volume_add_stored_task_folders(s, store_get(s, STORE_SERVICE, t->service.s), t, &folders);
+
+	LIST_EACH(&folders.use, const struct md_volume_use, use) {
+		const struct md_volume *v = store_by_name(s, STORE_VOLUME, use->name);
+		const struct md_volume_copy *c = md_volume_copy_of(v, t->service_name);
+		bool is_source = strstr(m->source, "{{") ? use->by_slot : path_same(m->source, use->path);
+		if (is_source && use->affinity == MD_AFFINITY_REQUIRED && c && !c->shared)
+			return true;
+	}
+	return false;
+}
+
+/* Writes the folders that keep their services on the node. */
+static void write_folders(struct plan_writer *x, const struct md_node *n)
+{
+	STORE_EACH(x->s, STORE_VOLUME, struct md_volume, v) {
+		const struct md_volume_copy *c = md_volume_copy_on(v, n->meta.id);
+		if (!folder_is_name(v->name) || !c || c->shared || strs_has(&x->planned, v->name))
+			continue;
+
+		const char *service = volume_tied_service(x->s, v, c);
+		if (service)
+			write_left(&x->w, "bind", md_volume_title(v), service);
+	}
+}
+
 static void write_left_binds(struct jw *w, const struct store *s, const struct md_node *n)
 {
 	struct store_list tasks = store_tasks_of_node(s, n->meta.id);
@@ -80,7 +111,7 @@ static void write_left_binds(struct jw *w, const struct store *s, const struct m
 
 	for (size_t i = tasks.n; i-- > 0;) {
 		const struct md_task *t = tasks.v[i];
-		if (!represents_service(s, t) || folders_home(s, NULL, t) || strs_has(&seen, t->service.s))
+		if (!represents_service(s, t) || strs_has(&seen, t->service.s))
 			continue;
 		strs_add(&seen, t->service.s);
 
@@ -88,7 +119,7 @@ static void write_left_binds(struct jw *w, const struct store *s, const struct m
 		if (!t->slot)
 			continue;
 		LIST_EACH(&t->spec.container->mounts, const struct md_mount, m)
-			if (md_mount_leaves_files(m))
+			if (md_mount_leaves_files(m) && !binds_service(s, t, m))
 				write_left(w, "bind", m->source, t->service_name);
 	}
 }
@@ -114,9 +145,7 @@ void api_mesh_drain_plan(struct req *r)
 	jw_close(&x.w, ']');
 
 	jw_kopen(&x.w, "Folders", '[');
-	LIST_EACH(&n->folders, const struct md_folder, f)
-		if (folder_binds(r->store, f))
-			write_left(&x.w, "bind", f->path, f->service);
+	write_folders(&x, n);
 	jw_close(&x.w, ']');
 
 	CLEAN_STRS struct str_list members = { 0 };

@@ -50,7 +50,7 @@ static void note_user(struct listing *l, const struct md_task *t, const char *vo
 static void note_task(struct listing *l, const struct md_task *t)
 {
 	bool placed = !ID_EMPTY(t->node) && !*t->move;
-	if (!md_task_wanted(t) || !placed || !md_task_has_volumes(t))
+	if (!md_task_wanted(t) || !placed)
 		return;
 	const struct md_service *svc = store_get(l->s, STORE_SERVICE, t->service.s);
 	if (!svc)
@@ -58,6 +58,7 @@ static void note_task(struct listing *l, const struct md_task *t)
 
 	struct md_volume_uses uses = { 0 };
 	md_task_volume_uses(svc, t, &uses);
+	volume_add_stored_task_folders(l->s, svc, t, &uses);
 	for (size_t i = 0; i < uses.use.n; i++)
 		note_user(l, t, uses.use.v[i].name);
 	md_volume_uses_fini(&uses);
@@ -145,6 +146,7 @@ static struct md_volume_copy refreshed(const struct listing *l, const char *volu
 	c.containers = fresh->containers;
 	c.missing = fresh->missing;
 	c.empty = fresh->empty;
+	c.shared = fresh->shared;
 	if (fresh->size >= 0)
 		c.size = fresh->size;
 	if (stored->taken_at && fresh->taken_at)
@@ -195,6 +197,8 @@ static void write_copy(struct jw *w, const struct listing *l, const char *volume
 	jw_kstr(w, "Driver", c.driver ?: "local");
 	jw_kbool(w, "Shared", c.shared);
 	jw_kstrs(w, "Services", &services);
+	jw_kstrs(w, "Bound", &c.services);
+	jw_kbool(w, "Listed", c.reported || fresh_of(l, c.node.s, volume));
 	jw_kstrs(w, "Containers", &c.containers);
 	jw_close(w, '}');
 }
@@ -245,6 +249,10 @@ static void write_volume(struct jw *w, const struct listing *l, const struct md_
 {
 	jw_open(w, '{');
 	jw_kstr(w, "Name", v->name);
+	if (v->path)
+		jw_kstr(w, "Path", v->path);
+	if (v->unsaved)
+		jw_kbool(w, "Unsaved", true);
 	write_status(w, l, v);
 	if (backup_at)
 		jw_ktime(w, "BackupAt", backup_at);
@@ -254,6 +262,26 @@ static void write_volume(struct jw *w, const struct listing *l, const struct md_
 		write_copy(w, l, v->name, c);
 	jw_close(w, ']');
 	jw_close(w, '}');
+}
+
+/* Writes the bind mounts of services that have files on the nodes that have answered. */
+static void write_binds(struct jw *w, const struct listing *l)
+{
+	jw_kopen(w, "Binds", '[');
+	MAP_FOREACH(&l->fresh, e) {
+		const struct wire_volumes *disk = e->value;
+		LIST_EACH(&disk->data, const struct wire_data, d) {
+			if (d->kind != WIRE_BIND || !d->service)
+				continue;
+
+			jw_open(w, '{');
+			jw_kstr(w, "NodeID", e->key);
+			jw_kstr(w, "Service", d->service);
+			jw_kstr(w, "Source", d->name);
+			jw_close(w, '}');
+		}
+	}
+	jw_close(w, ']');
 }
 
 /* A node that does not answer is listed with what it reported last. */
@@ -272,6 +300,7 @@ static void write_list(struct jw *w, const struct store *s, const struct map *re
 	jw_close(w, ']');
 	if (backup)
 		jw_kbool(w, "Backups", true);
+	write_binds(w, &l);
 	write_warnings(w, &l);
 	jw_close(w, '}');
 

@@ -5,16 +5,10 @@
 
 #include "base/os/clock.h"
 #include "base/core/mem.h"
+#include "base/spec/folders.h"
 #include "control/model/objects/cluster.h"
 #include "control/model/objects/levels.h"
 #include "control/model/objects/node.h"
-
-const struct md_volume *volume_get(const struct store_tx *tx, const char *name)
-{
-	char id[MESH_ID_LEN + 1];
-	md_volume_id(name, id);
-	return store_tx_get(tx, STORE_VOLUME, id);
-}
 
 struct md_volume *volume_edit(struct store_tx *tx, const char *name)
 {
@@ -45,6 +39,15 @@ struct md_volume_copy *volume_copy_add(struct md_volume *v, const struct md_node
 	}
 	str_set(&c->hostname, node->description.hostname);
 	return c;
+}
+
+void volume_add_folder(struct store_tx *tx, const struct md_volume_use *use, const struct md_node *node)
+{
+	if (!md_volume_copy_on(volume_get(tx, use->name), node->meta.id))
+		(void)volume_copy_add(volume_edit(tx, use->name), node);
+
+	if (!volume_get(tx, use->name)->path && store_level(store_tx_base(tx)) >= MD_FOLDERS_LEVEL)
+		volume_edit(tx, use->name)->path = xstrdup(use->path);
 }
 
 void volume_copy_drop(struct store_tx *tx, struct md_volume *v, const char *node)
@@ -271,9 +274,9 @@ int volume_forget(struct store_tx *tx, const char *name, const char *from, struc
 static int check_choice(const char *name, const struct md_node *node, const struct md_volume_copy *c,
                         struct mesh_err *err)
 {
-	/* Of a node that does not report its volumes, only the user knows what it has. */
+	/* Only the user knows what a node has that does not report its volumes, and what is at the path of a folder. */
 	bool reports = node->volumes_known || node->description.level >= MD_VOLUMES_LEVEL;
-	if (!c && reports)
+	if (!c && reports && !folder_is_name(name))
 		return mesh_fail(
 			err, MESH_E_NOT_FOUND,
 			"volume %s: node %s has no copy of it. To bring the data there: meshctl volume move %s %s",

@@ -8,13 +8,13 @@
 
 #include "control/features/volumes/copies/users.h"
 
-/* Returns the volume with the transaction's changes, or NULL if the managers know no such volume. */
-const struct md_volume *volume_get(const struct store_tx *tx, const char *name);
 /* Returns the volume for editing, and creates it if the managers do not know it. */
 struct md_volume *volume_edit(struct store_tx *tx, const char *name);
 
 /* Returns the node's copy. If there is none, it adds one that is not reported yet. */
 struct md_volume_copy *volume_copy_add(struct md_volume *v, const struct md_node *node);
+/* Notes that the node has the folder of a use, or will have it. */
+void volume_add_folder(struct store_tx *tx, const struct md_volume_use *use, const struct md_node *node);
 /* Removes the node's copy. Removing the last one may delete the volume, which makes v invalid. */
 void volume_copy_drop(struct store_tx *tx, struct md_volume *v, const char *node);
 /* Returns the node's copy, or NULL. */

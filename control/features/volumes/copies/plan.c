@@ -5,13 +5,15 @@
 
 #include "base/core/buf.h"
 #include "base/core/mem.h"
+#include "base/os/clock.h"
+#include "base/spec/folders.h"
 #include "control/features/volumes/copies/generations.h"
 #include "control/manager/scheduler/scheduler.h"
-#include "control/model/labels/advice.h"
 #include "control/model/nodes/reboot.h"
 #include "control/model/objects/cluster.h"
 #include "control/model/objects/levels.h"
 #include "control/model/objects/service.h"
+#include "control/model/volumes/backup.h"
 #include "control/model/volumes/plugins.h"
 #include "control/model/volumes/stamp.h"
 
@@ -218,19 +220,43 @@ static const char *home_of(const struct claimed_volume *cv)
 
 /* ---- messages ---- */
 
-static void advise_forget(struct volume_wait *w, const char *name)
+/* Returns the word for the volume in a message or a command. */
+static const char *title_of(const struct store_tx *tx, const char *name)
 {
-	buf_printf(volume_wait_advice(w), "start empty: meshctl volume forget %s", name);
+	const struct md_volume *v = volume_get(tx, name);
+	return v ? md_volume_title(v) : name;
+}
+
+static void put_titles(struct buf *b, const struct store_tx *tx, const struct str_list *volumes, const char *between)
+{
+	for (size_t i = 0; i < volumes->n; i++)
+		buf_printf(b, "%s%s", i ? between : "", title_of(tx, volumes->v[i]));
+}
+
+static void advise_backup(struct volume_wait *w, const struct store_tx *tx, const char *name)
+{
+	int64_t saved_at = md_backup_time(store_tx_get(tx, STORE_BACKUP, MD_BACKUP_ID), name);
+	char time[CLOCK_TEXT_MAX];
+	if (saved_at)
+		buf_printf(volume_wait_advice(w),
+		           "go on with its backup of %.10s: meshctl backup restore --repository REPOSITORY --env-file "
+		           "FILE --volume %s",
+		           clock_format(saved_at, time), title_of(tx, name));
+}
+
+static void advise_forget(struct volume_wait *w, const char *titles)
+{
+	buf_printf(volume_wait_advice(w), "start empty: meshctl volume forget %s", titles);
 	w->parts.advises_forget = true;
 }
 
-static void put_forget(struct volume_wait *w, const struct str_list *volumes, const char *from)
+static void put_forget(struct volume_wait *w, const struct store_tx *tx, const struct volume_plan *p)
 {
-	CLEAN_BUF struct buf names = { 0 };
-	strs_put(&names, volumes, " ");
-	advise_forget(w, buf_str(&names));
-	if (from)
-		buf_printf(&w->text, " --from %s", from);
+	CLEAN_BUF struct buf titles = { 0 };
+	put_titles(&titles, tx, &p->volumes, " ");
+	advise_forget(w, buf_str(&titles));
+	if (p->from)
+		buf_printf(&w->text, " --from %s", p->from);
 }
 
 /* Takes why. A plan keeps the first reason that it gets. */
@@ -262,14 +288,15 @@ static void put_standby(struct volume_wait *w, const struct store_tx *tx, const 
 static struct volume_wait why_missing(const struct store_tx *tx, const char *name, const char *host)
 {
 	struct volume_wait w = { 0 };
-	buf_printf(&w.text, MD_VOLUME_WAITS " %s, which is missing from the disk of %s", name, host);
+	buf_printf(&w.text, MD_VOLUME_WAITS " %s, which is missing from the disk of %s", title_of(tx, name), host);
 	put_no_failover(&w.text, volume_get(tx, name));
 
 	buf_puts(volume_wait_advice(&w), "go on: mount that disk");
 	if (store_cluster(store_tx_base(tx))->epochs.n)
 		buf_puts(&w.text, ", or let a machine that got the volume after the swarm's backup join again");
 	put_standby(&w, tx, name);
-	advise_forget(&w, name);
+	advise_backup(&w, tx, name);
+	advise_forget(&w, title_of(tx, name));
 	return w;
 }
 
@@ -317,15 +344,8 @@ static struct volume_wait why_no_takeover(const struct volume_plan *p, const str
 	           "volume move %s NODE",
 	           p->hostname, v->name, p->hostname, v->name);
 	if (!shutdown)
-		put_forget(&w, &p->volumes, p->from);
+		put_forget(&w, tx, p);
 	return w;
-}
-
-char *folder_way_out(const struct store *s, const char *service)
-{
-	CLEAN_FREE char *advice = md_label_advice(store_by_name(s, STORE_SERVICE, service), service, MD_LABEL_VOLUMES,
-	                                          MD_VOLUMES_DISPOSABLE);
-	return xasprintf("start elsewhere without its files: %s", advice);
 }
 
 static void put_node_state(struct buf *b, const struct md_node *n, const char *refusal)
@@ -343,21 +363,17 @@ static void put_node_state(struct buf *b, const struct md_node *n, const char *r
 static void put_advice(struct volume_wait *w, const struct volume_plan *p, const struct store_tx *tx,
                        const struct md_node *n)
 {
-	if (p->folders_of) {
-		CLEAN_FREE char *way_out = folder_way_out(store_tx_base(tx), p->folders_of);
-		buf_puts(volume_wait_advice(w), way_out);
-		return;
-	}
-
 	if (n && n->status.state == MD_NODE_READY) {
 		buf_printf(volume_wait_advice(w), "take the data elsewhere: meshctl volume move %s NODE",
-		           p->volumes.v[0]);
+		           title_of(tx, p->volumes.v[0]));
 	} else {
 		put_no_failover(&w->text, volume_get(tx, p->volumes.v[0]));
 		for (size_t i = 0; i < p->volumes.n; i++)
 			put_standby(w, tx, p->volumes.v[i]);
+		for (size_t i = 0; i < p->volumes.n; i++)
+			advise_backup(w, tx, p->volumes.v[i]);
 	}
-	put_forget(w, &p->volumes, p->from);
+	put_forget(w, tx, p);
 }
 
 struct volume_wait volume_plan_why(const struct volume_plan *p, const struct store_tx *tx, const char *refusal)
@@ -366,9 +382,9 @@ struct volume_wait volume_plan_why(const struct volume_plan *p, const struct sto
 		return why_no_takeover(p, tx, refusal);
 
 	struct volume_wait w = { 0 };
-	const char *waits = p->folders_of ? MD_FOLDER_WAITS : MD_VOLUME_WAITS;
+	const char *waits = folder_is_name(p->volumes.v[0]) ? MD_FOLDER_WAITS : MD_VOLUME_WAITS;
 	buf_printf(&w.text, "%s%s ", waits, p->volumes.n > 1 ? "s" : "");
-	strs_put(&w.text, &p->volumes, ", ");
+	put_titles(&w.text, tx, &p->volumes, ", ");
 	buf_printf(&w.text, " on %s, which ", p->hostname);
 
 	const struct md_node *n = node_of(tx, p->node.s);
@@ -392,10 +408,12 @@ struct volume_wait volume_plan_why_avoided(const struct volume_plan *p, const st
 		return why_missing(tx, p->old, host);
 
 	struct volume_wait w = { 0 };
-	buf_printf(&w.text, MD_VOLUME_WAITS " %s: %s has an old copy, and of the others there is %s", p->old, host,
+	const char *title = title_of(tx, p->old);
+	buf_printf(&w.text, MD_VOLUME_WAITS " %s: %s has an old copy, and of the others there is %s", title, host,
 	           refusal);
-	buf_printf(volume_wait_advice(&w), "go on with that copy: meshctl volume use %s %s", p->old, host);
-	buf_printf(volume_wait_advice(&w), "start empty there: meshctl volume rm %s, on %s", p->old, host);
+	buf_printf(volume_wait_advice(&w), "go on with that copy: meshctl volume use %s %s", title, host);
+	buf_printf(volume_wait_advice(&w), "start empty there: %smeshctl volume rm %s, on %s",
+	           folder_is_name(p->old) ? "empty the folder, and " : "", title, host);
 	return w;
 }
 
@@ -413,11 +431,11 @@ static bool several_in_use(const struct claimed_volume *cv)
 /* The volume is on node, and the task's other volumes are elsewhere. */
 static struct volume_wait why_apart(const struct volume_plan *p, const struct claimed_volume *cv, const char *node)
 {
-	const char *name = cv->name;
+	const char *name = title_of(cv->tx, cv->name);
 	const char *host = hostname_of(cv->tx, cv->v, node);
-	const char *other = p->volumes.v[0];
+	const char *other = title_of(cv->tx, p->volumes.v[0]);
 	const struct md_volume_copy *here = md_volume_copy_on(cv->v, p->node.s);
-	const struct md_volume_copy *there = md_volume_copy_on(volume_get(cv->tx, other), node);
+	const struct md_volume_copy *there = md_volume_copy_on(volume_get(cv->tx, p->volumes.v[0]), node);
 	struct volume_wait w = { 0 };
 
 	buf_printf(&w.text, MD_VOLUME_WAITS " %s: it is on %s, but volume %s is on %s", name, host, other, p->hostname);
@@ -533,10 +551,12 @@ static struct volume_wait why_gone(const struct claimed_volume *cv, const struct
 	const char *ref = store_node_ref(store_tx_base(cv->tx), old->node.s, old->hostname);
 	struct volume_wait w = { 0 };
 
-	buf_printf(&w.text, MD_VOLUME_WAITS " %s: the copy in use is gone, and %s has an old one", cv->name,
+	const char *title = md_volume_title(cv->v);
+	buf_printf(&w.text, MD_VOLUME_WAITS " %s: the copy in use is gone, and %s has an old one", title,
 	           old->hostname);
-	buf_printf(volume_wait_advice(&w), "go on with that: meshctl volume use %s %s", cv->name, ref);
-	advise_forget(&w, cv->name);
+	buf_printf(volume_wait_advice(&w), "go on with that: meshctl volume use %s %s", title, ref);
+	advise_backup(&w, cv->tx, cv->name);
+	advise_forget(&w, title);
 	return w;
 }
 
@@ -638,7 +658,9 @@ static void prefer_copies(struct volume_plan *p, const struct claimed_volume *cv
 	size_t n = 0;
 	for (size_t i = 0; i < n_copies(cv); i++) {
 		const struct md_volume_copy *c = &cv->v->copies.v[i];
-		if (!c->old && c->reported && failures_on(cv, c->node.s) < FAILURES_MAX)
+		/* A folder is not reported yet if a task that shares it has just got its node. */
+		bool exists = c->reported || folder_is_name(cv->name);
+		if (!c->old && exists && failures_on(cv, c->node.s) < FAILURES_MAX)
 			v[n++] = c;
 	}
 
@@ -672,9 +694,9 @@ static struct volume_wait why_restored(const struct claimed_volume *cv, const st
 	buf_printf(&w.text,
 	           MD_VOLUME_WAITS
 	           " %s: the swarm was restored, and %s, which may have a later copy, has not reported since",
-	           cv->name, md_node_name(late));
+	           title_of(cv->tx, cv->name), md_node_name(late));
 	buf_printf(volume_wait_advice(&w), "go on without that node: meshctl node rm %s, or meshctl volume %s %s%s",
-	           ref, verb, cv->name, operand);
+	           ref, verb, title_of(cv->tx, cv->name), operand);
 	return w;
 }
 
@@ -704,8 +726,25 @@ static void add_required(struct volume_plan *p, const struct claimed_volume *cv)
 
 	/* A copy that the service is not known to have used may be an earlier state of what another node has. */
 	const struct md_volume_copy *c = home ? md_volume_copy_on(cv->v, home) : NULL;
-	if (!c || !c->services.n)
+	if ((!c || !c->services.n) && !folder_is_name(cv->name))
 		check_unknown_nodes(p, cv);
+}
+
+static void add_use(struct volume_plan *p, const struct claimed_volume *cv, enum md_affinity affinity)
+{
+	switch (affinity) {
+	case MD_AFFINITY_REQUIRED:
+		add_required(p, cv);
+		break;
+	case MD_AFFINITY_PREFERRED:
+		avoid_old_copies(p, cv);
+		prefer_last(p, cv);
+		prefer_copies(p, cv);
+		break;
+	case MD_AFFINITY_NONE:
+		avoid_old_copies(p, cv);
+		break;
+	}
 }
 
 void volume_plan_add(struct volume_plan *p, const struct store_tx *tx, const struct volume_claim *c)
@@ -716,22 +755,38 @@ void volume_plan_add(struct volume_plan *p, const struct store_tx *tx, const str
 	LIST_EACH(&uses.use, const struct md_volume_use, use) {
 		const struct claimed_volume cv = { tx, c, use->name, volume_get(tx, use->name) };
 		/* The scheduler knows which nodes have a plugin's volume. */
-		if (md_volume_plugin(cv.v, c->service->spec.name))
+		if (!md_volume_plugin(cv.v, c->service->spec.name))
+			add_use(p, &cv, use->affinity);
+	}
+}
+
+/* Has one of the plan's named volumes failed over or moved? */
+static bool has_changed_nodes(const struct volume_plan *p, const struct store_tx *tx)
+{
+	for (size_t i = 0; i < p->volumes.n; i++) {
+		const struct md_volume *v = volume_get(tx, p->volumes.v[i]);
+		if (!v || folder_is_name(v->name))
 			continue;
 
-		switch (use->affinity) {
-		case MD_AFFINITY_REQUIRED:
-			add_required(p, &cv);
-			break;
-		case MD_AFFINITY_PREFERRED:
-			avoid_old_copies(p, &cv);
-			prefer_last(p, &cv);
-			prefer_copies(p, &cv);
-			break;
-		case MD_AFFINITY_NONE:
-			avoid_old_copies(p, &cv);
-			break;
-		}
+		LIST_EACH(&v->copies, const struct md_volume_copy, c)
+			if (c->standby || c->diverged || c->moved)
+				return true;
+	}
+	return false;
+}
+
+void volume_plan_add_folders(struct volume_plan *p, const struct store_tx *tx, const struct volume_claim *c)
+{
+	/* A folder has no standby, and an older node does not move it. So it stays behind when such a volume goes. */
+	bool stays_behind = has_changed_nodes(p, tx);
+	CLEAN_VOLUME_USES struct md_volume_uses uses = { 0 };
+	volume_add_task_folders(tx, c->service, c->task, &uses);
+
+	LIST_EACH(&uses.use, const struct md_volume_use, use) {
+		const struct claimed_volume cv = { tx, c, use->name, volume_get(tx, use->name) };
+		const char *home = home_of(&cv);
+		if (!stays_behind || !home || streq(home, p->node.s))
+			add_use(p, &cv, use->affinity);
 	}
 }
 
@@ -740,7 +795,6 @@ void volume_plan_fini(struct volume_plan *p)
 	strs_clear(&p->volumes);
 	strs_clear(&p->avoid);
 	strs_clear(&p->prefer);
-	free(p->folders_of);
 	free(p->from);
 	free(p->hostname);
 	free(p->old);
@@ -796,8 +850,8 @@ static char *note_of_empty_start(const struct claimed_volume *cv, enum md_affini
 {
 	const char *other = other_holder(cv);
 	if (other)
-		return xasprintf("volume %s starts empty on %s, while %s has data under that name", cv->name, host,
-		                 hostname_of(cv->tx, cv->v, other));
+		return xasprintf("volume %s starts empty on %s, while %s has data under that name",
+		                 title_of(cv->tx, cv->name), host, hostname_of(cv->tx, cv->v, other));
 
 	const char *unknown = affinity == MD_AFFINITY_REQUIRED ? unknown_holder(cv) : NULL;
 	if (unknown)
@@ -822,8 +876,8 @@ static char *note_of(const struct claimed_volume *cv, enum md_affinity affinity)
 
 	const char *other = affinity == MD_AFFINITY_REQUIRED ? other_current_holder(cv) : NULL;
 	if (other)
-		return xasprintf("volume %s is the copy on %s; %s has another with data", cv->name, host,
-		                 hostname_of(cv->tx, cv->v, other));
+		return xasprintf("volume %s is the copy on %s; %s has another with data", title_of(cv->tx, cv->name),
+		                 host, hostname_of(cv->tx, cv->v, other));
 	return NULL;
 }
 
@@ -834,8 +888,9 @@ char *volume_plan_note(const struct store_tx *tx, const struct volume_claim *c)
 
 	CLEAN_VOLUME_USES struct md_volume_uses uses = { 0 };
 	md_task_volume_uses(c->service, c->task, &uses);
+	volume_add_task_folders(tx, c->service, c->task, &uses);
 	LIST_EACH(&uses.use, const struct md_volume_use, use) {
-		if (use->affinity == MD_AFFINITY_NONE)
+		if (use->affinity == MD_AFFINITY_NONE || (use->shipped && !use->own))
 			continue;
 
 		const struct claimed_volume cv = { tx, c, use->name, volume_get(tx, use->name) };
@@ -874,7 +929,8 @@ static bool should_bind(const struct store_tx *tx, const struct md_service *s, c
 	if (mode == VOLUME_TAKE_PLANNED)
 		return true;
 
-	bool bound_elsewhere = bound && !bound->shared && use->affinity == MD_AFFINITY_REQUIRED;
+	/* A task that has left its folder behind goes on with the one on its node. */
+	bool bound_elsewhere = bound && !bound->shared && use->affinity == MD_AFFINITY_REQUIRED && !use->path;
 	return !bound_elsewhere && !generations_awaited(store_tx_base(tx), v, &t->spec);
 }
 
@@ -886,9 +942,13 @@ void volume_plan_take(struct store_tx *tx, const struct md_service *s, const str
 
 	CLEAN_VOLUME_USES struct md_volume_uses uses = { 0 };
 	md_task_volume_uses(s, t, &uses);
-	LIST_EACH(&uses.use, const struct md_volume_use, use)
+	volume_add_task_folders(tx, s, t, &uses);
+	LIST_EACH(&uses.use, const struct md_volume_use, use) {
+		if (use->path)
+			volume_add_folder(tx, use, n);
 		if (should_bind(tx, s, t, use, mode))
 			volume_bind(tx, use->name, s->spec.name, n);
+	}
 }
 
 /* The task's stamp makes the standby the copy in use. */
@@ -931,10 +991,14 @@ void volume_plan_expect(struct store_tx *tx, struct md_task *t)
 
 	CLEAN_STRS struct str_list names = { 0 };
 	md_task_volumes(t, MD_MOUNTS_ALL, &names);
+	md_task_binds(t, MD_MOUNTS_ALL, &names);
 	for (size_t i = 0; i < names.n; i++) {
 		const struct md_volume *v = volume_get(tx, names.v[i]);
 		const struct md_volume_copy *c = md_volume_copy_on(v, t->node.s);
 		if (!c || c->shared)
+			continue;
+		/* A task makes a volume with its stamp, but a node lists a folder in its own time. */
+		if (folder_is_name(v->name) && !c->reported)
 			continue;
 
 		if (c->takeover == MD_TAKEOVER_ALLOWED || c->takeover == MD_TAKEOVER_TRIED)

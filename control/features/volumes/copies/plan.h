@@ -12,7 +12,6 @@
 struct volume_plan {
 	node_id node;            /* The task runs there or waits. It is empty if no volume binds the task. */
 	struct str_list volumes; /* These volumes bind the task to the node. */
-	char *folders_of;        /* If folders (folders.h) bind it instead, this is the service of the first one. */
 	char *from;     /* This is the node's hostname if commands must name it, because several copies are in use. */
 	char *hostname; /* This is the node's hostname. */
 	struct str_list avoid;  /* These are the ids of the nodes with an old or missing copy. */
@@ -36,6 +35,8 @@ struct volume_claim {
 
 /* Adds what the claim's volumes ask for. The members of a pod are added to one plan. */
 void volume_plan_add(struct volume_plan *p, const struct store_tx *tx, const struct volume_claim *c);
+/* Adds what its folders ask for, after the volumes of all members. */
+void volume_plan_add_folders(struct volume_plan *p, const struct store_tx *tx, const struct volume_claim *c);
 void volume_plan_fini(struct volume_plan *p);
 /* Says why the task waits although the plan has a node. refusal is the scheduler's reason. The caller frees it. */
 struct volume_wait volume_plan_why(const struct volume_plan *p, const struct store_tx *tx, const char *refusal);
@@ -55,5 +56,3 @@ enum volume_take {
 void volume_plan_take(struct store_tx *tx, const struct md_service *s, const struct md_task *t, enum volume_take mode);
 /* Names in the task the copies that its node must have, and notes a takeover as tried. */
 void volume_plan_expect(struct store_tx *tx, struct md_task *t);
-/* Says how the service's tasks stop waiting for their folders, in words that follow "To". The caller frees it. */
-char *folder_way_out(const struct store *s, const char *service);

@@ -4,6 +4,7 @@
 #include <sys/param.h>
 
 #include "base/core/mem.h"
+#include "base/spec/folders.h"
 #include "control/features/volumes/copies/generations.h"
 #include "control/model/objects/levels.h"
 #include "control/model/objects/node.h"
@@ -419,6 +420,10 @@ static bool is_gone(const struct store_tx *tx, const struct md_volume *v, const 
 	if (!c->on_disk && !c->missing && volume_user(s, v->name, c->node.s))
 		return false;
 
+	/* A node below MD_FOLDERS_LEVEL lists no folders. */
+	if (folder_is_name(v->name) && !c->reported && c->services.n)
+		return false;
+
 	/* A service may be bound to a node before the node has the volume. */
 	return c->reported || (!volume_bound_services(s, c) && !c->refresh_ns);
 }
@@ -437,7 +442,7 @@ static bool is_awaited(const struct store_tx *tx, const struct md_volume *v, con
 		return volume_bound_services(s, c);
 
 	bool removed_by_user = p && map_has(&p->removed, v->name);
-	return volume_tied_service(s, c) && !removed_by_user;
+	return volume_tied_service(s, v, c) && !removed_by_user;
 }
 
 static void drop_or_mark_missing(struct store_tx *tx, const struct md_volume *v, const struct md_volume_copy *c,

@@ -2,7 +2,72 @@
 #include "control/features/volumes/copies/users.h"
 
 #include "base/core/mem.h"
+#include "base/spec/folders.h"
+#include "control/model/objects/node.h"
 #include "control/model/objects/service.h"
+
+const struct md_volume *volume_get(const struct store_tx *tx, const char *name)
+{
+	char id[MESH_ID_LEN + 1];
+	md_volume_id(name, id);
+	return store_tx_get(tx, STORE_VOLUME, id);
+}
+
+/* ---- folders ---- */
+
+/* Has a task written more than the files of its release? */
+static bool was_written(const struct md_volume *v)
+{
+	if (v)
+		LIST_EACH(&v->copies, const struct md_volume_copy, c)
+			if (c->services.n || (c->reported && !c->empty))
+				return true;
+	return false;
+}
+
+/* Moves the use of a bind mount to out if that is a folder. v is the volume of its name, or NULL. */
+static void add_if_folder(struct md_volume_use *bind, const struct md_volume *v, struct md_volume_uses *out)
+{
+	if (!v && !bind->saved)
+		return;
+
+	struct md_volume_use *use = LIST_ADD(&out->use);
+	*use = *bind;
+	*bind = (struct md_volume_use){ 0 };
+	if (use->shipped && use->affinity == MD_AFFINITY_REQUIRED && !was_written(v)) {
+		use->affinity = MD_AFFINITY_PREFERRED;
+		use->own = false;
+	}
+}
+
+void volume_add_task_folders(const struct store_tx *tx, const struct md_service *svc, const struct md_task *t,
+                             struct md_volume_uses *out)
+{
+	CLEAN_VOLUME_USES struct md_volume_uses binds = { 0 };
+	md_task_add_bind_uses(svc, t, &binds);
+	LIST_EACH(&binds.use, struct md_volume_use, bind)
+		add_if_folder(bind, volume_get(tx, bind->name), out);
+}
+
+void volume_add_slot_folders(const struct store_tx *tx, const struct md_service *svc, uint64_t slot,
+                             struct md_volume_uses *out)
+{
+	CLEAN_VOLUME_USES struct md_volume_uses binds = { 0 };
+	md_add_bind_uses(svc, slot, &binds);
+	LIST_EACH(&binds.use, struct md_volume_use, bind)
+		add_if_folder(bind, volume_get(tx, bind->name), out);
+}
+
+void volume_add_stored_task_folders(const struct store *s, const struct md_service *svc, const struct md_task *t,
+                                    struct md_volume_uses *out)
+{
+	CLEAN_VOLUME_USES struct md_volume_uses binds = { 0 };
+	md_task_add_bind_uses(svc, t, &binds);
+	LIST_EACH(&binds.use, struct md_volume_use, bind)
+		add_if_folder(bind, store_by_name(s, STORE_VOLUME, bind->name), out);
+}
+
+/* ---- users ---- */
 
 static bool keeps_anonymous(const struct md_service *s, const char *name)
 {
@@ -61,11 +126,19 @@ size_t volume_bound_services(const struct store *s, const struct md_volume_copy 
 	return n;
 }
 
-const char *volume_tied_service(const struct store *s, const struct md_volume_copy *c)
+static bool is_tied(const struct md_service *svc, const struct md_volume *v)
+{
+	static const struct md_node any;
+	if (!folder_is_name(v->name))
+		return md_service_bound(svc);
+	return !md_labels_replaceable(&svc->spec.labels) && md_service_mount(svc, &any, v->name);
+}
+
+const char *volume_tied_service(const struct store *s, const struct md_volume *v, const struct md_volume_copy *c)
 {
 	for (size_t i = 0; i < c->services.n; i++) {
 		const struct md_service *svc = store_by_name(s, STORE_SERVICE, c->services.v[i]);
-		if (svc && md_service_bound(svc))
+		if (svc && is_tied(svc, v))
 			return svc->spec.name;
 	}
 	return NULL;

@@ -13,6 +13,20 @@ struct volume_services VEC(const struct md_service *);
 
 #define CLEAN_VOLUME_USES __attribute__((cleanup(md_volume_uses_fini)))
 
+/*
+ * These three add the folders of a task or a slot to its uses. A bind mount is a folder if its label asks for backups, or if
+ * managers know its path. A folder that has only the files of a release binds nobody.
+ */
+void volume_add_task_folders(const struct store_tx *tx, const struct md_service *svc, const struct md_task *t,
+                             struct md_volume_uses *out);
+void volume_add_slot_folders(const struct store_tx *tx, const struct md_service *svc, uint64_t slot,
+                             struct md_volume_uses *out);
+void volume_add_stored_task_folders(const struct store *s, const struct md_service *svc, const struct md_task *t,
+                                    struct md_volume_uses *out);
+
+/* Returns the volume with the transaction's changes, or NULL if the managers know no such volume. */
+const struct md_volume *volume_get(const struct store_tx *tx, const char *name);
+
 /* Adds the services whose specs would mount the volume on the node, whether or not they have a task. */
 void volume_services(const struct store *s, const char *name, const struct md_node *node, struct volume_services *out);
 /* Returns a task on the node that mounts the volume and has not ended, or NULL. Its service may be gone. */
@@ -24,6 +38,6 @@ bool volume_awaited(const struct store *s, const char *name);
 /* Counts the services that are bound to the copy and still exist. */
 size_t volume_bound_services(const struct store *s, const struct md_volume_copy *c);
 /* Returns the name of a service that is bound to the copy and runs only where its volumes are, or NULL. */
-const char *volume_tied_service(const struct store *s, const struct md_volume_copy *c);
+const char *volume_tied_service(const struct store *s, const struct md_volume *v, const struct md_volume_copy *c);
 /* Is a service bound to the copy, or does a spec name it? */
 bool volume_needed(const struct store *s, const char *name, const struct md_volume_copy *c);

@@ -77,7 +77,7 @@ void copy_snapshot(const char *data, int work, int top, enum read_mode mode)
 	}
 
 	tree_wait_for(child);
-	copy_send(data, tree_make_dir(work, "sender"), mode);
+	copy_send(data, tree_make_dir(work, VOLUME_SENDER), mode);
 	join(child);
 }
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Writes a volume as a tar archive, as "tar --format=posix --sparse --xattrs --acls --numeric-owner -c ." would. */
 #include <fcntl.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 #include <sys/sysmacros.h>
@@ -10,9 +11,11 @@
 #include "control/features/volumes/helpers/acl.h"
 #include "control/features/volumes/helpers/index.h"
 #include "control/features/volumes/helpers/rights.h"
+#include "control/features/volumes/helpers/settled.h"
 #include "control/features/volumes/helpers/tree.h"
 #include "control/features/volumes/helpers/verbs.h"
 #include "control/features/volumes/helpers/xattrs.h"
+#include "control/helpers/shared/jail.h"
 #include "control/helpers/tar/tar.h"
 
 _Static_assert(TAR_XATTRS_MAX >= TREE_XATTRS_MAX, "an entry has room for all attributes of a file");
@@ -184,5 +187,152 @@ void archive_pack(const char *data, enum read_mode mode, const char *folder)
 	if (folder)
 		(void)tree_enter(folder);
 	put_tree(top, ".");
+	tar_end();
+}
+
+/* ---- a snapshot and the files that it has left out ---- */
+
+struct item {
+	char *path;               /* It is relative to the top directory. */
+	struct settled_file file; /* An item of the snapshot has only mtime_ns. */
+	bool is_settled, is_directory;
+};
+static struct {
+	struct item *v;
+	size_t n, cap;
+} items;
+
+static void add_item(struct item item)
+{
+	if (items.n == items.cap) {
+		items.cap = 2 * items.cap + 1024;
+		items.v = tree_alloc(items.v, items.cap * sizeof(*items.v));
+	}
+	items.v[items.n++] = item;
+}
+
+static void add_settled(const struct settled_file *f, char *path)
+{
+	add_item((struct item){ .path = path, .file = *f, .is_settled = true });
+}
+
+static void add_copied(int dir)
+{
+	struct tree_names names = tree_list(dir);
+
+	for (size_t i = 0; i < names.n; i++) {
+		struct stat st;
+		size_t mark = tree_enter(names.v[i]);
+		int found = tree_find(dir, names.v[i], &st);
+		if (found < 0)
+			tree_fail("open");
+		if (strlen(tree_path()) >= PATH_MAX - 2)
+			tree_stop(VOLUME_EXIT_FAILED, "%.300s: the path is too long for an archive", tree_path());
+
+		char *path = tree_alloc(NULL, strlen(tree_path()));
+		strcpy(path, tree_path() + strlen("./"));
+		add_item((struct item){
+			.path = path, .file.mtime_ns = settled_time(st.st_mtim), .is_directory = S_ISDIR(st.st_mode) });
+
+		if (S_ISDIR(st.st_mode)) {
+			int fd = tree_open(found, O_RDONLY | O_DIRECTORY);
+			add_copied(fd);
+			close(fd);
+		}
+		close(found);
+		tree_leave(mark);
+	}
+	tree_names_free(&names);
+}
+
+/*
+ * restic stores a piece of about 1 MB again if one byte of it differs. So the oldest files come first, and what has changed
+ * is together at the end. Directories are last, each after those in it, which lets tar give them their times.
+ */
+static int oldest_first(const void *x, const void *y)
+{
+	const struct item *a = x;
+	const struct item *b = y;
+
+	if (a->is_directory != b->is_directory)
+		return a->is_directory ? 1 : -1;
+	if (a->is_directory)
+		return strcmp(b->path, a->path);
+	if (a->file.mtime_ns != b->file.mtime_ns)
+		return a->file.mtime_ns < b->file.mtime_ns ? -1 : 1;
+	return strcmp(a->path, b->path);
+}
+
+/* Returns what tree_find does for the last name of the path, which it cuts into its names. */
+static int find_below(int top, char *path, struct stat *st)
+{
+	int dir = top;
+
+	for (char *rest = path;;) {
+		const char *name = strsep(&rest, "/");
+		int found = strcmp(name, "..") ? tree_find(dir, name, st) : -1;
+		if (dir != top)
+			close(dir);
+		if (found < 0 || !rest)
+			return found;
+
+		if (!S_ISDIR(st->st_mode)) {
+			close(found);
+			return -1;
+		}
+		dir = found;
+	}
+}
+
+static _Noreturn void stop_changed(void)
+{
+	tree_stop(VOLUME_EXIT_CHANGED, "%.300s has changed since the snapshot", tree_path());
+}
+
+static void put_item(struct item *item, int top)
+{
+	struct stat st;
+	size_t mark = tree_enter(item->path);
+	int found = find_below(top, item->path, &st);
+	if (found < 0 || (item->is_settled && !settled_is_same(&item->file, &st)))
+		stop_changed();
+
+	if (!S_ISSOCK(st.st_mode))
+		put_entry(found, &st);
+	if (item->is_settled && (fstat(found, &st) || !settled_is_same(&item->file, &st)))
+		stop_changed();
+
+	close(found);
+	free(item->path);
+	tree_leave(mark);
+}
+
+void archive_pack_settled(const char *work_path, const char *data, const char *folder)
+{
+	int work = tree_open_jail(AT_FDCWD, work_path, JAIL_READ_ONLY);
+	int live = tree_open_data(data);
+	rights_for_reading();
+
+	struct stat st;
+	int copy = openat(work, VOLUME_TREE, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+	int sender = openat(work, VOLUME_SENDER, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+	if (copy < 0 || sender < 0 || fstat(copy, &st))
+		tree_fail("open the snapshot");
+
+	settled_each(sender, add_settled);
+	add_copied(copy);
+	if (items.n)
+		qsort(items.v, items.n, sizeof(*items.v), oldest_first);
+
+	/* The top directory comes first for its mode, and last for its time. */
+	struct stat timeless = st;
+	timeless.st_mtim = (struct timespec){ 0 };
+	if (folder)
+		(void)tree_enter(folder);
+	put_entry(copy, &timeless);
+
+	for (size_t i = 0; i < items.n; i++)
+		put_item(&items.v[i], items.v[i].is_settled ? live : copy);
+	put_entry(copy, &st);
 	tar_end();
 }

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "control/features/volumes/helpers/blocks.h"
+#include "control/features/volumes/helpers/settled.h"
 #include "control/features/volumes/helpers/tree.h"
 #include "control/features/volumes/helpers/verbs.h"
 
@@ -30,9 +31,11 @@ static void raise_priority(void)
 	close(fd);
 }
 
-static void snapshot(const char *data, const char *work_path, enum read_mode mode)
+static void snapshot(const char *data, const char *work_path, enum read_mode mode, const char *settled_s)
 {
 	int work = tree_open_work(work_path, 0);
+	if (settled_s)
+		settled_enable(atoi(settled_s));
 	if (mode == READ_STILL) /* Frozen tasks wait for this pass. */
 		raise_priority();
 	copy_snapshot(data, work, tree_make_dir(work, VOLUME_TREE), mode);
@@ -98,8 +101,10 @@ int volume_main(int argc, char **argv)
 
 	prepare_process();
 
-	if (argc == 5 && !strcmp(verb, "snapshot"))
-		snapshot(argv[2], argv[3], parse_mode(argv[4]));
+	if (argc >= 5 && !strcmp(verb, "snapshot"))
+		snapshot(argv[2], argv[3], parse_mode(argv[4]), argv[5]);
+	else if (argc >= 4 && !strcmp(verb, "pack-settled"))
+		archive_pack_settled(argv[2], argv[3], argv[4]);
 	else if (argc == 5 && !strcmp(verb, "send"))
 		copy_send(argv[2], tree_open_work(argv[3], 0), parse_mode(argv[4]));
 	else if (argc >= 3 && !strcmp(verb, "receive"))

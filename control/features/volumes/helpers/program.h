@@ -8,7 +8,11 @@
  *                                  as a copy of the directory SEED.
  *   standby WORK SPARE CURRENT     the same for SPARE/_data, which first catches up with the directory CURRENT. The
  *                                  caller may exchange the two after a whole pass. WORK and SPARE have one parent.
- *   snapshot DATA WORK live|still  send and receive on one machine, without verifying or waiting for the disk
+ *   snapshot DATA WORK live|still [SECONDS]
+ *                                  send and receive on one machine, without verifying or waiting for the disk. It leaves
+ *                                  out files that have not changed for SECONDS (settled.h).
+ *   pack-settled WORK DATA [FOLDER]
+ *                                  writes a tar archive of such a snapshot and of the files that it has left in DATA
  *   pack DATA live|still [FOLDER]  writes a tar archive to standard output, with all names below FOLDER
  *   unpack WORK [FOLDER]           unpacks a tar archive from standard input, or that folder of it, into WORK/_data,
  *                                  and waits for the disk. If all entries are in top folders, it prints these, each with NUL.
@@ -19,14 +23,16 @@
  *                                  arrives first, or the fence's files FROZEN and LISTED exist. It outlives its parent.
  *
  * Live:  the files may change meanwhile, and the next pass catches up. With "still" a change is an error.
- * Says:  lines on standard error: "progress DONE TOTAL SENT" in bytes of files, and "error TEXT" before it fails.
+ * Says:  lines on standard error: "progress DONE TOTAL SENT" in bytes of files, "digest HEX" (settled.h), and
+ *        "error TEXT" before it fails.
  */
 #pragma once
 
 #define VOLUME_PROGRAM "mesh-volume"
 #define VOLUME_TREE "_data"
-#define VOLUME_PASS "pass" /* This file in WORK has what an end remembers of the last pass. */
-#define VOLUME_POOL "pool" /* This folder in the receiver's WORK (pool.h) must go before the copy is used. */
+#define VOLUME_SENDER "sender" /* The sender of a snapshot works in this folder of WORK. */
+#define VOLUME_PASS "pass"     /* This file in WORK has what an end remembers of the last pass. */
+#define VOLUME_POOL "pool"     /* This folder in the receiver's WORK (pool.h) must go before the copy is used. */
 
 enum volume_exit {
 	VOLUME_EXIT_FAILED = 1,

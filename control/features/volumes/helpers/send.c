@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The sender of a copy compares its files with the index, sends what differs, and writes the next index. */
 #include <fcntl.h>
-#include <linux/magic.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -14,13 +13,15 @@
 
 #include "control/features/volumes/helpers/blocks.h"
 #include "control/features/volumes/helpers/rights.h"
+#include "control/features/volumes/helpers/settled.h"
 #include "control/features/volumes/helpers/tree.h"
 #include "control/features/volumes/helpers/unchanged.h"
 #include "control/features/volumes/helpers/verbs.h"
 
-#define SETTLED_SECONDS 3 /* No file system's timestamps are as coarse as this. */
 #define PAGE 4096
 #define INDEX_FILE "index"
+#define FROZEN_COPY_MAX                                                                                                \
+	(256 << 20) /* A still pass does not copy a larger file that earlier passes may have left out. */
 
 /* A receiver's index may have INDEX_BASE_BYTES, and a byte more for each DISK_BYTES_PER_INDEX_BYTE of this disk. */
 #define INDEX_BASE_BYTES (64u << 20)
@@ -34,6 +35,7 @@ static struct {
 	uint64_t done_bytes;
 	uint8_t secret[16];
 	bool still;
+	bool leaves_settled;
 	bool receiver_adopts; /* The receiver knows ENTRY_ADOPT. */
 } pass;
 
@@ -112,12 +114,7 @@ static struct index_stamp stamp_of(const struct stat *st)
  */
 static bool make_changes_visible(int fd, const struct stat *st)
 {
-	struct statfs fs;
-	if (time(NULL) - st->st_ctim.tv_sec < SETTLED_SECONDS || fstatfs(fd, &fs))
-		return false;
-
-	uint32_t kind = (uint32_t)fs.f_type;
-	if (kind != EXT4_SUPER_MAGIC && kind != XFS_SUPER_MAGIC && kind != BTRFS_SUPER_MAGIC)
+	if (time(NULL) - st->st_ctim.tv_sec < SETTLED_SECONDS || !settled_is_supported(fd))
 		return false;
 	if (!S_ISREG(st->st_mode))
 		return true;
@@ -328,6 +325,9 @@ static void send_file(int found, const char *name, const struct stat *st, struct
 	if (old && (!regular || old->size < 0))
 		old = NULL;
 
+	if (!old && pass.still && pass.leaves_settled && tree_file_bytes(st) > FROZEN_COPY_MAX)
+		tree_vanished();
+
 	if (!old)
 		flags |= ENTRY_FRESH;
 	else if (memcmp(&old->key, &key, sizeof(key)))
@@ -360,6 +360,8 @@ static void send_dir(int dir, const char *name, const struct stat *own, struct i
 		int found = tree_find(dir, names.v[i], &st);
 		if (found < 0) {
 			tree_vanished();
+		} else if (settled_note(&st)) {
+			close(found);
 		} else if (S_ISDIR(st.st_mode)) {
 			int fd = tree_open(found, O_RDONLY | O_DIRECTORY);
 			close(found);
@@ -388,6 +390,9 @@ static void fill_randomly(uint8_t p[16])
 /* Answers HELLO, and loads the index of what the receiver has. */
 static void begin_pass(int work, int top, struct pass *last)
 {
+	uint64_t copied_bytes = 0;
+	pass.leaves_settled = settled_begin(work, top, pass.still ? READ_STILL : READ_LIVE, &copied_bytes);
+
 	struct message m;
 	channel_get(&m);
 	if (m.type != MESSAGE_HELLO || !m.hello.version)
@@ -398,7 +403,7 @@ static void begin_pass(int work, int top, struct pass *last)
 	bool scan = !has_last || memcmp(last->token, m.hello.token, MESSAGE_TOKEN);
 	if (scan) {
 		fill_randomly(last->secret);
-		last->total_bytes = tree_bytes(top);
+		last->total_bytes = pass.leaves_settled ? copied_bytes : tree_bytes(top);
 	}
 	memcpy(pass.secret, last->secret, sizeof(pass.secret));
 	index_hash_init(last->secret);
@@ -441,7 +446,9 @@ void copy_send(const char *data, int work, enum read_mode mode)
 	if (fstat(top, &st))
 		tree_fail(data);
 	pass.device = st.st_dev;
+	(void)settled_note(&st); /* A directory is never left out. */
 	send_dir(top, "", &st, (struct index_key){ 0 }, 0);
 
+	settled_end();
 	end_pass(work, &last);
 }

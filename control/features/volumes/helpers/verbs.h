@@ -22,6 +22,7 @@ void copy_snapshot(const char *data, int work, int top, enum read_mode mode);
 void copy_receive_move(const char *work, const char *seed);
 void copy_receive_standby(const char *work, const char *spare, const char *current);
 void archive_pack(const char *data, enum read_mode mode, const char *folder);
+void archive_pack_settled(const char *work, const char *data, const char *folder);
 void archive_unpack(const char *work, const char *folder);
 void archive_fill(const char *path, const char *folder);
 void archive_list(void);

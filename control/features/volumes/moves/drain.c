@@ -2,6 +2,7 @@
 #include "control/features/volumes/moves/drain.h"
 
 #include "base/core/mem.h"
+#include "base/spec/folders.h"
 #include "control/features/volumes/copies/copies.h"
 #include "control/features/volumes/moves/requests.h"
 #include "control/manager/orchestrator/orchestrator.h"
@@ -246,6 +247,8 @@ static void drain_node(struct plan *p, const struct md_node *n)
 	STORE_EACH(mv->s, STORE_VOLUME, struct md_volume, v) {
 		const struct md_volume_copy *c = md_volume_copy_on(v, n->meta.id);
 		if (!c || !c->services.n || c->shared || map_has(&seen, v->name))
+			continue;
+		if (folder_is_name(v->name)) /* A drain takes a folder only along with a named volume. */
 			continue;
 		if (p->sums.len >= NEW_MOVES_MAX && !p->dry_run)
 			return;

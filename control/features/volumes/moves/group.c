@@ -4,6 +4,8 @@
 #include <sys/param.h>
 
 #include "base/core/mem.h"
+#include "base/spec/folders.h"
+#include "base/text/path.h"
 #include "control/features/volumes/copies/generations.h"
 #include "control/manager/scheduler/scheduler.h"
 #include "control/model/volumes/plugins.h"
@@ -72,6 +74,7 @@ bool move_binds(const struct store *s, const struct str_list *volumes, const str
 
 	CLEAN_VOLUME_USES struct md_volume_uses uses = { 0 };
 	md_task_volume_uses(own, t, &uses);
+	md_task_add_bind_uses(own, t, &uses);
 	if (binds_any(&uses, volumes))
 		return true;
 	if (!md_pod_name(&t->service_labels))
@@ -83,6 +86,7 @@ bool move_binds(const struct store *s, const struct str_list *volumes, const str
 
 		CLEAN_VOLUME_USES struct md_volume_uses mate_uses = { 0 };
 		md_volume_uses(mate, t->slot, &mate_uses);
+		md_add_bind_uses(mate, t->slot, &mate_uses);
 		if (binds_any(&mate_uses, volumes) && has_slot(mate, t->slot))
 			return true;
 	}
@@ -111,7 +115,11 @@ static void add_volumes(struct move_group *g, const struct store_tx *tx, const s
 			continue;
 
 		const struct md_volume_copy *c = md_volume_copy_on(volume_get(tx, use->name), g->from.s);
-		if (c && !c->shared && strs_has(&c->services, s->spec.name))
+		if (!c || c->shared || !strs_has(&c->services, s->spec.name))
+			continue;
+
+		/* A node that does not list its folders cannot send them either. */
+		if (!use->path || (g->takes_folders && c->reported))
 			strs_add_once(&g->volumes, use->name);
 	}
 }
@@ -126,6 +134,7 @@ static void add_slot(struct move_group *g, const struct store_tx *tx, const stru
 
 	CLEAN_VOLUME_USES struct md_volume_uses uses = { 0 };
 	md_volume_uses(s, slot, &uses);
+	md_add_bind_uses(s, slot, &uses);
 	add_volumes(g, tx, s, &uses);
 	if (!md_pod_name(&s->spec.labels))
 		return;
@@ -139,11 +148,13 @@ static void add_slot(struct move_group *g, const struct store_tx *tx, const stru
 static uint64_t slot_with(const struct store *store, const struct md_service *s, const char *name)
 {
 	/* After scaling down, a slot may have data and no task. */
-	uint64_t last = md_service_by_slot(s) ? md_service_wanted(s) + store_count(store, STORE_VOLUME) : 1;
+	bool by_slot = md_service_by_slot(s) || folder_is_name(name);
+	uint64_t last = by_slot ? md_service_wanted(s) + store_count(store, STORE_VOLUME) : 1;
 
 	for (uint64_t slot = 1; slot <= last; slot++) {
 		CLEAN_VOLUME_USES struct md_volume_uses uses = { 0 };
 		md_volume_uses(s, slot, &uses);
+		md_add_bind_uses(s, slot, &uses);
 		LIST_EACH(&uses.use, const struct md_volume_use, use)
 			if (streq(use->name, name))
 				return slot;
@@ -189,6 +200,7 @@ static void add_users(struct move_group *g, const struct store_tx *tx, const cha
 
 		CLEAN_VOLUME_USES struct md_volume_uses uses = { 0 };
 		md_task_volume_uses(s, t, &uses);
+		md_task_add_bind_uses(s, t, &uses);
 		add_volumes(g, tx, s, &uses);
 	}
 
@@ -196,15 +208,27 @@ static void add_users(struct move_group *g, const struct store_tx *tx, const cha
 		add_bound_services(g, tx, name, c, &seen);
 }
 
-void move_group_init(struct move_group *g, const struct store_tx *tx, const char *from, const struct str_list *volumes)
+static void grow(struct move_group *g, const struct store_tx *tx, const char *from)
 {
-	*g = (struct move_group){ 0 };
 	mesh_id_set(g->from.s, from);
-	strs_add_all(&g->volumes, volumes);
 
 	/* The list grows by the other volumes of each user. */
 	for (size_t i = 0; i < g->volumes.n; i++)
 		add_users(g, tx, g->volumes.v[i]);
+}
+
+void move_group_init(struct move_group *g, const struct store_tx *tx, const char *from, const struct str_list *volumes)
+{
+	*g = (struct move_group){ .takes_folders = true };
+	strs_add_all(&g->volumes, volumes);
+	grow(g, tx, from);
+}
+
+void move_group_of_standby(struct move_group *g, const struct store_tx *tx, const char *from, const char *volume)
+{
+	*g = (struct move_group){ .takes_folders = false };
+	strs_add(&g->volumes, volume);
+	grow(g, tx, from);
 }
 
 void move_group_of(struct move_group *g, const struct store_tx *tx, const char *from, const char *volume)
@@ -263,6 +287,28 @@ static int check_source_copy(const struct store_tx *tx, const char *name, const 
 	return 0;
 }
 
+static int check_folder(const struct move_group *g, const struct store_tx *tx, const char *name,
+                        const struct md_node *from, struct mesh_err *err)
+{
+	const char *path = volume_get(tx, name)->path;
+	if (!path || from->description.level < MD_FOLDERS_LEVEL)
+		return mesh_fail(
+			err, MESH_E_CONFLICT,
+			"a folder can move when node %s and all managers run this version, and a service mounts it",
+			md_node_name(from));
+
+	for (size_t i = 0; i < g->volumes.n; i++) {
+		const struct md_volume *other = volume_get(tx, g->volumes.v[i]);
+		if (other && other->path && !streq(other->path, path) && path_below(path, other->path))
+			return mesh_fail(
+				err, MESH_E_CONFLICT,
+				"folder %s is inside folder %s. Copy both yourself, and choose them with meshctl "
+				"volume use",
+				path, other->path);
+	}
+	return 0;
+}
+
 int move_group_check(const struct move_group *g, const struct store_tx *tx, struct mesh_err *err)
 {
 	const struct md_node *from = store_tx_get(tx, STORE_NODE, g->from.s);
@@ -278,6 +324,8 @@ int move_group_check(const struct move_group *g, const struct store_tx *tx, stru
 
 	for (size_t i = 0; i < g->volumes.n; i++) {
 		int rc = check_source_copy(tx, g->volumes.v[i], from, err);
+		if (!rc && folder_is_name(g->volumes.v[i]))
+			rc = check_folder(g, tx, g->volumes.v[i], from, err);
 		if (rc)
 			return rc;
 	}
@@ -318,6 +366,9 @@ static int check_target_copy(const struct md_volume *v, const char *from, const 
                              struct mesh_err *err)
 {
 	const struct md_volume_copy *c = md_volume_copy_on(v, to->meta.id);
+	if (v && v->path && to->description.level < MD_FOLDERS_LEVEL)
+		return mesh_fail(err, MESH_E_CONFLICT, "node %s runs a version that cannot take folder %s: upgrade it",
+		                 to->description.hostname, v->path);
 	if (to->description.level < MD_PROOF_LEVEL && md_volume_follower(v, md_volume_copy_on(v, from)))
 		return mesh_fail(err, MESH_E_CONFLICT,
 		                 "node %s runs a version that cannot stamp the passes of volume %s: upgrade it",
@@ -335,6 +386,9 @@ static int check_target_copy(const struct md_volume *v, const char *from, const 
 		return mesh_fail(err, MESH_E_CONFLICT,
 		                 "node %s has a volume %s of its own, which belongs to service %s",
 		                 to->description.hostname, v->name, c->services.v[0]);
+	if (v->path)
+		return mesh_fail(err, MESH_E_CONFLICT, "node %s has other files in %s: move them away there first",
+		                 to->description.hostname, v->path);
 	return mesh_fail(err, MESH_E_CONFLICT,
 	                 "node %s has a volume %s with other data: remove it there first (docker volume rm %s)",
 	                 to->description.hostname, v->name, v->name);

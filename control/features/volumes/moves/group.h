@@ -15,6 +15,7 @@ struct move_slot {
 };
 struct move_group {
 	node_id from;
+	bool takes_folders;
 	struct str_list volumes;
 	struct VEC(struct move_slot) slots; /* This includes the slots without a task. */
 };
@@ -22,6 +23,8 @@ struct move_group {
 /* Finds the group of these volumes' copies on a node. */
 void move_group_init(struct move_group *g, const struct store_tx *tx, const char *from, const struct str_list *volumes);
 void move_group_of(struct move_group *g, const struct store_tx *tx, const char *from, const char *volume);
+/* Finds the group that fails over with the volume. Folders have no standbys, so they are not in it. */
+void move_group_of_standby(struct move_group *g, const struct store_tx *tx, const char *from, const char *volume);
 void move_group_fini(struct move_group *g);
 /* Returns MESH_E_CONFLICT if the group can go nowhere. */
 int move_group_check(const struct move_group *g, const struct store_tx *tx, struct mesh_err *err) MESH_MUST_CHECK;

@@ -2,6 +2,7 @@
 #include "control/features/volumes/moves/loss.h"
 
 #include "base/core/mem.h"
+#include "base/spec/folders.h"
 #include "control/features/volumes/copies/generations.h"
 #include "control/features/volumes/moves/group.h"
 #include "control/model/objects/cluster.h"
@@ -116,6 +117,9 @@ static bool is_disposable(const struct volume_services *users)
 
 static void add_volume(struct inquiry *q, enum loss_kind kind, const char *name, int64_t size)
 {
+	if (folder_is_name(name)) /* It counts as a bind mount. */
+		return;
+
 	const struct md_volume *v = stored_volume(q, name);
 	const struct md_volume_copy *c = q->node ? md_volume_copy_on(v, q->node->meta.id) : NULL;
 	CLEAN_VEC struct volume_services users = { 0 };
@@ -161,6 +165,16 @@ static void add_bind(struct inquiry *q, const char *service, const char *source,
 
 	const char *who = service ? "service " : "a container";
 	add_plain(q, LOSS_BIND, source, xasprintf("%s%.100s %s %.100s on it", who, service ?: "", does, source));
+}
+
+/* A folder that has moved here has had no task on the node, if its service sleeps. */
+static void add_folders(struct inquiry *q)
+{
+	STORE_EACH(q->e->s, STORE_VOLUME, struct md_volume, v) {
+		const struct md_volume_copy *c = md_volume_copy_on(v, q->node->meta.id);
+		if (v->path && c && !c->shared && !c->empty && c->services.n)
+			add_bind(q, c->services.v[0], v->path, "has left files in");
+	}
 }
 
 /* A task may write what its node has not reported yet. */
@@ -269,6 +283,7 @@ void loss_of_node(const struct evidence *e, const struct md_node *n, struct loss
 		struct store_list tasks = store_tasks_of_node(e->s, n->meta.id);
 		for (size_t i = 0; i < tasks.n; i++)
 			add_mounts(&q, tasks.v[i]);
+		add_folders(&q);
 	}
 
 	if (q.disk) {

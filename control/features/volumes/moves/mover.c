@@ -145,7 +145,9 @@ bool mover_keeps(const struct mover *mv, const struct md_task *t, const struct m
 		return false;
 	if (n->status.state == MD_NODE_DOWN || n->description.leaving)
 		return false;
-	if (!md_task_has_volumes(t) && !md_pod_name(&t->service_labels))
+
+	bool has_mounts = md_task_has_volumes(t) || (t->spec.container && t->spec.container->mounts.n);
+	if (!has_mounts && !md_pod_name(&t->service_labels))
 		return false;
 
 	bool stops = streq(smap_get(&n->spec.labels, MD_LABEL_DRAIN), MD_DRAIN_STOP);

@@ -4,6 +4,7 @@
 #include <sys/param.h>
 
 #include "base/core/mem.h"
+#include "base/spec/folders.h"
 #include "control/features/volumes/copies/generations.h"
 #include "control/features/volumes/moves/fences.h"
 #include "control/features/volumes/moves/group.h"
@@ -47,7 +48,10 @@ static void add_order(struct wire_moves *l, const struct store *s, const struct 
 
 	for (size_t i = 0; i < m->volumes.n; i++) {
 		const char *name = m->volumes.v[i];
-		const struct md_volume_copy *c = md_volume_copy_on(store_by_name(s, STORE_VOLUME, name), m->from.s);
+		const struct md_volume *v = store_by_name(s, STORE_VOLUME, name);
+		const struct md_volume_copy *c = md_volume_copy_on(v, m->from.s);
+		if (v && v->path)
+			smap_set(&made->paths, name, v->path);
 		if (c)
 			volume_stamp_add(&made->sent, s, name, c);
 		/* The received copy is stamped as old, so that no task uses it before the move has ended. */
@@ -160,6 +164,9 @@ static void add_copy(struct map *orders, const struct store *s, const struct md_
 	if (may_be_last(s, v, c))
 		strs_add(&list_of(orders, c->node.s)->last, v->name);
 
+	if (v->path && !c->old && (!c->reported || c->missing))
+		strs_add(&list_of(orders, c->node.s)->folders, v->path);
+
 	add_stamp(orders, s, v, c);
 	if (c->anonymous && c->services.n)
 		keep_unreported(orders, s, v);
@@ -238,7 +245,7 @@ bool move_orders_affected(const struct store_event *ev)
 bool move_copy_spare(const struct evidence *e, const struct md_volume *v, const struct md_volume_copy *c,
                      enum prune_scope scope)
 {
-	if (!c || c->standby)
+	if (!c || c->standby || folder_is_name(v->name)) /* No prune deletes the files of a folder. */
 		return false;
 
 	enum copy_verdict verdict = loss_of_copy(e, v, c);

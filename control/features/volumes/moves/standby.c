@@ -122,7 +122,7 @@ static void set_init(struct standby_set *set, const struct store_tx *tx, const s
                      const struct md_volume *v)
 {
 	*set = (struct standby_set){ .every_ns = INT64_MAX, .max_age_ns = INT64_MAX };
-	move_group_of(&set->group, tx, md_volume_current(v)->node.s, v->name);
+	move_group_of_standby(&set->group, tx, md_volume_current(v)->node.s, v->name);
 
 	CLEAN_STRS struct str_list all = set->group.volumes;
 	set->group.volumes = (struct str_list){ 0 };

@@ -2,6 +2,7 @@
 /* A backup makes its archive of a snapshot, so the client's speed does not matter to the tasks. */
 #include "base/os/clock.h"
 #include "base/os/log.h"
+#include "control/agent/volume/folder.h"
 #include "control/agent/volume/holds.h"
 #include "control/agent/volume/of_plugin.h"
 #include "control/agent/volume/volume.h"
@@ -22,6 +23,7 @@ struct volume_backup {
 	struct volume_job *job;
 	struct volume_backup_facts facts;
 	bool begun;
+	bool leaves_settled; /* The snapshot lacks the settled files. */
 };
 
 void volume_backup_cancel(struct volume_backup *b)
@@ -54,7 +56,10 @@ static void end(struct volume_backup *b, int code, const struct mesh_err *err)
 	else if (code)
 		why = *err;
 
-	if (code) {
+	if (code == MESH_E_OUT_OF_SEQUENCE && b->leaves_settled) {
+		(void)mesh_fail(&why, MESH_E_CONFLICT, "%s", err->msg);
+		log_info("a backup has to copy more files first volume=%s reason=\"%s\"", b->names.v[0], why.msg);
+	} else if (code) {
 		(void)mesh_wrap(&why, code, "backup of volume %s", b->names.v[0]);
 		log_warn("a backup has failed reason=\"%s\"", why.msg);
 	} else {
@@ -93,10 +98,9 @@ static void on_packed(void *arg, int code, const struct mesh_err *err)
 	end(b, code, &why);
 }
 
-static void pack(struct volume_backup *b, const char *data)
+static void pack(struct volume_backup *b, const char *const *args)
 {
 	static const struct volume_job_ops ops = { .on_data = on_data, .on_end = on_packed, .no_input = true };
-	const char *args[] = { "pack", data, b->freeze ? "still" : "live", b->top, NULL };
 	struct mesh_err err = { 0 };
 
 	if (volume_job_start(b->a, args, &ops, b, &b->job, &err))
@@ -117,7 +121,7 @@ static void on_frozen(void *arg, int code, const struct mesh_err *err)
 	if (code)
 		end(b, code, err);
 	else
-		pack(b, b->paths.v[0]);
+		pack(b, (const char *[]){ "pack", b->paths.v[0], "still", b->top, NULL });
 }
 
 static void on_step(void *arg)
@@ -141,9 +145,13 @@ static void on_snapshot(void *arg, int code, const struct mesh_err *err)
 		return;
 	}
 
-	CLEAN_FREE char *data = xasprintf("%s/%s/" VOLUME_TREE, b->folder, b->names.v[0]);
+	CLEAN_FREE char *work = xasprintf("%s/%s", b->folder, b->names.v[0]);
+	CLEAN_FREE char *data = xasprintf("%s/" VOLUME_TREE, work);
 	on_step(b);
-	pack(b, data);
+	if (b->leaves_settled)
+		pack(b, (const char *[]){ "pack-settled", work, b->paths.v[0], b->top, NULL });
+	else
+		pack(b, (const char *[]){ "pack", data, "live", b->top, NULL });
 }
 
 static int start(struct volume_backup *b, const struct volume_backup_spec *spec, struct mesh_err *err)
@@ -164,7 +172,9 @@ static int start(struct volume_backup *b, const struct volume_backup_spec *spec,
 	if (!b->folder)
 		return err->code;
 
+	b->leaves_settled = spec->settled_s > 0;
 	const struct snapshot_spec snapshot = {
+		.settled_s = spec->settled_s,
 		.freeze = freeze,
 		.paths = &b->paths,
 		.folder = b->folder,
@@ -187,6 +197,8 @@ static char *data_of(struct agent *a, const char *name, struct mesh_err *err)
 	if (kind == VOLUME_MOUNTED && !volume_mounted(v.mountpoint))
 		(void)mesh_fail(err, MESH_E_CONFLICT, "volume %s is mounted from %s only while a container uses it",
 		                name, smap_get(&v.options, "device"));
+	else if (v.path && !folder_is_shared(v.path) && access(v.path, F_OK)) /* A deleted folder is an empty one. */
+		data = xasprintf("%s/%s/" VOLUME_TREE, a->volumes_dir, name);
 	else
 		data = xstrdup(kind == VOLUME_BIND ? smap_get(&v.options, "device") : v.mountpoint);
 

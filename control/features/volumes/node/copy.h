@@ -25,6 +25,7 @@ struct volume_job_ops {
 	/* The program has taken n bytes of its input. */
 	void (*on_written)(void *arg, size_t n);
 	void (*on_progress)(void *arg, const struct volume_progress *p);
+	void (*on_digest)(void *arg, const char *digest);
 	/*
 	 * This is the last callback. The code is MESH_E_OUT_OF_SEQUENCE if files changed during a "still" run, and
 	 * MESH_E_EXHAUSTED if the disk is full.
@@ -101,11 +102,14 @@ struct volume_backup_spec {
 	const char *top;  /* The archive has all files in this folder. It may be NULL. */
 	bool direct;      /* No snapshot is made, so tasks stay frozen while the archive is written. */
 	int freeze_max_s; /* After this time the tasks are thawed, and the backup fails. */
+	int settled_s;    /* If it is not 0, the snapshot leaves out settled files (../helpers/settled.h). */
 };
+#define VOLUME_DIGEST_MAX 65
 struct volume_backup_facts {
 	uint64_t bytes; /* The files have this much data. It is 0 if that is unknown. */
 	unsigned frozen;
-	int64_t frozen_ns; /* It is 0 while the tasks are still frozen. */
+	int64_t frozen_ns;              /* It is 0 while the tasks are still frozen. */
+	char digest[VOLUME_DIGEST_MAX]; /* It stays the same while no file changes. It is "" if that cannot be known. */
 };
 struct volume_backup_ops {
 	/* It is called before the first data. Returning false ends the backup. */
@@ -132,6 +136,7 @@ void volume_backup_cancel(struct volume_backup *b);
 struct volume_restore;
 struct volume_restore_spec {
 	const char *name;      /* Without a name, the archive is only checked. */
+	const char *path;      /* A folder that the node does not list yet needs its path. It may be NULL. */
 	const char *folder;    /* If it is set, only this folder of the archive is restored. */
 	bool replace;          /* The volume is replaced even if it has files. */
 	struct str_map labels; /* A new volume gets these labels. They are borrowed. */

@@ -73,6 +73,8 @@ static void on_line(void *arg, const char *line)
 
 	if (starts_with(line, "error ") && !*j->error)
 		snprintf(j->error, sizeof(j->error), "%s", line + strlen("error "));
+	else if (j->ops->on_digest && starts_with(line, "digest "))
+		j->ops->on_digest(j->arg, line + strlen("digest "));
 	else if (j->ops->on_progress && parse_progress(line, &p))
 		j->ops->on_progress(j->arg, &p);
 }

@@ -149,7 +149,7 @@ static int reuse_old_copy(struct agent *a, const struct agent_volume *meta, cons
                           struct mesh_err *err)
 {
 	SCH_LOCAL(wire_volume, found);
-	if (!volume_find(a->volumes_dir, meta->name, &found))
+	if (meta->path || !volume_find(a->volumes_dir, meta->name, &found))
 		return 0;
 	if (found.created_at != meta->created_at || !found.stamp.old)
 		return 0;
@@ -181,7 +181,8 @@ int agent_move_receive(struct agent *a, const char *id, const struct agent_volum
 	if (staging_check_names(id, meta->name, err) || staging_may_install(a, meta, REPLACE_LEFT_BY_MOVE, err))
 		return err->code;
 
-	CLEAN_FREE char *work = prepare_work_path(a, id, meta->name, err);
+	CLEAN_FREE char *folder = staging_make(a, STAGING_MOVE, id, err);
+	CLEAN_FREE char *work = folder ? staging_work(a, folder, meta, err) : NULL;
 	if (!work)
 		return err->code;
 

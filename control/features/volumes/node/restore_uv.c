@@ -4,6 +4,9 @@
 
 #include "base/os/clock.h"
 #include "base/os/log.h"
+#include "base/spec/folders.h"
+#include "base/text/path.h"
+#include "control/agent/task/supervise.h"
 #include "control/agent/volume/holds.h"
 #include "control/agent/volume/volume_disk.h"
 #include "control/agent/volume/volume_options.h"
@@ -30,6 +33,8 @@ void volume_restore_cancel(struct volume_restore *r)
 	if (r->job)
 		volume_job_cancel(r->job);
 	volume_holds_drop(r->a, r);
+	if (r->meta.path)
+		shim_spawn_waiting(r->a);
 	staging_discard(r->a, r->folder);
 
 	sch_clear(&agent_volume_schema, &r->meta);
@@ -85,7 +90,8 @@ static void on_unpacked(void *arg, int code, const struct mesh_err *err)
 		return;
 	}
 
-	volume_hold(r->a, r, r->meta.name, "is being restored", false);
+	bool holds_starts = r->meta.path != NULL; /* The files of a folder are not exchanged in one step. */
+	volume_hold(r->a, r, r->meta.name, "is being restored", holds_starts);
 	(void)staging_install(r->a, r->folder, &r->meta, 1, r->replace, end, r);
 }
 
@@ -166,13 +172,24 @@ static int start_unpack(struct volume_restore *r, const struct volume_restore_sp
 	r->folder = staging_make_unique(r->a, STAGING_RESTORE, err);
 	if (!r->folder)
 		return err->code;
-	CLEAN_FREE char *work = xasprintf("%s/%s", r->folder, r->meta.name);
-	if (make_top(work, r->meta.mountpoint, err))
+	CLEAN_FREE char *work = staging_work(r->a, r->folder, &r->meta, err);
+	if (!work || make_top(work, r->meta.mountpoint, err))
 		return err->code;
 
 	const char *args[] = { "unpack", work, spec->folder, NULL };
 	volume_hold(r->a, r, spec->name, "is being restored", false);
 	return volume_job_start(r->a, args, &job_ops, r, &r->job, err);
+}
+
+static int set_path(struct agent_volume *meta, const char *path, struct mesh_err *err)
+{
+	CLEAN_FREE char *name = path && *path == '/' ? folder_name(path) : NULL;
+	if (!streq(name, meta->name))
+		return mesh_fail(err, MESH_E_INVALID,
+		                 "%s stands for a folder that this node does not have: name its path", meta->name);
+
+	meta->path = path_clean(path);
+	return 0;
 }
 
 static int start(struct volume_restore *r, const struct volume_restore_spec *spec, struct mesh_err *err)
@@ -188,6 +205,8 @@ static int start(struct volume_restore *r, const struct volume_restore_spec *spe
 			                         .created_at = clock_wall_ns() };
 		smap_set_all(&r->meta.labels, &spec->labels);
 	}
+	if (folder_is_name(spec->name) && !r->meta.path && set_path(&r->meta, spec->path, err))
+		return err->code;
 
 	switch (volume_kind_of(&r->meta.options)) {
 	case VOLUME_BIND:

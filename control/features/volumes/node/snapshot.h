@@ -14,6 +14,7 @@ struct snapshot_spec {
 	struct freeze_spec freeze;
 	const struct str_list *paths; /* It has the directory of each volume. */
 	const char *folder;           /* This folder gets NAME/_data for each volume. */
+	int settled_s;                /* This is as in struct volume_backup_spec. */
 	/* If it is set, it is called before and after the freeze, and snapshot_proceed must follow each call. */
 	void (*on_step)(void *arg);
 	agent_done_fn on_end; /* It is called after the thaw, with the codes of struct volume_job_ops. */

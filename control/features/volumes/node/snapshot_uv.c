@@ -12,6 +12,7 @@ struct part {
 	struct snapshot *s;
 	struct volume_job *job;
 	struct volume_progress progress;
+	char digest[VOLUME_DIGEST_MAX];
 };
 
 struct snapshot {
@@ -46,18 +47,27 @@ static void on_progress(void *arg, const struct volume_progress *p)
 	part->progress = *p;
 }
 
+static void on_digest(void *arg, const char *digest)
+{
+	struct part *part = arg;
+	snprintf(part->digest, sizeof(part->digest), "%s", digest);
+}
+
 static int start_pass(struct snapshot *s, struct mesh_err *err)
 {
-	static const struct volume_job_ops ops = { .on_progress = on_progress,
-		                                   .on_end = on_part_end,
-		                                   .no_input = true };
+	static const struct volume_job_ops ops = {
+		.on_progress = on_progress, .on_digest = on_digest, .on_end = on_part_end, .no_input = true
+	};
 	if (!s->freeze)
 		s->since_ns = clock_mono_ns();
 
 	for (size_t i = 0; i < s->spec.paths->n; i++) {
 		CLEAN_FREE char *work = xasprintf("%s/%s", s->spec.folder, s->spec.freeze.volumes->v[i]);
-		const char *args[] = { "snapshot", s->spec.paths->v[i], work, s->freeze ? "still" : "live", NULL };
+		CLEAN_FREE char *settled = s->spec.settled_s ? xasprintf("%d", s->spec.settled_s) : NULL;
+		const char *args[] = { "snapshot", s->spec.paths->v[i], work, s->freeze ? "still" : "live", settled,
+			               NULL };
 
+		*s->parts[i].digest = '\0';
 		s->parts[i].s = s;
 		if (volume_job_start(s->a, args, &ops, &s->parts[i], &s->parts[i].job, err)) {
 			stop(s);
@@ -179,6 +189,8 @@ struct volume_backup_facts snapshot_facts(const struct snapshot *s)
 	struct volume_backup_facts f = { .frozen = s->frozen, .frozen_ns = s->frozen_ns };
 	for (size_t i = 0; i < s->spec.paths->n; i++)
 		f.bytes += s->parts[i].progress.total_bytes;
+	if (s->spec.paths->n == 1)
+		memcpy(f.digest, s->parts[0].digest, sizeof(f.digest));
 	return f;
 }
 

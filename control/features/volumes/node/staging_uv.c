@@ -9,6 +9,8 @@
 #include "base/os/io.h"
 #include "base/os/log.h"
 #include "control/agent/core/work.h"
+#include "control/agent/volume/binds.h"
+#include "control/agent/volume/folder.h"
 #include "control/agent/volume/holds.h"
 #include "control/agent/volume/lock.h"
 #include "control/agent/volume/of_plugin.h"
@@ -41,6 +43,29 @@ char *staging_make_unique(struct agent *a, const char *prefix, struct mesh_err *
 	char id[20];
 	snprintf(id, sizeof(id), "%016llx", (unsigned long long)mesh_rng_next(&a->rng));
 	return staging_make(a, prefix, id, err);
+}
+
+static char *work_path(const char *folder, const struct agent_volume *v)
+{
+	if (v->path)
+		return xasprintf("%s/" FOLDER_INCOMING "%s", v->path, strrchr(folder, '/') + 1);
+	return xasprintf("%s/%s", folder, v->name);
+}
+
+char *staging_work(struct agent *a, const char *folder, const struct agent_volume *v, struct mesh_err *err)
+{
+	CLEAN_FREE char *work = work_path(folder, v);
+	if (!v->path)
+		return TAKE(work);
+
+	CLEAN_FREE char *link = xasprintf("%s/" FOLDER_LINK "%s", folder, v->name);
+	if (symlink(work, link) && errno != EEXIST) {
+		(void)mesh_fail(err, -errno, "cannot create '%s'", link);
+		return NULL;
+	}
+	if (binds_make(a->state_dir, v->path, err) || fs_make_dirs(work, 0700, err))
+		return NULL;
+	return TAKE(work);
 }
 
 void staging_discard(struct agent *a, const char *path)
@@ -115,6 +140,29 @@ static int check_existing(struct agent *a, const struct agent_volume *copy, cons
 	return 0;
 }
 
+/* A folder may have files although it is no volume of this node. */
+static int check_folder(struct agent *a, const struct agent_volume *copy, enum replace replace, struct mesh_err *err)
+{
+	if (!folder_is_local(copy->path))
+		return mesh_fail(err, MESH_E_CONFLICT, "%s is a file, or is on a file server, and is not replaced",
+		                 copy->path);
+
+	SCH_LOCAL(wire_volume, found);
+	bool empty = folder_is_empty(copy->path);
+	bool left_by_move = volume_find(a->volumes_dir, copy->name, &found) && found.stamp.moved;
+	if (is_from_another_node(replace) && !empty && !left_by_move)
+		return mesh_fail(err, MESH_E_CONFLICT,
+		                 "the node has other files in %s. Move them away there, or go on with them: meshctl "
+		                 "volume use %s NODE",
+		                 copy->path, copy->path);
+	if (is_from_another_node(replace))
+		return check_left_by_move(a, copy, empty, err);
+
+	if (replace == REPLACE_NONE && !empty)
+		return mesh_fail(err, MESH_E_CONFLICT, "folder %s has files: --force replaces all of them", copy->path);
+	return 0;
+}
+
 int staging_may_install(struct agent *a, const struct agent_volume *copy, enum replace replace, struct mesh_err *err)
 {
 	const char *name = copy->name;
@@ -122,6 +170,9 @@ int staging_may_install(struct agent *a, const struct agent_volume *copy, enum r
 		return MESH_E_CONFLICT;
 	if (replace == REPLACE_STANDBY && volume_held_still(a, name))
 		return mesh_fail(err, MESH_E_CONFLICT, "volume %s %s", name, volume_held_still(a, name));
+
+	if (copy->path)
+		return check_folder(a, copy, replace, err);
 
 	struct agent_volume existing;
 	if (volume_read(a->volumes_dir, name, &existing)) {
@@ -184,7 +235,7 @@ static int sanitize_folder(const char *copy_dir, struct mesh_err *err)
 /* Leaves in the copy's folder only what a volume has. The pool's links would count as names of the files. */
 static int prepare_one(const char *folder, const struct agent_volume *v, struct mesh_err *err)
 {
-	CLEAN_FREE char *copy_dir = xasprintf("%s/%s", folder, v->name);
+	CLEAN_FREE char *copy_dir = work_path(folder, v);
 	CLEAN_FREE char *pass = xasprintf("%s/" VOLUME_PASS, copy_dir);
 	CLEAN_FREE char *pool = xasprintf("%s/" VOLUME_POOL, copy_dir);
 
@@ -197,8 +248,14 @@ static int prepare_one(const char *folder, const struct agent_volume *v, struct 
 	if (!access(pool, F_OK))
 		return mesh_fail(err, MESH_E_RUNTIME, "cannot remove '%s'", pool);
 
-	if (chmod(copy_dir, 0755))
-		return mesh_fail(err, -errno, "%s", copy_dir);
+	/* The description of a folder comes with a tree that stays empty. */
+	CLEAN_FREE char *volume_dir = xasprintf("%s/%s", folder, v->name);
+	CLEAN_FREE char *tree = xasprintf("%s/" VOLUME_TREE, volume_dir);
+	if (v->path && fs_make_dirs(tree, 0755, err))
+		return err->code;
+
+	if (chmod(volume_dir, 0755))
+		return mesh_fail(err, -errno, "%s", volume_dir);
 	return volume_rewrite(folder, v, err);
 }
 
@@ -303,6 +360,7 @@ static int rename_one(struct agent *a, const char *folder, const char *name, str
 	return 0;
 }
 
+/* Whoever installs a folder holds the starts of its tasks, so its files may follow its description. */
 static void sync_run(struct work *w)
 {
 	struct volume_install *in = CONTAINER_OF(w, struct volume_install, w);
@@ -313,7 +371,10 @@ static void sync_run(struct work *w)
 		return;
 
 	LIST_EACH(&in->volumes.make, const struct agent_volume, v) {
+		CLEAN_FREE char *work = work_path(in->folder, v);
 		in->rc = volume_remember(dir, v, &in->err);
+		if (!in->rc && v->path)
+			in->rc = folder_replace(v->path, work, VOLUME_TREE, &in->err);
 		if (in->rc)
 			return;
 	}

@@ -295,6 +295,7 @@ static void receive_meta(struct receiver *r, const uint8_t *p, size_t n)
 	smap_clear(&meta->options);
 	str_set(&meta->name, r->order.volumes.v[r->volume_index]);
 	str_set(&meta->driver, "local");
+	str_set(&meta->path, smap_get(&r->order.paths, meta->name)); /* Only the leader says where files go. */
 	const struct md_stamp *stamp = md_stamp_named(&r->order.received, meta->name);
 	sch_replace(&md_stamp_schema, &meta->stamp, stamp ? stamp : &(struct md_stamp){ 0 });
 

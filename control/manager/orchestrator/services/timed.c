@@ -4,6 +4,7 @@
 #include "base/core/mem.h"
 #include "control/manager/orchestrator/step/agenda.h"
 #include "control/manager/orchestrator/step/edit.h"
+#include "control/manager/store/restoring.h"
 
 #define NO_ZONE_RETRY (60 * NS_PER_SEC)
 /* If the clock is set back by more than this, it was wrong before, and the time counted with it is too. */
@@ -14,6 +15,8 @@
 #define PASSED_MAX 2000 /* times that one step counts, since a wrong clock can pass years */
 
 /* The times of a schedule that have come and are not dealt with. */
+#define DRILL_POLL (10 * NS_PER_SEC) /* A job notices after this time that a drill has ended. */
+
 struct passed {
 	uint64_t n;
 	int64_t last, before_last;
@@ -86,6 +89,11 @@ static void note_missed(struct md_job_status *j, const struct passed *p, bool bu
 
 void timed_decide(struct reconcile *rec, const struct md_cron *c, bool busy)
 {
+	if (restoring_is_drill(rec->orch->s)) {
+		wake_at(rec, rec->orch->now + DRILL_POLL);
+		return;
+	}
+
 	const struct md_job_status *j = rec->svc->job_status;
 	CLEAN_FREE char *schedule = schedule_text(rec, c);
 	struct mesh_err err = { 0 };

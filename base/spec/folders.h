@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role: a folder is the source of a bind mount that the cluster keeps as a volume (docs/guides/volumes.md#folders).
+ *       The name of that volume follows from the path. Pure.
+ */
+#pragma once
+
+#include <stdbool.h>
+
+/* The target of a bind mount follows. This label of a service is "true" if backups have the mount, and "false" if not. */
+#define FOLDER_LABEL "mesh.backup."
+/* This label of a service has the paths that a restore has not brought back. No task starts while it is set. */
+#define FOLDER_LACKS_LABEL "mesh.restore.lacks"
+
+/* Returns a name such as "data.folder-3f9c1a2b4d5e". The caller frees it. */
+char *folder_name(const char *path);
+/* Is it a name that folder_name may have made? name may be NULL. */
+bool folder_is_name(const char *name);
+/* Returns the name of the volume that a user's word means: a name, or the absolute path of a folder. The caller frees it. */
+char *folder_name_or_word(const char *word);

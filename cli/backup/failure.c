@@ -1,0 +1,105 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "cli/backup/failure.h"
+
+#include <jansson.h>
+
+#include "base/core/mem.h"
+#include "base/core/schema.h"
+#include "base/go/gojson.h"
+#include "cli/stack/checkout/sandbox.h"
+
+#define FATAL "Fatal: "
+#define DAMAGED "repository contains errors"
+#define RETRYING "returned error, retrying after "
+
+static void add_lines(const char *text, struct str_list *out)
+{
+	CLEAN_FREE char *copy = xstrdup(text);
+
+	for (char *rest = copy; rest;) {
+		const char *line = strsep(&rest, "\r\n");
+		if (*line)
+			strs_add(out, line);
+	}
+}
+
+/* With --json, version 0.18 writes its last error as an object. */
+static void split(const char *errors, struct str_list *out)
+{
+	CLEAN_STRS struct str_list lines = { 0 };
+
+	add_lines(errors, &lines);
+	for (size_t i = 0; i < lines.n; i++) {
+		JSON_CLEAN object = *lines.v[i] == '{' ? json_loads(lines.v[i], 0, NULL) : NULL;
+		add_lines(json_string_value(json_object_get(object, "message")) ?: lines.v[i], out);
+	}
+}
+
+/* In a stack trace of Go, the name of each function is followed by its place, which begins with a tab. */
+static bool is_of_trace(const struct str_list *lines, size_t i)
+{
+	return *lines->v[i] == '\t' || (i + 1 < lines->n && *lines->v[i + 1] == '\t' && !strchr(lines->v[i], ' '));
+}
+
+char *failure_sentence(const char *errors)
+{
+	CLEAN_STRS struct str_list lines = { 0 };
+	const char *fatal = NULL;
+	const char *first = NULL;
+	const char *last = NULL;
+
+	split(errors, &lines);
+	for (size_t i = 0; i < lines.n; i++) {
+		if (is_of_trace(&lines, i))
+			continue;
+		if (starts_with(lines.v[i], FATAL))
+			fatal = lines.v[i] + strlen(FATAL);
+		else if (!first)
+			first = lines.v[i];
+		last = lines.v[i];
+	}
+
+	if (streq(fatal, DAMAGED) && first)
+		return xasprintf("%s: %s", fatal, first + strspn(first, " "));
+	return xstrdup(fatal ?: last);
+}
+
+enum restic_failure failure_kind(const char *errors, const char *sentence)
+{
+	static const char full[] =
+		"no space left|quota exceeded|Insufficient Storage|StorageFull|QuotaExceeded|cap_exceeded";
+
+	if (!sentence)
+		return RESTIC_FAILURE_OTHER;
+
+	if (strstr(errors, "already locked"))
+		return RESTIC_FAILURE_LOCKED;
+	if (strstr(errors, SANDBOX_SHARED) && strstr(errors, "permission denied"))
+		return RESTIC_FAILURE_FOLDER_DENIED;
+	if (strstr(sentence, "wrong password"))
+		return RESTIC_FAILURE_WRONG_PASSWORD;
+	if (starts_with(sentence, DAMAGED))
+		return RESTIC_FAILURE_DAMAGED;
+	if (text_has_any(errors, full))
+		return RESTIC_FAILURE_FULL;
+	/* The words are "already exists" or "already initialized", depending on the kind of repository. */
+	if (strstr(sentence, "already"))
+		return RESTIC_FAILURE_EXISTS;
+	return RESTIC_FAILURE_OTHER;
+}
+
+/* The line is "Save(<data/1f>) returned error, retrying after 552ms: REASON". */
+char *failure_retried(const char *errors)
+{
+	const char *last = NULL;
+
+	for (const char *p = errors; (p = strstr(p, RETRYING)); p++)
+		last = p;
+
+	const char *reason = last ? strstr(last, ": ") : NULL;
+	if (!reason || reason > strchrnul(last, '\n'))
+		return NULL;
+
+	reason += strlen(": ");
+	return xstrndup(reason, strcspn(reason, "\r\n"));
+}

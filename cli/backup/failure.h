@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: reads restic's standard error, as versions 0.14 to 0.18 write it. Pure. */
+#pragma once
+
+enum restic_failure {
+	RESTIC_FAILURE_NONE,
+	RESTIC_FAILURE_OTHER,
+	RESTIC_FAILURE_LOCKED,
+	RESTIC_FAILURE_FOLDER_DENIED,
+	RESTIC_FAILURE_WRONG_PASSWORD,
+	RESTIC_FAILURE_EXISTS,
+	RESTIC_FAILURE_FULL,
+	RESTIC_FAILURE_DAMAGED, /* A check has found errors. */
+};
+
+/* Returns the sentence with which restic has failed, or NULL if it has written none. The caller frees it. */
+char *failure_sentence(const char *errors);
+/* sentence is the result of failure_sentence. */
+enum restic_failure failure_kind(const char *errors, const char *sentence);
+/* Returns the error after which restic has last said that it tries again, or NULL. The caller frees it. */
+char *failure_retried(const char *errors);
