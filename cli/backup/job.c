@@ -78,9 +78,10 @@ static int copy_body(struct http *from, struct restic_stream *to, struct mesh_er
 
 	do {
 		more = http_read(from, &b, err);
-		if (more < 0)
-			return mesh_wrap(err, MESH_E_OUT_OF_SEQUENCE,
-			                 "its archive was broken off (the node's log says why)");
+		if (more < 0) {
+			err->code = MESH_E_OUT_OF_SEQUENCE;
+			return mesh_wrap(err, more, "its archive was broken off (the node's log says why)");
+		}
 
 		if (!restic_write(to, b.data, b.len))
 			return 0;
@@ -123,7 +124,6 @@ static int store(struct run *r, struct http *from, const char *file, const struc
 	int rc = copy_body(from, &s, err);
 	if (rc) {
 		(void)!restic_end(&s, NULL); /* restic only reports that it was interrupted. */
-		err->code = rc;
 		return rc;
 	}
 

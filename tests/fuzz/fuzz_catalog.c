@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* restic's list of snapshots. Whatever it has, nothing that the latest complete backup needs expires. */
+/* restic's errors, and its list of snapshots. Whatever that has, nothing that the latest complete backup needs expires. */
 #include <stdlib.h>
 
 #include "base/os/clock.h"
 #include "cli/backup/catalog.c"
+#include "cli/backup/failure.c"
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);
 
@@ -12,6 +13,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 	CLEAN_CATALOG struct catalog c = { 0 };
 	CLEAN_VEC struct saved_list states = { 0 }, contents = { 0 };
 	CLEAN_STRS struct str_list expired = { 0 };
+	CLEAN_FREE char *errors = xstrndup((const char *)p, n);
+	CLEAN_FREE char *sentence = failure_sentence(errors);
+	free(failure_retried(errors));
+	if (failure_kind(errors, sentence) == RESTIC_FAILURE_NONE)
+		abort();
+
 	if (catalog_parse((const char *)p, n, &c, NULL))
 		return 0;
 	catalog_states(&c, "a", &states);

@@ -15,11 +15,11 @@ enum target_action {
 struct target {
 	/* The client describes the saved copy in these fields. */
 	char *volume;
-	char *path;                 /* Only a folder has one. */
 	char *from, *from_hostname; /* The copy was saved from this node. */
 	/* The volume has driver options. No node reports such a volume as empty, but a node fills only an empty one. */
 	bool options;
 	int64_t saved_at; /* The backup began at this time, which is cut to whole seconds. */
+	char *path;                 /* Only a folder has one. */
 
 	/* targets_choose fills in these fields. */
 	int action; /* enum target_action */

@@ -119,12 +119,119 @@ static void backups_of_two_clusters_are_told_apart(void **state)
 	assert_named(&states, "2b/2027-01-02", "02b", false);
 }
 
+#define AND "\",\""
+#define PART(time, file) AND "part=2027-01-" time ":00:00Z/" file
+
+static void assert_expired(const struct catalog *c, const char *time, unsigned days, const char *want)
+{
+	struct str_list ids = { 0 };
+	int64_t now;
+	assert_int_equal(clock_parse(time, &now), 0);
+	catalog_expired(c, "a", now, days, &ids);
+	assert_ids(&ids, want);
+}
+
+static const struct saved *with_id(const struct catalog *c, const char *id)
+{
+	LIST_EACH(c, const struct saved, s)
+		if (streq(s->id, id))
+			return s;
+	fail();
+	return NULL;
+}
+
+static void assert_contents(const struct catalog *c, const char *state, const char *want)
+{
+	CLEAN_VEC struct saved_list contents = { 0 };
+	struct str_list ids = { 0 };
+	catalog_contents(c, with_id(c, state), &contents);
+	for (size_t i = 0; i < contents.len; i++)
+		strs_add(&ids, contents.data[i]->id);
+	assert_ids(&ids, want);
+}
+
+static void an_unchanged_volume_outlasts_the_backup_that_stored_it(void **state)
+{
+	(void)state;
+	add("01a", "01T03", "/cluster", "state=complete" PART("01T03", "files.tar") PART("01T03", "rows.tar"));
+	add("01b", "01T03", "/files.tar", "volume=files");
+	add("01c", "01T03", "/rows.tar", "volume=rows");
+	add("09a", "09T03", "/cluster", "state=complete" PART("01T03", "files.tar") PART("09T03", "rows.tar"));
+	add("09c", "09T03", "/rows.tar", "volume=rows");
+	add("09d", "09T03", "/rows.tar", "volume=rows" AND "try=1");
+	CLEAN_CATALOG struct catalog c = parsed();
+	assert_contents(&c, "09a", "01b 09d");
+	assert_expired(&c, "2027-01-11T03:00:00Z", 1, "01a 01c 09c");
+}
+
+static void a_volume_that_always_fails_does_not_stop_expiry(void **state)
+{
+	(void)state;
+	add("01a", "01T03", "/cluster", "state=complete");
+	add("01b", "01T03", "/rows.tar", "volume=rows");
+	add("02a", "02T03", "/cluster", "state=incomplete");
+	add("02c", "02T03", "/broken.tar", "volume=broken"); /* This is its last copy. */
+	add("03a", "03T03", "/cluster", "state=incomplete");
+	add("03b", "03T03", "/rows.tar", "volume=rows");
+	add("04a", "04T03", "/cluster", "state=incomplete");
+	add("04b", "04T03", "/rows.tar", "volume=rows");
+	add("05a", "05T03", "/cluster", "state=incomplete");
+	add("05b", "05T03", "/rows.tar", "volume=rows");
+	CLEAN_CATALOG struct catalog c = parsed();
+	assert_expired(&c, "2027-01-05T03:00:00Z", 2, "03a 03b");
+}
+
+static void a_backup_that_has_lost_data_is_not_complete(void **state)
+{
+	(void)state;
+	add("01a", "01T03", "/cluster", "state=complete" PART("01T03", "rows.tar"));
+	add("01b", "01T03", "/rows.tar", "volume=rows");
+	add("02a", "02T03", "/cluster", "state=complete" PART("02T03", "rows.tar"));
+	CLEAN_CATALOG struct catalog forgotten = parsed();
+	assert_true(saved_is_complete(with_id(&forgotten, "01a")));
+	assert_false(saved_is_complete(with_id(&forgotten, "02a")));
+	assert_contents(&forgotten, "02a", "01b");
+
+	add("01a", "01T03", "/cluster", "state=complete");
+	add("02a", "02T03", "/cluster", "state=incomplete" AND "damaged=true");
+	CLEAN_CATALOG struct catalog damaged = parsed();
+	assert_false(saved_is_complete(with_id(&damaged, "01a")));
+
+	add("01a", "01T03", "/cluster", "state=complete");
+	add("02a", "02T03", "/cluster", "state=incomplete" AND "damaged=true");
+	add("03a", "03T03", "/cluster", "state=complete");
+	CLEAN_CATALOG struct catalog repaired = parsed();
+	assert_true(saved_is_complete(with_id(&repaired, "01a")));
+}
+
+static void a_copy_and_its_original_keep_each_others_backups(void **state)
+{
+	(void)state;
+	add("01a", "01T03", "/cluster", "state=complete");
+	add("02a", "02T03", "/cluster", "state=complete");
+	add("02b", "02T03", "/rows.tar", "volume=rows");
+	add("02c", "02T03", "/cluster", "state=complete" AND "writer=restored" PART("02T03", "rows.tar"));
+	add("02d", "02T03", "/rows.tar", "volume=rows" AND "writer=restored");
+	CLEAN_CATALOG struct catalog c = parsed();
+	assert_contents(&c, "02a", "02b");
+	assert_contents(&c, "02c", "02d");
+	assert_expired(&c, "2027-01-09T03:00:00Z", 1, "01a");
+
+	assert_ptr_equal(catalog_rival(&c, "a", "restored", "2027-01-01T03:00:00Z"), with_id(&c, "02a"));
+	assert_null(catalog_rival(&c, "a", "restored", "2027-01-02T03:00:00Z"));
+	assert_null(catalog_rival(&c, "b", "restored", "2027-01-01T03:00:00Z"));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(only_complete_days_count),
 		cmocka_unit_test(earlier_backups_fill_an_incomplete_one),
 		cmocka_unit_test(backups_of_two_clusters_are_told_apart),
+		cmocka_unit_test(an_unchanged_volume_outlasts_the_backup_that_stored_it),
+		cmocka_unit_test(a_volume_that_always_fails_does_not_stop_expiry),
+		cmocka_unit_test(a_backup_that_has_lost_data_is_not_complete),
+		cmocka_unit_test(a_copy_and_its_original_keep_each_others_backups),
 		cmocka_unit_test(a_tag_keeps_its_commas_and_spaces),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -324,13 +324,11 @@ void archive_pack_settled(const char *work_path, const char *data, const char *f
 	if (items.n)
 		qsort(items.v, items.n, sizeof(*items.v), oldest_first);
 
-	/* The top directory comes first for its mode, and last for its time. */
-	struct stat timeless = st;
-	timeless.st_mtim = (struct timespec){ 0 };
-	if (folder)
+	/* The first entry tells a reader the name of a top folder. */
+	if (folder) {
 		(void)tree_enter(folder);
-	put_entry(copy, &timeless);
-
+		put_entry(copy, &st);
+	}
 	for (size_t i = 0; i < items.n; i++)
 		put_item(&items.v[i], items.v[i].is_settled ? live : copy);
 	put_entry(copy, &st);

@@ -5,6 +5,7 @@
 #include "control/features/backups/targets.h"
 #include "control/features/volumes/copies/copies.h"
 #include "control/manager/store/restoring.h"
+#include "control/model/objects/levels.h"
 #include "control/model/wire/wire.h"
 #include "control/why/inquiry.h"
 #include "tests/support/orch_services.h"
@@ -93,6 +94,39 @@ static void a_failed_run_is_repeated_once_and_then_late(void **state)
 	WORLD_EDIT(&w, STORE_BACKUP, MD_BACKUP_ID, struct md_backup, b, b->status.paused = true);
 	assert_false(starts_at(&w, first + 51 * HOUR_NS));
 	assert_posts(&w, "because the swarm was restored");
+	world_close(&w);
+}
+
+static void a_drill_lasts_until_its_owner_ends_it(void **state)
+{
+	struct world w;
+	(void)state;
+	begin(&w);
+	WORLD_EDIT(&w, STORE_CLUSTER, store_cluster(w.s)->meta.id, struct md_cluster, c, c->level = MD_FOLDERS_LEVEL);
+	assert_int_equal(configure(&w, "/first"), 0);
+	WORLD_EDIT(&w, STORE_BACKUP, MD_BACKUP_ID, struct md_backup, b, {
+		b->status.paused = b->status.drill = b->status.asked = true;
+		b->status.restored_at = w.now;
+		b->status.restored_from = xstrdup("2027-01-01T03:00:00Z");
+	});
+
+	assert_true(starts_at(&w, w.now + 1));
+	ends(&w, false);
+	assert_true(restoring_is_drill(w.s));
+	assert_false(starts_at(&w, w.now + 100 * HOUR_NS));
+	assert_posts(&w, NULL);
+
+	assert_int_equal(configure(&w, "/second"), 0);
+	assert_true(restoring_is_drill(w.s));
+	assert_false(starts_at(&w, w.now + 100 * HOUR_NS));
+
+	IN_TX(&w, backup_end_pause(tx));
+	assert_int_equal(restoring_paused_at(w.s), 0);
+	assert_true(starts_at(&w, w.now));
+
+	IN_TX(&w, backup_cancel_run(tx));
+	assert_posts(&w, "cancelled");
+	assert_int_equal(backup_get(w.s)->status.next_at % (24 * HOUR_NS), 3 * HOUR_NS);
 	world_close(&w);
 }
 
@@ -330,6 +364,7 @@ int main(void)
 		cmocka_unit_test(a_second_run_restores_only_what_is_missing),
 		cmocka_unit_test(a_worker_names_only_an_image_whose_services_it_has_run),
 		cmocka_unit_test(advice_names_a_former_node_by_its_id),
+		cmocka_unit_test(a_drill_lasts_until_its_owner_ends_it),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
