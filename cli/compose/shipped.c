@@ -121,6 +121,50 @@ static bool keeps_writes(const struct shipping *s, const json_t *what)
 	return jb(what, "Folder") && jo(what, "Parts") && !is_disposable(s->service) && plan_keeps_folders(s->p);
 }
 
+/* Finds the first mount of the stack that writes the same source. Earlier mounts may be below the root already. */
+static bool find_writer(const struct shipping *s, struct shipping *out)
+{
+	const char *source = source_below_root(s);
+
+	CV_EACH(cv_get(s->p->c->root, "services"), service) {
+		if (is_disposable(service->v))
+			continue;
+
+		CV_EACH(cv_get(service->v, "volumes"), it) {
+			*out = (struct shipping){ s->p, s->a, service->key, service->v, it->v };
+			bool writes = translate_is_own(s->p->c->opts, it->v) && is_writable(it->v);
+			if (writes && streq(source_below_root(out), source))
+				return true;
+		}
+	}
+	return false;
+}
+
+bool translate_has_writer(struct plan *p, struct cv *mount)
+{
+	struct shipping writer;
+
+	return find_writer(&(struct shipping){ .p = p, .a = &p->c->arena, .mount = mount }, &writer);
+}
+
+/* Whoever mounts a folder that keeps the writes of another mount must see them, and not a copy of the release's files. */
+static bool joins_writer(const struct shipping *s, json_t **what)
+{
+	const struct compose_opts *o = s->p->c->opts;
+	const char *source = cv_at(s->mount, "source");
+	struct mesh_err ignored = { 0 }; /* The mount asks again by itself, and reports the error then. */
+	struct shipping writer;
+
+	if (is_disposable(s->service) || !find_writer(s, &writer) || writer.mount == s->mount)
+		return false;
+	if (o->ship(o->arg, s->p->stack, source, true, what, &ignored) < 0)
+		return false;
+
+	bool was_moved = !streq(cv_at(writer.mount, "source"), source) &&
+	                 streq(cv_at(writer.mount, "source"), source_below_root(s));
+	return was_moved || keeps_writes(&writer, *what);
+}
+
 /* A node must not write into the work tree from which the stack is deployed. */
 static void move_below_root(const struct shipping *s)
 {
@@ -212,11 +256,10 @@ static int ship_into_folder(const struct shipping *s, const json_t *what, struct
 		return rc;
 
 	move_below_root(s);
-	if (!stays)
+	if (!stays && is_writable(s->mount))
 		warn_at(&ck, s->mount,
 		        "services.%.80s: the files for %.200s are written into %.300s on the task's node, which also "
-		        "keeps "
-		        "what the task writes there. If it only reads them, add :ro",
+		        "keeps what the task writes there. If it only reads them, add :ro",
 		        s->name, target, cv_at(s->mount, "source"));
 	refer_to_secrets(s, what);
 	if (jo(what, "Parts"))
@@ -230,8 +273,11 @@ static int ship(const struct shipping *s, struct mesh_err *err)
 	const struct compose_opts *o = s->p->c->opts;
 	struct check ck = { s->p->c, s->a };
 	struct mesh_err why = { 0 };
+	JSON_CLEAN of_writer = NULL;
 	JSON_CLEAN what = NULL;
 
+	if (joins_writer(s, &of_writer))
+		return ship_into_folder(s, of_writer, err);
 	if (o->ship(o->arg, s->p->stack, cv_at(s->mount, "source"), is_writable(s->mount), &what, &why) < 0)
 		return cv_fail(s->mount, err, "services.%.80s: %s", s->name, why.msg);
 	if (keeps_writes(s, what))
@@ -246,6 +292,13 @@ static int ship(const struct shipping *s, struct mesh_err *err)
 	if (jo(what, "Warning") && has_lost_its_files(s))
 		return cv_fail(s->mount, err, "services.%.80s: its tasks would lose their files at %.100s: %s", s->name,
 		               cv_at(s->mount, "target"), js(what, "Warning"));
+
+	/* The folder has lost its last tracked file, so an empty one takes the place of the copies. */
+	bool becomes_folder = !all_secret && !jo(what, "Parts") && is_writable(s->mount) && !is_disposable(s->service);
+	rc = becomes_folder ? check_copies(s, err) : 0;
+	if (rc < 0)
+		return rc;
+
 	if (jo(what, "Warning"))
 		warn_at(&ck, s->mount, "services.%.80s: %s", s->name, js(what, "Warning"));
 	refer_to_secrets(s, what);

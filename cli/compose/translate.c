@@ -58,14 +58,19 @@ bool plan_keeps_folders(struct plan *p)
 }
 
 /* Returns the value of FOLDER_LABEL that the mount gets by default, or NULL. */
-static const char *default_backup(const struct plan *p, const struct cv *mount)
+static const char *default_backup(struct plan *p, struct cv *mount)
 {
-	if (!streq(cv_at(mount, "type"), "bind") || cv_true(cv_get(mount, "read_only")))
+	if (!streq(cv_at(mount, "type"), "bind"))
 		return NULL;
 	if (!path_keeps_data(cv_at(mount, "source")) && !(mount->flags & CV_RELATIVE))
 		return NULL;
 
-	if (translate_is_own(p->c->opts, mount))
+	/* A reader may start first, and must then count as a user of the folder already. */
+	bool is_own = translate_is_own(p->c->opts, mount);
+	if (cv_true(cv_get(mount, "read_only")))
+		return is_own && translate_has_writer(p, mount) ? "true" : NULL;
+
+	if (is_own)
 		return "true";
 	return cv_true(cv_get(cv_get(mount, "bind"), "create_host_path")) ? "false" : NULL;
 }
@@ -138,9 +143,12 @@ int translate(struct plan *p, struct mesh_err *err)
 		if (rc < 0 || (rc = translate_shipped(p, it->key, it->v, err)) < 0)
 			return rc;
 		missing_folders(p, it->key, it->v);
-		label_folders(p, it->v);
 		awaited_jobs(p, it->v);
 		rc = quota_to_cpus(&p->c->arena, it->key, it->v, err);
 	}
+
+	/* Only now is it known which mounts stay. */
+	CV_EACH(services, it)
+		label_folders(p, it->v);
 	return rc;
 }

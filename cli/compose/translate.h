@@ -10,4 +10,6 @@ int translate(struct plan *p, struct mesh_err *err) MESH_MUST_CHECK;
 int translate_shipped(struct plan *p, const char *name, struct cv *service, struct mesh_err *err) MESH_MUST_CHECK;
 /* Is it a bind mount of a path in the stack's own folder? */
 bool translate_is_own(const struct compose_opts *o, const struct cv *mount);
+/* Does a service that keeps its files mount the same source of the stack's own folder without :ro? */
+bool translate_has_writer(struct plan *p, struct cv *mount);
 bool plan_keeps_folders(struct plan *p);
