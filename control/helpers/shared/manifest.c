@@ -44,7 +44,10 @@ void manifest_put(struct buf *list, const char *path, const struct manifest_entr
 	buf_put_u8(list, 0);
 }
 
+/* A release's files have whole seconds, so the nanoseconds show a write in the second of the release. */
 bool manifest_matches(const struct manifest_entry *e, const struct stat *st)
 {
-	return e && !S_ISDIR(st->st_mode) && st->st_size == e->size && st->st_mtim.tv_sec == e->mtime;
+	if (!e || S_ISDIR(st->st_mode))
+		return false;
+	return st->st_size == e->size && st->st_mtim.tv_sec == e->mtime && !st->st_mtim.tv_nsec;
 }

@@ -21,8 +21,8 @@
 
 struct merge {
 	int from, to;
-	struct map
-		before; /* This maps each path of the last merge that this one has not met to its struct manifest_entry. */
+	/* This maps each path of the last merge that this one has not met to its struct manifest_entry. */
+	struct map before;
 	struct buf list; /* This is the next manifest. */
 	bool changed;
 	char failed[PATH_MAX];
@@ -74,7 +74,7 @@ static bool read_entry(int dir, const char *path, const struct stat *st, struct 
 	if (S_ISLNK(st->st_mode)) {
 		n = readlinkat(dir, path, to, size);
 	} else {
-		CLEAN_CLOSE int fd = openat(dir, path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+		CLEAN_CLOSE int fd = openat(dir, path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
 		n = fd < 0 ? -1 : read(fd, to, size);
 	}
 	out->len = n > 0 ? (size_t)n : 0;
@@ -101,6 +101,17 @@ static bool write_entry(struct merge *m, const char *path, const struct stat *st
 	return !utimensat(m->to, part, times, AT_SYMLINK_NOFOLLOW) && !renameat(m->to, part, m->to, path);
 }
 
+/* The user, a merge that was killed, or one into a folder above this one may have written the release's file. */
+static bool has_contents(const struct merge *m, const char *path, const struct stat *found, const struct buf *contents)
+{
+	CLEAN_BUF struct buf there = { 0 };
+	if (!S_ISREG(found->st_mode) || (size_t)found->st_size != contents->len)
+		return false;
+	if (!read_entry(m->to, path, found, &there) || there.len != contents->len)
+		return false;
+	return memcmp(there.data, contents->data, there.len) == 0;
+}
+
 static bool merge_file(struct merge *m, const char *path, const struct stat *st)
 {
 	CLEAN_BUF struct buf contents = { 0 };
@@ -117,7 +128,7 @@ static bool merge_file(struct merge *m, const char *path, const struct stat *st)
 	}
 
 	manifest_put(&m->list, path, &next);
-	if (exists && !manifest_matches(last, &found)) {
+	if (exists && !manifest_matches(last, &found) && !has_contents(m, path, &found, &contents)) {
 		/* A directory that the release has emptied is no work of a task. */
 		bool was_empty = !unlinkat(m->to, path, AT_REMOVEDIR);
 		if (!was_empty && !set_aside(m, path))

@@ -3,7 +3,7 @@
  * Role:   writes the files of a release into a folder that tasks write too, and deletes nothing that a task has written.
  *         - A file that the release has not changed stays as it is, also if a task has changed it.
  *         - A file that the release has changed or added is written. If a task has written that name, its file gets the
- *           ending MERGE_ASIDE.
+ *           ending MERGE_ASIDE, unless the contents are the same.
  *         - A file that the release has dropped is deleted, unless a task has changed it.
  * Safety: paths in the folder follow symbolic links, so the folder must be the root directory of the process.
  */
