@@ -96,7 +96,9 @@ def test_files_from_secrets_and_folders_for_data(lab: Lab, tmp_path: Path) -> No
     assert [(m["Source"], m["BindOptions"]["CreateMountpoint"]) for m in container(lab, "shop_idle")["Mounts"]] == [
         (f"/srv/mesh/shop/{name}", True) for name in ("data", "uploads")]
     repo.push({"data/README": "by mistake"})
-    assert re.search(r"their data for /data in /srv/mesh/shop/data, .* \(git rm -r", ctl(lab, "stack", "follow", "shop", rc=1))
+    ctl(lab, "stack", "follow", "shop")
+    idle_now = container(lab, "shop_idle")
+    assert idle_now["Mounts"][0]["Source"] == "/srv/mesh/shop/data" and idle_now["Labels"]["mesh.stack.files./data"].startswith("folder ")
     repo.git("rm", "-r", "data")
     repo.push({"uploads/small/.gitkeep": ""})
     assert "uploads has only empty folders" in ctl(lab, "stack", "follow", "shop")

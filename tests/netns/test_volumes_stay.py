@@ -195,13 +195,13 @@ def test_a_task_stays_with_its_data(lab: Lab) -> None:
 
 
 def test_a_task_stays_with_the_folder_that_was_made_for_it(fresh_lab: Any, tmp_path: Path) -> None:
-    lab, began, file = fresh_lab(nodes=2, plane="nft"), time.time(), tmp_path / "s.yml"
+    lab, file = fresh_lab(nodes=2, plane="nft"), tmp_path / "s.yml"
     (tmp_path / "old").mkdir()
     box = f"image: '{IMAGE}', stop_signal: KILL, deploy: {{labels: [mesh.replace.after=1s]}}"
     file.write_text(f"""services:
   db: {{{box}, volumes: ['./data:/data']}}
   kept: {{{box}, volumes: ['./kept:/data']}}
-  web: {{{box}, volumes: [{{type: bind, source: ./old, target: /data, bind: {{create_host_path: true}}}}]}}
+  web: {{{box}, volumes: [{{type: bind, source: {tmp_path}/old, target: /data, bind: {{create_host_path: true}}}}]}}
 """)
     lab.meshctl(1, "node", "update", "--availability", "pause", "n1")
     assert "then stays on that node" in lab.meshctl(1, "stack", "deploy", "--resolve-image", "never", "-c", str(file), "s").stderr
@@ -213,9 +213,9 @@ def test_a_task_stays_with_the_folder_that_was_made_for_it(fresh_lab: Any, tmp_p
     assert f"stays:   folder {tmp_path}/data of service s_db" in plan and plan.count("left:") == 1
 
     lab.verb("cut", 2)
-    advice = "add `mesh.volumes: disposable` to deploy.labels of db in the file of stack s"
+    advice = f"meshctl volume forget {tmp_path}/data"
     fact = f"waits for folder {tmp_path}/data on n2, which is down"
-    wait_for(lambda: f"{fact}. To start elsewhere without its files: {advice}" in lab.meshctl(1, "service", "ps", "s_db").stderr, 60, "the wait")
+    wait_for(lambda: f"{fact}. To start empty: {advice}" in lab.meshctl(1, "service", "ps", "s_db").stderr, 60, "the wait")
     why = " ".join(lab.meshctl(1, "why", "s_db", rc=None).stdout.split())
     assert fact in why and advice in why
     lab.meshctl(1, "service", "update", "--label-add", "mesh.volumes=disposable", "s_db")
@@ -223,5 +223,6 @@ def test_a_task_stays_with_the_folder_that_was_made_for_it(fresh_lab: Any, tmp_p
 
     assert not lab.running("s_kept")
     lab.meshctl(1, "node", "rm", "--force", "n2")
+    wait_for(lambda: f"folder {tmp_path}/kept on n2, which was removed" in lab.meshctl(1, "service", "ps", "s_kept").stderr, 30, "the wait")
+    lab.meshctl(1, "volume", "forget", tmp_path / "kept")
     wait_for(lambda: lab.running("s_kept"), 30, "a task without the folder")
-    assert f"folder {tmp_path}/kept is on n2, which was removed: tasks start without its files" in reasons(lab, "volume", began)

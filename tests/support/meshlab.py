@@ -615,4 +615,8 @@ class Lab(Site):
             for v in (self.get(k, "/volumes") or {}).get("Volumes") or []:
                 local = v["Driver"] == "local"
                 removed += self.raw(k, "DELETE", f"/volumes/{v['Name']}?force={local:d}")[0] == 204 and local
+        status, listed = self.raw(1, "GET", "/_mesh/volumes")
+        for v in listed["Volumes"] if status == 200 else []:  # Only this list has the folders.
+            for c in v["Copies"] if v.get("Path") else []:
+                removed += self.raw(1, "DELETE", f"/_mesh/volumes/{v['Name']}?node={c['NodeID']}")[0] == 204
         return removed

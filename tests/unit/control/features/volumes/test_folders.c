@@ -1,15 +1,20 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* A task stays with a folder that its node has made for it. */
+/* A folder is a volume that has a path: its tasks stay with it, and with each other. */
 #include "tests/support/orch_services.h"
 
+#include "base/spec/folders.h"
+#include "base/spec/shipped.h"
+#include "control/features/volumes/copies/copies.h"
 #include "control/features/volumes/feature.h"
+#include "control/features/volumes/folders.h"
+#include "control/features/volumes/moves/group.h"
 #include "control/manager/orchestrator/services/rebalance.h"
 #include "control/manager/orchestrator/tasks/tasks.h"
 #include "control/model/objects/levels.h"
 #include "control/model/volumes/volumes.h"
 
 #define WAITS "waits for folder /p/data on n1, which "
-#define RELEASE ". To start elsewhere without its files: meshctl service update --label-add mesh.volumes=disposable db"
+#define FORGET "start empty: meshctl volume forget /p/data"
 
 /* ---- specs ---- */
 
@@ -21,16 +26,51 @@ static void data(struct md_service_spec *s)
 	m->bind->create_mountpoint = true;
 }
 
+static void saved(struct md_service_spec *s)
+{
+	data(s);
+	smap_set(&s->labels, FOLDER_LABEL "/data", "true");
+}
+
+static void label_false(struct md_service_spec *s)
+{
+	smap_set(&s->labels, FOLDER_LABEL "/data", "false");
+}
+
+static void shipped(struct md_service_spec *s)
+{
+	saved(s);
+	smap_set(&s->task.container->labels, SHIPPED_LABEL "/data", "folder part");
+	(void)LIST_ADD(&s->task.container->configs); /* The label counts only beside a config. */
+}
+
+static void lacks(struct md_service_spec *s)
+{
+	data(s);
+	smap_set(&s->labels, FOLDER_LACKS_LABEL, "/p/data");
+}
+
 static void read_only(struct md_service_spec *s)
 {
 	data(s);
 	s->task.container->mounts.v[0].read_only = true;
 }
 
+static void saved_read_only(struct md_service_spec *s)
+{
+	saved(s);
+	s->task.container->mounts.v[0].read_only = true;
+}
+
+static void by_slot_instead(struct md_service_spec *s)
+{
+	str_set(&s->task.container->mounts.v[0].source, "/p/{{.Task.Slot}}");
+}
+
 static void by_slot(struct md_service_spec *s)
 {
 	data(s);
-	str_set(&s->task.container->mounts.v[0].source, "/p/{{.Task.Slot}}");
+	by_slot_instead(s);
 }
 
 static void global(struct md_service_spec *s)
@@ -125,11 +165,56 @@ static bool is_bound(struct world *w, const char *service, uint64_t slot)
 	return task_is(w->b, world_service(w, service), wanted(w, service, slot), TASK_BOUND);
 }
 
-/* A service db on n1, which the scheduler would not choose again. */
-static void db_on_n1(struct world *w, uint64_t replicas, void (*set)(struct md_service_spec *))
+static void assert_says(const char *text, const char *part)
+{
+	if (!text || !strstr(text, part))
+		fail_msg("\"%s\" lacks \"%s\"", text ?: "", part);
+}
+
+static const struct md_volume *folder(const struct world *w)
+{
+	CLEAN_FREE char *name = folder_name("/p/data");
+	return store_by_name(w->s, STORE_VOLUME, name);
+}
+
+/* Returns the host name of the copy to which the service is bound, or "". */
+static const char *home(const struct world *w, const char *service)
+{
+	const struct md_volume_copy *c = md_volume_copy_of(folder(w), service);
+	return c ? c->hostname : "";
+}
+
+/* The node lists the folder with so many bytes. */
+static void report(struct world *w, const char *node, int64_t size)
+{
+	CLEAN_FREE char *name = folder_name("/p/data");
+	const char *id = world_node(w, node)->meta.id;
+	struct wire_volume v = { .name = name, .size = size, .empty = !size, .created_at = node[1] };
+
+	v.stamp.generation = md_volume_copy_on(folder(w), id)->generation;
+	volumes_report(w->b, id, &(struct wire_volumes){ .volumes = { &v, 1 } });
+	run(w);
+}
+
+static void forget(struct world *w)
+{
+	struct store_tx *tx = store_tx_new(w->s, w->now);
+	assert_int_equal(volume_forget(tx, folder(w)->name, NULL, NULL), 0);
+	assert_int_equal(world_commit(w, tx), 0);
+	run(w);
+}
+
+static void cluster(struct world *w, unsigned level)
 {
 	three_nodes(w);
-	set_level(w, MD_REBOOT_LEVEL);
+	set_level(w, level);
+	for (char name[] = "n0"; name[1] < '3'; name[1]++)
+		NODE_EDIT(w, name, n->description.level = level);
+}
+
+/* Starts a service db on n1, which the scheduler would not choose again. */
+static void start_on_n1(struct world *w, uint64_t replicas, void (*set)(struct md_service_spec *))
+{
 	node_is(w, "n0", MD_NODE_READY, MD_AVAIL_PAUSE);
 	node_is(w, "n2", MD_NODE_READY, MD_AVAIL_PAUSE);
 	world_add_service(w, "db", replicas, set);
@@ -139,11 +224,18 @@ static void db_on_n1(struct world *w, uint64_t replicas, void (*set)(struct md_s
 	node_is(w, "n2", MD_NODE_READY, MD_AVAIL_ACTIVE);
 }
 
+static void db_on_n1(struct world *w, uint64_t replicas, void (*set)(struct md_service_spec *))
+{
+	cluster(w, MD_FOLDERS_LEVEL);
+	start_on_n1(w, replicas, set);
+}
+
 static void bound_db(struct world *w, void (*set)(struct md_service_spec *))
 {
 	db_on_n1(w, 1, set);
 	says_made(w, 1, "/p/data");
 	assert_true(is_bound(w, "db", 1));
+	assert_string_equal(folder(w)->path, "/p/data");
 }
 
 /* ---- tests ---- */
@@ -172,7 +264,6 @@ static void a_task_stays_with_its_folder(void **state)
 	set_scale(&w, "db", 3);
 	run(&w);
 	assert_running(&w, "db", NULL, 3);
-	assert_string_not_equal(where(&w, "db"), "n1");
 	set_scale(&w, "db", 1);
 	run(&w);
 	assert_string_equal(where(&w, "db"), "n1");
@@ -201,7 +292,8 @@ static void it_waits_for_its_node_and_for_the_task_before_it(void **state)
 	node_is(&w, "n1", MD_NODE_DOWN, MD_AVAIL_ACTIVE);
 	world_new_leader(&w);
 	run(&w);
-	assert_string_equal(where(&w, "db"), WAITS "is down" RELEASE);
+	assert_says(where(&w, "db"), WAITS "is down");
+	assert_says(where(&w, "db"), FORGET);
 	NODE_EDIT(&w, "n1", n->status.state = MD_NODE_READY);
 	world_settle(&w);
 	assert_true(ID_EMPTY(wanted(&w, "db", 1)->node));
@@ -211,7 +303,7 @@ static void it_waits_for_its_node_and_for_the_task_before_it(void **state)
 	world_close(&w);
 }
 
-static void the_label_or_the_removal_of_the_node_ends_the_wait(void **state)
+static void only_the_label_or_forget_ends_the_wait(void **state)
 {
 	struct world w;
 	(void)state;
@@ -220,17 +312,19 @@ static void the_label_or_the_removal_of_the_node_ends_the_wait(void **state)
 	world_update(&w, "db", disposable);
 	run(&w);
 	assert_running(&w, "db", NULL, 1);
-	assert_false(is_bound(&w, "db", 1)); /* the folder there is the user's copy */
+	assert_false(is_bound(&w, "db", 1));
 	world_update(&w, "db", no_labels);
 	run(&w);
 	assert_true(is_bound(&w, "db", 1));
-	assert_int_equal(world_node(&w, "n1")->folders.n, 0);
+	assert_string_equal(home(&w, "db"), where(&w, "db"));
 
 	CLEAN_FREE char *second = xstrdup(where(&w, "db"));
 	node_is(&w, second, MD_NODE_DOWN, MD_AVAIL_ACTIVE);
 	assert_running(&w, "db", NULL, 0);
 	delete (&w, STORE_NODE, second);
 	run(&w);
+	assert_says(where(&w, "db"), FORGET);
+	forget(&w);
 	assert_running(&w, "db", NULL, 1);
 	world_close(&w);
 }
@@ -252,7 +346,7 @@ static void a_pod_runs_on_during_a_drain_unless_that_is_forced(void **state)
 
 	NODE_EDIT(&w, "n1", smap_set(&n->spec.labels, MD_LABEL_DRAIN, MD_DRAIN_STOP));
 	run(&w);
-	assert_string_equal(where(&w, "side"), WAITS "is drained" RELEASE);
+	assert_says(where(&w, "side"), WAITS "is drained");
 	assert_running(&w, "db", NULL, 0);
 	world_update(&w, "db", disposable);
 	run(&w);
@@ -284,7 +378,7 @@ static void other_mounts_bind_nobody(void **state)
 	}
 }
 
-static void a_volume_decides_for_the_folder_beside_it(void **state)
+static void a_task_waits_for_a_volume_and_the_folder_beside_it(void **state)
 {
 	struct world w;
 	(void)state;
@@ -293,6 +387,7 @@ static void a_volume_decides_for_the_folder_beside_it(void **state)
 	NODE_EDIT(&w, "n1", smap_set(&n->spec.labels, MD_LABEL_DRAIN, MD_DRAIN_STOP));
 	node_is(&w, "n1", MD_NODE_DOWN, MD_AVAIL_DRAIN);
 	assert_true(starts_with(where(&w, "db"), MD_VOLUME_WAITS));
+	assert_says(where(&w, "db"), "volume forget rows /p/data");
 	world_close(&w);
 }
 
@@ -313,12 +408,12 @@ static void a_report_binds_a_task_from_before_the_upgrade(void **state)
 	struct wire_data d = { WIRE_BIND, (char[]){ "/p/data" }, .service = (char[]){ "db" }, .made = true };
 	(void)state;
 	for (unsigned level = MD_REBOOT_LEVEL - 1; level <= MD_REBOOT_LEVEL; level++) {
-		db_on_n1(&w, 1, data);
-		set_level(&w, level);
+		cluster(&w, level);
+		start_on_n1(&w, 1, data);
 		run(&w);
 		volumes_report(w.b, world_node(&w, "n1")->meta.id, &(struct wire_volumes){ .data = { &d, 1 } });
 		run(&w);
-		assert_int_equal(world_node(&w, "n1")->folders.n, level == MD_REBOOT_LEVEL);
+		assert_int_equal(folder(&w) != NULL, level == MD_REBOOT_LEVEL);
 		set_level(&w, MD_REBOOT_LEVEL);
 		run(&w);
 		assert_true(is_bound(&w, "db", 1));
@@ -326,17 +421,213 @@ static void a_report_binds_a_task_from_before_the_upgrade(void **state)
 	}
 }
 
-static void a_node_keeps_few_folders_of_removed_services(void **state)
+static void stored_bindings_migrate(void **state)
+{
+	struct world w;
+	(void)state;
+	cluster(&w, MD_FOLDERS_LEVEL - 1);
+	start_on_n1(&w, 0, data);
+	NODE_EDIT(&w, "n1", *LIST_ADD(&n->folders) = ((struct md_folder){ xstrdup("db"), xstrdup("/p//data/"), 1 }));
+	world_new_leader(&w);
+	set_scale(&w, "db", 1);
+	run(&w);
+	assert_string_equal(where(&w, "db"), "n1");
+
+	/* An older manager may still lead, and knows neither the path nor such a volume. */
+	assert_int_equal(world_node(&w, "n1")->folders.n, 1);
+	assert_null(folder(&w)->path);
+
+	set_scale(&w, "db", 0);
+	run(&w);
+	set_level(&w, MD_FOLDERS_LEVEL);
+	run(&w);
+	assert_int_equal(world_node(&w, "n1")->folders.n, 0);
+	assert_string_equal(folder(&w)->path, "/p/data");
+	set_scale(&w, "db", 1);
+	run(&w);
+	assert_string_equal(where(&w, "db"), "n1");
+	world_close(&w);
+}
+
+static void a_binding_that_was_ended_does_not_migrate_again(void **state)
+{
+	struct world w;
+	(void)state;
+	cluster(&w, MD_FOLDERS_LEVEL - 1);
+	start_on_n1(&w, 0, data);
+	NODE_EDIT(&w, "n1", *LIST_ADD(&n->folders) = ((struct md_folder){ xstrdup("db"), xstrdup("/p/data"), 1 }));
+	run(&w);
+	assert_string_equal(home(&w, "db"), "n1");
+
+	forget(&w);
+	set_level(&w, MD_FOLDERS_LEVEL);
+	run(&w);
+	assert_string_equal(home(&w, "db"), "");
+	world_close(&w);
+}
+
+static void services_that_share_a_folder_stay_together(void **state)
+{
+	struct world w;
+	(void)state;
+	cluster(&w, MD_FOLDERS_LEVEL);
+	world_add_service(&w, "db", 1, saved);
+	world_add_service(&w, "worker", 1, saved);
+	run(&w);
+	CLEAN_FREE char *first = xstrdup(where(&w, "db"));
+	assert_string_equal(where(&w, "worker"), first);
+
+	world_add_service(&w, "reader", 1, read_only);
+	world_update(&w, "worker", image2);
+	run(&w);
+	assert_running(&w, "worker", "bb:2", 1);
+	assert_string_equal(where(&w, "worker"), first);
+	assert_string_equal(where(&w, "reader"), first);
+
+	node_is(&w, first, MD_NODE_DOWN, MD_AVAIL_ACTIVE);
+	assert_says(where(&w, "worker"), FORGET);
+	assert_says(where(&w, "reader"), FORGET);
+	forget(&w);
+	assert_running(&w, "db", NULL, 1);
+	assert_string_equal(where(&w, "worker"), where(&w, "db"));
+	assert_string_equal(where(&w, "reader"), where(&w, "db"));
+	world_close(&w);
+}
+
+static void a_reader_that_comes_first_runs_with_the_writer(void **state)
+{
+	struct world w;
+	(void)state;
+	cluster(&w, MD_FOLDERS_LEVEL);
+	world_add_service(&w, "reader", 1, saved_read_only);
+	run(&w);
+	world_add_service(&w, "db", 1, saved);
+	run(&w);
+	assert_running(&w, "reader", NULL, 1);
+	assert_running(&w, "db", NULL, 1);
+	assert_string_equal(where(&w, "reader"), where(&w, "db"));
+	world_close(&w);
+}
+
+static void a_task_leaves_a_node_that_lacks_the_path(void **state)
+{
+	struct world w;
+	(void)state;
+	cluster(&w, MD_FOLDERS_LEVEL);
+	for (char name[] = "n0"; name[1] < '3'; name[1]++)
+		volumes_report(w.b, world_node(&w, name)->meta.id, &(struct wire_volumes){ 0 });
+	run(&w);
+	world_add_service(&w, "db", 1, saved);
+	world_settle(&w);
+	CLEAN_FREE char *first = xstrdup(where(&w, "db"));
+	assert_string_equal(home(&w, "db"), first);
+
+	world_status(&w, wanted(&w, "db", 1)->meta.id, MD_TASK_REJECTED, MD_TRAFFIC_NONE);
+	node_is(&w, first, MD_NODE_READY, MD_AVAIL_PAUSE);
+	assert_running(&w, "db", NULL, 1);
+	assert_string_not_equal(home(&w, "db"), first);
+	world_close(&w);
+}
+
+static void the_files_of_a_release_bind_nobody(void **state)
+{
+	(void)state;
+	for (int64_t written = 0; written <= 1; written++) {
+		struct world w;
+		db_on_n1(&w, 1, shipped);
+		report(&w, "n1", written);
+		assert_int_equal(is_bound(&w, "db", 1), written);
+		node_is(&w, "n1", MD_NODE_DOWN, MD_AVAIL_ACTIVE);
+		assert_running(&w, "db", NULL, !written);
+		world_close(&w);
+	}
+}
+
+static void a_folder_moves_with_a_volume_but_does_not_fail_over(void **state)
+{
+	struct world w;
+	struct move_group g;
+	(void)state;
+	bound_db(&w, with_volume);
+	report(&w, "n1", 1);
+	struct store_tx *tx = store_tx_new(w.s, w.now);
+
+	move_group_of(&g, tx, world_node(&w, "n1")->meta.id, "rows");
+	assert_true(strs_has(&g.volumes, folder(&w)->name));
+	move_group_fini(&g);
+	move_group_of_standby(&g, tx, world_node(&w, "n1")->meta.id, "rows");
+	assert_int_equal(g.volumes.n, 1);
+	move_group_fini(&g);
+	store_tx_free(tx);
+	world_close(&w);
+}
+
+static void one_label_that_asks_for_backups_wins(void **state)
+{
+	struct world w;
+	(void)state;
+	db_on_n1(&w, 1, saved);
+	world_add_service(&w, "worker", 1, saved);
+	run(&w);
+	world_update(&w, "worker", label_false);
+	run(&w);
+	assert_false(folder(&w)->unsaved);
+
+	world_update(&w, "db", label_false);
+	run(&w);
+	assert_true(folder(&w)->unsaved);
+	world_close(&w);
+}
+
+static void labels_are_checked(void **state)
+{
+	struct world w;
+	struct mesh_err err = { 0 };
+	CLEAN_STRS struct str_list warnings = { 0 };
+	SCH_LOCAL(md_service_spec, spec);
+	(void)state;
+	cluster(&w, MD_FOLDERS_LEVEL - 1);
+	label_false(&spec);
+	assert_int_equal(folders_admit(w.s, &spec, &err), MESH_E_INVALID);
+	assert_says(err.msg, "not all managers");
+
+	set_level(&w, MD_FOLDERS_LEVEL);
+	assert_int_equal(folders_admit(w.s, &spec, &err), 0);
+	folders_warn(&spec, &warnings);
+	assert_int_equal(warnings.n, 1);
+	smap_set(&spec.labels, FOLDER_LABEL "/data", "yes");
+	assert_int_equal(folders_admit(w.s, &spec, &err), MESH_E_INVALID);
+	world_close(&w);
+}
+
+static void a_task_waits_for_what_a_restore_lacks(void **state)
+{
+	struct world w;
+	(void)state;
+	db_on_n1(&w, 1, lacks);
+	assert_says(where(&w, "db"), "/p/data, which the backup does not have");
+	world_update(&w, "db", no_labels);
+	run(&w);
+	assert_running(&w, "db", NULL, 1);
+	world_close(&w);
+}
+
+static void later_tasks_know_which_sources_were_files(void **state)
 {
 	struct world w;
 	(void)state;
 	db_on_n1(&w, 1, data);
-	NODE_EDIT(&w, "n1",
-	          for (int i = 0; i < 100; i++) * LIST_ADD(&n->folders) =
-	                  ((struct md_folder){ xasprintf("s%d", i), xstrdup("/p"), 1 }));
-	says_made(&w, 1, "/p/data");
-	assert_int_equal(world_node(&w, "n1")->folders.n, 65);
-	assert_string_equal(world_node(&w, "n1")->folders.v[0].service, "s36");
+	WORLD_EDIT(&w, STORE_TASK, wanted(&w, "db", 1)->meta.id, struct md_task, t,
+	           strs_add(&t->status.files, "/p/data"));
+	run(&w);
+	world_update(&w, "db", image2);
+	run(&w);
+	assert_running(&w, "db", "bb:2", 1);
+	assert_true(strs_has(&wanted(&w, "db", 1)->mounted_files, "/p/data"));
+
+	world_update(&w, "db", by_slot_instead);
+	run(&w);
+	assert_int_equal(world_service(&w, "db")->mounted_files.n, 0);
 	world_close(&w);
 }
 
@@ -345,13 +636,23 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_task_stays_with_its_folder),
 		cmocka_unit_test(it_waits_for_its_node_and_for_the_task_before_it),
-		cmocka_unit_test(the_label_or_the_removal_of_the_node_ends_the_wait),
+		cmocka_unit_test(only_the_label_or_forget_ends_the_wait),
 		cmocka_unit_test(a_pod_runs_on_during_a_drain_unless_that_is_forced),
 		cmocka_unit_test(other_mounts_bind_nobody),
-		cmocka_unit_test(a_volume_decides_for_the_folder_beside_it),
+		cmocka_unit_test(a_task_waits_for_a_volume_and_the_folder_beside_it),
 		cmocka_unit_test(each_slot_has_its_own_folder),
 		cmocka_unit_test(a_report_binds_a_task_from_before_the_upgrade),
-		cmocka_unit_test(a_node_keeps_few_folders_of_removed_services),
+		cmocka_unit_test(stored_bindings_migrate),
+		cmocka_unit_test(a_binding_that_was_ended_does_not_migrate_again),
+		cmocka_unit_test(services_that_share_a_folder_stay_together),
+		cmocka_unit_test(a_reader_that_comes_first_runs_with_the_writer),
+		cmocka_unit_test(a_task_leaves_a_node_that_lacks_the_path),
+		cmocka_unit_test(the_files_of_a_release_bind_nobody),
+		cmocka_unit_test(a_folder_moves_with_a_volume_but_does_not_fail_over),
+		cmocka_unit_test(one_label_that_asks_for_backups_wins),
+		cmocka_unit_test(labels_are_checked),
+		cmocka_unit_test(a_task_waits_for_what_a_restore_lacks),
+		cmocka_unit_test(later_tasks_know_which_sources_were_files),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
