@@ -15,6 +15,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 from meshlab import BUILD, IMAGE, MESHD, Lab, wait_for  # noqa: E402
 
 STATE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../state")
+FOLDER = "/var/tmp/mesh-kept-folder"  # It exists only while an archive is made.
 KEPT = {"networks": ("Name", "Id", "IPAM", "Labels", "Options", "ConfigFrom"), "services": ("ID", "Spec", "PreviousSpec"), "secrets": ("ID", "Spec"),
         "configs": ("ID", "Spec")}
 
@@ -224,6 +225,13 @@ def make(level):
             ctl("service", "scale", "member=0")
             wait_for(lambda: not lab.tasks("member"), 30, "the task of member to be gone")
             ctl("service", "create", "-d", "--name", "after-member", "--network", "shop", "--replicas", "0", IMAGE)  # a new address would follow its virtual IP
+        if level >= 19:
+            os.mkdir(FOLDER)
+            lab.create("--name", "in-folder", "--mount", f"type=bind,source={FOLDER},target=/data", "--label", "mesh.backup./data=true",
+                       "--label", "mesh.replace.after=never", IMAGE, "sh", "-c", "echo kept >/data/file; exec echo-server")
+            wait_for(lambda: FOLDER in ctl("volume", "ls").stdout, 30, "the folder to be listed")
+            ctl("service", "scale", "in-folder=0")
+            wait_for(lambda: not lab.tasks("in-folder"), 30, "the task of in-folder to be gone")
         with open(f"{STATE}/level-{level}.json", "w") as f:
             json.dump({**kept(lab), **more}, f, indent=1, sort_keys=True)
             f.write("\n")
@@ -232,6 +240,7 @@ def make(level):
                         f"{STATE}/level-{level}.tar.xz", "."], check=True)
     finally:
         lab.down()
+        shutil.rmtree(FOLDER, ignore_errors=True)
 
 
 if __name__ == "__main__":
