@@ -760,32 +760,33 @@ void volume_plan_add(struct volume_plan *p, const struct store_tx *tx, const str
 	}
 }
 
-/* Has one of the plan's named volumes failed over or moved? */
-static bool has_changed_nodes(const struct volume_plan *p, const struct store_tx *tx)
+/* Has one of the plan's named volumes failed over or moved from this node? */
+static bool has_left(const struct volume_plan *p, const struct store_tx *tx, const char *node)
 {
 	for (size_t i = 0; i < p->volumes.n; i++) {
 		const struct md_volume *v = volume_get(tx, p->volumes.v[i]);
 		if (!v || folder_is_name(v->name))
 			continue;
 
-		LIST_EACH(&v->copies, const struct md_volume_copy, c)
-			if (c->standby || c->diverged || c->moved)
-				return true;
+		const struct md_volume_copy *c = md_volume_copy_on(v, node);
+		if (c && (c->standby || c->diverged || c->moved))
+			return true;
 	}
 	return false;
 }
 
 void volume_plan_add_folders(struct volume_plan *p, const struct store_tx *tx, const struct volume_claim *c)
 {
-	/* A folder has no standby, and an older node does not move it. So it stays behind when such a volume goes. */
-	bool stays_behind = has_changed_nodes(p, tx);
 	CLEAN_VOLUME_USES struct md_volume_uses uses = { 0 };
 	volume_add_task_folders(tx, c->service, c->task, &uses);
 
 	LIST_EACH(&uses.use, const struct md_volume_use, use) {
 		const struct claimed_volume cv = { tx, c, use->name, volume_get(tx, use->name) };
 		const char *home = home_of(&cv);
-		if (!stays_behind || !home || streq(home, p->node.s))
+
+		/* A folder has no standby, and an older node does not move it. So it stays behind when a volume goes. */
+		bool stays_behind = home && !streq(home, p->node.s) && has_left(p, tx, home);
+		if (!stays_behind)
 			add_use(p, &cv, use->affinity);
 	}
 }

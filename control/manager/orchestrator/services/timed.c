@@ -12,11 +12,10 @@
 /* The same for a job of every hour, which would miss its runs until the clock has caught up. */
 #define CLOCK_WRONG_HOURLY (300 * NS_PER_SEC)
 #define EVERY_HOUR 0xffffff
-#define PASSED_MAX 2000 /* times that one step counts, since a wrong clock can pass years */
-
-/* The times of a schedule that have come and are not dealt with. */
+#define PASSED_MAX 2000              /* times that one step counts, since a wrong clock can pass years */
 #define DRILL_POLL (10 * NS_PER_SEC) /* A job notices after this time that a drill has ended. */
 
+/* The times of a schedule that have come and are not dealt with. */
 struct passed {
 	uint64_t n;
 	int64_t last, before_last;
