@@ -32,7 +32,10 @@ static int print_settings(struct cli *c, struct mesh_err *err)
 	       js(backup, "Spec.At"), js(backup, "Spec.Zone"), (long long)ji(backup, "Spec.Keep"));
 	if (jo(backup, "Notify"))
 		printf("Notify:     %s\n", js(backup, "Notify.URL"));
-	printf("Next run:   %s\n", jb(backup, "Status.Paused") ? "none until 'meshctl backup run'" : next);
+	if (jb(backup, "Status.Drill"))
+		printf("Next run:   none, because this cluster is a drill\n");
+	else
+		printf("Next run:   %s\n", jb(backup, "Status.Paused") ? "none until 'meshctl backup run'" : next);
 	return 0;
 }
 
@@ -192,11 +195,6 @@ static int run_now(struct cli *c, struct mesh_err *err)
 
 	if (api_get(c, &backup, err, PATH))
 		return err->code;
-	if (jb(backup, "Status.Drill") && !flag_bool(c, "force"))
-		return mesh_fail(
-			err, MESH_E_CONFLICT,
-			"this cluster is a drill, and its data would become the latest backup. Only if it replaces "
-			"the original: meshctl backup run --force");
 	if (flag_bool(c, "force") && *js(backup, "Status.RestoredFrom") && api_post(c, NULL, NULL, err, PATH "/resume"))
 		return err->code;
 	if (api_post(c, NULL, NULL, err, PATH "/run"))

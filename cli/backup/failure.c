@@ -10,6 +10,10 @@
 
 #define FATAL "Fatal: "
 #define DAMAGED "repository contains errors"
+#define FULL                                                                                                           \
+	"no space left|quota exceeded|Insufficient Storage|StorageFull|QuotaExceeded|cap_exceeded|cap exceeded|"       \
+	"minimum free d"
+#define REFUSED "Forbidden|Access Denied|AccessDenied"
 #define RETRYING "returned error, retrying after "
 
 static void add_lines(const char *text, struct str_list *out)
@@ -66,9 +70,6 @@ char *failure_sentence(const char *errors)
 
 enum restic_failure failure_kind(const char *errors, const char *sentence)
 {
-	static const char full[] =
-		"no space left|quota exceeded|Insufficient Storage|StorageFull|QuotaExceeded|cap_exceeded";
-
 	if (!sentence)
 		return RESTIC_FAILURE_OTHER;
 
@@ -80,7 +81,7 @@ enum restic_failure failure_kind(const char *errors, const char *sentence)
 		return RESTIC_FAILURE_WRONG_PASSWORD;
 	if (starts_with(sentence, DAMAGED))
 		return RESTIC_FAILURE_DAMAGED;
-	if (text_has_any(errors, full))
+	if (text_has_any(errors, FULL))
 		return RESTIC_FAILURE_FULL;
 	/* The words are "already exists" or "already initialized", depending on the kind of repository. */
 	if (strstr(sentence, "already"))
@@ -102,4 +103,24 @@ char *failure_retried(const char *errors)
 
 	reason += strlen(": ");
 	return xstrndup(reason, strcspn(reason, "\r\n"));
+}
+
+bool failure_is_lasting(const char *errors)
+{
+	CLEAN_STRS struct str_list lines = { 0 };
+
+	add_lines(errors, &lines);
+	for (size_t i = 0; i < lines.n; i++) {
+		const char *line = lines.v[i];
+		if (!strstr(line, RETRYING))
+			continue;
+		if (text_has_any(line, FULL) || (strstr(line, "Remove(<snapshot/") && text_has_any(line, REFUSED)))
+			return true;
+	}
+	return false;
+}
+
+bool failure_may_be_full(const char *errors)
+{
+	return strstr(errors, "Save(<data/") && strstr(errors, "Internal Server Error");
 }

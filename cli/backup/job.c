@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <signal.h>
 #include <sys/prctl.h>
+#include <unistd.h>
 
 #include "base/os/clock.h"
 #include "base/text/utf8.h"
@@ -128,7 +129,7 @@ static int store(struct run *r, struct http *from, const char *file, const struc
 	}
 
 	rc = restic_end(&s, err);
-	if (rc == MESH_E_EXHAUSTED)
+	if (rc == MESH_E_EXHAUSTED || s.may_be_full)
 		make_room(r);
 	if (!rc)
 		strs_addf(&r->parts, "%s/%s", name, file);
@@ -578,7 +579,7 @@ static bool read_back(struct run *r)
 		strs_addf(
 			&r->left.errors,
 			"the check of the repository has failed, so no backup counts as complete until it is repaired "
-			"(see Backups in the manual): %s",
+			"(docs/operations/backup-repositories.md): %s",
 			err.msg);
 		return false;
 	}
@@ -613,8 +614,8 @@ static int forget(struct run *r, const struct str_list *ids, struct mesh_err *er
 	if (rc || !has_any(&r->catalog, ids))
 		return rc;
 	return mesh_fail(err, MESH_E_FORBIDDEN,
-	                 "the repository does not let snapshots be removed. If it is append-only, run 'restic forget' "
-	                 "and 'restic prune' with other credentials");
+	                 "the repository does not let snapshots be removed. If it is append-only, remove old backups "
+	                 "as docs/operations/backup-repositories.md says");
 }
 
 /* A full repository has no room for the copies of partly used packs. */
@@ -672,6 +673,21 @@ static int save_state(struct run *r, struct mesh_err *err)
 	return 0;
 }
 
+/* A backup is named after the second in which it began, and a run may take less than that. */
+static void take_free_name(struct run *r)
+{
+	char name[CATALOG_NAME_MAX];
+
+	LIST_EACH(&r->catalog, const struct saved, s) {
+		if (!streq(saved_tag(s, "backup"), catalog_name(r->began, name)))
+			continue;
+
+		sleep(1);
+		r->began = clock_wall_ns();
+		return;
+	}
+}
+
 static int make_backup(struct run *r, struct mesh_err *err)
 {
 	say_progress("opening the repository", "");
@@ -682,6 +698,7 @@ static int make_backup(struct run *r, struct mesh_err *err)
 	if (warning)
 		strs_add(&r->left.warnings, warning);
 
+	take_free_name(r);
 	find_reusable(r);
 	save_volumes(r);
 	save_images(r);

@@ -449,21 +449,19 @@ int restic_begin(const struct restic *r, const char *const *args, enum restic_di
 	return 0;
 }
 
-/* Reads the end of restic's standard error. */
-static void read_errors(const struct restic_stream *s, char errors[ERRORS_MAX + 1])
+/* Reads the end of restic's standard error, and returns the size of all of it. */
+static off_t read_errors(const struct restic_stream *s, char errors[ERRORS_MAX + 1])
 {
 	struct stat st = { 0 };
 	(void)fstat(s->stderr_fd, &st); /* Without a size, the beginning is read. */
 
 	ssize_t n = pread(s->stderr_fd, errors, ERRORS_MAX, st.st_size > ERRORS_MAX ? st.st_size - ERRORS_MAX : 0);
 	errors[n > 0 ? n : 0] = '\0';
+	return st.st_size;
 }
 
-static void report_waiting(struct restic_stream *s, bool is_silent)
+static void report_waiting(struct restic_stream *s, const char *errors, bool is_silent)
 {
-	char errors[ERRORS_MAX + 1];
-	read_errors(s, errors);
-
 	CLEAN_FREE char *reason = failure_retried(errors);
 	if (!reason && is_silent)
 		reason = xstrdup("restic has not been able to go on for some seconds");
@@ -474,20 +472,43 @@ static void report_waiting(struct restic_stream *s, bool is_silent)
 	s->restic->on_waiting(reason);
 }
 
-/* A check or a prune may work for long without a word, so silence counts only where watches_silence is set. */
+/*
+ * A check or a prune may work for long without a word, so silence counts only where watches_silence is set.
+ * For each file that the repository refuses, restic would try again for up to 15 minutes, so it is interrupted.
+ */
 static void await(struct restic_stream *s, short events)
 {
 	struct pollfd ready = { .fd = s->fd, .events = events };
 	int64_t since = clock_mono_ns();
 
-	while (!TEMP_FAILURE_RETRY(poll(&ready, 1, 1000)))
-		if (s->restic->on_waiting)
-			report_waiting(s, s->watches_silence && clock_mono_ns() - since > SILENT_NS);
+	while (!TEMP_FAILURE_RETRY(poll(&ready, 1, 1000))) {
+		char errors[ERRORS_MAX + 1];
+		off_t size = read_errors(s, errors);
+		bool is_silent = s->watches_silence && clock_mono_ns() - since > SILENT_NS;
+
+		if (s->restic->writes && !s->given_up && failure_is_lasting(errors)) {
+			s->given_up = true;
+			(void)kill(-s->pid, SIGINT); /* restic may have ended already. */
+		} else if (s->restic->on_waiting && !s->given_up && (is_silent || size != s->errors_seen)) {
+			report_waiting(s, errors, is_silent);
+		}
+		s->errors_seen = size;
+		if (s->given_up && s->uncommitted)
+			return;
+	}
+
+	if (s->waits_for) {
+		free(TAKE(s->waits_for));
+		s->restic->on_waiting("");
+	}
 }
 
 bool restic_write(struct restic_stream *s, const void *p, size_t n)
 {
 	for (size_t done = 0; done < n;) {
+		if (s->given_up)
+			return false;
+
 		ssize_t sent = send(s->fd, (const char *)p + done, n - done, MSG_DONTWAIT | MSG_NOSIGNAL);
 		if (sent >= 0)
 			done += (size_t)sent;
@@ -524,8 +545,9 @@ static int read_failure(struct restic_stream *s, int status, struct mesh_err *er
 	char errors[ERRORS_MAX + 1];
 	read_errors(s, errors);
 
-	CLEAN_FREE char *line = failure_sentence(errors);
+	CLEAN_FREE char *line = s->given_up ? failure_retried(errors) : failure_sentence(errors);
 	s->failure = failure_kind(errors, line);
+	s->may_be_full = failure_may_be_full(errors);
 
 	if (s->failure == RESTIC_FAILURE_LOCKED)
 		return mesh_fail(err, MESH_E_IN_USE,

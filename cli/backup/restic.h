@@ -24,7 +24,7 @@ struct restic {
 	/* This is the password as version 0.3.0 has read it, if only that opens the repository, and NULL otherwise. */
 	const char *cut_password;
 	const char *cache; /* restic keeps its cache below this folder. It may be NULL. */
-	/* It is called when restic begins to wait for the repository, or has another reason. It may be NULL. */
+	/* It is called when restic begins to wait for the repository, or has another reason, and with "" when it goes on. It may be NULL. */
 	void (*on_waiting)(const char *reason);
 };
 
@@ -41,8 +41,11 @@ struct restic_stream {
 	bool uncommitted; /* The stream is an input that restic_commit has not ended. */
 	const struct restic *restic;
 	bool watches_silence;
-	char *waits_for; /* on_waiting has got this last. */
+	bool given_up;     /* restic was interrupted, because it tried again in vain. */
+	char *waits_for;   /* on_waiting has got this last. */
+	off_t errors_seen; /* Standard error had this size when it was last looked at. */
 	enum restic_failure failure;
+	bool may_be_full;
 };
 
 /* Reads a file of credentials, and prints its warnings. *out is an array for struct restic. */

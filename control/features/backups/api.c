@@ -77,6 +77,10 @@ static int request_run(struct req *r, struct store_tx *tx, struct mesh_err *err)
 {
 	if (!backup_get(r->store))
 		return mesh_fail(err, MESH_E_NOT_FOUND, NOT_CONFIGURED);
+	if (restoring_is_drill(r->store))
+		return mesh_fail(err, MESH_E_CONFLICT,
+		                 "this cluster is a drill, and its data would become the latest backup. Only if it "
+		                 "replaces the original: meshctl backup run --force");
 
 	struct md_backup *b = store_tx_edit(tx, STORE_BACKUP, MD_BACKUP_ID);
 	b->status.asked = true;

@@ -14,8 +14,7 @@ static char *describe_problem(const struct md_backup *b, int64_t now, const char
 	char span[CLOCK_TEXT_MAX];
 
 	if (st->drill) {
-		*remedy = "discard the cluster when the drill is over. Only if it is to replace the original, end the "
-		          "drill";
+		*remedy = "discard the cluster when the drill is over";
 		return xstrdup("this cluster is a drill: backups, following, pools, scheduled jobs, certificates, "
 		               "cluster addresses and notices are paused");
 	}
@@ -54,8 +53,8 @@ static void of_cluster(const struct store *s, int64_t now, struct findings *out)
 	const char *remedy;
 	CLEAN_FREE char *text = describe_problem(b, now, &remedy);
 	if (text)
-		finding_mend(finding_add(out, severity_of(b, now), CAUSE, NULL, NULL, "%s", text),
-		             "%s: meshctl backup run", remedy);
+		finding_mend(finding_add(out, severity_of(b, now), CAUSE, NULL, NULL, "%s", text), "%s%s", remedy,
+		             b->status.drill ? "" : ": meshctl backup run");
 
 	if (b->status.waiting)
 		finding_add(out, FINDING_WARNING, CAUSE, NULL,
@@ -87,7 +86,8 @@ static void of_subject(struct inquiry *q, const struct why_subject *subject)
 	for (size_t i = 1; i < b->status.errors.n; i++)
 		finding_evidence(f, "%s", b->status.errors.v[i]);
 	finding_mend(f, "%s", remedy);
-	finding_command(f, "meshctl backup run");
+	if (!b->status.drill)
+		finding_command(f, "meshctl backup run");
 }
 
 /* The finding is only a note, because a warning would pass for the reason why the service fails. */

@@ -74,7 +74,7 @@ static void on_line(void *arg, const char *line)
 		jobs->progress = text_after(line, "progress ");
 	} else if (starts_with(line, "waiting ")) {
 		free(jobs->waiting);
-		jobs->waiting = text_after(line, "waiting ");
+		jobs->waiting = streq(line, "waiting ") ? NULL : text_after(line, "waiting ");
 	}
 	runner_wake(r);
 }

@@ -4,7 +4,7 @@
  * Input:  of "meshctl backup job": JSON with Repository, Env, Keep, Create (a missing repository may be made),
  *         Reads (how many parts were read back), Cache (a folder), Reuses (all managers know backups that share snapshots),
  *         and Writer and RestoredFrom of the status.
- * Says:   lines on standard error: "progress TEXT" and "waiting TEXT".
+ * Says:   lines on standard error: "progress TEXT" and "waiting TEXT", whose text is empty when the wait is over.
  * Output: JSON of struct backup_result.
  */
 #pragma once
