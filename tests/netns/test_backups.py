@@ -379,5 +379,5 @@ def test_all_machines_are_destroyed(fresh_lab: Callable[..., Lab], tmp_path: Pat
     assert wait_for(lambda: sql("select count(*), sum(n) from rows", 4), 120, "the rows") == "20000|200010000"
     assert certificate(4) == certificate(5) == before and inside("shop_web", 4, "cat", "/run/secrets/word") == "sesame"
     assert inside("shop_web", 4, "cat", "/srv/page") == "page 2"
-    pushed(3, 4)
     assert "is complete" in follow_advice(l, 4, said, "backup run")
+    pushed(3, 4)
