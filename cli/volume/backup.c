@@ -12,6 +12,7 @@
 #include "cli/core/api.h"
 #include "cli/core/units.h"
 #include "cli/volume/commands.h"
+#include "cli/volume/on_node.h"
 #include "cli/volume/snapshot.h"
 #include "cli/volume/stack_parts.h"
 
@@ -152,7 +153,8 @@ static void print_stack_saved(const struct cli *c, const struct output *o, const
 	char size[32];
 
 	LIST_EACH(parts, const struct part, p)
-		fprintf(stderr, "Volume %s of node %s\n", p->volume, header_get(&p->headers, "X-Mesh-Node"));
+		fprintf(stderr, "Volume %s of node %s\n", p->path && *p->path ? p->path : p->volume,
+		        header_get(&p->headers, "X-Mesh-Node"));
 	format_size((double)o->bytes, 4, size, sizeof(size));
 	fprintf(stderr, "Stack %s saved to %s (%s).", flag_str(c, "stack"), o->name, size);
 	if (frozen_ms)
@@ -219,7 +221,7 @@ static int run_backup(struct cli *c, struct mesh_err *err)
 	if (o.fd >= 0)
 		close(o.fd);
 	free(o.path);
-	return rc;
+	return stack ? rc : volume_error_by_path(rc, c->args[0], err);
 }
 
 /* ---- restore ---- */
@@ -378,7 +380,9 @@ static int run_restore(struct cli *c, struct mesh_err *err)
 		                 strcmp(path, "-") ? path : "the input",
 		                 S_ISDIR(st.st_mode) ? "a directory" : "a terminal");
 	total_bytes = S_ISREG(st.st_mode) ? (double)st.st_size : 0;
-	return flag_bool(c, "all") ? restore_all(c, in, err) : restore_one(c, in, err);
+	if (flag_bool(c, "all"))
+		return restore_all(c, in, err);
+	return volume_error_by_path(restore_one(c, in, err), c->args[0], err);
 }
 
 static const struct flag backup_flags[] = {

@@ -16,7 +16,7 @@ static int post(struct cli *c, const char *volume, const char *verb, const char 
 	int rc = api_post(c, NULL, NULL, err, "/_mesh/volumes/%s/%s?node=%s&from=%s", name, verb, to, from);
 	if (!rc)
 		printf("%s\n", volume);
-	return rc;
+	return volume_error_by_path(rc, volume, err);
 }
 
 static int forget_one(struct cli *c, const char *volume, struct mesh_err *err)

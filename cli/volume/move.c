@@ -27,8 +27,10 @@ static char *volumes_text(const json_t *m, const char *between)
 	json_t *name;
 	size_t i;
 
-	json_array_foreach(jo(m, "Volumes"), i, name)
-		buf_printf(&b, "%s%s", i ? between : "", json_string_value(name) ? json_string_value(name) : "");
+	json_array_foreach(jo(m, "Volumes"), i, name) {
+		const json_t *path = json_object_get(jo(m, "Paths"), js(name, ""));
+		buf_printf(&b, "%s%s", i ? between : "", js(path ?: name, ""));
+	}
 	return buf_take_str(&b);
 }
 
@@ -90,6 +92,17 @@ static int verdict(const struct cli *c, const json_t *m, int64_t failures, struc
 	return 1;
 }
 
+static void tell_what_stays(const json_t *m)
+{
+	size_t folders = json_object_size(jo(m, "Paths"));
+
+	if (json_array_size(jo(m, "Volumes")) > folders)
+		printf("The old copy stays on %s until it is pruned: meshctl volume prune --old\n",
+		       js(m, "FromHostname"));
+	if (folders)
+		printf("The old files of a folder stay on %s until you delete them there.\n", js(m, "FromHostname"));
+}
+
 static int follow(struct cli *c, const json_t *begun, struct mesh_err *err)
 {
 	struct screen s = { .tty = isatty(STDOUT_FILENO), .quiet = flag_bool(c, "quiet") };
@@ -113,8 +126,7 @@ static int follow(struct cli *c, const json_t *begun, struct mesh_err *err)
 		show(&s, m);
 		rc = verdict(c, m, ji(begun, "Failures"), err);
 		if (!rc && !s.quiet)
-			printf("The old copy stays on %s until it is pruned: meshctl volume prune --old\n",
-			       js(m, "FromHostname"));
+			tell_what_stays(m);
 	}
 	screen_free(&s);
 	return rc;
@@ -138,13 +150,13 @@ static int volume_move(struct cli *c, struct mesh_err *err)
 	JSON_CLEAN m = NULL;
 
 	if (flag_bool(c, "cancel"))
-		return cancel(c, name, err);
+		return volume_error_by_path(cancel(c, name, err), c->args[0], err);
 	if (c->nargs < 2)
 		return mesh_fail(err, MESH_E_INVALID, "a node is needed. See '%s --help'.", c->path);
 	CLEAN_FREE char *node = url_dup(c->args[1]);
 	int rc = api_post(c, NULL, &m, err, "/_mesh/volumes/%s/move?node=%s", name, node);
 	if (rc)
-		return rc;
+		return volume_error_by_path(rc, c->args[0], err);
 	if (!*js(m, "ID")) {
 		if (!flag_bool(c, "quiet"))
 			printf("%s is on %s already\n", c->args[0], c->args[1]);

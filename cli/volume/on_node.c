@@ -29,6 +29,22 @@ char *volume_url_name(const char *word)
 	return url_dup(name);
 }
 
+int volume_error_by_path(int rc, const char *word, struct mesh_err *err)
+{
+	if (rc >= 0 || *word != '/')
+		return rc;
+
+	CLEAN_FREE char *name = folder_name(word);
+	CLEAN_BUF struct buf text = { 0 };
+	const char *rest = err->msg;
+	for (const char *at; (at = strstr(rest, name)); rest = at + strlen(name))
+		buf_printf(&text, "%.*s%s", (int)(at - rest), rest, word);
+	buf_puts(&text, rest);
+
+	snprintf(err->msg, sizeof(err->msg), "%s", buf_str(&text));
+	return rc;
+}
+
 json_t *volume_copies(struct cli *c, const char *word)
 {
 	CLEAN_FREE char *name = folder_name_or_word(word);

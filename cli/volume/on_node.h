@@ -29,3 +29,5 @@ bool losses_describe(const json_t *data, const json_t *copies, struct buf *out);
 void losses_warn_of_removal(struct cli *c, const char *node, const char *name);
 /* Returns the name for a URL of the volume that a user's word means (folder_name_or_word). The caller frees it. */
 char *volume_url_name(const char *word);
+/* Returns rc. If that is an error and the user's word is a path, the message then has it in place of the folder's name. */
+int volume_error_by_path(int rc, const char *word, struct mesh_err *err);

@@ -97,7 +97,9 @@ def test_a_folder_is_listed_and_moves_with_all_its_services(site: Site) -> None:
     assert f"other files in {data}" in site.ctl("volume", "move", data, f"n{there}", rc=1)
     site.on_node(there, data / "mine").unlink()
 
-    site.ctl("volume", "move", data, f"n{there}")
+    assert f"volume {data}: service shop_" in site.ctl("volume", "forget", data, rc=1)
+    said = site.ctl("volume", "move", data, f"n{there}")
+    assert f"{data}: n{here} -> n{there}: done" in said and "prune" not in said
     assert [site.node_of(name) for name in ("app", "db", "worker")] == [there] * 3
     assert site.sh("worker", "echo two >>/d/rows; ls -A /d; stat -c %a:%u /d /d/rows") == ["rows", "750:70", "644:70"]
     assert site.on_node(here, data / "rows").read_text() == "one\n"
@@ -135,6 +137,7 @@ def test_a_folder_is_saved_and_restored_by_its_path(site: Site, tmp_path: Path) 
     site.ctl("volume", "backup", saved, archive)
     site.sh("db", "echo two >/d/rows; touch /d/later")
     assert "shop_db" in site.ctl("volume", "restore", "--force", saved, archive, rc=1)
+    assert "belongs to the system" in site.ctl("volume", "restore", "/proc/none", archive, rc=1)
 
     site.ctl("service", "scale", "shop_db=0")
     wait_for(lambda: not site.lab.tasks("shop_db"), what="the task to go")

@@ -3,6 +3,19 @@
 #include "base/core/mem.h"
 #include "control/features/volumes/api/handlers.h"
 #include "control/features/volumes/moves/requests.h"
+#include "control/model/volumes/volumes.h"
+
+/* Maps the name of each folder of the move to its path. */
+static void write_paths(struct jw *w, const struct store *s, const struct md_move *m)
+{
+	jw_kopen(w, "Paths", '{');
+	for (size_t i = 0; i < m->volumes.n; i++) {
+		const struct md_volume *v = store_by_name(s, STORE_VOLUME, m->volumes.v[i]);
+		if (v && v->path)
+			jw_kstr(w, v->name, v->path);
+	}
+	jw_close(w, '}');
+}
 
 static void write_move(struct jw *w, const struct store *s, const struct md_move *m)
 {
@@ -10,6 +23,7 @@ static void write_move(struct jw *w, const struct store *s, const struct md_move
 	md_json_members(w, &md_move_schema, m, 0, md_move_schema.n);
 	jw_kstr(w, "FromHostname", store_node_name(s, m->from.s));
 	jw_kstr(w, "ToHostname", store_node_name(s, m->to.s));
+	write_paths(w, s, m);
 	jw_close(w, '}');
 }
 

@@ -189,6 +189,9 @@ static int set_path(struct agent_volume *meta, const char *path, struct mesh_err
 		                 "%s stands for a folder that this node does not have: name its path", meta->name);
 
 	meta->path = path_clean(path);
+	if (!path_keeps_data(meta->path) || streq(meta->path, "/"))
+		return mesh_fail(err, MESH_E_INVALID, "%s belongs to the system, and is no folder for data",
+		                 meta->path);
 	return 0;
 }
 
