@@ -88,6 +88,7 @@ MAY = {
     "control/rpc/streams": ["base/", "control/loop/", "control/model/", "control/rpc/", "control/api/common/ops.h"],
     "control/distribution": ["base/", "control/model/", "control/distribution/"],
     **{folder: SHIM for folder in SHIM_FOLDERS},
+    **{f"control/helpers/{folder}": [*SHIM, "base/core/buf.h", "base/core/map.h", "base/core/mem.h"] for folder in ("shared", "shim")},
     "control/helpers/httpd": [*SHIM, "base/core/buf.h", "base/core/mem.h"],
     "control/features/door/helpers/webhooks": [*SHIM, "base/core/mem.h", "base/net/http.h", "control/model/stacks/follow.h"],
     "control/helpers/registry": ["base/", "control/distribution/", "control/helpers/registry/", "control/helpers/shared/jail.h"],

@@ -7,11 +7,11 @@
 #include <limits.h>
 #include <nettle/sha2.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/file.h>
 #include <unistd.h>
 
 #include "base/core/mem.h"
-#include "base/os/fs.h"
 #include "base/os/io.h"
 #include "control/helpers/shared/manifest.h"
 
@@ -151,13 +151,10 @@ static bool make_directory(const struct merge *m, const char *path)
 
 /* ---- all names ---- */
 
-/* prefix is "", or the path of a directory with a slash at its end. */
-static bool merge_directory(struct merge *m, const char *prefix)
-{
-	CLEAN_DIR DIR *d = fdopendir(openat(m->from, *prefix ? prefix : ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-	if (!d)
-		return false;
+static bool merge_directory(struct merge *m, const char *prefix);
 
+static bool merge_entries(struct merge *m, DIR *d, const char *prefix)
+{
 	for (const struct dirent *e; (e = readdir(d));) {
 		if (streq(e->d_name, ".") || streq(e->d_name, ".."))
 			continue;
@@ -175,6 +172,20 @@ static bool merge_directory(struct merge *m, const char *prefix)
 			return false;
 	}
 	return true;
+}
+
+/* prefix is "", or the path of a directory with a slash at its end. */
+static bool merge_directory(struct merge *m, const char *prefix)
+{
+	DIR *d = fdopendir(openat(m->from, *prefix ? prefix : ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+	if (!d)
+		return false;
+
+	bool merged = merge_entries(m, d, prefix);
+	int cause = errno;
+	closedir(d);
+	errno = cause;
+	return merged;
 }
 
 /* Does the release have a file or a link at the path? */
