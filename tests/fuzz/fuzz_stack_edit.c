@@ -9,6 +9,7 @@
 #include "cli/stack/files.c"
 #include "cli/stack/merge.c"
 #include "cli/stack/release/steps.c"
+#include "cli/stack/ship/written.c"
 #include "cli/stack/source.c"
 
 #define OPENED "services: {web: {image: 'web:1', environment: [A=1], ports: ['80:80']}, db: {image: db}}"
