@@ -136,9 +136,9 @@ def test_source_files_that_are_named_exist() -> None:
 
 def test_the_reference_and_the_pages_have_every_label() -> None:
     """The daemon's table of labels is the standard. The reference also reaches the last level of commands."""
-    model = "".join(p.read_text(encoding="utf-8") for folder in ("control/model", "base/spec/routes") for p in Path(ROOT, folder).rglob("*.[ch]"))
-    names = dict(re.findall(r'#define (MD_LABEL_\w+|DOOR_\w+) ("[^"]*")', model))
-    labels = [names.get(row, row).strip('"') for row in re.findall(r'^\t\{ ("mesh\.[a-z.]+"|MD_LABEL_\w+), on_\w+ \}', model, re.M)]
+    model = "".join(p.read_text(encoding="utf-8") for folder in ("control/model", "base/spec") for p in Path(ROOT, folder).rglob("*.[ch]"))
+    names = dict(re.findall(r'#define (MD_LABEL_\w+|DOOR_\w+|FOLDER_\w+) ("[^"]*")', model))
+    labels = [names.get(row, row).strip('"') for row in re.findall(r'^\t\{ ("mesh\.[a-z.]+"|MD_LABEL_\w+|FOLDER_\w+), on_\w+ \}', model, re.M)]
     labels += re.findall(r'#define MD_LABEL_HTTP_\w+ "([a-z.-]+[a-z])"', model)
     table = Path(ROOT, "base/spec/routes/options.c").read_text(encoding="utf-8")
     options = [names.get(row, row).strip('"') for row in re.findall(r'^\t\{ ("[a-z.]+[a-z]"|DOOR_\w+),', table, re.M)]
