@@ -62,7 +62,7 @@ def test_folders_are_restored_or_named(fresh_lab: Callable[..., Lab], tmp_path: 
     backup(l, "configure", *repo.flags)
     said = backup(l, "run")
     assert f"bind mount {disk}/left of service shop_left is left out" in said and said.count("left out") == 1, said
-    for source in [], repo.flags:
+    for source in list[str](), repo.flags:
         head, row = l.meshctl(1, "backup", "ls", *source).stdout.splitlines()
         assert head.endswith("LEFT OUT") and row.split()[-2:] == ["complete", f"{disk}/left"]
 
@@ -115,7 +115,7 @@ def test_a_restored_cluster_is_a_copy(fresh_lab: Callable[..., Lab], tmp_path: P
     assert inside(l, 2, "shop_web", "cat /base /page /data/rows") == "base\n3\nrows\n" and status(l, 2)["Paused"]
 
     assert "is complete" in follow_advice(l, 2, refusal, "backup run --force") and not status(l, 2).get("Paused")
-    for source in [], repo.flags:
+    for source in list[str](), repo.flags:
         head, *rows = l.meshctl(2, "backup", "ls", *source).stdout.splitlines()
         assert "WRITTEN BY" in head and [row.split()[-1].split("-")[0] for row in rows] == ["restored", "original", "original"]
 

@@ -41,7 +41,7 @@ server.serve_forever()
 
 
 def at_least(name: str, version: tuple[int, int]) -> str:
-    for folder in PREFIX / "bin", *os.get_exec_path():
+    for folder in [f"{PREFIX}/bin", *os.get_exec_path()]:
         if program := shutil.which(name, path=folder):
             found = re.search(r"(\d+)\.(\d+)", run(program, "version").stdout)
             if found and (int(found[1]), int(found[2])) >= version:
