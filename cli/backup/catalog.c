@@ -410,6 +410,9 @@ void catalog_expired(const struct catalog *c, const char *cluster, int64_t now, 
 	catalog_name(now - DAY_NS, yesterday);
 	catalog_states(c, cluster, &states);
 
+	if (states.len && states.data[0]->damaged) /* It is not known which backups are whole. */
+		return;
+
 	keep_days(&states, today, days, &kept);
 	if (states.len)
 		gather(c, states.data[0], &files, &kept);

@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <signal.h>
 #include <sys/prctl.h>
-#include <unistd.h>
 
 #include "base/os/clock.h"
 #include "base/text/utf8.h"
@@ -682,7 +681,7 @@ static void take_free_name(struct run *r)
 		if (!streq(saved_tag(s, "backup"), catalog_name(r->began, name)))
 			continue;
 
-		sleep(1);
+		poller_sleep(&(struct poller){ .interval_ns = NS_PER_SEC });
 		r->began = clock_wall_ns();
 		return;
 	}

@@ -416,6 +416,8 @@ static int run_update(struct cli *c, struct mesh_err *err)
 	"  mesh.allow.from=WHO[:PORT][,...]        who may connect to the tasks: SERVICE, @STACK, CIDR, outside\n"     \
 	"  mesh.allow.to=WHO[:PORT][,...]          with whom the tasks may connect\n"                                  \
 	"  mesh.volumes=disposable|shared          its volumes and folders bind it to no node\n"                       \
+	"  mesh.backup./TARGET=true|false          whether backups have the bind mount at /TARGET\n"                   \
+	"  mesh.restore.lacks=PATHS                a restore sets it; no task starts until it is removed\n"            \
 	"  mesh.strategy=spread|binpack|random     how nodes are chosen for tasks\n"                                   \
 	"  mesh.replace.after=DURATION|never       silence of a node until its tasks are replaced\n"                   \
 	"  mesh.autoscale=MIN-MAX                  the number of tasks follows the load; MIN 0: none while idle\n"     \

@@ -62,7 +62,7 @@ static int64_t next_time(const struct md_backup_spec *spec, int64_t after)
 
 /* ---- settings ---- */
 
-/* The kind sftp: is refused, because it needs SSH's files, and no setting holds a file. */
+/* The kind sftp: is refused, because restic's sandbox has no files for SSH. */
 static int check_repository(const char *repository, struct mesh_err *err)
 {
 	static const char *const kinds[] = { "/", "s3:", "b2:", "azure:", "gs:", "swift:", "rest:", "rclone:" };

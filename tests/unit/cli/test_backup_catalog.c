@@ -196,6 +196,7 @@ static void a_backup_that_has_lost_data_is_not_complete(void **state)
 	add("02a", "02T03", "/cluster", "state=incomplete" AND "damaged=true");
 	CLEAN_CATALOG struct catalog damaged = parsed();
 	assert_false(saved_is_complete(with_id(&damaged, "01a")));
+	assert_expired(&damaged, "2027-01-09T03:00:00Z", 1, "");
 
 	add("01a", "01T03", "/cluster", "state=complete");
 	add("02a", "02T03", "/cluster", "state=incomplete" AND "damaged=true");
