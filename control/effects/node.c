@@ -18,7 +18,8 @@ void node_parts_close(struct node_parts *all, enum node_stage stage)
 {
 	while (all->len && all->data[all->len - 1].stage >= stage) {
 		const struct node_part p = all->data[--all->len];
-		p.hooks->close(p.self);
+		if (p.hooks->close)
+			p.hooks->close(p.self);
 	}
 	if (stage == NODE_DAEMON)
 		vec_fini(all);
