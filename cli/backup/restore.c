@@ -26,13 +26,14 @@ struct restore {
 	struct restic restic;
 	const struct saved *state;
 	struct saved_list volumes, images;
-	bool whole;         /* The restore is not limited to one stack or volume. */
-	json_t *targets;    /* This array has an entry for each volume (control/features/backups/targets.h). */
-	bool volume_failed; /* The restore of a volume was tried, and has failed. */
-	bool omitted;       /* A volume was skipped, or an image or its name is missing. */
-	bool unfinished;    /* A saved copy is on no node. */
-	bool unguarded;     /* A task would start on an empty volume. */
-	size_t held;        /* So many services wait for files that the backup does not have. */
+	bool whole;           /* The restore is not limited to one stack or volume. */
+	json_t *targets;      /* This array has an entry for each volume (control/features/backups/targets.h). */
+	bool volume_failed;   /* The restore of a volume was tried, and has failed. */
+	bool omitted;         /* A volume was skipped, or an image or its name is missing. */
+	bool unfinished;      /* A saved copy is on no node. */
+	bool unguarded;       /* A task would start on an empty volume. */
+	bool has_other_files; /* A node has files at the path of a folder that are not from the backup. */
+	size_t held;          /* So many services wait for files that the backup does not have. */
 };
 
 /* Has the daemon sent a whole answer with an error status on this connection, which may be NULL? */
@@ -441,6 +442,8 @@ static void assess_target(struct restore *r, const json_t *target)
 		r->omitted = true;
 		r->unfinished = true;
 	}
+	if (jb(target, "Missed") && *js(target, "Path")) /* No task has written those files, or starts on them. */
+		r->unguarded = r->has_other_files = true;
 
 	if (is_written(target))
 		return;
@@ -475,6 +478,14 @@ static bool is_in_written_folder(const struct restore *r, const json_t *target)
 	return false;
 }
 
+/* A node may have files at a folder's path that the managers do not know of. */
+static bool may_replace(const struct restore *r, const json_t *target)
+{
+	if (replaces_files(target) || is_in_written_folder(r, target))
+		return true;
+	return *js(target, "Path") && flag_bool(r->c, "force");
+}
+
 static char *restore_url(const struct restore *r, const struct saved *s, const json_t *target, enum restore_mode mode)
 {
 	CLEAN_FREE char *volume = xstrdup(js(target, "Volume"));
@@ -482,8 +493,7 @@ static char *restore_url(const struct restore *r, const struct saved *s, const j
 	CLEAN_STRS struct str_list labels = { 0 };
 	CLEAN_BUF struct buf query = { 0 };
 
-	buf_printf(&query, "force=%d&dryRun=%d", replaces_files(target) || is_in_written_folder(r, target),
-	           mode == RESTORE_DRY_RUN);
+	buf_printf(&query, "force=%d&dryRun=%d", may_replace(r, target), mode == RESTORE_DRY_RUN);
 	if (*saved_tag(s, "path")) {
 		buf_puts(&query, "&path=");
 		url_escape(&query, saved_tag(s, "path"));
@@ -622,6 +632,13 @@ static int restore_volumes(struct restore *r, struct mesh_err *err)
 		if (is_written(t) && restore_volume(r, r->volumes.data[t_i], t, &volume_err)) {
 			fprintf(stderr, "Volume %s is not restored: %s\n", title_of(r->volumes.data[t_i]),
 			        volume_err.msg);
+			if (r->whole && *js(t, "Path") && volume_err.code == MESH_E_CONFLICT) {
+				fprintf(stderr,
+				        "To replace what is there, such as a checkout's files, add: --volume %s "
+				        "--force\n",
+				        js(t, "Path"));
+				r->has_other_files = true;
+			}
 			r->volume_failed = true;
 		}
 	}
@@ -772,6 +789,11 @@ static int restore(struct restore *r, const struct catalog *all, const json_t *i
 		                 r->held == 1 ? "service waits" : "services wait");
 	if (!r->volume_failed && !r->omitted)
 		return 0;
+
+	if (r->whole && r->has_other_files)
+		return mesh_fail(err, MESH_E_RUNTIME,
+		                 "not all was restored. Run this command with the flags that are named above, and then "
+		                 "once more as it is");
 
 	bool suggest_force = !r->whole && !flag_bool(r->c, "force");
 	return mesh_fail(err, MESH_E_RUNTIME, "not all was restored. The same command restores what is missing%s",

@@ -2,6 +2,7 @@
 #include "cli/backup/unsaved.h"
 
 #include "base/spec/folders.h"
+#include "base/text/path.h"
 
 /* A node that has come back reports the bind mounts that still have their files. */
 static bool is_on_a_node(const json_t *list, const char *service, const char *path)
@@ -41,13 +42,32 @@ static int add_label(struct cli *c, const char *service, const char *paths, stru
 	                (long long)ji(now, "Version.Index"));
 }
 
-/* Fills lacks with the paths that each service lacks. Returns how many other paths services wait for. */
-static size_t find_lacks(const json_t *list, const struct saved *state, struct str_map *lacks)
+/*
+ * A backup of version 0.3.0 has no folder, and does not say which ones had files. A node would make those empty that have
+ * bind.create_host_path, and refuses to start a task without the others.
+ */
+static int list_created(struct cli *c, struct str_list *entries, struct mesh_err *err)
 {
-	CLEAN_STRS struct str_list entries = { 0 };
+	JSON_CLEAN services = NULL;
+	if (api_get(c, &services, err, "/services"))
+		return err->code;
+
+	EACH(service, services) {
+		if (streq(json_string_value(json_object_get(jo(service, "Spec.Labels"), "mesh.volumes")), "disposable"))
+			continue;
+		EACH(m, jo(service, "Spec.TaskTemplate.ContainerSpec.Mounts"))
+			if (jb(m, "BindOptions.CreateMountpoint") && !jb(m, "ReadOnly") &&
+			    path_keeps_data(js(m, "Source")))
+				strs_addf(entries, "%s %s", js(service, "Spec.Name"), js(m, "Source"));
+	}
+	return 0;
+}
+
+/* Fills lacks with the paths that each service lacks. Returns how many other paths services wait for. It cuts the entries. */
+static size_t find_lacks(const json_t *list, struct str_list entries, struct str_map *lacks)
+{
 	size_t waiting = 0;
 
-	saved_tags(state, "unsaved", &entries);
 	for (size_t i = 0; i < entries.n; i++) {
 		char *path = entries.v[i];
 		const char *service = strsep(&path, " ");
@@ -74,13 +94,17 @@ int unsaved_hold(struct cli *c, const struct saved *state, size_t *held, struct 
 {
 	CLEAN_SMAP struct str_map lacks = { 0 };
 	JSON_CLEAN list = NULL;
+	CLEAN_STRS struct str_list entries = { 0 };
 
-	if (!*saved_tag(state, "unsaved"))
+	saved_tags(state, "unsaved", &entries);
+	if (!*saved_tag(state, "writer") && list_created(c, &entries, err))
+		return err->code;
+	if (!entries.n)
 		return 0;
 	if (api_get(c, &list, err, "/_mesh/volumes"))
 		return err->code;
 
-	*held = find_lacks(list, state, &lacks);
+	*held = find_lacks(list, entries, &lacks);
 	LIST_EACH(&lacks, const struct str_pair, l) {
 		int rc = add_label(c, l->key, l->value, err);
 		if (rc == MESH_E_NOT_FOUND) /* The service was removed while the backup ran. */

@@ -63,7 +63,10 @@ struct compose {
 	const json_t *(*deployed)(void *arg, const char *name);
 	/* These two may be NULL too. Does the cluster keep folders as volumes (base/spec/folders.h)? */
 	bool (*keeps_folders)(void *arg);
-	/* Returns a file that a running task of the service has written into its own copy of the files at target, or NULL. */
+	/*
+	 * Returns a file that a running task of the service has written into its own copy of the files at target, as
+	 * CONTAINER:PATH, or NULL.
+	 */
 	const char *(*written)(void *arg, const json_t *service, const char *target);
 	void *deployed_arg;
 };

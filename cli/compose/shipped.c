@@ -185,10 +185,12 @@ static int check_copies(const struct shipping *s, struct mesh_err *err)
 	if (!file)
 		return 0;
 	return cv_fail(s->mount, err,
-	               "services.%.80s: a task has written %.100s into its own copy of %.100s, which this deploy would "
-	               "delete. Save it with 'meshctl cp', scale the service to 0, and deploy again. If such files may "
-	               "go, add mesh.volumes: disposable under deploy.labels",
-	               s->name, file, target);
+	               "services.%.60s: a task has written %.100s, and this deploy would delete its copy of the "
+	               "folder. Save that first: "
+	               "meshctl cp %.*s:%.80s DIRECTORY. Then scale the service to 0, and deploy again. If such files "
+	               "may go, add "
+	               "mesh.volumes: disposable under deploy.labels",
+	               s->name, file, (int)strcspn(file, ":"), file, target);
 }
 
 /* The key cannot be one of the file, where keys have no colon. */

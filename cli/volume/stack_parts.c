@@ -6,6 +6,7 @@
 #include "base/os/clock.h"
 #include "base/core/mem.h"
 #include "base/spec/folders.h"
+#include "base/spec/shipped.h"
 #include "base/text/path.h"
 #include "cli/core/poller.h"
 
@@ -201,13 +202,31 @@ static void warn_of_bind(struct choice *x, const json_t *service, const char *so
 		return;
 	}
 
-	/* A folder that the managers do not list has had no task, or check_folder reports it. */
+	/* The nodes of the tasks fill in a template, and check_folder reports a folder of a task that is not listed. */
 	CLEAN_FREE char *volume = folder_name(source);
-	if (list_find(x->volumes, "Name", volume)) {
-		strs_add_once(&x->left->paths, source);
-		warn(x,
-		     xasprintf("bind mount %s of service %s is left out: it is a file, or on a share.", source, name));
-	}
+	if (strstr(source, "{{"))
+		return;
+
+	bool is_listed = list_find(x->volumes, "Name", volume);
+	strs_add_once(&x->left->paths, source);
+	warn(x, xasprintf("bind mount %s of service %s is left out: %s.", source, name,
+	                  is_listed ? "it is a file, or on a share"
+	                            : "no task has used it, so it is not known which node has it"));
+}
+
+/* Before 0.3.1, each task has got its own copy of tracked files that it may write. Single files still do. */
+static void warn_of_copies(struct choice *x, const json_t *service)
+{
+	const char *key;
+	json_t *value;
+
+	json_object_foreach(jo(service, "Spec.TaskTemplate.ContainerSpec.Labels"), key, value)
+		if (starts_with(key, SHIPPED_LABEL) && starts_with(js(value, ""), "rw ") &&
+		    !is_label(service, "disposable"))
+			warn(x, xasprintf("what service %s writes at %s is left out: each task has its own copy of "
+			                  "those files, "
+			                  "which ends with it.",
+			                  js(service, "Spec.Name"), key + strlen(SHIPPED_LABEL)));
 }
 
 /* Returns the name of the folder that a task's mount is to have in backups, or NULL. The caller frees it. */
@@ -259,6 +278,7 @@ static void check_spec(struct choice *x, const json_t *service)
 	const json_t *m;
 	size_t i;
 
+	warn_of_copies(x, service);
 	json_array_foreach(jo(service, "Spec.TaskTemplate.ContainerSpec.Mounts"), i, m)
 		if (streq(js(m, "Type"), "bind") && !jb(m, "ReadOnly"))
 			warn_of_bind(x, service, js(m, "Source"), js(m, "Target"));

@@ -81,6 +81,42 @@ def test_folders_are_restored_or_named(fresh_lab: Callable[..., Lab], tmp_path: 
     assert inside(l, 2, "shop_left", "ls /data") == ""
 
 
+def test_idle_and_nested_folders_outlast_a_checkout(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
+    """The service "idle" has run before its stack got the labels for folders, and "never" has not run."""
+    l, repo, shop = fresh_lab(nodes=2, init=False), Restic(tmp_path), tmp_path / "shop"
+    form_cluster(l)
+    for folder in "tree/sub", "idle", "never":
+        (shop / folder).mkdir(parents=True)
+
+    def deploy(**of_idle: Any) -> None:
+        services = {"tree": idle(volumes=["./tree:/data"]), "sub": idle(volumes=["./tree/sub:/data"]),
+                    "idle": idle(volumes=["./idle:/data"], deploy=of_idle), "never": idle(volumes=["./never:/data"], deploy={"replicas": 0})}
+        (shop / "stack.yml").write_text(json.dumps({"services": services}))
+        l.meshctl(1, "stack", "deploy", "-c", str(shop / "stack.yml"), "shop")
+
+    deploy(labels={"mesh.backup./data": "false"})
+    for name in "tree", "sub", "idle":
+        inside(l, 1, f"shop_{name}", f"echo {name} >/data/rows")
+    l.meshctl(1, "service", "scale", "shop_idle=0", "shop_tree=0")
+    wait_for(lambda: not l.tasks("shop_idle") and not l.tasks("shop_tree"), 30, "the tasks to be gone")
+    l.meshctl(1, "service", "update", "-d", "--label-add", "mesh.backup./data=true", "shop_idle")
+    wait_for(lambda: f"{shop}/idle" in l.meshctl(1, "volume", "ls").stdout, 30, "the folder to be listed")
+
+    backup(l, "configure", *repo.flags)
+    assert f"{shop}/never of service shop_never is left out" in backup(l, "run")
+    assert "in use by the running container shop_sub" in backup(l, "restore", *repo.flags, "--volume", f"{shop}/tree", "--force", "--yes", rc=1)
+
+    destroy(l, 1)
+    shutil.rmtree(shop)
+    (shop / "idle").mkdir(parents=True)
+    (shop / "idle/.gitkeep").touch()
+    assert f"add: --volume {shop}/idle --force" in restore(l, repo, rc=1)
+    assert l.get(2, "/nodes/" + l.get(2, "/info")["Swarm"]["NodeID"])["Spec"]["Availability"] == "pause"
+    restore(l, repo, "--volume", f"{shop}/idle", "--force")
+    restore(l, repo)
+    assert [(shop / folder / "rows").read_text() for folder in ("tree", "tree/sub", "idle")] == ["tree\n", "sub\n", "idle\n"]
+
+
 def test_a_restored_cluster_is_a_copy(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
     """The stack is built from an image that only the original has loaded, and keeps its rows in ./data."""
     l, repo, git = fresh_lab(nodes=2, init=False), Restic(tmp_path), Repository(tmp_path)

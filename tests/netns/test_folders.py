@@ -192,7 +192,9 @@ def test_a_deploy_that_would_delete_a_tasks_own_copy_is_refused(site: Site, tmp_
     site.sh("db", "echo one >/d/rows; touch -d @$(($(date +%s) + 1)) /d/rows")
 
     repo.push({"stack.yml": stack(db=service("./own:/d", placement=worker))})
-    assert "has written d/rows into its own copy of /d" in site.ctl("stack", "follow", "shop", rc=1)
+    copy = site.ctl("stack", "follow", "shop", rc=1).partition(":/d/rows, and this deploy")[2].partition("meshctl cp ")[2].split()[0]
+    site.ctl("cp", copy, str(tmp_path / "saved"))
+    assert (tmp_path / "saved/rows").exists()
     assert site.sh("db", "cat /d/rows; rm /d/rows") == ["one"]
 
     repo.push({"own/README": "again"})

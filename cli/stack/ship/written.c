@@ -91,9 +91,10 @@ char *written_file(struct cli *c, const json_t *service, const char *target)
 		if (!streq(js(task, "Status.State"), "running") || !streq(js(task, "DesiredState"), "running"))
 			continue;
 
-		char *file = written_by(c, task, target);
+		CLEAN_FREE char *file = written_by(c, task, target);
 		if (file)
-			return file;
+			return xasprintf("%.12s:%s%s", js(task, "Status.ContainerStatus.ContainerID"), target,
+			                 strchrnul(file, '/'));
 	}
 	return NULL;
 }

@@ -4,5 +4,5 @@
 
 #include "cli/core/api.h"
 
-/* Returns the name of such a file of a running task of the service, or NULL. The caller frees it. */
+/* Returns such a file of a running task of the service as CONTAINER:PATH, or NULL. The caller frees it. */
 char *written_file(struct cli *c, const json_t *service, const char *target);

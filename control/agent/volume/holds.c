@@ -91,6 +91,20 @@ const struct atask *volume_mounted_by(struct agent *a, const char *name, bool se
 	return NULL;
 }
 
+const struct atask *folder_mounted_below(struct agent *a, const char *path)
+{
+	MAP_FOREACH(&a->tasks, e) {
+		const struct atask *t = e->value;
+		if (!tk_has_shim(&t->sm) || t->queued || !t->rec.task.spec.container)
+			continue;
+
+		LIST_EACH(&t->rec.task.spec.container->mounts, const struct md_mount, m)
+			if (m->type == MD_MOUNT_BIND && m->source && path_below(m->source, path))
+				return t;
+	}
+	return NULL;
+}
+
 /* A task that mounts a path inside the folder writes it too. */
 static bool writes_folder(const struct atask *t, const char *name)
 {

@@ -18,3 +18,5 @@ bool volumes_hold_start(const struct atask *t);
 const struct atask *volume_mounted_by(struct agent *a, const char *name, bool services);
 /* Has the task the volume, and not only for reading? */
 bool volume_written_by(const struct atask *t, const char *name);
+/* Returns a running container that mounts the path, or something in it, or NULL. */
+const struct atask *folder_mounted_below(struct agent *a, const char *path);

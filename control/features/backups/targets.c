@@ -182,10 +182,15 @@ static void keep(const struct choice *x, const struct md_node *n, enum copy_usag
 	decide(x, n, TARGET_KEEP);
 	x->t->missed = is_new(x, n);
 
-	if (x->t->missed)
+	if (x->t->missed && x->t->path)
+		x->t->why =
+			xasprintf("node %s has other files there, such as those of a checkout. To replace them, add: "
+		                  "--volume %s --force",
+		                  md_node_name(n), x->t->path);
+	else if (x->t->missed)
 		x->t->why = xasprintf("node %s has begun with an empty volume. To replace that, stop its services, and "
 		                      "add: --volume %s --force",
-		                      md_node_name(n), x->t->path ?: x->t->volume);
+		                      md_node_name(n), x->t->volume);
 	else if (usage == COPY_IDLE)
 		x->t->why =
 			xasprintf("node %s has another copy with data. To go on with that: meshctl volume use %s %s",

@@ -54,6 +54,17 @@ void folders_warn(const struct md_service_spec *spec, struct str_list *warnings)
 
 /* ---- what nodes report ---- */
 
+/* Does the node say that the service has left files at the path? */
+static bool lists_files(const struct wire_volumes *disk, const char *service, const char *path)
+{
+	for (size_t i = 0; disk && i < disk->data.n && i < DATA_MAX; i++) {
+		const struct wire_data *d = &disk->data.v[i];
+		if (d->kind == WIRE_BIND && streq(d->service, service) && path_same(d->name, path))
+			return true;
+	}
+	return false;
+}
+
 static bool lists_as_made(const struct wire_volumes *disk, const char *path)
 {
 	if (!disk)
@@ -69,11 +80,12 @@ void folders_report(struct orch *orch, const struct wire_volumes *was, const str
 {
 	for (size_t i = 0; i < is->data.n && i < DATA_MAX; i++) {
 		const struct wire_data *d = &is->data.v[i];
-		if (!d->made || !d->service)
+		if (d->kind != WIRE_BIND || !d->service || !d->name)
 			continue;
 
 		const struct md_service *svc = store_by_name(orch->s, STORE_SERVICE, d->service);
-		if (svc && !lists_as_made(was, d->name))
+		bool is_news = d->made ? !lists_as_made(was, d->name) : !lists_files(was, d->service, d->name);
+		if (svc && is_news)
 			orch_dirty(orch, svc->meta.id);
 	}
 }
@@ -130,6 +142,33 @@ static void note_task(struct reconcile *rec, const struct map *disks, struct sto
 
 	if (may_bind && t->slot && !has_rival(rec->svc, tasks, t))
 		volume_plan_take(tx, rec->svc, t, VOLUME_TAKE_RUNNING);
+}
+
+/* A service that is stopped, or a job between its runs, has no task that could show where its folders are. */
+static void note_idle_folders(struct reconcile *rec, const struct map *disks)
+{
+	struct store_tx *tx = rec->orch->tx;
+	CLEAN_VOLUME_USES struct md_volume_uses binds = { 0 };
+	md_add_bind_uses(rec->svc, 1, &binds);
+
+	LIST_EACH(&binds.use, const struct md_volume_use, use) {
+		if (!use->saved || volume_get(tx, use->name))
+			continue;
+
+		MAP_FOREACH(disks, e) {
+			const struct md_node *node = store_tx_get(tx, STORE_NODE, e->key);
+			if (node && lists_files(e->value, rec->svc->spec.name, use->path))
+				volume_add_folder(tx, use, node);
+		}
+	}
+}
+
+static bool has_wanted_task(struct store_list tasks)
+{
+	for (size_t i = 0; i < tasks.n; i++)
+		if (md_task_wanted(tasks.v[i]))
+			return true;
+	return false;
 }
 
 static bool is_saved_for_any(const struct store *s, const char *name)
@@ -212,6 +251,9 @@ void folders_note(struct reconcile *rec, const struct map *disks)
 			note_task(rec, disks, tasks, tasks.v[i]);
 	if (level < MD_FOLDERS_LEVEL)
 		return;
+
+	if (!has_wanted_task(tasks))
+		note_idle_folders(rec, disks);
 
 	/* The first slot counts also while the service sleeps or is scaled to 0. */
 	note_labels(rec, 1);

@@ -38,7 +38,8 @@ export function volumesView(_, signal) {
 			moving.length > 0 && card('Moves', h('div.flow', null, moving.map(progress))),
 			loaded(volumes, ({ Volumes, Backups, Warnings }) => [
 				Warnings.map(text => notice('warning', text)),
-				Volumes.length ? table('Volumes', Volumes.flatMap(({ Name, Path, Copies, BackupAt }) => Copies.map(copy => ({ Name: Path ?? Name, Path, BackupAt, ...copy }))).filter(c => matches(c.Name, c.Hostname)),
+				Volumes.length ? table('Volumes', Volumes.flatMap(({ Name, Path, Copies, BackupAt }) => Copies.map(copy => ({ Name: Path ?? Name, Path, BackupAt, ...copy })))
+					.filter(c => !(c.Path && c.Shared) && matches(c.Name, c.Hostname)),
 					c => `${c.Name} ${c.NodeID}`, [
 						{ title: 'Volume', order: c => c.Name, class: 'long', cell: c => row(h('b', null, c.Name), c.Shared && tag('shared')) },
 						{ title: 'Node', order: c => c.Hostname, cell: c => nodeLink(c.NodeID) },

@@ -297,14 +297,18 @@ static int check_folder(const struct move_group *g, const struct store_tx *tx, c
 			"a folder can move when node %s and all managers run this version, and a service mounts it",
 			md_node_name(from));
 
-	for (size_t i = 0; i < g->volumes.n; i++) {
-		const struct md_volume *other = volume_get(tx, g->volumes.v[i]);
-		if (other && other->path && !streq(other->path, path) && path_below(path, other->path))
-			return mesh_fail(
-				err, MESH_E_CONFLICT,
-				"folder %s is inside folder %s. Copy both yourself, and choose them with meshctl "
-				"volume use",
-				path, other->path);
+	/* The other folder may belong to tasks that stay, and a move back would replace its files. */
+	STORE_EACH(store_tx_base(tx), STORE_VOLUME, struct md_volume, other) {
+		const struct md_volume_copy *c = md_volume_copy_on(other, g->from.s);
+		if (!other->path || !c || c->old || c->shared || streq(other->path, path))
+			continue;
+
+		bool is_inner = path_below(path, other->path);
+		if (is_inner || path_below(other->path, path))
+			return mesh_fail(err, MESH_E_CONFLICT,
+			                 "folder %s is inside folder %s. Copy both yourself, and choose them with "
+			                 "meshctl volume use",
+			                 is_inner ? path : other->path, is_inner ? other->path : path);
 	}
 	return 0;
 }

@@ -147,6 +147,12 @@ static int check_folder(struct agent *a, const struct agent_volume *copy, enum r
 		return mesh_fail(err, MESH_E_CONFLICT, "%s is a file, or is on a file server, and is not replaced",
 		                 copy->path);
 
+	const struct atask *t = folder_mounted_below(a, copy->path);
+	if (t)
+		return mesh_fail(err, MESH_E_CONFLICT,
+		                 "a part of folder %s is in use by the running container %s: stop that first",
+		                 copy->path, t->name);
+
 	SCH_LOCAL(wire_volume, found);
 	bool empty = folder_is_empty(copy->path);
 	bool left_by_move = volume_find(a->volumes_dir, copy->name, &found) && found.stamp.moved;

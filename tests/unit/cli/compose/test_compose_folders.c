@@ -166,9 +166,9 @@ static void a_copy_with_writes_is_not_replaced(void **state)
 	assert_mount(&s, "db", "||rw part");
 
 	s.older = false;
-	s.written = "d/rows";
+	s.written = "1f:/d/rows";
 	assert_int_not_equal(deploy(&s, db), 0);
-	assert_non_null(strstr(s.err.msg, "has written d/rows into its own copy"));
+	assert_non_null(strstr(s.err.msg, "meshctl cp 1f:/d"));
 
 	/* Without its last tracked file, the mount would become an empty folder. */
 	s.readme_is_gone = true;
