@@ -413,7 +413,7 @@ run-bench-volumes: all images
 	$(Q)MESH_BUILD=$(B) /usr/bin/python3 -B bench/volumes.py
 
 .PHONY: bench-backup
-bench-backup: deps ## two nights of the cluster's backups and the daemons' memory, beside restic by hand (MB=1000)
+bench-backup: deps ## three nights of the cluster's backups and the daemons' memory, beside restic by hand (MB=200, and ten times that)
 	$(THEN) run-bench-backup
 run-bench-backup: all images
 	$(Q)MESH_BUILD=$(B) /usr/bin/python3 -B bench/backup.py
