@@ -5,7 +5,7 @@
 set -eu
 prefix=${1:?usage: tests/clients/install.sh PREFIX}
 missing=
-for package in docker-buildx docker-compose moto opentofu terraform-provider-docker traefik; do
+for package in docker-buildx docker-compose moto opentofu rclone restic terraform-provider-docker traefik; do
 	set -- "$prefix/conda-meta/$package"-[0-9]*.json
 	[ -e "$1" ] || missing="$missing $package"
 done

@@ -16,6 +16,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 	CLEAN_FREE char *errors = xstrndup((const char *)p, n);
 	CLEAN_FREE char *sentence = failure_sentence(errors);
 	free(failure_retried(errors));
+	(void)failure_is_lasting(errors); /* Only a crash counts. */
 	if (failure_kind(errors, sentence) == RESTIC_FAILURE_NONE)
 		abort();
 

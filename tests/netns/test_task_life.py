@@ -43,9 +43,10 @@ def test_the_daemon_ends_whatever_is_under_way(lab):
         lab.spawn(None, "docker", *args, env=env, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
     assert registry.stdout.readline() == registry.stdout.readline() == "asked\n"
     wait_for(lambda: lab.meshctl(2, "exec", box, "ls", "/probed"), 20, "a probe to run")
-    pid = lab.pid(2)
+    pid, logged = lab.pid(2), lab.log_sizes()[2]
     os.kill(pid, signal.SIGTERM)
     wait_for(lambda: not alive(pid), 5, "the daemon to end")
+    assert "meshd stopped" in lab.log(2, logged)  # A crash would end it too.
     lab.verb("start", 2)
     lab.wait_nodes()
 

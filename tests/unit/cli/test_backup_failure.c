@@ -39,11 +39,25 @@ static void a_retry_has_its_reason(void **state)
 	assert_null(failure_retried("Save(<data/1f>) returned error, retrying after 1s\nFatal: no\n"));
 }
 
+static void only_some_retries_are_in_vain(void **state)
+{
+	(void)state;
+	assert_true(failure_is_lasting("Remove(<snapshot/1f>) returned error, retrying after 1s: 403 Forbidden\n"));
+	assert_true(
+		failure_is_lasting("Save(<data/1f>) returned error, retrying after 1s: 507 Insufficient Storage\n"));
+	assert_false(failure_is_lasting("Save(<data/1f>) returned error, retrying after 1s: 403 Forbidden\n"));
+	assert_true(
+		failure_may_be_full("Save(<data/1f>) returned error, retrying after 1s: 500 Internal Server Error\n"));
+	assert_false(
+		failure_may_be_full("Load(<data/1f>) returned error, retrying after 1s: 500 Internal Server Error\n"));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(the_sentence_is_restics_own),
 		cmocka_unit_test(a_retry_has_its_reason),
+		cmocka_unit_test(only_some_retries_are_in_vain),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
