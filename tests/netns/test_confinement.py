@@ -143,6 +143,16 @@ def start_others(s: Scene, tmp_path: Path) -> None:
         subprocess.run(["bash", "-c", 'exec 3<&0 4<&0 5<&0 6<&0; exec -a "$1" "$0" "$2"', shim, *argv], input=b"", timeout=60, stdout=subprocess.DEVNULL)
 
 
+def ship_into_folder(lab: Lab, tmp_path: Path) -> None:
+    (tmp_path / "folder").mkdir()
+    with tarfile.open(tmp_path / "part.tar", "w") as part:
+        part.add(tmp_path / "folder", "files")
+        part.add(__file__, "files/README")
+    lab.meshctl(1, "config", "create", "part", str(tmp_path / "part.tar"))
+    lab.create("--name", "merged", "--config", "source=part,target=part", "--container-label", "mesh.stack.files./d=folder part",
+               "--mount", f"type=bind,source={tmp_path}/folder,target=/d", IMAGE)
+
+
 def test_each_process_is_as_the_manual_says(scene: Scene, tmp_path: Path) -> None:
     lab, judge = scene.lab, scene.judge
     door = Door(lab)
@@ -160,6 +170,7 @@ def test_each_process_is_as_the_manual_says(scene: Scene, tmp_path: Path) -> Non
     assert lab.raw(1, "POST", "/images/create?fromSrc=-&repo=small", lzma.compress((tmp_path / "small.tar").read_bytes()))[0] == 200
     lab.meshctl(1, "load", "-q", stdin=run("gzip", "-1c", IMAGES, text=False).stdout, text=False)
     start_others(scene, tmp_path)
+    ship_into_folder(lab, tmp_path)
     assert " confine " not in lab.meshctl(1, "doctor", "--no-connect", rc=None).stdout
 
     for pid in [lab.pid(1), *descendants(lab.pid(1))]:
