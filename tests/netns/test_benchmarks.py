@@ -252,11 +252,13 @@ def images(r: Any, out: str) -> None:
         measured_or_left_out("podman", "podman" in r["seconds"]["warm: load"], out)
 
 
-@short("backup", MB=100)
+@short("backup", MB=4)
 def backup(r: Any, out: str) -> None:
-    for first, second in r["nights"].values():
-        positive((first, second), "s")
-        assert 100 < first["mb"] <= second["mb"] < 1.02 * first["mb"]
+    assert len(r["nights"]) == 4
+    for nights in r["nights"].values():
+        for first, same, more in nights.values():
+            positive((first, same, more), "s")
+            assert first["mb"] > 4 and same["mb"] < 0.5
     assert all(whole < tenth + 4096 for tenth, whole in zip(r["peak_kb"]["tenth"], r["peak_kb"]["whole"]))
 
 

@@ -19,7 +19,7 @@ struct target {
 	/* The volume has driver options. No node reports such a volume as empty, but a node fills only an empty one. */
 	bool options;
 	int64_t saved_at; /* The backup began at this time, which is cut to whole seconds. */
-	char *path;                 /* Only a folder has one. */
+	char *path;       /* Only a folder has one. */
 
 	/* targets_choose fills in these fields. */
 	int action; /* enum target_action */

@@ -256,7 +256,7 @@ void settled_end(void)
 void settled_each(int work, void (*fn)(const struct settled_file *f, char *path))
 {
 	int fd = openat(work, LIST_FILE, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
-	FILE *list = fd < 0 ? NULL : fdopen(fd, "r");
+	FILE *list = fdopen(fd, "r"); /* It fails for -1 too. */
 	if (!list)
 		tree_fail("read the list of settled files");
 
