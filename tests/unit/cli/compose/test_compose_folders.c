@@ -71,7 +71,7 @@ static int deploy(struct site *s, const char *services)
 	};
 	CLEAN_FREE char *text = xasprintf("services: {%s}", services);
 	struct compose c = { 0 };
-	json_t *plan = NULL;
+	JSON_CLEAN plan = NULL; /* A failure leaves a part of the plan. */
 	if (compose_load(&c, &(struct compose_file){ "stack.yml", text, strlen(text) }, 1, &opts, &s->err))
 		fail_msg("%s", s->err.msg);
 
@@ -85,7 +85,7 @@ static int deploy(struct site *s, const char *services)
 		return rc;
 
 	json_decref(s->plan);
-	s->plan = plan;
+	s->plan = TAKE(plan);
 	return 0;
 }
 
