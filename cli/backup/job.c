@@ -568,7 +568,11 @@ static bool read_back(struct run *r)
 	struct mesh_err err = { 0 };
 
 	say_progress("checking the repository", "");
-	int rc = RESTIC(&r->restic, &err, "check", subset);
+
+	/* The exclusive lock of an interrupted check would stop all backups. Only a lock rules out false errors, though. */
+	int rc = RESTIC(&r->restic, &err, "check", "--no-lock", subset);
+	if (rc == MESH_E_CORRUPT)
+		rc = RESTIC(&r->restic, &err, "check", subset);
 	jset(r->result, "Read", json_boolean(!rc));
 	r->damaged = rc == MESH_E_CORRUPT;
 	if (!rc)
