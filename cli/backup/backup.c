@@ -272,8 +272,16 @@ static char *table_of(const json_t *rows)
 		has_copy |= !streq(js(row, "Writer"), CATALOG_ORIGINAL);
 		leaves_out |= *js(row, "LeftOut") != '\0';
 	}
-	return xasprintf(TABLE "%s%s%s", mixed ? "\t{{.Cluster}}" : "", has_copy ? "\t{{.Writer}}" : "",
-	                 leaves_out ? "\t{{.LeftOut}}" : "");
+
+	struct buf table = { 0 };
+	buf_puts(&table, TABLE);
+	if (mixed)
+		buf_puts(&table, "\t{{.Cluster}}");
+	if (has_copy)
+		buf_puts(&table, "\t{{.Writer}}");
+	if (leaves_out)
+		buf_puts(&table, "\t{{.LeftOut}}");
+	return buf_take_str(&table);
 }
 
 static int list_repository(struct cli *c, json_t *rows, struct mesh_err *err)

@@ -26,11 +26,16 @@ static inline bool restoring_is_unfinished(const struct store *s)
 	return false;
 }
 
+/* b may be NULL. */
+static inline int64_t restoring_time_of(const struct md_backup *b)
+{
+	return b ? b->status.restored_at : 0;
+}
+
 /* Returns when the cluster was restored from a backup, or 0 if its owner has ended the pause since. */
 static inline int64_t restoring_paused_at(const struct store *s)
 {
-	const struct md_backup *b = store_get(s, STORE_BACKUP, MD_BACKUP_ID);
-	return b ? b->status.restored_at : 0;
+	return restoring_time_of(store_get(s, STORE_BACKUP, MD_BACKUP_ID));
 }
 
 /* During a drill, nothing reaches outside the cluster by itself. */
@@ -43,10 +48,5 @@ static inline bool restoring_is_drill(const struct store *s)
 /* Does the event begin or end the pause? */
 static inline bool restoring_changes(const struct store_event *ev)
 {
-	if (ev->object != STORE_BACKUP)
-		return false;
-
-	const struct md_backup *old = ev->old;
-	const struct md_backup *new = ev->new;
-	return (old ? old->status.restored_at : 0) != (new ? new->status.restored_at : 0);
+	return ev->object == STORE_BACKUP && restoring_time_of(ev->old) != restoring_time_of(ev->new);
 }

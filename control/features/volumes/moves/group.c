@@ -287,6 +287,13 @@ static int check_source_copy(const struct store_tx *tx, const char *name, const 
 	return 0;
 }
 
+static int refuse_nested(const char *inner, const char *outer, struct mesh_err *err)
+{
+	return mesh_fail(err, MESH_E_CONFLICT,
+	                 "folder %s is inside folder %s. Copy both yourself, and choose them with meshctl volume use",
+	                 inner, outer);
+}
+
 static int check_folder(const struct move_group *g, const struct store_tx *tx, const char *name,
                         const struct md_node *from, struct mesh_err *err)
 {
@@ -303,12 +310,10 @@ static int check_folder(const struct move_group *g, const struct store_tx *tx, c
 		if (!other->path || !c || c->old || c->shared || streq(other->path, path))
 			continue;
 
-		bool is_inner = path_below(path, other->path);
-		if (is_inner || path_below(other->path, path))
-			return mesh_fail(err, MESH_E_CONFLICT,
-			                 "folder %s is inside folder %s. Copy both yourself, and choose them with "
-			                 "meshctl volume use",
-			                 is_inner ? path : other->path, is_inner ? other->path : path);
+		if (path_below(path, other->path))
+			return refuse_nested(path, other->path, err);
+		if (path_below(other->path, path))
+			return refuse_nested(other->path, path, err);
 	}
 	return 0;
 }

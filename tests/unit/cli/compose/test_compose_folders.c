@@ -29,9 +29,9 @@ static int site_ship(void *arg, const char *stack, const char *path, bool writab
 {
 	const struct site *s = arg;
 	(void)stack, (void)writable, (void)err;
-	if (streq(path, "/work/tracked") && !s->readme_is_gone)
+	if (streq(path, "/shop/tracked") && !s->readme_is_gone)
 		*out = json_pack("{s[s]sb}", "Parts", "part", "Folder", true);
-	else if (streq(path, "/work/file.tracked"))
+	else if (streq(path, "/shop/file.tracked"))
 		*out = json_pack("{s[s]}", "Parts", "part");
 	return 0;
 }
@@ -67,7 +67,7 @@ static const char *site_written(void *arg, const json_t *service, const char *ta
 static int deploy(struct site *s, const char *services)
 {
 	const struct compose_opts opts = {
-		.env.get = no_variable, .read = no_file, .ship = site_ship, .arg = s, .workdir = "/work"
+		.env.get = no_variable, .read = no_file, .ship = site_ship, .arg = s, .workdir = "/shop"
 	};
 	CLEAN_FREE char *text = xasprintf("services: {%s}", services);
 	struct compose c = { 0 };
@@ -109,13 +109,13 @@ static void assert_mount(const struct site *s, const char *key, const char *expe
 static void each_kind_of_mount_gets_its_labels(void **state)
 {
 	static const char *const cases[][2] = {
-		{ "volumes: ['./data:/d']", "/work/data|true|" },
-		{ "volumes: ['./data:/d:ro']", "/work/data||" },
+		{ "volumes: ['./data:/d']", "/shop/data|true|" },
+		{ "volumes: ['./data:/d:ro']", "/shop/data||" },
 		{ "volumes: ['/mnt/data:/d']", "/mnt/data||" },
 		{ "volumes: [{type: bind, source: /mnt/data, target: /d, bind: {create_host_path: true}}]",
 		  "/mnt/data|false|" },
-		{ "volumes: ['./data:/d'], deploy: {labels: [mesh.backup./d=false]}", "/work/data|false|" },
-		{ "volumes: ['./data:/d'], deploy: {labels: [mesh.volumes=disposable]}", "/work/data||" },
+		{ "volumes: ['./data:/d'], deploy: {labels: [mesh.backup./d=false]}", "/shop/data|false|" },
+		{ "volumes: ['./data:/d'], deploy: {labels: [mesh.volumes=disposable]}", "/shop/data||" },
 		{ "volumes: ['./tracked:/d']", "/srv/mesh/s/tracked|true|folder part" },
 		{ "volumes: ['./tracked:/d:ro']", "||ro part" },
 		{ "volumes: ['./tracked:/d'], deploy: {labels: [mesh.volumes=disposable]}", "||rw part" },
@@ -153,7 +153,7 @@ static void a_reader_gets_the_folder_of_its_writer(void **state)
 
 	assert_int_equal(deploy(&s, "b: {image: x, volumes: ['./data:/d:ro']}, c: {image: x, volumes: ['./data:/d']}"),
 	                 0);
-	assert_mount(&s, "b", "/work/data|true|");
+	assert_mount(&s, "b", "/shop/data|true|");
 	site_fini(&s);
 }
 
@@ -189,7 +189,7 @@ static void data_in_the_work_tree_is_not_left_behind(void **state)
 	assert_int_equal(deploy(&s, db), 0);
 	s.readme_is_gone = false;
 	assert_int_not_equal(deploy(&s, db), 0);
-	assert_non_null(strstr(s.err.msg, "have their data for /d in /work/tracked"));
+	assert_non_null(strstr(s.err.msg, "have their data for /d in /shop/tracked"));
 	site_fini(&s);
 }
 
