@@ -65,7 +65,7 @@ static void clock_of(struct survey *sv, const struct doctor_node *d)
 	if (off - d->error_ns <= CLOCK_WARN_NS)
 		return;
 	finding_add(
-		sv->out, off - d->error_ns > CLOCK_BAD_NS ? FINDING_ERROR : FINDING_WARNING, "clock", d->hostname,
+		sv->out, off - d->error_ns > CLOCK_BAD_NS ? FINDING_ERROR : FINDING_WARNING, FOUND_CLOCK, d->hostname,
 		"let chrony, systemd-timesyncd or ntpd set the clock: certificates and the order of logs depend on it",
 		"its clock is %.1f s %s the manager's", (double)off / 1e9, way);
 }
@@ -103,7 +103,7 @@ static void subnets_of(struct survey *sv, const struct doctor_node *d)
 			snprintf(mend, sizeof(mend),
 			         "remove the network and create it again, without --subnet or with one that no machine "
 			         "has");
-		finding_add(sv->out, FINDING_ERROR, "subnet", d->hostname, mend,
+		finding_add(sv->out, FINDING_ERROR, FOUND_SUBNET, d->hostname, mend,
 		            "its own %s overlaps %s of network '%s': %s", o->range, o->subnet, o->network,
 		            o->ingress ? "published ports do not answer there"
 		                       : "tasks and machines there do not reach each other");
@@ -134,7 +134,7 @@ static void announced_port(struct survey *sv, const struct doctor_node *d)
 	         "meshctl swarm init --force-new-cluster --listen-addr %s --advertise-addr %.*s%s",
 	         announces + 1, listens + 1, d->report.listen, (int)(announces - d->announced), d->announced, listens);
 	finding_add(
-		sv->out, is_reached(sv, &d->id) ? FINDING_WARNING : FINDING_ERROR, "control", d->hostname, mend,
+		sv->out, is_reached(sv, &d->id) ? FINDING_WARNING : FINDING_ERROR, FOUND_CONTROL, d->hostname, mend,
 		"it announces %s to the others, but listens on port %s: they reach it only where something forwards",
 		d->announced, listens + 1);
 }
@@ -156,7 +156,7 @@ static void renewal(struct survey *sv, const struct doctor_node *d)
 	         "open "
 	         "UDP port %u between all nodes",
 	         sv->port + 4);
-	finding_add(sv->out, FINDING_WARNING, "encrypt", d->hostname, mend,
+	finding_add(sv->out, FINDING_WARNING, FOUND_ENCRYPT, d->hostname, mend,
 	            "the keys of encrypted networks are old, and new ones wait for a node");
 }
 
@@ -164,7 +164,7 @@ static void itself(struct survey *sv, const struct doctor_node *d)
 {
 	const struct doctor_report *r = &d->report;
 	if (!streq(r->version, sv->v[0].report.version) && sv->v[0].report.version)
-		finding_add(sv->out, FINDING_WARNING, "version", d->hostname,
+		finding_add(sv->out, FINDING_WARNING, FOUND_VERSION, d->hostname,
 		            "upgrade the older one; versions mix while you do", "meshd %s, the manager runs %s",
 		            r->version, sv->v[0].report.version);
 	clock_of(sv, d);
@@ -172,33 +172,33 @@ static void itself(struct survey *sv, const struct doctor_node *d)
 	enum cause fallback = r->driver_cause ?: legacy_driver_cause(r->driver);
 	if (fallback == CAUSE_BPF_VERIFIER)
 		finding_add(
-			sv->out, FINDING_ERROR, "driver", d->hostname,
+			sv->out, FINDING_ERROR, FOUND_DRIVER, d->hostname,
 			"this is a fault of this build of meshd: install another build, and report the verifier's line",
 			"our eBPF programs were refused, so the fallback driver runs: %s", r->driver);
 	else if (fallback)
-		finding_add(sv->out, FINDING_WARNING, "driver", d->hostname, mend_of_nft(fallback),
+		finding_add(sv->out, FINDING_WARNING, FOUND_DRIVER, d->hostname, mend_of_nft(fallback),
 		            "the fallback driver runs, on kernel %s: %s", r->kernel, r->driver);
 	else if (!r->driver || !*r->driver)
-		finding_add(sv->out, FINDING_WARNING, "driver", d->hostname,
+		finding_add(sv->out, FINDING_WARNING, FOUND_DRIVER, d->hostname,
 		            "ask again in some seconds; if it stays, see the log of meshd there",
 		            "its data plane is starting");
 	else if (!starts_with(r->driver, "ebpf"))
-		finding_add(sv->out, FINDING_ERROR, "driver", d->hostname, "see the log of meshd there",
+		finding_add(sv->out, FINDING_ERROR, FOUND_DRIVER, d->hostname, "see the log of meshd there",
 		            "no data plane: %s", r->driver);
 	for (size_t i = 0; i < r->leftovers.n; i++)
-		finding_add(sv->out, FINDING_WARNING, "leftover", d->hostname, NULL, "%s", r->leftovers.v[i]);
+		finding_add(sv->out, FINDING_WARNING, FOUND_LEFTOVER, d->hostname, NULL, "%s", r->leftovers.v[i]);
 	for (size_t i = 0; i < r->problems.n; i++)
-		finding_add(sv->out, r->problems.v[i].severity, r->problems.v[i].cause, d->hostname,
-		            r->problems.v[i].mend, "%s", r->problems.v[i].text);
+		finding_add_reported(sv->out, d->hostname, &r->problems.v[i]);
 	for (size_t i = 0; i < d->shadowed.n; i++)
-		finding_add(sv->out, FINDING_WARNING, "port", d->hostname, "stop that process, or publish another port",
+		finding_add(sv->out, FINDING_WARNING, FOUND_PORT, d->hostname,
+		            "stop that process, or publish another port",
 		            "published port %s: this node's own addresses do not take it", d->shadowed.v[i]);
 	for (size_t i = 0; i < d->silent.n; i++)
-		finding_add(sv->out, FINDING_WARNING, "port", d->hostname,
+		finding_add(sv->out, FINDING_WARNING, FOUND_PORT, d->hostname,
 		            "let the program listen there, on all addresses; or do not publish the port",
 		            "published port of %s", d->silent.v[i]);
 	if (d->clear_why)
-		finding_add(sv->out, FINDING_WARNING, "encrypt", d->hostname,
+		finding_add(sv->out, FINDING_WARNING, FOUND_ENCRYPT, d->hostname,
 		            "a kernel with WireGuard, and the eBPF driver; until then tasks of encrypted networks run "
 		            "elsewhere",
 		            "it cannot encrypt: %s", d->clear_why);
@@ -276,7 +276,7 @@ static void control_way(struct survey *sv, const struct doctor_node *d, const st
 	if (!has_failed(p->control))
 		return;
 	blame_control(&b, d, to, is_refusal(p->control));
-	ADD_FOR_TWO(sv, FINDING_ERROR, "control", d, to,
+	ADD_FOR_TWO(sv, FINDING_ERROR, FOUND_CONTROL, d, to,
 	            is_refusal(p->control) && !b.len
 	                    ? "see that meshd runs on the manager and listens at that address, and "
 	                      "that a router before it forwards the port"
@@ -291,7 +291,7 @@ static void images_way(struct survey *sv, const struct doctor_node *d, const str
 		return; /* a way that is cut is reported as such */
 	CLEAN_BUF struct buf b = { 0 };
 	blame_both(&b, d, to, "TCP port 7946 out", "TCP port 7946 in");
-	ADD_FOR_TWO(sv, FINDING_WARNING, "images", d, to,
+	ADD_FOR_TWO(sv, FINDING_WARNING, FOUND_IMAGES, d, to,
 	            is_refusal(p->images) && !b.len ? "see in the other node's log whether meshd listens on "
 	                                              "port 7946/tcp; a router before it must forward the port"
 	                                            : "open port 7946/tcp between all nodes",
@@ -307,7 +307,7 @@ const struct doctor_peer *doctor_peer_of(const struct doctor_node *d, const node
 }
 
 /* effect: what does not work. */
-static void closed_port(struct survey *sv, const char *check, const struct doctor_node *d, const struct doctor_node *to,
+static void closed_port(struct survey *sv, enum finding_code check, const struct doctor_node *d, const struct doctor_node *to,
                         uint32_t port, const char *effect)
 {
 	CLEAN_BUF struct buf b = { 0 };
@@ -329,13 +329,13 @@ static bool wrong_source(struct survey *sv, const struct doctor_node *d, const s
 		"address if the router forwards all its ports. Or keep the router from translating between nodes";
 	if (d->report.strangers.n)
 		ADD_FOR_TWO(
-			sv, FINDING_ERROR, "tunnel", d, from, mend,
+			sv, FINDING_ERROR, FOUND_TUNNEL, d, from, mend,
 			"tasks of the two cannot talk: probes of the tunnel get no answer, and %s drops probes from "
 			"%.64s, which is no node's address",
 			d->hostname, d->report.strangers.v[0]);
 	else if (from->seen_at)
 		ADD_FOR_TWO(
-			sv, FINDING_ERROR, "tunnel", d, from, mend,
+			sv, FINDING_ERROR, FOUND_TUNNEL, d, from, mend,
 			"tasks of the two cannot talk: probes of the tunnel get no answer, and %s comes from %.64s, "
 			"which it neither has nor advertises",
 			from->hostname, from->seen_at);
@@ -351,7 +351,7 @@ static void no_path(struct survey *sv, const struct doctor_node *d, const struct
 	                                  "upgrade nodes of older releases",
 	                                  what);
 	doctor_blame(&b, d, to, what);
-	ADD_FOR_TWO(sv, FINDING_ERROR, "tunnel", d, to, mend,
+	ADD_FOR_TWO(sv, FINDING_ERROR, FOUND_TUNNEL, d, to, mend,
 	            "tasks of the two cannot talk: %s is behind NAT, and gets no answer at %s from "
 	            "%s, neither directly nor through another node%s",
 	            d->hostname, what, to->hostname, buf_str(&b));
@@ -373,7 +373,7 @@ static void tunnel_way(struct survey *sv, const struct doctor_node *d, const str
 	blame(&rules, d, to, what, false);
 	blame(&rules, to, d, what, false);
 	if (rules.len || (!wrong_source(sv, d, to) && !wrong_source(sv, to, d)))
-		closed_port(sv, "tunnel", d, to, sv->port, "tasks of the two cannot talk");
+		closed_port(sv, FOUND_TUNNEL, d, to, sv->port, "tasks of the two cannot talk");
 }
 
 /* Only a pair of which both have something to encrypt for the other can agree on a key. */
@@ -382,7 +382,7 @@ static void secret_way(struct survey *sv, const struct doctor_node *d, const str
 {
 	const struct doctor_peer *back = doctor_peer_of(to, &d->id);
 	if (d < to && back && streq(p->encryption, DOCTOR_WAY_SILENT) && streq(back->encryption, DOCTOR_WAY_SILENT))
-		closed_port(sv, "encrypt", d, to, sv->port + 1, "their tasks on encrypted networks cannot talk");
+		closed_port(sv, FOUND_ENCRYPT, d, to, sv->port + 1, "their tasks on encrypted networks cannot talk");
 }
 
 static void mtu_way(struct survey *sv, const struct doctor_node *d, const struct doctor_node *to,
@@ -395,7 +395,7 @@ static void mtu_way(struct survey *sv, const struct doctor_node *d, const struct
 	         "ip link set dev %s mtu %u on %s (networks follow), or let the link between them carry %u",
 	         d->report.device && *d->report.device && !streq(d->report.device, "lo") ? d->report.device : "DEV",
 	         p->size_max, d->hostname, p->size_tried);
-	ADD_FOR_TWO(sv, FINDING_ERROR, "mtu", d, to, mend,
+	ADD_FOR_TWO(sv, FINDING_ERROR, FOUND_MTU, d, to, mend,
 	            "a black hole: its link says %u bytes, but packets of more than %u do not arrive, "
 	            "and nobody says so",
 	            p->size_tried, p->size_max);
@@ -415,7 +415,7 @@ static void ways(struct survey *sv, const struct doctor_node *d)
 		else if (streq(p->tunnel, DOCTOR_WAY_OK))
 			mtu_way(sv, d, to, p);
 		else if (!streq(p->tunnel, ""))
-			ADD_FOR_TWO(sv, FINDING_INFO, "tunnel", d, to, NULL, "%s", p->tunnel);
+			ADD_FOR_TWO(sv, FINDING_INFO, FOUND_TUNNEL, d, to, NULL, "%s", p->tunnel);
 	}
 }
 
@@ -430,7 +430,7 @@ static void old_tls_library(const struct survey *sv)
 	if (count > NAMES_SHOWN)
 		buf_printf(&names, " and %zu more", count - NAMES_SHOWN);
 	if (count)
-		finding_add(sv->out, FINDING_INFO, "tls", NULL,
+		finding_add(sv->out, FINDING_INFO, FOUND_TLS, NULL,
 		            "upgrade to Debian 13 and install meshd's package for it; until then, open the ports 2376, "
 		            "2377 "
 		            "and 7946 only to your own machines",
@@ -444,12 +444,13 @@ void doctor_find(const struct doctor_node *nodes, size_t n, uint32_t port, struc
 	for (size_t i = 0; i < n; i++) {
 		size_t before = out->n;
 		if (nodes[i].error && nodes[i].shut_down) {
-			finding_add(out, FINDING_ERROR, "node", nodes[i].hostname, "wait for its boot, or switch it on",
+			finding_add(out, FINDING_ERROR, FOUND_NODE, nodes[i].hostname,
+			            "wait for its boot, or switch it on",
 			            "its machine has shut down in order, and is not back yet");
 			continue;
 		}
 		if (nodes[i].error) {
-			finding_add(out, FINDING_ERROR, "node", nodes[i].hostname,
+			finding_add(out, FINDING_ERROR, FOUND_NODE, nodes[i].hostname,
 			            "see that meshd runs there and reaches a manager (its log), and that its clock is "
 			            "right",
 			            "did not answer: %s", nodes[i].error);
@@ -458,7 +459,7 @@ void doctor_find(const struct doctor_node *nodes, size_t n, uint32_t port, struc
 		itself(&sv, &nodes[i]);
 		ways(&sv, &nodes[i]);
 		if (out->n == before)
-			finding_add(out, FINDING_OK, "node", nodes[i].hostname, NULL,
+			finding_add(out, FINDING_OK, FOUND_NODE, nodes[i].hostname, NULL,
 			            "meshd %s, kernel %s, %s, cgroup %s, %s mtu %u; ways to %zu other nodes",
 			            nodes[i].report.version, nodes[i].report.kernel, nodes[i].report.driver,
 			            nodes[i].report.cgroup,

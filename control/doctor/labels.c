@@ -14,7 +14,7 @@ static void add_some(const char *kind, const char *name, struct md_idle_labels *
 {
 	VEC_EACH(idle, const struct md_idle_label, l)
 		if (l->open || out->n < most)
-			finding_add(out, l->open ? FINDING_ERROR : FINDING_INFO, "label",
+			finding_add(out, l->open ? FINDING_ERROR : FINDING_INFO, FOUND_LABEL,
 			            streq(kind, "node") ? name : NULL,
 			            l->open ? "move the label, or remove it: until then it guards nothing"
 			                    : "move the label, or remove it",

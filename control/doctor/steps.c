@@ -356,7 +356,7 @@ static void add_step(const struct inquiry *q, const struct doctor_attempt *a, st
 static void add_finding(struct findings *out, int severity, const char *node, const char *peer, const char *mend,
                         char *text)
 {
-	finding_add(out, severity, "connect", node, mend, "%s", text)->peer = xstrdup(peer);
+	finding_add(out, severity, FOUND_CONNECT, node, mend, "%s", text)->peer = xstrdup(peer);
 	free(text);
 }
 

@@ -22,7 +22,10 @@ SCHEMA_AS(why_finding_schema,
           SF(8, STRS, "Commands", commands, SCH_ALWAYS),
           SF(9, STR, "peer", peer, SCH_INTERNAL),
           SF(10, BOOL, "RolledBack", rolled_back, SCH_ALWAYS),
-          SF(11, STRS, "Lines", lines, 0));
+          SF(11, STRS, "Lines", lines, 0),
+          SF(12, TIME, "Since", since, 0),
+          SF(13, STR, "CausedBy", root, 0),
+          SF(14, STR, "item", item, SCH_INTERNAL));
 
 SCHEMA_AS(doctor_finding_schema,
           SF_ENUM(1, "Severity", severity, &severity_names, SCH_ALWAYS),
@@ -40,16 +43,24 @@ SCHEMA_AS(node_finding_schema,
           SF(5, STR, "node", name, SCH_INTERNAL));
 #undef T
 
-struct finding *finding_add(struct findings *out, int severity, const char *cause, const char *node, const char *mend,
-                            const char *fmt, ...)
+struct finding *finding_add(struct findings *out, int severity, enum finding_code code, const char *node,
+                            const char *mend, const char *fmt, ...)
 {
 	struct finding *f = LIST_ADD(out);
-	*f = (struct finding){ severity,
-		               xstrdup(cause),
-		               node ? WHY_NODE : WHY_CLUSTER,
-		               xstrdup(node ?: ""),
+	*f = (struct finding){ .severity = severity,
+		               .kind = node ? WHY_NODE : WHY_CLUSTER,
+		               .name = xstrdup(node ?: ""),
 		               .text = FORMATTED(fmt),
 		               .mend = xstrdup(mend) };
+	finding_set_code(f, code);
+	return f;
+}
+
+struct finding *finding_add_reported(struct findings *out, const char *node, const struct finding *reported)
+{
+	struct finding *f = finding_add(out, reported->severity, finding_code_of(reported->cause), node, reported->mend,
+	                                "%s", reported->text ?: "");
+	str_set(&f->cause, reported->cause);
 	return f;
 }
 
@@ -86,15 +97,52 @@ void finding_drop_commands(struct finding *f)
 	f->updates = f->edits_first = false;
 }
 
-void finding_set_code(struct finding *f, enum finding_code code)
+#define WORD_MAX 24
+
+static const char *word_of(enum finding_code code, char word[WORD_MAX])
 {
 #define X(name) #name,
-	static const char *const names[] = { "", FINDING_CODES(X) };
+	static const char names[][WORD_MAX] = { "", FINDING_CODES(X) };
 #undef X
+	/* Scripts know these three words of the doctor with underscores. */
+	bool keeps_underscore = code == FOUND_SOURCE_PORTS || code == FOUND_WAY_OUT || code == FOUND_DOOR_FIREWALL;
+
+	for (size_t i = 0; i < WORD_MAX; i++) {
+		char c = names[code][i];
+		word[i] = (char)(c == '_' && !keeps_underscore ? '-' : tolower(c));
+	}
+	return word;
+}
+
+void finding_set_code(struct finding *f, enum finding_code code)
+{
+	char word[WORD_MAX];
 	f->code = code;
-	str_set(&f->cause, names[code]);
-	for (char *p = f->cause; *p; p++)
-		*p = (char)(*p == '_' ? '-' : tolower(*p));
+	str_set(&f->cause, word_of(code, word));
+}
+
+enum finding_code finding_code_of(const char *word)
+{
+	char known[WORD_MAX];
+	for (enum finding_code code = FOUND_NONE; code < FINDING_CODE_MAX; code++)
+		if (streq(word, word_of(code, known)))
+			return code;
+	return FOUND_NONE;
+}
+
+char *finding_subject(const struct finding *f)
+{
+	if (f->kind == WHY_CLUSTER)
+		return xstrdup(kind_names[f->kind]);
+	return xasprintf("%s %s", kind_names[f->kind], f->name);
+}
+
+bool finding_is_about_tasks(const struct finding *f)
+{
+	if (f->kind != WHY_SERVICE || f->rolled_back)
+		return false;
+	return !FINDING_IS(f, FOUND_CERTIFICATE, FOUND_LABEL, FOUND_SCHEDULE, FOUND_LOG_DRIVER, FOUND_BACKUP, FOUND_VOLUME,
+	                   FOUND_ANONYMOUS_VOLUME, FOUND_SPLIT_VOLUME, FOUND_PROXY, FOUND_PORT_TAKEN);
 }
 
 bool finding_is(const struct finding *f, const enum finding_code *codes)

@@ -12,7 +12,7 @@ enum severity { FINDING_OK, FINDING_INFO, FINDING_WARNING, FINDING_ERROR, FINDIN
 enum why_kind { WHY_CLUSTER, WHY_SERVICE, WHY_TASK, WHY_STACK, WHY_NODE, WHY_KIND_MAX };
 extern const struct sch_enum why_kind_names;
 
-/* What why can find (docs/operations/why.md). Users see FOUND_PORT_TAKEN as the word "port-taken". */
+/* What why and doctor can find (docs/operations/why.md). Users see FOUND_PORT_TAKEN as the word "port-taken". */
 /* clang-format off */
 #define FINDING_CODES(X) \
 	X(CRASH) X(ENDS) X(FINISHED) X(RESTARTS) X(STOPPED) X(LOG) X(COMMAND) X(FLAGS) X(HEALTH) X(READY) \
@@ -26,15 +26,18 @@ extern const struct sch_enum why_kind_names;
 	X(UPDATE) X(UPDATING) X(STOP_FIRST) X(SCHEDULE) X(SCALED) X(KEPT_CONNECTIONS) X(LABEL) \
 	X(ROUTE) X(PROXY) X(REQUESTS) X(CERTIFICATE) X(EGRESS) X(EJECTED) X(UNANSWERED) X(WEIGHT) X(BANDWIDTH) \
 	X(NEAR) X(SPLIT_VOLUME) X(SHARED_VOLUME) X(POOL) X(RELEASE) X(REPOSITORY) X(BUILD) X(WEBHOOK) \
-	X(BACKUP) X(STATEFUL)
+	X(BACKUP) X(STATEFUL) X(EXPIRY) \
+	X(NODE) X(SERVICE) X(CLOCK) X(VERSION) X(DRIVER) X(LEFTOVER) X(CLONE) X(REBOOT) X(IMAGES) X(HAPROXY) X(TLS) \
+	X(SUBNET) X(ENCRYPT) X(MTU) X(FORWARDING) X(SOURCE_PORTS) X(LINK) X(PINS) X(ADDRESS) X(WAY_OUT) \
+	X(DOOR_FIREWALL) X(CONFINE) X(SECCOMP) X(APPARMOR) X(TABLE)
 /* clang-format on */
 #define X(name) FOUND_##name,
-enum finding_code { FOUND_NONE, FINDING_CODES(X) };
+enum finding_code { FOUND_NONE, FINDING_CODES(X) FINDING_CODE_MAX };
 #undef X
 
 struct finding {
 	int severity; /* enum severity */
-	char *cause;  /* the word of its code, or the name of a check of the doctor, which may be a newer node's */
+	char *cause;  /* the word of its code, or a word that only a newer node knows */
 	int kind;     /* enum why_kind, of the object that it is about */
 	char *name;   /* of that object */
 	char *peer;   /* the second node, if it is about two; the port of a split that is called */
@@ -43,8 +46,13 @@ struct finding {
 	char *mend;
 	struct str_list commands;
 	struct str_list lines; /* of YAML for the file of a stack, in place of commands that its deploy would undo */
+	int64_t since;         /* The leader has seen it since this time. It is 0 if that is not known. */
 	/* Decisions read these, and never a text: */
-	enum finding_code code; /* FOUND_NONE: it is the doctor's */
+	enum finding_code code; /* FOUND_NONE: its word is not known here */
+	char *root;             /* The trouble of this subject (finding_subject) causes it. It may be NULL. */
+	char *item;             /* This tells it from others of its subject and code, as a host name does. It may be NULL. */
+	bool planned;           /* Work under way explains it, such as an update, so it is expected to pass. */
+	bool told_by_why;       /* A hook of_cluster has found it, and why has a finding of its own for that. */
 	bool rolled_back;       /* it tells of an update that was rolled back */
 	bool updates;           /* one of its commands updates a service */
 	bool edits_first;       /* its first command changes the spec of a service */
@@ -57,8 +65,10 @@ struct findings {
 extern const struct schema why_finding_schema, doctor_finding_schema, node_finding_schema;
 
 /* Adds a finding about a node, or about the cluster if node is NULL. mend may be NULL. */
-struct finding *finding_add(struct findings *out, int severity, const char *cause, const char *node, const char *mend,
+struct finding *finding_add(struct findings *out, int severity, enum finding_code code, const char *node, const char *mend,
                             const char *fmt, ...) MESH_PRINTF(6, 7);
+/* Adds a copy of a finding that a node has reported about itself. */
+struct finding *finding_add_reported(struct findings *out, const char *node, const struct finding *reported);
 void finding_evidence(struct finding *f, const char *fmt, ...) MESH_PRINTF(2, 3);
 void finding_mend(struct finding *f, const char *fmt, ...) MESH_PRINTF(2, 3);
 void finding_command(struct finding *f, const char *fmt, ...) MESH_PRINTF(2, 3);
@@ -67,6 +77,12 @@ void finding_command(struct finding *f, const char *fmt, ...) MESH_PRINTF(2, 3);
 void finding_update(struct finding *f, const char *service, const char *note, const char *flags, ...) MESH_PRINTF(4, 5);
 void finding_drop_commands(struct finding *f);
 void finding_set_code(struct finding *f, enum finding_code code);
+/* Returns FOUND_NONE for a word that is no code's. */
+enum finding_code finding_code_of(const char *word);
+/* Returns what it is about, such as "node n2", "service web" or "cluster". The caller frees it. */
+char *finding_subject(const struct finding *f);
+/* Is it about how the tasks of a service run? One fault of a program shows as many such findings, together or in turn. */
+bool finding_is_about_tasks(const struct finding *f);
 /* Has it one of the codes? */
 #define FINDING_IS(f, ...) finding_is(f, (const enum finding_code[]){ __VA_ARGS__, FOUND_NONE })
 bool finding_is(const struct finding *f, const enum finding_code *codes);

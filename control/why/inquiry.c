@@ -347,11 +347,9 @@ const char *why_log_says(const struct inquiry *q, const struct md_task *t, const
 
 struct finding *why_add(struct inquiry *q, int severity, enum finding_code code, const char *fmt, ...)
 {
-	struct finding *f = LIST_ADD(&q->out->findings);
-	*f = (struct finding){
-		.severity = severity, .kind = q->kind, .name = xstrdup(q->name), .text = FORMATTED(fmt)
-	};
-	finding_set_code(f, code);
+	CLEAN_FREE char *text = FORMATTED(fmt);
+	struct finding *f = finding_add(&q->out->findings, severity, code, q->name, NULL, "%s", text);
+	f->kind = q->kind;
 	return f;
 }
 

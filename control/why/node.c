@@ -74,7 +74,7 @@ static void take_from_doctor(struct inquiry *q, const struct findings *doctor)
 			continue;
 
 		const char *pair = d->peer && *d->peer ? why_text(q, "%s and %s: ", d->name, d->peer) : "";
-		struct finding *f = why_add(q, d->severity, FOUND_NONE, "%s%s", pair, d->text);
+		struct finding *f = why_add(q, d->severity, finding_code_of(d->cause), "%s%s", pair, d->text);
 		str_set(&f->cause, d->cause);
 		f->mend = xstrdup(d->mend);
 	}

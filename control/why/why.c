@@ -323,7 +323,8 @@ void why_tell_doctor(const struct why_answer *a, struct findings *out)
 			continue;
 
 		map_put(&told, f->name, NULL);
-		struct finding *copy = finding_add(out, f->severity, "service", NULL, NULL, "%s: %s", f->name, f->text);
+		struct finding *copy =
+			finding_add(out, f->severity, FOUND_SERVICE, NULL, NULL, "%s: %s", f->name, f->text);
 		finding_mend(copy, "%s; more: meshctl why %s", f->mend ?: "", f->name);
 	}
 }

@@ -6,7 +6,6 @@
 #include "control/model/nodes/replace.h"
 #include "control/model/objects/network.h"
 
-#define CAUSE "address"
 #define SETTLED_NS (15 * NS_PER_SEC) /* after a takeover; by then the leader knows whether the former holder is dead */
 
 static void find_holders(const struct store *s, const struct md_address *a, int64_t now, struct findings *out)
@@ -15,14 +14,14 @@ static void find_holders(const struct store *s, const struct md_address *a, int6
 	if (!ID_EMPTY(a->target))
 		return;
 	if (!address_held_by(a, holder) || md_node_absent(holder)) {
-		finding_mend(
-			finding_add(out, FINDING_ERROR, CAUSE, NULL, NULL, "no node that is ready holds %s", a->addr),
-			"meshctl address inspect %s says what keeps each node from it", a->addr);
+		finding_mend(finding_add(out, FINDING_ERROR, FOUND_ADDRESS, NULL, NULL,
+		                         "no node that is ready holds %s", a->addr),
+		             "meshctl address inspect %s says what keeps each node from it", a->addr);
 		return;
 	}
 	STORE_EACH(s, STORE_NODE, struct md_node, n)
 		if (n != holder && now - a->since >= SETTLED_NS && address_held_by(a, n) && !md_node_absent(n))
-			finding_add(out, FINDING_WARNING, CAUSE, n->description.hostname,
+			finding_add(out, FINDING_WARNING, FOUND_ADDRESS, n->description.hostname,
 			            "unless one of them has just failed, they do not hear each other: fix their "
 			            "link",
 			            "%s has last said that it holds %s, as does %s", store_node_name(s, n->meta.id),
@@ -40,10 +39,10 @@ static void find_conflict(const struct store *s, const struct md_address *a, str
 		CLEAN_FREE char *mend = xasprintf(
 			"take it from that machine and from the pool of DHCP, or meshctl address rm %s", a->addr);
 		if (own)
-			finding_add(out, FINDING_ERROR, CAUSE, n->description.hostname, mend,
+			finding_add(out, FINDING_ERROR, FOUND_ADDRESS, n->description.hostname, mend,
 			            "%s has %s as an address of its own", md_node_name(n), a->addr);
 		else
-			finding_add(out, FINDING_ERROR, CAUSE, n->description.hostname, mend,
+			finding_add(out, FINDING_ERROR, FOUND_ADDRESS, n->description.hostname, mend,
 			            "another machine (%.40s) answers for %s", st->detail ?: "unknown", a->addr);
 		return;
 	}
@@ -54,7 +53,7 @@ static void find_program(const struct store *s, const struct md_address *a, stru
 	STORE_EACH(s, STORE_NODE, struct md_node, n) {
 		const char *why = smap_get(&n->description.address_errors, a->addr);
 		if (why && !md_node_absent(n))
-			finding_add(out, address_held_by(a, n) ? FINDING_ERROR : FINDING_WARNING, CAUSE,
+			finding_add(out, address_held_by(a, n) ? FINDING_ERROR : FINDING_WARNING, FOUND_ADDRESS,
 			            n->description.hostname,
 			            "fix the program that meshd.conf names there; it is called again within a "
 			            "minute",
@@ -67,7 +66,7 @@ static void find_deaf(const struct store *s, const struct md_address *a, struct 
 {
 	STORE_EACH(s, STORE_NODE, struct md_node, n)
 		if (address_fault(a, n) == DP_FAULT_LINK_DEAF && !md_node_absent(n) && !address_excludes(a, n))
-			finding_add(out, FINDING_ERROR, CAUSE, n->description.hostname,
+			finding_add(out, FINDING_ERROR, FOUND_ADDRESS, n->description.hostname,
 			            "check its cable, and its port and VLAN at the switch",
 			            "%s gets no answers on the link of %s, and other nodes do",
 			            store_node_name(s, n->meta.id), a->addr);
@@ -81,8 +80,8 @@ static void find_standby(const struct store *s, const struct md_address *a, stru
 		able += n && !address_unable(a, n);
 	}
 	if (able == 1 && store_count(s, STORE_NODE) > 1)
-		finding_mend(finding_add(out, FINDING_WARNING, CAUSE, NULL, NULL, "no second node could take %s over",
-		                         a->addr),
+		finding_mend(finding_add(out, FINDING_WARNING, FOUND_ADDRESS, NULL, NULL,
+		                         "no second node could take %s over", a->addr),
 		             "meshctl address inspect %s says what keeps each node from it", a->addr);
 }
 
@@ -90,7 +89,7 @@ static void find_ipv6(const struct store *s, const struct md_address *a, struct 
 {
 	STORE_EACH(s, STORE_NETWORK, struct md_network, n)
 		if (n->spec.ingress && !n->spec.ipv6_enabled && strchr(a->addr, ':'))
-			finding_add(out, FINDING_WARNING, CAUSE, NULL, "meshctl network update --ipv6 ingress",
+			finding_add(out, FINDING_WARNING, FOUND_ADDRESS, NULL, "meshctl network update --ipv6 ingress",
 			            "published ports do not answer on %s: the ingress network has no IPv6", a->addr);
 }
 

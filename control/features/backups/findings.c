@@ -5,8 +5,6 @@
 #include "control/model/volumes/volumes.h"
 #include "control/why/inquiry.h"
 
-#define CAUSE "backup"
-
 /* Returns what is wrong with the backups and sets *remedy, or returns NULL if nothing is. The caller frees the text. */
 static char *describe_problem(const struct md_backup *b, int64_t now, const char **remedy)
 {
@@ -53,18 +51,18 @@ static void of_cluster(const struct store *s, int64_t now, struct findings *out)
 	const char *remedy;
 	CLEAN_FREE char *text = describe_problem(b, now, &remedy);
 	if (text)
-		finding_mend(finding_add(out, severity_of(b, now), CAUSE, NULL, NULL, "%s", text), "%s%s", remedy,
-		             b->status.drill ? "" : ": meshctl backup run");
+		finding_mend(finding_add(out, severity_of(b, now), FOUND_BACKUP, NULL, NULL, "%s", text), "%s%s",
+		             remedy, b->status.drill ? "" : ": meshctl backup run");
 
 	if (b->status.waiting)
-		finding_add(out, FINDING_WARNING, CAUSE, NULL,
+		finding_add(out, FINDING_WARNING, FOUND_BACKUP, NULL,
 		            "check the repository, or end the run: meshctl backup run --cancel",
 		            "the backup waits for the repository: %s", b->status.waiting);
 	for (size_t i = 0; i < b->status.warnings.n; i++)
-		finding_add(out, FINDING_INFO, CAUSE, NULL, NULL, "%s", b->status.warnings.v[i]);
+		finding_add(out, FINDING_INFO, FOUND_BACKUP, NULL, NULL, "%s", b->status.warnings.v[i]);
 	if (b->notify && b->notify->error)
 		finding_add(
-			out, FINDING_WARNING, CAUSE, NULL,
+			out, FINDING_WARNING, FOUND_BACKUP, NULL,
 			"let the leader reach the webhook, or name another one: meshctl backup configure --notify URL",
 			"a failed or late backup was not posted: %s", b->notify->error);
 }

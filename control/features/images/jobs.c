@@ -49,7 +49,7 @@ static void tell_alone(struct findings *out, const char *image, const char *serv
 	CLEAN_FREE char *which =
 		xasprintf("image %.*s of service %s is in no registry", (int)strcspn(image, "@"), image, service ?: "");
 	if (p->verdict == SPARE_NAMELESS) {
-		finding_mend(finding_add(out, FINDING_WARNING, "images", NULL, NULL,
+		finding_mend(finding_add(out, FINDING_WARNING, FOUND_IMAGES, NULL, NULL,
 		                         "%s, and the worker that had it is gone or has removed it; node %s has a copy "
 		                         "without a name",
 		                         which, name_of(p->from)),
@@ -60,7 +60,7 @@ static void tell_alone(struct findings *out, const char *image, const char *serv
 
 	CLEAN_FREE char *why = p->to ? xasprintf("%s could not fetch it: %.200s", name_of(p->to), p->to->has->error)
 	                             : xstrdup("no other node has room for it, or each has another of that name");
-	finding_add(out, FINDING_WARNING, "images", NULL, "load it on another node, or push it to a registry",
+	finding_add(out, FINDING_WARNING, FOUND_IMAGES, NULL, "load it on another node, or push it to a registry",
 	            "%s, and only node %s has it: %s", which, name_of(p->from), why);
 }
 

@@ -60,14 +60,14 @@ static void assess(const struct md_node *n, struct findings *out)
 {
 	const char *name = md_node_name(n);
 	if (has_failed(n))
-		finding_add(out, FINDING_WARNING, "reboot", name,
+		finding_add(out, FINDING_WARNING, FOUND_REBOOT, name,
 		            "mend that, and reboot the others again; or end this warning: meshctl node reboot --cancel",
 		            "its reboot has failed, so no machine reboots by itself: %s", n->reboot->message ?: "");
 	else if (n->reboot && !md_reboot_ended(n->reboot))
-		finding_add(out, FINDING_INFO, "reboot", name, NULL, "the leader reboots it: %s",
+		finding_add(out, FINDING_INFO, FOUND_REBOOT, name, NULL, "the leader reboots it: %s",
 		            n->reboot->message ?: md_reboot_state_names.names[n->reboot->state]);
 	else if (n->description.reboot_required)
-		finding_add(out, FINDING_INFO, "reboot", name, "meshctl node reboot --all --if-required",
+		finding_add(out, FINDING_INFO, FOUND_REBOOT, name, "meshctl node reboot --all --if-required",
 		            "it needs a reboot");
 }
 

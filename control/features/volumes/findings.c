@@ -9,7 +9,6 @@
 #include "control/model/volumes/volumes.h"
 #include "control/why/inquiry.h"
 
-#define CAUSE "volume"
 #define PER_KIND_MAX 20 /* Findings of each kind are limited, because a lost node may have hundreds of volumes. */
 
 static const char *ref_of(const struct store *s, const struct md_volume_copy *c)
@@ -43,7 +42,7 @@ static void add_waiting(const struct store *s, const struct md_task *t, struct f
 	struct wait_parts parts = md_task_wait_parts(t);
 	CLEAN_FREE char *advice = parts.advice_at ? xasprintf("to %s", why + parts.advice_at) : NULL;
 
-	finding_add(out, FINDING_ERROR, CAUSE, awaited_node(s, t), advice, "task %s.%llu %.*s", t->service_name,
+	finding_add(out, FINDING_ERROR, FOUND_VOLUME, awaited_node(s, t), advice, "task %s.%llu %.*s", t->service_name,
 	            (unsigned long long)t->slot, (int)parts.fact_len, why);
 }
 
@@ -59,7 +58,7 @@ static void find_waiting(const struct store *s, struct findings *out)
 	}
 
 	if (n > PER_KIND_MAX)
-		finding_add(out, FINDING_ERROR, CAUSE, NULL, "meshctl service ps SERVICE says for which",
+		finding_add(out, FINDING_ERROR, FOUND_VOLUME, NULL, "meshctl service ps SERVICE says for which",
 		            "%zu more tasks wait for a volume", n - PER_KIND_MAX);
 }
 
@@ -87,7 +86,7 @@ static size_t find_strays(const struct store *s, const struct md_volume *v, stru
 			continue;
 
 		struct finding *f =
-			finding_add(out, c->old ? FINDING_INFO : FINDING_WARNING, CAUSE, c->hostname, NULL,
+			finding_add(out, c->old ? FINDING_INFO : FINDING_WARNING, FOUND_VOLUME, c->hostname, NULL,
 		                    "it has data in volume %s that no task sees: service %s uses the copy on %s", title,
 		                    service, home->hostname);
 		finding_mend(f,
@@ -108,7 +107,7 @@ static size_t find_diverged(const struct store *s, const struct md_volume *v, st
 
 		const char *node = ref_of(s, c);
 		struct finding *f =
-			finding_add(out, FINDING_WARNING, CAUSE, c->hostname, NULL,
+			finding_add(out, FINDING_WARNING, FOUND_VOLUME, c->hostname, NULL,
 		                    "its copy of volume %s is diverged: it may have writes that no task sees", v->name);
 		finding_mend(f,
 		             "save them with meshctl volume backup --node %s %s FILE, and remove the copy: "
@@ -129,7 +128,7 @@ static void find_failing_moves(const struct store *s, struct findings *out)
 			return;
 
 		const char *to = store_node_name(s, m->to.s);
-		struct finding *f = finding_add(out, FINDING_WARNING, CAUSE, store_node_name(s, m->from.s), NULL,
+		struct finding *f = finding_add(out, FINDING_WARNING, FOUND_VOLUME, store_node_name(s, m->from.s), NULL,
 		                                "volume %s has not moved to %s: %s", m->volumes.v[0], to, m->error);
 		finding_mend(f, "fix that, and go on with meshctl volume move %s %s", m->volumes.v[0], to);
 	}
@@ -155,13 +154,13 @@ static size_t find_left_behind(const struct store *s, const struct md_volume *v,
 
 	if (v->path) {
 		struct finding *f = finding_add(
-			out, FINDING_WARNING, CAUSE, home->hostname, NULL,
+			out, FINDING_WARNING, FOUND_VOLUME, home->hostname, NULL,
 			"it is drained, and folder %s of service %s does not leave it by itself", v->path, service);
 		finding_mend(f, "end the drain, or take the folder elsewhere: meshctl volume move %s NODE", v->path);
 		return 1;
 	}
 
-	struct finding *f = finding_add(out, FINDING_WARNING, CAUSE, home->hostname, NULL,
+	struct finding *f = finding_add(out, FINDING_WARNING, FOUND_VOLUME, home->hostname, NULL,
 	                                "it is drained, and volume %s of service %s cannot leave it", v->name, service);
 	finding_mend(f, "meshctl volume move %s NODE says what a node lacks", v->name);
 	return 1;
@@ -174,9 +173,9 @@ static size_t find_missing(const struct store *s, const struct md_volume *v, str
 		if (!c->missing)
 			continue;
 
-		struct finding *f = finding_add(out, c->old ? FINDING_WARNING : FINDING_ERROR, CAUSE, c->hostname, NULL,
-		                                "volume %s is missing from its disk, and no command has removed it",
-		                                md_volume_title(v));
+		struct finding *f = finding_add(
+			out, c->old ? FINDING_WARNING : FINDING_ERROR, FOUND_VOLUME, c->hostname, NULL,
+			"volume %s is missing from its disk, and no command has removed it", md_volume_title(v));
 		finding_mend(f, "mount that disk. If the data is gone for good: meshctl volume rm --node %s %s",
 		             ref_of(s, c), md_volume_title(v));
 	}
@@ -206,7 +205,7 @@ static void find_status(void *arg, const struct volume_status *st)
 	int severity = severity_of(st);
 
 	if (search->found[severity] < PER_KIND_MAX)
-		finding_add(search->out, severity, CAUSE, st->node, st->mend, "%s", st->text);
+		finding_add(search->out, severity, FOUND_VOLUME, st->node, st->mend, "%s", st->text);
 	search->found[severity]++;
 }
 

@@ -83,7 +83,7 @@ void clones_report(const struct meshd *m, struct doctor_report *r)
 	for (size_t i = 0; i < ARRAY_SIZE(m->clones); i++) {
 		CLEAN_FREE char *text = recent(m, &m->clones[i]) ? clone_text(&m->clones[i]) : NULL;
 		if (text)
-			finding_add(&r->problems, FINDING_ERROR, "clone", NULL, WAY_OUT, "%s", text);
+			finding_add(&r->problems, FINDING_ERROR, FOUND_CLONE, NULL, WAY_OUT, "%s", text);
 	}
 }
 

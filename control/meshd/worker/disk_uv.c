@@ -199,7 +199,7 @@ void disk_report(struct disk *d, struct doctor_report *r)
 		return;
 	CLEAN_FREE char *why = disk_explain(&p->usage, &p->verdict, p->path);
 	finding_add(
-		&r->problems, full ? FINDING_ERROR : FINDING_WARNING, "disk", NULL,
+		&r->problems, full ? FINDING_ERROR : FINDING_WARNING, FOUND_DISK, NULL,
 		"free some space: `docker system df` there shows what takes it, and `meshctl image prune -a "
 		"--all-nodes` also removes unused images that were loaded or built. meshd --min-free sets the limit",
 		"its disk is %s, so it gets no %s: %s", md_disk_state_names.names[p->verdict.state],

@@ -26,12 +26,12 @@ static void check_forwarding(struct doctor_report *r, const struct dp_machine *k
 	static const char mend[] = "find what sets it (grep -r ip_forward /etc/sysctl.conf /etc/sysctl.d "
 				   "/usr/lib/sysctl.d) and let it be 1";
 	if (!k->forwarding)
-		finding_add(&r->problems, FINDING_ERROR, "forwarding", NULL, mend,
+		finding_add(&r->problems, FINDING_ERROR, FOUND_FORWARDING, NULL, mend,
 		            "net.ipv4.ip_forward is off and meshd cannot turn it on: published ports and the tasks' "
 		            "outbound connections are dead");
 	else if (k->forwarding_lost >= FIGHT)
 		finding_add(
-			&r->problems, FINDING_WARNING, "forwarding", NULL, mend,
+			&r->problems, FINDING_WARNING, FOUND_FORWARDING, NULL, mend,
 			"net.ipv4.ip_forward was turned off %u times since meshd began, and turned on again: each time "
 			"published ports were dead for a moment",
 			k->forwarding_lost);
@@ -42,7 +42,7 @@ static void check_ports(struct doctor_report *r, const struct dp_machine *k)
 	if (!k->ports || k->ports - k->ports_reserved >= PORTS_LEFT_MIN)
 		return;
 	finding_add(
-		&r->problems, k->ports == k->ports_reserved ? FINDING_ERROR : FINDING_WARNING, "source_ports", NULL,
+		&r->problems, k->ports == k->ports_reserved ? FINDING_ERROR : FINDING_WARNING, FOUND_SOURCE_PORTS, NULL,
 		"publish ports outside of net.ipv4.ip_local_port_range, or widen that range",
 		"of %u ports for the machine's own connections %u are published or reserved: connections fail when the "
 		"rest is "
@@ -67,7 +67,7 @@ static void check_links(struct doctor_report *r)
 			continue;
 		if (l->sll_hatype == ARPHRD_IPGRE || l->sll_hatype == ARPHRD_IP6GRE ||
 		    l->sll_hatype == ARPHRD_INFINIBAND)
-			finding_add(&r->problems, FINDING_WARNING, "link", NULL,
+			finding_add(&r->problems, FINDING_WARNING, FOUND_LINK, NULL,
 			            "if clients come that way: meshd --data-plane nft",
 			            "the eBPF driver does not serve clients of published ports on %s, a link of the "
 			            "type %s",
@@ -84,7 +84,7 @@ static void check_saved(struct doctor_report *r)
 		CLEAN_BUF struct buf text = { 0 };
 		if (!fs_read(files[i], SAVED_MAX, &text, NULL) &&
 		    strstr(buf_str(&text), "table netdev " NETWORK_MARK "_"))
-			finding_add(&r->problems, FINDING_WARNING, "firewall", NULL,
+			finding_add(&r->problems, FINDING_WARNING, FOUND_FIREWALL, NULL,
 			            "remove the tables 'netdev " NETWORK_MARK "_*' from the file",
 			            "%s has tables for links of meshd: before Linux 6.16 the whole file does not load "
 			            "at boot",
@@ -96,7 +96,7 @@ static void check_subnet(struct doctor_report *r, const struct dp_machine *k)
 {
 	if (k->subnet_taken)
 		finding_add(
-			&r->problems, FINDING_WARNING, "subnet", NULL,
+			&r->problems, FINDING_WARNING, FOUND_SUBNET, NULL,
 			"give the other network another subnet; or drain the node until this finding is gone, then its "
 			"tasks get another",
 			"another program has a route within the subnet of the tasks that are on no network: an address "
@@ -106,7 +106,7 @@ static void check_subnet(struct doctor_report *r, const struct dp_machine *k)
 static void check_pins(struct doctor_report *r, const struct dp_machine *k)
 {
 	if (k->pins_end)
-		finding_add(&r->problems, FINDING_ERROR, "pins", NULL,
+		finding_add(&r->problems, FINDING_ERROR, FOUND_PINS, NULL,
 		            "start meshd without PrivateTmp= and the like, or mount a bpffs there before",
 		            "the BPF filesystem in the daemon's run directory is in a mount namespace of its own: "
 		            "published "
@@ -118,7 +118,7 @@ static void check_confinement(struct doctor_report *r)
 {
 	int left_out = confined_probe();
 	if (left_out < 0)
-		finding_add(&r->problems, FINDING_ERROR, "confine", NULL,
+		finding_add(&r->problems, FINDING_ERROR, FOUND_CONFINE, NULL,
 		            "look at the machine's memory and its limit of processes, then restart meshd",
 		            "no confined process starts (%s), so tasks may get no DNS and nobody can join",
 		            strerror(-left_out));
@@ -131,14 +131,14 @@ static void check_confinement(struct doctor_report *r)
 		if (left_out & CONFINE_USER << i)
 			buf_printf(&kept, "%s%s", kept.len ? ", " : "", rights[i]);
 	finding_add(
-		&r->problems, FINDING_WARNING, "confine", NULL,
+		&r->problems, FINDING_WARNING, FOUND_CONFINE, NULL,
 		"use a kernel with seccomp filters, and run meshd with all of root's rights, outside of a container",
 		"the processes that read strangers' bytes cannot be fully confined here, and keep: %s", buf_str(&kept));
 }
 
 static void add_lack(void *report, const struct oci_lack *l)
 {
-	finding_add(&((struct doctor_report *)report)->problems, l->fatal ? FINDING_ERROR : FINDING_WARNING, l->check,
+	finding_add(&((struct doctor_report *)report)->problems, l->fatal ? FINDING_ERROR : FINDING_WARNING, finding_code_of(l->check),
 	            NULL, l->mend, "%s", l->text);
 }
 
@@ -181,9 +181,9 @@ void checks_run(const struct meshd *m, struct doctor_report *r)
 {
 	struct dp_machine k;
 	if (lost_log_uncertified(m))
-		finding_add(&r->problems, FINDING_ERROR, "log", NULL, LOST_LOG_CERTIFY, LOST_LOG_UNCERTIFIED);
+		finding_add(&r->problems, FINDING_ERROR, FOUND_LOG, NULL, LOST_LOG_CERTIFY, LOST_LOG_UNCERTIFIED);
 	if (lost_log(m->manager))
-		finding_add(&r->problems, FINDING_ERROR, "log", NULL, lost_log_advice(m->manager),
+		finding_add(&r->problems, FINDING_ERROR, FOUND_LOG, NULL, lost_log_advice(m->manager),
 		            "this manager's log is gone or shorter than what it has acknowledged, so it does not vote");
 	if (m->agent)
 		check_agent(r, m->agent);

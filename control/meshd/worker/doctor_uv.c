@@ -481,7 +481,7 @@ static void on_rule(void *arg, const struct traced_packet *p, const char *where,
 		add_rule(d, inner ? NULL : w, what, where, text);
 }
 
-static void on_problem(void *arg, int severity, const char *check, const char *text, const char *mend)
+static void on_problem(void *arg, int severity, enum finding_code check, const char *text, const char *mend)
 {
 	struct doctor *d = arg;
 	finding_add(&d->report.problems, severity, check, NULL, mend, "%s", text);

@@ -8,6 +8,7 @@
 
 #include "control/doctor/findings.h"
 #include "dataplane/parts/firewall/tracer.h"
+#include "control/findings/finding.h"
 
 struct meshd;
 struct rule_search;
@@ -16,8 +17,8 @@ struct rule_search;
 struct rule_search_ops {
 	/* Nullable; not called for the search's own probes. */
 	void (*on_rule)(void *arg, const struct traced_packet *p, const char *where, const char *rule);
-	/* check: "way_out", "door_firewall", or "firewall" for a problem of the search. */
-	void (*on_problem)(void *arg, int severity, const char *check, const char *text, const char *mend);
+	/* check: FOUND_WAY_OUT, FOUND_DOOR_FIREWALL, or FOUND_FIREWALL for a problem of the search. */
+	void (*on_problem)(void *arg, int severity, enum finding_code check, const char *text, const char *mend);
 	void (*done)(void *arg);
 };
 /* c->mark and c->self are filled in. NULL: no other program has rules here. */

@@ -55,7 +55,7 @@ static void tell_way_out(struct rule_search *s, const struct traced_drop *d, con
 		xasprintf("tasks have no outbound access%s (tried: %s port %u, from %s): on it %s drops it: %s",
 	                  six ? " by IPv6" : "", d->packet.protocol == IPPROTO_TCP ? "tcp" : "udp", d->packet.port,
 	                  ip_addr_format(&d->packet.from, from), where, rule);
-	s->ops->on_problem(s->arg, six ? FINDING_WARNING : FINDING_ERROR, "way_out", text, mend);
+	s->ops->on_problem(s->arg, six ? FINDING_WARNING : FINDING_ERROR, FOUND_WAY_OUT, text, mend);
 }
 
 /* Unlike published ports, the proxy is a program of the machine, so the rules of the input hook hold for it. */
@@ -68,7 +68,7 @@ static void tell_door(struct rule_search *s, const struct traced_drop *d, const 
 		xasprintf("clients do not reach the front door at port %u: on the node %s drops them: %s",
 	                  d->packet.port, where, rule);
 	s->ops->on_problem(
-		s->arg, FINDING_WARNING, "door_firewall", text,
+		s->arg, FINDING_WARNING, FOUND_DOOR_FIREWALL, text,
 		is_of_firewalld(d)
 			? "firewall-cmd --permanent --add-service=http --add-service=https && firewall-cmd --reload"
 			: "open the TCP ports 80 and 443 for your clients; with ufw: ufw allow mesh-door");
@@ -123,7 +123,7 @@ static void tell_no_listing(const struct rule_search *s, int code, struct buf *e
 {
 	CLEAN_FREE char *why = nft_failure(code, errout);
 	CLEAN_FREE char *text = xasprintf("its firewall rules are named only by their handles: %s", why);
-	s->ops->on_problem(s->arg, FINDING_WARNING, "firewall", text,
+	s->ops->on_problem(s->arg, FINDING_WARNING, FOUND_FIREWALL, text,
 	                   code == UV_ENOENT ? "install the package nftables"
 	                   : code > 128 ? "upgrade nftables: older versions crash on sets that newer ones have written"
 	                                : "see what 'nft list ruleset' says there");
@@ -173,7 +173,7 @@ static void on_tick(uv_timer_t *timer)
 	if (s->tracer)
 		tracer_close(TAKE(s->tracer), &s->drops);
 	else
-		s->ops->on_problem(s->arg, FINDING_WARNING, "firewall", s->failure.msg,
+		s->ops->on_problem(s->arg, FINDING_WARNING, FOUND_FIREWALL, s->failure.msg,
 		                   "tracing needs nftables, and Linux 5.12 or later");
 	if (s->drops.len)
 		list_ruleset(s);

@@ -286,11 +286,11 @@ static void on_drop(void *arg, const struct dp_event *e, const struct mesh_err *
 
 /* ---- the firewall ---- */
 
-static void on_problem(void *arg, int severity, const char *check, const char *text, const char *mend)
+static void on_problem(void *arg, int severity, enum finding_code check, const char *text, const char *mend)
 {
 	struct why_probe *l = arg;
 	(void)severity;
-	for (size_t i = 0; i < l->tasks.len && streq(check, "way_out") && !l->tasks.data[i]->facts.blocked; i++) {
+	for (size_t i = 0; i < l->tasks.len && check == FOUND_WAY_OUT && !l->tasks.data[i]->facts.blocked; i++) {
 		str_set(&l->tasks.data[i]->facts.blocked, text);
 		str_set(&l->tasks.data[i]->facts.unblock, mend);
 	}

@@ -26,7 +26,7 @@ static bool has_program(const char *name)
 static void check_program(const char *name, struct findings *out)
 {
 	if (!has_program(name))
-		finding_mend(finding_add(out, FINDING_WARNING, "backup", NULL, NULL,
+		finding_mend(finding_add(out, FINDING_WARNING, FOUND_BACKUP, NULL, NULL,
 		                         "this manager lacks %s, so backups fail while it leads", name),
 		             "apt install %s", name);
 }

@@ -270,7 +270,7 @@ static void of_cluster(const struct store *s, int64_t now, struct findings *out)
 
 	route_list_all(s, &l);
 	LIST_EACH(&l.problems, const struct route_problem, p)
-		finding_add(out, FINDING_ERROR, "proxy", p->hostname,
+		finding_add(out, FINDING_ERROR, FOUND_PROXY, p->hostname,
 		            "fix that on the node; meshd keeps trying, and needs no restart", "its front door: %s",
 		            p->text);
 }
