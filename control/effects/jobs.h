@@ -12,6 +12,7 @@
 #include "control/model/wire/wire.h"
 #include "control/process/child_uv.h"
 #include "control/rpc/ask.h"
+#include "control/effects/post.h"
 
 /* All is borrowed. */
 struct jobs_env {
@@ -27,17 +28,19 @@ struct jobs_env {
 	void (*wake_at)(void *arg, int64_t at); /* asks for a pass of the leader */
 	void *arg;
 	const char *state_dir;
+	struct api *const *api; /* What it points to may be NULL. */
 };
 
 /* The jobs of one feature. */
 struct runner {
 	const struct jobs_env *env;
 	const struct feature_jobs *hooks;
-	int64_t due;   /* when it needs a pass; any hook may lower it. 0: now, as at first and after a refusal */
-	int64_t now;   /* of its last pass */
-	bool set_back; /* the clock was set back before that pass */
-	bool in_tx;    /* the transaction under way has that pass */
-	void *data;    /* its own state: hooks.size bytes, zero at first */
+	int64_t due;         /* when it needs a pass; any hook may lower it. 0: now, as at first and after a refusal */
+	int64_t now;         /* of its last pass */
+	bool set_back;       /* the clock was set back before that pass */
+	bool in_tx;          /* the transaction under way has that pass */
+	void *data;          /* its own state: hooks.size bytes, zero at first */
+	struct map webhooks; /* These belong to webhooks.h. */
 };
 
 struct feature_jobs {
@@ -53,6 +56,14 @@ struct feature_jobs {
 	void (*on_event)(struct runner *r, const struct store_event *ev);
 	void (*on_status)(struct runner *r, const struct wire_status *status);
 	void (*check)(const struct runner *r, struct findings *out);
+
+	/* Adds the oldest post of each of its webhooks that has one (webhooks.h). It is called before each pass. */
+	void (*posts)(struct runner *r, struct posts *out);
+	/*
+	 * Takes the result of an attempt. error is NULL if the receiver has taken the post, and last says that no attempt follows.
+	 * Returns true if it has put that into tx. It then gets the result again unless tx is applied.
+	 */
+	bool (*posted)(struct runner *r, struct store_tx *tx, const struct post *p, const char *error, bool last);
 };
 
 static inline void runner_due(struct runner *r, int64_t at)

@@ -6,6 +6,7 @@
 #include "base/os/fs.h"
 #include "base/core/mem.h"
 #include "control/manager/store/restoring.h"
+#include "control/effects/webhooks.h"
 
 struct jobs {
 	struct jobs_env env;
@@ -207,6 +208,8 @@ int64_t jobs_pass(struct jobs *all, struct store_tx *tx)
 		if (r->hooks->rests_in_drill && restoring_is_drill(all->env.store))
 			continue;
 		r->in_tx = true;
+		if (r->hooks->posts)
+			webhooks_pass(r, tx);
 		r->hooks->pass(r, tx);
 	}
 	return next_due(all);
@@ -214,13 +217,15 @@ int64_t jobs_pass(struct jobs *all, struct store_tx *tx)
 
 void jobs_settled(struct jobs *all, bool applied)
 {
-	RUNNERS_EACH(all, r, settled) {
+	RUNNERS_EACH(all, r, pass) {
 		if (!r->in_tx)
 			continue;
 		r->in_tx = false;
 		if (!applied)
 			r->due = 0;
-		r->hooks->settled(r, applied);
+		webhooks_settled(r, applied);
+		if (r->hooks->settled)
+			r->hooks->settled(r, applied);
 	}
 	wake(all);
 }
@@ -265,6 +270,7 @@ void jobs_close(struct jobs *all)
 		return;
 	store_unwatch(all->env.store, on_store, all);
 	RUNNERS_EACH(all, r, close) {
+		webhooks_close(r);
 		r->hooks->close(r);
 		free(r->data);
 	}

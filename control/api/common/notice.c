@@ -3,9 +3,12 @@
 
 #include <ctype.h>
 
-#include "base/os/clock.h"
 #include "control/api/common/push.h"
 #include "control/manager/store/secret_text.h"
+
+#define LEFT_ANGLE "\u2039"
+#define RIGHT_ANGLE "\u203a"
+#define ZERO_WIDTH_SPACE "\u200b"
 
 int notice_check(const struct store *s, const struct md_notify *n, struct mesh_err *err)
 {
@@ -20,29 +23,49 @@ int notice_check(const struct store *s, const struct md_notify *n, struct mesh_e
 	                 "a webhook's URL begins with https:// or http://, has no spaces, and at most 4096 bytes");
 }
 
-int notice_input(const struct store *s, const struct md_notify *n, const char *json, struct buf *out,
-                 struct mesh_err *err)
+void notice_post(const struct store *s, const struct md_notify *n, const char *json, const struct post *about,
+                 struct posts *out)
 {
+	struct post *p = LIST_ADD(out);
+	sch_copy(&post_schema, p, about);
+	p->url = xstrdup(n->url);
+	p->body = xstrdup(json);
+	p->attempts = n->attempts;
+
+	struct mesh_err err = { 0 };
 	char *secret;
-	int rc = secret_text(s, n->secret, &secret, err);
+	if (secret_text(s, n->secret, &secret, &err))
+		p->refusal = xstrdup(err.msg);
 	CLEAN_FREE char *signature = secret ? push_signature(secret, json, strlen(json)) : NULL;
-	buf_printf(out, "%s\n%s%s\n%s", n->url, secret ? "X-Hub-Signature-256: " : "", signature ?: "", json);
+	if (signature)
+		p->header = xasprintf("X-Hub-Signature-256: %s", signature);
 	free_secret(secret);
-	return rc;
 }
 
-bool notice_attempted(struct md_notify *n, const char *error)
+void notice_attempted(struct md_notify *n, const char *error, bool last)
 {
 	str_set(&n->error, error);
-	if (error && ++n->attempts < NOTICE_ATTEMPTS)
-		return false;
-	n->attempts = 0;
-	return true;
+	n->attempts = last ? 0 : n->attempts + 1;
 }
 
-int64_t notice_delay_ns(const struct md_notify *n)
+/*
+ * Slack reads mentions and links between angle brackets. Mattermost and Discord read them after an "@" that begins a word.
+ * Their ways to escape these differ, so the characters are replaced or parted from what follows.
+ */
+void notice_put_text(struct buf *out, const char *text)
 {
-	return n && n->attempts + 1 < NOTICE_ATTEMPTS ? NS_PER_SEC << 2 * n->attempts : 0;
+	for (const char *p = text; *p; p++) {
+		bool begins_word = p == text || !isalnum((unsigned char)p[-1]);
+		if (*p == '<')
+			buf_puts(out, LEFT_ANGLE);
+		else if (*p == '>')
+			buf_puts(out, RIGHT_ANGLE);
+		else
+			buf_put(out, p, 1);
+
+		if ((*p == '@' && begins_word) || (*p == '`' && p[1] == '`'))
+			buf_puts(out, ZERO_WIDTH_SPACE);
+	}
 }
 
 char *notice_origin(const char *url)

@@ -4,17 +4,16 @@
 
 #include "control/manager/store/store.h"
 #include "control/model/stacks/follow.h"
-
-#define NOTICE_ATTEMPTS 6 /* of one post */
+#include "control/effects/post.h"
 
 /* Checks the URL and the secret. */
 int notice_check(const struct store *s, const struct md_notify *n, struct mesh_err *err) MESH_MUST_CHECK;
-/* Writes the input of "mesh-registry post". */
-int notice_input(const struct store *s, const struct md_notify *n, const char *json, struct buf *out,
-                 struct mesh_err *err) MESH_MUST_CHECK;
-/* Stores the result of an attempt; error NULL: the receiver has taken it. False: another attempt follows. */
-bool notice_attempted(struct md_notify *n, const char *error);
-/* The time until the next attempt, if the present one fails. 0: it is the last. */
-int64_t notice_delay_ns(const struct md_notify *n);
+/* Adds a post of the JSON to the webhook, signed if that has a secret. about has the post's id, time and number. */
+void notice_post(const struct store *s, const struct md_notify *n, const char *json, const struct post *about,
+                 struct posts *out);
+/* Stores the result of an attempt. error is NULL if the receiver has taken the post, and last says that none follows. */
+void notice_attempted(struct md_notify *n, const char *error, bool last);
+/* Appends users' text so that a chat finds no mention, link or end of a code block in it. */
+void notice_put_text(struct buf *out, const char *text);
 /* The URL without its login and path, either of which may be a token. The caller frees it. */
 char *notice_origin(const char *url);

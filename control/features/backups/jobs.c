@@ -10,16 +10,13 @@
 #include "control/model/objects/levels.h"
 
 #define RUN_S (48 * 3600)
-#define POST_S 60
 #define TEXT_MAX 500
 #define POLL_NS (250 * NS_PER_MS)
 #define POLLS_MAX 120 /* The wait has a limit, because a node that keeps losing its connection stays ready. */
 
 struct backups {
-	struct job *run, *post;
-	bool run_in_tx, post_in_tx; /* The job's result is in the transaction under way. */
-	int64_t event_at;           /* The post is about the event of this time. */
-	int64_t post_due;
+	struct job *run;
+	bool run_in_tx;           /* The run's result is in the transaction under way. */
 	unsigned polls;           /* The run has been put off this often for an unconnected node. */
 	char *progress, *waiting; /* The run has said this last. */
 };
@@ -145,84 +142,54 @@ static void pass_run(struct runner *r, const struct md_backup *b, struct store_t
 		store_progress(jobs, b, tx);
 }
 
-static void start_post(struct runner *r, const struct md_backup *b)
+static void posts(struct runner *r, struct posts *out)
 {
-	static const char *const argv[] = { "mesh-registry", "post", NULL };
-	struct backups *jobs = r->data;
-	CLEAN_BUF struct buf json = { 0 };
-	struct buf input = { 0 };
-	struct mesh_err err = { 0 };
-
-	jobs->event_at = backup_notice(b, r->now, &json);
-	if (!jobs->event_at)
+	const struct md_backup *b = backup_get(r->env->store);
+	if (!b || !b->notify)
 		return;
-
-	int rc = notice_input(r->env->store, b->notify, buf_str(&json), &input, &err);
-	if (rc)
-		jobs->post = job_refused(r, err.msg);
-	else
-		jobs->post = job_spawn(r, &(struct job_spec){ argv, .seconds = POST_S, .input = &input });
-	buf_fini_secret(&input);
-}
-
-static void end_post(struct runner *r, struct store_tx *tx)
-{
-	struct backups *jobs = r->data;
-	struct md_backup *b = store_tx_edit(tx, STORE_BACKUP, MD_BACKUP_ID);
-	const char *error = jobs->post->error;
-
-	jobs->post_due = error ? r->now + notice_delay_ns(b->notify) : 0;
-	jobs->post_in_tx = true;
-	if (notice_attempted(b->notify, error))
-		b->notify->failure = jobs->event_at;
-}
-
-static void pass_post(struct runner *r, const struct md_backup *b, struct store_tx *tx)
-{
-	struct backups *jobs = r->data;
 	if (!backup_is_late(b, r->now))
 		runner_due(r, b->status.due_at + BACKUP_LATE_NS);
 
-	if (!jobs->post) {
-		if (jobs->post_due > r->now && !r->set_back)
-			runner_due(r, jobs->post_due);
-		else
-			start_post(r, b);
-	}
+	CLEAN_BUF struct buf json = { 0 };
+	int64_t at = backup_notice(b, r->now, &json);
+	if (at)
+		notice_post(r->env->store, b->notify, buf_str(&json), &(struct post){ .id = (char[]){ MD_BACKUP_ID }, .at = at }, out);
+}
 
-	if (jobs->post && jobs->post->ended)
-		end_post(r, tx);
+static bool posted(struct runner *r, struct store_tx *tx, const struct post *p, const char *error, bool last)
+{
+	struct md_backup *b = store_tx_edit(tx, STORE_BACKUP, MD_BACKUP_ID);
+	(void)r;
+
+	notice_attempted(b->notify, error, last);
+	if (last)
+		b->notify->failure = p->at;
+	return true;
 }
 
 static void pass(struct runner *r, struct store_tx *tx)
 {
 	const struct md_backup *b = backup_get(r->env->store);
-	if (!b)
-		return;
-
-	pass_run(r, b, tx);
-	if (b->notify)
-		pass_post(r, b, tx);
+	if (b)
+		pass_run(r, b, tx);
 }
 
 static void settled(struct runner *r, bool applied)
 {
 	struct backups *jobs = r->data;
-	if (applied && jobs->run_in_tx)
-		drop_run(jobs);
-	if (applied && jobs->post_in_tx)
-		job_free(TAKE(jobs->post));
+	if (!jobs->run_in_tx)
+		return;
 
-	if (jobs->run_in_tx || jobs->post_in_tx)
-		r->due = 0;
-	jobs->run_in_tx = jobs->post_in_tx = false;
+	if (applied)
+		drop_run(jobs);
+	jobs->run_in_tx = false;
+	r->due = 0;
 }
 
 static void close_all(struct runner *r)
 {
 	struct backups *jobs = r->data;
 	drop_run(jobs);
-	job_free(jobs->post);
 	*jobs = (struct backups){ 0 };
 }
 
@@ -254,4 +221,6 @@ const struct feature_jobs backups_jobs = {
 	.close = close_all,
 	.settled = settled,
 	.on_event = on_event,
+	.posts = posts,
+	.posted = posted,
 };

@@ -2,26 +2,23 @@
 /* The leader's polls, deploys and posts for stacks that follow a repository. */
 #include "base/os/clock.h"
 #include "base/os/log.h"
-#include "control/api/common/notice.h"
 #include "control/effects/jobs.h"
 #include "control/features/follow/fetch.h"
 #include "control/features/follow/webhook.h"
-#include "control/manager/store/restoring.h"
 #include "control/model/json.h"
 #include "control/model/wire/tasks.h"
 
 #define RETRY_NS (60 * NS_PER_SEC) /* A failed fetch is repeated after this time at the latest. */
 
-enum job_kind { JOB_POLL, JOB_DEPLOY, JOB_POST, JOB_KIND_MAX };
+enum job_kind { JOB_POLL, JOB_DEPLOY, JOB_KIND_MAX };
 static const struct {
 	unsigned at_once, seconds;
 } limits[JOB_KIND_MAX] = {
 	[JOB_POLL] = { .at_once = 16, .seconds = 60 },
 	[JOB_DEPLOY] = { .at_once = 3, .seconds = 3600 },
-	[JOB_POST] = { .at_once = 8, .seconds = 60 },
 };
 
-/* A queue runs one job at a time. */
+/* The queue of a stack runs one job at a time. */
 struct queue {
 	struct job *job;
 	enum job_kind kind;
@@ -30,13 +27,8 @@ struct queue {
 	int64_t due;
 };
 
-struct stack {
-	struct queue fetch, post;
-	struct webhook_event event; /* The present post is about this event. */
-};
-
 struct follower {
-	struct map stacks; /* This maps the id of an md_follow to its struct stack. */
+	struct map stacks; /* This maps the id of an md_follow to its struct queue. */
 	unsigned jobs[JOB_KIND_MAX];
 };
 
@@ -50,22 +42,13 @@ static void drop_job(struct queue *q)
 
 static struct job *spawn(struct runner *r, enum job_kind kind, const struct md_follow *f)
 {
-	static const char *const fetch[] = { "meshctl", "stack", "follow-job", NULL };
-	static const char *const post[] = { "mesh-registry", "post", NULL };
+	static const char *const argv[] = { "meshctl", "stack", "follow-job", NULL };
 	struct buf input = { 0 };
-	struct job_spec spec = { .seconds = limits[kind].seconds, .input = &input };
+	const struct job_spec spec = { argv, .seconds = limits[kind].seconds, .input = &input };
 	struct mesh_err err = { 0 };
-	int rc;
 
-	if (kind == JOB_POST) {
-		spec.argv = post;
-		rc = webhook_input(r->env->store, f, &input, &err);
-	} else {
-		CLEAN_FREE char *folder = xasprintf("%s/checkout", r->env->run_dir);
-		spec.argv = fetch;
-		rc = follow_job_input(r->env->store, f, folder, &input, &err);
-	}
-
+	CLEAN_FREE char *folder = xasprintf("%s/checkout", r->env->run_dir);
+	int rc = follow_job_input(r->env->store, f, folder, &input, &err);
 	struct job *job = rc ? job_refused(r, err.msg) : job_spawn(r, &spec);
 	buf_fini_secret(&input);
 	return job;
@@ -124,31 +107,29 @@ static void pass_fetch(struct runner *r, struct queue *q, const struct md_follow
 		q->due = r->now + f->repository->interval;
 }
 
-static void pass_post(struct runner *r, struct stack *s, const struct md_follow *f, struct store_tx *tx)
-{
-	struct queue *q = &s->post;
-	if (q->job && q->job->ended) {
-		webhook_posted(tx, f, &s->event, q->job->error);
-		q->in_tx = true;
-		q->due = q->job->error ? r->now + notice_delay_ns(f->notify) : 0;
-	}
-
-	if (!q->job && webhook_next(r->env->store, f, &s->event))
-		start(r, q, JOB_POST, f);
-}
-
 static void pass(struct runner *r, struct store_tx *tx)
 {
 	struct follower *follower = r->data;
 	STORE_EACH(r->env->store, STORE_FOLLOW, struct md_follow, f) {
-		struct stack *s = MAP_ENSURE(&follower->stacks, f->meta.id, struct stack);
+		struct queue *q = MAP_ENSURE(&follower->stacks, f->meta.id, struct queue);
 		if (r->set_back)
-			s->fetch.due = s->post.due = 0;
-		if (!restoring_is_drill(r->env->store))
-			pass_post(r, s, f, tx);
+			q->due = 0;
 		if (!follow_is_held(r->env->store, f))
-			pass_fetch(r, &s->fetch, f, tx);
+			pass_fetch(r, q, f, tx);
 	}
+}
+
+static void posts(struct runner *r, struct posts *out)
+{
+	STORE_EACH(r->env->store, STORE_FOLLOW, struct md_follow, f)
+		webhook_next(r->env->store, f, out);
+}
+
+static bool posted(struct runner *r, struct store_tx *tx, const struct post *p, const char *error, bool last)
+{
+	(void)r;
+	webhook_posted(tx, p, error, last);
+	return true;
 }
 
 static void settle(struct runner *r, struct queue *q, bool applied)
@@ -165,11 +146,8 @@ static void settle(struct runner *r, struct queue *q, bool applied)
 static void settled(struct runner *r, bool applied)
 {
 	struct follower *follower = r->data;
-	MAP_FOREACH(&follower->stacks, e) {
-		struct stack *s = e->value;
-		settle(r, &s->fetch, applied);
-		settle(r, &s->post, applied);
-	}
+	MAP_FOREACH(&follower->stacks, e)
+		settle(r, e->value, applied);
 }
 
 /* ---- news ---- */
@@ -183,20 +161,19 @@ static void on_status(struct runner *r, const struct wire_status *status)
 		if (!f)
 			continue;
 
-		struct stack *s = MAP_ENSURE(&follower->stacks, f->meta.id, struct stack);
-		s->fetch.due = 0;
+		struct queue *q = MAP_ENSURE(&follower->stacks, f->meta.id, struct queue);
+		q->due = 0;
 		r->due = 0;
 	}
 }
 
-static void stack_free(struct stack *s)
+static void queue_free(struct queue *q)
 {
-	drop_job(&s->fetch);
-	drop_job(&s->post);
-	free(s);
+	drop_job(q);
+	free(q);
 }
 
-static void on_changed(struct stack *s, const struct md_follow *old, const struct md_follow *new)
+static void on_changed(struct queue *q, const struct md_follow *old, const struct md_follow *new)
 {
 	const struct md_follow_status *st = &new->status;
 	bool state_changed = old->status.state != st->state || !streq(old->status.commit, st->commit);
@@ -204,11 +181,9 @@ static void on_changed(struct stack *s, const struct md_follow *old, const struc
 	bool begins_build = follow_builds(st) && !follow_builds(&old->status);
 
 	if (interrupted)
-		drop_job(&s->fetch);
+		drop_job(q);
 	if (interrupted || begins_build)
-		s->fetch.due = 0;
-	if (!new->notify || !new->notify->attempts)
-		s->post.due = 0;
+		q->due = 0;
 
 	if (state_changed && new->repository)
 		log_info("a followed stack has a new state stack=%s state=%s commit=%.12s", new->stack,
@@ -228,20 +203,20 @@ static void on_event(struct runner *r, const struct store_event *ev)
 
 	r->due = 0;
 	const struct md_follow *old = ev->old;
-	struct stack *s = old ? map_get(&follower->stacks, old->meta.id) : NULL;
-	if (!s)
+	struct queue *q = old ? map_get(&follower->stacks, old->meta.id) : NULL;
+	if (!q)
 		return;
 
 	if (ev->new)
-		on_changed(s, old, ev->new);
+		on_changed(q, old, ev->new);
 	else
-		stack_free(map_del(&follower->stacks, old->meta.id));
+		queue_free(map_del(&follower->stacks, old->meta.id));
 }
 
 static void close_all(struct runner *r)
 {
 	struct follower *follower = r->data;
-	map_fini_with(&follower->stacks, stack_free);
+	map_fini_with(&follower->stacks, queue_free);
 }
 
 const struct feature_jobs follow_jobs = {
@@ -251,4 +226,6 @@ const struct feature_jobs follow_jobs = {
 	.settled = settled,
 	.on_event = on_event,
 	.on_status = on_status,
+	.posts = posts,
+	.posted = posted,
 };

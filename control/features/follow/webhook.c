@@ -22,22 +22,6 @@ static const struct md_release *next_release(const struct store *s, const struct
 	return next;
 }
 
-bool webhook_next(const struct store *s, const struct md_follow *f, struct webhook_event *out)
-{
-	if (!f->notify)
-		return false;
-
-	const struct md_release *r = next_release(s, f);
-	if (r) {
-		*out = (struct webhook_event){ .release = r->number };
-		return true;
-	}
-
-	*out = (struct webhook_event){ .failure = f->status.since };
-	bool build_failed = f->status.state == MD_FOLLOW_FAILED && !f->status.release;
-	return build_failed && f->status.since != f->notify->failure;
-}
-
 static void put_release(struct jw *w, const struct md_release *r)
 {
 	const char *state = md_release_state_names.names[r->state];
@@ -60,40 +44,52 @@ static void put_release(struct jw *w, const struct md_release *r)
 	jw_kstr(w, "Author", r->author);
 	jw_kint(w, "RollbackOf", (int64_t)r->rollback_of);
 	jw_ktime(w, "EndedAt", r->ended_at);
-	jw_kstr(w, "text", buf_str(&text));
+
+	CLEAN_BUF struct buf safe = { 0 };
+	notice_put_text(&safe, buf_str(&text));
+	jw_kstr(w, "text", buf_str(&safe));
 }
 
-int webhook_input(const struct store *s, const struct md_follow *f, struct buf *out, struct mesh_err *err)
+void webhook_next(const struct store *s, const struct md_follow *f, struct posts *out)
 {
+	if (!f->notify)
+		return;
+
+	/* A commit that has failed before its release is posted like one without a number. */
 	const struct md_release failure = { .stack = f->stack,
 		                            .commit = f->status.commit,
 		                            .state = MD_RELEASE_FAILED,
 		                            .message = f->status.message,
 		                            .ended_at = f->status.since };
-
-	struct jw w = jw_begin('{');
-	put_release(&w, next_release(s, f) ?: &failure);
-	jw_close(&w, '}');
-
-	int rc = notice_input(s, f->notify, buf_str(&w.b), out, err);
-	buf_fini(&w.b);
-	return rc;
-}
-
-void webhook_posted(struct store_tx *tx, const struct md_follow *f, const struct webhook_event *e, const char *error)
-{
-	struct md_follow *edited = store_tx_edit(tx, STORE_FOLLOW, f->meta.id);
-	struct md_notify *n = edited->notify;
-	if (!n)
+	bool build_failed = f->status.state == MD_FOLLOW_FAILED && !f->status.release;
+	const struct md_release *r = next_release(s, f);
+	if (!r && build_failed && f->status.since != f->notify->failure)
+		r = &failure;
+	if (!r)
 		return;
 
-	bool was_last_attempt = notice_attempted(n, error);
-	if (!was_last_attempt)
+	struct jw w = jw_begin('{');
+	put_release(&w, r);
+	jw_close(&w, '}');
+
+	const struct post about = { .id = (char *)(uintptr_t)f->meta.id, .at = r->ended_at, .number = r->number };
+	notice_post(s, f->notify, buf_str(&w.b), &about, out);
+	buf_fini(&w.b);
+}
+
+void webhook_posted(struct store_tx *tx, const struct post *p, const char *error, bool last)
+{
+	struct md_follow *f = store_tx_edit(tx, STORE_FOLLOW, p->id);
+	if (!f || !f->notify)
+		return;
+
+	notice_attempted(f->notify, error, last);
+	if (!last)
 		return;
 
 	const struct md_release *next = next_release(store_tx_base(tx), f);
-	if (next && next->number == e->release)
-		n->release = e->release;
-	if (e->failure)
-		n->failure = e->failure;
+	if (!p->number)
+		f->notify->failure = p->at;
+	else if (next && next->number == p->number)
+		f->notify->release = p->number;
 }

@@ -12,12 +12,19 @@ static size_t discard(char *p, size_t size, size_t n, void *arg)
 	return size * n;
 }
 
-static CURLcode post(CURL *h, const char *url, const char *header, const char *body)
+/* ntfy would show the JSON itself. Its template picks the text without Markdown, and other receivers ignore it. */
+static struct curl_slist *headers_of_json(const char *own)
 {
 	struct curl_slist *headers = curl_slist_append(NULL, "Content-Type: application/json");
+	headers = curl_slist_append(headers, "X-Template: yes");
+	headers = curl_slist_append(headers, "X-Message: {{if .Plain}}{{.Plain}}{{else}}{{.text}}{{end}}");
+	return *own ? curl_slist_append(headers, own) : headers;
+}
+
+static CURLcode post(CURL *h, const char *url, const char *header, const char *body)
+{
+	struct curl_slist *headers = *body ? headers_of_json(header) : NULL;
 	struct trust trust;
-	if (*header)
-		headers = curl_slist_append(headers, header);
 	trust_init(&trust, "");
 	transport_confine();
 	trust_apply(&trust, h);
@@ -26,7 +33,8 @@ static CURLcode post(CURL *h, const char *url, const char *header, const char *b
 	curl_easy_setopt(h, CURLOPT_PROTOCOLS_STR, "http,https");
 	curl_easy_setopt(h, CURLOPT_USERAGENT, "meshd");
 	curl_easy_setopt(h, CURLOPT_HTTPHEADER, headers);
-	curl_easy_setopt(h, CURLOPT_POSTFIELDS, body);
+	if (*body)
+		curl_easy_setopt(h, CURLOPT_POSTFIELDS, body);
 	curl_easy_setopt(h, CURLOPT_TIMEOUT, TIMEOUT_S);
 	curl_easy_setopt(h, CURLOPT_WRITEFUNCTION, discard);
 	CURLcode code = curl_easy_perform(h);
@@ -39,12 +47,15 @@ int post_main(void)
 {
 	CLEAN_FREE char *input = NULL;
 	long status = 0;
+	curl_off_t wait_s = 0;
 	char *body = getdelim(&input, &(size_t){ 0 }, '\0', stdin) > 0 ? input : NULL;
 	const char *url = strsep(&body, "\n"), *header = strsep(&body, "\n");
 	CURL *h = curl_easy_init();
 	CURLcode code = h && body ? post(h, url, header, body) : CURLE_FAILED_INIT;
 	curl_easy_getinfo(h, CURLINFO_RESPONSE_CODE, &status);
+	curl_easy_getinfo(h, CURLINFO_RETRY_AFTER, &wait_s);
 	curl_easy_cleanup(h);
+	printf("%ld %lld\n", status, (long long)wait_s);
 	if (status / 100 == 2)
 		return 0;
 	if (status)

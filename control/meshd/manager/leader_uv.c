@@ -304,7 +304,7 @@ static struct jobs *open_jobs(struct manager *mgr)
 	const struct options *opt = mgr->m->opt;
 	return jobs_open(&(struct jobs_env){ mgr->m->loop, mgr->store, mgr->orch, mgr->disp, mgr->mux, &mgr->m->rng,
 	                                     opt->run, opt->shim, opt->socket, opt->acme_dns_program, opt->public_acme,
-	                                     on_feature_due, mgr, opt->state });
+	                                     on_feature_due, mgr, opt->state, &mgr->m->api });
 }
 
 void leader_set(struct manager *mgr, bool leads)

@@ -159,8 +159,8 @@ static void only_a_missing_image_gives_a_commit_further_attempts(void **state)
 static void a_post_is_given_up(void **state)
 {
 	struct store *s = cluster_at(MD_RELEASES_LEVEL);
-	struct webhook_event e;
-	unsigned posts = 0;
+	struct posts next = { 0 };
+	unsigned attempts = 0;
 	(void)state;
 	assert_int_equal(follow(s, "/a"), 0);
 	struct store_tx *tx = begin(s);
@@ -170,13 +170,17 @@ static void a_post_is_given_up(void **state)
 	CLEAN_FREE char *origin = notice_origin(shop(s)->notify->url);
 	assert_string_equal(origin, "https://h:1");
 	ends(s, (struct follow_result){ S("a") });
-	assert_false(webhook_next(s, shop(s), &e));
+	webhook_next(s, shop(s), &next);
+	assert_int_equal(next.n, 0);
 	ends(s, (struct follow_result){ .error = S("no"), .final = true });
-	for (; posts < 100 && webhook_next(s, shop(s), &e); posts++) {
-		webhook_posted(tx = begin(s), shop(s), &e, "refused");
+	for (webhook_next(s, shop(s), &next); attempts < 100 && next.n; webhook_next(s, shop(s), &next)) {
+		const struct post_result refused = { "refused", 400 };
+		webhook_posted(tx = begin(s), next.v, refused.error, post_is_over(next.v, &refused, next.v->at));
 		commit_tx(s, tx);
+		sch_list_clear(&post_schema, &next);
+		attempts++;
 	}
-	assert_int_equal(posts, NOTICE_ATTEMPTS);
+	assert_int_equal(attempts, POST_ATTEMPTS);
 	store_free(s);
 }
 
