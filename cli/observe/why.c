@@ -164,7 +164,7 @@ const struct command cmd_why = {
 	.summary = "Say what is wrong with a service, task, stack or node, and how to fix it",
 	.more = "Looks at errors and exit codes of tasks, their logs, health checks and sockets, at what rules\n"
 		"out each node, at names that tasks ask for in vain, at dropped packets, and at updates. Of a\n"
-		"service that is well it says how traffic reaches it. Without NAME it looks at all services.\n"
+		"service that is well it says how traffic reaches it. Without NAME it looks at the whole cluster.\n"
 		"\n"
 		"The nodes connect to its TCP ports and its names, and the answer says what was checked.\n"
 		"Programs see no client, and services that may sleep are left alone.\n"

@@ -33,15 +33,31 @@ static void print_text(FILE *to, const char *mark, const char *text)
 	} while (*text);
 }
 
+const char *finding_since(const json_t *finding, char out[FINDING_SINCE_MAX])
+{
+	int64_t since;
+	char text[CLOCK_TEXT_MAX];
+	*out = '\0';
+	if (clock_parse(js(finding, "Since"), &since))
+		return out;
+
+	clock_format(since, text);
+	snprintf(out, FINDING_SINCE_MAX, "since %.10s %.5s UTC", text, text + strlen("2027-01-03T"));
+	return out;
+}
+
 void finding_print(FILE *to, const json_t *finding, bool named)
 {
 	JSON_CLEAN f = json_escaped(finding, false);
 	const char *severity = js(f, "Severity");
-	CLEAN_FREE char *text = xasprintf("%s%s%s", named ? js(f, "Name") : "", named ? ": " : "", js(f, "Text"));
+	CLEAN_FREE char *text = named ? xasprintf("%s: %s", js(f, "Name"), js(f, "Text")) : xstrdup(js(f, "Text"));
 	const json_t *line;
 	size_t i;
 
 	print_text(to, streq(severity, "error") ? "ERROR" : streq(severity, "warning") ? "WARNING" : severity, text);
+	char since[FINDING_SINCE_MAX];
+	if (*finding_since(f, since))
+		print_text(to, "", since);
 	json_array_foreach(jo(f, "Evidence"), i, line)
 		print_text(to, "", js(line, ""));
 	if (*js(f, "Mend"))

@@ -32,3 +32,7 @@ void reporter_fini(struct reporter *r);
 void reporter_look(struct reporter *r, const char *service, bool now, struct screen *screen);
 /* The service's first finding in the last answer with one of the causes " a b "; NULL: none. */
 const json_t *reporter_find(const struct reporter *r, const char *service, const char *causes);
+
+#define FINDING_SINCE_MAX 48
+/* Writes "since 2027-01-03 04:12 UTC" for an object with a Since, and "" for one without. */
+const char *finding_since(const json_t *finding, char out[FINDING_SINCE_MAX]);

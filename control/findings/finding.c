@@ -141,8 +141,16 @@ bool finding_is_about_tasks(const struct finding *f)
 {
 	if (f->kind != WHY_SERVICE || f->rolled_back)
 		return false;
-	return !FINDING_IS(f, FOUND_CERTIFICATE, FOUND_LABEL, FOUND_SCHEDULE, FOUND_LOG_DRIVER, FOUND_BACKUP, FOUND_VOLUME,
-	                   FOUND_ANONYMOUS_VOLUME, FOUND_SPLIT_VOLUME, FOUND_PROXY, FOUND_PORT_TAKEN);
+	return !FINDING_IS(f, FOUND_CERTIFICATE, FOUND_LABEL, FOUND_SCHEDULE, FOUND_LOG_DRIVER, FOUND_BACKUP,
+	                   FOUND_VOLUME, FOUND_ANONYMOUS_VOLUME, FOUND_SPLIT_VOLUME, FOUND_PROXY, FOUND_PORT_TAKEN);
+}
+
+char *finding_key(const struct finding *f)
+{
+	CLEAN_FREE char *subject = finding_subject(f);
+	if (finding_is_about_tasks(f))
+		return xasprintf("%s/tasks", subject);
+	return xasprintf("%s/%s/%s", subject, f->cause, f->item ?: "");
 }
 
 bool finding_is(const struct finding *f, const enum finding_code *codes)

@@ -26,7 +26,7 @@ extern const struct sch_enum why_kind_names;
 	X(UPDATE) X(UPDATING) X(STOP_FIRST) X(SCHEDULE) X(SCALED) X(KEPT_CONNECTIONS) X(LABEL) \
 	X(ROUTE) X(PROXY) X(REQUESTS) X(CERTIFICATE) X(EGRESS) X(EJECTED) X(UNANSWERED) X(WEIGHT) X(BANDWIDTH) \
 	X(NEAR) X(SPLIT_VOLUME) X(SHARED_VOLUME) X(POOL) X(RELEASE) X(REPOSITORY) X(BUILD) X(WEBHOOK) \
-	X(BACKUP) X(STATEFUL) X(EXPIRY) \
+	X(BACKUP) X(STATEFUL) X(EXPIRY) X(ALIVE) \
 	X(NODE) X(SERVICE) X(CLOCK) X(VERSION) X(DRIVER) X(LEFTOVER) X(CLONE) X(REBOOT) X(IMAGES) X(HAPROXY) X(TLS) \
 	X(SUBNET) X(ENCRYPT) X(MTU) X(FORWARDING) X(SOURCE_PORTS) X(LINK) X(PINS) X(ADDRESS) X(WAY_OUT) \
 	X(DOOR_FIREWALL) X(CONFINE) X(SECCOMP) X(APPARMOR) X(TABLE)
@@ -50,12 +50,12 @@ struct finding {
 	/* Decisions read these, and never a text: */
 	enum finding_code code; /* FOUND_NONE: its word is not known here */
 	char *root;             /* The trouble of this subject (finding_subject) causes it. It may be NULL. */
-	char *item;             /* This tells it from others of its subject and code, as a host name does. It may be NULL. */
-	bool planned;           /* Work under way explains it, such as an update, so it is expected to pass. */
-	bool told_by_why;       /* A hook of_cluster has found it, and why has a finding of its own for that. */
-	bool rolled_back;       /* it tells of an update that was rolled back */
-	bool updates;           /* one of its commands updates a service */
-	bool edits_first;       /* its first command changes the spec of a service */
+	char *item;       /* This tells it from others of its subject and code, as a host name does. It may be NULL. */
+	bool planned;     /* Work under way explains it, such as an update, so it is expected to pass. */
+	bool told_by_why; /* A hook of_cluster has found it, and why has a finding of its own for that. */
+	bool rolled_back; /* it tells of an update that was rolled back */
+	bool updates;     /* one of its commands updates a service */
+	bool edits_first; /* its first command changes the spec of a service */
 };
 struct findings {
 	struct finding *v;
@@ -65,8 +65,8 @@ struct findings {
 extern const struct schema why_finding_schema, doctor_finding_schema, node_finding_schema;
 
 /* Adds a finding about a node, or about the cluster if node is NULL. mend may be NULL. */
-struct finding *finding_add(struct findings *out, int severity, enum finding_code code, const char *node, const char *mend,
-                            const char *fmt, ...) MESH_PRINTF(6, 7);
+struct finding *finding_add(struct findings *out, int severity, enum finding_code code, const char *node,
+                            const char *mend, const char *fmt, ...) MESH_PRINTF(6, 7);
 /* Adds a copy of a finding that a node has reported about itself. */
 struct finding *finding_add_reported(struct findings *out, const char *node, const struct finding *reported);
 void finding_evidence(struct finding *f, const char *fmt, ...) MESH_PRINTF(2, 3);
@@ -83,6 +83,8 @@ enum finding_code finding_code_of(const char *word);
 char *finding_subject(const struct finding *f);
 /* Is it about how the tasks of a service run? One fault of a program shows as many such findings, together or in turn. */
 bool finding_is_about_tasks(const struct finding *f);
+/* Returns the same text for the findings of one trouble, whenever they are made. The caller frees it. */
+char *finding_key(const struct finding *f);
 /* Has it one of the codes? */
 #define FINDING_IS(f, ...) finding_is(f, (const enum finding_code[]){ __VA_ARGS__, FOUND_NONE })
 bool finding_is(const struct finding *f, const enum finding_code *codes);

@@ -115,7 +115,8 @@ SCHEMA(SF_PTR(1, "Task", task, &why_task_schema, 0),
        SF_LIST(5, "Totals", totals, &drop_schema, 0),
        SF_PTR(6, "Outcomes", outcomes, &task_outcomes_schema, 0),
        SF_LIST(7, "Requests", requests, &requests_schema, 0),
-       SF_LIST(8, "Shares", shares, &share_schema, 0));
+       SF_LIST(8, "Shares", shares, &share_schema, 0),
+       SF_LIST(9, "Faults", faults, &node_finding_schema, 0));
 #undef T
 
 static void empty_if_null(char **text)
@@ -191,6 +192,9 @@ int why_facts_add(struct why_facts *f, const struct map *tasks, const char *node
 	for (size_t i = 0; i < r.totals.n && i < WHY_DROPS_MAX && f->totals.n < ALL_MAX; i++)
 		copy_drop(LIST_ADD(&f->totals), node, &r.totals.v[i]);
 
+	for (size_t i = 0; i < r.faults.n && i < WHY_FAULTS_MAX && f->faults.n < ALL_MAX; i++)
+		finding_add_reported(&f->faults, node, &r.faults.v[i]);
+
 	for (size_t i = 0; i < r.silent.n && f->silences.n < ALL_MAX; i++) {
 		if (!mesh_id_valid(r.silent.v[i]))
 			continue;
@@ -214,6 +218,16 @@ void why_facts_hide_files(struct why_facts *f)
 	}
 }
 
+void why_facts_hide_logs(struct why_facts *f)
+{
+	MAP_FOREACH(&f->tasks, e) {
+		struct why_task *t = e->value;
+		strs_clear(&t->log);
+		sch_list_clear(&error_schema, &t->errors);
+		str_set(&t->check_output, "");
+	}
+}
+
 void why_facts_fini(struct why_facts *f)
 {
 	MAP_FOREACH(&f->tasks, e)
@@ -231,5 +245,6 @@ void why_facts_fini(struct why_facts *f)
 	free(f->outcomes.v);
 	free(f->shares.v);
 	free(f->silences.v);
+	findings_fini(&f->faults);
 	*f = (struct why_facts){ 0 };
 }

@@ -10,8 +10,12 @@
 #include "base/core/map.h"
 #include "control/model/objects/common.h"
 #include "dataplane/state/outcomes.h"
+#include "control/findings/finding.h"
 
-/* The arguments of the call are "task=ID", "names" (which includes the outcomes), "watch" and "requests=SERVICE_ID". */
+/*
+ * The arguments of the call are "task=ID", "names" (which includes the outcomes), "watch", "requests=SERVICE_ID", "faults" (for the
+ * node's own) and "nologs".
+ */
 #define WHY_CALL "why"
 #define WHY_WATCH_MS 1200 /* A client repeats a lost SYN after one second. */
 #define WHY_TASKS_MAX 256 /* A node reports at most so many tasks in one answer. */
@@ -22,6 +26,7 @@
 #define WHY_DROPS_MAX 64
 #define WHY_NAMES_MAX 256
 #define WHY_REQUESTS_MAX 512
+#define WHY_FAULTS_MAX 64
 
 struct why_socket {
 	int protocol; /* enum md_protocol */
@@ -129,6 +134,7 @@ struct why_record {
 	SCH_LIST(struct why_drop) drops;
 	SCH_LIST(struct why_drop) totals; /* These count each reason since the node's start, and name no ends. */
 	struct str_list silent;           /* The nodes with these ids do not answer its probes. */
+	struct findings faults;           /* The node finds these with itself. */
 };
 extern const struct schema why_task_schema, why_record_schema;
 
@@ -160,6 +166,7 @@ struct why_facts {
 	SCH_LIST(struct why_requests) requests;
 	SCH_LIST(struct why_share) shares;
 	SCH_LIST(struct why_silence) silences;
+	struct findings faults;    /* The name of each is the id of the node that has reported it. */
 	const struct map *checked; /* This is borrowed from doctor_checked_make, or NULL if nothing was tried. */
 	const struct map *firsts;  /* This maps service ids to struct why_first. It is borrowed, and may be NULL. */
 	bool files_hidden;         /* why_facts_hide_files has run. */
@@ -173,4 +180,6 @@ int why_facts_add(struct why_facts *f, const struct map *tasks, const char *node
                   size_t n) MESH_MUST_CHECK;
 /* Drops the facts about the files of images, for a user who may not read those. */
 void why_facts_hide_files(struct why_facts *f);
+/* Drops all that programs have written: their logs, and the output of their health checks. */
+void why_facts_hide_logs(struct why_facts *f);
 void why_facts_fini(struct why_facts *f);

@@ -217,6 +217,27 @@ void why_tell_entries(struct inquiry *q, struct str_list *out);
 void why_await_boot(struct inquiry *q, struct finding *f, const struct md_node *n);
 void why_assess_node(struct inquiry *q, const struct md_node *n, const struct findings *doctor);
 
+/* Adds what is wrong with a node for a question about the cluster: its absence, its disk, and the faults that it reports. */
+void why_assess_node_briefly(struct inquiry *q, const struct md_node *n);
+
+/* cluster.c */
+/* Adds what is wrong with the nodes, and what the features find in the cluster. */
+void why_assess_cluster(struct inquiry *q);
+/* Sets since when the leader has seen each finding. */
+void why_date_findings(const struct store *s, struct findings *all);
+/* Marks the findings about the service that work under way explains, and adds it to out->undecided if it is. */
+void why_mark_unsettled(struct inquiry *q, struct why_answer *out);
+
+/* roots.c */
+/* Adds a finding if a task of the service is on a full disk. */
+void why_assess_disks(struct inquiry *q);
+/* Names the services that the node's absence or disk hurts, as evidence of f. */
+void why_show_hurt(struct inquiry *q, struct finding *f, const struct md_node *n);
+/* Gives the findings about the service the node that causes them as their root. */
+void why_blame_nodes(struct inquiry *q);
+/* Makes each root the subject at the end of its chain, and removes those that lead to no finding. */
+void why_trace_roots(struct findings *all);
+
 /* checked.c */
 /* Returns how long ago a proxy has last seen a request to the service succeed, or 0 if none has. */
 int64_t why_success_age(const struct inquiry *q);

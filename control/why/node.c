@@ -26,12 +26,14 @@ static void assess_presence(struct inquiry *q, const struct md_node *n)
 	if (n->status.state != MD_NODE_READY && n->description.leaving) {
 		f = why_add(q, FINDING_ERROR, FOUND_DOWN, "the machine has shut down in order, and is not back yet");
 		why_await_boot(q, f, n);
+		why_show_hurt(q, f, n);
 	} else if (n->status.state != MD_NODE_READY) {
 		f = why_add(q, FINDING_ERROR, FOUND_DOWN, "the leader does not hear the node's daemon");
 		if (n->status.message && *n->status.message)
 			finding_evidence(f, "the leader: %s", n->status.message);
 		if (n->status.addr && *n->status.addr)
 			finding_evidence(f, "it last connected from %s", n->status.addr);
+		why_show_hurt(q, f, n);
 
 		finding_mend(f,
 		             "start the machine and its daemon, and check its way to port 2377 of the managers; remove "
@@ -67,7 +69,7 @@ static void assess_availability(struct inquiry *q, const struct md_node *n)
 	finding_command(f, "meshctl node update --availability active %s", node_argument(q, n));
 }
 
-static void take_from_doctor(struct inquiry *q, const struct findings *doctor)
+static void take_from_doctor(struct inquiry *q, const struct md_node *n, const struct findings *doctor)
 {
 	LIST_EACH(doctor, const struct finding, d) {
 		if (d->severity == FINDING_OK || (!streq(d->name, q->name) && !streq(d->peer, q->name)))
@@ -77,6 +79,8 @@ static void take_from_doctor(struct inquiry *q, const struct findings *doctor)
 		struct finding *f = why_add(q, d->severity, finding_code_of(d->cause), "%s%s", pair, d->text);
 		str_set(&f->cause, d->cause);
 		f->mend = xstrdup(d->mend);
+		if (f->code == FOUND_DISK)
+			why_show_hurt(q, f, n);
 	}
 }
 
@@ -113,6 +117,60 @@ void why_assess_node(struct inquiry *q, const struct md_node *n, const struct fi
 	assess_presence(q, n);
 	assess_availability(q, n);
 	if (doctor && !md_node_absent(n))
-		take_from_doctor(q, doctor);
+		take_from_doctor(q, n, doctor);
 	why_assess_node_drops(q, n->meta.id);
+}
+
+/* Returns whether one of the faults is about the disk. */
+static bool take_faults(struct inquiry *q, const struct md_node *n)
+{
+	bool has_disk = false;
+	LIST_EACH(&q->facts->faults, const struct finding, fault) {
+		if (fault->severity < FINDING_WARNING || !streq(fault->name, n->meta.id))
+			continue;
+
+		struct finding *f = finding_add_reported(&q->out->findings, q->name, fault);
+		if (f->code == FOUND_DISK) {
+			why_show_hurt(q, f, n);
+			has_disk = true;
+		}
+	}
+	return has_disk;
+}
+
+/* An older node reports no faults, but has told the leader of its disk. */
+static void assess_stored_disk(struct inquiry *q, const struct md_node *n)
+{
+	const struct md_disk *disk = n->description.disk;
+	if (!disk)
+		return;
+
+	struct finding *f = why_add(q, disk->state == MD_DISK_FULL ? FINDING_ERROR : FINDING_WARNING, FOUND_DISK,
+	                            "its disk is %s: %s", md_disk_state_names.names[disk->state], disk->why ?: "");
+	why_show_hurt(q, f, n);
+	why_make_room(f, node_argument(q, n));
+}
+
+/* A drained worker has no work, and a reboot by the leader has a finding of its own if it fails. */
+static bool may_be_absent(const struct md_node *n)
+{
+	if (md_reboot_under_way(n))
+		return true;
+	return n->spec.availability == MD_AVAIL_DRAIN && n->spec.role == MD_ROLE_WORKER;
+}
+
+void why_assess_node_briefly(struct inquiry *q, const struct md_node *n)
+{
+	q->kind = WHY_NODE;
+	q->name = why_host(q, n->meta.id);
+
+	if (!may_be_absent(n))
+		assess_presence(q, n);
+	if (md_node_absent(n))
+		return;
+
+	if (map_has(&q->facts->errors, n->meta.id))
+		strs_addf(&q->out->undecided, "node %s", q->name);
+	if (!take_faults(q, n))
+		assess_stored_disk(q, n);
 }

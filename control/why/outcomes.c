@@ -362,6 +362,7 @@ static void refer_to_callee(struct inquiry *q, const struct failure *x, const st
 	struct finding *f = add(q, x, FOUND_CALLEE, rest);
 
 	if (x->severity > FINDING_INFO) {
+		f->root = xasprintf("service %s", callee->name);
 		bool neither_runs = !q->running.len && !callee->running.len;
 		if (neither_runs && q->spec->health && callee->spec->health)
 			finding_evidence(f, "only healthy tasks get connections, so services whose health checks need "

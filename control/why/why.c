@@ -16,7 +16,8 @@ SCHEMA(SF_ENUM(1, "Kind", kind, &why_kind_names, SCH_ALWAYS),
        SF(7, STRS, "Traffic", traffic, SCH_ALWAYS),
        SF(8, STRS, "Checked", checked, SCH_ALWAYS),
        SF(9, STRS, "Untried", untried, SCH_ALWAYS),
-       SF(10, STRS, "Unknown", unknown, SCH_ALWAYS));
+       SF(10, STRS, "Unknown", unknown, SCH_ALWAYS),
+       SF(11, STRS, "undecided", undecided, SCH_INTERNAL));
 #undef T
 
 static bool is_about_a_call(const struct finding *f)
@@ -138,6 +139,7 @@ static void assess_service(struct inquiry *q)
 		why_assess_failures(q);
 
 	why_assess_placement(q);
+	why_assess_disks(q);
 	FINDERS_EACH(f, of_data)
 		f->findings->of_data(q);
 	if (why_has_finished(q)) {
@@ -240,6 +242,8 @@ static bool add_service(const struct inquiry *all, const struct why_subject *sub
 	} else {
 		assess_service(&q);
 	}
+	why_blame_nodes(&q);
+	why_mark_unsettled(&q, all->out);
 	sort_findings(&one);
 
 	if (single && (!only || md_task_wanted(only)))
@@ -284,6 +288,8 @@ void why_assess(const struct store *s, const struct why_subject *subject, const 
 			f->findings->of_stack(&q, subject->name);
 	if (node)
 		why_assess_node(&q, node, doctor);
+	if (subject->kind == WHY_CLUSTER && !subject->only_services)
+		why_assess_cluster(&q);
 
 	size_t count = 0;
 	size_t well = 0;
@@ -304,6 +310,8 @@ void why_assess(const struct store *s, const struct why_subject *subject, const 
 
 	LIST_EACH(&out->findings, struct finding, f)
 		why_advise_files(s, f);
+	why_trace_roots(&out->findings);
+	why_date_findings(s, &out->findings);
 	sort_findings(out);
 }
 

@@ -20,6 +20,8 @@ struct why_answer {
 	struct str_list traffic;
 	struct str_list checked, untried;
 	struct str_list unknown; /* No question can try these things. */
+	/* These subjects (finding_subject) may have a trouble that does not show now, as a job that runs again may. */
+	struct str_list undecided;
 };
 extern const struct schema why_answer_schema;
 
@@ -28,6 +30,8 @@ struct why_subject {
 	enum why_kind kind;
 	char *name, *id;
 	struct str_list services; /* For a service, its own id comes before those of its split. */
+	bool only_services;       /* The answer leaves out the faults of nodes and the checks of features. */
+	bool without_logs;        /* No finding may quote what a program has written. */
 };
 
 /*

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* A node's record for "meshctl why", assessed for a task in the state that the first byte selects. */
+/* A node's record for "meshctl why", assessed for a task in the state that the first byte selects, alone or with the cluster. */
 #include <stdint.h>
 #include <stdlib.h>
 
@@ -69,7 +69,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 	struct store *s = store_with_task(p[0] % 4);
 	map_put(&asked, ID, (char[]){ ID });
 	(void)!why_facts_add(&facts, &asked, ID, (const char *)p + 1, n - 1);
-	if (why_subject_find(s, "web", WHY_CLUSTER, &subject, NULL))
+	if (why_subject_find(s, p[0] & 4 ? "" : "web", WHY_CLUSTER, &subject, NULL))
 		abort();
 	why_assess(s, &subject, &facts, NULL, 2, &answer);
 	md_json_write(&w, &why_answer_schema, &answer);

@@ -434,6 +434,7 @@ void api_mesh_doctor(struct req *r)
 	}
 	struct why_subject *all = XNEW(struct why_subject);
 	why_subject_all(r->store, all);
+	all->only_services = true;
 	req_keep(r, all, subject_free);
 	why_ask_start(r->api, r->store, all, false, on_services, req_ref(r));
 }

@@ -117,6 +117,7 @@ void api_mesh_why_anonymous(struct req *r)
 		return;
 
 	q->only_anonymous = true;
+	q->subject.only_services = true;
 	why_keep_anonymous(r->store, &q->subject);
 	ask(r, NULL);
 }

@@ -142,6 +142,7 @@ static void on_tick(uv_timer_t *timer)
 			strs_add(&e->round.services, entry->key);
 		}
 	}
+	e->round.only_services = true;
 	if (e->round.services.n)
 		why_ask_start(e->api, s, &e->round, false, on_facts, e->api);
 }

@@ -50,9 +50,11 @@ static void of_cluster(const struct store *s, int64_t now, struct findings *out)
 
 	const char *remedy;
 	CLEAN_FREE char *text = describe_problem(b, now, &remedy);
-	if (text)
-		finding_mend(finding_add(out, severity_of(b, now), FOUND_BACKUP, NULL, NULL, "%s", text), "%s%s",
-		             remedy, b->status.drill ? "" : ": meshctl backup run");
+	if (text) {
+		struct finding *f = finding_add(out, severity_of(b, now), FOUND_BACKUP, NULL, NULL, "%s", text);
+		finding_mend(f, "%s%s", remedy, b->status.drill ? "" : ": meshctl backup run");
+		f->told_by_why = true;
+	}
 
 	if (b->status.waiting)
 		finding_add(out, FINDING_WARNING, FOUND_BACKUP, NULL,

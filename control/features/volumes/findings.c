@@ -43,7 +43,8 @@ static void add_waiting(const struct store *s, const struct md_task *t, struct f
 	CLEAN_FREE char *advice = parts.advice_at ? xasprintf("to %s", why + parts.advice_at) : NULL;
 
 	finding_add(out, FINDING_ERROR, FOUND_VOLUME, awaited_node(s, t), advice, "task %s.%llu %.*s", t->service_name,
-	            (unsigned long long)t->slot, (int)parts.fact_len, why);
+	            (unsigned long long)t->slot, (int)parts.fact_len, why)
+		->told_by_why = true;
 }
 
 static void find_waiting(const struct store *s, struct findings *out)
@@ -59,7 +60,8 @@ static void find_waiting(const struct store *s, struct findings *out)
 
 	if (n > PER_KIND_MAX)
 		finding_add(out, FINDING_ERROR, FOUND_VOLUME, NULL, "meshctl service ps SERVICE says for which",
-		            "%zu more tasks wait for a volume", n - PER_KIND_MAX);
+		            "%zu more tasks wait for a volume", n - PER_KIND_MAX)
+			->told_by_why = true;
 }
 
 /* Has the copy data that nothing uses, and that no move, standby or failover explains? */
@@ -114,6 +116,7 @@ static size_t find_diverged(const struct store *s, const struct md_volume *v, st
 		             "meshctl volume rm --node %s %s. To go back to it: scale its services to 0, and "
 		             "meshctl volume use %s %s",
 		             node, v->name, node, v->name, v->name, node);
+		f->told_by_why = true;
 	}
 	return out->n - had;
 }
@@ -178,6 +181,7 @@ static size_t find_missing(const struct store *s, const struct md_volume *v, str
 			"volume %s is missing from its disk, and no command has removed it", md_volume_title(v));
 		finding_mend(f, "mount that disk. If the data is gone for good: meshctl volume rm --node %s %s",
 		             ref_of(s, c), md_volume_title(v));
+		f->item = xstrdup(v->name);
 	}
 	return out->n - had;
 }
@@ -205,7 +209,8 @@ static void find_status(void *arg, const struct volume_status *st)
 	int severity = severity_of(st);
 
 	if (search->found[severity] < PER_KIND_MAX)
-		finding_add(search->out, severity, FOUND_VOLUME, st->node, st->mend, "%s", st->text);
+		finding_add(search->out, severity, FOUND_VOLUME, st->node, st->mend, "%s", st->text)->told_by_why =
+			true;
 	search->found[severity]++;
 }
 

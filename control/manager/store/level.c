@@ -26,12 +26,13 @@
  *     the task that has halted an update.
  * 19: the paths of folders that are volumes, and the files that services have mounted; the pause after a restore;
  *     the progress and the gaps of backups; the base images of followed stacks.
+ * 20: the cluster's webhooks, its alerts and the notices that wait.
  */
 #include "control/manager/store/store_impl.h"
 #include "control/model/objects/cluster.h"
 
 #ifndef STORE_LEVEL /* tests build a program of an earlier level */
-#define STORE_LEVEL 19
+#define STORE_LEVEL 20
 #endif
 
 const unsigned store_level_known = STORE_LEVEL;

@@ -18,6 +18,7 @@
 #include "control/model/volumes/backup.h"
 #include "control/model/volumes/move.h"
 #include "control/model/volumes/volumes.h"
+#include "control/model/objects/notices.h"
 
 #define NAMING "naming"
 
@@ -34,6 +35,7 @@ static const struct {
 	[STORE_FOLLOW] = { "follow", &md_follow_schema },           [STORE_RELEASE] = { "release", &md_release_schema },
 	[STORE_PLAN] = { "release_plan", &md_release_plan_schema }, [STORE_POOL] = { "pool", &md_pool_schema },
 	[STORE_BACKUP] = { "backup", &md_backup_schema },           [STORE_MEMBER] = { "member", &md_member_schema },
+	[STORE_NOTICES] = { "notices", &md_notices_schema },
 };
 
 const char *store_kind_name(enum store_kind k)

@@ -33,6 +33,7 @@ enum store_kind {
 	STORE_POOL,
 	STORE_BACKUP,
 	STORE_MEMBER,
+	STORE_NOTICES,
 	STORE_KIND_MAX
 };
 /* "cluster", "node", ...; and the schema of each kind. */

@@ -14,7 +14,7 @@ void clones_hello(struct agent_session *s, const struct wire_hello *h);
 bool clones_answered(struct agent_session *s, uint32_t stream);
 void clones_closed(struct agent_session *s);
 /* Adds a problem for each clone that has called lately. */
-void clones_report(const struct meshd *m, struct doctor_report *r);
+void clones_report(const struct meshd *m, struct findings *out);
 
 /* ---- agents_uv.c, for these ---- */
 /* Makes s the node's session. */

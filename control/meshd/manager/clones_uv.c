@@ -78,12 +78,12 @@ static void refuse(struct agent_session *s, const struct wire_hello *h, const ch
 	net_close(s->conn, &err);
 }
 
-void clones_report(const struct meshd *m, struct doctor_report *r)
+void clones_report(const struct meshd *m, struct findings *out)
 {
 	for (size_t i = 0; i < ARRAY_SIZE(m->clones); i++) {
 		CLEAN_FREE char *text = recent(m, &m->clones[i]) ? clone_text(&m->clones[i]) : NULL;
 		if (text)
-			finding_add(&r->problems, FINDING_ERROR, FOUND_CLONE, NULL, WAY_OUT, "%s", text);
+			finding_add(out, FINDING_ERROR, FOUND_CLONE, NULL, WAY_OUT, "%s", text);
 	}
 }
 

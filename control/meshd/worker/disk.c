@@ -38,6 +38,12 @@ struct disk_verdict disk_assess(const struct disk_usage *u, const struct min_fre
 	bool few_inodes = u->inodes_free < inodes + (was ? share(u->inodes, 2, 20000) : 0);
 	v.state = no_bytes || no_inodes ? MD_DISK_FULL : few_bytes || few_inodes ? MD_DISK_NEARLY_FULL : MD_DISK_OK;
 	v.by_inodes = v.state == MD_DISK_FULL ? !no_bytes : few_inodes && !few_bytes;
+	v.exhausted = v.state == MD_DISK_FULL || (v.state && u->free < share(u->bytes, 1, 16 * MB));
+	if (!v.state) {
+		bool bytes_fill = u->free < reserve + share(u->bytes, 5, 5 * GB);
+		v.filling = bytes_fill || u->inodes_free < 2 * inodes;
+		v.by_inodes = v.filling && !bytes_fill;
+	}
 	v.room = v.state ? 0 : v.room;
 	return v;
 }

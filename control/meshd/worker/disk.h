@@ -17,6 +17,8 @@ struct disk_usage {
 };
 struct disk_verdict {
 	enum md_disk_state state;
+	bool exhausted;  /* only root can still write, or nobody can */
+	bool filling;    /* it has room, but little more than its reserve */
 	bool by_inodes;  /* inodes, not bytes, are the reason for state */
 	uint64_t room;   /* bytes that can be written until it is nearly full */
 	uint64_t wanted; /* bytes that old images should give back; UINT64_MAX: inodes run out, so all of them */
@@ -42,5 +44,5 @@ uint64_t disk_room_for_images(const struct disk *d);
 /* The file system that is fullest, or else that of the state. */
 struct disk_usage disk_usage_get(const struct disk *d);
 void disk_prom(const struct disk *d, struct buf *out);
-/* Measures at once, and adds a problem to r if the disk is nearly full. */
-void disk_report(struct disk *d, struct doctor_report *r);
+/* Measures at once, and adds a finding if the disk is nearly full, or not far from that. */
+void disk_report(struct disk *d, struct findings *out);

@@ -58,11 +58,16 @@ static void measure_all(struct disk *d)
 	}
 }
 
+static int rank_of(const struct place *p)
+{
+	return 2 * (int)p->verdict.state + (p->verdict.filling || p->verdict.exhausted);
+}
+
 static const struct place *fullest(const struct disk *d)
 {
 	const struct place *worst = &d->places[STATE];
 	for (size_t i = 0; i < PLACES; i++)
-		if (d->places[i].own && d->places[i].verdict.state > worst->verdict.state)
+		if (d->places[i].own && rank_of(&d->places[i]) > rank_of(worst))
 			worst = &d->places[i];
 	return worst;
 }
@@ -188,20 +193,26 @@ void disk_prom(const struct disk *d, struct buf *out)
 	prom_u64(out, "mesh_disk_nearly_full", d->said.state != MD_DISK_OK, PROM_END);
 }
 
-void disk_report(struct disk *d, struct doctor_report *r)
+void disk_report(struct disk *d, struct findings *out)
 {
+	static const char mend[] =
+		"free some space: `docker system df` there shows what takes it, and `meshctl image prune -a "
+		"--all-nodes` also removes unused images that were loaded or built. meshd --min-free sets the limit";
 	if (!d)
 		return;
+
 	look(d);
 	const struct place *p = fullest(d);
 	bool full = p->verdict.state == MD_DISK_FULL;
-	if (!p->verdict.state)
-		return;
 	CLEAN_FREE char *why = disk_explain(&p->usage, &p->verdict, p->path);
-	finding_add(
-		&r->problems, full ? FINDING_ERROR : FINDING_WARNING, FOUND_DISK, NULL,
-		"free some space: `docker system df` there shows what takes it, and `meshctl image prune -a "
-		"--all-nodes` also removes unused images that were loaded or built. meshd --min-free sets the limit",
-		"its disk is %s, so it gets no %s: %s", md_disk_state_names.names[p->verdict.state],
-		full ? "tasks" : "new tasks", why);
+	if (p->verdict.exhausted && !full)
+		finding_add(out, FINDING_ERROR, FOUND_DISK, NULL, mend,
+		            "its disk is full for all users but root, and it gets no new tasks: %s", why);
+	else if (p->verdict.state)
+		finding_add(out, full ? FINDING_ERROR : FINDING_WARNING, FOUND_DISK, NULL, mend,
+		            "its disk is %s, so it gets no %s: %s", md_disk_state_names.names[p->verdict.state],
+		            full ? "tasks" : "new tasks", why);
+	else if (p->verdict.filling)
+		finding_add(out, FINDING_WARNING, FOUND_DISK, NULL, mend,
+		            "its disk is filling up, and will soon take no new tasks: %s", why);
 }

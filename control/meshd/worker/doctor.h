@@ -16,5 +16,9 @@ typedef void (*doctor_done)(void *arg, const struct doctor_report *r);
 struct doctor *doctor_run(struct meshd *m, const struct str_list *args, doctor_done done, void *arg);
 void doctor_cancel(struct doctor *d);
 
-/* doctor_host.c: adds the problems of this host to r. */
-void checks_run(const struct meshd *m, struct doctor_report *r);
+/* ---- doctor_host.c ---- */
+
+/* Adds the faults of how this host is set up to r. */
+void checks_of_setup(const struct meshd *m, struct doctor_report *r);
+/* Adds the faults that can come with time, such as a full disk. It is cheap, because the leader asks every few seconds. */
+void checks_of_state(const struct meshd *m, struct findings *out);

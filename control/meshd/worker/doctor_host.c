@@ -16,33 +16,39 @@
 #include "control/meshd/worker/doctor.h"
 #include "control/meshd/worker/network.h"
 #include "control/model/objects/network.h"
+#include "base/os/clock.h"
+#include "control/meshd/manager/clones.h"
+#include "control/meshd/manager/manager.h"
+#include "control/meshd/worker/disk.h"
+#include "control/net/ca.h"
 
+#define RENEWAL_LATE_NS (900 * NS_PER_SEC)
 #define SAVED_MAX (8 << 20)
 #define FIGHT 3             /* ip_forward turned off this often: another program keeps doing it */
 #define PORTS_LEFT_MIN 4096 /* ephemeral ports the host itself needs */
 
-static void check_forwarding(struct doctor_report *r, const struct dp_machine *k)
+static void check_forwarding(struct findings *out, const struct dp_machine *k)
 {
 	static const char mend[] = "find what sets it (grep -r ip_forward /etc/sysctl.conf /etc/sysctl.d "
 				   "/usr/lib/sysctl.d) and let it be 1";
 	if (!k->forwarding)
-		finding_add(&r->problems, FINDING_ERROR, FOUND_FORWARDING, NULL, mend,
+		finding_add(out, FINDING_ERROR, FOUND_FORWARDING, NULL, mend,
 		            "net.ipv4.ip_forward is off and meshd cannot turn it on: published ports and the tasks' "
 		            "outbound connections are dead");
 	else if (k->forwarding_lost >= FIGHT)
 		finding_add(
-			&r->problems, FINDING_WARNING, FOUND_FORWARDING, NULL, mend,
+			out, FINDING_WARNING, FOUND_FORWARDING, NULL, mend,
 			"net.ipv4.ip_forward was turned off %u times since meshd began, and turned on again: each time "
 			"published ports were dead for a moment",
 			k->forwarding_lost);
 }
 
-static void check_ports(struct doctor_report *r, const struct dp_machine *k)
+static void check_ports(struct findings *out, const struct dp_machine *k)
 {
 	if (!k->ports || k->ports - k->ports_reserved >= PORTS_LEFT_MIN)
 		return;
 	finding_add(
-		&r->problems, k->ports == k->ports_reserved ? FINDING_ERROR : FINDING_WARNING, FOUND_SOURCE_PORTS, NULL,
+		out, k->ports == k->ports_reserved ? FINDING_ERROR : FINDING_WARNING, FOUND_SOURCE_PORTS, NULL,
 		"publish ports outside of net.ipv4.ip_local_port_range, or widen that range",
 		"of %u ports for the machine's own connections %u are published or reserved: connections fail when the "
 		"rest is "
@@ -92,21 +98,21 @@ static void check_saved(struct doctor_report *r)
 	}
 }
 
-static void check_subnet(struct doctor_report *r, const struct dp_machine *k)
+static void check_subnet(struct findings *out, const struct dp_machine *k)
 {
 	if (k->subnet_taken)
 		finding_add(
-			&r->problems, FINDING_WARNING, FOUND_SUBNET, NULL,
+			out, FINDING_WARNING, FOUND_SUBNET, NULL,
 			"give the other network another subnet; or drain the node until this finding is gone, then its "
 			"tasks get another",
 			"another program has a route within the subnet of the tasks that are on no network: an address "
 			"that both use leads to the task");
 }
 
-static void check_pins(struct doctor_report *r, const struct dp_machine *k)
+static void check_pins(struct findings *out, const struct dp_machine *k)
 {
 	if (k->pins_end)
-		finding_add(&r->problems, FINDING_ERROR, FOUND_PINS, NULL,
+		finding_add(out, FINDING_ERROR, FOUND_PINS, NULL,
 		            "start meshd without PrivateTmp= and the like, or mount a bpffs there before",
 		            "the BPF filesystem in the daemon's run directory is in a mount namespace of its own: "
 		            "published "
@@ -138,8 +144,8 @@ static void check_confinement(struct doctor_report *r)
 
 static void add_lack(void *report, const struct oci_lack *l)
 {
-	finding_add(&((struct doctor_report *)report)->problems, l->fatal ? FINDING_ERROR : FINDING_WARNING, finding_code_of(l->check),
-	            NULL, l->mend, "%s", l->text);
+	finding_add(&((struct doctor_report *)report)->problems, l->fatal ? FINDING_ERROR : FINDING_WARNING,
+	            finding_code_of(l->check), NULL, l->mend, "%s", l->text);
 }
 
 /* ---- labels of the objects that managers do not know ---- */
@@ -177,25 +183,59 @@ static void check_agent(struct doctor_report *r, struct agent *a)
 	agent_each_network(a, check_network, r);
 }
 
-void checks_run(const struct meshd *m, struct doctor_report *r)
+void checks_of_setup(const struct meshd *m, struct doctor_report *r)
 {
 	struct dp_machine k;
-	if (lost_log_uncertified(m))
-		finding_add(&r->problems, FINDING_ERROR, FOUND_LOG, NULL, LOST_LOG_CERTIFY, LOST_LOG_UNCERTIFIED);
-	if (lost_log(m->manager))
-		finding_add(&r->problems, FINDING_ERROR, FOUND_LOG, NULL, lost_log_advice(m->manager),
-		            "this manager's log is gone or shorter than what it has acknowledged, so it does not vote");
 	if (m->agent)
 		check_agent(r, m->agent);
 	check_confinement(r);
-	NODE_PARTS_CALL(&m->parts, check, &r->problems);
 	if (!network_machine(m->network, &k))
 		return;
-	check_forwarding(r, &k);
-	check_ports(r, &k);
-	check_subnet(r, &k);
-	check_pins(r, &k);
+
+	check_subnet(&r->problems, &k);
+	check_pins(&r->problems, &k);
 	if (runs_ebpf(m))
 		check_links(r);
 	check_saved(r);
+}
+
+static void check_log(const struct meshd *m, struct findings *out)
+{
+	if (lost_log_uncertified(m))
+		finding_add(out, FINDING_ERROR, FOUND_LOG, NULL, LOST_LOG_CERTIFY, LOST_LOG_UNCERTIFIED);
+	if (lost_log(m->manager))
+		finding_add(out, FINDING_ERROR, FOUND_LOG, NULL, lost_log_advice(m->manager),
+		            "this manager's log is gone or shorter than what it has acknowledged, so it does not vote");
+}
+
+static void check_certificate(const struct meshd *m, struct findings *out)
+{
+	if (!m->in_swarm || !m->identity)
+		return;
+
+	const struct net_peer *self = net_identity_self(m->identity);
+	int64_t now = clock_wall_ns();
+	char left[CLOCK_TEXT_MAX];
+	if (now > ca_renew_at(self->not_before, self->not_after) + RENEWAL_LATE_NS)
+		finding_add(out, FINDING_WARNING, FOUND_CERTIFICATE, NULL,
+		            "see in the log of meshd there why, and check its clock and its disk",
+		            "its certificate was not renewed, and the node leaves the cluster when that ends. Time "
+		            "left: %s",
+		            duration_format_human(self->not_after - now, left));
+}
+
+void checks_of_state(const struct meshd *m, struct findings *out)
+{
+	struct dp_machine k;
+	check_log(m, out);
+	check_certificate(m, out);
+	clones_report(m, out);
+	disk_report(m->disk, out);
+	manager_check(m->manager, out);
+	NODE_PARTS_CALL(&m->parts, check, out);
+	if (!network_machine(m->network, &k))
+		return;
+
+	check_forwarding(out, &k);
+	check_ports(out, &k);
 }

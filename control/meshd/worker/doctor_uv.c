@@ -413,7 +413,7 @@ static void look_at_self(struct doctor *d, const struct sockaddr_storage *addr)
 	find_device(r, addr);
 	find_leftovers(d);
 	d->source = *addr;
-	checks_run(d->m, r);
+	checks_of_setup(d->m, r);
 }
 
 /* ---- firewall rules ------------------------------------------------------------------------------ */

@@ -199,9 +199,7 @@ static void on_checked(void *arg, const struct doctor_report *r)
 	struct rpc_call *call = arg;
 	struct meshd *m = call->context;
 	struct doctor_report *all = sch_dup(&doctor_report_schema, r);
-	clones_report(m, all);
-	disk_report(m->disk, all);
-	manager_check(m->manager, &all->problems);
+	checks_of_state(m, &all->problems);
 	rpc_answer(call, all);
 	sch_free(&doctor_report_schema, all);
 }

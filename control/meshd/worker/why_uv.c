@@ -16,6 +16,7 @@
 #include "control/why/digest.h"
 #include "control/why/paths.h"
 #include "dataplane/dp.h"
+#include "control/meshd/worker/doctor.h"
 
 struct seen {
 	struct why_probe *look;
@@ -33,7 +34,7 @@ struct why_probe {
 	struct why_record own;
 	struct str_list services; /* whose requests are asked for */
 	struct map anonymous;     /* name of a running task's anonymous volume -> its struct seen */
-	bool names, watches;
+	bool names, watches, faults, without_logs;
 	int watcher;                /* of drops; negative: none */
 	unsigned pending;           /* logs, the work on threads, the search, and the timer */
 	struct rule_search *search; /* NULL: none runs */
@@ -93,8 +94,10 @@ static void send_all(struct why_probe *l)
 {
 	if (l->services.n)
 		send_requests(l);
-	if (l->watches)
+	if (l->watches || l->faults)
 		add_counters(l);
+	if (l->faults)
+		checks_of_state(l->m, &l->own.faults);
 	if (l->names)
 		send_outcomes(l);
 	for (size_t i = 0; i < l->tasks.len; i++)
@@ -372,6 +375,9 @@ static void add_task(struct why_probe *l, const char *id)
 	for (size_t i = 0; c.pid && i < c.task->status.anonymous.n; i++)
 		map_put(&l->anonymous, c.task->status.anonymous.v[i].value, s);
 	vec_push(&l->tasks, s);
+	if (l->without_logs)
+		return;
+
 	l->pending++;
 	struct agent_log_opts tail = { .out = true, .err = true, .tail = lines_to_read(l, s) };
 	s->log = agent_log_open(a, id, &tail, on_line, on_log_end, s);
@@ -388,7 +394,9 @@ void why_serve(struct rpc_call *call)
 		                 .watcher = -1,
 		                 .pending = 1,
 		                 .names = strs_has(args, "names"),
-		                 .watches = strs_has(args, "watch") };
+		                 .watches = strs_has(args, "watch"),
+		                 .faults = strs_has(args, "faults"),
+		                 .without_logs = strs_has(args, "nologs") };
 	for (size_t i = 0; i < args->n; i++)
 		if (starts_with(args->v[i], "task="))
 			add_task(l, args->v[i] + 5);

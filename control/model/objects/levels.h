@@ -16,3 +16,4 @@
 #define MD_REBOOT_LEVEL 15     /* of the store, and of the nodes that reboot on order */
 #define MD_MEMBERS_LEVEL 18    /* of the store, and of the nodes that know mesh.stateful and mesh.ready */
 #define MD_FOLDERS_LEVEL 19    /* of the store, and of the nodes that keep folders as volumes */
+#define MD_NOTICES_LEVEL 20    /* of the store, and of the nodes that report their faults to why */

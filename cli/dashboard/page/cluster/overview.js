@@ -5,7 +5,7 @@ import { h } from '../core/dom.js';
 import { bytes, compare, count, memory, number, percent } from '../core/format.js';
 import { address } from '../core/router.js';
 import { icon } from '../parts/icons.js';
-import { badge, bar, card, finder, heading, link, matcher, meter, quiet, tag, tile } from '../parts/widgets.js';
+import { badge, bar, card, finder, heading, link, matcher, meter, quiet, tag, tile, time } from '../parts/widgets.js';
 import { firstService } from '../services/list.js';
 import { pools } from './pools.js';
 
@@ -69,11 +69,16 @@ function totals() {
 		load('Memory', sum('Memory'), sum('MemoryTotal'), `of ${memory(sum('MemoryTotal'))}`));
 }
 
+/** The page that has the whole finding. @param {import('../core/types.js').Finding} found */
+const pageOf = ({ Kind, Name }) => address(Name ? [`${Kind}s`, Name] : ['doctor']);
+
 function problems() {
-	const worst = [...groupBy(cluster.findings, f => f.Name).values()].map(list => list[0]);
+	const causes = [...cluster.findings.filter(f => !f.CausedBy), ...cluster.findings.filter(f => f.CausedBy)];
+	const worst = [...groupBy(causes, f => `${f.Kind} ${f.Name || f.Text}`).values()].map(list => list[0]);
 	return worst.length > 0 && h('section.card.problems', { 'aria-label': 'Problems' },
-		worst.slice(0, PROBLEMS_MAX).map(f => h('a', { class: f.Severity, href: address([f.Kind === 'node' ? 'nodes' : 'services', f.Name ?? '']) },
-			icon(f.Severity), h('b', null, f.Name), h('span', null, f.Text), h('span.more', null, 'Why'))),
+		worst.slice(0, PROBLEMS_MAX).map(f => h('a', { class: f.Severity, href: pageOf(f) },
+			icon(f.Severity), h('b', null, f.Name || 'Cluster'), h('span', null, f.Text),
+			f.Since && h('span.since', null, 'began ', time(f.Since)), h('span.more', null, 'Why'))),
 		worst.length > PROBLEMS_MAX && h('a', { href: address(['services'], { sort: 'State' }) }, `${worst.length - PROBLEMS_MAX} more`));
 }
 

@@ -63,7 +63,7 @@ export function followCluster(signal) {
 	];
 	pulse = essential[0];
 	watch('/_mesh/usage', signal, { every: 2500, got: gotUsage });
-	watch('/_mesh/why', signal, { on: ['service problem', 'service well', 'service remove'], every: 20000, got: why => { cluster.findings = why.Findings; } });
+	watch('/_mesh/why', signal, { on: ['service problem', 'service well', 'service remove', 'node'], every: 20000, got: why => { cluster.findings = why.Findings; } });
 	followEvents(signal);
 }
 
@@ -120,7 +120,7 @@ export function nodeState({ Status, Spec, ManagerStatus, Description }) {
 /** @param {Service} service @returns {[Tone, string]} */
 export function serviceState(service) {
 	const { RunningTasks = 0, DesiredTasks = 0, CompletedTasks = 0 } = service.ServiceStatus ?? {}, update = service.UpdateStatus?.State;
-	const worst = cluster.findings.find(f => f.Kind !== 'node' && f.Name === service.Spec.Name)?.Severity;
+	const worst = cluster.findings.find(f => f.Kind === 'service' && f.Name === service.Spec.Name)?.Severity;
 	if (worst === 'error') return ['error', 'Failing'];
 	if (update === 'paused' || update === 'rollback_paused') return ['error', 'Update paused'];
 	if (update === 'updating' || update === 'rollback_started') return ['info', update === 'updating' ? 'Updating' : 'Rolling back'];

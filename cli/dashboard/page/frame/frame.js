@@ -29,7 +29,7 @@ const iconButton = (label, picture, onclick) => h('button.plain', { 'aria-label'
 
 /** @param {string} path */
 function counter(path) {
-	const unwell = new Set(cluster.findings.map(f => f.Name)).size;
+	const unwell = new Set(cluster.findings.filter(f => f.Kind === 'service').map(f => f.Name)).size;
 	if (path === 'services' && unwell) return h('span.counter.error', { title: 'Services that are not well' }, unwell);
 	const n = path === 'services' ? cluster.services.size : path === 'stacks' ? stacks().size : 0;
 	return n > 0 && h('span.counter', null, n);

@@ -3,12 +3,13 @@
 import { h } from '../core/dom.js';
 import { imageName } from '../core/format.js';
 import { icon } from './icons.js';
-import { command } from './widgets.js';
+import { command, time } from './widgets.js';
 
 /** @param {import('../core/types.js').Finding} found @param {import('../core/dom.js').Content} [subject] */
-export const finding = ({ Severity, Text, Evidence, Mend, Commands, Lines }, subject) =>
+export const finding = ({ Severity, Text, Evidence, Mend, Commands, Lines, Since }, subject) =>
 	h('div.finding', { class: Severity }, icon(Severity), h('div', null,
 		h('p', null, subject && h('b.subject', null, subject), Text),
+		Since && h('p.quiet', null, 'began ', time(Since)),
 		Boolean(Evidence?.length) && h('pre', null, Evidence?.join('\n')),
 		Mend && h('p.quiet', null, Mend),
 		Commands?.map(command),

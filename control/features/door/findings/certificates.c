@@ -134,6 +134,7 @@ static bool assess_name(struct inquiry *q, const char *host)
 	if (!f)
 		return false;
 
+	f->item = xstrdup(host);
 	if (secret->certificate->wanted == MD_CERT_SECRET)
 		tell_own(q, f);
 	else

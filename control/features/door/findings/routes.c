@@ -272,7 +272,8 @@ static void of_cluster(const struct store *s, int64_t now, struct findings *out)
 	LIST_EACH(&l.problems, const struct route_problem, p)
 		finding_add(out, FINDING_ERROR, FOUND_PROXY, p->hostname,
 		            "fix that on the node; meshd keeps trying, and needs no restart", "its front door: %s",
-		            p->text);
+		            p->text)
+			->told_by_why = true;
 }
 
 const struct feature_findings door_findings = {

@@ -26,6 +26,8 @@ static void the_limit_follows_the_size_of_the_disk(void **state)
 	/* meshd can still write to the blocks that ext4 keeps for root. */
 	assert_int_equal(disk_assess(&(struct disk_usage){ 20 * GB, 0, GB }, &automatic, MD_DISK_OK).state,
 	                 MD_DISK_NEARLY_FULL);
+	assert_true(disk_assess(&(struct disk_usage){ 20 * GB, 0, GB }, &automatic, MD_DISK_OK).exhausted);
+	assert_false(assess(20 * GB, 999 * MB, &automatic, MD_DISK_OK).exhausted);
 }
 
 static void a_disk_at_the_limit_does_not_flap(void **state)
@@ -43,6 +45,18 @@ static void images_go_before_tasks_are_refused(void **state)
 	(void)state;
 	assert_int_equal(assess(20 * GB, 3 * GB, &automatic, MD_DISK_OK).wanted, 0);
 	assert_int_equal(assess(20 * GB, 2 * GB, &automatic, MD_DISK_OK).wanted, GB);
+}
+
+static void a_disk_is_filling_before_it_refuses_tasks(void **state)
+{
+	(void)state;
+	assert_false(assess(20 * GB, 2001 * MB, &automatic, MD_DISK_OK).filling);
+	assert_true(assess(20 * GB, 1999 * MB, &automatic, MD_DISK_OK).filling);
+	assert_false(assess(4000 * GB, 11 * GB, &automatic, MD_DISK_OK).filling);
+
+	struct disk_verdict v =
+		disk_assess(&(struct disk_usage){ 20 * GB, 9 * GB, 9 * GB, 1000000, 90000 }, &automatic, MD_DISK_OK);
+	assert_true(v.state == MD_DISK_OK && v.filling && v.by_inodes);
 }
 
 static void inodes_count_too(void **state)
@@ -89,6 +103,7 @@ int main(void)
 		cmocka_unit_test(a_disk_at_the_limit_does_not_flap),
 		cmocka_unit_test(images_go_before_tasks_are_refused),
 		cmocka_unit_test(inodes_count_too),
+		cmocka_unit_test(a_disk_is_filling_before_it_refuses_tasks),
 		cmocka_unit_test(the_user_sets_the_limit),
 		cmocka_unit_test(sizes_have_three_digits),
 	};
