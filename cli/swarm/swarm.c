@@ -13,6 +13,7 @@
 #include "cli/adopt/adopt.h"
 #include "cli/swarm/backup.h"
 #include "cli/core/units.h"
+#include "cli/swarm/notify.h"
 
 /* Parses "type=cfssl,url=https://…" into {"Protocol","URL","CACert","Options"}. */
 static int external_ca(const char *text, json_t *list, struct mesh_err *err)
@@ -256,6 +257,8 @@ static int run_update(struct cli *c, struct mesh_err *err)
 	rc = spec_flags(c, jo(swarm, "Spec"), err);
 	bool now = jb(swarm, "Spec.EncryptionConfig.AutoLockManagers");
 	if (!rc)
+		rc = notify_configure(c, err);
+	if (!rc)
 		rc = swarm_update(c, swarm, "", err);
 	if (rc < 0)
 		return rc;
@@ -388,6 +391,10 @@ static const struct flag update_flags[] = {
 	  "Specifications of one or more certificate signing endpoints" },
 	MANAGERS_FLAG,
 	{ "max-snapshots", 0, F_UINT, NULL, NULL, "Number of additional Raft snapshots to retain" },
+	{ "notify", 0, F_STR, "url", "off",
+	  "Post what is wrong to this webhook, such as one of Slack, Mattermost, Discord or ntfy" },
+	{ "notify-alive", 0, F_STR, "url", "off",
+	  "Call this URL every two minutes, for a service that reports when the calls stop" },
 	{ "reboot-window", 0, F_STR, "times", "off",
 	  "Reboot machines that require it at these times: \"sat,sun 02:00-05:00 Europe/Berlin\"" },
 	{ "snapshot-interval", 0, F_UINT, NULL, "10000", "Number of log entries between Raft snapshots" },
@@ -455,9 +462,10 @@ static const struct command sub_unlock = {
 	.example = "  meshctl swarm unlock < key",
 };
 
-static const struct command *const subs[] = { &sub_swarm_adopt, &sub_swarm_backup, &swarm_ca,   &sub_init,
-	                                      &sub_join,        &sub_token,        &sub_leave,  &sub_swarm_restore,
-	                                      &sub_unlock,      &sub_key,          &sub_update, NULL };
+static const struct command *const subs[] = {
+	&sub_swarm_adopt,  &sub_swarm_backup,  &swarm_ca,   &sub_init, &sub_join,   &sub_token, &sub_leave,
+	&sub_swarm_notify, &sub_swarm_restore, &sub_unlock, &sub_key,  &sub_update, NULL
+};
 const struct command cmd_swarm = {
 	.name = "swarm",
 	.summary = "Create, join and leave a swarm",

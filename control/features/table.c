@@ -23,6 +23,7 @@
 	X(pools)                                                                                                       \
 	X(reboots)                                                                                                     \
 	X(backups)                                                                                                     \
+	X(notices)                                                                                                     \
 	X(images)                                                                                                      \
 	X(usage)
 

@@ -80,6 +80,7 @@ def test_a_machine_is_cut_off_while_its_daemon_is_dead(lab: Lab, tmp_path: Path)
                     "patient": ["--label", "mesh.replace.after=never"]})
     patient = lab.wait_running("patient", 1)[0]
     saved = writes(lab, 3, "fresh")[-1]
+    lab.meshctl(1, "swarm", "update", "--notify", "http://127.0.0.1:1/")  # Nothing takes the notices, so they stay in the queue.
     lab.verb("kill", 2)
     lab.verb("cut", 2)
     cut = uptime()
@@ -91,6 +92,9 @@ def test_a_machine_is_cut_off_while_its_daemon_is_dead(lab: Lab, tmp_path: Path)
     waits_for(lab, "stale", "older than the silence, and mesh.copies.max-age is 1.1s. To go on with the standby: meshctl volume use stale n3")
     waits_for(lab, "picky", str(needed))
     waits_for(lab, "broken", "OCI runtime create failed")
+    told = wait_for(lambda: [n for n in lab.get(1, "/_mesh/notify")["Status"]["Queue"] if n["Cause"] == "failover"], 30, "the notice")
+    assert [n["Subject"] for n in told] == ["volume fresh"] and "from n2 to its standby on n3" in told[0]["Text"]
+    lab.meshctl(1, "swarm", "update", "--notify", "off")
 
     # The tasks stay frozen when the link is back, because only the leader knows what has happened.
     lab.verb("heal", 2)

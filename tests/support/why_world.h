@@ -115,7 +115,7 @@ static int teardown(void **state)
 	return 0;
 }
 
-static void anew(void)
+static inline void anew(void)
 {
 	teardown(NULL);
 	setup(NULL);

@@ -7,6 +7,7 @@
 #include "base/core/mem.h"
 #include "control/model/nodes/reboot.h"
 #include "control/model/objects/levels.h"
+#include "control/manager/store/notices.h"
 
 #define AFTER_DEFAULT_NS (60 * NS_PER_SEC)
 #define AFTER_MIN_NS (2 * NS_PER_SEC)
@@ -131,5 +132,8 @@ bool quorum_step(struct store_tx *tx, const struct quorum_want *w, const struct 
 	snprintf(reason, sizeof(reason), "was demoted: it has not answered for %lld s, and %s",
 	         (long long)(longest / NS_PER_SEC),
 	         replaced ? "others took its place" : "no worker can take its place");
+	notices_announce(tx, "node", name_of(lost), "demoted",
+	                 "it %s\nTo do: nothing, unless it is to be a manager again: meshctl node promote %s", reason,
+	                 store_node_ref(s, lost->meta.id, NULL));
 	return set_role(tx, lost, MD_ROLE_WORKER, reason, why, size);
 }

@@ -6,6 +6,7 @@
 #include "control/model/nodes/reboot.h"
 #include "control/model/objects/levels.h"
 #include "control/model/volumes/standby.h"
+#include "control/manager/store/notices.h"
 
 static struct md_volume_copy *edit_copy(struct store_tx *tx, const char *name, const char *node)
 {
@@ -162,8 +163,27 @@ static void takeover_begin(struct store_tx *tx, const struct str_list *names)
 	}
 }
 
+/* The volumes of a takeover have one moment, so one notice tells of all. */
+static void announce(struct store_tx *tx, const struct takeover *t, const struct md_node *to)
+{
+	const struct md_volume *v = volume_get(tx, t->volumes.v[0]);
+	const struct md_volume_copy *lost = md_volume_current(v);
+	const struct md_volume_copy *heir = md_volume_copy_on(v, to->meta.id);
+	char taken[CLOCK_TEXT_MAX];
+	CLEAN_BUF struct buf names = { 0 };
+	strs_put(&names, &t->volumes, ", ");
+
+	notices_announce(tx, "volume", buf_str(&names), "failover",
+	                 "it has failed over from %s to its standby on %s, which has the files of %s. Later writes are "
+	                 "only in the old copy\nTo do: when that machine is back, save what you need of the old copy, "
+	                 "and remove it; meshctl why says how",
+	                 lost ? lost->hostname : "a lost node", md_node_name(to),
+	                 clock_format(heir->taken_at - heir->taken_at % NS_PER_SEC, taken));
+}
+
 static void switch_copies(struct store_tx *tx, const struct takeover *t, const struct md_node *to)
 {
+	announce(tx, t, to);
 	for (size_t i = 0; i < t->volumes.n; i++) {
 		const struct md_volume_copy *lost = md_volume_current(volume_get(tx, t->volumes.v[i]));
 		node_id from = lost ? lost->node : (node_id){ 0 };

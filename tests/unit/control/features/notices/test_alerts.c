@@ -1,0 +1,335 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* What the owner is told, and when. Each round assesses the store as the leader does, in virtual time. */
+#include "control/features/notices/alerts.h"
+#include "control/features/notices/queue.h"
+#include "control/manager/store/notices.h"
+#include "control/model/nodes/reboot.h"
+#include "control/model/objects/cluster.h"
+#include "tests/support/why_world.h"
+
+#define MINUTE (60 * S)
+#define DAY (86400 * S)
+
+static struct alerts_memory memory;
+static struct md_notices_status status;
+static int64_t now;
+
+static int begin(void **state)
+{
+	now = NOW;
+	return setup(state);
+}
+
+static int end(void **state)
+{
+	alerts_memory_fini(&memory);
+	sch_clear(&md_notices_status_schema, &status);
+	return teardown(state);
+}
+
+/* Runs the rounds of that time, and returns the notices that they have made: "error node n1: text" in each line. */
+static const char *told(int64_t span)
+{
+	static struct buf text;
+	buf_clear(&text);
+	for (int64_t until = now + span; now < until; now += ALERTS_ROUND_NS) {
+		assess("");
+		alerts_step(&memory, &status, store, &answer, now);
+	}
+
+	for (; status.queue.n; queue_posted(&status, NULL, true)) {
+		const struct md_notice *n = status.queue.v;
+		size_t from = text.len;
+		buf_printf(&text, "%s %s: %s", md_notice_state_names.names[n->state], n->subject, n->text);
+		for (size_t i = from; i < text.len; i++)
+			if (text.data[i] == '\n')
+				text.data[i] = '|';
+		buf_puts(&text, "\n");
+	}
+	return buf_str(&text);
+}
+
+static size_t count_lines(const char *text)
+{
+	size_t n = 0;
+	for (; *text; text++)
+		n += *text == '\n';
+	return n;
+}
+
+static void tells_nothing(int64_t span)
+{
+	assert_string_equal(told(span), "");
+}
+
+static void tells_once(int64_t span, const char *first, const char *part)
+{
+	const char *text = told(span);
+	if (count_lines(text) != 1 || !starts_with(text, first) || !strstr(text, part))
+		fail_msg("want one \"%s\" with \"%s\", got: %s", first, part, text);
+}
+
+static struct md_node *node(unsigned k)
+{
+	return store_tx_edit(tx, STORE_NODE, id('n', k));
+}
+
+static void set_disk(unsigned k, int state)
+{
+	sch_free(&md_disk_schema, TAKE(node(k)->description.disk));
+	if (state)
+		node(k)->description.disk =
+			xmemdup(&(struct md_disk){ state, xstrdup("little is free") }, sizeof(struct md_disk));
+}
+
+/* Adds so many services, each with a task on n1. */
+static void add_services(unsigned count)
+{
+	for (unsigned k = 1; k <= count; k++) {
+		CLEAN_FREE char *name = xasprintf("s%u", k);
+		add_task(add_service(k, name, ""), MD_TASK_RUNNING, 900);
+	}
+}
+
+static void a_trouble_is_told_after_a_minute_and_at_its_end(void **state)
+{
+	(void)state;
+	add_services(1);
+	tells_nothing(DAY / 24);
+
+	node(2)->status.state = MD_NODE_DOWN;
+	tells_nothing(MINUTE);
+	tells_once(ALERTS_ROUND_NS, "error node n2: the leader does not hear", "To do: start the machine");
+	tells_nothing(DAY / 24);
+
+	node(2)->status.state = MD_NODE_READY;
+	tells_nothing(2 * ALERTS_ROUND_NS);
+	tells_once(MINUTE, "resolved node n2: over after about an hour", "the leader does not hear");
+	tells_nothing(ALERTS_KEPT_NS + MINUTE);
+	assert_int_equal(status.alerts.n + memory.sightings.count, 0);
+}
+
+static void short_troubles_are_not_told(void **state)
+{
+	(void)state;
+	for (int i = 0; i < 10; i++) {
+		node(2)->status.state = MD_NODE_DOWN;
+		tells_nothing(2 * ALERTS_ROUND_NS);
+		node(2)->status.state = MD_NODE_READY;
+		tells_nothing(MINUTE);
+	}
+}
+
+static void a_dead_machine_is_not_thirty_services(void **state)
+{
+	(void)state;
+	add_services(30);
+	node(1)->status.state = MD_NODE_DOWN;
+	tells_once(10 * MINUTE, "error node n1:", "Affected: s1, s2, s3, s4, s5, s6, s7, s8, s9, s10 and 20 more");
+	expect("", "error down: the leader does not hear", "it affects s1, s2, s3, s4, s5, s6 and 24 more");
+	expect("n1", "error down", "it affects s1,");
+
+	node(1)->status.state = MD_NODE_READY;
+	tells_once(10 * MINUTE, "resolved node n1:", "");
+}
+
+static void a_full_disk_is_told_with_its_services(void **state)
+{
+	(void)state;
+	add_services(2);
+	set_disk(1, MD_DISK_NEARLY_FULL);
+	tells_once(10 * MINUTE, "warning node n1: its disk is nearly full", "meshctl image prune");
+	assert_string_equal(assess("s1"), "");
+
+	set_disk(1, MD_DISK_FULL);
+	tells_once(10 * MINUTE, "error node n1: its disk is full", "Affected: s1, s2");
+	expect("s2", "warning disk: the disk is full under s2.1 on n1", "meshctl image prune");
+
+	/* A node that is down does not say that its disk has room. */
+	node(1)->status.state = MD_NODE_DOWN;
+	tells_once(10 * MINUTE, "error node n1: the leader does not hear", "");
+}
+
+static void callers_of_a_failing_service_are_part_of_its_notice(void **state)
+{
+	(void)state;
+	const struct md_task *caller = add_task(web = add_service(1, "web", ""), MD_TASK_RUNNING, 900);
+	add_exit(add_service(2, "db", ""), 3, 1);
+	report_outcomes(caller->node.s, caller,
+	                "'Calls':[{'Kind':'service','Peer':'db','Port':5432,'Failure':'refused','Failures':" LASTS
+	                "}]");
+	expect("web", "warning callee", "meshctl why db");
+	tells_once(10 * MINUTE, "error service db: the program fails", "Affected: web");
+}
+
+static void many_troubles_at_once_make_one_notice(void **state)
+{
+	(void)state;
+	for (unsigned k = 1; k <= 30; k++) {
+		CLEAN_FREE char *name = xasprintf("s%u", k);
+		add_exit(add_service(k, name, ""), 3, 1);
+	}
+	tells_once(10 * MINUTE, "error cluster: service s1: the program fails", "|and 22 more|");
+}
+
+static void what_flaps_is_damped(void **state)
+{
+	size_t notices = 0;
+	(void)state;
+	for (int i = 0; i < 100; i++) {
+		node(2)->status.state = MD_NODE_DOWN;
+		notices += count_lines(told(2 * MINUTE));
+		node(2)->status.state = MD_NODE_READY;
+		notices += count_lines(told(8 * MINUTE));
+	}
+	assert_int_equal(notices, 5);
+	tells_once(30 * MINUTE, "resolved node n2", "");
+}
+
+static void a_new_leader_repeats_nothing_and_tells_the_end(void **state)
+{
+	(void)state;
+	node(2)->status.state = MD_NODE_DOWN;
+	tells_once(2 * MINUTE, "error node n2", "");
+
+	struct md_notices *stored = store_tx_create(tx, STORE_NOTICES, MD_NOTICES_ID);
+	sch_copy(&md_notices_status_schema, &stored->status, &status);
+	alerts_memory_fini(&memory);
+	tells_nothing(10 * MINUTE);
+	assert_int_equal(answer.findings.v[0].since, NOW);
+
+	alerts_memory_fini(&memory);
+	node(2)->status.state = MD_NODE_READY;
+	tells_once(2 * MINUTE, "resolved node n2", "");
+}
+
+static void a_planned_reboot_is_told_only_if_the_machine_stays_off(void **state)
+{
+	(void)state;
+	add_services(2);
+	node(1)->description.leaving = true;
+	node(1)->status.state = MD_NODE_DOWN;
+	tells_nothing(5 * MINUTE);
+	node(1)->description.leaving = false;
+	node(1)->status.state = MD_NODE_READY;
+	tells_nothing(20 * MINUTE);
+
+	node(1)->description.leaving = true;
+	node(1)->status.state = MD_NODE_DOWN;
+	tells_once(12 * MINUTE, "error node n1: the machine has shut down", "Affected: s1, s2");
+
+	/* That machine delays no other notice any more. */
+	set_disk(2, MD_DISK_FULL);
+	tells_once(2 * MINUTE, "error node n2: its disk is full", "");
+}
+
+static void a_drained_worker_may_be_off(void **state)
+{
+	(void)state;
+	node(2)->spec.availability = MD_AVAIL_DRAIN;
+	tells_nothing(20 * MINUTE);
+	node(2)->status.state = MD_NODE_DOWN;
+	tells_nothing(20 * MINUTE);
+}
+
+static void a_slow_pull_has_ten_minutes(void **state)
+{
+	(void)state;
+	add_task(add_service(1, "web", "'ContainerSpec':{'Image':'large'}"), MD_TASK_PREPARING, 40);
+	tells_nothing(9 * MINUTE);
+	tells_once(2 * MINUTE, "warning service web:", "has been getting its image");
+}
+
+static struct md_task *of_run(struct md_task *t, uint64_t run)
+{
+	t->job_iteration = xmemdup(&(struct md_version){ run }, sizeof(struct md_version));
+	return t;
+}
+
+static void a_failed_job_is_over_only_when_a_run_succeeds(void **state)
+{
+	(void)state;
+	struct md_service *job = add_service(1, "invoices", "");
+	job->spec.mode.replicated_job = XNEW(struct md_replicated_job);
+	job->job_status = XNEW(struct md_job_status);
+	of_run(add_exit(job, 1, 30), 0);
+	tells_once(ALERTS_ROUND_NS, "error service invoices:", "exit code 1");
+
+	job = store_tx_edit(tx, STORE_SERVICE, id('s', 1));
+	job->job_status->iteration.index = 1;
+	of_run(add_task(job, MD_TASK_RUNNING, 5), 1);
+	tells_nothing(30 * MINUTE);
+
+	struct md_task *t = store_tx_edit(tx, STORE_TASK, id('t', tasks));
+	t->status.state = MD_TASK_COMPLETE;
+	tells_once(MINUTE, "resolved service invoices", "");
+}
+
+static void a_node_reports_its_own_faults(void **state)
+{
+	(void)state;
+	const struct md_task *t = add_task(add_service(1, "web", ""), MD_TASK_RUNNING, 900);
+	assert_int_equal(
+		send_record(id('n', 2), t,
+	                    "{'Faults':[{'Severity':'info','Check':'haproxy','Text':'old'},"
+	                    "{'Severity':'warning','Check':'of-a-newer-node','Text':'hot','Mend':'cool it'}]}"),
+		0);
+	tells_once(2 * MINUTE, "warning node n2: hot", "To do: cool it");
+
+	assert_int_equal(send_record(id('n', 1), store_get(store, STORE_TASK, id('t', tasks)),
+	                             "{'Faults':[{'Severity':'error','Check':'disk','Text':'only root can write'}]}"),
+	                 0);
+	tells_once(2 * MINUTE, "error node n1: only root can write", "Affected: web");
+}
+
+static void logs_stay_out(void **state)
+{
+	(void)state;
+	report(add_exit(add_service(1, "web", ""), 3, 1), "'Ended':true,'Log':['the variable HUNTER2 is not set']");
+	assert_non_null(strstr(assess("web"), "HUNTER2"));
+	why_facts_hide_logs(&facts);
+	assert_null(strstr(assess("web"), "HUNTER2"));
+}
+
+static void add_user(struct md_cluster *c, const char *name, int64_t valid_ns)
+{
+	int64_t expires_at = NOW + 3 * DAY;
+	*LIST_ADD(&c->users) =
+		(struct md_user){ xstrdup(name), .created_at = expires_at - valid_ns, .expires_at = expires_at };
+}
+
+static void a_certificate_that_ends_soon_is_told_once(void **state)
+{
+	(void)state;
+	struct md_cluster *c = store_tx_create(tx, STORE_CLUSTER, id('c', 1));
+	add_user(c, "ada", 90 * DAY);
+	add_user(c, "ci", 4 * DAY);
+	tells_once(ALERTS_ROUND_NS, "warning cluster: the certificate of user ada ends", "");
+
+	c = store_tx_edit(tx, STORE_CLUSTER, id('c', 1));
+	sch_list_clear(&md_user_schema, &c->users);
+	tells_nothing(10 * MINUTE);
+}
+
+#define ALERTS_TEST(fn) cmocka_unit_test_setup_teardown(fn, begin, end)
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		ALERTS_TEST(a_trouble_is_told_after_a_minute_and_at_its_end),
+		ALERTS_TEST(short_troubles_are_not_told),
+		ALERTS_TEST(a_dead_machine_is_not_thirty_services),
+		ALERTS_TEST(a_full_disk_is_told_with_its_services),
+		ALERTS_TEST(callers_of_a_failing_service_are_part_of_its_notice),
+		ALERTS_TEST(many_troubles_at_once_make_one_notice),
+		ALERTS_TEST(what_flaps_is_damped),
+		ALERTS_TEST(a_new_leader_repeats_nothing_and_tells_the_end),
+		ALERTS_TEST(a_planned_reboot_is_told_only_if_the_machine_stays_off),
+		ALERTS_TEST(a_drained_worker_may_be_off),
+		ALERTS_TEST(a_slow_pull_has_ten_minutes),
+		ALERTS_TEST(a_failed_job_is_over_only_when_a_run_succeeds),
+		ALERTS_TEST(a_node_reports_its_own_faults),
+		ALERTS_TEST(logs_stay_out),
+		ALERTS_TEST(a_certificate_that_ends_soon_is_told_once),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
