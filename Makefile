@@ -404,6 +404,11 @@ bench-push: deps ## from the webhook of a push to the first new task
 	$(THEN) run-bench-push
 run-bench-push: all images
 	$(Q)MESH_BUILD=$(B) /usr/bin/python3 bench/push.py
+.PHONY: bench-watch run-bench-watch
+bench-watch: deps ## the CPU that swarm update --notify adds to three nodes with 200 services
+	$(THEN) run-bench-watch
+run-bench-watch: all images
+	$(Q)MESH_BUILD=$(B) /usr/bin/python3 bench/watch.py
 
 .PHONY: bench-volumes
 bench-volumes: deps ## PostgreSQL moves to another node under writes, beside rsync by hand (MB=1000 ROUNDS=3)

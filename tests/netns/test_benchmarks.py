@@ -167,6 +167,11 @@ def release(r: Any, out: str) -> None:
     measured_or_left_out("docker", r["seconds"].get("docker"), out)
 
 
+@short("watch", SERVICES=2, ROUNDS=1, SECONDS=1)
+def watch(r: Any, out: str) -> None:
+    assert r["percent"]["off"][0] > 0 and r["percent"]["on"][0] > 0
+
+
 @short("push", ROUNDS=1)
 def push(r: Any, out: str) -> None:
     assert 0 < r["seconds"]["a new task exists"][0] <= r["seconds"]["it runs"][0]
