@@ -533,6 +533,11 @@ void disp_describe(struct disp *d, const char *node, const struct md_node_descri
 		s->desc->driver_cause = CAUSE_NONE;
 		free(TAKE(s->desc->driver_failure));
 	}
+	if (s->desc && store_level(d->store) < MD_NOTICES_LEVEL) {
+		strs_clear(&s->desc->replaced);
+		s->desc->replaced_at = 0;
+		s->desc->no_unit = false;
+	}
 	if (s->desc && store_level(d->store) < MD_REBOOT_LEVEL) {
 		free(TAKE(s->desc->boot));
 		s->desc->reboot_required = false;

@@ -26,7 +26,8 @@
  *     the task that has halted an update.
  * 19: the paths of folders that are volumes, and the files that services have mounted; the pause after a restore;
  *     the progress and the gaps of backups; the base images of followed stacks.
- * 20: the cluster's webhooks, its alerts and the notices that wait.
+ * 20: the cluster's webhooks, its alerts and the notices that wait;
+ *     the time limits of jobs; the replaced libraries of nodes, and why a window has not rebooted them.
  */
 #include "control/manager/store/store_impl.h"
 #include "control/model/objects/cluster.h"

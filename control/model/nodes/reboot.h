@@ -27,6 +27,7 @@ struct md_reboot {
 	int64_t since; /* of the state */
 	bool if_required;
 	bool by_window;
+	char *missed; /* This says why the last window has not rebooted the machine. It lasts until a reboot. */
 	/* internal, from the order on: */
 	char *boot; /* the one that is to end */
 	struct str_map
@@ -42,6 +43,10 @@ static inline bool md_reboot_ended(const struct md_reboot *r)
 static inline bool md_reboot_under_way(const struct md_node *n)
 {
 	return n->reboot && (n->reboot->state == MD_REBOOT_REBOOTING || n->reboot->state == MD_REBOOT_RECOVERING);
+}
+static inline bool md_node_needs_reboot(const struct md_node *n)
+{
+	return n->description.reboot_required || n->description.replaced.n > 0;
 }
 /* Does the machine shut down, or has it done so, with a node that nobody has drained? */
 static inline bool md_node_expected(const struct md_node *n)

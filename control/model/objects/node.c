@@ -77,7 +77,10 @@ SCHEMA(SF(1, STR, "Hostname", hostname, 0),
        SF(34, STR, "boot", boot, SCH_INTERNAL | SCH_SINCE(MD_REBOOT_LEVEL)),
        SF(60, U32, "driver_cause", driver_cause, SCH_INTERNAL | SCH_SINCE(MD_MEMBERS_LEVEL)),
        SF(61, STR, "driver_failure", driver_failure, SCH_INTERNAL | SCH_SINCE(MD_MEMBERS_LEVEL)),
-       SF(35, BOOL, "RebootRequired", reboot_required, SCH_SINCE(MD_REBOOT_LEVEL)));
+       SF(35, BOOL, "RebootRequired", reboot_required, SCH_SINCE(MD_REBOOT_LEVEL)),
+       SF(70, STRS, "ReplacedLibraries", replaced, SCH_SINCE(MD_NOTICES_LEVEL)),
+       SF(71, TIME, "replaced_at", replaced_at, SCH_INTERNAL | SCH_SINCE(MD_NOTICES_LEVEL)),
+       SF(72, BOOL, "no_unit", no_unit, SCH_INTERNAL | SCH_SINCE(MD_NOTICES_LEVEL)));
 #undef T
 
 #define T md_node_spec
@@ -125,7 +128,8 @@ SCHEMA(SF_ENUM(1, "State", state, &md_reboot_state_names, SCH_ALWAYS),
        SF(4, BOOL, "IfRequired", if_required, 0),
        SF(5, BOOL, "ByWindow", by_window, 0),
        SF(6, STR, "boot", boot, SCH_INTERNAL),
-       SF(7, MAP, "serving", serving, SCH_INTERNAL));
+       SF(7, MAP, "serving", serving, SCH_INTERNAL),
+       SF(8, STR, "Missed", missed, SCH_SINCE(MD_NOTICES_LEVEL)));
 #undef T
 
 #define T md_node

@@ -73,6 +73,9 @@ struct md_node_description {
 	char *bulk_tcp;                                   /* internal: how it goes to the other nodes, and why */
 	char *boot; /* internal: a word that changes with each boot of the machine */
 	bool reboot_required;
+	bool no_unit;             /* Its meshd is no unit of systemd. */
+	struct str_list replaced; /* Its programs still use these replaced libraries: "libssl.so.3 in haproxy". */
+	int64_t replaced_at;      /* The first of them was replaced at this time. */
 };
 struct md_node_spec {
 	char *name;
