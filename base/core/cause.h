@@ -98,6 +98,8 @@ enum cause {
 	CAUSE_AWAITS_MEMBER,
 	/* The leader does not hear a node. */
 	CAUSE_NO_HEARTBEAT,
+	/* A job's task has run for longer than mesh.job.timeout. */
+	CAUSE_TIME_LIMIT,
 };
 
 /* Our child programs name a cause by a line of their standard error: this, and its number. */

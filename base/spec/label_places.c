@@ -31,6 +31,7 @@ static const struct label {
 	{ "mesh.bandwidth.*", LABEL_SERVICE },
 	{ "mesh.cron*", LABEL_SERVICE },
 	{ "mesh.eject*", LABEL_SERVICE },
+	{ "mesh.job.timeout", LABEL_SERVICE },
 	{ "mesh.near", LABEL_SERVICE },
 	{ "mesh.pod*", LABEL_SERVICE },
 	{ "mesh.ready*", LABEL_SERVICE },

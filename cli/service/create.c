@@ -434,6 +434,7 @@ static int run_update(struct cli *c, struct mesh_err *err)
 	"  mesh.cron.zone=UTC                      the time zone of the schedule\n"                                    \
 	"  mesh.cron.overlap=skip|queue|replace    what happens if the previous run has not ended\n"                   \
 	"  mesh.cron.now=false|true                also run the job when it is created or changed\n"                   \
+	"  mesh.job.timeout=DURATION               how long a task of a job may run; no limit by default\n"            \
 	"  mesh.pod=NAME                           tasks of these services share a node and localhost\n"               \
 	"  mesh.pod.after=SERVICE[,...]            services of the pod whose tasks start first"
 

@@ -202,6 +202,7 @@ void agent_close(struct agent *a, void (*cb)(void *arg), void *arg)
 		ready_check_stop(t);
 		atask_close_handle(t, &t->timer, &t->timer_on);
 		atask_close_handle(t, &t->slow, &t->slow_on);
+		atask_close_handle(t, &t->limit, &t->limit_on);
 		atask_close_handle(t, &t->sock, &t->sock_on);
 		if (t->shim)
 			child_release(TAKE(t->shim));

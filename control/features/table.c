@@ -18,6 +18,7 @@
 	X(balance)                                                                                                     \
 	X(stateful)                                                                                                    \
 	X(ready)                                                                                                       \
+	X(timeout)                                                                                                     \
 	X(releases)                                                                                                    \
 	X(follow)                                                                                                      \
 	X(pools)                                                                                                       \

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Assesses a service by its tasks that have failed: do they still fail, since when, and what has that done to an update? */
 #include "control/model/labels/labels.h"
+#include "control/model/labels/timeout.h"
 #include "control/model/objects/cluster.h"
 #include "control/model/objects/service.h"
 #include "control/why/inquiry.h"
@@ -12,10 +13,21 @@
 #define CRASH_LOOP_FAILURES 3
 #define DEFAULT_TASK_HISTORY 5
 
+static struct finding *tell_overdue(struct inquiry *q, int severity, const struct md_task *t)
+{
+	struct finding *f = why_add(q, severity, FOUND_TIME_LIMIT, "%s was stopped at its time limit of %s",
+	                            why_task_name(q, t), smap_get(&t->service_labels, MD_LABEL_TIMEOUT) ?: "");
+	finding_mend(f, "find out where the program hangs; if it needs more time, raise " MD_LABEL_TIMEOUT);
+	why_show_log(q, f, t);
+	return f;
+}
+
 struct finding *why_failed(struct inquiry *q, int severity, const struct md_task *t)
 {
 	if (md_task_cause(t) == CAUSE_UNHEALTHY)
 		return why_unhealthy(q, severity, t);
+	if (md_task_cause(t) == CAUSE_TIME_LIMIT)
+		return tell_overdue(q, severity, t);
 	if (md_task_cause(t) == CAUSE_SHUT_DOWN) {
 		struct finding *cut = why_add(q, severity, FOUND_STOPPED,
 		                              "%s was cut off by the shutdown of its machine", why_task_name(q, t));

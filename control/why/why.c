@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Puts the parts together: the findings of each service of a subject, and a summary. */
+#include "control/model/labels/cron.h"
+#include "control/model/labels/timeout.h"
 #include "control/model/labels/labels.h"
 #include "control/model/objects/node.h"
 #include "control/model/objects/service.h"
@@ -54,6 +56,35 @@ static void sort_findings(struct why_answer *a)
 	a->well = !n || a->findings.v[0].severity < FINDING_WARNING;
 }
 
+/* Returns whether the run that has made the job miss a time still goes on. */
+static bool holds_up_later_runs(const struct inquiry *q)
+{
+	struct md_cron c;
+	if (md_cron_parse(&q->service->spec.labels, &c, NULL) || c.overlap == MD_OVERLAP_REPLACE)
+		return false;
+
+	TASK_EACH(&q->all, t)
+		if (md_task_wanted(t))
+			return true;
+	return false;
+}
+
+static void tell_missed(struct inquiry *q, const struct md_job_status *j)
+{
+	bool hangs = holds_up_later_runs(q);
+	struct finding *f =
+		why_add(q, hangs ? FINDING_WARNING : FINDING_INFO, FOUND_SCHEDULE, "the job missed its time %s ago: %s",
+	                why_span(q, q->now - j->last_missed), j->missed_reason ?: "");
+	if (hangs) {
+		finding_evidence(f, "that run began %s ago, and still goes on",
+		                 why_span(q, q->now - j->last_execution));
+		finding_mend(f, "if it hangs, replace it by a new run; the label " MD_LABEL_TIMEOUT " ends such runs");
+	} else {
+		finding_mend(f, "run it now, if it cannot wait");
+	}
+	why_update(q, f, "--force");
+}
+
 static void assess_job(struct inquiry *q)
 {
 	const struct md_job_status *j = q->service->job_status;
@@ -64,10 +95,7 @@ static void assess_job(struct inquiry *q)
 		finding_mend(f, "install the package tzdata on every manager, or give the times in UTC");
 		why_update(q, f, "--label-add mesh.cron.zone=UTC");
 	} else if (j && j->missed && j->last_missed >= j->last_execution) {
-		f = why_add(q, FINDING_INFO, FOUND_SCHEDULE, "the job missed its time %s ago: %s",
-		            why_span(q, q->now - j->last_missed), j->missed_reason ?: "");
-		finding_mend(f, "run it now, if it cannot wait");
-		why_update(q, f, "--force");
+		tell_missed(q, j);
 	} else if (why_is_cancelled(q)) {
 		f = why_add(q, FINDING_WARNING, FOUND_RESTARTS,
 		            "a later release or update of its stack has cancelled the job");

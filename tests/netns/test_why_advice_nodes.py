@@ -149,6 +149,7 @@ def test_advice_gives_a_job_its_times_back(one: Any, tmp_path: Path) -> None:
 
 def test_advice_runs_a_job_that_missed_its_time(one: Any, tmp_path: Path) -> None:
     start(one, "job", f"--mode replicated-job -l 'mesh.cron=* * * * *' -l mesh.cron.now=true --mount type=bind,src={tmp_path},dst=/d IMG sh -c '! mkdir /d/first || sleep 1000'")
-    wait_for(lambda: "missed its time" in one.meshctl(1, "why", "job").stdout, 90, "the job's next time", every=1)
+    wait_for(lambda: "missed its time" in one.meshctl(1, "why", "job", rc=None).stdout, 90, "the job's next time", every=1)
+    assert "still goes on" in one.meshctl(1, "why", "job", rc=1).stdout
     obey(one, "job", "schedule")
-    wait_for(lambda: "complete" in [t["Status"]["State"] for t in one.tasks("job")] and "missed" not in one.meshctl(1, "why", "job").stdout, 20, "a run", every=0.5)
+    wait_for(lambda: "complete" in [t["Status"]["State"] for t in one.tasks("job")] and "missed" not in one.meshctl(1, "why", "job", rc=None).stdout, 20, "a run", every=0.5)

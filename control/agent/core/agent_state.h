@@ -139,10 +139,10 @@ struct atask {
 	char *paths;   /* those of its user that it mounts, as a text; NULL: none */
 	char *awaited; /* see atask_await */
 	struct work *preparing;
-	uv_timer_t timer, slow;
+	uv_timer_t timer, slow, limit;
 	uv_pipe_t sock;
-	struct child *shim;              /* NULL: it has ended, or an earlier daemon started it */
-	bool sock_on, timer_on, slow_on; /* handles that are open */
+	struct child *shim;                        /* NULL: it has ended, or an earlier daemon started it */
+	bool sock_on, timer_on, slow_on, limit_on; /* handles that are open */
 	int shim_pid;
 	char in[1024];
 	size_t in_len;

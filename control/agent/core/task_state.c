@@ -259,6 +259,17 @@ static void stop_waiting(struct tk *t, struct tk_actions *out)
 	}
 }
 
+static void on_overdue(struct tk *t, const struct tk_event *e, struct tk_actions *out)
+{
+	if (t->phase != TK_HEALTH && t->phase != TK_RUN)
+		return;
+
+	snprintf(t->overdue, sizeof(t->overdue), "%s", e->text ?: "");
+	t->traffic = MD_TRAFFIC_STARTING;
+	status(t, out, t->state, "at its time limit, stopping");
+	begin_stop(t, out, t->grace_ms);
+}
+
 /* ---- the last data ---- */
 
 static void release(struct tk *t, struct tk_actions *out)
@@ -340,6 +351,9 @@ static void exit_status(struct tk *t, const struct tk_event *e, struct tk_action
 		report(t, out, MD_TASK_FAILED, "started", CAUSE_SHUT_DOWN, "cut off: its machine has shut down");
 	else if (t->ordered)
 		status(t, out, MD_TASK_SHUTDOWN, "shutdown");
+	else if (*t->overdue)
+		report(t, out, MD_TASK_FAILED, "started", CAUSE_TIME_LIMIT, "stopped at its time limit of %s",
+		       t->overdue);
 	else if (t->unhealthy && e->code > 0)
 		report(t, out, MD_TASK_FAILED, "started", CAUSE_UNHEALTHY,
 		       "task: non-zero exit (%d): dockerexec: unhealthy container", e->code);
@@ -485,6 +499,9 @@ void tk_step(struct tk *t, const struct tk_event *e, struct tk_actions *out)
 		t->traffic = MD_TRAFFIC_STARTING;
 		status(t, out, t->state, "unhealthy, stopping");
 		begin_stop(t, out, t->grace_ms);
+		break;
+	case TK_OVERDUE:
+		on_overdue(t, e, out);
 		break;
 	case TK_LISTENING:
 		on_listening(t, e, out);

@@ -46,6 +46,7 @@ enum tk_event_kind {
 	TK_STARTED,
 	TK_HEALTHY,
 	TK_UNHEALTHY,
+	TK_OVERDUE,   /* it has reached its time limit; text: that limit */
 	TK_LISTENING, /* serves; text: warning about ports without a listener */
 	TK_FLOWS_ENDED,
 	TK_ENDED, /* its program has ended and left connections; TK_EXIT follows TK_A_RELEASE */
@@ -134,6 +135,7 @@ struct tk {
 	int64_t user_stop_ms;
 	bool attached; /* TK_A_ATTACH was issued */
 	bool timed_out;
+	char overdue[32];           /* It was stopped at this time limit. The text is empty otherwise. */
 	bool awaits_mount;          /* and has reported that */
 	char silent[TK_SILENT_MAX]; /* warning in the status while it runs */
 };

@@ -3,6 +3,7 @@
 
 #include <signal.h>
 #include <stdio.h>
+#include <sys/param.h>
 
 #include "base/os/clock.h"
 #include "control/agent/core/record.h"
@@ -21,6 +22,7 @@
 #include "control/agent/volume/fenced.h"
 #include "control/agent/volume/volume.h"
 #include "control/helpers/shim/shim.h"
+#include "control/model/labels/timeout.h"
 
 #define SLOW_MS 3000
 
@@ -68,6 +70,32 @@ void atask_await(struct atask *t, const char *paths)
 	t->slow.data = t;
 	t->slow_on = true;
 	uv_timer_start(&t->slow, on_slow, SLOW_MS, 0);
+}
+
+static void on_limit(uv_timer_t *timer)
+{
+	struct atask *t = timer->data;
+	const char *limit = smap_get(&t->rec.task.service_labels, MD_LABEL_TIMEOUT);
+	if (limit)
+		atask_event(t, &(struct tk_event){ .kind = TK_OVERDUE, .text = limit });
+}
+
+/* The limit counts from the program's start, so a restart of the daemon does not extend it. */
+static void start_limit(struct atask *t)
+{
+	if (t->limit_on || !t->sm.job || !tk_running(&t->sm) || t->a->closing)
+		return;
+	int64_t limit_ns = md_timeout_ns(&t->rec.task.service_labels);
+	if (!limit_ns)
+		return;
+
+	int64_t ran_ns = t->rec.started_at ? MAX(clock_wall_ns() - t->rec.started_at, 0) : 0;
+	int64_t left_ns = MAX(limit_ns - ran_ns, 0);
+	uv_timer_init(t->a->loop, &t->limit);
+	t->limit.data = t;
+	t->limit_on = true;
+	uv_update_time(t->a->loop);
+	uv_timer_start(&t->limit, on_limit, (uint64_t)(left_ns / NS_PER_MS), 0);
 }
 
 /* ---- status ---- */
@@ -237,6 +265,7 @@ static void on_end(struct atask *t)
 	if (t->preparing)
 		work_cancel(t->preparing);
 	atask_close_handle(t, &t->slow, &t->slow_on);
+	atask_close_handle(t, &t->limit, &t->limit_on);
 	volumes_release(t);
 	atask_unmount(t);
 	agent_attaches_end(t);
@@ -343,6 +372,7 @@ void atask_event(struct atask *t, const struct tk_event *e)
 	for (size_t i = 0; i < todo.n; i++)
 		act_on(t, &todo.v[i]);
 	ready_check_follow(t);
+	start_limit(t);
 	if (before != TK_END && t->sm.phase == TK_END)
 		on_end(t);
 	if (!--t->events && t->save_due)

@@ -137,8 +137,8 @@ static void forget_done(struct work *w, int status)
 void atask_maybe_gone(struct atask *t)
 {
 	struct agent *a = t->a;
-	bool idle = !t->works && !t->sock_on && !t->shim && !t->timer_on && !t->slow_on && !t->closing_handles &&
-	            !t->health && !t->ready_check;
+	bool idle = !t->works && !t->sock_on && !t->shim && !t->timer_on && !t->slow_on && !t->limit_on &&
+	            !t->closing_handles && !t->health && !t->ready_check;
 	if (!idle || !(t->forget || a->closing))
 		return;
 	map_del(&a->tasks, t->rec.task.meta.id);

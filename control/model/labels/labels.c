@@ -15,6 +15,7 @@
 #include "control/model/labels/publish.h"
 #include "control/model/labels/ready.h"
 #include "control/model/labels/stateful.h"
+#include "control/model/labels/timeout.h"
 #include "control/model/nodes/replace.h"
 #include "control/model/objects/network.h"
 #include "control/model/objects/service.h"
@@ -434,6 +435,12 @@ static int on_near(const char *label, const char *value, struct md_labels *t, st
 	return each_part(label, value, t, on_near_part, err);
 }
 
+static int on_job_timeout(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
+{
+	(void)label, (void)t;
+	return md_timeout_parse(value, &(int64_t){ 0 }, err);
+}
+
 /* md_cron_parse, md_http_parse and md_split_rules_parse check their labels together. */
 static int on_group(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
 {
@@ -489,6 +496,7 @@ static const struct {
 	{ "mesh.cron.zone", on_group },
 	{ "mesh.cron.overlap", on_group },
 	{ "mesh.cron.now", on_group },
+	{ MD_LABEL_TIMEOUT, on_job_timeout },
 	{ MD_LABEL_HTTP_HOST, on_group },
 	{ MD_LABEL_HTTP_PATH, on_group }, /* md_http_parse knows the rest of this group */
 };

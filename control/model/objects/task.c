@@ -211,7 +211,8 @@ struct wait_parts md_task_wait_parts(const struct md_task *t)
 bool md_task_exited(const struct md_task *t)
 {
 	enum cause cause = md_task_cause(t);
-	return cause == CAUSE_EXIT || cause == CAUSE_OUT_OF_MEMORY || cause == CAUSE_UNHEALTHY;
+	return cause == CAUSE_EXIT || cause == CAUSE_OUT_OF_MEMORY || cause == CAUSE_UNHEALTHY ||
+	       cause == CAUSE_TIME_LIMIT;
 }
 
 bool md_status_listens(const struct md_task_status *s, uint32_t port)

@@ -39,6 +39,7 @@ static void play_one(struct tk *t, const char *word, char *out, size_t cap)
 		{ "started", { .kind = TK_STARTED } },
 		{ "healthy", { .kind = TK_HEALTHY } },
 		{ "unhealthy", { .kind = TK_UNHEALTHY } },
+		{ "overdue", { .kind = TK_OVERDUE, .text = "1h" } },
 		{ "listening", { .kind = TK_LISTENING, .serves = true } },
 		{ "partly", { .kind = TK_LISTENING, .serves = true, .text = "nothing listens on 81/tcp" } },
 		{ "waits", { .kind = TK_LISTENING, .text = "nothing listens on 81/tcp" } },
@@ -332,6 +333,19 @@ static void test_random_walks(void **state)
 	}
 }
 
+static void test_the_time_limit_is_reached(void **state)
+{
+	static const struct row table[] = {
+		{ UP " overdue", "status:running/starting health_stop signal timer:30000" },
+		{ UP " overdue timeout", "kill timer:10000" },
+		{ UP " overdue exit0", "health_stop detach status:failed(stopped at its time limit of 1h) timer:0" },
+		{ UP " ended overdue exit0", "health_stop detach status:complete timer:0" },
+		{ UP " stop+drained flows overdue", "" },
+	};
+	(void)state;
+	play_rows(table, ARRAY_SIZE(table));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -341,6 +355,7 @@ int main(void)
 		cmocka_unit_test(test_adopted),
 		cmocka_unit_test(test_random_walks),
 		cmocka_unit_test(test_last_data),
+		cmocka_unit_test(test_the_time_limit_is_reached),
 		cmocka_unit_test(test_the_machine_shuts_down),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -179,6 +179,25 @@ static void failures_of_another_spec_or_a_finished_job_do_not_count(void **state
 	assert_string_equal(answer.summary, "2 of 2 services are well");
 }
 
+static void a_missed_time_is_a_warning_while_the_run_goes_on(void **state)
+{
+	(void)state;
+	for (int hangs = 0; hangs <= 1; hangs++) {
+		anew();
+		struct md_service *job = add_service(1, "job", "");
+		job->spec.mode.replicated_job = XNEW(struct md_replicated_job);
+		smap_set(&job->spec.labels, "mesh.cron", "* * * * *");
+		job->job_status = XNEW(struct md_job_status);
+		*job->job_status = (struct md_job_status){ .last_execution = NOW - 90 * S,
+			                                   .missed = 1,
+			                                   .last_missed = NOW - 30 * S,
+			                                   .missed_reason = xstrdup("the previous run had not ended") };
+		add_task(job, hangs ? MD_TASK_RUNNING : MD_TASK_COMPLETE, 90)->job_iteration = XNEW(struct md_version);
+
+		expect("job", hangs ? "warning schedule" : "info schedule", "the previous run had not ended");
+	}
+}
+
 static void a_step_may_end_and_a_server_may_not(void **state)
 {
 	static const struct {
@@ -793,6 +812,7 @@ int main(void)
 		TEST(a_crash_loop_stays_one_while_a_task_runs_briefly),
 		TEST(the_first_error_outlasts_its_task),
 		TEST(failures_of_another_spec_or_a_finished_job_do_not_count),
+		TEST(a_missed_time_is_a_warning_while_the_run_goes_on),
 		TEST(a_step_may_end_and_a_server_may_not),
 		TEST(a_failed_update_that_is_over_is_a_note),
 		TEST(sockets_are_compared_with_published_ports),
