@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #include "control/api/common/notice.h"
+#include "control/manager/store/rebooting.h"
 #include "control/manager/store/restoring.h"
 #include "control/model/calendar/cron.h"
 #include "control/model/json.h"
@@ -258,6 +259,8 @@ int64_t backup_start_if_due(struct store_tx *tx, const struct md_backup *b)
 	}
 	if (!st->asked && now < st->next_at)
 		return st->next_at;
+	if (rebooting_is_under_way(store_tx_base(tx)))
+		return now + REBOOTING_POLL_NS;
 
 	st->started_at = now;
 	st->asked = false;

@@ -4,6 +4,7 @@
 #include "base/core/mem.h"
 #include "control/manager/orchestrator/step/agenda.h"
 #include "control/manager/orchestrator/step/edit.h"
+#include "control/manager/store/rebooting.h"
 #include "control/manager/store/restoring.h"
 
 #define NO_ZONE_RETRY (60 * NS_PER_SEC)
@@ -74,16 +75,24 @@ static void start_run(struct reconcile *rec, struct md_job_status *j)
 	orch_dirty(rec->orch, rec->m->id); /* the next step creates its tasks */
 }
 
+/* held: the run waits for a reboot. */
+static const char *missed_reason(const struct md_job_status *j, bool overlaps, bool held)
+{
+	if (overlaps)
+		return "the previous run had not ended";
+	if (held)
+		return "a machine was rebooting";
+	return j->error ? "the leader could not read the time zone" : "there was no leader, or its clock jumped";
+}
+
 /* skips: the last of the times gets no run either. */
-static void note_missed(struct md_job_status *j, const struct passed *p, bool busy, bool skips)
+static void note_missed(struct md_job_status *j, const struct passed *p, const char *reason, bool skips)
 {
 	if (p->n <= !skips)
 		return;
 	j->missed += p->n - !skips;
 	j->last_missed = skips ? p->last : p->before_last;
-	str_set(&j->missed_reason, busy       ? "the previous run had not ended"
-	                           : j->error ? "the leader could not read the time zone"
-	                                      : "there was no leader, or its clock jumped");
+	str_set(&j->missed_reason, reason);
 }
 
 void timed_decide(struct reconcile *rec, const struct md_cron *c, bool busy)
@@ -102,12 +111,17 @@ void timed_decide(struct reconcile *rec, const struct md_cron *c, bool busy)
 	bool ended = !busy && j->clock == MD_JOB_RUNS; /* nodes that come later wait for the next run */
 	bool tells = store_level(rec->orch->s) >= MD_JOB_MISSED_LEVEL;
 	struct passed p = passed_times(rec, c, fresh, &err);
-	bool stuck = p.next == NEVER, queued = p.n && busy && c->overlap == MD_OVERLAP_QUEUE;
+	bool stuck = p.next == NEVER;
+	bool overlaps = busy && c->overlap != MD_OVERLAP_REPLACE;
+	bool held = p.n && !overlaps && rebooting_is_under_way(rec->orch->s);
+	bool queued = held || (p.n && busy && c->overlap == MD_OVERLAP_QUEUE);
 	wake_at(rec, stuck ? now + NO_ZONE_RETRY : p.next);
+	if (held)
+		wake_at(rec, now + REBOOTING_POLL_NS);
 	if (stuck && !tells)
 		return; /* earlier releases would take a missing next time for one that has come */
 	if (queued && (p.n == 1 || !tells))
-		return; /* the end of the last run leads here again */
+		return; /* the end of the last run, or the poll, leads here again */
 	if (!fresh && !p.n && !ended && stuck == (j->error != NULL))
 		return;
 	struct md_service *svc = orch_edit_service(rec->orch, rec->svc->meta.id);
@@ -117,7 +131,7 @@ void timed_decide(struct reconcile *rec, const struct md_cron *c, bool busy)
 	if (ended)
 		e->clock = MD_JOB_RESTS;
 	if (tells)
-		note_missed(e, &p, busy && c->overlap != MD_OVERLAP_REPLACE, skips);
+		note_missed(e, &p, missed_reason(e, overlaps, held), skips);
 	free(e->error);
 	e->error = stuck ? xasprintf("the leader cannot compute the next run: %s", err.msg) : NULL;
 	str_set(&e->schedule, schedule);

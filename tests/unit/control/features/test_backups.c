@@ -5,6 +5,7 @@
 #include "control/features/backups/targets.h"
 #include "control/features/volumes/copies/copies.h"
 #include "control/manager/store/restoring.h"
+#include "control/model/nodes/reboot.h"
 #include "control/model/objects/levels.h"
 #include "control/model/wire/wire.h"
 #include "control/why/inquiry.h"
@@ -354,11 +355,29 @@ static void advice_names_a_former_node_by_its_id(void **state)
 	world_close(&w);
 }
 
+static void a_run_that_is_due_during_a_reboot_follows_it(void **state)
+{
+	struct world w;
+	(void)state;
+	begin(&w);
+	assert_int_equal(configure(&w, "/backups"), 0);
+	const int64_t due = backup_get(w.s)->status.next_at;
+
+	WORLD_EDIT(&w, STORE_NODE, world_node(&w, "n0")->meta.id, struct md_node, n,
+	           (n->reboot = sch_new(&md_reboot_schema), n->reboot->state = MD_REBOOT_RECOVERING));
+	assert_false(starts_at(&w, due));
+
+	WORLD_EDIT(&w, STORE_NODE, world_node(&w, "n0")->meta.id, struct md_node, n, n->reboot->state = MD_REBOOT_DONE);
+	assert_true(starts_at(&w, due + NS_PER_SEC));
+	world_close(&w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_failed_run_is_repeated_once_and_then_late),
 		cmocka_unit_test(volumes_of_one_node_go_where_all_their_tasks_may_run),
+		cmocka_unit_test(a_run_that_is_due_during_a_reboot_follows_it),
 		cmocka_unit_test(data_of_a_living_node_stays),
 		cmocka_unit_test(only_a_disk_says_that_it_has_data),
 		cmocka_unit_test(a_second_run_restores_only_what_is_missing),
