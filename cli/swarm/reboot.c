@@ -21,7 +21,20 @@ const char *node_machine_state(const json_t *n)
 		return streq(js(n, "Status.State"), "ready") ? "Shutting down" : "Shut down";
 	if (streq(reboot, "waiting"))
 		return "Reboot waits";
-	return jb(n, "Description.RebootRequired") ? "Reboot required" : "";
+
+	bool required = jb(n, "Description.RebootRequired") || json_array_size(jo(n, "Description.ReplacedLibraries"));
+	return required ? "Reboot required" : "";
+}
+
+void reboot_window_warn(struct cli *c)
+{
+	JSON_CLEAN answer = NULL;
+	struct mesh_err ignored = { 0 };
+	if (api_get(c, &answer, &ignored, "/_mesh/reboots"))
+		return; /* An older manager lacks the route. */
+
+	EACH(text, jo(answer, "Warnings"))
+		fprintf(stderr, "WARNING: %s\n", json_string_value(text) ?: "");
 }
 
 struct watch {
@@ -121,7 +134,7 @@ static const struct flag flags[] = {
 	{ "all", 0, F_BOOL, .help = "Reboot all machines" },
 	{ "cancel", 0, F_BOOL, .help = "Cancel the reboots that wait, and end the alert about one that has failed" },
 	{ "detach", 'd', F_BOOL, .help = "Return at once; meshctl node ls shows the progress" },
-	{ "if-required", 0, F_BOOL, .help = "Only machines that have /run/reboot-required" },
+	{ "if-required", 0, F_BOOL, .help = "Only machines that have /run/reboot-required, or use replaced libraries" },
 };
 
 const struct command cmd_node_reboot = {

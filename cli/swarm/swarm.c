@@ -12,6 +12,7 @@
 #include "cli/swarm/swarm.h"
 #include "cli/adopt/adopt.h"
 #include "cli/swarm/backup.h"
+#include "cli/swarm/reboot.h"
 #include "cli/core/units.h"
 #include "cli/swarm/notify.h"
 
@@ -263,6 +264,9 @@ static int run_update(struct cli *c, struct mesh_err *err)
 	if (rc < 0)
 		return rc;
 	printf("Swarm updated.\n");
+	bool has_window = json_object_get(jo(swarm, "Spec.Labels"), "mesh.reboot.window") != NULL;
+	if (has_window && (flag_given(c, "reboot-window") || flag_given(c, "autolock")))
+		reboot_window_warn(c);
 	return now && !was ? show_unlock_key(c, false, err) : 0;
 }
 

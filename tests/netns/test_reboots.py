@@ -4,6 +4,7 @@
     n1 (manager), n2 ── router ── client
 """
 import json
+import shutil
 import signal
 from pathlib import Path
 
@@ -51,7 +52,9 @@ def test_the_leader_reboots_a_machine_and_its_tasks_return(network: Network, tmp
     assert "reboot_done" in [json.loads(line)["Action"] for line in events.splitlines()]
 
     assert "HH:MM-HH:MM" in n1.meshctl("swarm", "update", "--reboot-window", "at night", rc=1).stderr
-    n1.meshctl("swarm", "update", "--reboot-window", "sun 02:00-02:01")
+    warned = n1.meshctl("swarm", "update", "--reboot-window", "sun 02:00-02:01").stderr
+    assert "can never reboot n1: its meshd is no unit" in warned and "n2" not in warned
+    assert "can never reboot n1: the managers are locked" in n1.meshctl("swarm", "update", "--autolock=true").stderr
     assert n1.get("/swarm")["Spec"]["Labels"] == {"mesh.reboot.window": "sun 02:00-02:01"}
     n1.meshctl("swarm", "update", "--reboot-window", "off")
     assert not n1.get("/swarm")["Spec"]["Labels"]
@@ -85,3 +88,24 @@ def test_a_machine_that_has_shut_down_is_not_lost(network: Network) -> None:
     n1.meshctl("service", "update", "-d", "--constraint-rm", "node.hostname==n2", "db")
     n1.meshctl("node", "update", "--availability", "drain", "n2")
     wait_for(lambda: serving(n1, "db") == ["n1"], 30, "db to start elsewhere")
+
+
+def test_a_replaced_library_is_a_reason_to_reboot(network: Network, tmp_path: Path) -> None:
+    n1, n2, _, _ = network.lan()
+    library = tmp_path / "libz.so.1"
+    shutil.copy(next(Path("/usr/lib").glob("*/libz.so.1")), library)
+    (tmp_path / "systemctl.enabled").write_text("enabled\n")
+    env = {**as_unit(n2, tmp_path), "LD_LIBRARY_PATH": str(tmp_path)}
+    n2.start(driver="nft", env=env, wait=False)
+    network.cluster({n1: "192.0.2.11", n2: "192.0.2.12"}, driver="nft")
+    assert "skipped" in n1.meshctl("node", "reboot", "--if-required", "n2").stdout
+
+    shutil.copy(library, tmp_path / "new")
+    (tmp_path / "new").rename(library)
+    wait_for(lambda: "Reboot required" in n1.meshctl("node", "ls").stdout, 40, "the node to notice it", every=0.5)
+    assert "libz.so.1 in meshd" in n1.meshctl("doctor", "--no-connect", rc=None).stdout
+
+    n1.meshctl("node", "reboot", "-d", "--if-required", "n2")
+    assert n2.daemon and n2.daemon.wait(60) == 0
+    n2.start(driver="nft", env=env)
+    wait_for(lambda: "MACHINE" not in n1.meshctl("node", "ls").stdout, 30, "the end of the reboot")

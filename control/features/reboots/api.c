@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The routes of reboots. Their progress is in the nodes' objects. */
 #include "control/api/common/handler.h"
+#include "control/features/reboots/findings.h"
 #include "control/features/reboots/steps.h"
 #include "control/model/objects/levels.h"
 
@@ -81,6 +82,7 @@ static int cancel(struct req *r, struct store_tx *tx, struct mesh_err *err)
 	(void)err;
 
 	reboots_clear_failed(tx);
+	reboots_clear_missed(tx);
 	reboots_cancel_waiting(tx, "a user has cancelled it");
 	return 0;
 }
@@ -90,7 +92,21 @@ static void api_reboots_cancel(struct req *r)
 	req_change(r, cancel, req_reply_ok);
 }
 
+static void api_window(struct req *r)
+{
+	CLEAN_FINDINGS struct findings all = { 0 };
+	reboots_assess_window(r->store, &all);
+
+	struct jw w = jw_begin('{');
+	jw_kopen(&w, "Warnings", '[');
+	LIST_EACH(&all, const struct finding, f)
+		jw_str(&w, f->text);
+	jw_close(&w, ']');
+	req_reply_close(r, 200, &w);
+}
+
 const struct route reboots_routes[] = {
+	{ "GET", "/_mesh/reboots", api_window, R_MANAGER },
 	{ "POST", "/_mesh/reboots", api_reboot, R_MANAGER },
 	{ "DELETE", "/_mesh/reboots", api_reboots_cancel, R_MANAGER },
 	{ 0 },

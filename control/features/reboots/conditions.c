@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "control/features/reboots/work.h"
 #include "control/manager/orchestrator/placement/home.h"
 #include "control/manager/orchestrator/tasks/turns.h"
 #include "control/model/labels/ready.h"
@@ -79,8 +80,6 @@ static char *work_on_node(const struct store *s, const struct md_node *n)
 		const struct md_task *t = tasks.v[i];
 		if (!md_task_wanted(t))
 			continue;
-		if (t->job_iteration && t->desired_state == MD_TASK_RUNNING)
-			return xasprintf("job %s, which runs there", t->service_name);
 
 		/* The task's successor would get the spec that has failed. */
 		const struct md_service *v = store_get(s, STORE_SERVICE, t->service.s);
@@ -110,9 +109,13 @@ static char *work_in_cluster(const struct store *s)
 	return NULL;
 }
 
-char *reboot_obstacle(const struct store *s, const struct md_node *n)
+char *reboot_obstacle(const struct store *s, const struct md_node *n, int64_t now)
 {
 	char *why = unready_node(s, n);
+	if (why)
+		return why;
+
+	why = reboot_needed_by(s, n, now);
 	if (why)
 		return why;
 

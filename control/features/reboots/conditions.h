@@ -10,8 +10,13 @@
 
 /* Returns why the node cannot be rebooted, however long the leader waits. */
 char *reboot_refusal(const struct store *s, const struct md_node *n);
+/* A window has failed the node before any order, so the machine was not touched. */
+static inline bool reboot_was_refused(const struct md_node *n)
+{
+	return n->reboot && n->reboot->state == MD_REBOOT_FAILED && n->reboot->by_window && !n->reboot->boot;
+}
 /* Returns what the node's reboot has to wait for. */
-char *reboot_obstacle(const struct store *s, const struct md_node *n);
+char *reboot_obstacle(const struct store *s, const struct md_node *n, int64_t now);
 /* Notes how many tasks are up of each service on the node. */
 void reboot_note_serving(const struct store *s, const struct md_node *n, struct str_map *out);
 /* Returns what has not yet recovered from the node's reboot. */

@@ -2,9 +2,9 @@
 /* The hooks of reboots by the leader. */
 #include "base/text/prom.h"
 #include "control/api/http/http.h"
+#include "control/features/reboots/findings.h"
 #include "control/features/reboots/steps.h"
 #include "control/features/reboots/window.h"
-#include "control/findings/hooks.h"
 #include "control/model/calendar/zone.h"
 #include "control/model/nodes/reboot.h"
 #include "control/model/objects/cluster.h"
@@ -56,28 +56,6 @@ static void prom(const struct store *s, int64_t now, struct buf *out)
 		prom_u64(out, "mesh_node_reboot_failed", has_failed(n), "node", md_node_name(n), PROM_END);
 }
 
-static void assess(const struct md_node *n, struct findings *out)
-{
-	const char *name = md_node_name(n);
-	if (has_failed(n))
-		finding_add(out, FINDING_WARNING, FOUND_REBOOT, name,
-		            "mend that, and reboot the others again; or end this warning: meshctl node reboot --cancel",
-		            "its reboot has failed, so no machine reboots by itself: %s", n->reboot->message ?: "");
-	else if (n->reboot && !md_reboot_ended(n->reboot))
-		finding_add(out, FINDING_INFO, FOUND_REBOOT, name, NULL, "the leader reboots it: %s",
-		            n->reboot->message ?: md_reboot_state_names.names[n->reboot->state]);
-	else if (n->description.reboot_required)
-		finding_add(out, FINDING_INFO, FOUND_REBOOT, name, "meshctl node reboot --all --if-required",
-		            "it needs a reboot");
-}
-
-static void of_cluster(const struct store *s, int64_t now, struct findings *out)
-{
-	(void)now;
-	STORE_EACH(s, STORE_NODE, struct md_node, n)
-		assess(n, out);
-}
-
 extern const struct route reboots_routes[];
 extern const struct feature_jobs reboots_jobs;
 extern const struct node_hooks reboots_agent;
@@ -86,7 +64,7 @@ const struct feature reboots_feature = {
 	.admit_cluster = admit_cluster,
 	.prom = prom,
 	.routes = reboots_routes,
-	.findings = &(const struct feature_findings){ .of_cluster = of_cluster },
+	.findings = &(const struct feature_findings){ .of_cluster = reboots_assess },
 	.jobs = &reboots_jobs,
 	.agent = &reboots_agent,
 };

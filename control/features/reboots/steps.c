@@ -30,6 +30,16 @@ static void set_state(struct store_tx *tx, const struct md_node *n, int state, c
 	str_set(&r->message, message);
 	if (md_reboot_ended(r))
 		smap_clear(&r->serving);
+	if (state == MD_REBOOT_WAITING)
+		free(TAKE(r->boot));
+	if (state == MD_REBOOT_RECOVERING)
+		free(TAKE(r->missed));
+}
+
+static void note_missed(struct store_tx *tx, const struct md_node *n, const char *why)
+{
+	if (store_level(store_tx_base(tx)) >= MD_NOTICES_LEVEL && store_tx_get(tx, STORE_NODE, n->meta.id))
+		str_set(&edit_reboot(tx, n)->missed, why);
 }
 
 static void wait_for(struct store_tx *tx, const struct md_node *n, int state, const char *what)
@@ -45,6 +55,8 @@ static void enqueue(struct store_tx *tx, const struct md_node *n, struct md_rebo
 		return;
 
 	reboot.since = store_tx_now(tx);
+	if (edited->reboot)
+		reboot.missed = TAKE(edited->reboot->missed);
 	sch_free(&md_reboot_schema, edited->reboot);
 	edited->reboot = sch_new(&md_reboot_schema);
 	*edited->reboot = reboot;
@@ -53,7 +65,7 @@ static void enqueue(struct store_tx *tx, const struct md_node *n, struct md_rebo
 int reboot_request(struct store_tx *tx, const struct md_node *n, bool if_required, struct mesh_err *err)
 {
 	/* An older node does not say whether it needs a reboot. */
-	bool needed = !if_required || n->description.reboot_required || n->description.level < MD_REBOOT_LEVEL;
+	bool needed = !if_required || md_node_needs_reboot(n) || n->description.level < MD_REBOOT_LEVEL;
 	CLEAN_FREE char *why = needed ? reboot_refusal(store_tx_base(tx), n) : NULL;
 	if (why)
 		return mesh_fail(err, MESH_E_CONFLICT, "node %s cannot be rebooted: %s", md_node_name(n), why);
@@ -77,10 +89,23 @@ void reboots_clear_failed(struct store_tx *tx)
 			set_state(tx, n, MD_REBOOT_CANCELLED, n->reboot->message);
 }
 
+void reboots_clear_missed(struct store_tx *tx)
+{
+	STORE_EACH(store_tx_base(tx), STORE_NODE, struct md_node, n)
+		if (n->reboot && n->reboot->missed)
+			note_missed(tx, n, NULL);
+}
+
 static void fail(struct store_tx *tx, const struct md_node *n, const char *why)
 {
 	CLEAN_FREE char *message = xasprintf("%.400s", why);
 	set_state(tx, n, MD_REBOOT_FAILED, message);
+
+	/* A window passes over a machine that is refused. */
+	if (n->reboot->by_window && n->reboot->state == MD_REBOOT_WAITING) {
+		note_missed(tx, n, message);
+		return;
+	}
 
 	CLEAN_FREE char *for_others = xasprintf("the reboot of %s has failed", md_node_name(n));
 	reboots_cancel_waiting(tx, for_others);
@@ -124,7 +149,7 @@ static void begin(struct store_tx *tx, const struct md_node *n, const struct wir
 		}
 	}
 
-	CLEAN_FREE char *obstacle = reboot_obstacle(s, n);
+	CLEAN_FREE char *obstacle = reboot_obstacle(s, n, store_tx_now(tx));
 	if (obstacle)
 		wait_for(tx, n, MD_REBOOT_WAITING, obstacle);
 	else if (answer && answer->busy)
@@ -163,12 +188,10 @@ static void await_recovery(struct orch *orch, struct store_tx *tx, const struct 
 /* ---- the queue ---- */
 
 /* Workers go first and the leader last, so that leadership changes once. Only a primary goes later, for the same reason. */
-enum rank { RANK_UNDER_WAY, RANK_WORKER, RANK_FOLLOWER, RANK_LEADER, RANK_PRIMARY };
+enum rank { RANK_WORKER, RANK_FOLLOWER, RANK_LEADER, RANK_PRIMARY };
 
 static enum rank rank_of(const struct store *s, const struct md_node *n)
 {
-	if (md_reboot_under_way(n))
-		return RANK_UNDER_WAY;
 	if (reboot_stops_primary(s, n))
 		return RANK_PRIMARY;
 	if (!n->manager)
@@ -176,38 +199,142 @@ static enum rank rank_of(const struct store *s, const struct md_node *n)
 	return n->manager->leader ? RANK_LEADER : RANK_FOLLOWER;
 }
 
-static const struct md_node *next_node(const struct store *s)
+static const struct md_node *node_under_way(const struct store *s)
 {
-	const struct md_node *next = NULL;
+	STORE_EACH(s, STORE_NODE, struct md_node, n)
+		if (md_reboot_under_way(n))
+			return n;
+	return NULL;
+}
+
+static const struct md_node *earlier(const struct store *s, const struct md_node *best, const struct md_node *n)
+{
+	return !best || rank_of(s, n) < rank_of(s, best) ? n : best;
+}
+
+/* Returns the first waiting node that can go, or else the first that waits. */
+static const struct md_node *choose_node(struct store_tx *tx, const struct reboot_input *input)
+{
+	const struct store *s = store_tx_base(tx);
+	const struct md_node *first = NULL;
+	const struct md_node *first_free = NULL;
+
 	STORE_EACH(s, STORE_NODE, struct md_node, n) {
-		if (!n->reboot || md_reboot_ended(n->reboot))
+		if (!has_state(n, MD_REBOOT_WAITING))
 			continue;
-		if (!next || rank_of(s, n) < rank_of(s, next))
-			next = n;
+
+		first = earlier(s, first, n);
+		if (strs_has(&input->busy, n->meta.id) || earlier(s, first_free, n) != n)
+			continue;
+		CLEAN_FREE char *obstacle = reboot_obstacle(s, n, store_tx_now(tx));
+		if (!obstacle)
+			first_free = n;
 	}
-	return next;
+	return first_free ?: first;
+}
+
+/* Each waiting node that has an obstacle of its own says so. */
+static void tell_obstacles(struct store_tx *tx, const struct md_node *chosen)
+{
+	const struct store *s = store_tx_base(tx);
+	CLEAN_FREE char *common = reboot_obstacle(s, chosen, store_tx_now(tx));
+
+	STORE_EACH(s, STORE_NODE, struct md_node, n) {
+		if (n == chosen || !has_state(n, MD_REBOOT_WAITING))
+			continue;
+
+		CLEAN_FREE char *obstacle = reboot_obstacle(s, n, store_tx_now(tx));
+		if (obstacle && !streq(obstacle, common))
+			wait_for(tx, n, MD_REBOOT_WAITING, obstacle);
+	}
+}
+
+/* ---- the window ---- */
+
+/* A window tries a refused machine once. It also renews libraries once, or a machine that replaces one at its boot would loop. */
+static bool window_takes(const struct md_node *n, int64_t opened_at)
+{
+	if (!md_node_needs_reboot(n) || !is_up(n))
+		return false;
+	if (!n->reboot)
+		return true;
+	if (!md_reboot_ended(n->reboot))
+		return false;
+
+	bool renewed = has_state(n, MD_REBOOT_DONE) && !n->description.reboot_required;
+	return n->reboot->since < opened_at || (!renewed && !reboot_was_refused(n));
 }
 
 /* Queues the nodes that need a reboot. After a failed reboot it queues none, until a user has cleared the failure. */
-static void enqueue_required(struct store_tx *tx)
+static void enqueue_required(struct store_tx *tx, int64_t opened_at)
 {
 	STORE_EACH(store_tx_base(tx), STORE_NODE, struct md_node, n)
-		if (has_state(n, MD_REBOOT_FAILED))
+		if (has_state(n, MD_REBOOT_FAILED) && !reboot_was_refused(n))
 			return;
 
 	STORE_EACH(store_tx_base(tx), STORE_NODE, struct md_node, n)
-		if (n->description.reboot_required && is_up(n))
+		if (window_takes(n, opened_at))
 			enqueue(tx, n, (struct md_reboot){ .if_required = true, .by_window = true });
+}
+
+static char *why_missed(const struct store *s, const struct md_node *n, int64_t now)
+{
+	CLEAN_FREE char *obstacle = reboot_obstacle(s, n, now);
+	if (obstacle)
+		return xasprintf("the window has closed while it was waiting for %.300s", obstacle);
+	if (n->reboot->message)
+		return xasprintf("the window has closed while it was %s", n->reboot->message);
+	return xstrdup("the window has closed before its turn");
+}
+
+/* Cancels what the window has queued, and returns whether there was any. */
+static bool close_window(struct store_tx *tx)
+{
+	bool any = false;
+	STORE_EACH(store_tx_base(tx), STORE_NODE, struct md_node, n) {
+		if (!has_state(n, MD_REBOOT_WAITING) || !n->reboot->by_window)
+			continue;
+
+		CLEAN_FREE char *why = why_missed(store_tx_base(tx), n, store_tx_now(tx));
+		set_state(tx, n, MD_REBOOT_CANCELLED, why);
+		note_missed(tx, n, why);
+		any = true;
+	}
+	return any;
+}
+
+/* A user may have rebooted a missed machine by hand. */
+static void forget_needless(struct store_tx *tx)
+{
+	STORE_EACH(store_tx_base(tx), STORE_NODE, struct md_node, n)
+		if (n->reboot && n->reboot->missed && !md_node_needs_reboot(n))
+			note_missed(tx, n, NULL);
+}
+
+/* Returns the node whose turn it is, or NULL. A change of the queue leads to another step. */
+static const struct md_node *next_node(struct store_tx *tx, const struct reboot_input *input)
+{
+	const struct md_node *n = node_under_way(store_tx_base(tx));
+	if (n)
+		return n;
+
+	forget_needless(tx);
+	if (input->window_open)
+		enqueue_required(tx, input->opened_at);
+	else if (close_window(tx))
+		return NULL;
+
+	n = choose_node(tx, input);
+	if (n)
+		tell_obstacles(tx, n);
+	return n;
 }
 
 struct reboot_call reboots_step(struct orch *orch, struct store_tx *tx, const struct reboot_input *input)
 {
-	const struct md_node *n = next_node(orch->s);
-	if (!n) {
-		if (input->window_open)
-			enqueue_required(tx);
+	const struct md_node *n = next_node(tx, input);
+	if (!n)
 		return (struct reboot_call){ 0 };
-	}
 
 	const struct wire_reboot *answer = streq(input->node, n->meta.id) ? &input->answer : NULL;
 	int64_t now = store_tx_now(tx);
@@ -218,8 +345,6 @@ struct reboot_call reboots_step(struct orch *orch, struct store_tx *tx, const st
 		await_recovery(orch, tx, n, late);
 	else if (state == MD_REBOOT_REBOOTING)
 		await_boot(tx, n, answer, late);
-	else if (n->reboot->by_window && !input->window_open)
-		set_state(tx, n, MD_REBOOT_CANCELLED, "the window has closed");
 	else
 		begin(tx, n, answer);
 

@@ -16,11 +16,15 @@ int reboot_request(struct store_tx *tx, const struct md_node *n, bool if_require
 void reboots_cancel_waiting(struct store_tx *tx, const char *why);
 /* Marks failed reboots as cancelled, once a user has seen them. They keep their messages. */
 void reboots_clear_failed(struct store_tx *tx);
+/* Forgets why windows have missed machines. */
+void reboots_clear_missed(struct store_tx *tx);
 
 struct reboot_input {
 	bool window_open;
-	int64_t leads_since; /* This manager became the leader at this time. */
-	const char *node;    /* This node has just answered. It is NULL if none has. */
+	int64_t opened_at;    /* The window, if it is open, has opened at this time. */
+	struct str_list busy; /* These nodes have lately said that they are busy, or have not answered. */
+	int64_t leads_since;  /* This manager became the leader at this time. */
+	const char *node;     /* This node has just answered. It is NULL if none has. */
 	struct wire_reboot answer;
 };
 

@@ -151,3 +151,9 @@ bool reboot_window_open(const struct reboot_window *w, int64_t local)
 	unsigned end = w->to > w->from ? w->to : w->to + DAY_MINUTES;
 	return minutes % DAY_MINUTES < end - w->from;
 }
+
+int64_t reboot_window_age(const struct reboot_window *w, int64_t local)
+{
+	const int64_t day_s = DAY_MINUTES * 60;
+	return (local + day_s - (int64_t)w->from * 60) % day_s;
+}

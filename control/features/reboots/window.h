@@ -17,3 +17,5 @@ struct reboot_window {
 int reboot_window_parse(const char *text, struct reboot_window *out, struct mesh_err *err) MESH_MUST_CHECK;
 /* Returns whether the window is open at local, which counts seconds since 1970 on a clock of the window's zone. */
 bool reboot_window_open(const struct reboot_window *w, int64_t local);
+/* Returns for how many seconds an open window has been open. */
+int64_t reboot_window_age(const struct reboot_window *w, int64_t local);

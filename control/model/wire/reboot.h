@@ -5,6 +5,7 @@
 #include "base/core/schema.h"
 
 #define WIRE_REBOOT "reboot"
+#define WIRE_REBOOT_NO_UNIT "its meshd is no unit of systemd, so nothing would start it again; reboot it by hand"
 
 struct wire_reboot {
 	bool required;

@@ -1,18 +1,21 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The node's side of reboots: it names its boot, reports /run/reboot-required, and has systemd reboot the machine. */
+/* The node's side of reboots: it names its boot, reports why it needs one, and has systemd reboot the machine. */
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/os/clock.h"
 #include "base/os/fs.h"
 #include "base/os/log.h"
 #include "control/api/common/handler.h"
 #include "control/effects/node.h"
+#include "control/features/reboots/node/libraries.h"
 #include "control/loop/handle_uv.h"
 #include "control/model/wire/reboot.h"
 #include "control/process/child_uv.h"
 
 #define REQUIRED_FILE "/run/reboot-required"
 #define POLL_MS 5000
+#define LIBRARY_POLLS 4 /* The libraries are checked at one of so many polls. */
 #define SYSTEMCTL_MS 20000
 #define EXIT_BY_SIGNAL 128 /* After a signal, the exit code is this plus the signal's number. */
 
@@ -22,6 +25,8 @@ struct part {
 	char *path; /* This file holds the boot's name, and is in a folder that a boot empties. */
 	char boot[MESH_ID_LEN + 1];
 	bool required;
+	struct libraries replaced;
+	unsigned polls;
 	bool ordered; /* systemd has accepted the reboot. */
 };
 
@@ -59,9 +64,41 @@ static void poll_required(struct part *p)
 	p->env->changed(p->env->arg);
 }
 
+static bool same_names(const struct str_list *a, const struct str_list *b)
+{
+	for (size_t i = 0; i < a->n; i++)
+		if (!strs_has(b, a->v[i]))
+			return false;
+	return a->n == b->n;
+}
+
+static void poll_libraries(struct part *p)
+{
+	struct libraries found = { 0 };
+	if (!is_lab_node())
+		libraries_find(NODE_PARTS_FIRST(p->env->parts, process), &found);
+	if (same_names(&found.names, &p->replaced.names)) {
+		strs_clear(&found.names);
+		return;
+	}
+
+	/* A further patch does not make the first one younger. */
+	if (p->replaced.names.n)
+		found.since = p->replaced.since;
+	else if (!found.since)
+		found.since = clock_wall_ns();
+
+	strs_clear(&p->replaced.names);
+	p->replaced = found;
+	p->env->changed(p->env->arg);
+}
+
 static void on_timer(uv_timer_t *t)
 {
-	poll_required(CONTAINER_OF(t, struct part, timer));
+	struct part *p = CONTAINER_OF(t, struct part, timer);
+	poll_required(p);
+	if (p->polls++ % LIBRARY_POLLS == 0)
+		poll_libraries(p);
 }
 
 /* The first daemon after a boot makes up a name for it, and later ones read that. */
@@ -94,6 +131,7 @@ static void on_close(void *self)
 {
 	struct part *p = self;
 	free(p->path);
+	strs_clear(&p->replaced.names);
 	handle_close_free(&p->timer, p);
 }
 
@@ -109,6 +147,9 @@ static void describe(void *self, struct md_node_description *d)
 	const struct part *p = self;
 	str_set(&d->boot, p->boot);
 	d->reboot_required = p->required;
+	d->no_unit = !is_systemd_unit();
+	strs_add_all(&d->replaced, &p->replaced.names);
+	d->replaced_at = p->replaced.names.n ? p->replaced.since : 0;
 }
 
 /* ---- the leader's call ---- */
@@ -138,7 +179,7 @@ static void answer(struct request *q, const char *refusal)
 {
 	if (q->call) {
 		const struct wire_reboot reply = {
-			.required = q->part->required,
+			.required = q->part->required || q->part->replaced.names.n > 0,
 			.busy = (char *)busy_with(q->part),
 			.refusal = (char *)refusal,
 		};
@@ -201,8 +242,9 @@ static void serve(struct rpc_call *call)
 	*q = (struct request){ .part = p, .call = call, .is_order = args->n == 1 && streq(args->v[0], p->boot) };
 
 	poll_required(p);
+	poll_libraries(p);
 	if (!is_systemd_unit()) {
-		answer(q, "its meshd is no unit of systemd, so nothing would start it again; reboot it by hand");
+		answer(q, WIRE_REBOOT_NO_UNIT);
 	} else if (p->ordered) {
 		answer(q, NULL);
 	} else {
