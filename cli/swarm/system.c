@@ -303,6 +303,22 @@ static void df_row(json_t *rows, const char *type, size_t total, size_t active, 
 	                                      "Size", sz, "Reclaimable", text));
 }
 
+/* Images count the records that they share with the cache. */
+static void df_cache_row(json_t *rows, const json_t *records)
+{
+	double size = 0, used = 0;
+	size_t active = 0;
+	EACH(o, records) {
+		double bytes = jb(o, "Shared") ? 0 : jf(o, "Size");
+		size += bytes;
+		if (jb(o, "InUse")) {
+			active++;
+			used += bytes;
+		}
+	}
+	df_row(rows, "Build Cache", json_array_size(records), active, size, size - used);
+}
+
 static int run_df(struct cli *c, struct mesh_err *err)
 {
 	JSON_CLEAN df = NULL;
@@ -341,7 +357,7 @@ static int run_df(struct cli *c, struct mesh_err *err)
 		used += in_use && s > 0 ? s : 0;
 	}
 	df_row(rows, "Local Volumes", json_array_size(jo(df, "Volumes")), active, size, size - used);
-	df_row(rows, "Build Cache", json_array_size(jo(df, "BuildCache")), 0, 0, 0);
+	df_cache_row(rows, jo(df, "BuildCache"));
 	return list_print(&df_view, rows, flag_str(c, "format"), false, err);
 }
 

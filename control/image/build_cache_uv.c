@@ -6,6 +6,7 @@
 
 #include "base/os/clock.h"
 #include "base/os/fs.h"
+#include "base/os/log.h"
 #include "control/image/images_int.h"
 
 struct removal {
@@ -16,12 +17,24 @@ struct removal {
 	void *arg;
 };
 
+char *images_cache_dir(const struct images *im)
+{
+	return xasprintf("%s/.build", im->dir);
+}
+
+struct build_cache images_cache(const struct images *im)
+{
+	CLEAN_FREE char *dir = images_cache_dir(im);
+	struct stat st;
+	if (stat(dir, &st))
+		return (struct build_cache){ 0 };
+	return (struct build_cache){ st.st_mtim.tv_sec * NS_PER_SEC + st.st_mtim.tv_nsec, im->builds > 0 };
+}
+
 int64_t images_cache_idle_since(const struct images *im)
 {
-	CLEAN_FREE char *dir = xasprintf("%s/.build", im->dir);
-	struct stat st;
-
-	return im->builds || stat(dir, &st) ? 0 : st.st_mtim.tv_sec * NS_PER_SEC + st.st_mtim.tv_nsec;
+	struct build_cache cache = images_cache(im);
+	return cache.in_use ? 0 : cache.used_at;
 }
 
 static void remove_run(struct work *w)
@@ -47,7 +60,7 @@ static void on_removed(struct work *w, int status)
 
 void images_cache_remove(struct images *im, void (*done)(void *arg, int64_t bytes), void *arg)
 {
-	CLEAN_FREE char *dir = xasprintf("%s/.build", im->dir);
+	CLEAN_FREE char *dir = images_cache_dir(im);
 	struct removal *r = XNEW(struct removal);
 
 	*r = (struct removal){ .done = done, .arg = arg };
@@ -55,4 +68,20 @@ void images_cache_remove(struct images *im, void (*done)(void *arg, int64_t byte
 	/* The next build begins a new cache. If the rename fails, nothing is removed. */
 	(void)rename(dir, r->dir);
 	work_group_start(&im->work, &r->w, WORK_DISK, remove_run, on_removed);
+}
+
+static void on_collected(void *reason, int64_t bytes)
+{
+	log_info("the build cache was removed bytes=%lld reason=\"%s\"", (long long)bytes, (const char *)reason);
+}
+
+bool images_cache_collect(struct images *im, int64_t before, bool filling)
+{
+	int64_t used_at = images_cache_idle_since(im);
+	im->filling = filling;
+	if (!used_at || (!filling && used_at >= before))
+		return false;
+
+	images_cache_remove(im, on_collected, (void *)(filling ? "the disk fills" : "its age"));
+	return true;
 }

@@ -14,6 +14,7 @@
 #include "base/core/sha256.h"
 #include "base/text/text.h"
 #include "control/helpers/build/build.h"
+#include "control/image/build_cache.h"
 #include "control/image/images_int.h"
 
 #define BUILDAH_GRACE_MS 5000 /* after SIGTERM it unmounts and removes its containers */
@@ -359,6 +360,8 @@ static void on_probed(void *arg, int code, struct buf *out, struct buf *errout)
 
 void images_build(struct images *im, const struct images_build *spec, images_progress progress, images_cb cb, void *arg)
 {
+	(void)images_cache_collect(im, 0, im->filling);
+
 	struct build *b = job_new(im, &build_type, progress, cb, arg);
 	vec_push(&im->running, &b->job);
 	im->builds++;

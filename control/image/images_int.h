@@ -99,6 +99,7 @@ struct images {
 	struct work_group work;
 	unsigned discards;  /* counter for names of temporary directories */
 	unsigned builds;    /* calls of images_build that have not ended */
+	bool filling;       /* The disk was filling at the last collection. */
 	bool held;          /* layers_trim has left a layer that only a job held */
 	bool unsaved;       /* the index could not be written; on_discarded tries again */
 	bool closing, gone; /* images_cancel was called; images_close was */

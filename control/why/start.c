@@ -229,9 +229,8 @@ static struct finding *no_secret_or_config(struct inquiry *q, int severity, cons
 
 void why_make_room(struct finding *f, const char *host)
 {
-	finding_mend(
-		f,
-		"make room on the node; this command removes its unused images, also those that were loaded or built");
+	finding_mend(f, "make room on the node; this command removes its unused images, also those that were loaded or "
+	                "built, and `meshctl builder prune` there removes its build cache");
 	finding_command(f, "meshctl image prune --all   # on %s", host);
 }
 

@@ -7,6 +7,7 @@ import json
 import os
 import signal
 import subprocess
+import re
 from pathlib import Path
 from typing import Any, Iterator
 
@@ -40,6 +41,8 @@ def test_a_private_image_from_sources_to_a_service(lab: Any, node: Any, registry
     made = node("build", "-q", "-t", NAME, "--build-arg", "WORD=built", "--iidfile", str(tmp_path / "id"), "-f", "-", str(app),
                 stdin=f"FROM {IMAGE}\nARG WORD\nENV WORD=$WORD\nCOPY . /c\n")
     assert made == node("image", "inspect", "-f", "{{.Id}}", NAME) == (tmp_path / "id").read_text() + "\n"
+    for df in node("system", "df"), lab.docker(1, "system", "df").stdout:
+        assert re.search(r"^Build Cache +1 +0 +[\d.]+MB +[\d.]+MB", df, re.M), df
     assert node("builder", "prune", "-f", "--filter", "until=1h") == "Total reclaimed space: 0B\n"
     assert "MB" in node("builder", "prune", "-f") and node("builder", "prune", "-f") == "Total reclaimed space: 0B\n"
     assert "meshctl login 127.0.0.1:5000" in lab.meshctl(1, "push", NAME, rc=1).stderr

@@ -7,8 +7,10 @@ import io
 import json
 import os
 import re
+import shutil
 import tarfile
 import time
+from pathlib import Path
 from typing import Callable
 
 import pytest
@@ -158,3 +160,16 @@ def test_a_disk_fills(fresh_lab: Make) -> None:
         assert [e for e in events if e.startswith("disk")] == ["disk_nearly_full", "disk_ok", "disk_nearly_full"]
     finally:
         l.run(["umount", "-l", state])
+
+
+@pytest.mark.parametrize("reason, env", [("its age", {"MESHD_KEEP_IMAGES": "3s"}), ("the disk fills", {"MESHD_MIN_FREE": "99%"})])
+def test_the_build_cache_goes_with_old_images(fresh_lab: Make, tmp_path: Path, reason: str, env: dict[str, str]) -> None:
+    if not shutil.which("buildah"):
+        pytest.skip("probed for buildah: not installed")
+    l = fresh_lab(nodes=1, images=False, env=env)
+    load(l, 1, "base:1")
+    (tmp_path / "Dockerfile").write_text("FROM base:1\nCOPY Dockerfile /\n")
+    l.meshctl(1, "build", "-q", "-t", "built:1", str(tmp_path))
+
+    wait_for(lambda: not l.get(1, "/system/df")["BuildCache"], 30, f"the cache to go for {reason}")
+    assert not list(Path(l.state(1)).glob("**/.build")) and l.get(1, "/images/built:1/json")

@@ -11,11 +11,14 @@
 #include "control/api/system/handlers.h"
 #include "control/image/build_cache.h"
 
+#define CACHE_ID "buildah"
+
 struct df {
 	struct req *r;
 	bool images, containers, volumes, cache; /* which sections the request asks for */
-	struct str_list dirs;                    /* directories to measure: of containers, then of volumes */
+	struct str_list dirs;                    /* directories to measure: of containers, volumes and the cache */
 	struct str_list ids, names;
+	struct build_cache built;
 };
 
 static bool take_container(void *arg, const struct agent_container *c)
@@ -79,6 +82,33 @@ static void write_volumes(struct jw *w, struct api *a, const struct df *d, const
 	jw_close(w, ']');
 }
 
+static void take_cache(struct df *d, const struct images *im)
+{
+	CLEAN_FREE char *dir = images_cache_dir(im);
+	d->built = images_cache(im);
+	if (d->built.used_at)
+		strs_add(&d->dirs, dir);
+}
+
+/* The whole cache is one record. bytes is read only if there is a cache. */
+static void write_cache(struct jw *w, const struct build_cache *cache, const int64_t *bytes)
+{
+	jw_kopen(w, "BuildCache", '[');
+	if (cache->used_at) {
+		jw_open(w, '{');
+		jw_kstr(w, "ID", CACHE_ID);
+		jw_kstr(w, "Type", "regular");
+		jw_kstr(w, "Description", "the layers of earlier builds");
+		jw_kbool(w, "InUse", cache->in_use);
+		jw_kbool(w, "Shared", false);
+		jw_kint(w, "Size", *bytes > 0 ? *bytes : 0);
+		jw_ktime(w, "CreatedAt", cache->used_at);
+		jw_ktime(w, "LastUsedAt", cache->used_at);
+		jw_close(w, '}');
+	}
+	jw_close(w, ']');
+}
+
 static void on_measured(void *arg, const int64_t *bytes)
 {
 	CLEAN_FREE struct df *d = arg;
@@ -93,7 +123,7 @@ static void on_measured(void *arg, const int64_t *bytes)
 		if (d->volumes)
 			write_volumes(&w, a, d, bytes + d->ids.n);
 		if (d->cache)
-			jw_kraw(&w, "BuildCache", "[]");
+			write_cache(&w, &d->built, bytes + d->ids.n + d->names.n);
 		req_reply_close(d->r, 200, &w);
 	}
 	req_unref(d->r);
@@ -139,6 +169,8 @@ void api_df(struct req *r)
 		agent_each_container(agent, true, take_container, d);
 	if (agent && d->volumes)
 		agent_each_volume(agent, take_volume, d);
+	if (agent && d->cache && api_images(r->api))
+		take_cache(d, api_images(r->api));
 	if (agent)
 		agent_measure(agent, &d->dirs, on_measured, d);
 	else
@@ -149,7 +181,7 @@ static void on_cache_removed(void *arg, int64_t bytes)
 {
 	CLEAN_REQ struct req *r = arg;
 	struct jw w = jw_begin('{');
-	jw_kraw(&w, "CachesDeleted", bytes ? "[\"buildah\"]" : "null");
+	jw_kraw(&w, "CachesDeleted", bytes ? "[\"" CACHE_ID "\"]" : "null");
 	jw_kint(&w, "SpaceReclaimed", bytes);
 	req_reply_close(r, 200, &w);
 }

@@ -336,7 +336,7 @@ const struct option_row option_rows[] = {
 	  "limit",
 	  0, take_min_free },
 	{ "keep-images", "TIME", "168h",
-	  "how long an image stays after services last needed it, unless the disk fills; forever: none is removed", 0,
+	  "how long unneeded images and an unused build cache stay, unless the disk fills; forever: none goes", 0,
 	  take_keep_images },
 	{ "registry-mirror", "URL", NULL,
 	  "a registry that is asked for Docker Hub's images before Docker Hub; may be repeated", 0, take_mirror, true },

@@ -196,7 +196,8 @@ void disk_prom(const struct disk *d, struct buf *out)
 void disk_report(struct disk *d, struct findings *out)
 {
 	static const char mend[] =
-		"free some space: `docker system df` there shows what takes it, and `meshctl image prune -a "
+		"free some space: `docker system df` there shows what takes it, `meshctl builder prune` there "
+		"removes the build cache, and `meshctl image prune -a "
 		"--all-nodes` also removes unused images that were loaded or built. meshd --min-free sets the limit";
 	if (!d)
 		return;

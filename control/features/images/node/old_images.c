@@ -5,6 +5,7 @@
 #include "base/os/log.h"
 #include "base/core/mem.h"
 #include "base/text/prom.h"
+#include "control/image/build_cache.h"
 
 #define EVERY_MS 600000
 #define FILLING_MS 10000 /* instead, while the disk fills */
@@ -83,8 +84,13 @@ void old_images_check(struct old_images *o, uint64_t wanted)
 	uint64_t now = uv_now(o->env.loop), every = wanted ? FILLING_MS : EVERY_MS;
 	uint64_t half = (uint64_t)o->env.keep_ns / NS_PER_MS / 2;
 	o->wanted = wanted;
-	if (!o->env.keep_ns || o->asking || !o->env.leader->conn ||
-	    (o->looked_at && now - o->looked_at < (half < every ? half : every)))
+	if (!o->env.keep_ns)
+		return;
+
+	/* No service needs the cache, so it goes before images do. A later check sees whether that was enough. */
+	if (images_cache_collect(agent_images(o->env.agent), clock_wall_ns() - o->env.keep_ns, wanted > 0))
+		return;
+	if (o->asking || !o->env.leader->conn || (o->looked_at && now - o->looked_at < (half < every ? half : every)))
 		return;
 	o->looked_at = now;
 	choose(o, NULL, &ids);

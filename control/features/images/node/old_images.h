@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Role: removes images that nothing needs, by age and when the disk fills. Without a leader's answer it removes none. */
+/*
+ * Role: removes the build cache and images that nothing needs, by age and when the disk fills. Without a leader's answer
+ *       it removes no image.
+ */
 #pragma once
 
 #include "control/agent/agent.h"
