@@ -16,6 +16,11 @@ void log_set_level(enum log_level level)
 	threshold = (int)level;
 }
 
+enum log_level log_get_level(void)
+{
+	return (enum log_level)threshold;
+}
+
 int log_level_parse(const char *name, enum log_level *out)
 {
 	for (int i = 0; i < 4; i++) {

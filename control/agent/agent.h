@@ -113,6 +113,8 @@ struct images *agent_images(struct agent *a);
 /* The directory of tasks, images and volumes. */
 const char *agent_state_dir(const struct agent *a);
 const struct str_list *agent_cdi_dirs(const struct agent *a);
+/* Returns the OCI runtime as meshd --runtime names it. a may be NULL. */
+const char *agent_runtime(const struct agent *a);
 /* The AppArmor profile of a task's container, or of containers in general (t is NULL); "": this machine has none. */
 const char *agent_apparmor(const struct agent *a, const struct md_task *t);
 

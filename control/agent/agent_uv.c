@@ -285,6 +285,11 @@ const char *agent_apparmor(const struct agent *a, const struct md_task *t)
 	return t ? oci_apparmor(&a->host, t) : a->host.apparmor ? APPARMOR_PROFILE : "";
 }
 
+const char *agent_runtime(const struct agent *a)
+{
+	return a ? a->runtime : "crun";
+}
+
 const struct str_list *agent_cdi_dirs(const struct agent *a)
 {
 	return &a->cdi_dirs;

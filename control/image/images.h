@@ -117,6 +117,8 @@ void images_abandon(struct images *im, void *arg);
 void images_set_mirrors(struct images *im, const struct str_list *urls);
 /* Never NULL. */
 const struct str_list *images_mirrors(const struct images *im);
+/* Appends the registries that the owner has named as insecure. */
+void images_insecure_registries(struct str_list *out);
 /*
  * The digest that i has in the repository of ref, borrowed. NULL: it was neither pulled from there nor pushed there, as
  * an image that was loaded or built.

@@ -13,27 +13,32 @@
 
 #define INSECURE_FILE "/etc/mesh/insecure-registries"
 
-static bool list_has_host(const char *list, const char *host, size_t n)
+static void add_hosts(const char *list, struct str_list *out)
 {
 	for (const char *p = list; p && *p;) {
 		p += strspn(p, ", \t\r\n");
 		size_t len = strcspn(p, ", \t\r\n");
-		if (len == n && strncmp(p, host, n) == 0)
-			return true;
+		CLEAN_FREE char *host = xstrndup(p, len);
+		if (len && !strs_has(out, host))
+			strs_add(out, host);
 		p += len;
 	}
-	return false;
+}
+
+void images_insecure_registries(struct str_list *out)
+{
+	CLEAN_BUF struct buf file = { 0 };
+	add_hosts(getenv("MESH_INSECURE_REGISTRIES"), out);
+	if (!fs_read(INSECURE_FILE, STORE_FILE_MAX, &file, NULL))
+		add_hosts(buf_str(&file), out);
 }
 
 static bool is_insecure(const char *normalized)
 {
-	size_t n = strcspn(normalized, "/");
-	CLEAN_BUF struct buf b = { 0 };
-	bool yes =
-		image_ref_on_loopback(normalized) || list_has_host(getenv("MESH_INSECURE_REGISTRIES"), normalized, n);
-	if (!yes && fs_read(INSECURE_FILE, STORE_FILE_MAX, &b, NULL) == 0)
-		yes = list_has_host(buf_str(&b), normalized, n);
-	return yes;
+	CLEAN_FREE char *host = xstrndup(normalized, strcspn(normalized, "/"));
+	CLEAN_STRS struct str_list named = { 0 };
+	images_insecure_registries(&named);
+	return image_ref_on_loopback(normalized) || strs_has(&named, host);
 }
 
 void images_set_mirrors(struct images *im, const struct str_list *urls)

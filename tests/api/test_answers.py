@@ -6,6 +6,8 @@ Elsewhere each member of the engine's answer must be there with the same type, a
 """
 import json
 import re
+import shutil
+import socket
 from pathlib import Path
 from typing import Any, Iterator
 
@@ -176,3 +178,28 @@ def test_a_worker_knows_the_overlays_of_its_containers(lab: Lab) -> None:
     lab.verb("heal", 2)
     lab.docker(1, "service", "rm", "agent")
     wait_for(lambda: names() == ["ingress"], what="the worker to forget the network")
+
+
+def test_answers_follow_the_daemon(fresh_lab: Any, tmp_path: Path) -> None:
+    runtime = tmp_path / "own-crun"
+    runtime.symlink_to(str(shutil.which("crun")))
+    lab = fresh_lab(nodes=1, plane="nft", env={"MESH_LOG_LEVEL": "debug", "MESHD_RUNTIME": str(runtime), "MESH_INSECURE_REGISTRIES": "hub.test:5000"})
+    info = lab.get(1, "/info")
+    assert info["Debug"] and info["DefaultRuntime"] == "own-crun" and info["Runtimes"] == {"own-crun": {"path": str(runtime)}}
+    assert {name: index["Secure"] for name, index in info["RegistryConfig"]["IndexConfigs"].items()} == {"docker.io": True, "hub.test:5000": False}
+
+    lab.meshctl(1, "create", "--name", "own", IMAGE)
+    assert lab.get(1, "/containers/own/json")["HostConfig"]["Runtime"] == "own-crun"
+    lab.meshctl(1, "commit", "own", "child:1")
+    parents = {i["RepoTags"][0]: i["ParentId"] for i in lab.get(1, "/images/json")}
+    assert parents["child:1"] == lab.get(1, f"/images/{IMAGE}/json")["Id"]
+
+    for network in "host", "none":
+        lab.meshctl(1, "run", "-d", "--name", f"on-{network}", "--network", network, IMAGE, "sleep", "9999")
+        assert [c["Name"] for c in lab.get(1, f"/networks/{network}")["Containers"].values()] == [f"on-{network}"]
+
+    assert info["NEventsListener"] == 0
+    with socket.socket(socket.AF_UNIX) as listener:
+        listener.connect(lab.sock(1))
+        listener.sendall(b"GET /events HTTP/1.1\r\nHost: n1\r\n\r\n")
+        wait_for(lambda: lab.get(1, "/info")["NEventsListener"] == 1, what="the listener to count")

@@ -56,6 +56,15 @@ struct events {
 	struct listener *listeners;
 };
 
+size_t events_listeners(const struct events *e)
+{
+	size_t n = 0;
+	for (const struct listener *l = e->listeners; l; l = l->next)
+		if (l->stream && !l->ended)
+			n++;
+	return n;
+}
+
 struct events *events_new(struct api *a)
 {
 	struct events *e = XNEW(struct events);

@@ -7,6 +7,8 @@
 struct api;
 struct events *events_new(struct api *a);
 void events_free(struct events *e);
+/* Returns the number of clients that wait for events. */
+size_t events_listeners(const struct events *e);
 /* Adds an event to /events. attrs is borrowed. scope: "swarm" or "local". */
 void api_event(struct api *a, const char *scope, const char *type, const char *action, const char *id,
                const struct str_map *attrs);

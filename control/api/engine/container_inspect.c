@@ -10,6 +10,7 @@
 #include "control/agent/standalone/networks.h"
 #include "control/agent/task/oci_ctx.h"
 #include "control/api/engine/containers.h"
+#include "control/api/engine/runtime.h"
 #include "control/model/container/host_config.h"
 #include "control/model/labels/stateful.h"
 
@@ -146,7 +147,7 @@ static void write_from_spec(struct jw *w, struct agent *a, const struct agent_co
 	jw_kstr(w, "CgroupnsMode", ns && *ns ? ns : "private");
 	jw_kraw(w, "MemorySwappiness", "null");
 	jw_kbool(w, "ReadonlyRootfs", sp && sp->read_only);
-	jw_kstr(w, "Runtime", "crun");
+	jw_kstr(w, "Runtime", api_runtime_name(a));
 	jw_kraw(w, "ConsoleSize", "[0,0]");
 	jw_kstr(w, "Isolation", "default");
 	jw_kint(w, "Memory", l->memory_bytes);
@@ -163,7 +164,7 @@ static void write_from_spec(struct jw *w, struct agent *a, const struct agent_co
 static void write_host_config(struct jw *w, struct agent *a, const struct agent_container *c)
 {
 	struct jw members = { 0 };
-	if (view_asked_host_config(w, c))
+	if (view_asked_host_config(w, c, api_runtime_name(a)))
 		return;
 	write_from_spec(&members, a, c);
 	view_host_config(w, c, buf_str(&members.b));

@@ -27,7 +27,7 @@ void view_container_summary(struct jw *w, struct api *a, const struct agent_cont
  * host_config.c: HostConfig as the user gave it. False: the container is a service's task, or was made by a release
  * that did not keep it.
  */
-bool view_asked_host_config(struct jw *w, const struct agent_container *c);
+bool view_asked_host_config(struct jw *w, const struct agent_container *c, const char *runtime);
 /* HostConfig of any other container. members: a JSON object with those that follow from its spec. */
 void view_host_config(struct jw *w, const struct agent_container *c, const char *members);
 /* As in the engine, the mounts of docker inspect have a tmpfs of --mount, and not those of --tmpfs and --shm-size. */

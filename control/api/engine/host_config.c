@@ -138,7 +138,7 @@ static void set_limits(json_t *all, const struct agent_container *c)
 		                                    "MaximumRetryCount", (int)at->again_max));
 }
 
-bool view_asked_host_config(struct jw *w, const struct agent_container *c)
+bool view_asked_host_config(struct jw *w, const struct agent_container *c, const char *runtime)
 {
 	const struct md_attachment_spec *at = c->task->spec.attachment;
 	json_t *asked = at && at->host_config ? json_loads(at->host_config, 0, NULL) : NULL, *all = json_object();
@@ -163,6 +163,8 @@ bool view_asked_host_config(struct jw *w, const struct agent_container *c)
 	json_object_foreach(asked, key, v)
 		if (!json_object_get(all, key) && !streq(key, MD_RUN_CONFIG))
 			(void)json_object_set(all, key, v);
+	if (!json_string_length(json_object_get(asked, "Runtime")))
+		(void)json_object_set_new(all, "Runtime", json_string(runtime));
 	set_limits(all, c);
 	set_links(all, c->name);
 	CLEAN_FREE char *text = asked ? json_dumps(all, JSON_COMPACT) : NULL;

@@ -27,7 +27,41 @@ static const struct local_network {
 	const char *name, *driver;
 } locals[] = { { "bridge", "bridge" }, { "host", "host" }, { "none", "null" } };
 
-static void write_local(struct jw *w, const struct local_network *n, const char *scope)
+static bool is_on_local(const struct md_task *t, const char *network)
+{
+	if (streq(network, "none"))
+		return t->spec.attachment && t->spec.attachment->no_network && !t->attachments.n;
+
+	LIST_EACH(&t->spec.networks, const struct md_network_config, c)
+		if (streq(c->target, network))
+			return true;
+	return false;
+}
+
+struct local_members {
+	struct jw *w;
+	const char *network;
+};
+
+/* A container has no endpoint on these networks. */
+static bool write_local_member(void *arg, const struct agent_container *c)
+{
+	const struct local_members *m = arg;
+	if (c->pid <= 0 || !is_on_local(c->task, m->network))
+		return true;
+
+	jw_kopen(m->w, c->id, '{');
+	jw_kstr(m->w, "Name", c->name);
+	jw_kstr(m->w, "EndpointID", "");
+	jw_kstr(m->w, "MacAddress", "");
+	jw_kstr(m->w, "IPv4Address", "");
+	jw_kstr(m->w, "IPv6Address", "");
+	jw_close(m->w, '}');
+	return true;
+}
+
+/* With an agent, the answer lists its containers on the network. */
+static void write_local(struct jw *w, const struct local_network *n, const char *scope, struct agent *agent)
 {
 	char id[65];
 	md_builtin_network_id(n->name, id);
@@ -44,7 +78,10 @@ static void write_local(struct jw *w, const struct local_network *n, const char 
 	jw_kbool(w, "Ingress", false);
 	jw_kraw(w, "ConfigFrom", "{\"Network\":\"\"}");
 	jw_kbool(w, "ConfigOnly", false);
-	jw_kraw(w, "Containers", "{}");
+	jw_kopen(w, "Containers", '{');
+	if (agent)
+		agent_each_container(agent, false, write_local_member, &(struct local_members){ w, n->name });
+	jw_close(w, '}');
 	jw_kraw(w, "Options", "{}");
 	jw_kraw(w, "Labels", "{}");
 	jw_close(w, '}');
@@ -177,7 +214,7 @@ void api_network_list(struct req *r)
 		md_builtin_network_id(locals[i].name, id);
 		struct facts facts = { id, locals[i].name, locals[i].driver, "local", "builtin", &no_labels, false, 0 };
 		if (filters_match(&f, &facts))
-			write_local(&w, &locals[i], "local");
+			write_local(&w, &locals[i], "local", NULL);
 	}
 	jw_close(&w, ']');
 	filters_clear(&f);
@@ -210,7 +247,7 @@ void api_network_inspect(struct req *r)
 	if (rc && !l && !swarm_only && rc == MESH_E_NOT_FOUND)
 		l = find_local(r->arg[0], true);
 	if (l) {
-		write_local(&w, l, swarm_only ? "swarm" : "local");
+		write_local(&w, l, swarm_only ? "swarm" : "local", api_agent(a));
 	} else if (rc) {
 		if (rc == MESH_E_NOT_FOUND)
 			(void)mesh_fail(&err, rc, "network %.300s not found", r->arg[0]);

@@ -38,8 +38,15 @@ static const struct image *req_image(struct req *r, const char *prefix)
 
 /* ---- list and inspect ------------------------------------------------------------------------- */
 
-void view_image_summary(struct jw *w, const struct image *i, const struct str_list *tags, int64_t containers,
-                        int64_t shared, int minor)
+/* Returns the id of the image's parent if this node has that, else "". */
+static const char *parent_of(struct images *im, const struct image *i)
+{
+	const char *parent = i->config.parent;
+	return parent && images_kept(im, parent) ? parent : "";
+}
+
+void view_image_summary(struct jw *w, struct images *im, const struct image *i, const struct str_list *tags,
+                        int64_t containers, int64_t shared, int minor)
 {
 	/* Before API 1.43 an image without names has these, and clients list it only by them. */
 	bool none = minor && minor < 43 && !i->tags.n && !i->digests.n;
@@ -52,7 +59,7 @@ void view_image_summary(struct jw *w, const struct image *i, const struct str_li
 		jw_map(w, &i->config.labels);
 	else
 		jw_null(w);
-	jw_kstr(w, "ParentId", "");
+	jw_kstr(w, "ParentId", parent_of(im, i));
 	if (none) {
 		jw_kraw(w, "RepoDigests", "[\"<none>@<none>\"]");
 		jw_kraw(w, "RepoTags", "[\"<none>:<none>\"]");
@@ -105,8 +112,7 @@ void api_image_inspect(struct req *r)
 	jw_kstr(&w, "Id", i->id);
 	jw_kstrs(&w, "RepoTags", &i->tags);
 	jw_kstrs(&w, "RepoDigests", &i->digests);
-	const char *parent = i->config.parent;
-	jw_kstr(&w, "Parent", parent && images_kept(api_images(r->api), parent) ? parent : "");
+	jw_kstr(&w, "Parent", parent_of(api_images(r->api), i));
 	jw_kstr(&w, "Comment", i->config.comment);
 	jw_ktime(&w, "Created", i->config.created);
 	jw_kstr(&w, "DockerVersion", "");

@@ -9,8 +9,8 @@ struct images *api_images(struct api *a);
 /* Counts the containers of the image with this id, those that have ended included. */
 int64_t api_image_containers(struct api *a, const char *id);
 /* tags: the names to show. containers, shared: -1 when not asked for. minor: of struct req. */
-void view_image_summary(struct jw *w, const struct image *i, const struct str_list *tags, int64_t containers,
-                        int64_t shared, int minor);
+void view_image_summary(struct jw *w, struct images *im, const struct image *i, const struct str_list *tags,
+                        int64_t containers, int64_t shared, int minor);
 
 /* id: of the image, or the name that it was pulled or pushed by. The event has the image's labels. */
 void image_event(struct api *a, const char *action, const char *id, const char *name);

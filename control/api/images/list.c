@@ -42,7 +42,8 @@ static void names_that_fit(const struct filters *f, const struct image *i, const
 	}
 }
 
-static void list_one(struct jw *w, const struct filters *f, const struct image *i, int64_t shared, int minor)
+static void list_one(struct jw *w, struct images *im, const struct filters *f, const struct image *i, int64_t shared,
+                     int minor)
 {
 	CLEAN_STRS struct str_list tags = { 0 }, digests = { 0 };
 	struct facts facts = facts_of(i);
@@ -50,7 +51,7 @@ static void list_one(struct jw *w, const struct filters *f, const struct image *
 	names_that_fit(f, i, &i->tags, &tags);
 	names_that_fit(f, i, &i->digests, &digests);
 	if (named ? tags.n || digests.n : filters_match(f, &facts))
-		view_image_summary(w, i, named ? &tags : &i->tags, -1, shared, minor);
+		view_image_summary(w, im, i, named ? &tags : &i->tags, -1, shared, minor);
 }
 
 void api_image_list(struct req *r)
@@ -72,7 +73,8 @@ void api_image_list(struct req *r)
 	size_t n = im ? images_list(im, &all) : 0;
 	struct jw w = jw_begin('[');
 	for (size_t i = 0; i < n; i++)
-		list_one(&w, &f, all[i], req_flag(r, "shared-size") ? images_shared_bytes(im, all[i]) : -1, r->minor);
+		list_one(&w, im, &f, all[i], req_flag(r, "shared-size") ? images_shared_bytes(im, all[i]) : -1,
+		         r->minor);
 	jw_close(&w, ']');
 	filters_clear(&f);
 	req_reply_json(r, 200, &w);

@@ -53,7 +53,7 @@ static void write_images(struct jw *w, struct api *a, int minor)
 	free(used);
 	jw_kopen(w, "Images", '[');
 	for (size_t i = 0; i < n; i++)
-		view_image_summary(w, all[i], &all[i]->tags, api_image_containers(a, all[i]->id),
+		view_image_summary(w, im, all[i], &all[i]->tags, api_image_containers(a, all[i]->id),
 		                   images_shared_bytes(im, all[i]), minor);
 	jw_close(w, ']');
 }

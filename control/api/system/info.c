@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <sys/utsname.h>
 
+#include "base/os/log.h"
 #include "base/os/clock.h"
 #include "base/core/mem.h"
 #include "base/text/prom.h"
@@ -11,6 +12,8 @@
 #include "control/agent/containers.h"
 #include "control/agent/oci/spec.h"
 #include "control/agent/plugin/plugins.h"
+#include "control/api/common/events.h"
+#include "control/api/engine/runtime.h"
 #include "control/api/swarm/view.h"
 #include "control/api/system/handlers.h"
 #include "control/api/system/info_registry.h"
@@ -252,15 +255,15 @@ static void write_security(struct jw *w, const struct agent *agent)
 		jw_null(w);
 }
 
-static void write_host(struct jw *w)
+static void write_host(struct jw *w, const struct api *a)
 {
 	const struct host *h = host();
-	jw_kbool(w, "Debug", false);
+	jw_kbool(w, "Debug", log_get_level() == LOG_DEBUG_);
 	jw_ktime(w, "SystemTime", clock_wall_ns());
 	jw_kstr(w, "LoggingDriver", "json-file");
 	jw_kstr(w, "CgroupDriver", "cgroupfs");
 	jw_kstr(w, "CgroupVersion", access("/sys/fs/cgroup/cgroup.controllers", F_OK) == 0 ? "2" : "1");
-	jw_kint(w, "NEventsListener", 0);
+	jw_kint(w, "NEventsListener", (int64_t)events_listeners(a->events));
 	jw_kstr(w, "KernelVersion", h->uts.release);
 	jw_kstr(w, "OperatingSystem", h->os_name);
 	jw_kstr(w, "OSVersion", h->os_version);
@@ -284,6 +287,16 @@ static void write_plugins(struct jw *w, const struct agent *a)
 	jw_close(w, '}');
 }
 
+static void write_runtime(struct jw *w, const struct agent *a)
+{
+	jw_kopen(w, "Runtimes", '{');
+	jw_kopen(w, api_runtime_name(a), '{');
+	jw_kstr(w, "path", agent_runtime(a));
+	jw_close(w, '}');
+	jw_close(w, '}');
+	jw_kstr(w, "DefaultRuntime", api_runtime_name(a));
+}
+
 void api_info(struct req *r)
 {
 	struct api_local_state l;
@@ -302,7 +315,7 @@ void api_info(struct req *r)
 	jw_close(&w, ']');
 	write_plugins(&w, api_agent(r->api));
 	write_limits(&w, api_agent(r->api));
-	write_host(&w);
+	write_host(&w, r->api);
 	info_write_registries(&w, r->api);
 	write_offers(&w, l.offers);
 	jw_kstr(&w, "DockerRootDir", api_agent(r->api) ? agent_state_dir(api_agent(r->api)) : "");
@@ -313,8 +326,7 @@ void api_info(struct req *r)
 	jw_kstr(&w, "MeshdVersion", mesh_version);
 	if (l.epoch && *l.epoch)
 		jw_kstr(&w, "MeshdEpoch", l.epoch);
-	jw_kraw(&w, "Runtimes", "{\"crun\":{\"path\":\"crun\"}}");
-	jw_kstr(&w, "DefaultRuntime", "crun");
+	write_runtime(&w, api_agent(r->api));
 	write_swarm(&w, r->api, &l);
 	jw_kbool(&w, "LiveRestoreEnabled", true); /* tasks go on while the daemon is stopped */
 	jw_kstr(&w, "Isolation", "");

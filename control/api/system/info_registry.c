@@ -3,6 +3,8 @@
 
 #include "base/core/mem.h"
 
+#define DOCKER_HUB "docker.io"
+
 static void write_mirrors(struct jw *w, struct api *a)
 {
 	const struct str_list *mirrors = api_images(a) ? images_mirrors(api_images(a)) : NULL;
@@ -24,6 +26,33 @@ static void write_variable(struct jw *w, const char *key, const char *name, cons
 	jw_kstr(w, key, hidden ? hidden : value ? value : "");
 }
 
+static void write_index(struct jw *w, struct api *a, const char *name, bool secure)
+{
+	bool official = streq(name, DOCKER_HUB);
+	jw_kopen(w, name, '{');
+	jw_kstr(w, "Name", name);
+	if (official)
+		write_mirrors(w, a);
+	else
+		jw_kraw(w, "Mirrors", "[]");
+	jw_kbool(w, "Secure", secure);
+	jw_kbool(w, "Official", official);
+	jw_close(w, '}');
+}
+
+static void write_indexes(struct jw *w, struct api *a)
+{
+	CLEAN_STRS struct str_list insecure = { 0 };
+	images_insecure_registries(&insecure);
+
+	jw_kopen(w, "IndexConfigs", '{');
+	write_index(w, a, DOCKER_HUB, !strs_has(&insecure, DOCKER_HUB));
+	for (size_t i = 0; i < insecure.n; i++)
+		if (!streq(insecure.v[i], DOCKER_HUB))
+			write_index(w, a, insecure.v[i], false);
+	jw_close(w, '}');
+}
+
 void info_write_registries(struct jw *w, struct api *a)
 {
 	jw_kstr(w, "IndexServerAddress", "https://index.docker.io/v1/");
@@ -31,14 +60,7 @@ void info_write_registries(struct jw *w, struct api *a)
 	jw_kraw(w, "AllowNondistributableArtifactsCIDRs", "[]");
 	jw_kraw(w, "AllowNondistributableArtifactsHostnames", "[]");
 	jw_kraw(w, "InsecureRegistryCIDRs", "[\"127.0.0.0/8\"]");
-	jw_kopen(w, "IndexConfigs", '{');
-	jw_kopen(w, "docker.io", '{');
-	jw_kstr(w, "Name", "docker.io");
-	write_mirrors(w, a);
-	jw_kbool(w, "Secure", true);
-	jw_kbool(w, "Official", true);
-	jw_close(w, '}');
-	jw_close(w, '}');
+	write_indexes(w, a);
 	write_mirrors(w, a);
 	jw_close(w, '}');
 	write_variable(w, "HttpProxy", "HTTP_PROXY", "http_proxy");
