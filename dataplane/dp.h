@@ -333,6 +333,8 @@ struct dp_machine {
 	unsigned ports, ports_reserved; /* ephemeral ports, and how many of them are reserved */
 };
 void dp_machine_get(const struct dp *d, struct dp_machine *out);
+/* Gets the driver's tables as they were some seconds ago, and the kernel's conntrack. Any thread; it walks no table. */
+void dp_fills_get(struct dp *d, struct dp_fills *out);
 /* The mark of forwarded packets of tasks that our rules accept, by which the rules of others can accept them, too. */
 #define DP_FORWARD_MARK 0x6d000000U
 #define DP_FORWARD_MASK 0xff000000U

@@ -9,6 +9,8 @@
 #include <linux/netfilter/nfnetlink_conntrack.h>
 #include <netinet/in.h>
 
+#include "dataplane/netlink/netns.h"
+
 /* The attribute of type four or six, whichever is in ip. */
 static bool ip_of(const struct nlattr *ip, uint16_t four, uint16_t six, struct ip_addr *out)
 {
@@ -262,4 +264,20 @@ int ct_set_mark(struct nfnl *l, const struct ct_flow *f, uint32_t mark)
 	mnl_attr_put_u32(h, CTA_MARK, htonl(mark));
 	int rc = nfnl_talk(l, h, nothing, NULL);
 	return rc == -ENOENT ? 0 : rc;
+}
+
+static uint64_t number_at(const char *path)
+{
+	char text[32];
+	return sysctl_get(path, text, sizeof(text)) ? 0 : strtoull(text, NULL, 10);
+}
+
+uint64_t ct_count(void)
+{
+	return number_at("net/netfilter/nf_conntrack_count");
+}
+
+uint64_t ct_count_max(void)
+{
+	return number_at("net/netfilter/nf_conntrack_max");
 }

@@ -52,3 +52,7 @@ int ct_set_mark(struct nfnl *l, const struct ct_flow *f, uint32_t mark) MESH_MUS
 
 /* The nfnl_fn of a dump; arg: struct ct_flows. */
 void ct_take(void *arg, int type, const void *p, size_t n);
+
+/* The entries of this network namespace, and how many the kernel takes. Both are 0 without conntrack. Any thread. */
+uint64_t ct_count(void);
+uint64_t ct_count_max(void);

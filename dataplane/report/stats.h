@@ -53,6 +53,16 @@ struct dp_table_stats {
 	uint64_t used, max;
 	uint64_t evicted; /* forgotten to make room, of tables that do that */
 };
+/* Tells how full the tables are that refuse new entries when they have no room. */
+#define DP_FILLS_MAX 12
+struct dp_fill {
+	const char *table; /* static */
+	uint64_t used, max;
+};
+struct dp_fills {
+	struct dp_fill v[DP_FILLS_MAX];
+	size_t n;
+};
 /* A node that this one probes. */
 struct dp_peer_stats {
 	node_id node;

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "dataplane/drivers/pins.h"
+#include "dataplane/netlink/conntrack.h"
 #include "dataplane/netlink/legacy.h"
 #include "dataplane/netlink/netns.h"
 #include "dataplane/nftables/foreign.h"
@@ -42,6 +43,14 @@ void dp_tunnel_format(const struct dp *d, char out[DP_TUNNEL_TEXT_MAX])
 	char source[IP_ADDR_TEXT_MAX], self[IP_ADDR_TEXT_MAX];
 	snprintf(out, DP_TUNNEL_TEXT_MAX, "%s %s %u %s", ip_addr_format(&node->underlay, source),
 	         ip_addr_format(&node->self, self), node->config.vxlan_port, node->wire.vxlan_name);
+}
+
+void dp_fills_get(struct dp *d, struct dp_fills *out)
+{
+	pthread_mutex_lock(&d->lock);
+	*out = d->fills;
+	pthread_mutex_unlock(&d->lock);
+	out->v[out->n++] = (struct dp_fill){ "conntrack", ct_count(), ct_count_max() };
 }
 
 void dp_machine_get(const struct dp *d, struct dp_machine *out)

@@ -144,6 +144,7 @@ static void poll_all(struct dp *d, const struct turn *turn)
 		return;
 
 	d->node.driver->poll(&d->node);
+	stats_note_fills(d);
 	parts_keep(d);
 }
 

@@ -111,3 +111,14 @@ void stats_collect(struct dp *d)
 	pthread_cond_broadcast(&d->changed);
 	pthread_mutex_unlock(&d->lock);
 }
+
+void stats_note_fills(struct dp *d)
+{
+	struct dp_fills fills = { 0 };
+
+	if (d->node.driver->fills)
+		d->node.driver->fills(&d->node, &fills);
+	pthread_mutex_lock(&d->lock);
+	d->fills = fills;
+	pthread_mutex_unlock(&d->lock);
+}

@@ -60,6 +60,7 @@ struct dp {
 	int open_code;
 	struct mesh_err open_err;
 	unsigned stats_round;
+	struct dp_fills fills;
 	struct dp_stats stats; /* the last figures */
 
 	struct node node;
@@ -121,3 +122,4 @@ void tasks_attach_done(struct dp *d);
 
 /* stats.c. Collects the statistics for dp_stats_get(). */
 void stats_collect(struct dp *d);
+void stats_note_fills(struct dp *d);

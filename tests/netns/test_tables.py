@@ -41,6 +41,7 @@ def test_a_full_table_refuses_until_the_task_has_lost_its_sockets(network: Netwo
 
         wait_for(fill, 20, "the node to say that its table is full")
         assert n1.drops("flow_full") and metric(n1, "entries") > 1024 and all(map(answers, kept))
+        wait_for(lambda: "the table flows" in n1.meshctl("doctor", "--no-connect", rc=None).stdout, 30, "the doctor's warning", every=1)
         # As after a timeout, the node sees no end of these connections.
         web.nft("table ip t { chain out { type filter hook output priority 0; tcp dport 10000-30000 drop; }; }")
         web.run("ss", "-Kt", "dport < :30000")

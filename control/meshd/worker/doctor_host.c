@@ -15,6 +15,7 @@
 #include "control/meshd/manager/lost_log.h"
 #include "control/meshd/worker/doctor.h"
 #include "control/meshd/worker/network.h"
+#include "control/meshd/worker/tables.h"
 #include "control/model/objects/network.h"
 #include "base/os/clock.h"
 #include "control/meshd/manager/clones.h"
@@ -238,4 +239,5 @@ void checks_of_state(const struct meshd *m, struct findings *out)
 
 	check_forwarding(out, &k);
 	check_ports(out, &k);
+	tables_check(m, out);
 }

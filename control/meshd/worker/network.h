@@ -44,6 +44,8 @@ bool network_port_taken(const struct network *n, const struct md_port *p, char w
 int network_prober_open(const struct network *n, struct prober **out) MESH_MUST_CHECK;
 /* False: the data plane is not open. */
 bool network_machine(const struct network *n, struct dp_machine *out);
+/* As dp_fills_get; none without a data plane. */
+void network_fills(const struct network *n, struct dp_fills *out);
 /* Adds the host's addresses, subnets and listening ports, and the driver. */
 void network_describe(struct network *n, struct md_node_description *d);
 /* An event that matches the watcher's filter. With err set, e is NULL and no more events come. */

@@ -766,6 +766,13 @@ bool network_machine(const struct network *n, struct dp_machine *out)
 	return n->open;
 }
 
+void network_fills(const struct network *n, struct dp_fills *out)
+{
+	*out = (struct dp_fills){ 0 };
+	if (n->open)
+		dp_fills_get(n->dp, out);
+}
+
 static int model_protocol(int ip_proto)
 {
 	return ip_proto == IPPROTO_UDP ? MD_PROTO_UDP : ip_proto == IPPROTO_SCTP ? MD_PROTO_SCTP : MD_PROTO_TCP;

@@ -379,6 +379,11 @@ static uint64_t refused(struct node *node, uint64_t service)
 	return ebpf_refused(node->ebpf, service);
 }
 
+static void fills(struct node *node, struct dp_fills *out)
+{
+	ebpf_fills(node->ebpf, clock_mono_ns(), out);
+}
+
 static void stats(struct node *node, struct dp_stats *out)
 {
 	ebpf_stats(node->ebpf, out);
@@ -447,6 +452,7 @@ const struct driver driver_ebpf = {
 	.encrypts = true,
 	.sees_handshakes = true,
 	.backend_stats = backend_stats,
+	.fills = fills,
 	.refused = refused,
 	.detour = detour,
 	.stats = stats,

@@ -348,3 +348,5 @@ uint64_t ebpf_watch_read(struct ebpf *e, void (*fn)(void *arg, const struct dp_p
 int ebpf_packet_decode(const void *p, size_t n, struct dp_packet *out) MESH_MUST_CHECK;
 /* Appends drops by reason, events, tables. */
 void ebpf_stats(struct ebpf *e, struct dp_stats *out);
+/* Appends the tables that evict nothing. It counts "flows" anew every few seconds. now: of clock_mono_ns(). */
+void ebpf_fills(struct ebpf *e, int64_t now, struct dp_fills *out);

@@ -172,6 +172,10 @@ struct ebpf {
 	pthread_mutex_t lru_lock; /* held while one of them is replaced, and by whoever reads or writes them */
 	int64_t ended_at;         /* ended.c: the earliest time of its next look, and the task with which that begins */
 	__be32 ended_task;
+	struct {
+		uint64_t open;
+		int64_t due;
+	} flows_counted; /* lru.c: the last count of "flows" */
 	bool grows;
 	struct growth *growth; /* the thread that enlarges them */
 	int drops_fd, events_fd, inserted_fd;
@@ -321,6 +325,7 @@ void counters_clear(struct ebpf *e, uint32_t backend);
 
 /* lru.c: the LRU tables. */
 void lru_stats(struct ebpf *e, struct dp_stats *out);
+uint64_t lru_flows_open(struct ebpf *e, int64_t now);
 /* Forgets the datagrams that clients exchange with a task address. */
 void lru_purge_datagrams(struct ebpf *e, const struct abi_addr *task);
 

@@ -1,15 +1,19 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 /* The tables of flows, choices and sockets. The programs fill them; here they are read and purged. */
 #include <netinet/in.h>
+#include <sys/param.h>
 #include <time.h>
 
 #include <bpf/bpf.h>
 
+#include "base/os/clock.h"
 #include "dataplane/drivers/ebpf/internal.h"
 #include "dataplane/report/stats.h"
 
 /* A handshake that did not finish in this time never will. */
 #define SYN_IDLE_NS (60ULL * 1000000000)
+#define RECOUNT_NS (10 * NS_PER_SEC)
+#define RECOUNT_FACTOR 200 /* Counting takes at most the 200th part of the time. */
 
 static const struct {
 	const char *name;
@@ -161,6 +165,19 @@ static void on_open(void *arg, const void *key, const void *value)
 {
 	(void)key;
 	*(uint64_t *)arg += ((const struct abi_flow *)value)->state == FLOW_OPEN;
+}
+
+/* A count walks the table, so a large one is counted less often. */
+uint64_t lru_flows_open(struct ebpf *e, int64_t now)
+{
+	uint64_t open = 0;
+	if (now < e->flows_counted.due)
+		return e->flows_counted.open;
+
+	if (!each(e, TABLE_FLOWS, on_open, &open))
+		e->flows_counted.open = open;
+	e->flows_counted.due = now + MAX(RECOUNT_NS, RECOUNT_FACTOR * (clock_mono_ns() - now));
+	return e->flows_counted.open;
 }
 
 /* Evicted: what was inserted, is not there any more and was not deleted. */

@@ -82,13 +82,6 @@ bool ebpf_drop(struct ebpf *e, unsigned i, const char **id, const char **text, u
 	return true;
 }
 
-static void add_table(struct dp_stats *out, const char *name, uint64_t used, uint64_t max)
-{
-	struct dp_table_stats *t = LIST_ADD(&out->tables);
-
-	*t = (struct dp_table_stats){ .name = xstrdup(name), .used = used, .max = max };
-}
-
 static void add_count(void *list, const char *id, const char *text, uint64_t n)
 {
 	struct dp_count *c = sch_list_add(list, sizeof(*c));
@@ -102,32 +95,44 @@ static uint64_t indexes_used(const struct index_pool *n)
 	return n->next > 1 + n->free.len ? n->next - 1 - n->free.len : 0;
 }
 
-static void add_backends_used(struct ebpf *e, struct dp_stats *out)
+static void add_fill(struct dp_fills *out, const char *table, uint64_t used, uint64_t max)
 {
-	add_table(out, "services", indexes_used(&e->free_services), e->n_services - 1);
-	add_table(out, "backends", indexes_used(&e->free_backends), (uint64_t)e->backends.max * e->backends.per - 1);
-	add_table(out, "slot_tables", e->tables_used,
-	          (uint64_t)e->slots.max * e->slots.per * ABI_CHUNK >> MAGLEV_BITS_MIN);
+	out->v[out->n++] = (struct dp_fill){ table, used, max };
+}
+
+/* Appends the tables that the daemon fills. */
+static void add_own_tables(const struct ebpf *e, struct dp_fills *out)
+{
+	add_fill(out, "services", indexes_used(&e->free_services), e->n_services - 1);
+	add_fill(out, "backends", indexes_used(&e->free_backends), (uint64_t)e->backends.max * e->backends.per - 1);
+	add_fill(out, "slot_tables", e->tables_used,
+	         (uint64_t)e->slots.max * e->slots.per * ABI_CHUNK >> MAGLEV_BITS_MIN);
+	add_fill(out, "ifaces", e->ifaces.entries.count, e->ifaces.max);
+	add_fill(out, "endpoints", e->endpoints.entries.count, e->endpoints.max);
+	add_fill(out, "vips", e->vips.entries.count, e->vips.max);
+	add_fill(out, "ports", e->ports.entries.count, e->ports.max);
+	add_fill(out, "nodes", e->nodes.entries.count, e->nodes.max);
+}
+
+void ebpf_fills(struct ebpf *e, int64_t now, struct dp_fills *out)
+{
+	add_own_tables(e, out);
+	add_fill(out, "flows", lru_flows_open(e, now), e->flows_max);
 }
 
 void ebpf_stats(struct ebpf *e, struct dp_stats *out)
 {
-	const struct {
-		const char *name;
-		const struct table *t;
-	} ours[] = { { "ifaces", &e->ifaces },
-		     { "endpoints", &e->endpoints },
-		     { "vips", &e->vips },
-		     { "ports", &e->ports },
-		     { "nodes", &e->nodes } };
+	struct dp_fills own = { 0 };
 
 	for (uint32_t i = 0; i < DROP_MAX; i++)
 		add_count(&out->drops, ebpf_drop_ids[i], ebpf_drop_texts[i], counters_sum(e->drops_fd, i));
 	struct abi_events events = counters_events(e);
 	for (uint32_t i = 0; i < EVENT_MAX; i++)
 		add_count(&out->events, ebpf_event_ids[i], event_texts[i], events.n[i]);
-	add_backends_used(e, out);
-	for (size_t i = 0; i < ARRAY_SIZE(ours); i++)
-		add_table(out, ours[i].name, ours[i].t->entries.count, ours[i].t->max);
+
+	add_own_tables(e, &own);
+	LIST_EACH(&own, const struct dp_fill, f)
+		*LIST_ADD(&out->tables) =
+			(struct dp_table_stats){ .name = xstrdup(f->table), .used = f->used, .max = f->max };
 	lru_stats(e, out);
 }

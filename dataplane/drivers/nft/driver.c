@@ -299,12 +299,6 @@ static void add_count(void *list, const char *id, const char *text, uint64_t n)
 	*c = (struct dp_count){ xstrdup(id), xstrdup(text), n };
 }
 
-static uint64_t number_at(const char *path)
-{
-	char text[32];
-	return sysctl_get(path, text, sizeof(text)) ? 0 : strtoull(text, NULL, 10);
-}
-
 /* Packets of both protocols. */
 static uint64_t counted(const struct node *node, const char *name)
 {
@@ -330,9 +324,7 @@ static void stats(struct node *node, struct dp_stats *out)
 	}
 
 	struct dp_table_stats *t = LIST_ADD(&out->tables);
-	*t = (struct dp_table_stats){ .name = xstrdup("conntrack"),
-		                      .used = number_at("net/netfilter/nf_conntrack_count"),
-		                      .max = number_at("net/netfilter/nf_conntrack_max") };
+	*t = (struct dp_table_stats){ .name = xstrdup("conntrack"), .used = ct_count(), .max = ct_count_max() };
 }
 
 /* The IPv4 and IPv6 address at which clients from outside reach the task that has ip. False: it is not here. */

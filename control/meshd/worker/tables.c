@@ -1,0 +1,58 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/meshd/worker/tables.h"
+
+#include "control/meshd/worker/network.h"
+
+#define WARNING_PERCENT 80
+#define FEWER_SERVICES "remove services that are not needed, or attach them to fewer networks"
+#define FEWER_TASKS "run fewer tasks, or attach them to fewer networks"
+
+struct meaning {
+	const char *table, *holds, *when_full, *mend;
+};
+
+static const struct meaning meanings[] = {
+	{ "flows", "open connections through published ports", "new ones to tasks here are refused",
+	  "restart meshd with a larger --flows, which keeps open connections; or spread the tasks over more nodes" },
+	{ "conntrack", "connections that the kernel tracks", "the kernel drops new ones",
+	  "raise net.netfilter.nf_conntrack_max with sysctl, and keep the value in /etc/sysctl.d" },
+	{ "services", "services on their networks", "new services get no traffic from here", FEWER_SERVICES },
+	{ "slot_tables", "the services' choices of tasks", "new services get no traffic from here", FEWER_SERVICES },
+	{ "vips", "virtual addresses", "new services get no traffic from here", FEWER_SERVICES },
+	{ "backends", "tasks of services", "new tasks get no traffic from here", FEWER_TASKS },
+	{ "endpoints", "addresses of tasks", "new tasks get no traffic from here", FEWER_TASKS },
+	{ "ifaces", "interfaces of tasks", "no more tasks start here", "spread the tasks over more nodes" },
+	{ "ports", "published ports", "new ports are not served here", "publish fewer ports, or use host names" },
+	{ "nodes", "nodes", "new nodes are not reached from here", "remove nodes that are gone: meshctl node rm" },
+};
+
+static const struct meaning *meaning_of(const char *table)
+{
+	static const struct meaning other = { "", "entries", "it takes no new ones", "put less load on this node" };
+
+	for (size_t i = 0; i < ARRAY_SIZE(meanings); i++)
+		if (streq(meanings[i].table, table))
+			return &meanings[i];
+	return &other;
+}
+
+void tables_assess(const struct dp_fills *fills, struct findings *out)
+{
+	LIST_EACH(fills, const struct dp_fill, f) {
+		if (!f->max || f->used * 100 < f->max * WARNING_PERCENT)
+			continue;
+
+		const struct meaning *m = meaning_of(f->table);
+		finding_add(out, FINDING_WARNING, FOUND_TABLE, NULL, m->mend,
+		            "the table %s (%s) has %llu of %llu entries; when it is full, %s", f->table, m->holds,
+		            (unsigned long long)f->used, (unsigned long long)f->max, m->when_full);
+	}
+}
+
+void tables_check(const struct meshd *m, struct findings *out)
+{
+	struct dp_fills fills;
+
+	network_fills(m->network, &fills);
+	tables_assess(&fills, out);
+}
