@@ -10,6 +10,7 @@
 #define SOCK_PROTO_UDP 17
 #endif
 #define REFUSED 111 /* ECONNREFUSED */
+#define CONNECTS DROP_MAX
 
 static __always_inline struct abi_addr addr_of4(struct bpf_sock_addr *ctx)
 {
@@ -52,9 +53,9 @@ static __always_inline void remember_reverse(struct bpf_sock_addr *ctx, enum abi
 	proto_put(socks, SOCKS, kind != SOCK_PEER, &k, &v);
 }
 
-/* The socket has no source address yet: its network namespace identifies the task. */
+/* The socket has no source address yet: its network namespace identifies the task. reason: of a refusal, or CONNECTS. */
 static __noinline int report_socket(struct bpf_sock_addr *ctx, const struct abi_addr *dialled,
-                                    const struct abi_addr *to, __u32 verdict, __u32 notes)
+                                    const struct abi_addr *to, __u32 reason, __u32 notes)
 {
 	struct abi_trace *s = trace_of();
 	struct abi_runtime *rt = runtime_of();
@@ -75,12 +76,12 @@ static __noinline int report_socket(struct bpf_sock_addr *ctx, const struct abi_
 	struct abi_watch a = { .from = rt->from_any }, b = roles_of(rt, s->daddr, s->dport);
 	add_roles(&a, WATCH_NETNS | s->netns, 0);
 	s->watchers = a.from & b.to & of_protocol(rt, s->proto);
-	if (verdict == VERDICT_REFUSE) {
-		s->reason = DROP_NO_BACKEND;
+	if (reason != CONNECTS) {
+		s->reason = (__u8)reason;
 		s->watchers |= rt->drops;
 	}
 	if (s->watchers)
-		trace_send(s, (__u8)verdict);
+		trace_send(s, reason == CONNECTS ? VERDICT_CONNECT : VERDICT_REFUSE);
 	return 0;
 }
 
@@ -133,6 +134,8 @@ static __noinline int to_backend(struct bpf_sock_addr *ctx, struct abi_addr *a, 
 		}
 		if (!vip || !vip->service) {
 			count(&drops, DROP_UNKNOWN_DST);
+			if (is_traced())
+				report_socket(ctx, &dialled, &dialled, DROP_UNKNOWN_DST, 0);
 			return 0;
 		}
 	}
@@ -162,7 +165,7 @@ static __noinline int to_backend(struct bpf_sock_addr *ctx, struct abi_addr *a, 
 			__sync_fetch_and_add(&s->refused, 1);
 		event(REFUSED);
 		if (is_traced())
-			report_socket(ctx, &dialled, a, VERDICT_REFUSE, 0);
+			report_socket(ctx, &dialled, a, DROP_NO_BACKEND, 0);
 		return 0;
 	}
 	/*
@@ -185,7 +188,7 @@ static __noinline int to_backend(struct bpf_sock_addr *ctx, struct abi_addr *a, 
 	if (picked.avoided)
 		event_add(EVENT_EJECTED);
 	if (is_traced())
-		report_socket(ctx, &dialled, a, VERDICT_CONNECT, picked.avoided << EVENT_EJECTED);
+		report_socket(ctx, &dialled, a, CONNECTS, picked.avoided << EVENT_EJECTED);
 	return 1;
 }
 

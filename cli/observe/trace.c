@@ -87,6 +87,22 @@ static void put_event(struct buf *b, const json_t *line)
 	buf_puts(b, "\n");
 }
 
+/* A node that cannot show packets sends the growth of its counters. */
+static void put_count(struct buf *b, const json_t *line)
+{
+	const json_t *e = jo(line, "Event");
+	const char *time = strchr(js(e, "Time"), 'T');
+	long long n = ji(e, "Count");
+
+	buf_printf(b, "%-15.15s  %-10s %-7s %lld packet%s", time ? time + 1 : "", js(line, "Hostname"), js(e, "Hook"),
+	           n, n == 1 ? "" : "s");
+	if (*js(e, "ToName"))
+		buf_printf(b, " to %s", js(e, "ToName"));
+	buf_puts(b, "\n                      ");
+	put_decision(b, e);
+	buf_puts(b, "\n");
+}
+
 static int print_line(struct cli *c, const json_t *line, struct mesh_err *err)
 {
 	const char *format = flag_str(c, "format");
@@ -102,6 +118,8 @@ static int print_line(struct cli *c, const json_t *line, struct mesh_err *err)
 		buf_puts(&b, "\n");
 	} else if (is_lost(line)) {
 		put_lost(&b, shown);
+	} else if (ji(line, "Event.Count")) {
+		put_count(&b, shown);
 	} else {
 		put_event(&b, shown);
 	}
@@ -222,6 +240,7 @@ const struct command cmd_trace = {
 		"  tunnel   from other nodes\n"
 		"  task     from a task\n"
 		"  socket   a task connects to a service's address, which is translated here once\n"
+		"  counter  a node with the nft driver has dropped so many packets (--drops alone)\n"
 		"\n"
 		"PLACE is an address, or the name of a node, a service or a task (web.1), with or without\n"
 		":PORT. A service means its addresses, its published ports on every node, and the tasks it has\n"

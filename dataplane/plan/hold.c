@@ -40,6 +40,8 @@ struct hold {
 	struct VEC(struct called) called;
 	struct seen *seen; /* made when first needed */
 	struct hold_counts counts;
+	hold_loss_fn on_loss; /* may be NULL */
+	void *arg;
 };
 
 struct ip_addr hold_way(enum hold_from from, bool six)
@@ -236,6 +238,15 @@ static bool proves(struct hold *h, const struct held *p, bool drains, int64_t no
 
 /* ---- what waits ---------------------------------------------------------------------------------- */
 
+static void lose(struct hold *h, const struct held *p, enum hold_loss loss)
+{
+	h->counts.refused += loss == HOLD_LATE;
+	h->counts.full += loss == HOLD_FULL;
+	h->counts.unready += loss == HOLD_UNREADY;
+	if (h->on_loss)
+		h->on_loss(h->arg, loss, p->from, &p->head);
+}
+
 static void pass_on(struct hold *h, struct held *p, struct hold_ops *out)
 {
 	send_op(p, &p->head.src, &p->head.dst, TAKE(p->packet), p->head.len, out);
@@ -285,7 +296,7 @@ static void keep(struct hold *h, struct held *p)
 	} else if (h->held.len < HOLD_MAX && hold_waiting(h, p->service) < HOLD_SERVICE_MAX) {
 		vec_push(&h->held, *p);
 	} else {
-		h->counts.full++;
+		lose(h, p, HOLD_FULL);
 		return;
 	}
 	p->packet = NULL;
@@ -300,7 +311,7 @@ void hold_take(struct hold *h, const struct hold_packet *in, int64_t now, struct
 	if (in->refuses && !in->serves) {
 		if (begins && p.head.proto == IPPROTO_TCP)
 			answer(&p, RST | ACK, 0, p.head.seq + 1, out);
-		h->counts.unready++;
+		lose(h, &p, HOLD_UNREADY);
 		return;
 	}
 
@@ -358,7 +369,7 @@ int64_t hold_step(struct hold *h, int64_t now, struct hold_ops *out)
 		if (p->head.proto == IPPROTO_TCP)
 			answer(p, RST | ACK, 0, p->head.seq + 1, out);
 		free(TAKE(p->packet));
-		h->counts.refused++;
+		lose(h, p, HOLD_LATE);
 	}
 	tidy(h);
 	for (size_t i = 0; i < h->called.len; i++) {
@@ -376,6 +387,12 @@ struct hold *hold_new(uint64_t secret)
 	struct hold *h = XNEW(struct hold);
 	h->secret = secret;
 	return h;
+}
+
+void hold_on_loss(struct hold *h, hold_loss_fn fn, void *arg)
+{
+	h->on_loss = fn;
+	h->arg = arg;
 }
 
 void hold_free(struct hold *h)

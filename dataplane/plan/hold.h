@@ -88,3 +88,9 @@ struct hold_head {
 	uint16_t l4, len; /* where the transport header begins, and the packet ends */
 };
 bool hold_parse(const uint8_t *ip, size_t len, struct hold_head *out);
+
+/* These are the losses that struct hold_counts has as refused, full and unready. */
+enum hold_loss { HOLD_LATE, HOLD_FULL, HOLD_UNREADY };
+typedef void (*hold_loss_fn)(void *arg, enum hold_loss loss, enum hold_from from, const struct hold_head *p);
+/* From now on, fn is called for each packet that is counted as lost. */
+void hold_on_loss(struct hold *h, hold_loss_fn fn, void *arg);

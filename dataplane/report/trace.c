@@ -28,7 +28,8 @@ SCHEMA(SF(1, TIME, "Time", time, SCH_ALWAYS),
        SF(22, STRS, "Notes", notes, 0),
        SF(23, U32, "Watchers", watchers, SCH_INTERNAL),
        SF(24, U64, "Lost", lost, 0),
-       SF(25, BOOL, "Encrypted", encrypted, 0));
+       SF(25, BOOL, "Encrypted", encrypted, 0),
+       SF(26, U64, "Count", count, 0));
 #undef T
 #define T dp_events
 SCHEMA(SF_LIST(1, "Events", list, &dp_event_schema, SCH_ALWAYS));
@@ -52,6 +53,29 @@ void dp_filter_fini(struct dp_filter *f)
 	vec_fini(&f->from);
 	vec_fini(&f->to);
 	vec_fini(&f->netns);
+}
+
+/* A side without places is anybody. */
+static bool is_on_side(const struct dp_place *side, size_t n, const struct dp_place *p)
+{
+	for (size_t i = 0; i < n; i++)
+		if (memcmp(side[i].ip.b + 12, p->ip.b + 12, 4) == 0 && (!side[i].port || side[i].port == p->port))
+			return true;
+	return !n;
+}
+
+static bool leads(const struct dp_filter *f, const struct dp_place *from, const struct dp_place *to)
+{
+	return is_on_side(f->from.data, f->from.len, from) && is_on_side(f->to.data, f->to.len, to);
+}
+
+bool dp_filter_has_drop(const struct dp_filter *f, int protocol, const struct dp_place *a, const struct dp_place *b)
+{
+	if (f->drops)
+		return true;
+	if (!f->packets || (f->protocol && f->protocol != protocol))
+		return false;
+	return leads(f, a, b) || leads(f, b, a);
 }
 
 int dp_place_parse(const char *text, struct dp_place *out)

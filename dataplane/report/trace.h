@@ -24,6 +24,8 @@ struct dp_filter {
 	bool drops;                 /* and all drops, of anybody */
 };
 void dp_filter_fini(struct dp_filter *f);
+/* Does f watch a dropped packet between these places? As in the programs, only an address's last four bytes count. */
+bool dp_filter_has_drop(const struct dp_filter *f, int protocol, const struct dp_place *a, const struct dp_place *b);
 
 /* "10.0.0.1", "10.0.0.1:80". MESH_E_INVALID. */
 int dp_place_parse(const char *text, struct dp_place *out) MESH_MUST_CHECK;
@@ -54,6 +56,7 @@ struct dp_event {
 	uint32_t vni, length, ttl;
 	bool encrypted; /* between the two nodes */
 	uint64_t lost;  /* verdict "lost": how many events were lost; reason says where */
+	uint64_t count; /* hook "counter": so many packets were dropped, whose addresses are not known; else 0 */
 	struct str_list notes;
 	uint32_t watchers; /* not in JSON */
 };

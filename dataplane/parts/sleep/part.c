@@ -14,16 +14,45 @@
 #include "bpf/abi.h"
 #include "dataplane/netlink/netns.h"
 #include "dataplane/node/peer.h"
+#include "dataplane/parts/trace/part.h"
 #include "dataplane/plan/hold.h"
 
 #define READ_MAX 256 /* packets, before the thread does other things */
 
 struct sleep_part {
 	struct node *node;
+	struct trace_part *trace;
 	struct hold *h; /* NULL: no service has ever slept here */
 	int in;         /* packet socket at the other end */
 	int64_t at;     /* when to call hold_step(), 0: never */
 };
+
+static const char *const drops[][2] = {
+#define X(name, id, text) [DROP_##name] = { id, text },
+	ABI_DROPS(X)
+#undef X
+};
+
+static void on_loss(void *arg, enum hold_loss loss, enum hold_from from, const struct hold_head *p)
+{
+	static const enum abi_drop reasons[] = {
+		[HOLD_LATE] = DROP_WAKE_LATE, [HOLD_FULL] = DROP_WAKE_FULL, [HOLD_UNREADY] = DROP_NO_BACKEND
+	};
+	static const char *const hooks[] = { [HOLD_OUTSIDE] = "uplink", [HOLD_HOST] = "host", [HOLD_TASK] = "task" };
+	struct sleep_part *self = arg;
+	struct dp_packet s = { .hook = hooks[from],
+		               .verdict = "drop",
+		               .reason = drops[reasons[loss]][0],
+		               .text = drops[reasons[loss]][1],
+		               .from = { p->src, p->sport },
+		               .to = { p->dst, p->dport },
+		               .length = ETH_HLEN + p->len,
+		               .ethertype = ip_addr_is_v4(&p->dst) ? ETH_P_IP : ETH_P_IPV6,
+		               .protocol = p->proto,
+		               .tcp = p->tcp };
+
+	trace_dropped(self->trace, &s);
+}
 
 /* ---- the device ----------------------------------------------------------------------------------- */
 
@@ -90,6 +119,7 @@ static void open_device(struct sleep_part *self)
 
 	mesh_rng_seed_random(&rng);
 	self->h = hold_new(mesh_rng_next(&rng));
+	hold_on_loss(self->h, on_loss, self);
 	node->holds = true;
 	if (node->driver->hold)
 		node->driver->hold(node, ends[0].ifindex);
@@ -295,12 +325,6 @@ bool sleep_takes(const struct sleep_part *self, const struct dp_task *t)
 	return sleeps;
 }
 
-static const char *const drops[][2] = {
-#define X(name, id, text) [DROP_##name] = { id, text },
-	ABI_DROPS(X)
-#undef X
-};
-
 /* The ebpf driver has an entry for every reason. */
 static void add(struct dp_stats *out, enum abi_drop reason, uint64_t n)
 {
@@ -313,6 +337,14 @@ static void add(struct dp_stats *out, enum abi_drop reason, uint64_t n)
 }
 
 /* ---- the part ------------------------------------------------------------------------------------- */
+
+static int on_open(void *arg, const struct parts *others, struct mesh_err *err)
+{
+	struct sleep_part *self = arg;
+	(void)err;
+	self->trace = others->trace;
+	return 0;
+}
 
 static void on_before_tables(void *arg, struct pass *pass)
 {
@@ -386,6 +418,7 @@ static void on_close(void *arg)
 
 const struct part sleep_part = {
 	.size = sizeof(struct sleep_part),
+	.open = on_open,
 	.apply[BEFORE_TABLES] = on_before_tables,
 	.apply[AFTER_REPORTS] = on_after_reports,
 	.due = on_due,

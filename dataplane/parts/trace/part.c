@@ -8,13 +8,22 @@
 
 #include "base/os/clock.h"
 #include "dataplane/parts/egress/part.h"
+#include "dataplane/parts/trace/counted.h"
 
 #define EVENTS_EVERY_NS (50 * NS_PER_MS)
+#define COUNTERS_EVERY_NS (500 * NS_PER_MS)
+/* In one report: more than a person reads, and not enough to keep the thread from its other work. */
+#define EVENTS_MAX 500
 
 struct trace_part {
 	struct node *node;
 	const struct egress_part *egress;
 	unsigned watchers; /* bits */
+	struct dp_filter filters[DP_WATCHERS_MAX];
+	struct dp_events events;           /* for the next report */
+	uint64_t skipped[DP_WATCHERS_MAX]; /* events that had no room in it */
+	struct dp_stats counters;          /* the last reading, with a driver that cannot show packets */
+	int64_t counters_at;               /* when the next one is due */
 };
 
 /* ---- names ---------------------------------------------------------------------------------------- */
@@ -101,6 +110,13 @@ static const struct dp_task *task_of_netns(const struct node *node, uint64_t net
 	return NULL;
 }
 
+/* Returns the name of the task behind the device, or NULL. */
+static char *name_at_device(const struct node *node, uint32_t ifindex)
+{
+	const struct wire_iface *w = ifindex ? node_iface(node, (int)ifindex) : NULL;
+	return w ? name_of(node, &w->ip) : NULL;
+}
+
 static char *place_text(const struct dp_place *p)
 {
 	char ip[IP_ADDR_TEXT_MAX];
@@ -163,6 +179,8 @@ static void set_names(const struct node *node, struct dp_event *e, const struct 
 	e->from_name = t && t->nets.n ? name_of(node, &t->nets.v[0].wire.ip) : name_of(node, &s->from.ip);
 	if (t && !e->from_name)
 		e->from_name = xstrdup(t->id.s);
+	if (!e->from_name && *s->reason) /* The source of a dropped packet may be link-local, or missing. */
+		e->from_name = name_at_device(node, s->ifindex);
 	e->to_name = name_of(node, &s->to.ip);
 	e->target = name_of(node, ip_addr_is_none(&s->target) && s->netns ? &s->new_to.ip : &s->target);
 	e->network = network ? xstrdup(network) : NULL;
@@ -273,86 +291,125 @@ static void add_netns(const struct node *node, struct dp_filter *f)
 	}
 }
 
-void trace_watch(struct trace_part *self, unsigned watcher, struct dp_filter *f)
-{
-	struct node *node = self->node;
-	struct mesh_err err = { 0 };
-	struct dp_report r = { .kind = DP_EVENTS, .version = watcher };
-	int rc;
-
-	add_netns(node, f);
-	if (node->driver->watch)
-		rc = node->driver->watch(node, watcher, f, &err);
-	else
-		rc = mesh_fail(&err, MESH_E_UNSUPPORTED,
-		               "the %s driver cannot show packets (nft monitor trace on the node can)",
-		               node->driver->name);
-	if (!rc) {
-		self->watchers |= 1u << watcher;
-		return;
-	}
-
-	r.code = rc;
-	snprintf(r.text, sizeof(r.text), "%s", mesh_err_text(&err, rc));
-	node_report(node, &r);
-}
-
-void trace_unwatch(struct trace_part *self, unsigned watcher)
-{
-	if (self->watchers & 1u << watcher)
-		self->node->driver->unwatch(self->node, watcher);
-	self->watchers &= ~(1u << watcher);
-}
-
-struct reading {
-	const struct trace_part *part;
-	struct dp_events *events;
-	int64_t offset; /* of the wall clock to the monotonic one */
-	uint64_t skipped[DP_WATCHERS_MAX];
-};
-
-/* In one report: more than a person reads, and not enough to keep the thread from its other work. */
-#define EVENTS_MAX 500
-
 static void on_packet(void *arg, const struct dp_packet *s)
 {
-	struct reading *r = arg;
-	if (r->events && r->events->list.n >= EVENTS_MAX) {
-		for (unsigned k = 0; k < DP_WATCHERS_MAX; k++)
-			r->skipped[k] += s->watchers >> k & 1;
+	struct trace_part *self = arg;
+
+	if (self->events.list.n < EVENTS_MAX) {
+		set_event(self, LIST_ADD(&self->events.list), s, clock_wall_ns() - clock_mono_ns());
 		return;
 	}
-
-	if (!r->events)
-		r->events = XNEW(struct dp_events);
-	set_event(r->part, LIST_ADD(&r->events->list), s, r->offset);
+	for (unsigned k = 0; k < DP_WATCHERS_MAX; k++)
+		self->skipped[k] += s->watchers >> k & 1;
 }
 
-static void add_lost(struct reading *r, unsigned watchers, uint64_t n, const char *reason, const char *text)
+void trace_dropped(struct trace_part *self, struct dp_packet *s)
+{
+	for (unsigned k = 0; self->watchers >> k; k++)
+		if (dp_filter_has_drop(&self->filters[k], s->protocol, &s->from, &s->to))
+			s->watchers |= 1u << k;
+	if (!s->watchers)
+		return;
+
+	s->mono_ns = (uint64_t)clock_mono_ns();
+	on_packet(self, s);
+}
+
+static void read_counters(struct trace_part *self)
+{
+	struct node *node = self->node;
+	struct dp_stats now = { .time = clock_wall_ns() };
+
+	node->driver->stats(node, &now);
+	MAP_FOREACH(&node->desired.services, e) {
+		const struct dp_service *s = e->value;
+		uint64_t refused = node->driver->refused(node, plan_service_key(&s->id, &s->network));
+		if (refused)
+			*LIST_ADD(&now.services) = (struct dp_service_stats){ .id = s->id,
+				                                              .name = xstrdup(s->name),
+				                                              .network = xstrdup(s->network.s),
+				                                              .refused = refused };
+	}
+
+	if (self->watchers)
+		counted_events(&self->counters, &now, self->watchers, &self->events);
+	sch_clear(&dp_stats_schema, &self->counters);
+	self->counters = now;
+	self->counters_at = clock_mono_ns() + COUNTERS_EVERY_NS;
+}
+
+static void add_lost(struct trace_part *self, unsigned watchers, uint64_t n, const char *reason, const char *text)
 {
 	struct dp_event e = { .watchers = watchers };
 	if (!n)
 		return;
-	if (!r->events)
-		r->events = XNEW(struct dp_events);
 	dp_event_set_lost(&e, n, reason, text);
-	*LIST_ADD(&r->events->list) = e;
+	*LIST_ADD(&self->events.list) = e;
 }
 
-static void read_events(struct trace_part *self)
+static void report_events(struct trace_part *self)
+{
+	for (unsigned k = 0; k < DP_WATCHERS_MAX; k++)
+		add_lost(self, 1u << k, self->skipped[k], "rate", "more than a node shows of all traces together");
+	memset(self->skipped, 0, sizeof(self->skipped));
+	if (!self->events.list.n)
+		return;
+
+	struct dp_report r = { .kind = DP_EVENTS, .events = xmemdup(&self->events, sizeof(self->events)) };
+	self->events = (struct dp_events){ 0 };
+	node_report(self->node, &r);
+}
+
+static int start_watching(struct trace_part *self, unsigned watcher, const struct dp_filter *f, struct mesh_err *err)
 {
 	struct node *node = self->node;
-	struct reading r = { .part = self, .offset = clock_wall_ns() - clock_mono_ns() };
-	uint64_t unseen = node->driver->watch_read(node, on_packet, &r);
 
-	add_lost(&r, self->watchers, unseen, "ring",
-	         "the programs' ring was full: more packets than this node can show");
-	for (unsigned k = 0; k < DP_WATCHERS_MAX; k++)
-		add_lost(&r, 1u << k, r.skipped[k], "rate", "more than a node shows of all traces together");
-	if (!r.events)
+	if (node->driver->watch)
+		return node->driver->watch(node, watcher, f, err);
+	if (f->packets || !f->drops)
+		return mesh_fail(
+			err, MESH_E_UNSUPPORTED,
+			"the %s driver cannot show packets (nft monitor trace on the node can); meshctl drops -f "
+			"shows how many it drops",
+			node->driver->name);
+
+	read_counters(self); /* The new watcher's counts begin here. */
+	return 0;
+}
+
+void trace_watch(struct trace_part *self, unsigned watcher, struct dp_filter *f)
+{
+	struct mesh_err err = { 0 };
+
+	add_netns(self->node, f);
+	int rc = start_watching(self, watcher, f, &err);
+	if (rc) {
+		struct dp_report r = { .kind = DP_EVENTS, .version = watcher, .code = rc };
+		snprintf(r.text, sizeof(r.text), "%s", mesh_err_text(&err, rc));
+		node_report(self->node, &r);
 		return;
-	struct dp_report rep = { .kind = DP_EVENTS, .events = r.events };
-	node_report(node, &rep);
+	}
+
+	self->watchers |= 1u << watcher;
+	dp_filter_fini(&self->filters[watcher]);
+	self->filters[watcher] = *f;
+	*f = (struct dp_filter){ 0 };
+}
+
+void trace_unwatch(struct trace_part *self, unsigned watcher)
+{
+	unsigned bit = 1u << watcher;
+
+	if ((self->watchers & bit) && self->node->driver->unwatch)
+		self->node->driver->unwatch(self->node, watcher);
+	self->watchers &= ~bit;
+	dp_filter_fini(&self->filters[watcher]);
+	self->filters[watcher] = (struct dp_filter){ 0 };
+
+	/* The next watcher with this number must not get these. */
+	self->skipped[watcher] = 0;
+	LIST_EACH(&self->events.list, struct dp_event, e)
+		e->watchers &= ~bit;
 }
 
 /* ---- the part ------------------------------------------------------------------------------------- */
@@ -374,9 +431,26 @@ static int64_t on_due(void *arg)
 static void on_poll(void *arg, const struct turn *turn)
 {
 	struct trace_part *self = arg;
-	(void)turn;
-	if (self->watchers)
-		read_events(self);
+	struct node *node = self->node;
+	if (!self->watchers)
+		return;
+
+	if (node->driver->watch_read)
+		add_lost(self, self->watchers, node->driver->watch_read(node, on_packet, self), "ring",
+		         "the programs' ring was full: more packets than this node can show");
+	else if (turn->now >= self->counters_at)
+		read_counters(self);
+	report_events(self);
+}
+
+static void on_close(void *arg)
+{
+	struct trace_part *self = arg;
+
+	for (unsigned k = 0; k < DP_WATCHERS_MAX; k++)
+		dp_filter_fini(&self->filters[k]);
+	sch_clear(&dp_events_schema, &self->events);
+	sch_clear(&dp_stats_schema, &self->counters);
 }
 
 const struct part trace_part = {
@@ -384,4 +458,5 @@ const struct part trace_part = {
 	.open = on_open,
 	.due = on_due,
 	.poll = on_poll,
+	.close = on_close,
 };

@@ -15,10 +15,21 @@ static struct hold_ops ops;
 static int64_t now;
 static size_t ip_len; /* of an IP header */
 
+static uint64_t told[HOLD_UNREADY + 1]; /* losses */
+
+static void on_loss(void *arg, enum hold_loss loss, enum hold_from from, const struct hold_head *p)
+{
+	(void)arg, (void)from;
+	assert_int_equal(p->dport, 80);
+	told[loss]++;
+}
+
 static int setup(void **state)
 {
 	ip_len = *state ? 40 : 20;
 	h = hold_new(42);
+	hold_on_loss(h, on_loss, NULL);
+	memset(told, 0, sizeof(told));
 	now = 1000 * NS_PER_SEC;
 	return 0;
 }
@@ -195,6 +206,7 @@ static void test_it_is_refused_in_the_end(void **state)
 	assert_int_equal(ops.data[0].packet[ip_len + 13], RST | ACK);
 	assert_int_equal(ops.data[0].packet[ip_len + 11], (1000 + 1) & 0xff);
 	assert_int_equal(hold_counts(h).refused, 2);
+	assert_int_equal(told[HOLD_LATE], 2);
 	assert_int_equal(hold_waiting(h, WEB), 0);
 }
 
@@ -214,6 +226,7 @@ static void test_bounds(void **state)
 	}
 	assert_int_equal(all, HOLD_MAX);
 	assert_int_equal(hold_counts(h).full, 2 * HOLD_MAX);
+	assert_int_equal(told[HOLD_FULL], 2 * HOLD_MAX);
 	/* SYNs of clients that are not there take no room. */
 	for (unsigned i = 0; i < 100000; i++)
 		(void)take(outside, IPPROTO_TCP, (uint16_t)i, SYN, i);
