@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Assesses the packets that nodes have dropped while they watched. */
+#include "control/why/drops.h"
+
 #include "control/model/labels/labels.h"
 #include "control/model/objects/network.h"
 #include "control/model/objects/service.h"
@@ -8,6 +10,13 @@
 #define TOLD_MAX 4
 /* Drops for these reasons are normal for a moment after a change. */
 #define TRANSIENT "unknown_dst|unknown_src|arp_unknown|not_local|no_port|refusal"
+/* Many programs try these, and go on without them. */
+#define OPTIONAL "multicast|ipv6|ethertype"
+
+bool why_drop_is_noise(const char *reason)
+{
+	return streq(reason, "ipv6_nd") || streq(reason, "no_iface") || streq(reason, "icmp");
+}
 
 const char *why_label_with(struct inquiry *q, const struct md_service *v, const char *label, const char *name)
 {
@@ -71,6 +80,8 @@ static const char *end_text(struct inquiry *q, const char *name, const char *pla
 {
 	if (*name && *place)
 		return why_text(q, "%.80s (%.60s)", name, place);
+	if (!*name && !*place)
+		return "an unknown address";
 	return why_text(q, "%.80s", *name ? name : place);
 }
 
@@ -100,6 +111,15 @@ static void mend_drop(struct inquiry *q, struct finding *f, const struct why_dro
 	} else if (text_has_any(d->reason, "no_backend|wake_late|refusal") && to && to != q->service) {
 		finding_mend(f, "fix the service that is called");
 		finding_command(f, "meshctl why %s", to->spec.name);
+	} else if (streq(d->reason, "multicast")) {
+		finding_mend(
+			f,
+			"if the program needs it, use a network with the option mesh.multicast=true, which carries "
+			"IPv4 between its tasks; on such a network, these are reports of groups or have no receiver");
+	} else if (streq(d->reason, "ipv6")) {
+		finding_mend(
+			f,
+			"if the program needs IPv6, use a network that was created with --ipv6, and is not internal");
 	} else if (text_has_any(d->reason, "unknown_dst|arp_unknown")) {
 		finding_mend(f, "nothing, if a task has just ended; if it lasts, call services by their names");
 		finding_command(f, "meshctl drops -f");
@@ -167,17 +187,73 @@ static void tell_total(struct inquiry *q, const struct why_drop *d, const char *
 		mend_drop(q, f, d, NULL, q->service);
 }
 
-/* Tells a drop that a node has just seen, once for each reason and pair of services. told has those so far. */
+/* A node with the nft driver counts its drops, but does not see their ends. */
+static bool has_no_ends(const struct why_drop *d)
+{
+	return !*d->from && !*d->from_name && !*d->to && !*d->to_name;
+}
+
+static void tell_counted(struct inquiry *q, const struct why_drop *d)
+{
+	const char *remark = q->service ? ", perhaps of this service" : "";
+	struct finding *f = why_add(q, FINDING_INFO, FOUND_DROPS, "%s drops packets%s: %.200s", why_host(q, d->node.s),
+	                            remark, d->text);
+
+	finding_evidence(f, "it dropped %llu just now, for the reason %.32s; its driver does not show whose they are",
+	                 (unsigned long long)d->count, d->reason);
+	mend_drop(q, f, d, NULL, NULL);
+}
+
+/* Other findings say why no task serves, so this one is only a note. */
+static void tell_refused(struct inquiry *q, const struct why_drop *d)
+{
+	struct finding *f =
+		why_add(q, FINDING_INFO, FOUND_DROPS, "clients of %s are refused: %.200s", q->name, d->text);
+
+	finding_evidence(f, "%s refused %llu just now, from %s, for the reason %.32s", why_host(q, d->node.s),
+	                 (unsigned long long)d->count, end_text(q, d->from_name, d->from), d->reason);
+	finding_mend(f, "nothing, once a task serves");
+	finding_command(f, "meshctl service ps %s", q->name);
+}
+
+static bool is_refusal_by_service(const struct inquiry *q, const struct why_drop *d)
+{
+	return q->service && called_service(q->s, d) == q->service &&
+	       text_has_any(d->reason, "no_backend|refusal|wake_late");
+}
+
+static bool has_reason(const struct str_list *told, const char *reason)
+{
+	for (size_t i = 0; i < told->n; i++)
+		if (starts_with(told->v[i], reason) && told->v[i][strlen(reason)] == ' ')
+			return true;
+	return false;
+}
+
+/*
+ * Tells a drop that a node has just seen, once for each reason and pair of services. told has those so far. Beyond
+ * TOLD_MAX, only further reasons are told.
+ */
 static void tell_drop(struct inquiry *q, const struct why_drop *d, int severity, struct str_list *told)
 {
 	const struct md_service *from = service_of(q->s, d->from_name);
 	const struct md_service *to = called_service(q->s, d);
-	const char *from_id = from ? from->meta.id : "";
+	bool refusal = is_refusal_by_service(q, d);
+	const char *from_id = from && !refusal ? from->meta.id : "";
 	const char *to_id = to ? to->meta.id : "";
 	const char *key = why_text(q, "%s %s %s", d->reason, from_id, to_id);
-	if (strs_has(told, key))
+	if (strs_has(told, key) || (told->n >= TOLD_MAX && has_reason(told, d->reason)))
 		return;
 	strs_add(told, key);
+
+	if (refusal) {
+		tell_refused(q, d);
+		return;
+	}
+	if (has_no_ends(d)) {
+		tell_counted(q, d);
+		return;
+	}
 
 	const char *source = end_text(q, d->from_name, d->from);
 	const char *destination = end_text(q, d->to_name, d->to);
@@ -191,12 +267,27 @@ static void tell_drop(struct inquiry *q, const struct why_drop *d, int severity,
 	mend_drop(q, f, d, from, to);
 }
 
-static bool concerns_service(const struct inquiry *q, const struct why_drop *d)
+static bool runs_on(const struct inquiry *q, const char *node)
 {
-	/* That a service without tasks gets no packets is no news. */
-	if (called_service(q->s, d) == q->service)
-		return !text_has_any(d->reason, "no_backend|refusal|wake_late");
-	return service_of(q->s, d->from_name) == q->service;
+	TASK_EACH(&q->all, t)
+		if (md_task_wanted(t) && streq(t->node.s, node))
+			return true;
+	return false;
+}
+
+static bool concerns_service(struct inquiry *q, const struct why_drop *d)
+{
+	if (!has_no_ends(d))
+		return called_service(q->s, d) == q->service || service_of(q->s, d->from_name) == q->service;
+	if (text_has_any(d->reason, "source|banned"))
+		return may_cause(q, d->reason);
+	return runs_on(q, d->node.s);
+}
+
+/* A total with a target counts the refusals of that service. */
+static bool is_of_node(const struct why_drop *total)
+{
+	return !*total->target;
 }
 
 void why_assess_service_drops(struct inquiry *q)
@@ -204,16 +295,14 @@ void why_assess_service_drops(struct inquiry *q)
 	CLEAN_STRS struct str_list told = { 0 };
 
 	LIST_EACH(&q->facts->drops, const struct why_drop, d)
-		if (told.n < TOLD_MAX && concerns_service(q, d) && !was_told(q, d)) {
-			bool harmless = text_has_any(d->reason, "banned|" TRANSIENT);
+		if (!why_drop_is_noise(d->reason) && concerns_service(q, d) && !was_told(q, d)) {
+			bool harmless = text_has_any(d->reason, "banned|" OPTIONAL "|" TRANSIENT);
 			tell_drop(q, d, harmless ? FINDING_INFO : FINDING_WARNING, &told);
 		}
-	if (told.n)
-		return;
 
 	/* Nodes count their drops by reason alone, so earlier ones may be those of other services. */
 	LIST_EACH(&q->facts->totals, const struct why_drop, d)
-		if (told.n < TOLD_MAX && may_cause(q, d->reason) && !was_told(q, d))
+		if (may_cause(q, d->reason) && !was_told(q, d))
 			tell_total(q, d, ", perhaps of this service", &told);
 }
 
@@ -222,12 +311,52 @@ void why_assess_node_drops(struct inquiry *q, const char *node)
 	CLEAN_STRS struct str_list told = { 0 };
 
 	LIST_EACH(&q->facts->drops, const struct why_drop, d)
-		if (told.n < TOLD_MAX && streq(d->node.s, node))
+		if (streq(d->node.s, node) && !why_drop_is_noise(d->reason))
 			tell_drop(q, d, FINDING_INFO, &told);
-	if (told.n)
-		return;
 
 	LIST_EACH(&q->facts->totals, const struct why_drop, d)
-		if (told.n < TOLD_MAX && streq(d->node.s, node) && !text_has_any(d->reason, TRANSIENT))
+		if (streq(d->node.s, node) && is_of_node(d) && !why_drop_is_noise(d->reason) &&
+		    !text_has_any(d->reason, TRANSIENT))
 			tell_total(q, d, "", &told);
+}
+
+/* ---- sums ---- */
+
+static bool counts_for(const struct why_subject *subject, const struct why_drop *total)
+{
+	return is_of_node(total) && (subject->kind != WHY_NODE || streq(total->node.s, subject->id));
+}
+
+void why_tell_drop_totals(struct inquiry *q, const struct why_subject *subject)
+{
+	CLEAN_STRS struct str_list reasons = { 0 };
+	CLEAN_BUF struct buf sums = { 0 };
+
+	LIST_EACH(&q->facts->totals, const struct why_drop, d)
+		if (counts_for(subject, d))
+			strs_add_once(&reasons, d->reason);
+
+	for (size_t i = 0; i < reasons.n; i++) {
+		unsigned long long sum = 0;
+		LIST_EACH(&q->facts->totals, const struct why_drop, d)
+			if (counts_for(subject, d) && streq(d->reason, reasons.v[i]))
+				sum += d->count;
+		buf_printf(&sums, "%s%llu %.32s", i ? ", " : "", sum, reasons.v[i]);
+	}
+
+	if (reasons.n)
+		strs_addf(&q->out->unknown, "whose packets %s dropped so far: %s (see meshctl drops)",
+		          subject->kind == WHY_NODE ? "it has" : "the nodes have", buf_str(&sums));
+}
+
+void why_tell_refusals(struct inquiry *q, struct why_answer *out)
+{
+	unsigned long long sum = 0;
+
+	LIST_EACH(&q->facts->totals, const struct why_drop, d)
+		if (streq(d->target, q->service->spec.name))
+			sum += d->count;
+	if (sum && out->kind != WHY_NODE)
+		strs_addf(&out->traffic, "refused so far, while no task of %s served: %llu connections or packets",
+		          q->service->spec.name, sum);
 }

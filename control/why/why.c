@@ -5,6 +5,7 @@
 #include "control/model/labels/labels.h"
 #include "control/model/objects/node.h"
 #include "control/model/objects/service.h"
+#include "control/why/drops.h"
 #include "control/why/file_lines.h"
 #include "control/why/inquiry.h"
 
@@ -288,6 +289,7 @@ static bool add_service(const struct inquiry *all, const struct why_subject *sub
 
 	why_tell_checked(&q, all->out);
 	strs_add_all(&all->out->traffic, &one.traffic);
+	why_tell_refusals(&q, all->out);
 	take_findings(all->out, &one, with_notes ? FINDING_INFO : FINDING_WARNING);
 	return one.well;
 }
@@ -311,6 +313,7 @@ void why_assess(const struct store *s, const struct why_subject *subject, const 
 	q.out = out;
 
 	why_tell_checked_subject(&q);
+	why_tell_drop_totals(&q, subject);
 	FINDERS_EACH(f, of_stack)
 		if (subject->kind == WHY_STACK)
 			f->findings->of_stack(&q, subject->name);

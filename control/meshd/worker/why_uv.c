@@ -14,6 +14,7 @@
 #include "control/meshd/worker/rule_search.h"
 #include "control/model/objects/task.h"
 #include "control/why/digest.h"
+#include "control/why/drops.h"
 #include "control/why/paths.h"
 #include "dataplane/dp.h"
 #include "control/meshd/worker/doctor.h"
@@ -64,10 +65,13 @@ static void send_outcomes(struct why_probe *l)
 	}
 }
 
-static bool is_harmless(const char *reason)
+/* Each has a record of its own, because a manager takes only WHY_DROPS_MAX totals of one. */
+static void send_refusals(struct why_probe *l, const struct dp_service_stats *s)
 {
-	CLEAN_FREE char *word = xasprintf(" %s ", reason);
-	return strstr(" multicast ipv6 ipv6_nd ethertype no_iface icmp ", word);
+	char reason[] = "no_backend", text[] = "the service has no serving task";
+	struct why_drop total = { reason, text, .target = s->name, .count = s->refused };
+	if (s->refused)
+		rpc_send(l->call, &(struct why_record){ .totals = { &total, 1 } });
 }
 
 static void add_counters(struct why_probe *l)
@@ -78,9 +82,11 @@ static void add_counters(struct why_probe *l)
 		if (st.peers.v[i].silent)
 			strs_add(&l->own.silent, st.peers.v[i].node.s);
 	for (const struct dp_count *c = st.drops.v; c < st.drops.v + st.drops.n; c++)
-		if (c->n && !is_harmless(c->id))
+		if (c->n)
 			*LIST_ADD(&l->own.totals) =
 				(struct why_drop){ xstrdup(c->id), xstrdup(c->text), .count = c->n };
+	LIST_EACH(&st.services, const struct dp_service_stats, s)
+		send_refusals(l, s);
 }
 
 static void send_requests(struct why_probe *l)
@@ -273,18 +279,20 @@ static void on_drop(void *arg, const struct dp_event *e, const struct mesh_err *
 	struct why_probe *l = arg;
 	if (err || streq(e->verdict, "lost") || streq(e->verdict, "probe") || !e->reason || !*e->reason)
 		return;
+	uint64_t count = e->count ?: 1;
 	for (size_t i = 0; i < l->own.drops.n; i++) {
 		struct why_drop *d = &l->own.drops.v[i];
-		if (streq(d->reason, e->reason) && streq(d->from_name, e->from_name) && streq(d->to, e->to)) {
-			d->count++;
+		if (streq(d->reason, e->reason) && streq(d->from_name, e->from_name) && streq(d->to, e->to) &&
+		    streq(d->to_name, e->to_name)) {
+			d->count += count;
 			return;
 		}
 	}
-	if (l->own.drops.n < WHY_DROPS_MAX && !is_harmless(e->reason))
+	if (l->own.drops.n < WHY_DROPS_MAX && !why_drop_is_noise(e->reason))
 		*LIST_ADD(&l->own.drops) =
 			(struct why_drop){ xstrdup(e->reason),    xstrdup(e->text),    xstrdup(e->from),
 			                   xstrdup(e->from_name), xstrdup(e->to),      xstrdup(e->to_name),
-			                   xstrdup(e->target),    xstrdup(e->network), .count = 1 };
+			                   xstrdup(e->target),    xstrdup(e->network), .count = count };
 }
 
 /* ---- the firewall ---- */
