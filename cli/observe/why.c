@@ -1,11 +1,14 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* "meshctl why": says what is wrong with a service, task, stack or node, or with the way to the cluster itself. */
 #include <errno.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
 
 #include "cli/commands.h"
 #include "cli/core/dial.h"
 #include "cli/core/format.h"
 #include "cli/core/show.h"
+#include "cli/observe/why_brief.h"
 #include "cli/service/findings.h"
 
 /* An answer like the daemon's, for what keeps the daemon from answering. Commands end with NULL. */
@@ -135,6 +138,22 @@ static void print_answer(const json_t *answer)
 	print_lines("unknown", jo(a, "Unknown"));
 }
 
+/* Returns NULL if the answer is to be printed in full. */
+static char *brief_of(struct cli *c, const json_t *answer)
+{
+	struct winsize ws;
+
+	if (flag_bool(c, "all") || !jb(answer, "Well") || !streq(js(answer, "Kind"), "stack"))
+		return NULL;
+	if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &ws) < 0)
+		return NULL;
+
+	JSON_CLEAN escaped = json_escaped(answer, false);
+	size_t rows = ws.ws_row ?: 24; /* A terminal may not know its size. */
+	size_t columns = ws.ws_col ?: 80;
+	return why_brief(escaped, rows, columns);
+}
+
 static int run_why(struct cli *c, struct mesh_err *err)
 {
 	const char *format = flag_str(c, "format");
@@ -147,12 +166,17 @@ static int run_why(struct cli *c, struct mesh_err *err)
 		JSON_CLEAN one = json_pack("[O]", answer);
 		rc = inspect_print(one, streq(format, "json") ? "{{json .}}" : format, err);
 	} else {
-		print_answer(answer);
+		CLEAN_FREE char *brief = brief_of(c, answer);
+		if (brief)
+			fputs(brief, stdout);
+		else
+			print_answer(answer);
 	}
 	return rc < 0 ? rc : jb(answer, "Well") ? 0 : 1;
 }
 
 static const struct flag flags[] = {
+	{ "all", 'a', F_BOOL, NULL, NULL, "On a terminal, show more than one screen of a stack that is well" },
 	FORMAT_ITEM_FLAG,
 	{ "no-connect", 0, F_BOOL, NULL, NULL, "Open no connections to its ports and names" },
 	{ "type", 0, F_STR, NULL, NULL, "What NAME is, if several things have it: service, task, stack or node",
