@@ -313,6 +313,7 @@ static int run_inspect(struct cli *c, struct mesh_err *err)
 	for (int i = 0; i < c->nargs; i++) {
 		CLEAN_FREE char *arg = url_dup(c->args[i]);
 		bool known = false, asked = false;
+		CLEAN_FREE char *away = NULL; /* The container exists, but its node does not answer. */
 		for (size_t k = 0; k < ARRAY_SIZE(kinds) && !known; k++) {
 			if (*type && strcmp(type, kinds[k].type))
 				continue;
@@ -328,13 +329,19 @@ static int run_inspect(struct cli *c, struct mesh_err *err)
 				json_array_append_new(found, o);
 			else if (rc == -ENOENT || rc == -ECONNREFUSED || rc == -EACCES)
 				return mesh_fail(err, rc, "%s", why.msg);
+			else if (rc == API_UNAVAILABLE && streq(kinds[k].type, "container"))
+				away = xstrdup(why.msg);
 		}
 		if (!asked)
 			return mesh_fail(err, MESH_E_INVALID, "\"%s\" is not a valid value for --type", type);
-		if (!known) {
+		if (known)
+			continue;
+
+		missing = 1;
+		if (away)
+			buf_printf(&complaints, "%s\n", away);
+		else
 			buf_printf(&complaints, "Error: No such %s: %s\n", *type ? type : "object", c->args[i]);
-			missing = 1;
-		}
 	}
 	int rc = !*flag_str(c, "format") || json_array_size(found) ? inspect_print(found, flag_str(c, "format"), err)
 	                                                           : 0;

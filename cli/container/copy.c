@@ -85,6 +85,17 @@ static int has_root(struct cli *c, const char *container, struct mesh_err *err)
 	               : rc;
 }
 
+/* The answer to HEAD has no text, so this asks for one. Without a text, the first error stays. */
+static int explain_unavailable(struct cli *c, const char *name, struct mesh_err *err)
+{
+	JSON_CLEAN info = NULL;
+	struct mesh_err said = { 0 };
+
+	if (api_get(c, &info, &said, "/containers/%s/json", name) == API_UNAVAILABLE && err)
+		*err = said;
+	return API_UNAVAILABLE;
+}
+
 static int look_inside(struct cli *c, struct place *p, bool follow, struct mesh_err *err)
 {
 	CLEAN_FREE char *name = url_dup(p->container);
@@ -102,6 +113,8 @@ static int look_inside(struct cli *c, struct place *p, bool follow, struct mesh_
 			p->exists = false;
 			return has_root(c, p->container, err);
 		}
+		if (rc == API_UNAVAILABLE)
+			return explain_unavailable(c, name, err);
 		if (rc)
 			return rc;
 		p->exists = true;

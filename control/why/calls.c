@@ -10,6 +10,7 @@
 #include "control/model/objects/service.h"
 #include "control/why/inquiry.h"
 #include "control/why/split.h"
+#include "control/why/task_names.h"
 
 #define ASKED_NS (600 * NS_PER_SEC) /* A task that runs on without the name for so long does not need it. */
 #define LASTS_NS (70 * NS_PER_SEC)  /* A task that has not asked again for so long causes no alarm. */
@@ -153,6 +154,19 @@ static struct owner owner_of(const struct inquiry *q, const char *name)
 			best = better_owner(q, best, (struct owner){ .service = v });
 	}
 	return best;
+}
+
+/* The names of a task count only on the caller's networks. */
+static struct owner owner_of_task(const struct inquiry *q, const struct md_task *t)
+{
+	const struct md_service *v = store_get(q->s, STORE_SERVICE, t->service.s);
+
+	LIST_EACH(&t->spec.networks, const struct md_network_config, on) {
+		struct owner o = owner_on(q, v, on);
+		if (v && o.shared)
+			return o;
+	}
+	return (struct owner){ 0 };
 }
 
 static const char *similar_name(const struct inquiry *q, const char *name)
@@ -306,6 +320,12 @@ static bool assess_name(struct inquiry *q, const struct md_task *t, const struct
 	if (o.shared || o.service == q->service)
 		return false;
 
+	const struct md_task *named = o.service ? NULL : why_task_with_name(q, name);
+	if (named)
+		o = owner_of_task(q, named);
+	if (named && o.shared && why_task_resolves(q, named))
+		return false;
+
 	const char *variable = line_with(&q->spec->env, name);
 	bool in_spec = variable || line_with(&q->spec->args, name);
 	const char *logged = line_with(&why_facts_of(q, t)->log, name);
@@ -313,7 +333,9 @@ static bool assess_name(struct inquiry *q, const struct md_task *t, const struct
 		logged = why_log_says(q, t, SAYS_LOOKUP_FAILED);
 
 	struct finding *f;
-	if (o.service)
+	if (o.shared)
+		f = why_tell_task_name(q, logged || in_spec ? severity : FINDING_INFO, name, named);
+	else if (o.service)
 		f = tell_no_shared_network(q, severity, name, &o);
 	else if (logged || in_spec)
 		f = tell_unowned_name(q, severity, name, logged);

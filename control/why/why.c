@@ -3,6 +3,7 @@
 #include "control/model/labels/cron.h"
 #include "control/model/labels/timeout.h"
 #include "control/model/labels/labels.h"
+#include "control/model/nodes/replace.h"
 #include "control/model/objects/node.h"
 #include "control/model/objects/service.h"
 #include "control/why/drops.h"
@@ -229,7 +230,10 @@ static void assess_task(struct inquiry *q, const struct md_task *t)
 static char *summary_of_task(const struct inquiry *q, const struct md_task *t)
 {
 	const char *state = md_task_state_names.names[t->status.state];
-	return ID_EMPTY(t->node) ? xstrdup(state) : xasprintf("%s, on %s", state, why_host(q, t->node.s));
+	const struct md_node *n = store_get(q->s, STORE_NODE, t->node.s);
+	if (ID_EMPTY(t->node))
+		return xstrdup(state);
+	return xasprintf("%s, on %s%s", state, why_host(q, t->node.s), n && md_node_absent(n) ? ", which is down" : "");
 }
 
 /* Both ends of a dropped call get the same finding, and all services with host names get the same one about a proxy. */

@@ -11,6 +11,7 @@
 #include "control/model/unsure.h"
 #include "control/api/engine/containers.h"
 #include "control/api/http/duplex.h"
+#include "control/model/nodes/replace.h"
 #include "control/model/objects/levels.h"
 
 #define ID_ANSWER_MAX 4096
@@ -32,6 +33,7 @@ struct forward {
 		held; /* raw bytes that wait for the connection or for the rest of their frame; or a reply to be masked */
 	bool full;    /* the node takes no more of the request's body for now */
 	bool exec;    /* the reply names a new exec */
+	bool was_absent;  /* the node was down before the request went out */
 	struct buf reply; /* beginning of the reply, if exec */
 };
 
@@ -202,6 +204,24 @@ static void note_exec(struct forward *f)
 		execs_elsewhere(f->api->execs, id, f->node);
 }
 
+/* Returns NULL unless the cluster counts the node as down. */
+static const struct md_node *absent_node(const struct api *a, const char *id)
+{
+	const struct store *s = a->closing ? NULL : a->ops->store(a->arg);
+	const struct md_node *n = s ? store_get(s, STORE_NODE, id) : NULL;
+	return n && md_node_absent(n) ? n : NULL;
+}
+
+static bool refuse_for_absent_node(struct req *r, const char *node)
+{
+	const struct md_node *n = absent_node(r->api, node);
+	if (!n)
+		return false;
+
+	req_error(r, 503, "the container's node %s is down; more: meshctl why %s", md_node_name(n), md_node_name(n));
+	return true;
+}
+
 static void fail(struct forward *f, int code, const struct mesh_err *err)
 {
 	if (f->r) {
@@ -209,7 +229,7 @@ static void fail(struct forward *f, int code, const struct mesh_err *err)
 		struct mesh_err unsure;
 		(void)mesh_fail_unsure(&unsure, code,
 		                       mesh_err_text(err, code)); /* the other node may have the request */
-		if (req_live(r))
+		if (req_live(r) && !(f->was_absent && refuse_for_absent_node(r, f->node)))
 			req_fail(r, code, mesh_method_changes(r->method) ? &unsure : err);
 		req_unref(r);
 	} else if (f->raw && f->hijack) {
@@ -447,11 +467,13 @@ void forward_to(struct req *r, const char *node, const char *path)
 	struct forward *f = XNEW(struct forward);
 	*f = (struct forward){ .api = a, .exec = r->route->fn == api_exec_create };
 	mesh_id_set(f->node, node);
+	f->was_absent = absent_node(a, node);
 	http_parser_init(&f->parser, streq(r->method, "HEAD"));
 	f->parser.headers = &f->headers;
 	f->pipe = a->ops->pipe_open ? a->ops->pipe_open(a->arg, node, &ops, f) : NULL;
 	if (!f->pipe) {
-		req_error(r, 503, "the container's node %s is not connected to this manager", node);
+		if (!refuse_for_absent_node(r, node))
+			req_error(r, 503, "the container's node %s is not connected to this manager", node);
 		let_go(f);
 		return;
 	}
@@ -472,7 +494,7 @@ static bool refuse_for_older_node(struct req *r, const struct md_node *n)
 
 bool forward_container(struct req *r)
 {
-	const struct md_task *found = NULL;
+	const struct md_task *found = NULL, *lost = NULL;
 	struct store *s = r->api->ops->store(r->api->arg);
 	const char *ref = r->arg[0], *own = starts_with(r->path, "/_mesh/") ? "/_mesh" : "";
 	const char *path = r->path + strlen(own);
@@ -486,8 +508,15 @@ bool forward_container(struct req *r)
 		if (ID_EMPTY(t->node) || streq(t->node.s, local.node_id) || !c || !c->container_id || !*c->container_id)
 			continue;
 		CLEAN_FREE char *name = md_task_container_name(t);
+		bool in_slot = md_task_slot_named(t, name, ref);
+		bool may_run = t->status.state == MD_TASK_RUNNING || t->status.state == MD_TASK_ORPHANED;
+		if (in_slot && may_run && absent_node(r->api, t->node.s)) {
+			lost = t; /* The slot's name means its successor, if that runs. */
+			continue;
+		}
+
 		bool exact = streq(name, ref) || streq(c->container_id, ref) || streq(t->meta.id, ref) ||
-		             (t->status.state == MD_TASK_RUNNING && md_task_slot_named(t, name, ref));
+		             (t->status.state == MD_TASK_RUNNING && in_slot);
 		bool id = strncmp(c->container_id, ref, n) == 0 || (n >= 12 && strncmp(t->meta.id, ref, n) == 0);
 		if (!exact && !id)
 			continue;
@@ -499,6 +528,8 @@ bool forward_container(struct req *r)
 		if (exact)
 			break;
 	}
+	if (!found)
+		found = lost;
 	if (!found || (r->route->fn == api_container_inspect &&
 	               api_means_task(ref, found, found->status.container->container_id)))
 		return false;

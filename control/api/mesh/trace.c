@@ -11,6 +11,7 @@
 #include "base/core/mem.h"
 #include "control/api/mesh/handlers.h"
 #include "control/model/network/address.h"
+#include "control/model/nodes/replace.h"
 #include "control/model/objects/service.h"
 #include "control/model/objects/task.h"
 #include "control/why/why.h"
@@ -86,13 +87,14 @@ static void add_publisher(struct store *s, struct str_list *out, const char *rol
 				add_tasks(s, out, role, v->meta.id);
 }
 
-/* word: "web.1", or an id. */
+/* word: "web.1", the name of a container, or an id. */
 static const struct md_task *find_task(struct store *s, const char *word)
 {
 	STORE_EACH(s, STORE_TASK, struct md_task, t) {
 		const struct md_service *v = store_get(s, STORE_SERVICE, t->service.s);
 		CLEAN_FREE char *name = v ? xasprintf("%s.%llu", v->spec.name, (unsigned long long)t->slot) : NULL;
-		if (starts_with(t->meta.id, word) && strlen(word) >= 8)
+		CLEAN_FREE char *container = md_task_container_name(t);
+		if ((starts_with(t->meta.id, word) && strlen(word) >= 8) || (v && streq(container, word)))
 			return t;
 		if (name && streq(name, word) && md_task_wanted(t))
 			return t;
@@ -390,6 +392,29 @@ static void note_lans(struct trace *t, const struct md_task *task, const struct 
 	}
 }
 
+static bool has_watched_address(const struct md_task *task, const struct str_list *args)
+{
+	LIST_EACH(&task->attachments, const struct md_attachment, at)
+		if (at->addresses.n && is_watched(args, at->addresses.v[0]))
+			return true;
+	return false;
+}
+
+static void note_absence(struct trace *t, const struct store *s, const struct md_task *task,
+                         const struct str_list *args)
+{
+	const struct md_node *n = store_get(s, STORE_NODE, task->node.s);
+	if (!n || !md_node_absent(n) || !has_watched_address(task, args))
+		return;
+
+	struct jw w = { 0 };
+	CLEAN_FREE char *name = md_task_container_name(task);
+	CLEAN_FREE char *text = xasprintf("this node of task %s is down, and shows no packets", name);
+	begin_line(t, &w, task->node.s);
+	jw_kstr(&w, "Note", text);
+	hold(t, &w, -1, 0);
+}
+
 void api_mesh_trace(struct req *r)
 {
 	static const struct rpc_ask_ops ops = { on_record, on_node_end, on_ask_end };
@@ -408,9 +433,12 @@ void api_mesh_trace(struct req *r)
 	(void)uv_timer_init(t->api->loop, &t->timer); /* cannot fail */
 	api_handle_opened(t->api);
 	(void)uv_timer_start(&t->timer, on_tick, EVERY_MS, EVERY_MS);
-	STORE_EACH(r->store, STORE_TASK, struct md_task, task)
+	STORE_EACH(r->store, STORE_TASK, struct md_task, task) {
 		if (md_task_wanted(task))
 			note_lans(t, task, &args);
+		if (!md_task_ended(task))
+			note_absence(t, r->store, task, &args);
+	}
 	t->ask = t->api->ops->ask(t->api->arg, &(struct rpc_question){ "seen", args, RPC_NO_DEADLINE }, &ops, t);
 	t->stream = req_stream(r, 200, "application/x-ndjson", &stream_ops, t);
 	strs_clear(&args);

@@ -33,6 +33,31 @@ static void names_count_while_they_are_on_another_network(void **state)
 	assert_string_equal(assess("web"), "");
 }
 
+static void the_name_of_a_task_is_no_typing_error(void **state)
+{
+	(void)state;
+	attach(web = add_service(1, "web", "'ContainerSpec':{'Env':['PEER=db1']}"), 1, "web");
+	struct md_service *db = add_service(2, "db", "'ContainerSpec':{'Hostname':'db{{.Task.Slot}}'}");
+	attach(db, 1, "db");
+	struct md_task *t = add_task(web, MD_TASK_RUNNING, 50), *called = add_task(db, MD_TASK_RUNNING, 50);
+	CLEAN_FREE char *called_id = xstrdup(called->meta.id);
+	CLEAN_FREE char *names = xasprintf("{'Names':[{'Task':'%s','Name':'db1'}]}", t->meta.id);
+	mesh_id_set(called->node.s, id('n', 2));
+	assert_int_equal(send_record(t->node.s, t, names), 0);
+	assert_string_equal(assess("web"), "");
+
+	struct md_node *n = store_tx_edit(tx, STORE_NODE, id('n', 2));
+	n->status.state = MD_NODE_DOWN;
+	expect("web", "warning callee: it calls db1, a name of db.1 on n2, but that node is down", "meshctl why n2");
+	assess("db.1");
+	assert_string_equal(answer.summary, "running, on n2, which is down");
+
+	called = store_tx_edit(tx, STORE_TASK, called_id);
+	called->status.state = MD_TASK_FAILED;
+	expect("web", "warning callee: it calls db1, a name of db.1 on n2, but that task does not run",
+	       "meshctl why db");
+}
+
 static void a_network_is_advised_for_all_of_a_pod_and_a_split(void **state)
 {
 	(void)state;
@@ -231,6 +256,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(calls_that_no_node_counts_are_untried),
 		TEST(names_count_while_they_are_on_another_network),
+		TEST(the_name_of_a_task_is_no_typing_error),
 		TEST(a_network_is_advised_for_all_of_a_pod_and_a_split),
 		TEST(the_name_of_the_machine_needs_no_dns_server),
 		TEST(calls_are_judged_by_their_outcomes),
