@@ -163,7 +163,7 @@ static void renewal(struct survey *sv, const struct doctor_node *d)
 static void itself(struct survey *sv, const struct doctor_node *d)
 {
 	const struct doctor_report *r = &d->report;
-	if (!streq(r->version, sv->v[0].report.version) && sv->v[0].report.version)
+	if (!sv->v[0].error && !streq(r->version, sv->v[0].report.version) && sv->v[0].report.version)
 		finding_add(sv->out, FINDING_WARNING, FOUND_VERSION, d->hostname,
 		            "upgrade the older one; versions mix while you do", "meshd %s, the manager runs %s",
 		            r->version, sv->v[0].report.version);
@@ -307,8 +307,8 @@ const struct doctor_peer *doctor_peer_of(const struct doctor_node *d, const node
 }
 
 /* effect: what does not work. */
-static void closed_port(struct survey *sv, enum finding_code check, const struct doctor_node *d, const struct doctor_node *to,
-                        uint32_t port, const char *effect)
+static void closed_port(struct survey *sv, enum finding_code check, const struct doctor_node *d,
+                        const struct doctor_node *to, uint32_t port, const char *effect)
 {
 	CLEAN_BUF struct buf b = { 0 };
 	char mend[160], what[32];
@@ -438,6 +438,23 @@ static void old_tls_library(const struct survey *sv)
 		            buf_str(&names));
 }
 
+/*
+ * Nodes connect anew after an election, and when a busy leader has kept silent. The daemon of such a node takes the
+ * other nodes' connections, unlike one that has stopped. If the asking manager has lost the leader, all nodes seem gone.
+ */
+static bool only_reconnects(const struct survey *sv, const struct doctor_node *d)
+{
+	if (!d->reconnects)
+		return false;
+
+	for (size_t i = 0; i < sv->n; i++) {
+		const struct doctor_peer *way = doctor_peer_of(&sv->v[i], &d->id);
+		if (way && streq(way->images, DOCTOR_WAY_OK))
+			return true;
+	}
+	return sv->v[0].reconnects;
+}
+
 void doctor_find(const struct doctor_node *nodes, size_t n, uint32_t port, struct findings *out)
 {
 	struct survey sv = { nodes, n, port, out };
@@ -447,6 +464,12 @@ void doctor_find(const struct doctor_node *nodes, size_t n, uint32_t port, struc
 			finding_add(out, FINDING_ERROR, FOUND_NODE, nodes[i].hostname,
 			            "wait for its boot, or switch it on",
 			            "its machine has shut down in order, and is not back yet");
+			continue;
+		}
+		if (nodes[i].error && only_reconnects(&sv, &nodes[i])) {
+			finding_add(out, FINDING_WARNING, FOUND_NODE, nodes[i].hostname,
+			            "ask again in a few seconds; if it recurs, see whether the managers lack CPU time",
+			            "was not checked: a connection to the leader is being renewed");
 			continue;
 		}
 		if (nodes[i].error) {

@@ -62,6 +62,7 @@ struct doctor_node {
 	const char *hostname;
 	bool manager, down, shut_down;
 	const char *error; /* why there is no report; NULL: there is one */
+	bool reconnects;   /* its connection has ended or was missing, but the leader counts it as ready */
 	int64_t offset_ns; /* the node's clock minus the manager's */
 	int64_t error_ns;  /* largest error of offset_ns: half of the round trip */
 	struct doctor_report report;

@@ -84,10 +84,24 @@ static void visit_free(void *arg)
 	map_fini(&v->connecting);
 }
 
+/* Only a leader can vouch for a node without a connection. */
+static void confirm_reconnects(struct visit *v)
+{
+	const struct store *s = v->api->ops->store(v->api->arg);
+	struct api_local_state local;
+
+	api_local(v->api, &local);
+	VEC_EACH(&v->nodes, struct doctor_node, d) {
+		const struct md_node *n = s && local.leader ? store_get(s, STORE_NODE, d->id.s) : NULL;
+		d->reconnects &= n && n->status.state == MD_NODE_READY;
+	}
+}
+
 static void answer(struct visit *v)
 {
 	CLEAN_FINDINGS struct findings all = { 0 };
 	bool well = true;
+	confirm_reconnects(v);
 	doctor_find(v->nodes.data, v->nodes.len, v->port, &all);
 	if (v->done)
 		doctor_plan_steps(&v->plan, NULL, v->nodes.data, v->nodes.len, v->port, &all);
@@ -196,6 +210,8 @@ static void on_node_end(void *arg, const char *node, int code, const struct mesh
 	struct doctor_node *d = node_of(v, node);
 	if (d && code && code != MESH_E_TIMEOUT)
 		d->error = keep(v, mesh_err_text(err, code));
+	if (d)
+		d->reconnects = code == MESH_E_CLOSED;
 }
 
 static void on_end(void *arg)

@@ -95,6 +95,28 @@ static void all_is_well(void **state)
 	EXPECT("");
 }
 
+static void a_node_that_reconnects_is_not_at_fault(void **state)
+{
+	(void)state;
+	nodes[1].error = "the node's connection ended";
+	nodes[1].reconnects = true;
+	EXPECT("error node n2 -\n");
+	str_set(&way(2, 1)->images, "ok");
+	EXPECT("warning node n2 -\n");
+	nodes[1].reconnects = false;
+	EXPECT("error node n2 -\n");
+}
+
+/* The manager's first record has only its time. */
+static void a_manager_without_a_report_has_no_version(void **state)
+{
+	(void)state;
+	nodes[0].error = "the node's connection ended";
+	nodes[0].reconnects = true;
+	str_set(&nodes[0].report.version, "");
+	EXPECT("warning node n1 -\n");
+}
+
 static void clocks(void **state)
 {
 	(void)state;
@@ -392,6 +414,8 @@ int main(void)
 #define FINDS(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 	const struct CMUnitTest tests[] = {
 		FINDS(all_is_well),
+		FINDS(a_node_that_reconnects_is_not_at_fault),
+		FINDS(a_manager_without_a_report_has_no_version),
 		FINDS(clocks),
 		FINDS(versions_and_drivers),
 		FINDS(a_tls_library_without_fixes),
