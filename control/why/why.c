@@ -317,7 +317,6 @@ void why_assess(const struct store *s, const struct why_subject *subject, const 
 	q.out = out;
 
 	why_tell_checked_subject(&q);
-	why_tell_drop_totals(&q, subject);
 	FINDERS_EACH(f, of_stack)
 		if (subject->kind == WHY_STACK)
 			f->findings->of_stack(&q, subject->name);
@@ -340,6 +339,7 @@ void why_assess(const struct store *s, const struct why_subject *subject, const 
 
 	FINDERS_EACH(f, of_subject)
 		f->findings->of_subject(&q, subject);
+	why_tell_drop_totals(&q, subject);
 	if (!out->summary)
 		out->summary = summary_of_subject(subject, count, well);
 

@@ -37,9 +37,9 @@ static void noise_is_only_counted(void **state)
 	            "'Totals':[{'Reason':'ipv6_nd','Count':30},{'Reason':'unknown_dst','Count':2}]}");
 
 	assert_string_equal(assess("web"), "");
-	assert_non_null(strstr(answer.unknown.v[0], "30 ipv6_nd, 2 unknown_dst"));
+	assert_non_null(strstr(answer.unknown.v[answer.unknown.n - 1], "30 ipv6_nd, 2 unknown_dst"));
 	assert_string_equal(assess("n1"), "");
-	assert_non_null(strstr(answer.unknown.v[0], "30 ipv6_nd, 2 unknown_dst"));
+	assert_non_null(strstr(answer.unknown.v[answer.unknown.n - 1], "30 ipv6_nd, 2 unknown_dst"));
 	assess("n2");
 	assert_int_equal(answer.unknown.n, 0);
 }
