@@ -9,12 +9,12 @@
 #include "cli/core/api.h"
 #include "cli/commands.h"
 #include "cli/core/show.h"
+#include "cli/swarm/notify.h"
+#include "cli/swarm/reboot.h"
 #include "cli/swarm/swarm.h"
 #include "cli/adopt/adopt.h"
 #include "cli/swarm/backup.h"
-#include "cli/swarm/reboot.h"
 #include "cli/core/units.h"
-#include "cli/swarm/notify.h"
 
 /* Parses "type=cfssl,url=https://…" into {"Protocol","URL","CACert","Options"}. */
 static int external_ca(const char *text, json_t *list, struct mesh_err *err)

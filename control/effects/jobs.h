@@ -7,12 +7,12 @@
  */
 #pragma once
 
+#include "control/effects/post.h"
 #include "control/findings/finding.h"
 #include "control/manager/feature/feature.h"
 #include "control/model/wire/wire.h"
 #include "control/process/child_uv.h"
 #include "control/rpc/ask.h"
-#include "control/effects/post.h"
 
 /* All is borrowed. */
 struct jobs_env {

@@ -5,8 +5,8 @@
 
 #include "base/os/fs.h"
 #include "base/core/mem.h"
-#include "control/manager/store/restoring.h"
 #include "control/effects/webhooks.h"
+#include "control/manager/store/restoring.h"
 
 struct jobs {
 	struct jobs_env env;

@@ -8,9 +8,9 @@
 #pragma once
 
 #include "base/core/map.h"
+#include "control/findings/finding.h"
 #include "control/model/objects/common.h"
 #include "dataplane/state/outcomes.h"
-#include "control/findings/finding.h"
 
 /*
  * The arguments of the call are "task=ID", "names" (which includes the outcomes), "watch", "requests=SERVICE_ID", "faults" (for the

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Puts the parts together: the findings of each service of a subject, and a summary. */
 #include "control/model/labels/cron.h"
-#include "control/model/labels/timeout.h"
 #include "control/model/labels/labels.h"
+#include "control/model/labels/timeout.h"
 #include "control/model/nodes/replace.h"
 #include "control/model/objects/node.h"
 #include "control/model/objects/service.h"

@@ -2,9 +2,9 @@
 /* Role: what all posts of the leader to a user's URL share. Pure. */
 #pragma once
 
+#include "control/effects/post.h"
 #include "control/manager/store/store.h"
 #include "control/model/stacks/follow.h"
-#include "control/effects/post.h"
 
 /* Checks the URL and the secret. */
 int notice_check(const struct store *s, const struct md_notify *n, struct mesh_err *err) MESH_MUST_CHECK;

@@ -8,10 +8,10 @@
 
 #include "base/net/http.h"
 #include "base/core/mem.h"
+#include "control/model/nodes/replace.h"
 #include "control/model/unsure.h"
 #include "control/api/engine/containers.h"
 #include "control/api/http/duplex.h"
-#include "control/model/nodes/replace.h"
 #include "control/model/objects/levels.h"
 
 #define ID_ANSWER_MAX 4096

@@ -4,9 +4,9 @@
 #include <stdio.h>
 #include <sys/utsname.h>
 
-#include "base/os/log.h"
 #include "base/os/clock.h"
 #include "base/core/mem.h"
+#include "base/os/log.h"
 #include "base/text/prom.h"
 #include "base/core/version.h"
 #include "control/agent/containers.h"

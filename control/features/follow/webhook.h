@@ -2,9 +2,9 @@
 /* Role: the posts about releases to a webhook. Pure. */
 #pragma once
 
+#include "control/effects/post.h"
 #include "control/manager/store/store.h"
 #include "control/model/stacks/follow.h"
-#include "control/effects/post.h"
 
 /* Adds the post about the oldest release or failed commit that the stack's webhook has not got, if there is one. */
 void webhook_next(const struct store *s, const struct md_follow *f, struct posts *out);

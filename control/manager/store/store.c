@@ -5,6 +5,7 @@
 
 #include "base/core/mem.h"
 #include "control/model/network/address.h"
+#include "control/model/objects/notices.h"
 #include "control/model/stacks/follow.h"
 #include "control/model/labels/labels.h"
 #include "control/model/nodes/pool.h"
@@ -18,7 +19,6 @@
 #include "control/model/volumes/backup.h"
 #include "control/model/volumes/move.h"
 #include "control/model/volumes/volumes.h"
-#include "control/model/objects/notices.h"
 
 #define NAMING "naming"
 

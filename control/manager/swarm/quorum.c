@@ -5,9 +5,9 @@
 
 #include "base/os/clock.h"
 #include "base/core/mem.h"
+#include "control/manager/store/notices.h"
 #include "control/model/nodes/reboot.h"
 #include "control/model/objects/levels.h"
-#include "control/manager/store/notices.h"
 
 #define AFTER_DEFAULT_NS (60 * NS_PER_SEC)
 #define AFTER_MIN_NS (2 * NS_PER_SEC)

@@ -3,6 +3,7 @@
 #include <ifaddrs.h>
 #include <linux/if_arp.h>
 
+#include "base/os/clock.h"
 #include "base/os/confine.h"
 #include "base/os/confined.h"
 #include "base/os/fs.h"
@@ -12,15 +13,14 @@
 #include "control/agent/standalone/networks.h"
 #include "control/agent/volume/volume.h"
 #include "control/doctor/labels.h"
+#include "control/meshd/manager/clones.h"
 #include "control/meshd/manager/lost_log.h"
+#include "control/meshd/manager/manager.h"
+#include "control/meshd/worker/disk.h"
 #include "control/meshd/worker/doctor.h"
 #include "control/meshd/worker/network.h"
 #include "control/meshd/worker/tables.h"
 #include "control/model/objects/network.h"
-#include "base/os/clock.h"
-#include "control/meshd/manager/clones.h"
-#include "control/meshd/manager/manager.h"
-#include "control/meshd/worker/disk.h"
 #include "control/net/ca.h"
 
 #define RENEWAL_LATE_NS (900 * NS_PER_SEC)

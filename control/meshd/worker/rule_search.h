@@ -7,8 +7,8 @@
 #pragma once
 
 #include "control/doctor/findings.h"
-#include "dataplane/parts/firewall/tracer.h"
 #include "control/findings/finding.h"
+#include "dataplane/parts/firewall/tracer.h"
 
 struct meshd;
 struct rule_search;

@@ -9,6 +9,7 @@
 #include "control/agent/task/programs.h"
 #include "control/agent/volume/written.h"
 #include "control/blocking/work_uv.h"
+#include "control/meshd/worker/doctor.h"
 #include "control/meshd/worker/network.h"
 #include "control/meshd/worker/outcomes.h"
 #include "control/meshd/worker/rule_search.h"
@@ -17,7 +18,6 @@
 #include "control/why/drops.h"
 #include "control/why/paths.h"
 #include "dataplane/dp.h"
-#include "control/meshd/worker/doctor.h"
 
 struct seen {
 	struct why_probe *look;

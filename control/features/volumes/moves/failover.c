@@ -3,10 +3,10 @@
 
 #include "control/features/volumes/copies/generations.h"
 #include "control/features/volumes/moves/fences.h"
+#include "control/manager/store/notices.h"
 #include "control/model/nodes/reboot.h"
 #include "control/model/objects/levels.h"
 #include "control/model/volumes/standby.h"
-#include "control/manager/store/notices.h"
 
 static struct md_volume_copy *edit_copy(struct store_tx *tx, const char *name, const char *node)
 {
