@@ -8,7 +8,7 @@
 
 #include "control/features/door/haproxy/checks.h"
 #include "control/features/door/haproxy/config.h"
-#include "control/features/door/haproxy/plan.h"
+#include "control/features/door/haproxy/sessions.h"
 #include "control/model/json.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);
@@ -111,6 +111,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 	const char *config = map_get(&have.marks, DOOR_MARK_CONFIG);
 	door_plan(&want, config ? config : "", NULL, &have, &plan);
 	door_plan_idle((const char *)p, n, &plan);
+	door_sessions_finished((const char *)p, n);
 	door_checks_parse(&want, (const char *)p, n, on_passed, NULL);
 	map_put(&want.clients, "=client/closed/", NULL);
 	door_plan_forbidden(&want, &have, (const char *)p, n, &plan);

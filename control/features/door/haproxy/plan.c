@@ -5,7 +5,6 @@
 
 #include "control/features/door/haproxy/backends.h"
 #include "control/features/door/haproxy/checks.h"
-#include "control/features/door/haproxy/clients.h"
 #include "control/features/door/haproxy/config.h"
 #include "control/features/door/haproxy/layout.h"
 #include "control/features/door/haproxy/routes.h"
@@ -463,55 +462,4 @@ bool door_plan_idle(const char *answer, size_t n, struct door_plan *out)
 			has_connections = true;
 	}
 	return has_connections;
-}
-
-/* Returns the rest of the first word with this prefix, or "" if there is none. The last word is not searched. */
-static const char *field(const struct door_words *w, const char *prefix)
-{
-	for (size_t i = 0; i < DOOR_WORDS_MAX - 1; i++)
-		if (starts_with(w->v[i], prefix))
-			return w->v[i] + strlen(prefix);
-	return "";
-}
-
-static bool is_forbidden(const struct door_want *want, const struct door_have *h, const struct door_words *session)
-{
-	CLEAN_FREE char *source = xstrdup(field(session, "src="));
-	char *port = strrchr(source, ':');
-	if (port)
-		*port = '\0';
-
-	struct ip_addr client;
-	if (ip_addr_parse(source, &client, NULL))
-		return false;
-
-	CLEAN_FREE char *backend = door_borrower_of(h, field(session, "be="));
-	if (door_routes_accept(want, backend, &client))
-		return false;
-
-	/* The session of another proxy does not say for whom that proxy calls. */
-	return !door_clients_is_proxy(want, &client);
-}
-
-/* A line is "0x55d0: proto=tcpv4 src=192.0.2.7:40000 fe=http be=NAME srv=NAME ts=00 epoch=0 age=3s ...". */
-bool door_plan_forbidden(const struct door_want *want, const struct door_have *h, const char *answer, size_t n,
-                         struct door_plan *out)
-{
-	struct rd rest = rd_of(answer, n);
-	struct rd line;
-	bool ask_again = false;
-
-	while (door_next_line(&rest, &line)) {
-		struct door_words w;
-		door_words_parse(line, &w);
-		if (!is_forbidden(want, h, &w))
-			continue;
-
-		/* A session is named by its place in memory, which another one may get as soon as a short request ends. */
-		if (streq(field(&w, "age="), "0s"))
-			ask_again = true;
-		else
-			COMMAND(out, DOOR_ANY_ANSWER, "shutdown session %.*s", (int)strcspn(w.v[0], ":"), w.v[0]);
-	}
-	return ask_again;
 }

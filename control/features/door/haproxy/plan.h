@@ -48,15 +48,6 @@ void door_plan_hold(struct door_plan *p, const struct door_want *w, const struct
 #define DOOR_ASK_CONNECTIONS "show servers conn"
 bool door_plan_idle(const char *answer, size_t n, struct door_plan *out);
 
-/*
- * Plans to end the requests and streams of clients that a policy no longer accepts, from the answer to
- * DOOR_ASK_SESSIONS. h needs only its marks. Returns true if some are too young to be ended safely, so that the
- * question must be asked again.
- */
-#define DOOR_ASK_SESSIONS "show sess"
-bool door_plan_forbidden(const struct door_want *w, const struct door_have *h, const char *answer, size_t n,
-                         struct door_plan *out);
-
 /* Appends a command, and takes text. */
 struct door_command *door_plan_add(struct door_plan *p, const char *expect, char *text);
 /* Wipes the keys. */

@@ -10,6 +10,7 @@
 #include "base/os/log.h"
 #include "control/features/door/haproxy/checks.h"
 #include "control/features/door/haproxy/files.h"
+#include "control/features/door/haproxy/processes_uv.h"
 #include "control/features/door/haproxy/runtime_uv.h"
 
 #define RETRY_MIN_MS 100
@@ -44,6 +45,7 @@ struct door_proxy {
 	struct map refused; /* This maps the mark of a certificate to why HAProxy does not load it. */
 	struct door_files files;
 
+	struct door_processes processes;
 	struct door_runtime *runtime;
 	struct door_plan plan, closings;
 	struct door_have have;
@@ -108,10 +110,19 @@ static bool has_checks(const struct door_proxy *p)
 	       door_checks_pending(&p->want, DOOR_CHECK_H2_BACKEND);
 }
 
+static void enforce_policy(struct door_proxy *p)
+{
+	door_processes_connect(&p->processes);
+	if (p->new_policy)
+		door_processes_enforce(&p->processes);
+	p->new_policy = false;
+}
+
 static void succeed(struct door_proxy *p)
 {
 	if (has_checks(p))
 		p->sweep_ms = SWEEP_MIN_MS;
+	enforce_policy(p);
 	p->in_sync = true;
 	p->retry_ms = 0;
 	buf_fini(&p->bans_before.text);
@@ -200,9 +211,6 @@ static void on_round_answered(void *arg, const struct mesh_err *err, const struc
 		door_plan(&p->want, p->config, &p->bans_before, &p->have, &p->plan);
 
 	p->sweep_ms = SWEEP_MIN_MS;
-	if (!streq(map_get(&p->have.marks, DOOR_ROUTES_FILE), p->want.routes.mark))
-		p->new_policy = true;
-
 	if (p->plan.commands.len)
 		door_runtime_run(p->runtime, &p->plan, (struct door_runtime_calls){ .done = on_changed });
 	else
@@ -216,7 +224,12 @@ static void update_want(struct door_proxy *p)
 		p->want.bans = (struct door_text){ 0 };
 	}
 
+	char routes_before[DOOR_MARK_MAX];
+	memcpy(routes_before, p->want.routes.mark, sizeof(routes_before));
 	door_want_update(&p->want, p->state, p->changed, &p->node, &p->refused);
+	if (!streq(routes_before, p->want.routes.mark))
+		p->new_policy = true;
+
 	p->version = p->state->version;
 	p->changed = 0;
 	p->round_due = false;
@@ -256,6 +269,7 @@ static void begin_round(struct door_proxy *p)
 	}
 
 	p->phase = CHANGING;
+	door_processes_connect(&p->processes); /* After a reload it would be too late. */
 	for (size_t i = 0; i < DOOR_QUESTION_MAX; i++)
 		add_question(p, door_questions[i]);
 	send_questions(p, (struct door_runtime_calls){ .answer = on_round_answer, .done = on_round_answered });
@@ -279,17 +293,10 @@ static void on_sweep_answer(void *arg, size_t index, const char *text, size_t n)
 	struct door_proxy *p = arg;
 	const char *question = p->plan.commands.data[index].text;
 
-	if (streq(question, DOOR_ASK_CONNECTIONS)) {
+	if (streq(question, DOOR_ASK_CONNECTIONS))
 		p->sweep_again = door_plan_idle(text, n, &p->closings);
-	} else if (streq(question, door_questions[DOOR_ASK_MARKS])) {
-		door_have_parse(&p->have, DOOR_ASK_MARKS, text, n);
-	} else if (streq(question, DOOR_ASK_SESSIONS)) {
-		p->new_policy = door_plan_forbidden(&p->want, &p->have, text, n, &p->closings);
-		if (p->new_policy)
-			p->sweep_again = true;
-	} else {
+	else
 		door_checks_parse(&p->want, text, n, p->o.checked, p->o.arg);
-	}
 }
 
 static void on_sweep_answered(void *arg, const struct mesh_err *err, const struct door_command *refused)
@@ -306,10 +313,6 @@ static void begin_sweep(struct door_proxy *p)
 	p->phase = SWEEPING;
 
 	add_question(p, DOOR_ASK_CONNECTIONS);
-	if (p->new_policy && p->want.clients.count) {
-		add_question(p, door_questions[DOOR_ASK_MARKS]);
-		add_question(p, DOOR_ASK_SESSIONS);
-	}
 	if (door_checks_pending(&p->want, DOOR_CHECK_BACKEND))
 		add_question(p, DOOR_ASK_CHECKS);
 	if (door_checks_pending(&p->want, DOOR_CHECK_H2_BACKEND))
@@ -335,6 +338,7 @@ struct door_proxy *door_proxy_new(const struct door_proxy_opts *o)
 	p->o.dir = p->files.dir;
 	p->changed = DOOR_CHANGED_ALL;
 	p->absent = !door_files_exist(&p->files);
+	p->processes = (struct door_processes){ .loop = o->loop, .dir = p->files.dir, .want = &p->want };
 
 	p->timer.data = p;
 	uv_timer_init(o->loop, &p->timer);
@@ -414,6 +418,7 @@ static void on_reloaded(uv_timer_t *t)
 {
 	struct door_proxy *p = t->data;
 	p->absent = false;
+	door_processes_replaced(&p->processes);
 	succeed(p);
 }
 
@@ -442,6 +447,7 @@ void door_proxy_reloaded(struct door_proxy *p, const char *failure)
 
 void door_proxy_started(struct door_proxy *p)
 {
+	door_processes_replaced(&p->processes);
 	p->in_sync = false;
 	p->absent = false;
 	p->round_due = p->state != NULL;
@@ -466,5 +472,6 @@ void door_proxy_close(struct door_proxy *p)
 	if (!p)
 		return;
 	disconnect(p);
+	door_processes_close(&p->processes);
 	uv_close((uv_handle_t *)&p->timer, on_closed);
 }
