@@ -8,7 +8,7 @@ import contextlib
 import itertools
 import socket
 import struct
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -150,3 +150,38 @@ def test_an_open_stream_gets_a_status(p: Proxy, options: dict[str, str]) -> None
 
     wait_for(lambda: "fe=http" not in p.runtime("show sess"), what="the requests to end")
     assert "Lua" not in p.errors()
+
+
+def test_a_burst_keeps_to_the_streams_that_every_task_takes(p: Proxy) -> None:
+    """The task is too busy to name its limit before the burst has come. It would refuse the streams above it."""
+    burst, usual_limit = 300, 100
+
+    async def run() -> None:
+        accepted, awake = asyncio.Event(), asyncio.Event()
+        connections: list[Http2] = []
+
+        async def connected(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+            await reader.readexactly(len(PREFACE))
+            accepted.set()
+            await awake.wait()
+            connections.append(Http2(reader, writer, lambda _: None))
+
+        async def until(condition: Callable[[], bool], what: str) -> None:
+            await asyncio.to_thread(wait_for, condition, what=what)
+
+        s = p.machine.socket()
+        with p.machine.entered():
+            server = await asyncio.start_server(connected, TASK, PORT, backlog=burst)
+        s.connect((NODE, 80))
+        c = Http2(*await asyncio.open_connection(sock=s))
+        with contextlib.closing(server), contextlib.closing(c.writer):
+            for _ in range(burst):
+                await Stream(c).send_head([(":method", "POST"), (":scheme", "http"), (":authority", "h2c.test"), (":path", "/")], end=True)
+                await accepted.wait()
+            await until(lambda: p.runtime("show sess").count("fe=http") == burst, "the burst to wait in the proxy")
+
+            awake.set()
+            await until(lambda: sum(len(x.streams) for x in connections) == burst, "the burst to reach the task")
+            assert max(len(x.streams) for x in connections) <= usual_limit
+
+    asyncio.run(run())

@@ -25,6 +25,8 @@
 #define WATCHED_BYTES 1000000    /* A smaller upload fits into the buffers on its way. */
 #define CALLER_WAIT_S 5          /* A request waits this long for its caller's address to be in the map. */
 #define HELLO_S 10               /* A client has this long to send its ClientHello. */
+#define STREAMS_MAX 2048         /* A channel of gRPC has all its streams on one connection, and waits at this limit. */
+#define TASK_STREAMS 100         /* Servers of HTTP/2 take at least this many streams on a connection. */
 #define RETRIES 3
 #define TLS_SESSIONS_MAX 2000
 #define REWRITE_RESERVE_BYTES 1024 /* This is HAProxy's default for tune.maxrewrite. */
@@ -75,6 +77,18 @@ static void put_global(struct buf *out, unsigned cpus)
 	              "\ttune.h2.initial-window-size 262144\n"
 	              "\tssl-load-extra-files none\n"
 	              "\tssl-default-bind-ciphers ECDHE+AESGCM:ECDHE+CHACHA20\n");
+}
+
+/* HAProxy 2.6 has only one limit for both sides. */
+static void put_streams_limit(struct buf *out)
+{
+	buf_printf(out,
+	           ".if version_before(2.8)\n"
+	           "\ttune.h2.max-concurrent-streams %d\n"
+	           ".else\n"
+	           "\ttune.h2.fe.max-concurrent-streams %d\n"
+	           ".endif\n",
+	           STREAMS_MAX, STREAMS_MAX);
 }
 
 /*
@@ -202,6 +216,8 @@ static void put_defaults(struct buf *out)
 	              "\toption clitcpka\n"
 	              "\tclitcpka-idle 2m\n"
 	              "\toption dontlognull\n");
+	/* HAProxy 2.6 watches for the close of an HTTP/1.1 client only if the frontend has inherited this option. */
+	buf_puts(out, ".if version_before(2.8)\n\toption abortonclose\n.endif\n");
 	buf_printf(out, "\ndefaults streams\n\tmode tcp\n%s\tretries %d\n", backend, RETRIES);
 
 	buf_printf(out, "\ndefaults tasks\n\tmode http\n%s\tretries %d\n", backend, RETRIES);
@@ -648,6 +664,7 @@ static void put_buffers(struct buf *out, const struct door_want *w)
 void door_config_head(const struct door_want *w, unsigned cpus, struct buf *out)
 {
 	put_global(out, cpus);
+	put_streams_limit(out);
 	put_sessions(out, w);
 	put_buffers(out, w);
 	/* In HAProxy 2.6.12 a request fails if it calls both a shared script and one of its thread. */
@@ -724,6 +741,15 @@ static void put_preface_check(struct buf *out)
 	rule(out, "tcp-check expect", "min-recv 9 rbinary ^......040000000000");
 }
 
+/*
+ * HAProxy 2.6 assumes that a task takes STREAMS_MAX streams until the task has named its limit, and fails those that the
+ * task refuses. Only requests with the same SNI share a connection, also without TLS, so this keeps a burst in parts.
+ */
+static void put_burst_limit(struct buf *out)
+{
+	buf_printf(out, ".if version_before(2.8)\n\tdefault-server sni be_conn,div(%d)\n.endif\n", TASK_STREAMS);
+}
+
 static void put_mode_rules(struct buf *out, enum door_mode mode)
 {
 	switch (mode) {
@@ -733,6 +759,7 @@ static void put_mode_rules(struct buf *out, enum door_mode mode)
 	case DOOR_MODE_H2C:
 		/* A client that reads slowly would hold up the others on a shared connection. */
 		rule(out, "http-reuse", "safe");
+		put_burst_limit(out);
 		rule(out, "http-response", DOOR_LINE_GRPC_RULE);
 		put_no_answer_filter(out);
 		break;
