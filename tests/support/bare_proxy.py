@@ -203,6 +203,9 @@ class Proxy:
     machine: Machine
     dir: Path
     routes: dict[str, dict[str, Any]] = field(default_factory=dict)
+    internal: dict[str, dict[str, Any]] = field(default_factory=dict)  # the routes of mesh.http.internal
+    callers: list[str] = field(default_factory=list)  # the addresses of the containers that call those
+    closed: set[str] = field(default_factory=set)  # the services whose policy admits none of them
     certs: dict[str, str] = field(default_factory=dict)  # host -> PEM
     tasks: list[Any] = field(default_factory=list)
     bans: list[str] = field(default_factory=list)
@@ -268,6 +271,12 @@ class Proxy:
         self.routes[service] = {"service": id_of(service), "hosts": hosts, "paths": ["/"], "tls": "optional", "targets": [target(service)], **fields}
         return [self.task(service) for _ in range(tasks)]
 
+    def balance(self, service: str, vip: str, caller: str) -> None:
+        """Gives the service mesh.http.internal. Connections to the virtual IP come from the caller's address."""
+        self.internal[service] = {"service": id_of(service), "network": id_of("back"), "addresses": [vip], "port": PORT, "targets": [target(service)]}
+        self.callers.append(caller)
+        self.machine.ip(f"route add local {vip} dev lo src {caller}")
+
     def certify(self, host: str, key: str = "ec") -> bytes:
         """Gives the host a new certificate, and returns it as DER."""
         how = ["ec", "-pkeyopt", "ec_paramgen_curve:P-256"] if key == "ec" else [key]
@@ -286,9 +295,13 @@ class Proxy:
         net: list[Any] = [{"kind": "network", "network": {"id": ingress, "ingress": True}}, {"kind": "bans", "bans": {"id": id_of("bans"), "addresses": self.bans}}]
         net += [{"kind": "endpoint", "endpoint": {"task": id_of(t.name), "network": ingress, "service": id_of(t.service), "node": id_of(t.node), "addr": t.address,
                                                   "state": t.state, "http_port": PORT}} for t in self.tasks if t.state != "gone"]
+        net += [{"kind": "endpoint", "endpoint": {"task": id_of(a), "network": id_of("back"), "node": id_of("here"), "addr": a}} for a in self.callers]
+        net += [{"kind": "service", "service": {"id": id_of(name), "network": id_of("back"), "name": name, "ruled": int(name in self.closed)}}
+                for name in self.internal]
         door: list[Any] = [{"kind": "settings", "settings": {"thumbprint": self.thumbprint, "setup": self.setup, "tokens": self.tokens,
                                                              "only_tokens": self.tokens is not None}},
-                           *({"kind": "route", "route": r} for r in self.routes.values())]
+                           *({"kind": "route", "route": r} for r in self.routes.values()),
+                           *({"kind": "internal", "route": r} for r in self.internal.values())]
         door += [{"kind": "cert", "cert": {"id": id_of(host), "hosts": [host], "pem": base64.b64encode(pem.encode()).decode()}} for host, pem in self.certs.items()]
         return {"net": {"version": self.version, "snapshot": True, "self": id_of("here"), "changes": net}, "door": {"changes": door},
                 "silent": [id_of(node) for node in self.silent]}
