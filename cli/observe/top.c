@@ -60,6 +60,7 @@ static const struct column columns[] = {
 	{ "Count", "COUNT" },
 	{ "Caller", "CALLER" },
 	{ "GRPCErrors", "GRPC ERROR/S" },
+	{ "Failed", "FAILED/S" },
 };
 static const struct list_view view = {
 	columns, ARRAY_SIZE(columns),
@@ -78,13 +79,13 @@ static const struct list_view scaled_view = {
 	"table "                                                                                                       \
 	"{{.Name}}\t{{.Service}}\t{{.Requests}}\t{{.Status2xx}}\t{{.Status3xx}}\t{{.Status4xx}}\t{{.Status5xx}}\t"     \
 	"{{.Mean}}\t{{.Median}}\t{{.P99}}"
-static const struct list_view names_view = { columns, ARRAY_SIZE(columns), NAMES_TABLE, "Name" };
-static const struct list_view grpc_names_view = { columns, ARRAY_SIZE(columns), NAMES_TABLE "\t{{.GRPCErrors}}",
+static const struct list_view names_view = { columns, ARRAY_SIZE(columns), NAMES_TABLE "\t{{.Failed}}", "Name" };
+static const struct list_view grpc_names_view = { columns, ARRAY_SIZE(columns), NAMES_TABLE "\t{{.GRPCErrors}}\t{{.Failed}}",
 	                                          "Name" };
 static const struct list_view callers_view = { columns, ARRAY_SIZE(columns),
 	                                       "table "
 	                                       "{{.Caller}}\t{{.Service}}\t{{.Requests}}\t{{.Status4xx}}\t{{.Status5xx}"
-	                                       "}\t{{.GRPCErrors}}\t{{.Mean}}\t{{.Median}}\t{{.P99}}",
+	                                       "}\t{{.GRPCErrors}}\t{{.Mean}}\t{{.Median}}\t{{.P99}}\t{{.Failed}}",
 	                                       "Caller" };
 static const struct list_view calls_view = {
 	columns, ARRAY_SIZE(columns),
@@ -342,6 +343,7 @@ static void request_rows(json_t *rows, const json_t *before, const json_t *after
 		json_object_set_new(row, "Service", json_string(*r->service ? r->service : "(proxy)"));
 		for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
 			set_rate(row, keys[i], r->v[NAME_REQUESTS + i]);
+		set_rate(row, "Failed", r->v[NAME_FAILED]);
 		if (r->grpc || by == TOP_BY_CALLER)
 			set_rate(row, "GRPCErrors", r->v[NAME_GRPC]);
 		if (r->v[NAME_TIMED] > 0)

@@ -87,6 +87,7 @@ static void add_row(struct sum *s, const json_t *was, const json_t *is, double s
 		s->rates.v[NAME_TIMED] += rate;
 		add_bucket(s, streq(key, "+Inf") ? LONGER : strtoull(key, NULL, 10), rate);
 	}
+	s->rates.v[NAME_FAILED] += grown(ji(was, "Failed"), ji(is, "Failed")) / seconds;
 	s->rates.v[NAME_MS] += grown(ji(was, "Milliseconds"), ji(is, "Milliseconds")) / seconds;
 }
 

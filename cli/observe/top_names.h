@@ -13,6 +13,7 @@ enum name_figure {
 	NAME_4XX,
 	NAME_5XX,
 	NAME_GRPC,
+	NAME_FAILED,
 	NAME_TIMED,
 	NAME_MS,
 	NAME_FIGURES

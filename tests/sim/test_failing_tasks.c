@@ -22,6 +22,7 @@
 
 struct task {
 	double slowness, fails; /* a factor of the time to answer; the part of its requests that it fails at once */
+	bool hangs;
 	double free_at[WORKERS_MAX]; /* seconds */
 	double credit;               /* of the round robin */
 	uint32_t weight;
@@ -114,6 +115,10 @@ static void request(struct site *x)
 
 	if (luck < MAX(t->fails, x->poison) || (x->sheds > 0 && *worker > x->next + x->sheds)) {
 		l.code = 503;
+	} else if (t->hangs) {
+		took = x->timeout;
+		l.answered = false;
+		l.code = DOOR_CODE_NONE;
 	} else {
 		*worker = MAX(*worker, x->next) + work * t->slowness;
 		took = MIN(*worker - x->next, x->timeout);
@@ -180,6 +185,21 @@ static void a_failing_task_loses_its_requests_and_gets_them_back(void **state)
 		x.task[2].fails = 0;
 		run(&x, 20);
 		assert_in_range(percent_of(&x, 2, 10), 22, 28);
+		end(&x);
+	}
+}
+
+static void a_task_that_hangs_loses_its_requests(void **state)
+{
+	(void)state;
+	EACH_SEED(seed, 4)
+	{
+		struct site x = { WEB_SERVER, .tasks = 2 + seed % 3 };
+		begin(&x, seed, true);
+		run(&x, 3);
+		x.task[1].hangs = true;
+		run(&x, 20);
+		assert_in_range(percent_of(&x, 1, 60), 0, 2);
 		end(&x);
 	}
 }
@@ -330,6 +350,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_failing_task_loses_its_requests_and_gets_them_back),
+		cmocka_unit_test(a_task_that_hangs_loses_its_requests),
 		cmocka_unit_test(a_few_requests_a_second_are_enough),
 		cmocka_unit_test(some_slow_requests_are_no_overload),
 		cmocka_unit_test(half_of_the_tasks_keep_their_share),

@@ -2,6 +2,7 @@
 /* Assesses the statuses that the proxies have returned for a service. */
 #include <sys/param.h>
 
+#include "base/spec/routes/further.h"
 #include "base/spec/routes/options.h"
 #include "base/spec/routes/route.h"
 #include "control/features/door/findings/findings.h"
@@ -38,6 +39,11 @@ static bool is_internal(const struct why_requests *r)
 	return starts_with(r->name, DOOR_CALLER);
 }
 
+static bool has_broken_off(const struct why_requests *r)
+{
+	return r->code == 200 && !r->grpc;
+}
+
 static const char *whose(struct inquiry *q, const struct why_requests *r)
 {
 	if (streq(r->name, DOOR_NO_CALLER))
@@ -53,6 +59,7 @@ struct minute {
 	unsigned long long requests, failed, ms;
 	uint32_t streaks; /* This is the highest count of one node, because a single outage is a streak on each. */
 	int64_t error_ns; /* This is the time since the last failure, or 0 if that is not known. */
+	bool broke_off;   /* The last failure was an answer that broke off. */
 };
 struct minutes VEC(struct minute);
 
@@ -86,8 +93,10 @@ static struct minutes last_minutes(const struct inquiry *q, enum clients clients
 		m->failed += r->recent_failed;
 		m->ms += r->recent_ms;
 		m->streaks = MAX(m->streaks, r->recent_streaks);
-		if (r->error_ns > 0 && (!m->error_ns || r->error_ns < m->error_ns))
+		if (r->error_ns > 0 && (!m->error_ns || r->error_ns < m->error_ns)) {
 			m->error_ns = r->error_ns;
+			m->broke_off = has_broken_off(r);
+		}
 	}
 
 	MAP_FOREACH(&sums, e)
@@ -225,7 +234,7 @@ static const char *outcome_of(struct inquiry *q, const struct why_requests *r, b
 {
 	if (!r->code)
 		return past ? "got no answer" : "get no answer";
-	if (r->code == 200 && !r->grpc)
+	if (has_broken_off(r))
 		return past ? "ended with a broken connection" : "end with a broken connection";
 	if (r->code < 400 && !r->grpc)
 		return past ? "were redirected in a circle" : "are redirected in a circle";
@@ -240,6 +249,7 @@ static void advise_on_error(struct inquiry *q, struct finding *f, const struct s
                             const struct str_list *callees)
 {
 	bool tls = smap_get(&q->service->spec.labels, MD_LABEL_HTTP DOOR_BACKEND_TLS);
+	bool login = !is_internal(s->last) && md_http_any_has(&q->service->spec.labels, DOOR_AUTH_FORWARD);
 
 	if (s->last->code == 400 && !s->served_ns)
 		finding_mend(f, "the program may not accept this host name%s",
@@ -255,6 +265,9 @@ static void advise_on_error(struct inquiry *q, struct finding *f, const struct s
 		finding_mend(f, "the program sends that status itself: its log may say why");
 	else if (s->last->code == 504)
 		finding_mend(f, "the program does not answer in time: find what it waits for");
+	else if (s->last->code == 503 && login && !tls)
+		finding_mend(f, "the login service of " MD_LABEL_HTTP DOOR_AUTH_FORWARD " gives no answer of HTTP/1.1 "
+		                "without TLS, or no task has taken the proxy's connections");
 	else if (s->last->code == 503 && tls)
 		finding_mend(f, "the proxy gets no TLS connection: check that the port speaks TLS, with a certificate "
 		                "that fits the labels " MD_LABEL_HTTP DOOR_BACKEND_TLS "*");
@@ -306,7 +319,7 @@ static bool assess_streak(struct inquiry *q, enum failure_kind kind)
 	/* Scanners ask for pages that do not exist. */
 	bool by_client = kind == FAILURE_REFUSAL && (s.last->code > 400 || s.served_ns);
 	/* Some programs reset the connection after a whole answer. */
-	bool unsure = s.last->code == 200 && !s.last->grpc && !error_at(q, s.last->failed_ns);
+	bool unsure = has_broken_off(s.last) && !error_at(q, s.last->failed_ns);
 	struct finding *f = why_add(q, changed || by_client || unsure ? FINDING_INFO : FINDING_WARNING, FOUND_REQUESTS,
 	                            "requests %s %s", whose(q, s.last), outcome_of(q, s.last, changed));
 
@@ -338,7 +351,8 @@ static void assess_minute(struct inquiry *q)
 		return;
 
 	bool most = m->failed > m->requests / 2;
-	int severity = most ? FINDING_WARNING : FINDING_INFO;
+	bool unsure = m->broke_off && !error_at(q, m->error_ns);
+	int severity = most && !unsure ? FINDING_WARNING : FINDING_INFO;
 	struct finding *f = why_add(q, severity, FOUND_REQUESTS, "%s requests %s have failed", most ? "most" : "some",
 	                            whose(q, m->of));
 
@@ -372,6 +386,7 @@ static bool assess_share(struct inquiry *q, const struct md_task *t, bool first)
 	finding_evidence(f,
 	                 "the proxies of %u node%s give it as little as %u %% of its share (" MD_LABEL_EJECT_ERRORS ")",
 	                 nodes, nodes == 1 ? "" : "s", lowest);
+	finding_evidence(f, "a request that gets no answer counts as an error");
 	if (first)
 		put_callers(q, &f->evidence);
 	why_show_log(q, f, t);

@@ -156,12 +156,21 @@ bool door_line_parse(const char *text, size_t n, struct door_line *out)
 	id_parse(server, out->task.s);
 	out->abort = out->code == 200 ? abort_parse(service) : DOOR_ABORT_NONE;
 	out->grpc = grpc_parse(word_after(server, '/'));
+	out->in_circle = false;
 	return true;
+}
+
+/* HAProxy may write 400 when the client stops waiting. */
+bool door_line_abandoned(const struct door_line *l)
+{
+	return l->forwarded && (l->code == DOOR_CODE_NONE || (l->code == 400 && !l->answered));
 }
 
 bool door_line_failed(const struct door_line *l)
 {
-	return l->code >= 500 || grpc_statuses[l->grpc].code >= 500;
+	if (l->code >= 500 || grpc_statuses[l->grpc].code >= 500)
+		return true;
+	return door_line_abandoned(l) || l->abort == DOOR_ABORT_TASK || l->in_circle;
 }
 
 const char *door_grpc_text(uint32_t status)

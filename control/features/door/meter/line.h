@@ -36,8 +36,6 @@
 #define DOOR_CODE_NONE 0   /* The client has left before an answer. */
 #define DOOR_CODE_PASSED 1 /* The line is about a connection whose TLS was passed through. */
 
-#define DOOR_GRPC_UNAVAILABLE 14
-
 /* HAProxy blames one side when an answer of HTTP/1 breaks off after the status 200. */
 enum door_abort { DOOR_ABORT_NONE, DOOR_ABORT_TASK, DOOR_ABORT_CLIENT };
 
@@ -47,6 +45,7 @@ struct door_line {
 	bool forwarded; /* The proxy has called a task, or tried to. */
 	bool answered;  /* The status comes from a task. */
 	enum door_abort abort;
+	bool in_circle; /* The answer continues a circle of redirects (circles.h). The parser clears this. */
 	uint32_t ms;                  /* A forwarded request took this long to get its answer's headers, or to fail. */
 	char name[DOOR_HOST_MAX + 1]; /* It is empty if no route has the request's host. */
 	service_id service;           /* It is empty if the proxy has chosen no service. */
@@ -57,7 +56,12 @@ struct door_line {
 
 /* Parses a line without its newline. Returns false if it is malformed. */
 bool door_line_parse(const char *text, size_t n, struct door_line *out);
-/* Has the service failed, and not the client? That is 5xx, or a status of gRPC that stands for one. */
+/* Has the client stopped waiting for a task's answer? */
+bool door_line_abandoned(const struct door_line *l);
+/*
+ * A request has failed if it got 5xx, a status of gRPC that stands for one, no answer, a part of one, or a redirect in a
+ * circle. Every count of failures uses this function.
+ */
 bool door_line_failed(const struct door_line *l);
 /* Returns the name of a status, such as "UNAVAILABLE" for 14. */
 const char *door_grpc_text(uint32_t status);

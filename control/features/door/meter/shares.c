@@ -27,7 +27,7 @@
 
 struct answers {
 	double requests, errors;
-	double abandoned; /* Clients have given up this many requests that had no error. */
+	double abandoned; /* Clients have given up this many requests. They count as errors too. */
 	double log_ms;    /* This sums the logarithms of the times of all requests without an error. */
 };
 
@@ -105,13 +105,13 @@ void shares_count(struct door_shares *s, const struct door_line *l, int64_t now)
 	t->heard_at = now;
 	t->requests++;
 	t->history.requests++;
-	if (l->code >= 500 || l->grpc == DOOR_GRPC_UNAVAILABLE) {
+	if (door_line_abandoned(l))
+		t->history.abandoned++;
+	if (door_line_failed(l)) {
 		t->errors++;
 		t->history.errors++;
 	} else {
 		t->history.log_ms += log((double)l->ms + SLACK_MS);
-		if (!l->answered)
-			t->history.abandoned++;
 	}
 
 	/* With leastconn, HAProxy gives an idle task the next request at any weight but 0. So a pause begins at once. */
@@ -195,7 +195,7 @@ static void decay(struct task_stats *t)
 }
 
 /* An error costs a task little, and an answer more. So the requests that move can overload the others. */
-static bool keeps_up(struct service *v, const struct answers *all)
+static bool answers_in_time(struct service *v, const struct answers *all)
 {
 	double answers = all->requests - all->errors;
 	if (answers < ERRORS_MIN)
@@ -203,10 +203,13 @@ static bool keeps_up(struct service *v, const struct answers *all)
 
 	double ms = exp(all->log_ms / answers); /* A few slow requests hardly move a geometric mean. */
 	v->best_ms = v->best_ms > 0 ? MIN(v->best_ms * BEST_DRIFT, ms) : ms;
+	return ms <= 2 * v->best_ms;
+}
 
-	bool fast = ms <= 2 * v->best_ms;
-	bool clients_wait = all->abandoned < ERRORS_MIN || TOLERANCE * all->abandoned < answers;
-	return fast && clients_wait;
+/* Only the better half counts, because the clients of a task that hangs give up without any overload. */
+static bool clients_wait(const struct answers *others)
+{
+	return others->abandoned < ERRORS_MIN || TOLERANCE * others->abandoned < others->requests;
 }
 
 static void judge(struct door_shares *s, struct service *v, struct task_stats **tasks, size_t n, int64_t now)
@@ -216,7 +219,7 @@ static void judge(struct door_shares *s, struct service *v, struct task_stats **
 
 	const struct answers others = sum_of(tasks, better);
 	const struct answers all = sum_of(tasks, n);
-	if (!keeps_up(v, &all))
+	if (!answers_in_time(v, &all) || !clients_wait(&others))
 		v->held_until = now + HOLD_NS;
 
 	for (size_t i = 0; i < n; i++) {

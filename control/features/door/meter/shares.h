@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role:  lowers the share of a task that answers with errors while the others of its service do not (mesh.eject.errors).
+ * Role:  lowers the share of a task whose requests fail while those of the others do not (mesh.eject.errors).
  *        Each node judges by the requests of its own proxy.
  * Owner: a struct door_shares owns everything in it; a zeroed one is empty.
  * Pure:  the time is a parameter.

@@ -292,7 +292,7 @@ static void count_recent(struct row *r, const struct door_line *l, int64_t now)
 		return;
 
 	p->failed++;
-	if (l->forwarded && !is_failing(r))
+	if (!is_failing(r))
 		p->streaks++;
 	r->error_at = now;
 }
@@ -303,16 +303,10 @@ static bool refuses_all(const struct row *r, const struct door_line *l)
 	return l->answered && !is_failing(r) && is_4xx(l->code) && l->code != 401;
 }
 
-/* HAProxy writes 400 when the client stops waiting. */
-static bool client_has_left(const struct door_line *l)
-{
-	return l->code == DOOR_CODE_NONE || (l->code == 400 && !l->answered);
-}
-
 static void count_failure(struct row *r, const struct door_line *l, int64_t now)
 {
 	r->failures++;
-	r->failure_code = client_has_left(l) ? DOOR_CODE_NONE : l->code;
+	r->failure_code = door_line_abandoned(l) ? DOOR_CODE_NONE : l->code;
 	r->failure_grpc = door_line_failed(l) ? l->grpc : 0;
 	r->by_task = l->answered;
 	r->failed_at = now;
@@ -332,14 +326,13 @@ static void count_served(struct row *r, const struct door_line *l, int64_t now)
 	}
 }
 
-static void count_result(struct row *r, const struct door_line *l, bool in_circle, int64_t now)
+static void count_result(struct row *r, const struct door_line *l, int64_t now)
 {
 	/* HAProxy 3.0 blames the client for half of the answers that a task breaks off. */
 	if (l->abort == DOOR_ABORT_CLIENT && r->failures && r->failure_code == 200)
 		return;
 
-	bool failed = door_line_failed(l) || l->abort == DOOR_ABORT_TASK || client_has_left(l) || in_circle;
-	if (failed) {
+	if (door_line_failed(l)) {
 		if (is_4xx(r->failure_code))
 			r->failures = 0;
 		count_failure(r, l, now);
@@ -387,6 +380,7 @@ static void count_line(struct tally *t, const char *text, size_t n, int64_t now)
 		return;
 
 	struct row *r = ensure_row(t, &l);
+	l.in_circle = door_circles_follow(&t->circles, text, n, r->succeeded_at, now);
 	if (l.more_len && !is_caller(l.name))
 		door_access_format(&l, service_name_of(t, r), &t->access);
 
@@ -397,10 +391,7 @@ static void count_line(struct tally *t, const char *text, size_t n, int64_t now)
 	if (l.grpc)
 		count_code(&r->grpc, l.grpc);
 	count_recent(r, &l, now);
-
-	bool in_circle = door_circles_follow(&t->circles, text, n, r->succeeded_at, now);
-	if (l.forwarded || in_circle)
-		count_result(r, &l, in_circle, now);
+	count_result(r, &l, now);
 	if (!l.forwarded)
 		return;
 
@@ -582,7 +573,7 @@ static const char *code_text(uint32_t code, char text[NUMBER_TEXT_MAX])
 static const struct view {
 	bool callers;
 	const char *member, *key, *label;
-	const char *requests, *requests_help, *grpc, *seconds;
+	const char *requests, *requests_help, *failures, *grpc, *seconds;
 } views[] = {
 	{ .callers = false,
 	  .member = "Names",
@@ -590,6 +581,7 @@ static const struct view {
 	  .label = "name",
 	  .requests = "mesh_http_requests_total",
 	  .requests_help = "Requests that have ended at this node's proxy.",
+	  .failures = "mesh_http_failures_total",
 	  .grpc = "mesh_http_grpc_errors_total",
 	  .seconds = "mesh_http_response_seconds" },
 	{ .callers = true,
@@ -598,6 +590,7 @@ static const struct view {
 	  .label = "caller",
 	  .requests = "mesh_http_internal_requests_total",
 	  .requests_help = "Requests of this node's tasks that have ended at its proxy.",
+	  .failures = "mesh_http_internal_failures_total",
 	  .grpc = "mesh_http_internal_grpc_errors_total",
 	  .seconds = "mesh_http_internal_response_seconds" },
 };
@@ -674,6 +667,11 @@ static void prom_codes(const struct view *v, const struct row *r, struct buf *ou
 		         code_text(c->code, text), PROM_END);
 }
 
+static void prom_failures(const struct view *v, const struct row *r, struct buf *out)
+{
+	prom_u64(out, v->failures, r->failed, v->label, name_text(r), "service", service_text(r), PROM_END);
+}
+
 static void prom_grpc(const struct view *v, const struct row *r, struct buf *out)
 {
 	VEC_EACH(&r->grpc, const struct code_count, c)
@@ -714,6 +712,11 @@ static void prom_view(const struct tally *t, const struct view *v, struct buf *o
 	MAP_FOREACH(&t->rows, e)
 		if (view_has(v, e->value))
 			prom_codes(v, e->value, out);
+
+	prom_family(out, v->failures, "counter", "Requests that got an error, or no whole answer.");
+	MAP_FOREACH(&t->rows, e)
+		if (view_has(v, e->value))
+			prom_failures(v, e->value, out);
 
 	prom_family(out, v->grpc, "counter", "gRPC calls that have failed before their first message.");
 	MAP_FOREACH(&t->rows, e)

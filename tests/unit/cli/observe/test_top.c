@@ -163,8 +163,8 @@ static json_t *callers(int second, const char *n1, const char *n2)
 
 static void requests_of_callers(void **state)
 {
-	JSON_CLEAN before = callers(10, WEB "'Codes':{'200':10},'GRPCErrors':{'UNAVAILABLE':2}}", "");
-	JSON_CLEAN after = callers(12, WEB "'Codes':{'200':30},'GRPCErrors':{'UNAVAILABLE':6,'NOT_FOUND':2}}",
+	JSON_CLEAN before = callers(10, WEB "'Codes':{'200':10},'Failed':2,'GRPCErrors':{'UNAVAILABLE':2}}", "");
+	JSON_CLEAN after = callers(12, WEB "'Codes':{'200':30},'Failed':11,'GRPCErrors':{'UNAVAILABLE':6,'NOT_FOUND':2}}",
 	                           WEB "'Codes':{'503':4},'Milliseconds':28,'Within':{'10':4}},{'Caller':'','Service':'"
 	                               "api','Codes':{'200':2}}");
 	JSON_CLEAN rows = top_rows(before, after, true);
@@ -174,6 +174,7 @@ static void requests_of_callers(void **state)
 	has_row(rows, 0, "|api|12|10|0|0|2.0|7.0ms|<=10ms|<=10ms|");
 	assert_string_equal(js(json_array_get(rows, 0), "Caller"), "web");
 	assert_string_equal(js(json_array_get(rows, 0), "GRPCErrors"), "3.0");
+	assert_string_equal(js(json_array_get(rows, 0), "Failed"), "4.5");
 	assert_string_equal(js(json_array_get(rows, 1), "Caller"), "(container)");
 	assert_int_equal(json_array_size(of_names), 0);
 }

@@ -611,6 +611,8 @@ static void failed_requests_stay_until_one_succeeds(void **state)
 		  "most requests for shop.test have failed|18 of 28" },
 		{ "'Recent':20,'RecentFailed':18,'RecentStreaks':3,'Error':50", "'Recent':80", "info requests",
 		  "some requests" },
+		{ "'Recent':20,'RecentFailed':18,'RecentStreaks':3,'Error':50,'Code':200", "'Recent':8", "info requests",
+		  "most requests" },
 		{ "'Recent':9,'RecentFailed':8,'RecentStreaks':2,'Error':50",
 		  "'Recent':9,'RecentFailed':8,'RecentStreaks':2", "", "" },
 		{ "'Recent':20,'RecentFailed':18,'RecentStreaks':3,'Error':200000000000", "'Recent':8", "", "" },

@@ -352,7 +352,7 @@ static void why_gets_the_last_minute_and_the_shares(void **state)
 	assert_int_equal(r.requests.v[0].recent, 120);
 	assert_int_equal(r.requests.v[0].recent_failed, 60);
 	assert_int_equal(r.requests.v[0].recent_ms, 480);
-	assert_int_equal(r.requests.v[0].grpc, DOOR_GRPC_UNAVAILABLE);
+	assert_int_equal(r.requests.v[0].grpc, 14);
 	assert_int_equal(r.shares.n, 1);
 	assert_string_equal(r.shares.v[0].task.s, BAD);
 
@@ -417,8 +417,8 @@ static void a_success_is_whole_and_hides_no_failure(void **state)
 		const char *text, *succeeded_by;
 		unsigned failures, failed, streaks;
 	} rows[] = {
-		{ ENDED("200", "SD"), "", 10 },
-		{ ENDED("200", "SD") ENDED("200", "CD"), "", 10 },
+		{ ENDED("200", "SD"), "", 10, 10, 1 },
+		{ ENDED("200", "SD") ENDED("200", "CD"), "", 10, 10, 1 },
 		{ "200 0 0 1 1 shop.test " SHOP ".h2c/" GOOD "!SD/-\n", GOOD },
 		{ ENDED("200", "CD"), GOOD },
 		{ ENDED("101", "SD"), GOOD },
@@ -436,6 +436,58 @@ static void a_success_is_whole_and_hides_no_failure(void **state)
 	}
 }
 
+#define OF_BAD(numbers, name, state) numbers " " name " " SHOP "/" BAD ":10.0.0.1:80!" state "\n"
+
+/* Returns whether the metrics, why and the shares count this line of the task BAD as a failure. They must agree. */
+static bool fails_everywhere(const char *line)
+{
+	CLEAN_STRS struct str_list services = { 0 };
+	SCH_LOCAL(wire_loads, l);
+	SCH_LOCAL(why_record, r);
+	struct tally t = { 0 };
+	const char *good = CALL("@app", GOOD, "-");
+	strs_add(&services, SHOP);
+	internal(&t, false, true);
+
+	for (int64_t s = 1; s <= 40; s++) {
+		tally_feed(&t, line, strlen(line), s * NS_PER_SEC);
+		tally_feed(&t, good, strlen(good), s * NS_PER_SEC);
+		tally_report(&t, s * NS_PER_SEC, &l);
+	}
+	tally_explain(&t, &services, 40 * NS_PER_SEC, &r);
+	bool failed = !exports(&t, "mesh_http_internal_failures_total{caller=\"web\",service=\"shop\"} 0\n");
+	tally_fini(&t);
+
+	assert_string_equal(r.requests.v[0].name, "@web");
+	assert_int_equal(r.requests.v[0].recent_failed > 0, failed);
+	assert_int_equal(r.requests.v[0].failures > 0, failed);
+	assert_int_equal(r.shares.n, failed);
+	return failed;
+}
+
+static void failed_has_one_meaning(void **state)
+{
+	(void)state;
+	assert_true(fails_everywhere(OF_BAD("500 0 0 1 1", "@web", "--/-")));
+	assert_true(fails_everywhere(OF_BAD("200 0 0 1 1", "@web", "--/13")));
+	assert_true(fails_everywhere(OF_BAD("-1 0 0 -1 2000", "@web", "CH/-")));
+	assert_true(fails_everywhere(OF_BAD("400 0 0 -1 2000", "@web", "CH/-")));
+	assert_true(fails_everywhere(OF_BAD("200 0 0 1 1", "@web", "SD/-")));
+	assert_true(fails_everywhere(OF_BAD("302 0 0 1 1", "@web/>1>1", "--/-")));
+
+	assert_false(fails_everywhere(OF_BAD("200 0 0 1 1", "@web", "--/5")));
+	assert_false(fails_everywhere(OF_BAD("200 0 0 1 1", "@web", "CD/-")));
+	assert_false(fails_everywhere(OF_BAD("401 0 0 1 1", "@web", "--/-")));
+}
+
+/* The proxy answers so when a login service does not. */
+static void an_error_before_any_task_is_a_failure(void **state)
+{
+	(void)state;
+	assert_int_equal(after_rounds("503 -1 -1 -1 1 shop.test " SHOP "\n", 1).failures, 10);
+	assert_int_equal(after_rounds("400 -1 -1 -1 1 shop.test " SHOP "\n", 1).failures, 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -444,6 +496,8 @@ int main(void)
 		cmocka_unit_test(callers_are_counted_apart_from_names),
 		cmocka_unit_test(callers_end_with_the_service_or_after_an_hour),
 		cmocka_unit_test(why_gets_the_last_minute_and_the_shares),
+		cmocka_unit_test(failed_has_one_meaning),
+		cmocka_unit_test(an_error_before_any_task_is_a_failure),
 		cmocka_unit_test(access_lines),
 		cmocka_unit_test(counts_wherever_a_read_ends),
 		cmocka_unit_test(metrics),
