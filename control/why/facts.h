@@ -104,7 +104,7 @@ struct why_requests {
 	service_id service;
 	char *name;        /* The name is a host, or a caller as in control/features/door/meter/line.h. */
 	uint32_t failures; /* So many have failed since the last success. Either all of them are 4xx, or none is. */
-	/* The last failure's status is 0 if it had none, 200 if it broke off, and 3xx for a loop of redirects. */
+	/* The last failure's status is 0 without one, 2 if it was not HTTP, 200 if it broke off, 3xx for a loop. */
 	uint32_t code;
 	bool by_task;                 /* A task has sent that status, and not the proxy. */
 	int64_t failed_ns, served_ns; /* These are the ages of the last failure and success, or 0 without one. */

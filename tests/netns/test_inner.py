@@ -8,6 +8,7 @@ import os
 import shutil
 import signal
 import socket
+import ssl
 import sys
 import tempfile
 from collections.abc import Callable
@@ -262,3 +263,11 @@ def test_a_wrong_label_is_refused_or_explained(inner: Inner) -> None:
     inner.caller("app", nodes=(1,))
     inner.wait_proxied("api")
     assert "each request" in lab.meshctl(1, "why", "api").stdout
+
+    for _ in range(3):
+        with contextlib.closing(inner.connect("api")) as c, pytest.raises(ssl.SSLError):
+            ssl.create_default_context().wrap_socket(c.sock, server_hostname="api")
+    wait_for(lambda: "requests from app are not HTTP" in lab.meshctl(1, "why", "api", rc=None).stdout, 30, "why to name the protocol")
+    assert "--label-rm mesh.http.internal" in lab.meshctl(1, "why", "api", rc=None).stdout
+    lab.meshctl(1, "service", "update", "-q", "--label-rm", "mesh.http.internal", "api")
+    wait_for(lambda: inner.get("api", "/caller", via=1)["path"] == "/caller", 30, "connections to reach the task")

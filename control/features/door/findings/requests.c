@@ -55,11 +55,10 @@ static const char *whose(struct inquiry *q, const struct why_requests *r)
 
 /* This sums the last minute of one name or caller, on all nodes. */
 struct minute {
-	const struct why_requests *of;
+	const struct why_requests *of; /* This is the report with the last failure, if there is one. */
 	unsigned long long requests, failed, ms;
 	uint32_t streaks; /* This is the highest count of one node, because a single outage is a streak on each. */
 	int64_t error_ns; /* This is the time since the last failure, or 0 if that is not known. */
-	bool broke_off;   /* The last failure was an answer that broke off. */
 };
 struct minutes VEC(struct minute);
 
@@ -88,14 +87,15 @@ static struct minutes last_minutes(const struct inquiry *q, enum clients clients
 			continue;
 
 		struct minute *m = MAP_ENSURE(&sums, r->name, struct minute);
-		m->of = r;
+		if (!m->of)
+			m->of = r;
 		m->requests += r->recent;
 		m->failed += r->recent_failed;
 		m->ms += r->recent_ms;
 		m->streaks = MAX(m->streaks, r->recent_streaks);
 		if (r->error_ns > 0 && (!m->error_ns || r->error_ns < m->error_ns)) {
 			m->error_ns = r->error_ns;
-			m->broke_off = has_broken_off(r);
+			m->of = r;
 		}
 	}
 
@@ -234,6 +234,8 @@ static const char *outcome_of(struct inquiry *q, const struct why_requests *r, b
 {
 	if (!r->code)
 		return past ? "got no answer" : "get no answer";
+	if (r->code == DOOR_CODE_NOT_HTTP)
+		return past ? "were not HTTP" : "are not HTTP, so the proxy refuses them";
 	if (has_broken_off(r))
 		return past ? "ended with a broken connection" : "end with a broken connection";
 	if (r->code < 400 && !r->grpc)
@@ -250,8 +252,12 @@ static void advise_on_error(struct inquiry *q, struct finding *f, const struct s
 {
 	bool tls = smap_get(&q->service->spec.labels, MD_LABEL_HTTP DOOR_BACKEND_TLS);
 	bool login = !is_internal(s->last) && md_http_any_has(&q->service->spec.labels, DOOR_AUTH_FORWARD);
+	bool unreadable = s->last->code == 400 || (s->last->code == 502 && !s->last->by_task);
 
-	if (s->last->code == 400 && !s->served_ns)
+	if (is_internal(s->last) && unreadable && !s->served_ns)
+		finding_mend(f, "the port may expect TLS, a PROXY header or another protocol than its callers speak; "
+		                "or the program refuses their host name");
+	else if (s->last->code == 400 && !s->served_ns)
 		finding_mend(f, "the program may not accept this host name%s",
 		             tls ? ""
 		                 : "; or its port expects TLS, which needs the label " MD_LABEL_HTTP DOOR_BACKEND_TLS);
@@ -283,8 +289,21 @@ static void advise_on_error(struct inquiry *q, struct finding *f, const struct s
 		                "protocol=h2c; if it is the wrong one, " MD_LABEL_HTTP "port");
 }
 
+static void advise_on_protocol(struct inquiry *q, struct finding *f)
+{
+	struct md_internal ports;
+	finding_mend(f, "the ports of " MD_LABEL_HTTP_INTERNAL " must speak HTTP without TLS: take the others out of it");
+	if (!md_internal_parse(&q->service->spec.labels, &ports, NULL) && ports.n == 1)
+		why_update(q, f, "--label-rm " MD_LABEL_HTTP_INTERNAL);
+}
+
 static void advise(struct inquiry *q, struct finding *f, const struct streak *s, const struct str_list *callees)
 {
+	if (s->last->code == DOOR_CODE_NOT_HTTP) {
+		advise_on_protocol(q, f);
+		return;
+	}
+
 	if (has_error_status(s->last))
 		advise_on_error(q, f, s, callees);
 	else
@@ -351,13 +370,19 @@ static void assess_minute(struct inquiry *q)
 		return;
 
 	bool most = m->failed > m->requests / 2;
-	bool unsure = m->broke_off && !error_at(q, m->error_ns);
+	bool unsure = has_broken_off(m->of) && !error_at(q, m->error_ns);
 	int severity = most && !unsure ? FINDING_WARNING : FINDING_INFO;
 	struct finding *f = why_add(q, severity, FOUND_REQUESTS, "%s requests %s have failed", most ? "most" : "some",
 	                            whose(q, m->of));
 
 	finding_evidence(f, "%llu of %llu in the last minute, the last one %s ago", m->failed, m->requests,
 	                 why_span(q, m->error_ns));
+	if (m->of->code == DOOR_CODE_NOT_HTTP) {
+		finding_evidence(f, "the last one was not HTTP");
+		advise_on_protocol(q, f);
+		return;
+	}
+
 	show_logged_error(q, f, m->error_ns);
 	why_callees(q, &callees);
 	show_callees(q, f, &callees, m->error_ns);

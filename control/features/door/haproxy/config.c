@@ -610,6 +610,9 @@ static void put_internal_frontend(struct buf *out, const struct door_want *w)
 	buf_printf(out, LOG "\tlog-format '%s'\n", DOOR_LINE_MAX,
 	           DOOR_LINE_REQUEST("%[var(sess.caller,-)]", "%[var(txn.backend,-)]:%b",
 	                             "%[srv_name,map_str(" DOOR_MARKS_FILE ")]%s"));
+	/* Bytes that are not HTTP pass no rule, so their line looks the service up. */
+	buf_printf(out, "\terror-log-format '%s'\n",
+	           DOOR_LINE_REQUEST("%[var(sess.caller,-)]", "%[var(sess.route)," EXACT ",field(3,|)]", "-"));
 
 	VEC_EACH(&w->listeners, const struct door_listener, l)
 		buf_printf(out, "\tbind %s:%u\n", ip_addr_format(&l->ip, ip), l->port);

@@ -115,6 +115,13 @@ static enum door_abort abort_parse(struct word service)
 	return state.p[0] == 'S' ? DOOR_ABORT_TASK : DOOR_ABORT_CLIENT;
 }
 
+/* The termination state PR says that the proxy could not read the request. */
+static bool is_unreadable(struct word service)
+{
+	struct word state = word_after(service, '!');
+	return state.n >= 2 && !memcmp(state.p, "PR", 2);
+}
+
 static void set_timing(struct door_line *out, const int64_t numbers[NUMBERS])
 {
 	out->forwarded = numbers[QUEUE_MS] >= 0;
@@ -156,6 +163,7 @@ bool door_line_parse(const char *text, size_t n, struct door_line *out)
 	id_parse(server, out->task.s);
 	out->abort = out->code == 200 ? abort_parse(service) : DOOR_ABORT_NONE;
 	out->grpc = grpc_parse(word_after(server, '/'));
+	out->not_http = out->code == 400 && *out->name == *DOOR_CALLER && is_unreadable(service);
 	out->in_circle = false;
 	return true;
 }
@@ -170,7 +178,7 @@ bool door_line_failed(const struct door_line *l)
 {
 	if (l->code >= 500 || grpc_statuses[l->grpc].code >= 500)
 		return true;
-	return door_line_abandoned(l) || l->abort == DOOR_ABORT_TASK || l->in_circle;
+	return door_line_abandoned(l) || l->abort == DOOR_ABORT_TASK || l->not_http || l->in_circle;
 }
 
 const char *door_grpc_text(uint32_t status)

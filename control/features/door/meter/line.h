@@ -35,6 +35,7 @@
 /* A line has one of these codes if it has no status of HTTP. */
 #define DOOR_CODE_NONE 0   /* The client has left before an answer. */
 #define DOOR_CODE_PASSED 1 /* The line is about a connection whose TLS was passed through. */
+#define DOOR_CODE_NOT_HTTP 2 /* Only why gets this code, for a line that has not_http. */
 
 /* HAProxy blames one side when an answer of HTTP/1 breaks off after the status 200. */
 enum door_abort { DOOR_ABORT_NONE, DOOR_ABORT_TASK, DOOR_ABORT_CLIENT };
@@ -45,6 +46,7 @@ struct door_line {
 	bool forwarded; /* The proxy has called a task, or tried to. */
 	bool answered;  /* The status comes from a task. */
 	enum door_abort abort;
+	bool not_http; /* A task has sent the proxy something that is no request, such as TLS. */
 	bool in_circle; /* The answer continues a circle of redirects (circles.h). The parser clears this. */
 	uint32_t ms;                  /* A forwarded request took this long to get its answer's headers, or to fail. */
 	char name[DOOR_HOST_MAX + 1]; /* It is empty if no route has the request's host. */
@@ -60,7 +62,7 @@ bool door_line_parse(const char *text, size_t n, struct door_line *out);
 bool door_line_abandoned(const struct door_line *l);
 /*
  * A request has failed if it got 5xx, a status of gRPC that stands for one, no answer, a part of one, or a redirect in a
- * circle. Every count of failures uses this function.
+ * circle. So has a task's call that is not HTTP. Every count of failures uses this function.
  */
 bool door_line_failed(const struct door_line *l);
 /* Returns the name of a status, such as "UNAVAILABLE" for 14. */

@@ -303,10 +303,17 @@ static bool refuses_all(const struct row *r, const struct door_line *l)
 	return l->answered && !is_failing(r) && is_4xx(l->code) && l->code != 401;
 }
 
+static uint32_t failure_code_of(const struct door_line *l)
+{
+	if (l->not_http)
+		return DOOR_CODE_NOT_HTTP;
+	return door_line_abandoned(l) ? DOOR_CODE_NONE : l->code;
+}
+
 static void count_failure(struct row *r, const struct door_line *l, int64_t now)
 {
 	r->failures++;
-	r->failure_code = door_line_abandoned(l) ? DOOR_CODE_NONE : l->code;
+	r->failure_code = failure_code_of(l);
 	r->failure_grpc = door_line_failed(l) ? l->grpc : 0;
 	r->by_task = l->answered;
 	r->failed_at = now;

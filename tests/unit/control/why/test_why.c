@@ -618,6 +618,8 @@ static void failed_requests_stay_until_one_succeeds(void **state)
 		{ "'Recent':20,'RecentFailed':18,'RecentStreaks':3,'Error':200000000000", "'Recent':8", "", "" },
 		{ "'Failures':3,'Code':200,'GRPC':14,'ByTask':true,'Failed':50", "'Served':60", "warning requests",
 		  "status UNAVAILABLE from the program|3 have failed" },
+		{ "'Recent':20,'RecentFailed':18,'RecentStreaks':3,'Error':50,'Code':2", "'Recent':8", "warning requests",
+		  "the last one was not HTTP|without TLS" },
 		{ "'Failures':3,'Failed':50", "'Served':60", "warning requests", "shop.test get no answer" },
 		{ "'Failures':3,'Code':302,'ByTask':true,'Failed':50,'Served':60", "'Failures':0", "warning requests",
 		  "in a circle|3 have failed in a row, the last one 0 s ago; no success is known" },

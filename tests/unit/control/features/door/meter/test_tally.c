@@ -488,6 +488,16 @@ static void an_error_before_any_task_is_a_failure(void **state)
 	assert_int_equal(after_rounds("400 -1 -1 -1 1 shop.test " SHOP "\n", 1).failures, 0);
 }
 
+static void a_call_that_is_not_http_fails(void **state)
+{
+	(void)state;
+	struct why_requests r = after_rounds("400 -1 -1 -1 0 @web " SHOP ".i/-!PR/-\n", 1);
+	assert_int_equal(r.failures, 10);
+	assert_int_equal(r.code, DOOR_CODE_NOT_HTTP);
+	assert_int_equal(after_rounds("400 -1 -1 -1 0 @web " SHOP ".i/-!CR/-\n", 1).failures, 0);
+	assert_int_equal(after_rounds("400 -1 -1 -1 0 shop.test " SHOP "/-!PR/-\n", 1).failures, 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -498,6 +508,7 @@ int main(void)
 		cmocka_unit_test(why_gets_the_last_minute_and_the_shares),
 		cmocka_unit_test(failed_has_one_meaning),
 		cmocka_unit_test(an_error_before_any_task_is_a_failure),
+		cmocka_unit_test(a_call_that_is_not_http_fails),
 		cmocka_unit_test(access_lines),
 		cmocka_unit_test(counts_wherever_a_read_ends),
 		cmocka_unit_test(metrics),
