@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Handshakes with clients and with tasks, and time limits, on a real HAProxy. support/bare_proxy.py has the picture;
-the last test has a whole cluster."""
+the last tests have a whole cluster."""
 import asyncio
 import contextlib
 import socketserver
@@ -229,3 +229,21 @@ def test_an_update_goes_on_after_the_handshake(door: Door) -> None:
     assert any(" check-" in door.runtime(k, "show servers state") for k in lab.nodes)
     assert run("nsenter", "-t", str(pids[0]), "-n", "cat", "/proc/sys/net/ipv4/tcp_wmem").stdout.split() == TCP_WMEM.split()
     lab.meshctl(1, "service", "rm", "calls")
+
+
+def test_why_names_an_authority_without_a_root(door: Door, tmp_path: Path) -> None:
+    lab, root, middle = door.lab, tmp_path / "root", tmp_path / "middle"
+    run("openssl", "req", "-x509", *KEY, "-keyout", f"{root}.key", "-out", f"{root}.pem", "-subj", "/CN=root")
+    run("openssl", "req", "-x509", *KEY, "-keyout", f"{middle}.key", "-out", f"{middle}.pem", "-subj", "/CN=middle", "-CA", f"{root}.pem", "-CAkey", f"{root}.key")
+    for path in root, middle:
+        lab.meshctl(1, "secret", "create", path.name, f"{path}.pem")
+
+    def why_after(*labels: str) -> str:
+        lab.meshctl(1, "service", "update", "-d", *(f"--label-add=mesh.http.{label}" for label in labels), "devices")
+        return str(lab.meshctl(1, "why", "devices", rc=None).stdout)
+
+    lab.create("--name", "devices", "-l", "mesh.http.host=devices.test", "-l", "mesh.http.issuer=cluster", IMAGE)
+    said = why_after("auth.client=middle")
+    assert "can verify no client of devices.test" in said and "secret middle: it has no root" in said
+    assert "can verify no" not in why_after("auth.client=middle,root")
+    assert "can verify no task of devices.test" in why_after("backend.tls=verify", "backend.tls.root=middle")

@@ -5,6 +5,7 @@
 #include "control/why/inquiry.h"
 
 void why_assess_certificates(struct inquiry *q);
+void why_assess_roots(struct inquiry *q);
 bool why_assess_http_ports(struct inquiry *q, const struct md_task *starting);
 void why_assess_internal(struct inquiry *q);
 bool why_assess_internal_ports(struct inquiry *q, const struct md_task *t);

@@ -190,6 +190,7 @@ static void assess_names(struct inquiry *q)
 
 	assess_taken(q, &l);
 	assess_closed(q, &l);
+	why_assess_roots(q);
 	assess_targets(q);
 	assess_split_ports(q, &l);
 	assess_clients(q);

@@ -149,18 +149,23 @@ static bool has_weak_signature(const struct x509_info *c)
 	return is_rsa && oid.p[sizeof(rsa)] <= PKCS1_SHA1;
 }
 
+static bool has_small_key(const struct x509_info *c)
+{
+	static const uint8_t rsa[] = { 0x06, 0x09, 0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 0x01, 0x01, 0x01 };
+	return c->spki.n < RSA_BYTES_MIN + RSA_SPKI_OVERHEAD && memmem(c->spki.p, c->spki.n, rsa, sizeof(rsa));
+}
+
 /* wolfSSL reads the parts that x509_parse_foreign skips. Its other objections, as to unknown extensions, do not count. */
 static int check_cert(const struct cert *c, struct mesh_err *err)
 {
 	CLEAN_FREE DecodedCert *dc = XNEW(DecodedCert);
 	wc_InitDecodedCert(dc, c->der->p, (word32)c->der->n, NULL);
 	int rc = wc_ParseCert(dc, CERT_TYPE, NO_VERIFY, NULL);
-	bool small = dc->keyOID == RSAk && c->info.spki.n < RSA_BYTES_MIN + RSA_SPKI_OVERHEAD;
 	wc_FreeDecodedCert(dc);
 
 	if (rc == ASN_PARSE_E || rc == ASN_OBJECT_ID_E || rc == BUFFER_E)
 		return INVALID(err, "one of its certificates is damaged");
-	if (small || has_weak_signature(&c->info))
+	if (has_small_key(&c->info) || has_weak_signature(&c->info))
 		return INVALID(err,
 		               "one of its certificates is too weak: it is signed with SHA-1 or MD5, or has an RSA "
 		               "key of less than 2048 bits");
@@ -279,4 +284,30 @@ int bundle_read_roots(const char *text, char **out, struct mesh_err *err)
 
 	*out = buf_take_str(&pem);
 	return 0;
+}
+
+/* OpenSSL ends a chain only at a certificate that has issued itself. */
+int bundle_check_roots(const char *text, int64_t now, struct mesh_err *err)
+{
+	CLEAN_PEM struct pem_blocks blocks = { 0 };
+	int rc = pem_read(text, strlen(text), &blocks, err);
+	if (rc)
+		return rc;
+
+	const char *fault = "it has no root, only certificates that another one has issued";
+	LIST_EACH(&blocks.list, const struct pem_block, b) {
+		struct x509_info c;
+		if (x509_parse_foreign(b->der.p, b->der.n, &c, NULL) || !span_equal(c.subject, c.issuer))
+			continue;
+
+		if (now > c.not_after)
+			fault = "its root has expired";
+		else if (now < c.not_before)
+			fault = "its root is not valid yet";
+		else if (has_small_key(&c))
+			fault = "its root has an RSA key of less than 2048 bits";
+		else
+			return 0;
+	}
+	return INVALID(err, "%s", fault);
 }

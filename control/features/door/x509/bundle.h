@@ -21,3 +21,5 @@ void bundle_fini(struct bundle *b);
 
 /* Checks that the text has at least one certificate and no key, and returns only the certificates. The caller frees. */
 int bundle_read_roots(const char *text, char **out, struct mesh_err *err) MESH_MUST_CHECK;
+/* Fails if no chain can end at any of these certificates at that time, in ns since 1970. */
+int bundle_check_roots(const char *text, int64_t now, struct mesh_err *err) MESH_MUST_CHECK;

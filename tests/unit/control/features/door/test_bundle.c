@@ -190,6 +190,33 @@ static void test_trusted_roots_are_certificates_alone(void **state)
 	buf_fini(&text);
 }
 
+/* Returns the fault of these files as an authority in so many days, or "". OpenSSL must agree. */
+static const char *fault_of(const char *files, const char *leaf, int days)
+{
+	CLEAN_BUF struct buf text = { 0 };
+	int64_t at = clock_wall_ns() + days * DAY;
+	SH("cat %s >roots", files);
+	assert_int_equal(fs_read("roots", 1u << 20, &text, NULL), 0);
+
+	bool verifies = !shell("openssl verify -auth_level 2 -attime %lld -trusted roots %s >log 2>&1",
+	                       (long long)(at / NS_PER_SEC), leaf);
+	assert_int_equal(bundle_check_roots(buf_str(&text), at, &err) == 0, verifies);
+	return verifies ? "" : err.msg;
+}
+
+static void test_an_authority_needs_a_valid_root(void **state)
+{
+	(void)state;
+	make("short", "-newkey rsa:1024", "");
+	make("below", EC "P-256", "-CA short.crt -CAkey short.key");
+	assert_string_equal(fault_of("root.crt", "mid.crt", 1), "");
+	assert_string_equal(fault_of("short.crt mid.crt root.crt", "mid.crt", 1), "");
+	assert_non_null(strstr(fault_of("mid.crt", "mid.crt", 1), "no root"));
+	assert_non_null(strstr(fault_of("root.crt", "mid.crt", 31), "has expired"));
+	assert_non_null(strstr(fault_of("root.crt", "mid.crt", -1), "not valid yet"));
+	assert_non_null(strstr(fault_of("short.crt", "below.crt", 1), "2048 bits"));
+}
+
 /* The certificates for six days of Let's Encrypt have none. */
 static void test_a_certificate_needs_no_subject(void **state)
 {
@@ -208,6 +235,7 @@ int main(void)
 		cmocka_unit_test(test_strict_clients_accept_what_the_authority_signs),
 		cmocka_unit_test(test_a_request_has_the_name_and_the_key),
 		cmocka_unit_test(test_trusted_roots_are_certificates_alone),
+		cmocka_unit_test(test_an_authority_needs_a_valid_root),
 		cmocka_unit_test(test_a_certificate_needs_no_subject),
 	};
 	return cmocka_run_group_tests(tests, setup, teardown);
