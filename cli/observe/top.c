@@ -80,8 +80,8 @@ static const struct list_view scaled_view = {
 	"{{.Name}}\t{{.Service}}\t{{.Requests}}\t{{.Status2xx}}\t{{.Status3xx}}\t{{.Status4xx}}\t{{.Status5xx}}\t"     \
 	"{{.Mean}}\t{{.Median}}\t{{.P99}}"
 static const struct list_view names_view = { columns, ARRAY_SIZE(columns), NAMES_TABLE "\t{{.Failed}}", "Name" };
-static const struct list_view grpc_names_view = { columns, ARRAY_SIZE(columns), NAMES_TABLE "\t{{.GRPCErrors}}\t{{.Failed}}",
-	                                          "Name" };
+static const struct list_view grpc_names_view = { columns, ARRAY_SIZE(columns),
+	                                          NAMES_TABLE "\t{{.GRPCErrors}}\t{{.Failed}}", "Name" };
 static const struct list_view callers_view = { columns, ARRAY_SIZE(columns),
 	                                       "table "
 	                                       "{{.Caller}}\t{{.Service}}\t{{.Requests}}\t{{.Status4xx}}\t{{.Status5xx}"

@@ -33,8 +33,8 @@
 #define DOOR_LINE_MAX 4000 /* HAProxy cuts a line after this many bytes. A pipe keeps a write of this size whole. */
 
 /* A line has one of these codes if it has no status of HTTP. */
-#define DOOR_CODE_NONE 0   /* The client has left before an answer. */
-#define DOOR_CODE_PASSED 1 /* The line is about a connection whose TLS was passed through. */
+#define DOOR_CODE_NONE 0     /* The client has left before an answer. */
+#define DOOR_CODE_PASSED 1   /* The line is about a connection whose TLS was passed through. */
 #define DOOR_CODE_NOT_HTTP 2 /* Only why gets this code, for a line that has not_http. */
 
 /* HAProxy blames one side when an answer of HTTP/1 breaks off after the status 200. */
@@ -46,9 +46,9 @@ struct door_line {
 	bool forwarded; /* The proxy has called a task, or tried to. */
 	bool answered;  /* The status comes from a task. */
 	enum door_abort abort;
-	bool not_http; /* A task has sent the proxy something that is no request, such as TLS. */
+	bool not_http;  /* A task has sent the proxy something that is no request, such as TLS. */
 	bool in_circle; /* The answer continues a circle of redirects (circles.h). The parser clears this. */
-	uint32_t ms;                  /* A forwarded request took this long to get its answer's headers, or to fail. */
+	uint32_t ms;    /* A forwarded request took this long to get its answer's headers, or to fail. */
 	char name[DOOR_HOST_MAX + 1]; /* It is empty if no route has the request's host. */
 	service_id service;           /* It is empty if the proxy has chosen no service. */
 	task_id task;                 /* This task was tried last. It is empty if none was tried. */

@@ -164,10 +164,21 @@ static bool is_outlier(const struct task_stats *t, const struct answers *others)
 	       failing_part(t) >= TIMES_WORSE * (others->errors + 1) / (others->requests + 1);
 }
 
-/* A task loses the part of its share that it fails, half at most. Each good answer brings a percent back. */
-static void adjust_share(struct door_shares *s, struct task_stats *t, const struct answers *others)
+/* Clients also give up in an overload. Unlike a hang, that makes the task's last answers slow. */
+static bool is_overloaded(const struct service *v, const struct task_stats *t)
 {
-	if (is_outlier(t, others)) {
+	const struct answers *own = &t->history;
+	double answers = own->requests - own->errors;
+	if (answers < 1 || 2 * own->abandoned <= own->errors)
+		return false;
+	return exp(own->log_ms / answers) > 2 * v->best_ms;
+}
+
+/* A task loses the part of its share that it fails, half at most. Each good answer brings a percent back. */
+static void adjust_share(struct door_shares *s, const struct service *v, struct task_stats *t,
+                         const struct answers *others)
+{
+	if (is_outlier(t, others) && !is_overloaded(v, t)) {
 		t->strikes = MIN(t->strikes + 1, STRIKES);
 		if (t->strikes == STRIKES) {
 			double kept = MAX(1 - failing_part(t), 0.5);
@@ -231,7 +242,7 @@ static void judge(struct door_shares *s, struct service *v, struct task_stats **
 			if (now - t->paused_at >= PAUSE_NS)
 				set_share(s, t, SHARE_TRIAL);
 		} else if (t->requests) {
-			adjust_share(s, t, &others);
+			adjust_share(s, v, t, &others);
 		}
 		decay(t);
 	}

@@ -164,9 +164,10 @@ static json_t *callers(int second, const char *n1, const char *n2)
 static void requests_of_callers(void **state)
 {
 	JSON_CLEAN before = callers(10, WEB "'Codes':{'200':10},'Failed':2,'GRPCErrors':{'UNAVAILABLE':2}}", "");
-	JSON_CLEAN after = callers(12, WEB "'Codes':{'200':30},'Failed':11,'GRPCErrors':{'UNAVAILABLE':6,'NOT_FOUND':2}}",
-	                           WEB "'Codes':{'503':4},'Milliseconds':28,'Within':{'10':4}},{'Caller':'','Service':'"
-	                               "api','Codes':{'200':2}}");
+	JSON_CLEAN after =
+		callers(12, WEB "'Codes':{'200':30},'Failed':11,'GRPCErrors':{'UNAVAILABLE':6,'NOT_FOUND':2}}",
+	                WEB "'Codes':{'503':4},'Milliseconds':28,'Within':{'10':4}},{'Caller':'','Service':'"
+	                    "api','Codes':{'200':2}}");
 	JSON_CLEAN rows = top_rows(before, after, true);
 	JSON_CLEAN of_names = top_name_rows(before, after);
 	(void)state;
