@@ -104,7 +104,7 @@ static SCHEMA_AS(requests_schema,
 #undef T
 
 #define T why_share
-static SCHEMA_AS(share_schema, SF(1, ID, "Task", task, 0), SF(2, U32, "Percent", percent, 0));
+static SCHEMA_AS(share_schema, SF(1, ID, "Task", task, 0), SF(2, U32, "Percent", percent, 0), SF(3, BOOL, "Slow", slow, 0));
 #undef T
 
 #define T why_record

@@ -119,10 +119,11 @@ struct why_requests {
 	int64_t error_ns;        /* This is the age of the last failure that recent_failed counts. */
 };
 
-/* One node's proxy gives a task fewer requests, because of its errors. */
+/* One node's proxy gives a task fewer requests, because of its errors or its slowness. */
 struct why_share {
 	task_id task;
-	uint32_t percent;
+	uint32_t percent; /* Its errors leave it this part of its share. */
+	bool slow;        /* It is paused, because it is slow. */
 };
 
 struct why_record {

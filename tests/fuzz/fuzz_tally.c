@@ -16,6 +16,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 	CLEAN_MAP struct map judged = { 0 };
 	map_put(&judged, "sssssssssssssssssssssssss", NULL);
 	shares_follow(&t.shares, &judged);
+	pauses_follow(&t.pauses, &judged);
 	tally_report(&t, 1, &loads);
 	tally_feed(&t, (const char *)p, n / 2, 1);
 	tally_feed(&t, (const char *)p + n / 2, n - n / 2, 2);

@@ -11,7 +11,7 @@ from collections.abc import Callable
 
 from door import Door
 from grpc_lab import PORT, TASKS, Channel, Services, host_of
-from meshlab import SLOW
+from meshlab import SLOW, wait_for
 
 GRACE_S = 3600
 
@@ -75,3 +75,26 @@ def test_a_restart_of_the_daemon_cuts_no_channel(door: Door) -> None:
     services.scale(TASKS + 1)  # the new daemons change the proxies that they have found
     assert_spread(services, channels)
     assert all(before) and [c.echo().answers for c in channels] == before
+
+
+def test_a_slow_task_is_paused_by_load(door: Door) -> None:
+    """The others answer in 100 ms, and the slow task in a second."""
+    lab, services = door.lab, Services(door.lab)
+    services.serve("api", {"mesh.http.internal": str(PORT), "mesh.balance": "least-connections"}, GRACE_S)
+    caller = services.caller(1)
+    services.settle()
+    lab.wait_in_force()
+    c = Channel(lab, caller, services.vip("api"))
+    c.wait_reaches(TASKS)
+    slow, proxy = services.tasks()[0], door.pid(1)
+
+    def weights() -> list[str]:
+        return sorted(row["weight"] for row in csv.DictReader(door.runtime(1, "show stat").splitlines())
+                      if row["# pxname"].endswith(".load.h2c") and row["svname"] != "BACKEND" and row["status"] != "MAINT")
+
+    c.start(25 / SLOW, 100, host_of(slow))
+    wait_for(lambda: weights() == ["0", "1", "1", "1"], 90, "a pause")
+    wait_for(lambda: f"api.{slow['Slot']} on n{lab.node_number(slow)} is much slower" in lab.meshctl(1, "why", "api", rc=None).stdout, 90, "why's note")
+    assert c.stop().failed == []
+    c.wait_reaches(TASKS)
+    assert door.pid(1) == proxy

@@ -292,7 +292,8 @@ static void advise_on_error(struct inquiry *q, struct finding *f, const struct s
 static void advise_on_protocol(struct inquiry *q, struct finding *f)
 {
 	struct md_internal ports;
-	finding_mend(f, "the ports of " MD_LABEL_HTTP_INTERNAL " must speak HTTP without TLS: take the others out of it");
+	finding_mend(f,
+	             "the ports of " MD_LABEL_HTTP_INTERNAL " must speak HTTP without TLS: take the others out of it");
 	if (!md_internal_parse(&q->service->spec.labels, &ports, NULL) && ports.n == 1)
 		why_update(q, f, "--label-rm " MD_LABEL_HTTP_INTERNAL);
 }
@@ -419,11 +420,28 @@ static bool assess_share(struct inquiry *q, const struct md_task *t, bool first)
 	return true;
 }
 
+/* Returns whether it has added a finding. It is a note, because the user has asked for balancing by load. */
+static bool assess_pause(struct inquiry *q, const struct md_task *t)
+{
+	uint32_t nodes = 0;
+	LIST_EACH(&q->facts->shares, const struct why_share, share)
+		if (streq(share->task.s, t->meta.id) && share->slow)
+			nodes++;
+	if (!nodes)
+		return false;
+
+	struct finding *f = why_add(q, FINDING_INFO, FOUND_EJECTED,
+	                            "%s is much slower than the others, so it gets few requests", why_task_name(q, t));
+	finding_evidence(f, "it is paused on %u node%s (" MD_LABEL_BALANCE ")", nodes, nodes == 1 ? "" : "s");
+	finding_mend(f, "its log or its node's load may say why; it gets its share again once it answers fast");
+	return true;
+}
+
 static void assess_shares(struct inquiry *q)
 {
 	size_t told = 0;
 	TASK_EACH(&q->running, t) {
-		if (assess_share(q, t, told == 0))
+		if (assess_share(q, t, told == 0) || assess_pause(q, t))
 			told++;
 		if (told == TASKS_TOLD)
 			return;

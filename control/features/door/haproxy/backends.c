@@ -84,6 +84,8 @@ uint32_t door_server_weight(const struct door_backend *b, const struct door_serv
 		return AFFINITY_WEIGHT;
 	if (b->avoids_errors)
 		return DOOR_SHARE_FULL - s->withheld;
+	if (b->by_load && s->withheld == DOOR_SHARE_FULL)
+		return 0;
 	return 1;
 }
 

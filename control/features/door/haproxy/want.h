@@ -47,7 +47,7 @@ struct door_server {
 	bool h2;     /* The server gets HTTP/2 in any backend of HTTP. */
 	int proxy_protocol; /* enum door_proxy_protocol */
 	const char *tls;    /* The words for TLS are borrowed from door_want.tls_words, or are NULL. */
-	uint32_t withheld;  /* A backend that avoids errors withholds this percentage of the server's share. */
+	uint32_t withheld;  /* This percentage of the server's share is withheld, for its errors or its slowness. */
 };
 
 /*

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Counts the requests of this node's proxy, passes them to the access log, and tells the manager the rates of autoscaled
- * services, and the proxy the shares of failing tasks. Nothing runs on a node that has no route and never had one.
+ * services, and the proxy the shares of failing and slow tasks. Nothing runs on a node that never had a route.
  */
 #include <unistd.h>
 
@@ -55,14 +55,21 @@ static void add_share(void *arg, const char *service, const char *task, uint32_t
 	map_put(arg, task, (void *)(uintptr_t)percent);
 }
 
+static void add_pause(void *arg, const char *service, const char *task)
+{
+	add_share(arg, service, task, 0);
+}
+
 static void publish_shares(struct requests *r)
 {
 	CLEAN_MAP struct map percent = { 0 };
-	if (!r->tally.shares.changed)
+	if (!r->tally.shares.changed && !r->tally.pauses.changed)
 		return;
 
 	r->tally.shares.changed = false;
+	r->tally.pauses.changed = false;
 	shares_each(&r->tally.shares, add_share, &percent);
+	pauses_each(&r->tally.pauses, add_pause, &percent);
 	NODE_PARTS_CALL(r->env->parts, lower_shares, &percent);
 }
 
@@ -287,6 +294,7 @@ static void requests_close(void *self)
 {
 	struct requests *r = self;
 	shares_follow(&r->tally.shares, &(struct map){ 0 });
+	pauses_follow(&r->tally.pauses, &(struct map){ 0 });
 	publish_shares(r);
 	access_log_close(TAKE(r->log));
 

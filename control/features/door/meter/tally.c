@@ -82,6 +82,7 @@ void tally_fini(struct tally *t)
 
 	forget_routes(t);
 	shares_fini(&t->shares);
+	pauses_fini(&t->pauses);
 	map_fini(&t->rows);
 	map_fini(&t->demands);
 	buf_fini(&t->partial);
@@ -154,11 +155,14 @@ static void mark(struct tally *t, const char *host, const service_id *service, c
 		mark_row(r, service_name);
 }
 
-/* Adds the route's targets to out, by their services' ids. They are borrowed. */
-static void add_targets(struct map *out, const struct door_route *route)
+/* Adds the route's targets to the maps, by their services' ids. They are borrowed. */
+static void add_targets(struct map *all, struct map *not_by_load, const struct door_route *route)
 {
-	LIST_EACH(&route->targets, struct door_target, to)
-		map_put(out, to->service.s, to);
+	LIST_EACH(&route->targets, struct door_target, to) {
+		map_put(all, to->service.s, to);
+		if (!route->by_load || route->affinity_s)
+			map_put(not_by_load, to->service.s, to);
+	}
 }
 
 /* No route names its callers, so their rows end with the called service, or after a long silence. */
@@ -182,6 +186,16 @@ static void follow_shares(struct tally *t, const struct map *targets)
 			map_put(&services, e->key, NULL);
 	}
 	shares_follow(&t->shares, &services);
+}
+
+/* A pause applies to all routes to a task, so each of them must balance by load. */
+static void follow_pauses(struct tally *t, const struct map *targets, const struct map *not_by_load)
+{
+	CLEAN_MAP struct map services = { 0 };
+	MAP_FOREACH(targets, e)
+		if (!map_has(not_by_load, e->key))
+			map_put(&services, e->key, NULL);
+	pauses_follow(&t->pauses, &services);
 }
 
 static void mark_hosts(struct tally *t, const struct door_route *route)
@@ -214,11 +228,12 @@ static void match_routes(struct tally *t, int64_t now)
 	t->changed = false;
 
 	CLEAN_MAP struct map targets = { 0 };
+	CLEAN_MAP struct map not_by_load = { 0 };
 	MAP_FOREACH(&t->routes, e) {
 		const struct door_route *route = e->value;
-		add_targets(&targets, route);
+		add_targets(&targets, &not_by_load, route);
 		LIST_EACH(&route->routes, const struct door_route, inner)
-			add_targets(&targets, inner);
+			add_targets(&targets, &not_by_load, inner);
 		mark_hosts(t, route);
 	}
 	if (t->routes.count)
@@ -226,6 +241,7 @@ static void match_routes(struct tally *t, int64_t now)
 	mark_callers(t, &targets, now);
 
 	follow_shares(t, &targets);
+	follow_pauses(t, &targets, &not_by_load);
 	sweep_rows(t);
 }
 
@@ -404,6 +420,7 @@ static void count_line(struct tally *t, const char *text, size_t n, int64_t now)
 
 	count_duration(r, l.ms);
 	shares_count(&t->shares, &l, now);
+	pauses_count(&t->pauses, &l, now);
 	if (!ID_EMPTY(r->service))
 		count_demand(t, r, l.ms);
 }
@@ -484,6 +501,7 @@ void tally_report(struct tally *t, int64_t now, struct wire_loads *out)
 	}
 	match_routes(t, now);
 	shares_update(&t->shares, now);
+	pauses_update(&t->pauses, now);
 
 	if (t->reported_at && now > t->reported_at)
 		report_demands(t, (double)(now - t->reported_at) / NS_PER_SEC, out);
@@ -530,15 +548,24 @@ struct explain_context {
 	struct why_record *out;
 };
 
-static void explain_share(void *arg, const char *service, const char *task, uint32_t percent)
+static void explain_task(const struct explain_context *x, const char *service, const char *task, struct why_share share)
 {
-	const struct explain_context *x = arg;
 	if (!map_has(x->asked, service) || x->out->shares.n == WHY_REQUESTS_MAX)
 		return;
 
-	struct why_share *share = LIST_ADD(&x->out->shares);
-	mesh_id_set(share->task.s, task);
-	share->percent = percent;
+	mesh_id_set(share.task.s, task);
+	*LIST_ADD(&x->out->shares) = share;
+}
+
+static void explain_share(void *arg, const char *service, const char *task, uint32_t percent)
+{
+	explain_task(arg, service, task, (struct why_share){ .percent = percent });
+}
+
+/* The share is given as full, so that an older manager does not take the pause for errors. */
+static void explain_pause(void *arg, const char *service, const char *task)
+{
+	explain_task(arg, service, task, (struct why_share){ .percent = DOOR_SHARE_FULL, .slow = true });
 }
 
 static void explain_if_asked(const struct explain_context *x, const struct row *r, int64_t now)
@@ -563,6 +590,7 @@ void tally_explain(const struct tally *t, const struct str_list *services, int64
 			explain_if_asked(&x, e->value, now);
 
 	shares_each(&t->shares, explain_share, &x);
+	pauses_each(&t->pauses, explain_pause, &x);
 }
 
 static const char *code_text(uint32_t code, char text[NUMBER_TEXT_MAX])

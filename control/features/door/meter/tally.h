@@ -9,6 +9,7 @@
 #include "base/core/buf.h"
 #include "base/core/map.h"
 #include "control/features/door/meter/circles.h"
+#include "control/features/door/meter/pauses.h"
 #include "control/features/door/meter/shares.h"
 #include "control/model/json.h"
 #include "control/model/wire/wire.h"
@@ -24,6 +25,7 @@ struct tally {
 	struct map routes;
 	struct map demands; /* This maps a service id to its rates. */
 	struct door_shares shares;
+	struct door_pauses pauses;
 	struct buf partial;  /* This holds a line whose end has not come yet. */
 	struct buf access;   /* This holds lines for the access log until the owner takes them. */
 	bool whole;          /* `routes` has all routes of the cluster. */
@@ -40,11 +42,11 @@ void tally_feed(struct tally *t, const char *p, size_t n, int64_t now);
 /*
  * Appends the rates of the services that have had requests lately, and a last rate of 0 for those
  * whose requests have ended. The first call only begins the measurement. Forgets the rows of routes that are gone,
- * and of callers that have been silent for an hour. Updates the shares. The owner calls it about once a second.
+ * and of callers that have been silent for an hour. Updates the shares and pauses. The owner calls it about once a second.
  */
 void tally_report(struct tally *t, int64_t now, struct wire_loads *out);
 /*
- * Adds how the last requests of these services have ended, and their tasks' lowered shares.
+ * Adds how the last requests of these services have ended, and their tasks' lowered shares and pauses.
  * If there is no room for all names, those that fail come first.
  */
 void tally_explain(const struct tally *t, const struct str_list *services, int64_t now, struct why_record *out);

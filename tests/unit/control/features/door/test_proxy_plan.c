@@ -2,6 +2,7 @@
 /* From the door's state to HAProxy's map and commands. tests/netns/test_proxy.py has what HAProxy makes of them. */
 #include <stdio.h>
 
+#include "control/features/door/haproxy/backends.h"
 #include "control/features/door/haproxy/layout.h"
 #include "control/features/door/haproxy/checks.h"
 #include "control/features/door/haproxy/plan.h"
@@ -376,6 +377,16 @@ static void weights_follow_the_shares_without_a_reload(void **unused)
 	assert_non_null(strstr(planned(NULL), SET(2, "weight 100")));
 }
 
+static void a_pause_takes_the_weight_of_a_server_by_load(void **unused)
+{
+	const struct door_backend by_load = { .by_load = true };
+	const struct door_server paused = { .withheld = DOOR_SHARE_FULL };
+	(void)unused;
+	assert_int_equal(door_server_weight(&by_load, &paused), 0);
+	assert_int_equal(door_server_weight(&by_load, &(struct door_server){ 0 }), 1);
+	assert_int_equal(door_server_weight(&(struct door_backend){ 0 }, &paused), 1);
+}
+
 static void a_new_service_or_many_retired_servers_take_a_reload(void **unused)
 {
 	(void)unused;
@@ -460,6 +471,7 @@ int main(void)
 		TEST(servers_come_before_others_go),
 		TEST(a_new_task_borrows_a_slot_that_no_other_has_had),
 		TEST(weights_follow_the_shares_without_a_reload),
+		TEST(a_pause_takes_the_weight_of_a_server_by_load),
 		TEST(a_new_service_or_many_retired_servers_take_a_reload),
 		TEST(a_few_bans_change_one_by_one),
 		TEST(only_idle_connections_of_retired_servers_are_closed),

@@ -498,6 +498,42 @@ static void a_call_that_is_not_http_fails(void **state)
 	assert_int_equal(after_rounds("400 -1 -1 -1 0 shop.test " SHOP "/-!PR/-\n", 1).failures, 0);
 }
 
+/* Returns whether why hears of a pause after ten seconds in which the task BAD is slow. */
+static bool is_paused_soon(struct tally *t, int64_t from_s)
+{
+	static const char second[] = CALL("@web", GOOD, "-") CALL("@web", GOOD, "-")
+		OF_BAD("200 0 0 90 90", "@web", "--/-") OF_BAD("200 0 0 90 90", "@web", "--/-");
+	CLEAN_STRS struct str_list services = { 0 };
+	SCH_LOCAL(wire_loads, l);
+	SCH_LOCAL(why_record, r);
+	strs_add(&services, SHOP);
+
+	for (int64_t s = from_s; s < from_s + 10; s++) {
+		tally_feed(t, second, strlen(second), s * NS_PER_SEC);
+		tally_report(t, s * NS_PER_SEC, &l);
+	}
+	tally_explain(t, &services, (from_s + 10) * NS_PER_SEC, &r);
+	return r.shares.n == 1 && r.shares.v[0].slow && streq(r.shares.v[0].task.s, BAD);
+}
+
+static void a_slow_task_is_paused_only_by_load(void **state)
+{
+	struct tally t = { 0 };
+	(void)state;
+	internal(&t, false, true);
+	struct door_route *outer = map_get(&t.routes, DOOR_CALLER SHOP);
+	assert_false(is_paused_soon(&t, 10));
+
+	outer->routes.v[0].by_load = true;
+	t.changed = true;
+	assert_true(is_paused_soon(&t, 20));
+
+	outer->routes.v[0].affinity_s = 60;
+	t.changed = true;
+	assert_false(is_paused_soon(&t, 30));
+	tally_fini(&t);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -509,6 +545,7 @@ int main(void)
 		cmocka_unit_test(failed_has_one_meaning),
 		cmocka_unit_test(an_error_before_any_task_is_a_failure),
 		cmocka_unit_test(a_call_that_is_not_http_fails),
+		cmocka_unit_test(a_slow_task_is_paused_only_by_load),
 		cmocka_unit_test(access_lines),
 		cmocka_unit_test(counts_wherever_a_read_ends),
 		cmocka_unit_test(metrics),
