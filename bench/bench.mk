@@ -122,6 +122,12 @@ bench-inner: deps vm-deps ## gRPC between tasks beside the plain virtual IP, sid
 run-bench-inner: all images
 	$(Q)MESH_BUILD=$(B) TRAEFIK=$(TRAEFIK) /usr/bin/python3 -B bench/inner.py
 
+.PHONY: bench-uneven
+bench-uneven: deps ## requests by load to slow tasks and untidy programs, beside round robin and another build (OTHER=path/to/build)
+	$(THEN) run-bench-uneven
+run-bench-uneven: all images
+	$(Q)MESH_BUILD=$(B) /usr/bin/python3 -B bench/uneven.py
+
 .PHONY: bench-postgres
 bench-postgres: deps ## from Patroni's promotion to the first write, beside HAProxy's check; the pauses of an update (ROUNDS=20)
 	$(Q)tests/deps.sh only postgresql patroni python3-etcd etcd-server etcd-client

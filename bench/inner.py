@@ -340,7 +340,7 @@ def summary(figures: Json, connections: Json) -> None:
     print(f"\n| what, for {'; '.join(PLANES)} | {' | '.join(names)} | aim |\n|---|---|---|---|---|---|")
     row("CPU time of a call, in us", "cpu_us", lambda cpu, name: f"{statistics.median(cpu[name]['all']):.0f}")
     row("what the path adds, in us", "cpu_us", lambda cpu, name: f"{statistics.median(added(cpu, name, 'all')):.0f}", of=(OURS, SIDECARS, HOP))
-    row("what meshd adds, of that", "cpu_us", median_ratio("all"), "0.5 of the sidecars', 0.4 of Traefik's", (SIDECARS, HOP))
+    row("what meshd adds, of that", "cpu_us", median_ratio("all"), of=(SIDECARS, HOP))
     row("the same in the proxies' own processes", "cpu_us", median_ratio("proxies"), of=(SIDECARS, HOP))
     row("calls of one channel: the busiest of four tasks, over its share", "spread", lambda calls, name: over_share(calls[name]), "2 %")
     row("one task is ten times slower: p99 by load, of round robin's", "slow",
