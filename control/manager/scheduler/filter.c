@@ -344,7 +344,7 @@ static void phrase(enum sched_filter f, size_t n, char out[96])
 		[SCHED_POLICY] = "mesh.allow.* and mesh.default not enforced on",
 		[SCHED_DEVICES] = "meshd is too old for devices on",
 		[SCHED_SHIPPED] = "meshd is too old for the files of a release on",
-		[SCHED_NETWORKING] = "meshd is too old for the network settings on",
+		[SCHED_NETWORKING] = "meshd is too old for the networks or labels on",
 		[SCHED_LAN] = "network not available on",
 		[SCHED_ADDRESSES] = "no free address on",
 		[SCHED_PLUGIN] = "missing plugin on",
