@@ -66,6 +66,12 @@ def member_address(lab: Lab) -> str:
     return str(attached[0]["NetworksAttachments"][0]["Addresses"][0])
 
 
+def webhooks(lab: Lab) -> dict[str, object]:
+    """The queue is left out, because its notices are given up after a day."""
+    n = lab.get(1, "/_mesh/notify")
+    return {"URL": n["URL"], "AliveURL": n["AliveURL"], "Taken": n["Status"]["Taken"]}
+
+
 def same(want, have):
     """Fields may have come, none may be gone."""
     if isinstance(want, dict):
@@ -111,6 +117,8 @@ def test_a_state_of_each_level_opens(fresh_lab):
         have = kept(lab)
         if "member" in want:
             have["member"] = member_address(lab)
+        if "notify" in want:
+            have["notify"] = webhooks(lab)
         for kind, objects in want.items():
             assert same(objects, have[kind]), (archive, kind, objects, have[kind])
         lab.meshctl(1, "config", "create", "new", "-", stdin="it can be changed")
@@ -232,6 +240,11 @@ def make(level):
             wait_for(lambda: FOLDER in ctl("volume", "ls").stdout, 30, "the folder to be listed")
             ctl("service", "scale", "in-folder=0")
             wait_for(lambda: not lab.tasks("in-folder"), 30, "the task of in-folder to be gone")
+        if level >= 20:
+            ctl("service", "create", "-d", "--name", "limited", "--mode", "replicated-job", "--label", "mesh.cron=0 3 1 1 *", "--label", "mesh.job.timeout=2h", IMAGE)
+            ctl("swarm", "update", "--notify", "http://127.0.0.1:9/hook", "--notify-alive", "http://127.0.0.1:9/ping")
+            ctl("swarm", "notify", "--test", rc=1)
+            more["notify"] = webhooks(lab)
         with open(f"{STATE}/level-{level}.json", "w") as f:
             json.dump({**kept(lab), **more}, f, indent=1, sort_keys=True)
             f.write("\n")
