@@ -69,7 +69,10 @@ function totals() {
 		load('Memory', sum('Memory'), sum('MemoryTotal'), `of ${memory(sum('MemoryTotal'))}`));
 }
 
-/** The page that has the whole finding. @param {import('../core/types.js').Finding} found */
+/**
+ * Returns the address of the page that has the whole finding.
+ * @param {import('../core/types.js').Finding} found
+ */
 const pageOf = ({ Kind, Name }) => address(Name ? [`${Kind}s`, Name] : ['doctor']);
 
 function problems() {
