@@ -14,7 +14,7 @@
 
 /*
  * The arguments of the call are "task=ID", "names" (which includes the outcomes), "watch", "requests=SERVICE_ID", "faults" (for the
- * node's own) and "nologs".
+ * node's own) and "brief" (no logs, queues or open connections).
  */
 #define WHY_CALL "why"
 #define WHY_WATCH_MS 1200 /* A client repeats a lost SYN after one second. */

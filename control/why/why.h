@@ -31,7 +31,7 @@ struct why_subject {
 	char *name, *id;
 	struct str_list services; /* For a service, its own id comes before those of its split. */
 	bool only_services;       /* The answer leaves out the faults of nodes and the checks of features. */
-	bool without_logs;        /* No finding may quote what a program has written. */
+	bool brief;               /* The nodes read no logs, so no finding quotes one, and they skip what is costly. */
 };
 
 /*

@@ -76,8 +76,8 @@ def test_a_healthy_cluster_says_nothing_and_a_dead_machine_is_one_notice(fresh_l
         l.meshctl(1, "swarm", "update", "--notify", hook.url)
         for name in "a", "b", "c", "d", "e":
             l.create("--name", name, *on_node(3), IMAGE)
-        l.create("--name", "web", "--replicas", "3", "-p", "8080:80", "--update-delay", "25s", "--update-order", "start-first", IMAGE, n=3)
-        l.meshctl(1, "service", "create", "-d", "--name", "rare", "-p", "8081:80", "--label", "mesh.autoscale=0-1", "--label", "mesh.autoscale.idle=5s", IMAGE)
+        l.create("--name", "web", "--replicas", "3", "-p", "8080:8000", "--update-delay", "25s", "--update-order", "start-first", IMAGE, n=3)
+        l.meshctl(1, "service", "create", "-d", "--name", "rare", "-p", "8081:8000", "--label", "mesh.autoscale=0-1", "--label", "mesh.autoscale.idle=5s", IMAGE)
         l.meshctl(1, "service", "update", "--force", "web", timeout=200)
         l.meshctl(1, "service", "scale", "web=6", timeout=100)
         l.meshctl(1, "service", "update", "--force", "--update-delay", "5s", "web", timeout=200)

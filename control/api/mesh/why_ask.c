@@ -15,7 +15,7 @@ struct why_ask {
 	struct map tasks;   /* why_choose_tasks */
 	struct map awaited; /* ids of the nodes whose answers are needed and missing */
 	struct why_facts facts;
-	bool asked_callees, without_logs;
+	bool asked_callees, brief;
 	why_asked done;
 	void *arg;
 };
@@ -42,7 +42,7 @@ static void finish(uv_timer_t *timer)
 		free(map_put(&w->facts.errors, e->key, xstrdup("no answer in time")));
 	if (s && !w->awaited.count && !w->asked_callees && ask_callees(w, s))
 		return;
-	if (w->without_logs)
+	if (w->brief)
 		why_facts_hide_logs(&w->facts); /* An older node has sent them. */
 	w->done(w->arg, s && store_cluster(s) ? s : NULL, &w->facts);
 	uv_close((uv_handle_t *)timer, on_closed);
@@ -110,8 +110,8 @@ static bool ask_callees(struct why_ask *w, const struct store *s)
 	if (!args.n)
 		return false;
 
-	if (w->without_logs)
-		strs_add(&args, "nologs");
+	if (w->brief)
+		strs_add(&args, "brief");
 	w->ask = w->api->ops->ask(w->api->arg, &(struct rpc_question){ WHY_CALL, args, ASK_MS }, &ops, w);
 	return true;
 }
@@ -138,7 +138,7 @@ void why_ask_start(struct api *a, const struct store *s, const struct why_subjec
 {
 	CLEAN_STRS struct str_list args = { 0 };
 	struct why_ask *w = XNEW(struct why_ask);
-	*w = (struct why_ask){ .api = a, .without_logs = subject->without_logs, .done = done, .arg = arg };
+	*w = (struct why_ask){ .api = a, .brief = subject->brief, .done = done, .arg = arg };
 	why_choose_tasks(s, subject, clock_wall_ns(), &w->tasks);
 	MAP_FOREACH(&w->tasks, e) {
 		tell_node(&args, e->value, "task=", e->key);
@@ -150,8 +150,8 @@ void why_ask_start(struct api *a, const struct store *s, const struct why_subjec
 		strs_add(&args, "watch");
 	if (asks_faults)
 		strs_add(&args, "faults");
-	if (subject->without_logs)
-		strs_add(&args, "nologs");
+	if (subject->brief)
+		strs_add(&args, "brief");
 	if (watch || (asks_faults && subject->kind == WHY_CLUSTER))
 		STORE_EACH(s, STORE_NODE, struct md_node, n)
 			await_node(w, s, n->meta.id, &args);

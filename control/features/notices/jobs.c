@@ -64,7 +64,7 @@ static void start_round(struct runner *r)
 	w->round = XNEW(struct round);
 	w->round->runner = r;
 	why_subject_all(r->env->store, &w->round->subject);
-	w->round->subject.without_logs = true;
+	w->round->subject.brief = true;
 	why_ask_start(api, r->env->store, &w->round->subject, false, on_facts, w->round);
 }
 

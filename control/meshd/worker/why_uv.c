@@ -35,7 +35,7 @@ struct why_probe {
 	struct why_record own;
 	struct str_list services; /* whose requests are asked for */
 	struct map anonymous;     /* name of a running task's anonymous volume -> its struct seen */
-	bool names, watches, faults, without_logs;
+	bool names, watches, faults, brief;
 	int watcher;                /* of drops; negative: none */
 	unsigned pending;           /* logs, the work on threads, the search, and the timer */
 	struct rule_search *search; /* NULL: none runs */
@@ -240,6 +240,10 @@ static void on_work(struct work *w)
 				                     xstrdup(ip_addr_format(&all.data[k].addr, text)), all.data[k].port,
 				                     all.data[k].v6only };
 		vec_fini(&all);
+
+		/* The kernel searches the connections of the whole machine for those of one task. */
+		if (l->brief)
+			continue;
 		read_queues(s);
 		read_clients(s);
 	}
@@ -383,7 +387,7 @@ static void add_task(struct why_probe *l, const char *id)
 	for (size_t i = 0; c.pid && i < c.task->status.anonymous.n; i++)
 		map_put(&l->anonymous, c.task->status.anonymous.v[i].value, s);
 	vec_push(&l->tasks, s);
-	if (l->without_logs)
+	if (l->brief)
 		return;
 
 	l->pending++;
@@ -404,7 +408,7 @@ void why_serve(struct rpc_call *call)
 		                 .names = strs_has(args, "names"),
 		                 .watches = strs_has(args, "watch"),
 		                 .faults = strs_has(args, "faults"),
-		                 .without_logs = strs_has(args, "nologs") };
+		                 .brief = strs_has(args, "brief") };
 	for (size_t i = 0; i < args->n; i++)
 		if (starts_with(args->v[i], "task="))
 			add_task(l, args->v[i] + 5);
