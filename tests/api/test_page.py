@@ -583,6 +583,19 @@ def test_a_failed_build_shows_its_log(s: Scene, tmp_path: Path) -> None:
     assert s.lab.get(1, "/_mesh/follows") == []
 
 
+def test_the_overview_has_the_findings_of_the_cluster_and_their_age(s: Scene) -> None:
+    s.lab.meshctl(1, "service", "create", "-d", "--name", "invoices", "--mode", "replicated-job", "--restart-condition", "none", IMAGE, "false")
+    wait_for(lambda: "starts no other task" in s.lab.meshctl(1, "why", "invoices", rc=None).stdout, 30, "the job to fail", every=0.5)
+    s.lab.meshctl(1, "swarm", "update", "--notify", "http://127.0.0.1:1/")
+    wait_for(lambda: s.lab.get(1, "/_mesh/notify")["Status"]["Error"], 30, "the first post")
+    s.page.go("#/")
+    s.page.reload()
+    s.page.sees("a notice was not posted", ".problems")
+    s.page.sees("began", ".problems .since")
+    s.lab.meshctl(1, "swarm", "update", "--notify", "off")
+    s.lab.meshctl(1, "service", "rm", "invoices")
+
+
 def test_a_lost_leader_is_a_notice_and_a_lost_node_can_be_removed(s: Scene) -> None:
     page = s.page
     page.go("#/")
