@@ -114,7 +114,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 	door_sessions_finished((const char *)p, n);
 	door_checks_parse(&want, (const char *)p, n, on_passed, NULL);
 	map_put(&want.clients, "=client/closed/", NULL);
-	door_plan_forbidden(&want, &have, (const char *)p, n, &plan);
+	door_plan_forbidden(&want, &have, (const char *)p, n, &plan, &plan);
+	door_plan_passed_on(&want, (const char *)p, n, &plan);
 	check_commands(&plan);
 
 	door_plan_fini(&plan);

@@ -207,3 +207,14 @@ def test_a_policy_ends_the_streams_of_an_old_process(network: Network, tmp_path:
 
         t.caller("stream.1").kill()
         wait_for(lambda: all(old.poll() is not None for old in t.proxy.processes[:-1]), what="the old processes to end")
+
+
+def test_a_policy_knows_the_caller_of_a_stream_that_an_old_process_has_passed_on(network: Network, tmp_path: Path) -> None:
+    with started(network, tmp_path, "http1", "label") as t:
+        t.call("quick.1")
+        assert t.status("quick.1") == "OK"
+        t.reload()
+        t.begin("stream.1")
+        assert "src=127.0.0.1:" in t.proxy.runtime("show sess")
+        t.forbid("label")
+        assert t.task_learns("stream.1") == LEARNS

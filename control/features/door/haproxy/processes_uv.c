@@ -19,7 +19,7 @@ struct door_process {
 	uint64_t poll_ms;
 
 	struct door_runtime *runtime;
-	struct door_plan questions, closings; /* The questions are empty between two polls. */
+	struct door_plan questions, details, closings; /* The questions are empty between two polls. */
 	struct door_have have;
 	bool enforce;  /* The process may have requests that a policy forbids. */
 	bool finished; /* The process has been replaced, and has no client left. */
@@ -35,6 +35,7 @@ static void on_closed(uv_handle_t *h)
 static void forget_answers(struct door_process *p)
 {
 	door_plan_fini(&p->questions);
+	door_plan_fini(&p->details);
 	door_plan_fini(&p->closings);
 	door_have_fini(&p->have);
 }
@@ -89,17 +90,34 @@ static void on_answer(void *arg, size_t index, const char *text, size_t n)
 		p->finished = door_sessions_finished(text, n);
 	else if (index == ASK_MARKS)
 		door_have_parse(&p->have, DOOR_ASK_MARKS, text, n);
-	else if (door_plan_forbidden(p->owner->want, &p->have, text, n, &p->closings))
+	else if (door_plan_forbidden(p->owner->want, &p->have, text, n, &p->closings, &p->details))
 		p->enforce = true;
 }
 
-static void on_answered(void *arg, const struct mesh_err *err, const struct door_command *refused)
+static void on_detailed(void *arg, const struct mesh_err *err, const struct door_command *refused)
 {
 	struct door_process *p = arg;
 	if (err || !p->closings.commands.len)
 		on_polled(p, err, refused);
 	else
 		door_runtime_run(p->runtime, &p->closings, (struct door_runtime_calls){ .done = on_polled });
+}
+
+static void on_detail(void *arg, size_t index, const char *text, size_t n)
+{
+	struct door_process *p = arg;
+	(void)index;
+	door_plan_passed_on(p->owner->want, text, n, &p->closings);
+}
+
+static void on_answered(void *arg, const struct mesh_err *err, const struct door_command *refused)
+{
+	struct door_process *p = arg;
+	const struct door_runtime_calls calls = { .answer = on_detail, .done = on_detailed };
+	if (err || !p->details.commands.len)
+		on_detailed(p, err, refused);
+	else
+		door_runtime_run(p->runtime, &p->details, calls);
 }
 
 static void on_timer(uv_timer_t *t)

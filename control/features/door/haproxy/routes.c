@@ -819,3 +819,19 @@ bool door_routes_accept(const struct door_want *w, const char *backend, const st
 	}
 	return true;
 }
+
+char *door_routes_internal_backend(const struct door_want *w, const struct ip_addr *vip, unsigned long port)
+{
+	char ip[IP_ADDR_TEXT_MAX];
+	CLEAN_FREE char *key = xasprintf("=internal/%s/%lu/ ", ip_addr_format(vip, ip), port);
+	struct rd rest = rd_of(w->routes.text.data, w->routes.text.len);
+	struct rd line;
+
+	/* The value ends with the stem of the backend's name. */
+	while (door_next_line(&rest, &line)) {
+		CLEAN_FREE char *text = xstrndup((const char *)line.p, rd_left(&line));
+		if (starts_with(text, key))
+			return xasprintf("%s.http", strrchr(text, '|') + 1);
+	}
+	return NULL;
+}

@@ -49,3 +49,5 @@
 void door_routes_plan(struct door_want *w, const struct door_state *s, const struct door_node *node);
 /* Does the policy of a backend's service accept the client? */
 bool door_routes_accept(const struct door_want *w, const char *backend, const struct ip_addr *client);
+/* Returns the backend for calls to that port of a virtual IP, or NULL if it has none. The caller frees the name. */
+char *door_routes_internal_backend(const struct door_want *w, const struct ip_addr *vip, unsigned long port);

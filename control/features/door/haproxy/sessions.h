@@ -14,8 +14,10 @@ bool door_sessions_finished(const char *answer, size_t n);
 /*
  * Plans to end the requests and streams of clients that a policy no longer accepts, from the answer to
  * DOOR_ASK_SESSIONS. h needs only its marks. Returns true if some are too young to be ended safely, so that the
- * question must be asked again.
+ * question must be asked again. details gets a question about each call of a task that the process has passed on.
  */
 #define DOOR_ASK_SESSIONS "show sess"
 bool door_plan_forbidden(const struct door_want *w, const struct door_have *h, const char *answer, size_t n,
-                         struct door_plan *out);
+                         struct door_plan *out, struct door_plan *details);
+/* Plans to end such a call if a policy forbids it, from the answer to that question. */
+void door_plan_passed_on(const struct door_want *w, const char *answer, size_t n, struct door_plan *out);

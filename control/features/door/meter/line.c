@@ -122,6 +122,13 @@ static bool is_unreadable(struct word service)
 	return state.n >= 2 && !memcmp(state.p, "PR", 2);
 }
 
+/* The termination state K says that the daemon has ended the request, which it does for a policy. */
+static bool was_forbidden(struct word service)
+{
+	struct word state = word_after(service, '!');
+	return state.n && *state.p == 'K';
+}
+
 static void set_timing(struct door_line *out, const int64_t numbers[NUMBERS])
 {
 	out->forwarded = numbers[QUEUE_MS] >= 0;
@@ -152,6 +159,9 @@ bool door_line_parse(const char *text, size_t n, struct door_line *out)
 	out->more = p;
 	out->more_len = (size_t)(end - p);
 	set_timing(out, numbers);
+	/* HAProxy 3.0 writes 500 for it, whatever the task has answered. */
+	if (out->code == 500 && was_forbidden(service))
+		out->code = out->answered ? 200 : 403;
 
 	memcpy(out->name, name.p, name.n);
 	out->name[name.n] = '\0';

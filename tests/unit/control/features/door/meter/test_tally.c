@@ -422,6 +422,7 @@ static void a_success_is_whole_and_hides_no_failure(void **state)
 		{ "200 0 0 1 1 shop.test " SHOP ".h2c/" GOOD "!SD/-\n", GOOD },
 		{ ENDED("200", "CD"), GOOD },
 		{ ENDED("101", "SD"), GOOD },
+		{ ENDED("500", "KD"), GOOD },
 		{ ENDED("500", "--") ENDED("500", "--") ENDED("200", "--"), GOOD, 0, 20, 10 },
 		{ ENDED("200", "--") ENDED("404", "--") ENDED("404", "--"), GOOD, 2 },
 	};
