@@ -211,9 +211,16 @@ static bool has_error_status(const struct why_requests *r)
 	return r->code >= 400 || r->grpc;
 }
 
-static void advise_without_error(struct finding *f, const struct why_requests *r)
+static void advise_without_error(struct inquiry *q, struct finding *f, const struct why_requests *r)
 {
-	if (!r->code)
+	/* A client may leave while the proxy still tries its handshakes. */
+	bool tls = smap_get(&q->service->spec.labels, MD_LABEL_HTTP DOOR_BACKEND_TLS);
+
+	if (!r->code && tls && !r->served_ns)
+		finding_mend(f,
+		             "the proxy may get no TLS connection: check the labels " MD_LABEL_HTTP DOOR_BACKEND_TLS
+		             "*. Otherwise the program closes the connection, or takes longer than its clients wait");
+	else if (!r->code)
 		finding_mend(
 			f,
 			"the program closes the connection, does not speak HTTP on that port, or takes longer than its "
@@ -308,7 +315,7 @@ static void advise(struct inquiry *q, struct finding *f, const struct streak *s,
 	if (has_error_status(s->last))
 		advise_on_error(q, f, s, callees);
 	else
-		advise_without_error(f, s->last);
+		advise_without_error(q, f, s->last);
 
 	finding_command(f, "meshctl service logs --tail 100 %s", q->name);
 	for (size_t i = 0; i < callees->n; i++)
