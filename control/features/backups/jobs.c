@@ -153,7 +153,8 @@ static void posts(struct runner *r, struct posts *out)
 	CLEAN_BUF struct buf json = { 0 };
 	int64_t at = backup_notice(b, r->now, &json);
 	if (at)
-		notice_post(r->env->store, b->notify, buf_str(&json), &(struct post){ .id = (char[]){ MD_BACKUP_ID }, .at = at }, out);
+		notice_post(r->env->store, b->notify, buf_str(&json),
+		            &(struct post){ .id = (char[]){ MD_BACKUP_ID }, .at = at }, out);
 }
 
 static bool posted(struct runner *r, struct store_tx *tx, const struct post *p, const char *error, bool last)

@@ -79,8 +79,9 @@ static int add_test(struct req *r, struct store_tx *tx, struct mesh_err *err)
 	test.state = MD_NOTICE_TEST;
 	test.subject = xstrdup("cluster");
 	test.cause = xstrdup("test");
-	test.text = xstrdup("The leader reaches this webhook. It posts here what has been wrong for a minute, and again "
-	                    "when that is over.");
+	test.text =
+		xstrdup("The leader reaches this webhook. It posts here what has been wrong for a minute, and again "
+	                "when that is over.");
 	*number = notices_add(tx, &test);
 	if (!*number)
 		return mesh_fail(err, MESH_E_CONFLICT, "the cluster has no webhook: meshctl swarm update --notify URL");

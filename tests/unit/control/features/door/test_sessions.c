@@ -35,7 +35,7 @@ static void the_old_process_is_asked_for_the_caller(void **state)
 	static const char sessions[] =
 		"0x11: proto=tcpv4 src=127.0.0.1:50000 fe=internal be=api.http srv=t ts=00 epoch=0 age=3s calls=3\n"
 		"0x22: proto=tcpv4 src=10.0.1.5:40000 fe=internal be=internal.http srv=next ts=00 epoch=0 age=3s "
-	        "calls=3\n"
+		"calls=3\n"
 		"0x33: proto=tcpv4 src=10.0.1.6:40000 fe=internal be=api.http srv=t ts=00 epoch=0 age=3s calls=3\n";
 	struct door_plan closings = { 0 };
 	struct door_plan details = { 0 };
