@@ -15,7 +15,7 @@
 
 #include <linux/types.h>
 
-#define ABI_LAYOUT 27
+#define ABI_LAYOUT 28
 
 struct abi_addr {
 	__be32 w[4];
@@ -134,8 +134,8 @@ struct abi_config {
 _Static_assert(sizeof(struct abi_config) == 76, "config");
 
 /*
- * The tables that programs fill, in the order of the per-CPU counters in map "inserted". All but "flows" are LRU tables
- * that grow. "udp_NAME" has the entries of NAME that are about UDP, so that neither protocol evicts the other's.
+ * The tables that programs fill, in the order of the per-CPU counters in map "inserted". All grow, and all but "flows" are
+ * LRU tables. "udp_NAME" has the entries of NAME that are about UDP, so that neither protocol evicts the other's.
  */
 #define ABI_TABLES(X)                                                                                                  \
 	X(FLOWS, flows, struct abi_flow_key, struct abi_flow)                                                          \
@@ -143,15 +143,15 @@ _Static_assert(sizeof(struct abi_config) == 76, "config");
 	X(VIP_FLOWS, vip_flows, struct abi_flow_key, struct abi_flow)                                                  \
 	X(CHOICES, choices, struct abi_choice_key, struct abi_choice)                                                  \
 	X(SYN_CHOICES, syn_choices, struct abi_choice_key, struct abi_choice)                                          \
-	X(FRAGMENTS, fragments, struct abi_fragment_key, struct abi_fragment)                                          \
 	X(AFFINITY, affinity, struct abi_affinity_key, struct abi_affinity)                                            \
-	X(ADMITTED, admitted, struct abi_choice_key, struct abi_admitted)                                              \
-	X(SOCKS, socks, struct abi_sock_key, struct abi_sock)                                                          \
 	X(TALKS, talks, struct abi_flow_key, struct abi_talk)                                                          \
 	X(UDP_FLOWS, udp_flows, struct abi_flow_key, struct abi_flow)                                                  \
 	X(UDP_VIP_FLOWS, udp_vip_flows, struct abi_flow_key, struct abi_flow)                                          \
 	X(UDP_CHOICES, udp_choices, struct abi_choice_key, struct abi_choice)                                          \
-	X(UDP_SOCKS, udp_socks, struct abi_sock_key, struct abi_sock)
+	X(UDP_SOCKS, udp_socks, struct abi_sock_key, struct abi_sock)                                                  \
+	X(FRAGMENTS, fragments, struct abi_fragment_key, struct abi_fragment)                                          \
+	X(ADMITTED, admitted, struct abi_choice_key, struct abi_admitted)                                              \
+	X(SOCKS, socks, struct abi_sock_key, struct abi_sock)
 
 enum abi_table {
 #define X(id, map, key, value) TABLE_##id,
@@ -160,10 +160,33 @@ enum abi_table {
 		TABLE_MAX
 };
 
-/* "NAME_ref": ARRAY_OF_MAPS, for a table that grows: the table in use, and the one that is being copied into it. */
-enum abi_ref { ABI_REF_NOW, ABI_REF_BEFORE, ABI_REF_MAX };
 /*
- * "growth_steps": ARRAY by enum abi_table. After so many new entries a CPU writes to "growth_ring" (RINGBUF), which wakes
+ * A service has a share of each LRU table before this one. Its further entries go to the table's overflow, which follows all
+ * tables in the counters. The later tables need none: their entries last for a moment, or no packet depends on them.
+ */
+#define TABLE_UNSHARED TABLE_FRAGMENTS
+#define ABI_OVERFLOW(table) ((table) + TABLE_MAX)
+#define ABI_ALL_TABLES ABI_OVERFLOW(TABLE_UNSHARED)
+
+/* What a service has in the tables. The programs count, and the daemon corrects the first two. */
+struct abi_use {
+	__s32 flows;
+	__s32 unanswered;           /* of those, with FLOW_UNANSWERED */
+	__u32 made[TABLE_UNSHARED]; /* the number of a period of time << 24 | its entries in that period */
+	__u32 pad;
+};
+/* Tasks that are no backends count in abi_runtime.task_use, by the last byte of their address. */
+#define ABI_TASK_USES 256
+/* A service with less than this part of a full "flows" still gets new connections. */
+#define ABI_RESERVE_PART 16
+
+/*
+ * "NAME_ref": ARRAY_OF_MAPS, for a table that grows: the table in use, the one that is being copied into it, and the same
+ * two of its overflow.
+ */
+enum abi_ref { ABI_REF_NOW, ABI_REF_BEFORE, ABI_REF_OVERFLOW, ABI_REF_OVERFLOW_BEFORE, ABI_REF_MAX };
+/*
+ * "growth_steps": ARRAY by table. After so many new entries a CPU writes to "growth_ring" (RINGBUF), which wakes
  * the daemon. A power of two from ABI_GROWTH_STEP_MIN; 0: never.
  */
 #define ABI_GROWTH_STEP_MIN 64
@@ -219,14 +242,19 @@ struct abi_runtime {
 	__u64 bans;              /* nonzero: "bans" has entries */
 	__u64 bridges;           /* with firewall: bit (ifindex % 64) of each bridge */
 	__u64 sent_from; /* kernel: bit (port % 64) of the published ports that tasks sent from, see bpf/published/senders.h */
-	__u32 ipsec;      /* nonzero: the machine has IPsec policies, so the stack sends the answers to clients */
-	__u32 flows_full; /* kernel: "flows" had no room when it was last tried */
-	__u64 bare;       /* ABI_BARE_BIT of each entry of "bare_links" */
+	__u32 ipsec; /* nonzero: the machine has IPsec policies, so the stack sends the answers to clients */
+	__u32 pad;
+	__u64 bare;                        /* ABI_BARE_BIT of each entry of "bare_links" */
 	__u32 shortcuts_out, shortcuts_in; /* nonzero: this node sends by TCP shortcuts; it accepts offers of them */
 	__u64 names[ABI_NAMES];            /* secret random numbers, set once: see bpf/maps/names6.h */
-	__u64 removed[TABLE_MAX];          /* kernel and userspace: entries deleted from the LRU tables */
+	__u32 shares[TABLE_UNSHARED]; /* entries that a service may make in one period; 0: the table has no overflow */
+	__u32 flows_size;             /* what "flows" can hold now */
+	__u32 flows_limit; /* with so many entries, it takes handshakes only of services within their reserve */
+	__s32 flows_used;
+	__u64 removed[ABI_ALL_TABLES]; /* kernel and userspace: entries deleted from the LRU tables */
+	struct abi_use task_use[ABI_TASK_USES];
 };
-_Static_assert(sizeof(struct abi_runtime) == 152 + 8 * (ABI_NAMES + TABLE_MAX), "runtime");
+_Static_assert(sizeof(struct abi_runtime) == 208 + 8 * (ABI_NAMES + ABI_ALL_TABLES) + 56 * ABI_TASK_USES, "runtime");
 
 /* Identifies a service on one network, as abi_service.key does; all zero: a task of no service. */
 struct abi_who {
@@ -340,7 +368,7 @@ struct abi_service {
 	__u64 affinity_mask; /* key ^ affinity_mask stands for it in "affinity" */
 	__u64 turns;   /* the backends in the order of their turns: a table like cur, | length << ABI_TURNS_SHIFT */
 	__u64 refused; /* kernel: packets and sockets that found no serving task */
-	__u64 unused[7];
+	struct abi_use use;
 };
 _Static_assert(sizeof(struct abi_service) == 128, "no element crosses a page");
 #define ABI_TURNS_SHIFT 40
@@ -482,7 +510,7 @@ struct abi_subnet_key {
 /*
  * "flows": HASH, on the task's node: connections through published ports. Key: addresses and ports as the task sees them.
  * "syns": LRU_HASH of the same types, for connections whose client has acknowledged nothing of the task (FLOW_HALF).
- * So packets with forged addresses fill this table alone.
+ * So SYNs with forged addresses fill this table alone.
  * "vip_flows": LRU_HASH of the same types, on the client's node: flows to service addresses that no socket hook
  * translated. Each has two entries: (client, VIP) has the backend in .dst, (client, backend) the VIP.
  * Userspace adds detours (FLOW_DETOUR) there, for connections whose backend died before it answered. (client, dead
@@ -509,7 +537,8 @@ enum abi_flow_flags {
 	FLOW_ASKED = 16, /* the task refused it; its client was made to retry */
 	FLOW_HELD = 32,  /* refused again; the refusal was dropped */
 	FLOW_REFUSED = FLOW_ASKED | FLOW_HELD,
-	FLOW_DETOUR = 64, /* in "vip_flows" */
+	FLOW_DETOUR = 64,     /* in "vip_flows" */
+	FLOW_UNANSWERED = 64, /* in "flows": it began without a SYN, and the task has sent nothing since */
 	FLOW_ENCRYPTED = 128
 };
 struct abi_flow {

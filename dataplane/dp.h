@@ -191,7 +191,7 @@ struct dp_config {
 	const char *public_addr;    /* IPv4 address that a router translates to that one; NULL or empty: none */
 	uint16_t vxlan_port;        /* 4789 */
 	const char *driver;         /* "auto", "ebpf", "nft" */
-	uint32_t flows_max;         /* entries of each flow table, 0 = default */
+	uint32_t flows_max;         /* entries of each flow table, 0 = by the machine's memory */
 	int64_t key_lifetime_s;     /* after which WireGuard's keys are renewed, 0 = never */
 	const char *forwarding; /* "all": as a router; "own": only for containers; "auto", NULL: "own" if it was off */
 	bool xdp;               /* ebpf driver: run XDP on uplinks whose driver can */
@@ -333,7 +333,7 @@ struct dp_machine {
 	unsigned ports, ports_reserved; /* ephemeral ports, and how many of them are reserved */
 };
 void dp_machine_get(const struct dp *d, struct dp_machine *out);
-/* Gets the driver's tables as they were some seconds ago, and the kernel's conntrack. Any thread; it walks no table. */
+/* Gets the driver's tables and the kernel's conntrack as they were some seconds ago. Any thread; it walks no table. */
 void dp_fills_get(struct dp *d, struct dp_fills *out);
 /* The mark of forwarded packets of tasks that our rules accept, by which the rules of others can accept them, too. */
 #define DP_FORWARD_MARK 0x6d000000U

@@ -99,6 +99,14 @@ groups:
           summary: The disk of {{ $labels.node }} is nearly full, so the node gets no new tasks.
           description: meshctl system df, on that node
 
+      - alert: MeshTableNearlyFull
+        expr: mesh_table_nearly_full == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: The table {{ $labels.table }} on {{ $labels.instance }} is nearly full{{ with $labels.service }}, and {{ . }} has the most entries{{ end }}.
+          description: meshctl doctor
+
       - alert: MeshDiskFillingUp
         expr: mesh_disk_free_bytes / mesh_disk_bytes < 0.1 or mesh_disk_free_inodes / mesh_disk_inodes < 0.1
         for: 15m

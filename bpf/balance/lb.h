@@ -8,6 +8,7 @@
 
 #include "bpf/maps/closed.h"
 #include "bpf/maps/handover.h"
+#include "bpf/maps/shares.h"
 
 #ifdef MESH_IPV6
 #include "bpf/maps/names6.h"
@@ -77,6 +78,15 @@ static __always_inline bool takes_new(const struct abi_backend *b)
 static __always_inline struct abi_service *service_of(__u32 i)
 {
 	return table_get(services, &i);
+}
+
+/* Where the entries of a backend count; without one, those of the task at this address. */
+static __always_inline struct abi_use *use_of(__u32 backend, __be32 task)
+{
+	const struct abi_backend *b = backend_of(backend);
+	struct abi_service *s = b ? service_of(b->service) : 0;
+
+	return s ? &s->use : use_of_task(task);
 }
 
 /* The index in "services" of the split range that has p's client; 0: there is none. */
@@ -157,7 +167,7 @@ GLOBAL_SUBPROG __u32 slot_of_another(const struct abi_service *s, __u32 hash, __
  * Stores backend i for a flow. begins: the packet is a SYN. Its source may be forged, so SYNs fill a table of their
  * own. A SYN also deletes the entry of an earlier flow with the same addresses and ports.
  */
-static __always_inline void remember(const struct abi_choice_key *k, __u32 i, bool begins)
+static __always_inline void remember(struct abi_service *s, const struct abi_choice_key *k, __u32 i, bool begins)
 {
 	struct abi_backend *b = backend_of(i);
 
@@ -165,12 +175,12 @@ static __always_inline void remember(const struct abi_choice_key *k, __u32 i, bo
 		return;
 	struct abi_choice c = { .backend = i, .uid = b->uid };
 	if (!begins) {
-		proto_put(choices, CHOICES, k->proto == IPPROTO_UDP, k, &c);
+		proto_put(choices, CHOICES, k->proto == IPPROTO_UDP, k, &c, &s->use);
 		return;
 	}
 	if (lru_get(choices, k))
 		lru_del(choices, TABLE_CHOICES, k);
-	lru_put(syn_choices, TABLE_SYN_CHOICES, k, &c);
+	share_put(syn_choices, TABLE_SYN_CHOICES, k, &c, &s->use);
 }
 
 static __always_inline struct abi_choice_key choice_key(const struct packet *p)
@@ -307,7 +317,7 @@ static __always_inline __u32 affine_of(const struct abi_service *s, __u64 client
 	return bpf_ktime_get_coarse_ns() - a->seen_ns < s->affinity_s * 1000000000ULL ? a->backend : 0;
 }
 
-static __always_inline void affine_keep(const struct abi_service *s, __u64 client, __u32 i)
+static __always_inline void affine_keep(struct abi_service *s, __u64 client, __u32 i)
 {
 	struct abi_affinity_key k = affinity_key(s, client);
 	struct abi_affinity *a = lru_get(affinity, &k);
@@ -317,7 +327,7 @@ static __always_inline void affine_keep(const struct abi_service *s, __u64 clien
 		return;
 	struct abi_affinity v = { .backend = i, .uid = b->uid, .seen_ns = bpf_ktime_get_coarse_ns() };
 	if (!a || a->backend != i || a->uid != v.uid)
-		lru_put(affinity, TABLE_AFFINITY, &k, &v);
+		share_put(affinity, TABLE_AFFINITY, &k, &v, &s->use);
 	else if (v.seen_ns - a->seen_ns > 100000000)
 		a->seen_ns = v.seen_ns;
 }
@@ -488,7 +498,7 @@ static __always_inline void choose(struct abi_service *s, const struct packet *p
 		udp_pause_ns(hash, true);
 }
 
-GLOBAL_SUBPROG int remember_choice(const struct abi_service *s, const struct packet *p, const struct choice *c)
+GLOBAL_SUBPROG int remember_choice(struct abi_service *s, const struct packet *p, const struct choice *c)
 {
 	if (!s || !p || !c)
 		return 0;
@@ -501,12 +511,12 @@ GLOBAL_SUBPROG int remember_choice(const struct abi_service *s, const struct pac
 	if (c->keep == KEEP_AFFINE)
 		lru_del(syn_choices, TABLE_SYN_CHOICES, &k);
 	else if (c->keep)
-		remember(&k, c->backend, c->keep == KEEP_SYN);
+		remember(s, &k, c->backend, c->keep == KEEP_SYN);
 	return 0;
 }
 
 /* Stores what choose() decided, once p is sent there. */
-static __always_inline void take_choice(const struct abi_service *s, const struct packet *p, const struct choice *c)
+static __always_inline void take_choice(struct abi_service *s, const struct packet *p, const struct choice *c)
 {
 	if (c->keep || c->event || c->affine)
 		remember_choice(s, p, c);
@@ -536,7 +546,7 @@ GLOBAL_SUBPROG __u32 pick_other(struct abi_service *s, const struct packet *p, _
 	struct abi_backend *b = backend_of(known);
 
 	if (settles)
-		remember(&k, known, false);
+		remember(s, &k, known, false);
 	if (b && b->ip.w[3] != ip)
 		return known;
 	b = backend_of(prev);
@@ -548,7 +558,7 @@ GLOBAL_SUBPROG __u32 pick_other(struct abi_service *s, const struct packet *p, _
 	if (!b || b->state != BACKEND_SERVING || b->ip.w[3] == ip)
 		return 0;
 	if (!old)
-		remember(&k, cur, !datagram);
+		remember(s, &k, cur, !datagram);
 	return cur;
 }
 

@@ -34,8 +34,9 @@ static __always_inline struct abi_flow_key vip_key(const struct packet *p, bool 
 GLOBAL_SUBPROG int vip_flow_put(const struct packet *p, __u32 backend, __u64 socket, bool v6)
 {
 	const struct abi_backend *b = backend_of(backend);
+	struct abi_service *s = b ? service_of(b->service) : 0;
 
-	if (!p || !b)
+	if (!p || !s)
 		return -1;
 	struct abi_flow_key k = vip_key(p, v6);
 	struct abi_flow v = { .dst = b->ip.w[3], .backend = backend, .task = b->uid, .client6 = socket };
@@ -45,11 +46,11 @@ GLOBAL_SUBPROG int vip_flow_put(const struct packet *p, __u32 backend, __u64 soc
 	/* The client may never complete its handshake. */
 	if (v.state == FLOW_SYN)
 		close_vip_flow(&k, &v);
-	if (proto_put(vip_flows, VIP_FLOWS, udp, &k, &v))
+	if (proto_put(vip_flows, VIP_FLOWS, udp, &k, &v, &s->use))
 		return -1;
 	v.dst = k.peer;
 	k.peer = b->ip.w[3];
-	return proto_put(vip_flows, VIP_FLOWS, udp, &k, &v) ? -1 : 0;
+	return proto_put(vip_flows, VIP_FLOWS, udp, &k, &v, &s->use) ? -1 : 0;
 }
 
 /*

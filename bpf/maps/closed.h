@@ -38,20 +38,6 @@ static __always_inline union abi_closed *place_in_ring(enum abi_ring ring, __u16
 	return bpf_map_lookup_elem(&closed, &i);
 }
 
-static __always_inline void close_flow(const struct abi_flow_key *k, struct abi_flow *f)
-{
-	__u16 due = 0;
-	union abi_closed *place = place_in_ring(RING_FLOWS, &f->tick, &due);
-
-	if (!place)
-		return;
-	const struct abi_flow *old = bpf_map_lookup_elem(&flows, place);
-
-	if (old && old->tick == due && old->state != FLOW_OPEN)
-		bpf_map_delete_elem(&flows, place);
-	place->flow = *k;
-}
-
 /* The entry of the answers goes with f. */
 static __always_inline void close_vip_flow(const struct abi_flow_key *k, struct abi_flow *f)
 {
@@ -60,7 +46,7 @@ static __always_inline void close_vip_flow(const struct abi_flow_key *k, struct 
 
 	if (!place)
 		return;
-	const struct abi_flow *old = table_get(vip_flows, place);
+	const struct abi_flow *old = lru_get(vip_flows, place);
 
 	if (old && old->tick == due) {
 		__be32 backend = old->dst;
@@ -78,7 +64,7 @@ static __always_inline void close_choice(const struct abi_choice_key *k, struct 
 
 	if (!place)
 		return;
-	const struct abi_choice *old = table_get(choices, place);
+	const struct abi_choice *old = lru_get(choices, place);
 
 	if (old && old->closed == due)
 		lru_del(choices, TABLE_CHOICES, place);

@@ -149,20 +149,20 @@ struct {
 	__type(key, struct abi_subnet_key);
 	__type(value, __u32);
 } bans SEC(".maps");
-HASH_MAP(flows, struct abi_flow_key, struct abi_flow, 65536);
-GROWING_LRU(syns, struct abi_flow_key, struct abi_flow, 16384);
-GROWING_LRU(vip_flows, struct abi_flow_key, struct abi_flow, 16384);
-GROWING_LRU(choices, struct abi_choice_key, struct abi_choice, 65536);
-GROWING_LRU(syn_choices, struct abi_choice_key, struct abi_choice, 16384);
-GROWING_LRU(fragments, struct abi_fragment_key, struct abi_fragment, 65536);
-GROWING_LRU(affinity, struct abi_affinity_key, struct abi_affinity, 65536);
-GROWING_LRU(admitted, struct abi_choice_key, struct abi_admitted, 65536);
-GROWING_LRU(socks, struct abi_sock_key, struct abi_sock, 65536);
-GROWING_LRU(talks, struct abi_flow_key, struct abi_talk, 16384);
-GROWING_LRU(udp_flows, struct abi_flow_key, struct abi_flow, 65536);
-GROWING_LRU(udp_vip_flows, struct abi_flow_key, struct abi_flow, 65536);
-GROWING_LRU(udp_choices, struct abi_choice_key, struct abi_choice, 65536);
-GROWING_LRU(udp_socks, struct abi_sock_key, struct abi_sock, 65536);
+GROWING_HASH(flows, struct abi_flow_key, struct abi_flow, 1);
+GROWING_LRU(syns, struct abi_flow_key, struct abi_flow);
+GROWING_LRU(vip_flows, struct abi_flow_key, struct abi_flow);
+GROWING_LRU(choices, struct abi_choice_key, struct abi_choice);
+GROWING_LRU(syn_choices, struct abi_choice_key, struct abi_choice);
+GROWING_LRU(fragments, struct abi_fragment_key, struct abi_fragment);
+GROWING_LRU(affinity, struct abi_affinity_key, struct abi_affinity);
+GROWING_LRU(admitted, struct abi_choice_key, struct abi_admitted);
+GROWING_LRU(socks, struct abi_sock_key, struct abi_sock);
+GROWING_LRU(talks, struct abi_flow_key, struct abi_talk);
+GROWING_LRU(udp_flows, struct abi_flow_key, struct abi_flow);
+GROWING_LRU(udp_vip_flows, struct abi_flow_key, struct abi_flow);
+GROWING_LRU(udp_choices, struct abi_choice_key, struct abi_choice);
+GROWING_LRU(udp_socks, struct abi_sock_key, struct abi_sock);
 SHARED_ARRAY(turn_counts, __u32, 1 << ABI_TURN_BITS);
 SHARED_ARRAY(udp_seen, struct abi_udp_seen, 1);
 SHARED_ARRAY(closed, union abi_closed, RING_MAX * 16384);
@@ -223,17 +223,19 @@ static __always_inline void count(void *map, __u32 i)
 
 static __always_inline bool forget(void *ref, enum abi_table table, const void *key)
 {
-	if (!lru_delete(ref, key))
-		return false;
-	__sync_fetch_and_add(&runtime_data.removed[table], 1);
+	bool found = main_delete(ref, key);
+
+	if (found)
+		__sync_fetch_and_add(&runtime_data.removed[table], 1);
+	if (!overflow_delete(ref, key))
+		return found;
+	__sync_fetch_and_add(&runtime_data.removed[ABI_OVERFLOW(table)], 1);
 	return true;
 }
 #define lru_del(name, table, key) forget(&name##_ref, table, key)
 
-/* As lru_get() and lru_put(), in NAME or in udp_NAME. */
+/* As lru_get(), in NAME or in udp_NAME. */
 #define proto_get(name, udp, key) ((udp) ? lru_get(udp_##name, key) : lru_get(name, key))
-#define proto_put(name, id, udp, key, value)                                                                           \
-	((udp) ? lru_put(udp_##name, TABLE_UDP_##id, key, value) : lru_put(name, TABLE_##id, key, value))
 
 /* Element i of a map of segments. */
 #define SEGMENT_ELEM(map, per, i)                                                                                      \

@@ -101,7 +101,7 @@ static __attribute__((noinline, unused)) bool remember_talk(const struct packet 
 
 	v.rules = rt->rules;
 	v.out = !(how & CHECK_OUT) == !!(how & CHECK_ANSWER);
-	return lru_put(talks, TABLE_TALKS, &k, &v) == 0;
+	return share_put(talks, TABLE_TALKS, &k, &v, use_of_task(k.task)) == 0;
 }
 
 static __always_inline bool may_talk(const struct packet *p, const struct abi_who *own, const struct abi_who *peer,

@@ -50,7 +50,10 @@ static __always_inline void remember_reverse(struct bpf_sock_addr *ctx, enum abi
 	struct abi_sock_key k = key_of(ctx, kind, to, port);
 	struct abi_sock v = { .addr = *vip, .backend = i, .uid = uid };
 
-	proto_put(socks, SOCKS, kind != SOCK_PEER, &k, &v);
+	if (kind == SOCK_PEER)
+		lru_put(socks, TABLE_SOCKS, &k, &v);
+	else
+		share_put(udp_socks, TABLE_UDP_SOCKS, &k, &v, use_of(i, to->w[3]));
 }
 
 /* The socket has no source address yet: its network namespace identifies the task. reason: of a refusal, or CONNECTS. */
@@ -178,7 +181,7 @@ static __noinline int to_backend(struct bpf_sock_addr *ctx, struct abi_addr *a, 
 	if (!connect) {
 		struct abi_sock_key k = key_of(ctx, SOCK_FORWARD, &dialled, port);
 		struct abi_sock v = { .addr = *a, .backend = i, .uid = b->uid };
-		lru_put(udp_socks, TABLE_UDP_SOCKS, &k, &v);
+		share_put(udp_socks, TABLE_UDP_SOCKS, &k, &v, use_of(i, a->w[3]));
 	}
 	if (connect)
 		remember_reverse(ctx, SOCK_PEER, &dialled, i, b->uid, a, port);

@@ -38,6 +38,7 @@ struct target {
 	__u32 task;
 	__u8 mac[ETH_ALEN] MAC;
 	__u8 serving;
+	__u8 direct; /* SERVICE_DIRECT, for a new flow */
 };
 
 static __always_inline void add_refused(struct abi_service *s)

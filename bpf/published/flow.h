@@ -6,9 +6,8 @@
  */
 #pragma once
 
-#include <linux/errno.h>
-
 #include "bpf/published/dial.h"
+#include "bpf/published/room.h"
 #include "bpf/observe/stats.h"
 
 #define PORT_PROBES 4
@@ -35,7 +34,7 @@ static __always_inline struct abi_flow *flow_at(const struct abi_flow_key *k)
 {
 	if (k->proto == IPPROTO_UDP)
 		return lru_get(udp_flows, k);
-	struct abi_flow *f = bpf_map_lookup_elem(&flows, k);
+	struct abi_flow *f = flows_get(k);
 
 	if (f)
 		return f;
@@ -105,22 +104,34 @@ static __always_inline struct abi_flow *flow_find_first(struct abi_flow_key *k, 
 	return flow_probe(k, p) ? flow_at(k) : 0;
 }
 
+/* The word of an entry that has its flags. */
+union flow_word {
+	struct {
+		__u8 state, flags;
+		__u16 tick;
+	};
+	__u32 word;
+};
+_Static_assert(offsetof(struct abi_flow, state) % 4 == 0 &&
+                       offsetof(struct abi_flow, flags) == offsetof(struct abi_flow, state) + 1,
+               "state and flags begin a word");
+
 /* Both ends may close at once, on two CPUs: one of them sees both flags. Returns the flags with this one. */
 static __always_inline __u8 flow_mark(struct abi_flow *f, __u8 flag)
 {
-	union {
-		struct {
-			__u8 state, flags;
-			__u16 tick;
-		};
-		__u32 word;
-	} add = { .flags = flag }, old;
+	union flow_word add = { .flags = flag }, old;
 
-	_Static_assert(offsetof(struct abi_flow, state) % 4 == 0 &&
-	                       offsetof(struct abi_flow, flags) == offsetof(struct abi_flow, state) + 1,
-	               "state and flags begin a word");
 	old.word = __sync_fetch_and_or((__u32 *)&f->state, add.word);
 	return old.flags | flag;
+}
+
+/* The task has a socket for f, or resets it. */
+static __always_inline void note_answered(struct abi_flow *f, __be32 task)
+{
+	union flow_word flag = { .flags = FLOW_UNANSWERED };
+
+	if (__sync_fetch_and_and((__u32 *)&f->state, ~flag.word) & flag.word)
+		__sync_fetch_and_add(&use_of(f->backend, task)->unanswered, -1);
 }
 
 static __always_inline __u32 heard_bit(__be16 port)
@@ -168,14 +179,6 @@ static __always_inline void next_state(struct abi_flow *f, const struct packet *
 	f->seen_ns = now;
 }
 
-static __always_inline void note_full(bool full)
-{
-	struct abi_runtime *rt = runtime_of();
-
-	if (rt->flows_full != full)
-		rt->flows_full = full;
-}
-
 /* Moves f from "syns" to "flows", where nothing evicts it. If that is full, its next packet tries again. */
 GLOBAL_SUBPROG int settle(const struct abi_flow_key *key, struct abi_flow *f)
 {
@@ -186,14 +189,10 @@ GLOBAL_SUBPROG int settle(const struct abi_flow_key *key, struct abi_flow *f)
 
 	settled.flags &= ~FLOW_HALF;
 	settled.tick = 0;
-	/* Before Linux 6.4 the result has only 32 bits. */
-	int rc = (int)bpf_map_update_elem(&flows, &k, &settled, BPF_NOEXIST);
-
-	if (rc == -E2BIG)
-		note_full(true);
-	if (!rc)
-		f->flags &= ~FLOW_HALF;
-	return rc;
+	if (!flows_add(&k, &settled, use_of(settled.backend, k.task)))
+		return -1;
+	f->flags &= ~FLOW_HALF;
+	return 0;
 }
 
 static __always_inline struct abi_flow_key key_of_answer(const struct packet *p, __be32 task)
@@ -225,6 +224,8 @@ GLOBAL_SUBPROG int track(struct __sk_buff *skb, struct abi_flow *f, const struct
 	struct abi_flow_key k = key ? *key : key_of_answer(p, p->saddr);
 	bool half = f->flags & FLOW_HALF;
 
+	if (!key && (f->flags & FLOW_UNANSWERED) && !(p->tcp & TCP_SYN))
+		note_answered(f, k.task);
 	next_state(f, p, !key, k.tport);
 	if (!half && f->state != FLOW_OPEN)
 		close_flow(&k, f);
@@ -243,7 +244,8 @@ static __always_inline void flow_state(struct __sk_buff *skb, struct abi_flow *f
                                        const struct abi_flow_key *k)
 {
 	if (p->proto != IPPROTO_UDP) {
-		if ((f->state != FLOW_OPEN || (f->flags & FLOW_HALF) || closes(p)) && track(skb, f, p, k) && k)
+		if ((f->state != FLOW_OPEN || (f->flags & (FLOW_HALF | FLOW_UNANSWERED)) || closes(p)) &&
+		    track(skb, f, p, k) && k)
 			settle(k, f);
 		return;
 	}
@@ -255,21 +257,6 @@ static __always_inline void flow_state(struct __sk_buff *skb, struct abi_flow *f
 	f->seen_ns = bpf_ktime_get_coarse_ns();
 }
 
-/* Only an insertion tells whether a table has room, so a full one is tried with a key that no connection has. */
-static __always_inline bool has_room(const struct abi_flow *f)
-{
-	static const struct abi_flow_key none = { .proto = IPPROTO_RAW };
-	const struct abi_runtime *rt = runtime_of();
-
-	if (!rt->flows_full)
-		return true;
-	if ((int)bpf_map_update_elem(&flows, &none, f, BPF_NOEXIST) == -E2BIG)
-		return false;
-	bpf_map_delete_elem(&flows, &none);
-	note_full(false);
-	return true;
-}
-
 /* Does the task see the ingress node's address in place of the client's? */
 static __always_inline bool is_masked(const struct origin *o)
 {
@@ -277,9 +264,9 @@ static __always_inline bool is_masked(const struct origin *o)
 }
 
 GLOBAL_SUBPROG int flow_put(const struct abi_flow_key *key, const struct packet *p, const struct target *t,
-                            const struct origin *o, __u32 service_flags)
+                            const struct origin *o, struct abi_use *use)
 {
-	if (!key || !p || !t || !o)
+	if (!key || !p || !t || !o || !use)
 		return -1;
 	struct abi_flow_key k = *key;
 	struct abi_flow f = {
@@ -294,24 +281,32 @@ GLOBAL_SUBPROG int flow_put(const struct abi_flow_key *key, const struct packet 
 		.seen_ns = bpf_ktime_get_coarse_ns(),
 	};
 
-	if (!k.pport || (f.state == FLOW_SYN && !has_room(&f)))
+	if (!k.pport || (f.state == FLOW_SYN && !has_room(use)))
 		return -1;
 #ifdef MESH_IPV6
 	__builtin_memcpy(&f.dst6, &p->dst, sizeof(f.dst6));
 	f.client6 = mark_of6(&p->src);
 #endif
-	if ((service_flags & SERVICE_DIRECT) && !is_masked(o))
+	if (t->direct && !is_masked(o))
 		f.flags = FLOW_DIRECT;
 	if (o->secret)
 		f.flags |= FLOW_ENCRYPTED;
 	if (p->proto == IPPROTO_UDP)
-		return lru_put(udp_flows, TABLE_UDP_FLOWS, &k, &f) ? -1 : 0;
+		return share_put(udp_flows, TABLE_UDP_FLOWS, &k, &f, use) ? -1 : 0;
 	/* Answers must not find the closed connection that had this key. */
-	if (bpf_map_lookup_elem(&flows, &k))
-		bpf_map_delete_elem(&flows, &k);
-	f.flags |= FLOW_HALF;
+	const struct abi_flow *old = flows_get(&k);
+
+	if (old)
+		flows_delete(&k, old, use);
+	/* A flood may have evicted the handshake, and would evict the connection again before its task has answered. */
+	if (f.state == FLOW_OPEN && p->proto == IPPROTO_TCP && !closes(p) && takes_unanswered(use)) {
+		f.flags |= FLOW_UNANSWERED;
+		if (flows_add(&k, &f, use))
+			return 0;
+	}
+	f.flags = (f.flags & ~FLOW_UNANSWERED) | FLOW_HALF;
 	f.tick = (__u16)bpf_get_prandom_u32();
-	return lru_put(syns, TABLE_SYNS, &k, &f) ? -1 : 0;
+	return share_put(syns, TABLE_SYNS, &k, &f, use) ? -1 : 0;
 }
 
 GLOBAL_SUBPROG __u32 task_of_backend(__u32 backend, __be32 ip)
@@ -328,7 +323,8 @@ static __always_inline int flow_begin(const struct abi_flow_key *k, const struct
 {
 	if (!t->task)
 		t->task = task_of_backend(t->backend, t->ip);
-	if (flow_put(k, p, t, o, service_flags))
+	t->direct = service_flags & SERVICE_DIRECT;
+	if (flow_put(k, p, t, o, use_of(t->backend, k->task)))
 		return -1;
 	if (k->pport != p->sport)
 		note_other_port();

@@ -63,7 +63,7 @@ static __noinline struct abi_flow *flow_find(struct abi_flow_key *k, const struc
 	if (is_hidden_outsider(p, o)) {
 		/* A connection that began under an earlier release keeps the node's address. */
 		k->pport = p->sport;
-		struct abi_flow *f = p->proto == IPPROTO_TCP && !is_new(p) ? bpf_map_lookup_elem(&flows, k) : 0;
+		struct abi_flow *f = p->proto == IPPROTO_TCP && !is_new(p) ? flows_get(k) : 0;
 		if (f && f->state == FLOW_OPEN && same_flow(f, p))
 			return f;
 		k->peer = bpf_htonl(ABI_HIDDEN_CLIENT);

@@ -7,6 +7,7 @@
  */
 #pragma once
 
+#include "bpf/maps/shares.h"
 #include "bpf/packet/packet.h"
 
 /* For this time after the task's last datagram. Connection tracking forgets an exchange after 30 s. */
@@ -56,7 +57,7 @@ GLOBAL_SUBPROG int note_sent(const struct packet *p)
 	if (!(rt->sent_from & sent_bit(k.tport)))
 		__sync_fetch_and_or(&rt->sent_from, sent_bit(k.tport));
 	if (!t || t->seen != v.seen || t->own.w[0] != p->saddr)
-		lru_put(talks, TABLE_TALKS, &k, &v);
+		share_put(talks, TABLE_TALKS, &k, &v, use_of_task(p->saddr));
 	return 0;
 }
 

@@ -60,7 +60,7 @@ struct driver {
 	bool sees_handshakes; /* counts how they end and how long they take */
 	/* Drops, events, tables. Called before backend_stats and refused. */
 	void (*stats)(struct node *node, struct dp_stats *out);
-	/* Nullable. Appends its own tables; it is called once a second. */
+	/* Appends its own tables and the kernel's conntrack; it is called once a second. */
 	void (*fills)(struct node *node, struct dp_fills *out);
 	bool (*backend_stats)(struct node *node, uint64_t service, const struct ip_addr *ip, struct dp_counters *out);
 	uint64_t (*refused)(struct node *node, uint64_t service);

@@ -138,6 +138,21 @@ int ct_translated(struct nfnl *l, bool six, struct ct_flows *out)
 	return nfnl_talk(l, h, ct_take, out);
 }
 
+static void take_any(void *arg, int type, const void *p, size_t n)
+{
+	struct ct_flow f;
+	if (flow_of(type, p, n, &f))
+		vec_push((struct ct_flows *)arg, f);
+}
+
+int ct_sample(struct nfnl *l, struct ct_flows *out)
+{
+	char buf[NFNL_REQUEST_MAX] __attribute__((aligned(NLMSG_ALIGNTO)));
+	struct nlmsghdr *h = nfnl_request(l, buf, NFNL_SUBSYS_CTNETLINK, IPCTNL_MSG_CT_GET, NLM_F_DUMP);
+	nfnl_family(h, AF_UNSPEC);
+	return nfnl_sample(h, take_any, out);
+}
+
 static void nothing(void *arg, int type, const void *p, size_t n)
 {
 	(void)arg;
@@ -280,4 +295,18 @@ uint64_t ct_count(void)
 uint64_t ct_count_max(void)
 {
 	return number_at("net/netfilter/nf_conntrack_max");
+}
+
+static void take_evicted(void *arg, int type, const void *p, size_t n)
+{
+	(void)type;
+	*(uint64_t *)arg += nfnl_number(nfnl_find(p, n, CTA_STATS_EARLY_DROP));
+}
+
+uint64_t ct_evicted(struct nfnl *l)
+{
+	char buf[NFNL_REQUEST_MAX] __attribute__((aligned(NLMSG_ALIGNTO)));
+	struct nlmsghdr *h = nfnl_request(l, buf, NFNL_SUBSYS_CTNETLINK, IPCTNL_MSG_CT_GET_STATS_CPU, NLM_F_DUMP);
+	uint64_t sum = 0;
+	return nfnl_talk(l, h, take_evicted, &sum) ? 0 : sum;
 }

@@ -31,6 +31,8 @@ struct ct_flows VEC(struct ct_flow);
 int ct_translated(struct nfnl *l, bool six, struct ct_flows *out) MESH_MUST_CHECK;
 /* The one that a packet with like's protocol, addresses and ports belongs to, in either direction. -ENOENT: none. */
 int ct_find(struct nfnl *l, const struct ct_flow *like, struct ct_flow *out) MESH_MUST_CHECK;
+/* Appends a random sample, of IPv4 and IPv6. */
+int ct_sample(struct nfnl *l, struct ct_flows *out) MESH_MUST_CHECK;
 /* Appends all of UDP. */
 int ct_datagrams(struct nfnl *l, bool six, struct ct_flows *out) MESH_MUST_CHECK;
 /* Appends all of TCP over IPv4. */
@@ -56,3 +58,5 @@ void ct_take(void *arg, int type, const void *p, size_t n);
 /* The entries of this network namespace, and how many the kernel takes. Both are 0 without conntrack. Any thread. */
 uint64_t ct_count(void);
 uint64_t ct_count_max(void);
+/* The entries that the kernel has evicted to make room. */
+uint64_t ct_evicted(struct nfnl *l);

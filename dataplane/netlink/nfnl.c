@@ -10,6 +10,7 @@
 #include "base/core/mem.h"
 
 #define ANSWER_MAX 65536 /* a kernel's dump comes in datagrams of 32 kB at most */
+#define SAMPLE_DATAGRAMS 8
 #define HEAD (NLMSG_HDRLEN + NLMSG_ALIGN(sizeof(struct nfgenmsg)))
 
 struct nfnl {
@@ -154,6 +155,23 @@ int nfnl_talk(struct nfnl *l, const struct nlmsghdr *h, nfnl_fn fn, void *arg)
 		rc = n > 0 ? nfnl_decode(l->buf, (size_t)n, &a) : n ? -errno : MESH_E_CLOSED;
 	}
 	return !rc && a.torn ? -EINTR : rc;
+}
+
+/* Only closing its socket ends a dump early. */
+int nfnl_sample(const struct nlmsghdr *h, nfnl_fn fn, void *arg)
+{
+	struct nfnl_answer a = { .subsystem = h->nlmsg_type >> 8, .seq = h->nlmsg_seq, .fn = fn, .arg = arg };
+	struct nfnl *l = NULL;
+	int rc = nfnl_open(&l, NULL);
+	if (rc)
+		return rc;
+	rc = mnl_socket_sendto(l->nl, h, h->nlmsg_len) < 0 ? -errno : 1;
+	for (int i = 0; i < SAMPLE_DATAGRAMS && rc == 1; i++) {
+		ssize_t n = mnl_socket_recvfrom(l->nl, l->buf, ANSWER_MAX);
+		rc = n < 0 ? -errno : nfnl_decode(l->buf, (size_t)n, &a);
+	}
+	nfnl_close(l);
+	return rc < 0 ? rc : 0;
 }
 
 uint32_t nfnl_take_seqs(struct nfnl *l, uint32_t n)

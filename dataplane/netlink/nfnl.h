@@ -43,6 +43,8 @@ struct nlmsghdr *genl_request(struct nfnl *l, void *buf, uint8_t cmd, int flags)
 typedef void (*nfnl_fn)(void *arg, int type, const void *p, size_t n);
 /* Sends h and reads the whole answer. -EINTR: objects changed while they were listed. */
 int nfnl_talk(struct nfnl *l, const struct nlmsghdr *h, nfnl_fn fn, void *arg) MESH_MUST_CHECK;
+/* Reads about the first thousand objects of a dump of netfilter. Those of a hash table are a random sample. */
+int nfnl_sample(const struct nlmsghdr *h, nfnl_fn fn, void *arg) MESH_MUST_CHECK;
 
 /* Reserves n sequence numbers for nfnl_send, and returns the first. */
 uint32_t nfnl_take_seqs(struct nfnl *l, uint32_t n);

@@ -90,6 +90,13 @@ static void take_elem(const char *set, const struct nlattr *e, struct nft_found 
 	free(map_put(&out->elems, name, count_of(nfnl_in(expr, NFTA_EXPR_DATA))));
 }
 
+static void take_mark(const struct nlattr *e, struct nft_marks *out)
+{
+	uint32_t mark;
+	if (nfnl_value(nfnl_in(nfnl_in(e, NFTA_SET_ELEM_DATA), NFTA_DATA_VALUE), &mark, sizeof(mark)))
+		vec_push(out, mark);
+}
+
 static void take_elems(const void *p, size_t n, const struct nft_reading *r)
 {
 	const char *set = nfnl_text(nfnl_find(p, n, NFTA_SET_ELEM_LIST_SET));
@@ -101,6 +108,8 @@ static void take_elems(const void *p, size_t n, const struct nft_reading *r)
 	     left -= (int)MNL_ALIGN(a->nla_len), a = mnl_attr_next(a))
 		if (r->listed)
 			listed_take(r->listed, a);
+		else if (r->marks)
+			take_mark(a, r->marks);
 		else
 			take_elem(set, a, r->out);
 }
@@ -187,6 +196,35 @@ int nft_read_listed(struct nfnl *l, bool six, const char *table, const char *set
 	if (!rc && !listed_format(&listed, set, elems))
 		rc = MESH_E_PROTOCOL;
 	listed_fini(&listed);
+	nft_found_fini(&other);
+	return rc;
+}
+
+static struct nlmsghdr *request_in(struct nfnl *l, void *buf, int type, int flags, bool six, const char *table)
+{
+	struct nlmsghdr *h = nfnl_request(l, buf, NFNL_SUBSYS_NFTABLES, type, flags);
+	nfnl_family(h, six ? NFPROTO_IPV6 : NFPROTO_IPV4);
+	mnl_attr_put_strz(h, 1, table);
+	return h;
+}
+
+int nft_read_counter(struct nfnl *l, bool six, const char *table, const char *name, struct nft_found *out)
+{
+	char buf[NFNL_REQUEST_MAX] __attribute__((aligned(NLMSG_ALIGNTO)));
+	struct nlmsghdr *h = request_in(l, buf, NFT_MSG_GETOBJ, NLM_F_ACK, six, table);
+	mnl_attr_put_strz(h, NFTA_OBJ_NAME, name);
+	mnl_attr_put_u32(h, NFTA_OBJ_TYPE, htonl(NFT_OBJECT_COUNTER));
+	int rc = nfnl_talk(l, h, nft_found_take, &(struct nft_reading){ table, out });
+	return rc == -ENOENT ? 0 : rc;
+}
+
+int nft_sample_marks(struct nfnl *l, bool six, const char *table, const char *map, struct nft_marks *out)
+{
+	char buf[NFNL_REQUEST_MAX] __attribute__((aligned(NLMSG_ALIGNTO)));
+	struct nft_found other = { 0 };
+	struct nlmsghdr *h = request_in(l, buf, NFT_MSG_GETSETELEM, NLM_F_DUMP, six, table);
+	mnl_attr_put_strz(h, NFTA_SET_ELEM_LIST_SET, map);
+	int rc = nfnl_sample(h, nft_found_take, &(struct nft_reading){ table, &other, .marks = out });
 	nft_found_fini(&other);
 	return rc;
 }

@@ -34,11 +34,19 @@ int nft_read_netdev_counters(struct nfnl *l, const char *table, struct nft_found
 /* Adds the elements of a set to elems, as struct rules has them. MESH_E_PROTOCOL: one is not of this type. */
 int nft_read_listed(struct nfnl *l, bool six, const char *table, const char *set, const struct set_type *type,
                     struct map *elems) MESH_MUST_CHECK;
+/* Adds one counter. */
+int nft_read_counter(struct nfnl *l, bool six, const char *table, const char *name,
+                     struct nft_found *out) MESH_MUST_CHECK;
+/* Appends the data of a random sample of a map's elements. */
+struct nft_marks VEC(uint32_t);
+int nft_sample_marks(struct nfnl *l, bool six, const char *table, const char *map,
+                     struct nft_marks *out) MESH_MUST_CHECK;
 
 /* The nfnl_fn of these dumps. */
 struct nft_reading {
 	const char *table;
 	struct nft_found *out;
-	struct listed *listed; /* if not NULL, it gets the elements */
+	struct listed *listed;   /* if not NULL, it gets the elements */
+	struct nft_marks *marks; /* if not NULL, it gets their data */
 };
 void nft_found_take(void *arg, int type, const void *p, size_t n);

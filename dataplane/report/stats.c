@@ -47,6 +47,9 @@ static SCHEMA(SF(1, STR, "Name", name, 0),
               SF(3, U64, "Max", max, SCH_ALWAYS),
               SF(4, U64, "Evicted", evicted, SCH_ALWAYS));
 #undef T
+#define T dp_full_table
+static SCHEMA(SF(1, STR, "Name", name, 0), SF(2, STR, "Service", service, 0));
+#undef T
 #define T dp_port_stats
 static SCHEMA(SF(1, U32, "Port", port, SCH_ALWAYS),
               SF_ENUM(2, "Protocol", protocol, &dp_protocol_names, SCH_ALWAYS),
@@ -75,6 +78,7 @@ SCHEMA(SF(1, TIME, "Time", time, SCH_ALWAYS),
        SF_LIST(12, "DNS", dns, &dp_count_schema, SCH_ALWAYS),
        SF_LIST(14, "Ports", ports, &dp_port_stats_schema, SCH_ALWAYS),
        SF_LIST(13, "Tables", tables, &dp_table_stats_schema, SCH_ALWAYS),
+       SF_LIST(18, "NearlyFullTables", nearly_full, &dp_full_table_schema, 0),
        SF_LIST(17, "Peers", peers, &dp_peer_stats_schema, 0));
 #undef T
 
@@ -215,6 +219,11 @@ static void tables(struct buf *b, const struct dp_stats *s)
 	            "Entries forgotten to make room: flow tables too small, or a flood.");
 	for (size_t i = 0; i < s->tables.n; i++)
 		prom_u64(b, "mesh_table_evicted_total", s->tables.v[i].evicted, "table", s->tables.v[i].name, PROM_END);
+	prom_family(b, "mesh_table_nearly_full", "gauge",
+	            "Tables with 80 % of their entries in use, and the service that has the most; always 1.");
+	LIST_EACH(&s->nearly_full, const struct dp_full_table, t)
+		prom_u64(b, "mesh_table_nearly_full", 1, "table", t->name, "service", t->service ? t->service : "",
+		         PROM_END);
 }
 
 static void peers(struct buf *b, const struct dp_stats *s)

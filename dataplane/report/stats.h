@@ -53,12 +53,24 @@ struct dp_table_stats {
 	uint64_t used, max;
 	uint64_t evicted; /* forgotten to make room, of tables that do that */
 };
+/* A table that is nearly full. */
+struct dp_full_table {
+	char *name;
+	char *service; /* that has the most entries; NULL: not known */
+};
 /* Tells how full the tables are that refuse new entries when they have no room. */
 #define DP_FILLS_MAX 12
+#define DP_OWNER_MAX 64
 struct dp_fill {
 	const char *table; /* static */
 	uint64_t used, max;
+	struct ip_addr busiest;     /* a task of the service that has the most entries; none: not known */
+	char service[DP_OWNER_MAX]; /* its name, while the table is nearly full; else "" */
 };
+static inline bool dp_is_nearly_full(const struct dp_fill *f)
+{
+	return f->max && f->used * 5 >= f->max * 4;
+}
 struct dp_fills {
 	struct dp_fill v[DP_FILLS_MAX];
 	size_t n;
@@ -82,6 +94,7 @@ struct dp_stats {
 	SCH_LIST(struct dp_count) events;
 	SCH_LIST(struct dp_count) dns;
 	SCH_LIST(struct dp_table_stats) tables;
+	SCH_LIST(struct dp_full_table) nearly_full;
 	SCH_LIST(struct dp_peer_stats) peers;
 };
 extern const struct schema dp_stats_schema;

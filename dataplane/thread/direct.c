@@ -5,7 +5,6 @@
 #include <stdio.h>
 
 #include "dataplane/drivers/pins.h"
-#include "dataplane/netlink/conntrack.h"
 #include "dataplane/netlink/legacy.h"
 #include "dataplane/netlink/netns.h"
 #include "dataplane/nftables/foreign.h"
@@ -50,7 +49,6 @@ void dp_fills_get(struct dp *d, struct dp_fills *out)
 	pthread_mutex_lock(&d->lock);
 	*out = d->fills;
 	pthread_mutex_unlock(&d->lock);
-	out->v[out->n++] = (struct dp_fill){ "conntrack", ct_count(), ct_count_max() };
 }
 
 void dp_machine_get(const struct dp *d, struct dp_machine *out)

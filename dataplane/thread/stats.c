@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/os/clock.h"
+#include "dataplane/node/room.h"
 #include "dataplane/thread/thread.h"
 
 static void add_backend(struct node *node, struct dp_service_stats *s, const struct dp_endpoint *e)
@@ -84,6 +85,13 @@ static void add_services(struct node *node, struct dp_stats *out)
 	}
 }
 
+static void add_nearly_full(const struct dp_fills *fills, struct dp_stats *out)
+{
+	LIST_EACH(fills, const struct dp_fill, f)
+		if (dp_is_nearly_full(f))
+			*LIST_ADD(&out->nearly_full) = (struct dp_full_table){ xstrdup(f->table), xstrdup(f->service) };
+}
+
 void stats_collect(struct dp *d)
 {
 	struct node *node = &d->node;
@@ -104,6 +112,8 @@ void stats_collect(struct dp *d)
 		row->part->report(row->self, &s);
 	add_services(node, &s);
 	add_ports(node, &s);
+	stats_note_fills(d);
+	add_nearly_full(&d->fills, &s);
 	pthread_mutex_lock(&d->lock);
 	sch_clear(&dp_stats_schema, &d->stats);
 	d->stats = s;
@@ -116,8 +126,10 @@ void stats_note_fills(struct dp *d)
 {
 	struct dp_fills fills = { 0 };
 
-	if (d->node.driver->fills)
-		d->node.driver->fills(&d->node, &fills);
+	d->node.driver->fills(&d->node, &fills);
+	LIST_EACH(&fills, struct dp_fill, f)
+		if (dp_is_nearly_full(f) && !ip_addr_is_none(&f->busiest))
+			node_owner_name(&d->node, &f->busiest, f->service);
 	pthread_mutex_lock(&d->lock);
 	d->fills = fills;
 	pthread_mutex_unlock(&d->lock);

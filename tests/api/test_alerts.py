@@ -45,6 +45,7 @@ STORIES: list[tuple[dict[str, str], dict[int, list[str]]]] = [
       'mesh_address_held{a,address="split"}': "1x9", 'mesh_address_held{b,address="split"}': "0 0 1x9"},
      {1: [], 2: ["MeshAddressHolders address=lost"], 4: ["MeshAddressHolders address=lost", "MeshAddressHolders address=split"]}),
     ({'mesh_node_disk_nearly_full{a,node="n4"}': "0 0 1x9"}, {1: [], 4: ["MeshDiskFull node=n4"]}),
+    ({'mesh_table_nearly_full{a,table="flows",service="broker"}': "_ _ 1x9"}, {2: [], 4: ["MeshTableNearlyFull instance=a service=broker table=flows"]}),
     ({'mesh_disk_bytes{a,path="/"}': "100x40", 'mesh_disk_free_bytes{a,path="/"}': "20-1x40", 'mesh_disk_inodes{a,path="/"}': "0x40",
       'mesh_disk_free_inodes{a,path="/"}': "0x40", 'mesh_disk_inodes{b,path="/v"}': "100x20", 'mesh_disk_free_inodes{b,path="/v"}': "5x20"},
      {14: [], 16: ["MeshDiskFillingUp instance=b path=/v"], 30: ["MeshDiskFillingUp instance=a path=/"]}),

@@ -5,9 +5,10 @@
 
 #include "dataplane/drivers/ebpf/tasks.h"
 #include "tests/bpf/programs/flood.h"
+#include "tests/bpf/programs/open.h"
 
 #define LIMIT 65536
-#define CLIENTS 20000
+#define CLIENTS 30000
 #define FIRST_CLIENT (11u << 24)
 
 static void reopen(uint32_t flows_max)
@@ -22,7 +23,7 @@ static void reopen(uint32_t flows_max)
 	OK(ebpf_open(&c, &e, &err));
 }
 
-static uint32_t size_of(enum abi_table t)
+static uint32_t size_of(unsigned t)
 {
 	pthread_mutex_lock(&e->lru_lock);
 	uint32_t size = e->lru[t].size;
@@ -31,12 +32,13 @@ static uint32_t size_of(enum abi_table t)
 }
 
 /* Does not take the lock: packets go on while the table is copied. */
-static uint32_t size_for_programs(enum abi_table t)
+static uint32_t size_for_programs(unsigned t)
 {
 	struct bpf_map_info info = {};
-	uint32_t now = ABI_REF_NOW, id, len = sizeof(info);
+	uint32_t now = e->lru[t].place, id, len = sizeof(info);
 
-	assert_int_equal(bpf_map_lookup_elem(e->lru[t].ref_fd, &now, &id), 0);
+	if (bpf_map_lookup_elem(e->lru[t].ref_fd, &now, &id))
+		return 0;
 	CLEAN_CLOSE int fd = bpf_map_get_fd_by_id(id);
 	return fd < 0 || bpf_obj_get_info_by_fd(fd, &info, &len) ? 0 : info.max_entries;
 }
@@ -62,7 +64,7 @@ static uint64_t begun(void)
 	return counters_events(e).n[EVENT_FLOW_NEW];
 }
 
-/* Another limit makes a hand-over, which fills tables of the largest size. */
+/* Another limit makes a hand-over, which fills large tables. */
 static void tables_are_small_after_a_hand_over(void **state)
 {
 	(void)state;
@@ -101,22 +103,36 @@ static void a_flood_of_syns_ends_at_the_limit_of_its_table(void **state)
 	uint32_t flows = size_of(TABLE_UDP_FLOWS);
 
 	(void)state;
-	for (int i = 0; size_of(TABLE_SYNS) < e->lru[TABLE_SYNS].limit; i++) {
+	for (int i = 0; size_of(ABI_OVERFLOW(TABLE_SYNS)) < 16384; i++) {
 		assert_true(i < 100);
 		flood(8081);
 	}
 	flood(8081);
-	assert_int_equal(size_of(TABLE_SYNS), 16384);
+	assert_int_equal(size_of(ABI_OVERFLOW(TABLE_SYNS)), 16384);
+	assert_true(table_stats("syns_overflow").evicted > 0);
 	assert_int_equal(size_of(TABLE_UDP_FLOWS), flows);
+}
+
+/* A busy machine may keep the thread from running. */
+static bool has_kept_up(unsigned t)
+{
+	uint32_t size = size_for_programs(t);
+
+	return size == e->lru[t].limit || counters_sum(e->inserted_fd, t) <= size * 5 / 8;
+}
+
+static void send_slowly_from(uint32_t client)
+{
+	if (client % 128 == 0)
+		WAIT_FOR(has_kept_up(TABLE_UDP_FLOWS) && has_kept_up(ABI_OVERFLOW(TABLE_UDP_FLOWS)));
+	send_from(client);
 }
 
 static void no_flow_is_lost_while_the_table_grows(void **state)
 {
 	(void)state;
 	for (uint32_t i = 4; i < CLIENTS; i++) {
-		if (i % 128 == 0) /* a busy machine may keep the thread from running */
-			WAIT_FOR(i < size_for_programs(TABLE_UDP_FLOWS) * 5 / 8);
-		send_from(i);
+		send_slowly_from(i);
 		if (i % 8 == 0)
 			send_from(i / 2);
 	}
@@ -124,7 +140,84 @@ static void no_flow_is_lost_while_the_table_grows(void **state)
 	for (uint32_t i = 4; i < CLIENTS; i++)
 		send_from(i);
 	assert_int_equal(begun(), before);
-	assert_true(size_of(TABLE_UDP_FLOWS) > CLIENTS);
+	assert_true(size_of(TABLE_UDP_FLOWS) + size_of(ABI_OVERFLOW(TABLE_UDP_FLOWS)) > CLIENTS);
+}
+
+static void a_hand_over_keeps_the_overflow(void **state)
+{
+	(void)state;
+	assert_true(table_stats("udp_flows_overflow").used > 0);
+	reopen(2 * LIMIT);
+	reopen(LIMIT);
+	for (uint32_t i = 4; i < CLIENTS; i++)
+		send_from(i);
+	assert_int_equal(begun(), 0);
+}
+
+static void a_flood_evicts_nothing_of_another_service(void **state)
+{
+	(void)state;
+	begin_other_service();
+	WAIT_FOR(e->runtime->shares[TABLE_UDP_FLOWS] && e->runtime->shares[TABLE_SYNS]);
+	other_client_sends(QUIET, UDP, 0);
+	for (uint32_t i = CLIENTS; i < 4 * LIMIT; i++)
+		send_slowly_from(i);
+	assert_true(table_stats("udp_flows_overflow").evicted > 0);
+	other_task_sends(QUIET, UDP, 0);
+
+	other_client_sends(QUIET, TCP, SYN);
+	flood(8081);
+	other_task_sends(QUIET, TCP, SYN | ACK);
+	end_other_service();
+	forget_flows();
+}
+
+static void pass_frame(const struct pk *p, enum ebpf_prog prog, enum dev dev, size_t at, uint32_t client)
+{
+	_Alignas(8) uint8_t in[2 + 256], out[512];
+	size_t n = build(p, in + 2), out_len;
+	uint32_t address = htonl(FIRST_CLIENT + client);
+
+	memcpy(in + 2 + ETH_HLEN + at, &address, sizeof(address));
+	assert_int_equal(run_tc(&(struct row){ .dev = dev }, prog, in + 2, n, out, &out_len), TC_ACT_REDIRECT);
+}
+
+static void client_at_sends(uint32_t client, uint8_t flags)
+{
+	pass_frame(&(struct pk){ C(8081), .proto = TCP, .tcp = flags, .ack = 1 }, PROG_UPLINK, UP0,
+	           offsetof(struct iphdr, saddr), client);
+}
+
+/* Without an entry the packet would go to the stack. */
+static void task_sends_to(uint32_t client, uint8_t flags)
+{
+	pass_frame(&(struct pk){ T1_TO(CLIENT, 80, 5000), .proto = TCP, .tcp = flags }, PROG_TASK, H1,
+	           offsetof(struct iphdr, daddr), client);
+}
+
+static void no_connection_is_lost_while_its_table_grows(void **state)
+{
+	const uint32_t connections = 2 * LIMIT + 10000;
+
+	(void)state;
+	assert_int_equal(system("ip route add 11.0.0.0/8 via " CLIENT), 0);
+	reopen(4 * LIMIT);
+	assert_true(size_of(TABLE_FLOWS) < connections);
+	for (uint32_t i = 0; i < connections; i++) {
+		WAIT_FOR(e->runtime->flows_used <
+		                 (int32_t)__atomic_load_n(&e->runtime->flows_limit, __ATOMIC_RELAXED) &&
+		         (i % 1024 || i + 2048 < size_for_programs(TABLE_FLOWS)));
+		client_at_sends(i, SYN);
+		task_sends_to(i, SYN | ACK);
+		client_at_sends(i, ACK);
+		if (i % 8 == 0)
+			task_sends_to(i / 2, ACK);
+	}
+	for (uint32_t i = 0; i < connections; i++)
+		task_sends_to(i, ACK);
+	assert_int_equal(e->runtime->flows_used, connections);
+	forget_flows();
+	reopen(LIMIT);
 }
 
 static void a_full_table_of_endpoints_grows(void **state)
@@ -304,6 +397,9 @@ int main(void)
 		cmocka_unit_test(a_copy_that_was_cut_short_is_finished),
 		cmocka_unit_test(a_flood_of_syns_ends_at_the_limit_of_its_table),
 		cmocka_unit_test(no_flow_is_lost_while_the_table_grows),
+		cmocka_unit_test(a_hand_over_keeps_the_overflow),
+		cmocka_unit_test(a_flood_evicts_nothing_of_another_service),
+		cmocka_unit_test(no_connection_is_lost_while_its_table_grows),
 		cmocka_unit_test(a_full_table_of_endpoints_grows),
 		cmocka_unit_test(queued_endpoints_are_written_before_a_packet_can_need_them),
 		cmocka_unit_test(a_full_array_of_services_grows),

@@ -304,7 +304,7 @@ static void every_phase_finds_who_knows(void **state)
 	struct ebpf_config c = config_of(pin);
 	struct ip_addr t1 = ip_of("10.0.0.11");
 	ebpf_flow_purge(e, &t1);
-	OK(ebpf_open_in(&c, dir, true, &e, &err));
+	OK(ebpf_open_in(&c, dir, old->map_dir, &e, &err));
 	set_tables();
 	for (int p = 0; p < PROG_XDP; p++)
 		assert_int_equal(bpf_map_update_elem(e->before_fd, &p, &old->prog_fd[p], BPF_ANY), 0);

@@ -177,7 +177,8 @@ def test_flow_tables_of_another_size(world, tmp_path, nodes):
     smaller.write_text(f'#!/bin/sh\nexec {MESHD} "$@" --flows 32768\n')
     smaller.chmod(0o755)
     running = loads(world, world.ask)
-    for meshd, size in ((str(smaller), 32768), (MESHD, 65536)):
+    (default,) = re.findall(r'mesh_table_max_entries{table="flows"} (\d+)', world.raw(1, "GET", "/metrics")[1].decode())
+    for meshd, size in ((str(smaller), 32768), (MESHD, default)):
         for k in nodes:
             replace(world, k, meshd)
             running["ingress"].more(50)

@@ -55,7 +55,9 @@ static int parse_flows(const char *text, uint32_t *out)
 	char *end;
 	unsigned long n = strtoul(text, &end, 10);
 
-	if (*text < '0' || *text > '9' || *end || n < FLOWS_MIN || n > FLOWS_MAX)
+	if (streq(text, "auto"))
+		n = 0;
+	else if (*text < '0' || *text > '9' || *end || n < FLOWS_MIN || n > FLOWS_MAX)
 		return MESH_E_INVALID;
 	*out = (uint32_t)n;
 	return 0;
@@ -158,9 +160,9 @@ static int take_dns_program(struct options *o, const char *text, struct mesh_err
 
 static int take_flows(struct options *o, const char *text, struct mesh_err *err)
 {
-	return parse_flows(text, &o->flows)
-	               ? mesh_fail(err, MESH_E_USAGE, "--flows '%s': must be %u to %u", text, FLOWS_MIN, FLOWS_MAX)
-	               : 0;
+	return parse_flows(text, &o->flows) ? mesh_fail(err, MESH_E_USAGE, "--flows '%s': must be %u to %u, or auto",
+	                                                text, FLOWS_MIN, FLOWS_MAX)
+	                                    : 0;
 }
 
 static int take_lifetime(struct options *o, const char *text, struct mesh_err *err)
@@ -326,7 +328,9 @@ const struct option_row option_rows[] = {
 	{ "forwarding", "MODE", "auto",
 	  "all: the machine is a router; own: it forwards only for containers; auto: own if forwarding was off", 0,
 	  take_forwarding },
-	{ "flows", "N", "65536", "most connections a node remembers, in each of its tables", 0, take_flows },
+	{ "flows", "N", "auto",
+	  "most connections a node remembers, in each of its tables; auto: by its memory, a million with 8 GB", 0,
+	  take_flows },
 	{ "key-lifetime", "TIME", "720h",
 	  "after which all nodes get new keys for encrypted networks, if this node's is the first to be so old; 0: "
 	  "never",

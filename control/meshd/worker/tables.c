@@ -3,7 +3,9 @@
 
 #include "control/meshd/worker/network.h"
 
-#define WARNING_PERCENT 80
+#define MORE_FLOWS                                                                                                     \
+	"restart meshd with a larger --flows, which keeps open connections; or spread the tasks over more nodes"
+#define MORE_NODES "send the clients to more nodes, or restart meshd with a larger --flows"
 #define FEWER_SERVICES "remove services that are not needed, or attach them to fewer networks"
 #define FEWER_TASKS "run fewer tasks, or attach them to fewer networks"
 
@@ -12,8 +14,14 @@ struct meaning {
 };
 
 static const struct meaning meanings[] = {
-	{ "flows", "open connections through published ports", "new ones to tasks here are refused",
-	  "restart meshd with a larger --flows, which keeps open connections; or spread the tasks over more nodes" },
+	{ "flows", "open connections through published ports", "the busiest services here get no new ones",
+	  MORE_FLOWS },
+	{ "passed_flows", "connections to tasks on other nodes", "new ones of the busiest services may break",
+	  MORE_NODES },
+	{ "passed_syns", "handshakes with tasks on other nodes", "new ones of the busiest services may break",
+	  MORE_NODES },
+	{ "datagrams", "UDP flows through published ports", "new ones of the busiest services may change their task",
+	  MORE_NODES },
 	{ "conntrack", "connections that the kernel tracks", "the kernel drops new ones",
 	  "raise net.netfilter.nf_conntrack_max with sysctl, and keep the value in /etc/sysctl.d" },
 	{ "services", "services on their networks", "new services get no traffic from here", FEWER_SERVICES },
@@ -39,13 +47,14 @@ static const struct meaning *meaning_of(const char *table)
 void tables_assess(const struct dp_fills *fills, struct findings *out)
 {
 	LIST_EACH(fills, const struct dp_fill, f) {
-		if (!f->max || f->used * 100 < f->max * WARNING_PERCENT)
+		if (!dp_is_nearly_full(f))
 			continue;
 
 		const struct meaning *m = meaning_of(f->table);
+		CLEAN_FREE char *whose = *f->service ? xasprintf(", and %s has the most", f->service) : xstrdup("");
 		finding_add(out, FINDING_WARNING, FOUND_TABLE, NULL, m->mend,
-		            "the table %s (%s) has %llu of %llu entries; when it is full, %s", f->table, m->holds,
-		            (unsigned long long)f->used, (unsigned long long)f->max, m->when_full);
+		            "the table %s (%s) has %llu of %llu entries%s; when it is full, %s", f->table, m->holds,
+		            (unsigned long long)f->used, (unsigned long long)f->max, whose, m->when_full);
 	}
 }
 

@@ -11,11 +11,14 @@
 #include "dataplane/drivers/ebpf/ended.h"
 #include "dataplane/drivers/ebpf/tasks.h"
 #include "dataplane/drivers/ebpf/uplinks.h"
+#include "dataplane/netlink/conntrack.h"
 #include "dataplane/netlink/fib.h"
 #include "dataplane/netlink/stale.h"
+#include "dataplane/node/room.h"
 #include "dataplane/node/sockets.h"
 
-#define FLOWS_FULL "the table of open connections is full, and new ones to tasks here are refused: raise meshd --flows"
+#define FLOWS_FULL                                                                                                     \
+	"the table of open connections is full, and the busiest services here get no new ones: raise meshd --flows"
 
 struct ebpf_driver {
 	struct fib *fib;
@@ -63,7 +66,8 @@ static int ebpf_drv_open(struct node *node, struct mesh_err *err)
 		.source = node_is_underlay6(node) ? node->self : node->underlay,
 		.underlay6 = node_is_underlay6(node) ? node->underlay : (struct ip_addr){ 0 },
 		.vxlan_ifindex = (unsigned)node->vxlan_ifindex,
-		.flows_max = node->config.flows_max,
+		.flows_max = node_flows_max(node),
+		.caches_max = node->config.flows_max ? node->config.flows_max : FLOWS_LEAST,
 		.grows = true,
 		.xdp = node->config.xdp,
 		.tunnel_port = node->config.vxlan_port,
@@ -382,6 +386,7 @@ static uint64_t refused(struct node *node, uint64_t service)
 static void fills(struct node *node, struct dp_fills *out)
 {
 	ebpf_fills(node->ebpf, clock_mono_ns(), out);
+	out->v[out->n++] = (struct dp_fill){ "conntrack", ct_count(), ct_count_max() };
 }
 
 static void stats(struct node *node, struct dp_stats *out)

@@ -46,7 +46,7 @@ int ebpf_open(const struct ebpf_config *c, struct ebpf **out, struct mesh_err *e
 	int rc;
 
 	ebpf_hand_over(c, map_dir);
-	rc = ebpf_open_in(c, map_dir, false, &e, err);
+	rc = ebpf_open_in(c, map_dir, NULL, &e, err);
 	if (rc)
 		return rc;
 	rc = watch_open(e, err);

@@ -13,12 +13,13 @@
 /* How long the state of an entry must have been the same: if its task has no such socket, and if that is not known. */
 #define NO_SOCKET_NS (2 * NS_PER_SEC)
 #define UNKNOWN_NS (5 * 24 * 3600 * NS_PER_SEC)
-#define HALF_CLOSED_NS (120 * NS_PER_SEC) /* the same after the task's FIN, while the table has room */
+#define HALF_CLOSED_NS                                                                                                 \
+	(120 * NS_PER_SEC) /* the same after the task's FIN or without its answer, while the table has room */
 
 struct entry {
 	struct abi_flow_key key;
 	uint64_t seen_ns;
-	bool open, half_closed;
+	bool open, half_closed, unanswered;
 };
 struct entries VEC(struct entry);
 
@@ -26,8 +27,9 @@ static void on_entry(void *arg, const void *key, const void *value)
 {
 	const struct abi_flow *f = value;
 
-	vec_push((struct entries *)arg, ((struct entry){ *(const struct abi_flow_key *)key, f->seen_ns,
-	                                                 f->state == FLOW_OPEN, f->flags & FLOW_FIN_TASK }));
+	vec_push((struct entries *)arg,
+	         ((struct entry){ *(const struct abi_flow_key *)key, f->seen_ns, f->state == FLOW_OPEN,
+	                          f->flags & FLOW_FIN_TASK, f->flags & FLOW_UNANSWERED }));
 }
 
 static int by_task(const void *a, const void *b)
@@ -64,13 +66,16 @@ static uint64_t *numbers_of(const struct sd_socks *socks)
 }
 
 /* The entry is read again, because a new connection may have taken it. */
-static bool delete_older(const struct ebpf *e, const struct entry *x, int64_t than)
+static void delete_older(struct ebpf *e, const struct entry *x, int64_t than)
 {
-	int fd = e->table_fd[TABLE_FLOWS];
 	struct abi_flow f;
 
-	return (int64_t)x->seen_ns < than && !bpf_map_lookup_elem(fd, &x->key, &f) && f.seen_ns == x->seen_ns &&
-	       !bpf_map_delete_elem(fd, &x->key);
+	if ((int64_t)x->seen_ns >= than)
+		return;
+	pthread_mutex_lock(&e->lru_lock);
+	if (!bpf_map_lookup_elem(e->table_fd[TABLE_FLOWS], &x->key, &f) && f.seen_ns == x->seen_ns)
+		flows_delete(e, &x->key, &f);
+	pthread_mutex_unlock(&e->lru_lock);
 }
 
 /* How long an entry without a socket stays. known: the task's sockets are all its TCP connections. */
@@ -78,18 +83,16 @@ static int64_t patience(const struct ebpf *e, const struct entry *x, bool known)
 {
 	if (!x->open || (known && x->key.proto == IPPROTO_TCP))
 		return NO_SOCKET_NS;
-	if (!x->half_closed)
+	if (!x->half_closed && !x->unanswered)
 		return UNKNOWN_NS;
 	return ebpf_flows_full(e) ? NO_SOCKET_NS : HALF_CLOSED_NS;
 }
 
-/* Returns how many of one task's entries it has deleted. */
-static size_t check_task(const struct ebpf *e, const struct entry *of, size_t n, int64_t now, ebpf_sockets_fn sockets,
-                         void *arg)
+static void check_task(struct ebpf *e, const struct entry *of, size_t n, int64_t now, ebpf_sockets_fn sockets,
+                       void *arg)
 {
 	struct ip_addr task = { { [10] = 0xff, 0xff } };
 	struct sd_socks socks = { 0 };
-	size_t deleted = 0;
 
 	memcpy(task.b + 12, &of->key.task, 4);
 	bool known = sockets(arg, &task, &socks);
@@ -98,17 +101,16 @@ static size_t check_task(const struct ebpf *e, const struct entry *of, size_t n,
 	for (const struct entry *x = of; x < of + n; x++) {
 		uint64_t number = number_of(x->key.v6 ? 0 : x->key.peer, ntohs(x->key.tport), ntohs(x->key.pport));
 		if (!bsearch(&number, open, socks.len, sizeof(*open), by_number))
-			deleted += delete_older(e, x, now - patience(e, x, known));
+			delete_older(e, x, now - patience(e, x, known));
 	}
 	vec_fini(&socks);
-	return deleted;
 }
 
 /* Goes on at e->ended_task, and leaves it zero when all tasks are done. */
-static size_t check_tasks(struct ebpf *e, struct entries *all, int64_t now, ebpf_sockets_fn sockets, void *arg)
+static void check_tasks(struct ebpf *e, struct entries *all, int64_t now, ebpf_sockets_fn sockets, void *arg)
 {
 	int64_t until = clock_mono_ns() + WORK_NS;
-	size_t deleted = 0, first = 0;
+	size_t first = 0;
 
 	qsort(all->data, all->len, sizeof(*all->data), by_task);
 	while (first < all->len && all->data[first].key.task < e->ended_task)
@@ -117,36 +119,43 @@ static size_t check_tasks(struct ebpf *e, struct entries *all, int64_t now, ebpf
 		size_t n = 1;
 		while (first + n < all->len && !by_task(&all->data[first], &all->data[first + n]))
 			n++;
-		deleted += check_task(e, &all->data[first], n, now, sockets, arg);
+		check_task(e, &all->data[first], n, now, sockets, arg);
 		first += n;
 	}
 	e->ended_task = first < all->len ? all->data[first].key.task : 0;
-	return deleted;
+}
+
+/* This holds before the table grows, and before a service has all the unanswered entries that it may have. */
+static bool needs_room(const struct ebpf *e)
+{
+	uint32_t half = e->runtime->flows_limit / 2;
+
+	return e->runtime->flows_used >= (int32_t)half || e->flows_counted.unanswered >= half / ABI_RESERVE_PART;
 }
 
 void ebpf_delete_ended(struct ebpf *e, int64_t now, ebpf_sockets_fn sockets, void *arg)
 {
-	struct entries all = { 0 };
+	CLEAN_VEC struct entries all = { 0 };
 	int64_t began = clock_mono_ns();
 
 	if (now < e->ended_at + (e->ended_task || ebpf_flows_full(e) ? 0 : EVERY_NS))
 		return;
+	if (!needs_room(e)) {
+		e->ended_task = 0;
+		return;
+	}
+
+	pthread_mutex_lock(&e->lru_lock);
 	int rc = map_each(e->table_fd[TABLE_FLOWS], sizeof(struct abi_flow_key), sizeof(struct abi_flow), on_entry,
 	                  &all);
-	size_t used = all.len;
-
-	if (used >= flows_size(e) / 2)
-		used -= check_tasks(e, &all, now, sockets, arg);
-	else
-		e->ended_task = 0;
-	if (!rc && used < flows_size(e))
-		e->runtime->flows_full = 0;
-	vec_fini(&all);
+	pthread_mutex_unlock(&e->lru_lock);
+	if (!rc && all.len)
+		check_tasks(e, &all, now, sockets, arg);
 	/* A full table gets a tenth of the thread's time. */
 	e->ended_at = now + 10 * (clock_mono_ns() - began);
 }
 
 bool ebpf_flows_full(const struct ebpf *e)
 {
-	return __atomic_load_n(&e->runtime->flows_full, __ATOMIC_RELAXED);
+	return __atomic_load_n(&e->runtime->flows_used, __ATOMIC_RELAXED) >= (int32_t)flows_limit(e);
 }

@@ -13,5 +13,5 @@ typedef bool (*ebpf_sockets_fn)(void *arg, const struct ip_addr *task, struct sd
 
 /* Call it every second. It asks for sockets only while half of the table is in use. now: of clock_mono_ns(). */
 void ebpf_delete_ended(struct ebpf *e, int64_t now, ebpf_sockets_fn sockets, void *arg);
-/* Are new connections refused? */
+/* Are new connections refused to services that have used their reserve? */
 bool ebpf_flows_full(const struct ebpf *e);

@@ -102,6 +102,19 @@ static int open_ref(const struct growing *g, uint32_t which)
 	return bpf_map_lookup_elem(g->ref_fd, &which, &id) ? -errno : bpf_map_get_fd_by_id(id);
 }
 
+bool growing_exists(const struct growing *g)
+{
+	CLEAN_CLOSE int fd = open_ref(g, g->place);
+
+	return fd >= 0;
+}
+
+/* The place of the table that is being copied. */
+static uint32_t place_before(const struct growing *g)
+{
+	return g->place + ABI_REF_BEFORE;
+}
+
 struct walk {
 	const struct growing *g;
 	int to, rc;
@@ -157,10 +170,10 @@ static int copy(const struct growing *g, int from, int to)
 	return walk(&(struct walk){ .g = g, .to = to }, from, on_copy);
 }
 
-/* Copies the table at ABI_REF_BEFORE, if there is one, and frees it. */
+/* Copies the table that was replaced, if there is one, and frees it. */
 static int finish(const struct growing *g)
 {
-	uint32_t which = ABI_REF_BEFORE;
+	uint32_t which = place_before(g);
 	CLEAN_CLOSE int before = open_ref(g, which);
 
 	if (before < 0)
@@ -172,7 +185,7 @@ static int finish(const struct growing *g)
 int growing_open(struct growing *g, uint32_t first)
 {
 	struct bpf_map_info info = {};
-	uint32_t len = sizeof(info), now = ABI_REF_NOW;
+	uint32_t len = sizeof(info), now = g->place;
 	int rc = 0;
 
 	g->fd = open_ref(g, now);
@@ -192,14 +205,14 @@ int growing_open(struct growing *g, uint32_t first)
 int growing_resize(struct growing *g, uint32_t size)
 {
 	CLEAN_CLOSE int next = create(g, size);
-	const uint32_t places[] = { ABI_REF_BEFORE, ABI_REF_NOW };
+	const uint32_t places[] = { place_before(g), g->place };
 	const int fds[] = { g->fd, next };
 	int rc;
 
 	if (next < 0)
 		return next;
 	/* Writing to a map of maps returns when no program uses the replaced map any more. */
-	if (g->def->type == BPF_MAP_TYPE_LRU_HASH) {
+	if (g->live) {
 		rc = map_put_maps(g->ref_fd, places, fds, 2);
 	} else {
 		rc = copy(g, g->fd, next);

@@ -186,6 +186,9 @@ static int take_runtime(struct ebpf *h, const char *old, const struct btf *now)
 	rt.from_any = rt.to_any = rt.tcp = rt.udp = rt.other = rt.drops = 0;
 	rt.link_ifindex = 0;
 	memset(rt.removed, 0, sizeof(rt.removed));
+	memcpy(rt.shares, h->runtime->shares, sizeof(rt.shares));
+	rt.flows_size = h->runtime->flows_size;
+	rt.flows_limit = h->runtime->flows_limit;
 	/* The flows that are taken over have these names. Layout 18 had none. */
 	if (!rt.names[0])
 		memcpy(rt.names, h->runtime->names, sizeof(rt.names));
@@ -303,15 +306,11 @@ static int copy_map(const char *name, const char *old, const char *new, const st
 /* Copies the tables that the programs write. If one fails, which is logged, the others are copied all the same. */
 static size_t copy_flows(const char *old, const char *new, const struct renumber *r)
 {
-	static const char *const names[] = {
-#define X(id, map, key, value) #map,
-		ABI_TABLES(X)
-#undef X
-	};
 	size_t n = 0;
 
-	for (size_t i = 0; i < ARRAY_SIZE(names); i++)
-		(void)copy_map(names[i], old, new, r, &n);
+	for (unsigned t = 0; t < ABI_ALL_TABLES; t++)
+		if (t != ABI_OVERFLOW(TABLE_FLOWS))
+			(void)copy_map(ebpf_table_names[t], old, new, r, &n);
 	return n;
 }
 
@@ -443,7 +442,7 @@ static int hand_over(const struct ebpf_config *c, const char *old, const char *o
 	struct ebpf *h = NULL;
 
 	ebpf_remove_dir(new);
-	int rc = ebpf_open_in(c, new, true, &h, err);
+	int rc = ebpf_open_in(c, new, old, &h, err);
 	if (rc)
 		return rc;
 	rc = fill(h, old, &r);

@@ -31,7 +31,7 @@ char *ebpf_map_dir(const struct ebpf_config *c)
 	return xasprintf("%s/maps%d_%u", c->pin_dir, ABI_LAYOUT, flows_max(c));
 }
 
-int ebpf_open_in(const struct ebpf_config *c, const char *map_dir, bool handover, struct ebpf **out,
+int ebpf_open_in(const struct ebpf_config *c, const char *map_dir, const char *old_dir, struct ebpf **out,
                  struct mesh_err *err)
 {
 	struct ebpf *e = XNEW(struct ebpf);
@@ -39,11 +39,13 @@ int ebpf_open_in(const struct ebpf_config *c, const char *map_dir, bool handover
 
 	e->pin_dir = xstrdup(c->pin_dir);
 	e->map_dir = xstrdup(map_dir);
-	e->handover = handover;
+	e->handover = old_dir != NULL;
+	e->old_dir = old_dir;
 	e->link_dir = xasprintf("%s/links", c->pin_dir);
 	e->use_tcx = !c->no_tcx;
 	e->flows_max = flows_max(c);
-	e->grows = c->grows && !handover; /* a hand-over writes past the tables' owners */
+	e->caches_max = c->caches_max ? c->caches_max : e->flows_max;
+	e->grows = c->grows && !old_dir; /* a hand-over writes past the tables' owners */
 	e->pass = 1;
 	e->btf_fd = -1;
 	pthread_mutex_init(&e->lru_lock, NULL);

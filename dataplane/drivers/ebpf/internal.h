@@ -39,6 +39,8 @@ struct growing {
 	int ref_fd, btf_fd;           /* borrowed */
 	int fd;                       /* keeps its number when the map is replaced */
 	uint32_t size, limit;
+	uint32_t place; /* in the map of maps: ABI_REF_NOW or ABI_REF_OVERFLOW */
+	bool live;      /* the programs write it */
 };
 
 /* One BPF hash map and a copy of it: a set that changes nothing costs no system call. */
@@ -157,6 +159,7 @@ struct ebpf {
 	struct abi_config config;                       /* of every program */
 	int prog_fd[PROG_MAX], before_fd;               /* before: only of the programs of a hand-over */
 	bool handover;
+	const char *old_dir;         /* borrowed; the maps that a hand-over takes */
 	struct VEC(uint64_t) stamps; /* hashes of the programs in use (programs.c) */
 	struct VEC(struct attachment) attached;
 
@@ -165,21 +168,22 @@ struct ebpf {
 	struct table ifaces, endpoints, vips, ports, host_addrs, nodes, links, subnets, ranges, rules, underlay6;
 	struct table split_ranges, host_nets, bare_links;
 	struct table senders, lans, members;
-	uint64_t tasks_swept; /* how often these two were (tasks.c) */
-	struct map networks;  /* decimal vni -> struct ebpf_network */
-	struct growing lru[TABLE_MAX];
-	int table_fd[TABLE_MAX];  /* theirs */
+	uint64_t tasks_swept;               /* how often these two were (tasks.c) */
+	struct map networks;                /* decimal vni -> struct ebpf_network */
+	struct growing lru[ABI_ALL_TABLES]; /* the tables that the programs write */
+	int table_fd[ABI_ALL_TABLES];       /* theirs; -1: an overflow that does not exist */
 	pthread_mutex_t lru_lock; /* held while one of them is replaced, and by whoever reads or writes them */
 	int64_t ended_at;         /* ended.c: the earliest time of its next look, and the task with which that begins */
 	__be32 ended_task;
 	struct {
-		uint64_t open;
+		uint64_t open, unanswered;
+		struct ip_addr busiest; /* a task of the service that has the most */
 		int64_t due;
-	} flows_counted; /* lru.c: the last count of "flows" */
+	} flows_counted; /* flows.c: the last count of "flows" */
 	bool grows;
 	struct growth *growth; /* the thread that enlarges them */
 	int drops_fd, events_fd, inserted_fd;
-	uint32_t flows_max;
+	uint32_t flows_max, caches_max;
 
 	/* shared memory with the kernel */
 	struct abi_runtime *runtime;
@@ -254,7 +258,9 @@ bool growing_is_definition(const struct bpf_map *m);
 void growing_init(struct growing *g, const struct ebpf *e, const char *name);
 /* Adopts the map that is in use and finishes a copy that was cut short, or makes a map for first entries. */
 int growing_open(struct growing *g, uint32_t first) MESH_MUST_CHECK;
-/* What the programs write into an LRU table meanwhile is kept. */
+/* Is a map in its place already? */
+bool growing_exists(const struct growing *g);
+/* What the programs write into a live table meanwhile is kept. */
 int growing_resize(struct growing *g, uint32_t size) MESH_MUST_CHECK;
 /* Entries of a hash map; of an array, the elements up to the last that is not zero. */
 int growing_used(const struct growing *g, uint64_t *out) MESH_MUST_CHECK;
@@ -323,17 +329,14 @@ struct abi_events counters_events(const struct ebpf *e);
 /* Clears the counters of an index that gets a new backend. */
 void counters_clear(struct ebpf *e, uint32_t backend);
 
-/* lru.c: the LRU tables. */
-void lru_stats(struct ebpf *e, struct dp_stats *out);
-uint64_t lru_flows_open(struct ebpf *e, int64_t now);
-/* Forgets the datagrams that clients exchange with a task address. */
-void lru_purge_datagrams(struct ebpf *e, const struct abi_addr *task);
-
 /* "flows" has room for closed connections beside the open ones. */
-static inline uint32_t flows_size(const struct ebpf *e)
+static inline uint32_t flows_limit(const struct ebpf *e)
 {
 	return e->flows_max + e->config.closed_max;
 }
+
+/* The names of the tables that the programs write, and of their overflows. */
+extern const char *const ebpf_table_names[ABI_ALL_TABLES];
 
 /* growth.c. Opens the LRU tables and the others, after growing_init() of these. With e->grows, empty room is freed. */
 int growth_open_tables(struct ebpf *e, struct growing *const *others, size_t n) MESH_MUST_CHECK;
@@ -363,6 +366,17 @@ void member_free(struct ebpf *e, struct member *m);
 uint32_t lb_backend_index(const struct ebpf *e, uint32_t vni, const struct abi_addr *ip);
 /* The interface behind a local backend came or went (0). */
 void lb_set_ifindex(struct ebpf *e, uint32_t vni, const struct abi_addr *ip, uint32_t ifindex, const uint8_t mac[6]);
+
+/* flows.c: the counts of "flows". */
+/* Counts the table anew if that is due, and corrects the programs' counts. */
+void flows_count(struct ebpf *e, int64_t now);
+/* Deletes an entry of "flows", and takes it from the counts. False: it was gone. */
+bool flows_delete(struct ebpf *e, const struct abi_flow_key *k, const struct abi_flow *f);
+
+/* lru.c: the tables that the programs write. */
+void lru_stats(struct ebpf *e, struct dp_stats *out);
+/* Forgets the datagrams that clients exchange with a task address. */
+void lru_purge_datagrams(struct ebpf *e, const struct abi_addr *task);
 
 /* endpoints.c. endpoint_refresh: an endpoint's backend or interface changed. */
 void endpoint_refresh(struct ebpf *e, uint32_t vni, const struct abi_addr *ip);
@@ -514,8 +528,8 @@ extern const char *const ebpf_drop_ids[], *const ebpf_drop_texts[], *const ebpf_
 
 /* instance.c. Where maps are pinned: named by ABI_LAYOUT and the size of the flow tables. The caller frees. */
 char *ebpf_map_dir(const struct ebpf_config *c);
-/* As ebpf_open, with the maps in map_dir and without socket hooks; handover: with those programs. */
-int ebpf_open_in(const struct ebpf_config *c, const char *map_dir, bool handover, struct ebpf **out,
+/* As ebpf_open, with the maps in map_dir and without socket hooks; old_dir (nullable): a hand-over takes those maps. */
+int ebpf_open_in(const struct ebpf_config *c, const char *map_dir, const char *old_dir, struct ebpf **out,
                  struct mesh_err *err) MESH_MUST_CHECK;
 
 /* handover.c: takes over the maps of another layout, if there are any, and removes them. Failures are logged. */

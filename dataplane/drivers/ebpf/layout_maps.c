@@ -160,7 +160,7 @@ int lmap_each(struct lmap *m, int (*fn)(void *arg, const void *key, const void *
 	bool first = true, grow = true;
 	int rc = 0, last = 0;
 
-	if (m->type != BPF_MAP_TYPE_LRU_HASH)
+	if (m->type != BPF_MAP_TYPE_LRU_HASH && m->type != BPF_MAP_TYPE_HASH)
 		return each_by_key(m, fn, arg);
 	while (!last && !rc) {
 		if (grow) {

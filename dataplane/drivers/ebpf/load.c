@@ -106,19 +106,6 @@ int ebpf_probe(struct mesh_err *err)
 	return 0;
 }
 
-/* The size of a map that depends on --flows; 0: it does not. */
-static uint32_t size_by_flows(const struct ebpf *e, const struct bpf_map *m)
-{
-	const char *name = bpf_map__name(m);
-
-	if (streq(name, "flows"))
-		return flows_size(e);
-	if (streq(name, "closed"))
-		return RING_MAX * e->config.closed_max;
-	bool lru = growing_is_definition(m) && bpf_map__type(m) == BPF_MAP_TYPE_LRU_HASH;
-	return lru && strncmp(name, "syn", 3) != 0 && !streq(name, "talks_def") ? e->flows_max : 0;
-}
-
 static int pin_maps(struct ebpf *e, struct bpf_object *o)
 {
 	struct bpf_map *m;
@@ -131,8 +118,8 @@ static int pin_maps(struct ebpf *e, struct bpf_object *o)
 		int rc = 0;
 		if ((bpf_map__is_internal(m) && !runtime) || streq(bpf_map__name(m), "before"))
 			continue;
-		if (size_by_flows(e, m))
-			rc = bpf_map__set_max_entries(m, size_by_flows(e, m));
+		if (streq(bpf_map__name(m), "closed"))
+			rc = bpf_map__set_max_entries(m, RING_MAX * e->config.closed_max);
 		if (!rc)
 			rc = growing_is_definition(m) ? bpf_map__set_autocreate(m, false)
 			                              : bpf_map__set_pin_path(m, path);
@@ -421,7 +408,7 @@ int ebpf_load(struct ebpf *e, const struct ebpf_config *c, struct mesh_err *err)
 	    (mkdir(e->link_dir, 0700) && errno != EEXIST))
 		return mesh_fail(err, -errno, "bpf pin directory '%s'", c->pin_dir);
 	e->config = abi_config_of(c, e->handover);
-	e->config.closed_max = e->flows_max / 8 * 2;
+	e->config.closed_max = sizes_closed(e->flows_max);
 	rc = load_all(e);
 	if (rc)
 		return mesh_fail_as(err, verifier_refused ? CAUSE_BPF_VERIFIER : CAUSE_NONE, rc,
@@ -452,7 +439,7 @@ void ebpf_unload(struct ebpf *e)
 		                   &e->bans,    &e->members,    &e->split_ranges };
 
 	growth_stop(e);
-	for (enum abi_table t = 0; t < TABLE_MAX; t++)
+	for (unsigned t = 0; t < ABI_ALL_TABLES; t++)
 		growing_close(&e->lru[t]);
 	for (size_t i = 0; i < ARRAY_SIZE(tables); i++)
 		table_fini(tables[i]);

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 /* The tables of flows, choices and sockets. The programs fill them; here they are read and purged. */
 #include <netinet/in.h>
-#include <sys/param.h>
 #include <time.h>
 
 #include <bpf/bpf.h>
@@ -12,22 +11,24 @@
 
 /* A handshake that did not finish in this time never will. */
 #define SYN_IDLE_NS (60ULL * 1000000000)
-#define RECOUNT_NS (10 * NS_PER_SEC)
-#define RECOUNT_FACTOR 200 /* Counting takes at most the 200th part of the time. */
+#define COUNTED_AT_ONCE 131072 /* entries, which take some tens of ms */
 
 static const struct {
-	const char *name;
 	size_t key, value;
 } tables[] = {
-#define X(id, map, k, v) { #map, sizeof(k), sizeof(v) },
+#define X(id, map, k, v) { sizeof(k), sizeof(v) },
 	ABI_TABLES(X)
 #undef X
 };
 
-static int each(struct ebpf *e, enum abi_table t, entry_fn fn, void *arg)
+/* t may be an overflow, and need not exist. */
+static int each(struct ebpf *e, unsigned t, entry_fn fn, void *arg)
 {
+	int rc = 0;
+
 	pthread_mutex_lock(&e->lru_lock);
-	int rc = map_each(e->table_fd[t], tables[t].key, tables[t].value, fn, arg);
+	if (e->table_fd[t] >= 0)
+		rc = map_each(e->table_fd[t], tables[t % TABLE_MAX].key, tables[t % TABLE_MAX].value, fn, arg);
 	pthread_mutex_unlock(&e->lru_lock);
 	return rc;
 }
@@ -70,32 +71,35 @@ int ebpf_flow_count(struct ebpf *e, const struct ip_addr *task, size_t *out)
 
 	c.flags = FLOW_HALF;
 	rc = rc ? rc : each(e, TABLE_SYNS, on_count, &c);
+	rc = rc ? rc : each(e, ABI_OVERFLOW(TABLE_SYNS), on_count, &c);
 	*out = c.n;
 	return rc;
 }
 
 struct flow_purge {
+	struct ebpf *e;
+	unsigned table;
 	__be32 task;
-	int fd;
-	uint64_t n;
 };
 
 static void on_purge(void *arg, const void *key, const void *value)
 {
 	const struct abi_flow_key *k = key;
-	struct flow_purge *p = arg;
+	const struct flow_purge *p = arg;
 
-	(void)value;
-	if (k->task == p->task)
-		p->n += !bpf_map_delete_elem(p->fd, key);
+	if (k->task != p->task)
+		return;
+	if (p->table == TABLE_FLOWS)
+		flows_delete(p->e, k, value);
+	else if (!bpf_map_delete_elem(p->e->table_fd[p->table], key))
+		__atomic_fetch_add(&p->e->runtime->removed[p->table], 1, __ATOMIC_RELAXED);
 }
 
+/* What stays after a failure is deleted when its room is needed. */
 static void purge(struct ebpf *e, enum abi_table t, __be32 task)
 {
-	struct flow_purge p = { .task = task, .fd = e->table_fd[t] };
-
-	(void)each(e, t, on_purge, &p); /* what stays is deleted when its room is needed */
-	__atomic_fetch_add(&e->runtime->removed[t], p.n, __ATOMIC_RELAXED);
+	(void)each(e, t, on_purge, &(struct flow_purge){ e, t, task });
+	(void)each(e, ABI_OVERFLOW(t), on_purge, &(struct flow_purge){ e, ABI_OVERFLOW(t), task });
 }
 
 void ebpf_flow_purge(struct ebpf *e, const struct ip_addr *task)
@@ -111,7 +115,7 @@ struct flow_redirect {
 	struct abi_addr address;
 	bool six;
 	__be32 from, to;
-	int fd;
+	const int *fd;
 };
 
 static bool is_redirected(const struct flow_redirect *r, const struct abi_flow_key *k, const struct abi_flow *f)
@@ -126,10 +130,10 @@ static void on_redirect(void *arg, const void *key, const void *value)
 	const struct flow_redirect *r = arg;
 	struct abi_flow f;
 
-	if (!is_redirected(r, key, value) || bpf_map_lookup_elem(r->fd, key, &f) || !is_redirected(r, key, &f))
+	if (!is_redirected(r, key, value) || bpf_map_lookup_elem(*r->fd, key, &f) || !is_redirected(r, key, &f))
 		return;
 	f.node = r->to;
-	(void)bpf_map_update_elem(r->fd, key, &f, BPF_EXIST); /* the flow may have ended */
+	(void)bpf_map_update_elem(*r->fd, key, &f, BPF_EXIST); /* the flow may have ended */
 }
 
 void ebpf_flow_redirect(struct ebpf *e, const struct ip_addr *address, const struct ip_addr *from,
@@ -139,10 +143,11 @@ void ebpf_flow_redirect(struct ebpf *e, const struct ip_addr *address, const str
 		                   .six = !ip_addr_is_v4(address),
 		                   .from = ebpf_addr(from).w[3],
 		                   .to = to ? ebpf_addr(to).w[3] : 0 };
-	static const enum abi_table published[] = { TABLE_SYNS, TABLE_FLOWS, TABLE_UDP_FLOWS };
+	static const unsigned published[] = { TABLE_SYNS, ABI_OVERFLOW(TABLE_SYNS), TABLE_FLOWS, TABLE_UDP_FLOWS,
+		                              ABI_OVERFLOW(TABLE_UDP_FLOWS) };
 
 	for (size_t i = 0; i < ARRAY_SIZE(published); i++) {
-		r.fd = e->table_fd[published[i]];
+		r.fd = &e->table_fd[published[i]];
 		(void)each(e, published[i], on_redirect, &r); /* else each flow follows its client's next packet */
 	}
 }
@@ -161,37 +166,28 @@ static void on_any(void *arg, const void *key, const void *value)
 	++*(uint64_t *)arg;
 }
 
-static void on_open(void *arg, const void *key, const void *value)
+/* A large table is not walked for each reader of the statistics. */
+static struct dp_table_stats stats_of_flows(struct ebpf *e)
 {
-	(void)key;
-	*(uint64_t *)arg += ((const struct abi_flow *)value)->state == FLOW_OPEN;
-}
-
-/* A count walks the table, so a large one is counted less often. */
-uint64_t lru_flows_open(struct ebpf *e, int64_t now)
-{
-	uint64_t open = 0;
-	if (now < e->flows_counted.due)
-		return e->flows_counted.open;
-
-	if (!each(e, TABLE_FLOWS, on_open, &open))
-		e->flows_counted.open = open;
-	e->flows_counted.due = now + MAX(RECOUNT_NS, RECOUNT_FACTOR * (clock_mono_ns() - now));
-	return e->flows_counted.open;
+	if (e->runtime->flows_used < COUNTED_AT_ONCE)
+		e->flows_counted.due = 0;
+	flows_count(e, clock_mono_ns());
+	return (struct dp_table_stats){ .name = xstrdup("flows"), .used = e->flows_counted.open, .max = e->flows_max };
 }
 
 /* Evicted: what was inserted, is not there any more and was not deleted. */
 void lru_stats(struct ebpf *e, struct dp_stats *out)
 {
-	for (enum abi_table t = 0; t < TABLE_MAX; t++) {
+	*LIST_ADD(&out->tables) = stats_of_flows(e);
+	for (unsigned t = TABLE_FLOWS + 1; t < ABI_ALL_TABLES; t++) {
 		uint64_t used = 0, in = counters_sum(e->inserted_fd, t);
-		if (each(e, t, t == TABLE_FLOWS ? on_open : on_any, &used))
+		if ((t >= TABLE_MAX && !in) || each(e, t, on_any, &used))
 			continue;
 		uint64_t gone = e->runtime->removed[t];
 		struct dp_table_stats *s = LIST_ADD(&out->tables);
-		*s = (struct dp_table_stats){ .name = xstrdup(tables[t].name),
+		*s = (struct dp_table_stats){ .name = xstrdup(ebpf_table_names[t]),
 			                      .used = used,
-			                      .max = t == TABLE_FLOWS ? e->flows_max : e->lru[t].limit,
+			                      .max = e->lru[t].limit,
 			                      .evicted = in > used + gone ? in - used - gone : 0 };
 	}
 }

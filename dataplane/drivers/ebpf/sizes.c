@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 #include "dataplane/drivers/ebpf/sizes.h"
 
+#include <sys/param.h>
+
 #include "base/os/clock.h"
 #include "bpf/abi.h"
 
 #define FACTOR 4
 #define PER_CPU 1024
+#define SMALL 16384u /* entries of a table that does not follow --flows */
 /* A brief table grows if a quarter of it is written within this time. */
 #define BRIEF_NS (10 * NS_PER_SEC)
 
@@ -58,4 +61,56 @@ uint32_t sizes_next(const struct lru_size *s, uint64_t used, int64_t now_ns)
 	if (!s->brief)
 		return sizes_for(used, s->size, s->limit);
 	return now_ns - s->at_ns < BRIEF_NS ? at_most((uint64_t)s->size * FACTOR, s->limit) : s->size;
+}
+
+uint32_t sizes_closed(uint32_t flows_max)
+{
+	return MIN(flows_max / 8 * 2, SMALL);
+}
+
+static unsigned main_of(unsigned table)
+{
+	return table % TABLE_MAX;
+}
+
+static bool has_handshakes(unsigned table)
+{
+	return main_of(table) == TABLE_SYNS || main_of(table) == TABLE_SYN_CHOICES;
+}
+
+/* The programs delete the entries of these tables when their connections have closed. */
+static bool has_connections(unsigned table)
+{
+	return table == TABLE_FLOWS || main_of(table) == TABLE_CHOICES || main_of(table) == TABLE_VIP_FLOWS;
+}
+
+uint32_t sizes_limit(unsigned table, uint32_t flows_max, uint32_t caches_max)
+{
+	uint32_t entries = flows_max + sizes_closed(flows_max), handshakes = MAX(flows_max / 16, SMALL);
+	bool overflow = table >= TABLE_MAX;
+
+	if (table == TABLE_FLOWS)
+		return MAX((entries * 8 + 4) / 5, entries + SMALL + handshakes);
+	if (has_handshakes(table))
+		return overflow ? handshakes : SMALL;
+	if (main_of(table) == TABLE_TALKS)
+		return SMALL;
+	return overflow || has_connections(table) ? flows_max : caches_max;
+}
+
+bool sizes_is_brief(unsigned table, uint32_t size, uint32_t caches_max)
+{
+	if (has_handshakes(table) || table == TABLE_FRAGMENTS)
+		return true;
+	return table >= TABLE_MAX && !has_connections(table) && size >= caches_max;
+}
+
+uint32_t sizes_flows_limit(uint32_t size, uint32_t flows_max)
+{
+	return at_most((uint64_t)size * 5 / 8, flows_max + sizes_closed(flows_max));
+}
+
+uint32_t sizes_share(uint32_t limit)
+{
+	return limit / 8;
 }

@@ -24,3 +24,17 @@ uint32_t sizes_step(const struct lru_size *s, unsigned cpus);
 bool sizes_is_due(const struct lru_size *s, uint64_t inserted);
 /* The size after a review. used is ignored for a brief table, which grows by the rate of new entries. */
 uint32_t sizes_next(const struct lru_size *s, uint64_t used, int64_t now_ns);
+
+/* The closed connections that a table keeps (bpf/maps/closed.h). */
+uint32_t sizes_closed(uint32_t flows_max);
+/*
+ * The largest size of a table that the programs write, or of its overflow. Where an entry has no end, a table would reach
+ * any size in time. So it ends at caches_max, and only its overflow goes on, while sizes_is_brief() holds.
+ */
+uint32_t sizes_limit(unsigned table, uint32_t flows_max, uint32_t caches_max);
+/* Does a table of this size grow by the rate of its new entries, and not by their number? */
+bool sizes_is_brief(unsigned table, uint32_t size, uint32_t caches_max);
+/* The entries from which "flows" of this size refuses handshakes. The rest is for reserves and for handshakes that have begun. */
+uint32_t sizes_flows_limit(uint32_t size, uint32_t flows_max);
+/* The entries that a service may make in one period, in a table with this limit (bpf/maps/shares.h). */
+uint32_t sizes_share(uint32_t limit);

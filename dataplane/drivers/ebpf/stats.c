@@ -117,7 +117,9 @@ static void add_own_tables(const struct ebpf *e, struct dp_fills *out)
 void ebpf_fills(struct ebpf *e, int64_t now, struct dp_fills *out)
 {
 	add_own_tables(e, out);
-	add_fill(out, "flows", lru_flows_open(e, now), e->flows_max);
+	flows_count(e, now);
+	add_fill(out, "flows", e->flows_counted.open, e->flows_max);
+	out->v[out->n - 1].busiest = e->flows_counted.busiest;
 }
 
 void ebpf_stats(struct ebpf *e, struct dp_stats *out)

@@ -5,8 +5,10 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "base/os/clock.h"
 #include "base/os/log.h"
 #include "dataplane/drivers/nft/fast.h"
+#include "dataplane/drivers/nft/room.h"
 #include "dataplane/drivers/nft/steer.h"
 #include "dataplane/netlink/marked.h"
 #include "dataplane/netlink/netns.h"
@@ -19,6 +21,7 @@ struct nft_driver {
 	struct steer *steer;
 	struct steer *steer6;  /* for IPv6; NULL until a network has that */
 	struct nft_found fast; /* the counters of fast.h, as of the last stats */
+	struct room room;
 };
 
 static struct nft_driver *state_of(const struct node *node)
@@ -110,6 +113,7 @@ static void nft_drv_close(struct node *node)
 	steer_close(s->steer);
 	steer_close(s->steer6);
 	nft_found_fini(&s->fast);
+	room_fini(&s->room);
 }
 
 static void nft_drv_destroy(struct node *node)
@@ -218,7 +222,9 @@ static int commit(struct node *node, struct mesh_err *err)
 		               .source = ip_addr_is_none(&node->public_addr) ? node->public_addr : node->underlay,
 		               .underlay6 = node_is_underlay6(node) ? node->underlay : (struct ip_addr){ 0 },
 		               .have = &node->have,
-		               .flows_max = node->config.flows_max };
+		               .busy = state_of(node)->room.busy,
+		               .refused = state_of(node)->room.conntrack.tasks,
+		               .flows_max = node_flows_max(node) };
 
 	way_out_tasks(node, &in.leaving);
 	gone_list(&node->gone, &in.gone);
@@ -236,6 +242,12 @@ static int commit(struct node *node, struct mesh_err *err)
 	vec_fini(&in.gone);
 	nft_tasks_fini(&in.leaving);
 	return rc ? rc : opened;
+}
+
+static void poll_kernel(struct node *node)
+{
+	loosen_filter(node);
+	node->dirty |= room_check(&state_of(node)->room, node, state_of(node)->steer6, clock_mono_ns());
 }
 
 static bool stands(struct node *node)
@@ -324,7 +336,15 @@ static void stats(struct node *node, struct dp_stats *out)
 	}
 
 	struct dp_table_stats *t = LIST_ADD(&out->tables);
-	*t = (struct dp_table_stats){ .name = xstrdup("conntrack"), .used = ct_count(), .max = ct_count_max() };
+	*t = (struct dp_table_stats){ .name = xstrdup("conntrack"),
+		                      .used = ct_count(),
+		                      .max = ct_count_max(),
+		                      .evicted = ct_evicted(node->nfnl) };
+}
+
+static void fills(struct node *node, struct dp_fills *out)
+{
+	room_fills(&state_of(node)->room, node, out);
 }
 
 /* The IPv4 and IPv6 address at which clients from outside reach the task that has ip. False: it is not here. */
@@ -486,7 +506,7 @@ const struct driver driver_nft = {
 	.destroy = nft_drv_destroy,
 	.purge = purge,
 	.attach_vxlan = attach_vxlan,
-	.poll = loosen_filter,
+	.poll = poll_kernel,
 	.attach_task = attach_task,
 	.set = set_item,
 	.commit = commit,
@@ -497,6 +517,7 @@ const struct driver driver_nft = {
 	.detour = detour,
 	.redirect = redirect,
 	.stats = stats,
+	.fills = fills,
 	.backend_stats = backend_stats,
 	.refused = refused,
 };

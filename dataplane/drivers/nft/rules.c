@@ -289,6 +289,28 @@ static void ifaces(struct rules *r, const struct rules_in *in)
 	}
 }
 
+static void refuse_if_busy(struct rules *r, const struct rules_in *in, const struct ip_addr *ip)
+{
+	VEC_EACH(&in->refused, const struct ip_addr, busy)
+		if (rules_has(in, ip) && rules_v4(ip) == rules_v4(busy))
+			rules_elem(r, "", "busy_addrs\n%s", IP(ip));
+}
+
+static void busy_tasks(struct rules *r, const struct rules_in *in)
+{
+	VEC_EACH(&in->busy, const struct ip_addr, ip)
+		rules_elem(r, "", "busy\n0x%08x", rules_task_mark(ip));
+	if (!in->refused.len)
+		return;
+	for (size_t i = 0; i < in->n_ifaces; i++)
+		refuse_if_busy(r, in, &in->ifaces[i].ip);
+	MAP_FOREACH(&in->have->items, e) {
+		const struct item *i = e->value;
+		if (i->kind == ITEM_ENDPOINT)
+			refuse_if_busy(r, in, &i->endpoint.ip);
+	}
+}
+
 /* ---- routes -------------------------------------------------------------------------------------- */
 
 struct route_key {
@@ -451,6 +473,7 @@ static void build(const struct rules_in *in, struct rules *out)
 		if (rules_has(in, &in->gone.data[i]))
 			rules_elem(out, "goto gone", "vips\n%s", IP(&in->gone.data[i]));
 	ifaces(out, in);
+	busy_tasks(out, in);
 	routes(out, in);
 	rules_standing(out, in);
 }

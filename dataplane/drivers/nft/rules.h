@@ -20,8 +20,8 @@
  *          connection that begins then stays untranslated. So a daemon that starts changes only what differs: the set
  *          "standing" holds a hash of each chain's text, and one of the part that never changes.
  * Flows:   connections to tasks of this node are in conntrack. Those passed on to other nodes are in maps that the
- *          rules fill ("flows", "syns", "ended", "datagrams"), and keep their task while it is in "live"; UDP only
- *          while it is in "serving", because a client port that is used again looks like the old flow. Where a service
+ *          rules fill ("flows", "syns", "ended", "datagrams", "reserve"), and keep their task while it is in "live";
+ *          UDP only while it is in "serving", because a client port that is used again looks like the old flow. Where a service
  *          has affinity, "affine" has each client's task, for both kinds. The new holder of an address of the cluster
  *          has no entries for its connections: the nodes search for their tasks with the chains "n_".
  * Marks:   packets whose task is chosen: 0x6d and 24 bits of the task's address, until they are translated. Connections
@@ -60,6 +60,8 @@ struct rules_in {
 	size_t n_ifaces;
 	struct nft_tasks leaving; /* borrowed */
 	struct ip_addrs gone;     /* borrowed; addresses that tasks have left, which refuse */
+	struct ip_addrs busy;     /* borrowed; IPv4 addresses of tasks whose flows stay out of "reserve" (room.h) */
+	struct ip_addrs refused;  /* borrowed; the same of those that get no new connections */
 	uint32_t flows_max;       /* size of each map of flows passed on; 0: RULES_FLOWS_MAX */
 };
 #define RULES_FLOWS_MAX 65536

@@ -9,6 +9,7 @@ enum set_kind {
 	WANTED,     /* rules_build makes its elements */
 	COUNTING,   /* the same, with counters */
 	REMEMBERED, /* rules add its elements */
+	RESERVE,    /* the same, for a quarter as many */
 	BANS,       /* rules_bans.c writes them */
 };
 static const struct {
@@ -68,6 +69,9 @@ static const struct {
 	{ "map ended", "typeof " RULES_FLOW " : meta mark; flags dynamic,timeout", REMEMBERED },
 	{ "map datagrams", "typeof " RULES_FLOW " : meta mark; flags dynamic,timeout", REMEMBERED },
 	{ "map admitted", "typeof " RULES_FLOW " : meta mark; flags dynamic,timeout", REMEMBERED },
+	{ "map reserve", "typeof " RULES_FLOW " : meta mark; flags dynamic,timeout", RESERVE },
+	{ "set busy", "type mark" },
+	{ "set busy_addrs", "type ipv4_addr" },
 	{ "map affine", "typeof ip saddr . meta mark : meta mark; flags dynamic,timeout", REMEMBERED },
 };
 const char *const rules_counting[RULES_COUNTING_MAX] = {
@@ -89,12 +93,16 @@ static const char *const fixed[][2] = {
 	{ RULES_DROP "source", "a published port that this client's address may not dial" },
 	{ RULES_DROP "banned", "a client that is banned from all published ports" },
 	{ RULES_DROP "tunnel_port", "a task sent to the port of the tunnels, outside" },
+	{ RULES_DROP "flow_full", "the table of open connections is full, or no client port is free" },
 	{ RULES_EVENT "flow_new", "flows begun with a task of this node" },
 	{ RULES_EVENT "echo", "echo requests answered for service addresses and gateways" },
 	{ RULES_EVENT "vip", "flows to a service address pointed to a task" },
 	{ RULES_EVENT "passed_on", "packets to published ports passed on to another node" },
 	{ RULES_EVENT "firewall", "first packets of clients, given to the machine's firewall" },
 	{ RULES_EVENT "unheld", "those whose flow there was no room to remember" },
+	{ RULES_EVENT "full_syns", "handshakes that found their map full" },
+	{ RULES_EVENT "full_flows", "connections that found their map full" },
+	{ RULES_EVENT "full_datagrams", "datagrams that found their map full" },
 	{ RULES_DROP "ipv6_nd", "IPv6 neighbour and router discovery, harmless" }, /* the last: table ip has none */
 };
 
@@ -138,7 +146,8 @@ static const char base[] =
 	" ip hdrlength != 5 return\n"
 	" ct mark set @K map @flows notrack return\n"
 	" ct mark set @K map @syns notrack return\n"
-	" ct mark set @K map @ended notrack\n"
+	" ct mark set @K map @ended notrack return\n"
+	" ct mark set @K map @reserve notrack\n"
 	"}\n"
 	/* The fast path passes on the packets of open connections before conntrack makes an entry for each. */
 	"chain pass_fast {\n"
@@ -229,6 +238,7 @@ static const char base[] =
 	 */
 	"chain pass_error {\n"
 	" @nh,224,8 != 0x45 return\n"
+	" meta mark set @Q map @reserve goto send_error\n"
 	" @nh,296,8 17 meta mark set @Q map @datagrams goto send_error\n"
 	" @nh,296,8 132 meta mark set @Q map @datagrams goto send_error\n"
 	" @nh,296,8 != 6 return\n"
@@ -270,6 +280,7 @@ static const char base[] =
 	" delete @syns { @K : meta mark }\n"
 	" delete @flows { @K : meta mark }\n"
 	" delete @ended { @K : meta mark }\n"
+	" delete @reserve { @K : meta mark }\n"
 	"}\n"
 	"chain pass_on {\n"
 	" meta iif 0 meta mark vmap @live\n"
@@ -286,18 +297,29 @@ static const char base[] =
 	" numgen random mod 8 0 update @flows { @K timeout 3h : meta mark }\n"
 	" goto pass_on\n"
 	"}\n"
+	/* A connection leaves the reserve as soon as "flows" has room. */
+	"chain recall_reserve {\n"
+	" tcp flags fin,rst delete @reserve { @K : meta mark } goto recall_ended\n"
+	" update @flows { @K timeout 3h : meta mark } delete @reserve { @K : meta mark } goto pass_on\n"
+	" update @reserve { @K timeout 3h : meta mark }\n"
+	" goto pass_on\n"
+	"}\n"
+	"chain forget_datagram {\n"
+	" delete @datagrams { @K : meta mark }\n"
+	" delete @reserve { @K : meta mark }\n"
+	"}\n"
 	/* An association is stored like a flow of datagrams, whose entry its heartbeats renew. It stays with a draining task. */
 	"chain recall_association {\n"
-	" " RULES_SCTP_INIT " delete @datagrams { @K : meta mark } return\n"
-	" meta mark set @K map @datagrams\n"
-	" meta mark vmap @live\n"
-	" delete @datagrams { @K : meta mark }\n"
+	" " RULES_SCTP_INIT " goto forget_datagram\n"
+	" meta mark set @K map @datagrams meta mark vmap @live\n"
+	" meta mark set @K map @reserve meta mark vmap @live\n"
+	" goto forget_datagram\n"
 	"}\n"
 	"chain recall_datagram {\n"
 	" meta l4proto sctp goto recall_association\n"
-	" meta mark set @K map @datagrams\n"
-	" meta mark vmap @serving\n"
-	" delete @datagrams { @K : meta mark }\n"
+	" meta mark set @K map @datagrams meta mark vmap @serving\n"
+	" meta mark set @K map @reserve meta mark vmap @serving\n"
+	" goto forget_datagram\n"
 	"}\n"
 	"chain recall {\n"
 	" ip hdrlength != 5 return\n"
@@ -305,8 +327,8 @@ static const char base[] =
 	" tcp flags & (fin | syn | rst | ack) == syn goto anew\n"
 	" meta mark set @K map @flows goto recall_flow\n"
 	" meta mark set @K map @ended goto recall_ended\n"
-	" meta mark set @K map @syns\n"
-	" meta mark vmap @live\n"
+	" meta mark set @K map @syns meta mark vmap @live\n"
+	" meta mark set @K map @reserve goto recall_reserve\n"
 	" goto anew\n"
 	"}\n"
 	/*
@@ -316,18 +338,37 @@ static const char base[] =
 	"chain store {\n"
 	" @E(passed_on)\n"
 	" ip hdrlength != 5 return\n"
-	" meta l4proto != tcp " RULES_HOLD_DATAGRAM " return\n"
-	" tcp flags & (fin | syn | rst | ack) == syn update @syns { @K timeout 60s : meta mark } return\n"
+	" meta l4proto != tcp goto store_datagram\n"
+	" tcp flags & (fin | syn | rst | ack) == syn goto store_syn\n"
 	" tcp flags & (fin | rst) != 0 update @ended { @K timeout 60s : meta mark } return\n"
-	" tcp flags syn @E(unheld) return\n"
+	" tcp flags & (fin | syn | rst) != 0 delete @syns { @K : meta mark } @E(unheld) return\n"
 	" meta mark set @K map @syns goto store_open\n"
 	/* A single ACK may be the last one of a connection for which "ended" had no room. */
 	" tcp flags == ack update @syns { @K timeout 2s : meta mark } return\n"
-	" goto store_open\n"
+	" update @flows { @K timeout 3h : meta mark } return\n"
+	" @E(full_flows) @E(unheld)\n"
+	"}\n"
+	/* What finds its map full goes to "reserve", unless its service is among those that have filled the map (room.h). */
+	"chain store_syn {\n"
+	" meta mark @busy update @syns { @K timeout 3s : meta mark } return\n"
+	" update @syns { @K timeout 60s : meta mark } return\n"
+	" @E(full_syns) meta mark != @busy update @reserve { @K timeout 10s : meta mark } return\n"
+	" @E(unheld)\n"
+	/* The machine's firewall may drop all later packets of a connection that has no entry, so none begins. */
+	" ct status dnat iifname != \"lo\" @D(flow_full)\n"
 	"}\n"
 	"chain store_open {\n"
 	" delete @syns { @K : meta mark }\n"
-	" tcp flags & (fin | rst) == 0 update @flows { @K timeout 3h : meta mark } return\n"
+	" update @flows { @K timeout 3h : meta mark } return\n"
+	" @E(full_flows) meta mark != @busy update @reserve { @K timeout 3h : meta mark } return\n"
+	" @E(unheld)\n"
+	/* For the same reason, "hold" resets one that has begun. */
+	" ct state untracked meta mark set 0x0\n"
+	"}\n"
+	"chain store_datagram {\n"
+	" update @datagrams { @K timeout 3m : meta mark } return\n"
+	" @E(full_datagrams) meta mark set @K map @reserve update @reserve { @K timeout 3m : meta mark } return\n"
+	" meta mark != @busy update @reserve { @K timeout 30s : meta mark } return\n"
 	" @E(unheld)\n"
 	"}\n"
 	/*
@@ -345,7 +386,8 @@ static const char base[] =
 	"}\n"
 	"chain hold {\n"
 	" meta l4proto @ruled jump ask\n"
-	" goto store\n"
+	" jump store\n"
+	" meta mark 0x0 meta l4proto tcp counter name \"drop_flow_full\" reject with tcp reset\n"
 	"}\n"
 	"chain admit {\n"
 	" meta mark set ip daddr map @marks\n"
@@ -452,10 +494,16 @@ static const char base[] =
 	"@4 tcp sport > 32767 snat to ip saddr : 1024-32767\n"
 	"@4 meta l4proto tcp snat to ip saddr : 61000-65535\n"
 	"@4}\n"
+	/* The rest of conntrack is for other services. A connection whose entry was evicted may come back. */
+	"chain refuse_busy {\n"
+	" tcp flags & syn == 0 return\n"
+	" @D(flow_full)\n"
+	"}\n"
 	/* Only the first packet of a connection gets to a nat chain. */
 	"chain leave {\n"
 	" type nat hook postrouting priority srcnat; policy accept;\n"
 	" meta iif 0 udp dport @P return\n"
+	" ip daddr @busy_addrs jump refuse_busy\n"
 	" ct status dnat ct original ip daddr @overlay ip daddr @vip_conns @E(vip)\n"
 	" ct status dnat ct original ip daddr != @overlay ip daddr @pub_conns @E(flow_new)\n"
 	" ct mark != 0 snat to ct mark map @masq_as\n"
@@ -578,12 +626,21 @@ static void put_base(struct buf *out, const struct rules_in *in)
 	}
 }
 
+/* A busy service is found within two seconds, and may use the reserve until then. */
+static uint32_t reserve_size(uint32_t flows)
+{
+	return flows / 4 > RULES_FLOWS_MAX ? flows / 4 : RULES_FLOWS_MAX;
+}
+
 static void put_sets(struct buf *out, const struct rules_in *in)
 {
+	uint32_t flows = in->flows_max ? in->flows_max : RULES_FLOWS_MAX;
 	for (size_t i = 0; i < ARRAY_SIZE(sets); i++) {
 		buf_printf(out, "%s { %s; ", sets[i].name, sets[i].type);
 		if (sets[i].kind == REMEMBERED)
-			buf_printf(out, "size %u; ", in->flows_max ? in->flows_max : RULES_FLOWS_MAX);
+			buf_printf(out, "size %u; ", flows);
+		if (sets[i].kind == RESERVE)
+			buf_printf(out, "size %u; ", reserve_size(flows));
 		buf_puts(out, "}\n");
 	}
 }

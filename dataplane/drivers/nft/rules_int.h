@@ -38,7 +38,6 @@ static inline const struct ip_addr *rules_own(const struct rules_in *in)
 #define RULES_FLOW_QUOTED "@nh,352,32 . @nh,400,16 . @nh,320,32 . @nh,384,16"
 /* Only an INIT has the verification tag 0 (RFC 9260, 8.5.1). */
 #define RULES_SCTP_INIT "@nh,192,32 0"
-#define RULES_HOLD_DATAGRAM "update @datagrams { " RULES_FLOW " timeout 3m : meta mark }"
 
 /* ---- rules_put.c ---- */
 

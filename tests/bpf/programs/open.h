@@ -74,6 +74,121 @@ static bool first_has_socket(void *known, const struct ip_addr *task, struct sd_
 	return *(bool *)known;
 }
 
+/* Another service, whose task is 10.0.1.11. */
+#define OTHER_SERVICE 41
+#define OTHER_PORT 8091
+
+static void begin_other_service(void)
+{
+	set_backend(OTHER_SERVICE, VNI, "10.0.1.11", NULL, DP_SERVING);
+	set_port(OTHER_PORT, OTHER_SERVICE, false);
+}
+
+static void end_other_service(void)
+{
+	struct ip_addr task = ip_of("10.0.1.11");
+
+	ebpf_flow_purge(e, &task);
+	ebpf_del_port(e, TCP, OTHER_PORT);
+	ebpf_del_port(e, UDP, OTHER_PORT);
+	ebpf_del_service(e, OTHER_SERVICE);
+}
+
+static void other_client_sends(uint16_t port, uint8_t proto, uint8_t flags)
+{
+	run_row(&(struct row){ "to the other task",
+	                       PROG_UPLINK,
+	                       UP0,
+	                       { CLIENT_TO_N1(port, OTHER_PORT), .proto = proto, .tcp = flags, .ack = 1 },
+	                       TC_ACT_REDIRECT });
+}
+
+static void other_task_sends(uint16_t port, uint8_t proto, uint8_t flags)
+{
+	run_row(&(struct row){ "from the other task",
+	                       PROG_TASK,
+	                       H0,
+	                       { O1_TO(CLIENT, 80, port), .proto = proto, .tcp = flags },
+	                       TC_ACT_REDIRECT,
+	                       .out = { N1_TO_CLIENT(OTHER_PORT, port), .proto = proto, .ttl = 63 } });
+}
+
+static void a_full_table_keeps_a_reserve(void **state)
+{
+	static const struct row refused = {
+		"beyond the reserve", PROG_UPLINK, UP0, { C(OTHER_PORT), .proto = TCP, .tcp = SYN }, DROPS(FLOW_FULL)
+	};
+	struct ip_addr task = ip_of("10.0.0.11");
+	struct dp_fills fills = { 0 };
+
+	(void)state;
+	begin_other_service();
+	client_sends(QUIET - 1, TCP, SYN, 0);
+	task_sends(QUIET - 1, TCP, SYN | ACK);
+	for (int port = QUIET; !ebpf_flows_full(e); port++)
+		shake_hands(port, 1);
+	for (uint16_t port = SHORT; port < SHORT + flows_limit(e) / ABI_RESERVE_PART; port++) {
+		other_client_sends(port, TCP, SYN);
+		other_task_sends(port, TCP, SYN | ACK);
+		other_client_sends(port, TCP, ACK);
+	}
+	run_row(&refused);
+
+	/* A handshake that had begun ends in the table, too. */
+	client_sends(QUIET - 1, TCP, ACK, 1);
+	assert_int_equal(table_stats("flows").used, flows_limit(e) + flows_limit(e) / ABI_RESERVE_PART + 1);
+	task_sends(QUIET - 1, TCP, ACK);
+
+	ebpf_fills(e, clock_mono_ns() + 3600 * NS_PER_SEC, &fills);
+	assert_true(dp_is_nearly_full(&fills.v[fills.n - 1]));
+	assert_memory_equal(&fills.v[fills.n - 1].busiest, &task, sizeof(task));
+	end_other_service();
+	forget_flows();
+	assert_int_equal(e->runtime->flows_used, 0);
+}
+
+static void a_connection_outlives_its_evicted_handshake(void **state)
+{
+	(void)state;
+	client_sends(QUIET, TCP, SYN, 0);
+	task_sends(QUIET, TCP, SYN | ACK);
+	flood(8081);
+	client_sends(QUIET, TCP, ACK, 1);
+	flood(8081);
+	task_sends(QUIET, TCP, ACK);
+	assert_int_equal(table_stats("flows").used, 1);
+	forget_flows();
+}
+
+/* The task resets them, or ignores them as it does those with a wrong checksum. */
+static void forged_acknowledgements_fill_no_table(void **state)
+{
+	(void)state;
+	for (int port = SHORT; port < SHORT + OTHERS; port++) {
+		client_sends(port, TCP, ACK, 1);
+		if (port < SHORT + OTHERS / 2)
+			task_sends(port, TCP, RST);
+	}
+	assert_in_range(e->runtime->flows_used, 1, e->config.closed_max + flows_limit(e) / ABI_RESERVE_PART);
+	forget_flows();
+}
+
+static void wrong_counts_are_corrected(void **state)
+{
+	struct abi_use *use = &e->services[lb_service_index(e, 21)].use;
+
+	(void)state;
+	shake_hands(QUIET, 1);
+	e->runtime->flows_used += 5000;
+	use->flows -= 7;
+	use->unanswered += 3;
+	(void)table_stats("flows");
+	assert_int_equal(e->runtime->flows_used, 1);
+	assert_int_equal(use->flows, 1);
+	assert_int_equal(use->unanswered, 0);
+	forget_flows();
+}
+
 static void a_full_table_refuses(void **state)
 {
 	static const struct row refused = {
@@ -85,7 +200,7 @@ static void a_full_table_refuses(void **state)
 	(void)state;
 	for (; !ebpf_flows_full(e) && end < QUIET + OTHERS; end++)
 		shake_hands(end, 1);
-	assert_in_range(end - QUIET, e->flows_max, flows_size(e) + 1);
+	assert_in_range(end - QUIET, e->flows_max, flows_limit(e) + 1);
 	run_row(&refused);
 	for (int port = QUIET; port < end; port++)
 		task_sends(port, TCP, ACK);
@@ -95,8 +210,6 @@ static void a_full_table_refuses(void **state)
 	ebpf_delete_ended(e, now + 1200 * NS_PER_SEC, first_has_socket, &(bool){ true });
 	assert_int_equal(table_stats("flows").used, 1);
 	task_sends(QUIET, TCP, ACK);
-	/* Without a daemon, the programs find out that there is room. */
-	e->runtime->flows_full = 1;
 	shake_hands(SHORT, 1);
 	assert_false(ebpf_flows_full(e));
 	forget_flows();

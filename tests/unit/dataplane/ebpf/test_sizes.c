@@ -7,7 +7,9 @@
 #include <cmocka.h>
 
 #include "base/os/clock.h"
+#include "bpf/abi.h"
 #include "dataplane/drivers/ebpf/sizes.h"
+#include "dataplane/node/room.h"
 
 static void the_first_size_follows_the_cpus(void **state)
 {
@@ -57,6 +59,39 @@ static void a_brief_table_grows_by_the_rate(void **state)
 	assert_int_equal(sizes_next(&s, 2048, 60 * NS_PER_SEC), 2048);
 }
 
+static void the_default_follows_the_memory(void **state)
+{
+	(void)state;
+	assert_int_equal(flows_for_memory(256ull << 20), 65536);
+	assert_int_equal(flows_for_memory(2000ull << 20), 1 << 18);
+	assert_int_equal(flows_for_memory(7400ull << 20), 1 << 20);
+	assert_int_equal(flows_for_memory(8192ull << 20), 1 << 20);
+	assert_int_equal(flows_for_memory(4ull << 40), 1 << 24);
+}
+
+static void all_handshakes_find_room_in_a_full_table(void **state)
+{
+	(void)state;
+	for (uint32_t flows = 1024; flows <= 1 << 24; flows += flows / 3) {
+		uint32_t size = sizes_limit(TABLE_FLOWS, flows, flows), limit = sizes_flows_limit(size, flows);
+		assert_int_equal(limit, flows + sizes_closed(flows));
+		assert_true(size >= limit + sizes_limit(TABLE_SYNS, flows, flows) +
+		                            sizes_limit(ABI_OVERFLOW(TABLE_SYNS), flows, flows));
+	}
+}
+
+static void entries_without_an_end_take_much_memory_only_at_a_high_rate(void **state)
+{
+	(void)state;
+	assert_int_equal(sizes_limit(TABLE_SOCKS, 1 << 20, 65536), 65536);
+	assert_int_equal(sizes_limit(TABLE_UDP_FLOWS, 1 << 20, 65536), 65536);
+	assert_int_equal(sizes_limit(ABI_OVERFLOW(TABLE_UDP_FLOWS), 1 << 20, 65536), 1 << 20);
+	assert_false(sizes_is_brief(ABI_OVERFLOW(TABLE_UDP_FLOWS), 16384, 65536));
+	assert_true(sizes_is_brief(ABI_OVERFLOW(TABLE_UDP_FLOWS), 65536, 65536));
+	assert_int_equal(sizes_limit(TABLE_CHOICES, 1 << 20, 65536), 1 << 20);
+	assert_false(sizes_is_brief(ABI_OVERFLOW(TABLE_CHOICES), 65536, 65536));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -64,6 +99,9 @@ int main(void)
 		cmocka_unit_test(sizes_end_at_the_limit),
 		cmocka_unit_test(a_table_is_reviewed_with_a_quarter_free),
 		cmocka_unit_test(a_brief_table_grows_by_the_rate),
+		cmocka_unit_test(the_default_follows_the_memory),
+		cmocka_unit_test(all_handshakes_find_room_in_a_full_table),
+		cmocka_unit_test(entries_without_an_end_take_much_memory_only_at_a_high_rate),
 	};
 
 	return cmocka_run_group_tests_name("sizes", tests, NULL, NULL);

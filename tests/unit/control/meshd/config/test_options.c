@@ -240,7 +240,7 @@ static void the_example_is_a_configuration(void **state)
 			at[1] = ' ';
 	}
 	assert_int_equal(parse(buf_str(&text), NULL, NULL), 0);
-	assert_int_equal(o.flows, 65536);
+	assert_int_equal(o.flows, 0);
 	buf_fini(&text);
 }
 

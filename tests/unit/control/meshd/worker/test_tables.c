@@ -5,9 +5,11 @@
 
 static void a_table_warns_from_four_fifths_on(void **state)
 {
-	const struct dp_fills fills = {
-		{ { "vips", 799, 1000 }, { "flows", 800, 1000 }, { "conntrack", 70, 64 }, { "later", 9, 10 } }, 4
-	};
+	const struct dp_fills fills = { { { "vips", 799, 1000 },
+		                          { "flows", 800, 1000, .service = "broker" },
+		                          { "conntrack", 70, 64 },
+		                          { "later", 9, 10 } },
+		                        4 };
 	CLEAN_FINDINGS struct findings out = { 0 };
 	(void)state;
 
@@ -17,7 +19,7 @@ static void a_table_warns_from_four_fifths_on(void **state)
 		assert_int_equal(f->severity, FINDING_WARNING);
 		assert_string_equal(f->cause, "table");
 	}
-	assert_non_null(strstr(out.v[0].text, "has 800 of 1000 entries"));
+	assert_non_null(strstr(out.v[0].text, "has 800 of 1000 entries, and broker has the most"));
 	assert_non_null(strstr(out.v[0].mend, "--flows"));
 	assert_non_null(strstr(out.v[1].mend, "nf_conntrack_max"));
 	assert_non_null(strstr(out.v[2].text, "the table later"));

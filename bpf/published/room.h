@@ -1,0 +1,71 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role: adds and deletes the entries of "flows", and counts them for their service. Only a SYN is ever refused: the table is
+ *       larger than its limit, so a handshake that has begun finds room.
+ */
+#pragma once
+
+#include "bpf/balance/lb.h"
+
+static __always_inline struct abi_flow *flows_get(const struct abi_flow_key *k)
+{
+	return main_lookup(&flows_ref, k);
+}
+
+/* May the service begin a handshake? The reserves shrink with the room that is left, so they never fill the table. */
+static __always_inline bool has_room(const struct abi_use *use)
+{
+	const struct abi_runtime *rt = runtime_of();
+	__s64 used = rt->flows_used, reserves = (__s64)use->flows * ABI_RESERVE_PART;
+
+	return used < rt->flows_limit || (reserves < rt->flows_limit && reserves < rt->flows_size - used);
+}
+
+/* May it have another entry that its task has not confirmed? Such packets may be forged. */
+static __always_inline bool takes_unanswered(const struct abi_use *use)
+{
+	return (__s64)use->unanswered * ABI_RESERVE_PART < runtime_of()->flows_limit;
+}
+
+static __always_inline void flows_count(struct abi_use *use, __u8 flags, int n)
+{
+	__sync_fetch_and_add(&runtime_of()->flows_used, n);
+	__sync_fetch_and_add(&use->flows, n);
+	if (flags & FLOW_UNANSWERED)
+		__sync_fetch_and_add(&use->unanswered, n);
+}
+
+static __always_inline bool flows_add(const struct abi_flow_key *k, const struct abi_flow *f, struct abi_use *use)
+{
+	void *map = bpf_map_lookup_elem(&flows_ref, CONSTANT_KEY(ABI_REF_NOW));
+
+	/* Before Linux 6.4 the result has only 32 bits. */
+	if (!map || (int)bpf_map_update_elem(map, k, f, BPF_NOEXIST))
+		return false;
+	flows_count(use, f->flags, 1);
+	lru_count(CONSTANT_KEY(TABLE_FLOWS));
+	return true;
+}
+
+static __always_inline void flows_delete(const struct abi_flow_key *k, const struct abi_flow *f, struct abi_use *use)
+{
+	__u8 flags = f->flags;
+
+	if (main_delete(&flows_ref, k))
+		flows_count(use, flags, -1);
+}
+
+/* See bpf/maps/closed.h. */
+static __always_inline void close_flow(const struct abi_flow_key *k, struct abi_flow *f)
+{
+	__u16 due = 0;
+	union abi_closed *place = place_in_ring(RING_FLOWS, &f->tick, &due);
+
+	if (!place)
+		return;
+	const struct abi_flow *old = flows_get(&place->flow);
+
+	if (old && old->tick == due && old->state != FLOW_OPEN)
+		flows_delete(&place->flow, old, use_of(old->backend, place->flow.task));
+	place->flow = *k;
+}
