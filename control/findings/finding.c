@@ -145,6 +145,11 @@ bool finding_is_about_tasks(const struct finding *f)
 	                   FOUND_VOLUME, FOUND_ANONYMOUS_VOLUME, FOUND_SPLIT_VOLUME, FOUND_PROXY, FOUND_PORT_TAKEN);
 }
 
+bool finding_can_be_root(const char *subject, enum finding_code code)
+{
+	return !starts_with(subject, "node ") || code == FOUND_DOWN || code == FOUND_DISK;
+}
+
 char *finding_key(const struct finding *f)
 {
 	CLEAN_FREE char *subject = finding_subject(f);

@@ -83,6 +83,8 @@ enum finding_code finding_code_of(const char *word);
 char *finding_subject(const struct finding *f);
 /* Is it about how the tasks of a service run? One fault of a program shows as many such findings, together or in turn. */
 bool finding_is_about_tasks(const struct finding *f);
+/* Returns whether a finding with this code is the trouble for which others name its subject as their root. */
+bool finding_can_be_root(const char *subject, enum finding_code code);
 /* Returns the same text for the findings of one trouble, whenever they are made. The caller frees it. */
 char *finding_key(const struct finding *f);
 /* Has it one of the codes? */

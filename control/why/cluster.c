@@ -47,12 +47,13 @@ void why_mark_unsettled(struct inquiry *q, struct why_answer *out)
 		f->planned = !FINDING_IS(f, FOUND_PLACEMENT, FOUND_DOWN, FOUND_ADDRESSES, FOUND_DISK);
 }
 
-/* Returns the time of the subject's oldest open alert, or 0. */
+/* Returns the time of the subject's newest open alert that can cause others, or 0. */
 static int64_t troubled_since(const struct md_notices_status *st, const char *subject)
 {
 	int64_t since = 0;
 	LIST_EACH(&st->alerts, const struct md_alert, a)
-		if (!a->ended_at && streq(a->subject, subject) && (!since || a->since < since))
+		if (!a->ended_at && streq(a->subject, subject) && a->since > since &&
+		    finding_can_be_root(subject, finding_code_of(a->cause)))
 			since = a->since;
 	return since;
 }

@@ -412,6 +412,7 @@ static void tell_rolled_back(struct inquiry *q, const struct md_update_status *u
 	                    ongoing ? "is being" : "was", text);
 	finding_set_code(f, FOUND_UPDATE);
 	f->rolled_back = true;
+	f->item = xasprintf("%lld", (long long)u->started_at);
 
 	if (t)
 		show_error(q, f, "error", t);

@@ -187,6 +187,8 @@ void why_assess_update(struct inquiry *q);
 
 /* placement.c */
 void why_assess_placement(struct inquiry *q);
+/* Returns whether the task reserves more than the node has without any other task. */
+bool why_is_too_small(const struct md_task_spec *spec, const struct md_node *n);
 
 /* drops.c */
 void why_assess_service_drops(struct inquiry *q);

@@ -18,7 +18,7 @@
 /* The remedy is for the node that is nearest to taking the task. */
 enum nearness {
 	NODE_NONE,
-	NODE_UNSUITED,    /* A constraint or its platform rules it out. */
+	NODE_UNSUITED,    /* A constraint, its platform or its size rules it out. */
 	NODE_REFUSED,     /* Another filter of the scheduler rules it out. */
 	NODE_UNAVAILABLE, /* It would take the task as soon as it is back. */
 };
@@ -102,6 +102,14 @@ static const char *constraint_reason(struct inquiry *q, const struct md_node *n,
 	return why_text(q, "%s: it has %s", reason, streq(value, "") ? "no such label" : value);
 }
 
+bool why_is_too_small(const struct md_task_spec *spec, const struct md_node *n)
+{
+	const struct md_resources *want = spec->resources ? spec->resources->reservations : NULL;
+	const struct md_resources *has = &n->description.resources;
+
+	return want && (want->nano_cpus > has->nano_cpus || want->memory_bytes > has->memory_bytes);
+}
+
 static bool takes_tasks(const struct md_node *n)
 {
 	return n->status.state == MD_NODE_READY && md_node_available(n) == MD_AVAIL_ACTIVE;
@@ -136,7 +144,7 @@ static void assess_node(struct inquiry *q, const struct md_task *t, const struct
 	} else if (!takes_tasks(n)) {
 		reason = unavailable_reason(q, n);
 		filter = SCHED_NOT_READY;
-		nearness = NODE_UNAVAILABLE;
+		nearness = why_is_too_small(spec, n) ? NODE_UNSUITED : NODE_UNAVAILABLE;
 	} else if (t) {
 		if (r->tried < TRIED_MAX)
 			filter = try_node(q, t, n, r, &reason);
@@ -326,6 +334,18 @@ static bool slot_has_running_task(const struct inquiry *q, const struct md_task 
 	return false;
 }
 
+/* Returns a node that is down and has a volume of the service, or NULL. */
+static const struct md_node *absent_holder(const struct inquiry *q)
+{
+	STORE_EACH(q->s, STORE_VOLUME, struct md_volume, v) {
+		const struct md_volume_copy *c = md_volume_copy_of(v, q->service->spec.name);
+		const struct md_node *n = c && !c->missing ? store_get(q->s, STORE_NODE, c->node.s) : NULL;
+		if (n && md_node_absent(n) && !n->description.leaving)
+			return n;
+	}
+	return NULL;
+}
+
 /* The reason to wait for a volume is a fact, and then sentences like "To start empty: meshctl ...". */
 static void tell_volume(struct inquiry *q, int severity, const struct md_task *t)
 {
@@ -340,7 +360,11 @@ static void tell_volume(struct inquiry *q, int severity, const struct md_task *t
 		return;
 	}
 
-	finding_mend(f, "to %s", err + parts.advice_at);
+	const struct md_node *holder = absent_holder(q);
+	if (holder)
+		finding_mend(f, "start %s, which has the data. Or, to %s", md_node_name(holder), err + parts.advice_at);
+	else
+		finding_mend(f, "to %s", err + parts.advice_at);
 	if (parts.advises_forget && slot_has_running_task(q, t))
 		finding_mend(f,
 		             "%s. A task still uses the volume, so scale the service to 0 before that, and up "

@@ -39,7 +39,7 @@ static const struct md_task *task_on(const struct why_tasks *l, const struct md_
 static bool waits_for(const struct inquiry *q, const struct md_node *n)
 {
 	TASK_EACH(&q->pending, t)
-		if (!streq(t->status.err, "") && sched_node_matches(&t->spec, n))
+		if (!streq(t->status.err, "") && sched_node_matches(&t->spec, n) && !why_is_too_small(&t->spec, n))
 			return true;
 	return false;
 }

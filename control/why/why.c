@@ -58,17 +58,14 @@ static void sort_findings(struct why_answer *a)
 	a->well = !n || a->findings.v[0].severity < FINDING_WARNING;
 }
 
-/* Returns whether the run that has made the job miss a time still goes on. */
+/* Returns whether the run that has made the job miss a time still goes on. One without a node has its own finding. */
 static bool holds_up_later_runs(const struct inquiry *q)
 {
 	struct md_cron c;
 	if (md_cron_parse(&q->service->spec.labels, &c, NULL) || c.overlap == MD_OVERLAP_REPLACE)
 		return false;
 
-	TASK_EACH(&q->all, t)
-		if (md_task_wanted(t))
-			return true;
-	return false;
+	return q->running.len || q->starting.len;
 }
 
 static void tell_missed(struct inquiry *q, const struct md_job_status *j)

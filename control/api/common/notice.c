@@ -10,6 +10,22 @@
 #define RIGHT_ANGLE "\u203a"
 #define ZERO_WIDTH_SPACE "\u200b"
 
+/* Is the URL's part before its path "[LOGIN@]HOST[:PORT]"? A password with a slash ends that part early. */
+static bool has_host(const char *url)
+{
+	const char *begin = strstr(url, "://") + 3;
+	CLEAN_FREE char *part = xstrndup(begin, strcspn(begin, "/?#"));
+	const char *at = strchr(part, '@'), *host = at ? at + 1 : part;
+	const char *colon = strchr(strchr(host, ']') ?: host, ':');
+	char *end;
+
+	if (!*host || host == colon || strchr(host, '@'))
+		return false;
+	if (!colon || !colon[1])
+		return true;
+	return isdigit((unsigned char)colon[1]) && strtoul(colon + 1, &end, 10) - 1 < UINT16_MAX && !*end;
+}
+
 int notice_check(const struct store *s, const struct md_notify *n, struct mesh_err *err)
 {
 	const char *url = n->url ?: "";
@@ -17,10 +33,17 @@ int notice_check(const struct store *s, const struct md_notify *n, struct mesh_e
 	for (const char *p = url; *p; p++)
 		valid = valid && *p != ' ' && !iscntrl((unsigned char)*p);
 	int rc = secret_text_check(s, n->secret, err);
-	if (rc || valid)
+	if (rc)
 		return rc;
-	return mesh_fail(err, MESH_E_INVALID,
-	                 "a webhook's URL begins with https:// or http://, has no spaces, and at most 4096 bytes");
+	if (!valid)
+		return mesh_fail(
+			err, MESH_E_INVALID,
+			"a webhook's URL begins with https:// or http://, has no spaces, and at most 4096 bytes");
+	if (!has_host(url))
+		return mesh_fail(err, MESH_E_INVALID,
+		                 "a webhook's URL has no valid host and port. In a password, write / as %%2F, @ as "
+		                 "%%40, ? as %%3F and # as %%23");
+	return 0;
 }
 
 void notice_post(const struct store *s, const struct md_notify *n, const char *json, const struct post *about,

@@ -10,7 +10,8 @@
 
 #define NAMES_SHOWN 10
 #define SUBJECTS_SHOWN 8
-#define LINE_SHOWN 120 /* A notice about many subjects shows so many bytes of each. */
+#define REMEDY "\nTo do: "
+#define LINE_SHOWN 110 /* A notice about many subjects shows so many bytes of each. */
 
 /* Adds the text to the list's notice about the alert's subject. */
 static struct md_notice *add(struct md_notice_list *l, const struct md_alert *a, int state, const char *text)
@@ -50,7 +51,7 @@ static void put_affected(struct buf *b, const char *subject, const struct findin
 static void put_remedy(struct buf *b, const struct finding *f)
 {
 	if (f->mend)
-		buf_printf(b, "\nTo do: %s", f->mend);
+		buf_printf(b, REMEDY "%s", f->mend);
 	for (size_t i = 0; i < f->commands.n; i++)
 		if (!starts_with(f->commands.v[i], FINDING_SERVICE "update") &&
 		    !starts_with(f->commands.v[i], "meshctl why"))
@@ -63,7 +64,8 @@ void changes_add_trouble(struct changes *c, const struct md_alert *a, const stru
 {
 	CLEAN_BUF struct buf text = { 0 };
 	buf_printf(&text, "%.600s", f->text);
-	put_affected(&text, a->subject, all);
+	if (finding_can_be_root(a->subject, f->code))
+		put_affected(&text, a->subject, all);
 	if (a->returns && !a->once)
 		buf_puts(&text, "\nIt comes and goes, so the next notice waits until it is steadily better.");
 	put_remedy(&text, f);
@@ -80,6 +82,23 @@ void changes_add_end(struct changes *c, const struct md_alert *a, int64_t seen_a
 	add(&c->ends, a, MD_NOTICE_RESOLVED, text);
 }
 
+static void put_line(struct buf *b, const char *text)
+{
+	size_t n = strcspn(text, "\n");
+	buf_printf(b, "%.*s%s\n", (int)MIN(n, LINE_SHOWN), text, n > LINE_SHOWN ? "..." : "");
+}
+
+static void put_briefly(struct buf *b, const struct md_notice *n, bool with_remedy)
+{
+	const char *remedy = strstr(n->text, REMEDY);
+	buf_printf(b, "%s: ", n->subject);
+	put_line(b, n->text);
+	if (!remedy || !with_remedy)
+		return;
+	buf_puts(b, "  ");
+	put_line(b, remedy + 1);
+}
+
 static void post_summary(const struct md_notice_list *l, struct md_notices_status *st, int64_t now)
 {
 	CLEAN_BUF struct buf text = { 0 };
@@ -90,8 +109,7 @@ static void post_summary(const struct md_notice_list *l, struct md_notices_statu
 		summary.state = MAX(summary.state, n->state);
 		summary.since = MIN(summary.since, n->since);
 		if (i < SUBJECTS_SHOWN)
-			buf_printf(&text, "%s: %.*s\n", n->subject, (int)MIN(strcspn(n->text, "\n"), LINE_SHOWN),
-			           n->text);
+			put_briefly(&text, n, i <= CHANGES_APART);
 	}
 	if (l->n > SUBJECTS_SHOWN)
 		buf_printf(&text, "and %zu more\n", l->n - SUBJECTS_SHOWN);

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* What the owner is told, and when. Each round assesses the store as the leader does, in virtual time. */
+#include "control/api/common/notice.h"
 #include "control/features/notices/alerts.h"
 #include "control/features/notices/queue.h"
 #include "control/manager/store/notices.h"
 #include "control/model/nodes/reboot.h"
 #include "control/model/objects/cluster.h"
+#include "control/model/volumes/volumes.h"
 #include "tests/support/why_world.h"
 
 #define MINUTE (60 * S)
@@ -169,7 +171,11 @@ static void many_troubles_at_once_make_one_notice(void **state)
 		CLEAN_FREE char *name = xasprintf("s%u", k);
 		add_exit(add_service(k, name, ""), 3, 1);
 	}
-	tells_once(10 * MINUTE, "error cluster: service s1: the program fails", "|and 22 more|");
+
+	const char *text = told(10 * MINUTE);
+	assert_int_equal(count_lines(text), 1);
+	assert_true(starts_with(text, "error cluster: service s1: the program fails"));
+	assert_true(strstr(text, "|  To do: ") && strstr(text, "|and 22 more|"));
 }
 
 static void what_flaps_is_damped(void **state)
@@ -311,6 +317,84 @@ static void a_certificate_that_ends_soon_is_told_once(void **state)
 	tells_nothing(10 * MINUTE);
 }
 
+static void each_rollback_is_told(void **state)
+{
+	(void)state;
+	add_services(1);
+	for (int64_t ago = 2 * MINUTE; ago; ago -= MINUTE) {
+		struct md_service *v = store_tx_edit(tx, STORE_SERVICE, id('s', 1));
+		if (!v->update_status)
+			v->update_status = XNEW(struct md_update_status);
+		v->update_status->state = MD_UPDATE_ROLLBACK_COMPLETED;
+		v->update_status->started_at = NOW - ago;
+		tells_once(2 * MINUTE, "warning service s1:", "was rolled back");
+	}
+}
+
+static struct md_task *add_pending(const struct md_service *v)
+{
+	struct md_task *t = add_task(v, MD_TASK_PENDING, 900);
+	t->node = (node_id){ 0 };
+	t->status.err = xstrdup("no suitable node");
+	return t;
+}
+
+static void a_job_that_waits_for_a_dead_machine_does_not_hang(void **state)
+{
+	(void)state;
+	struct md_service *job = add_service(1, "nightly", "'Placement':{'Constraints':['node.hostname==n2']}");
+	job->spec.mode.replicated_job = XNEW(struct md_replicated_job);
+	smap_set(&job->spec.labels, "mesh.cron", "* * * * *");
+	job->job_status = XNEW(struct md_job_status);
+	*job->job_status =
+		(struct md_job_status){ .last_execution = NOW - 90 * S, .missed = 1, .last_missed = NOW - 30 * S };
+	of_run(add_pending(job), 0);
+	node(2)->status.state = MD_NODE_DOWN;
+	tells_once(10 * MINUTE, "error node n2:", "Affected: nightly");
+}
+
+static void a_dead_machine_is_not_blamed_for_a_task_that_is_too_large_for_it(void **state)
+{
+	(void)state;
+	node(2)->status.state = MD_NODE_DOWN;
+	tells_once(10 * MINUTE, "error node n2:", "");
+	add_pending(add_service(1, "large", "'Resources':{'Reservations':{'MemoryBytes':900000000000}}"));
+	tells_once(10 * MINUTE, "error service large:", "To do: reserve less");
+}
+
+static void a_machine_with_data_is_to_be_started_first(void **state)
+{
+	(void)state;
+	struct md_volume *v = store_tx_create(tx, STORE_VOLUME, id('v', 1));
+	struct md_volume_copy *c = LIST_ADD(&v->copies);
+	mesh_id_set(c->node.s, id('n', 2));
+	strs_add(&c->services, "db");
+	str_set(&add_pending(add_service(1, "db", ""))->status.err,
+	        "waits for volume rows on n2, which is down. To start empty: meshctl volume forget rows");
+	node(2)->spec.availability = MD_AVAIL_DRAIN;
+	node(2)->status.state = MD_NODE_DOWN;
+	tells_once(10 * MINUTE, "error service db:", "To do: start n2, which has the data. Or, to start empty");
+}
+
+static void a_url_that_cannot_work_is_refused(void **state)
+{
+	static const char *const good[] = { "https://a.test", "http://u:p%40s@a.test:8080/x@y", "http://[::1]:80/",
+		                            "http://[::1]" };
+	static const char *const bad[] = { "http://me:Ab3/9Qz@a.test/",
+		                           "http://u:p@ss@a.test/",
+		                           "http://a.test:99999",
+		                           "http://a.test:0",
+		                           "http:///x",
+		                           "http://:80" };
+	(void)state;
+	for (size_t i = 0; i < ARRAY_SIZE(good); i++)
+		assert_int_equal(notice_check(store, &(struct md_notify){ .url = (char *)(uintptr_t)good[i] }, NULL),
+		                 0);
+	for (size_t i = 0; i < ARRAY_SIZE(bad); i++)
+		assert_int_equal(notice_check(store, &(struct md_notify){ .url = (char *)(uintptr_t)bad[i] }, NULL),
+		                 MESH_E_INVALID);
+}
+
 #define ALERTS_TEST(fn) cmocka_unit_test_setup_teardown(fn, begin, end)
 int main(void)
 {
@@ -328,6 +412,11 @@ int main(void)
 		ALERTS_TEST(a_slow_pull_has_ten_minutes),
 		ALERTS_TEST(a_failed_job_is_over_only_when_a_run_succeeds),
 		ALERTS_TEST(a_node_reports_its_own_faults),
+		ALERTS_TEST(each_rollback_is_told),
+		ALERTS_TEST(a_job_that_waits_for_a_dead_machine_does_not_hang),
+		ALERTS_TEST(a_dead_machine_is_not_blamed_for_a_task_that_is_too_large_for_it),
+		ALERTS_TEST(a_machine_with_data_is_to_be_started_first),
+		ALERTS_TEST(a_url_that_cannot_work_is_refused),
 		ALERTS_TEST(logs_stay_out),
 		ALERTS_TEST(a_certificate_that_ends_soon_is_told_once),
 	};
