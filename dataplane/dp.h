@@ -351,6 +351,19 @@ struct dp_secret {
 struct dp_secrets VEC(struct dp_secret);
 int dp_secrets_read(const char *name, bool call, struct dp_secrets *out) MESH_MUST_CHECK;
 
+/* The link by which this machine reaches an address, and the work that its card takes over. */
+struct dp_card {
+	char name[16];
+	uint32_t mtu; /* of the route */
+	bool segments_tcp, segments_tunnels, merges;
+	uint32_t queues;        /* for receiving; 0: the card does not tell */
+	bool ignores_udp_ports; /* it is known to choose the queue of a datagram without them */
+};
+/* Any thread; blocks for some calls of the kernel. */
+int dp_card_to(const struct ip_addr *to, struct dp_card *out) MESH_MUST_CHECK;
+/* As in dp_config. */
+const char *dp_cgroup(const struct dp *d);
+
 /* A prober for the caller's thread, of an open data plane. */
 int dp_prober_open(const struct dp *d, struct prober **out, struct mesh_err *err) MESH_MUST_CHECK;
 /* What another process needs for such a prober: "SOURCE SELF PORT DEVICE". */

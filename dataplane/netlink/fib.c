@@ -193,6 +193,12 @@ uint32_t fib_mtu_to(struct fib *f, const struct ip_addr *dst, const struct ip_ad
 	return route.mtu;
 }
 
+int fib_link_to(struct fib *f, const struct ip_addr *dst, const struct ip_addr *src)
+{
+	struct fib_links route = { 0 };
+	return ask_route(f, dst, src, fib_on_links, &route) ? 0 : route.ifindex[0];
+}
+
 int fib_on_policies(const struct nlmsghdr *h, void *arg)
 {
 	const struct nlattr *a;

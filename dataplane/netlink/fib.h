@@ -29,6 +29,8 @@ struct fib_route fib_route_to(struct fib *f, const struct ip_addr *dst, const st
  * has learnt from ICMP errors does not count, because it expires. 0: no route leads to another machine.
  */
 uint32_t fib_mtu_to(struct fib *f, const struct ip_addr *dst, const struct ip_addr *src);
+/* The link of that route, or the first of several; 0: there is none. */
+int fib_link_to(struct fib *f, const struct ip_addr *dst, const struct ip_addr *src);
 /* Are there IPsec policies? Then the stack may have to encrypt what goes out, and to refuse what comes in clear. */
 bool fib_has_ipsec(struct fib *f);
 /* Has IPv4 other routing rules than the three that the kernel begins with? */

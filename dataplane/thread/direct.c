@@ -27,6 +27,11 @@ const char *dp_driver_text(const struct dp *d)
 	return d->node.driver_text;
 }
 
+const char *dp_cgroup(const struct dp *d)
+{
+	return d->node.config.cgroup;
+}
+
 int dp_prober_open(const struct dp *d, struct prober **out, struct mesh_err *err)
 {
 	const struct node *node = &d->node;
