@@ -29,14 +29,14 @@ API = ["http/", "access/", "common/", "swarm/", "mesh/", "engine/", "images/", "
 BELOW_API = ["base/", "control/effects/post.h", "control/rpc/ask.h", "control/model/", "control/manager/", "control/findings/", "control/process/", "control/blocking/", "control/loop/", "control/image/", "control/doctor/", "control/why/", "control/agent/", "dataplane/dp.h"]
 
 # What each feature needs of the others. None includes the daemon, and nothing includes follow, pools or the door.
-FEATURES: dict[str, list[str]] = {"addresses": [], "autoscale": [], "balance": [], "door": ["control/helpers/httpd/messages.h"], "images": [],
+FEATURES: dict[str, list[str]] = {"addresses": [], "autoscale": [], "balance": [], "bench": [], "door": ["control/helpers/httpd/messages.h"], "images": [],
                                   "policy": [], "backups": [], "bandwidth": [], "follow": [], "near": [], "ready": [], "stateful": [], "notices": [], "timeout": [], "reboots": [], "releases": [], "splits": [], "usage": [], "volumes": ["control/helpers/shared/fence.h"],
                                   "pools": ["control/features/autoscale/autoscaler.h", "control/features/volumes/feature.h", "control/features/volumes/moves/loss.h"]}
 BELOW_FEATURES = ["base/", "dataplane/dp.h", "dataplane/state/",
                   *(f"control/{d}/" for d in ("model", "net", "manager", "rpc", "loop", "blocking", "process", "distribution", "image", "agent",
                                              "effects", "findings", "doctor", "why", "api"))]
 # What the static mesh-shim has.
-SHIM_FOLDERS = ["control/helpers", "control/features/door/helpers", "control/features/volumes/helpers"]
+SHIM_FOLDERS = ["control/helpers", "control/features/bench/helpers", "control/features/door/helpers", "control/features/volumes/helpers"]
 SHIM = ["base/core/cause.h", "base/os/channel.h", "base/os/confine.h", "base/os/confined.h", "base/os/clock.h", "base/os/io.h", "base/os/sandbox_root.h", "base/spec/shipped.h", "base/text/utf8.h", "dataplane/state/proxy_fds.h", "dataplane/probe/probe.h",
         "dataplane/parts/dns/resolver/main.h",
         "control/features/door/haproxy/layout.h", *SHIM_FOLDERS]
@@ -90,6 +90,7 @@ MAY = {
     "control/distribution": ["base/", "control/model/", "control/distribution/"],
     **{folder: SHIM for folder in SHIM_FOLDERS},
     **{f"control/helpers/{folder}": [*SHIM, "base/core/buf.h", "base/core/map.h", "base/core/mem.h"] for folder in ("shared", "shim")},
+    "control/features/bench/helpers": [*SHIM, "base/core/mem.h"],
     "control/helpers/httpd": [*SHIM, "base/core/buf.h", "base/core/mem.h"],
     "control/features/door/helpers/webhooks": [*SHIM, "base/core/mem.h", "base/net/http.h", "control/model/stacks/follow.h"],
     "control/helpers/registry": ["base/", "control/distribution/", "control/helpers/registry/", "control/helpers/shared/jail.h"],

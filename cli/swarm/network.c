@@ -10,6 +10,7 @@
 #include "cli/core/show.h"
 #include "cli/core/spec.h"
 #include "cli/core/units.h"
+#include "cli/swarm/network_bench.h"
 
 /* Is an address or network inside a subnet? Both must be IPv4 or both IPv6. */
 static bool subnet_holds(const char *subnet, const char *addr)
@@ -413,8 +414,9 @@ static const struct command sub_disconnect = {
 	.example = "  meshctl network disconnect backend 0ae439a8ed7d",
 };
 
-static const struct command *const subs[] = { &sub_connect, &sub_create, &sub_disconnect, &sub_inspect, &sub_ls,
-	                                      &sub_prune,   &sub_rm,     &sub_update,     NULL };
+static const struct command *const subs[] = { &cmd_network_bench, &sub_connect, &sub_create, &sub_disconnect,
+	                                      &sub_inspect,       &sub_ls,      &sub_prune,  &sub_rm,
+	                                      &sub_update,        NULL };
 const struct command cmd_network = {
 	.name = "network",
 	.summary = "Manage networks",

@@ -26,6 +26,7 @@
 	X(backups)                                                                                                     \
 	X(notices)                                                                                                     \
 	X(images)                                                                                                      \
+	X(bench)                                                                                                       \
 	X(usage)
 
 #define DECLARE(name) extern const struct feature name##_feature;

@@ -4,6 +4,7 @@
 
 #include "base/os/confine.h"
 #include "base/os/confined.h"
+#include "control/features/bench/helpers/bench.h"
 #if __has_include("control/features/door/helpers/supervisor/door.h")
 #include "control/features/door/helpers/acme/acme.h"
 #include "control/features/door/helpers/supervisor/door.h"
@@ -57,6 +58,8 @@ int main(int argc, char **argv)
 		return proxy_main(argv[1]);
 	if (!strcmp(base, METRICS_PROGRAM))
 		return metrics_main();
+	if (!strcmp(base, BENCH_PROGRAM))
+		return bench_main();
 #ifdef DOOR_PROGRAM
 	if (!strcmp(base, WEBHOOKS_PROGRAM))
 		return webhooks_main();

@@ -26,7 +26,7 @@ from meshlab import BUILD, IMAGE, IMAGES, MESHD, ROOT, Lab, run, wait_for
 
 CAPS = {"CHOWN": 0, "DAC_OVERRIDE": 1, "FOWNER": 3, "FSETID": 4, "NET_ADMIN": 12, "NET_RAW": 13, "SYS_ADMIN": 21, "MKNOD": 27, "SETFCAP": 31}
 # What a process with a list of calls may do all the same.
-MAY = {"mesh-registry": {"socket", "code"}, "mesh-proxy": {"socket"}, "xz": {"program", "code"}, "mesh-fence": {"socket", "state"}}
+MAY = {"mesh-registry": {"socket", "code"}, "mesh-proxy": {"socket"}, "mesh-bench": {"socket"}, "xz": {"program", "code"}, "mesh-fence": {"socket", "state"}}
 COUNT_AS_ROOT = {"mesh-shim", "mesh-registry", "mesh-metrics", "mesh-webhooks"}  # and mesh-archive, if it writes files
 P256 = bytes.fromhex("2a8648ce3d03010703420004")  # a public key follows
 
@@ -141,6 +141,12 @@ def start_others(s: Scene, tmp_path: Path) -> None:
     shim = s.judge.folder / "mesh-shim"
     for argv in ["mesh-proxy", "127.0.0.1"], ["mesh-fence", str(tmp_path)]:
         subprocess.run(["bash", "-c", 'exec 3<&0 4<&0 5<&0 6<&0; exec -a "$1" "$0" "$2"', shim, *argv], input=b"", timeout=60, stdout=subprocess.DEVNULL)
+
+    ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+    with ours, theirs:
+        ours.send(bytes(96))  # the request BENCH_OPEN_ON_HOST
+        ours.shutdown(socket.SHUT_WR)
+        subprocess.run(["bash", "-c", 'exec 3<&0; exec -a mesh-bench "$0"', shim], stdin=theirs.fileno(), timeout=60)
 
 
 def ship_into_folder(lab: Lab, tmp_path: Path) -> None:
