@@ -859,6 +859,8 @@ _Static_assert(sizeof(struct abi_offer) == 64, "nodes of all releases read it");
 
 /* "shortcuts": HASH, at the sender: abi_stream -> this. */
 #define ABI_SHORTCUTS 1024
+/* runtime.shortcuts_out says which streams the programs report and send by shortcuts. */
+enum abi_shortcuts_for { SHORTCUTS_FOR_NONE, SHORTCUTS_FOR_ALL, SHORTCUTS_FOR_ANSWERS };
 enum abi_shortcut_state { SHORTCUT_CLOSED, SHORTCUT_OPEN, SHORTCUT_FAILED };
 struct abi_shortcut {
 	struct abi_label label;

@@ -200,9 +200,20 @@ GLOBAL_SUBPROG int redirect_to_node(__be32 node)
 	return (int)bpf_redirect_neigh(route->ifindex, &nh, sizeof(nh), 0);
 }
 
+/* Where links segment tunnels, only answers to clients gain: may_open() leaves merged ones to the VXLAN device. */
+static __always_inline bool gains_by_shortcut(const struct __sk_buff *skb)
+{
+	const struct ethhdr *eth = data_of(skb);
+
+	return runtime_of()->shortcuts_out != SHORTCUTS_FOR_ANSWERS ||
+	       ((const void *)(eth + 1) <= end_of(skb) && is_answer_mac(eth->h_dest));
+}
+
 /* Sends a packet that is ready for the tunnel by its shortcut. Returns a verdict, FOR_TUNNEL, or -1 after an error. */
 GLOBAL_SUBPROG int to_shortcut(struct __sk_buff *skb, __be32 node, __u32 vni)
 {
+	if (!gains_by_shortcut(skb))
+		return FOR_TUNNEL;
 	const struct tcphdr *tcp = plain_tcp(skb);
 
 	if (!tcp || (vni & ABI_VNI_ENCRYPTED))

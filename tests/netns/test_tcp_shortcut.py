@@ -226,3 +226,22 @@ def test_a_gateway_task_forwards_merged_packets_as_plain_tcp(site: Site) -> None
             assert counted(lambda: int(behind.run("nstat", "-asz", "IpInReceives").stdout.split()[2]), near, far) < segments * 3 // 4
     finally:
         site.n1.offloads("eth0", "TCP only")
+
+
+def test_only_downloads_take_the_shortcut_where_links_segment_tunnels(site: Site) -> None:
+    for node in site.n1, site.n3:
+        node.offloads("eth0", "all")
+    try:
+        for node in site.n1, site.n3:
+            site.cluster.wait_bulk_tcp(node, "tunnel to all nodes: the link segments tunnels")
+        for address in N1, N1_6:
+            with site.connection(site.client, address) as (near, far):
+                wait_shortcut(site.n1, far, near)
+                assert not any(counted(lambda: site.n1.events("shortcut_out"), near, far) for _ in range(3))
+        with site.connection(site.here, site.there.address("net")) as (near, far):
+            assert not any(counted(lambda: site.n3.events("shortcut_out"), far, near) for _ in range(3))
+        site.cluster.wait_bulk_tcp(site.n3, "tunnel to all nodes: the link segments tunnels")
+        assert checksum_errors(site.there, site.client) == 0
+    finally:
+        for node in site.n1, site.n3:
+            node.offloads("eth0", "TCP only")

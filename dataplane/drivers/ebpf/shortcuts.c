@@ -54,7 +54,7 @@ void ebpf_shortcuts_close(struct ebpf_shortcuts *s)
 	free(s);
 }
 
-void ebpf_shortcuts_allow(struct ebpf *e, bool out, bool in)
+void ebpf_shortcuts_allow(struct ebpf *e, enum abi_shortcuts_for out, bool in)
 {
 	e->runtime->shortcuts_out = out;
 	e->runtime->shortcuts_in = in;

@@ -11,8 +11,8 @@ typedef void (*ebpf_bulk_fn)(void *arg, const struct abi_stream *stream);
 /* Removes the shortcuts of an earlier daemon. NULL: errno says why not. */
 struct ebpf_shortcuts *ebpf_shortcuts_open(struct ebpf *e, ebpf_bulk_fn fn, void *arg);
 void ebpf_shortcuts_close(struct ebpf_shortcuts *s); /* open shortcuts stay */
-/* Sets whether programs send by shortcuts, and whether they receive by them. */
-void ebpf_shortcuts_allow(struct ebpf *e, bool out, bool in);
+/* Sets what programs send by shortcuts, and whether they receive by them. */
+void ebpf_shortcuts_allow(struct ebpf *e, enum abi_shortcuts_for out, bool in);
 
 /* The descriptor is readable when programs have reported streams. Reading calls fn for each. */
 int ebpf_shortcuts_fd(const struct ebpf_shortcuts *s);

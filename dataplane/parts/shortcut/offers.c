@@ -14,7 +14,7 @@
 struct entry {
 	struct abi_offer offer;
 	uint64_t token; /* of the answer that is awaited; 0: none */
-	bool accepted;
+	bool offered, accepted;
 	bool failed; /* its shortcut; of a test, one to its node */
 	int64_t until;
 };
@@ -22,7 +22,8 @@ struct entry {
 struct node {
 	uint32_t addr;
 	char *name;
-	enum way way;
+	enum way link;        /* as offers_node() was told */
+	enum way way;         /* WAY_OFFLOADED lasts until the first stream of answers */
 	bool named;           /* since the last step */
 	bool fresh;           /* it may not know this node yet, and would count a test as a drop */
 	unsigned tries, lost; /* of this test: offers, and segments without an answer */
@@ -78,6 +79,7 @@ static void offer(struct offers *o, struct entry *e)
 {
 	await_nothing(o, e);
 	e->token = mesh_rng_next(&o->rng) | 1;
+	e->offered = true;
 	e->accepted = false;
 	hset_put(&o->tokens, e);
 	o->ops->send_offer(o->arg, &e->offer, e->token);
@@ -103,13 +105,16 @@ void offers_node(struct offers *o, uint32_t node, const char *name, enum way way
 	struct node *n = hset_get(&o->nodes, &node);
 	if (!n) {
 		n = XNEW(struct node);
-		*n = (struct node){ .addr = node, .way = way, .fresh = true, .test.offer.stream = o->test };
+		*n = (struct node){
+			.addr = node, .link = way, .way = way, .fresh = true, .test.offer.stream = o->test
+		};
 		n->test.offer.stream.node = node;
 		give_label(o, &n->test);
 		hset_put(&o->nodes, n);
 	}
-	if (!is_tested(way) || !is_tested(n->way))
+	if (way != n->link)
 		end_test(o, n, way, 0);
+	n->link = way;
 	str_set(&n->name, name);
 	n->named = true;
 }
@@ -161,14 +166,46 @@ static void step_nodes(struct offers *o, int64_t now)
 	vec_fini(&gone);
 }
 
-/* The node of a stream, if a shortcut reaches it. */
-static struct node *reached(const struct offers *o, const struct abi_stream *stream)
+/* ---- streams ---- */
+
+/* Answers to the clients of another node go to reply_mac (bpf/tunnel/tunnel.h). */
+static bool is_answer(const struct abi_stream *stream)
+{
+	return stream->dmac[0] == 0x02 && stream->dmac[1] == 0x50;
+}
+
+/* The node of a stream, if the stream would gain by a shortcut. */
+static struct node *wanted(const struct offers *o, const struct abi_stream *stream)
 {
 	struct node *n = hset_get(&o->nodes, &stream->node);
+	return n && (n->link != WAY_OFFLOADED || is_answer(stream)) ? n : NULL;
+}
+
+/* The same, if a shortcut reaches that node. */
+static struct node *reached(const struct offers *o, const struct abi_stream *stream)
+{
+	struct node *n = wanted(o, stream);
 	return n && n->way == WAY_SHORTCUT ? n : NULL;
 }
 
-/* ---- streams ---- */
+/* A stream gets its offer once a test of its node has passed. It starts the tests of a node that has none. */
+static void offer_or_test(struct offers *o, struct entry *e, int64_t now)
+{
+	struct node *n = e->offered ? NULL : wanted(o, &e->offer.stream);
+	if (n && n->way == WAY_SHORTCUT) {
+		e->until = now + OFFERS_KEEP_NS;
+		offer(o, e);
+	} else if (n && n->way == WAY_OFFLOADED) {
+		n->way = WAY_UNTESTED;
+		test_node(o, n, now);
+	}
+}
+
+static void offer_waiting(struct offers *o, int64_t now)
+{
+	HSET_FOREACH(&o->streams, struct entry, e)
+		offer_or_test(o, e, now);
+}
 
 /* A closed entry ends the reports of a stream. */
 void offers_bulk(struct offers *o, const struct abi_stream *stream, int64_t now)
@@ -180,8 +217,7 @@ void offers_bulk(struct offers *o, const struct abi_stream *stream, int64_t now)
 	give_label(o, e);
 	hset_put(&o->streams, e);
 	o->ops->set(o->arg, &e->offer, SHORTCUT_CLOSED);
-	if (reached(o, stream))
-		offer(o, e);
+	offer_or_test(o, e, now);
 }
 
 void offers_hear(struct offers *o, enum abi_probe_kind kind, uint64_t token, int64_t now)
@@ -191,7 +227,10 @@ void offers_hear(struct offers *o, enum abi_probe_kind kind, uint64_t token, int
 		return;
 	struct node *n = hset_get(&o->nodes, &e->offer.stream.node);
 	if (n && e == &n->test) {
+		bool first = kind == PROBE_PASSED && n->way != WAY_SHORTCUT;
 		hear_test(o, n, kind, now);
+		if (first)
+			offer_waiting(o, now);
 		return;
 	}
 	await_nothing(o, e);
@@ -257,14 +296,20 @@ void offers_step(struct offers *o, int64_t now)
 	}
 	vec_fini(&ended);
 	step_nodes(o, now);
+	offer_waiting(o, now);
 }
 
-bool offers_any(const struct offers *o)
+enum abi_shortcuts_for offers_scope(const struct offers *o)
 {
-	HSET_FOREACH(&o->nodes, const struct node, n)
-		if (n->way == WAY_SHORTCUT)
-			return true;
-	return false;
+	enum abi_shortcuts_for scope = SHORTCUTS_FOR_NONE;
+	HSET_FOREACH(&o->nodes, const struct node, n) {
+		if (n->link != WAY_OFFLOADED && n->way == WAY_SHORTCUT)
+			return SHORTCUTS_FOR_ALL;
+		if (n->link == WAY_OFFLOADED &&
+		    (n->way == WAY_OFFLOADED || n->way == WAY_UNTESTED || n->way == WAY_SHORTCUT))
+			scope = SHORTCUTS_FOR_ANSWERS;
+	}
+	return scope;
 }
 
 /* ---- for people ---- */
@@ -297,10 +342,12 @@ void offers_describe(const struct offers *o, enum way first, unsigned port, stru
 {
 	struct str_list names[WAY_MAX] = { 0 };
 	enum way most = first;
-	/* A new node is left out while its first test runs. */
-	HSET_FOREACH(&o->nodes, const struct node, n)
-		if (n->way != WAY_UNTESTED || n->test.until)
-			strs_add(&names[n->way], n->name);
+	HSET_FOREACH(&o->nodes, const struct node, n) {
+		enum way way = n->link == WAY_OFFLOADED ? WAY_OFFLOADED : n->way;
+		/* A new node is left out while its first test runs. */
+		if (way != WAY_UNTESTED || n->test.until)
+			strs_add(&names[way], n->name);
+	}
 	for (enum way w = 0; w < WAY_MAX; w++)
 		most = names[w].n > names[most].n ? w : most;
 	for (enum way w = 0; w < WAY_MAX; w++)

@@ -52,7 +52,10 @@ void offers_init(struct offers *o, const struct offer_ops *ops, void *arg, const
                  const struct mesh_rng *rng);
 void offers_fini(struct offers *o); /* memory only */
 
-/* Call it for each node before each step. way: WAY_UNTESTED if a shortcut may be used, else the reason against it. */
+/*
+ * Call it for each node before each step. way: WAY_UNTESTED if any stream may take a shortcut, WAY_OFFLOADED if only
+ * answers to clients may, WAY_DEVICE if none may.
+ */
 void offers_node(struct offers *o, uint32_t node, const char *name, enum way way);
 /* Call it once a second. */
 void offers_step(struct offers *o, int64_t now);
@@ -60,8 +63,8 @@ void offers_step(struct offers *o, int64_t now);
 void offers_bulk(struct offers *o, const struct abi_stream *stream, int64_t now);
 void offers_hear(struct offers *o, enum abi_probe_kind kind, uint64_t token, int64_t now);
 
-/* Does a shortcut reach any node? */
-bool offers_any(const struct offers *o);
+/* Which streams could get a shortcut to some node? */
+enum abi_shortcuts_for offers_scope(const struct offers *o);
 /*
  * Writes the way to each node and its reason into an empty buffer, for people. first: the way while no node
  * has one. port: that of the tunnels.

@@ -50,12 +50,9 @@ static void del(void *arg, const struct abi_stream *stream)
 	ebpf_shortcut_del(((struct shortcut_part *)arg)->tables, stream);
 }
 
-/* Reports from before the first test would keep their streams in the tunnel. */
 static void on_bulk(void *arg, const struct abi_stream *stream)
 {
-	struct offers *o = &((struct shortcut_part *)arg)->offers;
-	if (offers_any(o))
-		offers_bulk(o, stream, clock_mono_ns());
+	offers_bulk(&((struct shortcut_part *)arg)->offers, stream, clock_mono_ns());
 }
 
 static void on_answer(void *arg, uint32_t kind, uint64_t token)
@@ -71,7 +68,7 @@ static const char *start(struct shortcut_part *self)
 	if (!node->driver->shortcuts)
 		return "the nft driver has no shortcut";
 
-	ebpf_shortcuts_allow(node->ebpf, false, node->config.tcp_shortcut);
+	ebpf_shortcuts_allow(node->ebpf, SHORTCUTS_FOR_NONE, node->config.tcp_shortcut);
 	if (!node->config.tcp_shortcut)
 		return "--tcp-shortcut is off";
 
@@ -156,7 +153,7 @@ static void on_poll(void *arg, const struct turn *turn)
 
 	name_nodes(self);
 	offers_step(&self->offers, turn->now);
-	ebpf_shortcuts_allow(self->node->ebpf, offers_any(&self->offers), true);
+	ebpf_shortcuts_allow(self->node->ebpf, offers_scope(&self->offers), true);
 	describe(self);
 }
 

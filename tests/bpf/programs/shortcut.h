@@ -64,7 +64,7 @@ static void new_data_takes_an_open_shortcut(void **state)
 	reset.tcp = RST;
 	other_ttl.ttl = 9;
 	set_how(BY_OWN_HEADERS);
-	ebpf_shortcuts_allow(e, true, false);
+	ebpf_shortcuts_allow(e, SHORTCUTS_FOR_ALL, false);
 	for (int six = 1; six >= 0; six--) {
 		over6 = six;
 		struct abi_offer offer = offer_of(&data);
@@ -75,6 +75,9 @@ static void new_data_takes_an_open_shortcut(void **state)
 		ebpf_via_device(e, true);
 		assert_false(leaves_by_shortcut(&data, 1));
 		ebpf_via_device(e, false);
+		ebpf_shortcuts_allow(e, SHORTCUTS_FOR_ANSWERS, false);
+		assert_false(leaves_by_shortcut(&data, 1));
+		ebpf_shortcuts_allow(e, SHORTCUTS_FOR_ALL, false);
 		assert_true(leaves_by_shortcut(&data, 1));
 		/* Every segment is sent twice. */
 		unsigned k = 2;
@@ -84,7 +87,7 @@ static void new_data_takes_an_open_shortcut(void **state)
 		assert_int_equal(ebpf_shortcut_get(s, &offer.stream).state, SHORTCUT_FAILED);
 		ebpf_shortcut_del(s, &offer.stream);
 	}
-	ebpf_shortcuts_allow(e, false, false);
+	ebpf_shortcuts_allow(e, SHORTCUTS_FOR_NONE, false);
 	ebpf_shortcuts_close(s);
 }
 
@@ -135,7 +138,7 @@ static void only_offered_segments_are_restored(void **state)
 		over6 = six;
 		struct abi_offer offer = offer_of(&data);
 		assert_int_equal(answer_to(&offer, 0, false), PROBE_REFUSED);
-		ebpf_shortcuts_allow(e, false, true);
+		ebpf_shortcuts_allow(e, SHORTCUTS_FOR_NONE, true);
 		assert_int_equal(answer_to(&offer, 1, false), PROBE_REFUSED);
 		assert_int_equal(answer_to(&offer, 0, true), PROBE_OFFER);
 		assert_int_equal(answer_to(&offer, 0, false), PROBE_ACCEPTED);
@@ -150,7 +153,7 @@ static void only_offered_segments_are_restored(void **state)
 		offer.stream.vni = VNI | ABI_VNI_ENCRYPTED;
 		assert_int_equal(answer_to(&offer, 0, false), PROBE_ACCEPTED);
 		arrives(N2, LABEL_TAG, (struct row){ DROPS(CLEAR) });
-		ebpf_shortcuts_allow(e, false, false);
+		ebpf_shortcuts_allow(e, SHORTCUTS_FOR_NONE, false);
 		arrives(N2, LABEL_TAG, (struct row){ DROPS(SHORTCUT) });
 	}
 }

@@ -12,17 +12,19 @@ static struct world {
 	enum abi_probe_kind answer; /* to offers; PROBE_PLAIN: none */
 	bool passes;
 	uint64_t offered, tested; /* tokens on their way */
-	unsigned segments, entries;
+	unsigned offers, segments, entries;
 	uint16_t port; /* of the last segment */
 	struct abi_shortcut entry;
 } w;
 static const struct abi_stream stream = { .node = NODE, .vni = 4097 };
+static const struct abi_stream answers = { .node = NODE, .vni = 4096, .dmac = { 0x02, 0x50, 0, 0, 0, 1 } };
 
 static void send_offer(void *arg, const struct abi_offer *offer, uint64_t token)
 {
 	(void)arg;
 	assert_int_not_equal(offer->label.tag, 0);
 	w.offered = token;
+	w.offers++;
 }
 
 static void send_segment(void *arg, const struct abi_offer *offer, uint64_t token)
@@ -54,11 +56,13 @@ static void del(void *arg, const struct abi_stream *of)
 
 static void deliver(void)
 {
+	uint64_t offered = w.offered;
+	w.offered = 0;
 	if (w.answer != PROBE_PLAIN)
-		offers_hear(&w.o, w.answer, w.offered, w.now);
+		offers_hear(&w.o, w.answer, offered, w.now);
 	if (w.passes)
 		offers_hear(&w.o, PROBE_PASSED, w.tested, w.now);
-	w.offered = w.tested = 0;
+	w.tested = 0;
 }
 
 static void run(int seconds)
@@ -117,7 +121,50 @@ static void a_shortcut_needs_a_probe_that_passed(void **state)
 	w.way = WAY_OFFLOADED;
 	run(1);
 	assert_int_equal(w.entries, 0);
-	assert_false(offers_any(&w.o));
+	assert_int_equal(offers_scope(&w.o), SHORTCUTS_FOR_ANSWERS);
+}
+
+static void where_links_segment_tunnels_only_answers_start_tests_and_get_offers(void **state)
+{
+	(void)state;
+	w.way = WAY_OFFLOADED;
+	run(30);
+	assert_false(opens());
+	run(30);
+	assert_int_equal(w.offers, 0);
+
+	offers_bulk(&w.o, &answers, w.now);
+	deliver(); /* the test passes */
+	deliver();
+	assert_int_equal(w.entry.state, SHORTCUT_OPEN);
+	assert_false(opens());
+	assert_int_equal(offers_scope(&w.o), SHORTCUTS_FOR_ANSWERS);
+	expect_way("tunnel to all nodes: the link segments tunnels");
+}
+
+static void answers_keep_the_tunnel_until_a_test_passes(void **state)
+{
+	(void)state;
+	w.way = WAY_OFFLOADED;
+	w.passes = false;
+	offers_bulk(&w.o, &answers, w.now); /* the node is not known yet */
+	run(5);
+	assert_int_equal(w.segments, OFFERS_TRIES);
+	assert_int_equal(w.entry.state, SHORTCUT_CLOSED);
+	assert_int_equal(offers_scope(&w.o), SHORTCUTS_FOR_NONE);
+	expect_way("tunnel to all nodes: the link segments tunnels");
+	w.passes = true;
+	run(10);
+	assert_int_equal(offers_scope(&w.o), SHORTCUTS_FOR_ANSWERS);
+}
+
+static void a_stream_from_before_the_first_test_gets_its_offer(void **state)
+{
+	(void)state;
+	assert_false(opens());
+	run(2);
+	deliver();
+	assert_int_equal(w.entry.state, SHORTCUT_OPEN);
 }
 
 static void a_node_that_accepts_nothing_gets_no_segment(void **state)
@@ -138,7 +185,7 @@ static void silence_changes_no_way_and_a_lost_offer_is_repeated(void **state)
 	run(2);
 	w.answer = PROBE_PLAIN;
 	run(15);
-	assert_true(offers_any(&w.o));
+	assert_int_equal(offers_scope(&w.o), SHORTCUTS_FOR_ALL);
 	assert_false(opens());
 	w.answer = PROBE_ACCEPTED;
 	run(1);
@@ -179,7 +226,7 @@ static void shortcuts_are_bounded_and_end_when_idle(void **state)
 	run(1);
 	assert_int_equal(w.entries, 0);
 	offers_step(&w.o, w.now); /* the node has left */
-	assert_false(offers_any(&w.o));
+	assert_int_equal(offers_scope(&w.o), SHORTCUTS_FOR_NONE);
 }
 
 int main(void)
@@ -187,6 +234,9 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 	const struct CMUnitTest tests[] = {
 		TEST(a_shortcut_needs_a_probe_that_passed),
+		TEST(where_links_segment_tunnels_only_answers_start_tests_and_get_offers),
+		TEST(answers_keep_the_tunnel_until_a_test_passes),
+		TEST(a_stream_from_before_the_first_test_gets_its_offer),
 		TEST(a_node_that_accepts_nothing_gets_no_segment),
 		TEST(silence_changes_no_way_and_a_lost_offer_is_repeated),
 		TEST(a_failed_shortcut_rests_and_its_node_is_tested),
