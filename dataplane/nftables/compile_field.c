@@ -16,6 +16,7 @@ static const struct field fields[] = {
 	{ "ether saddr", LINK, { VALUE_MAC, 6 }, 6 },
 	{ "ip hdrlength", NETWORK, { VALUE_INTEGER, 1 }, 0, .mask = 0x0f },
 	{ "ip ttl", NETWORK, { VALUE_INTEGER, 1 }, offsetof(struct iphdr, ttl) },
+	{ "ip protocol", NETWORK, { VALUE_PROTOCOL, 1 }, offsetof(struct iphdr, protocol) },
 	{ "ip saddr", NETWORK, { VALUE_IPV4, 4 }, offsetof(struct iphdr, saddr) },
 	{ "ip daddr", NETWORK, { VALUE_IPV4, 4 }, offsetof(struct iphdr, daddr) },
 	{ "ip6 nexthdr", NETWORK, { VALUE_PROTOCOL, 1 }, offsetof(struct ip6_hdr, ip6_nxt) },

@@ -350,7 +350,8 @@ static void match_value(struct rule *r, const struct loaded *l, uint32_t op)
 	if (l->first.mask)
 		v.low[0] = (uint8_t)(v.low[0] << __builtin_ctz(l->first.mask));
 	compare(r, op, v.low, v.range ? v.prefix / 8 : t.len);
-	if (op == NFT_CMP_EQ && t.id == VALUE_PROTOCOL && l->first.kind == FIELD_META)
+	if (op == NFT_CMP_EQ && t.id == VALUE_PROTOCOL &&
+	    (l->first.kind == FIELD_META || streq(l->first.name, "ip protocol")))
 		r->protocol = v.low[0];
 }
 

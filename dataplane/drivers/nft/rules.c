@@ -71,7 +71,16 @@ struct port_build {
 	const struct ebpf_port *p;
 	struct buf rules, lo; /* that choose a service by the address: for "published" and "published_lo" */
 	size_t services, direct;
+	bool remote; /* one of them has a task on another node */
 };
+
+static bool has_remote(const struct item *svc)
+{
+	VEC_EACH(&svc->backends, const struct ebpf_backend, b)
+		if (!b->local)
+			return true;
+	return false;
+}
 
 /* Makes the chains of a service, once, and what leads this port to its tasks. False: this table has no such service. */
 static bool port_service(struct rules *r, const struct rules_in *in, struct port_build *b, uint64_t service,
@@ -86,6 +95,7 @@ static bool port_service(struct rules *r, const struct rules_in *in, struct port
 		rules_published(r, in, svc);
 	targets(r, in, b->p, svc, target);
 	b->services++;
+	b->remote |= has_remote(svc);
 	b->direct += svc->svc.direct_return;
 	return true;
 }
@@ -151,13 +161,10 @@ static bool passes_fast(const struct rules_in *in)
 static void fast_port(struct rules *r, const struct rules_in *in, const struct ebpf_port *p, const struct ip_addrs *own)
 {
 	const struct item *svc = rules_service(in, p->service);
-	bool remote = false;
 	if (!passes_fast(in) || !svc || svc->ranges.len || p->proto != IPPROTO_TCP || p->host_mode || p->closed_here ||
-	    p->n_bound)
+	    p->n_bound || !has_remote(svc))
 		return;
-	VEC_EACH(&svc->backends, const struct ebpf_backend, b)
-		remote |= !b->local;
-	for (size_t i = 0; remote && i < own->len; i++)
+	for (size_t i = 0; i < own->len; i++)
 		rules_elem(r, "", "fast_ports\n%s . %u", IP(&own->data[i]), p->published);
 }
 
@@ -170,6 +177,8 @@ static void port(struct rules *r, const struct rules_in *in, const struct ebpf_p
 	uint64_t rest = !p->host_mode && port_service(r, in, &b, p->service, p->target) ? p->service : 0;
 	if ((b.services || p->host_mode) && !p->closed_here)
 		rules_elem(r, "", "open\n%s . %u", proto, p->published);
+	if (in->ruled && b.remote && p->proto == IPPROTO_TCP && !p->closed_here)
+		rules_elem(r, "", "passed_ports\n%u", p->published);
 	if (b.services && b.direct == b.services)
 		rules_elem(r, "", "direct\n%s . %u", proto, p->published);
 	if (b.services && !p->closed_here) {
@@ -397,11 +406,13 @@ static void raw_chains(struct rules *r, const struct rules_in *in)
 	bool untracked = in->fast && ip_addr_is_none(&in->source);
 	struct buf body = { 0 };
 
-	buf_printf(&body, "udp dport %u %sgoto to_tunnel\n", in->vxlan_port, untracked ? "notrack " : "");
+	/* An inner IPv4 packet without DSCP needs nothing. */
+	buf_printf(&body, "ip protocol udp udp dport %u %s@nh,400,16 & 0xf0fc != 0x4000 goto to_tunnel\n",
+	           in->vxlan_port, untracked ? "notrack " : "");
 	rules_chain(r, RULES_FROM_HOST, &body);
 
 	if (untracked)
-		buf_printf(&body, "udp dport %u ip saddr @nodes notrack accept\n", in->vxlan_port);
+		buf_printf(&body, "ip protocol udp udp dport %u ip saddr @nodes notrack accept\n", in->vxlan_port);
 	buf_printf(&body, "iifname \"%s\" goto from_tunnel\n", in->vxlan);
 	if (passes_fast(in))
 		buf_printf(&body,
@@ -409,7 +420,7 @@ static void raw_chains(struct rules *r, const struct rules_in *in)
 		           " ip ttl > 2 goto pass_fast\n",
 		           in->mark);
 	if (in->ruled)
-		buf_puts(&body, "meta l4proto tcp meta l4proto . th dport @open ip daddr @addrs goto untrack_passed\n");
+		buf_puts(&body, "ip protocol tcp tcp dport @passed_ports ip daddr @addrs goto untrack_passed\n");
 	rules_chain(r, RULES_UNTRACK, &body);
 }
 

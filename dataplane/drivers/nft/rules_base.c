@@ -73,6 +73,7 @@ static const struct {
 	{ "set busy", "type mark" },
 	{ "set busy_addrs", "type ipv4_addr" },
 	{ "map affine", "typeof ip saddr . meta mark : meta mark; flags dynamic,timeout", REMEMBERED },
+	{ "set passed_ports", "type inet_service" },
 };
 const char *const rules_counting[RULES_COUNTING_MAX] = {
 	[COUNT_NET_IN] = "net_in",         [COUNT_NET_OUT] = "net_out",         [COUNT_PUB_IN] = "pub_in",
@@ -121,6 +122,7 @@ const char *rules_fixed_counter(size_t i, const char **text)
  * ip or ip6 alone. A line @*4 or @*6 stands for the rules that copy the DSCP of an inner packet of that version.
  *
  * A rule has its cheapest match first: a field of the packet or of conntrack, then a device's name, then a set.
+ * The kernel tests a field of the packet for equality without a call, so rules that most packets meet begin with "ip protocol".
  */
 static const char base[] =
 	"chain tunnelled_answer {\n"
@@ -162,7 +164,6 @@ static const char base[] =
 	" accept\n"
 	"}\n"
 	"chain from_task {\n"
-	" iifname \"@V\" goto note_origin\n"
 	" iifname . ip saddr . ether saddr @ifaddrs goto from_itself\n"
 	/* Nobody needs an answer: the host is the task's only neighbour, and that is fixed (wire.c). */
 	"@6 icmpv6 type { 130-137, 143 } @D(ipv6_nd)\n"
@@ -178,7 +179,7 @@ static const char base[] =
 	" goto answer_fast\n"
 	" ct status dnat ct direction reply ct original ip daddr != @overlay goto published_out\n"
 	" ip saddr @net_out\n"
-	" tcp flags rst ip saddr @net_rst_out\n"
+	" ip protocol tcp tcp flags rst ip saddr @net_rst_out\n"
 	/* Conntrack keeps no flow that is passed on, so "choose" has nothing left to do for these. */
 	" ct state established,related accept\n"
 	" ip daddr 127.0.0.0/8 @D(isolated)\n"
@@ -191,7 +192,7 @@ static const char base[] =
 	"}\n"
 	"chain published_out {\n"
 	" ip saddr @pub_out\n"
-	" tcp flags rst ip saddr @pub_rst_out\n"
+	" ip protocol tcp tcp flags rst ip saddr @pub_rst_out\n"
 	" accept\n"
 	"}\n"
 	/* For the sender this node is the last hop, or the first router, but up to two nodes forward the packet. */
@@ -217,10 +218,12 @@ static const char base[] =
 	"}\n"
 	"chain choose {\n"
 	" type filter hook prerouting priority mangle; policy accept;\n"
-	" ip ttl < 3 jump near\n"
-	" iifname \"@M*\" jump from_task\n"
+	" ip ttl & 0xfc == 0 ip ttl < 3 jump near\n"
 	/* The tunnel device has its port on all addresses, so no service has it. */
-	" udp dport @P return\n"
+	" ip protocol udp udp dport @P iifname != \"@M*\" return\n"
+	" iifname \"@V\" goto note_origin\n"
+	" iifname \"@M*\" jump from_task\n"
+	" ip protocol udp udp dport @P return\n"
 	/* This node holds the address now. */
 	" ct mark != 0 ct direction original iifname != \"@M*\" ct mark @by_node ct mark set 0x0\n"
 	" ct status dnat iifname != \"lo\" return\n"
@@ -257,7 +260,6 @@ static const char base[] =
 	"@*6\n"
 	"}\n"
 	"chain to_tunnel {\n"
-	" @nh,400,16 & 0xf0fc == 0x4000 return\n"
 	" @nh,400,16 & 0xffc0 == 0x6000 return\n"
 	" ip daddr != @nodes return\n"
 	" @nh,400,4 6 goto dscp_of6\n"
@@ -519,7 +521,7 @@ static const char base[] =
 	"}\n"
 	"chain published_in {\n"
 	" ip daddr @pub_in\n"
-	" tcp flags rst ip daddr @pub_rst_in\n"
+	" ip protocol tcp tcp flags rst ip daddr @pub_rst_in\n"
 	"}\n"
 	"chain to_node {\n"
 	" ct status dnat ct direction original ct original ip daddr @addrs goto admit\n"
@@ -535,7 +537,7 @@ static const char base[] =
 	" oifname \"@V\" goto to_node\n"
 	" ct status dnat ct direction original ct original ip daddr != @overlay goto published_in\n"
 	" ip daddr @net_in\n"
-	" tcp flags rst ip daddr @net_rst_in\n"
+	" ip protocol tcp tcp flags rst ip daddr @net_rst_in\n"
 	"}\n"
 	/* As with Docker, an internal bridge network reaches the machine at its gateway. */
 	"chain from_confined {\n"
@@ -548,7 +550,7 @@ static const char base[] =
 	"chain to_host {\n"
 	" type filter hook input priority 300; policy accept;\n"
 	/* The tunnel device listens on all addresses. */
-	" udp dport @P ip saddr @nodes accept\n"
+	" ip protocol udp udp dport @P ip saddr @nodes accept\n"
 	" udp dport @P @D(unknown_node)\n"
 	" iifname \"@M*\" ip saddr @confined jump from_confined\n"
 	/* An answer to 127.0.0.1 of another node is for this host once it is translated back. */

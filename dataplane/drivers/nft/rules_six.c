@@ -99,6 +99,7 @@ static const struct {
 	{ RULES_SCTP_INIT, "@nh,352,32 0" },
 	{ "@nh,400,", "@nh,560," },
 	{ "ip dscp", "ip6 dscp" },
+	{ "ip protocol", "meta l4proto" }, /* extension headers may come between */
 	{ "ip ttl", "ip6 hoplimit" },
 	{ "ip saddr", "ip6 saddr" },
 	{ "ip daddr", "ip6 daddr" },

@@ -177,6 +177,23 @@ static void test_elements(void **state)
 	plan_table_fini(&t);
 }
 
+static void test_only_ports_with_remote_tasks_look_for_passed_flows(void **state)
+{
+	(void)state;
+	for (unsigned tasks = 1; tasks <= 2; tasks++) {
+		struct plan_table t = table(tasks);
+		struct rules_in in;
+		struct rules r = build(&t, &in), ruled = { 0 };
+		in.ruled = true;
+		rules_build(&in, &ruled);
+		assert_false(map_has(&r.elems, "passed_ports\n8080"));
+		assert_int_equal(map_has(&ruled.elems, "passed_ports\n8080"), tasks == 2);
+		rules_fini(&r);
+		rules_fini(&ruled);
+		plan_table_fini(&t);
+	}
+}
+
 static void test_ranges(void **state)
 {
 	(void)state;
@@ -603,6 +620,7 @@ int main(void)
 		cmocka_unit_test(test_six),
 		cmocka_unit_test(test_words),
 		cmocka_unit_test(test_elements),
+		cmocka_unit_test(test_only_ports_with_remote_tasks_look_for_passed_flows),
 		cmocka_unit_test(test_ranges),
 		cmocka_unit_test(test_few_slots_move),
 		cmocka_unit_test(test_change_is_small),
