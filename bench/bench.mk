@@ -46,17 +46,23 @@ $(B)/bench/echo-server: tests/images/echo.c
 	@echo "  LINK  $@"; mkdir -p $(@D)
 	$(Q)$(CC) -std=gnu11 -D_GNU_SOURCE -O2 -Wall -o $@ $<
 .PHONY: bench-through
-bench-through: deps ## real daemons and tasks under iperf3 and wrk, beside the bare link, routing, VXLAN and a flowtable (ROUNDS=5)
+bench-through: deps ## CPU time through real daemons and tasks, beside routing and a model of Swarm (ROUNDS=200)
 	$(THEN) run-bench-through
-run-bench-through: all images $(B)/bench/echo-server
+run-bench-through: all images $(B)/bench/echo-server $(B)/bench/slices
 	$(Q)MESH_BUILD=$(B) /usr/bin/python3 -B bench/through.py
+
+.PHONY: bench-capacity
+bench-capacity: deps ## a million connections through a published port, beside conntrack's DNAT: memory, CPU and losses (FLOWS=1000000)
+	$(THEN) run-bench-capacity
+run-bench-capacity: all images $(B)/bench/echo-server $(B)/bench/flows
+	$(Q)MESH_BUILD=$(B) /usr/bin/python3 -B bench/capacity.py
 
 # VM_ROUNDS=3 is the default: background work may fall into one round. VM_WORD="..." picks paths of the single guest,
 # VM_WORD=virtio the two guests, and VM_WORD=daemons runs the connections of bench-through instead.
 .PHONY: bench-vm
 bench-vm: deps vm-deps bench-peers ## instructions an operation on Debian's stock kernel, beside real IPVS, Swarm's chain, WireGuard and ESP; a byte over virtio-net
 	$(THEN) run-bench-vm
-run-bench-vm: all images $(B)/bench/path $(B)/bench/echo-server
+run-bench-vm: all images $(B)/bench/path $(B)/bench/slices
 	$(Q)[ "$${VM_WORD:-virtio}$$VM_OURS$$VM_PROFILE" != virtio ] || MESH_BUILD=$(B) /usr/bin/python3 -B bench/virtio.py
 	$(Q)[ "$$VM_WORD" = virtio ] || tests/vm/boot.sh -i $(B) bench/$(if $(filter daemons,$(VM_WORD)),through,vm).sh 3600; rc=$$?; [ $$rc = 77 ] && exit 0; exit $$rc
 

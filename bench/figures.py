@@ -40,6 +40,11 @@ def spread(ratios: list[float]) -> str:
     return f"{statistics.median(ordered):.2f} ({ordered[quarter]:.2f} to {ordered[-1 - quarter]:.2f})"
 
 
+def paired_ratio(ours: Sequence[float], peers: Sequence[float]) -> float:
+    """The median of the rounds' ratios. A round in which either has 0 does not count."""
+    return round(statistics.median([a / b for a, b in zip(ours, peers) if a and b] or [0]), 4)
+
+
 def table(rows: Iterable[Iterable[object]], header: Sequence[str]) -> None:
     lines = [header, *([str(c) for c in r] for r in rows)]
     width = [max(len(r[i]) for r in lines) for i in range(len(header))]

@@ -38,7 +38,7 @@ import inner_plain  # noqa: E402
 from figures import cpu_ns, installed, machine, spread, table, write_json  # noqa: E402
 from grpc_lab import NETWORK, OTHER_PORT, PORT, TASKS, Channel, Json, Services, Tally, host_of, pid_of, spawn_in  # noqa: E402
 from meshlab import BUILD, ROOT, Lab, wait_for  # noqa: E402
-from through import CPU, softirq_threads  # noqa: E402
+from programs import CPU, softirq_threads  # noqa: E402
 
 PLANES = os.environ.get("PLANES", "ebpf nft").split()
 WORDS = (os.environ.get("WORD") or "cpu slow lost connections").split()
@@ -325,7 +325,7 @@ def report(plane: str, f: Json) -> None:
 
 
 def summary(figures: Json, connections: Json) -> None:
-    """Prints the table of docs/performance.md. A cell has a figure for each driver."""
+    """Prints the figures as a table in Markdown. A cell has a figure for each driver."""
     names = [OURS, PLAIN, SIDECARS, HOP]
 
     def row(what: str, key: str, cell: Callable[[Json, str], str], aim: str = "", of: tuple[str, ...] = tuple(names)) -> None:

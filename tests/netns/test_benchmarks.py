@@ -111,14 +111,20 @@ def path(r: Any, out: str) -> None:
     measured_or_left_out("haproxy", any("HAProxy" in name for name in names), out)
 
 
-@short("through", ROUNDS=1, MS=20)
+@short("through", ROUNDS=10, WARM_S=0, MS=20)
 def through(r: Any, out: str) -> None:
-    paths = {p["path"]: p for p in r["paths"]}
-    for load in "all, up", "TCP only, down", "none, up", "request", "connection", "datagram":
-        positive((p[load] for p in paths.values()), "cpu_ns", "per_s")
-        positive((of for p in paths.values() for of in p["of"].values()), load)
-    assert len([name for name, p in paths.items() if name.startswith(("ebpf", "nft")) and len(p["of"]) == 2]) == 9
-    assert any("flowtable" in name for name in paths) != ("this kernel has no flowtables" in out)
+    assert len(r["rows"]) == 22 and {row["load"] for row in r["rows"]} == {"connection", "request", "datagram", "wrk", "upload", "download"}
+    assert all(len(row["ns"]) == 7 and len(row["of"]) == 3 for row in r["rows"])
+    # A busy machine may interrupt all slices of a long operation.
+    assert all(min(row["ns"].values()) > 0 for row in r["rows"] if row["load"] == "request")
+    assert "twins' ratio" in out
+
+
+@short("capacity", FLOWS=2000, ROUNDS=2)
+def capacity(r: Any, out: str) -> None:
+    positive(r["figures"].values(), "packet_ns", "two_cpus")
+    for f in r["figures"]["meshd"], r["figures"]["conntrack"]:
+        assert f["other_calls"] > 0 and not any(f[key] for key in ("failed_handshakes", "lost_growing", "lost_update", "flood_refused", "other_lost")), f
 
 
 @short("dns", ARGS="-r 1")
@@ -230,6 +236,12 @@ def inner(r: Any, out: str) -> None:
     assert f["calls"]["drain"]["meshd"]["sent"] > f["calls"]["drain"]["meshd"]["failed"]
     assert [min(builds["this"] + builds["other"]) > 0 for builds in r["connections"]["planes"]["nft"].values()] == [True, True]
     assert len([line for line in out.splitlines() if line.startswith("| ")]) == 10
+
+
+@short("uneven", MEASURE_S=2, WORD="slower")
+def uneven(r: Any, out: str) -> None:
+    assert r["rows"]
+    assert all(sum(us.values()) > 0 for one in r["cpu_us"] for us in one.values())
 
 
 @short("convergence", ROUNDS=1, NODES=8)
