@@ -443,7 +443,7 @@ HELP := To begin: all demo demo-down quick check check-rest lint clean help; \
         Installing: install uninstall deb tarball man; \
         While changing the code: deps includes golden-update images screenshots; \
         Long tests: check-.* sim model soak fuzz mutations; \
-        Benchmarks: bench-.*; \
+        Benchmarks: figures bench-.*; \
         Others: .*
 help: ## this list
 	@grep -hE '^[a-z0-9-]+:.*## ' $(filter-out %.d,$(MAKEFILE_LIST)) | awk -F':.*## ' -v help='$(HELP)' '{ name[NR] = $$1; text[NR] = $$2 } END { \

@@ -179,3 +179,18 @@ bench-tls: deps ## CPU and memory of connections to the API over TLS, and a burs
 	$(THEN) run-bench-tls
 run-bench-tls: all
 	$(Q)MESH_BUILD=$(B) /usr/bin/python3 -B bench/tls.py
+
+# These are the benchmarks of docs/performance.md, each with the variables that its figures are measured with.
+ONLY ?= through capacity store update tasks wake address
+FIGURES_store   := WORD='writes failover' ROUNDS=3 MS=1000 OUTAGES=3
+FIGURES_update  := WORD="exit 'exit, listens after 2 s' 'first, delay 0'"
+FIGURES_wake    := ROUNDS=15
+FIGURES_address := ROUNDS=3 EVENTS=dies PLANES=ebpf
+.PHONY: figures
+figures: deps ## ten minutes: measure and write the figures of docs/performance.md and the README (ONLY="store wake": measure only those)
+	$(Q)tests/deps.sh only etcd-server keepalived systemd
+	$(THEN) all images $(addprefix $(B)/bench/,echo-server flows loadgen slices writes)
+	+$(Q)failed=; $(foreach x,$(ONLY),began=$$(date +%s); \
+	  $(MAKE) --no-print-directory run-bench-$(x) RESULTS=bench/results $(FIGURES_$(x)) || failed="$$failed $(x)"; \
+	  echo "bench-$(x) took $$(($$(date +%s) - began)) s";) \
+	  /usr/bin/python3 -B bench/page/write.py && { [ -z "$$failed" ] || { echo "these have failed:$$failed"; exit 1; }; }

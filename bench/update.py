@@ -319,7 +319,7 @@ def main():
                         print(f"  {b} | {phase} | {e}", flush=True)
                         continue
                     rows.append(show(b, phase, runs, seconds))
-                    figures.append({"behaviour": b, "phase": phase, "seconds": seconds, "runs": runs})
+                    figures.append({"behaviour": b, "phase": phase, "seconds": seconds, "runs": runs, "engine": ENGINE.get((b, phase))})
                 s.remove()
             if os.environ.get("LONG"):
                 long_requests(lab, rows, figures)

@@ -284,7 +284,7 @@ static void report(const char *path, struct figure *null, int rounds, uint32_t n
 	for (size_t i = 0; i < n_cases; i++)
 		if (takes_part(&cases[i]))
 			print_row(json, i, rounds);
-	printf("* published, of another machine (docs/performance.md); ratios are to the peer of this run\n");
+	printf("* published, of another machine (docs/decisions/measurements.md); ratios are to this run's peer\n");
 	if (json) {
 		fprintf(json, "\n  ]\n}\n");
 		fclose(json);

@@ -148,11 +148,3 @@ def test_the_reference_and_the_pages_have_every_label() -> None:
     assert not [label for label in labels if not any(re.search(rf"`{re.escape(label)}[`=]", text) for text in PAGES.values())]
     for argv in [MESHD], [MESHCTL, "run"], [MESHCTL, "service", "create"], [MESHCTL, "lab", "up"]:
         assert helps(argv).strip() in reference, argv
-
-
-def test_the_figures_of_the_readme_are_those_of_the_performance_page() -> None:
-    rows = re.findall(r"^\| [^|]+ \| (\d[^|]*) \| (\d[^,|]*),", PAGES[Path(ROOT, "README.md")], re.M)
-    measured = PAGES[Path(ROOT, "docs", "performance.md")].split("\n\n")
-    for ours, peer in rows:
-        assert any(f"| {ours.removesuffix(' ms')} " in table and peer in table for table in measured), (ours, peer)
-    assert len(rows) == 6
