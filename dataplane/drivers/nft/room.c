@@ -50,7 +50,7 @@ static void check_map(struct room *r, size_t i, struct node *node, bool six, int
 	CLEAN_VEC struct owned_addrs owners = { 0 };
 	struct room_map *m = &r->maps[i];
 
-	for (int family = 0; family <= six; family++) {
+	for (int family = 0; family < (six ? 2 : 1); family++) {
 		if (!has_refused(node, family, table, maps[i].counter, &m->refusals[family]) || !r->has_counted)
 			continue;
 		int rc = nft_sample_marks(node->nfnl, family, table, maps[i].name, &sample);
