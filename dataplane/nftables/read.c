@@ -12,7 +12,8 @@
 #include "base/core/mem.h"
 #include "dataplane/nftables/compare.h"
 
-#define TRIES 4 /* of a dump during which the table changed */
+#define TRIES 4           /* of a dump during which the table changed */
+#define SET_COUNT_ATTR 20 /* headers before Linux 6.16 lack NFTA_SET_COUNT */
 
 void nft_found_fini(struct nft_found *f)
 {
@@ -114,6 +115,13 @@ static void take_elems(const void *p, size_t n, const struct nft_reading *r)
 			take_elem(set, a, r->out);
 }
 
+static void take_set(const void *p, size_t n, struct nft_found *out)
+{
+	uint32_t count;
+	out->counted = nfnl_value(nfnl_find(p, n, SET_COUNT_ATTR), &count, sizeof(count));
+	out->count = out->counted ? ntohl(count) : 0;
+}
+
 void nft_found_take(void *arg, int type, const void *p, size_t n)
 {
 	const struct nft_reading *r = arg;
@@ -128,6 +136,8 @@ void nft_found_take(void *arg, int type, const void *p, size_t n)
 		take_counter(p, n, r->out);
 	else if (type == NFT_MSG_NEWSETELEM)
 		take_elems(p, n, r);
+	else if (type == NFT_MSG_NEWSET)
+		take_set(p, n, r->out);
 }
 
 /* ---- dumps --------------------------------------------------------------------------------------- */
@@ -216,6 +226,20 @@ int nft_read_counter(struct nfnl *l, bool six, const char *table, const char *na
 	mnl_attr_put_u32(h, NFTA_OBJ_TYPE, htonl(NFT_OBJECT_COUNTER));
 	int rc = nfnl_talk(l, h, nft_found_take, &(struct nft_reading){ table, out });
 	return rc == -ENOENT ? 0 : rc;
+}
+
+int nft_count_elems(struct nfnl *l, bool six, const char *table, const char *set, uint32_t *out)
+{
+	char buf[NFNL_REQUEST_MAX] __attribute__((aligned(NLMSG_ALIGNTO)));
+	struct nft_found found = { 0 };
+	struct nlmsghdr *h = request_in(l, buf, NFT_MSG_GETSET, NLM_F_ACK, six, table);
+	mnl_attr_put_strz(h, NFTA_SET_NAME, set);
+	int rc = nfnl_talk(l, h, nft_found_take, &(struct nft_reading){ table, &found });
+	if (!rc && !found.counted)
+		rc = -EOPNOTSUPP;
+	*out = found.count;
+	nft_found_fini(&found);
+	return rc;
 }
 
 int nft_sample_marks(struct nfnl *l, bool six, const char *table, const char *map, struct nft_marks *out)

@@ -20,6 +20,8 @@ struct nft_found {
 	struct map elems;    /* "set\naddress" -> struct nft_count */
 	struct map devices;  /* those on which a chain has its hook */
 	bool stamped;        /* a rule was written by meshd, and is no copy (compare.h) */
+	bool counted;        /* the kernel has told the count of a set's elements */
+	uint32_t count;
 };
 void nft_found_fini(struct nft_found *f);
 
@@ -37,6 +39,8 @@ int nft_read_listed(struct nfnl *l, bool six, const char *table, const char *set
 /* Adds one counter. */
 int nft_read_counter(struct nfnl *l, bool six, const char *table, const char *name,
                      struct nft_found *out) MESH_MUST_CHECK;
+/* -EOPNOTSUPP: the kernel does not tell, as before Linux 6.16. */
+int nft_count_elems(struct nfnl *l, bool six, const char *table, const char *set, uint32_t *out) MESH_MUST_CHECK;
 /* Appends the data of a random sample of a map's elements. */
 struct nft_marks VEC(uint32_t);
 int nft_sample_marks(struct nfnl *l, bool six, const char *table, const char *map,

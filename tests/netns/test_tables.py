@@ -4,6 +4,7 @@
     client ── router ── n1, n2 ── tasks
 """
 import contextlib
+import os
 import re
 import resource
 import socket
@@ -73,6 +74,11 @@ def test_a_full_table_refuses_until_the_task_has_lost_its_sockets(network: Netwo
         wait_for(lambda: not n1.get("/info")["Swarm"]["Error"], 10, "the error to end")
 
 
+def counts_elements() -> bool:
+    """Returns whether the kernel tells how many elements a map of nftables has."""
+    return [int(n) for n in re.findall(r"\d+", os.uname().release)[:2]] >= [6, 16]
+
+
 def test_full_maps_of_the_nft_driver_keep_a_reserve(network: Network) -> None:
     """The entry node's firewall drops all packets of a connection that has no entry."""
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
@@ -92,11 +98,11 @@ def test_full_maps_of_the_nft_driver_keep_a_reserve(network: Network) -> None:
             for _ in range(count):
                 assert answers(sockets.enter_context(client.connected(NODE, PORT)))
 
-        connect_many(1025)
+        connect_many(850 if counts_elements() else 1025)
         wait_warning(n1, "passed_flows", "web")
         wait_for(lambda: "0x6d" in n1.run("nft", "list", "set", "ip", "mesh_lb", "busy").stdout, 10, "the rules to know the busy service")
         with pytest.raises(ConnectionResetError):
-            connect_many(100)
+            connect_many(300)
         assert n1.drops("flow_full")
 
         send_syns(client, PORT, 0, 3000)
@@ -104,6 +110,8 @@ def test_full_maps_of_the_nft_driver_keep_a_reserve(network: Network) -> None:
         kept = [sockets.enter_context(client.connected(NODE, OTHER_PORT)) for _ in range(20)]
         assert all(map(answers, kept)) and all(map(answers, kept))
         assert client.ask(NODE, OTHER_PORT, udp=True).host == "other"
+    if counts_elements():
+        wait_for(lambda: 'mesh_table_nearly_full{table="passed_flows"' not in n1.get("/metrics"), 30, "the warning to end")
 
 
 def track_connections(node: Machine, address: str, count: int) -> None:

@@ -329,7 +329,7 @@ const struct option_row option_rows[] = {
 	  "all: the machine is a router; own: it forwards only for containers; auto: own if forwarding was off", 0,
 	  take_forwarding },
 	{ "flows", "N", "auto",
-	  "most connections a node remembers, in each of its tables; auto: by its memory, a million with 8 GB", 0,
+	  "connections for which each table of a node has room; auto: by its memory, a million with 8 GB", 0,
 	  take_flows },
 	{ "key-lifetime", "TIME", "720h",
 	  "after which all nodes get new keys for encrypted networks, if this node's is the first to be so old; 0: "

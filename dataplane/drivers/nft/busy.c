@@ -2,6 +2,7 @@
 #include "dataplane/drivers/nft/busy.h"
 
 #include <stdio.h>
+#include <sys/param.h>
 
 #include "bpf/abi.h"
 #include "dataplane/drivers/nft/rules_int.h"
@@ -21,21 +22,23 @@ static struct mark_text text_of(uint32_t mark)
 static void find_busy(const struct nft_marks *marks, size_t total, const struct owned_addrs *owners, struct busy *out)
 {
 	struct map by_mark = { 0 }, by_owner = { 0 };
-	size_t most = 0;
+	size_t most = 0, ownerless = total;
 
 	VEC_EACH(marks, const uint32_t, mark)
 		++*MAP_ENSURE(&by_mark, text_of(*mark).s, size_t);
 	VEC_EACH(owners, const struct owned_addr, a) {
 		const size_t *n = map_get(&by_mark, text_of(rules_task_mark(&a->ip)).s);
-		if (n)
-			*MAP_ENSURE(&by_owner, a->owner, size_t) += *n;
+		if (!n)
+			continue;
+		*MAP_ENSURE(&by_owner, a->owner, size_t) += *n;
+		ownerless -= MIN(*n, ownerless);
 	}
 
 	VEC_EACH(owners, const struct owned_addr, a) {
 		const size_t *n = map_get(&by_owner, a->owner);
 		if (n && *n * ABI_RESERVE_PART > total)
 			vec_push(&out->tasks, a->ip);
-		if (n && *n > most) {
+		if (n && *n > most && *n >= ownerless) {
 			most = *n;
 			out->busiest = a->ip;
 		}

@@ -8,7 +8,7 @@
 
 struct busy {
 	struct ip_addrs tasks;  /* of the services that have more than their reserve */
-	struct ip_addr busiest; /* a task of the one that has the most; none: no service has an entry */
+	struct ip_addr busiest; /* a task of the one that has the most; none: more entries belong to no task */
 };
 
 /* sample: the tasks' marks (rules.h). out is empty. */

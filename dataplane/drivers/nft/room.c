@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "dataplane/drivers/nft/room.h"
 
+#include <sys/param.h>
+
 #include "base/os/clock.h"
 #include "base/os/log.h"
 #include "bpf/abi.h"
 #include "dataplane/drivers/nft/rules.h"
 
-#define FULL_NS (300 * NS_PER_SEC) /* a map counts as full for so long after its last refusal */
+#define FULL_NS (300 * NS_PER_SEC) /* the busy services of a map are kept for so long */
 
 static const struct {
 	const char *name, *counter, *shown;
@@ -50,8 +52,15 @@ static void check_map(struct room *r, size_t i, struct node *node, bool six, int
 	CLEAN_VEC struct owned_addrs owners = { 0 };
 	struct room_map *m = &r->maps[i];
 
+	m->used = 0;
 	for (int family = 0; family < (six ? 2 : 1); family++) {
-		if (!has_refused(node, family, table, maps[i].counter, &m->refusals[family]) || !r->has_counted)
+		uint32_t count = 0, size = node_flows_max(node);
+		bool counted = !nft_count_elems(node->nfnl, family, table, maps[i].name, &count);
+		bool refused =
+			has_refused(node, family, table, maps[i].counter, &m->refusals[family]) && r->has_counted;
+
+		m->used = MAX(m->used, counted ? count : size);
+		if (!refused && !dp_is_nearly_full(&(struct dp_fill){ .used = count, .max = size }))
 			continue;
 		int rc = nft_sample_marks(node->nfnl, family, table, maps[i].name, &sample);
 		if (rc)
@@ -118,5 +127,6 @@ void room_fills(const struct room *r, const struct node *node, struct dp_fills *
 	out->v[out->n++] = fill_of_conntrack(r);
 	for (size_t i = 0; i < ROOM_MAPS; i++)
 		if (r->maps[i].full_until)
-			out->v[out->n++] = (struct dp_fill){ maps[i].shown, size, size, r->maps[i].busy.busiest };
+			out->v[out->n++] =
+				(struct dp_fill){ maps[i].shown, r->maps[i].used, size, r->maps[i].busy.busiest };
 }

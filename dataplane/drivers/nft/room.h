@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role:   keeps room for other services when some fill the maps of flows, or conntrack (docs/internals/nft.md). The kernel
- *         does not tell how full a map is, so rules count what it has refused.
+ * Role:   keeps room for other services when some fill the maps of flows, or conntrack (docs/internals/nft.md). Older kernels
+ *         do not tell how full a map is, so rules also count what it has refused.
  * Thread: the data plane's.
  */
 #pragma once
@@ -12,7 +12,8 @@
 
 struct room_map {
 	uint64_t refusals[2]; /* the counter in table ip and in table ip6 */
-	int64_t full_until;   /* 0: it has not been full of late */
+	int64_t full_until;   /* 0: it has not been nearly full of late */
+	uint64_t used;        /* the elements in the fuller table, or the size if the kernel does not tell them */
 	struct busy busy;
 };
 /* All zero is a new one. */
@@ -26,5 +27,5 @@ void room_fini(struct room *r);
 
 /* Call it once a second. six: there is a table ip6. Returns whether r->busy or r->conntrack.tasks has changed. */
 bool room_check(struct room *r, struct node *node, bool six, int64_t now);
-/* Appends conntrack, and the maps that have been full of late. */
+/* Appends conntrack, and the maps that have been nearly full of late. */
 void room_fills(const struct room *r, const struct node *node, struct dp_fills *out);

@@ -34,6 +34,23 @@ static void the_tasks_of_a_service_count_together(void **state)
 	vec_fini(&busy.tasks);
 }
 
+static void the_entries_of_a_removed_service_blame_no_other(void **state)
+{
+	CLEAN_VEC struct owned_addrs owners = { 0 };
+	CLEAN_VEC struct nft_marks sample = { 0 };
+	struct busy busy = { 0 };
+
+	(void)state;
+	add_owners(&owners);
+	for (unsigned i = 0; i < 1000; i++) {
+		struct ip_addr ip = task(i < 5 ? 21 : 99);
+		vec_push(&sample, rules_task_mark(&ip));
+	}
+	busy_in_map(&sample, &owners, &busy);
+	assert_int_equal(busy.tasks.len, 0);
+	assert_true(ip_addr_is_none(&busy.busiest));
+}
+
 static size_t refused_with(struct ct_flow like)
 {
 	CLEAN_VEC struct owned_addrs owners = { 0 };
@@ -65,6 +82,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(the_tasks_of_a_service_count_together),
+		cmocka_unit_test(the_entries_of_a_removed_service_blame_no_other),
 		cmocka_unit_test(nobody_is_refused_for_entries_that_the_kernel_evicts),
 	};
 
