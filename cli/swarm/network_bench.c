@@ -190,11 +190,14 @@ static int run_bench(struct cli *c, struct mesh_err *err)
 	if (c->nargs == 1)
 		return mesh_fail(err, MESH_E_USAGE, "name two nodes, or none: meshctl network bench %s NODE",
 		                 c->args[0]);
+	int rc = gotmpl_check(flag_str(c, "format"), err);
+	if (rc)
+		return rc;
 
 	CLEAN_FREE char *from = url_dup(c->nargs ? c->args[0] : ""), *to = url_dup(c->nargs ? c->args[1] : "");
 	CLEAN_FREE char *path =
 		xasprintf("/_mesh/bench?from=%s&to=%s&port=%lld", from, to, (long long)flag_int(c, "port"));
-	int rc = api_stream(c, &(struct http_request){ .method = "POST", .path = path }, err);
+	rc = api_stream(c, &(struct http_request){ .method = "POST", .path = path }, err);
 	if (rc < 0)
 		return rc;
 

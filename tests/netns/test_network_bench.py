@@ -191,7 +191,7 @@ def test_a_killed_daemon_leaves_nothing(site: Site) -> None:
 
 def test_what_is_refused(site: Site) -> None:
     for args, text in [(["n1"], "name two nodes, or none"), (["n1", "n1"], "name two different nodes"), (["n1", "n9"], "n9 not found"),
-                       (["--port", "80"], "must be from 1024 to 65535")]:
+                       (["--port", "80"], "must be from 1024 to 65535"), (["--format", "{{.X", "n1", "n1"], "unclosed action")]:
         assert text in site.n1.meshctl("network", "bench", *args, rc=None).stderr
     assert "not a swarm manager" in site.n3.meshctl("network", "bench", rc=1).stderr
     status, answer = site.n1.raw("POST", "/_mesh/bench", headers={"X-Mesh-Read-Only": "guest"})

@@ -202,10 +202,11 @@ static void blame_queue(struct bench_result *r)
 static void blame_fast_path(struct bench_result *r, const struct bench_side *s)
 {
 	if (s->fast_path && *s->fast_path && !starts_with(s->fast_path, "on"))
-		add_cause(r, "fast-path",
-		          xasprintf("the fast path of the nft driver on %s is %s", s->hostname, s->fast_path),
-		          xasprintf("\"meshctl node inspect --pretty %s\" says why it has not the eBPF driver",
-		                    s->hostname));
+		add_cause(
+			r, "fast-path",
+			xasprintf("the fast path of the nft driver on %s is %s", s->hostname, s->fast_path),
+			xasprintf("use the eBPF driver there: \"meshctl node inspect --pretty %s\" says why it has not",
+		                  s->hostname));
 }
 
 static void find_causes(struct bench_result *r, bool has_bare)
