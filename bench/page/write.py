@@ -44,15 +44,15 @@ def runs() -> str:
 
 
 def readme() -> str:
-    def cost(what: str, name: str, offloads: str) -> Comparison:
-        of = paths(list(stored.LOADS), offloads)[name]["of"][ROUTING]
-        return Comparison(f"{what}; plain routing has 1", ratio(of[EBPF]), ratio(of[SWARM]), "a model of Swarm")
+    def cost(what: str, name: str) -> Comparison:
+        of = paths(list(stored.LOADS), "all")[name]["of"][ROUTING]
+        return Comparison(f"{what}, with eBPF and no firewall; plain routing has 1", ratio(of[EBPF]), ratio(of[SWARM]), "a model of Swarm")
 
     writes = stored.writes()[0]
     writes.what = "writes a second, three managers"
     rows = [stored.updates()[0], stored.tasks()[0], stored.outages()["cut off"], writes,
-            cost("CPU time for a connection to a published port, over two nodes", "a connection to a published port", "all"),
-            cost("CPU time for a byte between tasks, on links that segment only TCP and merge nothing", "an upload to a virtual IP", "TCP only")]
+            cost("CPU time for a connection to a published port, over two nodes", "a connection to a published port"),
+            cost("CPU time for a byte between tasks", "an upload to a virtual IP")]
     return table(["figure ([method and machine](docs/performance.md))", "meshd", "peer"], ([c.what, c.ours.text, f"{c.peers.text}, {c.peer}"] for c in rows))
 
 
