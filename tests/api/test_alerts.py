@@ -45,7 +45,8 @@ STORIES: list[tuple[dict[str, str], dict[int, list[str]]]] = [
       'mesh_address_held{a,address="split"}': "1x9", 'mesh_address_held{b,address="split"}': "0 0 1x9"},
      {1: [], 2: ["MeshAddressHolders address=lost"], 4: ["MeshAddressHolders address=lost", "MeshAddressHolders address=split"]}),
     ({'mesh_node_disk_nearly_full{a,node="n4"}': "0 0 1x9"}, {1: [], 4: ["MeshDiskFull node=n4"]}),
-    ({'mesh_table_nearly_full{a,table="flows",service="broker"}': "_ _ 1x9"}, {2: [], 4: ["MeshTableNearlyFull instance=a service=broker table=flows"]}),
+    ({'mesh_table_nearly_full{a,table="flows",service="broker"}': "_ _ 1x9", 'mesh_table_nearly_full{b,table="conntrack"}': "_ _ 1x9"},
+     {2: [], 4: ["MeshTableNearlyFull instance=a service=broker table=flows", "MeshTableNearlyFull instance=b table=conntrack"]}),
     ({'mesh_disk_bytes{a,path="/"}': "100x40", 'mesh_disk_free_bytes{a,path="/"}': "20-1x40", 'mesh_disk_inodes{a,path="/"}': "0x40",
       'mesh_disk_free_inodes{a,path="/"}': "0x40", 'mesh_disk_inodes{b,path="/v"}': "100x20", 'mesh_disk_free_inodes{b,path="/v"}': "5x20"},
      {14: [], 16: ["MeshDiskFillingUp instance=b path=/v"], 30: ["MeshDiskFillingUp instance=a path=/"]}),
@@ -79,12 +80,22 @@ def promtool(*args: str, stdin: bytes | None = None) -> subprocess.CompletedProc
     return subprocess.run(["promtool", *args], input=stdin, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
 
 
+def annotation(template: str, labels: dict[str, str]) -> str:
+    """Expands the two forms of Go's templates that the rules use."""
+    def optional(block: re.Match[str]) -> str:
+        value = labels.get(block[1])
+        return block[2].replace("{{ . }}", value) if value else ""
+
+    text = re.sub(r"{{ with \$labels\.(\w+) }}(.*?){{ end }}", optional, template)
+    return re.sub(r"{{ \$labels\.(\w+) }}", r"{\1}", text).format(**labels)
+
+
 def expected(name: str, firing: list[str]) -> list[dict[str, Any]]:
     """A label that an annotation names must be one that the alert has."""
     alerts = []
     for words in (f.split() for f in firing if f.split()[0] == name):
         labels = {"job": "meshd", **RULES[name]["labels"], **dict(w.split("=") for w in words[1:])}
-        texts = {key: re.sub(r"{{ \$labels\.(\w+) }}", r"{\1}", str(text)).format(**labels) for key, text in RULES[name]["annotations"].items()}
+        texts = {key: annotation(str(text), labels) for key, text in RULES[name]["annotations"].items()}
         alerts.append({"exp_labels": labels, "exp_annotations": texts})
     return alerts
 
@@ -143,7 +154,8 @@ def test_a_cluster_in_trouble_exports_what_the_rules_name(managers: Any, tmp_pat
                     expiry + '{kind="node"}': 90, expiry + '{kind="user",user="anna"}': 2,
                     'mesh_http_certificate_expiry_timestamp_seconds{name="own.test",source="secret"}': 30}.items()
 
-    for rule in (r for r in RULES.values() if "mesh_http_" not in r["expr"]):  # test_requests.py has a cluster with names
+    # test_requests.py has a cluster with names, and test_tables.py has one with full tables.
+    for rule in (r for r in RULES.values() if not re.search("mesh_http_|mesh_table_nearly_full", r["expr"])):
         named = re.findall(r"(mesh_\w+)(?:{(\w+)=~?\"([^\"]*)\"})?", rule["expr"])
         for name, label, value in named:
             assert any(re.match(rf'{name}\b' + (rf'.*\b{label}="({value})"' if label else ""), s) for s in now), (rule["alert"], name)
