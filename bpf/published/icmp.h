@@ -103,6 +103,12 @@ static __always_inline int error_to_task(struct __sk_buff *skb, const struct pac
 }
 #endif
 
+/* Not inlined: its keys would deepen the caller's stack. */
+SUBPROG struct abi_flow *flow_of_error(struct abi_flow_key *k, struct error *x)
+{
+	return flow_find(k, &x->c, &x->t, &x->o, x->port);
+}
+
 /*
  * Delivers an error to task x->t of this node, or passes it on like the flow's own packets if that task does not have
  * the flow.
@@ -118,7 +124,7 @@ GLOBAL_SUBPROG int icmp_to_task(struct __sk_buff *skb, const struct packet *p, s
 
 	x->o.secret = s && (s->flags & SERVICE_ENCRYPTED);
 	if (x->t.ifindex)
-		f = flow_find(&k, &x->c, &x->t, &x->o, x->port);
+		f = flow_of_error(&k, x);
 	if (!f && s && !(x->o.mac_flags & MAC_HOP)) {
 		other = choose_other(s, &x->c, x->t.ip, false);
 		if (!other || !target_of_backend(&x->t, other))
@@ -126,7 +132,7 @@ GLOBAL_SUBPROG int icmp_to_task(struct __sk_buff *skb, const struct packet *p, s
 		x->o.mac_flags |= MAC_HOP;
 		if (x->t.node)
 			return send_on(skb, p, &x->t, &x->o);
-		f = flow_find(&k, &x->c, &x->t, &x->o, x->port);
+		f = flow_of_error(&k, x);
 	}
 	if (!f || !x->t.ifindex)
 		return drop(DROP_ICMP);
