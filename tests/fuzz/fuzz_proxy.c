@@ -68,7 +68,7 @@ static void check_backends(struct door_want *w)
 	}
 	door_config_backends(w, &text);
 	const char *s = buf_str(&text);
-	if (s[strspn(s, WORD " \t\n:#/%[](){}^!")])
+	if (s[strspn(s, WORD " \t\n:,#/%[](){}^!")])
 		abort();
 	buf_fini(&text);
 }
