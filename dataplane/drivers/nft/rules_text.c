@@ -69,9 +69,12 @@ static void one_elem(struct buf *out, const char *verb, const char *table, const
 
 static void drop_stale(struct buf *out, const char *table, const struct rules *a, const struct rules *b)
 {
-	MAP_FOREACH(&a->stale_chains, e)
-		if (!map_has(&b->chains, e->key))
+	/* A chain that returns with other rules still names the chains that are deleted here. */
+	MAP_FOREACH(&a->stale_chains, e) {
+		const char *wanted = map_get(&b->chains, e->key);
+		if (!wanted || !streq(wanted, e->value))
 			buf_printf(out, "flush chain %s %s\n", table, e->key);
+	}
 	MAP_FOREACH(&a->stale_chains, e)
 		if (!map_has(&b->chains, e->key))
 			buf_printf(out, "delete chain %s %s\n", table, e->key);

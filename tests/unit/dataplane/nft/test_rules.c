@@ -325,6 +325,24 @@ static void change_to(struct rules *at, unsigned n, struct buf *before, struct b
 	plan_table_fini(&t);
 }
 
+/* The kernel deletes no chain that a rule names, even a rule that no packet reaches. */
+static void test_a_chain_that_returns_releases_its_old_targets(void **state)
+{
+	(void)state;
+	struct rules a = { 0 }, b = { 0 };
+	CLEAN_BUF struct buf before = { 0 };
+	map_put(&a.stale_chains, "entry", xstrdup("goto old\n"));
+	map_put(&a.stale_chains, "old", xstrdup("accept\n"));
+	map_put(&a.stale_chains, "same", xstrdup("drop\n"));
+	map_put(&b.chains, "entry", xstrdup("goto same\n"));
+	map_put(&b.chains, "same", xstrdup("drop\n"));
+	rules_prepare_text("ip mesh_lb", &a, &b, &before);
+	assert_true(says(&before, "flush", "entry") && says(&before, "delete", "old"));
+	assert_false(says(&before, "delete", "entry") || says(&before, "flush", "same"));
+	rules_fini(&a);
+	rules_fini(&b);
+}
+
 /*
  * New chains are added before the switch, and old ones stay until the next change, because packets may be in them. The
  * switch is one rule without a map.
@@ -624,6 +642,7 @@ int main(void)
 		cmocka_unit_test(test_ranges),
 		cmocka_unit_test(test_few_slots_move),
 		cmocka_unit_test(test_change_is_small),
+		cmocka_unit_test(test_a_chain_that_returns_releases_its_old_targets),
 		cmocka_unit_test(test_a_change_leaves_what_packets_are_in),
 		cmocka_unit_test(test_old_flows_keep_their_task),
 		cmocka_unit_test(test_datagrams_that_rest_move),
