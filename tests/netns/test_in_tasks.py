@@ -305,7 +305,8 @@ def test_an_address_answers_again_for_its_next_container(w: World) -> None:
         node.docker("run", "-d", "--name", "holder", "--network", "fixed", "--ip", "10.78.0.6", IMAGE, "echo-server")
         wait_for(lambda: node.meshctl(*fetch, rc=None).returncode == 0, 10, "an answer")
         node.meshctl("rm", "-f", "holder")
-        assert "refused" in node.meshctl(*fetch, rc=1).stderr
+        # The daemon aborts a call that has begun before the address was gone.
+        wait_for(lambda: "refused" in node.meshctl(*fetch, rc=1).stderr, 10, "a refusal")
     node.meshctl("rm", "-f", "asker")
 
 

@@ -182,7 +182,9 @@ def test_a_killed_daemon_leaves_nothing(site: Site) -> None:
     for pid in pids:
         wait_for(lambda: not Path(f"/proc/{pid}/ns/net").exists(), 20, "the end of mesh-bench")
     site.n3.start(driver="nft")
-    wait_for(lambda: all("dnat to" in trace for trace in traces(site.n3)), 20, "only a chain that no rule uses")
+    with contextlib.suppress(AssertionError):
+        wait_for(lambda: all("dnat to" in trace for trace in traces(site.n3)), 20)
+    assert not [trace for trace in traces(site.n3) if "dnat to" not in trace]
 
     # The nft driver removes such chains with its next change.
     site.cluster.service("later", site.n1, "-p", "8000:8000")
