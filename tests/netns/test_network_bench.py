@@ -75,6 +75,8 @@ def helpers(node: Machine) -> list[str]:
 def traces(node: Machine) -> list[str]:
     """What a node has of a measurement. No task runs on the nodes that this is asked about."""
     rules = node.run("nft", "list", "ruleset").stdout + node.ip("route show table all", "neighbour show nud all")
+    # The kernel may keep a deleted neighbour in its cache, in the state FAILED and without a MAC address.
+    rules = re.sub(r"(?m)^\S+ dev \S+ +FAILED *$", "", rules)
     stats = json.dumps(node.get("/_mesh/node")) + node.get("/metrics")
     return [*helpers(node), *re.findall(r".*198\.19\.255\..*", rules), *re.findall("mesh-bench", stats),
             *(line for line in node.run("ip", "-o", "link", "show", "type", "veth").stdout.splitlines() if " eth0@" not in line),
