@@ -194,7 +194,8 @@ static int run_bench(struct cli *c, struct mesh_err *err)
 	if (rc)
 		return rc;
 
-	CLEAN_FREE char *from = url_dup(c->nargs ? c->args[0] : ""), *to = url_dup(c->nargs ? c->args[1] : "");
+	CLEAN_FREE char *from = url_dup(c->nargs ? c->args[0] : "");
+	CLEAN_FREE char *to = url_dup(c->nargs ? c->args[1] : "");
 	CLEAN_FREE char *path =
 		xasprintf("/_mesh/bench?from=%s&to=%s&port=%lld", from, to, (long long)flag_int(c, "port"));
 	rc = api_stream(c, &(struct http_request){ .method = "POST", .path = path }, err);
