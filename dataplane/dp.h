@@ -373,5 +373,12 @@ void dp_tunnel_format(const struct dp *d, char out[DP_TUNNEL_TEXT_MAX]);
 /* Copies the calls and the unresolved names, of an open data plane. Any thread. */
 void dp_outcomes_get(struct dp *d, struct node_outcomes *out);
 
+/*
+ * Writes the name for which the resolver has last given a task of the service this address outside the cluster. False:
+ * it remembers none. The name is printable, and proves nothing. Any thread.
+ */
+#define DP_NAME_MAX 256
+bool dp_asked_name(struct dp *d, const service_id *service, const struct ip_addr *addr, char name[DP_NAME_MAX]);
+
 /* Statistics. Thread-safe; waits half a second at most, then gives the last figures. out must be cleared. */
 void dp_stats_get(struct dp *d, struct dp_stats *out);

@@ -23,10 +23,21 @@ bool dp_rule_matches(const struct dp_rule *r, bool to, const struct dp_policy_en
 	return peer->service && ID_EQ(r->service, peer->service->id);
 }
 
+bool dp_name_rule_has(const struct dp_name_rule *r, const char *name)
+{
+	if (!r->name || r->name[0] != '*')
+		return streq(r->name, name);
+	size_t n = strlen(name), suffix = strlen(r->name + 1);
+	return n > suffix && streq(name + n - suffix, r->name + 1);
+}
+
 static bool any(const struct dp_service *s, bool to, const struct dp_policy_end *peer, uint16_t port)
 {
 	for (size_t i = 0; i < s->rules.n; i++)
 		if (dp_rule_matches(&s->rules.v[i], to, peer, port))
+			return true;
+	for (size_t i = 0; to && peer->name && i < s->names.n; i++)
+		if ((!s->names.v[i].port || s->names.v[i].port == port) && dp_name_rule_has(&s->names.v[i], peer->name))
 			return true;
 	return false;
 }

@@ -102,6 +102,9 @@ static SCHEMA(SF(1, BOOL, "to", to, 0),
               SF(3, STR, "range", range, 0),
               SF(4, U32, "port", port, 0));
 #undef T
+#define T dp_name_rule
+static SCHEMA(SF(1, STR, "name", name, 0), SF(2, U32, "port", port, 0));
+#undef T
 #define T dp_service
 SCHEMA(SF(1, ID, "id", id, 0),
        SF(2, ID, "network", network, 0),
@@ -125,7 +128,8 @@ SCHEMA(SF(1, ID, "id", id, 0),
        SF(20, STRS, "near", near, 0),
        SF(21, STR, "stack", stack, 0),
        SF(24, BOOL, "stateful", stateful, 0),
-       SF(25, U32, "direct", direct, 0));
+       SF(25, U32, "direct", direct, 0),
+       SF_LIST(26, "names", names, &dp_name_rule_schema, 0));
 #undef T
 #define T dp_member
 SCHEMA(SF(1, ID, "id", id, 0),

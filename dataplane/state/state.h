@@ -164,6 +164,11 @@ struct dp_rule {
 	char *range;        /* CIDR text of addresses outside the cluster's networks, "::/0": all */
 	uint32_t port;      /* of the called task; 0: all */
 };
+/* A host name outside the cluster that a service's tasks may call. */
+struct dp_name_rule {
+	char *name;    /* lower case, without the last dot; "*.s3.example": every name below s3.example */
+	uint32_t port; /* 0: all */
+};
 /* Bits: which rules decide. Without any of that kind, nobody is let through. */
 enum dp_policy {
 	DP_POLICY_FROM = 1,
@@ -199,6 +204,7 @@ struct dp_service {
 	char *stack;     /* its tasks prefer the names of this stack; may be NULL */
 	bool stateful;   /* Its tasks are members. The tasks of all such services are each other's peers. */
 	uint32_t direct; /* enum dp_direct */
+	SCH_LIST(struct dp_name_rule) names; /* beside the rules with "to" */
 };
 #define DP_NEAR_NODE "node"
 

@@ -9,6 +9,7 @@
 #include "dataplane/netlink/netns.h"
 #include "dataplane/nftables/foreign.h"
 #include "dataplane/parts/addresses/part.h"
+#include "dataplane/parts/dns/part.h"
 #include "dataplane/parts/outcomes/part.h"
 #include "dataplane/thread/thread.h"
 
@@ -91,6 +92,11 @@ void dp_addresses_resign(struct dp *d, bool machine_stops)
 void dp_addresses_proxy_fault(struct dp *d, enum dp_fault fault, bool certain, bool unknown)
 {
 	addresses_proxy_fault(d->parts.addresses, fault, certain, unknown);
+}
+
+bool dp_asked_name(struct dp *d, const service_id *service, const struct ip_addr *addr, char name[DP_NAME_MAX])
+{
+	return dns_asked_name(d->parts.dns, service, addr, name);
 }
 
 void dp_outcomes_get(struct dp *d, struct node_outcomes *out)

@@ -17,3 +17,4 @@
 #define MD_MEMBERS_LEVEL 18    /* of the store, and of the nodes that know mesh.stateful and mesh.ready */
 #define MD_FOLDERS_LEVEL 19    /* of the store, and of the nodes that keep folders as volumes */
 #define MD_NOTICES_LEVEL 20    /* of the store, and of the nodes that report their faults to why */
+#define MD_NAMES_LEVEL 21      /* of the store, and of the nodes that enforce host names in mesh.allow.to */

@@ -396,3 +396,28 @@ int dns_response_parse(const uint8_t *msg, size_t n, const struct dns_query *q, 
 	               (!negative || soa_seen);
 	return 0;
 }
+
+struct dns_addresses dns_addresses_of(const uint8_t *msg, size_t n, const struct dns_query *q)
+{
+	bool has = n >= HEADER && (dns_get16(msg + 2) & 15) == DNS_NOERROR;
+	return (struct dns_addresses){ msg, n, HEADER + q->question_len, has ? dns_get16(msg + 6) : 0 };
+}
+
+bool dns_addresses_next(struct dns_addresses *a, struct ip_addr *out)
+{
+	struct rr rr;
+	while (a->left) {
+		a->left--;
+		a->at = read_rr(a->msg, a->n, a->at, &rr);
+		if (!a->at)
+			break;
+		size_t size = rr.type == DNS_A ? 4 : 16;
+		if (rr.class != CLASS_IN || (rr.type != DNS_A && rr.type != DNS_AAAA) || rr.rdlen != size)
+			continue;
+		*out = (struct ip_addr){ .b = { [10] = 0xff, 0xff } };
+		memcpy(out->b + sizeof(out->b) - size, a->msg + rr.rdata, size);
+		return true;
+	}
+	a->left = 0;
+	return false;
+}

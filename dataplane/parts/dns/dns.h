@@ -78,6 +78,16 @@ int dns_response_parse(const uint8_t *msg, size_t n, const struct dns_query *q, 
  */
 size_t dns_readdress(const uint8_t *client, const struct dns_query *q, uint8_t *msg, size_t n, size_t limit);
 
+/* Walks the addresses of an answer to q. They are those of its answer section, whichever CNAME leads to them. */
+struct dns_addresses {
+	const uint8_t *msg;
+	size_t n, at;
+	unsigned left; /* records */
+};
+struct dns_addresses dns_addresses_of(const uint8_t *msg, size_t n, const struct dns_query *q);
+/* False: there is no more, or the rest is malformed. */
+bool dns_addresses_next(struct dns_addresses *a, struct ip_addr *out);
+
 static inline uint16_t dns_get16(const uint8_t *p)
 {
 	return (uint16_t)(p[0] << 8 | p[1]);

@@ -10,6 +10,7 @@
 #include <stdatomic.h>
 
 #include "base/os/channel.h"
+#include "dataplane/parts/dns/asked.h"
 #include "dataplane/parts/dns/dns.h"
 #include "dataplane/parts/dns/unknown.h"
 
@@ -36,6 +37,7 @@ struct dns_shared {
 	_Atomic uint64_t version;
 	_Atomic uint64_t counters[DNS_COUNTER_MAX];
 	struct dns_unknowns unknown;
+	struct dns_asked asked;
 };
 
 /*

@@ -204,6 +204,12 @@ void dns_unknowns_get(struct dns_part *self, struct dns_unknowns *out)
 	dns_server_unknown(self->server, out);
 }
 
+bool dns_asked_name(struct dns_part *self, const service_id *service, const struct ip_addr *addr,
+                    char name[DP_NAME_MAX])
+{
+	return dns_server_asked(self->server, service, addr, name);
+}
+
 /* A task has asked for the name of a service that sleeps. This runs on the server's thread. */
 static void on_lookup(void *arg, const service_id *service)
 {

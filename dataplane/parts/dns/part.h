@@ -17,3 +17,6 @@ void dns_reattach(struct dns_part *self, const struct dp_attach *a, const struct
 void dns_detach(struct dns_part *self, const task_id *task);
 /* Copies the names that were not found. Any thread. */
 void dns_unknowns_get(struct dns_part *self, struct dns_unknowns *out);
+/* As dp_asked_name. Any thread. */
+bool dns_asked_name(struct dns_part *self, const service_id *service, const struct ip_addr *addr,
+                    char name[DP_NAME_MAX]);

@@ -238,3 +238,9 @@ uint64_t dns_server_count(const struct dns_server *s, enum dns_counter which)
 {
 	return atomic_load(&s->shared->counters[which]);
 }
+
+bool dns_server_asked(const struct dns_server *s, const service_id *service, const struct ip_addr *addr,
+                      char name[DNS_NAME_SIZE])
+{
+	return dns_asked_find(&s->shared->asked, service, addr, name);
+}

@@ -48,3 +48,6 @@ void dns_server_settle(struct dns_server *s);
 void dns_server_unknown(struct dns_server *s, struct dns_unknowns *out);
 /* Any thread. */
 uint64_t dns_server_count(const struct dns_server *s, enum dns_counter which);
+/* As dns_asked_find. Any thread. */
+bool dns_server_asked(const struct dns_server *s, const service_id *service, const struct ip_addr *addr,
+                      char name[DNS_NAME_SIZE]);

@@ -63,6 +63,14 @@ void dns_note_answer(struct resolver *s, const struct task *t, const struct dns_
 		dns_unknown_note(&s->shared->unknown, t->id.s, q->name, now);
 }
 
+void dns_note_addresses(struct resolver *s, const struct task *t, const struct dns_query *q, const uint8_t *answer,
+                        size_t n, int64_t now)
+{
+	struct ip_addr addr;
+	for (struct dns_addresses all = dns_addresses_of(answer, n, q); dns_addresses_next(&all, &addr);)
+		dns_asked_note(&s->shared->asked, &t->service, &addr, q->name, (uint32_t)(now / NS_PER_SEC));
+}
+
 /*
  * Answers one query. A task that is only on internal networks has no upstream resolver: it is told that an unknown name
  * does not exist. After a refusal, musl would wait for its whole timeout.
@@ -96,6 +104,7 @@ enum dns_verdict dns_handle(struct resolver *s, struct task *t, const uint8_t *m
 				const uint8_t *p = out;
 				dns_count(s, DNS_N_CACHED);
 				dns_note_answer(s, t, q, out, now);
+				dns_note_addresses(s, t, q, out, *out_len, now);
 				*out_len = dns_readdress(msg, q, out, *out_len, DNS_UDP_MAX);
 				if (!tcp)
 					*out_len = dns_fit_udp(q, msg, &p, *out_len, tmp);

@@ -11,9 +11,11 @@
 static void fwd_answer(struct resolver *s, struct fwd *f, const uint8_t *msg, size_t n)
 {
 	uint8_t tmp[DNS_UDP_MAX];
+	int64_t now = clock_mono_ns();
 	if (f->task->dead)
 		return;
-	dns_note_answer(s, f->task, &f->q, msg, clock_mono_ns());
+	dns_note_answer(s, f->task, &f->q, msg, now);
+	dns_note_addresses(s, f->task, &f->q, msg, n, now);
 	if (f->conn) {
 		if (!f->conn->closing)
 			dns_conn_send(s, f->conn, msg, n);

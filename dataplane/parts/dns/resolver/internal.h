@@ -127,6 +127,9 @@ enum dns_verdict dns_handle(struct resolver *s, struct task *t, const uint8_t *m
 /* Keeps the table of unresolved names up to date. answer: has a header at least. */
 void dns_note_answer(struct resolver *s, const struct task *t, const struct dns_query *q, const uint8_t *answer,
                      int64_t now);
+/* Remembers the name of each address in an answer of an upstream resolver or the cache. */
+void dns_note_addresses(struct resolver *s, const struct task *t, const struct dns_query *q, const uint8_t *answer,
+                        size_t n, int64_t now);
 /* The answer of an upstream resolver or the cache to a client that asked over UDP: cut, in tmp, when it is too long. */
 size_t dns_fit_udp(const struct dns_query *q, const uint8_t *client_msg, const uint8_t **msg, size_t n, uint8_t *tmp);
 
