@@ -67,6 +67,7 @@ static enum sched_filter try_node(struct inquiry *q, const struct md_task *t, co
 	static const char *const without_detail[SCHED_FILTER_MAX] = {
 		[SCHED_MAX_REPLICAS] = "it has as many tasks of the service as --replicas-max-per-node allows",
 		[SCHED_RESOURCES] = "it lacks a generic resource that the service reserves",
+		[SCHED_HOST_NAMES] = "its meshd is too old for host names in mesh.allow.to",
 		[SCHED_POLICY] = "its driver does not enforce mesh.allow.*"
 	};
 	char text[SCHED_TEXT_MAX], detail[SCHED_TEXT_MAX];

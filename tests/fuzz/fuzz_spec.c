@@ -4,6 +4,8 @@
 #include "base/spec/routes/budget.h"
 #include "base/spec/routes/route.h"
 #include "control/manager/admission/checks.h"
+#include "control/model/labels/hosts.h"
+#include "control/model/labels/labels.h"
 #include "control/model/labels/publish.h"
 #include "control/model/objects/network.h"
 #include "control/model/objects/service.h"
@@ -66,6 +68,27 @@ static void as_route(const uint8_t *data, size_t n, const char *label)
 	smap_clear(&labels);
 }
 
+/* The scheduler finds host names without the parser, so both must agree. */
+static void as_policy(const uint8_t *data, size_t n)
+{
+	CLEAN_FREE char *text = xstrndup((const char *)data, n);
+	struct str_map labels = { 0 };
+	struct md_labels l;
+	bool has_hosts = false;
+
+	smap_set(&labels, MD_LABEL_ALLOW_TO, text);
+	bool taken = md_labels_parse(&labels, &l, NULL) == 0;
+	LIST_EACH(&l.to.part, const struct md_policy_rule, r) {
+		has_hosts |= r->host != NULL;
+		if (r->host && !door_host_is_valid(r->host))
+			abort();
+	}
+	if (taken && has_hosts != md_has_host_rules(&labels))
+		abort();
+	md_labels_fini(&l);
+	smap_clear(&labels);
+}
+
 static void as_specs(const uint8_t *data, size_t n, struct store *s)
 {
 	struct md_service_spec spec = { 0 };
@@ -84,6 +107,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 	struct store *s = store_new();
 	as_text(data, n, s);
 	as_specs(data, n, s);
+	as_policy(data, n);
 	as_addresses(data, n, MD_LABEL_PORTS);
 	as_addresses(data, n, MD_LABEL_ADDRESSES);
 	as_route(data, n, MD_LABEL_HTTP_HOST);

@@ -9,6 +9,7 @@
 #include "control/manager/admission/admission.h"
 #include "control/manager/dispatcher/dispatcher.h"
 #include "control/manager/orchestrator/step/state.h"
+#include "control/model/labels/hosts.h"
 #include "control/model/labels/pod.h"
 #include "control/model/objects/bans.h"
 #include "control/model/objects/levels.h"
@@ -38,18 +39,26 @@ static int check_range(const struct store *s, const char *label, const struct md
 }
 
 /* Tasks that run stay where they are when a label changes. */
-static int check_holders(const struct store *s, const char *self, struct mesh_err *err)
+static int check_holders(const struct store *s, const char *self, bool has_hosts, struct mesh_err *err)
 {
 	STORE_EACH(s, STORE_TASK, struct md_task, t) {
 		const struct md_node *n =
 			streq(t->service.s, self) && *self ? store_get(s, STORE_NODE, t->node.s) : NULL;
-		if (n && md_task_wanted(t) && !sched_enforces_policy(n))
+		if (!n || !md_task_wanted(t))
+			continue;
+		if (!sched_enforces_policy(n))
 			return mesh_fail(
 				err, MESH_E_CONFLICT,
 				"mesh.allow.*: a task runs on node '%s', which does not enforce rules (%.60s): move "
 				"it first with a constraint",
 				n->description.hostname,
 				n->description.data_plane ? n->description.data_plane : "no data plane");
+		if (has_hosts && n->description.level < MD_NAMES_LEVEL)
+			return mesh_fail(err, MESH_E_CONFLICT,
+			                 MD_LABEL_ALLOW_TO
+			                 ": a task runs on node '%s', whose meshd is too old for host "
+			                 "names: upgrade it, or move the task first with a constraint",
+			                 n->description.hostname);
 	}
 	return 0;
 }
@@ -78,12 +87,17 @@ static int check_policy(const struct store *s, const struct md_service_spec *spe
 		                 "label %s: not for the tasks of a pod (" MD_LABEL_POD
 		                 "): they use each other's addresses",
 		                 label);
+	bool has_hosts = md_has_host_rules(&spec->labels);
+	if (has_hosts && store_level(s) < MD_NAMES_LEVEL)
+		return mesh_fail(err, MESH_E_INVALID,
+		                 "label " MD_LABEL_ALLOW_TO
+		                 ": host names need a version of meshd that not all managers run yet");
 	int rc = check_policy_level(s, label, err);
 	for (size_t i = 0; i < t->from.part.n && !rc; i++)
 		rc = check_range(s, MD_LABEL_ALLOW_FROM, &t->from.part.v[i], err);
 	for (size_t i = 0; i < t->to.part.n && !rc; i++)
 		rc = check_range(s, MD_LABEL_ALLOW_TO, &t->to.part.v[i], err);
-	return rc ? rc : check_holders(s, self, err);
+	return rc ? rc : check_holders(s, self, has_hosts, err);
 }
 
 static int admit_service(const struct admission *a, const struct md_service_spec *spec, const struct md_service *old,

@@ -27,6 +27,11 @@ static const struct md_service *allowed_service(const struct store *s, const str
 void policy_put_rules(const struct store *s, const struct md_service *svc, bool to, const struct md_policy_rule *a,
                       struct dp_service *o)
 {
+	if (a->host) {
+		*LIST_ADD(&o->names) = (struct dp_name_rule){ xstrdup(a->host), a->port };
+		return;
+	}
+
 	const struct md_service *named = a->service ? allowed_service(s, svc, a->service) : NULL;
 	if (named || a->range)
 		put_rule(o, to, a, named ? named->meta.id : NULL);

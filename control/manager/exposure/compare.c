@@ -3,7 +3,9 @@
 
 #include "base/net/ip_addr.h"
 #include "base/spec/routes/options.h"
+#include "control/model/labels/hosts.h"
 #include "control/model/objects/service.h"
+#include "dataplane/state/policy.h"
 
 #define SHOWN_MAX 6 /* elements of a list in a message */
 #define EVERYBODY "::/0"
@@ -33,11 +35,29 @@ static bool range_has(const char *wide, const char *narrow)
 	       ip_addr_same_prefix(&a, &b, a_bits);
 }
 
+/* A host may have any address, so no narrower range has it. A pattern is compared like a name. */
+static bool has_host(char *wide, const char *host)
+{
+	if (!starts_with(wide, MD_HOST_PREFIX))
+		return range_has(wide, EVERYBODY);
+	return dp_name_rule_has(&(struct dp_name_rule){ wide + strlen(MD_HOST_PREFIX) }, host);
+}
+
+static bool includes(const struct guard *g, const struct admitted *wide, const struct admitted *one)
+{
+	if (wide->port && wide->port != one->port)
+		return false;
+	if (streq(wide->who, one->who) || streq(wide->who, one->stack))
+		return true;
+	if (streq(g->name, MD_LABEL_ALLOW_TO) && starts_with(one->who, MD_HOST_PREFIX))
+		return has_host(wide->who, one->who + strlen(MD_HOST_PREFIX));
+	return !g->hidden && range_has(wide->who, one->who);
+}
+
 static bool admits(const struct guard *g, const struct admitted *one)
 {
 	LIST_EACH(&g->admits, const struct admitted, a)
-		if ((!a->port || a->port == one->port) && (streq(a->who, one->who) || streq(a->who, one->stack) ||
-		                                           (!g->hidden && range_has(a->who, one->who))))
+		if (includes(g, a, one))
 			return true;
 	return false;
 }

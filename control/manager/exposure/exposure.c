@@ -2,6 +2,7 @@
 #include "control/manager/exposure/exposure.h"
 
 #include "control/manager/feature/feature.h"
+#include "control/model/labels/hosts.h"
 #include "control/model/labels/publish.h"
 #include "control/model/objects/network.h"
 #include "control/model/objects/service.h"
@@ -48,6 +49,11 @@ void way_guard_clients(struct way *w, uint32_t port)
 static void admit_peer(const struct store *s, const struct md_service *svc, const struct md_policy_rule *r,
                        struct guard *g)
 {
+	if (r->host) {
+		*LIST_ADD(&g->admits) = (struct admitted){ xasprintf(MD_HOST_PREFIX "%s", r->host), .port = r->port };
+		return;
+	}
+
 	const struct md_service *peer = r->service ? store_service_named(s, &svc->spec.labels, r->service) : NULL;
 	const char *stack = peer ? smap_get(&peer->spec.labels, MD_LABEL_STACK) : NULL;
 	*LIST_ADD(&g->admits) =

@@ -8,6 +8,7 @@
 #include "control/manager/scheduler/nodes.h"
 #include "control/model/container/container_values.h"
 #include "control/model/container/shipped.h"
+#include "control/model/labels/hosts.h"
 #include "control/model/labels/labels.h"
 #include "control/model/network/lan.h"
 #include "control/model/objects/levels.h"
@@ -68,6 +69,8 @@ bool sched_cannot_serve(const struct sched *s, const struct md_node *node, const
 	const char *driver = node->description.data_plane;
 	if (driver && starts_with(driver, "nft") && has_policy(s, t, labels))
 		return true;
+	if (node->description.level && node->description.level < MD_NAMES_LEVEL && md_has_host_rules(labels))
+		return true;
 	return sched_cannot_encrypt(node) && any_network(s, t, md_network_encrypted);
 }
 
@@ -104,6 +107,7 @@ void ask_init(struct ask *a, struct sched *s, const struct md_task *like)
 		           .secret = any_network(s, like, md_network_encrypted),
 		           .lan = any_network(s, like, md_network_lan),
 		           .devices = md_devices(&like->spec) != NULL,
+		           .hosts = md_has_host_rules(&like->service_labels),
 		           .shipped = shipped_level(like->spec.container),
 		           .disk = (uint8_t)disk_accepted(s, like),
 		           .fit = fit_ref(s, p, has_policy(s, like, &like->service_labels)),
@@ -269,6 +273,8 @@ enum sched_filter ask_dynamic(const struct ask *a, const struct snode *n, uint32
 		return SCHED_DEVICES;
 	if (n->node->description.level < a->shipped)
 		return SCHED_SHIPPED;
+	if (a->hosts && n->node->description.level < MD_NAMES_LEVEL)
+		return SCHED_HOST_NAMES;
 	if (a->level && n->node->description.level < a->level)
 		return SCHED_NETWORKING;
 	enum sched_filter lack = a->drivers.len ? driver_needs_check(&a->drivers, n->node, NULL) : SCHED_OK;
@@ -344,6 +350,7 @@ static void phrase(enum sched_filter f, size_t n, char out[96])
 		[SCHED_POLICY] = "mesh.allow.* and mesh.default not enforced on",
 		[SCHED_DEVICES] = "meshd is too old for devices on",
 		[SCHED_SHIPPED] = "meshd is too old for the files of a release on",
+		[SCHED_HOST_NAMES] = "meshd is too old for host names in mesh.allow.to on",
 		[SCHED_NETWORKING] = "meshd is too old for the networks or labels on",
 		[SCHED_LAN] = "network not available on",
 		[SCHED_ADDRESSES] = "no free address on",

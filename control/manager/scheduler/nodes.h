@@ -117,6 +117,7 @@ struct ask {
 	uint64_t max_replicas;
 	bool rare;       /* needs generic resources or host ports */
 	bool devices;    /* has the label mesh.devices, which earlier releases ignore */
+	bool hosts;      /* has host names in mesh.allow.to */
 	uint8_t shipped; /* A node needs this level for the files of its release. */
 	unsigned level;  /* nodes below it ignore one of its labels */
 	bool lan;        /* is on a macvlan or ipvlan network */

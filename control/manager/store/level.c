@@ -28,12 +28,13 @@
  *     the progress and the gaps of backups; the base images of followed stacks.
  * 20: the cluster's webhooks, its alerts and the notices that wait;
  *     the time limits of jobs; the replaced libraries of nodes, and why a window has not rebooted them.
+ * 21: host names in mesh.allow.to.
  */
 #include "control/manager/store/store_impl.h"
 #include "control/model/objects/cluster.h"
 
 #ifndef STORE_LEVEL /* tests build a program of an earlier level */
-#define STORE_LEVEL 20
+#define STORE_LEVEL 21
 #endif
 
 const unsigned store_level_known = STORE_LEVEL;

@@ -11,6 +11,7 @@
 #include "base/spec/routes/options.h"
 #include "control/model/labels/cron.h"
 #include "control/model/labels/egress.h"
+#include "control/model/labels/hosts.h"
 #include "control/model/labels/pod.h"
 #include "control/model/labels/publish.h"
 #include "control/model/labels/ready.h"
@@ -212,20 +213,62 @@ static bool cut_port(char *text, uint32_t *port)
 	return end && !*end && v && v <= 65535;
 }
 
+static int fail_port(const char *label, const char *part, struct mesh_err *err)
+{
+	return mesh_fail(err, MESH_E_INVALID, "label %s: '%s' does not end with a port of 1 to 65535", label, part);
+}
+
+static int add_host_rule(struct md_policy_rules *list, const char *label, const char *part, struct mesh_err *err)
+{
+	CLEAN_FREE char *text = xstrdup(part + strlen(MD_HOST_PREFIX));
+	char name[MD_HOST_SIZE];
+	struct mesh_err why = { 0 };
+	uint32_t port = 0;
+
+	if (strstr(part, "://"))
+		return mesh_fail(err, MESH_E_INVALID, "label %s: '%.100s': write dns:NAME:PORT, not a URL", label,
+		                 part);
+	if (!cut_port(text, &port))
+		return fail_port(label, part, err);
+	if (md_host_parse(text, name, &why))
+		return mesh_fail(err, MESH_E_INVALID, "label %s: '%.100s': %s", label, part, why.msg);
+	*LIST_ADD(&list->part) = (struct md_policy_rule){ .host = xstrdup(name), .port = port, .text = xstrdup(part) };
+	return 0;
+}
+
+static int fail_caller_name(const char *label, const char *part, struct mesh_err *err)
+{
+	return mesh_fail(err, MESH_E_INVALID,
+	                 "label %s: '%.100s' is no range of addresses. Names outside the cluster cannot be given for "
+	                 "callers: give ranges, or 'outside' for all",
+	                 label, part);
+}
+
+/* who is the part without its port. It has a dot, so it is no service. */
+static int fail_dotted(const char *label, const char *part, const char *who, struct mesh_err *err)
+{
+	char name[MD_HOST_SIZE];
+	if (streq(label, MD_LABEL_ALLOW_FROM))
+		return fail_caller_name(label, part, err);
+	if (md_host_parse(who, name, NULL))
+		return mesh_fail(err, MESH_E_INVALID, "label %s: '%.100s' is no range of addresses and no host name",
+		                 label, part);
+	return mesh_fail(err, MESH_E_INVALID,
+	                 "label %s: '%.100s' is no service and no range of addresses: for a host outside the cluster, "
+	                 "write " MD_HOST_PREFIX "%s",
+	                 label, part, part);
+}
+
 static int add_rule(struct md_policy_rules *list, const char *label, const char *part, struct mesh_err *err)
 {
 	CLEAN_FREE char *who = xstrdup(part);
 	struct ip_addr ip;
 	uint32_t port = 0;
 	if (!cut_port(who, &port))
-		return mesh_fail(err, MESH_E_INVALID, "label %s: '%s' does not end with a port of 1 to 65535", label,
-		                 part);
+		return fail_port(label, part, err);
 	bool range = ip_addr_parse(who, &ip, NULL) == 0, outside = streq(who, "outside");
 	if (!range && !outside && strchr(who, '.'))
-		return mesh_fail(err, MESH_E_INVALID,
-		                 "label %s: '%s' is no range of addresses. Names outside the cluster cannot be given, "
-		                 "as their addresses change: give ranges, or 'outside' for all",
-		                 label, part);
+		return fail_dotted(label, part, who, err);
 	if (!range && !is_name(who + (*who == '@')))
 		return mesh_fail(
 			err, MESH_E_INVALID,
@@ -245,6 +288,8 @@ static int add_rule(struct md_policy_rules *list, const char *label, const char 
 
 static int on_from(const char *label, const char *part, struct md_labels *t, struct mesh_err *err)
 {
+	if (md_is_host_rule(part))
+		return fail_caller_name(label, part, err);
 	return add_rule(&t->from, label, part, err);
 }
 static int on_allow_from(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
@@ -254,6 +299,8 @@ static int on_allow_from(const char *label, const char *value, struct md_labels 
 
 static int on_to(const char *label, const char *part, struct md_labels *t, struct mesh_err *err)
 {
+	if (md_is_host_rule(part))
+		return add_host_rule(&t->to, label, part, err);
 	return add_rule(&t->to, label, part, err);
 }
 static int on_allow_to(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
@@ -283,6 +330,7 @@ static void rules_clear(struct md_policy_rules *l)
 		free(l->part.v[i].service);
 		free(l->part.v[i].stack);
 		free(l->part.v[i].range);
+		free(l->part.v[i].host);
 		free(l->part.v[i].text);
 	}
 	free(l->part.v);

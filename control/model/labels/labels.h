@@ -46,10 +46,11 @@ struct md_share {
 	char *service; /* a name */
 	uint32_t weight;
 };
-/* One part of mesh.allow.from or mesh.allow.to. Only one of the first three is set. */
+/* One part of mesh.allow.from or mesh.allow.to. Only one of the first four is set. */
 struct md_policy_rule {
 	char *service, *stack; /* names */
 	char *range;           /* of addresses outside the cluster's networks; "::/0": all */
+	char *host;            /* a name outside the cluster, as md_host_parse writes it */
 	uint32_t port;         /* of the called task; 0: all */
 	char *text;            /* as it was given */
 };

@@ -240,6 +240,38 @@ static void join(struct md_service_spec *s)
 	LIST_ADD(&s->task.networks)->target = xstrdup(next_network);
 }
 
+static void host_names_are_compared(void **state)
+{
+	static const char *const rows[][2] = {
+		{ "dns:api.pay.example:443", "dns:api.pay.example:443" },
+		{ "dns:API.pay.example.:443", NULL },
+		{ "dns:api.pay.example", "dns:api.pay.example" },
+		{ "dns:api.pay.example:80", NULL },
+		{ "dns:*.pay.example:80", "dns:*.pay.example:80" },
+		{ "dns:*.eu.pay.example:80,dns:a.b.pay.example:80", NULL },
+		{ "dns:eu.pay.example:80", "dns:eu.pay.example:80" },
+		{ "outside:80", "outside:80" },
+		{ "dns:*.example:80,dns:other.test:443", "dns:other.test:443" },
+		{ "192.0.2.0/24", "192.0.2.0/24" },
+		{ "dns:53,dns:a.example", "dns:53, dns:a.example" },
+	};
+	(void)state;
+	set_level(MD_NAMES_LEVEL);
+	add_network(next_network = "back", "allow");
+	DONE(try_create("web", "mesh.allow.to=none", join));
+	set_scale(&w, "web", 0);
+	run();
+
+	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+		CLEAN_FREE char *label = xasprintf("mesh.allow.to=%s", rows[i][0]);
+		CLEAN_FREE char *opened = NULL;
+		if (rows[i][1])
+			opened = xasprintf("web: mesh.allow.to now allows %s for its outgoing connections", rows[i][1]);
+		UPDATE("web", label);
+		OPENED(opened ?: "");
+	}
+}
+
 static void ports_networks_and_policies_are_compared(void **state)
 {
 	(void)state;
@@ -297,6 +329,7 @@ int main(void)
 		TEST(a_route_that_lets_more_clients_in_is_named),
 		TEST(a_secret_and_a_split_can_open_a_service_that_does_not_change),
 		TEST(ports_networks_and_policies_are_compared),
+		TEST(host_names_are_compared),
 		TEST(a_request_is_warned_before_it_is_applied),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The orchestrator: tasks leave a node that can no longer encrypt their networks or enforce their policy. */
+#include "control/model/objects/levels.h"
 #include "control/model/objects/network.h"
+#include "tests/support/check_spec.h"
 #include "tests/support/orch_services.h"
 
 enum driver { STARTING, EBPF, NO_WIREGUARD, NFT };
@@ -122,12 +124,77 @@ static void a_rule_that_came_later_counts(void **state)
 	world_close(&w);
 }
 
+static void set_level(const char *node, unsigned level)
+{
+	WORLD_EDIT(&w, STORE_NODE, world_node(&w, node)->meta.id, struct md_node, n, n->description.level = level);
+	world_run(&w);
+}
+
+static void add_host_rule(struct md_service_spec *s)
+{
+	smap_set(&s->labels, "mesh.allow.to", "dns:53,dns:api.pay.example:443");
+}
+
+static void tasks_with_host_rules_leave_an_older_node(void **state)
+{
+	(void)state;
+	open_with(NULL, NULL);
+	world_add_service(&w, "web", 2, on_network);
+	world_run(&w);
+	world_update(&w, "web", add_host_rule);
+	set_level("n1", MD_NAMES_LEVEL - 1);
+	assert_int_equal(on_node(&w, "n1"), 0);
+	assert_running(&w, "web", NULL, 2);
+
+	w.now += NS_PER_SEC;
+	set_level("n0", MD_NAMES_LEVEL - 1);
+	assert_running(&w, "web", NULL, 0);
+	assert_non_null(strstr(newest(&w, "web")->status.err, "too old for host names in mesh.allow.to"));
+
+	set_level("n1", MD_NAMES_LEVEL);
+	assert_running(&w, "web", NULL, 2);
+	world_close(&w);
+}
+
+static int check_rule(unsigned store_at, const char *rule, struct mesh_err *err)
+{
+	WORLD_EDIT(&w, STORE_CLUSTER, store_cluster(w.s)->meta.id, struct md_cluster, c, c->level = store_at);
+	const struct md_service *web = world_service(&w, "web");
+	struct md_service_spec *spec = sch_dup(&md_service_spec_schema, &web->spec);
+
+	smap_set(&spec->labels, "mesh.allow.to", rule);
+	int rc = check_spec(w.s, spec, web->meta.id, err);
+	sch_free(&md_service_spec_schema, spec);
+	return rc;
+}
+
+static void host_rules_wait_for_managers_and_nodes(void **state)
+{
+	struct mesh_err err = { 0 };
+	(void)state;
+	open_with(NULL, NULL);
+	world_add_service(&w, "web", 2, on_network);
+	set_level("n1", MD_NAMES_LEVEL - 1);
+
+	assert_int_equal(check_rule(MD_NAMES_LEVEL - 1, "dns:53", &err), 0);
+	assert_int_equal(check_rule(MD_NAMES_LEVEL - 1, "dns:api.pay.example", &err), MESH_E_INVALID);
+	assert_non_null(strstr(err.msg, "not all managers run yet"));
+	assert_int_equal(check_rule(MD_NAMES_LEVEL, "dns:api.pay.example", &err), MESH_E_CONFLICT);
+	assert_non_null(strstr(err.msg, "node 'n1', whose meshd is too old for host names"));
+
+	set_level("n1", MD_NAMES_LEVEL);
+	assert_int_equal(check_rule(MD_NAMES_LEVEL, "dns:api.pay.example", &err), 0);
+	world_close(&w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(encrypted_tasks_leave_a_node_without_wireguard),
 		cmocka_unit_test(tasks_of_a_closed_network_leave_the_nft_driver),
 		cmocka_unit_test(a_rule_that_came_later_counts),
+		cmocka_unit_test(tasks_with_host_rules_leave_an_older_node),
+		cmocka_unit_test(host_rules_wait_for_managers_and_nodes),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: the parts of mesh.allow.to that name hosts outside the cluster, as "dns:api.pay.example:443". Pure. */
+#pragma once
+
+#include "control/model/objects/common.h"
+
+#define MD_HOST_PREFIX "dns:"
+#define MD_HOST_SIZE 256
+
+/* Does this part of a label name a host? "dns:53" does not: it is a port of the service dns. */
+bool md_is_host_rule(const char *part);
+/* Has mesh.allow.to such a part? */
+bool md_has_host_rules(const struct str_map *labels);
+/*
+ * Writes the name in lower case and without its last dot. text has neither the prefix nor a port, and may begin with
+ * "*.". MESH_E_INVALID: err says what is wrong, and the caller adds the subject.
+ */
+int md_host_parse(const char *text, char name[MD_HOST_SIZE], struct mesh_err *err) MESH_MUST_CHECK;
