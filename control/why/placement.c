@@ -284,6 +284,9 @@ static void mend_placement(struct inquiry *q, struct finding *f, const struct re
 		                "kernel's driver and a current meshd");
 		finding_command(f, "meshctl network ls   # on %s", host);
 		break;
+	case SCHED_HOST_NAMES:
+		finding_mend(f, "upgrade meshd on %s", host);
+		break;
 	case SCHED_MAX_REPLICAS:
 		finding_mend(f, "allow more tasks on a node, or ask for fewer");
 		why_update(q, f, "--replicas-max-per-node 0");
