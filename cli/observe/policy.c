@@ -80,10 +80,10 @@ static const struct command sub_ls = {
 	.name = "ls",
 	.alias = "list",
 	.summary = "List who may connect with whom",
-	.more = "CALLED BY and CALLS name services, @stacks and addresses, with :PORT if only that port of the\n"
-		"called service is open. Everybody: whoever shares a network, and clients of published ports,\n"
-		"unless a rule of their own forbids it. WITHOUT EFFECT lists parts of the labels that let\n"
-		"nobody through, such as the name of a service that does not exist.",
+	.more = "CALLED BY and CALLS name services, @stacks, addresses and dns:hosts, with :PORT if only that\n"
+		"port of the called end is open. Everybody: whoever shares a network, and clients of published\n"
+		"ports, unless a rule of their own forbids it. WITHOUT EFFECT lists parts of the labels that\n"
+		"let nobody through, such as the name of a service that does not exist.",
 	FLAGS(ls_flags),
 	.run = run_ls,
 	.example = "  meshctl policy ls --all\n  meshctl policy --format '{{.Name}}: {{.CalledBy}}'",
@@ -135,6 +135,7 @@ static const struct command sub_test = {
 	.usage = "FROM TO[:PORT]",
 	.summary = "Say whether one may connect with the other, and which rule decides",
 	.more = "FROM and TO are services, addresses, or 'outside': everybody outside the cluster's networks.\n"
+		"TO may also be a host name, which is not looked up; one without dots needs 'dns:' before it.\n"
 		"PORT is the port that the called task listens on, not the published one. Without it, the\n"
 		"question is about all ports. If both are on several networks, there is an answer for each.\n"
 		"\n"
@@ -147,7 +148,8 @@ static const struct command sub_test = {
 	.comp = "service",
 	.example = "  meshctl policy test web db:5432\n"
 		   "  meshctl policy test 192.0.2.7 web:80        # a client of a published port\n"
-		   "  meshctl policy test web outside:443         # a server outside",
+		   "  meshctl policy test web outside:443         # a server outside\n"
+		   "  meshctl policy test web dns:api.pay.example:443",
 };
 
 /* ---- the group ----------------------------------------------------------------------------------- */
@@ -160,6 +162,7 @@ const struct command cmd_policy = {
 		"\n"
 		"  meshctl service update --label-add mesh.allow.from=web:5432 db    # nobody else calls db\n"
 		"  meshctl service update --label-add mesh.allow.to=db,outside web   # web calls nobody else\n"
+		"  meshctl service update --label-add mesh.allow.to=dns:api.pay.example:443 pay   # one host\n"
 		"  meshctl network create -d overlay --opt mesh.default=deny shop    # only who is named connects\n"
 		"\n"
 		"\"meshctl policy\" alone is \"meshctl policy ls\".",

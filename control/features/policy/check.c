@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/policy/check.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/core/mem.h"
@@ -14,7 +15,7 @@
 #include "control/model/objects/service.h"
 
 /* "outside" stands for everybody there, so it is an address that no narrower range has. */
-#define ANYBODY "4000::1"
+static const struct ip_addr anybody = { .b = { 0x40, [15] = 1 } };
 
 /* ---- ends ------------------------------------------------------------------------------------------------- */
 
@@ -38,6 +39,22 @@ static bool is_at(const char *addr, const struct ip_addr *ip)
 	struct ip_addr a;
 	CLEAN_FREE char *v4 = addr ? md_addr4(addr) : NULL;
 	return v4 && !ip_addr_parse(v4, &a, NULL) && !memcmp(&a, ip, sizeof(a));
+}
+
+void policy_node_addresses(const struct store *s, struct ip_addrs *out)
+{
+	struct ip_addr ip;
+	STORE_EACH(s, STORE_NODE, struct md_node, n)
+		for (size_t i = 0; i < n->description.host_addrs.n; i++)
+			if (ip_addr_parse(n->description.host_addrs.v[i], &ip, NULL) == 0)
+				vec_push(out, ip);
+}
+
+bool policy_host_may_have(const struct ip_addrs *nodes, const struct ip_addr *addr)
+{
+	if (ip_addr_in_subnet(addr, "169.254.0.0/16") || ip_addr_in_subnet(addr, "fe80::/10"))
+		return false;
+	return !ip_addr_is_loopback(addr) && !ip_addrs_have(nodes, addr);
 }
 
 static bool find_vip(const struct store *s, const struct ip_addr *ip, struct policy_end *end)
@@ -105,21 +122,45 @@ static int cut_port(char *text, uint32_t *port, struct mesh_err *err)
 	return 0;
 }
 
+struct policy_end policy_end_of_host(const char *host)
+{
+	struct policy_end end = { .outside = anybody };
+	snprintf(end.host, sizeof(end.host), "%s", host);
+	return end;
+}
+
+static int end_named(const char *text, struct policy_end *out, struct mesh_err *err)
+{
+	char host[MD_HOST_SIZE];
+	int rc = md_host_parse(text, host, err);
+	if (rc)
+		return mesh_wrap(err, rc, "'%.80s'", text);
+	*out = policy_end_of_host(host);
+	return 0;
+}
+
 int policy_end_parse(const struct store *s, const char *word, struct policy_end *out, uint32_t *port,
                      struct mesh_err *err)
 {
-	CLEAN_FREE char *text = xstrdup(word);
+	bool is_host = md_is_host_rule(word);
+	CLEAN_FREE char *text = xstrdup(is_host ? word + strlen(MD_HOST_PREFIX) : word);
 	struct ip_addr ip;
 	const void *found = NULL;
 	*out = (struct policy_end){ 0 };
 	int rc = cut_port(text, port, err);
 	if (rc)
 		return rc;
-	if (streq(text, "outside"))
-		return ip_addr_parse(ANYBODY, &out->outside, NULL);
+	if (is_host)
+		return end_named(text, out, err);
+	if (streq(text, "outside")) {
+		out->outside = anybody;
+		return 0;
+	}
 	if (!strchr(text, '/') && ip_addr_parse(text, &ip, NULL) == 0)
 		return end_at(s, text, &ip, out, err);
 	rc = *text ? store_find(s, STORE_SERVICE, text, &found, err) : MESH_E_NOT_FOUND;
+	if (rc == MESH_E_NOT_FOUND && strchr(text, '.') && end_named(text, out, NULL) == 0)
+		return 0;
 	if (rc == MESH_E_NOT_FOUND)
 		return mesh_fail(err, rc, "'%.80s' is no service, no address and not 'outside'", text);
 	out->service = found;
@@ -167,6 +208,17 @@ char *policy_denying_rule(const struct store *s, enum dp_verdict why, const stru
 	return closed ? xasprintf(MD_NETWORK_DEFAULT "=deny of network %s", closed->spec.name) : NULL;
 }
 
+static bool any_allows(const struct dp_service *o, bool to, const struct dp_policy_end *peer, uint16_t port)
+{
+	LIST_EACH(&o->rules, const struct dp_rule, r)
+		if (dp_rule_matches(r, to, peer, port))
+			return true;
+	LIST_EACH(&o->names, const struct dp_name_rule, r)
+		if (peer->name && (!r->port || r->port == port) && dp_name_rule_has(r, peer->name))
+			return true;
+	return false;
+}
+
 /* The part of the label that lets peer through: "mesh.allow.from=web:5432 of db". NULL: there is no such label. */
 static char *part_text(const struct store *s, const struct md_service *own, bool to, const struct dp_policy_end *peer,
                        uint16_t port)
@@ -180,9 +232,8 @@ static char *part_text(const struct store *s, const struct md_service *own, bool
 	for (size_t i = 0; i < all->part.n && !out; i++) {
 		struct dp_service *o = sch_new(&dp_service_schema);
 		policy_put_rules(s, own, to, &all->part.v[i], o);
-		for (size_t k = 0; k < o->rules.n && !out; k++)
-			if (dp_rule_matches(&o->rules.v[k], to, peer, port))
-				out = xasprintf("%s=%s of %s", label_of(to), all->part.v[i].text, name_of(own));
+		if (any_allows(o, to, peer, port))
+			out = xasprintf("%s=%s of %s", label_of(to), all->part.v[i].text, name_of(own));
 		sch_free(&dp_service_schema, o);
 	}
 	md_labels_fini(&p);
@@ -221,6 +272,7 @@ static bool check_pair(struct question *q, const struct md_service *called, cons
 	struct dp_service *caller = world_service_on(q->s, q->from->service, net),
 			  *own = world_service_on(q->s, called, net);
 	struct dp_policy_end a = { caller, q->from->outside }, b = { own, q->to->outside };
+	b.name = *q->to->host ? q->to->host : NULL;
 	enum dp_verdict why = caller ? dp_policy_outbound(&a, &b, q->port) : DP_ALLOW;
 	const struct md_service *by = q->from->service;
 	if (why == DP_ALLOW && ip_addr_is_none(&b.addr)) {
@@ -479,6 +531,42 @@ static bool check_published(struct question *q, const struct md_service *svc, co
 	return any ? allowed : check_as_node(q, svc, p, &q->to->outside);
 }
 
+static bool may_have_name(const struct store *s, const struct ip_addr *addr)
+{
+	CLEAN_VEC struct ip_addrs nodes = { 0 };
+	policy_node_addresses(s, &nodes);
+	return memcmp(addr, &anybody, sizeof(anybody)) != 0 && policy_host_may_have(&nodes, addr);
+}
+
+/* A manager does not know which addresses a name has, so it says when a refusal by mesh.allow.to would not hold. */
+static void add_exception(const struct question *q, char **rule)
+{
+	CLEAN_STRS struct str_list others = { 0 };
+	CLEAN_BUF struct buf list = { 0 };
+	struct md_labels l;
+	bool by_name = *q->to->host;
+
+	if (!q->from->service || !*rule || (!by_name && !may_have_name(q->s, &q->to->outside)))
+		return;
+
+	(void)!md_labels_parse(&q->from->service->spec.labels, &l, NULL);
+	LIST_EACH(&l.to.part, const struct md_policy_rule, r) {
+		const char *other = by_name ? r->range : r->host;
+		if (other && (!r->port || r->port == q->port))
+			strs_add_once(&others, other);
+	}
+	md_labels_fini(&l);
+	if (!others.n)
+		return;
+
+	CLEAN_FREE char *refusal = TAKE(*rule);
+	strs_put(&list, &others, " or ");
+	if (by_name)
+		*rule = xasprintf("%s (allowed if its address is in %s)", refusal, buf_str(&list));
+	else
+		*rule = xasprintf("%s (allowed once %s resolves to it)", refusal, buf_str(&list));
+}
+
 static void check_way_out(struct question *q)
 {
 	const struct md_network *net = any_network(q->s, q->from, true);
@@ -490,6 +578,9 @@ static void check_way_out(struct question *q)
 		return;
 	}
 	bool allowed = check_pair(q, NULL, net, &rule);
+	if (!allowed)
+		add_exception(q, &rule);
+
 	const struct md_port *p = NULL;
 	const struct md_service *svc = allowed ? publisher_at(q->s, &q->to->outside, q->port, &p) : NULL;
 	if (!svc || check_published(q, svc, p))

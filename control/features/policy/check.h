@@ -8,6 +8,7 @@
 #pragma once
 
 #include "control/manager/store/store.h"
+#include "control/model/labels/hosts.h"
 #include "dataplane/state/policy.h"
 
 /* A service, a standalone container (no service), or somebody outside the cluster's networks. */
@@ -17,6 +18,7 @@ struct policy_end {
 	unsigned free_bits;               /* of a range: how many of the last bits of outside may be any */
 	const struct md_network *network; /* of the address that was given: only this one counts; NULL: all */
 	bool task;                        /* the address is a task's own, which no mesh.split divides */
+	char host[MD_HOST_SIZE];          /* the name or pattern that outside was looked up by; may be empty */
 };
 
 struct policy_verdict {
@@ -31,11 +33,16 @@ struct policy_verdicts {
 };
 
 /*
- * Reads "db", "db:5432", an address of either protocol, "outside", each with or without :PORT. *port stays as it is
- * without one. MESH_E_INVALID, MESH_E_NOT_FOUND.
+ * Reads "db", an address of either protocol, "outside" or a host name, each with or without :PORT. *port stays as it is
+ * without one. A host name with dots needs no "dns:". MESH_E_INVALID, MESH_E_NOT_FOUND.
  */
 int policy_end_parse(const struct store *s, const char *word, struct policy_end *out, uint32_t *port,
                      struct mesh_err *err) MESH_MUST_CHECK;
+/* Returns the end for a valid host name or pattern, whose address is not known. */
+struct policy_end policy_end_of_host(const char *host);
+void policy_node_addresses(const struct store *s, struct ip_addrs *out);
+/* Can a rule with a host name open this address, which is on no network of the cluster? nodes: their addresses. */
+bool policy_host_may_have(const struct ip_addrs *nodes, const struct ip_addr *addr);
 /* port: of the called task; 0: a ping, which needs a rule for all ports. One end at least is a task. */
 void policy_check(const struct store *s, const struct policy_end *from, const struct policy_end *to, uint32_t port,
                   struct policy_verdicts *out);

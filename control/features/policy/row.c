@@ -78,6 +78,10 @@ static void put_part(const struct side *x, const struct md_policy_rule *a)
 	CLEAN_FREE char *why_not = xstrdup(a->stack ? "no such stack" : "no such service");
 	bool yes = false;
 	policy_put_rules(x->s, x->svc, x->to, a, o);
+	if (a->host) {
+		peer = policy_end_of_host(a->host);
+		yes = connects(x, &peer, a->port, &why_not);
+	}
 	for (size_t i = 0; i < o->rules.n && !yes; i++)
 		yes = peer_of(x->s, &o->rules.v[i], &peer) && connects(x, &peer, a->port, &why_not);
 	if (yes)

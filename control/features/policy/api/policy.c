@@ -45,6 +45,8 @@ static int read_ends(struct req *r, struct policy_end *from, struct policy_end *
 	int rc = policy_end_parse(r->store, a, from, &ignored, err);
 	if (!rc && ignored)
 		rc = mesh_fail(err, MESH_E_INVALID, "%.80s: only the called end has a port", a);
+	if (!rc && *from->host)
+		rc = mesh_fail(err, MESH_E_INVALID, "%.80s: only the called end can be a host name", a);
 	if (!rc)
 		rc = policy_end_parse(r->store, b, to, port, err);
 	if (!rc && !ip_addr_is_none(&from->outside) && !ip_addr_is_none(&to->outside))

@@ -76,6 +76,8 @@ static void shop(struct world *w)
 	    .to = "shop_web,none_such");
 	ADD(w, "clients", .networks = { "net" }, .from = "outside,203.0.113.0/24", .port = 83, .published = 8083,
 	    .sources = "192.0.2.7");
+	ADD(w, "pay", .networks = { "net" }, .to = "dns:api.pay.example:443,dns:*.s3.example,192.0.2.0/24:22");
+	ADD(w, "walled", .networks = { "inner" }, .to = "dns:api.pay.example");
 	world_run(w);
 	ADD(w, "tried", .port = 84, .ranges = "closed=192.0.2.0/24,tried=192.0.2.7");
 	world_run(w);
@@ -98,6 +100,8 @@ static char *answer(const struct world *w, const char *from, const char *to)
 	policy_verdicts_fini(&v);
 	return buf_take_str(&out);
 }
+
+#define PAY_REFUSES "no: mesh.allow.to=dns:api.pay.example:443,dns:*.s3.example,192.0.2.0/24:22 of pay"
 
 static void the_rule_that_decides(void **state)
 {
@@ -140,6 +144,26 @@ static void the_rule_that_decides(void **state)
 		  "address, 172.31.0.77)" },
 		{ "other", "172.31.0.77:5433", "yes: no rule forbids it" },
 		{ "alone", "outside", "no: alone has only internal networks, which have no outbound access" },
+		{ "pay", "dns:api.pay.example:443", "yes: mesh.allow.to=dns:api.pay.example:443 of pay" },
+		{ "pay", "API.pay.example.:443", "yes: mesh.allow.to=dns:api.pay.example:443 of pay" },
+		{ "pay", "a.b.s3.example", "yes: mesh.allow.to=dns:*.s3.example of pay" },
+		{ "pay", "dns:*.eu.s3.example:80", "yes: mesh.allow.to=dns:*.s3.example of pay" },
+		{ "pay", "dns:api.pay.example:80", PAY_REFUSES },
+		{ "pay", "dns:api.pay.example", PAY_REFUSES },
+		{ "pay", "s3.example:443", PAY_REFUSES },
+		{ "pay", "dns:intranet:22", PAY_REFUSES " (allowed if its address is in 192.0.2.0/24)" },
+		{ "pay", "203.0.113.7:443",
+		  PAY_REFUSES " (allowed once api.pay.example or *.s3.example resolves to it)" },
+		{ "pay", "203.0.113.7:80", PAY_REFUSES " (allowed once *.s3.example resolves to it)" },
+		{ "pay", "172.31.0.77:443", PAY_REFUSES },
+		{ "pay", "169.254.0.1:443", PAY_REFUSES },
+		{ "pay", "[fe80::1]:443", PAY_REFUSES },
+		{ "pay", "outside:443", PAY_REFUSES },
+		{ "shop_web", "api.pay.example:443", "yes: mesh.allow.to=outside:443 of shop_web" },
+		{ "other", "api.pay.example:443", "yes: no rule forbids it" },
+		{ "pay", "dns:53", "'dns' is no service, no address and not 'outside'" },
+		{ "pay", "dns:*", "'*': write 'outside' for all hosts" },
+		{ "pay", "other.1", "'other.1' is no service, no address and not 'outside'" },
 		{ "nope", "other", "'nope' is no service, no address and not 'outside'" },
 		{ "other", "shop_db:x", "shop_db:x: 'x' is no port of 1 to 65535" },
 		{ "other", "10.7.0.250:80", "10.7.0.250: no service or task of network 'net' has this address" },
@@ -192,6 +216,9 @@ static void a_row_names_who_gets_through(void **state)
 	} rows[] = {
 		{ "shop_db", "policy | web:5432 192.0.2.0/24 | everybody |" },
 		{ "shop_web", "policy | everybody | db:5432 outside:443 |" },
+		{ "pay", "policy | everybody | dns:api.pay.example:443 dns:*.s3.example 192.0.2.0/24:22 |" },
+		{ "walled", "policy | everybody | nobody | "
+		            "dns:api.pay.example (walled has only internal networks, which have no outbound access)" },
 		{ "mix", "free | everybody | everybody |" },
 		{ "kept", "free | everybody | everybody |" },
 		{ "cache", "policy | nobody | everybody |" },
