@@ -245,6 +245,9 @@ def make(level):
             ctl("swarm", "update", "--notify", "http://127.0.0.1:9/hook", "--notify-alive", "http://127.0.0.1:9/ping")
             ctl("swarm", "notify", "--test", rc=1)
             more["notify"] = webhooks(lab)
+        if level >= 21:
+            ctl("service", "create", "-d", "--name", "paying", "--network", "shop", "--replicas", "0",
+                "--label", "mesh.allow.to=web,dns:api.pay.example:443,dns:*.s3.example", IMAGE)
         with open(f"{STATE}/level-{level}.json", "w") as f:
             json.dump({**kept(lab), **more}, f, indent=1, sort_keys=True)
             f.write("\n")
