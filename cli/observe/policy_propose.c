@@ -8,12 +8,36 @@
 
 /* A peer that used more ports than this gets a rule for all: its ports are chosen anew each time. */
 #define PORTS_MAX 4
+#define PARTS_MAX 64 /* of a label */
+#define HOST_PREFIX "dns:"
 
 struct proposal {
 	const json_t *service, *calls;
 	const char *name;
 	bool to;
 };
+
+/* The name goes into a command without quotes. */
+static bool is_plain_host(const char *host)
+{
+	return *host && !host[strspn(host, "abcdefghijklmnopqrstuvwxyz0123456789-_.")];
+}
+
+json_t *policy_calls_of(const json_t *seen)
+{
+	json_t *calls = json_array(), *hosts = jo(seen, "Hosts");
+
+	EACH(c, jo(seen, "Calls"))
+		if (!hosts || !streq(js(c, "To"), "outside"))
+			json_array_append(calls, c);
+	EACH(h, hosts) {
+		const char *host = js(h, "Host");
+		CLEAN_FREE char *to = is_plain_host(host) ? xasprintf(HOST_PREFIX "%s", host) : xstrdup("outside");
+		json_array_append_new(calls, json_pack("{s:s,s:s,s:I}", "From", js(h, "From"), "To", to, "Port",
+		                                       (json_int_t)ji(h, "Port")));
+	}
+	return calls;
+}
 
 static const char *label_of(bool to)
 {
@@ -71,7 +95,7 @@ static int by_text(const void *a, const void *b)
 /* An address is that of a container run by hand, which no rule can name. */
 static bool is_address(const char *who)
 {
-	return strpbrk(who, ".:") != NULL;
+	return strpbrk(who, ".:") != NULL && !starts_with(who, HOST_PREFIX);
 }
 
 static void put_comments(const struct proposal *p, json_t *peers, struct buf *out)
@@ -84,31 +108,63 @@ static void put_comments(const struct proposal *p, json_t *peers, struct buf *ou
 			           p->name, p->to ? "calls" : "is called by", who);
 }
 
-static void put_value(json_t *peers, struct buf *out)
+static void list_parts(json_t *peers, struct str_list *parts)
 {
-	struct str_list parts = { 0 };
 	const char *who;
-	json_t *ports, *port;
-	size_t i;
+	json_t *ports;
 	json_object_foreach(peers, who, ports) {
 		if (is_address(who))
 			continue;
-		bool all = json_array_size(ports) > PORTS_MAX || !json_integer_value(json_array_get(ports, 0));
-		if (all)
-			strs_add(&parts, who);
-		json_array_foreach(ports, i, port) {
-			CLEAN_FREE char *part = xasprintf("%s:%lld", who, (long long)json_integer_value(port));
-			if (!all)
-				strs_add(&parts, part);
+		if (json_array_size(ports) > PORTS_MAX || !json_integer_value(json_array_get(ports, 0))) {
+			strs_add(parts, who);
+			continue;
 		}
+		EACH(port, ports)
+			strs_addf(parts, "%s:%lld", who, (long long)json_integer_value(port));
 	}
+}
+
+/* Puts "outside" in the place of all host names if the label could not hold them. */
+static void fit_hosts(const struct proposal *p, json_t *peers, struct buf *out)
+{
+	CLEAN_STRS struct str_list parts = { 0 }, hosts = { 0 };
+	const char *who;
+	json_t *ports;
+
+	list_parts(peers, &parts);
+	json_object_foreach(peers, who, ports)
+		if (starts_with(who, HOST_PREFIX))
+			strs_add(&hosts, who);
+	if (!hosts.n)
+		return;
+	if (parts.n <= PARTS_MAX) {
+		if (json_object_get(peers, "outside"))
+			buf_printf(out, "# %s also calls addresses without a known name: 'outside' allows all hosts\n",
+			           p->name);
+		return;
+	}
+
+	buf_printf(out,
+	           "# %s calls %zu hosts, too many for the label: put patterns such as dns:*.s3.example in place of "
+	           "'outside'\n",
+	           p->name, hosts.n);
+	for (size_t i = 0; i < hosts.n; i++) {
+		EACH(port, json_object_get(peers, hosts.v[i]))
+			add_peer(peers, "outside", json_integer_value(port));
+		json_object_del(peers, hosts.v[i]);
+	}
+}
+
+static void put_value(json_t *peers, struct buf *out)
+{
+	CLEAN_STRS struct str_list parts = { 0 };
+
+	list_parts(peers, &parts);
 	if (parts.n > 1)
 		qsort(parts.v, parts.n, sizeof(*parts.v), by_text);
-	for (i = 0; i < parts.n; i++)
-		buf_printf(out, "%s%s", i ? "," : "", parts.v[i]);
+	strs_put(out, &parts, ",");
 	if (!parts.n)
 		buf_puts(out, "none");
-	strs_clear(&parts);
 }
 
 /* The lines are comments, so that the output stays a script. */
@@ -136,6 +192,7 @@ static void propose(const struct proposal *p, bool asked, struct buf *out)
 	if (has || why || (!json_object_size(peers) && !asked))
 		return;
 	put_comments(p, peers, out);
+	fit_hosts(p, peers, out);
 	put_file_lines(p, peers, out);
 	buf_printf(out, "meshctl service update --label-add %s=", label_of(p->to));
 	put_value(peers, out);

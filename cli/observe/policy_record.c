@@ -15,27 +15,29 @@
 /* What was seen so far: each call and each node's error once. */
 struct seen {
 	json_t *calls, *errors;
+	json_t *known; /* has the text of each as a key */
 };
 
-static void add_new(json_t *list, const json_t *more)
+static void add_new(struct seen *s, json_t *list, const json_t *more)
 {
 	EACH(m, (json_t *)more) {
-		bool known = false;
-		EACH(old, list)
-			known = known || json_equal(old, m);
-		if (!known)
+		CLEAN_FREE char *text = json_dumps(m, JSON_COMPACT | JSON_SORT_KEYS | JSON_ENCODE_ANY);
+		if (!json_object_get(s->known, text))
 			json_array_append(list, m);
+		json_object_set_new(s->known, text, json_true());
 	}
 }
 
 static int look(struct cli *c, struct seen *s, struct mesh_err *err)
 {
 	JSON_CLEAN answer = NULL;
-	int rc = api_get(c, &answer, err, "/_mesh/policy/seen");
+	int rc = api_get(c, &answer, err, "/_mesh/policy/seen%s", flag_bool(c, "to") ? "?hosts=1" : "");
 	if (rc < 0)
 		return rc;
-	add_new(s->calls, jo(answer, "Calls"));
-	add_new(s->errors, jo(answer, "Errors"));
+
+	JSON_CLEAN calls = policy_calls_of(answer);
+	add_new(s, s->calls, calls);
+	add_new(s, s->errors, jo(answer, "Errors"));
 	return 0;
 }
 
@@ -73,7 +75,8 @@ static int run_record(struct cli *c, struct mesh_err *err)
 	JSON_CLEAN calls = json_array();
 	JSON_CLEAN errors = json_array();
 	JSON_CLEAN services = NULL;
-	struct seen s = { calls, errors };
+	JSON_CLEAN known = json_object();
+	struct seen s = { calls, errors, known };
 	struct buf out = { 0 };
 	const json_t *e;
 	size_t i;
@@ -110,10 +113,15 @@ const struct command policy_record_command = {
 		"Read them first: who connects once a day is missing, and so is who sends datagrams without\n"
 		"connecting its socket. Published ports stay open to everybody: put ranges in place of\n"
 		"'outside' to close them. Services that have the label already are left out, and without\n"
-		"SERVICE also those that nobody called.",
+		"SERVICE also those that nobody called.\n"
+		"\n"
+		"--to proposes dns:NAME for a server outside if the task has asked its node for that name, and\n"
+		"'outside' for other servers. Of several names with one address, only the last one asked for is\n"
+		"seen. Where names change, put a pattern such as dns:*.s3.example in their place.",
 	FLAGS(record_flags),
 	.run = run_record,
 	.max = -1,
 	.comp = "service",
-	.example = "  meshctl policy record --for 10m > rules.sh\n  meshctl policy record --for 0s db",
+	.example = "  meshctl policy record --for 10m > rules.sh\n  meshctl policy record --for 0s db\n  meshctl "
+		   "policy record --to web",
 };

@@ -27,6 +27,22 @@ except TimeoutError: print("kept", flush=True)
 except OSError as e: print("ended", e, flush=True)
 """
 
+# A name server, whose arguments are FIRST-PART=ADDRESS. It also listens on two ports.
+HOSTS = """
+import socket, sys
+known = dict(arg.split("=") for arg in sys.argv[1:])
+servers = [socket.create_server(("", port)) for port in (9001, 9002)]
+s = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+s.bind(("0.0.0.0", 53))
+print("up", flush=True)
+while True:
+    q, who = s.recvfrom(2000)
+    end = q.index(0, 12) + 5
+    at = known.get(q[13:13 + q[12]].decode().lower()) if q[end - 4:end - 2] == bytes([0, 1]) else None
+    record = bytes.fromhex("c00c 0001 0001 0000003c 0004") + socket.inet_aton(at) if at else b""
+    s.sendto(q[:2] + bytes([0x81, 0x80, 0, 1, 0, bool(at), 0, 0, 0, 0]) + q[12:end] + record, who)
+"""
+
 
 def on(k, *args):
     return [*args, *on_node(k), IMAGE]
@@ -171,6 +187,54 @@ def test_recorded_rules_allow_what_was_seen(lab):
     wait_for(lambda: kept_out(lab, other, at, 8000, 2, "allow_from"), 10, "other to be kept from db")
     assert reaches(lab, web, f"{at}:8000", 10) and held.poll() is None
     assert "# db has mesh.allow.from=web:8000" in lab.meshctl(1, "policy", "record", "--for", "0s", "db").stdout
+
+
+def test_host_names_are_recorded_and_tested(lab: Any) -> None:
+    """No rule with a name opens a node's address, so that one is proposed as outside."""
+    def hold(task: Any, host: str, port: int) -> None:
+        pid = str(task["Status"]["ContainerStatus"]["PID"])
+        held = lab.spawn(None, "nsenter", "-t", pid, "-n", sys.executable, "-c", HOLD.replace("8000", str(port)), host, stdout=-1)
+        assert held.stdout.readline() == "open\n"
+
+    def proposal(service: str) -> list[str]:
+        return list(lab.meshctl(1, "policy", "record", "--for", "0s", "--to", service).stdout.splitlines()[-1].split())
+
+    server = lab.spawn(0, sys.executable, "-c", HOSTS, f"api={lab.client_addr}", f"node={lab.addr(1)}", stdout=-1)
+    assert server.stdout.readline() == "up\n"
+    lab.spawn(1, sys.executable, "-c", "import signal, socket; s = socket.create_server(('', 9003)); signal.pause()")
+    overlay(lab, "net")
+    web, = lab.create("--name", "web", "--network", "net", "--dns", lab.client_addr, *on(2))
+    other, = lab.create("--name", "other", "--network", "net", "--dns", lab.client_addr, *on(2))
+    for name in "API.pay.example", "node.pay.example":
+        lab.exec(web, "nslookup", "-type=a", name + ".")
+    hold(web, lab.client_addr, 9001)
+    hold(other, lab.client_addr, 9002)
+    command = proposal("web")
+    assert command[-2:] == ["mesh.allow.to=dns:api.pay.example:9001", "web"]
+    assert proposal("other")[-2] == "mesh.allow.to=outside:9002"
+
+    wait_for(lambda: lab.dial(lab.addr(1), 9003, web) == "open", 10, "web to reach the node")
+    hold(web, lab.addr(1), 9003)
+    assert proposal("web")[-2] == "mesh.allow.to=dns:api.pay.example:9001,outside:9003"
+    seen = lab.get(1, "/_mesh/policy/seen")
+    assert "Hosts" not in seen and {"From": "web", "To": "outside", "Port": 9001} in seen["Calls"]
+
+    lab.meshctl(1, *command[1:-1], "-d", "web")
+    assert "dns:api.pay.example:9001" in lab.meshctl(1, "policy", "ls").stdout
+    assert lab.meshctl(1, "policy", "test", "web", "api.pay.example:9001").stdout == "yes: mesh.allow.to=dns:api.pay.example:9001 of web\n"
+    assert "allowed once api.pay.example resolves to it" in lab.meshctl(1, "policy", "test", "web", f"{lab.client_addr}:9001", rc=1).stdout
+    assert "only the called end" in lab.meshctl(1, "policy", "test", "dns:api.pay.example", "web", rc=2).stderr
+
+
+def test_a_dry_run_names_a_new_host(lab: Any) -> None:
+    def deploy(rule: str, flag: str) -> str:
+        file = f"services:\n  web:\n    image: {IMAGE}\n    deploy:\n      replicas: 0\n      labels:\n        mesh.allow.to: {rule}\n"
+        done = lab.meshctl(1, "stack", "deploy", flag, "-c", "-", "shop", stdin=file)
+        return str(done.stdout + done.stderr)
+
+    deploy("dns:*.s3.example:443", "--detach=false")
+    said = deploy("dns:eu.s3.example:443,dns:api.pay.example:443", "--dry-run")
+    assert "mesh.allow.to now allows dns:api.pay.example:443 for its outgoing connections" in said
 
 
 @pytest.mark.long

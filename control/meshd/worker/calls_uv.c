@@ -7,41 +7,61 @@
 #include "control/agent/containers.h"
 #include "control/blocking/work_uv.h"
 #include "control/meshd/node/meshd.h"
+#include "control/meshd/worker/network.h"
 #include "control/model/json.h"
+#include "control/model/objects/task.h"
 
 /* More would be a long answer, and no rules that a person reads. */
 #define CALLS_MAX 20000
+#define HOSTS_MAX 4000
 
 struct subnet {
 	struct ip_addr net;
 	unsigned bits;
 };
+struct caller {
+	int pid;
+	service_id service;
+};
+/* A call to the outside, with its address. */
+struct outbound {
+	struct dp_call call;
+	service_id service;
+};
 struct counts VEC(int64_t);
 struct calls {
 	struct work work;
 	struct rpc_call *call; /* NULL: cancelled */
-	struct VEC(int) pids;
+	struct VEC(struct caller) callers;
 	struct VEC(struct subnet) subnets;
 	struct dp_calls found;
 	struct counts sockets; /* for each of found */
+	bool wants_hosts;
+	struct VEC(struct outbound) outbound;
 	bool more;
 };
 
-static bool add_pid(void *arg, const struct agent_container *c)
+static bool add_caller(void *arg, const struct agent_container *c)
 {
 	struct calls *l = arg;
 	if (c->pid)
-		vec_push(&l->pids, c->pid);
+		vec_push(&l->callers, ((struct caller){ c->pid, c->task->service }));
 	return true;
+}
+
+static bool is_inside(const struct calls *c, const struct ip_addr *ip)
+{
+	for (size_t i = 0; i < c->subnets.len; i++)
+		if (ip_addr_same_prefix(&c->subnets.data[i].net, ip, c->subnets.data[i].bits))
+			return true;
+	return false;
 }
 
 /* An address outside becomes none: all clients of a published port are one. */
 static void place(const struct calls *c, struct ip_addr *ip)
 {
-	for (size_t i = 0; i < c->subnets.len; i++)
-		if (ip_addr_same_prefix(&c->subnets.data[i].net, ip, c->subnets.data[i].bits))
-			return;
-	*ip = (struct ip_addr){ 0 };
+	if (!is_inside(c, ip))
+		*ip = (struct ip_addr){ 0 };
 }
 
 static int by_value(const void *a, const void *b)
@@ -69,12 +89,29 @@ static void keep_distinct(struct dp_calls *l, size_t from, struct counts *socket
 	l->len = n;
 }
 
+/* Of the calls from number "from" on, notes each one to the outside once. */
+static void note_outbound(struct calls *c, size_t from, const service_id *service)
+{
+	struct dp_calls *l = &c->found;
+	if (l->len > from + 1)
+		qsort(l->data + from, l->len - from, sizeof(*l->data), by_value);
+	for (size_t i = from; i < l->len; i++) {
+		const struct dp_call *call = &l->data[i];
+		bool repeated = i > from && by_value(call - 1, call) == 0;
+		if (!repeated && is_inside(c, &call->from) && !is_inside(c, &call->to))
+			vec_push(&c->outbound, ((struct outbound){ *call, *service }));
+	}
+}
+
 static void on_work(struct work *w)
 {
 	struct calls *c = CONTAINER_OF(w, struct calls, work);
-	for (size_t i = 0; i < c->pids.len && !c->more; i++) {
+	for (size_t i = 0; i < c->callers.len && !c->more; i++) {
+		const struct caller *caller = &c->callers.data[i];
 		size_t before = c->found.len;
-		(void)!dp_calls(c->pids.data[i], &c->found); /* a task that has just ended has none */
+		(void)!dp_calls(caller->pid, &c->found); /* a task that has just ended has none */
+		if (c->wants_hosts)
+			note_outbound(c, before, &caller->service);
 		for (size_t k = before; k < c->found.len; k++) {
 			place(c, &c->found.data[k].from);
 			place(c, &c->found.data[k].to);
@@ -88,6 +125,42 @@ static void write_end(struct jw *w, const char *key, const struct ip_addr *ip)
 {
 	char text[IP_ADDR_TEXT_MAX];
 	jw_kstr(w, key, ip_addr_is_none(ip) ? "" : ip_addr_format(ip, text));
+}
+
+static void write_host(struct jw *w, const struct dp_call *call, const char *name)
+{
+	jw_open(w, '{');
+	write_end(w, "From", &call->from);
+	write_end(w, "To", &call->to);
+	jw_kstr(w, "Host", name);
+	jw_kint(w, "Port", call->port);
+	jw_close(w, '}');
+}
+
+/* Beyond HOSTS_MAX, addresses count as unnamed, so that no call is missing. */
+static void write_hosts(struct jw *w, const struct calls *c)
+{
+	const struct meshd *m = c->call->context;
+	CLEAN_VEC struct dp_calls unnamed = { 0 };
+	CLEAN_VEC struct counts repeats = { 0 };
+	char name[DP_NAME_MAX];
+	size_t named = 0;
+
+	jw_kopen(w, "Hosts", '[');
+	VEC_EACH(&c->outbound, const struct outbound, o) {
+		if (named < HOSTS_MAX && m->network && network_asked_name(m->network, &o->service, &o->call.to, name)) {
+			write_host(w, &o->call, name);
+			named++;
+			continue;
+		}
+		vec_push(&unnamed, o->call);
+		unnamed.data[unnamed.len - 1].to = (struct ip_addr){ 0 };
+	}
+
+	keep_distinct(&unnamed, 0, &repeats);
+	for (size_t i = 0; i < unnamed.len && i < CALLS_MAX; i++)
+		write_host(w, &unnamed.data[i], "");
+	jw_close(w, ']');
 }
 
 static void on_worked(struct work *work, int status)
@@ -104,13 +177,16 @@ static void on_worked(struct work *work, int status)
 		jw_close(&w, '}');
 	}
 	jw_close(&w, ']');
+	if (c->call && c->wants_hosts)
+		write_hosts(&w, c);
 	jw_kbool(&w, "More", c->more || status);
 	jw_close(&w, '}');
 	if (c->call)
 		rpc_answer_json(c->call, &w);
 	else
 		buf_fini(&w.b);
-	vec_fini(&c->pids);
+	vec_fini(&c->callers);
+	vec_fini(&c->outbound);
 	vec_fini(&c->subnets);
 	vec_fini(&c->found);
 	vec_fini(&c->sockets);
@@ -128,7 +204,7 @@ void calls_serve(struct rpc_call *call)
 	struct meshd *m = call->context;
 	const struct str_list *subnets = &call->request->args;
 	struct calls *c = XNEW(struct calls);
-	*c = (struct calls){ .call = call };
+	*c = (struct calls){ .call = call, .wants_hosts = strs_has(subnets, "hosts") };
 	for (size_t i = 0; i < subnets->n; i++) {
 		struct subnet s;
 		if (ip_addr_parse(subnets->v[i], &s.net, &s.bits))
@@ -137,7 +213,7 @@ void calls_serve(struct rpc_call *call)
 		vec_push(&c->subnets, s);
 	}
 	if (m->agent)
-		agent_each_container(m->agent, false, add_pid, c);
+		agent_each_container(m->agent, false, add_caller, c);
 	work_start(m->loop, &c->work, WORK_CPU, on_work, on_worked);
 	rpc_defer(call, cancel, c);
 }

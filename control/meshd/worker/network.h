@@ -57,5 +57,8 @@ void network_unwatch(struct network *n, int watcher);
 struct node_outcomes;
 /* As dp_outcomes_get; none without a data plane. */
 void network_outcomes(struct network *n, struct node_outcomes *out);
+/* As dp_asked_name; false without a data plane. */
+bool network_asked_name(struct network *n, const service_id *service, const struct ip_addr *addr,
+                        char name[DP_NAME_MAX]);
 /* False without a data plane. Clear out either way. */
 bool network_stats(struct network *n, struct dp_stats *out);

@@ -822,6 +822,12 @@ void network_outcomes(struct network *n, struct node_outcomes *out)
 		dp_outcomes_get(n->dp, out);
 }
 
+bool network_asked_name(struct network *n, const service_id *service, const struct ip_addr *addr,
+                        char name[DP_NAME_MAX])
+{
+	return n->open && dp_asked_name(n->dp, service, addr, name);
+}
+
 bool network_stats(struct network *n, struct dp_stats *out)
 {
 	*out = (struct dp_stats){ 0 };

@@ -2,6 +2,8 @@
 /* /_mesh/policy/seen: which services are connected with which, from the sockets of all tasks. */
 #include "base/core/mem.h"
 #include "control/features/policy/api/handlers.h"
+#include "control/features/policy/check.h"
+#include "control/model/objects/levels.h"
 #include "control/model/objects/network.h"
 #include "control/model/objects/service.h"
 #include "control/model/objects/task.h"
@@ -10,6 +12,7 @@
 struct owners {
 	const struct store *s;
 	struct map by_addr; /* -> struct md_service, borrowed, or standalone */
+	struct ip_addrs nodes;
 };
 static const struct md_service standalone; /* stands for a container that no rule can name */
 
@@ -78,12 +81,51 @@ static void add_calls(const struct owners *o, const json_t *calls, struct map *s
 	}
 }
 
+/* Returns the name of the called address if a rule with that name would allow the call, else "". */
+static const char *host_of(const struct owners *o, const json_t *call, char name[MD_HOST_SIZE])
+{
+	struct ip_addr ip;
+	if (store_level(o->s) < MD_NAMES_LEVEL || md_host_parse(md_json_text(call, "Host"), name, NULL) || *name == '*')
+		return "";
+	if (ip_addr_parse(md_json_text(call, "To"), &ip, NULL) || !policy_host_may_have(&o->nodes, &ip))
+		return "";
+	return name;
+}
+
+/* Adds a node's calls to the outside to hosts, as keys in JSON. Older nodes have these only among their Calls. */
+static void add_hosts(const struct owners *o, const json_t *answer, struct map *hosts)
+{
+	const json_t *named = json_object_get(answer, "Hosts"), *c;
+	const json_t *calls = named ?: json_object_get(answer, "Calls");
+	char name[MD_HOST_SIZE];
+	size_t i;
+
+	json_array_foreach(calls, i, c) {
+		const char *from = name_at(o, md_json_text(c, "From"));
+		if (!from || (!named && *md_json_text(c, "To")))
+			continue;
+		struct jw w = jw_begin('{');
+		jw_kstr(&w, "From", from);
+		jw_kstr(&w, "Host", host_of(o, c, name));
+		jw_kint(&w, "Port", json_integer_value(json_object_get(c, "Port")));
+		jw_close(&w, '}');
+		map_put(hosts, buf_str(&w.b), hosts);
+		buf_fini(&w.b);
+	}
+}
+
+enum extra { EXTRA_NONE, EXTRA_SOCKETS, EXTRA_HOSTS };
+
 static void write_calls(struct jw *w, const struct store *s, const struct map *records, const struct map *errors,
-                        bool counted)
+                        enum extra extra)
 {
 	struct owners o = { .s = s };
 	CLEAN_MAP struct map seen = { 0 };
+	CLEAN_MAP struct map hosts = { 0 };
+	bool counted = extra == EXTRA_SOCKETS;
+
 	find_owners(&o);
+	policy_node_addresses(s, &o.nodes);
 	jw_open(w, '{');
 	jw_kopen(w, "Errors", '[');
 	STORE_EACH(s, STORE_NODE, struct md_node, n) {
@@ -93,6 +135,8 @@ static void write_calls(struct jw *w, const struct store *s, const struct map *r
 		if (!error && md_json_parse(text, strlen(text), &j, NULL))
 			error = "its answer is no JSON";
 		add_calls(&o, json_object_get(j, "Calls"), &seen);
+		if (extra == EXTRA_HOSTS)
+			add_hosts(&o, j, &hosts);
 		if (json_is_true(json_object_get(j, "More")))
 			error = "has more connections than it lists";
 		json_decref(j);
@@ -111,18 +155,30 @@ static void write_calls(struct jw *w, const struct store *s, const struct map *r
 		jw_raw(w, call);
 	}
 	jw_close(w, ']');
+	if (extra == EXTRA_HOSTS) {
+		jw_kopen(w, "Hosts", '[');
+		MAP_FOREACH(&hosts, e)
+			jw_raw(w, e->key);
+		jw_close(w, ']');
+	}
 	jw_close(w, '}');
 	map_fini(&o.by_addr);
+	vec_fini(&o.nodes);
 }
 
 static void write_seen(struct jw *w, const struct store *s, const struct map *records, const struct map *errors)
 {
-	write_calls(w, s, records, errors, false);
+	write_calls(w, s, records, errors, EXTRA_NONE);
 }
 
 static void write_counted(struct jw *w, const struct store *s, const struct map *records, const struct map *errors)
 {
-	write_calls(w, s, records, errors, true);
+	write_calls(w, s, records, errors, EXTRA_SOCKETS);
+}
+
+static void write_named(struct jw *w, const struct store *s, const struct map *records, const struct map *errors)
+{
+	write_calls(w, s, records, errors, EXTRA_HOSTS);
 }
 
 void api_mesh_policy_seen(struct req *r)
@@ -135,5 +191,13 @@ void api_mesh_policy_seen(struct req *r)
 		if (six)
 			strs_add(&subnets, six);
 	}
-	api_collect(r, "calls", &subnets, req_flag(r, "count") ? write_counted : write_seen);
+
+	api_collected write = write_seen;
+	if (req_flag(r, "count")) {
+		write = write_counted;
+	} else if (req_flag(r, "hosts")) {
+		write = write_named;
+		strs_add(&subnets, "hosts");
+	}
+	api_collect(r, "calls", &subnets, write);
 }

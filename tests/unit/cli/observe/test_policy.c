@@ -76,8 +76,56 @@ static void what_was_seen_is_allowed(void **state)
 	expect("alone", false, "# alone can have no rules: it is on no network of the cluster\n");
 }
 
+static void expect_for_seen(const char *answer, const char *want)
+{
+	JSON_CLEAN s = json_of(services);
+	JSON_CLEAN seen = json_of(answer);
+	JSON_CLEAN c = policy_calls_of(seen);
+	CLEAN_STRS struct str_list named = { 0 };
+	CLEAN_BUF struct buf out = { 0 };
+	CLEAN_FREE char *whole = xasprintf(UPDATE "from=none idle\n%s", want);
+
+	strs_add(&named, "idle");
+	policy_propose(s, c, &named, true, &out);
+	assert_string_equal(buf_str(&out), whole);
+}
+
+#define CALLS "{'Calls':[{'From':'idle','To':'outside','Port':443},{'From':'idle','To':'dns','Port':53}]"
+#define PAY "{'From':'idle','Host':'api.pay.example','Port':443}"
+
+static void hosts_are_proposed_by_name(void **state)
+{
+	(void)state;
+	expect_for_seen(CALLS "}", UPDATE "to=dns:53,outside:443 idle\n");
+	expect_for_seen(CALLS ",'Hosts':[" PAY "]}", UPDATE "to=dns:53,dns:api.pay.example:443 idle\n");
+	expect_for_seen(CALLS ",'Hosts':[" PAY ",{'From':'idle','Host':'','Port':123}]}",
+	                "# idle also calls addresses without a known name: 'outside' allows all hosts\n" UPDATE
+	                "to=dns:53,dns:api.pay.example:443,outside:123 idle\n");
+	expect_for_seen(CALLS ",'Hosts':[{'From':'idle','Host':'$(id).example','Port':443}]}",
+	                UPDATE "to=dns:53,outside:443 idle\n");
+}
+
+static void too_many_hosts_become_outside(void **state)
+{
+	CLEAN_BUF struct buf seen = { 0 };
+	(void)state;
+
+	buf_puts(&seen, CALLS ",'Hosts':[" PAY);
+	for (int i = 1; i < PARTS_MAX; i++)
+		buf_printf(&seen, ",{'From':'idle','Host':'b%d.s3.example','Port':443}", i);
+	buf_puts(&seen, "]}");
+	expect_for_seen(
+		buf_str(&seen),
+		"# idle calls 64 hosts, too many for the label: put patterns such as dns:*.s3.example in place of "
+		"'outside'\n" UPDATE "to=dns:53,outside:443 idle\n");
+}
+
 int main(void)
 {
-	const struct CMUnitTest tests[] = { cmocka_unit_test(what_was_seen_is_allowed) };
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(what_was_seen_is_allowed),
+		cmocka_unit_test(hosts_are_proposed_by_name),
+		cmocka_unit_test(too_many_hosts_become_outside),
+	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
