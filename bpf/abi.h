@@ -15,7 +15,7 @@
 
 #include <linux/types.h>
 
-#define ABI_LAYOUT 28
+#define ABI_LAYOUT 29
 
 struct abi_addr {
 	__be32 w[4];
@@ -284,11 +284,12 @@ struct abi_iface {
 	__u32 backend; /* index in "backends", 0 = in no service */
 	__u8 mac[6], host_mac[6];
 	struct abi_who who;
-	__u32 ruled;    /* enum abi_policy */
-	__u32 next;     /* ifindex of the task's next interface; they form a ring */
-	__u32 netns[2]; /* cookie of the task's network namespace; zero: not known */
+	__u32 ruled;            /* enum abi_policy */
+	__u32 next;             /* ifindex of the task's next interface; they form a ring */
+	__u32 netns[2];         /* cookie of the task's network namespace; zero: not known */
+	struct abi_who grantee; /* its service, on all networks */
 };
-_Static_assert(sizeof(struct abi_iface) == 148, "iface");
+_Static_assert(sizeof(struct abi_iface) == 156, "iface");
 
 /* "endpoints": HASH */
 struct abi_endpoint_key {
@@ -643,6 +644,33 @@ struct abi_rule_key {
 	struct abi_addr net;
 };
 _Static_assert(sizeof(struct abi_rule_key) == 32, "rule key");
+
+/* "grants": LPM_TRIE, the addresses that a service was given for the host names of its rules. Port 0 is for all ports. */
+#define ABI_GRANTS_MAX (1 << 26) /* A trie takes no memory in advance, so every service can have its limit. */
+struct abi_grant_key {
+	__u32 prefix; /* 224 */
+	struct abi_who grantee;
+	__u16 pad;
+	__be16 port;
+	struct abi_addr addr;
+};
+_Static_assert(sizeof(struct abi_grant_key) == 32, "grant key");
+struct abi_grant {
+	__u32 used_s; /* CLOCK_MONOTONIC; 0: never */
+};
+
+/* "answers": LPM_TRIE, the answers that those grants follow from. No program reads it: it is there for the next daemon. */
+struct abi_answer_key {
+	__u32 prefix; /* 256 */
+	struct abi_who grantee;
+	__u32 rule[2];
+	struct abi_addr addr;
+};
+_Static_assert(sizeof(struct abi_answer_key) == 36, "answer key");
+struct abi_answer {
+	__u32 at_s; /* CLOCK_MONOTONIC */
+	__u8 name[256];
+};
 
 /*
  * "talks": LRU_HASH, who began to exchange datagrams, for tasks of this node that have rules: answers need no rule. Keys

@@ -37,7 +37,8 @@ static __noinline bool may_leave6(struct __sk_buff *skb, const struct abi_iface 
 		return false;
 	if ((p.proto == IPPROTO_TCP && !may_be_syn(&p)) || (p.proto == IPPROTO_ICMPV6 && !is_question(skb, &p)))
 		return true;
-	return is_named(&i->who, RULE_TO_ADDR, p.dport, &to);
+	return is_named(&i->who, RULE_TO_ADDR, p.dport, &to) ||
+	       (!is_special6(&to) && is_granted(&i->grantee, p.dport, &to));
 }
 
 /* A packet that came in by a task's interface i, for an address that is not of its network. */

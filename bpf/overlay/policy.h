@@ -8,6 +8,7 @@
  */
 #pragma once
 
+#include "bpf/outside/grants.h"
 #include "bpf/published/dial.h"
 
 /* For this time after its last datagram, a peer needs no rule for an answer. */
@@ -176,7 +177,8 @@ GLOBAL_SUBPROG int may_leave(struct __sk_buff *skb, const struct packet *p, cons
 	if (p->fragment || (p->proto == IPPROTO_TCP && !may_be_syn(p)) ||
 	    (p->proto == IPPROTO_ICMP && !is_question(skb, p)))
 		return true;
-	return is_named(&i->who, RULE_TO_ADDR, p->dport, &to);
+	return is_named(&i->who, RULE_TO_ADDR, p->dport, &to) ||
+	       (!is_special4(p->daddr) && is_granted(&i->grantee, p->dport, &to));
 }
 
 /*

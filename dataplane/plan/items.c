@@ -120,7 +120,7 @@ static bool service_equal(const struct item *a, const struct item *b)
 static bool rules_equal(const struct item *a, const struct item *b)
 {
 	if (a->policy.own != b->policy.own || a->policy.from != b->policy.from || a->policy.to != b->policy.to ||
-	    a->policy.closed != b->policy.closed || a->rule.len != b->rule.len)
+	    a->policy.closed != b->policy.closed || a->policy.names != b->policy.names || a->rule.len != b->rule.len)
 		return false;
 	for (size_t i = 0; i < a->rule.len; i++) {
 		const struct ebpf_rule *x = &a->rule.data[i], *y = &b->rule.data[i];

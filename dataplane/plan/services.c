@@ -7,6 +7,7 @@
 #include "dataplane/plan/plan.h"
 #include "dataplane/plan/search.h"
 #include "dataplane/state/near.h"
+#include "dataplane/state/policy.h"
 #include "dataplane/state/silence.h"
 
 /* Scales the weights of a split, which are divided among the tasks of each service: keeps rounding errors small. */
@@ -442,6 +443,7 @@ struct item *plan_policy_item(struct plan_run *w, const struct dp_service *s, co
 		                           .to = s->policy & DP_POLICY_TO,
 		                           .closed = net->closed || (s->policy & DP_POLICY_CLOSED),
 		                           .v = it->rule.data,
-		                           .n = it->rule.len };
+		                           .n = it->rule.len,
+		                           .names = dp_name_rules_key(s) };
 	return it;
 }

@@ -31,6 +31,19 @@ bool dp_name_rule_has(const struct dp_name_rule *r, const char *name)
 	return n > suffix && streq(name + n - suffix, r->name + 1);
 }
 
+uint64_t dp_name_rule_key(const struct dp_name_rule *r)
+{
+	return (r->name ? hash64(r->name, strlen(r->name)) : 0) * 65537 + r->port;
+}
+
+uint64_t dp_name_rules_key(const struct dp_service *s)
+{
+	uint64_t key = 0;
+	LIST_EACH(&s->names, const struct dp_name_rule, r)
+		key = key * 31 + dp_name_rule_key(r);
+	return key;
+}
+
 static bool any(const struct dp_service *s, bool to, const struct dp_policy_end *peer, uint16_t port)
 {
 	for (size_t i = 0; i < s->rules.n; i++)

@@ -25,6 +25,9 @@ enum dp_verdict { DP_ALLOW, DP_DENY_FROM, DP_DENY_TO, DP_DENY_DEFAULT };
 bool dp_rule_matches(const struct dp_rule *r, bool to, const struct dp_policy_end *peer, uint16_t port);
 /* Is name, in lower case and without the last dot, one that the rule means? */
 bool dp_name_rule_has(const struct dp_name_rule *r, const char *name);
+/* These differ for other rules, and are the same in every run and build. */
+uint64_t dp_name_rule_key(const struct dp_name_rule *r);
+uint64_t dp_name_rules_key(const struct dp_service *s);
 /* closed: the network denies by default. port: of the called task; 0: ping. */
 enum dp_verdict dp_policy_inbound(const struct dp_policy_end *own, const struct dp_policy_end *caller, uint16_t port,
                                   bool closed);

@@ -129,7 +129,8 @@ SCHEMA(SF(1, ID, "id", id, 0),
        SF(21, STR, "stack", stack, 0),
        SF(24, BOOL, "stateful", stateful, 0),
        SF(25, U32, "direct", direct, 0),
-       SF_LIST(26, "names", names, &dp_name_rule_schema, 0));
+       SF_LIST(26, "names", names, &dp_name_rule_schema, 0),
+       SF(27, STRS, "inside", inside, 0));
 #undef T
 #define T dp_member
 SCHEMA(SF(1, ID, "id", id, 0),

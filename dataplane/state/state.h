@@ -205,6 +205,7 @@ struct dp_service {
 	bool stateful;   /* Its tasks are members. The tasks of all such services are each other's peers. */
 	uint32_t direct; /* enum dp_direct */
 	SCH_LIST(struct dp_name_rule) names; /* beside the rules with "to" */
+	struct str_list inside;              /* with names: the cluster's networks and addresses, which no name opens */
 };
 #define DP_NEAR_NODE "node"
 

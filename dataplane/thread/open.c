@@ -87,6 +87,7 @@ static int open_driver(struct dp *d, struct mesh_err *err)
 	pthread_t thread;
 
 	journal_load(&d->journal, &d->node.desired);
+	dns_apply_rules(d->parts.dns);
 	dns_apply_names(d->parts.dns);
 	int rc = thread_start(&thread, resolve_waiting, d);
 	if (rc)

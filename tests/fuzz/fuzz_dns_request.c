@@ -34,6 +34,12 @@ static void try_request(const uint8_t *p, size_t n)
 		return;
 	if (r.kind == DNS_REQUEST_WAKE)
 		need_word(r.service.s, sizeof(r.service.s));
+	if (r.kind == DNS_REQUEST_GRANT) {
+		need_word(r.grant.task.s, sizeof(r.grant.task.s));
+		need_word(r.grant.name, sizeof(r.grant.name));
+		if (offsetof(struct dns_request, grant.addrs) + r.grant.n * sizeof(*r.grant.addrs) > n)
+			abort();
+	}
 	for (size_t i = 0; r.kind == DNS_REQUEST_SOCKETS && i < r.n; i++) {
 		const struct dns_ask *a = &r.asks[i];
 		need_word(a->task.s, sizeof(a->task.s));

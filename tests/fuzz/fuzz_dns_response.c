@@ -26,6 +26,16 @@ static int question_of(const uint8_t *p, size_t n, struct dns_query *q)
 	return rc;
 }
 
+/* A record with an address has 15 bytes at least. */
+static void walk_addresses(const uint8_t *p, size_t n, const struct dns_query *q)
+{
+	struct ip_addr addr;
+	size_t found = 0;
+	for (struct dns_addresses all = dns_addresses_of(p, n, q); dns_addresses_next(&all, &addr);)
+		if (++found * 15 > n)
+			abort();
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 {
 	static struct dns_cache *cache;
@@ -39,7 +49,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 	char *text = xstrndup((const char *)p, n);
 	dns_resolv_conf_parse(text, &u);
 	free(text);
-	if (question_of(p, n, &q) != DNS_NOERROR || dns_response_parse(p, n, &q, &r) != 0)
+	if (question_of(p, n, &q) != DNS_NOERROR)
+		return 0;
+	walk_addresses(p, n, &q);
+	if (dns_response_parse(p, n, &q, &r) != 0)
 		return 0;
 	for (size_t i = 0; i < r.n_ttls; i++)
 		if ((size_t)r.ttl_offs[i] + 4 > n)

@@ -4,6 +4,7 @@
 #include "control/api/http/http.h"
 #include "control/features/policy/bans.h"
 #include "control/features/policy/check.h"
+#include "control/features/policy/inside.h"
 #include "control/features/policy/rules.h"
 #include "control/findings/hooks.h"
 #include "control/manager/admission/admission.h"
@@ -136,6 +137,8 @@ static void extend_service(const struct store *s, const struct md_service *svc, 
 		policy_put_rules(s, svc, false, &labels->from.part.v[i], o);
 	for (size_t i = 0; i < labels->to.part.n; i++)
 		policy_put_rules(s, svc, true, &labels->to.part.v[i], o);
+	if (o->names.n)
+		policy_inside(s, &o->inside);
 }
 
 /* ---- bans ---- */
@@ -173,6 +176,8 @@ static const struct world_kind kinds[] = { { 'b', MD_BANS_LEVEL, &world_dataplan
 static void mark(struct disp *d, const struct store_event *ev)
 {
 	disp_mark_stored(d, 'b', STORE_BANS, ev);
+	if (ev && policy_inside_changes(ev))
+		disp_mark_naming(d);
 }
 
 static char *denying_rule(const struct store *s, const char *reason, const struct md_service *own,

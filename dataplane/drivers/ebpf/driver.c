@@ -164,6 +164,7 @@ static int attach_task(struct node *node, const struct dp_task *t, const struct 
 		                .serves6 = t->publishes && !ip_addr_is_none(&n->wire.ip6),
 		                .task = t->number,
 		                .netns = t->netns,
+		                .grantee = plan_text_key(t->service.s),
 		                .internal = n->internal || n->ingress,
 		                .router = t->router && n->vni && !n->ingress,
 		                .out6 = n->wire.out6 };

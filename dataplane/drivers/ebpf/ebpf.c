@@ -215,6 +215,7 @@ int ebpf_attach_task(struct ebpf *e, const struct ebpf_iface *w, struct mesh_err
 	}
 	if (!n)
 		return mesh_fail(err, MESH_E_NOT_FOUND, "network with VNI %u", w->vni);
+	i.grantee = who_of(w->grantee);
 	i.netns[0] = (uint32_t)w->netns;
 	i.netns[1] = (uint32_t)(w->netns >> 32);
 	i.gateway = ebpf_addr(&n->gateway);

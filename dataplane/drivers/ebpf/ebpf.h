@@ -119,6 +119,7 @@ struct ebpf_iface {
 	struct ip_addr ip6;  /* the task's, also where the network has no IPv6; none: it follows from the network */
 	bool serves6;        /* ports of this node lead to it by IPv6 */
 	uint64_t netns;      /* cookie of the task's network namespace; 0: not known */
+	uint64_t grantee;    /* its service, as in grants.h */
 };
 int ebpf_attach_task(struct ebpf *e, const struct ebpf_iface *i, struct mesh_err *err) MESH_MUST_CHECK;
 /* Before or after the device is deleted. The endpoint's own entry is removed with ebpf_del_endpoint. */
@@ -230,6 +231,7 @@ struct ebpf_policy {
 	bool closed;               /* without from: no task may call them */
 	const struct ebpf_rule *v; /* borrowed */
 	size_t n;
+	uint64_t names; /* changes with its rules for host names, which are not in v */
 };
 int ebpf_set_policy(struct ebpf *e, const struct ebpf_policy *r, struct mesh_err *err) MESH_MUST_CHECK;
 void ebpf_del_policy(struct ebpf *e, uint64_t own);

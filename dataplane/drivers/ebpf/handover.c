@@ -319,7 +319,7 @@ static int copy_tables(const char *old, const char *new, const struct renumber *
 	static const char *const names[] = { "nodes",   "host_addrs", "host_nets", "bare_links",   "subnets",
 		                             "ifaces",  "endpoints",  "vips",      "ports",        "ranges",
 		                             "rules",   "bans",       "members",   "split_ranges", "underlay6",
-		                             "senders", "lans",       "labels" };
+		                             "senders", "lans",       "labels",    "grants",       "answers" };
 	size_t n = 0;
 	int rc = 0;
 

@@ -35,26 +35,51 @@ void dns_asked_note(struct dns_asked *all, const service_id *service, const stru
 	for (size_t i = 1; i < DNS_ASKED_WAYS && !is_of(e, service, addr); i++)
 		if (is_of(&set[i], service, addr) || set[i].at_s < e->at_s)
 			e = &set[i];
+	uint32_t writes = e->writes | 1;
+	__atomic_store_n(&e->writes, writes, __ATOMIC_RELAXED);
+	atomic_thread_fence(memory_order_release);
 	e->addr = *addr;
 	e->service = *service;
 	e->at_s = now_s;
 	memcpy(e->name, name, n);
 	e->name[n] = '\0';
+	__atomic_store_n(&e->writes, writes + 1, __ATOMIC_RELEASE);
+}
+
+/* False also for an entry that has changed meanwhile, whose name may be that of another address. */
+static bool copy_checked(const struct dns_asked_entry *shared, struct dns_asked_entry *out)
+{
+	uint32_t writes = __atomic_load_n(&shared->writes, __ATOMIC_ACQUIRE);
+	memcpy(out, shared, sizeof(*out));
+	atomic_thread_fence(memory_order_acquire);
+	return writes % 2 == 0 && writes == __atomic_load_n(&shared->writes, __ATOMIC_RELAXED) &&
+	       dns_is_host_name(out->name, sizeof(out->name));
 }
 
 bool dns_asked_find(const struct dns_asked *all, const service_id *service, const struct ip_addr *addr,
                     char name[DNS_NAME_SIZE])
 {
 	const struct dns_asked_entry *set = all->sets[set_of(service, addr)];
+	struct dns_asked_entry e;
 
-	for (size_t i = 0; i < DNS_ASKED_WAYS; i++) {
-		if (!is_of(&set[i], service, addr))
-			continue;
-		memcpy(name, set[i].name, DNS_NAME_SIZE);
-		atomic_signal_fence(memory_order_seq_cst); /* the compiler must check the copy, which cannot change */
-		if (dns_is_host_name(name, DNS_NAME_SIZE))
+	for (size_t i = 0; i < DNS_ASKED_WAYS; i++)
+		if (is_of(&set[i], service, addr) && copy_checked(&set[i], &e) && is_of(&e, service, addr)) {
+			memcpy(name, e.name, DNS_NAME_SIZE);
 			return true;
-	}
+		}
 	*name = '\0';
 	return false;
+}
+
+void dns_asked_each(const struct dns_asked *all, const service_id *service, dns_asked_fn fn, void *arg)
+{
+	struct dns_asked_entry e;
+
+	for (size_t set = 0; set < DNS_ASKED_SETS; set++)
+		for (size_t i = 0; i < DNS_ASKED_WAYS; i++) {
+			const struct dns_asked_entry *shared = &all->sets[set][i];
+			if (is_of(shared, service, &shared->addr) && copy_checked(shared, &e) &&
+			    is_of(&e, service, &e.addr))
+				fn(arg, e.name, &e.addr, e.at_s);
+		}
 }

@@ -47,6 +47,8 @@ size_t dns_request_size(const struct dns_request *r)
 		return head + sizeof(r->service);
 	case DNS_REQUEST_SOCKETS:
 		return r->n && r->n <= DNS_ASKS_MAX ? head + r->n * sizeof(*r->asks) : 0;
+	case DNS_REQUEST_GRANT:
+		return head + sizeof(r->grant);
 	default:
 		return 0;
 	}
@@ -58,6 +60,12 @@ static bool ask_is_valid(const struct dns_ask *a)
 	       a->len <= sizeof(a->question);
 }
 
+static bool grant_is_valid(const struct dns_grant *g)
+{
+	return is_word(g->task.s, sizeof(g->task.s)) && dns_is_host_name(g->name, sizeof(g->name)) &&
+	       g->n <= DNS_GRANT_MAX;
+}
+
 bool dns_request_is_valid(const struct dns_request *r, size_t n)
 {
 	if (n < offsetof(struct dns_request, asks) || n != dns_request_size(r))
@@ -65,5 +73,7 @@ bool dns_request_is_valid(const struct dns_request *r, size_t n)
 	for (size_t i = 0; r->kind == DNS_REQUEST_SOCKETS && i < r->n; i++)
 		if (!ask_is_valid(&r->asks[i]))
 			return false;
+	if (r->kind == DNS_REQUEST_GRANT)
+		return grant_is_valid(&r->grant);
 	return r->kind != DNS_REQUEST_WAKE || is_word(r->service.s, sizeof(r->service.s));
 }

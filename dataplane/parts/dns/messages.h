@@ -66,6 +66,7 @@ struct dns_order_task {
 	uint32_t links_size;
 	uint64_t serial;            /* a task with this id and another serial has gone; 0: no other takes its place */
 	struct dns_servers servers; /* none: the host's */
+	bool holds;                 /* its answers with addresses wait for DNS_ORDER_GRANTED */
 	uint32_t n_networks;
 	network_id networks[DNS_NETWORKS_MAX];
 };
@@ -76,6 +77,7 @@ enum dns_order_kind {
 	DNS_ORDER_VERSION,
 	DNS_ORDER_ECHO, /* the resolver returns the nonce when it has closed the sockets of the tasks that have gone */
 	DNS_ORDER_SOCKETS, /* answers the oldest DNS_REQUEST_SOCKETS */
+	DNS_ORDER_GRANTED, /* answers DNS_REQUEST_GRANT; no other is sent before */
 };
 struct dns_order {
 	enum dns_order_kind kind;
@@ -99,13 +101,22 @@ struct dns_ask {
 	uint16_t len;
 	uint8_t question[DNS_ASK_MAX];
 };
-enum dns_request_kind { DNS_REQUEST_ECHO = 1, DNS_REQUEST_WAKE, DNS_REQUEST_SOCKETS };
+/* Addresses that a task is about to be given for a name. The daemon decides which of them it may call. */
+#define DNS_GRANT_MAX 64
+struct dns_grant {
+	task_id task;
+	char name[DNS_NAME_SIZE];
+	uint16_t n;
+	struct ip_addr addrs[DNS_GRANT_MAX];
+};
+enum dns_request_kind { DNS_REQUEST_ECHO = 1, DNS_REQUEST_WAKE, DNS_REQUEST_SOCKETS, DNS_REQUEST_GRANT };
 struct dns_request {
 	uint32_t kind;
 	uint32_t n; /* of asks */
 	union {
 		uint64_t nonce;
 		service_id service;
+		struct dns_grant grant;
 		struct dns_ask asks[DNS_ASKS_MAX];
 	};
 };

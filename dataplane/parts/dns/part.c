@@ -10,7 +10,6 @@
 #include "dataplane/netlink/netns.h"
 #include "dataplane/nftables/redirect.h"
 #include "dataplane/parts/dns/avoid.h"
-#include "dataplane/parts/dns/server.h"
 #include "dataplane/parts/dns/sockets.h"
 
 struct dns_part {
@@ -72,6 +71,28 @@ void dns_apply_names(struct dns_part *self)
 			dns_server_set_zone(self->server, e->key, net ? build_zone(self, net) : NULL);
 	}
 	map_fini(&node->desired.dirty_nets);
+}
+
+/* ---- rules for host names ------------------------------------------------------------------------- */
+
+void dns_apply_rules(struct dns_part *self)
+{
+	const struct desired *desired = &self->node->desired;
+	struct map held = { 0 };
+	if (!desired->dirty_nets.count)
+		return;
+
+	MAP_FOREACH(&desired->services, e) {
+		struct dp_service *s = e->value;
+		if (s->names.n)
+			map_put(&held, s->id.s, self);
+	}
+	dns_server_set_held(self->server, &held);
+}
+
+void dns_set_granter(struct dns_part *self, dns_granter granter, void *arg)
+{
+	dns_server_set_granter(self->server, granter, arg);
 }
 
 /* ---- the resolver's sockets ----------------------------------------------------------------------- */
@@ -207,7 +228,12 @@ void dns_unknowns_get(struct dns_part *self, struct dns_unknowns *out)
 bool dns_asked_name(struct dns_part *self, const service_id *service, const struct ip_addr *addr,
                     char name[DP_NAME_MAX])
 {
-	return dns_server_asked(self->server, service, addr, name);
+	return dns_asked_find(dns_server_asked(self->server), service, addr, name);
+}
+
+void dns_each_asked(struct dns_part *self, const service_id *service, dns_asked_fn fn, void *arg)
+{
+	dns_asked_each(dns_server_asked(self->server), service, fn, arg);
 }
 
 /* A task has asked for the name of a service that sleeps. This runs on the server's thread. */
@@ -226,6 +252,12 @@ static int on_open(void *arg, const struct parts *others, struct mesh_err *err)
 	(void)others;
 	int rc = shim ? confined_use(CONFINED_SHIM, shim, err) : 0;
 	return rc ? rc : dns_server_start(&config, &self->server, err);
+}
+
+static void before_plan(void *arg, struct pass *pass)
+{
+	(void)pass;
+	dns_apply_rules(arg);
 }
 
 static void on_apply(void *arg, struct pass *pass)
@@ -265,6 +297,7 @@ static void on_close(void *arg)
 const struct part dns_part = {
 	.size = sizeof(struct dns_part),
 	.open = on_open,
+	.apply[BEFORE_PLAN] = before_plan,
 	.apply[BEFORE_REMOVALS] = on_apply,
 	.report = on_report,
 	.close = on_close,

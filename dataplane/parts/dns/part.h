@@ -2,11 +2,15 @@
 /* Role: builds the zones of the networks, and gives each task its resolver (server.h). */
 #pragma once
 
-#include "dataplane/parts/dns/unknown.h"
+#include "dataplane/parts/dns/server.h"
 #include "dataplane/parts/part.h"
 
 /* Builds the zones of the networks that changed, and gives them to the resolver. */
 void dns_apply_names(struct dns_part *self);
+/* Tells the resolver which services have rules for host names. It must come before dns_apply_names. */
+void dns_apply_rules(struct dns_part *self);
+/* As dns_server_set_granter. */
+void dns_set_granter(struct dns_part *self, dns_granter granter, void *arg);
 /* Answers the queries of t, whose namespace is ns. */
 int dns_attach(struct dns_part *self, const struct dp_attach *a, const struct dp_task *t, int ns,
                struct mesh_err *err) MESH_MUST_CHECK;
@@ -20,3 +24,5 @@ void dns_unknowns_get(struct dns_part *self, struct dns_unknowns *out);
 /* As dp_asked_name. Any thread. */
 bool dns_asked_name(struct dns_part *self, const service_id *service, const struct ip_addr *addr,
                     char name[DP_NAME_MAX]);
+/* As dns_asked_each. */
+void dns_each_asked(struct dns_part *self, const service_id *service, dns_asked_fn fn, void *arg);

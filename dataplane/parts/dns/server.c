@@ -35,6 +35,7 @@ static void server_free(struct dns_server *s)
 	map_fini(&s->zones_due);
 	map_fini(&s->tasks_due);
 	map_fini(&s->past);
+	map_fini(&s->held);
 	vec_fini(&s->left);
 	munmap(s->shared, sizeof(*s->shared));
 	close(s->shared_fd);
@@ -213,6 +214,35 @@ void dns_server_del_task(struct dns_server *s, const char *task)
 	wake(s);
 }
 
+void dns_server_set_held(struct dns_server *s, struct map *services)
+{
+	bool changed = false;
+
+	pthread_mutex_lock(&s->lock);
+	MAP_FOREACH(&s->tasks, e) {
+		const char *service = ((const struct served *)e->value)->service.s;
+		if (map_has(services, service) == map_has(&s->held, service))
+			continue;
+		publish(s, &s->tasks_due, e->key);
+		changed = true;
+	}
+	map_fini(&s->held);
+	s->held = *services;
+	*services = (struct map){ 0 };
+	pthread_mutex_unlock(&s->lock);
+	if (changed)
+		wake(s);
+}
+
+void dns_server_set_granter(struct dns_server *s, dns_granter granter, void *arg)
+{
+	pthread_mutex_lock(&s->lock);
+	s->granter = granter;
+	s->granter_arg = arg;
+	pthread_mutex_unlock(&s->lock);
+	wake(s);
+}
+
 void dns_server_settle(struct dns_server *s)
 {
 	struct timespec until;
@@ -239,8 +269,7 @@ uint64_t dns_server_count(const struct dns_server *s, enum dns_counter which)
 	return atomic_load(&s->shared->counters[which]);
 }
 
-bool dns_server_asked(const struct dns_server *s, const service_id *service, const struct ip_addr *addr,
-                      char name[DNS_NAME_SIZE])
+const struct dns_asked *dns_server_asked(const struct dns_server *s)
 {
-	return dns_asked_find(&s->shared->asked, service, addr, name);
+	return &s->shared->asked;
 }

@@ -44,10 +44,18 @@ void dns_server_del_task(struct dns_server *s, const char *task);
 /* Waits until the resolver has closed them, but at most a second. */
 void dns_server_settle(struct dns_server *s);
 
+/* Takes the ids of the services whose answers with addresses wait for the granter. */
+void dns_server_set_held(struct dns_server *s, struct map *services);
+/*
+ * The granter puts into force what the service may call of an answer, which leaves when it has returned true. It runs
+ * on the server's thread. Until there is one, those answers wait.
+ */
+typedef bool (*dns_granter)(void *arg, const service_id *service, const struct dns_grant *answer);
+void dns_server_set_granter(struct dns_server *s, dns_granter granter, void *arg);
+
 /* Any thread. The times are those of clock_mono_ns. */
 void dns_server_unknown(struct dns_server *s, struct dns_unknowns *out);
 /* Any thread. */
 uint64_t dns_server_count(const struct dns_server *s, enum dns_counter which);
-/* As dns_asked_find. Any thread. */
-bool dns_server_asked(const struct dns_server *s, const service_id *service, const struct ip_addr *addr,
-                      char name[DNS_NAME_SIZE]);
+/* The resolver may write to it at any time. Any thread. */
+const struct dns_asked *dns_server_asked(const struct dns_server *s);

@@ -39,6 +39,9 @@ struct dns_server {
 	struct map zones_due, tasks_due; /* the keys that the resolver has to hear about */
 	struct map past;                 /* ids of the tasks that have gone last */
 	struct VEC(struct left_netns) left;
+	struct map held; /* ids of services */
+	dns_granter granter;
+	void *granter_arg;
 };
 
 /* The thread; its argument is the server. */

@@ -21,6 +21,7 @@
 #define SILENT_TICKS_MAX 5 /* ticks are counted, so a pause of the whole machine is no silence */
 #define SLICE_NS (100 * NS_PER_MS)
 #define SLICE_COST_MAX 5000 /* requests and sockets */
+#define ADDRESSES_A_COST 8  /* so many of a grant count as one of those */
 #define HOST_SOCKETS_MAX (DNS_FORWARDS_MAX + 1024)
 #define RESOLV_CONF_MAX (1 << 20)
 #define STOP_MS 1000
@@ -38,6 +39,8 @@ struct run {
 	uint32_t opened;
 	int fds[DNS_ASKS_MAX];
 	size_t n_fds;
+	enum { GRANT_NONE, GRANT_ASKED, GRANT_DONE } granting;
+	struct dns_grant grant;
 };
 
 struct supervisor {
@@ -115,6 +118,7 @@ static bool send_task(struct supervisor *v, const char *task, struct dns_order *
 	mesh_id_set(o->task.service.s, t->service.s);
 	o->task.serial = t->serial;
 	o->task.servers = servers_of(&t->own);
+	o->task.holds = map_has(&v->s->held, t->service.s);
 	o->task.links_size = (uint32_t)t->links.len;
 	VEC_EACH(&t->networks, const network_id, network)
 		mesh_id_set(o->task.networks[o->task.n_networks++].s, network->s);
@@ -167,6 +171,11 @@ static bool send_due(struct supervisor *v)
 	if (r->reply_due && !send_small(v, DNS_ORDER_SOCKETS, &r->opened, sizeof(r->opened)))
 		return false;
 	close_reply(r);
+	if (r->granting == GRANT_DONE) {
+		if (!send_small(v, DNS_ORDER_GRANTED, "", 0))
+			return false;
+		r->granting = GRANT_NONE;
+	}
 	if (s->tasks_due.count)
 		read_resolv_conf(v);
 	const struct dns_servers host = servers_of(&v->host);
@@ -279,6 +288,32 @@ static void take_asks(struct supervisor *v, const struct dns_request *request)
 		audit(v);
 }
 
+static void take_grant(struct supervisor *v, const struct dns_grant *grant)
+{
+	if (v->run.granting != GRANT_NONE) {
+		v->run.fault = "it did not wait for the daemon's reply";
+		return;
+	}
+	v->run.granting = GRANT_ASKED;
+	v->run.grant = *grant;
+	v->slice_cost += grant->n / ADDRESSES_A_COST;
+}
+
+/* The service is the daemon's own knowledge of the task. A task that has gone gets nothing. */
+static void grant(struct supervisor *v)
+{
+	struct dns_server *s = v->s;
+
+	pthread_mutex_lock(&s->lock);
+	const struct served *t = map_get(&s->tasks, v->run.grant.task.s);
+	service_id service = t ? t->service : (service_id){ 0 };
+	dns_granter granter = s->granter;
+	void *arg = s->granter_arg;
+	pthread_mutex_unlock(&s->lock);
+	if (!t || (granter && granter(arg, &service, &v->run.grant)))
+		v->run.granting = GRANT_DONE;
+}
+
 static void take_request(struct supervisor *v)
 {
 	struct dns_request r;
@@ -292,6 +327,8 @@ static void take_request(struct supervisor *v)
 		take_echo(v, r.nonce);
 	else if (r.kind == DNS_REQUEST_WAKE)
 		take_wake(v, &r.service);
+	else if (r.kind == DNS_REQUEST_GRANT)
+		take_grant(v, &r.grant);
 	else
 		take_asks(v, &r);
 }
@@ -398,6 +435,8 @@ void *dns_supervise(void *server)
 			start(&v);
 		if (v.run.ended || v.run.fault)
 			lose(&v);
+		if (v.run.granting == GRANT_ASKED)
+			grant(&v);
 
 		pthread_mutex_lock(&s->lock);
 		s->echo_due |= ticks;

@@ -13,9 +13,11 @@
 #include "bpf/abi.h"
 #include "dataplane/node/peer.h"
 #include "dataplane/node/sockets.h"
+#include "dataplane/parts/grants/part.h"
 
 struct stuck_part {
 	struct node *node;
+	struct grants_part *grants;
 	bool marked;        /* a task is */
 	int64_t not_before; /* the next look at their sockets */
 };
@@ -44,9 +46,10 @@ static bool is_hidden_client(const struct ip_addr *ip)
 }
 
 /* May this connection not begin any more? listening: the task's sockets that do. */
-static bool is_forbidden(const struct node *node, const struct dp_task *t, const struct sd_sock *s,
+static bool is_forbidden(const struct stuck_part *self, const struct dp_task *t, const struct sd_sock *s,
                          const struct sd_socks *listening)
 {
+	const struct node *node = self->node;
 	if (s->protocol != IPPROTO_TCP || sd_is_inner(s) || is_hidden_client(&s->peer))
 		return false;
 	for (size_t i = 0; i < t->nets.n; i++) {
@@ -59,15 +62,17 @@ static bool is_forbidden(const struct node *node, const struct dp_task *t, const
 			continue;
 		struct dp_policy_end own = { .service = peer_service(node, &me->service, &net->id) },
 				     peer = peer_at(node, net, &s->peer);
-		return sd_listens(listening, IPPROTO_TCP, s->port)
-		               ? dp_policy_inbound(&own, &peer, s->port, net->closed) != DP_ALLOW
-		               : dp_policy_outbound(&own, &peer, s->peer_port) != DP_ALLOW;
+		if (sd_listens(listening, IPPROTO_TCP, s->port))
+			return dp_policy_inbound(&own, &peer, s->port, net->closed) != DP_ALLOW;
+		return dp_policy_outbound(&own, &peer, s->peer_port) != DP_ALLOW &&
+		       !grants_part_allows(self->grants, &t->service, &s->peer, s->peer_port);
 	}
 	return false;
 }
 
-static void close_of_task(struct node *node, const struct dp_task *t, bool check_policy)
+static void close_of_task(struct stuck_part *self, const struct dp_task *t, bool check_policy)
 {
+	struct node *node = self->node;
 	struct sd_socks socks = { 0 }, listening = { 0 };
 	int64_t began = clock_mono_ns();
 	struct sd_inuse n = sd_inuse(t->pid);
@@ -88,7 +93,7 @@ static void close_of_task(struct node *node, const struct dp_task *t, bool check
 		/* A connection that was never answered may be redirected to another task. */
 		if (in && !(node->driver->detour && node->driver->detour(node, t, in, s, s->state == TCP_SYN_SENT)))
 			sockets_close(node, t, s, "its peer is gone");
-		else if (check_policy && !in && is_forbidden(node, t, s, &listening))
+		else if (check_policy && !in && is_forbidden(self, t, s, &listening))
 			sockets_close(node, t, s, "rules forbid it");
 	}
 	vec_fini(&listening);
@@ -107,6 +112,14 @@ static void mark_network(struct stuck_part *self, uint32_t vni)
 }
 
 /* ---- the part ------------------------------------------------------------------------------------- */
+
+static int on_open(void *arg, const struct parts *others, struct mesh_err *err)
+{
+	struct stuck_part *self = arg;
+	(void)err;
+	self->grants = others->grants;
+	return 0;
+}
 
 static void on_apply(void *arg, struct pass *pass)
 {
@@ -153,7 +166,7 @@ static void on_poll(void *arg, const struct turn *turn)
 		bool check_policy = t->check_policy;
 		t->maybe_stuck = t->check_policy = false;
 		if (t->sd >= 0 && !node->no_destroy)
-			close_of_task(node, t, check_policy);
+			close_of_task(self, t, check_policy);
 	}
 	self->marked = false;
 
@@ -164,6 +177,7 @@ static void on_poll(void *arg, const struct turn *turn)
 
 const struct part stuck_part = {
 	.size = sizeof(struct stuck_part),
+	.open = on_open,
 	.apply[AFTER_REPORTS] = on_apply,
 	.due = on_due,
 	.poll = on_poll,

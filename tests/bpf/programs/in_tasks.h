@@ -18,6 +18,7 @@ static void set_router(bool router)
 		                .vni = VNI,
 		                .ip = ip_of("10.0.1.11"),
 		                .task = 7,
+		                .grantee = 7,
 		                .host_mac = { 2, 0, 0, 0, 0, 1 },
 		                .out6 = true,
 		                .router = router };

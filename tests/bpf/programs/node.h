@@ -352,6 +352,7 @@ static void attach(enum dev dev, uint32_t vni, const char *ip, uint32_t task, bo
 		                .vni = vni,
 		                .ip = ip_of(ip),
 		                .task = task,
+		                .grantee = task,
 		                .host_mac = { 2, 0, 0, 0, 0, 1 },
 		                .internal = internal,
 		                .out6 = !internal };

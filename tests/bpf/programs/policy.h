@@ -5,6 +5,7 @@
  */
 #pragma once
 
+#include "dataplane/drivers/ebpf/grants.h"
 #include "tests/bpf/programs/node.h"
 
 #define TO(t, port) .dst = "10.0.1." t, .sport = 5000, .dport = port
@@ -199,6 +200,66 @@ static void rules_of_clients(void)
 	set_who("10.0.0.11", NULL, 0, false);
 }
 
+#define SYN_TO(name_, to, port)                                                                                        \
+	name_, PROG_TASK, H0,                                                                                          \
+	{                                                                                                              \
+		FROM_H0, .dst = to, .sport = 5000, .dport = port, .proto = TCP, .tcp = SYN                             \
+	}
+
+/* The grantee of H0 is 7. */
+static void rules_of_host_names(void)
+{
+	static const char *const everywhere[] = { "198.51.100.7",         N1,        N2,    "10.0.2.5", "127.0.0.1",
+		                                  "169.254.169.254",      "0.0.0.1", "::1", "fe80::1",  OUTSIDE6 N1,
+		                                  OUTSIDE6 "198.51.100.7" };
+	static const struct row both[] = {
+		{ SYN_TO("a granted address and port", "203.0.113.9", 443), TC_ACT_OK },
+		{ SYN_TO("another port", "203.0.113.9", 80), DROPS(ALLOW_TO) },
+		{ SYN_TO("a grant for all ports", "198.51.100.7", 80), TC_ACT_OK },
+		{ SYN_TO("the grant of another service", "203.0.113.10", 443), DROPS(ALLOW_TO) },
+		{ SYN_TO("no grant opens this node", N1, 443), DROPS(ALLOW_TO) },
+		{ SYN_TO("nor loopback", "127.0.0.1", 443), DROPS(ALLOW_TO) },
+	};
+	static const struct row four[] = {
+		{ SYN_TO("nor another node", N2, 443), DROPS(ALLOW_TO) },
+		{ SYN_TO("nor another network", "10.0.2.5", 443), DROPS(ISOLATED) },
+		{ SYN_TO("nor a link-local address", "169.254.169.254", 80), DROPS(ALLOW_TO) },
+		{ SYN_TO("nor this network", "0.0.0.1", 80), DROPS(ALLOW_TO) },
+	};
+	static const struct row six[] = {
+		{ SYN_TO("nor one of IPv6", "fe80::1", 80), DROPS(ALLOW_TO) },
+		{ SYN_TO("a grant of IPv4 is none for IPv6", "::ffff:198.51.100.7", 80), DROPS(ALLOW_TO) },
+	};
+	static const struct row gone[] = { { SYN_TO("the grant is gone", "203.0.113.9", 443), DROPS(ALLOW_TO) } };
+	const struct ebpf_grants maps = ebpf_grants_of(e);
+	const struct grant_key exact[] = { { 7, ip_of("203.0.113.9"), 443 },
+		                           { 7, ip_of(OUTSIDE6 "203.0.113.9"), 443 },
+		                           { 8, ip_of("203.0.113.10"), 443 } };
+	CLEAN_VEC struct grant_keys all = { 0 };
+
+	set_policy(50, false, true, false, NULL, 0);
+	for (size_t i = 0; i < ARRAY_SIZE(exact); i++)
+		assert_int_equal(ebpf_grant_add(&maps, &exact[i]), 0);
+	for (size_t i = 0; i < ARRAY_SIZE(everywhere); i++)
+		assert_int_equal(ebpf_grant_add(&maps, &(struct grant_key){ 7, ip_of(everywhere[i]) }), 0);
+	assert_int_equal(ebpf_grant_used(&maps, &exact[0]), 0);
+	once_over_both(both, ARRAY_SIZE(both));
+	RUN(four);
+	over6 = true;
+	for (size_t i = 0; i < ARRAY_SIZE(six); i++)
+		run_row(&six[i]);
+	over6 = false;
+
+	assert_int_equal(ebpf_grant_add(&maps, &exact[0]), 0);
+	assert_true(ebpf_grant_used(&maps, &exact[0]) && ebpf_grant_used(&maps, &exact[1]));
+	ebpf_grants_list(&maps, &all);
+	assert_int_equal(all.len, ARRAY_SIZE(exact) + ARRAY_SIZE(everywhere));
+	VEC_EACH(&all, const struct grant_key, k)
+		ebpf_grant_del(&maps, k);
+	once_over_both(gone, 1);
+	ebpf_del_policy(e, 50);
+}
+
 static void rules(void **state)
 {
 	(void)state;
@@ -208,6 +269,7 @@ static void rules(void **state)
 	rules_between_tasks();
 	rules_closed();
 	rules_of_clients();
+	rules_of_host_names();
 	set_who("10.0.1.11", NULL, 0, false);
 	set_who("10.0.1.13", NULL, 0, false);
 	set_who("10.0.1.12", N2, 0, false);

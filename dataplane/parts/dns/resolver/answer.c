@@ -110,7 +110,7 @@ enum dns_verdict dns_handle(struct resolver *s, struct task *t, const uint8_t *m
 					*out_len = dns_fit_udp(q, msg, &p, *out_len, tmp);
 				if (p != out)
 					memcpy(out, p, *out_len);
-				return V_ANSWER;
+				return t->holds ? V_HOLD : V_ANSWER;
 			}
 			if (up->n && s->n_forwards < DNS_FORWARDS_MAX && t->n_forwards < TASK_FORWARDS_MAX)
 				return V_FORWARD;

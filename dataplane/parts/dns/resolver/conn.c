@@ -23,6 +23,9 @@ static void conn_query(struct resolver *s, struct conn *c, const uint8_t *msg, s
 	case V_ANSWER:
 		dns_conn_send(s, c, out, len);
 		return;
+	case V_HOLD:
+		dns_send_granted(s, c->task, c, NULL, &q, out, len);
+		return;
 	case V_FORWARD:
 		dns_fwd_start(s, c->task, c, NULL, msg, &q, now);
 		return;
@@ -95,6 +98,7 @@ void dns_conn_free(struct resolver *s, struct conn *c)
 	if (c->next)
 		c->next->prev = c->prev;
 	dns_src_close(s, &c->src);
+	dns_held_drop_conn(c);
 	c->task->n_conns--;
 	buf_fini(&c->in);
 	buf_fini(&c->out);

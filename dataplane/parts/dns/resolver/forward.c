@@ -16,14 +16,9 @@ static void fwd_answer(struct resolver *s, struct fwd *f, const uint8_t *msg, si
 		return;
 	dns_note_answer(s, f->task, &f->q, msg, now);
 	dns_note_addresses(s, f->task, &f->q, msg, n, now);
-	if (f->conn) {
-		if (!f->conn->closing)
-			dns_conn_send(s, f->conn, msg, n);
-		return;
-	}
-	n = dns_fit_udp(&f->q, f->msg, &msg, n, tmp);
-	if (sendto(f->task->udp.fd, msg, n, MSG_DONTWAIT, (struct sockaddr *)&f->client, sizeof(f->client)) < 0)
-		dns_count(s, DNS_N_DROPPED);
+	if (!f->conn)
+		n = dns_fit_udp(&f->q, f->msg, &msg, n, tmp);
+	dns_send_granted(s, f->task, f->conn, &f->client, &f->q, msg, n);
 }
 
 static void fwd_unlink(struct resolver *s, struct fwd *f)

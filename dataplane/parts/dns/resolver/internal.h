@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role: what the files of the resolver share. Each calls only those declared above it: io.c (sockets), answer.c (answers
- *       from zones and cache), forward.c (questions to upstream resolvers), orders.c (the daemon's messages), conn.c
- *       (clients that ask over TCP), main.c (the loop).
+ *       from zones and cache), held.c (answers that wait for the daemon), forward.c (questions to upstream resolvers),
+ *       orders.c (the daemon's messages), conn.c (clients that ask over TCP), main.c (the loop).
  */
 #pragma once
 
@@ -35,6 +35,9 @@ struct task {
 	struct dns_zone **zones; /* of those networks that have one */
 	size_t n_zones;
 	size_t n_conns, n_forwards;
+	bool holds;                         /* as in dns_order_task */
+	struct held *held_head, *held_tail; /* oldest first */
+	size_t held_bytes;
 	bool dead; /* its sockets are closed, and it is freed after this round of events */
 	struct task *next;
 };
@@ -87,6 +90,9 @@ struct resolver {
 	size_t n_forwards;
 	struct fwd *batches[BATCHES_MAX][DNS_ASKS_MAX]; /* a ring; NULL: the try has ended */
 	unsigned batches_sent, batches_done;
+	struct VEC(struct task *) holding; /* the tasks with held answers, which take turns */
+	bool granting;                     /* the daemon has a request for a grant */
+	struct task *grantee;              /* whose first answer it is for; NULL: that task has gone */
 	struct dns_cache *cache;
 	struct mesh_rng rng;
 	struct dns_servers host;
@@ -112,6 +118,9 @@ void dns_src_close(struct resolver *s, struct src *src);
 /* Sends an answer, now or as the client reads. */
 void dns_conn_send(struct resolver *s, struct conn *c, const uint8_t *msg, size_t n);
 void dns_conn_flush(struct resolver *s, struct conn *c);
+/* The same over the connection c, or without one over UDP to client. */
+void dns_send(struct resolver *s, struct task *t, struct conn *c, const struct sockaddr_in *client, const uint8_t *msg,
+              size_t n);
 /* False: the channel has no room now. */
 bool dns_request_send(const struct dns_request *r);
 
@@ -119,9 +128,9 @@ bool dns_request_send(const struct dns_request *r);
 
 /*
  * Writes the answer to out (limit bytes, over UDP the client's). V_FORWARD: upstream resolvers have to be asked;
- * V_DROP: there is no answer.
+ * V_DROP: there is no answer. V_HOLD: the answer has to leave by dns_send_granted.
  */
-enum dns_verdict { V_DROP, V_ANSWER, V_FORWARD };
+enum dns_verdict { V_DROP, V_ANSWER, V_HOLD, V_FORWARD };
 enum dns_verdict dns_handle(struct resolver *s, struct task *t, const uint8_t *msg, size_t n, struct dns_query *q,
                             size_t limit, bool tcp, uint8_t *out, size_t *out_len, int64_t now);
 /* Keeps the table of unresolved names up to date. answer: has a header at least. */
@@ -132,6 +141,17 @@ void dns_note_addresses(struct resolver *s, const struct task *t, const struct d
                         size_t n, int64_t now);
 /* The answer of an upstream resolver or the cache to a client that asked over UDP: cut, in tmp, when it is too long. */
 size_t dns_fit_udp(const struct dns_query *q, const uint8_t *client_msg, const uint8_t **msg, size_t n, uint8_t *tmp);
+
+/* ---- held.c */
+
+/* As dns_send, for an answer of an upstream resolver or the cache. If the task holds, the daemon gets its addresses first. */
+void dns_send_granted(struct resolver *s, struct task *t, struct conn *c, const struct sockaddr_in *client,
+                      const struct dns_query *q, const uint8_t *msg, size_t n);
+/* Asks the daemon for the next grant. False: the channel has no room now. */
+bool dns_held_ask(struct resolver *s);
+void dns_held_take_granted(struct resolver *s);
+void dns_held_drop_task(struct resolver *s, struct task *t);
+void dns_held_drop_conn(struct conn *c);
 
 /* ---- forward.c */
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* What the resolver's loop waits for, and answers to clients that asked over TCP. */
+/* What the resolver's loop waits for, and answers to clients. */
 #include <errno.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
@@ -48,6 +48,15 @@ void dns_conn_send(struct resolver *s, struct conn *c, const uint8_t *msg, size_
 	buf_put(&c->out, head, 2);
 	buf_put(&c->out, msg, n);
 	dns_conn_flush(s, c);
+}
+
+void dns_send(struct resolver *s, struct task *t, struct conn *c, const struct sockaddr_in *client, const uint8_t *msg,
+              size_t n)
+{
+	if (c && !c->closing)
+		dns_conn_send(s, c, msg, n);
+	if (!c && sendto(t->udp.fd, msg, n, MSG_DONTWAIT, (const struct sockaddr *)client, sizeof(*client)) < 0)
+		dns_count(s, DNS_N_DROPPED);
 }
 
 bool dns_request_send(const struct dns_request *r)

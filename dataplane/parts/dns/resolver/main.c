@@ -35,6 +35,8 @@ static void on_udp(struct resolver *s, struct task *t, int64_t now)
 		enum dns_verdict v = dns_handle(s, t, in[i], mi[i].msg_len, &q, 0, false, out[n_out], &len, now);
 		if (v == V_FORWARD)
 			dns_fwd_start(s, t, NULL, &from[i], in[i], &q, now);
+		if (v == V_HOLD)
+			dns_send_granted(s, t, NULL, &from[i], &q, out[n_out], len);
 		if (v != V_ANSWER)
 			continue;
 		iov_out[n_out] = (struct iovec){ out[n_out], len };
@@ -133,7 +135,7 @@ static bool tell_daemon(struct resolver *s)
 		if (!dns_request_send(&(struct dns_request){ .kind = DNS_REQUEST_WAKE,
 		                                             .service = s->wakes.data[s->wakes.len - 1] }))
 			return false;
-	return dns_fwd_ask(s);
+	return dns_fwd_ask(s) && dns_held_ask(s);
 }
 
 static void run(struct resolver *s)

@@ -52,6 +52,7 @@ static void bury(struct resolver *s, struct task *t)
 	map_del(&s->tasks, t->id.s);
 	dns_src_close(s, &t->udp);
 	dns_src_close(s, &t->tcp);
+	dns_held_drop_task(s, t);
 	t->dead = true;
 	t->n_zones = 0;
 	t->next = s->graves;
@@ -102,6 +103,7 @@ static void set_task(struct resolver *s, const struct dns_order_task *o, const i
 	}
 	t->own = o->servers;
 	t->service = o->service;
+	t->holds = o->holds;
 	t->n_networks = o->n_networks;
 	free(t->networks);
 	t->networks = xmemdup(o->networks, o->n_networks * sizeof(*o->networks));
@@ -139,6 +141,9 @@ static void take_order(struct resolver *s, int64_t now)
 		return;
 	case DNS_ORDER_SOCKETS:
 		dns_fwd_take_sockets(s, o.opened, fds, now);
+		return;
+	case DNS_ORDER_GRANTED:
+		dns_held_take_granted(s);
 		return;
 	}
 }

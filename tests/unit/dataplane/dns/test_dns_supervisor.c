@@ -95,6 +95,38 @@ static void forge_names(void)
 	v[3] = (struct dns_unknown){ { "task" }, "db", .at = INT64_MAX };
 }
 
+static void tell_grant(const char *task, const char *name, uint16_t n)
+{
+	struct dns_request r = { .kind = DNS_REQUEST_GRANT, .grant.n = n };
+	mesh_id_set(r.grant.task.s, task);
+	snprintf(r.grant.name, sizeof(r.grant.name), "%s", name);
+	tell(&r, dns_request_size(&r));
+}
+
+static void await_grant(const char *task)
+{
+	int fds[CHANNEL_FDS_MAX];
+	tell_grant(task, "api.test", 1);
+	while (next_order(fds).kind != DNS_ORDER_GRANTED)
+		;
+}
+
+static void play_grants(const char *part)
+{
+	if (streq(part, "addresses"))
+		tell_grant("task", "api.test", DNS_GRANT_MAX + 1);
+	if (streq(part, "blank"))
+		tell_grant("task", "api test", 1);
+	for (int i = 0; i < 2 && streq(part, "hasty"); i++)
+		tell_grant("task", "api.test", 1);
+	if (!streq(part, "grant"))
+		return;
+
+	await_grant("stranger");
+	tell_wake("asleep");
+	await_grant("task");
+}
+
 static void play(const char *part, const int *fds)
 {
 	struct dns_request r = { DNS_REQUEST_SOCKETS, 1, .asks = { { { "task" } } } };
@@ -111,6 +143,7 @@ static void play(const char *part, const int *fds)
 		ask("task", 0, false);
 	if (streq(part, "elsewhere"))
 		send_elsewhere();
+	play_grants(part);
 	if (streq(part, "names"))
 		forge_names();
 	if (streq(part, "wake")) {
@@ -206,10 +239,29 @@ static void expect_end(const char *part, const char *reason)
 static void test_malformed_messages_end_it(void **state)
 {
 	(void)state;
-	static const char *const parts[] = { "long", "endless", "kind", "short" };
+	static const char *const parts[] = { "long", "endless", "kind", "short", "addresses", "blank" };
 	for (size_t i = 0; i < ARRAY_SIZE(parts); i++)
 		expect_end(parts[i], "it sent a malformed message");
 	expect_end("echo", "it answered a question that the daemon has not asked");
+	expect_end("hasty", "it did not wait for the daemon's reply");
+}
+
+static bool on_grant(void *arg, const service_id *service, const struct dns_grant *answer)
+{
+	(void)answer;
+	on_wake(arg, service);
+	return true;
+}
+
+/* A task that the daemon does not know gets its reply without a granter. */
+static void test_a_grant_is_for_the_service_that_the_daemon_knows(void **state)
+{
+	(void)state;
+	begin("grant");
+	expect("asleep");
+	dns_server_set_granter(server, on_grant, NULL);
+	expect("grant");
+	end();
 }
 
 static void test_it_cannot_hoard_ports(void **state)
@@ -294,6 +346,7 @@ int main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_malformed_messages_end_it),
+		cmocka_unit_test(test_a_grant_is_for_the_service_that_the_daemon_knows),
 		cmocka_unit_test(test_it_cannot_hoard_ports),
 		cmocka_unit_test(test_it_wakes_only_what_sleeps),
 		cmocka_unit_test(test_it_cannot_keep_a_namespace),

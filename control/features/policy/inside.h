@@ -1,0 +1,10 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: lists what belongs to the cluster, which no rule for a host name opens. Pure. */
+#pragma once
+
+#include "control/manager/store/store.h"
+
+/* Appends the subnets of its overlay networks, and the addresses of its nodes and its own, as dp_service.inside has them. */
+void policy_inside(const struct store *s, struct str_list *out);
+/* May the event have changed that list? */
+bool policy_inside_changes(const struct store_event *ev);

@@ -1,0 +1,231 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""`dns:NAME` in mesh.allow.to. The client machine is the name server, and has all addresses of 100.64.0.0/10 and 2001:db8:9::/64.
+
+    n1 (the manager and the tasks) ──┐
+    n2 ──────────────────────────────┴── switch ── router ── client
+"""
+import contextlib
+import itertools
+import os
+import re
+import select
+import signal
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+import pytest
+from machines import Cluster, Machine, Network, Socket, Task
+from meshlab import BUILD, MESHD, PATIENCE, SLOW, wait_for
+from name_server import AAAA, NameServer, ask, question
+
+N1, N2, N2_OTHER, SERVER = "192.0.2.11", "192.0.2.12", "192.0.2.112", "203.0.113.9"
+PORT, OTHER_PORT, HELD_PORT = 9001, 9002, 9003
+LIMIT = 10000
+NUMBERS = itertools.count(1)
+
+
+def fresh(count: int = 1) -> list[str]:
+    """Addresses that no answer has had yet."""
+    return [f"100.{64 + k // 65536}.{k // 256 % 256}.{k % 256}" for k in itertools.islice(NUMBERS, count)]
+
+
+@dataclass
+class Site:
+    cluster: Cluster
+    n1: Machine
+    n2: Machine
+    dns: NameServer
+    listener: Socket
+
+    def service(self, name: str, rule: str = "", *flags: str) -> Task:
+        label = ["--label", f"mesh.allow.to={rule}"] if rule else []
+        return self.cluster.service(name, self.n1, "--network", "net", "--dns", SERVER, *label, *flags)
+
+    def allow(self, task: Task, rule: str) -> None:
+        self.n1.meshctl("service", "update", "-d", "--label-add", f"mesh.allow.to={rule}", task.name)
+
+    def resolve(self, task: Task, name: str, count: int = 1, tcp: bool = False) -> list[str]:
+        """Gives the name new addresses, and lets the task ask for them."""
+        addresses = self.dns.addresses[name] = fresh(count)
+        assert ask(task, name, tcp=tcp) == count
+        return addresses
+
+    def metric(self, name: str) -> int:
+        return sum(map(int, re.findall(rf"(?m)^{re.escape(name)} (\d+)$", self.n1.get("/metrics"))))
+
+    def refused(self) -> int:
+        return self.metric('mesh_dropped_packets_total{reason="allow_to"}')
+
+    def is_refused(self, task: Task, address: str, port: int = PORT) -> bool:
+        """One datagram either leaves or is counted, so nothing has to time out."""
+        before = self.refused()
+        with task.connected(address, port, udp=True) as s:
+            s.send(b"x")
+        return self.refused() > before
+
+    @contextlib.contextmanager
+    def connection(self, task: Task, address: str) -> Iterator[tuple[Socket, Socket]]:
+        with task.connected(address, HELD_PORT, seconds=10 * PATIENCE) as ours, self.listener.accept()[0] as theirs:
+            theirs.settimeout(10 * PATIENCE * SLOW)
+            yield ours, theirs
+
+
+def talk(pair: tuple[Socket, Socket]) -> None:
+    for sender, receiver in pair, reversed(pair):
+        sender.sendall(b"x")
+        assert receiver.recv(1) == b"x"
+
+
+@pytest.fixture(scope="module")
+def site() -> Iterator[Site]:
+    with Network() as network:
+        n1, n2, router, client = network.lan(six=True)
+        router.ip(f"route add 100.64.0.0/10 via {SERVER}", "route add 2001:db8:9::/64 via 2001:db8:2::9")
+        client.ip("route add local 100.64.0.0/10 dev lo", "route add local 2001:db8:9::/64 dev lo")
+        for port in PORT, OTHER_PORT:
+            client.serve(port)
+        n2.ip(f"addr add {N2_OTHER}/24 dev eth0")
+        n2.start(driver="nft", wait=False)
+        cluster = network.cluster({n1: N1, n2: N2})
+        cluster.overlay("net", "--ipv6")
+        with client.socket() as listener:
+            listener.bind(("", HELD_PORT))
+            listener.listen()
+            listener.settimeout(10 * PATIENCE * SLOW)
+            yield Site(cluster, n1, n2, NameServer(client, SERVER), listener)
+
+
+@pytest.fixture(scope="module")
+def pay(site: Site) -> Task:
+    return site.service("pay", f"dns:api.pay.test:{PORT},dns:*.s3.test", "--dns-search", "lan.test", "--dns-search", "pay.test")
+
+
+@pytest.fixture(scope="module")
+def free(site: Site) -> Task:
+    return site.service("free")
+
+
+def test_the_first_syn_to_each_new_address_passes(site: Site, pay: Task, free: Task) -> None:
+    before = site.refused()
+    for _ in range(100):
+        address, = site.resolve(pay, "api.pay.test")
+        assert pay.ask(address, PORT).host == "client"
+    assert site.refused() == before
+
+    assert site.is_refused(pay, address, OTHER_PORT)
+    assert site.is_refused(pay, *site.resolve(pay, "other.pay.test"))
+    assert site.is_refused(pay, *site.resolve(free, "api.pay.test"))
+
+
+def test_aliases_search_domains_ipv6_and_tcp(site: Site, pay: Task) -> None:
+    site.dns.aliases = {"api.pay.test": "pay.cdn.test", "pay.cdn.test": "edge.cdn.test"}
+    site.dns.addresses["edge.cdn.test"] = fresh()
+    pay.exec("nc", "-w", "1", "api", str(PORT), rc=None)
+    assert not site.is_refused(pay, *site.dns.addresses["edge.cdn.test"])
+    site.dns.aliases = {}
+
+    site.dns.addresses["six.s3.test"] = ["2001:db8:9::1"]
+    assert site.is_refused(pay, "2001:db8:9::1")
+    assert ask(pay, "SIX.s3.test", AAAA) == 1
+    assert pay.wait_answer("2001:db8:9::1", PORT).host == "client"
+
+    many = site.resolve(pay, "a.b.s3.test", 1000, tcp=True)
+    assert all(pay.ask(address, OTHER_PORT).host == "client" for address in many[::111])
+
+
+def test_a_cached_answer_waits_for_its_grant(site: Site, pay: Task, free: Task) -> None:
+    site.dns.ttl = 600
+    address, = site.resolve(free, "cached.s3.test")
+    site.dns.ttl = 0
+    assert site.is_refused(pay, address) and site.n1.daemon
+
+    with pay.connected("127.0.0.11", 53, udp=True, seconds=20) as s:
+        site.n1.daemon.send_signal(signal.SIGSTOP)
+        try:
+            os.waitid(os.P_PID, site.n1.daemon.pid, os.WSTOPPED)
+            s.send(question("cached.s3.test"))
+            assert ask(free, "cached.s3.test") == ask(free, "cached.s3.test") == 1
+            assert not select.select([s], [], [], 0)[0]
+        finally:
+            site.n1.daemon.send_signal(signal.SIGCONT)
+        s.recv(512)
+    assert not site.is_refused(pay, address)
+
+
+def test_an_answer_does_not_open_the_cluster(site: Site, pay: Task) -> None:
+    later, = site.resolve(pay, "later.s3.test")
+    before = site.metric("mesh_dns_addresses_inside_total")
+    inside = site.dns.addresses["inside.s3.test"] = [N1, N2, N2_OTHER]
+    assert ask(pay, "inside.s3.test") == len(inside)
+    assert all(site.is_refused(pay, address) for address in inside)
+    assert site.metric("mesh_dns_addresses_inside_total") == before + len(inside)
+
+    assert not site.is_refused(pay, later)
+    site.n2.ip(f"addr add {later}/32 dev eth0")
+    wait_for(lambda: site.is_refused(pay, later), 20, "the address of a node to close")
+
+
+def test_a_flood_of_addresses_ends_no_connection_and_costs_no_other_service(site: Site, pay: Task) -> None:
+    flood = site.service("flood", "dns:*.s3.test")
+    theirs, = site.resolve(pay, "api.pay.test")
+    connected, = site.resolve(flood, "kept.s3.test")
+    with site.connection(flood, connected) as pair:
+        batches = [site.resolve(flood, "big.s3.test", 2500, tcp=True) for _ in range(2 * LIMIT // 2500)]
+        talk(pair)
+    assert site.metric("mesh_dns_addresses_evicted_total") >= LIMIT and "more addresses than a node keeps" in site.n1.log()
+    assert not site.is_refused(flood, connected, HELD_PORT) and not site.is_refused(flood, batches[-1][-1])
+    assert not site.is_refused(pay, theirs)
+    site.n1.meshctl("service", "rm", "flood")
+
+
+def test_a_change_of_rules_applies_at_once_and_keeps_what_they_allow(site: Site) -> None:
+    app = site.service("app")
+    first, second, third = (site.resolve(app, name)[0] for name in ["a.shop.test", "b.shop.test", "c.other.test"])
+    with site.connection(app, first) as kept, site.connection(app, second) as removed, site.connection(app, third) as never:
+        site.allow(app, f"dns:a.shop.test:{HELD_PORT},dns:b.shop.test:{HELD_PORT}")
+        with pytest.raises(ConnectionError):
+            never[0].recv(1)
+        talk(kept)
+        talk(removed)
+
+        site.allow(app, "dns:*.shop.test")
+        wait_for(lambda: not site.is_refused(app, first), 20, "the wider rule")
+        talk(kept)
+        talk(removed)
+
+        site.allow(app, "dns:a.shop.test")
+        with pytest.raises(ConnectionError):
+            removed[0].recv(1)
+        assert site.is_refused(app, second)
+        talk(kept)
+
+        site.allow(app, "none")
+        with pytest.raises(ConnectionError):
+            kept[0].recv(1)
+        assert site.is_refused(app, first)
+
+
+def test_restarts_and_upgrades_forget_nothing(site: Site, pay: Task) -> None:
+    address, = site.resolve(pay, "old.s3.test")
+    with site.connection(pay, address) as pair:
+        for program in MESHD, os.path.join(BUILD, "next", "meshd"):
+            taken_over = site.n1.log().count("taken over from before")
+            site.n1.stop(signal.SIGKILL)
+            assert pay.ask(address, PORT).host == "client"
+            site.n1.program = program
+            site.n1.start()
+            wait_for(lambda: site.n1.log().count("taken over from before") > taken_over, 30, "the daemon to take over")
+            new, = site.resolve(pay, "new.s3.test")
+            assert not site.is_refused(pay, address) and not site.is_refused(pay, new)
+            talk(pair)
+        assert "maps of another layout taken over" in site.n1.log()
+
+        site.allow(pay, "dns:new.s3.test")
+        with pytest.raises(ConnectionError):
+            pair[0].recv(1)
+    assert site.is_refused(pay, address) and not site.is_refused(pay, new)
+
+
+def test_a_node_that_cannot_enforce_it_gets_no_task(site: Site) -> None:
+    site.cluster.create("misplaced", site.n2, "--network", "net", "--label", "mesh.allow.to=dns:api.pay.test")
+    wait_for(lambda: "not enforced on 1 node" in site.n1.meshctl("service", "ps", "--no-trunc", "misplaced").stdout, 20, "the reason")
