@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role:   takes a process's rights away before it reads foreign bytes: its user, its capabilities, its root directory
- *         and all system calls but a list. docs/operations/security.md has a row for each such process.
+ *         and all system calls but a list. docs/reference/processes.md has a row for each such process.
  * Thread: the process has only one when it calls confine. Threads and children that come later are confined too.
  * Errors: a step that this kernel does not offer is left out. Any other failure ends the process with CONFINE_FAILED.
  */

@@ -40,7 +40,7 @@ class Row:
 
 
 def table() -> dict[str, Row]:
-    text = Path(ROOT, "docs/operations/security.md").read_text().split("| process |")[1].split("\n\n")[0]
+    text = Path(ROOT, "docs/reference/processes.md").read_text().split("| process |")[1].split("\n\n")[0]
     rows = {}
     for line in text.splitlines()[2:]:
         names, users, caps, root, calls = [cell.strip() for cell in line.split("|")[1:6]]
