@@ -5,7 +5,6 @@
 #include "base/spec/routes/options.h"
 #include "control/model/labels/hosts.h"
 #include "control/model/objects/service.h"
-#include "dataplane/state/policy.h"
 
 #define SHOWN_MAX 6 /* elements of a list in a message */
 #define EVERYBODY "::/0"
@@ -36,11 +35,11 @@ static bool range_has(const char *wide, const char *narrow)
 }
 
 /* A host may have any address, so no narrower range has it. A pattern is compared like a name. */
-static bool has_host(char *wide, const char *host)
+static bool has_host(const char *wide, const char *host)
 {
 	if (!starts_with(wide, MD_HOST_PREFIX))
 		return range_has(wide, EVERYBODY);
-	return dp_name_rule_has(&(struct dp_name_rule){ wide + strlen(MD_HOST_PREFIX) }, host);
+	return md_host_matches(wide + strlen(MD_HOST_PREFIX), host);
 }
 
 static bool includes(const struct guard *g, const struct admitted *wide, const struct admitted *one)

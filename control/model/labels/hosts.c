@@ -6,6 +6,7 @@
 #include "base/core/mem.h"
 #include "base/net/ip_addr.h"
 #include "control/model/labels/labels.h"
+#include "dataplane/state/policy.h"
 
 #define SEPARATORS ", "
 
@@ -54,4 +55,10 @@ int md_host_parse(const char *text, char name[MD_HOST_SIZE], struct mesh_err *er
 		return mesh_fail(err, MESH_E_INVALID,
 		                 "a host name has letters, digits, '-' and '_' between dots, as in api.pay.example");
 	return 0;
+}
+
+bool md_host_matches(const char *rule, const char *name)
+{
+	CLEAN_FREE char *copy = xstrdup(rule);
+	return dp_name_rule_has(&(struct dp_name_rule){ .name = copy }, name);
 }

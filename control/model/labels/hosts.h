@@ -16,3 +16,5 @@ bool md_has_host_rules(const struct str_map *labels);
  * "*.". MESH_E_INVALID: err says what is wrong, and the caller adds the subject.
  */
 int md_host_parse(const char *text, char name[MD_HOST_SIZE], struct mesh_err *err) MESH_MUST_CHECK;
+/* Does the name or pattern of a rule include this name or pattern? Both are as md_host_parse writes them. */
+bool md_host_matches(const char *rule, const char *name);
