@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/core/mem.h"
+#include "control/features/policy/inside.h"
 #include "control/features/policy/rules.h"
 #include "control/manager/feature/feature.h"
 #include "control/model/network/address.h"
@@ -39,22 +40,6 @@ static bool is_at(const char *addr, const struct ip_addr *ip)
 	struct ip_addr a;
 	CLEAN_FREE char *v4 = addr ? md_addr4(addr) : NULL;
 	return v4 && !ip_addr_parse(v4, &a, NULL) && !memcmp(&a, ip, sizeof(a));
-}
-
-void policy_node_addresses(const struct store *s, struct ip_addrs *out)
-{
-	struct ip_addr ip;
-	STORE_EACH(s, STORE_NODE, struct md_node, n)
-		for (size_t i = 0; i < n->description.host_addrs.n; i++)
-			if (ip_addr_parse(n->description.host_addrs.v[i], &ip, NULL) == 0)
-				vec_push(out, ip);
-}
-
-bool policy_host_may_have(const struct ip_addrs *nodes, const struct ip_addr *addr)
-{
-	if (ip_addr_in_subnet(addr, "169.254.0.0/16") || ip_addr_in_subnet(addr, "fe80::/10"))
-		return false;
-	return !ip_addr_is_loopback(addr) && !ip_addrs_have(nodes, addr);
 }
 
 static bool find_vip(const struct store *s, const struct ip_addr *ip, struct policy_end *end)
@@ -533,9 +518,8 @@ static bool check_published(struct question *q, const struct md_service *svc, co
 
 static bool may_have_name(const struct store *s, const struct ip_addr *addr)
 {
-	CLEAN_VEC struct ip_addrs nodes = { 0 };
-	policy_node_addresses(s, &nodes);
-	return memcmp(addr, &anybody, sizeof(anybody)) != 0 && policy_host_may_have(&nodes, addr);
+	CLEAN_VEC struct dp_inside inside = policy_inside_ranges(s);
+	return memcmp(addr, &anybody, sizeof(anybody)) != 0 && !dp_inside_has(&inside, addr);
 }
 
 /* A manager does not know which addresses a name has, so it says when a refusal by mesh.allow.to would not hold. */

@@ -40,9 +40,6 @@ int policy_end_parse(const struct store *s, const char *word, struct policy_end 
                      struct mesh_err *err) MESH_MUST_CHECK;
 /* Returns the end for a valid host name or pattern, whose address is not known. */
 struct policy_end policy_end_of_host(const char *host);
-void policy_node_addresses(const struct store *s, struct ip_addrs *out);
-/* Can a rule with a host name open this address, which is on no network of the cluster? nodes: their addresses. */
-bool policy_host_may_have(const struct ip_addrs *nodes, const struct ip_addr *addr);
 /* port: of the called task; 0: a ping, which needs a rule for all ports. One end at least is a task. */
 void policy_check(const struct store *s, const struct policy_end *from, const struct policy_end *to, uint32_t port,
                   struct policy_verdicts *out);

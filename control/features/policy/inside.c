@@ -37,6 +37,13 @@ void policy_inside(const struct store *s, struct str_list *out)
 		add_address(out, a->addr);
 }
 
+struct dp_inside policy_inside_ranges(const struct store *s)
+{
+	CLEAN_STRS struct str_list cluster = { 0 };
+	policy_inside(s, &cluster);
+	return dp_inside_of(&cluster);
+}
+
 bool policy_inside_changes(const struct store_event *ev)
 {
 	if (ev->object != STORE_NODE)

@@ -3,8 +3,11 @@
 #pragma once
 
 #include "control/manager/store/store.h"
+#include "dataplane/state/inside.h"
 
 /* Appends the subnets of its overlay networks, and the addresses of its nodes and its own, as dp_service.inside has them. */
 void policy_inside(const struct store *s, struct str_list *out);
+/* Returns that list as the nodes read it. */
+struct dp_inside policy_inside_ranges(const struct store *s);
 /* May the event have changed that list? */
 bool policy_inside_changes(const struct store_event *ev);

@@ -5,20 +5,12 @@
 #include <sys/param.h>
 
 #include "dataplane/state/hset.h"
+#include "dataplane/state/inside.h"
 #include "dataplane/state/policy.h"
 
 #define SAVE_EVERY_S 60
 /* To choose, an eviction reads every grant's use from the kernel, so it makes room for many answers. */
 #define EVICT_DOWN_TO (GRANTS_MAX - GRANTS_MAX / 8)
-
-/* Loopback, link-local, multicast, and the ranges that hold "this machine". */
-static const char *const special[] = { "0.0.0.0/8", "127.0.0.0/8", "169.254.0.0/16", "224.0.0.0/3",
-	                               "::/32",     "fe80::/10",   "ff00::/8" };
-
-struct range {
-	struct ip_addr net;
-	unsigned bits; /* of 128 */
-};
 
 struct grant {
 	struct grant_key key;
@@ -36,20 +28,10 @@ struct grants {
 	const struct grant_maps *maps;
 	struct grant_counts *counts;
 	struct VEC(struct dp_name_rule) rules;
-	struct VEC(struct range) inside;
+	struct dp_inside inside;
 	struct hset answers, grants;
 	uint32_t all_in_use_s; /* In this second an eviction found nothing. */
 };
-
-/* A text that is no range is the leader's fault, and excludes nothing. */
-static void add_inside(struct grants *g, const char *text)
-{
-	struct range r;
-	if (ip_addr_parse(text, &r.net, &r.bits))
-		return;
-	r.bits += ip_addr_is_v4(&r.net) ? 96 : 0;
-	vec_push(&g->inside, r);
-}
 
 struct grants *grants_new(const struct dp_service *s, uint64_t grantee, const struct grant_maps *maps,
                           struct grant_counts *counts)
@@ -60,10 +42,7 @@ struct grants *grants_new(const struct dp_service *s, uint64_t grantee, const st
 
 	LIST_EACH(&s->names, const struct dp_name_rule, r)
 		vec_push(&g->rules, ((struct dp_name_rule){ xstrdup(r->name), r->port }));
-	for (size_t i = 0; i < ARRAY_SIZE(special); i++)
-		add_inside(g, special[i]);
-	for (size_t i = 0; i < s->inside.n; i++)
-		add_inside(g, s->inside.v[i]);
+	g->inside = dp_inside_of(&s->inside);
 	return g;
 }
 
@@ -158,14 +137,6 @@ static bool make_room(struct grants *g, uint32_t now_s)
 
 /* ---- answers ---- */
 
-static bool is_inside(const struct grants *g, const struct ip_addr *addr)
-{
-	VEC_EACH(&g->inside, const struct range, r)
-		if (ip_addr_is_v4(&r->net) == ip_addr_is_v4(addr) && ip_addr_same_prefix(&r->net, addr, r->bits))
-			return true;
-	return false;
-}
-
 /* NULL: the kernel has no memory. */
 static struct grant *ensure_grant(struct grants *g, const struct grant_key *key)
 {
@@ -181,7 +152,7 @@ static struct grant *ensure_grant(struct grants *g, const struct grant_key *key)
 
 static struct answer *add_answer(struct grants *g, const struct answer_key *key, uint32_t port, uint32_t now_s)
 {
-	if (is_inside(g, &key->addr)) {
+	if (dp_inside_has(&g->inside, &key->addr)) {
 		g->counts->inside++;
 		return NULL;
 	}

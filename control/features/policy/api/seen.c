@@ -2,7 +2,8 @@
 /* /_mesh/policy/seen: which services are connected with which, from the sockets of all tasks. */
 #include "base/core/mem.h"
 #include "control/features/policy/api/handlers.h"
-#include "control/features/policy/check.h"
+#include "control/features/policy/inside.h"
+#include "control/model/labels/hosts.h"
 #include "control/model/objects/levels.h"
 #include "control/model/objects/network.h"
 #include "control/model/objects/service.h"
@@ -12,7 +13,7 @@
 struct owners {
 	const struct store *s;
 	struct map by_addr; /* -> struct md_service, borrowed, or standalone */
-	struct ip_addrs nodes;
+	struct dp_inside inside;
 };
 static const struct md_service standalone; /* stands for a container that no rule can name */
 
@@ -87,7 +88,7 @@ static const char *host_of(const struct owners *o, const json_t *call, char name
 	struct ip_addr ip;
 	if (store_level(o->s) < MD_NAMES_LEVEL || md_host_parse(md_json_text(call, "Host"), name, NULL) || *name == '*')
 		return "";
-	if (ip_addr_parse(md_json_text(call, "To"), &ip, NULL) || !policy_host_may_have(&o->nodes, &ip))
+	if (ip_addr_parse(md_json_text(call, "To"), &ip, NULL) || dp_inside_has(&o->inside, &ip))
 		return "";
 	return name;
 }
@@ -125,7 +126,7 @@ static void write_calls(struct jw *w, const struct store *s, const struct map *r
 	bool counted = extra == EXTRA_SOCKETS;
 
 	find_owners(&o);
-	policy_node_addresses(s, &o.nodes);
+	o.inside = policy_inside_ranges(s);
 	jw_open(w, '{');
 	jw_kopen(w, "Errors", '[');
 	STORE_EACH(s, STORE_NODE, struct md_node, n) {
@@ -163,7 +164,7 @@ static void write_calls(struct jw *w, const struct store *s, const struct map *r
 	}
 	jw_close(w, '}');
 	map_fini(&o.by_addr);
-	vec_fini(&o.nodes);
+	vec_fini(&o.inside);
 }
 
 static void write_seen(struct jw *w, const struct store *s, const struct map *records, const struct map *errors)
