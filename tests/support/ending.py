@@ -64,11 +64,18 @@ def follow_make() -> None:
 
 
 def on_sigterm(build: str) -> None:
-    def handle(*_: object) -> None:
-        signal.signal(signal.SIGTERM, signal.SIG_IGN)
+    """Python calls a handler only in the main thread, and not if the signal comes just before that waits for a lock. So a thread reads the signals."""
+    def watch() -> None:
+        while os.read(signals, 1)[0] != signal.SIGTERM:
+            pass
+        ctypes.CDLL(None).signal(signal.SIGTERM, ctypes.c_void_p(signal.SIG_IGN))
         os.execve(sys.executable, [sys.executable, "-B", __file__], {**os.environ, "MESH_BUILD": os.path.abspath(build)})
 
-    signal.signal(signal.SIGTERM, handle)
+    signals, wakeup = os.pipe()
+    os.set_blocking(wakeup, False)
+    signal.set_wakeup_fd(wakeup)
+    signal.signal(signal.SIGTERM, lambda *_: None)
+    threading.Thread(target=watch, daemon=True).start()
     if "MAKELEVEL" in os.environ:
         follow_make()
 
