@@ -34,6 +34,12 @@ static inline struct ip_addr egress_alias(bool six, size_t high, size_t low)
 	return ip;
 }
 
+/* The next hop of all routes of egress into the tunnel. It is never on a wire. */
+static inline struct ip_addr egress_gateway(bool six)
+{
+	return egress_alias(six, 255, 254);
+}
+
 /* The holder returns each datagram that another node's task sends to this address and port, for "meshctl doctor". */
 #define EGRESS_ECHO_PORT 10
 static inline struct ip_addr egress_echo(bool six)

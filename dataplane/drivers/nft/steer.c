@@ -11,6 +11,7 @@
 #include "dataplane/netlink/reserve.h"
 #include "dataplane/nftables/compare.h"
 #include "dataplane/nftables/compile.h"
+#include "dataplane/state/egress.h"
 #include "dataplane/wire/wire.h"
 
 struct steer {
@@ -130,19 +131,27 @@ static int set_route(struct steer *l, const struct rules_route *r, const struct 
 	return rc ? rc : kern_route_tunnel_set(l->k, &k, r->vni, self, &r->node);
 }
 
+static void del_neighbour(struct steer *l, const struct ip_addr *ip, int ifindex)
+{
+	int rc = kern_neigh_del(l->k, &(struct kern_neigh){ .ifindex = ifindex, .ip = *ip });
+	if (rc)
+		log_debug("neighbour not removed error=%s", mesh_code_text(rc));
+}
+
 static void del_route(struct steer *l, const struct rules_route *r, int ifindex)
 {
 	struct kern_route k = route_of(r, ifindex);
-	struct kern_neigh n = { .ifindex = ifindex, .ip = r->dst };
-	memcpy(n.mac, r->mac, 6);
 	int rc = kern_route_del(l->k, &k);
-	if (!rc && r->vni)
-		rc = kern_neigh_del(l->k, &n);
 	if (rc)
 		log_debug("route not removed error=%s", mesh_code_text(rc));
+	else if (r->vni)
+		del_neighbour(l, &r->dst, ifindex);
 }
 
-/* Sets routes that are new or changed. After a failure the others are set all the same. */
+/*
+ * Sets routes that are new or changed. After a failure the others are set all the same. Each is noted in l->now at once,
+ * so that a later commit removes it even if this one fails.
+ */
 static int set_routes(struct steer *l, const struct rules_in *in, struct rules *want, int ifindex, struct mesh_err *err)
 {
 	const struct ip_addr *self = !ip_addr_is_none(&in->underlay6) ? &in->underlay6
@@ -150,10 +159,18 @@ static int set_routes(struct steer *l, const struct rules_in *in, struct rules *
 	                                                              : &in->self;
 	int first = 0;
 	MAP_FOREACH(&want->routes, e) {
-		const struct rules_route *was = l->stands ? map_get(&l->now.routes, e->key) : NULL;
-		int rc = was && rules_route_equal(was, e->value) ? 0 : set_route(l, e->value, self, ifindex);
+		const struct rules_route *r = e->value;
+		struct rules_route *was = MAP_ENSURE(&l->now.routes, e->key, struct rules_route);
+		if (l->stands && rules_route_equal(was, r))
+			continue;
+
+		int rc = set_route(l, r, self, ifindex);
 		if (rc && !first)
 			first = mesh_fail(err, rc, "route to %s", e->key);
+		/* The address of a task that is gone keeps a route, but no tunnel. */
+		if (was->vni && !r->vni)
+			del_neighbour(l, &r->dst, ifindex);
+		*was = *r;
 	}
 	return first;
 }
@@ -431,27 +448,49 @@ int steer_redirect(struct steer *l, const struct ip_addr *address, const struct 
 
 /* ---- removal ------------------------------------------------------------------------------------- */
 
+static const struct rules_route *wanted_route(const struct steer *l, const struct ip_addr *dst, unsigned prefix)
+{
+	char key[64], ip[IP_ADDR_TEXT_MAX];
+	snprintf(key, sizeof(key), "%s/%u", ip_addr_format(dst, ip), prefix);
+	return map_get(&l->now.routes, key);
+}
+
 static void sweep_routes(struct steer *l, int ifindex)
 {
-	struct kern_routes all = { 0 };
-	int rc = kern_routes(l->k, &all);
-	for (size_t i = 0; i < all.len && !rc; i++) {
-		const struct kern_route *r = &all.data[i];
-		char key[64], ip[IP_ADDR_TEXT_MAX];
-		snprintf(key, sizeof(key), "%s/%u", ip_addr_format(&r->dst, ip), r->prefix);
-		if (r->ifindex != ifindex || r->protocol != WIRE_PROTOCOL || ip_addr_is_v4(&r->dst) == l->six ||
-		    map_has(&l->now.routes, key))
-			continue;
-		struct rules_route gone = { .dst = r->dst, .prefix = r->prefix, .vni = r->has_via };
-		dp_mac_of(&r->dst, gone.mac);
-		del_route(l, &gone, ifindex);
+	CLEAN_VEC struct kern_routes all = { 0 };
+	if (kern_routes(l->k, &all))
+		return;
+
+	VEC_EACH(&all, const struct kern_route, r) {
+		bool ours = r->ifindex == ifindex && r->protocol == WIRE_PROTOCOL && ip_addr_is_v4(&r->dst) != l->six;
+		if (ours && !wanted_route(l, &r->dst, r->prefix))
+			del_route(l, &(struct rules_route){ .dst = r->dst, .prefix = r->prefix, .vni = r->has_via },
+			          ifindex);
 	}
-	vec_fini(&all);
+}
+
+/* Only the gateway of parts/egress is a permanent neighbour of the tunnel device that is not ours. */
+static void sweep_neighbours(struct steer *l, int ifindex)
+{
+	const struct ip_addr gateway = egress_gateway(l->six);
+	CLEAN_VEC struct kern_neighs all = { 0 };
+	if (kern_neighs(l->k, &all))
+		return;
+
+	VEC_EACH(&all, const struct kern_neigh, n) {
+		if (n->ifindex != ifindex || ip_addr_is_v4(&n->ip) == l->six ||
+		    !memcmp(&n->ip, &gateway, sizeof(gateway)))
+			continue;
+		const struct rules_route *r = wanted_route(l, &n->ip, l->six ? 128 : 32);
+		if (!r || !r->vni)
+			del_neighbour(l, &n->ip, ifindex);
+	}
 }
 
 void steer_sweep(struct steer *l, int vxlan_ifindex)
 {
 	sweep_routes(l, vxlan_ifindex);
+	sweep_neighbours(l, vxlan_ifindex);
 }
 
 static void remove_one(struct steer *l, int vxlan_ifindex)
@@ -467,7 +506,7 @@ static void remove_one(struct steer *l, int vxlan_ifindex)
 	buf_fini(&text);
 	if (l->six && marked_del(RULES_MARK_BACK))
 		log_debug("the rule for answers to IPv6 clients stays, or the kernel has no IPv6");
-	sweep_routes(l, vxlan_ifindex);
+	steer_sweep(l, vxlan_ifindex);
 }
 
 static void remove_tables(struct kern *k, const char *mark, bool six, int vxlan_ifindex)

@@ -40,7 +40,7 @@ int steer_redirect(struct steer *l, const struct ip_addr *address, const struct 
 /* Lists connections that this machine translated (dataplane/netlink/conntrack.h). */
 int steer_translated(struct steer *l, struct ct_flows *out) MESH_MUST_CHECK;
 
-/* Routes of an earlier run that nothing wants any more. */
+/* Removes the routes and neighbours of an earlier run that nothing wants any more. */
 void steer_sweep(struct steer *l, int vxlan_ifindex);
 /* Removes the tables and routes of both protocols, or of IPv6. It is no error if there are none. */
 void steer_remove(struct kern *k, const char *mark, int vxlan_ifindex);

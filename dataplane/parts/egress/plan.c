@@ -35,11 +35,6 @@ static uint32_t mark_of(const struct ip_addr *address)
 	return MARK | (hash32(address, sizeof(*address)) & ~DP_FORWARD_MASK);
 }
 
-struct ip_addr egress_gateway(bool six)
-{
-	return egress_alias(six, 255, 254);
-}
-
 /* NULL: this node cannot send from the source's address. */
 static const struct egress_address *address_of(const struct egress_view *v, const struct egress_source *s)
 {

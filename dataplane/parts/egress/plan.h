@@ -41,8 +41,6 @@ void egress_view_fini(struct egress_view *v);
 
 /* The longest run of these ports of which none is published. An answer to such a port would count as a new client. */
 struct egress_ports egress_free_ports(struct egress_ports all, const struct port_set *published);
-/* The next hop of all routes into the tunnel. It is never on a wire. */
-struct ip_addr egress_gateway(bool six);
 /* Appends the table "<mark>_out" of one protocol; nothing if it is not needed. */
 void egress_text(const struct egress_view *v, bool six, struct buf *out);
 void egress_routes(const struct egress_view *v, struct policy_routes *out);
