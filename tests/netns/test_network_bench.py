@@ -6,6 +6,7 @@
     n3 (nft) ───────────────┘
 """
 import contextlib
+import glob
 import json
 import re
 import signal
@@ -81,7 +82,8 @@ def traces(node: Machine) -> list[str]:
     return [*helpers(node), *re.findall(r".*198\.19\.255\..*", rules), *re.findall("mesh-bench", stats),
             *(line for line in node.run("ip", "-o", "link", "show", "type", "veth").stdout.splitlines() if " eth0@" not in line),
             *node.run("ss", "-Htan", f"( sport = {PORT} or dport = {PORT} )").stdout.splitlines(),
-            *map(str, Path("/sys/fs/cgroup").glob(f"**/{node.network.name}-{node.name}/mesh-bench"))]
+            # Path.glob would raise an error when another test removes a cgroup meanwhile.
+            *glob.glob(f"/sys/fs/cgroup/**/{node.network.name}-{node.name}/mesh-bench", recursive=True)]
 
 
 def wait_clean(*nodes: Machine) -> None:
