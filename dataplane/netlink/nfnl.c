@@ -144,16 +144,25 @@ struct nlmsghdr *genl_request(struct nfnl *l, void *buf, uint8_t cmd, int flags)
 	return h;
 }
 
+int nfnl_ask(struct nfnl *l, const struct nlmsghdr *h)
+{
+	return mnl_socket_sendto(l->nl, h, h->nlmsg_len) < 0 ? -errno : 0;
+}
+
+int nfnl_receive(struct nfnl *l, struct nfnl_answer *a)
+{
+	ssize_t n = mnl_socket_recvfrom(l->nl, l->buf, ANSWER_MAX);
+	if (n < 0)
+		return errno == EINTR ? 1 : -errno;
+	return n ? nfnl_decode(l->buf, (size_t)n, a) : MESH_E_CLOSED;
+}
+
 int nfnl_talk(struct nfnl *l, const struct nlmsghdr *h, nfnl_fn fn, void *arg)
 {
 	struct nfnl_answer a = { .subsystem = h->nlmsg_type >> 8, .seq = l->seq, .fn = fn, .arg = arg };
-	int rc = mnl_socket_sendto(l->nl, h, h->nlmsg_len) < 0 ? -errno : 1;
-	while (rc == 1) {
-		ssize_t n = mnl_socket_recvfrom(l->nl, l->buf, ANSWER_MAX);
-		if (n < 0 && errno == EINTR)
-			continue;
-		rc = n > 0 ? nfnl_decode(l->buf, (size_t)n, &a) : n ? -errno : MESH_E_CLOSED;
-	}
+	int rc = nfnl_ask(l, h) ?: 1;
+	while (rc == 1)
+		rc = nfnl_receive(l, &a);
 	return !rc && a.torn ? -EINTR : rc;
 }
 
@@ -165,11 +174,9 @@ int nfnl_sample(const struct nlmsghdr *h, nfnl_fn fn, void *arg)
 	int rc = nfnl_open(&l, NULL);
 	if (rc)
 		return rc;
-	rc = mnl_socket_sendto(l->nl, h, h->nlmsg_len) < 0 ? -errno : 1;
-	for (int i = 0; i < SAMPLE_DATAGRAMS && rc == 1; i++) {
-		ssize_t n = mnl_socket_recvfrom(l->nl, l->buf, ANSWER_MAX);
-		rc = n < 0 ? -errno : nfnl_decode(l->buf, (size_t)n, &a);
-	}
+	rc = nfnl_ask(l, h) ?: 1;
+	for (int i = 0; i < SAMPLE_DATAGRAMS && rc == 1; i++)
+		rc = nfnl_receive(l, &a);
 	nfnl_close(l);
 	return rc < 0 ? rc : 0;
 }

@@ -62,6 +62,9 @@ struct nfnl_answer {
 };
 /* One datagram of it, foreign bytes. 1: more is to come, 0: that was the end, else an error. Pure. */
 int nfnl_decode(const void *p, size_t n, struct nfnl_answer *a) MESH_MUST_CHECK;
+/* These are the two halves of nfnl_talk. nfnl_receive reads one datagram, and returns what nfnl_decode does. */
+int nfnl_ask(struct nfnl *l, const struct nlmsghdr *h) MESH_MUST_CHECK;
+int nfnl_receive(struct nfnl *l, struct nfnl_answer *a) MESH_MUST_CHECK;
 
 /* Is there a whole message among left bytes? (libmnl's own test takes a length beyond 2 GiB for a negative one.) */
 static inline bool nfnl_ok(const struct nlmsghdr *h, int left)

@@ -91,11 +91,13 @@ static void take_elem(const char *set, const struct nlattr *e, struct nft_found 
 	free(map_put(&out->elems, name, count_of(nfnl_in(expr, NFTA_EXPR_DATA))));
 }
 
-static void take_mark(const struct nlattr *e, struct nft_marks *out)
+static void take_entry(const struct nlattr *e, struct nft_entries *out)
 {
-	uint32_t mark;
-	if (nfnl_value(nfnl_in(nfnl_in(e, NFTA_SET_ELEM_DATA), NFTA_DATA_VALUE), &mark, sizeof(mark)))
-		vec_push(out, mark);
+	const struct nlattr *key = nfnl_in(nfnl_in(e, NFTA_SET_ELEM_KEY), NFTA_DATA_VALUE);
+	const struct nlattr *data = nfnl_in(nfnl_in(e, NFTA_SET_ELEM_DATA), NFTA_DATA_VALUE);
+	struct nft_entry entry;
+	if (nfnl_value(key, entry.key, sizeof(entry.key)) && nfnl_value(data, &entry.mark, sizeof(entry.mark)))
+		vec_push(out, entry);
 }
 
 static void take_elems(const void *p, size_t n, const struct nft_reading *r)
@@ -109,8 +111,8 @@ static void take_elems(const void *p, size_t n, const struct nft_reading *r)
 	     left -= (int)MNL_ALIGN(a->nla_len), a = mnl_attr_next(a))
 		if (r->listed)
 			listed_take(r->listed, a);
-		else if (r->marks)
-			take_mark(a, r->marks);
+		else if (r->entries)
+			take_entry(a, r->entries);
 		else
 			take_elem(set, a, r->out);
 }
@@ -242,13 +244,13 @@ int nft_count_elems(struct nfnl *l, bool six, const char *table, const char *set
 	return rc;
 }
 
-int nft_sample_marks(struct nfnl *l, bool six, const char *table, const char *map, struct nft_marks *out)
+int nft_sample_entries(struct nfnl *l, bool six, const char *table, const char *map, struct nft_entries *out)
 {
 	char buf[NFNL_REQUEST_MAX] __attribute__((aligned(NLMSG_ALIGNTO)));
 	struct nft_found other = { 0 };
 	struct nlmsghdr *h = request_in(l, buf, NFT_MSG_GETSETELEM, NLM_F_DUMP, six, table);
 	mnl_attr_put_strz(h, NFTA_SET_ELEM_LIST_SET, map);
-	int rc = nfnl_sample(h, nft_found_take, &(struct nft_reading){ table, &other, .marks = out });
+	int rc = nfnl_sample(h, nft_found_take, &(struct nft_reading){ table, &other, .entries = out });
 	nft_found_fini(&other);
 	return rc;
 }

@@ -41,16 +41,21 @@ int nft_read_counter(struct nfnl *l, bool six, const char *table, const char *na
                      struct nft_found *out) MESH_MUST_CHECK;
 /* -EOPNOTSUPP: the kernel does not tell, as before Linux 6.16. */
 int nft_count_elems(struct nfnl *l, bool six, const char *table, const char *set, uint32_t *out) MESH_MUST_CHECK;
-/* Appends the data of a random sample of a map's elements. */
-struct nft_marks VEC(uint32_t);
-int nft_sample_marks(struct nfnl *l, bool six, const char *table, const char *map,
-                     struct nft_marks *out) MESH_MUST_CHECK;
+/* An element of a map of flows. */
+struct nft_entry {
+	uint8_t key[16];
+	uint32_t mark;
+};
+struct nft_entries VEC(struct nft_entry);
+/* Appends a random sample of a map's elements. */
+int nft_sample_entries(struct nfnl *l, bool six, const char *table, const char *map,
+                       struct nft_entries *out) MESH_MUST_CHECK;
 
 /* The nfnl_fn of these dumps. */
 struct nft_reading {
 	const char *table;
 	struct nft_found *out;
-	struct listed *listed;   /* if not NULL, it gets the elements */
-	struct nft_marks *marks; /* if not NULL, it gets their data */
+	struct listed *listed;       /* if not NULL, it gets the elements */
+	struct nft_entries *entries; /* if not NULL, it gets those of a map of flows */
 };
 void nft_found_take(void *arg, int type, const void *p, size_t n);

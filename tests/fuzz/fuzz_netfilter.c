@@ -73,8 +73,8 @@ static void found(const uint8_t *p, size_t n)
 	MAP_FOREACH(&f.elems, e)
 		if (!strchr(e->key, '\n') || !e->value)
 			abort();
-	CLEAN_VEC struct nft_marks marks = { 0 };
-	r.marks = &marks;
+	CLEAN_VEC struct nft_entries entries = { 0 };
+	r.entries = &entries;
 	(void)!nfnl_decode(p, n, &a);
 	nft_found_fini(&f);
 	char name[] = "mesh_lb";

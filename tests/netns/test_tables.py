@@ -114,6 +114,43 @@ def test_full_maps_of_the_nft_driver_keep_a_reserve(network: Network) -> None:
         wait_for(lambda: 'mesh_table_nearly_full{table="passed_flows"' not in n1.get("/metrics"), 30, "the warning to end")
 
 
+def stored_ports(node: Machine, family: str) -> list[int]:
+    """Returns the published port of each entry of the nft driver's map of connections."""
+    listed = node.run("nft", "list", "map", family, "mesh_lb", "flows").stdout
+    return [int(port, 0) for port in re.findall(r"\. (\w+) timeout", listed)]
+
+
+@pytest.mark.parametrize("family, address, change", [("ip", NODE, ["rm", "web"]), ("ip6", NODE6, ["update", "-d", "--publish-rm", "8000", "web"])],
+                         ids=["removed", "unpublished"])
+def test_the_nft_driver_frees_the_entries_of_what_is_gone(network: Network, family: str, address: str, change: list[str]) -> None:
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    n1, n2, _, client = network.lan(six=True)
+    cluster = network.cluster({n1: NODE, n2: NODE2}, "nft", ["--flows", "1024"])
+    cluster.create("web", n2, "-p", f"{PORT}:8000", "-p", "8082:8002", "--ulimit", "nofile=8192")
+    cluster.create("other", n2, "-p", f"{OTHER_PORT}:8000")
+    for port in PORT, OTHER_PORT:
+        client.wait_answer(address, port)
+
+    with contextlib.ExitStack() as sockets:
+        kept = [sockets.enter_context(client.connected(address, OTHER_PORT)) for _ in range(20)]
+        assert all(map(answers, kept))
+        assert all(answers(sockets.enter_context(client.connected(address, PORT))) for _ in range(1000))
+        # The clients vanish, so no packet ends their entries.
+        client.nft(f"table inet t {{ chain out {{ type filter hook output priority 0; tcp dport {PORT} drop; }}; }}")
+        assert stored_ports(n1, family).count(PORT) == 1000
+        n1.meshctl("service", *change)
+
+        def freed() -> bool:
+            # Older kernels show a full map only by a refusal.
+            if not counts_elements():
+                kept.append(sockets.enter_context(client.connected(address, OTHER_PORT)))
+                assert answers(kept[-1])
+            return PORT not in stored_ports(n1, family)
+
+        wait_for(freed, 30, "the entries to go")
+        assert stored_ports(n1, family).count(OTHER_PORT) >= 20 and all(map(answers, kept))
+
+
 def track_connections(node: Machine, address: str, count: int) -> None:
     """Enters established connections to this address into conntrack."""
     def attribute(kind: int, data: bytes) -> bytes:

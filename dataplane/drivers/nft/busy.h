@@ -3,9 +3,9 @@
 #pragma once
 
 #include "dataplane/netlink/conntrack.h"
-#include "dataplane/nftables/read.h"
 #include "dataplane/node/room.h"
 
+struct nft_marks VEC(uint32_t);
 struct busy {
 	struct ip_addrs tasks;  /* of the services that have more than their reserve */
 	struct ip_addr busiest; /* a task of the one that has the most; none: more entries belong to no task */

@@ -246,8 +246,16 @@ static int commit(struct node *node, struct mesh_err *err)
 
 static void poll_kernel(struct node *node)
 {
+	struct nft_driver *s = state_of(node);
+	struct room_tables tables = { .six = s->steer6 };
+
+	/* Before the sweep, the rules may lack tasks of an earlier run. */
+	if (node->swept) {
+		tables.in_force[0] = steer_in_force(s->steer);
+		tables.in_force[1] = s->steer6 ? steer_in_force(s->steer6) : NULL;
+	}
 	loosen_filter(node);
-	node->dirty |= room_check(&state_of(node)->room, node, state_of(node)->steer6, clock_mono_ns());
+	node->dirty |= room_check(&s->room, node, &tables, clock_mono_ns());
 }
 
 static bool stands(struct node *node)

@@ -12,9 +12,10 @@
 
 static const struct {
 	const char *name, *counter, *shown;
+	bool lasting; /* its entries stay for hours */
 } maps[ROOM_MAPS] = {
 	{ "syns", RULES_EVENT "full_syns", "passed_syns" },
-	{ "flows", RULES_EVENT "full_flows", "passed_flows" },
+	{ "flows", RULES_EVENT "full_flows", "passed_flows", .lasting = true },
 	{ "datagrams", RULES_EVENT "full_datagrams", "datagrams" },
 };
 
@@ -30,6 +31,8 @@ void room_fini(struct room *r)
 		busy_clear(&r->maps[i].busy);
 	busy_clear(&r->conntrack);
 	vec_fini(&r->busy);
+	for (size_t i = 0; i < ARRAY_SIZE(r->orphans); i++)
+		orphans_fini(&r->orphans[i]);
 }
 
 /* Has the counter grown since the last look? */
@@ -45,7 +48,7 @@ static bool has_refused(struct node *node, bool six, const char *table, const ch
 	return *last > before;
 }
 
-static void check_map(struct room *r, size_t i, struct node *node, bool six, int64_t now)
+static void check_map(struct room *r, size_t i, struct node *node, const struct room_tables *tables, int64_t now)
 {
 	CLEAN_FREE char *table = xasprintf("%s_lb", node->mark);
 	CLEAN_VEC struct nft_marks sample = { 0 };
@@ -53,7 +56,7 @@ static void check_map(struct room *r, size_t i, struct node *node, bool six, int
 	struct room_map *m = &r->maps[i];
 
 	m->used = 0;
-	for (int family = 0; family < (six ? 2 : 1); family++) {
+	for (int family = 0; family < (tables->six ? 2 : 1); family++) {
 		uint32_t count = 0, size = node_flows_max(node);
 		bool counted = !nft_count_elems(node->nfnl, family, table, maps[i].name, &count);
 		bool refused =
@@ -62,9 +65,15 @@ static void check_map(struct room *r, size_t i, struct node *node, bool six, int
 		m->used = MAX(m->used, counted ? count : size);
 		if (!refused && !dp_is_nearly_full(&(struct dp_fill){ .used = count, .max = size }))
 			continue;
-		int rc = nft_sample_marks(node->nfnl, family, table, maps[i].name, &sample);
+
+		CLEAN_VEC struct nft_entries entries = { 0 };
+		int rc = nft_sample_entries(node->nfnl, family, table, maps[i].name, &entries);
 		if (rc)
 			log_debug("cannot read a full map map=%s error=%s", maps[i].name, mesh_code_text(rc));
+		VEC_EACH(&entries, const struct nft_entry, e)
+			vec_push(&sample, e->mark);
+		if (maps[i].lasting && tables->in_force[family])
+			orphans_consider(&r->orphans[family], tables->in_force[family], &entries);
 	}
 
 	if (!sample.len && now < m->full_until)
@@ -100,22 +109,34 @@ static void check_conntrack(struct room *r, struct node *node)
 		r->conntrack.tasks.len = 0;
 }
 
+static void delete_orphans(struct room *r, struct node *node, const struct room_tables *tables)
+{
+	CLEAN_FREE char *table = xasprintf("%s_lb", node->mark);
+
+	for (size_t i = 0; i < ARRAY_SIZE(r->orphans); i++)
+		if (tables->in_force[i])
+			orphans_delete(&r->orphans[i], tables->in_force[i], node->nfnl, table);
+		else
+			orphans_fini(&r->orphans[i]);
+}
+
 static uint64_t hash_of(const struct ip_addrs *ips)
 {
 	return ips->len ? hash64(ips->data, ips->len * sizeof(*ips->data)) : 0;
 }
 
-bool room_check(struct room *r, struct node *node, bool six, int64_t now)
+bool room_check(struct room *r, struct node *node, const struct room_tables *tables, int64_t now)
 {
 	uint64_t busy = hash_of(&r->busy), refused = hash_of(&r->conntrack.tasks);
 
 	r->busy.len = 0;
 	for (size_t i = 0; i < ROOM_MAPS; i++) {
-		check_map(r, i, node, six, now);
+		check_map(r, i, node, tables, now);
 		VEC_EACH(&r->maps[i].busy.tasks, const struct ip_addr, ip)
 			vec_push(&r->busy, *ip);
 	}
 	r->has_counted = true;
+	delete_orphans(r, node, tables);
 	check_conntrack(r, node);
 	return busy != hash_of(&r->busy) || refused != hash_of(&r->conntrack.tasks);
 }

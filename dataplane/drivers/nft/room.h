@@ -7,6 +7,7 @@
 #pragma once
 
 #include "dataplane/drivers/nft/busy.h"
+#include "dataplane/drivers/nft/orphans.h"
 
 #define ROOM_MAPS 3
 
@@ -20,12 +21,17 @@ struct room_map {
 struct room {
 	struct room_map maps[ROOM_MAPS];
 	struct busy conntrack;
-	struct ip_addrs busy; /* of all maps */
+	struct ip_addrs busy;      /* of all maps */
+	struct orphans orphans[2]; /* of table ip and of table ip6 */
 	bool has_counted;
 };
 void room_fini(struct room *r);
 
-/* Call it once a second. six: there is a table ip6. Returns whether r->busy or r->conntrack.tasks has changed. */
-bool room_check(struct room *r, struct node *node, bool six, int64_t now);
+struct room_tables {
+	bool six;                        /* there is a table ip6 */
+	const struct rules *in_force[2]; /* of table ip and of table ip6; NULL: they may lack tasks */
+};
+/* Call it once a second. Returns whether r->busy or r->conntrack.tasks has changed. */
+bool room_check(struct room *r, struct node *node, const struct room_tables *tables, int64_t now);
 /* Appends conntrack, and the maps that have been nearly full of late. */
 void room_fills(const struct room *r, const struct node *node, struct dp_fills *out);

@@ -514,6 +514,24 @@ bool rules_is_vip(const struct rules *r, const struct ip_addr *ip)
 	return map_has(&r->elems, key);
 }
 
+/* The key has no protocol. Each of its four parts takes four bytes, and the last is the published port. */
+bool rules_is_orphan(const struct rules *r, const struct nft_entry *e)
+{
+	static const uint8_t protocols[] = { IPPROTO_TCP, IPPROTO_UDP, IPPROTO_SCTP };
+	unsigned published = (unsigned)e->key[12] << 8 | e->key[13];
+	char key[32];
+
+	snprintf(key, sizeof(key), "live\n0x%08x", e->mark);
+	if (!map_has(&r->elems, key))
+		return true;
+	for (size_t i = 0; i < ARRAY_SIZE(protocols); i++) {
+		snprintf(key, sizeof(key), "open\n%s . %u", plan_proto_text(protocols[i]), published);
+		if (map_has(&r->elems, key))
+			return false;
+	}
+	return true;
+}
+
 bool rules_moves(const struct rules *a, const struct rules *b, const struct ct_flow *f, uint32_t quiet_s)
 {
 	if (f->protocol != IPPROTO_UDP || !map_has(&a->takes, IP(&f->answers)) || map_has(&b->takes, IP(&f->answers)))

@@ -160,3 +160,5 @@ bool rules_moves(const struct rules *a, const struct rules *b, const struct ct_f
 void rules_changed(const struct rules *a, struct rules *b);
 
 bool rules_is_vip(const struct rules *r, const struct ip_addr *ip);
+/* Is the task or the port of this stored flow gone? Then no packet follows the entry. */
+bool rules_is_orphan(const struct rules *r, const struct nft_entry *e);

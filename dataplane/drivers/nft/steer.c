@@ -79,6 +79,11 @@ int steer_probe(struct steer *l, const char *vxlan, const struct ip_addr *self, 
 	return rc;
 }
 
+const struct rules *steer_in_force(const struct steer *l)
+{
+	return l->stands ? &l->now : NULL;
+}
+
 void steer_reload(struct steer *l)
 {
 	l->stands = false;

@@ -26,6 +26,8 @@ int steer_commit(struct steer *l, const struct rules_in *in, int vxlan_ifindex, 
 int steer_ban(struct steer *l, const struct bans *b, struct mesh_err *err) MESH_MUST_CHECK;
 /* Is the part that never changes complete? If not, the next commit loads everything. */
 bool steer_stands(struct steer *l);
+/* The rules of the last commit, or NULL if the tables may have others. They are valid until the next commit. */
+const struct rules *steer_in_force(const struct steer *l);
 /* Makes the next commit load everything. */
 void steer_reload(struct steer *l);
 
