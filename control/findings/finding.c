@@ -40,7 +40,8 @@ SCHEMA_AS(node_finding_schema,
           SF(2, STR, "Check", cause, SCH_ALWAYS),
           SF(3, STR, "Text", text, SCH_ALWAYS),
           SF(4, STR, "Mend", mend, SCH_ALWAYS),
-          SF(5, STR, "node", name, SCH_INTERNAL));
+          SF(5, STR, "node", name, SCH_INTERNAL),
+          SF(6, STR, "Item", item, 0));
 #undef T
 
 struct finding *finding_add(struct findings *out, int severity, enum finding_code code, const char *node,

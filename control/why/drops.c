@@ -140,6 +140,8 @@ static bool was_told(const struct inquiry *q, const struct why_drop *d)
 		return WHY_HAS(q, FINDING_WARNING, FOUND_NETWORK);
 	if (streq(d->reason, "internal"))
 		return WHY_HAS(q, FINDING_WARNING, FOUND_INTERNAL);
+	if (streq(d->reason, "flow_full"))
+		return WHY_HAS(q, FINDING_WARNING, FOUND_TABLE);
 	return false;
 }
 

@@ -193,7 +193,7 @@ int why_facts_add(struct why_facts *f, const struct map *tasks, const char *node
 		copy_drop(LIST_ADD(&f->totals), node, &r.totals.v[i]);
 
 	for (size_t i = 0; i < r.faults.n && i < WHY_FAULTS_MAX && f->faults.n < ALL_MAX; i++)
-		finding_add_reported(&f->faults, node, &r.faults.v[i]);
+		finding_add_reported(&f->faults, node, &r.faults.v[i])->item = TAKE(r.faults.v[i].item);
 
 	for (size_t i = 0; i < r.silent.n && f->silences.n < ALL_MAX; i++) {
 		if (!mesh_id_valid(r.silent.v[i]))

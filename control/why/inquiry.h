@@ -280,6 +280,10 @@ bool why_raise_pids(struct inquiry *q, struct finding *f, const struct md_task *
 /* Assesses the limits that tasks have reached and survived. */
 void why_assess_limits(struct inquiry *q);
 
+/* tables.c */
+/* Adds a finding for each node that drops as flow_full while the service fills one of its tables. */
+void why_assess_tables(struct inquiry *q);
+
 /* outcomes.c */
 /* Returns NULL if the store has no such task on the node that has reported it. */
 const struct md_task *why_outcomes_task(const struct inquiry *q, const struct why_outcomes *o);

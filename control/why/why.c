@@ -181,6 +181,7 @@ static void assess_service(struct inquiry *q)
 	why_assess_checked(q);
 	why_assess_calls(q);
 	why_assess_limits(q);
+	why_assess_tables(q);
 	why_assess_service_drops(q);
 	why_assess_paths(q);
 	FINDERS_EACH(f, of_service)

@@ -104,6 +104,7 @@ def test_full_maps_of_the_nft_driver_keep_a_reserve(network: Network) -> None:
         with pytest.raises(ConnectionResetError):
             connect_many(300)
         assert n1.drops("flow_full")
+        assert "n1 has refused connections for lack of room, and web fills" in " ".join(n1.meshctl("why", "web", rc=None).stdout.split())
 
         send_syns(client, PORT, 0, 3000)
         assert n1.events("full_syns")

@@ -52,9 +52,12 @@ void tables_assess(const struct dp_fills *fills, struct findings *out)
 
 		const struct meaning *m = meaning_of(f->table);
 		CLEAN_FREE char *whose = *f->service ? xasprintf(", and %s has the most", f->service) : xstrdup("");
-		finding_add(out, FINDING_WARNING, FOUND_TABLE, NULL, m->mend,
-		            "the table %s (%s) has %llu of %llu entries%s; when it is full, %s", f->table, m->holds,
-		            (unsigned long long)f->used, (unsigned long long)f->max, whose, m->when_full);
+		struct finding *found = finding_add(out, FINDING_WARNING, FOUND_TABLE, NULL, m->mend,
+		                                    "the table %s (%s) has %llu of %llu entries%s; when it is full, %s",
+		                                    f->table, m->holds, (unsigned long long)f->used,
+		                                    (unsigned long long)f->max, whose, m->when_full);
+		if (*f->service)
+			found->item = xstrdup(f->service);
 	}
 }
 

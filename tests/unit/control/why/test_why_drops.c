@@ -66,6 +66,24 @@ static void drops_without_ends_are_told_of_the_services_on_their_node(void **sta
 	assert_string_equal(assess("web"), "");
 }
 
+static void a_full_table_is_told_of_the_service_that_fills_it(void **state)
+{
+	(void)state;
+	drops_on(2, "{'Faults':[{'Severity':'warning','Check':'table','Text':'full','Mend':'more','Item':'web'}],"
+	            "'Totals':[{'Reason':'flow_full','Count':7}]}");
+	expect("web", "warning table: n2 has refused connections", "7 packets so far, for the reason flow_full");
+	assert_null(strstr(assess("db"), "table"));
+
+	anew();
+	drops_on(1, "{'Faults':[{'Severity':'warning','Check':'table','Text':'full','Item':'web'}],"
+	            "'Drops':[{'Reason':'flow_full','Count':2}],'Totals':[{'Reason':'flow_full','Count':7}]}");
+	assert_null(strstr(assess("web"), "perhaps"));
+
+	anew();
+	drops_on(2, "{'Faults':[{'Severity':'warning','Check':'table','Text':'nearly full','Item':'web'}]}");
+	assert_string_equal(assess("web"), "");
+}
+
 static void no_reason_hides_another(void **state)
 {
 	(void)state;
@@ -82,7 +100,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(only_real_losses_are_warnings),  TEST(noise_is_only_counted),
 		TEST(a_refusal_is_told_at_both_ends), TEST(drops_without_ends_are_told_of_the_services_on_their_node),
-		TEST(no_reason_hides_another),
+		TEST(no_reason_hides_another),        TEST(a_full_table_is_told_of_the_service_that_fills_it),
 	};
 	return cmocka_run_group_tests_name("why_drops", tests, NULL, NULL);
 }
