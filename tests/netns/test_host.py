@@ -179,6 +179,7 @@ def test_links_routes_and_sysctls_are_restored(site: Site) -> None:
         return inventory(m), sorted(m.ip("neigh show nud permanent").splitlines())
 
     site.wait_working()
+    wait_for(lambda: all(m.ip("route show 172.17.0.0 dev lo") for m in site.nodes), 20, "the routes that claim the bridge network's subnet")
     before = [state(m) for m in site.nodes]
     for m in site.nodes:
         m.sysctl("net.ipv4.conf.lo.route_localnet=0", "net.ipv4.ip_local_reserved_ports=\n")
