@@ -73,7 +73,7 @@ static void put_event(struct buf *b, const json_t *line)
 	buf_printf(b, " %s ", js(e, "Protocol"));
 	put_place(b, js(e, "From"), js(e, "FromName"));
 	buf_puts(b, " > ");
-	put_place(b, js(e, "To"), js(e, "ToName"));
+	put_place(b, js(e, "To"), *js(e, "ToName") ? js(e, "ToName") : js(e, "ToHost"));
 	if (*js(e, "Flags"))
 		buf_printf(b, " %s", js(e, "Flags"));
 	if (ji(e, "Length"))

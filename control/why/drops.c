@@ -5,6 +5,7 @@
 #include "control/model/labels/labels.h"
 #include "control/model/objects/network.h"
 #include "control/model/objects/service.h"
+#include "control/why/hosts.h"
 #include "control/why/inquiry.h"
 
 #define TOLD_MAX 4
@@ -22,8 +23,18 @@ const char *why_label_with(struct inquiry *q, const struct md_service *v, const 
 {
 	const char *allowed = smap_get(&v->spec.labels, label);
 	if (streq(allowed, "") || streq(allowed, "none"))
-		return why_quotef(q, "%s=%.80s", label, name);
-	return why_quotef(q, "%s=%s,%.80s", label, allowed, name);
+		return why_quotef(q, "%s=%.300s", label, name);
+	return why_quotef(q, "%s=%s,%.300s", label, allowed, name);
+}
+
+static void allow_entry(struct inquiry *q, struct finding *f, const struct md_service *own, const char *label,
+                        const char *entry)
+{
+	finding_mend(f, "if the call is meant to be, allow it");
+	if (own)
+		finding_update(f, own->spec.name, NULL, "--label-add %s", why_label_with(q, own, label, entry));
+	else
+		finding_command(f, "meshctl policy ls");
 }
 
 void why_allow(struct inquiry *q, struct finding *f, const struct md_service *from, const struct md_service *to,
@@ -33,12 +44,7 @@ void why_allow(struct inquiry *q, struct finding *f, const struct md_service *fr
 	const struct md_service *peer = outbound ? to : from;
 	const char *label = outbound ? MD_LABEL_ALLOW_TO : MD_LABEL_ALLOW_FROM;
 
-	finding_mend(f, "if the call is meant to be, allow it");
-	if (own)
-		finding_update(f, own->spec.name, NULL, "--label-add %s",
-		               why_label_with(q, own, label, peer ? peer->spec.name : "SERVICE"));
-	else
-		finding_command(f, "meshctl policy ls");
+	allow_entry(q, f, own, label, peer ? peer->spec.name : "SERVICE");
 }
 
 /* The name is that of a service or a task, such as "shop_db" or "shop_db.1". */
@@ -79,7 +85,7 @@ char *why_rule_of_drop(const struct store *s, const struct why_drop *d)
 static const char *end_text(struct inquiry *q, const char *name, const char *place)
 {
 	if (*name && *place)
-		return why_text(q, "%.80s (%.60s)", name, place);
+		return why_text(q, "%.255s (%.60s)", name, place);
 	if (!*name && !*place)
 		return "an unknown address";
 	return why_text(q, "%.80s", *name ? name : place);
@@ -94,7 +100,11 @@ static void mend_drop(struct inquiry *q, struct finding *f, const struct why_dro
 		CLEAN_FREE char *rule = why_rule_of_drop(q->s, d);
 		if (rule)
 			finding_evidence(f, "the rule: %s", rule);
-		why_allow(q, f, from, to, outbound);
+		const char *entry = outbound && from && !to ? why_host_entry_at(q, d->to_host, d->to) : NULL;
+		if (entry)
+			allow_entry(q, f, from, MD_LABEL_ALLOW_TO, entry);
+		else
+			why_allow(q, f, from, to, outbound);
 	} else if (streq(d->reason, "source") && to) {
 		const char *sources = smap_get(&to->spec.labels, "mesh.publish.sources");
 		finding_mend(f, "if that client may call, add its address");
@@ -242,7 +252,7 @@ static void tell_drop(struct inquiry *q, const struct why_drop *d, int severity,
 	const struct md_service *to = called_service(q->s, d);
 	bool refusal = is_refusal_by_service(q, d);
 	const char *from_id = from && !refusal ? from->meta.id : "";
-	const char *to_id = to ? to->meta.id : "";
+	const char *to_id = to ? to->meta.id : d->to_host;
 	const char *key = why_text(q, "%s %s %s", d->reason, from_id, to_id);
 	if (strs_has(told, key) || (told->n >= TOLD_MAX && has_reason(told, d->reason)))
 		return;
@@ -258,7 +268,7 @@ static void tell_drop(struct inquiry *q, const struct why_drop *d, int severity,
 	}
 
 	const char *source = end_text(q, d->from_name, d->from);
-	const char *destination = end_text(q, d->to_name, d->to);
+	const char *destination = end_text(q, *d->to_name ? d->to_name : d->to_host, d->to);
 	const char *caller = from ? from->spec.name : source;
 	const char *callee = to ? to->spec.name : destination;
 

@@ -81,7 +81,8 @@ static SCHEMA_AS(drop_schema,
                  SF(6, STR, "ToName", to_name, 0),
                  SF(7, STR, "Target", target, 0),
                  SF(8, STR, "Network", network, 0),
-                 SF(9, U64, "Count", count, 0));
+                 SF(9, U64, "Count", count, 0),
+                 SF(10, STR, "ToHost", to_host, 0));
 #undef T
 
 #define T why_requests
@@ -160,9 +161,8 @@ static void add_outcomes(struct why_facts *f, const char *node, struct task_outc
 static void copy_drop(struct why_drop *d, const char *node, const struct why_drop *from)
 {
 	sch_copy(&drop_schema, d, from);
-	char **texts[] = {
-		&d->reason, &d->text, &d->from, &d->from_name, &d->to, &d->to_name, &d->target, &d->network
-	};
+	char **texts[] = { &d->reason,  &d->text,   &d->from,    &d->from_name, &d->to,
+		           &d->to_name, &d->target, &d->network, &d->to_host };
 	for (size_t i = 0; i < ARRAY_SIZE(texts); i++)
 		empty_if_null(texts[i]);
 	mesh_id_set(d->node.s, node);

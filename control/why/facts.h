@@ -96,7 +96,8 @@ struct why_name {
 struct why_drop {
 	char *reason, *text, *from, *from_name, *to, *to_name, *target, *network;
 	uint64_t count;
-	node_id node; /* The manager sets this member. */
+	node_id node;  /* The manager sets this member. */
+	char *to_host; /* The sender was given the address for this name. */
 };
 
 /* Sums up the requests for one name that one node's proxy has sent to a service. */

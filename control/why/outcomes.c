@@ -6,6 +6,7 @@
 #include "control/model/labels/pod.h"
 #include "control/model/objects/network.h"
 #include "control/model/objects/service.h"
+#include "control/why/hosts.h"
 #include "control/why/split.h"
 
 #define TOLD_MAX 4
@@ -162,6 +163,19 @@ static const char *peer_text(struct inquiry *q, const struct outcome_call *c)
 	return why_text(q, strchr(c->peer, ':') ? "[%.80s]:%u" : "%.80s:%u", c->peer, c->port);
 }
 
+static bool is_dropped_host(const struct outcome_call *c)
+{
+	return c->host && c->failure == OUTCOME_DROPPED;
+}
+
+/* Returns the peer, after the name for which the task was given it if the call was dropped. */
+static const char *called_text(struct inquiry *q, const struct outcome_call *c)
+{
+	if (is_dropped_host(c))
+		return why_text(q, "%.255s (%s)", c->host, peer_text(q, c));
+	return peer_text(q, c);
+}
+
 static const char *failure_text(const struct outcome_call *c)
 {
 	static const char *const texts[OUTCOME_MAX] = {
@@ -178,7 +192,7 @@ static struct finding *add(struct inquiry *q, const struct failure *x, enum find
 	const struct outcome_call *c = x->call;
 	const char *caller = md_pod_name(&q->service->spec.labels) ? "its pod" : "it";
 	const char *verb = x->severity > FINDING_INFO ? "calls" : "has called";
-	struct finding *f = why_add(q, x->severity, code, "%s %s %s, %s", caller, verb, peer_text(q, c), rest);
+	struct finding *f = why_add(q, x->severity, code, "%s %s %s, %s", caller, verb, called_text(q, c), rest);
 
 	const char *answer = "none was answered";
 	if (c->answered_ms)
@@ -193,13 +207,14 @@ static void tell_forbidden(struct inquiry *q, const struct failure *x, const str
 {
 	bool outbound = streq(x->call->reason, "allow_to");
 	const char *allowed = smap_get(&q->service->spec.labels, MD_LABEL_ALLOW_TO);
+	const char *entry = why_host_entry(q, x->call->host, x->call->peer, x->call->port);
 	CLEAN_FREE char *rule = NULL;
 
 	if (callee)
 		rule = FINDERS_FIRST(forbidding_rule, q->s, q->service, callee, x->call->port);
 	else if (!outbound)
 		rule = xstrdup("its network denies by default");
-	else if (allowed && !strstr(allowed, x->call->peer))
+	else if (allowed && !strstr(allowed, x->call->peer) && !why_has_entry(allowed, entry))
 		rule = xasprintf(MD_LABEL_ALLOW_TO "=%s", allowed);
 	if (!rule)
 		return;
@@ -212,7 +227,8 @@ static void tell_forbidden(struct inquiry *q, const struct failure *x, const str
 	}
 
 	finding_mend(f, "if the call is meant to be, allow it");
-	why_update(q, f, "--label-add %s", why_label_with(q, q->service, MD_LABEL_ALLOW_TO, x->call->peer));
+	why_update(q, f, "--label-add %s",
+	           why_label_with(q, q->service, MD_LABEL_ALLOW_TO, entry ? entry : x->call->peer));
 }
 
 static void tell_dropped(struct inquiry *q, const struct failure *x, const struct md_service *callee)
@@ -480,7 +496,9 @@ static void collect(struct inquiry *q, const struct md_task *t, const struct tas
 		if (x.severity == FINDING_OK)
 			continue;
 
-		struct failure *kept = MAP_ENSURE(worst, peer_text(q, c), struct failure);
+		/* One rule allows all addresses of a name. */
+		const char *key = is_dropped_host(c) ? why_text(q, "%.255s:%u", c->host, c->port) : peer_text(q, c);
+		struct failure *kept = MAP_ENSURE(worst, key, struct failure);
 		if (!kept->call || is_worse(&x, kept))
 			*kept = x;
 	}

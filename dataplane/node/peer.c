@@ -23,20 +23,64 @@ struct ip_addr peer_plain(const struct dp_network *net, const struct ip_addr *ip
 	               : *ip;
 }
 
-struct dp_policy_end peer_at(const struct node *node, const struct dp_network *net, const struct ip_addr *ip)
+const struct dp_network *peer_network_of(const struct node *node, const struct ip_addr *ip)
+{
+	MAP_FOREACH(&node->desired.networks, e) {
+		const struct dp_network *net = e->value;
+		struct ip_addr at = peer_plain(net, ip), subnet;
+		unsigned prefix;
+		if (net->subnet && !ip_addr_parse(net->subnet, &subnet, &prefix) && ip_addr_is_v4(&subnet) &&
+		    ip_addr_same_prefix(&subnet, &at, 96 + prefix))
+			return net;
+	}
+	return NULL;
+}
+
+const struct dp_task *peer_task_here(const struct node *node, const struct ip_addr *ip)
+{
+	if (ip_addr_is_none(ip))
+		return NULL;
+
+	MAP_FOREACH(&node->tasks, e) {
+		const struct dp_task *t = e->value;
+		LIST_EACH(&t->nets, const struct dp_tnet, n)
+			if (!memcmp(ip, &n->wire.ip, sizeof(*ip)) || !memcmp(ip, &n->wire.ip6, sizeof(*ip)))
+				return t;
+	}
+	return NULL;
+}
+
+const struct dp_endpoint *peer_endpoint_at(const struct node *node, const struct dp_network *net,
+                                           const struct ip_addr *ip)
 {
 	char key[DESIRED_KEY_MAX], text[IP_ADDR_TEXT_MAX];
 	struct ip_addr at = peer_plain(net, ip);
 
 	snprintf(key, sizeof(key), "e %s %s", net->id.s, ip_addr_format(&at, text));
 	const struct desired_entry *e = desired_entry(&node->desired, key);
-	const struct dp_endpoint *task = e ? e->by[0] : NULL;
+	return e ? e->by[0] : NULL;
+}
+
+char *peer_short_name(const char *name)
+{
+	size_t n = name ? strlen(name) : 0;
+	if (n > MESH_ID_LEN + 1 && name[n - MESH_ID_LEN - 1] == '.')
+		n -= MESH_ID_LEN + 1;
+	return name ? xstrndup(name, n) : NULL;
+}
+
+struct dp_policy_end peer_at(const struct node *node, const struct dp_network *net, const struct ip_addr *ip)
+{
+	char key[DESIRED_KEY_MAX], text[IP_ADDR_TEXT_MAX];
+	struct ip_addr at = peer_plain(net, ip);
+
+	const struct dp_endpoint *task = peer_endpoint_at(node, net, ip);
 	if (task)
 		return (struct dp_policy_end){ .service = peer_service(node, &task->service, &net->id),
 			                       .proxy = task->proxy };
 
-	snprintf(key, sizeof(key), "v %s", text);
-	e = desired_entry(&node->desired, key);
+	snprintf(key, sizeof(key), "v %s", ip_addr_format(&at, text));
+	const struct desired_entry *e = desired_entry(&node->desired, key);
 	return e ? (struct dp_policy_end){ .service = e->by[0] } : (struct dp_policy_end){ .addr = *ip };
 }
 

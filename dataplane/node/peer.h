@@ -10,6 +10,15 @@ const struct dp_service *peer_service(const struct node *node, const service_id 
 const struct dp_endpoint *peer_endpoint(const struct node *node, const task_id *t, const network_id *n);
 /* The IPv4 address that stands for ip on the network, or ip itself. */
 struct ip_addr peer_plain(const struct dp_network *net, const struct ip_addr *ip);
+/* NULL: the address is in no network that this node knows. */
+const struct dp_network *peer_network_of(const struct node *node, const struct ip_addr *ip);
+/* The task of this node that has the address, or NULL. */
+const struct dp_task *peer_task_here(const struct node *node, const struct ip_addr *ip);
+/* The task of any node that has the address on that network, or NULL. */
+const struct dp_endpoint *peer_endpoint_at(const struct node *node, const struct dp_network *net,
+                                           const struct ip_addr *ip);
+/* "web.1" of "web.1.<task id>". The caller frees it. NULL stays NULL. */
+char *peer_short_name(const char *name);
 /* Who has an address: a task or a service of the network, or somebody outside. */
 struct dp_policy_end peer_at(const struct node *node, const struct dp_network *net, const struct ip_addr *ip);
 /* Is it limited with whom the task may connect on that network? */

@@ -29,7 +29,8 @@ SCHEMA(SF(1, TIME, "Time", time, SCH_ALWAYS),
        SF(23, U32, "Watchers", watchers, SCH_INTERNAL),
        SF(24, U64, "Lost", lost, 0),
        SF(25, BOOL, "Encrypted", encrypted, 0),
-       SF(26, U64, "Count", count, 0));
+       SF(26, U64, "Count", count, 0),
+       SF(27, STR, "ToHost", to_host, 0));
 #undef T
 #define T dp_events
 SCHEMA(SF_LIST(1, "Events", list, &dp_event_schema, SCH_ALWAYS));

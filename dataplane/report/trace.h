@@ -50,6 +50,7 @@ struct dp_event {
 	char *protocol, *flags;              /* "tcp", "SYN ACK" */
 	char *from, *to, *new_from, *new_to; /* "10.0.0.1:80"; new ones empty when nothing was rewritten */
 	char *from_name, *to_name;           /* task or service behind the address as it came */
+	char *to_host;                       /* of a drop: the name for which the sender was given that address */
 	char *target;                        /* task that is to get it */
 	char *peer;                          /* node at the other end of the tunnel */
 	char *device, *out_device, *network;

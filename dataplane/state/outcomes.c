@@ -38,7 +38,8 @@ static SCHEMA_AS(call_schema,
                  SF(10, U64, "LastAnswer", answered_ms, 0),
                  SF_OBJ(11, "Failures", failures, &series_schema, 0),
                  SF_ENUM(12, "Failure", failure, &outcome_names, 0),
-                 SF(13, STR, "Reason", reason, 0));
+                 SF(13, STR, "Reason", reason, 0),
+                 SF(14, STR, "Host", host, 0));
 #undef T
 
 #define T outcome_name
@@ -180,6 +181,8 @@ void outcomes_add(struct task_outcomes *t, const struct outcome_event *e)
 	struct outcome_call *c = row_of(t, e);
 	if (!c)
 		c = row_of(t, &(struct outcome_event){ .inbound = e->inbound, .kind = OUTCOME_OTHERS });
+	if (e->host && c->kind == OUTCOME_ADDRESS)
+		str_set(&c->host, e->host);
 	c->n[e->outcome] += e->count;
 	if (e->outcome == OUTCOME_ANSWERED)
 		add_answer(c, e->at_ms);

@@ -49,6 +49,7 @@ struct outcome_call {
 	struct outcome_series failures; /* since the last answer */
 	int failure;                    /* enum outcome, of the last one */
 	char *reason;                   /* of the last one if it was dropped, as in "meshctl drops" */
+	char *host;                     /* the name for which the task was given an outside address; NULL: none */
 };
 struct outcome_name {
 	char *name;
@@ -86,6 +87,7 @@ struct outcome_event {
 	enum outcome outcome;
 	const char *reason;
 	uint64_t count, at_ms;
+	const char *host; /* as in outcome_call */
 };
 /* The events of one second may come in any order. */
 void outcomes_add(struct task_outcomes *t, const struct outcome_event *e);

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from any_name import serve_any_name
 from browser import Browser, Dashboard
 from door import Door
 from meshlab import IMAGE, IMAGE2, SLOW, Lab, wait_for
@@ -285,6 +286,22 @@ def test_the_map_shows_calls_and_drops_and_follows_packets(s: Scene) -> None:
         assert "Sockets" not in wait_for(lambda: s.lab.get(1, "/_mesh/policy/seen")["Calls"], 20, "the calls")[0]
     finally:
         load.terminate()
+
+
+def test_the_map_names_a_refused_host(s: Scene) -> None:
+    page, host = s.page, "api.pay.example:443"
+    task, = s.lab.create("--name", "payer", "--network", "shop_inner", "--label", "mesh.allow.to=none", *serve_any_name(s.lab), IMAGE)
+    page.go("#/traffic")
+
+    def is_named() -> bool:
+        s.lab.exec(task, "timeout", "1", "nc", *host.split(":"), rc=None)
+        lines = page.each(".line.drop", "e.getAttribute('aria-label')")
+        return any(line.startswith("payer to Outside") and host in line for line in lines) and host in page.each("[aria-label='Dropped packets']")[0]
+
+    try:
+        page.until(is_named, "the name on the map and in the table")
+    finally:
+        s.lab.meshctl(1, "service", "rm", "payer")
 
 
 def test_the_editor_checks_previews_and_deploys(s: Scene) -> None:

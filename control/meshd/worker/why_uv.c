@@ -293,10 +293,11 @@ static void on_drop(void *arg, const struct dp_event *e, const struct mesh_err *
 		}
 	}
 	if (l->own.drops.n < WHY_DROPS_MAX && !why_drop_is_noise(e->reason))
-		*LIST_ADD(&l->own.drops) =
-			(struct why_drop){ xstrdup(e->reason),    xstrdup(e->text),    xstrdup(e->from),
-			                   xstrdup(e->from_name), xstrdup(e->to),      xstrdup(e->to_name),
-			                   xstrdup(e->target),    xstrdup(e->network), .count = count };
+		*LIST_ADD(&l->own.drops) = (struct why_drop){ xstrdup(e->reason), xstrdup(e->text),
+			                                      xstrdup(e->from),   xstrdup(e->from_name),
+			                                      xstrdup(e->to),     xstrdup(e->to_name),
+			                                      xstrdup(e->target), xstrdup(e->network),
+			                                      .count = count,     .to_host = xstrdup(e->to_host) };
 }
 
 /* ---- the firewall ---- */

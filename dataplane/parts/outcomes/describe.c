@@ -3,20 +3,6 @@
 
 #include "dataplane/node/peer.h"
 
-/* NULL: the address is in no network that this node knows. */
-static const struct dp_network *network_of(const struct node *node, const struct ip_addr *ip)
-{
-	MAP_FOREACH(&node->desired.networks, e) {
-		const struct dp_network *net = e->value;
-		struct ip_addr at = peer_plain(net, ip), subnet;
-		unsigned prefix;
-		if (net->subnet && !ip_addr_parse(net->subnet, &subnet, &prefix) && ip_addr_is_v4(&subnet) &&
-		    ip_addr_same_prefix(&subnet, &at, 96 + prefix))
-			return net;
-	}
-	return NULL;
-}
-
 static const struct dp_tnet *interface_on(const struct dp_task *t, const struct dp_network *net)
 {
 	for (size_t i = 0; net && i < t->nets.n; i++)
@@ -71,8 +57,11 @@ void describe_call(const struct node *node, const struct dp_task *t, const struc
 		return;
 	}
 
-	const struct dp_network *net = network_of(node, ip);
-	const struct dp_policy_end peer = net ? peer_at(node, net, ip) : (struct dp_policy_end){ .addr = *ip };
+	const struct dp_network *net = peer_network_of(node, ip);
+	if (net)
+		e->host = NULL;
+	const struct dp_policy_end outside = { .addr = *ip, .name = e->host };
+	const struct dp_policy_end peer = net ? peer_at(node, net, ip) : outside;
 	e->peer = peer.service ? peer.service->name : NULL;
 	if (e->peer)
 		e->kind = OUTCOME_SERVICE;

@@ -4,5 +4,8 @@
 
 #include "dataplane/node/node.h"
 
-/* Sets the kind of e, and the name of a service. An unanswered call that the tables drop gets that outcome and its reason. */
+/*
+ * Sets the kind of e, and the name of a service. An unanswered call that the tables drop gets that outcome and its reason.
+ * The caller sets e->host, by which rules with names decide.
+ */
 void describe_call(const struct node *node, const struct dp_task *t, const struct ip_addr *ip, struct outcome_event *e);

@@ -36,10 +36,12 @@ static void on_count(void *arg, const struct handshake_count *c)
 	const struct node *node = self->node;
 	const struct dp_task *t = task_in(node, c->netns);
 	struct outcome_event e = c->event;
-	char text[IP_ADDR_TEXT_MAX];
+	char text[IP_ADDR_TEXT_MAX], host[DP_NAME_MAX];
 	if (!t || streq(t->id.s, node->desired.self.s)) /* the node's proxy is no task */
 		return;
 
+	if (!e.inbound && dns_asked_name(self->dns, &t->service, &c->peer, host))
+		e.host = host;
 	describe_call(node, t, &c->peer, &e);
 	if (e.kind == OUTCOME_ADDRESS)
 		e.peer = ip_addr_format(&c->peer, text);

@@ -7,6 +7,8 @@
 #include <stdio.h>
 
 #include "base/os/clock.h"
+#include "dataplane/node/peer.h"
+#include "dataplane/parts/dns/part.h"
 #include "dataplane/parts/egress/part.h"
 #include "dataplane/parts/trace/counted.h"
 
@@ -18,6 +20,7 @@
 struct trace_part {
 	struct node *node;
 	const struct egress_part *egress;
+	struct dns_part *dns;
 	unsigned watchers; /* bits */
 	struct dp_filter filters[DP_WATCHERS_MAX];
 	struct dp_events events;           /* for the next report */
@@ -66,15 +69,6 @@ static const char *of_node(const struct node *node, const struct ip_addr *ip)
 	return NULL;
 }
 
-/* "web.1" of "web.1.<task id>". */
-static char *short_name(const char *name)
-{
-	size_t n = name ? strlen(name) : 0;
-	if (n > MESH_ID_LEN + 1 && name[n - MESH_ID_LEN - 1] == '.')
-		n -= MESH_ID_LEN + 1;
-	return name ? xstrndup(name, n) : NULL;
-}
-
 /* The IPv4 address of the task or service that has ip, if that is an IPv6 address of a network. */
 static struct ip_addr ip4_of(const struct node *node, const struct ip_addr *ip)
 {
@@ -99,7 +93,7 @@ static char *name_of(const struct node *node, const struct ip_addr *addr)
 	const struct dp_service *service = name ? NULL : service_at(node, &ip);
 	if (service)
 		name = service->name;
-	return short_name(name ? name : of_node(node, &ip));
+	return peer_short_name(name ? name : of_node(node, &ip));
 }
 
 static const struct dp_task *task_of_netns(const struct node *node, uint64_t netns)
@@ -242,6 +236,15 @@ static void note_egress(const struct trace_part *self, struct dp_event *e, const
 	strs_add(&e->notes, note);
 }
 
+static void set_host(const struct trace_part *self, struct dp_event *e, const struct dp_packet *s)
+{
+	const struct dp_task *t = *s->reason ? peer_task_here(self->node, &s->from.ip) : NULL;
+	char name[DP_NAME_MAX];
+
+	if (t && dns_asked_name(self->dns, &t->service, &s->to.ip, name))
+		e->to_host = xstrdup(name);
+}
+
 static void set_event(const struct trace_part *self, struct dp_event *e, const struct dp_packet *s, int64_t offset)
 {
 	*e = (struct dp_event){ .time = (int64_t)s->mono_ns + offset,
@@ -270,6 +273,7 @@ static void set_event(const struct trace_part *self, struct dp_event *e, const s
 		strs_add(&e->notes, s->notes[i]);
 	note_settings(self->node, e, s);
 	set_names(self->node, e, s);
+	set_host(self, e, s);
 	note_egress(self, e, s);
 }
 
@@ -419,6 +423,7 @@ static int on_open(void *arg, const struct parts *others, struct mesh_err *err)
 	struct trace_part *self = arg;
 	(void)err;
 	self->egress = others->egress;
+	self->dns = others->dns;
 	return 0;
 }
 

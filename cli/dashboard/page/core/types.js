@@ -43,7 +43,7 @@
  * @typedef {{Type: string, Action: string, timeNano: number, Actor: {ID: string, Attributes?: Labels}}} ClusterEvent
  * @typedef {{Time: string, Hook: string, Verdict: string, Protocol?: string, Flags?: string, From?: string, To?: string, FromName?: string,
  *   ToName?: string, Target?: string, Peer?: string, NewTo?: string, Length?: number, Reason?: string, ReasonText?: string, Rule?: string,
- *   Lost?: number}} Packet
+ *   ToHost?: string, Lost?: number}} Packet
  * @typedef {{Hostname?: string, Watching?: boolean, Error?: string, Event?: Packet}} TraceLine
  * @typedef {{ExitCode: number, Output: string, Errors: string}} Ran
  *

@@ -5,10 +5,10 @@ import { grown } from './rates.js';
 /**
  * @typedef {import('./rates.js').NodeStats} NodeStats
  * @typedef {{Inbound: boolean, Kind: string, Peer: string, Port: number, Answered?: number, LastAnswer?: number, Failures?: {Last?: number},
- *   Failure?: string}} Outcome
+ *   Failure?: string, Host?: string}} Outcome
  * @typedef {{TaskID: string, Service?: string, Now: number, Calls?: Outcome[]}} TaskOutcomes
- * @typedef {{From: string, To: string, Port: number, rate?: number, failure?: string}} Call rate: answered connections a second; failure: how the
- *   last one has ended, if it has failed lately
+ * @typedef {{From: string, To: string, Port: number, rate?: number, failure?: string, host?: string}} Call rate: answered connections a second;
+ *   failure: how the last one has ended, if it has failed lately; host: the name that the caller had asked for, with the port, if that one was dropped
  */
 
 /** How long a line stays on the map after its last connection, and how long it is red after a failure. */
@@ -21,7 +21,8 @@ const callsOf = (was, { Service, Now, Calls = [] }, seconds) => Calls.flatMap(ca
 	if (!Service || call.Inbound || !['service', 'address'].includes(call.Kind) || !(failure || within(call.LastAnswer, CALL_MS))) return [];
 	const earlier = was?.Calls?.find(c => !c.Inbound && c.Peer === call.Peer && c.Port === call.Port);
 	const rate = seconds > 0 ? grown(earlier?.Answered, call.Answered) / seconds : 0;
-	return [{ From: Service, To: call.Kind === 'service' ? call.Peer : 'outside', Port: call.Port, rate, failure }];
+	const host = failure === 'dropped' && call.Host ? `${call.Host}:${call.Port}` : undefined;
+	return [{ From: Service, To: call.Kind === 'service' ? call.Peer : 'outside', Port: call.Port, rate, failure, host }];
 });
 
 /** @param {NodeStats[]} before @param {NodeStats[]} after */

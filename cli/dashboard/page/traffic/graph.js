@@ -10,8 +10,9 @@ import { noRate } from './rates.js';
 /**
  * @typedef {import('../core/types.js').Service} Service
  * @typedef {import('./calls.js').Call} Call
- * @typedef {{from: string, to: string, reason: string, text: string, rule: string, total: number, times: number[], last: number, since: number}} Drop
- *   times: of its latest packets; since: when the page began to watch
+ * @typedef {{from: string, to: string, reason: string, text: string, rule: string, total: number, times: number[], last: number, since: number,
+ *   host?: string}} Drop
+ *   times: of its latest packets; since: when the page began to watch; host: the name that the caller had asked for, with the port
  * @typedef {{id: string, kind: 'clients' | 'port' | 'service' | 'container' | 'outside', title: string, service?: Service, trace?: {to: string}}} Box
  * @typedef {{id: string, from: string, to: string, label: string, detail: string, rate: number, busy: boolean, kind: 'call' | 'split' | 'drop',
  *   notes?: string[], trace: {from?: string, to?: string}}} Line notes: further rows of its label
@@ -19,6 +20,7 @@ import { noRate } from './rates.js';
 
 /** No service has a name with a space. */
 export const CLIENTS = 'the clients', OUTSIDE = 'the outside';
+const HOSTS_SHOWN = 2, HOST_CHARS = 24;
 const CONTAINERS = 'the containers', TITLES = new Map([[CLIENTS, 'Clients'], [OUTSIDE, 'Outside'], [CONTAINERS, 'Containers']]);
 
 /**
@@ -32,6 +34,16 @@ const flow = (connections, volume) =>
 function answered({ all, failed, mean, p99 }) {
 	const notes = [failed ? `${number(failed)} failed/s` : '', mean === undefined ? '' : `${number(mean)} ms`].filter(Boolean);
 	return { rate: all, busy: true, kind: failed ? 'drop' : 'call', label: `${number(all)} req/s`, notes, detail: p99 && p99 < Infinity ? `99% within ${p99} ms` : '' };
+}
+
+/**
+ * The first few names that were refused, as rows of a line's label.
+ * @param {{host?: string}[]} refused
+ */
+function hostNotes(refused) {
+	const hosts = [...new Set(refused.flatMap(r => r.host ?? []))].sort();
+	const shown = hosts.slice(0, HOSTS_SHOWN).map(host => host.length > HOST_CHARS ? `…${host.slice(1 - HOST_CHARS)}` : host);
+	return hosts.length > HOSTS_SHOWN ? [...shown, `and ${hosts.length - HOSTS_SHOWN} more`] : shown;
 }
 
 /** @param {Call[]} calls @param {import('./rates.js').Rates} rates @param {Drop[]} drops the recent ones */
@@ -83,7 +95,7 @@ export function graphOf(calls, rates, drops) {
 			line(from, to === 'outside' ? OUTSIDE : to, {
 				...passing, kind: failed ? 'drop' : 'call', trace: to === 'outside' ? { from } : { from, to },
 				label: [passing.label, failed?.failure].filter(Boolean).join(', ') || (ports.length > 1 ? count(ports.length, 'port') : `:${ports[0]}`),
-				detail: `port ${failed?.Port ?? ports.join(', ')}`,
+				detail: `port ${failed?.Port ?? ports.join(', ')}`, notes: hostNotes(own),
 			});
 		}
 	}
@@ -100,6 +112,7 @@ export function graphOf(calls, rates, drops) {
 		line(from, target, {
 			kind: 'drop', label: passing?.busy && passing.label ? `${passing.label.split(', ')[0]}, drops` : 'dropped', detail: drop.rule || drop.text,
 			trace: { from: from === CLIENTS ? undefined : from, to: known && to },
+			notes: known ? [] : hostNotes([...calls.filter(c => c.From === from), ...drops.filter(d => d.from === from)]),
 		});
 	}
 	return { boxes: [...boxes.values()], lines: [...lines.values()] };

@@ -52,7 +52,7 @@ const side = (name, end = '') => name ? name + (/:\d+$/.exec(end)?.[0] ?? '') : 
 /** @param {number} key @param {string | undefined} node @param {Packet} p */
 const packetLine = (key, node, p) => h('div.line.packet', { key, class: p.Verdict === 'drop' || p.Verdict === 'refuse' ? 'dropped' : '' },
 	h('time', null, p.Time && clock(p.Time) + (/\.\d{3}/.exec(p.Time)?.[0] ?? '')), h('span.source', null, node),
-	h('span', { title: `${p.From} > ${p.To}` }, p.From && `${side(p.FromName, p.From)} → ${side(p.ToName, p.To)}`),
+	h('span', { title: `${p.From} > ${p.To}` }, p.From && `${side(p.FromName, p.From)} → ${side(p.ToName ?? p.ToHost, p.To)}`),
 	h('span.flags', null, [p.Protocol, p.Flags].filter(Boolean).join(' ')), h('span.fate', null, fate(p)));
 
 /** @param {{from?: string, to?: string}} ends @param {AbortSignal} signal */
@@ -113,8 +113,9 @@ export function followDrops(signal) {
 		line({ Event: p }) {
 			if (p?.Verdict !== 'drop' || !p.Reason || HARMLESS.includes(p.Reason)) return;
 			const from = serviceOf(p.FromName) ?? p.FromName ?? p.From?.replace(/:\d+$/, '') ?? '', to = calledBy(p), key = `${from} ${to} ${p.Reason}`;
+			const host = p.ToHost && side(p.ToHost, p.To);
 			const drop = drops.get(key) ?? { from, to, reason: p.Reason, text: p.ReasonText ?? '', rule: '', total: 0, times: [], last: 0, since };
-			Object.assign(drop, { rule: p.Rule ?? '', total: drop.total + 1, last: Date.now() });
+			Object.assign(drop, { rule: p.Rule ?? '', host: host ?? drop.host, total: drop.total + 1, last: Date.now() });
 			if (drop.times.push(drop.last) > 2 * TIMES_KEPT) drop.times.splice(0, TIMES_KEPT);
 			drops.delete(key);
 			drops.set(key, drop);

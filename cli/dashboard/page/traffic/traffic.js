@@ -43,12 +43,12 @@ function dropTable(drops, rates) {
 	const rows = [
 		...drops.map(d => ({ ...d, rate: dropRate(d) })).sort((a, b) => compare(`${a.from} ${a.to}`, `${b.from} ${b.to}`)),
 		...countedDrops(rates).filter(([reason]) => !drops.some(d => d.reason === reason))
-			.map(([reason, { text, rate }]) => ({ from: '', to: '', reason, text, rule: '', total: 0, last: Date.now(), rate })),
+			.map(([reason, { text, rate }]) => ({ from: '', to: '', host: '', reason, text, rule: '', total: 0, last: Date.now(), rate })),
 	];
 	const end = (/** @type {string} */ name) => serviceNamed(name) ? link(['services', name], name) : mono(name);
 	return card('Dropped packets', rows.length ? table('Dropped packets', rows, d => `${d.from} ${d.to} ${d.reason}`, [
 		{ title: 'From', order: d => d.from, cell: d => end(d.from) },
-		{ title: 'To', order: d => d.to, cell: d => end(d.to) },
+		{ title: 'To', order: d => d.to, cell: d => d.host ? [h('div', null, mono(d.host)), quiet(d.to)] : end(d.to) },
 		{ title: 'Reason', order: d => d.reason, class: 'long', cell: d => [h('div', null, d.rule ? mono(d.rule) : h('b', null, d.reason)), quiet(d.text)] },
 		{ title: 'Per second', class: 'number', order: d => d.rate, cell: d => number(d.rate) },
 		{ title: 'Seen', class: 'number', order: d => d.total, cell: d => d.total || '' },

@@ -95,12 +95,65 @@ static void no_reason_hides_another(void **state)
 	expect("n1", "info drops", "n1 has dropped 7 packets earlier");
 }
 
+static void a_refused_name_is_proposed(void **state)
+{
+	static const char *const rows[][3] = {
+		{ "api.example", "192.0.2.7:443", "'mesh.allow.to=dns:*.s3.example,dns:api.example:443' web" },
+		{ "api.example", "[2001:db8::7]:443", ",dns:api.example:443' web" },
+		{ "api.example", "2001:db8::7", ",dns:api.example' web" },
+		{ "api.example", "169.254.0.7:80", ",SERVICE' web" },
+		{ "a.example,outside", "192.0.2.7:443", ",SERVICE' web" },
+	};
+	(void)state;
+
+	for (size_t i = 0; i < ARRAY_SIZE(rows); i++, anew()) {
+		CLEAN_FREE char *first =
+			xasprintf("warning drops: packets from web to %s (%s)", rows[i][0], rows[i][1]);
+		CLEAN_FREE char *record = xasprintf(
+			"{'Drops':[{'Reason':'allow_to','FromName':'web.1','ToHost':'%s','To':'%s','Count':1}]}",
+			rows[i][0], rows[i][1]);
+		drops_on(1, record);
+		smap_set(&web->spec.labels, "mesh.allow.to", "dns:*.s3.example");
+		expect("web", first, rows[i][2]);
+	}
+}
+
+#define FORBIDDEN(addr)                                                                                                \
+	"{'Kind':'address','Peer':'" addr "','Host':'api.example','Port':443,'Failure':'dropped','Reason':'allow_to'," \
+	"'Failures':{'Count':9,'First':90000,'Last':99000}}"
+
+static void calls_with_label(const char *allowed)
+{
+	web = add_service(1, "web", "");
+	smap_set(&web->spec.labels, "mesh.allow.to", allowed);
+	struct md_task *t = add_task(web, MD_TASK_RUNNING, 100);
+	report_outcomes(t->node.s, t, "'Calls':[" FORBIDDEN("192.0.2.7") "," FORBIDDEN("192.0.2.8") "]");
+}
+
+static void a_forbidden_name_is_told_once_and_until_it_is_allowed(void **state)
+{
+	(void)state;
+	calls_with_label("db,dns:api.example:4430");
+	expect("web", "warning policy: it calls api.example (192.0.2.7:443), which a rule forbids",
+	       "mesh.allow.to=db,dns:api.example:4430,dns:api.example:443 web");
+	assert_int_equal(answer.findings.n, 1);
+
+	anew();
+	calls_with_label("db, dns:api.example");
+	assert_string_equal(assess("web"), "");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		TEST(only_real_losses_are_warnings),  TEST(noise_is_only_counted),
-		TEST(a_refusal_is_told_at_both_ends), TEST(drops_without_ends_are_told_of_the_services_on_their_node),
-		TEST(no_reason_hides_another),        TEST(a_full_table_is_told_of_the_service_that_fills_it),
+		TEST(only_real_losses_are_warnings),
+		TEST(noise_is_only_counted),
+		TEST(a_refusal_is_told_at_both_ends),
+		TEST(drops_without_ends_are_told_of_the_services_on_their_node),
+		TEST(no_reason_hides_another),
+		TEST(a_refused_name_is_proposed),
+		TEST(a_forbidden_name_is_told_once_and_until_it_is_allowed),
+		TEST(a_full_table_is_told_of_the_service_that_fills_it),
 	};
 	return cmocka_run_group_tests_name("why_drops", tests, NULL, NULL);
 }
