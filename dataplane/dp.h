@@ -373,6 +373,10 @@ void dp_tunnel_format(const struct dp *d, char out[DP_TUNNEL_TEXT_MAX]);
 /* Copies the calls and the unresolved names, of an open data plane. Any thread. */
 void dp_outcomes_get(struct dp *d, struct node_outcomes *out);
 
+/* Copies what policies have refused on this node since that wall time (report/refusals.h). Any thread. */
+struct refusals_window;
+void dp_refusals_get(struct dp *d, int64_t since, struct refusals_window *out);
+
 /*
  * Writes the name for which the resolver has last given a task of the service this address outside the cluster. False:
  * it remembers none. The name is printable, and proves nothing. Any thread.

@@ -21,7 +21,7 @@ def meshd(*folders: str) -> list[str]:
     """All that is below the daemon but the features, and these of its folders."""
     others = [f"control/{d}/" for d in os.listdir(os.path.join(ROOT, "control")) if d not in ("meshd", "features")]
     return ["base/", "dataplane/dp.h", "dataplane/state/state.h", "dataplane/state/listener.h", "dataplane/parts/firewall/tracer.h",
-            "dataplane/state/outcomes.h", *others, *(f"control/meshd/{f}" for f in folders)]
+            "dataplane/report/refusals.h", "dataplane/state/outcomes.h", *others, *(f"control/meshd/{f}" for f in folders)]
 
 
 # Each folder of control/api may include those before it; "" is the router.
@@ -50,14 +50,14 @@ PARTS = sorted(e.name for e in os.scandir(os.path.join(ROOT, "dataplane/parts"))
 # A part shows the others only its part.h. These few also use tables that only one driver has, or a format of another part.
 PART_HEADERS = ["dataplane/parts/part.h", *(f"dataplane/parts/{name}/part.h" for name in PARTS)]
 PARTS_MORE = {"addresses": ["parts/nat/hello.h"], "egress": ["drivers/nft/rules.h"], "fastpath": ["drivers/nft/fast.h"],
-              "firewall": ["parts/nat/hello.h"],
+              "firewall": ["parts/nat/hello.h"], "refusals": ["drivers/ebpf/refusals.h"],
               "outcomes": ["drivers/ebpf/handshakes.h"], "segments": ["drivers/ebpf/tasks.h"], "shortcut": ["drivers/ebpf/shortcuts.h"]}
 
 
 def below(layer: str) -> list[str]:
     """That layer of the data plane, and those below it."""
     layers = [f"dataplane/{name}" for name in LAYERS[:LAYERS.index(layer) + 1]]
-    return ["base/", "bpf/abi.h", "bpf/outcomes/abi.h", "dataplane/dp.h", *layers, *(["dataplane/drivers/driver.h"] if layer == "node/" else [])]
+    return ["base/", "bpf/abi.h", "bpf/observe/refusals_abi.h", "bpf/outcomes/abi.h", "dataplane/dp.h", *layers, *(["dataplane/drivers/driver.h"] if layer == "node/" else [])]
 
 
 # Folder -> prefixes that its files may include. The longest matching folder counts.

@@ -12,6 +12,7 @@
 
 #include "bpf/abi.h"
 #include "bpf/maps/tables.h"
+#include "bpf/observe/refusals_abi.h"
 
 /*
  * A global function: the verifier checks it once and not at every call. For large, rare paths: with static functions
@@ -192,6 +193,7 @@ PERCPU_COUNTERS(drops, __u64, DROP_MAX);
 PERCPU_COUNTERS(events, struct abi_events, 1);
 PERCPU_COUNTERS(trace, struct abi_trace, 1);
 PERCPU_COUNTERS(xdp_routes, struct abi_xdp_route, ABI_XDP_ROUTES);
+HASH_MAP(refusals, struct abi_refusal_key, struct abi_refusal, ABI_REFUSALS_MAX);
 HASH_MAP(watched, struct abi_watch_key, struct abi_watch, 4096);
 struct {
 	__uint(type, BPF_MAP_TYPE_RINGBUF);
@@ -219,6 +221,7 @@ const volatile struct {
 	v map##_value;
 	ABI_TABLES(X)
 	X(PORTS, ports, struct abi_port_key, struct abi_port)
+	X(REFUSALS, refusals, struct abi_refusal_key, struct abi_refusal)
 #undef X
 } abi_types = {};
 

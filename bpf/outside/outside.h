@@ -47,7 +47,7 @@ static __always_inline int to_outside(struct __sk_buff *skb, struct packet *p, c
 	    (p->proto == IPPROTO_UDP || poses_as_shortcut(skb, p)))
 		return drop(DROP_TUNNEL_PORT);
 	if ((i->ruled & POLICY_TO) && !may_leave(skb, p, i))
-		return drop(DROP_ALLOW_TO);
+		return drop_leaving(skb, i);
 	if (has_ports(p) && !p->fragment && is_host_addr(p->daddr)) {
 		port = port_dialled(p);
 		if (is_published(port) && !(port.flags & PORT_CLOSED_HERE))

@@ -63,6 +63,6 @@ GLOBAL_SUBPROG int outside6(struct __sk_buff *skb, const struct abi_iface *i)
 	if (bpf_map_lookup_elem(&subnets, &net))
 		return drop(DROP_ISOLATED);
 	if ((i->ruled & POLICY_TO) && !may_leave6(skb, i))
-		return drop(DROP_ALLOW_TO);
+		return drop_leaving(skb, i);
 	return is_for_tunnels(skb) ? drop(DROP_TUNNEL_PORT) : TC_ACT_OK;
 }

@@ -8,6 +8,7 @@
  */
 #pragma once
 
+#include "bpf/observe/refusals.h"
 #include "bpf/outside/grants.h"
 #include "bpf/published/dial.h"
 
@@ -164,7 +165,15 @@ GLOBAL_SUBPROG int policy_check(struct __sk_buff *skb, const struct packet *p, c
 		ok = may_talk(p, own, peer, how);
 	if (ok)
 		return 0;
-	return how & CHECK_OUT ? DROP_ALLOW_TO : how & POLICY_FROM ? DROP_ALLOW_FROM : DROP_DEFAULT_DENY;
+
+	if (how & CHECK_OUT) {
+		note_refusal(skb, service_of_who(own), service_of_who(peer), DROP_ALLOW_TO);
+		return DROP_ALLOW_TO;
+	}
+	int reason = how & POLICY_FROM ? DROP_ALLOW_FROM : DROP_DEFAULT_DENY;
+
+	note_refusal(skb, service_of_who(peer), service_of_who(own), reason);
+	return reason;
 }
 
 /* May the task send this packet, which answers no client, to an address outside its networks? */

@@ -138,8 +138,10 @@ GLOBAL_SUBPROG int serve_here(struct __sk_buff *skb, const struct packet *p, str
 	if (!t->ifindex)
 		return drop(DROP_NOT_LOCAL);
 	begins = !f || (f->state == FLOW_CLOSED && is_new(p));
-	if (begins && !takes_client(p, t, o, port))
+	if (begins && !takes_client(p, t, o, port)) {
+		note_refused_client(p, t->ifindex, port);
 		return drop(DROP_ALLOW_FROM);
+	}
 	if (f) {
 		if (f->node != o->node)
 			f->node = o->node;

@@ -9,6 +9,7 @@
 #include "cli/commands.h"
 #include "cli/core/format.h"
 #include "cli/core/show.h"
+#include "cli/observe/refusals.h"
 
 /* ---- one line ------------------------------------------------------------------------------------ */
 
@@ -291,11 +292,16 @@ static int print_drops(struct cli *c, struct mesh_err *err)
 
 static int run_drops(struct cli *c, struct mesh_err *err)
 {
+	if (flag_given(c, "since") && (flag_bool(c, "follow") || flag_bool(c, "all")))
+		return mesh_fail(err, MESH_E_INVALID, "--since goes with neither --follow nor --all");
+	if (flag_given(c, "since"))
+		return refusals_print(c, err);
 	return flag_bool(c, "follow") ? follow(c, "/_mesh/trace?drops=1", 0, err) : print_drops(c, err);
 }
 
 static const struct flag drops_flags[] = {
 	{ "follow", 'f', F_BOOL, NULL, NULL, "Show each packet as it is dropped" },
+	{ "since", 0, F_STR, NULL, NULL, "Show who was refused by a policy since a time, or \"24h\" for a day" },
 	{ "all", 'a', F_BOOL, NULL, NULL, "Also list reasons without packets" },
 	{ "format", 0, F_STR, NULL, NULL, "'table', 'table TEMPLATE', 'json' or a Go template" },
 };
@@ -303,8 +309,13 @@ const struct command cmd_drops = {
 	.name = "drops",
 	.summary = "Show dropped packets and the reasons",
 	.more = "Counts packets by node and reason since the programs were loaded. With -f, shows each packet\n"
-		"as it is dropped, like \"meshctl trace --drops\".",
-	.example = "  meshctl drops\n  meshctl drops -f",
+		"as it is dropped, like \"meshctl trace --drops\".\n"
+		"\n"
+		"With --since, lists whom mesh.allow.from, mesh.allow.to and mesh.default=deny have refused,\n"
+		"also if the task or its service has gone. Each node keeps a summary of seven days. \"up to\"\n"
+		"marks a count that includes packets from before the time asked for. Nodes that do not answer,\n"
+		"and packets for which a summary had no room, are named on standard error.",
+	.example = "  meshctl drops\n  meshctl drops -f\n  meshctl drops --since 24h",
 	FLAGS(drops_flags),
 	.run = run_drops,
 };

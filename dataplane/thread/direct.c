@@ -11,6 +11,7 @@
 #include "dataplane/parts/addresses/part.h"
 #include "dataplane/parts/dns/part.h"
 #include "dataplane/parts/outcomes/part.h"
+#include "dataplane/parts/refusals/part.h"
 #include "dataplane/thread/thread.h"
 
 enum cause dp_driver_cause(const struct dp *d)
@@ -97,6 +98,11 @@ void dp_addresses_proxy_fault(struct dp *d, enum dp_fault fault, bool certain, b
 bool dp_asked_name(struct dp *d, const service_id *service, const struct ip_addr *addr, char name[DP_NAME_MAX])
 {
 	return dns_asked_name(d->parts.dns, service, addr, name);
+}
+
+void dp_refusals_get(struct dp *d, int64_t since, struct refusals_window *out)
+{
+	refusals_copy(d->parts.refusals, since, out);
 }
 
 void dp_outcomes_get(struct dp *d, struct node_outcomes *out)

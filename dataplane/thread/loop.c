@@ -6,6 +6,7 @@
 #include "dataplane/parts/host/part.h"
 #include "dataplane/parts/listeners/part.h"
 #include "dataplane/parts/proxied/part.h"
+#include "dataplane/parts/refusals/part.h"
 #include "dataplane/parts/trace/part.h"
 #include "dataplane/thread/thread.h"
 
@@ -21,6 +22,7 @@ static void do_delta(struct dp *d, struct dp_delta *delta)
 		ports |= delta->changes.v[i].kind == DP_SERVICE;
 	if (ports)
 		host_look_ports(d->parts.host);
+	refusals_take(d->parts.refusals);
 	d->node.heard |= delta->version != 0;
 	journal_apply(&d->journal, &d->node.desired, delta);
 	d->node.dirty = d->version_due = true;

@@ -8,6 +8,7 @@
 #include "dataplane/parts/listeners/part.h"
 #include "dataplane/parts/macvlan/part.h"
 #include "dataplane/parts/outcomes/part.h"
+#include "dataplane/parts/refusals/part.h"
 #include "dataplane/thread/thread.h"
 
 #define WAIT_NS (10 * NS_PER_SEC) /* for a delta with the task's network */
@@ -303,6 +304,7 @@ void tasks_detach(struct dp *d, const task_id *tasks, size_t n)
 	struct ifindexes links = { 0 };
 
 	outcomes_take(d->parts.outcomes);
+	refusals_take(d->parts.refusals);
 	for (size_t i = 0; i < n; i++) {
 		drop_waiting(node, &tasks[i]);
 		outcomes_end_task(d->parts.outcomes, &tasks[i]);

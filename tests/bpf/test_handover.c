@@ -492,7 +492,7 @@ static size_t entries_of(const char *dir, const char *name, bool add)
 static void every_table_is_copied(void **state)
 {
 	/* XDP and traces rest during a hand-over. The next packets fill the others again. */
-	static const char begin_empty[] = " links watched callers6 fragments6 shortcuts ";
+	static const char begin_empty[] = " links watched callers6 fragments6 shortcuts refusals ";
 	char own[128], other[128], pin[128], name[32];
 	struct str_list tables = { 0 };
 

@@ -18,6 +18,7 @@
 #include "tests/bpf/programs/traffic.h"
 #include "tests/bpf/programs/probe.h"
 #include "tests/bpf/programs/proxy.h"
+#include "tests/bpf/programs/refusals.h"
 #include "tests/bpf/programs/reach.h"
 #include "tests/bpf/programs/outer.h"
 #include "tests/bpf/programs/policy.h"
@@ -147,6 +148,7 @@ int main(void)
 		cmocka_unit_test(banned_clients),
 		cmocka_unit_test(asleep),
 		cmocka_unit_test(rules),
+		cmocka_unit_test(a_scan_leaves_room_for_other_refusals),
 		cmocka_unit_test(fragments),
 		cmocka_unit_test(too_big),
 		cmocka_unit_test(answers_follow_rules),

@@ -9,7 +9,7 @@ api_handler api_mesh_stats, api_mesh_trace, api_mesh_doctor, api_mesh_network_up
 	api_mesh_user_add, api_mesh_user_remove;
 api_handler api_mesh_why, api_mesh_why_anonymous;
 api_handler api_mesh_dashboard_certificate, api_mesh_ticket_create, api_mesh_ticket_check;
-api_handler api_mesh_service_history;
+api_handler api_mesh_service_history, api_mesh_refusals;
 
 /* ---- stats.c: one question to all nodes ---- */
 

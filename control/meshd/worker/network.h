@@ -60,5 +60,8 @@ void network_outcomes(struct network *n, struct node_outcomes *out);
 /* As dp_asked_name; false without a data plane. */
 bool network_asked_name(struct network *n, const service_id *service, const struct ip_addr *addr,
                         char name[DP_NAME_MAX]);
+struct refusals_window;
+/* As dp_refusals_get. False: no data plane runs. */
+bool network_refusals(struct network *n, int64_t since, struct refusals_window *out);
 /* False without a data plane. Clear out either way. */
 bool network_stats(struct network *n, struct dp_stats *out);

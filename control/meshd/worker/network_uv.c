@@ -828,6 +828,13 @@ bool network_asked_name(struct network *n, const service_id *service, const stru
 	return n->open && dp_asked_name(n->dp, service, addr, name);
 }
 
+bool network_refusals(struct network *n, int64_t since, struct refusals_window *out)
+{
+	if (n->open)
+		dp_refusals_get(n->dp, since, out);
+	return n->open;
+}
+
 bool network_stats(struct network *n, struct dp_stats *out)
 {
 	*out = (struct dp_stats){ 0 };

@@ -20,6 +20,7 @@
 #include "control/model/json.h"
 #include "control/rpc/streams/logs.h"
 #include "control/rpc/streams/pipe.h"
+#include "dataplane/report/refusals.h"
 
 static void serve_ping(struct rpc_call *call)
 {
@@ -55,6 +56,22 @@ static void serve_stats(struct rpc_call *call)
 	} else {
 		rpc_fail(call, MESH_E_UNSUPPORTED, "no data plane runs there");
 	}
+}
+
+/* The argument, if there is one, is the time at which the window begins. */
+static void serve_refusals(struct rpc_call *call)
+{
+	struct meshd *m = call->context;
+	const struct str_list *args = &call->request->args;
+	SCH_LOCAL(refusals_window, window);
+	int64_t since = 0;
+
+	if (args->n && clock_parse(args->v[0], &since))
+		rpc_fail(call, MESH_E_INVALID, "the argument is no time");
+	else if (network_refusals(m->network, since, &window))
+		rpc_answer(call, &window);
+	else
+		rpc_fail(call, MESH_E_UNSUPPORTED, "no data plane runs there");
 }
 
 /* ---- images and volumes ---- */
@@ -221,6 +238,7 @@ const struct rpc_method serve_methods[] = {
 	{ "logs", &wire_log_line_schema, serve_logs },
 	{ "api", NULL, serve_api },
 	{ "stats", NULL, serve_stats, RPC_JSON },
+	{ "refusals", &refusals_window_schema, serve_refusals, RPC_JSON },
 	{ WIRE_USAGE, &wire_usage_schema, sample_serve },
 	{ WIRE_BUSY, &wire_busy_schema, busy_serve },
 	{ "images", NULL, serve_images, RPC_JSON },

@@ -14,6 +14,7 @@
 #include <bpf/libbpf.h>
 
 #include "base/os/log.h"
+#include "bpf/observe/refusals_abi.h"
 #include "dataplane/drivers/ebpf/internal.h"
 #include "clients6.skel.h"
 #include "from_xdp.skel.h"
