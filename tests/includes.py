@@ -50,7 +50,7 @@ PARTS = sorted(e.name for e in os.scandir(os.path.join(ROOT, "dataplane/parts"))
 # A part shows the others only its part.h. These few also use tables that only one driver has, or a format of another part.
 PART_HEADERS = ["dataplane/parts/part.h", *(f"dataplane/parts/{name}/part.h" for name in PARTS)]
 PARTS_MORE = {"addresses": ["parts/nat/hello.h"], "egress": ["drivers/nft/rules.h"], "fastpath": ["drivers/nft/fast.h"],
-              "firewall": ["parts/nat/hello.h"], "refusals": ["drivers/ebpf/refusals.h"],
+              "firewall": ["parts/nat/hello.h"], "refusals": ["drivers/ebpf/refusals.h"], "grants": ["drivers/ebpf/grants.h"],
               "outcomes": ["drivers/ebpf/handshakes.h"], "segments": ["drivers/ebpf/tasks.h"], "shortcut": ["drivers/ebpf/shortcuts.h"]}
 
 
@@ -78,7 +78,7 @@ MAY = {
     "control/model": ["base/", "control/model/", "dataplane/state/state.h", "dataplane/state/listener.h", "dataplane/state/port_fault.h",
                       "dataplane/state/policy.h"],
     "control/net": ["base/", "control/loop/", "control/model/", "control/net/"],
-    "control/manager": ["base/", "control/model/", "control/net/", "control/blocking/", "control/manager/", "dataplane/state/state.h"],
+    "control/manager": ["base/", "control/model/", "control/net/", "control/blocking/", "control/manager/", "dataplane/state/state.h", "dataplane/state/inside.h"],
     "control/manager/admission": ["base/", "control/model/", "control/manager/", "control/distribution/ref.h"],
     "control/findings": ["base/", "control/findings/", "control/manager/feature/"],
     "control/effects": ["base/", "dataplane/dp.h", "control/manager/store/restoring.h",

@@ -2,7 +2,7 @@
 #include "control/why/hosts.h"
 
 #include "base/net/ip_addr.h"
-#include "control/model/objects/node.h"
+#include "control/manager/exposure/inside.h"
 #include "control/why/inquiry.h"
 
 #define HOST_MAX 253
@@ -14,25 +14,11 @@ static bool is_host_name(const char *text)
 	return n && n <= HOST_MAX && strspn(text, "abcdefghijklmnopqrstuvwxyz0123456789-_.") == n;
 }
 
-static bool is_of_node(const struct store *s, const struct ip_addr *ip)
-{
-	struct ip_addr own;
-
-	STORE_EACH(s, STORE_NODE, struct md_node, n)
-		for (size_t i = 0; i < n->description.host_addrs.n; i++)
-			if (!ip_addr_parse(n->description.host_addrs.v[i], &own, &(unsigned){ 0 }) &&
-			    !memcmp(&own, ip, sizeof(own)))
-				return true;
-	return false;
-}
-
 static bool opens_by_name(const struct store *s, const char *addr)
 {
+	CLEAN_VEC struct dp_inside inside = cluster_inside_ranges(s);
 	struct ip_addr ip;
-
-	if (ip_addr_parse(addr, &ip, NULL) || ip_addr_is_loopback(&ip) || is_of_node(s, &ip))
-		return false;
-	return !ip_addr_in_subnet(&ip, "169.254.0.0/16") && !ip_addr_in_subnet(&ip, "fe80::/10");
+	return !ip_addr_parse(addr, &ip, NULL) && !dp_inside_has(&inside, &ip);
 }
 
 const char *why_host_entry(struct inquiry *q, const char *host, const char *addr, uint16_t port)

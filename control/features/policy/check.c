@@ -5,8 +5,8 @@
 #include <stdlib.h>
 
 #include "base/core/mem.h"
-#include "control/features/policy/inside.h"
 #include "control/features/policy/rules.h"
+#include "control/manager/exposure/inside.h"
 #include "control/manager/feature/feature.h"
 #include "control/model/network/address.h"
 #include "control/model/labels/labels.h"
@@ -518,7 +518,7 @@ static bool check_published(struct question *q, const struct md_service *svc, co
 
 static bool may_have_name(const struct store *s, const struct ip_addr *addr)
 {
-	CLEAN_VEC struct dp_inside inside = policy_inside_ranges(s);
+	CLEAN_VEC struct dp_inside inside = cluster_inside_ranges(s);
 	return memcmp(addr, &anybody, sizeof(anybody)) != 0 && !dp_inside_has(&inside, addr);
 }
 

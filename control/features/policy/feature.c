@@ -4,11 +4,11 @@
 #include "control/api/http/http.h"
 #include "control/features/policy/bans.h"
 #include "control/features/policy/check.h"
-#include "control/features/policy/inside.h"
 #include "control/features/policy/rules.h"
 #include "control/findings/hooks.h"
 #include "control/manager/admission/admission.h"
 #include "control/manager/dispatcher/dispatcher.h"
+#include "control/manager/exposure/inside.h"
 #include "control/manager/orchestrator/step/state.h"
 #include "control/model/labels/hosts.h"
 #include "control/model/labels/pod.h"
@@ -138,7 +138,7 @@ static void extend_service(const struct store *s, const struct md_service *svc, 
 	for (size_t i = 0; i < labels->to.part.n; i++)
 		policy_put_rules(s, svc, true, &labels->to.part.v[i], o);
 	if (o->names.n)
-		policy_inside(s, &o->inside);
+		cluster_inside(s, &o->inside);
 }
 
 /* ---- bans ---- */
@@ -176,7 +176,7 @@ static const struct world_kind kinds[] = { { 'b', MD_BANS_LEVEL, &world_dataplan
 static void mark(struct disp *d, const struct store_event *ev)
 {
 	disp_mark_stored(d, 'b', STORE_BANS, ev);
-	if (ev && policy_inside_changes(ev))
+	if (ev && cluster_inside_changes(ev))
 		disp_mark_naming(d);
 }
 

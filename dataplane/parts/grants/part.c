@@ -248,7 +248,7 @@ static int on_open(void *arg, const struct parts *others, struct mesh_err *err)
 	self->dns = others->dns;
 	self->grantees = HSET(struct grantee, key);
 	pthread_mutex_init(&self->lock, NULL);
-	if (self->node->ebpf)
+	if (self->node->driver->policy)
 		self->maps = (struct grant_maps){ ebpf_grant_add,
 			                          ebpf_grant_del,
 			                          ebpf_grant_used,
@@ -270,7 +270,7 @@ static void on_apply(void *arg, struct pass *pass)
 		return;
 
 	pthread_mutex_lock(&self->lock);
-	if (node->ebpf && (follow_services(self) || first))
+	if (node->driver->policy && (follow_services(self) || first))
 		reload(self);
 	self->ready = true;
 	pthread_mutex_unlock(&self->lock);

@@ -2,7 +2,7 @@
 /* /_mesh/policy/seen: which services are connected with which, from the sockets of all tasks. */
 #include "base/core/mem.h"
 #include "control/features/policy/api/handlers.h"
-#include "control/features/policy/inside.h"
+#include "control/manager/exposure/inside.h"
 #include "control/model/labels/hosts.h"
 #include "control/model/objects/levels.h"
 #include "control/model/objects/network.h"
@@ -126,7 +126,7 @@ static void write_calls(struct jw *w, const struct store *s, const struct map *r
 	bool counted = extra == EXTRA_SOCKETS;
 
 	find_owners(&o);
-	o.inside = policy_inside_ranges(s);
+	o.inside = cluster_inside_ranges(s);
 	jw_open(w, '{');
 	jw_kopen(w, "Errors", '[');
 	STORE_EACH(s, STORE_NODE, struct md_node, n) {

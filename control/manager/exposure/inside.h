@@ -6,8 +6,8 @@
 #include "dataplane/state/inside.h"
 
 /* Appends the subnets of its overlay networks, and the addresses of its nodes and its own, as dp_service.inside has them. */
-void policy_inside(const struct store *s, struct str_list *out);
+void cluster_inside(const struct store *s, struct str_list *out);
 /* Returns that list as the nodes read it. */
-struct dp_inside policy_inside_ranges(const struct store *s);
+struct dp_inside cluster_inside_ranges(const struct store *s);
 /* May the event have changed that list? */
-bool policy_inside_changes(const struct store_event *ev);
+bool cluster_inside_changes(const struct store_event *ev);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "control/features/policy/inside.h"
+#include "control/manager/exposure/inside.h"
 
 #include "control/model/network/address.h"
 #include "control/model/objects/network.h"
@@ -27,7 +27,7 @@ static void add_network(const struct md_network *n, struct str_list *out)
 			strs_add(out, n->ipam.configs.v[i].subnet);
 }
 
-void policy_inside(const struct store *s, struct str_list *out)
+void cluster_inside(const struct store *s, struct str_list *out)
 {
 	STORE_EACH(s, STORE_NETWORK, struct md_network, n)
 		add_network(n, out);
@@ -37,14 +37,14 @@ void policy_inside(const struct store *s, struct str_list *out)
 		add_address(out, a->addr);
 }
 
-struct dp_inside policy_inside_ranges(const struct store *s)
+struct dp_inside cluster_inside_ranges(const struct store *s)
 {
 	CLEAN_STRS struct str_list cluster = { 0 };
-	policy_inside(s, &cluster);
+	cluster_inside(s, &cluster);
 	return dp_inside_of(&cluster);
 }
 
-bool policy_inside_changes(const struct store_event *ev)
+bool cluster_inside_changes(const struct store_event *ev)
 {
 	if (ev->object != STORE_NODE)
 		return ev->object == STORE_NETWORK || ev->object == STORE_ADDRESS;
