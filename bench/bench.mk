@@ -180,6 +180,12 @@ bench-tls: deps ## CPU and memory of connections to the API over TLS, and a burs
 run-bench-tls: all
 	$(Q)MESH_BUILD=$(B) /usr/bin/python3 -B bench/tls.py
 
+.PHONY: bench-host-rules
+bench-host-rules: deps ## connections and DNS questions with and without a rule for a host name, beside another build (OTHER=path/to/build ROUNDS=2000)
+	$(THEN) run-bench-host-rules
+run-bench-host-rules: all images $(B)/bench/slices $(B)/bench/questions
+	$(Q)MESH_BUILD=$(B) /usr/bin/python3 -B bench/host_rules.py
+
 # These are the benchmarks of docs/performance.md, each with the variables that its figures are measured with.
 ONLY ?= through capacity store update tasks wake address
 FIGURES_store   := WORD='writes failover' ROUNDS=3 MS=1000 OUTAGES=3

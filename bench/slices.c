@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role: the client and the server of one path of bench/through.py. They are one thread, so its clock has the kernel's
- * work for all their packets.
+ * Role: the client and the server of one path of bench/through.py or bench/host_rules.py. They are one thread, so its
+ * clock has the kernel's work for all their packets.
  *
  *   slices CPU CLIENT_NETNS CLIENT_CGROUP SERVER_NETNS SERVER_CGROUP ADDRESS PORT SERVER_PORT
  *
@@ -197,7 +197,7 @@ static void listen_at(struct path *p, int port)
 int main(int argc, char **argv)
 {
 	if (argc != 9)
-		errx(2, "bench/through.py runs this program");
+		errx(2, "the benchmarks run this program");
 
 	struct path p = { .to = { AF_INET, htons(atoi(argv[7])), { inet_addr(argv[6]) } }, .tcp = { -1, -1 } };
 	const struct load *last = NULL;

@@ -84,6 +84,13 @@ def builds(r: Any, out: str) -> None:
     positive(r["rows"], "this", "other")
 
 
+@short("host-rules", ROUNDS=20, GRANTED=100)
+def host_rules(r: Any, out: str) -> None:
+    assert [len(r[part]) for part in ("without_rule", "with_rule", "delays")] == [5, 2, 8]
+    positive(r["without_rule"] + r["with_rule"], "peer_us", "ratio", "twins")
+    positive(r["delays"], "peer_ms", "ratio")
+
+
 @short("maglev", ARGS="-n 10")
 def maglev(r: Any, out: str) -> None:
     assert {row["n"] for row in r} == {3, 10, 40} and len({row["scheme"] for row in r}) == 4
