@@ -60,7 +60,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 	if (r.len > n)
 		abort();
 	dns_cache_put(cache, &q, 0, p, r.len, &r, now);
-	size_t got = dns_cache_get(cache, &q, 0, now, out);
+	size_t got = dns_cache_get(cache, &q, 0, now, out, NULL);
 	if (r.cacheable && r.len <= DNS_CACHED_MAX && got != r.len)
 		abort();
 	if (got && dns_readdress(p, &q, out, got, sizeof(out)) > sizeof(out))

@@ -152,6 +152,18 @@ def test_a_cached_answer_waits_for_its_grant(site: Site, pay: Task, free: Task) 
     assert not site.is_refused(pay, address)
 
 
+def test_a_new_rule_applies_to_a_cached_answer_that_another_service_got_just_before(site: Site, free: Task) -> None:
+    late = site.service("late")
+    site.dns.ttl = 600
+    address, = site.resolve(free, "shared.shop.test")
+    site.dns.ttl = 0
+    assert ask(free, "shared.shop.test") == ask(late, "shared.shop.test") == 1
+
+    site.allow(late, "dns:shared.shop.test")
+    wait_for(lambda: site.is_refused(late, fresh()[0]), 20, "the rule")
+    assert not site.is_refused(late, address)
+
+
 def test_an_answer_does_not_open_the_cluster(site: Site, pay: Task) -> None:
     later, = site.resolve(pay, "later.s3.test")
     before = site.metric("mesh_dns_addresses_inside_total")

@@ -11,6 +11,7 @@ struct entry {
 	uint16_t len, n_ttls, key_len;
 	uint16_t *ttl_offs;
 	uint8_t *key;
+	struct dns_given given;
 };
 struct dns_cache {
 	struct entry sets[SETS][WAYS];
@@ -94,7 +95,8 @@ void dns_cache_put(struct dns_cache *c, const struct dns_query *q, uint64_t scop
 		             .key = xmemdup(key, key_len) };
 }
 
-size_t dns_cache_get(struct dns_cache *c, const struct dns_query *q, uint64_t scope, int64_t now_s, uint8_t *out)
+size_t dns_cache_get(struct dns_cache *c, const struct dns_query *q, uint64_t scope, int64_t now_s, uint8_t *out,
+                     struct dns_given **given)
 {
 	uint8_t key[KEY_MAX];
 	struct entry *set, *e = find(c, key, key_of(q, scope, key), &set);
@@ -110,5 +112,7 @@ size_t dns_cache_get(struct dns_cache *c, const struct dns_query *q, uint64_t sc
 		uint32_t ttl = dns_get32(p), age = (uint32_t)(now_s - e->stored);
 		dns_put32(p, ttl > age ? ttl - age : 0);
 	}
+	if (given)
+		*given = &e->given;
 	return e->len;
 }

@@ -71,6 +71,17 @@ void dns_note_addresses(struct resolver *s, const struct task *t, const struct d
 		dns_asked_note(&s->shared->asked, &t->service, &addr, q->name, (uint32_t)(now / NS_PER_SEC));
 }
 
+/* False: the task's service has got this answer in the same second, so its addresses are noted already. */
+static bool mark_given(struct dns_given *given, const struct task *t, int64_t now)
+{
+	uint32_t now_s = (uint32_t)(now / NS_PER_SEC);
+	if (given->at_s == now_s && ID_EQ(given->service, t->service))
+		return false;
+
+	*given = (struct dns_given){ t->service, now_s };
+	return true;
+}
+
 /*
  * Answers one query. A task that is only on internal networks has no upstream resolver: it is told that an unknown name
  * does not exist. After a refusal, musl would wait for its whole timeout.
@@ -98,13 +109,15 @@ enum dns_verdict dns_handle(struct resolver *s, struct task *t, const uint8_t *m
 			o = DNS_ABSENT;
 		if (o == DNS_UNKNOWN) {
 			const struct dns_servers *up = dns_servers_of(s, t);
-			*out_len = dns_cache_get(s->cache, q, up->scope, now / NS_PER_SEC, out);
+			struct dns_given *given;
+			*out_len = dns_cache_get(s->cache, q, up->scope, now / NS_PER_SEC, out, &given);
 			if (*out_len) {
 				uint8_t tmp[DNS_UDP_MAX];
 				const uint8_t *p = out;
 				dns_count(s, DNS_N_CACHED);
 				dns_note_answer(s, t, q, out, now);
-				dns_note_addresses(s, t, q, out, *out_len, now);
+				if (mark_given(given, t, now))
+					dns_note_addresses(s, t, q, out, *out_len, now);
 				*out_len = dns_readdress(msg, q, out, *out_len, DNS_UDP_MAX);
 				if (!tcp)
 					*out_len = dns_fit_udp(q, msg, &p, *out_len, tmp);

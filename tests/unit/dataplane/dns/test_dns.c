@@ -322,18 +322,30 @@ static void test_cache(void **state)
 	parse_ask(&a, &q);
 	size_t n = response_bytes(&a, rrs, NULL, 0, &m);
 	assert_int_equal(dns_response_parse(m, n, &q, &r), 0);
-	assert_int_equal(dns_cache_get(c, &q, 1, 100, out), 0);
+	assert_int_equal(dns_cache_get(c, &q, 1, 100, out, NULL), 0);
 	dns_cache_put(c, &q, 1, m, n, &r, 100);
-	assert_int_equal(dns_cache_get(c, &q, 1, 140, out), n);
+	assert_int_equal(dns_cache_get(c, &q, 1, 140, out, NULL), n);
 	assert_int_equal(dns_get32(out + r.ttl_offs[0]), 20);
-	assert_int_equal(dns_cache_get(c, &q, 2, 140, out), 0); /* for another list of resolvers */
+	assert_int_equal(dns_cache_get(c, &q, 2, 140, out, NULL), 0); /* for another list of resolvers */
 	a.edns = 1232;
 	parse_ask(&a, &other);
-	assert_int_equal(dns_cache_get(c, &other, 1, 140, out), n);
+	assert_int_equal(dns_cache_get(c, &other, 1, 140, out, NULL), n);
 	other.dnssec_ok = true;
-	assert_int_equal(dns_cache_get(c, &other, 1, 140, out), 0);
-	assert_int_equal(dns_cache_get(c, &q, 1, 160, out), 0); /* expired */
+	assert_int_equal(dns_cache_get(c, &other, 1, 140, out, NULL), 0);
+	assert_int_equal(dns_cache_get(c, &q, 1, 160, out, NULL), 0); /* expired */
+
+	/* The mark of who got an answer lasts until a new answer takes its place. */
+	struct dns_given *given;
+	dns_cache_put(c, &q, 1, m, n, &r, 160);
+	assert_int_equal(dns_cache_get(c, &q, 1, 160, out, &given), n);
+	given->at_s = 160;
+	assert_int_equal(dns_cache_get(c, &q, 1, 160, out, &given), n);
+	assert_int_equal(given->at_s, 160);
+	dns_cache_put(c, &q, 1, m, n, &r, 160);
+	assert_int_equal(dns_cache_get(c, &q, 1, 160, out, &given), n);
+	assert_int_equal(given->at_s, 0);
 	free(m);
+
 	/* The cache is limited: of ten thousand names it keeps some four thousand. */
 	size_t kept = 0;
 	for (int pass = 0; pass < 2; pass++) {
@@ -343,7 +355,7 @@ static void test_cache(void **state)
 			struct ask b = { name, LDNS_RR_TYPE_A, 0 };
 			parse_ask(&b, &other);
 			if (pass) {
-				kept += dns_cache_get(c, &other, 1, 200, out) > 0;
+				kept += dns_cache_get(c, &other, 1, 200, out, NULL) > 0;
 				continue;
 			}
 			char text[64];
