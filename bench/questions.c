@@ -8,6 +8,7 @@
  * of one question in this process and the resolver together, or the time until one answer has come.
  */
 #include <arpa/inet.h>
+#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -87,16 +88,19 @@ int main(int argc, char **argv)
 		errx(1, "the resolver has ended");
 	enter_netns(argv[2]);
 	enter_cgroup(argv[3]);
-	stay_on_cpu(atoi(argv[1]));
 
 	int fd = must(socket(AF_INET, SOCK_DGRAM, 0), "socket");
 
 	must(connect(fd, (struct sockaddr *)&to, sizeof(to)), "connect");
 	while (scanf("%7s %253s %d", figure, name, &addresses) == 3) {
 		struct question q = question_for(name, addresses);
+		bool cpu = !strcmp(figure, "cpu");
 
+		/* A delay is that of an ordinary process, which does not wait for a busy CPU. */
+		if (cpu)
+			stay_on_cpu(atoi(argv[1]));
 		alarm(HUNG_S);
-		printf("%.0f\n", strcmp(figure, "cpu") ? delay_ns(fd, &q) : cpu_ns(fd, &q, resolver));
+		printf("%.0f\n", cpu ? cpu_ns(fd, &q, resolver) : delay_ns(fd, &q));
 		alarm(0);
 		fflush(stdout);
 	}
