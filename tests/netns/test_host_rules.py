@@ -113,15 +113,15 @@ def test_the_first_syn_to_each_new_address_passes(site: Site, pay: Task, free: T
     assert site.refused() == before
 
     assert site.is_refused(pay, address, OTHER_PORT)
-    assert site.is_refused(pay, *site.resolve(pay, "other.pay.test"))
-    assert site.is_refused(pay, *site.resolve(free, "api.pay.test"))
+    assert site.is_refused(pay, site.resolve(pay, "other.pay.test")[0])
+    assert site.is_refused(pay, site.resolve(free, "api.pay.test")[0])
 
 
 def test_aliases_search_domains_ipv6_and_tcp(site: Site, pay: Task) -> None:
     site.dns.aliases = {"api.pay.test": "pay.cdn.test", "pay.cdn.test": "edge.cdn.test"}
     site.dns.addresses["edge.cdn.test"] = fresh()
     pay.exec("nc", "-w", "1", "api", str(PORT), rc=None)
-    assert not site.is_refused(pay, *site.dns.addresses["edge.cdn.test"])
+    assert not site.is_refused(pay, site.dns.addresses["edge.cdn.test"][0])
     site.dns.aliases = {}
 
     site.dns.addresses["six.s3.test"] = ["2001:db8:9::1"]

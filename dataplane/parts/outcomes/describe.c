@@ -21,7 +21,7 @@ static bool is_own(const struct dp_task *t, const struct ip_addr *ip)
 
 /* net: that of the peer, or NULL. Returns NULL if the tables let the call pass. */
 static const char *drop_reason(const struct node *node, const struct dp_task *t, const struct dp_network *net,
-                               const struct dp_policy_end *peer, uint16_t port)
+                               const struct dp_policy_end *peer, uint16_t port, bool granted)
 {
 	const struct dp_tnet *via = net ? interface_on(t, net) : task_port_net(t);
 	if (t->lans.n && (!net || !via))
@@ -34,7 +34,7 @@ static const char *drop_reason(const struct node *node, const struct dp_task *t,
 	const struct dp_endpoint *me = peer_endpoint(node, &t->id, &via->network);
 	const struct dp_policy_end own = { .service =
 		                                   peer_service(node, me ? &me->service : &t->service, &via->network) };
-	if (dp_policy_outbound(&own, peer, port) != DP_ALLOW)
+	if (!granted && dp_policy_outbound(&own, peer, port) != DP_ALLOW)
 		return "allow_to";
 	if (!net || !ip_addr_is_none(&peer->addr))
 		return NULL;
@@ -45,7 +45,8 @@ static const char *drop_reason(const struct node *node, const struct dp_task *t,
 	return verdict == DP_DENY_FROM ? "allow_from" : "default_deny";
 }
 
-void describe_call(const struct node *node, const struct dp_task *t, const struct ip_addr *ip, struct outcome_event *e)
+void describe_call(const struct node *node, const struct dp_task *t, const struct ip_addr *ip, bool granted,
+                   struct outcome_event *e)
 {
 	if (ip_addr_is_none(ip)) {
 		e->kind = OUTCOME_OTHERS;
@@ -60,8 +61,7 @@ void describe_call(const struct node *node, const struct dp_task *t, const struc
 	const struct dp_network *net = peer_network_of(node, ip);
 	if (net)
 		e->host = NULL;
-	const struct dp_policy_end outside = { .addr = *ip, .name = e->host };
-	const struct dp_policy_end peer = net ? peer_at(node, net, ip) : outside;
+	const struct dp_policy_end peer = net ? peer_at(node, net, ip) : (struct dp_policy_end){ .addr = *ip };
 	e->peer = peer.service ? peer.service->name : NULL;
 	if (e->peer)
 		e->kind = OUTCOME_SERVICE;
@@ -73,7 +73,7 @@ void describe_call(const struct node *node, const struct dp_task *t, const struc
 	if (e->outcome != OUTCOME_ANSWERED && e->kind == OUTCOME_ADDRESS && peer_gone_from(node, t, ip))
 		e->reason = "unknown_dst";
 	else if (e->outcome == OUTCOME_TIMED_OUT || e->outcome == OUTCOME_ABORTED)
-		e->reason = drop_reason(node, t, net, &peer, e->port);
+		e->reason = drop_reason(node, t, net, &peer, e->port, granted);
 	if (e->reason)
 		e->outcome = OUTCOME_DROPPED;
 }

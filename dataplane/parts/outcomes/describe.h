@@ -6,6 +6,7 @@
 
 /*
  * Sets the kind of e, and the name of a service. An unanswered call that the tables drop gets that outcome and its reason.
- * The caller sets e->host, by which rules with names decide.
+ * granted: a rule for a host name allows the call.
  */
-void describe_call(const struct node *node, const struct dp_task *t, const struct ip_addr *ip, struct outcome_event *e);
+void describe_call(const struct node *node, const struct dp_task *t, const struct ip_addr *ip, bool granted,
+                   struct outcome_event *e);

@@ -7,6 +7,7 @@
 #include "base/os/log.h"
 #include "dataplane/drivers/ebpf/handshakes.h"
 #include "dataplane/parts/dns/part.h"
+#include "dataplane/parts/grants/part.h"
 #include "dataplane/parts/outcomes/describe.h"
 
 #define ENDED_MAX 64 /* A task often ends because a call has failed, so the outcomes of so many stay. */
@@ -14,6 +15,7 @@
 struct outcomes_part {
 	struct node *node;
 	struct dns_part *dns;
+	struct grants_part *grants;
 	struct handshakes *kernel; /* NULL: error says why */
 	char *error;
 	pthread_mutex_t lock; /* of tasks */
@@ -42,7 +44,8 @@ static void on_count(void *arg, const struct handshake_count *c)
 
 	if (!e.inbound && dns_asked_name(self->dns, &t->service, &c->peer, host))
 		e.host = host;
-	describe_call(node, t, &c->peer, &e);
+	bool granted = !e.inbound && grants_part_allows(self->grants, &t->service, &c->peer, e.port);
+	describe_call(node, t, &c->peer, granted, &e);
 	if (e.kind == OUTCOME_ADDRESS)
 		e.peer = ip_addr_format(&c->peer, text);
 	struct task_outcomes *own = MAP_ENSURE(&self->tasks, t->id.s, struct task_outcomes);
@@ -115,6 +118,7 @@ static int on_open(void *arg, const struct parts *others, struct mesh_err *err)
 	(void)err;
 
 	self->dns = others->dns;
+	self->grants = others->grants;
 	pthread_mutex_init(&self->lock, NULL);
 	int rc = cgroup ? handshakes_open(cgroup, self->node->driver->in_sockets, &self->kernel, &why)
 	                : mesh_fail(&why, MESH_E_UNSUPPORTED, "the machine has no cgroup v2");

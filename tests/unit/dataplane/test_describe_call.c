@@ -3,18 +3,8 @@
 #include "dataplane/parts/outcomes/describe.h"
 #include "tests/support/test.h"
 
-static void only_a_name_without_a_rule_is_forbidden(void **state)
+static void only_a_call_without_a_grant_is_forbidden(void **state)
 {
-	static const struct {
-		const char *host;
-		uint16_t port;
-		enum outcome outcome;
-	} rows[] = {
-		{ "api.example", 443, OUTCOME_TIMED_OUT },
-		{ "api.example", 80, OUTCOME_DROPPED },
-		{ "other.example", 443, OUTCOME_DROPPED },
-		{ NULL, 443, OUTCOME_DROPPED },
-	};
 	static struct node node;
 	struct dp_name_rule rule = { (char[]){ "api.example" }, 443 };
 	struct dp_service web = { .policy = DP_POLICY_TO, .names = { &rule, 1 } };
@@ -25,16 +15,16 @@ static void only_a_name_without_a_rule_is_forbidden(void **state)
 
 	assert_int_equal(ip_addr_parse("192.0.2.7", &ip, NULL), 0);
 	map_put(&node.desired.services, "web/net", &web);
-	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
-		struct outcome_event e = { .port = rows[i].port, .outcome = OUTCOME_TIMED_OUT, .host = rows[i].host };
-		describe_call(&node, &task, &ip, &e);
-		assert_int_equal(e.outcome, rows[i].outcome);
+	for (int granted = 0; granted <= 1; granted++) {
+		struct outcome_event e = { .port = 443, .outcome = OUTCOME_TIMED_OUT, .host = "api.example" };
+		describe_call(&node, &task, &ip, granted, &e);
+		assert_int_equal(e.outcome, granted ? OUTCOME_TIMED_OUT : OUTCOME_DROPPED);
 	}
 	map_fini(&node.desired.services);
 }
 
 int main(void)
 {
-	const struct CMUnitTest tests[] = { cmocka_unit_test(only_a_name_without_a_rule_is_forbidden) };
+	const struct CMUnitTest tests[] = { cmocka_unit_test(only_a_call_without_a_grant_is_forbidden) };
 	return cmocka_run_group_tests_name("describe_call", tests, NULL, NULL);
 }
