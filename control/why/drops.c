@@ -192,11 +192,13 @@ static void tell_total(struct inquiry *q, const struct why_drop *d, const char *
 
 	struct finding *f = why_add(q, FINDING_INFO, FOUND_DROPS, "%s has dropped %llu packets earlier%s: %.200s",
 	                            why_host(q, d->node.s), (unsigned long long)d->count, remark, d->text);
+	if (text_has_any(d->reason, "allow_|default_deny")) {
+		finding_mend(f, "look who was refused");
+		finding_command(f, "meshctl drops --since 24h");
+		return;
+	}
 	finding_evidence(f, "to see whose they are, repeat the call that fails while this command runs");
-	if (streq(d->reason, "allow_to"))
-		mend_drop(q, f, d, q->service, NULL);
-	else
-		mend_drop(q, f, d, NULL, q->service);
+	mend_drop(q, f, d, NULL, q->service);
 }
 
 /* A node with the nft driver counts its drops, but does not see their ends. */

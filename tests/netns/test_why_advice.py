@@ -134,7 +134,8 @@ def one(machine: None) -> Iterator[Any]:
     lab.meshctl(1, "network", "create", "-d", "overlay", "open")
     lab.create("--name", "lonely", "--stop-grace-period", "0s", IMAGE)
     lab.create("--name", "outer", "--stop-grace-period", "0s", "-p", "8200:8000", IMAGE)
-    lab.create("--name", "db", "--network", "open", "--stop-grace-period", "0s", "-p", "8100:514", IMAGE, "sh", "-c", "httpd -p 80; exec nc -ll -p 514 -e sleep 1000")
+    lab.create("--name", "db", "--network", "open", "--stop-grace-period", "0s", "-p", "8100:514", IMAGE, "sh", "-c", "touch /index.html; httpd -h / -p 80; exec nc -ll -p 514 -e sleep 1000")
+    Path(lab.config, "index.html").touch()
     lab.spawn(0, "busybox", "httpd", "-f", "-p", "8000", "-h", lab.config)
     yield lab
     lab.down()
