@@ -174,7 +174,9 @@ static void on_apply(void *arg, struct pass *pass)
 	node->leaving = want;
 	find_leaving(node);
 
-	int rc = node->driver->commit ? 0 : set_table(self, &add, &del, &err);
+	/* After a restart, the table of before still masquerades the tasks that are not attached again yet. */
+	bool writes = !node->driver->commit && (node->nft_stands || !node_tasks_missing(node));
+	int rc = writes ? set_table(self, &add, &del, &err) : 0;
 	if (rc)
 		pass_retry(pass, mesh_err_text(&err, rc));
 	self->proxies_stand &= !add.routed.len && !del.routed.len;
