@@ -378,11 +378,11 @@ struct refusals_window;
 void dp_refusals_get(struct dp *d, int64_t since, struct refusals_window *out);
 
 /*
- * Writes the name for which the resolver has last given a task of the service this address outside the cluster. False:
- * it remembers none. The name is printable, and proves nothing. Any thread.
+ * Appends the names for which the resolver has given the service's tasks this address outside the cluster, as far as it
+ * remembers. They are printable, and prove nothing. Any thread.
  */
 #define DP_NAME_MAX 256
-bool dp_asked_name(struct dp *d, const service_id *service, const struct ip_addr *addr, char name[DP_NAME_MAX]);
+void dp_asked_names(struct dp *d, const service_id *service, const struct ip_addr *addr, struct str_list *out);
 
 /* Statistics. Thread-safe; waits half a second at most, then gives the last figures. out must be cleared. */
 void dp_stats_get(struct dp *d, struct dp_stats *out);

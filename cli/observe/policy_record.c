@@ -116,8 +116,8 @@ const struct command policy_record_command = {
 		"SERVICE also those that nobody called.\n"
 		"\n"
 		"--to proposes dns:NAME for a server outside if the task has asked its node for that name, and\n"
-		"'outside' for other servers. Of several names with one address, only the last one asked for is\n"
-		"seen. Where names change, put a pattern such as dns:*.s3.example in their place.",
+		"'outside' for other servers. An address with several names gets a rule for each, up to eight.\n"
+		"Where names change, put a pattern such as dns:*.s3.example in their place.",
 	FLAGS(record_flags),
 	.run = run_record,
 	.max = -1,

@@ -95,9 +95,16 @@ void dp_addresses_proxy_fault(struct dp *d, enum dp_fault fault, bool certain, b
 	addresses_proxy_fault(d->parts.addresses, fault, certain, unknown);
 }
 
-bool dp_asked_name(struct dp *d, const service_id *service, const struct ip_addr *addr, char name[DP_NAME_MAX])
+static void add_name(void *names, const char *name, const struct ip_addr *addr, uint32_t at_s)
 {
-	return dns_asked_name(d->parts.dns, service, addr, name);
+	(void)addr;
+	(void)at_s;
+	strs_add(names, name);
+}
+
+void dp_asked_names(struct dp *d, const service_id *service, const struct ip_addr *addr, struct str_list *out)
+{
+	dns_each_asked(d->parts.dns, service, addr, add_name, out);
 }
 
 void dp_refusals_get(struct dp *d, int64_t since, struct refusals_window *out)

@@ -193,7 +193,12 @@ def test_a_flood_of_addresses_ends_no_connection_and_costs_no_other_service(site
 def test_a_change_of_rules_applies_at_once_and_keeps_what_they_allow(site: Site) -> None:
     app = site.service("app")
     first, second, third = (site.resolve(app, name)[0] for name in ["a.shop.test", "b.shop.test", "c.other.test"])
+    site.dns.addresses["www.other.test"] = [first]
+    assert ask(app, "www.other.test") == 1
     with site.connection(app, first) as kept, site.connection(app, second) as removed, site.connection(app, third) as never:
+        proposed = site.n1.meshctl("policy", "record", "--for", "0s", "--to", "app").stdout
+        assert f"dns:a.shop.test:{HELD_PORT}" in proposed and f"dns:www.other.test:{HELD_PORT}" in proposed
+
         site.allow(app, f"dns:a.shop.test:{HELD_PORT},dns:b.shop.test:{HELD_PORT}")
         with pytest.raises(ConnectionError):
             never[0].recv(1)

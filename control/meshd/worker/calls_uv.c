@@ -143,16 +143,19 @@ static void write_hosts(struct jw *w, const struct calls *c)
 	const struct meshd *m = c->call->context;
 	CLEAN_VEC struct dp_calls unnamed = { 0 };
 	CLEAN_VEC struct counts repeats = { 0 };
-	char name[DP_NAME_MAX];
 	size_t named = 0;
 
 	jw_kopen(w, "Hosts", '[');
 	VEC_EACH(&c->outbound, const struct outbound, o) {
-		if (named < HOSTS_MAX && m->network && network_asked_name(m->network, &o->service, &o->call.to, name)) {
-			write_host(w, &o->call, name);
-			named++;
+		CLEAN_STRS struct str_list names = { 0 };
+		if (named < HOSTS_MAX && m->network)
+			network_asked_names(m->network, &o->service, &o->call.to, &names);
+		for (size_t i = 0; i < names.n; i++)
+			write_host(w, &o->call, names.v[i]);
+		named += names.n;
+		if (names.n)
 			continue;
-		}
+
 		vec_push(&unnamed, o->call);
 		unnamed.data[unnamed.len - 1].to = (struct ip_addr){ 0 };
 	}

@@ -57,9 +57,9 @@ void network_unwatch(struct network *n, int watcher);
 struct node_outcomes;
 /* As dp_outcomes_get; none without a data plane. */
 void network_outcomes(struct network *n, struct node_outcomes *out);
-/* As dp_asked_name; false without a data plane. */
-bool network_asked_name(struct network *n, const service_id *service, const struct ip_addr *addr,
-                        char name[DP_NAME_MAX]);
+/* As dp_asked_names; none without a data plane. */
+void network_asked_names(struct network *n, const service_id *service, const struct ip_addr *addr,
+                         struct str_list *out);
 struct refusals_window;
 /* As dp_refusals_get. False: no data plane runs. */
 bool network_refusals(struct network *n, int64_t since, struct refusals_window *out);

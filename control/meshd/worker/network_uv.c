@@ -822,10 +822,10 @@ void network_outcomes(struct network *n, struct node_outcomes *out)
 		dp_outcomes_get(n->dp, out);
 }
 
-bool network_asked_name(struct network *n, const service_id *service, const struct ip_addr *addr,
-                        char name[DP_NAME_MAX])
+void network_asked_names(struct network *n, const service_id *service, const struct ip_addr *addr, struct str_list *out)
 {
-	return n->open && dp_asked_name(n->dp, service, addr, name);
+	if (n->open)
+		dp_asked_names(n->dp, service, addr, out);
 }
 
 bool network_refusals(struct network *n, int64_t since, struct refusals_window *out)

@@ -3,6 +3,8 @@
 
 #include <stdatomic.h>
 
+#include "base/os/clock.h"
+
 bool dns_is_host_name(const char *text, size_t size)
 {
 	size_t n = strnlen(text, size);
@@ -26,34 +28,63 @@ static bool is_of(const struct dns_asked_entry *e, const service_id *service, co
 	return !memcmp(&e->addr, addr, sizeof(*addr)) && !strncmp(e->service.s, service->s, sizeof(service->s));
 }
 
-void dns_asked_note(struct dns_asked *all, const service_id *service, const struct ip_addr *addr, const char *name,
-                    uint32_t now_s)
+/* Returns the entry that has all three, or else the oldest. */
+static struct dns_asked_entry *place_for(struct dns_asked_entry *set, const service_id *service,
+                                         const struct ip_addr *addr, const char *name)
 {
-	struct dns_asked_entry *set = all->sets[set_of(service, addr)], *e = set;
+	struct dns_asked_entry *oldest = set;
+
+	for (struct dns_asked_entry *e = set; e < set + DNS_ASKED_WAYS; e++) {
+		if (is_of(e, service, addr) && !strncmp(e->name, name, sizeof(e->name)))
+			return e;
+		if (e->at_ns < oldest->at_ns)
+			oldest = e;
+	}
+	return oldest;
+}
+
+void dns_asked_note(struct dns_asked *all, const service_id *service, const struct ip_addr *addr, const char *name,
+                    int64_t now)
+{
+	struct dns_asked_entry *e = place_for(all->sets[set_of(service, addr)], service, addr, name);
 	size_t n = strnlen(name, DNS_NAME_SIZE - 1);
 
-	for (size_t i = 1; i < DNS_ASKED_WAYS && !is_of(e, service, addr); i++)
-		if (is_of(&set[i], service, addr) || set[i].at_s < e->at_s)
-			e = &set[i];
 	uint32_t writes = e->writes | 1;
 	__atomic_store_n(&e->writes, writes, __ATOMIC_RELAXED);
 	atomic_thread_fence(memory_order_release);
 	e->addr = *addr;
 	e->service = *service;
-	e->at_s = now_s;
+	e->at_ns = (uint64_t)now;
 	memcpy(e->name, name, n);
 	e->name[n] = '\0';
 	__atomic_store_n(&e->writes, writes + 1, __ATOMIC_RELEASE);
 }
 
-/* False also for an entry that has changed meanwhile, whose name may be that of another address. */
-static bool copy_checked(const struct dns_asked_entry *shared, struct dns_asked_entry *out)
+/* False also for an entry that changes meanwhile, whose name may be that of another address. addr may be NULL. */
+static bool copy_if_of(const struct dns_asked_entry *shared, const service_id *service, const struct ip_addr *addr,
+                       struct dns_asked_entry *out)
 {
+	if (!is_of(shared, service, addr ? addr : &shared->addr))
+		return false;
+
 	uint32_t writes = __atomic_load_n(&shared->writes, __ATOMIC_ACQUIRE);
 	memcpy(out, shared, sizeof(*out));
 	atomic_thread_fence(memory_order_acquire);
-	return writes % 2 == 0 && writes == __atomic_load_n(&shared->writes, __ATOMIC_RELAXED) &&
-	       dns_is_host_name(out->name, sizeof(out->name));
+	if (writes % 2 || writes != __atomic_load_n(&shared->writes, __ATOMIC_RELAXED))
+		return false;
+	return is_of(out, service, addr ? addr : &out->addr) && dns_is_host_name(out->name, sizeof(out->name));
+}
+
+void dns_asked_each(const struct dns_asked *all, const service_id *service, const struct ip_addr *addr, dns_asked_fn fn,
+                    void *arg)
+{
+	size_t first = addr ? set_of(service, addr) : 0, end = addr ? first + 1 : DNS_ASKED_SETS;
+	struct dns_asked_entry e;
+
+	for (size_t set = first; set < end; set++)
+		for (size_t i = 0; i < DNS_ASKED_WAYS; i++)
+			if (copy_if_of(&all->sets[set][i], service, addr, &e))
+				fn(arg, e.name, &e.addr, (uint32_t)(e.at_ns / NS_PER_SEC));
 }
 
 bool dns_asked_find(const struct dns_asked *all, const service_id *service, const struct ip_addr *addr,
@@ -61,25 +92,13 @@ bool dns_asked_find(const struct dns_asked *all, const service_id *service, cons
 {
 	const struct dns_asked_entry *set = all->sets[set_of(service, addr)];
 	struct dns_asked_entry e;
+	uint64_t latest = 0;
 
-	for (size_t i = 0; i < DNS_ASKED_WAYS; i++)
-		if (is_of(&set[i], service, addr) && copy_checked(&set[i], &e) && is_of(&e, service, addr)) {
-			memcpy(name, e.name, DNS_NAME_SIZE);
-			return true;
-		}
 	*name = '\0';
-	return false;
-}
-
-void dns_asked_each(const struct dns_asked *all, const service_id *service, dns_asked_fn fn, void *arg)
-{
-	struct dns_asked_entry e;
-
-	for (size_t set = 0; set < DNS_ASKED_SETS; set++)
-		for (size_t i = 0; i < DNS_ASKED_WAYS; i++) {
-			const struct dns_asked_entry *shared = &all->sets[set][i];
-			if (is_of(shared, service, &shared->addr) && copy_checked(shared, &e) &&
-			    is_of(&e, service, &e.addr))
-				fn(arg, e.name, &e.addr, e.at_s);
+	for (size_t i = 0; i < DNS_ASKED_WAYS; i++)
+		if (copy_if_of(&set[i], service, addr, &e) && e.at_ns >= latest) {
+			memcpy(name, e.name, DNS_NAME_SIZE);
+			latest = e.at_ns;
 		}
+	return *name;
 }

@@ -231,9 +231,10 @@ bool dns_asked_name(struct dns_part *self, const service_id *service, const stru
 	return dns_asked_find(dns_server_asked(self->server), service, addr, name);
 }
 
-void dns_each_asked(struct dns_part *self, const service_id *service, dns_asked_fn fn, void *arg)
+void dns_each_asked(struct dns_part *self, const service_id *service, const struct ip_addr *addr, dns_asked_fn fn,
+                    void *arg)
 {
-	dns_asked_each(dns_server_asked(self->server), service, fn, arg);
+	dns_asked_each(dns_server_asked(self->server), service, addr, fn, arg);
 }
 
 /* A task has asked for the name of a service that sleeps. This runs on the server's thread. */

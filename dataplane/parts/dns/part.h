@@ -21,8 +21,9 @@ void dns_reattach(struct dns_part *self, const struct dp_attach *a, const struct
 void dns_detach(struct dns_part *self, const task_id *task);
 /* Copies the names that were not found. Any thread. */
 void dns_unknowns_get(struct dns_part *self, struct dns_unknowns *out);
-/* As dp_asked_name. Any thread. */
+/* As dns_asked_find. Any thread. */
 bool dns_asked_name(struct dns_part *self, const service_id *service, const struct ip_addr *addr,
                     char name[DP_NAME_MAX]);
-/* As dns_asked_each. */
-void dns_each_asked(struct dns_part *self, const service_id *service, dns_asked_fn fn, void *arg);
+/* As dns_asked_each. Any thread. */
+void dns_each_asked(struct dns_part *self, const service_id *service, const struct ip_addr *addr, dns_asked_fn fn,
+                    void *arg);

@@ -168,7 +168,7 @@ static void fill_new_tables(struct grants_part *self, const struct saved_answers
 	HSET_FOREACH(&self->grantees, struct grantee, g) {
 		if (g->look_at_s)
 			continue;
-		dns_each_asked(self->dns, &g->id, take_asked, g->table);
+		dns_each_asked(self->dns, &g->id, NULL, take_asked, g->table);
 		g->look_at_s = 1;
 	}
 }

@@ -68,7 +68,7 @@ void dns_note_addresses(struct resolver *s, const struct task *t, const struct d
 {
 	struct ip_addr addr;
 	for (struct dns_addresses all = dns_addresses_of(answer, n, q); dns_addresses_next(&all, &addr);)
-		dns_asked_note(&s->shared->asked, &t->service, &addr, q->name, (uint32_t)(now / NS_PER_SEC));
+		dns_asked_note(&s->shared->asked, &t->service, &addr, q->name, now);
 }
 
 /* False: the task's service has got this answer in the same second, so its addresses are noted already. */

@@ -34,11 +34,11 @@ static void count(void *n, const char *name, const struct ip_addr *addr, uint32_
 static size_t entries_of(const struct dns_asked *all, const service_id *service)
 {
 	size_t n = 0;
-	dns_asked_each(all, service, count, &n);
+	dns_asked_each(all, service, NULL, count, &n);
 	return n;
 }
 
-static void each_service_has_the_last_name_of_an_address(void **state)
+static void each_service_has_the_names_of_an_address(void **state)
 {
 	CLEAN_FREE struct dns_asked *all = XNEW(struct dns_asked);
 	(void)state;
@@ -48,7 +48,15 @@ static void each_service_has_the_last_name_of_an_address(void **state)
 	assert_string_equal(name_of(all, &web, 1), "b.test");
 	assert_string_equal(name_of(all, &web, 2), "");
 	assert_string_equal(name_of(all, &db, 2), "c.test");
-	assert_int_equal(entries_of(all, &web), 1);
+	note(all, &web, 1, "a-longer-name.test", 4);
+	assert_string_equal(name_of(all, &web, 1), "a-longer-name.test");
+	assert_int_equal(entries_of(all, &web), 2);
+
+	struct ip_addr addr = nth(1);
+	size_t names = 0;
+	note(all, &web, 3, "d.test", 5);
+	dns_asked_each(all, &web, &addr, count, &names);
+	assert_int_equal(names, 2);
 }
 
 static void the_oldest_entries_make_room(void **state)
@@ -81,7 +89,7 @@ static void only_host_names_come_out(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(each_service_has_the_last_name_of_an_address),
+		cmocka_unit_test(each_service_has_the_names_of_an_address),
 		cmocka_unit_test(the_oldest_entries_make_room),
 		cmocka_unit_test(only_host_names_come_out),
 	};
