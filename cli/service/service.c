@@ -294,14 +294,13 @@ static int run_rm(struct cli *c, struct mesh_err *err)
 int service_rollback(struct cli *c, const char *name, const char *query, bool detach, bool quiet, struct mesh_err *err)
 {
 	JSON_CLEAN s = NULL;
-	JSON_CLEAN answer = NULL;
+	CLEAN_FREE char *back = xasprintf("%srollback=previous&", query);
 	int rc = get_service(c, name, &s, err);
 
 	if (rc)
 		return rc;
 	findings_warn_of_files(c, "service", js(s, "ID"));
-	rc = api_post(c, jo(s, "Spec"), &answer, err, "/services/%s/update?%srollback=previous&version=%lld",
-	              js(s, "ID"), query, (long long)ji(s, "Version.Index"));
+	rc = update_service(c, s, back, err);
 	if (rc < 0)
 		return rc;
 	printf("%s\n", name);

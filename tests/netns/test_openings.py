@@ -31,8 +31,11 @@ def test_each_client_names_what_becomes_more_open(lab: Lab) -> None:
     assert reason in lab.docker(1, "stack", "deploy", "--resolve-image", "never", "-c", "-", "s", stdin=text(public)).stderr
     assert "more open" not in lab.meshctl(1, "service", "rollback", "-d", "s_web").stderr
     assert f"service s_web becomes more open: {reason}" in lab.meshctl(1, "service", "update", "-d", "--label-rm", "mesh.http.sources", "s_web").stderr
+    for rollback in ["rollback"], ["update", "--rollback"]:
+        assert "more open" not in lab.meshctl(1, "service", *rollback, "-d", "s_web").stderr
+        assert f"service s_web becomes more open: {reason}" in lab.meshctl(1, "service", *rollback, "-d", "s_web").stderr
     events = lab.meshctl(1, "events", "--since", f"{began:f}", "--until", f"{time.time():f}", "--filter", "event=more_open").stdout
-    assert events.count(reason) == 4, events
+    assert events.count(reason) == 6, events
     lab.meshctl(1, "stack", "rm", "s")
 
 
