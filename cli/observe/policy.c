@@ -135,7 +135,7 @@ static const struct command sub_test = {
 	.usage = "FROM TO[:PORT]",
 	.summary = "Say whether one may connect with the other, and which rule decides",
 	.more = "FROM and TO are services, addresses, or 'outside': everybody outside the cluster's networks.\n"
-		"TO may also be a host name, which is not looked up; one without dots needs 'dns:' before it.\n"
+		"TO may also be dns:NAME, a host outside the cluster. The name is not looked up.\n"
 		"PORT is the port that the called task listens on, not the published one. Without it, the\n"
 		"question is about all ports. If both are on several networks, there is an answer for each.\n"
 		"\n"

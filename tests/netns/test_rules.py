@@ -221,7 +221,7 @@ def test_host_names_are_recorded_and_tested(lab: Any) -> None:
 
     lab.meshctl(1, *command[1:-1], "-d", "web")
     assert "dns:api.pay.example:9001" in lab.meshctl(1, "policy", "ls").stdout
-    assert lab.meshctl(1, "policy", "test", "web", "api.pay.example:9001").stdout == "yes: mesh.allow.to=dns:api.pay.example:9001 of web\n"
+    assert lab.meshctl(1, "policy", "test", "web", "dns:api.pay.example:9001").stdout == "yes: mesh.allow.to=dns:api.pay.example:9001 of web\n"
     assert "allowed once api.pay.example resolves to it" in lab.meshctl(1, "policy", "test", "web", f"{lab.client_addr}:9001", rc=1).stdout
     assert "only the called end" in lab.meshctl(1, "policy", "test", "dns:api.pay.example", "web", rc=2).stderr
 

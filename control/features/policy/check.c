@@ -129,6 +129,7 @@ int policy_end_parse(const struct store *s, const char *word, struct policy_end 
 {
 	bool is_host = md_is_host_rule(word);
 	CLEAN_FREE char *text = xstrdup(is_host ? word + strlen(MD_HOST_PREFIX) : word);
+	char host[MD_HOST_SIZE];
 	struct ip_addr ip;
 	const void *found = NULL;
 	*out = (struct policy_end){ 0 };
@@ -144,8 +145,11 @@ int policy_end_parse(const struct store *s, const char *word, struct policy_end 
 	if (!strchr(text, '/') && ip_addr_parse(text, &ip, NULL) == 0)
 		return end_at(s, text, &ip, out, err);
 	rc = *text ? store_find(s, STORE_SERVICE, text, &found, err) : MESH_E_NOT_FOUND;
-	if (rc == MESH_E_NOT_FOUND && strchr(text, '.') && end_named(text, out, NULL) == 0)
-		return 0;
+	if (rc == MESH_E_NOT_FOUND && strchr(text, '.') && md_host_parse(text, host, NULL) == 0)
+		return mesh_fail(err, rc,
+		                 "'%.80s' is no service: give the service's name, or " MD_HOST_PREFIX
+		                 "%.80s for a host outside the cluster",
+		                 text, word);
 	if (rc == MESH_E_NOT_FOUND)
 		return mesh_fail(err, rc, "'%.80s' is no service, no address and not 'outside'", text);
 	out->service = found;

@@ -33,8 +33,8 @@ struct policy_verdicts {
 };
 
 /*
- * Reads "db", an address of either protocol, "outside" or a host name, each with or without :PORT. *port stays as it is
- * without one. A host name with dots needs no "dns:". MESH_E_INVALID, MESH_E_NOT_FOUND.
+ * Reads "db", an address of either protocol, "outside" or "dns:NAME", each with or without :PORT. *port stays as it is
+ * without one. MESH_E_INVALID, MESH_E_NOT_FOUND.
  */
 int policy_end_parse(const struct store *s, const char *word, struct policy_end *out, uint32_t *port,
                      struct mesh_err *err) MESH_MUST_CHECK;
