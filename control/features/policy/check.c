@@ -133,7 +133,10 @@ int policy_end_parse(const struct store *s, const char *word, struct policy_end 
 	struct ip_addr ip;
 	const void *found = NULL;
 	*out = (struct policy_end){ 0 };
-	int rc = cut_port(text, port, err);
+	int rc = md_host_check_form(word, err);
+	if (rc)
+		return mesh_wrap(err, rc, "'%.80s'", word);
+	rc = cut_port(text, port, err);
 	if (rc)
 		return rc;
 	if (is_host)

@@ -2,6 +2,7 @@
 #include "control/model/labels/hosts.h"
 
 #include <ctype.h>
+#include <strings.h>
 
 #include "base/core/mem.h"
 #include "base/net/ip_addr.h"
@@ -10,13 +11,27 @@
 
 #define SEPARATORS ", "
 
-bool md_is_host_rule(const char *part)
+static bool is_host_rule_in_any_case(const char *part)
 {
-	if (!starts_with(part, MD_HOST_PREFIX))
+	if (strncasecmp(part, MD_HOST_PREFIX, strlen(MD_HOST_PREFIX)) != 0)
 		return false;
 	const char *rest = part + strlen(MD_HOST_PREFIX);
 	size_t digits = strspn(rest, "0123456789");
 	return !digits || digits < strcspn(rest, SEPARATORS);
+}
+
+bool md_is_host_rule(const char *part)
+{
+	return starts_with(part, MD_HOST_PREFIX) && is_host_rule_in_any_case(part);
+}
+
+int md_host_check_form(const char *part, struct mesh_err *err)
+{
+	if (strstr(part, "://"))
+		return mesh_fail(err, MESH_E_INVALID, "write " MD_HOST_PREFIX "NAME:PORT, not a URL");
+	if (is_host_rule_in_any_case(part) && !starts_with(part, MD_HOST_PREFIX))
+		return mesh_fail(err, MESH_E_INVALID, "write '" MD_HOST_PREFIX "' in lower case");
+	return 0;
 }
 
 bool md_has_host_rules(const struct str_map *labels)

@@ -9,7 +9,9 @@
 
 /* Does this part of a label name a host? "dns:53" does not: it is a port of the service dns. */
 bool md_is_host_rule(const char *part);
-/* Has mesh.allow.to such a part? */
+/* Refuses a URL, and a host rule whose prefix has capitals. MESH_E_INVALID: the caller adds the subject. */
+int md_host_check_form(const char *part, struct mesh_err *err) MESH_MUST_CHECK;
+/* Has mesh.allow.to a host rule? */
 bool md_has_host_rules(const struct str_map *labels);
 /*
  * Writes the name in lower case and without its last dot. text has neither the prefix nor a port, and may begin with

@@ -225,9 +225,6 @@ static int add_host_rule(struct md_policy_rules *list, const char *label, const 
 	struct mesh_err why = { 0 };
 	uint32_t port = 0;
 
-	if (strstr(part, "://"))
-		return mesh_fail(err, MESH_E_INVALID, "label %s: '%.100s': write dns:NAME:PORT, not a URL", label,
-		                 part);
 	if (!cut_port(text, &port))
 		return fail_port(label, part, err);
 	if (md_host_parse(text, name, &why))
@@ -288,7 +285,7 @@ static int add_rule(struct md_policy_rules *list, const char *label, const char 
 
 static int on_from(const char *label, const char *part, struct md_labels *t, struct mesh_err *err)
 {
-	if (md_is_host_rule(part))
+	if (md_is_host_rule(part) || md_host_check_form(part, NULL))
 		return fail_caller_name(label, part, err);
 	return add_rule(&t->from, label, part, err);
 }
@@ -299,6 +296,9 @@ static int on_allow_from(const char *label, const char *value, struct md_labels 
 
 static int on_to(const char *label, const char *part, struct md_labels *t, struct mesh_err *err)
 {
+	struct mesh_err why = { 0 };
+	if (md_host_check_form(part, &why))
+		return mesh_fail(err, MESH_E_INVALID, "label %s: '%.100s': %s", label, part, why.msg);
 	if (md_is_host_rule(part))
 		return add_host_rule(&t->to, label, part, err);
 	return add_rule(&t->to, label, part, err);

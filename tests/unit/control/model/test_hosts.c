@@ -50,6 +50,7 @@ static void a_service_may_be_called_dns(void **state)
 	expect(MD_LABEL_ALLOW_TO, "dns", "service dns 0");
 	expect(MD_LABEL_ALLOW_TO, "dns:53", "service dns 53");
 	expect(MD_LABEL_ALLOW_TO, "dns:53,db dns:853", "service dns 53");
+	expect(MD_LABEL_ALLOW_TO, "DNS:53", "service DNS 53");
 	expect(MD_LABEL_ALLOW_TO, "mydns:53", "service mydns 53");
 	expect(MD_LABEL_ALLOW_FROM, "dns:53", "service dns 53");
 }
@@ -67,6 +68,9 @@ static void mistakes_are_named(void **state)
 		{ "dns:2001:db8::1", "an address is no host name" },
 		{ "dns:[2001:db8::1]:443", "an address is no host name" },
 		{ "dns:https://api.example", "not a URL" },
+		{ "https://api.example/", "not a URL" },
+		{ "DNS:Api.Pay.Example.", "'DNS:Api.Pay.Example.': write 'dns:' in lower case" },
+		{ "Dns:api.example:443", "write 'dns:' in lower case" },
 		{ "dns:", "a host name has letters" },
 		{ "dns::443", "a host name has letters" },
 		{ "dns:53:443", "a host name has letters" },
@@ -85,6 +89,7 @@ static void mistakes_are_named(void **state)
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++)
 		expect(MD_LABEL_ALLOW_TO, rows[i][0], rows[i][1]);
 	expect(MD_LABEL_ALLOW_FROM, "dns:api.example", "Names outside the cluster cannot be given for callers");
+	expect(MD_LABEL_ALLOW_FROM, "DNS:api.example", "Names outside the cluster cannot be given for callers");
 }
 
 static void names_are_bounded(void **state)

@@ -164,6 +164,8 @@ static void the_rule_that_decides(void **state)
 		{ "other", "tasks.closed:81",
 		  "'tasks.closed' is no service: give the service's name, or dns:tasks.closed:81 for a host outside "
 		  "the cluster" },
+		{ "pay", "https://api.pay.example/", "'https://api.pay.example/': write dns:NAME:PORT, not a URL" },
+		{ "pay", "DNS:api.pay.example", "'DNS:api.pay.example': write 'dns:' in lower case" },
 		{ "pay", "dns:53", "'dns' is no service, no address and not 'outside'" },
 		{ "pay", "dns:*", "'*': write 'outside' for all hosts" },
 		{ "pay", "other.1", "'other.1' is no service, no address and not 'outside'" },
