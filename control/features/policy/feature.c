@@ -39,6 +39,18 @@ static int check_range(const struct store *s, const char *label, const struct md
 	return 0;
 }
 
+static const char *why_no_rules(const struct md_node *n)
+{
+	const char *driver = n->description.data_plane;
+	if (!driver)
+		return "no data plane";
+	if (starts_with(driver, "nft"))
+		return "it has the nft driver, and rules need eBPF";
+	if (starts_with(driver, "ebpf"))
+		return "its meshd is too old";
+	return "its data plane does not run";
+}
+
 /* Tasks that run stay where they are when a label changes. */
 static int check_holders(const struct store *s, const char *self, bool has_hosts, struct mesh_err *err)
 {
@@ -50,10 +62,9 @@ static int check_holders(const struct store *s, const char *self, bool has_hosts
 		if (!sched_enforces_policy(n))
 			return mesh_fail(
 				err, MESH_E_CONFLICT,
-				"mesh.allow.*: a task runs on node '%s', which does not enforce rules (%.60s): move "
+				"mesh.allow.*: a task runs on node '%s', which does not enforce rules (%s): move "
 				"it first with a constraint",
-				n->description.hostname,
-				n->description.data_plane ? n->description.data_plane : "no data plane");
+				n->description.hostname, why_no_rules(n));
 		if (has_hosts && n->description.level < MD_NAMES_LEVEL)
 			return mesh_fail(err, MESH_E_CONFLICT,
 			                 MD_LABEL_ALLOW_TO

@@ -168,6 +168,20 @@ static int check_rule(unsigned store_at, const char *rule, struct mesh_err *err)
 	return rc;
 }
 
+static void a_rule_is_refused_for_a_task_on_the_nft_driver(void **state)
+{
+	struct mesh_err err = { 0 };
+	(void)state;
+	open_with(NULL, NULL);
+	world_add_service(&w, "web", 2, on_network);
+	world_run(&w);
+	set_driver("n1", NFT);
+
+	assert_int_equal(check_rule(MD_NAMES_LEVEL, "none", &err), MESH_E_CONFLICT);
+	assert_non_null(strstr(err.msg, "(it has the nft driver, and rules need eBPF): move it first"));
+	world_close(&w);
+}
+
 static void host_rules_wait_for_managers_and_nodes(void **state)
 {
 	struct mesh_err err = { 0 };
@@ -194,6 +208,7 @@ int main(void)
 		cmocka_unit_test(tasks_of_a_closed_network_leave_the_nft_driver),
 		cmocka_unit_test(a_rule_that_came_later_counts),
 		cmocka_unit_test(tasks_with_host_rules_leave_an_older_node),
+		cmocka_unit_test(a_rule_is_refused_for_a_task_on_the_nft_driver),
 		cmocka_unit_test(host_rules_wait_for_managers_and_nodes),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
