@@ -135,11 +135,9 @@ static void fit_hosts(const struct proposal *p, json_t *peers, struct buf *out)
 	json_object_foreach(peers, who, ports)
 		if (starts_with(who, HOST_PREFIX))
 			strs_add(&hosts, who);
-	if (!hosts.n)
-		return;
-	if (parts.n <= PARTS_MAX) {
-		if (json_object_get(peers, "outside"))
-			buf_printf(out, "# %s also calls addresses without a known name: 'outside' allows all hosts\n",
+	if (!hosts.n || parts.n <= PARTS_MAX) {
+		if (p->to && json_object_get(peers, "outside"))
+			buf_printf(out, "# %s calls addresses without a known name: 'outside' allows all hosts\n",
 			           p->name);
 		return;
 	}

@@ -59,6 +59,7 @@ static void expect(const char *name, bool to, const char *want)
 }
 
 #define UPDATE "meshctl service update --label-add mesh.allow."
+#define ALL_HOSTS(service) "# " service " calls addresses without a known name: 'outside' allows all hosts\n"
 
 static void what_was_seen_is_allowed(void **state)
 {
@@ -66,7 +67,9 @@ static void what_was_seen_is_allowed(void **state)
 	expect(NULL, false,
 	       "# db is called by the container at 10.0.1.9, which was run by hand: no rule can name it\n" UPDATE
 	       "from=ftp,job:1,job:5432,web:5432 db\n" UPDATE "from=outside:80 web\n" UPDATE "from=outside shop\n");
-	expect("web", true, UPDATE "from=outside:80 web\n" UPDATE "to=alone:1,db:5432,kept:1,outside:443,side:1 web\n");
+	expect("web", true,
+	       UPDATE "from=outside:80 web\n" ALL_HOSTS("web") UPDATE
+	       "to=alone:1,db:5432,kept:1,outside:443,side:1 web\n");
 	expect("idle", false, UPDATE "from=none idle\n");
 	expect("s_db", false,
 	       "# In the file of stack s, whose next deploy undoes the command:\n#   db:\n#     deploy:\n"
@@ -96,13 +99,12 @@ static void expect_for_seen(const char *answer, const char *want)
 static void hosts_are_proposed_by_name(void **state)
 {
 	(void)state;
-	expect_for_seen(CALLS "}", UPDATE "to=dns:53,outside:443 idle\n");
+	expect_for_seen(CALLS "}", ALL_HOSTS("idle") UPDATE "to=dns:53,outside:443 idle\n");
 	expect_for_seen(CALLS ",'Hosts':[" PAY "]}", UPDATE "to=dns:53,dns:api.pay.example:443 idle\n");
 	expect_for_seen(CALLS ",'Hosts':[" PAY ",{'From':'idle','Host':'','Port':123}]}",
-	                "# idle also calls addresses without a known name: 'outside' allows all hosts\n" UPDATE
-	                "to=dns:53,dns:api.pay.example:443,outside:123 idle\n");
+	                ALL_HOSTS("idle") UPDATE "to=dns:53,dns:api.pay.example:443,outside:123 idle\n");
 	expect_for_seen(CALLS ",'Hosts':[{'From':'idle','Host':'$(id).example','Port':443}]}",
-	                UPDATE "to=dns:53,outside:443 idle\n");
+	                ALL_HOSTS("idle") UPDATE "to=dns:53,outside:443 idle\n");
 }
 
 static void too_many_hosts_become_outside(void **state)
