@@ -223,6 +223,7 @@ def test_host_names_are_recorded_and_tested(lab: Any) -> None:
     assert "dns:api.pay.example:9001" in lab.meshctl(1, "policy", "ls").stdout
     assert lab.meshctl(1, "policy", "test", "web", "dns:api.pay.example:9001").stdout == "yes: mesh.allow.to=dns:api.pay.example:9001 of web\n"
     assert "allowed once api.pay.example resolves to it" in lab.meshctl(1, "policy", "test", "web", f"{lab.client_addr}:9001", rc=1).stdout
+    assert "is a service: write its name" in lab.meshctl(1, "policy", "test", "web", "dns:other", rc=2).stderr
     assert "only the called end" in lab.meshctl(1, "policy", "test", "dns:api.pay.example", "web", rc=2).stderr
 
 

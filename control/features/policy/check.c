@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 
 #include "base/core/mem.h"
 #include "control/features/policy/rules.h"
@@ -112,6 +113,44 @@ struct policy_end policy_end_of_host(const char *host)
 	struct policy_end end = { .outside = anybody };
 	snprintf(end.host, sizeof(end.host), "%s", host);
 	return end;
+}
+
+/* Is host the name, or the name with that of the network after it? */
+static bool is_name_on(const char *host, const char *name, const struct md_network *net)
+{
+	size_t n = name ? strlen(name) : 0;
+	if (!n || strncasecmp(host, name, n) != 0)
+		return false;
+	return !host[n] || (host[n] == '.' && strcasecmp(host + n + 1, net->spec.name) == 0);
+}
+
+static bool answers_to(const struct md_service *svc, const struct md_network *net, const char *host)
+{
+	for (size_t i = 0; i < svc->spec.task.networks.n; i++) {
+		const struct str_list *aliases = &svc->spec.task.networks.v[i].aliases;
+		if (!streq(svc->spec.task.networks.v[i].target, net->meta.id))
+			continue;
+		if (is_name_on(host, svc->spec.name, net))
+			return true;
+		for (size_t k = 0; k < aliases->n; k++)
+			if (is_name_on(host, aliases->v[k], net))
+				return true;
+	}
+	return false;
+}
+
+bool policy_host_is_service(const struct store *s, const struct md_service *caller, const char *host)
+{
+	const char *name = starts_with(host, "tasks.") ? host + strlen("tasks.") : host;
+	for (size_t i = 0; i < caller->spec.task.networks.n; i++) {
+		const struct md_network *net = store_get(s, STORE_NETWORK, caller->spec.task.networks.v[i].target);
+		if (!net)
+			continue;
+		STORE_EACH(s, STORE_SERVICE, struct md_service, svc)
+			if (answers_to(svc, net, name))
+				return true;
+	}
+	return false;
 }
 
 static int end_named(const char *text, struct policy_end *out, struct mesh_err *err)

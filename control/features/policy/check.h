@@ -40,6 +40,8 @@ int policy_end_parse(const struct store *s, const char *word, struct policy_end 
                      struct mesh_err *err) MESH_MUST_CHECK;
 /* Returns the end for a valid host name or pattern, whose address is not known. */
 struct policy_end policy_end_of_host(const char *host);
+/* Is host the name or an alias of a service on a network of caller, also with "tasks." or the network's name? */
+bool policy_host_is_service(const struct store *s, const struct md_service *caller, const char *host);
 /* port: of the called task; 0: a ping, which needs a rule for all ports. One end at least is a task. */
 void policy_check(const struct store *s, const struct policy_end *from, const struct policy_end *to, uint32_t port,
                   struct policy_verdicts *out);

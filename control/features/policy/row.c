@@ -78,7 +78,9 @@ static void put_part(const struct side *x, const struct md_policy_rule *a)
 	CLEAN_FREE char *why_not = xstrdup(a->stack ? "no such stack" : "no such service");
 	bool yes = false;
 	policy_put_rules(x->s, x->svc, x->to, a, o);
-	if (a->host) {
+	if (a->host && policy_host_is_service(x->s, x->svc, a->host)) {
+		str_set(&why_not, "it is a service: write its name without '" MD_HOST_PREFIX "'");
+	} else if (a->host) {
 		peer = policy_end_of_host(a->host);
 		yes = connects(x, &peer, a->port, &why_not);
 	}

@@ -49,6 +49,9 @@ static int read_ends(struct req *r, struct policy_end *from, struct policy_end *
 		rc = mesh_fail(err, MESH_E_INVALID, "%.80s: only the called end can be a host name", a);
 	if (!rc)
 		rc = policy_end_parse(r->store, b, to, port, err);
+	if (!rc && *to->host && from->service && policy_host_is_service(r->store, from->service, to->host))
+		rc = mesh_fail(err, MESH_E_INVALID, "%.80s is a service: write its name without '" MD_HOST_PREFIX "'",
+		               b);
 	if (!rc && !ip_addr_is_none(&from->outside) && !ip_addr_is_none(&to->outside))
 		rc = mesh_fail(err, MESH_E_INVALID, "%.80s and %.80s are both outside: one must be a service or a task",
 		               a, b);

@@ -21,7 +21,7 @@ static void add_network(struct world *w, const char *name, const char *subnet, c
 
 /* What the next service that is added has. */
 static struct {
-	const char *networks[3], *stack, *from, *to, *sources, *split, *ranges;
+	const char *networks[3], *stack, *from, *to, *sources, *split, *ranges, *alias;
 	uint32_t port, published; /* published 0: the same */
 } next;
 
@@ -40,6 +40,8 @@ static void take_next(struct md_service_spec *s)
 			smap_set(&s->labels, labels[i].label, labels[i].value);
 	for (size_t i = 0; i < ARRAY_SIZE(next.networks) && next.networks[i]; i++)
 		LIST_ADD(&s->task.networks)->target = xstrdup(next.networks[i]);
+	if (next.alias)
+		strs_add(&s->task.networks.v[0].aliases, next.alias);
 	if (next.port) {
 		s->endpoint = sch_new(&md_endpoint_spec_schema);
 		struct md_port *p = LIST_ADD(&s->endpoint->ports);
@@ -63,7 +65,8 @@ static void shop(struct world *w)
 	add_network(w, "net", "10.7.0.0/24", NULL, false);
 	add_network(w, "shut", "10.8.0.0/24", "deny", false);
 	add_network(w, "inner", "10.9.0.0/24", NULL, true);
-	ADD(w, "shop_db", .networks = { "net" }, .stack = "shop", .from = "web:5432,192.0.2.0/24", .port = 5432);
+	ADD(w, "shop_db", .networks = { "net" }, .stack = "shop", .from = "web:5432,192.0.2.0/24", .port = 5432,
+	    .alias = "db");
 	ADD(w, "shop_web", .networks = { "net" }, .stack = "shop", .to = "db,outside:443");
 	ADD(w, "other", .networks = { "net", "shut" });
 	ADD(w, "cache", .networks = { "shut" });
@@ -77,6 +80,8 @@ static void shop(struct world *w)
 	ADD(w, "clients", .networks = { "net" }, .from = "outside,203.0.113.0/24", .port = 83, .published = 8083,
 	    .sources = "192.0.2.7");
 	ADD(w, "pay", .networks = { "net" }, .to = "dns:api.pay.example:443,dns:*.s3.example,192.0.2.0/24:22");
+	ADD(w, "astray", .networks = { "net" },
+	    .to = "dns:shop_db,dns:db:5432,dns:tasks.db.net,dns:cache,dns:db.example");
 	ADD(w, "walled", .networks = { "inner" }, .to = "dns:api.pay.example");
 	world_run(w);
 	ADD(w, "tried", .port = 84, .ranges = "closed=192.0.2.0/24,tried=192.0.2.7");
@@ -214,6 +219,8 @@ static char *joined(const struct policy_row *r)
 	return buf_take_str(&b);
 }
 
+#define IS_SERVICE " (it is a service: write its name without 'dns:')"
+
 static void a_row_names_who_gets_through(void **state)
 {
 	static const struct {
@@ -224,6 +231,9 @@ static void a_row_names_who_gets_through(void **state)
 		{ "pay", "policy | everybody | dns:api.pay.example:443 dns:*.s3.example 192.0.2.0/24:22 |" },
 		{ "walled", "policy | everybody | nobody | "
 		            "dns:api.pay.example (walled has only internal networks, which have no outbound access)" },
+		/* The service "cache" is on another network, so the resolver asks outside for that name. */
+		{ "astray", "policy | everybody | dns:cache dns:db.example | dns:shop_db" IS_SERVICE
+		            " dns:db:5432" IS_SERVICE " dns:tasks.db.net" IS_SERVICE },
 		{ "mix", "free | everybody | everybody |" },
 		{ "kept", "free | everybody | everybody |" },
 		{ "cache", "policy | nobody | everybody |" },
