@@ -315,7 +315,8 @@ const struct command cmd_drops = {
 		"also if the task or its service has gone. Each node keeps a summary of seven days. \"up to\"\n"
 		"marks a count that includes packets from before the time asked for. Nodes that do not answer,\n"
 		"and packets for which a summary had no room, are named on standard error.",
-	.example = "  meshctl drops\n  meshctl drops -f\n  meshctl drops --since 24h",
+	.example = "  meshctl drops\n  meshctl drops -f\n  meshctl drops --since 24h\n"
+		   "  meshctl drops --since 168h   # all seven days",
 	FLAGS(drops_flags),
 	.run = run_drops,
 };
