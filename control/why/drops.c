@@ -5,7 +5,7 @@
 #include "control/model/labels/labels.h"
 #include "control/model/objects/network.h"
 #include "control/model/objects/service.h"
-#include "control/why/hosts.h"
+#include "control/why/allow.h"
 #include "control/why/inquiry.h"
 
 #define TOLD_MAX 4
@@ -17,34 +17,6 @@
 bool why_drop_is_noise(const char *reason)
 {
 	return streq(reason, "ipv6_nd") || streq(reason, "no_iface") || streq(reason, "icmp");
-}
-
-const char *why_label_with(struct inquiry *q, const struct md_service *v, const char *label, const char *name)
-{
-	const char *allowed = smap_get(&v->spec.labels, label);
-	if (streq(allowed, "") || streq(allowed, "none"))
-		return why_quotef(q, "%s=%.300s", label, name);
-	return why_quotef(q, "%s=%s,%.300s", label, allowed, name);
-}
-
-static void allow_entry(struct inquiry *q, struct finding *f, const struct md_service *own, const char *label,
-                        const char *entry)
-{
-	finding_mend(f, "if the call is meant to be, allow it");
-	if (own)
-		finding_update(f, own->spec.name, NULL, "--label-add %s", why_label_with(q, own, label, entry));
-	else
-		finding_command(f, "meshctl policy ls");
-}
-
-void why_allow(struct inquiry *q, struct finding *f, const struct md_service *from, const struct md_service *to,
-               bool outbound)
-{
-	const struct md_service *own = outbound ? from : to;
-	const struct md_service *peer = outbound ? to : from;
-	const char *label = outbound ? MD_LABEL_ALLOW_TO : MD_LABEL_ALLOW_FROM;
-
-	allow_entry(q, f, own, label, peer ? peer->spec.name : "SERVICE");
 }
 
 /* The name is that of a service or a task, such as "shop_db" or "shop_db.1". */
@@ -91,6 +63,11 @@ static const char *end_text(struct inquiry *q, const char *name, const char *pla
 	return why_text(q, "%.80s", *name ? name : place);
 }
 
+static bool is_to_outside(const struct store *s, const struct why_drop *d)
+{
+	return !*d->target && (!*d->to_name || store_by_name(s, STORE_NODE, d->to_name));
+}
+
 static void mend_drop(struct inquiry *q, struct finding *f, const struct why_drop *d, const struct md_service *from,
                       const struct md_service *to)
 {
@@ -100,9 +77,9 @@ static void mend_drop(struct inquiry *q, struct finding *f, const struct why_dro
 		CLEAN_FREE char *rule = why_rule_of_drop(q->s, d);
 		if (rule)
 			finding_evidence(f, "the rule: %s", rule);
-		const char *entry = outbound && from && !to ? why_host_entry_at(q, d->to_host, d->to) : NULL;
-		if (entry)
-			allow_entry(q, f, from, MD_LABEL_ALLOW_TO, entry);
+		struct why_outside outside;
+		if (outbound && is_to_outside(q->s, d) && why_outside_parse(d->to, d->to_host, &outside))
+			why_allow_outside(q, f, from, &outside);
 		else
 			why_allow(q, f, from, to, outbound);
 	} else if (streq(d->reason, "source") && to) {
@@ -298,6 +275,25 @@ static bool concerns_service(struct inquiry *q, const struct why_drop *d)
 	return runs_on(q, d->node.s);
 }
 
+static bool has_started_on(const struct inquiry *q, const char *node)
+{
+	TASK_EACH(&q->all, t)
+		if (streq(t->node.s, node) && t->status.state >= MD_TASK_STARTING &&
+		    t->status.state != MD_TASK_REJECTED)
+			return true;
+	return false;
+}
+
+/* Returns whether a total may count packets of the service that no finding explains. */
+static bool may_be_news(struct inquiry *q, const struct why_drop *total)
+{
+	if (!may_cause(q, total->reason) || was_told(q, total))
+		return false;
+	if (streq(total->reason, "allow_to"))
+		return has_started_on(q, total->node.s) && !WHY_HAS(q, FINDING_INFO, FOUND_POLICY);
+	return true;
+}
+
 /* A total with a target counts the refusals of that service. */
 static bool is_of_node(const struct why_drop *total)
 {
@@ -316,7 +312,7 @@ void why_assess_service_drops(struct inquiry *q)
 
 	/* Nodes count their drops by reason alone, so earlier ones may be those of other services. */
 	LIST_EACH(&q->facts->totals, const struct why_drop, d)
-		if (may_cause(q, d->reason) && !was_told(q, d))
+		if (may_be_news(q, d))
 			tell_total(q, d, ", perhaps of this service", &told);
 }
 

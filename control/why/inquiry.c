@@ -188,6 +188,7 @@ struct inquiry inquiry_of(const struct store *s, const struct why_facts *facts, 
 void inquiry_fini(struct inquiry *q)
 {
 	vec_fini_with(&q->texts, mesh_clean_free);
+	vec_fini(&q->proposals);
 	vec_fini(&q->all);
 	vec_fini(&q->running);
 	vec_fini(&q->starting);

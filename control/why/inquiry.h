@@ -28,6 +28,14 @@ struct why_tasks VEC(const struct md_task *);
 	for (const type *const *x##_at = (l)->data, *x; x##_at != (l)->data + (l)->len && (x = *x##_at); x##_at++)
 #define TASK_EACH(l, t) WHY_EACH(l, struct md_task, t)
 
+/* A finding proposes to add an entry to mesh.allow.to or mesh.allow.from of a service. */
+struct why_proposal {
+	const char *finding; /* This is the finding's own text, whose address outlasts the sorting. */
+	const struct md_service *service;
+	const char *label;
+	const char *entry; /* It is NULL if the peer is not known. */
+};
+
 struct inquiry {
 	const struct store *s;
 	const struct why_facts *facts;
@@ -36,6 +44,7 @@ struct inquiry {
 	enum why_kind kind; /* New findings get this kind and this name. */
 	const char *name;
 	struct VEC(char *) texts;
+	struct VEC(struct why_proposal) proposals;
 
 	/* The other members are set only in an inquiry about a service. */
 	const struct md_service *service;
@@ -193,11 +202,6 @@ bool why_is_too_small(const struct md_task_spec *spec, const struct md_node *n);
 /* drops.c */
 void why_assess_service_drops(struct inquiry *q);
 void why_assess_node_drops(struct inquiry *q, const char *node);
-/* Sets the remedy for a call that mesh.allow.to (outbound) or another rule forbids. from and to may be NULL. */
-void why_allow(struct inquiry *q, struct finding *f, const struct md_service *from, const struct md_service *to,
-               bool outbound);
-/* Returns "LABEL=A,B,NAME", quoted for a shell, if the service's label allows A and B. */
-const char *why_label_with(struct inquiry *q, const struct md_service *v, const char *label, const char *name);
 
 /* calls.c */
 /*

@@ -6,7 +6,7 @@
 #include "control/model/labels/pod.h"
 #include "control/model/objects/network.h"
 #include "control/model/objects/service.h"
-#include "control/why/hosts.h"
+#include "control/why/allow.h"
 #include "control/why/split.h"
 
 #define TOLD_MAX 4
@@ -207,28 +207,25 @@ static void tell_forbidden(struct inquiry *q, const struct failure *x, const str
 {
 	bool outbound = streq(x->call->reason, "allow_to");
 	const char *allowed = smap_get(&q->service->spec.labels, MD_LABEL_ALLOW_TO);
-	const char *entry = why_host_entry(q, x->call->host, x->call->peer, x->call->port);
+	struct why_outside to;
+	bool outside = outbound && !callee && why_outside_parse(peer_text(q, x->call), x->call->host, &to);
 	CLEAN_FREE char *rule = NULL;
 
 	if (callee)
 		rule = FINDERS_FIRST(forbidding_rule, q->s, q->service, callee, x->call->port);
 	else if (!outbound)
 		rule = xstrdup("its network denies by default");
-	else if (allowed && !strstr(allowed, x->call->peer) && !why_has_entry(allowed, entry))
+	else if (outside ? why_outside_is_forbidden(q, &to) : allowed != NULL)
 		rule = xasprintf(MD_LABEL_ALLOW_TO "=%s", allowed);
 	if (!rule)
 		return;
 
 	struct finding *f = add(q, x, FOUND_POLICY, "which a rule forbids");
 	finding_evidence(f, "the rule: %s", rule);
-	if (callee || !outbound) {
+	if (outside)
+		why_allow_outside(q, f, q->service, &to);
+	else
 		why_allow(q, f, q->service, callee, outbound);
-		return;
-	}
-
-	finding_mend(f, "if the call is meant to be, allow it");
-	why_update(q, f, "--label-add %s",
-	           why_label_with(q, q->service, MD_LABEL_ALLOW_TO, entry ? entry : x->call->peer));
 }
 
 static void tell_dropped(struct inquiry *q, const struct failure *x, const struct md_service *callee)

@@ -6,6 +6,7 @@
 #include "control/model/nodes/replace.h"
 #include "control/model/objects/node.h"
 #include "control/model/objects/service.h"
+#include "control/why/allow.h"
 #include "control/why/drops.h"
 #include "control/why/file_lines.h"
 #include "control/why/inquiry.h"
@@ -276,6 +277,7 @@ static bool add_service(const struct inquiry *all, const struct why_subject *sub
 	why_blame_nodes(&q);
 	why_mark_unsettled(&q, all->out);
 	sort_findings(&one);
+	why_write_proposals(&q);
 
 	if (single && (!only || md_task_wanted(only)))
 		why_tell_traffic(&q);
@@ -322,6 +324,7 @@ void why_assess(const struct store *s, const struct why_subject *subject, const 
 		why_assess_node(&q, node, doctor);
 	if (subject->kind == WHY_CLUSTER && !subject->only_services)
 		why_assess_cluster(&q);
+	why_write_proposals(&q);
 
 	size_t count = 0;
 	size_t well = 0;

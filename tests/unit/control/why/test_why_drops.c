@@ -101,8 +101,10 @@ static void a_refused_name_is_proposed(void **state)
 		{ "api.example", "192.0.2.7:443", "'mesh.allow.to=dns:*.s3.example,dns:api.example:443' web" },
 		{ "api.example", "[2001:db8::7]:443", ",dns:api.example:443' web" },
 		{ "api.example", "2001:db8::7", ",dns:api.example' web" },
-		{ "api.example", "169.254.0.7:80", ",SERVICE' web" },
-		{ "a.example,outside", "192.0.2.7:443", ",SERVICE' web" },
+		{ "api.example", "169.254.0.7:80", ",169.254.0.7:80' web" },
+		{ "a.example,outside", "192.0.2.7:443", ",192.0.2.7:443' web" },
+		{ "a.example,outside", "[2001:db8::7]:443", ",[2001:db8::7]:443' web" },
+		{ "a.example,outside", "2001:db8::7", ",2001:db8::7' web" },
 	};
 	(void)state;
 
@@ -130,17 +132,92 @@ static void calls_with_label(const char *allowed)
 	report_outcomes(t->node.s, t, "'Calls':[" FORBIDDEN("192.0.2.7") "," FORBIDDEN("192.0.2.8") "]");
 }
 
-static void a_forbidden_name_is_told_once_and_until_it_is_allowed(void **state)
+static void a_forbidden_name_is_told_once(void **state)
 {
 	(void)state;
 	calls_with_label("db,dns:api.example:4430");
 	expect("web", "warning policy: it calls api.example (192.0.2.7:443), which a rule forbids",
 	       "mesh.allow.to=db,dns:api.example:4430,dns:api.example:443 web");
 	assert_int_equal(answer.findings.n, 1);
+}
 
-	anew();
-	calls_with_label("db, dns:api.example");
-	assert_string_equal(assess("web"), "");
+static void a_refusal_is_told_until_a_rule_allows_the_call(void **state)
+{
+	static const struct {
+		const char *label;
+		bool allows;
+	} rows[] = {
+		{ "db, dns:api.example", true },
+		{ "dns:*.example:443", true },
+		{ "dns:API.example.:443", true },
+		{ "192.0.2.0/24:443", true },
+		{ "outside", true },
+		{ "dns:*.api.example", false },
+		{ "192.0.2.70,192.0.2.80", false },
+		{ "192.0.2.7:80,192.0.2.8:80", false },
+	};
+	(void)state;
+
+	for (size_t i = 0; i < ARRAY_SIZE(rows); i++, anew()) {
+		calls_with_label(rows[i].label);
+		if (rows[i].allows)
+			assert_string_equal(assess("web"), "");
+		else
+			expect("web", "warning policy", ",dns:api.example:443");
+	}
+}
+
+static void no_name_opens_the_address_of_a_node(void **state)
+{
+	(void)state;
+	struct md_node *n = store_tx_create(tx, STORE_NODE, id('n', 3));
+	n->status.addr = xstrdup("192.0.2.7");
+	web = add_service(1, "web", "");
+	smap_set(&web->spec.labels, "mesh.allow.to", "dns:api.example");
+	struct md_task *t = add_task(web, MD_TASK_RUNNING, 100);
+	report_outcomes(t->node.s, t, "'Calls':[" FORBIDDEN("192.0.2.7") "]");
+
+	expect("web", "warning policy: it calls api.example (192.0.2.7:443), which a rule forbids",
+	       "a host name opens neither the cluster's own addresses");
+	expect("web", "warning policy", "mesh.allow.to=dns:api.example,192.0.2.7:443 web");
+}
+
+/* The note about the old call is found first, and shown last. */
+static void each_command_keeps_the_entries_above_it(void **state)
+{
+	(void)state;
+	drops_on(1, "{'Drops':[{'Reason':'allow_to','FromName':'web.1','ToName':'db','Count':1},"
+	            "{'Reason':'allow_to','FromName':'web.1','To':'203.0.113.9:53','Count':1}]}");
+	smap_set(&web->spec.labels, "mesh.allow.to", "none");
+	report_outcomes(id('n', 1), add_task(web, MD_TASK_RUNNING, 100),
+	                "'Calls':[{'Kind':'address','Peer':'2001:db8::9','Port':443,'Failure':'dropped',"
+	                "'Reason':'allow_to','Failures':" OVER "}]");
+
+	assess("web");
+	assert_int_equal(answer.findings.n, 3);
+	assert_non_null(strstr(answer.findings.v[0].commands.v[0], "mesh.allow.to=db web"));
+	assert_non_null(strstr(answer.findings.v[1].commands.v[0], "mesh.allow.to=db,203.0.113.9:53 web"));
+	assert_non_null(strstr(answer.findings.v[2].commands.v[0], "=db,203.0.113.9:53,[2001:db8::9]:443' web"));
+	assert_non_null(strstr(answer.findings.v[2].mend, "also allows the calls above"));
+	expect("n1", "info drops", "mesh.allow.to=db,203.0.113.9:53 web");
+}
+
+static void earlier_refusals_are_noted_where_a_task_was_and_nothing_explains_them(void **state)
+{
+	(void)state;
+	for (unsigned node = 1; node <= 2; node++, anew()) {
+		drops_on(node, "{'Totals':[{'Reason':'allow_to','Count':22}]}");
+		smap_set(&web->spec.labels, "mesh.allow.to", "none");
+		assert_int_equal(strstr(assess("web"), "22 packets earlier") != NULL, node == 1);
+	}
+
+	drops_on(1, "{'Totals':[{'Reason':'allow_to','Count':22}]}");
+	smap_set(&web->spec.labels, "mesh.allow.to", "none");
+	report_outcomes(id('n', 1), add_task(web, MD_TASK_RUNNING, 100),
+	                "'Calls':[{'Kind':'address','Peer':'192.0.2.7','Port':443,'Failure':'dropped',"
+	                "'Reason':'allow_to','Failures':" OVER "}]");
+	expect("web", "info policy", "=192.0.2.7:443 web");
+	assert_int_equal(answer.findings.n, 1);
 }
 
 int main(void)
@@ -152,7 +229,11 @@ int main(void)
 		TEST(drops_without_ends_are_told_of_the_services_on_their_node),
 		TEST(no_reason_hides_another),
 		TEST(a_refused_name_is_proposed),
-		TEST(a_forbidden_name_is_told_once_and_until_it_is_allowed),
+		TEST(a_forbidden_name_is_told_once),
+		TEST(a_refusal_is_told_until_a_rule_allows_the_call),
+		TEST(no_name_opens_the_address_of_a_node),
+		TEST(each_command_keeps_the_entries_above_it),
+		TEST(earlier_refusals_are_noted_where_a_task_was_and_nothing_explains_them),
 		TEST(a_full_table_is_told_of_the_service_that_fills_it),
 	};
 	return cmocka_run_group_tests_name("why_drops", tests, NULL, NULL);
