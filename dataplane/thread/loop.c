@@ -5,6 +5,7 @@
 #include "base/os/clock.h"
 #include "dataplane/parts/host/part.h"
 #include "dataplane/parts/listeners/part.h"
+#include "dataplane/parts/outcomes/part.h"
 #include "dataplane/parts/proxied/part.h"
 #include "dataplane/parts/refusals/part.h"
 #include "dataplane/parts/trace/part.h"
@@ -15,13 +16,16 @@
 
 static void do_delta(struct dp *d, struct dp_delta *delta)
 {
-	/* A service is refused a port that the host listens on: look at the ports as they are now. */
-	bool ports = false;
+	bool services = false;
 
 	for (size_t i = 0; i < delta->changes.n; i++)
-		ports |= delta->changes.v[i].kind == DP_SERVICE;
-	if (ports)
+		services |= delta->changes.v[i].kind == DP_SERVICE;
+	if (services) {
+		/* A service is refused a port that the host listens on: look at the ports as they are now. */
 		host_look_ports(d->parts.host);
+		/* The calls so far are explained by the rules that they have met. */
+		outcomes_take(d->parts.outcomes);
+	}
 	refusals_take(d->parts.refusals);
 	d->node.heard |= delta->version != 0;
 	journal_apply(&d->journal, &d->node.desired, delta);

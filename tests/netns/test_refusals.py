@@ -50,6 +50,36 @@ def test_a_refused_address_has_its_name(lab: Lab) -> None:
     wait_for(lambda: has(lab, TaskID=app["ID"], ToHost="api.pay.example"), 10, "the summary to have the name")
 
 
+def test_a_refusal_just_before_its_rule_is_no_other_fault(lab: Lab) -> None:
+    overlay(lab, "net")
+    app = create_app(lab, "--label", "mesh.allow.to=none")
+    lab.wait_in_force()
+
+    for host, port, rule in ("a.example", 441, "dns:a.example:441"), ("b.example", 442, "dns:*.example"), ("c.test", 443, "outside"):
+        lab.exec(app, "timeout", "1", "nc", host, str(port), rc=None)
+        lab.meshctl(1, "service", "update", "-d", "--label-add", f"mesh.allow.to={rule}", "app")
+        lab.wait_in_force()
+        said = lab.meshctl(1, "why", "--no-connect", "app", rc=None).stdout
+        assert f":{port}: 0 answered, 1 failed" in said
+        assert "does not answer" not in said and "which a rule forbids" not in said
+
+
+def test_the_advice_opens_a_node_that_no_name_opens(lab: Lab) -> None:
+    overlay(lab, "net")
+    lab.create("--name", "site", "--network", "net", "-p", "8080:8000", *on_node(1), IMAGE)
+    app, = lab.create("--name", "app", "--network", "net", *serve_any_name(lab, lab.addr(1)), "--label", "mesh.allow.to=dns:self.example",
+                      *on_node(2), IMAGE)
+    lab.wait_in_force()
+    lab.exec(app, "timeout", "1", "nc", "self.example", "8080", rc=None)
+
+    said = lab.meshctl(1, "why", "--no-connect", "app", rc=None).stdout
+    label = f"mesh.allow.to=dns:self.example,{lab.addr(1)}:8080"
+    assert "which a rule forbids" in said and "a host name opens neither" in said and label in said
+    lab.meshctl(1, "service", "update", "-d", "--label-add", label, "app")
+    lab.wait_in_force()
+    assert lab.dial(lab.addr(1), 8080, app) != "dropped"
+
+
 def test_refusals_outlast_their_service_and_the_daemon(fresh_lab: Callable[..., Lab]) -> None:
     lab = fresh_lab(nodes=2, managers=1)
     overlay(lab, "net", "--ipv6", "--opt", "mesh.default=deny")

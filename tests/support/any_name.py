@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A name server on the lab's client, which gives every name the client's address."""
+"""A name server on the lab's client, which gives every name one address, by default the client's."""
 import sys
 
 from meshlab import Lab
@@ -17,8 +17,8 @@ while True:
 """
 
 
-def serve_any_name(lab: Lab) -> list[str]:
+def serve_any_name(lab: Lab, addr: str = "") -> list[str]:
     """Starts the server, and returns the flags with which a service uses it."""
-    server = lab.spawn(0, sys.executable, "-c", SCRIPT, lab.client_addr, stdout=-1)
+    server = lab.spawn(0, sys.executable, "-c", SCRIPT, addr or lab.client_addr, stdout=-1)
     assert server.stdout.readline() == "up\n"
     return ["--dns", lab.client_addr]
