@@ -11,6 +11,7 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <glob.h>
 #include <limits.h>
 #include <malloc.h>
 #include <net/if.h>
@@ -116,9 +117,21 @@ static double map_bytes(int fd)
 	return sum;
 }
 
+/* The folder's name depends on the machine's memory. The caller frees it. */
+static char *map_dir_in(const char *pins)
+{
+	CLEAN_FREE char *pattern = xasprintf("%s/maps[0-9]*", pins);
+	glob_t found;
+
+	need(!glob(pattern, 0, NULL, &found), pattern);
+	char *dir = xstrdup(found.gl_pathv[0]);
+	globfree(&found);
+	return dir;
+}
+
 static double maps_mb(const char *pins)
 {
-	CLEAN_FREE char *dir = ebpf_map_dir(&(struct ebpf_config){ .pin_dir = pins });
+	CLEAN_FREE char *dir = map_dir_in(pins);
 	DIR *d = opendir(dir);
 	double sum = 0;
 

@@ -9,6 +9,7 @@ It also gives the CPU time of each cluster's proxy and daemon for a request by l
 and WORD picks the workloads that have its text in their name.
 """
 import asyncio
+import contextlib
 import os
 import random
 import socket
@@ -16,7 +17,6 @@ import sys
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from pathlib import Path
 
 sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../tests/support"))
 import nshttp  # noqa: E402
@@ -148,7 +148,11 @@ class Build:
 
     def cpu_ns(self) -> dict[str, int]:
         assert self.node.daemon
-        proxies = [int(p.parent.name) for p in Path("/proc").glob("[0-9]*/cwd") if os.path.realpath(p).startswith(f"{self.node.folder}/")]
+        proxies = []
+        for pid in filter(str.isdigit, os.listdir("/proc")):
+            with contextlib.suppress(OSError):  # a process may end meanwhile
+                if os.readlink(f"/proc/{pid}/cwd").startswith(f"{self.node.folder}/"):
+                    proxies.append(int(pid))
         return {"proxy": cpu_ns(proxies), "daemon": cpu_ns([self.node.daemon.pid])}
 
     def counted(self) -> int:
