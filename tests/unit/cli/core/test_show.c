@@ -12,6 +12,7 @@
 #define sort_path show_sort_path
 #define cmp_key show_cmp_key
 #include "cli/core/show.c"
+#include "cli/observe/refusals.c"
 #include "cli/observe/trace.c"
 
 static void tables_are_set_as_docker_sets_them(void **state)
