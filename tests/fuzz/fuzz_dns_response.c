@@ -31,8 +31,16 @@ static void walk_addresses(const uint8_t *p, size_t n, const struct dns_query *q
 {
 	struct ip_addr addr;
 	size_t found = 0;
-	for (struct dns_addresses all = dns_addresses_of(p, n, q); dns_addresses_next(&all, &addr);)
+	for (struct dns_records all = dns_records_of(p, n, q); dns_next_address(&all, &addr);)
 		if (++found * 15 > n)
+			abort();
+}
+
+static void walk_targets(const uint8_t *p, size_t n, const struct dns_query *q)
+{
+	char name[DNS_WIRE_MAX + 1];
+	for (struct dns_records all = dns_records_of(p, n, q); dns_next_target(&all, name);)
+		if (strnlen(name, sizeof(name)) == sizeof(name))
 			abort();
 }
 
@@ -52,6 +60,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 	if (question_of(p, n, &q) != DNS_NOERROR)
 		return 0;
 	walk_addresses(p, n, &q);
+	walk_targets(p, n, &q);
 	if (dns_response_parse(p, n, &q, &r) != 0)
 		return 0;
 	for (size_t i = 0; i < r.n_ttls; i++)

@@ -133,6 +133,17 @@ def test_aliases_search_domains_ipv6_and_tcp(site: Site, pay: Task) -> None:
     assert all(pay.ask(address, OTHER_PORT).host == "client" for address in many[::111])
 
 
+@pytest.mark.parametrize("chain, opens", [(["api.pay.test"], True), (["hop.lan.test", "api.pay.test", "edge.cdn.test"], True), (["edge.cdn.test"], False)])
+def test_a_rule_may_name_the_target_of_an_alias(site: Site, pay: Task, chain: list[str], opens: bool) -> None:
+    site.dns.aliases = dict(itertools.pairwise(["provider.lan.test", *chain]))
+    addresses = site.dns.addresses[chain[-1]] = fresh(100)
+    assert ask(pay, "provider.lan.test", tcp=True) == len(chain) + len(addresses)
+    site.dns.aliases = {}
+
+    assert site.is_refused(pay, addresses[0]) == site.is_refused(pay, addresses[-1]) == (not opens)
+    assert site.is_refused(pay, addresses[0], OTHER_PORT)
+
+
 def test_a_cached_answer_waits_for_its_grant(site: Site, pay: Task, free: Task) -> None:
     site.dns.ttl = 600
     address, = site.resolve(free, "cached.s3.test")

@@ -397,25 +397,73 @@ int dns_response_parse(const uint8_t *msg, size_t n, const struct dns_query *q, 
 	return 0;
 }
 
-struct dns_addresses dns_addresses_of(const uint8_t *msg, size_t n, const struct dns_query *q)
+struct dns_records dns_records_of(const uint8_t *msg, size_t n, const struct dns_query *q)
 {
 	bool has = n >= HEADER && (dns_get16(msg + 2) & 15) == DNS_NOERROR;
-	return (struct dns_addresses){ msg, n, HEADER + q->question_len, has ? dns_get16(msg + 6) : 0 };
+	return (struct dns_records){ msg, n, HEADER + q->question_len, has ? dns_get16(msg + 6) : 0 };
 }
 
-bool dns_addresses_next(struct dns_addresses *a, struct ip_addr *out)
+static bool next_record(struct dns_records *a, struct rr *rr)
+{
+	a->at = a->left ? read_rr(a->msg, a->n, a->at, rr) : 0;
+	a->left = a->at ? a->left - 1 : 0;
+	return a->at;
+}
+
+bool dns_next_address(struct dns_records *a, struct ip_addr *out)
 {
 	struct rr rr;
-	while (a->left) {
-		a->left--;
-		a->at = read_rr(a->msg, a->n, a->at, &rr);
-		if (!a->at)
-			break;
+	while (next_record(a, &rr)) {
 		size_t size = rr.type == DNS_A ? 4 : 16;
 		if (rr.class != CLASS_IN || (rr.type != DNS_A && rr.type != DNS_AAAA) || rr.rdlen != size)
 			continue;
 		*out = (struct ip_addr){ .b = { [10] = 0xff, 0xff } };
 		memcpy(out->b + sizeof(out->b) - size, a->msg + rr.rdata, size);
+		return true;
+	}
+	return false;
+}
+
+/*
+ * Copies the name at p without compression, and returns its length; 0 when malformed. A pointer has to lead before the
+ * labels that were read last (RFC 1035, 4.1.4), so there is no loop.
+ */
+static size_t expand_name(const uint8_t *msg, size_t n, size_t p, uint8_t out[DNS_WIRE_MAX])
+{
+	size_t start = p, w = 0;
+	while (p < n) {
+		size_t len = msg[p];
+		if (len >= 0xc0) {
+			size_t to = p + 2 <= n ? dns_get16(msg + p) & 0x3fffu : start;
+			if (to >= start)
+				return 0;
+			p = start = to;
+			continue;
+		}
+		if (len > 63 || p + 1 + len > n || w + 1 + len > DNS_WIRE_MAX)
+			return 0;
+		memcpy(out + w, msg + p, 1 + len);
+		w += 1 + len;
+		p += 1 + len;
+		if (!len)
+			return w;
+	}
+	return 0;
+}
+
+bool dns_next_target(struct dns_records *a, char out[DNS_WIRE_MAX + 1])
+{
+	struct rr rr;
+	while (next_record(a, &rr)) {
+		if (rr.class != CLASS_IN || rr.type != DNS_CNAME)
+			continue;
+
+		uint8_t wire[DNS_WIRE_MAX];
+		struct dns_query target;
+		size_t at = 0, n = expand_name(a->msg, rr.rdata + rr.rdlen, rr.rdata, wire);
+		if (!read_name(wire, n, &at, &target))
+			break;
+		memcpy(out, target.name, strlen(target.name) + 1);
 		return true;
 	}
 	a->left = 0;

@@ -27,7 +27,7 @@ enum dns_rcode {
 };
 #define DNS_DROP (-1)
 
-enum dns_type { DNS_A = 1, DNS_PTR = 12, DNS_AAAA = 28, DNS_OPT = 41, DNS_ANY = 255 };
+enum dns_type { DNS_A = 1, DNS_CNAME = 5, DNS_PTR = 12, DNS_AAAA = 28, DNS_OPT = 41, DNS_ANY = 255 };
 
 struct dns_query {
 	uint16_t id, flags, type, class;
@@ -78,15 +78,17 @@ int dns_response_parse(const uint8_t *msg, size_t n, const struct dns_query *q, 
  */
 size_t dns_readdress(const uint8_t *client, const struct dns_query *q, uint8_t *msg, size_t n, size_t limit);
 
-/* Walks the addresses of an answer to q. They are those of its answer section, whichever CNAME leads to them. */
-struct dns_addresses {
+/* Walks the answer section of an answer to q. */
+struct dns_records {
 	const uint8_t *msg;
 	size_t n, at;
 	unsigned left; /* records */
 };
-struct dns_addresses dns_addresses_of(const uint8_t *msg, size_t n, const struct dns_query *q);
+struct dns_records dns_records_of(const uint8_t *msg, size_t n, const struct dns_query *q);
 /* False: there is no more, or the rest is malformed. */
-bool dns_addresses_next(struct dns_addresses *a, struct ip_addr *out);
+bool dns_next_address(struct dns_records *a, struct ip_addr *out);
+/* As dns_next_address, for the name that a CNAME leads to. The text is empty where that of a question would be. */
+bool dns_next_target(struct dns_records *a, char out[DNS_WIRE_MAX + 1]);
 
 static inline uint16_t dns_get16(const uint8_t *p)
 {

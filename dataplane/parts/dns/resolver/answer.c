@@ -67,7 +67,7 @@ void dns_note_addresses(struct resolver *s, const struct task *t, const struct d
                         size_t n, int64_t now)
 {
 	struct ip_addr addr;
-	for (struct dns_addresses all = dns_addresses_of(answer, n, q); dns_addresses_next(&all, &addr);)
+	for (struct dns_records all = dns_records_of(answer, n, q); dns_next_address(&all, &addr);)
 		dns_asked_note(&s->shared->asked, &t->service, &addr, q->name, now);
 }
 

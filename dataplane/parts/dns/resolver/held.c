@@ -7,28 +7,31 @@
 #include "dataplane/parts/dns/resolver/internal.h"
 
 #define HELD_BYTES_MAX (4 << 20) /* of one task */
+#define TARGETS_MAX 16           /* CNAMEs of one answer */
 
 struct held {
 	struct held *next;
 	struct conn *conn; /* NULL: the client asked over UDP */
 	struct sockaddr_in client;
-	bool unwanted;             /* its connection has closed */
-	struct dns_addresses left; /* those that the daemon has not seen */
+	bool unwanted; /* its connection has closed */
+	/* The daemon sees all addresses under the name of the question, and then under the target of each CNAME. */
 	char name[DNS_NAME_SIZE];
+	struct dns_records all, left, targets;
+	unsigned n_targets;
 	size_t n;
 	uint8_t msg[];
 };
 
-static bool has_any(struct dns_addresses addresses)
+static bool has_any(struct dns_records addresses)
 {
 	struct ip_addr addr;
-	return dns_addresses_next(&addresses, &addr);
+	return dns_next_address(&addresses, &addr);
 }
 
 void dns_send_granted(struct resolver *s, struct task *t, struct conn *c, const struct sockaddr_in *client,
                       const struct dns_query *q, const uint8_t *msg, size_t n)
 {
-	if (!t->holds || !has_any(dns_addresses_of(msg, n, q)) || !dns_is_host_name(q->name, DNS_NAME_SIZE)) {
+	if (!t->holds || !has_any(dns_records_of(msg, n, q)) || !dns_is_host_name(q->name, DNS_NAME_SIZE)) {
 		dns_send(s, t, c, client, msg, n);
 		return;
 	}
@@ -44,7 +47,7 @@ void dns_send_granted(struct resolver *s, struct task *t, struct conn *c, const 
 	h->n = n;
 	memcpy(h->msg, msg, n);
 	memcpy(h->name, q->name, strlen(q->name));
-	h->left = dns_addresses_of(h->msg, n, q);
+	h->all = h->left = h->targets = dns_records_of(h->msg, n, q);
 
 	if (!t->held_head)
 		vec_push(&s->holding, t);
@@ -59,10 +62,10 @@ bool dns_held_ask(struct resolver *s)
 		return true;
 
 	struct task *t = s->holding.data[0];
-	struct dns_addresses left = t->held_head->left;
+	struct dns_records left = t->held_head->left;
 	struct dns_request r = { .kind = DNS_REQUEST_GRANT, .grant.task = t->id };
 	memcpy(r.grant.name, t->held_head->name, sizeof(r.grant.name));
-	while (r.grant.n < DNS_GRANT_MAX && dns_addresses_next(&left, &r.grant.addrs[r.grant.n]))
+	while (r.grant.n < DNS_GRANT_MAX && dns_next_address(&left, &r.grant.addrs[r.grant.n]))
 		r.grant.n++;
 	if (!dns_request_send(&r))
 		return false;
@@ -81,6 +84,16 @@ static void free_first(struct task *t)
 	free(h);
 }
 
+static bool take_next_name(struct held *h)
+{
+	while (h->n_targets++ < TARGETS_MAX && dns_next_target(&h->targets, h->name))
+		if (dns_is_host_name(h->name, sizeof(h->name))) {
+			h->left = h->all;
+			return true;
+		}
+	return false;
+}
+
 void dns_held_take_granted(struct resolver *s)
 {
 	struct task *t = TAKE(s->grantee);
@@ -88,8 +101,8 @@ void dns_held_take_granted(struct resolver *s)
 	if (!t)
 		return;
 
-	const struct held *h = t->held_head;
-	if (!has_any(h->left)) {
+	struct held *h = t->held_head;
+	if (!has_any(h->left) && !take_next_name(h)) {
 		if (!h->unwanted)
 			dns_send(s, t, h->conn, &h->client, h->msg, h->n);
 		free_first(t);

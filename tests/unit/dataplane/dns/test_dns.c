@@ -590,6 +590,44 @@ static void test_resolv_conf(void **state)
 		assert_int_not_equal(dns_upstream_parse(bad[i], &one), 0);
 }
 
+/* Expects the targets in an answer for db.shop.test whose records are CNAMEs with these data. */
+static void expect_targets(const char *const *rdata, const size_t *sizes, size_t count, const char *expected)
+{
+	CLEAN_FREE uint8_t *query = NULL;
+	uint8_t msg[DNS_UDP_MIN];
+	struct dns_query q;
+	size_t n = query_bytes(&(struct ask){ "db.shop.test.", LDNS_RR_TYPE_A }, &query);
+	assert_int_equal(dns_query_parse(query, n, &q), DNS_NOERROR);
+	memcpy(msg, query, n);
+	dns_put16(msg + 6, (unsigned)count);
+	for (size_t i = 0; i < count; i++) {
+		const uint8_t head[] = { 0xc0, 12, 0, DNS_CNAME, 0, 1, 0, 0, 0, 0, 0, (uint8_t)sizes[i] };
+		memcpy(msg + n, head, sizeof(head));
+		memcpy(msg + n + sizeof(head), rdata[i], sizes[i]);
+		n += sizeof(head) + sizes[i];
+	}
+
+	char name[DNS_WIRE_MAX + 1], found[2 * sizeof(name)] = "";
+	for (struct dns_records all = dns_records_of(msg, n, &q); dns_next_target(&all, name);)
+		snprintf(found + strlen(found), sizeof(found) - strlen(found), "[%s]", name);
+	assert_string_equal(found, expected);
+}
+
+/* In these answers, "shop.test" begins at 15, and the data of the first record at 42. */
+static void test_targets_of_cnames(void **state)
+{
+	(void)state;
+	expect_targets((const char *[]){ "\3RDS\xc0\x0f", "\1x\xc0\x2a" }, (size_t[]){ 6, 4 }, 2,
+	               "[rds.shop.test][x.rds.shop.test]");
+	expect_targets((const char *[]){ "\3x.y\0", "\1z\0" }, (size_t[]){ 5, 3 }, 2, "[][z]");
+
+	/* A pointer leads to itself, to its own label, or forward; a name goes beyond its record. */
+	expect_targets((const char *[]){ "\xc0\x2a" }, (size_t[]){ 2 }, 1, "");
+	expect_targets((const char *[]){ "\1x\xc0\x2a" }, (size_t[]){ 4 }, 1, "");
+	expect_targets((const char *[]){ "\xc0\x38", "\1z\0" }, (size_t[]){ 2, 3 }, 2, "");
+	expect_targets((const char *[]){ "\1x", "\1z\0" }, (size_t[]){ 2, 3 }, 2, "");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -601,6 +639,7 @@ int main(void)
 		cmocka_unit_test(test_answer_truncates),
 		cmocka_unit_test(test_reverse_names),
 		cmocka_unit_test(test_response),
+		cmocka_unit_test(test_targets_of_cnames),
 		cmocka_unit_test(test_cache),
 		cmocka_unit_test(test_zone),
 		cmocka_unit_test(test_the_own_stack_goes_first),
