@@ -3,6 +3,7 @@
 
 #include "base/core/mem.h"
 #include "control/features/addresses/addresses.h"
+#include "control/manager/store/restoring.h"
 #include "control/model/nodes/replace.h"
 #include "control/model/objects/network.h"
 
@@ -105,8 +106,11 @@ void doctor_address_find(const struct store *s, const struct md_address *a, int6
 	find_standby(s, a, out);
 }
 
+/* No node is given an address in a drill, and the drill's own finding says so. */
 static void of_cluster(const struct store *s, int64_t now, struct findings *out)
 {
+	if (restoring_is_drill(s))
+		return;
 	STORE_EACH(s, STORE_ADDRESS, struct md_address, a)
 		doctor_address_find(s, a, now, out);
 }

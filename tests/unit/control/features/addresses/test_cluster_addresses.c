@@ -9,6 +9,7 @@
 #include "control/model/labels/publish.h"
 #include "control/model/objects/levels.h"
 #include "control/model/objects/network.h"
+#include "control/model/volumes/backup.h"
 #include "dataplane/state/egress.h"
 #include "tests/support/orch_services.h"
 
@@ -242,6 +243,22 @@ static void test_a_new_one_is_checked_by_the_nodes_of_its_link(void **state)
 	pass(1);
 	assert_int_equal(get(VIP)->state, MD_ADDRESS_ACTIVE);
 	assert_finding("no node that is ready holds");
+}
+
+static void test_a_drill_misses_no_address(void **state)
+{
+	(void)state;
+	create_held(VIP);
+	EDIT_NODE("n1", n->status.state = MD_NODE_DOWN);
+	EDIT_NODE("n2", n->status.state = MD_NODE_DOWN);
+	EDIT_NODE("n3", n->status.state = MD_NODE_DOWN);
+	assert_finding("no node that is ready holds");
+
+	struct store_tx *tx = store_tx_new(w.s, w.now);
+	struct md_backup *backup = store_tx_create(tx, STORE_BACKUP, MD_BACKUP_ID);
+	backup->status.paused = backup->status.drill = true;
+	assert_int_equal(world_commit(&w, tx), 0);
+	assert_finding(NULL);
 }
 
 static void test_one_that_nobody_checks_goes(void **state)
@@ -574,6 +591,7 @@ int main(void)
 		IN_WORLD(test_what_cannot_be_an_address_is_refused),
 		IN_WORLD(test_managers_of_an_earlier_release_get_none),
 		IN_WORLD(test_a_new_one_is_checked_by_the_nodes_of_its_link),
+		IN_WORLD(test_a_drill_misses_no_address),
 		IN_WORLD(test_one_that_nobody_checks_goes),
 		IN_WORLD(test_the_order_follows_takeovers_whatever_a_dead_node_has_said),
 		IN_WORLD(test_a_move_ends_when_the_target_holds_it_or_fails_to),
