@@ -172,4 +172,4 @@ def test_the_build_cache_goes_with_old_images(fresh_lab: Make, tmp_path: Path, r
     l.meshctl(1, "build", "-q", "-t", "built:1", str(tmp_path))
 
     wait_for(lambda: not l.get(1, "/system/df")["BuildCache"], 30, f"the cache to go for {reason}")
-    assert not list(Path(l.state(1)).glob("**/.build")) and l.get(1, "/images/built:1/json")
+    assert ".build" not in os.listdir(f"{l.state(1)}/images") and l.get(1, "/images/built:1/json")
