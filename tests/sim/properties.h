@@ -119,6 +119,8 @@ static void check_completed(const struct file *f, const struct md_service *v)
 			continue;
 		if (f->kind == GLOBAL && n->status.state != MD_NODE_READY)
 			continue; /* an update does not wait for an absent node; another one follows when it is back */
+		if (f->kind == GLOBAL && n->spec.availability == MD_AVAIL_DRAIN)
+			continue; /* The node gets no new task, and a member there may still wait for its turn to leave. */
 		CHECK(has_served(f, release, p->slot),
 		      "not run: %s is completed, and release %u never served in slot %llu", f->name, release,
 		      (unsigned long long)p->slot);

@@ -321,7 +321,7 @@ static void test_seeds_with_members(void **state)
 /* Each of these has found a fault that the first hundred miss. */
 static void test_seeds_that_found_faults(void **state)
 {
-	static const uint64_t seeds[] = { 106, 342, 796, 1039, 1152, 1682, 2018, 2280 };
+	static const uint64_t seeds[] = { 106, 342, 796, 1039, 1152, 1682, 2018, 2280, MEMBER_SEEDS + 134 };
 	(void)state;
 	if (getenv("MESH_SIM_SEED"))
 		skip();
