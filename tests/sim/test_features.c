@@ -321,12 +321,15 @@ static void test_seeds_with_members(void **state)
 /* Each of these has found a fault that the first hundred miss. */
 static void test_seeds_that_found_faults(void **state)
 {
-	static const uint64_t seeds[] = { 106, 342, 796, 1039, 1152, 1682, 2018, 2280, MEMBER_SEEDS + 134 };
+	static const uint64_t seeds[] = { 106, 342, 796, 1039, 1152, 1682, 2018, 2280 };
+	static const uint64_t with_members[] = { 134, 1605, 1642 };
 	(void)state;
 	if (getenv("MESH_SIM_SEED"))
 		skip();
 	for (size_t i = 0; i < ARRAY_SIZE(seeds); i++)
 		(void)run(seeds[i]);
+	for (size_t i = 0; i < ARRAY_SIZE(with_members); i++)
+		(void)run(MEMBER_SEEDS + with_members[i]);
 }
 
 static void test_same_seed_same_trace(void **state)

@@ -115,6 +115,31 @@ static bool never_filled(const struct claimed_volume *cv, const struct md_volume
 	return can_check(cv->tx, n) && md_task_failed(last) && failures_on(cv, c->node.s) >= FAILURES_MAX;
 }
 
+static bool leaves_own_copy(const struct claimed_volume *cv)
+{
+	const struct md_volume_copy *bound = md_volume_copy_of(cv->v, cv->claim->service->spec.name);
+	return bound && never_filled(cv, bound);
+}
+
+/* Has the node listed no such volume, and rejected all tasks with it, whatever their service? */
+static bool never_made(const struct claimed_volume *cv, const struct md_volume_copy *c)
+{
+	if (c->reported)
+		return false;
+
+	struct store_list here = store_tasks_of_node(store_tx_base(cv->tx), c->node.s);
+	bool rejected = false;
+	for (size_t i = 0; i < here.n; i++) {
+		const struct md_task *t = here.v[i];
+		if (!md_task_mounts(t, cv->name, MD_MOUNTS_ALL))
+			continue;
+		if (t->status.state != MD_TASK_REJECTED)
+			return false;
+		rejected = true;
+	}
+	return rejected;
+}
+
 /* Returns the node on which the service last ran with the volume, or NULL if that is known to have no data in it. */
 static const char *last_node(const struct claimed_volume *cv)
 {
@@ -165,6 +190,9 @@ static bool ranks_higher(const struct rank *a, const struct rank *b)
 static bool rank_copy(const struct claimed_volume *cv, const struct md_volume_copy *c, struct rank *out)
 {
 	if (c->old || !md_volume_copy_has_data(c) || never_filled(cv, c))
+		return false;
+	/* Two services whose tasks are rejected would each go to the other's node. */
+	if (leaves_own_copy(cv) && never_made(cv, c))
 		return false;
 
 	const struct md_node *n = node_of(cv->tx, c->node.s);
@@ -717,6 +745,8 @@ static void add_required(struct volume_plan *p, const struct claimed_volume *cv)
 		require(p, cv, heir->node.s);
 	} else if (home) {
 		require(p, cv, home);
+		if (leaves_own_copy(cv))
+			list_unchecked_copies(p, cv);
 	} else {
 		avoid_old_copies(p, cv);
 		check_old_copies(p, cv);

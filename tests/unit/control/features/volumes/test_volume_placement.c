@@ -582,6 +582,27 @@ static void data_that_is_reported_after_the_third_failure_binds(void **state)
 	}
 }
 
+static void another_copy_does_not_spare_the_second_look(void **state)
+{
+	struct world w;
+	(void)state;
+	cluster(&w);
+	db_on_n0(&w, rows);
+	report(&w, "n0", "rows", 0, 0);
+	report(&w, "n1", "rows", MB, 0);
+	for (int i = 0; i < 3; i++) {
+		world_run_for(&w, 15 * NS_PER_SEC);
+		world_status(&w, wanted(&w, "db", 0)->meta.id, MD_TASK_FAILED, MD_TRAFFIC_NONE);
+	}
+	world_run_for(&w, 10 * NS_PER_SEC);
+	assert_says(where(&w, "db", 0), "if n0 finds volume rows still empty");
+
+	report(&w, "n0", "rows", MB, 0);
+	world_run(&w);
+	assert_string_equal(where(&w, "db", 0), "n0");
+	world_close(&w);
+}
+
 static void scaling_down_binds_the_replica_that_stays(void **state)
 {
 	struct world w;
@@ -807,6 +828,7 @@ int main(void)
 		cmocka_unit_test(a_node_that_never_made_the_volume_binds_nobody),
 		cmocka_unit_test(data_that_is_reported_after_the_third_failure_binds),
 		cmocka_unit_test(failures_free_a_task_only_from_an_empty_copy),
+		cmocka_unit_test(another_copy_does_not_spare_the_second_look),
 		cmocka_unit_test(scaling_down_binds_the_replica_that_stays),
 		cmocka_unit_test(an_old_copy_is_neither_used_nor_passed_over),
 		cmocka_unit_test(an_upgrade_keeps_a_running_task_on_its_copy),
