@@ -7,8 +7,8 @@ from collections import Counter
 from pathlib import Path
 
 TOP = Path(__file__).resolve().parents[2]
-# Adjacent string literals and macros are one text. Comments and characters are matched to be passed over.
-TEXT = re.compile(r'''/\*.*?\*/|'(?:\\.|[^'])'|(finding_command\(\s*\w+,\s*|why_update\(\s*\w+,\s*\w+,\s*|finding_update\((?:[^,"]+,\s*){2}(?:NULL|"[^"]*"),\s*)?("(?:\\.|[^"])*"(?:\s*(?:"(?:\\.|[^"])*"|[A-Z_]+))*)''', re.S)
+# Adjacent string literals and macros are one text. Comments, characters and evidence are matched to be passed over.
+TEXT = re.compile(r'''/\*.*?\*/|'(?:\\.|[^'])'|finding_evidence\(\s*\w+,\s*"(?:\\.|[^"])*"|(finding_command\(\s*\w+,\s*|why_update\(\s*\w+,\s*\w+,\s*|finding_update\((?:[^,"]+,\s*){2}(?:NULL|"[^"]*"),\s*)?("(?:\\.|[^"])*"(?:\s*(?:"(?:\\.|[^"])*"|[A-Z_]+))*)''', re.S)
 COMMAND = re.compile(r"(meshctl|sudo|systemctl) |--[a-z][a-z-]+ (?!takes)")
 SHOWS = re.compile(r"meshctl (why|doctor|info|drops|\w+ (ls|ps|logs|inspect|history|following))\b")
 
