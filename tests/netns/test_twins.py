@@ -119,6 +119,7 @@ class Row:
     plain: dict[str, str]  # This has each client's outcome without the proxy.
     forced: dict[str, str] = field(default_factory=dict)  # These outcomes differ with the proxy.
     settings: dict[str, int] = field(default_factory=dict)  # These are for Twin.start.
+    races: bool = False  # The proxy's reset follows the task's status, so a client may see either.
 
 
 def each(clients: list[str], outcome: str) -> dict[str, str]:
@@ -143,7 +144,7 @@ TABLE = {
     "updated_before_its_answer": Row(partial(task_is_updated, "hold.1", "go"), each(ALL, OK)),
     "updated_within_its_answer": Row(partial(task_is_updated, "stream.1", ""), CUT, CUT_BY_PROXY),
     "updated_and_ends_its_stream": Row(partial(task_is_updated, "stream.1", "bye"), {**each(LIBRARIES, UNAVAILABLE), "etcdctl": "WATCHES_AGAIN"}),
-    "updated_and_ends_its_chat": Row(partial(task_is_updated, "chat.1", "bye"), each(LIBRARIES, UNAVAILABLE), CHAT_ENDED_BY_PROXY),
+    "updated_and_ends_its_chat": Row(partial(task_is_updated, "chat.1", "bye"), each(LIBRARIES, UNAVAILABLE), CHAT_ENDED_BY_PROXY, races=True),
     "updated_after_its_answer": Row(partial(task_ends_between_calls, True), each(ALL, f"{OK}; {OK}")),
     "deadline_before_the_answer": Row(partial(deadline_passes, "hold.1"), each(ALL, LATE)),
     "deadline_within_the_answer": Row(partial(deadline_passes, "stream.1"), each(CHANNELS, LATE)),
@@ -186,8 +187,9 @@ def test_a_call_ends_as_without_the_proxy(network: Network, tmp_path: Path, name
         with started(network, tmp_path, client, way, **row.settings) as t:
             seen[way] = row.run(t)
 
-    proxied = row.forced.get(client, row.plain[client])
-    assert seen == {"plain": row.plain[client], "label": proxied, "name": proxied}
+    plain = row.plain[client]
+    proxied = {row.forced.get(client, plain)} | ({plain} if row.races else set())
+    assert seen["plain"] == plain and {seen["label"], seen["name"]} <= proxied, seen
 
 
 @pytest.mark.every_cell
