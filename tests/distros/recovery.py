@@ -118,6 +118,6 @@ def application_comes_back(m1: Server, m2: Server, m3: Server) -> None:
         if certificate(provider, m) != before:
             raise Failed(f"{m.name} serves another certificate")
     first.ask("meshctl exec shop_web.1 grep -x sesame /run/secrets/word")
+    run_advice(first, said, "backup run")  # It ends the pause, in which no commit is deployed.
     push(provider, "third")
     wait_page(provider, second, "third")
-    run_advice(first, said, "backup run")
