@@ -129,6 +129,7 @@ int main(void)
 		cmocka_unit_test(syn_flood),
 		cmocka_unit_test(quiet_flows_outlive_others),
 		cmocka_unit_test(a_full_table_refuses),
+		cmocka_unit_test(a_full_table_gives_up_all_half_closed_connections),
 		cmocka_unit_test(a_full_table_keeps_a_reserve),
 		cmocka_unit_test(a_connection_outlives_its_evicted_handshake),
 		cmocka_unit_test(forged_acknowledgements_fill_no_table),

@@ -23,6 +23,14 @@ struct entry {
 };
 struct entries VEC(struct entry);
 
+/* One look at the table. */
+struct sweep {
+	int64_t now;
+	bool full; /* The table was full before the first deletion. */
+	ebpf_sockets_fn sockets;
+	void *arg;
+};
+
 static void on_entry(void *arg, const void *key, const void *value)
 {
 	const struct abi_flow *f = value;
@@ -79,35 +87,34 @@ static void delete_older(struct ebpf *e, const struct entry *x, int64_t than)
 }
 
 /* How long an entry without a socket stays. known: the task's sockets are all its TCP connections. */
-static int64_t patience(const struct ebpf *e, const struct entry *x, bool known)
+static int64_t patience(const struct sweep *s, const struct entry *x, bool known)
 {
 	if (!x->open || (known && x->key.proto == IPPROTO_TCP))
 		return NO_SOCKET_NS;
 	if (!x->half_closed && !x->unanswered)
 		return UNKNOWN_NS;
-	return ebpf_flows_full(e) ? NO_SOCKET_NS : HALF_CLOSED_NS;
+	return s->full ? NO_SOCKET_NS : HALF_CLOSED_NS;
 }
 
-static void check_task(struct ebpf *e, const struct entry *of, size_t n, int64_t now, ebpf_sockets_fn sockets,
-                       void *arg)
+static void check_task(struct ebpf *e, const struct entry *of, size_t n, const struct sweep *s)
 {
 	struct ip_addr task = { { [10] = 0xff, 0xff } };
 	struct sd_socks socks = { 0 };
 
 	memcpy(task.b + 12, &of->key.task, 4);
-	bool known = sockets(arg, &task, &socks);
+	bool known = s->sockets(s->arg, &task, &socks);
 	CLEAN_FREE uint64_t *open = numbers_of(&socks);
 
 	for (const struct entry *x = of; x < of + n; x++) {
 		uint64_t number = number_of(x->key.v6 ? 0 : x->key.peer, ntohs(x->key.tport), ntohs(x->key.pport));
 		if (!bsearch(&number, open, socks.len, sizeof(*open), by_number))
-			delete_older(e, x, now - patience(e, x, known));
+			delete_older(e, x, s->now - patience(s, x, known));
 	}
 	vec_fini(&socks);
 }
 
 /* Goes on at e->ended_task, and leaves it zero when all tasks are done. */
-static void check_tasks(struct ebpf *e, struct entries *all, int64_t now, ebpf_sockets_fn sockets, void *arg)
+static void check_tasks(struct ebpf *e, struct entries *all, const struct sweep *s)
 {
 	int64_t until = clock_mono_ns() + WORK_NS;
 	size_t first = 0;
@@ -119,7 +126,7 @@ static void check_tasks(struct ebpf *e, struct entries *all, int64_t now, ebpf_s
 		size_t n = 1;
 		while (first + n < all->len && !by_task(&all->data[first], &all->data[first + n]))
 			n++;
-		check_task(e, &all->data[first], n, now, sockets, arg);
+		check_task(e, &all->data[first], n, s);
 		first += n;
 	}
 	e->ended_task = first < all->len ? all->data[first].key.task : 0;
@@ -136,9 +143,10 @@ static bool needs_room(const struct ebpf *e)
 void ebpf_delete_ended(struct ebpf *e, int64_t now, ebpf_sockets_fn sockets, void *arg)
 {
 	CLEAN_VEC struct entries all = { 0 };
+	const struct sweep s = { now, ebpf_flows_full(e), sockets, arg };
 	int64_t began = clock_mono_ns();
 
-	if (now < e->ended_at + (e->ended_task || ebpf_flows_full(e) ? 0 : EVERY_NS))
+	if (now < e->ended_at + (e->ended_task || s.full ? 0 : EVERY_NS))
 		return;
 	if (!needs_room(e)) {
 		e->ended_task = 0;
@@ -150,7 +158,7 @@ void ebpf_delete_ended(struct ebpf *e, int64_t now, ebpf_sockets_fn sockets, voi
 	                  &all);
 	pthread_mutex_unlock(&e->lru_lock);
 	if (!rc && all.len)
-		check_tasks(e, &all, now, sockets, arg);
+		check_tasks(e, &all, &s);
 	/* A full table gets a tenth of the thread's time. */
 	e->ended_at = now + 10 * (clock_mono_ns() - began);
 }

@@ -215,6 +215,21 @@ static void a_full_table_refuses(void **state)
 	forget_flows();
 }
 
+/* The task may forward without sockets, so only its FIN tells that it is done. */
+static void a_full_table_gives_up_all_half_closed_connections(void **state)
+{
+	(void)state;
+	for (int port = QUIET; !ebpf_flows_full(e) && port < QUIET + OTHERS; port++) {
+		shake_hands(port, 1);
+		task_sends(port, TCP, FIN | ACK);
+	}
+
+	e->ended_at = 0;
+	ebpf_delete_ended(e, clock_mono_ns() + 10 * NS_PER_SEC, first_has_socket, &(bool){ false });
+	assert_int_equal(table_stats("flows").used, 1);
+	forget_flows();
+}
+
 static void choices_outlive_others(void **state)
 {
 	enum dp_backend_state states[CROWD];
