@@ -527,7 +527,10 @@ static void list_unchecked_copies(struct volume_plan *p, const struct claimed_vo
 	const struct md_stamp *asked = md_stamp_named(&cv->claim->task->copies, cv->name);
 	for (size_t i = 0; i < n_copies(cv); i++) {
 		const struct md_volume_copy *c = &cv->v->copies.v[i];
-		if (c->old || !c->empty || used_by_another(cv, c) || !can_check(cv->tx, node_of(cv->tx, c->node.s)))
+		if (c->old || !c->empty || !can_check(cv->tx, node_of(cv->tx, c->node.s)))
+			continue;
+		/* A copy that another service uses counts as filled, until tasks keep failing on it. */
+		if (used_by_another(cv, c) && !never_filled(cv, c))
 			continue;
 		if (asked && c->on_disk >= asked->generation)
 			continue;

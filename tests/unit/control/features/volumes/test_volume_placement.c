@@ -556,6 +556,25 @@ static void failures_free_a_task_only_from_an_empty_copy(void **state)
 	}
 }
 
+static void fail_three_times(struct world *w, const char *service)
+{
+	for (int i = 0; i < 3; i++) {
+		world_run_for(w, 15 * NS_PER_SEC);
+		world_status(w, wanted(w, service, 0)->meta.id, MD_TASK_FAILED, MD_TRAFFIC_NONE);
+	}
+}
+
+/* The task of db waits for n0, and goes there once n0 has found data. */
+static void assert_second_look(struct world *w)
+{
+	world_run_for(w, 10 * NS_PER_SEC);
+	assert_says(where(w, "db", 0), "if n0 finds volume rows still empty");
+
+	report(w, "n0", "rows", MB, 0);
+	world_run(w);
+	assert_string_equal(where(w, "db", 0), "n0");
+}
+
 static void data_that_is_reported_after_the_third_failure_binds(void **state)
 {
 	(void)state;
@@ -564,20 +583,13 @@ static void data_that_is_reported_after_the_third_failure_binds(void **state)
 		cluster(&w);
 		db_on_n0(&w, rows);
 		report(&w, "n0", "rows", 0, 0);
-		for (int i = 0; i < 3; i++) {
-			world_run_for(&w, 15 * NS_PER_SEC);
-			world_status(&w, wanted(&w, "db", 0)->meta.id, MD_TASK_FAILED, MD_TRAFFIC_NONE);
-		}
+		fail_three_times(&w, "db");
 		world_settle(&w);
 		if (outage) {
 			w.now += 60 * NS_PER_SEC;
 			world_new_leader(&w);
 		}
-		world_run_for(&w, 10 * NS_PER_SEC);
-		assert_says(where(&w, "db", 0), "if n0 finds volume rows still empty");
-		report(&w, "n0", "rows", MB, 0);
-		world_run(&w);
-		assert_string_equal(where(&w, "db", 0), "n0");
+		assert_second_look(&w);
 		world_close(&w);
 	}
 }
@@ -590,16 +602,24 @@ static void another_copy_does_not_spare_the_second_look(void **state)
 	db_on_n0(&w, rows);
 	report(&w, "n0", "rows", 0, 0);
 	report(&w, "n1", "rows", MB, 0);
-	for (int i = 0; i < 3; i++) {
-		world_run_for(&w, 15 * NS_PER_SEC);
-		world_status(&w, wanted(&w, "db", 0)->meta.id, MD_TASK_FAILED, MD_TRAFFIC_NONE);
-	}
-	world_run_for(&w, 10 * NS_PER_SEC);
-	assert_says(where(&w, "db", 0), "if n0 finds volume rows still empty");
+	fail_three_times(&w, "db");
+	assert_second_look(&w);
+	world_close(&w);
+}
 
-	report(&w, "n0", "rows", MB, 0);
+static void another_service_does_not_spare_the_second_look(void **state)
+{
+	struct world w;
+	(void)state;
+	cluster(&w);
+	db_on_n0(&w, rows);
+	world_add_service(&w, "dump", 1, rows);
 	world_run(&w);
-	assert_string_equal(where(&w, "db", 0), "n0");
+	assert_string_equal(where(&w, "dump", 0), "n0");
+	scale(&w, "dump", 0);
+	report(&w, "n0", "rows", 0, 0);
+	fail_three_times(&w, "db");
+	assert_second_look(&w);
 	world_close(&w);
 }
 
@@ -829,6 +849,7 @@ int main(void)
 		cmocka_unit_test(data_that_is_reported_after_the_third_failure_binds),
 		cmocka_unit_test(failures_free_a_task_only_from_an_empty_copy),
 		cmocka_unit_test(another_copy_does_not_spare_the_second_look),
+		cmocka_unit_test(another_service_does_not_spare_the_second_look),
 		cmocka_unit_test(scaling_down_binds_the_replica_that_stays),
 		cmocka_unit_test(an_old_copy_is_neither_used_nor_passed_over),
 		cmocka_unit_test(an_upgrade_keeps_a_running_task_on_its_copy),
