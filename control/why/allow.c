@@ -105,6 +105,19 @@ void why_allow(struct inquiry *q, struct finding *f, const struct md_service *fr
 	propose(q, f, own, label, peer ? peer->spec.name : NULL);
 }
 
+void why_take_proposals(struct inquiry *to, const struct inquiry *from)
+{
+	for (size_t i = 0; i < from->proposals.len; i++) {
+		struct why_proposal p = from->proposals.data[i];
+		if (p.entry)
+			p.entry = why_text(to, "%s", p.entry);
+
+		LIST_EACH(&to->out->findings, const struct finding, f)
+			if (f->text == p.finding)
+				vec_push(&to->proposals, p);
+	}
+}
+
 /* entries has those that earlier commands add to the same label. */
 static void write_proposal(struct inquiry *q, struct finding *f, const struct why_proposal *p, struct str_list *entries)
 {

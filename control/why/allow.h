@@ -22,6 +22,8 @@ void why_allow_outside(struct inquiry *q, struct finding *f, const struct md_ser
 /* Sets the remedy for a call that mesh.allow.to (outbound) or another rule forbids. from and to may be NULL. */
 void why_allow(struct inquiry *q, struct finding *f, const struct md_service *from, const struct md_service *to,
                bool outbound);
+/* Copies the remedies of those findings that have moved into the answer of to. */
+void why_take_proposals(struct inquiry *to, const struct inquiry *from);
 /*
  * Adds the commands of these remedies, once the findings have their order. Each sets a whole label, so it repeats the
  * entries of those before it.

@@ -255,7 +255,7 @@ static void take_findings(struct why_answer *out, struct why_answer *from, int m
 }
 
 /* Returns whether the service is well. */
-static bool add_service(const struct inquiry *all, const struct why_subject *subject, const struct md_service *v)
+static bool add_service(struct inquiry *all, const struct why_subject *subject, const struct md_service *v)
 {
 	const struct md_task *only = subject->kind == WHY_TASK ? store_get(all->s, STORE_TASK, subject->id) : NULL;
 	bool single = subject->kind == WHY_TASK || streq(subject->id, v->meta.id);
@@ -277,7 +277,6 @@ static bool add_service(const struct inquiry *all, const struct why_subject *sub
 	why_blame_nodes(&q);
 	why_mark_unsettled(&q, all->out);
 	sort_findings(&one);
-	why_write_proposals(&q);
 
 	if (single && (!only || md_task_wanted(only)))
 		why_tell_traffic(&q);
@@ -295,6 +294,7 @@ static bool add_service(const struct inquiry *all, const struct why_subject *sub
 	strs_add_all(&all->out->traffic, &one.traffic);
 	why_tell_refusals(&q, all->out);
 	take_findings(all->out, &one, with_notes ? FINDING_INFO : FINDING_WARNING);
+	why_take_proposals(all, &q);
 	return one.well;
 }
 
@@ -324,7 +324,6 @@ void why_assess(const struct store *s, const struct why_subject *subject, const 
 		why_assess_node(&q, node, doctor);
 	if (subject->kind == WHY_CLUSTER && !subject->only_services)
 		why_assess_cluster(&q);
-	why_write_proposals(&q);
 
 	size_t count = 0;
 	size_t well = 0;
@@ -344,11 +343,12 @@ void why_assess(const struct store *s, const struct why_subject *subject, const 
 	if (!out->summary)
 		out->summary = summary_of_subject(subject, count, well);
 
-	LIST_EACH(&out->findings, struct finding, f)
-		why_advise_files(s, f);
 	why_trace_roots(&out->findings);
 	why_date_findings(s, &out->findings);
 	sort_findings(out);
+	why_write_proposals(&q);
+	LIST_EACH(&out->findings, struct finding, f)
+		why_advise_files(s, f);
 }
 
 bool why_is_starting(const struct store *s, const struct md_service *service)

@@ -202,6 +202,29 @@ static void each_command_keeps_the_entries_above_it(void **state)
 	expect("n1", "info drops", "mesh.allow.to=db,203.0.113.9:53 web");
 }
 
+static void the_advice_for_a_stack_keeps_the_entries_of_other_callers(void **state)
+{
+	static const char *const names[] = { "shop_api", "shop_cron", "shop_db" };
+	struct md_service *v[ARRAY_SIZE(names)];
+	(void)state;
+
+	for (unsigned i = 0; i < ARRAY_SIZE(names); i++) {
+		v[i] = add_service(i + 1, names[i], "");
+		smap_set(&v[i]->spec.labels, "com.docker.stack.namespace", "shop");
+	}
+	smap_set(&v[2]->spec.labels, "mesh.allow.from", "none");
+	assert_int_equal(
+		send_record(id('n', 1), add_task(v[0], MD_TASK_RUNNING, 100),
+	                    "{'Drops':[{'Reason':'allow_from','FromName':'shop_api.1','ToName':'shop_db','Count':1},"
+	                    "{'Reason':'allow_from','FromName':'shop_cron.1','ToName':'shop_db','Count':1}]}"),
+		0);
+
+	const char *text = assess("shop");
+	const char *first = strstr(text, "\"shop_api\"");
+	assert_non_null(first);
+	assert_non_null(strstr(first, "\"shop_api,shop_cron\""));
+}
+
 static void earlier_refusals_are_noted_where_a_task_was_and_nothing_explains_them(void **state)
 {
 	(void)state;
@@ -233,6 +256,7 @@ int main(void)
 		TEST(a_refusal_is_told_until_a_rule_allows_the_call),
 		TEST(no_name_opens_the_address_of_a_node),
 		TEST(each_command_keeps_the_entries_above_it),
+		TEST(the_advice_for_a_stack_keeps_the_entries_of_other_callers),
 		TEST(earlier_refusals_are_noted_where_a_task_was_and_nothing_explains_them),
 		TEST(a_full_table_is_told_of_the_service_that_fills_it),
 	};
