@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "cli/machine/facts.h"
 
+#include <arpa/inet.h>
 #include <ctype.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -107,10 +108,11 @@ const char *facts_word(const char *fact, int k, char out[FACT_WORD])
 const char *facts_address(const json_t *facts, char out[FACT_WORD])
 {
 	uint32_t addr;
+	struct in6_addr addr6;
 	const json_t *source = jo(facts, "source");
 
 	facts_word(json_string_value(json_array_get(source, 0)) ?: "", 0, out);
-	if (strchr(out, ':'))
+	if (inet_pton(AF_INET6, out, &addr6) == 1)
 		return out;
 	if (!*out)
 		facts_word(js(facts, "login"), 3, out); /* user, client, its port, server, its port */

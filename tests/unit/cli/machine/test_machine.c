@@ -146,6 +146,7 @@ static void addresses(void **state)
 		{ "login root 127.0.0.1 50000 127.0.0.1 22\n", "" },
 		{ "login root fd00::9 50000 fd00::1 22\n", "" },
 		{ "login \n", "" },
+		{ "source 10.0.0.7/tcp:2377\n", "" },
 	};
 	char out[FACT_WORD];
 	(void)state;
