@@ -155,6 +155,8 @@ static bool equal_field(const struct sch_field *f, const void *a, const void *b)
 	switch ((enum sch_type)f->type) {
 	case SCH_BOOL:
 		return *(const bool *)a == *(const bool *)b;
+	case SCH_BIT:
+		return sch_bit(f, a) == sch_bit(f, b);
 	case SCH_U8:
 		return *(const uint8_t *)a == *(const uint8_t *)b;
 	case SCH_U16:
@@ -242,6 +244,8 @@ bool sch_field_empty(const struct sch_field *f, const void *obj)
 	switch ((enum sch_type)f->type) {
 	case SCH_BOOL:
 		return !*(const bool *)p;
+	case SCH_BIT:
+		return !sch_bit(f, p);
 	case SCH_U8:
 		return !*(const uint8_t *)p;
 	case SCH_U16:
@@ -375,6 +379,9 @@ static void encode_field(const struct sch_field *f, const void *p, struct buf *o
 	switch ((enum sch_type)f->type) {
 	case SCH_BOOL:
 		put_varint(out, f, *(const bool *)p);
+		break;
+	case SCH_BIT:
+		put_varint(out, f, sch_bit(f, p));
 		break;
 	case SCH_U8:
 		put_varint(out, f, *(const uint8_t *)p);
@@ -527,6 +534,9 @@ static int decode_varint(const struct sch_field *f, void *p, uint64_t v)
 	switch ((enum sch_type)f->type) {
 	case SCH_BOOL:
 		*(bool *)p = v != 0;
+		return v > 1 ? MESH_E_CORRUPT : 0;
+	case SCH_BIT:
+		sch_bit_set(f, p, v != 0);
 		return v > 1 ? MESH_E_CORRUPT : 0;
 	case SCH_U8:
 		*(uint8_t *)p = (uint8_t)v;

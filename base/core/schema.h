@@ -75,6 +75,7 @@ enum sch_type {
 	SCH_OBJ,      /* embedded struct of .sub */
 	SCH_PTR,      /* pointer to struct of .sub, NULL = absent */
 	SCH_LIST_OF,  /* SCH_LIST(struct of .sub) */
+	SCH_BIT,      /* the bit .mask of an enum; it is encoded as a bool */
 };
 
 enum sch_flag {
@@ -102,6 +103,7 @@ struct sch_field {
 	size_t off;
 	const struct schema *sub;
 	const struct sch_enum *names;
+	unsigned mask;
 };
 struct schema {
 	const char *name; /* for error messages */
@@ -124,6 +126,11 @@ struct schema {
 		.tag = (tag_), .type = SCH_ENUM, .flags = (flags_), .name = (json_),                                   \
 		.off = offsetof(struct T, member_), .names = (names_)                                                  \
 	}
+#define SF_BIT(tag_, json_, member_, mask_, flags_)                                                                    \
+	{                                                                                                              \
+		.tag = (tag_), .type = SCH_BIT, .flags = (flags_), .name = (json_),                                    \
+		.off = offsetof(struct T, member_), .mask = (mask_)                                                    \
+	}
 #define SF_SUB(tag_, type_, json_, member_, sub_, flags_)                                                              \
 	{                                                                                                              \
 		.tag = (tag_), .type = SCH_##type_, .flags = (flags_), .name = (json_),                                \
@@ -143,6 +150,17 @@ struct schema {
 #define SCH_NAME_(type_) type_##_schema
 #define SCH_TEXT(type_) SCH_TEXT_(type_)
 #define SCH_TEXT_(type_) #type_
+
+/* These two read and write a field of the type SCH_BIT, whose member is at p. */
+static inline bool sch_bit(const struct sch_field *f, const void *p)
+{
+	return *(const unsigned *)p & f->mask;
+}
+static inline void sch_bit_set(const struct sch_field *f, void *p, bool value)
+{
+	unsigned *bits = p;
+	*bits = value ? *bits | f->mask : *bits & ~f->mask;
+}
 
 /* sch_new allocates a zeroed object. sch_free clears and frees it; NULL is allowed. */
 void *sch_new(const struct schema *s);

@@ -280,6 +280,9 @@ static void write_value(struct jw *w, const struct sch_field *f, const void *p)
 	case SCH_BOOL:
 		jw_bool(w, *(const bool *)p);
 		break;
+	case SCH_BIT:
+		jw_bool(w, sch_bit(f, p));
+		break;
 	case SCH_U8:
 		jw_uint(w, *(const uint8_t *)p);
 		break;
@@ -629,6 +632,12 @@ static int read_value(const struct reader *r, const struct path *at, const struc
 	switch ((enum sch_type)f->type) {
 	case SCH_BOOL:
 		return read_bool(r, at, j, p);
+	case SCH_BIT: {
+		bool value = false;
+		int rc = read_bool(r, at, j, &value);
+		sch_bit_set(f, p, value);
+		return rc;
+	}
 	case SCH_OPT_BOOL:
 		((struct opt_bool *)p)->set = true;
 		return read_bool(r, at, j, &((struct opt_bool *)p)->v);

@@ -32,7 +32,7 @@ static void a_task_waits_for_a_missing_disk(void **state)
 	run_s(&x, 10);
 	boot(&x, 1, true);
 	run_s(&x, 10);
-	assert_that(&x, runs_on(&x, "db", 1) > 1 && x.nodes[1].disk[0].stamp.old);
+	assert_that(&x, runs_on(&x, "db", 1) > 1 && x.nodes[1].disk[0].stamp.role != COPY_CURRENT);
 	moves_close(&x);
 }
 
@@ -101,7 +101,7 @@ static void the_disks_correct_a_restored_swarm(void **state)
 	for (int k = 0; k < NODES; k++)
 		set_state(&x, k, MD_NODE_READY);
 	run_s(&x, 20);
-	assert_that(&x, runs_on(&x, "db", 1) == 3 && x.nodes[0].disk[0].stamp.diverged);
+	assert_that(&x, runs_on(&x, "db", 1) == 3 && x.nodes[0].disk[0].stamp.role == COPY_DIVERGED);
 	moves_close(&x);
 }
 

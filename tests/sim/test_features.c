@@ -146,7 +146,7 @@ static void remove_old_copy(struct volume *v)
 	if (!v->forgotten || v->newest)
 		return;
 	for (int i = 0; i < n_machines; i++)
-		if (!v->on[i] || !v->stamp[i].old)
+		if (!v->on[i] || v->stamp[i].role == COPY_CURRENT)
 			return;
 	tell("the user removes %s on %s", v->name, machines[0].name);
 	v->on[0] = false;

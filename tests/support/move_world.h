@@ -127,9 +127,8 @@ static inline bool is_reachable(const struct moves *x, const struct move_node *n
 
 static inline void dump_copy(const char *name, const struct md_volume_copy *c)
 {
-	fprintf(stderr, "volume %s on %s: generation %llu, %zu services%s%s%s%s%s%s%s, on disk %llu, takeover %d\n",
-	        name, c->hostname, (unsigned long long)c->generation, c->services.n, c->old ? " old" : "",
-	        c->moved ? " moved" : "", c->standby ? " standby" : "", c->diverged ? " diverged" : "",
+	fprintf(stderr, "volume %s on %s: generation %llu, %zu services, role %d%s%s%s, on disk %llu, takeover %d\n",
+	        name, c->hostname, (unsigned long long)c->generation, c->services.n, (int)c->role,
 	        c->missing ? " missing" : "", c->empty ? " empty" : "", c->reported ? "" : " unreported",
 	        (unsigned long long)c->on_disk, c->takeover);
 }
@@ -152,7 +151,7 @@ static inline void moves_dump(const struct moves *x)
 				        (int)(n - x->nodes), volume_names[v], (long long)n->disk[v].id,
 				        (unsigned long long)n->disk[v].has,
 				        (unsigned long long)n->disk[v].stamp.generation,
-				        n->disk[v].stamp.old ? " old" : "");
+				        n->disk[v].stamp.role != COPY_CURRENT ? " old" : "");
 }
 
 #define assert_that(x, cond)                                                                                           \
@@ -232,7 +231,7 @@ static inline void write_stamps(struct move_node *n, const struct md_stamps *sta
 		if (!md_stamp_applies(found_on(n, v), s))
 			continue;
 		sch_replace(&md_stamp_schema, &n->disk[v].stamp, s);
-		if (!s->old) {
+		if (s->role == COPY_CURRENT) {
 			n->disk[v].taken_at = 0;
 			add_pass(&n->disk[v], n->disk[v].pass);
 			n->disk[v].pass = (struct md_pass){ 0 };
@@ -532,8 +531,9 @@ static inline bool is_known_behind(struct moves *x, const struct move_node *n, i
 		const struct copy *c = &o->disk[v];
 		const struct md_volume_copy *told =
 			md_volume_copy_on(store_by_name(x->w.s, STORE_VOLUME, volume_names[v]), o->id);
-		if (told && (!told->old || told->standby || told->moved) && told->on_disk == c->stamp.generation &&
-		    told->taken_at == c->taken_at && history_after(&x->writes, c->has, n->disk[v].has))
+		if (told && (told->role == COPY_CURRENT || copy_role_follows(told->role)) &&
+		    told->on_disk == c->stamp.generation && told->taken_at == c->taken_at &&
+		    history_after(&x->writes, c->has, n->disk[v].has))
 			return true;
 	}
 	return false;

@@ -71,7 +71,7 @@ static bool needs_stamp(const struct atask *t, bool of_standby)
 	LIST_EACH(&t->rec.task.copies, const struct md_stamp, stamp) {
 		SCH_LOCAL(wire_volume, found);
 		if (md_stamp_applies(volume_find(t->a->volumes_dir, stamp->name, &found), stamp) &&
-		    (!of_standby || found.stamp.standby))
+		    (!of_standby || found.stamp.role == COPY_STANDBY))
 			return true;
 	}
 	return false;
@@ -94,7 +94,7 @@ int volume_check(const struct atask *t, const char *name, bool writes, struct me
 	if (volume_of_plugin(t->a, name))
 		return 0;
 	/* That is how a user gets files out of an old copy. */
-	if (disk.stamp.old && !writes && md_task_standalone(&t->rec.task))
+	if (disk.stamp.role != COPY_CURRENT && !writes && md_task_standalone(&t->rec.task))
 		return 0;
 	return md_copy_usable(name, found, md_stamp_named(&t->rec.task.copies, name), err);
 }

@@ -179,7 +179,7 @@ static int write_stamp(const char *dir, const struct md_stamp *stamp, struct mes
 	if (!applies || fd < 0 || volume_read(dir, stamp->name, &v))
 		return 0;
 	sch_replace(&md_stamp_schema, &v.stamp, stamp);
-	if (!stamp->old) {
+	if (stamp->role == COPY_CURRENT) {
 		v.taken_at = 0;
 		md_passes_add(&v.passes, v.pass);
 		v.pass = (struct md_pass){ 0 };

@@ -533,7 +533,7 @@ static void on_volume(struct api *a, const struct md_volume *old, const struct m
 	const struct md_volume_copy *was = md_volume_standby(old), *is = was ? md_volume_copy_on(v, was->node.s) : NULL;
 	CLEAN_SMAP struct str_map attrs = { 0 };
 	char when[CLOCK_TEXT_MAX];
-	if (!is || is->old || is->created_at != was->created_at || !is->taken_at)
+	if (!is || is->role != COPY_CURRENT || is->created_at != was->created_at || !is->taken_at)
 		return;
 	smap_set(&attrs, "to", is->node.s);
 	smap_set(&attrs, "taken", clock_format(was->taken_at, when));

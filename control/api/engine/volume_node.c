@@ -11,7 +11,7 @@ static int refuse_unclear(const struct md_volume *v, struct mesh_err *err)
 	CLEAN_BUF struct buf nodes = { 0 };
 	for (size_t i = 0; i < v->copies.n; i++)
 		buf_printf(&nodes, "%s%s%s", i ? ", " : "", v->copies.v[i].hostname ? v->copies.v[i].hostname : "?",
-		           v->copies.v[i].old ? " (old)" : "");
+		           v->copies.v[i].role != COPY_CURRENT ? " (old)" : "");
 	return mesh_fail(err, MESH_E_CONFLICT,
 	                 "no single copy of volume %s is in use: choose a node with --node; it is on %s", v->name,
 	                 buf_str(&nodes));

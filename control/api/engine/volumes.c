@@ -254,7 +254,7 @@ static bool asks_about_copy(struct req *r)
 	SCH_LOCAL(agent_volume, v);
 	const struct api *a = r->api;
 	if (req_flag(r, "force") || !a->ops->sync_volumes || agent_volume_get(api_agent(r->api), r->arg[0], &v, NULL) ||
-	    !v.stamp.old)
+	    v.stamp.role == COPY_CURRENT)
 		return false;
 	if (a->ops->sync_volumes(a->arg, remove_old_copy, req_ref(r)))
 		return true;
@@ -328,7 +328,8 @@ struct pruning {
 /* One that a sleeping service has kept counts as named, also after the node has left its swarm. */
 static bool is_anonymous(const struct agent_volume *v)
 {
-	return smap_get(&v->labels, VOLUME_ANONYMOUS) && !v->stamp.services.n && (!v->stamp.old || v->stamp.moved);
+	return smap_get(&v->labels, VOLUME_ANONYMOUS) && !v->stamp.services.n &&
+	       (v->stamp.role == COPY_CURRENT || v->stamp.role == COPY_MOVED);
 }
 
 /* Prune removes anonymous volumes; named ones only with all=1. As the engine since 23.0. */

@@ -209,7 +209,7 @@ static void choose_restored_copy(const struct choice *x)
 	if (!n || is_taken(x, n->meta.id))
 		return;
 	const struct md_volume_copy *c = md_volume_copy_on(x->v, n->meta.id);
-	if (c && c->old)
+	if (c && c->role != COPY_CURRENT)
 		return;
 
 	if (x->all->force) {
@@ -227,7 +227,7 @@ static void choose_own_copy(const struct choice *x)
 {
 	const struct md_volume_copy *c = x->several ? md_volume_copy_on(x->v, x->t->from) : md_volume_current(x->v);
 	const struct md_node *n = holder_of(x, c);
-	if (!n || c->old || !c->reported)
+	if (!n || c->role != COPY_CURRENT || !c->reported)
 		return;
 
 	if (x->all->force)
@@ -251,12 +251,12 @@ static void choose_other_copy(const struct choice *x)
 		const struct md_node *n = holder_of(x, c);
 		if (!n || is_vacant(x, c))
 			continue;
-		if (c->old && !c->standby)
+		if (c->role != COPY_CURRENT && c->role != COPY_STANDBY)
 			continue;
 
 		if (x->all->force && is_new(x, n))
 			decide(x, n, TARGET_REPLACE);
-		else if (c->standby || !x->several)
+		else if (c->role == COPY_STANDBY || !x->several)
 			keep(x, n, COPY_IDLE);
 		else
 			keep(x, n, COPY_IN_USE);

@@ -26,7 +26,7 @@ static char *keep_for_copies(const struct store *s, const struct md_node *n)
 	bool in_service = n->status.state == MD_NODE_READY && n->spec.availability != MD_AVAIL_DRAIN;
 	STORE_EACH(s, STORE_VOLUME, struct md_volume, v) {
 		const struct md_volume_copy *c = md_volume_copy_on(v, n->meta.id);
-		if (in_service && c && c->standby)
+		if (in_service && c && c->role == COPY_STANDBY)
 			return xasprintf("it has a standby of volume %.100s", v->name);
 	}
 	STORE_EACH(s, STORE_MOVE, struct md_move, m)

@@ -162,7 +162,7 @@ static void on_volume(struct volumes *v, const struct md_volume *was, const stru
 			changed = true;
 		else if (is->path && before->empty != c->empty) /* A folder with a release's files may bind now. */
 			changed = true;
-		if (restamped && c->old && (c->missing || !c->reported))
+		if (restamped && c->role != COPY_CURRENT && (c->missing || !c->reported))
 			given_up = true;
 	}
 

@@ -67,7 +67,7 @@ static void find_waiting(const struct store *s, struct findings *out)
 /* Has the copy data that nothing uses, and that no move, standby or failover explains? */
 static bool is_stray(const struct store *s, const struct md_volume *v, const struct md_volume_copy *c)
 {
-	if (c->moved || c->standby || c->diverged)
+	if (c->role != COPY_CURRENT && c->role != COPY_GIVEN_UP)
 		return false;
 	if (c->missing || !c->reported || !md_volume_copy_has_data(c))
 		return false;
@@ -87,10 +87,10 @@ static size_t find_strays(const struct store *s, const struct md_volume *v, stru
 		if (c == home || !is_stray(s, v, c))
 			continue;
 
-		struct finding *f =
-			finding_add(out, c->old ? FINDING_INFO : FINDING_WARNING, FOUND_VOLUME, c->hostname, NULL,
-		                    "it has data in volume %s that no task sees: service %s uses the copy on %s", title,
-		                    service, home->hostname);
+		struct finding *f = finding_add(
+			out, c->role != COPY_CURRENT ? FINDING_INFO : FINDING_WARNING, FOUND_VOLUME, c->hostname, NULL,
+			"it has data in volume %s that no task sees: service %s uses the copy on %s", title, service,
+			home->hostname);
 		finding_mend(f,
 		             "if this copy is the right one: meshctl service scale %s=0, meshctl volume use %s %s, and "
 		             "scale it up again. If not: meshctl volume rm %s, on %s",
@@ -177,7 +177,7 @@ static size_t find_missing(const struct store *s, const struct md_volume *v, str
 			continue;
 
 		struct finding *f = finding_add(
-			out, c->old ? FINDING_WARNING : FINDING_ERROR, FOUND_VOLUME, c->hostname, NULL,
+			out, c->role != COPY_CURRENT ? FINDING_WARNING : FINDING_ERROR, FOUND_VOLUME, c->hostname, NULL,
 			"volume %s is missing from its disk, and no command has removed it", md_volume_title(v));
 		finding_mend(f, "mount that disk. If the data is gone for good: meshctl volume rm --node %s %s",
 		             ref_of(s, c), md_volume_title(v));

@@ -632,7 +632,7 @@ bool placement_misplaced(const struct store_tx *tx, const struct md_service *svc
 
 		const struct md_volume_copy *bound = md_volume_copy_of(v, svc->spec.name);
 		bool away = use->affinity == MD_AFFINITY_REQUIRED && bound && bound != here && !bound->shared;
-		bool on_old_copy = here && here->old;
+		bool on_old_copy = here && here->role != COPY_CURRENT;
 		if ((away || on_old_copy) && !generations_awaited(store_tx_base(tx), v, &t->spec))
 			return true;
 	}

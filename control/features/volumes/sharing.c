@@ -142,7 +142,7 @@ static bool may_move(const struct store_tx *tx, const struct md_service *svc, co
 		return false;
 
 	const struct md_volume_copy *there = md_volume_copy_on(volume_get(tx, name), to->meta.id);
-	if (there && !there->old && md_volume_copy_has_data(there))
+	if (there && there->role == COPY_CURRENT && md_volume_copy_has_data(there))
 		return false;
 
 	struct move_group g;

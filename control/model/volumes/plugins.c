@@ -36,7 +36,7 @@ const char *md_volume_plugin(const struct md_volume *v, const char *service)
 	const struct md_volume_copy *first = NULL;
 	for (size_t i = 0; v && i < v->copies.n; i++) {
 		const struct md_volume_copy *c = &v->copies.v[i];
-		bool local = c->reported && !c->old && md_volume_copy_has_data(c);
+		bool local = c->reported && c->role == COPY_CURRENT && md_volume_copy_has_data(c);
 		if (local && service && strs_has(&c->services, service))
 			return NULL;
 		if ((local || md_driver_is_plugin(c->driver)) && (!first || c->created_at < first->created_at))

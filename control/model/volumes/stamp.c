@@ -25,7 +25,7 @@ static bool is_meant(const struct wire_volume *found, const struct md_stamp *s)
 {
 	if (s->id)
 		return found->created_at == s->id && found->stamp.generation >= s->least;
-	return !found->stamp.old && (!found->stamp.services.n || found->stamp.generation >= s->least);
+	return found->stamp.role == COPY_CURRENT && (!found->stamp.services.n || found->stamp.generation >= s->least);
 }
 
 bool md_stamp_applies(const struct wire_volume *found, const struct md_stamp *stamp)
@@ -36,7 +36,7 @@ bool md_stamp_applies(const struct wire_volume *found, const struct md_stamp *st
 
 bool md_stamp_gives_up(const struct md_stamp *stamp)
 {
-	return stamp->old && !stamp->moved && !stamp->standby && !stamp->diverged;
+	return stamp->role == COPY_GIVEN_UP;
 }
 
 /* ---- passes ---- */
@@ -114,7 +114,7 @@ int md_copy_usable(const char *name, const struct wire_volume *found, const stru
 		return refuse_missing(name, err);
 	if (!found)
 		return 0;
-	if (expected && (named || !found->stamp.old) && !is_meant(found, expected))
+	if (expected && (named || found->stamp.role == COPY_CURRENT) && !is_meant(found, expected))
 		return mesh_fail_as(
 			err, CAUSE_VOLUME_COPY, MESH_E_CONFLICT,
 			"volume %s on this node's disk is not the copy that the managers know: see meshctl volume ls",
@@ -125,13 +125,13 @@ int md_copy_usable(const char *name, const struct wire_volume *found, const stru
 			"volume %s on this node's disk lacks files that the managers know of: see meshctl doctor",
 			name);
 	const struct md_stamp *s = md_stamp_applies(found, expected) ? expected : &found->stamp;
-	if (!s->old)
+	if (s->role == COPY_CURRENT)
 		return 0;
 	return mesh_fail(
 		err, MESH_E_CONFLICT,
 		"volume %s on this node is %s, and another node has the one in use. To go on with this one: meshctl "
 		"volume use %s NODE. To delete it: meshctl volume rm %s",
-		name, s->standby ? "a standby" : "an old copy", name, name);
+		name, s->role == COPY_STANDBY ? "a standby" : "an old copy", name, name);
 }
 
 int md_copy_replaceable(const struct wire_volume *found, int64_t id, const struct md_stamp *stamp,
@@ -146,7 +146,7 @@ int md_copy_replaceable(const struct wire_volume *found, int64_t id, const struc
 		return mesh_fail(err, MESH_E_CONFLICT, "the node has a later generation of volume %s", found->name);
 	if (found->empty)
 		return 0;
-	bool earlier = found->created_at == id && (has->moved || has->standby || !stamp->generation);
+	bool earlier = found->created_at == id && (copy_role_follows(has->role) || !stamp->generation);
 	if (earlier && !md_passes_include(passes, found->pass))
 		return mesh_fail(
 			err, MESH_E_CONFLICT,

@@ -25,7 +25,7 @@ static const struct sch_enum takeover_names = { takeovers, ARRAY_SIZE(takeovers)
 SCHEMA(SF(1, ID, "NodeID", node, SCH_ALWAYS),
        SF(2, STR, "Hostname", hostname, SCH_ALWAYS),
        SF(3, STRS, "Bound", services, SCH_ALWAYS),
-       SF(4, BOOL, "Old", old, SCH_ALWAYS),
+       SF_BIT(4, "Old", role, COPY_BIT_OLD, SCH_ALWAYS),
        SF(5, BOOL, "reported", reported, SCH_INTERNAL),
        SF(6, BOOL, "Empty", empty, SCH_ALWAYS),
        SF(7, BOOL, "Shared", shared, SCH_ALWAYS),
@@ -34,9 +34,9 @@ SCHEMA(SF(1, ID, "NodeID", node, SCH_ALWAYS),
        SF(10, TIME, "WrittenAt", written_at, 0),
        SF(11, STRS, "Containers", containers, SCH_ALWAYS),
        SF(12, I64, "stored_at", stored_at, SCH_INTERNAL),
-       SF(20, BOOL, "moved", moved, SCH_INTERNAL),
-       SF(21, BOOL, "standby", standby, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
-       SF(22, BOOL, "diverged", diverged, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
+       SF_BIT(20, "moved", role, COPY_BIT_MOVED, SCH_INTERNAL),
+       SF_BIT(21, "standby", role, COPY_BIT_STANDBY, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
+       SF_BIT(22, "diverged", role, COPY_BIT_DIVERGED, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
        SF(23, U64, "generation", generation, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
        SF(24, STR, "group", group, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
        SF(25, I64, "refresh_ns", refresh_ns, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
@@ -95,7 +95,7 @@ const struct md_volume_copy *md_volume_copy_of(const struct md_volume *v, const 
 
 bool md_volume_copy_diverged(const struct md_volume_copy *c)
 {
-	return c->diverged && !c->missing && !c->shared;
+	return c->role == COPY_DIVERGED && !c->missing && !c->shared;
 }
 
 bool md_volume_copy_has_data(const struct md_volume_copy *c)
@@ -110,7 +110,7 @@ const struct md_volume_copy *md_volume_current(const struct md_volume *v)
 	for (size_t i = 0; v && i < v->copies.n; i++) {
 		const struct md_volume_copy *c = &v->copies.v[i];
 		int rank = c->services.n ? 3 : c->empty ? 1 : 2;
-		if (c->old || rank < best_rank)
+		if (c->role != COPY_CURRENT || rank < best_rank)
 			continue;
 		equals = rank == best_rank ? equals + 1 : 1;
 		best = c;
@@ -132,7 +132,7 @@ const struct md_volume_copy *md_volume_standby(const struct md_volume *v)
 	const struct md_volume_copy *best = NULL;
 	for (size_t i = 0; v && i < v->copies.n; i++) {
 		const struct md_volume_copy *c = &v->copies.v[i];
-		if (c->standby && !c->missing && c->taken_at > (best ? best->taken_at : 0))
+		if (c->role == COPY_STANDBY && !c->missing && c->taken_at > (best ? best->taken_at : 0))
 			best = c;
 	}
 	return best;
@@ -141,7 +141,7 @@ const struct md_volume_copy *md_volume_standby(const struct md_volume *v)
 /* An empty standby has nothing to lose. */
 static bool follows(const struct md_volume_copy *c, const struct md_volume_copy *of)
 {
-	return of && c != of && (c->standby || c->moved) && c->pass.number && !c->empty &&
+	return of && c != of && copy_role_follows(c->role) && c->pass.number && !c->empty &&
 	       c->created_at == of->created_at;
 }
 

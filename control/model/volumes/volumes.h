@@ -35,10 +35,7 @@ struct md_volume_copy {
 	node_id node;
 	char *hostname;           /* of the node; it is kept for messages about a node that was removed */
 	struct str_list services; /* names of the services that are bound to this copy; they stay after service rm */
-	bool old;                 /* another copy has taken its place, so no task is sent to it */
-	bool moved;    /* it is old because of a move, so the copy in use has all its data, and a move may replace it */
-	bool standby;  /* it is old, and follows the copy in use at intervals */
-	bool diverged; /* it is old without a user's word, and may have writes that no other copy has */
+	enum copy_role role;
 	uint64_t generation; /* of the fields above (stamp.h) */
 	/* Of a standby that is being refreshed: */
 	char *group; /* those with the same group are taken at one moment */

@@ -35,7 +35,7 @@ static void a_standby_takes_over_and_the_lost_copy_is_kept(void **state)
 	bring_back(&x, 0);
 	run_s(&x, 5);
 	prune(&x, 0);
-	assert_that(&x, x.nodes[0].disk[0].stamp.diverged && standby_on(&x, 0) == 5 - standby);
+	assert_that(&x, x.nodes[0].disk[0].stamp.role == COPY_DIVERGED && standby_on(&x, 0) == 5 - standby);
 	assert_true(doctor_says(&x, "its copy of volume data is diverged"));
 	assert_refused(&x, "data", 0, "with other data");
 	moves_close(&x);
@@ -249,7 +249,7 @@ static void a_task_that_no_report_has_seen_keeps_the_standby(void **state)
 	run_s(&x, 10);
 	x.nodes[standby].slow = false;
 	run_s(&x, 10);
-	assert_that(&x, runs_on(&x, "db", 1) == standby && x.nodes[0].disk[0].stamp.diverged);
+	assert_that(&x, runs_on(&x, "db", 1) == standby && x.nodes[0].disk[0].stamp.role == COPY_DIVERGED);
 	moves_close(&x);
 }
 
@@ -340,7 +340,8 @@ static void a_disk_that_was_set_back_overwrites_no_standby(void **state)
 
 		assert_int_equal(choose(&x, "data", chosen) | choose(&x, "logs", chosen), 0);
 		run_s(&x, 10);
-		assert_that(&x, runs_on(&x, "db", 1) == chosen && x.nodes[standby - chosen].disk[0].stamp.diverged);
+		assert_that(&x, runs_on(&x, "db", 1) == chosen &&
+		                        x.nodes[standby - chosen].disk[0].stamp.role == COPY_DIVERGED);
 		image_fini(&last_night);
 		moves_close(&x);
 	}

@@ -111,7 +111,7 @@ static void services_of(const struct listing *l, const char *volume, const struc
 			strs_add(out, c->services.v[i]);
 
 	const struct md_node *n = store_get(l->s, STORE_NODE, c->node.s);
-	if (!n || c->old)
+	if (!n || c->role != COPY_CURRENT)
 		return;
 
 	const struct md_volume *v = store_by_name(l->s, STORE_VOLUME, volume);
@@ -128,8 +128,8 @@ static const char *state_of(const struct md_volume_copy *c, const struct str_lis
 {
 	if (c->missing)
 		return "missing";
-	if (c->old)
-		return c->standby ? "standby" : "old";
+	if (c->role != COPY_CURRENT)
+		return c->role == COPY_STANDBY ? "standby" : "old";
 	if (services->n || c->containers.n)
 		return "in use";
 	return "unused";
@@ -182,10 +182,10 @@ static void write_copy(struct jw *w, const struct listing *l, const char *volume
 	write_node(w, l->s, stored);
 	jw_kstr(w, "State", state_of(&c, &services));
 	jw_kint(w, "Generation", (int64_t)c.generation);
-	jw_kbool(w, "Diverged", c.diverged);
+	jw_kbool(w, "Diverged", c.role == COPY_DIVERGED);
 	jw_kbool(w, "OwnWrites", has_own_writes(l, volume, stored));
 
-	if (c.standby && c.taken_at) {
+	if (c.role == COPY_STANDBY && c.taken_at) {
 		jw_ktime(w, "TakenAt", c.taken_at);
 		jw_kint(w, "AgeSeconds", MAX(clock_wall_ns() - c.taken_at, 0) / NS_PER_SEC);
 	}

@@ -92,10 +92,7 @@ void volume_stamp_add(struct md_stamps *l, const struct store *s, const char *na
 		                    .id = c->created_at,
 		                    .least = c->on_disk,
 		                    .generation = c->generation,
-		                    .old = c->old,
-		                    .moved = c->moved,
-		                    .standby = c->standby,
-		                    .diverged = c->diverged };
+		                    .role = c->role };
 	mesh_id_set(stamp->cluster.s, store_cluster(s)->meta.id);
 	strs_add_all(&stamp->services, &c->services);
 }
@@ -104,11 +101,8 @@ void volume_stamp_add(struct md_stamps *l, const struct store *s, const char *na
 
 void volume_copy_set(struct md_volume_copy *c, enum copy_role role)
 {
-	c->old = role != COPY_CURRENT;
-	c->moved = role == COPY_MOVED;
-	c->standby = role == COPY_STANDBY;
-	c->diverged = role == COPY_DIVERGED;
-	if (c->old)
+	c->role = role;
+	if (c->role != COPY_CURRENT)
 		strs_clear(&c->services);
 
 	c->refresh_ns = 0;
@@ -151,7 +145,7 @@ static void give_up(const struct store_tx *tx, struct md_volume *v, struct md_vo
 	/* The data of a volume on a server is the same on all nodes, so none has an old copy. */
 	if (c->shared)
 		role = COPY_CURRENT;
-	else if (c->diverged)
+	else if (c->role == COPY_DIVERGED)
 		role = COPY_DIVERGED;
 
 	strs_clear(&c->services);
@@ -165,7 +159,7 @@ void volume_switch(struct store_tx *tx, const char *name, const char *from, cons
 	struct md_volume *v = volume_edit(tx, name);
 	struct md_volume_copy *next = volume_copy_add(v, to);
 	struct md_volume_copy *last = volume_copy_edit(v, from);
-	bool goes_back = next->old && role != COPY_MOVED;
+	bool goes_back = next->role != COPY_CURRENT && role != COPY_MOVED;
 
 	volume_copy_set(next, COPY_CURRENT);
 	v->forgotten = false;
@@ -177,7 +171,7 @@ void volume_switch(struct store_tx *tx, const char *name, const char *from, cons
 
 	/* Earlier copies may have writes that this one lacks, so nothing may replace them any more. */
 	LIST_EACH(&v->copies, struct md_volume_copy, c)
-		if (goes_back && (c->moved || c->standby))
+		if (goes_back && copy_role_follows(c->role))
 			give_up(tx, v, c, role);
 
 	volume_restamp(tx, v, next);
@@ -189,7 +183,7 @@ void volume_switch(struct store_tx *tx, const char *name, const char *from, cons
 static int check_unused(const struct store *s, const struct md_volume *v, const struct md_volume_copy *c,
                         struct mesh_err *err)
 {
-	if (c->old)
+	if (c->role != COPY_CURRENT)
 		return 0;
 
 	const struct md_task *t = volume_wanted_user(s, v->name, c->node.s);
@@ -284,7 +278,7 @@ static int check_choice(const char *name, const struct md_node *node, const stru
 	if (!c)
 		return 0;
 
-	if (c->missing || (c->standby && !c->reported))
+	if (c->missing || (c->role == COPY_STANDBY && !c->reported))
 		return mesh_fail(err, MESH_E_CONFLICT, "volume %s: the copy on %s %s", name, c->hostname,
 		                 c->missing ? "is missing from its disk" : "is not whole yet");
 	return 0;
@@ -303,7 +297,7 @@ int volume_use(struct store_tx *tx, const char *name, const struct md_node *node
 		return rc;
 
 	enum copy_role role_of_others = COPY_GIVEN_UP;
-	if (chosen && (chosen->standby || chosen->diverged))
+	if (chosen && (chosen->role == COPY_STANDBY || chosen->role == COPY_DIVERGED))
 		role_of_others = COPY_DIVERGED;
 
 	struct md_volume *v = volume_edit(tx, name);
@@ -318,7 +312,7 @@ int volume_use(struct store_tx *tx, const char *name, const struct md_node *node
 
 	int64_t id = md_volume_copy_on(v, node->meta.id)->created_at;
 	LIST_EACH(&v->copies, const struct md_volume_copy, c)
-		if (request_gives_up(c, from, node->meta.id) && !(c->old && c->created_at == id))
+		if (request_gives_up(c, from, node->meta.id) && !(c->role != COPY_CURRENT && c->created_at == id))
 			volume_switch(tx, name, c->node.s, node, role_of_others);
 
 	note_choice(tx, v, from);

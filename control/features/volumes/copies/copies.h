@@ -34,7 +34,6 @@ void volume_stamp_add(struct md_stamps *l, const struct store *s, const char *na
 
 /* ---- what a copy is ---- */
 
-enum copy_role { COPY_CURRENT, COPY_GIVEN_UP, COPY_MOVED, COPY_STANDBY, COPY_DIVERGED };
 /* Gives the copy a role, but no new generation. Only a current copy keeps its services. */
 void volume_copy_set(struct md_volume_copy *c, enum copy_role role);
 /* Returns false if the service was not bound to the copy. */

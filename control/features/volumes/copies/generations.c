@@ -40,7 +40,7 @@ static void settle_pair(const struct store *s, const struct md_volume_copy *late
 static void settle(const struct store *s, struct md_volume *v, struct md_volume_copy *c)
 {
 	LIST_EACH(&v->copies, struct md_volume_copy, o) {
-		if (o == c || o->old || c->old)
+		if (o == c || o->role != COPY_CURRENT || c->role != COPY_CURRENT)
 			continue;
 		if (c->generation > o->generation)
 			settle_pair(s, c, o);
@@ -48,22 +48,11 @@ static void settle(const struct store *s, struct md_volume *v, struct md_volume_
 			settle_pair(s, o, c);
 	}
 
-	if (!c->old)
+	if (c->role == COPY_CURRENT)
 		v->forgotten = false;
 }
 
 /* ---- reports ---- */
-
-static enum copy_role role_of(const struct md_stamp *s)
-{
-	if (!s->old)
-		return COPY_CURRENT;
-	if (s->standby)
-		return COPY_STANDBY;
-	if (s->moved)
-		return COPY_MOVED;
-	return s->diverged ? COPY_DIVERGED : COPY_GIVEN_UP;
-}
 
 /* The services of another cluster have nothing to do with those of the same names in this one. */
 static void take_stamp(const struct store *s, struct md_volume *v, struct md_volume_copy *c,
@@ -74,7 +63,7 @@ static void take_stamp(const struct store *s, struct md_volume *v, struct md_vol
 	if (ours)
 		strs_add_all(&c->services, &stamp->services);
 
-	volume_copy_set(c, role_of(stamp));
+	volume_copy_set(c, stamp->role);
 	c->generation = stamp->generation;
 	if (ours)
 		settle(s, v, c);
@@ -87,7 +76,7 @@ static bool went_back(const struct md_volume_copy *c, const struct wire_volume *
 		return w->created_at < c->created_at;
 
 	/* A new standby was to be made where managers knew no copy. */
-	if (c->standby && !c->on_disk)
+	if (c->role == COPY_STANDBY && !c->on_disk)
 		return w->stamp.generation < c->generation;
 	return w->stamp.generation < c->on_disk;
 }
@@ -96,7 +85,7 @@ static bool went_back(const struct md_volume_copy *c, const struct wire_volume *
 static bool is_another(const struct md_volume_copy *c, const struct wire_volume *w)
 {
 	if (!c->created_at)
-		return w->stamp.old;
+		return w->stamp.role != COPY_CURRENT;
 
 	/* A service that is bound to the copy goes on with a volume that was made anew. */
 	return c->created_at != w->created_at && !c->services.n;
@@ -105,7 +94,7 @@ static bool is_another(const struct md_volume_copy *c, const struct wire_volume 
 /* The user may have chosen a copy that its node had yet to report. */
 static bool is_chosen(const struct md_volume *v, const struct md_volume_copy *c)
 {
-	return !c->old && c->generation && c->generation < v->chosen;
+	return c->role == COPY_CURRENT && c->generation && c->generation < v->chosen;
 }
 
 /* Was the copy in use before the user chose another one? */
@@ -119,10 +108,10 @@ void generations_merge(struct store_tx *tx, struct md_volume *v, struct md_volum
 {
 	const struct md_stamp *stamp = &w->stamp;
 	/* A takeover that was given up leaves its generation to the standby. A restored store may not know that. */
-	bool withdrawn = c->takeover && stamp->generation == c->generation && stamp->old;
+	bool withdrawn = c->takeover && stamp->generation == c->generation && stamp->role != COPY_CURRENT;
 	bool disk_wins = stamp->generation > c->generation || withdrawn || is_another(c, w);
 	bool given_up = (disk_wins || !c->created_at) && predates_choice(v, c, stamp);
-	bool replaceable = c->old && (stamp->moved || stamp->standby);
+	bool replaceable = c->role != COPY_CURRENT && copy_role_follows(stamp->role);
 	bool suspect = !disk_wins && went_back(c, w) && !replaceable;
 
 	c->created_at = w->created_at;
@@ -143,18 +132,18 @@ void generations_migrate(struct store_tx *tx, const char *name)
 {
 	for (size_t i = 0; i < volume_get(tx, name)->copies.n; i++) {
 		const struct md_volume_copy *was = &volume_get(tx, name)->copies.v[i];
-		if (was->generation || (!was->old && !was->services.n))
+		if (was->generation || (was->role == COPY_CURRENT && !was->services.n))
 			continue;
 
 		struct md_volume *v = volume_edit(tx, name);
 		struct md_volume_copy *c = &v->copies.v[i];
 		const struct md_volume_copy *current = md_volume_current(v);
 		/* Earlier levels let replicas run on old copies, and called any volume on the target of a move moved. */
-		if (c->old && (c->shared || volume_wanted_user(store_tx_base(tx), name, c->node.s)))
+		if (c->role != COPY_CURRENT && (c->shared || volume_wanted_user(store_tx_base(tx), name, c->node.s)))
 			volume_copy_set(c, COPY_CURRENT);
-		else if (c->moved && (!current || current->created_at != c->created_at))
+		else if (c->role == COPY_MOVED && (!current || current->created_at != c->created_at))
 			volume_copy_set(c, COPY_DIVERGED);
-		c->generation = c->old ? MIGRATED_OLD : MIGRATED_CURRENT;
+		c->generation = c->role != COPY_CURRENT ? MIGRATED_OLD : MIGRATED_CURRENT;
 	}
 }
 

@@ -149,7 +149,7 @@ static const char *last_node(const struct claimed_volume *cv)
 		return NULL;
 
 	const struct md_volume_copy *c = md_volume_copy_on(cv->v, n->meta.id);
-	if (c && (c->old || c->shared || never_filled(cv, c)))
+	if (c && (c->role != COPY_CURRENT || c->shared || never_filled(cv, c)))
 		return NULL;
 
 	bool may_have_data = c && (md_volume_copy_has_data(c) || !can_check(cv->tx, n));
@@ -189,7 +189,7 @@ static bool ranks_higher(const struct rank *a, const struct rank *b)
 /* Returns false if the copy does not suit the service at all. */
 static bool rank_copy(const struct claimed_volume *cv, const struct md_volume_copy *c, struct rank *out)
 {
-	if (c->old || !md_volume_copy_has_data(c) || never_filled(cv, c))
+	if (c->role != COPY_CURRENT || !md_volume_copy_has_data(c) || never_filled(cv, c))
 		return false;
 	/* Two services whose tasks are rejected would each go to the other's node. */
 	if (leaves_own_copy(cv) && never_made(cv, c))
@@ -468,10 +468,10 @@ static struct volume_wait why_apart(const struct volume_plan *p, const struct cl
 
 	buf_printf(&w.text, MD_VOLUME_WAITS " %s: it is on %s, but volume %s is on %s", name, host, other, p->hostname);
 	/* If the user has failed over only one of the two, a move would join files of two moments. */
-	if (here && here->standby)
+	if (here && here->role == COPY_STANDBY)
 		buf_printf(volume_wait_advice(&w), "go on with its standby there: meshctl volume use %s %s", name,
 		           p->hostname);
-	else if (there && there->standby)
+	else if (there && there->role == COPY_STANDBY)
 		buf_printf(volume_wait_advice(&w), "go on with the standby of %s: meshctl volume use %s %s", other,
 		           other, host);
 	else
@@ -512,7 +512,7 @@ static void avoid_old_copies(struct volume_plan *p, const struct claimed_volume 
 {
 	for (size_t i = 0; i < n_copies(cv); i++) {
 		const struct md_volume_copy *c = &cv->v->copies.v[i];
-		if ((!c->old && !c->missing) || !node_of(cv->tx, c->node.s))
+		if ((c->role == COPY_CURRENT && !c->missing) || !node_of(cv->tx, c->node.s))
 			continue;
 
 		strs_add_once(&p->avoid, c->node.s);
@@ -527,7 +527,7 @@ static void list_unchecked_copies(struct volume_plan *p, const struct claimed_vo
 	const struct md_stamp *asked = md_stamp_named(&cv->claim->task->copies, cv->name);
 	for (size_t i = 0; i < n_copies(cv); i++) {
 		const struct md_volume_copy *c = &cv->v->copies.v[i];
-		if (c->old || !c->empty || !can_check(cv->tx, node_of(cv->tx, c->node.s)))
+		if (c->role != COPY_CURRENT || !c->empty || !can_check(cv->tx, node_of(cv->tx, c->node.s)))
 			continue;
 		/* A copy that another service uses counts as filled, until tasks keep failing on it. */
 		if (used_by_another(cv, c) && !never_filled(cv, c))
@@ -549,16 +549,16 @@ void volume_plan_check(const struct volume_plan *p, struct store_tx *tx, struct 
 				(struct md_stamp){ xstrdup(v->name), .generation = volume_next_generation(tx, v) };
 
 		LIST_EACH(&v->copies, struct md_volume_copy, c)
-			if (!c->old && strs_has(&p->unchecked_on, c->node.s))
+			if (c->role == COPY_CURRENT && strs_has(&p->unchecked_on, c->node.s))
 				c->generation = MAX(c->generation, md_stamp_named(&t->copies, v->name)->generation);
 	}
 }
 
 static bool is_later(const struct md_volume_copy *a, const struct md_volume_copy *b)
 {
-	if (a->standby != b->standby)
-		return a->standby;
-	if (a->standby)
+	if ((a->role == COPY_STANDBY) != (b->role == COPY_STANDBY))
+		return a->role == COPY_STANDBY;
+	if (a->role == COPY_STANDBY)
 		return a->taken_at > b->taken_at;
 	return a->generation > b->generation;
 }
@@ -569,7 +569,7 @@ static const struct md_volume_copy *latest_old_copy(const struct claimed_volume 
 	const struct md_volume_copy *best = NULL;
 	for (size_t i = 0; i < n_copies(cv); i++) {
 		const struct md_volume_copy *c = &cv->v->copies.v[i];
-		if (!c->old || !md_volume_copy_has_data(c) || !node_of(cv->tx, c->node.s))
+		if (c->role == COPY_CURRENT || !md_volume_copy_has_data(c) || !node_of(cv->tx, c->node.s))
 			continue;
 		if (!best || is_later(c, best))
 			best = c;
@@ -598,7 +598,7 @@ static void check_old_copies(struct volume_plan *p, const struct claimed_volume 
 	if (md_volume_copy_of(cv->v, cv->claim->service->spec.name))
 		return;
 	for (size_t i = 0; i < n_copies(cv); i++)
-		if (!cv->v->copies.v[i].old && used_by_another(cv, &cv->v->copies.v[i]))
+		if (cv->v->copies.v[i].role == COPY_CURRENT && used_by_another(cv, &cv->v->copies.v[i]))
 			return;
 
 	const struct md_volume_copy *c = latest_old_copy(cv);
@@ -691,7 +691,7 @@ static void prefer_copies(struct volume_plan *p, const struct claimed_volume *cv
 		const struct md_volume_copy *c = &cv->v->copies.v[i];
 		/* A folder is not reported yet if a task that shares it has just got its node. */
 		bool exists = c->reported || folder_is_name(cv->name);
-		if (!c->old && exists && failures_on(cv, c->node.s) < FAILURES_MAX)
+		if (c->role == COPY_CURRENT && exists && failures_on(cv, c->node.s) < FAILURES_MAX)
 			v[n++] = c;
 	}
 
@@ -707,7 +707,7 @@ static void prefer_last(struct volume_plan *p, const struct claimed_volume *cv)
 		return;
 
 	const struct md_volume_copy *c = md_volume_copy_on(cv->v, t->node.s);
-	if (c && c->old)
+	if (c && c->role != COPY_CURRENT)
 		return;
 	if (failures_on(cv, t->node.s) < FAILURES_MAX)
 		p->last = t->node;
@@ -802,7 +802,7 @@ static bool has_left(const struct volume_plan *p, const struct store_tx *tx, con
 			continue;
 
 		const struct md_volume_copy *c = md_volume_copy_on(v, node);
-		if (c && (c->standby || c->diverged || c->moved))
+		if (c && (copy_role_follows(c->role) || c->role == COPY_DIVERGED))
 			return true;
 	}
 	return false;
@@ -845,7 +845,7 @@ static const char *other_current_holder(const struct claimed_volume *cv)
 {
 	for (size_t i = 0; i < n_copies(cv); i++) {
 		const struct md_volume_copy *c = &cv->v->copies.v[i];
-		if (ID_EQ(c->node, cv->claim->task->node) || c->old || never_filled(cv, c))
+		if (ID_EQ(c->node, cv->claim->task->node) || c->role != COPY_CURRENT || never_filled(cv, c))
 			continue;
 		if (md_volume_copy_has_data(c))
 			return c->node.s;
@@ -956,7 +956,7 @@ static bool should_bind(const struct store_tx *tx, const struct md_service *s, c
 	const struct md_volume *v = volume_get(tx, use->name);
 	const struct md_volume_copy *bound = md_volume_copy_of(v, s->spec.name);
 	const struct md_volume_copy *here = md_volume_copy_on(v, t->node.s);
-	if (here && (here == bound || here->shared || here->old))
+	if (here && (here == bound || here->shared || here->role != COPY_CURRENT))
 		return false;
 	if (bound && stays_in_use(tx, t, use->name, bound->node.s))
 		return false;

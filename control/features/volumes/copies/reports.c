@@ -110,7 +110,8 @@ static struct wire_volume *sanitized_dup(const struct wire_volume *said)
 static void note_removed(struct report *p, const struct report *last)
 {
 	MAP_FOREACH(&last->volumes, e)
-		if (!map_has(&p->volumes, e->key) && !((const struct wire_volume *)e->value)->stamp.old)
+		if (!map_has(&p->volumes, e->key) &&
+		    ((const struct wire_volume *)e->value)->stamp.role == COPY_CURRENT)
 			map_put(&p->removed, e->key, p);
 
 	MAP_FOREACH(&last->removed, e)
@@ -415,7 +416,7 @@ static bool is_gone(const struct store_tx *tx, const struct md_volume *v, const 
 
 	if (!p || map_has(&p->volumes, v->name))
 		return false;
-	if (p->partial && (c->services.n || c->old))
+	if (p->partial && (c->services.n || c->role != COPY_CURRENT))
 		return false;
 	if (!c->on_disk && !c->missing && volume_user(s, v->name, c->node.s))
 		return false;

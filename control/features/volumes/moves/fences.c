@@ -151,7 +151,7 @@ static bool may_thaw(const struct store *s, const struct md_task *t)
 	for (size_t i = 0; i < names.n; i++) {
 		const struct md_volume *v = store_by_name(s, STORE_VOLUME, names.v[i]);
 		const struct md_volume_copy *c = md_volume_copy_on(v, t->node.s);
-		if ((c && c->old) || md_volume_heir(v))
+		if ((c && c->role != COPY_CURRENT) || md_volume_heir(v))
 			return false;
 	}
 	return names.n && md_task_wanted(t);

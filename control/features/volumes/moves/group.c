@@ -307,7 +307,7 @@ static int check_folder(const struct move_group *g, const struct store_tx *tx, c
 	/* The other folder may belong to tasks that stay, and a move back would replace its files. */
 	STORE_EACH(store_tx_base(tx), STORE_VOLUME, struct md_volume, other) {
 		const struct md_volume_copy *c = md_volume_copy_on(other, g->from.s);
-		if (!other->path || !c || c->old || c->shared || streq(other->path, path))
+		if (!other->path || !c || c->role != COPY_CURRENT || c->shared || streq(other->path, path))
 			continue;
 
 		if (path_below(path, other->path))
@@ -353,7 +353,7 @@ static bool is_earlier_state(const struct md_volume_copy *c, const struct md_vol
 {
 	if (!c || !of || c->missing)
 		return false;
-	if (!c->moved && !c->standby)
+	if (!copy_role_follows(c->role))
 		return false;
 	return c->created_at == of->created_at || !of->reported;
 }

@@ -37,7 +37,7 @@ static bool is_ready(const struct store *s, const char *node)
 
 enum copy_verdict loss_of_copy(const struct evidence *e, const struct md_volume *v, const struct md_volume_copy *c)
 {
-	const struct md_volume_copy *used = c && c->old ? md_volume_current(v) : NULL;
+	const struct md_volume_copy *used = c && c->role != COPY_CURRENT ? md_volume_current(v) : NULL;
 	if (!used)
 		return COPY_ONLY;
 
@@ -54,9 +54,9 @@ enum copy_verdict loss_of_copy(const struct evidence *e, const struct md_volume 
 		used_is_empty = seen->empty;
 	}
 
-	bool earlier_state = (c->moved || c->standby) && used->created_at == c->created_at;
+	bool earlier_state = copy_role_follows(c->role) && used->created_at == c->created_at;
 	bool emptied = used_is_empty && !c->empty;
-	if (c->diverged || !earlier_state || emptied || md_volume_copy_ahead(c, used))
+	if (!earlier_state || emptied || md_volume_copy_ahead(c, used))
 		return COPY_REPLACED;
 	return COPY_REDUNDANT;
 }
@@ -128,7 +128,7 @@ static void add_volume(struct inquiry *q, enum loss_kind kind, const char *name,
 	if (is_disposable(&users) || loss_of_copy(q->e, v, c) == COPY_REDUNDANT)
 		return;
 
-	bool moves = c && !c->old && volume_bound_services(q->e->s, c);
+	bool moves = c && c->role == COPY_CURRENT && volume_bound_services(q->e->s, c);
 	add_loss(q, (struct loss){ kind, .size = size, .moves = moves }, name,
 	         xasprintf("it has data of volume %.100s", name));
 }

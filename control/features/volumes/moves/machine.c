@@ -468,7 +468,7 @@ static bool update_group(struct run *r)
 static bool follows_forget(const struct md_volume *v, const struct md_volume_copy *unmade)
 {
 	LIST_EACH(&v->copies, const struct md_volume_copy, c)
-		if (c != unmade && (!c->old || c->moved))
+		if (c != unmade && (c->role == COPY_CURRENT || c->role == COPY_MOVED))
 			return false;
 	return v->chosen && !unmade->created_at;
 }
@@ -766,7 +766,7 @@ static char *reason_to_cancel(const struct run *r)
 		const struct md_volume *v = volume_get(r->mv->tx, r->m->volumes.v[i]);
 		const struct md_volume_copy *from = md_volume_copy_on(v, r->m->from.s);
 		const struct md_volume_copy *to = md_volume_copy_on(v, r->m->to.s);
-		if (!from || from->old)
+		if (!from || from->role != COPY_CURRENT)
 			return xasprintf("the copy of %s on %s is not the one in use any more", r->m->volumes.v[i],
 			                 r->from->description.hostname);
 		if (to && to->services.n)

@@ -56,7 +56,7 @@ static void add_order(struct wire_moves *l, const struct store *s, const struct 
 			volume_stamp_add(&made->sent, s, name, c);
 		/* The received copy is stamped as old, so that no task uses it before the move has ended. */
 		volume_stamp_add(&made->received, s, name,
-		                 &(struct md_volume_copy){ .generation = m->generation, .old = true, .moved = true });
+		                 &(struct md_volume_copy){ .generation = m->generation, .role = COPY_MOVED });
 	}
 }
 
@@ -72,13 +72,13 @@ static bool may_be_last(const struct store *s, const struct md_volume *v, const 
 static bool is_kept(const struct store *s, const struct md_volume *v, const struct md_volume_copy *c)
 {
 	const struct evidence stored = { .s = s };
-	bool given_up = c->old && !c->moved && !c->standby && !c->empty;
-	if (c->refresh_ns || c->diverged || given_up || generations_awaited(s, v, NULL))
+	bool given_up = c->role == COPY_GIVEN_UP && !c->empty;
+	if (c->refresh_ns || c->role == COPY_DIVERGED || given_up || generations_awaited(s, v, NULL))
 		return true;
 
-	if (c->standby && !c->empty && loss_of_copy(&stored, v, c) != COPY_REDUNDANT)
+	if (c->role == COPY_STANDBY && !c->empty && loss_of_copy(&stored, v, c) != COPY_REDUNDANT)
 		return true;
-	if (!c->standby && may_be_last(s, v, c))
+	if (c->role != COPY_STANDBY && may_be_last(s, v, c))
 		return true;
 
 	return !move_copy_spare(&stored, v, c, PRUNE_REDUNDANT) && volume_needed(s, v->name, c);
@@ -159,12 +159,12 @@ static void add_copy(struct map *orders, const struct store *s, const struct md_
 {
 	if (is_kept(s, v, c))
 		strs_add(&list_of(orders, c->node.s)->kept, v->name);
-	if (c->old)
+	if (c->role != COPY_CURRENT)
 		strs_add(&list_of(orders, c->node.s)->old, v->name);
 	if (may_be_last(s, v, c))
 		strs_add(&list_of(orders, c->node.s)->last, v->name);
 
-	if (v->path && !c->old && (!c->reported || c->missing))
+	if (v->path && c->role == COPY_CURRENT && (!c->reported || c->missing))
 		strs_add(&list_of(orders, c->node.s)->folders, v->path);
 
 	add_stamp(orders, s, v, c);
@@ -245,7 +245,7 @@ bool move_orders_affected(const struct store_event *ev)
 bool move_copy_spare(const struct evidence *e, const struct md_volume *v, const struct md_volume_copy *c,
                      enum prune_scope scope)
 {
-	if (!c || c->standby || folder_is_name(v->name)) /* No prune deletes the files of a folder. */
+	if (!c || c->role == COPY_STANDBY || folder_is_name(v->name)) /* No prune deletes the files of a folder. */
 		return false;
 
 	enum copy_verdict verdict = loss_of_copy(e, v, c);

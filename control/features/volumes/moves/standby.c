@@ -43,7 +43,7 @@ static struct md_standby wish_of(const struct volume_services *labelled, const s
 	}
 
 	LIST_EACH(&v->copies, const struct md_volume_copy, c)
-		if (!c->old && c->every_ns)
+		if (c->role == COPY_CURRENT && c->every_ns)
 			return (struct md_standby){
 				.given = true,
 				.every_ns = c->every_ns,
@@ -176,7 +176,7 @@ static size_t standbys_on(const struct store_tx *tx, const struct md_node *n)
 	STORE_EACH(store_tx_base(tx), STORE_VOLUME, struct md_volume, v) {
 		const struct md_volume_copy *c =
 			md_volume_copy_on(store_tx_get(tx, STORE_VOLUME, v->meta.id), n->meta.id);
-		if (c && c->standby)
+		if (c && c->role == COPY_STANDBY)
 			count++;
 	}
 	return count;
@@ -192,7 +192,7 @@ static int check_other_copies(const struct store_tx *tx, const struct standby_se
 		if (!c)
 			continue;
 
-		bool replaceable = !c->missing && (c->moved || c->standby);
+		bool replaceable = !c->missing && copy_role_follows(c->role);
 		if (!replaceable || c->created_at != md_volume_current(v)->created_at)
 			return mesh_fail(err, MESH_E_CONFLICT,
 			                 "node %s has another copy of %s, which is kept until you remove it: meshctl "
@@ -340,7 +340,7 @@ static void retire(struct step *step, const char *name, const char *except, enum
 	for (size_t i = volume_get(step->tx, name)->copies.n; i-- > 0;) {
 		const struct md_volume_copy *was = &volume_get(step->tx, name)->copies.v[i];
 		node_id node = was->node;
-		if (!was->standby || streq(node.s, except))
+		if (was->role != COPY_STANDBY || streq(node.s, except))
 			continue;
 
 		bool spare = how == RETIRE_AS_SPARE &&
@@ -363,7 +363,7 @@ static void keep_standby(struct step *step, const struct standby_set *set, const
 	char id[MESH_ID_LEN + 1];
 	struct md_volume *v = volume_edit(step->tx, name);
 	struct md_volume_copy *c = volume_copy_add(v, n);
-	if (!c->standby) {
+	if (c->role != COPY_STANDBY) {
 		volume_copy_set(c, COPY_STANDBY);
 		volume_restamp(step->tx, v, c);
 	}
@@ -418,7 +418,7 @@ static bool is_lost(const struct step *step, const struct md_volume_copy *c)
 static bool has_standby(const struct md_volume *v)
 {
 	LIST_EACH(&v->copies, const struct md_volume_copy, c)
-		if (c->standby)
+		if (c->role == COPY_STANDBY)
 			return true;
 	return false;
 }

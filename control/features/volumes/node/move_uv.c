@@ -151,19 +151,19 @@ static int reuse_old_copy(struct agent *a, const struct agent_volume *meta, cons
 	SCH_LOCAL(wire_volume, found);
 	if (meta->path || !volume_find(a->volumes_dir, meta->name, &found))
 		return 0;
-	if (found.created_at != meta->created_at || !found.stamp.old)
+	if (found.created_at != meta->created_at || found.stamp.role == COPY_CURRENT)
 		return 0;
 	if (md_copy_replaceable(&found, meta->created_at, &meta->stamp, &meta->passes, NULL))
 		return 0;
 
 	CLEAN_FREE char *dir = xasprintf("%s/%s", a->volumes_dir, meta->name);
 	CLEAN_FREE char *data = xasprintf("%s/" VOLUME_TREE, dir);
-	if (found.stamp.standby) {
+	if (found.stamp.role == COPY_STANDBY) {
 		*seed = TAKE(data);
 		return 0;
 	}
 
-	if (!found.stamp.moved || !access(work, F_OK))
+	if (found.stamp.role != COPY_MOVED || !access(work, F_OK))
 		return 0;
 	if (!is_on_disk_of(a->volumes_dir, dir) || !is_on_disk_of(a->volumes_dir, data))
 		return 0;

@@ -155,7 +155,7 @@ static int check_folder(struct agent *a, const struct agent_volume *copy, enum r
 
 	SCH_LOCAL(wire_volume, found);
 	bool empty = folder_is_empty(copy->path);
-	bool left_by_move = volume_find(a->volumes_dir, copy->name, &found) && found.stamp.moved;
+	bool left_by_move = volume_find(a->volumes_dir, copy->name, &found) && found.stamp.role == COPY_MOVED;
 	if (is_from_another_node(replace) && !empty && !left_by_move)
 		return mesh_fail(err, MESH_E_CONFLICT,
 		                 "the node has other files in %s. Move them away there, or go on with them: meshctl "
@@ -271,7 +271,7 @@ static void take_identity(const char *dir, struct agent_volume *v)
 	SCH_LOCAL(wire_volume, found);
 	bool exists = volume_find(dir, v->name, &found) && !found.missing;
 
-	if (exists && !found.stamp.old) {
+	if (exists && found.stamp.role == COPY_CURRENT) {
 		sch_replace(&md_stamp_schema, &v->stamp, &found.stamp);
 		v->created_at = found.created_at;
 		md_passes_set(&v->passes, &found.passes);

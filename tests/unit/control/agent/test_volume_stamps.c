@@ -47,7 +47,7 @@ static bool is_usable(const struct md_stamp *expected)
 static void only_a_later_stamp_for_this_copy_is_written(void **state)
 {
 	(void)state;
-	assert_int_equal(stamp((struct md_stamp){ .id = ID, .generation = 5, .old = true }), 5);
+	assert_int_equal(stamp((struct md_stamp){ .id = ID, .generation = 5, .role = COPY_GIVEN_UP }), 5);
 	assert_int_equal(stamp((struct md_stamp){ .id = ID, .generation = 4 }), 5);
 	assert_int_equal(stamp((struct md_stamp){ .id = ID + 1, .generation = 9 }), 5);
 	assert_int_equal(stamp((struct md_stamp){ .id = ID, .least = 6, .generation = 9 }), 5);
@@ -95,7 +95,7 @@ static void a_full_disk_takes_a_stamp(void **state)
 	(void)state;
 	while (write(fd, page, sizeof(page)) > 0)
 		;
-	assert_int_equal(stamp((struct md_stamp){ .id = ID, .generation = 5, .old = true }), 5);
+	assert_int_equal(stamp((struct md_stamp){ .id = ID, .generation = 5, .role = COPY_GIVEN_UP }), 5);
 }
 
 static void a_volume_of_an_earlier_release_is_missed_too(void **state)
@@ -104,9 +104,9 @@ static void a_volume_of_an_earlier_release_is_missed_too(void **state)
 	fs_remove_tree(VOLUMES ".known");
 	volumes_recover(VOLUMES);
 	assert_int_equal(rename(VOLUMES, "unmounted"), 0);
-	(void)stamp((struct md_stamp){ .id = ID, .generation = 5, .old = true, .diverged = true });
+	(void)stamp((struct md_stamp){ .id = ID, .generation = 5, .role = COPY_DIVERGED });
 	assert_false(is_usable(NULL));
-	(void)stamp((struct md_stamp){ .id = ID, .generation = 6, .old = true });
+	(void)stamp((struct md_stamp){ .id = ID, .generation = 6, .role = COPY_GIVEN_UP });
 	assert_true(is_usable(NULL));
 	assert_false(is_usable(&(struct md_stamp){ .id = ID }));
 }

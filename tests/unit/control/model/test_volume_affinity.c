@@ -85,7 +85,7 @@ static void ties(void **state)
 static void the_current_copy(void **state)
 {
 	char name[] = "db", *db[] = { name };
-	struct md_volume_copy c[3] = { { .empty = true }, { .old = true }, { .empty = true } };
+	struct md_volume_copy c[3] = { { .empty = true }, { .role = COPY_GIVEN_UP }, { .empty = true } };
 	const struct md_volume v = { .copies = { c, 3 } };
 	(void)state;
 	assert_null(md_volume_current(&v));

@@ -740,14 +740,15 @@ static void copies_of_level_8_get_their_generations(void **state)
 	const struct md_volume *v = store_by_name(w.s, STORE_VOLUME, "rows");
 	WORLD_EDIT(&w, STORE_VOLUME, v->meta.id, struct md_volume, e, {
 		e->copies.v[1].created_at = e->copies.v[0].created_at;
-		e->copies.v[1].old = e->copies.v[1].moved = e->copies.v[2].old = e->copies.v[2].moved = true;
+		e->copies.v[1].role = e->copies.v[2].role = COPY_MOVED;
 	});
 	set_level(&w, MD_STAMPS_LEVEL, false);
 	world_new_leader(&w);
 	world_run(&w);
 	v = store_by_name(w.s, STORE_VOLUME, "rows");
 	const struct md_volume_copy *c = v->copies.v;
-	assert_true(c[0].generation > c[1].generation && c[1].generation && c[1].moved && c[2].diverged);
+	assert_true(c[0].generation > c[1].generation && c[1].generation && c[1].role == COPY_MOVED &&
+	            c[2].role == COPY_DIVERGED);
 	assert_null(task_of(&w, "db", 1));
 	/* Its node cannot tell a removal from a loss yet. */
 	scale(&w, "db", 0);
