@@ -3,6 +3,7 @@
 
 #include "base/spec/folders.h"
 #include "base/text/path.h"
+#include "control/features/volumes/copies/binding.h"
 #include "control/manager/orchestrator/step/agenda.h"
 #include "control/manager/orchestrator/step/edit.h"
 #include "control/model/objects/levels.h"

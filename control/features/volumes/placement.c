@@ -3,6 +3,8 @@
 
 #include <stdio.h>
 
+#include "control/features/volumes/copies/advice.h"
+#include "control/features/volumes/copies/binding.h"
 #include "control/features/volumes/copies/generations.h"
 #include "control/features/volumes/copies/plan.h"
 #include "control/features/volumes/sharing.h"

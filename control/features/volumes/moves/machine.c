@@ -17,6 +17,7 @@
 
 #include "base/os/clock.h"
 #include "base/core/mem.h"
+#include "control/features/volumes/copies/binding.h"
 #include "control/features/volumes/copies/plan.h"
 #include "control/features/volumes/moves/mover.h"
 #include "control/features/volumes/moves/requests.h"

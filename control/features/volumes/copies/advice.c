@@ -1,0 +1,253 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/features/volumes/copies/advice.h"
+
+#include "base/core/mem.h"
+#include "base/os/clock.h"
+#include "base/spec/folders.h"
+#include "control/model/nodes/reboot.h"
+#include "control/model/objects/cluster.h"
+#include "control/model/volumes/backup.h"
+
+static void put_titles(struct buf *b, const struct store_tx *tx, const struct str_list *volumes, const char *between)
+{
+	for (size_t i = 0; i < volumes->n; i++)
+		buf_printf(b, "%s%s", i ? between : "", claim_title(tx, volumes->v[i]));
+}
+
+static void advise_backup(struct volume_wait *w, const struct store_tx *tx, const char *name)
+{
+	int64_t saved_at = md_backup_time(store_tx_get(tx, STORE_BACKUP, MD_BACKUP_ID), name);
+	char time[CLOCK_TEXT_MAX];
+	if (saved_at)
+		buf_printf(volume_wait_advice(w),
+		           "go on with its backup of %.10s: meshctl backup restore --repository REPOSITORY --env-file "
+		           "FILE --volume %s",
+		           clock_format(saved_at, time), claim_title(tx, name));
+}
+
+static void advise_forget(struct volume_wait *w, const char *titles)
+{
+	buf_printf(volume_wait_advice(w), "start empty: meshctl volume forget %s", titles);
+	w->parts.advises_forget = true;
+}
+
+static void put_forget(struct volume_wait *w, const struct store_tx *tx, const struct volume_plan *p)
+{
+	CLEAN_BUF struct buf titles = { 0 };
+	put_titles(&titles, tx, &p->volumes, " ");
+	advise_forget(w, buf_str(&titles));
+	if (p->from)
+		buf_printf(&w->text, " --from %s", p->from);
+}
+
+/* Says why the standby does not take over by itself, if its labels ask for that. */
+static void put_no_failover(struct buf *b, const struct md_volume *v)
+{
+	const struct md_volume_copy *c = md_volume_current(v);
+	if (c && c->no_failover)
+		buf_printf(b, ". Its standby does not take over: %s", c->no_failover);
+}
+
+static void put_standby(struct volume_wait *w, const struct store_tx *tx, const char *name)
+{
+	const struct md_volume *v = volume_get(tx, name);
+	const struct md_volume_copy *c = md_volume_standby(v);
+	if (c)
+		buf_printf(volume_wait_advice(w), "go on with the standby: meshctl volume use %s %s", name,
+		           store_node_ref(store_tx_base(tx), c->node.s, c->hostname));
+}
+
+struct volume_wait advice_missing(const struct store_tx *tx, const char *name, const char *host)
+{
+	struct volume_wait w = { 0 };
+	buf_printf(&w.text, MD_VOLUME_WAITS " %s, which is missing from the disk of %s", claim_title(tx, name), host);
+	put_no_failover(&w.text, volume_get(tx, name));
+
+	buf_puts(volume_wait_advice(&w), "go on: mount that disk");
+	if (store_cluster(store_tx_base(tx))->epochs.n)
+		buf_puts(&w.text, ", or let a machine that got the volume after the swarm's backup join again");
+	put_standby(&w, tx, name);
+	advise_backup(&w, tx, name);
+	advise_forget(&w, claim_title(tx, name));
+	return w;
+}
+
+struct volume_wait advice_recalled(const char *name, const char *host, const struct md_volume_copy *heir)
+{
+	struct volume_wait w = { 0 };
+	buf_printf(&w.text, MD_VOLUME_WAITS " %s on %s, until %s has said whether a task has run on its standby", name,
+	           host, heir->hostname);
+	buf_printf(volume_wait_advice(&w), "go on without that: meshctl volume use %s %s", name, host);
+	return w;
+}
+
+struct volume_wait advice_behind(const char *name, const char *host, const struct md_volume_copy *ahead)
+{
+	struct volume_wait w = { 0 };
+	buf_printf(&w.text,
+	           MD_VOLUME_WAITS " %s: the disk of %s was set back or emptied, and the standby on %s has later files",
+	           name, host, ahead->hostname);
+	buf_printf(volume_wait_advice(&w), "go on with those: meshctl volume use %s %s", name, ahead->hostname);
+	buf_printf(volume_wait_advice(&w), "go on without them: meshctl volume use %s %s", name, host);
+	return w;
+}
+
+static struct volume_wait why_no_takeover(const struct volume_plan *p, const struct store_tx *tx, const char *refusal)
+{
+	const struct md_volume *v = volume_get(tx, p->volumes.v[0]);
+	const struct md_volume_copy *lost = md_volume_current(v);
+	const struct md_node *n = claim_node(tx, p->node.s);
+	const struct md_node *home = lost ? claim_node(tx, lost->node.s) : NULL;
+	const char *shutdown = home ? md_node_shutdown(home) : NULL;
+	const char *lost_host = lost ? lost->hostname : "a node";
+
+	struct volume_wait w = { 0 };
+	buf_printf(&w.text, MD_VOLUME_WAITS " %s on %s, which %s. Its standby does not take over: %s ", v->name,
+	           lost_host, shutdown ?: "is down", p->hostname);
+	if (!n || n->status.state != MD_NODE_READY)
+		buf_puts(&w.text, "is down too");
+	else if (md_node_available(n) != MD_AVAIL_ACTIVE)
+		buf_printf(&w.text, "has the availability %s", md_availability_names.names[md_node_available(n)]);
+	else
+		buf_printf(&w.text, "does not take the task: %s", refusal);
+
+	buf_printf(volume_wait_advice(&w),
+	           "go on with the standby: let %s take the task, or meshctl volume use %s %s and then meshctl "
+	           "volume move %s NODE",
+	           p->hostname, v->name, p->hostname, v->name);
+	if (!shutdown)
+		put_forget(&w, tx, p);
+	return w;
+}
+
+static void put_node_state(struct buf *b, const struct md_node *n, const char *refusal)
+{
+	if (!n)
+		buf_puts(b, "was removed");
+	else if (n->status.state != MD_NODE_READY)
+		buf_puts(b, "is down");
+	else if (n->spec.availability != MD_AVAIL_ACTIVE)
+		buf_printf(b, "is %s", n->spec.availability == MD_AVAIL_DRAIN ? "drained" : "paused");
+	else
+		buf_printf(b, "does not take the task: %s", refusal);
+}
+
+static void put_advice(struct volume_wait *w, const struct volume_plan *p, const struct store_tx *tx,
+                       const struct md_node *n)
+{
+	if (n && n->status.state == MD_NODE_READY) {
+		buf_printf(volume_wait_advice(w), "take the data elsewhere: meshctl volume move %s NODE",
+		           claim_title(tx, p->volumes.v[0]));
+	} else {
+		put_no_failover(&w->text, volume_get(tx, p->volumes.v[0]));
+		for (size_t i = 0; i < p->volumes.n; i++)
+			put_standby(w, tx, p->volumes.v[i]);
+		for (size_t i = 0; i < p->volumes.n; i++)
+			advise_backup(w, tx, p->volumes.v[i]);
+	}
+	put_forget(w, tx, p);
+}
+
+struct volume_wait volume_plan_why(const struct volume_plan *p, const struct store_tx *tx, const char *refusal)
+{
+	if (p->takeover)
+		return why_no_takeover(p, tx, refusal);
+
+	struct volume_wait w = { 0 };
+	const char *waits = folder_is_name(p->volumes.v[0]) ? MD_FOLDER_WAITS : MD_VOLUME_WAITS;
+	buf_printf(&w.text, "%s%s ", waits, p->volumes.n > 1 ? "s" : "");
+	put_titles(&w.text, tx, &p->volumes, ", ");
+	buf_printf(&w.text, " on %s, which ", p->hostname);
+
+	const struct md_node *n = claim_node(tx, p->node.s);
+	if (n && md_node_shutdown(n)) {
+		/* The node's data is expected back, so the advice gives nothing up. */
+		buf_puts(&w.text, md_node_shutdown(n));
+		put_no_failover(&w.text, volume_get(tx, p->volumes.v[0]));
+		buf_puts(volume_wait_advice(&w), "go on: let that machine boot");
+	} else {
+		put_node_state(&w.text, n, refusal);
+		put_advice(&w, p, tx, n);
+	}
+	return w;
+}
+
+struct volume_wait volume_plan_why_avoided(const struct volume_plan *p, const struct store_tx *tx, const char *refusal)
+{
+	const char *host = claim_hostname(tx, volume_get(tx, p->old), p->avoid.v[0]);
+	const struct md_volume_copy *c = md_volume_copy_on(volume_get(tx, p->old), p->avoid.v[0]);
+	if (c && c->missing)
+		return advice_missing(tx, p->old, host);
+
+	struct volume_wait w = { 0 };
+	const char *title = claim_title(tx, p->old);
+	buf_printf(&w.text, MD_VOLUME_WAITS " %s: %s has an old copy, and of the others there is %s", title, host,
+	           refusal);
+	buf_printf(volume_wait_advice(&w), "go on with that copy: meshctl volume use %s %s", title, host);
+	buf_printf(volume_wait_advice(&w), "start empty there: %smeshctl volume rm %s, on %s",
+	           folder_is_name(p->old) ? "empty the folder, and " : "", title, host);
+	return w;
+}
+
+struct volume_wait advice_apart(const struct volume_plan *p, const struct claimed_volume *cv, const char *node)
+{
+	const char *name = claim_title(cv->tx, cv->name);
+	const char *host = claim_hostname(cv->tx, cv->v, node);
+	const char *other = claim_title(cv->tx, p->volumes.v[0]);
+	const struct md_volume_copy *here = md_volume_copy_on(cv->v, p->node.s);
+	const struct md_volume_copy *there = md_volume_copy_on(volume_get(cv->tx, p->volumes.v[0]), node);
+	struct volume_wait w = { 0 };
+
+	buf_printf(&w.text, MD_VOLUME_WAITS " %s: it is on %s, but volume %s is on %s", name, host, other, p->hostname);
+	/* If the user has failed over only one of the two, a move would join files of two moments. */
+	if (here && here->role == COPY_STANDBY)
+		buf_printf(volume_wait_advice(&w), "go on with its standby there: meshctl volume use %s %s", name,
+		           p->hostname);
+	else if (there && there->role == COPY_STANDBY)
+		buf_printf(volume_wait_advice(&w), "go on with the standby of %s: meshctl volume use %s %s", other,
+		           other, host);
+	else
+		buf_printf(volume_wait_advice(&w), "bring them together: meshctl volume move %s %s", name, p->hostname);
+	advise_forget(&w, name);
+	return w;
+}
+
+struct volume_wait advice_gone(const struct claimed_volume *cv, const struct md_volume_copy *old)
+{
+	const char *ref = store_node_ref(store_tx_base(cv->tx), old->node.s, old->hostname);
+	struct volume_wait w = { 0 };
+
+	const char *title = md_volume_title(cv->v);
+	buf_printf(&w.text, MD_VOLUME_WAITS " %s: the copy in use is gone, and %s has an old one", title,
+	           old->hostname);
+	buf_printf(volume_wait_advice(&w), "go on with that: meshctl volume use %s %s", title, ref);
+	advise_backup(&w, cv->tx, cv->name);
+	advise_forget(&w, title);
+	return w;
+}
+
+struct volume_wait advice_unknown(const char *name, const struct str_list *hosts)
+{
+	struct volume_wait w = { 0 };
+	buf_printf(&w.text, MD_VOLUME_WAITS " %s: it may be on a node that is down or not upgraded (", name);
+	strs_put(&w.text, hosts, ", ");
+	buf_printf(&w.text, "). If you know where: meshctl volume use %s NODE", name);
+	advise_forget(&w, name);
+	return w;
+}
+
+struct volume_wait advice_restored(const struct claimed_volume *cv, const struct md_node *late, const char *home)
+{
+	const char *ref = store_node_ref(store_tx_base(cv->tx), late->meta.id, NULL);
+	const char *verb = home ? "use" : "forget";
+	const char *operand = home ? " NODE" : "";
+
+	struct volume_wait w = { .parts.advises_forget = !home };
+	buf_printf(&w.text,
+	           MD_VOLUME_WAITS
+	           " %s: the swarm was restored, and %s, which may have a later copy, has not reported since",
+	           claim_title(cv->tx, cv->name), md_node_name(late));
+	buf_printf(volume_wait_advice(&w), "go on without that node: meshctl node rm %s, or meshctl volume %s %s%s",
+	           ref, verb, claim_title(cv->tx, cv->name), operand);
+	return w;
+}

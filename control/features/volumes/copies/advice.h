@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role:   says why a task waits for its data, and what to do about it.
+ * Pure:   reads a transaction. The caller frees the text of each result.
+ */
+#pragma once
+
+#include "control/features/volumes/copies/plan.h"
+
+/* Says why the task waits although the plan has a node. refusal is the scheduler's reason. */
+struct volume_wait volume_plan_why(const struct volume_plan *p, const struct store_tx *tx, const char *refusal);
+/* Says why the task waits if no node without an old copy takes it. */
+struct volume_wait volume_plan_why_avoided(const struct volume_plan *p, const struct store_tx *tx, const char *refusal);
+
+struct volume_wait advice_missing(const struct store_tx *tx, const char *name, const char *host);
+struct volume_wait advice_recalled(const char *name, const char *host, const struct md_volume_copy *heir);
+struct volume_wait advice_behind(const char *name, const char *host, const struct md_volume_copy *ahead);
+/* The volume is on node, and the task's other volumes are elsewhere. */
+struct volume_wait advice_apart(const struct volume_plan *p, const struct claimed_volume *cv, const char *node);
+struct volume_wait advice_gone(const struct claimed_volume *cv, const struct md_volume_copy *old);
+struct volume_wait advice_unknown(const char *name, const struct str_list *hosts);
+struct volume_wait advice_restored(const struct claimed_volume *cv, const struct md_node *late, const char *home);
