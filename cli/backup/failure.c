@@ -10,11 +10,23 @@
 
 #define FATAL "Fatal: "
 #define DAMAGED "repository contains errors"
+#define INDEX_ERRORS "LoadIndex returned errors" /* Versions 0.14 to 0.16 end so, and later ones with DAMAGED. */
+#define UNREADABLE "a part of the repository cannot be read"
 #define FULL                                                                                                           \
 	"no space left|quota exceeded|Insufficient Storage|StorageFull|QuotaExceeded|cap_exceeded|cap exceeded|"       \
 	"minimum free d"
 #define REFUSED "Forbidden|Access Denied|AccessDenied"
 #define RETRYING "returned error, retrying after "
+/* restic logs a request to the repository only if that has failed at least once. */
+#define REQUEST "^Load(|^List(|^Stat("
+#define LIST_OF_PACKS "List(data) "
+#define SECOND_ATTEMPT "check successful on second attempt"
+/* restic's checker says these only of data that it has received. */
+#define WRONG_DATA                                                                                                     \
+	"invalid data returned|wrong data returned|returned invalid hash|ciphertext verification failed|"              \
+	"decompressing blob|DecodeIndex|Pack ID does not match|unexpected pack id|unexpected file size|"               \
+	"header size does not match|overlapping blobs|is empty or not indexed|not contained in index|"                 \
+	"not found in index|not found in repository"
 
 static void add_lines(const char *text, struct str_list *out)
 {
@@ -45,11 +57,73 @@ static bool is_of_trace(const struct str_list *lines, size_t i)
 	return *lines->v[i] == '\t' || (i + 1 < lines->n && *lines->v[i + 1] == '\t' && !strchr(lines->v[i], ' '));
 }
 
+/* The texts are lines of a check that has failed, or NULL. */
+struct check_errors {
+	const char *first;
+	const char *damage; /* It is the first line that proves damage. */
+	bool request_failed;
+};
+
+static bool is_missing_pack(const char *line)
+{
+	return starts_with(line, "pack ") && streq(strchr(line, ':'), ": does not exist");
+}
+
+/* If restic cannot list the packs, it writes that error after the lines of its retries, and then calls each pack missing. */
+static bool lacks_list_of_packs(const struct str_list *lines)
+{
+	bool retried = false;
+
+	for (size_t i = 0; i < lines->n && !starts_with(lines->v[i], "pack "); i++) {
+		if (starts_with(lines->v[i], LIST_OF_PACKS))
+			retried = true;
+		else if (retried)
+			return true;
+	}
+	return false;
+}
+
+static struct check_errors read_check(const struct str_list *lines)
+{
+	struct check_errors found = { 0 };
+	bool has_list = !lacks_list_of_packs(lines);
+
+	for (size_t i = 0; i < lines->n && !found.damage; i++) {
+		const char *line = lines->v[i] + strspn(lines->v[i], " ");
+		if (text_has_any(line, REQUEST)) {
+			found.request_failed = true;
+			continue;
+		}
+		if (starts_with(line, FATAL) || starts_with(line, "error for tree "))
+			continue;
+
+		if (!found.first)
+			found.first = line;
+		if (starts_with(line, SECOND_ATTEMPT))
+			found.request_failed = true;
+		else if (is_missing_pack(line) ? has_list : text_has_any(line, WRONG_DATA))
+			found.damage = line;
+	}
+	return found;
+}
+
+/* restic ends a check with the same words, and the same advice to repair, whether a file is wrong or has not arrived. */
+static char *check_sentence(const struct str_list *lines)
+{
+	struct check_errors found = read_check(lines);
+	if (found.damage)
+		return xasprintf(DAMAGED ": %s", found.damage);
+
+	const char *verdict = found.request_failed ? UNREADABLE : DAMAGED;
+	if (!found.first)
+		return xstrdup(verdict);
+	return xasprintf("%s: %s", verdict, found.first);
+}
+
 char *failure_sentence(const char *errors)
 {
 	CLEAN_STRS struct str_list lines = { 0 };
 	const char *fatal = NULL;
-	const char *first = NULL;
 	const char *last = NULL;
 
 	split(errors, &lines);
@@ -58,13 +132,11 @@ char *failure_sentence(const char *errors)
 			continue;
 		if (starts_with(lines.v[i], FATAL))
 			fatal = lines.v[i] + strlen(FATAL);
-		else if (!first)
-			first = lines.v[i];
 		last = lines.v[i];
 	}
 
-	if (streq(fatal, DAMAGED) && first)
-		return xasprintf("%s: %s", fatal, first + strspn(first, " "));
+	if (streq(fatal, DAMAGED) || streq(fatal, INDEX_ERRORS))
+		return check_sentence(&lines);
 	return xstrdup(fatal ?: last);
 }
 
@@ -81,6 +153,8 @@ enum restic_failure failure_kind(const char *errors, const char *sentence)
 		return RESTIC_FAILURE_WRONG_PASSWORD;
 	if (starts_with(sentence, DAMAGED))
 		return RESTIC_FAILURE_DAMAGED;
+	if (starts_with(sentence, UNREADABLE))
+		return RESTIC_FAILURE_OTHER;
 	if (text_has_any(errors, FULL))
 		return RESTIC_FAILURE_FULL;
 	/* The words are "already exists" or "already initialized", depending on the kind of repository. */

@@ -12,10 +12,13 @@ enum restic_failure {
 	RESTIC_FAILURE_WRONG_PASSWORD,
 	RESTIC_FAILURE_EXISTS,
 	RESTIC_FAILURE_FULL,
-	RESTIC_FAILURE_DAMAGED, /* A check has found errors. */
+	RESTIC_FAILURE_DAMAGED, /* A check has found wrong or missing data. A download that fails is no damage. */
 };
 
-/* Returns the sentence with which restic has failed, or NULL if it has written none. The caller frees it. */
+/*
+ * Returns the sentence with which restic has failed, or NULL if it has written none. The caller frees it.
+ * errors must be all that restic has written, because the first lines of a check may explain the later ones.
+ */
 char *failure_sentence(const char *errors);
 /* sentence is the result of failure_sentence. */
 enum restic_failure failure_kind(const char *errors, const char *sentence);

@@ -560,6 +560,15 @@ static void find_reusable(struct run *r)
 	}
 }
 
+/* Has an earlier run found damage, and no later one an intact repository? */
+static bool was_damaged(const struct run *r)
+{
+	CLEAN_VEC struct saved_list states = { 0 };
+
+	catalog_states(&r->catalog, r->cluster, &states);
+	return states.len && states.data[0]->damaged;
+}
+
 /* Returns false if the repository was not found to be intact. */
 static bool read_back(struct run *r)
 {
@@ -574,10 +583,10 @@ static bool read_back(struct run *r)
 	if (rc == MESH_E_CORRUPT)
 		rc = RESTIC(&r->restic, &err, "check", subset);
 	jset(r->result, "Read", json_boolean(!rc));
-	r->damaged = rc == MESH_E_CORRUPT;
 	if (!rc)
 		return true;
 
+	r->damaged = rc == MESH_E_CORRUPT || was_damaged(r);
 	if (r->damaged) {
 		strs_addf(
 			&r->left.errors,
@@ -744,8 +753,15 @@ static void write_result(const struct run *r)
 	json_t *kept = json_array();
 
 	catalog_states(&r->catalog, r->cluster, &states);
-	for (size_t i = 0; i < states.len; i++)
-		json_array_append_new(kept, saved_describe(states.data[i]));
+	for (size_t i = 0; i < states.len; i++) {
+		json_t *backup = saved_describe(states.data[i]);
+		/* With a damaged index restic stores nothing, so the catalog may lack the tag of this run. */
+		if (r->damaged) {
+			jset(backup, "Damaged", json_true());
+			jset(backup, "Complete", json_false());
+		}
+		json_array_append_new(kept, backup);
+	}
 
 	jset(r->result, "Kept", kept);
 	jset(r->result, "Volumes", saved_volumes(r));

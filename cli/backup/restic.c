@@ -23,7 +23,7 @@
 #define OUR_END 3 /* restic inherits our end of its input under this descriptor. */
 #define INTERRUPT_S 5
 #define OUTPUT_MAX (256u << 20)
-#define ERRORS_MAX 8192    /* So many bytes are read from the end of standard error. */
+#define ERRORS_MAX 8192    /* While restic runs, so many bytes are read from the end of its standard error. */
 #define MOUNT_POINT "/sys" /* Every machine has this folder, and the sandbox needs nothing below it. */
 /* restic takes a lock of its own host name for stale if it sees no such process, and the sandbox sees none. */
 #define HOSTNAME "meshd"
@@ -449,15 +449,20 @@ int restic_begin(const struct restic *r, const char *const *args, enum restic_di
 	return 0;
 }
 
-/* Reads the end of restic's standard error, and returns the size of all of it. */
-static off_t read_errors(const struct restic_stream *s, char errors[ERRORS_MAX + 1])
+static off_t errors_size(const struct restic_stream *s)
 {
-	struct stat st = { 0 };
-	(void)fstat(s->stderr_fd, &st); /* Without a size, the beginning is read. */
+	struct stat st;
 
-	ssize_t n = pread(s->stderr_fd, errors, ERRORS_MAX, st.st_size > ERRORS_MAX ? st.st_size - ERRORS_MAX : 0);
-	errors[n > 0 ? n : 0] = '\0';
-	return st.st_size;
+	return fstat(s->stderr_fd, &st) ? 0 : st.st_size;
+}
+
+/* Returns restic's standard error between two offsets. The caller frees it. */
+static char *read_errors(const struct restic_stream *s, off_t from, off_t to)
+{
+	char *errors = xcalloc((size_t)(to - from) + 1, 1);
+
+	(void)!pread(s->stderr_fd, errors, (size_t)(to - from), from); /* After an error the text is empty. */
+	return errors;
 }
 
 static void report_waiting(struct restic_stream *s, const char *errors, bool is_silent)
@@ -482,8 +487,8 @@ static void await(struct restic_stream *s, short events)
 	int64_t since = clock_mono_ns();
 
 	while (!TEMP_FAILURE_RETRY(poll(&ready, 1, 1000))) {
-		char errors[ERRORS_MAX + 1];
-		off_t size = read_errors(s, errors);
+		off_t size = errors_size(s);
+		CLEAN_FREE char *errors = read_errors(s, size > ERRORS_MAX ? size - ERRORS_MAX : 0, size);
 		bool is_silent = s->watches_silence && clock_mono_ns() - since > SILENT_NS;
 
 		if (s->restic->writes && !s->given_up && failure_is_lasting(errors)) {
@@ -542,9 +547,7 @@ static void interrupt(const struct restic_stream *s)
 /* Sets s->failure and err from the standard error of a restic that has failed. */
 static int read_failure(struct restic_stream *s, int status, struct mesh_err *err)
 {
-	char errors[ERRORS_MAX + 1];
-	read_errors(s, errors);
-
+	CLEAN_FREE char *errors = read_errors(s, 0, errors_size(s));
 	CLEAN_FREE char *line = s->given_up ? failure_retried(errors) : failure_sentence(errors);
 	s->failure = failure_kind(errors, line);
 	s->may_be_full = failure_may_be_full(errors);

@@ -65,7 +65,7 @@ bool restic_write(struct restic_stream *s, const void *p, size_t n);
 void restic_commit(struct restic_stream *s);
 /*
  * Waits for restic, or stops it if its input is uncommitted. Returns MESH_E_IN_USE if the repository is locked,
- * MESH_E_EXHAUSTED if it is full, and MESH_E_CORRUPT if a check has found errors.
+ * MESH_E_EXHAUSTED if it is full, and MESH_E_CORRUPT if a check has found damage.
  */
 int restic_end(struct restic_stream *s, struct mesh_err *err) MESH_MUST_CHECK;
 

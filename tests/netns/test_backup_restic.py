@@ -203,6 +203,35 @@ def test_a_lost_pack_and_its_repair(one: Lab, tmp_path: Path, rots: bool) -> Non
         assert file.read_bytes() == content
 
 
+def test_a_damaged_index(one: Lab, tmp_path: Path) -> None:
+    """restic can store nothing more, so the repository itself does not learn of the damage."""
+    l, repo = one, Restic(tmp_path)
+    add_earlier(l, repo, "2020-01-01")
+    index, = repo.folder.glob("index/*")
+    index.write_bytes(bytes(100))
+    backup(l, "configure", *repo.flags)
+    said = backup(l, "run", rc=1)
+    assert "no backup counts as complete" in said and "error loading index" in said and states(l) == ["damaged"], said
+
+
+@pytest.mark.parametrize("one", ["newer"], indirect=True)
+def test_a_check_that_cannot_read_changes_no_verdict(one: Lab, tmp_path: Path) -> None:
+    """The server refuses to list the packs, so restic calls each of them missing. Only the later restic gives up at once."""
+    l, repo = one, Restic(tmp_path)
+    add_earlier(l, repo, "2020-01-01", os.urandom(1 << 20))
+    backup(l, "configure", "--repository", f"rest:{serve(l, repo)}/", "--env-file", str(repo.env_file), "--keep", "1")
+    (refused := repo.folder / "refused").write_text("/data/")
+    said = backup(l, "run", rc=1)
+    assert "the backup is stored, but the check" in said and "403" in said and states(l) == ["complete"] * 2, said
+
+    refused.unlink()
+    max(repo.folder.glob("data/*/*"), key=lambda pack: pack.stat().st_size).write_bytes(b"short")
+    assert "no backup counts as complete" in backup(l, "run", rc=1)
+    refused.write_text("/data/")
+    backup(l, "run", rc=1)
+    assert states(l) == ["damaged"] * 4
+
+
 @both
 def test_errors_are_sentences(one: Lab, tmp_path: Path) -> None:
     l, repo = one, Restic(tmp_path)

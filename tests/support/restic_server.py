@@ -3,7 +3,8 @@
 
     restic_server.py FOLDER PORT
 
-While FOLDER/hold exists, the lock of the next `restic backup` waits, and FOLDER/held shows that. Posts are appended to FOLDER/posts."""
+While FOLDER/hold exists, the lock of the next `restic backup` waits, and FOLDER/held shows that. Posts are appended to FOLDER/posts.
+A GET of the path that FOLDER/refused names is answered with 403."""
 import base64
 import hashlib
 import http.server
@@ -59,7 +60,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.wfile.write(b"" if self.command == "HEAD" else body)
 
     def do_GET(self) -> None:
-        if self.file().is_dir():
+        if Path("refused").exists() and Path("refused").read_text() == self.path:
+            self.answer(403)
+        elif self.file().is_dir():
             self.answer(200, json.dumps([{"name": f.name, "size": f.stat().st_size} for f in self.file().rglob("*") if f.is_file()]).encode())
         elif not self.file().exists():
             self.answer(404)

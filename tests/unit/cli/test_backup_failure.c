@@ -29,6 +29,85 @@ static void the_sentence_is_restics_own(void **state)
 	               "repository contains errors: pack 1f: does not exist", RESTIC_FAILURE_DAMAGED);
 }
 
+#define ERRORS_FOUND "Fatal: repository contains errors\n"
+#define INDEX_NOT_LOADED "Fatal: LoadIndex returned errors\n"
+#define INDEX_ADVICE                                                                                                   \
+	"\nThe repository index is damaged and must be repaired. You must run `restic repair index' to correct "       \
+	"this.\n\n"
+#define ADVICE "\nThe repository is damaged and must be repaired. Please follow the troubleshooting guide.\n\n"
+#define BUSY "unexpected HTTP response (503): 503 Service Unavailable"
+#define PACK_RETRY "Load(<data/cca85ad626>, 1048804, 0) returned error, retrying after 552.330144ms: " BUSY "\n"
+#define PACK_FAILED "Load(<data/cca85ad626>, 1048804, 0) failed: " BUSY "\n"
+#define INDEX_RETRY "Load(<index/7d973424cb>, 0, 0) returned error, retrying after 552.330144ms: " BUSY "\n"
+#define LIST_RETRY "List(data) returned error, retrying after 552.330144ms: " BUSY "\n"
+#define MISSING "pack cca85ad6: does not exist"
+
+/* restic has written the line `named` between the two other texts, and the sentence must quote it. */
+struct check {
+	const char *before, *named, *after;
+};
+
+static void assert_check(const struct check *c, const char *verdict, enum restic_failure kind)
+{
+	CLEAN_FREE char *errors = xasprintf("%s%s\n%s", c->before, c->named, c->after);
+	CLEAN_FREE char *want = xasprintf("%s: %s", verdict, c->named);
+	assert_failure(errors, want, kind);
+}
+
+static void a_failed_download_is_no_damage(void **state)
+{
+	static const struct check checks[] = {
+		/* These are of version 0.14. */
+		{ PACK_RETRY, "pack cca85ad6 failed to download: StreamPack: " BUSY, ERRORS_FOUND },
+		{ PACK_RETRY "error for tree cdbfed1b:\n  ", "ReadFull(<data/9ed124f12d>): " BUSY, ERRORS_FOUND },
+		{ INDEX_RETRY, "error: error loading index 7d973424: " BUSY, INDEX_NOT_LOADED },
+		{ LIST_RETRY, "List failed, server response: 503 Service Unavailable (503)",
+		  MISSING "\n" ERRORS_FOUND },
+		/* These are of version 0.18. */
+		{ PACK_RETRY PACK_FAILED, "download error: " BUSY, ADVICE ERRORS_FOUND },
+		{ PACK_FAILED, "check successful on second attempt, original error download error: " BUSY,
+		  ADVICE ERRORS_FOUND },
+		{ "",
+		  "check successful on second attempt, original error pack cca85ad6 contains 1 errors: [unexpected "
+		  "pack id 13c7aa8b]",
+		  ADVICE ERRORS_FOUND },
+		{ "Load(<data/cca85ad626>, 1048804, 0) failed: readFull: unexpected EOF\n",
+		  "pack cca85ad6 contains 1 errors: [partial download error: readFull: unexpected EOF]",
+		  "\nThe repository contains damaged pack files.\n\nrestic repair packs cca85ad6\n" ERRORS_FOUND },
+		{ INDEX_RETRY, "error: error loading index 7d973424: " BUSY, INDEX_ADVICE ERRORS_FOUND },
+		{ "List(data) failed: " BUSY "\n", BUSY, MISSING "\n" ADVICE ERRORS_FOUND },
+	};
+	(void)state;
+
+	for (size_t i = 0; i < ARRAY_SIZE(checks); i++)
+		assert_check(&checks[i], "a part of the repository cannot be read", RESTIC_FAILURE_OTHER);
+}
+
+static void wrong_or_missing_data_is_damage(void **state)
+{
+	static const struct check checks[] = {
+		/* These are of version 0.14. */
+		{ "", "error: error loading index 7d973424: load <index/7d973424cb>: invalid data returned",
+		  INDEX_NOT_LOADED },
+		{ PACK_RETRY, "Pack ID does not match, want cca85ad6, got f8ab31ba", ERRORS_FOUND },
+		{ "", "pack cca85ad6: unexpected file size: got 50, expected 1048804", PACK_RETRY ERRORS_FOUND },
+		{ INDEX_RETRY "error for tree cdbfed1b:\n  ", "id cdbfed1b not found in repository", ERRORS_FOUND },
+		{ LIST_RETRY, MISSING, PACK_RETRY ERRORS_FOUND },
+		/* These are of version 0.18. */
+		{ "", "error: error loading index 7d973424: LoadRaw(<index/7d973424cb>): invalid data returned",
+		  INDEX_ADVICE ERRORS_FOUND },
+		{ PACK_FAILED "download error: " BUSY "\n",
+		  "pack 9ed124f1 contains 1 errors: [unexpected pack id 13c7aa8b]", ERRORS_FOUND },
+		{ LIST_RETRY "List(data) operation successful after 1 retries\n", MISSING, ADVICE ERRORS_FOUND },
+		/* Where all requests have succeeded, any error is one of the data. */
+		{ "error for tree cdbfed1b:\n  ", "tree cdbfed1b: node with empty name", ERRORS_FOUND },
+	};
+	(void)state;
+
+	for (size_t i = 0; i < ARRAY_SIZE(checks); i++)
+		assert_check(&checks[i], "repository contains errors", RESTIC_FAILURE_DAMAGED);
+}
+
 static void a_retry_has_its_reason(void **state)
 {
 	(void)state;
@@ -55,8 +134,8 @@ static void only_some_retries_are_in_vain(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(the_sentence_is_restics_own),
-		cmocka_unit_test(a_retry_has_its_reason),
+		cmocka_unit_test(the_sentence_is_restics_own),     cmocka_unit_test(a_failed_download_is_no_damage),
+		cmocka_unit_test(wrong_or_missing_data_is_damage), cmocka_unit_test(a_retry_has_its_reason),
 		cmocka_unit_test(only_some_retries_are_in_vain),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
