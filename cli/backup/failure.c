@@ -13,12 +13,14 @@
 #define INDEX_ERRORS "LoadIndex returned errors" /* Versions 0.14 to 0.16 end so, and later ones with DAMAGED. */
 #define UNREADABLE "a part of the repository cannot be read"
 #define FULL                                                                                                           \
-	"no space left|quota exceeded|Insufficient Storage|StorageFull|QuotaExceeded|cap_exceeded|cap exceeded|"       \
-	"minimum free d"
+	"no space left|quota exceeded|Insufficient Storage|StorageFull|QuotaExceeded|storage_cap_exceeded|"            \
+	"storage cap exceeded|minimum free d"
+/* B2 also has daily caps on downloads and on requests. */
+#define CAP "cap_exceeded|cap exceeded"
 #define REFUSED "Forbidden|Access Denied|AccessDenied"
 #define RETRYING "returned error, retrying after "
-/* restic logs a request to the repository only if that has failed at least once. */
-#define REQUEST "^Load(|^List(|^Stat("
+/* These lines are about requests that read. restic logs a request only if that has failed at least once. */
+#define READ_REQUEST "^Load(|^List(|^Stat("
 #define LIST_OF_PACKS "List(data) "
 #define SECOND_ATTEMPT "check successful on second attempt"
 /* restic's checker says these only of data that it has received. */
@@ -90,7 +92,7 @@ static struct check_errors read_check(const struct str_list *lines)
 
 	for (size_t i = 0; i < lines->n && !found.damage; i++) {
 		const char *line = lines->v[i] + strspn(lines->v[i], " ");
-		if (text_has_any(line, REQUEST)) {
+		if (text_has_any(line, READ_REQUEST)) {
 			found.request_failed = true;
 			continue;
 		}
@@ -140,6 +142,18 @@ char *failure_sentence(const char *errors)
 	return xstrdup(fatal ?: last);
 }
 
+/* A quota that stops a request to read is not one on storage. */
+static bool says_full(const char *errors)
+{
+	CLEAN_STRS struct str_list lines = { 0 };
+
+	split(errors, &lines);
+	for (size_t i = 0; i < lines.n; i++)
+		if (text_has_any(lines.v[i], FULL) && !text_has_any(lines.v[i], READ_REQUEST "|download"))
+			return true;
+	return false;
+}
+
 enum restic_failure failure_kind(const char *errors, const char *sentence)
 {
 	if (!sentence)
@@ -155,7 +169,7 @@ enum restic_failure failure_kind(const char *errors, const char *sentence)
 		return RESTIC_FAILURE_DAMAGED;
 	if (starts_with(sentence, UNREADABLE))
 		return RESTIC_FAILURE_OTHER;
-	if (text_has_any(errors, FULL))
+	if (says_full(errors))
 		return RESTIC_FAILURE_FULL;
 	/* The words are "already exists" or "already initialized", depending on the kind of repository. */
 	if (strstr(sentence, "already"))
@@ -188,7 +202,9 @@ bool failure_is_lasting(const char *errors)
 		const char *line = lines.v[i];
 		if (!strstr(line, RETRYING))
 			continue;
-		if (text_has_any(line, FULL) || (strstr(line, "Remove(<snapshot/") && text_has_any(line, REFUSED)))
+		if (text_has_any(line, FULL "|" CAP))
+			return true;
+		if (strstr(line, "Remove(<snapshot/") && text_has_any(line, REFUSED))
 			return true;
 	}
 	return false;

@@ -24,7 +24,7 @@ char *failure_sentence(const char *errors);
 enum restic_failure failure_kind(const char *errors, const char *sentence);
 /* Returns the error after which restic has last said that it tries again, or NULL. The caller frees it. */
 char *failure_retried(const char *errors);
-/* Does restic try again what cannot succeed, because the repository is full or refuses to remove a snapshot? */
+/* Does restic try again what cannot succeed, because a quota is used up or a snapshot may not be removed? */
 bool failure_is_lasting(const char *errors);
 /* Has a server failed to store a pack without saying why? A full rclone answers so. */
 bool failure_may_be_full(const char *errors);

@@ -131,12 +131,41 @@ static void only_some_retries_are_in_vain(void **state)
 		failure_may_be_full("Load(<data/1f>) returned error, retrying after 1s: 500 Internal Server Error\n"));
 }
 
+static void assert_cap(const char *request, const char *reason, enum restic_failure kind)
+{
+	CLEAN_FREE char *errors = xasprintf("%s returned error, retrying after 552ms: %s\n", request, reason);
+	assert_true(failure_is_lasting(errors));
+	assert_int_equal(failure_kind(errors, reason), kind);
+}
+
+/* The reasons come from B2's own API, from its S3 API, and through rclone. */
+static void only_the_cap_on_storage_is_a_full_repository(void **state)
+{
+	(void)state;
+	assert_cap("Save(<data/1f>)", "b2_upload_file: 403: Cannot upload files, storage cap exceeded.",
+	           RESTIC_FAILURE_FULL);
+	assert_cap("Save(<data/1f>)", "client.PutObject: Cannot upload files, storage cap exceeded.",
+	           RESTIC_FAILURE_FULL);
+	assert_cap("Save(<data/1f>)", "403 storage_cap_exceeded", RESTIC_FAILURE_FULL);
+
+	assert_cap("Load(<index/1f>, 0, 0)",
+	           "Cannot download file, download bandwidth or transaction (Class B) cap exceeded.",
+	           RESTIC_FAILURE_OTHER);
+	assert_cap("Load(<index/1f>, 0, 0)", "403 download_cap_exceeded", RESTIC_FAILURE_OTHER);
+	assert_cap("List(index)", "b2_list_file_names: 403: Transaction cap exceeded", RESTIC_FAILURE_OTHER);
+	assert_cap("Save(<data/1f>)", "403 transaction_cap_exceeded", RESTIC_FAILURE_OTHER);
+	assert_cap("Load(<data/1f>, 0, 0)", "googleapi: Error 403: downloadQuotaExceeded", RESTIC_FAILURE_OTHER);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(the_sentence_is_restics_own),     cmocka_unit_test(a_failed_download_is_no_damage),
-		cmocka_unit_test(wrong_or_missing_data_is_damage), cmocka_unit_test(a_retry_has_its_reason),
+		cmocka_unit_test(the_sentence_is_restics_own),
+		cmocka_unit_test(a_failed_download_is_no_damage),
+		cmocka_unit_test(wrong_or_missing_data_is_damage),
+		cmocka_unit_test(a_retry_has_its_reason),
 		cmocka_unit_test(only_some_retries_are_in_vain),
+		cmocka_unit_test(only_the_cap_on_storage_is_a_full_repository),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
