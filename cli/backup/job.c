@@ -69,6 +69,14 @@ static const char **argv_of(const struct str_list *args)
 	return argv;
 }
 
+/* Returns the flag of restic check for the part that this run reads back. The caller frees it. */
+static char *subset_flag(const struct run *r)
+{
+	int part = (int)(ji(r->job, "Reads") % READ_PARTS) + 1;
+
+	return xasprintf("--read-data-subset=%d/%d", part, READ_PARTS);
+}
+
 /* ---- one file ---- */
 
 static int copy_body(struct http *from, struct restic_stream *to, struct mesh_err *err)
@@ -95,7 +103,17 @@ static int copy_body(struct http *from, struct restic_stream *to, struct mesh_er
 /* What a failed restic has written would keep the repository full for all other files. */
 static void make_room(struct run *r)
 {
+	CLEAN_FREE char *subset = subset_flag(r);
 	struct mesh_err err = { 0 };
+
+	/* Nothing is removed from a repository that may be damaged. A full one may have no room for a lock. */
+	say_progress("checking the repository", "");
+	if (RESTIC(&r->restic, &err, "check", "--no-lock", subset)) {
+		CLEAN_FREE char *text =
+			xasprintf("no room was made, because the check of the repository has failed: %s", err.msg);
+		strs_add_once(&r->left.warnings, text);
+		return;
+	}
 
 	if (expire(r, REPOSITORY_IS_FULL, &err))
 		strs_add_once(&r->left.warnings, err.msg);
@@ -572,8 +590,7 @@ static bool was_damaged(const struct run *r)
 /* Returns false if the repository was not found to be intact. */
 static bool read_back(struct run *r)
 {
-	int part = (int)(ji(r->job, "Reads") % READ_PARTS) + 1;
-	CLEAN_FREE char *subset = xasprintf("--read-data-subset=%d/%d", part, READ_PARTS);
+	CLEAN_FREE char *subset = subset_flag(r);
 	struct mesh_err err = { 0 };
 
 	say_progress("checking the repository", "");

@@ -144,6 +144,25 @@ def test_a_full_repository(one: Lab, tmp_path: Path, kind: str) -> None:
     assert repo.files() == ["/2020-01-02", "/cluster", "/medium.tar", "/small.tar"] and states(l) == ["incomplete", "complete"]
 
 
+def test_no_room_is_made_in_a_damaged_repository(one: Lab, tmp_path: Path) -> None:
+    """A pack of the later backup has the wrong size, so the expired backup may be the only sound one."""
+    l, repo, disk = one, Restic(tmp_path), tmp_path / "disk"
+    add_earlier(l, repo, "2020-01-01")
+    add_earlier(l, repo, "2020-01-02", os.urandom(1 << 20))
+    pack = max(repo.folder.glob("data/*/*"), key=lambda pack: pack.stat().st_size)
+    with pack.open("ab") as f:
+        f.write(b"more")
+    disk.mkdir()
+    on_n1(l, "mount", "-t", "tmpfs", "-o", "size=2m", "tmpfs", disk)
+    on_n1(l, "cp", "-a", f"{repo.folder}/.", disk)
+    repo.folder = Path(f"/proc/{l.pid(1)}/root{disk}")
+    volume(l, "large", os.urandom(2 << 20))
+
+    backup(l, "configure", "--repository", str(disk), "--env-file", str(repo.env_file), "--keep", "1")
+    said = backup(l, "run", rc=1)
+    assert "/2020-01-01" in repo.files() and "the repository is full" in said and "no room was made" in said, said
+
+
 def test_a_volume_that_always_fails(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
     """A plain file stands where the volume's folder was."""
     l, repo = fresh_lab(nodes=1, init=False), Restic(tmp_path)
