@@ -15,6 +15,7 @@
 #include "base/os/sandbox_root.h"
 #include "base/text/base64.h"
 #include "base/text/credentials.h"
+#include "base/text/repository.h"
 #include "cli/core/program.h"
 #include "cli/core/show.h"
 #include "cli/stack/checkout/sandbox.h"
@@ -465,9 +466,31 @@ static char *read_errors(const struct restic_stream *s, off_t from, off_t to)
 	return errors;
 }
 
+/*
+ * Returns a line of restic without credentials, or NULL for NULL. Each text of restic passes here before it is shown,
+ * because all users of the cluster and its webhooks get it. The caller frees it.
+ */
+static char *mask(const struct restic *r, const char *line)
+{
+	CLEAN_STRS struct str_list secrets = { 0 };
+	if (!line)
+		return NULL;
+
+	repository_add_secrets(r->repository, &secrets);
+	EACH(one, r->env)
+		repository_add_variables(json_string_value(one), &secrets);
+	for (size_t i = 0; i < ARRAY_SIZE(file_variables); i++) {
+		CLEAN_BUF struct buf file = { 0 };
+		base64_decode_lenient(file_of(r, file_variables[i]) ?: "", &file);
+		repository_add_variables(buf_str(&file), &secrets);
+	}
+	return repository_mask(line, &secrets);
+}
+
 static void report_waiting(struct restic_stream *s, const char *errors, bool is_silent)
 {
-	CLEAN_FREE char *reason = failure_retried(errors);
+	CLEAN_FREE char *retried = failure_retried(errors);
+	CLEAN_FREE char *reason = mask(s->restic, retried);
 	if (!reason && is_silent)
 		reason = xstrdup("restic has not been able to go on for some seconds");
 	if (!reason || streq(reason, s->waits_for))
@@ -548,8 +571,9 @@ static void interrupt(const struct restic_stream *s)
 static int read_failure(struct restic_stream *s, int status, struct mesh_err *err)
 {
 	CLEAN_FREE char *errors = read_errors(s, 0, errors_size(s));
-	CLEAN_FREE char *line = s->given_up ? failure_retried(errors) : failure_sentence(errors);
-	s->failure = failure_kind(errors, line);
+	CLEAN_FREE char *sentence = s->given_up ? failure_retried(errors) : failure_sentence(errors);
+	CLEAN_FREE char *line = mask(s->restic, sentence);
+	s->failure = failure_kind(errors, sentence);
 	s->may_be_full = failure_may_be_full(errors);
 
 	if (s->failure == RESTIC_FAILURE_LOCKED)

@@ -3,10 +3,23 @@
 #include <stdlib.h>
 
 #include "base/os/clock.h"
+#include "base/text/repository.h"
 #include "cli/backup/catalog.c"
 #include "cli/backup/failure.c"
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);
+
+/* The text serves as the address, the variables and the error. A short one is enough, because each part of it is searched in it. */
+static void mask_itself(const char *errors)
+{
+	CLEAN_FREE char *text = xstrndup(errors, strnlen(errors, 300));
+	CLEAN_STRS struct str_list secrets = { 0 };
+
+	repository_add_secrets(text, &secrets);
+	repository_add_variables(text, &secrets);
+	free(repository_mask(text, &secrets));
+	free(repository_shown(text));
+}
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 {
@@ -16,6 +29,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 	CLEAN_FREE char *errors = xstrndup((const char *)p, n);
 	CLEAN_FREE char *sentence = failure_sentence(errors);
 	free(failure_retried(errors));
+	mask_itself(errors);
 	(void)failure_is_lasting(errors); /* Only a crash counts. */
 	if (failure_kind(errors, sentence) == RESTIC_FAILURE_NONE)
 		abort();

@@ -273,6 +273,18 @@ def test_errors_are_sentences(one: Lab, tmp_path: Path) -> None:
 
 
 @both
+def test_errors_have_no_credentials(one: Lab, tmp_path: Path) -> None:
+    """Nothing listens at the address. The installed restic fails at once, and the later one tries again."""
+    l, repo = one, Restic(tmp_path)
+    address = f"{l.client_addr}:8000"
+    backup(l, "configure", "--repository", f"rest:http://hush-user:hush-word@{address}/hush path/?sig=hush", "--env-file", str(repo.env_file))
+    backup(l, "run", "-d")
+    wait_for(lambda: "connection refused" in json.dumps(status(l)), 30, "restic's error")
+    shown = json.dumps([l.get(1, "/_mesh/backup"), l.get(1, "/_mesh/doctor?noconnect=1")])
+    assert f"@{address}/********" in shown and "hush" not in shown, shown
+
+
+@both
 def test_a_run_that_waits_is_cancelled(one: Lab, tmp_path: Path) -> None:
     """Without the folder "data", the server takes locks, and hangs up on every pack."""
     l, repo = one, Restic(tmp_path)

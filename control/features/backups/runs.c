@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <sys/param.h>
 
+#include "base/text/repository.h"
 #include "control/api/common/notice.h"
 #include "control/manager/store/rebooting.h"
 #include "control/manager/store/restoring.h"
@@ -204,14 +205,7 @@ int backup_configure(struct store_tx *tx, const struct md_backup *given, struct 
 
 char *backup_repository_shown(const struct md_backup *b)
 {
-	const char *text = b->spec.repository;
-	const char *scheme_end = strstr(text, "://");
-	const char *login_end = strrchr(text, '@');
-	if (!scheme_end || !login_end || login_end < scheme_end)
-		return xstrdup(text);
-
-	const char *login = scheme_end + strlen("://");
-	return xasprintf("%.*s%s", (int)(login - text), text, login_end + 1);
+	return repository_shown(b->spec.repository);
 }
 
 /* ---- a run ---- */

@@ -72,7 +72,7 @@ static void a_failed_run_is_repeated_once_and_then_late(void **state)
 	assert_int_equal(configure(&w, "sftp:host:/r"), MESH_E_INVALID);
 	assert_int_equal(configure(&w, "rest:https://anna:word@example.org/r"), 0);
 	CLEAN_FREE char *shown = backup_repository_shown(backup_get(w.s));
-	assert_string_equal(shown, "rest:https://example.org/r");
+	assert_string_equal(shown, "rest:https://example.org/********");
 	const int64_t first = backup_get(w.s)->status.next_at;
 	assert_int_equal(first % (24 * HOUR_NS), 3 * HOUR_NS);
 	assert_false(starts_at(&w, first - 1));
