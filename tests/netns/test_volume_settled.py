@@ -109,6 +109,24 @@ def test_each_change_of_a_settled_file_is_noticed(tmp_path: Path) -> None:
     assert copied(tmp_path / "all") == ["bulk", "file"]
 
 
+@pytest.mark.usefixtures("machine")
+def test_a_digest_holds_for_one_boot(tmp_path: Path) -> None:
+    """After a crash a file may have its ctime and size, and lack its last writes."""
+    def digests(boot_id: str) -> list[str]:
+        (tmp_path / "boot_id").write_text(boot_id)
+        script = 'mount --bind boot_id /proc/sys/kernel/random/boot_id; exec -a mesh-volume "$0" snapshot source "$(mktemp -dp .)" still 1'
+        done = subprocess.run(["unshare", "-m", "bash", "-ec", script, os.path.abspath(SHIM)], cwd=tmp_path, capture_output=True, text=True, check=True)
+        return [line for line in done.stderr.splitlines() if line.startswith("digest ")]
+
+    (tmp_path / "source").mkdir()
+    (tmp_path / "source/file").write_text("rows")
+    settle()
+    first = digests("1" * 36)
+    assert first and digests("1" * 36) == first
+    assert digests("2" * 36) not in ([], first)
+    assert not digests("")
+
+
 def test_nights_store_only_what_has_changed(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
     lab, repo = fresh_lab(nodes=1), Restic(tmp_path)
     lab.meshctl(1, "stack", "deploy", "--detach=false", "-c", "-", "shop", stdin=json.dumps({

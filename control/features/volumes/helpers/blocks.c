@@ -127,6 +127,11 @@ void pass_learn_boot(void)
 		*boot = 0;
 }
 
+const char *pass_boot(void)
+{
+	return boot;
+}
+
 bool pass_read(int work, struct pass *out)
 {
 	bool found = state_read(work, VOLUME_PASS, out, sizeof(*out));

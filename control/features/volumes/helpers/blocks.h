@@ -48,3 +48,5 @@ bool state_read(int work, const char *name, void *to, size_t n);
 void state_write(int work, const char *name, const void *p, size_t n);
 /* Reads the boot id, without which pass_read accepts no pass. Call it before chroot. */
 void pass_learn_boot(void);
+/* Returns the boot id, or "" if it is unknown. */
+const char *pass_boot(void);

@@ -165,9 +165,16 @@ static void create_list(int work)
 	pass.list = fd < 0 ? NULL : fdopen(fd, "w");
 	if (!pass.list)
 		tree_fail("write the list of settled files");
+}
+
+/* After a crash a file may have its ctime and size, and lack its last writes. So a digest holds for one boot. */
+static void begin_digest(void)
+{
+	const char *boot = pass_boot();
 
 	sha256_init(&pass.digest);
-	pass.has_digest = true;
+	sha256_update(&pass.digest, strlen(boot), (const uint8_t *)boot);
+	pass.has_digest = *boot != '\0';
 }
 
 bool settled_begin(int work, int top, enum read_mode mode, uint64_t *bytes)
@@ -183,8 +190,10 @@ bool settled_begin(int work, int top, enum read_mode mode, uint64_t *bytes)
 		pass.times = choose_times(top);
 		state_write(work, TIMES_FILE, &pass.times, sizeof(pass.times));
 	}
-	if (mode == READ_STILL)
+	if (mode == READ_STILL) {
 		create_list(work);
+		begin_digest();
+	}
 
 	*bytes = pass.times.copied_bytes;
 	return pass.times.settled_before > 0;

@@ -3,7 +3,8 @@
  * Role:   lets a snapshot leave out the regular files that have not changed for a while. Its still pass lists them, and
  *         the archive reads them where they are. Every change gives a file another ctime, so the archive has the files of
  *         one moment, or fails.
- * Digest: the still pass prints a hash of the names, inodes and ctimes of all files, unless a later change might not show in it.
+ * Digest: the still pass prints a hash of the boot id and of the names, inodes and ctimes of all files, unless a later
+ *         change might not show in it.
  * Errors: end the process.
  */
 #pragma once
