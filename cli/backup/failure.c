@@ -62,7 +62,8 @@ static bool is_of_trace(const struct str_list *lines, size_t i)
 /* The texts are lines of a check that has failed, or NULL. */
 struct check_errors {
 	const char *first;
-	const char *damage; /* It is the first line that proves damage. */
+	const char *request; /* It is the last line about a failed request before the first error. */
+	const char *damage;  /* It is the first line that proves damage. */
 	bool request_failed;
 };
 
@@ -94,6 +95,8 @@ static struct check_errors read_check(const struct str_list *lines)
 		const char *line = lines->v[i] + strspn(lines->v[i], " ");
 		if (text_has_any(line, READ_REQUEST)) {
 			found.request_failed = true;
+			if (!found.first)
+				found.request = line;
 			continue;
 		}
 		if (starts_with(line, FATAL) || starts_with(line, "error for tree "))
@@ -119,6 +122,10 @@ static char *check_sentence(const struct str_list *lines)
 	const char *verdict = found.request_failed ? UNREADABLE : DAMAGED;
 	if (!found.first)
 		return xstrdup(verdict);
+
+	/* Since version 0.17, restic's second attempt at a file fails with these words, which lack the reason. */
+	if (found.request && strstr(found.first, "circuit breaker open"))
+		return xasprintf("%s: %s", verdict, found.request);
 	return xasprintf("%s: %s", verdict, found.first);
 }
 

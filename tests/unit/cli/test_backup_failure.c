@@ -65,6 +65,8 @@ static void a_failed_download_is_no_damage(void **state)
 		  MISSING "\n" ERRORS_FOUND },
 		/* These are of version 0.18. */
 		{ PACK_RETRY PACK_FAILED, "download error: " BUSY, ADVICE ERRORS_FOUND },
+		{ PACK_RETRY, "Load(<data/cca85ad626>, 1048804, 0) failed: " BUSY,
+		  "download error: circuit breaker open for file <data/cca85ad626>\n" ADVICE ERRORS_FOUND },
 		{ PACK_FAILED, "check successful on second attempt, original error download error: " BUSY,
 		  ADVICE ERRORS_FOUND },
 		{ "",
