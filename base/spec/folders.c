@@ -11,6 +11,11 @@
 #define DIGITS 12
 #define BASE_MAX 40
 
+bool folder_label_saves(const char *value)
+{
+	return streq(value, "true") || streq(value, FOLDER_READ_ONLY);
+}
+
 char *folder_name(const char *path)
 {
 	CLEAN_FREE char *clean = path_clean(path);

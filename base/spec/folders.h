@@ -9,9 +9,13 @@
 
 /* The target of a bind mount follows. This label of a service is "true" if backups have the mount, and "false" if not. */
 #define FOLDER_LABEL "mesh.backup."
+/* With this value backups have the mount, and it binds no task unless another service writes it. */
+#define FOLDER_READ_ONLY "read-only"
 /* This label of a service has the paths that a restore has not brought back. No task starts while it is set. */
 #define FOLDER_LACKS_LABEL "mesh.restore.lacks"
 
+/* Does this value of FOLDER_LABEL, which may be NULL, ask for backups? */
+bool folder_label_saves(const char *value);
 /* Returns a name such as "data.folder-3f9c1a2b4d5e". The caller frees it. */
 char *folder_name(const char *path);
 /* Is it a name that folder_name may have made? name may be NULL. */

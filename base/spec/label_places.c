@@ -47,6 +47,7 @@ static const struct label {
 	{ "mesh.backup", LABEL_VOLUME },
 	{ FOLDER_LABEL "/*", LABEL_SERVICE },
 	{ FOLDER_LACKS_LABEL, LABEL_SERVICE },
+	{ "mesh.restore*", LABEL_NODE },
 	{ "mesh.copies", LABEL_VOLUME, true },
 	{ "mesh.copies.*", LABEL_VOLUME },
 	{ "mesh.manager-candidate", LABEL_NODE, true },

@@ -6,6 +6,7 @@
 #include "cli/backup/restic.h"
 #include "cli/commands.h"
 #include "cli/core/poller.h"
+#include "cli/core/restoring.h"
 #include "cli/core/show.h"
 #include "cli/stack/checkout/sandbox.h"
 
@@ -329,6 +330,8 @@ static int run_list(struct cli *c, struct mesh_err *err)
 	int rc = list_print(&view, rows, flag_str(c, "format"), flag_bool(c, "quiet"), err);
 	fflush(stdout);
 
+	if (backup)
+		restoring_print_note(c);
 	print_texts("WARNING: the last run has failed: ", jo(backup, "Status.Errors"));
 	if (*js(backup, "Status.StartedAt"))
 		fprintf(stderr, "A run is under way.\n");

@@ -8,6 +8,7 @@
 #include "base/go/gojson.h"
 #include "base/os/clock.h"
 
+#define STACK_LABEL "com.docker.stack.namespace"
 #define DAY_LEN 10 /* A day is written as "2027-01-31". */
 #define DAY_NS (86400 * NS_PER_SEC)
 
@@ -82,6 +83,16 @@ void saved_tags(const struct saved *s, const char *key, struct str_list *out)
 		if (value)
 			strs_add(out, value);
 	}
+}
+
+const char *saved_fact(const struct saved *state, const char *key, const char *word)
+{
+	for (size_t i = 0; i < state->tags.n; i++) {
+		const char *value = value_of(state->tags.v[i], key);
+		if (value && starts_with(value, word) && value[strlen(word)] == ' ')
+			return value + strlen(word) + 1;
+	}
+	return "";
 }
 
 const char *saved_writer(const struct saved *s)
@@ -343,6 +354,92 @@ void catalog_contents(const struct catalog *c, const struct saved *state, struct
 	gather(c, state, out, NULL);
 }
 
+/* ---- the volumes of a stack ---- */
+
+const char *saved_title(const struct saved *volume)
+{
+	return *saved_tag(volume, "path") ? saved_tag(volume, "path") : saved_tag(volume, "volume");
+}
+
+static bool has_tag(const struct saved *s, const char *key, const char *value)
+{
+	for (size_t i = 0; i < s->tags.n; i++) {
+		const char *own = value_of(s->tags.v[i], key);
+		if (own && streq(own, value))
+			return true;
+	}
+	return false;
+}
+
+/* Version 0.4.0 has tagged a volume only while a service used it, so any snapshot with the tag counts, and so does its label. */
+static bool is_member(const struct catalog *c, const struct saved *state, const struct saved *volume, const char *stack)
+{
+	CLEAN_FREE char *member = xasprintf("%s %s", stack, saved_title(volume));
+	CLEAN_FREE char *label = xasprintf(STACK_LABEL "=%s", stack);
+	if (!*saved_tag(volume, "volume"))
+		return false;
+	if (has_tag(state, "member", member) || has_tag(volume, "label", label))
+		return true;
+
+	LIST_EACH(c, const struct saved, s)
+		if (same_tag(s, volume, "cluster") && same_tag(s, volume, "volume") && has_tag(s, "stack", stack))
+			return true;
+	return false;
+}
+
+static bool has_volume(const struct saved_list *l, size_t n, const char *word)
+{
+	for (size_t i = 0; i < n; i++)
+		if (streq(saved_title(l->data[i]), word))
+			return true;
+	return false;
+}
+
+/* Adds the stack's volumes of one backup, but not those of which out has a later state. */
+static void add_members(const struct catalog *c, const struct saved *state, const char *stack, struct saved_list *out)
+{
+	CLEAN_VEC struct saved_list contents = { 0 };
+	size_t later = out->len;
+
+	catalog_contents(c, state, &contents);
+	for (size_t i = 0; i < contents.len; i++)
+		if (is_member(c, state, contents.data[i], stack) &&
+		    !has_volume(out, later, saved_title(contents.data[i])))
+			vec_push(out, contents.data[i]);
+}
+
+static void add_lacking(const struct saved *state, const char *stack, const struct saved_list *found,
+                        struct str_list *lacking)
+{
+	CLEAN_STRS struct str_list members = { 0 };
+	CLEAN_FREE char *prefix = xasprintf("%s ", stack);
+
+	saved_tags(state, "member", &members);
+	for (size_t i = 0; i < members.n; i++)
+		if (starts_with(members.v[i], prefix) && !has_volume(found, found->len, members.v[i] + strlen(prefix)))
+			strs_add_once(lacking, members.v[i] + strlen(prefix));
+}
+
+void catalog_stack(const struct catalog *c, const struct saved *state, const char *stack, struct saved_list *out,
+                   struct str_list *lacking)
+{
+	CLEAN_VEC struct saved_list states = { 0 };
+	bool reached = false;
+
+	catalog_states(c, saved_tag(state, "cluster"), &states);
+	for (size_t i = 0; i < states.len; i++) {
+		const struct saved *s = states.data[i];
+		reached |= s == state;
+		if (!reached)
+			continue;
+
+		add_members(c, s, stack, out);
+		if (!out->len || !*saved_tag(s, "lists") || has_tag(s, "deployed", stack))
+			break;
+	}
+	add_lacking(state, stack, out, lacking);
+}
+
 const struct saved *catalog_rival(const struct catalog *c, const char *cluster, const char *writer, const char *after)
 {
 	LIST_EACH(c, const struct saved, s) {
@@ -432,4 +529,30 @@ void catalog_expired(const struct catalog *c, const char *cluster, int64_t now, 
 		if (streq(saved_tag(s, "cluster"), cluster) && !recent && !map_has(&ids, s->id))
 			strs_add(out, s->id);
 	}
+}
+
+void catalog_spare(const struct catalog *c, const char *cluster, const char *name, struct str_list *ids)
+{
+	CLEAN_VEC struct saved_list needed = { 0 };
+	CLEAN_VEC struct saved_list states = { 0 };
+
+	LIST_EACH(c, const struct saved, s)
+		if (is_state(s) && streq(saved_tag(s, "cluster"), cluster) && streq(saved_tag(s, "backup"), name)) {
+			vec_push(&states, s);
+			gather(c, s, &needed, &states);
+		}
+	for (size_t i = 0; i < states.len; i++)
+		vec_push(&needed, states.data[i]);
+
+	size_t kept = 0;
+	for (size_t i = 0; i < ids->n; i++) {
+		bool is_needed = false;
+		for (size_t k = 0; k < needed.len; k++)
+			is_needed |= streq(needed.data[k]->id, ids->v[i]);
+		if (is_needed)
+			free(ids->v[i]);
+		else
+			ids->v[kept++] = ids->v[i];
+	}
+	ids->n = kept;
 }

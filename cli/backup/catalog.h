@@ -4,12 +4,15 @@
  * Layout: each snapshot is one file, and has the tags CATALOG_TAG, "cluster=ID" and "backup=NAME". The name is the time at
  *         which the run began. The cluster's state is stored last, so a run without it is no backup.
  *
- *         /VOLUME.tar     volume=, node=, hostname=, stack=, path= of a folder, digest= of the node, and any number of
- *                         label= and option=. With try=N the run has stored the file again, and the highest N counts.
+ *         /VOLUME.tar     volume=, node=, hostname=, path= of a folder, file=true if that is a single file, digest= of
+ *                         the node, and any number of label= and option=. Version 0.4.0 has added stack=.
+ *                         With try=N the run has stored the file again, and the highest N counts.
  *         /image@ID.tar   any number of image=, and ran= for those that the archive lacks and a restore may add
  *         /cluster        state=complete or state=incomplete; damaged=true if the check of the repository has failed;
  *                         part=NAME/FILE for each file of the backup, which may be that of an earlier one; left-out=PATH
- *                         for each bind mount that it lacks, and unsaved=SERVICE PATH for those that had files
+ *                         for each bind mount that it lacks, and unsaved=SERVICE PATH for those that had files;
+ *                         lists=stacks, with member=STACK VOLUME for each stack of a volume or path, and deployed=STACK for those
+ *                         that had services; modified=FILE TIME of its newest file; written=VOLUME if a task has written the folder
  *
  *         A restored cluster has the id of the original, and adds writer= with another value than CATALOG_ORIGINAL.
  *         A state without part= has the files with its own name.
@@ -65,6 +68,8 @@ static inline bool saved_is_complete(const struct saved *state)
 	return state->complete;
 }
 
+/* Returns the path of a folder, or else the name of the volume. */
+const char *saved_title(const struct saved *volume);
 const char *saved_writer(const struct saved *s);
 /* Returns the value of part= that names the snapshot. The caller frees it. */
 char *saved_part(const struct saved *s);
@@ -79,6 +84,14 @@ bool catalog_is_mixed(const struct saved_list *states);
 void catalog_named(const struct saved_list *states, const char *from, struct saved_list *out);
 /* Adds the volumes and images of a backup. What an incomplete one lacks comes from those before it. */
 void catalog_contents(const struct catalog *c, const struct saved *state, struct saved_list *out);
+/* Returns the value of a tag KEY=WORD VALUE of the state, or "". */
+const char *saved_fact(const struct saved *state, const char *key, const char *word);
+/*
+ * Adds the volumes of a stack as of a backup. If the stack had been removed by then, a volume that was deleted since comes from
+ * an earlier backup. lacking gets the names or paths of those that no backup has.
+ */
+void catalog_stack(const struct catalog *c, const struct saved *state, const char *stack, struct saved_list *out,
+                   struct str_list *lacking);
 /* Returns the newest state that another writer of the cluster has stored after the backup of this name, or NULL. */
 const struct saved *catalog_rival(const struct catalog *c, const char *cluster, const char *writer, const char *after);
 /*
@@ -87,5 +100,7 @@ const struct saved *catalog_rival(const struct catalog *c, const char *cluster, 
  * `days`. Each backup that has the latest copy of something stays too.
  */
 void catalog_expired(const struct catalog *c, const char *cluster, int64_t now, unsigned days, struct str_list *out);
+/* Takes the snapshots out of ids that a restore of the backup of this name needs. */
+void catalog_spare(const struct catalog *c, const char *cluster, const char *name, struct str_list *ids);
 /* Returns a state as the daemon's status has it (struct md_backup_kept). */
 json_t *saved_describe(const struct saved *state);

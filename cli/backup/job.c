@@ -5,6 +5,8 @@
 #include <sys/prctl.h>
 
 #include "base/os/clock.h"
+#include "base/spec/folders.h"
+#include "base/text/path.h"
 #include "base/text/utf8.h"
 #include "cli/backup/commands.h"
 #include "cli/backup/restic.h"
@@ -33,6 +35,7 @@ struct run {
 	struct catalog
 		reusable;      /* It has copies of the files of the latest backup that may stand for unchanged ones. */
 	struct str_list parts; /* It has the value of part= for each file of this backup. */
+	struct str_list facts; /* These are further tags for the state. */
 	bool damaged;
 	struct str_list later_errors; /* These do not make the backup incomplete. */
 	int64_t began;
@@ -241,10 +244,10 @@ static int store_volume(struct run *r, const struct group *g, size_t i, struct m
 	catalog_add_tag(&tags, "volume", p->volume);
 	catalog_add_tag(&tags, "node", p->node);
 	catalog_add_tag(&tags, "hostname", p->hostname);
-	if (p->stack)
-		catalog_add_tag(&tags, "stack", p->stack);
 	if (p->path)
 		catalog_add_tag(&tags, "path", p->path);
+	if (p->file)
+		catalog_add_tag(&tags, "file", "true");
 	add_pairs(&tags, "label", jo(volume, "Labels"));
 	add_pairs(&tags, "option", jo(volume, "Options"));
 
@@ -333,6 +336,16 @@ static size_t first_try(const struct run *r, const struct parts *parts)
 	return try;
 }
 
+/* These facts change while the files do not, so they are in the backup's list and not in the tags of a shared snapshot. */
+static void note_facts(struct run *r, const struct part *p)
+{
+	CLEAN_FREE char *modified = xasprintf("/%s.tar %s", p->folder, p->modified_at ?: "");
+	if (p->modified_at)
+		catalog_add_tag(&r->facts, "modified", modified);
+	if (p->written)
+		catalog_add_tag(&r->facts, "written", p->volume);
+}
+
 /* The archives have no top folder, so the folder of a member is only used as the name of its file. */
 static void save_group(struct run *r, struct part *members, size_t n)
 {
@@ -348,6 +361,8 @@ static void save_group(struct run *r, struct part *members, size_t n)
 			taken->hostname = xstrdup(p->hostname);
 			taken->stack = xstrdup(p->stack);
 			taken->path = xstrdup(p->path);
+			taken->file = p->file;
+			note_facts(r, p);
 			strs_add(&g.names, p->folder);
 			json_array_append(g.volumes, volume);
 			strs_add_once(&r->volume_names, p->volume);
@@ -375,6 +390,26 @@ static int by_group(const void *x, const void *y)
 	return strcmp(a->folder, b->folder);
 }
 
+static bool is_inside(const struct part *inner, const struct part *outer)
+{
+	return inner->path && outer->path && streq(inner->node, outer->node) && path_below(inner->path, outer->path);
+}
+
+/* Folders that lie in each other are taken at one moment, whatever their stacks. */
+static void join_nested_groups(struct parts *all)
+{
+	LIST_EACH(all, const struct part, inner)
+		LIST_EACH(all, const struct part, outer) {
+			if (!is_inside(inner, outer) || streq(inner->group, outer->group))
+				continue;
+
+			CLEAN_FREE char *joined = xstrdup(inner->group);
+			LIST_EACH(all, struct part, p)
+				if (streq(p->group, joined))
+					str_set(&p->group, outer->group);
+		}
+}
+
 static void save_volumes(struct run *r)
 {
 	CLEAN_PARTS struct parts all = { 0 };
@@ -385,6 +420,7 @@ static void save_volumes(struct run *r)
 		return;
 	}
 
+	join_nested_groups(&all);
 	if (all.n)
 		qsort(all.v, all.n, sizeof(*all.v), by_group);
 
@@ -608,7 +644,7 @@ static bool read_back(struct run *r)
 		strs_addf(
 			&r->left.errors,
 			"the check of the repository has failed, so no backup counts as complete until it is repaired "
-			"(docs/operations/backup-repositories.md): %s",
+			"(docs/operations/backups.md#repairing-a-repository): %s",
 			err.msg);
 		return false;
 	}
@@ -644,7 +680,7 @@ static int forget(struct run *r, const struct str_list *ids, struct mesh_err *er
 		return rc;
 	return mesh_fail(err, MESH_E_FORBIDDEN,
 	                 "the repository does not let snapshots be removed. If it is append-only, remove old backups "
-	                 "as docs/operations/backup-repositories.md says");
+	                 "as docs/operations/backups.md#append-only-repositories says");
 }
 
 /* A full repository has no room for the copies of partly used packs. */
@@ -653,6 +689,7 @@ static int expire(struct run *r, enum expiry_room room, struct mesh_err *err)
 	CLEAN_STRS struct str_list ids = { 0 };
 
 	catalog_expired(&r->catalog, r->cluster, r->began, (unsigned)ji(r->job, "Keep"), &ids);
+	catalog_spare(&r->catalog, r->cluster, js(r->job, "Restoring"), &ids);
 	if (!ids.n && room == REPOSITORY_HAS_ROOM)
 		return 0;
 
@@ -675,6 +712,17 @@ static void add_tags(struct str_list *tags, const char *key, const struct str_li
 		catalog_add_tag(tags, key, values->v[i]);
 }
 
+/* A volume that its label leaves out is not missed by a restore of its stack. */
+static void add_members(const struct run *r, struct str_list *tags)
+{
+	for (size_t i = 0; i < r->left.members.n; i++) {
+		const char *member = r->left.members.v[i];
+		CLEAN_FREE char *name = folder_name_or_word(strchr(member, ' ') + 1);
+		if (strs_has(&r->volume_names, name) || strs_has(&r->left.lacking, name))
+			catalog_add_tag(tags, "member", member);
+	}
+}
+
 static int save_state(struct run *r, struct mesh_err *err)
 {
 	const struct http_request req = { .path = "/_mesh/swarm/backup", .headers = CATALOG_PASSPHRASE };
@@ -685,6 +733,10 @@ static int save_state(struct run *r, struct mesh_err *err)
 	if (r->damaged)
 		catalog_add_tag(&tags, "damaged", "true");
 	add_tags(&tags, "part", &r->parts);
+	catalog_add_tag(&tags, "lists", "stacks");
+	add_tags(&tags, "deployed", &r->left.stacks);
+	add_members(r, &tags);
+	strs_add_all(&tags, &r->facts);
 	add_tags(&tags, "left-out", &r->left.paths);
 	add_tags(&tags, "unsaved", &r->left.unsaved);
 
@@ -818,6 +870,7 @@ static int run_job(struct cli *c, struct mesh_err *err)
 	catalog_fini(&r.catalog);
 	catalog_fini(&r.reusable);
 	strs_clear(&r.parts);
+	strs_clear(&r.facts);
 	strs_clear(&r.later_errors);
 	left_out_fini(&r.left);
 	strs_clear(&r.volume_names);

@@ -68,6 +68,10 @@ struct compose {
 	 * CONTAINER:PATH, or NULL.
 	 */
 	const char *(*written)(void *arg, const json_t *service, const char *target);
+	/* These two may be NULL too. Do the nodes prove their folders? */
+	bool (*proves_folders)(void *arg);
+	/* Returns the cluster's answer about these mounts (control/features/volumes/folders/deploy.h), or NULL. The caller owns it. */
+	json_t *(*folders)(void *arg, json_t *mounts);
 	void *deployed_arg;
 };
 

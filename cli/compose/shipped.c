@@ -36,6 +36,15 @@ static const json_t *deployed_container(const struct shipping *s)
 	return jo(plan_deployed(s->p, s->name), "Spec.TaskTemplate.ContainerSpec");
 }
 
+/* Does the cluster know the data that the service has at the mount's target? Then the service keeps it (folders.c). */
+static bool is_kept_by_cluster(const struct shipping *s)
+{
+	CLEAN_FREE char *label = xasprintf(FOLDER_LABEL "%s", cv_at(s->mount, "target"));
+	const json_t *labels = jo(plan_deployed(s->p, s->name), "Spec.Labels");
+
+	return streq(json_string_value(json_object_get(labels, label)), "true") && plan_proves_folders(s->p);
+}
+
 /* A task must not start without the data that the tasks before it have written. */
 static int check_data(const struct shipping *s, bool ships, struct mesh_err *err)
 {
@@ -44,6 +53,8 @@ static int check_data(const struct shipping *s, bool ships, struct mesh_err *err
 	const char *was = js(now, "Source");
 
 	if (!streq(js(now, "Type"), "bind") || jb(now, "ReadOnly") || !is_writable(s->mount))
+		return 0;
+	if (!ships && is_kept_by_cluster(s))
 		return 0;
 	if (streq(was, source) ? !ships : !ships && !streq(basename(was), basename(source)))
 		return 0;

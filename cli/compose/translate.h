@@ -12,4 +12,7 @@ int translate_shipped(struct plan *p, const char *name, struct cv *service, stru
 bool translate_is_own(const struct compose_opts *o, const struct cv *mount);
 /* Does a service that keeps its files mount the same source of the stack's own folder without :ro? */
 bool translate_has_writer(struct plan *p, struct cv *mount);
+/* folders.c: its step for all services, after that of shipped.c. */
+void translate_folders(struct plan *p);
 bool plan_keeps_folders(struct plan *p);
+bool plan_proves_folders(struct plan *p);

@@ -417,6 +417,7 @@ static int run_update(struct cli *c, struct mesh_err *err)
 	"  mesh.allow.to=WHO[:PORT][,...]          with whom the tasks may connect: the same, or dns:NAME\n"           \
 	"  mesh.volumes=disposable|shared          its volumes and folders bind it to no node\n"                       \
 	"  mesh.backup./TARGET=true|false          whether backups have the bind mount at /TARGET\n"                   \
+	"  mesh.backup./TARGET=read-only           backups have it, and it binds no task to a node\n"                  \
 	"  mesh.restore.lacks=PATHS                a restore sets it; no task starts until it is removed\n"            \
 	"  mesh.strategy=spread|binpack|random     how nodes are chosen for tasks\n"                                   \
 	"  mesh.replace.after=DURATION|never       silence of a node until its tasks are replaced\n"                   \

@@ -387,6 +387,29 @@ static bool keeps_folders(void *arg)
 	return jb(d->about, "KeepsFolders");
 }
 
+static bool proves_folders(void *arg)
+{
+	const struct deployed *d = arg;
+
+	return keeps_folders(arg) && jb(d->about, "ProvesFolders");
+}
+
+/* A user who may only read gets no answer, and cannot deploy either. */
+static json_t *folders(void *arg, json_t *mounts)
+{
+	struct deployed *d = arg;
+	JSON_CLEAN body = json_pack("{s:O}", "Mounts", mounts);
+	JSON_CLEAN answer = NULL;
+	struct mesh_err err = { 0 };
+
+	int rc = api_post(d->c, body, &answer, &err, "/_mesh/folders");
+	if (rc && rc != MESH_E_FORBIDDEN && !d->rc) {
+		d->rc = rc;
+		d->err = err;
+	}
+	return json_incref(jo(answer, "Mounts"));
+}
+
 static const char *written(void *arg, const json_t *service, const char *target)
 {
 	struct deployed *d = arg;
@@ -403,11 +426,15 @@ int stack_files_plan(struct cli *c, struct stack_files *in, const char *stack, j
 	in->compose.deployed = c ? deployed_service : NULL;
 	in->compose.keeps_folders = c ? keeps_folders : NULL;
 	in->compose.written = c ? written : NULL;
+	in->compose.proves_folders = c ? proves_folders : NULL;
+	in->compose.folders = c ? folders : NULL;
 	in->compose.deployed_arg = &d;
 	int rc = compose_plan(&in->compose, stack, plan, err);
 	in->compose.deployed = NULL;
 	in->compose.keeps_folders = NULL;
 	in->compose.written = NULL;
+	in->compose.proves_folders = NULL;
+	in->compose.folders = NULL;
 	in->compose.deployed_arg = NULL;
 	json_decref(d.services);
 	json_decref(d.about);

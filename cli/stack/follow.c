@@ -4,6 +4,7 @@
 #include "base/text/path.h"
 #include "cli/core/api.h"
 #include "cli/core/poller.h"
+#include "cli/core/restoring.h"
 #include "cli/core/show.h"
 #include "cli/core/spec.h"
 #include "cli/stack/release/objects.h"
@@ -278,7 +279,9 @@ static int run_following(struct cli *c, struct mesh_err *err)
 	EACH(f, answer)
 		json_array_append_new(rows, row_of(f));
 	sort_rows(rows, "Stack");
-	return list_print(&view, rows, flag_str(c, "format"), false, err);
+	rc = list_print(&view, rows, flag_str(c, "format"), false, err);
+	restoring_print_note(c);
+	return rc;
 }
 
 static const struct flag following_flags[] = {

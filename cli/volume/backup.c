@@ -286,12 +286,23 @@ static char *path_of_folder(struct cli *c, const char *word)
 	return xstrdup("");
 }
 
+static bool is_single_file(struct cli *c, const char *word)
+{
+	JSON_CLEAN copies = volume_copies(c, word);
+
+	EACH(copy, copies)
+		if (jb(copy, "File"))
+			return true;
+	return false;
+}
+
 /* in -1: only asks whether it could begin. */
 static int restore_part(struct cli *c, struct part *p, int in, struct mesh_err *err)
 {
 	CLEAN_FREE char *path = path_of_folder(c, p->volume);
 	CLEAN_FREE char *query =
-		xasprintf("force=%d&dryRun=%d%s%s", flag_bool(c, "force"), in < 0, *path ? "&path=" : "", path);
+		xasprintf("force=%d&dryRun=%d%s%s%s", flag_bool(c, "force"), in < 0,
+	                  *path && is_single_file(c, p->volume) ? "&file=1" : "", *path ? "&path=" : "", path);
 	CLEAN_FREE char *url = part_url(p, "restore", query);
 	JSON_CLEAN answer = NULL;
 

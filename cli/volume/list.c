@@ -8,6 +8,7 @@
 #include "base/core/buf.h"
 #include "base/os/clock.h"
 #include "cli/core/api.h"
+#include "cli/core/restoring.h"
 #include "cli/core/show.h"
 #include "cli/core/units.h"
 #include "cli/volume/commands.h"
@@ -205,6 +206,19 @@ static void show_path(json_t *row, const json_t *volumes)
 	json_object_set(row, "Mountpoint", path);
 }
 
+static void print_notes(struct cli *c, const json_t *answer)
+{
+	fflush(stdout);
+	EACH(v, jo(answer, "Volumes")) {
+		if (*js(v, "Status.Remedy"))
+			fprintf(stderr, "WARNING: %s; %s\n", js(v, "Status.Message"), js(v, "Status.Remedy"));
+		else if (*js(v, "Status.StayBehind"))
+			fprintf(stderr, "If %s fails over, its tasks leave behind: %s\n", js(v, "Name"),
+			        js(v, "Status.StayBehind"));
+	}
+	restoring_print_note(c);
+}
+
 static int print_cluster(struct cli *c, const json_t *answer, struct mesh_err *err)
 {
 	JSON_CLEAN rows = json_array();
@@ -219,7 +233,7 @@ static int print_cluster(struct cli *c, const json_t *answer, struct mesh_err *e
 		return rc;
 	EACH(v, jo(answer, "Volumes"))
 		EACH(copy, jo(v, "Copies"))
-			if (!*js(v, "Path") || !jb(copy, "Shared")) /* A file or a share is no folder. */
+			if (!*js(v, "Path") || !jb(copy, "Shared") || jb(copy, "File")) /* A share is no folder. */
 				json_array_append_new(rows, row_of(js(v, "Name"), copy, jo(v, "Status")));
 	merge_local(rows, local, info);
 	EACH(v, rows) {
@@ -242,10 +256,8 @@ static int print_cluster(struct cli *c, const json_t *answer, struct mesh_err *e
 	rc = list_print(jb(answer, "Backups") ? &backups_view : &cluster_view, shown, flag_str(c, "format"),
 	                flag_bool(c, "quiet"), err);
 	print_warnings(answer);
-	EACH(v,
-	     flag_given(c, "format") || flag_given(c, "filter") || flag_bool(c, "quiet") ? NULL : jo(answer, "Volumes"))
-		if (*js(v, "Status.Remedy"))
-			fprintf(stderr, "WARNING: %s; %s\n", js(v, "Status.Message"), js(v, "Status.Remedy"));
+	if (!flag_given(c, "format") && !flag_given(c, "filter") && !flag_bool(c, "quiet"))
+		print_notes(c, answer);
 	return rc;
 }
 

@@ -161,6 +161,7 @@ void parts_fini(struct parts *l)
 		free(p->group);
 		free(p->path);
 		free(p->digest);
+		free(p->modified_at);
 	}
 	free(l->v);
 }

@@ -9,6 +9,8 @@ struct part {
 	char *volume, *node, *folder; /* "": the daemon chooses the node; the whole archive */
 	char *hostname, *stack;       /* of the node, and of a service that uses it; may be NULL */
 	char *path;                   /* of a folder; NULL for other volumes */
+	bool file, written;           /* The folder is a single file, or a task has written it. */
+	char *modified_at;            /* A file was modified at this time. It may be NULL. */
 	char *digest;                 /* It stays the same while no file changes. It may be NULL. */
 	char *group;                  /* those with the same one belong to one moment; may be NULL */
 	struct http *http;            /* of its backup */

@@ -57,6 +57,12 @@ static bool is_excluded(const struct choice *x, const char *volume)
 
 /* ---- the copies that the managers know ---- */
 
+/* A single file that no task has written counts as shared, because it binds none. */
+static bool is_elsewhere(const json_t *copy)
+{
+	return jb(copy, "Shared") && !jb(copy, "File");
+}
+
 static bool is_anonymous(const char *volume)
 {
 	return strlen(volume) == 64 && strspn(volume, "0123456789abcdef") == 64;
@@ -94,11 +100,13 @@ static bool is_wanted(const struct choice *x, const json_t *volume, const json_t
 {
 	const char *name = js(volume, "Name");
 
-	if (folder_is_name(name) && (!*js(volume, "Path") || jb(volume, "Unsaved") || jb(copy, "Shared")))
+	if (folder_is_name(name) && (!*js(volume, "Path") || jb(volume, "Unsaved") || is_elsewhere(copy)))
 		return false;
 	if (is_used(x, name, copy))
 		return true;
 	if (!x->cluster || streq(js(copy, "State"), "old") || streq(js(copy, "State"), "standby"))
+		return false;
+	if (folder_is_name(name) && streq(js(copy, "State"), "missing"))
 		return false;
 	if (json_array_size(jo(copy, "Containers")))
 		return !is_anonymous(name);
@@ -129,16 +137,53 @@ static bool is_of_plugin(const json_t *volume)
 	return *js(volume, "Driver") && !streq(js(volume, "Driver"), "local");
 }
 
+static const char *stack_of(const json_t *service)
+{
+	return json_string_value(json_object_get(jo(service, "Spec.Labels"), STACK_LABEL));
+}
+
+static void note_member(struct choice *x, const json_t *volume, const char *stack)
+{
+	CLEAN_FREE char *text =
+		xasprintf("%s %s", stack ?: "", *js(volume, "Path") ? js(volume, "Path") : js(volume, "Name"));
+	if (stack)
+		strs_add_once(&x->left->members, text);
+}
+
+/* The managers also know the stacks that were removed, from level 22 on. */
+static void note_stacks(struct choice *x, const json_t *volume, const json_t *copy)
+{
+	EACH(stack, jo(volume, "Stacks"))
+		note_member(x, volume, json_string_value(stack));
+	EACH(user, jo(copy, "Services"))
+		note_member(x, volume, stack_of(list_find(x->services, "Spec.Name", json_string_value(user) ?: "")));
+}
+
+/* Is it one of several copies of a folder that tasks only read? */
+static bool is_only_read(const struct choice *x, const json_t *volume, const json_t *copy)
+{
+	if (!*js(volume, "Path") || jb(copy, "Written") || json_array_size(jo(volume, "Copies")) < 2)
+		return false;
+
+	EACH(service, jb(copy, "File") ? NULL : x->services)
+		EACH(m, jo(service, "Spec.TaskTemplate.ContainerSpec.Mounts"))
+			if (!jb(m, "ReadOnly") && path_below(js(m, "Source"), js(volume, "Path")))
+				return false;
+	return jb(copy, "File") || !json_array_size(jo(copy, "Bound"));
+}
+
 static void add_copy(struct choice *x, const json_t *volume, const json_t *copy)
 {
 	const char *name = js(volume, "Name"), *state = js(copy, "NodeState");
 	bool missing = streq(js(copy, "State"), "missing");
 
 	strs_addf(&x->known, "%s/%s", js(copy, "NodeID"), name);
-	if (jb(copy, "Shared") || is_of_plugin(copy)) {
+	if (is_elsewhere(copy) || is_of_plugin(copy)) {
 		warn(x, xasprintf("volume %s is left out: it is a share, a tmpfs or a plugin's.", name));
 		return;
 	}
+
+	note_stacks(x, volume, copy);
 	if (*js(volume, "Path") && !jb(copy, "Listed") && streq(state, "ready")) {
 		lack(x, name, is_used(x, name, copy),
 		     xasprintf("folder %s of node %s is left out: the node does not list it, and may need an upgrade.",
@@ -151,7 +196,10 @@ static void add_copy(struct choice *x, const json_t *volume, const json_t *copy)
 		p->hostname = xstrdup(js(copy, "Hostname"));
 		p->path = xstrdup(json_string_value(jo(volume, "Path")));
 		const json_t *user = user_of(x, copy);
-		p->stack = xstrdup(json_string_value(json_object_get(jo(user, "Spec.Labels"), STACK_LABEL)));
+		p->stack = xstrdup(stack_of(user));
+		p->file = jb(copy, "File");
+		p->written = jb(copy, "Written");
+		p->modified_at = xstrdup(json_string_value(jo(copy, "ModifiedAt")));
 		p->group = p->stack ? xstrdup(p->stack) : xasprintf("/%s", user ? js(user, "ID") : folder);
 		return;
 	}
@@ -159,20 +207,27 @@ static void add_copy(struct choice *x, const json_t *volume, const json_t *copy)
 	/* The only copy may have got files since its last report. */
 	bool empty_replica = jb(copy, "Empty") && json_array_size(jo(volume, "Copies")) > 1 &&
 	                     ji(user_of(x, copy), "Spec.Mode.Replicated.Replicas") != 1;
-	bool in_use = is_used(x, name, copy) || json_array_size(jo(copy, "Containers"));
+	bool in_use =
+		(is_used(x, name, copy) && !is_only_read(x, volume, copy)) || json_array_size(jo(copy, "Containers"));
 	lack(x, name, in_use && !empty_replica && !is_label(user_of(x, copy), "disposable"),
-	     xasprintf("volume %s of node %s is left out: %s.", *js(volume, "Path") ? js(volume, "Path") : name,
-	               js(copy, "Hostname"), missing ? "it is missing from the disk" : "the node does not answer"));
+	     xasprintf("%s %s of node %s is left out: %s.", *js(volume, "Path") ? "folder" : "volume",
+	               *js(volume, "Path") ? js(volume, "Path") : name, js(copy, "Hostname"),
+	               missing ? "it is missing from the disk" : "the node does not answer"));
 }
 
 /* ---- mounts ---- */
 
-/* Does a label of the service ask for the bind mount at this target to be saved? */
-static bool asks_to_save(const json_t *service, const char *target)
+/* Returns the service's label for the bind mount at this target, or NULL. */
+static const char *label_of(const json_t *service, const char *target)
 {
 	CLEAN_FREE char *label = xasprintf(FOLDER_LABEL "%s", target);
 
-	return streq(json_string_value(json_object_get(jo(service, "Spec.Labels"), label)), "true");
+	return json_string_value(json_object_get(jo(service, "Spec.Labels"), label));
+}
+
+static bool asks_to_save(const json_t *service, const char *target)
+{
+	return folder_label_saves(label_of(service, target));
 }
 
 /* Is the path in a folder that backups have? */
@@ -182,7 +237,7 @@ static bool is_saved(const struct choice *x, const char *path)
 		if (!*js(volume, "Path") || jb(volume, "Unsaved") || !path_below(path, js(volume, "Path")))
 			continue;
 		EACH(copy, jo(volume, "Copies"))
-			if (!jb(copy, "Shared"))
+			if (!is_elsewhere(copy))
 				return true;
 	}
 	return false;
@@ -210,7 +265,7 @@ static void warn_of_bind(struct choice *x, const json_t *service, const char *so
 	bool is_listed = list_find(x->volumes, "Name", volume);
 	strs_add_once(&x->left->paths, source);
 	warn(x, xasprintf("bind mount %s of service %s is left out: %s.", source, name,
-	                  is_listed ? "it is a file, or on a share"
+	                  is_listed ? "it is on a share, or its node needs an upgrade"
 	                            : "no task has used it, so it is not known which node has it"));
 }
 
@@ -280,7 +335,7 @@ static void check_spec(struct choice *x, const json_t *service)
 
 	warn_of_copies(x, service);
 	json_array_foreach(jo(service, "Spec.TaskTemplate.ContainerSpec.Mounts"), i, m)
-		if (streq(js(m, "Type"), "bind") && !jb(m, "ReadOnly"))
+		if (streq(js(m, "Type"), "bind") && (!jb(m, "ReadOnly") || label_of(service, js(m, "Target"))))
 			warn_of_bind(x, service, js(m, "Source"), js(m, "Target"));
 }
 
@@ -386,8 +441,11 @@ static int choose(struct choice *x, struct mesh_err *err)
 		return err->code;
 
 	x->volumes = jo(all, "Volumes");
-	json_array_foreach(x->services, i, item)
+	json_array_foreach(x->services, i, item) {
 		check_spec(x, item);
+		if (stack_of(item))
+			strs_add_once(&x->left->stacks, stack_of(item));
+	}
 	note_unsaved(x, jo(all, "Binds"));
 
 	json_array_foreach(jo(all, "Warnings"), i, item)
@@ -417,6 +475,8 @@ void left_out_fini(struct left_out *left)
 	strs_clear(&left->lacking);
 	strs_clear(&left->paths);
 	strs_clear(&left->unsaved);
+	strs_clear(&left->members);
+	strs_clear(&left->stacks);
 }
 
 int parts_of_cluster(struct cli *c, struct parts *out, struct left_out *left, struct mesh_err *err)

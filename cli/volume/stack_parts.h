@@ -16,7 +16,10 @@ struct left_out {
 	struct str_list errors;   /* about the copies with data whose node or disk is away */
 	struct str_list lacking;  /* the names of their volumes */
 	struct str_list paths;    /* the sources of the bind mounts that no backup has */
-	struct str_list unsaved;  /* "SERVICE PATH" for each of those that has files */
+	struct str_list
+		members; /* "STACK VOLUME" for the stacks of each volume, saved or not; a folder has its path there */
+	struct str_list stacks;  /* those that have services */
+	struct str_list unsaved; /* "SERVICE PATH" for each of those that has files */
 };
 /* The same for all services, and for the volumes that no service uses. It passes over those whose mounts have PARTS_LABEL. */
 int parts_of_cluster(struct cli *c, struct parts *out, struct left_out *left, struct mesh_err *err) MESH_MUST_CHECK;

@@ -21,6 +21,16 @@ static void mask_itself(const char *errors)
 	free(repository_shown(text));
 }
 
+/* Only a crash counts. */
+static void list_stack(const struct catalog *c, const struct saved *state)
+{
+	CLEAN_VEC struct saved_list volumes = { 0 };
+	CLEAN_STRS struct str_list lacking = { 0 };
+
+	catalog_stack(c, state, "shop", &volumes, &lacking);
+	(void)saved_fact(state, "modified", "/rows.tar");
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 {
 	CLEAN_CATALOG struct catalog c = { 0 };
@@ -38,6 +48,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 		return 0;
 	catalog_states(&c, "a", &states);
 	catalog_expired(&c, "a", 1800000000 * NS_PER_SEC, 1, &expired);
+	if (states.len)
+		list_stack(&c, states.data[0]);
 	for (size_t i = 0; i < states.len && !contents.len; i++)
 		if (saved_is_complete(states.data[i])) {
 			catalog_contents(&c, states.data[i], &contents);

@@ -206,8 +206,8 @@ def test_why_advises_the_backup_of_a_lost_volume(fresh_lab: Callable[..., Lab], 
     l.meshctl(1, "service", "update", "-d", "--constraint-rm", "node.hostname==n2", "rows")
     l.meshctl(1, "node", "rm", "--force", "n2")
 
-    advice = wait_for(lambda: "volume forget" in (said := l.meshctl(1, "why", "rows", rc=1).stdout) and said, 30, "the advice")
-    assert advice.index("meshctl backup restore") < advice.index("meshctl volume forget")
+    advice = wait_for(lambda: "meshctl backup restore" in (said := l.meshctl(1, "why", "rows", rc=1).stdout) and said, 30, "the advice")
+    assert "volume forget" not in advice
     command = advice[advice.index("meshctl backup restore"):].partition("--volume rows")
     words = (command[0] + command[1]).replace("REPOSITORY", str(repo.folder)).replace("FILE", str(repo.env_file)).split()
     l.meshctl(1, *words[1:], stdin="y\n")

@@ -207,12 +207,12 @@ def test_a_missing_file_does_not_become_a_folder(site: Site) -> None:
     conf.write_text("conf")
     site.deploy(web=service("./web.conf:/web.conf", placement={"constraints": ["node.role==worker"]}))
     assert site.sh("web", "cat /web.conf") == ["conf"]
-    assert site.listed() == []
+    assert site.listed() == [f"{site.folder}/web.conf|n2|in use|shop_web"]
     first = site.task("web")["ID"]
 
     conf.unlink()
     site.ctl("service", "update", "-d", "--force", "--update-failure-action", "continue", "shop_web")
-    wait_for(lambda: any("bind source path does not exist" in t["Status"].get("Err", "") for t in site.lab.tasks("shop_web")), what="the refusal")
+    wait_for(lambda: any("web.conf, which is missing from n2" in t["Status"].get("Err", "") for t in site.lab.tasks("shop_web")), what="the refusal")
     assert not conf.exists()
     conf.write_text("back")
     wait_for(lambda: [t for t in site.lab.running("shop_web") if t["ID"] != first], what="the next task")

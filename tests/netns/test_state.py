@@ -72,6 +72,13 @@ def webhooks(lab: Lab) -> dict[str, object]:
     return {"URL": n["URL"], "AliveURL": n["AliveURL"], "Taken": n["Status"]["Taken"]}
 
 
+def identities(lab: Lab) -> dict[str, object]:
+    """Returns the latest restore, and the path that a deploy from another checkout gets."""
+    mount = {"Service": "in-folder", "Target": "/data", "Source": "/elsewhere" + FOLDER, "Relative": FOLDER}
+    answer, = lab.raw(1, "POST", "/_mesh/folders", {"Mounts": [mount]})[1]["Mounts"]
+    return {"Restore": lab.get(1, "/_mesh/backup/restore"), "Action": answer["Action"], "Path": answer["Path"]}
+
+
 def same(want, have):
     """Fields may have come, none may be gone."""
     if isinstance(want, dict):
@@ -119,6 +126,8 @@ def test_a_state_of_each_level_opens(fresh_lab):
             have["member"] = member_address(lab)
         if "notify" in want:
             have["notify"] = webhooks(lab)
+        if "identities" in want:
+            have["identities"] = identities(lab)
         for kind, objects in want.items():
             assert same(objects, have[kind]), (archive, kind, objects, have[kind])
         lab.meshctl(1, "config", "create", "new", "-", stdin="it can be changed")
@@ -248,6 +257,11 @@ def make(level):
         if level >= 21:
             ctl("service", "create", "-d", "--name", "paying", "--network", "shop", "--replicas", "0",
                 "--label", "mesh.allow.to=web,dns:api.pay.example:443,dns:*.s3.example", IMAGE)
+        if level >= 22:
+            backup = "2027-01-01T03:00:00Z"
+            waiting = {"Name": "rows", "From": "former", "FromHostname": "n9", "Backup": backup, "State": "waits", "Why": "it is a test"}
+            assert lab.raw(1, "POST", "/_mesh/backup/restore", {"Backup": backup, "Volumes": [waiting]})[0] == 200
+            more["identities"] = identities(lab)
         with open(f"{STATE}/level-{level}.json", "w") as f:
             json.dump({**kept(lab), **more}, f, indent=1, sort_keys=True)
             f.write("\n")

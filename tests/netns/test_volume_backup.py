@@ -154,7 +154,7 @@ def test_a_client_that_hangs_keeps_no_task_from_starting(managers: Lab) -> None:
 
 
 def test_a_job_by_the_clock_makes_backups(managers: Lab, tmp_path: Path) -> None:
-    """The job of docs/operations/volume-backups.md, with this machine's curl in place of an image that has one."""
+    """The job of docs/operations/backups.md#one-volume-in-a-file, with this machine's curl in place of an image that has one."""
     l = managers
     writer(l, "db")
     programs = [arg for d in ("/usr", "/lib", "/lib64") if os.path.exists(d) for arg in ("--mount", f"type=bind,src={d},dst={d},ro")]

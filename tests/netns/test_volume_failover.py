@@ -136,6 +136,21 @@ def test_a_stopped_daemon_and_a_lonely_manager_prove_nothing(impatient: Lab) -> 
         wait_for(lambda: "cannot take over" not in doctor(lab), 20, "the fence", every=0.3)
 
 
+def test_a_folder_stays_behind_in_a_failover(impatient: Lab, tmp_path: Path) -> None:
+    lab, logs = impatient, tmp_path / "logs"
+    logs.mkdir()
+    create(lab, 3, {"db": ["--mount", f"type=bind,src={logs},dst=/logs", "--label", "mesh.backup./logs=true"]}, script="echo log >/logs/a; " + WRITER)
+    wait_for(lambda: f"its tasks leave behind: {logs}" in lab.meshctl(1, "volume", "ls").stderr, 20, "the note")
+    assert f"In a failover {logs} stays behind" in " ".join(lab.meshctl(1, "why", "db").stdout.split())
+
+    lab.verb("cut", 2)
+    cut = uptime()
+    wait_for(lambda: [t for t in writes(lab, 3, "db") if t > cut], 60, "the task on n3", every=0.3)
+    lab.verb("heal", 2)
+    lab.wait_nodes()
+    assert lab.node_number(lab.wait_running("db", 1)[0]) == 3
+
+
 def test_of_two_nodes_neither_freezes_nor_takes_over(impatient: Lab) -> None:
     lab = impatient
     create(lab, 1, {"db": [",volume-label=mesh.copies.max-age=1h"]})

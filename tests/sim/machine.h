@@ -273,10 +273,10 @@ void agent_each_container(struct agent *a, bool all, bool (*fn)(void *arg, const
 	(void)a, (void)all, (void)fn, (void)arg;
 }
 
-void agent_survey_volumes(struct agent *a, int64_t patience_ns, agent_survey_fn cb, void *arg)
+void agent_survey_volumes(struct agent *a, const struct survey_spec *spec, agent_survey_fn cb, void *arg)
 {
 	struct wire_volumes found = { 0 };
-	(void)patience_ns;
+	(void)spec;
 	if (programs.list)
 		programs.list(a->mc, &found);
 	cb(arg, programs.list ? &found : NULL);

@@ -23,6 +23,7 @@
 #include "cli/compose/dotenv.c"
 #include "cli/compose/imports.c"
 #include "cli/compose/networks.c"
+#include "cli/compose/folders.c"
 #include "cli/compose/shipped.c"
 #include "cli/compose/translate.c"
 #include "cli/compose/volumes.c"

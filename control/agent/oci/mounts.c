@@ -66,6 +66,10 @@ static bool makes_source(const struct md_task *t, const struct md_mount *m, cons
 	CLEAN_FREE char *name = folder_name(source);
 	if (*t->move && md_stamp_named(&t->copies, name)) /* The folder has yet to arrive. */
 		return true;
+
+	CLEAN_FREE char *path = path_clean(source);
+	if (strs_has(&t->new_folders, path))
+		return true;
 	return m->bind && m->bind->create_mountpoint && !strs_has(&t->mounted_files, source);
 }
 

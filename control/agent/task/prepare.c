@@ -15,6 +15,7 @@
 #include "base/os/log.h"
 #include "base/core/mem.h"
 #include "base/os/spawn.h"
+#include "base/spec/folders.h"
 #include "control/agent/task/mount_check.h"
 #include "control/agent/volume/binds.h"
 #include "control/agent/volume/fill.h"
@@ -22,6 +23,7 @@
 #include "control/helpers/shared/overlay.h"
 #include "control/helpers/shared/crun.h"
 #include "control/helpers/shared/subpath.h"
+#include "control/model/volumes/stamp.h"
 
 void orphan_clean(const struct agent *a, const char *cg, const char *id)
 {
@@ -86,19 +88,27 @@ static void note_files(struct prep *p, const struct str_list *sources)
 			strs_add_once(&p->files, sources->v[i]);
 }
 
-static int make_task_dirs(struct prep *p, struct mesh_err *err)
+/* No empty directory may take the place of a folder that is missing. */
+static int check_folders(const struct prep *p, const struct str_list *sources, struct mesh_err *err)
 {
-	static const char *const subs[] = { "work", "rootfs", "files" };
-	struct stat st;
-	if (stat(p->rootfs, &st))
-		return mesh_fail(err, -errno, "image %s", p->rootfs);
-	if (make_upper(p, err))
-		return err->code;
-	for (size_t i = 0; i < ARRAY_SIZE(subs); i++) {
-		CLEAN_FREE char *path = xasprintf("%s/%s", p->dir, subs[i]);
-		if (mkdir(path, 0755) && errno != EEXIST)
-			return mesh_fail(err, -errno, "%s", path);
+	for (size_t i = 0; p->needs_folders && i < sources->n; i++) {
+		CLEAN_FREE char *name = folder_name(sources->v[i]);
+		SCH_LOCAL(wire_volume, found);
+		if (!volume_find(p->volumes_dir, name, &found) || !found.missing)
+			continue;
+
+		int rc = md_copy_usable(sources->v[i], &found, NULL, err);
+		return mesh_about(err, sources->v[i], mesh_because(err, CAUSE_VOLUME_COPY, rc));
 	}
+	return 0;
+}
+
+static int provide_sources(struct prep *p, struct mesh_err *err)
+{
+	struct stat st;
+	if (check_folders(p, &p->out.mkdirs, err) || check_folders(p, &p->out.sources, err))
+		return err->code;
+
 	for (size_t i = 0; i < p->out.mkdirs.n; i++) {
 		int rc = binds_make(p->state_dir, p->out.mkdirs.v[i], err);
 		if (rc)
@@ -117,6 +127,22 @@ static int make_task_dirs(struct prep *p, struct mesh_err *err)
 
 	note_files(p, &p->out.mkdirs);
 	note_files(p, &p->out.sources);
+	return 0;
+}
+
+static int make_task_dirs(struct prep *p, struct mesh_err *err)
+{
+	static const char *const subs[] = { "work", "rootfs", "files" };
+	struct stat st;
+	if (stat(p->rootfs, &st))
+		return mesh_fail(err, -errno, "image %s", p->rootfs);
+	if (make_upper(p, err))
+		return err->code;
+	for (size_t i = 0; i < ARRAY_SIZE(subs); i++) {
+		CLEAN_FREE char *path = xasprintf("%s/%s", p->dir, subs[i]);
+		if (mkdir(path, 0755) && errno != EEXIST)
+			return mesh_fail(err, -errno, "%s", path);
+	}
 	return 0;
 }
 
@@ -166,6 +192,7 @@ int prep_await_path(const char *path)
 
 void prep_run(struct prep *p, const struct work *w)
 {
+	p->rc = provide_sources(p, &p->err);
 	for (size_t i = 0; i < p->volumes.make.n && !p->rc; i++) {
 		p->rc = mesh_because(&p->err, CAUSE_MOUNT, volume_make(p->volumes_dir, &p->volumes.make.v[i], &p->err));
 		mesh_about(&p->err, p->volumes.make.v[i].name, p->rc);

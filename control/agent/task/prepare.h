@@ -17,6 +17,7 @@ struct prep {
 	struct oci_out out;
 	bool check_kinds, check_subpaths; /* see mount_check.h */
 	bool awaits_move;
+	bool needs_folders;      /* The task does not start if one of its folders is missing. */
 	struct str_list folders; /* those of out.mkdirs that meshd has made, now or earlier */
 	struct str_list files;   /* These sources of bind mounts are no directories. */
 	int rc;

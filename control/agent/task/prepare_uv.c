@@ -16,6 +16,7 @@
 #include "control/agent/volume/volume_mount.h"
 #include "control/blocking/fstab.h"
 #include "control/model/labels/pod.h"
+#include "control/model/volumes/volumes.h"
 
 #define FILES_MS (60 * 60000) /* a volume may get many files of the image */
 #define FILES_GRACE_MS 5000
@@ -113,6 +114,8 @@ static void on_step(struct work *w, int status)
 	if (rc == MESH_E_TIMEOUT)
 		mesh_about(&err, pr->t->awaited, rc);
 
+	if (rc && !status)
+		volumes_unmake(pr->t, &pr->p.volumes);
 	if (rc)
 		fail(pr, err.cause, rc, &err);
 	else
@@ -316,6 +319,8 @@ static void configure(struct preparation *pr)
 	p->check_kinds = !md_task_standalone(&t->rec.task) && t->sm.desired < MD_TASK_RUNNING;
 	p->check_subpaths = p->check_kinds && !smap_get(&t->rec.task.service_labels, MD_LABEL_POD_AFTER);
 	p->awaits_move = *t->rec.task.move;
+	p->needs_folders = !md_task_standalone(&t->rec.task) && !p->awaits_move &&
+	                   !md_labels_replaceable(&t->rec.task.service_labels);
 	p->check_subpaths = p->check_subpaths && !p->awaits_move && !t->sm.late; /* its data has yet to arrive */
 	list_paths(pr);
 	pr->on_answered = write_files;

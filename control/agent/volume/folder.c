@@ -7,7 +7,6 @@
 #include <limits.h>
 #include <stdio.h>
 #include <sys/param.h>
-#include <sys/xattr.h>
 #include <unistd.h>
 
 #include "base/os/clock.h"
@@ -21,7 +20,6 @@
 #include "control/helpers/shared/manifest.h"
 
 #define DIRECTORY (O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-#define REPLACED "replaced" /* This directory of the work gets the files that the folder had. */
 
 /* The dot keeps a share below the path from counting. */
 bool folder_is_shared(const char *path)
@@ -36,31 +34,17 @@ bool folder_is_local(const char *path)
 	struct stat st;
 	if (folder_is_shared(path))
 		return false;
-	return stat(path, &st) || S_ISDIR(st.st_mode);
+	return stat(path, &st) || S_ISDIR(st.st_mode) || S_ISREG(st.st_mode);
 }
 
-void folders_register(const char *dir, const struct str_list *paths)
+int64_t folder_time(struct timespec t)
 {
-	for (size_t i = 0; i < paths->n; i++) {
-		char *path = paths->v[i];
-		if (*path != '/' || (!folder_is_shared(path) && access(path, F_OK)))
-			continue;
-
-		CLEAN_FREE char *name = folder_name(path);
-		char driver[] = "local";
-		const struct agent_volume v = {
-			.name = name, .driver = driver, .created_at = clock_wall_ns(), .path = path
-		};
-		struct mesh_err err = { 0 };
-		if (volume_make(dir, &v, &err))
-			log_warn("cannot list a folder as a volume path=%s reason=\"%s\"", path, err.msg);
-	}
+	return MAX(MIN(t.tv_sec, INT64_MAX / NS_PER_SEC - 1), 0) * NS_PER_SEC + t.tv_nsec;
 }
 
 /* ---- what it has ---- */
 
-/* Does this entry at the top of a folder belong to the file system or to a copy? */
-static bool is_no_data(const char *name)
+bool folder_entry_is_no_data(const char *name)
 {
 	return streq(name, "lost+found") || starts_with(name, FOLDER_INCOMING);
 }
@@ -86,7 +70,7 @@ static bool has_only(const char *path, const struct map *shipped)
 	bool only = tree != NULL;
 
 	for (FTSENT *e; only && (e = fts_read(tree));) {
-		if (e->fts_level == 1 && is_no_data(e->fts_name))
+		if (e->fts_level == 1 && folder_entry_is_no_data(e->fts_name))
 			(void)fts_set(tree, e, FTS_SKIP); /* It fails only for an unknown instruction. */
 		else if (e->fts_level > 0)
 			only = shipped->count && is_of_release(e, e->fts_path + strlen(top) + 1, shipped);
@@ -99,83 +83,16 @@ static bool has_only(const char *path, const struct map *shipped)
 
 bool folder_is_empty(const char *path)
 {
+	struct stat st;
 	CLEAN_CLOSE int fd = open(path, DIRECTORY);
 	if (fd < 0)
-		return errno == ENOENT;
+		return errno == ENOENT || (!stat(path, &st) && S_ISREG(st.st_mode) && !st.st_size);
 
 	struct map shipped = { 0 };
 	manifest_read(fd, &shipped);
 	bool empty = has_only(path, &shipped);
 	map_free_values(&shipped);
 	return empty;
-}
-
-/* ---- a finished copy ---- */
-
-/* Returns false with errno. */
-static bool move_entries(int from, int to)
-{
-	CLEAN_STRS struct str_list names = { 0 };
-	CLEAN_DIR DIR *d = fdopendir(openat(from, ".", DIRECTORY));
-	if (!d)
-		return false;
-
-	for (const struct dirent *e; (e = readdir(d));)
-		if (!streq(e->d_name, ".") && !streq(e->d_name, "..") && !is_no_data(e->d_name))
-			strs_add(&names, e->d_name);
-
-	for (size_t i = 0; i < names.n; i++)
-		if (renameat(from, names.v[i], to, names.v[i]))
-			return false;
-	return true;
-}
-
-/* The attributes include the ACLs. Returns false with errno. */
-static bool copy_xattrs(int from, int to)
-{
-	CLEAN_FREE char *names = xcalloc(XATTR_LIST_MAX + 1, 1);
-	CLEAN_FREE char *value = xcalloc(XATTR_SIZE_MAX, 1);
-	ssize_t n = flistxattr(from, names, XATTR_LIST_MAX);
-
-	for (const char *name = names; name < names + MAX(n, 0); name += strlen(name) + 1) {
-		ssize_t size = fgetxattr(from, name, value, XATTR_SIZE_MAX);
-		if (size < 0 || fsetxattr(to, name, value, (size_t)size, 0))
-			return false;
-	}
-	return true;
-}
-
-/* The folder itself stays, because it may be a mount point. Returns false with errno. */
-static bool exchange_files(int folder, int work, const char *tree)
-{
-	struct stat st;
-	CLEAN_CLOSE int next = openat(work, tree, DIRECTORY | O_NOFOLLOW);
-	if (next < 0 || fstat(next, &st) || (mkdirat(work, REPLACED, 0700) && errno != EEXIST))
-		return false;
-
-	CLEAN_CLOSE int replaced = openat(work, REPLACED, DIRECTORY | O_NOFOLLOW);
-	if (replaced < 0)
-		return false;
-	if (!move_entries(folder, replaced)) {
-		int cause = errno;
-		(void)move_entries(replaced, folder); /* The first error is the one to report. */
-		errno = cause;
-		return false;
-	}
-
-	return move_entries(next, folder) && !fchown(folder, st.st_uid, st.st_gid) &&
-	       !fchmod(folder, st.st_mode & 07777) && copy_xattrs(next, folder);
-}
-
-int folder_replace(const char *path, const char *work, const char *tree, struct mesh_err *err)
-{
-	CLEAN_CLOSE int folder = open(path, DIRECTORY);
-	CLEAN_CLOSE int incoming = folder < 0 ? -1 : open(work, DIRECTORY | O_NOFOLLOW);
-	if (incoming < 0 || !exchange_files(folder, incoming, tree) || syncfs(folder))
-		return mesh_fail(err, -errno, "cannot put the files into '%s'", path);
-
-	fs_remove_tree(work);
-	return 0;
 }
 
 void folder_discard_incoming(const char *staging)

@@ -1,27 +1,28 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role:   folders on a node's disk (base/spec/folders.h). A folder has a description in volumes/ as any volume, and its
- *         files at its path. Nothing here deletes those, except folder_replace.
+ *         files at its path. Nothing here deletes those.
  * Blocks: on the disks of the folders, but never on a file server. Any thread may call.
  */
 #pragma once
 
 #include "base/core/schema.h"
+#include <time.h>
 
 /* A copy is made in a directory of the folder whose name begins so, because only that is sure to be on its disk. */
 #define FOLDER_INCOMING ".mesh-incoming"
 /* A link in a staging folder whose name begins so leads to such a directory. */
 #define FOLDER_LINK ".at-"
 
-/* Describes those of the paths that exist and have no description yet. dir is the directory of volumes. */
-void folders_register(const char *dir, const struct str_list *paths);
 /* Is the path on a file server, where all nodes see the same files? A share below it does not count. */
 bool folder_is_shared(const char *path);
-/* Is it a directory on a disk of this machine, or missing? */
+/* Is it a directory or a file on a disk of this machine, or missing? */
 bool folder_is_local(const char *path);
 /* Is the folder missing, or has it only the unchanged files of a release? */
 bool folder_is_empty(const char *path);
-/* Gives the folder the files, the owner and the mode of work/tree. work is a FOLDER_INCOMING of it, which then goes. */
-int folder_replace(const char *path, const char *work, const char *tree, struct mesh_err *err) MESH_MUST_CHECK;
+/* Does an entry with this name belong to the file system or to an unfinished copy? */
+bool folder_entry_is_no_data(const char *name);
+/* Returns the time of a file in nanoseconds, within the range of the type. */
+int64_t folder_time(struct timespec t);
 /* Deletes the unfinished copies to which the links of a staging folder lead. */
 void folder_discard_incoming(const char *staging);

@@ -96,7 +96,8 @@ int volume_check(const struct atask *t, const char *name, bool writes, struct me
 	/* That is how a user gets files out of an old copy. */
 	if (disk.stamp.role != COPY_CURRENT && !writes && md_task_standalone(&t->rec.task))
 		return 0;
-	return md_copy_usable(name, found, md_stamp_named(&t->rec.task.copies, name), err);
+	CLEAN_FREE char *title = volume_title(t->a->volumes_dir, name);
+	return md_copy_usable(title, found, md_stamp_named(&t->rec.task.copies, name), err);
 }
 
 int volumes_check_start(const struct atask *t, struct mesh_err *err)
@@ -107,9 +108,10 @@ int volumes_check_start(const struct atask *t, struct mesh_err *err)
 	LIST_EACH(&t->rec.task.copies, const struct md_stamp, stamp)
 		if (folder_is_name(stamp->name) && volume_check(t, stamp->name, volume_written_by(t, stamp->name), err))
 			return err->code;
-	if (volumes_need_stamps(t) && !volumes_take_over(t))
-		return mesh_fail(err, MESH_E_RUNTIME,
-		                 "volume %s: cannot write to the disk of this node (its log says why)",
-		                 t->rec.task.copies.v[0].name);
-	return 0;
+	if (!volumes_need_stamps(t) || volumes_take_over(t))
+		return 0;
+
+	CLEAN_FREE char *title = volume_title(t->a->volumes_dir, t->rec.task.copies.v[0].name);
+	return mesh_fail(err, MESH_E_RUNTIME, "volume %s: cannot write to the disk of this node (its log says why)",
+	                 title);
 }

@@ -2,12 +2,15 @@
 #include "control/agent/volume/survey.h"
 
 #include <fts.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 
 #include "base/os/clock.h"
+#include "base/spec/folders.h"
 #include "control/agent/core/work.h"
 #include "control/agent/volume/binds.h"
 #include "control/agent/volume/folder.h"
+#include "control/agent/volume/folder_list.h"
 #include "control/agent/volume/of_plugin.h"
 #include "control/agent/volume/volume.h"
 #include "control/agent/volume/volume_disk.h"
@@ -25,8 +28,10 @@ struct survey {
 	struct work w;
 	int64_t patience_ns, until;
 	struct wire_volumes found;
-	struct str_list folders; /* The leader wants these listed. */
-	struct map of_services;  /* names of the volumes of services' tasks */
+	struct str_list folders;    /* The leader wants these listed. */
+	struct str_list looks;      /* Managers want to know what is at these paths. */
+	struct folder_watch *watch; /* It may be NULL. */
+	struct map of_services;     /* names of the volumes of services' tasks */
 	size_t counts[WIRE_IMAGE + 1];
 	bool failed;
 	agent_survey_fn cb;
@@ -42,7 +47,7 @@ static bool must_end(const struct survey *s)
 static void measure(const struct survey *s, char *path, struct wire_volume *out)
 {
 	char *paths[] = { path, NULL };
-	int64_t bytes = 0, used = 0, written = 0;
+	int64_t bytes = 0, used = 0, written = 0, modified = 0;
 	FTS *tree = must_end(s) ? NULL : fts_open(paths, FTS_PHYSICAL | FTS_NOCHDIR | FTS_XDEV, NULL);
 	if (!tree)
 		return;
@@ -53,6 +58,7 @@ static void measure(const struct survey *s, char *path, struct wire_volume *out)
 		/* Unlike the time of modification, a program cannot set this one. */
 		int64_t changed = (int64_t)e->fts_statp->st_ctim.tv_sec * NS_PER_SEC;
 		written = changed > written ? changed : written;
+		modified = MAX(modified, folder_time(e->fts_statp->st_mtim));
 		if (e->fts_info == FTS_F && __builtin_add_overflow(bytes, e->fts_statp->st_size, &bytes))
 			bytes = INT64_MAX;
 		used += e->fts_statp->st_blocks * 512 /
@@ -62,18 +68,25 @@ static void measure(const struct survey *s, char *path, struct wire_volume *out)
 		out->size = bytes;
 		out->used = used;
 		out->written_at = written;
+		out->modified_at = modified;
 	}
 	(void)fts_close(tree); /* it was only read */
 }
 
-/* A path that is on a file server or is a file counts as shared, so it binds no task. */
+/* A path that is on a file server, or is a device or a socket, counts as shared, so it binds no task. */
 static void describe_folder(struct survey *s, const struct agent_volume *v, struct wire_volume *w)
 {
 	w->shared = !folder_is_local(v->path);
 	if (w->shared)
 		return;
 
-	CLEAN_FREE char *inside = xasprintf("%s/.", v->path); /* The path may be a symbolic link. */
+	struct stat st;
+	w->shared = w->file = stat(v->path, &st) ? v->proof.file : S_ISREG(st.st_mode);
+	w->linked = !lstat(v->path, &st) && S_ISLNK(st.st_mode);
+	w->moved_from = xstrdup(v->proof.moved_from);
+
+	/* The path may be a symbolic link. */
+	CLEAN_FREE char *inside = realpath(v->path, NULL) ?: xstrdup(v->path);
 	w->empty = folder_is_empty(v->path);
 	if (w->empty)
 		w->size = 0;
@@ -123,13 +136,16 @@ static void add(struct survey *s, const char *name)
 	const char *dir = agent_of(&s->w)->volumes_dir;
 	SCH_LOCAL(wire_volume, w);
 	SCH_LOCAL(agent_volume, v);
+	if (s->watch && folder_is_name(name))
+		folders_refresh(dir, name, s->watch);
 	if (!volume_find(dir, name, &w))
 		return;
 	if (!w.missing && volume_read(dir, name, &v)) {
 		s->found.partial = true;
 		return;
 	}
-	if (smap_get(&v.labels, VOLUME_ANONYMOUS) && !w.stamp.generation && !map_has(&s->of_services, name)) {
+	if (smap_get(&v.labels, VOLUME_ANONYMOUS) && !w.stamp.generation && !v.restored &&
+	    !map_has(&s->of_services, name)) {
 		add_loose(s, &v);
 		return;
 	}
@@ -147,11 +163,16 @@ static void run(struct work *w)
 	folders_register(agent_of(w)->volumes_dir, &s->folders);
 	s->failed = !volumes_list(agent_of(w)->volumes_dir, &names);
 	s->until = clock_mono_ns() + s->patience_ns;
+	if (s->watch)
+		folder_watch_begin(s->watch, agent_of(w)->state_dir);
 	for (size_t i = 0; i < names.n; i++)
 		if (s->found.volumes.n == WIRE_VOLUMES_MAX)
 			s->found.partial = true;
 		else
 			add(s, names.v[i]);
+	if (s->watch)
+		folder_watch_end(s->watch, agent_of(w)->state_dir);
+	folders_look(agent_of(w)->volumes_dir, &s->looks, &s->found);
 	if (!binds_list(agent_of(w)->state_dir, &s->found))
 		s->found.partial = true;
 }
@@ -228,12 +249,17 @@ static void done(struct work *w, int status)
 	sch_clear(&wire_volumes_schema, &s->found);
 	map_fini(&s->of_services);
 	strs_clear(&s->folders);
+	strs_clear(&s->looks);
 }
 
-void agent_survey_volumes(struct agent *a, int64_t patience_ns, agent_survey_fn cb, void *arg)
+void agent_survey_volumes(struct agent *a, const struct survey_spec *spec, agent_survey_fn cb, void *arg)
 {
 	struct survey *s = XNEW(struct survey);
-	*s = (struct survey){ .patience_ns = patience_ns, .cb = cb, .arg = arg };
+	*s = (struct survey){ .patience_ns = spec->patience_ns, .watch = spec->watch, .cb = cb, .arg = arg };
+	if (spec->looks)
+		strs_add_all(&s->looks, spec->looks);
+	if (s->watch)
+		folder_watch_list_writers(s->watch, a);
 	strs_add_all(&s->folders, &a->new_folders);
 	MAP_FOREACH(&a->tasks, e) {
 		const struct atask *t = e->value;

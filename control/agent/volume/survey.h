@@ -3,12 +3,17 @@
 #pragma once
 
 #include "control/agent/agent.h"
+#include "control/agent/volume/folder_watch.h"
 #include "control/model/wire/wire.h"
 
 /* found is borrowed and sorted by name; NULL: the directory of the volumes cannot be read. */
 typedef void (*agent_survey_fn)(void *arg, const struct wire_volumes *found);
-/*
- * Measures for patience_ns at most; a volume that it has not finished by then has the size -1, as have all whose data is
- * outside their own directory. Calls cb once, possibly before it returns.
- */
-void agent_survey_volumes(struct agent *a, int64_t patience_ns, agent_survey_fn cb, void *arg);
+struct survey_spec {
+	/* A volume that is not measured by then has the size -1, as have all whose data is outside their own directory. */
+	int64_t patience_ns;
+	const struct str_list *looks; /* The survey says what is at these paths. It may be NULL. */
+	/* With this, it keeps the proofs of folders up to date. One survey at a time borrows it. It may be NULL. */
+	struct folder_watch *watch;
+};
+/* Calls cb once, possibly before it returns. */
+void agent_survey_volumes(struct agent *a, const struct survey_spec *spec, agent_survey_fn cb, void *arg);

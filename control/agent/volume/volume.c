@@ -275,12 +275,13 @@ void volumes_sweep_soon(struct agent *a)
 
 int volume_check_unused(struct agent *a, const char *name, struct mesh_err *err)
 {
+	CLEAN_FREE char *title = volume_title(a->volumes_dir, name);
 	const struct atask *t = holder_of(a, name);
 	if (t)
-		return mesh_fail(err, MESH_E_CONFLICT, "remove %s: volume is in use - [%s]", name,
+		return mesh_fail(err, MESH_E_CONFLICT, "remove %s: volume is in use - [%s]", title,
 		                 t->rec.container_id ? t->rec.container_id : t->rec.task.meta.id);
 	if (volume_held(a, name))
-		return mesh_fail(err, MESH_E_CONFLICT, "remove %s: volume %s", name, volume_held(a, name));
+		return mesh_fail(err, MESH_E_CONFLICT, "remove %s: volume %s", title, volume_held(a, name));
 	return 0;
 }
 
@@ -438,6 +439,38 @@ void volumes_made(struct agent *a, const struct volume_needs *n)
 {
 	for (size_t i = 0; i < n->make.n; i++)
 		volume_emit(a, "create", &n->make.v[i]);
+}
+
+static bool has_other_user(const struct atask *t, const char *name)
+{
+	MAP_FOREACH(&t->a->tasks, e) {
+		const struct atask *o = e->value;
+		bool was_rejected = o->sm.phase == TK_END && !o->rec.started_at && !md_task_standalone(&o->rec.task);
+		if (o != t && !was_rejected && uses(o, name))
+			return true;
+	}
+	return volume_held(t->a, name);
+}
+
+void volumes_unmake(const struct atask *t, const struct volume_needs *n)
+{
+	struct agent *a = t->a;
+	if (md_task_standalone(&t->rec.task))
+		return;
+
+	LIST_EACH(&n->make, const struct agent_volume, made) {
+		SCH_LOCAL(agent_volume, v);
+		if (volume_read(a->volumes_dir, made->name, &v) || v.created_at != made->created_at ||
+		    has_other_user(t, v.name))
+			continue;
+
+		struct mesh_err err = { 0 };
+		(void)volume_disown(a->volumes_dir, v.name);
+		if (volume_hide(a->volumes_dir, v.name, &err))
+			log_warn("the volume of a rejected task stays volume=%s reason=\"%s\"", v.name, err.msg);
+		volumes_sweep_soon(a);
+		volume_emit(a, "destroy", &v);
+	}
 }
 
 void volumes_release(const struct atask *t)

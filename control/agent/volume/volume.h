@@ -54,6 +54,8 @@ int volume_resolve(const struct atask *t, struct volume_needs *needs, const stru
 bool volume_remote(const struct agent *a, const char *path);
 /* Emits the events for volumes that were created. */
 void volumes_made(struct agent *a, const struct volume_needs *n);
+/* The node rejects t. Deletes the volumes that were made for it, because their image's files would bind its service. */
+void volumes_unmake(const struct atask *t, const struct volume_needs *n);
 /* t has ended: unmounts its volumes that no other running task uses. */
 void volumes_release(const struct atask *t);
 /* t is being deleted: deletes its anonymous volumes, unless docker would keep them. */

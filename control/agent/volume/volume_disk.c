@@ -15,6 +15,7 @@
 #include "base/os/io.h"
 #include "base/os/log.h"
 #include "base/core/mem.h"
+#include "base/spec/folders.h"
 #include "control/agent/volume/folder.h"
 #include "control/agent/volume/lock.h"
 
@@ -33,7 +34,9 @@ SCHEMA(SF(1, STR, "Name", name, 0),
        SF(8, I64, "taken_at", taken_at, SCH_INTERNAL),
        SF_OBJ(9, "pass", pass, &md_pass_schema, SCH_INTERNAL),
        SF_LIST(10, "passes", passes, &md_pass_schema, SCH_INTERNAL),
-       SF(11, STR, "path", path, SCH_INTERNAL));
+       SF(11, STR, "path", path, SCH_INTERNAL),
+       SF_OBJ(12, "proof", proof, &folder_proof_schema, SCH_INTERNAL),
+       SF(13, BOOL, "restored", restored, SCH_INTERNAL));
 #undef T
 
 bool volume_name_ok(const char *name)
@@ -73,6 +76,30 @@ static bool is_absent(const char *path)
 	return statx(AT_FDCWD, path, AT_STATX_DONT_SYNC | AT_SYMLINK_NOFOLLOW, 0, &st) && errno == ENOENT;
 }
 
+char *volume_title(const char *dir, const char *name)
+{
+	SCH_LOCAL(agent_volume, v);
+	if (!folder_is_name(name) || !volume_name_ok(name) || volume_read(dir, name, &v))
+		return xstrdup(name);
+	return xstrdup(agent_volume_title(&v));
+}
+
+/* The owner deletes the files that a move has left in a folder. */
+bool volume_is_missing(const struct agent_volume *v)
+{
+	if (!v->path)
+		return is_absent(v->mountpoint);
+	return v->stamp.role == COPY_CURRENT && folder_proof_missing(&v->proof, v->path);
+}
+
+int volume_check_directory(const struct agent_volume *v, struct mesh_err *err)
+{
+	struct stat st;
+	if (v->path || stat(v->mountpoint, &st) || S_ISDIR(st.st_mode))
+		return 0;
+	return mesh_fail(err, MESH_E_CONFLICT, "%s is not a directory", v->mountpoint);
+}
+
 struct wire_volume *volume_find(const char *dir, const char *name, struct wire_volume *out)
 {
 	SCH_LOCAL(agent_volume, v);
@@ -86,8 +113,9 @@ struct wire_volume *volume_find(const char *dir, const char *name, struct wire_v
 	if (rc == MESH_E_NOT_FOUND && (!known || access(note, F_OK)))
 		return NULL;
 	out->name = xstrdup(name);
-	/* A folder that its owner has deleted is empty, and the next task makes it again. */
-	out->missing = rc || (!v.path && is_absent(v.mountpoint));
+	out->missing = rc || volume_is_missing(&v);
+	out->deleted = out->missing && v.path && folder_proof_deleted(&v.proof, v.path);
+	out->written = v.proof.written;
 	if (out->missing)
 		return out;
 	out->created_at = v.created_at;
@@ -165,6 +193,28 @@ int volume_rewrite(const char *dir, const struct agent_volume *v, struct mesh_er
 	return write_meta(dir, v->name, v, err);
 }
 
+/* The owner has said what becomes of a missing folder. Its files are not touched. */
+static int settle_missing_folder(const char *dir, const struct md_stamp *stamp, struct mesh_err *err)
+{
+	SCH_LOCAL(agent_volume, v);
+	if (volume_read(dir, stamp->name, &v) || !v.path || !volume_is_missing(&v) ||
+	    stamp->generation <= v.stamp.generation)
+		return 0;
+
+	if (md_stamp_gives_up(stamp)) {
+		(void)volume_disown(dir, stamp->name);
+		return volume_hide(dir, stamp->name, err);
+	}
+	if (!stamp->accepts)
+		return 0;
+
+	folder_proof_reset(&v.proof);
+	v.proof.written = false;
+	if (!v.proof.file && access(v.path, F_OK) && fs_make_dirs(v.path, 0755, err))
+		return err->code;
+	return volume_rewrite(dir, &v, err);
+}
+
 /* It writes through a descriptor, because the volume may be removed and created again meanwhile. */
 static int write_stamp(const char *dir, const struct md_stamp *stamp, struct mesh_err *err)
 {
@@ -193,7 +243,9 @@ int volume_write_stamp(const char *dir, const struct md_stamp *stamp, struct mes
 	if (!volume_name_ok(stamp->name))
 		return 0;
 	volume_lock(&stamp->name, 1);
-	int rc = write_stamp(dir, stamp, err);
+	int rc = settle_missing_folder(dir, stamp, err);
+	if (!rc)
+		rc = write_stamp(dir, stamp, err);
 	volume_unlock(&stamp->name, 1);
 	return rc;
 }

@@ -10,6 +10,7 @@
 #pragma once
 
 #include "control/agent/core/callback.h"
+#include "control/agent/volume/folder_proof.h"
 #include "control/model/volumes/stamp.h"
 
 struct agent_volume {
@@ -18,13 +19,31 @@ struct agent_volume {
 	int64_t created_at;
 	char *mountpoint;
 	char *path; /* A folder (folder.h) has its files here, and this is also its mountpoint. It is NULL for other volumes. */
+	struct folder_proof proof;
+	bool restored; /* A restore has made it, so managers hear of it even if it is anonymous. */
 	struct md_stamp stamp;
 	/* As in struct md_volume_copy: */
 	int64_t taken_at;
 	struct md_pass pass;
 	struct md_passes passes;
 };
+struct agent_volumes {
+	struct agent_volume *v;
+	size_t n;
+};
 extern const struct schema agent_volume_schema;
+
+/* Returns the word by which users know the volume: the path of a folder, or else the name. */
+static inline const char *agent_volume_title(const struct agent_volume *v)
+{
+	return v->path ?: v->name;
+}
+/* The same by the description on the disk. The caller frees it. */
+char *volume_title(const char *dir, const char *name);
+/* Has the volume data that is not where it belongs? */
+bool volume_is_missing(const struct agent_volume *v);
+/* Fails if a file stands in place of a volume's directory. Only a folder may be a single file. */
+int volume_check_directory(const struct agent_volume *v, struct mesh_err *err) MESH_MUST_CHECK;
 
 #define VOLUME_ANONYMOUS "com.docker.volume.anonymous" /* label */
 
@@ -39,7 +58,7 @@ bool volumes_list(const char *dir, struct str_list *out);
 int volume_remember(const char *dir, const struct agent_volume *v, struct mesh_err *err) MESH_MUST_CHECK;
 /* Takes that back. False: it was not noted. */
 bool volume_disown(const char *dir, const char *name);
-/* Writes the stamp if it applies. A missing copy that has become old is disowned. */
+/* Writes the stamp if it applies. A missing copy that was given up is disowned, and a missing folder may accept its path. */
 int volume_write_stamp(const char *dir, const struct md_stamp *stamp, struct mesh_err *err) MESH_MUST_CHECK;
 /* Notes that the volume with this id has made the pass. */
 int volume_write_pass(const char *dir, const char *name, int64_t id, struct md_pass pass,

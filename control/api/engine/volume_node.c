@@ -13,8 +13,8 @@ static int refuse_unclear(const struct md_volume *v, struct mesh_err *err)
 		buf_printf(&nodes, "%s%s%s", i ? ", " : "", v->copies.v[i].hostname ? v->copies.v[i].hostname : "?",
 		           v->copies.v[i].role != COPY_CURRENT ? " (old)" : "");
 	return mesh_fail(err, MESH_E_CONFLICT,
-	                 "no single copy of volume %s is in use: choose a node with --node; it is on %s", v->name,
-	                 buf_str(&nodes));
+	                 "no single copy of volume %s is in use: choose a node with --node; it is on %s",
+	                 md_volume_title(v), buf_str(&nodes));
 }
 
 /* All nodes of a plugin's volume have the same data. */
@@ -45,10 +45,10 @@ static int find_node(struct req *r, const struct store *s, const char *ref, cons
 	if (!current)
 		return v && v->copies.n ? refuse_unclear(v, err) : 0;
 	*out = store_get(s, STORE_NODE, current->node.s);
-	return *out ? 0
-	            : mesh_fail(err, MESH_E_CONFLICT,
-	                        "volume %s was on node %s, which was removed: choose a node with --node", v->name,
-	                        current->hostname ? current->hostname : current->node.s);
+	if (*out)
+		return 0;
+	return mesh_fail(err, MESH_E_CONFLICT, "volume %s was on node %s, which was removed: choose a node with --node",
+	                 md_volume_title(v), current->hostname ?: current->node.s);
 }
 
 static int check_node(const struct md_node *n, const char *volume, unsigned level, struct mesh_err *err)

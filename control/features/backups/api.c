@@ -5,6 +5,7 @@
 #include "control/api/images/images.h"
 #include "control/api/mesh/handlers.h"
 #include "control/features/backups/names.h"
+#include "control/features/backups/restores.h"
 #include "control/features/backups/runs.h"
 #include "control/features/backups/targets.h"
 #include "control/manager/store/needed_images.h"
@@ -73,6 +74,17 @@ static void api_backup_remove(struct req *r)
 	req_change(r, remove_settings, req_reply_ok);
 }
 
+static int check_restore(const struct store *s, struct mesh_err *err)
+{
+	if (!restore_blocks_backups(s))
+		return 0;
+
+	CLEAN_FREE char *text = restore_describe(s);
+	return mesh_fail(err, MESH_E_CONFLICT,
+	                 "%.300s. Run the restore again. To do without what it has not brought back: " RESTORE_ABANDON,
+	                 text);
+}
+
 static int request_run(struct req *r, struct store_tx *tx, struct mesh_err *err)
 {
 	if (!backup_get(r->store))
@@ -81,6 +93,8 @@ static int request_run(struct req *r, struct store_tx *tx, struct mesh_err *err)
 		return mesh_fail(err, MESH_E_CONFLICT,
 		                 "this cluster is a drill, and its data would become the latest backup. Only if it "
 		                 "replaces the original: meshctl backup run --force");
+	if (check_restore(r->store, err))
+		return err->code;
 
 	struct md_backup *b = store_tx_edit(tx, STORE_BACKUP, MD_BACKUP_ID);
 	b->status.asked = true;
@@ -113,6 +127,8 @@ static int resume(struct req *r, struct store_tx *tx, struct mesh_err *err)
 {
 	if (!backup_get(r->store))
 		return mesh_fail(err, MESH_E_NOT_FOUND, NOT_CONFIGURED);
+	if (check_restore(r->store, err))
+		return err->code;
 
 	backup_end_pause(tx);
 	return 0;
@@ -274,7 +290,52 @@ static void api_backup_targets(struct req *r)
 		return;
 	}
 
-	api_collect_then(r, DISKS_MS, WIRE_VOLUMES_CALL, &(struct str_list){ 0 }, answer_targets);
+	CLEAN_STRS struct str_list paths = { 0 };
+	LIST_EACH(&all->copies, const struct target, t)
+		if (t->path && *t->path == '/')
+			strs_add_once(&paths, t->path);
+	api_collect_then(r, DISKS_MS, WIRE_VOLUMES_CALL, &paths, answer_targets);
+}
+
+static void api_restore_inspect(struct req *r)
+{
+	const struct md_restore *restore = restoring_get(r->store);
+	if (!restore) {
+		req_error(r, 404, "the cluster has no record of a restore");
+		return;
+	}
+
+	struct jw w = jw_begin('{');
+	md_json_members(&w, &md_restore_schema, restore, 0, md_restore_schema.n);
+	jw_kbool(&w, "Unfinished", restore_is_unfinished(r->store));
+	jw_kbool(&w, "Paused", restoring_paused_at(r->store));
+	if (restore_is_unfinished(r->store)) {
+		CLEAN_FREE char *text = restore_describe(r->store);
+		jw_kstr(&w, "Message", text);
+	}
+	req_reply_close(r, 200, &w);
+}
+
+static int note_restore(struct req *r, struct store_tx *tx, struct mesh_err *err)
+{
+	return restore_note(tx, r->data, err);
+}
+
+static void api_restore_note(struct req *r)
+{
+	if (req_decode_data(r, &restore_report_schema))
+		req_change(r, note_restore, req_reply_ok);
+}
+
+static int abandon_restore(struct req *r, struct store_tx *tx, struct mesh_err *err)
+{
+	(void)r;
+	return restore_abandon(tx, err);
+}
+
+static void api_restore_abandon(struct req *r)
+{
+	req_change(r, abandon_restore, req_reply_ok);
 }
 
 const struct route backups_routes[] = {
@@ -286,5 +347,8 @@ const struct route backups_routes[] = {
 	{ "POST", "/_mesh/backup/resume", api_backup_resume, R_MANAGER },
 	{ "POST", "/_mesh/backup/images", api_backup_images, R_MANAGER },
 	{ "POST", "/_mesh/backup/targets", api_backup_targets, R_MANAGER },
+	{ "GET", "/_mesh/backup/restore", api_restore_inspect, R_MANAGER | R_READ_ONLY },
+	{ "POST", "/_mesh/backup/restore", api_restore_note, R_MANAGER },
+	{ "POST", "/_mesh/backup/restore/abandon", api_restore_abandon, R_MANAGER },
 	{ 0 },
 };

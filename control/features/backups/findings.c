@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* What doctor and why say about backups. */
+#include "control/features/backups/restores.h"
 #include "control/features/backups/runs.h"
 #include "control/model/objects/service.h"
 #include "control/model/volumes/volumes.h"
 #include "control/why/inquiry.h"
+
+#define REASONS_MAX 5 /* A finding says for so many volumes why they wait. */
 
 /* Returns what is wrong with the backups and sets *remedy, or returns NULL if nothing is. The caller frees the text. */
 static char *describe_problem(const struct md_backup *b, int64_t now, const char **remedy)
@@ -13,13 +16,15 @@ static char *describe_problem(const struct md_backup *b, int64_t now, const char
 
 	if (st->drill) {
 		*remedy = "discard the cluster when the drill is over";
-		return xstrdup("this cluster is a drill: backups, following, pools, scheduled jobs, certificates, "
-		               "cluster addresses and notices are paused");
+		return xasprintf("this cluster is a drill: backups, following, pools, scheduled jobs, certificates, "
+		                 "cluster addresses and notices are paused. It is a copy from backup %s",
+		                 st->restored_from ?: "");
 	}
 	if (st->restored_from) {
 		*remedy = "when the volumes are back and the original is gone for good, resume them";
-		return xstrdup(
-			"backups are paused because the swarm was restored, and no stack follows its repository");
+		return xasprintf("backups are paused because the swarm was restored from backup %s, and no stack "
+		                 "follows its repository",
+		                 st->restored_from);
 	}
 	if (st->paused) {
 		*remedy = "when the volumes are back, resume them";
@@ -42,15 +47,45 @@ static int severity_of(const struct md_backup *b, int64_t now)
 	return backup_is_late(b, now) && !b->status.drill ? FINDING_ERROR : FINDING_WARNING;
 }
 
+/* The advice to resume backups would be refused meanwhile. */
+static bool awaits_restore(const struct store *s, const struct md_backup *b)
+{
+	return restore_blocks_backups(s) && !b->status.drill;
+}
+
+static int restore_severity(const struct store *s)
+{
+	return restore_blocks_backups(s) ? FINDING_ERROR : FINDING_WARNING;
+}
+
+static void mend_restore(const struct store *s, struct finding *f)
+{
+	LIST_EACH(&restoring_get(s)->volumes, const struct md_restored, v)
+		if (v->arrival == MD_ARRIVAL_WAITS && v->why && f->evidence.n < REASONS_MAX)
+			finding_evidence(f, "%s: %s", md_restored_title(v), v->why);
+
+	CLEAN_FREE char *command = restore_command(s);
+	finding_mend(f, "run the restore again. Its option --abandon ends it without what is missing");
+	finding_command(f, "%s", command);
+}
+
 static void of_cluster(const struct store *s, int64_t now, struct findings *out)
 {
+	if (restore_is_unfinished(s)) {
+		CLEAN_FREE char *text = restore_describe(s);
+		struct finding *f = finding_add(out, restore_severity(s), FOUND_BACKUP, NULL, NULL, "%s", text);
+		mend_restore(s, f);
+		f->item = xstrdup("restore");
+		f->told_by_why = true;
+	}
+
 	const struct md_backup *b = backup_get(s);
 	if (!b)
 		return;
 
 	const char *remedy;
 	CLEAN_FREE char *text = describe_problem(b, now, &remedy);
-	if (text) {
+	if (text && !awaits_restore(s, b)) {
 		struct finding *f = finding_add(out, severity_of(b, now), FOUND_BACKUP, NULL, NULL, "%s", text);
 		finding_mend(f, "%s%s", remedy, b->status.drill ? "" : ": meshctl backup run");
 		f->told_by_why = true;
@@ -69,10 +104,25 @@ static void of_cluster(const struct store *s, int64_t now, struct findings *out)
 			"a failed or late backup was not posted: %s", b->notify->error);
 }
 
+static void tell_restore(struct inquiry *q)
+{
+	CLEAN_FREE char *text = restore_describe(q->s);
+	mend_restore(q->s, why_add(q, restore_severity(q->s), FOUND_BACKUP, "%s", text));
+}
+
 static void of_subject(struct inquiry *q, const struct why_subject *subject)
 {
+	if (subject->kind != WHY_CLUSTER)
+		return;
+
+	if (restore_is_unfinished(q->s)) {
+		q->kind = WHY_CLUSTER;
+		q->name = "";
+		tell_restore(q);
+	}
+
 	const struct md_backup *b = backup_get(q->s);
-	if (!b || subject->kind != WHY_CLUSTER)
+	if (!b || awaits_restore(q->s, b))
 		return;
 
 	const char *remedy;
@@ -108,18 +158,50 @@ static void note_volume(struct inquiry *q, const struct md_backup *b, const stru
 		finding_evidence(f, "%s", text);
 }
 
+/* Returns true if a saved copy of the volume has not arrived. */
+static bool note_restored(struct inquiry *q, const char *name)
+{
+	const struct md_restore *r = restoring_get(q->s);
+	bool waits = false;
+
+	for (size_t i = 0; r && i < r->volumes.n; i++) {
+		const struct md_restored *v = &r->volumes.v[i];
+		if (!streq(v->name, name))
+			continue;
+
+		waits |= v->arrival == MD_ARRIVAL_WAITS;
+		if (v->arrival == MD_ARRIVAL_RESTORED && restoring_paused_at(q->s))
+			why_add(q, FINDING_INFO, FOUND_BACKUP, "volume %s on %s was restored from backup %s",
+			        md_restored_title(v), v->hostname ?: "its node", v->backup);
+		if (v->arrival == MD_ARRIVAL_KEPT && restoring_paused_at(q->s))
+			why_add(q, FINDING_INFO, FOUND_BACKUP, "volume %s was not restored: %s has kept its own data",
+			        md_restored_title(v), v->hostname ?: "its node");
+	}
+	return waits;
+}
+
 static void of_data(struct inquiry *q)
 {
 	const struct md_backup *b = backup_get(q->s);
 	CLEAN_STRS struct str_list names = { 0 };
-	if (!b)
-		return;
+	bool waits = false;
 
-	TASK_EACH(&q->all, t)
+	TASK_EACH(&q->all, t) {
 		md_task_volumes(t, MD_MOUNTS_ALL, &names);
-	STORE_EACH(q->s, STORE_VOLUME, struct md_volume, v)
-		if (strs_has(&names, v->name) || md_volume_copy_of(v, q->service->spec.name))
+		md_task_binds(t, MD_MOUNTS_ALL, &names);
+	}
+	STORE_EACH(q->s, STORE_VOLUME, struct md_volume, v) {
+		bool is_bound = md_volume_copy_of(v, q->service->spec.name);
+		if (!is_bound && !strs_has(&names, v->name))
+			continue;
+
+		waits |= note_restored(q, v->name);
+		if (b && (is_bound || !v->path))
 			note_volume(q, b, v);
+	}
+
+	if (waits || (restore_blocks_backups(q->s) && !q->running.len))
+		tell_restore(q);
 }
 
 const struct feature_findings backups_findings = {

@@ -4,6 +4,7 @@
 #include "base/text/utf8.h"
 #include "control/api/common/notice.h"
 #include "control/effects/jobs.h"
+#include "control/features/backups/restores.h"
 #include "control/features/backups/runs.h"
 #include "control/manager/dispatcher/dispatcher.h"
 #include "control/model/json.h"
@@ -171,6 +172,7 @@ static bool posted(struct runner *r, struct store_tx *tx, const struct post *p, 
 static void pass(struct runner *r, struct store_tx *tx)
 {
 	const struct md_backup *b = backup_get(r->env->store);
+	restore_migrate(tx);
 	if (b)
 		pass_run(r, b, tx);
 }
@@ -197,6 +199,8 @@ static void close_all(struct runner *r)
 /* New settings make a run begin again. */
 static void on_event(struct runner *r, const struct store_event *ev)
 {
+	if (ev->object == STORE_CLUSTER && !restoring_get(r->env->store)) /* A new level may store a restore. */
+		r->due = 0;
 	if (ev->object != STORE_BACKUP)
 		return;
 

@@ -6,6 +6,7 @@
 
 #include "base/text/repository.h"
 #include "control/api/common/notice.h"
+#include "control/features/backups/restores.h"
 #include "control/manager/store/rebooting.h"
 #include "control/manager/store/restoring.h"
 #include "control/model/calendar/cron.h"
@@ -210,24 +211,6 @@ char *backup_repository_shown(const struct md_backup *b)
 
 /* ---- a run ---- */
 
-/* Removes the labels of a restore from the nodes, because a new backup ends the restore. Paused nodes stay paused. */
-static void end_restore(struct store_tx *tx)
-{
-	STORE_EACH(store_tx_base(tx), STORE_NODE, struct md_node, n) {
-		struct str_map kept = { 0 };
-		LIST_EACH(&n->spec.labels, const struct str_pair, l)
-			if (!streq(l->key, MD_LABEL_RESTORE) && !starts_with(l->key, MD_LABEL_RESTORED))
-				smap_set(&kept, l->key, l->value);
-
-		if (kept.n < n->spec.labels.n) {
-			struct md_node *e = store_tx_edit(tx, STORE_NODE, n->meta.id);
-			smap_clear(&e->spec.labels);
-			smap_set_all(&e->spec.labels, &kept);
-		}
-		smap_clear(&kept);
-	}
-}
-
 void backup_end_pause(struct store_tx *tx)
 {
 	struct md_backup *b = store_tx_edit(tx, STORE_BACKUP, MD_BACKUP_ID);
@@ -235,7 +218,7 @@ void backup_end_pause(struct store_tx *tx)
 	b->status.paused = b->status.drill = false;
 	b->status.restored_at = 0;
 	free(TAKE(b->status.restored_from));
-	end_restore(tx);
+	restore_drop_labels(tx);
 }
 
 int64_t backup_start_if_due(struct store_tx *tx, const struct md_backup *b)
@@ -253,7 +236,7 @@ int64_t backup_start_if_due(struct store_tx *tx, const struct md_backup *b)
 	}
 	if (!st->asked && now < st->next_at)
 		return st->next_at;
-	if (rebooting_is_under_way(store_tx_base(tx)))
+	if (rebooting_is_under_way(store_tx_base(tx)) || restore_blocks_backups(store_tx_base(tx)))
 		return now + REBOOTING_POLL_NS;
 
 	st->started_at = now;
@@ -274,6 +257,8 @@ void backup_job_input(const struct store *s, const char *cache, struct buf *out)
 	jw_kstr(&w, "Cache", cache);
 	jw_kbool(&w, "Reuses", store_level(s) >= MD_FOLDERS_LEVEL);
 	jw_kstr(&w, "Writer", b->status.writer);
+	if (restore_is_unfinished(s))
+		jw_kstr(&w, "Restoring", restoring_get(s)->backup);
 	jw_kstr(&w, "RestoredFrom", b->status.restored_from);
 	jw_close(&w, '}');
 	*out = w.b;
@@ -312,6 +297,23 @@ static void add_kept(const struct store *s, struct md_backup_status *st, const s
 		strs_addf(&kept->left_out, "%.300s", given->left_out.v[i]);
 }
 
+void backup_set_kept(const struct store *s, struct md_backup_status *st, const struct md_backup_kept *kept, size_t n)
+{
+	sch_list_clear(&md_backup_kept_schema, &st->kept);
+	for (size_t i = 0; i < MIN(n, BACKUP_KEPT_MAX); i++)
+		add_kept(s, st, &kept[i]);
+}
+
+void backup_set_saved(struct md_backup_status *st, const char *volume, int64_t saved_at)
+{
+	LIST_EACH(&st->volumes, struct md_backup_volume, v)
+		if (streq(v->name, volume)) {
+			v->saved_at = MAX(v->saved_at, saved_at);
+			return;
+		}
+	*LIST_ADD(&st->volumes) = (struct md_backup_volume){ xstrdup(volume), saved_at };
+}
+
 void backup_ended(struct store_tx *tx, const struct backup_result *r)
 {
 	struct md_backup *b = store_tx_edit(tx, STORE_BACKUP, MD_BACKUP_ID);
@@ -325,10 +327,8 @@ void backup_ended(struct store_tx *tx, const struct backup_result *r)
 
 	if (r->opened) {
 		st->opened = true;
-		sch_list_clear(&md_backup_kept_schema, &st->kept);
+		backup_set_kept(store_tx_base(tx), st, r->kept.v, r->kept.n);
 	}
-	for (size_t i = 0; i < MIN(r->kept.n, BACKUP_KEPT_MAX); i++)
-		add_kept(store_tx_base(tx), st, &r->kept.v[i]);
 	if (r->read)
 		st->reads++;
 

@@ -3,7 +3,7 @@
  * Role:   the settings of backups, when a run is due, and what its end changes in the store. Pure, but for reading time zones.
  * Input:  of "meshctl backup job": JSON with Repository, Env, Keep, Create (a missing repository may be made),
  *         Reads (how many parts were read back), Cache (a folder), Reuses (all managers know backups that share snapshots),
- *         and Writer and RestoredFrom of the status.
+ *         Writer and RestoredFrom of the status, and Restoring (the backup that an unfinished restore needs).
  * Says:   lines on standard error: "progress TEXT" and "waiting TEXT", whose text is empty when the wait is over.
  * Output: JSON of struct backup_result.
  */
@@ -49,6 +49,9 @@ struct backup_result {
 };
 extern const struct schema backup_result_schema;
 void backup_ended(struct store_tx *tx, const struct backup_result *r);
+/* These two say what the repository has: its backups, and a volume of this time. */
+void backup_set_kept(const struct store *s, struct md_backup_status *st, const struct md_backup_kept *kept, size_t n);
+void backup_set_saved(struct md_backup_status *st, const char *volume, int64_t saved_at);
 
 static inline bool backup_is_late(const struct md_backup *b, int64_t now)
 {

@@ -2,6 +2,8 @@
 #include "control/features/backups/targets.h"
 
 #include "base/os/clock.h"
+#include "base/text/path.h"
+#include "control/features/backups/restores.h"
 #include "control/manager/scheduler/constraint.h"
 #include "control/manager/scheduler/scheduler.h"
 #include "control/manager/store/restoring.h"
@@ -10,10 +12,15 @@
 #include "control/model/objects/service.h"
 #include "control/model/volumes/volumes.h"
 #include "control/model/wire/wire.h"
+#include <stdlib.h>
 
 static const char *const action_texts[] = { "none", "keep", "fill", "replace" };
 _Static_assert(ARRAY_SIZE(action_texts) == TARGET_ACTION_MAX, "one text an action");
 static const struct sch_enum action_names = { action_texts, ARRAY_SIZE(action_texts) };
+
+static const char *const other_texts[] = { "", "keep", "replace" };
+_Static_assert(ARRAY_SIZE(other_texts) == OTHER_DATA_MAX, "one text a choice");
+static const struct sch_enum other_names = { other_texts, ARRAY_SIZE(other_texts) };
 
 #define T target
 static SCHEMA(SF(1, STR, "Volume", volume, 0),
@@ -28,13 +35,20 @@ static SCHEMA(SF(1, STR, "Volume", volume, 0),
               SF(10, TIME, "SavedAt", saved_at, 0),
               SF(11, BOOL, "Missed", missed, SCH_READONLY),
               SF(12, BOOL, "Bound", bound, SCH_READONLY),
-              SF(13, STR, "Path", path, 0));
+              SF(13, STR, "Path", path, 0),
+              SF(14, TIME, "ModifiedAt", modified_at, 0),
+              SF(15, BOOL, "Looked", looked, SCH_READONLY),
+              SF(16, I64, "SizeThere", size_there, SCH_READONLY),
+              SF(17, TIME, "ModifiedThere", modified_there, SCH_READONLY),
+              SF(18, STRS, "Inside", inside, SCH_READONLY),
+              SF(19, BOOL, "EmptyThere", empty_there, SCH_READONLY));
 #undef T
 
 #define T targets
 SCHEMA(SF_LIST(1, "Copies", copies, &target_schema, SCH_ALWAYS),
        SF(2, BOOL, "Force", force, 0),
-       SF(3, STRS, "Awaited", awaited, SCH_ALWAYS | SCH_READONLY));
+       SF(3, STRS, "Awaited", awaited, SCH_ALWAYS | SCH_READONLY),
+       SF_ENUM(4, "OtherData", other, &other_names, 0));
 #undef T
 
 /* A choice holds what is needed to place one saved copy, the target. */
@@ -43,9 +57,10 @@ struct choice {
 	const struct map *disks;
 	const struct targets *all;
 	struct target *t;
-	const struct md_volume *v; /* The volume is NULL if the managers do not know it. */
-	bool several;              /* The backup has other copies of the volume. */
-	const struct map *suited;  /* Each saved copy has a set of the nodes that may run its services. */
+	const struct md_volume *v;        /* The volume is NULL if the managers do not know it. */
+	bool several;                     /* The backup has other copies of the volume. */
+	const struct md_restore *restore; /* It is NULL unless the cluster is being recovered. */
+	const struct map *suited;         /* Each saved copy has a set of the nodes that may run its services. */
 };
 
 static struct choice choice_of(const struct store *s, const struct map *disks, const struct targets *all,
@@ -57,6 +72,7 @@ static struct choice choice_of(const struct store *s, const struct map *disks, c
 		.all = all,
 		.t = t,
 		.v = store_by_name(s, STORE_VOLUME, t->volume),
+		.restore = restore_is_recovering(s) ? restoring_get(s) : NULL,
 		.suited = suited,
 	};
 
@@ -111,13 +127,11 @@ static struct wire_volume on_disk(const struct choice *x, const struct md_volume
 {
 	const struct wire_volumes *disk = map_get(x->disks, c->node.s);
 
-	if (disk) {
-		for (size_t i = 0; i < disk->volumes.n; i++)
-			if (streq(disk->volumes.v[i].name, x->t->volume))
-				return disk->volumes.v[i];
-		if (!disk->partial)
-			return (struct wire_volume){ .missing = true };
-	}
+	const struct wire_volume *listed = wire_volume_named(disk, x->t->volume);
+	if (listed)
+		return *listed;
+	if (disk && !disk->partial)
+		return (struct wire_volume){ .missing = true };
 	return (struct wire_volume){ .empty = c->empty, .missing = c->missing, .containers = c->containers };
 }
 
@@ -130,8 +144,7 @@ static bool is_empty(const struct choice *x, const struct md_volume_copy *c)
 /* A node that the restore has paused runs no task. Those that the store shows on it are from the backup. */
 static bool has_task(const struct choice *x, const struct md_node *n)
 {
-	if (n->spec.availability == MD_AVAIL_PAUSE &&
-	    streq(smap_get(&n->spec.labels, MD_LABEL_RESTORE), MD_RESTORE_PAUSED))
+	if (restoring_has_paused(n))
 		return false;
 
 	struct store_list tasks = store_tasks_of_node(x->s, n->meta.id);
@@ -156,6 +169,14 @@ static bool is_vacant(const struct choice *x, const struct md_volume_copy *c)
 /* Returns the node to which an earlier run has restored the saved copy, or NULL. */
 static const struct md_node *restored_on(const struct choice *x)
 {
+	const struct md_restored *noted = md_restored_copy(x->restore, x->t->volume, x->t->from);
+	bool arrived =
+		noted && noted->node && (noted->arrival == MD_ARRIVAL_RESTORED || noted->arrival == MD_ARRIVAL_KEPT);
+	const struct md_node *node = arrived ? store_get(x->s, STORE_NODE, noted->node) : NULL;
+	if (node && !md_node_absent(node))
+		return node;
+
+	/* Version 0.4.0 has only this label. */
 	CLEAN_FREE char *label = xasprintf(MD_LABEL_RESTORED "%s", x->t->volume);
 	STORE_EACH(x->s, STORE_NODE, struct md_node, n)
 		if (!md_node_absent(n) && streq(smap_get(&n->spec.labels, label), x->t->from))
@@ -163,15 +184,63 @@ static const struct md_node *restored_on(const struct choice *x)
 	return NULL;
 }
 
-/* Returns true if a node of an unfinished restore has made its copy anew, in place of the saved one. */
-static bool is_new(const struct choice *x, const struct md_node *n)
+static bool is_original(const struct choice *x, int64_t id)
 {
-	if (!smap_get(&n->spec.labels, MD_LABEL_RESTORE))
-		return false;
+	LIST_EACH(&x->restore->originals, const struct md_original, o)
+		if (o->id == id && streq(o->name, x->t->volume))
+			return true;
+	return false;
+}
 
+/* This says why the data of a node cannot stand in for the saved copy. */
+enum doubt { DOUBT_NONE, DOUBT_FOREIGN, DOUBT_OLDER, DOUBT_UNMEASURED };
+
+/* A cluster that is not being recovered has been running on its copies, so they are its own. */
+static enum doubt doubt_of(const struct choice *x, const struct md_node *n)
+{
 	const struct md_volume_copy *c = md_volume_copy_on(x->v, n->meta.id);
-	bool newer_than_backup = c->created_at - NS_PER_SEC > x->t->saved_at;
-	return newer_than_backup && !restored_on(x);
+	if (restored_on(x) == n)
+		return DOUBT_NONE;
+
+	if (!x->restore ||
+	    !x->restore->originals.n) { /* Version 0.4.0 may have begun a restore, and has stored no ids. */
+		bool is_new =
+			smap_get(&n->spec.labels, MD_LABEL_RESTORE) && c->created_at - NS_PER_SEC > x->t->saved_at;
+		return is_new ? DOUBT_FOREIGN : DOUBT_NONE;
+	}
+
+	const struct wire_volume found = on_disk(x, c);
+	if (!is_original(x, found.created_at ?: c->created_at))
+		return DOUBT_FOREIGN;
+	if (!x->t->modified_at)
+		return DOUBT_NONE;
+
+	/* A node of version 0.4.0 says only in which second a file was last changed. */
+	int64_t modified_at = found.modified_at ?: found.written_at + NS_PER_SEC;
+	if (!found.written_at && !found.modified_at && !found.empty)
+		return DOUBT_UNMEASURED;
+	return modified_at < x->t->modified_at ? DOUBT_OLDER : DOUBT_NONE;
+}
+
+/* The node has data that cannot stand in for the saved copy, so only the user can say which counts. */
+static void ask_user(const struct choice *x, const struct md_node *n, enum doubt doubt)
+{
+	static const char *const texts[] = {
+		[DOUBT_FOREIGN] = "has other data there than the cluster's own, such as that of a drill or a checkout",
+		[DOUBT_OLDER] = "has an older state of it",
+		[DOUBT_UNMEASURED] = "has not measured yet how old its data is, which a later run may know",
+	};
+	bool replaces = x->all->force || x->all->other == OTHER_IS_REPLACED;
+
+	decide(x, n, replaces ? TARGET_REPLACE : TARGET_KEEP);
+	x->t->missed = !replaces && x->all->other != OTHER_IS_KEPT;
+	x->t->use = !x->t->missed && (!x->several || has_bound_services(x));
+	if (x->t->missed)
+		x->t->why = xasprintf(
+			"node %s %s. To keep that, add --keep-existing. To replace it, add: --volume %s --force",
+			md_node_name(n), texts[doubt], x->t->path ?: x->t->volume);
+	else if (!replaces)
+		x->t->why = xasprintf("you have chosen the data that node %s has", md_node_name(n));
 }
 
 /* A copy is idle if the volume's services do not use it. */
@@ -179,22 +248,22 @@ enum copy_usage { COPY_IN_USE, COPY_IDLE };
 
 static void keep(const struct choice *x, const struct md_node *n, enum copy_usage usage)
 {
-	decide(x, n, TARGET_KEEP);
-	x->t->missed = is_new(x, n);
+	enum doubt doubt = doubt_of(x, n);
+	if (doubt) {
+		ask_user(x, n, doubt);
+		return;
+	}
 
-	if (x->t->missed && x->t->path)
-		x->t->why =
-			xasprintf("node %s has other files there, such as those of a checkout. To replace them, add: "
-		                  "--volume %s --force",
-		                  md_node_name(n), x->t->path);
-	else if (x->t->missed)
-		x->t->why = xasprintf("node %s has begun with an empty volume. To replace that, stop its services, and "
-		                      "add: --volume %s --force",
-		                      md_node_name(n), x->t->volume);
-	else if (usage == COPY_IDLE)
+	decide(x, n, TARGET_KEEP);
+	if (usage == COPY_IDLE)
 		x->t->why =
 			xasprintf("node %s has another copy with data. To go on with that: meshctl volume use %s %s",
 		                  md_node_name(n), x->t->path ?: x->t->volume, store_node_ref(x->s, n->meta.id, NULL));
+	else if (x->restore && n->description.level < MD_IDENTITY_LEVEL)
+		x->t->why =
+			xasprintf("node %s has data in it, or uses it. Its meshd is too old to prove that this is not "
+		                  "an older copy, so check that",
+		                  md_node_name(n));
 	else
 		x->t->why = xasprintf("node %s has data in it, or uses it", md_node_name(n));
 }
@@ -254,9 +323,7 @@ static void choose_other_copy(const struct choice *x)
 		if (c->role != COPY_CURRENT && c->role != COPY_STANDBY)
 			continue;
 
-		if (x->all->force && is_new(x, n))
-			decide(x, n, TARGET_REPLACE);
-		else if (c->role == COPY_STANDBY || !x->several)
+		if (c->role == COPY_STANDBY || !x->several)
 			keep(x, n, COPY_IDLE);
 		else
 			keep(x, n, COPY_IN_USE);
@@ -374,7 +441,7 @@ static bool is_candidate(const struct choice *x, const struct md_node *n)
 	if (is_taken(x, n->meta.id))
 		return false;
 
-	bool may_replace = x->all->force && !x->several;
+	bool may_replace = (x->all->force || x->restore) && !x->several;
 	return may_replace || !has_files(x, n);
 }
 
@@ -400,7 +467,9 @@ static void choose_node(const struct choice *x)
 	}
 
 	x->t->bound = has_bound_services(x);
-	if (best) {
+	if (best && best_rank.has_files && !x->all->force) {
+		ask_user(x, best, DOUBT_FOREIGN);
+	} else if (best) {
 		decide(x, best, best_rank.has_files ? TARGET_REPLACE : TARGET_FILL);
 		if (!x->several)
 			x->t->use = true;
@@ -410,6 +479,57 @@ static void choose_node(const struct choice *x)
 		x->t->why =
 			xstrdup("each node has a copy of its own, or is drained. Join another one, and restore again");
 	}
+}
+
+/* ---- what the chosen node has ---- */
+
+/* A node may have files at the path of a folder that it does not list. */
+static void check_path(const struct choice *x)
+{
+	struct target *t = x->t;
+	const struct wire_path *look = t->path ? wire_path_at(map_get(x->disks, t->node), t->path) : NULL;
+	t->looked = look != NULL;
+	if (!look || !look->occupied || t->action != TARGET_FILL)
+		return;
+
+	const struct md_node *n = store_get(x->s, STORE_NODE, t->node);
+	free(TAKE(t->node));
+	free(TAKE(t->hostname));
+	ask_user(x, n, DOUBT_FOREIGN);
+}
+
+/* The files of a folder include those of the folders in it. */
+static void list_inner_folders(const struct choice *x)
+{
+	STORE_EACH(x->s, STORE_VOLUME, struct md_volume, v) {
+		const struct md_volume_copy *c = md_volume_copy_on(v, x->t->node);
+		if (v->path && c && !c->missing && !streq(v->path, x->t->path) && path_below(v->path, x->t->path))
+			strs_add(&x->t->inside, v->path);
+	}
+
+	LIST_EACH(&x->all->copies, struct target, inner)
+		if (inner->action == TARGET_KEEP && streq(inner->node, x->t->node) &&
+		    strs_has(&x->t->inside, inner->path))
+			inner->action = TARGET_REPLACE;
+}
+
+static void describe_data(const struct choice *x)
+{
+	struct target *t = x->t;
+	const struct wire_volumes *disk = map_get(x->disks, t->node);
+	const struct wire_volume *listed = wire_volume_named(disk, t->volume);
+	const struct wire_path *look = t->path ? wire_path_at(disk, t->path) : NULL;
+
+	t->empty_there = listed ? listed->empty : look && !look->occupied;
+	if (listed && (listed->modified_at || listed->written_at)) {
+		t->size_there = listed->size;
+		t->modified_there = listed->modified_at ?: listed->written_at;
+	} else if (look) {
+		t->size_there = look->size;
+		t->modified_there = look->modified_at;
+	}
+	if (t->path && t->action == TARGET_REPLACE)
+		list_inner_folders(x);
 }
 
 static bool has_a_copy(const struct store *s, const struct targets *all, const struct md_node *n)
@@ -426,7 +546,7 @@ static bool is_awaited(const struct store *s, const struct map *disks, const str
 {
 	if (n->status.state != MD_NODE_READY)
 		return n->status.state != MD_NODE_DOWN;
-	if (!map_has(disks, n->meta.id) && has_a_copy(s, all, n))
+	if (!map_has(disks, n->meta.id) && (has_a_copy(s, all, n) || restore_is_recovering(s)))
 		return true;
 	return !n->volumes_known && n->description.level >= MD_VOLUMES_LEVEL;
 }
@@ -454,6 +574,14 @@ void targets_choose(const struct store *s, const struct map *disks, struct targe
 			if (!t->node)
 				steps[i](&x);
 		}
+
+	LIST_EACH(&all->copies, struct target, t) {
+		const struct choice x = choice_of(s, disks, all, suited, t);
+		if (!t->node)
+			continue;
+		check_path(&x);
+		describe_data(&x);
+	}
 
 	for (size_t i = 0; i < all->copies.n; i++)
 		map_fini(&suited[i]);

@@ -6,6 +6,7 @@
 #include "control/features/reboots/work.h"
 #include "control/manager/orchestrator/placement/home.h"
 #include "control/manager/orchestrator/tasks/turns.h"
+#include "control/manager/store/volume_word.h"
 #include "control/model/labels/ready.h"
 #include "control/model/labels/stateful.h"
 #include "control/model/objects/cluster.h"
@@ -105,7 +106,7 @@ static char *work_in_cluster(const struct store *s)
 
 	STORE_EACH(s, STORE_MOVE, struct md_move, m)
 		if (m->state < MD_MOVE_DONE && m->state != MD_MOVE_PAUSED && m->volumes.n)
-			return xasprintf("the move of volume %s", m->volumes.v[0]);
+			return xasprintf("the move of volume %s", store_volume_word(s, m->volumes.v[0]));
 	return NULL;
 }
 

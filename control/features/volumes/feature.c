@@ -7,7 +7,10 @@
 #include "control/features/volumes/anonymous.h"
 #include "control/features/volumes/copies/generations.h"
 #include "control/features/volumes/copies/reports.h"
-#include "control/features/volumes/folders.h"
+#include "control/features/volumes/external.h"
+#include "control/features/volumes/folders/folders.h"
+#include "control/features/volumes/folders/history.h"
+#include "control/features/volumes/folders/missing.h"
 #include "control/features/volumes/moves/requests.h"
 #include "control/features/volumes/moves/mover.h"
 #include "control/features/volumes/moves/orders.h"
@@ -17,6 +20,7 @@
 #include "control/manager/orchestrator/step/agenda.h"
 #include "control/manager/orchestrator/step/edit.h"
 #include "control/manager/orchestrator/placement/place.h"
+#include "control/manager/store/restoring.h"
 #include "control/model/labels/labels.h"
 #include "control/model/objects/cluster.h"
 #include "control/model/objects/node.h"
@@ -73,6 +77,8 @@ static int admit_service(const struct admission *a, const struct md_service_spec
 	warn_of_writers(a, old, &next);
 	status_warn(a->tx, &next, a->warnings);
 	folders_warn(spec, a->warnings);
+	history_warn(a->store, spec, a->warnings);
+	external_warn(a->store, spec, a->warnings);
 
 	int rc = folders_admit(a->store, spec, err);
 	if (rc)
@@ -96,7 +102,7 @@ static void volumes_open(struct feature_ctx *c)
 {
 	struct volumes *v = c->data;
 	v->reports = volume_reports_new();
-	v->placement = (struct placement){ .orch = c->orch, .mover = &v->mover };
+	v->placement = (struct placement){ .orch = c->orch, .mover = &v->mover, .disks = &v->disks };
 	v->mover.orch = c->orch;
 	mover_retry(&v->mover);
 }
@@ -160,9 +166,9 @@ static void on_volume(struct volumes *v, const struct md_volume *was, const stru
 		bool restamped = before && before->generation != c->generation;
 		if (!before || restamped || before->takeover != c->takeover)
 			changed = true;
-		else if (is->path && before->empty != c->empty) /* A folder with a release's files may bind now. */
+		else if (is->path && (before->empty != c->empty || before->shared != c->shared)) /* It may bind now. */
 			changed = true;
-		if (restamped && c->role != COPY_CURRENT && (c->missing || !c->reported))
+		if (restamped && (c->role != COPY_CURRENT || c->accepts) && (c->missing || !c->reported))
 			given_up = true;
 	}
 
@@ -182,6 +188,18 @@ static void on_node(struct volumes *v, const struct md_node *was, const struct m
 		v->migrates = true;
 	if (was && !is)
 		disk_free(map_del(&v->disks, was->meta.id));
+}
+
+/* A task that ends before it has started leaves copies in the store that no node will report. */
+static void on_task(struct volumes *v, const struct md_task *was, const struct md_task *is)
+{
+	if (!was || was->status.state >= MD_TASK_STARTING || (is && !md_task_ended(is)))
+		return;
+
+	CLEAN_STRS struct str_list folders = { 0 };
+	md_task_binds(was, MD_MOUNTS_ALL, &folders);
+	if (folders.n)
+		volume_reports_sweep(v->reports);
 }
 
 static void restored(struct store_tx *tx, const char *self)
@@ -228,6 +246,9 @@ static void on_event(struct feature_ctx *c, const struct store_event *ev)
 	standbys_event(&v->standbys, ev);
 
 	switch (ev->object) {
+	case STORE_RESTORE:
+		c->orch->retry_waiting = true;
+		break;
 	case STORE_VOLUME:
 		on_volume(v, ev->old, ev->new);
 		c->orch->retry_waiting = true;
@@ -245,6 +266,7 @@ static void on_event(struct feature_ctx *c, const struct store_event *ev)
 		break;
 	case STORE_TASK:
 		placement_on_task(&v->placement, ev->old, ev->new);
+		on_task(v, ev->old, ev->new);
 		break;
 	case STORE_CLUSTER:
 		on_cluster(v, ev->old, ev->new);
@@ -273,6 +295,8 @@ void volumes_report(struct orch *orch, const char *node, const struct wire_volum
 
 	volume_reports_put(v->reports, node, report);
 	folders_report(orch, map_get(&v->disks, node), report);
+	if (report->paths.n)
+		orch->retry_waiting = true;
 	if (store_get(orch->s, STORE_NODE, node))
 		disk_free(map_put(&v->disks, node, sch_dup(&wire_volumes_schema, report)));
 	update_due(c);
@@ -318,6 +342,7 @@ static void reconcile(struct feature_ctx *c, struct reconcile *rec)
 	struct volumes *v = c->data;
 	placement_adopt(&v->placement, rec);
 	folders_note(rec, &v->disks);
+	history_note(rec);
 	if (rec->mode != MD_MODE_REPLICATED)
 		return;
 
@@ -391,9 +416,42 @@ static bool waits_for_move(struct orch *orch, struct volumes *v, const struct md
 	if (!m)
 		return false;
 
-	CLEAN_FREE char *why = xasprintf(MD_VOLUME_WAITS " %s, which is moving to %s", m->volumes.v[0],
-	                                 store_node_name(orch->s, m->to.s));
+	CLEAN_FREE char *why = xasprintf(MD_VOLUME_WAITS " %s, which is moving to %s",
+	                                 volume_word(orch->tx, m->volumes.v[0]), store_node_name(orch->s, m->to.s));
 	place_wait(orch, t, MD_TASK_PENDING, "pending task scheduling", CAUSE_AWAITS_MOVE, why);
+	return true;
+}
+
+/* It takes why. */
+static void wait_for_data(struct orch *orch, const struct md_task *t, enum cause cause, struct volume_wait why)
+{
+	if (why.is_brief) {
+		place_wait(orch, t, MD_TASK_PENDING, buf_str(&why.text), CAUSE_NONE, NULL);
+	} else {
+		if (!why.parts.advice_at)
+			why.parts.fact_len = (uint32_t)why.text.len;
+		place_wait(orch, t, MD_TASK_PENDING, "pending task scheduling", cause, buf_str(&why.text));
+		place_note_parts(orch, orch_edit_task(orch, t->meta.id), why.parts);
+	}
+	buf_fini(&why.text);
+}
+
+static bool waits_for_folder(struct orch *orch, const struct md_task *t)
+{
+	const struct md_service *svc = store_tx_get(orch->tx, STORE_SERVICE, t->service.s);
+	if (!svc)
+		return false;
+
+	if (missing_accept(orch->tx, svc, t)) {
+		place_wait(orch, t, MD_TASK_PENDING, "pending task scheduling: its node gives up a missing folder",
+		           CAUSE_NONE, NULL);
+		return true;
+	}
+
+	struct volume_wait why = missing_why(orch->tx, svc, t);
+	if (!why.text.len)
+		return false;
+	wait_for_data(orch, t, CAUSE_AWAITS_VOLUME, why);
 	return true;
 }
 
@@ -411,10 +469,30 @@ static bool waits_for_owner(struct orch *orch, const struct md_task *t)
 		volume_wait_advice(&why),
 		"start, with the files that you have put there or without any: meshctl service update --label-rm %s %s",
 		FOLDER_LACKS_LABEL, svc->spec.name);
-	place_wait(orch, t, MD_TASK_PENDING, "pending task scheduling", CAUSE_AWAITS_VOLUME, buf_str(&why.text));
-	place_note_parts(orch, orch_edit_task(orch, t->meta.id), why.parts);
-	buf_fini(&why.text);
+	wait_for_data(orch, t, CAUSE_AWAITS_VOLUME, why);
 	return true;
+}
+
+static bool waits_for_restore(struct orch *orch, const struct md_task *t)
+{
+	CLEAN_STRS struct str_list names = { 0 };
+	if (!restoring_get(orch->s))
+		return false;
+
+	md_task_volumes(t, MD_MOUNTS_ALL, &names);
+	md_task_binds(t, MD_MOUNTS_ALL, &names);
+	for (size_t i = 0; i < names.n; i++) {
+		if (!restoring_holds(orch->s, names.v[i]))
+			continue;
+
+		struct volume_wait why = { 0 };
+		buf_printf(&why.text, MD_VOLUME_WAITS " %s, which the restore has not brought back yet",
+		           volume_word(orch->tx, names.v[i]));
+		buf_puts(volume_wait_advice(&why), "go on: let the restore finish, or run it again");
+		wait_for_data(orch, t, CAUSE_AWAITS_VOLUME, why);
+		return true;
+	}
+	return false;
 }
 
 /* A task that would start at once gets its node when no earlier one writes its volume any more. */
@@ -433,25 +511,26 @@ static void place_near_data(struct orch *orch, struct volumes *v, struct md_task
 {
 	struct volume_wait why = { 0 };
 	enum cause cause = placement_assign(&v->placement, t, &why);
-	if (!cause) {
-		place_assigned(orch, t, "scheduler assigned task to node");
+	if (cause) {
+		wait_for_data(orch, t, cause, why);
 		return;
 	}
 
-	if (!why.parts.advice_at)
-		why.parts.fact_len = (uint32_t)why.text.len;
-	place_wait(orch, t, MD_TASK_PENDING, "pending task scheduling", cause, buf_str(&why.text));
-	place_note_parts(orch, t, why.parts);
-	buf_fini(&why.text);
+	external_note(orch->tx, t);
+	place_assigned(orch, t, "scheduler assigned task to node");
 }
 
 static bool place(struct feature_ctx *c, const struct md_task *t)
 {
 	struct orch *orch = c->orch;
-	if (waits_for_owner(orch, t) || waits_for_move(orch, c->data, t))
+	if (waits_for_restore(orch, t) || waits_for_owner(orch, t))
+		return true;
+	if (waits_for_move(orch, c->data, t) || waits_for_folder(orch, t))
 		return true;
 	if (!*t->move && waits_for_writer(orch, c->data, t))
 		return true;
+	if (!ID_EMPTY(t->node))
+		external_note(orch->tx, t);
 	if (!ID_EMPTY(t->node) || !placement_matters(orch, t))
 		return false;
 
@@ -501,7 +580,7 @@ static void prom(const struct store *s, int64_t now, struct buf *out)
 	            "A copy that no command has removed is not on its disk; always 1.");
 	STORE_EACH(s, STORE_VOLUME, struct md_volume, v)
 		LIST_EACH(&v->copies, const struct md_volume_copy, c)
-			if (c->missing)
+			if (volume_is_missed(s, v, c))
 				prom_u64(out, "mesh_volume_missing", 1, "volume", v->name, "node", c->hostname, "id",
 				         c->node.s, PROM_END);
 

@@ -1,11 +1,18 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* What doctor and why say about volumes. */
 #include "base/core/mem.h"
+#include "base/os/clock.h"
+#include "base/text/path.h"
 #include "control/features/volumes/copies/users.h"
+#include "control/features/volumes/external.h"
+#include "control/features/volumes/folders/search.h"
 #include "control/features/volumes/moves/group.h"
 #include "control/features/volumes/moves/status.h"
+#include "control/manager/store/restoring.h"
+#include "control/manager/store/volume_word.h"
 #include "control/model/objects/node.h"
 #include "control/model/objects/service.h"
+#include "control/model/volumes/backup.h"
 #include "control/model/volumes/volumes.h"
 #include "control/why/inquiry.h"
 
@@ -108,14 +115,15 @@ static size_t find_diverged(const struct store *s, const struct md_volume *v, st
 			continue;
 
 		const char *node = ref_of(s, c);
+		const char *title = md_volume_title(v);
 		struct finding *f =
 			finding_add(out, FINDING_WARNING, FOUND_VOLUME, c->hostname, NULL,
-		                    "its copy of volume %s is diverged: it may have writes that no task sees", v->name);
+		                    "its copy of volume %s is diverged: it may have writes that no task sees", title);
 		finding_mend(f,
 		             "save them with meshctl volume backup --node %s %s FILE, and remove the copy: "
 		             "meshctl volume rm --node %s %s. To go back to it: scale its services to 0, and "
 		             "meshctl volume use %s %s",
-		             node, v->name, node, v->name, v->name, node);
+		             node, title, node, title, title, node);
 		f->told_by_why = true;
 	}
 	return out->n - had;
@@ -131,9 +139,10 @@ static void find_failing_moves(const struct store *s, struct findings *out)
 			return;
 
 		const char *to = store_node_name(s, m->to.s);
+		const char *title = store_volume_word(s, m->volumes.v[0]);
 		struct finding *f = finding_add(out, FINDING_WARNING, FOUND_VOLUME, store_node_name(s, m->from.s), NULL,
-		                                "volume %s has not moved to %s: %s", m->volumes.v[0], to, m->error);
-		finding_mend(f, "fix that, and go on with meshctl volume move %s %s", m->volumes.v[0], to);
+		                                "volume %s has not moved to %s: %s", title, to, m->error);
+		finding_mend(f, "fix that, and go on with meshctl volume move %s %s", title, to);
 	}
 }
 
@@ -169,18 +178,44 @@ static size_t find_left_behind(const struct store *s, const struct md_volume *v,
 	return 1;
 }
 
+/* The advice gives the data up only if no other copy of it exists. */
+static void mend_missing(const struct store *s, const struct md_volume *v, const struct md_volume_copy *c,
+                         struct finding *f)
+{
+	const char *title = md_volume_title(v);
+	const char *first = v->path ? "put it back, mount its disk, or deploy from where it is now" : "mount that disk";
+	const struct md_volume_copy *standby = c->role == COPY_CURRENT ? md_volume_standby(v) : NULL;
+	int64_t saved_at =
+		c->role == COPY_CURRENT ? md_backup_time(store_get(s, STORE_BACKUP, MD_BACKUP_ID), v->name) : 0;
+
+	if (standby && standby->taken_at >= saved_at)
+		finding_mend(f, "%s. If the data is gone for good: meshctl volume use %s %s", first, title,
+		             ref_of(s, standby));
+	else if (saved_at)
+		finding_mend(f,
+		             "%s. If the data is gone for good: meshctl backup restore --repository REPOSITORY "
+		             "--env-file FILE --volume %s",
+		             first, title);
+	else if (v->path)
+		finding_mend(f, "%s. To go on with what is at that path now: meshctl volume use %s %s", first, title,
+		             ref_of(s, c));
+	else
+		finding_mend(f, "%s. If the data is gone for good: meshctl volume rm --node %s %s", first, ref_of(s, c),
+		             title);
+}
+
 static size_t find_missing(const struct store *s, const struct md_volume *v, struct findings *out)
 {
 	size_t had = out->n;
 	LIST_EACH(&v->copies, const struct md_volume_copy, c) {
-		if (!c->missing)
+		if (!volume_is_missed(s, v, c))
 			continue;
 
-		struct finding *f = finding_add(
-			out, c->role != COPY_CURRENT ? FINDING_WARNING : FINDING_ERROR, FOUND_VOLUME, c->hostname, NULL,
-			"volume %s is missing from its disk, and no command has removed it", md_volume_title(v));
-		finding_mend(f, "mount that disk. If the data is gone for good: meshctl volume rm --node %s %s",
-		             ref_of(s, c), md_volume_title(v));
+		struct finding *f =
+			finding_add(out, c->role == COPY_CURRENT ? FINDING_ERROR : FINDING_WARNING, FOUND_VOLUME,
+		                    c->hostname, NULL, "%s %s is missing from its disk, and no command has removed it",
+		                    v->path ? "folder" : "volume", md_volume_title(v));
+		mend_missing(s, v, c, f);
 		f->item = xstrdup(v->name);
 	}
 	return out->n - had;
@@ -243,10 +278,10 @@ static void tell_diverged(struct inquiry *q, const struct md_volume *v, const st
 	struct finding *f =
 		why_add(q, FINDING_WARNING, FOUND_VOLUME,
 	                "the copy of volume %s on %s is diverged: it may have writes that the service does not see",
-	                v->name, c->hostname);
+	                md_volume_title(v), c->hostname);
 	finding_mend(f, "save what you need of it, and remove it");
-	finding_command(f, "meshctl volume backup --node %s %s FILE", host, v->name);
-	finding_command(f, "meshctl volume rm --node %s %s", host, v->name);
+	finding_command(f, "meshctl volume backup --node %s %s FILE", host, why_quote(q, md_volume_title(v)));
+	finding_command(f, "meshctl volume rm --node %s %s", host, why_quote(q, md_volume_title(v)));
 }
 
 static void tell_ahead(struct inquiry *q, const struct md_volume *v, const struct md_volume_copy *c)
@@ -254,10 +289,11 @@ static void tell_ahead(struct inquiry *q, const struct md_volume *v, const struc
 	struct finding *f = why_add(q, FINDING_ERROR, FOUND_VOLUME,
 	                            "the standby of volume %s on %s has later files than the copy in use, whose "
 	                            "disk was set back or emptied",
-	                            v->name, c->hostname);
+	                            md_volume_title(v), c->hostname);
 	finding_mend(f, "save the standby. Then scale the service to 0, and choose a copy");
-	finding_command(f, "meshctl volume backup --node %s %s FILE", why_quote(q, ref_of(q->s, c)), v->name);
-	finding_command(f, "meshctl volume use %s NODE", v->name);
+	finding_command(f, "meshctl volume backup --node %s %s FILE", why_quote(q, ref_of(q->s, c)),
+	                why_quote(q, md_volume_title(v)));
+	finding_command(f, "meshctl volume use %s NODE", why_quote(q, md_volume_title(v)));
 }
 
 /* Is a copy in the way of the standby? tell_diverged and tell_ahead say how to save it first. */
@@ -365,6 +401,90 @@ static void assess_replicas(struct inquiry *q)
 	md_volume_uses_fini(&u);
 }
 
+/* A task that waits says so itself. One that runs has the directory still, wherever that is now. */
+static void tell_missing_folder(struct inquiry *q, const struct md_volume *v)
+{
+	TASK_EACH(&q->running, t) {
+		const struct md_volume_copy *c = md_volume_copy_on(v, t->node.s);
+		if (!c || !c->missing || !md_task_mounts(t, v->name, MD_MOUNTS_ALL))
+			continue;
+
+		struct finding *f = why_add(
+			q, FINDING_ERROR, FOUND_VOLUME,
+			"folder %s is missing from %s: no backup has what is written now, and the next task will wait",
+			v->path, c->hostname);
+		finding_evidence(f, "it was renamed, replaced or deleted, or its disk is not mounted");
+		mend_missing(q->s, v, c, f);
+		return;
+	}
+}
+
+/* A node may have gone on writing until it joined the restored cluster, which has put the backup's files in use by then. */
+static bool is_later_than_restored(const struct store *s, const struct md_volume *v, const struct md_volume_copy *c)
+{
+	const struct md_restore *r = restoring_get(s);
+	if (!r || !r->whole || c->role != COPY_GIVEN_UP || c->missing || !store_get(s, STORE_NODE, c->node.s))
+		return false;
+
+	LIST_EACH(&r->volumes, const struct md_restored, restored) {
+		int64_t saved_at;
+		if (streq(restored->name, v->name) && restored->arrival == MD_ARRIVAL_RESTORED &&
+		    !clock_parse(restored->backup, &saved_at))
+			return c->created_at < saved_at && c->written_at > saved_at;
+	}
+	return false;
+}
+
+static void tell_later(struct inquiry *q, const struct md_volume *v, const struct md_volume_copy *c)
+{
+	const char *title = md_volume_title(v);
+	struct finding *f = why_add(q, FINDING_WARNING, FOUND_VOLUME,
+	                            "%s has later files of volume %s than the backup from which it was restored",
+	                            c->hostname, title);
+	finding_mend(f,
+	             "to go on with them, scale the service to 0 and run meshctl volume use %s %s. Otherwise save what "
+	             "you need, and remove that copy",
+	             title, ref_of(q->s, c));
+}
+
+static void tell_parted(struct inquiry *q, const struct md_volume *v, const struct md_volume_copy *own)
+{
+	STORE_EACH(q->s, STORE_VOLUME, struct md_volume, outer) {
+		const struct md_volume_copy *c = search_are_nested(v, outer) && path_below(v->path, outer->path)
+		                                         ? md_volume_current(outer)
+		                                         : NULL;
+		if (!c || c->shared || ID_EQ(c->node, own->node) || !volume_tied_service(q->s, outer, c))
+			continue;
+
+		struct finding *f = why_add(
+			q, FINDING_WARNING, FOUND_VOLUME,
+			"its folder %s is on %s, but %s around it is on %s, so service %s does not see its files",
+			v->path, own->hostname, outer->path, c->hostname, volume_tied_service(q->s, outer, c));
+		finding_mend(f, "scale the service to 0, copy the files to that node, and choose them there");
+		finding_command(f, "meshctl volume use %s %s", why_quote(q, v->path), why_quote(q, ref_of(q->s, c)));
+		return;
+	}
+}
+
+static void tell_made_empty(struct inquiry *q, const struct md_volume *v)
+{
+	static const struct md_node any;
+	if (!v->copies.n || !md_service_mount(q->service, &any, v->name))
+		return;
+
+	CLEAN_BUF struct buf similar = { 0 };
+	const struct md_volume_copy *c = md_volume_current(v) ?: v->copies.v;
+	struct finding *f =
+		why_add(q, FINDING_WARNING, FOUND_VOLUME,
+	                "volume %s is external, but no node had it, so it was made empty on %s", v->name, c->hostname);
+	external_put_similar(&similar, q->s, v->name);
+	if (similar.len)
+		finding_evidence(f, "similar volumes: %s", buf_str(&similar));
+	finding_mend(f, "correct its name in the stack file, or bring its data with meshctl volume restore. If it is "
+	                "right as it is, say so");
+	finding_command(f, "meshctl volume use %s %s", v->name, why_quote(q, ref_of(q->s, c)));
+}
+
 static void of_data(struct inquiry *q)
 {
 	assess_replicas(q);
@@ -372,11 +492,21 @@ static void of_data(struct inquiry *q)
 		status_each(q->s, q->now, tell_status, q);
 
 	STORE_EACH(q->s, STORE_VOLUME, struct md_volume, v) {
-		if (!md_volume_copy_of(v, q->service->spec.name))
+		if (v->made_empty)
+			tell_made_empty(q, v);
+		if (v->path)
+			tell_missing_folder(q, v);
+
+		const struct md_volume_copy *own = md_volume_copy_of(v, q->service->spec.name);
+		if (!own)
 			continue;
+		if (v->path && !own->shared)
+			tell_parted(q, v, own);
 
 		LIST_EACH(&v->copies, const struct md_volume_copy, c)
-			if (md_volume_copy_diverged(c))
+			if (is_later_than_restored(q->s, v, c))
+				tell_later(q, v, c);
+			else if (md_volume_copy_diverged(c))
 				tell_diverged(q, v, c);
 
 		const struct md_volume_copy *ahead = md_volume_refusing(v);

@@ -15,6 +15,7 @@ struct part {
 	struct fence *fence;
 	struct transfers *transfers;
 	struct inventory *inventory; /* It is NULL without a session. */
+	bool awaits_folders;         /* The leader wants folders listed. */
 };
 
 static void *on_open(const struct node_env *env)
@@ -67,9 +68,11 @@ static void on_stamped(struct agent *a, void *env)
 
 static void on_moves(void *self, const struct wire_moves *orders)
 {
-	const struct part *p = self;
+	struct part *p = self;
+	p->awaits_folders = orders->folders.n;
 	agent_volumes_keep(*p->env->agent, orders);
 	transfers_follow(p->transfers, orders);
+	inventory_look(p->inventory, &orders->looks);
 	if (orders->folders.n)
 		inventory_changed(p->inventory);
 	if (orders->stamps.n)
@@ -79,7 +82,12 @@ static void on_moves(void *self, const struct wire_moves *orders)
 static void on_change(void *self)
 {
 	const struct part *p = self;
-	inventory_changed(p->inventory);
+
+	/* A task that has started may have made a folder, and no command finds that before it is listed. */
+	if (p->awaits_folders)
+		inventory_hurry(p->inventory);
+	else
+		inventory_changed(p->inventory);
 }
 
 static void on_sync(void *self, rpc_ran_fn done, void *arg)

@@ -7,6 +7,7 @@
 #include "control/features/volumes/copies/binding.h"
 #include "control/features/volumes/copies/generations.h"
 #include "control/features/volumes/copies/plan.h"
+#include "control/features/volumes/folders/search.h"
 #include "control/features/volumes/sharing.h"
 #include "control/manager/orchestrator/step/agenda.h"
 #include "control/manager/orchestrator/tasks/apart.h"
@@ -266,14 +267,30 @@ bool placement_matters(struct orch *orch, const struct md_task *t)
 	return false;
 }
 
-typedef void (*plan_add_fn)(struct volume_plan *p, const struct store_tx *tx, const struct volume_claim *c);
+typedef void (*claim_fn)(void *arg, const struct store_tx *tx, const struct volume_claim *c);
 
-/* Adds the claims of the task and its pod. A member that sleeps counts too, because it must wake where its data is. */
-static void plan_pod(struct placement *pl, const struct md_service *svc, const struct md_task *t, plan_add_fn add,
-                     struct volume_plan *p)
+static void add_volumes(void *plan, const struct store_tx *tx, const struct volume_claim *c)
+{
+	volume_plan_add(plan, tx, c);
+}
+
+static void find_folders(void *search, const struct store_tx *tx, const struct volume_claim *c)
+{
+	(void)tx;
+	search_folders(search, c);
+}
+
+static void add_folders(void *plan, const struct store_tx *tx, const struct volume_claim *c)
+{
+	volume_plan_add_folders(plan, tx, c);
+}
+
+/* Passes the claims of the task and its pod. A member that sleeps counts too, because it must wake where its data is. */
+static void each_claim(struct placement *pl, const struct md_service *svc, const struct md_task *t, claim_fn fn,
+                       void *arg)
 {
 	struct orch *orch = pl->orch;
-	add(p, orch->tx, &(struct volume_claim){ svc, t, earlier_tasks(pl, svc, t->slot) });
+	fn(arg, orch->tx, &(struct volume_claim){ svc, t, earlier_tasks(pl, svc, t->slot) });
 	if (!md_pod_name(&t->service_labels))
 		return;
 
@@ -287,7 +304,7 @@ static void plan_pod(struct placement *pl, const struct md_service *svc, const s
 			                .service_labels = s->spec.labels,
 			                .copies = t->copies };
 		mesh_id_set(mate.service.s, s->meta.id);
-		add(p, orch->tx, &(struct volume_claim){ s, &mate, earlier_tasks(pl, s, t->slot) });
+		fn(arg, orch->tx, &(struct volume_claim){ s, &mate, earlier_tasks(pl, s, t->slot) });
 	}
 }
 
@@ -429,22 +446,13 @@ static bool place_unchecked(struct orch *orch, struct md_task *t, const struct v
 	return place_on(orch, t, node, why);
 }
 
-static bool has_reported_copy(const struct md_volume *v)
-{
-	LIST_EACH(&v->copies, const struct md_volume_copy, c)
-		if (c->reported)
-			return true;
-	return false;
-}
-
 static bool has_unknown_external(const struct store_tx *tx, const struct md_task *t)
 {
 	CLEAN_STRS struct str_list names = { 0 };
 	md_task_volumes(t, MD_MOUNTS_ALL, &names);
 
 	for (size_t i = 0; i < names.n; i++) {
-		const struct md_volume *v = volume_get(tx, names.v[i]);
-		bool known = v && has_reported_copy(v);
+		bool known = md_volume_reported(volume_get(tx, names.v[i]));
 		if (!known && md_task_external(t, names.v[i]))
 			return true;
 	}
@@ -536,13 +544,34 @@ static enum cause place_by_plan(struct placement *pl, struct md_task *t, struct 
 			return CAUSE_NONE;
 		volume_plan_check(p, orch->tx, t);
 		buf_printf(&why->text, "tries another node if %s finds volume %s still empty",
-		           store_node_name(orch->s, p->unchecked_on.v[0]), p->unchecked.v[0]);
+		           store_node_name(orch->s, p->unchecked_on.v[0]), volume_word(orch->tx, p->unchecked.v[0]));
 		return CAUSE_OTHER;
 	}
 
 	if (!ID_EMPTY(p->node))
 		return place_bound(pl, t, p, why);
 	return place_unbound(orch, t, p, moving, why);
+}
+
+/* Returns false while a node has not said what it has at the path of a new folder. */
+static bool make_plan(struct placement *pl, const struct md_service *svc, const struct md_task *t,
+                      struct volume_plan *p, struct volume_wait *why)
+{
+	struct folder_search search = { .tx = pl->orch->tx, .disks = pl->disks, .bound_to = p->node.s };
+	each_claim(pl, svc, t, add_volumes, p);
+	each_claim(pl, svc, t, find_folders, &search);
+
+	why->is_brief = search.awaited;
+	if (search.awaited)
+		buf_printf(&why->text, "pending task scheduling: %s has not said yet what it has at %s",
+		           md_node_name(search.awaited), search.path);
+	else
+		each_claim(pl, svc, t, add_folders, p);
+
+	if (ID_EMPTY(p->node))
+		strs_add_all(&p->avoid, &search.avoid);
+	strs_clear(&search.avoid);
+	return !search.awaited;
 }
 
 enum cause placement_assign(struct placement *pl, struct md_task *t, struct volume_wait *why)
@@ -556,12 +585,13 @@ enum cause placement_assign(struct placement *pl, struct md_task *t, struct volu
 	if (cause)
 		return cause;
 
-	if (stored) {
-		plan_pod(pl, svc, t, volume_plan_add, &p);
-		plan_pod(pl, svc, t, volume_plan_add_folders, &p);
-	}
+	if (!stored || make_plan(pl, svc, t, &p, why))
+		cause = place_by_plan(pl, t, &p, moving_task(pl, svc, t), why);
+	else
+		cause = CAUSE_OTHER;
 
-	cause = place_by_plan(pl, t, &p, moving_task(pl, svc, t), why);
+	if (!cause && store_level(orch->s) >= MD_IDENTITY_LEVEL)
+		strs_add_all(&t->new_folders, &p.left_behind);
 	volume_plan_fini(&p);
 	if (cause || !stored)
 		return cause;

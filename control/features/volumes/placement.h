@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Role: where tasks with data run, and when they may start. The rules are in copies/plan.h and folders.h. Pure. */
+/* Role: where tasks with data run, and when they may start. The rules are in copies/plan.h and folders/. Pure. */
 #pragma once
 
 #include "control/manager/orchestrator/step/view.h"
@@ -8,6 +8,7 @@
 struct placement {
 	struct orch *orch;
 	struct mover *mover;
+	const struct map *disks; /* This comes from volumes_disks. */
 	/* Volume -> map of task id -> slot + 1: the tasks that have a node and have not ended. */
 	struct map users;
 	struct map left; /* A task has left these volumes since the last step. Other tasks may have waited for that. */

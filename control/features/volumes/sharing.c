@@ -2,6 +2,7 @@
 #include "control/features/volumes/sharing.h"
 
 #include "control/features/volumes/copies/copies.h"
+#include "control/features/volumes/folders/search.h"
 #include "control/features/volumes/moves/requests.h"
 #include "control/model/labels/labels.h"
 #include "control/model/objects/levels.h"
@@ -17,13 +18,23 @@ static void add_required(const struct md_volume_uses *uses, struct str_list *nam
 			strs_add_once(names, use->name);
 }
 
-/* Adds the names of the volumes and folders that bind the slot to a node. */
+/* Adds the names of the volumes and folders that bind the slot to a node, and of the new folders around or inside these. */
 static void add_binding(const struct store_tx *tx, const struct md_service *s, uint64_t slot, struct str_list *names)
 {
 	CLEAN_VOLUME_USES struct md_volume_uses uses = { 0 };
 	md_volume_uses(s, slot, &uses);
 	volume_add_slot_folders(tx, s, slot, &uses);
 	add_required(&uses, names);
+
+	LIST_EACH(&uses.use, const struct md_volume_use, use) {
+		const struct md_volume *v =
+			use->path && use->affinity == MD_AFFINITY_REQUIRED ? volume_get(tx, use->name) : NULL;
+		if (!v)
+			continue;
+		STORE_EACH(store_tx_base(tx), STORE_VOLUME, struct md_volume, other)
+			if (search_are_nested(v, other) && !md_volume_reported(other))
+				strs_add_once(names, other->name);
+	}
 }
 
 /* ---- the first task of a group ---- */

@@ -29,12 +29,13 @@
  * 20: the cluster's webhooks, its alerts and the notices that wait;
  *     the time limits of jobs; the replaced libraries of nodes, and why a window has not rebooted them.
  * 21: host names in mesh.allow.to.
+ * 22: the services and stacks that have had a volume; what nodes prove of their folders; restores.
  */
 #include "control/manager/store/store_impl.h"
 #include "control/model/objects/cluster.h"
 
 #ifndef STORE_LEVEL /* tests build a program of an earlier level */
-#define STORE_LEVEL 21
+#define STORE_LEVEL 22
 #endif
 
 const unsigned store_level_known = STORE_LEVEL;

@@ -18,6 +18,7 @@
 #include "control/model/objects/secret.h"
 #include "control/model/volumes/backup.h"
 #include "control/model/volumes/move.h"
+#include "control/model/volumes/restore.h"
 #include "control/model/volumes/volumes.h"
 
 #define NAMING "naming"
@@ -35,7 +36,7 @@ static const struct {
 	[STORE_FOLLOW] = { "follow", &md_follow_schema },           [STORE_RELEASE] = { "release", &md_release_schema },
 	[STORE_PLAN] = { "release_plan", &md_release_plan_schema }, [STORE_POOL] = { "pool", &md_pool_schema },
 	[STORE_BACKUP] = { "backup", &md_backup_schema },           [STORE_MEMBER] = { "member", &md_member_schema },
-	[STORE_NOTICES] = { "notices", &md_notices_schema },
+	[STORE_NOTICES] = { "notices", &md_notices_schema },        [STORE_RESTORE] = { "restore", &md_restore_schema },
 };
 
 const char *store_kind_name(enum store_kind k)

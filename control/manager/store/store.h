@@ -12,6 +12,7 @@
 
 #include "base/core/buf.h"
 #include "base/core/map.h"
+#include "base/core/mem.h"
 #include "control/model/objects/common.h"
 
 enum store_kind {
@@ -34,6 +35,7 @@ enum store_kind {
 	STORE_BACKUP,
 	STORE_MEMBER,
 	STORE_NOTICES,
+	STORE_RESTORE,
 	STORE_KIND_MAX
 };
 /* "cluster", "node", ...; and the schema of each kind. */
@@ -137,6 +139,9 @@ const struct store *store_tx_base(const struct store_tx *tx);
 int64_t store_tx_now(const struct store_tx *tx);
 /* With the transaction's changes; NULL when absent or deleted in tx. */
 const void *store_tx_get(const struct store_tx *tx, enum store_kind k, const char *id);
+/* Adds all objects of the kind as the transaction has them, also those that it has created. */
+struct store_objects VEC(const void *);
+void store_tx_list(const struct store_tx *tx, enum store_kind k, struct store_objects *out);
 /* A new zeroed object with this id; created_at = updated_at = now. Never NULL; id must be unused. */
 void *store_tx_create(struct store_tx *tx, enum store_kind k, const char *id);
 /* A private copy to change; the same pointer on later calls. NULL when absent. */

@@ -53,6 +53,17 @@ const void *store_tx_get(const struct store_tx *tx, enum store_kind k, const cha
 	return c ? c->obj : store_get(tx->base, k, id);
 }
 
+void store_tx_list(const struct store_tx *tx, enum store_kind k, struct store_objects *out)
+{
+	STORE_EACH(tx->base, k, struct md_meta, meta)
+		if (!map_has(&tx->changes[k], meta->id))
+			vec_push(out, meta);
+
+	for (size_t i = 0; i < tx->order.len; i++)
+		if (tx->order.data[i]->kind == k && tx->order.data[i]->obj)
+			vec_push(out, tx->order.data[i]->obj);
+}
+
 static struct store_change *change_add(struct store_tx *tx, enum store_kind k, const char *id, enum store_op op)
 {
 	struct store_change *c = XNEW(struct store_change);

@@ -150,6 +150,8 @@ static int begin_pause(struct api_restore *r, struct mesh_err *err)
 	str_set(&b->status.restored_from, r->backup);
 	free(b->status.writer);
 	b->status.writer = xasprintf("restored-%.19sZ", clock_format(store_tx_now(tx), now));
+	if (store_level_known >= MD_IDENTITY_LEVEL)
+		restoring_begin(tx, r->backup);
 	return apply(r->store, tx, err);
 }
 

@@ -18,3 +18,4 @@
 #define MD_FOLDERS_LEVEL 19    /* of the store, and of the nodes that keep folders as volumes */
 #define MD_NOTICES_LEVEL 20    /* of the store, and of the nodes that report their faults to why */
 #define MD_NAMES_LEVEL 21      /* of the store, and of the nodes that enforce host names in mesh.allow.to */
+#define MD_IDENTITY_LEVEL 22   /* of the store, and of the nodes that prove their folders */

@@ -94,6 +94,7 @@ struct md_task {
 	struct md_endpoint_spec endpoint;
 	struct md_version spec_version;
 	struct str_map anonymous;      /* the anonymous volumes that it takes over from its slot: path -> name */
+	struct str_list new_folders;   /* It has left these behind in a failover, so its node may make them. */
 	struct str_list mounted_files; /* Its service has these (service.h). */
 	bool moving;                   /* a new task of its slot, on another node, replaces it once that runs */
 	bool drained;                  /* every live node has acknowledged that no new connection goes to it */

@@ -41,6 +41,7 @@ struct md_stamp {
 	uint64_t generation; /* grows with each change of the fields below; 0: no manager has decided anything */
 	cluster_id cluster;
 	enum copy_role role;
+	bool accepts; /* If the folder is missing, whatever is at its path takes its place. */
 	struct str_list services;
 	struct md_pass pass; /* of a task's stamp: a standby has it, so the disk must have made it */
 };

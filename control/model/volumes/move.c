@@ -64,6 +64,7 @@ SCHEMA(SF_LIST(1, "moves", moves, &wire_move_schema, 0),
        SF_LIST(4, "stamps", stamps, &md_stamp_schema, 0),
        SF(10, STRS, "last", last, 0),
        SF(11, STRS, "folders", folders, 0),
+       SF(12, STRS, "looks", looks, 0),
        SF_OBJ(20, "fence", fence, &wire_fence_schema, 0));
 #undef T
 #define T wire_moved

@@ -93,6 +93,7 @@ struct wire_moves {
 	struct str_list old;     /* volumes of this node that another node's copy has superseded */
 	struct str_list last;    /* those of them whose successor is out of reach, so that they may be the last copy */
 	struct str_list folders; /* The node is to list these paths as volumes, once they exist. */
+	struct str_list looks;   /* The node is to report what it has at these paths. */
 	struct md_stamps stamps; /* those that the node has yet to write to its disk */
 	struct wire_fence fence;
 };

@@ -100,6 +100,12 @@ static bool has_pass(const struct wire_volume *found, struct md_pass pass)
 
 static int refuse_missing(const char *name, struct mesh_err *err)
 {
+	if (*name == '/')
+		return mesh_fail(
+			err, MESH_E_CONFLICT,
+			"folder %.200s is missing from this node: it was renamed or deleted, or its disk is not "
+			"mounted. See meshctl doctor",
+			name);
 	return mesh_fail(
 		err, MESH_E_CONFLICT,
 		"volume %s is missing from this node's disk. Mount the disk, or give up its data: meshctl volume rm %s",

@@ -31,7 +31,7 @@ void md_passes_add(struct md_passes *l, struct md_pass pass);
 /* Makes to a copy of from, with MD_SERIES_MAX passes at most. */
 void md_passes_set(struct md_passes *to, const struct md_passes *from);
 
-/* These return MESH_E_CONFLICT and say what to do. */
+/* These return MESH_E_CONFLICT and say what to do. The name in their messages is the path of a folder. */
 
 /* May a task start on the copy, or a move read it, once expected is written? Without a copy: may an empty one be made? */
 int md_copy_usable(const char *name, const struct wire_volume *found, const struct md_stamp *expected,

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Role: the labels by which a volume asks for a standby on another node (docs/operations/volume-standbys.md). Pure. */
+/* Role: the labels by which a volume asks for a standby on another node (docs/operations/moves-and-standbys.md#standbys). Pure. */
 #pragma once
 
 #include "base/os/clock.h"

@@ -55,7 +55,20 @@ SCHEMA(SF(1, ID, "NodeID", node, SCH_ALWAYS),
        SF_ENUM(38, "takeover", takeover, &takeover_names, SCH_INTERNAL | SCH_SINCE(MD_PROOF_LEVEL)),
        SF(39, STR, "no_failover", no_failover, SCH_INTERNAL | SCH_SINCE(MD_PROOF_LEVEL)),
        SF(40, I64, "seen_at", seen_at, SCH_INTERNAL | SCH_SINCE(MD_PROOF_LEVEL)),
-       SF(41, I64, "max_age_ns", max_age_ns, SCH_INTERNAL | SCH_SINCE(MD_PROOF_LEVEL)));
+       SF(41, I64, "max_age_ns", max_age_ns, SCH_INTERNAL | SCH_SINCE(MD_PROOF_LEVEL)),
+       SF(42, BOOL, "deleted", deleted, SCH_INTERNAL | SCH_SINCE(MD_IDENTITY_LEVEL)),
+       SF(43, BOOL, "accepts", accepts, SCH_INTERNAL | SCH_SINCE(MD_IDENTITY_LEVEL)),
+       SF(44, BOOL, "file", file, SCH_INTERNAL | SCH_SINCE(MD_IDENTITY_LEVEL)),
+       SF(45, BOOL, "written", written, SCH_INTERNAL | SCH_SINCE(MD_IDENTITY_LEVEL)),
+       SF(46, STR, "moved_from", moved_from, SCH_INTERNAL | SCH_SINCE(MD_IDENTITY_LEVEL)),
+       SF(47, BOOL, "linked", linked, SCH_INTERNAL | SCH_SINCE(MD_IDENTITY_LEVEL)));
+#undef T
+#define T md_volume_user
+SCHEMA(SF(1, STR, "service", service, SCH_SINCE(MD_IDENTITY_LEVEL)),
+       SF(2, STR, "stack", stack, 0),
+       SF(3, ID, "id", id, 0),
+       SF(4, STR, "target", target, 0),
+       SF(5, STR, "source", source, 0));
 #undef T
 #define T md_volume
 SCHEMA(SF_OBJ(1, "", meta, &md_meta_schema, SCH_INLINE | SCH_READONLY),
@@ -65,7 +78,9 @@ SCHEMA(SF_OBJ(1, "", meta, &md_meta_schema, SCH_INLINE | SCH_READONLY),
        SF(5, U64, "chosen", chosen, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
        SF(13, U64, "chosen_before", chosen_before, SCH_INTERNAL | SCH_SINCE(MD_PROOF_LEVEL)),
        SF(14, STR, "path", path, SCH_INTERNAL | SCH_SINCE(MD_FOLDERS_LEVEL)),
-       SF(15, BOOL, "unsaved", unsaved, SCH_INTERNAL | SCH_SINCE(MD_FOLDERS_LEVEL)));
+       SF(15, BOOL, "unsaved", unsaved, SCH_INTERNAL | SCH_SINCE(MD_FOLDERS_LEVEL)),
+       SF_LIST(16, "users", users, &md_volume_user_schema, SCH_INTERNAL | SCH_SINCE(MD_IDENTITY_LEVEL)),
+       SF(17, BOOL, "made_empty", made_empty, SCH_INTERNAL | SCH_SINCE(MD_IDENTITY_LEVEL)));
 #undef T
 
 /* ---- copies ---- */
@@ -75,6 +90,22 @@ void md_volume_id(const char *name, char out[MESH_ID_LEN + 1])
 	char digest[72];
 	sha256_text(name, strlen(name), digest);
 	mesh_id_set(out, digest + strlen("sha256:"));
+}
+
+const struct md_volume_user *md_volume_user(const struct md_volume *v, const char *service, const char *target)
+{
+	for (size_t i = 0; v && i < v->users.n; i++)
+		if (streq(v->users.v[i].service, service) && streq(v->users.v[i].target, target))
+			return &v->users.v[i];
+	return NULL;
+}
+
+bool md_volume_reported(const struct md_volume *v)
+{
+	for (size_t i = 0; v && i < v->copies.n; i++)
+		if (v->copies.v[i].reported)
+			return true;
+	return false;
 }
 
 const struct md_volume_copy *md_volume_copy_on(const struct md_volume *v, const char *node)
@@ -372,8 +403,12 @@ static void add_bind_use(const struct md_service_spec *s, const struct owner *o,
 	use->exclusive |= is_exclusive(s, m, use->own);
 
 	CLEAN_FREE char *label = xasprintf(FOLDER_LABEL "%s", m->target ?: "");
-	use->saved |= streq(smap_get(&s->labels, label), "true");
-	use->unsaved |= streq(smap_get(&s->labels, label), "false");
+	const char *value = smap_get(&s->labels, label);
+	use->writes |= !m->read_only;
+	use->creates |= m->bind && m->bind->create_mountpoint;
+	use->only_read |= streq(value, FOLDER_READ_ONLY);
+	use->saved |= folder_label_saves(value);
+	use->unsaved |= streq(value, "false");
 	use->shipped |= md_shipped_fills(c, m);
 }
 
@@ -523,6 +558,12 @@ char *md_task_mount_name(const struct md_task *t, const struct md_mount *m)
 {
 	const struct owner o = { t->service.s, t->service_name, &t->service_labels };
 	return name_of(&o, m, t->slot);
+}
+
+char *md_task_mount_path(const struct md_task *t, const struct md_mount *m)
+{
+	const struct owner o = { t->service.s, t->service_name, &t->service_labels };
+	return path_of(&o, m, t->slot);
 }
 
 void md_task_volumes(const struct md_task *t, enum md_mount_filter filter, struct str_list *out)

@@ -48,6 +48,13 @@ struct md_volume_copy {
 	bool missing;  /* it is not on the disk, although no command has removed it */
 	bool unseen;   /* and has not been since the swarm was restored, so its generation is not known */
 	bool empty, anonymous;
+	/* Only the copy of a folder has these six (control/agent/volume/folder_proof.h). */
+	bool deleted;                 /* It is missing, although its file system is there. */
+	bool accepts;                 /* It is missing, and its node is to go on with whatever is at the path. */
+	bool file;                    /* It is a single file. */
+	bool written;                 /* A task has written it. */
+	bool linked;                  /* Its path is a symbolic link. */
+	char *moved_from;             /* Its directory had this path before. */
 	uint64_t on_disk;             /* the generation */
 	char *driver;                 /* NULL: local */
 	int64_t used;                 /* the bytes of its blocks; 0: not measured */
@@ -64,18 +71,26 @@ struct md_volume_copy {
 	struct str_list containers; /* names of the standalone containers that use it */
 	int64_t stored_at;          /* when the leader stored the report */
 };
+/* A service has had the volume at a target. The record outlives the service. */
+struct md_volume_user {
+	char *service, *stack;
+	service_id id;
+	char *target, *source; /* The source is that of the spec, which may be a template. */
+};
 struct md_volume {
 	struct md_meta meta; /* id: md_volume_id() */
 	char *name;
 	char *path; /* A folder (base/spec/folders.h) has its files here. It comes from a service's spec, never from a node. */
 	bool unsaved; /* The labels of its services keep the folder out of backups. */
 	SCH_LIST(struct md_volume_copy) copies;
-	bool forgotten; /* the user has said that the next task starts on an empty volume */
+	SCH_LIST(struct md_volume_user) users;
+	bool made_empty; /* A stack calls it external, but no node had it when a task got it. */
+	bool forgotten;  /* the user has said that the next task starts on an empty volume */
 	uint64_t
 		chosen; /* the generation at which the user last said which copy counts; a restore of the swarm clears it */
 	uint64_t chosen_before; /* what it was before that */
 };
-extern const struct schema md_volume_schema, md_volume_copy_schema;
+extern const struct schema md_volume_schema, md_volume_copy_schema, md_volume_user_schema;
 
 /* Returns the word by which users know the volume: the path of a folder, or else the name. */
 static inline const char *md_volume_title(const struct md_volume *v)
@@ -84,6 +99,10 @@ static inline const char *md_volume_title(const struct md_volume *v)
 }
 /* The id follows from the name, so a transaction finds a volume that it has created itself. */
 void md_volume_id(const char *name, char out[MESH_ID_LEN + 1]);
+/* Returns the record of what the service has had at the target, or NULL. v may be NULL. */
+const struct md_volume_user *md_volume_user(const struct md_volume *v, const char *service, const char *target);
+/* Has a node reported a copy? v may be NULL. */
+bool md_volume_reported(const struct md_volume *v);
 /* These five return NULL if there is no such copy, or if v is NULL. */
 const struct md_volume_copy *md_volume_copy_on(const struct md_volume *v, const char *node);
 /* The copy to which a service is bound, by the service's name. */
@@ -125,8 +144,11 @@ struct md_volume_use {
 	bool exclusive; /* the task writes it, so no other task of its slot may run with it */
 	/* Only the use of a bind mount has the other fields. */
 	char *path;
-	bool saved, unsaved; /* The service's label for the mount is "true", or "false". */
-	bool shipped;        /* The release writes its files into the folder. */
+	bool saved, unsaved; /* The service's label for the mount asks for backups, or is "false". */
+	bool only_read;      /* That label is FOLDER_READ_ONLY. */
+	bool writes;
+	bool creates; /* A node that lacks the path makes it. */
+	bool shipped; /* The release writes its files into the folder. */
 };
 struct md_volume_uses {
 	SCH_LIST(struct md_volume_use) use;
@@ -158,6 +180,8 @@ bool md_service_one_writer(const struct md_service *s);
 const struct md_mount *md_service_mount(const struct md_service *s, const struct md_node *node, const char *name);
 /* The name of the volume of one of the task's mounts, if that is the same on all nodes; else NULL. Caller frees. */
 char *md_task_mount_name(const struct md_task *t, const struct md_mount *m);
+/* The same for the path of a bind mount that may be a folder. */
+char *md_task_mount_path(const struct md_task *t, const struct md_mount *m);
 /* A filter says which of a task's mounts count. */
 enum md_mount_filter {
 	MD_MOUNTS_ALL,

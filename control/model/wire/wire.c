@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/model/wire/wire.h"
 
+#include "base/core/mem.h"
 #include "control/model/objects/node.h"
 #include "control/model/objects/secret.h"
 #include "control/model/objects/task.h"
@@ -168,7 +169,24 @@ SCHEMA(SF(1, STR, "Name", name, 0),
        SF(15, BOOL, "Failover", failover, 0),
        SF_OBJ(16, "pass", pass, &md_pass_schema, SCH_INTERNAL),
        SF_LIST(17, "passes", passes, &md_pass_schema, SCH_INTERNAL),
-       SF(18, I64, "max_age_ns", max_age_ns, SCH_INTERNAL));
+       SF(18, I64, "max_age_ns", max_age_ns, SCH_INTERNAL),
+       SF(19, BOOL, "Deleted", deleted, 0),
+       SF(20, BOOL, "File", file, 0),
+       SF(21, BOOL, "Written", written, 0),
+       SF(22, STR, "MovedFrom", moved_from, 0),
+       SF(24, BOOL, "Linked", linked, 0),
+       SF(23, TIME, "ModifiedAt", modified_at, 0));
+#undef T
+#define T wire_path
+SCHEMA(SF(1, STR, "Path", path, 0),
+       SF(2, BOOL, "HasFiles", has_files, 0),
+       SF(3, BOOL, "Occupied", occupied, 0),
+       SF(4, I64, "Size", size, 0),
+       SF(5, TIME, "ModifiedAt", modified_at, 0),
+       SF(6, STR, "MovedFrom", moved_from, 0),
+       SF(7, BOOL, "File", file, 0),
+       SF(8, STRS, "SameAs", same_as, 0),
+       SF(9, BOOL, "Absent", absent, 0));
 #undef T
 #define T wire_data
 SCHEMA(SF(1, U32, "Kind", kind, 0),
@@ -184,10 +202,27 @@ SCHEMA(SF_LIST(1, "Volumes", volumes, &wire_volume_schema, 0),
        SF(3, U64, "number", number, SCH_INTERNAL),
        SF(4, STR, "Standalone", standalone, 0),
        SF_LIST(10, "Data", data, &wire_data_schema, 0),
+       SF_LIST(11, "Paths", paths, &wire_path_schema, 0),
        SF(20, U64, "armed", armed, SCH_INTERNAL),
        SF(21, U64, "frozen", frozen, SCH_INTERNAL));
 #undef T
 static const struct schema empty_schema = { .name = "empty", .size = 1 };
+
+const struct wire_volume *wire_volume_named(const struct wire_volumes *report, const char *name)
+{
+	for (size_t i = 0; report && i < report->volumes.n; i++)
+		if (streq(report->volumes.v[i].name, name))
+			return &report->volumes.v[i];
+	return NULL;
+}
+
+const struct wire_path *wire_path_at(const struct wire_volumes *report, const char *path)
+{
+	for (size_t i = 0; report && i < report->paths.n && i < WIRE_PATHS_MAX; i++)
+		if (streq(report->paths.v[i].path, path))
+			return &report->paths.v[i];
+	return NULL;
+}
 
 const struct schema *wire_schema(enum wire_kind kind)
 {

@@ -191,12 +191,18 @@ struct wire_loads {
 /* All named volumes of a node. */
 #define WIRE_VOLUMES_MAX 2000
 #define WIRE_VOLUME_CONTAINERS_MAX 8
-#define WIRE_VOLUMES_CALL "volumes" /* wire_call.what; answered by the same in JSON */
-struct wire_volume {                /* see struct md_volume_copy */
+#define WIRE_VOLUMES_CALL                                                                                              \
+	"volumes"    /* wire_call.what; answered by the same in JSON. Its arguments are paths to look at. */
+struct wire_volume { /* see struct md_volume_copy */
 	char *name;
 	bool empty, shared, failover;
 	bool anonymous; /* of a service's task; managers store it only if a slot keeps it */
-	bool missing;   /* no command has removed it, and it is not on the disk; only name is set */
+	bool missing; /* no command has removed it, and it is not on the disk; only name, deleted and written are set */
+	bool deleted;
+	bool file; /* It is reported as shared too, so that an earlier leader binds no task to it. */
+	bool written, linked;
+	char *moved_from;
+	int64_t modified_at; /* This is the latest time of modification of its files, or 0 if they are not measured. */
 	int64_t size, used, created_at, written_at, taken_at, every_ns, max_age_ns;
 	struct str_list containers;
 	struct md_stamp stamp;
@@ -215,16 +221,33 @@ struct wire_data {
 	bool cached;   /* the node has fetched the image by itself, and no service needs it */
 	bool made;     /* meshd has made the source of the bind mount */
 };
+/* What a node has at a path about which it was asked. */
+#define WIRE_PATHS_MAX 1024
+struct wire_path {
+	char *path;
+	bool has_files; /* Files such as .gitkeep do not count. */
+	bool file;
+	bool occupied; /* A restore would have to replace something there. */
+	int64_t size;  /* These two are of the first files of a large tree. */
+	int64_t modified_at;
+	char *moved_from;        /* The folder of this path is missing, and its data is here. */
+	struct str_list same_as; /* The folders of these paths are the same directory, by a symbolic link or a mount. */
+	bool absent;             /* A bind mount of the path would fail. */
+};
 struct wire_volumes {
 	SCH_LIST(struct wire_volume) volumes;
 	bool partial;    /* the node has more than these */
 	uint64_t number; /* not 0: the leader answers with WIRE_RAN when it has stored the report and sent WIRE_MOVES */
-	char *standalone;                /* the name of one of its standalone containers; NULL: it has none */
-	uint64_t armed, frozen;          /* as in struct md_fence */
-	SCH_LIST(struct wire_data) data; /* since MD_PROOF_LEVEL */
+	char *standalone;                 /* the name of one of its standalone containers; NULL: it has none */
+	uint64_t armed, frozen;           /* as in struct md_fence */
+	SCH_LIST(struct wire_data) data;  /* since MD_PROOF_LEVEL */
+	SCH_LIST(struct wire_path) paths; /* since MD_IDENTITY_LEVEL */
 };
+/* These two return NULL if the report, which may be NULL, has no such entry. */
+const struct wire_volume *wire_volume_named(const struct wire_volumes *report, const char *name);
+const struct wire_path *wire_path_at(const struct wire_volumes *report, const char *path);
 
-extern const struct schema wire_data_schema, wire_volume_schema, wire_volumes_schema;
+extern const struct schema wire_data_schema, wire_path_schema, wire_volume_schema, wire_volumes_schema;
 extern const struct schema wire_load_schema, wire_requests_schema, wire_loads_schema;
 extern const struct schema wire_run_schema, wire_ran_schema, wire_find_schema, wire_found_schema, wire_has_schema;
 extern const struct schema wire_hello_schema, wire_status_schema, wire_ack_schema, wire_welcome_schema,

@@ -223,6 +223,55 @@ static void a_copy_and_its_original_keep_each_others_backups(void **state)
 	assert_null(catalog_rival(&c, "b", "restored", "2027-01-01T03:00:00Z"));
 }
 
+/* Compares the ids of the stack's volumes in the latest backup, and then the names of those that it lacks. */
+static void assert_stack(const struct catalog *c, const char *stack, const char *want)
+{
+	CLEAN_VEC struct saved_list states = { 0 }, volumes = { 0 };
+	struct str_list words = { 0 };
+
+	catalog_states(c, "a", &states);
+	catalog_stack(c, states.data[0], stack, &volumes, &words);
+	for (size_t i = 0; i < volumes.len; i++)
+		strs_add(&words, volumes.data[i]->id);
+	assert_ids(&words, want);
+}
+
+#define AND "\",\""
+
+static void the_list_of_a_backup_says_which_stacks_a_volume_has(void **state)
+{
+	(void)state;
+	add("01a", "01T03", "/cluster", "state=complete");
+	add("01b", "01T03", "/rows.tar", "volume=rows" AND "stack=old");
+	add("01c", "01T03", "/deleted.tar", "volume=deleted" AND "stack=old");
+	add("02a", "02T03", "/cluster",
+	    "state=complete" AND "lists=stacks" AND "deployed=blog" AND "member=shop rows" AND "member=blog rows" AND
+	    "member=shop files" AND "member=blog failed");
+	add("02b", "02T03", "/rows.tar", "volume=rows");
+	add("02c", "02T03", "/files.tar", "volume=files");
+	CLEAN_CATALOG struct catalog c = parsed();
+	assert_stack(&c, "shop", "02b 02c");
+	assert_stack(&c, "blog", "02b failed");
+	assert_stack(&c, "old", "01c 02b");
+	assert_stack(&c, "other", "");
+}
+
+static void the_backup_of_an_unfinished_restore_does_not_expire(void **state)
+{
+	struct str_list ids = { 0 };
+	int64_t now;
+	(void)state;
+	add("01a", "01T03", "/cluster", "state=complete");
+	add("01b", "01T03", "/rows.tar", "volume=rows");
+	add("02a", "02T03", "/cluster", "state=complete");
+	add("05a", "05T03", "/cluster", "state=complete");
+	CLEAN_CATALOG struct catalog c = parsed();
+	assert_int_equal(clock_parse("2027-01-05T03:00:00Z", &now), 0);
+	catalog_expired(&c, "a", now, 1, &ids);
+	catalog_spare(&c, "a", "2027-01-01T03:00:00Z", &ids);
+	assert_ids(&ids, "02a");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -233,6 +282,8 @@ int main(void)
 		cmocka_unit_test(a_volume_that_always_fails_does_not_stop_expiry),
 		cmocka_unit_test(a_backup_that_has_lost_data_is_not_complete),
 		cmocka_unit_test(a_copy_and_its_original_keep_each_others_backups),
+		cmocka_unit_test(the_list_of_a_backup_says_which_stacks_a_volume_has),
+		cmocka_unit_test(the_backup_of_an_unfinished_restore_does_not_expire),
 		cmocka_unit_test(a_tag_keeps_its_commas_and_spaces),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

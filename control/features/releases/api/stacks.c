@@ -36,6 +36,7 @@ static void api_mesh_stack_inspect(struct req *r)
 	jw_kbool(&w, "KeepsReleases", store_level(r->store) >= MD_RELEASES_LEVEL);
 	jw_kbool(&w, "ShipsFiles", store_level(r->store) >= SHIPPED_LEVEL);
 	jw_kbool(&w, "KeepsFolders", store_level(r->store) >= MD_FOLDERS_LEVEL);
+	jw_kbool(&w, "ProvesFolders", store_level(r->store) >= MD_IDENTITY_LEVEL);
 	jw_kint(&w, "WayBack", (int64_t)stack_way_back(r->store, r->arg[0]));
 	write_drift(&w, r->store, all.len ? all.data[all.len - 1] : NULL);
 

@@ -388,12 +388,16 @@ void api_volume_restore(struct req *r)
 	const struct volume_restore_spec spec = {
 		.name = r->arg[0],
 		.path = req_query(r, "path"),
+		.file = req_flag(r, "file"),
+		.written = req_flag(r, "written"),
 		.folder = folder_of(r),
 		.replace = req_flag(r, "force"),
 		.labels = labels,
 	};
 	unsigned level = spec.folder ? MD_STAMPS_LEVEL : MD_VOLUMES_LEVEL;
-	if (!volume_is_for_this_node(r, folder_is_name(spec.name) ? MD_FOLDERS_LEVEL : level))
+	if (folder_is_name(spec.name))
+		level = spec.file ? MD_IDENTITY_LEVEL : MD_FOLDERS_LEVEL;
+	if (!volume_is_for_this_node(r, level))
 		return;
 
 	/* The header confirms the parameter, which earlier daemons ignore. */

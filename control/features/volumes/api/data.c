@@ -75,7 +75,7 @@ static void on_surveyed(void *arg, const struct wire_volumes *found)
 void api_mesh_node_data(struct req *r)
 {
 	if (api_agent(r->api))
-		agent_survey_volumes(api_agent(r->api), MEASURE_NS, on_surveyed, req_ref(r));
+		agent_survey_volumes(api_agent(r->api), &(struct survey_spec){ MEASURE_NS }, on_surveyed, req_ref(r));
 	else
 		req_error(r, 501, "this node has no volumes");
 }

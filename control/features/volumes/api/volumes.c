@@ -29,7 +29,8 @@ struct listing {
 	const struct store *s;
 	struct map fresh; /* This maps the id of each node that has answered to its struct wire_volumes. */
 	struct map users; /* This maps "NODE/VOLUME" to a struct str_list of the services with a task on that copy. */
-	struct str_map states, messages, remedies; /* The keys are the names of the volumes that have a status. */
+	struct str_map states, messages, remedies,
+		folders; /* The keys are the names of the volumes that have a status. */
 };
 
 static void note_status(void *arg, const struct volume_status *st)
@@ -38,6 +39,7 @@ static void note_status(void *arg, const struct volume_status *st)
 	smap_set(&l->states, st->volume->name, status_names[st->state]);
 	smap_set(&l->messages, st->volume->name, st->text);
 	smap_set(&l->remedies, st->volume->name, st->mend ?: "");
+	smap_set(&l->folders, st->volume->name, st->stay_behind);
 }
 
 static void note_user(struct listing *l, const struct md_task *t, const char *volume)
@@ -83,18 +85,12 @@ static void listing_close(struct listing *l)
 	smap_clear(&l->states);
 	smap_clear(&l->messages);
 	smap_clear(&l->remedies);
+	smap_clear(&l->folders);
 }
 
 static const struct wire_volume *fresh_of(const struct listing *l, const char *node, const char *name)
 {
-	const struct wire_volumes *w = map_get(&l->fresh, node);
-	if (!w)
-		return NULL;
-
-	for (size_t i = 0; i < w->volumes.n; i++)
-		if (streq(w->volumes.v[i].name, name))
-			return &w->volumes.v[i];
-	return NULL;
+	return wire_volume_named(map_get(&l->fresh, node), name);
 }
 
 /* Lists the services that have a task on the copy, are bound to it, or are bound to no copy and may come to this one. */
@@ -146,7 +142,12 @@ static struct md_volume_copy refreshed(const struct listing *l, const char *volu
 	c.containers = fresh->containers;
 	c.missing = fresh->missing;
 	c.empty = fresh->empty;
-	c.shared = fresh->shared;
+	if (fresh->missing)
+		return c;
+
+	c.file = fresh->file;
+	c.written = fresh->written;
+	c.shared = fresh->shared && !(fresh->file && fresh->written);
 	if (fresh->size >= 0)
 		c.size = fresh->size;
 	if (stored->taken_at && fresh->taken_at)
@@ -196,9 +197,16 @@ static void write_copy(struct jw *w, const struct listing *l, const char *volume
 	jw_kbool(w, "Empty", c.empty);
 	jw_kstr(w, "Driver", c.driver ?: "local");
 	jw_kbool(w, "Shared", c.shared);
+	if (c.file)
+		jw_kbool(w, "File", true);
+	if (c.written)
+		jw_kbool(w, "Written", true);
+	const struct wire_volume *fresh = fresh_of(l, c.node.s, volume);
+	if (fresh && fresh->modified_at)
+		jw_ktime(w, "ModifiedAt", fresh->modified_at);
 	jw_kstrs(w, "Services", &services);
 	jw_kstrs(w, "Bound", &c.services);
-	jw_kbool(w, "Listed", c.reported || fresh_of(l, c.node.s, volume));
+	jw_kbool(w, "Listed", c.reported || fresh);
 	jw_kstrs(w, "Containers", &c.containers);
 	jw_close(w, '}');
 }
@@ -214,6 +222,8 @@ static void write_status(struct jw *w, const struct listing *l, const struct md_
 	jw_kstr(w, "NodeID", source ? source->node.s : "");
 	jw_kstr(w, "Message", smap_get(&l->messages, v->name));
 	jw_kstr(w, "Remedy", smap_get(&l->remedies, v->name));
+	if (!streq(smap_get(&l->folders, v->name), ""))
+		jw_kstr(w, "StayBehind", smap_get(&l->folders, v->name));
 	jw_close(w, '}');
 }
 
@@ -245,6 +255,16 @@ static void write_warnings(struct jw *w, const struct listing *l)
 	jw_close(w, ']');
 }
 
+static void write_stacks(struct jw *w, const struct md_volume *v)
+{
+	CLEAN_STRS struct str_list stacks = { 0 };
+	LIST_EACH(&v->users, const struct md_volume_user, u)
+		if (u->stack)
+			strs_add_once(&stacks, u->stack);
+	if (stacks.n)
+		jw_kstrs(w, "Stacks", &stacks);
+}
+
 static void write_volume(struct jw *w, const struct listing *l, const struct md_volume *v, int64_t backup_at)
 {
 	jw_open(w, '{');
@@ -253,6 +273,7 @@ static void write_volume(struct jw *w, const struct listing *l, const struct md_
 		jw_kstr(w, "Path", v->path);
 	if (v->unsaved)
 		jw_kbool(w, "Unsaved", true);
+	write_stacks(w, v);
 	write_status(w, l, v);
 	if (backup_at)
 		jw_ktime(w, "BackupAt", backup_at);
@@ -376,6 +397,7 @@ const struct route volumes_routes[] = {
 	{ "GET", "/_mesh/node/data", api_mesh_node_data, 0 },
 	{ "GET", "/_mesh/node/frozen", api_mesh_node_frozen, R_READ_ONLY },
 	{ "POST", "/_mesh/node/thaw", api_mesh_node_thaw, 0 },
+	{ "POST", "/_mesh/folders", api_mesh_folders, R_MANAGER },
 	{ "GET", "/_mesh/data", api_mesh_data, R_MANAGER },
 	{ "GET", "/_mesh/volumes/{}/backup", api_volume_backup, R_FRESH | R_BACKUP },
 	{ "POST", "/_mesh/volumes/{}/backup", api_volume_backup_step, 0 },

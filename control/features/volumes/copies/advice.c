@@ -11,33 +11,27 @@
 static void put_titles(struct buf *b, const struct store_tx *tx, const struct str_list *volumes, const char *between)
 {
 	for (size_t i = 0; i < volumes->n; i++)
-		buf_printf(b, "%s%s", i ? between : "", claim_title(tx, volumes->v[i]));
+		buf_printf(b, "%s%s", i ? between : "", volume_word(tx, volumes->v[i]));
 }
 
-static void advise_backup(struct volume_wait *w, const struct store_tx *tx, const char *name)
+static bool advise_backup(struct volume_wait *w, const struct store_tx *tx, const char *name)
 {
 	int64_t saved_at = md_backup_time(store_tx_get(tx, STORE_BACKUP, MD_BACKUP_ID), name);
 	char time[CLOCK_TEXT_MAX];
-	if (saved_at)
-		buf_printf(volume_wait_advice(w),
-		           "go on with its backup of %.10s: meshctl backup restore --repository REPOSITORY --env-file "
-		           "FILE --volume %s",
-		           clock_format(saved_at, time), claim_title(tx, name));
+	if (!saved_at)
+		return false;
+
+	buf_printf(volume_wait_advice(w),
+	           "go on with its backup of %.10s: meshctl backup restore --repository REPOSITORY --env-file FILE "
+	           "--volume %s",
+	           clock_format(saved_at, time), volume_word(tx, name));
+	return true;
 }
 
 static void advise_forget(struct volume_wait *w, const char *titles)
 {
 	buf_printf(volume_wait_advice(w), "start empty: meshctl volume forget %s", titles);
 	w->parts.advises_forget = true;
-}
-
-static void put_forget(struct volume_wait *w, const struct store_tx *tx, const struct volume_plan *p)
-{
-	CLEAN_BUF struct buf titles = { 0 };
-	put_titles(&titles, tx, &p->volumes, " ");
-	advise_forget(w, buf_str(&titles));
-	if (p->from)
-		buf_printf(&w->text, " --from %s", p->from);
 }
 
 /* Says why the standby does not take over by itself, if its labels ask for that. */
@@ -48,27 +42,75 @@ static void put_no_failover(struct buf *b, const struct md_volume *v)
 		buf_printf(b, ". Its standby does not take over: %s", c->no_failover);
 }
 
-static void put_standby(struct volume_wait *w, const struct store_tx *tx, const char *name)
+/* Advises the later one of the volume's standby and its backup. Returns false if it has neither. */
+static bool advise_other_copy(struct volume_wait *w, const struct store_tx *tx, const char *name)
 {
-	const struct md_volume *v = volume_get(tx, name);
-	const struct md_volume_copy *c = md_volume_standby(v);
-	if (c)
-		buf_printf(volume_wait_advice(w), "go on with the standby: meshctl volume use %s %s", name,
-		           store_node_ref(store_tx_base(tx), c->node.s, c->hostname));
+	const struct md_volume_copy *c = md_volume_standby(volume_get(tx, name));
+	if (!c || c->taken_at < md_backup_time(store_tx_get(tx, STORE_BACKUP, MD_BACKUP_ID), name))
+		return advise_backup(w, tx, name);
+
+	buf_printf(volume_wait_advice(w), "go on with the standby: meshctl volume use %s %s", name,
+	           store_node_ref(store_tx_base(tx), c->node.s, c->hostname));
+	return true;
+}
+
+/* Advises how to go on without the node. It gives up only the volumes of which no other copy exists. */
+static void advise_without_node(struct volume_wait *w, const struct store_tx *tx, const struct volume_plan *p)
+{
+	CLEAN_STRS struct str_list lost = { 0 };
+	for (size_t i = 0; i < p->volumes.n; i++)
+		if (!advise_other_copy(w, tx, p->volumes.v[i]))
+			strs_add(&lost, p->volumes.v[i]);
+	if (!lost.n)
+		return;
+
+	CLEAN_BUF struct buf titles = { 0 };
+	put_titles(&titles, tx, &lost, " ");
+	advise_forget(w, buf_str(&titles));
+	if (p->from)
+		buf_printf(&w->text, " --from %s", p->from);
+}
+
+static struct volume_wait why_folder_missing(const struct store_tx *tx, const struct md_volume *v, const char *host)
+{
+	struct volume_wait w = { 0 };
+	buf_printf(&w.text,
+	           MD_FOLDER_WAITS
+	           " %s, which is missing from %s: it was renamed, replaced or deleted, or its disk is not mounted",
+	           v->path, host);
+	buf_puts(volume_wait_advice(&w), "go on: put it back, or deploy from where it is now");
+	(void)advise_backup(&w, tx, v->name);
+
+	/* Only the owner knows whether the files at the path are a copy of the data. */
+	buf_printf(volume_wait_advice(&w), "go on with what is at that path now: meshctl volume use %s %s", v->path,
+	           host);
+	return w;
 }
 
 struct volume_wait advice_missing(const struct store_tx *tx, const char *name, const char *host)
 {
+	const struct md_volume *v = volume_get(tx, name);
+	if (v->path)
+		return why_folder_missing(tx, v, host);
+
 	struct volume_wait w = { 0 };
-	buf_printf(&w.text, MD_VOLUME_WAITS " %s, which is missing from the disk of %s", claim_title(tx, name), host);
-	put_no_failover(&w.text, volume_get(tx, name));
+	buf_printf(&w.text, MD_VOLUME_WAITS " %s, which is missing from the disk of %s", name, host);
+	put_no_failover(&w.text, v);
 
 	buf_puts(volume_wait_advice(&w), "go on: mount that disk");
 	if (store_cluster(store_tx_base(tx))->epochs.n)
 		buf_puts(&w.text, ", or let a machine that got the volume after the swarm's backup join again");
-	put_standby(&w, tx, name);
-	advise_backup(&w, tx, name);
-	advise_forget(&w, claim_title(tx, name));
+	if (!advise_other_copy(&w, tx, name))
+		advise_forget(&w, name);
+	return w;
+}
+
+struct volume_wait advice_moved(const struct md_service *svc, const struct md_mount *m, const struct md_volume *moved)
+{
+	struct volume_wait w = { 0 };
+	buf_printf(&w.text, MD_FOLDER_WAITS " %s, which has moved to %s", m->source, moved->path);
+	buf_printf(volume_wait_advice(&w), "go on: meshctl service update --mount-add type=bind,src=%s,dst=%s%s %s",
+	           moved->path, m->target, m->read_only ? ",ro" : "", svc->spec.name);
 	return w;
 }
 
@@ -115,8 +157,6 @@ static struct volume_wait why_no_takeover(const struct volume_plan *p, const str
 	           "go on with the standby: let %s take the task, or meshctl volume use %s %s and then meshctl "
 	           "volume move %s NODE",
 	           p->hostname, v->name, p->hostname, v->name);
-	if (!shutdown)
-		put_forget(&w, tx, p);
 	return w;
 }
 
@@ -137,15 +177,11 @@ static void put_advice(struct volume_wait *w, const struct volume_plan *p, const
 {
 	if (n && n->status.state == MD_NODE_READY) {
 		buf_printf(volume_wait_advice(w), "take the data elsewhere: meshctl volume move %s NODE",
-		           claim_title(tx, p->volumes.v[0]));
+		           volume_word(tx, p->volumes.v[0]));
 	} else {
 		put_no_failover(&w->text, volume_get(tx, p->volumes.v[0]));
-		for (size_t i = 0; i < p->volumes.n; i++)
-			put_standby(w, tx, p->volumes.v[i]);
-		for (size_t i = 0; i < p->volumes.n; i++)
-			advise_backup(w, tx, p->volumes.v[i]);
+		advise_without_node(w, tx, p);
 	}
-	put_forget(w, tx, p);
 }
 
 struct volume_wait volume_plan_why(const struct volume_plan *p, const struct store_tx *tx, const char *refusal)
@@ -180,20 +216,18 @@ struct volume_wait volume_plan_why_avoided(const struct volume_plan *p, const st
 		return advice_missing(tx, p->old, host);
 
 	struct volume_wait w = { 0 };
-	const char *title = claim_title(tx, p->old);
+	const char *title = volume_word(tx, p->old);
 	buf_printf(&w.text, MD_VOLUME_WAITS " %s: %s has an old copy, and of the others there is %s", title, host,
 	           refusal);
 	buf_printf(volume_wait_advice(&w), "go on with that copy: meshctl volume use %s %s", title, host);
-	buf_printf(volume_wait_advice(&w), "start empty there: %smeshctl volume rm %s, on %s",
-	           folder_is_name(p->old) ? "empty the folder, and " : "", title, host);
 	return w;
 }
 
 struct volume_wait advice_apart(const struct volume_plan *p, const struct claimed_volume *cv, const char *node)
 {
-	const char *name = claim_title(cv->tx, cv->name);
+	const char *name = volume_word(cv->tx, cv->name);
 	const char *host = claim_hostname(cv->tx, cv->v, node);
-	const char *other = claim_title(cv->tx, p->volumes.v[0]);
+	const char *other = volume_word(cv->tx, p->volumes.v[0]);
 	const struct md_volume_copy *here = md_volume_copy_on(cv->v, p->node.s);
 	const struct md_volume_copy *there = md_volume_copy_on(volume_get(cv->tx, p->volumes.v[0]), node);
 	struct volume_wait w = { 0 };
@@ -206,9 +240,10 @@ struct volume_wait advice_apart(const struct volume_plan *p, const struct claime
 	else if (there && there->role == COPY_STANDBY)
 		buf_printf(volume_wait_advice(&w), "go on with the standby of %s: meshctl volume use %s %s", other,
 		           other, host);
-	else
+	else if (claim_can_check(cv->tx, claim_node(cv->tx, node)))
 		buf_printf(volume_wait_advice(&w), "bring them together: meshctl volume move %s %s", name, p->hostname);
-	advise_forget(&w, name);
+	else if (!advise_other_copy(&w, cv->tx, cv->name))
+		advise_forget(&w, name);
 	return w;
 }
 
@@ -221,8 +256,7 @@ struct volume_wait advice_gone(const struct claimed_volume *cv, const struct md_
 	buf_printf(&w.text, MD_VOLUME_WAITS " %s: the copy in use is gone, and %s has an old one", title,
 	           old->hostname);
 	buf_printf(volume_wait_advice(&w), "go on with that: meshctl volume use %s %s", title, ref);
-	advise_backup(&w, cv->tx, cv->name);
-	advise_forget(&w, title);
+	(void)advise_backup(&w, cv->tx, cv->name);
 	return w;
 }
 
@@ -246,8 +280,8 @@ struct volume_wait advice_restored(const struct claimed_volume *cv, const struct
 	buf_printf(&w.text,
 	           MD_VOLUME_WAITS
 	           " %s: the swarm was restored, and %s, which may have a later copy, has not reported since",
-	           claim_title(cv->tx, cv->name), md_node_name(late));
+	           volume_word(cv->tx, cv->name), md_node_name(late));
 	buf_printf(volume_wait_advice(&w), "go on without that node: meshctl node rm %s, or meshctl volume %s %s%s",
-	           ref, verb, claim_title(cv->tx, cv->name), operand);
+	           ref, verb, volume_word(cv->tx, cv->name), operand);
 	return w;
 }

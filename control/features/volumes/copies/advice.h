@@ -13,6 +13,8 @@ struct volume_wait volume_plan_why(const struct volume_plan *p, const struct sto
 struct volume_wait volume_plan_why_avoided(const struct volume_plan *p, const struct store_tx *tx, const char *refusal);
 
 struct volume_wait advice_missing(const struct store_tx *tx, const char *name, const char *host);
+/* The mount has the former path of this folder. */
+struct volume_wait advice_moved(const struct md_service *svc, const struct md_mount *m, const struct md_volume *moved);
 struct volume_wait advice_recalled(const char *name, const char *host, const struct md_volume_copy *heir);
 struct volume_wait advice_behind(const char *name, const char *host, const struct md_volume_copy *ahead);
 /* The volume is on node, and the task's other volumes are elsewhere. */

@@ -53,7 +53,7 @@ static char *note_of_empty_start(const struct claimed_volume *cv, enum md_affini
 	const char *other = other_holder(cv);
 	if (other)
 		return xasprintf("volume %s starts empty on %s, while %s has data under that name",
-		                 claim_title(cv->tx, cv->name), host, claim_hostname(cv->tx, cv->v, other));
+		                 volume_word(cv->tx, cv->name), host, claim_hostname(cv->tx, cv->v, other));
 
 	const char *unknown = affinity == MD_AFFINITY_REQUIRED ? unknown_holder(cv) : NULL;
 	if (unknown)
@@ -78,7 +78,7 @@ static char *note_of(const struct claimed_volume *cv, enum md_affinity affinity)
 
 	const char *other = affinity == MD_AFFINITY_REQUIRED ? other_current_holder(cv) : NULL;
 	if (other)
-		return xasprintf("volume %s is the copy on %s; %s has another with data", claim_title(cv->tx, cv->name),
+		return xasprintf("volume %s is the copy on %s; %s has another with data", volume_word(cv->tx, cv->name),
 		                 host, claim_hostname(cv->tx, cv->v, other));
 	return NULL;
 }

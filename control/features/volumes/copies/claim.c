@@ -27,12 +27,6 @@ size_t claim_copies(const struct claimed_volume *cv)
 	return cv->v ? cv->v->copies.n : 0;
 }
 
-const char *claim_title(const struct store_tx *tx, const char *name)
-{
-	const struct md_volume *v = volume_get(tx, name);
-	return v ? md_volume_title(v) : name;
-}
-
 bool claim_node_is_unknown(const struct claimed_volume *cv, const struct md_node *n)
 {
 	return generations_unknown(store_tx_base(cv->tx), cv->v, n) && sched_node_matches(&cv->claim->task->spec, n);

@@ -31,8 +31,6 @@ const struct md_node *claim_node(const struct store_tx *tx, const char *id);
 /* It also knows a removed node that has a copy of v, which may be NULL. */
 const char *claim_hostname(const struct store_tx *tx, const struct md_volume *v, const char *node);
 size_t claim_copies(const struct claimed_volume *cv);
-/* Returns the word for the volume in a message or a command. */
-const char *claim_title(const struct store_tx *tx, const char *name);
 /* May the node have a copy that it has not reported, and run the task? */
 bool claim_node_is_unknown(const struct claimed_volume *cv, const struct md_node *n);
 /* Returns the newest earlier task with the volume that its node may have started, or NULL. */

@@ -6,6 +6,7 @@
 #include "base/os/clock.h"
 #include "base/core/mem.h"
 #include "base/spec/folders.h"
+#include "control/manager/store/restoring.h"
 #include "control/model/objects/cluster.h"
 #include "control/model/objects/levels.h"
 #include "control/model/objects/node.h"
@@ -92,8 +93,9 @@ void volume_stamp_add(struct md_stamps *l, const struct store *s, const char *na
 		                    .id = c->created_at,
 		                    .least = c->on_disk,
 		                    .generation = c->generation,
-		                    .role = c->role };
-	mesh_id_set(stamp->cluster.s, store_cluster(s)->meta.id);
+		                    .role = c->role,
+		                    .accepts = c->accepts };
+	mesh_id_set(stamp->cluster.s, restoring_stamp_cluster(s));
 	strs_add_all(&stamp->services, &c->services);
 }
 
@@ -105,6 +107,7 @@ void volume_copy_set(struct md_volume_copy *c, enum copy_role role)
 	if (c->role != COPY_CURRENT)
 		strs_clear(&c->services);
 
+	c->accepts = false;
 	c->refresh_ns = 0;
 	str_set(&c->group, NULL);
 	str_set(&c->error, NULL);
@@ -177,6 +180,37 @@ void volume_switch(struct store_tx *tx, const char *name, const char *from, cons
 	volume_restamp(tx, v, next);
 }
 
+void volume_accept_path(struct store_tx *tx, const char *name, const char *node)
+{
+	struct md_volume *v = volume_edit(tx, name);
+	struct md_volume_copy *c = volume_copy_edit(v, node);
+	c->accepts = true;
+	volume_restamp(tx, v, c);
+}
+
+void volume_give_up_deleted(struct store_tx *tx, const char *name)
+{
+	static const struct md_node any;
+	const struct md_volume *v = volume_get(tx, name);
+	if (!v || v->users.n)
+		return;
+
+	for (size_t i = 0; i < volume_get(tx, name)->copies.n; i++) {
+		const struct md_volume_copy *c = &volume_get(tx, name)->copies.v[i];
+		CLEAN_VEC struct volume_services services = { 0 };
+		if (!c->deleted || c->role != COPY_CURRENT)
+			continue;
+
+		volume_services(store_tx_base(tx), name, &any, &services);
+		if (services.len)
+			return;
+
+		struct md_volume *edited = volume_edit(tx, name);
+		volume_copy_set(&edited->copies.v[i], COPY_GIVEN_UP);
+		volume_restamp(tx, edited, &edited->copies.v[i]);
+	}
+}
+
 /* ---- requests ---- */
 
 /* A copy may become old unless a task that should go on has it. */
@@ -191,7 +225,7 @@ static int check_unused(const struct store *s, const struct md_volume *v, const 
 		return 0;
 	return mesh_fail(err, MESH_E_CONFLICT,
 	                 "volume %s: service %s uses the copy on %s. Stop it first: meshctl service scale %s=0",
-	                 v->name, t->service_name, c->hostname, t->service_name);
+	                 md_volume_title(v), t->service_name, c->hostname, t->service_name);
 }
 
 static size_t copies_in_use(const struct md_volume *v, const char *except)
@@ -216,13 +250,14 @@ static int check_request(const struct store_tx *tx, const struct md_volume *v, c
                          struct mesh_err *err)
 {
 	if (from && !md_volume_copy_on(v, from))
-		return mesh_fail(err, MESH_E_NOT_FOUND, "volume %s: the node of --from has no copy of it", v->name);
+		return mesh_fail(err, MESH_E_NOT_FOUND, "volume %s: the node of --from has no copy of it",
+		                 md_volume_title(v));
 	if (!from && copies_in_use(v, keep) > 1)
 		return mesh_fail(
 			err, MESH_E_CONFLICT,
 			"volume %s: several copies are in use (meshctl volume ls). Name the one to give up with "
 			"--from NODE",
-			v->name);
+			md_volume_title(v));
 
 	LIST_EACH(&v->copies, const struct md_volume_copy, c) {
 		if (!request_gives_up(c, from, keep))
@@ -265,8 +300,8 @@ int volume_forget(struct store_tx *tx, const char *name, const char *from, struc
 }
 
 /* Checks that the user can choose c, the node's copy, which may be NULL. */
-static int check_choice(const char *name, const struct md_node *node, const struct md_volume_copy *c,
-                        struct mesh_err *err)
+static int check_choice(const struct store_tx *tx, const char *name, const struct md_node *node,
+                        const struct md_volume_copy *c, struct mesh_err *err)
 {
 	/* Only the user knows what a node has that does not report its volumes, and what is at the path of a folder. */
 	bool reports = node->volumes_known || node->description.level >= MD_VOLUMES_LEVEL;
@@ -278,9 +313,11 @@ static int check_choice(const char *name, const struct md_node *node, const stru
 	if (!c)
 		return 0;
 
-	if (c->missing || (c->role == COPY_STANDBY && !c->reported))
-		return mesh_fail(err, MESH_E_CONFLICT, "volume %s: the copy on %s %s", name, c->hostname,
-		                 c->missing ? "is missing from its disk" : "is not whole yet");
+	bool can_accept = folder_is_name(name) &&
+	                  MIN(node->description.level, store_level(store_tx_base(tx))) >= MD_IDENTITY_LEVEL;
+	if ((c->missing && !can_accept) || (c->role == COPY_STANDBY && !c->reported))
+		return mesh_fail(err, MESH_E_CONFLICT, "volume %s: the copy on %s %s", volume_word(tx, name),
+		                 c->hostname, c->missing ? "is missing from its disk" : "is not whole yet");
 	return 0;
 }
 
@@ -292,7 +329,7 @@ int volume_use(struct store_tx *tx, const char *name, const struct md_node *node
 		return not_found(name, err);
 
 	const struct md_volume_copy *chosen = md_volume_copy_on(known, node->meta.id);
-	int rc = check_choice(name, node, chosen, err);
+	int rc = check_choice(tx, name, node, chosen, err);
 	if (rc)
 		return rc;
 
@@ -315,6 +352,9 @@ int volume_use(struct store_tx *tx, const char *name, const struct md_node *node
 		if (request_gives_up(c, from, node->meta.id) && !(c->role != COPY_CURRENT && c->created_at == id))
 			volume_switch(tx, name, c->node.s, node, role_of_others);
 
+	if (md_volume_copy_on(v, node->meta.id)->missing)
+		volume_accept_path(tx, name, node->meta.id);
+	v->made_empty = false;
 	note_choice(tx, v, from);
 	return 0;
 }

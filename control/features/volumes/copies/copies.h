@@ -44,6 +44,11 @@ void volume_bind(struct store_tx *tx, const char *name, const char *service, con
 void volume_switch(struct store_tx *tx, const char *name, const char *from, const struct md_node *to,
                    enum copy_role role);
 
+/* Has the node go on with whatever is at the path of its folder, which is missing. */
+void volume_accept_path(struct store_tx *tx, const char *name, const char *node);
+/* Gives up the copies of a folder that were deleted, if no service has it or would get it again. */
+void volume_give_up_deleted(struct store_tx *tx, const char *name);
+
 /* ---- changes that requests make ---- */
 
 /* Both may return MESH_E_NOT_FOUND, or MESH_E_CONFLICT if, for example, a task runs on a copy that would become old. */

@@ -5,6 +5,7 @@
 
 #include "base/core/mem.h"
 #include "control/manager/scheduler/scheduler.h"
+#include "control/manager/store/restoring.h"
 #include "control/model/nodes/replace.h"
 #include "control/model/objects/cluster.h"
 #include "control/model/objects/levels.h"
@@ -58,7 +59,7 @@ static void settle(const struct store *s, struct md_volume *v, struct md_volume_
 static void take_stamp(const struct store *s, struct md_volume *v, struct md_volume_copy *c,
                        const struct md_stamp *stamp)
 {
-	bool ours = streq(stamp->cluster.s, store_cluster(s)->meta.id);
+	bool ours = streq(stamp->cluster.s, restoring_stamp_cluster(s));
 	strs_clear(&c->services);
 	if (ours)
 		strs_add_all(&c->services, &stamp->services);

@@ -46,7 +46,7 @@ static void require(struct volume_plan *p, const struct claimed_volume *cv, cons
 	bool compares = claim_can_check(cv->tx, claim_node(cv->tx, node)) && !p->takeover;
 	const struct md_volume_copy *ahead = compares ? md_volume_ahead(cv->v, c) : NULL;
 	if (ahead)
-		set_why(p, advice_behind(cv->name, host, ahead));
+		set_why(p, advice_behind(volume_word(cv->tx, cv->name), host, ahead));
 
 	if (!ID_EMPTY(p->node) && !streq(p->node.s, node)) {
 		set_why(p, advice_apart(p, cv, node));
@@ -303,7 +303,7 @@ void volume_plan_add(struct volume_plan *p, const struct store_tx *tx, const str
 	}
 }
 
-/* Has one of the plan's named volumes failed over or moved from this node? */
+/* Has one of the plan's named volumes failed over or moved from this node, or does it now? */
 static bool has_left(const struct volume_plan *p, const struct store_tx *tx, const char *node)
 {
 	for (size_t i = 0; i < p->volumes.n; i++) {
@@ -312,10 +312,18 @@ static bool has_left(const struct volume_plan *p, const struct store_tx *tx, con
 			continue;
 
 		const struct md_volume_copy *c = md_volume_copy_on(v, node);
+		if (c && p->takeover && c == md_volume_current(v))
+			return true;
 		if (c && (copy_role_follows(c->role) || c->role == COPY_DIVERGED))
 			return true;
 	}
 	return false;
+}
+
+static bool is_file_on(const struct md_volume *v, const char *node)
+{
+	const struct md_volume_copy *c = md_volume_copy_on(v, node);
+	return c && c->file;
 }
 
 void volume_plan_add_folders(struct volume_plan *p, const struct store_tx *tx, const struct volume_claim *c)
@@ -331,6 +339,8 @@ void volume_plan_add_folders(struct volume_plan *p, const struct store_tx *tx, c
 		bool stays_behind = home && !streq(home, p->node.s) && has_left(p, tx, home);
 		if (!stays_behind)
 			add_use(p, &cv, use->affinity);
+		else if (use->writes && !is_file_on(cv.v, home))
+			strs_add_once(&p->left_behind, use->path);
 	}
 }
 
@@ -339,6 +349,7 @@ void volume_plan_fini(struct volume_plan *p)
 	strs_clear(&p->volumes);
 	strs_clear(&p->avoid);
 	strs_clear(&p->prefer);
+	strs_clear(&p->left_behind);
 	free(p->from);
 	free(p->hostname);
 	free(p->old);

@@ -19,8 +19,9 @@ struct volume_plan {
 	char *old;              /* The first node in `avoid` has an old or missing copy of this volume. */
 	struct str_list prefer; /* These are the ids of the nodes with a copy. The best comes first. */
 	node_id last;           /* This is the node of the slot's last task, if a volume makes it the first choice. */
-	bool takeover;          /* The node has the standbys of copies that are lost. */
-	bool bound;             /* The task's service, or one of its pod, is bound to a copy on the node. */
+	struct str_list left_behind; /* The task starts without the folders of these paths. */
+	bool takeover;               /* The node has the standbys of copies that are lost. */
+	bool bound;                  /* The task's service, or one of its pod, is bound to a copy on the node. */
 	/* The volumes with a copy that binds no task because a report says empty, and whose nodes have to look again. */
 	struct str_list unchecked;
 	struct str_list unchecked_on; /* These are the nodes that have to look again. */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/volumes/copies/reports.h"
 
+#include <limits.h>
 #include <sys/param.h>
 
 #include "base/core/mem.h"
@@ -95,6 +96,8 @@ static struct wire_volume *sanitized_dup(const struct wire_volume *said)
 	w.max_age_ns = MAX(w.max_age_ns, 0);
 	if (w.driver && strlen(w.driver) > NAME_LEN_MAX)
 		w.driver = NULL;
+	if (w.moved_from && strlen(w.moved_from) >= PATH_MAX)
+		w.moved_from = NULL;
 	w.stamp.generation = MIN(w.stamp.generation, GENERATION_MAX);
 
 	w.containers = w.stamp.services = (struct str_list){ 0 };
@@ -109,10 +112,11 @@ static struct wire_volume *sanitized_dup(const struct wire_volume *said)
 /* A node lists a lost copy as missing, so one that leaves the list of a running daemon was removed by a command. */
 static void note_removed(struct report *p, const struct report *last)
 {
-	MAP_FOREACH(&last->volumes, e)
-		if (!map_has(&p->volumes, e->key) &&
-		    ((const struct wire_volume *)e->value)->stamp.role == COPY_CURRENT)
+	MAP_FOREACH(&last->volumes, e) {
+		const struct wire_volume *v = e->value;
+		if (!map_has(&p->volumes, e->key) && v->stamp.role == COPY_CURRENT)
 			map_put(&p->removed, e->key, p);
+	}
 
 	MAP_FOREACH(&last->removed, e)
 		if (!map_has(&p->volumes, e->key) && p->removed.count < WIRE_VOLUMES_MAX)
@@ -214,6 +218,17 @@ static bool has_proofs(const struct store_tx *tx)
 	return store_level(store_tx_base(tx)) >= MD_PROOF_LEVEL;
 }
 
+static bool has_identities(const struct store_tx *tx)
+{
+	return store_level(store_tx_base(tx)) >= MD_IDENTITY_LEVEL;
+}
+
+/* A single file binds its service once a task has written it. Until then it counts as shared. */
+static bool is_shared(const struct store_tx *tx, const struct wire_volume *w)
+{
+	return w->shared && !(has_identities(tx) && w->file && w->written);
+}
+
 static bool same_passes(const struct md_volume_copy *c, const struct wire_volume *w)
 {
 	if (memcmp(&c->pass, &w->pass, sizeof(c->pass)) || c->passes.n != w->passes.n)
@@ -243,8 +258,12 @@ static bool is_urgent(const struct store_tx *tx, const struct md_volume_copy *c,
 	if (has_proofs(tx) && (!same_passes(c, w) || c->max_age_ns != w->max_age_ns))
 		return true;
 
+	if (has_identities(tx) && (c->file != w->file || c->written != w->written || c->linked != w->linked ||
+	                           !streq(c->moved_from, w->moved_from)))
+		return true;
+
 	bool filled = c->empty && !w->empty;
-	bool replaced = c->shared != w->shared || c->created_at != w->created_at;
+	bool replaced = c->shared != is_shared(tx, w) || c->created_at != w->created_at;
 	bool renamed = !streq(c->hostname, n->description.hostname);
 	bool first_measured = c->size < 0 && w->size >= 0;
 	return !c->reported || filled || replaced || renamed || first_measured;
@@ -268,7 +287,7 @@ static int64_t store_time(const struct store_tx *tx, const struct wire_volume *w
 	int64_t now = store_tx_now(tx);
 
 	if (w->missing) {
-		bool known = c && c->missing && n->volumes_known;
+		bool known = c && c->missing && n->volumes_known && (!has_identities(tx) || c->deleted == w->deleted);
 		return has_stamps(tx) && !known ? now : INT64_MAX;
 	}
 	if (!c || is_urgent(tx, c, w, n))
@@ -308,6 +327,23 @@ static const char *former_self(const struct store_tx *tx, const struct md_volume
 	return NULL;
 }
 
+static void store_identity(struct md_volume *v, struct md_volume_copy *c, const struct wire_volume *w)
+{
+	c->deleted = w->missing && w->deleted;
+	if (w->missing) {
+		c->written |= w->written;
+		return;
+	}
+
+	c->accepts = false;
+	c->file = w->file;
+	c->written = w->written;
+	c->linked = w->linked;
+	str_set(&c->moved_from, w->moved_from);
+	if (w->driver) /* A plugin had the volume. */
+		v->made_empty = false;
+}
+
 static void store_copy(struct store_tx *tx, const struct wire_volume *w, const struct md_node *n)
 {
 	struct md_volume *v = volume_edit(tx, w->name);
@@ -320,8 +356,12 @@ static void store_copy(struct store_tx *tx, const struct wire_volume *w, const s
 	c->empty = w->empty;
 	c->missing = w->missing;
 	c->unseen = w->missing && (c->unseen || !n->volumes_known);
-	if (w->missing)
+	if (has_identities(tx))
+		store_identity(v, c, w);
+	if (w->missing) {
+		volume_give_up_deleted(tx, w->name);
 		return;
+	}
 
 	if (has_stamps(tx) && n->description.level >= MD_STAMPS_LEVEL)
 		generations_merge(tx, v, c, w);
@@ -346,7 +386,7 @@ static void store_copy(struct store_tx *tx, const struct wire_volume *w, const s
 		md_passes_set(&c->passes, &w->passes);
 	}
 
-	c->shared = w->shared;
+	c->shared = is_shared(tx, w);
 	c->created_at = w->created_at;
 	c->stored_at = store_tx_now(tx);
 	/* A daemon that has just started has measured nothing. */
@@ -368,7 +408,7 @@ static size_t store_report(struct store_tx *tx, struct report *p, const char *no
 	p->due = INT64_MAX;
 	MAP_FOREACH(&p->volumes, e) {
 		const struct wire_volume *w = e->value;
-		if (w->anonymous && !volume_get(tx, w->name))
+		if (w->anonymous && !volume_get(tx, w->name) && !volume_kept_by_slot(store_tx_base(tx), w->name))
 			continue;
 
 		int64_t at = store_time(tx, w, n);
@@ -421,8 +461,10 @@ static bool is_gone(const struct store_tx *tx, const struct md_volume *v, const 
 	if (!c->on_disk && !c->missing && volume_user(s, v->name, c->node.s))
 		return false;
 
-	/* A node below MD_FOLDERS_LEVEL lists no folders. */
-	if (folder_is_name(v->name) && !c->reported && c->services.n)
+	const struct md_node *n = store_tx_get(tx, STORE_NODE, c->node.s);
+	bool lists_folders =
+		MIN(n->description.level, store_level(s)) >= MD_FOLDERS_LEVEL && n->volumes_known && v->path;
+	if (folder_is_name(v->name) && !c->reported && c->services.n && !lists_folders)
 		return false;
 
 	/* A service may be bound to a node before the node has the volume. */
@@ -437,7 +479,7 @@ static bool is_awaited(const struct store_tx *tx, const struct md_volume *v, con
                        const struct report *p)
 {
 	const struct store *s = store_tx_base(tx);
-	if (!has_stamps(tx) || !c->created_at || c->shared || c->anonymous)
+	if (!has_stamps(tx) || !c->created_at || c->shared || c->anonymous || c->accepts)
 		return false;
 	if (!c->on_disk)
 		return volume_bound_services(s, c);
@@ -499,7 +541,14 @@ static void drop_gone(struct store_tx *tx, const struct map *compared, bool swee
 		const struct md_volume *v = store_tx_get(tx, STORE_VOLUME, stored->meta.id);
 		if (!v)
 			continue;
+		/* Nodes were asked for this folder, and its task has gone since. */
+		if (sweep && !v->copies.n && !v->forgotten && !volume_awaited(store_tx_base(tx), v->name)) {
+			store_tx_delete(tx, STORE_VOLUME, stored->meta.id);
+			continue;
+		}
 
+		if (sweep && v->path)
+			volume_give_up_deleted(tx, stored->name);
 		for (size_t i = v->copies.n; i-- > 0;) {
 			/* An edit in the last round has replaced the volume in the transaction. */
 			v = store_tx_get(tx, STORE_VOLUME, stored->meta.id);

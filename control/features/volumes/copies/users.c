@@ -13,6 +13,12 @@ const struct md_volume *volume_get(const struct store_tx *tx, const char *name)
 	return store_tx_get(tx, STORE_VOLUME, id);
 }
 
+const char *volume_word(const struct store_tx *tx, const char *name)
+{
+	const struct md_volume *v = volume_get(tx, name);
+	return v ? md_volume_title(v) : name;
+}
+
 /* ---- folders ---- */
 
 /* Has a task written more than the files of its release? */
@@ -21,6 +27,15 @@ static bool was_written(const struct md_volume *v)
 	if (v)
 		LIST_EACH(&v->copies, const struct md_volume_copy, c)
 			if (c->services.n || (c->reported && !c->empty))
+				return true;
+	return false;
+}
+
+static bool has_writer(const struct md_volume *v)
+{
+	if (v)
+		LIST_EACH(&v->copies, const struct md_volume_copy, c)
+			if (c->services.n || c->written)
 				return true;
 	return false;
 }
@@ -34,6 +49,10 @@ static void add_if_folder(struct md_volume_use *bind, const struct md_volume *v,
 	struct md_volume_use *use = LIST_ADD(&out->use);
 	*use = *bind;
 	*bind = (struct md_volume_use){ 0 };
+	if (use->only_read && !use->writes && !has_writer(v)) {
+		use->affinity = MD_AFFINITY_NONE;
+		use->own = false;
+	}
 	if (use->shipped && use->affinity == MD_AFFINITY_REQUIRED && !was_written(v)) {
 		use->affinity = MD_AFFINITY_PREFERRED;
 		use->own = false;
@@ -73,6 +92,14 @@ static bool keeps_anonymous(const struct md_service *s, const char *name)
 {
 	LIST_EACH(&s->slot_volumes, const struct md_slot_volume, v)
 		if (streq(v->name, name))
+			return true;
+	return false;
+}
+
+bool volume_kept_by_slot(const struct store *s, const char *name)
+{
+	STORE_EACH(s, STORE_SERVICE, struct md_service, service)
+		if (keeps_anonymous(service, name))
 			return true;
 	return false;
 }
@@ -156,5 +183,16 @@ bool volume_needed(const struct store *s, const char *name, const struct md_volu
 
 	CLEAN_VEC struct volume_services services = { 0 };
 	volume_services(s, name, node, &services);
+	return services.len > 0;
+}
+
+bool volume_is_missed(const struct store *s, const struct md_volume *v, const struct md_volume_copy *c)
+{
+	static const struct md_node any;
+	if (!c->missing || !c->deleted)
+		return c->missing;
+
+	CLEAN_VEC struct volume_services services = { 0 };
+	volume_services(s, v->name, &any, &services);
 	return services.len > 0;
 }

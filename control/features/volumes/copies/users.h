@@ -15,7 +15,7 @@ struct volume_services VEC(const struct md_service *);
 
 /*
  * These three add the folders of a task or a slot to its uses. A bind mount is a folder if its label asks for backups, or if
- * managers know its path. A folder that has only the files of a release binds nobody.
+ * managers know its path. A folder that has only the files of a release binds nobody, and neither does one that is only read.
  */
 void volume_add_task_folders(const struct store_tx *tx, const struct md_service *svc, const struct md_task *t,
                              struct md_volume_uses *out);
@@ -26,9 +26,13 @@ void volume_add_stored_task_folders(const struct store *s, const struct md_servi
 
 /* Returns the volume with the transaction's changes, or NULL if the managers know no such volume. */
 const struct md_volume *volume_get(const struct store_tx *tx, const char *name);
+/* Returns the word for the volume in a message or a command, which is the path of a folder. */
+const char *volume_word(const struct store_tx *tx, const char *name);
 
 /* Adds the services whose specs would mount the volume on the node, whether or not they have a task. */
 void volume_services(const struct store *s, const char *name, const struct md_node *node, struct volume_services *out);
+/* Does a slot keep this anonymous volume through sleep? */
+bool volume_kept_by_slot(const struct store *s, const char *name);
 /* Returns a task on the node that mounts the volume and has not ended, or NULL. Its service may be gone. */
 const struct md_task *volume_user(const struct store *s, const char *name, const char *node);
 /* Returns a task on the node that mounts the volume and should keep running, or NULL. The node may be silent. */
@@ -39,5 +43,7 @@ bool volume_awaited(const struct store *s, const char *name);
 size_t volume_bound_services(const struct store *s, const struct md_volume_copy *c);
 /* Returns the name of a service that is bound to the copy and runs only where its volumes are, or NULL. */
 const char *volume_tied_service(const struct store *s, const struct md_volume *v, const struct md_volume_copy *c);
+/* Is the copy missing, other than a folder that was deleted while no service mounts it? */
+bool volume_is_missed(const struct store *s, const struct md_volume *v, const struct md_volume_copy *c);
 /* Is a service bound to the copy, or does a spec name it? */
 bool volume_needed(const struct store *s, const char *name, const struct md_volume_copy *c);

@@ -9,6 +9,7 @@
 
 struct volume_wait {
 	struct buf text;
+	bool is_brief;           /* The text is no error, because the wait ends by itself. */
 	struct wait_parts parts; /* fact_len is 0 until the first advice. */
 };
 

@@ -3,8 +3,10 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <sched.h>
 #include <stdlib.h>
 #include <sys/file.h>
+#include <sys/mount.h>
 #include <sys/param.h>
 #include <sys/statvfs.h>
 #include <sys/wait.h>
@@ -89,6 +91,8 @@ const char *tree_path(void)
 
 /* ---- directories ---- */
 
+#define AROUND_FILE "/sys" /* Every machine has this directory, and no data is below it. */
+
 int tree_make_dir(int dir, const char *name)
 {
 	if (mkdirat(dir, name, 0700) && errno != EEXIST)
@@ -108,8 +112,25 @@ int tree_open_jail(int dir, const char *name, unsigned flags)
 	return fd;
 }
 
+/* Returns a directory that has only this file, in a mount namespace of the process's own. */
+static int open_around_file(const char *file)
+{
+	const char *name = strrchr(file, '/');
+	char inside[PATH_MAX];
+	snprintf(inside, sizeof(inside), AROUND_FILE "%s", name ? name : "/file");
+
+	if (unshare(CLONE_NEWNS) || mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) ||
+	    mount("tmpfs", AROUND_FILE, "tmpfs", 0, "mode=0755") || mknod(inside, S_IFREG | 0600, 0) ||
+	    mount(file, inside, NULL, MS_BIND, NULL))
+		tree_fail(file);
+	return tree_open_jail(AT_FDCWD, AROUND_FILE, JAIL_READ_ONLY | JAIL_MOUNTS);
+}
+
 int tree_open_data(const char *data)
 {
+	struct stat st;
+	if (!stat(data, &st) && S_ISREG(st.st_mode))
+		return open_around_file(data);
 	return tree_open_jail(AT_FDCWD, data, JAIL_READ_ONLY | JAIL_MOUNTS);
 }
 

@@ -38,7 +38,7 @@ const char *tree_path(void);
 int tree_make_dir(int dir, const char *name);
 /* Opens a directory with jail_open (control/helpers/shared/jail.h). */
 int tree_open_jail(int dir, const char *path, unsigned flags);
-/* Opens the files of a volume as a read-only jail. */
+/* Opens the files of a volume as a read-only jail. If the path is a file, the jail has only that. */
 int tree_open_data(const char *path);
 /* Waits until no other process works in the directory. Returns dir. */
 int tree_lock(int dir);

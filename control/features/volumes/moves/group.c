@@ -280,10 +280,11 @@ static int check_source_copy(const struct store_tx *tx, const char *name, const 
 	const char *host = from->description.hostname;
 	const struct md_volume_copy *c = md_volume_copy_on(v, from->meta.id);
 	if (c && c->missing)
-		return mesh_fail(err, MESH_E_CONFLICT, "%s is missing from the disk of %s", name, host);
+		return mesh_fail(err, MESH_E_CONFLICT, "%s is missing from the disk of %s", md_volume_title(v), host);
 	if (c && c->shared)
 		return mesh_fail(err, MESH_E_CONFLICT,
-		                 "the data of %s is on a server or in memory, not on the disks of %s", name, host);
+		                 "the data of %s is on a server or in memory, not on the disks of %s",
+		                 md_volume_title(v), host);
 	return 0;
 }
 
@@ -375,7 +376,9 @@ static int check_target_copy(const struct md_volume *v, const char *from, const 
                              struct mesh_err *err)
 {
 	const struct md_volume_copy *c = md_volume_copy_on(v, to->meta.id);
-	if (v && v->path && to->description.level < MD_FOLDERS_LEVEL)
+	const struct md_volume_copy *source = md_volume_copy_on(v, from);
+	unsigned needed = source && source->file ? MD_IDENTITY_LEVEL : MD_FOLDERS_LEVEL;
+	if (v && v->path && to->description.level < needed)
 		return mesh_fail(err, MESH_E_CONFLICT, "node %s runs a version that cannot take folder %s: upgrade it",
 		                 to->description.hostname, v->path);
 	if (to->description.level < MD_PROOF_LEVEL && md_volume_follower(v, md_volume_copy_on(v, from)))
@@ -390,11 +393,11 @@ static int check_target_copy(const struct md_volume *v, const char *from, const 
 
 	if (c->missing)
 		return mesh_fail(err, MESH_E_CONFLICT, "node %s has lost its volume %s: is its disk mounted?",
-		                 to->description.hostname, v->name);
+		                 to->description.hostname, md_volume_title(v));
 	if (c->services.n)
 		return mesh_fail(err, MESH_E_CONFLICT,
 		                 "node %s has a volume %s of its own, which belongs to service %s",
-		                 to->description.hostname, v->name, c->services.v[0]);
+		                 to->description.hostname, md_volume_title(v), c->services.v[0]);
 	if (v->path)
 		return mesh_fail(err, MESH_E_CONFLICT, "node %s has other files in %s: move them away there first",
 		                 to->description.hostname, v->path);

@@ -16,17 +16,6 @@ const char *const loss_kind_names[LOSS_KIND_MAX] = {
 #undef X
 };
 
-static const struct wire_volume *listed_volume(const struct wire_volumes *disk, const char *name)
-{
-	if (!disk)
-		return NULL;
-
-	for (size_t i = 0; i < disk->volumes.n; i++)
-		if (streq(disk->volumes.v[i].name, name))
-			return &disk->volumes.v[i];
-	return NULL;
-}
-
 static bool is_ready(const struct store *s, const char *node)
 {
 	const struct md_node *n = store_get(s, STORE_NODE, node);
@@ -48,7 +37,7 @@ enum copy_verdict loss_of_copy(const struct evidence *e, const struct md_volume 
 
 	bool used_is_empty = used->empty;
 	if (e->disks) {
-		const struct wire_volume *seen = listed_volume(map_get(e->disks, used->node.s), v->name);
+		const struct wire_volume *seen = wire_volume_named(map_get(e->disks, used->node.s), v->name);
 		if (!seen || seen->missing || seen->created_at != used->created_at)
 			return COPY_UNPROVEN;
 		used_is_empty = seen->empty;
@@ -151,7 +140,7 @@ static void add_stored_volumes(struct inquiry *q)
 		if (!c || c->shared)
 			continue;
 
-		bool unlisted_data = !c->empty && !listed_volume(q->disk, v->name);
+		bool unlisted_data = !c->empty && !wire_volume_named(q->disk, v->name);
 		if (q->unseen || unlisted_data || volume_bound_services(q->e->s, c))
 			add_volume(q, LOSS_VOLUME, v->name, c->empty ? -1 : c->size);
 	}

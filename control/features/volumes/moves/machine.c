@@ -435,7 +435,7 @@ static int check_group(const struct run *r, const struct move_group *g, struct m
 	for (size_t i = r->m->volumes.n; i < g->volumes.n; i++)
 		if (move_of(r->mv->s, g->volumes.v[i]))
 			return mesh_fail(err, MESH_E_CONFLICT, "its tasks also need %s, which is in another move",
-			                 g->volumes.v[i]);
+			                 volume_word(r->mv->tx, g->volumes.v[i]));
 	return 0;
 }
 
@@ -768,11 +768,11 @@ static char *reason_to_cancel(const struct run *r)
 		const struct md_volume_copy *from = md_volume_copy_on(v, r->m->from.s);
 		const struct md_volume_copy *to = md_volume_copy_on(v, r->m->to.s);
 		if (!from || from->role != COPY_CURRENT)
-			return xasprintf("the copy of %s on %s is not the one in use any more", r->m->volumes.v[i],
-			                 r->from->description.hostname);
+			return xasprintf("the copy of %s on %s is not the one in use any more",
+			                 volume_word(r->mv->tx, r->m->volumes.v[i]), r->from->description.hostname);
 		if (to && to->services.n)
 			return xasprintf("service %s has begun to use the volume %s on %s", to->services.v[0],
-			                 r->m->volumes.v[i], r->to->description.hostname);
+			                 volume_word(r->mv->tx, r->m->volumes.v[i]), r->to->description.hostname);
 	}
 	return NULL;
 }

@@ -174,6 +174,17 @@ static void add_copy(struct map *orders, const struct store *s, const struct md_
 		add_standby(orders, s, v, c);
 }
 
+/* Before a task gets a new folder, each node says what it has at the path (../folders/search.h). */
+static void add_looks(struct map *orders, const struct store *s, const struct md_volume *v)
+{
+	if (!v->path || v->forgotten || md_volume_reported(v))
+		return;
+
+	STORE_EACH(s, STORE_NODE, struct md_node, n)
+		if (n->description.level >= MD_IDENTITY_LEVEL)
+			strs_add(&list_of(orders, n->meta.id)->looks, v->path);
+}
+
 static void add_move(struct map *orders, const struct store *s, const struct md_move *m)
 {
 	const struct md_node *from = store_get(s, STORE_NODE, m->from.s);
@@ -196,9 +207,11 @@ void move_orders_init(struct map *out, const struct store *s)
 {
 	*out = (struct map){ 0 };
 
-	STORE_EACH(s, STORE_VOLUME, struct md_volume, v)
+	STORE_EACH(s, STORE_VOLUME, struct md_volume, v) {
 		LIST_EACH(&v->copies, const struct md_volume_copy, c)
 			add_copy(out, s, v, c);
+		add_looks(out, s, v);
+	}
 
 	STORE_EACH(s, STORE_NODE, struct md_node, n)
 		if (n->fence.generation)

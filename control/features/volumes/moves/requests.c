@@ -57,7 +57,8 @@ static int cancel_drain_moves(struct store_tx *tx, const struct move_group *g, s
 			return mesh_fail(
 				err, MESH_E_CONFLICT,
 				"%s is moving to %s. Wait for that, or end it: meshctl volume move --cancel %s",
-				g->volumes.v[i], store_node_name(s, m->to.s), g->volumes.v[i]);
+				volume_word(tx, g->volumes.v[i]), store_node_name(s, m->to.s),
+				volume_word(tx, g->volumes.v[i]));
 		move_cancel(tx, m->meta.id, "a user has chosen another node");
 	}
 	return 0;
@@ -74,7 +75,7 @@ static int check_global_tasks(const struct store_tx *tx, const struct move_group
 			if (global && md_task_wanted(t) && md_task_mounts(t, g->volumes.v[i], MD_MOUNTS_ALL))
 				return mesh_fail(err, MESH_E_CONFLICT,
 				                 "the global service %s uses %s, and its task cannot leave its node",
-				                 t->service_name, g->volumes.v[i]);
+				                 t->service_name, volume_word(tx, g->volumes.v[i]));
 		}
 	return 0;
 }
@@ -166,7 +167,7 @@ int move_request(struct store_tx *tx, const char *volume, const struct md_node *
 	int rc = begin(tx, &g, to, id, err);
 	move_group_fini(&g);
 	if (rc)
-		return mesh_wrap(err, rc, "cannot move volume %s", volume);
+		return mesh_wrap(err, rc, "cannot move volume %s", volume_word(tx, volume));
 	return 0;
 }
 

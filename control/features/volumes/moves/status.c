@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/volumes/moves/status.h"
 
+#include "base/spec/folders.h"
 #include "control/features/volumes/copies/users.h"
 #include "control/features/volumes/moves/fences.h"
 #include "control/features/volumes/moves/group.h"
@@ -169,6 +170,24 @@ static void describe_standby(const struct store_tx *tx, struct volume_status *st
 	}
 }
 
+/* Adds the folders that bind the tasks of the volume's copy in use. */
+static void list_folders(const struct store_tx *tx, const struct md_volume *v, struct str_list *paths)
+{
+	const struct md_volume_copy *source = md_volume_current(v);
+	if (!source)
+		return;
+
+	struct move_group g;
+	move_group_of(&g, tx, source->node.s, v->name);
+	for (size_t i = 0; i < g.volumes.n; i++) {
+		const struct md_volume_copy *c = md_volume_copy_on(volume_get(tx, g.volumes.v[i]), source->node.s);
+		if (folder_is_name(g.volumes.v[i]))
+			strs_addf(paths, "%s%s", volume_word(tx, g.volumes.v[i]),
+			          c && c->file ? " (the other node needs a file of its own there)" : "");
+	}
+	move_group_fini(&g);
+}
+
 struct visit {
 	struct store_tx *tx;
 	void (*fn)(void *arg, const struct volume_status *st);
@@ -189,6 +208,14 @@ static void visit(void *arg, const struct md_volume *v, const struct md_standby 
 	else
 		describe_standby(how->tx, &st, &text, &mend);
 
+	CLEAN_STRS struct str_list paths = { 0 };
+	CLEAN_BUF struct buf folders = { 0 };
+	list_folders(how->tx, v, &paths);
+	strs_put(&folders, &paths, ", ");
+	if (paths.n && st.state < STATUS_BLOCKED)
+		buf_printf(&text, ". In a failover %s %s behind", buf_str(&folders), paths.n > 1 ? "stay" : "stays");
+
+	st.stay_behind = buf_str(&folders);
 	st.text = buf_str(&text);
 	st.mend = mend.len ? buf_str(&mend) : NULL;
 	how->fn(how->arg, &st);

@@ -21,7 +21,8 @@ struct volume_status {
 	enum status_state state;
 	const char *node; /* This names the node with the frozen tasks, or else with the standby. It may be NULL. */
 	const char *text;
-	const char *mend; /* The advice is NULL if nothing is to be done. */
+	const char *stay_behind; /* This lists the folders that its tasks leave behind in a failover. It may be "". */
+	const char *mend;        /* The advice is NULL if nothing is to be done. */
 };
 /* Calls fn for each volume that asks for a standby. */
 void status_each(const struct store *s, int64_t now, void (*fn)(void *arg, const struct volume_status *st), void *arg);

@@ -9,13 +9,14 @@
 #include "control/agent/volume/volume_disk.h"
 #include "control/agent/volume/volume_options.h"
 #include "control/features/volumes/node/snapshot.h"
+#include "control/model/volumes/stamp.h"
 
 struct volume_backup {
 	struct agent *a;
 	const struct volume_backup_ops *ops;
 	void *arg;
 	struct str_list names, paths; /* Each list has one entry, for the volume. */
-	char *top;
+	char *title, *top;
 	char *folder; /* The snapshot is made here. It is NULL for a direct backup. */
 	struct snapshot *snapshot;
 	struct freeze *freeze; /* Only a direct backup has a freeze of its own. */
@@ -37,6 +38,7 @@ void volume_backup_cancel(struct volume_backup *b)
 
 	strs_clear(&b->names);
 	strs_clear(&b->paths);
+	free(b->title);
 	free(b->top);
 	free(b->folder);
 	free(b);
@@ -58,13 +60,13 @@ static void end(struct volume_backup *b, int code, const struct mesh_err *err)
 
 	if (code == MESH_E_OUT_OF_SEQUENCE && b->leaves_settled) {
 		(void)mesh_fail(&why, MESH_E_CONFLICT, "%s", err->msg);
-		log_info("a backup has to copy more files first volume=%s reason=\"%s\"", b->names.v[0], why.msg);
+		log_info("a backup has to copy more files first volume=%s reason=\"%s\"", b->title, why.msg);
 	} else if (code) {
-		(void)mesh_wrap(&why, code, "backup of volume %s", b->names.v[0]);
+		(void)mesh_wrap(&why, code, "backup of volume %s", b->title);
 		log_warn("a backup has failed reason=\"%s\"", why.msg);
 	} else {
-		log_info("a volume was backed up volume=%s frozen_tasks=%u frozen_ms=%lld", b->names.v[0],
-		         b->facts.frozen, (long long)(b->facts.frozen_ns / NS_PER_MS));
+		log_info("a volume was backed up volume=%s frozen_tasks=%u frozen_ms=%lld", b->title, b->facts.frozen,
+		         (long long)(b->facts.frozen_ns / NS_PER_MS));
 	}
 
 	volume_backup_cancel(b);
@@ -197,9 +199,11 @@ static char *data_of(struct agent *a, const char *name, struct mesh_err *err)
 	if (kind == VOLUME_MOUNTED && !volume_mounted(v.mountpoint))
 		(void)mesh_fail(err, MESH_E_CONFLICT, "volume %s is mounted from %s only while a container uses it",
 		                name, smap_get(&v.options, "device"));
-	else if (v.path && !folder_is_shared(v.path) && access(v.path, F_OK)) /* A deleted folder is an empty one. */
+	else if (v.path && (volume_is_missing(&v) || (v.proof.file && access(v.path, F_OK))))
+		(void)!md_copy_usable(v.path, &(struct wire_volume){ .missing = true }, NULL, err);
+	else if (v.path && !folder_is_shared(v.path) && access(v.path, F_OK)) /* It has never had a file. */
 		data = xasprintf("%s/%s/" VOLUME_TREE, a->volumes_dir, name);
-	else
+	else if (kind != VOLUME_PLAIN || volume_remote(a, v.mountpoint) || !volume_check_directory(&v, err))
 		data = xstrdup(kind == VOLUME_BIND ? smap_get(&v.options, "device") : v.mountpoint);
 
 	sch_clear(&agent_volume_schema, &v);
@@ -217,6 +221,7 @@ int agent_volume_backup(struct agent *a, const struct volume_backup_spec *spec, 
 	*b = (struct volume_backup){ .a = a, .ops = ops, .arg = arg };
 	strs_add(&b->names, spec->name);
 	strs_add(&b->paths, data);
+	b->title = volume_title(a->volumes_dir, spec->name);
 	str_set(&b->top, spec->top);
 
 	volume_hold(a, b, spec->name, "is being backed up", false);

@@ -137,6 +137,7 @@ struct volume_restore;
 struct volume_restore_spec {
 	const char *name;      /* Without a name, the archive is only checked. */
 	const char *path;      /* A folder that the node does not list yet needs its path. It may be NULL. */
+	bool file, written;    /* The folder was a single file, or a task had written it. */
 	const char *folder;    /* If it is set, only this folder of the archive is restored. */
 	bool replace;          /* The volume is replaced even if it has files. */
 	struct str_map labels; /* A new volume gets these labels. They are borrowed. */

@@ -30,3 +30,5 @@ void inventory_sync(struct inventory *v, rpc_ran_fn done, void *arg);
 
 /* Answers WIRE_VOLUMES_CALL, with sizes that are as fresh as half a second of measuring makes them. */
 void inventory_serve(struct inventory *v, struct rpc_call *call);
+/* Has each report say what is at these paths. v may be NULL. */
+void inventory_look(struct inventory *v, const struct str_list *paths);

@@ -18,6 +18,8 @@
 struct question {
 	struct inventory *inventory;
 	struct rpc_call *call;
+	struct str_list paths;
+	bool covered; /* It came before the listing began. */
 };
 
 struct waiter {
@@ -31,6 +33,8 @@ struct inventory {
 	struct inventory_env env;
 	uv_timer_t timer;
 	struct wire_volumes last;
+	struct folder_watch *watch;
+	struct str_list looks; /* The leader wants to know what is at these paths. */
 	uint64_t armed, frozen;
 	bool reported;           /* The list in the field last was sent to the leader. */
 	bool listing, measuring; /* Such a survey runs on a thread. */
@@ -54,6 +58,8 @@ static void free_when_done(struct inventory *v)
 		return;
 
 	sch_clear(&wire_volumes_schema, &v->last);
+	folder_watch_free(v->watch);
+	strs_clear(&v->looks);
 	vec_fini(&v->questions);
 	vec_fini(&v->waiters);
 	free(v);
@@ -92,6 +98,7 @@ static void copy_size(struct wire_volume *to, const struct wire_volumes *from)
 	to->size = known->size;
 	to->used = known->used;
 	to->written_at = known->written_at;
+	to->modified_at = known->modified_at;
 }
 
 /* Takes next, and tells the leader if it is news. */
@@ -136,19 +143,20 @@ static void measure_if_due(struct inventory *v)
 
 	v->measuring = true;
 	v->measure_began = uv_now(v->env.loop);
-	agent_survey_volumes(v->env.agent, MEASURE_NS, on_measured, v);
+	agent_survey_volumes(v->env.agent, &(struct survey_spec){ MEASURE_NS }, on_measured, v);
 }
 
 static void question_free(void *job)
 {
 	struct question *q = job;
 	vec_remove_item(&q->inventory->questions, q);
+	strs_clear(&q->paths);
 	free(q);
 }
 
 static void answer_all(struct inventory *v, bool listed)
 {
-	while (v->questions.len) {
+	while (v->questions.len && v->questions.data[0]->covered) {
 		if (listed)
 			rpc_answer(v->questions.data[0]->call, &v->last);
 		else
@@ -222,7 +230,15 @@ static void on_timer(uv_timer_t *t)
 	v->covered = v->waiters.len;
 	v->list_began = uv_now(t->loop);
 
-	agent_survey_volumes(v->env.agent, v->questions.len ? ASK_NS : 0, on_listed, v);
+	CLEAN_STRS struct str_list looks = { 0 };
+	strs_add_all(&looks, &v->looks);
+	for (size_t i = 0; i < v->questions.len; i++) {
+		v->questions.data[i]->covered = true;
+		strs_add_all(&looks, &v->questions.data[i]->paths);
+	}
+
+	const struct survey_spec spec = { v->questions.len ? ASK_NS : 0, &looks, v->watch };
+	agent_survey_volumes(v->env.agent, &spec, on_listed, v);
 }
 
 void inventory_changed(struct inventory *v)
@@ -243,6 +259,16 @@ void inventory_hurry(struct inventory *v)
 {
 	if (v && v->wanted)
 		list_now(v);
+}
+
+void inventory_look(struct inventory *v, const struct str_list *paths)
+{
+	if (!v || strs_same_set(&v->looks, paths))
+		return;
+
+	strs_clear(&v->looks);
+	strs_add_all(&v->looks, paths);
+	inventory_hurry(v);
 }
 
 void inventory_fence(struct inventory *v, uint64_t armed, uint64_t frozen)
@@ -277,6 +303,7 @@ void inventory_serve(struct inventory *v, struct rpc_call *call)
 {
 	struct question *q = XNEW(struct question);
 	*q = (struct question){ v, call };
+	strs_add_all(&q->paths, &call->request->args);
 	vec_push(&v->questions, q);
 	rpc_defer(call, question_free, q);
 	list_now(v);
@@ -286,6 +313,7 @@ struct inventory *inventory_open(const struct inventory_env *env)
 {
 	struct inventory *v = XNEW(struct inventory);
 	v->env = *env;
+	v->watch = folder_watch_new();
 	uv_timer_init(env->loop, &v->timer);
 	return v;
 }

@@ -95,7 +95,8 @@ int move_source_get(struct agent *a, const struct wire_move *o, const char *name
 		return err->code;
 
 	const struct wire_volume *on_disk = volume_find(a->volumes_dir, name, &found);
-	if (md_copy_usable(name, on_disk, md_stamp_named(&o->sent, name), err))
+	CLEAN_FREE char *title = volume_title(a->volumes_dir, name);
+	if (md_copy_usable(title, on_disk, md_stamp_named(&o->sent, name), err))
 		return err->code;
 
 	int rc = agent_volume_get(a, name, meta, err);
@@ -108,6 +109,8 @@ int move_source_get(struct agent *a, const struct wire_move *o, const char *name
 	CLEAN_FREE char *unmounted = fstab_missing(meta->mountpoint, false);
 	if (unmounted)
 		return mesh_fail(err, MESH_E_CONFLICT, "%s of " FSTAB " is not mounted", unmounted);
+	if (!volume_remote(a, meta->mountpoint) && volume_check_directory(meta, err))
+		return err->code;
 
 	const struct md_stamp *target = o->counted ? md_stamp_named(&o->received, name) : NULL;
 	meta->pass = target ? md_passes_next(&meta->passes, target->generation) : (struct md_pass){ 0 };

@@ -7,6 +7,7 @@
 #include "base/spec/folders.h"
 #include "base/text/path.h"
 #include "control/agent/task/supervise.h"
+#include "control/agent/volume/folder.h"
 #include "control/agent/volume/holds.h"
 #include "control/agent/volume/volume_disk.h"
 #include "control/agent/volume/volume_options.h"
@@ -54,9 +55,10 @@ static void end(void *arg, int code, const struct mesh_err *err)
 		strs_add(&facts.folders, folders + at);
 
 	if (r->meta.name && code)
-		(void)mesh_wrap(&why, code, "restore of volume %s", r->meta.name);
+		(void)mesh_wrap(&why, code, "restore of volume %s", agent_volume_title(&r->meta));
 	else if (r->meta.name)
-		log_info("a volume was restored volume=%s bytes=%llu", r->meta.name, (unsigned long long)r->bytes);
+		log_info("a volume was restored volume=%s bytes=%llu", agent_volume_title(&r->meta),
+		         (unsigned long long)r->bytes);
 
 	r->ops->on_end(r->arg, code, &facts, &why);
 	strs_clear(&facts.folders);
@@ -64,11 +66,12 @@ static void end(void *arg, int code, const struct mesh_err *err)
 }
 
 /* A move or a backup would go on with the old files. */
-static int check_not_held(struct agent *a, const char *name, struct mesh_err *err)
+static int check_not_held(const struct volume_restore *r, struct mesh_err *err)
 {
-	const char *why = volume_held(a, name);
+	const char *why = volume_held(r->a, r->meta.name);
 	if (why)
-		return mesh_fail(err, MESH_E_CONFLICT, "volume %s %s: try again when that has ended", name, why);
+		return mesh_fail(err, MESH_E_CONFLICT, "volume %s %s: try again when that has ended",
+		                 agent_volume_title(&r->meta), why);
 	return 0;
 }
 
@@ -84,7 +87,7 @@ static void on_unpacked(void *arg, int code, const struct mesh_err *err)
 		return;
 	}
 
-	code = check_not_held(r->a, r->meta.name, &why);
+	code = check_not_held(r, &why);
 	if (code) {
 		end(r, code, &why);
 		return;
@@ -157,7 +160,7 @@ static const struct volume_job_ops job_ops = {
 static int start_fill(struct volume_restore *r, const char *folder, struct mesh_err *err)
 {
 	const char *args[] = { "fill", smap_get(&r->meta.options, "device"), folder, NULL };
-	if (check_not_held(r->a, r->meta.name, err) || staging_check_stopped(r->a, r->meta.name, err))
+	if (check_not_held(r, err) || staging_check_stopped(r->a, r->meta.name, err))
 		return err->code;
 
 	volume_hold(r->a, r, r->meta.name, "is being restored", false);
@@ -166,14 +169,14 @@ static int start_fill(struct volume_restore *r, const char *folder, struct mesh_
 
 static int start_unpack(struct volume_restore *r, const struct volume_restore_spec *spec, struct mesh_err *err)
 {
-	if (check_not_held(r->a, spec->name, err) || staging_may_install(r->a, &r->meta, r->replace, err))
+	if (check_not_held(r, err) || staging_may_install(r->a, &r->meta, r->replace, err))
 		return err->code;
 
 	r->folder = staging_make_unique(r->a, STAGING_RESTORE, err);
 	if (!r->folder)
 		return err->code;
 	CLEAN_FREE char *work = staging_work(r->a, r->folder, &r->meta, err);
-	if (!work || make_top(work, r->meta.mountpoint, err))
+	if (!work || make_top(work, r->meta.proof.file ? NULL : r->meta.mountpoint, err))
 		return err->code;
 
 	const char *args[] = { "unpack", work, spec->folder, NULL };
@@ -195,6 +198,12 @@ static int set_path(struct agent_volume *meta, const char *path, struct mesh_err
 	return 0;
 }
 
+static bool is_file(const char *path)
+{
+	struct stat st;
+	return !folder_is_shared(path) && !stat(path, &st) && S_ISREG(st.st_mode);
+}
+
 static int start(struct volume_restore *r, const struct volume_restore_spec *spec, struct mesh_err *err)
 {
 	if (!spec->name)
@@ -210,6 +219,11 @@ static int start(struct volume_restore *r, const struct volume_restore_spec *spe
 	}
 	if (folder_is_name(spec->name) && !r->meta.path && set_path(&r->meta, spec->path, err))
 		return err->code;
+	if (r->meta.path) {
+		r->meta.proof.file = spec->file || r->meta.proof.file || is_file(r->meta.path);
+		r->meta.proof.written |= spec->written;
+	}
+	r->meta.restored = true;
 
 	switch (volume_kind_of(&r->meta.options)) {
 	case VOLUME_BIND:

@@ -11,6 +11,8 @@
 #include "control/agent/core/work.h"
 #include "control/agent/volume/binds.h"
 #include "control/agent/volume/folder.h"
+#include "control/agent/volume/folder_list.h"
+#include "control/agent/volume/folder_replace.h"
 #include "control/agent/volume/holds.h"
 #include "control/agent/volume/lock.h"
 #include "control/agent/volume/of_plugin.h"
@@ -47,6 +49,11 @@ char *staging_make_unique(struct agent *a, const char *prefix, struct mesh_err *
 
 static char *work_path(const char *folder, const struct agent_volume *v)
 {
+	if (v->path && v->proof.file) {
+		int directory_len = (int)(strrchr(v->path, '/') - v->path);
+		return xasprintf("%.*s/" FOLDER_INCOMING "%s-%s", directory_len, v->path, strrchr(folder, '/') + 1,
+		                 v->name);
+	}
 	if (v->path)
 		return xasprintf("%s/" FOLDER_INCOMING "%s", v->path, strrchr(folder, '/') + 1);
 	return xasprintf("%s/%s", folder, v->name);
@@ -63,7 +70,7 @@ char *staging_work(struct agent *a, const char *folder, const struct agent_volum
 		(void)mesh_fail(err, -errno, "cannot create '%s'", link);
 		return NULL;
 	}
-	if (binds_make(a->state_dir, v->path, err) || fs_make_dirs(work, 0700, err))
+	if ((!v->proof.file && binds_make(a->state_dir, v->path, err)) || fs_make_dirs(work, 0700, err))
 		return NULL;
 	return TAKE(work);
 }
@@ -106,6 +113,7 @@ static int check_left_by_move(const struct agent *a, const struct agent_volume *
 	SCH_LOCAL(wire_volume, disk);
 	const struct wire_volume *found = volume_find(a->volumes_dir, copy->name, &disk);
 	disk.empty = empty;
+	str_set(&disk.name, agent_volume_title(copy));
 	return md_copy_replaceable(found, copy->created_at, &copy->stamp, &copy->passes, err);
 }
 
@@ -114,8 +122,10 @@ int staging_check_stopped(struct agent *a, const char *name, struct mesh_err *er
 	const struct atask *t = volume_mounted_by(a, name, true);
 	if (!t)
 		return 0;
-	return mesh_fail(err, MESH_E_CONFLICT, "volume %s is in use by the running container %s: stop that first", name,
-	                 t->name);
+
+	CLEAN_FREE char *title = volume_title(a->volumes_dir, name);
+	return mesh_fail(err, MESH_E_CONFLICT, "volume %s is in use by the running container %s: stop that first",
+	                 title, t->name);
 }
 
 static int check_existing(struct agent *a, const struct agent_volume *copy, const struct agent_volume *existing,
@@ -143,9 +153,13 @@ static int check_existing(struct agent *a, const struct agent_volume *copy, cons
 /* A folder may have files although it is no volume of this node. */
 static int check_folder(struct agent *a, const struct agent_volume *copy, enum replace replace, struct mesh_err *err)
 {
+	struct stat st;
 	if (!folder_is_local(copy->path))
-		return mesh_fail(err, MESH_E_CONFLICT, "%s is a file, or is on a file server, and is not replaced",
-		                 copy->path);
+		return mesh_fail(err, MESH_E_CONFLICT,
+		                 "%s is on a file server, or is a device or a socket, and is not replaced", copy->path);
+	if (!stat(copy->path, &st) && S_ISREG(st.st_mode) != copy->proof.file)
+		return mesh_fail(err, MESH_E_CONFLICT, "%s is %s on this node: move it away first", copy->path,
+		                 copy->proof.file ? "a directory, and not a file," : "a file, and not a directory,");
 
 	const struct atask *t = folder_mounted_below(a, copy->path);
 	if (t)
@@ -328,6 +342,8 @@ static void prepare_run(struct work *w)
 	LIST_EACH(&in->volumes.make, struct agent_volume, v) {
 		if (!is_from_another_node(in->replace))
 			take_identity(dir, v);
+		if (v->path)
+			folder_proof_reset(&v->proof);
 		in->rc = prepare_one(in->folder, v, &in->err);
 		if (in->rc)
 			return;
@@ -366,6 +382,19 @@ static int rename_one(struct agent *a, const char *folder, const char *name, str
 	return 0;
 }
 
+static int install_files(const char *dir, const struct agent_volume *v, const char *work, struct mesh_err *err)
+{
+	int rc;
+	if (v->proof.file)
+		rc = folder_replace_file(v->path, work, VOLUME_TREE, err);
+	else
+		rc = folder_replace(v->path, work, VOLUME_TREE, err);
+	if (rc)
+		return rc;
+
+	return folders_renew(dir, v->path, err);
+}
+
 /* Whoever installs a folder holds the starts of its tasks, so its files may follow its description. */
 static void sync_run(struct work *w)
 {
@@ -380,7 +409,7 @@ static void sync_run(struct work *w)
 		CLEAN_FREE char *work = work_path(in->folder, v);
 		in->rc = volume_remember(dir, v, &in->err);
 		if (!in->rc && v->path)
-			in->rc = folder_replace(v->path, work, VOLUME_TREE, &in->err);
+			in->rc = install_files(dir, v, work, &in->err);
 		if (in->rc)
 			return;
 	}

@@ -150,12 +150,18 @@ static void end_pass(struct receiver *r)
 	schedule(r);
 }
 
+static const char *title_of(const struct receiver *r)
+{
+	const char *name = r->order.volumes.v[r->volume_index];
+	return smap_get(&r->order.paths, name) ?: name;
+}
+
 /* Ends the pass with an error that has happened on node. */
 static void fail(struct receiver *r, const node_id *node, const char *why)
 {
 	const char *name = rpc_port_name(r->t->env.port, node->s);
 	if (r->volume_index < r->order.volumes.n)
-		r->error = xasprintf("volume %s on %s: %s", r->order.volumes.v[r->volume_index], name, why);
+		r->error = xasprintf("volume %s on %s: %s", title_of(r), name, why);
 	else
 		r->error = xasprintf("%s: %s", name, why);
 
@@ -296,6 +302,7 @@ static void receive_meta(struct receiver *r, const uint8_t *p, size_t n)
 	str_set(&meta->name, r->order.volumes.v[r->volume_index]);
 	str_set(&meta->driver, "local");
 	str_set(&meta->path, smap_get(&r->order.paths, meta->name)); /* Only the leader says where files go. */
+	str_set(&meta->proof.moved_from, NULL);
 	const struct md_stamp *stamp = md_stamp_named(&r->order.received, meta->name);
 	sch_replace(&md_stamp_schema, &meta->stamp, stamp ? stamp : &(struct md_stamp){ 0 });
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* When backups run and are late, and where a restore puts volumes. No leader steps here, so nodes and copies stay as they are set. */
 #include "control/features/backups/names.h"
+#include "control/features/backups/restores.h"
 #include "control/features/backups/runs.h"
 #include "control/features/backups/targets.h"
 #include "control/features/volumes/copies/copies.h"
@@ -72,7 +73,7 @@ static void a_failed_run_is_repeated_once_and_then_late(void **state)
 	assert_int_equal(configure(&w, "sftp:host:/r"), MESH_E_INVALID);
 	assert_int_equal(configure(&w, "rest:https://anna:word@example.org/r"), 0);
 	CLEAN_FREE char *shown = backup_repository_shown(backup_get(w.s));
-	assert_string_equal(shown, "rest:https://example.org/********");
+	assert_string_equal(shown, "rest:https://example.org/r");
 	const int64_t first = backup_get(w.s)->status.next_at;
 	assert_int_equal(first % (24 * HOUR_NS), 3 * HOUR_NS);
 	assert_false(starts_at(&w, first - 1));
@@ -307,6 +308,122 @@ static void a_second_run_restores_only_what_is_missing(void **state)
 	world_close(&w);
 }
 
+#define BACKUP "2027-01-01T03:00:00Z"
+
+static void report_arrival(struct world *w, const char *volume, node_id from, enum md_arrival arrival)
+{
+	struct md_restored v = { .name = (char *)volume, .from = from.s, .backup = (char *)BACKUP, .arrival = arrival };
+	const struct restore_report report = { .backup = (char *)BACKUP, .volumes = { &v, 1 } };
+	IN_TX(w, assert_int_equal(restore_note(tx, &report, NULL), 0));
+}
+
+/* The cluster comes from a backup in which the node had the volume "rows" with the id 7. */
+static node_id begin_recovery(struct world *w)
+{
+	begin(w);
+	WORLD_EDIT(w, STORE_CLUSTER, store_cluster(w->s)->meta.id, struct md_cluster, c, c->level = MD_IDENTITY_LEVEL);
+	node_id a = add_node(w, "a", MD_NODE_READY);
+	add_copy(w, "rows", a, COPY_CURRENT);
+	IN_TX(w, volume_copy_edit(volume_edit(tx, "rows"), a.s)->created_at = 7);
+	IN_TX(w, restoring_begin(tx, BACKUP));
+	WORLD_EDIT(w, STORE_NODE, a.s, struct md_node, n,
+	           (restoring_pause(n), n->description.level = MD_IDENTITY_LEVEL));
+	return a;
+}
+
+static void only_own_data_that_is_not_older_stands_in(void **state)
+{
+	static const struct {
+		int64_t id, modified_at;
+		int other;
+		const char *want;
+	} cases[] = {
+		{ 7, 100, 0, "keep a;" },
+		{ 7, 101, 0, "keep a;" },
+		{ 7, 99, 0, "missed a;" },
+		{ 7, 0, 0, "missed a;" },
+		{ 8, 101, 0, "missed a;" },
+		{ 8, 101, OTHER_IS_KEPT, "keep a;" },
+		{ 7, 101, OTHER_IS_REPLACED, "keep a;" },
+		{ 7, 99, OTHER_IS_REPLACED, "replace a;" },
+	};
+	struct world w;
+	CLEAN_MAP struct map disks = { 0 };
+	SCH_LOCAL(targets, all);
+	(void)state;
+	node_id a = begin_recovery(&w);
+	save(&all, "rows", a);
+	all.copies.v[0].modified_at = 100;
+
+	struct wire_volume found = { .name = (char *)"rows" };
+	struct wire_volumes disk = { .volumes = { &found, 1 } };
+	map_put(&disks, a.s, &disk);
+	map_put(&disks, world_node(&w, "n0")->meta.id, &(struct wire_volumes){ 0 });
+	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+		found.created_at = cases[i].id;
+		found.modified_at = cases[i].modified_at;
+		all.other = cases[i].other;
+		assert_with_disks(&w, &disks, &all, cases[i].want);
+	}
+	world_close(&w);
+}
+
+static void a_restore_is_unfinished_until_all_has_arrived(void **state)
+{
+	struct world w;
+	(void)state;
+	node_id a = begin_recovery(&w), b = add_node(&w, "b", MD_NODE_DOWN);
+	assert_int_equal(configure(&w, "/backups"), 0);
+	report_arrival(&w, "rows", a, MD_ARRIVAL_WAITS);
+	report_arrival(&w, "rows", b, MD_ARRIVAL_WAITS);
+	WORLD_EDIT(&w, STORE_NODE, a.s, struct md_node, n, n->spec.availability = MD_AVAIL_ACTIVE);
+	assert_true(restore_blocks_backups(w.s));
+	assert_false(starts_at(&w, w.now + 24 * HOUR_NS));
+
+	/* A smaller cluster has no node for the second copy. */
+	report_arrival(&w, "rows", a, MD_ARRIVAL_RESTORED);
+	report_arrival(&w, "rows", a, MD_ARRIVAL_KEPT);
+	assert_int_equal(md_restored_copy(restoring_get(w.s), "rows", a.s)->arrival, MD_ARRIVAL_RESTORED);
+	assert_true(starts_at(&w, w.now + 24 * HOUR_NS));
+	assert_true(restore_is_unfinished(w.s) && restoring_is_unfinished(w.s));
+
+	IN_TX(&w, assert_int_equal(restore_abandon(tx, NULL), 0));
+	assert_false(restore_is_unfinished(w.s) || restoring_is_unfinished(w.s));
+	world_close(&w);
+}
+
+static void tasks_wait_for_the_decision_about_their_volume(void **state)
+{
+	struct world w;
+	(void)state;
+	node_id a = begin_recovery(&w);
+	assert_true(restoring_holds(w.s, "rows") && !restoring_holds(w.s, "new"));
+	report_arrival(&w, "rows", a, MD_ARRIVAL_WAITS);
+	assert_true(restoring_holds(w.s, "rows"));
+
+	WORLD_EDIT(&w, STORE_NODE, a.s, struct md_node, n, n->spec.availability = MD_AVAIL_ACTIVE);
+	assert_false(restoring_holds(w.s, "rows"));
+	WORLD_EDIT(&w, STORE_NODE, a.s, struct md_node, n, restoring_pause(n));
+	report_arrival(&w, "rows", a, MD_ARRIVAL_KEPT);
+	assert_false(restoring_holds(w.s, "rows"));
+	world_close(&w);
+}
+
+static void an_unfinished_restore_of_the_last_release_is_stored(void **state)
+{
+	struct world w;
+	(void)state;
+	begin(&w);
+	assert_int_equal(configure(&w, "/backups"), 0);
+	WORLD_EDIT(&w, STORE_CLUSTER, store_cluster(w.s)->meta.id, struct md_cluster, c, c->level = MD_IDENTITY_LEVEL);
+	WORLD_EDIT(&w, STORE_BACKUP, MD_BACKUP_ID, struct md_backup, b, b->status.restored_from = xstrdup(BACKUP));
+	WORLD_EDIT(&w, STORE_NODE, world_node(&w, "n0")->meta.id, struct md_node, n, restoring_pause(n));
+	IN_TX(&w, restore_migrate(tx));
+	assert_true(restore_blocks_backups(w.s));
+	assert_string_equal(restoring_get(w.s)->backup, BACKUP);
+	world_close(&w);
+}
+
 static void a_worker_names_only_an_image_whose_services_it_has_run(void **state)
 {
 	struct world w;
@@ -381,6 +498,10 @@ int main(void)
 		cmocka_unit_test(data_of_a_living_node_stays),
 		cmocka_unit_test(only_a_disk_says_that_it_has_data),
 		cmocka_unit_test(a_second_run_restores_only_what_is_missing),
+		cmocka_unit_test(only_own_data_that_is_not_older_stands_in),
+		cmocka_unit_test(a_restore_is_unfinished_until_all_has_arrived),
+		cmocka_unit_test(tasks_wait_for_the_decision_about_their_volume),
+		cmocka_unit_test(an_unfinished_restore_of_the_last_release_is_stored),
 		cmocka_unit_test(a_worker_names_only_an_image_whose_services_it_has_run),
 		cmocka_unit_test(advice_names_a_former_node_by_its_id),
 		cmocka_unit_test(a_drill_lasts_until_its_owner_ends_it),

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "control/features/volumes/folders.h"
+#include "control/features/volumes/folders/folders.h"
 
 #include "base/spec/folders.h"
 #include "base/text/path.h"
 #include "control/features/volumes/copies/binding.h"
+#include "control/features/volumes/folders/history.h"
 #include "control/manager/orchestrator/step/agenda.h"
 #include "control/manager/orchestrator/step/edit.h"
 #include "control/model/objects/levels.h"
@@ -29,12 +30,13 @@ int folders_admit(const struct store *s, const struct md_service_spec *spec, str
 		if (!of_mount && !streq(l->key, FOLDER_LACKS_LABEL))
 			continue;
 
-		if (store_level(s) < MD_FOLDERS_LEVEL)
+		if (store_level(s) < (streq(l->value, FOLDER_READ_ONLY) ? MD_IDENTITY_LEVEL : MD_FOLDERS_LEVEL))
 			return mesh_fail(err, MESH_E_INVALID,
 			                 "label %.200s: needs a version of meshd that not all managers run yet",
 			                 l->key);
-		if (of_mount && !streq(l->value, "true") && !streq(l->value, "false"))
-			return mesh_fail(err, MESH_E_INVALID, "label %.200s: '%.100s' is none of true, false", l->key,
+		if (of_mount && !folder_label_saves(l->value) && !streq(l->value, "false"))
+			return mesh_fail(err, MESH_E_INVALID,
+			                 "label %.200s: '%.100s' is none of true, false, " FOLDER_READ_ONLY, l->key,
 			                 l->value);
 	}
 	return 0;
@@ -102,20 +104,13 @@ static bool was_made(const struct md_task *t, const struct map *disks, const cha
 
 /* ---- folders ---- */
 
-/* A task that has never come up has served nobody, and may do better on another node. */
-static bool has_come_up(const struct md_task *t)
-{
-	return t->desired_state == MD_TASK_RUNNING && !*t->move &&
-	       (t->status.state == MD_TASK_RUNNING || t->status.state == MD_TASK_COMPLETE);
-}
-
 /* While a service is scaled down, it is not known which replica stays. */
 static bool has_rival(const struct md_service *svc, struct store_list tasks, const struct md_task *t)
 {
 	for (size_t i = 0; i < tasks.n; i++) {
 		const struct md_task *o = tasks.v[i];
 		bool take_turns = o->slot == t->slot || md_service_runs_alone(&svc->spec);
-		if (take_turns && has_come_up(o) && !ID_EQ(o->node, t->node))
+		if (take_turns && history_has_come_up(o) && !ID_EQ(o->node, t->node))
 			return true;
 	}
 	return false;
@@ -209,7 +204,7 @@ static bool was_file(const struct md_service *svc, struct store_list tasks, cons
 {
 	for (size_t i = 0; i < tasks.n; i++) {
 		const struct md_task *t = tasks.v[i];
-		if (has_come_up(t) && strs_has(&t->status.files, source))
+		if (history_has_come_up(t) && strs_has(&t->status.files, source))
 			return true;
 	}
 	return strs_has(&svc->mounted_files, source);
@@ -248,7 +243,7 @@ void folders_note(struct reconcile *rec, const struct map *disks)
 	/* The stored tasks count, because the views show one that has just completed as retired already. */
 	struct store_list tasks = store_tasks_of_service(rec->orch->s, rec->svc->meta.id);
 	for (size_t i = 0; i < tasks.n; i++)
-		if (has_come_up(tasks.v[i]))
+		if (history_has_come_up(tasks.v[i]))
 			note_task(rec, disks, tasks, tasks.v[i]);
 	if (level < MD_FOLDERS_LEVEL)
 		return;
@@ -260,7 +255,7 @@ void folders_note(struct reconcile *rec, const struct map *disks)
 	note_labels(rec, 1);
 	for (size_t i = 0; i < tasks.n; i++) {
 		const struct md_task *t = tasks.v[i];
-		if (t->slot > 1 && has_come_up(t))
+		if (t->slot > 1 && history_has_come_up(t))
 			note_labels(rec, t->slot);
 	}
 	note_files(rec, tasks);

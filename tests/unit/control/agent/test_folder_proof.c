@@ -1,0 +1,165 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* A node tells the data of a folder from other files at its path, and puts nothing into the folder. */
+#include "control/agent/volume/folder_proof.h"
+
+#include "control/agent/volume/folder_walk.h"
+#include "tests/support/shell.h"
+#include "tests/support/test.h"
+
+#define in_dir(command) assert_int_equal(shell("cd %s && { %s; }", dir, command), 0)
+
+static char dir[32], data[48], other[48];
+static struct folder_proof proof;
+
+static int make_dir(void **state)
+{
+	(void)state;
+	strcpy(dir, "/tmp/mesh-proof-XXXXXX");
+	if (!mkdtemp(dir))
+		return -1;
+
+	snprintf(data, sizeof(data), "%s/data", dir);
+	snprintf(other, sizeof(other), "%s/other", dir);
+	return 0;
+}
+
+static int remove_dir(void **state)
+{
+	(void)state;
+	sch_clear(&folder_proof_schema, &proof);
+	return shell("rm -r %s", dir);
+}
+
+static void prove(const char *command, bool written)
+{
+	in_dir(command);
+	proof.written = written;
+	folder_proof_update(&proof, data, 0);
+	assert_false(folder_proof_missing(&proof, data));
+}
+
+static void a_renamed_folder_is_missing_and_is_found(void **state)
+{
+	(void)state;
+	prove("mkdir data && echo 1 >data/rows", true);
+	in_dir("test $(ls -A data) = rows && mv data other");
+	assert_true(folder_proof_missing(&proof, data));
+	assert_true(folder_proof_deleted(&proof, data));
+	assert_true(folder_proof_matches(&proof, other));
+
+	in_dir("mkdir data && echo another checkout >data/rows");
+	assert_true(folder_proof_missing(&proof, data));
+	in_dir("rm -r data && mv other data");
+	assert_false(folder_proof_missing(&proof, data));
+}
+
+static void a_copy_that_keeps_times_is_the_same_data(void **state)
+{
+	(void)state;
+	prove("mkdir data && echo 1 >data/rows && touch -d @1000000000 data/rows", true);
+	in_dir("cp -r data other");
+	assert_false(folder_proof_matches(&proof, other));
+	in_dir("rm -r other && cp -a data other && rm -r data && mv other data");
+	assert_false(folder_proof_missing(&proof, data));
+}
+
+static void a_new_directory_with_the_same_inode_is_another_one(void **state)
+{
+	(void)state;
+	prove("mkdir data && echo 1 >data/rows", true);
+	in_dir("sleep 0.02 && rm -r data && mkdir data");
+	assert_true(folder_proof_missing(&proof, data));
+
+	folder_proof_reset(&proof);
+	assert_false(folder_proof_missing(&proof, data));
+}
+
+static void a_task_may_empty_its_folder(void **state)
+{
+	(void)state;
+	prove("mkdir data && echo 1 >data/rows", true);
+	in_dir("rm data/rows");
+	assert_false(folder_proof_missing(&proof, data));
+}
+
+static void the_owner_may_replace_what_no_task_has_written(void **state)
+{
+	(void)state;
+	prove("mkdir data && echo 1 >data/page", false);
+	in_dir("mv data other && mkdir data && touch data/.gitkeep");
+	assert_true(folder_proof_missing(&proof, data));
+	in_dir("echo 2 >data/index");
+	assert_false(folder_proof_missing(&proof, data));
+}
+
+static void a_folder_that_never_had_files_is_not_missed(void **state)
+{
+	(void)state;
+	prove("mkdir data", false);
+	in_dir("rmdir data");
+	assert_false(folder_proof_missing(&proof, data));
+}
+
+static void a_folder_of_another_file_system_is_not_deleted(void **state)
+{
+	(void)state;
+	prove("mkdir data && echo 1 >data/rows", true);
+	in_dir("rm -r data");
+	proof.file_system++;
+	assert_true(folder_proof_missing(&proof, data));
+	assert_false(folder_proof_deleted(&proof, data));
+}
+
+static void a_link_leads_to_the_same_directory_and_a_copy_does_not(void **state)
+{
+	(void)state;
+	prove("mkdir data && echo 1 >data/rows", true);
+	in_dir("ln -s data other");
+	assert_true(folder_proof_is_at(&proof, other));
+	in_dir("rm other && cp -a data other");
+	assert_false(folder_proof_is_at(&proof, other));
+}
+
+static void an_inner_disk_is_missed_until_its_mount_point_has_files(void **state)
+{
+	(void)state;
+	prove("mkdir -p data/disk && echo 1 >data/rows", true);
+	strs_add(&proof.disks, "/disk");
+	assert_true(folder_proof_missing(&proof, data));
+	assert_false(folder_proof_deleted(&proof, data));
+	in_dir("echo 1 >data/disk/file");
+	assert_false(folder_proof_missing(&proof, data));
+}
+
+static void a_single_file_may_be_saved_anew(void **state)
+{
+	SCH_LOCAL(wire_path, look);
+	(void)state;
+	prove("echo 12 >data", true);
+	folder_look(data, &look);
+	assert_true(proof.file && look.file && look.has_files);
+
+	in_dir("echo 2 >other && mv other data");
+	assert_false(folder_proof_missing(&proof, data));
+	in_dir("rm data && mkdir data");
+	assert_true(folder_proof_missing(&proof, data));
+}
+
+#define IN_DIR(test) cmocka_unit_test_setup_teardown(test, make_dir, remove_dir)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		IN_DIR(a_renamed_folder_is_missing_and_is_found),
+		IN_DIR(a_copy_that_keeps_times_is_the_same_data),
+		IN_DIR(a_new_directory_with_the_same_inode_is_another_one),
+		IN_DIR(a_task_may_empty_its_folder),
+		IN_DIR(the_owner_may_replace_what_no_task_has_written),
+		IN_DIR(a_folder_that_never_had_files_is_not_missed),
+		IN_DIR(a_folder_of_another_file_system_is_not_deleted),
+		IN_DIR(a_link_leads_to_the_same_directory_and_a_copy_does_not),
+		IN_DIR(an_inner_disk_is_missed_until_its_mount_point_has_files),
+		IN_DIR(a_single_file_may_be_saved_anew),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,257 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* A task starts on the data that its service has had, or on other data that the owner has chosen, or it waits. */
+#include "tests/support/folder_world.h"
+
+#include "control/features/volumes/external.h"
+#include "control/features/volumes/folders/deploy.h"
+#include "control/features/volumes/folders/history.h"
+
+static void say(struct world *w, const char *node, const struct wire_volumes *disk)
+{
+	volumes_report(w->b, world_node(w, node)->meta.id, disk);
+	run(w);
+}
+
+/* The node says what it has at /p/data, and lists no volume. */
+static void answer(struct world *w, const char *node, int64_t size)
+{
+	struct wire_path look = { .path = (char *)"/p/data", .has_files = size > 0, .size = size };
+	say(w, node, &(struct wire_volumes){ .paths = { &look, 1 } });
+}
+
+/* n1 lists the folder so. */
+static void lists(struct world *w, struct wire_volume v)
+{
+	CLEAN_FREE char *name = folder_name("/p/data");
+	v.name = name;
+	v.created_at = !v.missing;
+	v.stamp.generation = md_volume_copy_on(folder(w), world_node(w, "n1")->meta.id)->generation;
+	say(w, "n1", &(struct wire_volumes){ .volumes = { &v, 1 } });
+}
+
+/* Only n1 has files at the path. */
+static void db_on_n1(struct world *w, bool written)
+{
+	cluster(w, MD_IDENTITY_LEVEL);
+	world_add_service(w, "db", 1, saved);
+	run(w);
+	answer(w, "n0", 0);
+	answer(w, "n1", 1);
+	answer(w, "n2", 0);
+	lists(w, (struct wire_volume){ .size = 1, .written = written });
+	assert_string_equal(where(w, "db"), "n1");
+}
+
+/* Compares the decision about ./data for a deploy from /q. n2 has said this about /q/data, and n1 that. */
+static void assert_deploy(struct world *w, struct wire_path on_n1, struct wire_path on_n2, const char *want)
+{
+	static const char *const actions[] = { "as given", "keep", "follow", "afresh", "found", "leave" };
+	SCH_LOCAL(deploy_mounts, all);
+	CLEAN_MAP struct map disks = { 0 };
+	on_n1.path = on_n2.path = (char *)"/q/data";
+	struct wire_volumes first = { .paths = { &on_n1, 1 } }, second = { .paths = { &on_n2, 1 } };
+	map_put(&disks, world_node(w, "n1")->meta.id, &first);
+	map_put(&disks, world_node(w, "n2")->meta.id, &second);
+
+	struct deploy_mount *m = LIST_ADD(&all.mounts);
+	*m = (struct deploy_mount){ xstrdup("shop"), xstrdup("db"), xstrdup("/data"), xstrdup("/q/data"),
+		                    xstrdup("/data") };
+	deploy_decide(w->s, &disks, &all);
+
+	CLEAN_FREE char *got = xasprintf("%s %s %s", actions[m->action], m->path ?: "-", m->hostname ?: "-");
+	assert_string_equal(got, want);
+}
+
+static const struct wire_path nothing, files = { .has_files = true, .size = 9 };
+
+static void all_nodes_are_asked_before_a_folder_is_made(void **state)
+{
+	struct world w;
+	(void)state;
+	cluster(&w, MD_IDENTITY_LEVEL);
+	world_add_service(&w, "db", 1, saved);
+	run(&w);
+	answer(&w, "n0", 1);
+	answer(&w, "n1", 0);
+	assert_true(ID_EMPTY(wanted(&w, "db", 1)->node));
+	assert_says(where(&w, "db"), "n2");
+
+	answer(&w, "n2", 500);
+	assert_string_equal(where(&w, "db"), "n2");
+	world_close(&w);
+}
+
+static void a_node_that_is_down_or_older_is_not_awaited(void **state)
+{
+	struct world w;
+	(void)state;
+	cluster(&w, MD_IDENTITY_LEVEL);
+	NODE_EDIT(&w, "n0", n->description.level = MD_IDENTITY_LEVEL - 1);
+	node_is(&w, "n2", MD_NODE_DOWN, MD_AVAIL_ACTIVE);
+	world_add_service(&w, "db", 1, saved);
+	run(&w);
+	answer(&w, "n1", 1);
+	assert_string_equal(where(&w, "db"), "n1");
+	world_close(&w);
+}
+
+static void inner(struct md_service_spec *s)
+{
+	saved(s);
+	str_set(&s->task.container->mounts.v[0].source, "/p/data/uploads");
+}
+
+static void nested_folders_are_placed_together(void **state)
+{
+	struct wire_path looks[] = { { .path = (char *)"/p/data" }, { .path = (char *)"/p/data/uploads" } };
+	struct world w;
+	(void)state;
+	cluster(&w, MD_IDENTITY_LEVEL);
+	for (char name[] = "n0"; name[1] < '3'; name[1]++)
+		say(&w, name, &(struct wire_volumes){ .paths = { looks, ARRAY_SIZE(looks) } });
+
+	/* The nodes have answered the deploy already, so one step makes both folders. */
+	world_add_service(&w, "db", 1, saved);
+	world_add_service(&w, "uploads", 1, inner);
+	run(&w);
+	assert_running(&w, "uploads", NULL, 1);
+	assert_string_equal(where(&w, "uploads"), where(&w, "db"));
+	world_close(&w);
+}
+
+static void written_data_is_kept_or_followed(void **state)
+{
+	struct world w;
+	(void)state;
+	db_on_n1(&w, true);
+	assert_deploy(&w, nothing, nothing, "keep /p/data n1");
+	assert_deploy(&w, files, files, "keep /p/data n1");
+	assert_deploy(&w, (struct wire_path){ .moved_from = (char *)"/p/data" }, files, "follow /p/data n1");
+
+	delete (&w, STORE_SERVICE, "db");
+	run(&w);
+	world_new_leader(&w);
+	assert_deploy(&w, nothing, nothing, "keep /p/data n1");
+	world_close(&w);
+}
+
+static void unwritten_files_follow_the_stack_file(void **state)
+{
+	struct world w;
+	(void)state;
+	db_on_n1(&w, false);
+	assert_deploy(&w, nothing, files, "found /q/data n2");
+
+	/* Without files at the new path, the service would start on an empty folder. */
+	assert_deploy(&w, nothing, nothing, "keep /p/data n1");
+	world_close(&w);
+}
+
+static void a_task_waits_for_a_missing_folder(void **state)
+{
+	struct world w;
+	(void)state;
+	db_on_n1(&w, true);
+	lists(&w, (struct wire_volume){ .missing = true, .deleted = true, .written = true });
+	world_update(&w, "db", image2);
+	run(&w);
+	assert_says(where(&w, "db"), "waits for folder /p/data, which is missing from n1");
+	assert_null(strstr(where(&w, "db"), "volume forget"));
+	assert_deploy(&w, nothing, nothing, "keep /p/data n1");
+
+	lists(&w, (struct wire_volume){ .size = 1, .written = true });
+	assert_running(&w, "db", "bb:2", 1);
+	assert_string_equal(where(&w, "db"), "n1");
+	world_close(&w);
+}
+
+static void only_a_deleted_folder_of_a_removed_service_starts_afresh(void **state)
+{
+	struct world w;
+	(void)state;
+	db_on_n1(&w, true);
+	delete (&w, STORE_SERVICE, "db");
+	run(&w);
+
+	/* Its disk is not mounted. */
+	lists(&w, (struct wire_volume){ .missing = true, .written = true });
+	assert_deploy(&w, nothing, nothing, "keep /p/data n1");
+
+	lists(&w, (struct wire_volume){ .missing = true, .deleted = true, .written = true });
+	assert_deploy(&w, nothing, nothing, "afresh /p/data n1");
+	world_close(&w);
+}
+
+static void elsewhere(struct md_service_spec *s)
+{
+	str_set(&s->task.container->mounts.v[0].source, "/q/data");
+}
+
+static void an_update_to_another_path_is_warned_of(void **state)
+{
+	(void)state;
+	for (size_t written = 0; written <= 1; written++) {
+		struct world w;
+		CLEAN_STRS struct str_list warnings = { 0 };
+		SCH_LOCAL(md_service_spec, spec);
+		db_on_n1(&w, written);
+		sch_copy(&md_service_spec_schema, &spec, &world_service(&w, "db")->spec);
+		history_warn(w.s, &spec, &warnings);
+		elsewhere(&spec);
+		history_warn(w.s, &spec, &warnings);
+		assert_int_equal(warnings.n, written);
+		world_close(&w);
+	}
+}
+
+static void external(struct md_service_spec *s)
+{
+	smap_set(&s->labels, MD_LABEL_STACK, "shop");
+	*LIST_ADD(&s->task.container->mounts) =
+		(struct md_mount){ MD_MOUNT_VOLUME, xstrdup("pg-data"), xstrdup("/data"),
+		                   .volume = XNEW(struct md_volume_options) };
+}
+
+static void an_external_volume_that_no_node_has_is_named(void **state)
+{
+	struct world w;
+	struct wire_volume volumes[] = { { .name = (char *)"blog_pgdata" }, { .name = (char *)"uploads" } };
+	CLEAN_STRS struct str_list warnings = { 0 };
+	(void)state;
+	cluster(&w, MD_IDENTITY_LEVEL);
+	world_add_service(&w, "db", 0, external);
+	say(&w, "n0", &(struct wire_volumes){ 0 });
+	say(&w, "n1", &(struct wire_volumes){ .volumes = { volumes, ARRAY_SIZE(volumes) } });
+
+	/* n2 may still have it. */
+	external_warn(w.s, &world_service(&w, "db")->spec, &warnings);
+	assert_int_equal(warnings.n, 0);
+
+	say(&w, "n2", &(struct wire_volumes){ 0 });
+	external_warn(w.s, &world_service(&w, "db")->spec, &warnings);
+	assert_int_equal(warnings.n, 1);
+	assert_says(warnings.v[0], "Similar volumes: blog_pgdata on n1");
+	assert_null(strstr(warnings.v[0], "uploads"));
+
+	set_scale(&w, "db", 1);
+	run(&w);
+	const struct md_volume *made = store_by_name(w.s, STORE_VOLUME, "pg-data");
+	assert_true(made->made_empty);
+	world_close(&w);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(all_nodes_are_asked_before_a_folder_is_made),
+		cmocka_unit_test(a_node_that_is_down_or_older_is_not_awaited),
+		cmocka_unit_test(nested_folders_are_placed_together),
+		cmocka_unit_test(written_data_is_kept_or_followed),
+		cmocka_unit_test(unwritten_files_follow_the_stack_file),
+		cmocka_unit_test(a_task_waits_for_a_missing_folder),
+		cmocka_unit_test(only_a_deleted_folder_of_a_removed_service_starts_afresh),
+		cmocka_unit_test(an_update_to_another_path_is_warned_of),
+		cmocka_unit_test(an_external_volume_that_no_node_has_is_named),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
