@@ -42,6 +42,12 @@ static const char *rclone_parameters(const char *address)
 	return strchr(address, ',');
 }
 
+/* Is the path of a REST server too short and too plain for a token? */
+static bool is_plain_name(const char *path)
+{
+	return strlen(path) <= TOKEN_MIN && !path[strspn(path, "/abcdefghijklmnopqrstuvwxyz0123456789_-.")];
+}
+
 char *repository_shown(const char *address)
 {
 	if (*address == '/')
@@ -65,7 +71,7 @@ char *repository_shown(const char *address)
 		path = rest + host.end;
 	}
 
-	if (starts_with(address, "rest:") && *path && !streq(path, "/"))
+	if (starts_with(address, "rest:") && !is_plain_name(path))
 		return xasprintf("%s%s" MASK, buf_str(&shown), scheme_end ? "/" : "rest:");
 
 	size_t n = strcspn(path, "?");

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role: hides the credentials of a restic repository in texts that all users of a cluster may read. Pure.
- *       Nothing tells a token in a URL's path from a name, so only the paths of buckets and folders are shown.
+ *       Nothing tells a token in a URL's path from a name, so a long one is shown only for buckets and folders.
  */
 #pragma once
 
 #include "base/core/schema.h"
 
-/* Returns the address without its login, its query, the path of a REST server and rclone's parameters. The caller frees it. */
+/* Returns the address without its login, its query, a long path of a REST server, and rclone's parameters. The caller frees it. */
 char *repository_shown(const char *address);
 
 /* Adds the parts of an address that may be credentials. */
