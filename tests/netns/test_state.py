@@ -258,6 +258,8 @@ def make(level):
             ctl("service", "create", "-d", "--name", "paying", "--network", "shop", "--replicas", "0",
                 "--label", "mesh.allow.to=web,dns:api.pay.example:443,dns:*.s3.example", IMAGE)
         if level >= 22:
+            shutil.rmtree(FOLDER)  # The archive does not have it, and only its proof makes it missing.
+            wait_for(lambda: all(c["State"] == "missing" for c in next(v for k, v in bindings(lab).items() if "folder" in k)), 30, "the folder to be missed")
             backup = "2027-01-01T03:00:00Z"
             waiting = {"Name": "rows", "From": "former", "FromHostname": "n9", "Backup": backup, "State": "waits", "Why": "it is a test"}
             assert lab.raw(1, "POST", "/_mesh/backup/restore", {"Backup": backup, "Volumes": [waiting]})[0] == 200
