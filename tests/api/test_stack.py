@@ -203,6 +203,7 @@ def test_a_rich_file_gives_what_docker_gives(lab, stack, tmp_path):
     (tmp_path / "s.txt").write_text("secret\n")
     (tmp_path / "x").mkdir()
     theirs, ours = through_both(lab, stack, RICH)
+    assert ours[0]["st_web"]["Labels"].pop("mesh.backup./x") == "read-only"
     assert ours == theirs
 
 
