@@ -45,6 +45,7 @@ enum dp_report_kind {
 	DP_SILENT,      /* node: new connections avoid its tasks from now on (probed is DP_ANSWER_NONE), or no longer */
 	DP_INGRESS_PORTS, /* task; text: the TCP ports that accept on its ingress address (substitutes.h), or "none" */
 	DP_PORT_FAULTS,   /* task; faults: its ports that are open or at fault, while its service has other tasks */
+	DP_PROXIED,       /* answers each dp_set_proxied, when the kernel has its list */
 };
 
 struct dp_host_port {

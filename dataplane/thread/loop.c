@@ -43,6 +43,14 @@ static void do_leaderless(struct node *node, bool leaderless)
 			}
 }
 
+static void do_proxied(struct dp *d, const struct dp_proxied_list *list)
+{
+	proxied_set(d->parts.proxied, list);
+	if (d->node.dirty)
+		pass_run(d);
+	node_report(&d->node, &(struct dp_report){ .kind = DP_PROXIED });
+}
+
 static void run_cmd(struct dp *d, struct cmd *c)
 {
 	task_id ids[DETACH_BATCH];
@@ -68,7 +76,7 @@ static void run_cmd(struct dp *d, struct cmd *c)
 		do_leaderless(&d->node, c->leaderless);
 		break;
 	case CMD_PROXIED:
-		proxied_set(d->parts.proxied, &c->proxied);
+		do_proxied(d, &c->proxied);
 		break;
 	case CMD_WATCH_LISTEN:
 		listeners_watch(&d->node, &c->task, c->ports, c->n_ports, now);

@@ -79,6 +79,9 @@ void cmd_refuse(struct dp *d, struct cmd *c, const char *why)
 		if (r.version)
 			node_report(&d->node, &r);
 		break;
+	case CMD_PROXIED:
+		node_report(&d->node, &(struct dp_report){ .kind = DP_PROXIED });
+		break;
 	case CMD_ATTACH:
 		node_report_task(&d->node, DP_ATTACHED, &c->attach->task, MESH_E_UNSUPPORTED, why);
 		break;

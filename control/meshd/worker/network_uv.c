@@ -224,6 +224,7 @@ static void on_report(struct network *n, struct dp_report *r)
 	case DP_EVENTS:
 		on_events(n, r);
 		break;
+	case DP_PROXIED:
 	case DP_SILENT:
 	case DP_DETACHED:
 		break;

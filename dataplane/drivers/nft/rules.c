@@ -471,6 +471,7 @@ static void build(const struct rules_in *in, struct rules *out)
 	}
 	vec_fini(&of_cluster);
 	vec_fini(&own);
+	rules_keep_proxied(out, in);
 	host_ranges(out, in);
 	raw_chains(out, in);
 	if (in->hold)

@@ -62,6 +62,7 @@ struct rules_in {
 	struct ip_addrs gone;     /* borrowed; addresses that tasks have left, which refuse */
 	struct ip_addrs busy;     /* borrowed; IPv4 addresses of tasks whose flows stay out of "reserve" (room.h) */
 	struct ip_addrs refused;  /* borrowed; the same of those that get no new connections */
+	bool had_proxied;         /* The proxy may still have connections of tasks. */
 	uint32_t flows_max;       /* size of each map of flows passed on; 0: RULES_FLOWS_MAX */
 };
 #define RULES_FLOWS_MAX 65536

@@ -104,6 +104,8 @@ const char *rules_search(struct rules *r, const struct item *svc, char name[32])
 
 /* rules_proxied.c: appends the rules of a virtual address that lead to this node's proxy, and adds their chains. */
 void rules_proxied(struct rules *r, const struct rules_in *in, const struct dp_proxied *p, struct buf *body);
+/* Keeps those chains for the proxy's open connections, when no virtual address leads to it any more. */
+void rules_keep_proxied(struct rules *r, const struct rules_in *in);
 
 /* ---- rules_bans.c ---- */
 void rules_bans_chain_text(const char *table, bool six, struct buf *out);

@@ -5,14 +5,19 @@
  */
 #include "dataplane/drivers/nft/rules_int.h"
 
+static bool is_proxy(const struct rules_in *in, const struct rules_iface *f)
+{
+	struct item like = { .kind = ITEM_ENDPOINT, .endpoint = { .vni = f->vni, .ip = f->ip } };
+	const struct item *e = plan_table_get(in->have, &like);
+	return e && e->endpoint.proxy;
+}
+
 /* NULL: the proxy is not attached, or lacks this protocol. */
 static const struct rules_iface *iface_of(const struct rules_in *in, const struct ip_addr *proxy)
 {
 	for (size_t i = 0; !ip_addr_is_none(proxy) && i < in->n_ifaces; i++) {
 		const struct rules_iface *f = &in->ifaces[i];
-		struct item like = { .kind = ITEM_ENDPOINT, .endpoint = { .vni = f->vni, .ip = f->ip } };
-		const struct item *e = rules_v4(&f->ip) == rules_v4(proxy) ? plan_table_get(in->have, &like) : NULL;
-		if (e && e->endpoint.proxy)
+		if (rules_v4(&f->ip) == rules_v4(proxy) && is_proxy(in, f))
 			return f;
 	}
 	return NULL;
@@ -38,4 +43,11 @@ void rules_proxied(struct rules *r, const struct rules_in *in, const struct dp_p
 		add_link_chains(r, f);
 	for (size_t i = 0; i < DP_PROXIED_PORTS && p->ports[i]; i++)
 		buf_printf(body, "tcp dport %u dnat to %s\n", p->ports[i], IP(&f->ip));
+}
+
+void rules_keep_proxied(struct rules *r, const struct rules_in *in)
+{
+	for (size_t i = 0; in->had_proxied && i < in->n_ifaces && !map_has(&r->chains, RULES_TO_PROXY); i++)
+		if (is_proxy(in, &in->ifaces[i]))
+			add_link_chains(r, &in->ifaces[i]);
 }

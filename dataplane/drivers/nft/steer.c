@@ -380,7 +380,10 @@ static void forget_unserved(struct steer *l, const struct rules *want)
 int steer_commit(struct steer *l, const struct rules_in *in, int vxlan_ifindex, struct mesh_err *err)
 {
 	struct rules want = { 0 };
-	rules_build(in, &want);
+	struct rules_in next = *in;
+	next.had_proxied = map_has(&l->now.chains, RULES_TO_PROXY);
+	rules_build(&next, &want);
+
 	int rc = set_routes(l, in, &want, vxlan_ifindex, err);
 	if (!rc)
 		rc = load(l, in, &want, err);

@@ -73,6 +73,7 @@ struct door {
 	struct door_proxy *proxy; /* This exists once the supervisor is attached and heard, and the state is known. */
 	struct door_webhooks *webhooks; /* This exists while `proxy` does and a stack takes webhooks. */
 	struct door_handover handover;
+	bool reload_waits; /* The data plane may still pass connections to a listener that the reload closes. */
 	uint64_t linger_until;
 
 	char *problems[PROBLEM_MAX];
@@ -202,16 +203,38 @@ static void acknowledge(struct door *d)
 
 /* ---- what HAProxy is told ---- */
 
+static void reload_if_waiting(struct door *d)
+{
+	if (!d->reload_waits)
+		return;
+	d->reload_waits = false;
+
+	/* The supervisor refuses a program that was removed, and says so. */
+	CLEAN_FREE char *program = door_program_find(d->env->haproxy, NULL);
+	if (d->supervisor)
+		supervisor_load(d->supervisor, program ? program : d->env->haproxy);
+}
+
 static void on_reload(void *arg)
 {
 	struct door *d = arg;
-	CLEAN_FREE char *program = door_program_find(d->env->haproxy, NULL);
+	size_t listeners = d->handover.listening.len;
+	unsigned unanswered = d->handover.unanswered;
 	if (d->proxy)
 		door_handover_narrow(&d->handover, door_proxy_want(d->proxy), d->place.addr);
 	publish_listeners(d);
 
-	/* The supervisor refuses a program that was removed, and says so. */
-	supervisor_load(d->supervisor, program ? program : d->env->haproxy);
+	d->reload_waits = true;
+	if (!listeners || d->handover.unanswered == unanswered)
+		reload_if_waiting(d);
+}
+
+static void on_proxied(struct door *d)
+{
+	if (d->handover.unanswered)
+		d->handover.unanswered--;
+	if (!d->handover.unanswered)
+		reload_if_waiting(d);
 }
 
 /* HAProxy refuses only new connections and requests of banned clients. This ends open ones, such as WebSockets. */
@@ -402,7 +425,7 @@ static void stop(struct door *d)
 
 	d->pid = 0;
 	d->attachment = ATTACH_NONE;
-	d->heard = d->running = d->ever_ran = false;
+	d->heard = d->running = d->ever_ran = d->reload_waits = false;
 	notify_changed(d);
 }
 
@@ -711,6 +734,7 @@ static void on_poll(uv_timer_t *t)
 {
 	struct door *d = t->data;
 	struct door_place at;
+	reload_if_waiting(d); /* A data plane that has failed gives no answer. */
 	reconcile(d);
 	save(d);
 
@@ -848,6 +872,9 @@ static bool on_report(void *self, const struct dp_report *r)
 	case DP_APPLIED:
 		door_ack_kernel(&d->ack, r->version);
 		acknowledge(d);
+		return true;
+	case DP_PROXIED:
+		on_proxied(d);
 		return true;
 	case DP_HOST:
 		on_host(d, r->host);

@@ -27,8 +27,10 @@ static void send_if_changed(struct door_handover *h, struct dp_proxied_list *lis
 	uint64_t hash = list->len ? hash64(list->data, list->len * sizeof(*list->data)) : 0;
 	hash |= 1; /* A hash of 0 would mean that nothing was sent. */
 
-	if (hash != h->sent_hash)
+	if (hash != h->sent_hash) {
 		dp_set_proxied(dp, list);
+		h->unanswered++;
+	}
 	h->sent_hash = hash;
 }
 
@@ -53,6 +55,7 @@ void door_handover_withdraw(struct door_handover *h, struct dp *dp)
 void door_handover_forget_sent(struct door_handover *h)
 {
 	h->sent_hash = 0;
+	h->unanswered = 0;
 }
 
 void door_handover_fini(struct door_handover *h)

@@ -10,8 +10,9 @@
 
 struct door_handover {
 	struct dp_proxied_list listening;
-	bool known;         /* `listening` describes the process that runs. */
-	uint64_t sent_hash; /* This is the hash of the data plane's list, or 0 if that is not known. */
+	bool known;          /* `listening` describes the process that runs. */
+	uint64_t sent_hash;  /* This is the hash of the data plane's list, or 0 if that is not known. */
+	unsigned unanswered; /* The data plane has yet to apply so many lists. */
 };
 
 /* Notes that the process listens as w says, on the address proxy. */

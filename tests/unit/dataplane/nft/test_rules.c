@@ -632,6 +632,25 @@ static void test_only_addresses_of_the_cluster_are_searched(void **state)
 	plan_table_fini(&t);
 }
 
+static void test_open_connections_keep_the_chains_of_the_proxy(void **state)
+{
+	(void)state;
+	struct plan_table t = table(2);
+	struct rules_in in;
+	add(&t, (struct item){ .kind = ITEM_ENDPOINT,
+	                       .endpoint = { .vni = 4096, .ip = ip_of("10.0.0.5"), .proxy = true } });
+	struct rules fresh = build(&t, &in), kept = { 0 };
+	assert_null(map_get(&fresh.chains, "to_proxy"));
+
+	in.had_proxied = true;
+	rules_build(&in, &kept);
+	assert_non_null(map_get(&kept.chains, "to_proxy"));
+	assert_non_null(map_get(&kept.chains, "from_proxy"));
+	rules_fini(&fresh);
+	rules_fini(&kept);
+	plan_table_fini(&t);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -650,6 +669,7 @@ int main(void)
 		cmocka_unit_test(test_adoption),
 		cmocka_unit_test(test_only_addresses_of_the_cluster_are_searched),
 		cmocka_unit_test(test_what_is_left_stays),
+		cmocka_unit_test(test_open_connections_keep_the_chains_of_the_proxy),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
