@@ -94,6 +94,14 @@ static char *work_on_node(const struct store *s, const struct md_node *n)
 	return NULL;
 }
 
+/* The update of a service that a user has put to sleep goes on only at its next wake, which may never come. */
+static bool is_updating(const struct md_service *v)
+{
+	if (md_service_mode_of(&v->spec) == MD_MODE_REPLICATED && !md_service_wanted(v))
+		return false;
+	return update_state(v) == MD_UPDATE_UPDATING || update_state(v) == MD_UPDATE_ROLLBACK_STARTED;
+}
+
 static char *work_in_cluster(const struct store *s)
 {
 	STORE_EACH(s, STORE_RELEASE, struct md_release, r)
@@ -101,7 +109,7 @@ static char *work_in_cluster(const struct store *s)
 			return xasprintf("release %llu of stack %s", (unsigned long long)r->number, r->stack);
 
 	STORE_EACH(s, STORE_SERVICE, struct md_service, v)
-		if (update_state(v) == MD_UPDATE_UPDATING || update_state(v) == MD_UPDATE_ROLLBACK_STARTED)
+		if (is_updating(v))
 			return xasprintf("the update of service %s", v->spec.name);
 
 	STORE_EACH(s, STORE_MOVE, struct md_move, m)

@@ -135,6 +135,26 @@ static void job_on_n1(struct md_service_spec *s)
 	s->mode.replicated_job = XNEW(struct md_replicated_job);
 }
 
+/* A service that a user has put to sleep during its update stays so until its next wake. */
+static void an_update_without_tasks_is_not_waited_for(void **state)
+{
+	struct world w;
+	(void)state;
+	begin(&w);
+	world_add_service(&w, "db", 1, on_n1);
+	world_run(&w);
+	world_update(&w, "db", image2);
+	world_settle(&w);
+	CLEAN_FREE char *awake = reboot_obstacle(w.s, world_node(&w, "n1"), w.now);
+	assert_string_equal(awake, "the update of service db");
+
+	WORLD_EDIT(&w, STORE_SERVICE, world_service(&w, "db")->meta.id, struct md_service, v,
+	           v->spec.mode.replicated->replicas.v = 0);
+	CLEAN_FREE char *asleep = reboot_obstacle(w.s, world_node(&w, "n1"), w.now);
+	assert_null(asleep);
+	world_close(&w);
+}
+
 static void it_says_what_it_waits_for(void **state)
 {
 	struct world w;
@@ -662,6 +682,7 @@ int main(void)
 		cmocka_unit_test(the_node_of_a_primary_goes_last),
 		cmocka_unit_test(one_goes_at_a_time_and_replicas_return),
 		cmocka_unit_test(it_says_what_it_waits_for),
+		cmocka_unit_test(an_update_without_tasks_is_not_waited_for),
 		cmocka_unit_test(a_machine_that_does_not_return_stops_all),
 		cmocka_unit_test(what_could_not_come_back_is_refused),
 		cmocka_unit_test(only_what_requires_it_reboots_and_only_in_the_window),
