@@ -13,7 +13,6 @@
 #include "control/features/volumes/moves/orders.h"
 #include "control/features/volumes/moves/requests.h"
 #include "control/findings/hooks.h"
-#include "control/helpers/shared/fence.h"
 #include "control/manager/dispatcher/presence.h"
 #include "control/manager/orchestrator/tasks/lost.h"
 #include "control/manager/orchestrator/step/state.h"
@@ -22,6 +21,7 @@
 #include "control/model/objects/levels.h"
 #include "control/model/volumes/stamp.h"
 #include "control/model/volumes/standby.h"
+#include "tests/support/fence_state.h"
 #include "tests/support/orch_services.h"
 #include "tests/support/write_history.h"
 
@@ -61,12 +61,6 @@ struct container {
 	int stop_ticks;
 	bool frozen;   /* by the node's fence */
 	bool replaced; /* a standby has taken over from it */
-};
-/* mesh-fence and its files. */
-struct fence_state {
-	struct wire_fence order;
-	struct fence_watch watch;
-	uint64_t frozen;
 };
 struct move_node {
 	char id[ID_SIZE];
@@ -243,7 +237,7 @@ static inline void list_volumes(struct moves *x, struct move_node *n)
 {
 	struct wire_volume all[VOLUMES];
 	struct wire_volumes report = { .volumes.v = all,
-		                       .armed = n->fence.watch.armed ? n->fence.order.generation : 0,
+		                       .armed = fence_state_armed(&n->fence),
 		                       .frozen = n->fence.frozen };
 	for (int v = 0; v < VOLUMES; v++)
 		if (found_on(n, v))
@@ -279,14 +273,8 @@ static inline const struct move_node *node_at(const struct moves *x, const char 
 
 static inline void take_fence(struct moves *x, struct move_node *n, const struct wire_fence *order)
 {
-	struct fence_state *f = &n->fence;
-	if (order->generation != f->order.generation)
-		f->watch = (struct fence_watch){ order->witnesses.n, .began = x->w.now };
-	f->watch.armed |= order->armed;
-	sch_replace(&wire_fence_schema, &f->order, order);
-	if (!f->frozen || f->frozen != order->released)
+	if (!fence_state_follow(&n->fence, order, x->w.now))
 		return;
-	f->frozen = 0;
 	for (size_t i = n->running.len; i-- > 0;) {
 		struct container *c = &n->running.data[i];
 		if (c->frozen && !strs_has(&order->thawed, c->task))
@@ -310,10 +298,8 @@ static inline void fence_round(struct moves *x, struct move_node *n)
 			silent++;
 	}
 	n->silent_since = silent * 2 <= f->order.witnesses.n + 1 ? 0 : n->silent_since ? n->silent_since : x->w.now;
-	if (!f->frozen && !n->off && fence_watch_step(&f->watch, x->w.now)) {
-		f->frozen = f->order.generation;
+	if (!n->off && fence_state_step(f, x->w.now))
 		x->freezes++;
-	}
 
 	for (size_t i = 0; i < f->order.volumes.n; i++)
 		volumes |= 1u << volume_number(f->order.volumes.v[i]);
