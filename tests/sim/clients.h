@@ -15,7 +15,7 @@ static struct session *session_of(const struct machine *mc)
 
 static bool serves(const struct program *p)
 {
-	return p->alive && p->served && !p->signalled;
+	return p->alive && p->served && !p->signalled && !p->frozen && (p->ready || !p->file->has_check);
 }
 
 static bool gets_clients_of(const struct program *p, const struct file *f)
@@ -73,7 +73,11 @@ static void on_second(void *arg, uint64_t n)
 		return;
 	later(NULL, SEC, on_second, NULL, 0);
 	EACH_PROGRAM(p)
-	p->open = 0;
+	{
+		p->open = 0;
+		if (p->alive && p->file->standby)
+			program_writes(p);
+	}
 	for (size_t i = 0; i < n_files; i++) {
 		struct file *f = &files[i];
 		if (!calm && !is_job(f) && chance(15))

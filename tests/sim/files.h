@@ -2,15 +2,21 @@
 /* The services of a stack file, drawn at random with all features at once, and the specs that a deploy sends for them. */
 #pragma once
 
+#include "base/spec/folders.h"
 #include "control/model/labels/cron.h"
+#include "control/model/labels/labels.h"
 #include "control/model/labels/pod.h"
+#include "control/model/labels/ready.h"
 #include "control/model/labels/stateful.h"
+#include "control/model/volumes/standby.h"
 #include "tests/sim/cluster.h"
 
-#define FILES_MAX 8
+#define FILES_MAX 11
 #define DATA_PATH "/data"
 #define LABEL_EDITION "edition" /* counts the changes of the file */
 #define CONNECTIONS_EACH 10     /* the target of autoscaling */
+#define STANDBY_EVERY_S 3
+#define STANDBY_MAX_AGE_S 10
 
 enum kind { REPLICATED, GLOBAL, JOB, GLOBAL_JOB };
 enum data {
@@ -22,15 +28,20 @@ enum data {
 	FROM_IMAGE, /* one replica that sleeps, with an anonymous volume that its image declares */
 };
 enum quality { GOOD, CRASHES, MISSING };
+enum standby { NO_STANDBY, BY_HAND, FAILS_OVER };
 
-/* One service of the file. Its image is named after its quality and its release: "crashes:3". */
+/* One service of the file. The tag of its image has its release and its quality: "program:3-crashes". */
 static struct file {
 	char name[8];
 	enum kind kind;
 	uint64_t replicas;
 	unsigned min, max; /* max 0: not autoscaled; min 0: it sleeps */
 	enum data data;
+	bool in_folder; /* Its data is in a folder, and not in a named volume. */
+	enum standby standby;
 	bool stateful, on_overlay;
+	bool in_group;            /* It is one member of a group that has a service for each. */
+	bool has_check;           /* It has the label mesh.ready. */
 	const struct file *pod;   /* the first service of its pod, whose volume it shares */
 	const struct file *split; /* gets half of its traffic */
 	struct md_update_config update;
@@ -48,8 +59,11 @@ static struct file {
 	uint64_t kept_at;    /* ... and the index of the command that stored that */
 	uint64_t runs;       /* of a job by the clock */
 	int64_t scheduled;   /* when the leader first computed its next time */
+	bool update_began;   /* An update has begun since the last one completed. */
+	bool all_were_ready; /* It had several tasks then, and all were ready. */
 } files[FILES_MAX];
 static size_t n_files;
+static bool mixed; /* The seed also draws readiness, a group, folders, standbys and reboots. */
 
 static bool is_job(const struct file *f)
 {
@@ -71,6 +85,11 @@ static bool runs_alone(const struct file *f)
 	return f->data == SINGLE || f->data == DISPOSABLE || f->data == FROM_IMAGE;
 }
 
+static bool are_peers(const struct file *a, const struct file *b)
+{
+	return a == b || (a->in_group && b->in_group);
+}
+
 static struct file *file_named(const char *name)
 {
 	return &files[strtoul(name + 1, NULL, 10)];
@@ -88,13 +107,16 @@ static unsigned release_of(const struct md_task_spec *t)
 
 static enum quality image_of(const struct md_task_spec *t)
 {
-	return t->container->image[0] == 'g' ? GOOD : t->container->image[0] == 'c' ? CRASHES : MISSING;
+	if (strstr(t->container->image, "good"))
+		return GOOD;
+	return strstr(t->container->image, "crashes") ? CRASHES : MISSING;
 }
 
-/* slot: its number, or the placeholder for it. The caller frees. */
-static char *volume_name(const struct file *f, const char *slot)
+/* Returns a volume's name or a folder's path. slot: its number, or the placeholder for it. The caller frees. */
+static char *mount_source(const struct file *f, const char *slot)
 {
-	return xasprintf("%s-%s", f->pod ? f->pod->name : f->name, f->data == BY_SLOT ? slot : "data");
+	return xasprintf("%s%s-%s", f->in_folder ? "/srv/" : "", f->pod ? f->pod->name : f->name,
+	                 f->data == BY_SLOT ? slot : "data");
 }
 
 /* ---- drawing ---- */
@@ -164,6 +186,59 @@ static void draw_files(void)
 		draw_job();
 }
 
+/* The second service of a pod is stateful only sometimes. */
+static void draw_members(unsigned percent)
+{
+	for (struct file *f = files; f < files + n_files; f++) {
+		bool follows = f->pod && f->pod != f;
+		bool drawn = percent == 100 || chance(percent);
+		f->stateful = drawn && !is_job(f) && !f->max && (!follows || chance(50));
+		f->on_overlay = true;
+	}
+}
+
+static void draw_group(void)
+{
+	enum data data = chance(75) ? SINGLE : NO_VOLUME;
+	for (uint64_t members = 2 + below(2); members > 0; members--) {
+		struct file *f = file_add(REPLICATED);
+		f->data = data;
+		f->stateful = f->on_overlay = f->in_group = true;
+	}
+}
+
+/* The services of a pod have one volume. */
+static void draw_storage(struct file *f, bool right_clocks)
+{
+	if (f->data != SINGLE && f->data != BY_SLOT)
+		return;
+
+	if (f->pod && f->pod != f) {
+		f->in_folder = f->pod->in_folder;
+		f->standby = f->pod->standby;
+	} else if (chance(35)) {
+		f->in_folder = true;
+	} else if (chance(80)) {
+		/* The leader takes a standby's age from wall clocks, so after its clock is set back a stale one takes over. */
+		f->standby = right_clocks && chance(90) ? FAILS_OVER : BY_HAND;
+	}
+}
+
+static void draw_mixed(bool right_clocks)
+{
+	draw_members(50);
+	if (chance(70))
+		draw_group();
+	/* Few of the other services have several replicas that stay awake. */
+	if (chance(50))
+		file_add(REPLICATED)->replicas = 3;
+
+	for (struct file *f = files; f < files + n_files; f++) {
+		f->has_check = !is_job(f) && chance(50);
+		draw_storage(f, right_clocks);
+	}
+}
+
 /* ---- specs ---- */
 
 MESH_PRINTF(3, 4) static void label(struct md_service_spec *s, const char *key, const char *fmt, ...)
@@ -194,6 +269,12 @@ static void put_labels(const struct file *f, struct md_service_spec *s)
 		label(s, MD_LABEL_POD_AFTER, "%s", f->pod->name);
 	if (f->stateful)
 		label(s, MD_LABEL_STATEFUL, "true");
+	if (f->in_group)
+		label(s, MD_LABEL_STACK, "group");
+	if (f->has_check)
+		label(s, MD_LABEL_READY, "check");
+	if (f->in_folder)
+		label(s, FOLDER_LABEL DATA_PATH, "true");
 	if (f->split)
 		label(s, "mesh.split", "%s=50,%s=50", f->name, f->split->name);
 	if (f->overlap) {
@@ -218,6 +299,29 @@ static void put_mode(const struct file *f, struct md_mode *m)
 	}
 }
 
+static void put_mount(const struct file *f, struct md_mount *m)
+{
+	m->type = f->in_folder ? MD_MOUNT_BIND : MD_MOUNT_VOLUME;
+	m->source = mount_source(f, "{{.Task.Slot}}");
+	m->target = xstrdup(DATA_PATH);
+	if (f->in_folder) {
+		m->bind = XNEW(struct md_bind_options);
+		m->bind->create_mountpoint = true;
+	}
+	if (!f->standby)
+		return;
+
+	CLEAN_FREE char *every = xasprintf("%ds", STANDBY_EVERY_S);
+	CLEAN_FREE char *max_age = xasprintf("%ds", STANDBY_MAX_AGE_S);
+	m->volume = XNEW(struct md_volume_options);
+	smap_set(&m->volume->labels, MD_LABEL_COPIES, "2");
+	smap_set(&m->volume->labels, MD_LABEL_COPIES_EVERY, every);
+	if (f->standby == FAILS_OVER) {
+		smap_set(&m->volume->labels, MD_LABEL_COPIES_FAILOVER, "auto");
+		smap_set(&m->volume->labels, MD_LABEL_COPIES_MAX_AGE, max_age);
+	}
+}
+
 /* The caller clears out. */
 static void file_spec(const struct file *f, struct md_service_spec *out)
 {
@@ -226,12 +330,10 @@ static void file_spec(const struct file *f, struct md_service_spec *out)
 	put_labels(f, out);
 	put_mode(f, &out->mode);
 	struct md_container_spec *c = out->task.container = sch_new(&md_container_spec_schema);
-	c->image = xasprintf("%s:%u", images[f->image], f->release);
+	c->image = xasprintf("program:%u-%s", f->release, images[f->image]);
 	c->stop_grace_period = (struct opt_i64){ true, 3 * SEC };
 	if (f->data && f->data != FROM_IMAGE)
-		*LIST_ADD(&c->mounts) = (struct md_mount){ .type = MD_MOUNT_VOLUME,
-			                                   .source = volume_name(f, "{{.Task.Slot}}"),
-			                                   .target = xstrdup(DATA_PATH) };
+		put_mount(f, LIST_ADD(&c->mounts));
 	if (f->on_overlay)
 		LIST_ADD(&out->task.networks)->target = xstrdup("blue");
 	out->task.restart = XNEW(struct md_restart_policy);

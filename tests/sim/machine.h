@@ -50,7 +50,8 @@ struct daemon {
 	struct agent agent;
 	struct network network;
 	struct machine *mc;
-	struct raft *core; /* of its manager role */
+	struct inventory *const *inventory; /* Its fence reports to this. */
+	struct raft *core;                  /* of its manager role */
 	uint64_t applied;
 	int (*apply)(void *arg, uint64_t index, const void *p, size_t n, struct mesh_err *err);
 };
@@ -90,10 +91,12 @@ static int on_applied(struct daemon *d, void *arg, uint64_t index, const void *p
 static struct programs {
 	bool (*does)(struct box *b, const struct tk_action *a); /* true: it has carried out the action */
 	void (*is_gone)(struct box *b);                         /* no program runs in it any more */
-	void (*list)(struct machine *mc, struct wire_volumes *out);
+	void (*list)(struct machine *mc, const struct str_list *looks, struct wire_volumes *out);
 	void (*move)(struct machine *mc, const struct wire_moves *orders);
 	void (*stamp)(struct machine *mc, const struct md_stamps *stamps);
 	void (*assign)(const struct md_task *t);
+	void (*node)(struct machine *mc, const struct dp_node *n); /* The machine's data plane has got this node. */
+	void (*power_off)(struct machine *mc);
 } programs;
 
 static struct daemon *daemon_of(struct process *p)
@@ -276,9 +279,8 @@ void agent_each_container(struct agent *a, bool all, bool (*fn)(void *arg, const
 void agent_survey_volumes(struct agent *a, const struct survey_spec *spec, agent_survey_fn cb, void *arg)
 {
 	struct wire_volumes found = { 0 };
-	(void)spec;
 	if (programs.list)
-		programs.list(a->mc, &found);
+		programs.list(a->mc, spec->looks, &found);
 	cb(arg, programs.list ? &found : NULL);
 	sch_clear(&wire_volumes_schema, &found);
 }
@@ -310,6 +312,8 @@ static void in_kernel(void *arg, uint64_t n)
 		map_fini(&mc->routes);
 	for (size_t i = 0; !sim.running->dead && i < d->changes.n; i++) {
 		const struct dp_endpoint *e = d->changes.v[i].endpoint;
+		if (d->changes.v[i].node && programs.node)
+			programs.node(mc, d->changes.v[i].node);
 		if (!e)
 			continue;
 		snprintf(key, sizeof(key), "%s/%s", e->task.s, e->network.s);
@@ -449,7 +453,7 @@ void copies_discard_leftovers(struct agent *a)
 
 struct fence *fence_open(const struct fence_env *env)
 {
-	(void)env;
+	env->agent->mc->d->inventory = env->inventory;
 	return NULL;
 }
 
@@ -804,6 +808,8 @@ static void machine_off(struct machine *mc, bool power)
 		map_fini(&mc->routes);
 		marks[mc->host].cached = marks[mc->host].synced;
 	}
+	if (power && programs.power_off)
+		programs.power_off(mc);
 	d->m.stopping = true;
 	struct session *s = TAKE(d->m.session);
 	struct manager *mgr = TAKE(d->m.manager);

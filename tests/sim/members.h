@@ -58,7 +58,7 @@ static void check_member(const struct program *p)
 		if (!same_address)
 			continue;
 
-		CHECK(!o->alive, "two holders: tasks %.6s and %.6s run with %s", p->id, o->id, p->address);
+		CHECK(!o->alive || o->frozen, "two holders: tasks %.6s and %.6s run with %s", p->id, o->id, p->address);
 		check_one_route(p, o);
 		members_reached.restarts += o->began && o->box->mc == p->box->mc;
 		members_reached.moves += o->began && o->box->mc != p->box->mc;

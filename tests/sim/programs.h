@@ -7,9 +7,10 @@
 
 #include "tests/sim/files.h"
 
-/* A program writes when it begins and when it ends, and each write has the next number. */
+/* A program writes when it begins and when it ends, and each second if it has a standby. Each write has the next number. */
 struct volume {
 	char *name;
+	char *path; /* It is NULL unless this is a folder. */
 	bool anonymous;
 	uint64_t newest;        /* 0: no data counts, since there was none or the user has given it up */
 	unsigned forgotten;     /* how often the user did that */
@@ -17,6 +18,20 @@ struct volume {
 	uint64_t at[HOSTS_MAX]; /* the last write in that copy; 0: it is empty */
 	int64_t id[HOSTS_MAX];
 	struct md_stamp stamp[HOSTS_MAX];
+	struct md_pass pass[HOSTS_MAX];     /* This pass has brought the copy. */
+	struct md_passes passes[HOSTS_MAX]; /* These passes have read it. */
+	bool directory[HOSTS_MAX];   /* The folder's path exists. It is a volume once the node has described it. */
+	uint64_t found;              /* This write was at the folder's path before any task. */
+	bool fenced[HOSTS_MAX];      /* The machine's last order for its fence has named it. */
+	bool chosen[HOSTS_MAX];      /* A user has chosen this standby, and its stamp does not say so yet. */
+	int64_t taken_at[HOSTS_MAX]; /* The standby has the files of this time, by the clock of their source. */
+	int64_t read_at[HOSTS_MAX];  /* This is the same moment in virtual time. */
+	int64_t written_at;          /* The write in newest was made at this virtual time. */
+};
+
+/* What the store says of a task that runs on a node that is present. All is false for any other task. */
+struct stored_state {
+	bool healthy, ready, wanted;
 };
 
 /* One for each task. */
@@ -39,10 +54,16 @@ struct program {
 	bool failed;          /* as stored */
 	uint64_t complete_at; /* index of the command that stored its success */
 	int64_t served_at, heard_at;
-	uint64_t open;       /* connections */
-	int64_t updated_at;  /* when an update ordered it to stop while it was the only one to serve in its slot */
-	unsigned updated_to; /* the release of that update */
-	int64_t away_at;     /* when its node was last absent or drained after that */
+	uint64_t open;         /* connections */
+	int64_t updated_at;    /* when an update ordered it to stop while it was the only one to serve in its slot */
+	unsigned updated_to;   /* the release of that update */
+	int64_t away_at;       /* when its node was last absent or drained after that */
+	bool frozen;           /* Its fence has frozen it, so it writes nothing. */
+	bool replaced;         /* A standby has taken over while it was alive. */
+	int64_t ready_at;      /* It passes its readiness check from this time on. */
+	bool ready, was_ready; /* It has passed its last check, and any check. */
+	bool failed_check;     /* The store had a failed check when its traffic was last looked at. */
+	struct stored_state was, is; /* These are from before and after the last command. */
 };
 
 static struct {
@@ -50,11 +71,15 @@ static struct {
 	struct map by_task, volumes;
 	uint64_t writes, index; /* index: of the last command whose tasks are in all */
 	int64_t changed_at;     /* when a program began or ended, but for those of jobs by the clock */
+	bool absent[HOSTS_MAX];
+	bool returns[HOSTS_MAX]; /* The last command has ended the node's absence, and was decided before that. */
 } real;
 
 #define EACH_PROGRAM(p)                                                                                                \
 	for (size_t p##_i = 0; p##_i < real.all.len; p##_i++)                                                          \
 		for (struct program *p = real.all.data[p##_i]; p; p = NULL)
+
+#define SLOT(p) (p)->file->name, (unsigned long long)(p)->slot
 
 /* properties.h */
 static void check_begin(const struct program *p);
@@ -63,6 +88,12 @@ static void check_signal(const struct program *p);
 static void report_volumes(struct machine *mc);
 static bool held_by_move(const struct program *p);
 static bool is_kept(const struct program *p);
+/* failovers.h */
+static void check_failover(const struct program *p);
+/* fences.h */
+static bool awaits_fence(const struct program *p);
+/* readiness.h */
+static void checks_begin(struct program *p);
 
 static bool same_slot(const struct program *a, const struct program *b)
 {
@@ -95,15 +126,25 @@ static struct volume *volume_of(const struct file *f, uint64_t slot)
 {
 	char number[24];
 	snprintf(number, sizeof(number), "%llu", (unsigned long long)slot);
-	return volume_named(volume_name(f, number));
+	CLEAN_FREE char *source = mount_source(f, number);
+	struct volume *v = volume_named(folder_name_or_word(source));
+	if (f->in_folder && !v->path)
+		v->path = keep(TAKE(source));
+	return v;
 }
 
 /* The copy as its node finds it; NULL: there is none. It is valid until the next call. */
 static const struct wire_volume *copy_on(const struct volume *v, int host)
 {
 	static struct wire_volume found;
-	found = (struct wire_volume){ v->name, .empty = !v->at[host], .anonymous = v->anonymous,
-		                      .created_at = v->id[host], .stamp = v->stamp[host] };
+	found = (struct wire_volume){ v->name,
+		                      .empty = !v->at[host],
+		                      .anonymous = v->anonymous,
+		                      .created_at = v->id[host],
+		                      .stamp = v->stamp[host],
+		                      .taken_at = v->taken_at[host],
+		                      .pass = v->pass[host],
+		                      .passes = v->passes[host] };
 	return v->on[host] ? &found : NULL;
 }
 
@@ -111,9 +152,35 @@ static void write_stamps(struct machine *mc, const struct md_stamps *stamps)
 {
 	LIST_EACH(stamps, const struct md_stamp, s) {
 		struct volume *v = map_get(&real.volumes, s->name);
-		if (md_stamp_applies(copy_on(v, mc->host), s))
-			sch_replace(&md_stamp_schema, &v->stamp[mc->host], s);
+		if (!md_stamp_applies(copy_on(v, mc->host), s))
+			continue;
+
+		sch_replace(&md_stamp_schema, &v->stamp[mc->host], s);
+		if (s->role != COPY_CURRENT)
+			continue;
+		md_passes_add(&v->passes[mc->host], v->pass[mc->host]);
+		v->pass[mc->host] = (struct md_pass){ 0 };
+		v->taken_at[mc->host] = 0;
+		v->chosen[mc->host] = false;
 	}
+}
+
+/* The machine gets a new volume, or the description of a folder. */
+static void make_copy(struct volume *v, int host)
+{
+	v->on[host] = true;
+	v->id[host] = sim.now + 1;
+	v->taken_at[host] = 0;
+	v->pass[host] = (struct md_pass){ 0 };
+	sch_list_clear(&md_pass_schema, &v->passes[host]);
+	sch_clear(&md_stamp_schema, &v->stamp[host]);
+}
+
+static void delete_copy(struct volume *v, struct machine *mc)
+{
+	v->on[mc->host] = v->directory[mc->host] = false;
+	v->at[mc->host] = 0;
+	report_volumes(mc);
 }
 
 static void program_assigned(const struct md_task *t)
@@ -167,11 +234,13 @@ static bool given_up(const struct program *p)
 
 static void program_writes(const struct program *p)
 {
-	if (!p->volume)
+	if (!p->volume || p->frozen)
 		return;
 	p->volume->at[p->box->mc->host] = ++real.writes;
-	if (!given_up(p))
-		p->volume->newest = real.writes;
+	if (given_up(p))
+		return;
+	p->volume->newest = real.writes;
+	p->volume->written_at = sim.now;
 }
 
 static void program_changes(struct program *p, bool alive)
@@ -200,6 +269,15 @@ static void program_ends(void *arg, uint64_t code)
 	box_soon(p->box, TK_EXIT);
 }
 
+/* Does the program's stamp make a standby the copy in use, although no user has chosen that? */
+static bool takes_over(const struct program *p)
+{
+	int host = p->box->mc->host;
+	const struct volume *v = p->volume;
+	return v && v->stamp[host].role == COPY_STANDBY && !v->chosen[host] &&
+	       md_stamp_applies(copy_on(v, host), expected_by(p));
+}
+
 static void program_begins(void *arg, uint64_t n)
 {
 	struct program *p = arg;
@@ -207,18 +285,25 @@ static void program_begins(void *arg, uint64_t n)
 	(void)n;
 	if (over || p->box->gone || p->box->sm.phase != TK_START)
 		return;
-	if (!p->box->mc->d || held_by_move(p)) {
+	if (!p->box->mc->d || held_by_move(p) || awaits_fence(p)) {
 		later(NULL, 100 * MS, program_begins, p, 0);
 		return;
 	}
+	bool fails_over = takes_over(p);
 	write_stamps(p->box->mc, &p->copies);
 	if (p->volume && is_refused(p)) {
 		tell("%s refuses %.6s its copy of %s", p->box->mc->name, p->id, p->volume->name);
 		box_soon(p->box, TK_EXIT);
 		return;
 	}
+	if (fails_over)
+		check_failover(p);
 	program_changes(p, true);
 	box_soon(p->box, TK_STARTED);
+	if (fails_over)
+		report_volumes(p->box->mc);
+	if (f->has_check)
+		checks_begin(p);
 	if (p->image == CRASHES)
 		later(NULL, (int64_t)below(500 * MS), program_ends, p, 1);
 	else if (is_job(f))
@@ -259,8 +344,20 @@ static void remove_container(const struct program *p)
 	if (o != p && o->volume == p->volume && o->prepared && o->box->mc == mc && !o->box->gone)
 		return;
 	tell("%s deletes %s", mc->name, p->volume->name);
-	p->volume->on[mc->host] = false;
-	p->volume->at[mc->host] = 0;
+	delete_copy(p->volume, mc);
+}
+
+static void prepare_volume(const struct program *p)
+{
+	struct volume *v = p->volume;
+	struct machine *mc = p->box->mc;
+	if (v->on[mc->host] || (p->awaits_move && expected_by(p)) || is_refused(p))
+		return;
+
+	if (v->path)
+		v->directory[mc->host] = true;
+	else
+		make_copy(v, mc->host);
 	report_volumes(mc);
 }
 
@@ -284,12 +381,8 @@ static bool program_does(struct box *b, const struct tk_action *a)
 		return p->image == MISSING;
 	case TK_A_PREPARE:
 		p->prepared = true;
-		if (p->volume && !p->volume->on[b->mc->host] && !(p->awaits_move && expected_by(p)) && !is_refused(p)) {
-			p->volume->id[b->mc->host] = sim.now + 1;
-			sch_clear(&md_stamp_schema, &p->volume->stamp[b->mc->host]);
-			p->volume->on[b->mc->host] = true;
-			report_volumes(b->mc);
-		}
+		if (p->volume)
+			prepare_volume(p);
 		return false;
 	case TK_A_GO:
 		program_begins(p, 0);
@@ -325,7 +418,11 @@ static void stamps_end(void)
 {
 	for (size_t i = 0; i < real.all.len; i++)
 		sch_list_clear(&md_stamp_schema, &real.all.data[i]->copies);
-	MAP_FOREACH(&real.volumes, e)
-		for (int i = 0; i < HOSTS_MAX; i++)
-			sch_clear(&md_stamp_schema, &((struct volume *)e->value)->stamp[i]);
+	MAP_FOREACH(&real.volumes, e) {
+		struct volume *v = e->value;
+		for (int i = 0; i < HOSTS_MAX; i++) {
+			sch_clear(&md_stamp_schema, &v->stamp[i]);
+			sch_list_clear(&md_pass_schema, &v->passes[i]);
+		}
+	}
 }

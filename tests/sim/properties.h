@@ -4,53 +4,22 @@
 
 #include "control/model/volumes/move.h"
 #include "control/model/volumes/volumes.h"
+#include "tests/sim/failovers.h"
 #include "tests/sim/members.h"
 #include "tests/sim/programs.h"
-
-/* How often the draws have met each case. A property proves nothing about a case that they never meet. */
-#define REACHED(X)                                                                                                     \
-	X(starts_on_data)                                                                                              \
-	X(starts_on_slot_data)                                                                                         \
-	X(wakes_on_image_data)                                                                                         \
-	X(wakes_on_data)                                                                                               \
-	X(jobs_on_data)                                                                                                \
-	X(pods_on_data)                                                                                                \
-	X(start_first_on_data)                                                                                         \
-	X(waits_for_data)                                                                                              \
-	X(forgets)                                                                                                     \
-	X(moves)                                                                                                       \
-	X(drain_moves)                                                                                                 \
-	X(failed_passes)                                                                                               \
-	X(sleeps)                                                                                                      \
-	X(wakes)                                                                                                       \
-	X(wakes_while_stopping)                                                                                        \
-	X(wakes_by_split)                                                                                              \
-	X(scales_out)                                                                                                  \
-	X(scales_in)                                                                                                   \
-	X(updates)                                                                                                     \
-	X(updates_asleep)                                                                                              \
-	X(rollbacks_by_hand)                                                                                           \
-	X(rollbacks)                                                                                                   \
-	X(pauses)                                                                                                      \
-	X(stops_at_the_limit)                                                                                          \
-	X(same_deploys)                                                                                                \
-	X(same_deploys_autoscaled)                                                                                     \
-	X(job_restarts)                                                                                                \
-	X(jobs_lost)                                                                                                   \
-	X(timed_runs)                                                                                                  \
-	X(missed_times)
-#define REACHED_FIELD(name) uint64_t name;
-static struct {
-	REACHED(REACHED_FIELD)
-} reached;
-
-#define SLOT(p) (p)->file->name, (unsigned long long)(p)->slot
+#include "tests/sim/reached.h"
 
 /* ---- 1: a volume has one writer ---- */
 
+/* The old task stops first all the same if it is a member, or if both could write one named volume. */
+static bool starts_first(const struct file *f)
+{
+	return f->update.order == MD_ORDER_START_FIRST && (!f->data || f->in_folder) && !f->stateful;
+}
+
 /*
  * On one machine, the services of a pod share a volume, and so do replicas that have the same name for theirs. Copies on two
- * machines are one volume if it binds its tasks.
+ * machines are one volume if it binds its tasks. With start-first, two tasks of an update write a folder at once.
  */
 static void check_one_writer(const struct program *p)
 {
@@ -58,8 +27,9 @@ static void check_one_writer(const struct program *p)
 	{
 		if (!o->alive || !o->volume || o->volume != p->volume)
 			continue;
-		bool apart = !binds(p->file) || given_up(p) || given_up(o);
+		bool apart = !binds(p->file) || given_up(p) || given_up(o) || (o->frozen && o->replaced);
 		bool share = o->file != p->file || (p->file->data == COPY_EACH && o->slot != p->slot);
+		share |= starts_first(p->file) && o->release != p->release;
 		CHECK(o->box->mc == p->box->mc ? share : apart,
 		      "two writers: %s.%llu begins to write %s, which task %.6s writes on %s", SLOT(p), p->volume->name,
 		      o->id, o->box->mc->name);
@@ -80,6 +50,8 @@ static void check_data(const struct program *p)
 	CHECK(has == p->volume->newest, "lost data: %s.%llu begins on %s copy of %s", SLOT(p),
 	      has ? "an old" : "an empty", p->volume->name);
 	reached.starts_on_data++;
+	reached.starts_on_folders += f->in_folder;
+	reached.starts_on_found_folders += has == p->volume->found;
 	reached.starts_on_slot_data += f->data == BY_SLOT && p->slot > 1;
 	reached.wakes_on_image_data += f->data == FROM_IMAGE;
 	reached.wakes_on_data += sleeps(f);
@@ -117,7 +89,7 @@ static void check_completed(const struct file *f, const struct md_service *v)
 		const struct md_node *n = store_get(truth.s, STORE_NODE, t->node.s);
 		if (!md_task_wanted(t))
 			continue;
-		if (f->kind == GLOBAL && n->status.state != MD_NODE_READY)
+		if (f->kind == GLOBAL && (n->status.state != MD_NODE_READY || real.returns[host_of(t->node.s)]))
 			continue; /* an update does not wait for an absent node; another one follows when it is back */
 		if (f->kind == GLOBAL && n->spec.availability == MD_AVAIL_DRAIN)
 			continue; /* The node gets no new task, and a member there may still wait for its turn to leave. */
@@ -173,7 +145,7 @@ static bool slot_has_task(const struct program *p, bool served)
 static bool is_ready(const struct machine *mc)
 {
 	const struct md_node *n = store_get(truth.s, STORE_NODE, mc->id.peer.node.s);
-	return n->status.state == MD_NODE_READY && n->spec.availability == MD_AVAIL_ACTIVE;
+	return n->status.state == MD_NODE_READY && n->spec.availability == MD_AVAIL_ACTIVE && !n->description.leaving;
 }
 
 /* A move stops all tasks of a pod. */
@@ -190,6 +162,8 @@ static bool stopped_by_move(const struct program *p)
 /* Does the order to stop come from an update, and not from a drain, a lost node, a move or a smaller number of tasks? */
 static bool stopped_by_update(const struct program *p, const struct md_task *t)
 {
+	if (p->alive && real.returns[p->box->mc->host])
+		return false;
 	return !is_job(p->file) && p->alive && t->known && is_ready(p->box->mc) && !stopped_by_move(p) &&
 	       p->release != release_of(&service_of(truth.s, p->file)->spec.task) && slot_has_task(p, false) &&
 	       !slot_has_task(p, true);
@@ -225,19 +199,22 @@ static bool down_by_update(const struct program *p, const struct program *next)
 	return true;
 }
 
+static uint64_t stops_allowed(const struct file *f)
+{
+	return starts_first(f) ? 0 : f->update.parallelism;
+}
+
 static void check_signal(const struct program *p)
 {
 	const struct file *f = p->file;
 	uint64_t down = 0;
-	if (p->alive)
+	if (p->alive && !p->frozen)
 		check_member(p);
 	if (!down_by_update(p, p))
 		return;
 	EACH_PROGRAM(o)
 	down += o->file == f && down_by_update(o, p);
-	/* The old task stops first all the same where both could write one volume. */
-	bool first = f->update.order == MD_ORDER_START_FIRST && !f->data && !f->stateful;
-	uint64_t allowed = first ? 0 : f->update.parallelism;
+	uint64_t allowed = stops_allowed(f);
 	CHECK(down <= allowed, "too many down: the update of %s stops slot %llu, so %llu are down, and %llu may be",
 	      SLOT(p), (unsigned long long)down, (unsigned long long)allowed);
 	reached.stops_at_the_limit += down == allowed && f->replicas > allowed;
@@ -322,7 +299,9 @@ static void on_task(const struct md_task *was, const struct md_task *t)
 		p->forgotten = p->volume->forgotten;
 	if (t->status.state == MD_TASK_COMPLETE && !p->complete_at)
 		p->complete_at = truth.index;
-	reached.waits_for_data += t->status.err && strstr(t->status.err, MD_VOLUME_WAITS) && !(was && was->status.err);
+	bool waits = t->status.err && !(was && was->status.err);
+	reached.waits_for_data += waits && strstr(t->status.err, MD_VOLUME_WAITS);
+	reached.waits_for_folders += waits && strstr(t->status.err, MD_FOLDER_WAITS) && p->volume && p->volume->newest;
 	if (p->file->data == FROM_IMAGE && !p->file->kept && t->known && md_task_wanted(t) &&
 	    !slot_has_task(p, false)) {
 		p->file->kept = p->volume;
@@ -411,6 +390,8 @@ static void on_node(const struct md_node *was, const struct md_node *n)
 static void on_volume(const struct md_volume *was, const struct md_volume *is)
 {
 	struct volume *v = map_get(&real.volumes, is->name);
+	if (was)
+		standby_on_volume(was, is);
 	if (!is->forgotten || (was && was->forgotten))
 		return;
 	tell("the user gives up the data of %s", v->name);
@@ -430,17 +411,29 @@ static void on_move(const struct md_move *was, const struct md_move *m)
 	                : "");
 	reached.moves += m->state == MD_MOVE_DONE && !m->drain;
 	reached.drain_moves += m->state == MD_MOVE_DONE && m->drain;
+	reached.folder_moves += m->state == MD_MOVE_DONE && folder_is_name(m->volumes.v[0]);
 }
 
-/* A command's events come when all of it is applied, so the first one can learn of all its tasks. */
+/* A command's events come when all of it is applied, so the first one can learn of all its tasks and nodes. */
+static void on_command(void)
+{
+	STORE_EACH(truth.s, STORE_TASK, struct md_task, t)
+		if (!map_has(&real.by_task, t->meta.id))
+			(void)program_new(t);
+	STORE_EACH(truth.s, STORE_NODE, struct md_node, n) {
+		int host = host_of(n->meta.id);
+		bool absent = n->status.state != MD_NODE_READY;
+		real.returns[host] = real.absent[host] && !absent;
+		real.absent[host] = absent;
+	}
+	real.index = truth.index;
+}
+
 static void on_stored(void *arg, const struct store_event *ev)
 {
 	(void)arg;
 	if (real.index != truth.index)
-		STORE_EACH(truth.s, STORE_TASK, struct md_task, t)
-			if (!map_has(&real.by_task, t->meta.id))
-				(void)program_new(t);
-	real.index = truth.index;
+		on_command();
 	if (ev->object == STORE_TASK && ev->new)
 		on_task(ev->old, ev->new);
 	if (ev->object == STORE_SERVICE && ev->old && ev->new)

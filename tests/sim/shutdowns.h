@@ -11,13 +11,14 @@ static struct going {
 	enum shutdown_stage stage;
 	int64_t since, off_ns;
 	unsigned boots;
+	bool off; /* Its shutdown has ended, and the time for its boot has not come. */
 } going[ARRAY_SIZE(machines)];
 static uint64_t shutdowns;
 
 static void boot(void *arg, uint64_t n)
 {
 	struct machine *mc = arg;
-	going[mc->host].boots++;
+	going[mc->host].off = false;
 	power_on(mc, n);
 }
 
@@ -55,6 +56,8 @@ static void go_down(void *arg, uint64_t n)
 	} else {
 		tell("%s is off", mc->name);
 		machine_off(mc, true);
+		g->boots++;
+		g->off = true;
 		later(NULL, g->off_ns, boot, mc, 0);
 	}
 }
@@ -72,6 +75,13 @@ static void shut_down(void *arg, uint64_t off_ns)
 	session_describe(mc->d->m.session);
 	later(&mc->d->p, 50 * MS, go_down, mc->d, 0);
 	shutdowns++;
+}
+
+/* A fault may end a shutdown, or start the machine early. */
+SIM_UNUSED static bool is_rebooting(const struct machine *mc)
+{
+	const struct going *g = &going[mc->host];
+	return mc->d ? mc->d == g->d : g->off;
 }
 
 SIM_UNUSED static void on_shutdown(void *arg, uint64_t n)

@@ -2,14 +2,19 @@
 /*
  * Services with all features at once, on the simulated daemons of test_managers.c and under their faults: volumes and their
  * moves, sleep, autoscaling, jobs, pods, splits, both update orders, images that fail, the same file deployed again.
- * properties.h says what must hold after every step. When the faults end, every service must come to rest as its file says.
+ * Further seeds add stateful services, and the mixed ones also readiness, a group of members, folders, standbys and reboots.
+ * properties.h, members.h, readiness.h, stops.h and failovers.h say what must hold after every step.
+ * When the faults end, every service must come to rest as its file says.
  *
  *   MESH_SIM_SEED=n  runs one seed, with its trace      MESH_SIM_SEEDS=n  runs that many
  */
 #include "tests/sim/clients.h"
 #include "tests/sim/cluster_faults.h"
 #include "tests/sim/copies.h"
+#include "tests/sim/readiness.h"
+#include "tests/sim/seeds.h"
 #include "tests/sim/settle.h"
+#include "tests/sim/stops.h"
 #include "tests/sim/users.h"
 #include "tests/support/test.h"
 
@@ -19,11 +24,20 @@
 #define AT_REST (9 * SEC)       /* longer than the services' times for sleep and scaling in */
 #define CLOCKS_AHEAD (50 * SEC) /* so that two times of the jobs come during the faults */
 #define SEEDS_DEFAULT 100
+#define MIXED_DEFAULT 40     /* So many mixed seeds follow them. */
 #define MEMBER_SEEDS 1000000 /* The seeds from this one on have stateful services. */
+#define MIXED_SEEDS 2000000  /* The seeds from this one on are mixed. */
 
 /* ---- faults ---- */
 
 static bool right_clocks;
+
+/* A clock that is put right after a fault has no skew, so only the mixed seeds have clocks that never jump. */
+static void set_clocks(void)
+{
+	for (int i = 0; i < n_machines; i++)
+		machines[i].skew = mixed ? 0 : CLOCKS_AHEAD;
+}
 
 static void all_lose_power(void)
 {
@@ -36,9 +50,9 @@ static void all_lose_power(void)
 }
 
 /* Long enough that the node is lost. One that is only cut off keeps its tasks running. */
-static void long_absence(struct machine *mc)
+static void long_absence(struct machine *mc, int64_t least_ns)
 {
-	int64_t ns = 12 * SEC + (int64_t)below(25 * SEC);
+	int64_t ns = least_ns + (int64_t)below(25 * SEC);
 	bool off = mc->d && chance(40);
 	tell("%s %s for %lld s", mc->name, off ? "has no power" : "is cut off", (long long)(ns / SEC));
 	if (off) {
@@ -70,11 +84,32 @@ static void on_any_fault(void *arg, uint64_t pause)
 	if (chance(3))
 		all_lose_power();
 	else if (chance(20))
-		long_absence(victim());
+		long_absence(victim(), 12 * SEC);
 	else
 		fault();
-	for (int i = 0; right_clocks && i < n_machines; i++)
-		machines[i].skew = CLOCKS_AHEAD;
+	if (right_clocks)
+		set_clocks();
+}
+
+/* Chance alone seldom takes a machine with a standby's source away for long enough. The only manager stays. */
+static void lose_source(void *arg, uint64_t n)
+{
+	if (calm)
+		return;
+
+	EACH_PROGRAM(p)
+	if (p->alive && p->file->standby && (p->box->mc->host || managers_wanted > 1)) {
+		long_absence(p->box->mc, 20 * SEC);
+		return;
+	}
+	later(NULL, SEC, lose_source, arg, n);
+}
+
+static void fill_standby_disks(void *arg, uint64_t n)
+{
+	(void)arg, (void)n;
+	tell("the disks of standbys are full");
+	standby_disks_full = true;
 }
 
 static void end_faults(void)
@@ -82,7 +117,7 @@ static void end_faults(void)
 	tell("the faults end");
 	calm = true;
 	real.changed_at = sim.now; /* the clients may have changed a moment ago */
-	flaky = false;
+	flaky = standby_disks_full = false;
 	links.loss = links.twice = 0;
 	links.slow = 4 * MS;
 	for (int i = 0; i < n_machines; i++) {
@@ -129,6 +164,8 @@ static const char *unrest_of(const struct file *f)
 	int state = update_state(v);
 	if (serve != want || alive != want)
 		return "has more or fewer tasks than it wants";
+	if (f->has_check && !all_get_traffic(f))
+		return "has a ready task without traffic";
 	bool ended = state == MD_UPDATE_NONE || state == MD_UPDATE_COMPLETED || state == MD_UPDATE_ROLLBACK_COMPLETED;
 	if (!ended && (want || !f->zeroed)) /* the next wake finishes an update that a user has put to sleep */
 		return "has an update that does not end";
@@ -149,9 +186,7 @@ static void remove_old_copy(struct volume *v)
 		if (!v->on[i] || v->stamp[i].role == COPY_CURRENT)
 			return;
 	tell("the user removes %s on %s", v->name, machines[0].name);
-	v->on[0] = false;
-	v->at[0] = 0;
-	report_volumes(&machines[0]);
+	delete_copy(v, &machines[0]);
 }
 
 /* Says what is not at rest, and asks again for what the faults have lost. NULL: all is at rest. */
@@ -180,6 +215,13 @@ static const char *unrest(void)
 	STORE_EACH(truth.s, STORE_MOVE, struct md_move, m)
 		if (m->state != MD_MOVE_PAUSED && m->state < MD_MOVE_DONE) /* a paused one waits for the user */
 			return "a move does not end";
+	STORE_EACH(truth.s, STORE_NODE, struct md_node, n) {
+		if (!n->reboot || md_reboot_ended(n->reboot))
+			continue;
+		snprintf(text, sizeof(text), "the reboot of %s does not end: %s", md_node_name(n),
+		         n->reboot->message ?: "");
+		return text;
+	}
 	return sim.now - real.changed_at < AT_REST ? "tasks begin and end" : NULL;
 }
 
@@ -221,33 +263,72 @@ static bool all_created(void)
 	return true;
 }
 
-/* The second service of a pod is stateful only sometimes. */
-static void draw_members(void)
+/* A machine has files at the path of a folder before its service is deployed. */
+static void put_files(const struct file *f)
 {
-	for (struct file *f = files; f < files + n_files; f++) {
-		bool follows = f->pod && f->pod != f;
-		f->stateful = !is_job(f) && !f->max && (!follows || chance(50));
-		f->on_overlay = true;
-	}
+	struct volume *v = volume_of(f, 1);
+	uint64_t host = below((uint64_t)n_machines);
+	if (v->found)
+		return;
+
+	v->directory[host] = true;
+	v->found = v->newest = v->at[host] = ++real.writes;
+}
+
+/* The user may ask just when a member is down, which chance alone seldom meets. */
+static void ask_for_reboots(void *arg, uint64_t at_bad_time)
+{
+	if (calm)
+		return;
+	if (at_bad_time && !machine_of_needed_member())
+		later(NULL, 100 * MS, ask_for_reboots, arg, at_bad_time);
+	else
+		request(reboot_nodes, NULL);
+}
+
+static void begin_mixed(void)
+{
+	draw_mixed(right_clocks);
+	for (const struct file *f = files; f < files + n_files; f++)
+		if (f->in_folder && !f->max && !is_job(f) && chance(50))
+			put_files(f);
+
+	store_watch(truth.s, on_stored_stops, NULL);
+	later(NULL, 0, on_probes, NULL, 0);
+	later(NULL, 0, on_traffic, NULL, 0);
+	if (chance(25))
+		later(NULL, (int64_t)below(FAULTS), ask_for_reboots, NULL, false);
+	else if (chance(40))
+		later(NULL, 5 * SEC, ask_for_reboots, NULL, true);
+	later(NULL, 20 * SEC + (int64_t)below(30 * SEC), lose_source, NULL, 0);
+	if (chance(35))
+		later(NULL, 5 * SEC + (int64_t)below(10 * SEC), fill_standby_disks, NULL, 0);
 }
 
 static void begin(uint64_t seed)
 {
+	mixed = seed >= MIXED_SEEDS;
+	right_clocks = seed % 4 != 0;
+	if (mixed)
+		shutdowns_begin();
 	cluster_begin_with(seed, seed % 3 ? 3 : 1, seed % 3 ? 1 : 2);
 	programs = (struct programs){ .does = program_does,
 		                      .is_gone = program_is_gone,
 		                      .list = list_volumes,
 		                      .move = follow_orders,
 		                      .stamp = write_stamps,
-		                      .assign = program_assigned };
+		                      .assign = program_assigned,
+		                      .node = note_missed,
+		                      .power_off = fence_forget };
 	store_watch(truth.s, on_stored, NULL);
 	settle(FORM_MAX);
 	CHECK(store_level(truth.s) == store_level_known, "the cluster has level %u", store_level(truth.s));
-	for (int i = 0; i < n_machines; i++)
-		machines[i].skew = CLOCKS_AHEAD;
+	set_clocks();
 	draw_files();
-	if (seed >= MEMBER_SEEDS)
-		draw_members();
+	if (mixed)
+		begin_mixed();
+	else if (seed >= MEMBER_SEEDS)
+		draw_members(100);
 	while (!all_created())
 		run_until(sim.now + 200 * MS);
 }
@@ -256,10 +337,11 @@ static uint64_t run(uint64_t seed)
 {
 	begin(seed);
 	flaky = true;
-	right_clocks = seed % 4 != 0;
 	later(NULL, 0, on_second, NULL, 0);
 	later(NULL, 3 * SEC, on_user, NULL, 0);
-	later(NULL, 3 * SEC, on_any_fault, NULL, (uint64_t)(seed % 5 ? 8 : 40) * SEC);
+	/* A failover or a reboot needs half a minute without another fault. */
+	bool few_faults = seed % 5 == 0 || (mixed && seed % 2);
+	later(NULL, 3 * SEC, on_any_fault, NULL, (uint64_t)(few_faults ? 40 : 8) * SEC);
 	run_until(sim.now + FAULTS);
 	end_faults();
 	for (size_t i = 0; i < n_files; i++) {
@@ -279,6 +361,10 @@ static uint64_t run(uint64_t seed)
 	uint64_t digest = sim.digest;
 	programs = (struct programs){ 0 };
 	store_unwatch(truth.s, on_stored, NULL);
+	if (mixed)
+		store_unwatch(truth.s, on_stored_stops, NULL);
+	more_hooks = NULL;
+	fences_end();
 	stamps_end();
 	cluster_end();
 	programs_end();
@@ -289,14 +375,12 @@ static uint64_t run(uint64_t seed)
 static void test_seeds(void **state)
 {
 	(void)state;
-	const char *one = getenv("MESH_SIM_SEED"), *many = getenv("MESH_SIM_SEEDS");
-	uint64_t seeds = many ? strtoull(many, NULL, 10) : SEEDS_DEFAULT;
-	if (one) {
-		(void)run(strtoull(one, NULL, 10));
+	uint64_t seeds = last_seed(SEEDS_DEFAULT);
+	EACH_SEED(seed, SEEDS_DEFAULT)
+	(void)run(seed);
+	if (getenv("MESH_SIM_SEED"))
 		return;
-	}
-	for (uint64_t seed = 1; seed <= seeds; seed++)
-		(void)run(seed);
+
 #define REACHED_SHOW(name) print_message("%8llu " #name "\n", (unsigned long long)reached.name);
 	REACHED(REACHED_SHOW)
 #define REACHED_CHECK(name) assert_true(reached.name >= seeds / 100);
@@ -305,8 +389,7 @@ static void test_seeds(void **state)
 
 static void test_seeds_with_members(void **state)
 {
-	const char *many = getenv("MESH_SIM_SEEDS");
-	uint64_t seeds = (many ? strtoull(many, NULL, 10) : SEEDS_DEFAULT) / 3;
+	uint64_t seeds = last_seed(SEEDS_DEFAULT) / 3;
 	(void)state;
 	if (getenv("MESH_SIM_SEED"))
 		skip();
@@ -316,6 +399,20 @@ static void test_seeds_with_members(void **state)
 	assert_true(members_reached.restarts >= seeds / 10);
 	assert_true(members_reached.moves >= seeds / 10);
 	assert_true(members_reached.waits >= seeds / 10);
+}
+
+static void test_mixed_seeds(void **state)
+{
+	uint64_t seeds = last_seed(SEEDS_DEFAULT) * MIXED_DEFAULT / SEEDS_DEFAULT;
+	(void)state;
+	if (getenv("MESH_SIM_SEED"))
+		skip();
+
+	for (uint64_t i = 0; i < seeds; i++)
+		(void)run(MIXED_SEEDS + i);
+	REACHED_MIXED(REACHED_SHOW)
+#define REACHED_MIXED_CHECK(name) assert_true(reached.name >= seeds / MIXED_DEFAULT);
+	REACHED_MIXED(REACHED_MIXED_CHECK)
 }
 
 /* Each of these has found a fault that the first hundred miss. */
@@ -346,6 +443,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_seeds),
 		cmocka_unit_test(test_seeds_with_members),
+		cmocka_unit_test(test_mixed_seeds),
 		cmocka_unit_test(test_seeds_that_found_faults),
 		cmocka_unit_test(test_same_seed_same_trace),
 	};

@@ -2,11 +2,12 @@
 /* What users ask of any manager about the drawn services, through the functions that the API's handlers call. */
 #pragma once
 
+#include "control/features/reboots/steps.h"
 #include "control/features/releases/rollout.h"
 #include "control/manager/admission/admission.h"
 #include "control/features/volumes/moves/requests.h"
 #include "control/features/volumes/copies/copies.h"
-#include "tests/sim/properties.h"
+#include "tests/sim/stops.h"
 
 /* Puts a change into a->tx. After an error the transaction is dropped. */
 typedef int (*request_fn)(const struct admission *a, struct file *f, struct mesh_err *err);
@@ -108,6 +109,9 @@ static int scale(const struct admission *a, struct file *f, struct mesh_err *err
 	const struct md_service *old = service_of(a->store, f);
 	if (f->kind != REPLICATED || f->pod)
 		return 0;
+	/* Scaling in, also to 0, does not stop members in turn yet, so the seeds that check their turns leave it out. */
+	if (mixed && f->stateful)
+		return 0;
 	uint64_t n = runs_alone(f) ? below(2) : chance(25) ? 0 : 2 + below(3);
 	struct md_service_spec *spec = sch_dup(&md_service_spec_schema, &old->spec);
 	spec->mode.replicated->replicas.v = n;
@@ -191,17 +195,64 @@ static int forget(const struct admission *a, struct file *f, struct mesh_err *er
 	return 0;
 }
 
+/* As the manual says, the user goes on with a standby only while the lost machine is off. */
+static int use_standby(const struct admission *a, struct file *f, struct mesh_err *err)
+{
+	(void)f;
+	STORE_EACH(a->store, STORE_VOLUME, struct md_volume, v) {
+		const struct md_volume_copy *c = md_volume_current(v), *standby = md_volume_standby(v);
+		if (c && standby && !links.on[host_of(c->node.s)])
+			return volume_use(a->tx, v->name, store_get(a->store, STORE_NODE, standby->node.s), NULL, err);
+	}
+	return 0;
+}
+
+/* As "node reboot" with two names, which may be the same. The first is that of a needed member, if there is one. */
+static int reboot_nodes(const struct admission *a, struct file *f, struct mesh_err *err)
+{
+	const struct machine *first = machine_of_needed_member();
+	(void)f;
+	reboots_clear_failed(a->tx);
+	for (int i = 0; i < 2; i++) {
+		const struct md_node *n = any(a->store, STORE_NODE);
+		if (first && i == 0)
+			n = store_get(a->store, STORE_NODE, first->id.peer.node.s);
+		tell("%s is to reboot", n->description.hostname);
+		int rc = reboot_request(a->tx, n, false, err);
+		if (rc)
+			return rc;
+	}
+	return 0;
+}
+
+/* One deploy changes all services of a group. */
+static void deploy_release(struct file *f, enum quality image)
+{
+	for (struct file *o = files; o < files + n_files; o++) {
+		if (!are_peers(o, f))
+			continue;
+		new_release(o, image);
+		request(deploy, o);
+	}
+}
+
+static enum quality draw_quality(const struct file *f)
+{
+	if (is_job(f) || chance(65))
+		return GOOD;
+	return chance(65) ? CRASHES : MISSING;
+}
+
 static void on_user(void *arg, uint64_t n)
 {
 	struct file *f = &files[below(n_files)];
-	uint64_t what = below(26);
+	uint64_t what = below(mixed ? 30 : 26);
 	(void)arg, (void)n;
 	if (calm)
 		return;
 	later(NULL, (int64_t)below(3 * SEC), on_user, NULL, 0);
 	if (what < 6) {
-		new_release(f, is_job(f) || chance(65) ? GOOD : chance(65) ? CRASHES : MISSING);
-		request(deploy, f);
+		deploy_release(f, draw_quality(f));
 	} else if (what < 12) {
 		request(deploy, f);
 	} else if (what < 14) {
@@ -212,7 +263,9 @@ static void on_user(void *arg, uint64_t n)
 		request(move, f);
 	} else if (what < 22) {
 		request(roll_back, f);
-	} else {
+	} else if (what < 26) {
 		request(forget, f);
+	} else {
+		request(use_standby, f);
 	}
 }
