@@ -23,7 +23,7 @@ TESTS = ["unit/test_raft", "unit/test_wal", "unit/test_wal_sealed", "unit/test_r
          "unit/test_presence",
          "unit/test_allocator", "unit/test_orch_clocks", "sim/test_raft", "sim/test_managers", "sim/test_cluster",
          "sim/test_copies", "sim/test_pools", "sim/test_features"]
-SEEDS = "60"
+SEEDS = "100"
 
 MUTATIONS = [
     ("pools: any refusal frees a place", "r->refused && !m->failures && m->turn > p->inherited", "r->refused"),
@@ -150,7 +150,7 @@ MUTATIONS = [
      "comes_before(pl->orch, t, o) && ID_EQ(o->service, t->service) &&"),
     ("features: a task whose node is lost starts on an empty volume",
      "if (home) {\n\t\trequire(p, cv, home);",
-     "if (home && node_of(cv->tx, home)->status.state == MD_NODE_READY) {\n\t\trequire(p, cv, home);"),
+     "if (home && claim_node(cv->tx, home)->status.state == MD_NODE_READY) {\n\t\trequire(p, cv, home);"),
     ("features: a move's last pass does not wait for the task to end",
      "if (r->users.len) {\n\t\twait_for(r, \"%s.%llu to end\"",
      "if (r->users.len > 8) {\n\t\twait_for(r, \"%s.%llu to end\""),
@@ -169,6 +169,37 @@ MUTATIONS = [
     ("features: a job gets one attempt too many",
      "return count < attempts;",
      "return count <= attempts;"),
+    ("mixed: a task gets traffic before its first check",
+     "return !t->status.readiness || !t->status.readiness->ready;",
+     "return t->status.readiness && !t->status.readiness->ready;"),
+    ("mixed: a task that fails its check keeps its traffic",
+     "if (md_task_unready(t) || age == VERDICT_VOID)",
+     "if ((md_task_unready(t) && !t->status.readiness) || age == VERDICT_VOID)"),
+    ("mixed: an update needs only one ready task",
+     "if (!unready)\n\t\treturn slots;",
+     "if (!unready)\n\t\treturn 1;"),
+    ("mixed: services with different tags are no group",
+     "size_t n = repository_length(x);\n\treturn n == repository_length(y) && !strncmp(x, y, n);",
+     "return repository_length(x) && streq(x, y);"),
+    ("mixed: a drain does not wait for other members",
+     "if (!must_wait(rec, v) || task_is(",
+     "if (!must_wait(rec, v) || !v->node->description.leaving || task_is("),
+    ("mixed: a new service does not go to the files of its folder",
+     "if (best)\n\t\tnode = choose_holder(",
+     "if (best && best->moved_from)\n\t\tnode = choose_holder("),
+    ("mixed: a task whose node is lost starts on an empty folder",
+     "if (home) {\n\t\trequire(p, cv, home);",
+     "if (home && (!cv->v->path || claim_node(cv->tx, home)->status.state == MD_NODE_READY)) {\n\t\trequire(p, cv, home);"),
+    ("mixed: a standby takes over without the label",
+     '{ true, ns, streq(failover, "auto"), max_age_ns }',
+     "{ true, ns, true, max_age_ns }"),
+    ("mixed: a standby four times too old takes over", "if (age <= max_age_ns)", "if (age <= 4 * max_age_ns)"),
+    ("mixed: a fence never freezes", "return w->armed && are_most(w, silent) &&", "return !w->armed && are_most(w, silent) &&"),
+    ("mixed: each frozen task is thawed", "if (may_thaw(s, t))", "if (may_thaw(s, t) || t->known)"),
+    ("mixed: the next machine reboots before the last one is well",
+     "if (md_reboot_under_way(n))\n\t\t\treturn n;",
+     "if (has_state(n, MD_REBOOT_REBOOTING))\n\t\t\treturn n;"),
+    ("mixed: a reboot does not wait for members", "if (member)\n\t\t\treturn member;", "free(member);"),
 ]
 
 
