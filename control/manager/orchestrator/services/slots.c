@@ -140,6 +140,14 @@ static struct view *better(struct view *a, struct view *b)
 	return !task_up(a->t) && task_up(b->t) ? b : a;
 }
 
+/* A successor on a lost node says nothing about the task that it was to replace. */
+static void file_stranded(struct slot *s, struct view *v, bool down)
+{
+	s->stranded = better(s->stranded, v);
+	if (s->stranded == v)
+		s->down = down;
+}
+
 static void file_wanted(struct reconcile *rec, struct slot *s, struct view *v)
 {
 	const struct md_task *t = v->t;
@@ -152,10 +160,9 @@ static void file_wanted(struct reconcile *rec, struct slot *s, struct view *v)
 	               sched_cannot_serve(rec->orch->sched, n, t, &rec->svc->spec.labels);
 	if (placed && (v->lost || cut_off || drained || task_is(rec->orch, rec->svc, t, TASK_MISPLACED) ||
 	               (current && !sched_matcher_ok(rec->match, n)))) {
-		s->stranded = better(s->stranded, v);
-		s->down = s->down || v->lost || cut_off;
+		file_stranded(s, v, v->lost || cut_off);
 	} else if (current && placed && t->moving) {
-		s->stranded = better(s->stranded, v);
+		file_stranded(s, v, false);
 		s->moving = true;
 	} else if (!current) {
 		s->outdated = better(s->outdated, v);

@@ -344,6 +344,36 @@ static void two_drains_take_turns(void **state)
 	world_close(&w);
 }
 
+static void a_lost_successor_does_not_stop_a_member_on_a_drained_node(void **state)
+{
+	struct world w;
+	(void)state;
+	open_cluster(&w, 1, 3);
+	world_add_service(&w, "s", 3, stateful);
+	warm_up(&w);
+	world_update(&w, "s", image2);
+	world_settle(&w);
+
+	/* The first successor is on a node of its own, and another member fails for good. */
+	world_add_node(&w, "n3");
+	program.sick_slot = newest(&w, "s")->slot % 3 + 1;
+	WORLD_EDIT(&w, STORE_TASK, newest(&w, "s")->meta.id, struct md_task, t,
+	           mesh_id_set(t->node.s, world_node(&w, "n3")->meta.id));
+	task_id sick = { 0 };
+	STORE_EACH(w.s, STORE_TASK, struct md_task, t)
+		if (t->slot == program.sick_slot)
+			mesh_id_set(sick.s, t->meta.id);
+	world_status(&w, sick.s, MD_TASK_FAILED, MD_TRAFFIC_NONE);
+
+	drain(&w, "n0");
+	drain(&w, "n1");
+	drain(&w, "n2");
+	EDIT_NODE(&w, "n3", n->status.state = MD_NODE_DOWN);
+	run_s(&w, 10);
+	assert_int_equal(program.least_up, 2);
+	world_close(&w);
+}
+
 static void no_healthy_member_stops_while_another_is_down(void **state)
 {
 	struct world w;
@@ -458,6 +488,7 @@ int main(void)
 		cmocka_unit_test(the_primary_goes_last),
 		cmocka_unit_test(a_global_service_takes_turns),
 		cmocka_unit_test(two_drains_take_turns),
+		cmocka_unit_test(a_lost_successor_does_not_stop_a_member_on_a_drained_node),
 		cmocka_unit_test(no_healthy_member_stops_while_another_is_down),
 		cmocka_unit_test(an_update_repairs_members_that_are_healthy_only_together),
 		cmocka_unit_test(services_of_one_member_stay_apart_and_take_turns),
