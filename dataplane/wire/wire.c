@@ -13,6 +13,7 @@
 #include "dataplane/netlink/offloads.h"
 
 #define HASH_DIGITS 7
+#define METRIC6 1024 /* the kernel's default for IPv6 */
 #define CONF6 "/proc/sys/net/ipv6/conf"
 
 void wire_name(struct wire *w)
@@ -94,7 +95,7 @@ static int route_subnet6(struct kern *k, const struct wire_iface *i, int ifindex
 {
 	struct kern_neigh gw = { .ifindex = ifindex, .ip = i->gateway6 };
 	struct kern_route r = { .ifindex = ifindex, .dst = gw.ip, .prefix = 128, .protocol = WIRE_PROTOCOL };
-	r.metric = 1024 + (uint32_t)ifindex; /* tasks of a pod have one each */
+	r.metric = METRIC6 + (uint32_t)ifindex; /* tasks of a pod have one each */
 	memcpy(gw.mac, i->host_mac, 6);
 	int rc = kern_neigh_set(k, &gw);
 	rc = rc ? rc : kern_route_set(k, &r);
@@ -107,7 +108,7 @@ static int route_subnet6(struct kern *k, const struct wire_iface *i, int ifindex
 }
 
 /* An IPv6 address for a device inside a task, which is up. No routers are heard or asked: we are the only neighbour. */
-static int set_ipv6(struct kern *k, int conf6, const struct wire_iface *i, int ifindex)
+static int set_ipv6(struct kern *k, int conf6, const struct wire_iface *i, int ifindex, uint32_t metric)
 {
 	char path[64];
 	snprintf(path, sizeof(path), "%s/accept_ra", i->name);
@@ -126,6 +127,7 @@ static int set_ipv6(struct kern *k, int conf6, const struct wire_iface *i, int i
 	struct kern_neigh gw = { .ifindex = ifindex, .ip = i->gateway6 };
 	memcpy(gw.mac, i->host_mac, 6);
 	struct kern_route r = { .ifindex = ifindex, .protocol = WIRE_PROTOCOL, .has_via = true, .via = i->gateway6 };
+	r.metric = metric;
 	rc = kern_neigh_set(k, &gw);
 	return rc ? rc : kern_route_set(k, &r);
 }
@@ -253,8 +255,8 @@ static int make_veth(struct wire *w, int ns, struct wire_iface *i, struct kern_l
 	return rc ? mesh_fail(err, rc, "veth %s: up", i->host_name) : 0;
 }
 
-/* Configures an interface, from inside the task's namespace. */
-static int set_inside(struct kern *k, const struct wire_iface *i, int ifindex, struct mesh_err *err)
+/* Configures an interface, from inside the task's namespace. metric6 is that of the task's default route for IPv6. */
+static int set_inside(struct kern *k, const struct wire_iface *i, int ifindex, uint32_t metric6, struct mesh_err *err)
 {
 	struct kern_neigh gw = { .ifindex = ifindex, .ip = i->gateway };
 	memcpy(gw.mac, i->host_mac, 6);
@@ -272,7 +274,7 @@ static int set_inside(struct kern *k, const struct wire_iface *i, int ifindex, s
 	rc = i->single_sctp ? link_stop_offload((unsigned)ifindex, "tx-sctp-segmentation") : 0;
 	if (rc)
 		return mesh_fail(err, rc, "%s: segmentation of SCTP", i->name);
-	rc = ipv6 ? set_ipv6(k, conf6, i, ifindex) : 0;
+	rc = ipv6 ? set_ipv6(k, conf6, i, ifindex, metric6) : 0;
 	if (rc)
 		return mesh_fail(err, rc, "%s: IPv6 address (is IPv6 switched off in this kernel?)", i->name);
 	if (!i->default_route)
@@ -326,10 +328,19 @@ static int wire_inside(int ns, struct wire_iface *ifaces, size_t n, struct mesh_
 		rc = kern_link_up(in.k, lo.ifindex, 0);
 	if (rc)
 		rc = mesh_fail(err, rc, "lo");
+
+	uint32_t metric6 = 0;
 	for (size_t i = 0; i < n && !rc; i++) {
 		struct kern_link l;
 		rc = kern_link_get(in.k, ifaces[i].name, &l);
-		rc = rc ? mesh_fail(err, rc, "%s", ifaces[i].name) : set_inside(in.k, &ifaces[i], l.ifindex, err);
+		if (rc) {
+			rc = mesh_fail(err, rc, "%s", ifaces[i].name);
+			break;
+		}
+		/* Each task of a pod has a default route of its own, so the others keep theirs when it ends. */
+		if (ifaces[i].shared && !metric6)
+			metric6 = METRIC6 + (uint32_t)l.ifindex;
+		rc = set_inside(in.k, &ifaces[i], l.ifindex, metric6, err);
 	}
 	leave_task(&in);
 	return rc;

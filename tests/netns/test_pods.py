@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from machines import DRIVERS, Network
 from meshlab import IMAGE, ROOT, SLOW, Lab, wait_for
 from services import addresses, label, overlay
 
@@ -123,3 +124,22 @@ def test_pods_with_ipv6(lab):
         for i, addr in enumerate(at):
             get = ["curl", "-gsSm4", "--interface", own, f"http://[{addr}]:{81 + i // 3}/passwd"]
             wait_for(lambda: lab.inside(t, *get).stdout.startswith("root:"), 10, f"{addr} to answer {own}")
+
+
+@pytest.mark.parametrize("driver", DRIVERS)
+def test_each_task_of_a_pod_answers_its_ipv6_clients(network: Network, driver: str) -> None:
+    n1, _, client = network.lan(nodes=1, six=True)
+    cluster = network.cluster({n1: "192.0.2.11"}, driver)
+    cluster.overlay("six", "--ipv6")
+    in_pod = "--network", "six", "--label", "mesh.pod=p"
+
+    web = cluster.service("web", n1, *in_pod, "-p", "8080:8000")
+    assert client.wait_answer("2001:db8:1::11", 8080).host == "web"
+    cluster.service("side", n1, *in_pod, "-e", "PORT=8001", "-p", "8081:8001", command=["echo-server"])
+    assert client.wait_answer("2001:db8:1::11", 8081).host == "side"
+    assert client.ask("2001:db8:1::11", 8080).host == "web"
+
+    n1.meshctl("service", "rm", "side")
+    wait_for(lambda: len(n1.get("/containers/json?all=1")) == 1, 20, "side to end")
+    assert client.ask("2001:db8:1::11", 8080).host == "web"
+    assert web.wait_answer("2001:db8:2::9", client.serve(9000)).host == "client"

@@ -178,6 +178,7 @@ int interfaces_resolve(struct interfaces_part *self, int ns, const struct dp_att
 		if (rc)
 			return rc;
 		dp_mac_given(n->mac, &out->wire.ip, out->wire.mac);
+		out->wire.shared = a->shared;
 	}
 
 	/*
@@ -237,7 +238,8 @@ int interfaces_wire(struct node *node, int ns, struct dp_task *t, struct mesh_er
 		t->nets.v[i].wire = ifaces[i];
 	for (size_t i = 0; i < t->nets.n && !rc && (t->shared || t->lans.n); i++) {
 		const struct wire_iface *w = &t->nets.v[i].wire;
-		bool routed6 = w->routed6 || t->lans.n; /* answers to clients must not take the LAN's routes */
+		/* Answers to clients must take neither another task's default route nor the LAN's routes. */
+		bool routed6 = w->routed6 || w->default6 || t->lans.n;
 		const struct source from = { .device = w->name,
 			                     .ip = w->ipv6_only ? (struct ip_addr){ 0 } : w->ip,
 			                     .gateway = w->gateway,
