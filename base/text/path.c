@@ -59,6 +59,14 @@ bool path_keeps_data(const char *path)
 	return !suffix || strcmp(suffix, ".sock");
 }
 
+bool path_is_placeholder(const char *path)
+{
+	const char *slash = strrchr(path, '/');
+	const char *name = slash ? slash + 1 : path;
+
+	return streq(name, ".gitkeep") || streq(name, ".gitignore") || streq(name, ".keep");
+}
+
 bool path_is_scratch(const char *path)
 {
 	static const char *const directories[] = { "/run", "/tmp", "/var/cache", "/var/log", "/var/run", "/var/tmp" };

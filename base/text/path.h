@@ -14,5 +14,7 @@ bool path_same(const char *a, const char *b);
 const char *path_below(const char *path, const char *dir);
 /* Can users' data be at this absolute path? Not in a socket, in the kernel's files, or in the time zone. */
 bool path_keeps_data(const char *path);
+/* Is this a file that only makes git keep a folder that is meant for data? */
+bool path_is_placeholder(const char *path);
 /* Is this path of a container for logs, caches or temporary files? No program expects to find its data there again. */
 bool path_is_scratch(const char *path);

@@ -22,7 +22,7 @@ struct compose_opts {
 	struct compose_env env;
 	/* Reads any file that a stack file names. -ENOENT: there is none. */
 	int (*read)(void *arg, const char *path, size_t max, struct buf *out, struct mesh_err *err);
-	/* Is there nothing at the path of a bind mount? May be NULL. */
+	/* Is there nothing at the path of a bind mount, or only a folder with git's placeholder? May be NULL. */
 	bool (*missing)(void *arg, const char *path);
 	/*
 	 * What does the release bring for a bind mount of the stack's own files? NULL: nothing. The caller owns *out, also

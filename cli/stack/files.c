@@ -2,6 +2,7 @@
 /* Reads and merges compose files. */
 #include "cli/stack/files.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -11,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/core/buf.h"
+#include "base/os/fs.h"
 #include "base/text/path.h"
 #include "cli/compose/dotenv.h"
 #include "cli/core/api.h"
@@ -75,12 +77,26 @@ static int read_path(void *arg, const char *path, size_t max, struct buf *out, s
 	return rc < 0 ? mesh_fail(err, rc, "read %.300s", path) : 0;
 }
 
+static bool has_only_placeholders(const char *path)
+{
+	CLEAN_DIR DIR *dir = opendir(path);
+	bool found = false;
+
+	for (struct dirent *e; dir && (e = readdir(dir));) {
+		if (path_is_placeholder(e->d_name))
+			found = true;
+		else if (!streq(e->d_name, ".") && !streq(e->d_name, ".."))
+			return false;
+	}
+	return found;
+}
+
 static bool path_missing(void *arg, const char *path)
 {
 	struct stat st;
 
 	(void)arg;
-	return lstat(path, &st) < 0 && errno == ENOENT;
+	return lstat(path, &st) < 0 ? errno == ENOENT : has_only_placeholders(path);
 }
 
 void stack_files_fini(struct stack_files *in)

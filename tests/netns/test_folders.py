@@ -217,3 +217,10 @@ def test_a_missing_file_does_not_become_a_folder(site: Site) -> None:
     conf.write_text("back")
     wait_for(lambda: [t for t in site.lab.running("shop_web") if t["ID"] != first], what="the next task")
     assert site.sh("web", "cat /web.conf") == ["back"]
+
+
+def test_a_folder_that_only_git_keeps_is_made_on_a_node(site: Site) -> None:
+    (kept := site.folder / "kept").mkdir()
+    (kept / ".gitkeep").touch()
+    site.deploy(db=service("./kept:/data"))
+    assert site.sh("db", "echo row >/data/rows; ls -A /data") == ["rows"]

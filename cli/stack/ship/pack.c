@@ -12,6 +12,7 @@
 #include "base/core/sha256.h"
 #include "base/spec/shipped.h"
 #include "base/text/base64.h"
+#include "base/text/path.h"
 #include "cli/compose/compose.h"
 #include "cli/core/api.h"
 #include "cli/core/tar.h"
@@ -70,14 +71,6 @@ static int put_entry(struct walk *w, const char *path, mode_t mode, const void *
 	return w->tar.len + 2 * TAR_BLOCK > w->room ? too_large(w, path) : 0;
 }
 
-/* Such a file makes git keep a folder that is meant for data. */
-static bool is_placeholder(const char *path)
-{
-	const char *name = basename(path);
-
-	return streq(name, ".gitkeep") || streq(name, ".gitignore") || streq(name, ".keep");
-}
-
 static int put_file(struct walk *w, int fd, const struct stat *st, const char *path)
 {
 	if ((size_t)st->st_size > w->room)
@@ -86,7 +79,7 @@ static int put_file(struct walk *w, int fd, const struct stat *st, const char *p
 	ssize_t n = read(fd, data, (size_t)st->st_size);
 	if (n < 0)
 		return unreadable(w, path);
-	w->has_files |= !is_placeholder(path);
+	w->has_files |= !path_is_placeholder(path);
 	return put_entry(w, path, S_IFREG | (st->st_mode & S_IXUSR ? 0755 : 0644), data, (size_t)n);
 }
 

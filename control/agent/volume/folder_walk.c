@@ -9,16 +9,11 @@
 
 #include "base/core/mem.h"
 #include "base/os/clock.h"
+#include "base/text/path.h"
 #include "control/agent/volume/folder.h"
 #include "control/blocking/remote.h"
 
 #define LOOK_MAX 20000 /* A look at a path reads so many entries. */
-
-/* git keeps a directory only if it has a file. */
-static bool is_placeholder(const char *name)
-{
-	return streq(name, ".gitkeep") || streq(name, ".keep") || streq(name, ".gitignore");
-}
 
 static bool walk_tree(FTS *tree, size_t top_len, size_t max, folder_file_fn fn, void *arg)
 {
@@ -31,7 +26,7 @@ static bool walk_tree(FTS *tree, size_t top_len, size_t max, folder_file_fn fn, 
 
 		if (folder_entry_is_no_data(e->fts_name))
 			(void)fts_set(tree, e, FTS_SKIP); /* It fails only for an unknown instruction. */
-		else if (e->fts_info == FTS_F && !is_placeholder(e->fts_name) &&
+		else if (e->fts_info == FTS_F && !path_is_placeholder(e->fts_name) &&
 		         !fn(arg, e->fts_path + top_len + 1, e->fts_statp))
 			return false;
 	}
