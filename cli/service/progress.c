@@ -380,14 +380,17 @@ static int update_failed(struct watch *w, const char *what, const char *message,
 }
 
 /*
- * A rollback goes on through a request that replaces no task. One that undoes the request has begun later, and leaves no
- * previous spec.
+ * A rollback goes on through a request that replaces no task, and the status of one that has ended stays. One that undoes
+ * the request has begun later, and leaves no previous spec.
  */
 static bool is_earlier_rollback(const struct watch *w)
 {
-	return streq(js(w->before, "UpdateStatus.State"), "rollback_started") &&
-	       (jo(w->service, "PreviousSpec") ||
-	        streq(js(w->service, "UpdateStatus.StartedAt"), js(w->before, "UpdateStatus.StartedAt")));
+	const char *state = js(w->before, "UpdateStatus.State");
+
+	if (streq(state, "rollback_started") && jo(w->service, "PreviousSpec"))
+		return true;
+	return starts_with(state, "rollback") &&
+	       streq(js(w->service, "UpdateStatus.StartedAt"), js(w->before, "UpdateStatus.StartedAt"));
 }
 
 /* An update is also complete when its tasks never began to listen. */

@@ -242,3 +242,13 @@ def test_managers_without_releases_get_the_steps_one_by_one(fresh_lab: Any) -> N
         assert "not all managers know releases" in said.stderr and names(lab) == [f"s_{last}", "s_db"] and lab.running("s_db")
     assert said.stdout.count("is up to date") == 2 and names(lab, "secrets") == ["s_key.2", "s_key.3"]
     assert "upgrade the others" in lab.meshctl(1, "stack", "history", "s", rc=1).stderr
+
+
+def test_an_earlier_rollback_of_a_service_fails_no_deploy(lab: Lab) -> None:
+    """The last deploy watches web, because a task of it has just failed."""
+    web = {"deploy": {"update_config": {"monitor": "3s"}, "rollback_config": {"monitor": "1ms"}}}
+    deploy(lab, text({"web": web, "db": {}}), "--detach=false")
+    deploy(lab, text({"web": {**web, "command": "false"}, "db": {}}), "--detach=false", rc=1)
+    lab.meshctl(1, "service", "rollback", "-d", "s_web")
+    wait_for(lambda: lab.get(1, "/services/s_web")["UpdateStatus"]["State"] == "rollback_completed", what="the rollback")
+    assert "Service s_web is up to date" in deploy(lab, text({"web": web, "db": {"environment": ["NEW=1"]}}), "--detach=false").stdout
