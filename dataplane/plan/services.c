@@ -410,20 +410,9 @@ struct item *plan_service_item(struct plan_run *w, const struct plan_in *in, con
 	return b.it;
 }
 
-static bool runs_here(const struct plan_in *in, const struct dp_service *s)
-{
-	char key[DESIRED_KEY_MAX];
-	snprintf(key, sizeof(key), "s %s/%s", s->id.s, s->network.s);
-	const struct desired_entry *entry = desired_entry(in->desired, key);
-	for (size_t i = 0; entry && i < entry->n; i++)
-		if (desired_is_here(in->desired, entry->by[i]))
-			return true;
-	return false;
-}
-
 struct item *plan_policy_item(struct plan_run *w, const struct dp_service *s, const struct dp_network *net)
 {
-	if ((!s->policy && !net->closed) || !runs_here(w->in, s))
+	if ((!s->policy && !net->closed) || !desired_runs_here(w->in->desired, s))
 		return NULL;
 	struct item *it = item_new(ITEM_POLICY);
 	for (size_t i = 0; i < s->rules.n; i++) {

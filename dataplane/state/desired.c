@@ -96,6 +96,16 @@ const struct desired_entry *desired_entry(const struct desired *d, const char *k
 	return map_get(&d->entries, key);
 }
 
+bool desired_runs_here(const struct desired *d, const struct dp_service *s)
+{
+	char key[DESIRED_KEY_MAX];
+	const struct desired_entry *entry = desired_entry(d, JOIN(key, sizeof(key), "s ", s->id.s, "/", s->network.s));
+	for (size_t i = 0; entry && i < entry->n; i++)
+		if (desired_is_here(d, entry->by[i]))
+			return true;
+	return false;
+}
+
 static void touch_key(struct desired *d, const char *key)
 {
 	if (!d->all_dirty)
@@ -346,6 +356,7 @@ static void clear(struct desired *d)
 		free(e->value);
 	map_fini(&d->entries);
 	map_fini(&d->dirty);
+	map_fini(&d->left);
 	bans_settled(&d->bans, false);
 	d->all_dirty = true;
 }
@@ -452,9 +463,78 @@ static void apply_change(struct desired *d, struct dp_change *c, const struct ma
 	sch_free(schemas[c->kind], old);
 }
 
+/* ---- services that have left a network ---- */
+
+/* Returns a service without names and addresses that has the rules of s. */
+static struct dp_service *policy_of(const struct dp_service *s)
+{
+	struct dp_service rules = { .id = s->id, .network = s->network, .policy = s->policy };
+	rules.rules = s->rules;
+	rules.names = s->names;
+	rules.inside = s->inside;
+	return sch_dup(&dp_service_schema, &rules);
+}
+
+static void note_policy(const struct desired *d, const struct dp_service *s, struct map *policies)
+{
+	char key[KEY_MAX];
+	const struct dp_network *net = s ? map_get(&d->networks, s->network.s) : NULL;
+	if (net && (s->policy || net->closed) && !map_has(policies, key_of(DP_SERVICE, s, key)))
+		map_put(policies, key, policy_of(s));
+}
+
+/* Returns the policies of the services that the delta may remove, by their keys. */
+static struct map endangered_policies(const struct desired *d, const struct dp_delta *delta)
+{
+	struct map policies = { 0 };
+	char key[KEY_MAX];
+	if (delta->snapshot)
+		MAP_FOREACH(&d->services, e)
+			note_policy(d, e->value, &policies);
+
+	LIST_EACH(&delta->changes, const struct dp_change, c)
+		if (c->kind == DP_SERVICE && c->del && c->service)
+			note_policy(d, map_get(&d->services, key_of(DP_SERVICE, c->service, key)), &policies);
+	return policies;
+}
+
+/* The tasks of a removed service run on for their grace period, and its policy holds for as long. Takes policies. */
+static void keep_policies(struct desired *d, struct map *policies)
+{
+	MAP_FOREACH(policies, e) {
+		struct dp_change c = { .kind = DP_SERVICE, .service = e->value };
+		if (!map_has(&d->services, e->key) && desired_runs_here(d, c.service)) {
+			apply_change(d, &c, NULL);
+			map_put(&d->left, e->key, NULL);
+		}
+		sch_free(&dp_service_schema, c.service);
+	}
+	map_fini(policies);
+}
+
+static void drop_unused_policies(struct desired *d)
+{
+	struct map left = d->left;
+	d->left = (struct map){ 0 };
+	MAP_FOREACH(&left, e) {
+		const struct dp_service *s = map_get(&d->services, e->key);
+		if (!s || s->name) /* It has come back. */
+			continue;
+
+		if (desired_runs_here(d, s))
+			map_put(&d->left, e->key, NULL);
+		else
+			apply_change(d, &(struct dp_change){ .kind = DP_SERVICE, .del = true, .service = policy_of(s) },
+			             NULL);
+	}
+	map_fini(&left);
+}
+
+/* ---- deltas ---- */
+
 void desired_apply(struct desired *d, struct dp_delta *delta)
 {
-	struct map before = { 0 };
+	struct map before = { 0 }, policies = endangered_policies(d, delta);
 	if (delta->snapshot) {
 		before = d->services;
 		MAP_FOREACH(&before, e)
@@ -472,6 +552,8 @@ void desired_apply(struct desired *d, struct dp_delta *delta)
 	MAP_FOREACH(&before, e)
 		sch_free(schemas[DP_SERVICE], e->value);
 	map_fini(&before);
+	keep_policies(d, &policies);
+	drop_unused_policies(d);
 	if (delta->version || delta->snapshot) /* the node's own changes have none */
 		d->version = delta->version;
 	dp_delta_free(delta);

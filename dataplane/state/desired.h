@@ -33,6 +33,7 @@ struct desired {
 	struct map addresses;  /* id -> struct dp_address */
 	struct map bandwidths; /* service id -> struct dp_bandwidth */
 	struct map members;    /* "id/network" -> struct dp_member */
+	struct map left;       /* keys of services that stay only for the policy of their last tasks here */
 	struct bans bans;
 	struct map by_network; /* network id -> struct desired_net, which owns its endpoints */
 	struct map entries;    /* key -> struct desired_entry; none is empty */
@@ -56,6 +57,8 @@ static inline bool desired_is_here(const struct desired *d, const struct dp_endp
 {
 	return ID_EMPTY(e->node) || ID_EQ(e->node, d->self);
 }
+/* Has the service a task on this node, on its network? */
+bool desired_runs_here(const struct desired *d, const struct dp_service *s);
 void desired_fini(struct desired *d);
 /* NULL: the task has none on this network. */
 const struct dp_endpoint *desired_endpoint(const struct desired *d, const char *task, const char *network);

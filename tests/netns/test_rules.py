@@ -105,6 +105,19 @@ def test_who_may_connect(lab):
     wait_for(lambda: reaches(lab, other, f"{at}:8000"), 10, "other to reach db again")
 
 
+def test_the_tasks_of_a_removed_service_keep_its_rules(lab: Any) -> None:
+    overlay(lab, "net")
+    web, other = (lab.create("--name", name, "--network", "net", *on(1))[0] for name in ("web", "other"))
+    lingers = "--stop-signal", "SIGCONT", "--stop-grace-period", "2m"
+    db, = lab.create("--name", "db", "--network", "net", "-l", "mesh.allow.from=web", "-l", "mesh.allow.to=web", *lingers, *on(2))
+
+    lab.meshctl(1, "service", "rm", "db")
+    lab.wait_in_force()
+    assert kept_out(lab, db, address(other, "net"), 8000, 2, "allow_to") and kept_out(lab, other, address(db, "net"), 8000, 2, "allow_from")
+    assert reaches(lab, db, f"{address(web, 'net')}:8000", 10)
+    lab.meshctl(2, "kill", db["Status"]["ContainerStatus"]["ContainerID"])
+
+
 def test_a_network_that_denies(lab):
     overlay(lab, "shut", "--opt", "mesh.default=deny")
     web, = lab.create("--name", "web", "--network", "shut", *on(1))
