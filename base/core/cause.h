@@ -100,6 +100,8 @@ enum cause {
 	CAUSE_NO_HEARTBEAT,
 	/* A job's task has run for longer than mesh.job.timeout. */
 	CAUSE_TIME_LIMIT,
+	/* A task has ended with its machine, which did not shut down in order. */
+	CAUSE_MACHINE_CRASH,
 };
 
 /* Our child programs name a cause by a line of their standard error: this, and its number. */

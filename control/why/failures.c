@@ -28,6 +28,9 @@ struct finding *why_failed(struct inquiry *q, int severity, const struct md_task
 		return why_unhealthy(q, severity, t);
 	if (md_task_cause(t) == CAUSE_TIME_LIMIT)
 		return tell_overdue(q, severity, t);
+	if (md_task_cause(t) == CAUSE_MACHINE_CRASH)
+		return why_add(q, severity, FOUND_STOPPED,
+		               "%s ended with its machine, which did not shut down in order", why_task_name(q, t));
 	if (md_task_cause(t) == CAUSE_SHUT_DOWN) {
 		struct finding *cut = why_add(q, severity, FOUND_STOPPED,
 		                              "%s was cut off by the shutdown of its machine", why_task_name(q, t));
@@ -148,7 +151,7 @@ enum slot_state { RECOVERED, UNSTABLE, RESTARTING, GIVEN_UP };
 struct slot {
 	const struct md_task *last; /* This task has failed last. */
 	const struct md_task *next; /* This task is wanted now. It may be NULL. */
-	size_t failures;            /* Only recent failures count. */
+	size_t failures;            /* Only recent failures of the program count. */
 	enum slot_state state;
 };
 
@@ -169,7 +172,7 @@ static void fill_slots(struct inquiry *q, struct map *slots)
 	TASK_EACH(&q->failed, t) {
 		struct slot *s = MAP_ENSURE(slots, key_of(q, t), struct slot);
 		s->last = t;
-		if (q->now - ended_at(t) < RECENT_NS)
+		if (q->now - ended_at(t) < RECENT_NS && md_task_cause(t) != CAUSE_MACHINE_CRASH)
 			s->failures++;
 	}
 
@@ -218,7 +221,9 @@ static enum slot_state state_of_filled_slot(const struct inquiry *q, const struc
 
 	if (s->next->status.state == MD_TASK_RUNNING) {
 		int64_t life_ns = ended_at(s->last) - s->last->meta.created_at;
-		if (s->failures > 1 && why_uptime(q, s->next) < 2 * life_ns + RECOVERED_NS)
+		/* The tasks between the two count too, such as one that a drain has stopped. */
+		int64_t well_ns = was_overcome(q, s->last) ? q->now - ended_at(s->last) : why_uptime(q, s->next);
+		if (s->failures > 1 && well_ns < 2 * life_ns + RECOVERED_NS)
 			return UNSTABLE;
 		return RECOVERED;
 	}

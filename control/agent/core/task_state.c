@@ -362,7 +362,7 @@ static void exit_status(struct tk *t, const struct tk_event *e, struct tk_action
 	else if (t->timed_out)
 		report(t, out, MD_TASK_FAILED, "starting", CAUSE_OTHER, "starting container failed: timed out");
 	else if (e->code < 0 && t->state >= MD_TASK_RUNNING)
-		report(t, out, MD_TASK_FAILED, "started", CAUSE_OTHER, "%s", text);
+		report(t, out, MD_TASK_FAILED, "started", e->cause ?: CAUSE_OTHER, "%s", text);
 	else if (e->code < 0)
 		report(t, out, MD_TASK_FAILED, "starting", cause_of_runtime(text), "starting container failed: %s",
 		       text);

@@ -72,7 +72,8 @@ static void creation_done(struct atask *t)
 }
 
 /* "exit CODE OOM START END TEXT", from the socket or TASK/exit. */
-static void shim_exit(struct atask *t, const char *line)
+/* cause is that of the line's text. */
+static void shim_exit(struct atask *t, const char *line, enum cause cause)
 {
 	int code, used = 0;
 	long oom;
@@ -99,7 +100,8 @@ static void shim_exit(struct atask *t, const char *line)
 	agent_emit(t, "die", "exitCode", exit_text);
 	if (t->sm.signalled && !t->sm.remove && !t->rec.removed)
 		agent_emit(t, "stop", NULL, NULL);
-	atask_event(t, &(struct tk_event){ .kind = TK_EXIT, .code = code, .oom = oom > 0, .text = line + used });
+	atask_event(t, &(struct tk_event){
+			       .kind = TK_EXIT, .code = code, .oom = oom > 0, .cause = cause, .text = line + used });
 }
 
 static void learn_seccomp(struct atask *t)
@@ -139,7 +141,7 @@ static void shim_line(struct atask *t, const char *line)
 		t->rec.pid = 0;
 		atask_event(t, &(struct tk_event){ .kind = TK_ENDED });
 	} else if (starts_with(line, "exit ")) {
-		shim_exit(t, line);
+		shim_exit(t, line, CAUSE_OTHER);
 	}
 }
 
@@ -164,7 +166,7 @@ static void orphan_done(struct work *w, int status)
 	snprintf(line, sizeof(line), "exit -1 0 %lld %lld %s", (long long)t->rec.started_at, (long long)clock_wall_ns(),
 	         rebooted ? "the node was restarted" : "supervisor died");
 	if (status != MESH_E_CLOSED) /* else the next daemon cleans up */
-		shim_exit(t, line);
+		shim_exit(t, line, rebooted ? CAUSE_MACHINE_CRASH : CAUSE_OTHER);
 	t->works--;
 	atask_maybe_gone(t);
 	free(o->cg);
@@ -176,7 +178,7 @@ void shim_gone(struct atask *t)
 	CLEAN_FREE char *line = t->exit_seen ? NULL : text_read(t->dir, "exit");
 	t->works++; /* keeps t alive until the exit is handled */
 	if (line)
-		shim_exit(t, line);
+		shim_exit(t, line, CAUSE_OTHER);
 	if (!t->exit_seen && t->rec.spawned && !t->a->closing) {
 		int pid; /* A process that waits for a file server may outlast SIGKILL. */
 		enum work_queue queue = cgroup_pids(&t->a->cg, t->cg, &pid, 1) ? WORK_USER : WORK_DISK;
@@ -406,7 +408,7 @@ static void spawn_now(struct atask *t)
 	char line[1024];
 	long long now = clock_wall_ns();
 	snprintf(line, sizeof(line), "exit -1 0 0 %lld %s", now, err.msg);
-	shim_exit(t, line);
+	shim_exit(t, line, CAUSE_OTHER);
 }
 
 /* Are enough containers being created with t's paths? If these hang, t would take the place of another task. */
@@ -506,7 +508,7 @@ void shim_kill(struct atask *t)
 		t->queued = false;
 		char line[128];
 		snprintf(line, sizeof(line), "exit -1 0 0 %lld stopped before it started", (long long)clock_wall_ns());
-		shim_exit(t, line);
+		shim_exit(t, line, CAUSE_OTHER);
 		return;
 	}
 	atask_thaw(t);

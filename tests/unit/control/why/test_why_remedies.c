@@ -365,6 +365,32 @@ static void a_volume_named_like_a_word_of_the_error_is_not_blamed(void **state)
 	expect("web", "error mount", "--mount-rm /etc ");
 }
 
+static void a_drain_brings_no_old_failure_back(void **state)
+{
+	(void)state;
+	web = add_service(1, "web", "");
+	add_exit(web, 3, 400);
+	add_exit(web, 3, 300);
+	add_task(web, MD_TASK_SHUTDOWN, 290)->status.timestamp = NOW - 5 * S;
+	add_task(web, MD_TASK_RUNNING, 4);
+
+	expect("web", "info crash", "was replaced");
+}
+
+static void a_crash_of_the_machine_is_none_of_the_program(void **state)
+{
+	(void)state;
+	web = add_service(1, "web", "");
+	for (int64_t age_s = 20; age_s > 0; age_s -= 10) {
+		struct md_task *t = add_task(web, MD_TASK_FAILED, age_s);
+		t->status.cause = CAUSE_MACHINE_CRASH;
+		str_set(&t->status.err, "the node was restarted");
+	}
+	add_task(web, MD_TASK_RUNNING, 4);
+
+	expect("web", "info stopped", "ended with its machine");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -385,6 +411,8 @@ int main(void)
 		TEST(words_in_a_command_do_not_hide_that_it_changes_the_stack),
 		TEST(advice_for_a_stack_is_lines_for_its_file),
 		TEST(a_name_in_a_reason_is_no_resource),
+		TEST(a_drain_brings_no_old_failure_back),
+		TEST(a_crash_of_the_machine_is_none_of_the_program),
 	};
 	return cmocka_run_group_tests_name("why_remedies", tests, NULL, NULL);
 }
