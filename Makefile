@@ -226,6 +226,12 @@ $(B)/images/mesh-demo.tar: tests/images/build.sh tests/images/echo.c
 	@echo "  IMAGE $@"; mkdir -p $(@D)
 	$(Q)tests/images/build.sh $(abspath $@)
 
+# The walk's programs.
+WALK_IMAGES := $(B)/images/walk-1.tar $(B)/images/walk-2.tar
+$(WALK_IMAGES): $(B)/images/walk-%.tar: tests/walk/image.sh tests/walk/program.c $(B)/images/mesh-demo.tar
+	@echo "  IMAGE $@"
+	$(Q)tests/walk/image.sh $(B)/images/mesh-demo.tar $* $@
+
 # ---- tests ---------------------------------------------------------------------------------------
 $(foreach s,$(TEST_SRC),$(eval $(call program,$(s)): $(call obj,$(s))))
 # Every change links all of these again, and lld is the faster linker.
@@ -273,9 +279,9 @@ run-check-rest: live-programs
 	$(Q)$(RUN_TESTS) --part rest --scope check --sanitized --make c-programs-rest -m 'not long' $(CHECK)
 
 # A test of wide takes its S3 server from clients.
-PARTS ?= lint clients wide ebpf seeds san fuzz vm distros
+PARTS ?= lint clients wide ebpf seeds long-walk san fuzz vm distros
 .PHONY: check-long $(foreach part,wide ebpf seeds,check-$(part) run-check-$(part))
-check-long: ## takes hours: check-PART for each of PARTS (lint clients wide ebpf seeds san fuzz vm distros)
+check-long: ## takes hours: check-PART for each of PARTS (lint clients wide ebpf seeds long-walk san fuzz vm distros)
 	+$(Q)rc=0; for part in $(PARTS); do began=$$(date +%s) how=passed; \
 	  $(MAKE) --no-print-directory check-$$part || how=FAILED rc=1; \
 	  set -- "$$@" "check-$$part: $$how, $$(($$(date +%s) - began)) s"; done; printf '%s\n' "$$@"; exit $$rc
@@ -321,10 +327,25 @@ sim: $(patsubst %.c,$(B)/%,$(wildcard tests/sim/test_*.c)) ## simulated clusters
 mutations: all tests ## deliberate bugs in the managers, each in a copy: which tests see it (WORD=raft: only those)
 	$(Q)/usr/bin/python3 tests/mutations.py --build $(B) $(WORD)
 SECONDS ?= 600
-soak: deps ## SECONDS (default 600) of random changes under load, then of failing managers
+soak: deps ## the memory of thousands of deploys, then SECONDS (default 600) of failing managers
 	$(THEN) run-soak
 run-soak: all images $(B)/bench/loadgen
 	$(Q)SOAK_SECONDS=$(SECONDS) $(RUN_TESTS) --hung 0 -k soak netns
+WALK = PYTHONPATH=tests MESH_BUILD=$(B) /usr/bin/python3 -B -m walk $(SEED:%=--seed %) $(MINUTES:%=--minutes %) $(JOBS:%=--jobs %) \
+        $(PLAN:%=--plan %) $(PROGRAMS:%=--programs %)
+.PHONY: walk run-walk walk-shorten check-walk run-check-walk check-long-walk
+walk: deps ## random stacks and steps on three real nodes (SEED, MINUTES, JOBS; PLAN repeats a failure; PROGRAMS names another build)
+	$(THEN) run-walk
+run-walk: all $(WALK_IMAGES)
+	$(Q)$(WALK) $(WALK_FLAGS)
+walk-shorten: deps ## takes from the PLAN of a failed walk what its failure does not need
+	$(THEN) run-walk WALK_FLAGS=--shorten
+check-walk: deps ## a fixed seed of the walk, for three minutes, and the tests of its properties
+	$(THEN) run-check-walk
+run-check-walk: all $(WALK_IMAGES)
+	$(Q)$(RUN_TESTS) --workers 0 $(CHECK) walk
+check-long-walk: deps ## half an hour of the walk, with fresh seeds
+	$(THEN) run-walk MINUTES=30
 model: $(B)/tests/bpf/test_differential ## the packet path against a naive model of it, SEEDS random sequences (default 2000)
 	$(Q)MESH_SEEDS=$(SEEDS) $<
 # Only what the guest needs; where it cannot be had, tests/vm/boot.sh says so and skips.

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Runs test rings, writes what each test has cost to BUILD/profile.txt, and prints `N passed, N failed, N skipped`.
 
-Rings: unit golden sim bpf fuzz netns api; only if named: clients.
+Rings: unit golden sim bpf fuzz netns api; only if named: clients walk.
 """
 import argparse
 import contextlib
@@ -32,12 +32,13 @@ from costs import Cost, CpuClock, profile  # noqa: E402
 C_RINGS = ["bpf", "sim", "unit", "golden", "fuzz"]  # those with long programs start first
 TIMELESS = ["sim", "golden"]  # no test of these has a deadline, so they can run beside the live rings
 PY_RINGS = ["netns", "api"]
-ON_REQUEST = ["clients"]  # needs programs that Debian does not have: make check-clients
+ON_REQUEST = ["clients", "walk"]  # the first needs programs that Debian does not have, and the second a quiet machine
 ASAN = "malloc_context_size=6:quarantine_size_mb=64"  # cheaper than the defaults, which a program has when it is run by hand
 CPUS = len(os.sched_getaffinity(0))
 MEMORY_GB = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") >> 30
 OTHER_PARTS = """The rest of the tests:
   make check-rest   the other live tests, and daemons and simulators under the sanitizers; CI runs them too
+  make check-walk   random stacks and steps on three nodes; CI runs that too
   make check-long   hours of long tests, fuzzing, other kernels and distributions"""
 
 
@@ -297,6 +298,13 @@ def arguments() -> argparse.Namespace:
     return a
 
 
+def profile_name(a: argparse.Namespace) -> str:
+    """Each part of CI keeps its own."""
+    if a.rings == ["walk"]:
+        return "profile-walk.txt"
+    return "profile-rest.txt" if a.part == "rest" else "profile.txt"
+
+
 def main() -> int:
     a, tally = arguments(), Tally()
     ending.on_sigterm(a.build)
@@ -314,7 +322,7 @@ def main() -> int:
         if a.sanitized and a.part != "first":
             run_sanitized_daemons(a, live, tally)
         run_c_rings(a, [ring for ring in C_RINGS if ring in a.rings and ring not in beside], a.jobs, tally)
-    path = Path(a.build, "profile-rest.txt" if a.part == "rest" else "profile.txt")
+    path = Path(a.build, profile_name(a))
     path.write_text("\n".join([*tally.phases, "", profile(tally.costs)]))
     if a.totals:
         tally.add_totals(a.totals)

@@ -8,15 +8,14 @@ import signal
 import subprocess
 import sys
 import time
-from pathlib import Path
 
 import pytest
 from machines import DRIVERS, Machine, Network, Place
-from meshlab import BUILD, MESHD, SUPPORT, run, wait_for
+from meshlab import MESHD, SUPPORT, run, wait_for
+from released import built
 from subscribers import NAME, PORT, connect
 from test_upgrade import inside
 
-RELEASE = "56a4252"
 SCRIPT = f"{SUPPORT}/subscribers.py"
 SHARED = ["192.0.2.50", "2001:db8:1::50"]
 PUBLIC = ["192.0.2.11", "192.0.2.12", "2001:db8:1::11", "2001:db8:1::12", *SHARED]
@@ -25,16 +24,10 @@ FLOWS = 1024
 
 @pytest.fixture(scope="module")
 def released() -> str:
-    """The daemon of RELEASE, built from the history."""
-    tree = Path(BUILD, "release", RELEASE)
-    if not (tree / "Makefile").exists():
-        archive = subprocess.run(["git", "-C", f"{SUPPORT}/../..", "archive", RELEASE], capture_output=True)
-        if archive.returncode:
-            pytest.skip(f"this checkout lacks the commit {RELEASE}")
-        tree.mkdir(parents=True, exist_ok=True)
-        subprocess.run(["tar", "-xC", tree], input=archive.stdout, check=True)
-    run("flock", str(tree), "make", "-C", str(tree), f"-j{os.cpu_count()}", "CFLAGS=-O0", "VERSION=0.2.0", "all", env={"PATH": os.environ["PATH"]}, timeout=900)
-    return str(tree / "build/meshd")
+    try:
+        return str(built("0.2.0") / "meshd")
+    except LookupError as e:
+        pytest.skip(str(e))
 
 
 def reaches(place: Place, target: str) -> bool:

@@ -35,7 +35,7 @@ def test_a_notice_outlasts_its_receiver_and_its_leader(fresh_lab: Make) -> None:
     assert "swarm update --notify URL" in l.meshctl(1, "swarm", "notify", "--test", rc=1).stderr
     assert "begins with https://" in l.meshctl(1, "swarm", "update", "--notify", "chat.example.org", rc=1).stderr
     failing_job(l, "invoices")
-    with Webhook(l) as hook:
+    with Webhook(l.netns(0), l.client_addr) as hook:
         hook.status = 503
         l.meshctl(1, "swarm", "update", "--notify", hook.url, "--notify-alive", f"{hook.origin}/ping/{TOKEN}")
         wait_for(lambda: "a notice was not posted: the webhook answered with status 503" in l.meshctl(1, "why", rc=None).stdout, 30, "the failure")
@@ -72,7 +72,7 @@ def test_a_notice_outlasts_its_receiver_and_its_leader(fresh_lab: Make) -> None:
 @pytest.mark.timeout(600)
 def test_a_healthy_cluster_says_nothing_and_a_dead_machine_is_one_notice(fresh_lab: Make) -> None:
     l = fresh_lab()
-    with Webhook(l) as hook:
+    with Webhook(l.netns(0), l.client_addr) as hook:
         l.meshctl(1, "swarm", "update", "--notify", hook.url)
         for name in "a", "b", "c", "d", "e":
             l.create("--name", name, *on_node(3), IMAGE)
@@ -108,7 +108,7 @@ def test_the_only_manager_tells_of_its_full_disk(fresh_lab: Make) -> None:
         l.meshctl(1, "swarm", "init", "--advertise-addr", l.addr(1))
         l.load_images()
         l.create("--name", "db", IMAGE)
-        with Webhook(l) as hook:
+        with Webhook(l.netns(0), l.client_addr) as hook:
             l.meshctl(1, "swarm", "update", "--notify", hook.url)
             l.run(["dd", "if=/dev/zero", f"of={state}/filler", "bs=1M"], rc=1)
             assert "its disk is full" in hook.wait("error", "node n1")["Plain"]

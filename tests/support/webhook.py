@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A receiver of the cluster's notices. It listens in the namespace of a lab's client."""
+"""A receiver of the cluster's notices. It listens at an address in a network namespace, such as that of a lab's client."""
 import http.server
 import json
 import threading
@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import Any
 
 import nshttp
-from meshlab import Lab, wait_for
+from meshlab import wait_for
 
 TOKEN = "t0ps3cret"
 
@@ -26,7 +26,7 @@ class Webhook:
     """answers has the statuses of the next posts, and status that of all later ones. A 429 asks for RETRY_AFTER seconds."""
     RETRY_AFTER = 3
 
-    def __init__(self, lab: Lab) -> None:
+    def __init__(self, netns: str, address: str) -> None:
         self.requests: list[Request] = []
         self.answers: list[int] = []
         self.status = 200
@@ -54,9 +54,9 @@ class Webhook:
             def server_bind(self) -> None:
                 self.socket.bind(self.server_address)  # The usual one asks DNS for the address's name.
 
-        with nshttp.entered(lab.netns(0)):
-            self.server = Server((lab.client_addr, 0), Handler)
-        self.origin = f"http://{lab.client_addr}:{self.server.socket.getsockname()[1]}"
+        with nshttp.entered(netns):
+            self.server = Server((address, 0), Handler)
+        self.origin = f"http://{address}:{self.server.socket.getsockname()[1]}"
         self.url = f"{self.origin}/hook/{TOKEN}"
         threading.Thread(target=self.server.serve_forever, daemon=True).start()
 

@@ -1,0 +1,122 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Lets features meet at random on three real nodes. `make walk` and `make walk-shorten` run this."""
+import argparse
+import math
+import os
+import random
+import signal
+import sys
+from collections import Counter
+from concurrent.futures import ProcessPoolExecutor, as_completed
+from dataclasses import replace
+from pathlib import Path
+
+import ending
+import machines
+from meshlab import BUILD
+
+from . import pairs
+from .plan import Plan, draw
+from .run import Outcome, walk
+from .shorten import shorter
+from .violations import KNOWN, parse_known
+
+SEED_MINUTES = 6
+RESULTS = Path(BUILD, "walk")
+
+
+def arguments() -> argparse.Namespace:
+    ap = argparse.ArgumentParser(prog="python3 -m walk", description=__doc__)
+    ap.add_argument("--seed", type=int, default=random.randrange(10 ** 6), help="the first seed (default: any)")
+    ap.add_argument("--minutes", type=float, default=SEED_MINUTES, help=f"about this long; the next seed begins every {SEED_MINUTES} minutes (%(default)s)")
+    ap.add_argument("--jobs", type=int, default=1, help="seeds that run at a time; each job walks for the minutes (%(default)s)")
+    ap.add_argument("--plan", type=Path, metavar="FILE", help="run this plan of an earlier failure, in place of seeds")
+    ap.add_argument("--shorten", action="store_true", help="take from the plan whatever its failure does not need")
+    ap.add_argument("--programs", type=Path, default=Path(BUILD), metavar="BUILD", help="test meshd and meshctl of another build")
+    ap.add_argument("--known", type=Path, default=KNOWN, metavar="FILE", help="the faults that fail no walk (tests/walk/known.txt)")
+    a = ap.parse_args()
+    if a.minutes <= 0 or a.jobs <= 0:
+        ap.error("the minutes and the jobs must be more than 0")
+    if a.shorten and not a.plan:
+        ap.error("name the plan that a failure has printed: make walk-shorten PLAN=FILE")
+    for path in a.plan, a.known, a.programs / "meshd":
+        if path and not path.is_file():
+            ap.error(f"there is no file {path}")
+    if os.geteuid() != 0:
+        ap.error("the walk makes network namespaces, so it must run as root")
+    return a
+
+
+def describe(plan: Plan) -> str:
+    stacks = [f"{stack.name} with {', '.join(stack.features) or 'nothing more'}" for stack in plan.stacks]
+    return "; ".join([", ".join([*plan.drivers, *plan.features]), *stacks])
+
+
+def run_plan(a: argparse.Namespace, plan: Plan) -> Outcome:
+    def say(line: str) -> None:
+        print(f"seed {plan.seed}: {line}", flush=True)
+
+    say(describe(plan))
+    outcome = walk(plan, parse_known(a.known.read_text().splitlines()), RESULTS / str(plan.seed), say, a.programs.resolve())
+    say(f"{outcome.seconds:5.0f} s  {'FAILED' if outcome.faults else 'passed'}: {outcome.begun} of {len(plan.steps)} steps, "
+        f"{outcome.requests} requests, {outcome.rows} rows")
+    return outcome
+
+
+def print_failure(outcome: Outcome, file: Path) -> None:
+    """The file gets the plan up to the step that has failed."""
+    file.write_text(replace(outcome.plan, steps=outcome.plan.steps[:outcome.begun]).text())
+    shown = os.path.relpath(file)
+    print(f"\nSeed {outcome.plan.seed} has failed: {describe(outcome.plan)}", *outcome.commands, "", *outcome.faults, "",
+          f"The logs, stack files and outputs are in {os.path.relpath(RESULTS / str(outcome.plan.seed))}.",
+          f"  make walk PLAN={shown}           # runs these steps again",
+          f"  make walk-shorten PLAN={shown}   # takes out what the failure does not need", sep="\n", flush=True)
+
+
+def shorten(a: argparse.Namespace, plan: Plan) -> int:
+    last = run_plan(a, plan)
+    if not last.faults:
+        print("This plan has not failed, so there is nothing to shorten. A fault that depends on timing may need several runs.")
+        return 1
+
+    def fails(candidate: Plan) -> bool:
+        nonlocal last
+        outcome = run_plan(a, replace(candidate, seed=-plan.seed))
+        if same := any(fault.property == last.faults[0].property for fault in outcome.faults):
+            last = replace(outcome, plan=candidate)
+        return same
+
+    for plan in shorter(plan, fails):
+        print(f"{len(plan.steps)} steps are left: {describe(plan)}", flush=True)
+    print_failure(last, RESULTS / f"{plan.seed}-short.json")
+    return 0
+
+
+def main() -> int:
+    a = arguments()
+    ending.on_sigterm(BUILD)
+    signal.signal(signal.SIGINT, lambda *_: os.kill(os.getpid(), signal.SIGTERM))
+    machines.sweep_dead()
+    RESULTS.mkdir(exist_ok=True)
+    if a.shorten:
+        return shorten(a, Plan.parse(a.plan.read_text()))
+
+    rounds = math.ceil(a.minutes / SEED_MINUTES)
+    plans = [Plan.parse(a.plan.read_text())] if a.plan else [draw(a.seed + k, a.minutes / rounds) for k in range(rounds * a.jobs)]
+    outcomes = []
+    with ProcessPoolExecutor(a.jobs, initializer=signal.signal, initargs=(signal.SIGTERM, signal.SIG_DFL)) as pool:
+        for done in as_completed(pool.submit(run_plan, a, plan) for plan in plans):
+            outcomes.append(outcome := done.result())
+            if outcome.faults:
+                print_failure(outcome, RESULTS / f"{outcome.plan.seed}.json")
+
+    print("\n" + pairs.report(set().union(*(pairs.met(o.plan, o.groups) for o in outcomes))))
+    for name, count in Counter(name for o in outcomes for name in set(o.known)).items():
+        print(f"known fault, in {count} of the seeds: {name}")
+    failed = [str(o.plan.seed) for o in outcomes if o.faults]
+    print(f"failed: seeds {', '.join(failed)}\n" * bool(failed) + f"{len(outcomes) - len(failed)} passed, {len(failed)} failed, 0 skipped")
+    return int(bool(failed))
+
+
+if __name__ == "__main__":
+    sys.exit(main())

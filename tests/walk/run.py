@@ -1,0 +1,204 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Runs one plan: it makes the cluster, takes each group of steps, and checks the properties after each."""
+import shutil
+import threading
+import time
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from machines import Network
+from meshlab import BUILD, wait_for
+from released import LAST_RELEASE, built
+
+from . import leftovers, notices, traffic
+from .computer import Computer
+from .plan import KINDS, Plan, Step
+from .settle import is_broken, settle
+from .site import Site, on_each
+from .steps import STEPS
+from .steps.data import join_managers
+from .steps.releases import deploy
+from .violations import KnownFault, Stuck, Violation
+from .world import Skipped, Trouble, World
+
+
+@dataclass
+class Outcome:
+    """faults has the violations that no known fault explains, and known the names of the faults that were met."""
+    plan: Plan
+    groups: list[list[Step]] = field(default_factory=list)  # the steps that had something to act on
+    begun: int = 0  # this many of the plan's steps
+    faults: list[Violation] = field(default_factory=list)
+    known: list[str] = field(default_factory=list)
+    commands: list[str] = field(default_factory=list)
+    requests: int = 0
+    rows: int = 0
+    seconds: float = 0
+
+
+class Walk:
+    def __init__(self, w: World, say: Callable[[str], None]) -> None:
+        self.w, self.say = w, say
+        self.outcome = Outcome(w.plan)
+        self.judged_requests, self.judged_until = 0, 0.0
+        self.empty: dict[Computer, leftovers.Holdings] = {}  # what the first nodes held without tasks
+
+    def form_cluster(self) -> None:
+        w, first = self.w, self.w.site.nodes[0]
+        on_each(w.site.nodes, w.site.boot)
+        w.user.insist("swarm", "init", "--advertise-addr", first.address, at=first)
+        join_managers(w)
+        w.user.insist("swarm", "update", "--notify", w.site.webhook.url)
+        w.user.insist("backup", "configure", *w.site.repository.flags, "--at", f"{(time.gmtime().tm_hour + 12) % 24:02}:00")
+        self.empty = {node: leftovers.holdings(node) for node in w.site.nodes}
+        w.clients.start()
+
+    def deploy_all(self) -> None:
+        for project in self.w.projects.values():
+            if not project.deployed:
+                deploy(self.w, project)
+
+    def take(self, group: list[Step]) -> None:
+        w, taken = self.w, list(group)
+        errors: list[BaseException] = []
+
+        def take_step(step: Step) -> None:
+            try:
+                STEPS[step.kind](w, step)
+            except Skipped:
+                taken.remove(step)
+            except BaseException as e:
+                errors.append(e)
+
+        w.user.avoided = next((w.node(step) for step in group if KINDS[step.kind].machines), None)
+        threads = [threading.Thread(target=take_step, args=(step,), daemon=True) for step in group]
+        for step, thread in zip(group, threads):
+            time.sleep(step.beside or 0)
+            thread.start()
+        for thread in threads:
+            thread.join()
+        w.user.avoided = None
+
+        self.outcome.groups += [taken] * bool(taken)
+        if errors:
+            raise errors[0]
+
+    def check_rows(self) -> None:
+        for stack in self.w.deployed():
+            for store, members in stack.stores.items():
+                rows = self.w.clients.rows[stack.name, store]
+                promised = rows.promised()
+                found = {member: self.w.clients.read_rows(stack, member) for member in members}
+                if faults := rows.faults(promised, found):
+                    raise Stuck(Violation("data", f"in {stack.name}, {'; '.join(faults)}", stack.name))
+                rows.adopt(found)
+
+    def check_leftovers(self) -> None:
+        w = self.w
+        for stack in w.deployed():
+            w.harm_stack(stack)
+            w.projects[stack.name].deployed = False
+            w.expect_success(w.user.type("stack", "rm", stack.name), stack.name)
+
+        def all_gone() -> bool:
+            left = [f"{node} has {what}" for node in w.site.nodes if node in self.empty for what in leftovers.grown(self.empty[node], leftovers.holdings(node))]
+            assert not left, "; ".join(left)
+            return True
+
+        try:
+            wait_for(all_gone, 10, "the nodes to be as before the first deploy", every=1)
+        except AssertionError as e:
+            w.report("leftovers", str(e))
+
+    def judge(self) -> None:
+        """Sorts the violations of the last group into known faults and new ones."""
+        w = self.w
+        requests, now = w.clients.requests[self.judged_requests:], w.site.now()
+        absent = {name for p in w.projects.values() if not p.deployed for name in p.stack.full_names(p.stack.replicas)}
+        w.violations += traffic.violations(requests, w.harmed | absent)
+        notices.check_alarms(w, self.judged_until)
+        self.judged_requests, self.judged_until = self.judged_requests + len(requests), now
+
+        for violation in w.violations:
+            if fault := next((fault for fault in w.known if fault.explains(violation, w.circumstances(violation.stack))), None):
+                self.outcome.known.append(fault.name)
+                self.say(f"{now:5.0f} s    known: {fault.name}")
+            else:
+                self.outcome.faults.append(violation)
+        w.violations = []
+
+    def stage(self, title: str, group: list[Step], action: Callable[[], None]) -> bool:
+        """Returns whether the walk can go on."""
+        w, began, stuck = self.w, self.w.site.now(), False
+        self.say(f"{began:5.0f} s  {title}")
+        w.user.note(title)
+        w.group, w.harmed = group, set()
+        troubled: set[str] = set()
+        try:
+            action()
+            troubled = {f"{p.stack.name}_{name}" for p in w.projects.values() for name in p.edits.broken}
+            troubled |= {f"{step.stack}_{step.service}" for step in group if step.kind == "order"}
+            settle(w)
+            assert not is_broken(w)
+            self.check_rows()
+        except Stuck as e:
+            w.violations.append(e.violation)
+            stuck = True
+        except AssertionError as e:
+            w.report("truth", f"{e}; `why` says: {w.user.why()}")
+            stuck = True
+
+        w.troubles.append(Trouble(began, w.site.now(), frozenset(w.harmed | troubled)))
+        self.judge()
+        return not stuck and not self.outcome.faults
+
+    def all_stages(self) -> None:
+        self.form_cluster()
+        if not self.stage("first deploy", [], self.deploy_all):
+            return
+        for group in self.w.plan.groups():
+            self.outcome.begun += len(group)
+            if not self.stage(", beside ".join(map(str, group)), group, lambda: self.take(group)):
+                return
+        if len(self.w.deployed()) == len(self.w.projects) or self.stage("last deploy", [], self.deploy_all):
+            self.stage("remove all stacks", [], self.check_leftovers)
+
+    def keep_evidence(self, folder: Path) -> None:
+        w = self.w
+        folder.mkdir(parents=True)
+        lists = [("why",), ("node", "ls"), ("volume", "ls"), ("volume", "moves"), *(("stack", "ps", "--no-trunc", s.name) for s in w.deployed())]
+        (folder / "end.txt").write_text("".join(f"$ {typed.command}\n{typed.output}\n" for typed in (w.user.read(*args) for args in lists)))
+        (folder / "commands.txt").write_text(f"# The walk began at {time.strftime('%T', time.gmtime(time.time() - w.site.now()))}"
+                                             f".{(time.time() - w.site.now()) % 1 * 1000:03.0f} UTC.\n"
+                                             + "".join(f"{typed}\n{typed.output}" for typed in w.user.transcript))
+        (folder / "failed-requests.txt").write_text("".join(f"{r.began:.2f} {r.ended:.2f} {r.stack.name} ({r.call.name}) {r.way} {r.status} {r.text!r}\n"
+                                                            for r in w.clients.requests if not r.answered))
+        for node in w.site.network.logged():
+            shutil.copy(node.logfile, folder / f"{node.name}.log")
+        for project in w.projects.values():
+            w.write_file(project)
+            shutil.copy(w.site.desk.folder / project.directory[1:] / "stack.yml", folder / f"{project.stack.name}.yml")
+
+
+def walk(plan: Plan, known: list[KnownFault], evidence: Path, say: Callable[[str], None], programs: Path = Path(BUILD)) -> Outcome:
+    """programs is the build under test. A walk that has met a fault leaves logs and lists in the folder evidence."""
+    first = built(LAST_RELEASE) if any(step.kind == "upgrade" for step in plan.steps) else programs
+    shutil.rmtree(evidence, ignore_errors=True)
+    with Network() as network:
+        site = Site(network, plan, first)
+        one = Walk(World(plan, site, programs, known), say)
+        try:
+            one.all_stages()
+            if one.outcome.faults or one.outcome.known:
+                one.keep_evidence(evidence)
+        finally:
+            one.w.clients.end()
+            site.webhook.__exit__()
+
+    outcome = one.outcome
+    outcome.known += one.w.known_warnings
+    outcome.commands = list(map(str, one.w.user.transcript))
+    outcome.requests, outcome.rows = len(one.w.clients.requests), sum(len(rows.acknowledged_at) for rows in one.w.clients.rows.values())
+    outcome.seconds = site.now()
+    return outcome

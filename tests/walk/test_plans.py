@@ -1,0 +1,46 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Seeds draw everything, and a failing plan can be stored and shortened."""
+from . import pairs
+from .plan import KINDS, Plan, Step, draw
+from .shorten import shorter
+from .stacks import Stack
+from .steps import STEPS
+
+
+def test_a_seed_has_one_plan() -> None:
+    short, long = draw(7, 3), draw(7, 6)
+    assert short == draw(7, 3) == Plan.parse(short.text()) != draw(8, 3)
+    assert short.stacks == long.stacks and long.steps[:len(short.steps)] == short.steps != long.steps
+
+
+def test_all_pairs_get_their_turn() -> None:
+    plans = [draw(seed, 6) for seed in range(1000)]
+    assert set().union(*(pairs.met(plan, plan.groups()) for plan in plans)) == pairs.among(pairs.WORDS)
+    assert STEPS.keys() == KINDS.keys()
+
+
+def test_only_one_machine_is_taken_at_a_time() -> None:
+    groups = [group for seed in range(200) for group in draw(seed, 6).groups()]
+    assert max(sum(KINDS[step.kind].machines for step in group) for group in groups) == 1
+    assert max(map(len, groups)) == 3
+
+
+def test_the_report_names_what_has_not_met() -> None:
+    shop, blog = Stack("shop", ("pods",)), Stack("blog", ("sleep",))
+    plan = Plan(1, (), (), (shop, blog), (Step("scale", "shop"), Step("drain"), Step("prune")))
+    head, *rows = pairs.report(pairs.met(plan, plan.groups())).splitlines()
+    assert head.startswith("8 of ") and "not drawn at all: deploy, " in rows[0]
+    assert rows[-2:] == ["  scale: sleep", "  pods: sleep"]
+
+
+def test_shortening_leaves_what_the_failure_needs() -> None:
+    needed = Step("back up"), Step("drain", node=1)
+    others = tuple(Step("scale", "shop", "web", number=n) for n in range(9))
+    plan = Plan(1, ("IPv6", "short DNS timeouts"), (), (Stack("shop", ("pods", "sleep", "jobs")), Stack("blog", ("sleep",))),
+                (*others[:3], needed[0], *others[3:], needed[1]))
+
+    def fails(p: Plan) -> bool:
+        return set(needed) <= set(p.steps) and "IPv6" in p.features and any(s.has("pods") for s in p.stacks)
+
+    *_, shortest = shorter(plan, fails)
+    assert shortest == Plan(1, ("IPv6",), (), (Stack("shop", ("pods",)),), needed)

@@ -1,0 +1,105 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The walk's properties see each kind of error, and accept what is right."""
+from dataclasses import replace
+
+from . import leftovers, traffic
+from .pairs import WORDS
+from .plan import draw
+from .rows import Rows
+from .stacks import Stack
+from .violations import KNOWN, Violation, parse_known
+
+SHOP = Stack("shop", ("policies", "volumes", "members"))
+CALLS = {call.name: call for call in SHOP.calls()}
+
+
+def written(*members: str) -> Rows:
+    """Row k is acknowledged at second k, unless its member is ""."""
+    rows = Rows()
+    for member in members:
+        row = rows.send()
+        if member:
+            rows.acknowledge(row, member, float(row))
+    return rows
+
+
+def faults(rows: Rows, **found: str) -> list[str]:
+    return rows.faults(rows.promised(), {member: text.split() for member, text in found.items()})
+
+
+def test_each_row_is_there_once_in_its_member() -> None:
+    rows = written("a", "b", "", "a")
+    assert faults(rows, a="1 4", b="2") == faults(rows, a="1 3 4", b="2") == []
+    assert faults(rows, a="1", b="2") == ["a has lost row 4"]
+    assert faults(rows, a="1 4 4", b="2") == ["there is more than one copy of row 4"]
+    assert faults(rows, a="1 4 drill", b="2") == ["a has row drill that it should not have"]
+    assert faults(rows, a="2", b="1 4") == ["a has lost 2 rows (1 to 4)", "a has row 2 of another member",
+                                            "b has lost row 2", "b has 2 rows (1 to 4) of another member"]
+
+
+def test_a_row_that_was_read_stays() -> None:
+    rows = written("a", "")
+    rows.adopt({"a": ["1", "2"]})
+    assert faults(rows, a="1") == ["a has lost row 2"]
+
+
+def test_a_failover_gives_up_only_its_last_rows() -> None:
+    rows = written("a", "a", "a")
+    rows.fail_over(oldest_loss=2)
+    assert faults(rows, a="1") == faults(rows, a="1 2 3") == []
+    assert faults(rows, a="") == ["a has lost row 1"]
+
+    rows.acknowledge(rows.send(), "a", 9)
+    assert faults(rows, a="1") == ["a has lost row 4"]
+
+
+def test_a_restore_has_the_rows_of_its_backup() -> None:
+    rows = written("a")
+    before = rows.promised()
+    rows.acknowledge(rows.send(), "a", 2)
+    saved = rows.saved(before)
+    rows.acknowledge(rows.send(), "a", 3)
+    late = rows.send()
+
+    rows.restore(saved, rows.sent)
+    rows.acknowledge(late, "a", 4)
+    assert faults(rows, a="1") == faults(rows, a="1 2") == []
+    assert faults(rows, a="2") == ["a has lost row 1"]
+    assert faults(rows, a="1 2 3") == ["a has row 3 that it should not have"]
+
+
+def broken(call: str, status: int, text: str = "", *harmed: str) -> list[str]:
+    return [v.text.partition(":")[0] for v in traffic.violations([traffic.Request(SHOP, CALLS[call], "n1:8080", 1, 2, status, text)], set(harmed))]
+
+
+def test_a_request_may_fail_only_without_a_replica_to_spare() -> None:
+    assert broken("api", 200) == broken("db", 502) == []
+    assert broken("api", 502) == broken("api", 0, "", "shop_db", "blog_api") == ["requests of shop have failed (api)"]
+    assert broken("kv", 503) == ["requests of shop have failed (kv)"]
+    assert broken("api", 502, "", "shop_api") == broken("api", 502, "", "shop_web") == broken("api", 502, "", traffic.EVERYTHING) == []
+
+
+def test_nothing_excuses_a_forbidden_call() -> None:
+    assert broken("guest to api", 200, "web\nrefused\n") == []
+    assert broken("guest to api", 200, "web\npassed\n", traffic.EVERYTHING) == ["forbidden calls of shop have passed (guest to api)"]
+
+
+def test_leftovers() -> None:
+    before = {"links": 3, "open files": 40}
+    assert leftovers.grown(before, {"links": 3, "open files": 45}) == []
+    assert leftovers.grown(before, {"links": 4, "open files": 60, "mounts": 1}) == ["links: 4, and had 3", "open files: 60, and had 40", "mounts: 1, and had 0"]
+
+
+def test_a_known_fault_explains_only_its_own_violations() -> None:
+    fault, = parse_known(["# a comment", "", "names end  traffic  reboot or drain, pods  lookup of"])
+    violation = Violation("traffic", "502: lookup of api")
+    assert fault.explains(violation, {"drain", "pods", "jobs"})
+    assert not fault.explains(violation, {"drain"}) and not fault.explains(violation, {"pods"})
+    assert not fault.explains(replace(violation, property="data"), {"drain", "pods"})
+    assert not fault.explains(replace(violation, text="502: refused"), {"drain", "pods"})
+
+
+def test_the_known_faults_name_what_is_drawn() -> None:
+    drawn = {*WORDS, *(step.how for seed in range(50) for step in draw(seed, 30).steps)}
+    for fault in parse_known(KNOWN.read_text().splitlines()):
+        assert set().union(*fault.circumstances) <= drawn, fault.name

@@ -1,0 +1,18 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The walk of CI."""
+from pathlib import Path
+
+from meshlab import BUILD
+
+from .plan import draw
+from .run import walk
+from .violations import KNOWN, parse_known
+
+SEED, MINUTES = 1, 3
+
+
+def test_a_fixed_seed(machine: None) -> None:
+    plan = draw(SEED, MINUTES)
+    outcome = walk(plan, parse_known(KNOWN.read_text().splitlines()), Path(BUILD, "walk", str(SEED)), print)
+    assert not outcome.faults, "\n".join([*outcome.commands, *map(str, outcome.faults), f"make walk SEED={SEED} MINUTES={MINUTES}"])
+    assert outcome.begun == len(plan.steps) and outcome.rows > 100
