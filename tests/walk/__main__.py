@@ -58,7 +58,8 @@ def run_plan(a: argparse.Namespace, plan: Plan) -> Outcome:
 
     say(describe(plan))
     outcome = walk(plan, parse_known(a.known.read_text().splitlines()), RESULTS / str(plan.seed), say, a.programs.resolve())
-    say(f"{outcome.seconds:5.0f} s  {'FAILED' if outcome.faults else 'passed'}: {outcome.begun} of {len(plan.steps)} steps, "
+    verdict = "passed" if outcome.ended else "stopped at a known fault"
+    say(f"{outcome.seconds:5.0f} s  {'FAILED' if outcome.faults else verdict}: {outcome.begun} of {len(plan.steps)} steps, "
         f"{outcome.requests} requests, {outcome.rows} rows")
     return outcome
 

@@ -11,7 +11,7 @@ from .computer import Computer
 MAPS = ["ifaces", "endpoints", "vips", "ports", "host_addrs", "nodes", "subnets", "ranges"]
 SPARE_FILES = 12
 # A node makes these when it first needs them, and keeps them.
-KEPT = re.compile(r"link \w+(hold|held|fw|fwin|fast)$|route \S+ (lo|\w+(hold|fw|fast))$")
+KEPT = re.compile(r"link \w+(hold|held|fw|fwin|fast)$|route \S+ (lo|\w+(hold|fw|fast))$|chain \w+ asleep$")
 
 Holdings = Mapping[str, int]
 
@@ -34,9 +34,9 @@ def holdings(node: Computer) -> Holdings:
     counts = {name: 1 for name in names if not KEPT.match(name)}
     counts.update({"addresses": sum(len(link["addr_info"]) for link in listed(node, "ip -j addr")), "routing rules": len(listed(node, "ip -j rule")),
                    "mounts": node.shell("cat /proc/mounts").stdout.count(f" {node.folder}/"), "open files": len(os.listdir(f"/proc/{node.daemon_pid()}/fd"))})
-    # The entries of a set with timeouts may stay for hours.
+    # The entries of a set with timeouts may stay for hours. The set "standing" has one for each chain.
     counts.update({f"entries of the set {o[kind]['name']}": len(o[kind].get("elem", [])) for o in ruleset for kind in ("set", "map")
-                   if kind in o and "timeout" not in o[kind].get("flags", [])})
+                   if kind in o and "timeout" not in o[kind].get("flags", []) and o[kind]["name"] != "standing"})
     for name in MAPS if node.driver == "ebpf" else []:
         entries = listed(node, f"bpftool -j map dump pinned {node.folder}/run/bpf/maps*/{name}")
         counts[f"entries of the map {name}"] = sum(name != "vips" or e["formatted"]["value"]["service"] != 0 for e in entries)

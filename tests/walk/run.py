@@ -29,6 +29,7 @@ class Outcome:
     plan: Plan
     groups: list[list[Step]] = field(default_factory=list)  # the steps that had something to act on
     begun: int = 0  # this many of the plan's steps
+    ended: bool = False
     faults: list[Violation] = field(default_factory=list)
     known: list[str] = field(default_factory=list)
     commands: list[str] = field(default_factory=list)
@@ -162,7 +163,7 @@ class Walk:
             if not self.stage(", beside ".join(map(str, group)), group, lambda: self.take(group)):
                 return
         if len(self.w.deployed()) == len(self.w.projects) or self.stage("last deploy", [], self.deploy_all):
-            self.stage("remove all stacks", [], self.check_leftovers)
+            self.outcome.ended = self.stage("remove all stacks", [], self.check_leftovers)
 
     def keep_evidence(self, folder: Path) -> None:
         w = self.w

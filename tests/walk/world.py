@@ -102,9 +102,9 @@ class World:
         return typed.status == 0
 
     def write_file(self, project: Project) -> None:
-        """Makes the checkout at the desk. In some, an empty file makes git keep the folder; the last release could not deploy that first."""
+        """Makes the checkout at the desk. In some, an empty file makes git keep the folder, which the last release could not deploy."""
         checkout = self.site.desk.folder / project.directory[1:]
-        has_folder = project.directory != project.home or (project.stack.variant % 4 == 0 and self.site.desk.build == self.build)
+        has_folder = project.stack.variant % 4 == 0 and self.site.desk.build == self.build
         with self.lock:
             checkout.mkdir(parents=True, exist_ok=True)
             if has_folder:
