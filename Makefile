@@ -332,7 +332,7 @@ soak: deps ## the memory of thousands of deploys, then SECONDS (default 600) of 
 run-soak: all images $(B)/bench/loadgen
 	$(Q)SOAK_SECONDS=$(SECONDS) $(RUN_TESTS) --hung 0 -k soak netns
 WALK = PYTHONPATH=tests MESH_BUILD=$(B) /usr/bin/python3 -B -m walk $(SEED:%=--seed %) $(MINUTES:%=--minutes %) $(JOBS:%=--jobs %) \
-        $(PLAN:%=--plan %) $(PROGRAMS:%=--programs %)
+        $(if $(PLAN),--plan "$(PLAN)") $(if $(PROGRAMS),--programs "$(PROGRAMS)")
 .PHONY: walk run-walk walk-shorten check-walk run-check-walk check-long-walk
 walk: deps ## random stacks and steps on three real nodes (SEED, MINUTES, JOBS; PLAN repeats a failure; PROGRAMS names another build)
 	$(THEN) run-walk

@@ -2,7 +2,7 @@
 """Draws a seed's stacks and steps. A plan depends on nothing that happens in the cluster, so any part of it can run again."""
 import json
 import random
-from collections.abc import Iterator
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import asdict, dataclass, replace
 
 from .stacks import BREAKAGES, FEATURES, NAMES, NEEDS, SWITCHES, Stack
@@ -93,9 +93,34 @@ class Plan:
 
     @staticmethod
     def parse(text: str) -> "Plan":
-        p = json.loads(text)
-        return Plan(p["seed"], tuple(p["features"]), tuple(p["drivers"]), tuple(Stack(s["name"], tuple(s["features"]), s["variant"]) for s in p["stacks"]),
-                    tuple(Step(**s) for s in p["steps"]))
+        """Raises ValueError if the text is no plan that could run."""
+        try:
+            p = json.loads(text)
+            stacks = tuple(Stack(s["name"], tuple(s["features"]), s["variant"]) for s in p["stacks"])
+            plan = Plan(p["seed"], tuple(p["features"]), tuple(p["drivers"]), stacks, tuple(Step(**s) for s in p["steps"]))
+        except KeyError as e:
+            raise ValueError(f"it lacks {e}") from e
+        except TypeError as e:
+            raise ValueError(str(e)) from e
+
+        if len(plan.drivers) != NODES or not stacks:
+            raise ValueError(f"it needs {NODES} drivers and a stack")
+        require_among("feature of a cluster", plan.features, CLUSTER_FEATURES)
+        require_among("driver", plan.drivers, ["ebpf", "nft"])
+        for stack in stacks:
+            require_among("name of a stack", [stack.name], NAMES)
+            require_among("feature of a stack", stack.features, FEATURES)
+        for step in plan.steps:
+            require_among("kind of step", [step.kind], KINDS)
+            require_among("name of a stack", [step.stack] if step.stack else [], NAMES)
+            require_among("node", [step.node or 0], range(NODES))
+        return plan
+
+
+def require_among(what: str, values: Iterable[object], valid: Collection[object]) -> None:
+    for value in values:
+        if value not in list(valid):
+            raise ValueError(f"{value!r} is no {what}: there are {', '.join(map(str, valid))}")
 
 
 def may_join(group: list[Step], step: Step) -> bool:

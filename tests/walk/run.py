@@ -69,6 +69,7 @@ class Walk:
                 STEPS[step.kind](w, step)
             except Skipped:
                 taken.remove(step)
+                self.say(f"{w.site.now():5.0f} s    skipped, with nothing to act on: {step}")
             except BaseException as e:
                 errors.append(e)
 
@@ -167,6 +168,7 @@ class Walk:
 
     def keep_evidence(self, folder: Path) -> None:
         w = self.w
+        shutil.rmtree(folder, ignore_errors=True)
         folder.mkdir(parents=True)
         lists = [("why",), ("node", "ls"), ("volume", "ls"), ("volume", "moves"), *(("stack", "ps", "--no-trunc", s.name) for s in w.deployed())]
         (folder / "end.txt").write_text("".join(f"$ {typed.command}\n{typed.output}\n" for typed in (w.user.read(*args) for args in lists)))
@@ -185,7 +187,6 @@ class Walk:
 def walk(plan: Plan, known: list[KnownFault], evidence: Path, say: Callable[[str], None], programs: Path = Path(BUILD)) -> Outcome:
     """programs is the build under test. A walk that has met a fault leaves logs and lists in the folder evidence."""
     first = built(LAST_RELEASE) if any(step.kind == "upgrade" for step in plan.steps) else programs
-    shutil.rmtree(evidence, ignore_errors=True)
     with Network() as network:
         site = Site(network, plan, first)
         one = Walk(World(plan, site, programs, known), say)

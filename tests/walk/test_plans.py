@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Seeds draw everything, and a failing plan can be stored and shortened."""
+import pytest
+
 from . import pairs
 from .plan import KINDS, Plan, Step, draw
 from .shorten import shorter
@@ -11,6 +13,19 @@ def test_a_seed_has_one_plan() -> None:
     short, long = draw(7, 3), draw(7, 6)
     assert short == draw(7, 3) == Plan.parse(short.text()) != draw(8, 3)
     assert short.stacks == long.stacks and long.steps[:len(short.steps)] == short.steps != long.steps
+
+
+@pytest.mark.parametrize("text, error", [("", "Expecting value"), ("[]", "indices"), ("{}", "lacks 'stacks'")])
+def test_other_text_is_no_plan(text: str, error: str) -> None:
+    with pytest.raises(ValueError, match=error):
+        Plan.parse(text)
+
+
+@pytest.mark.parametrize("word", ["IPv6", "nft", "shop", "pods", "drain"])
+def test_a_misspelt_word_is_refused(word: str) -> None:
+    text = Plan(1, ("IPv6",), ("ebpf", "ebpf", "nft"), (Stack("shop", ("pods",)),), (Step("drain", node=1),)).text()
+    with pytest.raises(ValueError, match=f"'{word}x' is no "):
+        Plan.parse(text.replace(word, word + "x"))
 
 
 def test_all_pairs_get_their_turn() -> None:
