@@ -278,6 +278,7 @@ struct dp_attach {
 	struct str_map links;        /* further names for this task alone: alias, name on the network */
 	bool publishes;              /* ports of this node lead to it, which are to be open on IPv6 too */
 	bool shared;                 /* other tasks may have interfaces in the same namespace */
+	bool member;                 /* connections of a shared namespace come from its addresses */
 	bool router;                 /* as in dp_endpoint */
 	/* The addresses of the cluster from which it reaches the outside. With one, the other protocol has no way out. */
 	struct dp_egress egress;

@@ -5,7 +5,7 @@
   cli -> HTTP API     control -> dataplane -> bpf/abi.h     everyone -> base
   in control/:  model <- net <- manager <- doctor, why <- api <- features <- meshd
 
-In cli/, only one file sleeps and only one starts programs.
+In cli/, only one file sleeps and only one starts programs. On a manager, only the gate stops tasks.
 tests/calls.py checks the calls between all folders, by the built objects.
 """
 import os
@@ -141,6 +141,10 @@ CLI_MECHANISMS = {
     "cli/core/program": r"(v?fork|_Fork|forkpty|clone|daemon|posix_spawnp?|popen|system|f?exec[lv]p?e?|execveat|spawn_(start|run|call))\("
                         r"|SYS_(v?fork|clone|exec)",
 }
+GATE = "control/manager/orchestrator/gate/stop.c"
+STARTS = r"([^?]*\? MD_TASK_RUNNING : )?MD_TASK_(RUNNING|READY)"
+# These make a new task, and put back the state of one that is being placed.
+NO_STOPS = {("control/manager/orchestrator/tasks/tasks.c", "desired"), ("control/manager/orchestrator/placement/place.c", "desired")}
 NOT_CODE = re.compile(r"""/\*.*?\*/|//[^\n]*|"(\\.|[^"\\])*"|'(\\.|[^'\\])*'""", re.S)
 
 
@@ -155,6 +159,16 @@ def second_mechanisms(path: str, source: str) -> list[str]:
             line = code.count("\n", 0, call.start()) + 1
             found.append(f"{path}:{line}: use {owner}.h instead of {call[0].partition('(')[0]}")
     return found
+
+
+def stops_beside_the_gate(path: str, source: str) -> list[str]:
+    """The places where a manager's code may give a task a desired state after RUNNING."""
+    if path == GATE or not path.startswith("control/") or path.startswith("control/agent/"):
+        return []
+    code = NOT_CODE.sub(lambda m: "\n" * m[0].count("\n"), source)
+    found = [m for m in re.finditer(r"->desired_state\s*(=(?!=)|[-+|]=|\+\+)([^;]*)", code)
+             if not re.fullmatch(STARTS, m[2].strip()) and (path, m[2].strip()) not in NO_STOPS]
+    return [f"{path}:{code.count(chr(10), 0, m.start()) + 1}: only {GATE} stops tasks" for m in found]
 
 
 def with_one_user(includers: dict[str, set[str]]) -> list[str]:
@@ -185,6 +199,7 @@ def main():
                     continue
                 if top == "cli":
                     bad += second_mechanisms(path, Path(d, f).read_text())
+                bad += stops_beside_the_gate(path, Path(d, f).read_text())
                 for n, line in enumerate(open(os.path.join(d, f)), 1):
                     if path.startswith(("dataplane/parts/", "dataplane/node/")) and re.search(WHICH_DRIVER, line):
                         bad.append(f"{path}:{n}: this tests which driver runs; ask struct driver what it can do")

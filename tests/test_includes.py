@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The lint that leaves sleeping and starting programs to one file of cli/ each."""
+"""The lint that leaves sleeping and starting programs to one file of cli/ each, and the stops of tasks to the gate."""
 import includes
 import pytest
 
@@ -21,3 +21,15 @@ def test_other_code_passes(source: str) -> None:
 def test_an_owner_has_only_its_own_calls() -> None:
     found, = includes.second_mechanisms("cli/core/program.c", "fork(); /*\n*/\nsleep(1);")
     assert found.startswith("cli/core/program.c:3: ")
+
+
+@pytest.mark.parametrize("source", ["t->desired_state = MD_TASK_SHUTDOWN;", "edit(t)->desired_state=state;", "t->desired_state++;",
+                                    "t->desired_state =\nover ? MD_TASK_REMOVE : MD_TASK_READY;"])
+def test_a_stop_beside_the_gate_is_refused(source: str) -> None:
+    assert len(includes.stops_beside_the_gate("control/features/pools/drain.c", source)) == 1
+    assert not includes.stops_beside_the_gate(includes.GATE, source)
+
+
+def test_a_task_may_be_started_anywhere() -> None:
+    source = "if (t->desired_state == MD_TASK_SHUTDOWN) u->desired_state = MD_TASK_RUNNING;"
+    assert not includes.stops_beside_the_gate("control/features/pools/drain.c", source)

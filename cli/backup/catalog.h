@@ -6,6 +6,7 @@
  *
  *         /VOLUME.tar     volume=, node=, hostname=, path= of a folder, file=true if that is a single file, digest= of
  *                         the node, and any number of label= and option=. Version 0.4.0 has added stack=.
+ *                         slot=SERVICE.SLOT names each member of a stateful service that has its files there.
  *                         With try=N the run has stored the file again, and the highest N counts.
  *         /image@ID.tar   any number of image=, and ran= for those that the archive lacks and a restore may add
  *         /cluster        state=complete or state=incomplete; damaged=true if the check of the repository has failed;

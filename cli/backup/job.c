@@ -209,6 +209,12 @@ static void fail_volume(struct run *r, struct part *p, const char *name, struct 
 	record_failure(r, "volume", name, err);
 }
 
+static void add_tags(struct str_list *tags, const char *key, const struct str_list *values)
+{
+	for (size_t i = 0; i < values->n; i++)
+		catalog_add_tag(tags, key, values->v[i]);
+}
+
 static void add_pairs(struct str_list *tags, const char *key, json_t *pairs)
 {
 	const char *name;
@@ -248,6 +254,7 @@ static int store_volume(struct run *r, const struct group *g, size_t i, struct m
 		catalog_add_tag(&tags, "path", p->path);
 	if (p->file)
 		catalog_add_tag(&tags, "file", "true");
+	add_tags(&tags, "slot", &p->members);
 	add_pairs(&tags, "label", jo(volume, "Labels"));
 	add_pairs(&tags, "option", jo(volume, "Options"));
 
@@ -362,6 +369,7 @@ static void save_group(struct run *r, struct part *members, size_t n)
 			taken->stack = xstrdup(p->stack);
 			taken->path = xstrdup(p->path);
 			taken->file = p->file;
+			strs_add_all(&taken->members, &p->members);
 			note_facts(r, p);
 			strs_add(&g.names, p->folder);
 			json_array_append(g.volumes, volume);
@@ -705,12 +713,6 @@ static int expire(struct run *r, enum expiry_room room, struct mesh_err *err)
 }
 
 /* ---- the run ---- */
-
-static void add_tags(struct str_list *tags, const char *key, const struct str_list *values)
-{
-	for (size_t i = 0; i < values->n; i++)
-		catalog_add_tag(tags, key, values->v[i]);
-}
 
 /* A volume that its label leaves out is not missed by a restore of its stack. */
 static void add_members(const struct run *r, struct str_list *tags)

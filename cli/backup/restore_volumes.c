@@ -20,9 +20,13 @@ static json_t *describe_copy(const struct restore *r, const struct saved *s)
 	bool has_options = *saved_tag(s, "option");
 	const char *modified = restore_is_of_backup(r, s) ? saved_fact(r->state, "modified", s->path) : "";
 
-	return json_pack("{s:s*,s:s,s:s*,s:b,s:s,s:s,s:s}", "ModifiedAt", *modified ? modified : NULL, "SavedAt",
-	                 restore_saved_at(r, s), "Path", *saved_tag(s, "path") ? saved_tag(s, "path") : NULL, "Options",
-	                 has_options, "Volume", saved_tag(s, "volume"), "From", saved_tag(s, "node"), "FromHostname",
+	CLEAN_STRS struct str_list slots = { 0 };
+	saved_tags(s, "slot", &slots);
+
+	return json_pack("{s:s*,s:s*,s:s,s:s*,s:b,s:s,s:s,s:s}", "Member", slots.n ? slots.v[0] : NULL, "ModifiedAt",
+	                 *modified ? modified : NULL, "SavedAt", restore_saved_at(r, s), "Path",
+	                 *saved_tag(s, "path") ? saved_tag(s, "path") : NULL, "Options", has_options, "Volume",
+	                 saved_tag(s, "volume"), "From", saved_tag(s, "node"), "FromHostname",
 	                 saved_tag(s, "hostname"));
 }
 

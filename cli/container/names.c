@@ -103,6 +103,18 @@ int container_or_service(struct cli *c, const char *name, json_t **info, json_t 
 	return rc;
 }
 
+static bool is_running(const json_t *task)
+{
+	return streq(js(task, "Status.State"), "running");
+}
+
+static bool is_preferred(const json_t *a, const json_t *b)
+{
+	if (is_running(a) != is_running(b))
+		return is_running(a);
+	return ji(a, "Slot") < ji(b, "Slot");
+}
+
 int container_of_service(struct cli *c, const char *name, bool quiet, char **id, struct mesh_err *err)
 {
 	CLEAN_FREE char *filter = api_filter1("service", name);
@@ -116,10 +128,12 @@ int container_of_service(struct cli *c, const char *name, bool quiet, char **id,
 	EACH(t, tasks) {
 		/* The tasks of jobs are meant to complete. */
 		bool stays = streq(js(t, "DesiredState"), "running") || streq(js(t, "DesiredState"), "complete");
-		if (!stays || !streq(js(t, "Status.State"), "running") || !*js(t, "Status.ContainerStatus.ContainerID"))
+		/* A task is starting until it is healthy, and a command may be what it waits for. */
+		bool runs = is_running(t) || streq(js(t, "Status.State"), "starting");
+		if (!stays || !runs || !*js(t, "Status.ContainerStatus.ContainerID"))
 			continue;
 		running++;
-		if (!first || ji(t, "Slot") < ji(first, "Slot"))
+		if (!first || is_preferred(t, first))
 			first = t;
 	}
 	if (!first)

@@ -154,7 +154,8 @@ static int volume_move(struct cli *c, struct mesh_err *err)
 	if (c->nargs < 2)
 		return mesh_fail(err, MESH_E_INVALID, "a node is needed. See '%s --help'.", c->path);
 	CLEAN_FREE char *node = url_dup(c->args[1]);
-	int rc = api_post(c, NULL, &m, err, "/_mesh/volumes/%s/move?node=%s", name, node);
+	CLEAN_FREE char *from = url_dup(flag_str(c, "from"));
+	int rc = api_post(c, NULL, &m, err, "/_mesh/volumes/%s/move?node=%s&from=%s", name, node, from);
 	if (rc)
 		return volume_error_by_path(rc, c->args[0], err);
 	if (!*js(m, "ID")) {
@@ -197,6 +198,7 @@ static int volume_moves(struct cli *c, struct mesh_err *err)
 static const struct flag move_flags[] = {
 	{ "cancel", 0, F_BOOL, NULL, NULL, "End the volume's move; the data stays where it is" },
 	{ "detach", 'd', F_BOOL, NULL, NULL, "Exit immediately instead of waiting until the data has moved" },
+	{ "from", 0, F_STR, "NODE", NULL, "The node of the copy to move, if each member has its own", "node" },
 	{ "quiet", 'q', F_BOOL, NULL, NULL, "Suppress progress output" },
 };
 const struct command sub_volume_move = {

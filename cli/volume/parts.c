@@ -162,6 +162,7 @@ void parts_fini(struct parts *l)
 		free(p->path);
 		free(p->digest);
 		free(p->modified_at);
+		strs_clear(&p->members);
 	}
 	free(l->v);
 }

@@ -13,6 +13,7 @@ struct part {
 	char *modified_at;            /* A file was modified at this time. It may be NULL. */
 	char *digest;                 /* It stays the same while no file changes. It may be NULL. */
 	char *group;                  /* those with the same one belong to one moment; may be NULL */
+	struct str_list members;      /* These members have their files in it, as "SERVICE.SLOT". */
 	struct http *http;            /* of its backup */
 	struct str_map headers;       /* of the last answer */
 	bool homeless;                /* its folder names a node that is gone, and no other one is left for it */

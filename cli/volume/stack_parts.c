@@ -200,6 +200,8 @@ static void add_copy(struct choice *x, const json_t *volume, const json_t *copy)
 		p->file = jb(copy, "File");
 		p->written = jb(copy, "Written");
 		p->modified_at = xstrdup(json_string_value(jo(copy, "ModifiedAt")));
+		EACH(member, jo(copy, "Members"))
+			strs_add(&p->members, json_string_value(member) ?: "");
 		p->group = p->stack ? xstrdup(p->stack) : xasprintf("/%s", user ? js(user, "ID") : folder);
 		return;
 	}

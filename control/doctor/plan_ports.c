@@ -172,9 +172,9 @@ static void add_offers(struct planner *pl, const struct md_service *v, struct of
 	planner_check(pl, v, xstrdup("published ports"))->skipped = spared;
 }
 
-static bool serves(const struct md_task *t, const struct offer *o)
+static bool serves(const struct planner *pl, const struct md_task *t, const struct offer *o)
 {
-	return planner_is_serving(t) && streq(t->service.s, o->service->meta.id) &&
+	return planner_is_serving(pl->s, t) && streq(t->service.s, o->service->meta.id) &&
 	       !silent_has(t->status.silent ? t->status.silent : "", md_ip_protocol(MD_PROTO_TCP), o->port->target);
 }
 
@@ -190,7 +190,7 @@ static uint32_t number_on(const struct planner *pl, const struct offer *o, const
 		return o->port->published;
 	for (size_t i = 0; i < tasks.n; i++) {
 		const struct md_task *t = tasks.v[i];
-		if (!serves(t, o))
+		if (!serves(pl, t, o))
 			continue;
 		if (!host)
 			return o->port->published;
@@ -337,7 +337,7 @@ static void add_port(struct planner *pl, const struct offer *o)
 	struct str_list *nodes = &pl->out->ports.data[pl->out->ports.len - 1].nodes;
 	for (size_t i = 0; i < all.n && nodes->n < DOCTOR_NODES_MAX; i++) {
 		const struct md_task *t = all.v[(pl->turn + i) % all.n];
-		if (!serves(t, o))
+		if (!serves(pl, t, o))
 			continue;
 		if (serving++ < DOCTOR_CALLED_MAX)
 			add_program(pl, o, t);

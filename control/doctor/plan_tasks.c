@@ -24,7 +24,7 @@ static bool rules_its_network(const struct md_task *t)
 
 static bool may_be_called(const struct store *s, const struct md_task *t)
 {
-	const struct md_service *v = planner_is_serving(t) ? store_get(s, STORE_SERVICE, t->service.s) : NULL;
+	const struct md_service *v = planner_is_serving(s, t) ? store_get(s, STORE_SERVICE, t->service.s) : NULL;
 	return v && !planner_may_sleep(v) && !md_has_policy(&v->spec.labels) && !rules_its_network(t);
 }
 

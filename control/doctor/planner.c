@@ -8,6 +8,7 @@
 #include "control/model/objects/node.h"
 #include "control/model/objects/service.h"
 #include "control/model/objects/task.h"
+#include "control/manager/store/availability.h"
 
 size_t planner_at_most(struct planner *pl, size_t n, size_t max)
 {
@@ -58,10 +59,9 @@ bool planner_may_sleep(const struct md_service *v)
 	return v && md_autoscale_of(&v->spec, &scale) && !scale.min;
 }
 
-bool planner_is_serving(const struct md_task *t)
+bool planner_is_serving(const struct store *s, const struct md_task *t)
 {
-	return t->status.state == MD_TASK_RUNNING && t->desired_state == MD_TASK_RUNNING && t->known &&
-	       !md_task_unready(t) && t->status.container && t->status.container->container_id;
+	return task_availability(s, t).serves && t->known && t->status.container && t->status.container->container_id;
 }
 
 const struct md_service *planner_service(const struct planner *pl, size_t i)
@@ -75,7 +75,7 @@ void planner_serving(const struct planner *pl, const struct md_service *v, struc
 	for (size_t i = 0; i < all.n && out->len < DOCTOR_CALLED_MAX; i++) {
 		const struct md_task *t = all.v[(pl->turn + i) % all.n];
 		const struct md_node *n = store_get(pl->s, STORE_NODE, t->node.s);
-		if (planner_is_serving(t) && n && planner_has_node(n))
+		if (planner_is_serving(pl->s, t) && n && planner_has_node(n))
 			vec_push(out, t);
 	}
 }

@@ -40,7 +40,7 @@ bool planner_has_node(const struct md_node *n);
 /* The services, beginning with another one at each turn. */
 const struct md_service *planner_service(const struct planner *pl, size_t i);
 bool planner_may_sleep(const struct md_service *v);
-bool planner_is_serving(const struct md_task *t);
+bool planner_is_serving(const struct store *s, const struct md_task *t);
 /* Finds up to DOCTOR_CALLED_MAX such tasks. */
 void planner_serving(const struct planner *pl, const struct md_service *v, struct planner_tasks *out);
 /* "web.1"; for a global service its name. The caller frees. */

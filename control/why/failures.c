@@ -514,6 +514,10 @@ static void tell_progress(struct inquiry *q, const struct md_update_status *u)
 	struct finding *f = why_add(q, FINDING_INFO, FOUND_UPDATING, "%s has been running for %s", what,
 	                            why_span(q, q->now - u->started_at));
 	finding_evidence(f, "%zu of %llu tasks run with the new spec", count_current(q), (unsigned long long)q->wanted);
+
+	const char *waits = u->waits_at && u->message ? strstr(u->message, "waits for ") : NULL;
+	if (waits)
+		finding_evidence(f, "it %s", waits);
 }
 
 void why_assess_update(struct inquiry *q)

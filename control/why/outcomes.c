@@ -8,6 +8,7 @@
 #include "control/model/objects/service.h"
 #include "control/why/allow.h"
 #include "control/why/split.h"
+#include "control/model/objects/member.h"
 
 #define TOLD_MAX 4
 #define PEERS_MAX 8                   /* The lines about traffic name so many peers. */
@@ -228,6 +229,38 @@ static void tell_forbidden(struct inquiry *q, const struct failure *x, const str
 		why_allow(q, f, q->service, callee, outbound);
 }
 
+static const struct md_member *member_at(const struct store *s, const char *address)
+{
+	size_t n = strlen(address);
+
+	STORE_EACH(s, STORE_MEMBER, struct md_member, m)
+		LIST_EACH(&m->attachments, const struct md_attachment, at)
+			for (size_t i = 0; i < at->addresses.n; i++)
+				if (starts_with(at->addresses.v[i], address) && at->addresses.v[i][n] == '/')
+					return m;
+	return NULL;
+}
+
+/* The address lasts, so the caller has done nothing wrong. The member's own service has the cause. */
+static bool tell_member_down(struct inquiry *q, struct failure x)
+{
+	const struct md_member *m = member_at(q->s, x.call->peer);
+	const struct md_service *svc = m ? store_get(q->s, STORE_SERVICE, m->service.s) : NULL;
+	if (!svc)
+		return false;
+
+	const char *slot =
+		m->slot ? why_text(q, "%llu", (unsigned long long)m->slot) : store_node_name(q->s, m->node.s);
+	x.severity = FINDING_INFO;
+	struct finding *f =
+		add(q, &x, FOUND_CALLEE, why_text(q, "member %s.%s, which had no task", svc->spec.name, slot));
+	if (svc != q->service) {
+		finding_mend(f, "nothing here: the member keeps its address");
+		finding_command(f, "meshctl why %s", svc->spec.name);
+	}
+	return true;
+}
+
 static void tell_dropped(struct inquiry *q, const struct failure *x, const struct md_service *callee)
 {
 	struct finding *f;
@@ -241,6 +274,8 @@ static void tell_dropped(struct inquiry *q, const struct failure *x, const struc
 		finding_mend(f, "give it that network, and call services by their names");
 		why_add_network(q, f, q->service, NULL, "--network-add NETWORK");
 	} else if (streq(x->call->reason, "unknown_dst")) {
+		if (tell_member_down(q, *x))
+			return;
 		/* A call by name gets here too, if its task has ended at that moment. */
 		if (x->severity == FINDING_INFO && has_moved_on(x->of, x->call))
 			return;

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Says which tasks have passed the check of mesh.ready, and what the check has printed. */
-#include "control/model/labels/pod.h"
 #include "control/model/labels/ready.h"
 #include "control/model/objects/service.h"
 #include "control/why/inquiry.h"
+#include "control/manager/store/availability.h"
 
 #define TASKS_SHOWN 6
 #define STARTING_NS (10 * NS_PER_SEC) /* The first checks of most programs fail. */
@@ -12,18 +12,7 @@
 /* Returns the task whose check keeps clients away from t: t itself, or another task of its pod. NULL means that t is ready. */
 static const struct md_task *unready_in_pod(const struct inquiry *q, const struct md_task *t)
 {
-	if (md_task_unready(t))
-		return t;
-	if (!md_pod_name(&t->service_labels))
-		return NULL;
-
-	struct store_list on_node = store_tasks_of_node(q->s, t->node.s);
-	for (size_t i = 0; i < on_node.n; i++) {
-		const struct md_task *mate = on_node.v[i];
-		if (md_pod_mates(t, mate) && md_task_wanted(mate) && md_task_unready(mate))
-			return mate;
-	}
-	return NULL;
+	return task_availability(q->s, t).unready;
 }
 
 bool why_is_ready(const struct inquiry *q, const struct md_task *t)

@@ -6,6 +6,7 @@
 #include "control/model/objects/network.h"
 #include "control/model/objects/service.h"
 #include "control/why/inquiry.h"
+#include "control/manager/store/availability.h"
 
 #define PORTS_MAX 6
 
@@ -228,7 +229,7 @@ static void tell_tasks(struct inquiry *q)
 	const struct why_task *most = NULL; /* The task with the most sockets is shown, since a standby has fewer. */
 	TASK_EACH(&q->running, t) {
 		const struct why_task *facts = why_facts_of(q, t);
-		if (t->status.traffic == MD_TRAFFIC_SERVING && why_is_ready(q, t))
+		if (task_availability(q->s, t).serves)
 			strs_add(&serving, why_task_name(q, t));
 		if (facts->sockets_known && (!most || facts->sockets.n > most->sockets.n))
 			most = facts;

@@ -14,9 +14,10 @@
 #include "base/core/map.h"
 #include "dataplane/netlink/netns.h"
 
-#define TABLE 1000    /* and the device's index: the table of its routes */
-#define PRIORITY 1000 /* of our rules, before the main table's 32766 */
-#define PROTOCOL 77   /* WIRE_PROTOCOL */
+#define TABLE 1000      /* and the device's index: the table of its routes */
+#define PRIORITY 1000   /* of our rules, before the main table's 32766 */
+#define FIRST_TABLE 999 /* has the subnets of the devices with precedence */
+#define PROTOCOL 77     /* WIRE_PROTOCOL */
 
 void source_names(int ns, bool *used, unsigned n)
 {
@@ -52,19 +53,17 @@ static const uint8_t *bytes_of(const struct ip_addr *ip, int *n)
 	return ip->b + 16 - *n;
 }
 
-#define GATEWAY (-1) /* instead of a prefix: ip is the gateway to everywhere */
-/* A route to the subnet of ip, or by a gateway. metric 0: none. */
-static int route(struct nl_sock *sk, uint32_t table, uint32_t dev, const struct ip_addr *ip, int prefix,
-                 uint32_t metric)
+/* A route to the subnet of ip. via is NULL if that is on the link. metric 0: none. */
+static int route_via(struct nl_sock *sk, uint32_t table, uint32_t dev, const struct ip_addr *ip, int prefix,
+                     const struct ip_addr *via, uint32_t metric)
 {
 	int n;
 	uint8_t subnet[16];
 	const uint8_t *addr = bytes_of(ip, &n);
-	bool gateway = prefix == GATEWAY;
 	struct rtmsg head = { .rtm_family = n == 4 ? AF_INET : AF_INET6,
-		              .rtm_dst_len = gateway ? 0 : (unsigned char)prefix,
+		              .rtm_dst_len = (unsigned char)prefix,
 		              .rtm_protocol = PROTOCOL,
-		              .rtm_scope = gateway ? RT_SCOPE_UNIVERSE : RT_SCOPE_LINK,
+		              .rtm_scope = via ? RT_SCOPE_UNIVERSE : RT_SCOPE_LINK,
 		              .rtm_type = RTN_UNICAST };
 	struct nl_msg *m = message(RTM_NEWROUTE, NLM_F_CREATE | NLM_F_REPLACE, &head, sizeof(head));
 	for (int i = 0; i < n; i++) {
@@ -72,10 +71,19 @@ static int route(struct nl_sock *sk, uint32_t table, uint32_t dev, const struct 
 		subnet[i] = addr[i] & (uint8_t)(bits >= 8 ? 0xff : 0xff00 >> bits);
 	}
 	if (nla_put_u32(m, RTA_TABLE, table) < 0 || nla_put_u32(m, RTA_OIF, dev) < 0 ||
-	    nla_put(m, gateway ? RTA_GATEWAY : RTA_DST, n, gateway ? addr : subnet) < 0 ||
+	    nla_put(m, RTA_DST, n, subnet) < 0 || (via && nla_put(m, RTA_GATEWAY, n, bytes_of(via, &n)) < 0) ||
 	    (metric && nla_put_u32(m, RTA_PRIORITY, metric) < 0))
 		abort();
 	return send_it(sk, m);
+}
+
+#define GATEWAY (-1) /* instead of a prefix: ip is the gateway to everywhere */
+static int route(struct nl_sock *sk, uint32_t table, uint32_t dev, const struct ip_addr *ip, int prefix,
+                 uint32_t metric)
+{
+	if (prefix == GATEWAY)
+		return route_via(sk, table, dev, ip, 0, ip, metric);
+	return route_via(sk, table, dev, ip, prefix, NULL, metric);
 }
 
 static int rule(struct nl_sock *sk, int type, int flags, const struct ip_addr *ip, uint32_t table)
@@ -163,6 +171,31 @@ static int set_routes(struct nl_sock *sk, uint32_t dev, const struct source *s)
 	return nle < 0 || ip_addr_is_none(&s->ip6) ? nle : set_routes6(sk, dev, s);
 }
 
+/* The rule comes after those by source, and the route ends with its device. */
+static int give_precedence(struct nl_sock *sk, uint32_t dev, const struct ip_addr *ip, unsigned prefix,
+                           const struct ip_addr *via, uint32_t metric)
+{
+	struct fib_rule_hdr head = { .family = ip_addr_is_v4(ip) ? AF_INET : AF_INET6, .action = FR_ACT_TO_TBL };
+	int nle = route_via(sk, FIRST_TABLE, dev, ip, (int)prefix, via, metric);
+	if (nle < 0)
+		return nle;
+
+	struct nl_msg *m = message(RTM_NEWRULE, NLM_F_CREATE | NLM_F_EXCL, &head, sizeof(head));
+	if (nla_put_u32(m, FRA_TABLE, FIRST_TABLE) < 0 || nla_put_u32(m, FRA_PRIORITY, PRIORITY + 1) < 0)
+		abort();
+	return send_it(sk, m);
+}
+
+static int set_task_routes(struct nl_sock *sk, uint32_t dev, const struct source *s)
+{
+	int nle = set_routes(sk, dev, s);
+	if (nle >= 0 && s->precedence && !ip_addr_is_none(&s->ip))
+		nle = give_precedence(sk, dev, &s->ip, s->prefix, NULL, s->precedence);
+	if (nle >= 0 && s->precedence && !ip_addr_is_none(&s->ip6))
+		nle = give_precedence(sk, dev, &s->ip6, s->prefix6, s->on_link6 ? NULL : &s->gateway6, s->precedence);
+	return nle;
+}
+
 static int default_route(struct nl_sock *sk, uint32_t table, uint32_t dev, const struct ip_addr *ip,
                          const struct ip_addr *gateway)
 {
@@ -208,7 +241,7 @@ static int set_in(int ns, int (*set)(struct nl_sock *sk, uint32_t dev, const str
 
 int source_routes(int ns, const struct source *s, struct mesh_err *err)
 {
-	return set_in(ns, set_routes, s, err);
+	return set_in(ns, set_task_routes, s, err);
 }
 
 int source_routes_lan(int ns, const struct source *s, struct mesh_err *err)

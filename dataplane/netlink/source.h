@@ -21,6 +21,8 @@ struct source {
 	bool on_link6; /* the subnet of ip6 is reached without gateway6 */
 	/* It also serves connections that name no source, if no device that was made before it does. */
 	bool way_out;
+	/* Unless it is 0, connections to its subnets that name no source take this device. The lowest number wins. */
+	uint32_t precedence;
 };
 /* Removes the rules of devices that are gone, too. */
 int source_routes(int ns, const struct source *s, struct mesh_err *err) MESH_MUST_CHECK;

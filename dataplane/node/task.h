@@ -65,8 +65,8 @@ struct dp_task {
 	struct dp_task_lans lans;
 	size_t way_out; /* index in nets of the one with the default route; nets.n = none */
 	SCH_LIST(struct dp_host_publish) host_ports;
-	bool publishes, shared;  /* as in dp_attach */
-	struct dp_egress egress; /* as in dp_attach */
+	bool publishes, shared, member; /* as in dp_attach */
+	struct dp_egress egress;        /* as in dp_attach */
 
 	struct task_watch watch;
 	bool maybe_stuck;  /* the part "stuck" has to look at its sockets */

@@ -138,7 +138,8 @@ SCHEMA(SF(1, ID, "id", id, 0),
        SF(3, ID, "service", service, 0),
        SF(4, STR, "name", name, 0),
        SF(5, STR, "addr", addr, 0),
-       SF(6, STR, "addr6", addr6, 0));
+       SF(6, STR, "addr6", addr6, 0),
+       SF(7, U32, "rank", rank, 0));
 #undef T
 #define T dp_bandwidth
 SCHEMA(SF(1, ID, "service", service, 0),

@@ -216,6 +216,7 @@ struct dp_member {
 	service_id service;
 	char *name;
 	char *addr, *addr6; /* as in dp_endpoint */
+	uint32_t rank;      /* So many of its networks are older than this one. Its name leads to the oldest. */
 };
 extern const struct schema dp_member_schema;
 

@@ -66,6 +66,14 @@ def member_address(lab: Lab) -> str:
     return str(attached[0]["NetworksAttachments"][0]["Addresses"][0])
 
 
+def kept_address(lab: Lab) -> str:
+    """Returns the address that the member of a removed service gets when that is created again."""
+    lab.meshctl(1, "service", "create", "-d", "--name", "second", "--no-resolve-image", "--network", "shop", "--label", "mesh.stateful=true",
+                "--label", "mesh.slots.skip=1", IMAGE)
+    attached = wait_for(lambda: [t for t in lab.tasks("second") if t.get("NetworksAttachments")], 30, "the member's task")
+    return str(attached[0]["NetworksAttachments"][0]["Addresses"][0])
+
+
 def webhooks(lab: Lab) -> dict[str, object]:
     """The queue is left out, because its notices are given up after a day."""
     n = lab.get(1, "/_mesh/notify")
@@ -128,6 +136,8 @@ def test_a_state_of_each_level_opens(fresh_lab):
             have["notify"] = webhooks(lab)
         if "identities" in want:
             have["identities"] = identities(lab)
+        if "kept address" in want:
+            have["kept address"] = kept_address(lab)
         for kind, objects in want.items():
             assert same(objects, have[kind]), (archive, kind, objects, have[kind])
         lab.meshctl(1, "config", "create", "new", "-", stdin="it can be changed")
@@ -264,6 +274,12 @@ def make(level):
             waiting = {"Name": "rows", "From": "former", "FromHostname": "n9", "Backup": backup, "State": "waits", "Why": "it is a test"}
             assert lab.raw(1, "POST", "/_mesh/backup/restore", {"Backup": backup, "Volumes": [waiting]})[0] == 200
             more["identities"] = identities(lab)
+        if level >= 23:
+            lab.create("--name", "second", "--network", "shop", "--mount", "source=of-member,target=/data", "--label", "mesh.stateful=true",
+                       "--label", "mesh.stateful.group=kept", "--label", "mesh.slots.skip=1", IMAGE, "sh", "-c", "echo kept >/data/file; exec echo-server")
+            more["kept address"] = lab.tasks("second")[0]["NetworksAttachments"][0]["Addresses"][0]
+            ctl("service", "rm", "second")
+            wait_for(lambda: not [t for t in lab.tasks() if t.get("Slot") == 2], 30, "the task of second to be gone")
         with open(f"{STATE}/level-{level}.json", "w") as f:
             json.dump({**kept(lab), **more}, f, indent=1, sort_keys=True)
             f.write("\n")

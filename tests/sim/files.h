@@ -75,6 +75,13 @@ static bool sleeps(const struct file *f)
 	return f->max && !f->min;
 }
 
+/* Members with one name for their volume are never on one machine. */
+#define OWN_MACHINES_MAX 2
+static bool needs_own_machine(const struct file *f)
+{
+	return f->stateful && f->data == COPY_EACH;
+}
+
 static bool binds(const struct file *f)
 {
 	return f->data == SINGLE || f->data == BY_SLOT || f->data == FROM_IMAGE;
@@ -195,6 +202,11 @@ static void draw_members(unsigned percent)
 		f->stateful = drawn && !is_job(f) && !f->max && (!follows || chance(50));
 		f->on_overlay = true;
 	}
+
+	for (struct file *f = files; f < files + n_files; f++)
+		for (struct file *mate = files; needs_own_machine(f) && mate < files + n_files; mate++)
+			if (mate == f || (f->pod && mate->pod == f->pod))
+				mate->replicas = OWN_MACHINES_MAX;
 }
 
 static void draw_group(void)

@@ -28,7 +28,8 @@ static void check_one_writer(const struct program *p)
 		if (!o->alive || !o->volume || o->volume != p->volume)
 			continue;
 		bool apart = !binds(p->file) || given_up(p) || given_up(o) || (o->frozen && o->replaced);
-		bool share = o->file != p->file || (p->file->data == COPY_EACH && o->slot != p->slot);
+		bool share =
+			o->file != p->file || (p->file->data == COPY_EACH && o->slot != p->slot && !p->file->stateful);
 		share |= starts_first(p->file) && o->release != p->release;
 		CHECK(o->box->mc == p->box->mc ? share : apart,
 		      "two writers: %s.%llu begins to write %s, which task %.6s writes on %s", SLOT(p), p->volume->name,

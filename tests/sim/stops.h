@@ -64,7 +64,8 @@ static const char *member_down(const struct program *p)
 {
 	static char name[40];
 	for (const struct file *f = files; f < files + n_files; f++) {
-		for (uint64_t slot = 1; are_peers(f, p->file) && slot <= f->replicas; slot++) {
+		const struct md_service *v = service_of(truth.s, f);
+		for (uint64_t slot = 1; v && are_peers(f, p->file) && slot <= md_service_wanted(v); slot++) {
 			if ((f == p->file && slot == p->slot) || slot_has(f, slot, stays_healthy))
 				continue;
 			snprintf(name, sizeof(name), "%s.%llu", f->name, (unsigned long long)slot);
@@ -83,6 +84,14 @@ static const struct machine *machine_of_needed_member(void)
 	return NULL;
 }
 
+static const struct program *other_member_stopped(const struct program *p)
+{
+	EACH_PROGRAM(other)
+	if (other != p && are_peers(other->file, p->file) && is_stopped(other))
+		return other;
+	return NULL;
+}
+
 static void check_member_stop(const struct program *p)
 {
 	/* Members that stay on a machine that reboots stop together. check_reboot_order has asked for them. */
@@ -92,6 +101,8 @@ static void check_member_stop(const struct program *p)
 
 	const char *down = member_down(p);
 	CHECK(!down, "two members: %s.%llu is stopped while %s is not healthy", SLOT(p), down);
+	const struct program *other = other_member_stopped(p);
+	CHECK(!other, "two members: %s.%llu is stopped with %s.%llu", SLOT(p), SLOT(other));
 	reached.member_stops += p->file->replicas > 1;
 	reached.group_stops += p->file->in_group;
 }
@@ -103,7 +114,7 @@ static bool is_running(const struct program *p)
 	return p->was.healthy && p->was.wanted && p->is.healthy;
 }
 
-/* A drain does not wait for readiness yet, so only the stops of updates are checked. */
+/* A drain waits for readiness only for a while, so only the stops of updates are checked. */
 static void check_ready_stop(const struct program *p)
 {
 	const struct file *f = p->file;

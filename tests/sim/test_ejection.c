@@ -7,6 +7,7 @@
 
 #include "tests/sim/seeds.h"
 #include "tests/sim/servers.h"
+#include "control/manager/store/availability.h"
 
 #define FOR_EVER INT64_MAX
 
@@ -36,7 +37,7 @@ static void a_task_that_fails_is_ejected_within_a_second_and_returns_at_once(voi
 			(void)failed(x);
 			assert_int_equal(run(x, 15), 1);
 			assert_int_equal(failed(x), 0);
-			assert_non_null(md_task_ejected(stored(v)));
+			assert_non_null(task_ejected(stored(v)));
 
 			v->refuses = false; /* a port that is open again is not enough */
 			run(x, 2);

@@ -109,10 +109,11 @@ static int scale(const struct admission *a, struct file *f, struct mesh_err *err
 	const struct md_service *old = service_of(a->store, f);
 	if (f->kind != REPLICATED || f->pod)
 		return 0;
-	/* Scaling in, also to 0, does not stop members in turn yet, so the seeds that check their turns leave it out. */
-	if (mixed && f->stateful)
-		return 0;
 	uint64_t n = runs_alone(f) ? below(2) : chance(25) ? 0 : 2 + below(3);
+	if (f->in_group)
+		n = MIN(n, 1);
+	if (needs_own_machine(f))
+		n = MIN(n, OWN_MACHINES_MAX);
 	struct md_service_spec *spec = sch_dup(&md_service_spec_schema, &old->spec);
 	spec->mode.replicated->replicas.v = n;
 	tell("%s is scaled to %llu", f->name, (unsigned long long)n);
@@ -179,7 +180,7 @@ static int move(const struct admission *a, struct file *f, struct mesh_err *err)
 	if (chance(15))
 		return move_request_cancel(a->tx, volume, id, err);
 	tell("%s is to move to %s", volume, to->description.hostname);
-	return move_request(a->tx, volume, to, id, err);
+	return move_request(a->tx, volume, NULL, to, id, err);
 }
 
 /* A user gives up only data whose node is lost. */

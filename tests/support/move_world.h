@@ -736,7 +736,7 @@ static inline int request(struct moves *x, const char *volume, int node, struct 
 	struct store_tx *tx = store_tx_new(x->w.s, x->w.now);
 	mesh_id_make(&x->w.rng, id);
 	int rc = node < 0 ? move_request_cancel(tx, volume, id, err)
-	                  : move_request(tx, volume, store_get(x->w.s, STORE_NODE, x->nodes[node].id), id, err);
+	                  : move_request(tx, volume, NULL, store_get(x->w.s, STORE_NODE, x->nodes[node].id), id, err);
 	if (rc)
 		store_tx_free(tx);
 	else

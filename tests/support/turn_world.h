@@ -19,6 +19,7 @@ static struct program {
 	bool elects;        /* Only its primary is ready; otherwise each task is, after WARM_S. */
 	bool needs_quorum;  /* A task is healthy only when two of its image have started. */
 	uint64_t sick_slot; /* Tasks of this slot do not become healthy. */
+	int stop_s;         /* A task that runs takes this long to stop. */
 	task_id primary;
 	size_t elections, least_up, least_ready;
 } program;
@@ -68,6 +69,9 @@ static inline void run_check(struct world *w, const struct md_task *t)
 static inline void advance_task(struct world *w, const char *id)
 {
 	const struct md_task *t = store_get(w->s, STORE_TASK, id);
+	if (t->desired_state > MD_TASK_RUNNING && w->now - t->meta.updated_at < program.stop_s * NS_PER_SEC)
+		return;
+
 	if (t->desired_state > MD_TASK_RUNNING)
 		world_status(w, id, MD_TASK_SHUTDOWN, MD_TRAFFIC_NONE);
 	else if (t->desired_state < MD_TASK_RUNNING)
@@ -109,7 +113,7 @@ static inline void open_cluster(struct world *w, uint64_t seed, int nodes)
 {
 	program = (struct program){ 0 };
 	world_open(w, seed);
-	WORLD_EDIT(w, STORE_CLUSTER, store_cluster(w->s)->meta.id, struct md_cluster, c, c->level = MD_MEMBERS_LEVEL);
+	WORLD_EDIT(w, STORE_CLUSTER, store_cluster(w->s)->meta.id, struct md_cluster, c, c->level = MD_GATE_LEVEL);
 
 	for (int i = 0; i < nodes; i++) {
 		CLEAN_FREE char *name = xasprintf("n%d", i);

@@ -68,6 +68,10 @@ static void take_notes(struct steps *s, const json_t *answer)
 			xasprintf("warning: %s %s: %s", js(one, "Kind"), js(one, "Name"), js(one, "Message"));
 		strs_add_once(&s->warnings, text);
 	}
+	json_array_foreach(jo(answer, "Notes"), i, one) {
+		CLEAN_FREE char *text = xasprintf("note: %s", js(one, "Message"));
+		strs_add_once(&s->warnings, text);
+	}
 }
 
 static int post(struct steps *s, const json_t *body, bool dry, json_t **answer, struct mesh_err *err)

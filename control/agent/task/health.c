@@ -34,6 +34,8 @@ int64_t health_wait(struct health_count *c, int64_t now)
 
 void health_result(struct health_count *c, bool ok, int64_t began)
 {
+	if (!c->fails)
+		c->failing_since = began;
 	if (ok) {
 		c->fails = 0;
 		c->verdict = HEALTH_HEALTHY;
@@ -59,4 +61,11 @@ void health_command(const struct md_health *h, struct str_list *argv)
 	}
 	for (; i < h->test.n; i++)
 		strs_add(argv, h->test.v[i]);
+}
+
+enum md_last_check health_last_check(const struct health_count *c, int64_t now)
+{
+	if (c->verdict == HEALTH_STARTING || !c->fails)
+		return MD_CHECK_PASSED;
+	return now - c->failing_since >= MD_SICK_S * NS_PER_SEC ? MD_CHECK_KEEPS_FAILING : MD_CHECK_FAILED;
 }

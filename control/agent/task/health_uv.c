@@ -15,6 +15,7 @@
 #include "control/agent/task/readiness.h"
 #include "control/agent/volume/fenced.h"
 #include "control/model/labels/ready.h"
+#include "control/model/labels/stateful.h"
 
 #define READY_TIMEOUT_MIN_NS (5 * NS_PER_SEC)
 
@@ -105,6 +106,21 @@ static void keep_result(struct health *h, bool ok)
 	ps->failing = ok ? 0 : ps->failing + 1;
 }
 
+/* Only these tasks take turns, so the checks of others cause no writes. */
+static void report_last_check(const struct health *h)
+{
+	struct md_task *task = &h->t->rec.task;
+	int last = (int)health_last_check(&h->count, clock_mono_ns());
+	if (last == task->status.last_check)
+		return;
+	if (!md_is_stateful(&task->service_labels) && !md_ready_command(&task->service_labels))
+		return;
+
+	task->status.last_check = last;
+	atask_report(h->t);
+	atask_save(h->t);
+}
+
 static void on_health_result(struct health *h, bool ok)
 {
 	struct atask *t = h->t;
@@ -115,6 +131,7 @@ static void on_health_result(struct health *h, bool ok)
 		log_debug("health check failed task=%s fails=%lld timeout=%d output=%.*s", t->rec.task.meta.id,
 		          (long long)h->count.fails, h->timed_out, (int)h->last_len, h->last);
 	schedule(h);
+	report_last_check(h);
 	if (h->count.verdict == before)
 		return;
 	bool healthy = h->count.verdict == HEALTH_HEALTHY;

@@ -494,7 +494,7 @@ static bool refuse_for_older_node(struct req *r, const struct md_node *n)
 
 bool forward_container(struct req *r)
 {
-	const struct md_task *found = NULL, *lost = NULL;
+	const struct md_task *found = NULL, *starting = NULL, *lost = NULL;
 	struct store *s = r->api->ops->store(r->api->arg);
 	const char *ref = r->arg[0], *own = starts_with(r->path, "/_mesh/") ? "/_mesh" : "";
 	const char *path = r->path + strlen(own);
@@ -509,9 +509,15 @@ bool forward_container(struct req *r)
 			continue;
 		CLEAN_FREE char *name = md_task_container_name(t);
 		bool in_slot = md_task_slot_named(t, name, ref);
-		bool may_run = t->status.state == MD_TASK_RUNNING || t->status.state == MD_TASK_ORPHANED;
+		bool starts = t->status.state == MD_TASK_STARTING;
+		bool may_run = starts || t->status.state == MD_TASK_RUNNING || t->status.state == MD_TASK_ORPHANED;
 		if (in_slot && may_run && absent_node(r->api, t->node.s)) {
 			lost = t; /* The slot's name means its successor, if that runs. */
+			continue;
+		}
+
+		if (in_slot && starts) {
+			starting = t; /* The slot's name means its predecessor, if that runs. */
 			continue;
 		}
 
@@ -529,7 +535,7 @@ bool forward_container(struct req *r)
 			break;
 	}
 	if (!found)
-		found = lost;
+		found = starting ?: lost;
 	if (!found || (r->route->fn == api_container_inspect &&
 	               api_means_task(ref, found, found->status.container->container_id)))
 		return false;

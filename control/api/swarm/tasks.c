@@ -7,11 +7,13 @@
 #include "control/model/labels/ready.h"
 #include "control/model/objects/service.h"
 #include "control/model/objects/task.h"
+#include "control/manager/orchestrator/gate/group.h"
+#include "control/manager/store/availability.h"
 
 static bool up_to_date(const struct store *s, const struct md_task *t)
 {
 	const struct md_service *sv = store_get(s, STORE_SERVICE, t->service.s);
-	return sv && sv->spec_version.index == t->spec_version.index;
+	return sv && md_task_up_to_date(t, sv);
 }
 
 /* The facts that filters are compared with. */
@@ -80,14 +82,30 @@ static int check_states(const struct filters *f, struct mesh_err *err)
 /* Clients ask for the tasks that are up to date only to show the progress of an update. */
 #define FOR_PROGRESS 1
 
-/* Does the update of the task's service wait, while the task runs and is not ready? */
-static bool holds_up_update(const struct store *s, const struct md_task *t)
+static uint64_t count_up(const struct store *s, const struct md_service *svc)
+{
+	struct store_list tasks = store_tasks_of_service(s, svc->meta.id);
+	uint64_t up = 0;
+
+	for (size_t i = 0; i < tasks.n; i++)
+		up += task_availability(s, tasks.v[i]).up;
+	return up;
+}
+
+/* Does the task run, and yet not count for the service? */
+static bool is_awaited(const struct store *s, const struct md_task *t)
 {
 	const struct md_service *svc = store_get(s, STORE_SERVICE, t->service.s);
-	if (!svc || !svc->ready_before || !svc->update_status || !svc->update_status->waits_at)
+	if (!svc || t->status.state != MD_TASK_RUNNING)
 		return false;
 
-	return t->status.state == MD_TASK_RUNNING && md_task_unready(t);
+	/* A member that is to go must not stand in for one that is down. */
+	if (t->stop_wait && t->stop_wait->cause == MD_STOP_SCALE && t->stop_wait->reason == MD_WAIT_MEMBER)
+		return count_up(s, svc) <= md_service_wanted(svc);
+	if (!md_task_unready(t))
+		return false;
+	return (svc->ready_before && svc->update_status && svc->update_status->waits_at) ||
+	       group_awaits_first_ready(s, svc);
 }
 
 /* Docker's client reports success as soon as all tasks run, whatever the update's status says. */
@@ -95,7 +113,7 @@ static void write_task(struct jw *w, const struct store *s, const void *task, ui
 {
 	struct md_task shown = *(const struct md_task *)task;
 
-	if ((flags & FOR_PROGRESS) && holds_up_update(s, &shown))
+	if ((flags & FOR_PROGRESS) && is_awaited(s, &shown))
 		shown.status.state = MD_TASK_STARTING;
 	view_task(w, s, &shown);
 }

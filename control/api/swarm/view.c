@@ -13,6 +13,7 @@
 #include "control/model/objects/cluster.h"
 #include "control/model/objects/network.h"
 #include "control/model/objects/service.h"
+#include "control/manager/store/availability.h"
 
 /* ---- services --------------------------------------------------------------------------------- */
 
@@ -220,10 +221,13 @@ static void explain(const struct store *s, const struct md_task *t, char *out, s
 	const struct md_node *n = s && md_task_wanted(t) ? store_get(s, STORE_NODE, t->node.s) : NULL;
 	const struct md_service *sv = n && md_node_absent(n) ? store_get(s, STORE_SERVICE, t->service.s) : NULL;
 	CLEAN_FREE char *absent = sv ? md_replace_why(sv, t, n, store_node_ref(s, n->meta.id, NULL)) : NULL;
+	CLEAN_FREE char *waits = t->stop_wait && md_task_wanted(t) ? md_stop_wait_text(t->stop_wait) : NULL;
 	out[0] = '\0';
 	if (absent)
 		snprintf(out, size, "%s", absent);
-	else if (t->ejected.n && md_task_wanted(t))
+	else if (waits)
+		snprintf(out, size, "%s", waits);
+	else if (t->ejected.n && md_task_wanted(t) && !member_lacks_port(t, t->ejected.v))
 		snprintf(out, size, "ejected at port %u: it %s", t->ejected.v->port,
 		         dp_port_fault_text(t->ejected.v->fault));
 	else if (first)

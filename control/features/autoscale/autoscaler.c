@@ -274,7 +274,7 @@ static void count_tasks(const struct orch *orch, const struct md_service *svc, s
 		in->running += t->status.state == MD_TASK_RUNNING;
 		in->serving += task_ready(t);
 		in->ejected += task_serving(t) == SERVING_EJECTED;
-		in->hung |= md_task_ejected(t) && md_task_ejected(t)->fault == DP_PORT_HUNG;
+		in->hung |= task_ejected(t) && task_ejected(t)->fault == DP_PORT_HUNG;
 		placed += t->status.state >= MD_TASK_ASSIGNED;
 		if (t->status.state < MD_TASK_ASSIGNED && t->status.err && *t->status.err &&
 		    llabs(orch->now - t->meta.created_at) > WAITS_IN_VAIN) {

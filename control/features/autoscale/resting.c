@@ -5,6 +5,7 @@
 #include "control/manager/orchestrator/services/slots.h"
 #include "control/manager/orchestrator/step/agenda.h"
 #include "control/manager/orchestrator/updates/updater.h"
+#include "control/manager/orchestrator/gate/stop.h"
 
 static bool has_wanted(const struct slot *s)
 {
@@ -17,7 +18,7 @@ static void rest(struct reconcile *rec, struct slot *s)
 		if (s->v[i].deleted || s->v[i].t->desired_state > MD_TASK_RUNNING)
 			continue;
 		if (rec->orch->budget > 0)
-			view_set_desired(rec, &s->v[i], MD_TASK_SHUTDOWN);
+			view_force(rec, &s->v[i], MD_STOP_SLEEP, MD_TASK_SHUTDOWN);
 		else
 			orch_dirty(rec->orch, rec->m->id);
 	}

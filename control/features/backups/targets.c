@@ -41,7 +41,8 @@ static SCHEMA(SF(1, STR, "Volume", volume, 0),
               SF(16, I64, "SizeThere", size_there, SCH_READONLY),
               SF(17, TIME, "ModifiedThere", modified_there, SCH_READONLY),
               SF(18, STRS, "Inside", inside, SCH_READONLY),
-              SF(19, BOOL, "EmptyThere", empty_there, SCH_READONLY));
+              SF(19, BOOL, "EmptyThere", empty_there, SCH_READONLY),
+              SF(20, STR, "Member", member, 0));
 #undef T
 
 #define T targets
@@ -79,6 +80,8 @@ static struct choice choice_of(const struct store *s, const struct map *disks, c
 	LIST_EACH(&all->copies, const struct target, other)
 		if (other != t && streq(other->volume, t->volume))
 			x.several = true;
+	/* The service may have got further members since. */
+	x.several |= t->member && x.v && !md_volume_current(x.v) && x.v->copies.n > 1;
 	return x;
 }
 
@@ -86,7 +89,7 @@ static struct choice choice_of(const struct store *s, const struct map *disks, c
 static bool has_bound_services(const struct choice *x)
 {
 	const struct md_volume_copy *former = md_volume_copy_on(x->v, x->t->from);
-	return former && former->services.n;
+	return former && md_volume_copy_in_use(former);
 }
 
 static void decide(const struct choice *x, const struct md_node *n, enum target_action action)
@@ -105,12 +108,32 @@ static bool is_taken(const struct choice *x, const char *node)
 	return false;
 }
 
+/* ---- members ---- */
+
+static bool is_of_member(const struct md_volume_copy *c, const char *member)
+{
+	CLEAN_STRS struct str_list names = { 0 };
+	md_volume_member_names(c, &names);
+	return strs_has(&names, member);
+}
+
+/* A member may have moved since the backup. A cluster that is being recovered has the state of that moment. */
+static void follow_member(const struct choice *x)
+{
+	if (!x->t->member || !x->v || x->restore)
+		return;
+
+	LIST_EACH(&x->v->copies, const struct md_volume_copy, c)
+		if (is_of_member(c, x->t->member))
+			str_set(&x->t->from, c->node.s);
+}
+
 /* ---- copies that living nodes have ---- */
 
-/* Returns the node with the copy, or NULL if the copy is out of reach or the node is the target of another one. */
+/* Returns the node with the copy, or NULL if the copy is out of reach, of another member, or the target of another one. */
 static const struct md_node *holder_of(const struct choice *x, const struct md_volume_copy *c)
 {
-	if (!c || c->missing)
+	if (!c || c->missing || (x->t->member && c->members.n && !is_of_member(c, x->t->member)))
 		return NULL;
 
 	const struct md_node *n = store_get(x->s, STORE_NODE, c->node.s);
@@ -553,7 +576,7 @@ static bool is_awaited(const struct store *s, const struct map *disks, const str
 
 void targets_choose(const struct store *s, const struct map *disks, struct targets *all)
 {
-	static void (*const steps[])(const struct choice *) = { choose_restored_copy, choose_own_copy,
+	static void (*const steps[])(const struct choice *) = { follow_member, choose_restored_copy, choose_own_copy,
 		                                                choose_other_copy, choose_node };
 
 	STORE_EACH(s, STORE_NODE, struct md_node, n)

@@ -15,12 +15,14 @@ enum target_action {
 struct target {
 	/* The client describes the saved copy in these fields. */
 	char *volume;
-	char *from, *from_hostname; /* The copy was saved from this node. */
+	char *from, *from_hostname; /* The copy was saved from this node. targets_choose follows its member. */
 	/* The volume has driver options. No node reports such a volume as empty, but a node fills only an empty one. */
 	bool options;
 	int64_t saved_at;    /* The backup began at this time, which is cut to whole seconds. */
 	char *path;          /* Only a folder has one. */
 	int64_t modified_at; /* A file of the saved copy was last modified then, or later. It is 0 if that is not known. */
+
+	char *member; /* A member of a stateful service had its files in the copy: "SERVICE.SLOT". It may be NULL. */
 
 	/* targets_choose fills in these fields. */
 	int action; /* enum target_action */

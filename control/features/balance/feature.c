@@ -11,6 +11,7 @@
 #include "control/model/objects/service.h"
 #include "control/model/objects/task.h"
 #include "dataplane/state/listener.h"
+#include "control/manager/store/availability.h"
 
 static bool publishes_sctp(const struct md_service_spec *spec)
 {
@@ -138,7 +139,7 @@ static void extend_endpoint(const struct store *s, const struct md_task *t, stru
 /* Only an update waits for an ejected task. A service that stays as it is has others that serve. */
 static char *unreached(const struct store *s, const struct md_service *svc, const struct md_task *t)
 {
-	const struct dp_port_state *p = md_task_ejected(t);
+	const struct dp_port_state *p = task_ejected(t);
 	int update = svc->update_status ? svc->update_status->state : MD_UPDATE_NONE;
 	(void)s;
 	if (!p || update == MD_UPDATE_NONE || update == MD_UPDATE_COMPLETED || update == MD_UPDATE_ROLLBACK_COMPLETED)

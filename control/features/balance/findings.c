@@ -4,6 +4,7 @@
 #include "control/features/balance/weights.h"
 #include "control/model/objects/service.h"
 #include "control/why/inquiry.h"
+#include "control/manager/store/availability.h"
 
 #define TOLD_MAX 3 /* tasks of one service */
 
@@ -46,17 +47,30 @@ static bool another_answers(const struct inquiry *q, const struct md_task *t, co
 	return false;
 }
 
+/* One member answers there, and the others only at other ports. */
+static bool is_port_of_leader(const struct inquiry *q, const struct md_task *t, const struct dp_port_state *p)
+{
+	size_t answering = 0;
+	TASK_EACH(&q->running, other)
+		answering += md_status_answers(&other->status, p->port);
+	return answering == 1 && member_lacks_port(t, p);
+}
+
 static bool tell_faults(struct inquiry *q, const struct md_task *t)
 {
-	if (t->ejected.n) {
-		tell_fault(q, t, t->ejected.v, true);
-		return true;
-	}
-	LIST_EACH(&t->status.faults, const struct dp_port_state, p)
-		if (dp_port_refuses(p->fault) ? another_answers(q, t, p) : !dp_port_accepts(p->fault)) {
+	LIST_EACH(&t->ejected, const struct dp_port_state, p)
+		if (!is_port_of_leader(q, t, p)) {
+			tell_fault(q, t, p, true);
+			return true;
+		}
+
+	LIST_EACH(&t->status.faults, const struct dp_port_state, p) {
+		bool fails = dp_port_refuses(p->fault) ? another_answers(q, t, p) : !dp_port_accepts(p->fault);
+		if (fails && !is_port_of_leader(q, t, p)) {
 			tell_fault(q, t, p, false);
 			return true;
 		}
+	}
 	return false;
 }
 

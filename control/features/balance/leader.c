@@ -10,6 +10,7 @@
 #include "control/model/labels/labels.h"
 #include "control/model/labels/ready.h"
 #include "control/model/nodes/replace.h"
+#include "control/manager/store/availability.h"
 
 /* Clients of a service without a virtual IP choose a task themselves. */
 bool balance_ejects(const struct md_service *svc)
@@ -21,10 +22,7 @@ bool balance_ejects(const struct md_service *svc)
 
 static bool is_backend(const struct store *s, const struct md_task *t)
 {
-	if (!t || !md_task_wanted(t) || t->status.state != MD_TASK_RUNNING || t->status.traffic != MD_TRAFFIC_SERVING)
-		return false;
-	const struct md_node *n = store_get(s, STORE_NODE, t->node.s);
-	return n && !md_node_absent(n) && !md_task_unready(t);
+	return t && task_availability(s, t).serves;
 }
 
 /* ---- ejection ------------------------------------------------------------------------------------- */

@@ -6,6 +6,7 @@
 #include "control/model/objects/network.h"
 #include "control/model/objects/service.h"
 #include "control/model/objects/task.h"
+#include "control/manager/store/availability.h"
 
 bool internal_awaits_tasks(const struct store *s, const struct md_service *svc)
 {
@@ -14,7 +15,7 @@ bool internal_awaits_tasks(const struct store *s, const struct md_service *svc)
 
 	for (size_t i = 0; i < l.n; i++) {
 		const struct md_task *t = l.v[i];
-		if (!md_task_wanted(t) || t->status.state != MD_TASK_RUNNING || t->status.traffic != MD_TRAFFIC_SERVING)
+		if (!task_availability(s, t).runs)
 			continue;
 		if (md_task_on_ingress(t))
 			return false;

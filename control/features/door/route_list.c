@@ -17,6 +17,7 @@
 #include "control/model/objects/levels.h"
 #include "control/model/objects/service.h"
 #include "control/model/objects/task.h"
+#include "control/manager/store/availability.h"
 
 static const char *const state_text[] = { "serving", "asleep", "no tasks", "no port", "taken", "closed" };
 static const struct sch_enum state_names = { state_text, ROUTE_STATE_MAX };
@@ -71,10 +72,7 @@ SCHEMA(SF_LIST(1, "Routes", routes, &row_schema, SCH_ALWAYS),
 
 static bool serves_on_ingress(const struct store *s, const struct md_task *t)
 {
-	const struct md_node *node = store_get(s, STORE_NODE, t->node.s);
-	if (!node || md_node_absent(node) || !md_task_on_ingress(t) || md_task_unready(t))
-		return false;
-	return md_task_wanted(t) && t->status.state == MD_TASK_RUNNING && t->status.traffic == MD_TRAFFIC_SERVING;
+	return md_task_on_ingress(t) && task_availability(s, t).serves;
 }
 
 /* Returns the port of the route's earlier entry that has the task, or else the given port. r may be NULL. */

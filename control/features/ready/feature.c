@@ -46,7 +46,7 @@ static void prom_task(const struct store *s, const struct md_task *t, struct buf
 	if (t->slot)
 		snprintf(slot, sizeof(slot), "%llu", (unsigned long long)t->slot);
 
-	bool ready = task_ready(t) && !md_node_absent(n);
+	bool ready = task_ready(t) && task_availability(s, t).serves;
 	prom_u64(out, "mesh_service_task_ready", ready, "service", t->service_name, "slot", slot, "task", t->meta.id,
 	         "node", md_node_name(n), PROM_END);
 }

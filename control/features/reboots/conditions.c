@@ -5,7 +5,6 @@
 
 #include "control/features/reboots/work.h"
 #include "control/manager/orchestrator/placement/home.h"
-#include "control/manager/orchestrator/tasks/turns.h"
 #include "control/manager/store/volume_word.h"
 #include "control/model/labels/ready.h"
 #include "control/model/labels/stateful.h"
@@ -14,6 +13,8 @@
 #include "control/model/stacks/release.h"
 #include "control/model/volumes/move.h"
 #include "control/model/volumes/volumes.h"
+#include "control/manager/orchestrator/gate/gate.h"
+#include "control/manager/orchestrator/gate/group.h"
 
 static size_t count_managers(const struct store *s)
 {
@@ -64,17 +65,12 @@ static char *unready_node(const struct store *s, const struct md_node *target)
 	return NULL;
 }
 
-static int update_state(const struct md_service *v)
-{
-	return v->update_status ? v->update_status->state : 0;
-}
-
 static bool is_paused(const struct md_service *v)
 {
-	return update_state(v) == MD_UPDATE_PAUSED || update_state(v) == MD_UPDATE_ROLLBACK_PAUSED;
+	return update_state_of(v) == MD_UPDATE_PAUSED || update_state_of(v) == MD_UPDATE_ROLLBACK_PAUSED;
 }
 
-static char *work_on_node(const struct store *s, const struct md_node *n)
+static char *work_on_node(const struct store *s, const struct md_node *n, int64_t now)
 {
 	struct store_list tasks = store_tasks_of_node(s, n->meta.id);
 	for (size_t i = 0; i < tasks.n; i++) {
@@ -87,7 +83,7 @@ static char *work_on_node(const struct store *s, const struct md_node *n)
 		if (v && is_paused(v) && t->spec_version.index != v->spec_version.index)
 			return xasprintf("the paused update of service %s: roll it back, or resume it", v->spec.name);
 
-		char *member = turn_awaited_in_store(s, t);
+		char *member = gate_forecast(s, &(struct stop){ MD_STOP_REBOOT, t, .planned = true }, now);
 		if (member)
 			return member;
 	}
@@ -99,7 +95,7 @@ static bool is_updating(const struct md_service *v)
 {
 	if (md_service_mode_of(&v->spec) == MD_MODE_REPLICATED && !md_service_wanted(v))
 		return false;
-	return update_state(v) == MD_UPDATE_UPDATING || update_state(v) == MD_UPDATE_ROLLBACK_STARTED;
+	return update_runs(v);
 }
 
 static char *work_in_cluster(const struct store *s)
@@ -128,7 +124,7 @@ char *reboot_obstacle(const struct store *s, const struct md_node *n, int64_t no
 	if (why)
 		return why;
 
-	why = work_on_node(s, n);
+	why = work_on_node(s, n, now);
 	if (why)
 		return why;
 
@@ -143,54 +139,57 @@ static uint64_t count_tasks(const struct store *s, const char *service, bool (*i
 	uint64_t up = 0;
 	for (size_t i = 0; i < tasks.n; i++) {
 		const struct md_task *t = tasks.v[i];
-		if (is(t) && !t->moving)
+		if (is(t) && !md_task_replacement(t))
 			up++;
 	}
 	return up;
 }
 
-static bool is_unready(const struct md_task *t)
+static const struct md_task *first_of(const struct store *s, const struct md_service *v)
 {
-	return task_serving(t) == SERVING_UNREADY;
+	struct store_list tasks = store_tasks_of_service(s, v->meta.id);
+	for (size_t i = 0; i < tasks.n; i++)
+		if (gate_goes_first(s, tasks.v[i]))
+			return tasks.v[i];
+	return NULL;
 }
 
-static bool has_unready_member(const struct store *s, const struct md_service *v)
+bool reboot_stops_primary(const struct store_tx *tx, const struct md_node *n)
 {
-	SIBLINGS_EACH(s, v, other)
-		if (count_tasks(s, other->meta.id, is_unready))
-			return true;
-	return count_tasks(s, v->meta.id, is_unready) > 0;
-}
-
-bool reboot_stops_primary(const struct store *s, const struct md_node *n)
-{
+	const struct store *s = store_tx_base(tx);
 	struct store_list tasks = store_tasks_of_node(s, n->meta.id);
 	for (size_t i = 0; i < tasks.n; i++) {
-		const struct md_task *t = tasks.v[i];
-		if (!md_is_stateful(&t->service_labels) || !task_ready(t))
+		struct stop stop = { MD_STOP_REBOOT, tasks.v[i], .planned = true };
+		const struct md_service *v = store_get(s, STORE_SERVICE, stop.task->service.s);
+		if (!v || !md_is_stateful(&v->spec.labels))
 			continue;
 
-		const struct md_service *v = store_get(s, STORE_SERVICE, t->service.s);
-		if (v && has_unready_member(s, v))
+		stop.first = first_of(s, v);
+		SIBLINGS_EACH(s, v, other)
+			stop.first = stop.first ?: first_of(s, other);
+		if (gate_ask(tx, &stop).reason == MD_WAIT_FIRST)
 			return true;
 	}
 	return false;
 }
 
-void reboot_note_serving(const struct store *s, const struct md_node *n, struct str_map *out)
+void reboot_note_serving(const struct store *s, const struct md_node *n, struct md_reboot *r)
 {
 	struct store_list tasks = store_tasks_of_node(s, n->meta.id);
+	CLEAN_MAP struct map seen = { 0 };
+
+	md_reboot_clear_counts(r);
 	for (size_t i = 0; i < tasks.n; i++) {
 		const struct md_task *t = tasks.v[i];
 		bool serves = !ID_EMPTY(t->service) && !t->job_iteration && task_up(t);
-		if (!serves || smap_get(out, t->service.s))
+		if (!serves || map_has(&seen, t->service.s))
 			continue;
 
-		CLEAN_BUF struct buf counts = { 0 };
-		buf_printf(&counts, "%llu", (unsigned long long)count_tasks(s, t->service.s, task_up));
+		struct md_reboot_count count = { t->service, count_tasks(s, t->service.s, task_up) };
 		if (md_ready_command(&t->service_labels))
-			buf_printf(&counts, " %llu", (unsigned long long)count_tasks(s, t->service.s, task_ready));
-		smap_set(out, t->service.s, buf_str(&counts));
+			count.ready = count_tasks(s, t->service.s, task_ready);
+		md_reboot_add_count(r, &count, store_level(s));
+		map_put(&seen, t->service.s, NULL);
 	}
 }
 
@@ -212,30 +211,26 @@ static bool has_returning_task(struct orch *orch, const struct md_service *v)
 	struct store_list tasks = store_tasks_of_service(orch->s, v->meta.id);
 	for (size_t i = 0; i < tasks.n; i++) {
 		const struct md_task *t = tasks.v[i];
-		if ((t->moving && !md_task_ended(t)) || home_calls(orch, v, t))
+		if ((md_task_replacement(t) && !md_task_ended(t)) || home_calls(orch, v, t))
 			return true;
 	}
 	return false;
 }
 
-static char *unrecovered_service(struct orch *orch, const struct md_service *v, const char *counts)
+static char *unrecovered_service(struct orch *orch, const struct md_service *v, const struct md_reboot_count *before)
 {
-	char *rest;
-	uint64_t up_before = strtoull(counts, &rest, 10);
-	uint64_t ready_before = strtoull(rest, NULL, 10);
-
 	if (!is_paused(v) && has_returning_task(orch, v))
 		return xasprintf("the tasks of service %s to return", v->spec.name);
 
 	uint64_t up = count_tasks(orch->s, v->meta.id, task_up);
-	uint64_t wanted = MIN(up_before, tasks_wanted(orch->s, v));
+	uint64_t wanted = MIN(before->up, tasks_wanted(orch->s, v));
 	if (up < wanted)
 		return xasprintf("service %s, which has %llu of %llu tasks up", v->spec.name, (unsigned long long)up,
 		                 (unsigned long long)wanted);
 
 	/* A sibling may have taken over as the primary. */
 	uint64_t ready = count_tasks(orch->s, v->meta.id, task_ready);
-	wanted = MIN(wanted, ready_before);
+	wanted = MIN(wanted, before->ready);
 	if (ready < wanted && !service_has_siblings(orch->s, v))
 		return xasprintf("service %s, which has %llu of %llu tasks ready", v->spec.name,
 		                 (unsigned long long)ready, (unsigned long long)wanted);
@@ -266,13 +261,13 @@ char *reboot_unrecovered(struct orch *orch, const struct md_node *n, int64_t now
 	if (why)
 		return why;
 
-	const struct str_map *serving = &n->reboot->serving;
-	for (size_t i = 0; i < serving->n; i++) {
-		const struct md_service *v = store_get(orch->s, STORE_SERVICE, serving->v[i].key);
+	struct md_reboot_count before;
+	for (size_t i = 0; md_reboot_count(n->reboot, i, &before); i++) {
+		const struct md_service *v = store_get(orch->s, STORE_SERVICE, before.service.s);
 		if (!v)
 			continue;
 
-		why = unrecovered_service(orch, v, serving->v[i].value);
+		why = unrecovered_service(orch, v, &before);
 		if (why)
 			return why;
 	}

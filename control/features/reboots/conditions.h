@@ -18,8 +18,8 @@ static inline bool reboot_was_refused(const struct md_node *n)
 /* Returns what the node's reboot has to wait for. */
 char *reboot_obstacle(const struct store *s, const struct md_node *n, int64_t now);
 /* Notes how many tasks are up of each service on the node. */
-void reboot_note_serving(const struct store *s, const struct md_node *n, struct str_map *out);
+void reboot_note_serving(const struct store *s, const struct md_node *n, struct md_reboot *r);
 /* Returns what has not yet recovered from the node's reboot. */
 char *reboot_unrecovered(struct orch *orch, const struct md_node *n, int64_t now);
-/* Has the node a ready member of a stateful service that also has members which are not ready? */
-bool reboot_stops_primary(const struct store *s, const struct md_node *n);
+/* Has the node a member before which others of its group are to go? */
+bool reboot_stops_primary(const struct store_tx *tx, const struct md_node *n);

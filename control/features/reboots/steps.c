@@ -29,7 +29,7 @@ static void set_state(struct store_tx *tx, const struct md_node *n, int state, c
 	r->state = state;
 	str_set(&r->message, message);
 	if (md_reboot_ended(r))
-		smap_clear(&r->serving);
+		md_reboot_clear_counts(r);
 	if (state == MD_REBOOT_WAITING)
 		free(TAKE(r->boot));
 	if (state == MD_REBOOT_RECOVERING)
@@ -126,7 +126,7 @@ static void record_order(struct store_tx *tx, const struct md_node *n)
 	set_state(tx, n, MD_REBOOT_REBOOTING, NULL);
 	struct md_reboot *r = edit_reboot(tx, n);
 	str_set(&r->boot, n->description.boot);
-	reboot_note_serving(store_tx_base(tx), n, &r->serving);
+	reboot_note_serving(store_tx_base(tx), n, r);
 }
 
 /* answer is NULL unless the node has just answered. Nothing is decided about a node that is up until it has. */
@@ -190,9 +190,9 @@ static void await_recovery(struct orch *orch, struct store_tx *tx, const struct 
 /* Workers go first and the leader last, so that leadership changes once. Only a primary goes later, for the same reason. */
 enum rank { RANK_WORKER, RANK_FOLLOWER, RANK_LEADER, RANK_PRIMARY };
 
-static enum rank rank_of(const struct store *s, const struct md_node *n)
+static enum rank rank_of(const struct store_tx *tx, const struct md_node *n)
 {
-	if (reboot_stops_primary(s, n))
+	if (reboot_stops_primary(tx, n))
 		return RANK_PRIMARY;
 	if (!n->manager)
 		return RANK_WORKER;
@@ -207,9 +207,9 @@ static const struct md_node *node_under_way(const struct store *s)
 	return NULL;
 }
 
-static const struct md_node *earlier(const struct store *s, const struct md_node *best, const struct md_node *n)
+static const struct md_node *earlier(const struct store_tx *tx, const struct md_node *best, const struct md_node *n)
 {
-	return !best || rank_of(s, n) < rank_of(s, best) ? n : best;
+	return !best || rank_of(tx, n) < rank_of(tx, best) ? n : best;
 }
 
 /* Returns the first waiting node that can go, or else the first that waits. */
@@ -223,8 +223,8 @@ static const struct md_node *choose_node(struct store_tx *tx, const struct reboo
 		if (!has_state(n, MD_REBOOT_WAITING))
 			continue;
 
-		first = earlier(s, first, n);
-		if (strs_has(&input->busy, n->meta.id) || earlier(s, first_free, n) != n)
+		first = earlier(tx, first, n);
+		if (strs_has(&input->busy, n->meta.id) || earlier(tx, first_free, n) != n)
 			continue;
 		CLEAN_FREE char *obstacle = reboot_obstacle(s, n, store_tx_now(tx));
 		if (!obstacle)

@@ -11,6 +11,8 @@
 #include "control/features/releases/states.h"
 #include "control/manager/exposure/openings.h"
 #include "control/model/stacks/history.h"
+#include "control/manager/orchestrator/gate/group.h"
+#include "control/model/labels/stateful.h"
 
 void release_draft_fini(struct release_draft *d)
 {
@@ -273,6 +275,31 @@ static void list_changes(const struct release_draft *d, struct batch *out)
 	}
 }
 
+/* A group is noted once, with its first service. */
+static void note_groups(const struct store *s, const struct md_release *r, struct batch *verdicts)
+{
+	LIST_EACH(&r->steps, const struct md_release_step, step) {
+		const struct md_service *svc = stack_service(s, r->stack, step->name);
+		if (!svc || !service_may_have_siblings(svc))
+			continue;
+
+		CLEAN_STRS struct str_list names = { 0 };
+		CLEAN_BUF struct buf list = { 0 };
+		group_names(s, svc, &names);
+		strs_put(&list, &names, ", ");
+
+		if (names.n > 1 && streq(names.v[0], svc->spec.name))
+			strs_addf(&verdict_on(verdicts, step->name)->notes,
+			          "%s are one group, whose members stop in turn", buf_str(&list));
+		if (names.n == 1 && md_service_replicas(&svc->spec) == 1 &&
+		    !smap_get(&svc->spec.labels, MD_LABEL_GROUP))
+			strs_addf(&verdict_on(verdicts, step->name)->notes,
+			          "%s is one member in no group, so it waits for no other. If it has peers, give them "
+			          "all the same label " MD_LABEL_GROUP "=NAME",
+			          svc->spec.name);
+	}
+}
+
 static bool has_dependencies(const struct md_release *r)
 {
 	LIST_EACH(&r->steps, const struct md_release_step, step)
@@ -297,6 +324,7 @@ bool release_check(const struct stage *st, struct release_draft *d, struct batch
 		return false;
 
 	warn_of_openings(st->draft, trial.draft, verdicts);
+	note_groups(trial.draft, &d->release, verdicts);
 	complete_draft(d, st, trial.draft);
 
 	CLEAN_BUF struct buf encoded_plan = { 0 };

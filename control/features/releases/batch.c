@@ -27,6 +27,7 @@ void batch_clear(struct batch *b)
 	for (size_t i = 0; i < b->len; i++) {
 		strs_clear(&b->data[i].errors);
 		strs_clear(&b->data[i].warnings);
+		strs_clear(&b->data[i].notes);
 		strs_clear(&b->data[i].idle_labels);
 	}
 	vec_fini(b);

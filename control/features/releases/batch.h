@@ -24,6 +24,7 @@ struct batch_item {
 	const char *name;
 	const struct md_service_spec *spec; /* The spec is NULL if the service is to be removed. */
 	struct str_list errors, warnings;
+	struct str_list notes;       /* These tell the user what meshd has concluded. */
 	struct str_list idle_labels; /* These are the warnings about labels that have no effect. */
 };
 struct batch VEC(struct batch_item);

@@ -78,7 +78,7 @@ static const char *obstacle_of(const struct rollout *o)
 	const struct md_task *t = o->unplaced ?: o->failure;
 	if (t && t->status.err)
 		return t->status.err;
-	return o->unreached;
+	return *o->unreached ? o->unreached : o->awaited;
 }
 
 /* Nothing is subtracted from a time that is used up, so that several huge waits cannot overflow it. */

@@ -11,6 +11,8 @@
 #include "control/model/stacks/release.h"
 #include "control/model/nodes/replace.h"
 #include "control/model/objects/task.h"
+#include "control/manager/orchestrator/gate/group.h"
+#include "control/model/labels/stateful.h"
 
 #define DEFAULT_MONITOR_NS (5 * NS_PER_SEC)
 #define RECENT_FAILURE_NS (60 * NS_PER_SEC)
@@ -18,7 +20,7 @@
 static bool is_current(const struct rollout *o, const struct md_service *svc, const struct md_task *t)
 {
 	if (!o->job)
-		return t->spec_version.index == svc->spec_version.index;
+		return md_task_up_to_date(t, svc);
 
 	uint64_t task_iteration = t->job_iteration ? t->job_iteration->index : 0;
 	uint64_t job_iteration = svc->job_status ? svc->job_status->iteration.index : 0;
@@ -58,6 +60,10 @@ static void count_live(struct rollout *o, const struct store *s, const struct md
 		o->serving++;
 	if (t->status.state >= MD_TASK_STARTING)
 		o->begun++;
+	if (t->stop_wait && t->stop_wait->cause == MD_STOP_SCALE) {
+		CLEAN_FREE char *text = md_stop_wait_text(t->stop_wait);
+		snprintf(o->awaited, sizeof(o->awaited), "%s", text);
+	}
 
 	if (!is_current(o, svc, t)) {
 		o->unfinished++;
@@ -87,6 +93,19 @@ static bool is_resting(const struct rollout *o, const struct md_service *svc)
 	if (o->job)
 		return smap_get(&svc->spec.labels, MD_LABEL_CRON) != NULL;
 	return !o->wanted && service_is(svc, SERVICE_SLEEPS);
+}
+
+static void note_awaited(struct rollout *o, const struct store *s, const struct md_service *svc)
+{
+	if (!*o->awaited && md_is_stateful(&svc->spec.labels) && o->begun > o->wanted)
+		snprintf(o->awaited, sizeof(o->awaited), "its members stop in turn");
+
+	if (!*o->awaited && o->running && group_awaits_first_ready(s, svc)) {
+		snprintf(o->awaited, sizeof(o->awaited), "no task is ready");
+		o->starting++;
+	}
+	if (*o->awaited)
+		o->unfinished++;
 }
 
 struct rollout rollout_of(const struct store *s, const struct md_service *svc, int64_t since)
@@ -124,6 +143,7 @@ struct rollout rollout_of(const struct store *s, const struct md_service *svc, i
 		o.complete = 0;
 	o.wanted = wanted_of(svc, nodes.count);
 	o.resting = is_resting(&o, svc);
+	note_awaited(&o, s, svc);
 
 	bool ended_early = !o.unfinished && !rollout_converged(&o);
 	if (job_is_cancelled(svc) && ended_early)
@@ -141,7 +161,7 @@ uint64_t rollout_done(const struct rollout *o)
 
 bool rollout_converged(const struct rollout *o)
 {
-	return rollout_done(o) == o->wanted;
+	return rollout_done(o) == o->wanted && !*o->awaited;
 }
 
 int64_t rollout_monitor(const struct md_service *svc)

@@ -17,6 +17,7 @@ struct rollout {
 	int64_t changed_at;             /* The spec or a task last changed at this time. */
 	const struct md_task *unplaced; /* This task waits for a node with an error. It may be NULL. */
 	char unreached[300]; /* This says why clients do not reach a running task, which is then unfinished. */
+	char awaited[300];   /* This says what is still to happen, although enough tasks may run. */
 	const struct md_task *failure; /* This is the newest failed task of any spec. It may be NULL. */
 };
 

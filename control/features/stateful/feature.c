@@ -8,6 +8,9 @@
 #include "control/model/labels/stateful.h"
 #include "control/model/objects/levels.h"
 #include "control/model/objects/service.h"
+#include "control/features/stateful/scaling.h"
+#include "control/model/labels/slots.h"
+#include "control/model/labels/pod.h"
 
 static int check_lasting_slots(const struct md_service_spec *spec, struct mesh_err *err)
 {
@@ -24,18 +27,44 @@ static int check_lasting_slots(const struct md_service_spec *spec, struct mesh_e
 	return 0;
 }
 
+static int check_level(const struct admission *a, const struct md_service_spec *spec, const char *label, unsigned level,
+                       struct mesh_err *err)
+{
+	if (!smap_get(&spec->labels, label) || store_level(a->store) >= level)
+		return 0;
+	return mesh_fail(err, MESH_E_INVALID, "label %s: needs a version of meshd that not all managers run yet",
+	                 label);
+}
+
+static int check_companions(const struct md_service_spec *spec, struct mesh_err *err)
+{
+	bool stateful = md_is_stateful(&spec->labels);
+	bool numbered = md_service_mode_of(spec) == MD_MODE_REPLICATED && (stateful || md_pod_name(&spec->labels));
+
+	if (smap_get(&spec->labels, MD_LABEL_GROUP) && !stateful)
+		return mesh_fail(err, MESH_E_INVALID,
+		                 "label " MD_LABEL_GROUP ": means nothing without " MD_LABEL_STATEFUL "=true");
+	if (smap_get(&spec->labels, MD_LABEL_SKIP) && !numbered)
+		return mesh_fail(err, MESH_E_INVALID,
+		                 "label " MD_LABEL_SKIP ": is only for a replicated service with " MD_LABEL_STATEFUL
+		                 "=true or " MD_LABEL_POD);
+	return 0;
+}
+
 static int admit_service(const struct admission *a, const struct md_service_spec *spec, const struct md_service *old,
                          struct mesh_err *err)
 {
-	(void)old;
-	if (!smap_get(&spec->labels, MD_LABEL_STATEFUL))
+	if (check_level(a, spec, MD_LABEL_STATEFUL, MD_MEMBERS_LEVEL, err) ||
+	    check_level(a, spec, MD_LABEL_GROUP, MD_GATE_LEVEL, err) ||
+	    check_level(a, spec, MD_LABEL_SKIP, MD_GATE_LEVEL, err) || check_companions(spec, err))
+		return MESH_E_INVALID;
+	if (!md_is_stateful(&spec->labels))
 		return 0;
 
-	if (store_level(a->store) < MD_MEMBERS_LEVEL)
-		return mesh_fail(err, MESH_E_INVALID,
-		                 "label " MD_LABEL_STATEFUL ": needs a version of meshd that not all managers run yet");
-	if (md_is_stateful(&spec->labels) && check_lasting_slots(spec, err))
+	if (check_lasting_slots(spec, err))
 		return MESH_E_INVALID;
+	if (old && a->warnings && store_level(a->store) >= MD_GATE_LEVEL)
+		scaling_warn(a->tx, old, spec, a->warnings);
 	return member_names_admit(spec, err);
 }
 

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Suggests mesh.stateful, and names members that share a name or a node, or wait for their turn to leave one. */
+/* Suggests mesh.stateful, and names members that share a name or a node, have a new address, or wait for their turn to stop. */
 #include "control/features/stateful/names.h"
 #include "control/manager/orchestrator/tasks/apart.h"
-#include "control/manager/orchestrator/tasks/turns.h"
 #include "control/model/container/tmpl.h"
 #include "control/model/labels/labels.h"
 #include "control/model/labels/stateful.h"
@@ -10,6 +9,12 @@
 #include "control/model/objects/member.h"
 #include "control/model/objects/node.h"
 #include "control/why/inquiry.h"
+#include "control/features/stateful/scaling.h"
+#include "control/model/volumes/volumes.h"
+#include "control/model/labels/pod.h"
+#include "control/model/labels/slots.h"
+
+#define NEW_ADDRESS_NS (600 * NS_PER_SEC) /* For so long a member's new address is a warning. */
 
 static void assess_crowd(struct inquiry *q)
 {
@@ -23,21 +28,86 @@ static void assess_crowd(struct inquiry *q)
 	finding_mend(f, "move a member's volume to another node, or restart a member that has none");
 }
 
-static void assess_turns(struct inquiry *q)
+static void advise_skip(struct inquiry *q, struct finding *f, const struct md_task *awaited)
 {
-	struct store_list tasks = store_tasks_of_service(q->s, q->service->meta.id);
-	for (size_t i = 0; i < tasks.n; i++) {
-		const struct md_task *t = tasks.v[i];
-		const struct md_node *n = store_get(q->s, STORE_NODE, t->node.s);
-		if (!n || (!t->moving && n->spec.availability != MD_AVAIL_DRAIN))
+	if (!streq(awaited->service.s, q->service->meta.id)) {
+		finding_mend(f, "mend that member, or go on without it");
+		finding_command(f, "meshctl service scale %s=0", awaited->service_name);
+		return;
+	}
+
+	CLEAN_STRS struct str_list updates = { 0 };
+	scaling_skip_arguments(q->s, q->service, awaited->slot, &updates);
+	finding_mend(f, "mend that member, or remove it in place of the highest one");
+	for (size_t i = 0; i < updates.n; i++)
+		finding_command(f, "meshctl service update %s", updates.v[i]);
+}
+
+/* A scale-in that waits for a member is a warning, because the user may have meant to remove that one. */
+static void assess_waits(struct inquiry *q)
+{
+	TASK_EACH(&q->running, t) {
+		const struct md_stop_wait *wait = t->stop_wait;
+		if (!wait)
 			continue;
 
-		CLEAN_FREE char *what = turn_awaited_in_store(q->s, t);
-		if (what) {
-			why_add(q, FINDING_INFO, FOUND_UPDATING, "a member on %s is to stop, and waits for %s",
-			        md_node_name(n), what);
-			return;
-		}
+		const struct md_task *awaited = store_get(q->s, STORE_TASK, wait->awaited.s);
+		bool stuck = awaited && wait->cause == MD_STOP_SCALE && wait->reason == MD_WAIT_MEMBER;
+		CLEAN_FREE char *text = md_stop_wait_text(wait);
+		struct finding *f = why_add(q, stuck ? FINDING_WARNING : FINDING_INFO, FOUND_UPDATING,
+		                            "%s is to stop, but %s", why_task_name(q, t), text);
+		if (stuck)
+			advise_skip(q, f, awaited);
+		return;
+	}
+}
+
+static void assess_skipped_slots(struct inquiry *q)
+{
+	const struct str_map *labels = &q->service->spec.labels;
+	const char *skipped = smap_get(labels, MD_LABEL_SKIP);
+	if (!skipped || !md_pod_name(labels))
+		return;
+
+	STORE_EACH(q->s, STORE_SERVICE, struct md_service, mate) {
+		if (!md_pod_same(&mate->spec.labels, labels) ||
+		    streq(smap_get(&mate->spec.labels, MD_LABEL_SKIP), skipped))
+			continue;
+
+		struct finding *f = why_add(q, FINDING_WARNING, FOUND_STATEFUL,
+		                            "%s is in its pod, but does not skip the same slots", mate->spec.name);
+		finding_mend(f, "give all services of the pod the same list");
+		finding_command(f, "meshctl service update --label-add " MD_LABEL_SKIP "=%s %s", skipped,
+		                mate->spec.name);
+	}
+}
+
+static void tell_new_address(struct inquiry *q, const struct md_volume *v, const struct md_volume_member *m,
+                             const struct md_kept_address *at)
+{
+	struct finding *f = why_add(q, FINDING_WARNING, FOUND_STATEFUL,
+	                            "member %s.%llu has got the address %s, because its former one, %s, was not free",
+	                            q->name, (unsigned long long)m->slot, at->addresses.v[0], at->before);
+	finding_evidence(f, "it had that one on the network %s when it last used the volume %s", at->network, v->name);
+	finding_mend(f, "if the program has stored the addresses of its members, tell it the new one");
+}
+
+static void assess_addresses(struct inquiry *q, const struct md_task *t)
+{
+	CLEAN_STRS struct str_list names = { 0 };
+	md_task_volumes(t, MD_MOUNTS_WRITABLE, &names);
+
+	for (size_t i = 0; i < names.n; i++) {
+		const struct md_volume *v = store_by_name(q->s, STORE_VOLUME, names.v[i]);
+		const struct md_volume_member *m =
+			md_volume_member(md_volume_copy_on(v, t->node.s), t->service_name, t->slot);
+		if (!m)
+			continue;
+
+		LIST_EACH(&m->addresses, const struct md_kept_address, at)
+			if (at->before && at->addresses.n && q->now - at->since < NEW_ADDRESS_NS)
+				tell_new_address(q, v, m, at);
+		return;
 	}
 }
 
@@ -157,10 +227,16 @@ static void suggest_label(struct inquiry *q)
 /* The value "false" says that the owner has thought about it. */
 static void of_service(struct inquiry *q)
 {
+	assess_waits(q);
+	assess_skipped_slots(q);
 	if (md_is_stateful(&q->service->spec.labels)) {
 		assess_names(q);
 		assess_crowd(q);
-		assess_turns(q);
+
+		struct store_list tasks = store_tasks_of_service(q->s, q->service->meta.id);
+		for (size_t i = 0; i < tasks.n; i++)
+			if (md_task_wanted(tasks.v[i]))
+				assess_addresses(q, tasks.v[i]);
 	} else if (!smap_get(&q->service->spec.labels, MD_LABEL_STATEFUL)) {
 		suggest_label(q);
 	}

@@ -159,6 +159,7 @@ static bool fill_member(const struct store *s, const struct world_ref *ref, void
 	o->addr = addresses.addr;
 	o->addr6 = addresses.addr6;
 	o->service = m->service;
+	o->rank = (uint32_t)(attachment - m->attachments.v);
 	o->name = member_name(s, svc, m);
 	return o->name != NULL;
 }

@@ -15,6 +15,7 @@
 #include "control/model/volumes/backup.h"
 #include "control/model/volumes/volumes.h"
 #include "control/why/inquiry.h"
+#include "control/model/objects/levels.h"
 
 #define PER_KIND_MAX 20 /* Findings of each kind are limited, because a lost node may have hundreds of volumes. */
 
@@ -150,10 +151,10 @@ static void find_failing_moves(const struct store *s, struct findings *out)
  * Finds a volume that cannot leave its drained node. A service that sleeps has no task that would say so. Returns how many
  * findings it has added.
  */
-static size_t find_left_behind(const struct store *s, const struct md_volume *v, struct findings *out)
+static size_t find_left_copy(const struct store *s, const struct md_volume *v, const struct md_volume_copy *home,
+                             struct findings *out)
 {
-	const struct md_volume_copy *home = md_volume_current(v);
-	if (!home || (!home->reported && !v->path) || home->shared)
+	if ((!home->reported && !v->path) || home->shared)
 		return 0;
 
 	const struct md_node *n = store_get(s, STORE_NODE, home->node.s);
@@ -174,8 +175,21 @@ static size_t find_left_behind(const struct store *s, const struct md_volume *v,
 
 	struct finding *f = finding_add(out, FINDING_WARNING, FOUND_VOLUME, home->hostname, NULL,
 	                                "it is drained, and volume %s of service %s cannot leave it", v->name, service);
-	finding_mend(f, "meshctl volume move %s NODE says what a node lacks", v->name);
+	if (home == md_volume_current(v))
+		finding_mend(f, "meshctl volume move %s NODE says what a node lacks", v->name);
+	else
+		finding_mend(f, "meshctl volume move --from %s %s NODE says what a node lacks", ref_of(s, home),
+		             v->name);
 	return 1;
+}
+
+static size_t find_left_behind(const struct store *s, const struct md_volume *v, struct findings *out)
+{
+	size_t found = 0;
+	LIST_EACH(&v->copies, const struct md_volume_copy, c)
+		if (c->members.n || c == md_volume_current(v))
+			found += find_left_copy(s, v, c, out);
+	return found;
 }
 
 /* The advice gives the data up only if no other copy of it exists. */
@@ -395,7 +409,8 @@ static void assess_replicas(struct inquiry *q)
 	md_task_volume_uses(q->service, q->running.data[0], &u);
 	LIST_EACH(&u.use, const struct md_volume_use, use)
 		if (use->affinity == MD_AFFINITY_PREFERRED) {
-			assess_split(q, use->name);
+			if (!use->of_member || store_level(q->s) < MD_GATE_LEVEL)
+				assess_split(q, use->name);
 			assess_writers(q, use->name);
 		}
 	md_volume_uses_fini(&u);
@@ -485,8 +500,19 @@ static void tell_made_empty(struct inquiry *q, const struct md_volume *v)
 	finding_command(f, "meshctl volume use %s %s", v->name, why_quote(q, ref_of(q->s, c)));
 }
 
+static void tell_waiting_moves(struct inquiry *q)
+{
+	STORE_EACH(q->s, STORE_MOVE, struct md_move, m)
+		TASK_EACH(&q->running, t)
+			if (md_move_open(m) && m->waits && ID_EQ(t->node, m->from) && move_takes(q->s, m, t))
+				why_add(q, FINDING_INFO, FOUND_UPDATING,
+				        "%s is to move to %s, but the move waits for %s", why_task_name(q, t),
+				        store_node_name(q->s, m->to.s), m->waits);
+}
+
 static void of_data(struct inquiry *q)
 {
+	tell_waiting_moves(q);
 	assess_replicas(q);
 	if (md_spec_has_volumes(&q->service->spec.task))
 		status_each(q->s, q->now, tell_status, q);

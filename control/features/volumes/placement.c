@@ -16,6 +16,7 @@
 #include "control/model/volumes/plugins.h"
 #include "control/model/labels/pod.h"
 #include "control/model/objects/levels.h"
+#include "control/model/labels/slots.h"
 
 struct tasks VEC(const void *);
 
@@ -153,7 +154,7 @@ static bool collides(struct orch *orch, const struct md_task *t, const struct md
 
 	/* A task that is moving stays until its successor, which avoids its node, is up. */
 	if (ID_EMPTY(t->node))
-		return !(o->moving && md_task_wanted(o));
+		return !(md_task_replacement(o) && md_task_wanted(o));
 	return is_everywhere(orch, use, o);
 }
 
@@ -295,7 +296,7 @@ static void each_claim(struct placement *pl, const struct md_service *svc, const
 		return;
 
 	STORE_EACH(orch->s, STORE_SERVICE, struct md_service, s) {
-		if (!is_mate(orch->tx, s, t) || (md_service_wanted(s) < t->slot && t->slot > 1))
+		if (!is_mate(orch->tx, s, t) || (!md_service_has_slot(s, t->slot) && t->slot > 1))
 			continue;
 
 		struct md_task mate = { .spec = s->spec.task,
@@ -315,7 +316,7 @@ static const struct md_task *moving_task(struct placement *pl, const struct md_s
 	struct store_list l = earlier_tasks(pl, svc, t->slot);
 	for (size_t i = 0; i < l.n; i++) {
 		const struct md_task *o = store_tx_get(orch->tx, STORE_TASK, ((const struct md_meta *)l.v[i])->id);
-		if (o && o->slot == t->slot && o->moving && !md_task_ended(o))
+		if (o && o->slot == t->slot && md_task_replacement(o) && !md_task_ended(o))
 			return o;
 	}
 	return NULL;
@@ -521,7 +522,7 @@ static enum cause place_unbound(struct orch *orch, struct md_task *t, struct vol
 	if (place_anew(orch, t, p, refusal))
 		return CAUSE_NONE;
 
-	if (p->old) {
+	if (p->old || p->taken) {
 		*why = volume_plan_why_avoided(p, orch->tx, "no suitable node");
 		return CAUSE_AWAITS_VOLUME;
 	}
@@ -675,7 +676,7 @@ static bool has_binding_copy(const struct store *s, const struct md_volume_uses 
 {
 	LIST_EACH(&uses->use, const struct md_volume_use, use) {
 		const struct md_volume_copy *c = md_volume_current(store_by_name(s, STORE_VOLUME, use->name));
-		if (use->affinity == MD_AFFINITY_REQUIRED && c && !(use->path && c->shared))
+		if (use->of_member || (use->affinity == MD_AFFINITY_REQUIRED && c && !(use->path && c->shared)))
 			return true;
 	}
 	return false;

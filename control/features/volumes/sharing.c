@@ -252,7 +252,7 @@ enum cause sharing_gather(struct mover *mv, const struct md_service *svc, const 
 		struct mesh_err err = { 0 };
 		struct mover_id id = { 0 };
 		mesh_id_make(mv->orch->rng, id.s);
-		if (move_request(mv->tx, name, to, id.s, &err)) {
+		if (move_request(mv->tx, name, NULL, to, id.s, &err)) {
 			buf_printf(&why->text, MD_VOLUME_WAITS " %s, which it shares with other services: %s", name,
 			           err.msg);
 			return CAUSE_AWAITS_VOLUME;

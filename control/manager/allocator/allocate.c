@@ -7,6 +7,9 @@
 #include "control/model/labels/publish.h"
 #include "control/model/objects/network.h"
 #include "control/model/objects/service.h"
+#include "control/manager/allocator/kept.h"
+#include "control/model/labels/stateful.h"
+#include "control/model/objects/member.h"
 
 static const char *proto_text(int protocol)
 {
@@ -150,6 +153,21 @@ static int pick_subnet(struct alloc *a, bool wide, struct cidr *out, struct mesh
 	if (!wide)
 		a->subnet_cursor = out->base + cidr_size(*out);
 	return 0;
+}
+
+/* A subnet outside the pools was asked for, and is not any more. kept may be NULL. */
+static bool take_kept_subnet(const struct alloc *a, const struct akept *kept, struct cidr *out)
+{
+	struct cidr what;
+	if (!kept || kept->subnet.bits != a->subnet_bits || is_blocked(a, kept->subnet, false, &what))
+		return false;
+
+	VEC_EACH(&a->pools, const struct cidr, pool)
+		if (cidr_has(*pool, kept->subnet.base)) {
+			*out = kept->subnet;
+			return true;
+		}
+	return false;
 }
 
 static bool vni_used(const struct alloc *a, uint32_t vni, const char *self)
@@ -378,7 +396,8 @@ int alloc_network(struct alloc *a, struct md_network *n, struct mesh_err *err)
 		rc = pick_vni(a, n, &vni, err);
 	if (!n->vni && md_network_encrypted(&n->spec))
 		vni |= DP_VNI_ENCRYPTED;
-	if (!rc && !asked)
+	const struct akept *kept = kept_find(&a->kept, name, NULL);
+	if (!rc && !asked && !take_kept_subnet(a, kept, &subnet))
 		rc = pick_subnet(a, n->spec.ingress || n->spec.ipv4_disabled, &subnet, err);
 	if (rc)
 		return mesh_wrap(err, rc, "network '%s'", name);
@@ -396,6 +415,8 @@ int alloc_network(struct alloc *a, struct md_network *n, struct mesh_err *err)
 		str_set(&c->gateway, asked->gateway);
 	else
 		str_set(&c->gateway, cidr_format_addr(subnet.base + 1, text));
+	if (n->spec.ipv6_enabled && ip_addr_is_none(&net6) && kept && !net6_in_the_way(a, &kept->net6, 64, n->meta.id))
+		net6 = kept->net6;
 	if (n->spec.ipv6_enabled && ip_addr_is_none(&net6))
 		pick_net6(a, n->meta.id, &net6);
 	if (n->spec.ipv6_enabled)
@@ -591,11 +612,15 @@ static void text_of6(const struct anet *n, uint32_t addr, char text[IP_ADDR_TEXT
 	snprintf(text, IP_ADDR_TEXT_MAX + 4, "%s/%u", ip_addr_format(&ip, plain), n->bits6);
 }
 
-static int give_addr(struct anet *n, struct aholder *h, char text[IP_ADDR_TEXT_MAX + 4], struct mesh_err *err)
+/* kept may be NULL. */
+static int give_addr(struct anet *n, const struct akept *kept, struct aholder *h, char text[IP_ADDR_TEXT_MAX + 4],
+                     struct mesh_err *err)
 {
 	uint32_t addr;
 	char subnet[CIDR_TEXT_MAX], a[CIDR_TEXT_MAX];
-	if (!anet_next(n, &addr))
+	if (kept && !anet_held(n, kept->addr))
+		addr = kept->addr;
+	else if (!anet_next(n, &addr))
 		return mesh_fail(err, MESH_E_EXHAUSTED, "network '%s': no free address%s%s (%zu in use)", n->name,
 		                 n->no4 ? "" : " in ", n->no4 ? "" : cidr_format(n->range, subnet), n->used);
 	holder_take(h, n, addr);
@@ -621,7 +646,7 @@ static int give_vips(struct alloc *a, const struct md_service *s, struct aholder
 			holder_take(h, nets[i], addr);
 			snprintf(text, sizeof(text), "%s", before->addr);
 		} else {
-			rc = give_addr(nets[i], h, text, err);
+			rc = give_addr(nets[i], NULL, h, text, err);
 			if (rc)
 				break;
 		}
@@ -711,7 +736,8 @@ static int attach(const struct alloc *a, struct md_task *t, struct anet *n, cons
 	else if (c && c->ipv4)
 		rc = give_this(n, c->ipv4, h, text, err);
 	else
-		rc = give_addr(n, h, text, err);
+		rc = give_addr(n, md_is_stateful(&t->service_labels) ? kept_find(&a->kept, n->name, t) : NULL, h, text,
+		               err);
 	if (rc)
 		return rc;
 
@@ -729,6 +755,36 @@ static void detach_all(struct md_task *t)
 	sch_list_clear(&md_attachment_schema, &t->attachments);
 }
 
+/* Returns how many older networks the task's member has, or had before its service was removed. A new one is the last. */
+static size_t rank_of(const struct alloc *a, const struct md_task *t, const struct md_attachment *at)
+{
+	char id[MESH_ID_LEN + 1];
+	const struct md_member *m = map_get(&a->members, md_member_id_of(t, id));
+	if (m && m->attachments.n) {
+		const struct md_attachment *had = md_member_attachment(m, at->network.s);
+		return had ? (size_t)(had - m->attachments.v) : SIZE_MAX;
+	}
+
+	const struct anet *n = map_get(&a->nets, at->network.s);
+	const struct akept *kept = n ? kept_find(&a->kept, n->name, t) : NULL;
+	return kept ? kept->rank : SIZE_MAX;
+}
+
+/* A member's first address is that of its oldest network, wherever the spec lists a new one. */
+static void order_as_member(const struct alloc *a, struct md_task *t)
+{
+	struct md_attachment *v = t->attachments.v;
+	if (!md_is_stateful(&t->service_labels))
+		return;
+
+	for (size_t i = 1; i < t->attachments.n; i++)
+		for (size_t k = i; k && rank_of(a, t, &v[k]) < rank_of(a, t, &v[k - 1]); k--) {
+			const struct md_attachment older = v[k];
+			v[k] = v[k - 1];
+			v[k - 1] = older;
+		}
+}
+
 /* The ingress network comes last: programs expect their peers on the first interface. */
 static int attach_all(struct alloc *a, struct md_task *t, struct aholder *h, struct mesh_err *err)
 {
@@ -743,6 +799,7 @@ static int attach_all(struct alloc *a, struct md_task *t, struct aholder *h, str
 		if (!rc && !n->lan && !(n == a->ingress && entered))
 			rc = attach(a, t, n, c, h, err);
 	}
+	order_as_member(a, t);
 	if (rc || !entered)
 		return rc;
 	if (!a->ingress || !a->ingress->subnet.bits)

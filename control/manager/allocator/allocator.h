@@ -23,6 +23,7 @@
 
 struct alloc;
 struct md_member;
+struct md_volume;
 struct alloc *alloc_new(void);
 void alloc_free(struct alloc *a);
 
@@ -45,6 +46,9 @@ void alloc_task_del(struct alloc *a, const char *id);
 /* Later tasks of the member's slot get its addresses. */
 void alloc_member_put(struct alloc *a, const struct md_member *m);
 void alloc_member_del(struct alloc *a, const char *id);
+/* A member that is made anew gets the addresses that its volumes remember, and their networks get the same subnets. */
+void alloc_volume_put(struct alloc *a, const struct md_volume *v);
+void alloc_volume_del(struct alloc *a, const char *id);
 void alloc_former_put(struct alloc *a, const struct md_former *f);
 void alloc_former_del(struct alloc *a, const struct md_former *f);
 

@@ -12,6 +12,7 @@
 #include "control/model/objects/network.h"
 #include "control/model/objects/node.h"
 #include "control/model/objects/service.h"
+#include "control/manager/allocator/kept.h"
 
 struct alloc *alloc_new(void)
 {
@@ -77,6 +78,7 @@ void alloc_free(struct alloc *a)
 	MAP_FOREACH(&a->members, e)
 		sch_free(&md_member_schema, e->value);
 	map_fini(&a->members);
+	kept_fini(&a->kept);
 	map_fini(&a->hosts);
 	map_fini_with(&a->lan, alan_free);
 	map_free_values(&a->left);
@@ -238,11 +240,14 @@ bool anet_next(struct anet *n, uint32_t *addr)
 	uint32_t size = pool_size(n);
 	if (n->lowest)
 		n->cursor = 0;
-	for (int any = n->lowest; any < 2; any++)
+	enum { UNUSED, FREED_LATELY, KEPT, ROUNDS };
+	for (int round = n->lowest ? FREED_LATELY : UNUSED; round < ROUNDS; round++)
 		for (uint32_t step = 0; step < size; step++) {
-			uint32_t i = (n->cursor + step) % size;
-			if (n->holders[i] || reserved(n, n->range.base + i) || is_left(n, n->range.base + i) ||
-			    is_former(n, n->range.base + i) || (!any && freed_lately(n, n->range.base + i)))
+			uint32_t i = (n->cursor + step) % size, at = n->range.base + i;
+			if (n->holders[i] || reserved(n, at) || is_left(n, at) || is_former(n, at))
+				continue;
+			if ((round < FREED_LATELY && freed_lately(n, at)) ||
+			    (round < KEPT && kept_has(n->kept, n->name, at)))
 				continue;
 			n->cursor = (i + 1) % size;
 			*addr = n->range.base + i;
@@ -480,6 +485,7 @@ void alloc_network_put(struct alloc *a, const struct md_network *o)
 		n->name = xstrdup(o->spec.name ? o->spec.name : o->meta.id);
 		n->changes = &a->changes;
 		n->left = &a->left;
+		n->kept = &a->kept;
 		map_put(&a->nets, n->id, n);
 		map_put(&a->by_name, n->name, n);
 		n->lan = md_network_lan(&o->spec) ? sch_dup(&md_network_spec_schema, &o->spec) : NULL;

@@ -41,6 +41,7 @@ struct anet {
 	size_t users;                /* number of addresses that objects hold */
 	uint64_t *changes;           /* struct alloc.changes */
 	const struct map *left;      /* struct alloc.left */
+	const struct map *kept;      /* struct alloc.kept */
 	struct md_network_spec *lan; /* of a macvlan or ipvlan network, which has no subnet here; else NULL */
 	uint32_t lan_next;           /* next-fit, an address */
 };
@@ -77,6 +78,7 @@ struct alloc {
 	struct map services; /* id -> struct aholder */
 	struct map tasks;    /* id of a task or a member -> struct aholder */
 	struct map members;  /* id -> struct md_member */
+	struct map kept;     /* id of a volume -> its kept addresses (kept.c) */
 	struct map nodes;    /* id -> struct anode */
 	struct map routed; /* id of a routed address of the cluster, or of a macvlan or ipvlan network -> struct cidr */
 	struct map ports;  /* "protocol/port" -> struct str_list of service ids, never empty */

@@ -3,6 +3,7 @@
 
 #include "control/model/labels/pod.h"
 #include "control/model/labels/ready.h"
+#include "control/manager/store/availability.h"
 
 enum verdict_age {
 	VERDICT_CURRENT,
@@ -21,8 +22,7 @@ static bool service_has_ready_task(const struct disp *d, const service_id *servi
 
 	for (size_t i = 0; i < l.n; i++) {
 		const struct md_task *t = l.v[i];
-		bool serves = md_task_wanted(t) && t->status.traffic == MD_TRAFFIC_SERVING;
-		if (serves && !md_task_unready(t) && age_of(d, t) == VERDICT_CURRENT)
+		if (task_availability(d->store, t).serves && age_of(d, t) == VERDICT_CURRENT)
 			return true;
 	}
 	return false;

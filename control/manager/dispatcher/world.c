@@ -18,6 +18,7 @@
 #include "control/model/objects/network.h"
 #include "control/model/objects/service.h"
 #include "control/model/wire/tasks.h"
+#include "control/manager/store/availability.h"
 
 void world_key(char out[WORLD_KEY_MAX], char kind, const char *id, const char *network)
 {
@@ -291,41 +292,19 @@ static bool fill_service(const struct store *s, const struct world_ref *ref, voi
 }
 
 /* The state of a task's endpoints; -1 when it has none (not assigned, ended, node down). */
-static int backend_state(const struct md_task *t, enum world_node node_state)
+static int backend_state(const struct md_task *t, const struct availability *is, enum world_node node_state)
 {
 	if (ID_EMPTY(t->node) || md_task_ended(t) || node_state == WORLD_NODE_DOWN)
 		return -1;
-	if (t->desired_state > MD_TASK_RUNNING && node_state == WORLD_NODE_AWAY)
-		return -1;
-	bool serving = t->status.state == MD_TASK_RUNNING && t->status.traffic == MD_TRAFFIC_SERVING;
-	if (t->desired_state > MD_TASK_RUNNING || (serving && node_state != WORLD_NODE_UP))
+	if (t->desired_state > MD_TASK_RUNNING)
+		return node_state == WORLD_NODE_AWAY ? -1 : DP_DRAINING;
+	if (!is->runs)
+		return DP_STARTING;
+	if (node_state != WORLD_NODE_UP)
 		return DP_DRAINING;
-	return serving ? DP_SERVING : DP_STARTING;
-}
-
-/* Does a task of that service run in the pod? Also one that is to stop: its successor waits for its end. */
-static bool member_runs(const struct store_list *on_node, const struct md_task *t, const service_id *service)
-{
-	for (size_t i = 0; i < on_node->n; i++) {
-		const struct md_task *o = on_node->v[i];
-		if (ID_EQ(o->service, *service) && o->slot == t->slot && o->status.state == MD_TASK_RUNNING)
-			return true;
-	}
-	return false;
-}
-
-/* A pod is healthy as one: its tasks get new connections while all of them run. */
-static bool pod_runs(const struct store *s, const struct md_task *t)
-{
-	if (!md_pod_name(&t->service_labels))
-		return true;
-	struct store_list l = store_tasks_of_node(s, t->node.s);
-	for (size_t i = 0; i < l.n; i++) {
-		const struct md_task *o = l.v[i];
-		if (md_pod_mates(t, o) && md_task_wanted(o) && !member_runs(&l, t, &o->service))
-			return false;
-	}
-	return true;
+	if (!is->pod_runs)
+		return t->known ? DP_DRAINING : DP_STARTING;
+	return DP_SERVING;
 }
 
 bool world_task_holds_networks(const struct md_task *t)
@@ -355,21 +334,19 @@ static bool fill_endpoint(const struct store *s, const struct world_ref *ref, vo
 	const struct md_task *t = store_get(s, STORE_TASK, ref->id);
 	if (!t)
 		return false;
-	int state = backend_state(t, ref->node_state);
+	const struct availability is = task_availability(s, t);
+	int state = backend_state(t, &is, ref->node_state);
 	const struct md_attachment *att = NULL;
 	for (size_t i = 0; state >= 0 && i < t->attachments.n; i++)
 		if (streq(t->attachments.v[i].network.s, ref->network))
 			att = &t->attachments.v[i];
 	if (!att || !att->addresses.n || !may_use_address(s, t, att))
 		return false;
-	if (state == DP_SERVING && !pod_runs(s, t))
-		state = t->known ? DP_DRAINING : DP_STARTING;
 	o->service = t->service;
 	o->node = t->node;
 	md_endpoint_addresses(att, o);
 	o->state = state;
-	o->suspected = ref->node_state == WORLD_NODE_SUSPECT && backend_state(t, WORLD_NODE_UP) == DP_SERVING &&
-	               pod_runs(s, t);
+	o->suspected = ref->node_state == WORLD_NODE_SUSPECT && is.runs && is.pod_runs;
 	o->runs = t->status.state >= MD_TASK_STARTING;
 	o->router = md_task_is_router(t);
 	FEATURE_CALL(extend_endpoint, s, t, o);
@@ -400,7 +377,8 @@ static bool fill_former(const struct store *s, const struct world_ref *ref, void
 	const struct md_former *f = store_get(s, STORE_FORMER, ref->id);
 	const struct md_task *t = f ? NULL : store_get(s, STORE_TASK, ref->id);
 	const struct md_network *net = store_get(s, STORE_NETWORK, ref->network);
-	bool stops = t && former_is_due(t) && backend_state(t, ref->node_state) == DP_DRAINING;
+	bool stops = t && former_is_due(t) && t->desired_state > MD_TASK_RUNNING &&
+	             backend_state(t, &(struct availability){ 0 }, ref->node_state) == DP_DRAINING;
 	if ((!f && !stops) || !net || net->spec.ingress || md_network_lan(&net->spec))
 		return false;
 	for (size_t i = 0; i < (f ? f->attachments.n : t->attachments.n); i++) {

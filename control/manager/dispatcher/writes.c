@@ -162,6 +162,8 @@ static void write_status(const struct pending_status *p, struct store_tx *tx)
 		strs_clear(&e->status.folders);
 	if (store_level(store_tx_base(tx)) < MD_FOLDERS_LEVEL)
 		strs_clear(&e->status.files);
+	if (store_level(store_tx_base(tx)) < MD_GATE_LEVEL)
+		e->status.last_check = MD_CHECK_PASSED;
 	if (md_task_ended(e))
 		former_keep(tx, e);
 	fill_host_ports(e);
@@ -213,7 +215,7 @@ static bool has_outdated_task(const struct store *s, const struct md_service *sv
 	struct store_list l = store_tasks_of_service(s, svc->meta.id);
 	for (size_t i = 0; i < l.n; i++) {
 		const struct md_task *t = l.v[i];
-		if (md_task_wanted(t) && t->spec_version.index != svc->spec_version.index)
+		if (md_task_wanted(t) && !md_task_up_to_date(t, svc))
 			return true;
 	}
 	return false;

@@ -191,6 +191,12 @@ static void on_event(void *arg, const struct store_event *ev)
 	case STORE_MEMBER:
 		on_member(orch, ev->old, ev->new);
 		break;
+	case STORE_VOLUME:
+		if (ev->new)
+			alloc_volume_put(orch->alloc, ev->new);
+		else
+			alloc_volume_del(orch->alloc, meta->id);
+		break;
 	case STORE_CLUSTER:
 		if (ev->new) {
 			alloc_cluster_put(orch->alloc, ev->new);

@@ -30,12 +30,14 @@
  *     the time limits of jobs; the replaced libraries of nodes, and why a window has not rebooted them.
  * 21: host names in mesh.allow.to.
  * 22: the services and stacks that have had a volume; what nodes prove of their folders; restores.
+ * 23: the latest health of tasks, how they are replaced, and what their stops wait for; the counts of reboots;
+ *     the members of volumes' copies with their addresses; named groups of members, and skipped slots.
  */
 #include "control/manager/store/store_impl.h"
 #include "control/model/objects/cluster.h"
 
 #ifndef STORE_LEVEL /* tests build a program of an earlier level */
-#define STORE_LEVEL 22
+#define STORE_LEVEL 23
 #endif
 
 const unsigned store_level_known = STORE_LEVEL;

@@ -8,6 +8,7 @@
 #include "control/model/objects/node.h"
 #include "control/model/objects/service.h"
 #include "control/model/objects/task.h"
+#include "control/manager/orchestrator/gate/stop.h"
 
 static void set_role(struct store_tx *tx, struct md_node *n, int role)
 {
@@ -39,7 +40,7 @@ static void doubt_task(struct store_tx *tx, const struct md_task *t)
 		return;
 	struct md_task *e = store_tx_edit(tx, STORE_TASK, t->meta.id);
 	if (!e->job_iteration) {
-		e->desired_state = MD_TASK_SHUTDOWN; /* a new task replaces it */
+		(void)gate_stop(tx, &(struct stop){ MD_STOP_SPARE, e }, MD_TASK_SHUTDOWN); /* a new task replaces it */
 	} else if (e->status.state < MD_TASK_ASSIGNED) {
 		alone_orphan(e, store_tx_now(tx));
 	} else {

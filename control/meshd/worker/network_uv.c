@@ -29,6 +29,7 @@
 #include "control/net/pair.h"
 #include "dataplane/dp.h"
 #include "dataplane/state/listener.h"
+#include "control/model/labels/stateful.h"
 
 #define CGROUP2_MAGIC 0x63677270
 #define NOT_YET "it starts with the first container, or when the node joins a swarm"
@@ -682,6 +683,7 @@ void network_attach(struct network *n, const struct md_task *t, int pid, int udp
 			                       p->host_ip != NULL };
 	}
 	a->shared = md_pod_name(&t->service_labels) != NULL;
+	a->member = md_is_stateful(&t->service_labels);
 	a->router = md_task_is_router(t);
 	a->egress = md_egress_of(&t->service_labels);
 	const struct md_container_spec *c = t->spec.container;

@@ -22,6 +22,7 @@
 #include "control/model/objects/service.h"
 #include "control/model/volumes/volumes.h"
 #include "dataplane/state/state.h"
+#include "control/model/labels/slots.h"
 
 #define AFFINITY_MAX_S (30 * 24 * 3600)
 #define LIST_MAX 64
@@ -433,7 +434,13 @@ static int on_wake(const char *label, const char *value, struct md_labels *t, st
 	return none_of(label, value, "handshake, syn, lookup", err);
 }
 
-static int on_pod(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
+static int on_skip(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
+{
+	(void)label, (void)t;
+	return md_skip_validate(value, err);
+}
+
+static int on_name(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
 {
 	static const char letters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-";
 	(void)t;
@@ -536,9 +543,11 @@ static const struct {
 	{ MD_LABEL_VOLUMES, on_volumes },
 	{ FOLDER_LACKS_LABEL, on_group },
 	{ MD_LABEL_STATEFUL, on_boolean },
+	{ MD_LABEL_GROUP, on_name },
+	{ MD_LABEL_SKIP, on_skip },
 	{ MD_LABEL_READY, on_group },
 	{ MD_LABEL_READY_INTERVAL, on_group },
-	{ MD_LABEL_POD, on_pod },
+	{ MD_LABEL_POD, on_name },
 	{ MD_LABEL_POD_AFTER, on_after },
 	{ MD_LABEL_CRON, on_group },
 	{ "mesh.cron.zone", on_group },

@@ -5,6 +5,7 @@
 #include "base/core/schema.h"
 
 #define MD_LABEL_STATEFUL "mesh.stateful"
+#define MD_LABEL_GROUP "mesh.stateful.group" /* The members of services with the same value stop in turn. */
 
 /* The labels are those of a service, or a task's copy of them. */
 bool md_is_stateful(const struct str_map *labels);

@@ -19,3 +19,4 @@
 #define MD_NOTICES_LEVEL 20    /* of the store, and of the nodes that report their faults to why */
 #define MD_NAMES_LEVEL 21      /* of the store, and of the nodes that enforce host names in mesh.allow.to */
 #define MD_IDENTITY_LEVEL 22   /* of the store, and of the nodes that prove their folders */
+#define MD_GATE_LEVEL 23       /* of the store that has the health and the waits of tasks, and the copies of members */

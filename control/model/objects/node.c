@@ -121,6 +121,10 @@ SCHEMA(SF(1, STR, "service", service, 0), SF(2, STR, "path", path, 0), SF(3, U64
 static const char *const reboot_states[] = { "waiting", "rebooting", "recovering", "done",
 	                                     "skipped", "cancelled", "failed" };
 const struct sch_enum md_reboot_state_names = { reboot_states, MD_REBOOT_STATE_MAX };
+#define T md_reboot_count
+SCHEMA(SF(1, ID, "service", service, 0), SF(2, U64, "up", up, 0), SF(3, U64, "ready", ready, 0));
+#undef T
+
 #define T md_reboot
 SCHEMA(SF_ENUM(1, "State", state, &md_reboot_state_names, SCH_ALWAYS),
        SF(2, STR, "Message", message, 0),
@@ -128,7 +132,8 @@ SCHEMA(SF_ENUM(1, "State", state, &md_reboot_state_names, SCH_ALWAYS),
        SF(4, BOOL, "IfRequired", if_required, 0),
        SF(5, BOOL, "ByWindow", by_window, 0),
        SF(6, STR, "boot", boot, SCH_INTERNAL),
-       SF(7, MAP, "serving", serving, SCH_INTERNAL),
+       SF(7, MAP, "serving", old_counts, SCH_INTERNAL),
+       SF_LIST(9, "counts", counts, &md_reboot_count_schema, SCH_INTERNAL | SCH_SINCE(MD_GATE_LEVEL)),
        SF(8, STR, "Missed", missed, SCH_SINCE(MD_NOTICES_LEVEL)));
 #undef T
 

@@ -4,11 +4,17 @@
 #include "base/core/mem.h"
 #include "control/model/objects/levels.h"
 #include "dataplane/state/state.h"
+#include "control/model/objects/service.h"
 
 MD_NAMES(md_task_state_names, "new", "allocated", "pending", "assigned", "accepted", "preparing", "ready", "starting",
          "running", "complete", "shutdown", "failed", "rejected", "remove", "orphaned");
 _Static_assert(ARRAY_SIZE(md_task_state_names_text) == MD_TASK_STATE_MAX, "one text a task state");
 MD_NAMES(md_traffic_names, "", "starting", "serving");
+
+static const char *const checks[] = { "", "failed", "keeps failing" };
+static const struct sch_enum check_names = { checks, ARRAY_SIZE(checks) };
+static const char *const replacements[] = { "", "move", "restart" };
+static const struct sch_enum replacement_names = { replacements, ARRAY_SIZE(replacements) };
 
 #define T md_container_status
 static SCHEMA(SF(1, STR, "ContainerID", container_id, SCH_ALWAYS),
@@ -52,6 +58,7 @@ SCHEMA(SF(1, TIME, "Timestamp", timestamp, SCH_ALWAYS),
        SF(60, STR, "subject", subject, SCH_INTERNAL | SCH_SINCE(MD_MEMBERS_LEVEL)),
        SF_PTR(61, "parts", parts, &wait_parts_schema, SCH_INTERNAL | SCH_SINCE(MD_MEMBERS_LEVEL)),
        SF_LIST(15, "faults", faults, &dp_port_state_schema, SCH_INTERNAL | SCH_SINCE(MD_BALANCE_LEVEL)),
+       SF_ENUM(17, "last_check", last_check, &check_names, SCH_INTERNAL | SCH_SINCE(MD_GATE_LEVEL)),
        SF_PTR(16, "Readiness", readiness, &md_readiness_schema, SCH_SINCE(MD_MEMBERS_LEVEL)));
 #undef T
 
@@ -81,7 +88,9 @@ SCHEMA(SF_OBJ(1, "", meta, &md_meta_schema, SCH_INLINE | SCH_READONLY),
        SF_OBJ(15, "endpoint", endpoint, &md_endpoint_spec_schema, SCH_INTERNAL),
        SF_OBJ(16, "spec_version", spec_version, &md_version_schema, SCH_INTERNAL),
        SF(17, BOOL, "drained", drained, SCH_INTERNAL),
-       SF(19, BOOL, "moving", moving, SCH_INTERNAL),
+       SF(19, BOOL, "moving", old_moving, SCH_INTERNAL),
+       SF_ENUM(61, "replacement", replacement, &replacement_names, SCH_INTERNAL | SCH_SINCE(MD_GATE_LEVEL)),
+       SF_PTR(62, "stop_wait", stop_wait, &md_stop_wait_schema, SCH_INTERNAL | SCH_SINCE(MD_GATE_LEVEL)),
        SF(18, BOOL, "known", known, SCH_INTERNAL),
        SF(25, STR, "volume_note", volume_note, SCH_INTERNAL | SCH_SINCE(6)),
        SF(30, ID, "move", move, SCH_INTERNAL | SCH_SINCE(6)),
@@ -106,6 +115,32 @@ SCHEMA(SF_OBJ(1, "", meta, &md_meta_schema, SCH_INLINE | SCH_READONLY),
        SF_LIST(3, "Attachments", attachments, &md_attachment_schema, 0),
        SF(4, TIME, "ExpiresAt", until, SCH_SINCE(MD_FORMER_LEVEL)));
 #undef T
+
+/* Earlier levels mark a restart by the spec version 0. */
+enum md_replacement md_task_replacement(const struct md_task *t)
+{
+	if (!t->old_moving)
+		return t->replacement;
+	return t->spec_version.index ? MD_REPLACEMENT_MOVE : MD_REPLACEMENT_RESTART;
+}
+
+void md_task_set_replacement(struct md_task *t, enum md_replacement how, unsigned level)
+{
+	if (level >= MD_GATE_LEVEL) {
+		t->replacement = (int)how;
+		t->old_moving = false;
+		return;
+	}
+
+	t->old_moving = how != MD_REPLACEMENT_NONE;
+	if (how == MD_REPLACEMENT_RESTART)
+		t->spec_version.index = 0;
+}
+
+bool md_task_up_to_date(const struct md_task *t, const struct md_service *svc)
+{
+	return t->spec_version.index == svc->spec_version.index && md_task_replacement(t) != MD_REPLACEMENT_RESTART;
+}
 
 const char *md_task_network_of(const struct md_task *t)
 {
@@ -230,12 +265,4 @@ bool md_status_answers(const struct md_task_status *s, uint32_t port)
 		if (p->port == port)
 			return !dp_port_fails(p->fault);
 	return md_status_listens(s, port);
-}
-
-const struct dp_port_state *md_task_ejected(const struct md_task *t)
-{
-	LIST_EACH(&t->ejected, const struct dp_port_state, p)
-		if (p->fault == DP_PORT_CLOSED || p->fault == DP_PORT_HUNG)
-			return p;
-	return NULL;
 }

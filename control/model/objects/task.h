@@ -6,6 +6,7 @@
 #include "control/model/objects/task_spec.h"
 #include "control/model/objects/volume_stamp.h"
 #include "dataplane/state/port_fault.h"
+#include "control/model/objects/stop.h"
 
 /* A task only moves forward in this order. */
 enum md_task_state {
@@ -28,6 +29,14 @@ enum md_task_state {
 };
 /* internal: is a task ready for traffic (docs/internals/tasks.md#drain)? */
 enum md_traffic { MD_TRAFFIC_NONE, MD_TRAFFIC_STARTING, MD_TRAFFIC_SERVING, MD_TRAFFIC_MAX };
+
+/* This is the latest health check of a task that has been healthy. Only tasks with mesh.stateful or mesh.ready report it. */
+enum md_last_check {
+	MD_CHECK_PASSED,
+	MD_CHECK_FAILED,
+	MD_CHECK_KEEPS_FAILING, /* All checks of the last MD_SICK_S seconds have failed. */
+};
+#define MD_SICK_S 60
 
 struct md_container_status {
 	char *container_id;
@@ -64,6 +73,7 @@ struct md_task_status {
 	struct dp_port_states
 		faults; /* internal: TCP ports that take no connections, and open ones that listens lacks */
 	struct md_readiness *readiness; /* It is NULL until a check has ended. */
+	int last_check;                 /* internal: enum md_last_check */
 };
 struct dp_lan;
 struct md_attachment { /* a task's attachment to one network, from the allocator */
@@ -75,6 +85,12 @@ struct md_attachment { /* a task's attachment to one network, from the allocator
 };
 /* What a task's home means to it (control/manager/orchestrator/placement/home.h). */
 enum md_homing { MD_HOME_PREFERRED, MD_HOME_RETURNS, MD_HOME_AWAITED };
+/* A task with the present spec may be replaced too. */
+enum md_replacement {
+	MD_REPLACEMENT_NONE,
+	MD_REPLACEMENT_MOVE,    /* A new task on another node replaces it once that runs. */
+	MD_REPLACEMENT_RESTART, /* A user has restarted it, so it gives way in the order of the service's updates. */
+};
 struct md_task {
 	struct md_meta meta;
 	char *name; /* "web.1.<id>", filled for display */
@@ -93,12 +109,14 @@ struct md_task {
 	struct str_map service_labels;
 	struct md_endpoint_spec endpoint;
 	struct md_version spec_version;
-	struct str_map anonymous;      /* the anonymous volumes that it takes over from its slot: path -> name */
-	struct str_list new_folders;   /* It has left these behind in a failover, so its node may make them. */
-	struct str_list mounted_files; /* Its service has these (service.h). */
-	bool moving;                   /* a new task of its slot, on another node, replaces it once that runs */
-	bool drained;                  /* every live node has acknowledged that no new connection goes to it */
-	bool known;                    /* every live node has acknowledged that it serves */
+	struct str_map anonymous;       /* the anonymous volumes that it takes over from its slot: path -> name */
+	struct str_list new_folders;    /* It has left these behind in a failover, so its node may make them. */
+	struct str_list mounted_files;  /* Its service has these (service.h). */
+	int replacement;                /* enum md_replacement; read it with md_task_replacement */
+	bool old_moving;                /* It stands for a replacement below MD_GATE_LEVEL. */
+	struct md_stop_wait *stop_wait; /* It is NULL unless a stop waits, and for that of an update. */
+	bool drained;                   /* every live node has acknowledged that no new connection goes to it */
+	bool known;                     /* every live node has acknowledged that it serves */
 	char *volume_note; /* says that its volume starts empty although another node has data, or which copy was chosen */
 	char move[MESH_ID_LEN + 1]; /* it is prepared for the end of this move (move.h), and has no data yet */
 	/* It is starting until it listens on these ports, for awaited_s at most. Target 0 stands for any port. */
@@ -125,6 +143,11 @@ struct md_former {
 extern const struct sch_enum md_task_state_names, md_traffic_names;
 extern const struct schema md_task_status_schema, md_attachment_schema, md_task_schema, md_former_schema;
 
+enum md_replacement md_task_replacement(const struct md_task *t);
+/* Writes it in the form of the store's level. */
+void md_task_set_replacement(struct md_task *t, enum md_replacement how, unsigned level);
+/* Has the task the service's present spec, and has nobody restarted it? */
+bool md_task_up_to_date(const struct md_task *t, const struct md_service *svc);
 /* Why the task has failed or waits, also if an older release has said so. */
 enum cause md_task_cause(const struct md_task *t);
 /*
@@ -139,8 +162,6 @@ bool md_task_exited(const struct md_task *t);
 /* Has listens this TCP port? Does the task take connections there, even if late, as far as its node knows? */
 bool md_status_listens(const struct md_task_status *s, uint32_t port);
 bool md_status_answers(const struct md_task_status *s, uint32_t port);
-/* The port at which the task has failed and is ejected, or NULL. A short stall, and a standby without its port, have not failed. */
-const struct dp_port_state *md_task_ejected(const struct md_task *t);
 /* The id of the container whose network a standalone one shares, or that an address lease is for; "": none. */
 const char *md_task_network_of(const struct md_task *t);
 /* How the task was told to attach to a network, by the network's id; NULL: it was not. */

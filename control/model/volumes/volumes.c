@@ -17,10 +17,23 @@
 #include "control/model/objects/levels.h"
 #include "control/model/objects/node.h"
 #include "control/model/objects/service.h"
+#include "control/model/labels/slots.h"
+#include "control/model/labels/stateful.h"
 
 static const char *const takeovers[] = { "", "allowed", "tried", "stopping", "asked" };
 static const struct sch_enum takeover_names = { takeovers, ARRAY_SIZE(takeovers) };
 
+#define T md_kept_address
+SCHEMA(SF(1, STR, "network", network, 0),
+       SF(2, STRS, "addresses", addresses, 0),
+       SF(3, STR, "before", before, 0),
+       SF(4, I64, "since", since, 0));
+#undef T
+#define T md_volume_member
+SCHEMA(SF(1, STR, "service", service, 0),
+       SF(2, U64, "slot", slot, 0),
+       SF_LIST(3, "addresses", addresses, &md_kept_address_schema, 0));
+#undef T
 #define T md_volume_copy
 SCHEMA(SF(1, ID, "NodeID", node, SCH_ALWAYS),
        SF(2, STR, "Hostname", hostname, SCH_ALWAYS),
@@ -61,7 +74,8 @@ SCHEMA(SF(1, ID, "NodeID", node, SCH_ALWAYS),
        SF(44, BOOL, "file", file, SCH_INTERNAL | SCH_SINCE(MD_IDENTITY_LEVEL)),
        SF(45, BOOL, "written", written, SCH_INTERNAL | SCH_SINCE(MD_IDENTITY_LEVEL)),
        SF(46, STR, "moved_from", moved_from, SCH_INTERNAL | SCH_SINCE(MD_IDENTITY_LEVEL)),
-       SF(47, BOOL, "linked", linked, SCH_INTERNAL | SCH_SINCE(MD_IDENTITY_LEVEL)));
+       SF(47, BOOL, "linked", linked, SCH_INTERNAL | SCH_SINCE(MD_IDENTITY_LEVEL)),
+       SF_LIST(48, "members", members, &md_volume_member_schema, SCH_INTERNAL | SCH_SINCE(MD_GATE_LEVEL)));
 #undef T
 #define T md_volume_user
 SCHEMA(SF(1, STR, "service", service, SCH_SINCE(MD_IDENTITY_LEVEL)),
@@ -100,6 +114,20 @@ const struct md_volume_user *md_volume_user(const struct md_volume *v, const cha
 	return NULL;
 }
 
+void md_volume_member_names(const struct md_volume_copy *c, struct str_list *out)
+{
+	LIST_EACH(&c->members, const struct md_volume_member, m)
+		strs_addf(out, "%s.%llu", m->service, (unsigned long long)m->slot);
+}
+
+const struct md_volume_member *md_volume_member(const struct md_volume_copy *c, const char *service, uint64_t slot)
+{
+	for (size_t i = 0; c && i < c->members.n; i++)
+		if (c->members.v[i].slot == slot && streq(c->members.v[i].service, service))
+			return &c->members.v[i];
+	return NULL;
+}
+
 bool md_volume_reported(const struct md_volume *v)
 {
 	for (size_t i = 0; v && i < v->copies.n; i++)
@@ -131,7 +159,7 @@ bool md_volume_copy_diverged(const struct md_volume_copy *c)
 
 bool md_volume_copy_has_data(const struct md_volume_copy *c)
 {
-	return !c->shared && (c->services.n || !c->empty);
+	return !c->shared && (md_volume_copy_in_use(c) || !c->empty);
 }
 
 const struct md_volume_copy *md_volume_current(const struct md_volume *v)
@@ -358,6 +386,9 @@ static void list_uses(const struct md_service_spec *s, const struct owner *o, co
 		/* One mount with the options of a server is enough to make the volume one. */
 		use->affinity = affinity < use->affinity ? affinity : use->affinity;
 		use->exclusive = use->exclusive || is_exclusive(s, m, own);
+		use->of_member |=
+			slot && !m->read_only && md_is_stateful(&s->labels) && !md_labels_replaceable(&s->labels);
+		use->of_member &= use->affinity != MD_AFFINITY_NONE;
 	}
 }
 
@@ -513,7 +544,7 @@ static const struct md_mount *bind_of_folder(const struct md_service *s, const c
 
 	LIST_EACH(&s->spec.task.container->mounts, const struct md_mount, m) {
 		bool has_template = m->source && strstr(m->source, "{{");
-		uint64_t last = has_template ? MAX(md_service_wanted(s), 1) : 1;
+		uint64_t last = has_template ? MAX(md_service_last_slot(s), 1) : 1;
 
 		for (uint64_t slot = 1; slot <= last; slot++) {
 			CLEAN_FREE char *path = path_of(&o, m, slot);

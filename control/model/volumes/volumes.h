@@ -30,13 +30,28 @@ enum md_takeover {
 	MD_TAKEOVER_MAX
 };
 
+/* A member has had these addresses on a network. The record names the network, because a stack makes its networks anew. */
+struct md_kept_address {
+	char *network;
+	struct str_list addresses; /* as in md_attachment */
+	char *before;              /* It had this first address until `since`. It may be NULL. */
+	int64_t since;
+};
+/* A member of a stateful service has its files in a copy. The record outlives the service. */
+struct md_volume_member {
+	char *service;
+	uint64_t slot;
+	SCH_LIST(struct md_kept_address) addresses;
+};
+
 /* What one node has under a volume's name. */
 struct md_volume_copy {
 	node_id node;
 	char *hostname;           /* of the node; it is kept for messages about a node that was removed */
 	struct str_list services; /* names of the services that are bound to this copy; they stay after service rm */
 	enum copy_role role;
-	uint64_t generation; /* of the fields above (stamp.h) */
+	uint64_t generation;                       /* of the fields above (stamp.h) */
+	SCH_LIST(struct md_volume_member) members; /* Only a current copy has any. */
 	/* Of a standby that is being refreshed: */
 	char *group; /* those with the same group are taken at one moment */
 	int64_t refresh_ns;
@@ -90,7 +105,8 @@ struct md_volume {
 		chosen; /* the generation at which the user last said which copy counts; a restore of the swarm clears it */
 	uint64_t chosen_before; /* what it was before that */
 };
-extern const struct schema md_volume_schema, md_volume_copy_schema, md_volume_user_schema;
+extern const struct schema md_volume_schema, md_volume_copy_schema, md_volume_user_schema, md_volume_member_schema,
+	md_kept_address_schema;
 
 /* Returns the word by which users know the volume: the path of a folder, or else the name. */
 static inline const char *md_volume_title(const struct md_volume *v)
@@ -124,6 +140,15 @@ const struct md_volume_copy *md_volume_ahead(const struct md_volume *v, const st
 const struct md_volume_copy *md_volume_refusing(const struct md_volume *v);
 /* The standby or former standby of `of` with files of the latest series, or NULL. */
 const struct md_volume_copy *md_volume_follower(const struct md_volume *v, const struct md_volume_copy *of);
+/* Is a service bound to it, or does it belong to a member? */
+static inline bool md_volume_copy_in_use(const struct md_volume_copy *c)
+{
+	return c->services.n || c->members.n;
+}
+/* Returns the copy's record of the member, or NULL. c may be NULL. */
+const struct md_volume_member *md_volume_member(const struct md_volume_copy *c, const char *service, uint64_t slot);
+/* Adds "SERVICE.SLOT" for each member that has its files in the copy. */
+void md_volume_member_names(const struct md_volume_copy *c, struct str_list *out);
 /* May it have writes that were left behind, and that a user has yet to save or remove? */
 bool md_volume_copy_diverged(const struct md_volume_copy *c);
 /* May there be data in it? A copy in use may have got some since its node's last report. */
@@ -142,6 +167,7 @@ struct md_volume_use {
 	bool own;       /* the tasks of other slots do not use it at the same time */
 	bool by_slot;   /* each slot has another name */
 	bool exclusive; /* the task writes it, so no other task of its slot may run with it */
+	bool of_member; /* a member writes it, so the copy that it gets stays its own */
 	/* Only the use of a bind mount has the other fields. */
 	char *path;
 	bool saved, unsaved; /* The service's label for the mount asks for backups, or is "false". */

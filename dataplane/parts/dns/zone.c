@@ -47,8 +47,21 @@ static bool find(const struct dns_zone *z, const service_id *caller, const char 
 		.net6 = &z->net6,
 		.ipv6_only = z->ipv6_only,
 		.asleep = n->asleep_at ? at(z, n->asleep_at) : NULL,
+		.rank = n->rank,
 	};
 	return true;
+}
+
+/* Keeps the earlier result unless this zone has one of a lower rank. */
+static void find_better(const struct dns_zone *z, const service_id *caller, const char *name, bool *found,
+                        struct dns_found *best)
+{
+	struct dns_found other;
+	if ((*found && !best->rank) || !find(z, caller, name, &other) || (*found && other.rank >= best->rank))
+		return;
+
+	*best = other;
+	*found = true;
 }
 
 /* "web.blue" on the network blue: the part before the suffix. */
@@ -70,9 +83,13 @@ static enum dns_outcome find_in_any(struct dns_zone *const *zones, size_t n, con
 	*out = (struct dns_found){ 0 };
 	if (!*name)
 		return DNS_UNKNOWN;
+
+	bool found = false;
 	for (size_t i = 0; i < n; i++)
-		if (find(zones[i], caller, name, out))
-			return DNS_FOUND;
+		find_better(zones[i], caller, name, &found, out);
+	if (found)
+		return DNS_FOUND;
+
 	for (size_t i = 0; i < n; i++)
 		if (find_scoped(zones[i], caller, name, out))
 			return DNS_FOUND;
@@ -92,13 +109,18 @@ enum dns_outcome dns_lookup_from(struct dns_zone *const *zones, size_t n, const 
 	const char *stack = NULL;
 	for (size_t i = 0; i < n && !stack; i++)
 		stack = zone_get(zones[i], zones[i]->stack_of, caller->s);
+
+	bool found = false;
 	for (size_t i = 0; i < n && stack; i++) {
 		const uint32_t *own_at = zone_get(zones[i], zones[i]->stacks, stack);
 		const struct dns_zone *own = own_at ? at(zones[i], *own_at) : NULL;
-		if (own && (find(own, caller, name, out) || find_scoped(own, caller, name, out)))
-			return DNS_FOUND;
+		if (!own)
+			continue;
+
+		find_better(own, caller, name, &found, out);
+		found = found || find_scoped(own, caller, name, out);
 	}
-	return find_in_any(zones, n, caller, name, out);
+	return found ? DNS_FOUND : find_in_any(zones, n, caller, name, out);
 }
 
 static bool in_subnet(const struct dns_zone *z, const struct ip_addr *ip)

@@ -47,13 +47,17 @@ struct dns_found {
 	bool ipv6_only; /* nobody there has the IPv4 addresses */
 	const char *ptr;
 	const service_id *asleep; /* the name is of this service, which a lookup wakes; else NULL */
+	uint32_t rank;            /* as in dp_member */
 };
 enum dns_outcome {
 	DNS_UNKNOWN, /* not a name of these networks: upstream resolvers have to be asked */
 	DNS_FOUND,
 	DNS_ABSENT, /* an address of these networks that no task has */
 };
-/* name in lower case. Zones in the order of the task's interfaces: the first that knows the name answers. */
+/*
+ * name in lower case. Zones in the order of the task's interfaces: the first that knows the name answers. A member's name
+ * leads to the oldest of its networks among them.
+ */
 enum dns_outcome dns_lookup(struct dns_zone *const *zones, size_t n, const char *name, struct dns_found *out);
 /* The same for a task of this service: a name of its own stack, on any of its networks, hides that of others. */
 enum dns_outcome dns_lookup_from(struct dns_zone *const *zones, size_t n, const service_id *caller, const char *name,

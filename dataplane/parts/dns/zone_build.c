@@ -9,6 +9,7 @@ struct name {
 	struct VEC(struct ip_addr) ips;
 	bool service; /* a service's, or an alias of one */
 	service_id asleep;
+	uint32_t rank;
 };
 
 /* The maps are those of struct dns_zone. */
@@ -177,6 +178,7 @@ static void lead_to_member(struct name *n, const struct dp_service *s, const str
 	if (!n)
 		return;
 
+	n->rank = m->rank;
 	remove_address(n, s->vip);
 	add_address(n, m->addr);
 	add_address(n, m->addr6);
@@ -356,7 +358,7 @@ static void put_name(const struct writer *w, const void *value)
 {
 	const struct name *n = value;
 	size_t bytes = n->ips.len * sizeof(*n->ips.data);
-	struct zone_name head = { .n = (uint32_t)n->ips.len };
+	struct zone_name head = { .rank = n->rank, .n = (uint32_t)n->ips.len };
 	if (!ID_EMPTY(n->asleep))
 		head.asleep_at = (uint32_t)(next_at(w) + sizeof(head) + bytes);
 	put(w, &head, sizeof(head));

@@ -22,6 +22,7 @@ struct zone_table {
 
 struct zone_name {
 	uint32_t asleep_at; /* of the id of the service that a lookup wakes; 0: none */
+	uint32_t rank;      /* as in dp_member; 0 for other names */
 	uint32_t n;
 	struct ip_addr ips[];
 };

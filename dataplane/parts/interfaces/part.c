@@ -196,6 +196,7 @@ int interfaces_resolve(struct interfaces_part *self, int ns, const struct dp_att
 		t->nets.v[t->way_out].wire.default_route = true;
 	t->publishes = a->publishes;
 	t->shared = a->shared;
+	t->member = a->member;
 	ipv6_resolve(node, t);
 	return 0;
 }
@@ -228,6 +229,14 @@ static int admit_other_source(struct node *node, const struct dp_task *t, struct
 	return 0;
 }
 
+/* Of several members in one pod, always the same one has precedence. */
+static uint32_t precedence_of(const struct dp_task *t, const struct dp_tnet *n)
+{
+	if (!t->shared || !t->member || n->ingress)
+		return 0;
+	return 1 + hash32(t->service.s, strlen(t->service.s)) / 2;
+}
+
 int interfaces_wire(struct node *node, int ns, struct dp_task *t, struct mesh_err *err)
 {
 	struct wire_iface ifaces[NETS_MAX];
@@ -248,6 +257,7 @@ int interfaces_wire(struct node *node, int ns, struct dp_task *t, struct mesh_er
 			                     .prefix = w->prefix,
 			                     .prefix6 = w->prefix6,
 			                     .on_link6 = !w->routed6,
+			                     .precedence = precedence_of(t, &t->nets.v[i]),
 			                     .way_out = i == t->way_out && !task_lans_lead_out(&t->lans) };
 		rc = source_routes(ns, &from, err);
 	}

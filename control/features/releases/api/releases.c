@@ -26,7 +26,7 @@ struct attempt {
 	struct req *r;
 	const json_t *body;
 	struct release_draft draft;
-	json_t *errors, *warnings, *kept; /* Each is an array of objects with Kind, Name and Message. */
+	json_t *errors, *warnings, *notes, *kept; /* Each is an array of objects with Kind, Name and Message. */
 };
 
 struct step {
@@ -428,6 +428,7 @@ static void write_all_notes(struct jw *w, const struct attempt *t)
 {
 	write_notes(w, "Errors", t->errors);
 	write_notes(w, "Warnings", t->warnings);
+	write_notes(w, "Notes", t->notes);
 	write_notes(w, "Kept", t->kept);
 }
 
@@ -461,6 +462,7 @@ static void check(struct attempt *t, const struct stage *st)
 
 	for (size_t i = 0; i < verdicts.len; i++) {
 		note_all(t->errors, STORE_SERVICE, verdicts.data[i].name, &verdicts.data[i].errors);
+		note_all(t->notes, STORE_SERVICE, verdicts.data[i].name, &verdicts.data[i].notes);
 		note_warnings(t, STORE_SERVICE, verdicts.data[i].name, &verdicts.data[i].warnings,
 		              &verdicts.data[i].idle_labels);
 	}
@@ -527,8 +529,11 @@ static int build(struct req *r, struct store_tx *tx, struct mesh_err *err)
 
 	json_auto_t *errors = json_array();
 	json_auto_t *warnings = json_array();
+	json_auto_t *notes = json_array();
 	json_auto_t *kept = json_array();
-	struct attempt t = { .r = r, .body = r->json, .errors = errors, .warnings = warnings, .kept = kept };
+	struct attempt t = {
+		.r = r, .body = r->json, .errors = errors, .warnings = warnings, .notes = notes, .kept = kept
+	};
 	int rc = admit(&t, &st, err);
 
 	release_draft_fini(&t.draft);

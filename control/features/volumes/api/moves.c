@@ -72,7 +72,7 @@ static int begin(struct req *r, struct store_tx *tx, struct mesh_err *err)
 	if (rc)
 		return rc;
 
-	return move_request(tx, r->arg[0], node, r->data, err);
+	return move_request(tx, r->arg[0], volumes_source_node(r), node, r->data, err);
 }
 
 void api_mesh_volume_move(struct req *r)

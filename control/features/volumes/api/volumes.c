@@ -206,6 +206,11 @@ static void write_copy(struct jw *w, const struct listing *l, const char *volume
 		jw_ktime(w, "ModifiedAt", fresh->modified_at);
 	jw_kstrs(w, "Services", &services);
 	jw_kstrs(w, "Bound", &c.services);
+
+	CLEAN_STRS struct str_list members = { 0 };
+	md_volume_member_names(&c, &members);
+	if (members.n)
+		jw_kstrs(w, "Members", &members);
 	jw_kbool(w, "Listed", c.reported || fresh);
 	jw_kstrs(w, "Containers", &c.containers);
 	jw_close(w, '}');
@@ -337,11 +342,7 @@ static void api_mesh_volume_list(struct req *r)
 
 /* ---- forget and use ---- */
 
-/*
- * Returns the id of the node that ?from= names, which may have been removed. Returns the parameter itself if it names no
- * node with a copy, and NULL if the request has none.
- */
-static const char *source_node(struct req *r)
+const char *volumes_source_node(struct req *r)
 {
 	const char *ref = req_query(r, "from");
 	if (!ref || !*ref)
@@ -365,7 +366,7 @@ static const char *source_node(struct req *r)
 
 static int forget(struct req *r, struct store_tx *tx, struct mesh_err *err)
 {
-	return volume_forget(tx, r->arg[0], source_node(r), err);
+	return volume_forget(tx, r->arg[0], volumes_source_node(r), err);
 }
 
 static int use(struct req *r, struct store_tx *tx, struct mesh_err *err)
@@ -378,7 +379,7 @@ static int use(struct req *r, struct store_tx *tx, struct mesh_err *err)
 	int rc = store_find(r->store, STORE_NODE, ref, &node, err);
 	if (rc)
 		return rc;
-	return volume_use(tx, r->arg[0], node, source_node(r), err);
+	return volume_use(tx, r->arg[0], node, volumes_source_node(r), err);
 }
 
 static void api_mesh_volume_forget(struct req *r)

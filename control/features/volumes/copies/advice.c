@@ -208,8 +208,30 @@ struct volume_wait volume_plan_why(const struct volume_plan *p, const struct sto
 	return w;
 }
 
+static struct volume_wait why_taken(const struct store_tx *tx, const char *volume)
+{
+	const struct md_volume *v = volume_get(tx, volume);
+	struct volume_wait w = { 0 };
+	buf_printf(&w.text, MD_VOLUME_WAITS " %s: other members have their files in it on each node that is left",
+	           volume);
+	struct buf *advice = volume_wait_advice(&w);
+	buf_puts(advice, "go on: add a node");
+
+	LIST_EACH(&v->copies, const struct md_volume_copy, c)
+		if (c->role != COPY_CURRENT && claim_node(tx, c->node.s)) {
+			const char *host = claim_hostname(tx, v, c->node.s);
+			buf_printf(advice, ", or delete the old copy on %s: meshctl volume rm --node %s %s", host, host,
+			           volume);
+			break;
+		}
+	return w;
+}
+
 struct volume_wait volume_plan_why_avoided(const struct volume_plan *p, const struct store_tx *tx, const char *refusal)
 {
+	if (p->taken)
+		return why_taken(tx, p->taken);
+
 	const char *host = claim_hostname(tx, volume_get(tx, p->old), p->avoid.v[0]);
 	const struct md_volume_copy *c = md_volume_copy_on(volume_get(tx, p->old), p->avoid.v[0]);
 	if (c && c->missing)

@@ -6,6 +6,7 @@
 #include "control/features/volumes/copies/generations.h"
 #include "control/model/objects/levels.h"
 #include "control/model/volumes/stamp.h"
+#include "control/features/volumes/copies/members.h"
 
 /* Returns another node whose copy has data and is not old, or NULL. */
 static const char *other_current_holder(const struct claimed_volume *cv)
@@ -94,6 +95,9 @@ char *volume_plan_note(const struct store_tx *tx, const struct volume_claim *c)
 	LIST_EACH(&uses.use, const struct md_volume_use, use) {
 		if (use->affinity == MD_AFFINITY_NONE || (use->shipped && !use->own))
 			continue;
+		/* Each member has a copy of its own, so that of another one is no news. */
+		if (use->of_member && !use->own)
+			continue;
 
 		const struct claimed_volume cv = { tx, c, use->name, volume_get(tx, use->name) };
 		char *note = note_of(&cv, use->affinity);
@@ -136,6 +140,18 @@ static bool should_bind(const struct store_tx *tx, const struct md_service *s, c
 	return !bound_elsewhere && !generations_awaited(store_tx_base(tx), v, &t->spec);
 }
 
+/* A task that runs on does not take its member from another copy. */
+static bool may_take_as_member(const struct store_tx *tx, const struct md_service *s, const struct md_task *t,
+                               const struct md_volume_use *use, enum volume_take mode)
+{
+	if (mode == VOLUME_TAKE_PLANNED)
+		return true;
+
+	const struct claimed_volume cv = { tx, &(struct volume_claim){ s, t }, use->name, volume_get(tx, use->name) };
+	const struct md_volume_copy *own = member_own_copy(&cv);
+	return !own || ID_EQ(own->node, t->node);
+}
+
 void volume_plan_take(struct store_tx *tx, const struct md_service *s, const struct md_task *t, enum volume_take mode)
 {
 	const struct md_node *n = claim_node(tx, t->node.s);
@@ -150,6 +166,8 @@ void volume_plan_take(struct store_tx *tx, const struct md_service *s, const str
 			volume_add_folder(tx, use, n);
 		if (should_bind(tx, s, t, use, mode))
 			volume_bind(tx, use->name, s->spec.name, n);
+		if (use->of_member && may_take_as_member(tx, s, t, use, mode))
+			member_take_copy(tx, use->name, t);
 	}
 }
 

@@ -104,8 +104,10 @@ void volume_stamp_add(struct md_stamps *l, const struct store *s, const char *na
 void volume_copy_set(struct md_volume_copy *c, enum copy_role role)
 {
 	c->role = role;
-	if (c->role != COPY_CURRENT)
+	if (c->role != COPY_CURRENT) {
 		strs_clear(&c->services);
+		sch_list_clear(&md_volume_member_schema, &c->members);
+	}
 
 	c->accepts = false;
 	c->refresh_ns = 0;
@@ -169,6 +171,9 @@ void volume_switch(struct store_tx *tx, const char *name, const char *from, cons
 	if (last && last != next) {
 		for (size_t i = 0; i < last->services.n; i++)
 			strs_add_once(&next->services, last->services.v[i]);
+		LIST_EACH(&last->members, const struct md_volume_member, m)
+			if (!md_volume_member(next, m->service, m->slot))
+				sch_copy(&md_volume_member_schema, LIST_ADD(&next->members), m);
 		give_up(tx, v, last, role);
 	}
 
@@ -232,7 +237,7 @@ static size_t copies_in_use(const struct md_volume *v, const char *except)
 {
 	size_t n = 0;
 	LIST_EACH(&v->copies, const struct md_volume_copy, c)
-		if (c->services.n && !streq(c->node.s, except))
+		if (md_volume_copy_in_use(c) && !streq(c->node.s, except))
 			n++;
 	return n;
 }
@@ -242,7 +247,7 @@ static bool request_gives_up(const struct md_volume_copy *c, const char *from, c
 {
 	if (streq(c->node.s, keep))
 		return false;
-	return !from || !c->services.n || streq(c->node.s, from);
+	return !from || !md_volume_copy_in_use(c) || streq(c->node.s, from);
 }
 
 /* keep is the node whose copy stays, or "". */

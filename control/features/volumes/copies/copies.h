@@ -34,7 +34,7 @@ void volume_stamp_add(struct md_stamps *l, const struct store *s, const char *na
 
 /* ---- what a copy is ---- */
 
-/* Gives the copy a role, but no new generation. Only a current copy keeps its services. */
+/* Gives the copy a role, but no new generation. Only a current copy keeps its services and members. */
 void volume_copy_set(struct md_volume_copy *c, enum copy_role role);
 /* Returns false if the service was not bound to the copy. */
 bool volume_unbind(struct md_volume_copy *c, const char *service);

@@ -12,6 +12,7 @@
 #include "control/model/objects/levels.h"
 #include "control/model/volumes/plugins.h"
 #include "control/model/volumes/stamp.h"
+#include "control/features/volumes/copies/members.h"
 
 #define HOSTS_NAMED_MAX 3
 
@@ -30,7 +31,7 @@ static bool several_in_use(const struct claimed_volume *cv)
 {
 	size_t n = 0;
 	for (size_t i = 0; i < claim_copies(cv); i++)
-		if (cv->v->copies.v[i].services.n)
+		if (md_volume_copy_in_use(&cv->v->copies.v[i]))
 			n++;
 	return n > 1;
 }
@@ -290,6 +291,38 @@ static void add_use(struct volume_plan *p, const struct claimed_volume *cv, enum
 	}
 }
 
+/* Do several members have this one name for a copy each? That lasts when the service is scaled to one. */
+static bool is_copy_for_each(const struct claimed_volume *cv, const struct md_volume_use *use)
+{
+	if (!use->of_member || store_level(store_tx_base(cv->tx)) < MD_GATE_LEVEL)
+		return false;
+
+	for (size_t i = 0; i < claim_copies(cv); i++)
+		if (member_other_owns(cv, &cv->v->copies.v[i]))
+			return true;
+	return !use->own;
+}
+
+static void add_copy_of_member(struct volume_plan *p, const struct claimed_volume *cv)
+{
+	const struct md_volume_copy *own = member_own_copy(cv);
+	if (own) {
+		require(p, cv, own->node.s);
+		p->bound = true;
+		return;
+	}
+
+	for (size_t i = 0; i < claim_copies(cv); i++) {
+		const struct md_volume_copy *c = &cv->v->copies.v[i];
+		if (!member_other_owns(cv, c))
+			continue;
+
+		strs_add_once(&p->avoid, c->node.s);
+		str_set(&p->taken, cv->name);
+	}
+	add_use(p, cv, MD_AFFINITY_PREFERRED);
+}
+
 void volume_plan_add(struct volume_plan *p, const struct store_tx *tx, const struct volume_claim *c)
 {
 	CLEAN_VOLUME_USES struct md_volume_uses uses = { 0 };
@@ -298,7 +331,12 @@ void volume_plan_add(struct volume_plan *p, const struct store_tx *tx, const str
 	LIST_EACH(&uses.use, const struct md_volume_use, use) {
 		const struct claimed_volume cv = { tx, c, use->name, volume_get(tx, use->name) };
 		/* The scheduler knows which nodes have a plugin's volume. */
-		if (!md_volume_plugin(cv.v, c->service->spec.name))
+		if (md_volume_plugin(cv.v, c->service->spec.name))
+			continue;
+
+		if (is_copy_for_each(&cv, use))
+			add_copy_of_member(p, &cv);
+		else
 			add_use(p, &cv, use->affinity);
 	}
 }
@@ -353,6 +391,7 @@ void volume_plan_fini(struct volume_plan *p)
 	free(p->from);
 	free(p->hostname);
 	free(p->old);
+	free(p->taken);
 	strs_clear(&p->unchecked);
 	strs_clear(&p->unchecked_on);
 	buf_fini(&p->why.text);

@@ -17,6 +17,7 @@ struct volume_plan {
 	char *hostname; /* This is the node's hostname. */
 	struct str_list avoid;  /* These are the ids of the nodes with an old or missing copy. */
 	char *old;              /* The first node in `avoid` has an old or missing copy of this volume. */
+	char *taken;            /* Other members have their files in this volume on nodes of `avoid`. */
 	struct str_list prefer; /* These are the ids of the nodes with a copy. The best comes first. */
 	node_id last;           /* This is the node of the slot's last task, if a volume makes it the first choice. */
 	struct str_list left_behind; /* The task starts without the folders of these paths. */

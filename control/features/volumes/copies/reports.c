@@ -452,11 +452,11 @@ static bool is_gone(const struct store_tx *tx, const struct md_volume *v, const 
 {
 	const struct store *s = store_tx_base(tx);
 	if (!store_tx_get(tx, STORE_NODE, c->node.s))
-		return !volume_bound_services(s, c) && !keeps_driver(s, v, c);
+		return !volume_is_bound(s, c) && !keeps_driver(s, v, c);
 
 	if (!p || map_has(&p->volumes, v->name))
 		return false;
-	if (p->partial && (c->services.n || c->role != COPY_CURRENT))
+	if (p->partial && (md_volume_copy_in_use(c) || c->role != COPY_CURRENT))
 		return false;
 	if (!c->on_disk && !c->missing && volume_user(s, v->name, c->node.s))
 		return false;
@@ -468,7 +468,7 @@ static bool is_gone(const struct store_tx *tx, const struct md_volume *v, const 
 		return false;
 
 	/* A service may be bound to a node before the node has the volume. */
-	return c->reported || (!volume_bound_services(s, c) && !c->refresh_ns);
+	return c->reported || (!volume_is_bound(s, c) && !c->refresh_ns);
 }
 
 /*
@@ -482,7 +482,7 @@ static bool is_awaited(const struct store_tx *tx, const struct md_volume *v, con
 	if (!has_stamps(tx) || !c->created_at || c->shared || c->anonymous || c->accepts)
 		return false;
 	if (!c->on_disk)
-		return volume_bound_services(s, c);
+		return volume_is_bound(s, c);
 
 	bool removed_by_user = p && map_has(&p->removed, v->name);
 	return volume_tied_service(s, v, c) && !removed_by_user;

@@ -5,6 +5,7 @@
 #include "base/spec/folders.h"
 #include "control/model/objects/node.h"
 #include "control/model/objects/service.h"
+#include "control/model/labels/stateful.h"
 
 const struct md_volume *volume_get(const struct store_tx *tx, const char *name)
 {
@@ -153,6 +154,22 @@ size_t volume_bound_services(const struct store *s, const struct md_volume_copy 
 	return n;
 }
 
+/* Returns the name of a stateful service that exists and whose member has the copy, or NULL. */
+static const char *service_of_member(const struct store *s, const struct md_volume_copy *c)
+{
+	LIST_EACH(&c->members, const struct md_volume_member, m) {
+		const struct md_service *svc = store_by_name(s, STORE_SERVICE, m->service);
+		if (svc && md_is_stateful(&svc->spec.labels) && !md_labels_replaceable(&svc->spec.labels))
+			return svc->spec.name;
+	}
+	return NULL;
+}
+
+bool volume_is_bound(const struct store *s, const struct md_volume_copy *c)
+{
+	return volume_bound_services(s, c) || service_of_member(s, c);
+}
+
 static bool is_tied(const struct md_service *svc, const struct md_volume *v)
 {
 	static const struct md_node any;
@@ -168,13 +185,13 @@ const char *volume_tied_service(const struct store *s, const struct md_volume *v
 		if (svc && is_tied(svc, v))
 			return svc->spec.name;
 	}
-	return NULL;
+	return service_of_member(s, c);
 }
 
 bool volume_needed(const struct store *s, const char *name, const struct md_volume_copy *c)
 {
 	/* A rollback may need a named volume again that the spec has dropped. */
-	if (!c->anonymous && volume_bound_services(s, c))
+	if (!c->anonymous && volume_is_bound(s, c))
 		return true;
 
 	const struct md_node *node = store_get(s, STORE_NODE, c->node.s);

@@ -41,6 +41,8 @@ const struct md_task *volume_wanted_user(const struct store *s, const char *name
 bool volume_awaited(const struct store *s, const char *name);
 /* Counts the services that are bound to the copy and still exist. */
 size_t volume_bound_services(const struct store *s, const struct md_volume_copy *c);
+/* Is there such a service, or does one exist whose member has the copy? */
+bool volume_is_bound(const struct store *s, const struct md_volume_copy *c);
 /* Returns the name of a service that is bound to the copy and runs only where its volumes are, or NULL. */
 const char *volume_tied_service(const struct store *s, const struct md_volume *v, const struct md_volume_copy *c);
 /* Is the copy missing, other than a folder that was deleted while no service mounts it? */

@@ -246,7 +246,7 @@ static void drain_node(struct plan *p, const struct md_node *n)
 
 	STORE_EACH(mv->s, STORE_VOLUME, struct md_volume, v) {
 		const struct md_volume_copy *c = md_volume_copy_on(v, n->meta.id);
-		if (!c || !c->services.n || c->shared || map_has(&seen, v->name))
+		if (!c || !md_volume_copy_in_use(c) || c->shared || map_has(&seen, v->name))
 			continue;
 		if (folder_is_name(v->name)) /* A drain takes a folder only along with a named volume. */
 			continue;

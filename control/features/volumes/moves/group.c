@@ -13,6 +13,7 @@
 #include "control/model/objects/levels.h"
 #include "control/model/objects/node.h"
 #include "control/model/objects/service.h"
+#include "control/model/labels/slots.h"
 
 #define BYTES_MAX (INT64_MAX >> 16) /* Sizes are limited, because callers add them up. */
 
@@ -55,7 +56,7 @@ int64_t move_bytes(const struct store_tx *tx, const struct str_list *volumes, co
 static bool binds_any(const struct md_volume_uses *uses, const struct str_list *volumes)
 {
 	LIST_EACH(&uses->use, const struct md_volume_use, use)
-		if (use->affinity == MD_AFFINITY_REQUIRED && strs_has(volumes, use->name))
+		if ((use->affinity == MD_AFFINITY_REQUIRED || use->of_member) && strs_has(volumes, use->name))
 			return true;
 	return false;
 }
@@ -63,7 +64,7 @@ static bool binds_any(const struct md_volume_uses *uses, const struct str_list *
 /* The first slot counts also while the service sleeps or is scaled to 0. */
 static bool has_slot(const struct md_service *s, uint64_t slot)
 {
-	return slot == 1 || slot <= md_service_wanted(s);
+	return slot == 1 || md_service_has_slot(s, slot);
 }
 
 bool move_binds(const struct store *s, const struct str_list *volumes, const struct md_task *t)
@@ -107,15 +108,16 @@ bool move_takes(const struct store *s, const struct md_move *m, const struct md_
 /* ---- the group ---- */
 
 /* Adds the volumes that tie a task to the group's node. */
-static void add_volumes(struct move_group *g, const struct store_tx *tx, const struct md_service *s,
+static void add_volumes(struct move_group *g, const struct store_tx *tx, const struct md_service *s, uint64_t slot,
                         const struct md_volume_uses *uses)
 {
 	LIST_EACH(&uses->use, const struct md_volume_use, use) {
-		if (use->affinity != MD_AFFINITY_REQUIRED)
+		const struct md_volume_copy *c = md_volume_copy_on(volume_get(tx, use->name), g->from.s);
+		if (!c || c->shared)
 			continue;
 
-		const struct md_volume_copy *c = md_volume_copy_on(volume_get(tx, use->name), g->from.s);
-		if (!c || c->shared || !strs_has(&c->services, s->spec.name))
+		bool bound = use->affinity == MD_AFFINITY_REQUIRED && strs_has(&c->services, s->spec.name);
+		if (!bound && !(use->of_member && md_volume_member(c, s->spec.name, slot)))
 			continue;
 
 		/* A node that does not list its folders cannot send them either. */
@@ -135,7 +137,7 @@ static void add_slot(struct move_group *g, const struct store_tx *tx, const stru
 	CLEAN_VOLUME_USES struct md_volume_uses uses = { 0 };
 	md_volume_uses(s, slot, &uses);
 	md_add_bind_uses(s, slot, &uses);
-	add_volumes(g, tx, s, &uses);
+	add_volumes(g, tx, s, slot, &uses);
 	if (!md_pod_name(&s->spec.labels))
 		return;
 
@@ -201,7 +203,7 @@ static void add_users(struct move_group *g, const struct store_tx *tx, const cha
 		CLEAN_VOLUME_USES struct md_volume_uses uses = { 0 };
 		md_task_volume_uses(s, t, &uses);
 		md_task_add_bind_uses(s, t, &uses);
-		add_volumes(g, tx, s, &uses);
+		add_volumes(g, tx, s, t->slot, &uses);
 	}
 
 	if (c)
@@ -394,6 +396,11 @@ static int check_target_copy(const struct md_volume *v, const char *from, const 
 	if (c->missing)
 		return mesh_fail(err, MESH_E_CONFLICT, "node %s has lost its volume %s: is its disk mounted?",
 		                 to->description.hostname, md_volume_title(v));
+	if (c->members.n && !c->services.n)
+		return mesh_fail(err, MESH_E_CONFLICT,
+		                 "node %s has a volume %s of its own, which belongs to member %s.%llu",
+		                 to->description.hostname, md_volume_title(v), c->members.v->service,
+		                 (unsigned long long)c->members.v->slot);
 	if (c->services.n)
 		return mesh_fail(err, MESH_E_CONFLICT,
 		                 "node %s has a volume %s of its own, which belongs to service %s",

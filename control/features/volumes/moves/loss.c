@@ -117,7 +117,7 @@ static void add_volume(struct inquiry *q, enum loss_kind kind, const char *name,
 	if (is_disposable(&users) || loss_of_copy(q->e, v, c) == COPY_REDUNDANT)
 		return;
 
-	bool moves = c && c->role == COPY_CURRENT && volume_bound_services(q->e->s, c);
+	bool moves = c && c->role == COPY_CURRENT && volume_is_bound(q->e->s, c);
 	add_loss(q, (struct loss){ kind, .size = size, .moves = moves }, name,
 	         xasprintf("it has data of volume %.100s", name));
 }
@@ -141,7 +141,7 @@ static void add_stored_volumes(struct inquiry *q)
 			continue;
 
 		bool unlisted_data = !c->empty && !wire_volume_named(q->disk, v->name);
-		if (q->unseen || unlisted_data || volume_bound_services(q->e->s, c))
+		if (q->unseen || unlisted_data || volume_is_bound(q->e->s, c))
 			add_volume(q, LOSS_VOLUME, v->name, c->empty ? -1 : c->size);
 	}
 }

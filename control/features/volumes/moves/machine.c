@@ -23,11 +23,11 @@
 #include "control/features/volumes/moves/requests.h"
 #include "control/manager/orchestrator/step/edit.h"
 #include "control/manager/orchestrator/tasks/tasks.h"
-#include "control/manager/orchestrator/tasks/turns.h"
 #include "control/model/labels/stateful.h"
 #include "control/model/objects/levels.h"
 #include "control/model/objects/node.h"
 #include "control/model/objects/service.h"
+#include "control/manager/orchestrator/gate/stop.h"
 
 #define SHORT_PASS_BYTES (4u << 20)
 #define ROUNDS_MAX 8                /* After so many passes the tasks stop, however much they write. */
@@ -150,10 +150,15 @@ static bool has_error(const struct md_task *t)
 	return t->status.err && *t->status.err;
 }
 
+static void drop_successor(struct run *r, const struct md_task *t)
+{
+	(void)gate_stop_together(r->mv->orch, &(struct stop){ MD_STOP_SPARE, t }, 1, MD_TASK_REMOVE);
+}
+
 static void drop_successors(struct run *r)
 {
 	for (size_t i = 0; i < r->successors.len; i++)
-		orch_stop_task(r->mv->orch, r->successors.data[i]->meta.id, MD_TASK_REMOVE);
+		drop_successor(r, r->successors.data[i]);
 	r->successors.len = 0;
 }
 
@@ -381,7 +386,7 @@ static void drop_stale_successors(struct run *r)
 
 		if (no_room || (md_task_ended(t) && t->desired_state <= MD_TASK_RUNNING))
 			successor_failed(r, t);
-		orch_stop_task(r->mv->orch, t->meta.id, MD_TASK_REMOVE);
+		drop_successor(r, t);
 		vec_remove(&r->successors, i);
 	}
 }
@@ -506,30 +511,6 @@ static bool drop_unmade(struct run *r)
 	return true;
 }
 
-/* An update limits how many tasks are down, so the move lets it finish the slot that it is replacing. */
-static void wait_for_update(struct run *r, const struct md_task *t)
-{
-	const struct md_service *s = service_to_follow(r, t);
-	int state = s && s->update_status ? s->update_status->state : MD_UPDATE_NONE;
-	if (state != MD_UPDATE_UPDATING && state != MD_UPDATE_ROLLBACK_STARTED)
-		return;
-	/* Members take turns anyway, and the update may be waiting for this one. */
-	if (md_is_stateful(&s->spec.labels))
-		return;
-
-	struct store_list l = store_tasks_of_service(r->mv->s, s->meta.id);
-	for (size_t i = 0; i < l.n; i++) {
-		const struct md_task *o = current(r, l.v[i]);
-		if (!o || o->slot == t->slot || *o->move || md_task_ended(o))
-			continue;
-
-		const struct md_node *n = store_get(r->mv->s, STORE_NODE, o->node.s);
-		bool up = o->desired_state == MD_TASK_RUNNING && o->status.state == MD_TASK_RUNNING;
-		if (n && is_present(n) && !up)
-			wait_for(r, "the update of %s.%llu", o->service_name, (unsigned long long)o->slot);
-	}
-}
-
 /* Does another move, which has met no trouble, take this task? */
 static bool moves_too(const struct run *r, const struct md_task *t)
 {
@@ -545,41 +526,54 @@ static bool moves_too(const struct run *r, const struct md_task *t)
 	return false;
 }
 
-static bool takes_unready_task(const struct run *r)
+/* A move that has a task which goes first waits for no other one, so no two wait for each other. */
+static const struct md_task *first_of_other_moves(const struct run *r, const struct md_task *t)
 {
 	for (size_t i = 0; i < r->users.len; i++)
-		if (task_serving(r->users.data[i]) == SERVING_UNREADY)
-			return true;
-	return false;
-}
-
-static void wait_for_members(struct run *r, const struct md_task *t)
-{
-	CLEAN_FREE char *what = turn_awaited(r->mv->tx, t);
-	if (what)
-		wait_for(r, "%s", what);
-
-	/* Members that are not ready go first. A move that has such a task never waits for that, so no two wait for each other. */
-	if (!md_is_stateful(&t->service_labels) || !task_ready(t) || takes_unready_task(r))
-		return;
+		if (gate_goes_first(r->mv->s, r->users.data[i]))
+			return NULL;
 
 	struct store_list l = store_tasks_of_service(r->mv->s, t->service.s);
-	for (size_t i = 0; i < l.n; i++) {
-		const struct md_task *o = l.v[i];
-		if (task_serving(o) == SERVING_UNREADY && moves_too(r, o))
-			wait_for(r, "the move of %s.%llu, which is not ready and goes first", o->service_name,
-			         (unsigned long long)o->slot);
+	for (size_t i = 0; i < l.n; i++)
+		if (gate_goes_first(r->mv->s, l.v[i]) && moves_too(r, l.v[i]))
+			return l.v[i];
+	return NULL;
+}
+
+struct stops VEC(struct stop);
+
+static struct stops stops_of(const struct run *r)
+{
+	struct stops stops = { 0 };
+	for (size_t i = 0; i < r->users.len; i++) {
+		const struct md_task *t = r->users.data[i];
+		if (md_task_wanted(t))
+			vec_push(&stops, ((struct stop){ MD_STOP_MOVE, t, .first = first_of_other_moves(r, t) }));
+	}
+	return stops;
+}
+
+static void wait_for_gate(struct run *r)
+{
+	CLEAN_VEC struct stops stops = stops_of(r);
+	VEC_EACH(&stops, const struct stop, stop) {
+		const struct verdict verdict = gate_ask(r->mv->tx, stop);
+		CLEAN_FREE char *what = gate_text(r->mv->s, stop->cause, &verdict);
+		if (what)
+			wait_for(r, "%s", what);
+		if (verdict.until)
+			(void)is_due(r, verdict.until);
 	}
 }
 
 static void stop_tasks(struct run *r)
 {
+	CLEAN_VEC struct stops stops = stops_of(r);
+	if (!gate_stop_together(r->mv->orch, stops.data, stops.len, MD_TASK_SHUTDOWN))
+		return;
+
 	enter(r, MD_MOVE_STOPPING);
 	edit(r)->stopped_at = r->successors.len ? r->mv->now : 0;
-
-	for (size_t i = 0; i < r->users.len; i++)
-		if (md_task_wanted(r->users.data[i]))
-			orch_stop_task(r->mv->orch, r->users.data[i]->meta.id, MD_TASK_SHUTDOWN);
 }
 
 /* Begins another pass, or stops the tasks for the last one. */
@@ -622,10 +616,7 @@ static void copying(struct run *r)
 
 	for (size_t i = 0; i < r->users.len; i++)
 		prepare_successor(r, r->users.data[i]);
-	for (size_t i = 0; i < r->users.len; i++)
-		wait_for_update(r, r->users.data[i]);
-	for (size_t i = 0; i < r->users.len; i++)
-		wait_for_members(r, r->users.data[i]);
+	wait_for_gate(r);
 	if (sibling_holds_tasks(r))
 		wait_for(r, "another move from %s to end", r->from->description.hostname);
 
@@ -770,6 +761,9 @@ static char *reason_to_cancel(const struct run *r)
 		if (!from || from->role != COPY_CURRENT)
 			return xasprintf("the copy of %s on %s is not the one in use any more",
 			                 volume_word(r->mv->tx, r->m->volumes.v[i]), r->from->description.hostname);
+		if (to && to->members.n && !to->services.n)
+			return xasprintf("service %s has begun to use the volume %s on %s", to->members.v->service,
+			                 volume_word(r->mv->tx, r->m->volumes.v[i]), r->to->description.hostname);
 		if (to && to->services.n)
 			return xasprintf("service %s has begun to use the volume %s on %s", to->services.v[0],
 			                 volume_word(r->mv->tx, r->m->volumes.v[i]), r->to->description.hostname);

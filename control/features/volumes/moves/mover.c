@@ -154,7 +154,7 @@ bool mover_keeps(const struct mover *mv, const struct md_task *t, const struct m
 	CLEAN_STRS struct str_list here = { 0 };
 	STORE_EACH(mv->s, STORE_VOLUME, struct md_volume, v) {
 		const struct md_volume_copy *c = md_volume_copy_on(v, n->meta.id);
-		if (!c || !c->services.n || c->shared)
+		if (!c || !md_volume_copy_in_use(c) || c->shared)
 			continue;
 		if (!stops || mover_moving(mv, v->name))
 			strs_add(&here, v->name);

@@ -127,16 +127,29 @@ static int begin(struct store_tx *tx, const struct move_group *g, const struct m
 	return 0;
 }
 
-int move_request(struct store_tx *tx, const char *volume, const struct md_node *to, char id[MESH_ID_LEN + 1],
-                 struct mesh_err *err)
+static bool has_members(const struct md_volume *v)
+{
+	LIST_EACH(&v->copies, const struct md_volume_copy, c)
+		if (c->members.n)
+			return true;
+	return false;
+}
+
+int move_request(struct store_tx *tx, const char *volume, const char *from, const struct md_node *to,
+                 char id[MESH_ID_LEN + 1], struct mesh_err *err)
 {
 	const struct store *s = store_tx_base(tx);
 	if (store_level(s) < MD_STAMPS_LEVEL)
 		return mesh_fail(err, MESH_E_CONFLICT, "volumes can move when all managers run this version");
 
 	const struct md_volume *v = volume_get(tx, volume);
-	const struct md_volume_copy *c = md_volume_current(v);
+	const struct md_volume_copy *c = from ? md_volume_copy_on(v, from) : md_volume_current(v);
 	const struct md_move *open = move_of(s, volume);
+	if (v && from && (!c || !md_volume_copy_in_use(c)))
+		return mesh_fail(err, MESH_E_CONFLICT, "that node has no copy of volume %s that is in use", volume);
+	if (open && from && !streq(open->from.s, from))
+		return mesh_fail(err, MESH_E_CONFLICT,
+		                 "another copy of volume %s is moving: see 'meshctl volume moves'", volume);
 	if (open && streq(open->to.s, to->meta.id)) {
 		mesh_id_set(id, open->meta.id);
 		resume(tx, id);
@@ -150,6 +163,11 @@ int move_request(struct store_tx *tx, const char *volume, const struct md_node *
 		                 "volume %s belongs to the plugin %s and needs no move: its tasks can run on any node "
 		                 "that has it",
 		                 volume, md_volume_plugin(v, NULL));
+	if (!c && has_members(v))
+		return mesh_fail(err, MESH_E_CONFLICT,
+		                 "each member has its own copy of volume %s. Name the one to move: meshctl volume move "
+		                 "--from NODE %s %s",
+		                 volume, volume, md_node_name(to));
 	if (!c)
 		return mesh_fail(
 			err, MESH_E_CONFLICT,

@@ -16,10 +16,11 @@ void move_cancel(struct store_tx *tx, const char *id, const char *why);
 
 /*
  * Begins or resumes a move. The caller puts a new id into id. That gets the id of the move if it was under way already,
- * or "" if the volume is on that node. The errors are MESH_E_NOT_FOUND and MESH_E_CONFLICT.
+ * or "" if the volume is on that node. from is the id of the node with the copy, or NULL if one copy is in use.
+ * The errors are MESH_E_NOT_FOUND and MESH_E_CONFLICT.
  */
-int move_request(struct store_tx *tx, const char *volume, const struct md_node *to, char id[MESH_ID_LEN + 1],
-                 struct mesh_err *err) MESH_MUST_CHECK;
+int move_request(struct store_tx *tx, const char *volume, const char *from, const struct md_node *to,
+                 char id[MESH_ID_LEN + 1], struct mesh_err *err) MESH_MUST_CHECK;
 /*
  * Cancels the volume's move, and puts its id into id. Returns MESH_E_NOT_FOUND if none is open, and MESH_E_CONFLICT if a
  * drain would begin it again.

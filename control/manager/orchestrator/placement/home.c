@@ -36,7 +36,7 @@ void home_inherit(struct reconcile *rec, const struct slot *s, struct md_task *t
 			t->homing = MD_HOME_RETURNS;
 	} else if (returns) {
 		t->home = old->home;
-		t->homing = old->moving ? MD_HOME_PREFERRED : MD_HOME_RETURNS;
+		t->homing = md_task_replacement(old) ? MD_HOME_PREFERRED : MD_HOME_RETURNS;
 	}
 }
 

@@ -116,6 +116,11 @@ static bool allocate(struct orch *orch, const struct md_task *t)
 	}
 	if (t->status.state >= MD_TASK_PENDING)
 		return true;
+	if (member_awaits_namesake(orch, t)) {
+		place_wait(orch, t, MD_TASK_NEW, "waiting for the same member of the removed service to end",
+		           CAUSE_NONE, NULL);
+		return false;
+	}
 	/* Its status says already that the network is full. */
 	if (t->status.err && *t->status.err && !alloc_task_room(orch->alloc, t)) {
 		set_waiting(orch, t->meta.id);

@@ -9,10 +9,12 @@
 #include "control/manager/orchestrator/tasks/leaving.h"
 #include "control/manager/orchestrator/tasks/lost.h"
 #include "control/manager/orchestrator/tasks/tasks.h"
-#include "control/manager/orchestrator/tasks/turns.h"
 #include "control/manager/orchestrator/updates/updater.h"
 #include "control/manager/swarm/recovery.h"
 #include "control/model/labels/pod.h"
+#include "control/manager/orchestrator/services/retire.h"
+#include "control/model/labels/slots.h"
+#include "control/model/labels/stateful.h"
 
 /* ---- replicated ---- */
 
@@ -54,12 +56,39 @@ static int by_number(const void *x, const void *y)
 	return a->s->num < b->s->num ? -1 : a->s->num > b->s->num;
 }
 
-static void remove_slot(struct reconcile *rec, struct slot *s)
+/* A slot whose task has to wait stays as a surplus. first may be NULL. */
+static void remove_slot(struct reconcile *rec, struct slot *s, enum md_stop_cause cause, const struct md_task *first)
 {
+	const struct stop stop = { cause, .first = first };
+	for (struct view *v = s->v; v < s->v + s->n; v++)
+		if (!v->deleted && task_started(v->t) && view_ask(rec, v, stop).reason)
+			s->surplus = true;
+	if (s->surplus)
+		return;
+
 	for (size_t i = 0; i < s->n; i++)
-		view_set_desired(rec, &s->v[i], MD_TASK_REMOVE);
+		(void)view_stop(rec, &s->v[i], stop, MD_TASK_REMOVE);
 	s->live = false;
 	s->last = s->good = s->outdated = s->stranded = NULL;
+}
+
+/* Removes the n slots; members from the highest on. Returns false if the step has no room for all. */
+static bool remove_slots(struct reconcile *rec, const struct rank *r, size_t n)
+{
+	const struct md_task *first = NULL;
+	for (size_t i = 0; i < n; i++)
+		if (face(r[i].s) && gate_goes_first(rec->orch->s, face(r[i].s)->t))
+			first = face(r[i].s)->t;
+
+	bool members = md_is_stateful(&rec->svc->spec.labels);
+	for (size_t i = 0; i < n; i++) {
+		if (rec->orch->budget <= 0) {
+			orch_dirty(rec->orch, rec->m->id);
+			return false;
+		}
+		remove_slot(rec, r[members ? n - 1 - i : i].s, MD_STOP_SCALE, first);
+	}
+	return true;
 }
 
 /*
@@ -74,7 +103,7 @@ static void scale_down(struct reconcile *rec, struct rank *r, size_t n, size_t k
 	bool in_order = md_pod_name(&rec->svc->spec.labels) || service_is(rec->svc, SERVICE_NUMBERED);
 	for (size_t i = 0; i < n; i++) {
 		const struct view *v = face(r[i].s);
-		r[i].serving = v && v->node && !md_node_absent(v->node) ? task_serving(v->t) : SERVING_NOT;
+		r[i].serving = v && task_availability(rec->orch->s, v->t).present ? task_serving(v->t) : SERVING_NOT;
 		r[i].home = v && task_is(rec->orch, rec->svc, v->t, TASK_HAS_DATA);
 		r[i].since = v ? v->t->meta.created_at : INT64_MAX;
 		r[i].busy = r[i].serving ? busy_of(rec, v->t) : MD_BUSY_IDLE;
@@ -93,14 +122,8 @@ static void scale_down(struct reconcile *rec, struct rank *r, size_t n, size_t k
 	}
 	map_fini(&on_node);
 	qsort(r, n, sizeof(*r), in_order ? by_number : by_worth);
-	for (size_t i = keep; i < n; i++) {
-		if (rec->orch->budget <= 0) {
-			orch_dirty(rec->orch, rec->m->id);
-			return;
-		}
-		remove_slot(rec, r[i].s);
-	}
-	busy_forget(rec->orch, rec->m->id);
+	if (remove_slots(rec, r + keep, n - keep))
+		busy_forget(rec->orch, rec->m->id);
 }
 
 /* New slots get the lowest free numbers. rec->slots is sorted by number. */
@@ -111,6 +134,8 @@ static void scale_up(struct reconcile *rec, size_t missing)
 		while (i < rec->slots.len && rec->slots.data[i].num < num)
 			i++;
 		if (i < rec->slots.len && rec->slots.data[i].num == num && rec->slots.data[i].live)
+			continue;
+		if (md_slot_is_skipped(&rec->svc->spec.labels, num))
 			continue;
 		if (rec->orch->budget <= 0) {
 			orch_dirty(rec->orch, rec->m->id);
@@ -130,7 +155,9 @@ void replicated_decide(struct reconcile *rec)
 	for (size_t i = 0; i < rec->slots.len; i++) {
 		struct slot *s = &rec->slots.data[i];
 		if (!s->num) /* from when the service was global */
-			remove_slot(rec, s);
+			remove_slot(rec, s, MD_STOP_REMOVED, NULL);
+		else if (s->live && md_slot_is_skipped(&rec->svc->spec.labels, s->num))
+			remove_slot(rec, s, MD_STOP_SCALE, NULL);
 		else if (s->live)
 			r[n++].s = s;
 	}
@@ -139,8 +166,9 @@ void replicated_decide(struct reconcile *rec)
 	else
 		busy_forget(rec->orch, rec->m->id);
 	update_count(rec);
+	retire_find_first(rec);
 	for (size_t i = 0; i < rec->slots.len; i++)
-		if (rec->slots.data[i].live)
+		if (rec->slots.data[i].live && !rec->slots.data[i].surplus)
 			slot_decide(rec, &rec->slots.data[i]);
 	if (n < want)
 		scale_up(rec, want - n);
@@ -167,22 +195,15 @@ static struct slot *slot_of_node(struct reconcile *rec, const char *node)
 	return NULL;
 }
 
-static void leave_node(struct reconcile *rec, struct slot *s)
-{
-	for (size_t i = 0; i < s->n; i++)
-		if (!s->v[i].deleted && md_task_wanted(s->v[i].t))
-			view_set_desired(rec, &s->v[i], MD_TASK_SHUTDOWN);
-}
-
 static void decide_node(struct reconcile *rec, struct slot *s)
 {
 	const struct md_node *n = sched_node(rec->orch->sched, s->node);
 	if (lost_awaited(s->good) || lost_awaited(s->outdated) || lost_decide(rec, s) == LOST_KEEP ||
-	    leaving_holds(rec, s) || turn_holds_stranded(rec, s)) {
+	    leaving_holds(rec, s)) {
 		s->finished = rec->mode == MD_MODE_GLOBAL; /* an update does not wait for the node; a job's run does */
 	} else if (s->down || !node_keeps_tasks(n) || !sched_matcher_ok(rec->match, n)) {
-		leave_node(rec, s);
-		s->good = s->outdated = s->stranded = NULL;
+		if (retire_others(rec, s, NULL, NULL))
+			s->good = s->outdated = s->stranded = NULL;
 		s->finished = true;
 	} else if (node_takes(rec, n) || s->good) {
 		slot_decide(rec, s);
@@ -215,8 +236,9 @@ void global_decide(struct reconcile *rec)
 {
 	for (size_t i = 0; i < rec->slots.len; i++)
 		if (rec->slots.data[i].num)
-			remove_slot(rec, &rec->slots.data[i]);
+			remove_slot(rec, &rec->slots.data[i], MD_STOP_REMOVED, NULL);
 	update_count(rec);
+	retire_find_first(rec);
 	for (size_t i = 0; i < rec->slots.len; i++)
 		if (!rec->slots.data[i].num)
 			decide_node(rec, &rec->slots.data[i]);
@@ -266,9 +288,9 @@ static void drop_old_runs(struct reconcile *rec, bool timed)
 			if (v->deleted || iteration_of(v->t) == j->iteration.index)
 				continue;
 			if (!timed)
-				view_set_desired(rec, v, MD_TASK_REMOVE);
+				view_force(rec, v, MD_STOP_JOB, MD_TASK_REMOVE);
 			else if (j->clock == MD_JOB_RUNS && md_task_wanted(v->t))
-				view_set_desired(rec, v, MD_TASK_SHUTDOWN);
+				view_force(rec, v, MD_STOP_JOB, MD_TASK_SHUTDOWN);
 		}
 		s->live = s->live && (!s->last || this_run(rec, s));
 		if (!s->live)
@@ -303,7 +325,7 @@ static bool slot_unknown(struct reconcile *rec, struct slot *s)
 		struct md_task *e = orch_edit_task(rec->orch, v->t->meta.id);
 		alone_orphan(e, rec->orch->now);
 		v->t = e;
-		view_set_desired(rec, v, MD_TASK_SHUTDOWN);
+		view_force(rec, v, MD_STOP_JOB, MD_TASK_SHUTDOWN);
 	}
 	return v->t->status.state == MD_TASK_ORPHANED && !lost_with_node(v->t);
 }
@@ -328,7 +350,7 @@ static bool replicated_job(struct reconcile *rec)
 			continue;
 		}
 		if (slot_complete(rec, s)) {
-			leave_node(rec, s); /* stops other tasks of the slot */
+			(void)retire_others(rec, s, NULL, NULL); /* stops other tasks of the slot */
 			continue;
 		}
 		slot_decide(rec, s); /* restarts it, or replaces it if its node is gone */
@@ -345,7 +367,7 @@ static bool global_job(struct reconcile *rec)
 	for (size_t i = 0; i < rec->slots.len; i++) {
 		struct slot *s = &rec->slots.data[i];
 		if (slot_complete(rec, s) || slot_unknown(rec, s)) {
-			leave_node(rec, s);
+			(void)retire_others(rec, s, NULL, NULL);
 		} else if (s->live) {
 			decide_node(rec, s);
 			active = active || !s->finished;
@@ -392,7 +414,7 @@ static void wind_down(struct reconcile *rec)
 		bool stays = s->good ? is_under_way(s->good->t)
 		                     : lost_awaited(s->stranded) || lost_decide(rec, s) == LOST_KEEP;
 		if (!stays)
-			leave_node(rec, s);
+			(void)retire_others(rec, s, NULL, NULL);
 	}
 }
 

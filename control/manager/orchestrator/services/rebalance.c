@@ -59,11 +59,9 @@ static void stop(struct reconcile *rec)
 	for (size_t i = 0; i < rec->slots.len; i++)
 		for (size_t k = 0; k < rec->slots.data[i].n; k++) {
 			struct view *v = &rec->slots.data[i].v[k];
-			if (!v->deleted && v->t->moving) {
-				struct md_task *t = orch_edit_task(rec->orch, v->t->meta.id);
-				t->moving = false;
-				v->t = t;
-			}
+			if (!v->deleted && md_task_replacement(v->t) == MD_REPLACEMENT_MOVE)
+				md_task_set_replacement(view_edit(rec, v), MD_REPLACEMENT_NONE,
+				                        store_level(rec->orch->s));
 		}
 	orch_dirty(rec->orch, rec->m->id);
 }
@@ -102,9 +100,7 @@ static struct view *worst_on(const struct reconcile *rec, const struct md_node *
 
 static void set_moving(struct reconcile *rec, struct view *v)
 {
-	struct md_task *t = orch_edit_task(rec->orch, v->t->meta.id);
-	t->moving = true;
-	v->t = t;
+	md_task_set_replacement(view_edit(rec, v), MD_REPLACEMENT_MOVE, store_level(rec->orch->s));
 	orch_dirty(rec->orch, rec->m->id);
 }
 

@@ -8,6 +8,7 @@
 #include "control/manager/orchestrator/tasks/members.h"
 #include "control/manager/orchestrator/tasks/tasks.h"
 #include "control/manager/orchestrator/updates/updater.h"
+#include "control/manager/orchestrator/gate/stop.h"
 
 /* The service is deleted: removes its tasks without keeping any as history. */
 static void remove_all(struct reconcile *rec, const char *id)
@@ -26,7 +27,7 @@ static void remove_all(struct reconcile *rec, const char *id)
 			continue;
 		}
 		left++;
-		view_set_desired(rec, v, MD_TASK_REMOVE);
+		view_force(rec, v, MD_STOP_REMOVED, MD_TASK_REMOVE);
 	}
 	if (!left && rec->svc) {
 		orch_touch(rec->orch, STORE_SERVICE, id, "");
@@ -136,6 +137,7 @@ void orch_reconcile(struct orch *orch, const char *id)
 		decide(&rec);
 		if (!job)
 			update_after(&rec);
+		views_end_waits(&rec);
 		restamp(&rec);
 		reap_history(&rec);
 	}

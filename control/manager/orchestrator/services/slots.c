@@ -12,11 +12,10 @@
 #include "control/manager/orchestrator/tasks/pods.h"
 #include "control/manager/orchestrator/tasks/restart.h"
 #include "control/manager/orchestrator/tasks/tasks.h"
-#include "control/manager/orchestrator/tasks/turns.h"
-#include "control/manager/orchestrator/updates/readiness.h"
 #include "control/manager/orchestrator/updates/updater.h"
 #include "control/model/objects/cluster.h"
 #include "control/model/objects/levels.h"
+#include "control/manager/orchestrator/services/retire.h"
 
 /* ---- the tasks of a service, sorted into slots ---- */
 
@@ -127,9 +126,8 @@ static void retire_dead(struct reconcile *rec, struct slot *s, struct view *v)
 	/* Its machine has stopped it without a word of the leader. */
 	if (t->status.state == MD_TASK_SHUTDOWN && store_level(rec->orch->s) >= MD_REBOOT_LEVEL)
 		orch_edit_task(rec->orch, t->meta.id)->stays = true;
-	view_set_desired(rec, v,
-	                 t->status.state == MD_TASK_COMPLETE && rec->mode >= MD_MODE_REPLICATED_JOB ? MD_TASK_COMPLETE
-	                                                                                            : MD_TASK_SHUTDOWN);
+	bool completes = t->status.state == MD_TASK_COMPLETE && rec->mode >= MD_MODE_REPLICATED_JOB;
+	view_force(rec, v, MD_STOP_SPARE, completes ? MD_TASK_COMPLETE : MD_TASK_SHUTDOWN);
 }
 
 /* Of two tasks of the same kind, the one that is ready, else the one that is up, else the older one. */
@@ -161,7 +159,7 @@ static void file_wanted(struct reconcile *rec, struct slot *s, struct view *v)
 	if (placed && (v->lost || cut_off || drained || task_is(rec->orch, rec->svc, t, TASK_MISPLACED) ||
 	               (current && !sched_matcher_ok(rec->match, n)))) {
 		file_stranded(s, v, v->lost || cut_off);
-	} else if (current && placed && t->moving) {
+	} else if (current && placed && md_task_replacement(t)) {
 		file_stranded(s, v, false);
 		s->moving = true;
 	} else if (!current) {
@@ -224,14 +222,6 @@ bool still_stopping(const struct slot *s)
 	return false;
 }
 
-/* Stops all wanted tasks of the slot except these. */
-static void retire_others(struct reconcile *rec, struct slot *s, const struct view *keep, const struct view *keep2)
-{
-	for (size_t i = 0; i < s->n; i++)
-		if (&s->v[i] != keep && &s->v[i] != keep2 && !s->v[i].deleted && md_task_wanted(s->v[i].t))
-			view_set_desired(rec, &s->v[i], MD_TASK_SHUTDOWN);
-}
-
 /* The old task that keeps running until its successor is up, or NULL. */
 static struct view *elder(const struct slot *s)
 {
@@ -244,7 +234,8 @@ static struct view *elder(const struct slot *s)
 /* The task that a user wants replaced (replace.h), or NULL. */
 static struct view *restarted(const struct slot *s)
 {
-	return s->moving && !s->down && !s->stranded->t->spec_version.index ? s->stranded : NULL;
+	bool restarts = s->moving && !s->down && md_task_replacement(s->stranded->t) == MD_REPLACEMENT_RESTART;
+	return restarts ? s->stranded : NULL;
 }
 
 /* With stop-first: the old task that keeps running until its successor is prepared, or NULL. */
@@ -288,52 +279,66 @@ static void decide_empty(struct reconcile *rec, struct slot *s)
 /*
  * Gives the slot's task a successor. first: the old one stays until the new one is up; otherwise an outdated one stays
  * until the new one is prepared. If an earlier successor has failed, the restart policy decides about the next.
+ * Returns false if an old task has to wait for its stop.
  */
-static void replace(struct reconcile *rec, struct slot *s, bool first)
+static bool replace(struct reconcile *rec, struct slot *s, bool first)
 {
 	struct view *stays = first ? elder(s) : predecessor(s);
-	retire_others(rec, s, stays, NULL);
+	if (!retire_others(rec, s, stays, NULL))
+		return false;
 	if (!first && !stays) {
 		slot_create(rec, s, still_stopping(s) ? MD_TASK_READY : MD_TASK_RUNNING, NULL);
-		return;
+		return true;
 	}
 	const struct md_task *last = s->last ? s->last->t : NULL;
 	if (last && md_task_ended(last) && last->desired_state <= MD_TASK_RUNNING)
-		return; /* ended before it should run; see retire_dead */
+		return true; /* ended before it should run; see retire_dead */
 	/* An update that is resumed gets a new attempt, whatever the restart policy says. */
 	bool again = last && md_task_has_result(last) && orch_task_current(rec->orch, rec->svc, last) &&
 	             (s->failed || !rec->updating);
 	if (again && !restart_allowed(rec, s)) {
 		s->finished = s->given_up = true;
-		return;
+		return true;
 	}
 	slot_create(rec, s, again || !first ? MD_TASK_READY : MD_TASK_RUNNING, again ? last : NULL);
+	return true;
 }
 
 /* With stop-first the old task stops when the successor's node has the image and has checked the mounts. */
 static void hand_over(struct reconcile *rec, struct slot *s, struct view *old)
 {
 	const struct md_task *t = s->good->t;
-	if (rec->paused || (old == s->outdated && readiness_goes_later(rec, old->t))) {
-		retire_others(rec, s, old, NULL);
+	if (rec->paused) {
+		(void)retire_others(rec, s, old, NULL);
 		return;
 	}
+	if (!retire_others(rec, s, s->good, old))
+		return;
+
 	int64_t at = restart_time(rec, s, s->good);
 	if (at > rec->orch->now)
 		wake_at(rec, at);
 	bool prepared = t->status.state >= MD_TASK_READY || overlap_lacks_address(rec->orch, t, old->t);
-	bool serves = task_up(old->t);
-	bool stops = prepared && at <= rec->orch->now && (!serves || rec->allowed_stops > 0);
-	if (stops && old == s->outdated)
-		stops = !turn_holds_outdated(rec, old->t) && readiness_claim_stop(rec, old->t);
-	rec->allowed_stops -= stops && serves;
-	retire_others(rec, s, s->good, stops ? NULL : old);
+	bool served = task_up(old->t);
+	struct stop stop = retire_question(rec, s, old);
+	stop.pace = rec->updating ? &rec->pace : NULL;
+
+	bool stops = prepared && at <= rec->orch->now;
+	const struct verdict verdict = stops ? view_stop(rec, old, stop, MD_TASK_SHUTDOWN) : view_ask(rec, old, stop);
+	if (stops && served && !verdict.reason)
+		slot_enter(rec, s, SLOT_REPLACING);
+	/* This slot makes room in the update for the one that it waits for. */
+	if (old == s->outdated && retire_awaits_own_task(rec, &verdict))
+		view_force(rec, s->good, MD_STOP_SPARE, MD_TASK_SHUTDOWN);
 }
 
 static void let_run(struct reconcile *rec, struct view *v)
 {
-	view_set_desired(rec, v, MD_TASK_RUNNING);
-	member_follow(rec->orch, v->t);
+	struct md_task *t = view_edit(rec, v);
+	t->desired_state = MD_TASK_RUNNING;
+	t->meta.updated_at = rec->orch->now;
+	sched_task_put(rec->orch->sched, t);
+	member_follow(rec->orch, t);
 }
 
 static void decide_good(struct reconcile *rec, struct slot *s)
@@ -345,9 +350,10 @@ static void decide_good(struct reconcile *rec, struct slot *s)
 		return;
 	}
 	bool takes_over = task_up(t) && (!(s->moving || leaving_task(s)) || pod_is_up(rec->orch, t));
-	if (takes_over && first && elder(s))
-		takes_over = readiness_hands_over(rec, elder(s)->t, t);
-	retire_others(rec, s, s->good, takes_over || !first ? NULL : elder(s));
+	if (!retire_others(rec, s, s->good, first ? elder(s) : NULL))
+		return;
+	if (first && takes_over && elder(s))
+		(void)view_stop(rec, elder(s), retire_question(rec, s, elder(s)), MD_TASK_SHUTDOWN);
 	member_explain_wait(rec, s->good);
 	if (!waits || alloc_lan_shared(rec->orch->alloc, t) || member_in_use(rec, s, t))
 		return;
@@ -359,6 +365,16 @@ static void decide_good(struct reconcile *rec, struct slot *s)
 		let_run(rec, s->good);
 }
 
+/* May the old task get a successor, for which it will stop? pace may be NULL. */
+static bool may_begin(struct reconcile *rec, struct slot *s, struct view *old, const struct pace *pace)
+{
+	struct stop stop = retire_question(rec, s, old);
+	stop.planned = true;
+	stop.overlaps = start_first(rec, s);
+	stop.pace = pace;
+	return !view_ask(rec, old, stop).reason;
+}
+
 static void decide_outdated(struct reconcile *rec, struct slot *s)
 {
 	if (lost_awaited(s->outdated))
@@ -367,18 +383,23 @@ static void decide_outdated(struct reconcile *rec, struct slot *s)
 	bool idle = s->outdated->t->desired_state < MD_TASK_RUNNING;
 	/* The update has tolerated a failure here and gone on, so further attempts do not count for its limit. */
 	bool again = rec->updating && s->failed;
-	long *allowed = task_up(s->outdated->t) ? &rec->allowed : &rec->allowed_vacant;
-	bool has_turn = again ? !readiness_goes_later(rec, s->outdated->t)
-	                      : *allowed > 0 && readiness_lets_replace(rec, s->outdated->t);
-	if (!idle && !has_turn) {
+	bool serves = task_up(s->outdated->t);
+	bool has_turn = idle || again || update_fills_vacant(rec);
+	if (serves)
+		has_turn = rec->updating && may_begin(rec, s, s->outdated, again ? NULL : &rec->pace);
+	if (!has_turn) {
 		/* If an earlier update left several tasks, one is enough. */
-		retire_others(rec, s, elder(s), NULL);
+		(void)retire_others(rec, s, elder(s), NULL);
 		return;
 	}
-	*allowed -= !again;
-	if (s->stranded && s->down)
-		view_set_desired(rec, s->stranded, MD_TASK_SHUTDOWN);
-	replace(rec, s, start_first(rec, s));
+
+	bool first = start_first(rec, s);
+	if (!replace(rec, s, first) || again)
+		return;
+	if (serves)
+		slot_enter(rec, s, first ? SLOT_OVERLAPPING : SLOT_PREPARING);
+	else
+		slot_enter(rec, s, SLOT_REPLACING);
 }
 
 static void decide_stranded(struct reconcile *rec, struct slot *s)
@@ -388,7 +409,7 @@ static void decide_stranded(struct reconcile *rec, struct slot *s)
 		s->finished = rec->mode < MD_MODE_REPLICATED_JOB; /* a job's run goes on */
 		return;
 	case LOST_STOP:
-		retire_others(rec, s, NULL, NULL);
+		(void)retire_others(rec, s, NULL, NULL);
 		s->finished = true;
 		return;
 	case LOST_REPLACE:
@@ -400,7 +421,8 @@ static void decide_stranded(struct reconcile *rec, struct slot *s)
 			restart_note(rec, s, s->stranded->t);
 		lost_tell_pod(rec);
 	}
-	replace(rec, s, start_first(rec, s) && !s->down);
+	if (may_begin(rec, s, s->stranded, NULL))
+		(void)replace(rec, s, start_first(rec, s) && !s->down);
 }
 
 void slot_decide(struct reconcile *rec, struct slot *s)
@@ -409,7 +431,7 @@ void slot_decide(struct reconcile *rec, struct slot *s)
 		orch_dirty(rec->orch, rec->m->id);
 		return;
 	}
-	if (leaving_holds(rec, s) || turn_holds_stranded(rec, s))
+	if (leaving_holds(rec, s))
 		return;
 	if (s->good)
 		decide_good(rec, s);

@@ -64,11 +64,3 @@ struct md_service *orch_edit_service(struct orch *orch, const char *id)
 		orch_touch(orch, STORE_SERVICE, id, "");
 	return store_tx_edit(orch->tx, STORE_SERVICE, id);
 }
-
-void orch_stop_task(struct orch *orch, const char *id, int desired)
-{
-	struct md_task *t = orch_edit_task(orch, id);
-	t->desired_state = desired;
-	t->meta.updated_at = orch->now;
-	orch_put_task(orch, t);
-}

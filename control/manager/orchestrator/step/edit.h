@@ -8,8 +8,6 @@
 void orch_put_task(struct orch *orch, const struct md_task *t);
 void orch_drop_task(struct orch *orch, const char *id);
 struct md_task *orch_edit_task(struct orch *orch, const char *id);
-/* desired: a state after RUNNING. */
-void orch_stop_task(struct orch *orch, const char *id, int desired);
 void orch_delete_task(struct orch *orch, const char *which);
 struct md_service *orch_edit_service(struct orch *orch, const char *id);
 /* Records, once, an object that the step changes. service: of a task, else "". */

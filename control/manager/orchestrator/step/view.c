@@ -20,19 +20,20 @@ void wake_at(struct reconcile *rec, int64_t when)
 		rec->wake = when;
 }
 
-void view_set_desired(struct reconcile *rec, struct view *v, int desired)
+struct md_task *view_edit(struct reconcile *rec, struct view *v)
 {
-	if (v->deleted || v->t->desired_state >= desired)
-		return;
 	struct md_task *t = orch_edit_task(rec->orch, v->t->meta.id);
 	v->t = t;
-	t->desired_state = desired;
-	t->meta.updated_at = rec->orch->now; /* release_time reads it in this step already */
-	sched_task_put(rec->orch->sched, t);
-	if (desired > MD_TASK_RUNNING) {
-		map_del(&rec->orch->fresh, t->meta.id);
-		map_del(&rec->orch->waiting, t->meta.id);
-	}
+	return t;
+}
+
+void slot_enter(struct reconcile *rec, struct slot *s, enum slot_phase phase)
+{
+	if (s->phase != SLOT_STEADY)
+		rec->pace.slots[s->phase]--;
+	if (phase != SLOT_STEADY)
+		rec->pace.slots[phase]++;
+	s->phase = phase;
 }
 
 bool node_takes(const struct reconcile *rec, const struct md_node *n)

@@ -2,7 +2,10 @@
 /* Role: one service as a step sees it: its tasks, sorted into slots, and the limits of its update. */
 #pragma once
 
+#include "control/manager/orchestrator/gate/census.h"
+#include "control/manager/orchestrator/gate/pace.h"
 #include "control/manager/orchestrator/step/serving.h"
+#include "control/manager/orchestrator/step/update_config.h"
 #include "control/manager/orchestrator/step/state.h"
 #include "control/model/objects/service.h"
 
@@ -13,6 +16,7 @@ struct view {
 	bool deleted; /* t may be invalid then */
 	bool lost;    /* its node is removed, or absent for longer than the service waits; set by slots_sort_out */
 	bool kept;    /* a job or a feature needs it in the history */
+	bool waits;   /* the gate has refused its stop in this step */
 };
 
 struct slot {
@@ -30,16 +34,9 @@ struct slot {
 	bool finished;         /* needs no task: the restart policy ends it, or its node takes none */
 	bool given_up;         /* finished by the restart policy */
 	bool failed;           /* a task of this update ended by itself here */
+	bool surplus;          /* scaling in removes it when the gate allows that */
+	enum slot_phase phase; /* in the current update */
 	int wakes; /* if a feature sets it: the desired state of its next task, whatever the restart policy says */
-};
-
-/* These are numbers of slots (updates/readiness.h). */
-struct ready_count {
-	uint64_t slots;     /* They have a node. */
-	uint64_t now;       /* They have a ready task. */
-	uint64_t needed;    /* So many must be ready for the update to go on. */
-	uint64_t first;     /* Their outdated task is not ready, and has no successor. */
-	uint64_t replacing; /* The update waits for their new task. */
 };
 
 struct reconcile {
@@ -55,18 +52,21 @@ struct reconcile {
 	/* the current update: */
 	bool updating, rolling_back, paused;
 	const struct md_update_config *config;
-	long allowed;        /* how many serving slots may be replaced now */
-	long allowed_vacant; /* the same for slots where no task serves */
-	long allowed_stops;  /* how many serving tasks may be stopped for a successor that is not up */
-	struct ready_count ready;
-	char *waits; /* the ready tasks or the member that it waits for, or NULL */
+	struct pace pace;
+	struct census census; /* It is zero without mesh.ready. */
+	/* Of the tasks that are outdated, or leave their nodes, these go first (gate/gate.h). They may be NULL. */
+	const struct md_task *first_outdated, *first_leaving;
+	char *waits; /* what the update waits for, or NULL */
 	int64_t wake;
 };
 
 #define SLOT_KEY_MAX 48
 /* A key for maps of slots: the number, or for a global service the node. Returns out. */
 const char *slot_key(uint64_t num, const char *node, char out[SLOT_KEY_MAX]);
-void view_set_desired(struct reconcile *rec, struct view *v, int desired);
+/* Returns the task for editing. The view shows the changes. */
+struct md_task *view_edit(struct reconcile *rec, struct view *v);
+/* Moves the slot to another phase of the update. */
+void slot_enter(struct reconcile *rec, struct slot *s, enum slot_phase phase);
 void wake_at(struct reconcile *rec, int64_t when);
 /* May the node get a new task of the service? */
 bool node_takes(const struct reconcile *rec, const struct md_node *n);

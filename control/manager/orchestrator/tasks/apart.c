@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/manager/orchestrator/tasks/apart.h"
 
-#include "control/manager/orchestrator/tasks/turns.h"
 #include "control/model/labels/stateful.h"
 #include "control/model/objects/node.h"
+#include "control/manager/orchestrator/gate/group.h"
+#include "control/manager/orchestrator/gate/gate.h"
 
 struct sched_batch *apart_batch_new(struct orch *orch, const struct md_task *like)
 {
@@ -95,7 +96,7 @@ static const struct md_node *next_node(const struct store *s, const struct seats
 	const struct md_task_spec *spec = &seat->svc->spec.task;
 	const struct md_node *best = NULL;
 	size_t fewest = SIZE_MAX;
-	if (spec->placement && spec->placement->max_replicas && !service_is_one_member(seat->svc))
+	if (spec->placement && spec->placement->max_replicas && md_service_replicas(&seat->svc->spec) > 1)
 		fewest = spec->placement->max_replicas;
 
 	STORE_EACH(s, STORE_NODE, struct md_node, n) {
@@ -108,21 +109,19 @@ static const struct md_node *next_node(const struct store *s, const struct seats
 	return best;
 }
 
-static void note_crowd(struct str_list *out, const struct md_service *svc, const struct seats *seats, const char *verb)
+/* place is the node with the crowd, or NULL in a forecast, since the scheduler may choose another one. */
+static void note_crowd(struct str_list *out, const struct md_service *svc, struct crowd c, const struct md_node *place)
 {
-	struct crowd c = crowd_of(seats);
-	if (!c.node)
-		return;
-
-	CLEAN_FREE char *text = xasprintf("%s: node %s %s most of the members, %zu of %zu", svc->spec.name,
-	                                  md_node_name(c.node), verb, c.here, c.all);
-	strs_add_once(out, text);
+	CLEAN_FREE char *who = place ? xasprintf("node %s has", md_node_name(place)) : xstrdup("one node would get");
+	CLEAN_FREE char *text = xasprintf("%s: %s most of the members, %zu of %zu", svc->spec.name, who, c.here, c.all);
+	if (c.node)
+		strs_add_once(out, text);
 }
 
 static void note_member(const struct store *s, const struct md_service *svc, const struct md_task *t,
                         struct str_list *out)
 {
-	CLEAN_FREE char *awaited = turn_awaited_in_store(s, t);
+	CLEAN_FREE char *awaited = gate_forecast(s, &(struct stop){ MD_STOP_DRAIN, t, .planned = true }, 0);
 	if (awaited) {
 		CLEAN_FREE char *text = xasprintf("%s: the drain waits for %s", svc->spec.name, awaited);
 		strs_add_once(out, text);
@@ -131,12 +130,12 @@ static void note_member(const struct store *s, const struct md_service *svc, con
 	const struct md_node *drained = store_get(s, STORE_NODE, t->node.s);
 	CLEAN_VEC struct seats seats = seats_of(s, svc);
 	if (crowd_of(&seats).node == drained)
-		note_crowd(out, svc, &seats, "has");
+		note_crowd(out, svc, crowd_of(&seats), drained);
 
 	VEC_EACH(&seats, struct seat, seat)
 		if (seat->node == drained)
 			seat->node = next_node(s, &seats, seat);
-	note_crowd(out, svc, &seats, "would get");
+	note_crowd(out, svc, crowd_of(&seats), NULL);
 }
 
 void apart_drain_notes(const struct store *s, const struct md_node *drained, struct str_list *out)

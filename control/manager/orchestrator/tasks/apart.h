@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Role: keeps the members of a stateful service and of its siblings (turns.h) on different nodes, and says when they are not. */
+/* Role: keeps the members of a stateful service and of its siblings (gate/group.h) on different nodes, and says when they are not. */
 #pragma once
 
 #include "control/manager/orchestrator/step/view.h"

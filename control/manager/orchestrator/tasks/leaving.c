@@ -8,6 +8,7 @@
 #include "control/model/nodes/reboot.h"
 #include "control/model/nodes/replace.h"
 #include "control/model/objects/levels.h"
+#include "control/manager/orchestrator/gate/stop.h"
 
 const struct md_task *leaving_task(const struct slot *s)
 {
@@ -122,13 +123,13 @@ bool leaving_holds(struct reconcile *rec, struct slot *s)
 		return false;
 
 	if (!may_stay || !others_go_first(rec, t)) {
-		view_set_desired(rec, TAKE(s->stranded), MD_TASK_SHUTDOWN);
+		view_force(rec, TAKE(s->stranded), MD_STOP_POWER_OFF, MD_TASK_SHUTDOWN);
 		return false;
 	}
 	/* A successor on another machine that shuts down would hold that one up. */
 	for (struct view *v = s->v; v < s->v + s->n; v++)
 		if (v != s->stranded && !v->deleted && v->node && v->node->description.leaving && md_task_wanted(v->t))
-			view_set_desired(rec, v, MD_TASK_SHUTDOWN);
+			view_force(rec, v, MD_STOP_POWER_OFF, MD_TASK_SHUTDOWN);
 	return true;
 }
 

@@ -8,6 +8,7 @@
 #include "control/manager/orchestrator/tasks/tasks.h"
 #include "control/model/labels/pod.h"
 #include "control/model/objects/levels.h"
+#include "control/manager/orchestrator/gate/stop.h"
 
 /* ---- absent nodes ---- */
 
@@ -156,11 +157,11 @@ bool lost_keep_history(struct reconcile *rec, struct slot *s, struct view *v)
 	struct md_task *e = orch_edit_task(rec->orch, v->t->meta.id);
 	e->status.state = MD_TASK_ORPHANED;
 	e->status.timestamp = e->meta.updated_at = rec->orch->now;
-	e->desired_state = MD_TASK_SHUTDOWN;
 	str_set(&e->status.message, "node removed");
 	e->status.cause = store_level(rec->orch->s) >= MD_CAUSES_LEVEL ? CAUSE_NODE_REMOVED : CAUSE_NONE;
 	str_set(&e->status.err, "outcome unknown: its node was removed, and its restart policy allows no other task");
 	v->t = e;
+	view_force(rec, v, MD_STOP_LOST, MD_TASK_SHUTDOWN);
 	return true;
 }
 

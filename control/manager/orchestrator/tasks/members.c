@@ -9,6 +9,7 @@
 #include "control/model/objects/member.h"
 #include "control/model/objects/network.h"
 #include "control/model/volumes/volumes.h"
+#include "control/model/labels/slots.h"
 
 static bool has_members(const struct orch *orch, const struct md_service *svc)
 {
@@ -139,7 +140,7 @@ static bool is_wanted(const struct reconcile *rec, const struct md_member *m, co
 	/* A service without replicas is only stopped, for example while its volumes are restored. */
 	if (rec->mode == MD_MODE_REPLICATED) {
 		uint64_t replicas = md_service_wanted(rec->svc);
-		return m->slot && (!replicas || m->slot <= replicas || (s && s->live));
+		return m->slot && (!replicas || md_service_has_slot(rec->svc, m->slot) || (s && s->live));
 	}
 
 	const struct md_node *n = sched_node(rec->orch->sched, m->node.s);
@@ -265,6 +266,25 @@ bool member_in_use(const struct reconcile *rec, const struct slot *s, const stru
 	for (size_t i = 0; i < s->n; i++) {
 		const struct view *v = &s->v[i];
 		if (is_alive(v) && v->node && has_started_as(v->t, m) && !(placed && md_node_absent(v->node)))
+			return true;
+	}
+	return false;
+}
+
+bool member_awaits_namesake(const struct orch *orch, const struct md_task *t)
+{
+	char id[MESH_ID_LEN + 1];
+	if (!md_is_stateful(&t->service_labels))
+		return false;
+
+	const struct md_member *m = store_tx_get(orch->tx, STORE_MEMBER, md_member_id_of(t, id));
+	if (!m || m->attachments.n)
+		return false;
+
+	STORE_EACH(orch->s, STORE_TASK, struct md_task, o) {
+		bool namesake = !ID_EQ(o->service, t->service) && md_task_same_slot(o, t) &&
+		                streq(o->service_name, t->service_name);
+		if (namesake && o->attachments.n && !md_task_ended(o) && task_availability(orch->s, o).present)
 			return true;
 	}
 	return false;

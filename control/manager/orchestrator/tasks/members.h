@@ -17,3 +17,5 @@ bool member_in_use(const struct reconcile *rec, const struct slot *s, const stru
 char *member_wait_reason(const struct orch *orch, const struct md_task *t);
 /* Keeps that text in the status of a task that is prepared on its node. */
 void member_explain_wait(struct reconcile *rec, struct view *v);
+/* Is t the first task of its member, while the same member of a removed service still has the addresses that it is to get? */
+bool member_awaits_namesake(const struct orch *orch, const struct md_task *t);

@@ -9,6 +9,7 @@
 #include "base/core/mem.h"
 #include "control/model/labels/labels.h"
 #include "control/model/objects/node.h"
+#include "control/model/labels/slots.h"
 
 static bool in_pod(const struct md_service *s, const struct md_task *t)
 {
@@ -36,7 +37,7 @@ static void each_mate(struct orch *orch, const struct md_task *t, mate_fn fn, vo
 		for (size_t i = 0; i < l.n; i++) {
 			const struct md_task *m =
 				store_tx_get(orch->tx, STORE_TASK, ((const struct md_meta *)l.v[i])->id);
-			if (m && m->slot == t->slot && md_task_wanted(m) && !m->moving && !*m->move &&
+			if (m && m->slot == t->slot && md_task_wanted(m) && !md_task_replacement(m) && !*m->move &&
 			    !ID_EMPTY(m->node) && node_keeps_tasks(sched_node(orch->sched, m->node.s)))
 				fn(orch, m, arg);
 		}
@@ -52,7 +53,7 @@ static void take_node(struct orch *orch, const struct md_task *mate, void *arg)
 static void set_moving(struct orch *orch, const struct md_task *mate, void *arg)
 {
 	(void)arg;
-	orch_edit_task(orch, mate->meta.id)->moving = true;
+	md_task_set_replacement(orch_edit_task(orch, mate->meta.id), MD_REPLACEMENT_MOVE, store_level(orch->s));
 	orch_dirty(orch, mate->service.s);
 }
 
@@ -124,7 +125,7 @@ struct md_task *pod_whole(struct orch *orch, const struct md_task *t)
 {
 	struct md_task *sum = sch_dup(&md_task_schema, t);
 	STORE_EACH(orch->s, STORE_SERVICE, struct md_service, s)
-		if (in_pod(s, t) && md_service_wanted(s) >= t->slot)
+		if (in_pod(s, t) && md_service_has_slot(s, t->slot))
 			pod_add_needs(sum, s);
 	return sum;
 }
@@ -210,7 +211,7 @@ static bool runs_in(struct orch *orch, const struct md_service *s, const struct 
 	for (size_t i = 0; i < l.n; i++) {
 		const struct md_task *t = l.v[i];
 		const struct md_node *n = sched_node(orch->sched, t->node.s);
-		bool leaves = t->moving || (n && n->description.leaving);
+		bool leaves = md_task_replacement(t) || (n && n->description.leaving);
 		if (t->slot == slot->num && (t->slot || streq(t->node.s, slot->node)) && md_task_wanted(t) && !leaves &&
 		    t->status.state == MD_TASK_RUNNING)
 			return true;
@@ -226,7 +227,7 @@ bool pod_may_start(struct orch *orch, const struct md_service *s, const struct s
 		CLEAN_FREE char *name = xstrndup(p, n);
 		const struct md_service *other = store_service_named(orch->s, &s->spec.labels, name);
 		if (other && md_pod_same(&other->spec.labels, &s->spec.labels) &&
-		    md_service_wanted(other) >= slot->num && !runs_in(orch, other, slot))
+		    md_service_has_slot(other, slot->num) && !runs_in(orch, other, slot))
 			return false;
 		p += n + (p[n] == ',');
 	}

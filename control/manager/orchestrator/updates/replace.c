@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/manager/orchestrator/updates/replace.h"
 
-#include "control/manager/orchestrator/updates/updater.h"
+#include "control/manager/orchestrator/gate/stop.h"
 #include "control/model/nodes/replace.h"
 
 static int check(const struct md_service *svc, const struct md_task *t, const struct md_node *n, struct mesh_err *err)
@@ -13,11 +13,11 @@ static int check(const struct md_service *svc, const struct md_task *t, const st
 	if (t->job_iteration)
 		return mesh_fail(err, MESH_E_INVALID,
 		                 "%s is a job, which runs again as a whole: meshctl service restart %s", name, name);
-	if (t->moving && task_up(t))
+	if (md_task_replacement(t) && task_up(t))
 		return mesh_fail(err, MESH_E_CONFLICT,
 		                 "task %s already waits for its successor: see meshctl service ps %s", t->meta.id,
 		                 name);
-	if (t->spec_version.index != svc->spec_version.index && !t->moving)
+	if (t->spec_version.index != svc->spec_version.index && !md_task_replacement(t))
 		return mesh_fail(err, MESH_E_CONFLICT,
 		                 "task %s has an earlier spec of %s, which no new task gets: end the update first, "
 		                 "or take it back with meshctl service rollback %s",
@@ -38,13 +38,13 @@ int orch_replace_task(struct store_tx *tx, const struct md_task *t, struct mesh_
 	if (rc)
 		return rc;
 
-	struct md_task *e = store_tx_edit(tx, STORE_TASK, t->meta.id);
-	if (!task_started(e) || e->moving) {
-		e->desired_state = MD_TASK_SHUTDOWN;
+	if (task_started(t) && !md_task_replacement(t)) {
+		md_task_set_replacement(store_tx_edit(tx, STORE_TASK, t->meta.id), MD_REPLACEMENT_RESTART,
+		                        store_level(store_tx_base(tx)));
 		return 0;
 	}
-	/* Without its version it gives way to its successor as an outdated task does. */
-	e->moving = true;
-	e->spec_version.index = 0;
+
+	/* The task is not up, so it need not wait for a successor. */
+	(void)gate_stop(tx, &(struct stop){ MD_STOP_RESTART, t }, MD_TASK_SHUTDOWN);
 	return 0;
 }

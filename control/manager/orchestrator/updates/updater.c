@@ -8,7 +8,6 @@
 #include "control/manager/orchestrator/tasks/lost.h"
 #include "control/manager/orchestrator/tasks/restart.h"
 #include "control/manager/orchestrator/tasks/tasks.h"
-#include "control/manager/orchestrator/tasks/turns.h"
 #include "control/manager/orchestrator/updates/readiness.h"
 #include "control/model/labels/stateful.h"
 #include "control/model/stacks/history.h"
@@ -16,27 +15,6 @@
 
 #define UNREACHED_NS (30 * NS_PER_SEC) /* or what the service allows for a start, if that is longer */
 #define ENDED "failure or early termination of task %s"
-
-static const struct md_update_config defaults = {
-	.parallelism = 1, .failure_action = MD_FAILURE_PAUSE, .monitor = 5 * NS_PER_SEC, .order = MD_ORDER_STOP_FIRST
-};
-
-static int state_of(const struct md_service *s)
-{
-	return s->update_status ? s->update_status->state : MD_UPDATE_NONE;
-}
-
-static bool rolls_back(int state)
-{
-	return state == MD_UPDATE_ROLLBACK_STARTED || state == MD_UPDATE_ROLLBACK_PAUSED;
-}
-
-bool update_starts_first(const struct md_service *s)
-{
-	const struct md_update_config *c = rolls_back(state_of(s)) ? s->spec.rollback : s->spec.update;
-	return md_service_mode_of(&s->spec) < MD_MODE_REPLICATED_JOB && c && c->order == MD_ORDER_START_FIRST &&
-	       !service_is(s, SERVICE_EXCLUSIVE);
-}
 
 static struct md_update_status *edit_status(struct reconcile *rec, int state, const char *message)
 {
@@ -85,7 +63,7 @@ static bool is_monitored(const struct reconcile *rec, const struct md_task *t)
 
 static int64_t monitor_of(const struct md_update_config *c)
 {
-	return c->monitor > 0 ? c->monitor : defaults.monitor;
+	return c->monitor > 0 ? c->monitor : update_defaults.monitor;
 }
 
 /* ---- failures ---- */
@@ -104,7 +82,6 @@ static void pause_update(struct reconcile *rec, const char *task, const char *ca
 	rec->m->paused_version = rec->svc->spec_version.index;
 	rec->updating = false;
 	rec->paused = true;
-	rec->allowed = 0;
 }
 
 static void roll_back(struct reconcile *rec, const char *task, const char *cause)
@@ -131,7 +108,6 @@ static void roll_back(struct reconcile *rec, const char *task, const char *cause
 	rec->svc = s;
 	/* The slots were sorted for the other spec, so everything else waits for the next step. */
 	rec->updating = false;
-	rec->allowed = 0;
 	orch_dirty(rec->orch, rec->m->id);
 }
 
@@ -180,7 +156,7 @@ static void check_reach(struct reconcile *rec, const struct md_task *t)
 		map_put(&rec->m->unreached, t->meta.id, (void *)(intptr_t)since);
 	}
 	/* A program may open its port before it loads. */
-	const struct dp_port_state *ejected = md_task_ejected(t);
+	const struct dp_port_state *ejected = task_ejected(t);
 	int64_t loads = ejected && ejected->fault == DP_PORT_HUNG ? rec->config->delay : 0;
 	int64_t until = since + MAX(loads + monitor_of(rec->config), UNREACHED_NS);
 	if (until > now) {
@@ -207,17 +183,17 @@ static bool counts(const struct reconcile *rec, const struct md_task *t)
 
 static void read_state(struct reconcile *rec)
 {
-	int state = state_of(rec->svc);
+	int state = update_state_of(rec->svc);
 	uint64_t version = rec->svc->spec_version.index;
 	struct service_state *m = rec->m;
 	/* A client changed the spec while an update was paused, and left the status as it was. */
 	if ((state == MD_UPDATE_PAUSED || state == MD_UPDATE_ROLLBACK_PAUSED) && m->paused_version &&
 	    m->paused_version != version)
 		state = MD_UPDATE_NONE;
-	rec->rolling_back = rolls_back(state);
+	rec->rolling_back = update_rolls_back(state);
 	rec->updating = state == MD_UPDATE_UPDATING || state == MD_UPDATE_ROLLBACK_STARTED;
 	const struct md_update_config *c = rec->rolling_back ? rec->svc->spec.rollback : rec->svc->spec.update;
-	rec->config = c ? c : &defaults;
+	rec->config = c ? c : &update_defaults;
 	if (state == MD_UPDATE_PAUSED || state == MD_UPDATE_ROLLBACK_PAUSED)
 		m->paused_version = version;
 	if (rec->updating && m->update_version != version) {
@@ -254,7 +230,7 @@ static size_t outdated_slots(const struct reconcile *rec)
 
 static bool paused(const struct reconcile *rec)
 {
-	int state = state_of(rec->svc);
+	int state = update_state_of(rec->svc);
 	return (state == MD_UPDATE_PAUSED || state == MD_UPDATE_ROLLBACK_PAUSED) &&
 	       (!rec->m->paused_version || rec->m->paused_version == rec->svc->spec_version.index);
 }
@@ -434,44 +410,50 @@ static void mark_failed_slots(struct reconcile *rec)
 	}
 }
 
+/* Returns the old task that still serves in the slot, if the update or a user replaces it. */
+static const struct md_task *serving_predecessor(const struct slot *s)
+{
+	if (s->outdated && task_up(s->outdated->t))
+		return s->outdated->t;
+
+	const struct md_task *t = s->moving ? s->stranded->t : NULL;
+	return t && md_task_replacement(t) == MD_REPLACEMENT_RESTART && task_up(t) ? t : NULL;
+}
+
+static enum slot_phase phase_of(struct reconcile *rec, struct slot *s, bool starts_first)
+{
+	if (!occupies(rec, s))
+		return vacant(rec, s) ? SLOT_VACANT : SLOT_STEADY;
+	if (!serving_predecessor(s))
+		return SLOT_REPLACING;
+	return starts_first && !(s->good && s->good->t->no_room) ? SLOT_OVERLAPPING : SLOT_PREPARING;
+}
+
 void update_count(struct reconcile *rec)
 {
-	rec->allowed = rec->allowed_vacant = 0;
-	rec->allowed_stops = (long)rec->slots.len;
 	if (rec->updating)
 		mark_failed_slots(rec);
 	readiness_count(rec);
 	if (!rec->updating)
 		return;
 
-	long busy = 0, waiting = 0, prepared = 0, free = 0;
-	bool first = update_starts_first(rec->svc);
-	for (size_t i = 0; i < rec->slots.len; i++) {
-		struct slot *s = &rec->slots.data[i];
-		bool occupied = occupies(rec, s);
-		busy += occupied;
-		bool waits = occupied && s->outdated && task_up(s->outdated->t);
-		/* A task that a user restarts waits for its turn to stop, as an outdated one does. */
-		if (occupied && s->moving && !s->stranded->t->spec_version.index && task_up(s->stranded->t))
-			waits = true;
-		waiting += waits;
-		prepared += waits && (!first || (s->good && s->good->t->no_room));
-		free += vacant(rec, s);
-	}
-	long limit = rec->config->parallelism ? (long)rec->config->parallelism : (long)rec->slots.len + busy + free;
-	bool stateful = md_is_stateful(&rec->svc->spec.labels);
-	if (stateful)
-		limit = 1;
+	bool starts_first = update_starts_first(rec->svc);
+	VEC_EACH(&rec->slots, struct slot, s)
+		if (!s->surplus)
+			slot_enter(rec, s, phase_of(rec, s, starts_first));
 
-	/* With stop-first, prepared successors wait for the vacant slots, so these must not wait for them. */
-	rec->allowed_vacant = limit - busy + (free ? prepared : 0);
-	rec->allowed = limit - busy - free; /* vacant slots go first */
-	rec->allowed_stops = limit - (busy - waiting) - free;
-	rec->ready.replacing = (uint64_t)(busy + free);
+	rec->pace.limit = rec->config->parallelism ?: UINT64_MAX;
+	if (md_is_stateful(&rec->svc->spec.labels))
+		rec->pace.limit = 1;
+}
 
+/* With stop-first, prepared successors wait for the vacant slots, so these must not wait for them. */
+bool update_fills_vacant(const struct reconcile *rec)
+{
 	/* Members that are down may become healthy only together. */
-	if (stateful)
-		rec->allowed_vacant = (long)rec->slots.len;
+	if (rec->updating && md_is_stateful(&rec->svc->spec.labels))
+		return true;
+	return rec->pace.slots[SLOT_OVERLAPPING] + rec->pace.slots[SLOT_REPLACING] < rec->pace.limit;
 }
 
 /* ---- completion ---- */
@@ -542,23 +524,11 @@ static void complete_if_done(struct reconcile *rec)
 	free(TAKE(orch_edit_service(rec->orch, rec->svc->meta.id)->ready_before));
 }
 
-/* Returns the member that keeps the update from the next healthy one, or NULL. The caller frees it. */
-static char *awaited_member(const struct reconcile *rec)
-{
-	VEC_EACH(&rec->slots, const struct slot, s)
-		if (s->outdated && task_up(s->outdated->t) && !lost_awaited(s->outdated))
-			return turn_awaited(rec->orch->tx, s->outdated->t);
-	return NULL;
-}
-
 /* The message keeps its beginning, which may give the reason for a rollback. */
 static void tell_wait(struct reconcile *rec)
 {
 	const struct md_update_status *u = rec->svc->update_status;
-	if (!rec->waits)
-		rec->waits = awaited_member(rec);
-	if (!rec->waits)
-		(void)readiness_restored(rec); /* It sets rec->waits if too few are ready. */
+	(void)readiness_restored(rec); /* It sets rec->waits if too few are ready. */
 	if (!u->message || (!rec->waits && !u->waits_at))
 		return;
 
@@ -576,7 +546,6 @@ void update_after(struct reconcile *rec)
 {
 	complete_if_done(rec);
 
-	int state = state_of(rec->svc);
-	if (state == MD_UPDATE_UPDATING || state == MD_UPDATE_ROLLBACK_STARTED)
+	if (update_runs(rec->svc))
 		tell_wait(rec);
 }

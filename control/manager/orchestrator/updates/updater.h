@@ -11,14 +11,14 @@
 void orch_forget_update(struct service_state *m);
 /* Does a new task accept no connections yet, within the update's delay and monitor period? It may be loading. */
 bool update_lets_load(struct reconcile *rec, const struct md_task *t);
-/* Does a new task of the service run beside the one that it replaces? */
-bool update_starts_first(const struct md_service *s);
 /* Reads the state of the update, and starts one if tasks are outdated. */
 void update_before(struct reconcile *rec);
 /* Called for a wanted task that has ended: a failure may pause the update or roll it back. */
 void update_saw_end(struct reconcile *rec, const struct md_task *t);
-/* Counts how many slots may be replaced now; after slots_sort_out. */
+/* Gives each slot its phase, and takes the census; after slots_sort_out. */
 void update_count(struct reconcile *rec);
+/* May one more slot in which no task serves get the new spec? */
+bool update_fills_vacant(const struct reconcile *rec);
 /* The slot's last task has the new spec and has ended. Does a resumed update try again, whatever the restart policy says? */
 bool update_retries(const struct reconcile *rec, const struct slot *s);
 /* Completes the update if all slots run the new spec. Pauses it if the rest never will. */

@@ -268,6 +268,24 @@ static void test_health_counting(void **state)
 	assert_int_equal(c.verdict, HEALTH_UNHEALTHY);
 }
 
+static void test_the_latest_check_counts_whatever_the_retries(void **state)
+{
+	(void)state;
+	const struct md_health h = { .interval = 10 * S, .retries = 60 };
+	struct health_count c;
+	health_begin(&c, &h, 0);
+	health_result(&c, false, 20 * S);
+	assert_int_equal(health_last_check(&c, 20 * S), MD_CHECK_PASSED);
+
+	health_result(&c, true, 30 * S);
+	health_result(&c, false, 40 * S);
+	assert_int_equal(health_last_check(&c, 40 * S), MD_CHECK_FAILED);
+	health_result(&c, false, 100 * S);
+	assert_int_equal(health_last_check(&c, 100 * S), MD_CHECK_KEEPS_FAILING);
+	health_result(&c, true, 110 * S);
+	assert_int_equal(health_last_check(&c, 110 * S), MD_CHECK_PASSED);
+}
+
 static void test_health_inherits(void **state)
 {
 	char *image_test[] = { (char *)"CMD", (char *)"true" }, *none[] = { (char *)"NONE" };
@@ -418,6 +436,7 @@ int main(void)
 		cmocka_unit_test(test_clone_makes_no_namespaces),
 		cmocka_unit_test(test_signals),
 		cmocka_unit_test(test_health_counting),
+		cmocka_unit_test(test_the_latest_check_counts_whatever_the_retries),
 		cmocka_unit_test(test_health_inherits),
 		LOG(test_log_partial_and_long),
 		LOG(test_log_follow_over_rotation),

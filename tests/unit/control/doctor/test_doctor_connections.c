@@ -60,6 +60,7 @@ static struct md_service *add_service(unsigned k)
 	t->service_name = xstrdup(v->spec.name);
 	t->slot = 1;
 	t->known = true;
+	t->status.traffic = MD_TRAFFIC_SERVING;
 	t->status.state = t->desired_state = MD_TASK_RUNNING;
 	t->status.container = XNEW(struct md_container_status);
 	t->status.container->container_id = xasprintf("c%u", k);

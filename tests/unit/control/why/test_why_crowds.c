@@ -11,11 +11,13 @@ static void it_names_the_node_with_most_members_and_the_wait(void **state)
 	anew();
 	web = add_service(1, "web", "");
 	smap_set(&web->spec.labels, MD_LABEL_STATEFUL, "true");
-	add_task(web, MD_TASK_RUNNING, 100)->moving = true;
+	const struct md_stop_wait wait = { MD_STOP_DRAIN, MD_WAIT_MEMBER,
+		                           .text = (char *)"member web.2 to be healthy" };
+	add_task(web, MD_TASK_RUNNING, 100)->stop_wait = sch_dup(&md_stop_wait_schema, &wait);
 	add_task(web, MD_TASK_STARTING, 1)->slot = 2;
 
 	expect("web", "", "node n1 has most of the members, 2 of 2");
-	expect("web", "", "waits for member web.2 to be healthy");
+	expect("web", "", "the drain waits for member web.2 to be healthy");
 }
 
 static const char *advice_for(const char *hostname, const char *volume, const char *label)

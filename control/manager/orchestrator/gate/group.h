@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role: the group of a stateful service: its own members and those of its siblings. Siblings are of one stack, and have the
+ *       same mesh.stateful.group. Without that label they have at most one replica each, and one image but for its tag. Pure.
+ */
+#pragma once
+
+#include "control/manager/store/store.h"
+
+bool services_are_siblings(const struct md_service *a, const struct md_service *b);
+bool service_may_have_siblings(const struct md_service *svc);
+bool service_has_siblings(const struct store *s, const struct md_service *svc);
+#define SIBLINGS_EACH(s, svc, other)                                                                                   \
+	if (service_may_have_siblings(svc))                                                                            \
+		STORE_EACH(s, STORE_SERVICE, struct md_service, other)                                                 \
+			if (services_are_siblings(svc, other))
+/* Adds the names of the group's services, in their order. */
+void group_names(const struct store *s, const struct md_service *svc, struct str_list *out);
+
+/* A member is missing. Both are NULL if none is, and the task is NULL if the member is yet to be created. */
+struct missing {
+	const struct md_service *service;
+	const struct md_task *task;
+};
+/*
+ * Finds a member that is to remain and is not healthy. To an asker that fails its own health check, only those that are down
+ * are missing. asker may be NULL.
+ */
+struct missing group_missing(const struct store_tx *tx, const struct md_service *svc, const struct md_task *asker);
+/* Returns a task of the group that is stopping, or NULL. */
+const struct md_task *group_stopping(const struct store_tx *tx, const struct md_service *svc);
+/* Has the service mesh.ready and was never updated, while no task of its group is ready? */
+bool group_awaits_first_ready(const struct store *s, const struct md_service *svc);

@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/manager/orchestrator/step/update_config.h"
+
+#include "base/os/clock.h"
+#include "control/manager/feature/feature.h"
+
+const struct md_update_config update_defaults = {
+	.parallelism = 1, .failure_action = MD_FAILURE_PAUSE, .monitor = 5 * NS_PER_SEC, .order = MD_ORDER_STOP_FIRST
+};
+
+int update_state_of(const struct md_service *svc)
+{
+	return svc->update_status ? svc->update_status->state : MD_UPDATE_NONE;
+}
+
+bool update_rolls_back(int state)
+{
+	return state == MD_UPDATE_ROLLBACK_STARTED || state == MD_UPDATE_ROLLBACK_PAUSED;
+}
+
+bool update_runs(const struct md_service *svc)
+{
+	return update_state_of(svc) == MD_UPDATE_UPDATING || update_state_of(svc) == MD_UPDATE_ROLLBACK_STARTED;
+}
+
+const struct md_update_config *update_config_of(const struct md_service *svc)
+{
+	const struct md_update_config *c =
+		update_rolls_back(update_state_of(svc)) ? svc->spec.rollback : svc->spec.update;
+	return c ?: &update_defaults;
+}
+
+bool update_starts_first(const struct md_service *svc)
+{
+	return md_service_mode_of(&svc->spec) < MD_MODE_REPLICATED_JOB &&
+	       update_config_of(svc)->order == MD_ORDER_START_FIRST && !service_is(svc, SERVICE_EXCLUSIVE);
+}

@@ -1,0 +1,99 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/manager/store/availability.h"
+
+#include "control/model/labels/pod.h"
+#include "control/model/labels/ready.h"
+#include "control/model/nodes/replace.h"
+#include "control/model/labels/stateful.h"
+
+bool member_lacks_port(const struct md_task *t, const struct dp_port_state *p)
+{
+	if (!dp_port_refuses(p->fault) || !md_is_stateful(&t->service_labels))
+		return false;
+
+	LIST_EACH(&t->status.listens, const struct md_port, other)
+		if (other->target != p->port && md_status_answers(&t->status, other->target))
+			return true;
+	return false;
+}
+
+const struct dp_port_state *task_ejected(const struct md_task *t)
+{
+	LIST_EACH(&t->ejected, const struct dp_port_state, p)
+		if ((p->fault == DP_PORT_CLOSED && !member_lacks_port(t, p)) || p->fault == DP_PORT_HUNG)
+			return p;
+	return NULL;
+}
+enum serving task_serving(const struct md_task *t)
+{
+	enum serving is = SERVING_WELL;
+	if (t->status.state != MD_TASK_RUNNING || t->desired_state > MD_TASK_RUNNING)
+		return SERVING_NOT;
+	if (t->status.traffic >= MD_TRAFFIC_SERVING ? !t->known : t->endpoint.ports.n > 0)
+		return SERVING_NOT;
+	if (t->status.last_check == MD_CHECK_KEEPS_FAILING)
+		return SERVING_SICK;
+	/* A task that wants no clients may well close its port. */
+	if (md_task_unready(t))
+		return SERVING_UNREADY;
+	if (task_ejected(t))
+		return SERVING_EJECTED;
+
+	LIST_EACH(&t->status.faults, const struct dp_port_state, p) {
+		if (dp_port_fails(p->fault))
+			return SERVING_FAILS;
+		if (p->fault == DP_PORT_STALLED)
+			is = SERVING_STALLED;
+	}
+	return is;
+}
+
+/* While a task is replaced, its slot has two. Returns the one that has come furthest. */
+static const struct md_task *best_of_slot(const struct store_list *on_node, const struct md_task *t)
+{
+	const struct md_task *best = t;
+	for (size_t i = 0; i < on_node->n; i++) {
+		const struct md_task *o = on_node->v[i];
+		if (!ID_EQ(o->service, t->service) || o->slot != t->slot || !md_task_wanted(o))
+			continue;
+
+		if (o->status.state > best->status.state ||
+		    (o->status.state == best->status.state && md_task_unready(best)))
+			best = o;
+	}
+	return best;
+}
+
+static void add_pod(const struct store *s, const struct md_task *t, struct availability *is)
+{
+	struct store_list on_node = store_tasks_of_node(s, t->node.s);
+	for (size_t i = 0; i < on_node.n; i++) {
+		if (!md_pod_mates(t, on_node.v[i]) || !md_task_wanted(on_node.v[i]))
+			continue;
+
+		const struct md_task *mate = best_of_slot(&on_node, on_node.v[i]);
+		if (mate->status.state != MD_TASK_RUNNING)
+			is->pod_runs = false;
+		if (!is->unready && md_task_unready(mate))
+			is->unready = mate;
+	}
+}
+
+struct availability task_availability(const struct store *s, const struct md_task *t)
+{
+	const struct md_node *n = store_get(s, STORE_NODE, t->node.s);
+	struct availability is = {
+		.runs = md_task_wanted(t) && t->status.state == MD_TASK_RUNNING &&
+		        t->status.traffic == MD_TRAFFIC_SERVING,
+		.present = n && !md_node_absent(n),
+		.pod_runs = true,
+		.unready = md_task_unready(t) ? t : NULL,
+	};
+	if (md_pod_name(&t->service_labels))
+		add_pod(s, t, &is);
+
+	is.serves = is.runs && is.present && is.pod_runs && !is.unready;
+	is.up = is.present && task_up(t);
+	is.healthy = is.up && t->status.last_check == MD_CHECK_PASSED;
+	return is;
+}
