@@ -31,6 +31,7 @@ KINDS = {
     "roll back": Kind(8, older=True),
     "scale": Kind(5, older=True),
     "scale to 0 and back": Kind(10),
+    "skip a member": Kind(10, ("members",), alone=True),
     "remove": Kind(6),
     "order": Kind(20),
     "outage": Kind(70, alone=True),
@@ -157,6 +158,8 @@ def draw_step(rnd: random.Random, kind: str, stack: Stack) -> Step:
             return Step(kind, stack.name, rnd.choice(["web", "api"]), number=rnd.randint(2, 4))
         case "scale to 0 and back":
             return Step(kind, stack.name, rnd.choice([server, store or server]))
+        case "skip a member":
+            return Step(kind, stack.name, number=rnd.randint(1, 3))
         case "order":
             return Step(kind, stack.name, replicated, how=rnd.choice(["sick", "sick", "unready", "hang", "fail", "crash"]), number=rnd.randint(5, 20))
         case "outage":

@@ -139,8 +139,11 @@ class Stack:
             calls.append(to("guest outside", ["guest"], f"{via('guest')}/try/{FORBIDDEN}:{OUTSIDE_PORT}/", forbidden=True))
         return calls
 
+    def edited(self, edits: Edits) -> "Stack":
+        return Stack(self.name, tuple(set(self.features) ^ edits.switched), self.variant)
+
     def file(self, edits: Edits, ipv6: bool) -> dict[str, Any]:
-        edited = Stack(self.name, tuple(set(self.features) ^ edits.switched), self.variant)
+        edited = self.edited(edits)
         services = {name: server(edited, name, edits) for name in self.replicas}
         volumes: dict[str, Any] = {}
         for add in add_ways_in, add_policy, add_single_stores, add_members, add_pod, add_job:

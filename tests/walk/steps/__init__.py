@@ -13,6 +13,7 @@ STEPS: dict[str, Callable[[World, Step], None]] = {
     "roll back": releases.roll_back,
     "scale": releases.scale,
     "scale to 0 and back": releases.scale_to_0_and_back,
+    "skip a member": releases.skip_member,
     "remove": releases.remove,
     "order": programs.order,
     "outage": programs.outage,

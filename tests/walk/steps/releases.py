@@ -66,7 +66,9 @@ def deploy_broken(w: World, step: Step) -> None:
     """The other replicas must go on serving, unless another step takes them too. The advice of `why` ends the trouble."""
     project = w.project(step, deployed=False)
     project.edits.broken[step.service] = step.how
-    if not w.alone:
+    # Nothing tells members that fail their first check of readiness from standbys, so all of them are replaced.
+    first_check = step.service.startswith("kv") and step.how == "never ready" and not project.stack.edited(project.edits).has("readiness")
+    if first_check or not w.alone:
         w.harm(project.stack, project.stack.services_of("kv") if step.service.startswith("kv") else [step.service])
 
     w.user.note(f"edit {project.directory}/stack.yml: {step.service} is broken ({step.how})")
@@ -106,6 +108,23 @@ def scale_to_0_and_back(w: World, step: Step) -> None:
     w.expect_success(w.user.type("service", "scale", *counts(stack, services, 0)), stack.name)
     if not w.expect_success(w.user.type("service", "scale", *counts(stack, services)), stack.name) and w.projects[stack.name].deployed:
         w.user.insist("service", "scale", "-d", *counts(stack, services))
+
+
+def skip_member(w: World, step: Step) -> None:
+    """The cluster goes on without one member, and then gets it back with its rows."""
+    stack = w.project(step).stack
+    w.harm(stack, stack.member_services)
+
+    commands: list[tuple[str, ...]]
+    if stack.has("a service for each member"):
+        name, = stack.full_names([stack.member_services[step.number - 1]])
+        commands = [("scale", f"{name}=0"), ("scale", f"{name}=1")]
+    else:
+        names = stack.full_names(["kv", *["side"] * (stack.pod == "kv")])
+        commands = [*(("update", "--replicas=2", f"--label-add=mesh.slots.skip={step.number}", name) for name in names),
+                    *(("update", "--replicas=3", "--label-rm=mesh.slots.skip", name) for name in names)]
+    for command in commands:
+        w.expect_success(w.user.type("service", *command), stack.name)
 
 
 def remove(w: World, step: Step) -> None:
