@@ -221,3 +221,19 @@ def test_etcd(cluster: Managers) -> None:
 
     go_through_events(cluster, "etcd", "kv", {f"kv_etcd{k}": 1 for k in (1, 2, 3)}, lambda word: ask(1, "put", f"word/{word}", word),
                       lambda: ask(3, "get", "--prefix", "--print-value-only", "word/"))
+
+
+@pytest.mark.long
+@pytest.mark.timeout(1800)
+def test_zookeeper(cluster: Managers) -> None:
+    def ask(*command: str) -> str:
+        return cluster.exec(cluster.running("zk_server")[0], "java", "org.apache.zookeeper.ZooKeeperMain", "-server", "server:2181", *command)
+
+    def write(word: str) -> None:
+        if word not in read():
+            ask("create", f"/words/{word}")
+
+    def read() -> list[str]:
+        return re.findall(r"[\w-]+", ask("ls", "/words").splitlines()[-1])
+
+    go_through_events(cluster, "ZooKeeper", "zk", {"zk_server": 3}, write, read)
