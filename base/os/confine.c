@@ -207,6 +207,15 @@ void confine_open_reports(void)
 		(void)__sanitizer_get_report_path();
 }
 
+void confine_raise_files_limit(void)
+{
+	struct rlimit files;
+	if (getrlimit(RLIMIT_NOFILE, &files))
+		return;
+	files.rlim_cur = files.rlim_max;
+	(void)setrlimit(RLIMIT_NOFILE, &files); /* then it has as many as the daemon */
+}
+
 /* This limit does not apply to root. In a container it may only be raised as far as the hard one. */
 static void lift_process_limit(void)
 {

@@ -14,7 +14,8 @@
 /* Debian and systemd give none of these numbers to an account, and containers with 65536 users have them. */
 enum confine_user {
 	CONFINE_ROOT,
-	CONFINE_DNS = 65520,
+	CONFINE_DNS_OPENER = 65519,
+	CONFINE_DNS,
 	CONFINE_TLS,
 	CONFINE_METRICS,
 	CONFINE_WEBHOOKS,
@@ -76,3 +77,5 @@ pid_t confine_fork(const char *name, int channel);
 bool confine_is_unsupported(int error);
 /* A process that changes its root itself calls this before, so that a sanitizer can still write its reports. */
 void confine_open_reports(void);
+/* A process that needs many descriptors calls this before. */
+void confine_raise_files_limit(void);

@@ -24,6 +24,7 @@
 #include "control/helpers/socket/keep.h"
 #include "dataplane/parts/dns/resolver/main.h"
 #include "dataplane/state/proxy_fds.h"
+#include "dataplane/parts/dns/opener/main.h"
 
 static int probe_main(void)
 {
@@ -54,6 +55,8 @@ int main(int argc, char **argv)
 		return keep_main(argv[1]);
 	if (!strcmp(base, DNS_PROGRAM))
 		return dns_resolver_main();
+	if (!strcmp(base, DNS_OPENER_PROGRAM))
+		return dns_opener_main();
 	if (argc == 2 && !strcmp(base, PROXY_PROGRAM))
 		return proxy_main(argv[1]);
 	if (!strcmp(base, METRICS_PROGRAM))

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* What the resolver gives the daemon: a request, and the table of unknown names. What passes must be safe to use. */
+/* What the resolver gives others: requests, asks for sockets, and tables. What passes must be safe to use. */
 #include <ctype.h>
 
 #include "dataplane/parts/dns/messages.h"
@@ -40,13 +40,33 @@ static void try_request(const uint8_t *p, size_t n)
 		if (offsetof(struct dns_request, grant.addrs) + r.grant.n * sizeof(*r.grant.addrs) > n)
 			abort();
 	}
-	for (size_t i = 0; r.kind == DNS_REQUEST_SOCKETS && i < r.n; i++) {
-		const struct dns_ask *a = &r.asks[i];
-		need_word(a->task.s, sizeof(a->task.s));
-		if (offsetof(struct dns_request, asks) + (i + 1) * sizeof(*a) > n || a->len > DNS_ASK_MAX ||
-		    a->server >= DNS_UPSTREAMS_MAX)
+}
+
+static void try_asks(const uint8_t *p, size_t n)
+{
+	struct dns_ask asks[DNS_ASKS_MAX];
+	if (n > sizeof(asks))
+		return;
+	memset(asks, 0xff, sizeof(asks));
+	memcpy(asks, p, n);
+	if (!dns_asks_are_valid(asks, n))
+		return;
+
+	for (const struct dns_ask *a = asks; a < asks + n / sizeof(*a); a++)
+		if (!memchr(a->task.s, 0, sizeof(a->task.s)) || a->len > DNS_ASK_MAX || a->server >= DNS_UPSTREAMS_MAX)
 			abort();
-	}
+}
+
+/* The bytes stand at the start of each table that a resolver has left. */
+static void try_memory(const uint8_t *p, size_t n)
+{
+	static struct dns_memory earlier, merged;
+	if (n > sizeof(earlier.asked.sets[0]) || n < sizeof(struct dns_asked_entry))
+		return;
+	memcpy(&earlier.asked, p, n);
+	memcpy(&earlier.targets, p, n);
+	dns_asked_merge(&merged.asked, &earlier.asked, INT64_MAX);
+	dns_targets_merge(&merged.targets, &earlier.targets, 0);
 }
 
 /* The first eight bytes are the number of entries. */
@@ -69,6 +89,8 @@ static void try_unknowns(const uint8_t *p, size_t n)
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 {
 	try_request(p, n);
+	try_asks(p, n);
 	try_unknowns(p, n);
+	try_memory(p, n);
 	return 0;
 }

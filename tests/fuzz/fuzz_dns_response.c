@@ -9,6 +9,7 @@
 #include "base/core/mem.h"
 #include "dataplane/parts/dns/cache.h"
 #include "dataplane/parts/dns/upstream.h"
+#include "dataplane/parts/dns/chain.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);
 
@@ -27,21 +28,21 @@ static int question_of(const uint8_t *p, size_t n, struct dns_query *q)
 }
 
 /* A record with an address has 15 bytes at least. */
-static void walk_addresses(const uint8_t *p, size_t n, const struct dns_query *q)
+static void walk_chain(const uint8_t *p, size_t n, const struct dns_query *q)
 {
-	struct ip_addr addr;
-	size_t found = 0;
-	for (struct dns_records all = dns_records_of(p, n, q); dns_next_address(&all, &addr);)
-		if (++found * 15 > n)
+	CLEAN_CHAIN struct dns_chain c = dns_chain_of(p, n, q);
+	if (c.addrs.len * 15 > n || c.servers.n > DNS_SERVERS_MAX)
+		abort();
+	for (size_t i = 0; i < c.names.n; i++)
+		if (strlen(c.names.v[i]) > DNS_WIRE_MAX)
 			abort();
 }
 
-static void walk_targets(const uint8_t *p, size_t n, const struct dns_query *q)
+static void try_cut(const uint8_t *p, size_t n, const struct dns_query *q)
 {
-	char name[DNS_WIRE_MAX + 1];
-	for (struct dns_records all = dns_records_of(p, n, q); dns_next_target(&all, name);)
-		if (strnlen(name, sizeof(name)) == sizeof(name))
-			abort();
+	CLEAN_FREE uint8_t *copy = xmemdup(p, n);
+	if (dns_cut(q, copy, n, DNS_UDP_MIN) > DNS_UDP_MIN)
+		abort();
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
@@ -59,8 +60,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 	free(text);
 	if (question_of(p, n, &q) != DNS_NOERROR)
 		return 0;
-	walk_addresses(p, n, &q);
-	walk_targets(p, n, &q);
+	walk_chain(p, n, &q);
 	if (dns_response_parse(p, n, &q, &r) != 0)
 		return 0;
 	for (size_t i = 0; i < r.n_ttls; i++)
@@ -68,6 +68,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 			abort();
 	if (r.len > n)
 		abort();
+	try_cut(p, r.len, &q);
 	dns_cache_put(cache, &q, 0, p, r.len, &r, now);
 	size_t got = dns_cache_get(cache, &q, 0, now, out, NULL);
 	if (r.cacheable && r.len <= DNS_CACHED_MAX && got != r.len)

@@ -80,14 +80,22 @@ char *oci_hosts_text(const struct oci_in *in, const char *hostname)
 
 /* ---- resolv.conf ---- */
 
-/* The words behind a keyword in a resolv.conf's text. Except for name servers, the last line counts (resolv.conf(5)). */
+/* Returns where the words of a line with this keyword begin, or 0. "domain" is an older form of "search". */
+static size_t words_at(const char *line, const char *keyword)
+{
+	size_t k = strcspn(line, " \t\n");
+	bool has = k == strlen(keyword) && starts_with(line, keyword);
+	bool is_domain = streq(keyword, "search") && k == strlen("domain") && starts_with(line, "domain");
+	return (has || is_domain) && (line[k] == ' ' || line[k] == '\t') ? k : 0;
+}
+
+/* The words behind a keyword in a resolv.conf's text. Of search lists, the last line counts (resolv.conf(5)). */
 static void words_of(const char *text, const char *keyword, struct str_list *out)
 {
-	size_t k = strlen(keyword);
 	for (const char *line = text ? text : ""; *line; line += *line == '\n') {
-		size_t end = strcspn(line, "\n");
-		if (end > k && !strncmp(line, keyword, k) && strchr(" \t", line[k])) {
-			if (!streq(keyword, "nameserver"))
+		size_t end = strcspn(line, "\n"), k = words_at(line, keyword);
+		if (k) {
+			if (streq(keyword, "search"))
 				strs_clear(out);
 			for (size_t at = k; at < end;) {
 				at += strspn(line + at, " \t\r");

@@ -87,6 +87,23 @@ void dns_asked_each(const struct dns_asked *all, const service_id *service, cons
 				fn(arg, e.name, &e.addr, (uint32_t)(e.at_ns / NS_PER_SEC));
 }
 
+void dns_asked_merge(struct dns_asked *all, const struct dns_asked *from, int64_t now)
+{
+	struct dns_asked_entry e;
+
+	for (size_t set = 0; set < DNS_ASKED_SETS; set++)
+		for (size_t i = 0; i < DNS_ASKED_WAYS; i++) {
+			const service_id service = from->sets[set][i].service;
+			if (!copy_if_of(&from->sets[set][i], &service, NULL, &e) || e.at_ns > (uint64_t)now)
+				continue;
+
+			const struct dns_asked_entry *place =
+				place_for(all->sets[set_of(&service, &e.addr)], &service, &e.addr, e.name);
+			if (place->at_ns < e.at_ns)
+				dns_asked_note(all, &service, &e.addr, e.name, (int64_t)e.at_ns);
+		}
+}
+
 bool dns_asked_find(const struct dns_asked *all, const service_id *service, const struct ip_addr *addr,
                     char name[DNS_NAME_SIZE])
 {

@@ -33,6 +33,7 @@ typedef void (*dns_asked_fn)(void *arg, const char *name, const struct ip_addr *
 /* Visits the service's entries that have a host name: those of one address, or with NULL all. */
 void dns_asked_each(const struct dns_asked *all, const service_id *service, const struct ip_addr *addr, dns_asked_fn fn,
                     void *arg);
+void dns_asked_merge(struct dns_asked *all, const struct dns_asked *from, int64_t now);
 /* Writes the name that was answered last. False: there is none. */
 bool dns_asked_find(const struct dns_asked *all, const service_id *service, const struct ip_addr *addr,
                     char name[DNS_NAME_SIZE]);

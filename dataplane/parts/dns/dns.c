@@ -10,7 +10,7 @@
 #define FLAG_CD 0x0010
 #define CLASS_IN 1
 #define TYPE_SOA 6
-#define OPT_LEN 11
+#define SRV_NUMBERS 6     /* Priority, weight and port stand before the target. */
 #define OWN_UDP_SIZE 1232 /* fits every path without fragments; what we announce */
 /*
  * Clients must see changes at once, and asking again costs them little: we are on their machine. Not 0, which some stub
@@ -122,7 +122,7 @@ int dns_query_parse(const uint8_t *msg, size_t n, struct dns_query *q)
 	q->type = q->class = 0;
 	q->wire_len = q->question_len = 0;
 	q->name[0] = '\0';
-	q->edns = q->dnssec_ok = false;
+	q->edns = q->dnssec_ok = q->exists = false;
 	q->udp_size = DNS_UDP_MIN;
 	if (q->flags & FLAG_QR)
 		return DNS_DROP;
@@ -216,13 +216,13 @@ static size_t put_opt(uint8_t *p, const struct dns_query *q, int rcode)
 	dns_put16(p + 3, OWN_UDP_SIZE);
 	dns_put32(p + 5, (uint32_t)(rcode >> 4) << 24 | (q->dnssec_ok ? 0x8000u : 0));
 	dns_put16(p + 9, 0);
-	return OPT_LEN;
+	return DNS_OPT_SIZE;
 }
 
 size_t dns_build(const uint8_t *msg, const struct dns_query *q, int rcode, const struct dns_found *found, unsigned rot,
                  size_t limit, uint8_t *out)
 {
-	struct out o = { .buf = out, .len = HEADER + q->question_len, .limit = limit - (q->edns ? OPT_LEN : 0) };
+	struct out o = { .buf = out, .len = HEADER + q->question_len, .limit = limit - (q->edns ? DNS_OPT_SIZE : 0) };
 	memcpy(out + HEADER, msg + HEADER, q->question_len);
 	if (found && found->ptr)
 		put_ptr(&o, found->ptr);
@@ -304,7 +304,7 @@ size_t dns_readdress(const uint8_t *client, const struct dns_query *q, uint8_t *
 {
 	dns_put16(msg, q->id);
 	memcpy(msg + HEADER, client + HEADER, q->question_len);
-	if (!q->edns || n + OPT_LEN > limit)
+	if (!q->edns || n + DNS_OPT_SIZE > limit)
 		return n;
 	dns_put16(msg + 10, dns_get16(msg + 10) + 1u);
 	return n + put_opt(msg + n, q, 0);
@@ -397,31 +397,39 @@ int dns_response_parse(const uint8_t *msg, size_t n, const struct dns_query *q, 
 	return 0;
 }
 
+size_t dns_cut(const struct dns_query *q, uint8_t *msg, size_t n, size_t limit)
+{
+	size_t at = HEADER + q->question_len;
+	bool full = false;
+	if (n <= limit)
+		return n;
+
+	for (uint8_t *count = msg + 6; count < msg + HEADER; count += 2) {
+		unsigned all = dns_get16(count), kept = 0;
+		while (kept < all && !full) {
+			struct rr rr;
+			size_t end = read_rr(msg, limit, at, &rr);
+			full = !end;
+			at = end ?: at;
+			kept += !full;
+		}
+		dns_put16(count, kept);
+		if (kept < all && count < msg + 10)
+			msg[2] |= FLAG_TC >> 8;
+	}
+	return at;
+}
+
 struct dns_records dns_records_of(const uint8_t *msg, size_t n, const struct dns_query *q)
 {
-	bool has = n >= HEADER && (dns_get16(msg + 2) & 15) == DNS_NOERROR;
-	return (struct dns_records){ msg, n, HEADER + q->question_len, has ? dns_get16(msg + 6) : 0 };
-}
+	struct dns_records all = { msg, n, HEADER + q->question_len };
+	if (n < HEADER || (dns_get16(msg + 2) & 15) != DNS_NOERROR)
+		return all;
 
-static bool next_record(struct dns_records *a, struct rr *rr)
-{
-	a->at = a->left ? read_rr(a->msg, a->n, a->at, rr) : 0;
-	a->left = a->at ? a->left - 1 : 0;
-	return a->at;
-}
-
-bool dns_next_address(struct dns_records *a, struct ip_addr *out)
-{
-	struct rr rr;
-	while (next_record(a, &rr)) {
-		size_t size = rr.type == DNS_A ? 4 : 16;
-		if (rr.class != CLASS_IN || (rr.type != DNS_A && rr.type != DNS_AAAA) || rr.rdlen != size)
-			continue;
-		*out = (struct ip_addr){ .b = { [10] = 0xff, 0xff } };
-		memcpy(out->b + sizeof(out->b) - size, a->msg + rr.rdata, size);
-		return true;
-	}
-	return false;
+	all.authority = dns_get16(msg + 6);
+	all.additional = all.authority + dns_get16(msg + 8);
+	all.end = all.additional + dns_get16(msg + 10);
+	return all;
 }
 
 /*
@@ -451,21 +459,53 @@ static size_t expand_name(const uint8_t *msg, size_t n, size_t p, uint8_t out[DN
 	return 0;
 }
 
-bool dns_next_target(struct dns_records *a, char out[DNS_WIRE_MAX + 1])
+static bool name_at(const uint8_t *msg, size_t n, size_t p, char out[DNS_WIRE_MAX + 1])
 {
-	struct rr rr;
-	while (next_record(a, &rr)) {
-		if (rr.class != CLASS_IN || rr.type != DNS_CNAME)
+	uint8_t wire[DNS_WIRE_MAX];
+	struct dns_query name;
+	size_t at = 0;
+	if (!read_name(wire, expand_name(msg, n, p, wire), &at, &name))
+		return false;
+
+	memcpy(out, name.name, strlen(name.name) + 1);
+	return true;
+}
+
+/* False: the record is of no use. */
+static bool read_data(const uint8_t *msg, const struct rr *rr, struct dns_record *out)
+{
+	switch (rr->type) {
+	case DNS_A:
+	case DNS_AAAA:
+		if (rr->rdlen != (rr->type == DNS_A ? 4 : 16))
+			return false;
+		out->addr = (struct ip_addr){ .b = { [10] = 0xff, 0xff } };
+		memcpy(out->addr.b + sizeof(out->addr.b) - rr->rdlen, msg + rr->rdata, rr->rdlen);
+		return true;
+	case DNS_CNAME:
+		return name_at(msg, rr->rdata + rr->rdlen, rr->rdata, out->target);
+	case DNS_SRV:
+		return name_at(msg, rr->rdata + rr->rdlen, rr->rdata + SRV_NUMBERS, out->target);
+	default:
+		return false;
+	}
+}
+
+bool dns_next_record(struct dns_records *a, struct dns_record *out)
+{
+	while (a->at && a->next < a->end) {
+		struct rr rr;
+		size_t owner_at = a->at;
+		unsigned i = a->next++;
+		a->at = read_rr(a->msg, a->n, owner_at, &rr);
+		if (!a->at || rr.class != CLASS_IN || (i >= a->authority && i < a->additional))
 			continue;
 
-		uint8_t wire[DNS_WIRE_MAX];
-		struct dns_query target;
-		size_t at = 0, n = expand_name(a->msg, rr.rdata + rr.rdlen, rr.rdata, wire);
-		if (!read_name(wire, n, &at, &target))
-			break;
-		memcpy(out, target.name, strlen(target.name) + 1);
-		return true;
+		out->additional = i >= a->additional;
+		out->type = rr.type;
+		out->ttl = ttl_of(&rr);
+		if (read_data(a->msg, &rr, out) && name_at(a->msg, a->n, owner_at, out->owner))
+			return true;
 	}
-	a->left = 0;
 	return false;
 }

@@ -14,6 +14,7 @@
 #define DNS_WIRE_MAX 255 /* a name in a message */
 #define DNS_UDP_MIN 512  /* what every client takes */
 #define DNS_UDP_MAX 4096
+#define DNS_OPT_SIZE 11 /* our OPT record */
 #define DNS_TCP_MAX 65535
 
 enum dns_rcode {
@@ -27,7 +28,7 @@ enum dns_rcode {
 };
 #define DNS_DROP (-1)
 
-enum dns_type { DNS_A = 1, DNS_CNAME = 5, DNS_PTR = 12, DNS_AAAA = 28, DNS_OPT = 41, DNS_ANY = 255 };
+enum dns_type { DNS_A = 1, DNS_CNAME = 5, DNS_PTR = 12, DNS_AAAA = 28, DNS_SRV = 33, DNS_OPT = 41, DNS_ANY = 255 };
 
 struct dns_query {
 	uint16_t id, flags, type, class;
@@ -36,6 +37,7 @@ struct dns_query {
 	char name[DNS_WIRE_MAX + 1]; /* as text; empty for the root and for names with odd bytes in a label */
 	size_t question_len;         /* name, type and class in the message, from byte 12 */
 	bool edns, dnssec_ok;
+	bool exists;       /* The cluster has addresses under the name, whatever other servers say. */
 	uint16_t udp_size; /* what the client takes over UDP, DNS_UDP_MIN..DNS_UDP_MAX */
 };
 
@@ -78,17 +80,35 @@ int dns_response_parse(const uint8_t *msg, size_t n, const struct dns_query *q, 
  */
 size_t dns_readdress(const uint8_t *client, const struct dns_query *q, uint8_t *msg, size_t n, size_t limit);
 
-/* Walks the answer section of an answer to q. */
+/*
+ * Shortens another resolver's answer to the whole records that fit into limit bytes, and returns its length. It is marked as
+ * truncated unless only additional records are left out (RFC 2181, 9).
+ */
+size_t dns_cut(const struct dns_query *q, uint8_t *msg, size_t n, size_t limit);
+
+/* A name is empty where that of a question would be. */
+struct dns_record {
+	bool additional; /* Otherwise it is in the answer section. */
+	uint16_t type;
+	uint32_t ttl;
+	char owner[DNS_WIRE_MAX + 1];
+	char target[DNS_WIRE_MAX + 1]; /* of CNAME and SRV */
+	struct ip_addr addr;           /* of A and AAAA */
+};
+/* Walks the records of those four types in an answer to q. */
 struct dns_records {
 	const uint8_t *msg;
 	size_t n, at;
-	unsigned left; /* records */
+	unsigned next, authority, additional, end; /* These are indexes of records. */
 };
 struct dns_records dns_records_of(const uint8_t *msg, size_t n, const struct dns_query *q);
 /* False: there is no more, or the rest is malformed. */
-bool dns_next_address(struct dns_records *a, struct ip_addr *out);
-/* As dns_next_address, for the name that a CNAME leads to. The text is empty where that of a question would be. */
-bool dns_next_target(struct dns_records *a, char out[DNS_WIRE_MAX + 1]);
+bool dns_next_record(struct dns_records *a, struct dns_record *out);
+
+static inline bool dns_asks_address(const struct dns_query *q)
+{
+	return q->type == DNS_A || q->type == DNS_AAAA;
+}
 
 static inline uint16_t dns_get16(const uint8_t *p)
 {

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "dataplane/parts/dns/messages.h"
 
-#include "dataplane/parts/dns/upstream.h"
-
 /* Is there a NUL within size bytes, with only printable ASCII and no blank before it? An empty text is not a word. */
 static bool is_word(const char *text, size_t size)
 {
@@ -30,34 +28,28 @@ void dns_unknowns_copy(const struct dns_unknowns *shared, bool (*is_known)(void 
 	}
 }
 
+_Static_assert(sizeof(struct dns_order_host) >= sizeof(struct dns_order_zone), "dns_order_size relies on it");
+
 size_t dns_order_size(const struct dns_order *o)
 {
 	if (o->kind == DNS_ORDER_TASK)
 		return offsetof(struct dns_order, task.networks) + o->task.n_networks * sizeof(network_id);
-	return offsetof(struct dns_order, zone) + sizeof(o->zone); /* the largest of the others */
+	return offsetof(struct dns_order, host) + sizeof(o->host); /* the largest of the others */
 }
 
 size_t dns_request_size(const struct dns_request *r)
 {
-	const size_t head = offsetof(struct dns_request, asks);
+	const size_t head = offsetof(struct dns_request, nonce);
 	switch (r->kind) {
 	case DNS_REQUEST_ECHO:
 		return head + sizeof(r->nonce);
 	case DNS_REQUEST_WAKE:
 		return head + sizeof(r->service);
-	case DNS_REQUEST_SOCKETS:
-		return r->n && r->n <= DNS_ASKS_MAX ? head + r->n * sizeof(*r->asks) : 0;
 	case DNS_REQUEST_GRANT:
 		return head + sizeof(r->grant);
 	default:
 		return 0;
 	}
-}
-
-static bool ask_is_valid(const struct dns_ask *a)
-{
-	return is_word(a->task.s, sizeof(a->task.s)) && a->server < DNS_UPSTREAMS_MAX && a->tcp <= 1 &&
-	       a->len <= sizeof(a->question);
 }
 
 static bool grant_is_valid(const struct dns_grant *g)
@@ -68,12 +60,23 @@ static bool grant_is_valid(const struct dns_grant *g)
 
 bool dns_request_is_valid(const struct dns_request *r, size_t n)
 {
-	if (n < offsetof(struct dns_request, asks) || n != dns_request_size(r))
+	if (n < offsetof(struct dns_request, nonce) || n != dns_request_size(r))
 		return false;
-	for (size_t i = 0; r->kind == DNS_REQUEST_SOCKETS && i < r->n; i++)
-		if (!ask_is_valid(&r->asks[i]))
-			return false;
 	if (r->kind == DNS_REQUEST_GRANT)
 		return grant_is_valid(&r->grant);
 	return r->kind != DNS_REQUEST_WAKE || is_word(r->service.s, sizeof(r->service.s));
+}
+
+bool dns_asks_are_valid(const struct dns_ask *asks, size_t bytes)
+{
+	size_t n = bytes / sizeof(*asks);
+	if (!n || n > DNS_ASKS_MAX || bytes % sizeof(*asks))
+		return false;
+
+	for (const struct dns_ask *a = asks; a < asks + n; a++) {
+		bool has_task = ID_EMPTY(a->task) || is_word(a->task.s, sizeof(a->task.s));
+		if (!has_task || a->server >= DNS_UPSTREAMS_MAX || a->len > sizeof(a->question))
+			return false;
+	}
+	return true;
 }

@@ -15,6 +15,7 @@
 struct dns_part {
 	struct node *node;
 	struct dns_server *server;
+	bool removed;
 };
 
 /* ---- zones ---------------------------------------------------------------------------------------- */
@@ -78,7 +79,7 @@ void dns_apply_names(struct dns_part *self)
 void dns_apply_rules(struct dns_part *self)
 {
 	const struct desired *desired = &self->node->desired;
-	struct map held = { 0 };
+	struct map held = { 0 }, restricted = { 0 };
 	if (!desired->dirty_nets.count)
 		return;
 
@@ -86,8 +87,10 @@ void dns_apply_rules(struct dns_part *self)
 		struct dp_service *s = e->value;
 		if (s->names.n)
 			map_put(&held, s->id.s, self);
+		if (s->policy & DP_POLICY_TO)
+			map_put(&restricted, s->id.s, self);
 	}
-	dns_server_set_held(self->server, &held);
+	dns_server_set_rules(self->server, &held, &restricted);
 }
 
 void dns_set_granter(struct dns_part *self, dns_granter granter, void *arg)
@@ -130,14 +133,16 @@ static bool borrow_sockets(struct node *node, const struct dp_attach *a, int *ud
 	return !rc;
 }
 
-static int resolver_sockets(struct dns_part *self, const struct dp_attach *a, int ns, int *udp, int *tcp,
+/* keeper gets the process that has the sockets too, or 0. */
+static int resolver_sockets(struct dns_part *self, const struct dp_attach *a, int ns, int *udp, int *tcp, pid_t *keeper,
                             struct mesh_err *err)
 {
 	int rc = 0, prev = netns_enter(ns, err);
 	if (prev < 0)
 		return prev;
 
-	if (!borrow_sockets(self->node, a, udp, tcp)) {
+	*keeper = borrow_sockets(self->node, a, udp, tcp) ? a->pid : 0;
+	if (!*keeper) {
 		if (*udp >= 0)
 			close(*udp);
 		if (*tcp >= 0)
@@ -163,9 +168,11 @@ static void add_network(struct dns_task *task, const network_id *network)
 		task->networks[task->n_networks++] = *network;
 }
 
-static void serve(struct dns_part *self, const struct dp_attach *a, const struct dp_task *t, int udp, int tcp)
+static void serve(struct dns_part *self, const struct dp_attach *a, const struct dp_task *t, int udp, int tcp,
+                  pid_t keeper)
 {
 	struct dns_task task = task_of(a);
+	task.pid = keeper;
 	for (size_t i = 0; i < t->nets.n; i++)
 		add_network(&task, &t->nets.v[i].network);
 	for (size_t i = 0; i < t->lans.n; i++)
@@ -185,11 +192,12 @@ static void touch_names(struct desired *desired, const task_id *task)
 
 int dns_attach(struct dns_part *self, const struct dp_attach *a, const struct dp_task *t, int ns, struct mesh_err *err)
 {
-	int udp, tcp, rc = resolver_sockets(self, a, ns, &udp, &tcp, err);
+	pid_t keeper;
+	int udp, tcp, rc = resolver_sockets(self, a, ns, &udp, &tcp, &keeper, err);
 	if (rc)
 		return rc;
 
-	serve(self, a, t, udp, tcp);
+	serve(self, a, t, udp, tcp, keeper);
 	touch_names(&self->node->desired, &a->task);
 	return 0;
 }
@@ -212,7 +220,7 @@ void dns_attach_early(struct dns_part *self, const struct dp_attach *a)
 
 void dns_reattach(struct dns_part *self, const struct dp_attach *a, const struct dp_task *t)
 {
-	serve(self, a, t, -1, -1);
+	serve(self, a, t, -1, -1, 0);
 }
 
 void dns_detach(struct dns_part *self, const task_id *task)
@@ -223,6 +231,11 @@ void dns_detach(struct dns_part *self, const task_id *task)
 void dns_unknowns_get(struct dns_part *self, struct dns_unknowns *out)
 {
 	dns_server_unknown(self->server, out);
+}
+
+void dns_lookups_get(struct dns_part *self, struct node_lookups *out)
+{
+	dns_server_lookups(self->server, out);
 }
 
 bool dns_asked_name(struct dns_part *self, const service_id *service, const struct ip_addr *addr,
@@ -249,7 +262,8 @@ static int on_open(void *arg, const struct parts *others, struct mesh_err *err)
 {
 	struct dns_part *self = arg;
 	const char *shim = self->node->config.shim;
-	const struct dns_server_config config = { "/etc/resolv.conf", on_lookup, self->node };
+	const struct dns_server_config config = { "/etc/resolv.conf", on_lookup, self->node,
+		                                  self->node->config.run_dir };
 	(void)others;
 	int rc = shim ? confined_use(CONFINED_SHIM, shim, err) : 0;
 	return rc ? rc : dns_server_start(&config, &self->server, err);
@@ -265,6 +279,13 @@ static void on_apply(void *arg, struct pass *pass)
 {
 	(void)pass;
 	dns_apply_names(arg);
+}
+
+static void after_reports(void *arg, struct pass *pass)
+{
+	struct dns_part *self = arg;
+	if (pass->swept)
+		dns_server_take_over(self->server);
 }
 
 static void on_report(void *arg, struct dp_stats *out)
@@ -289,10 +310,19 @@ static void on_report(void *arg, struct dp_stats *out)
 	}
 }
 
+static void on_remove(void *arg)
+{
+	struct dns_part *self = arg;
+	self->removed = true;
+}
+
 static void on_close(void *arg)
 {
 	struct dns_part *self = arg;
-	dns_server_stop(self->server);
+	if (self->removed)
+		dns_server_stop(self->server);
+	else
+		dns_server_leave(self->server);
 }
 
 const struct part dns_part = {
@@ -300,6 +330,8 @@ const struct part dns_part = {
 	.open = on_open,
 	.apply[BEFORE_PLAN] = before_plan,
 	.apply[BEFORE_REMOVALS] = on_apply,
+	.apply[AFTER_REPORTS] = after_reports,
 	.report = on_report,
+	.remove = on_remove,
 	.close = on_close,
 };

@@ -21,6 +21,8 @@ void dns_reattach(struct dns_part *self, const struct dp_attach *a, const struct
 void dns_detach(struct dns_part *self, const task_id *task);
 /* Copies the names that were not found. Any thread. */
 void dns_unknowns_get(struct dns_part *self, struct dns_unknowns *out);
+/* Any thread. */
+void dns_lookups_get(struct dns_part *self, struct node_lookups *out);
 /* As dns_asked_find. Any thread. */
 bool dns_asked_name(struct dns_part *self, const service_id *service, const struct ip_addr *addr,
                     char name[DP_NAME_MAX]);

@@ -9,6 +9,7 @@
 #include "base/os/thread.h"
 #include "dataplane/netlink/sockdiag.h"
 #include "dataplane/parts/dns/server_int.h"
+#include "dataplane/parts/dns/sockets.h"
 
 #define QUEUE_BYTES (4 << 20) /* of a task's questions; the kernel doubles it and takes 768 for a small one */
 #define PAST_MAX 1024
@@ -36,6 +37,9 @@ static void server_free(struct dns_server *s)
 	map_fini(&s->tasks_due);
 	map_fini(&s->past);
 	map_fini(&s->held);
+	map_fini(&s->restricted);
+	map_free_values(&s->callers);
+	free(s->dir);
 	vec_fini(&s->left);
 	munmap(s->shared, sizeof(*s->shared));
 	close(s->shared_fd);
@@ -68,6 +72,8 @@ int dns_server_start(const struct dns_server_config *c, struct dns_server **out,
 		                  .shared_fd = TAKE_FD(shared_fd),
 		                  .shared = shared,
 		                  .own_netns = sd_netns(here) };
+	s->dir = c->run_dir ? xasprintf("%s/resolver", c->run_dir) : NULL;
+	shared->memory.layout = DNS_MEMORY_LAYOUT;
 	pthread_mutex_init(&s->lock, NULL);
 	pthread_condattr_t attr;
 	pthread_condattr_init(&attr);
@@ -93,6 +99,26 @@ void dns_server_stop(struct dns_server *s)
 	wake(s);
 	pthread_join(s->thread, NULL);
 	server_free(s);
+}
+
+void dns_server_leave(struct dns_server *s)
+{
+	if (!s)
+		return;
+
+	pthread_mutex_lock(&s->lock);
+	MAP_FOREACH(&s->tasks, e)
+		s->leaves |= s->takes_over && ((const struct served *)e->value)->pid;
+	pthread_mutex_unlock(&s->lock);
+	dns_server_stop(s);
+}
+
+void dns_server_take_over(struct dns_server *s)
+{
+	pthread_mutex_lock(&s->lock);
+	s->takes_over = true;
+	pthread_mutex_unlock(&s->lock);
+	wake(s);
 }
 
 /* From here on the resolver waits for this change before it answers. */
@@ -180,12 +206,33 @@ static struct served *take_sockets(struct dns_server *s, const char *task, int u
 	return t;
 }
 
+/* A task whose server is the resolver would ask itself. */
+static void set_servers(struct served *t, const struct str_list *nameservers)
+{
+	t->own.n = 0;
+	for (size_t i = 0; nameservers && i < nameservers->n; i++)
+		if (!streq(nameservers->v[i], "127.0.0.11"))
+			dns_upstreams_add(&t->own, nameservers->v[i]);
+	dns_upstreams_locate(&t->own);
+}
+
+/* The counts of a service outlast its tasks, which may end because their lookups fail. */
+static void note_caller(struct dns_server *s, const char *caller, const struct served *t)
+{
+	free(map_del(&s->callers, caller));
+	map_put(&s->callers, caller, xmemdup(&t->own, sizeof(t->own)));
+	MAP_FOREACH(&s->callers, oldest) {
+		if (s->callers.count <= DNS_TALLY_SETS * DNS_TALLY_WAYS)
+			break;
+		free(map_del(&s->callers, oldest->key));
+	}
+}
+
 static void describe(struct served *t, const struct dns_task *task)
 {
 	t->service = task->service;
-	t->own.n = t->networks.len = t->links.len = 0;
-	for (size_t i = 0; task->nameservers && i < task->nameservers->n; i++)
-		dns_upstreams_add(&t->own, task->nameservers->v[i]);
+	t->networks.len = t->links.len = 0;
+	set_servers(t, task->nameservers);
 	for (size_t i = 0; i < task->n_networks; i++)
 		vec_push(&t->networks, task->networks[i]);
 	for (size_t i = 0; task->links && i < task->links->n; i++) {
@@ -199,7 +246,10 @@ void dns_server_set_task(struct dns_server *s, const struct dns_task *task, int 
 	pthread_mutex_lock(&s->lock);
 	struct served *t = udp < 0 ? map_get(&s->tasks, task->id.s) : take_sockets(s, task->id.s, udp, tcp);
 	if (t) {
+		if (udp >= 0)
+			t->pid = task->pid;
 		describe(t, task);
+		note_caller(s, dns_caller_of(t, task->id.s), t);
 		publish(s, &s->tasks_due, task->id.s);
 	}
 	pthread_mutex_unlock(&s->lock);
@@ -214,21 +264,28 @@ void dns_server_del_task(struct dns_server *s, const char *task)
 	wake(s);
 }
 
-void dns_server_set_held(struct dns_server *s, struct map *services)
+static void replace_set(struct map *set, struct map *by)
+{
+	map_fini(set);
+	*set = *by;
+	*by = (struct map){ 0 };
+}
+
+void dns_server_set_rules(struct dns_server *s, struct map *held, struct map *restricted)
 {
 	bool changed = false;
 
 	pthread_mutex_lock(&s->lock);
 	MAP_FOREACH(&s->tasks, e) {
 		const char *service = ((const struct served *)e->value)->service.s;
-		if (map_has(services, service) == map_has(&s->held, service))
+		if (map_has(held, service) == map_has(&s->held, service) &&
+		    map_has(restricted, service) == map_has(&s->restricted, service))
 			continue;
 		publish(s, &s->tasks_due, e->key);
 		changed = true;
 	}
-	map_fini(&s->held);
-	s->held = *services;
-	*services = (struct map){ 0 };
+	replace_set(&s->held, held);
+	replace_set(&s->restricted, restricted);
 	pthread_mutex_unlock(&s->lock);
 	if (changed)
 		wake(s);
@@ -271,5 +328,5 @@ uint64_t dns_server_count(const struct dns_server *s, enum dns_counter which)
 
 const struct dns_asked *dns_server_asked(const struct dns_server *s)
 {
-	return &s->shared->asked;
+	return &s->shared->memory.asked;
 }

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role:   the daemon's side of the resolver (resolver/main.h). It keeps the zones and the tasks' sockets. A thread of its
- *         own starts the resolver, sends it what has changed, and opens its sockets to upstream resolvers.
+ *         own starts the resolver and its opener (opener/main.h), and sends them what has changed.
  * Order:  a change is in force when its function returns: the resolver applies it before it answers a question that
- *         comes later. No function but dns_server_settle and dns_server_stop waits for the resolver.
+ *         comes later. No function but dns_server_settle waits for the resolver.
  * Faults: a resolver that ends, hangs or breaks the rules of messages.h is replaced. Questions wait in the tasks' sockets.
+ * Life:   after dns_server_take_over both outlive the daemon, until their tasks end or the next daemon takes over.
  * Thread: one at a time, unless a function says otherwise.
  */
 #pragma once
@@ -18,11 +19,16 @@ struct dns_server_config {
 	/* A task has asked for the name of a service that this wakes. It runs on the server's thread, and must not block. */
 	void (*wake)(void *arg, const service_id *service);
 	void *arg;
+	const char *run_dir; /* The next daemon finds the processes by this directory. It may be NULL. */
 };
 /* The program is that of confined_use(CONFINED_SHIM). Upstream sockets are in the network namespace of the caller. */
 int dns_server_start(const struct dns_server_config *c, struct dns_server **out, struct mesh_err *err) MESH_MUST_CHECK;
-/* The resolver has a second to answer the questions that it has read. */
+/* All tasks have been set, so the resolver of an earlier daemon can end. Until then both answer. */
+void dns_server_take_over(struct dns_server *s);
+/* Ends the resolver too. */
 void dns_server_stop(struct dns_server *s);
+/* Lets the resolver go on for the tasks that have a process, if it has taken over. */
+void dns_server_leave(struct dns_server *s);
 
 /* Takes the zone of a network; NULL: it has none any more. */
 void dns_server_set_zone(struct dns_server *s, const char *network, struct dns_zone *zone);
@@ -36,6 +42,7 @@ struct dns_task {
 	const struct str_map *links; /* alias "db" means name "web" for this task alone; lower case; may be NULL */
 	network_id networks[DNS_NETWORKS_MAX]; /* in the order of its interfaces; their zones may come later */
 	size_t n_networks;
+	pid_t pid; /* This process keeps the sockets for the next daemon. It is 0 if none does. */
 };
 /* Serves a task, or changes one that is served. Takes both sockets; -1 keeps those that it has. */
 void dns_server_set_task(struct dns_server *s, const struct dns_task *task, int udp, int tcp);
@@ -44,17 +51,19 @@ void dns_server_del_task(struct dns_server *s, const char *task);
 /* Waits until the resolver has closed them, but at most a second. */
 void dns_server_settle(struct dns_server *s);
 
-/* Takes the ids of the services whose answers with addresses wait for the granter. */
-void dns_server_set_held(struct dns_server *s, struct map *services);
+/* Takes the ids of the services whose answers with addresses wait for the granter, and of those whose calls a policy limits. */
+void dns_server_set_rules(struct dns_server *s, struct map *held, struct map *restricted);
 /*
  * The granter puts into force what the service may call of an answer, which leaves when it has returned true. It runs
- * on the server's thread. Until there is one, those answers wait.
+ * on the server's thread. Until there is one, those answers wait. An earlier resolver has given its answers age_s ago.
  */
-typedef bool (*dns_granter)(void *arg, const service_id *service, const struct dns_grant *answer);
+typedef bool (*dns_granter)(void *arg, const service_id *service, const struct dns_grant *answer, uint32_t age_s);
 void dns_server_set_granter(struct dns_server *s, dns_granter granter, void *arg);
 
 /* Any thread. The times are those of clock_mono_ns. */
 void dns_server_unknown(struct dns_server *s, struct dns_unknowns *out);
+/* Any thread. */
+void dns_server_lookups(struct dns_server *s, struct node_lookups *out);
 /* Any thread. */
 uint64_t dns_server_count(const struct dns_server *s, enum dns_counter which);
 /* The resolver may write to it at any time. Any thread. */

@@ -10,6 +10,7 @@
 struct served {
 	int udp, tcp;
 	uint64_t serial, netns;
+	pid_t pid; /* as in dns_task */
 	service_id service;
 	struct dns_upstreams own;
 	struct buf links; /* as in struct dns_order_task */
@@ -28,10 +29,13 @@ struct dns_server {
 	int wake_fd, shared_fd;
 	struct dns_shared *shared;
 	uint64_t own_netns;
+	char *dir; /* It is that of earlier.h. */
 
 	pthread_mutex_t lock; /* for the rest. Nobody waits for the resolver while holding it */
 	pthread_cond_t echoed;
-	bool stop;
+	bool stop, leaves; /* With both, the thread ends and the resolver does not. */
+	bool takes_over;
+	struct dns_upstreams host;
 	uint64_t version, echoed_version;
 	bool echo_due;
 	struct map zones;                /* network id -> struct dns_zone */
@@ -39,7 +43,8 @@ struct dns_server {
 	struct map zones_due, tasks_due; /* the keys that the resolver has to hear about */
 	struct map past;                 /* ids of the tasks that have gone last */
 	struct VEC(struct left_netns) left;
-	struct map held; /* ids of services */
+	struct map held, restricted; /* ids of services */
+	struct map callers; /* The id of a service, or of a task without one, leads to its struct dns_upstreams. */
 	dns_granter granter;
 	void *granter_arg;
 };
@@ -48,3 +53,12 @@ struct dns_server {
 void *dns_supervise(void *server);
 /* Copies and checks the names that were not found. The caller has the lock. */
 void dns_unknowns_of(struct dns_server *s, struct dns_unknowns *out);
+
+/* Returns the id under which the task's lookups are counted. */
+static inline const char *dns_caller_of(const struct served *t, const char *task)
+{
+	return ID_EMPTY(t->service) ? task : t->service.s;
+}
+/* These return the keys of tallies. The caller of the node's servers is "". */
+uint64_t dns_caller_key(const char *caller);
+uint64_t dns_server_key(const char *caller, const struct dns_upstream *u);

@@ -45,35 +45,32 @@ uint16_t dns_socket_port(int fd, int type)
 	return ours ? ntohs(sa.sin_port) : 0;
 }
 
-static socklen_t sockaddr_of(const struct dns_upstream *u, struct sockaddr_storage *ss)
+static bool is_own_address(const struct dns_upstream *u)
 {
-	memset(ss, 0, sizeof(*ss));
-	if (ip_addr_is_v4(&u->ip)) {
-		struct sockaddr_in *in = (struct sockaddr_in *)ss;
-		in->sin_family = AF_INET;
-		in->sin_port = htons(u->port);
-		memcpy(&in->sin_addr, u->ip.b + 12, 4);
-		return sizeof(*in);
-	}
-	struct sockaddr_in6 *in6 = (struct sockaddr_in6 *)ss;
-	in6->sin6_family = AF_INET6;
-	in6->sin6_port = htons(u->port);
-	memcpy(&in6->sin6_addr, u->ip.b, 16);
-	return sizeof(*in6);
+	struct sockaddr_storage to, from = { 0 };
+	socklen_t len = dns_upstream_sockaddr(u, &to);
+	CLEAN_CLOSE int fd = socket(to.ss_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	if (connect(fd, (struct sockaddr *)&to, len) || getsockname(fd, (struct sockaddr *)&from, &len))
+		return false;
+
+	/* The kernel calls an address of its own from that address. */
+	if (to.ss_family == AF_INET)
+		return !memcmp(&((struct sockaddr_in *)&from)->sin_addr, u->ip.b + 12, 4);
+	return !memcmp(&((struct sockaddr_in6 *)&from)->sin6_addr, u->ip.b, 16);
 }
 
-/* A connected UDP socket could still send to any address of the host's networks, unless it is shut down. */
-int dns_upstream_open(const struct dns_upstream *to, const struct dns_ask *ask)
+void dns_upstreams_find_links(struct dns_upstreams *all)
 {
-	struct sockaddr_storage ss;
-	socklen_t len = sockaddr_of(to, &ss);
-	CLEAN_CLOSE int fd =
-		socket(ss.ss_family, (ask->tcp ? SOCK_STREAM : SOCK_DGRAM) | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-	if (fd < 0 || (connect(fd, (struct sockaddr *)&ss, len) && errno != EINPROGRESS))
-		return -errno;
-	if (!ask->tcp && (send(fd, ask->question, ask->len, 0) < 0 || shutdown(fd, SHUT_WR)))
-		return -errno;
-	return TAKE_FD(fd);
+	for (struct dns_upstream *u = all->v; u < all->v + all->n; u++)
+		if (*u->link)
+			u->ifindex = if_nametoindex(u->link) ?: (uint32_t)strtoul(u->link, NULL, 10);
+}
+
+void dns_upstreams_locate(struct dns_upstreams *all)
+{
+	dns_upstreams_find_links(all);
+	for (struct dns_upstream *u = all->v; u < all->v + all->n; u++)
+		u->is_node = *u->link || (!ip_addr_is_loopback(&u->ip) && is_own_address(u));
 }
 
 static bool maps_a_socket(pid_t child)

@@ -12,8 +12,9 @@ int dns_sockets_open(int *udp, int *tcp, struct mesh_err *err) MESH_MUST_CHECK;
 /* The port of a socket of that type (SOCK_DGRAM, SOCK_STREAM) at 127.0.0.11; 0: it is none. */
 uint16_t dns_socket_port(int fd, int type);
 
-/* Returns a new socket for one try, or -errno. The kernel picks its source port at random and checks the sender. */
-int dns_upstream_open(const struct dns_upstream *to, const struct dns_ask *ask) MESH_MUST_CHECK;
+/* These look the servers up in the calling thread's namespace: the first among its links, the second among its addresses too. */
+void dns_upstreams_find_links(struct dns_upstreams *all);
+void dns_upstreams_locate(struct dns_upstreams *all);
 
 /* The cookies of network namespaces, one for each socket. */
 struct dns_held VEC(uint64_t);

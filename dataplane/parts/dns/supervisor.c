@@ -1,13 +1,18 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * The thread that runs the resolver. It sends what is due, and reads a request only when nothing is. So a resolver that
+ * The thread that runs the resolver and its opener. It sends what is due, and reads a request only when nothing is. So a resolver that
  * does not read makes no queue grow.
  */
 #include <errno.h>
+#include <linux/sockios.h>
 #include <poll.h>
+#include <signal.h>
+#include <sys/ioctl.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 #include <sys/random.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
 
 #include "base/os/clock.h"
 #include "base/os/confined.h"
@@ -16,61 +21,79 @@
 #include "dataplane/parts/dns/resolver/main.h"
 #include "dataplane/parts/dns/server_int.h"
 #include "dataplane/parts/dns/sockets.h"
+#include "dataplane/parts/dns/earlier.h"
+#include "dataplane/parts/dns/opener/main.h"
 
 #define TICK_NS NS_PER_SEC
 #define SILENT_TICKS_MAX 5 /* ticks are counted, so a pause of the whole machine is no silence */
 #define SLICE_NS (100 * NS_PER_MS)
-#define SLICE_COST_MAX 5000 /* requests and sockets */
+#define SLICE_COST_MAX 5000 /* requests */
 #define ADDRESSES_A_COST 8  /* so many of a grant count as one of those */
 #define HOST_SOCKETS_MAX (DNS_FORWARDS_MAX + 1024)
 #define RESOLV_CONF_MAX (1 << 20)
-#define STOP_MS 1000
+#define EXIT_MS 100                /* A process that ends closes its channels within this time. */
+#define RETIRE_NS (7 * NS_PER_SEC) /* An earlier resolver has so long for the tries of its last questions. */
 
 /* What belongs to one run of the resolver. */
 struct run {
-	const char *fault; /* what it has done wrong */
-	bool ended, full;  /* the channel */
-	bool host_due;
+	const char *fault;           /* what it has done wrong */
+	bool ended;                  /* a channel has */
+	bool blames_opener;          /* for either */
+	const struct confined *full; /* The channel of this process has no room. It may be NULL. */
+	bool host_due, stays;
 	uint64_t sent_version;
 	uint64_t nonce, nonce_version; /* of the echo that is awaited; 0: none is */
-	unsigned silent_ticks;
-	size_t opened_since_audit;
-	bool reply_due; /* DNS_ORDER_SOCKETS */
-	uint32_t opened;
-	int fds[DNS_ASKS_MAX];
-	size_t n_fds;
+	unsigned silent_ticks, opener_silent_ticks;
 	enum { GRANT_NONE, GRANT_ASKED, GRANT_DONE } granting;
 	struct dns_grant grant;
 };
 
+/*
+ * The resolver inherits what the earlier ones have answered, and the daemon grants that. This happens before they are told to
+ * end, for the answers that they hold, and again after their end.
+ */
+enum takeover { TAKEOVER_AWAITS, TAKEOVER_INHERITS, TAKEOVER_RETIRES, TAKEOVER_INHERITS_REST, TAKEOVER_DONE };
+
 struct supervisor {
 	struct dns_server *s;
-	struct confined process;
+	struct confined process, opener;
+	struct earlier_list earlier;
+	enum takeover takeover;
+	size_t inherited;         /* So many of the earlier ones have been sent. */
+	uint64_t inherit_version; /* An echo of this version shows that the resolver has merged them. */
+	int64_t kill_at;
 	struct run run;
 	int64_t start_at, tick_at, slice_end;
 	unsigned slice_cost;
-	struct dns_upstreams host;
 	struct map woken; /* ids of services, since the last tick */
 };
 
 /* ---- orders --------------------------------------------------------------------------------------- */
 
-static struct dns_servers servers_of(const struct dns_upstreams *u)
+/* A task can forge the answers that come through its own network, so those are cached apart. t is NULL for the node's servers. */
+static struct dns_servers servers_of(const struct dns_upstreams *u, const char *caller, const struct served *t)
 {
 	struct dns_servers out = { .n = u->n };
-	for (size_t i = 0; i < u->n; i++)
-		out.scope = out.scope * 31 + hash64(u->v[i].ip.b, 16) + u->v[i].port;
+	for (size_t i = 0; i < u->n; i++) {
+		out.keys[i] = dns_server_key(caller, &u->v[i]);
+		out.scope = out.scope * 31 + out.keys[i] + u->v[i].ifindex;
+		if (t && ip_addr_is_loopback(&u->v[i].ip))
+			out.scope += t->netns;
+	}
 	return out;
 }
 
+/* The caller has the lock. */
 static void read_resolv_conf(struct supervisor *v)
 {
 	CLEAN_BUF struct buf text = { 0 };
-	uint64_t before = servers_of(&v->host).scope;
+	struct dns_upstreams *host = &v->s->host;
+	uint64_t before = servers_of(host, "", NULL).scope;
 	int rc = fs_read(v->s->config.resolv_conf, RESOLV_CONF_MAX, &text, NULL);
 	if (!rc || rc == -ENOENT)
-		dns_resolv_conf_parse(buf_str(&text), &v->host);
-	v->run.host_due |= servers_of(&v->host).scope != before;
+		dns_resolv_conf_parse(buf_str(&text), host);
+	dns_upstreams_find_links(host);
+	v->run.host_due |= servers_of(host, "", NULL).scope != before;
 }
 
 /* Returns a file in memory, or -1. */
@@ -81,20 +104,31 @@ static int file_of(const void *p, size_t n)
 }
 
 /* False: it is still due. */
-static bool send_order(struct supervisor *v, const struct dns_order *o, const int *fds, size_t n_fds)
+static bool send_to(struct supervisor *v, const struct confined *to, const void *p, size_t n, const int *fds,
+                    size_t n_fds)
 {
-	int rc = n_fds && fds[n_fds - 1] < 0 ? -EMFILE
-	                                     : channel_send(v->process.channel, o, dns_order_size(o), fds, n_fds);
-	v->run.full = rc == -EAGAIN;
+	int rc = n_fds && fds[n_fds - 1] < 0 ? -EMFILE : channel_send(to->channel, p, n, fds, n_fds);
+	v->run.full = rc == -EAGAIN ? to : NULL;
 	return !rc;
 }
 
-static void close_reply(struct run *r)
+static bool send_order(struct supervisor *v, const struct dns_order *o, const int *fds, size_t n_fds)
 {
-	while (r->n_fds)
-		close(r->fds[--r->n_fds]);
-	r->opened = 0;
-	r->reply_due = false;
+	return send_to(v, &v->process, o, dns_order_size(o), fds, n_fds);
+}
+
+/* t is NULL for a task that has gone. */
+static bool tell_opener_of_task(struct supervisor *v, const char *task, const struct served *t)
+{
+	struct dns_opener_order o = { DNS_OPENER_TASK };
+	mesh_id_set(o.task.s, task);
+	if (!t || !t->own.n)
+		return send_to(v, &v->opener, &o, sizeof(o), NULL, 0);
+
+	CLEAN_CLOSE int netns = ioctl(t->udp, SIOCGSKNS);
+	o.servers = t->own;
+	o.restricted = map_has(&v->s->restricted, t->service.s);
+	return send_to(v, &v->opener, &o, sizeof(o), &netns, 1);
 }
 
 static bool send_zone(struct supervisor *v, const char *network, struct dns_order *o)
@@ -112,17 +146,25 @@ static bool send_task(struct supervisor *v, const char *task, struct dns_order *
 	const struct served *t = map_get(&v->s->tasks, task);
 	o->kind = DNS_ORDER_TASK;
 	mesh_id_set(o->task.id.s, task);
+	if (!tell_opener_of_task(v, task, t))
+		return false;
 	if (!t)
 		return send_order(v, o, NULL, 0);
+
+	CLEAN_CLOSE int process = t->pid ? (int)syscall(SYS_pidfd_open, t->pid, 0) : -1;
 	CLEAN_CLOSE int links = t->links.len ? file_of(t->links.data, t->links.len) : -1;
 	mesh_id_set(o->task.service.s, t->service.s);
 	o->task.serial = t->serial;
-	o->task.servers = servers_of(&t->own);
+	o->task.servers = servers_of(&t->own, dns_caller_of(t, task), t);
+	o->task.key = dns_caller_key(dns_caller_of(t, task));
+	o->task.has_process = process >= 0;
 	o->task.holds = map_has(&v->s->held, t->service.s);
 	o->task.links_size = (uint32_t)t->links.len;
 	VEC_EACH(&t->networks, const network_id, network)
 		mesh_id_set(o->task.networks[o->task.n_networks++].s, network->s);
-	return send_order(v, o, (const int[]){ t->udp, t->tcp, links }, t->links.len ? 3 : 2);
+
+	const int fds[] = { t->udp, t->tcp, process >= 0 ? process : links, links };
+	return send_order(v, o, fds, 2 + o->task.has_process + (t->links.len != 0));
 }
 
 /* False: the channel is full. What lacks a descriptor or memory stays due, and the resolver goes on without it. */
@@ -147,7 +189,7 @@ static bool send_small(struct supervisor *v, enum dns_order_kind kind, const voi
 	memset(&o, 0, sizeof(o));
 	o.kind = kind;
 	memcpy(&o.zone, value, n);
-	return send_order(v, &o, v->run.fds, kind == DNS_ORDER_SOCKETS ? v->run.n_fds : 0);
+	return send_order(v, &o, NULL, 0);
 }
 
 /* The nonce is random, so only a resolver that has read all earlier orders and their sockets can return it. */
@@ -163,14 +205,37 @@ static bool send_echo(struct supervisor *v)
 	return true;
 }
 
+static bool send_host(struct supervisor *v)
+{
+	const struct dns_opener_order for_opener = { DNS_OPENER_HOST, .servers = v->s->host };
+	struct dns_order_host host;
+	memset(&host, 0, sizeof(host));
+	host.servers = servers_of(&v->s->host, "", NULL);
+	host.stays = v->s->takes_over;
+
+	if (!send_to(v, &v->opener, &for_opener, sizeof(for_opener), NULL, 0) ||
+	    !send_small(v, DNS_ORDER_HOST, &host, sizeof(host)))
+		return false;
+	v->run.host_due = false;
+	v->run.stays = host.stays;
+	return true;
+}
+
+static bool send_earlier(struct supervisor *v)
+{
+	for (; v->inherited < v->earlier.len; v->inherited++) {
+		const int *memory = &v->earlier.data[v->inherited].memory;
+		if (*memory >= 0 && !send_order(v, &(struct dns_order){ DNS_ORDER_INHERIT }, memory, 1))
+			return false;
+	}
+	return true;
+}
+
 /* False: something is still due. Zones go before tasks, so a resolver whose channel ends has the names of its tasks. */
 static bool send_due(struct supervisor *v)
 {
 	struct dns_server *s = v->s;
 	struct run *r = &v->run;
-	if (r->reply_due && !send_small(v, DNS_ORDER_SOCKETS, &r->opened, sizeof(r->opened)))
-		return false;
-	close_reply(r);
 	if (r->granting == GRANT_DONE) {
 		if (!send_small(v, DNS_ORDER_GRANTED, "", 0))
 			return false;
@@ -178,16 +243,14 @@ static bool send_due(struct supervisor *v)
 	}
 	if (s->tasks_due.count)
 		read_resolv_conf(v);
-	const struct dns_servers host = servers_of(&v->host);
-	if (r->host_due && !send_small(v, DNS_ORDER_HOST, &host, sizeof(host)))
+	if ((r->host_due || r->stays != s->takes_over) && !send_host(v))
 		return false;
-	r->host_due = false;
 	if (!send_each(v, &s->zones_due, send_zone) || !send_each(v, &s->tasks_due, send_task))
 		return false;
 	if (r->sent_version < s->version && !send_small(v, DNS_ORDER_VERSION, &s->version, sizeof(s->version)))
 		return false;
 	r->sent_version = s->version;
-	return !s->echo_due || r->nonce || send_echo(v);
+	return send_earlier(v) && (!s->echo_due || r->nonce || send_echo(v));
 }
 
 /* ---- requests ------------------------------------------------------------------------------------- */
@@ -216,7 +279,6 @@ static void audit(struct supervisor *v)
 		if (s->left.data[i].version <= s->echoed_version)
 			vec_remove(&s->left, i);
 	pthread_mutex_unlock(&s->lock);
-	v->run.opened_since_audit = 0;
 	if (keeps)
 		v->run.fault = "it kept a socket of a task that has gone";
 	else if (on_host > HOST_SOCKETS_MAX)
@@ -257,37 +319,6 @@ static void take_wake(struct supervisor *v, const service_id *service)
 	s->config.wake(s->config.arg, service);
 }
 
-/* False: the task has gone, or has no upstream resolver. */
-static bool upstream_of(struct supervisor *v, const struct dns_ask *ask, struct dns_upstream *out)
-{
-	pthread_mutex_lock(&v->s->lock);
-	const struct served *t = map_get(&v->s->tasks, ask->task.s);
-	const struct dns_upstreams *u = t && t->own.n ? &t->own : &v->host;
-	bool has = t && u->n;
-	if (has)
-		*out = u->v[ask->server % u->n];
-	pthread_mutex_unlock(&v->s->lock);
-	return has;
-}
-
-static void take_asks(struct supervisor *v, const struct dns_request *request)
-{
-	struct run *r = &v->run;
-	for (unsigned i = 0; i < request->n; i++) {
-		struct dns_upstream to;
-		int fd = upstream_of(v, &request->asks[i], &to) ? dns_upstream_open(&to, &request->asks[i]) : -1;
-		if (fd < 0)
-			continue;
-		r->opened |= 1u << i;
-		r->fds[r->n_fds++] = fd;
-	}
-	r->reply_due = true;
-	v->slice_cost += request->n - 1;
-	r->opened_since_audit += r->n_fds;
-	if (r->opened_since_audit >= DNS_FORWARDS_MAX)
-		audit(v);
-}
-
 static void take_grant(struct supervisor *v, const struct dns_grant *grant)
 {
 	if (v->run.granting != GRANT_NONE) {
@@ -310,7 +341,7 @@ static void grant(struct supervisor *v)
 	dns_granter granter = s->granter;
 	void *arg = s->granter_arg;
 	pthread_mutex_unlock(&s->lock);
-	if (!t || (granter && granter(arg, &service, &v->run.grant)))
+	if (!t || (granter && granter(arg, &service, &v->run.grant, 0)))
 		v->run.granting = GRANT_DONE;
 }
 
@@ -327,10 +358,26 @@ static void take_request(struct supervisor *v)
 		take_echo(v, r.nonce);
 	else if (r.kind == DNS_REQUEST_WAKE)
 		take_wake(v, &r.service);
-	else if (r.kind == DNS_REQUEST_GRANT)
-		take_grant(v, &r.grant);
 	else
-		take_asks(v, &r);
+		take_grant(v, &r.grant);
+}
+
+/* The opener ends when the resolver has. */
+static void take_news(struct supervisor *v)
+{
+	uint8_t news = 0;
+	ssize_t n = channel_receive(v->opener.channel, &news, 1, NULL);
+
+	if (n <= 0 && n != -EAGAIN) {
+		v->run.ended = true;
+		v->run.blames_opener = poll(&(struct pollfd){ v->process.channel }, 1, EXIT_MS) == 0;
+	} else if (news == DNS_OPENER_ALIVE) {
+		v->run.opener_silent_ticks = 0;
+	} else if (news == DNS_OPENER_BUSY) {
+		audit(v);
+	} else if (news == DNS_OPENER_MALFORMED) {
+		v->run.fault = "it sent a malformed message";
+	}
 }
 
 static bool is_known(void *arg, const task_id *task)
@@ -344,13 +391,108 @@ void dns_unknowns_of(struct dns_server *s, struct dns_unknowns *out)
 	dns_unknowns_copy(&s->shared->unknown, is_known, s, clock_mono_ns(), out);
 }
 
+/* ---- the resolver of an earlier daemon ------------------------------------------------------------ */
+
+struct regrant {
+	service_id service;
+	dns_granter granter;
+	void *arg;
+};
+
+static void grant_again(void *arg, const char *name, const struct ip_addr *addr, uint32_t at_s)
+{
+	const struct regrant *x = arg;
+	uint32_t now_s = (uint32_t)(clock_mono_ns() / NS_PER_SEC);
+	struct dns_grant answer = { .n = 1, .addrs = { *addr } };
+
+	memcpy(answer.name, name, strlen(name));
+	(void)x->granter(x->arg, &x->service, &answer, now_s > at_s ? now_s - at_s : 0); /* It is ready by now. */
+}
+
+static void grant_inherited(struct dns_server *s)
+{
+	CLEAN_STRS struct str_list held = { 0 };
+
+	pthread_mutex_lock(&s->lock);
+	struct regrant x = { .granter = s->granter, .arg = s->granter_arg };
+	MAP_FOREACH(&s->held, e)
+		strs_add(&held, e->key);
+	pthread_mutex_unlock(&s->lock);
+
+	for (size_t i = 0; i < held.n && x.granter; i++) {
+		mesh_id_set(x.service.s, held.v[i]);
+		dns_asked_each(dns_server_asked(s), &x.service, NULL, grant_again, &x);
+	}
+}
+
+static void begin_inheriting(struct supervisor *v, enum takeover state)
+{
+	pthread_mutex_lock(&v->s->lock);
+	v->inherit_version = ++v->s->version;
+	v->s->echo_due = true;
+	pthread_mutex_unlock(&v->s->lock);
+	v->inherited = 0;
+	v->takeover = state;
+}
+
+static void take_over(struct supervisor *v, int64_t now)
+{
+	pthread_mutex_lock(&v->s->lock);
+	bool may_begin = v->s->takes_over, has_inherited = v->s->echoed_version >= v->inherit_version;
+	v->s->echo_due |= !has_inherited;
+	pthread_mutex_unlock(&v->s->lock);
+
+	if (v->takeover == TAKEOVER_AWAITS && may_begin) {
+		begin_inheriting(v, TAKEOVER_INHERITS);
+	} else if (v->takeover == TAKEOVER_INHERITS && has_inherited && v->run.sent_version) {
+		grant_inherited(v->s);
+		earlier_signal(&v->earlier, SIGTERM);
+		v->kill_at = now + RETIRE_NS;
+		v->takeover = TAKEOVER_RETIRES;
+	} else if (v->takeover == TAKEOVER_RETIRES && earlier_have_ended(&v->earlier)) {
+		begin_inheriting(v, TAKEOVER_INHERITS_REST);
+	} else if (v->takeover == TAKEOVER_RETIRES && now >= v->kill_at) {
+		earlier_signal(&v->earlier, SIGKILL);
+	} else if (v->takeover == TAKEOVER_INHERITS_REST && has_inherited) {
+		grant_inherited(v->s);
+		earlier_fini(v->s->dir, &v->earlier);
+		v->takeover = TAKEOVER_DONE;
+	}
+}
+
 /* ---- the process ---------------------------------------------------------------------------------- */
+
+static int start_one(const struct supervisor *v, struct confined *c, const char *name, const int *fds, size_t n_fds)
+{
+	int rc = confined_start(c, CONFINED_SHIM, name, fds, n_fds);
+	if (!rc)
+		earlier_note(v->s->dir, c->pid);
+	return rc;
+}
+
+static int start_both(struct supervisor *v)
+{
+	int pair[2];
+	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair))
+		return -errno;
+
+	CLEAN_CLOSE int to_opener = pair[0];
+	CLEAN_CLOSE int to_resolver = pair[1];
+	int rc = start_one(v, &v->opener, DNS_OPENER_PROGRAM, &to_resolver, 1);
+	return rc ?: start_one(v, &v->process, DNS_PROGRAM, (const int[]){ v->s->shared_fd, to_opener }, 2);
+}
+
+static void forget_both(const struct supervisor *v)
+{
+	earlier_forget(v->s->dir, v->process.pid);
+	earlier_forget(v->s->dir, v->opener.pid);
+}
 
 static void start(struct supervisor *v)
 {
 	struct dns_server *s = v->s;
 	v->run = (struct run){ .host_due = true };
-	v->run.ended = confined_start(&v->process, CONFINED_SHIM, DNS_PROGRAM, &s->shared_fd, 1) != 0;
+	v->run.ended = start_both(v) != 0;
 	pthread_mutex_lock(&s->lock);
 	MAP_FOREACH(&s->zones, e)
 		map_put(&s->zones_due, e->key, s);
@@ -364,12 +506,15 @@ static void lose(struct supervisor *v)
 {
 	struct dns_server *s = v->s;
 	CLEAN_FREE struct dns_unknowns *unknown = XNEW(struct dns_unknowns);
-	close_reply(&v->run);
-	v->start_at = clock_mono_ns() + confined_lost(&v->process, v->run.fault) * NS_PER_MS;
+	forget_both(v);
+	unsigned pause_ms = confined_lost(v->run.blames_opener ? &v->opener : &v->process, v->run.fault);
+	confined_stop(v->run.blames_opener ? &v->process : &v->opener);
+	v->start_at = clock_mono_ns() + pause_ms * NS_PER_MS;
 	v->run = (struct run){ 0 };
 	pthread_mutex_lock(&s->lock);
 	dns_unknowns_of(s, unknown);
 	s->shared->unknown = *unknown;
+	s->shared->memory.layout = DNS_MEMORY_LAYOUT;
 	atomic_store(&s->shared->version, s->version);
 	map_fini(&s->zones_due);
 	map_fini(&s->tasks_due);
@@ -381,21 +526,37 @@ static void lose(struct supervisor *v)
 
 static void stop(struct supervisor *v)
 {
-	close_reply(&v->run);
-	if (v->process.pid && !shutdown(v->process.channel, SHUT_WR))
-		(void)poll(&(struct pollfd){ .fd = v->process.channel }, 1,
-		           STOP_MS); /* it returns at the resolver's end */
-	confined_stop(&v->process);
+	earlier_fini(v->s->dir, &v->earlier);
 	map_fini(&v->woken);
+	if (v->s->leaves && v->run.stays) {
+		close(v->process.channel);
+		close(v->opener.channel);
+		return;
+	}
+
+	forget_both(v);
+	confined_stop(&v->process);
+	confined_stop(&v->opener);
 }
 
 static void tick(struct supervisor *v, int64_t now)
 {
+	static const struct dns_opener_order echo = { DNS_OPENER_ECHO };
 	v->tick_at = now + TICK_NS;
 	map_fini(&v->woken);
+	pthread_mutex_lock(&v->s->lock);
 	read_resolv_conf(v);
-	if (v->process.pid && ++v->run.silent_ticks > SILENT_TICKS_MAX)
+	pthread_mutex_unlock(&v->s->lock);
+	if (!v->process.pid)
+		return;
+
+	(void)!channel_send(v->opener.channel, &echo, sizeof(echo), NULL, 0); /* Then it counts as silent. */
+	bool is_silent = ++v->run.silent_ticks > SILENT_TICKS_MAX;
+	bool opener_is_silent = ++v->run.opener_silent_ticks > SILENT_TICKS_MAX;
+	if (is_silent || opener_is_silent) {
 		v->run.fault = "it did not answer for 5 seconds";
+		v->run.blames_opener = !is_silent || v->run.full == &v->opener;
+	}
 }
 
 /* Waits for a change, a request, room in the channel or the next timer. all_sent: nothing is due. */
@@ -408,15 +569,21 @@ static void await(struct supervisor *v, bool all_sent, int64_t now)
 	bool runs = v->process.pid, reads = all_sent && v->slice_cost < SLICE_COST_MAX;
 	int64_t until = !runs ? v->start_at : reads ? v->tick_at : v->slice_end;
 	struct pollfd fds[] = { { v->s->wake_fd, POLLIN },
-		                { runs ? v->process.channel : -1, reads         ? POLLIN
-		                                                  : v->run.full ? POLLOUT
-		                                                                : 0 } };
+		                { runs ? v->process.channel : -1, reads ? POLLIN : 0 },
+		                { runs ? v->opener.channel : -1, POLLIN } };
+	if (v->run.full)
+		fds[v->run.full == &v->process ? 1 : 2].events |= POLLOUT;
+	if (v->takeover == TAKEOVER_RETIRES)
+		until = MIN(until, now + SLICE_NS);
+
 	uint64_t count;
 	if (poll(fds, ARRAY_SIZE(fds), until > now ? (int)((until - now) / NS_PER_MS + 1) : 0) <= 0)
 		return;
 	if (fds[0].revents)
 		(void)!read(v->s->wake_fd, &count, sizeof(count)); /* only empties it */
-	if (fds[1].revents & POLLIN)
+	if (fds[2].revents & ~POLLOUT)
+		take_news(v);
+	else if (fds[1].revents & POLLIN)
 		take_request(v);
 	else if (fds[1].revents & (POLLHUP | POLLERR))
 		v->run.ended = true;
@@ -425,7 +592,11 @@ static void await(struct supervisor *v, bool all_sent, int64_t now)
 void *dns_supervise(void *server)
 {
 	struct dns_server *s = server;
-	struct supervisor v = { .s = s };
+	struct supervisor v = { .s = s, .process.name = DNS_PROGRAM };
+	earlier_find(s->dir, &v.earlier);
+	v.inherited = v.earlier.len;
+	v.takeover = v.earlier.len ? TAKEOVER_AWAITS : TAKEOVER_DONE;
+
 	for (;;) {
 		int64_t now = clock_mono_ns();
 		bool ticks = now >= v.tick_at;
@@ -437,6 +608,8 @@ void *dns_supervise(void *server)
 			lose(&v);
 		if (v.run.granting == GRANT_ASKED)
 			grant(&v);
+		if (v.takeover != TAKEOVER_DONE)
+			take_over(&v, now);
 
 		pthread_mutex_lock(&s->lock);
 		s->echo_due |= ticks;

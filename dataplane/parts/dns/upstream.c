@@ -2,6 +2,31 @@
 #include "dataplane/parts/dns/upstream.h"
 
 #include "dataplane/parts/dns/dns.h"
+#include <netinet/in.h>
+
+#include "base/core/buf.h"
+
+/* Returns the end of the link's name, or NULL. */
+static const char *parse_link(const char *text, struct dns_upstream *out)
+{
+	size_t n = strcspn(text, "#/ \t");
+	if (!n || n >= sizeof(out->link))
+		return NULL;
+
+	memcpy(out->link, text, n);
+	return text + n;
+}
+
+static int parse_port(const char *text, struct dns_upstream *out)
+{
+	char *end;
+	unsigned long port = strtoul(text, &end, 10);
+	if (end == text || *end || !port || port > 65535)
+		return MESH_E_INVALID;
+
+	out->port = (uint16_t)port;
+	return 0;
+}
 
 int dns_upstream_parse(const char *text, struct dns_upstream *out)
 {
@@ -11,17 +36,42 @@ int dns_upstream_parse(const char *text, struct dns_upstream *out)
 		return MESH_E_INVALID;
 	memcpy(host, text, n);
 	host[n] = '\0';
+	memset(out, 0, sizeof(*out));
 	out->port = DNS_PORT;
-	if (text[n] == '#') {
-		char *end;
-		unsigned long port = strtoul(text + n + 1, &end, 10);
-		if (end == text + n + 1 || *end || !port || port > 65535)
-			return MESH_E_INVALID;
-		out->port = (uint16_t)port;
-	} else if (text[n]) {
-		return MESH_E_INVALID; /* a scoped link-local address, or no address at all */
-	}
+
+	const char *rest = text[n] == '%' && strchr(host, ':') ? parse_link(text + n + 1, out) : text + n;
+	if (!rest || (*rest && (*rest != '#' || parse_port(rest + 1, out))))
+		return MESH_E_INVALID;
 	return ip_addr_parse(host, &out->ip, NULL);
+}
+
+char *dns_upstream_text(const struct dns_upstream *u)
+{
+	char ip[IP_ADDR_TEXT_MAX];
+	struct buf text = { 0 };
+
+	buf_printf(&text, "%s%s%s", ip_addr_format(&u->ip, ip), *u->link ? "%" : "", u->link);
+	if (u->port != DNS_PORT)
+		buf_printf(&text, "#%u", u->port);
+	return buf_take_str(&text);
+}
+
+socklen_t dns_upstream_sockaddr(const struct dns_upstream *u, struct sockaddr_storage *ss)
+{
+	memset(ss, 0, sizeof(*ss));
+	if (ip_addr_is_v4(&u->ip)) {
+		struct sockaddr_in *in = (struct sockaddr_in *)ss;
+		in->sin_family = AF_INET;
+		in->sin_port = htons(u->port);
+		memcpy(&in->sin_addr, u->ip.b + 12, 4);
+		return sizeof(*in);
+	}
+	struct sockaddr_in6 *in6 = (struct sockaddr_in6 *)ss;
+	in6->sin6_family = AF_INET6;
+	in6->sin6_port = htons(u->port);
+	in6->sin6_scope_id = u->ifindex;
+	memcpy(&in6->sin6_addr, u->ip.b, 16);
+	return sizeof(*in6);
 }
 
 void dns_upstreams_add(struct dns_upstreams *u, const char *text)
@@ -57,4 +107,6 @@ void dns_resolv_conf_parse(const char *text, struct dns_upstreams *out)
 		parse_line(text, n, out);
 		text += n + (text[n] == '\n');
 	}
+	if (!out->n)
+		dns_upstreams_add(out, "127.0.0.1");
 }

@@ -1,25 +1,34 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/*
- * Role:   which resolvers to ask: text forms of addresses, and the nameserver lines of resolv.conf.
- */
+/* Role: which servers to ask: text forms of addresses, and the nameserver lines of resolv.conf. Pure. */
 #pragma once
 
-#include "dataplane/state/state.h"
+#include <net/if.h>
+#include <sys/socket.h>
 
-#define DNS_UPSTREAMS_MAX 3 /* as the C library */
+#include "dataplane/state/state.h"
+#include "dataplane/state/lookups.h"
+
+#define DNS_UPSTREAMS_MAX NAME_SERVERS_MAX
 
 struct dns_upstream {
 	struct ip_addr ip;
 	uint16_t port;
+	char link[IFNAMSIZ]; /* It is the name or number after the '%' of a scoped address. */
+	/* dns_upstreams_locate sets these two. */
+	uint32_t ifindex;
+	bool is_node; /* Only the node's namespace has the address, or its link. */
 };
 struct dns_upstreams {
 	struct dns_upstream v[DNS_UPSTREAMS_MAX];
 	size_t n;
 };
 
-/* "10.1.1.1" or "10.1.1.1#5353". */
+/* "10.1.1.1", "10.1.1.1#5353" or "fe80::1%eth0". */
 int dns_upstream_parse(const char *text, struct dns_upstream *out) MESH_MUST_CHECK;
-/* Appends while there is room; others are ignored. */
+/* Returns that text. The caller frees it. */
+char *dns_upstream_text(const struct dns_upstream *u);
+socklen_t dns_upstream_sockaddr(const struct dns_upstream *u, struct sockaddr_storage *ss);
+/* Appends while there is room. It ignores what is no address. */
 void dns_upstreams_add(struct dns_upstreams *u, const char *text);
-/* The nameserver lines of a resolv.conf's text, in order. */
+/* Reads the nameserver lines of a resolv.conf. Without a valid one the server is 127.0.0.1, as for the C library. */
 void dns_resolv_conf_parse(const char *text, struct dns_upstreams *out);

@@ -48,6 +48,7 @@ static bool find(const struct dns_zone *z, const service_id *caller, const char 
 		.ipv6_only = z->ipv6_only,
 		.asleep = n->asleep_at ? at(z, n->asleep_at) : NULL,
 		.rank = n->rank,
+		.is_domain = n->is_domain,
 	};
 	return true;
 }
@@ -74,7 +75,11 @@ static bool find_scoped(const struct dns_zone *z, const service_id *caller, cons
 		return false;
 	memcpy(head, name, n - s);
 	head[n - s] = '\0';
-	return find(z, caller, head, out);
+	if (!find(z, caller, head, out))
+		return false;
+
+	out->is_domain = false;
+	return true;
 }
 
 static enum dns_outcome find_in_any(struct dns_zone *const *zones, size_t n, const service_id *caller, const char *name,
@@ -103,8 +108,8 @@ enum dns_outcome dns_lookup(struct dns_zone *const *zones, size_t n, const char 
 	return find_in_any(zones, n, &nobody, name, out);
 }
 
-enum dns_outcome dns_lookup_from(struct dns_zone *const *zones, size_t n, const service_id *caller, const char *name,
-                                 struct dns_found *out)
+static enum dns_outcome find_from(struct dns_zone *const *zones, size_t n, const service_id *caller, const char *name,
+                                  struct dns_found *out)
 {
 	const char *stack = NULL;
 	for (size_t i = 0; i < n && !stack; i++)
@@ -121,6 +126,25 @@ enum dns_outcome dns_lookup_from(struct dns_zone *const *zones, size_t n, const 
 		found = found || find_scoped(own, caller, name, out);
 	}
 	return found ? DNS_FOUND : find_in_any(zones, n, caller, name, out);
+}
+
+enum dns_outcome dns_lookup_from(struct dns_zone *const *zones, size_t n, const service_id *caller, const char *name,
+                                 struct dns_found *out)
+{
+	enum dns_outcome outcome = find_from(zones, n, caller, name, out);
+	bool has_wildcards = false;
+	for (size_t i = 0; i < n && outcome == DNS_UNKNOWN; i++)
+		has_wildcards |= zones[i]->has_wildcards;
+	if (!has_wildcards || strlen(name) > ZONE_NAME_MAX)
+		return outcome;
+
+	/* The longest wildcard counts. A dot is never the first character of a name. */
+	char wildcard[ZONE_NAME_MAX + 2] = "*";
+	for (const char *rest = strchr(name, '.'); rest && outcome == DNS_UNKNOWN; rest = strchr(rest + 1, '.')) {
+		memcpy(wildcard + 1, rest, strlen(rest) + 1);
+		outcome = find_from(zones, n, caller, wildcard, out);
+	}
+	return outcome;
 }
 
 static bool in_subnet(const struct dns_zone *z, const struct ip_addr *ip)

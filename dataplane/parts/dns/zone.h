@@ -7,7 +7,8 @@
  *         that run and began while none served: members of a cluster may become healthy only once they have found each
  *         other; a task's own names, and its host name unless a service has that -> its address, whatever its state.
  *         A task that has not started has its host name only while no started one has it. Members have the names of
- *         docs/reference/members.md. All of them also with ".<network name>".
+ *         docs/reference/members.md. All of them also with ".<network name>". An alias "*.x" stands for all
+ *         names that end with ".x" and are not known otherwise.
  */
 #pragma once
 
@@ -48,6 +49,7 @@ struct dns_found {
 	const char *ptr;
 	const service_id *asleep; /* the name is of this service, which a lookup wakes; else NULL */
 	uint32_t rank;            /* as in dp_member */
+	bool is_domain;           /* It is an alias with a dot, for which the outside may have other records. */
 };
 enum dns_outcome {
 	DNS_UNKNOWN, /* not a name of these networks: upstream resolvers have to be asked */

@@ -8,6 +8,7 @@
 struct name {
 	struct VEC(struct ip_addr) ips;
 	bool service; /* a service's, or an alias of one */
+	bool is_domain;
 	service_id asleep;
 	uint32_t rank;
 };
@@ -68,6 +69,13 @@ static void add_service_name(struct draft *z, const char *name, const struct ip_
 	(void)name_of(z, "tasks.", name);
 }
 
+static void mark_alias(struct draft *z, const char *alias)
+{
+	struct name *n = alias && strchr(alias, '.') ? name_of(z, "", alias) : NULL;
+	if (n)
+		n->is_domain = true;
+}
+
 static void add_service(struct draft *z, const struct dp_service *s)
 {
 	struct ip_addr vip;
@@ -76,8 +84,10 @@ static void add_service(struct draft *z, const struct dp_service *s)
 		map_put(&z->stateful, s->id.s, z);
 	if (s->name && *s->name)
 		add_service_name(z, s->name, has_vip ? &vip : NULL);
-	for (size_t i = 0; i < s->aliases.n; i++)
+	for (size_t i = 0; i < s->aliases.n; i++) {
 		add_service_name(z, s->aliases.v[i], has_vip ? &vip : NULL);
+		mark_alias(z, s->aliases.v[i]);
+	}
 }
 
 static void mark_asleep(struct draft *z, const struct dp_service *s)
@@ -138,6 +148,9 @@ static void add_endpoint(struct draft *z, const struct map *services, const stru
 
 	for (size_t i = 0; i < e->names.n; i++)
 		add_ip(name_of(z, "", e->names.v[i]), &ip);
+	for (size_t i = 1; i < e->names.n; i++) /* The first is the name of the task. */
+		mark_alias(z, e->names.v[i]);
+	mark_alias(z, e->hostname);
 	struct name *own = e->hostname && *e->hostname ? name_of(z, "", e->hostname) : NULL;
 	if (own && !own->service && has_started(in, e))
 		add_ip(own, &ip);
@@ -227,6 +240,7 @@ static struct name *name_for(struct draft *z, enum dp_direct askers, const char 
 
 	n = XNEW(struct name);
 	n->asleep = common->asleep;
+	n->is_domain = common->is_domain;
 	VEC_EACH(&common->ips, const struct ip_addr, ip)
 		vec_push(&n->ips, *ip);
 	map_put(&z->peer_names, key, n);
@@ -358,7 +372,7 @@ static void put_name(const struct writer *w, const void *value)
 {
 	const struct name *n = value;
 	size_t bytes = n->ips.len * sizeof(*n->ips.data);
-	struct zone_name head = { .rank = n->rank, .n = (uint32_t)n->ips.len };
+	struct zone_name head = { .rank = n->rank, .is_domain = n->is_domain, .n = (uint32_t)n->ips.len };
 	if (!ID_EMPTY(n->asleep))
 		head.asleep_at = (uint32_t)(next_at(w) + sizeof(head) + bytes);
 	put(w, &head, sizeof(head));
@@ -410,6 +424,8 @@ static void put_zone(struct buf *out, const struct draft *draft)
 	put(&w, NULL, sizeof(z));
 	z.internal = net->internal;
 	z.ipv6_only = net->ipv6_only;
+	MAP_FOREACH(&draft->names, e)
+		z.has_wildcards |= starts_with(e->key, "*.");
 	if (ip_addr_parse(net->subnet, &z.subnet, &z.prefix) != 0)
 		z.prefix = 129; /* matches nothing */
 	else if (ip_addr_is_v4(&z.subnet))

@@ -23,6 +23,7 @@ struct zone_table {
 struct zone_name {
 	uint32_t asleep_at; /* of the id of the service that a lookup wakes; 0: none */
 	uint32_t rank;      /* as in dp_member; 0 for other names */
+	uint32_t is_domain; /* as in dns_found */
 	uint32_t n;
 	struct ip_addr ips[];
 };
@@ -34,6 +35,7 @@ struct dns_zone {
 	uint32_t prefix;     /* of 128 */
 	struct ip_addr net6; /* prefix of the network's IPv6 addresses, or none */
 	bool internal, ipv6_only;
+	bool has_wildcards;      /* A name begins with "*.". */
 	struct zone_table names; /* lower case -> struct zone_name */
 	struct zone_table ptrs;  /* address text -> name text */
 	struct zone_table first; /* ids of tasks that run but do not serve, and began while none of their service did */

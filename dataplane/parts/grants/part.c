@@ -74,16 +74,16 @@ static void warn_of_limit(struct grantee *g, uint32_t now)
 	g->say_at_s = now + GRANTS_LOOK_S;
 }
 
-static bool on_grant(void *arg, const service_id *service, const struct dns_grant *answer)
+static bool on_grant(void *arg, const service_id *service, const struct dns_grant *answer, uint32_t age_s)
 {
 	struct grants_part *self = arg;
 	uint32_t now = now_s();
 
 	pthread_mutex_lock(&self->lock);
 	bool ready = self->ready;
-	struct grantee *g = ready ? grantee_of(self, service) : NULL;
+	struct grantee *g = ready && age_s < GRANTS_LIFE_S ? grantee_of(self, service) : NULL;
 	for (size_t i = 0; g && i < answer->n; i++)
-		grants_answer(g->table, answer->name, &answer->addrs[i], now, now);
+		grants_answer(g->table, answer->name, &answer->addrs[i], now - age_s, now);
 	if (g)
 		warn_of_limit(g, now);
 	pthread_mutex_unlock(&self->lock);
@@ -149,10 +149,12 @@ static bool follow_services(struct grants_part *self)
 	return changed || gone.len;
 }
 
+/* Nobody has noted the uses of an address before its rule, so it counts as just given. */
 static void take_asked(void *table, const char *name, const struct ip_addr *addr, uint32_t at_s)
 {
 	uint32_t now = now_s();
-	grants_answer(table, name, addr, at_s < now ? at_s : now, now);
+	(void)at_s;
+	grants_answer(table, name, addr, now, now);
 }
 
 /* New rules also apply to earlier answers: to the saved ones, and to those that the resolver remembers. */

@@ -4,7 +4,7 @@
 
 #define TASK_FORWARDS_MAX 1024 /* of one task, so that one cannot starve the others */
 
-static bool only_internal(const struct task *t)
+bool dns_only_internal(const struct task *t)
 {
 	for (size_t i = 0; i < t->n_zones; i++)
 		if (!dns_zone_internal(t->zones[i]))
@@ -12,14 +12,12 @@ static bool only_internal(const struct task *t)
 	return t->n_zones > 0;
 }
 
-size_t dns_fit_udp(const struct dns_query *q, const uint8_t *client_msg, const uint8_t **msg, size_t n, uint8_t *tmp)
+size_t dns_pass_on(const uint8_t *question, const struct dns_query *q, uint8_t *msg, size_t n, size_t limit)
 {
-	if (n <= q->udp_size)
-		return n;
-	size_t len = dns_build(client_msg, q, dns_get16(*msg + 2) & 15, NULL, 0, q->udp_size, tmp);
-	tmp[2] |= 0x02; /* TC: ask again over TCP */
-	*msg = tmp;
-	return len;
+	if (q->exists && (msg[3] & 15) == DNS_NXDOMAIN)
+		msg[3] &= 0xf0;
+	n = dns_cut(q, msg, n, limit - (q->edns ? DNS_OPT_SIZE : 0));
+	return dns_readdress(question, q, msg, n, limit);
 }
 
 static enum dns_outcome look_up(const struct task *t, const struct dns_query *q, struct dns_found *found)
@@ -44,33 +42,6 @@ static void wake(struct resolver *s, const service_id *service, int64_t now)
 	vec_push(&s->wakes, *service);
 }
 
-static bool asks_address(const struct dns_query *q)
-{
-	return q->type == DNS_A || q->type == DNS_AAAA;
-}
-
-/*
- * A name like that of a service is noted at its question, because the program may end before upstream resolvers answer.
- * Of other names only A counts as a failure, because some resolvers fail for AAAA alone.
- */
-void dns_note_answer(struct resolver *s, const struct task *t, const struct dns_query *q, const uint8_t *answer,
-                     int64_t now)
-{
-	bool failed = dns_get16(answer + 2) & 15, has_records = dns_get16(answer + 6);
-	if (asks_address(q) && !failed && has_records)
-		dns_unknown_forget(&s->shared->unknown, t->id.s, q->name, now);
-	else if (q->type == DNS_A && failed && !dns_is_like_a_service(q->name))
-		dns_unknown_note(&s->shared->unknown, t->id.s, q->name, now);
-}
-
-void dns_note_addresses(struct resolver *s, const struct task *t, const struct dns_query *q, const uint8_t *answer,
-                        size_t n, int64_t now)
-{
-	struct ip_addr addr;
-	for (struct dns_records all = dns_records_of(answer, n, q); dns_next_address(&all, &addr);)
-		dns_asked_note(&s->shared->asked, &t->service, &addr, q->name, now);
-}
-
 /* False: the task's service has got this answer in the same second, so its addresses are noted already. */
 static bool mark_given(struct dns_given *given, const struct task *t, int64_t now)
 {
@@ -82,10 +53,43 @@ static bool mark_given(struct dns_given *given, const struct task *t, int64_t no
 	return true;
 }
 
+/* Returns the length of the answer in out, or 0. */
+static size_t answer_from_cache(struct resolver *s, const struct task *t, const struct dns_query *q, uint8_t *out,
+                                int64_t now)
+{
+	struct dns_given *given;
+	size_t n = dns_cache_get(s->cache, q, dns_servers_of(s, t)->scope, now / NS_PER_SEC, out, &given);
+	if (!n)
+		return 0;
+
+	dns_count(s, DNS_N_CACHED);
+	dns_note_answer(s, t, q, out, FROM_UPSTREAM, now);
+	if (mark_given(given, t, now))
+		dns_note_addresses(s, t, q, out, n, now);
+	return n;
+}
+
 /*
- * Answers one query. A task that is only on internal networks has no upstream resolver: it is told that an unknown name
- * does not exist. After a refusal, musl would wait for its whole timeout.
+ * A task on internal networks reaches only servers of its own. Without any it is told that an unknown name does not exist:
+ * after a refusal, musl would wait for its whole timeout.
  */
+static enum dns_outcome decide(struct resolver *s, const struct task *t, struct dns_query *q, struct dns_found *found,
+                               int64_t now)
+{
+	enum dns_outcome o = look_up(t, q, found);
+	if (found->asleep)
+		wake(s, found->asleep, now);
+	if (o == DNS_UNKNOWN && dns_asks_address(q) && dns_is_like_a_service(q->name))
+		dns_unknown_note(&s->shared->unknown, t->id.s, q->name, now);
+
+	q->exists = o == DNS_FOUND && found->is_domain && !dns_asks_address(q) && q->type != DNS_ANY;
+	if (o != DNS_UNKNOWN && !q->exists)
+		return o;
+	if (t->own.n || !dns_only_internal(t))
+		return DNS_UNKNOWN;
+	return q->exists ? DNS_FOUND : DNS_ABSENT;
+}
+
 enum dns_verdict dns_handle(struct resolver *s, struct task *t, const uint8_t *msg, size_t n, struct dns_query *q,
                             size_t limit, bool tcp, uint8_t *out, size_t *out_len, int64_t now)
 {
@@ -98,44 +102,26 @@ enum dns_verdict dns_handle(struct resolver *s, struct task *t, const uint8_t *m
 	}
 	if (!tcp)
 		limit = q->udp_size;
+
 	bool valid = rcode == DNS_NOERROR;
-	if (valid) {
-		enum dns_outcome o = look_up(t, q, &found);
-		if (found.asleep)
-			wake(s, found.asleep, now);
-		if (o == DNS_UNKNOWN && asks_address(q) && dns_is_like_a_service(q->name))
-			dns_unknown_note(&s->shared->unknown, t->id.s, q->name, now);
-		if (o == DNS_UNKNOWN && only_internal(t))
-			o = DNS_ABSENT;
-		if (o == DNS_UNKNOWN) {
-			const struct dns_servers *up = dns_servers_of(s, t);
-			struct dns_given *given;
-			*out_len = dns_cache_get(s->cache, q, up->scope, now / NS_PER_SEC, out, &given);
-			if (*out_len) {
-				uint8_t tmp[DNS_UDP_MAX];
-				const uint8_t *p = out;
-				dns_count(s, DNS_N_CACHED);
-				dns_note_answer(s, t, q, out, now);
-				if (mark_given(given, t, now))
-					dns_note_addresses(s, t, q, out, *out_len, now);
-				*out_len = dns_readdress(msg, q, out, *out_len, DNS_UDP_MAX);
-				if (!tcp)
-					*out_len = dns_fit_udp(q, msg, &p, *out_len, tmp);
-				if (p != out)
-					memcpy(out, p, *out_len);
-				return t->holds ? V_HOLD : V_ANSWER;
-			}
-			if (up->n && s->n_forwards < DNS_FORWARDS_MAX && t->n_forwards < TASK_FORWARDS_MAX)
-				return V_FORWARD;
-			dns_count(s, DNS_N_FAILED);
-			rcode = DNS_SERVFAIL;
+	enum dns_outcome o = valid ? decide(s, t, q, &found, now) : DNS_FOUND;
+	if (o == DNS_UNKNOWN) {
+		size_t cached = answer_from_cache(s, t, q, out, now);
+		if (cached) {
+			*out_len = dns_pass_on(msg, q, out, cached, limit);
+			return t->holds ? V_HOLD : V_ANSWER;
 		}
-		if (o == DNS_ABSENT)
-			rcode = DNS_NXDOMAIN;
+		if (dns_servers_of(s, t)->n && s->n_forwards < DNS_FORWARDS_MAX && t->n_forwards < TASK_FORWARDS_MAX)
+			return V_FORWARD;
+		dns_count(s, DNS_N_FAILED);
+		rcode = DNS_SERVFAIL;
 	}
+	if (o == DNS_ABSENT)
+		rcode = DNS_NXDOMAIN;
+
 	dns_count(s, DNS_N_ANSWERED);
 	*out_len = dns_build(msg, q, rcode, &found, s->rot++, limit, out);
 	if (valid)
-		dns_note_answer(s, t, q, out, now);
+		dns_note_answer(s, t, q, out, FROM_ZONE, now);
 	return V_ANSWER;
 }

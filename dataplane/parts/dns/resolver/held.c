@@ -3,35 +3,43 @@
  * Holds the answers for a service with rules for host names until the daemon has seen their addresses, so that the first
  * packet to one of them passes.
  */
+#include <stdio.h>
+#include <sys/param.h>
+
 #include "base/core/mem.h"
 #include "dataplane/parts/dns/resolver/internal.h"
 
 #define HELD_BYTES_MAX (4 << 20) /* of one task */
-#define TARGETS_MAX 16           /* CNAMEs of one answer */
 
 struct held {
 	struct held *next;
 	struct conn *conn; /* NULL: the client asked over UDP */
 	struct sockaddr_in client;
 	bool unwanted; /* its connection has closed */
-	/* The daemon sees all addresses under the name of the question, and then under the target of each CNAME. */
-	char name[DNS_NAME_SIZE];
-	struct dns_records all, left, targets;
-	unsigned n_targets;
+	/* The daemon sees each address under each name. */
+	struct str_list names;
+	struct ip_addrs addrs;
+	size_t next_name, next_addr;
 	size_t n;
 	uint8_t msg[];
 };
 
-static bool has_any(struct dns_records addresses)
+static size_t size_of(const struct held *h)
 {
-	struct ip_addr addr;
-	return dns_next_address(&addresses, &addr);
+	return sizeof(*h) + h->n + h->addrs.len * sizeof(*h->addrs.data) + h->names.n * DNS_NAME_SIZE;
 }
 
 void dns_send_granted(struct resolver *s, struct task *t, struct conn *c, const struct sockaddr_in *client,
                       const struct dns_query *q, const uint8_t *msg, size_t n)
 {
-	if (!t->holds || !has_any(dns_records_of(msg, n, q)) || !dns_is_host_name(q->name, DNS_NAME_SIZE)) {
+	CLEAN_CHAIN struct dns_chain chain = { 0 };
+	CLEAN_STRS struct str_list names = { 0 };
+
+	if (t->holds && (dns_has_daemon(s) || s->release_at))
+		chain = dns_chain_of(msg, n, q);
+	if (chain.addrs.len)
+		dns_names_of_chain(s, t, &chain, clock_mono_ns(), &names);
+	if (!names.n) {
 		dns_send(s, t, c, client, msg, n);
 		return;
 	}
@@ -46,14 +54,16 @@ void dns_send_granted(struct resolver *s, struct task *t, struct conn *c, const 
 		h->client = *client;
 	h->n = n;
 	memcpy(h->msg, msg, n);
-	memcpy(h->name, q->name, strlen(q->name));
-	h->all = h->left = h->targets = dns_records_of(h->msg, n, q);
+	h->names = names;
+	h->addrs = chain.addrs;
+	names = (struct str_list){ 0 };
+	chain.addrs = (struct ip_addrs){ 0 };
 
 	if (!t->held_head)
 		vec_push(&s->holding, t);
 	*(t->held_head ? &t->held_tail->next : &t->held_head) = h;
 	t->held_tail = h;
-	t->held_bytes += sizeof(*h) + n;
+	t->held_bytes += size_of(h);
 }
 
 bool dns_held_ask(struct resolver *s)
@@ -62,15 +72,19 @@ bool dns_held_ask(struct resolver *s)
 		return true;
 
 	struct task *t = s->holding.data[0];
-	struct dns_records left = t->held_head->left;
+	struct held *h = t->held_head;
 	struct dns_request r = { .kind = DNS_REQUEST_GRANT, .grant.task = t->id };
-	memcpy(r.grant.name, t->held_head->name, sizeof(r.grant.name));
-	while (r.grant.n < DNS_GRANT_MAX && dns_next_address(&left, &r.grant.addrs[r.grant.n]))
-		r.grant.n++;
+	snprintf(r.grant.name, sizeof(r.grant.name), "%s", h->names.v[h->next_name]);
+	r.grant.n = (uint16_t)MIN(h->addrs.len - h->next_addr, DNS_GRANT_MAX);
+	memcpy(r.grant.addrs, h->addrs.data + h->next_addr, r.grant.n * sizeof(*r.grant.addrs));
 	if (!dns_request_send(&r))
 		return false;
 
-	t->held_head->left = left;
+	h->next_addr += r.grant.n;
+	if (h->next_addr == h->addrs.len) {
+		h->next_addr = 0;
+		h->next_name++;
+	}
 	s->granting = true;
 	s->grantee = t;
 	return true;
@@ -80,18 +94,18 @@ static void free_first(struct task *t)
 {
 	struct held *h = t->held_head;
 	t->held_head = h->next;
-	t->held_bytes -= sizeof(*h) + h->n;
+	t->held_bytes -= size_of(h);
+	strs_clear(&h->names);
+	vec_fini(&h->addrs);
 	free(h);
 }
 
-static bool take_next_name(struct held *h)
+static void send_first(struct resolver *s, struct task *t)
 {
-	while (h->n_targets++ < TARGETS_MAX && dns_next_target(&h->targets, h->name))
-		if (dns_is_host_name(h->name, sizeof(h->name))) {
-			h->left = h->all;
-			return true;
-		}
-	return false;
+	const struct held *h = t->held_head;
+	if (!h->unwanted)
+		dns_send(s, t, h->conn, &h->client, h->msg, h->n);
+	free_first(t);
 }
 
 void dns_held_take_granted(struct resolver *s)
@@ -101,15 +115,21 @@ void dns_held_take_granted(struct resolver *s)
 	if (!t)
 		return;
 
-	struct held *h = t->held_head;
-	if (!has_any(h->left) && !take_next_name(h)) {
-		if (!h->unwanted)
-			dns_send(s, t, h->conn, &h->client, h->msg, h->n);
-		free_first(t);
-	}
+	if (t->held_head->next_name == t->held_head->names.n)
+		send_first(s, t);
 	vec_remove_item(&s->holding, t);
 	if (t->held_head)
 		vec_push(&s->holding, t);
+}
+
+void dns_held_release(struct resolver *s)
+{
+	for (size_t i = 0; i < s->holding.len; i++)
+		while (s->holding.data[i]->held_head)
+			send_first(s, s->holding.data[i]);
+	s->holding.len = 0;
+	s->grantee = NULL;
+	s->release_at = 0;
 }
 
 void dns_held_drop_task(struct resolver *s, struct task *t)

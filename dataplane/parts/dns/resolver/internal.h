@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role: what the files of the resolver share. Each calls only those declared above it: io.c (sockets), answer.c (answers
- *       from zones and cache), held.c (answers that wait for the daemon), forward.c (questions to upstream resolvers),
- *       orders.c (the daemon's messages), conn.c (clients that ask over TCP), main.c (the loop).
+ * Role: what the files of the resolver share. Each calls only those declared above it: io.c (sockets), notes.c (what it
+ *       remembers of answers), answer.c (answers from zones and cache), held.c (answers that wait for the daemon), health.c
+ *       (which servers answer), forward.c (questions to those), orders.c (the daemon's messages), conn.c (clients that ask
+ *       over TCP), main.c (the loop).
  */
 #pragma once
 
@@ -13,11 +14,12 @@
 #include "base/os/clock.h"
 #include "dataplane/parts/dns/cache.h"
 #include "dataplane/parts/dns/messages.h"
+#include "dataplane/parts/dns/chain.h"
 
-#define BATCHES_MAX 8 /* requests for sockets that the daemon has not answered yet */
+#define BATCHES_MAX 8 /* requests for sockets that the opener has not answered yet */
 
 /* What an epoll event is about: every source starts with its kind. */
-enum src_kind { SRC_ORDERS, SRC_UDP, SRC_LISTEN, SRC_CONN, SRC_FWD };
+enum src_kind { SRC_ORDERS, SRC_OPENER, SRC_SIGNAL, SRC_PROCESS, SRC_UDP, SRC_LISTEN, SRC_CONN, SRC_FWD };
 struct src {
 	enum src_kind kind;
 	int fd;
@@ -25,8 +27,9 @@ struct src {
 
 struct task {
 	struct src udp, tcp; /* fd -1: closed */
+	struct src process;  /* It is a pidfd, or -1. */
 	task_id id;
-	uint64_t serial;
+	uint64_t serial, key;
 	struct dns_servers own;
 	service_id service; /* the names of its stack go first */
 	struct map links;   /* alias -> name, for this task alone */
@@ -51,10 +54,11 @@ struct conn {
 	struct conn *prev, *next;
 };
 
-/* One question that an upstream resolver is asked. */
+/* One question for the upstream servers. It has one try at a time. */
 struct fwd {
 	struct src src;
 	struct task *task;
+	bool is_probe;             /* It has no client, and only shows whether its server answers. */
 	struct conn *conn;         /* NULL: the client asked over UDP */
 	struct sockaddr_in client; /* then its address */
 	struct dns_query q;
@@ -62,31 +66,40 @@ struct fwd {
 	size_t len;
 	bool edns; /* with an OPT record of ours */
 	struct dns_servers servers;
-	struct fwd **awaits; /* its place in a batch, until the daemon has sent the socket */
-	unsigned tries;
-	uint16_t id; /* of this try */
-	int64_t deadline;
-	size_t sent;   /* over TCP, of 2 + len */
-	struct buf in; /* over TCP */
+	unsigned tries, asked; /* asked has a bit for each server */
+	bool left;             /* A try has had a socket. */
+	struct buf truncated;  /* This answer has come over UDP, and the try over TCP is for all of it. */
 	bool closing;
 	struct fwd *prev, *next;
+
+	/* The rest is about the try. */
+	struct fwd **awaits; /* its place in a batch, until the opener has sent the socket */
+	unsigned server;
+	bool tcp;
+	uint16_t id;
+	int64_t began, sent_at;
+	size_t sent;   /* over TCP, of 2 + len */
+	struct buf in; /* over TCP */
 };
 
 struct resolver {
 	int epfd;
-	struct src orders;
+	struct src orders, opener, signal; /* A channel whose other end has gone has the fd -1. */
 	struct dns_shared *shared;
-	uint64_t version; /* of the orders that it has applied */
-	uint64_t nonce;   /* that the daemon waits for; 0: none */
-	bool ended;       /* the daemon has closed the channel */
-	struct map zones; /* network id -> struct dns_zone, mapped */
-	struct map tasks; /* id -> struct task */
+	uint64_t version;   /* of the orders that it has applied */
+	uint64_t nonce;     /* that the daemon waits for; 0: none */
+	bool stays;         /* as in dns_order_host */
+	bool retired;       /* Another resolver has taken over, so this one reads no new questions. */
+	int64_t release_at; /* Without a daemon, held answers leave at this time. It is 0 afterwards. */
+	struct map zones;   /* network id -> struct dns_zone, mapped */
+	struct map tasks;   /* id -> struct task */
 	struct task *graves;
 	struct map woken;             /* service id -> when it was last added to wakes */
 	struct VEC(service_id) wakes; /* that the daemon has not heard yet */
 	struct conn *conns;
-	struct fwd *fwd_head, *fwd_tail; /* in the order of their deadlines: all tries last equally long */
-	struct fwd *unasked;             /* the daemon has not heard of this try and those after it */
+	struct fwd *fwd_head, *fwd_tail; /* in the order in which their tries began */
+	struct fwd *unasked;             /* the opener has not heard of this try and those after it */
+	struct fwd *timely;              /* this try and those after it are not late yet */
 	size_t n_forwards;
 	struct fwd *batches[BATCHES_MAX][DNS_ASKS_MAX]; /* a ring; NULL: the try has ended */
 	unsigned batches_sent, batches_done;
@@ -104,6 +117,11 @@ static inline void dns_count(struct resolver *s, enum dns_counter which)
 {
 	_Atomic uint64_t *c = &s->shared->counters[which];
 	atomic_store_explicit(c, atomic_load_explicit(c, memory_order_relaxed) + 1, memory_order_relaxed);
+}
+
+static inline bool dns_has_daemon(const struct resolver *s)
+{
+	return s->orders.fd >= 0;
 }
 
 static inline const struct dns_servers *dns_servers_of(const struct resolver *s, const struct task *t)
@@ -124,8 +142,27 @@ void dns_send(struct resolver *s, struct task *t, struct conn *c, const struct s
 /* False: the channel has no room now. */
 bool dns_request_send(const struct dns_request *r);
 
+/* ---- notes.c */
+
+/* Only such a question shows a fault: working servers fail for AAAA, or for a name without a dot. */
+bool dns_asks_outside_host(const struct dns_query *q);
+/* Counts the result, and keeps the table of unresolved names up to date. answer has a header at least. */
+enum dns_source { FROM_ZONE, FROM_UPSTREAM };
+void dns_note_answer(struct resolver *s, const struct task *t, const struct dns_query *q, const uint8_t *answer,
+                     enum dns_source source, int64_t now);
+/* A forwarded question has ended with this code of the server that has this key. answered: the code is not ours. */
+void dns_note_forwarded(struct resolver *s, const struct task *t, const struct dns_query *q, uint64_t server, int rcode,
+                        bool answered, int64_t now);
+/* Adds the host names as whose addresses those of the chain count. */
+void dns_names_of_chain(const struct resolver *s, const struct task *t, const struct dns_chain *c, int64_t now,
+                        struct str_list *out);
+/* Remembers the names of the addresses and targets in an answer of an upstream server or the cache. */
+void dns_note_addresses(struct resolver *s, const struct task *t, const struct dns_query *q, const uint8_t *answer,
+                        size_t n, int64_t now);
+
 /* ---- answer.c */
 
+bool dns_only_internal(const struct task *t);
 /*
  * Writes the answer to out (limit bytes, over UDP the client's). V_FORWARD: upstream resolvers have to be asked;
  * V_DROP: there is no answer. V_HOLD: the answer has to leave by dns_send_granted.
@@ -133,14 +170,8 @@ bool dns_request_send(const struct dns_request *r);
 enum dns_verdict { V_DROP, V_ANSWER, V_HOLD, V_FORWARD };
 enum dns_verdict dns_handle(struct resolver *s, struct task *t, const uint8_t *msg, size_t n, struct dns_query *q,
                             size_t limit, bool tcp, uint8_t *out, size_t *out_len, int64_t now);
-/* Keeps the table of unresolved names up to date. answer: has a header at least. */
-void dns_note_answer(struct resolver *s, const struct task *t, const struct dns_query *q, const uint8_t *answer,
-                     int64_t now);
-/* Remembers the name of each address in an answer of an upstream resolver or the cache. */
-void dns_note_addresses(struct resolver *s, const struct task *t, const struct dns_query *q, const uint8_t *answer,
-                        size_t n, int64_t now);
-/* The answer of an upstream resolver or the cache to a client that asked over UDP: cut, in tmp, when it is too long. */
-size_t dns_fit_udp(const struct dns_query *q, const uint8_t *client_msg, const uint8_t **msg, size_t n, uint8_t *tmp);
+/* Makes an answer of an upstream server or the cache one of limit bytes for the client's question. Returns its length. */
+size_t dns_pass_on(const uint8_t *question, const struct dns_query *q, uint8_t *msg, size_t n, size_t limit);
 
 /* ---- held.c */
 
@@ -150,8 +181,24 @@ void dns_send_granted(struct resolver *s, struct task *t, struct conn *c, const 
 /* Asks the daemon for the next grant. False: the channel has no room now. */
 bool dns_held_ask(struct resolver *s);
 void dns_held_take_granted(struct resolver *s);
+/* Sends all held answers as they are. */
+void dns_held_release(struct resolver *s);
 void dns_held_drop_task(struct resolver *s, struct task *t);
 void dns_held_drop_conn(struct conn *c);
+
+/* ---- health.c */
+
+/* A try is late after this time, and a probe shows whether its server still answers. */
+#define LATE_NS (170 * NS_PER_MS)
+
+struct dns_server_tally *dns_health(struct resolver *s, const struct dns_servers *all, unsigned server, int64_t now);
+/* Returns the first server without a bit in asked that is not down, or -1. */
+int dns_health_next_up(const struct resolver *s, const struct dns_servers *all, unsigned asked);
+/* Returns the server for the next try: that one, or else the first without a bit. */
+unsigned dns_health_choose(const struct resolver *s, const struct dns_servers *all, unsigned asked);
+void dns_health_answered(struct resolver *s, const struct fwd *f, int64_t now);
+/* Is no probe of the server under way? Then the caller has to send one. */
+bool dns_health_claim_probe(struct dns_server_tally *h, int64_t now);
 
 /* ---- forward.c */
 
@@ -161,12 +208,14 @@ void dns_held_drop_conn(struct conn *c);
  */
 void dns_fwd_start(struct resolver *s, struct task *t, struct conn *c, const struct sockaddr_in *client,
                    const uint8_t *msg, const struct dns_query *q, int64_t now);
-/* Asks the daemon for the sockets of new tries. False: the channel has no room now. */
-bool dns_fwd_ask(struct resolver *s);
-/* Takes the daemon's answer to the oldest of those requests. */
-void dns_fwd_take_sockets(struct resolver *s, uint32_t opened, const int *fds, int64_t now);
+/* Asks the opener for the sockets of new tries. False: the channel has no room now. */
+bool dns_fwd_ask(struct resolver *s, int64_t now);
+/* Takes the opener's answers to those requests. */
+void dns_fwd_take_sockets(struct resolver *s, int64_t now);
 void dns_fwd_on_event(struct resolver *s, struct fwd *f, uint32_t events, int64_t now);
-/* Asks the next resolver for each query that was not answered in time. */
+/* Returns when dns_fwd_expire has work, or INT64_MAX. */
+int64_t dns_fwd_due(const struct resolver *s);
+/* Probes the servers of late tries, and asks the next server for each question that was not answered in time. */
 void dns_fwd_expire(struct resolver *s, int64_t now);
 void dns_fwd_free(struct resolver *s, struct fwd *f);
 
@@ -175,6 +224,8 @@ void dns_fwd_free(struct resolver *s, struct fwd *f);
 void dns_orders_on_event(struct resolver *s, int64_t now);
 /* Waits for every change that the daemon has made so far, and applies it. A task may be dead afterwards. */
 void dns_orders_catch_up(struct resolver *s, int64_t now);
+/* Closes the sockets of a task. It is freed after this round of events. */
+void dns_task_bury(struct resolver *s, struct task *t);
 void dns_task_free(struct task *t);
 
 /* ---- conn.c */

@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "dataplane/parts/dns/resolver/main.h"
 
+#include <fcntl.h>
+#include <signal.h>
 #include <sys/epoll.h>
 #include <sys/mman.h>
-#include <sys/resource.h>
+#include <sys/param.h>
+#include <sys/signalfd.h>
 #include <sys/socket.h>
 
 #include "base/os/confine.h"
@@ -66,11 +69,38 @@ static struct task *task_of_tcp(struct src *src)
 	return CONTAINER_OF(src, struct task, tcp);
 }
 
+static struct task *task_of_process(struct src *src)
+{
+	return CONTAINER_OF(src, struct task, process);
+}
+
+/* The next resolver reads the same sockets. */
+static void retire(struct resolver *s)
+{
+	dns_src_close(s, &s->signal);
+	s->retired = true;
+	MAP_FOREACH(&s->tasks, e) {
+		struct task *t = e->value;
+		dns_watch(s, &t->udp, 0, EPOLL_CTL_DEL);
+		dns_watch(s, &t->tcp, 0, EPOLL_CTL_DEL);
+	}
+}
+
 static void on_event(struct resolver *s, struct src *src, uint32_t events, int64_t now)
 {
 	switch (src->kind) {
 	case SRC_ORDERS:
 		dns_orders_on_event(s, now);
+		return;
+	case SRC_OPENER:
+		dns_fwd_take_sockets(s, now);
+		return;
+	case SRC_SIGNAL:
+		retire(s);
+		return;
+	case SRC_PROCESS:
+		if (!task_of_process(src)->dead)
+			dns_task_bury(s, task_of_process(src));
 		return;
 	case SRC_UDP:
 		if (!task_of_udp(src)->dead)
@@ -117,7 +147,7 @@ static void reap(struct resolver *s, int64_t now)
 
 static int timeout_ms(struct resolver *s, int64_t now)
 {
-	int64_t at = s->fwd_head ? s->fwd_head->deadline : INT64_MAX;
+	int64_t at = MIN(dns_fwd_due(s), s->release_at ?: INT64_MAX);
 	for (struct conn *c = s->conns; c; c = c->next)
 		at = c->deadline < at ? c->deadline : at;
 	if (at == INT64_MAX)
@@ -128,6 +158,11 @@ static int timeout_ms(struct resolver *s, int64_t now)
 /* False: the channel has no room for all of it. */
 static bool tell_daemon(struct resolver *s)
 {
+	if (!dns_has_daemon(s)) {
+		s->wakes.len = 0;
+		return true;
+	}
+
 	if (s->nonce && !dns_request_send(&(struct dns_request){ .kind = DNS_REQUEST_ECHO, .nonce = s->nonce }))
 		return false;
 	s->nonce = 0;
@@ -135,50 +170,64 @@ static bool tell_daemon(struct resolver *s)
 		if (!dns_request_send(&(struct dns_request){ .kind = DNS_REQUEST_WAKE,
 		                                             .service = s->wakes.data[s->wakes.len - 1] }))
 			return false;
-	return dns_fwd_ask(s) && dns_held_ask(s);
+	return dns_held_ask(s);
+}
+
+static bool has_work(const struct resolver *s)
+{
+	if (s->retired)
+		return s->fwd_head || s->conns || s->holding.len;
+	return dns_has_daemon(s) || s->tasks.count;
 }
 
 static void run(struct resolver *s)
 {
 	struct epoll_event ev[64];
-	for (int timeout = -1; !s->ended;) {
+	for (int timeout = -1; has_work(s);) {
 		int n = epoll_wait(s->epfd, ev, (int)ARRAY_SIZE(ev), timeout);
 		int64_t now = clock_mono_ns();
 		for (int i = 0; i < n; i++)
 			on_event(s, ev[i].data.ptr, ev[i].events, now);
 		dns_fwd_expire(s, now);
+		if (s->release_at && (s->retired || now >= s->release_at))
+			dns_held_release(s);
 		/* A round of plain answers leaves nothing to free. */
 		if (s->conns || s->fwd_head || s->graves)
 			reap(s, now);
-		timeout = tell_daemon(s) ? timeout_ms(s, now) : TELL_AGAIN_MS;
+
+		bool asked = dns_fwd_ask(s, now), told = tell_daemon(s);
+		timeout = asked && told ? timeout_ms(s, now) : TELL_AGAIN_MS;
 	}
 }
 
-/* Each task may have many connections. */
-static void raise_files_limit(void)
+static int open_signal(void)
 {
-	struct rlimit files;
-	if (getrlimit(RLIMIT_NOFILE, &files))
-		return;
-	files.rlim_cur = files.rlim_max;
-	(void)setrlimit(RLIMIT_NOFILE, &files); /* then it has as many as the daemon */
+	sigset_t term;
+	sigemptyset(&term);
+	sigaddset(&term, SIGTERM);
+	return sigprocmask(SIG_BLOCK, &term, NULL) ? -1 : signalfd(-1, &term, 0);
 }
 
 int dns_resolver_main(void)
 {
-	static struct resolver s = { .orders = { SRC_ORDERS, CHANNEL_FD } };
-	raise_files_limit();
-	confine(&(struct confine){
-		.name = DNS_PROGRAM, .user = CONFINE_DNS, .calls = CONFINE_EPOLL "accept4 recvmmsg sendmmsg" });
+	static struct resolver s = { .orders = { SRC_ORDERS, CHANNEL_FD }, .opener = { SRC_OPENER, DNS_OPENER_FD } };
+	s.signal = (struct src){ SRC_SIGNAL, open_signal() };
+	confine_raise_files_limit();
+	confine(&(struct confine){ .name = DNS_PROGRAM,
+	                           .user = CONFINE_DNS,
+	                           .outlives = true,
+	                           .calls = CONFINE_EPOLL "accept4 recvmmsg sendmmsg" });
 	s.epfd = epoll_create1(0);
 	s.shared = mmap(NULL, sizeof(*s.shared), PROT_READ | PROT_WRITE, MAP_SHARED, DNS_SHARED_FD, 0);
-	if (s.epfd < 0 || s.shared == MAP_FAILED)
+	if (s.epfd < 0 || s.shared == MAP_FAILED || s.signal.fd < 0 || fcntl(DNS_OPENER_FD, F_SETFL, O_NONBLOCK))
 		return 1;
-	close(DNS_SHARED_FD);
+
 	s.cache = dns_cache_new();
 	mesh_rng_seed_random(&s.rng);
 	s.rot = (unsigned)mesh_rng_next(&s.rng);
 	dns_watch(&s, &s.orders, EPOLLIN, EPOLL_CTL_ADD);
+	dns_watch(&s, &s.opener, EPOLLIN, EPOLL_CTL_ADD);
+	dns_watch(&s, &s.signal, EPOLLIN, EPOLL_CTL_ADD);
 	run(&s);
 	return 0;
 }

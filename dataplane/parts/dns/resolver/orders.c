@@ -8,6 +8,8 @@
 #include "dataplane/parts/dns/resolver/internal.h"
 
 #define ORDERS_AT_ONCE 16
+/* A daemon that only restarts is back by then, and grants the addresses of the answers that are held meanwhile. */
+#define RESTART_NS (1500 * NS_PER_MS)
 
 /* Takes the descriptor. */
 static void *map_file(int fd, size_t size)
@@ -47,11 +49,12 @@ static void set_zone(struct resolver *s, const struct dns_order_zone *o, int fd)
 		munmap(old, dns_zone_size(old));
 }
 
-static void bury(struct resolver *s, struct task *t)
+void dns_task_bury(struct resolver *s, struct task *t)
 {
 	map_del(&s->tasks, t->id.s);
 	dns_src_close(s, &t->udp);
 	dns_src_close(s, &t->tcp);
+	dns_src_close(s, &t->process);
 	dns_held_drop_task(s, t);
 	t->dead = true;
 	t->n_zones = 0;
@@ -93,16 +96,19 @@ static void set_task(struct resolver *s, const struct dns_order_task *o, const i
 {
 	struct task *t = map_get(&s->tasks, o->id.s);
 	if (t && t->serial != o->serial)
-		bury(s, TAKE(t));
+		dns_task_bury(s, TAKE(t));
 	if (!o->serial)
 		return;
 	if (!t) {
 		t = XNEW(struct task);
-		*t = (struct task){ { SRC_UDP, -1 }, { SRC_LISTEN, -1 }, .id = o->id, .serial = o->serial };
+		*t = (struct task){
+			{ SRC_UDP, -1 }, { SRC_LISTEN, -1 }, { SRC_PROCESS, -1 }, .id = o->id, .serial = o->serial
+		};
 		map_put(&s->tasks, o->id.s, t);
 	}
 	t->own = o->servers;
 	t->service = o->service;
+	t->key = o->key;
 	t->holds = o->holds;
 	t->n_networks = o->n_networks;
 	free(t->networks);
@@ -112,7 +118,34 @@ static void set_task(struct resolver *s, const struct dns_order_task *o, const i
 	find_zones(s, t);
 	replace_fd(s, &t->udp, fds[0]);
 	replace_fd(s, &t->tcp, fds[1]);
-	set_links(t, fds[2], o->links_size);
+	dns_src_close(s, &t->process);
+	t->process.fd = o->has_process ? fds[2] : -1;
+	set_links(t, fds[2 + o->has_process], o->links_size);
+}
+
+static void inherit(struct resolver *s, int fd, int64_t now)
+{
+	struct dns_memory *earlier = map_file(fd, sizeof(*earlier));
+	if (earlier->layout == DNS_MEMORY_LAYOUT) {
+		dns_asked_merge(&s->shared->memory.asked, &earlier->asked, now);
+		dns_targets_merge(&s->shared->memory.targets, &earlier->targets, now);
+	}
+	munmap(earlier, sizeof(*earlier));
+}
+
+/* From now on the end of its process tells that a task has gone. */
+static void lose_daemon(struct resolver *s, int64_t now)
+{
+	dns_src_close(s, &s->orders);
+	s->release_at = now + RESTART_NS;
+
+	MAP_FOREACH(&s->tasks, e) {
+		struct task *t = e->value;
+		if (s->stays && t->process.fd >= 0)
+			dns_watch(s, &t->process, EPOLLIN, EPOLL_CTL_ADD);
+		else
+			dns_task_bury(s, t);
+	}
 }
 
 /* Blocks until there is a message. */
@@ -120,12 +153,15 @@ static void take_order(struct resolver *s, int64_t now)
 {
 	struct dns_order o;
 	int fds[CHANNEL_FDS_MAX];
-	s->ended = channel_receive(CHANNEL_FD, &o, sizeof(o), fds) <= 0;
-	if (s->ended)
+	if (channel_receive(CHANNEL_FD, &o, sizeof(o), fds) <= 0) {
+		lose_daemon(s, now);
 		return;
+	}
+
 	switch (o.kind) {
 	case DNS_ORDER_HOST:
-		s->host = o.host;
+		s->host = o.host.servers;
+		s->stays = o.host.stays;
 		return;
 	case DNS_ORDER_ZONE:
 		set_zone(s, &o.zone, fds[0]);
@@ -139,8 +175,8 @@ static void take_order(struct resolver *s, int64_t now)
 	case DNS_ORDER_ECHO:
 		s->nonce = o.nonce;
 		return;
-	case DNS_ORDER_SOCKETS:
-		dns_fwd_take_sockets(s, o.opened, fds, now);
+	case DNS_ORDER_INHERIT:
+		inherit(s, fds[0], now);
 		return;
 	case DNS_ORDER_GRANTED:
 		dns_held_take_granted(s);
@@ -152,7 +188,7 @@ static void take_order(struct resolver *s, int64_t now)
 void dns_orders_on_event(struct resolver *s, int64_t now)
 {
 	char byte;
-	for (int i = 0; i < ORDERS_AT_ONCE && !s->ended; i++) {
+	for (int i = 0; i < ORDERS_AT_ONCE && dns_has_daemon(s); i++) {
 		if (recv(CHANNEL_FD, &byte, 1, MSG_PEEK | MSG_DONTWAIT) < 0 && errno == EAGAIN)
 			return;
 		take_order(s, now);
@@ -161,6 +197,6 @@ void dns_orders_on_event(struct resolver *s, int64_t now)
 
 void dns_orders_catch_up(struct resolver *s, int64_t now)
 {
-	for (uint64_t version = atomic_load(&s->shared->version); s->version < version && !s->ended;)
+	for (uint64_t version = atomic_load(&s->shared->version); s->version < version && dns_has_daemon(s);)
 		take_order(s, now);
 }

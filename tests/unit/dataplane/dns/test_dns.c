@@ -584,10 +584,17 @@ static void test_resolv_conf(void **state)
 	struct dns_upstream one;
 	assert_int_equal(dns_upstream_parse("10.1.1.1#5353", &one), 0);
 	assert_int_equal(one.port, 5353);
-	static const char *const bad[] = { "",     "#53",       "10.1.1.1#", "10.1.1.1#70000", "fe80::1%eth0",
-		                           "host", "10.1.1.1/8" };
+	static const char *const bad[] = { "",         "#53",  "10.1.1.1#", "10.1.1.1#70000", "10.1.1.1%eth0",
+		                           "fe80::1%", "host", "10.1.1.1/8" };
 	for (size_t i = 0; i < ARRAY_SIZE(bad); i++)
 		assert_int_not_equal(dns_upstream_parse(bad[i], &one), 0);
+
+	dns_resolv_conf_parse("nameserver fe80::1%eth0\n", &u);
+	assert_int_equal(u.n, 1);
+	assert_string_equal(u.v[0].link, "eth0");
+	dns_resolv_conf_parse("search a b\n", &u);
+	assert_int_equal(u.n, 1);
+	assert_string_equal(ip_addr_format(&u.v[0].ip, text), "127.0.0.1");
 }
 
 /* Expects the targets in an answer for db.shop.test whose records are CNAMEs with these data. */
@@ -607,9 +614,10 @@ static void expect_targets(const char *const *rdata, const size_t *sizes, size_t
 		n += sizeof(head) + sizes[i];
 	}
 
-	char name[DNS_WIRE_MAX + 1], found[2 * sizeof(name)] = "";
-	for (struct dns_records all = dns_records_of(msg, n, &q); dns_next_target(&all, name);)
-		snprintf(found + strlen(found), sizeof(found) - strlen(found), "[%s]", name);
+	struct dns_record r;
+	char found[2 * sizeof(r.target)] = "";
+	for (struct dns_records all = dns_records_of(msg, n, &q); dns_next_record(&all, &r);)
+		snprintf(found + strlen(found), sizeof(found) - strlen(found), "[%s]", r.target);
 	assert_string_equal(found, expected);
 }
 
@@ -624,8 +632,8 @@ static void test_targets_of_cnames(void **state)
 	/* A pointer leads to itself, to its own label, or forward; a name goes beyond its record. */
 	expect_targets((const char *[]){ "\xc0\x2a" }, (size_t[]){ 2 }, 1, "");
 	expect_targets((const char *[]){ "\1x\xc0\x2a" }, (size_t[]){ 4 }, 1, "");
-	expect_targets((const char *[]){ "\xc0\x38", "\1z\0" }, (size_t[]){ 2, 3 }, 2, "");
-	expect_targets((const char *[]){ "\1x", "\1z\0" }, (size_t[]){ 2, 3 }, 2, "");
+	expect_targets((const char *[]){ "\xc0\x38", "\1z\0" }, (size_t[]){ 2, 3 }, 2, "[z]");
+	expect_targets((const char *[]){ "\1x", "\1z\0" }, (size_t[]){ 2, 3 }, 2, "[z]");
 }
 
 int main(void)

@@ -127,14 +127,29 @@ struct asked {
 	size_t n;
 	struct sockaddr_in from;
 };
+
+/* Returns false for a probe, which asks for the root. A slow test causes one at any time. */
+static bool read_question(int server, struct asked *a)
+{
+	socklen_t len = sizeof(a->from);
+	ssize_t n = recvfrom(server, a->m, sizeof(a->m), 0, (struct sockaddr *)&a->from, &len);
+	if (n < 0)
+		fail_msg("the upstream was not asked");
+	a->n = (size_t)n;
+	return a->m[12];
+}
+
+static void answer_probe(int server, struct asked *a)
+{
+	a->m[2] |= 0x80;
+	(void)sendto(server, a->m, a->n, 0, (struct sockaddr *)&a->from, sizeof(a->from));
+}
+
 static struct asked upstream_read(void)
 {
 	struct asked a;
-	socklen_t len = sizeof(a.from);
-	ssize_t n = recvfrom(w.up_udp, a.m, sizeof(a.m), 0, (struct sockaddr *)&a.from, &len);
-	if (n < 0)
-		fail_msg("the upstream was not asked");
-	a.n = (size_t)n;
+	while (!read_question(w.up_udp, &a))
+		answer_probe(w.up_udp, &a);
 	return a;
 }
 
@@ -156,8 +171,11 @@ static void upstream_send(const struct asked *a, const uint8_t *m, size_t n)
 
 static bool upstream_silent(void)
 {
-	struct pollfd p = { w.up_udp, POLLIN, 0 };
-	return poll(&p, 1, 0) == 0;
+	struct asked a;
+	while (poll(&(struct pollfd){ w.up_udp, POLLIN }, 1, 0))
+		if (read_question(w.up_udp, &a))
+			return false;
+	return true;
 }
 
 static struct dns_task task_on(const char *network, const struct str_list *nameservers)
@@ -514,6 +532,7 @@ static void test_host_resolv_conf(void **state)
 	write_conf("127.0.0.1#1", 2000);
 	int64_t until = clock_mono_ns() + 10 * NS_PER_SEC;
 	do {
+		assert_true(upstream_silent());
 		send_query(52, "conf.example.org");
 		struct pollfd p[2] = { { w.up_udp, POLLIN, 0 }, { w.client, POLLIN, 0 } };
 		assert_true(poll(p, 2, 5000) > 0);
@@ -531,7 +550,8 @@ static void test_host_resolv_conf(void **state)
 static void test_internal_only(void **state)
 {
 	(void)state;
-	serve(w.up, "inner");
+	write_conf(w.up, 3000);
+	serve(NULL, "inner");
 	dns_server_set_zone(w.s, "inner", make_zone("10.0.1.3", true));
 	struct reply r = ask(61, "www.example.com");
 	assert_int_equal(r.rcode, DNS_NXDOMAIN);
@@ -715,6 +735,83 @@ static void test_udp_answer_too_big(void **state)
 	r = ask(82, "wide.example.org"); /* truncated also when it comes from the cache */
 	assert_true(r.tc);
 	assert_true(r.n <= 512);
+	assert_string_equal(r.ip, "192.0.2.7");
+}
+
+/* The server has room for 1232 bytes over UDP, and the client for 4096. */
+static void test_a_client_with_room_gets_a_large_answer(void **state)
+{
+	(void)state;
+	uint8_t m[DNS_UDP_MAX], head[2];
+	struct reply r;
+	size_t q = make_query(m, 83, "large.example.org", DNS_A), n = put_cookie(m, q, 1);
+	dns_put16(m + q + 3, DNS_UDP_MAX);
+	assert_int_equal(send(w.client, m, n, 0), n);
+	struct asked a = upstream_read();
+	a.m[2] |= 0x82;
+	upstream_send(&a, a.m, a.n);
+
+	CLEAN_CLOSE int up = accept4(w.up_tcp, NULL, NULL, SOCK_CLOEXEC);
+	recv_all(up, head, 2);
+	recv_all(up, m + 2, dns_get16(head));
+	m[4] |= 0x80;
+	dns_put16(m + 2 + 6, 150);
+	dns_put16(m + 2 + 10, 0);
+	for (n = q; n < q + 150 * 16; n += 16)
+		memcpy(m + 2 + n, (uint8_t[]){ 0xc0, 0x0c, 0, 1, 0, 1, 0, 0, 0, 9, 0, 4, 192, 0, 2, 7 }, 16);
+	dns_put16(m, (unsigned)n);
+	assert_int_equal(send(up, m, n + 2, MSG_NOSIGNAL), n + 2);
+
+	read_reply(&r);
+	assert_false(r.tc);
+	assert_int_equal(r.answers, 150);
+}
+
+/* Answers what the second server is asked. Returns whether the first one got the question. */
+static bool asks_first(int first, const char *name)
+{
+	uint8_t m[600];
+	struct reply r;
+	struct asked a;
+	bool asked = false;
+
+	send_query(84, name);
+	a = upstream_read();
+	upstream_send(&a, m, upstream_answer(&a, m, 0, 2));
+	read_reply(&r);
+	assert_string_equal(r.ip, "192.0.2.2");
+
+	while (poll(&(struct pollfd){ first, POLLIN }, 1, 0))
+		asked |= read_question(first, &a);
+	return asked;
+}
+
+static void test_a_dead_server_loses_its_turn_until_it_answers(void **state)
+{
+	(void)state;
+	struct sockaddr_in at = { 0 };
+	CLEAN_CLOSE int first = bound(SOCK_DGRAM, &at);
+	CLEAN_FREE char *address = xasprintf("127.0.0.1#%u", ntohs(at.sin_port));
+	const struct dns_task t = task_on("blue", &(struct str_list){ (char *[]){ address, w.up }, 2 });
+	uint8_t m[600];
+	struct asked a;
+
+	dns_server_set_task(w.s, &t, -1, -1);
+	assert_true(asks_first(first, "one.example.org"));
+	assert_false(asks_first(first, "two.example.org"));
+
+	for (bool is_back = false; !is_back;) {
+		struct pollfd fds[] = { { first, POLLIN }, { w.up_udp, POLLIN }, { w.client, POLLIN } };
+		send_query(85, "three.example.org");
+		while (poll(fds, 3, 15000) > 0 && !fds[2].revents) {
+			int server = fds[0].revents ? first : w.up_udp;
+			is_back |= read_question(server, &a) && server == first;
+			(void)sendto(server, m, upstream_answer(&a, m, 0, 1), 0, (struct sockaddr *)&a.from,
+			             sizeof(a.from));
+		}
+		assert_true(recv(w.client, m, sizeof(m), 0) > 0);
+	}
+	serve(w.up, "blue");
 }
 
 static void test_garbage(void **state)
@@ -776,6 +873,8 @@ int main(void)
 		cmocka_unit_test(test_slow_resolver_answers_with_the_newest_names),
 		cmocka_unit_test(test_hung_resolver_is_replaced),
 		cmocka_unit_test(test_udp_answer_too_big),
+		cmocka_unit_test(test_a_client_with_room_gets_a_large_answer),
+		cmocka_unit_test(test_a_dead_server_loses_its_turn_until_it_answers),
 		cmocka_unit_test(test_garbage),
 		cmocka_unit_test(test_del_closes),
 	};

@@ -18,6 +18,7 @@
 #include "dataplane/parts/dns/resolver/main.h"
 #include "dataplane/parts/dns/server.h"
 #include "tests/support/test.h"
+#include "dataplane/parts/dns/opener/main.h"
 
 #define UPSTREAM_PORT 5301
 #define OTHER_PORT 5303
@@ -55,17 +56,23 @@ static struct dns_order next_order(int *fds)
 	return o;
 }
 
+static void tell_opener(const struct dns_ask *a, size_t n)
+{
+	if (channel_send(DNS_OPENER_FD, a, n, NULL, 0))
+		_exit(1);
+}
+
 /* Returns the socket, or -1. */
 static int ask(const char *task, uint8_t server, bool tcp)
 {
 	int fds[CHANNEL_FDS_MAX];
-	struct dns_request r = { DNS_REQUEST_SOCKETS, 1, .asks = { { { "" }, server, tcp, 2, "hi" } } };
-	mesh_id_set(r.asks[0].task.s, task);
-	tell(&r, dns_request_size(&r));
-	/* cppcheck-suppress uninitvar ; next_order receives it */
-	while (next_order(fds).kind != DNS_ORDER_SOCKETS)
-		;
-	return fds[0];
+	uint32_t opened;
+	struct dns_ask a = { .server = server, .tcp = tcp, .len = 2, .question = "hi" };
+	mesh_id_set(a.task.s, task);
+	tell_opener(&a, sizeof(a));
+	if (channel_receive(DNS_OPENER_FD, &opened, sizeof(opened), fds) <= 0)
+		_exit(0);
+	return opened ? fds[0] : -1;
 }
 
 /* The first call after a refusal reports that, and only the second would connect. */
@@ -130,16 +137,18 @@ static void play_grants(const char *part)
 
 static void play(const char *part, const int *fds)
 {
-	struct dns_request r = { DNS_REQUEST_SOCKETS, 1, .asks = { { { "task" } } } };
-	r.asks[0].len = streq(part, "long") ? DNS_ASK_MAX + 1 : 0;
+	struct dns_ask a = { .task = { "task" }, .len = streq(part, "long") ? DNS_ASK_MAX + 1 : 0 };
+	const struct dns_request echo = { DNS_REQUEST_ECHO, .nonce = 7 };
 	if (streq(part, "endless"))
-		memset(&r.asks[0].task, 'a', sizeof(task_id));
+		memset(&a.task, 'a', sizeof(task_id));
+	if (streq(part, "long") || streq(part, "endless") || streq(part, "short"))
+		tell_opener(&a, sizeof(a) - streq(part, "short"));
 	if (streq(part, "kind"))
-		r.kind = 9;
-	if (streq(part, "long") || streq(part, "endless") || streq(part, "kind") || streq(part, "short"))
-		tell(&r, offsetof(struct dns_request, asks[1]) - streq(part, "short"));
+		tell(&(struct dns_request){ .kind = 9 }, dns_request_size(&echo));
 	if (streq(part, "echo"))
-		tell(&(struct dns_request){ DNS_REQUEST_ECHO, .nonce = 7 }, offsetof(struct dns_request, asks) + 8);
+		tell(&echo, dns_request_size(&echo));
+	if (streq(part, "long") || streq(part, "endless") || streq(part, "short"))
+		return;
 	while (streq(part, "hoard"))
 		ask("task", 0, false);
 	if (streq(part, "elsewhere"))
@@ -219,6 +228,7 @@ static void begin(const char *part)
 	mesh_id_set(task.service.s, part);
 	CLEAN_CLOSE int home = open("/proc/thread-self/ns/net", O_RDONLY | O_CLOEXEC);
 	assert_int_equal(unshare(CLONE_NEWNET), 0);
+	assert_int_equal(system("ip link set lo up"), 0);
 	int udp = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0), tcp = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
 	assert_int_equal(setns(home, CLONE_NEWNET), 0);
 
@@ -247,9 +257,9 @@ static void test_malformed_messages_end_it(void **state)
 	expect_end("hasty", "it did not wait for the daemon's reply");
 }
 
-static bool on_grant(void *arg, const service_id *service, const struct dns_grant *answer)
+static bool on_grant(void *arg, const service_id *service, const struct dns_grant *answer, uint32_t age_s)
 {
-	(void)answer;
+	(void)answer, (void)age_s;
 	on_wake(arg, service);
 	return true;
 }
@@ -356,6 +366,8 @@ int main(int argc, char **argv)
 	};
 	if (argc && streq(argv[0], DNS_PROGRAM))
 		be_the_resolver();
+	if (argc && streq(argv[0], DNS_OPENER_PROGRAM))
+		return dns_opener_main();
 	if (unshare(CLONE_NEWNET)) {
 		printf("SKIP: no network namespace (%s)\n", strerror(errno));
 		return 77;
