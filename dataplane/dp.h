@@ -22,6 +22,7 @@
 #include "dataplane/report/trace.h"
 #include "dataplane/state/outcomes.h"
 #include "dataplane/state/proxied.h"
+#include "dataplane/state/recent.h"
 
 struct dp;
 
@@ -301,6 +302,8 @@ void dp_set_leaderless(struct dp *d, bool leaderless);
  * It is the task with this node's id.
  */
 void dp_set_proxied(struct dp *d, struct dp_proxied_list *list);
+/* Takes what list holds. These requests count as packets that a policy has dropped. */
+void dp_add_refused(struct dp *d, struct dp_refused_list *list);
 /*
  * Sends DP_LISTENING when the task may take clients (dataplane/parts/listeners/ready.h), and whenever the ports that it listens on
  * change: for ten minutes, and as long as a published one is silent.
@@ -372,8 +375,12 @@ int dp_prober_open(const struct dp *d, struct prober **out, struct mesh_err *err
 #define DP_TUNNEL_TEXT_MAX 160
 void dp_tunnel_format(const struct dp *d, char out[DP_TUNNEL_TEXT_MAX]);
 
-/* Copies the calls and the unresolved names, of an open data plane. Any thread. */
+/* Copies the calls, the unresolved names and the lookups, of an open data plane. Any thread. */
 void dp_outcomes_get(struct dp *d, struct node_outcomes *out);
+/* Copies only the lookups. */
+void dp_lookups_get(struct dp *d, struct node_lookups *out);
+/* Appends the calls of the last minute. Any thread. */
+void dp_recent_calls_get(struct dp *d, struct dp_recent_calls *out);
 
 /* Copies what policies have refused on this node since that wall time (report/refusals.h). Any thread. */
 struct refusals_window;
@@ -385,6 +392,14 @@ void dp_refusals_get(struct dp *d, int64_t since, struct refusals_window *out);
  */
 #define DP_NAME_MAX 256
 void dp_asked_names(struct dp *d, const service_id *service, const struct ip_addr *addr, struct str_list *out);
+/* Appends the addresses that the service was given for a name. Any thread. */
+struct dp_given_address {
+	struct ip_addr addr;
+	bool open; /* A rule for a host name lets the service call it at that port now. */
+};
+struct dp_given_addresses VEC(struct dp_given_address);
+void dp_given_addresses(struct dp *d, const service_id *service, const char *name, uint16_t port,
+                        struct dp_given_addresses *out);
 
 /* Statistics. Thread-safe; waits half a second at most, then gives the last figures. out must be cleared. */
 void dp_stats_get(struct dp *d, struct dp_stats *out);

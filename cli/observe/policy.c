@@ -98,6 +98,10 @@ static void print_verdicts(const json_t *answer)
 	json_array_foreach(jo(answer, "Verdicts"), i, v)
 		printf("%s%s%s: %s\n", jb(v, "Allowed") ? "yes" : "no", *js(v, "Network") ? ", on network " : "",
 		       js(v, "Network"), js(v, "Rule"));
+
+	fflush(stdout);
+	if (*js(answer, "Unknown"))
+		fprintf(stderr, "not known: %s\n", js(answer, "Unknown"));
 }
 
 static int test(struct cli *c, bool *allowed, struct mesh_err *err)
@@ -135,7 +139,8 @@ static const struct command sub_test = {
 	.usage = "FROM TO[:PORT]",
 	.summary = "Say whether one may connect with the other, and which rule decides",
 	.more = "FROM and TO are services, addresses, or 'outside': everybody outside the cluster's networks.\n"
-		"TO may also be dns:NAME, a host outside the cluster. The name is not looked up.\n"
+		"TO may also be dns:NAME, a host outside the cluster. The name is not looked up: the nodes\n"
+		"say which addresses they have given FROM for it. Without any, a yes says what it assumes.\n"
 		"PORT is the port that the called task listens on, not the published one. Without it, the\n"
 		"question is about all ports. If both are on several networks, there is an answer for each.\n"
 		"\n"

@@ -9,7 +9,7 @@
 #include "cli/observe/policy.h"
 #include "cli/core/show.h"
 
-/* Nodes remember closed connections for a minute. */
+/* Nodes remember connections for a minute. */
 #define EVERY_NS (5 * NS_PER_SEC)
 
 /* What was seen so far: each call and each node's error once. */
@@ -107,8 +107,8 @@ const struct command policy_record_command = {
 	.name = "record",
 	.usage = "[SERVICE...]",
 	.summary = "Propose rules for the connections that there are",
-	.more = "Looks at the connections of all tasks, open ones and those of the last minute, and prints the\n"
-		"commands that allow these and nothing else. Nothing is changed until you run them.\n"
+	.more = "Looks at the connections of all tasks and jobs, open ones and those of the last minute, and prints\n"
+		"the commands that allow these and nothing else. Nothing is changed until you run them.\n"
 		"\n"
 		"Read them first: who connects once a day is missing, and so is who sends datagrams without\n"
 		"connecting its socket. Published ports stay open to everybody: put ranges in place of\n"

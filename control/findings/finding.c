@@ -148,7 +148,7 @@ bool finding_is_about_tasks(const struct finding *f)
 
 bool finding_can_be_root(const char *subject, enum finding_code code)
 {
-	return !starts_with(subject, "node ") || code == FOUND_DOWN || code == FOUND_DISK;
+	return !starts_with(subject, "node ") || code == FOUND_DOWN || code == FOUND_DISK || code == FOUND_DNS;
 }
 
 char *finding_key(const struct finding *f)

@@ -317,7 +317,7 @@ static bool assess_name(struct inquiry *q, const struct md_task *t, const struct
 {
 	const char *name = starts_with(asked->name, "tasks.") ? asked->name + strlen("tasks.") : asked->name;
 	struct owner o = owner_of(q, name);
-	if (o.shared || o.service == q->service)
+	if (o.shared || o.service == q->service || (q->lookups_fail && !o.service && strchr(name, '.')))
 		return false;
 
 	const struct md_task *named = o.service ? NULL : why_task_with_name(q, name);
@@ -422,6 +422,7 @@ void why_assess_calls(struct inquiry *q)
 		return;
 
 	assess_pod_networks(q);
+	why_assess_lookups(q);
 
 	/* Each name is told once, if possible of a task whose log is known. */
 	bool failing = why_is_failing(q);

@@ -117,7 +117,8 @@ SCHEMA(SF_PTR(1, "Task", task, &why_task_schema, 0),
        SF_PTR(6, "Outcomes", outcomes, &task_outcomes_schema, 0),
        SF_LIST(7, "Requests", requests, &requests_schema, 0),
        SF_LIST(8, "Shares", shares, &share_schema, 0),
-       SF_LIST(9, "Faults", faults, &node_finding_schema, 0));
+       SF_LIST(9, "Faults", faults, &node_finding_schema, 0),
+       SF_PTR(10, "Lookups", lookups, &service_lookups_schema, 0));
 #undef T
 
 static void empty_if_null(char **text)
@@ -158,6 +159,21 @@ static void add_outcomes(struct why_facts *f, const char *node, struct task_outc
 	*t = (struct task_outcomes){ 0 };
 }
 
+static void add_lookups(struct why_facts *f, const char *node, struct service_lookups *l)
+{
+	if (!l || l->servers.n > NAME_SERVERS_MAX || f->lookups.n >= ALL_MAX)
+		return;
+
+	empty_if_null(&l->server);
+	LIST_EACH(&l->servers, struct name_server, s)
+		empty_if_null(&s->address);
+
+	struct why_lookups *added = LIST_ADD(&f->lookups);
+	mesh_id_set(added->node.s, node);
+	added->of = *l;
+	*l = (struct service_lookups){ 0 };
+}
+
 static void copy_drop(struct why_drop *d, const char *node, const struct why_drop *from)
 {
 	sch_copy(&drop_schema, d, from);
@@ -176,6 +192,7 @@ int why_facts_add(struct why_facts *f, const struct map *tasks, const char *node
 
 	add_task(f, tasks, node, &r);
 	add_outcomes(f, node, r.outcomes);
+	add_lookups(f, node, r.lookups);
 
 	for (size_t i = 0; i < r.names.n && i < WHY_NAMES_MAX && f->names.n < ALL_MAX; i++)
 		if (r.names.v[i].name)
@@ -243,6 +260,9 @@ void why_facts_fini(struct why_facts *f)
 	LIST_EACH(&f->outcomes, struct why_outcomes, o)
 		sch_clear(&task_outcomes_schema, &o->of);
 	free(f->outcomes.v);
+	LIST_EACH(&f->lookups, struct why_lookups, l)
+		sch_clear(&service_lookups_schema, &l->of);
+	free(f->lookups.v);
 	free(f->shares.v);
 	free(f->silences.v);
 	findings_fini(&f->faults);

@@ -132,6 +132,7 @@ struct why_record {
 	SCH_LIST(struct why_share) shares;
 	struct why_task *task;
 	struct task_outcomes *outcomes;
+	struct service_lookups *lookups; /* They fail, or one of the service's own servers is silent. */
 	SCH_LIST(struct why_name) names;
 	SCH_LIST(struct why_drop) drops;
 	SCH_LIST(struct why_drop) totals; /* These count each reason since the node's start, and name no ends. */
@@ -158,6 +159,11 @@ struct why_outcomes {
 	struct task_outcomes of;
 };
 
+struct why_lookups {
+	node_id node;
+	struct service_lookups of;
+};
+
 struct why_facts {
 	struct map tasks;  /* This maps a task id to its struct why_task. */
 	struct map errors; /* This maps a node id to the reason why the node has not answered. */
@@ -165,6 +171,7 @@ struct why_facts {
 	SCH_LIST(struct why_drop) drops;
 	SCH_LIST(struct why_drop) totals;
 	SCH_LIST(struct why_outcomes) outcomes;
+	SCH_LIST(struct why_lookups) lookups;
 	SCH_LIST(struct why_requests) requests;
 	SCH_LIST(struct why_share) shares;
 	SCH_LIST(struct why_silence) silences;

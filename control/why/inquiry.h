@@ -56,6 +56,7 @@ struct inquiry {
 	struct why_tasks running, starting, pending; /* These tasks are wanted. */
 	struct why_tasks away;                       /* These tasks are wanted, and their node is absent. */
 	struct why_tasks failed;                     /* These have the present spec. The oldest comes first. */
+	bool lookups_fail;                           /* A finding says that name servers fail it. */
 	struct str_list wrong_ports;                 /* Each finding about a wrong port adds "SPLIT:PORT SERVICE". */
 };
 
@@ -211,6 +212,9 @@ void why_assess_node_drops(struct inquiry *q, const char *node);
 void why_add_network(struct inquiry *q, struct finding *f, const struct md_service *v, const struct md_network *network,
                      const char *flags);
 void why_assess_calls(struct inquiry *q);
+
+/* lookups.c */
+void why_assess_lookups(struct inquiry *q);
 
 /* traffic.c */
 void why_assess_paths(struct inquiry *q);

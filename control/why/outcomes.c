@@ -184,7 +184,7 @@ static const char *failure_text(const struct outcome_call *c)
 		[OUTCOME_TIMED_OUT] = "timed out", [OUTCOME_ABORTED] = "unreachable or given up at once",
 		[OUTCOME_DROPPED] = "dropped",
 	};
-	return texts[c->failure];
+	return c->requests ? "refused by the proxy with status 403" : texts[c->failure];
 }
 
 /* Adds the finding "it calls PEER, REST", with the failed connections as its evidence. */
@@ -198,9 +198,9 @@ static struct finding *add(struct inquiry *q, const struct failure *x, enum find
 	const char *answer = "none was answered";
 	if (c->answered_ms)
 		answer = why_text(q, "the last answer came %s ago", why_span(q, outcome_age_ns(x->of, c->answered_ms)));
-	finding_evidence(f, "%s: %llu connection%s of %s, the last one %s ago; %s", failure_text(c),
-	                 (unsigned long long)c->failures.count, c->failures.count == 1 ? "" : "s",
-	                 why_task_name(q, x->task), why_span(q, age_of(x)), answer);
+	finding_evidence(f, "%s: %llu %s%s of %s, the last one %s ago; %s", failure_text(c),
+	                 (unsigned long long)c->failures.count, c->requests ? "request" : "connection",
+	                 c->failures.count == 1 ? "" : "s", why_task_name(q, x->task), why_span(q, age_of(x)), answer);
 	return f;
 }
 
@@ -625,7 +625,7 @@ struct sum {
 static void add_sums(struct inquiry *q, const struct task_outcomes *o, struct map *sums)
 {
 	LIST_EACH(&o->calls, const struct outcome_call, c) {
-		if (c->kind == OUTCOME_LOCALHOST || c->kind == OUTCOME_OTHERS)
+		if (c->kind == OUTCOME_LOCALHOST || c->kind == OUTCOME_OTHERS || c->requests)
 			continue;
 		const char *key = c->inbound ? why_text(q, "from %.80s to port %u", c->peer, c->port)
 		                             : why_text(q, "to %s", peer_text(q, c));

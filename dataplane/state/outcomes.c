@@ -39,7 +39,8 @@ static SCHEMA_AS(call_schema,
                  SF_OBJ(11, "Failures", failures, &series_schema, 0),
                  SF_ENUM(12, "Failure", failure, &outcome_names, 0),
                  SF(13, STR, "Reason", reason, 0),
-                 SF(14, STR, "Host", host, 0));
+                 SF(14, STR, "Host", host, 0),
+ SF(15, BOOL, "Requests", requests, 0));
 #undef T
 
 #define T outcome_name
@@ -69,7 +70,8 @@ SCHEMA(SF(1, ID, "TaskID", task, 0),
 #undef T
 
 #define T node_outcomes
-SCHEMA(SF_LIST(1, "Outcomes", tasks, &task_outcomes_schema, SCH_ALWAYS), SF(2, STR, "OutcomesError", error, 0));
+SCHEMA(SF_LIST(1, "Outcomes", tasks, &task_outcomes_schema, SCH_ALWAYS), SF(2, STR, "OutcomesError", error, 0),
+ SF_OBJ(3, "Lookups", lookups, &node_lookups_schema, 0));
 #undef T
 
 struct task_outcomes *outcomes_ensure(struct node_outcomes *all, const char *task)
@@ -137,7 +139,7 @@ static struct outcome_call *row_of(struct task_outcomes *t, const struct outcome
 	LIST_EACH(&t->calls, struct outcome_call, c) {
 		if (c->inbound != e->inbound || (c->kind == OUTCOME_SERVICE) != service)
 			continue;
-		if (c->kind == (int)e->kind && c->port == e->port && streq(c->peer, peer))
+		if (c->kind == (int)e->kind && c->port == e->port && streq(c->peer, peer) && c->requests == e->requests)
 			return c;
 		if (c->kind == OUTCOME_OTHERS)
 			continue;
@@ -150,7 +152,7 @@ static struct outcome_call *row_of(struct task_outcomes *t, const struct outcome
 	if (!row)
 		return NULL;
 	sch_clear(&call_schema, row);
-	*row = (struct outcome_call){ e->inbound, e->kind, xstrdup(peer), e->port };
+	*row = (struct outcome_call){ e->inbound, e->kind, xstrdup(peer), e->port, .requests = e->requests };
 	return row;
 }
 
@@ -211,7 +213,7 @@ static void write_calls(struct buf *out, const char *family, const struct task_o
 		char port[8];
 		snprintf(port, sizeof(port), "%u", c->port);
 		for (int i = 0; i < OUTCOME_MAX; i++)
-			if (c->n[i])
+			if (c->n[i] && !c->requests)
 				prom_u64(out, family, c->n[i], OF_TASK(t), "direction", c->inbound ? "in" : "out",
 				         "kind", peers[c->kind], "peer", c->peer, "port", port, "outcome", outcomes[i],
 				         PROM_END);
@@ -254,4 +256,5 @@ void outcomes_prom(const struct node_outcomes *all, struct buf *out)
 			if (!t->ended_ms)
 				families[i].write(out, families[i].name, t);
 	}
+	lookups_prom(&all->lookups, out);
 }

@@ -10,6 +10,7 @@
 #include "base/core/buf.h"
 #include "base/core/id.h"
 #include "base/core/schema.h"
+#include "dataplane/state/lookups.h"
 
 #define OUTCOME_SERVICES_MAX 64  /* rows of a task for services, in each direction */
 #define OUTCOME_ADDRESSES_MAX 16 /* the same for all other peers */
@@ -49,6 +50,7 @@ struct outcome_call {
 	struct outcome_series failures; /* since the last answer */
 	int failure;                    /* enum outcome, of the last one */
 	char *reason;                   /* of the last one if it was dropped, as in "meshctl drops" */
+	bool requests;                  /* The row counts no connections, but requests that the proxy has refused. */
 	char *host;                     /* the name for which the task was given an outside address; NULL: none */
 };
 struct outcome_name {
@@ -72,6 +74,7 @@ struct task_outcomes {
 struct node_outcomes {
 	SCH_LIST(struct task_outcomes) tasks;
 	char *error; /* why the node counts no connections; NULL: it does */
+	struct node_lookups lookups;
 };
 extern const struct schema task_outcomes_schema, node_outcomes_schema;
 
@@ -88,6 +91,7 @@ struct outcome_event {
 	const char *reason;
 	uint64_t count, at_ms;
 	const char *host; /* as in outcome_call */
+	bool requests;    /* the same */
 };
 /* The events of one second may come in any order. */
 void outcomes_add(struct task_outcomes *t, const struct outcome_event *e);

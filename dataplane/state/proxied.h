@@ -2,6 +2,7 @@
 /* Role: the ports of a virtual IP whose TCP connections go to this node's proxy (docs/internals/between-tasks.md). */
 #pragma once
 
+#include "base/core/id.h"
 #include "base/net/ip_addr.h"
 
 #define DP_PROXIED_PORTS 8
@@ -14,3 +15,12 @@ struct dp_proxied {
 		[DP_PROXIED_PORTS]; /* 0 follows the last. The connections that other ports had stay with the proxy */
 };
 struct dp_proxied_list VEC(struct dp_proxied);
+
+/* The proxy has refused so many requests of a task in a row, because a policy forbids them. */
+struct dp_refused {
+	struct ip_addr from, vip;
+	uint16_t port;
+	service_id service; /* It was to answer. With a split, it is not the one of the virtual IP. */
+	uint64_t count;
+};
+struct dp_refused_list VEC(struct dp_refused);

@@ -13,6 +13,7 @@
 #include "dataplane/parts/outcomes/part.h"
 #include "dataplane/parts/refusals/part.h"
 #include "dataplane/thread/thread.h"
+#include "dataplane/parts/grants/part.h"
 
 enum cause dp_driver_cause(const struct dp *d)
 {
@@ -105,6 +106,40 @@ static void add_name(void *names, const char *name, const struct ip_addr *addr, 
 void dp_asked_names(struct dp *d, const service_id *service, const struct ip_addr *addr, struct str_list *out)
 {
 	dns_each_asked(d->parts.dns, service, addr, add_name, out);
+}
+
+struct given {
+	struct grants_part *grants;
+	const service_id *service;
+	const char *name;
+	uint16_t port;
+	struct dp_given_addresses *out;
+};
+
+static void add_given(void *arg, const char *name, const struct ip_addr *addr, uint32_t at_s)
+{
+	const struct given *g = arg;
+	(void)at_s;
+	if (streq(name, g->name))
+		vec_push(g->out, ((struct dp_given_address){
+					 *addr, grants_part_allows(g->grants, g->service, addr, g->port) }));
+}
+
+void dp_given_addresses(struct dp *d, const service_id *service, const char *name, uint16_t port,
+                        struct dp_given_addresses *out)
+{
+	dns_each_asked(d->parts.dns, service, NULL, add_given,
+	               &(struct given){ d->parts.grants, service, name, port, out });
+}
+
+void dp_lookups_get(struct dp *d, struct node_lookups *out)
+{
+	dns_lookups_get(d->parts.dns, out);
+}
+
+void dp_recent_calls_get(struct dp *d, struct dp_recent_calls *out)
+{
+	outcomes_copy_recent(d->parts.outcomes, out);
 }
 
 void dp_refusals_get(struct dp *d, int64_t since, struct refusals_window *out)

@@ -78,6 +78,10 @@ static void run_cmd(struct dp *d, struct cmd *c)
 	case CMD_PROXIED:
 		do_proxied(d, &c->proxied);
 		break;
+	case CMD_REFUSED:
+		VEC_EACH(&c->refused, const struct dp_refused, r)
+			refusals_add_requests(d->parts.refusals, r);
+		break;
 	case CMD_WATCH_LISTEN:
 		listeners_watch(&d->node, &c->task, c->ports, c->n_ports, now);
 		break;

@@ -65,6 +65,7 @@ void cmd_free(struct cmd *c)
 	dp_attach_free(c->attach);
 	dp_filter_fini(&c->filter);
 	vec_fini(&c->proxied);
+	vec_fini(&c->refused);
 	free(c->ports);
 	free(c);
 }
@@ -154,6 +155,12 @@ void dp_watch_flows(struct dp *d, task_id task)
 void dp_deliver(struct dp *d, task_id task, bool reset)
 {
 	push(d, (struct cmd){ .kind = reset ? CMD_RESET : CMD_DELIVER, .task = task });
+}
+
+void dp_add_refused(struct dp *d, struct dp_refused_list *list)
+{
+	push(d, (struct cmd){ .kind = CMD_REFUSED, .refused = *list });
+	*list = (struct dp_refused_list){ 0 };
 }
 
 void dp_watch(struct dp *d, unsigned watcher, struct dp_filter *f)

@@ -17,6 +17,7 @@ enum cmd_kind {
 	CMD_ATTACH_DONE,
 	CMD_LEADERLESS,
 	CMD_PROXIED,
+	CMD_REFUSED,
 	CMD_WATCH_LISTEN,
 	CMD_WATCH_FLOWS,
 	CMD_DELIVER,
@@ -34,6 +35,7 @@ struct cmd {
 	size_t n_ports;
 	bool leaderless;
 	struct dp_proxied_list proxied;
+	struct dp_refused_list refused;
 	unsigned watcher;
 	struct dp_filter filter;
 	struct cmd *next;

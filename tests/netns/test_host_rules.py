@@ -12,11 +12,12 @@ import select
 import signal
 from collections.abc import Iterator
 from dataclasses import dataclass
+from ipaddress import ip_address
 
 import pytest
 from machines import Cluster, Machine, Network, Socket, Task
 from meshlab import BUILD, MESHD, PATIENCE, SLOW, wait_for
-from name_server import AAAA, NameServer, ask, question
+from name_server import AAAA, CNAME, SRV, A, NameServer, ask, question, wire
 
 N1, N2, N2_OTHER, SERVER = "192.0.2.11", "192.0.2.12", "192.0.2.112", "203.0.113.9"
 PORT, OTHER_PORT, HELD_PORT = 9001, 9002, 9003
@@ -142,6 +143,82 @@ def test_a_rule_may_name_the_target_of_an_alias(site: Site, pay: Task, chain: li
 
     assert site.is_refused(pay, addresses[0]) == site.is_refused(pay, addresses[-1]) == (not opens)
     assert site.is_refused(pay, addresses[0], OTHER_PORT)
+
+
+def test_a_foreign_answer_opens_nothing_under_an_allowed_name(site: Site, pay: Task) -> None:
+    record, (stray, beside) = site.dns.record, fresh(2)
+    site.dns.answers["stray.evil.test"] = [record(wire("other.evil.test"), CNAME, wire("api.pay.test")), record(wire("stray.evil.test"), A, ip_address(stray).packed)]
+    site.dns.answers["beside.evil.test"] = [record(wire("beside.evil.test"), CNAME, wire("api.pay.test")), record(wire("x.evil.test"), A, ip_address(beside).packed)]
+
+    assert ask(pay, "stray.evil.test") == ask(pay, "beside.evil.test") == 2
+    assert site.is_refused(pay, stray) and site.is_refused(pay, beside)
+
+
+def test_the_targets_of_an_allowed_name_count_as_that_name(site: Site, pay: Task) -> None:
+    assert site.is_refused(pay, site.resolve(pay, "later.cdn.test")[0])
+    site.dns.aliases = {"chain.s3.test": "later.cdn.test"}
+    assert ask(pay, "chain.s3.test") == 2
+    site.dns.aliases = {}
+    assert not site.is_refused(pay, site.resolve(pay, "later.cdn.test")[0])
+
+    name, (beside, stranger) = "_db._tcp.db.s3.test", fresh(2)
+    site.dns.answers[name] = [site.dns.record(wire(name), SRV, bytes(6) + wire("db1.cloud.test"))]
+    site.dns.additional[name] = [site.dns.record(wire(owner), A, ip_address(a).packed) for owner, a in (("db1.cloud.test", beside), ("x.cloud.test", stranger))]
+    assert ask(pay, name, SRV) == 1
+    assert not site.is_refused(pay, beside) and site.is_refused(pay, stranger)
+    assert not site.is_refused(pay, site.resolve(pay, "db1.cloud.test")[0])
+
+
+def test_policy_test_says_yes_only_of_a_call_that_passes(site: Site) -> None:
+    fixed, = fresh()
+    app = site.service("tested", "dns:*.shop.test,2001:db8:9::/64", "--host", f"fixed.shop.test:{fixed}", "--label", "mesh.allow.from=outside", "-p", "8090:8000")
+
+    def test(to: str, rc: int, caller: str = "tested") -> tuple[str, str]:
+        p = site.n1.meshctl("policy", "test", caller, to, rc=rc)
+        return p.stdout, p.stderr
+
+    said, unknown = test(f"dns:api.shop.test:{PORT}", 0)
+    assert said == "yes: mesh.allow.to=dns:*.shop.test of tested\n" and "not known: no task of tested is known to have got an address" in unknown
+    site.resolve(app, "api.shop.test")
+    assert test(f"dns:api.shop.test:{PORT}", 0) == (said, "")
+
+    site.dns.addresses["own.shop.test"] = [N2]
+    assert ask(app, "own.shop.test") == 1 and site.is_refused(app, N2)
+    assert f"own.shop.test resolves to {N2} on n1, which no rule for a host name opens" in test(f"dns:own.shop.test:{PORT}", 1)[0]
+    assert site.is_refused(app, fixed)
+    assert f"its extra hosts give fixed.shop.test the address {fixed}" in test(f"dns:fixed.shop.test:{PORT}", 1)[0]
+
+    test("tested:8000", 0, SERVER)
+    site.n1.meshctl("ban", "add", SERVER)
+    assert test("tested:8000", 1, SERVER)[0] == f"no: {SERVER} is banned\n"
+    site.n1.meshctl("ban", "rm", SERVER)
+
+    site.cluster.overlay("four")
+    site.cluster.create("four", site.n1, "--network", "four")
+    assert "no network with IPv6" in test(f"[2001:db8:9::1]:{PORT}", 1, "four")[0]
+    site.n1.meshctl("service", "rm", "tested", "four")
+
+
+def test_record_has_the_calls_of_a_job_that_has_ended(site: Site, free: Task) -> None:
+    site.dns.addresses["report.job.test"] = fresh()
+    script = f"echo | nc report.job.test {PORT} && wget -qO- http://free:8000/"
+    site.cluster.create("job", site.n1, "--network", "net", "--dns", SERVER, "--mode", "replicated-job", command=["sh", "-c", script])
+    wait_for(lambda: "Complete" in site.n1.meshctl("service", "ps", "job").stdout, 20, "the job to end")
+
+    rule = f"mesh.allow.to=dns:report.job.test:{PORT},free:8000 job"
+    wait_for(lambda: rule in site.n1.meshctl("policy", "record", "--for", "0s", "--to", "job").stdout, 10, rule)
+
+
+def test_without_a_daemon_what_was_granted_goes_on_and_nothing_else_opens(site: Site, pay: Task) -> None:
+    granted, = site.resolve(pay, "granted.s3.test")
+    site.n1.stop()
+    try:
+        assert ask(pay, "granted.s3.test") == 1 and pay.dial(granted, PORT) == "open"
+        meanwhile, = site.resolve(pay, "meanwhile.s3.test")
+        assert pay.dial(meanwhile, PORT) == "dropped"
+    finally:
+        site.n1.start()
+    assert pay.wait_answer(meanwhile, PORT).host == "client"
 
 
 def test_a_cached_answer_waits_for_its_grant(site: Site, pay: Task, free: Task) -> None:

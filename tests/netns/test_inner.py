@@ -76,6 +76,10 @@ def test_the_policy_is_that_of_the_real_caller(inner: Inner) -> None:
     inner.wait_proxied("api", six=True)
     for inner.callers in (other, shy):
         assert {inner.get("api", via=k, six=six).status for k in inner.callers for six in (False, True)} == {403}
+    wait_for(lambda: all(rule in lab.meshctl(1, "drops", "--since", "1h").stdout for rule in ("mesh.allow.from of api", "mesh.allow.to of shy")), what="the refusals")
+    assert "allow_from" in lab.meshctl(1, "drops").stdout
+    said = " ".join(lab.meshctl(1, "why", "other", rc=None).stdout.split())
+    assert "api:8000, which a rule forbids" in said and "refused by the proxy with status 403" in said, said
 
     # Neither the task's address on the ingress network nor its virtual IP is open to another network.
     ingress = next(a["Addresses"][0] for a in task["NetworksAttachments"] if a["Network"]["Spec"]["Name"] == "ingress").split("/")[0]

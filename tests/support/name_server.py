@@ -7,7 +7,7 @@ from ipaddress import ip_address
 
 from machines import Place
 
-A, CNAME, AAAA = 1, 5, 28
+A, CNAME, MX, AAAA, SRV = 1, 5, 15, 28, 33
 UDP_MAX = 512
 
 
@@ -31,17 +31,27 @@ def framed(message: bytes) -> bytes:
     return struct.pack(">H", len(message)) + message
 
 
-def ask(place: Place, name: str, kind: int = A, tcp: bool = False) -> int:
-    """Asks the resolver of a task. Returns the number of records in the answer."""
+def reply(place: Place, name: str, kind: int = A, tcp: bool = False) -> bytes:
+    """Asks the resolver of a task."""
     with place.connected("127.0.0.11", 53, udp=not tcp, seconds=20) as s:
         s.sendall(framed(question(name, kind)) if tcp else question(name, kind))
-        return int.from_bytes((read_framed(s) if tcp else s.recv(4096))[6:8], "big")
+        return read_framed(s) if tcp else s.recv(4096)
+
+
+def ask(place: Place, name: str, kind: int = A, tcp: bool = False) -> int:
+    """Returns the number of records in the resolver's answer."""
+    return int.from_bytes(reply(place, name, kind, tcp)[6:8], "big")
 
 
 class NameServer:
     def __init__(self, place: Place, address: str):
         self.addresses: dict[str, Sequence[str]] = {}
         self.aliases: dict[str, str] = {}
+        self.answers: dict[str, Sequence[bytes]] = {}  # These records are added to the answers for a name.
+        self.additional: dict[str, Sequence[bytes]] = {}
+        self.asked: list[tuple[str, int]] = []
+        self.clients: list[str] = []
+        self.silent = False
         self.ttl = 0
         self.udp, self.tcp = place.socket(kind=socket.SOCK_DGRAM), place.socket()
         for s in self.udp, self.tcp:
@@ -59,21 +69,24 @@ class NameServer:
             at += 1 + query[at]
         name, owner, kind, asked = ".".join(labels), b"\xc0\x0c", int.from_bytes(query[at + 1:at + 3], "big"), query[12:at + 5]
 
-        records = []
+        self.asked.append((name, kind))
+        records, additional = list(self.answers.get(name, [])), self.additional.get(name, [])
         while name in self.aliases:
             name = self.aliases[name]
             records.append(self.record(owner, CNAME, wire(name)))
             owner = wire(name)
         records += [self.record(owner, kind, ip_address(a).packed) for a in self.addresses.get(name, []) if kind == (AAAA if ":" in a else A)]
 
-        flags = 0x8180 if name in self.addresses else 0x8183
+        flags = 0x8180 if name in self.addresses or name in self.answers else 0x8183
         if 12 + len(asked) + sum(map(len, records)) > limit:
             flags, records = flags | 0x200, []
-        return query[:2] + struct.pack(">5H", flags, 1, len(records), 0, 0) + asked + b"".join(records)
+        return query[:2] + struct.pack(">5H", flags, 1, len(records), 0, len(additional)) + asked + b"".join([*records, *additional])
 
     def on_datagram(self) -> None:
         query, client = self.udp.recvfrom(4096)
-        self.udp.sendto(self.answer(query, UDP_MAX), client)
+        self.clients.append(client[0])
+        if not self.silent:
+            self.udp.sendto(self.answer(query, UDP_MAX), client)
 
     def on_connection(self) -> None:
         with self.tcp.accept()[0] as s:

@@ -108,6 +108,11 @@ static int cut_port(char *text, uint32_t *port, struct mesh_err *err)
 	return 0;
 }
 
+bool policy_end_is_address(const struct policy_end *end)
+{
+	return !ip_addr_is_none(&end->outside) && memcmp(&end->outside, &anybody, sizeof(anybody)) != 0;
+}
+
 struct policy_end policy_end_of_host(const char *host)
 {
 	struct policy_end end = { .outside = anybody };
@@ -124,6 +129,12 @@ static bool is_name_on(const char *host, const char *name, const struct md_netwo
 	return !host[n] || (host[n] == '.' && strcasecmp(host + n + 1, net->spec.name) == 0);
 }
 
+static bool is_below(const char *host, const char *wildcard)
+{
+	size_t n = strlen(host), suffix = strlen(wildcard) - 1;
+	return starts_with(wildcard, "*.") && n > suffix && !strcasecmp(host + n - suffix, wildcard + 1);
+}
+
 static bool answers_to(const struct md_service *svc, const struct md_network *net, const char *host)
 {
 	for (size_t i = 0; i < svc->spec.task.networks.n; i++) {
@@ -133,7 +144,7 @@ static bool answers_to(const struct md_service *svc, const struct md_network *ne
 		if (is_name_on(host, svc->spec.name, net))
 			return true;
 		for (size_t k = 0; k < aliases->n; k++)
-			if (is_name_on(host, aliases->v[k], net))
+			if (is_name_on(host, aliases->v[k], net) || is_below(host, aliases->v[k]))
 				return true;
 	}
 	return false;
@@ -628,6 +639,14 @@ void policy_check(const struct store *s, const struct policy_end *from, const st
 		check_way_out(&q);
 	else
 		check_tasks(&q);
+}
+
+bool policy_verdicts_allow(const struct policy_verdicts *v)
+{
+	LIST_EACH(&v->on, const struct policy_verdict, on)
+		if (on->allowed)
+			return true;
+	return false;
 }
 
 void policy_verdicts_fini(struct policy_verdicts *v)

@@ -38,6 +38,8 @@ struct policy_verdicts {
  */
 int policy_end_parse(const struct store *s, const char *word, struct policy_end *out, uint32_t *port,
                      struct mesh_err *err) MESH_MUST_CHECK;
+/* Is it one address outside, and neither a name nor everybody there? */
+bool policy_end_is_address(const struct policy_end *end);
 /* Returns the end for a valid host name or pattern, whose address is not known. */
 struct policy_end policy_end_of_host(const char *host);
 /* Is host the name or an alias of a service on a network of caller, also with "tasks." or the network's name? */
@@ -45,6 +47,8 @@ bool policy_host_is_service(const struct store *s, const struct md_service *call
 /* port: of the called task; 0: a ping, which needs a rule for all ports. One end at least is a task. */
 void policy_check(const struct store *s, const struct policy_end *from, const struct policy_end *to, uint32_t port,
                   struct policy_verdicts *out);
+/* Is the connection allowed on any network? */
+bool policy_verdicts_allow(const struct policy_verdicts *v);
 void policy_verdicts_fini(struct policy_verdicts *v);
 
 /*

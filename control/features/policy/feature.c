@@ -207,12 +207,9 @@ static char *forbidding_rule(const struct store *s, const struct md_service *fro
                              uint32_t port)
 {
 	struct policy_verdicts v = { .brief = true };
-	bool allowed = false;
 	policy_check(s, &(struct policy_end){ .service = from }, &(struct policy_end){ .service = to }, port, &v);
-	for (size_t i = 0; i < v.on.n; i++)
-		allowed |= v.on.v[i].allowed;
 
-	char *rule = allowed || !v.on.n ? NULL : xstrdup(v.on.v[0].rule ?: "");
+	char *rule = policy_verdicts_allow(&v) || !v.on.n ? NULL : xstrdup(v.on.v[0].rule ?: "");
 	policy_verdicts_fini(&v);
 	return rule;
 }

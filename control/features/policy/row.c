@@ -21,10 +21,8 @@ static bool connects(const struct side *x, const struct policy_end *peer, uint32
 {
 	const struct policy_end own = { .service = x->svc };
 	struct policy_verdicts v = { .brief = true };
-	bool yes = false;
 	policy_check(x->s, x->to ? &own : peer, x->to ? peer : &own, port, &v);
-	for (size_t i = 0; i < v.on.n; i++)
-		yes |= v.on.v[i].allowed;
+	bool yes = policy_verdicts_allow(&v);
 	if (!yes)
 		str_set(why_not, v.on.v[0].rule);
 	policy_verdicts_fini(&v);

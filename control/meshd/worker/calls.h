@@ -16,3 +16,5 @@
  * Addresses whose names are not known have an empty To and Host.
  */
 void calls_serve(struct rpc_call *call);
+/* The arguments are a service's id, a host name and a port. The answer has what dp_given_addresses finds. */
+void calls_serve_given(struct rpc_call *call);

@@ -166,6 +166,41 @@ static void write_hosts(struct jw *w, const struct calls *c)
 	jw_close(w, ']');
 }
 
+static void write_recent_call(struct jw *w, const struct dp_recent_call *call, const char *name)
+{
+	jw_open(w, '{');
+	jw_kstr(w, "From", call->from.s);
+	jw_kstr(w, "Service", call->to.s);
+	write_end(w, "To", &call->addr);
+	jw_kstr(w, "Host", name);
+	jw_kint(w, "Port", call->port);
+	jw_close(w, '}');
+}
+
+/* A connection leaves no socket if its server has closed it, or its task has ended. False: some are missing. */
+static bool write_recent(struct jw *w, const struct calls *c)
+{
+	const struct meshd *m = c->call->context;
+	CLEAN_VEC struct dp_recent_calls all = { 0 };
+	size_t named = 0;
+
+	if (m->network)
+		network_recent_calls(m->network, &all);
+	jw_kopen(w, "Recent", '[');
+	VEC_EACH(&all, const struct dp_recent_call, call) {
+		CLEAN_STRS struct str_list names = { 0 };
+		if (c->wants_hosts && named < HOSTS_MAX && ID_EMPTY(call->to))
+			network_asked_names(m->network, &call->from, &call->addr, &names);
+		named += names.n;
+		if (!names.n)
+			strs_add(&names, "");
+		for (size_t i = 0; i < names.n; i++)
+			write_recent_call(w, call, names.v[i]);
+	}
+	jw_close(w, ']');
+	return all.len < RECENT_CALLS_MAX;
+}
+
 static void on_worked(struct work *work, int status)
 {
 	CLEAN_FREE struct calls *c = CONTAINER_OF(work, struct calls, work);
@@ -182,6 +217,8 @@ static void on_worked(struct work *work, int status)
 	jw_close(&w, ']');
 	if (c->call && c->wants_hosts)
 		write_hosts(&w, c);
+	if (c->call && !write_recent(&w, c))
+		c->more = true;
 	jw_kbool(&w, "More", c->more || status);
 	jw_close(&w, '}');
 	if (c->call)
@@ -219,4 +256,29 @@ void calls_serve(struct rpc_call *call)
 		agent_each_container(m->agent, false, add_caller, c);
 	work_start(m->loop, &c->work, WORK_CPU, on_work, on_worked);
 	rpc_defer(call, cancel, c);
+}
+
+void calls_serve_given(struct rpc_call *call)
+{
+	struct meshd *m = call->context;
+	const struct str_list *args = &call->request->args;
+	CLEAN_VEC struct dp_given_addresses all = { 0 };
+	service_id service;
+
+	if (m->network && args->n == 3 && mesh_id_valid(args->v[0])) {
+		mesh_id_set(service.s, args->v[0]);
+		network_given_addresses(m->network, &service, args->v[1], (uint16_t)atoi(args->v[2]), &all);
+	}
+
+	struct jw w = jw_begin('{');
+	jw_kopen(&w, "Given", '[');
+	VEC_EACH(&all, const struct dp_given_address, a) {
+		jw_open(&w, '{');
+		write_end(&w, "Address", &a->addr);
+		jw_kbool(&w, "Open", a->open);
+		jw_close(&w, '}');
+	}
+	jw_close(&w, ']');
+	jw_close(&w, '}');
+	rpc_answer_json(call, &w);
 }

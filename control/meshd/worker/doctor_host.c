@@ -225,6 +225,31 @@ static void check_certificate(const struct meshd *m, struct findings *out)
 		            duration_format_human(self->not_after - now, left));
 }
 
+static void check_name_servers(const struct meshd *m, struct findings *out)
+{
+	SCH_LOCAL(node_lookups, all);
+	size_t silent = 0;
+	char span[CLOCK_TEXT_MAX];
+
+	network_lookups(m->network, &all);
+	LIST_EACH(&all.servers, const struct name_server, s)
+		silent += name_server_is_silent(s);
+
+	LIST_EACH(&all.servers, const struct name_server, s) {
+		if (!name_server_is_silent(s))
+			continue;
+
+		bool others_may = silent < all.servers.n;
+		struct finding *f = finding_add(
+			out, others_may ? FINDING_WARNING : FINDING_ERROR, FOUND_DNS, NULL,
+			"repair that server or the way to it, or name another one in /etc/resolv.conf of the node",
+			"its name server %s does not answer, so %s", s->address,
+			others_may ? "the next one is asked" : "its tasks cannot look up outside hosts");
+		f->item = xstrdup(s->address);
+		finding_evidence(f, "time without an answer: %s", duration_format_human(s->silent_ns, span));
+	}
+}
+
 void checks_of_state(const struct meshd *m, struct findings *out)
 {
 	struct dp_machine k;
@@ -239,5 +264,6 @@ void checks_of_state(const struct meshd *m, struct findings *out)
 
 	check_forwarding(out, &k);
 	check_ports(out, &k);
+	check_name_servers(m, out);
 	tables_check(m, out);
 }

@@ -55,9 +55,15 @@ int network_watch(struct network *n, struct dp_filter *f, network_event_fn fn, v
                   struct mesh_err *err) MESH_MUST_CHECK;
 void network_unwatch(struct network *n, int watcher);
 struct node_outcomes;
-/* As dp_outcomes_get; none without a data plane. */
+struct node_lookups;
+struct dp_recent_calls;
+struct dp_given_addresses;
+/* These are as their namesakes in dp.h, and find nothing without a data plane. */
 void network_outcomes(struct network *n, struct node_outcomes *out);
-/* As dp_asked_names; none without a data plane. */
+void network_lookups(struct network *n, struct node_lookups *out);
+void network_recent_calls(struct network *n, struct dp_recent_calls *out);
+void network_given_addresses(struct network *n, const service_id *service, const char *name, uint16_t port,
+                             struct dp_given_addresses *out);
 void network_asked_names(struct network *n, const service_id *service, const struct ip_addr *addr,
                          struct str_list *out);
 struct refusals_window;

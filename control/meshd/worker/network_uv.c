@@ -825,6 +825,25 @@ void network_outcomes(struct network *n, struct node_outcomes *out)
 		dp_outcomes_get(n->dp, out);
 }
 
+void network_lookups(struct network *n, struct node_lookups *out)
+{
+	if (n->open)
+		dp_lookups_get(n->dp, out);
+}
+
+void network_recent_calls(struct network *n, struct dp_recent_calls *out)
+{
+	if (n->open)
+		dp_recent_calls_get(n->dp, out);
+}
+
+void network_given_addresses(struct network *n, const service_id *service, const char *name, uint16_t port,
+                             struct dp_given_addresses *out)
+{
+	if (n->open)
+		dp_given_addresses(n->dp, service, name, port, out);
+}
+
 void network_asked_names(struct network *n, const service_id *service, const struct ip_addr *addr, struct str_list *out)
 {
 	if (n->open)

@@ -157,6 +157,23 @@ static bool on_name(void *by_id, const struct agent_container *c)
 	return true;
 }
 
+static bool on_caller(void *by_id, const struct agent_container *c)
+{
+	bool is_task = !ID_EMPTY(c->task->service);
+	struct service_lookups *l = map_get(by_id, is_task ? c->task->service.s : c->task->meta.id);
+	if (l)
+		str_set(&l->name, is_task ? c->task->service_name : c->name);
+	return true;
+}
+
+static void name_callers(struct agent *a, struct node_lookups *all)
+{
+	CLEAN_MAP struct map by_id = { 0 };
+	LIST_EACH(&all->services, struct service_lookups, l)
+		map_put(&by_id, l->id, l);
+	agent_each_container(a, true, on_caller, &by_id);
+}
+
 void outcomes_get(struct meshd *m, struct node_outcomes *out)
 {
 	CLEAN_MAP struct map by_id = { 0 };
@@ -169,6 +186,9 @@ void outcomes_get(struct meshd *m, struct node_outcomes *out)
 		t->ended_ms = t->ended_ms ? t->ended_ms : t->now_ms;
 		map_put(&by_id, t->task.s, t);
 	}
-	if (m->agent)
-		agent_each_container(m->agent, true, on_name, &by_id);
+	if (!m->agent)
+		return;
+
+	agent_each_container(m->agent, true, on_name, &by_id);
+	name_callers(m->agent, &out->lookups);
 }

@@ -248,6 +248,7 @@ const struct rpc_method serve_methods[] = {
 	{ "check", &doctor_report_schema, serve_check, RPC_JSON },
 	{ "connect", &doctor_news_schema, connect_serve, RPC_JSON },
 	{ "calls", NULL, calls_serve, RPC_JSON },
+	{ "given", NULL, calls_serve_given, RPC_JSON },
 	{ WHY_CALL, &why_record_schema, why_serve, RPC_JSON },
 	{ DISCOVER_MANAGERS, &wire_welcome_schema, discover_serve, RPC_NODE_PORT },
 	{ 0 },

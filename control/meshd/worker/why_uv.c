@@ -63,6 +63,9 @@ static void send_outcomes(struct why_probe *l)
 		if (map_has(&asked, t->task.s) || (outcomes_have_failure(t) && others++ < WHY_TASKS_MAX))
 			rpc_send(l->call, &(struct why_record){ .outcomes = t });
 	}
+	LIST_EACH(&all.lookups.services, struct service_lookups, x)
+		if (lookups_fail(x) || name_servers_silent(&x->servers))
+			rpc_send(l->call, &(struct why_record){ .lookups = x });
 }
 
 /* Each has a record of its own, because a manager takes only WHY_DROPS_MAX totals of one. */

@@ -9,6 +9,7 @@
 #include "dataplane/parts/dns/part.h"
 #include "dataplane/parts/grants/part.h"
 #include "dataplane/parts/outcomes/describe.h"
+#include "dataplane/node/peer.h"
 
 #define ENDED_MAX 64 /* A task often ends because a call has failed, so the outcomes of so many stay. */
 
@@ -18,8 +19,9 @@ struct outcomes_part {
 	struct grants_part *grants;
 	struct handshakes *kernel; /* NULL: error says why */
 	char *error;
-	pthread_mutex_t lock; /* of tasks */
+	pthread_mutex_t lock; /* of the rest */
 	struct map tasks;     /* id -> struct task_outcomes */
+	struct map recent;    /* as in recent.h */
 };
 
 static const struct dp_task *task_in(const struct node *node, uint64_t netns)
@@ -30,6 +32,32 @@ static const struct dp_task *task_in(const struct node *node, uint64_t netns)
 			return t;
 	}
 	return NULL;
+}
+
+static struct task_outcomes *outcomes_of(struct outcomes_part *self, const struct dp_task *t)
+{
+	struct task_outcomes *own = MAP_ENSURE(&self->tasks, t->id.s, struct task_outcomes);
+	own->task = t->id;
+	own->ended_ms = 0; /* a container may start again */
+	return own;
+}
+
+/* A task's rows have room for few addresses, and end with it. */
+static void note_recent(struct outcomes_part *self, const struct dp_task *t, const struct ip_addr *peer,
+                        const struct outcome_event *e)
+{
+	if (e->inbound || e->outcome != OUTCOME_ANSWERED || ID_EMPTY(t->service))
+		return;
+
+	struct dp_recent_call call = { .from = t->service, .port = e->port, .at_ms = e->at_ms };
+	const struct dp_network *net = peer_network_of(self->node, peer);
+	if (e->kind == OUTCOME_SERVICE)
+		call.to = peer_at(self->node, net, peer).service->id;
+	else if (e->kind == OUTCOME_ADDRESS && !net)
+		call.addr = *peer;
+	else
+		return;
+	recent_add(&self->recent, &call);
 }
 
 static void on_count(void *arg, const struct handshake_count *c)
@@ -48,18 +76,23 @@ static void on_count(void *arg, const struct handshake_count *c)
 	describe_call(node, t, &c->peer, granted, &e);
 	if (e.kind == OUTCOME_ADDRESS)
 		e.peer = ip_addr_format(&c->peer, text);
-	struct task_outcomes *own = MAP_ENSURE(&self->tasks, t->id.s, struct task_outcomes);
-	own->task = t->id;
-	own->ended_ms = 0; /* a container may start again */
-	outcomes_add(own, &e);
+	outcomes_add(outcomes_of(self, t), &e);
+	note_recent(self, t, &c->peer, &e);
+}
+
+void outcomes_add_requests(struct outcomes_part *self, const struct dp_task *t, const struct outcome_event *e)
+{
+	pthread_mutex_lock(&self->lock);
+	outcomes_add(outcomes_of(self, t), e);
+	pthread_mutex_unlock(&self->lock);
 }
 
 void outcomes_take(struct outcomes_part *self)
 {
-	if (!self->kernel || !self->node->tasks.count)
-		return;
 	pthread_mutex_lock(&self->lock);
-	handshakes_take(self->kernel, on_count, self);
+	if (self->kernel && self->node->tasks.count)
+		handshakes_take(self->kernel, on_count, self);
+	recent_expire(&self->recent, (uint64_t)(clock_mono_ns() / NS_PER_MS));
 	pthread_mutex_unlock(&self->lock);
 }
 
@@ -100,12 +133,21 @@ void outcomes_copy(struct outcomes_part *self, struct node_outcomes *out)
 	MAP_FOREACH(&self->tasks, e)
 		sch_copy(&task_outcomes_schema, LIST_ADD(&out->tasks), e->value);
 	pthread_mutex_unlock(&self->lock);
+	dns_lookups_get(self->dns, &out->lookups);
 	dns_unknowns_get(self->dns, names);
 	for (const struct dns_unknown *u = names->v; u < names->v + names->n; u++) {
 		struct task_outcomes *t = outcomes_ensure(out, u->task.s);
 		*LIST_ADD(&t->names) =
 			(struct outcome_name){ xstrdup(u->name), u->count, (uint64_t)(u->at / NS_PER_MS) };
 	}
+}
+
+void outcomes_copy_recent(struct outcomes_part *self, struct dp_recent_calls *out)
+{
+	pthread_mutex_lock(&self->lock);
+	MAP_FOREACH(&self->recent, e)
+		vec_push(out, *(const struct dp_recent_call *)e->value);
+	pthread_mutex_unlock(&self->lock);
 }
 
 /* ---- the part ------------------------------------------------------------------------------------- */
@@ -148,6 +190,7 @@ static void on_close(void *arg)
 	MAP_FOREACH(&self->tasks, e)
 		sch_free(&task_outcomes_schema, e->value);
 	map_fini(&self->tasks);
+	map_free_values(&self->recent);
 	pthread_mutex_destroy(&self->lock);
 	free(self->error);
 }

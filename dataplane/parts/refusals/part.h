@@ -8,3 +8,5 @@
 void refusals_take(struct refusals_part *self);
 /* Does the work of dp_refusals_get(). Any thread. */
 void refusals_copy(struct refusals_part *self, int64_t since, struct refusals_window *out);
+/* Counts and shows requests that the proxy has refused, as if the kernel had dropped their packets. */
+void refusals_add_requests(struct refusals_part *self, const struct dp_refused *r);

@@ -16,6 +16,7 @@
 #include "dataplane/node/peer.h"
 #include "dataplane/parts/trace/part.h"
 #include "dataplane/plan/hold.h"
+#include "dataplane/node/drops.h"
 
 #define READ_MAX 256 /* packets, before the thread does other things */
 
@@ -27,12 +28,6 @@ struct sleep_part {
 	int64_t at;     /* when to call hold_step(), 0: never */
 };
 
-static const char *const drops[][2] = {
-#define X(name, id, text) [DROP_##name] = { id, text },
-	ABI_DROPS(X)
-#undef X
-};
-
 static void on_loss(void *arg, enum hold_loss loss, enum hold_from from, const struct hold_head *p)
 {
 	static const enum abi_drop reasons[] = {
@@ -42,8 +37,8 @@ static void on_loss(void *arg, enum hold_loss loss, enum hold_from from, const s
 	struct sleep_part *self = arg;
 	struct dp_packet s = { .hook = hooks[from],
 		               .verdict = "drop",
-		               .reason = drops[reasons[loss]][0],
-		               .text = drops[reasons[loss]][1],
+		               .reason = drop_words[reasons[loss]].id,
+		               .text = drop_words[reasons[loss]].text,
 		               .from = { p->src, p->sport },
 		               .to = { p->dst, p->dport },
 		               .length = ETH_HLEN + p->len,
@@ -325,17 +320,6 @@ bool sleep_takes(const struct sleep_part *self, const struct dp_task *t)
 	return sleeps;
 }
 
-/* The ebpf driver has an entry for every reason. */
-static void add(struct dp_stats *out, enum abi_drop reason, uint64_t n)
-{
-	size_t i = 0;
-	while (i < out->drops.n && strcmp(out->drops.v[i].id, drops[reason][0]) != 0)
-		i++;
-	if (i == out->drops.n)
-		*LIST_ADD(&out->drops) = (struct dp_count){ xstrdup(drops[reason][0]), xstrdup(drops[reason][1]), 0 };
-	out->drops.v[i].n += n;
-}
-
 /* ---- the part ------------------------------------------------------------------------------------- */
 
 static int on_open(void *arg, const struct parts *others, struct mesh_err *err)
@@ -391,10 +375,10 @@ static void on_report(void *arg, struct dp_stats *out)
 {
 	struct sleep_part *self = arg;
 	struct hold_counts c = self->h ? hold_counts(self->h) : (struct hold_counts){ 0 };
-	add(out, DROP_WAKE_LATE, c.refused);
-	add(out, DROP_WAKE_FULL, c.full);
+	drops_add(out, DROP_WAKE_LATE, c.refused);
+	drops_add(out, DROP_WAKE_FULL, c.full);
 	if (c.unready)
-		add(out, DROP_NO_BACKEND, c.unready);
+		drops_add(out, DROP_NO_BACKEND, c.unready);
 }
 
 static void on_remove(void *arg)

@@ -609,7 +609,7 @@ static void put_internal_frontend(struct buf *out, const struct door_want *w)
 	              "\toption idle-close-on-response\n");
 	buf_printf(out, LOG "\tlog-format '%s'\n", DOOR_LINE_MAX,
 	           DOOR_LINE_REQUEST("%[var(sess.caller,-)]", "%[var(txn.backend,-)]:%b",
-	                             "%[srv_name,map_str(" DOOR_MARKS_FILE ")]%s"));
+	                             "%[srv_name,map_str(" DOOR_MARKS_FILE ")]%s") DOOR_LINE_ENDS);
 	/* Bytes that are not HTTP pass no rule, so their line looks the service up. */
 	buf_printf(out, "\terror-log-format '%s'\n",
 	           DOOR_LINE_REQUEST("%[var(sess.caller,-)]", "%[var(sess.route)," EXACT ",field(3,|)]", "-"));

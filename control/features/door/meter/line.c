@@ -178,6 +178,34 @@ bool door_line_parse(const char *text, size_t n, struct door_line *out)
 	return true;
 }
 
+static bool address_parse(struct word w, struct ip_addr *out)
+{
+	char text[IP_ADDR_TEXT_MAX];
+	if (w.n >= sizeof(text))
+		return false;
+
+	memcpy(text, w.p, w.n);
+	text[w.n] = '\0';
+	return !ip_addr_parse(text, out, NULL);
+}
+
+bool door_line_refused(const struct door_line *l, struct dp_refused *out)
+{
+	const char *p = l->more, *end = l->more + l->more_len;
+	int64_t port;
+	if (l->code != 403 || l->answered || *l->name != *DOOR_CALLER)
+		return false;
+
+	*out = (struct dp_refused){ .service = l->service, .count = 1 };
+	if (!address_parse(next_word(&p, end), &out->from) || !address_parse(next_word(&p, end), &out->vip))
+		return false;
+	if (!number_parse(next_word(&p, end), &port) || port <= 0 || port > UINT16_MAX)
+		return false;
+
+	out->port = (uint16_t)port;
+	return true;
+}
+
 /* HAProxy may write 400 when the client stops waiting. */
 bool door_line_abandoned(const struct door_line *l)
 {

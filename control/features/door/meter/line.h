@@ -12,6 +12,7 @@
 
 #include "base/core/id.h"
 #include "base/spec/routes/route.h"
+#include "dataplane/state/proxied.h"
 
 /*
  * This is HAProxy's log-format for a request. Each argument is a piece of such a format.
@@ -24,6 +25,8 @@
  */
 #define DOOR_LINE_REQUEST(name, service, server)                                                                       \
 	"%ST %Tw %Tc %Tr %Ta " name " " service "/" server "!%ts/%[var(txn.grpc,-)]"
+/* This follows the line of a request between tasks. It gives the caller's address, the virtual IP and its port. */
+#define DOOR_LINE_ENDS " %ci %fi %fp"
 #define DOOR_CALLER "@"
 #define DOOR_NO_CALLER DOOR_CALLER "-"
 /* A call that fails before its first message has the status among its headers. HAProxy cannot read trailers. */
@@ -58,6 +61,8 @@ struct door_line {
 
 /* Parses a line without its newline. Returns false if it is malformed. */
 bool door_line_parse(const char *text, size_t n, struct door_line *out);
+/* Returns whether a policy has forbidden a task's request, and then fills out. */
+bool door_line_refused(const struct door_line *l, struct dp_refused *out);
 /* Has the client stopped waiting for a task's answer? */
 bool door_line_abandoned(const struct door_line *l);
 /*

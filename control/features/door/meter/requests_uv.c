@@ -97,6 +97,8 @@ static bool read_lines(struct requests *r)
 	size_t bytes = drain_pipe(r);
 	write_access_log(r);
 	publish_shares(r);
+	if (r->tally.refused.len && *r->env->dp)
+		dp_add_refused(*r->env->dp, &r->tally.refused);
 	return bytes > 0;
 }
 

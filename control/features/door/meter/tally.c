@@ -13,7 +13,8 @@
 #define CALLER_TIMEOUT_NS (3600 * NS_PER_SEC)
 #define SWEEP_EVERY_NS (60 * NS_PER_SEC)
 #define PERIOD_NS (10 * NS_PER_SEC)
-#define PERIODS 6 /* This many periods make up the last minute. */
+#define REFUSED_MAX 256 /* So many different refusals wait for the owner. */
+#define PERIODS 6       /* This many periods make up the last minute. */
 
 /* The proxy's clock has whole milliseconds, so a limit of 1 ms would say little. */
 static const uint32_t limits_ms[] = { 2, 5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10000, 30000 };
@@ -87,6 +88,7 @@ void tally_fini(struct tally *t)
 	map_fini(&t->demands);
 	buf_fini(&t->partial);
 	buf_fini(&t->access);
+	vec_fini(&t->refused);
 	*t = (struct tally){ 0 };
 }
 
@@ -396,6 +398,22 @@ static const char *service_name_of(const struct tally *t, const struct row *r)
 	return route ? route->name : service_text(r);
 }
 
+static void count_refused(struct tally *t, const struct door_line *l)
+{
+	struct dp_refused r;
+	if (!door_line_refused(l, &r))
+		return;
+
+	VEC_EACH(&t->refused, struct dp_refused, known)
+		if (!memcmp(&known->from, &r.from, sizeof(r.from)) && known->port == r.port &&
+		    ID_EQ(known->service, r.service)) {
+			known->count++;
+			return;
+		}
+	if (t->refused.len < REFUSED_MAX)
+		vec_push(&t->refused, r);
+}
+
 static void count_line(struct tally *t, const char *text, size_t n, int64_t now)
 {
 	struct door_line l;
@@ -415,6 +433,7 @@ static void count_line(struct tally *t, const char *text, size_t n, int64_t now)
 		count_code(&r->grpc, l.grpc);
 	count_recent(r, &l, now);
 	count_result(r, &l, now);
+	count_refused(t, &l);
 	if (!l.forwarded)
 		return;
 

@@ -14,6 +14,7 @@
 #include "control/model/json.h"
 #include "control/model/wire/wire.h"
 #include "control/why/facts.h"
+#include "dataplane/state/proxied.h"
 
 /* Further pairs of name and service are counted as requests for no name, or of no caller. */
 #define TALLY_ROWS_MAX 50000
@@ -26,12 +27,13 @@ struct tally {
 	struct map demands; /* This maps a service id to its rates. */
 	struct door_shares shares;
 	struct door_pauses pauses;
-	struct buf partial;  /* This holds a line whose end has not come yet. */
-	struct buf access;   /* This holds lines for the access log until the owner takes them. */
-	bool whole;          /* `routes` has all routes of the cluster. */
-	bool changed;        /* There may be a row that belongs to no route. */
-	int64_t reported_at; /* tally_report last ran at this time. */
-	int64_t swept_at;    /* The last search for callers that are gone ran at this time. */
+	struct buf partial;             /* This holds a line whose end has not come yet. */
+	struct buf access;              /* This holds lines for the access log until the owner takes them. */
+	struct dp_refused_list refused; /* The owner takes these too. */
+	bool whole;                     /* `routes` has all routes of the cluster. */
+	bool changed;                   /* There may be a row that belongs to no route. */
+	int64_t reported_at;            /* tally_report last ran at this time. */
+	int64_t swept_at;               /* The last search for callers that are gone ran at this time. */
 };
 
 void tally_fini(struct tally *t);

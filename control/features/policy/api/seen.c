@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* /_mesh/policy/seen: which services are connected with which, from the sockets of all tasks. */
+/* /_mesh/policy/seen: which services are connected with which, from the sockets and the counted connections of all tasks. */
 #include "base/core/mem.h"
 #include "control/features/policy/api/handlers.h"
 #include "control/manager/exposure/inside.h"
@@ -61,7 +61,17 @@ static const char *name_at(const struct owners *o, const char *addr)
 	return !*addr ? "outside" : svc == &standalone ? addr : svc ? svc->spec.name : NULL;
 }
 
-/* Adds a node's calls to seen. A key is a call as JSON without the closing brace; its value is the number of sockets. */
+/* Returns the key of a call, which is its JSON without the closing brace. The caller frees it. */
+static char *call_key(const char *from, const char *to, const json_t *call)
+{
+	struct jw w = jw_begin('{');
+	jw_kstr(&w, "From", from);
+	jw_kstr(&w, "To", to);
+	jw_kint(&w, "Port", json_integer_value(json_object_get(call, "Port")));
+	return buf_take_str(&w.b);
+}
+
+/* Adds a node's calls to seen. The value of a key is the number of sockets. */
 static void add_calls(const struct owners *o, const json_t *calls, struct map *seen)
 {
 	const json_t *c;
@@ -70,15 +80,11 @@ static void add_calls(const struct owners *o, const json_t *calls, struct map *s
 		const char *from = name_at(o, md_json_text(c, "From")), *to = name_at(o, md_json_text(c, "To"));
 		if (!from || !to)
 			continue;
-		struct jw w = jw_begin('{');
-		jw_kstr(&w, "From", from);
-		jw_kstr(&w, "To", to);
-		jw_kint(&w, "Port", json_integer_value(json_object_get(c, "Port")));
+		CLEAN_FREE char *key = call_key(from, to, c);
 		/* Nodes of the previous release do not count. */
 		json_int_t told = json_integer_value(json_object_get(c, "Sockets"));
 		uintptr_t sockets = told > 0 && told <= INT32_MAX ? (uintptr_t)told : 1;
-		map_put(seen, buf_str(&w.b), (void *)((uintptr_t)map_get(seen, buf_str(&w.b)) + sockets));
-		buf_fini(&w.b);
+		map_put(seen, key, (void *)((uintptr_t)map_get(seen, key) + sockets));
 	}
 }
 
@@ -93,25 +99,51 @@ static const char *host_of(const struct owners *o, const json_t *call, char name
 	return name;
 }
 
-/* Adds a node's calls to the outside to hosts, as keys in JSON. Older nodes have these only among their Calls. */
+/* The keys of hosts are JSON. */
+static void add_host(const struct owners *o, const char *from, const json_t *call, struct map *hosts)
+{
+	char name[MD_HOST_SIZE];
+	struct jw w = jw_begin('{');
+
+	jw_kstr(&w, "From", from);
+	jw_kstr(&w, "Host", host_of(o, call, name));
+	jw_kint(&w, "Port", json_integer_value(json_object_get(call, "Port")));
+	jw_close(&w, '}');
+	map_put(hosts, buf_str(&w.b), hosts);
+	buf_fini(&w.b);
+}
+
+/* Adds a node's calls to the outside to hosts. Older nodes have these only among their Calls. */
 static void add_hosts(const struct owners *o, const json_t *answer, struct map *hosts)
 {
 	const json_t *named = json_object_get(answer, "Hosts"), *c;
 	const json_t *calls = named ?: json_object_get(answer, "Calls");
-	char name[MD_HOST_SIZE];
 	size_t i;
 
 	json_array_foreach(calls, i, c) {
 		const char *from = name_at(o, md_json_text(c, "From"));
-		if (!from || (!named && *md_json_text(c, "To")))
+		if (from && (named || !*md_json_text(c, "To")))
+			add_host(o, from, c, hosts);
+	}
+}
+
+/* Adds the calls that a node has counted, whether or not they have left a socket. */
+static void add_recent(const struct owners *o, const json_t *calls, struct map *seen, struct map *hosts)
+{
+	const json_t *c;
+	size_t i;
+
+	json_array_foreach(calls, i, c) {
+		const char *called = md_json_text(c, "Service");
+		const struct md_service *from = store_get(o->s, STORE_SERVICE, md_json_text(c, "From"));
+		const struct md_service *to = store_get(o->s, STORE_SERVICE, called);
+		if (!from || (*called && !to))
 			continue;
-		struct jw w = jw_begin('{');
-		jw_kstr(&w, "From", from);
-		jw_kstr(&w, "Host", host_of(o, c, name));
-		jw_kint(&w, "Port", json_integer_value(json_object_get(c, "Port")));
-		jw_close(&w, '}');
-		map_put(hosts, buf_str(&w.b), hosts);
-		buf_fini(&w.b);
+
+		CLEAN_FREE char *key = call_key(from->spec.name, to ? to->spec.name : "outside", c);
+		map_put(seen, key, map_get(seen, key));
+		if (!to)
+			add_host(o, from->spec.name, c, hosts);
 	}
 }
 
@@ -138,6 +170,8 @@ static void write_calls(struct jw *w, const struct store *s, const struct map *r
 		add_calls(&o, json_object_get(j, "Calls"), &seen);
 		if (extra == EXTRA_HOSTS)
 			add_hosts(&o, j, &hosts);
+		if (!counted)
+			add_recent(&o, json_object_get(j, "Recent"), &seen, &hosts);
 		if (json_is_true(json_object_get(j, "More")))
 			error = "has more connections than it lists";
 		json_decref(j);
