@@ -75,8 +75,8 @@ run-bench-maglev: $(B)/bench/maglev
 .PHONY: bench-dns
 bench-dns: deps bench-peers ## the resolver of tasks beside dnsmasq, unbound, NSD and Knot
 	$(THEN) run-bench-dns
-run-bench-dns: $(B)/bench/dns
-	$(Q)$(B)/bench/dns -o $(RESULTS)/bench-dns.json $(ARGS)
+run-bench-dns: all images $(B)/bench/dns $(B)/next/meshd
+	$(Q)MESH_BUILD=$(B) RESULTS=$(RESULTS) /usr/bin/python3 -B bench/names.py $(ARGS)
 
 .PHONY: bench-scale
 bench-scale: deps bench-peers ## programming services from nothing and one change, beside nft and iptables; the memory of a small node
@@ -187,14 +187,14 @@ run-bench-host-rules: all images $(B)/bench/slices $(B)/bench/questions
 	$(Q)MESH_BUILD=$(B) /usr/bin/python3 -B bench/host_rules.py
 
 # These are the benchmarks of docs/performance.md, each with the variables that its figures are measured with.
-ONLY ?= through capacity store update tasks wake address
+ONLY ?= through capacity store update tasks wake address dns
 FIGURES_store   := WORD='writes failover' ROUNDS=3 MS=1000 OUTAGES=3
 FIGURES_update  := WORD="exit 'exit, listens after 2 s' 'first, delay 0'"
 FIGURES_wake    := ROUNDS=15
 FIGURES_address := ROUNDS=3 EVENTS=dies PLANES=ebpf
 .PHONY: figures
-figures: deps ## ten minutes: measure and write the figures of docs/performance.md and the README (ONLY="store wake": measure only those)
-	$(Q)tests/deps.sh only etcd-server keepalived systemd
+figures: deps ## 15 minutes: measure and write the figures of docs/performance.md and the README (ONLY="store wake": measure only those)
+	$(Q)tests/deps.sh only etcd-server keepalived systemd unbound knot
 	$(THEN) all images $(addprefix $(B)/bench/,echo-server flows loadgen slices writes)
 	+$(Q)failed=; $(foreach x,$(ONLY),began=$$(date +%s); \
 	  $(MAKE) --no-print-directory run-bench-$(x) RESULTS=bench/results $(FIGURES_$(x)) || failed="$$failed $(x)"; \

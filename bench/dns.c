@@ -6,6 +6,9 @@
  * come and how long that takes. Everything runs in a network namespace of its own. Servers that are not installed are
  * left out.
  *
+ * The resolver and unbound also forward questions for names that are always new, to two servers on the client's CPU. Then
+ * each is started afresh, the first of those servers hangs, and 101 lookups are timed one after the other.
+ *
  *   bench/dns [-r rounds] [-s server] [-o file.json]      -s: only this one beside ours
  */
 #include <arpa/inet.h>
@@ -38,23 +41,30 @@
 #define QUERIES 60000
 #define ROUNDS_MAX 15
 
-enum question { SERVICE, TASK_LIST, MISS, QUESTION_MAX };
-static const char *const question_names[] = { "service name", "tasks.<service>, 5 addresses", "unknown name" };
+#define AFTER_DEATH 100 /* lookups after the first one */
+
+enum question { SERVICE, TASK_LIST, MISS, FORWARDED, QUESTION_MAX };
+static const char *const question_names[] = { "service name", "tasks.<service>, 5 addresses", "unknown name",
+	                                      "forwarded name" };
 
 struct server {
 	const char *name, *addr, *path;
+	const char *forwarder; /* It forwards at this address, if it has one. */
 	pid_t pid;
 	double us[QUESTION_MAX][ROUNDS_MAX], qps[QUESTION_MAX][ROUNDS_MAX], p50[QUESTION_MAX][ROUNDS_MAX],
 		p99[QUESTION_MAX][ROUNDS_MAX];
 	double burst_answered[ROUNDS_MAX], burst_p99[ROUNDS_MAX];
+	double first_us[ROUNDS_MAX], next_us[ROUNDS_MAX];
 };
 static struct server servers[] = {
-	{ "meshd", "127.0.0.11", NULL },
+	{ "meshd", "127.0.0.11", NULL, "127.0.0.21" },
 	{ "dnsmasq", "127.0.0.12", "/usr/sbin/dnsmasq" },
-	{ "unbound", "127.0.0.13", "/usr/sbin/unbound" },
+	{ "unbound", "127.0.0.13", "/usr/sbin/unbound", "127.0.0.13" },
 	{ "nsd", "127.0.0.14", "/usr/sbin/nsd" },
 	{ "knot", "127.0.0.15", "/usr/sbin/knotd" },
 };
+static const char *const upstreams[] = { "127.0.0.31", "127.0.0.32" };
+static pid_t upstream_pids[ARRAY_SIZE(upstreams)];
 static char dir[] = "/tmp/mesh-dns-XXXXXX";
 
 static void need(bool ok, const char *what)
@@ -102,9 +112,48 @@ static struct dns_zone *make_zone(void)
 	return dns_zone_new(&(struct dns_zone_in){ &net, sp, NAMES, ep, TASKS * TASK_NAMES });
 }
 
+static struct sockaddr_in port_53(const char *addr)
+{
+	struct sockaddr_in at = { .sin_family = AF_INET, .sin_port = htons(DNS_PORT) };
+	inet_pton(AF_INET, addr, &at.sin_addr);
+	return at;
+}
+
+static int bound(const char *addr, int type)
+{
+	const struct sockaddr_in at = port_53(addr);
+	int fd = socket(AF_INET, type | SOCK_CLOEXEC, 0);
+	need(fd >= 0 && !bind(fd, (const struct sockaddr *)&at, sizeof(at)) && (type == SOCK_DGRAM || !listen(fd, 8)),
+	     addr);
+	return fd;
+}
+
+/* Gives every name one address. */
+static void run_upstream(const char *addr)
+{
+	static const uint8_t record[] = { 0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 60, 0, 4, 192, 0, 2, 1 };
+	int fd = bound(addr, SOCK_DGRAM);
+
+	for (;;) {
+		uint8_t m[DNS_UDP_MIN + sizeof(record)];
+		struct sockaddr_in from;
+		socklen_t len = sizeof(from);
+		struct dns_query q;
+		ssize_t n = recvfrom(fd, m, DNS_UDP_MIN, 0, (struct sockaddr *)&from, &len);
+		if (n < 0 || dns_query_parse(m, (size_t)n, &q))
+			continue;
+
+		memcpy(m + 2, (uint8_t[]){ 0x81, 0x80, 0, 1, 0, 1, 0, 0, 0, 0 }, 10);
+		memcpy(m + 12 + q.question_len, record, sizeof(record));
+		(void)sendto(fd, m, 12 + q.question_len + sizeof(record), 0, (struct sockaddr *)&from, len);
+	}
+}
+
+/* One task is on an internal network, so that unknown names end here. The other one forwards them. */
 static void run_ours(void)
 {
-	const struct dns_server_config config = { .resolv_conf = "/dev/null" };
+	CLEAN_FREE char *resolv_conf = xasprintf("%s/resolv.conf", dir);
+	const struct dns_server_config config = { .resolv_conf = resolv_conf };
 	const struct dns_task task = { .id = { "t" }, .networks = { { "blue" } }, .n_networks = 1 };
 	struct dns_server *s;
 	int udp, tcp;
@@ -112,6 +161,8 @@ static void run_ours(void)
 	need(!use_built_shim("..") && !dns_server_start(&config, &s, NULL) && !dns_sockets_open(&udp, &tcp, NULL),
 	     "resolver");
 	dns_server_set_zone(s, "blue", make_zone());
+	dns_server_set_task(s, &(struct dns_task){ .id = { "u" }, .service = { "outward" } },
+	                    bound(servers[0].forwarder, SOCK_DGRAM), bound(servers[0].forwarder, SOCK_STREAM));
 	dns_server_set_task(s, &task, udp, tcp);
 	for (;;)
 		pause();
@@ -161,8 +212,13 @@ static void write_configs(void)
 	        "interface: 127.0.0.13\n"
 	        " do-daemonize: no\n num-threads: 1\n module-config: \"iterator\"\n local-zone: \"blue.\" static\n "
 	        "include: \"%s/data.conf\"\n"
+	        " do-not-query-localhost: no\nforward-zone:\n name: \"example.\"\n forward-addr: %s\n forward-addr: "
+	        "%s\n"
 	        "remote-control:\n control-enable: no\n",
-	        dir, dir);
+	        dir, dir, upstreams[0], upstreams[1]);
+	fclose(f);
+	f = create("resolv.conf");
+	fprintf(f, "nameserver %s\nnameserver %s\n", upstreams[0], upstreams[1]);
 	fclose(f);
 	f = create("nsd.conf");
 	fprintf(f,
@@ -267,9 +323,12 @@ static double cpu_us(pid_t group)
 
 static size_t question(uint8_t *m, uint16_t id, enum question q, uint32_t i)
 {
+	static uint32_t forwarded;
 	char name[64];
 
-	if (q == SERVICE)
+	if (q == FORWARDED)
+		snprintf(name, sizeof(name), "f%u.out.example", forwarded++);
+	else if (q == SERVICE)
 		snprintf(name, sizeof(name), "s%u.blue", i % NAMES);
 	else if (q == TASK_LIST)
 		snprintf(name, sizeof(name), "tasks.s%u.blue", i % TASK_NAMES);
@@ -280,11 +339,10 @@ static size_t question(uint8_t *m, uint16_t id, enum question q, uint32_t i)
 
 static int connected(const char *addr)
 {
-	struct sockaddr_in to = { .sin_family = AF_INET, .sin_port = htons(53) };
+	struct sockaddr_in to = port_53(addr);
 	struct timeval limit = { .tv_sec = 10 };
 	int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 
-	inet_pton(AF_INET, addr, &to.sin_addr);
 	need(fd >= 0 && !connect(fd, (struct sockaddr *)&to, sizeof(to)), addr);
 	setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit));
 	return fd;
@@ -306,13 +364,18 @@ static void wrong(const struct server *s, enum question q, const uint8_t *m)
 	exit(1);
 }
 
+static bool takes(const struct server *s, enum question q)
+{
+	return s->pid > 0 && (q != FORWARDED || s->forwarder);
+}
+
 static void ask(struct server *s, enum question q, int r)
 {
 	static double sent[65536], took[QUERIES];
-	static const int records[] = { 1, TASKS, 0 };
+	static const int records[] = { 1, TASKS, 0, 1 };
 	uint8_t m[1024];
 	uint32_t out = 0, in = 0;
-	int fd = connected(s->addr);
+	int fd = connected(q == FORWARDED ? s->forwarder : s->addr);
 	double c0 = cpu_us(s->pid), t0 = now_us();
 
 	while (in < QUERIES) {
@@ -409,13 +472,65 @@ static void start(struct server *s)
 	s->pid = 0;
 }
 
+static void stop(pid_t group)
+{
+	if (group <= 0)
+		return;
+	kill(-group, SIGKILL);
+	waitpid(group, NULL, 0);
+}
+
+static void start_upstreams(void)
+{
+	for (size_t i = 0; i < ARRAY_SIZE(upstreams); i++) {
+		upstream_pids[i] = fork();
+		need(upstream_pids[i] >= 0, "fork");
+		setpgid(upstream_pids[i], upstream_pids[i]);
+		if (upstream_pids[i])
+			continue;
+		pin(0, 0);
+		run_upstream(upstreams[i]);
+	}
+}
+
+/* Returns the mean time of so many lookups in turn. */
+static double look_up(const struct server *s, int count)
+{
+	CLEAN_CLOSE int fd = connected(s->forwarder);
+	uint8_t m[512];
+	double t0 = now_us();
+
+	for (int i = 0; i < count; i++) {
+		size_t n = question(m, (uint16_t)i, FORWARDED, 0);
+		need(send(fd, m, n, 0) == (ssize_t)n && recv(fd, m, sizeof(m), 0) >= 12, s->name);
+		if (m[7] != 1)
+			wrong(s, FORWARDED, m);
+	}
+	return (now_us() - t0) / count;
+}
+
+/* A new process remembers no earlier round. The sockets of ours close a moment after its daemon has ended. */
+static void lose_first_upstream(struct server *s, int r)
+{
+	stop(s->pid);
+	poll(NULL, 0, 300);
+	start(s);
+	need(s->pid > 0, s->name);
+	look_up(s, AFTER_DEATH);
+
+	kill(upstream_pids[0], SIGSTOP);
+	waitpid(upstream_pids[0], NULL, WUNTRACED);
+	s->first_us[r] = look_up(s, 1);
+	s->next_us[r] = look_up(s, AFTER_DEATH);
+	kill(upstream_pids[0], SIGCONT);
+}
+
 static void cleanup(void)
 {
 	for (size_t i = 0; i < ARRAY_SIZE(servers); i++)
-		if (servers[i].pid > 0) {
-			kill(-servers[i].pid, SIGKILL);
-			waitpid(servers[i].pid, NULL, 0);
-		}
+		stop(servers[i].pid);
+	for (size_t i = 0; i < ARRAY_SIZE(upstreams); i++)
+		stop(upstream_pids[i]);
 	CLEAN_FREE char *cmd = xasprintf("rm -rf %s", dir);
 	(void)!system(cmd);
 }
@@ -428,7 +543,7 @@ static void report(enum question q, int rounds, FILE *json)
 	       "p50 us", "p99 us", "CPU, ours / theirs");
 	for (size_t i = 0; i < ARRAY_SIZE(servers); i++) {
 		const struct server *s = &servers[i];
-		if (s->pid <= 0)
+		if (!takes(s, q))
 			continue;
 		double us = at(s->us[q], rounds, 50);
 		printf("%-10s %10.0f %12.2f %10.1f %10.1f  %.2f\n", s->name, at(s->qps[q], rounds, 50), us,
@@ -458,6 +573,21 @@ static void report_burst(int rounds, FILE *json)
 	}
 }
 
+static void report_death(int rounds, FILE *json)
+{
+	printf("\nthe first of two servers hangs\n%-10s %16s %22s\n", "server", "first lookup, ms",
+	       "mean of the next, ms");
+	for (const struct server *s = servers; s < servers + ARRAY_SIZE(servers); s++) {
+		if (!takes(s, FORWARDED))
+			continue;
+		double first = at(s->first_us, rounds, 50) / 1e3, next = at(s->next_us, rounds, 50) / 1e3;
+		printf("%-10s %16.1f %22.3f\n", s->name, first, next);
+		if (json)
+			fprintf(json, ",\n  {\"server\": \"%s\", \"first_ms\": %.3f, \"next_ms\": %.3f}", s->name,
+			        first, next);
+	}
+}
+
 int main(int argc, char **argv)
 {
 	const char *out = NULL, *only = NULL;
@@ -479,6 +609,7 @@ int main(int argc, char **argv)
 	need(!unshare(CLONE_NEWNET) && !system("ip link set lo up") && mkdtemp(dir), "namespace");
 	pid_t owner = getpid();
 	write_configs();
+	start_upstreams();
 	for (size_t i = 0; i < ARRAY_SIZE(servers); i++)
 		if (!i || !only || !strcmp(only, servers[i].name))
 			start(&servers[i]);
@@ -489,12 +620,16 @@ int main(int argc, char **argv)
 	for (int r = -1; r < rounds; r++)
 		for (enum question q = 0; q < QUESTION_MAX; q++)
 			for (size_t i = 0; i < ARRAY_SIZE(servers); i++)
-				if (servers[i].pid > 0)
+				if (takes(&servers[i], q))
 					ask(&servers[i], q, r);
 	for (int r = 0; r < rounds; r++)
 		for (size_t i = 0; i < ARRAY_SIZE(servers); i++)
 			if (servers[i].pid > 0)
 				burst(&servers[i], r);
+	for (int r = 0; r < rounds; r++)
+		for (size_t i = 0; i < ARRAY_SIZE(servers); i++)
+			if (takes(&servers[i], FORWARDED))
+				lose_first_upstream(&servers[i], r);
 	uname(&u);
 	printf("%ld CPUs, Linux %s; %d interleaved rounds of %d queries, %d in flight, %d names\n",
 	       sysconf(_SC_NPROCESSORS_ONLN), u.release, rounds, QUERIES, WINDOW, NAMES);
@@ -504,6 +639,7 @@ int main(int argc, char **argv)
 	for (enum question q = 0; q < QUESTION_MAX; q++)
 		report(q, rounds, json);
 	report_burst(rounds, json);
+	report_death(rounds, json);
 	if (json) {
 		fprintf(json, "\n]\n");
 		fclose(json);

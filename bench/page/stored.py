@@ -140,3 +140,22 @@ def addresses() -> list[Comparison]:
     gap = {row["who"]: amount(1000 * median(r["port"] for r in row["rounds"]), "ms") for row in result("address")["rows"]}
     return [Comparison("silence of a floating address when its node dies", gap["meshd"], gap[f"keepalived, {key}"], peer)
             for key, peer in (("defaults", "keepalived with its defaults"), ("fastest", "keepalived at its fastest"))]
+
+
+def names() -> list[Comparison]:
+    def of(server: str, key: str, question: str | None = None) -> float:
+        return float(next(r[key] for r in result("dns")["rows"] if r["server"] == server and key in r and r.get("question") == question))
+
+    def beside(what: str, peer: str, key: str, unit: str, question: str | None = None) -> Comparison:
+        return Comparison(what, amount(of("meshd", key, question), unit), amount(of(peer.lower(), key, question), unit), peer)
+
+    return [beside("CPU time for a name of the cluster", "Knot", "cpu_us", "us", "service name"),
+            beside("CPU time for a forwarded query", "Unbound", "cpu_us", "us", "forwarded name"),
+            beside("the first lookup after the first of two name servers has died", "Unbound", "first_ms", "ms"),
+            beside("the mean of the next hundred lookups", "Unbound", "next_ms", "ms")]
+
+
+def lost_lookups() -> dict[str, list[Figure]]:
+    """The figures of an event are for the cluster's names, and for forwarded ones."""
+    events = {"stopped": f"is stopped for {result('dns')['stopped_s']:.0f} s", "killed": "is killed", "upgraded": "is upgraded"}
+    return {text: [share(r["lost"], r["lookups"]) for r in result("dns")["outages"] if r["event"] == event] for event, text in events.items()}

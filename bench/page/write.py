@@ -58,9 +58,11 @@ def readme() -> str:
 
 def tables() -> dict[str, str]:
     compared = {"capacity": stored.capacity(), "updates": stored.updates(), "tasks": stored.tasks(),
-                "store": [*stored.writes(), *stored.outages().values()], "addresses": stored.addresses()}
+                "store": [*stored.writes(), *stored.outages().values()], "addresses": stored.addresses(), "names": stored.names()}
     ahead = [c for rows in (stored.worst_paths(), *compared.values()) for c in rows if c.peer_is_ahead()]
     return {**{name: beside_peers(rows) for name, rows in compared.items()}, "ahead": beside_peers(ahead), "runs": runs(), "readme": readme(),
+            "lost lookups": table(["lookups lost while the daemon", "names of the cluster", "forwarded names"],
+                                  ([event, *(f.text for f in lost)] for event, lost in stored.lost_lookups().items())),
             "paths": costs(["connection", "request", "datagram", "wrk"]), "bulk": costs(BULK), "bulk without offloads": costs(BULK, "TCP only")}
 
 
