@@ -192,6 +192,8 @@ static void propose(const struct proposal *p, bool asked, struct buf *out)
 	put_comments(p, peers, out);
 	fit_hosts(p, peers, out);
 	put_file_lines(p, peers, out);
+	if (jo(p->service, "Spec.Mode.ReplicatedJob") || jo(p->service, "Spec.Mode.GlobalJob"))
+		buf_printf(out, "# An update runs the job %s again. If it may, run:\n# ", p->name);
 	buf_printf(out, "meshctl service update --label-add %s=", label_of(p->to));
 	put_value(peers, out);
 	buf_printf(out, " %s\n", p->name);

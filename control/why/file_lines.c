@@ -36,6 +36,7 @@ static const struct flag {
 	{ "--constraint-rm", "deploy.placement.constraints", REMOVAL },
 	{ "--container-label-rm", "labels", REMOVAL },
 	{ "--dns-add", "dns", ITEM },
+	{ "--dns-rm", "dns", REMOVAL },
 	{ "--entrypoint", "entrypoint", TEXT },
 	{ "--env-add", "environment", PAIR },
 	{ "--generic-resource-rm", "deploy.resources.reservations.generic_resources", REMOVAL },

@@ -2,8 +2,10 @@
 /* Assesses the lookups that the nodes' resolvers have forwarded for a service (dataplane/state/lookups.h). */
 #include "control/model/objects/service.h"
 #include "control/why/inquiry.h"
+#include "control/model/objects/network.h"
 
 #define NAMES_SHOWN 3
+#define DNS_SERVER_PORT 53
 #define RCODE_SERVFAIL 2
 #define RCODE_REFUSED 5
 
@@ -30,8 +32,27 @@ static void show_names(struct inquiry *q, struct finding *f, const node_id *node
 		finding_evidence(f, "it has asked in vain for %s", why_join(q, &names));
 }
 
+/* Returns the rule that keeps the service from a server at a virtual IP, or NULL. The caller frees the text. */
+static char *rule_before(const struct inquiry *q, const char *server)
+{
+	STORE_EACH(q->s, STORE_SERVICE, struct md_service, to)
+		for (size_t i = 0; i < to->endpoint.vips.n; i++) {
+			CLEAN_FREE char *vip =
+				to->endpoint.vips.v[i].addr ? md_addr4(to->endpoint.vips.v[i].addr) : NULL;
+			if (vip && streq(vip, server))
+				return FINDERS_FIRST(forbidding_rule, q->s, q->service, to, DNS_SERVER_PORT);
+		}
+	return NULL;
+}
+
 static void advise_own_server(struct inquiry *q, struct finding *f, const char *server)
 {
+	CLEAN_FREE char *rule = rule_before(q, server);
+
+	if (rule) {
+		finding_mend(f, "allow port %d of that server, which %s forbids", DNS_SERVER_PORT, rule);
+		return;
+	}
 	finding_mend(f, "repair that server or the way to it from the task's network, or name another one");
 	why_update(q, f, "--dns-rm %s --dns-add ADDRESS", why_quote(q, server));
 }

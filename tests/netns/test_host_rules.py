@@ -205,7 +205,7 @@ def test_record_has_the_calls_of_a_job_that_has_ended(site: Site, free: Task) ->
     site.cluster.create("job", site.n1, "--network", "net", "--dns", SERVER, "--mode", "replicated-job", command=["sh", "-c", script])
     wait_for(lambda: "Complete" in site.n1.meshctl("service", "ps", "job").stdout, 20, "the job to end")
 
-    rule = f"mesh.allow.to=dns:report.job.test:{PORT},free:8000 job"
+    rule = f"\n# meshctl service update --label-add mesh.allow.to=dns:report.job.test:{PORT},free:8000 job"
     wait_for(lambda: rule in site.n1.meshctl("policy", "record", "--for", "0s", "--to", "job").stdout, 10, rule)
 
 
@@ -238,6 +238,14 @@ def test_a_cached_answer_waits_for_its_grant(site: Site, pay: Task, free: Task) 
             site.n1.daemon.send_signal(signal.SIGCONT)
         s.recv(512)
     assert not site.is_refused(pay, address)
+
+    # An address that is open waits for nothing.
+    site.n1.daemon.send_signal(signal.SIGSTOP)
+    try:
+        os.waitid(os.P_PID, site.n1.daemon.pid, os.WSTOPPED)
+        assert ask(pay, "cached.s3.test") == 1
+    finally:
+        site.n1.daemon.send_signal(signal.SIGCONT)
 
 
 def test_a_new_rule_applies_to_a_cached_answer_that_another_service_got_just_before(site: Site, free: Task) -> None:

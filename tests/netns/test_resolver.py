@@ -111,6 +111,40 @@ def test_questions_do_not_bypass_a_vpn(site: Site, flags: list[str]) -> None:
     site.n1.meshctl("service", "rm", task.name)
 
 
+def test_the_nodes_loopback_stands_in_for_the_tasks_only_without_a_vpn(site: Site) -> None:
+    knowing(NameServer(site.n1, "127.0.0.5")).addresses["secret.pay.test"] = [OUTSIDE]
+    task = site.service("local", "--dns", "127.0.0.5")
+    assert ask(task, "api.pay.test") == 1
+
+    task.ip("tuntap add tun0 mode tun", "addr add 10.99.0.2/24 dev tun0", "link set tun0 up", "route add 128.0.0.0/1 dev tun0")
+    assert code(task, "secret.pay.test") == SERVFAIL
+    site.n1.meshctl("service", "rm", "local")
+
+
+def test_a_server_that_knows_only_private_names_is_still_asked_for_them(site: Site) -> None:
+    """The first server has lost its uplink, so it answers nothing else."""
+    site.first.addresses["db.corp.test"] = [OUTSIDE]
+    site.first.only = "db.corp.test"
+    try:
+        for _ in range(3):
+            assert ask(site.app, "api.pay.test") == ask(site.app, "db.corp.test") == 1
+        assert code(site.app, "nobody.corp.test") == NXDOMAIN
+    finally:
+        site.first.only = None
+    assert ask(site.app, "db.corp.test") == 1
+
+
+def test_recorded_rules_allow_the_name_server_of_a_service(site: Site) -> None:
+    knowing(NameServer(site.service("filter"), "0.0.0.0"))
+    vip = site.cluster.vip("filter", "net")
+    site.service("filtered", "--dns", vip)
+    assert "mesh.allow.from=filtered:53 filter" in site.n1.meshctl("policy", "record", "--for", "0s", "filter").stdout
+
+    site.n1.meshctl("service", "update", "-d", "--label-add", "mesh.allow.to=dns:api.pay.test", "filtered")
+    assert f"may not ask its name server {vip}" in site.n1.meshctl("policy", "test", "filtered", "dns:api.pay.test:80", rc=1).stdout
+    site.n1.meshctl("service", "rm", "filter", "filtered")
+
+
 def test_dead_servers_and_failing_lookups_are_findings(site: Site) -> None:
     up = f'mesh_dns_server_up{{service="",server="{FIRST}"}}'
     assert ask(site.app, "api.pay.test") == 1 and site.metric(up) == 1
@@ -171,6 +205,28 @@ def test_no_lookup_is_lost_while_the_daemon_restarts(site: Site, how: int) -> No
         asker.join()
     assert set(counts) == {2}
     assert sorted(site.processes().values()) == sorted(before.values()) == ["mesh-dns", "mesh-dns-socket"]
+
+
+def test_without_a_daemon_it_ends_when_another_resolver_reads_its_sockets(network: Network) -> None:
+    """The next daemon does not find it, as one of 0.4.0 would not."""
+    n1, _, client = network.lan(1)
+    cluster = network.cluster({n1: N1}, driver="nft")
+    alone = Site(cluster, n1, NameServer(client, FIRST), NameServer(n1, "127.0.0.1"), cluster.service("app", n1))
+    knowing(alone.second)
+    before = alone.processes()
+
+    n1.stop()
+    notes = list(n1.folder.glob("run/**/resolver/[0-9]*"))
+    assert notes
+    for note in notes:
+        note.unlink()
+    n1.start(driver="nft")
+
+    def has_ended() -> bool:
+        assert all(ask(alone.app, "api.pay.test") == 1 for _ in range(50))
+        return not before.keys() & alone.processes().keys()
+
+    wait_for(has_ended, 30, "the earlier resolver to end")
 
 
 def test_without_a_daemon_it_ends_with_its_last_task(network: Network) -> None:

@@ -52,6 +52,7 @@ class NameServer:
         self.asked: list[tuple[str, int]] = []
         self.clients: list[str] = []
         self.silent = False
+        self.only: str | None = None  # It is silent for all other names.
         self.ttl = 0
         self.udp, self.tcp = place.socket(kind=socket.SOCK_DGRAM), place.socket()
         for s in self.udp, self.tcp:
@@ -85,7 +86,7 @@ class NameServer:
     def on_datagram(self) -> None:
         query, client = self.udp.recvfrom(4096)
         self.clients.append(client[0])
-        if not self.silent:
+        if not self.silent and (not self.only or query[12:].lower().startswith(wire(self.only))):
             self.udp.sendto(self.answer(query, UDP_MAX), client)
 
     def on_connection(self) -> None:

@@ -148,6 +148,38 @@ static bool runs_on(const struct store *s, const struct md_service *service, con
 	return false;
 }
 
+const struct str_list *policy_name_servers(const struct md_service *service)
+{
+	static const struct str_list none;
+	const struct md_container_spec *spec = service->spec.task.container;
+	return spec && spec->dns ? &spec->dns->nameservers : &none;
+}
+
+/* Returns why rules keep the caller from all its name servers, or NULL. Those outside need no rule. */
+static char *lack_of_name_server(const struct store *s, const struct policy_end *from)
+{
+	const struct str_list *servers = policy_name_servers(from->service);
+	CLEAN_FREE char *why = NULL;
+
+	for (size_t i = 0; i < servers->n; i++) {
+		struct policy_verdicts v = { .brief = true };
+		struct policy_end to;
+		uint32_t port = 0;
+		if (policy_end_parse(s, servers->v[i], &to, &port, NULL) || !to.network)
+			return NULL;
+
+		policy_check(s, from, &to, POLICY_DNS_PORT, &v);
+		bool allow = policy_verdicts_allow(&v) || !v.on.n;
+		if (!allow && !why)
+			why = xasprintf("%s (%s may not ask its name server %s)", v.on.v[0].rule ?: "",
+			                from->service->spec.name, servers->v[i]);
+		policy_verdicts_fini(&v);
+		if (allow)
+			return NULL;
+	}
+	return TAKE(why);
+}
+
 static char *check_host(const struct store *s, const struct policy_call *call, const struct policy_givens *givens,
                         struct policy_verdicts *out)
 {
@@ -189,7 +221,13 @@ char *policy_call_check(const struct store *s, const struct policy_call *call, c
 {
 	policy_check(s, &call->from, &call->to, call->port, out);
 	char *stops = policy_verdicts_allow(out) ? obstacle(s, &call->from, &call->to) : NULL;
-	if (stops)
+	if (!stops && policy_verdicts_allow(out) && call->from.service && *call->to.host) {
+		CLEAN_FREE char *fixed = extra_host(call);
+		stops = fixed ? NULL : lack_of_name_server(s, &call->from);
+	}
+	if (stops) {
 		refuse(out, stops);
+		return NULL;
+	}
 	return rests_on_name(s, call) ? check_host(s, call, givens, out) : NULL;
 }

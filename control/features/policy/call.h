@@ -25,3 +25,7 @@ bool policy_call_needs_givens(const struct store *s, const struct policy_call *c
 /* Returns what a yes takes for granted, or NULL if all is known. The caller frees the text. */
 char *policy_call_check(const struct store *s, const struct policy_call *call, const struct policy_givens *givens,
                         struct policy_verdicts *out);
+
+#define POLICY_DNS_PORT 53
+/* The addresses of the service's `dns:`; borrowed. */
+const struct str_list *policy_name_servers(const struct md_service *service);

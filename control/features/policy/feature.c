@@ -209,7 +209,9 @@ static char *forbidding_rule(const struct store *s, const struct md_service *fro
 	struct policy_verdicts v = { .brief = true };
 	policy_check(s, &(struct policy_end){ .service = from }, &(struct policy_end){ .service = to }, port, &v);
 
-	char *rule = policy_verdicts_allow(&v) || !v.on.n ? NULL : xstrdup(v.on.v[0].rule ?: "");
+	char *rule = NULL;
+	if (!policy_verdicts_allow(&v) && v.on.n)
+		rule = xstrdup(v.on.v[0].rule ?: "");
 	policy_verdicts_fini(&v);
 	return rule;
 }

@@ -8,6 +8,7 @@
 #include "control/model/objects/network.h"
 #include "control/model/objects/service.h"
 #include "control/model/objects/task.h"
+#include "control/features/policy/call.h"
 
 /* Who has which IPv4 address of the cluster's networks. */
 struct owners {
@@ -61,13 +62,18 @@ static const char *name_at(const struct owners *o, const char *addr)
 	return !*addr ? "outside" : svc == &standalone ? addr : svc ? svc->spec.name : NULL;
 }
 
+static json_int_t port_of(const json_t *call)
+{
+	return json_integer_value(json_object_get(call, "Port"));
+}
+
 /* Returns the key of a call, which is its JSON without the closing brace. The caller frees it. */
-static char *call_key(const char *from, const char *to, const json_t *call)
+static char *call_key(const char *from, const char *to, json_int_t port)
 {
 	struct jw w = jw_begin('{');
 	jw_kstr(&w, "From", from);
 	jw_kstr(&w, "To", to);
-	jw_kint(&w, "Port", json_integer_value(json_object_get(call, "Port")));
+	jw_kint(&w, "Port", port);
 	return buf_take_str(&w.b);
 }
 
@@ -80,7 +86,7 @@ static void add_calls(const struct owners *o, const json_t *calls, struct map *s
 		const char *from = name_at(o, md_json_text(c, "From")), *to = name_at(o, md_json_text(c, "To"));
 		if (!from || !to)
 			continue;
-		CLEAN_FREE char *key = call_key(from, to, c);
+		CLEAN_FREE char *key = call_key(from, to, port_of(c));
 		/* Nodes of the previous release do not count. */
 		json_int_t told = json_integer_value(json_object_get(c, "Sockets"));
 		uintptr_t sockets = told > 0 && told <= INT32_MAX ? (uintptr_t)told : 1;
@@ -107,7 +113,7 @@ static void add_host(const struct owners *o, const char *from, const json_t *cal
 
 	jw_kstr(&w, "From", from);
 	jw_kstr(&w, "Host", host_of(o, call, name));
-	jw_kint(&w, "Port", json_integer_value(json_object_get(call, "Port")));
+	jw_kint(&w, "Port", port_of(call));
 	jw_close(&w, '}');
 	map_put(hosts, buf_str(&w.b), hosts);
 	buf_fini(&w.b);
@@ -140,10 +146,24 @@ static void add_recent(const struct owners *o, const json_t *calls, struct map *
 		if (!from || (*called && !to))
 			continue;
 
-		CLEAN_FREE char *key = call_key(from->spec.name, to ? to->spec.name : "outside", c);
+		CLEAN_FREE char *key = call_key(from->spec.name, to ? to->spec.name : "outside", port_of(c));
 		map_put(seen, key, map_get(seen, key));
 		if (!to)
 			add_host(o, from->spec.name, c, hosts);
+	}
+}
+
+/* A socket for a lookup is gone at once, so the name servers of a service are taken from its spec. */
+static void add_name_servers(const struct owners *o, struct map *seen)
+{
+	STORE_EACH(o->s, STORE_SERVICE, struct md_service, from) {
+		const struct str_list *servers = policy_name_servers(from);
+		for (size_t i = 0; i < servers->n; i++) {
+			const char *to = *servers->v[i] ? name_at(o, servers->v[i]) : NULL;
+			CLEAN_FREE char *key = to ? call_key(from->spec.name, to, POLICY_DNS_PORT) : NULL;
+			if (key)
+				map_put(seen, key, map_get(seen, key));
+		}
 	}
 }
 
@@ -159,6 +179,8 @@ static void write_calls(struct jw *w, const struct store *s, const struct map *r
 
 	find_owners(&o);
 	o.inside = cluster_inside_ranges(s);
+	if (!counted)
+		add_name_servers(&o, &seen);
 	jw_open(w, '{');
 	jw_kopen(w, "Errors", '[');
 	STORE_EACH(s, STORE_NODE, struct md_node, n) {

@@ -21,8 +21,10 @@ int way_from_here(const struct dns_upstream *to, const struct dns_ask *ask)
 	return TAKE_FD(fd);
 }
 
-/* Would a packet leave by the default route that meshd has given the task, and so through the node? */
-static bool takes_given_route(const struct ip_addr *to)
+/* A given route is the default route that meshd has given the task, which leads through the node. */
+enum route { ROUTE_NONE, ROUTE_GIVEN, ROUTE_OWN };
+
+static enum route route_to(const struct ip_addr *to)
 {
 	size_t size = ip_addr_is_v4(to) ? 4 : 16;
 	struct {
@@ -37,8 +39,10 @@ static bool takes_given_route(const struct ip_addr *to)
 
 	CLEAN_CLOSE int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_NONBLOCK, NETLINK_ROUTE);
 	if (send(fd, &m, m.head.nlmsg_len, 0) < 0 || recv(fd, &m, sizeof(m), 0) < (ssize_t)sizeof(m))
-		return false;
-	return m.head.nlmsg_type == RTM_NEWROUTE && !m.route.rtm_dst_len && m.route.rtm_protocol == WIRE_PROTOCOL;
+		return ROUTE_NONE;
+	if (m.head.nlmsg_type != RTM_NEWROUTE)
+		return ROUTE_NONE;
+	return !m.route.rtm_dst_len && m.route.rtm_protocol == WIRE_PROTOCOL ? ROUTE_GIVEN : ROUTE_OWN;
 }
 
 /* A closed port of the loopback refuses while the question is sent. */
@@ -57,16 +61,16 @@ static int open_in_task(const struct asker *task, const struct dns_upstream *to,
 	static const struct ip_addr outside = { .b = { [10] = 0xff, 0xff, 198, 51, 100, 1 } };
 	if (ask->internal)
 		return way_from_here(to, ask);
-	if (to->is_node || (task->restricted && takes_given_route(&to->ip)))
+	if (to->is_node || (task->restricted && route_to(&to->ip) == ROUTE_GIVEN))
 		return BY_NODE;
 
 	int fd = way_from_here(to, ask);
 	if (ip_addr_is_loopback(&to->ip) && is_refused(fd)) {
 		close(fd);
-		return BY_NODE;
+		return route_to(&outside) == ROUTE_OWN ? -ECONNREFUSED : BY_NODE;
 	}
 	bool lacks_ipv6 = !ip_addr_is_v4(&to->ip) && (fd == -ENETUNREACH || fd == -EADDRNOTAVAIL);
-	return lacks_ipv6 && (ip_addr_is_loopback(&to->ip) || takes_given_route(&outside)) ? BY_NODE : fd;
+	return lacks_ipv6 && (ip_addr_is_loopback(&to->ip) || route_to(&outside) == ROUTE_GIVEN) ? BY_NODE : fd;
 }
 
 int way_from_task(const struct asker *task, int home, const struct dns_ask *ask)

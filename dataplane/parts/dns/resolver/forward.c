@@ -60,6 +60,7 @@ void dns_fwd_free(struct resolver *s, struct fwd *f)
 	s->n_forwards--;
 	buf_fini(&f->in);
 	buf_fini(&f->truncated);
+	buf_fini(&f->denial);
 	free(f);
 }
 
@@ -127,11 +128,13 @@ static void fwd_try(struct resolver *s, struct fwd *f, unsigned server, int64_t 
 /* Begins the try at the next server, or ends the question when there have been enough. */
 static void fwd_next(struct resolver *s, struct fwd *f, int64_t now)
 {
+	const struct buf *kept = f->truncated.len ? &f->truncated : &f->denial;
+
 	if (f->is_probe) {
 		fwd_finish(s, f);
-	} else if (f->truncated.len) {
-		memcpy(answer, f->truncated.data, f->truncated.len);
-		fwd_answer(s, f, answer, f->truncated.len, true, now);
+	} else if (kept->len) {
+		memcpy(answer, kept->data, kept->len);
+		fwd_answer(s, f, answer, kept->len, true, now);
 	} else if (f->tries >= MAX(f->servers.n, 2)) {
 		fwd_fail(s, f, now);
 	} else {
@@ -142,7 +145,7 @@ static void fwd_next(struct resolver *s, struct fwd *f, int64_t now)
 	}
 }
 
-/* Any server answers this at once, if only with a refusal: the name servers of the root. */
+/* It asks for the name servers of the root, which a server has in its cache unless it only forwards. */
 static void probe(struct resolver *s, const struct fwd *of, unsigned server, int64_t now)
 {
 	static const uint8_t question[] = { 0, 0, 1, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0, 2, 0, 1 };
@@ -193,7 +196,7 @@ static void mark_down(struct resolver *s, const struct fwd *f, int64_t now)
 	for (struct fwd *other = s->fwd_head, *next; other; other = next) {
 		next = other->next;
 		bool waits = other != f && !has_ended(other) && other->servers.keys[other->server] == key;
-		if (waits && !other->is_probe && has_other_server(s, other))
+		if (waits && !other->is_probe && !other->denial.len && has_other_server(s, other))
 			fwd_next(s, other, now);
 	}
 }
@@ -208,6 +211,7 @@ static void note_loss(struct resolver *s, const struct fwd *f, int64_t now)
 /* The server's port is closed, or there is no way to it. A server may do without TCP. */
 static void fwd_refused(struct resolver *s, struct fwd *f, int64_t now)
 {
+	f->heard |= 1u << f->server;
 	if (!f->tcp) {
 		note_loss(s, f, now);
 		mark_down(s, f, now);
@@ -309,10 +313,17 @@ static bool fwd_again(struct resolver *s, struct fwd *f, int rcode, int64_t now)
 	}
 
 	bool failed = rcode == DNS_SERVFAIL || rcode == DNS_NOTIMP || rcode == DNS_REFUSED;
-	if (!failed || !(f->truncated.len || has_other_server(s, f)))
+	if (!failed || !(f->truncated.len || f->denial.len || has_other_server(s, f)))
 		return false;
 	fwd_next(s, f, now);
 	return true;
+}
+
+/* The server that f has skipped may know a private name that a later one denies. Returns -1 if there is none. */
+static int skipped_server(const struct fwd *f)
+{
+	unsigned first = (unsigned)__builtin_ctz(~f->heard);
+	return first < f->server && !f->denial.len ? (int)first : -1;
 }
 
 /*
@@ -326,23 +337,32 @@ static bool fwd_take(struct resolver *s, struct fwd *f, const uint8_t *msg, size
 		return false;
 
 	dns_health_answered(s, f, now);
+	f->heard |= 1u << f->server;
 	if (f->is_probe)
 		fwd_finish(s, f);
 	if (f->is_probe || fwd_again(s, f, r.rcode, now))
 		return true;
 
+	int skipped = r.rcode == DNS_NXDOMAIN ? skipped_server(f) : -1;
+
 	if (r.len > 12) {
 		n = r.len;
 		memcpy(answer, msg, n);
 		dns_put16(answer + 10, r.additional);
-		dns_cache_put(s->cache, &f->q, f->servers.scope, answer, n, &r, now / NS_PER_SEC);
+		if (skipped < 0)
+			dns_cache_put(s->cache, &f->q, dns_health_scope(s, &f->servers), answer, n, &r,
+			              now / NS_PER_SEC);
 	} else {
 		n = put_code(f, r.rcode);
 		answer[2] |= r.truncated ? 0x02 : 0;
 	}
 
-	/* The client may have more room than the way from the server, or no TCP. */
-	if (r.truncated && !f->tcp) {
+	if (skipped >= 0) {
+		buf_clear(&f->truncated);
+		buf_put(&f->denial, answer, n);
+		fwd_try(s, f, (unsigned)skipped, now);
+	} else if (r.truncated &&
+	           !f->tcp) { /* The client may have more room than the way from the server, or no TCP. */
 		buf_put(&f->truncated, answer, n);
 		fwd_try(s, f, f->server, now);
 	} else {
@@ -435,11 +455,20 @@ static void doubt_server(struct resolver *s, struct fwd *f, int64_t now)
 		probe(s, f, f->server, now);
 }
 
-/* A try that has waited for the opener says nothing about its server yet. */
+/*
+ * A try that has waited for the opener says nothing about its server yet. A denial waits only this long for a server that has
+ * been down for longer than a try.
+ */
 static void fwd_late(struct resolver *s, struct fwd *f, int64_t now)
 {
+	const struct dns_server_tally *h = dns_health(s, &f->servers, f->server, now);
 	bool has_had_time = f->src.fd >= 0 && now - f->sent_at >= LATE_NS / 2;
-	if (has_had_time && !dns_health(s, &f->servers, f->server, now)->is_far)
+	if (!has_had_time || h->is_far)
+		return;
+
+	if (f->denial.len && h->down_since && now - h->down_since >= TRY_NS)
+		fwd_next(s, f, now);
+	else
 		doubt_server(s, f, now);
 }
 
@@ -447,6 +476,7 @@ static void fwd_timeout(struct resolver *s, struct fwd *f, int64_t now)
 {
 	if (!f->is_probe)
 		dns_count(s, DNS_N_TIMEOUTS);
+	f->heard |= 1u << f->server;
 	if (f->src.fd >= 0) {
 		note_loss(s, f, now);
 		doubt_server(s, f, now);

@@ -26,6 +26,11 @@ unsigned dns_health_choose(const struct resolver *s, const struct dns_servers *a
 	return up >= 0 ? (unsigned)up : (unsigned)__builtin_ctz(~asked) % (unsigned)all->n;
 }
 
+uint64_t dns_health_scope(const struct resolver *s, const struct dns_servers *all)
+{
+	return all->scope ^ (uint64_t)dns_health_choose(s, all, 0) << 62;
+}
+
 void dns_health_answered(struct resolver *s, const struct fwd *f, int64_t now)
 {
 	struct dns_server_tally *h = dns_health(s, &f->servers, f->server, now);

@@ -67,6 +67,8 @@ struct fwd {
 	bool edns; /* with an OPT record of ours */
 	struct dns_servers servers;
 	unsigned tries, asked; /* asked has a bit for each server */
+	unsigned heard;        /* These servers have answered, refused, or had their whole time. */
+	struct buf denial;     /* A later server does not know the name, and the try asks one that was skipped. */
 	bool left;             /* A try has had a socket. */
 	struct buf truncated;  /* This answer has come over UDP, and the try over TCP is for all of it. */
 	bool closing;
@@ -81,6 +83,8 @@ struct fwd {
 	size_t sent;   /* over TCP, of 2 + len */
 	struct buf in; /* over TCP */
 };
+
+#define GRANTED_MAX 4096
 
 struct resolver {
 	int epfd;
@@ -106,6 +110,11 @@ struct resolver {
 	struct VEC(struct task *) holding; /* the tasks with held answers, which take turns */
 	bool granting;                     /* the daemon has a request for a grant */
 	struct task *grantee;              /* whose first answer it is for; NULL: that task has gone */
+	struct {
+		uint64_t hash; /* of a service, a name and an address */
+		int64_t at;
+	} granted[GRANTED_MAX];
+	int64_t looked_at; /* for another reader of the tasks' sockets */
 	struct dns_cache *cache;
 	struct mesh_rng rng;
 	struct dns_servers host;
@@ -196,6 +205,8 @@ struct dns_server_tally *dns_health(struct resolver *s, const struct dns_servers
 int dns_health_next_up(const struct resolver *s, const struct dns_servers *all, unsigned asked);
 /* Returns the server for the next try: that one, or else the first without a bit. */
 unsigned dns_health_choose(const struct resolver *s, const struct dns_servers *all, unsigned asked);
+/* The scope of cached answers. What a later server has said holds only while those before it are down. */
+uint64_t dns_health_scope(const struct resolver *s, const struct dns_servers *all);
 void dns_health_answered(struct resolver *s, const struct fwd *f, int64_t now);
 /* Is no probe of the server under way? Then the caller has to send one. */
 bool dns_health_claim_probe(struct dns_server_tally *h, int64_t now);
