@@ -4,7 +4,7 @@
  *         includes no other file of bpf/.
  * Order:  addresses and ports are in network byte order, everything else in host order.
  * Layout: ABI_LAYOUT is part of the name of the directory that maps are pinned in. Raise it with any change of a struct
- *         here: meshd then makes new maps and copies the old ones field by field, by name (dataplane/drivers/ebpf/handover.h).
+ *         here: meshd then makes new maps and copies the old ones field by field, by name (dataplane/drivers/ebpf/tables/handover.h).
  *         So a field is renamed when its meaning or kind changes, and only then (tests/layouts.py).
  * IPv6:   addresses take 16 bytes, IPv4 as ::ffff:a.b.c.d. On a network with IPv6 a task's IPv6 address is the
  *         network's prefix and then its IPv4 address. So the last 4 bytes name a task for both protocols, in these
@@ -15,7 +15,7 @@
 
 #include <linux/types.h>
 
-#define ABI_LAYOUT 29
+#define ABI_LAYOUT 30
 
 struct abi_addr {
 	__be32 w[4];
@@ -130,8 +130,20 @@ struct abi_config {
 	__be16 tunnel_port; /* VXLAN's; tasks may not send there: other nodes would take it for this node's */
 	__u16 test_room;    /* benchmarks only: make room for outer headers without setting skb->encapsulation */
 	__u32 closed_max;   /* entries of closed connections that a table keeps (bpf/maps/closed.h); an even number */
+	__u32 jiffy_ns;
 };
-_Static_assert(sizeof(struct abi_config) == 76, "config");
+_Static_assert(sizeof(struct abi_config) == 80, "config");
+
+/*
+ * The daemon deletes the entries of a UDP flow that has been idle for this long (docs/internals/bpf-tables.md). A flow is a
+ * single exchange until it has a datagram ABI_UDP_EXCHANGE_NS after its first, and a session from then on.
+ */
+#define ABI_UDP_EXCHANGE_NS (2ULL * 1000000000)
+#define ABI_UDP_SINGLE_NS (30ULL * 1000000000)
+#define ABI_UDP_SESSION_NS (180ULL * 1000000000)
+/* The fields that are called "seen" have CLOCK_MONOTONIC_COARSE >> ABI_SEEN_SHIFT, in units of 1.07 s. */
+#define ABI_SEEN_SHIFT 30
+#define ABI_SEEN_ALWAYS 0xffffffffU
 
 /*
  * The tables that programs fill, in the order of the per-CPU counters in map "inserted". All grow, and all but "flows" are
@@ -170,7 +182,7 @@ enum abi_table {
 
 /* What a service has in the tables. The programs count, and the daemon corrects the first two. */
 struct abi_use {
-	__s32 flows;
+	__s32 flows;                /* without the closed ones */
 	__s32 unanswered;           /* of those, with FLOW_UNANSWERED */
 	__u32 made[TABLE_UNSHARED]; /* the number of a period of time << 24 | its entries in that period */
 	__u32 pad;
@@ -532,6 +544,7 @@ _Static_assert(sizeof(struct abi_flow_key) == 16, "flow key");
 enum abi_flow_state { FLOW_SYN, FLOW_OPEN, FLOW_CLOSED };
 enum abi_flow_flags {
 	FLOW_FIN_CLIENT = 1,
+	FLOW_SINGLE = 1, /* UDP: it is no session yet */
 	FLOW_FIN_TASK = 2,
 	FLOW_DIRECT = 4,
 	FLOW_HALF = 8,
@@ -576,6 +589,7 @@ struct abi_choice {
 	__u32 backend, uid;
 	__u16 closed; /* the mark of bpf/maps/closed.h */
 	__u16 pad;
+	__u32 seen; /* its SYN, or its last datagram */
 };
 
 /* "udp_seen": ARRAY of one, at the ingress node: by a flow's hash, the time of its last datagram in units of 2^30 ns. */
@@ -584,7 +598,9 @@ struct abi_udp_seen {
 	__u16 at[ABI_UDP_SEEN];
 };
 
-/* "closed": ARRAY of these rings, each of abi_config.closed_max keys. "closed_counts": ARRAY, the keys each has got. */
+/* "closed": ARRAY of these rings, which use abi_config.closed_max of their keys. "closed_counts": ARRAY, the keys each has got. */
+#define ABI_RING_KEYS 16384
+#define ABI_CLOSED 0x8000 /* is set in every mark */
 enum abi_ring { RING_FLOWS, RING_VIP_FLOWS, RING_CHOICES, RING_MAX };
 union abi_closed {
 	struct abi_flow_key flow;
@@ -592,6 +608,7 @@ union abi_closed {
 };
 
 /* "admitted": LRU_HASH, at the ingress node: flows that the machine's firewall has let pass. Keys are as in "choices". */
+#define ABI_UDP_ADMITTED_NS (10ULL * 1000000000) /* After it, the rules are asked again about a flow of datagrams. */
 struct abi_admitted {
 	__u64 since_ns; /* CLOCK_MONOTONIC_COARSE */
 };
@@ -676,11 +693,12 @@ struct abi_answer {
  * "talks": LRU_HASH, who began to exchange datagrams, for tasks of this node that have rules: answers need no rule. Keys
  * are as in "flows".
  */
+#define ABI_TALK_SEEN 180 /* For so many units after its last datagram, a peer needs no rule for an answer. */
 struct abi_talk {
 	struct abi_who own, peer;
 	__u32 rules; /* abi_runtime.rules when they were asked */
-	__u32 seen;  /* CLOCK_MONOTONIC_COARSE >> 30 */
-	__u32 out;   /* the task began */
+	__u32 seen;
+	__u32 out; /* the task began */
 };
 _Static_assert(sizeof(struct abi_talk) == 28, "talk");
 
@@ -712,6 +730,8 @@ struct abi_affinity_key {
 struct abi_affinity {
 	__u32 backend, uid;
 	__u64 seen_ns; /* CLOCK_MONOTONIC_COARSE, its last new flow or datagram */
+	__u32 lasts_s; /* abi_service.affinity_s at that time */
+	__u32 pad;
 };
 
 /*
@@ -749,6 +769,7 @@ _Static_assert(sizeof(struct abi_sock_key) == 32, "sock key");
 struct abi_sock {
 	struct abi_addr addr;
 	__u32 backend, uid;
+	__u32 seen; /* ABI_SEEN_ALWAYS: the socket is connected, so no hook sees what it sends */
 };
 
 /*

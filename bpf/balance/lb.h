@@ -22,7 +22,7 @@
 /*
  * UDP has no SYN that tells a new flow. So for this time after a change of a service's backends, a datagram of an
  * unknown flow goes to the backend that had its slot before. The shorter time is for backends that a traffic split has
- * replaced.
+ * replaced. A flow that this node has seen goes there for as long as a session lasts.
  */
 #define UDP_OLD_NS (60ULL * 1000000000)
 #define UDP_SWITCH_NS (3ULL * 1000000000)
@@ -173,7 +173,7 @@ static __always_inline void remember(struct abi_service *s, const struct abi_cho
 
 	if (!b)
 		return;
-	struct abi_choice c = { .backend = i, .uid = b->uid };
+	struct abi_choice c = { .backend = i, .uid = b->uid, .seen = seen_now() };
 	if (!begins) {
 		proto_put(choices, CHOICES, k->proto == IPPROTO_UDP, k, &c, &s->use);
 		return;
@@ -213,7 +213,9 @@ static __always_inline __u32 recall(const struct abi_choice_key *k, const struct
 	struct abi_choice *syn = c || k->proto == IPPROTO_UDP ? 0 : lru_get(syn_choices, k);
 	struct abi_backend *b;
 
-	if (c && (c->closed || closes(p)))
+	if (c && k->proto == IPPROTO_UDP)
+		note_seen(&c->seen);
+	else if (c && (c->closed || closes(p)))
 		close_choice(k, c);
 	c = c ? c : syn;
 	b = c ? backend_of(c->backend) : 0;
@@ -233,17 +235,28 @@ static __always_inline bool is_to_cluster_addr(const struct packet *p)
 	return kind && *kind == HOST_ADDR_OF_CLUSTER;
 }
 
-/* Returns the time since the last datagram with this hash. note: there is one now. */
-GLOBAL_SUBPROG __u64 udp_pause_ns(__u32 hash, bool note)
+/* The time of "udp_seen" comes from the jiffies, which cost no call. It is never zero. */
+static __always_inline __u16 udp_seen_now(void)
+{
+	return (__u16)(bpf_jiffies64() * config.jiffy_ns >> ABI_SEEN_SHIFT) | 1;
+}
+
+static __always_inline void note_hash(__u32 hash)
 {
 	struct abi_udp_seen *seen = bpf_map_lookup_elem(&udp_seen, CONSTANT_KEY(0));
+	__u16 now = udp_seen_now();
 
-	if (!seen)
-		return 0;
-	__u16 *at = &seen->at[hash % ABI_UDP_SEEN], was = *at, now = (__u16)(bpf_ktime_get_coarse_ns() >> 30) | 1;
-	if (note && was != now)
-		*at = now;
-	return was ? (__u64)(__u16)(now - was) << 30 : ~0ULL;
+	if (seen && seen->at[hash % ABI_UDP_SEEN] != now)
+		seen->at[hash % ABI_UDP_SEEN] = now;
+}
+
+/* Returns the time since the last datagram with this hash, in steps of 2 s. */
+static __always_inline __u64 udp_pause_ns(__u32 hash)
+{
+	const struct abi_udp_seen *seen = bpf_map_lookup_elem(&udp_seen, CONSTANT_KEY(0));
+	__u16 was = seen ? seen->at[hash % ABI_UDP_SEEN] : 0;
+
+	return was ? (__u64)(__u16)(udp_seen_now() - was) << ABI_SEEN_SHIFT : ~0ULL;
 }
 
 /*
@@ -256,10 +269,14 @@ GLOBAL_SUBPROG int is_old_datagram(const struct abi_service *s, const struct pac
 
 	if (!s || !p || !b)
 		return false;
+	__u64 pause = udp_pause_ns(flow_hash(p, s->flags)), since = bpf_ktime_get_ns() - s->changed_ns;
+
 	if (b->spare == BACKEND_SUSPECTED)
-		return is_to_cluster_addr(p) || udp_pause_ns(flow_hash(p, s->flags), false) <= UDP_OLD_NS;
-	return bpf_ktime_get_ns() - s->changed_ns <=
-	       (b->spare || (s->flags & SERVICE_GROUP) ? UDP_SWITCH_NS : UDP_OLD_NS);
+		return is_to_cluster_addr(p) || pause <= UDP_OLD_NS;
+	if (b->spare || (s->flags & SERVICE_GROUP))
+		return since <= UDP_SWITCH_NS;
+	return since <= UDP_OLD_NS ||
+	       (since <= ABI_UDP_SESSION_NS && pause <= ABI_UDP_SESSION_NS + ABI_UDP_EXCHANGE_NS);
 }
 
 /* The backend of a packet, and what take_choice() has to store. */
@@ -325,8 +342,10 @@ static __always_inline void affine_keep(struct abi_service *s, __u64 client, __u
 
 	if (!b)
 		return;
-	struct abi_affinity v = { .backend = i, .uid = b->uid, .seen_ns = bpf_ktime_get_coarse_ns() };
-	if (!a || a->backend != i || a->uid != v.uid)
+	struct abi_affinity v = {
+		.backend = i, .uid = b->uid, .seen_ns = bpf_ktime_get_coarse_ns(), .lasts_s = s->affinity_s
+	};
+	if (!a || a->backend != i || a->uid != v.uid || a->lasts_s != v.lasts_s)
 		share_put(affinity, TABLE_AFFINITY, &k, &v, &s->use);
 	else if (v.seen_ns - a->seen_ns > 100000000)
 		a->seen_ns = v.seen_ns;
@@ -473,14 +492,6 @@ static __always_inline bool remembered_before(const struct abi_service *s, const
 	       !is_recalled(p);
 }
 
-/* A node never suspects its own backends, so nothing asks for the pauses of their flows. */
-static __always_inline bool may_be_suspected(__u32 i)
-{
-	const struct abi_backend *b = backend_of(i);
-
-	return b && !is_local(&b->node);
-}
-
 /* Chooses the backend of a packet at the ingress node. c is zero. */
 static __always_inline void choose(struct abi_service *s, const struct packet *p, struct choice *c)
 {
@@ -494,8 +505,8 @@ static __always_inline void choose(struct abi_service *s, const struct packet *p
 	__u32 prev = old ? slot_of(old, flow_hash_prev(p, flags, hash)) : 0;
 	if (prev && prev != c->backend)
 		choose_changing(s, p, c, prev & ~SLOT_LOOKUP);
-	else if (p->proto == IPPROTO_UDP && may_be_suspected(c->backend))
-		udp_pause_ns(hash, true);
+	if (p->proto == IPPROTO_UDP)
+		note_hash(hash);
 }
 
 GLOBAL_SUBPROG int remember_choice(struct abi_service *s, const struct packet *p, const struct choice *c)

@@ -5,6 +5,7 @@
  */
 #pragma once
 
+#include "bpf/maps/idle.h"
 #include "bpf/published/dial.h"
 
 static __always_inline struct abi_flow *detour_of(const struct abi_iface *i, __be32 dead, __be16 sport, __be16 dport,
@@ -46,6 +47,10 @@ GLOBAL_SUBPROG int vip_flow_put(const struct packet *p, __u32 backend, __u64 soc
 	/* The client may never complete its handshake. */
 	if (v.state == FLOW_SYN)
 		close_vip_flow(&k, &v);
+	if (udp) {
+		v.seen_ns = bpf_ktime_get_coarse_ns();
+		begin_datagrams(&v);
+	}
 	if (proto_put(vip_flows, VIP_FLOWS, udp, &k, &v, &s->use))
 		return -1;
 	v.dst = k.peer;
@@ -71,7 +76,9 @@ GLOBAL_SUBPROG __u32 vip_flow_backend(const struct packet *p, __u64 socket, bool
 
 	if (!b || b->uid != f->task || !keeps(b, k.proto) || (socket && f->client6 && f->client6 != socket))
 		return 0;
-	if (closes(p) || f->state == FLOW_CLOSED) {
+	if (k.proto == IPPROTO_UDP) {
+		note_datagram(f);
+	} else if (closes(p) || f->state == FLOW_CLOSED) {
 		f->state = FLOW_CLOSED;
 		close_vip_flow(&k, f);
 	} else if (f->state == FLOW_SYN) {

@@ -16,7 +16,7 @@ static __always_inline bool closes(const struct packet *p)
 
 static __always_inline __u16 mark_at(__u64 count)
 {
-	return (__u16)(count / (config.closed_max / 2)) | 0x8000;
+	return (__u16)(count / (config.closed_max / 2)) | ABI_CLOSED;
 }
 
 /*
@@ -33,8 +33,8 @@ static __always_inline union abi_closed *place_in_ring(enum abi_ring ring, __u16
 	__u64 n = __sync_fetch_and_add(count, 1);
 
 	*mark = mark_at(n);
-	*due = (__u16)(mark_at(n) - 2) | 0x8000;
-	i = ring * config.closed_max + (__u32)(n % config.closed_max);
+	*due = (__u16)(mark_at(n) - 2) | ABI_CLOSED;
+	i = ring * ABI_RING_KEYS + (__u32)(n % config.closed_max);
 	return bpf_map_lookup_elem(&closed, &i);
 }
 

@@ -180,7 +180,7 @@ GROWING_LRU(udp_choices, struct abi_choice_key, struct abi_choice);
 GROWING_LRU(udp_socks, struct abi_sock_key, struct abi_sock);
 SHARED_ARRAY(turn_counts, __u32, 1 << ABI_TURN_BITS);
 SHARED_ARRAY(udp_seen, struct abi_udp_seen, 1);
-SHARED_ARRAY(closed, union abi_closed, RING_MAX * 16384);
+SHARED_ARRAY(closed, union abi_closed, RING_MAX *ABI_RING_KEYS);
 SHARED_ARRAY(closed_counts, __u64, RING_MAX);
 HASH_MAP(shortcuts, struct abi_stream, struct abi_shortcut, ABI_SHORTCUTS);
 LRU_MAP(labels, struct abi_label_key, struct abi_stream, 8 * ABI_SHORTCUTS);
@@ -228,6 +228,19 @@ const volatile struct {
 static __always_inline struct abi_addr addr4(__be32 v4)
 {
 	return (struct abi_addr){ .w = { 0, 0, bpf_htonl(0xffff), v4 } };
+}
+
+static __always_inline __u32 seen_now(void)
+{
+	return (__u32)(bpf_ktime_get_coarse_ns() >> ABI_SEEN_SHIFT);
+}
+
+static __always_inline void note_seen(__u32 *seen)
+{
+	__u32 now = seen_now();
+
+	if (*seen < now)
+		*seen = now;
 }
 
 static __always_inline void count(void *map, __u32 i)

@@ -141,8 +141,10 @@ GLOBAL_SUBPROG int undo_vip6(struct __sk_buff *skb, struct packet *p)
 	struct abi_flow_key k = {
 		.task = p->daddr, .peer = p->saddr, .tport = p->dport, .pport = p->sport, .proto = p->proto, .v6 = 1
 	};
-	const struct abi_flow *f = proto_get(vip_flows, k.proto == IPPROTO_UDP, &k);
+	struct abi_flow *f = proto_get(vip_flows, k.proto == IPPROTO_UDP, &k);
 
+	if (f && k.proto == IPPROTO_UDP)
+		note_datagram(f);
 	return f ? rewrite6(skb, p, f->dst, p->daddr) : 0;
 }
 

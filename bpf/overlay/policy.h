@@ -12,8 +12,6 @@
 #include "bpf/outside/grants.h"
 #include "bpf/published/dial.h"
 
-/* For this time after its last datagram, a peer needs no rule for an answer. */
-#define TALK_S 180
 enum { ECHO6_REQUEST = 128 };
 
 /* Does a rule of own name net, for this port of the called task or for all? */
@@ -83,9 +81,9 @@ static __attribute__((noinline, unused)) int talk_of(const struct packet *p, con
 	struct abi_flow_key k = talk_key(p, how);
 	struct abi_talk *t = lru_get(talks, &k);
 	struct abi_runtime *rt = runtime_of();
-	__u32 now = talk_now();
+	__u32 now = seen_now();
 
-	if (!t || !is_same(&t->own, own) || !is_same(&t->peer, peer) || now - t->seen > TALK_S)
+	if (!t || !is_same(&t->own, own) || !is_same(&t->peer, peer) || now - t->seen > ABI_TALK_SEEN)
 		return TALK_NEW;
 	if (t->rules != rt->rules)
 		return t->out == !(how & CHECK_OUT) ? TALK_ANSWER : TALK_NEW;
@@ -99,7 +97,7 @@ static __attribute__((noinline, unused)) bool remember_talk(const struct packet 
 {
 	struct abi_flow_key k = talk_key(p, how);
 	struct abi_runtime *rt = runtime_of();
-	struct abi_talk v = { .own = *own, .peer = *peer, .seen = talk_now() };
+	struct abi_talk v = { .own = *own, .peer = *peer, .seen = seen_now() };
 
 	v.rules = rt->rules;
 	v.out = !(how & CHECK_OUT) == !!(how & CHECK_ANSWER);

@@ -42,18 +42,16 @@ static __always_inline void count_conn(__u32 backend)
 	event(CONNECT);
 }
 
-/* Stores the service address that backend i, at to, stands for: recvmsg() and getpeername() then return it. */
-static __always_inline void remember_reverse(struct bpf_sock_addr *ctx, enum abi_sock_kind kind,
-                                             const struct abi_addr *vip, __u32 i, __u32 uid, const struct abi_addr *to,
-                                             __be16 port)
+/* Stores the service address that the backend at to stands for: recvmsg() and getpeername() then return it. */
+static __always_inline void remember_reverse(struct bpf_sock_addr *ctx, enum abi_sock_kind kind, struct abi_sock *vip,
+                                             const struct abi_addr *to, __be16 port)
 {
 	struct abi_sock_key k = key_of(ctx, kind, to, port);
-	struct abi_sock v = { .addr = *vip, .backend = i, .uid = uid };
 
 	if (kind == SOCK_PEER)
-		lru_put(socks, TABLE_SOCKS, &k, &v);
+		lru_put(socks, TABLE_SOCKS, &k, vip);
 	else
-		share_put(udp_socks, TABLE_UDP_SOCKS, &k, &v, use_of(i, to->w[3]));
+		share_put(udp_socks, TABLE_UDP_SOCKS, &k, vip, use_of(vip->backend, to->w[3]));
 }
 
 /* The socket has no source address yet: its network namespace identifies the task. reason: of a refusal, or CONNECTS. */
@@ -97,12 +95,12 @@ static __always_inline bool is_member(struct bpf_sock_addr *ctx, __be32 vip)
 
 static __always_inline int to_task(struct bpf_sock_addr *ctx, struct abi_addr *a, __be32 task)
 {
-	struct abi_addr dialled = *a;
+	struct abi_sock dialled = { .addr = *a, .seen = ABI_SEEN_ALWAYS };
 
 	a->w[3] = task;
-	remember_reverse(ctx, SOCK_PEER, &dialled, 0, 0, a, (__be16)ctx->user_port);
+	remember_reverse(ctx, SOCK_PEER, &dialled, a, (__be16)ctx->user_port);
 	if (ctx->protocol == SOCK_PROTO_UDP)
-		remember_reverse(ctx, SOCK_REVERSE, &dialled, 0, 0, a, (__be16)ctx->user_port);
+		remember_reverse(ctx, SOCK_REVERSE, &dialled, a, (__be16)ctx->user_port);
 	return 1;
 }
 
@@ -151,6 +149,7 @@ static __noinline int to_backend(struct bpf_sock_addr *ctx, struct abi_addr *a, 
 		if (known) {
 			b = backend_of(known->backend);
 			if (b && b->uid == known->uid && keeps(b, IPPROTO_UDP)) {
+				note_seen(&known->seen);
 				*a = known->addr;
 				return 1;
 			}
@@ -178,15 +177,17 @@ static __noinline int to_backend(struct bpf_sock_addr *ctx, struct abi_addr *a, 
 	if (connect && ctx->protocol == SOCK_PROTO_UDP && a->w[3] == dialled.w[3] && !is_member(ctx, a->w[3]))
 		return 1;
 	a->w[3] = b->ip.w[3];
+	struct abi_sock v = { .addr = *a, .backend = i, .uid = b->uid, .seen = connect ? ABI_SEEN_ALWAYS : seen_now() };
+
 	if (!connect) {
 		struct abi_sock_key k = key_of(ctx, SOCK_FORWARD, &dialled, port);
-		struct abi_sock v = { .addr = *a, .backend = i, .uid = b->uid };
 		share_put(udp_socks, TABLE_UDP_SOCKS, &k, &v, use_of(i, a->w[3]));
 	}
+	v.addr = dialled;
 	if (connect)
-		remember_reverse(ctx, SOCK_PEER, &dialled, i, b->uid, a, port);
+		remember_reverse(ctx, SOCK_PEER, &v, a, port);
 	if (ctx->protocol == SOCK_PROTO_UDP)
-		remember_reverse(ctx, SOCK_REVERSE, &dialled, i, b->uid, a, port);
+		remember_reverse(ctx, SOCK_REVERSE, &v, a, port);
 	count_conn(i);
 	if (picked.avoided)
 		event_add(EVENT_EJECTED);
@@ -202,6 +203,8 @@ static __always_inline bool to_dialled(struct bpf_sock_addr *ctx, struct abi_add
 
 	if (!s)
 		return false;
+	if (kind == SOCK_REVERSE)
+		note_seen(&s->seen);
 	*a = s->addr;
 	return true;
 }

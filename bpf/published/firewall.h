@@ -12,8 +12,6 @@
 
 #define TC_INDEX_TAG 0x6d00
 #define TCP_FLAGS_OFF 13
-/* A flow of datagrams has no end, so the rules are asked again after this time. */
-#define UDP_ADMITTED_NS (10ULL * 1000000000)
 
 static __always_inline bool has_firewall(void)
 {
@@ -29,7 +27,7 @@ static __always_inline bool is_admitted(const struct packet *p, const struct abi
 	if (p->proto == IPPROTO_TCP)
 		return !is_new(p) && lru_get(admitted, k);
 	a = lru_get(admitted, k);
-	return a && bpf_ktime_get_coarse_ns() - a->since_ns < UDP_ADMITTED_NS;
+	return a && bpf_ktime_get_coarse_ns() - a->since_ns < ABI_UDP_ADMITTED_NS;
 }
 
 #ifndef MESH_XDP

@@ -6,12 +6,12 @@
  */
 #pragma once
 
+#include "bpf/maps/idle.h"
 #include "bpf/published/dial.h"
 #include "bpf/published/room.h"
 #include "bpf/observe/stats.h"
 
 #define PORT_PROBES 4
-#define CLOCK_TICKS 64 /* 64 to 640 ms; reading the clock takes a fifth of a datagram's time */
 
 static __always_inline __be16 other_port(const struct packet *p, __u32 i)
 {
@@ -103,18 +103,6 @@ static __always_inline struct abi_flow *flow_find_first(struct abi_flow_key *k, 
 		return f;
 	return flow_probe(k, p) ? flow_at(k) : 0;
 }
-
-/* The word of an entry that has its flags. */
-union flow_word {
-	struct {
-		__u8 state, flags;
-		__u16 tick;
-	};
-	__u32 word;
-};
-_Static_assert(offsetof(struct abi_flow, state) % 4 == 0 &&
-                       offsetof(struct abi_flow, flags) == offsetof(struct abi_flow, state) + 1,
-               "state and flags begin a word");
 
 /* Both ends may close at once, on two CPUs: one of them sees both flags. Returns the flags with this one. */
 static __always_inline __u8 flow_mark(struct abi_flow *f, __u8 flag)
@@ -229,6 +217,8 @@ GLOBAL_SUBPROG int track(struct __sk_buff *skb, struct abi_flow *f, const struct
 	next_state(f, p, !key, k.tport);
 	if (!half && f->state != FLOW_OPEN)
 		close_flow(&k, f);
+	else if (!half && f->tick)
+		reopen_flow(&k, f);
 	if (!half || f->state == FLOW_CLOSED)
 		return 0;
 	/* A client of SCTP repeats the tag that follows the head of the task's INIT ACK. */
@@ -249,12 +239,7 @@ static __always_inline void flow_state(struct __sk_buff *skb, struct abi_flow *f
 			settle(k, f);
 		return;
 	}
-	__u16 tick = (__u16)bpf_jiffies64();
-
-	if ((__u16)(tick - f->tick) < CLOCK_TICKS)
-		return;
-	f->tick = tick;
-	f->seen_ns = bpf_ktime_get_coarse_ns();
+	note_datagram(f);
 }
 
 /* Does the task see the ingress node's address in place of the client's? */
@@ -291,8 +276,10 @@ GLOBAL_SUBPROG int flow_put(const struct abi_flow_key *key, const struct packet 
 		f.flags = FLOW_DIRECT;
 	if (o->secret)
 		f.flags |= FLOW_ENCRYPTED;
-	if (p->proto == IPPROTO_UDP)
+	if (p->proto == IPPROTO_UDP) {
+		begin_datagrams(&f);
 		return share_put(udp_flows, TABLE_UDP_FLOWS, &k, &f, use) ? -1 : 0;
+	}
 	/* Answers must not find the closed connection that had this key. */
 	const struct abi_flow *old = flows_get(&k);
 

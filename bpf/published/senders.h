@@ -13,12 +13,6 @@
 /* For this time after the task's last datagram. Connection tracking forgets an exchange after 30 s. */
 #define ANSWERS_S 23
 
-/* In units of 1.07 s. */
-static __always_inline __u32 talk_now(void)
-{
-	return (__u32)(bpf_ktime_get_coarse_ns() >> 30);
-}
-
 static __always_inline __u64 sent_bit(__be16 port)
 {
 	return 1ULL << (bpf_ntohs(port) & 63);
@@ -51,7 +45,7 @@ GLOBAL_SUBPROG int note_sent(const struct packet *p)
 	if (!port)
 		return 0;
 	struct abi_flow_key k = sent_key(p->daddr, p->dport, *port);
-	struct abi_talk v = { .own = { { p->saddr, p->sport } }, .seen = talk_now() };
+	struct abi_talk v = { .own = { { p->saddr, p->sport } }, .seen = seen_now() };
 	struct abi_talk *t = lru_get(talks, &k);
 
 	if (!(rt->sent_from & sent_bit(k.tport)))
@@ -68,7 +62,7 @@ GLOBAL_SUBPROG int was_sent_to(const struct packet *p)
 	struct abi_flow_key k = sent_key(p->saddr, p->sport, p->dport);
 	struct abi_talk *t = lru_get(talks, &k);
 
-	return t && talk_now() - t->seen <= ANSWERS_S && sender_of(t->own.w[0], (__be16)t->own.w[1]);
+	return t && seen_now() - t->seen <= ANSWERS_S && sender_of(t->own.w[0], (__be16)t->own.w[1]);
 }
 
 /* Does a packet to a published port answer a task that sent first? */

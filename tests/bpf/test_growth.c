@@ -6,6 +6,7 @@
 #include "dataplane/drivers/ebpf/tasks.h"
 #include "tests/bpf/programs/flood.h"
 #include "tests/bpf/programs/open.h"
+#include "dataplane/drivers/ebpf/tables/opening.h"
 
 #define LIMIT 65536
 #define CLIENTS 30000
@@ -21,6 +22,20 @@ static void reopen(uint32_t flows_max)
 	c.xdp = false;
 	ebpf_close(e);
 	OK(ebpf_open(&c, &e, &err));
+	/* On a slow machine, entries would end within a test. */
+	expiry_stop(e);
+	expiry_sweep(e, 0);
+}
+
+/* The next start takes the maps for those of another layout. */
+static void hand_over(uint32_t flows_max)
+{
+	CLEAN_FREE char *other = xasprintf("%s/maps9999", e->pin_dir);
+
+	expiry_stop(e);
+	growth_stop(e);
+	assert_int_equal(rename(e->map_dir, other), 0);
+	reopen(flows_max);
 }
 
 static uint32_t size_of(unsigned t)
@@ -64,13 +79,14 @@ static uint64_t begun(void)
 	return counters_events(e).n[EVENT_FLOW_NEW];
 }
 
-/* Another limit makes a hand-over, which fills large tables. */
+/* A hand-over fills large tables. */
 static void tables_are_small_after_a_hand_over(void **state)
 {
 	(void)state;
 	send_from(0);
-	reopen(LIMIT);
-	assert_int_equal(size_of(TABLE_UDP_FLOWS), sizes_first(4096, (unsigned)sysconf(_SC_NPROCESSORS_ONLN), LIMIT));
+	hand_over(LIMIT);
+	for (unsigned t = 0; t < TABLE_MAX; t++)
+		assert_int_equal(size_of(t), opening_first_size(e, t));
 	assert_true(e->endpoints.growing.size < e->endpoints.max);
 	assert_int_equal(table_stats("udp_flows").used, 1);
 }
@@ -147,11 +163,50 @@ static void a_hand_over_keeps_the_overflow(void **state)
 {
 	(void)state;
 	assert_true(table_stats("udp_flows_overflow").used > 0);
-	reopen(2 * LIMIT);
-	reopen(LIMIT);
+	hand_over(LIMIT);
 	for (uint32_t i = 4; i < CLIENTS; i++)
 		send_from(i);
 	assert_int_equal(begun(), 0);
+}
+
+static uint32_t id_of(unsigned t)
+{
+	uint32_t id = 0;
+
+	assert_int_equal(bpf_map_lookup_elem(e->lru[t].ref_fd, &e->lru[t].place, &id), 0);
+	return id;
+}
+
+static void another_limit_copies_nothing(void **state)
+{
+	uint32_t socks = id_of(TABLE_SOCKS);
+
+	(void)state;
+	reopen(4 * LIMIT);
+	assert_int_equal(id_of(TABLE_SOCKS), socks);
+	assert_true(e->runtime->flows_limit > LIMIT);
+	reopen(1024);
+	assert_int_equal(e->runtime->flows_limit, flows_limit(e));
+	reopen(LIMIT);
+}
+
+static void memory_returns_after_a_flood(void **state)
+{
+	const unsigned flooded[] = { TABLE_UDP_FLOWS, ABI_OVERFLOW(TABLE_UDP_FLOWS), ABI_OVERFLOW(TABLE_SYNS) };
+	int64_t later = clock_mono_ns() + 200 * NS_PER_SEC;
+
+	(void)state;
+	shake_hands(QUIET, 1);
+	expiry_sweep(e, later);
+	expiry_sweep(e, later + 30 * NS_PER_SEC);
+	for (size_t i = 0; i < ARRAY_SIZE(flooded); i++)
+		assert_true(size_of(flooded[i]) > opening_first_size(e, flooded[i]));
+
+	expiry_sweep(e, later + 61 * NS_PER_SEC);
+	for (size_t i = 0; i < ARRAY_SIZE(flooded); i++)
+		assert_int_equal(size_of(flooded[i]), opening_first_size(e, flooded[i]));
+	task_sends(QUIET, TCP, ACK);
+	forget_flows();
 }
 
 static void a_flood_evicts_nothing_of_another_service(void **state)
@@ -169,7 +224,6 @@ static void a_flood_evicts_nothing_of_another_service(void **state)
 	flood(8081);
 	other_task_sends(QUIET, TCP, SYN | ACK);
 	end_other_service();
-	forget_flows();
 }
 
 static void pass_frame(const struct pk *p, enum ebpf_prog prog, enum dev dev, size_t at, uint32_t client)
@@ -399,6 +453,8 @@ int main(void)
 		cmocka_unit_test(no_flow_is_lost_while_the_table_grows),
 		cmocka_unit_test(a_hand_over_keeps_the_overflow),
 		cmocka_unit_test(a_flood_evicts_nothing_of_another_service),
+		cmocka_unit_test(memory_returns_after_a_flood),
+		cmocka_unit_test(another_limit_copies_nothing),
 		cmocka_unit_test(no_connection_is_lost_while_its_table_grows),
 		cmocka_unit_test(a_full_table_of_endpoints_grows),
 		cmocka_unit_test(queued_endpoints_are_written_before_a_packet_can_need_them),

@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 #include <bpf/btf.h>
 
-#include "dataplane/drivers/ebpf/handover.h"
+#include "dataplane/drivers/ebpf/tables/handover.h"
 #include "dataplane/state/bans.h"
 #include "tests/bpf/programs/node.h"
 
@@ -79,7 +79,7 @@ static void reopen_as_other_layout(const char *lacks)
 	char own[128], other[128], pin[128], name[32];
 
 	ebpf_close(e);
-	snprintf(name, sizeof(name), "maps%d_1024", ABI_LAYOUT);
+	snprintf(name, sizeof(name), "maps%d", ABI_LAYOUT);
 	pin_path(own, name);
 	pin_path(other, "maps9999");
 	pin_path(pin, "");
@@ -343,7 +343,7 @@ static void a_hand_over_cut_short_is_finished(void **state)
 	struct ip_addr t1 = ip_of("10.0.0.11");
 
 	(void)state;
-	snprintf(name, sizeof(name), "maps%d_1024", ABI_LAYOUT);
+	snprintf(name, sizeof(name), "maps%d", ABI_LAYOUT);
 	pin_path(own, name);
 	pin_path(other, "maps9998");
 	pin_path(pin, "");
@@ -395,7 +395,7 @@ static int pinned(const char *map)
 {
 	char name[64], path[128];
 
-	snprintf(name, sizeof(name), "maps%d_1024/%s", ABI_LAYOUT, map);
+	snprintf(name, sizeof(name), "maps%d/%s", ABI_LAYOUT, map);
 	pin_path(path, name);
 	return bpf_obj_get(path);
 }
@@ -460,12 +460,11 @@ static void settings_hold_until_the_new_daemon_knows_them(void **state)
 	assert_memory_equal(e->runtime, &before, offsetof(struct abi_runtime, removed));
 }
 
-static int count_entry(void *n, const void *key, const void *value)
+static void count_entry(void *n, const void *key, const void *value)
 {
 	(void)key;
 	(void)value;
 	++*(size_t *)n;
-	return 0;
 }
 
 /* The entries of a pinned table, after one was added if add is set. 0: the map is no table. */
@@ -482,7 +481,7 @@ static size_t entries_of(const char *dir, const char *name, bool add)
 		if (streq(name, "socks")) /* the other kinds move to "udp_socks" */
 			((struct abi_sock_key *)key)->kind = SOCK_PEER;
 		assert_int_equal(add ? bpf_map_update_elem(m.fd, key, value, BPF_ANY) : 0, 0);
-		OK(lmap_each(&m, count_entry, &n));
+		OK(lmap_each(&m, &MAP_WALK, count_entry, &n));
 	}
 	lmap_close(&m);
 	return n;
@@ -497,7 +496,7 @@ static void every_table_is_copied(void **state)
 	struct str_list tables = { 0 };
 
 	(void)state;
-	snprintf(name, sizeof(name), "maps%d_1024", ABI_LAYOUT);
+	snprintf(name, sizeof(name), "maps%d", ABI_LAYOUT);
 	pin_path(own, name);
 	pin_path(other, "maps9999");
 	pin_path(pin, "");

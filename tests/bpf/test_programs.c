@@ -4,6 +4,7 @@
 #include "tests/bpf/programs/changes.h"
 #include "tests/bpf/programs/edges.h"
 #include "tests/bpf/programs/encrypted.h"
+#include "tests/bpf/programs/idle.h"
 #include "tests/bpf/programs/open.h"
 #include "tests/bpf/programs/translated.h"
 #include "tests/bpf/programs/flood.h"
@@ -131,11 +132,15 @@ int main(void)
 		cmocka_unit_test(a_full_table_refuses),
 		cmocka_unit_test(a_full_table_gives_up_all_half_closed_connections),
 		cmocka_unit_test(a_full_table_keeps_a_reserve),
+		cmocka_unit_test(closed_connections_take_nothing_of_a_reserve),
 		cmocka_unit_test(a_connection_outlives_its_evicted_handshake),
 		cmocka_unit_test(forged_acknowledgements_fill_no_table),
 		cmocka_unit_test(wrong_counts_are_corrected),
 		cmocka_unit_test(choices_outlive_others),
 		cmocka_unit_test(flows_to_a_service_outlive_others),
+		cmocka_unit_test(a_single_exchange_ends_before_a_session),
+		cmocka_unit_test(answers_alone_keep_both_entries_of_a_flow_to_a_service),
+		cmocka_unit_test(quiet_sessions_keep_their_task_after_scaling_up),
 		cmocka_unit_test(sums_fold),
 		cmocka_unit_test(sums_differ),
 		cmocka_unit_test(outer_received),

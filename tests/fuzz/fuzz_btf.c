@@ -10,7 +10,7 @@
 #include <bpf/btf.h>
 #include <bpf/libbpf.h>
 
-#include "dataplane/drivers/ebpf/convert.h"
+#include "dataplane/drivers/ebpf/tables/convert.h"
 
 #define SIZE_MAX_TRIED 4096
 #define TYPES_MAX 24

@@ -4,6 +4,7 @@
     client ── router ── n1, n2 ── tasks
 """
 import contextlib
+import json
 import os
 import re
 import resource
@@ -113,6 +114,20 @@ def test_full_maps_of_the_nft_driver_keep_a_reserve(network: Network) -> None:
         assert client.ask(NODE, OTHER_PORT, udp=True).host == "other"
     if counts_elements():
         wait_for(lambda: 'mesh_table_nearly_full{table="passed_flows"' not in n1.get("/metrics"), 30, "the warning to end")
+
+
+@pytest.mark.parametrize("here", [True, False], ids=["its own task", "passed on"])
+def test_the_nft_driver_keeps_a_session_longer_than_one_exchange(network: Network, here: bool) -> None:
+    n1, n2, _, client = network.lan()
+    cluster = network.cluster({n1: NODE, n2: NODE2}, "nft")
+    cluster.create("web", n1 if here else n2, "-p", f"{PORT}:8000/udp")
+    client.wait_answer(NODE, PORT, udp=True)
+    for port in 20001, 20002, 20002:
+        client.ask(NODE, PORT, udp=True, source_port=port)
+
+    elements = json.loads(n1.run("nft", "-j", "list", "map", "ip", "mesh_lb", "datagrams").stdout)["nftables"][1]["map"]["elem"]
+    left = {port: key["elem"]["expires"] for key, _ in elements for port in (20001, 20002) if port in key["elem"]["val"]["concat"]}
+    assert left[20001] <= 30 < 120 < left[20002]
 
 
 def stored_ports(node: Machine, family: str) -> list[int]:

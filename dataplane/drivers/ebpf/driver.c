@@ -8,7 +8,7 @@
 
 #include "base/os/clock.h"
 #include "base/os/log.h"
-#include "dataplane/drivers/ebpf/ended.h"
+#include "dataplane/drivers/ebpf/tables/ended.h"
 #include "dataplane/drivers/ebpf/tasks.h"
 #include "dataplane/drivers/ebpf/uplinks.h"
 #include "dataplane/netlink/conntrack.h"

@@ -33,7 +33,7 @@ struct ebpf_config {
 	unsigned vxlan_ifindex;   /* the collect-metadata device */
 	uint16_t tunnel_port;     /* UDP, host order; 0: tasks may send to any, and the VXLAN device encapsulates */
 	uint32_t flows_max;       /* most entries of a flow table, 0 = 65536 */
-	uint32_t caches_max;      /* of one whose entries have no end (sizes.h), 0 = flows_max */
+	uint32_t caches_max;      /* of one that holds no connections (tables/sizes.h), 0 = flows_max */
 	bool grows;               /* tables begin small, and a thread enlarges them; else they begin at their largest */
 	bool udp_csum;            /* checksums in the outer UDP header (default: zero, as VXLAN over IPv4 has it) */
 	bool no_tcx;              /* use clsact even where the kernel has tcx */

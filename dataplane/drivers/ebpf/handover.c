@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
+/* Takes over the services and backends of another layout, and replaces its programs (tables/handover.h). */
 #include <dirent.h>
 #include <errno.h>
-#include <netinet/in.h>
 #include <stdio.h>
 #include <sys/stat.h>
 
@@ -10,34 +10,13 @@
 
 #include "base/os/clock.h"
 #include "base/os/log.h"
-#include "dataplane/drivers/ebpf/handover.h"
-
-/* ---- indexes ---- */
-
-static uint32_t number(const uint32_t *map, uint32_t n, uint32_t old)
-{
-	return old < n ? map[old] : 0;
-}
+#include "dataplane/drivers/ebpf/tables/handover.h"
 
 static void renumber_free(struct renumber *r)
 {
 	free(r->backend);
 	free(r->service);
 	*r = (struct renumber){ 0 };
-}
-
-/* Replaces the index of a backend or service in a converted value. */
-static void renumber_field(struct btype t, const char *field, const uint32_t *map, uint32_t n, uint8_t *value)
-{
-	uint32_t at, v;
-
-	struct btype m = btype_member(t, field, &at);
-
-	if (!m.id || btype_size(m) != sizeof(v))
-		return;
-	memcpy(&v, value + at, sizeof(v));
-	v = number(map, n, v);
-	memcpy(value + at, &v, sizeof(v));
 }
 
 /* ---- services, backends and their tables: into h's memory ---- */
@@ -84,7 +63,7 @@ static uint32_t slot_of(const struct renumber *r, const uint8_t *raw, uint32_t s
 	uint32_t v = 0, lookup = 1u << (size * 8 - 1);
 
 	memcpy(&v, raw, size);
-	uint32_t now = number(r->backend, r->n_backends, v & ~lookup);
+	uint32_t now = renumbered(r->backend, r->n_backends, v & ~lookup);
 	return now | (v & lookup ? SLOT_LOOKUP : 0);
 }
 
@@ -117,7 +96,7 @@ static int take_backends(struct ebpf *h, const char *old, const struct btf *now,
 		rc = get_as(&m, i, to, &b);
 		if (rc || b.state == BACKEND_FREE || b.state == BACKEND_GONE)
 			continue;
-		b.service = number(r->service, r->n_services, b.service);
+		b.service = renumbered(r->service, r->n_services, b.service);
 		b.next = 0;
 		uint32_t at = b.service ? lb_backend_alloc(h) : 0;
 		if (at)
@@ -213,149 +192,9 @@ static void take_notes(struct ebpf *h, const char *old, const char *new)
 	__atomic_fetch_or(&h->runtime->sent_from, rt.sent_from, __ATOMIC_SEQ_CST);
 }
 
-/* ---- hash maps: from pin to pin ---- */
-
-struct copy {
-	struct lmap from, to;
-	struct lmap udp; /* with has_udp: the new table for the entries about UDP */
-	bool has_udp, of_flows;
-	const struct renumber *r;
-	uint8_t *key, *value, *there;
-	size_t n, full;
-};
-
-/* Is the value newer than the one that is there? Without a time it is not. */
-static bool is_younger(const struct copy *c)
-{
-	uint32_t at;
-	uint64_t a, b;
-
-	if (!btype_member(c->to.value, "seen_ns", &at).id)
-		return false;
-	memcpy(&a, c->value + at, sizeof(a));
-	memcpy(&b, c->there + at, sizeof(b));
-	return a > b;
-}
-
-/* Up to layout 23, both protocols shared their tables. */
-static bool is_udp(const struct copy *c)
-{
-	uint32_t at;
-
-	if (btype_member(c->to.key, "proto", &at).id)
-		return c->key[at] == IPPROTO_UDP;
-	return ((const struct abi_sock_key *)c->key)->kind != SOCK_PEER;
-}
-
-/* No ring of the new maps has the key of a closed connection, so it is copied only for its last packets. */
-static bool has_ended(const struct copy *c)
-{
-	const struct abi_flow *f = (const void *)c->value;
-
-	return c->of_flows && f->state == FLOW_CLOSED && f->seen_ns + NS_PER_SEC < lb_now_ns();
-}
-
-static int copy_entry(void *arg, const void *key, const void *value)
-{
-	struct copy *c = arg;
-	int rc = btf_convert(c->from.key, key, c->to.key, c->key);
-
-	rc = rc ? rc : btf_convert(c->from.value, value, c->to.value, c->value);
-	if (rc)
-		return rc;
-	renumber_field(c->to.key, "service", c->r->service, c->r->n_services, c->key);
-	renumber_field(c->to.value, "backend", c->r->backend, c->r->n_backends, c->value);
-	renumber_field(c->to.value, "service", c->r->service, c->r->n_services, c->value);
-	int fd = c->has_udp && is_udp(c) ? c->udp.fd : c->to.fd;
-	if (bpf_map_lookup_elem(fd, c->key, c->there) ? has_ended(c) : !is_younger(c))
-		return 0;
-	/* The new table may be smaller, and full: copy_map() logs that. */
-	if (bpf_map_update_elem(fd, c->key, c->value, BPF_ANY))
-		c->full++;
-	else
-		c->n++;
-	return 0;
-}
-
-static int copy_map(const char *name, const char *old, const char *new, const struct renumber *r, size_t *n)
-{
-	CLEAN_FREE char *udp = xasprintf("udp_%s", name);
-	struct copy c = { .r = r, .of_flows = streq(name, "flows") };
-	int rc = lmap_open(&c.from, old, name, NULL), to = lmap_open(&c.to, new, name, NULL);
-
-	c.has_udp = !lmap_open(&c.udp, new, udp, NULL);
-	rc = rc ? rc : to;
-	if (!rc) {
-		c.key = xcalloc(1, c.to.key_size + 8);
-		c.value = xcalloc(1, lmap_value_bytes(&c.to));
-		c.there = xcalloc(1, lmap_value_bytes(&c.to));
-		rc = lmap_each(&c.from, copy_entry, &c);
-	}
-	if ((rc && rc != -ENOENT) || c.full)
-		log_warn("hand-over map=%s lost=%zu error=%s", name, c.full, mesh_code_text(rc));
-	*n += c.n;
-	lmap_close(&c.from);
-	lmap_close(&c.to);
-	lmap_close(&c.udp);
-	free(c.key);
-	free(c.value);
-	free(c.there);
-	return rc;
-}
-
-/* Copies the tables that the programs write. If one fails, which is logged, the others are copied all the same. */
-static size_t copy_flows(const char *old, const char *new, const struct renumber *r)
-{
-	size_t n = 0;
-
-	for (unsigned t = 0; t < ABI_ALL_TABLES; t++)
-		if (t != ABI_OVERFLOW(TABLE_FLOWS))
-			(void)copy_map(ebpf_table_names[t], old, new, r, &n);
-	return n;
-}
-
-static int copy_tables(const char *old, const char *new, const struct renumber *r)
-{
-	static const char *const names[] = { "nodes",   "host_addrs", "host_nets", "bare_links",   "subnets",
-		                             "ifaces",  "endpoints",  "vips",      "ports",        "ranges",
-		                             "rules",   "bans",       "members",   "split_ranges", "underlay6",
-		                             "senders", "lans",       "labels",    "grants",       "answers" };
-	size_t n = 0;
-	int rc = 0;
-
-	for (size_t i = 0; i < ARRAY_SIZE(names) && !rc; i++) {
-		rc = copy_map(names[i], old, new, r, &n);
-		rc = rc == -ENOENT ? 0 : rc; /* the old build did not have this map */
-	}
-	return rc;
-}
-
-static void copy_stats(const char *old, const char *new, const struct renumber *r)
-{
-	struct lmap from, to;
-	int rc = lmap_open(&from, old, "backend_stats", "abi_stats"),
-	    rc2 = lmap_open(&to, new, "backend_stats", "abi_stats");
-
-	if (!rc && !rc2) {
-		size_t from_one = (from.value_size + 7u) & ~7u, to_one = (to.value_size + 7u) & ~7u;
-		size_t cpus = lmap_value_bytes(&to) / to_one;
-		CLEAN_FREE uint8_t *a = xcalloc(1, lmap_value_bytes(&from)), *b = xcalloc(1, lmap_value_bytes(&to));
-		for (uint32_t i = 1; i < from.max && i < r->n_backends; i++) {
-			if (!r->backend[i] || lmap_get(&from, i, a))
-				continue;
-			for (size_t c = 0; c < cpus && !rc; c++)
-				rc = btf_convert(from.value, a + c * from_one, to.value, b + c * to_one);
-			if (rc || lmap_set(&to, r->backend[i], b))
-				log_debug("hand-over without the counters of backend=%u", r->backend[i]);
-		}
-	}
-	lmap_close(&from);
-	lmap_close(&to);
-}
-
 /* ---- the programs ---- */
 
-/* As ebpf_map_dir() names them; older builds left the size out. */
+/* As ebpf_map_dir() names them; some older builds add the size of their tables. */
 static bool is_map_dir(const char *name)
 {
 	return strncmp(name, "maps", 4) == 0 && name[4] && !name[4 + strspn(name + 4, "_0123456789")];
@@ -411,27 +250,28 @@ static void set_phase(struct ebpf *h, enum abi_phase phase)
 static int change_over(struct ebpf *h, const char *old, const char *own, const struct ebpf_config *c,
                        const struct renumber *r, struct mesh_err *err)
 {
-	size_t n;
 	bool gated = ebpf_swap_hooks(h);
+	struct copying pass = { old, h->map_dir, r, .empty = gated };
 
 	if (!gated)
 		log_warn("hand-over without the programs of before: packets of the last moment may be lost");
-	n = copy_flows(old, h->map_dir, r);
+	copy_flows(&pass);
 	set_phase(h, PHASE_COPYING);
 	if (rename(h->map_dir, own))
 		return mesh_fail(err, -errno, "bpf maps '%s'", own);
-	n += copy_flows(old, own, r);
+	pass.new = own;
+	copy_flows(&pass);
 	int rc = c->cgroup ? ebpf_attach_socks(h, c->cgroup, err) : 0;
-	n += copy_flows(old, own, r);
+	copy_small_tables(&pass);
 	take_notes(h, old, own);
 	set_phase(h, PHASE_OWN);
-	n += copy_flows(old, own, r);
+	copy_small_tables(&pass);
 	/* Until programs that read the old phase have ended. */
 	usleep(5000);
-	n += copy_flows(old, own, r);
+	copy_flows(&pass);
 	take_notes(h, old, own);
 	copy_stats(old, own, r);
-	log_info("maps of another layout taken over from=%s to=%s flows=%zu", old, own, n);
+	log_info("maps of another layout taken over from=%s to=%s flows=%zu", old, own, pass.n);
 	return rc;
 }
 
@@ -476,7 +316,9 @@ static void finish(const char *old, const char *own)
 			if (!get_as(&from, i, to.value, &b) && b.uid && snprintf(uid, sizeof(uid), "%u", b.uid))
 				r.backend[i] = (uint32_t)(uintptr_t)map_get(&by_uid, uid);
 		map_fini(&by_uid);
-		log_info("the rest of a hand-over from=%s flows=%zu", old, copy_flows(old, own, &r));
+		struct copying pass = { old, own, &r };
+		copy_flows(&pass);
+		log_info("the rest of a hand-over from=%s flows=%zu", old, pass.n);
 	}
 	renumber_free(&r);
 	lmap_close(&from);

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 /* A struct ebpf: made with the maps of one directory, and freed. */
 
+#include "base/os/log.h"
 #include "dataplane/drivers/ebpf/internal.h"
+#include "dataplane/drivers/ebpf/tables/cgroup.h"
 
 void ebpf_close(struct ebpf *e)
 {
@@ -23,12 +25,16 @@ void ebpf_close(struct ebpf *e)
 
 static uint32_t flows_max(const struct ebpf_config *c)
 {
-	return c->flows_max ? c->flows_max : 65536;
+	uint32_t asked = c->flows_max ? c->flows_max : 65536, flows = sizes_flows_within(asked, cgroup_memory_limit());
+
+	if (flows < asked)
+		log_info("the memory limit of meshd's cgroup lowers --flows from=%u to=%u", asked, flows);
+	return flows;
 }
 
 char *ebpf_map_dir(const struct ebpf_config *c)
 {
-	return xasprintf("%s/maps%d_%u", c->pin_dir, ABI_LAYOUT, flows_max(c));
+	return xasprintf("%s/maps%d", c->pin_dir, ABI_LAYOUT);
 }
 
 int ebpf_open_in(const struct ebpf_config *c, const char *map_dir, const char *old_dir, struct ebpf **out,

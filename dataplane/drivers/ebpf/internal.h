@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role:  what the files of this folder share. Nobody else includes it; libbpf's types stop here.
- * Order: files call only those that are declared above them. ebpf.c, whose functions are ebpf.h's, is above all.
+ * Order: those of tables/ call nothing outside it. All files call only those that are declared above them. ebpf.c, whose functions are ebpf.h's, is above all.
  */
 #pragma once
 
@@ -13,7 +13,7 @@
 #include "bpf/abi.h"
 #include "dataplane/drivers/ebpf/ebpf.h"
 #include "dataplane/drivers/ebpf/maglev.h"
-#include "dataplane/drivers/ebpf/sizes.h"
+#include "dataplane/drivers/ebpf/tables/sizes.h"
 
 #define TABLE_KEY_MAX sizeof(struct abi_rule_key)
 
@@ -182,6 +182,7 @@ struct ebpf {
 	} flows_counted; /* flows.c: the last count of "flows" */
 	bool grows;
 	struct growth *growth; /* the thread that enlarges them */
+	struct expiry *expiry; /* the thread that deletes their ended entries */
 	int drops_fd, events_fd, inserted_fd;
 	uint32_t flows_max, caches_max;
 
@@ -251,6 +252,14 @@ void loaded_fini(struct ebpf *e);
 typedef void (*entry_fn)(void *arg, const void *key, const void *value);
 /* Every entry of a hash map, also while it changes. */
 int map_each(int fd, size_t key_size, size_t value_size, entry_fn fn, void *arg) MESH_MUST_CHECK;
+/* Where a walk has come to. Threads may share it, and each entry comes to one of them. */
+struct map_walk {
+	pthread_mutex_t lock;
+	uint32_t cursor;
+	bool begun, ended;
+};
+#define MAP_WALK ((struct map_walk){ .lock = PTHREAD_MUTEX_INITIALIZER })
+int map_each_of(struct map_walk *w, int fd, size_t key_size, size_t value_size, entry_fn fn, void *arg) MESH_MUST_CHECK;
 /* Puts maps into a map of maps, with one call where the kernel can: each call waits for an RCU grace period. */
 int map_put_maps(int fd, const uint32_t *keys, const int *fds, uint32_t n) MESH_MUST_CHECK;
 /* Is it a NAME_def of bpf/maps/tables.h? */
@@ -338,12 +347,28 @@ static inline uint32_t flows_limit(const struct ebpf *e)
 /* The names of the tables that the programs write, and of their overflows. */
 extern const char *const ebpf_table_names[ABI_ALL_TABLES];
 
-/* growth.c. Opens the LRU tables and the others, after growing_init() of these. With e->grows, empty room is freed. */
+/* opening.c. Opens the LRU tables and the others, after growing_init() of these. With e->grows, the others' empty room is freed. */
 int growth_open_tables(struct ebpf *e, struct growing *const *others, size_t n) MESH_MUST_CHECK;
+
+/* growth.c */
 int growth_start(struct ebpf *e) MESH_MUST_CHECK;
 /* To be called before a feature makes the programs write to t. The first call may wait for two RCU grace periods. */
 void growth_prepare(struct ebpf *e, enum abi_table t);
+/* What a sweep has seen of a table. */
+struct swept {
+	int64_t now;
+	uint32_t size;
+	uint64_t inserted; /* the programs' count before the sweep */
+	uint64_t found, deleted;
+};
+/* Shrinks a table that has been too large for a minute, or since the start. */
+void growth_swept(struct ebpf *e, unsigned t, const struct swept *w);
 void growth_stop(struct ebpf *e);
+
+/* expiry.c. expiry_sweep: what its thread does every few seconds, as if it were now. */
+int expiry_start(struct ebpf *e) MESH_MUST_CHECK;
+void expiry_sweep(struct ebpf *e, int64_t now);
+void expiry_stop(struct ebpf *e);
 
 /* members.c */
 static inline struct abi_backend *backend_at(const struct ebpf *e, uint32_t i)
@@ -526,7 +551,7 @@ void ebpf_remove_dir(const char *dir);
 /* stats.c: the words of ABI_DROPS and ABI_EVENTS, by number. */
 extern const char *const ebpf_drop_ids[], *const ebpf_drop_texts[], *const ebpf_event_ids[];
 
-/* instance.c. Where maps are pinned: named by ABI_LAYOUT and the size of the flow tables. The caller frees. */
+/* instance.c. Where maps are pinned: named by ABI_LAYOUT. The caller frees. */
 char *ebpf_map_dir(const struct ebpf_config *c);
 /* As ebpf_open, with the maps in map_dir and without socket hooks; old_dir (nullable): a hand-over takes those maps. */
 int ebpf_open_in(const struct ebpf_config *c, const char *map_dir, const char *old_dir, struct ebpf **out,

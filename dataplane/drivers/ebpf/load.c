@@ -12,6 +12,7 @@
 
 #include <bpf/bpf.h>
 #include <bpf/libbpf.h>
+#include <time.h>
 
 #include "base/os/log.h"
 #include "bpf/observe/refusals_abi.h"
@@ -116,14 +117,9 @@ static int pin_maps(struct ebpf *e, struct bpf_object *o)
 		/* libbpf comes to this variable after the map, and takes the pinned map for it. */
 		bool runtime = streq(bpf_map__name(m), ".data.runtime");
 		CLEAN_FREE char *path = xasprintf("%s/%s", e->map_dir, runtime ? "runtime" : bpf_map__name(m));
-		int rc = 0;
 		if ((bpf_map__is_internal(m) && !runtime) || streq(bpf_map__name(m), "before"))
 			continue;
-		if (streq(bpf_map__name(m), "closed"))
-			rc = bpf_map__set_max_entries(m, RING_MAX * e->config.closed_max);
-		if (!rc)
-			rc = growing_is_definition(m) ? bpf_map__set_autocreate(m, false)
-			                              : bpf_map__set_pin_path(m, path);
+		int rc = growing_is_definition(m) ? bpf_map__set_autocreate(m, false) : bpf_map__set_pin_path(m, path);
 		if (rc)
 			return rc;
 	}
@@ -142,6 +138,15 @@ static void choose_programs(struct bpf_object *o, bool handover)
 	}
 }
 
+/* The coarse clock advances with the jiffies. */
+static uint32_t jiffy_ns(void)
+{
+	struct timespec step = { 0 };
+
+	clock_getres(CLOCK_MONOTONIC_COARSE, &step);
+	return (uint32_t)step.tv_nsec;
+}
+
 static struct abi_config abi_config_of(const struct ebpf_config *c, bool handover)
 {
 	return (struct abi_config){
@@ -155,6 +160,7 @@ static struct abi_config abi_config_of(const struct ebpf_config *c, bool handove
 		.test_room = c->test_room,
 		.tunnel_port = htons(c->tunnel_port),
 		.handover = handover,
+		.jiffy_ns = jiffy_ns(),
 	};
 }
 
@@ -382,6 +388,8 @@ static int open_maps(struct ebpf *e)
 	rc = rc ? rc : open_tables(e);
 	if (!rc && e->grows)
 		rc = growth_start(e);
+	if (!rc && e->grows)
+		rc = expiry_start(e);
 	if (!rc)
 		arrays_fill(e);
 	return rc;
@@ -439,6 +447,7 @@ void ebpf_unload(struct ebpf *e)
 		                   &e->links,   &e->rules,      &e->underlay6,   &e->host_nets, &e->bare_links,
 		                   &e->bans,    &e->members,    &e->split_ranges };
 
+	expiry_stop(e);
 	growth_stop(e);
 	for (unsigned t = 0; t < ABI_ALL_TABLES; t++)
 		growing_close(&e->lru[t]);

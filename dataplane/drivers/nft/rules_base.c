@@ -226,6 +226,9 @@ static const char base[] =
 	" ip protocol udp udp dport @P return\n"
 	/* This node holds the address now. */
 	" ct mark != 0 ct direction original iifname != \"@M*\" ct mark @by_node ct mark set 0x0\n"
+	/* Later datagrams for a task here come no further, and make their flow a session. */
+	" ip protocol udp ct status dnat ct direction original meta mark set @K map @datagrams"
+	" update @datagrams { @K timeout 3m : meta mark }\n"
 	" ct status dnat iifname != \"lo\" return\n"
 	/* Answers to connections of this host, whose source port may be a published one. */
 	" ct direction reply iifname != \"lo\" return\n"
@@ -367,7 +370,10 @@ static const char base[] =
 	/* For the same reason, "hold" resets one that has begun. */
 	" ct state untracked meta mark set 0x0\n"
 	"}\n"
+	/* A flow becomes a session with its second datagram. */
 	"chain store_datagram {\n"
+	" meta mark set @K map @datagrams update @datagrams { @K timeout 3m : meta mark } return\n"
+	" meta l4proto udp update @datagrams { @K timeout 30s : meta mark } return\n"
 	" update @datagrams { @K timeout 3m : meta mark } return\n"
 	" @E(full_datagrams) meta mark set @K map @reserve update @reserve { @K timeout 3m : meta mark } return\n"
 	" meta mark != @busy update @reserve { @K timeout 30s : meta mark } return\n"

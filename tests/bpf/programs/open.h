@@ -3,7 +3,7 @@
 #pragma once
 
 #include "base/os/clock.h"
-#include "dataplane/drivers/ebpf/ended.h"
+#include "dataplane/drivers/ebpf/tables/ended.h"
 #include "tests/bpf/programs/traffic.h"
 
 #define QUIET 2000 /* the first port of connections that stay open */
@@ -113,6 +113,13 @@ static void other_task_sends(uint16_t port, uint8_t proto, uint8_t flags)
 	                       .out = { N1_TO_CLIENT(OTHER_PORT, port), .proto = proto, .ttl = 63 } });
 }
 
+static void open_other(uint16_t port)
+{
+	other_client_sends(port, TCP, SYN);
+	other_task_sends(port, TCP, SYN | ACK);
+	other_client_sends(port, TCP, ACK);
+}
+
 static void a_full_table_keeps_a_reserve(void **state)
 {
 	static const struct row refused = {
@@ -127,11 +134,8 @@ static void a_full_table_keeps_a_reserve(void **state)
 	task_sends(QUIET - 1, TCP, SYN | ACK);
 	for (int port = QUIET; !ebpf_flows_full(e); port++)
 		shake_hands(port, 1);
-	for (uint16_t port = SHORT; port < SHORT + flows_limit(e) / ABI_RESERVE_PART; port++) {
-		other_client_sends(port, TCP, SYN);
-		other_task_sends(port, TCP, SYN | ACK);
-		other_client_sends(port, TCP, ACK);
-	}
+	for (uint16_t port = SHORT; port < SHORT + flows_limit(e) / ABI_RESERVE_PART; port++)
+		open_other(port);
 	run_row(&refused);
 
 	/* A handshake that had begun ends in the table, too. */
@@ -145,6 +149,33 @@ static void a_full_table_keeps_a_reserve(void **state)
 	end_other_service();
 	forget_flows();
 	assert_int_equal(e->runtime->flows_used, 0);
+}
+
+static void closed_connections_take_nothing_of_a_reserve(void **state)
+{
+	(void)state;
+	begin_other_service();
+	const struct abi_use *use = &e->services[lb_service_index(e, OTHER_SERVICE)].use;
+
+	for (int port = QUIET; !ebpf_flows_full(e); port++)
+		shake_hands(port, 1);
+	for (uint16_t port = SHORT; port < SHORT + OTHERS; port++) {
+		open_other(port);
+		other_task_sends(port, TCP, FIN | ACK);
+		other_client_sends(port, TCP, FIN | ACK);
+		other_task_sends(port, TCP, ACK);
+	}
+	assert_int_equal(use->flows, 0);
+
+	/* This port still has its closed entry. */
+	open_other(SHORT + OTHERS - 1);
+	assert_int_equal(use->flows, 1);
+	(void)table_stats("flows");
+	assert_int_equal(use->flows, 1);
+	other_client_sends(SHORT + OTHERS - 1, TCP, RST);
+	assert_int_equal(use->flows, 0);
+	end_other_service();
+	forget_flows();
 }
 
 static void a_connection_outlives_its_evicted_handshake(void **state)

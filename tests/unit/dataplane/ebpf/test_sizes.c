@@ -8,7 +8,7 @@
 
 #include "base/os/clock.h"
 #include "bpf/abi.h"
-#include "dataplane/drivers/ebpf/sizes.h"
+#include "dataplane/drivers/ebpf/tables/sizes.h"
 #include "dataplane/node/room.h"
 
 static void the_first_size_follows_the_cpus(void **state)
@@ -80,16 +80,47 @@ static void all_handshakes_find_room_in_a_full_table(void **state)
 	}
 }
 
-static void entries_without_an_end_take_much_memory_only_at_a_high_rate(void **state)
+static void only_connections_and_overflows_have_the_whole_limit(void **state)
 {
 	(void)state;
 	assert_int_equal(sizes_limit(TABLE_SOCKS, 1 << 20, 65536), 65536);
 	assert_int_equal(sizes_limit(TABLE_UDP_FLOWS, 1 << 20, 65536), 65536);
 	assert_int_equal(sizes_limit(ABI_OVERFLOW(TABLE_UDP_FLOWS), 1 << 20, 65536), 1 << 20);
-	assert_false(sizes_is_brief(ABI_OVERFLOW(TABLE_UDP_FLOWS), 16384, 65536));
-	assert_true(sizes_is_brief(ABI_OVERFLOW(TABLE_UDP_FLOWS), 65536, 65536));
 	assert_int_equal(sizes_limit(TABLE_CHOICES, 1 << 20, 65536), 1 << 20);
-	assert_false(sizes_is_brief(ABI_OVERFLOW(TABLE_CHOICES), 65536, 65536));
+}
+
+static void a_table_that_has_shrunk_does_not_grow_at_once(void **state)
+{
+	const struct lru_size s = { .size = 1 << 20, .limit = 1 << 20 };
+
+	(void)state;
+	assert_int_equal(sizes_enough(&s, 0, 4096), 4096);
+	for (uint64_t used = 1; used < s.size; used += used / 7 + 1) {
+		uint32_t size = sizes_enough(&s, used, 4096);
+		assert_int_equal(sizes_for(2 * used, size, s.limit), size);
+	}
+}
+
+static void a_lower_limit_evicts_no_entry(void **state)
+{
+	const struct lru_size s = { .size = 1 << 20, .limit = 65536 };
+
+	(void)state;
+	assert_int_equal(sizes_enough(&s, 100000, 4096), 1 << 20);
+	assert_int_equal(sizes_enough(&s, 20000, 4096), 65536);
+}
+
+static void tables_stay_within_the_memory_limit(void **state)
+{
+	const uint64_t limit = 128 << 20;
+	const uint32_t bytes = sizes_entry_bytes(sizeof(struct abi_flow_key), sizeof(struct abi_flow));
+
+	(void)state;
+	assert_int_equal(sizes_flows_within(1 << 21, limit), 1 << 18);
+	assert_int_equal(sizes_flows_within(1 << 21, UINT64_MAX), 1 << 21);
+	assert_int_equal(sizes_within(1 << 20, 65536, bytes, sizes_lru_bytes(limit)), 1 << 17);
+	assert_int_equal(sizes_within(1 << 20, 65536, bytes, 0), 65536);
+	assert_int_equal(sizes_within(1 << 20, 65536, bytes, sizes_lru_bytes(UINT64_MAX)), 1 << 20);
 }
 
 int main(void)
@@ -101,7 +132,10 @@ int main(void)
 		cmocka_unit_test(a_brief_table_grows_by_the_rate),
 		cmocka_unit_test(the_default_follows_the_memory),
 		cmocka_unit_test(all_handshakes_find_room_in_a_full_table),
-		cmocka_unit_test(entries_without_an_end_take_much_memory_only_at_a_high_rate),
+		cmocka_unit_test(only_connections_and_overflows_have_the_whole_limit),
+		cmocka_unit_test(a_table_that_has_shrunk_does_not_grow_at_once),
+		cmocka_unit_test(a_lower_limit_evicts_no_entry),
+		cmocka_unit_test(tables_stay_within_the_memory_limit),
 	};
 
 	return cmocka_run_group_tests_name("sizes", tests, NULL, NULL);

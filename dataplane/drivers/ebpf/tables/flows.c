@@ -40,7 +40,7 @@ bool flows_delete(struct ebpf *e, const struct abi_flow_key *k, const struct abi
 	if (bpf_map_delete_elem(e->table_fd[TABLE_FLOWS], k))
 		return false;
 	__atomic_fetch_sub(&e->runtime->flows_used, 1, __ATOMIC_RELAXED);
-	if (use)
+	if (use && !(f->tick & ABI_CLOSED))
 		__atomic_fetch_sub(&use->flows, 1, __ATOMIC_RELAXED);
 	if (use && (f->flags & FLOW_UNANSWERED))
 		__atomic_fetch_sub(&use->unanswered, 1, __ATOMIC_RELAXED);
@@ -76,7 +76,7 @@ static void on_flow(void *arg, const void *key, const void *value)
 	w->unanswered += unanswered;
 	if (owner >= w->n)
 		return;
-	w->owners[owner].flows.found++;
+	w->owners[owner].flows.found += !(f->tick & ABI_CLOSED);
 	w->owners[owner].unanswered.found += unanswered;
 	w->owners[owner].task = k->task;
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
-#include "dataplane/drivers/ebpf/sizes.h"
+#include "dataplane/drivers/ebpf/tables/sizes.h"
 
 #include <sys/param.h>
 
@@ -8,6 +8,8 @@
 
 #define FACTOR 4
 #define PER_CPU 1024
+#define ENTRY_OVERHEAD 64 /* bytes of the kernel's own, with the bucket */
+#define CONNECTION_BYTES 256
 #define SMALL 16384u /* entries of a table that does not follow --flows */
 /* A brief table grows if a quarter of it is written within this time. */
 #define BRIEF_NS (10 * NS_PER_SEC)
@@ -63,9 +65,39 @@ uint32_t sizes_next(const struct lru_size *s, uint64_t used, int64_t now_ns)
 	return now_ns - s->at_ns < BRIEF_NS ? at_most((uint64_t)s->size * FACTOR, s->limit) : s->size;
 }
 
+/* Twice the entries must fit, or a steady load could make the table shrink and grow in turn. */
+uint32_t sizes_enough(const struct lru_size *s, uint64_t used, uint32_t first)
+{
+	uint32_t size = sizes_for(2 * used, first, s->limit);
+
+	return size < s->size && used <= (uint64_t)size * 3 / 8 ? size : s->size;
+}
+
+uint32_t sizes_entry_bytes(uint32_t key_size, uint32_t value_size)
+{
+	return ENTRY_OVERHEAD + roundup(key_size, 8) + roundup(value_size, 8);
+}
+
+uint32_t sizes_flows_within(uint32_t flows_max, uint64_t memory_limit)
+{
+	return at_most(memory_limit / 2 / CONNECTION_BYTES, flows_max);
+}
+
+uint64_t sizes_lru_bytes(uint64_t memory_limit)
+{
+	return memory_limit / 4;
+}
+
+uint32_t sizes_within(uint32_t size, uint32_t least, uint32_t entry_bytes, uint64_t bytes)
+{
+	while (size > least && (uint64_t)size * entry_bytes > bytes)
+		size /= 2;
+	return MAX(size, least);
+}
+
 uint32_t sizes_closed(uint32_t flows_max)
 {
-	return MIN(flows_max / 8 * 2, SMALL);
+	return MIN(flows_max / 8 * 2, ABI_RING_KEYS);
 }
 
 static unsigned main_of(unsigned table)
@@ -98,11 +130,9 @@ uint32_t sizes_limit(unsigned table, uint32_t flows_max, uint32_t caches_max)
 	return overflow || has_connections(table) ? flows_max : caches_max;
 }
 
-bool sizes_is_brief(unsigned table, uint32_t size, uint32_t caches_max)
+bool sizes_is_brief(unsigned table)
 {
-	if (has_handshakes(table) || table == TABLE_FRAGMENTS)
-		return true;
-	return table >= TABLE_MAX && !has_connections(table) && size >= caches_max;
+	return has_handshakes(table) || table == TABLE_FRAGMENTS;
 }
 
 uint32_t sizes_flows_limit(uint32_t size, uint32_t flows_max)

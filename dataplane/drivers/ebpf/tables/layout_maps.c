@@ -6,9 +6,7 @@
 #include <bpf/btf.h>
 #include <bpf/libbpf.h>
 
-#include "dataplane/drivers/ebpf/handover.h"
-
-#define BATCH 1024
+#include "dataplane/drivers/ebpf/tables/handover.h"
 
 static int info_of(int fd, struct bpf_map_info *info)
 {
@@ -137,50 +135,24 @@ int lmap_set(struct lmap *m, uint32_t i, const void *value)
 }
 
 /* For tables that only userspace writes: nothing changes them meanwhile. */
-static int each_by_key(struct lmap *m, int (*fn)(void *arg, const void *key, const void *value), void *arg)
+static int each_by_key(const struct lmap *m, entry_fn fn, void *arg)
 {
 	CLEAN_FREE uint8_t *key = xcalloc(1, m->key_size), *next = xcalloc(1, m->key_size);
 	CLEAN_FREE uint8_t *value = xcalloc(1, lmap_value_bytes(m));
 	bool first = true;
 
 	while (bpf_map_get_next_key(m->fd, first ? NULL : key, next) == 0) {
-		int rc = bpf_map_lookup_elem(m->fd, next, value) ? 0 : fn(arg, next, value);
-		if (rc)
-			return rc;
+		if (!bpf_map_lookup_elem(m->fd, next, value))
+			fn(arg, next, value);
 		memcpy(key, next, m->key_size);
 		first = false;
 	}
 	return errno == ENOENT ? 0 : -errno;
 }
 
-int lmap_each(struct lmap *m, int (*fn)(void *arg, const void *key, const void *value), void *arg)
+int lmap_each(const struct lmap *m, struct map_walk *w, entry_fn fn, void *arg)
 {
-	uint32_t batch = BATCH, n, cursor, next = 0;
-	CLEAN_FREE uint8_t *keys = NULL, *values = NULL;
-	bool first = true, grow = true;
-	int rc = 0, last = 0;
-
 	if (m->type != BPF_MAP_TYPE_LRU_HASH && m->type != BPF_MAP_TYPE_HASH)
 		return each_by_key(m, fn, arg);
-	while (!last && !rc) {
-		if (grow) {
-			keys = xrealloc(keys, (size_t)batch * m->key_size);
-			values = xrealloc(values, (size_t)batch * m->value_size);
-		}
-		cursor = next;
-		n = batch;
-		last = bpf_map_lookup_batch(m->fd, first ? NULL : &cursor, &next, keys, values, &n, NULL) ? errno : 0;
-		grow = last == ENOSPC; /* one bucket holds more than the batch */
-		if (grow) {
-			batch *= 4;
-			last = 0;
-			continue;
-		}
-		if (last && last != ENOENT)
-			return -last;
-		for (uint32_t i = 0; i < n && !rc; i++)
-			rc = fn(arg, keys + (size_t)i * m->key_size, values + (size_t)i * m->value_size);
-		first = false;
-	}
-	return rc;
+	return map_each_of(w, m->fd, m->key_size, m->value_size, fn, arg);
 }

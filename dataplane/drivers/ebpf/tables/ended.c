@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "dataplane/drivers/ebpf/ended.h"
+#include "dataplane/drivers/ebpf/tables/ended.h"
 
 #include <netinet/in.h>
 

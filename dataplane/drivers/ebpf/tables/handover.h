@@ -5,11 +5,11 @@
  *         tables refer to them. Counters of drops and events begin at zero.
  * Owner:  the new maps are pinned at MAP_DIR_new, which is renamed to MAP_DIR when the hooks change over. After a crash
  *         before that the old programs go on, after it the new ones; the next start finishes either way.
- * Files:  layout_maps.c (one map), handover.c (all of them, and the programs).
+ * Files:  layout_maps.c (one map), copy.c (the hash maps), ../handover.c (services, backends and the programs).
  */
 #pragma once
 
-#include "dataplane/drivers/ebpf/convert.h"
+#include "dataplane/drivers/ebpf/tables/convert.h"
 #include "dataplane/drivers/ebpf/internal.h"
 
 /* A pinned map. An array may be one of arrays (segments); then elements are those of the segments, in order. */
@@ -27,11 +27,32 @@ void lmap_close(struct lmap *m);
 size_t lmap_value_bytes(const struct lmap *m);
 int lmap_get(struct lmap *m, uint32_t i, void *value) MESH_MUST_CHECK;
 int lmap_set(struct lmap *m, uint32_t i, const void *value) MESH_MUST_CHECK;
-/* Every entry of a hash map, also while it changes. */
-int lmap_each(struct lmap *m, int (*fn)(void *arg, const void *key, const void *value), void *arg) MESH_MUST_CHECK;
+/* Every entry of a hash map or a trie, also while it changes. */
+int lmap_each(const struct lmap *m, struct map_walk *w, entry_fn fn, void *arg) MESH_MUST_CHECK;
 
 /* Old index -> new index; 0 = gone. */
 struct renumber {
 	uint32_t *backend, *service;
 	uint32_t n_backends, n_services;
 };
+static inline uint32_t renumbered(const uint32_t *map, uint32_t n, uint32_t old)
+{
+	return old < n ? map[old] : 0;
+}
+
+/* The passes that copy the tables which the programs write, from one directory to another. */
+struct copying {
+	const char *old, *new;
+	const struct renumber *r;
+	bool empty;        /* the new tables are empty, and no program writes them yet */
+	int64_t copied_ns; /* the last pass began then, so older entries need no look */
+	size_t n;          /* the entries written */
+	size_t found[ABI_ALL_TABLES];
+};
+/* Makes one pass. If a table fails, which is logged, the others are copied all the same. */
+void copy_flows(struct copying *pass);
+/* Makes a pass that only shortens a gap of milliseconds. So it leaves out the tables whose walk would take longer. */
+void copy_small_tables(struct copying *pass);
+/* Copies the hash maps that only the daemon writes. */
+int copy_tables(const char *old, const char *new, const struct renumber *r) MESH_MUST_CHECK;
+void copy_stats(const char *old, const char *new, const struct renumber *r);

@@ -14,31 +14,47 @@
 
 #define BATCH 512
 
-int map_each(int fd, size_t key_size, size_t value_size, entry_fn fn, void *arg)
+/* Returns the number of entries, of which there is room for n; -ENOENT: the walk has ended. */
+static int next_batch(struct map_walk *w, int fd, void *keys, void *values, uint32_t n)
+{
+	uint32_t next = 0;
+	int rc = -ENOENT;
+
+	pthread_mutex_lock(&w->lock);
+	if (!w->ended) {
+		rc = bpf_map_lookup_batch(fd, w->begun ? &w->cursor : NULL, &next, keys, values, &n, NULL) ? -errno : 0;
+		w->ended = rc == -ENOENT;
+		w->begun = w->begun || !rc;
+		w->cursor = rc ? w->cursor : next;
+		rc = rc && !w->ended ? rc : (int)n;
+	}
+	pthread_mutex_unlock(&w->lock);
+	return rc;
+}
+
+int map_each_of(struct map_walk *w, int fd, size_t key_size, size_t value_size, entry_fn fn, void *arg)
 {
 	CLEAN_FREE char *keys = xcalloc(BATCH, key_size), *values = xcalloc(BATCH, value_size);
-	uint32_t next = 0, batch = BATCH, n;
-	bool first = true;
 
-	for (;;) {
-		uint32_t cursor = next;
-		n = batch;
-		int rc = bpf_map_lookup_batch(fd, first ? NULL : &cursor, &next, keys, values, &n, NULL);
-		if (rc && errno == ENOSPC) {
+	for (uint32_t batch = BATCH;;) {
+		int n = next_batch(w, fd, keys, values, batch);
+		if (n == -ENOSPC) {
 			/* One bucket holds more than the batch. */
 			batch *= 4;
 			keys = xrealloc(keys, batch * key_size);
 			values = xrealloc(values, batch * value_size);
 			continue;
 		}
-		if (rc && errno != ENOENT)
-			return -errno;
-		for (uint32_t i = 0; i < n; i++)
+		if (n < 0)
+			return n == -ENOENT ? 0 : n;
+		for (int i = 0; i < n; i++)
 			fn(arg, keys + i * key_size, values + i * value_size);
-		if (rc)
-			return 0;
-		first = false;
 	}
+}
+
+int map_each(int fd, size_t key_size, size_t value_size, entry_fn fn, void *arg)
+{
+	return map_each_of(&MAP_WALK, fd, key_size, value_size, fn, arg);
 }
 
 int map_put_maps(int fd, const uint32_t *keys, const int *fds, uint32_t n)

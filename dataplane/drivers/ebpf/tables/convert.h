@@ -10,6 +10,7 @@
 #include <stdint.h>
 
 #include "base/core/err.h"
+#include "base/core/map.h"
 
 struct btf;
 struct btype {
@@ -26,5 +27,17 @@ struct btype btype_member(struct btype t, const char *name, uint32_t *offset);
 /* Elements of an array type and the size of each; 0 when it is none. */
 uint32_t btype_array(struct btype t, uint32_t *elem_size);
 
-/* MESH_E_UNSUPPORTED when the two are of different kinds. */
+/* The bytes to copy from a value of one type to one of another. */
+struct conversion_span {
+	size_t from, to, n;
+};
+struct conversion {
+	struct VEC(struct conversion_span) spans;
+	size_t size; /* of the result */
+};
+/* MESH_E_UNSUPPORTED when the two are of different kinds. The caller calls conversion_fini() in any case. */
+int conversion_init(struct conversion *c, struct btype from, struct btype to) MESH_MUST_CHECK;
+void conversion_apply(const struct conversion *c, const void *in, void *out);
+void conversion_fini(struct conversion *c);
+/* Does all three for one value. */
 int btf_convert(struct btype from, const void *in, struct btype to, void *out) MESH_MUST_CHECK;

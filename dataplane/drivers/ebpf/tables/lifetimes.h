@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: GPL-2.0-or-later
+/* Role: when an entry of a table that the programs write has ended (docs/internals/bpf-tables.md). Pure. */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "bpf/abi.h"
+
+union lifetime_key {
+	struct abi_flow_key flow;
+	struct abi_sock_key sock;
+};
+
+/* A table may be an overflow. Times are those of CLOCK_MONOTONIC. */
+struct lifetime_entry {
+	unsigned table;
+	const void *key, *value;
+};
+
+/* Do some entries of this table end by time? */
+bool lifetime_is_limited(unsigned table);
+/* When a packet has last written the entry; 0: that is not known, as for entries of an older layout. */
+int64_t lifetime_seen(const struct lifetime_entry *x);
+/* unknown: the time that counts for an entry that has none. */
+bool lifetime_is_over(const struct lifetime_entry *x, int64_t now, int64_t unknown);
+/* Finds the key of the flow's other direction, with which the entry stays. False: its flow has only one entry. */
+bool lifetime_other_direction(const struct lifetime_entry *x, union lifetime_key *out);
