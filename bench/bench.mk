@@ -54,7 +54,7 @@ run-bench-through: all images $(B)/bench/echo-server $(B)/bench/slices
 .PHONY: bench-capacity
 bench-capacity: deps ## a million connections through a published port, beside conntrack's DNAT: memory, CPU and losses (FLOWS=1000000)
 	$(THEN) run-bench-capacity
-run-bench-capacity: all images $(B)/bench/echo-server $(B)/bench/flows
+run-bench-capacity: all images $(B)/next/meshd $(B)/bench/echo-server $(B)/bench/flows
 	$(Q)MESH_BUILD=$(B) /usr/bin/python3 -B bench/capacity.py
 
 # VM_ROUNDS=3 is the default: background work may fall into one round. VM_WORD="..." picks paths of the single guest,

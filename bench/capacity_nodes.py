@@ -8,11 +8,12 @@ import contextlib
 import json
 import os
 import re
+import time
 from collections.abc import Iterator
 from pathlib import Path
 
 from machines import Machine, Network, Place
-from meshlab import BUILD, wait_for
+from meshlab import BUILD, MESHD, wait_for
 from programs import Worker, launch
 
 CLIENT, NODE = "203.0.113.9", "203.0.113.11"
@@ -34,7 +35,7 @@ def room_in_conntrack(limit: int, buckets: int) -> Iterator[int]:
 
 def crafted_end(place: Place) -> list[str]:
     """Returns its namespace, its link and its gateway's MAC address. Its kernel drops crafted packets, or it would answer with resets."""
-    place.nft(f"table ip crafted {{ chain in {{ type filter hook prerouting priority raw; tcp dport {CRAFTED} drop; tcp sport {CRAFTED} drop; }}; }}")
+    place.nft(f"table ip crafted {{ chain in {{ type filter hook prerouting priority raw; th dport {CRAFTED} drop; th sport {CRAFTED} drop; }}; }}")
     route = json.loads(place.run("ip", "-j", "route", "get", "100.64.0.1").stdout)[0]
     gateway = json.loads(place.run("ip", "-j", "neigh", "show", route["gateway"], "dev", route["dev"]).stdout)[0]
     return [place.netns, route["dev"], gateway["lladdr"]]
@@ -77,7 +78,7 @@ class Conntrack(Node):
     def translate(self, big: str) -> None:
         self.machine.nft(f"""table ip peer; flush table ip peer
             table ip peer {{ chain in {{ type nat hook prerouting priority dstnat;
-                tcp dport {CRAFTED} dnat to {big}; tcp dport {BIG} dnat to {big}:8000; tcp dport {OTHER} dnat to 10.2.0.2:8000; }}; }}""")
+                th dport {CRAFTED} dnat to {big}; tcp dport {BIG} dnat to {big}:8000; tcp dport {OTHER} dnat to 10.2.0.2:8000; }}; }}""")
 
     def start(self) -> None:
         big, _ = self.task(1), self.task(2)
@@ -107,11 +108,26 @@ class Meshd(Node):
             wait_for(lambda: self.room() >= entries, 30, "the larger tables")
         self.limit = self.room()
 
+    def restart(self, flows: int, program: str = MESHD) -> float:
+        """Returns the seconds from the daemon's start until its data plane takes changes."""
+        def starts() -> int:
+            return self.machine.log().count("data plane is up")
+
+        self.machine.stop()
+        self.machine.program, before, began = program, starts(), time.monotonic()
+        self.machine.start("--flows", str(flows), wait=False)
+        while starts() == before:
+            assert time.monotonic() - began < 300, self.machine.log()[-2000:]
+            time.sleep(0.01)
+        seconds = time.monotonic() - began
+        self.machine.wait_started()
+        return seconds
+
     def start(self) -> None:
         """Without NET_ADMIN the daemon would delete the entries that have no socket. The shell ignores the SIGTERM of an update."""
         self.cluster.create("other", self.machine, "-p", f"{OTHER}:8000")
-        big = self.cluster.service("big", self.machine, "-p", f"{BIG}:8000", "-p", f"{CRAFTED}:{CRAFTED}", "--cap-add", "NET_ADMIN",
-                                   "--update-order", "start-first", "--stop-grace-period", "1h", command=["sh", "-c", "echo-server & wait"])
+        big = self.cluster.service("big", self.machine, "-p", f"{BIG}:8000", "-p", f"{CRAFTED}:{CRAFTED}", "-p", f"{CRAFTED}:{CRAFTED}/udp",
+                                   "--cap-add", "NET_ADMIN", "--update-order", "start-first", "--stop-grace-period", "1h", command=["sh", "-c", "echo-server & wait"])
         self.client.wait_answer(NODE, OTHER)
         self.craft(big, BIG)
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role: plays both ends of many TCP connections for bench/capacity.py, with crafted packets and without any state.
+ * Role: plays both ends of many TCP connections and UDP flows for bench/capacity.py, with crafted packets and without any state.
  * The number of a connection gives its client's address and its sequence numbers.
  *
  *   flows CPU ADDRESS PORT CLIENT_NETNS LINK GATEWAY_MAC TASK_NETNS LINK GATEWAY_MAC
@@ -11,6 +11,8 @@
  *   syn     sends only their first packets, and answers how many did not arrive
  *   check   sends a packet each way, and answers how many connections lost one
  *   time    does the same for some random ones, and answers the CPU time of a packet in ns
+ *   ask     sends a datagram each way, and answers how many flows lost one
+ *   cost    does the same, and answers the CPU time of a packet in ns
  *
  * veth nearly always delivers a packet before send() returns. A line waits for its first few missing ones, and counts
  * the others as lost at once.
@@ -22,6 +24,7 @@
 #include <netinet/ether.h>
 #include <netinet/ip.h>
 #include <netinet/tcp.h>
+#include <netinet/udp.h>
 #include <poll.h>
 #include <stdbool.h>
 #include <stddef.h>
@@ -35,12 +38,16 @@
 #define CLIENT_BITS 22
 #define FIRST_PORT 40000
 #define TIMED 500
+#define DATAGRAM 0 /* in place of TCP's flags */
 #define WAITS 10
 #define WAIT_MS 100
 
 struct segment {
 	struct iphdr ip;
-	struct tcphdr tcp;
+	union {
+		struct tcphdr tcp;
+		struct udphdr udp; /* Its ports are in the same place, and the rest of the TCP header is its data. */
+	};
 };
 
 /* One end of all connections: its packet socket, and the node's side of its link. */
@@ -72,14 +79,20 @@ static struct segment segment(uint32_t from, uint16_t from_port, uint32_t to, ui
 {
 	return (struct segment){
 		{ .version = 4, .ihl = 5, .ttl = 64, .protocol = IPPROTO_TCP, .saddr = from, .daddr = to },
-		{ .source = from_port, .dest = to_port, .doff = 5, .window = 0xffff },
+		.tcp = { .source = from_port, .dest = to_port, .doff = 5, .window = 0xffff },
 	};
+}
+
+static uint8_t protocol_of(uint8_t flags)
+{
+	return flags == DATAGRAM ? IPPROTO_UDP : IPPROTO_TCP;
 }
 
 /* seq and ack are the first sequence numbers of the sender and of the receiver. */
 static void send_segment(const struct end *from, struct segment s, uint8_t flags, uint32_t seq, uint32_t ack)
 {
 	s.ip.tot_len = htons(sizeof(s));
+	s.ip.protocol = protocol_of(flags);
 	s.ip.check = checksum(&s.ip, sizeof(s.ip), 0);
 	s.tcp.th_flags = flags;
 	s.tcp.th_seq = htonl(seq + !(flags & TH_SYN));
@@ -87,6 +100,10 @@ static void send_segment(const struct end *from, struct segment s, uint8_t flags
 	/* The two addresses of the pseudo header stand directly before the TCP header. */
 	s.tcp.check = checksum((char *)&s + offsetof(struct iphdr, saddr), 8 + sizeof(s.tcp),
 	                       htons(IPPROTO_TCP + sizeof(s.tcp)));
+	if (flags == DATAGRAM) {
+		s.udp.len = htons(sizeof(s.tcp));
+		s.udp.check = 0;
+	}
 	sendto(from->fd, &s, sizeof(s), 0, (const struct sockaddr *)&from->node, sizeof(from->node));
 }
 
@@ -94,7 +111,7 @@ static void send_segment(const struct end *from, struct segment s, uint8_t flags
 static bool is_there(const struct end *at, struct segment *s, uint8_t flags, uint32_t client)
 {
 	while (recv(at->fd, s, sizeof(*s), MSG_DONTWAIT) >= 0)
-		if (s->ip.protocol == IPPROTO_TCP && s->tcp.th_flags == flags &&
+		if (s->ip.protocol == protocol_of(flags) && s->tcp.th_flags == flags &&
 		    (s->ip.saddr == client || s->ip.daddr == client))
 			return true;
 	return false;
@@ -134,14 +151,14 @@ static bool to_task(const struct ends *e, uint32_t n, uint8_t flags, struct segm
 /* The answer counts only if it comes from the address and port that the client has called. */
 static bool exchange(const struct ends *e, uint32_t n, uint8_t flags)
 {
+	uint8_t answer = flags == DATAGRAM ? DATAGRAM : flags | TH_ACK;
 	struct segment s;
 
 	if (!to_task(e, n, flags, &s))
 		return false;
 	s = segment(s.ip.daddr, s.tcp.dest, s.ip.saddr, s.tcp.source);
-	send_segment(&e->task, s, flags | TH_ACK, ~seq_of(n), seq_of(n));
-	return arrived(&e->client, &s, flags | TH_ACK, client_of(n)) && s.ip.saddr == e->address &&
-	       s.tcp.source == e->port;
+	send_segment(&e->task, s, answer, ~seq_of(n), seq_of(n));
+	return arrived(&e->client, &s, answer, client_of(n)) && s.ip.saddr == e->address && s.tcp.source == e->port;
 }
 
 static bool open_one(const struct ends *e, uint32_t n)
@@ -157,6 +174,11 @@ static bool syn_one(const struct ends *e, uint32_t n)
 static bool check_one(const struct ends *e, uint32_t n)
 {
 	return exchange(e, n, TH_ACK);
+}
+
+static bool ask_one(const struct ends *e, uint32_t n)
+{
+	return exchange(e, n, DATAGRAM);
 }
 
 static long failures(const struct ends *e, uint32_t first, uint32_t end, bool (*one)(const struct ends *, uint32_t))
@@ -177,6 +199,15 @@ static long packet_ns(const struct ends *e, uint32_t first, uint32_t end)
 	return (clock_us(CLOCK_THREAD_CPUTIME_ID) - began) * 1e3 / (2 * TIMED);
 }
 
+static long new_flow_ns(const struct ends *e, uint32_t first, uint32_t end)
+{
+	double began = clock_us(CLOCK_THREAD_CPUTIME_ID);
+
+	if (failures(e, first, end, ask_one))
+		errx(1, "a timed datagram was lost");
+	return (clock_us(CLOCK_THREAD_CPUTIME_ID) - began) * 1e3 / (2 * (end - first));
+}
+
 static long carry_out(const struct ends *e, const char *verb, uint32_t first, uint32_t end)
 {
 	/* Real connections may have filled the sockets meanwhile. */
@@ -191,6 +222,10 @@ static long carry_out(const struct ends *e, const char *verb, uint32_t first, ui
 		return failures(e, first, end, check_one);
 	if (!strcmp(verb, "time"))
 		return packet_ns(e, first, end);
+	if (!strcmp(verb, "ask"))
+		return failures(e, first, end, ask_one);
+	if (!strcmp(verb, "cost"))
+		return new_flow_ns(e, first, end);
 	errx(1, "no verb is called %s", verb);
 }
 

@@ -127,16 +127,21 @@ def through(r: Any, out: str) -> None:
     assert "twins' ratio" in out
 
 
-@short("capacity", FLOWS=2000, ROUNDS=2)
+@short("capacity", FLOWS=2000, ROUNDS=2, QUIET=0)
 def capacity(r: Any, out: str) -> None:
     positive(r["figures"].values(), "packet_ns", "two_cpus")
     for f in r["figures"]["meshd"], r["figures"]["conntrack"]:
         assert f["other_calls"] > 0 and not any(f[key] for key in ("failed_handshakes", "lost_growing", "lost_update", "flood_refused", "other_lost")), f
+    ours = r["figures"]["meshd"]
+    positive([ours], "new_flow", "limit_s", "layout_s", "idle_limit_s", "quiet_memory", "short_calls")
+    assert not ours["queries_lost"] and not ours["lost_restarts"], ours
 
 
-@short("dns", ARGS="-r 1")
-def dns(r: Any, out: str) -> None:
-    assert len([row for row in r if row["server"] == "meshd"]) == 4
+@short("dns", ARGS="-r 1", STOPPED=1)
+def dns(result: Any, out: str) -> None:
+    r = result["rows"]
+    positive(result["outages"], "lookups")
+    assert len([row for row in r if row["server"] == "meshd"]) == 6
     positive((row for row in r if "question" in row), "qps", "cpu_us")
     positive((row for row in r if "outstanding" in row), "answered")
     measured_or_left_out("dnsmasq", any(row["server"] == "dnsmasq" for row in r), out)
