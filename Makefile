@@ -141,11 +141,11 @@ $(B)/gen/wolfssl_soname.h $(B)/gen/microhttpd_soname.h: $(B)/gen/%_soname.h: $(w
 	@mkdir -p $(@D)
 	$(Q)readelf -d $$($(CC) -print-file-name=lib$*.so) | sed -n 's/.*SONAME.*\[\(.*\)\]/#define \U$*\E_SONAME "\1"/p' > $@
 $(call obj,cli/core/tls.c): $(B)/gen/wolfssl_soname.h
-$(call obj,control/features/door/haproxy/options.c): control/features/door/haproxy/options.lua
+$(call obj,control/features/door/haproxy/script.c): $(wildcard control/features/door/haproxy/*.lua)
 $(call obj,cli/machine/scripts.c): $(wildcard cli/machine/*.sh)
 $(call obj,cli/adopt/hosts.c): $(wildcard cli/adopt/steps/*.sh)
 # These objects embed files by assembler statements, whose symbols link-time optimisation loses.
-$(call obj,control/features/door/haproxy/options.c cli/machine/scripts.c cli/adopt/hosts.c page_files.c): ALL_CFLAGS += -fno-lto
+$(call obj,control/features/door/haproxy/script.c cli/machine/scripts.c cli/adopt/hosts.c page_files.c): ALL_CFLAGS += -fno-lto
 include cli/dashboard/dashboard.mk cli/machine/providers/providers.mk
 
 # ---- BPF -----------------------------------------------------------------------------------------
@@ -372,7 +372,7 @@ lint-scripts:
 	$(Q)/usr/bin/python3 tests/includes.py && /usr/bin/python3 tests/tags.py && /usr/bin/python3 tests/layouts.py
 	$(Q)shellcheck $(call linted,'*.sh' .ci/run)
 	$(Q)pyflakes3 $(call linted,'*.py')
-	$(Q)luacheck -q --std lua53 --globals act core Map Regex ROUTES_FILE AUTH_PORT AUTH_HEADER REGEX_HEAD REGEX_STEPS --max-line-length 170 -- $(call linted,'*.lua')
+	$(Q)luacheck -q --std lua53 --globals act core filter Map Regex ROUTES_FILE RETRIES AUTH_PORT AUTH_HEADER REGEX_HEAD REGEX_STEPS --max-line-length 170 -- $(call linted,'*.lua')
 	$(Q)/usr/bin/python3 tests/links.py
 	$(Q)/usr/bin/python3 tests/typecheck.py
 # cppcheck takes minutes for all sources, so it reads those that have changed since a commit on which `make check-lint` passed.

@@ -14,17 +14,24 @@ from types import SimpleNamespace
 
 import pytest
 from bare_proxy import NODE, PATIENCE_S, PORT, Proxy, haproxy_version, target
-from http_wire import PREFACE, REFUSED_STREAM, Broken, Http1, Http2, Refused, Stream, read_all, value
+from http_wire import NO_ERROR, PREFACE, REFUSED_STREAM, Broken, Http1, Http2, Refused, Stream, read_all, value
 from machines import Network
 from meshlab import wait_for
 
 TASK = "10.0.0.2"
+UPLOAD_BYTES = 1100000  # The proxy watches an upload of this size.
+REQUESTS = [("GET", ""), ("PATCH", ""), ("POST", ""), ("POST", "?open"), ("POST", "?upload")]
+INVALID = {
+    "/length": b"HTTP/1.1 200 OK\r\nContent-Length: none\r\n\r\n",
+    "/greeting": b"SSH-2.0-OpenSSH_9.2\r\n",
+    "/huge": b"HTTP/1.1 200 OK\r\nCookie: " + b"x" * 100000 + b"\r\n\r\n",
+}
 Version = type[Http1] | type[Http2]
 VERSIONS: list[Version] = [Http1, Http2]
 
 
 class Site:
-    """A task of both versions of HTTP. The path says how a request ends. With "?open" the client does not end its body."""
+    """A task of both versions of HTTP. The path says how a request ends. With "?open" the client does not end its body, and "?upload" has a large one."""
 
     def __init__(self) -> None:
         self.unanswered = 0
@@ -38,6 +45,9 @@ class Site:
             return
 
         self.unanswered += 1
+        if path.startswith("/late/"):
+            await asyncio.sleep(0.7)
+            path = path.removeprefix("/late")
         if path == "/reset":
             writer.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
         if path == "/hints":
@@ -46,8 +56,15 @@ class Site:
             writer.close()
         elif path == "/cancel":
             x.reset()
-        elif path == "/invalid":
-            writer.write(b"HTTP/1.1 200 OK\r\nContent-Length: none\r\n\r\n")
+        elif path in INVALID and isinstance(x, Http1):
+            writer.write(INVALID[path])
+        elif path == "/length":
+            await x.send_head([(":status", "200"), ("content-length", "none")])
+        elif path == "/early":
+            await x.send_head([(":status", "403")], end=True)
+            x.reset(NO_ERROR)
+        elif path == "/headless":
+            await x.send_head([("server", "none")], end=True)
         elif path == "/refuse":
             x.reset(REFUSED_STREAM)
 
@@ -64,9 +81,11 @@ class Site:
 
 async def ask(c: Http1 | Http2, method: str, host: str, path: str) -> str:
     x: Http1 | Stream = c if isinstance(c, Http1) else Stream(c)
-    await x.send_head([(":method", method), (":scheme", "http"), (":authority", host), (":path", path)], end=method != "POST")
+    upload = path.endswith("?upload")
+    length = [("content-length", str(UPLOAD_BYTES))] if upload else []
+    await x.send_head([(":method", method), (":scheme", "http"), (":authority", host), (":path", path), *length], end=method != "POST")
     if method == "POST":
-        await x.send(b"pay")
+        await x.send(bytes(UPLOAD_BYTES) if upload else b"pay")
         if not path.endswith("?open"):
             await x.end()
     while (status := value(await x.head(), ":status")) == "103":
@@ -131,10 +150,30 @@ def test_a_request_without_an_answer_ends_on_a_route_that_compresses(p: Proxy) -
     wait_for(lambda: "fe=http" not in p.runtime("show sess"), what="the request to end")
 
 
-def test_an_invalid_answer_gets_a_status(p: Proxy) -> None:
-    for version in VERSIONS:
-        assert outcome(p, version, "PATCH", "web.test", "/invalid") == ("502", 1)
-        assert outcome(p, version, "POST", "web.test", "/invalid?open") == ("502", 1)
+@pytest.mark.parametrize("host", ["web.test", "zip.test", "h2c.test"])
+def test_an_invalid_answer_gets_a_status(p: Proxy, host: str) -> None:
+    paths = ["/length", "/headless"] if host == "h2c.test" else list(INVALID)
+    for version, (method, query), path in itertools.product(VERSIONS, REQUESTS, paths):
+        assert outcome(p, version, method, host, path + query) == ("502", 1), (version, method, path + query)
+
+    wait_for(lambda: "fe=http" not in p.runtime("show sess"), what="the requests to end")
+    assert "Lua" not in p.errors()
+
+
+def test_every_wait_ends_at_the_time_limit_of_its_route(p: Proxy) -> None:
+    p.routes["hasty"]["routes"][0]["options"]["compress"] = "true"
+    p.apply()
+    for method, query in REQUESTS:
+        if query == "?open" and haproxy_version() >= (2, 8):  # The task's limit begins with the request's end.
+            continue
+        assert outcome(p, Http2, method, "hasty.test", "/hang" + query) == ("504", 1), (method, query)
+    assert "Lua" not in p.errors()
+
+
+def test_a_polled_upload_gets_a_status(p: Proxy) -> None:
+    """The task takes longer than a poll of the upload."""
+    for path in "/late/close?upload", "/late/length?upload":
+        assert outcome(p, Http2, "POST", "web.test", path) == ("502", 1), path
 
 
 @pytest.mark.parametrize("options", [{}, {"match.method": "GET,POST", "compress": "true"}], ids=["plain", "options"])
@@ -145,6 +184,7 @@ def test_an_open_stream_gets_a_status(p: Proxy, options: dict[str, str]) -> None
 
     for version, path in itertools.product(VERSIONS, ["/close?open", "/reset?open", "/cancel?open"]):
         assert outcome(p, version, "POST", "h2c.test", path) == ("502", 1), (version, path)
+    assert outcome(p, Http2, "POST", "h2c.test", "/early?open") == ("403", 1)
     if haproxy_version() < (2, 8):
         assert outcome(p, Http2, "POST", "h2c.test", "/hints?open") == ("502", 1)
 

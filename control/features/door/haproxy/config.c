@@ -27,7 +27,6 @@
 #define HELLO_S 10               /* A client has this long to send its ClientHello. */
 #define STREAMS_MAX 2048         /* A channel of gRPC has all its streams on one connection, and waits at this limit. */
 #define TASK_STREAMS 100         /* Servers of HTTP/2 take at least this many streams on a connection. */
-#define RETRIES 3
 #define TLS_SESSIONS_MAX 2000
 #define REWRITE_RESERVE_BYTES 1024 /* This is HAProxy's default for tune.maxrewrite. */
 
@@ -123,7 +122,7 @@ static void put_reuse(struct buf *out)
 	     "!{ req.body_len,strcmp(txn.length) eq 0 }");
 }
 
-/* The action of script.c ends the uploads that block their connection. txn.upload names one, and sess.uploads its connection. */
+/* answers.lua ends the uploads that block their connection. txn.upload names one, and sess.uploads its connection. */
 static void put_upload_watch(struct buf *out)
 {
 	buf_printf(out,
@@ -131,28 +130,28 @@ static void put_upload_watch(struct buf *out)
 	           "\thttp-request track-sc2 uuid,set-var(txn.upload) table uploads "
 	           "if { fc_http_major 2 } { req.hdr_val(content-length),set-var(txn.size) -m int gt %d }\n"
 	           "\thttp-request set-var(sess.uploads,ifnotexists) var(txn.upload) if { var(txn.upload) -m found }\n"
-	           "\ttcp-response inspect-delay 24d\n"
-	           "\ttcp-response content lua.watch_upload if { var(txn.upload) -m found }\n"
 	           ".endif\n",
 	           WATCHED_BYTES);
 }
 
 /*
  * When a task closes without an answer, HAProxy refuses the client's stream or closes its kept connection, and logs nothing.
- * Clients take both for "not processed", and send the request again. So the last attempt waits in an action of script.c,
- * which answers with a status. The rules run for each attempt. "ended" only tells the action that no event will follow.
+ * Clients take both for "not processed", and send the request again. So the last attempt waits in answers.lua, which answers
+ * with a status. Watched uploads and requests with txn.awaits wait there too. The rules run for each attempt.
  */
-static void put_no_answer(struct buf *out)
+static void put_answer_wait(struct buf *out)
 {
 	buf_printf(out,
 	           ".if feature(LUA)\n"
 	           "\thttp-request set-var(txn.attempts) int(%d) unless " REPEATABLE "\n"
+	           "\ttcp-response inspect-delay 24d\n"
 	           "\ttcp-response content set-var(txn.attempts) var(txn.attempts,0),add(1)\n"
-	           "\tacl last var(txn.attempts) -m int gt %d\n"
-	           "\tacl ended wait_end,set-var(txn.waited) -m found\n"
-	           "\ttcp-response content lua.no_answer if last !" WHOLE " ended || last !" WHOLE "\n"
+	           "\tacl awaits var(txn.attempts) -m int gt %d\n"
+	           "\tacl awaits var(txn.upload) -m found\n"
+	           "\tacl awaits var(txn.awaits) -m found\n"
+	           "\ttcp-response content lua.await_answer if awaits !" WHOLE "\n"
 	           ".endif\n",
-	           RETRIES, RETRIES);
+	           DOOR_RETRIES, DOOR_RETRIES);
 }
 
 /*
@@ -164,7 +163,7 @@ static void put_cheap_wait(struct buf *out)
 {
 	buf_puts(out, ".if feature(LUA)\n"
 	              "\thttp-request set-var(txn.whole) int(1) if !" REPEATABLE " { internal.htx.has_eom }\n"
-	              "\ttcp-response content lua.no_answer if " WHOLE " !{ res.ver -m found }\n"
+	              "\ttcp-response content lua.await_answer if " WHOLE " !{ res.ver -m found }\n"
 	              ".endif\n");
 }
 
@@ -218,15 +217,15 @@ static void put_defaults(struct buf *out)
 	              "\toption dontlognull\n");
 	/* HAProxy 2.6 watches for the close of an HTTP/1.1 client only if the frontend has inherited this option. */
 	buf_puts(out, ".if version_before(2.8)\n\toption abortonclose\n.endif\n");
-	buf_printf(out, "\ndefaults streams\n\tmode tcp\n%s\tretries %d\n", backend, RETRIES);
+	buf_printf(out, "\ndefaults streams\n\tmode tcp\n%s\tretries %d\n", backend, DOOR_RETRIES);
 
-	buf_printf(out, "\ndefaults tasks\n\tmode http\n%s\tretries %d\n", backend, RETRIES);
+	buf_printf(out, "\ndefaults tasks\n\tmode http\n%s\tretries %d\n", backend, DOOR_RETRIES);
 	put_upgrade_removal(out);
 	put_reuse(out);
 	/* The time must be noted before any rule waits. */
 	rule(out, "tcp-response content", "set-var(txn.sent_ms,ifnotexists) date(0,ms)");
 	put_upload_watch(out);
-	put_no_answer(out);
+	put_answer_wait(out);
 	buf_puts(out, "\toption abortonclose\n"
 	              "\tretry-on conn-failure empty-response\n"
 	              "\thttp-request disable-l7-retry unless " REPEATABLE "\n");

@@ -4,6 +4,8 @@
 
 #include "control/features/door/haproxy/want.h"
 
+#define DOOR_RETRIES 3
+
 #define DOOR_POOL_WORDS " pool-max-conn -1 pool-purge-delay 1s"
 /* An idle connection lasts three delays. Servers of HTTP/1.1 close theirs without notice, some after a second. */
 #define DOOR_HTTP1_POOL_WORDS " pool-max-conn -1 pool-purge-delay 250ms"

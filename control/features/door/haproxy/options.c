@@ -38,19 +38,6 @@
 	"application/xhtml+xml application/rss+xml application/atom+xml application/wasm image/svg+xml font/ttf "      \
 	"font/otf"
 
-extern const char door_options_lua[];
-__asm__(".pushsection .rodata\n.globl door_options_lua\ndoor_options_lua:\n"
-        ".incbin \"control/features/door/haproxy/options.lua\"\n.byte 0\n.popsection\n");
-
-void door_options_script(struct buf *out)
-{
-	buf_printf(out,
-	           "local ROUTES_FILE, AUTH_PORT, AUTH_HEADER = '" DOOR_ROUTES_FILE "', %d, '" DOOR_AUTH_HEADER "' ",
-	           DOOR_AUTH_PORT);
-	buf_printf(out, "local REGEX_HEAD, REGEX_STEPS = [[%s]], %d %s", DOOR_REGEX_HEAD, DOOR_REGEX_STEPS,
-	           door_options_lua);
-}
-
 void door_options_word(struct buf *out, const char *text)
 {
 	buf_puts(out, "x");
@@ -400,18 +387,19 @@ static void put_headers(const struct door_options_ctx *o, struct buf *out)
 
 /*
  * The compressor of earlier versions keeps the last bytes of each part until the next one. It decides before the rules of
- * HTTP run, but skips an answer to which the action has given an encoding.
+ * HTTP run, but skips an answer to which the action has given an encoding. The request waits in answers.lua first, because
+ * HAProxy 2.6 passes a task's close on while a condition waits.
  */
 static void put_stream_exception(const struct str_list *types, struct buf *out)
 {
 	buf_puts(out, ".if version_before(2.8.1)\n.if feature(LUA)\n");
 	for (size_t i = 0; i < types->n; i++)
 		buf_printf(out, "\tacl compressed res.fhdr(content-type) -i -m beg %s\n", types->v[i]);
-	buf_puts(out, "\ttcp-response content lua.await_head\n"
-	              "\ttcp-response content lua.stream if { status 200:203 } compressed "
-	              "!{ res.fhdr(content-length) -m found } !{ res.fhdr(content-encoding) -m found }\n"
-	              "\thttp-response del-header content-encoding if { var(txn.stream) -m found }\n"
-	              ".endif\n.endif\n");
+	buf_puts(out, REQUEST "set-var(txn.awaits) int(1)\n"
+	                      "\ttcp-response content lua.stream if { status 200:203 } compressed "
+	                      "!{ res.fhdr(content-length) -m found } !{ res.fhdr(content-encoding) -m found }\n"
+	                      "\thttp-response del-header content-encoding if { var(txn.stream) -m found }\n"
+	                      ".endif\n.endif\n");
 }
 
 static void put_compression(const struct door_options_ctx *o, struct buf *out)

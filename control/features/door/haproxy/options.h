@@ -40,4 +40,3 @@ void door_options_add_roots(struct map *roots, const char *pem);
 size_t door_options_header_room(const struct str_map *options);
 /* Appends a text as options.lua reads it. NULL counts as the empty text. */
 void door_options_word(struct buf *out, const char *text);
-void door_options_script(struct buf *out);

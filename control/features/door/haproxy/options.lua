@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: GPL-2.0-or-later
 -- The options of routes for which HAProxy's rules do not suffice. Each thread runs a copy of its own, and so waits for no other.
--- options.c defines the names in capitals that this text lacks. Texts of labels come as "x" and hex digits.
+-- script.c defines the names in capitals that this text lacks. Texts of labels come as "x" and hex digits.
 
 local routes = Map.new(ROUTES_FILE, Map._beg)
 
@@ -499,11 +499,6 @@ core.register_action('cookies', { 'http-res' }, function(txn)
 end)
 
 ---- compression
-
--- While a condition waits for the answer, HAProxy 2.6 closes the client's side as soon as the task closes. An action prevents that.
-core.register_action('await_head', { 'tcp-res' }, function(txn)
-	return txn.res:input() == 0 and txn.res:may_recv() and act.YIELD or act.CONTINUE
-end)
 
 -- An answer without a length is a page if it has come whole, or if it begins with a full buffer of its server.
 -- The action must not sleep: HAProxy 2.6 can lose the timer of an action of this kind.

@@ -10,7 +10,7 @@
  *   HOST:PORT=SCHEME             the same, with the scheme's usual port
  *   =sni/HOST/                   the same if its TLS is passed through, else "ends"
  *   =authority/HOST/             the mark of the authority of its clients; control/features/door/haproxy/handshakes.h
- *   =path/HOST/PATH//            "route", or "above" if only longer paths have routes; for control/features/door/haproxy/script.c
+ *   =path/HOST/PATH//            "route", or "above" if only longer paths have routes; for requests.lua
  *   =acme/HOST/                  the account's thumbprint, if the leader names no tokens
  *   =token/TOKEN/                the same for a challenge that it has named
  *   =address/SERVICE/ADDRESS     "yes" or "no": does it answer on this address of the node?
