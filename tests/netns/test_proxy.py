@@ -232,6 +232,29 @@ def test_requests_are_tried_again_where_that_is_safe(p: Proxy) -> None:
     assert good.requests + dropping.requests == before + 1, "a POST that a task has got is not sent again"
 
 
+@pytest.mark.parametrize("reason", ["slow", "errors"])
+def test_a_paused_task_gets_only_what_the_last_other_one_fails(p: Proxy, reason: str) -> None:
+    good, _ = p.route("web", "web.test", tasks=2, by_load=reason == "slow", targets=[target("web", avoids_errors=reason == "errors")])
+    p.apply()
+    p.paused = ["web.2"]
+    assert p.apply() == 0
+    c = p.connect("web.test")
+    assert answers(c, 210) == {"web.1": 210}
+
+    third = p.task("web")
+    assert p.apply() == 0 and set(answers(c, 210)) == {"web.1", "web.3"}
+    third.state = "gone"
+    p.route("other", "other.test")
+    assert p.apply() == 1
+    c = p.connect("web.test")
+    assert answers(c, 210) == {"web.1": 210}
+
+    good.drops = True
+    assert c.ask("/drop").by == "web.2"
+    good.kill()
+    assert c.ask().by == "web.2" and p.warnings() == []
+
+
 def test_a_client_of_http2_gets_the_last_answer_or_status_502(p: Proxy) -> None:
     tasks = p.route("web", "web.test", tasks=4)
     p.certify("web.test")

@@ -210,6 +210,7 @@ class Proxy:
     tasks: list[Any] = field(default_factory=list)
     bans: list[str] = field(default_factory=list)
     silent: list[str] = field(default_factory=list)
+    paused: list[str] = field(default_factory=list)  # the names of tasks with a share of 0
     thumbprint: str = ""
     tokens: list[str] | None = None  # None: as under a leader that names none
     setup: dict[str, Any] | None = None  # struct md_door_setup
@@ -304,7 +305,7 @@ class Proxy:
                            *({"kind": "internal", "route": r} for r in self.internal.values())]
         door += [{"kind": "cert", "cert": {"id": id_of(host), "hosts": [host], "pem": base64.b64encode(pem.encode()).decode()}} for host, pem in self.certs.items()]
         return {"net": {"version": self.version, "snapshot": True, "self": id_of("here"), "changes": net}, "door": {"changes": door},
-                "silent": [id_of(node) for node in self.silent]}
+                "silent": [id_of(node) for node in self.silent], "paused": [id_of(task) for task in self.paused]}
 
     def apply(self) -> int:
         """Waits for the acknowledgement, and returns how many processes that has taken."""

@@ -14,7 +14,7 @@
 struct order {
 	struct dp_delta net;
 	struct door_delta door;
-	struct str_list silent;
+	struct str_list silent, paused;
 	bool reloaded, started;
 	char *failure;
 };
@@ -24,12 +24,13 @@ static SCHEMA(SF_OBJ(1, "net", net, &dp_delta_schema, 0),
               SF(3, STRS, "silent", silent, 0),
               SF(4, BOOL, "reloaded", reloaded, 0),
               SF(5, BOOL, "started", started, 0),
-              SF(6, STR, "failure", failure, 0));
+              SF(6, STR, "failure", failure, 0),
+              SF(7, STRS, "paused", paused, 0));
 #undef T
 
 static struct door_proxy *proxy;
 static struct door_state state;
-static struct map silent;
+static struct map silent, lowered;
 static struct buf input;
 
 static void on_reload(void *arg)
@@ -66,8 +67,15 @@ static void obey(const struct order *o)
 		map_fini(&silent);
 		for (size_t i = 0; i < o->silent.n; i++)
 			map_put(&silent, o->silent.v[i], NULL);
+		map_fini(&lowered);
+		for (size_t i = 0; i < o->paused.n; i++)
+			map_put(&lowered, o->paused.v[i], NULL);
+
+		const struct door_node node = {
+			.self = o->net.self, .silent = &silent, .leaderless = true, .lowered = &lowered
+		};
 		unsigned changed = door_state_apply(&state, &o->net, &o->door);
-		door_proxy_update(proxy, &state, changed, &(struct door_node){ o->net.self, &silent, true });
+		door_proxy_update(proxy, &state, changed, &node);
 	}
 }
 
@@ -113,6 +121,7 @@ int main(int argc, char **argv)
 	uv_run(loop, UV_RUN_DEFAULT);
 	door_state_fini(&state);
 	map_fini(&silent);
+	map_fini(&lowered);
 	buf_fini(&input);
 	return uv_loop_close(loop) != 0;
 }

@@ -96,15 +96,26 @@ static uint32_t withheld_from(const struct dp_endpoint *e, const struct door_nod
 	return DOOR_SHARE_FULL - (uint32_t)(uintptr_t)map_get(node->lowered, e->task.s);
 }
 
-/* Restores all weights if no server has any. The tasks that answered well may be gone, or out of this route's reach. */
-static void keep_some_weight(struct door_backend *b)
+/*
+ * HAProxy's retries choose only among servers with a weight, and avoid the one that has just failed. So a backend keeps two
+ * such servers. If all others are paused, the remaining one gets each first attempt. If all are paused, none is: the tasks
+ * that answered well may be gone, or out of this route's reach.
+ */
+static void keep_weights_for_retries(struct door_backend *b)
 {
+	size_t unpaused = 0;
 	VEC_EACH(&b->servers, const struct door_server, s)
-		if (s->withheld < DOOR_SHARE_FULL)
-			return;
+		if (door_server_weight(b, s))
+			unpaused++;
+	if (unpaused > 1 || unpaused == b->servers.len)
+		return;
 
-	VEC_EACH(&b->servers, struct door_server, s)
-		s->withheld = 0;
+	VEC_EACH(&b->servers, struct door_server, s) {
+		if (door_server_weight(b, s))
+			s->first = true;
+		else
+			s->withheld = unpaused ? DOOR_SHARE_FULL - 1 : 0;
+	}
 }
 
 const char *door_tls_words_keep(struct door_want *w, char *words)
@@ -264,7 +275,7 @@ static enum door_fitness choose_servers(struct door_backend *b, const struct sel
 {
 	bool starting = false;
 	size_t best = add_best_tasks(b, sel, &starting);
-	keep_some_weight(b);
+	keep_weights_for_retries(b);
 
 	if (best >= RANK_SERVING)
 		return DOOR_FIT;

@@ -777,6 +777,13 @@ static void put_mode_rules(struct buf *out, enum door_mode mode)
 	}
 }
 
+/* The marks name a server for the first attempts while all others are paused. Retries ignore this rule. */
+static void put_first_server(struct buf *out)
+{
+	rule(out, "use-server",
+	     "%[var(txn.first)] if { be_name,map_str(" DOOR_MARKS_FILE "),set-var(txn.first) -m found }");
+}
+
 static void put_backend(struct buf *out, const struct door_backend *b)
 {
 	bool tcp = b->mode == DOOR_MODE_TLS || door_mode_is_check(b->mode);
@@ -790,6 +797,8 @@ static void put_backend(struct buf *out, const struct door_backend *b)
 	if (b->sleeps)
 		buf_puts(out, "\ttimeout connect 15s\n\tno option srvtcpka # probes would keep it awake\n");
 
+	if (!b->affinity_s && !door_mode_is_check(b->mode))
+		put_first_server(out);
 	if (b->by_load)
 		rule(out, "balance", "leastconn");
 	if (b->affinity_s)

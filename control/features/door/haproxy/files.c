@@ -131,6 +131,16 @@ static void write_config(struct writer *wr, const struct door_want *w, unsigned 
 	write_text(wr, DOOR_CONFIG_FILE, &text);
 }
 
+static void put_first_servers(struct buf *marks, const struct door_want *w)
+{
+	MAP_FOREACH(&w->backends, e) {
+		const struct door_backend *b = e->value;
+		VEC_EACH(&b->servers, const struct door_server, s)
+			if (s->first)
+				buf_printf(marks, "%s %s\n", b->name, s->name);
+	}
+}
+
 static void write_marks(struct writer *wr, const struct door_want *w, const char *config)
 {
 	CLEAN_BUF struct buf marks = { 0 };
@@ -140,6 +150,7 @@ static void write_marks(struct writer *wr, const struct door_want *w, const char
 	}
 	buf_printf(&marks, DOOR_MARK_CONFIG " %s\n" DOOR_ROUTES_FILE " %s\n" DOOR_BANS_FILE " %s\n", config,
 	           w->routes.mark, w->bans.mark);
+	put_first_servers(&marks, w);
 
 	write_text(wr, DOOR_MARKS_FILE, &marks);
 }

@@ -24,7 +24,7 @@ struct door_have_server {
 };
 struct door_have {
 	unsigned major;      /* This is the first number of HAProxy's version, or 0 if it is not known. */
-	struct map marks;    /* This maps "config" and the names of files to their marks, and also has the loans. */
+	struct map marks;    /* This has the marks of "config" and of files, the loans, and backends' first servers. */
 	struct map backends; /* Each backend has a struct map of struct door_have_server. The keys are names. */
 };
 

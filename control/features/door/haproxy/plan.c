@@ -75,30 +75,51 @@ static void lend_slot(struct door_plan *p, const char *name, const struct door_b
 	make_step(p, first);
 }
 
+/* The marks name the server that gets all first attempts of a backend. server is NULL if there is none. */
+static void set_first_server(struct door_plan *p, const char *backend, const char *server, const struct door_have *h)
+{
+	const char *installed = map_get(&h->marks, backend);
+	if (server && !installed)
+		COMMAND(p, DOOR_EMPTY_ANSWER, "add map " DOOR_MARKS_FILE " %s %s", backend, server);
+	else if (server && !streq(server, installed))
+		COMMAND(p, DOOR_EMPTY_ANSWER, "set map " DOOR_MARKS_FILE " %s %s", backend, server);
+	else if (!server && installed)
+		COMMAND(p, DOOR_EMPTY_ANSWER, "del map " DOOR_MARKS_FILE " %s", backend);
+}
+
 /* Returns whether the backend has run out of slots. */
 static bool add_servers(struct door_plan *p, const char *name, const struct door_backend *b, const struct door_have *h)
 {
 	const struct map *have = map_get(&h->backends, name);
 	CLEAN_VEC struct door_slots slots = { 0 };
+	const char *first_server = NULL;
 	bool lacks_slots = false;
 	door_slots_list_unused(have, &slots);
 
 	VEC_EACH(&b->servers, const struct door_server, s) {
 		const struct door_have_server *old = map_get(have, s->name);
+		const char *name_in_process = s->name;
 		if (old) {
 			make_ready(p, name, b, s, old);
+			name_in_process = old->name;
 		} else if (!door_slot_needed(h, b, s)) {
 			add_server(p, name, b, s);
 		} else if (slots.len) {
 			slots.len--;
-			lend_slot(p, name, b, s, map_get(have, slots.data[slots.len]));
+			name_in_process = slots.data[slots.len];
+			lend_slot(p, name, b, s, map_get(have, name_in_process));
 		} else {
 			size_t first = p->commands.len;
 			add_server(p, name, b, s);
 			make_step(p, first);
 			lacks_slots = true;
 		}
+
+		if (s->first)
+			first_server = name_in_process;
 	}
+
+	set_first_server(p, name, first_server, h);
 	return lacks_slots;
 }
 

@@ -48,6 +48,7 @@ struct door_server {
 	int proxy_protocol; /* enum door_proxy_protocol */
 	const char *tls;    /* The words for TLS are borrowed from door_want.tls_words, or are NULL. */
 	uint32_t withheld;  /* This percentage of the server's share is withheld, for its errors or its slowness. */
+	bool first;         /* The server gets every first attempt. The others are paused, and get only retries. */
 };
 
 /*

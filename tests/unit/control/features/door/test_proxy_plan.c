@@ -371,10 +371,38 @@ static void weights_follow_the_shares_without_a_reload(void **unused)
 	assert_string_equal(planned(NULL), "");
 	r->targets.v[0].avoids_errors = true;
 	update();
-	assert_string_equal(planned(NULL), SET(1, "weight 100") SET(2, "weight 0"));
+	assert_string_equal(planned(NULL), SET(1, "weight 100") "add map marks.map " WEB ".h2c " SERVER(1) "\n");
+
+	answer(DOOR_ASK_MARKS, "0x4 " WEB ".h2c " SERVER(1) "\n");
+	assert_string_equal(planned(NULL), SET(1, "weight 100"));
+	task(WEB, 3, "far", DP_SERVING);
+	update();
+	assert_non_null(strstr(planned(NULL), SET(2, "weight 0")));
+	assert_non_null(strstr(planned(NULL), "del map marks.map " WEB ".h2c\n"));
+
 	task(WEB, 1, "far", DP_DRAINING);
 	update();
+	assert_non_null(strstr(planned(NULL), "set map marks.map " WEB ".h2c " SERVER(3) "\n"));
+	task(WEB, 3, "far", DP_DRAINING);
+	update();
 	assert_non_null(strstr(planned(NULL), SET(2, "weight 100")));
+}
+
+static void the_first_server_has_the_name_of_its_slot(void **unused)
+{
+	CLEAN_MAP struct map lowered = { 0 };
+	(void)unused;
+	route(WEB, "web.test")->targets.v[0].avoids_errors = true;
+	task(WEB, 1, "far", DP_SERVING);
+	task(WEB, 2, "far", DP_SERVING);
+	node.lowered = &lowered;
+	map_put(&lowered, TASK "2", (void *)(uintptr_t)0);
+	has_the_marks();
+
+	answer(DOOR_ASK_MARKS, "0x4 slot-1 " SERVER(1) "\n");
+	answer(DOOR_ASK_SERVERS, "5 " WEB ".h2c 1 slot-1 10.0.0.1 2 4 100\n");
+	answer(DOOR_ASK_SERVERS, "5 " WEB ".h2c 2 " SERVER(2) " 10.0.0.2 2 0 1\n");
+	assert_string_equal(planned(NULL), "add map marks.map " WEB ".h2c slot-1\n");
 }
 
 static void a_pause_takes_the_weight_of_a_server_by_load(void **unused)
@@ -471,6 +499,7 @@ int main(void)
 		TEST(servers_come_before_others_go),
 		TEST(a_new_task_borrows_a_slot_that_no_other_has_had),
 		TEST(weights_follow_the_shares_without_a_reload),
+		TEST(the_first_server_has_the_name_of_its_slot),
 		TEST(a_pause_takes_the_weight_of_a_server_by_load),
 		TEST(a_new_service_or_many_retired_servers_take_a_reload),
 		TEST(a_few_bans_change_one_by_one),
