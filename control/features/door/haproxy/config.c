@@ -777,13 +777,6 @@ static void put_mode_rules(struct buf *out, enum door_mode mode)
 	}
 }
 
-/* The marks name a server for the first attempts while all others are paused. Retries ignore this rule. */
-static void put_first_server(struct buf *out)
-{
-	rule(out, "use-server",
-	     "%[var(txn.first)] if { be_name,map_str(" DOOR_MARKS_FILE "),set-var(txn.first) -m found }");
-}
-
 static void put_backend(struct buf *out, const struct door_backend *b)
 {
 	bool tcp = b->mode == DOOR_MODE_TLS || door_mode_is_check(b->mode);
@@ -797,8 +790,6 @@ static void put_backend(struct buf *out, const struct door_backend *b)
 	if (b->sleeps)
 		buf_puts(out, "\ttimeout connect 15s\n\tno option srvtcpka # probes would keep it awake\n");
 
-	if (!b->affinity_s && !door_mode_is_check(b->mode))
-		put_first_server(out);
 	if (b->by_load)
 		rule(out, "balance", "leastconn");
 	if (b->affinity_s)
@@ -817,6 +808,18 @@ static void put_backend(struct buf *out, const struct door_backend *b)
 	door_slots_config(b, out);
 }
 
+/*
+ * The marks name a server for the first attempts while all others are paused. Retries ignore this rule. HAProxy warns if
+ * a rule for requests follows it.
+ */
+static void put_first_server(struct buf *out, const struct door_backend *b)
+{
+	if (b->affinity_s || door_mode_is_check(b->mode))
+		return;
+	rule(out, "use-server",
+	     "%[var(txn.first)] if { be_name,map_str(" DOOR_MARKS_FILE "),set-var(txn.first) -m found }");
+}
+
 static void put_spare(struct buf *out, enum door_spare_kind kind, unsigned number, enum door_mode mode)
 {
 	struct door_backend b = { .mode = mode, .sleeps = kind == DOOR_SPARE_SLEEPING };
@@ -824,6 +827,7 @@ static void put_spare(struct buf *out, enum door_spare_kind kind, unsigned numbe
 	door_spare_name(kind, number, mode == DOOR_MODE_H2C ? ".h2c" : ".http", b.name);
 	put_backend(out, &b);
 	rule(out, "http-request", "set-var(txn.borrower) var(txn.backend)");
+	put_first_server(out, &b);
 }
 
 static void put_spares(struct buf *out, const struct door_want *w, enum door_spare_kind kind)
@@ -839,8 +843,10 @@ void door_config_backends(const struct door_want *w, struct buf *out)
 {
 	MAP_FOREACH(&w->sections, e)
 		buf_printf(out, "\n%s", (const char *)e->value);
-	MAP_FOREACH(&w->backends, e)
+	MAP_FOREACH(&w->backends, e) {
 		put_backend(out, e->value);
+		put_first_server(out, e->value);
+	}
 
 	put_spares(out, w, DOOR_SPARE_ORDINARY);
 	put_spares(out, w, DOOR_SPARE_SLEEPING);
