@@ -3,7 +3,9 @@
 #pragma once
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <time.h>
 #include <sys/utsname.h>
 #include <unistd.h>
 
@@ -29,7 +31,17 @@ static inline struct machine machine_of(void)
 	return m;
 }
 
+/* The keys are those of machine() in bench/figures.py. */
 static inline void machine_json(FILE *json, const struct machine *m)
 {
-	fprintf(json, "\"machine\": {\"cpu\": \"%s\", \"cpus\": %ld, \"kernel\": \"%s\"}", m->cpu, m->cpus, m->kernel);
+	time_t now = time(NULL);
+	char date[32];
+	double load;
+
+	if (getloadavg(&load, 1) != 1)
+		load = 0;
+	strftime(date, sizeof(date), "%Y-%m-%d %H:%M:%SZ", gmtime(&now));
+	fprintf(json,
+	        "\"machine\": {\"cpu\": \"%s\", \"cores\": %ld, \"kernel\": \"%s\", \"load\": %.2f, \"date\": \"%s\"}",
+	        m->cpu, m->cpus, m->kernel, load, date);
 }

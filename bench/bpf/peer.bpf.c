@@ -2,7 +2,7 @@
 /*
  * The peer of bench/packet: an XDP balancer with the structure of Katran's, map by map, so that its cost can be
  * measured in the same run as ours. It is a model, not Katran itself: it forwards IPv4 packets with TCP or UDP in IPIP,
- * and has none of Katran's options.
+ * and its only option is a service without the flow table.
  */
 #include <linux/bpf.h>
 #include <linux/if_ether.h>
@@ -160,7 +160,8 @@ static __always_inline struct peer_real *choose(void *lru, const struct packet *
 		return 0;
 	*number = f.real = *slot;
 	real = bpf_map_lookup_elem(&reals, number);
-	if (!real || is_flood(now))
+	/* Katran counts the rate of new flows also for a service that stores none. */
+	if (!real || is_flood(now) || (v->flags & PEER_NO_TABLE))
 		return real;
 	f.seen_ns = p->flow.proto == IPPROTO_UDP ? now : 0;
 	bpf_map_update_elem(lru, &p->flow, &f, BPF_ANY);
@@ -220,13 +221,14 @@ int peer(struct xdp_md *xdp)
 	lru = bpf_map_lookup_elem(&lrus, &cpu);
 	if (!lru)
 		return XDP_DROP;
-	if (p.syn)
+	if (p.syn) {
 		add(&counts, PEER_SYNS, 0);
-	else
+	} else if (!(v->flags & PEER_NO_TABLE)) {
 		real = recall(lru, &p, &number);
-	if (!real) {
-		if (!p.syn)
+		if (!real)
 			add(&counts, PEER_MISSES, 0);
+	}
+	if (!real) {
 		real = choose(lru, &p, v, &number);
 		if (!real)
 			return XDP_DROP;

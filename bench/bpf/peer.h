@@ -12,6 +12,8 @@ struct peer_vip_key {
 	__u8 proto;
 	__u8 pad;
 };
+/* The service stores no flows, as with Katran's flag LRU_BYPASS. */
+enum { PEER_NO_TABLE = 1 };
 struct peer_vip {
 	__u32 flags;
 	__u32 number; /* its part of the ring begins at number * PEER_RING */

@@ -2,7 +2,8 @@
 /*
  * What a packet costs in each program, under BPF_PROG_TEST_RUN: ns and, if the machine counts them, instructions.
  * Rounds of all cases alternate, and medians are taken. The wrapper's own cost is measured in each round and
- * subtracted. A row's ratio compares it with the peer's row of the same kind in the same round.
+ * subtracted. A row's ratio compares it with the peer's row of the same kind in the same round. The cases of new
+ * flows have their rounds last, because they evict the known flows.
  *
  *   bench/packet [-r rounds] [-n packets] [-o file.json] [-c part of a case's name] [-f size of the flow tables]
  */
@@ -13,6 +14,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/mount.h>
+#include <sys/param.h>
 #include <sys/syscall.h>
 #include <bpf/bpf.h>
 
@@ -233,12 +235,25 @@ static bool takes_part(const struct bench_case *c)
 	return false;
 }
 
-/* 0: there is none. With one flow, the kernel's helpers decide how tc compares with a peer in XDP. */
+/* 0: there is none. Without a large table, the kernel's helpers decide how tc compares with a peer in XDP. */
 static double aim_of(const struct bench_case *c)
 {
-	if (c->flows == 1 && c->p.prog != PROG_XDP)
+	bool large_table = c->flows != 1 && c->peer < P_NO_TABLE_ACK_1;
+
+	if (!large_table && c->p.prog != PROG_XDP)
 		return 0;
 	return c->aim > 0 ? c->aim : AIM;
+}
+
+/* Returns the name of the peer's case that c is compared with, or an empty one. */
+static const char *peer_name(const struct bench_case *c)
+{
+	if (c->subject == PEER)
+		return "";
+	for (size_t i = 0; i < n_cases; i++)
+		if (cases[i].subject == PEER && cases[i].peer == c->peer)
+			return cases[i].name;
+	return "";
 }
 
 static void print_row(FILE *json, size_t i, int rounds)
@@ -262,8 +277,8 @@ static void print_row(FILE *json, size_t i, int rounds)
 	if (json)
 		fprintf(json,
 		        ",\n    {\"case\": \"%s\", \"ns\": %.1f, \"instructions\": %.0f, \"of_peer\": %.2f, "
-		        "\"katran_published_ns\": %d}",
-		        c->name, ns, insn, r, c->katran);
+		        "\"peer\": \"%s\", \"katran_published_ns\": %d}",
+		        c->name, ns, insn, r, peer_name(c), c->katran);
 }
 
 static void report(const char *path, struct figure *null, int rounds, uint32_t n)
@@ -284,7 +299,7 @@ static void report(const char *path, struct figure *null, int rounds, uint32_t n
 	for (size_t i = 0; i < n_cases; i++)
 		if (takes_part(&cases[i]))
 			print_row(json, i, rounds);
-	printf("* published, of another machine (docs/decisions/measurements.md); ratios are to this run's peer\n");
+	printf("* Katran itself, on another machine. Ratios are to this run's peer, which stores flows where we do\n");
 	if (json) {
 		fprintf(json, "\n  ]\n}\n");
 		fclose(json);
@@ -292,13 +307,13 @@ static void report(const char *path, struct figure *null, int rounds, uint32_t n
 }
 
 /* For cases with known flows: exits when the peer's table missed some, for the figure would be that of new flows. */
-static struct cost of_known(const struct bench_case *c, uint32_t n, const struct harness *h, bool warm)
+static struct cost of_known(const struct bench_case *c, uint32_t n, const struct harness *h)
 {
 	uint64_t misses = peer_misses();
 	struct cost x = net_cost(c, n, h);
 
 	misses = peer_misses() - misses;
-	if (warm && misses > n / 1000) {
+	if (misses > n / 1000) {
 		fprintf(stderr, "bench-packet: %s: %llu of %u packets were of flows it did not know\n", c->name,
 		        (unsigned long long)misses, n);
 		exit(1);
@@ -306,29 +321,55 @@ static struct cost of_known(const struct bench_case *c, uint32_t n, const struct
 	return x;
 }
 
-/* The round before the first (r < 0) creates every flow. */
-static void run_round(int r, uint32_t n, struct figure *null)
+static struct cost of_new(const struct bench_case *c, uint32_t n, const struct harness *h, int round)
+{
+	w->bss->wrap.n = flow_table + (uint32_t)round * n;
+	return net_cost(c, n, h);
+}
+
+static bool is_due(const struct bench_case *c, bool new_flows)
+{
+	return takes_part(c) && (c->flows == NEW_FLOWS) == new_flows;
+}
+
+/* Creates every known flow, or fills the tables with new ones, so that each later one evicts another. */
+static void warm_up(uint32_t n, bool new_flows)
+{
+	for (size_t i = 0; i < n_cases; i++) {
+		const struct bench_case *c = &cases[i];
+		if (!is_due(c, new_flows) || c->once)
+			continue;
+		if (c->answer)
+			open_flows(c);
+		w->bss->wrap.n = 0;
+		run_case(c, new_flows ? flow_table : MAX(c->flows, n));
+	}
+}
+
+static void run_round(int r, uint32_t n, struct figure *null, bool new_flows)
 {
 	struct harness h = run_harness(n);
 	double peer[PEER_ROWS] = {};
 
 	for (size_t i = 0; i < n_cases; i++) {
 		const struct bench_case *c = &cases[i];
-		if (!takes_part(c))
+		if (!is_due(c, new_flows))
 			continue;
-		if (r < 0 && c->answer)
-			open_flows(c);
-		struct cost x = of_known(c, r < 0 && c->flows > n ? c->flows : n, &h, r >= 0);
+		struct cost x = new_flows ? of_new(c, n, &h, r) : of_known(c, n, &h);
 		if (c->subject == PEER)
 			peer[c->peer] = x.ns;
-		if (r < 0)
-			continue;
 		figures[i].ns[r] = x.ns;
 		figures[i].insn[r] = x.insn;
 		figures[i].ratio[r] = peer[c->peer] > 0 ? x.ns / peer[c->peer] : 0;
 	}
-	if (r >= 0)
-		null->ns[r] = h.tc.ns;
+	null->ns[r] = h.tc.ns;
+}
+
+static void run_rounds(int rounds, uint32_t n, struct figure *null, bool new_flows)
+{
+	warm_up(n, new_flows);
+	for (int r = 0; r < rounds; r++)
+		run_round(r, n, null, new_flows);
 }
 
 static bool wants_many(void)
@@ -376,8 +417,8 @@ int main(int argc, char **argv)
 	e = make_node(pin, wants_many());
 	open_counter();
 	stay_here();
-	for (int r = -1; r < rounds; r++)
-		run_round(r, n, &null);
+	run_rounds(rounds, n, &null, false);
+	run_rounds(rounds, n, &null, true);
 	report(out, &null, rounds, n);
 	ebpf_destroy(e);
 	peer_close();

@@ -21,7 +21,8 @@ enum { TCP = IPPROTO_TCP, UDP = IPPROTO_UDP };
 #define VNI 4097
 #define BACKENDS 10
 #define MANY 10000
-#define MANY_PORT 20000 /* the last one is below EPHEMERAL_MIN of bpf/published/ingress.h */
+#define MANY_PORT 20000    /* the last one is below EPHEMERAL_MIN of bpf/published/ingress.h */
+#define NO_TABLE_PORT 8084 /* of the peer's services that store no flows */
 #define TASK_MAC "02:42:0a:00:00:0b"
 #define FROM_N2 "02:4c:ac:1f:09:0c"
 #define REPLY_MAC "02:50:00:00:00:01"
@@ -29,6 +30,8 @@ enum { TCP = IPPROTO_TCP, UDP = IPPROTO_UDP };
 #define ROUTER_MAC "02:aa:00:00:00:64"
 #define K (1u << 10)
 #define FLOWS_MAX (1024 * K)
+/* In a case with this many flows each packet begins a new one. No table holds a flow until its turn comes again. */
+#define NEW_FLOWS (16 * FLOWS_MAX)
 
 /* Whose program a case runs. */
 enum subject { OURS, PEER, TABLE /* a lookup alone */ };
@@ -46,7 +49,24 @@ struct packet_of {
 };
 
 /* The peer's measurements, each made by one of its cases. */
-enum peer_row { NO_PEER, P_PASS, P_HIT_1, P_HIT_64K, P_HIT_512K, P_SYN_1, P_SYN_64K, P_UDP_1, P_UDP_64K, PEER_ROWS };
+enum peer_row {
+	NO_PEER,
+	P_PASS,
+	P_HIT_1,
+	P_HIT_64K,
+	P_HIT_512K,
+	P_SYN,
+	P_UDP_1,
+	P_UDP_64K,
+	P_UDP_NEW,
+	P_NO_TABLE_ACK_1, /* From here on the peer has no flow table. */
+	P_NO_TABLE_ACK_64K,
+	P_NO_TABLE_SYN,
+	P_NO_TABLE_UDP_1,
+	P_NO_TABLE_UDP_64K,
+	P_NO_TABLE_UDP_NEW,
+	PEER_ROWS,
+};
 
 struct bench_case {
 	const char *name;
@@ -63,6 +83,7 @@ struct bench_case {
 	int katran; /* for the peer: Katran's published ns on another machine, without a wrapper */
 };
 #define AIM 0.67
+#define XDP_AIM 0.6
 
 extern const struct bench_case cases[];
 extern const size_t n_cases;

@@ -14,10 +14,10 @@ static void set(struct bpf_map *m, const void *key, const void *value)
 	must(bpf_map_update_elem(bpf_map__fd(m), key, value, BPF_ANY), "the peer's maps");
 }
 
-static void set_service(uint32_t number, uint16_t port, uint8_t proto)
+static void set_service(uint32_t number, uint16_t port, uint8_t proto, uint32_t flags)
 {
 	struct peer_vip_key k = { .port = htons(port), .proto = proto };
-	struct peer_vip v = { .number = number };
+	struct peer_vip v = { .flags = flags, .number = number };
 
 	inet_pton(AF_INET, "172.31.9.11", k.addr);
 	set(peer->maps.vips, &k, &v);
@@ -56,10 +56,10 @@ int peer_open(void)
 
 	peer = peer_bpf__open_and_load();
 	must(peer ? 0 : -1, "the peer");
-	set_service(0, 8082, TCP);
-	set_service(1, 8082, UDP);
-	set_service(2, 8081, TCP);
-	set_service(3, 8081, UDP);
+	set_service(0, 8082, TCP, 0);
+	set_service(1, 8082, UDP, 0);
+	set_service(2, NO_TABLE_PORT, TCP, PEER_NO_TABLE);
+	set_service(3, NO_TABLE_PORT, UDP, PEER_NO_TABLE);
 	set_reals();
 	set_lrus();
 	mac_of(ROUTER_MAC, router);

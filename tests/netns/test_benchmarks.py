@@ -104,7 +104,10 @@ def packet(r: Any, out: str) -> None:
     # A case's figure is a difference, which a disturbance can make negative.
     assert wrapper["ns"] > 0 and len(cases) > 20 and any(c["ns"] > 0 for c in cases) and any(c["of_peer"] for c in cases)
     aims = [line for line in out.splitlines() if " 1 flow" in line and line.endswith(("met", "missed"))]
-    assert len(aims) == 3 and all(line.startswith("XDP") for line in aims)
+    assert len(aims) == 2 and all(line.startswith("XDP") for line in aims)
+    peers = {c["case"]: c["peer"] for c in cases}
+    assert all(peer.startswith("peer, no table") for case, peer in peers.items() if case.startswith("XDP, task elsewhere"))
+    assert [case.endswith("new flows") for case in peers if "SYN" in case] == [True] * 5
 
 
 @short("path", ARGS="-r 1 -l 2")
