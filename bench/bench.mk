@@ -51,6 +51,12 @@ bench-through: deps ## CPU time through real daemons and tasks, beside routing a
 run-bench-through: all images $(B)/bench/echo-server $(B)/bench/slices
 	$(Q)MESH_BUILD=$(B) /usr/bin/python3 -B bench/through.py
 
+.PHONY: bench-stream
+bench-stream: deps ## Gbit/s of one stream and p99 of a request through real daemons, beside a bare link, routing and a model of Swarm (ROUNDS=30)
+	$(THEN) run-bench-stream
+run-bench-stream: all images $(B)/bench/stream_ends
+	$(Q)MESH_BUILD=$(B) /usr/bin/python3 -B bench/stream.py
+
 .PHONY: bench-capacity
 bench-capacity: deps ## a million connections through a published port, beside conntrack's DNAT: memory, CPU and losses (FLOWS=1000000)
 	$(THEN) run-bench-capacity
@@ -187,15 +193,16 @@ run-bench-host-rules: all images $(B)/bench/slices $(B)/bench/questions
 	$(Q)MESH_BUILD=$(B) /usr/bin/python3 -B bench/host_rules.py
 
 # These are the benchmarks of docs/performance.md, each with the variables that its figures are measured with.
-ONLY ?= through capacity store update tasks wake address dns
+ONLY ?= packet through stream capacity store update tasks wake address dns
+FIGURES_packet  := ARGS='-r 11 -n 131072'
 FIGURES_store   := WORD='writes failover' ROUNDS=3 MS=1000 OUTAGES=3
 FIGURES_update  := WORD="exit 'exit, listens after 2 s' 'first, delay 0'"
 FIGURES_wake    := ROUNDS=15
 FIGURES_address := ROUNDS=3 EVENTS=dies PLANES=ebpf
 .PHONY: figures
-figures: deps ## 15 minutes: measure and write the figures of docs/performance.md and the README (ONLY="store wake": measure only those)
+figures: deps ## 17 minutes: measure and write the figures of docs/performance.md and the README (ONLY="store wake": measure only those)
 	$(Q)tests/deps.sh only etcd-server keepalived systemd unbound knot
-	$(THEN) all images $(addprefix $(B)/bench/,echo-server flows loadgen slices writes)
+	$(THEN) all images $(addprefix $(B)/bench/,echo-server flows loadgen packet slices stream_ends writes)
 	+$(Q)failed=; $(foreach x,$(ONLY),began=$$(date +%s); \
 	  $(MAKE) --no-print-directory run-bench-$(x) RESULTS=bench/results $(FIGURES_$(x)) || failed="$$failed $(x)"; \
 	  echo "bench-$(x) took $$(($$(date +%s) - began)) s";) \

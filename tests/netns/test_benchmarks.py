@@ -130,6 +130,12 @@ def through(r: Any, out: str) -> None:
     assert "twins' ratio" in out
 
 
+@short("stream", ROUNDS=1, WARM_S=0, MS=5)
+def stream(r: Any, out: str) -> None:
+    assert len(r["paths"]) == 8 and "bare link" in r["paths"]
+    positive(r["paths"].values(), "gbits", "gbits_tcp_only", "p50_us", "p99_us")
+
+
 @short("capacity", FLOWS=2000, ROUNDS=2, QUIET=0)
 def capacity(r: Any, out: str) -> None:
     positive(r["figures"].values(), "packet_ns", "two_cpus")
