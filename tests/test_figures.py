@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The performance page, its charts and the README have the figures of the stored results."""
+"""The performance page, its charts, the full tables and the README have the figures of the stored results."""
 import subprocess
 import sys
 from pathlib import Path

@@ -2,7 +2,7 @@
 """Reads the JSON in bench/results as figures that stand beside a peer's."""
 import json
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from pathlib import Path
 from statistics import median
@@ -10,15 +10,29 @@ from typing import Any
 
 RESULTS = Path(__file__).resolve().parents[1] / "results"
 ELSEWHERE = "Docker 20.10, measured elsewhere"
-ROUTING, SWARM, EBPF, TWIN = "routing", "Swarm's model", "eBPF", "eBPF, twin"
-OURS = [EBPF, "eBPF, firewall", "nft", "nft, firewall"]
+BARE, ROUTING, SWARM, EBPF, TWIN = "bare link", "routing", "Swarm's model", "eBPF", "eBPF, twin"
+DRIVERS = {EBPF: [EBPF, "eBPF, firewall"], "nft": ["nft", "nft, firewall"]}
+OURS = [site for sites in DRIVERS.values() for site in sites]
 LOADS = {"connection": "a connection to", "request": "a request to", "datagram": "a datagram to", "wrk": "an HTTP request of wrk to",
          "upload": "an upload to", "download": "a download from"}
 OUTAGES = {"killed": "is killed", "stopped": "hangs", "cut off": "is cut off", "restarted": "restarts"}
+# These map the page's words to the parts of a case's name in bench-packet.
+PACKETS = {"a TCP packet of 65 536 connections": "ACK, 64k flows", "the SYN of a new connection": "SYN, new flows",
+           "a datagram of 65 536 flows": "UDP, 64k flows", "the datagram of a new flow": "UDP, new flows"}
+STATELESS, STATEFUL = "Katran's model, no flow table", "Katran's model"
+PROGRAMS = {"XDP, to another node": "XDP, task elsewhere", "tc, to another node": "ingress, task elsewhere", STATELESS: "peer, no table",
+            "tc, to a local task": "ingress, task here", STATEFUL: "peer"}
+PEER_OF_PROGRAM = {"XDP, to another node": STATELESS, "tc, to another node": STATELESS, "tc, to a local task": STATEFUL}
 
 
 def result(name: str) -> Any:
     return json.loads((RESULTS / f"bench-{name}.json").read_text())
+
+
+def machines() -> dict[str, dict[str, Any]]:
+    """The machine of each stored benchmark, with short names for its processor and its kernel."""
+    found = {file.stem: json.loads(file.read_text())["machine"] for file in sorted(RESULTS.glob("*.json"))}
+    return {name: m | {"cpu": re.sub(r"\((R|TM)\)", "", m["cpu"]), "kernel": m["kernel"].split("-")[0]} for name, m in found.items()}
 
 
 def grouped(n: float) -> str:
@@ -29,13 +43,14 @@ def grouped(n: float) -> str:
 class Figure:
     value: float
     text: str
+    unit: str = ""
 
 
 def amount(value: float, unit: str = "") -> Figure:
     """Rounds to two digits below 10, and to three from 1000 on."""
     if value < 10:
-        return Figure(value, f"{value:#.2g} {unit}".strip())
-    return Figure(value, f"{grouped(float(f'{value:.3g}') if value >= 1000 else value)} {unit}".strip())
+        return Figure(value, f"{value:#.2g}".rstrip(".") + f" {unit}".rstrip(), unit)
+    return Figure(value, f"{grouped(float(f'{value:.3g}') if value >= 1000 else value)} {unit}".strip(), unit)
 
 
 def ratio(value: float) -> Figure:
@@ -54,11 +69,35 @@ class Comparison:
     peer: str
     more_is_better: bool = False
 
+    def peers_lead(self) -> float:
+        """The factor by which the peer is better. It is below 1 where meshd is."""
+        return self.peers.value / self.ours.value if self.more_is_better else self.ours.value / self.peers.value
+
     def peer_is_ahead(self) -> bool:
         """A difference of less than 5 % does not count."""
         if self.more_is_better:
             return self.peers.value > 1.05 * self.ours.value
         return self.ours.value > 1.05 * self.peers.value
+
+
+def worst(rows: Iterable[Comparison]) -> Comparison:
+    return max(rows, key=Comparison.peers_lead)
+
+
+def named(rows: list[Comparison], *beginnings: str) -> list[Comparison]:
+    """Picks the first row whose name has each beginning."""
+    return [next(c for c in rows if c.what.startswith(beginning)) for beginning in beginnings]
+
+
+def packet_rates() -> dict[str, dict[str, Figure]]:
+    """Millions of packets a second, by the kind of packet and the program."""
+    ns = {case["case"]: case["ns"] for case in result("packet")["cases"]}
+    return {packet: {program: amount(1000 / ns[f"{prefix}: {suffix}"]) for program, prefix in PROGRAMS.items()} for packet, suffix in PACKETS.items()}
+
+
+def worst_packets() -> list[Comparison]:
+    return [worst(Comparison(f"{program}: million packets a second, for {packet}", rates[program], rates[peer], peer, more_is_better=True)
+                  for packet, rates in packet_rates().items()) for program, peer in PEER_OF_PROGRAM.items()]
 
 
 def paths(loads: list[str], offloads: str = "all") -> dict[str, Any]:
@@ -67,11 +106,25 @@ def paths(loads: list[str], offloads: str = "all") -> dict[str, Any]:
 
 
 def worst_paths() -> list[Comparison]:
-    """Each of our sites has the row in which it does worst against Swarm's model."""
+    """Each driver has the row in which it does worst against Swarm's model."""
     rows = paths(list(LOADS)) | {f"{name} on links that segment only TCP": r for name, r in paths(list(LOADS), "TCP only").items()}
-    worst = {site: max(rows, key=lambda name: float(rows[name]["of"][SWARM][site])) for site in OURS}
-    return [Comparison(f"{site}, at its worst: CPU time for {name}, in multiples of routing's", ratio(rows[name]["of"][ROUTING][site]),
-                       ratio(rows[name]["of"][ROUTING][SWARM]), SWARM) for site, name in worst.items()]
+    return [worst(Comparison(f"{site}: CPU time for {name}, in multiples of routing's", ratio(r["of"][ROUTING][site]), ratio(r["of"][ROUTING][SWARM]), SWARM)
+                  for name, r in rows.items() for site in sites) for sites in DRIVERS.values()]
+
+
+def streams() -> dict[str, dict[str, Figure]]:
+    """The figures of bench-stream, by the path and by what they measure."""
+    return {path: {"one stream": amount(f["gbits"], "Gbit/s"), "one stream on links that segment only TCP": amount(f["gbits_tcp_only"], "Gbit/s"),
+                   "the median of a request": amount(f["p50_us"], "us"), "p99 of a request": amount(f["p99_us"], "us")}
+            for path, f in result("stream")["paths"].items()}
+
+
+def worst_streams() -> list[Comparison]:
+    """Each driver has its worst row for a stream, and its worst for a request."""
+    figures = streams()
+    return [worst(Comparison(f"{site}: {what}", ours, figures[SWARM][what], SWARM, more_is_better=unit == "Gbit/s")
+                  for site in sites for what, ours in figures[site].items() if ours.unit == unit)
+            for sites in DRIVERS.values() for unit in ("Gbit/s", "us")]
 
 
 def capacity() -> list[Comparison]:
@@ -112,22 +165,24 @@ def tasks() -> list[Comparison]:
             row("from the kill of a task to its running successor", "killed to replaced, delay 0", "ms", 1000),
             row("from the loss of a node to the successor of a service's only task", "link cut to last task replaced", "s"),
             row("resident memory of an idle manager's daemon", "idle manager, RSS", "MB"),
+            row("resident memory of an idle worker's daemon", "idle worker, RSS", "MB"),
             row("memory of a worker's daemon and shims with 20 tasks", "worker with 20 tasks, daemon RSS + shims Pss", "MB"),
             *(Comparison(f"the first byte of a service that sleeps, with {name}", amount(1000 * median(wake[f"meshd, {name.lower()}"]), "ms"),
                          amount(1000 * median(wake["systemd, no container"]), "ms"), "systemd's socket activation, without a container") for name in ("eBPF", "nft"))]
 
 
 def writes() -> list[Comparison]:
-    def row(what: str, case: str, key: str, unit: str = "") -> Comparison:
-        runs = result("store")["figures"]["writes"][case]
-        ours, peers = (amount(median(run[key] for run in runs[who]), unit) for who in ("meshd", "etcd"))
-        return Comparison(what, ours, peers, "etcd", key == "rate")
+    measures = {"rate": ("writes a second", ""), "p50_ms": ("median time for a write", "ms"), "p99_ms": ("p99 of a write", "ms"),
+                "cpu_us": ("CPU time of all three daemons for a write", "us")}
 
-    return [row("writes a second, 64 clients of the leader", "64 outstanding, through the leader", "rate"),
-            row("writes a second, 64 clients of a follower", "64 outstanding, through a follower", "rate"),
-            row("writes a second, 16 clients of the leader", "16 outstanding, through the leader", "rate"),
-            row("time for a write, one client of the leader", "1 outstanding, through the leader", "p50_ms", "ms"),
-            row("CPU time of all three daemons for a write, 64 clients", "64 outstanding, through the leader", "cpu_us", "us")]
+    def row(key: str, clients: int, member: str) -> Comparison:
+        what, unit = measures[key]
+        runs = result("store")["figures"]["writes"][f"{clients} outstanding, through {member}"]
+        ours, peers = (amount(median(run[key] for run in runs[who]), unit) for who in ("meshd", "etcd"))
+        who = "one client" if clients == 1 else f"{clients} clients"
+        return Comparison(f"{what}, {who} of {member}", ours, peers, "etcd", key == "rate")
+
+    return [row(key, clients, member) for key in measures for clients in (64, 16, 1) for member in ("the leader", "a follower")]
 
 
 def outages() -> dict[str, Comparison]:
@@ -150,6 +205,8 @@ def names() -> list[Comparison]:
         return Comparison(what, amount(of("meshd", key, question), unit), amount(of(peer.lower(), key, question), unit), peer)
 
     return [beside("CPU time for a name of the cluster", "Knot", "cpu_us", "us", "service name"),
+            beside("CPU time for the addresses of five tasks", "Knot", "cpu_us", "us", "tasks.<service>, 5 addresses"),
+            beside("CPU time for an unknown name", "Knot", "cpu_us", "us", "unknown name"),
             beside("CPU time for a forwarded query", "Unbound", "cpu_us", "us", "forwarded name"),
             beside("the first lookup after the first of two name servers has died", "Unbound", "first_ms", "ms"),
             beside("the mean of the next hundred lookups", "Unbound", "next_ms", "ms")]

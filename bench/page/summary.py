@@ -1,0 +1,71 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Chooses the figures for the tables of docs/performance.md and of the README."""
+import stored
+from stored import BARE, EBPF, ROUTING, SWARM, Comparison, amount, named, paths, ratio
+from tables import beside_peers, grid, table
+
+SHOWN_SITES = [EBPF, "nft", SWARM]
+WRITE_RATE = "writes a second, 64 clients of the leader"
+
+
+def ahead() -> str:
+    rows = [*stored.worst_packets(), *stored.worst_paths(), *stored.worst_streams(), *stored.capacity(), *stored.updates(), *stored.tasks(),
+            *stored.writes(), *stored.outages().values(), *stored.addresses(), *stored.names()]
+    return beside_peers([c for c in rows if c.peer_is_ahead()])
+
+
+def costs() -> str:
+    rows = paths(list(stored.LOADS))
+    names = [f"{load} {way}" for way in ("a published port", "a virtual IP") for load in ("a connection to", "a request to", "a datagram to")]
+    return grid("CPU time for", {name: {ROUTING: amount(rows[name]["ns"][ROUTING] / 1000, "us")}
+                                 | {site: ratio(rows[name]["of"][ROUTING][site]) for site in SHOWN_SITES} for name in names})
+
+
+def streams() -> str:
+    figures = stored.streams()
+    return grid("path", {path: figures[path] for path in (BARE, ROUTING, *SHOWN_SITES)})
+
+
+def capacity() -> str:
+    """The table leaves out a loss that neither side has."""
+    return beside_peers([c for c in stored.capacity() if c.ours.value or c.peers.value])
+
+
+def tasks() -> str:
+    return beside_peers([*stored.updates(), *named(stored.tasks(), "from `create` to a running task", "from the kill", "from the loss",
+                                                   "memory of a worker's daemon", "the first byte")])
+
+
+def store() -> str:
+    pauses = stored.outages()
+    return beside_peers([*named(stored.writes(), WRITE_RATE, "median time for a write, one client of the leader"), pauses["killed"], pauses["cut off"]])
+
+
+def names() -> str:
+    return beside_peers(named(stored.names(), "CPU time for a name", "CPU time for a forwarded", "the first lookup", "the mean"))
+
+
+def machines() -> str:
+    benchmarks: dict[tuple[str, ...], list[str]] = {}
+    for name, m in stored.machines().items():
+        benchmarks.setdefault((m["cpu"], str(m["cores"]), m["kernel"]), []).append(f"`{name}`")
+    return table(["processor", "CPUs", "Linux", "benchmarks"], ([*machine, ", ".join(names)] for machine, names in benchmarks.items()))
+
+
+def readme() -> str:
+    def cost(what: str, name: str) -> Comparison:
+        of = paths(list(stored.LOADS), "all")[name]["of"][ROUTING]
+        return Comparison(f"{what}, with eBPF and no firewall; plain routing has 1", ratio(of[EBPF]), ratio(of[SWARM]), "a model of Swarm")
+
+    (writes,) = named(stored.writes(), WRITE_RATE)
+    writes.what = "writes a second, three managers"
+    rows = [stored.updates()[0], stored.tasks()[0], stored.outages()["cut off"], writes,
+            cost("CPU time of client, nodes and server for a connection to a published port", "a connection to a published port"),
+            cost("the same for a byte between tasks", "an upload to a virtual IP")]
+    return table(["figure ([method and machine](docs/performance.md))", "meshd", "peer"], ([c.what, c.ours.text, f"{c.peers.text}, {c.peer}"] for c in rows))
+
+
+def tables() -> dict[str, str]:
+    return {"ahead": ahead(), "packets": grid("million packets a second", stored.packet_rates()), "paths": costs(), "streams": streams(),
+            "capacity": capacity(), "tasks": tasks(), "store": store(), "addresses": beside_peers(stored.addresses()), "names": names(),
+            "machines": machines(), "readme": readme()}
