@@ -6,6 +6,10 @@
 #define MORE_FLOWS                                                                                                     \
 	"restart meshd with a larger --flows, which keeps open connections; or spread the tasks over more nodes"
 #define MORE_NODES "send the clients to more nodes, or restart meshd with a larger --flows"
+/* At boot, a setting of /etc/sysctl.d is skipped unless its module is loaded by then. */
+#define MORE_CONNTRACK                                                                                                 \
+	"raise net.netfilter.nf_conntrack_max with sysctl. To keep the value, put it in /etc/sysctl.d, and the line "  \
+	"nf_conntrack in /etc/modules-load.d/conntrack.conf"
 #define FEWER_SERVICES "remove services that are not needed, or attach them to fewer networks"
 #define FEWER_TASKS "run fewer tasks, or attach them to fewer networks"
 
@@ -22,8 +26,7 @@ static const struct meaning meanings[] = {
 	  "new ones of the busiest services are refused or may break", MORE_NODES },
 	{ "datagrams", "UDP flows through published ports", "new ones of the busiest services may change their task",
 	  MORE_NODES },
-	{ "conntrack", "connections that the kernel tracks", "the kernel drops new ones",
-	  "raise net.netfilter.nf_conntrack_max with sysctl, and keep the value in /etc/sysctl.d" },
+	{ "conntrack", "connections that the kernel tracks", "the kernel drops new ones", MORE_CONNTRACK },
 	{ "services", "services on their networks", "new services get no traffic from here", FEWER_SERVICES },
 	{ "slot_tables", "the services' choices of tasks", "new services get no traffic from here", FEWER_SERVICES },
 	{ "vips", "virtual addresses", "new services get no traffic from here", FEWER_SERVICES },

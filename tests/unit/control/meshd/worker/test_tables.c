@@ -22,6 +22,7 @@ static void a_table_warns_from_four_fifths_on(void **state)
 	assert_non_null(strstr(out.v[0].text, "has 800 of 1000 entries, and broker has the most"));
 	assert_non_null(strstr(out.v[0].mend, "--flows"));
 	assert_non_null(strstr(out.v[1].mend, "nf_conntrack_max"));
+	assert_non_null(strstr(out.v[1].mend, "nf_conntrack in /etc/modules-load.d/"));
 	assert_non_null(strstr(out.v[2].text, "the table later"));
 }
 
