@@ -361,7 +361,8 @@ struct dp_card {
 	char name[16];
 	uint32_t mtu; /* of the route */
 	bool segments_tcp, segments_tunnels, merges;
-	uint32_t queues;        /* for receiving; 0: the card does not tell */
+	bool can_segment_tcp, can_segment_tunnels, can_merge; /* "ethtool -K" would turn it on */
+	uint32_t queues;                                      /* for receiving; 0: the card does not tell */
 	bool ignores_udp_ports; /* it is known to choose the queue of a datagram without them */
 };
 /* Any thread; blocks for some calls of the kernel. */

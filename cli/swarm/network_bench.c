@@ -119,6 +119,16 @@ static void print_text(const json_t *result)
 	print_causes(result);
 }
 
+static bool is_zero(const json_t *path, const char *key)
+{
+	return jo(path, key) && !ji(path, key);
+}
+
+static bool carries_nothing(const json_t *path)
+{
+	return is_zero(path, "OneStreamBitsPerSecond") || is_zero(path, "FourStreamsBitsPerSecond");
+}
+
 /* Firewalls often close the port of the bare link, so only the other two paths decide the exit status. */
 static int print_result(const json_t *result, const char *format, struct mesh_err *err)
 {
@@ -127,11 +137,16 @@ static int print_result(const json_t *result, const char *format, struct mesh_er
 		rc = print_formatted(result, format, err);
 	else
 		print_text(result);
+	if (rc)
+		return rc;
 
-	if (!rc && (*js(result, "Overlay.Error") || *js(result, "VirtualIP.Error")))
-		return mesh_fail(err, MESH_E_RUNTIME, "the overlay from %s to %s could not be measured",
-		                 js(result, "From.Hostname"), js(result, "To.Hostname"));
-	return rc;
+	const char *from = js(result, "From.Hostname"), *to = js(result, "To.Hostname");
+	if (*js(result, "Overlay.Error") || *js(result, "VirtualIP.Error"))
+		return mesh_fail(err, MESH_E_RUNTIME, "the overlay from %s to %s could not be measured", from, to);
+	if (carries_nothing(jo(result, "Overlay")) || carries_nothing(jo(result, "VirtualIP")))
+		return mesh_fail(err, MESH_E_RUNTIME,
+		                 "a stream through the overlay from %s to %s has delivered nothing", from, to);
+	return 0;
 }
 
 /* ---- the progress ---- */

@@ -45,9 +45,13 @@ int dp_card_to(const struct ip_addr *to, struct dp_card *out)
 	if (!if_indextoname(ifindex, out->name))
 		return -ENETUNREACH;
 
-	out->segments_tcp = link_has_offload(ifindex, ipv4 ? "tx-tcp-segmentation" : "tx-tcp6-segmentation");
+	const char *tso = ipv4 ? "tx-tcp-segmentation" : "tx-tcp6-segmentation";
+	out->segments_tcp = link_has_offload(ifindex, tso);
 	out->segments_tunnels = link_has_offload(ifindex, "tx-udp_tnl-segmentation");
 	out->merges = link_has_offload(ifindex, "rx-gro");
+	out->can_segment_tcp = link_can_start_offload(ifindex, tso);
+	out->can_segment_tunnels = link_can_start_offload(ifindex, "tx-udp_tnl-segmentation");
+	out->can_merge = link_can_start_offload(ifindex, "rx-gro");
 	read_queues(ipv4, out);
 	return 0;
 }

@@ -21,7 +21,7 @@ static bool ask(int fd, struct ifreq *link, void *request)
 struct feature {
 	struct ifreq link;
 	uint32_t words, word, bit; /* how many words the kernel has, and where the feature is */
-	bool on;
+	bool on, changeable, requested;
 };
 
 static bool find(int fd, unsigned ifindex, const char *name, struct feature *out)
@@ -46,6 +46,8 @@ static bool find(int fd, unsigned ifindex, const char *name, struct feature *out
 		out->word = i / 32;
 		out->bit = 1u << i % 32;
 		out->on = state->features[out->word].active & out->bit;
+		out->changeable = state->features[out->word].available & out->bit;
+		out->requested = state->features[out->word].requested & out->bit;
 		return true;
 	}
 	return false;
@@ -56,6 +58,13 @@ bool link_has_offload(unsigned ifindex, const char *feature)
 	CLEAN_CLOSE int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 	struct feature f;
 	return find(fd, ifindex, feature, &f) && f.on;
+}
+
+bool link_can_start_offload(unsigned ifindex, const char *feature)
+{
+	CLEAN_CLOSE int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	struct feature f;
+	return find(fd, ifindex, feature, &f) && f.changeable && !f.requested;
 }
 
 int link_stop_offload(unsigned ifindex, const char *feature)

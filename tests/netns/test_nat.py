@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Nodes whose packets other nodes do not see as the kernel would send them. Each cluster has nodes of both drivers."""
 import itertools
+import json
 import os
 import re
 import socket
@@ -257,6 +258,14 @@ def test_inspect_tells_direct_from_relayed(homes: Homes) -> None:
     homes.routers["b"].nft(f"table ip cut {{ chain cut {{ type filter hook forward priority 0; ip daddr {PUBLIC} udp dport {NAT_PORT} drop; }}; }}")
     talk(homes["b1"], homes["a1"])
     homes.routers["b"].nft("delete table ip cut")
+
+
+def test_network_bench_measures_the_bare_link_only_outwards(homes: Homes) -> None:
+    outwards, inwards = (json.loads(homes.cluster.manager.meshctl("network", "bench", "--format", "json", *nodes).stdout)
+                         for nodes in (("a1", "n1"), ("n1", "a1")))
+    assert "Error" not in outwards["Bare"] and outwards["Bare"]["FourStreamsBitsPerSecond"] > 0
+    assert "a1 is behind NAT" in inwards["Bare"]["Error"] and inwards["Overlay"]["FourStreamsBitsPerSecond"] > 0
+    assert {result[side]["Link"] for result in (outwards, inwards) for side in ("From", "To")} == {"eth0"}
 
 
 def test_an_image_comes_from_behind_a_router(homes: Homes) -> None:

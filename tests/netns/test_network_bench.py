@@ -121,6 +121,14 @@ def test_throughput_agrees_with_iperf3(site: Site) -> None:
     wait_clean(site.n1, site.n2)
 
 
+def test_a_stream_that_connects_late_adds_nothing(site: Site) -> None:
+    """The first SYN of the four streams on the bare link is lost, and is sent again after a second."""
+    with site.running("one stream, overlay", "--format", "json") as command, \
+            dropping(site.switch, f"tcp dport {PORT} tcp flags == syn numgen inc mod 100 == 0"):
+        result = json.loads(command.communicate()[0])
+    assert 0 < result["Bare"]["FourStreamsBitsPerSecond"] < 110e6
+
+
 def test_the_nft_driver_and_a_port_in_use(site: Site) -> None:
     site.n2.serve(5202)
     done = site.n1.meshctl("network", "bench", "--port", "5202", "n3", "n2")
@@ -154,7 +162,9 @@ def test_a_gap_is_shown_with_its_causes(site: Site) -> None:
 
 def test_a_path_that_loses_full_packets_is_named(site: Site) -> None:
     with dropping(site.switch, "udp dport 4789 meta length > 1000"):
-        result = site.bench("n1", "n3")
+        done = site.n1.meshctl("network", "bench", "--format", "json", "n1", "n3", rc=1)
+    result = json.loads(done.stdout)
+    assert "from n1 to n3 has delivered nothing" in done.stderr
     assert result["Overlay"]["OneStreamBitsPerSecond"] == 0 and result["Gap"]
     assert [cause["Code"] for cause in result["Causes"]] == ["mtu"]
 

@@ -3,7 +3,10 @@
  * POST /_mesh/bench: calls the receiver, and then the sender. The answer has a JSON object a line: the progress, and at
  * last "Result" or "Error". When the client goes, both calls are cancelled.
  */
+#include <errno.h>
+
 #include "base/core/mem.h"
+#include "base/net/underlay.h"
 #include "control/api/common/handler.h"
 #include "control/features/bench/choose.h"
 #include "control/features/bench/explain.h"
@@ -15,6 +18,7 @@ struct end {
 	struct run *run;
 	node_id node;
 	char *hostname, *addr;
+	bool behind_nat;
 	struct rpc_ask *ask; /* NULL: the call has not begun, or has ended */
 	struct bench_report report;
 	struct mesh_err failure;
@@ -83,12 +87,21 @@ static void copy_side(const struct end *e, struct bench_side *out)
 	sch_copy(&bench_side_schema, out, &e->report.side);
 	out->node = e->node;
 	str_set(&out->hostname, e->hostname);
+	out->behind_nat = e->behind_nat;
+}
+
+/* Returns the errno that keeps the node from listening on the bare link, or 0. */
+static uint32_t listen_error_of(const struct end *e)
+{
+	if (e->behind_nat)
+		return EADDRNOTAVAIL;
+	return e->report.paths[BENCH_BARE].error;
 }
 
 static void succeed(struct run *run)
 {
 	SCH_LOCAL(bench_result, result);
-	uint32_t listen_error = run->receiver.report.paths[BENCH_BARE].error;
+	uint32_t listen_error = listen_error_of(&run->receiver);
 
 	result.port = run->port;
 	copy_side(&run->sender, &result.from);
@@ -156,7 +169,7 @@ static void call(struct end *e, const struct end *peer)
 		                           .subnet = (char *)run->subnet,
 		                           .port = run->port,
 		                           .token = run->token,
-		                           .skips_bare = peer->report.paths[BENCH_BARE].error != 0 };
+		                           .skips_bare = listen_error_of(peer) != 0 };
 	struct jw w = { 0 };
 
 	md_json_write(&w, &bench_order_schema, &order);
@@ -170,8 +183,12 @@ static void call(struct end *e, const struct end *peer)
 
 static void end_init(struct end *e, struct run *run, const struct md_node *n)
 {
-	*e = (struct end){ .run = run, .hostname = xstrdup(md_node_name(n)), .addr = xstrdup(md_node_data_path(n)) };
+	*e = (struct end){ .run = run, .hostname = xstrdup(md_node_name(n)) };
 	mesh_id_set(e->node.s, n->meta.id);
+
+	/* The peer finds its card by the route to addr, and the route to a placeholder leads to meshd's own device. */
+	e->behind_nat = underlay_text_is_behind_nat(md_node_data_path(n));
+	e->addr = xstrdup(e->behind_nat && n->status.addr ? n->status.addr : md_node_data_path(n));
 }
 
 static void end_fini(struct end *e)

@@ -57,6 +57,12 @@ static char *bare_error_text(const struct bench_result *r, bool listens)
 	const struct bench_path *p = &r->paths[BENCH_BARE];
 	const char *error = strerror((int)p->error);
 
+	if (r->to.behind_nat && r->from.behind_nat)
+		return xstrdup("both nodes are behind NAT, so only the tunnel connects them");
+	if (r->to.behind_nat)
+		return xasprintf(
+			"%s is behind NAT, so only the tunnel reaches it: swap the nodes to measure the bare link",
+			r->to.hostname);
 	if (!listens)
 		return xasprintf("%s cannot listen on TCP port %u (%s): choose another with --port", r->to.hostname,
 		                 r->port, error);
@@ -112,12 +118,18 @@ static void blame_lost_packets(struct bench_result *r)
 	          xstrdup("give the nodes' links the MTU of the path between them, which \"meshctl doctor\" measures"));
 }
 
+/* The tunnel then travels in a second one, which has a fixed MTU and one pair of ports, and which no card segments. */
+static bool crosses_nat(const struct bench_result *r)
+{
+	return r->from.behind_nat || r->to.behind_nat;
+}
+
 static void blame_mtu(struct bench_result *r)
 {
 	const struct bench_side *narrow = r->to.least_mtu < r->from.least_mtu ? &r->to : &r->from;
 	uint32_t mtu = r->to.mtu < r->from.mtu ? r->to.mtu : r->from.mtu;
 
-	if (narrow->least_mtu && narrow->least_mtu < mtu)
+	if (narrow->least_mtu && narrow->least_mtu < mtu && !crosses_nat(r))
 		add_cause(r, "mtu",
 		          xasprintf("the link has an MTU of %u, but overlays follow the route from %s to another node, "
 		                    "which has %u",
@@ -130,20 +142,28 @@ static void blame_mtu(struct bench_result *r)
 			xstrdup("raise the MTU on both nodes and between them"));
 }
 
-static void blame_offload(struct bench_result *r, const struct bench_side *s, const char *lack, const char *feature)
+static void blame_offload(struct bench_result *r, const struct bench_side *s, const char *lack, const char *feature,
+                          bool cannot)
 {
-	add_cause(r, "offloads", xasprintf("%s of %s does not %s", s->link, s->hostname, lack),
-	          xasprintf("if the card can, run on %s: ethtool -K %s %s on", s->hostname, s->link, feature));
+	char *text = xasprintf("%s of %s does not %s", s->link, s->hostname, lack);
+	if (cannot)
+		add_cause(r, "offloads", text,
+		          xstrdup("the link cannot turn that on: it takes another card or driver"));
+	else
+		add_cause(r, "offloads", text,
+		          xasprintf("run on %s: ethtool -K %s %s on", s->hostname, s->link, feature));
 }
 
-static void blame_offloads(struct bench_result *r, bool tunnelled)
+static void blame_offloads(struct bench_result *r, bool card_sees_tunnel)
 {
-	if (r->from.link && !r->from.segments_tcp)
-		blame_offload(r, &r->from, "segment TCP", "tso");
-	if (r->from.link && !r->from.segments_tunnels && tunnelled)
-		blame_offload(r, &r->from, "segment tunnels", "tx-udp_tnl-segmentation");
-	if (r->to.link && !r->to.merges)
-		blame_offload(r, &r->to, "merge the packets that it receives", "gro");
+	const struct bench_side *from = &r->from, *to = &r->to;
+
+	if (from->link && !from->segments_tcp)
+		blame_offload(r, from, "segment TCP", "tso", from->cannot_segment_tcp);
+	if (from->link && !from->segments_tunnels && card_sees_tunnel)
+		blame_offload(r, from, "segment tunnels", "tx-udp_tnl-segmentation", from->cannot_segment_tunnels);
+	if (to->link && !to->merges)
+		blame_offload(r, to, "merge the packets that it receives", "gro", to->cannot_merge);
 }
 
 static bool lists_name(const char *list, const char *end, const char *name)
@@ -213,6 +233,7 @@ static void find_causes(struct bench_result *r, bool has_bare)
 {
 	int way = r->paths[BENCH_OVERLAY].way;
 	bool tunnelled = way == BENCH_WAY_TUNNEL || way == BENCH_WAY_DEVICE;
+	bool card_sees_tunnel = tunnelled && !crosses_nat(r);
 
 	if (r->from.relayed)
 		add_cause(r, "relay",
@@ -220,10 +241,10 @@ static void find_causes(struct bench_result *r, bool has_bare)
 		          xstrdup("let the NAT router of one of them forward the nodes' UDP ports"));
 	if (tunnelled)
 		blame_shortcut(r);
-	blame_offloads(r, tunnelled);
+	blame_offloads(r, card_sees_tunnel);
 	blame_mtu(r);
 	/* One stream has one queue on the bare link too. */
-	if (tunnelled && (!has_bare || has_gap(r, BENCH_FOUR_STREAMS)))
+	if (card_sees_tunnel && (!has_bare || has_gap(r, BENCH_FOUR_STREAMS)))
 		blame_queue(r);
 	blame_fast_path(r, &r->from);
 	blame_fast_path(r, &r->to);

@@ -25,7 +25,10 @@ SCHEMA(SF(1, ID, "NodeID", node, SCH_ALWAYS), SF(2, STR, "Hostname", hostname, S
        SF(8, BOOL, "SegmentsTunnels", segments_tunnels, SCH_ALWAYS), SF(9, BOOL, "Merges", merges, SCH_ALWAYS),
        SF(10, BOOL, "IgnoresUDPPorts", ignores_udp_ports, SCH_ALWAYS), SF(11, U32, "Queues", queues, SCH_ALWAYS),
        SF(12, BOOL, "Relayed", relayed, SCH_ALWAYS), SF(13, STR, "BulkTCP", bulk_tcp, SCH_ALWAYS),
-       SF(14, STR, "FastPath", fast_path, SCH_ALWAYS));
+       SF(14, STR, "FastPath", fast_path, SCH_ALWAYS),
+       SF(15, BOOL, "CannotSegmentTCP", cannot_segment_tcp, SCH_INTERNAL),
+       SF(16, BOOL, "CannotSegmentTunnels", cannot_segment_tunnels, SCH_INTERNAL),
+       SF(17, BOOL, "CannotMerge", cannot_merge, SCH_INTERNAL), SF(18, BOOL, "BehindNAT", behind_nat, SCH_INTERNAL));
 #undef T
 
 #define T bench_path

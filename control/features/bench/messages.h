@@ -33,8 +33,8 @@ static inline enum bench_measure bench_step_measure(uint32_t step)
 struct bench_order {
 	bool sends;
 	node_id peer;
-	char *peer_addr;
-	char *subnet; /* its first address */
+	char *peer_addr; /* of a node behind NAT, the address that the managers see */
+	char *subnet;    /* its first address */
 	uint32_t port;
 	char *token;
 	bool skips_bare; /* the receiver cannot listen there */
@@ -47,7 +47,9 @@ struct bench_side {
 	uint32_t mtu;       /* of the route to the other node; 0: it and its link are not known */
 	uint32_t least_mtu; /* of the routes to all nodes, from which that of overlays follows */
 	bool segments_tcp, segments_tunnels, merges, ignores_udp_ports; /* as in dp_card */
+	bool cannot_segment_tcp, cannot_segment_tunnels, cannot_merge;  /* ethtool would not turn it on */
 	uint32_t queues;
+	bool behind_nat;            /* the manager adds this */
 	bool relayed;               /* a third node passes its packets on, because of NAT */
 	char *bulk_tcp, *fast_path; /* as in dp_host */
 };

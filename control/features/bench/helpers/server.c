@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <poll.h>
 #include <pthread.h>
+#include <stdatomic.h>
 #include <sys/socket.h>
 
 #include "base/core/mem.h"
@@ -16,6 +17,7 @@
 struct server {
 	int listener;
 	char token[BENCH_TOKEN_BYTES];
+	_Atomic int64_t newest_stream_ms; /* The last stream has connected at this time. */
 };
 
 static void echo(int fd)
@@ -25,22 +27,34 @@ static void echo(int fd)
 		continue;
 }
 
-/* The receiver counts, because the sender's figure would include what waits in queues. */
-static void count(int fd)
+/*
+ * The receiver counts, because the sender's figure would include what waits in queues. All streams count in the period
+ * that follows the newest one, because the sum of different periods can exceed the link's rate.
+ */
+static void count(struct server *s, int fd)
 {
 	char chunk[BENCH_CHUNK_BYTES];
-	int64_t now = clock_mono_ms(), begin = now + BENCH_WARM_MS, end = begin + BENCH_COUNT_MS;
 	uint64_t bytes = 0;
+	int64_t counted_from = 0;
+	s->newest_stream_ms = clock_mono_ms();
 
-	while (now < end) {
+	for (;;) {
+		int64_t now = clock_mono_ms();
+		int64_t begin = s->newest_stream_ms + BENCH_WARM_MS, end = begin + BENCH_COUNT_MS;
+		if (now >= end)
+			break;
+
 		ssize_t n = recv(fd, chunk, sizeof(chunk), MSG_DONTWAIT);
 		if (!n || (n < 0 && errno != EAGAIN))
 			return;
+		if (begin != counted_from) {
+			counted_from = begin;
+			bytes = 0;
+		}
 		if (n > 0 && now >= begin)
 			bytes += (uint64_t)n;
 		if (n < 0)
 			(void)poll(&(struct pollfd){ fd, POLLIN, 0 }, 1, (int)(end - now)); /* the next read decides */
-		now = clock_mono_ms();
 	}
 
 	bytes = htole64(bytes);
@@ -52,7 +66,7 @@ static void count(int fd)
 		continue;
 }
 
-static void serve(const struct server *s, int fd)
+static void serve(struct server *s, int fd)
 {
 	struct bench_hello hello;
 	if (bench_socket_receive(fd, &hello, sizeof(hello)) || !bench_hello_is_valid(&hello, s->token))
@@ -63,12 +77,12 @@ static void serve(const struct server *s, int fd)
 	if (hello.service == BENCH_ECHO)
 		echo(fd);
 	else
-		count(fd);
+		count(s, fd);
 }
 
 static void *accept_all(void *arg)
 {
-	const struct server *s = arg;
+	struct server *s = arg;
 	for (;;) {
 		CLEAN_CLOSE int fd = accept4(s->listener, NULL, NULL, SOCK_CLOEXEC);
 		if (fd >= 0)

@@ -15,6 +15,9 @@ static void observe_card(const char *peer_addr, struct bench_side *out)
 	out->segments_tcp = card.segments_tcp;
 	out->segments_tunnels = card.segments_tunnels;
 	out->merges = card.merges;
+	out->cannot_segment_tcp = !card.can_segment_tcp;
+	out->cannot_segment_tunnels = !card.can_segment_tunnels;
+	out->cannot_merge = !card.can_merge;
 	out->queues = card.queues;
 	out->ignores_udp_ports = card.ignores_udp_ports;
 }

@@ -4,6 +4,7 @@
  * of its own, which is attached to the overlay as a task is. A node takes part in one measurement at a time.
  */
 #include "base/core/mem.h"
+#include "base/net/underlay.h"
 #include "base/os/log.h"
 #include "control/features/bench/node/cgroup.h"
 #include "control/features/bench/node/helper.h"
@@ -11,6 +12,8 @@
 #include "control/features/bench/node/overlay.h"
 #include "control/model/wire/tasks.h"
 #include "control/rpc/call.h"
+
+#define ANY_IPV4 ((struct ip_addr){ .b = { [10] = 0xff, [11] = 0xff } })
 
 /* After ATTACHING, the receiver binds and serves, and the sender measures. */
 enum state { OPENING_BARE, OPENING_APART, ATTACHING, BINDING_APART, BINDING_BARE, SERVING, MEASURING };
@@ -110,6 +113,8 @@ static void ask_to_measure(struct run *run, enum bench_path_kind path, enum benc
 	if (path != BENCH_BARE) {
 		own = bench_overlay_addr(&run->order, BENCH_SENDER);
 		peer = bench_overlay_addr(&run->order, path == BENCH_OVERLAY ? BENCH_RECEIVER : BENCH_VIP);
+	} else if (underlay_is_behind_nat(&own)) {
+		own = ANY_IPV4; /* Packets from the placeholder would enter the tunnel. */
 	}
 
 	ask(run, MEASURING, path == BENCH_BARE ? run->bare : run->apart,

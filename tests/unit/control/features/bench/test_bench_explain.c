@@ -167,6 +167,43 @@ static void only_the_receivers_shortcut_counts(void **state)
 	}
 }
 
+static void ethtool_is_advised_only_where_it_works(void **state)
+{
+	SCH_LOCAL(bench_result, r);
+	(void)state;
+
+	measure(&r, 50, 50);
+	r.from.segments_tcp = r.from.segments_tunnels = r.to.merges = false;
+	r.from.cannot_segment_tunnels = true;
+	bench_explain(&r, true);
+	assert_int_equal(r.causes.n, 3);
+	assert_string_equal(r.causes.v[0].mend, "run on n1: ethtool -K eth0 tso on");
+	assert_null(strstr(r.causes.v[1].mend, "ethtool"));
+	assert_string_equal(r.causes.v[2].mend, "run on n2: ethtool -K eth0 gro on");
+}
+
+static void nat_is_blamed_on_no_firewall_card_or_route(void **state)
+{
+	SCH_LOCAL(bench_result, r);
+	(void)state;
+
+	measure(&r, 50, 50);
+	r.paths[BENCH_BARE] = (struct bench_path){ .error = EADDRNOTAVAIL };
+	r.from.segments_tunnels = false;
+	r.from.least_mtu = 1410;
+	r.to.ignores_udp_ports = true;
+	expect(&r, "offloads mtu one-queue ");
+
+	r.to.behind_nat = true;
+	bench_explain(&r, false);
+	assert_int_equal(r.causes.n, 0);
+	assert_non_null(strstr(r.paths[BENCH_BARE].error_text, "swap the nodes"));
+
+	r.from.behind_nat = true;
+	bench_explain(&r, false);
+	assert_non_null(strstr(r.paths[BENCH_BARE].error_text, "both nodes are behind NAT"));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -178,6 +215,8 @@ int main(void)
 		cmocka_unit_test(the_mtu_is_blamed),
 		cmocka_unit_test(lost_full_packets_hide_other_causes),
 		cmocka_unit_test(only_the_receivers_shortcut_counts),
+		cmocka_unit_test(ethtool_is_advised_only_where_it_works),
+		cmocka_unit_test(nat_is_blamed_on_no_firewall_card_or_route),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
