@@ -24,7 +24,7 @@ THEN = +$(Q)$(MAKE) --no-print-directory $(if $(filter -j%,$(MAKEFLAGS)),,-j"$$(
 ifneq ($(SAN),)
 B := build/san-$(subst $(comma),-,$(SAN))
 endif
-PKGS_CONTROL := libuv wolfssl nettle hogweed gmp libmicrohttpd jansson libzstd yaml-0.1 zlib libpcre2-8 libseccomp
+PKGS_CONTROL := libuv wolfssl gnutls nettle hogweed gmp libmicrohttpd jansson libzstd yaml-0.1 zlib libpcre2-8 libseccomp
 PKGS_DP      := libnl-3.0 libnl-route-3.0 libmnl libnftnl libbpf
 PKGS_CLI     := jansson yaml-0.1 smartcols
 PKGS_REGISTRY := libcurl nettle jansson zlib libseccomp

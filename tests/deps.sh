@@ -6,7 +6,7 @@
 set -eu
 build="gcc git make clang llvm pkg-config bpftool linux-libc-dev
  libuv1-dev libnl-3-dev libnl-route-3-dev libmnl-dev libnftnl-dev libbpf-dev libelf-dev zlib1g-dev libzstd-dev
- libwolfssl-dev nettle-dev libcurl4-openssl-dev libmicrohttpd-dev libjansson-dev libyaml-dev libsmartcols-dev libpcre2-dev libseccomp-dev
+ libwolfssl-dev libgnutls28-dev nettle-dev libcurl4-openssl-dev libmicrohttpd-dev libjansson-dev libyaml-dev libsmartcols-dev libpcre2-dev libseccomp-dev
  node-xterm libjs-xterm libjs-codemirror"
 run="crun iproute2 nftables util-linux mount xz-utils bzip2 golang-github-containers-common ca-certificates"
 test="libcmocka-dev libldns-dev libclang-rt-dev lld python3 python3-pytest python3-pytest-xdist python3-pytest-timeout python3-docker docker-compose

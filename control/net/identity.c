@@ -226,7 +226,7 @@ struct WOLFSSL_CTX *net_identity_ctx(struct net_identity *id, bool server)
 	if (server)
 		(void)wolfSSL_CTX_no_ticket_TLSv13(ctx); /* fails only for other versions */
 	wolfSSL_CTX_set_verify(ctx, SSL_VERIFY_PEER, verify_later);
-	if (!tls_ctx_set(ctx, &id->cert, &id->key)) {
+	if (!tls_ctx_set(ctx, &id->cert, &id->key) || !tls_ctx_prefer_aes(ctx)) {
 		wolfSSL_CTX_free(ctx);
 		return NULL;
 	}

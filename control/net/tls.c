@@ -9,10 +9,14 @@
 #include <wolfssl/wolfcrypt/error-crypt.h>
 
 #include "base/core/mem.h"
+#include "control/net/aes_gcm.h"
 #include "control/net/crypto.h"
 
 /* An empty buffer that is larger than this is freed. */
 #define KEEP_BYTES (4u << 10)
+#define RECORD_BYTES (16u << 10)
+#define CHACHA "TLS13-CHACHA20-POLY1305-SHA256"
+#define AES "TLS13-AES128-GCM-SHA256"
 
 static void trim(struct buf *b)
 {
@@ -52,8 +56,7 @@ bool tls_ctx_set(WOLFSSL_CTX *ctx, const struct bytes *cert, const struct bytes 
 {
 	int groups[] = { WOLFSSL_ECC_X25519, WOLFSSL_ECC_SECP256R1 };
 	wolfSSL_CTX_set_session_cache_mode(ctx, WOLFSSL_SESS_CACHE_OFF);
-	if (wolfSSL_CTX_set_cipher_list(ctx, "TLS13-CHACHA20-POLY1305-SHA256:TLS13-AES128-GCM-SHA256") !=
-	            WOLFSSL_SUCCESS ||
+	if (wolfSSL_CTX_set_cipher_list(ctx, CHACHA ":" AES) != WOLFSSL_SUCCESS ||
 	    wolfSSL_CTX_set_groups(ctx, groups, ARRAY_SIZE(groups)) != WOLFSSL_SUCCESS)
 		return false;
 	if (!cert->n)
@@ -61,6 +64,15 @@ bool tls_ctx_set(WOLFSSL_CTX *ctx, const struct bytes *cert, const struct bytes 
 	return wolfSSL_CTX_use_certificate_buffer(ctx, cert->p, (long)cert->n, WOLFSSL_FILETYPE_ASN1) ==
 	               WOLFSSL_SUCCESS &&
 	       wolfSSL_CTX_use_PrivateKey_buffer(ctx, key->p, (long)key->n, WOLFSSL_FILETYPE_ASN1) == WOLFSSL_SUCCESS;
+}
+
+/* A server then follows the client's order. Other nodes put ChaCha20 first, so AES is chosen only if it is fast at both ends. */
+bool tls_ctx_prefer_aes(WOLFSSL_CTX *ctx)
+{
+	if (!aes_gcm_is_fast())
+		return true;
+	return wolfSSL_CTX_SetDevId(ctx, AES_GCM_DEVICE_ID) == WOLFSSL_SUCCESS &&
+	       wolfSSL_CTX_set_cipher_list(ctx, AES ":" CHACHA) == WOLFSSL_SUCCESS && !wolfSSL_CTX_UseClientSuites(ctx);
 }
 
 int tls_init_ctx(struct tls *t, WOLFSSL_CTX *ctx, struct mesh_err *err)
@@ -190,6 +202,16 @@ int tls_read(struct tls *t, uint8_t *p, size_t n, struct mesh_err *err)
 	return tls_fail(t, code, "read", err);
 }
 
+static int count_record(struct tls *t, struct mesh_err *err)
+{
+	if (++t->records < TLS_RECORDS_PER_KEY)
+		return 0;
+
+	t->records = 0;
+	int rc = wolfSSL_update_keys(t->ssl);
+	return rc == WOLFSSL_SUCCESS ? 0 : tls_fail(t, rc, "key update", err);
+}
+
 int tls_write(struct tls *t, const uint8_t *p, size_t n, struct mesh_err *err)
 {
 	if (t->plain) {
@@ -197,12 +219,16 @@ int tls_write(struct tls *t, const uint8_t *p, size_t n, struct mesh_err *err)
 		return 0;
 	}
 	while (n) {
-		int part = n > (1u << 20) ? 1 << 20 : (int)n;
+		int part = (int)(n < RECORD_BYTES ? n : RECORD_BYTES);
 		int rc = wolfSSL_write(t->ssl, p, part);
 		if (rc <= 0)
 			return tls_fail(t, wolfSSL_get_error(t->ssl, rc), "write", err);
 		p += rc;
 		n -= (size_t)rc;
+
+		rc = count_record(t, err);
+		if (rc)
+			return rc;
 	}
 	return 0;
 }

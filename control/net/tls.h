@@ -9,13 +9,17 @@
 
 #include "control/net/identity.h"
 
+/* RFC 8446 allows a key of AES-GCM 2^24.5 records. wolfSSL 5.5 does not count them, so tls_write changes the keys. */
+#define TLS_RECORDS_PER_KEY (1u << 23)
+
 struct WOLFSSL;
 struct WOLFSSL_CTX;
 struct tls {
 	struct WOLFSSL *ssl;
 	struct buf in, out;
-	size_t in_off; /* consumed bytes of in */
-	bool plain;    /* there is no session here: tls_read and tls_write pass the bytes on as they are */
+	size_t in_off;    /* consumed bytes of in */
+	uint32_t records; /* sent with the present key */
+	bool plain;       /* there is no session here: tls_read and tls_write pass the bytes on as they are */
 };
 
 /*
@@ -29,6 +33,8 @@ struct tls {
 int tls_init(struct tls *t, struct net_identity *id, bool server, struct mesh_err *err) MESH_MUST_CHECK;
 /* Sets the algorithms that meshd uses, and a certificate with its key; cert may be empty. */
 bool tls_ctx_set(struct WOLFSSL_CTX *ctx, const struct bytes *cert, const struct bytes *key);
+/* After tls_ctx_set: prefers AES-GCM if this processor has instructions for it. The context must have no crypto device. */
+bool tls_ctx_prefer_aes(struct WOLFSSL_CTX *ctx);
 /* For a client: offers an X25519 key share, and this server name unless it is empty. */
 int tls_offer(struct tls *t, const char *name, struct mesh_err *err) MESH_MUST_CHECK;
 /* With a context of the caller's. */

@@ -25,8 +25,9 @@ pytestmark = pytest.mark.skipif(not shutil.which("docker"), reason="probed for t
 def serve(tmp_path_factory):
     """Builds the server program from the build's archives."""
     out = str(tmp_path_factory.mktemp("serve") / "serve")
-    libs = subprocess.run(["pkg-config", "--libs", "libuv", "wolfssl", "nettle", "hogweed", "gmp", "libmicrohttpd", "jansson", "libnl-3.0", "libnl-route-3.0",
-                           "libmnl", "libnftnl", "libbpf", "yaml-0.1", "zlib", "libzstd", "libpcre2-8", "libseccomp"], check=True, capture_output=True, text=True).stdout.split()
+    libs = subprocess.run(["pkg-config", "--libs", "libuv", "wolfssl", "gnutls", "nettle", "hogweed", "gmp", "libmicrohttpd", "jansson", "libnl-3.0",
+                           "libnl-route-3.0", "libmnl", "libnftnl", "libbpf", "yaml-0.1", "zlib", "libzstd", "libpcre2-8", "libseccomp"],
+                          check=True, capture_output=True, text=True).stdout.split()
     flags = ["-fsanitize=address,undefined"] if "san-" in os.path.basename(BUILD) else []
     archives = [os.path.join(BUILD, f"lib{n}.a") for n in ("control", "dataplane", "base")]
     subprocess.run(["gcc", "-std=gnu11", "-D_GNU_SOURCE", "-O1", "-g", *flags, "-I.", "-o", out, "tests/api/serve.c",
