@@ -46,7 +46,7 @@ static void forget(struct frame_wr *w, enum frame_lane lane)
 {
 	struct buf *b = &w->lane[lane];
 	if (w->off[lane] == b->len) {
-		if (b->cap > KEEP_BYTES)
+		if (b->cap > KEEP_BYTES && !w->keeps)
 			buf_fini(b);
 		else
 			buf_clear(b);

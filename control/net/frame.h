@@ -32,6 +32,7 @@ struct frame_wr {
 	struct buf lane[FRAME_LANES];
 	size_t off[FRAME_LANES]; /* consumed bytes at the front */
 	size_t left;             /* unsent rest of the bulk frame that has begun */
+	bool keeps;              /* an empty buffer is not freed */
 };
 void frame_wr_put(struct frame_wr *w, enum frame_lane lane, uint16_t type, uint32_t stream, const void *p, size_t n);
 void frame_wr_fini(struct frame_wr *w);

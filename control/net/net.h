@@ -112,6 +112,8 @@ void net_resume(struct net_conn *c);
 void net_close(struct net_conn *c, const struct mesh_err *reason);
 /* The connection fails with -ETIMEDOUT when sent data is not acknowledged for this long. Default: 30 s. */
 void net_patience(struct net_conn *c, unsigned ms);
+/* For a connection that sends one long stream: its send buffers stay until it closes, which saves their page faults. */
+void net_keep_buffers(struct net_conn *c);
 /*
  * The time (uv_now) at which the opening of the connection last advanced. Its number of round trips depends on the other
  * end and on proxies, so a short deadline counts from this time.

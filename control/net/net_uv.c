@@ -213,12 +213,12 @@ static size_t queued(const struct net_conn *c)
 	return frame_wr_queued(&c->plain) + c->tls.out.len + c->flight.len;
 }
 
-static void trim(struct buf *b)
+static void clear_flight(struct net_conn *c)
 {
-	if (b->cap > RECORD_BYTES)
-		buf_fini(b);
+	if (c->flight.cap > RECORD_BYTES && !c->plain.keeps)
+		buf_fini(&c->flight);
 	else
-		buf_clear(b);
+		buf_clear(&c->flight);
 }
 
 static void encrypt_some(struct net_conn *c)
@@ -270,7 +270,7 @@ static void on_written(uv_write_t *w, int status)
 {
 	struct net_conn *c = w->data;
 	c->writing = false;
-	trim(&c->flight);
+	clear_flight(c);
 	if (c->state != CONN_CLOSED) {
 		if (status)
 			conn_lost_uv(c, status);
@@ -739,6 +739,11 @@ void net_patience(struct net_conn *c, unsigned ms)
 	if (!uv_fileno((uv_handle_t *)&c->tcp, &fd))
 		(void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &ms,
 		                 sizeof(ms)); /* on failure a dead peer is only noticed later */
+}
+
+void net_keep_buffers(struct net_conn *c)
+{
+	c->plain.keeps = true;
 }
 
 uint64_t net_progress_ms(const struct net_conn *c)

@@ -4,6 +4,7 @@
 #include <signal.h>
 #include <string.h>
 #include <sys/ioctl.h>
+#include <sys/socket.h>
 
 #include "base/os/clock.h"
 #include "base/core/map.h"
@@ -375,9 +376,14 @@ static const char **tool_env(void)
 static int pipe_open(struct child *c, int i)
 {
 	int ends[2];
-	if (pipe2(ends, O_CLOEXEC))
-		return -errno;
-	(void)fcntl(ends[0], F_SETPIPE_SZ, CHUNK_BYTES); /* a smaller pipe is only slower */
+	if (c->spec.bulk && i != ERR) {
+		if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends))
+			return -errno;
+	} else {
+		if (pipe2(ends, O_CLOEXEC))
+			return -errno;
+		(void)fcntl(ends[0], F_SETPIPE_SZ, CHUNK_BYTES); /* a smaller pipe is only slower */
+	}
 	stream_open(c, i, ends[i == IN]);
 	return ends[i != IN];
 }

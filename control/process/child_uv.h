@@ -35,6 +35,7 @@ struct child_spec {
 	uint64_t grace_ms;    /* between SIGTERM and SIGKILL; 0: SIGKILL at once */
 	size_t out_bytes;     /* it is killed if more is collected; 0: CHILD_OUT_BYTES */
 	bool input;           /* its standard input stays open for child_write */
+	bool bulk; /* its input and output are sockets, which move many bytes in half the CPU time of pipes */
 	/* Each may be NULL. */
 	child_data on_out, on_err;
 	child_line on_line;

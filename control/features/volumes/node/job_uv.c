@@ -135,7 +135,8 @@ int volume_job_start(struct agent *a, const char *const *args, const struct volu
 	const struct child_spec spec = {
 		{ a->shim, argv },  .owner = a,         .input = !ops->no_input,
 		.on_out = on_out,   .on_line = on_line, .on_written = on_written,
-		.on_done = on_done, .arg = j,           .stall_ms = ops->no_input ? CHILD_STALL_MS : 0
+		.on_done = on_done, .arg = j,           .stall_ms = ops->no_input ? CHILD_STALL_MS : 0,
+		.bulk = true,
 	};
 	int rc = child_start(a->loop, &spec, &j->child);
 	if (rc)

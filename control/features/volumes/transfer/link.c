@@ -1,10 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Each direction has a window, so a program that is busy for minutes never keeps its daemon from reading. */
+#include <sys/param.h>
+
 #include "control/features/volumes/transfer/transfer_int.h"
 
 #define WINDOW (4u << 20)
-#define WINDOW_SLACK (1u << 20) /* A sender stops only after the frame that has filled the window. */
+#define WINDOW_SLACK (1u << 20) /* A sender stops only after the piece that has filled the window. */
 #define SILENT_TICKS 15
+#define FRAME_BYTES (64u << 10) /* The receiver copies each frame, and malloc would map new pages for a larger one. */
 
 static void send_window(struct link *l)
 {
@@ -17,8 +20,9 @@ static void send_window(struct link *l)
 
 bool link_send(struct link *l, const uint8_t *p, size_t n)
 {
-	if (l->conn)
-		(void)net_send(l->conn, NET_DATA, 1, p, n); /* The window limits the queue. */
+	for (size_t at = 0; l->conn && at < n; at += FRAME_BYTES)
+		(void)net_send(l->conn, NET_DATA, 1, p + at,
+		               MIN(n - at, FRAME_BYTES)); /* The window limits the queue. */
 	l->in_flight += n;
 	return l->in_flight < WINDOW;
 }

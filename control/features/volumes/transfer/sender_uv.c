@@ -212,6 +212,7 @@ void senders_serve(struct transfers *t, struct rpc_call *call)
 	s->tick.data = s;
 	uv_timer_start(&s->tick, on_tick, LINK_TICK_MS, LINK_TICK_MS);
 
+	net_keep_buffers(call->conn);
 	vec_push(&t->senders, s);
 	call->ops = &call_ops;
 	rpc_defer(call, sender_close, TAKE(s));
