@@ -445,6 +445,13 @@ bench-backup: deps ## three nights of the cluster's backups and the daemons' mem
 run-bench-backup: all images
 	$(Q)MESH_BUILD=$(B) /usr/bin/python3 -B bench/backup.py
 
+.PHONY: bench-transfer
+bench-transfer: deps ## one large file in a first backup and in a move, beside restic and rsync by hand (MB=2000 ROUNDS=3 WORD="backup move")
+	$(Q)tests/deps.sh only rsync
+	$(THEN) run-bench-transfer
+run-bench-transfer: all images
+	$(Q)MESH_BUILD=$(B) /usr/bin/python3 -B bench/transfer.py
+
 include bench/bench.mk tests/bpf/compilers.mk
 
 # ---- the rest ------------------------------------------------------------------------------------

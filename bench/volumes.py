@@ -110,6 +110,24 @@ def server_programs() -> str:
     return os.path.dirname(found[-1])
 
 
+@contextmanager
+def rsync_daemon(lab: Any, k: int, target: str) -> Iterator[str]:
+    """Yields the URL at which node k takes files into the folder target."""
+    address = lab.members[k - 1].address
+    url = f"rsync://{address}/data/"
+    with tempfile.NamedTemporaryFile("w") as config:
+        config.write(f"use chroot = no\nlog file = /dev/null\nreverse lookup = no\n[data]\npath = {target}\nread only = no\nuid = 0\ngid = 0\n"
+                     "numeric ids = yes\nmunge symlinks = no\n")
+        config.flush()
+        with subprocess.Popen([*lab.prefix(k), "rsync", "--daemon", "--no-detach", f"--address={address}", f"--config={config.name}"],
+                              stdin=subprocess.DEVNULL) as daemon:
+            try:
+                until(lambda: subprocess.run([*lab.prefix(k), "rsync", url], capture_output=True).returncode == 0, 20, "rsync to listen", 0.05)
+                yield url
+            finally:
+                daemon.terminate()
+
+
 class Bench:
     """The manager is n1. The database goes back and forth between n2 and n3."""
 
@@ -170,26 +188,16 @@ class Bench:
     def by_hand(self) -> None:
         source = self.path()
         name, target = self.new_volume(self.there)
-        with tempfile.NamedTemporaryFile("w") as config:
-            config.write(f"use chroot = no\nlog file = /dev/null\nreverse lookup = no\n[data]\npath = {target}\nread only = no\nuid = 0\ngid = 0\n"
-                         "numeric ids = yes\nmunge symlinks = no\n")
-            config.flush()
-            url = f"rsync://{self.there.address}/data/"
-            with subprocess.Popen(self.on(self.there, "rsync", "--daemon", "--no-detach", f"--address={self.there.address}", f"--config={config.name}"),
-                                  stdin=subprocess.DEVNULL) as daemon:
-                try:
-                    until(lambda: subprocess.run(self.on(self.here, "rsync", url), capture_output=True).returncode == 0, 20, "rsync to listen", 0.05)
-                    for _ in range(2):  # files vanish meanwhile, so these may end with an error
-                        subprocess.run(self.on(self.here, *RSYNC, source + "/", url), capture_output=True)
-                        subprocess.run(["sync", "-f", target], check=True)
-                    self.update(0)
-                    for c in self.here.call("GET", "/containers/json"):  # a service that is scaled down waits for its clients to leave
-                        self.here.call("POST", f"/containers/{c['Id']}/kill?signal=SIGINT", ok=(204, 404, 409))
-                    until(lambda: not self.running_on(), 120, "the database to stop", 0.02)
-                    subprocess.run(self.on(self.here, *RSYNC, source + "/", url), check=True)
-                    subprocess.run(["sync", "-f", target], check=True)
-                finally:
-                    daemon.terminate()
+        with rsync_daemon(self.lab, self.lab.members.index(self.there) + 1, target) as url:
+            for _ in range(2):  # files vanish meanwhile, so these may end with an error
+                subprocess.run(self.on(self.here, *RSYNC, source + "/", url), capture_output=True)
+                subprocess.run(["sync", "-f", target], check=True)
+            self.update(0)
+            for c in self.here.call("GET", "/containers/json"):  # a service that is scaled down waits for its clients to leave
+                self.here.call("POST", f"/containers/{c['Id']}/kill?signal=SIGINT", ok=(204, 404, 409))
+            until(lambda: not self.running_on(), 120, "the database to stop", 0.02)
+            subprocess.run(self.on(self.here, *RSYNC, source + "/", url), check=True)
+            subprocess.run(["sync", "-f", target], check=True)
         self.volume = name
         self.update(1, self.there)
 

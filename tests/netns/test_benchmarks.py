@@ -300,6 +300,12 @@ def backup(r: Any, out: str) -> None:
     assert all(whole < tenth + 4096 for tenth, whole in zip(r["peak_kb"]["tenth"], r["peak_kb"]["whole"]))
 
 
+@short("transfer", MB=4, ROUNDS=1)
+def transfer(r: Any, out: str) -> None:
+    for kind in "backup", "move":
+        positive(r["rounds"][kind][0], "s")
+
+
 @short("volumes", ROUNDS=1, MB=1, EVERY=1, PASSES=2)
 def volumes(r: Any, out: str) -> None:
     assert min(r["standby"]["frozen_ms"]) > 0 and r["standby"]["lost_of_last_pass"] == 0
