@@ -125,25 +125,6 @@ static inline void expect_dns(unsigned task, const char *name, uint16_t type, bo
 		fail_msg("%s type %u over %s: %d", name, type, tcp ? "tcp" : "udp", rc);
 }
 
-/* Sends a question from a child process; returns when the question waits in the shim's socket. */
-static inline pid_t ask_later(unsigned task, const char *name, const char *ips)
-{
-	pid_t pid = fork();
-	assert_true(pid >= 0);
-	if (!pid) {
-		struct dns_check c = { .q = { .name = name, .type = DNS_A }, .ips = ips };
-		int ns = netns_open(w.task[task], NULL);
-		_exit(setns(ns, CLONE_NEWNET) < 0 ? 9 : check_dns(&c));
-	}
-	int pidfd = (int)syscall(SYS_pidfd_open, w.task[task], 0);
-	int fd = (int)syscall(SYS_pidfd_getfd, pidfd, SHIM_UDP, 0);
-	struct pollfd p = { fd, POLLIN, 0 };
-	assert_int_equal(poll(&p, 1, 5000), 1);
-	close(fd);
-	close(pidfd);
-	return pid;
-}
-
 /* Starts a child in the task's namespace that listens on port 80 of both protocols and sends each client its address. */
 static inline pid_t listen_in(pid_t ns_of)
 {

@@ -117,9 +117,9 @@ static void test_restart_adopts(void **state)
 	dp_submit(w.dp, d);
 	(void)wait_report(DP_APPLIED, NULL, w.version);
 	dp_close(w.dp);
-	/* Without a data plane traffic goes on, and a question waits in the shim's socket. */
+	/* Without a data plane traffic goes on, and names resolve. */
 	expect_dial(w.client, NODE, 8080, CLIENT);
-	pid_t asker = ask_later(0, "web", "10.77.1.2");
+	expect_dns(0, "web", DNS_A, false, 0, "10.77.1.2");
 	open_or_fail();
 	expect_dial(w.client, NODE, 8080, CLIENT);
 	forget_reports();
@@ -129,9 +129,6 @@ static void test_restart_adopts(void **state)
 	dp_attach_done(w.dp);
 	assert_int_equal(own_links(true, &after), 4);
 	assert_int_equal(before, after);
-	int status;
-	assert_int_equal(waitpid(asker, &status, 0), asker);
-	assert_int_equal(status, 0);
 	expect_dns(0, "tasks.web", DNS_A, false, 0, "10.77.1.11 10.77.1.12");
 	expect_dial(w.client, NODE, 8080, CLIENT);
 	dp_submit(w.dp, whole_state());
