@@ -134,12 +134,26 @@ def capacity() -> list[Comparison]:
     rows = [(f"kernel memory for each of {grouped(r['flows'])} connections", lambda f: amount(max(f["bytes"], f.get("map_bytes", 0)), "bytes")),
             ("CPU time for a packet of one of them, in multiples of routing's", lambda f: ratio(f["of_routing"])),
             ("CPU time for a packet while two CPUs forward, in multiples of one CPU's", lambda f: ratio(f["two_cpus"])),
+            ("CPU time for a new UDP flow, in multiples of routing's", lambda f: ratio(f["new_flow"])),
+            (f"entries that are left of {grouped(r['queries'])} DNS queries after {r['quiet_s']:.0f} s", lambda f: share(f["quiet_entries"], r["queries"])),
             ("handshakes that fail while the tables fill", lambda f: share(f["failed_handshakes"], r["flows"])),
             ("connections lost while the tables fill", lambda f: share(f["lost_growing"], held)),
             ("connections lost in an update of their service", lambda f: share(f["lost_update"], held)),
             ("open connections that a service loses while another is flooded", lambda f: share(f["other_lost"], r["real"])),
             ("new connections of a service that fail while another is flooded", lambda f: share(f["other_failed"], f["other_calls"]))]
     return [Comparison(what, figure(r["figures"]["meshd"]), figure(r["figures"]["conntrack"]), "conntrack") for what, figure in rows]
+
+
+def busy_node() -> dict[str, tuple[str, str]]:
+    """Conntrack has none of these figures. Each stands beside that of an idle node."""
+    r = result("capacity")
+    f = r["figures"]["meshd"]
+    return {"a restart with another `--flows`, until the node takes changes": (amount(f["limit_s"], "s").text, amount(f["idle_limit_s"], "s").text),
+            "the same in an upgrade that changes the tables' layout": (amount(f["layout_s"], "s").text, amount(f["idle_layout_s"], "s").text),
+            "connections lost in these restarts": (share(f["lost_restarts"], r["flows"] + r["real"]).text, ""),
+            f"the tables' memory after {grouped(r['queries'])} DNS queries": (ratio(f["queries_memory"]).text, "1"),
+            f"the same {r['quiet_s']:.0f} s later": (ratio(f["quiet_memory"]).text, "1"),
+            "short connections that a service loses beside a full table of 65 536": (share(f["short_failed"], f["short_calls"]).text, "")}
 
 
 def updates() -> list[Comparison]:

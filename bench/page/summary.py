@@ -26,6 +26,10 @@ def streams() -> str:
     return grid("path", {path: figures[path] for path in (BARE, ROUTING, *SHOWN_SITES)})
 
 
+def busy_node() -> str:
+    return table(["what", "a busy node", "an idle one"], ([what, *figures] for what, figures in stored.busy_node().items()))
+
+
 def capacity() -> str:
     """The table leaves out a loss that neither side has."""
     return beside_peers([c for c in stored.capacity() if c.ours.value or c.peers.value])
@@ -67,5 +71,6 @@ def readme() -> str:
 
 def tables() -> dict[str, str]:
     return {"ahead": ahead(), "packets": grid("million packets a second", stored.packet_rates()), "paths": costs(), "streams": streams(),
-            "capacity": capacity(), "tasks": tasks(), "store": store(), "addresses": beside_peers(stored.addresses()), "names": names(),
+            "capacity": capacity(), "busy node": busy_node(),
+            "tasks": tasks(), "store": store(), "addresses": beside_peers(stored.addresses()), "names": names(),
             "machines": machines(), "readme": readme()}
