@@ -17,19 +17,18 @@
 /* Returns the number of entries, of which there is room for n; -ENOENT: the walk has ended. */
 static int next_batch(struct map_walk *w, int fd, void *keys, void *values, uint32_t n)
 {
-	uint32_t next = 0;
-	int rc = -ENOENT;
+	uint32_t next = 0, *cursor = w->begun ? &w->cursor : NULL;
 
-	pthread_mutex_lock(&w->lock);
-	if (!w->ended) {
-		rc = bpf_map_lookup_batch(fd, w->begun ? &w->cursor : NULL, &next, keys, values, &n, NULL) ? -errno : 0;
-		w->ended = rc == -ENOENT;
-		w->begun = w->begun || !rc;
-		w->cursor = rc ? w->cursor : next;
-		rc = rc && !w->ended ? rc : (int)n;
+	if (w->ended)
+		return -ENOENT;
+	if (bpf_map_lookup_batch(fd, cursor, &next, keys, values, &n, NULL)) {
+		if (errno != ENOENT)
+			return -errno;
+		w->ended = true;
 	}
-	pthread_mutex_unlock(&w->lock);
-	return rc;
+	w->begun = true;
+	w->cursor = next;
+	return (int)n;
 }
 
 int map_each_of(struct map_walk *w, int fd, size_t key_size, size_t value_size, entry_fn fn, void *arg)
@@ -37,7 +36,9 @@ int map_each_of(struct map_walk *w, int fd, size_t key_size, size_t value_size, 
 	CLEAN_FREE char *keys = xcalloc(BATCH, key_size), *values = xcalloc(BATCH, value_size);
 
 	for (uint32_t batch = BATCH;;) {
+		pthread_mutex_lock(&w->lock);
 		int n = next_batch(w, fd, keys, values, batch);
+		pthread_mutex_unlock(&w->lock);
 		if (n == -ENOSPC) {
 			/* One bucket holds more than the batch. */
 			batch *= 4;
