@@ -410,7 +410,8 @@ size_t dns_cut(const struct dns_query *q, uint8_t *msg, size_t n, size_t limit)
 			struct rr rr;
 			size_t end = read_rr(msg, limit, at, &rr);
 			full = !end;
-			at = end ?: at;
+			if (!full)
+				at = end;
 			kept += !full;
 		}
 		dns_put16(count, kept);
@@ -463,8 +464,8 @@ static bool name_at(const uint8_t *msg, size_t n, size_t p, char out[DNS_WIRE_MA
 {
 	uint8_t wire[DNS_WIRE_MAX];
 	struct dns_query name;
-	size_t at = 0;
-	if (!read_name(wire, expand_name(msg, n, p, wire), &at, &name))
+	size_t at = 0, len = expand_name(msg, n, p, wire);
+	if (!read_name(wire, len, &at, &name))
 		return false;
 
 	memcpy(out, name.name, strlen(name.name) + 1);
