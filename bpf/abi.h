@@ -263,10 +263,11 @@ struct abi_runtime {
 	__u32 flows_size;             /* what "flows" can hold now */
 	__u32 flows_limit; /* with so many entries, it takes handshakes only of services within their reserve */
 	__s32 flows_used;
+	__u64 handed_over_ns; /* CLOCK_MONOTONIC; "udp_seen" has no earlier datagram. 0: there was no hand-over */
 	__u64 removed[ABI_ALL_TABLES]; /* kernel and userspace: entries deleted from the LRU tables */
 	struct abi_use task_use[ABI_TASK_USES];
 };
-_Static_assert(sizeof(struct abi_runtime) == 208 + 8 * (ABI_NAMES + ABI_ALL_TABLES) + 56 * ABI_TASK_USES, "runtime");
+_Static_assert(sizeof(struct abi_runtime) == 216 + 8 * (ABI_NAMES + ABI_ALL_TABLES) + 56 * ABI_TASK_USES, "runtime");
 
 /* Identifies a service on one network, as abi_service.key does; all zero: a task of no service. */
 struct abi_who {

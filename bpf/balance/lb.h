@@ -269,12 +269,16 @@ GLOBAL_SUBPROG int is_old_datagram(const struct abi_service *s, const struct pac
 
 	if (!s || !p || !b)
 		return false;
-	__u64 pause = udp_pause_ns(flow_hash(p, s->flags)), since = bpf_ktime_get_ns() - s->changed_ns;
+	__u64 now = bpf_ktime_get_ns(), handed_over = runtime_of()->handed_over_ns;
+	__u64 pause = udp_pause_ns(flow_hash(p, s->flags)), since = now - s->changed_ns;
 
 	if (b->spare == BACKEND_SUSPECTED)
 		return is_to_cluster_addr(p) || pause <= UDP_OLD_NS;
 	if (b->spare || (s->flags & SERVICE_GROUP))
 		return since <= UDP_SWITCH_NS;
+	/* Any flow may have had a datagram just before a hand-over. */
+	if (handed_over && now - handed_over < pause)
+		pause = now - handed_over;
 	return since <= UDP_OLD_NS ||
 	       (since <= ABI_UDP_SESSION_NS && pause <= ABI_UDP_SESSION_NS + ABI_UDP_EXCHANGE_NS);
 }

@@ -457,7 +457,8 @@ static void settings_hold_until_the_new_daemon_knows_them(void **state)
 	run_row(&banned);
 	before.route_generation = e->runtime->route_generation;
 	before.link_ifindex = 0;
-	assert_memory_equal(e->runtime, &before, offsetof(struct abi_runtime, removed));
+	assert_true(e->runtime->handed_over_ns > before.handed_over_ns);
+	assert_memory_equal(e->runtime, &before, offsetof(struct abi_runtime, handed_over_ns));
 }
 
 static void count_entry(void *n, const void *key, const void *value)

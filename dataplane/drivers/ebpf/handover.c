@@ -164,6 +164,7 @@ static int take_runtime(struct ebpf *h, const char *old, const struct btf *now)
 	rt.phase = PHASE_BEFORE;
 	rt.from_any = rt.to_any = rt.tcp = rt.udp = rt.other = rt.drops = 0;
 	rt.link_ifindex = 0;
+	rt.handed_over_ns = lb_now_ns();
 	memset(rt.removed, 0, sizeof(rt.removed));
 	memcpy(rt.shares, h->runtime->shares, sizeof(rt.shares));
 	rt.flows_size = h->runtime->flows_size;

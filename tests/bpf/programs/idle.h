@@ -120,6 +120,11 @@ static void quiet_sessions_keep_their_task_after_scaling_up(void **state)
 	}
 	assert_in_range(new_flows, 25, 75);
 
+	e->runtime->handed_over_ns = (uint64_t)clock_mono_ns();
+	for (int f = 0; f < 100; f++)
+		assert_true(datagram_goes_to(26000 + f) < 2);
+	e->runtime->handed_over_ns = 0;
+
 	age_service(77, 1000);
 	sweep_after(175);
 	for (int f = 0; f < 100; f++)

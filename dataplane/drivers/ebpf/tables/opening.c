@@ -11,7 +11,6 @@
 #include "dataplane/drivers/ebpf/tables/cgroup.h"
 
 #define FLOWS_FIRST 131072u /* its buckets take 2 MB */
-#define HANDOVER_LEAST 65536u
 
 const char *const ebpf_table_names[ABI_ALL_TABLES] = {
 #define X(id, map, key, value) #map,
@@ -121,12 +120,12 @@ static int open_at_once(struct opening *all, size_t n)
 }
 
 /* The size of the table that a hand-over takes; 0: there is none. */
-static uint32_t old_size(const struct ebpf *e, unsigned t)
+static uint32_t old_size(const struct ebpf *e, const char *name)
 {
 	if (!e->handover)
 		return 0;
 
-	CLEAN_FREE char *path = xasprintf("%s/%s", e->old_dir, ebpf_table_names[t]);
+	CLEAN_FREE char *path = xasprintf("%s/%s", e->old_dir, name);
 	CLEAN_CLOSE int fd = bpf_obj_get(path);
 	struct bpf_map_info info = {};
 	uint32_t len = sizeof(info);
@@ -141,11 +140,16 @@ static uint32_t fresh_size(const struct ebpf *e, unsigned t, uint32_t first)
 		return is_optional(t) ? UNUSED_SIZE : first;
 	if (!e->handover)
 		return e->lru[t].limit;
+	return sizes_hand_over(t, old_size(e, ebpf_table_names[t]), first, opening_entry_bytes(e, t),
+	                       cgroup_memory_limit());
+}
 
-	uint64_t bytes = sizes_lru_bytes(cgroup_memory_limit()) / TABLE_MAX;
-	uint32_t old = old_size(e, t), least = sizes_within(HANDOVER_LEAST, first, opening_entry_bytes(e, t), bytes);
+/* The same for a table that only the daemon writes. */
+static uint32_t fresh_other_size(const struct ebpf *e, const struct growing *g)
+{
+	uint32_t old = old_size(e, g->name);
 
-	return MAX(least, t == TABLE_FLOWS ? old / 5 * 8 : old);
+	return e->grows || e->handover ? MAX(g->limit / 32, old) : g->limit;
 }
 
 static void init_table(struct ebpf *e, unsigned t)
@@ -163,7 +167,8 @@ static void init_table(struct ebpf *e, unsigned t)
 /* An overflow is made when its table has had many entries. */
 static bool opens_at_start(const struct ebpf *e, unsigned t)
 {
-	return t < TABLE_MAX || (opening_may_overflow(t - TABLE_MAX) && (growing_exists(&e->lru[t]) || old_size(e, t)));
+	return t < TABLE_MAX || (opening_may_overflow(t - TABLE_MAX) &&
+	                         (growing_exists(&e->lru[t]) || old_size(e, ebpf_table_names[t])));
 }
 
 int growth_open_tables(struct ebpf *e, struct growing *const *others, size_t n)
@@ -176,10 +181,8 @@ int growth_open_tables(struct ebpf *e, struct growing *const *others, size_t n)
 		if (opens_at_start(e, t))
 			vec_push(&all, ((struct opening){ &e->lru[t], fresh_size(e, t, first) }));
 	}
-	for (size_t i = 0; i < n; i++) {
-		uint32_t limit = others[i]->limit, first = limit / 32;
-		vec_push(&all, ((struct opening){ others[i], e->grows ? first : limit, e->grows }));
-	}
+	for (size_t i = 0; i < n; i++)
+		vec_push(&all, ((struct opening){ others[i], fresh_other_size(e, others[i]), e->grows }));
 	int rc = open_at_once(all.data, all.len);
 
 	for (unsigned t = 0; t < ABI_ALL_TABLES && !rc; t++)

@@ -10,6 +10,7 @@
 #define PER_CPU 1024
 #define ENTRY_OVERHEAD 64 /* bytes of the kernel's own, with the bucket */
 #define CONNECTION_BYTES 256
+#define HANDOVER_LEAST 65536u
 #define SMALL 16384u /* entries of a table that does not follow --flows */
 /* A brief table grows if a quarter of it is written within this time. */
 #define BRIEF_NS (10 * NS_PER_SEC)
@@ -128,6 +129,16 @@ uint32_t sizes_limit(unsigned table, uint32_t flows_max, uint32_t caches_max)
 	if (main_of(table) == TABLE_TALKS)
 		return SMALL;
 	return overflow || has_connections(table) ? flows_max : caches_max;
+}
+
+uint32_t sizes_hand_over(unsigned table, uint32_t old, uint32_t first, uint32_t entry_bytes, uint64_t memory_limit)
+{
+	uint64_t bytes = sizes_lru_bytes(memory_limit) / 4;
+	uint32_t least = sizes_within(HANDOVER_LEAST, first, entry_bytes, bytes / TABLE_MAX);
+
+	if (table == TABLE_FLOWS)
+		return MAX(least, old / 5 * 8);
+	return has_connections(table) ? MAX(least, old) : sizes_within(old, least, entry_bytes, bytes);
 }
 
 bool sizes_is_brief(unsigned table)

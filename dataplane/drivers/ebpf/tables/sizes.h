@@ -35,6 +35,11 @@ uint32_t sizes_flows_within(uint32_t flows_max, uint64_t memory_limit);
 uint64_t sizes_lru_bytes(uint64_t memory_limit);
 /* Halves a size until it takes at most so many bytes, but not below least. */
 uint32_t sizes_within(uint32_t size, uint32_t least, uint32_t entry_bytes, uint64_t bytes);
+/*
+ * The size of a table that a hand-over fills from one of old entries, while it cannot grow. Both exist at once, so under a memory
+ * limit only connections keep all their room.
+ */
+uint32_t sizes_hand_over(unsigned table, uint32_t old, uint32_t first, uint32_t entry_bytes, uint64_t memory_limit);
 
 /* The closed connections that a table keeps (bpf/maps/closed.h). */
 uint32_t sizes_closed(uint32_t flows_max);

@@ -123,6 +123,19 @@ static void tables_stay_within_the_memory_limit(void **state)
 	assert_int_equal(sizes_within(1 << 20, 65536, bytes, sizes_lru_bytes(UINT64_MAX)), 1 << 20);
 }
 
+static void a_hand_over_takes_little_memory_under_a_limit(void **state)
+{
+	const uint32_t bytes = sizes_entry_bytes(sizeof(struct abi_flow_key), sizeof(struct abi_flow));
+	const unsigned flooded = ABI_OVERFLOW(TABLE_UDP_FLOWS);
+
+	(void)state;
+	assert_int_equal(sizes_hand_over(flooded, 1 << 20, 4096, bytes, UINT64_MAX), 1 << 20);
+	assert_int_equal(sizes_hand_over(flooded, 4096, 4096, bytes, UINT64_MAX), 65536);
+	assert_int_equal(sizes_hand_over(flooded, 1 << 18, 4096, bytes, 128 << 20), 32768);
+	assert_int_equal(sizes_hand_over(flooded, 256, 4096, bytes, 128 << 20), 4096);
+	assert_int_equal(sizes_hand_over(TABLE_VIP_FLOWS, 1 << 17, 4096, bytes, 128 << 20), 1 << 17);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -136,6 +149,7 @@ int main(void)
 		cmocka_unit_test(a_table_that_has_shrunk_does_not_grow_at_once),
 		cmocka_unit_test(a_lower_limit_evicts_no_entry),
 		cmocka_unit_test(tables_stay_within_the_memory_limit),
+		cmocka_unit_test(a_hand_over_takes_little_memory_under_a_limit),
 	};
 
 	return cmocka_run_group_tests_name("sizes", tests, NULL, NULL);
