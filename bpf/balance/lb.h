@@ -250,9 +250,10 @@ static __always_inline void note_hash(__u32 hash)
 		seen->at[hash % ABI_UDP_SEEN] = now;
 }
 
-/* Returns the time since the last datagram with this hash, in steps of 2 s. */
-static __always_inline __u64 udp_pause_ns(__u32 hash)
+/* Returns the time since the last datagram with p's hash, in steps of 2 s. */
+GLOBAL_SUBPROG __u64 udp_pause_ns(const struct abi_service *s, const struct packet *p)
 {
+	__u32 hash = s && p ? flow_hash(p, s->flags) : 0;
 	const struct abi_udp_seen *seen = bpf_map_lookup_elem(&udp_seen, CONSTANT_KEY(0));
 	__u16 was = seen ? seen->at[hash % ABI_UDP_SEEN] : 0;
 
@@ -263,17 +264,16 @@ static __always_inline __u64 udp_pause_ns(__u32 hash)
  * Does a datagram of an unknown flow belong to this backend, which had its slot before? A suspected backend may be dead,
  * so it gets no flow that is surely new. One to an address of the cluster may have come in at another node.
  */
-GLOBAL_SUBPROG int is_old_datagram(const struct abi_service *s, const struct packet *p, __u32 backend)
+GLOBAL_SUBPROG int is_old_datagram(const struct abi_service *s, const struct packet *p, __u32 backend, __u64 pause)
 {
 	const struct abi_backend *b = backend_of(backend);
 
 	if (!s || !p || !b)
 		return false;
-	__u64 now = bpf_ktime_get_ns(), handed_over = runtime_of()->handed_over_ns;
-	__u64 pause = udp_pause_ns(flow_hash(p, s->flags)), since = now - s->changed_ns;
-
 	if (b->spare == BACKEND_SUSPECTED)
 		return is_to_cluster_addr(p) || pause <= UDP_OLD_NS;
+	__u64 now = bpf_ktime_get_ns(), handed_over = runtime_of()->handed_over_ns, since = now - s->changed_ns;
+
 	if (b->spare || (s->flags & SERVICE_GROUP))
 		return since <= UDP_SWITCH_NS;
 	/* Any flow may have had a datagram just before a hand-over. */
@@ -311,7 +311,7 @@ GLOBAL_SUBPROG int choose_changing(struct abi_service *s, const struct packet *p
 		c->event = 1 + EVENT_CACHED;
 	} else if (begins || prev == cur || !keeps(backend_of(prev), p->proto)) {
 		c->keep = begins ? KEEP_SYN : prev != cur ? KEEP_FLOW : KEEP_NOT;
-	} else if (p->proto != IPPROTO_UDP || is_old_datagram(s, p, prev)) {
+	} else if (p->proto != IPPROTO_UDP || is_old_datagram(s, p, prev, udp_pause_ns(s, p))) {
 		c->backend = prev;
 		c->keep = KEEP_FLOW;
 		c->event = 1 + EVENT_PREVIOUS;
