@@ -26,8 +26,9 @@ from meshlab import BUILD, IMAGE, IMAGES, MESHD, ROOT, Lab, run, wait_for
 
 CAPS = {"CHOWN": 0, "DAC_OVERRIDE": 1, "FOWNER": 3, "FSETID": 4, "NET_ADMIN": 12, "NET_RAW": 13, "SYS_ADMIN": 21, "MKNOD": 27, "SETFCAP": 31}
 # What a process with a list of calls may do all the same.
-MAY = {"mesh-registry": {"socket", "code"}, "mesh-proxy": {"socket"}, "mesh-bench": {"socket"}, "xz": {"program", "code"}, "mesh-fence": {"socket", "state"}}
-COUNT_AS_ROOT = {"mesh-shim", "mesh-registry", "mesh-metrics", "mesh-webhooks"}  # and mesh-archive, if it writes files
+MAY = {"mesh-registry": {"socket", "code"}, "mesh-proxy": {"socket"}, "mesh-bench": {"socket"}, "mesh-dns-socket": {"socket"},
+       "xz": {"program", "code"}, "mesh-fence": {"socket", "state"}}
+COUNT_AS_ROOT = {"mesh-shim", "mesh-registry", "mesh-metrics", "mesh-webhooks", "mesh-dns-socket"}  # and mesh-archive, if it writes files
 P256 = bytes.fromhex("2a8648ce3d03010703420004")  # a public key follows
 
 

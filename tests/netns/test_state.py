@@ -71,6 +71,7 @@ def kept_address(lab: Lab) -> str:
     lab.meshctl(1, "service", "create", "-d", "--name", "second", "--no-resolve-image", "--network", "shop", "--label", "mesh.stateful=true",
                 "--label", "mesh.slots.skip=1", IMAGE)
     attached = wait_for(lambda: [t for t in lab.tasks("second") if t.get("NetworksAttachments")], 30, "the member's task")
+    lab.meshctl(1, "service", "rm", "second")  # A volume is bound to that name, and would count as in use.
     return str(attached[0]["NetworksAttachments"][0]["Addresses"][0])
 
 

@@ -48,6 +48,7 @@ static const struct advice {
 	  "deploy: {placement: {constraints: [node.id==a]}}" },
 	{ "--container-label-rm a", "-a=1", "labels: [a=1], deploy: {labels: [a=2]}" },
 	{ "--dns-add 192.0.2.2", "+Nameservers[192.0.2.2]" },
+	{ "--dns-rm 192.0.2.2", "-Nameservers[192.0.2.2]", "dns: [192.0.2.2, 192.0.2.3]" },
 	{ "--entrypoint sh", "+Command=[sh]" },
 	{ "--env-add 'A=$b=c # d'", "+Env[A=$b=c # d] -Env[A=1]", "environment: [A=1]" },
 	{ "--generic-resource-rm gpu", "-GenericResources[{DiscreteResourceSpec:{Kind:gpu,Value:1}}]",
