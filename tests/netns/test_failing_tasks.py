@@ -59,8 +59,12 @@ def top(lab: Lab, client: Any, word: str) -> list[Any]:
 
 
 def wait_avoided(lab: Lab, client: Any) -> None:
-    wait_for(lambda: call(client, "rpc.2")["UNAVAILABLE"] == 0, 120, "rpc.2 to get no calls", every=0.2)  # slow answers put it off for a minute
-    assert "rpc.2 on n1 answers with errors while the others do not" in lab.meshctl(1, "why", "rpc", rc=None).stdout
+    """On a busy machine the task may first be paused as slow, which puts the verdict on its errors off for a minute."""
+    def is_avoided() -> bool:
+        verdict = "rpc.2 on n1 answers with errors while the others do not"
+        return call(client, "rpc.2")["UNAVAILABLE"] == 0 and verdict in lab.meshctl(1, "why", "rpc", rc=None).stdout
+
+    wait_for(is_avoided, 120, "rpc.2 to get no calls for its errors", every=0.2)
 
 
 def test_a_failing_task_gets_fewer_requests_for_a_host_name(door: Door, start: Start) -> None:

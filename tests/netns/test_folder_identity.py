@@ -108,7 +108,12 @@ def test_an_edit_of_the_path_chooses_other_data(site: Site) -> None:
     site.sh("db", "echo one >/d/rows")
     site.on_node(2, site.folder / "edited/data").mkdir()
     site.on_node(2, site.folder / "edited/data/rows").write_text("chosen")
-    assert f"its data for /d is in {site.folder}/edited/db/data" in deploy(site, "edited", db=service("./data:/d", placement=ON_N2))
+
+    # The managers warn once the node has reported the folder's first write.
+    warning, file = f"its data for /d is in {site.folder}/edited/db/data", site.folder / "edited/stack.yml"
+    file.write_text(stack(db=service("./data:/d", placement=ON_N2)))
+    wait_for(lambda: warning in site.ctl("stack", "deploy", "--dry-run", "--resolve-image", "never", "-c", file, "shop"), 20, "the warning")
+    assert warning in deploy(site, "edited", db=service("./data:/d", placement=ON_N2))
     assert site.sh("db", "cat /d/rows") == ["chosen"]
 
 

@@ -328,6 +328,8 @@ def test_restarts_and_upgrades_forget_nothing(site: Site, pay: Task) -> None:
             site.n1.program = program
             site.n1.start()
             wait_for(lambda: site.n1.log().count("taken over from before") > taken_over, 30, "the daemon to take over")
+            # The earlier resolver has no daemon that grants its answers. Each of the two processes has a file.
+            wait_for(lambda: len(list(site.n1.folder.glob("run/**/resolver/[0-9]*"))) == 2, 30, "the earlier resolver to end")
             new, = site.resolve(pay, "new.s3.test")
             assert not site.is_refused(pay, address) and not site.is_refused(pay, new)
             talk(pair)
