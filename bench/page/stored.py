@@ -207,7 +207,7 @@ def outages() -> dict[str, Comparison]:
 
 def addresses() -> list[Comparison]:
     gap = {row["who"]: amount(1000 * median(r["port"] for r in row["rounds"]), "ms") for row in result("address")["rows"]}
-    return [Comparison("silence of a floating address when its node dies", gap["meshd"], gap[f"keepalived, {key}"], peer)
+    return [Comparison("outage of a floating IP when its node dies", gap["meshd"], gap[f"keepalived, {key}"], peer)
             for key, peer in (("defaults", "keepalived with its defaults"), ("fastest", "keepalived at its fastest"))]
 
 
