@@ -57,16 +57,24 @@ def machines() -> str:
 
 
 def readme() -> str:
-    def cost(what: str, name: str) -> Comparison:
-        of = paths(list(stored.LOADS), "all")[name]["of"][ROUTING]
-        return Comparison(f"{what}, with eBPF and no firewall; plain routing has 1", ratio(of[EBPF]), ratio(of[SWARM]), "a model of Swarm")
+    """Each row says all that a reader needs to judge it."""
+    def row(what: str, c: Comparison, peer: str) -> list[str]:
+        return [what, c.ours.text, f"{c.peers.text}, {peer}"]
 
+    def cost(what: str, name: str) -> list[str]:
+        of = paths(list(stored.LOADS), "all")[name]["of"][ROUTING]
+        return [f"CPU time for {what}, both ends included, with eBPF and no firewall (plain routing: 1)",
+                ratio(of[EBPF]).text, f"{ratio(of[SWARM]).text}, a model of Swarm"]
+
+    docker = "Docker 20.10 on another machine"
     (writes,) = named(stored.writes(), WRITE_RATE)
-    writes.what = "writes a second, three managers"
-    rows = [stored.updates()[0], stored.tasks()[0], stored.outages()["cut off"], writes,
-            cost("CPU time of client, nodes and server for a connection to a published port", "a connection to a published port"),
-            cost("the same for a byte between tasks", "an upload to a virtual IP")]
-    return table(["figure ([method and machine](docs/performance.md))", "meshd", "peer"], ([c.what, c.ours.text, f"{c.peers.text}, {c.peer}"] for c in rows))
+    rows = [row("requests lost in rolling updates, if tasks need 2 s to listen and have no health check", stored.updates()[0], docker),
+            row("time from `service create` to a running task", stored.tasks()[0], docker),
+            row("pause of writes when the leading manager is cut off", stored.outages()["cut off"], "etcd, whose default election timeout is twice ours"),
+            row("writes a second to three managers, from 64 clients", writes, "etcd 3.4"),
+            cost("a connection to a published port", "a connection to a published port"),
+            cost("an upload from a task to a service's virtual IP", "an upload to a virtual IP")]
+    return table(["figure ([method and machine](docs/performance.md))", "meshd", "peer"], rows)
 
 
 def tables() -> dict[str, str]:

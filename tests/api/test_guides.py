@@ -3,9 +3,9 @@
 from pathlib import Path
 
 import pytest
-from guides import run_guide
+from guides import run_examples, run_guide
 from manual import PAGES, blocks
-from meshlab import Lab
+from meshlab import ROOT, Lab
 
 GUIDES = """authentication autoscaling balancing between-tasks building certificates containers devices editing from-traefik images jobs logs macvlan
 names networks openings pods policy published-ports services shaping sleeping splits stacks task-networking updates volumes""".split()
@@ -23,6 +23,10 @@ def test_each_guide_begins_with_an_example() -> None:
 @pytest.mark.parametrize("guide", GUIDES)
 def test_the_examples_of_a_guide_run(lab: Lab, tmp_path: Path, guide: str) -> None:
     run_guide(lab, tmp_path, guide)
+
+
+def test_the_example_of_the_readme_runs(lab: Lab, tmp_path: Path) -> None:
+    run_examples(lab, tmp_path, PAGES[Path(ROOT, "README.md")])
 
 
 @pytest.mark.long

@@ -23,7 +23,7 @@ IS_EBPF = "node inspect --pretty {} | grep 'Data Plane:[[:space:]]*ebpf'"
 
 
 def commands(readme: str) -> tuple[list[str], list[str]]:
-    """Those for one machine, and those for the cluster: lines of blocks that are not marked as text, and `make ...` in sentences."""
+    """Those for one machine, and those for the cluster: lines of blocks that name no language, and `make ...` in sentences."""
     alone: list[str] = []
     cluster: list[str] = []
     found, fence = alone, ""
@@ -31,7 +31,7 @@ def commands(readme: str) -> tuple[list[str], list[str]]:
         if line.startswith("```"):
             fence = "" if fence else line
         elif fence:
-            if fence != "```text" and (command := re.sub(r"(^|\s+)#.*", "", line)):
+            if fence == "```" and (command := re.sub(r"(^|\s+)#.*", "", line)):
                 found.append(command)
         elif line.startswith("#"):
             found = cluster if line.lstrip("# ") == CLUSTER_HEADING else alone

@@ -33,8 +33,11 @@ def enter(lab: Lab, folder: Path, command: str, shown: list[str]) -> None:
 
 
 def run_guide(lab: Lab, folder: Path, guide: str, stand_ins: Mapping[str, str] | None = None) -> None:
+    run_examples(lab, folder, page(f"guides/{guide}.md", tour=lab.name), stand_ins)
+
+
+def run_examples(lab: Lab, folder: Path, text: str, stand_ins: Mapping[str, str] | None = None) -> None:
     """stand_ins replaces the words of the page for what a lab does not have."""
-    text = page(f"guides/{guide}.md", tour=lab.name)
     assert blocks(text, "console")
     for old, new in (stand_ins or {}).items():
         assert old in text
