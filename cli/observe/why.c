@@ -120,14 +120,22 @@ static const char *claim_of(const json_t *a)
 	                                                              : "; nothing is wrong";
 }
 
+static void print_summary(const json_t *escaped)
+{
+	const char *name = js(escaped, "Name");
+
+	printf("%s%s%s: %s%s\n", js(escaped, "Kind"), *name ? " " : "", name, js(escaped, "Summary"),
+	       claim_of(escaped));
+}
+
 static void print_answer(const json_t *answer)
 {
 	JSON_CLEAN a = json_escaped(answer, false);
-	const char *kind = js(a, "Kind"), *name = js(a, "Name");
+	const char *kind = js(a, "Kind");
 	const json_t *v;
 	size_t i;
 
-	printf("%s%s%s: %s%s\n", kind, *name ? " " : "", name, js(a, "Summary"), claim_of(a));
+	print_summary(a);
 	json_array_foreach(jo(answer, "Findings"), i, v)
 		finding_print(stdout, v, !streq(kind, "task") && !streq(js(v, "Name"), js(answer, "Name")));
 	if (!jb(a, "Well"))
@@ -139,19 +147,37 @@ static void print_answer(const json_t *answer)
 }
 
 /* Returns NULL if the answer is to be printed in full. */
-static char *brief_of(struct cli *c, const json_t *answer)
+static char *brief_of(struct cli *c, const json_t *escaped)
 {
+	const char *kind = js(escaped, "Kind");
 	struct winsize ws;
 
-	if (flag_bool(c, "all") || !jb(answer, "Well") || !streq(js(answer, "Kind"), "stack"))
-		return NULL;
-	if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &ws) < 0)
+	if (flag_bool(c, "all") || !jb(escaped, "Well") || ioctl(STDOUT_FILENO, TIOCGWINSZ, &ws) < 0)
 		return NULL;
 
-	JSON_CLEAN escaped = json_escaped(answer, false);
 	size_t rows = ws.ws_row ?: 24; /* A terminal may not know its size. */
 	size_t columns = ws.ws_col ?: 80;
-	return why_brief(escaped, rows, columns);
+	if (streq(kind, "stack"))
+		return why_brief_stack(escaped, rows, columns);
+	if (streq(kind, "service") || streq(kind, "task"))
+		return why_brief_service(escaped, columns);
+	return NULL;
+}
+
+/* Returns false if the answer is to be printed in full. */
+static bool print_brief(struct cli *c, const json_t *answer)
+{
+	JSON_CLEAN escaped = json_escaped(answer, false);
+	CLEAN_FREE char *brief = c->nargs ? brief_of(c, escaped) : NULL;
+	const char *type = flag_str(c, "type");
+	if (!brief)
+		return false;
+
+	print_summary(escaped);
+	fputs(brief, stdout);
+	printf("To see all of it: meshctl why --all %s%s%s%s\n", *type ? "--type " : "", type, *type ? " " : "",
+	       c->args[0]);
+	return true;
 }
 
 static int run_why(struct cli *c, struct mesh_err *err)
@@ -165,18 +191,14 @@ static int run_why(struct cli *c, struct mesh_err *err)
 	if (*format) {
 		JSON_CLEAN one = json_pack("[O]", answer);
 		rc = inspect_print(one, streq(format, "json") ? "{{json .}}" : format, err);
-	} else {
-		CLEAN_FREE char *brief = brief_of(c, answer);
-		if (brief)
-			fputs(brief, stdout);
-		else
-			print_answer(answer);
+	} else if (!print_brief(c, answer)) {
+		print_answer(answer);
 	}
 	return rc < 0 ? rc : jb(answer, "Well") ? 0 : 1;
 }
 
 static const struct flag flags[] = {
-	{ "all", 'a', F_BOOL, NULL, NULL, "On a terminal, show more than one screen of a stack that is well" },
+	{ "all", 'a', F_BOOL, NULL, NULL, "On a terminal, show the whole answer also if all is well" },
 	FORMAT_ITEM_FLAG,
 	{ "no-connect", 0, F_BOOL, NULL, NULL, "Open no connections to its ports and names" },
 	{ "type", 0, F_STR, NULL, NULL, "What NAME is, if several things have it: service, task, stack or node",
@@ -188,7 +210,8 @@ const struct command cmd_why = {
 	.summary = "Say what is wrong with a service, task, stack or node, and how to fix it",
 	.more = "Looks at errors and exit codes of tasks, their logs, health checks and sockets, at what rules\n"
 		"out each node, at names that tasks ask for in vain, at dropped packets, and at updates. Of a\n"
-		"service that is well it says how traffic reaches it. Without NAME it looks at the whole cluster.\n"
+		"service that is well it gives a few lines on a terminal; --all adds how traffic reaches it.\n"
+		"Without NAME it looks at the whole cluster.\n"
 		"\n"
 		"The nodes connect to its TCP ports and its names, and the answer says what was checked.\n"
 		"Programs see no client, and services that may sleep are left alone.\n"

@@ -5,6 +5,7 @@
 
 #define INDENT 9
 #define PROMPT_ROWS 2
+#define NOTE_ROWS 3  /* The notes of a service get so many rows. */
 #define FRAME_ROWS 2 /* These are the first line, and the last one with the flag. */
 
 enum { NOTES, TRAFFIC, CHECKED, UNTRIED, UNKNOWN, PARTS };
@@ -71,6 +72,13 @@ static void put_row(struct buf *out, const char *mark, const char *text, size_t 
 	buf_puts(out, "\n");
 }
 
+static char *text_of_note(const json_t *answer, const json_t *f)
+{
+	if (streq(js(answer, "Kind"), "task") || streq(js(f, "Name"), js(answer, "Name")))
+		return xstrdup(js(f, "Text"));
+	return xasprintf("%s: %s", js(f, "Name"), js(f, "Text"));
+}
+
 /* The last row of a part that is cut counts the rest. */
 static void put_part(struct buf *out, const json_t *answer, int part, size_t share, size_t columns)
 {
@@ -80,8 +88,7 @@ static void put_part(struct buf *out, const json_t *answer, int part, size_t sha
 
 	for (size_t i = 0; i < shown; i++) {
 		const json_t *v = json_array_get(all, i);
-		CLEAN_FREE char *text =
-			part == NOTES ? xasprintf("%s: %s", js(v, "Name"), js(v, "Text")) : xstrdup(js(v, ""));
+		CLEAN_FREE char *text = part == NOTES ? text_of_note(answer, v) : xstrdup(js(v, ""));
 		put_row(out, i ? "" : parts[part].mark, text, columns);
 	}
 	if (shown < share) {
@@ -90,7 +97,7 @@ static void put_part(struct buf *out, const json_t *answer, int part, size_t sha
 	}
 }
 
-char *why_brief(const json_t *answer, size_t rows, size_t columns)
+char *why_brief_stack(const json_t *answer, size_t rows, size_t columns)
 {
 	size_t shares[PARTS] = { 0 };
 	size_t others = PROMPT_ROWS + FRAME_ROWS;
@@ -99,9 +106,21 @@ char *why_brief(const json_t *answer, size_t rows, size_t columns)
 		return NULL;
 
 	share_rows(answer, rows > others + PARTS ? rows - others : PARTS, shares);
-	buf_printf(&out, "stack %s: %s\n", js(answer, "Name"), js(answer, "Summary"));
 	for (int part = 0; part < PARTS; part++)
 		put_part(&out, answer, part, shares[part], columns);
-	buf_printf(&out, "To see all of it: meshctl why --all %s\n", js(answer, "Name"));
+	return buf_take_str(&out);
+}
+
+char *why_brief_service(const json_t *answer, size_t columns)
+{
+	const json_t *checked = jo(answer, "Checked");
+	size_t notes = json_array_size(jo(answer, "Findings"));
+	struct buf out = { 0 };
+
+	put_part(&out, answer, NOTES, notes < NOTE_ROWS ? notes : NOTE_ROWS, columns);
+	if (json_array_size(checked)) {
+		const json_t *strongest = json_array_get(checked, json_array_size(checked) - 1);
+		buf_printf(&out, "%-*s%s\n", INDENT, parts[CHECKED].mark, js(strongest, ""));
+	}
 	return buf_take_str(&out);
 }

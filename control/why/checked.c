@@ -56,7 +56,7 @@ static void add_lines(struct str_list *out, const char *prefix, const struct str
 	for (size_t i = 0; i < lines->n && i < LINES_MAX; i++)
 		strs_addf(out, "%s%s", prefix, lines->v[i]);
 	if (lines->n > LINES_MAX)
-		strs_addf(out, "%s%zu more", prefix, lines->n - LINES_MAX);
+		strs_addf(out, "%s%zu more ports, names and networks", prefix, lines->n - LINES_MAX);
 }
 
 static void tell_tasks(struct inquiry *q, const char *prefix, struct why_answer *out)
@@ -181,6 +181,7 @@ static void tell_older_node(struct inquiry *q, struct why_answer *out)
 		}
 }
 
+/* The short answer shows only the last line of checked, so the strongest evidence comes last. */
 void why_tell_checked(struct inquiry *q, struct why_answer *out)
 {
 	const struct doctor_checked *c = checked_of(q);

@@ -19,6 +19,11 @@ bool why_drop_is_noise(const char *reason)
 	return streq(reason, "ipv6_nd") || streq(reason, "no_iface") || streq(reason, "icmp");
 }
 
+static bool is_harmless(const char *reason)
+{
+	return why_drop_is_noise(reason) || text_has_any(reason, OPTIONAL "|" TRANSIENT);
+}
+
 /* The name is that of a service or a task, such as "shop_db" or "shop_db.1". */
 static const struct md_service *service_of(const struct store *s, const char *name)
 {
@@ -161,21 +166,21 @@ static bool was_seen(const struct inquiry *q, const char *reason)
 }
 
 /* Tells a node's count of earlier drops, once for each reason. told has the reasons so far. */
-static void tell_total(struct inquiry *q, const struct why_drop *d, const char *remark, struct str_list *told)
+static void tell_total(struct inquiry *q, const struct why_drop *d, struct str_list *told)
 {
 	if (strs_has(told, d->reason) || was_seen(q, d->reason))
 		return;
 	strs_add(told, d->reason);
 
-	struct finding *f = why_add(q, FINDING_INFO, FOUND_DROPS, "%s has dropped %llu packets earlier%s: %.200s",
-	                            why_host(q, d->node.s), (unsigned long long)d->count, remark, d->text);
+	struct finding *f = why_add(q, FINDING_INFO, FOUND_DROPS, "%s has dropped %llu packets earlier: %.200s",
+	                            why_host(q, d->node.s), (unsigned long long)d->count, d->text);
 	if (text_has_any(d->reason, "allow_|default_deny")) {
 		finding_mend(f, "look who was refused");
 		finding_command(f, "meshctl drops --since 24h");
 		return;
 	}
 	finding_evidence(f, "to see whose they are, repeat the call that fails while this command runs");
-	mend_drop(q, f, d, NULL, q->service);
+	mend_drop(q, f, d, NULL, NULL);
 }
 
 /* A node with the nft driver counts its drops, but does not see their ends. */
@@ -192,7 +197,7 @@ static void tell_counted(struct inquiry *q, const struct why_drop *d)
 
 	finding_evidence(f, "it dropped %llu just now, for the reason %.32s; its driver does not show whose they are",
 	                 (unsigned long long)d->count, d->reason);
-	mend_drop(q, f, d, NULL, NULL);
+	mend_drop(q, f, d, NULL, q->service);
 }
 
 /* Other findings say why no task serves, so this one is only a note. */
@@ -266,32 +271,14 @@ static bool runs_on(const struct inquiry *q, const char *node)
 	return false;
 }
 
+/* A drop without ends counts only for a service with a rule that causes such drops. */
 static bool concerns_service(struct inquiry *q, const struct why_drop *d)
 {
 	if (!has_no_ends(d))
 		return called_service(q->s, d) == q->service || service_of(q->s, d->from_name) == q->service;
-	if (text_has_any(d->reason, "source|banned"))
-		return may_cause(q, d->reason);
-	return runs_on(q, d->node.s);
-}
-
-static bool has_started_on(const struct inquiry *q, const char *node)
-{
-	TASK_EACH(&q->all, t)
-		if (streq(t->node.s, node) && t->status.state >= MD_TASK_STARTING &&
-		    t->status.state != MD_TASK_REJECTED)
-			return true;
-	return false;
-}
-
-/* Returns whether a total may count packets of the service that no finding explains. */
-static bool may_be_news(struct inquiry *q, const struct why_drop *total)
-{
-	if (!may_cause(q, total->reason) || was_told(q, total))
+	if (!may_cause(q, d->reason))
 		return false;
-	if (streq(total->reason, "allow_to"))
-		return has_started_on(q, total->node.s) && !WHY_HAS(q, FINDING_INFO, FOUND_POLICY);
-	return true;
+	return text_has_any(d->reason, "source|banned") || runs_on(q, d->node.s);
 }
 
 /* A total with a target counts the refusals of that service. */
@@ -304,16 +291,13 @@ void why_assess_service_drops(struct inquiry *q)
 {
 	CLEAN_STRS struct str_list told = { 0 };
 
-	LIST_EACH(&q->facts->drops, const struct why_drop, d)
-		if (!why_drop_is_noise(d->reason) && concerns_service(q, d) && !was_told(q, d)) {
-			bool harmless = text_has_any(d->reason, "banned|" OPTIONAL "|" TRANSIENT);
-			tell_drop(q, d, harmless ? FINDING_INFO : FINDING_WARNING, &told);
-		}
-
-	/* Nodes count their drops by reason alone, so earlier ones may be those of other services. */
-	LIST_EACH(&q->facts->totals, const struct why_drop, d)
-		if (may_be_news(q, d))
-			tell_total(q, d, ", perhaps of this service", &told);
+	LIST_EACH(&q->facts->drops, const struct why_drop, d) {
+		if (!concerns_service(q, d) || was_told(q, d))
+			continue;
+		if (is_harmless(d->reason) && !is_refusal_by_service(q, d))
+			continue;
+		tell_drop(q, d, streq(d->reason, "banned") ? FINDING_INFO : FINDING_WARNING, &told);
+	}
 }
 
 void why_assess_node_drops(struct inquiry *q, const char *node)
@@ -327,14 +311,19 @@ void why_assess_node_drops(struct inquiry *q, const char *node)
 	LIST_EACH(&q->facts->totals, const struct why_drop, d)
 		if (streq(d->node.s, node) && is_of_node(d) && !why_drop_is_noise(d->reason) &&
 		    !text_has_any(d->reason, TRANSIENT))
-			tell_total(q, d, "", &told);
+			tell_total(q, d, &told);
 }
 
 /* ---- sums ---- */
 
+/* Nodes count their drops by reason alone, so no sum belongs to a service. */
 static bool counts_for(const struct why_subject *subject, const struct why_drop *total)
 {
-	return is_of_node(total) && (subject->kind != WHY_NODE || streq(total->node.s, subject->id));
+	if (!is_of_node(total))
+		return false;
+	if (subject->kind == WHY_NODE)
+		return streq(total->node.s, subject->id);
+	return subject->kind == WHY_CLUSTER && !is_harmless(total->reason);
 }
 
 void why_tell_drop_totals(struct inquiry *q, const struct why_subject *subject)

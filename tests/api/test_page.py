@@ -202,6 +202,27 @@ def test_each_action_on_a_service(s: Scene) -> None:
     assert "web" not in s.names("service")
 
 
+def test_the_diagnosis_of_a_service_that_is_well_is_folded(s: Scene) -> None:
+    page = s.page
+
+    def shown() -> list[str]:
+        return [line for text in page.each(".finding", "e.innerText") for line in text.splitlines() if line]
+
+    s.lab.create("--name", "calm", IMAGE)
+    page.go("#/services/calm")
+    page.sees("1 of 1 tasks run", ".finding.ok")
+    assert [line.split(":")[0] for line in shown()] == ["1 of 1 tasks run", "checked", "Details"]
+    page.click("Details", "summary")
+    page.until(lambda: any("no port is published" in line for line in shown()), "the rest")
+
+    s.lab.meshctl(1, "service", "scale", "calm=0")
+    page.sees("scaled to 0 tasks", ".finding summary")
+    assert not any("scale it up" in line for line in shown())
+    page.click(None, ".finding.info summary")
+    page.until(lambda: any("scale it up" in line for line in shown()), "the advice")
+    s.lab.meshctl(1, "service", "rm", "calm")
+
+
 def test_text_that_looks_like_markup_stays_text(s: Scene) -> None:
     page = s.page
     s.lab.meshctl(1, "service", "create", "-d", "--name", "odd", "--label", f"l={MARKUP}", "-e", f"M={MARKUP}", "--restart-condition", "none",

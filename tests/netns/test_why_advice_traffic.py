@@ -31,6 +31,7 @@ def test_advice_leaves_a_taken_port(one: Any) -> None:
 
 def test_advice_admits_a_client(one: Any) -> None:
     one.create("--name", "guarded", "-p", "8203:8000", IMAGE)
+    one.spawn(0, "sh", "-c", f"while sleep 0.1; do curl -s -m 0.3 -o /dev/null http://{one.at(1)}:8203/; done")
     for guard, chosen in ("meshctl ban add ADDRESS", "ban rm"), ("meshctl service update --label-add mesh.publish.sources=192.0.2.1 guarded", "sources"):
         run(one, *filled(guard, {"ADDRESS": one.client_addr}))
         wait_for(lambda: one.curl(f"http://{one.at(1)}:8203/", rc=None, m=1).returncode, 10, "the client to be kept out")

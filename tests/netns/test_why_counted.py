@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What nodes count is shown by `why`, `drops -f` and `trace`; tasks of a node that is down; a screen for a stack.
+"""What nodes count is shown by `why`, `drops -f` and `trace`; tasks of a node that is down; short answers on a terminal.
 
     client ── n1 ── n2 ── n3
 """
@@ -67,8 +67,10 @@ def test_lost_datagrams_are_shown(lab: Lab) -> None:
     with following(lab, "drops", "-f") as shows:
         shows(*(f" {reason}: " for reason in reasons), "> stats" if sees else "to stats")
     assert "clients of stats are refused" in why(lab, "stats")
-    said = why(lab, "app")
+    said = why(lab, "n2")
     assert all(f"for the reason {reason}" in said for reason in (reasons if sees else ["isolated"])), said
+    said = why(lab, "app")
+    assert "multicast" not in said and ("for the reason isolated" in said) == sees, said
     if sees:
         with following(lab, "trace", "--from", "app") as shows:
             shows(*(f" {reason}: " for reason in reasons))
@@ -127,18 +129,39 @@ def test_commands_say_that_the_node_of_a_task_is_down(fresh_lab: Callable[..., L
     wait_for(lambda: lab.meshctl(1, "exec", "db.1", "true", rc=None).returncode == 0, 30, "the slot's name to mean the successor")
 
 
+def on_terminal(lab: Lab, *argv: str, status: int = 0) -> list[str]:
+    with Terminal([MESHCTL, "-H", f"unix://{lab.sock(1)}", "why", *argv], lab.env) as t:
+        assert t.end() == status, t.text
+        return t.text.splitlines()
+
+
+def test_a_service_that_is_well_takes_three_lines(lab: Lab) -> None:
+    lab.create("--name", "calm", "-p", "8090:8000", IMAGE)
+    lab.wait_published(8090)
+    wait_for(lambda: "; nothing is wrong" in lab.meshctl(1, "why", "calm", rc=None).stdout, 30, "all checks to pass")
+
+    summary, evidence, flag = on_terminal(lab, "calm")
+    assert summary == "service calm: 1 of 1 tasks run; nothing is wrong" and flag == "To see all of it: meshctl why --all calm"
+    assert evidence.startswith("checked  published port 8090/tcp: ")
+    assert on_terminal(lab, "--type", "task", "calm.1")[2:] == ["To see all of it: meshctl why --all --type task calm.1"]
+    for lines in on_terminal(lab, "--all", "calm"), why(lab, "calm").splitlines():
+        assert {"traffic", "checked", "unknown"} <= {line[:7] for line in lines} and "--all" not in lines[-1], lines
+
+    lab.meshctl(1, "service", "scale", "calm=0")
+    assert on_terminal(lab, "calm")[1] == "info     it is scaled to 0 tasks, so nothing answers"
+
+    lab.meshctl(1, "service", "update", "-d", "--replicas", "1", "--constraint-add", "node.hostname==nowhere", "calm")
+    wait_for(lambda: "no node can take" in why(lab, "calm"), 30, "the finding")
+    assert any(line.startswith("  mend:") for line in on_terminal(lab, "calm", status=1))
+
+
 def test_a_stack_that_is_well_fits_a_screen(lab: Lab, tmp_path: Path) -> None:
     file = tmp_path / "stack.yml"
     file.write_text("services:\n" + "".join(f"  s{i}: {{image: '{IMAGE}', deploy: {{replicas: 0}}}}\n" for i in range(30)))
     lab.meshctl(1, "stack", "deploy", "-d", "-c", str(file), "many")
 
-    def shown(*flags: str) -> list[str]:
-        with Terminal([MESHCTL, "-H", f"unix://{lab.sock(1)}", "why", "--no-connect", *flags, "many"], lab.env) as t:
-            assert t.end() == 0, t.text
-            return t.text.splitlines()
-
-    brief = shown()
+    brief = on_terminal(lab, "--no-connect", "many")
     assert len(brief) <= 22 and max(map(len, brief)) <= 80, brief
     assert brief[0] == "stack many: 30 of 30 services are well" and brief[-1].endswith("meshctl why --all many")
     assert all(sum(f"many_s{i}: not published" in line for line in lines) == 1
-               for lines in (shown("--all"), why(lab, "many").splitlines()) for i in range(30))
+               for lines in (on_terminal(lab, "--no-connect", "--all", "many"), why(lab, "many").splitlines()) for i in range(30))

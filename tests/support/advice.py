@@ -71,7 +71,7 @@ def wait_well(lab: Any, name: str, program: str = "") -> None:
         answer = lab.get(1, f"/_mesh/why?watch=0&connect=1&name={name}")
         running, _, wanted = answer["Summary"].split()[:3]
         assert answer["Well"] and running == wanted != "0" and not [line for line in answer["Untried"] if "serve" in line], answer
-        assert all(f["Cause"] == "updating" or "was replaced" in f["Text"] or "packets earlier" in f["Text"] for f in answer["Findings"]), answer
+        assert all(f["Cause"] == "updating" or "was replaced" in f["Text"] for f in answer["Findings"]), answer
         return all(runs(t) for t in lab.tasks(name) if t["DesiredState"] == "running")
 
     wait_for(is_well, 20, "the service to be well", every=0.3)

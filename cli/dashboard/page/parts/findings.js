@@ -5,15 +5,30 @@ import { imageName } from '../core/format.js';
 import { icon } from './icons.js';
 import { command, time } from './widgets.js';
 
-/** @param {import('../core/types.js').Finding} found @param {import('../core/dom.js').Content} [subject] */
-export const finding = ({ Severity, Text, Evidence, Mend, Commands, Lines, Since }, subject) =>
-	h('div.finding', { class: Severity }, icon(Severity), h('div', null,
-		h('p', null, subject && h('b.subject', null, subject), Text),
-		Since && h('p.quiet', null, 'began ', time(Since)),
-		Boolean(Evidence?.length) && h('pre', null, Evidence?.join('\n')),
-		Mend && h('p.quiet', null, Mend),
-		Commands?.map(command),
-		Lines && h('pre', null, Lines.join('\n'))));
+/** @typedef {(found: import('../core/types.js').Finding, subject?: import('../core/dom.js').Content) => import('../core/dom.js').Content} Show */
+
+/** @type {Show} */
+const title = ({ Text }, subject) => [subject && h('b.subject', null, subject), Text];
+
+/** @type {Show} */
+const body = ({ Evidence, Mend, Commands, Lines, Since }) => [
+	Since && h('p.quiet', null, 'began ', time(Since)),
+	Boolean(Evidence?.length) && h('pre', null, Evidence?.join('\n')),
+	Mend && h('p.quiet', null, Mend),
+	Commands?.map(command),
+	Lines && h('pre', null, Lines.join('\n')),
+];
+
+/** @type {Show} */
+export const finding = (found, subject) =>
+	h('div.finding', { class: found.Severity }, icon(found.Severity), h('div', null, h('p', null, title(found, subject)), body(found)));
+
+/** @param {import('../core/dom.js').Content} summary @param {import('../core/dom.js').Content} rest */
+export const fold = (summary, rest) => h('details.fold', null, h('summary', null, summary), h('div', null, rest));
+
+/** @type {Show} A finding of which only the text shows at first. */
+export const foldedFinding = (found, subject) =>
+	h('div.finding', { class: found.Severity }, icon(found.Severity), h('div', null, fold(title(found, subject), body(found))));
 
 /**
  * An image's digest is shown, cut short, only if nothing else has changed.

@@ -9,7 +9,7 @@ import { watch } from '../core/watch.js';
 import { serviceRoutes } from '../door/door.js';
 import { charts } from '../parts/chart.js';
 import { actionButton } from '../parts/dialog.js';
-import { changes, finding } from '../parts/findings.js';
+import { changes, finding, fold, foldedFinding } from '../parts/findings.js';
 import { icon } from '../parts/icons.js';
 import { taskList } from '../parts/tasks.js';
 import { badge, card, command, empty, facts, heading, link, loaded, loading, mono, quiet, row, tabs, tag, time } from '../parts/widgets.js';
@@ -34,11 +34,23 @@ const GRAPHS = [
 	{ title: 'Resets', series: [['Resets']], format: n => `${number(n)}/s`, least: 1 },
 ];
 
+/**
+ * The last line of a service's Checked is its strongest evidence.
+ * @param {import('../core/types.js').Why} why
+ */
+function wellSummary({ Kind, Summary, Traffic, Checked = [], Untried = [], Unknown = [] }) {
+	const lines = (/** @type {string} */ mark, /** @type {string[]} */ list) => list.map(line => h('p.quiet', null, mark + line));
+	const shown = Kind === 'service' ? Checked.slice(-1) : [], rest = Checked.slice(0, Checked.length - shown.length);
+	return h('div.finding.ok', null, icon('ok'), h('div', null, h('p', null, Summary), lines('checked: ', shown),
+		fold(quiet('Details'), [lines('', Traffic), lines('checked: ', rest), lines('not tried: ', Untried), lines('unknown: ', Unknown)])));
+}
+
 /** @param {import('../core/types.js').Why} why */
-export const explanation = why => h('div.flow', null,
-	why.Well && h('div.finding.ok', null, icon('ok'), h('div', null, h('p', null, why.Summary), why.Traffic.map(line => h('p.quiet', null, line)),
-		(why.Untried ?? []).map(line => h('p.quiet', null, `not tried: ${line}`)), why.Unknown?.map(line => h('p.quiet', null, `unknown: ${line}`)))),
-	why.Findings.map(f => finding(f, f.Name && f.Name !== /** @type {{Name?: string}} */ (why).Name && link(['services', f.Name], f.Name))));
+export function explanation(why) {
+	const show = why.Well ? foldedFinding : finding;
+	return h('div.flow', null, why.Well && wellSummary(why),
+		why.Findings.map(f => show(f, f.Name && f.Name !== why.Name && link(['services', f.Name], f.Name))));
+}
 
 /** @type {Tab} */
 function overviewTab({ ID }, signal) {

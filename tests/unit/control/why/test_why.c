@@ -452,16 +452,6 @@ static void limits_are_alarms_while_they_are_reached(void **state)
 	}
 }
 
-static void earlier_drops_are_told_of_services_with_such_a_rule(void **state)
-{
-	(void)state;
-	smap_set(&add_service(1, "web", "")->spec.labels, "mesh.publish.sources", "10.1.0.0/16");
-	struct md_task *t = add_task(add_service(2, "db", ""), MD_TASK_RUNNING, 9);
-	assert_int_equal(send_record(t->node.s, t, "{'Totals':[{'Reason':'source','Count':7}]}"), 0);
-	expect("web", "info drops: n1 has dropped 7 packets earlier", "mesh.publish.sources=10.1.0.0/16,ADDRESS web");
-	assert_string_equal(assess("db"), "");
-}
-
 static void a_node_speaks_only_of_its_own_tasks(void **state)
 {
 	(void)state;
@@ -828,7 +818,6 @@ int main(void)
 		TEST(a_failed_check_shows_its_error),
 		TEST(each_node_gets_its_reason),
 		TEST(limits_are_alarms_while_they_are_reached),
-		TEST(earlier_drops_are_told_of_services_with_such_a_rule),
 		TEST(a_node_speaks_only_of_its_own_tasks),
 		TEST(names_mean_services_stacks_nodes_and_tasks),
 		TEST(a_worker_may_renew_itself),

@@ -12,36 +12,56 @@ static void drops_on(unsigned node, const char *record)
 	assert_int_equal(send_record(id('n', node), t, record), 0);
 }
 
-static void only_real_losses_are_warnings(void **state)
+static void harmless_drops_are_told_only_of_the_node(void **state)
 {
-	static const char *const rows[][3] = {
-		{ "multicast", "info drops: packets from web to 224.0.0.251:5353", "mesh.multicast=true" },
-		{ "ipv6", "info drops", "--ipv6" },
-		{ "ethertype", "info drops", "" },
-		{ "isolated", "warning drops", "" },
+	static const struct {
+		const char *reason, *advice;
+		bool harmless;
+	} rows[] = {
+		{ "multicast", "mesh.multicast=true", true },
+		{ "ipv6", "--ipv6", true },
+		{ "ethertype", "", true },
+		{ "unknown_dst", "", true },
+		{ "isolated", "", false },
 	};
 	(void)state;
 
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++, anew()) {
-		CLEAN_FREE char *record = xasprintf(
-			"{'Drops':[{'Reason':'%s','FromName':'web.1','To':'224.0.0.251:5353','Count':1}]}", rows[i][0]);
+		CLEAN_FREE char *record =
+			xasprintf("{'Drops':[{'Reason':'%s','FromName':'web.1','To':'224.0.0.251:5353','Count':1}]}",
+		                  rows[i].reason);
 		drops_on(1, record);
-		expect("web", rows[i][1], rows[i][2]);
+		expect("n1", "info drops: packets from web to 224.0.0.251:5353", rows[i].advice);
+		if (rows[i].harmless)
+			assert_string_equal(assess("web"), "");
+		else
+			expect("web", "warning drops", rows[i].advice);
 	}
 }
 
-static void noise_is_only_counted(void **state)
+static bool is_unknown(const char *name, const char *words)
+{
+	assess(name);
+	for (size_t i = 0; i < answer.unknown.n; i++)
+		if (strstr(answer.unknown.v[i], words))
+			return true;
+	return false;
+}
+
+static void sums_belong_to_no_service(void **state)
 {
 	(void)state;
 	drops_on(1, "{'Drops':[{'Reason':'ipv6_nd','FromName':'web.1','Count':1}],"
-	            "'Totals':[{'Reason':'ipv6_nd','Count':30},{'Reason':'unknown_dst','Count':2}]}");
+	            "'Totals':[{'Reason':'ipv6_nd','Count':30},{'Reason':'allow_to','Count':2}]}");
+	smap_set(&web->spec.labels, "mesh.allow.to", "none");
 
 	assert_string_equal(assess("web"), "");
-	assert_non_null(strstr(answer.unknown.v[answer.unknown.n - 1], "30 ipv6_nd, 2 unknown_dst"));
-	assert_string_equal(assess("n1"), "");
-	assert_non_null(strstr(answer.unknown.v[answer.unknown.n - 1], "30 ipv6_nd, 2 unknown_dst"));
-	assess("n2");
-	assert_int_equal(answer.unknown.n, 0);
+	assert_false(is_unknown("web", "dropped"));
+	assert_true(is_unknown("", "so far: 2 allow_to ("));
+	assert_true(is_unknown("n1", "so far: 30 ipv6_nd, 2 allow_to ("));
+	assert_false(is_unknown("n2", "dropped"));
+	expect("n1", "info drops: n1 has dropped 2 packets earlier", "meshctl drops --since 24h");
+	assert_int_equal(answer.findings.n, 1);
 }
 
 static void a_refusal_is_told_at_both_ends(void **state)
@@ -55,15 +75,25 @@ static void a_refusal_is_told_at_both_ends(void **state)
 	assert_true(strs_has(&answer.traffic, "refused so far, while no task of db served: 9 connections or packets"));
 }
 
-static void drops_without_ends_are_told_of_the_services_on_their_node(void **state)
+static void drops_without_ends_are_told_of_services_with_such_a_rule(void **state)
 {
 	(void)state;
-	drops_on(1, "{'Drops':[{'Reason':'isolated','Count':4}]}");
-	expect("web", "info drops: n1 drops packets, perhaps of this service", "4 just now, for the reason isolated");
+	drops_on(1, "{'Drops':[{'Reason':'isolated','Count':4},{'Reason':'allow_to','Count':5}]}");
+	assert_string_equal(assess("web"), "");
+	expect("n1", "info drops: n1 drops packets", "4 just now, for the reason isolated");
+
+	for (unsigned node = 1; node <= 2; node++) {
+		anew();
+		drops_on(node, "{'Drops':[{'Reason':'allow_to','Count':5}]}");
+		smap_set(&web->spec.labels, "mesh.allow.to", "none");
+		assert_int_equal(strstr(assess("web"), "n1 drops packets, perhaps of this service") != NULL, node == 1);
+		assert_int_equal(answer.findings.n, node == 1);
+	}
 
 	anew();
-	drops_on(2, "{'Drops':[{'Reason':'isolated','Count':4}]}");
-	assert_string_equal(assess("web"), "");
+	drops_on(2, "{'Drops':[{'Reason':'source','Count':7}]}");
+	smap_set(&web->spec.labels, "mesh.publish.sources", "10.1.0.0/16");
+	expect("web", "info drops", "mesh.publish.sources=10.1.0.0/16,ADDRESS web");
 }
 
 static void a_full_table_is_told_of_the_service_that_fills_it(void **state)
@@ -225,31 +255,13 @@ static void the_advice_for_a_stack_keeps_the_entries_of_other_callers(void **sta
 	assert_non_null(strstr(first, "\"shop_api,shop_cron\""));
 }
 
-static void earlier_refusals_are_noted_where_a_task_was_and_nothing_explains_them(void **state)
-{
-	(void)state;
-	for (unsigned node = 1; node <= 2; node++, anew()) {
-		drops_on(node, "{'Totals':[{'Reason':'allow_to','Count':22}]}");
-		smap_set(&web->spec.labels, "mesh.allow.to", "none");
-		assert_int_equal(strstr(assess("web"), "22 packets earlier") != NULL, node == 1);
-	}
-
-	drops_on(1, "{'Totals':[{'Reason':'allow_to','Count':22}]}");
-	smap_set(&web->spec.labels, "mesh.allow.to", "none");
-	report_outcomes(id('n', 1), add_task(web, MD_TASK_RUNNING, 100),
-	                "'Calls':[{'Kind':'address','Peer':'192.0.2.7','Port':443,'Failure':'dropped',"
-	                "'Reason':'allow_to','Failures':" OVER "}]");
-	expect("web", "info policy", "=192.0.2.7:443 web");
-	assert_int_equal(answer.findings.n, 1);
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		TEST(only_real_losses_are_warnings),
-		TEST(noise_is_only_counted),
+		TEST(harmless_drops_are_told_only_of_the_node),
+		TEST(sums_belong_to_no_service),
 		TEST(a_refusal_is_told_at_both_ends),
-		TEST(drops_without_ends_are_told_of_the_services_on_their_node),
+		TEST(drops_without_ends_are_told_of_services_with_such_a_rule),
 		TEST(no_reason_hides_another),
 		TEST(a_refused_name_is_proposed),
 		TEST(a_forbidden_name_is_told_once),
@@ -257,7 +269,6 @@ int main(void)
 		TEST(no_name_opens_the_address_of_a_node),
 		TEST(each_command_keeps_the_entries_above_it),
 		TEST(the_advice_for_a_stack_keeps_the_entries_of_other_callers),
-		TEST(earlier_refusals_are_noted_where_a_task_was_and_nothing_explains_them),
 		TEST(a_full_table_is_told_of_the_service_that_fills_it),
 	};
 	return cmocka_run_group_tests_name("why_drops", tests, NULL, NULL);
