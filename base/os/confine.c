@@ -51,10 +51,24 @@ static unsigned left_out(bool done, unsigned step, const char *what)
 	_exit(CONFINE_FAILED);
 }
 
+/* A mount needs its parent in a namespace, so the process gets one of its own. No other namespace hears of it. */
+static bool mount_random(int root)
+{
+	CLEAN_CLOSE int device = open_tree(AT_FDCWD, "/dev/urandom", OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC);
+	if (device < 0 || mknodat(root, "dev/urandom", S_IFREG, 0))
+		return false;
+	if (unshare(CLONE_NEWNS) || mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL))
+		return false;
+	return !move_mount(root, "", AT_FDCWD, "/", MOVE_MOUNT_F_EMPTY_PATH) &&
+	       !move_mount(device, "", root, "dev/urandom", MOVE_MOUNT_F_EMPTY_PATH);
+}
+
+/* No device can be made without CAP_MKNOD, or in a user namespace. The machine's is then mounted. */
 static bool add_random(int root)
 {
 	mode_t before = umask(0);
-	bool made = !mkdirat(root, "dev", 0555) && !mknodat(root, "dev/urandom", S_IFCHR | 0444, makedev(1, 9));
+	bool made = !mkdirat(root, "dev", 0555) &&
+	            (!mknodat(root, "dev/urandom", S_IFCHR | 0444, makedev(1, 9)) || mount_random(root));
 	umask(before);
 	return made;
 }

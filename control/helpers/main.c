@@ -26,10 +26,12 @@
 #include "dataplane/state/proxy_fds.h"
 #include "dataplane/parts/dns/opener/main.h"
 
+/* The root of mesh-tls, which has /dev/urandom, takes all steps of an empty one. */
 static int probe_main(void)
 {
 	uint8_t left_out = jail_probe() ? 0 : CONFINE_FOLDER;
-	left_out |= (uint8_t)confine(&(struct confine){ .name = CONFINED_PROBE, .user = CONFINE_FILES });
+	left_out |=
+		(uint8_t)confine(&(struct confine){ .name = CONFINED_PROBE, .user = CONFINE_FILES, .random = true });
 	return channel_send(CHANNEL_FD, &left_out, 1, NULL, 0) != 0;
 }
 

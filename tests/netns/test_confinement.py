@@ -223,10 +223,30 @@ def test_a_process_cannot_speak_as_a_user_or_a_manager(scene: Scene, port: int) 
     wait_for(lambda: events() == before + 1, what="the event")
 
 
-def test_a_kernel_that_cannot_confine_is_named(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
-    (tmp_path / "meshd").write_text(f'#!/bin/sh\nexec {shlex.join([*failing("fsopen", errno.EPERM), *failing("seccomp", errno.EPERM), MESHD])} "$@"\n')
+def lab_behind(fresh_lab: Callable[..., Lab], tmp_path: Path, *prefix: str) -> Lab:
+    """Its daemons start behind this command. The second node has joined through mesh-tls."""
+    (tmp_path / "meshd").write_text(f'#!/bin/sh\nexec {shlex.join([*prefix, MESHD])} "$@"\n')
     (tmp_path / "meshd").chmod(0o755)
-    lab = fresh_lab(nodes=2, plane="nft", images=False, env={"MESHD": str(tmp_path / "meshd")})
+    return fresh_lab(nodes=2, plane="nft", images=False, env={"MESHD": str(tmp_path / "meshd")})
+
+
+def kept_rights(lab: Lab) -> list[tuple[str, str, str]]:
     found = json.loads(lab.meshctl(1, "doctor", "--full", "--no-connect", rc=None).stdout)["Findings"]
-    said = [(f["Node"], f["Severity"], f["Text"].split("keep: ")[1]) for f in found if f["Check"] == "confine"]
-    assert sorted(said) == [(node, "warning", "the machine's files, all system calls") for node in ("n1", "n2")]
+    return sorted((f["Node"], f["Severity"], f["Text"].split("keep: ")[1]) for f in found if f["Check"] == "confine")
+
+
+def test_a_kernel_that_cannot_confine_is_named(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
+    lab = lab_behind(fresh_lab, tmp_path, *failing("fsopen", errno.EPERM), *failing("seccomp", errno.EPERM))
+    assert kept_rights(lab) == [(node, "warning", "the machine's files, all system calls") for node in ("n1", "n2")]
+
+
+def test_tls_has_its_root_where_no_device_can_be_made(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
+    lab = lab_behind(fresh_lab, tmp_path, "setpriv", "--bounding-set", "-mknod")
+    handshake(lab, 2377)
+    roots = []
+    for pid in descendants(lab.pid(1)):
+        with contextlib.suppress(OSError):
+            if Path(f"/proc/{pid}/comm").read_text() == "mesh-tls-fork\n":
+                roots.append((os.listdir(f"/proc/{pid}/root"), os.listdir(f"/proc/{pid}/root/dev")))
+    assert roots == [(["dev"], ["urandom"])]
+    assert not kept_rights(lab)

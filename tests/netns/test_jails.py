@@ -184,3 +184,12 @@ def test_the_probe_of_doctor_tries_each_kind_of_root(call: str) -> None:
     with ours, theirs:
         subprocess.run([*failing(call, errno.EPERM), *mode("mesh-confine")], stdin=theirs.fileno(), check=True)
         assert ours.recv(1)[0] == (0 if call == "reboot" else 4)  # CONFINE_FOLDER
+
+
+def test_the_probe_of_doctor_tries_the_root_of_tls() -> None:
+    """That root has /dev/urandom, which here can be neither made nor mounted."""
+    ours, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
+    with ours, theirs:
+        subprocess.run(["setpriv", "--bounding-set", "-mknod", *failing("move_mount", errno.EPERM), *mode("mesh-confine")],
+                       stdin=theirs.fileno(), check=True)
+        assert ours.recv(1)[0] == 4  # CONFINE_FOLDER
