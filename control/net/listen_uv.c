@@ -67,14 +67,25 @@ static void on_gone(struct net_listener *l, struct net_conn *c, const struct mes
 		finish_close(l);
 }
 
-/* A node that is far away outlasts a crowd. Its proof may be a recording, so each key spares only its newest connection. */
-static void on_proved(struct net_listener *l, struct net_conn *c)
+static struct net_conn *spared_of_key(const struct net_listener *l, const uint8_t key[ECDSA_BYTES])
 {
 	for (size_t i = 0; i < l->pending.len; i++) {
-		struct net_conn *other = l->pending.data[i];
-		if (!memcmp(other->preface.peer_key, c->preface.peer_key, ECDSA_BYTES))
-			other->spared = false;
+		struct net_conn *c = l->pending.data[i];
+		if (c->spared && !memcmp(c->preface.peer_key, key, ECDSA_BYTES))
+			return c;
 	}
+	return NULL;
+}
+
+/* A node that is far away outlasts a crowd. Its proof may be a recording, so each key spares only its latest call. */
+static void on_proved(struct net_listener *l, struct net_conn *c)
+{
+	struct net_conn *other = spared_of_key(l, c->preface.peer_key);
+	if (other && !preface_is_later(&c->preface, &other->preface))
+		return;
+
+	if (other)
+		other->spared = false;
 	c->spared = true;
 }
 

@@ -3,7 +3,6 @@
 
 #include "base/core/mem.h"
 #include "control/net/crypto.h"
-#include "control/net/tls.h"
 
 #define MAGIC "mesh"
 #define MAGIC_BYTES 4
@@ -118,6 +117,15 @@ static int check(struct preface *p, const struct net_identity *id, uint8_t kind,
 	return 0;
 }
 
+static void read_server_name(struct preface *p, const struct rd *flight)
+{
+	const uint8_t *name = memmem(flight->p, rd_left(flight), TLS_RESPONDER_NAME, strlen(TLS_RESPONDER_NAME));
+
+	p->response = name;
+	if (name && name - flight->p > TLS_STAMP_BYTES && name[-1] == '.')
+		memcpy(p->stamp, name - 1 - TLS_STAMP_BYTES, TLS_STAMP_BYTES);
+}
+
 int preface_unwrap(struct preface *p, const struct net_identity *id, struct buf *b, struct mesh_err *err)
 {
 	if (p->held && !p->response)
@@ -147,12 +155,20 @@ int preface_unwrap(struct preface *p, const struct net_identity *id, struct buf 
 	}
 
 	if (p->server && kind == PREFACE_FLIGHT)
-		p->response = memmem(r.p, rd_left(&r), TLS_RESPONDER_NAME, strlen(TLS_RESPONDER_NAME));
+		read_server_name(p, &r);
 	else
 		p->response = kind == PREFACE_CHALLENGE;
 	p->held = true;
 	buf_consume(b, (size_t)(r.p - b->data));
 	return 1;
+}
+
+bool preface_is_later(const struct preface *a, const struct preface *b)
+{
+	/* Between flights of 0.4.0, only the order of their arrival is known. */
+	if (!b->stamp[0])
+		return true;
+	return memcmp(a->stamp, b->stamp, TLS_STAMP_BYTES) > 0;
 }
 
 int preface_check_peer(const struct preface *p, const struct bytes *cert, struct mesh_err *err)

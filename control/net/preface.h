@@ -11,6 +11,7 @@
 #pragma once
 
 #include "control/net/proof.h"
+#include "control/net/tls.h"
 
 #define PREFACE_FIRST_BYTE 'm' /* no TLS record begins with it */
 #define PREFACE_HEAD_BYTES 7
@@ -31,6 +32,7 @@ struct preface {
 	bool response; /* the client has yet to respond */
 	uint8_t peer_key[ECDSA_BYTES];
 	uint8_t last_signature[ECDSA_BYTES];
+	uint8_t stamp[TLS_STAMP_BYTES]; /* the signed time of the client's first flight; zeros: it has none */
 	struct bytes key; /* the first flight was signed with it; the identity may be renewed before the response */
 };
 void preface_fini(struct preface *p);
@@ -45,5 +47,7 @@ void preface_refuse(struct preface *p, const struct net_identity *id, const stru
  */
 int preface_unwrap(struct preface *p, const struct net_identity *id, struct buf *b,
                    struct mesh_err *err) MESH_MUST_CHECK;
+/* For two flights that one key has signed: is a, which has arrived after b, the later call? A recording is not. */
+bool preface_is_later(const struct preface *a, const struct preface *b);
 /* Fails unless the certificate that TLS has shown has the key of the proof. */
 int preface_check_peer(const struct preface *p, const struct bytes *cert, struct mesh_err *err) MESH_MUST_CHECK;

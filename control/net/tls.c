@@ -9,6 +9,7 @@
 #include <wolfssl/wolfcrypt/error-crypt.h>
 
 #include "base/core/mem.h"
+#include "base/os/clock.h"
 #include "control/net/aes_gcm.h"
 #include "control/net/crypto.h"
 
@@ -102,7 +103,12 @@ int tls_offer(struct tls *t, const char *name, struct mesh_err *err)
 int tls_init(struct tls *t, struct net_identity *id, bool server, struct mesh_err *err)
 {
 	int rc = tls_init_ctx(t, net_identity_ctx(id, server), err);
-	return rc || server ? rc : tls_offer(t, TLS_RESPONDER_NAME, err);
+	if (rc || server)
+		return rc;
+
+	CLEAN_FREE char *name =
+		xasprintf("%0*llx." TLS_RESPONDER_NAME, TLS_STAMP_BYTES, (unsigned long long)clock_wall_ns());
+	return tls_offer(t, name, err);
 }
 
 void tls_fini(struct tls *t)

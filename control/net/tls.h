@@ -29,6 +29,8 @@ struct tls {
 #define TLS_SIGNER_NAME "signer.mesh.invalid"
 /* With this name a client says that it responds to a challenge (preface.h). */
 #define TLS_RESPONDER_NAME "responder." TLS_SIGNER_NAME
+/* A label of so many hex digits stands before that name, with the time of the call in nanoseconds. 0.4.0 sends none. */
+#define TLS_STAMP_BYTES 16
 
 int tls_init(struct tls *t, struct net_identity *id, bool server, struct mesh_err *err) MESH_MUST_CHECK;
 /* Sets the algorithms that meshd uses, and a certificate with its key; cert may be empty. */

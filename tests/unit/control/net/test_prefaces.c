@@ -284,7 +284,7 @@ static void recordings_keep_nobody_out(void **state)
 	record(l, &first, &second, NULL);
 	for (size_t i = 0; i < CROWD; i++)
 		fds[i] = replay(l, &first);
-	assert_true(is_readable(&fds[0])); /* the listener has closed it */
+	assert_true(is_readable(&fds[1])); /* The listener has closed it, and spares only the first. */
 
 	connect_as(worker, net_listener_port(l));
 	close_both_ends();
@@ -293,7 +293,7 @@ static void recordings_keep_nobody_out(void **state)
 		close(fds[i]);
 }
 
-static void crowd_and_renewal(const struct net_listener *l)
+static void crowd(const struct net_listener *l)
 {
 	int fds[CROWD];
 	for (size_t i = 0; i < CROWD; i++) {
@@ -302,6 +302,11 @@ static void crowd_and_renewal(const struct net_listener *l)
 	}
 	for (size_t i = 0; i < CROWD; i++)
 		close(fds[i]);
+}
+
+static void crowd_and_renewal(const struct net_listener *l)
+{
+	crowd(l);
 
 	struct net_identity *renewed = node_of(&blue, false);
 	assert_int_equal(net_identity_become(worker, renewed, NULL), 0);
@@ -315,6 +320,50 @@ static void a_slow_handshake_outlasts_a_crowd_and_a_renewal(void **state)
 	struct net_listener *l = listener();
 	(void)state;
 	record(l, &first, &second, crowd_and_renewal);
+	net_listener_close(l, NULL, NULL);
+}
+
+static const struct buf *recording;
+
+static void replay_and_crowd(const struct net_listener *l)
+{
+	CLEAN_CLOSE int fd = replay(l, recording);
+	crowd(l);
+}
+
+/* The recording is of an earlier connection, and then of the slow one itself. */
+static void a_slow_handshake_outlasts_a_recording_and_a_crowd(void **state)
+{
+	struct buf first[3] = { 0 };
+	CLEAN_BUF struct buf second = { 0 };
+	(void)state;
+
+	for (size_t i = 0; i < ARRAY_SIZE(first); i++) {
+		struct net_listener *l = listener();
+		recording = i == 1 ? &first[0] : &first[i];
+		buf_clear(&second);
+		record(l, &first[i], &second, i ? replay_and_crowd : NULL);
+		net_listener_close(l, NULL, NULL);
+	}
+	for (size_t i = 0; i < ARRAY_SIZE(first); i++)
+		buf_fini(&first[i]);
+}
+
+/* A recording that holds the place gives it up to the node. */
+static void a_recording_that_came_first_is_not_spared(void **state)
+{
+	CLEAN_BUF struct buf earlier = { 0 };
+	CLEAN_BUF struct buf first = { 0 };
+	CLEAN_BUF struct buf second = { 0 };
+	struct net_listener *l = listener();
+	(void)state;
+	record(l, &earlier, &second, NULL);
+	net_listener_close(l, NULL, NULL);
+
+	l = listener();
+	CLEAN_CLOSE int fd = replay(l, &earlier);
+	buf_clear(&second);
+	record(l, &first, &second, crowd);
 	net_listener_close(l, NULL, NULL);
 }
 
@@ -395,6 +444,8 @@ int main(void)
 		cmocka_unit_test(a_recording_brings_no_other_byte_to_tls),
 		cmocka_unit_test(recordings_keep_nobody_out),
 		cmocka_unit_test(a_slow_handshake_outlasts_a_crowd_and_a_renewal),
+		cmocka_unit_test(a_slow_handshake_outlasts_a_recording_and_a_crowd),
+		cmocka_unit_test(a_recording_that_came_first_is_not_spared),
 		cmocka_unit_test(a_closed_connection_is_no_older_node),
 		cmocka_unit_test(two_closed_connections_name_a_proxy),
 	};
