@@ -168,15 +168,13 @@ static char *brief_of(struct cli *c, const json_t *escaped)
 static bool print_brief(struct cli *c, const json_t *answer)
 {
 	JSON_CLEAN escaped = json_escaped(answer, false);
-	CLEAN_FREE char *brief = c->nargs ? brief_of(c, escaped) : NULL;
-	const char *type = flag_str(c, "type");
+	CLEAN_FREE char *brief = brief_of(c, escaped);
 	if (!brief)
 		return false;
 
 	print_summary(escaped);
 	fputs(brief, stdout);
-	printf("To see all of it: meshctl why --all %s%s%s%s\n", *type ? "--type " : "", type, *type ? " " : "",
-	       c->args[0]);
+	puts("To see all of it, add --all.");
 	return true;
 }
 

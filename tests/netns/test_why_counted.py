@@ -15,6 +15,7 @@ from meshlab import IMAGE, MESHCTL, Lab, wait_for
 from services import address, on_node, overlay, vip, with_python
 from terminal import Terminal
 
+ADD_ALL = "To see all of it, add --all."
 SEND = """
 import socket, sys, time
 while True:
@@ -141,9 +142,9 @@ def test_a_service_that_is_well_takes_three_lines(lab: Lab) -> None:
     wait_for(lambda: "; nothing is wrong" in lab.meshctl(1, "why", "calm", rc=None).stdout, 30, "all checks to pass")
 
     summary, evidence, flag = on_terminal(lab, "calm")
-    assert summary == "service calm: 1 of 1 tasks run; nothing is wrong" and flag == "To see all of it: meshctl why --all calm"
+    assert summary == "service calm: 1 of 1 tasks run; nothing is wrong" and flag == ADD_ALL
     assert evidence.startswith("checked  published port 8090/tcp: ")
-    assert on_terminal(lab, "--type", "task", "calm.1")[2:] == ["To see all of it: meshctl why --all --type task calm.1"]
+    assert on_terminal(lab, "calm.1")[2:] == [ADD_ALL]
     for lines in on_terminal(lab, "--all", "calm"), why(lab, "calm").splitlines():
         assert {"traffic", "checked", "unknown"} <= {line[:7] for line in lines} and "--all" not in lines[-1], lines
 
@@ -162,6 +163,6 @@ def test_a_stack_that_is_well_fits_a_screen(lab: Lab, tmp_path: Path) -> None:
 
     brief = on_terminal(lab, "--no-connect", "many")
     assert len(brief) <= 22 and max(map(len, brief)) <= 80, brief
-    assert brief[0] == "stack many: 30 of 30 services are well" and brief[-1].endswith("meshctl why --all many")
+    assert brief[0] == "stack many: 30 of 30 services are well" and brief[-1] == ADD_ALL
     assert all(sum(f"many_s{i}: not published" in line for line in lines) == 1
                for lines in (on_terminal(lab, "--no-connect", "--all", "many"), why(lab, "many").splitlines()) for i in range(30))
