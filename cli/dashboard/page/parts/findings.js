@@ -5,12 +5,15 @@ import { imageName } from '../core/format.js';
 import { icon } from './icons.js';
 import { command, time } from './widgets.js';
 
-/** @typedef {(found: import('../core/types.js').Finding, subject?: import('../core/dom.js').Content) => import('../core/dom.js').Content} Show */
+/**
+ * @typedef {import('../core/types.js').Finding} Finding
+ * @typedef {import('../core/dom.js').Content} Content
+ */
 
-/** @type {Show} */
-const title = ({ Text }, subject) => [subject && h('b.subject', null, subject), Text];
+/** @param {Finding} found @param {Content} [subject] */
+const title = ({ Text }, subject) => h('span', null, subject && h('b.subject', null, subject), Text);
 
-/** @type {Show} */
+/** @param {Finding} found */
 const body = ({ Evidence, Mend, Commands, Lines, Since }) => [
 	Since && h('p.quiet', null, 'began ', time(Since)),
 	Boolean(Evidence?.length) && h('pre', null, Evidence?.join('\n')),
@@ -19,14 +22,17 @@ const body = ({ Evidence, Mend, Commands, Lines, Since }) => [
 	Lines && h('pre', null, Lines.join('\n')),
 ];
 
-/** @type {Show} */
+/** @param {Finding} found @param {Content} [subject] */
 export const finding = (found, subject) =>
 	h('div.finding', { class: found.Severity }, icon(found.Severity), h('div', null, h('p', null, title(found, subject)), body(found)));
 
-/** @param {import('../core/dom.js').Content} summary @param {import('../core/dom.js').Content} rest */
+/** @param {Content} summary @param {Content} rest */
 export const fold = (summary, rest) => h('details.fold', null, h('summary', null, summary), h('div', null, rest));
 
-/** @type {Show} A finding of which only the text shows at first. */
+/**
+ * Only the finding's text shows at first.
+ * @param {Finding} found @param {Content} [subject]
+ */
 export const foldedFinding = (found, subject) =>
 	h('div.finding', { class: found.Severity }, icon(found.Severity), h('div', null, fold(title(found, subject), body(found))));
 
