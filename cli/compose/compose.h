@@ -51,14 +51,18 @@ struct compose_file {
 	size_t len;
 };
 
+/* The program for which a stack file is written. */
+enum dialect { DIALECT_EITHER, DIALECT_STACK, DIALECT_COMPOSE };
+
 struct compose {
 	struct arena arena;
 	struct cv *root;
 	struct str_list warnings;
 	const struct compose_opts *opts;
-	struct cv *contents; /* {included file: {variable: value}}: what its secrets and configs name as environment */
-	struct cv *literals; /* {"NAME=VALUE" of an env_file: the value as docker stack reads it} */
-	struct cv *left_out; /* {service: one of its profiles} */
+	enum dialect dialect; /* of the file that is being loaded */
+	struct cv *contents;  /* {included file: {variable: value}}: what its secrets and configs name as environment */
+	struct cv *literals;  /* {"NAME=VALUE" of an env_file: the value as docker stack reads it} */
+	struct cv *left_out;  /* {service: one of its profiles} */
 	/* For compose_plan, may be NULL: the service as the API lists it with its status, or NULL if there is none. */
 	const json_t *(*deployed)(void *arg, const char *name);
 	/* These two may be NULL too. Does the cluster keep folders as volumes (base/spec/folders.h)? */
@@ -85,7 +89,8 @@ void compose_fini(struct compose *c);
  *   secret   {"key","name","external","body"}   body.Data in base64; configs alike. With "keep": no Data
  *   service  {"key","body","after":[{"service","condition","required"}]}   in an order that respects "after"; networks,
  *            secrets and configs by name where the API wants ids. With a section build also
- *            "build":{"image","context","only","args",…}; only: the file names no image, so it must be built
+ *            "build":{"image","context","only","args",…}; only: the file names no image, so it must be built.
+ *            With "never_pull": it has pull_policy: never
  *   places   {"services.web":"stack.yml:12"}, for messages about errors of the daemon
  */
 int compose_plan(struct compose *c, const char *stack, json_t **out, struct mesh_err *err) MESH_MUST_CHECK;

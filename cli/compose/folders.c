@@ -195,6 +195,16 @@ static void tell_parted(struct plan *p, const json_t *answers, const char *name,
 			        name, cv_at(mount, "source"), js(one, "Path"));
 }
 
+/* docker compose config prints ./data:/data with the absolute path, and a section bind without create_host_path. */
+static bool is_short_form(const struct plan *p, const struct cv *mount)
+{
+	const struct cv *bind = cv_get(mount, "bind");
+
+	if (mount->flags & CV_SHORT)
+		return true;
+	return bind && bind->n == !!cv_get(bind, "selinux") && translate_is_own(p->c->opts, mount);
+}
+
 static void place_mount(struct plan *p, const json_t *answers, const char *name, struct cv *mount)
 {
 	struct arena *a = &p->c->arena;
@@ -206,7 +216,7 @@ static void place_mount(struct plan *p, const json_t *answers, const char *name,
 		tell_parted(p, answers, name, mount);
 
 	bool has_data = is_kept || has_action(own, "follow") || has_action(own, "found") || has_action(own, "leave");
-	if ((mount->flags & CV_SHORT) && creates_folder(p, name, mount, has_data))
+	if (is_short_form(p, mount) && creates_folder(p, name, mount, has_data))
 		cv_set(a, cv_member(a, mount, "bind"), "create_host_path", cv_bool(a, true, mount));
 }
 

@@ -267,8 +267,8 @@ static void profiles(struct check *ck, struct cv *services)
 			i++;
 			continue;
 		}
-		warn_at(ck, wanted,
-		        "services.%.100s is left out: none of its profiles is in COMPOSE_PROFILES or --profile", name);
+		warn_at(ck, wanted, "services.%.100s is left out: none of its profiles is %s", name,
+		        ck->c->opts->keep_secrets ? "active in this stack" : "in COMPOSE_PROFILES or --profile");
 		cv_set(ck->a, ck->c->left_out, name, wanted->items[0].v);
 		cv_del(services, name);
 	}
@@ -373,13 +373,23 @@ int load_checked(struct check *ck, struct cv *root, struct mesh_err *err)
 	return rc < 0 ? rc : schema_check(ck, root, err);
 }
 
+static enum dialect dialect_of(const struct loader *l, const struct cv *root)
+{
+	const char *version = cv_at(root, "version");
+
+	if (l->only_compose || l->trail || *version == '2')
+		return DIALECT_COMPOSE;
+	return *version ? DIALECT_STACK : DIALECT_EITHER;
+}
+
 int load_into(struct loader *l, struct cv *root, struct cv **all, struct mesh_err *err)
 {
 	struct check *ck = &l->ck;
 	struct cv *included = NULL;
 	enum env_rules rules = l->only_compose ? AS_BOTH : AS_STACK;
-	int rc = load_checked(ck, root, err);
 
+	ck->c->dialect = dialect_of(l, root);
+	int rc = load_checked(ck, root, err);
 	if (l->trail || *cv_at(root, "version") == '2')
 		rules = AS_COMPOSE;
 	if (!rc)

@@ -59,6 +59,21 @@ static int bridge_to_overlay(struct wiring *w, const char *name)
 	return 0;
 }
 
+/* Docker does not use an IPv6 subnet of a network without IPv6. */
+static void drop_unused_subnets(struct wiring *w, const char *name)
+{
+	const struct cv *network = cv_get(w->networks, name), *ipv6 = cv_get(network, "enable_ipv6");
+	struct cv *subnets = cv_get(cv_get(network, "ipam"), "config");
+	uint32_t kept = 0;
+
+	if (!subnets || !ipv6 || cv_true(ipv6))
+		return;
+	CV_EACH(subnets, it)
+		if (!strchr(cv_at(it->v, "subnet"), ':'))
+			subnets->items[kept++] = *it;
+	subnets->n = kept;
+}
+
 /* ---- network_mode -------------------------------------------------------------------------------- */
 
 static void attach_to(struct wiring *w, struct cv *s, const char *network)
@@ -157,6 +172,7 @@ static int own_networks(struct wiring *w, const char *name, struct cv *s)
 	if (!count_at(s, "networks"))
 		attach_to(w, s, "default");
 	CV_EACH(cv_get(s, "networks"), it) {
+		drop_unused_subnets(w, it->key);
 		int rc = bridge_to_overlay(w, it->key);
 		if (rc < 0)
 			return rc;
@@ -226,7 +242,7 @@ static int share_network(struct wiring *w, const char *name, struct cv *s)
 				name, owner->key);
 		attach_to(w, s, it->key);
 	}
-	const char *pod = *service_pod(owner->v) ? service_pod(owner->v) : owner->key;
+	const char *pod = *service_pod(owner->v) ? service_pod(owner->v) : plan_undotted(w->p, owner->key);
 	if (*service_pod(s) && !streq(service_pod(s), pod))
 		return cv_fail(mode, w->err, "services.%.80s is in another pod than %.80s: remove its label mesh.pod",
 		               name, owner->key);
@@ -337,12 +353,29 @@ static void other_names(struct wiring *w)
 		add_names(w, it->key, it->v);
 }
 
+/* Two keys such as a.b and a-b would get one name. */
+static int refuse_twins(struct wiring *w, const char *section)
+{
+	const struct cv *all = cv_get(w->p->c->root, section);
+
+	CV_EACH(all, it) {
+		const char *twin = plan_undotted(w->p, it->key);
+		if (strchr(it->key, '.') && cv_get(all, twin) &&
+		    streq(plan_name(w->p, section, it->key), plan_name(w->p, section, twin)))
+			return cv_fail(it->v, w->err, "%s.%.80s would get the name of %.80s: rename one of them",
+			               section, it->key, twin);
+	}
+	return 0;
+}
+
 int translate_networks(struct plan *p, struct mesh_err *err)
 {
 	struct arena *a = &p->c->arena;
 	struct wiring w = { p, { p->c, a }, cv_get(p->c->root, "services"), cv_member(a, p->c->root, "networks"), err };
-	int rc = 0;
+	int rc = refuse_twins(&w, "services");
 
+	if (!rc)
+		rc = refuse_twins(&w, "networks");
 	CV_EACH(w.services, it)
 		if (!rc && !shares_network(it->v))
 			rc = own_networks(&w, it->key, it->v);

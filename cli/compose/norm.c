@@ -1,40 +1,14 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Turns short forms into the long ones. Any other value is left to the shape check, which reports it. */
 #include <ctype.h>
-#include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/core/mem.h"
 #include "cli/compose/schema.h"
-#include "cli/core/api.h"
-#include "cli/core/spec.h"
 
 #define MAX_PORTS 4096 /* ports of one service */
-
-int norm_command(struct check *ck, struct cv **v, const struct cv_path *at, struct mesh_err *err)
-{
-	struct mesh_err why = { 0 };
-	json_t *words = NULL;
-
-	if (streq(at->key, "entrypoint") && (*v)->kind >= CV_STR && !(*v)->n && !*(*v)->s)
-		warn_at(ck, *v, "%.250s is empty, so the image's stays: write the command as entrypoint",
-		        cv_path_str(ck->a, at));
-	if ((*v)->kind == CV_NULL)
-		*v = cv_new(ck->a, CV_LIST, *v);
-	if ((*v)->kind != CV_STR || cv_unresolved(ck, *v))
-		return 0;
-	int rc = shell_split((*v)->s, &words, &why);
-	if (rc < 0)
-		return cv_fail(*v, err, "%.250s: %s", cv_path_str(ck->a, at), why.msg);
-	struct cv *list = cv_new(ck->a, CV_LIST, *v);
-	EACH(w, words) {
-		cv_add(ck->a, list, cv_str(ck->a, json_string_value(w), *v));
-	}
-	json_decref(words);
-	*v = list;
-	return 0;
-}
 
 /* Compose also takes the words of the key restart. */
 int norm_condition(struct check *ck, struct cv **v, const struct cv_path *at, struct mesh_err *err)

@@ -218,9 +218,10 @@ static int visit_needed(struct order *o, const char *name, const struct cv *s, j
 		const char *condition = *cv_at(it->v, "condition") ? cv_at(it->v, "condition") : "service_started";
 		const struct cv *profile = cv_get(o->p->c->left_out, it->key);
 		if (profile && must)
-			return cv_fail(it->v, o->err,
-			               "service %.80s depends on %.80s, which is left out: add --profile %.80s", name,
-			               it->key, profile->s);
+			return cv_fail(it->v, o->err, "service %.80s depends on %.80s, which is left out: %s %.80s",
+			               name, it->key,
+			               o->p->c->opts->keep_secrets ? "remove its profile" : "add --profile",
+			               profile->s);
 		/* docker stack takes any list of names. The members of a pod would wait for each other. */
 		bool unmet = at ? o->marks[at - 1] == OPEN && !*service_pod(s) : must;
 		if (unmet && streq(condition, "service_started")) {
@@ -271,6 +272,8 @@ static int visit(struct order *o, uint32_t at)
 		one = json_pack("{s:s,s:o,s:O}", "key", name, "body", body, "after", after);
 		if (cv_is(cv_get(s, "build"), CV_MAP))
 			json_object_set_new(one, "build", build_plan(o->p, name, s));
+		if (streq(cv_at(s, "pull_policy"), "never"))
+			json_object_set_new(one, "never_pull", json_true());
 		json_array_append_new(o->out, one);
 	}
 	return rc;

@@ -129,7 +129,7 @@ static const struct key ulimit_keys[] = { { "single", SH_INT }, { "soft", SH_INT
 static const struct key mount_bind_keys[] = {
 	{ "propagation", SH_STR, K_EMPTY, .words = "rprivate private rshared shared rslave slave" },
 	{ "create_host_path", SH_BOOL },
-	{ "selinux", SH_STR, K_IGNORED },
+	{ "selinux", SH_STR, K_IGNORED, .quiet = "z Z" },
 	{ "recursive", SH_STR, .words = "enabled disabled writable readonly" },
 	END,
 };
@@ -284,10 +284,7 @@ static const struct key service_keys[] = {
 	{ "pull_refresh_after", SH_ANY, K_IGNORED },
 	{ "pre_stop", SH_ANY, K_IGNORED },
 	{ "provider", SH_ANY, K_IGNORED },
-	{ "pull_policy", SH_ANY, K_RESTRICTS,
-	  .note = "nodes pull what they do not have; name an image by its digest to get no other",
-	  .harmless = "always missing if_not_present build refresh daily weekly every_*",
-	  .quiet = "always missing if_not_present" },
+	{ "pull_policy", SH_ANY, K_IGNORED, .quiet = "always missing if_not_present never" },
 	{ "runtime", SH_ANY, K_RESTRICTS,
 	  .note = "remove it, and place the service on nodes whose meshd has that runtime (meshd --runtime)",
 	  .harmless = "runc crun nvidia io.containerd.runc.*" },
@@ -460,14 +457,17 @@ static int check_int(struct check *ck, struct cv *v, const struct cv_path *at, s
 		v->i = (int64_t)v->f;
 	}
 	if (v->kind == CV_STR) {
+		/* docker compose config prints a mode as "0440". */
+		bool is_octal = streq(at->key, "mode") && *v->s == '0' && !strpbrk(v->s, "89") &&
+		                ck->c->dialect == DIALECT_COMPOSE;
 		errno = 0;
-		v->i = strtoll(v->s, &end, 10);
+		v->i = strtoll(v->s, &end, is_octal ? 8 : 10);
 		if (end == v->s || *end || errno || isspace((unsigned char)v->s[0])) {
 			snprintf(why, sizeof(why), "strconv.Atoi: parsing \"%.80s\": invalid syntax", v->s);
 			return cast_failed(ck, v, at, why, err);
 		}
 		v->kind = CV_INT;
-		if (streq(at->key, "mode") && v->i > 7)
+		if (streq(at->key, "mode") && v->i > 7 && !is_octal)
 			warn_at(ck, v,
 			        "%.250s is read as a decimal number, other than in docker compose: write mode: 0%lld "
 			        "without quotes",

@@ -79,8 +79,8 @@ bool cv_unresolved(const struct check *ck, const struct cv *v);
 void warn_at(struct check *ck, const struct cv *v, const char *fmt, ...) MESH_PRINTF(3, 4);
 
 /* norm.c */
-int norm_build(struct check *, struct cv **, const struct cv_path *, struct mesh_err *); /* build.c */
-int norm_command(struct check *, struct cv **, const struct cv_path *, struct mesh_err *);
+int norm_build(struct check *, struct cv **, const struct cv_path *, struct mesh_err *);   /* build.c */
+int norm_command(struct check *, struct cv **, const struct cv_path *, struct mesh_err *); /* command.c */
 int norm_condition(struct check *, struct cv **, const struct cv_path *, struct mesh_err *);
 int norm_depends_on(struct check *, struct cv **, const struct cv_path *, struct mesh_err *);
 int norm_devices(struct check *, struct cv **, const struct cv_path *, struct mesh_err *); /* devices.c */
@@ -108,7 +108,7 @@ struct plan {
 	struct compose *c;
 	const char *stack;
 };
-/* The object's name in the cluster: "stack_name", or the one that the section gives it. */
+/* The object's name in the cluster: "stack_name", or the one that the section gives it. Services and networks get hyphens for dots. */
 const char *plan_name(struct plan *p, const char *section, const char *key);
 /* The service as the cluster has it now; NULL: it is new. */
 const json_t *plan_deployed(struct plan *p, const char *service);
@@ -116,6 +116,12 @@ const json_t *plan_deployed(struct plan *p, const char *service);
 const char *service_pod(const struct cv *s);
 int service_body(struct plan *p, const char *name, const struct cv *s, json_t **out,
                  struct mesh_err *err) MESH_MUST_CHECK;
+/* Returns the text with a hyphen for each dot. */
+const char *plan_undotted(struct plan *p, const char *text);
+/* command.c: a service that runs with the words of docker stack keeps them. */
+void command_keep_running(struct plan *p, const char *name, struct cv *s);
+/* braces.c: returns "NAME=value" so that its task gets the braces that are no template of the nodes. */
+const char *braces_escape(struct plan *p, const char *variable, const struct cv *at);
 /* build.c. The image that a service runs: its own, or the one that its section build makes. "": it has neither. */
 const char *build_image(struct plan *p, const char *service, const struct cv *s);
 /* Is it the address of something that docker would fetch? */

@@ -80,22 +80,30 @@ json_t *plan_labels(const struct plan *p, const struct cv *labels)
 	return o;
 }
 
+const char *plan_undotted(struct plan *p, const char *text)
+{
+	char *copy = arena_str(&p->c->arena, text, strlen(text));
+
+	for (char *dot = copy; (dot = strchr(dot, '.'));)
+		*dot = '-';
+	return copy;
+}
+
 const char *plan_name(struct plan *p, const char *section, const char *key)
 {
-	const char *own = cv_at(cv_get(cv_get(p->c->root, section), key), "name");
+	const struct cv *object = cv_get(cv_get(p->c->root, section), key);
+	const char *name = *cv_at(object, "name") ? cv_at(object, "name") : key;
 
-	if (*own)
-		return own;
-	if (cv_true(cv_get(cv_get(cv_get(p->c->root, section), key), "external")))
-		return key;
-	return arena_printf(&p->c->arena, "%s_%s", p->stack, key);
+	if (word_matches("services networks", section)) /* Their names are labels of DNS. */
+		name = plan_undotted(p, name);
+	if (*cv_at(object, "name") || cv_true(cv_get(object, "external")))
+		return name;
+	return arena_printf(&p->c->arena, "%s_%s", p->stack, name);
 }
 
 const json_t *plan_deployed(struct plan *p, const char *service)
 {
-	CLEAN_FREE char *name = xasprintf("%s_%s", p->stack, service);
-
-	return p->c->deployed ? p->c->deployed(p->c->deployed_arg, name) : NULL;
+	return p->c->deployed ? p->c->deployed(p->c->deployed_arg, plan_name(p, "services", service)) : NULL;
 }
 
 const char *service_pod(const struct cv *s)
@@ -197,7 +205,8 @@ static void put_env(struct ctx *x)
 	struct texts list = { 0 };
 
 	CV_EACH(env, it)
-		vec_push(&list, it->v->kind == CV_NULL ? it->key : variable_of(x->p, it->key, it->v));
+		vec_push(&list, it->v->kind == CV_NULL ? it->key
+		                                       : braces_escape(x->p, variable_of(x->p, it->key, it->v), it->v));
 	if (list.len)
 		json_object_set_new(x->container, "Env", sorted_strings(list.data, list.len));
 	vec_fini(&list);
@@ -758,7 +767,7 @@ static void put_pod_order(struct plan *p, const struct cv *s, json_t *labels)
 		const struct cv *other = cv_get(services, it->key);
 		JSON_CLEAN theirs = plan_labels(p, cv_get(cv_get(other, "deploy"), "labels"));
 		if (other && json_equal(json_object_get(theirs, "mesh.pod"), pod))
-			buf_printf(&b, "%s%s", b.len ? "," : "", it->key);
+			buf_printf(&b, "%s%s", b.len ? "," : "", plan_undotted(p, it->key));
 	}
 	if (b.len && !json_object_get(labels, "mesh.pod.after"))
 		json_object_set_new(labels, "mesh.pod.after", json_string(buf_str(&b)));
@@ -769,12 +778,11 @@ int service_body(struct plan *p, const char *name, const struct cv *s, json_t **
 {
 	struct ctx x = { p, name, s, cv_get(s, "deploy"), json_object(), NULL, err };
 	json_t *task = json_object();
-	CLEAN_FREE char *scoped = xasprintf("%s_%s", p->stack, name);
 	json_t *labels = plan_labels(p, cv_get(x.deploy, "labels"));
 	int rc;
 
 	*out = x.spec;
-	json_object_set_new(x.spec, "Name", json_string(scoped));
+	json_object_set_new(x.spec, "Name", json_string(plan_name(p, "services", name)));
 	json_object_set_new(labels, STACK_IMAGE_LABEL, json_string(build_image(p, name, s)));
 	put_pod_order(p, s, labels);
 	json_object_set_new(x.spec, "Labels", labels);

@@ -59,6 +59,7 @@ int translate(struct plan *p, struct mesh_err *err)
 		if (rc < 0 || (rc = translate_shipped(p, it->key, it->v, err)) < 0)
 			return rc;
 		awaited_jobs(p, it->v);
+		command_keep_running(p, it->key, it->v);
 		rc = quota_to_cpus(&p->c->arena, it->key, it->v, err);
 	}
 

@@ -29,13 +29,23 @@ static json_t *mount_of(const struct cv *v, const char *type)
 	return m;
 }
 
+/* For the short form rows:/data:z, docker compose config prints options of bind that mean nothing to a volume. */
+static bool has_options(const struct cv *options)
+{
+	CV_EACH(options, it)
+		if (!word_matches("selinux create_host_path", it->key))
+			return true;
+	return false;
+}
+
 static int only(struct mnt *m, const struct cv *v, const char *type)
 {
 	static const char *const kinds[] = { "bind", "volume", "tmpfs" };
 
 	for (size_t i = 0; i < ARRAY_SIZE(kinds); i++)
-		if (strcmp(kinds[i], type) && cv_get(v, kinds[i]))
-			return MOUNT_FAIL(m, v, "%s options are incompatible with type %s", kinds[i], type);
+		if (strcmp(kinds[i], type) && has_options(cv_get(v, kinds[i])))
+			return MOUNT_FAIL(m, v, "%s options are incompatible with type %s: remove them", kinds[i],
+			                  type);
 	return 0;
 }
 

@@ -40,6 +40,13 @@ static int build_one(struct cli *c, json_t *service, struct mesh_err *err)
 	return rc < 0 ? mesh_wrap(err, rc, "cannot build image %s", js(build, "image")) : 0;
 }
 
+/* The output of --format is for programs. */
+static void tell_dry_run(struct cli *c, const json_t *build)
+{
+	fprintf(flag_given(c, "format") ? stderr : stdout,
+	        "Would build image %s, and update its services if it changes\n", js(build, "image"));
+}
+
 static int not_built(const json_t *one, const char *place, struct mesh_err *err)
 {
 	if (jb(one, "build.only"))
@@ -69,6 +76,8 @@ int stack_build(struct cli *c, json_t *plan, struct mesh_err *err)
 		}
 		if (!done && !flag_bool(c, "build"))
 			rc = not_built(one, place, err);
+		else if (!done && flag_known(c, "dry-run") && flag_bool(c, "dry-run"))
+			tell_dry_run(c, build);
 		else if (!done && (rc = build_one(c, one, err)))
 			rc = mesh_wrap(err, rc, "%s: %s", place, key);
 	}

@@ -5,6 +5,7 @@
 #include "cli/core/api.h"
 #include "cli/stack/files.h"
 #include "cli/stack/release/release.h"
+#include "cli/stack/remembered.h"
 #include "cli/stack/ship/local.h"
 #include "cli/stack/stack.h"
 
@@ -27,8 +28,33 @@ static int check_flags(struct cli *c, struct mesh_err *err)
 
 	if (strcmp(mode, "always") && strcmp(mode, "changed") && strcmp(mode, "never"))
 		return mesh_fail(err, MESH_E_INVALID, "Invalid option %s for flag --resolve-image", mode);
-	if (flag_bool(c, "dry-run") && flag_bool(c, "build"))
-		return mesh_fail(err, MESH_E_USAGE, "--dry-run conflicts with --build, which changes images");
+	return 0;
+}
+
+static int load_files(struct cli *c, struct remembered *flags, struct stack_files *in, struct mesh_err *err)
+{
+	struct mesh_err why = { 0 };
+	int recalled = remembered_fetch(c, c->args[0], flags, &why);
+
+	/* A file that is gone explains the errors of the stack file. These come before an error of the daemon. */
+	if (recalled == MESH_E_NOT_FOUND) {
+		*err = why;
+		return recalled;
+	}
+
+	in->ship = flags->with_files ? local_ship : NULL;
+	in->env_files = &flags->env_files;
+	int rc = stack_files_load(c, in, false, err);
+	if (!rc && recalled)
+		rc = check_manager(c, err);
+	if (rc)
+		return rc;
+	if (recalled) {
+		*err = why;
+		return recalled;
+	}
+
+	remembered_record(flags, in->source);
 	return 0;
 }
 
@@ -41,18 +67,23 @@ static int run_deploy(struct cli *c, struct mesh_err *err)
 		                     .built = flag_bool(c, "build"),
 		                     .with_registry_auth = flag_bool(c, "with-registry-auth") };
 	struct local_files local = { 0 };
-	struct stack_files in = { .ship = flag_bool(c, "with-files") ? local_ship : NULL, .ship_arg = &local };
+	struct stack_files in = { .ship_arg = &local };
+	struct remembered flags __attribute__((cleanup(remembered_fini))) = { 0 };
 	local.folder = in.workdir;
 	int rc = release_read_flags(c, &r, err);
 
 	if (!rc)
 		rc = check_flags(c, err);
 	if (!rc)
-		rc = stack_files_load(c, &in, false, err);
+		rc = load_files(c, &flags, &in, err);
 	if (!rc)
 		rc = stack_files_plan(c, &in, r.stack, &r.plan, err);
 	if (!rc || in.compose.root)
 		stack_print_warnings(&in.compose);
+	if (!rc && flags.with_files)
+		local_name_untracked(&local);
+	else if (!rc && !flag_given(c, "with-files") && !getenv(STACK_ISOLATED))
+		local_advise(&local, r.plan);
 	if (!rc)
 		rc = check_manager(c, err);
 	if (!rc)
@@ -88,7 +119,10 @@ const struct command stack_deploy_command = {
 	.summary = "Deploy a new stack or update an existing stack",
 	.more = "The cluster takes the release whole or not at all, and updates only what has changed. New\n"
 		"contents of a config or secret create a new version of it (name.2). The leader deploys services\n"
-		"in the order of depends_on, also after this command has ended.",
+		"in the order of depends_on, also after this command has ended.\n"
+		"\n"
+		"A stack remembers --env-file and --with-files, until a deploy has --env-file /dev/null or\n"
+		"--with-files=false.",
 	FLAGS(deploy_flags),
 	.run = run_deploy,
 	.min = 1,

@@ -321,7 +321,7 @@ static int find_workdir(struct stack_files *in, struct mesh_err *err)
 
 int stack_files_load(struct cli *c, struct stack_files *in, bool raw, struct mesh_err *err)
 {
-	const struct stack_names names = { flag_list(c, "compose-file"), flag_list(c, "env-file"),
+	const struct stack_names names = { flag_list(c, "compose-file"), in->env_files ?: flag_list(c, "env-file"),
 		                           flag_list(c, "profile") };
 	const struct compose_opts arguments = { .read = read_argument };
 	const struct compose_opts isolated = {
@@ -354,7 +354,10 @@ int stack_files_replay(struct stack_files *in, const json_t *source, struct mesh
 	EACH(one, jo(source, "Options.Profiles"))
 		strs_add(&in->profiles, json_string_value(one) ?: "");
 	const struct compose_opts from = source_replay(in->replayed);
-	return load(in, &from, err);
+	int rc = load(in, &from, err);
+	if (jo(source, "Options.EnvFiles"))
+		jset(in->source, "Options.EnvFiles", json_deep_copy(jo(source, "Options.EnvFiles")));
+	return rc;
 }
 
 /* The stack's services, which are listed when the plan first asks for one. */

@@ -38,6 +38,7 @@ struct stack_files {
 	/* The caller of stack_files_load may set these two, as in compose_opts. */
 	int (*ship)(void *arg, const char *stack, const char *path, bool writable, json_t **out, struct mesh_err *err);
 	void *ship_arg;
+	const struct str_list *env_files; /* It may set these in place of --env-file. */
 
 	struct VEC(struct compose_file) files;
 	char workdir[PATH_MAX];

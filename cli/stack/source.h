@@ -8,7 +8,8 @@
  *           Taken          {path: {name: value}}: what was used of the variables' files of an include
  *           Variables      {name: value}: those that were asked for and set, also by --env-file
  *           Options        {"Profiles":[…], "Missing":{path of a bind mount: true}, "NoFolder":true,
- *                           "Shipped":{path of a bind mount: the answer of compose_opts.ship}}
+ *                           "Shipped":{path of a bind mount: the answer of compose_opts.ship},
+ *                           "EnvFiles":[those of --env-file, absolute or relative to Folder]}
  *         The files and variables that only secrets use are not recorded.
  */
 #pragma once

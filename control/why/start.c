@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Assesses a task whose program never ran, by the error of its node. */
+#include "control/model/labels/labels.h"
 #include "control/model/objects/service.h"
 #include "control/why/inquiry.h"
 
@@ -154,8 +155,12 @@ static struct finding *no_mount(struct inquiry *q, int severity, const struct md
 		const char *missing = subject ?: "PATH";
 		f = why_add(q, severity, FOUND_MOUNT, "the source of a bind mount, %s, does not exist on %s", missing,
 		            host);
-		finding_mend(f, "correct the path if it is mistyped; otherwise create it on each node that may run the "
-		                "task, or keep the task on a node that has it");
+		finding_mend(f,
+		             "%scorrect the path if it is mistyped; otherwise create it on each node that may run the "
+		             "task, or keep the task on a node that has it",
+		             smap_get(&t->service_labels, MD_LABEL_STACK)
+		                     ? "send the files of a project with meshctl stack deploy --with-files. Or "
+		                     : "");
 		if (m && !m->read_only) /* An empty directory is of no use to a program that only reads. */
 			finding_command(f, "mkdir -p %s   # on %s", why_quote(q, missing), host);
 		why_update(q, f, "--constraint-add node.hostname==NODE");

@@ -16,6 +16,8 @@
 #include "cli/compose/yaml.c"
 #include "cli/compose/interpolate.c"
 #include "cli/compose/norm.c"
+#include "cli/compose/command.c"
+#include "cli/compose/braces.c"
 #include "cli/compose/schema.c"
 #include "cli/compose/merge.c"
 #include "cli/compose/load.c"

@@ -83,6 +83,26 @@ static bool take_built(struct steps *s, json_t *spec, const char *id)
 	return true;
 }
 
+/* With pull_policy: never, the nodes get the image that this manager has. It is pinned like one that was built. */
+static void take_local(struct steps *s, const json_t *one, json_t *spec, const json_t *same)
+{
+	JSON_CLEAN found = NULL;
+	const char *image = js(one, "body." IMAGE);
+
+	if (!api_get(s->c, &found, NULL, "/images/%s/json", image) && take_built(s, spec, js(found, "Id")))
+		return;
+	if (strchr(js(same, IMAGE), '@'))
+		take_image(spec, same, false);
+	else if (list_find(jo(s->r->plan, "services"), "build.image", image))
+		steps_refuse(s, "service", js(one, "key"),
+		             "pull_policy is never, and this node has no image %s: meshctl stack deploy --build",
+		             image);
+	else
+		steps_refuse(s, "service", js(one, "key"),
+		             "pull_policy is never, and this node has no image %s: meshctl pull %s, or remove that key",
+		             image, image);
+}
+
 static void choose_image(struct steps *s, json_t *pins, const json_t *one, json_t *spec, const json_t *old,
                          const char *auth)
 {
@@ -98,7 +118,11 @@ static void choose_image(struct steps *s, json_t *pins, const json_t *one, json_
 
 	if (strchr(image, '@') || s->r->rollback_of || take_built(s, spec, js(built, "image_id")))
 		return;
-	if (built || streq(mode, "always") || (streq(mode, "changed") && changed))
+	if (built && s->r->dry_run)
+		take_image(spec, changed ? jo(one, "body") : running, false);
+	else if (jb(one, "never_pull") && (changed || !s->r->edit))
+		take_local(s, one, spec, changed ? NULL : running);
+	else if (built || streq(mode, "always") || (streq(mode, "changed") && changed))
 		take_pin(s, spec, old, ask_registry(s->c, pins, image, auth));
 	else if (!changed)
 		take_image(spec, running, false);

@@ -57,8 +57,36 @@ void steps_refuse(struct steps *s, const char *kind, const char *key, const char
 		strs_add_once(&s->errors, text);
 }
 
-void steps_refused(struct steps *s, const json_t *step, const char *text)
+/* The daemon's advice has the flags of service create and network create. A stack file has keys for them. */
+static char *with_keys(const char *text)
 {
+	static const struct {
+		const char *flag, *key;
+	} keys[] = {
+		{ "--ipv6", "enable_ipv6: true" },
+		{ "--ipv4=false", "enable_ipv4: false" },
+		{ "(--subnet)", "(ipam.config.subnet)" },
+		{ "(--network)", "(networks)" },
+		{ "use --sysctl", "use sysctls" },
+		{ "--log-opt gelf-address=", "logging.options.gelf-address: " },
+		{ "(--publish-add TARGET", "(ports: [TARGET]" },
+	};
+	char *out = xstrdup(text);
+
+	for (size_t i = 0; i < ARRAY_SIZE(keys); i++) {
+		const char *at = strstr(out, keys[i].flag);
+		if (!at)
+			continue;
+		CLEAN_FREE char *old = out;
+		out = xasprintf("%.*s%s%s", (int)(at - old), old, keys[i].key, at + strlen(keys[i].flag));
+	}
+	return out;
+}
+
+void steps_refused(struct steps *s, const json_t *step, const char *refusal)
+{
+	CLEAN_FREE char *text = with_keys(refusal);
+
 	steps_refuse(s, js(step, "Kind"), js(step, "Key"), "failed to %s %s %s: %s",
 	             step_is(step, NULL, "keep") ? "update" : js(step, "Action"), js(step, "Kind"), js(step, "Name"),
 	             text);

@@ -31,7 +31,7 @@ bool step_is(const json_t *step, const char *kind, const char *action);
 /* Adds an error, with the place of the object in its file: "stack.yml:12: services.web: ...". */
 void steps_refuse(struct steps *s, const char *kind, const char *key, const char *fmt, ...) MESH_PRINTF(4, 5);
 /* The same for an error of the daemon about a step. */
-void steps_refused(struct steps *s, const json_t *step, const char *text);
+void steps_refused(struct steps *s, const json_t *step, const char *refusal);
 /* Prints "Creating service shop_web" and the like. */
 void step_print(const struct steps *s, const json_t *step);
 /* *out borrows the object with exactly this name or id, or is NULL. */

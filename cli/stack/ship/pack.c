@@ -27,6 +27,7 @@ struct walk {
 	struct buf tar;
 	struct VEC(size_t) cuts; /* where parts end */
 	bool has_files, has_folders;
+	struct str_list *left_out;
 	struct mesh_err *err;
 };
 
@@ -34,6 +35,7 @@ void pack_fini(struct pack *p)
 {
 	json_decref(p->parts);
 	json_decref(p->archives);
+	strs_clear(&p->left_out);
 }
 
 /* ---- the archive; each path begins with a slash, or is "" ---- */
@@ -119,8 +121,12 @@ static int put_folder(struct walk *w, int fd, const char *path, unsigned depth)
 		CLEAN_FREE struct dirent *e = list[i];
 		CLEAN_FREE char *below = xasprintf("%s/%s", path, e->d_name);
 		bool skipped = streq(e->d_name, ".") || streq(e->d_name, "..") || streq(e->d_name, ".git");
-		if (!rc && !skipped && (!w->from->only || map_has(w->from->only, below)))
+		if (rc || skipped)
+			continue;
+		if (!w->from->only || map_has(w->from->only, below))
 			rc = put_named(w, fd, e->d_name, below, depth + 1);
+		else
+			strs_addf(w->left_out, "%s%s", w->from->path, below);
 	}
 	return rc;
 }
@@ -170,7 +176,7 @@ static json_t *cut(struct pack *p, struct walk *w)
 
 int pack_add(struct pack *p, const struct pack_source *from, json_t *answer, struct mesh_err *err)
 {
-	struct walk w = { from, SHIPPED_MAX - p->bytes, .err = err };
+	struct walk w = { from, SHIPPED_MAX - p->bytes, .left_out = &p->left_out, .err = err };
 
 	if (!p->parts)
 		*p = (struct pack){ json_object(), json_object() };

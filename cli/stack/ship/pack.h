@@ -9,12 +9,14 @@
 
 #include "base/core/err.h"
 #include "base/core/map.h"
+#include "base/core/schema.h"
 
 /* The archives of one release. It starts zeroed, and needs pack_fini. */
 struct pack {
 	json_t *parts;    /* {name of a config: its data in base64} */
 	json_t *archives; /* {path: [names of its parts]} */
 	size_t bytes;
+	struct str_list left_out; /* the files and folders that pack_source.only has kept out */
 };
 void pack_fini(struct pack *p);
 

@@ -226,7 +226,9 @@ static int check_template(const struct tmpl_vars *v, const char *what, const cha
 {
 	struct mesh_err why = { 0 };
 	CLEAN_FREE char *out = NULL;
-	return tmpl_expand_str(v, text, &out, &why) ? INVALID(err, "expanding %s failed: %s", what, why.msg) : 0;
+	if (!tmpl_expand_str(v, text, &out, &why))
+		return 0;
+	return INVALID(err, "expanding %s failed: %s. If {{ begins no template, write {{\"{{\"}}", what, why.msg);
 }
 
 static int check_templates_of(const struct tmpl_vars *v, const char *what, const struct str_map *m,
