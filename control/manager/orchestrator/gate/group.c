@@ -161,7 +161,8 @@ static bool has_ready_task(const struct store *s, const struct md_service *svc)
 
 bool group_awaits_first_ready(const struct store *s, const struct md_service *svc)
 {
-	if (!md_ready_command(&svc->spec.labels) || svc->update_status || has_ready_task(s, svc))
+	bool rolls_back = svc->update_status && svc->update_status->state >= MD_UPDATE_ROLLBACK_STARTED;
+	if (!md_ready_command(&svc->spec.labels) || rolls_back || has_ready_task(s, svc))
 		return false;
 
 	SIBLINGS_EACH(s, svc, other)

@@ -29,5 +29,5 @@ struct missing {
 struct missing group_missing(const struct store_tx *tx, const struct md_service *svc, const struct md_task *asker);
 /* Returns a task of the group that is stopping, or NULL. */
 const struct md_task *group_stopping(const struct store_tx *tx, const struct md_service *svc);
-/* Has the service mesh.ready and was never updated, while no task of its group is ready? */
+/* Has the service mesh.ready, while no task of its group is ready? A rollback waits for none. */
 bool group_awaits_first_ready(const struct store *s, const struct md_service *svc);
