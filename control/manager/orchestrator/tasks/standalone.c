@@ -8,6 +8,25 @@
 
 #define CONTAINERS_MAX 5000 /* on one node */
 
+/* The text begins as the engine's does. */
+static int refuse_unattachable(const struct md_network *n, const char *name, struct mesh_err *err)
+{
+	const char *stack = smap_get(&n->spec.labels, MD_LABEL_STACK);
+	CLEAN_FREE char *advice = NULL;
+	if (stack)
+		advice = xasprintf(
+			". To run a command beside the stack, use one of its tasks: `meshctl exec %.64s_SERVICE "
+			"COMMAND`, "
+			"or a job: `meshctl service create --name once --mode replicated-job --restart-condition none "
+			"--network %.100s IMAGE COMMAND`, then `meshctl logs once` and `meshctl service rm once`",
+			stack, n->spec.name);
+
+	return mesh_fail(err, MESH_E_FORBIDDEN,
+	                 "Could not attach to network %.100s: rpc error: code = PermissionDenied desc = network "
+	                 "%.100s not manually attachable%s",
+	                 name, name, advice ?: "");
+}
+
 static int check_network(const struct store *s, const char *node, struct md_network_config *c, struct mesh_err *err)
 {
 	const void *found;
@@ -19,11 +38,7 @@ static int check_network(const struct store *s, const char *node, struct md_netw
 		return rc == MESH_E_NOT_FOUND ? mesh_fail(err, MESH_E_INVALID, "network %.200s not found", name) : rc;
 	const struct md_network *n = found;
 	if (!n->spec.attachable || n->spec.ingress)
-		return mesh_fail(
-			err, MESH_E_FORBIDDEN,
-			"Could not attach to network %.200s: rpc error: code = PermissionDenied desc = network "
-			"%.200s not manually attachable",
-			name, name);
+		return refuse_unattachable(n, name, err);
 	const struct md_node *on = store_get(s, STORE_NODE, node);
 	if (md_network_closed(&n->spec) && !(on && sched_enforces_policy(on)))
 		return mesh_fail(err, MESH_E_UNSUPPORTED,
