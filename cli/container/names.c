@@ -2,6 +2,7 @@
 #include "cli/container/names.h"
 
 #include "cli/core/api.h"
+#include "cli/service/suggest.h"
 
 #define SHORT_ID_LEN 12
 
@@ -73,8 +74,9 @@ static int fail_unknown(struct cli *c, const char *name, struct mesh_err *err)
 	                            js(service, "Spec.Name"))
 			: NULL;
 
-	return mesh_fail(err, MESH_E_NOT_FOUND, "Error response from daemon: No such container: %s%s", name,
-	                 more ?: ", and no service of that name");
+	int rc = mesh_fail(err, MESH_E_NOT_FOUND, "Error response from daemon: No such container: %s%s", name,
+	                   more ?: ", and no service of that name");
+	return service_suggest(c, name, rc, err);
 }
 
 int container_or_service(struct cli *c, const char *name, json_t **info, json_t **service, struct mesh_err *err)

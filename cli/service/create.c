@@ -5,9 +5,11 @@
 
 #include "cli/commands.h"
 #include "cli/core/api.h"
+#include "cli/service/delivery.h"
 #include "cli/service/findings.h"
 #include "cli/service/progress.h"
 #include "cli/service/service.h"
+#include "cli/service/suggest.h"
 #include "cli/core/units.h"
 
 static const struct flag create_flags[] = {
@@ -260,7 +262,7 @@ static int run_create(struct cli *c, struct mesh_err *err)
 	fflush(stdout);
 	if (flag_bool(c, "detach"))
 		return 0;
-	return progress_service(c, id, flag_bool(c, "quiet"), err);
+	return progress_service(c, id, NULL, flag_bool(c, "quiet"), err);
 }
 
 /* With --rollback only -d and -q are allowed, because the old spec replaces all changes. */
@@ -301,9 +303,12 @@ static int run_update(struct cli *c, struct mesh_err *err)
 		              : service_rollback(c, c->args[0], "registryAuthFrom=spec&", flag_bool(c, "detach"),
 		                                 flag_bool(c, "quiet"), err);
 	}
+	JSON_CLEAN running = json_object();
+	if (!flag_bool(c, "detach"))
+		delivery_note_running(c, c->args[0], running);
 	rc = api_get(c, &service, err, "/services/%s?insertDefaults=false", arg);
 	if (rc < 0)
-		return rc;
+		return service_suggest(c, c->args[0], rc, err);
 	json_t *spec = jo(service, "Spec");
 	if (!spec)
 		return mesh_fail(err, MESH_E_PROTOCOL, "the daemon's answer has no Spec");
@@ -333,7 +338,7 @@ static int run_update(struct cli *c, struct mesh_err *err)
 	fflush(stdout);
 	if (flag_bool(c, "detach"))
 		return 0;
-	return progress_update(c, c->args[0], service, flag_bool(c, "quiet"), err);
+	return progress_update(c, c->args[0], service, running, flag_bool(c, "quiet"), err);
 }
 
 #define LABEL_HELP                                                                                                     \

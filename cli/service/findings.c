@@ -68,6 +68,15 @@ void finding_print(FILE *to, const json_t *finding, bool named)
 		fprintf(to, "%*s%s\n", INDENT, "", js(line, ""));
 }
 
+/* Returns true if this command has not printed the finding yet, and notes that it does so now. */
+static bool is_news(const json_t *finding)
+{
+	static struct map printed;
+	CLEAN_FREE char *key = xasprintf("%s %s", js(finding, "Name"), js(finding, "Cause"));
+
+	return !map_put(&printed, key, &printed);
+}
+
 void findings_warn_of_files(struct cli *c, const char *kind, const char *name)
 {
 	CLEAN_FREE char *arg = url_dup(name);
@@ -79,8 +88,9 @@ void findings_warn_of_files(struct cli *c, const char *kind, const char *name)
 		return;
 	JSON_CLEAN all = json_escaped(answer, false);
 	EACH(f, all)
-		fprintf(stderr, "warning: service %s: %s; %s (see `meshctl why %s`)\n", js(f, "Name"), js(f, "Text"),
-		        js(json_array_get(jo(f, "Evidence"), 0), ""), js(f, "Name"));
+		if (is_news(f))
+			fprintf(stderr, "warning: service %s: %s; %s (see `meshctl why %s`)\n", js(f, "Name"),
+			        js(f, "Text"), js(json_array_get(jo(f, "Evidence"), 0), ""), js(f, "Name"));
 }
 
 void reporter_fini(struct reporter *r)
@@ -102,14 +112,13 @@ static void tell_news(struct reporter *r, struct screen *screen)
 	size_t i;
 
 	json_array_foreach(jo(r->answer, "Findings"), i, f) {
-		CLEAN_FREE char *key = xasprintf("%s %s", js(f, "Name"), js(f, "Cause"));
 		/* A waiting command says itself what becomes of its update. */
 		bool rolled_back = tells_of_rollback(f);
-		if (streq(js(f, "Severity"), "info") || map_has(&r->told, key) ||
-		    (rolled_back && map_has(&r->told, js(f, "Name"))))
+		if (streq(js(f, "Severity"), "info") || (rolled_back && map_has(&r->told, js(f, "Name"))))
 			continue;
-		map_put(&r->told, key, NULL);
 		map_put(&r->told, js(f, "Name"), NULL);
+		if (!is_news(f))
+			continue;
 		fflush(stdout);
 		finding_print(stderr, f, true);
 		if (screen && screen->tty)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Role: prints the findings of /_mesh/why, and reports them while a command waits for tasks. */
+/* Role: prints the findings of /_mesh/why, and reports each once while a command waits for tasks. */
 #pragma once
 
 #include <stdio.h>
@@ -18,7 +18,7 @@ void findings_warn_of_files(struct cli *c, const char *kind, const char *name);
 struct reporter {
 	struct cli *c;
 	const char *stack; /* also reports on the other services of this stack; may be NULL */
-	struct map told;   /* "name cause" */
+	struct map told;   /* The services with these names have had a warning or an error. */
 	int64_t next_ns;   /* of the next question */
 	bool unknown;      /* the daemon does not have the route */
 	bool fresh;        /* set with each answer, for the caller to clear */

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "cli/service/delivery.h"
 #include "cli/service/history.h"
 
 #include <stdio.h>
@@ -118,13 +119,16 @@ int service_rollback_to(struct cli *c, const char *name, int64_t number, struct 
 {
 	CLEAN_FREE char *arg = url_dup(name);
 	JSON_CLEAN answer = NULL;
-	int rc = api_post(c, NULL, &answer, err, "/_mesh/services/%s/rollback?to=%lld", arg, (long long)number);
+	JSON_CLEAN running = json_object();
 
+	if (!flag_bool(c, "detach"))
+		delivery_note_running(c, name, running);
+	int rc = api_post(c, NULL, &answer, err, "/_mesh/services/%s/rollback?to=%lld", arg, (long long)number);
 	if (rc)
 		return explain_missing(rc, err);
 	EACH(warning, jo(answer, "Warnings"))
 		fprintf(stderr, "%s\n", js(warning, ""));
 	printf("%s\n", name);
 	fflush(stdout);
-	return flag_bool(c, "detach") ? 0 : progress_service(c, name, flag_bool(c, "quiet"), err);
+	return flag_bool(c, "detach") ? 0 : progress_service(c, name, running, flag_bool(c, "quiet"), err);
 }

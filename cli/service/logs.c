@@ -14,6 +14,7 @@
 #include "cli/core/terminal.h"
 #include "cli/core/api.h"
 #include "cli/service/service.h"
+#include "cli/service/suggest.h"
 #include "cli/core/show.h"
 #include "cli/core/units.h"
 
@@ -264,7 +265,8 @@ static int log_target(struct cli *c, char **base, int *digits, bool *tty, struct
 		return rc;
 	rc = api_get(c, &o, NULL, "/tasks/%s", arg);
 	if (rc == MESH_E_NOT_FOUND)
-		return mesh_fail(err, rc, "no such task or service: %s", c->args[0]);
+		return service_suggest(c, c->args[0], mesh_fail(err, rc, "no such task or service: %s", c->args[0]),
+		                       err);
 	if (rc < 0)
 		return mesh_fail(err, rc, "asking for task %s failed", c->args[0]);
 	*digits = digits_of(ji(o, "Slot"));

@@ -4,12 +4,14 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
+#include <sys/param.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "base/core/map.h"
 #include "cli/core/api.h"
 #include "cli/core/poller.h"
+#include "cli/service/delivery.h"
 #include "cli/service/findings.h"
 #include "cli/service/progress.h"
 #include "cli/service/route.h"
@@ -20,6 +22,12 @@
 #define BARS_MAX 20
 #define UNREACHED " listen port loopback which-port " /* causes of findings: no client reaches the tasks */
 #define POLL_NS (200 * NS_PER_MS)
+#define FIRST_POLL_NS (10 * NS_PER_MS)
+#define DEFAULT_MONITOR_NS (5 * NS_PER_SEC)
+/* A service whose task has ended this long before a change may be in a crash loop. */
+#define RECENT_END_NS (60 * NS_PER_SEC)
+/* A wait that is shorter than this is not mentioned. */
+#define BRIEF_NS NS_PER_SEC
 /* A failed task that may start again has a successor within milliseconds. */
 #define GIVEN_UP_NS (3 * NS_PER_SEC)
 /* A program that listens on none of its published ports is waited for as long as its node does. */
@@ -62,8 +70,11 @@ struct watch {
 	json_t *service, *tasks, *nodes;
 	struct map slots; /* slot number as text -> line number */
 	bool initialized, done, rollback, bars;
-	bool new_spec;        /* the user has asked for a new spec, so a rollback is a failure */
-	const json_t *before; /* the service before that request; NULL: it was not there, or its update has begun */
+	bool new_spec;         /* the user has asked for a new spec, so a rollback is a failure */
+	const json_t *before;  /* the service before that request; NULL: it was not there, or its update has begun */
+	const json_t *running; /* The keys are the ids of the tasks that ran before the request. It may be NULL. */
+	bool delivered;        /* All nodes had the change before the tasks were fetched. */
+	bool serves;           /* All nodes send clients to the tasks. */
 	int64_t idle_since; /* of a job that is not complete: since when no task of it runs or will, mono_ns; 0: one does */
 	int64_t release;   /* the number of the release that it is a step of, or 0 */
 	bool over;         /* the release has completed, and the findings are from after that */
@@ -72,20 +83,14 @@ struct watch {
 	char failure[160]; /* of a job's newest failed task */
 };
 
-static bool node_active(const struct watch *w, const char *id)
-{
-	EACH(n, w->nodes)
-		if (!strcmp(js(n, "ID"), id))
-			return strcmp(js(n, "Status.State"), "down") != 0;
-	return false;
-}
-
 static void overall(struct watch *w, int64_t running, int64_t want)
 {
-	char text[128];
+	char text[128], surplus[48] = "";
 
-	snprintf(text, sizeof(text), "%s%lld out of %lld tasks", w->rollback ? "rolling back update: " : "",
-	         (long long)running, (long long)want);
+	if (running > want)
+		snprintf(surplus, sizeof(surplus), ", and %lld to stop", (long long)(running - want));
+	snprintf(text, sizeof(text), "%s%lld out of %lld tasks%s", w->rollback ? "rolling back update: " : "",
+	         (long long)MIN(running, want), (long long)want, surplus);
 	screen_line(&w->screen, "overall progress", text);
 }
 
@@ -144,7 +149,7 @@ static void pick_tasks(const struct watch *w, const char *by, struct map *out)
 		else
 			snprintf(key, sizeof(key), "%s", node);
 		json_t *old = map_get(out, key);
-		if ((old && stands_before(old, t)) || (*node && !node_active(w, node)))
+		if ((old && stands_before(old, t)) || (*node && !node_is_active(w->nodes, node)))
 			continue;
 		map_put(out, key, t);
 	}
@@ -193,7 +198,7 @@ static bool update_replicated(struct watch *w)
 	char id[48];
 
 	if (!w->initialized) {
-		overall(w, 0, want);
+		screen_line(&w->screen, "overall progress", " ");
 		for (int64_t i = 1; i <= want && want <= BARS_MAX; i++) {
 			snprintf(id, sizeof(id), "%lld/%lld", (long long)i, (long long)want);
 			screen_line(&w->screen, id, " ");
@@ -221,7 +226,7 @@ static bool update_global(struct watch *w)
 			screen_line(&w->screen, "overall progress", "waiting for new tasks");
 			return false;
 		}
-		overall(w, 0, want);
+		screen_line(&w->screen, "overall progress", " ");
 		w->initialized = true;
 	}
 	int64_t running = count_and_draw(w, &by, want, false);
@@ -287,7 +292,8 @@ static bool update_job(struct watch *w)
 		screen_line(&w->screen, "job progress", "waiting for tasks");
 		return false;
 	}
-	snprintf(action, sizeof(action), "%lld out of %lld complete", (long long)n.complete, (long long)want);
+	snprintf(action, sizeof(action), "%lld out of %lld complete", (long long)MIN(n.complete, want),
+	         (long long)want);
 	if (w->screen.tty && w->bars)
 		screen_bar(text, sizeof(text), action, n.complete, want);
 	else
@@ -295,8 +301,9 @@ static bool update_job(struct watch *w)
 	screen_line(&w->screen, "job progress", text);
 	if (!global) {
 		int64_t left = want - n.complete;
+		int64_t allowed = at_once ? MIN(at_once, left) : left;
 		snprintf(text, sizeof(text), "%lld out of %lld tasks", (long long)n.active,
-		         (long long)(at_once && at_once < left ? at_once : left));
+		         (long long)MAX(allowed, n.active));
 		screen_line(&w->screen, "active tasks", text);
 	}
 	if (*w->failure)
@@ -590,6 +597,93 @@ static int look_at_step(struct watch *w, bool converged, struct mesh_err *err)
 	                 name);
 }
 
+/* ---- the time after all tasks run ---- */
+
+static int64_t monitor_of(const struct watch *w)
+{
+	return ji(w->service, "Spec.UpdateConfig.Monitor") ?: DEFAULT_MONITOR_NS;
+}
+
+static bool ended_recently(const struct watch *w, const json_t *t)
+{
+	int64_t ended_at, changed_at;
+
+	if (streq(js(t, "Status.State"), "shutdown") || streq(js(t, "DesiredState"), "remove"))
+		return false;
+	if (parse_time(js(t, "Status.Timestamp"), &ended_at) || parse_time(js(w->service, "UpdatedAt"), &changed_at))
+		return true;
+	return changed_at - ended_at < RECENT_END_NS;
+}
+
+/* The leader decides when a step of a release is over, so there the answer only chooses a message. */
+static bool ran_before(const struct watch *w, const json_t *t)
+{
+	int64_t created_at, started_at;
+
+	if (!w->release)
+		return json_object_get(w->running, js(t, "ID"));
+	return !parse_time(js(t, "CreatedAt"), &created_at) && !parse_time(js(w->step, "StartedAt"), &started_at) &&
+	       created_at < started_at && streq(js(w->step, "Action"), "update");
+}
+
+/* Has the request started no task, and has none ended by itself shortly before? */
+static bool kept_its_tasks(const struct watch *w)
+{
+	EACH(t, w->tasks) {
+		const char *state = js(t, "Status.State");
+		bool wanted = streq(js(t, "DesiredState"), "running");
+		if (wanted && !ran_before(w, t) && node_is_active(w->nodes, js(t, "NodeID")))
+			return false;
+		if (terminal(state) && ended_recently(w, t))
+			return false;
+	}
+	return true;
+}
+
+/* A request that has started no task is done when all nodes have it, and the tasks that it stops have ended. */
+static bool is_done_early(const struct watch *w)
+{
+	const char *state = js(w->service, "UpdateStatus.State");
+
+	if (streq(state, "updating") || streq(state, "rollback_started"))
+		return false;
+	return w->delivered && kept_its_tasks(w) && !delivery_task_stops(w->c, js(w->service, "ID"), w->nodes);
+}
+
+/* Says what the command waits for although the tasks run. Only a terminal gets a countdown. */
+static void tell_watch(struct watch *w, int64_t waited_ns)
+{
+	int64_t left_ns = monitor_of(w) - waited_ns;
+	char time[CLOCK_TEXT_MAX], text[128];
+
+	if (left_ns < 0)
+		return;
+	if (kept_its_tasks(w)) {
+		if (waited_ns >= BRIEF_NS)
+			screen_line(&w->screen, "verify", "Waiting until all nodes have carried out the change");
+		return;
+	}
+
+	w->serves = w->serves || delivery_all_serve(w->c, js(w->service, "ID"), w->nodes);
+	if (!w->serves && waited_ns < BRIEF_NS)
+		return;
+
+	int64_t countdown_ns = (left_ns + NS_PER_SEC - 1) / NS_PER_SEC * NS_PER_SEC;
+	snprintf(text, sizeof(text), "%s; watching for %s that the tasks are stable",
+	         w->serves ? "Already serving" : "Running, but not serving yet",
+	         duration_format(w->screen.tty ? countdown_ns : monitor_of(w), time));
+	screen_line(&w->screen, "verify", text);
+}
+
+/* ---- the watch ---- */
+
+/* Most changes are done within milliseconds, so the first sleeps are short. */
+static void sleep_longer(struct poller *poller)
+{
+	poller_sleep(poller);
+	poller->interval_ns = MIN(poller->interval_ns * 3 / 2, POLL_NS);
+}
+
 static void on_interrupt(int sig)
 {
 	(void)sig;
@@ -606,7 +700,7 @@ static bool update(struct watch *w, bool *job)
 
 static int watch_loop(struct watch *w, struct mesh_err *err)
 {
-	struct poller poller = { .interval_ns = POLL_NS };
+	struct poller poller = { .interval_ns = FIRST_POLL_NS };
 	int64_t converged_at = 0;
 	bool converged = false, job, stable = false, reached;
 	char last[256] = "", text[128];
@@ -614,7 +708,7 @@ static int watch_loop(struct watch *w, struct mesh_err *err)
 
 	for (unsigned turn = 0;; turn++) {
 		if (turn > (w->over ? 1 : 0))
-			poller_sleep(&poller);
+			sleep_longer(&poller);
 		if (interrupted) {
 			if (!converged && !w->screen.quiet)
 				printf("Operation continuing in background.\nUse `meshctl service ps %s` to check "
@@ -630,7 +724,6 @@ static int watch_loop(struct watch *w, struct mesh_err *err)
 			rc = look_at_update(w, converged, &v, last, sizeof(last), err);
 			if (rc < 0 || v == OVER)
 				return rc;
-			int64_t monitor = ji(w->service, "Spec.UpdateConfig.Monitor");
 			/* The leader watches a new task from when it serves, so it may still roll the update back. */
 			bool decided = !w->new_spec || w->completed ||
 			               strcmp(js(w->service, "UpdateStatus.State"), "updating");
@@ -638,8 +731,7 @@ static int watch_loop(struct watch *w, struct mesh_err *err)
 			decided = decided || (jo(w->service, "Autoscale") && !ji(w->service, "Autoscale.Target"));
 			bool was_stable = stable;
 			stable = converged && decided &&
-			         (w->completed ||
-			          clock_mono_ns() - converged_at >= (monitor ? monitor : 5 * NS_PER_SEC));
+			         (w->completed || clock_mono_ns() - converged_at >= monitor_of(w) || is_done_early(w));
 			if (stable && look_at_ports(w, converged_at, !was_stable, &reached) == OVER) {
 				snprintf(text, sizeof(text), "Service %s converged", w->name);
 				if (reached)
@@ -651,6 +743,10 @@ static int watch_loop(struct watch *w, struct mesh_err *err)
 					                     err);
 				return 0;
 			}
+			/* This comes first, so that the tasks include those that the leader makes for the change. */
+			if (!w->release && !w->delivered && kept_its_tasks(w))
+				(void)delivery_fetch(
+					w->c, &w->delivered); /* After a failure, the monitor time ends the wait. */
 			rc = fetch_rest(w, err);
 		}
 		if (poller_retries(&poller, rc, err))
@@ -692,19 +788,13 @@ static int watch_loop(struct watch *w, struct mesh_err *err)
 			return rc;
 		if (converged) {
 			converged_at = converged_at ? converged_at : clock_mono_ns();
-			int64_t monitor = ji(w->service, "Spec.UpdateConfig.Monitor");
-			int64_t wait = (monitor ? monitor : 5 * NS_PER_SEC) - (clock_mono_ns() - converged_at);
-			if (wait >= 0) {
-				/* as in docker, the countdown of 5 seconds begins with 5 */
-				int64_t s = (wait - 1) / NS_PER_SEC + 1;
-				snprintf(text, sizeof(text), "Waiting %lld seconds to verify that tasks are stable...",
-				         (long long)s);
-				screen_line(&w->screen, "verify", text);
-			}
+			if (!stable && !w->completed)
+				tell_watch(w, clock_mono_ns() - converged_at);
 		} else {
 			if (converged_at)
 				screen_line(&w->screen, "verify", "Detected task failure");
 			converged_at = 0;
+			w->serves = false;
 		}
 	}
 }
@@ -735,19 +825,21 @@ static int watch_service(struct reporter *r, struct watch w, bool quiet, struct 
 	return rc;
 }
 
-int progress_service(struct cli *c, const char *name, bool quiet, struct mesh_err *err)
+int progress_service(struct cli *c, const char *name, const json_t *running, bool quiet, struct mesh_err *err)
 {
 	struct reporter r = { .c = c };
-	int rc = watch_service(&r, (struct watch){ .name = name }, quiet, err);
+	int rc = watch_service(&r, (struct watch){ .name = name, .running = running }, quiet, err);
 
 	reporter_fini(&r);
 	return rc;
 }
 
-int progress_update(struct cli *c, const char *name, const json_t *before, bool quiet, struct mesh_err *err)
+int progress_update(struct cli *c, const char *name, const json_t *before, const json_t *running, bool quiet,
+                    struct mesh_err *err)
 {
 	struct reporter r = { .c = c };
-	int rc = watch_service(&r, (struct watch){ .name = name, .new_spec = true, .before = before }, quiet, err);
+	int rc = watch_service(
+		&r, (struct watch){ .name = name, .new_spec = true, .before = before, .running = running }, quiet, err);
 
 	reporter_fini(&r);
 	return rc;
@@ -769,10 +861,21 @@ static int await_end(struct cli *c, const struct stack_watch *s, struct mesh_err
 	return rc;
 }
 
+/* A node that is silent holds the command up until the deadline at most. */
+static void await_delivery(struct cli *c, int64_t deadline_ns)
+{
+	struct poller poller = { .interval_ns = FIRST_POLL_NS, .deadline_ns = deadline_ns };
+	bool delivered;
+
+	while (!interrupted && !poller_expired(&poller) && !delivery_fetch(c, &delivered) && !delivered)
+		sleep_longer(&poller);
+}
+
 int progress_stack(struct cli *c, const struct stack_watch *s, bool quiet, struct mesh_err *err)
 {
 	struct reporter r = { .c = c, .stack = s->stack };
 	JSON_CLEAN release = NULL;
+	int64_t deadline_ns = poller_deadline(DEFAULT_MONITOR_NS);
 	bool over = false;
 	int rc = 0;
 
@@ -787,6 +890,8 @@ int progress_stack(struct cli *c, const struct stack_watch *s, bool quiet, struc
 			           .over = over };
 		rc = watch_service(&r, w, quiet, err);
 	}
+	if (!rc && s->ids->n)
+		await_delivery(c, deadline_ns);
 	if (!s->ids->n) /* a service that is up to date may be broken all the same */
 		reporter_look(&r, NULL, true, NULL);
 	reporter_fini(&r);

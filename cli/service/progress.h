@@ -9,10 +9,12 @@
 /*
  * Returns 0 when the service has converged; an error when its update was paused, or when waiting cannot help. Meanwhile it
  * prints what "meshctl why" finds. After Ctrl-C the update goes on in the background.
+ * running is from delivery_note_running, or NULL. If no other task runs, the monitor time is not waited out.
  */
-int progress_service(struct cli *c, const char *name, bool quiet, struct mesh_err *err) MESH_MUST_CHECK;
+int progress_service(struct cli *c, const char *name, const json_t *running, bool quiet,
+                     struct mesh_err *err) MESH_MUST_CHECK;
 /* The same after a new spec was sent: an update that is rolled back is an error, too. before: the service as it was. */
-int progress_update(struct cli *c, const char *name, const json_t *before, bool quiet,
+int progress_update(struct cli *c, const char *name, const json_t *before, const json_t *running, bool quiet,
                     struct mesh_err *err) MESH_MUST_CHECK;
 
 struct stack_watch {

@@ -7,11 +7,13 @@
 #include "cli/core/api.h"
 #include "cli/commands.h"
 #include "cli/compose/compose.h"
+#include "cli/service/delivery.h"
 #include "cli/service/history.h"
 #include "cli/service/findings.h"
 #include "cli/service/progress.h"
 #include "cli/service/route.h"
 #include "cli/service/service.h"
+#include "cli/service/suggest.h"
 #include "cli/core/show.h"
 #include "cli/core/units.h"
 
@@ -148,7 +150,8 @@ static int run_ps(struct cli *c, struct mesh_err *err)
 		if (rc == MESH_E_NOT_FOUND) {
 			missing++;
 			rc = 0;
-			fprintf(stderr, "no such service: %s\n", c->args[i]);
+			CLEAN_FREE char *suggestion = service_suggestion(c, c->args[i]);
+			fprintf(stderr, "no such service: %s%s\n", c->args[i], suggestion);
 		} else if (!rc) {
 			CLEAN_FREE char *f = xasprintf("service=%s", js(s, "ID"));
 			CLEAN_FREE char *scale = service_scale_text(s);
@@ -182,7 +185,9 @@ static int run_ps(struct cli *c, struct mesh_err *err)
 static int get_service(struct cli *c, const char *name, json_t **s, struct mesh_err *err)
 {
 	CLEAN_FREE char *arg = url_dup(name);
-	return api_get(c, s, err, "/services/%s?insertDefaults=false", arg);
+	int rc = api_get(c, s, err, "/services/%s?insertDefaults=false", arg);
+
+	return service_suggest(c, name, rc, err);
 }
 
 /* Sends the service's spec, and prints the answer's warnings. */
@@ -224,6 +229,7 @@ static int scale_one(struct cli *c, const char *name, long long n, struct mesh_e
 static int run_scale(struct cli *c, struct mesh_err *err)
 {
 	struct str_list done = { 0 };
+	JSON_CLEAN running = json_object();
 	int rc = 0, status = 0;
 
 	for (int i = 0; i < c->nargs; i++) {
@@ -241,6 +247,8 @@ static int run_scale(struct cli *c, struct mesh_err *err)
 		const char *eq = strchr(c->args[i], '=');
 		CLEAN_FREE char *name = xstrndup(c->args[i], (size_t)(eq - c->args[i]));
 		struct mesh_err why = { 0 };
+		if (!flag_bool(c, "detach"))
+			delivery_note_running(c, name, running);
 		if (scale_one(c, name, atoll(eq + 1), &why) < 0) {
 			fprintf(stderr, "%s: %s\n", name, why.msg);
 			status = 1;
@@ -249,7 +257,7 @@ static int run_scale(struct cli *c, struct mesh_err *err)
 		}
 	}
 	for (size_t i = 0; !rc && i < done.n && !flag_bool(c, "detach"); i++)
-		rc = progress_service(c, done.v[i], false, err);
+		rc = progress_service(c, done.v[i], running, false, err);
 	strs_clear(&done);
 	return rc ? rc : status;
 }
@@ -274,7 +282,7 @@ static int restart_one(struct cli *c, const char *name, struct mesh_err *err)
 		return rc;
 	printf("%s\n", name);
 	fflush(stdout);
-	return flag_bool(c, "detach") ? 0 : progress_update(c, name, s, flag_bool(c, "quiet"), err);
+	return flag_bool(c, "detach") ? 0 : progress_update(c, name, s, NULL, flag_bool(c, "quiet"), err);
 }
 
 static int run_restart(struct cli *c, struct mesh_err *err)
@@ -295,8 +303,11 @@ int service_rollback(struct cli *c, const char *name, const char *query, bool de
 {
 	JSON_CLEAN s = NULL;
 	CLEAN_FREE char *back = xasprintf("%srollback=previous&", query);
-	int rc = get_service(c, name, &s, err);
+	JSON_CLEAN running = json_object();
 
+	if (!detach)
+		delivery_note_running(c, name, running);
+	int rc = get_service(c, name, &s, err);
 	if (rc)
 		return rc;
 	findings_warn_of_files(c, "service", js(s, "ID"));
@@ -305,7 +316,7 @@ int service_rollback(struct cli *c, const char *name, const char *query, bool de
 		return rc;
 	printf("%s\n", name);
 	fflush(stdout);
-	return detach ? 0 : progress_service(c, name, quiet, err);
+	return detach ? 0 : progress_service(c, name, running, quiet, err);
 }
 
 static int run_rollback(struct cli *c, struct mesh_err *err)

@@ -33,6 +33,7 @@ static const struct route routes[] = {
 	{ "GET", "/metrics", api_metrics, R_READ_ONLY },
 	{ "GET", "/_mesh/node", api_mesh_node, R_READ_ONLY },
 	{ "GET", "/_mesh/stats", api_mesh_stats, R_MANAGER | R_READ_ONLY },
+	{ "GET", "/_mesh/delivery", api_mesh_delivery, R_MANAGER | R_READ_ONLY },
 	{ "GET", "/_mesh/refusals", api_mesh_refusals, R_MANAGER | R_READ_ONLY },
 	{ "GET", "/_mesh/trace", api_mesh_trace, R_MANAGER | R_READ_ONLY },
 	{ "GET", "/_mesh/doctor", api_mesh_doctor, R_MANAGER | R_READ_ONLY },

@@ -223,6 +223,12 @@ static struct api_restore *op_restore_open(void *arg, const struct api_restore_r
 	return restore_open(arg, r, ops, ops_arg);
 }
 
+static bool op_delivered(void *arg)
+{
+	const struct meshd *m = arg;
+	return m->manager && manager_delivered(m->manager);
+}
+
 static void op_metrics(void *arg, struct buf *out)
 {
 	metrics_write(arg, out);
@@ -277,6 +283,7 @@ const struct api_ops meshd_api_ops = {
 	.wake = op_wake,
 	.webhook_secret = op_webhook_secret,
 	.pushed = op_pushed,
+	.delivered = op_delivered,
 	.metrics = op_metrics,
 	.usage = op_usage,
 	.find_image = op_find_image,

@@ -175,6 +175,8 @@ struct api_ops {
 	const char *(*webhook_secret)(void *arg, const char *stack);
 	/* Asks the leader to poll the stack's repository. False: no leader is connected. */
 	bool (*pushed)(void *arg, const char *stack);
+	/* On the leader: have all live nodes acknowledged every change? May be NULL. */
+	bool (*delivered)(void *arg);
 	/* Prometheus text for /metrics. */
 	void (*metrics)(void *arg, struct buf *out);
 	/* As rpc_ask, on managers only. NULL: not supported. */

@@ -5,4 +5,5 @@
 #include "control/api/common/handler.h"
 
 api_handler api_ping, api_version, api_info, api_df, api_metrics, api_build_prune, api_plugin_list;
+api_handler api_mesh_delivery;
 api_handler api_no_search, api_no_link, api_no_plugin;

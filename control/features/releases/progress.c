@@ -158,6 +158,19 @@ static bool has_given_up(const struct rollout *o, int64_t now)
 	return clock_set_back || now - o->changed_at > GIVEN_UP_NS;
 }
 
+/* A step that has started no task has nothing to watch. */
+static bool is_complete(const struct judge *j, const struct md_release_step *step, const struct md_service *svc,
+                        const struct rollout *o)
+{
+	if (o->resting)
+		return true;
+	if (!rollout_converged(o))
+		return false;
+	if (rollout_is_stable(o, svc, j->now))
+		return true;
+	return step->action == MD_ACTION_UPDATE && service_kept_its_tasks(j->s, svc, step->started_at, j->now);
+}
+
 static void judge_running(const struct judge *j, struct md_release_step *step, const struct md_service *svc)
 {
 	const struct rollout o = rollout_of(j->s, svc, step->started_at);
@@ -171,7 +184,7 @@ static void judge_running(const struct judge *j, struct md_release_step *step, c
 		set_step(step, MD_STEP_FAILED, "service update rolled back%s%s", colon, why);
 	else if (!rolled_back && o.failure && step->spec_version == MD_STEP_OVERTAKEN)
 		set_step(step, MD_STEP_FAILED, "a task failed, and another update took over%s%s", colon, why);
-	else if (o.resting || (rollout_converged(&o) && rollout_is_stable(&o, svc, j->now)))
+	else if (is_complete(j, step, svc, &o))
 		set_step(step, MD_STEP_COMPLETED, "%s", "");
 	else if (has_given_up(&o, j->now))
 		set_step(step, MD_STEP_FAILED, "%s has failed, and its tasks do not start again%s%s",

@@ -27,13 +27,15 @@ static bool is_current(const struct rollout *o, const struct md_service *svc, co
 	return task_iteration == job_iteration;
 }
 
+static bool is_present(const struct store *s, const struct md_task *t)
+{
+	const struct md_node *n = store_get(s, STORE_NODE, t->node.s);
+	return !md_task_ended(t) && (!n || !md_node_absent(n));
+}
+
 static bool is_live(const struct store *s, const struct md_task *t)
 {
-	if (md_task_ended(t) || t->desired_state > MD_TASK_COMPLETE)
-		return false;
-
-	const struct md_node *n = store_get(s, STORE_NODE, t->node.s);
-	return !n || !md_node_absent(n);
+	return t->desired_state <= MD_TASK_COMPLETE && is_present(s, t);
 }
 
 static void count_running(struct rollout *o, const struct store *s, const struct md_service *svc,
@@ -56,6 +58,7 @@ static void count_running(struct rollout *o, const struct store *s, const struct
 
 static void count_live(struct rollout *o, const struct store *s, const struct md_service *svc, const struct md_task *t)
 {
+	o->settled_at = MAX(o->settled_at, MAX(t->meta.created_at, t->status.timestamp));
 	if (t->status.state == MD_TASK_RUNNING)
 		o->serving++;
 	if (t->status.state >= MD_TASK_STARTING)
@@ -121,6 +124,8 @@ struct rollout rollout_of(const struct store *s, const struct md_service *svc, i
 		bool recent = t->meta.updated_at >= since;
 		if (live)
 			count_live(&o, s, svc, t);
+		else if (t->status.state >= MD_TASK_STARTING && is_present(s, t))
+			o.stopping++;
 		if (md_task_failed(t) && recent)
 			o.failure = t;
 
@@ -205,6 +210,14 @@ bool service_is_up(const struct store *s, const struct md_service *svc, int64_t 
 	if (!rollout_converged(&o))
 		return false;
 	return !o.failure || rollout_is_stable(&o, svc, now);
+}
+
+bool service_kept_its_tasks(const struct store *s, const struct md_service *svc, int64_t since, int64_t now)
+{
+	const struct rollout o = rollout_of(s, svc, now - RECENT_FAILURE_NS);
+	if (o.failure || o.unfinished || o.stopping || update_state(svc) != MD_UPDATE_NONE)
+		return false;
+	return o.running == o.wanted && o.settled_at < since;
 }
 
 static struct rollout present_run(const struct store *s, const struct md_service *svc)

@@ -14,6 +14,8 @@ struct rollout {
 	uint64_t running, starting, complete;
 	uint64_t begun;                 /* This many tasks of any spec run their program, or are starting it. */
 	uint64_t unfinished;            /* This many tasks of any spec are yet to come up, complete or be replaced. */
+	uint64_t stopping;              /* This many tasks are to stop, and still run their program. */
+	int64_t settled_at;             /* A live task was last created, or changed its state, at this time. */
 	int64_t changed_at;             /* The spec or a task last changed at this time. */
 	const struct md_task *unplaced; /* This task waits for a node with an error. It may be NULL. */
 	char unreached[300]; /* This says why clients do not reach a running task, which is then unfinished. */
@@ -35,6 +37,8 @@ int64_t rollout_monitor(const struct md_service *svc);
 bool service_update_is_paused(const struct md_service *svc);
 /* Returns true if the service runs as its spec says. A job must have completed, or wait for its schedule. */
 bool service_is_up(const struct store *s, const struct md_service *svc, int64_t now);
+/* Returns true if the service is up with tasks that all ran before the time `since`, and no other is left to stop. */
+bool service_kept_its_tasks(const struct store *s, const struct md_service *svc, int64_t since, int64_t now);
 /* Returns true for a job in the middle of a run, which a new spec would interrupt. svc may be NULL. */
 bool job_is_running(const struct store *s, const struct md_service *svc);
 /* A cancelled job gets no further attempt after a failure. */

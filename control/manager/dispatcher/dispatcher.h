@@ -78,6 +78,9 @@ bool disp_next(struct disp *d, node_id *node, struct wire_assign *out);
 /* The node's connection has sent its queue. After a message with megabytes of configs, the next one waits for this. */
 void disp_drained(struct disp *d, const char *node);
 
+/* Have all live nodes acknowledged everything that they are to have? */
+bool disp_delivered(const struct disp *d);
+
 /* For /metrics and inspection. */
 void disp_each_session(const struct disp *d,
                        void (*fn)(void *arg, const char *node, bool connected, uint64_t sent, uint64_t acked),

@@ -170,12 +170,17 @@ static void write_status(const struct pending_status *p, struct store_tx *tx)
 	e->meta.updated_at = store_tx_now(tx);
 }
 
+static bool is_live(const struct session *s)
+{
+	return s->is.stage < PRESENCE_AWAY && s->is.heard_at != PRESENCE_NEVER;
+}
+
 /* Have all live nodes that may route to this endpoint acknowledged its latest state? */
 static bool acknowledged(const struct disp *d, const char *key)
 {
 	MAP_FOREACH(&d->sessions, e) {
 		const struct session *s = e->value;
-		if (s->is.stage >= PRESENCE_AWAY || s->is.heard_at == PRESENCE_NEVER || !disp_sees(d, s, key))
+		if (!is_live(s) || !disp_sees(d, s, key))
 			continue;
 		/* Until it has acknowledged a whole state, it may route to what that state does not name. */
 		if (!s->is.connected || s->fresh || s->acked < s->whole || map_has(&s->dirty, key))
@@ -192,6 +197,20 @@ bool disp_acknowledged(const struct disp *d, char kind, const char *id)
 	char key[WORLD_KEY_MAX];
 	world_key(key, kind, id, NULL);
 	return !map_has(&d->dirty, key) && acknowledged(d, key);
+}
+
+bool disp_delivered(const struct disp *d)
+{
+	MAP_FOREACH(&d->sessions, e) {
+		const struct session *s = e->value;
+		if (!is_live(s))
+			continue;
+
+		bool unsent = s->fresh || s->dirty.count || s->dirty_tasks.count;
+		if (!s->is.connected || unsent || s->acked < s->version)
+			return false;
+	}
+	return !d->dirty.count;
 }
 
 static bool is_drained(const struct disp *d, const struct md_task *t)

@@ -262,6 +262,11 @@ void manager_check(const struct manager *mgr, struct findings *out)
 	jobs_check(mgr ? mgr->jobs : NULL, out);
 }
 
+bool manager_delivered(const struct manager *mgr)
+{
+	return mgr->disp && !mgr->in_flight && !has_work(mgr) && disp_delivered(mgr->disp);
+}
+
 struct listing {
 	void (*fn)(void *arg, const char *node, bool connected, uint64_t sent, uint64_t acked);
 	void *arg;

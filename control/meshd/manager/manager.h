@@ -52,6 +52,8 @@ void manager_set_synced(struct manager *mgr);
 bool manager_hand_over(struct manager *mgr);
 /* Until another manager is known to lead, or nobody has taken over. */
 bool manager_hands_over(const struct manager *mgr);
+/* Has this manager, as the leader, acted on every change, and have all live nodes acknowledged the result? */
+bool manager_delivered(const struct manager *mgr);
 /* On the leader, for every node: the last version sent to it and the last it acknowledged. */
 void manager_each_session(const struct manager *mgr,
                           void (*fn)(void *arg, const char *node, bool connected, uint64_t sent, uint64_t acked),

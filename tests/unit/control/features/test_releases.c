@@ -243,6 +243,45 @@ static void a_label_that_makes_a_name_dead_fails_its_release(void **state)
 	assert_release("failed", "the front door calls port 81");
 }
 
+static void a_release_that_starts_no_task_is_not_watched(void **state)
+{
+	(void)state;
+	deploy(201, SERVICE("a", "v1", REPLICAS("2"), ""));
+	run(2);
+	assert_release("running", "");
+	run(10);
+
+	deploy(201, SERVICE("a", "v1", REPLICAS("2") ",'Labels':{'note':'x'}", ""));
+	run(1);
+	assert_release("completed", "");
+	deploy(201, SERVICE("a", "v1", REPLICAS("1"), ""));
+	run(2);
+	assert_release("completed", "");
+
+	deploy(201, SERVICE("a", "v1", REPLICAS("2"), ""));
+	run(3);
+	assert_release("running", "");
+	run(10);
+	assert_release("completed", "");
+}
+
+static void a_label_after_a_crash_is_watched(void **state)
+{
+	(void)state;
+	deploy(201, SERVICE("a", "v1", "", ""));
+	run(10);
+	const struct md_task *t = store_all(w.s, STORE_TASK).v[0];
+	WORLD_EDIT(&w, STORE_TASK, t->meta.id, struct md_task, e, e->status.state = MD_TASK_FAILED);
+	run(10);
+	assert_int_equal(world_running(&w, "s_a", "v1"), 1);
+
+	deploy(201, SERVICE("a", "v1", ",'Labels':{'note':'x'}", ""));
+	run(2);
+	assert_release("running", "");
+	run(10);
+	assert_release("completed", "");
+}
+
 static void slow_and_resting_services_are_no_failure(void **state)
 {
 	static const char slow[] = REPLICAS("3") ",'UpdateConfig':{'Parallelism':1,'Delay':400000000000}";
@@ -715,6 +754,8 @@ int main(void)
 		TEST(a_failed_migration_leaves_the_old_services),
 		TEST(each_rollout_that_cannot_go_on_ends_with_its_reason),
 		TEST(a_label_that_makes_a_name_dead_fails_its_release),
+		TEST(a_release_that_starts_no_task_is_not_watched),
+		TEST(a_label_after_a_crash_is_watched),
 		TEST(slow_and_resting_services_are_no_failure),
 		TEST(neither_scaling_nor_failures_push_the_way_back_out),
 		TEST(a_job_that_has_failed_runs_again_and_one_that_works_has_time),
