@@ -169,7 +169,7 @@ run-bench-images: all images
 	$(Q)MESH_BUILD=$(B) /usr/bin/python3 bench/images.py
 
 .PHONY: bench-release
-bench-release: deps ## a stack of SERVICES (100) services is created and updated, beside docker's client (ROUNDS=5)
+bench-release: deps ## a stack of SERVICES (100) services is created and updated, and the wait for a change that starts no task, beside docker's client (ROUNDS=5)
 	$(THEN) run-bench-release
 run-bench-release: all images
 	$(Q)MESH_BUILD=$(B) /usr/bin/python3 -B bench/release.py
@@ -193,14 +193,14 @@ run-bench-host-rules: all images $(B)/bench/slices $(B)/bench/questions
 	$(Q)MESH_BUILD=$(B) /usr/bin/python3 -B bench/host_rules.py
 
 # These are the benchmarks of docs/performance.md, each with the variables that its figures are measured with.
-ONLY ?= packet through stream capacity store update tasks wake address dns
+ONLY ?= packet through stream capacity store update tasks wake release address dns
 FIGURES_packet  := ARGS='-r 11 -n 131072'
 FIGURES_store   := WORD='writes failover' ROUNDS=3 MS=1000 OUTAGES=3
 FIGURES_update  := WORD="exit 'exit, listens after 2 s' 'first, delay 0'"
 FIGURES_wake    := ROUNDS=15
 FIGURES_address := ROUNDS=3 EVENTS=dies PLANES=ebpf
 .PHONY: figures
-figures: deps ## 17 minutes: measure and write the figures of docs/performance.md and the README (ONLY="store wake": measure only those)
+figures: deps ## 19 minutes: measure and write the figures of docs/performance.md and the README (ONLY="store wake": measure only those)
 	$(Q)tests/deps.sh only etcd-server keepalived systemd unbound knot
 	$(THEN) all images $(addprefix $(B)/bench/,echo-server flows loadgen packet slices stream_ends writes)
 	+$(Q)failed=; $(foreach x,$(ONLY),began=$$(date +%s); \

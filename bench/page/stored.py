@@ -185,6 +185,15 @@ def tasks() -> list[Comparison]:
                          amount(1000 * median(wake["systemd, no container"]), "ms"), "systemd's socket activation, without a container") for name in ("eBPF", "nft"))]
 
 
+def commands() -> list[Comparison]:
+    def row(what: str, part: str, step: str) -> Comparison:
+        ours, peers = (amount(1000 * median(result("release")[part][client][step]), "ms") for client in ("meshctl", "docker"))
+        return Comparison(what, ours, peers, "Docker's client")
+
+    return [row("`service update` of a label", "waits", "label"), row("`service scale` from 1 to 1", "waits", "scale"),
+            row("`stack deploy` of 100 new services", "seconds", "create"), row("`stack deploy` that changes them all", "seconds", "update")]
+
+
 def writes() -> list[Comparison]:
     measures = {"rate": ("writes a second", ""), "p50_ms": ("median time for a write", "ms"), "p99_ms": ("p99 of a write", "ms"),
                 "cpu_us": ("CPU time of all three daemons for a write", "us")}

@@ -10,7 +10,7 @@ WRITE_RATE = "writes a second, 64 clients of the leader"
 
 def ahead() -> str:
     rows = [*stored.worst_packets(), *stored.worst_paths(), *stored.worst_streams(), *stored.capacity(), *stored.updates(), *stored.tasks(),
-            *stored.writes(), *stored.outages().values(), *stored.addresses(), *stored.names()]
+            *stored.commands(), *stored.writes(), *stored.outages().values(), *stored.addresses(), *stored.names()]
     return beside_peers([c for c in rows if c.peer_is_ahead()])
 
 
@@ -72,5 +72,6 @@ def readme() -> str:
 def tables() -> dict[str, str]:
     return {"ahead": ahead(), "packets": grid("million packets a second", stored.packet_rates()), "paths": costs(), "streams": streams(),
             "capacity": capacity(), "busy node": busy_node(),
-            "tasks": tasks(), "store": store(), "addresses": beside_peers(stored.addresses()), "names": names(),
+            "tasks": tasks(), "commands": beside_peers(stored.commands()),
+            "store": store(), "addresses": beside_peers(stored.addresses()), "names": names(),
             "machines": machines(), "readme": readme()}

@@ -188,9 +188,10 @@ def autoscale(r: Any, out: str) -> None:
     assert r["figures"]["sent"] > r["figures"]["failed"] and r["figures"]["machines"] > 1 and r["down_changes"]
 
 
-@short("release", ROUNDS=1, SERVICES=3)
+@short("release", ROUNDS=1, SERVICES=3, MONITOR="100ms")
 def release(r: Any, out: str) -> None:
     assert all(r["seconds"]["meshctl"][step][0] > 0 for step in ("create", "update"))
+    assert all(r["waits"]["meshctl"][step][0] > 0 for step in ("label", "scale"))
     measured_or_left_out("docker", r["seconds"].get("docker"), out)
 
 
