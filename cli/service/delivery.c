@@ -43,7 +43,8 @@ bool delivery_task_stops(struct cli *c, const char *service, const json_t *nodes
 
 	EACH(t, jo(traffic, "Tasks")) {
 		bool runs = streq(js(t, "State"), "running") || streq(js(t, "State"), "starting");
-		if (runs && !streq(js(t, "DesiredState"), "running") && node_is_active(nodes, js(t, "NodeID")))
+		bool stops = runs && !streq(js(t, "DesiredState"), "running");
+		if ((stops || streq(js(t, "DesiredState"), "remove")) && node_is_active(nodes, js(t, "NodeID")))
 			return true;
 	}
 	return !traffic;

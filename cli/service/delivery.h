@@ -17,7 +17,7 @@ void delivery_note_running(struct cli *c, const char *service, json_t *running);
 /* In the following functions, nodes is the answer of /nodes. Tasks on nodes that are down do not count. */
 
 bool node_is_active(const json_t *nodes, const char *id);
-/* Does a task that is to stop still run? */
+/* Does a task that is to stop still run, or is one yet to be removed? */
 bool delivery_task_stops(struct cli *c, const char *service, const json_t *nodes);
 /* Do all nodes send clients to all tasks? */
 bool delivery_all_serve(struct cli *c, const char *service, const json_t *nodes);

@@ -647,7 +647,12 @@ static bool is_done_early(const struct watch *w)
 
 	if (streq(state, "updating") || streq(state, "rollback_started"))
 		return false;
-	return w->delivered && kept_its_tasks(w) && !delivery_task_stops(w->c, js(w->service, "ID"), w->nodes);
+	if (!w->delivered || !kept_its_tasks(w) || delivery_task_stops(w->c, js(w->service, "ID"), w->nodes))
+		return false;
+
+	/* The removal of the stopped tasks is a later change, and it frees their volumes. */
+	bool delivered;
+	return !delivery_fetch(w->c, &delivered) && delivered;
 }
 
 /* Says what the command waits for although the tasks run. Only a terminal gets a countdown. */
