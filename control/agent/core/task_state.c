@@ -108,7 +108,7 @@ static void retire(struct tk *t, struct tk_actions *out, bool has_clients)
 		return;
 	}
 	t->phase = TK_FLOWS;
-	timer(out, t->grace_ms);
+	timer(out, t->grace_ms > 0 ? t->grace_ms : TK_FLOWS_MS); /* A timer of 0 would never end. */
 	act(out, TK_A_WATCH_FLOWS);
 }
 

@@ -105,6 +105,7 @@ struct tk_actions {
 
 #define TK_LISTEN_MS 60000
 #define TK_CREATE_MS 120000
+#define TK_FLOWS_MS 2000 /* A task without a grace period waits so long for its connections. */
 #define TK_KILL_MS 10000
 #define TK_MOUNT_MS 1000
 #define TK_DELIVER_MS 1000 /* after SIGKILL; else the grace period counts, if it is longer */
