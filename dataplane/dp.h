@@ -136,6 +136,7 @@ struct dp_accepted {
 	uint64_t rtt_ns;     /* the mean of their shortest round trips; 0: there is none */
 	uint32_t stalled;    /* those with a request that has had no answer for 2 s to 10 min */
 	int64_t stalled_ns;  /* the age of the oldest of these requests */
+	int64_t answered_ns; /* the age of the last answer on them, plus a millisecond; 0: none has one */
 	bool given_up;       /* all clients have closed theirs, some before the program had accepted them */
 };
 int dp_accepted(pid_t pid, struct dp_accepted *out) MESH_MUST_CHECK;

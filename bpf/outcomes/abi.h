@@ -16,6 +16,11 @@ enum abi_handshake_end {
 	HANDSHAKE_REFUSED,
 	HANDSHAKE_TIMED_OUT,
 	HANDSHAKE_ABORTED,
+	/* These count accepted connections, by what the task has sent on them. Their keys have no peer. */
+	HANDSHAKE_SERVED,    /* The connection has ended after the task had sent data. */
+	HANDSHAKE_ABANDONED, /* The client has sent data and closed its side, and the task has sent none. */
+	HANDSHAKE_RELEASED,  /* Such a connection has ended, still without data of the task. */
+	HANDSHAKE_CUT,  /* The task has closed it, or either side has reset it, when only the client had sent data. */
 	HANDSHAKE_QUOTA /* the entry counts the other entries of its task and direction */
 };
 struct abi_handshake_key {

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 /*
- * Hook: sockets of all tasks (cgroup), with either driver. Counts how TCP handshakes end. The kernel calls these
- *       programs for no packet of an open connection.
+ * Hook: sockets of all tasks (cgroup), with either driver. Counts how TCP handshakes end, and whether the task has
+ *       answered on the connections that it has accepted. The kernel calls these programs for no packet of an open
+ *       connection.
  */
 #include <stdbool.h>
 #include <linux/bpf.h>
@@ -43,6 +44,8 @@ static __always_inline struct abi_handshakes *add_entry(const struct abi_handsha
 		return ensure(k);
 	}
 	task.end = k->end;
+	if (k->end >= HANDSHAKE_SERVED) /* Many clients must not hide that they are answered. */
+		task.port = k->port;
 	return ensure(&task);
 }
 
@@ -102,13 +105,51 @@ static __always_inline void on_timeout(struct bpf_sock_ops *ctx)
 }
 
 /* A reset counts as a received segment, and an ICMP error does not. */
-static __always_inline void on_state(struct bpf_sock_ops *ctx)
+static __always_inline void on_handshake_state(struct bpf_sock_ops *ctx)
 {
-	if (ctx->args[0] != BPF_TCP_SYN_SENT || ctx->args[1] != BPF_TCP_CLOSE)
+	if (ctx->args[1] != BPF_TCP_CLOSE)
 		return;
 	enum abi_handshake_end silent = ctx->total_retrans ? HANDSHAKE_TIMED_OUT : HANDSHAKE_ABORTED;
 
 	count_socket(ctx, false, ctx->segs_in ? HANDSHAKE_REFUSED : silent, 1);
+}
+
+/* A health check connects from the task's own address. */
+static __always_inline bool is_from_client(struct bpf_sock_ops *ctx)
+{
+	__be32 differs4 = FIELD(ctx->remote_ip4) ^ FIELD(ctx->local_ip4);
+	__be32 differs6 = FIELD(ctx->remote_ip6[1]) ^ FIELD(ctx->local_ip6[1]);
+
+	differs6 |= FIELD(ctx->remote_ip6[2]) ^ FIELD(ctx->local_ip6[2]);
+	differs6 |= FIELD(ctx->remote_ip6[3]) ^ FIELD(ctx->local_ip6[3]);
+	return ctx->family == FAMILY_IPV4 ? differs4 : differs6;
+}
+
+static __always_inline void count_accepted(struct bpf_sock_ops *ctx, enum abi_handshake_end end)
+{
+	struct abi_handshake_key k = { .netns = bpf_get_netns_cookie(ctx), .inbound = true, .end = end };
+
+	k.port = ctx->local_port;
+	count(&k, 1);
+}
+
+/* A program that hangs never closes its socket, so the client's FIN counts already. A later answer makes up for it. */
+static __always_inline void on_accepted_state(struct bpf_sock_ops *ctx)
+{
+	__u32 from = ctx->args[0], to = ctx->args[1];
+	bool unanswered = ctx->data_segs_in && !ctx->data_segs_out;
+
+	if (to == BPF_TCP_CLOSE_WAIT && unanswered)
+		count_accepted(ctx, HANDSHAKE_ABANDONED);
+	if (to != BPF_TCP_CLOSE)
+		return;
+
+	if (ctx->data_segs_out)
+		count_accepted(ctx, HANDSHAKE_SERVED);
+	else if (unanswered && (from == BPF_TCP_CLOSE_WAIT || from == BPF_TCP_LAST_ACK))
+		count_accepted(ctx, HANDSHAKE_RELEASED);
+	else if (unanswered)
+		count_accepted(ctx, HANDSHAKE_CUT);
 }
 
 SEC("sockops")
@@ -123,13 +164,19 @@ int outcome_tcp(struct bpf_sock_ops *ctx)
 		count_socket(ctx, false, HANDSHAKE_ANSWERED, 1);
 		break;
 	case BPF_SOCK_OPS_PASSIVE_ESTABLISHED_CB:
+		if (is_from_client(ctx))
+			bpf_sock_ops_cb_flags_set(ctx, ctx->bpf_sock_ops_cb_flags | BPF_SOCK_OPS_STATE_CB_FLAG);
 		count_socket(ctx, true, HANDSHAKE_ANSWERED, 1);
 		break;
 	case BPF_SOCK_OPS_RTO_CB:
 		on_timeout(ctx);
 		break;
 	case BPF_SOCK_OPS_STATE_CB:
-		on_state(ctx);
+		/* A socket that has connected by itself loses this callback with its handshake. */
+		if (ctx->args[0] == BPF_TCP_SYN_SENT)
+			on_handshake_state(ctx);
+		else
+			on_accepted_state(ctx);
 		break;
 	}
 	return 1;

@@ -22,6 +22,11 @@ static bool is_stalled(const struct sd_sock *s)
 	       s->quiet_ms <= STALLED_MAX_MS;
 }
 
+static bool is_answered(const struct sd_sock *s)
+{
+	return s->has_sent && !s->unanswered && !ip_addr_is_loopback(&s->peer);
+}
+
 int dp_accepted(pid_t pid, struct dp_accepted *out)
 {
 	struct sd_socks listening = { 0 }, open = { 0 };
@@ -47,6 +52,10 @@ int dp_accepted(pid_t pid, struct dp_accepted *out)
 		out->in_use += accepted && open.data[i].quiet_ms < IN_USE_MS;
 		out->at_work += accepted && (open.data[i].asked || open.data[i].quiet_ms < JUST_NOW_MS);
 		out->rtt_ns += accepted ? open.data[i].rtt_us * 1000ULL : 0;
+		if (accepted && is_answered(&open.data[i])) {
+			int64_t age_ns = (open.data[i].unsent_ms + 1LL) * NS_PER_MS;
+			out->answered_ns = out->answered_ns ? MIN(out->answered_ns, age_ns) : age_ns;
+		}
 		if (accepted && is_stalled(&open.data[i])) {
 			out->stalled++;
 			out->stalled_ns = MAX(out->stalled_ns, open.data[i].quiet_ms * NS_PER_MS);

@@ -2,6 +2,7 @@
 #include "dataplane/state/outcomes.h"
 
 #include <stdio.h>
+#include <sys/param.h>
 
 #include "base/os/clock.h"
 #include "base/core/mem.h"
@@ -40,7 +41,16 @@ static SCHEMA_AS(call_schema,
                  SF_ENUM(12, "Failure", failure, &outcome_names, 0),
                  SF(13, STR, "Reason", reason, 0),
                  SF(14, STR, "Host", host, 0),
- SF(15, BOOL, "Requests", requests, 0));
+ SF(15, BOOL, "Requests", requests, 0),
+                 SF(16, U64, "FirstAnswer", first_answered_ms, 0));
+#undef T
+
+#define T outcome_port
+static SCHEMA_AS(port_schema,
+                 SF(1, U16, "Port", port, SCH_ALWAYS),
+                 SF(2, U64, "LastServed", served_ms, 0),
+                 SF_OBJ(3, "Unanswered", unanswered, &series_schema, 0),
+                 SF(4, I64, "Held", held, 0));
 #undef T
 
 #define T outcome_name
@@ -66,7 +76,8 @@ SCHEMA(SF(1, ID, "TaskID", task, 0),
        SF(5, U64, "Ended", ended_ms, 0),
        SF_LIST(6, "Calls", calls, &call_schema, 0),
        SF_LIST(7, "Names", names, &name_schema, 0),
-       SF_LIST(8, "Limits", limits, &limit_schema, 0));
+       SF_LIST(8, "Limits", limits, &limit_schema, 0),
+       SF_LIST(9, "Ports", ports, &port_schema, 0));
 #undef T
 
 #define T node_outcomes
@@ -156,15 +167,23 @@ static struct outcome_call *row_of(struct task_outcomes *t, const struct outcome
 	return row;
 }
 
+/* Of the failures that were counted before an answer, only the last one is known to have followed it. */
+static void end_series(struct outcome_series *s, uint64_t answered_ms)
+{
+	uint64_t failed_ms = s->last_ms;
+	if (answered_ms >= failed_ms)
+		*s = (struct outcome_series){ 0 };
+	else if (answered_ms >= s->first_ms)
+		*s = (struct outcome_series){ 1, failed_ms, failed_ms, 0 };
+}
+
 static void add_answer(struct outcome_call *c, uint64_t at_ms)
 {
-	uint64_t failed_ms = c->failures.last_ms;
+	if (!c->first_answered_ms)
+		c->first_answered_ms = at_ms;
 	if (at_ms > c->answered_ms)
 		c->answered_ms = at_ms;
-	if (at_ms >= failed_ms)
-		c->failures = (struct outcome_series){ 0 };
-	else if (at_ms >= c->failures.first_ms)
-		c->failures = (struct outcome_series){ 1, failed_ms, failed_ms, 0 };
+	end_series(&c->failures, at_ms);
 }
 
 static void add_failure(struct outcome_call *c, const struct outcome_event *e)
@@ -192,8 +211,55 @@ void outcomes_add(struct task_outcomes *t, const struct outcome_event *e)
 		add_failure(c, e);
 }
 
+/* ---- clients ---- */
+
+/* Returns NULL if there is no room. Programs such as FTP servers open a port for each client, so old rows give way. */
+static struct outcome_port *port_of(struct task_outcomes *t, const struct outcome_event *e)
+{
+	struct outcome_port *row = NULL;
+	LIST_EACH(&t->ports, struct outcome_port, p) {
+		if (p->port == e->port)
+			return p;
+		if (since(MAX(p->served_ms, p->unanswered.last_ms), e->at_ms) > PAUSE_MAX_MS)
+			row = p;
+	}
+
+	if (t->ports.n < OUTCOME_PORTS_MAX)
+		row = LIST_ADD(&t->ports);
+	if (row)
+		*row = (struct outcome_port){ .port = e->port };
+	return row;
+}
+
+void outcomes_add_reply(struct task_outcomes *t, enum outcome_reply reply, const struct outcome_event *e)
+{
+	struct outcome_port *p = e->port ? port_of(t, e) : NULL;
+	if (!p)
+		return;
+
+	if (reply == REPLY_SERVED) {
+		p->served_ms = MAX(p->served_ms, e->at_ms);
+		end_series(&p->unanswered, e->at_ms);
+		p->held = 0;
+		return;
+	}
+	if (e->at_ms <= p->served_ms)
+		return;
+
+	if (reply == REPLY_RELEASED) {
+		p->held -= (int64_t)e->count;
+		return;
+	}
+	if (reply == REPLY_ABANDONED)
+		p->held += (int64_t)e->count;
+	outcome_series_add(&p->unanswered, e->count, e->at_ms);
+}
+
 bool outcomes_have_failure(const struct task_outcomes *t)
 {
+	LIST_EACH(&t->ports, const struct outcome_port, p)
+		if (p->unanswered.count)
+			return true;
 	LIST_EACH(&t->calls, const struct outcome_call, c)
 		if (c->failures.count)
 			return true;

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role:  what has happened to a task: how its TCP connections began, the names that it did not find, and the limits that
- *        it has reached. "why", "top", the metrics and the dashboard read these objects. Pure.
+ * Role:  what has happened to a task: how its TCP connections began, whether it has answered its clients, the names that
+ *        it did not find, and the limits that it has reached.
+ *        "why", "top", the metrics and the dashboard read these objects. Pure.
  * Owner: a struct task_outcomes owns what it holds (sch_clear).
  * Times: milliseconds of the node's monotonic clock, which mean something only beside now_ms; 0: never.
  */
@@ -14,6 +15,7 @@
 
 #define OUTCOME_SERVICES_MAX 64  /* rows of a task for services, in each direction */
 #define OUTCOME_ADDRESSES_MAX 16 /* the same for all other peers */
+#define OUTCOME_PORTS_MAX 16     /* rows of a task for its own ports */
 #define OUTCOME_CALLS_MAX (2 * (OUTCOME_SERVICES_MAX + OUTCOME_ADDRESSES_MAX + 1))
 
 enum outcome {
@@ -46,12 +48,19 @@ struct outcome_call {
 	char *peer;    /* the service's name, the address, or else the name of the kind */
 	uint16_t port; /* of the called end */
 	uint64_t n[OUTCOME_MAX];
-	uint64_t answered_ms;
+	uint64_t first_answered_ms, answered_ms;
 	struct outcome_series failures; /* since the last answer */
 	int failure;                    /* enum outcome, of the last one */
 	char *reason;                   /* of the last one if it was dropped, as in "meshctl drops" */
 	bool requests;                  /* The row counts no connections, but requests that the proxy has refused. */
 	char *host;                     /* the name for which the task was given an outside address; NULL: none */
+};
+/* What a task has done with the clients that it has accepted at one port. */
+struct outcome_port {
+	uint16_t port;
+	uint64_t served_ms; /* A connection on which the task had sent data has last ended at this time. */
+	struct outcome_series unanswered; /* Since then, these clients have sent data and got none. */
+	int64_t held;                     /* So many of them have left, and the program has not closed their sockets. */
 };
 struct outcome_name {
 	char *name;
@@ -68,6 +77,7 @@ struct task_outcomes {
 	char *name, *service; /* NULL: not known, or it has none */
 	uint64_t now_ms, ended_ms;
 	SCH_LIST(struct outcome_call) calls;
+	SCH_LIST(struct outcome_port) ports;
 	SCH_LIST(struct outcome_name) names;
 	SCH_LIST(struct outcome_limit) limits;
 };
@@ -95,10 +105,14 @@ struct outcome_event {
 };
 /* The events of one second may come in any order. */
 void outcomes_add(struct task_outcomes *t, const struct outcome_event *e);
+/* How an accepted connection has ended, as in bpf/outcomes/abi.h. */
+enum outcome_reply { REPLY_NONE, REPLY_SERVED, REPLY_ABANDONED, REPLY_RELEASED, REPLY_CUT };
+/* Adds the port, count and time of e. The events of one second may come in any order. */
+void outcomes_add_reply(struct task_outcomes *t, enum outcome_reply reply, const struct outcome_event *e);
 void outcome_series_add(struct outcome_series *s, uint64_t count, uint64_t at_ms);
 /* Is another failure to be expected at now_ms, by the pauses so far? The series lasts for quiet_ms at least. */
 bool outcome_series_lasts(const struct outcome_series *s, uint64_t now_ms, uint64_t quiet_ms);
-/* Has a call not been answered since it failed, or was a limit reached? */
+/* Has a call or a client not been answered since one failed, or was a limit reached? */
 bool outcomes_have_failure(const struct task_outcomes *t);
 /* The result is between 0 and some weeks, whatever a node has sent. */
 int64_t outcome_age_ns(const struct task_outcomes *t, uint64_t at_ms);

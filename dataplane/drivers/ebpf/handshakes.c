@@ -60,11 +60,16 @@ int handshakes_open(const char *cgroup, bool refusals, struct handshakes **out, 
 
 static struct handshake_count count_of(const struct abi_handshake_key *k, const struct abi_handshakes *v)
 {
-	static const enum outcome outcomes[] = { [HANDSHAKE_ANSWERED] = OUTCOME_ANSWERED,
-		                                 [HANDSHAKE_REFUSED] = OUTCOME_REFUSED,
-		                                 [HANDSHAKE_TIMED_OUT] = OUTCOME_TIMED_OUT,
-		                                 [HANDSHAKE_ABORTED] = OUTCOME_ABORTED };
+	static const enum outcome outcomes[HANDSHAKE_QUOTA] = { [HANDSHAKE_ANSWERED] = OUTCOME_ANSWERED,
+		                                                [HANDSHAKE_REFUSED] = OUTCOME_REFUSED,
+		                                                [HANDSHAKE_TIMED_OUT] = OUTCOME_TIMED_OUT,
+		                                                [HANDSHAKE_ABORTED] = OUTCOME_ABORTED };
+	static const enum outcome_reply replies[HANDSHAKE_QUOTA] = { [HANDSHAKE_SERVED] = REPLY_SERVED,
+		                                                     [HANDSHAKE_ABANDONED] = REPLY_ABANDONED,
+		                                                     [HANDSHAKE_RELEASED] = REPLY_RELEASED,
+		                                                     [HANDSHAKE_CUT] = REPLY_CUT };
 	struct handshake_count c = { .netns = k->netns,
+		                     .reply = replies[k->end],
 		                     .event = { .inbound = k->inbound,
 		                                .port = k->port,
 		                                .outcome = outcomes[k->end],

@@ -12,7 +12,8 @@
 struct handshakes;
 struct handshake_count {
 	uint64_t netns;
-	struct ip_addr peer;        /* none: the task had too many peers */
+	struct ip_addr peer;      /* none: the task had too many peers */
+	enum outcome_reply reply; /* Unless it is REPLY_NONE, the count is of accepted connections, and has no peer. */
 	struct outcome_event event; /* without kind, peer and reason */
 };
 typedef void (*handshakes_fn)(void *arg, const struct handshake_count *c);

@@ -69,6 +69,10 @@ static void on_count(void *arg, const struct handshake_count *c)
 	char text[IP_ADDR_TEXT_MAX], host[DP_NAME_MAX];
 	if (!t || streq(t->id.s, node->desired.self.s)) /* the node's proxy is no task */
 		return;
+	if (c->reply) {
+		outcomes_add_reply(outcomes_of(self, t), c->reply, &e);
+		return;
+	}
 
 	if (!e.inbound && dns_asked_name(self->dns, &t->service, &c->peer, host))
 		e.host = host;
