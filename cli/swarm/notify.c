@@ -89,8 +89,8 @@ static void print_state(const json_t *answer)
 	char since[FINDING_SINCE_MAX];
 	EACH(a, jo(n, "Status.Alerts"))
 		if (!jo(a, "EndedAt"))
-			printf("%-9s %s, %s: %s\n", jb(a, "Error") ? "ERROR" : "WARNING", js(a, "Subject"),
-			       finding_since(a, since), js(a, "Text"));
+			printf("%-9s %s, %s%s: %s\n", jb(a, "Error") ? "ERROR" : "WARNING", js(a, "Subject"),
+			       finding_since(a, since), jb(a, "Unconfirmed") ? ", unconfirmed" : "", js(a, "Text"));
 }
 
 static int run_notify(struct cli *c, struct mesh_err *err)

@@ -25,7 +25,10 @@ SCHEMA_AS(why_finding_schema,
           SF(11, STRS, "Lines", lines, 0),
           SF(12, TIME, "Since", since, 0),
           SF(13, STR, "CausedBy", root, 0),
-          SF(14, STR, "item", item, SCH_INTERNAL));
+          SF(14, STR, "item", item, SCH_INTERNAL),
+          SF(15, STR, "state", state, SCH_INTERNAL),
+          SF(16, MAP, "plain", plain, SCH_INTERNAL),
+          SF(17, STRS, "alternatives", alternatives, SCH_INTERNAL));
 
 SCHEMA_AS(doctor_finding_schema,
           SF_ENUM(1, "Severity", severity, &severity_names, SCH_ALWAYS),
@@ -62,6 +65,7 @@ struct finding *finding_add_reported(struct findings *out, const char *node, con
 	struct finding *f = finding_add(out, reported->severity, finding_code_of(reported->cause), node, reported->mend,
 	                                "%s", reported->text ?: "");
 	str_set(&f->cause, reported->cause);
+	f->item = xstrdup(reported->item);
 	return f;
 }
 
@@ -84,12 +88,55 @@ void finding_command(struct finding *f, const char *fmt, ...)
 	strs_add_once(&f->commands, text);
 }
 
+void finding_or(struct finding *f)
+{
+	if (f->commands.n > 1)
+		strs_add_once(&f->alternatives, f->commands.v[f->commands.n - 1]);
+}
+
+void finding_plainly(struct finding *f, const char *plain)
+{
+	smap_set(&f->plain, f->commands.v[f->commands.n - 1], plain);
+}
+
+/* Any text that the format takes may come from a spec, so its flags get the word VALUE. */
+static void keep_plain_update(struct finding *f, const char *service, const char *format)
+{
+	CLEAN_BUF struct buf plain = { 0 };
+	if (*format == '%') {
+		finding_plainly(f, "");
+		return;
+	}
+
+	buf_puts(&plain, FINDING_SERVICE "update ");
+	for (const char *p = format; *p;) {
+		size_t n = strcspn(p, " ");
+		if (memchr(p, '%', n))
+			buf_puts(&plain, "VALUE ");
+		else
+			buf_printf(&plain, "%.*s ", (int)n, p);
+		p += n + strspn(p + n, " ");
+	}
+	buf_puts(&plain, service);
+	finding_plainly(f, buf_str(&plain));
+}
+
+static bool takes_text(const char *format)
+{
+	for (const char *p = strchr(format, '%'); p; p = strchr(p + 1, '%'))
+		if (p[1 + strspn(p + 1, ".*0123456789")] == 's')
+			return true;
+	return false;
+}
+
 void finding_update(struct finding *f, const char *service, const char *note, const char *flags, ...)
 {
 	CLEAN_FREE char *text = FORMATTED(flags);
 	f->edits_first |= !f->commands.n && !streq(flags, "--force");
 	f->updates = true;
 	finding_command(f, FINDING_SERVICE "update %s %s%s%s", text, service, note ? "   # " : "", note ?: "");
+	if (takes_text(flags))
+		keep_plain_update(f, service, flags);
 }
 
 void finding_drop_commands(struct finding *f)
@@ -140,20 +187,29 @@ char *finding_subject(const struct finding *f)
 
 bool finding_is_about_tasks(const struct finding *f)
 {
-	if (f->kind != WHY_SERVICE || f->rolled_back)
+	if (f->kind != WHY_SERVICE || f->rolled_back || f->harm)
+		return false;
+	if (f->code == FOUND_DISK && f->item) /* It is about the disk of a mount. */
 		return false;
 	return !FINDING_IS(f, FOUND_CERTIFICATE, FOUND_LABEL, FOUND_SCHEDULE, FOUND_LOG_DRIVER, FOUND_BACKUP,
-	                   FOUND_VOLUME, FOUND_ANONYMOUS_VOLUME, FOUND_SPLIT_VOLUME, FOUND_PROXY, FOUND_PORT_TAKEN);
+	                   FOUND_VOLUME, FOUND_ANONYMOUS_VOLUME, FOUND_SPLIT_VOLUME, FOUND_PROXY, FOUND_PORT_TAKEN,
+	                   FOUND_DOOR_FIREWALL);
 }
 
 bool finding_can_be_root(const char *subject, enum finding_code code)
 {
-	return !starts_with(subject, "node ") || code == FOUND_DOWN || code == FOUND_DISK || code == FOUND_DNS;
+	const struct finding f = { .code = code };
+	return !starts_with(subject, "node ") ||
+	       FINDING_IS(&f, FOUND_DOWN, FOUND_DISK, FOUND_DNS, FOUND_TUNNEL, FOUND_DOOR_FIREWALL);
 }
 
 char *finding_key(const struct finding *f)
 {
 	CLEAN_FREE char *subject = finding_subject(f);
+	if (f->harm)
+		return xasprintf("%s/" FINDING_CLIENTS_KEY, subject);
+	if (f->kind == WHY_NODE && !streq(f->peer, ""))
+		return xasprintf("%s/way/%s", subject, f->peer);
 	if (finding_is_about_tasks(f))
 		return xasprintf("%s/tasks", subject);
 	return xasprintf("%s/%s/%s", subject, f->cause, f->item ?: "");

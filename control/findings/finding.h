@@ -12,7 +12,7 @@ enum severity { FINDING_OK, FINDING_INFO, FINDING_WARNING, FINDING_ERROR, FINDIN
 enum why_kind { WHY_CLUSTER, WHY_SERVICE, WHY_TASK, WHY_STACK, WHY_NODE, WHY_KIND_MAX };
 extern const struct sch_enum why_kind_names;
 
-/* What why and doctor can find (docs/operations/why.md). Users see FOUND_PORT_TAKEN as the word "port-taken". */
+/* What why and doctor can find (docs/reference/diagnosis.md). Users see FOUND_PORT_TAKEN as the word "port-taken". */
 /* clang-format off */
 #define FINDING_CODES(X) \
 	X(CRASH) X(ENDS) X(FINISHED) X(RESTARTS) X(STOPPED) X(LOG) X(COMMAND) X(FLAGS) X(HEALTH) X(READY) \
@@ -21,7 +21,7 @@ extern const struct sch_enum why_kind_names;
 	X(WORKDIR) X(LOG_DRIVER) X(CAPABILITY) X(SYSCTL) X(ULIMIT) X(SIGNAL) X(LIMITS) \
 	X(LISTEN) X(PORT) X(SOME_PORTS) X(WHICH_PORT) X(PORT_TAKEN) X(LOOPBACK) X(LOOPBACK_ONLY) X(STANDBY) \
 	X(NETWORK) X(NAME) X(DNS) X(INTERNAL) X(CALLEE) X(CALLER) X(POLICY) X(LOCALHOST) X(OUTSIDE) \
-	X(CONNECT) X(DROPS) X(TUNNEL) X(FIREWALL) X(PAUSED) \
+	X(CLIENTS) X(CONNECT) X(DROPS) X(TUNNEL) X(FIREWALL) X(PAUSED) \
 	X(PLACEMENT) X(ADDRESSES) X(VOLUME) X(ANONYMOUS_VOLUME) X(SLOW) X(DOWN) X(CONTROL) X(AVAILABILITY) \
 	X(UPDATE) X(UPDATING) X(STOP_FIRST) X(SCHEDULE) X(SCALED) X(KEPT_CONNECTIONS) X(LABEL) \
 	X(ROUTE) X(PROXY) X(REQUESTS) X(CERTIFICATE) X(EGRESS) X(EJECTED) X(UNANSWERED) X(WEIGHT) X(BANDWIDTH) \
@@ -47,11 +47,17 @@ struct finding {
 	struct str_list commands;
 	struct str_list lines; /* of YAML for the file of a stack, in place of commands that its deploy would undo */
 	int64_t since;         /* The leader has seen it since this time. It is 0 if that is not known. */
+	/* A notice reads these, because it must not quote a spec: */
+	char *state;                  /* This says how its service is, such as "crash loop". It may be NULL. */
+	struct str_map plain;         /* This maps a command to its form without the spec's text, or to "". */
+	struct str_list alternatives; /* With each of these commands, another remedy begins. */
+	const char *plain_text;       /* This static text stands for one that quotes the spec. It may be NULL. */
 	/* Decisions read these, and never a text: */
 	enum finding_code code; /* FOUND_NONE: its word is not known here */
 	char *root;             /* The trouble of this subject (finding_subject) causes it. It may be NULL. */
 	char *item;       /* This tells it from others of its subject and code, as a host name does. It may be NULL. */
 	bool planned;     /* Work under way explains it, such as an update, so it is expected to pass. */
+	bool harm;        /* It says that the clients of its service fail. */
 	bool told_by_why; /* A hook of_cluster has found it, and why has a finding of its own for that. */
 	bool rolled_back; /* it tells of an update that was rolled back */
 	bool updates;     /* one of its commands updates a service */
@@ -75,6 +81,10 @@ void finding_command(struct finding *f, const char *fmt, ...) MESH_PRINTF(2, 3);
 #define FINDING_SERVICE "meshctl service " /* begins the commands that change a service */
 /* Adds "meshctl service update FLAGS SERVICE", with a note behind it unless that is NULL. */
 void finding_update(struct finding *f, const char *service, const char *note, const char *flags, ...) MESH_PRINTF(4, 5);
+/* The last command is another remedy than those before it, and no further step. */
+void finding_or(struct finding *f);
+/* The last command quotes the spec, and plain says the same without that. */
+void finding_plainly(struct finding *f, const char *plain);
 void finding_drop_commands(struct finding *f);
 void finding_set_code(struct finding *f, enum finding_code code);
 /* Returns FOUND_NONE for a word that is no code's. */
@@ -85,6 +95,7 @@ char *finding_subject(const struct finding *f);
 bool finding_is_about_tasks(const struct finding *f);
 /* Returns whether a finding with this code is the trouble for which others name its subject as their root. */
 bool finding_can_be_root(const char *subject, enum finding_code code);
+#define FINDING_CLIENTS_KEY "clients" /* follows the subject and a slash in the key of a finding with harm */
 /* Returns the same text for the findings of one trouble, whenever they are made. The caller frees it. */
 char *finding_key(const struct finding *f);
 /* Has it one of the codes? */

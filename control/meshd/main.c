@@ -38,6 +38,7 @@
 #include "control/meshd/worker/session.h"
 #include "control/model/objects/task.h"
 #include "control/net/confined/process.h"
+#include "control/meshd/worker/seen.h"
 
 static struct meshd daemon_;
 /* A stop that takes longer than this ends the process without waiting. */
@@ -178,6 +179,7 @@ static void stopped(void *arg)
 		net_identity_free(TAKE(m->identity));
 	sch_clear(&node_state_schema, &m->st);
 	bytes_set(&m->roots, NULL, 0);
+	seen_free(TAKE(m->seen));
 }
 
 static void stop_network(void *arg)
@@ -417,6 +419,7 @@ int main(int argc, char **argv)
 	umask(0022);
 	m->opt = &o;
 	m->loop = uv_default_loop();
+	m->seen = XNEW(struct seen_before);
 	cluster_set_callbacks(m);
 	turns_watch(m->loop);
 	mesh_rng_seed_random(&m->rng);

@@ -40,7 +40,7 @@ void why_assess_checked(struct inquiry *q)
 	if (WHY_HAS(q, FINDING_ERROR, FOUND_CRASH, FOUND_MEMORY, FOUND_ENDS, FOUND_HEALTH, FOUND_LISTEN, FOUND_PORT,
 	            FOUND_LOOPBACK))
 		return;
-	if (q->running.len && !why_count_ready(q))
+	if (q->running.len && (!why_count_ready(q) || why_starts_slowly(q, q->running.data[0])))
 		return;
 
 	LIST_EACH(&checked_of(q)->failed, const struct finding, d) {

@@ -311,6 +311,7 @@ static struct finding *needs_shell(struct inquiry *q, int severity, const struct
 	struct finding *f =
 		why_add(q, severity, t->status.state == MD_TASK_COMPLETE ? FOUND_ENDS : FOUND_CRASH,
 	                "the program has got `%.80s` as an argument, because no shell runs its command", first);
+	f->plain_text = "its command needs a shell, and has none";
 	finding_mend(f, "run the command through sh -c");
 	if (!has_entrypoint(c) && *c->args.v[0] != '-')
 		why_update(q, f, "--args %s", why_quotef(q, "sh -c %s", why_quote(q, buf_str(&line))));

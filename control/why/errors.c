@@ -3,6 +3,7 @@
 #include "control/model/objects/service.h"
 #include "control/why/inquiry.h"
 #include "control/why/paths.h"
+#include "control/why/verdicts.h"
 
 #define START_NS (30 * NS_PER_SEC) /* Programs wait for each other at first, and log errors meanwhile. */
 #define RECENT_NS (120 * NS_PER_SEC)
@@ -24,23 +25,16 @@ static bool is_ongoing(const struct why_error *e)
 	return e->last_ns / NS_PER_MS <= SLACK_MS + 2 * span_ms / (e->count - 1);
 }
 
-/* No client causes an error of the file system. A database's "permission denied for table" is a client's mistake. */
-static bool is_file_error(const struct why_error *e)
-{
-	return text_has_any(e->text, "permission denied|" SAYS_NO_SPACE "|" SAYS_READ_ONLY) &&
-	       !text_has_any(e->text, SAYS_NO_GRANT);
-}
-
 /* Servers also log the mistakes of their clients as errors, such as a wrong password or a missing page other than "/". */
 static bool is_own_failure(const struct why_task *facts, const struct why_error *e)
 {
 	/* The outcomes of connections know better whether a refusal is over, or whether the callee still starts. */
-	if (text_has_any(e->text, "refused"))
+	if (why_verdict_of(e) == VERDICT_REFUSAL)
 		return false;
 	if (e->lines / LINES_PER_ERROR >= e->count)
 		return false;
 
-	return why_listens_nowhere(facts) || e->traced || is_file_error(e) || text_has_any(e->text, SAYS_OWN_FAILURE);
+	return why_listens_nowhere(facts) || e->traced || why_verdict_of(e) == VERDICT_OWN;
 }
 
 /* Returns whether a request has succeeded since the error began, and none has failed after that one. */
@@ -73,30 +67,9 @@ static void show_mount(struct inquiry *q, struct finding *f, const struct md_tas
 		                 why_host(q, t->node.s), m->target);
 }
 
-/* The first process of nginx keeps the port open after all its workers have failed. */
-static bool start_has_failed(const struct why_task *facts)
-{
-	if (!facts->errors.n || !facts->log.n)
-		return false;
-
-	const struct why_error *last = &facts->errors.v[facts->errors.n - 1];
-	bool silent_since = streq(last->text, facts->log.v[facts->log.n - 1]) && last->last_ns >= NS_PER_SEC;
-	if (!silent_since)
-		return false;
-
-	bool came_at_start = facts->ran_ns >= last->last_ns && facts->ran_ns - last->last_ns <= WHY_LATE_NS;
-	if (!came_at_start)
-		return false;
-
-	LIST_EACH(&facts->errors, const struct why_error, e)
-		if (text_has_any(e->text, "emerg]"))
-			return true;
-	return false;
-}
-
 static void assess_start(struct inquiry *q, const struct md_task *t)
 {
-	if (why_is_explained(q) || why_has_health_check(q, t) || !start_has_failed(why_facts_of(q, t)))
+	if (why_is_explained(q) || why_has_health_check(q, t) || !why_start_has_failed(why_facts_of(q, t)))
 		return;
 
 	struct finding *f = why_add(q, FINDING_WARNING, FOUND_LOG,

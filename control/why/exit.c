@@ -64,6 +64,7 @@ static struct finding *tell_clean_exit(struct inquiry *q, int severity, const st
 	why_update(q, f, "--args 'PROGRAM ARGUMENTS'");
 	if (!why_is_server(t))
 		finding_update(f, q->name, "to run it only once", "--restart-condition on-failure");
+	finding_or(f);
 	return f;
 }
 

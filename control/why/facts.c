@@ -3,6 +3,7 @@
 
 #include "control/model/json.h"
 #include "control/model/objects/endpoint.h"
+#include "control/why/verdicts.h"
 
 #define RECORD_MAX (256u << 10)
 #define ALL_MAX 16384 /* Each list of the facts holds so many entries, of all nodes together. */
@@ -30,7 +31,12 @@ static SCHEMA_AS(error_schema,
                  SF(4, I64, "First", first_ns, 0),
                  SF(5, I64, "Last", last_ns, 0),
                  SF(6, U32, "Lines", lines, 0),
-                 SF(7, BOOL, "Traced", traced, 0));
+                 SF(7, BOOL, "Traced", traced, 0),
+                 SF(8, U32, "Verdict", verdict, 0));
+#undef T
+
+#define T why_disk
+static SCHEMA_AS(disk_schema, SF(1, STR, "Target", target, 0), SF(2, STR, "Room", room, 0), SF(3, BOOL, "Full", full, 0));
 #undef T
 
 #define T why_task
@@ -64,7 +70,10 @@ SCHEMA(SF(1, ID, "ID", id, 0),
        SF(28, BOOL, "CheckLate", check_late, 0),
        SF(29, STRS, "Written", written, 0),
        SF(30, U32, "Stalled", stalled, 0),
-       SF(31, I64, "StalledAge", stalled_ns, 0));
+       SF(31, I64, "StalledAge", stalled_ns, 0),
+       SF(32, I64, "Answered", answered_ns, 0),
+       SF(33, BOOL, "StartFailed", start_failed, 0),
+       SF_LIST(34, "Disks", disks, &disk_schema, 0));
 #undef T
 
 #define T why_name
@@ -108,6 +117,14 @@ static SCHEMA_AS(requests_schema,
 static SCHEMA_AS(share_schema, SF(1, ID, "Task", task, 0), SF(2, U32, "Percent", percent, 0), SF(3, BOOL, "Slow", slow, 0));
 #undef T
 
+#define T why_clients
+static SCHEMA_AS(clients_schema,
+                 SF(1, ID, "Service", service, 0),
+                 SF(2, I64, "Served", served_ns, 0),
+                 SF(3, I64, "Refused", refused_ns, 0),
+                 SF(4, I64, "ThirdRefused", third_refused_ns, 0));
+#undef T
+
 #define T why_record
 SCHEMA(SF_PTR(1, "Task", task, &why_task_schema, 0),
        SF_LIST(2, "Names", names, &name_schema, 0),
@@ -118,7 +135,9 @@ SCHEMA(SF_PTR(1, "Task", task, &why_task_schema, 0),
        SF_LIST(7, "Requests", requests, &requests_schema, 0),
        SF_LIST(8, "Shares", shares, &share_schema, 0),
        SF_LIST(9, "Faults", faults, &node_finding_schema, 0),
-       SF_PTR(10, "Lookups", lookups, &service_lookups_schema, 0));
+       SF_PTR(10, "Lookups", lookups, &service_lookups_schema, 0),
+       SF_LIST(11, "Clients", clients, &clients_schema, 0),
+       SF(12, STRS, "History", history, 0));
 #undef T
 
 static void empty_if_null(char **text)
@@ -132,7 +151,8 @@ static void add_task(struct why_facts *f, const struct map *tasks, const char *n
 	struct why_task *t = r->task;
 	if (!t || !map_has(tasks, t->id.s) || !streq(map_get(tasks, t->id.s), node))
 		return;
-	if (t->log.n > WHY_LOG_LINES || t->sockets.n > WHY_SOCKETS_MAX || t->errors.n > WHY_ERRORS_MAX)
+	if (t->log.n > WHY_LOG_LINES || t->sockets.n > WHY_SOCKETS_MAX || t->errors.n > WHY_ERRORS_MAX ||
+	    t->disks.n > WHY_DISKS_MAX)
 		return;
 
 	LIST_EACH(&t->sockets, struct why_socket, s)
@@ -148,6 +168,8 @@ static void add_task(struct why_facts *f, const struct map *tasks, const char *n
 static void add_outcomes(struct why_facts *f, const char *node, struct task_outcomes *t)
 {
 	if (!t || t->calls.n > OUTCOME_CALLS_MAX || t->limits.n > OUTCOME_RESOURCE_MAX || f->outcomes.n >= ALL_MAX)
+		return;
+	if (t->ports.n > OUTCOME_PORTS_MAX)
 		return;
 
 	LIST_EACH(&t->calls, struct outcome_call, c)
@@ -210,7 +232,12 @@ int why_facts_add(struct why_facts *f, const struct map *tasks, const char *node
 		copy_drop(LIST_ADD(&f->totals), node, &r.totals.v[i]);
 
 	for (size_t i = 0; i < r.faults.n && i < WHY_FAULTS_MAX && f->faults.n < ALL_MAX; i++)
-		finding_add_reported(&f->faults, node, &r.faults.v[i])->item = TAKE(r.faults.v[i].item);
+		finding_add_reported(&f->faults, node, &r.faults.v[i]);
+
+	for (size_t i = 0; i < r.clients.n && f->clients.n < ALL_MAX; i++)
+		*LIST_ADD(&f->clients) = r.clients.v[i];
+	for (size_t i = 0; i < r.history.n && i < WHY_HISTORY_MAX && f->history.count < ALL_MAX; i++)
+		map_put(&f->history, r.history.v[i], NULL);
 
 	for (size_t i = 0; i < r.silent.n && f->silences.n < ALL_MAX; i++) {
 		if (!mesh_id_valid(r.silent.v[i]))
@@ -237,12 +264,8 @@ void why_facts_hide_files(struct why_facts *f)
 
 void why_facts_hide_logs(struct why_facts *f)
 {
-	MAP_FOREACH(&f->tasks, e) {
-		struct why_task *t = e->value;
-		strs_clear(&t->log);
-		sch_list_clear(&error_schema, &t->errors);
-		str_set(&t->check_output, "");
-	}
+	MAP_FOREACH(&f->tasks, e)
+		why_keep_verdicts(e->value);
 }
 
 void why_facts_fini(struct why_facts *f)
@@ -265,6 +288,8 @@ void why_facts_fini(struct why_facts *f)
 	free(f->lookups.v);
 	free(f->shares.v);
 	free(f->silences.v);
+	free(f->clients.v);
+	map_fini(&f->history);
 	findings_fini(&f->faults);
 	*f = (struct why_facts){ 0 };
 }

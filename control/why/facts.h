@@ -13,8 +13,9 @@
 #include "dataplane/state/outcomes.h"
 
 /*
- * The arguments of the call are "task=ID", "names" (which includes the outcomes), "watch", "requests=SERVICE_ID", "faults" (for the
- * node's own) and "brief" (no logs, queues or open connections).
+ * The arguments of the call are "task=ID", "names" (which includes the outcomes and the history), "watch", "requests=SERVICE_ID",
+ * "faults" (for the node's own) and "brief" (no logs, queues, open connections or disks of mounts). "closely=ID" gets these for
+ * one task of a brief question, and of its log only the verdicts.
  */
 #define WHY_CALL "why"
 #define WHY_WATCH_MS 1200 /* A client repeats a lost SYN after one second. */
@@ -27,6 +28,8 @@
 #define WHY_NAMES_MAX 256
 #define WHY_REQUESTS_MAX 512
 #define WHY_FAULTS_MAX 64
+#define WHY_DISKS_MAX 8
+#define WHY_HISTORY_MAX 1500
 
 struct why_socket {
 	int protocol; /* enum md_protocol */
@@ -40,14 +43,29 @@ struct why_queue {
 	uint64_t bits_per_s, bytes, drops;
 };
 
+/* What the words of an error say about its cause. */
+enum why_verdict {
+	VERDICT_UNKNOWN, /* The error still has its text. */
+	VERDICT_UNCLEAR, /* It may be the mistake of a client. */
+	VERDICT_REFUSAL, /* A connection was refused. */
+	VERDICT_OWN,     /* The program itself fails. */
+};
+
 /* Lines of a log that differ only in numbers count as one error. */
 struct why_error {
 	char *text;
-	char *place; /* This is the program's own frame in the stack trace, or NULL. */
-	bool traced; /* The error came with a stack trace. */
+	char *place;      /* This is the program's own frame in the stack trace, or NULL. */
+	bool traced;      /* The error came with a stack trace. */
+	uint32_t verdict; /* enum why_verdict */
 	uint32_t count;
 	uint32_t lines;            /* So many lines, without frames, have followed its first occurrence. */
 	int64_t first_ns, last_ns; /* The ages count from the task's end, or from now. */
+};
+
+/* A task writes to this mount, whose disk has little room. */
+struct why_disk {
+	char *target, *room;
+	bool full;
 };
 
 struct why_task {
@@ -79,6 +97,9 @@ struct why_task {
 	char *uncounted;         /* This says why the node counts no connections. */
 	uint32_t stalled;        /* So many connections have a request without an answer (struct dp_accepted). */
 	int64_t stalled_ns;
+	int64_t answered_ns; /* This is the age of the last answer on a connection that is still open, or 0. */
+	bool start_failed;   /* The log, which was left out, ends with a fatal error at the start. */
+	SCH_LIST(struct why_disk) disks;
 	bool sockets_known;
 	SCH_LIST(struct why_socket) sockets;    /* Only listening sockets are reported. */
 	struct why_queue *queue_in, *queue_out; /* A queue that is not known is NULL. */
@@ -127,7 +148,17 @@ struct why_share {
 	bool slow;        /* It is paused, because it is slow. */
 };
 
+/* What one node has seen of a service's clients outside the proxy. Each member is an age, or 0 without such a client. */
+struct why_clients {
+	service_id service;
+	int64_t served_ns; /* A task has last answered one at this time. */
+	/* The last one, and the second before it, have found no serving task at these times or later. */
+	int64_t refused_ns, third_refused_ns;
+};
+
 struct why_record {
+	SCH_LIST(struct why_clients) clients;
+	struct str_list history; /* history.h has these entries. */
 	SCH_LIST(struct why_requests) requests;
 	SCH_LIST(struct why_share) shares;
 	struct why_task *task;
@@ -175,6 +206,8 @@ struct why_facts {
 	SCH_LIST(struct why_requests) requests;
 	SCH_LIST(struct why_share) shares;
 	SCH_LIST(struct why_silence) silences;
+	SCH_LIST(struct why_clients) clients;
+	struct map history;        /* This has the entries of all nodes as its keys. */
 	struct findings faults;    /* The name of each is the id of the node that has reported it. */
 	const struct map *checked; /* This is borrowed from doctor_checked_make, or NULL if nothing was tried. */
 	const struct map *firsts;  /* This maps service ids to struct why_first. It is borrowed, and may be NULL. */
@@ -189,6 +222,6 @@ int why_facts_add(struct why_facts *f, const struct map *tasks, const char *node
                   size_t n) MESH_MUST_CHECK;
 /* Drops the facts about the files of images, for a user who may not read those. */
 void why_facts_hide_files(struct why_facts *f);
-/* Drops all that programs have written: their logs, and the output of their health checks. */
+/* Drops all that programs have written: their logs, and the output of their health checks. The verdicts stay. */
 void why_facts_hide_logs(struct why_facts *f);
 void why_facts_fini(struct why_facts *f);

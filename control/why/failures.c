@@ -342,6 +342,7 @@ void why_assess_failures(struct inquiry *q)
 	if (worst.state != GIVEN_UP && why_tell_renewed(q, worst.last))
 		return;
 
+	q->keeps_failing = worst.state != GIVEN_UP;
 	bool only_task_loops = q->running.len == 1 && worst.state == UNSTABLE && worst.failures >= CRASH_LOOP_FAILURES;
 	int severity = only_task_loops ? FINDING_ERROR : why_severity_by_tasks(q);
 	struct finding *f = why_failed(q, severity, worst.last);

@@ -229,6 +229,7 @@ static struct finding *tell_failing(struct inquiry *q, int severity, const struc
 		why_update(q, f, "--health-cmd 'COMMAND'");
 		why_update(q, f, "--health-start-period %llds",
 		           (long long)(health_of(t)->start_period / NS_PER_SEC * 2 + EXTRA_START_PERIOD_S));
+		finding_or(f);
 	}
 	return f;
 }

@@ -14,8 +14,9 @@
 #include "control/why/says.h"
 #include "control/why/why.h"
 
-#define WHY_LATE_NS (5 * NS_PER_SEC) /* After this time, a program that listens elsewhere is worth a warning. */
-#define WHY_LOG_SHOWN 4              /* A finding shows so many lines of a log. */
+#define WHY_LATE_NS (5 * NS_PER_SEC)         /* After this time, a program that listens elsewhere is worth a warning. */
+#define WHY_SLOW_START_NS (600 * NS_PER_SEC) /* A start that takes longer counts as one that never ends. */
+#define WHY_LOG_SHOWN 4                      /* A finding shows so many lines of a log. */
 
 /* A shell ends with these codes. For a program that a signal has ended, it adds the signal's number to the last one. */
 #define WHY_EXIT_NOT_EXECUTABLE 126
@@ -56,6 +57,7 @@ struct inquiry {
 	struct why_tasks running, starting, pending; /* These tasks are wanted. */
 	struct why_tasks away;                       /* These tasks are wanted, and their node is absent. */
 	struct why_tasks failed;                     /* These have the present spec. The oldest comes first. */
+	bool keeps_failing;                          /* A finding says that its tasks fail again and again. */
 	bool lookups_fail;                           /* A finding says that name servers fail it. */
 	struct str_list wrong_ports;                 /* Each finding about a wrong port adds "SPLIT:PORT SERVICE". */
 };
@@ -136,7 +138,9 @@ void why_mend_address(struct inquiry *q, struct finding *f, const struct why_soc
 /* Returns whether the task takes connections at this TCP port over IPv4, and not over IPv6. */
 bool why_has_only_ipv4(const struct why_task *t, uint32_t port);
 /* Rates a port without a listener. elsewhere says that the program listens on another address or port. */
-int why_severity_by_age(int64_t uptime_ns, bool elsewhere);
+int why_severity_by_age(const struct inquiry *q, const struct md_task *t, bool elsewhere);
+/* Returns whether the task may still open its first port, and no client has suffered for that. */
+bool why_starts_slowly(const struct inquiry *q, const struct md_task *t);
 void why_assess_sockets(struct inquiry *q);
 
 /* health.c */
@@ -232,14 +236,15 @@ void why_assess_node_briefly(struct inquiry *q, const struct md_node *n);
 
 /* cluster.c */
 /* Adds what is wrong with the nodes, and what the features find in the cluster. */
-void why_assess_cluster(struct inquiry *q);
+/* Without the doctor's findings, the leader's open alerts stand in for them. */
+void why_assess_cluster(struct inquiry *q, const struct findings *doctor);
 /* Sets since when the leader has seen each finding. */
 void why_date_findings(const struct store *s, struct findings *all);
 /* Marks the findings about the service that work under way explains, and adds it to out->undecided if it is. */
 void why_mark_unsettled(struct inquiry *q, struct why_answer *out);
 
 /* roots.c */
-/* Adds a finding if a task of the service is on a full disk. */
+/* Adds a finding if a task of the service is on a full disk, or writes to a mount with little room. */
 void why_assess_disks(struct inquiry *q);
 /* Names the services that the node's absence or disk hurts, as evidence of f. */
 void why_show_hurt(struct inquiry *q, struct finding *f, const struct md_node *n);
@@ -266,13 +271,27 @@ void why_assess_errors(struct inquiry *q);
 /* Returns the last error that a running task has logged, or NULL. */
 const struct why_error *why_newest_error(const struct inquiry *q);
 
+/* clients.c */
+/* Returns whether several clients in a row have failed, on a way on which the service used to answer. */
+bool why_clients_fail(const struct inquiry *q);
+/* Returns how long ago a client was last answered, or 0. Behind a proxy, only its statuses count. */
+int64_t why_served_age(const struct inquiry *q);
+/* Returns whether a node remembers that. It takes the entry (history.h). */
+bool why_used_to(const struct inquiry *q, char *entry);
+/* Returns whether a finding so far says that clients fail. */
+bool why_has_harm(const struct inquiry *q);
+/* Adds the findings that clients fail outside the proxy, or do not reach it. */
+void why_assess_clients(struct inquiry *q);
+/* Adds the service's last successes to out, and says so if an open alert waits for one. */
+void why_tell_success(struct inquiry *q, struct why_answer *out);
+
 /* stalled.c */
 void why_assess_stalled(struct inquiry *q);
 
 /* finished.c */
 bool why_has_finished(const struct inquiry *q);
 void why_tell_finished(struct inquiry *q);
-/* Adds a note and returns true if the task is a worker that has ended to be started afresh. */
+/* Adds a note and returns true if the task has ended to be started afresh. */
 bool why_tell_renewed(struct inquiry *q, const struct md_task *t);
 
 /* anonymous.c */

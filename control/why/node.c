@@ -41,6 +41,9 @@ static void assess_presence(struct inquiry *q, const struct md_node *n)
 		finding_command(f, "systemctl start meshd   # on %s", why_quote(q, q->name));
 		if (n->spec.role == MD_ROLE_MANAGER)
 			finding_command(f, "meshctl node demote %s", host);
+		else
+			finding_command(f, "meshctl node rm %s", host);
+		finding_or(f);
 		finding_command(f, "meshctl node rm %s", host);
 	} else if (n->manager && n->manager->reachability == MD_REACH_UNREACHABLE) {
 		f = why_add(q, FINDING_ERROR, FOUND_CONTROL, "the other managers do not reach this one at %s",

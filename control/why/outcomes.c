@@ -9,6 +9,7 @@
 #include "control/why/allow.h"
 #include "control/why/split.h"
 #include "control/model/objects/member.h"
+#include "control/why/history.h"
 
 #define TOLD_MAX 4
 #define PEERS_MAX 8                   /* The lines about traffic name so many peers. */
@@ -136,6 +137,44 @@ static bool was_fatal(const struct inquiry *q, const struct failure *x)
 	return outcome_series_lasts(&x->call->failures, x->of->ended_ms, QUIET_MS) && !has_fallen_back(x->of, x->call);
 }
 
+/* Returns whether the call has failed for each client of the task, and not before the first one. */
+static bool fails_for_clients(const struct task_outcomes *o, const struct outcome_call *failed)
+{
+	uint64_t clients = 0;
+	uint64_t first_ms = UINT64_MAX;
+
+	LIST_EACH(&o->calls, const struct outcome_call, c)
+		if (c->inbound && c->kind != OUTCOME_LOCALHOST) {
+			clients += c->n[OUTCOME_ANSWERED];
+			first_ms = MIN(first_ms, c->first_answered_ms);
+		}
+
+	bool goes_on_alone = failed->failures.last_ms > why_last_client_ms(o) + QUIET_MS;
+	return clients && failed->failures.count >= clients && failed->failures.first_ms >= first_ms && !goes_on_alone;
+}
+
+/*
+ * The program does without the peer if it serves its clients. Without a proxy an answer may be an error, so there the
+ * peer must also be one that it has never reached, and that it does not call for each client.
+ */
+static bool is_optional(const struct inquiry *q, const struct failure *x)
+{
+	int64_t served_ns = why_served_age(q);
+	if (x->call->failure == OUTCOME_DROPPED || !served_ns || why_clients_fail(q))
+		return false;
+
+	uint64_t first_ms = x->call->failures.first_ms;
+	bool client_since = why_last_client_ms(x->of) >= first_ms;
+	bool served_since = served_ns <= outcome_age_ns(x->of, first_ms);
+	if (client_since && !served_since)
+		return false;
+	if (served_since && md_is_proxied(&q->service->spec.labels))
+		return true;
+
+	bool used_to_answer = x->call->answered_ms || why_used_to(q, history_reaches(q->service->meta.id, x->call));
+	return !used_to_answer && !fails_for_clients(x->of, x->call);
+}
+
 /* Returns FINDING_OK if the failure is not worth a finding. */
 static int severity_of(const struct inquiry *q, const struct failure *x, bool failing)
 {
@@ -148,13 +187,10 @@ static int severity_of(const struct inquiry *q, const struct failure *x, bool fa
 	if (!md_task_wanted(x->task))
 		return FINDING_OK;
 
-	if (awaits_client(x->of, c) && !has_fallen_back(x->of, c))
+	bool lasts = awaits_client(x->of, c) || keeps_failing(x->of, c);
+	if (lasts && !has_fallen_back(x->of, c) && !is_optional(q, x))
 		return FINDING_WARNING;
-	if (age_of(x) > EARLIER_NS)
-		return FINDING_OK;
-	if (keeps_failing(x->of, c) && !has_fallen_back(x->of, c))
-		return FINDING_WARNING;
-	return FINDING_INFO;
+	return age_of(x) > EARLIER_NS ? FINDING_OK : FINDING_INFO;
 }
 
 /* ---- findings ---- */

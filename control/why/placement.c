@@ -205,10 +205,13 @@ static void mend_constraint(struct inquiry *q, struct finding *f, const struct r
 		return;
 
 	finding_mend(f, "%sremove or correct the constraint", label ? "give a node the label, or " : "");
-	if (label)
-		finding_command(f, "meshctl node update --label-add %s %s", why_quotef(q, "%s=%s", label, value),
-		                node_to_label(q, r->node));
+	if (label) {
+		const char *node = node_to_label(q, r->node);
+		finding_command(f, "meshctl node update --label-add %s %s", why_quotef(q, "%s=%s", label, value), node);
+		finding_plainly(f, why_text(q, "meshctl node update --label-add KEY=VALUE %s", node));
+	}
 	why_update(q, f, "--constraint-rm %s", why_quote(q, r->constraint));
+	finding_or(f);
 }
 
 static void mend_resources(struct inquiry *q, struct finding *f, const struct refusals *nodes)
@@ -297,6 +300,7 @@ static void mend_placement(struct inquiry *q, struct finding *f, const struct re
 		if (q->running.len && md_service_mode_of(&q->service->spec) == MD_MODE_REPLICATED)
 			finding_command(f, "meshctl service scale %s=%zu", q->name, q->running.len);
 		why_update(q, f, "--publish-rm PORT --publish-add PUBLISHED:TARGET");
+		finding_or(f);
 		break;
 	default:
 		mend_node(f, host);
@@ -489,6 +493,7 @@ static bool tell_slow(struct inquiry *q, const struct md_task *t)
 
 	if (slow && md_task_cause(t) == CAUSE_AWAITS_PATH) {
 		f = why_add(q, FINDING_WARNING, FOUND_SLOW, "%s is %s", who, t->status.err);
+		f->plain_text = "a task waits for the source of a mount";
 		finding_mend(f, "check the file server or disk behind it");
 	} else if (md_task_cause(t) == CAUSE_AWAITS_MEMBER) {
 		tell_member_waits(q, t);
@@ -505,6 +510,11 @@ static bool tell_slow(struct inquiry *q, const struct md_task *t)
 		            span);
 		finding_mend(f, "fix the service that it waits for");
 		finding_command(f, "meshctl why");
+	} else if (waited >= WHY_SLOW_START_NS && !q->failed.len && t->status.state == MD_TASK_STARTING) {
+		f = why_add(q, FINDING_WARNING, FOUND_SLOW, "%s has been starting for %s, and gets no clients", who,
+		            span);
+		finding_mend(f, "its log may say what the program waits for");
+		finding_command(f, "meshctl service logs --tail 100 %s", q->name);
 	} else {
 		return false;
 	}

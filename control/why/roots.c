@@ -58,8 +58,29 @@ static bool hurts(const struct inquiry *q, const struct md_node *n)
 	return waits_for(q, n) || live_task_on(q, n) || (!q->running.len && task_on(&q->failed, n));
 }
 
+static void assess_mounts(struct inquiry *q)
+{
+	CLEAN_STRS struct str_list told = { 0 };
+
+	TASK_EACH(&q->running, t)
+		LIST_EACH(&why_facts_of(q, t)->disks, const struct why_disk, d) {
+			const char *host = why_host(q, t->node.s);
+			if (strs_has(&told, host))
+				continue;
+			strs_add(&told, host);
+
+			struct finding *f = why_add(q, d->full ? FINDING_ERROR : FINDING_WARNING, FOUND_DISK,
+			                            "a mount of %s is on a disk that is %s", why_task_name(q, t),
+			                            d->full ? "full" : "filling up");
+			f->item = xstrdup(host);
+			finding_evidence(f, "the mount at %.200s: %.300s", d->target ?: "", d->room ?: "");
+			finding_mend(f, "make room on that disk of %s, or give the mount a larger one", host);
+		}
+}
+
 void why_assess_disks(struct inquiry *q)
 {
+	assess_mounts(q);
 	STORE_EACH(q->s, STORE_NODE, struct md_node, n) {
 		if (!is_full(q, n))
 			continue;
@@ -99,14 +120,14 @@ static bool guards_volume(const struct inquiry *q, const struct md_node *n)
 static bool causes(const struct inquiry *q, const struct md_node *n, const struct finding *f)
 {
 	if (!is_away(n))
-		return (finding_is_about_tasks(f) || f->code == FOUND_VOLUME) && hurts(q, n);
+		return (finding_is_about_tasks(f) || f->harm || f->code == FOUND_VOLUME) && hurts(q, n);
 	if (f->code == FOUND_VOLUME)
 		return hurts(q, n) || guards_volume(q, n);
 
 	/* A program that ends does so on a node that is there. */
 	if (FINDING_IS(f, FOUND_CRASH, FOUND_ENDS, FOUND_MEMORY, FOUND_RESTARTS))
 		return false;
-	return finding_is_about_tasks(f) && hurts(q, n);
+	return (finding_is_about_tasks(f) || f->harm) && hurts(q, n);
 }
 
 void why_blame_nodes(struct inquiry *q)
@@ -133,7 +154,8 @@ void why_blame_nodes(struct inquiry *q)
 static void find_links(const struct findings *all, struct map *links)
 {
 	LIST_EACH(all, const struct finding, f) {
-		if (f->severity < FINDING_WARNING || (!finding_is_about_tasks(f) && f->code != FOUND_VOLUME))
+		if (f->severity < FINDING_WARNING ||
+		    (!finding_is_about_tasks(f) && !f->harm && f->code != FOUND_VOLUME))
 			continue;
 
 		CLEAN_FREE char *subject = finding_subject(f);
@@ -165,7 +187,7 @@ void why_trace_roots(struct findings *all)
 	find_links(all, &links);
 
 	LIST_EACH(all, struct finding, f) {
-		if (f->severity < FINDING_WARNING || !finding_is_about_tasks(f))
+		if (f->severity < FINDING_WARNING || (!finding_is_about_tasks(f) && !f->harm))
 			continue;
 
 		/* A program that cannot reach what it needs fails in any way, so all its findings share that root. */

@@ -234,11 +234,36 @@ static void mend_port(struct inquiry *q, struct finding *f, const struct md_port
 	           new_port_flag(q, p, &right, s));
 }
 
-/* A program that listens on nothing yet may just start slowly. */
-int why_severity_by_age(int64_t uptime_ns, bool elsewhere)
+static bool has_had_clients(const struct inquiry *q, const struct md_task *t)
 {
+	LIST_EACH(&q->facts->outcomes, const struct why_outcomes, o)
+		if (why_outcomes_task(q, o) == t && why_last_client_ms(&o->of))
+			return true;
+	return false;
+}
+
+static bool has_refused_clients(const struct inquiry *q, int64_t within_ns)
+{
+	LIST_EACH(&q->facts->clients, const struct why_clients, c)
+		if (streq(c->service.s, q->service->meta.id) && c->third_refused_ns > 0 && c->refused_ns < within_ns)
+			return true;
+	return false;
+}
+
+bool why_starts_slowly(const struct inquiry *q, const struct md_task *t)
+{
+	if (why_uptime(q, t) >= WHY_SLOW_START_NS || !why_listens_nowhere(why_facts_of(q, t)))
+		return false;
+	return !has_had_clients(q, t) && !has_refused_clients(q, why_uptime(q, t)) && !why_clients_fail(q);
+}
+
+int why_severity_by_age(const struct inquiry *q, const struct md_task *t, bool elsewhere)
+{
+	int64_t uptime_ns = why_uptime(q, t);
 	int64_t patience_ns = elsewhere ? ELSEWHERE_NS : NEVER_NS;
 
+	if (!elsewhere && why_starts_slowly(q, t))
+		return FINDING_INFO;
 	if (uptime_ns >= patience_ns)
 		return FINDING_ERROR;
 	if (elsewhere && uptime_ns >= WHY_LATE_NS)
@@ -257,7 +282,7 @@ static int severity_of(struct inquiry *q, const struct md_task *t, const struct 
 	bool exposed = strs_has(&facts->exposed, why_text(q, "%u/%s", p->target, why_protocol_name(p->protocol)));
 	bool expected = exposed && !why_loopback_socket(facts, p->protocol, p->target);
 	bool has_listener = elsewhere || !all_silent;
-	int severity = why_severity_by_age(uptime_ns, has_listener && !expected);
+	int severity = why_severity_by_age(q, t, has_listener && !expected);
 
 	if (severity == FINDING_INFO && elsewhere && uptime_ns >= ELSEWHERE_NS)
 		return FINDING_WARNING;

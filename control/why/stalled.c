@@ -44,15 +44,20 @@ void why_assess_stalled(struct inquiry *q)
 		if (facts->stalled && (!worst || facts->stalled_ns > why_facts_of(q, worst)->stalled_ns))
 			worst = t;
 	}
-	if (!worst || count < REQUESTS_MIN || why_is_explained(q))
+	if (!worst || count < REQUESTS_MIN || why_has_harm(q))
 		return;
 
 	const struct why_task *facts = why_facts_of(q, worst);
-	int severity = seems_to_hang(q, facts) ? FINDING_WARNING : FINDING_INFO;
+	bool hangs = seems_to_hang(q, facts);
+	if (!hangs && why_is_explained(q))
+		return;
+
+	int severity = hangs ? FINDING_ERROR : FINDING_INFO;
 	const char *receiver = md_pod_name(&q->service->spec.labels) ? "its pod" : "the program";
 
 	struct finding *f =
 		why_add(q, severity, FOUND_REQUESTS, "requests have reached %s, and have no answer yet", receiver);
+	f->harm = hangs;
 	finding_evidence(f, "%llu connections have one; the oldest came %s ago, to %s", count,
 	                 why_span(q, facts->stalled_ns), why_task_name(q, worst));
 	finding_mend(

@@ -109,6 +109,7 @@ static struct finding *no_image(struct inquiry *q, int severity, const struct md
 
 	show_other_tag(q, f, image);
 	finding_command(f, "meshctl load -i FILE");
+	finding_or(f);
 	return f;
 }
 

@@ -213,6 +213,7 @@ void why_subject_fini(struct why_subject *subject)
 	free(subject->name);
 	free(subject->id);
 	strs_clear(&subject->services);
+	strs_clear(&subject->closely);
 	*subject = (struct why_subject){ 0 };
 }
 

@@ -7,6 +7,7 @@
 #include "control/model/objects/service.h"
 #include "control/why/inquiry.h"
 #include "control/manager/store/availability.h"
+#include "control/model/nodes/replace.h"
 
 #define PORTS_MAX 6
 
@@ -49,6 +50,7 @@ static void assess_log_driver(struct inquiry *q)
 		if (has_address)
 			why_update(q, f, "--log-driver DRIVER --log-opt DRIVER-address=ADDRESS");
 		why_update(q, f, "--log-driver json-file");
+		finding_or(f);
 		return;
 	}
 }
@@ -86,6 +88,10 @@ static bool assess_tunnel(struct inquiry *q, const struct md_task *t)
 		struct finding *f = why_add(q, FINDING_WARNING, FOUND_TUNNEL,
 		                            "%s does not reach %s: its probes through the tunnel get no answer",
 		                            why_host(q, s->from.s), why_task_name(q, t));
+		const char *from = why_host(q, s->from.s), *to = why_host(q, s->to.s);
+		const struct md_node *sender = store_get(q->s, STORE_NODE, s->from.s);
+		if (sender && !md_node_absent(sender))
+			f->root = xasprintf("node %s", strcmp(from, to) < 0 ? from : to);
 		finding_mend(f, "open the tunnel's UDP port between the nodes; the doctor looks for the rule that "
 		                "drops it");
 		finding_command(f, "meshctl doctor");

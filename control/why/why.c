@@ -11,6 +11,13 @@
 #include "control/why/file_lines.h"
 #include "control/why/inquiry.h"
 
+#define T why_success
+static SCHEMA(SF(1, STR, "service", service, 0),
+              SF(2, I64, "requests", requests_ns, 0),
+              SF(3, I64, "clients", clients_ns, 0),
+              SF(4, I64, "work", work_ns, 0));
+#undef T
+
 #define T why_answer
 SCHEMA(SF_ENUM(1, "Kind", kind, &why_kind_names, SCH_ALWAYS),
        SF(2, STR, "Name", name, SCH_ALWAYS),
@@ -22,7 +29,8 @@ SCHEMA(SF_ENUM(1, "Kind", kind, &why_kind_names, SCH_ALWAYS),
        SF(8, STRS, "Checked", checked, SCH_ALWAYS),
        SF(9, STRS, "Untried", untried, SCH_ALWAYS),
        SF(10, STRS, "Unknown", unknown, SCH_ALWAYS),
-       SF(11, STRS, "undecided", undecided, SCH_INTERNAL));
+       SF(11, STRS, "undecided", undecided, SCH_INTERNAL),
+       SF_LIST(12, "successes", successes, &why_success_schema, SCH_INTERNAL));
 #undef T
 
 static bool is_about_a_call(const struct finding *f)
@@ -134,7 +142,9 @@ static void assess_withheld(struct inquiry *q)
 		why_update(q, f, "--label-add " MD_LABEL_HTTP_INTERNAL "=PORT");
 	if (!md_has_names(&q->service->spec.labels))
 		why_update(q, f, "--label-add " MD_LABEL_HTTP_HOST "=NAME");
+	finding_or(f);
 	why_update(q, f, "--label-add " MD_LABEL_BALANCED "=true");
+	finding_or(f);
 }
 
 static char *summary_of(struct inquiry *q)
@@ -156,6 +166,43 @@ static char *summary_of(struct inquiry *q)
 	size_t ready = why_count_ready(q);
 	const char *of_them = ready < q->running.len ? why_text(q, ", %zu ready", ready) : "";
 	return xasprintf("%zu of %llu tasks run%s%s", q->running.len, wanted, of_them, starting);
+}
+
+/* Returns the words that say what follows from the failures of its tasks, or NULL. */
+static const char *condition_of(const struct inquiry *q)
+{
+	const struct md_update_status *u = q->service->update_status;
+	bool given_up = WHY_HAS(q, FINDING_WARNING, FOUND_RESTARTS);
+
+	if (q->job && given_up)
+		return "failed job, with no further attempt";
+	if (q->job)
+		return q->keeps_failing ? "failing job, which is tried again" : NULL;
+	if (u && (u->state == MD_UPDATE_PAUSED || u->state == MD_UPDATE_ROLLBACK_PAUSED) &&
+	    WHY_HAS(q, FINDING_WARNING, FOUND_UPDATE))
+		return u->state == MD_UPDATE_PAUSED ? "paused update" : "paused rollback";
+	if (given_up)
+		return "its restart policy has given up";
+	if (!q->keeps_failing)
+		return NULL;
+	return q->failed.data[q->failed.len - 1]->status.state == MD_TASK_REJECTED ? "its tasks cannot start"
+	                                                                           : "crash loop";
+}
+
+static void tell_state(struct inquiry *q)
+{
+	const char *condition = condition_of(q);
+
+	LIST_EACH(&q->out->findings, struct finding, f) {
+		if (!f->harm && !f->rolled_back && !finding_is_about_tasks(f))
+			continue;
+
+		CLEAN_FREE char *summary = summary_of(q);
+		if (q->job && condition)
+			f->state = xstrdup(condition);
+		else
+			f->state = condition ? xasprintf("%s, %s", condition, summary) : TAKE(summary);
+	}
 }
 
 static void assess_service(struct inquiry *q)
@@ -194,6 +241,7 @@ static void assess_service(struct inquiry *q)
 	assess_withheld(q);
 	why_assess_errors(q);
 	why_assess_stalled(q);
+	why_assess_clients(q);
 	why_assess_anonymous(q); /* This comes last, because it explains no other fault. */
 }
 
@@ -276,6 +324,8 @@ static bool add_service(struct inquiry *all, const struct why_subject *subject, 
 	}
 	why_blame_nodes(&q);
 	why_mark_unsettled(&q, all->out);
+	why_tell_success(&q, all->out);
+	tell_state(&q);
 	sort_findings(&one);
 
 	if (single && (!only || md_task_wanted(only)))
@@ -323,7 +373,7 @@ void why_assess(const struct store *s, const struct why_subject *subject, const 
 	if (node)
 		why_assess_node(&q, node, doctor);
 	if (subject->kind == WHY_CLUSTER && !subject->only_services)
-		why_assess_cluster(&q);
+		why_assess_cluster(&q, subject->brief ? doctor : NULL);
 
 	size_t count = 0;
 	size_t well = 0;
@@ -362,7 +412,8 @@ void why_tell_doctor(const struct why_answer *a, struct findings *out)
 	CLEAN_MAP struct map told = { 0 };
 	LIST_EACH(&a->findings, const struct finding, f) {
 		/* The doctor has checks of its own for these codes. */
-		if (FINDING_IS(f, FOUND_VOLUME, FOUND_PORT_TAKEN, FOUND_PROXY, FOUND_LABEL, FOUND_BACKUP) ||
+		if (FINDING_IS(f, FOUND_DOOR_FIREWALL, FOUND_VOLUME, FOUND_PORT_TAKEN, FOUND_PROXY, FOUND_LABEL,
+		               FOUND_BACKUP) ||
 		    map_has(&told, f->name))
 			continue;
 

@@ -11,6 +11,14 @@
 #include "control/manager/store/store.h"
 #include "control/why/facts.h"
 
+/* A service has last been seen to succeed so long ago. An age is 0 if it has not. */
+struct why_success {
+	char *service;       /* This is its name. */
+	int64_t requests_ns; /* A request through a proxy has not failed. */
+	int64_t clients_ns;  /* Any client was answered. */
+	int64_t work_ns;     /* A client or one of its own calls was answered, and it has logged no error since. */
+};
+
 struct why_answer {
 	int kind; /* enum why_kind */
 	char *name, *id;
@@ -22,6 +30,7 @@ struct why_answer {
 	struct str_list unknown; /* No question can try these things. */
 	/* These subjects (finding_subject) may have a trouble that does not show now, as a job that runs again may. */
 	struct str_list undecided;
+	SCH_LIST(struct why_success) successes;
 };
 extern const struct schema why_answer_schema;
 
@@ -32,6 +41,7 @@ struct why_subject {
 	struct str_list services; /* For a service, its own id comes before those of its split. */
 	bool only_services;       /* The answer leaves out the faults of nodes and the checks of features. */
 	bool brief;               /* The nodes read no logs, so no finding quotes one, and they skip what is costly. */
+	struct str_list closely; /* For these ids of services, a brief question gets all but the words of their logs. */
 };
 
 /*
@@ -48,9 +58,12 @@ void why_choose_tasks(const struct store *s, const struct why_subject *subject, 
 /* Adds tasks of each service that the reported tasks have called in vain, or while requests to them fail. */
 void why_choose_callees(const struct store *s, const struct why_facts *facts, struct map *out);
 
-/* The answer about a node takes over the doctor's findings about that node. doctor may be NULL. */
+/* The answer about a node or the cluster takes over the doctor's findings about it. doctor may be NULL. */
 void why_assess(const struct store *s, const struct why_subject *subject, const struct why_facts *facts,
                 const struct findings *doctor, int64_t now, struct why_answer *out);
+
+/* Returns whether this finding of the doctor belongs in an answer about the cluster, and only the doctor can make it. */
+bool why_needs_doctor(const struct finding *f);
 
 /* Finds the oldest stored failure of the service's present spec, or returns false. The caller frees out->text. */
 bool why_first_failure(const struct store *s, const struct md_service *service, const struct why_facts *facts,

@@ -128,5 +128,5 @@ def test_ntfy_shows_a_notice_as_text(fresh_lab: Make) -> None:
     wait_for(lambda: l.curl(f"{topic}/json?poll=1", rc=None).returncode == 0, 20, "ntfy")
     l.meshctl(1, "swarm", "update", "--notify", topic)
     send_test(l, 1)
-    shown = json.loads(wait_for(lambda: l.curl(f"{topic}/json?poll=1").stdout, 10, "the message"))["message"]
-    assert shown.startswith("TEST cluster\nThe leader reaches this webhook.") and "```" not in shown
+    shown = json.loads(wait_for(lambda: l.curl(f"{topic}/json?poll=1").stdout, 10, "the message"))
+    assert shown["title"] == "TEST cluster" and shown["message"].startswith("The leader reaches this webhook.") and "```" not in shown["message"]

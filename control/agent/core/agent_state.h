@@ -132,6 +132,7 @@ struct atask {
 	struct task_rec rec;
 	struct tk sm;
 	char *dir, *cg, *name;
+	uint32_t failed_runs; /* see agent_container */
 	struct buf files; /* secrets and configs for the shim, wiped once sent; without files_set: why there are none */
 	enum cause files_cause; /* why they are not set */
 	char *files_subject;    /* the secret or config at fault */

@@ -115,6 +115,8 @@ int standalone_restart(struct atask *old, struct mesh_err *err)
 		struct atask *t = atask_new(old->a, task.meta.id);
 		t->rec.restarts = old->rec.restarts + 1;
 		t->again_ms = old->again_ms;
+		bool brief = old->rec.finished_at - old->rec.started_at < AGENT_BRIEF_RUN_NS;
+		t->failed_runs = old->rec.exit_code && brief ? old->failed_runs + 1 : 0;
 		run_next(old, &task);
 	}
 	return rc;

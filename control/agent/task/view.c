@@ -35,6 +35,7 @@ void atask_container(const struct atask *t, struct agent_container *c)
 		/* also while its next run begins */
 		.restarting = t->rec.again || (t->rec.restarts && t->sm.phase != TK_END && !t->rec.started_at),
 		.restarts = (int)t->rec.restarts,
+		.failed_runs = t->failed_runs,
 		.health = t->health_text,
 		.paused = fenced || (tk_running(&t->sm) && t->paused),
 		.fenced = fenced,

@@ -4,6 +4,7 @@
 
 #include "control/agent/core/callback.h"
 #include "control/model/objects/common.h"
+#include "base/os/clock.h"
 
 #define AGENT_PROBES 5
 struct agent_probe { /* one run of a health check; wall clock, ns */
@@ -18,6 +19,8 @@ struct agent_probes { /* the last runs, oldest first */
 	int failing; /* failed runs in a row */
 };
 
+#define AGENT_BRIEF_RUN_NS (120 * NS_PER_SEC)
+
 /* The container of a task. Its id is 64 hex digits. */
 struct agent_container {
 	char id[65];
@@ -29,8 +32,9 @@ struct agent_container {
 	int64_t created_at, started_at, finished_at;
 	int exit_code;
 	bool oom_killed;
-	bool restarting; /* ended; its restart policy runs it again */
-	int restarts;    /* by its restart policy, since a user started it */
+	bool restarting;      /* ended; its restart policy runs it again */
+	int restarts;         /* by its restart policy, since a user started it */
+	uint32_t failed_runs; /* So many runs in a row before this one have failed within AGENT_BRIEF_RUN_NS. */
 	bool paused;
 	bool fenced;        /* it is the node's fence that has paused it */
 	const char *health; /* "", "starting", "healthy", "unhealthy" */

@@ -20,7 +20,9 @@
 #define SERVICES_MS 9000 /* for the connections of why, which a node that hangs must not hold up for long */
 
 struct visit {
-	struct req *r;
+	struct req *r; /* NULL: it is a survey, and has the next two */
+	doctor_surveyed surveyed;
+	void *arg;
 	struct api *api;
 	struct rpc_ask *ask;     /* NULL once it has ended */
 	struct rpc_ask *connect; /* the same, of the real connections */
@@ -38,7 +40,7 @@ struct visit {
 	struct map *checked;
 };
 
-static void start_visit(struct visit what, struct store *s);
+static struct visit *start_visit(struct visit what, struct store *s);
 
 static uint64_t patience_ms(const struct visit *v)
 {
@@ -65,7 +67,8 @@ static void overlaps_free(struct doctor_node *d)
 static void visit_free(void *arg)
 {
 	CLEAN_FREE struct visit *v = arg;
-	req_own(v->r, NULL, NULL);
+	if (v->r)
+		req_own(v->r, NULL, NULL);
 	rpc_ask_cancel(v->ask);
 	rpc_ask_cancel(v->connect);
 	for (size_t i = 0; i < v->nodes.len; i++) {
@@ -161,8 +164,22 @@ static void finish_services(struct visit *v)
 	again.done(again.r, NULL);
 }
 
+/* The API may have closed meanwhile, so this reads only the reports. */
+static void finish_survey(struct visit *v)
+{
+	struct findings all = { 0 };
+	doctor_find(v->nodes.data, v->nodes.len, v->port, &all);
+	v->surveyed(v->arg, &all);
+	findings_fini(&all);
+	visit_free(v);
+}
+
 static void finish(struct visit *v)
 {
+	if (!v->r) {
+		finish_survey(v);
+		return;
+	}
 	if (v->ids) {
 		finish_services(v);
 		return;
@@ -376,13 +393,13 @@ static void add_peer(struct str_list *args, const struct md_node *n)
 	          n->manager && n->manager->addr && *n->manager->addr ? n->manager->addr : "-");
 }
 
-/* what: has the request, and what it asks for. */
-static void start_visit(struct visit what, struct store *s)
+/* what: has the request or the API, and what it asks for. NULL: the visit is over already. */
+static struct visit *start_visit(struct visit what, struct store *s)
 {
 	static const struct rpc_ask_ops ops = { on_record, on_node_end, on_end };
 	struct api_local_state l;
 	CLEAN_STRS struct str_list args = { 0 }, orders = { 0 };
-	struct api *a = what.r->api;
+	struct api *a = what.r ? what.r->api : what.api;
 	struct visit *v = xmemdup(&what, sizeof(what));
 	const struct md_cluster *c = store_cluster(s);
 	v->api = a;
@@ -398,14 +415,32 @@ static void start_visit(struct visit what, struct store *s)
 	else if (v->connects)
 		doctor_plan_make(s, v->turn, &v->plan);
 	doctor_plan_args(&v->plan, &orders, &args);
-	req_own(v->r, visit_free, v);
+	if (v->r)
+		req_own(v->r, visit_free, v);
 	v->asked_mono = clock_mono_ns();
 	v->asked_wall = clock_wall_ns();
 	if (v->checks_nodes)
 		v->ask = a->ops->ask(a->arg, &(struct rpc_question){ "check", args, patience_ms(v) }, &ops, v);
 	ask_to_connect(v, &orders);
-	if (!v->ask && !v->connect)
-		finish(v);
+	if (v->ask || v->connect)
+		return v;
+
+	finish(v);
+	return NULL;
+}
+
+struct visit *doctor_survey(struct api *a, doctor_surveyed done, void *arg)
+{
+	struct store *s = a->ops->ask ? a->ops->store(a->arg) : NULL;
+	if (!s || !store_cluster(s))
+		return NULL;
+	return start_visit((struct visit){ .api = a, .surveyed = done, .arg = arg, .checks_nodes = true }, s);
+}
+
+void doctor_survey_cancel(struct visit *v)
+{
+	if (v)
+		visit_free(v);
 }
 
 void doctor_visit(struct req *r, bool connect, void (*done)(struct req *r, const struct findings *all))

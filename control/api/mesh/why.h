@@ -35,3 +35,10 @@ void doctor_visit(struct req *r, bool connect, void (*done)(struct req *r, const
 /* Opens the connections of some services. ids and checked (doctor_checked_make) must live as long as r. */
 void doctor_connect(struct req *r, const struct str_list *ids, struct map *checked,
                     void (*done)(struct req *r, const struct findings *none));
+
+/* The callback may take the findings. */
+typedef void (*doctor_surveyed)(void *arg, struct findings *all);
+/* Runs the checks of all nodes, which open no connection to a task. It calls done once, unless it returns NULL. */
+struct visit *doctor_survey(struct api *a, doctor_surveyed done, void *arg);
+/* No callback follows. v may be NULL. */
+void doctor_survey_cancel(struct visit *v);

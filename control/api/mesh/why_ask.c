@@ -5,6 +5,7 @@
 #include "control/model/labels/labels.h"
 #include "control/model/nodes/replace.h"
 #include "control/model/objects/service.h"
+#include "control/model/objects/task.h"
 
 #define ASK_MS 3000 /* a node that needs longer is named as one that has not answered */
 
@@ -143,6 +144,10 @@ void why_ask_start(struct api *a, const struct store *s, const struct why_subjec
 	MAP_FOREACH(&w->tasks, e) {
 		tell_node(&args, e->value, "task=", e->key);
 		await_node(w, s, e->value, &args);
+
+		const struct md_task *t = store_get(s, STORE_TASK, e->key);
+		if (t && strs_has(&subject->closely, t->service.s))
+			tell_node(&args, e->value, "closely=", e->key);
 	}
 
 	bool asks_faults = !subject->only_services;

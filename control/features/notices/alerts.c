@@ -4,23 +4,27 @@
 #include "base/core/mem.h"
 #include "control/features/notices/changes.h"
 #include "control/model/nodes/reboot.h"
+#include "control/features/notices/wording.h"
+#include "control/model/objects/service.h"
 
 #define GAP_NS (5 * ALERTS_ROUND_NS / 2) /* A finding that is missing from one round has still lasted. */
-#define ALERT_TEXT_MAX 300
+#define SLACK_NS (2 * NS_PER_SEC)        /* The nodes answer within about this time. */
 
 /* The rounds have seen a finding like this. */
 struct sighting {
 	int64_t since, seen_at;
 	bool error;
 	int64_t error_since; /* It has had its present severity since this time. */
+	bool confirmed;      /* A success has followed it. */
 };
 
 struct round {
 	struct alerts_memory *memory;
 	struct md_notices_status *status;
+	const struct store *store;
 	const struct why_answer *answer;
 	int64_t now;
-	struct map worst;       /* This maps each key to its worst finding that has no root. */
+	struct map worst;       /* This maps each key to its worst finding that is told by itself. */
 	struct map rooted;      /* These keys have findings with a root. */
 	struct str_list absent; /* These subjects are nodes that are down. */
 	struct changes changes;
@@ -34,7 +38,7 @@ void alerts_memory_fini(struct alerts_memory *m)
 
 /* ---- what a round has seen ---- */
 
-/* The answer has the worst findings first. A receiver that takes nothing cannot be told so. */
+/* The answer has the worst findings first. A receiver that takes nothing cannot be told so, and no root hides harm. */
 static void sort_findings(struct round *r)
 {
 	LIST_EACH(&r->answer->findings, struct finding, f) {
@@ -42,7 +46,7 @@ static void sort_findings(struct round *r)
 			continue;
 
 		CLEAN_FREE char *key = finding_key(f);
-		if (f->root)
+		if (f->root && !f->harm)
 			map_put(&r->rooted, key, NULL);
 		else if (!map_has(&r->worst, key))
 			map_put(&r->worst, key, f);
@@ -86,6 +90,7 @@ static struct sighting *sight(struct round *r, const char *key, const struct fin
 		s->error_since = r->now;
 	s->error = error;
 	s->seen_at = r->now;
+	s->confirmed = false;
 	return s;
 }
 
@@ -127,8 +132,10 @@ static void post(struct round *r, struct md_alert *a, const struct finding *f)
 {
 	a->error = f->severity == FINDING_ERROR;
 	str_set(&a->cause, f->cause);
+	a->by_doctor = why_needs_doctor(f) && f->code != FOUND_TUNNEL;
+	a->unconfirmed = false;
 	free(a->text);
-	a->text = xasprintf("%.*s", ALERT_TEXT_MAX, f->text);
+	a->text = wording_of_trouble(f);
 	changes_add_trouble(&r->changes, a, f, &r->answer->findings);
 }
 
@@ -145,7 +152,8 @@ static void open_alert(struct round *r, const char *key, const struct finding *f
 		*a = (struct md_alert){ .key = xstrdup(key), .subject = finding_subject(f) };
 	}
 	a->once = is_told_once(f);
-	a->since = s->since;
+	if (!a->unconfirmed || a->ended_at)
+		a->since = s->since;
 	a->ended_at = 0;
 	post(r, a, f);
 }
@@ -164,9 +172,10 @@ static void follow_severity(struct round *r, struct md_alert *a, const struct fi
 static void follow_finding(struct round *r, const char *key, const struct finding *f)
 {
 	struct md_alert *a = md_alert_find(r->status, key);
-	const struct sighting *s = sight(r, key, f, is_open(a));
+	bool is_told = is_open(a) && !a->unconfirmed;
+	const struct sighting *s = sight(r, key, f, is_told);
 
-	if (is_open(a))
+	if (is_told)
 		follow_severity(r, a, f, s);
 	else if (r->now - s->since >= time_to_last(r, f))
 		open_alert(r, key, f, s);
@@ -183,17 +192,107 @@ static bool is_undecided(const struct round *r, const struct md_alert *a)
 	return strs_has(&r->absent, a->subject) && finding_code_of(a->cause) != FOUND_DOWN;
 }
 
+/* Two nodes may have one name. */
+static bool node_exists(const struct store *s, const char *name)
+{
+	STORE_EACH(s, STORE_NODE, struct md_node, n)
+		if (streq(md_node_name(n), name))
+			return true;
+	return false;
+}
+
+/* Returns why the subject can have no trouble any more, or NULL. */
+static const char *departure_of(const struct round *r, const struct md_alert *a)
+{
+	const char *name = strchr(a->subject, ' ') ? strchr(a->subject, ' ') + 1 : "";
+	if (starts_with(a->subject, "node "))
+		return node_exists(r->store, name) ? NULL : "the node was removed";
+	if (!starts_with(a->subject, "service "))
+		return NULL;
+
+	const struct md_service *v = store_by_name(r->store, STORE_SERVICE, name);
+	if (!v)
+		return "the service was removed";
+
+	bool replicated = md_service_mode_of(&v->spec) == MD_MODE_REPLICATED;
+	return replicated && !md_service_wanted(v) && !v->scale ? "the service was scaled to 0" : NULL;
+}
+
+/* Such a finding needs clients or work, so it is also missing after a restart, and while nobody comes. */
+static bool needs_work(enum finding_code code)
+{
+	const struct finding f = { .code = code };
+	return FINDING_IS(&f, FOUND_LOG, FOUND_CALLEE, FOUND_OUTSIDE, FOUND_LOCALHOST, FOUND_NAME, FOUND_POLICY);
+}
+
+/* Returns the age of the success that ends the alert, 0 without one, or -1 if a check that passes is that success. */
+static int64_t success_age(const struct round *r, const struct md_alert *a)
+{
+	enum finding_code code = finding_code_of(a->cause);
+	if (!starts_with(a->subject, "service ") ||
+	    (code != FOUND_REQUESTS && code != FOUND_CLIENTS && !needs_work(code)))
+		return -1;
+
+	LIST_EACH(&r->answer->successes, const struct why_success, s) {
+		if (!streq(s->service, a->subject + strlen("service ")))
+			continue;
+		if (code == FOUND_REQUESTS)
+			return s->requests_ns;
+		return code == FOUND_CLIENTS ? s->clients_ns : s->work_ns;
+	}
+	return 0;
+}
+
+static bool is_confirmed(const struct round *r, const struct md_alert *a, const struct sighting *s)
+{
+	int64_t age = success_age(r, a);
+	return age < 0 || (age && r->now - age > s->seen_at - SLACK_NS);
+}
+
+/* While other findings of the subject go on, the owner needs no word that this one cannot be seen. */
+static bool has_other_trouble(const struct round *r, const struct md_alert *a)
+{
+	MAP_FOREACH(&r->worst, e) {
+		CLEAN_FREE char *subject = finding_subject(e->value);
+		if (streq(subject, a->subject))
+			return true;
+	}
+	return false;
+}
+
+static void await_success(struct round *r, struct md_alert *a, const struct sighting *s)
+{
+	if (r->now - s->seen_at > ALERTS_UNCONFIRMED_NS) {
+		a->ended_at = r->now;
+		return;
+	}
+	if (a->unconfirmed || has_other_trouble(r, a))
+		return;
+
+	a->unconfirmed = true;
+	changes_add_unconfirmed(&r->changes, a);
+}
+
 static void follow_absence(struct round *r, struct md_alert *a)
 {
 	struct sighting *s = MAP_ENSURE(&r->memory->sightings, a->key, struct sighting);
 	if (!s->since) /* An earlier leader has seen it until now. */
 		*s = (struct sighting){ a->since, r->now, a->error, r->now };
-	if (r->now - s->seen_at < time_to_hold(a) || is_undecided(r, a))
+	s->confirmed = s->confirmed || is_confirmed(r, a, s);
+
+	const char *departure = departure_of(r, a);
+	int64_t hold = departure ? ALERTS_LASTING_NS : time_to_hold(a);
+	if (r->now - s->seen_at < hold || is_undecided(r, a))
 		return;
+	if (!departure && !s->confirmed) {
+		await_success(r, a, s);
+		return;
+	}
 
 	a->ended_at = r->now;
+	a->unconfirmed = false;
 	if (!a->once)
-		changes_add_end(&r->changes, a, s->seen_at);
+		changes_add_end(&r->changes, a, s->seen_at, departure);
 }
 
 static void forget(struct round *r)
@@ -217,7 +316,7 @@ static void forget(struct round *r)
 void alerts_step(struct alerts_memory *m, struct md_notices_status *st, const struct store *s,
                  const struct why_answer *a, int64_t now)
 {
-	struct round r = { m, st, a, now };
+	struct round r = { m, st, s, a, now };
 	sort_findings(&r);
 	look_at_nodes(&r, s);
 
@@ -235,4 +334,16 @@ void alerts_step(struct alerts_memory *m, struct md_notices_status *st, const st
 	map_fini(&r.worst);
 	map_fini(&r.rooted);
 	strs_clear(&r.absent);
+}
+
+bool alerts_concern(const struct alerts_memory *m, const struct md_notices_status *st, const char *subject)
+{
+	LIST_EACH(&st->alerts, const struct md_alert, a)
+		if (is_open(a) && streq(a->subject, subject))
+			return true;
+
+	MAP_FOREACH(&m->sightings, e)
+		if (starts_with(e->key, subject) && e->key[strlen(subject)] == '/')
+			return true;
+	return false;
 }

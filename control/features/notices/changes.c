@@ -7,11 +7,12 @@
 #include "base/core/mem.h"
 #include "base/os/clock.h"
 #include "control/features/notices/queue.h"
+#include "control/features/notices/wording.h"
 
 #define NAMES_SHOWN 10
 #define SUBJECTS_SHOWN 8
-#define REMEDY "\nTo do: "
-#define LINE_SHOWN 110 /* A notice about many subjects shows so many bytes of each. */
+#define SUMMARY_MAX 1300 /* A notice about many subjects shows whole remedies as long as it stays below this. */
+#define LINE_SHOWN 130   /* Of each other subject it shows so many bytes. */
 
 /* Adds the text to the list's notice about the alert's subject. */
 static struct md_notice *add(struct md_notice_list *l, const struct md_alert *a, int state, const char *text)
@@ -47,56 +48,57 @@ static void put_affected(struct buf *b, const char *subject, const struct findin
 		buf_printf(b, " and %zu more", names.n - NAMES_SHOWN);
 }
 
-/* The evidence may quote a program, and a command that changes a service may repeat its spec, so both stay out. */
-static void put_remedy(struct buf *b, const struct finding *f)
-{
-	if (f->mend)
-		buf_printf(b, REMEDY "%s", f->mend);
-	for (size_t i = 0; i < f->commands.n; i++)
-		if (!starts_with(f->commands.v[i], FINDING_SERVICE "update") &&
-		    !starts_with(f->commands.v[i], "meshctl why"))
-			buf_printf(b, "\n  %s", f->commands.v[i]);
-	buf_printf(b, "\nMore: meshctl why%s%s", *f->name ? " " : "", f->name);
-}
-
 void changes_add_trouble(struct changes *c, const struct md_alert *a, const struct finding *f,
                          const struct findings *all)
 {
 	CLEAN_BUF struct buf text = { 0 };
-	buf_printf(&text, "%.600s", f->text);
+	buf_puts(&text, a->text);
 	if (finding_can_be_root(a->subject, f->code))
 		put_affected(&text, a->subject, all);
 	if (a->returns && !a->once)
 		buf_puts(&text, "\nIt comes and goes, so the next notice waits until it is steadily better.");
-	put_remedy(&text, f);
+	if (f->harm && f->root)
+		buf_printf(&text, "\nLikely cause: the trouble of %s", f->root);
+	wording_put_remedy(&text, f);
+
+	bool only_harm = f->harm && f->root && !smap_get(&c->roots, a->subject);
+	smap_set(&c->roots, a->subject, only_harm ? f->root : "");
 	add(&c->troubles, a, a->error ? MD_NOTICE_ERROR : MD_NOTICE_WARNING, buf_str(&text));
 }
 
-void changes_add_end(struct changes *c, const struct md_alert *a, int64_t seen_at)
+void changes_add_end(struct changes *c, const struct md_alert *a, int64_t seen_at, const char *departure)
 {
 	char span[CLOCK_TEXT_MAX];
 	duration_format_human(MAX(seen_at - a->since, NS_PER_SEC), span);
 	span[0] = (char)tolower(span[0]);
 
-	CLEAN_FREE char *text = xasprintf("over after %s: %s", span, a->text);
+	CLEAN_FREE char *text = xasprintf("%s after %s: %s", departure ?: "over", span, a->text);
 	add(&c->ends, a, MD_NOTICE_RESOLVED, text);
 }
 
-static void put_line(struct buf *b, const char *text)
+void changes_add_unconfirmed(struct changes *c, const struct md_alert *a)
 {
-	size_t n = strcspn(text, "\n");
-	buf_printf(b, "%.*s%s\n", (int)MIN(n, LINE_SHOWN), text, n > LINE_SHOWN ? "..." : "");
+	CLEAN_FREE char *text =
+		xasprintf("unconfirmed: the trouble no longer shows, but no success has been seen since.\n"
+	                  "The alert stays open: %s",
+	                  a->text);
+	add(&c->unconfirmed, a, MD_NOTICE_EVENT, text);
 }
 
-static void put_briefly(struct buf *b, const struct md_notice *n, bool with_remedy)
+static void put_first_line(struct buf *b, const struct md_notice *n)
 {
-	const char *remedy = strstr(n->text, REMEDY);
-	buf_printf(b, "%s: ", n->subject);
-	put_line(b, n->text);
-	if (!remedy || !with_remedy)
-		return;
-	buf_puts(b, "  ");
-	put_line(b, remedy + 1);
+	CLEAN_FREE char *line = xstrndup(n->text, strcspn(n->text, "\n"));
+	size_t shown = wording_fit(line, LINE_SHOWN);
+	buf_printf(b, "%s: %.*s%s\n", n->subject, (int)shown, line, line[shown] ? " ..." : "");
+}
+
+/* A remedy is shown whole or not at all. rest counts the subjects that need a line after this one. */
+static void put_briefly(struct buf *b, const struct md_notice *n, size_t rest)
+{
+	if (b->len + strlen(n->subject) + strlen(n->text) + rest * LINE_SHOWN < SUMMARY_MAX)
+		buf_printf(b, "%s: %s\n%s", n->subject, n->text, strchr(n->text, '\n') ? "\n" : "");
+	else
+		put_first_line(b, n);
 }
 
 static void post_summary(const struct md_notice_list *l, struct md_notices_status *st, int64_t now)
@@ -109,7 +111,7 @@ static void post_summary(const struct md_notice_list *l, struct md_notices_statu
 		summary.state = MAX(summary.state, n->state);
 		summary.since = MIN(summary.since, n->since);
 		if (i < SUBJECTS_SHOWN)
-			put_briefly(&text, n, i <= CHANGES_APART);
+			put_briefly(&text, n, MIN(l->n, SUBJECTS_SHOWN) - i - 1);
 	}
 	if (l->n > SUBJECTS_SHOWN)
 		buf_printf(&text, "and %zu more\n", l->n - SUBJECTS_SHOWN);
@@ -134,8 +136,25 @@ static void post_list(struct md_notice_list *l, struct md_notices_status *st, in
 	sch_list_clear(&md_notice_schema, l);
 }
 
+/* The notice about a root names the services that it hurts, so their harm needs none of its own at that moment. */
+static void drop_explained(struct changes *c)
+{
+	size_t kept = 0;
+	LIST_EACH(&c->troubles, struct md_notice, n) {
+		const char *root = smap_get(&c->roots, n->subject);
+		if (*root && streq(smap_get(&c->roots, root) ?: "none", ""))
+			sch_clear(&md_notice_schema, n);
+		else
+			c->troubles.v[kept++] = *n;
+	}
+	c->troubles.n = kept;
+	smap_clear(&c->roots);
+}
+
 void changes_post(struct changes *c, struct md_notices_status *st, int64_t now)
 {
+	drop_explained(c);
 	post_list(&c->ends, st, now);
+	post_list(&c->unconfirmed, st, now);
 	post_list(&c->troubles, st, now);
 }

@@ -43,7 +43,8 @@ static void find_webhooks(const struct md_notices *n, struct findings *out)
 	if (n->status.error)
 		finding_add(out, FINDING_WARNING, FOUND_WEBHOOK, NULL,
 		            "let the leader reach the webhook, or name another one: meshctl swarm update --notify URL",
-		            "a notice was not posted: %s", n->status.error);
+		            "a notice was not posted: %s%s", n->status.error,
+		            n->alive_url ? ". The URL of --notify-alive is not called until one is" : "");
 	if (n->status.alive_error)
 		finding_add(
 			out, FINDING_WARNING, FOUND_ALIVE, NULL,

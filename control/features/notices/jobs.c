@@ -8,9 +8,13 @@
 #include "control/features/notices/alerts.h"
 #include "control/features/notices/queue.h"
 #include "control/manager/store/notices.h"
+#include "control/model/objects/service.h"
 
 #define ALIVE_NS (120 * NS_PER_SEC)
 #define ALIVE_RETRY_NS (20 * NS_PER_SEC)
+#define SURVEY_NS (300 * NS_PER_SEC)      /* The doctor's checks run this often, */
+#define SURVEY_AGAIN_NS (35 * NS_PER_SEC) /* and in every second round while they find something. */
+#define CLOSELY_A_ROUND 10                /* Each round examines so many services closely, beside those in trouble. */
 #define HOOK_NOTICES "notices"
 #define HOOK_ALIVE "alive"
 
@@ -23,11 +27,48 @@ struct watch {
 	bool loaded; /* status is the copy of the stored one. */
 	struct md_notices_status status;
 	struct alerts_memory memory;
-	struct round *round; /* The nodes are being asked. */
-	int64_t round_at, alive_at;
+	struct round *round;      /* The nodes are being asked. */
+	size_t turn;              /* The next round examines the services from this one on closely. */
+	struct visit *survey;     /* The doctor's checks are running. */
+	struct findings surveyed; /* They have found this the last time. */
+	int64_t round_at, surveyed_at, alive_at;
 };
 
+/* ---- the doctor's checks ---- */
+
+static void on_surveyed(void *arg, struct findings *all)
+{
+	struct watch *w = arg;
+	w->survey = NULL;
+	findings_fini(&w->surveyed);
+	w->surveyed = *all;
+	*all = (struct findings){ 0 };
+}
+
+static bool is_survey_due(const struct watch *w, int64_t now)
+{
+	int64_t pause = SURVEY_NS;
+	LIST_EACH(&w->surveyed, const struct finding, f)
+		if (why_needs_doctor(f))
+			pause = SURVEY_AGAIN_NS;
+	return !w->survey && now - w->surveyed_at >= pause;
+}
+
 /* ---- rounds ---- */
+
+static void choose_closely(struct watch *w, const struct store *s, struct why_subject *subject)
+{
+	size_t n = subject->services.n;
+	w->turn = n ? w->turn % n : 0;
+
+	for (size_t i = 0; i < n; i++) {
+		const struct md_service *v = store_get(s, STORE_SERVICE, subject->services.v[i]);
+		CLEAN_FREE char *name = xasprintf("service %s", v->spec.name);
+		if ((i + n - w->turn) % n < CLOSELY_A_ROUND || alerts_concern(&w->memory, &w->status, name))
+			strs_add(&subject->closely, v->meta.id);
+	}
+	w->turn += CLOSELY_A_ROUND;
+}
 
 static void assess(struct runner *r, const struct why_subject *subject, struct why_facts *facts)
 {
@@ -35,8 +76,20 @@ static void assess(struct runner *r, const struct why_subject *subject, struct w
 	SCH_LOCAL(why_answer, answer);
 
 	why_facts_hide_files(facts);
-	why_answer_of(*r->env->api, r->env->store, subject, facts, NULL, &answer);
+	why_answer_of(*r->env->api, r->env->store, subject, facts, &w->surveyed, &answer);
 	alerts_step(&w->memory, &w->status, r->env->store, &answer, clock_wall_ns());
+}
+
+/* It follows a round, so that the nodes are idle when their clocks are compared. */
+static void survey_if_due(struct runner *r)
+{
+	struct watch *w = r->data;
+	struct api *api = *r->env->api;
+	if (!api || !is_survey_due(w, r->now))
+		return;
+
+	w->surveyed_at = r->now;
+	w->survey = doctor_survey(api, on_surveyed, w);
 }
 
 static void on_facts(void *arg, const struct store *s, struct why_facts *facts)
@@ -46,8 +99,10 @@ static void on_facts(void *arg, const struct store *s, struct why_facts *facts)
 	if (r) {
 		struct watch *w = r->data;
 		w->round = NULL;
-		if (s)
+		if (s) {
 			assess(r, &round->subject, facts);
+			survey_if_due(r);
+		}
 		runner_wake(r);
 	}
 	why_subject_fini(&round->subject);
@@ -65,6 +120,7 @@ static void start_round(struct runner *r)
 	w->round->runner = r;
 	why_subject_all(r->env->store, &w->round->subject);
 	w->round->subject.brief = true;
+	choose_closely(w, r->env->store, &w->round->subject);
 	why_ask_start(api, r->env->store, &w->round->subject, false, on_facts, w->round);
 }
 
@@ -73,7 +129,9 @@ static void end_rounds(struct watch *w)
 	if (w->round)
 		w->round->runner = NULL;
 	w->round = NULL;
-	w->round_at = 0;
+	w->round_at = w->surveyed_at = 0;
+	doctor_survey_cancel(TAKE(w->survey));
+	findings_fini(&w->surveyed);
 	alerts_memory_fini(&w->memory);
 }
 
@@ -141,15 +199,19 @@ static void posts(struct runner *r, struct posts *out)
 	if (n->url && w->status.queue.n)
 		*LIST_ADD(out) = (struct post){ .id = xstrdup(HOOK_NOTICES),
 			                        .url = xstrdup(n->url),
+			                        .header = queue_header(&w->status),
 			                        .body = queue_body(&w->status, store_cluster(r->env->store)->spec.name),
 			                        .at = w->status.queue.v->at,
 			                        .attempts = w->status.attempts };
 
 	if (r->set_back)
 		w->alive_at = 0;
-	if (n->alive_url && w->alive_at <= r->now)
+	/* The silence of the second URL is the only way left to tell the owner that notices do not arrive. */
+	if (!n->alive_url || w->status.error)
+		return;
+	if (w->alive_at <= r->now)
 		*LIST_ADD(out) = (struct post){ .id = xstrdup(HOOK_ALIVE), .url = xstrdup(n->alive_url), .at = r->now };
-	else if (n->alive_url)
+	else
 		runner_due(r, w->alive_at);
 }
 

@@ -54,17 +54,28 @@ void queue_posted(struct md_notices_status *st, const char *error, bool last)
 
 /* ---- the body ---- */
 
+/* Takes back what follows the last line, or else the last word, so that no command is cut. */
+static void end_early(struct buf *out, size_t begin)
+{
+	const uint8_t *line = memrchr(out->data + begin, '\n', out->len - begin);
+	const uint8_t *word = line ?: memrchr(out->data + begin, ' ', out->len - begin);
+	if (word)
+		out->len = (size_t)(word - (const uint8_t *)out->data) + 1;
+	buf_puts(out, "...");
+}
+
 /* Appends users' text with at most max bytes. Control characters and bytes that are no UTF-8 become "?". */
 static void put_text(struct buf *out, const char *text, size_t max, bool has_lines)
 {
 	CLEAN_BUF struct buf safe = { 0 };
 	notice_put_text(&safe, text ?: "");
 
-	size_t end = out->len + max;
+	size_t begin = out->len;
+	size_t end = begin + max;
 	for (const char *p = buf_str(&safe); *p;) {
 		size_t n = utf8_len(p, strnlen(p, 4));
 		if (out->len + 4 + strlen("...") > end) {
-			buf_puts(out, "...");
+			end_early(out, begin);
 			return;
 		}
 
@@ -118,10 +129,21 @@ char *queue_body(const struct md_notices_status *st, const char *cluster)
 	jw_kstr(&w, "Cause", n->cause);
 	jw_ktime(&w, "Since", n->since);
 	jw_ktime(&w, "At", n->at);
-	jw_kstr(&w, "Plain", plain);      /* ntfy shows this (control/helpers/registry/post.c). */
+	jw_kstr(&w, "Plain", plain);
+	jw_kstr(&w, "Title", buf_str(&title)); /* ntfy shows these two (control/helpers/registry/post.c). */
+	jw_kstr(&w, "Details", buf_str(&details));
 	jw_kstr(&w, "text", markdown);    /* Slack and Mattermost show this. */
 	jw_kstr(&w, "content", markdown); /* Discord shows this. */
 	jw_kraw(&w, "allowed_mentions", "{\"parse\":[]}");
 	jw_close(&w, '}');
 	return buf_take_str(&w.b);
+}
+
+char *queue_header(const struct md_notices_status *st)
+{
+	static const char *const priorities[MD_NOTICE_STATE_MAX] = {
+		[MD_NOTICE_WARNING] = "default", [MD_NOTICE_ERROR] = "high",   [MD_NOTICE_RESOLVED] = "low",
+		[MD_NOTICE_EVENT] = "default",   [MD_NOTICE_TEST] = "default",
+	};
+	return xasprintf("X-Priority: %s", priorities[st->queue.v->state]);
 }

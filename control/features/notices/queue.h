@@ -15,3 +15,5 @@ void queue_take(struct md_notices_status *st, const struct md_notice_list *inbox
 void queue_posted(struct md_notices_status *st, const char *error, bool last);
 /* Returns the JSON of the first notice. cluster is the swarm's name. The caller frees it. */
 char *queue_body(const struct md_notices_status *st, const char *cluster);
+/* Returns the header that gives ntfy the priority of the first notice. The caller frees it. */
+char *queue_header(const struct md_notices_status *st);

@@ -12,12 +12,14 @@ static size_t discard(char *p, size_t size, size_t n, void *arg)
 	return size * n;
 }
 
-/* ntfy would show the JSON itself. Its template picks the text without Markdown, and other receivers ignore it. */
+/* ntfy would show the JSON itself. Its templates pick a title and the text without Markdown. Other receivers ignore them. */
 static struct curl_slist *headers_of_json(const char *own)
 {
 	struct curl_slist *headers = curl_slist_append(NULL, "Content-Type: application/json");
 	headers = curl_slist_append(headers, "X-Template: yes");
-	headers = curl_slist_append(headers, "X-Message: {{if .Plain}}{{.Plain}}{{else}}{{.text}}{{end}}");
+	headers = curl_slist_append(headers, "X-Title: {{if .Title}}{{.Title}}{{end}}");
+	headers = curl_slist_append(
+		headers, "X-Message: {{if .Details}}{{.Details}}{{else if .Plain}}{{.Plain}}{{else}}{{.text}}{{end}}");
 	return *own ? curl_slist_append(headers, own) : headers;
 }
 

@@ -38,9 +38,10 @@ struct meshd {
 	struct mesh_rng rng;
 	struct api *api;
 	struct agent *agent;
-	struct network *network;   /* the data plane; never NULL while the loop runs */
-	struct node_parts parts;   /* of features */
-	struct disk *disk;         /* NULL while the daemon starts and stops */
+	struct network *network; /* the data plane; never NULL while the loop runs */
+	struct node_parts parts; /* of features */
+	struct disk *disk;       /* NULL while the daemon starts and stops */
+	struct seen_before *seen;
 	struct outcomes *outcomes; /* NULL while the daemon starts and stops */
 	/* In a swarm: */
 	bool in_swarm, busy; /* busy: an init, join or leave is under way */

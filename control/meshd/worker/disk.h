@@ -8,6 +8,7 @@
 #include "control/doctor/findings.h"
 #include "control/meshd/config/options.h"
 #include "control/model/objects/node.h"
+#include <sys/types.h>
 
 /* A file system. */
 struct disk_usage {
@@ -33,6 +34,8 @@ const char *disk_size_format(uint64_t bytes, char out[16]);
 /* ---- disk_uv.c ---- */
 
 struct meshd;
+/* Returns false if the path cannot be read. Any thread may call. */
+bool disk_measure(const char *path, struct disk_usage *u, dev_t *device);
 struct disk *disk_open(struct meshd *m);
 void disk_close(struct disk *d);
 /* Sets the fields about the disk. d may be NULL in this and the following functions. */

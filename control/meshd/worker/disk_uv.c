@@ -29,7 +29,7 @@ struct disk {
 	uint64_t said_free;
 };
 
-static bool measure(const char *path, struct disk_usage *u, dev_t *device)
+bool disk_measure(const char *path, struct disk_usage *u, dev_t *device)
 {
 	struct statvfs fs;
 	struct stat st;
@@ -49,7 +49,7 @@ static void measure_all(struct disk *d)
 	dev_t devices[PLACES] = { 0 };
 	for (size_t i = 0; i < PLACES; i++) {
 		struct place *p = &d->places[i];
-		p->own = measure(p->path, &p->usage, &devices[i]);
+		p->own = disk_measure(p->path, &p->usage, &devices[i]);
 		/* A directory that does not exist yet will be on the file system of the state. */
 		p->verdict = p->own ? disk_assess(&p->usage, &d->m->opt->min_free, p->verdict.state)
 		                    : d->places[STATE].verdict;

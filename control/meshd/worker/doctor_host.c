@@ -24,6 +24,7 @@
 #include "control/net/ca.h"
 
 #define RENEWAL_LATE_NS (900 * NS_PER_SEC)
+#define CRASH_LOOP_RUNS 3
 #define SAVED_MAX (8 << 20)
 #define FIGHT 3             /* ip_forward turned off this often: another program keeps doing it */
 #define PORTS_LEFT_MIN 4096 /* ephemeral ports the host itself needs */
@@ -250,6 +251,20 @@ static void check_name_servers(const struct meshd *m, struct findings *out)
 	}
 }
 
+/* Managers know the failures of tasks, but not those of containers. */
+static bool check_restarts(void *out, const struct agent_container *c)
+{
+	bool young = c->pid && clock_wall_ns() - c->started_at < AGENT_BRIEF_RUN_NS;
+	if (c->failed_runs < CRASH_LOOP_RUNS || !(c->restarting || young))
+		return true;
+
+	struct finding *f = finding_add(out, FINDING_WARNING, FOUND_CRASH, NULL, NULL,
+	                                "crash loop: its container %s fails and is restarted again and again", c->name);
+	finding_mend(f, "read its log on that node: meshctl logs %s", c->name);
+	f->item = xstrdup(c->name);
+	return true;
+}
+
 void checks_of_state(const struct meshd *m, struct findings *out)
 {
 	struct dp_machine k;
@@ -258,6 +273,8 @@ void checks_of_state(const struct meshd *m, struct findings *out)
 	clones_report(m, out);
 	disk_report(m->disk, out);
 	manager_check(m->manager, out);
+	if (m->agent)
+		agent_each_container(m->agent, true, check_restarts, out);
 	NODE_PARTS_CALL(&m->parts, check, out);
 	if (!network_machine(m->network, &k))
 		return;

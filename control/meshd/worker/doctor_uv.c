@@ -5,7 +5,6 @@
  */
 #include <errno.h>
 #include <dirent.h>
-#include <ifaddrs.h>
 #include <net/if.h>
 #include <netinet/in.h>
 #include <stdio.h>
@@ -354,28 +353,14 @@ static void on_tick(uv_timer_t *t)
 
 /* ---- this host ----------------------------------------------------------------------------------- */
 
-static bool has_address(const struct sockaddr *link, const struct sockaddr_storage *want)
-{
-	if (!link || link->sa_family != want->ss_family)
-		return false;
-	return link->sa_family == AF_INET
-	               ? memcmp(&((const struct sockaddr_in *)(const void *)link)->sin_addr,
-	                        &((const struct sockaddr_in *)want)->sin_addr, 4) == 0
-	               : link->sa_family == AF_INET6 &&
-	                         memcmp(&((const struct sockaddr_in6 *)(const void *)link)->sin6_addr,
-	                                &((const struct sockaddr_in6 *)want)->sin6_addr, 16) == 0;
-}
-
 static void find_device(struct doctor_report *r, const struct sockaddr_storage *want)
 {
-	struct ifaddrs *all = NULL;
 	struct ifreq q = { 0 };
-	if (getifaddrs(&all))
-		return;
-	for (struct ifaddrs *a = all; a; a = a->ifa_next)
-		if (has_address(a->ifa_addr, want))
-			str_set(&r->device, a->ifa_name);
-	freeifaddrs(all);
+	struct ip_addr ip;
+	char text[IP_ADDR_TEXT_MAX];
+	if (!uv_ip_name((const struct sockaddr *)want, text, sizeof(text)) && !ip_addr_parse(text, &ip, NULL))
+		r->device = rule_search_device(&ip);
+
 	CLEAN_CLOSE int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 	snprintf(q.ifr_name, sizeof(q.ifr_name), "%s", r->device ? r->device : "");
 	if (fd >= 0 && ioctl(fd, SIOCGIFMTU, &q) == 0)
@@ -503,7 +488,7 @@ static void trace_port(struct doctor *d, unsigned port)
 static void search_rules(struct doctor *d)
 {
 	static const struct rule_search_ops ops = { on_rule, on_problem, on_searched };
-	struct tracer_config c = { .device = d->report.device, .tunnel_port = tunnel_port(d) };
+	struct tracer_config c = { .tunnel_port = tunnel_port(d) };
 	char text[IP_ADDR_TEXT_MAX];
 	for (size_t i = 0; i < d->ways.len; i++)
 		add_addresses(d->ways.data[i], &c.peers);

@@ -13,6 +13,9 @@
 struct meshd;
 struct rule_search;
 
+/* The search probes these ways by IPv4. */
+enum probed_way { WAY_HTTP, WAY_HTTPS, WAY_OUT, PROBED_WAY_MAX };
+
 /* The callbacks borrow their arguments. */
 struct rule_search_ops {
 	/* Nullable; not called for the search's own probes. */
@@ -20,8 +23,12 @@ struct rule_search_ops {
 	/* check: FOUND_WAY_OUT, FOUND_DOOR_FIREWALL, or FOUND_FIREWALL for a problem of the search. */
 	void (*on_problem)(void *arg, int severity, enum finding_code check, const char *text, const char *mend);
 	void (*done)(void *arg);
+	/* Nullable; called for each way that is closed. With it, the front door is probed also while it has no route. */
+	void (*on_closed)(void *arg, enum probed_way way, const char *text, const char *mend);
 };
-/* c->mark and c->self are filled in. NULL: no other program has rules here. */
+/* Returns the name of the link that has the address, or NULL. The caller frees it. */
+char *rule_search_device(const struct ip_addr *ip);
+/* c->mark and c->self are filled in, and c->device is ignored. NULL: no other program has rules here. */
 struct rule_search *rule_search_start(struct meshd *m, struct tracer_config *c, const struct rule_search_ops *ops,
                                       void *arg);
 /* Ends the tracing; the results follow. Further calls do nothing. */

@@ -2,6 +2,7 @@
 #include "control/meshd/worker/rule_search.h"
 
 #include <inttypes.h>
+#include <ifaddrs.h>
 
 #include "control/doctor/firewall.h"
 #include "control/meshd/worker/network.h"
@@ -55,23 +56,27 @@ static void tell_way_out(struct rule_search *s, const struct traced_drop *d, con
 		xasprintf("tasks have no outbound access%s (tried: %s port %u, from %s): on it %s drops it: %s",
 	                  six ? " by IPv6" : "", d->packet.protocol == IPPROTO_TCP ? "tcp" : "udp", d->packet.port,
 	                  ip_addr_format(&d->packet.from, from), where, rule);
+	if (s->ops->on_closed && !six)
+		s->ops->on_closed(s->arg, WAY_OUT, text, mend);
 	s->ops->on_problem(s->arg, six ? FINDING_WARNING : FINDING_ERROR, FOUND_WAY_OUT, text, mend);
 }
 
 /* Unlike published ports, the proxy is a program of the machine, so the rules of the input hook hold for it. */
 static void tell_door(struct rule_search *s, const struct traced_drop *d, const char *where, const char *rule)
 {
-	if (s->told_door)
-		return;
-	s->told_door = true;
 	CLEAN_FREE char *text =
 		xasprintf("clients do not reach the front door at port %u: on the node %s drops them: %s",
 	                  d->packet.port, where, rule);
-	s->ops->on_problem(
-		s->arg, FINDING_WARNING, FOUND_DOOR_FIREWALL, text,
+	const char *mend =
 		is_of_firewalld(d)
 			? "firewall-cmd --permanent --add-service=http --add-service=https && firewall-cmd --reload"
-			: "open the TCP ports 80 and 443 for your clients; with ufw: ufw allow mesh-door");
+			: "open the TCP ports 80 and 443 for your clients; with ufw: ufw allow mesh-door";
+
+	if (s->ops->on_closed)
+		s->ops->on_closed(s->arg, d->packet.port == DOOR_HTTP_PORT ? WAY_HTTP : WAY_HTTPS, text, mend);
+	if (!s->told_door)
+		s->ops->on_problem(s->arg, FINDING_WARNING, FOUND_DOOR_FIREWALL, text, mend);
+	s->told_door = true;
 }
 
 static char *rule_text(const struct traced_drop *d, const char *listing)
@@ -181,6 +186,29 @@ static void on_tick(uv_timer_t *timer)
 		uv_close((uv_handle_t *)timer, on_closed);
 }
 
+static bool has_address(const struct sockaddr *a, const struct ip_addr *ip)
+{
+	if (a && a->sa_family == AF_INET && ip_addr_is_v4(ip))
+		return !memcmp(&((const struct sockaddr_in *)(const void *)a)->sin_addr, ip->b + 12, 4);
+	if (a && a->sa_family == AF_INET6)
+		return !memcmp(&((const struct sockaddr_in6 *)(const void *)a)->sin6_addr, ip->b, sizeof(ip->b));
+	return false;
+}
+
+char *rule_search_device(const struct ip_addr *ip)
+{
+	struct ifaddrs *all = NULL;
+	char *name = NULL;
+	if (getifaddrs(&all))
+		return NULL;
+
+	for (const struct ifaddrs *a = all; a; a = a->ifa_next)
+		if (has_address(a->ifa_addr, ip))
+			str_set(&name, a->ifa_name);
+	freeifaddrs(all);
+	return name;
+}
+
 static void send_probes(struct rule_search *s, const struct meshd *m)
 {
 	struct dp_machine k;
@@ -189,7 +217,7 @@ static void send_probes(struct rule_search *s, const struct meshd *m)
 	s->legacy = k.has_legacy;
 	for (int six = 0; six < 2; six++)
 		tracer_probe_out(s->tracer, k.leaves[six], six);
-	if (!node_routes(&m->parts)->routes.count)
+	if (!node_routes(&m->parts)->routes.count && !s->ops->on_closed)
 		return;
 	tracer_probe_in(s->tracer, DOOR_HTTPS_PORT);
 	tracer_probe_in(s->tracer, DOOR_HTTP_PORT);
@@ -205,7 +233,10 @@ struct rule_search *rule_search_start(struct meshd *m, struct tracer_config *c, 
 	if (!state_data_path(&m->st) ||
 	    ip_addr_parse(state_on_link(&m->st, state_data_path(&m->st), own), &c->self, NULL))
 		return NULL;
+	CLEAN_FREE char *device = rule_search_device(&c->self);
+	c->device = device;
 	int rc = tracer_open(c, &s->tracer, &s->failure);
+	c->device = NULL;
 	if (rc)
 		(void)mesh_wrap(&s->failure, rc, "its firewall rules were not checked");
 	else if (s->tracer)

@@ -18,6 +18,9 @@
 #include "control/why/drops.h"
 #include "control/why/paths.h"
 #include "dataplane/dp.h"
+#include "control/meshd/worker/mount_disks.h"
+#include "control/meshd/worker/seen.h"
+#include "control/why/verdicts.h"
 
 struct seen {
 	struct why_probe *look;
@@ -25,6 +28,8 @@ struct seen {
 	struct why_digest digest;
 	int64_t until_ns; /* its end, or now */
 	int pid;
+	bool in_full;          /* Its log, queues, connections and disks are read. */
+	struct str_map mounts; /* This maps the target of each mount that it can write to the source. */
 	struct agent_log *log; /* while it is read */
 	bool line_open;        /* the next piece continues a long line */
 };
@@ -39,6 +44,7 @@ struct why_probe {
 	int watcher;                /* of drops; negative: none */
 	unsigned pending;           /* logs, the work on threads, the search, and the timer */
 	struct rule_search *search; /* NULL: none runs */
+	struct closed_way closed[PROBED_WAY_MAX];
 	struct work work;
 	uv_timer_t timer;
 };
@@ -46,12 +52,15 @@ struct why_probe {
 /* ---- the end ---- */
 
 /* A task that was not asked for counts if something fails in it. Managers of every release read the names from own. */
-static void send_outcomes(struct why_probe *l)
+static void send_outcomes(struct why_probe *l, const struct dp_stats *stats)
 {
 	SCH_LOCAL(node_outcomes, all);
+	SCH_LOCAL(why_record, seen);
 	CLEAN_MAP struct map asked = { 0 };
 	size_t others = 0;
 	outcomes_get(l->m, &all);
+	seen_report(l->m, &all, stats, &seen);
+	rpc_send(l->call, &seen);
 	for (size_t i = 0; i < l->tasks.len; i++) {
 		map_put(&asked, l->tasks.data[i]->facts.id.s, NULL);
 		str_set(&l->tasks.data[i]->facts.uncounted, all.error);
@@ -77,18 +86,16 @@ static void send_refusals(struct why_probe *l, const struct dp_service_stats *s)
 		rpc_send(l->call, &(struct why_record){ .totals = { &total, 1 } });
 }
 
-static void add_counters(struct why_probe *l)
+static void add_counters(struct why_probe *l, const struct dp_stats *st)
 {
-	SCH_LOCAL(dp_stats, st);
-	(void)network_stats(l->m->network, &st); /* without a data plane it is empty */
-	for (size_t i = 0; i < st.peers.n; i++)
-		if (st.peers.v[i].silent)
-			strs_add(&l->own.silent, st.peers.v[i].node.s);
-	for (const struct dp_count *c = st.drops.v; c < st.drops.v + st.drops.n; c++)
+	for (size_t i = 0; i < st->peers.n; i++)
+		if (st->peers.v[i].silent)
+			strs_add(&l->own.silent, st->peers.v[i].node.s);
+	LIST_EACH(&st->drops, const struct dp_count, c)
 		if (c->n)
 			*LIST_ADD(&l->own.totals) =
 				(struct why_drop){ xstrdup(c->id), xstrdup(c->text), .count = c->n };
-	LIST_EACH(&st.services, const struct dp_service_stats, s)
+	LIST_EACH(&st->services, const struct dp_service_stats, s)
 		send_refusals(l, s);
 }
 
@@ -96,21 +103,35 @@ static void send_requests(struct why_probe *l)
 {
 	SCH_LOCAL(why_record, r);
 	NODE_PARTS_CALL(&l->m->parts, explain, &l->services, &r);
+	seen_take_requests(l->m, &r);
 	rpc_send(l->call, &r);
+}
+
+static void send_task(struct why_probe *l, struct seen *s)
+{
+	if (l->brief && s->in_full)
+		why_keep_verdicts(&s->facts);
+	rpc_send(l->call, &(struct why_record){ .task = &s->facts });
 }
 
 static void send_all(struct why_probe *l)
 {
+	SCH_LOCAL(dp_stats, stats);
+	if (l->watches || l->faults || l->names)
+		(void)network_stats(l->m->network, &stats); /* without a data plane it is empty */
+
 	if (l->services.n)
 		send_requests(l);
 	if (l->watches || l->faults)
-		add_counters(l);
-	if (l->faults)
+		add_counters(l, &stats);
+	if (l->faults) {
 		checks_of_state(l->m, &l->own.faults);
+		seen_report_closed(l->m, &l->own.faults);
+	}
 	if (l->names)
-		send_outcomes(l);
+		send_outcomes(l, &stats);
 	for (size_t i = 0; i < l->tasks.len; i++)
-		rpc_send(l->call, &(struct why_record){ .task = &l->tasks.data[i]->facts });
+		send_task(l, l->tasks.data[i]);
 	rpc_answer(l->call, &l->own);
 }
 
@@ -122,7 +143,12 @@ static void release(struct why_probe *l)
 		send_all(l);
 	for (size_t i = 0; i < l->tasks.len; i++) {
 		sch_clear(&why_task_schema, &l->tasks.data[i]->facts);
+		smap_clear(&l->tasks.data[i]->mounts);
 		free(l->tasks.data[i]);
+	}
+	for (size_t i = 0; i < PROBED_WAY_MAX; i++) {
+		free(l->closed[i].text);
+		free(l->closed[i].mend);
 	}
 	vec_fini(&l->tasks);
 	map_fini(&l->anonymous);
@@ -227,6 +253,7 @@ static void read_clients(struct seen *s)
 		return;
 	s->facts.stalled = clients.stalled;
 	s->facts.stalled_ns = clients.stalled_ns;
+	s->facts.answered_ns = clients.answered_ns;
 }
 
 static void on_work(struct work *w)
@@ -245,10 +272,11 @@ static void on_work(struct work *w)
 		vec_fini(&all);
 
 		/* The kernel searches the connections of the whole machine for those of one task. */
-		if (l->brief)
+		if (!s->in_full)
 			continue;
 		read_queues(s);
 		read_clients(s);
+		mount_disks_measure(&s->mounts, l->m->opt->state, &s->facts);
 	}
 }
 
@@ -309,25 +337,39 @@ static void on_problem(void *arg, int severity, enum finding_code check, const c
 {
 	struct why_probe *l = arg;
 	(void)severity;
-	for (size_t i = 0; i < l->tasks.len && check == FOUND_WAY_OUT && !l->tasks.data[i]->facts.blocked; i++) {
+	for (size_t i = 0; i < l->tasks.len && check == FOUND_WAY_OUT && l->watches && !l->tasks.data[i]->facts.blocked;
+	     i++) {
 		str_set(&l->tasks.data[i]->facts.blocked, text);
 		str_set(&l->tasks.data[i]->facts.unblock, mend);
 	}
+}
+
+static void on_way_closed(void *arg, enum probed_way way, const char *text, const char *mend)
+{
+	struct why_probe *l = arg;
+	str_set(&l->closed[way].text, text);
+	str_set(&l->closed[way].mend, mend);
 }
 
 static void on_searched(void *arg)
 {
 	struct why_probe *l = arg;
 	l->search = NULL;
+	if (l->call)
+		seen_take_probe(l->m, l->closed);
 	release(l);
 }
 
 static void search_rules(struct why_probe *l)
 {
-	static const struct rule_search_ops ops = { .on_problem = on_problem, .done = on_searched };
+	static const struct rule_search_ops ops = { .on_problem = on_problem,
+		                                    .done = on_searched,
+		                                    .on_closed = on_way_closed };
 	l->search = rule_search_start(l->m, &(struct tracer_config){ 0 }, &ops, l);
-	if (!l->search)
+	if (!l->search) {
+		seen_take_probe(l->m, l->closed);
 		return;
+	}
 	l->pending++;
 	rule_search_finish(l->search);
 }
@@ -358,10 +400,17 @@ static void describe_image(struct why_task *t, const struct agent_container *c, 
 static int64_t lines_to_read(const struct why_probe *l, const struct seen *s)
 {
 	int64_t lines = s->facts.ended ? 5000 : 1000;
-	return l->tasks.len <= 8 ? lines : lines / 20;
+	return l->tasks.len <= 8 && !l->brief ? lines : lines / 20;
 }
 
-static void add_task(struct why_probe *l, const char *id)
+static void add_mount(void *arg, const struct agent_mount *m)
+{
+	struct seen *s = arg;
+	if (!m->read_only && m->source[0] == '/' && s->mounts.n < WHY_DISKS_MAX)
+		smap_set(&s->mounts, m->target, m->source);
+}
+
+static void add_task(struct why_probe *l, const char *id, bool closely)
 {
 	struct agent *a = l->m->agent;
 	struct agent_container c;
@@ -391,9 +440,12 @@ static void add_task(struct why_probe *l, const char *id)
 	for (size_t i = 0; c.pid && i < c.task->status.anonymous.n; i++)
 		map_put(&l->anonymous, c.task->status.anonymous.v[i].value, s);
 	vec_push(&l->tasks, s);
-	if (l->brief)
+	s->in_full = !l->brief || closely;
+	if (!s->in_full)
 		return;
 
+	if (c.pid)
+		agent_each_mount(a, &c, add_mount, s);
 	l->pending++;
 	struct agent_log_opts tail = { .out = true, .err = true, .tail = lines_to_read(l, s) };
 	s->log = agent_log_open(a, id, &tail, on_line, on_log_end, s);
@@ -413,9 +465,13 @@ void why_serve(struct rpc_call *call)
 		                 .watches = strs_has(args, "watch"),
 		                 .faults = strs_has(args, "faults"),
 		                 .brief = strs_has(args, "brief") };
+	CLEAN_MAP struct map closely = { 0 };
+	for (size_t i = 0; i < args->n; i++)
+		if (starts_with(args->v[i], "closely="))
+			map_put(&closely, args->v[i] + strlen("closely="), NULL);
 	for (size_t i = 0; i < args->n; i++)
 		if (starts_with(args->v[i], "task="))
-			add_task(l, args->v[i] + 5);
+			add_task(l, args->v[i] + 5, map_has(&closely, args->v[i] + 5));
 		else if (starts_with(args->v[i], "requests="))
 			strs_add(&l->services, args->v[i] + strlen("requests="));
 	(void)uv_timer_init(m->loop, &l->timer); /* cannot fail */
@@ -429,7 +485,7 @@ void why_serve(struct rpc_call *call)
 	}
 	if (l->anonymous.count)
 		search_volumes(l);
-	if (l->watches && l->tasks.len)
+	if ((l->watches && l->tasks.len) || seen_wants_probe(m, l->faults, l->brief))
 		search_rules(l);
 	rpc_defer(call, cancel, l);
 }

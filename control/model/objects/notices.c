@@ -26,7 +26,9 @@ SCHEMA(SF(1, STR, "key", key, SCH_INTERNAL),
        SF(6, BOOL, "once", once, SCH_INTERNAL),
        SF(7, TIME, "Since", since, 0),
        SF(8, TIME, "EndedAt", ended_at, 0),
-       SF(9, U32, "Returns", returns, 0));
+       SF(9, U32, "Returns", returns, 0),
+       SF(10, BOOL, "Unconfirmed", unconfirmed, 0),
+       SF(11, BOOL, "by_doctor", by_doctor, SCH_INTERNAL));
 #undef T
 
 #define T md_notices_status

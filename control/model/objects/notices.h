@@ -37,7 +37,9 @@ struct md_alert {
 	char *key; /* This is the finding_key of its findings. */
 	char *subject, *cause, *text;
 	bool error;
-	bool once; /* Its end is not posted. */
+	bool once;        /* Its end is not posted. */
+	bool unconfirmed; /* Its finding is gone, but no success has been seen. */
+	bool by_doctor;   /* Only the doctor's checks can make its finding. */
 	int64_t since, ended_at;
 	uint32_t returns; /* It has come back so many times. */
 };

@@ -101,7 +101,7 @@ static void tell_wrong_port(struct inquiry *q, const struct md_task *t, const st
 {
 	const struct why_task *facts = why_facts_of(q, t);
 	const struct why_socket *other = other_socket(facts, ports);
-	int severity = why_severity_by_age(why_uptime(q, t), other != NULL);
+	int severity = why_severity_by_age(q, t, other != NULL);
 	struct finding *f = why_add(q, severity, other ? FOUND_PORT : FOUND_LISTEN,
 	                            MD_LABEL_HTTP_INTERNAL " names port %u, but the program listens on %s", port,
 	                            why_sockets(q, facts));
@@ -129,7 +129,7 @@ static bool assess_port(struct inquiry *q, const struct md_task *t, const struct
 
 	const struct why_socket *local = at ?: why_loopback_socket(facts, MD_PROTO_TCP, port);
 	if (local) {
-		int severity = why_severity_by_age(why_uptime(q, t), true);
+		int severity = why_severity_by_age(q, t, true);
 		struct finding *f = why_add(q, severity, FOUND_LOOPBACK,
 		                            "the program listens on %s, where the proxy cannot reach it",
 		                            why_socket_text(q, local));

@@ -59,7 +59,7 @@ static struct finding *tell_http_port(struct inquiry *q, const struct md_task *t
 		return tell_unknown_port(
 			q, t, "the program listens on several ports, and no label names the one for requests");
 
-	int severity = why_severity_by_age(why_uptime(q, t), other != NULL);
+	int severity = why_severity_by_age(q, t, other != NULL);
 	struct finding *f;
 	if (other && ip_text_is_loopback(other->addr) && (local || !port)) {
 		f = why_add(q, severity, FOUND_LOOPBACK, "the program listens on %s, where the proxy cannot reach it",
@@ -93,7 +93,7 @@ static bool assess_unreached(struct inquiry *q, const struct md_task *t)
 
 	const struct route_calls no_claims = { 0 };
 	bool listens = !streq(t->status.ingress_ports, "none") || first_tcp_socket(why_facts_of(q, t), &no_claims);
-	int severity = why_severity_by_age(why_uptime(q, t), listens);
+	int severity = why_severity_by_age(q, t, listens);
 	struct finding *f = why_add(q, severity, FOUND_PORT, "requests do not reach %s: %s", why_task_name(q, t), why);
 	finding_mend(f, "let the program listen on 0.0.0.0, at the port of each route");
 	return true;

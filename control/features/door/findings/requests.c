@@ -186,7 +186,10 @@ static const struct why_error *error_at(const struct inquiry *q, int64_t failed_
 
 static void show_logged_error(const struct inquiry *q, struct finding *f, int64_t failed_ns)
 {
-	const struct str_list *log = &why_facts_of(q, q->running.data[0])->log;
+	if (!q->running.len)
+		return;
+
+	const struct str_list *log = &why_running_facts(q)->log;
 	const struct why_error *e = error_at(q, failed_ns);
 	if (e)
 		why_show_error(f, e);
@@ -347,8 +350,10 @@ static bool assess_streak(struct inquiry *q, enum failure_kind kind)
 	bool by_client = kind == FAILURE_REFUSAL && (s.last->code > 400 || s.served_ns);
 	/* Some programs reset the connection after a whole answer. */
 	bool unsure = has_broken_off(s.last) && !error_at(q, s.last->failed_ns);
-	struct finding *f = why_add(q, changed || by_client || unsure ? FINDING_INFO : FINDING_WARNING, FOUND_REQUESTS,
+	int severity = kind == FAILURE_ERROR ? FINDING_ERROR : FINDING_WARNING;
+	struct finding *f = why_add(q, changed || by_client || unsure ? FINDING_INFO : severity, FOUND_REQUESTS,
 	                            "requests %s %s", whose(q, s.last), outcome_of(q, s.last, changed));
+	f->harm = f->severity == FINDING_ERROR;
 
 	if (s.last->code / 100 == 3) /* The first redirects of a loop have counted as successes. */
 		s.served_ns = why_success_age(q);
@@ -374,14 +379,18 @@ static void assess_minute(struct inquiry *q)
 	CLEAN_STRS struct str_list callees = { 0 };
 	CLEAN_VEC struct minutes all = last_minutes(q, CLIENTS_ALL);
 	const struct minute *m = all.data;
-	if (!all.len || m->streaks < STREAKS_MIN || has_changed_within(q, m->error_ns) || why_is_explained(q))
+	if (!all.len || m->streaks < STREAKS_MIN || has_changed_within(q, m->error_ns))
 		return;
 
 	bool most = m->failed > m->requests / 2;
 	bool unsure = has_broken_off(m->of) && !error_at(q, m->error_ns);
-	int severity = most && !unsure ? FINDING_WARNING : FINDING_INFO;
-	struct finding *f = why_add(q, severity, FOUND_REQUESTS, "%s requests %s have failed", most ? "most" : "some",
-	                            whose(q, m->of));
+	bool harm = most && !unsure;
+	if (!harm && why_is_explained(q))
+		return;
+
+	struct finding *f = why_add(q, harm ? FINDING_ERROR : FINDING_INFO, FOUND_REQUESTS,
+	                            "%s requests %s have failed", most ? "most" : "some", whose(q, m->of));
+	f->harm = harm;
 
 	finding_evidence(f, "%llu of %llu in the last minute, the last one %s ago", m->failed, m->requests,
 	                 why_span(q, m->error_ns));
@@ -457,8 +466,13 @@ static void assess_shares(struct inquiry *q)
 
 void why_assess_requests(struct inquiry *q)
 {
-	if (!q->running.len || q->only) {
+	if (q->only) {
 		assess_shares(q);
+		return;
+	}
+	if (!q->running.len) {
+		if (q->wanted && !q->job && why_success_age(q))
+			(void)assess_streak(q, FAILURE_ERROR);
 		return;
 	}
 

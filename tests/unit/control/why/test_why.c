@@ -256,7 +256,8 @@ static void sockets_are_compared_with_published_ports(void **state)
 		{ 99, "'Sockets':[{'Addr':'::','Port':80}]", "", "" },
 		{ 2, "'Sockets':[]", "info listen", "" },
 		{ 30, "'Sockets':[]", "info listen", "yet" },
-		{ 61, "'Sockets':[]", "error listen", "" },
+		{ 150, "'Sockets':[]", "info listen", "yet" },
+		{ 601, "'Sockets':[]", "error listen", "" },
 		{ 6, "'Sockets':[{'Addr':'0.0.0.0','Port':3000}]", "warning port", "published=8080,target=3000" },
 		{ 16, "'Sockets':[{'Addr':'127.0.0.1','Port':9},{'Addr':'0.0.0.0','Port':3000}]", "error port",
 		  "target=3000" },
@@ -583,21 +584,21 @@ static void replicas_with_different_volumes_of_one_name(void **state)
 static void failed_requests_stay_until_one_succeeds(void **state)
 {
 	static const char *const rows[][4] = {
-		{ "'Failures':3,'Code':502,'Failed':50", "'Failures':0", "warning requests", "mesh.http.backend.tls" },
-		{ "'Failures':3,'Code':502,'Failed':50", "'Served':60", "warning requests", "closes the connection" },
+		{ "'Failures':3,'Code':502,'Failed':50", "'Failures':0", "error requests", "mesh.http.backend.tls" },
+		{ "'Failures':3,'Code':502,'Failed':50", "'Served':60", "error requests", "closes the connection" },
 		{ "'Failures':3,'Code':502,'Failed':50", "'Served':40", "", "" },
 		{ "'Failures':2,'Code':502,'Failed':50", "'Failures':0", "", "" },
 		{ "'Failures':2,'Code':502,'Failed':50", "'Failures':1,'Code':500,'ByTask':true,'Failed':9",
-		  "warning requests", "500 from the program|3 have failed" },
+		  "error requests", "500 from the program|3 have failed" },
 		{ "'Failures':3,'Code':400,'Failed':50", "'Failures':0", "warning requests", "expects TLS" },
 		{ "'Failures':3,'Code':404,'Failed':50", "'Failures':0", "info requests", "which paths" },
 		{ "'Failures':3,'Code':400,'Failed':50", "'Served':60", "info requests", "which paths" },
 		{ "'Failures':3,'Code':502,'Failed':50", "'Failures':1,'Code':404,'Failed':9", "", "" },
 		{ "'Failures':3,'Code':500,'ByTask':true,'Failed':50", "'Failures':9,'Code':404,'Failed':9",
-		  "warning requests", "status 500" },
+		  "error requests", "status 500" },
 		{ "'Failures':3,'Code':200,'ByTask':true,'Failed':50", "'Served':60", "info requests",
 		  "broken connection" },
-		{ "'Recent':20,'RecentFailed':18,'RecentStreaks':3,'Error':50", "'Recent':8", "warning requests",
+		{ "'Recent':20,'RecentFailed':18,'RecentStreaks':3,'Error':50", "'Recent':8", "error requests",
 		  "most requests for shop.test have failed|18 of 28" },
 		{ "'Recent':20,'RecentFailed':18,'RecentStreaks':3,'Error':50", "'Recent':80", "info requests",
 		  "some requests" },
@@ -606,12 +607,12 @@ static void failed_requests_stay_until_one_succeeds(void **state)
 		{ "'Recent':9,'RecentFailed':8,'RecentStreaks':2,'Error':50",
 		  "'Recent':9,'RecentFailed':8,'RecentStreaks':2", "", "" },
 		{ "'Recent':20,'RecentFailed':18,'RecentStreaks':3,'Error':200000000000", "'Recent':8", "", "" },
-		{ "'Failures':3,'Code':200,'GRPC':14,'ByTask':true,'Failed':50", "'Served':60", "warning requests",
+		{ "'Failures':3,'Code':200,'GRPC':14,'ByTask':true,'Failed':50", "'Served':60", "error requests",
 		  "status UNAVAILABLE from the program|3 have failed" },
-		{ "'Recent':20,'RecentFailed':18,'RecentStreaks':3,'Error':50,'Code':2", "'Recent':8",
-		  "warning requests", "the last one was not HTTP|the ports of" },
-		{ "'Failures':3,'Failed':50", "'Served':60", "warning requests", "shop.test get no answer" },
-		{ "'Failures':3,'Code':302,'ByTask':true,'Failed':50,'Served':60", "'Failures':0", "warning requests",
+		{ "'Recent':20,'RecentFailed':18,'RecentStreaks':3,'Error':50,'Code':2", "'Recent':8", "error requests",
+		  "the last one was not HTTP|the ports of" },
+		{ "'Failures':3,'Failed':50", "'Served':60", "error requests", "shop.test get no answer" },
+		{ "'Failures':3,'Code':302,'ByTask':true,'Failed':50,'Served':60", "'Failures':0", "error requests",
 		  "in a circle|3 have failed in a row, the last one 0 s ago; no success is known" },
 		{ "'Failures':3,'Code':504,'Failed':200000000000", "'Failures':0", "info requests", "changed since" },
 	};
@@ -680,14 +681,14 @@ static void it_says_whether_it_has_seen_a_success(void **state)
 static void requests_without_an_answer_are_told(void **state)
 {
 	static const char *const rows[][4] = {
-		{ "'Stalled':3,'StalledAge':70000000000", "'Succeeded':80000000000", "warning requests",
+		{ "'Stalled':3,'StalledAge':70000000000", "'Succeeded':80000000000", "error requests",
 		  "no answer yet" },
 		{ "'Stalled':3,'StalledAge':70000000000", "'Succeeded':3000000000", "info requests", "3 connections" },
 		{ "'Stalled':3,'StalledAge':20000000000", "'Succeeded':80000000000", "info requests", "20 s ago" },
 		{ "'Stalled':3,'StalledAge':70000000000,'Sockets':[{'Port':80},{'Port':514}]",
 		  "'Succeeded':80000000000", "info requests", "need no answer" },
 		{ "'Stalled':3,'StalledAge':70000000000,'Sockets':[{'Port':80},{'Port':80}]", "'Succeeded':80000000000",
-		  "warning requests", "no answer yet" },
+		  "error requests", "no answer yet" },
 		{ "'Stalled':2,'StalledAge':70000000000", "'Succeeded':80000000000", "", "" },
 		{ "'Stalled':3,'StalledAge':70000000000", NULL, "info requests", "long polls" },
 	};
@@ -705,8 +706,8 @@ static void requests_without_an_answer_are_told(void **state)
 static void a_service_answers_for_its_split(void **state)
 {
 	static const char *const rows[][3] = {
-		{ "mesh.split", "web=3,canary=7", "warning requests" },
-		{ "mesh.split.header", "canary=X-Canary:yes", "warning requests" },
+		{ "mesh.split", "web=3,canary=7", "error requests" },
+		{ "mesh.split.header", "canary=X-Canary:yes", "error requests" },
 		{ "mesh.split", "web=1,canary=0", "" },
 	};
 	(void)state;
@@ -772,7 +773,7 @@ static void a_failure_behind_a_proxy_shows_the_error_of_the_callee(void **state)
 		report(back, errors);
 		((struct md_service *)store_tx_edit(tx, STORE_SERVICE, id('s', 1)))->meta.updated_at = NOW - 300 * S;
 
-		expect("web", "warning requests", rows[i][1]);
+		expect("web", "error requests", rows[i][1]);
 		expect("api", rows[i][2], "");
 		assert_int_equal(answer.findings.n, *rows[i][2] != 0);
 		why_choose_callees(store, &facts, &chosen);

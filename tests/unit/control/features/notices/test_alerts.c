@@ -14,6 +14,7 @@
 
 static struct alerts_memory memory;
 static struct md_notices_status status;
+static struct findings surveyed;
 static int64_t now;
 
 static int begin(void **state)
@@ -25,8 +26,21 @@ static int begin(void **state)
 static int end(void **state)
 {
 	alerts_memory_fini(&memory);
+	findings_fini(&surveyed);
 	sch_clear(&md_notices_status_schema, &status);
 	return teardown(state);
+}
+
+static void assess_as_watch(void)
+{
+	struct why_subject all;
+	assess("");
+	why_subject_all(store, &all);
+	all.brief = true;
+
+	sch_clear(&why_answer_schema, &answer);
+	why_assess(store, &all, &facts, &surveyed, NOW, &answer);
+	why_subject_fini(&all);
 }
 
 /* Runs the rounds of that time, and returns the notices that they have made: "error node n1: text" in each line. */
@@ -35,7 +49,7 @@ static const char *told(int64_t span)
 	static struct buf text;
 	buf_clear(&text);
 	for (int64_t until = now + span; now < until; now += ALERTS_ROUND_NS) {
-		assess("");
+		assess_as_watch();
 		alerts_step(&memory, &status, store, &answer, now);
 	}
 
@@ -161,7 +175,7 @@ static void callers_of_a_failing_service_are_part_of_its_notice(void **state)
 	                "'Calls':[{'Kind':'service','Peer':'db','Port':5432,'Failure':'refused','Failures':" LASTS
 	                "}]");
 	expect("web", "warning callee", "meshctl why db");
-	tells_once(10 * MINUTE, "error service db: the program fails", "Affected: web");
+	tells_once(10 * MINUTE, "error service db: crash loop, 0 of 1 tasks run: the program fails", "Affected: web");
 }
 
 static void many_troubles_at_once_make_one_notice(void **state)
@@ -174,8 +188,10 @@ static void many_troubles_at_once_make_one_notice(void **state)
 
 	const char *text = told(10 * MINUTE);
 	assert_int_equal(count_lines(text), 1);
-	assert_true(starts_with(text, "error cluster: service s1: the program fails"));
-	assert_true(strstr(text, "|  To do: ") && strstr(text, "|and 22 more|"));
+	assert_true(starts_with(text, "error cluster: service s1: crash loop"));
+	assert_true(
+		strstr(text, "|To do: check the program's arguments, variables and log|  meshctl service logs s1|") &&
+		strstr(text, "|and 22 more|"));
 }
 
 static void what_flaps_is_damped(void **state)
@@ -395,6 +411,183 @@ static void a_url_that_cannot_work_is_refused(void **state)
 		                 MESH_E_INVALID);
 }
 
+/* ---- clients ---- */
+
+#define HANGS "'Ports':[{'Port':80,'LastServed':500,'Unanswered':" LASTS "}]"
+#define CALLS_IN_VAIN                                                                                                  \
+	"'Calls':[{'Kind':'address','Peer':'192.0.2.9','Port':4318,'Failure':'refused','Failures':" LASTS "}]"
+
+/* Replaces all facts by these of the last task. outcomes and clients may be NULL. */
+static void set_facts(const char *outcomes, const char *clients)
+{
+	assess("");
+	const struct md_task *t = store_get(store, STORE_TASK, id('t', tasks));
+	why_facts_fini(&facts);
+	if (outcomes)
+		report_outcomes(t->node.s, t, outcomes);
+
+	CLEAN_FREE char *json = xasprintf("{'Clients':[{'Service':'%s',%s}]}", t->service.s, clients ?: "'Served':0");
+	assert_int_equal(send_record(t->node.s, t, json), 0);
+}
+
+static void no_open_warning_hides_that_clients_fail(void **state)
+{
+	(void)state;
+	add_services(1);
+	set_facts(CALLS_IN_VAIN, NULL);
+	tells_once(10 * MINUTE, "warning service s1:", "it calls 192.0.2.9:4318");
+
+	set_facts(CALLS_IN_VAIN "," HANGS, NULL);
+	tells_once(2 * MINUTE, "error service s1: 1 of 1 tasks run: its clients fail", "");
+}
+
+static void an_alert_ends_only_with_a_success(void **state)
+{
+	(void)state;
+	add_services(1);
+	set_facts(HANGS, NULL);
+	tells_once(2 * MINUTE, "error service s1:", "its clients fail");
+
+	/* The task is restarted, and nobody comes. */
+	set_facts(NULL, "'Served':900000000000000");
+	tells_once(DAY / 24, "event service s1: unconfirmed", "its clients fail");
+	assert_true(status.alerts.v->unconfirmed && !status.alerts.v->ended_at);
+
+	set_facts(HANGS, NULL);
+	tells_once(2 * MINUTE, "error service s1:", "its clients fail");
+	assert_int_equal(status.alerts.v->since, NOW);
+
+	set_facts(NULL, "'Served':1000000000");
+	tells_once(10 * MINUTE, "resolved service s1: over after", "");
+}
+
+static void a_removed_service_is_called_removed(void **state)
+{
+	(void)state;
+	add_services(1);
+	set_facts(HANGS, NULL);
+	tells_once(2 * MINUTE, "error service s1:", "");
+
+	store_tx_delete(tx, STORE_SERVICE, id('s', 1));
+	tells_once(2 * MINUTE, "resolved service s1: the service was removed after", "");
+}
+
+static void harm_is_part_of_the_notice_about_its_root(void **state)
+{
+	(void)state;
+	add_services(1);
+	set_facts(HANGS, NULL);
+	set_disk(1, MD_DISK_FULL);
+	tells_once(10 * MINUTE, "error node n1:", "Affected: s1");
+}
+
+/* ---- the doctor's checks ---- */
+
+static void add_surveyed(enum finding_code code, int severity, const char *node, const char *peer)
+{
+	finding_add(&surveyed, severity, code, node, "repair it", "it is broken")->peer = xstrdup(peer);
+}
+
+static void the_way_between_two_nodes_is_one_notice(void **state)
+{
+	(void)state;
+	add_services(3);
+	assess("");
+	const struct md_task *t = store_get(store, STORE_TASK, id('t', tasks));
+	for (unsigned k = 1; k <= 2; k++) {
+		CLEAN_FREE char *json = xasprintf("{'Silent':['%s']}", id('n', 3 - k));
+		assert_int_equal(send_record(id('n', k), t, json), 0);
+	}
+	tells_once(10 * MINUTE, "error node n1: n1 and n2: tasks of the two cannot talk", "Affected: s1, s2, s3");
+
+	add_surveyed(FOUND_TUNNEL, FINDING_ERROR, "n2", "n1");
+	add_surveyed(FOUND_CONTROL, FINDING_ERROR, "n2", "n1");
+	tells_nothing(10 * MINUTE);
+}
+
+static void a_wrong_clock_is_told_and_the_setup_is_not(void **state)
+{
+	(void)state;
+	add_surveyed(FOUND_DRIVER, FINDING_WARNING, "n1", NULL);
+	add_surveyed(FOUND_VERSION, FINDING_WARNING, "n1", NULL);
+	tells_nothing(10 * MINUTE);
+
+	add_surveyed(FOUND_CLOCK, FINDING_WARNING, "n2", NULL);
+	tells_once(2 * MINUTE, "warning node n2: it is broken", "To do: repair it");
+
+	struct md_notices *stored = store_tx_create(tx, STORE_NOTICES, MD_NOTICES_ID);
+	sch_copy(&md_notices_status_schema, &stored->status, &status);
+	expect("", "warning clock: it is broken", "meshctl doctor");
+}
+
+/* ---- wording ---- */
+
+static void no_text_of_a_spec_is_posted(void **state)
+{
+	static const struct {
+		const char *spec, *error;
+		int state;
+		enum cause cause;
+	} rows[] = {
+		{ "'ContainerSpec':{'Args':['psql postgres://u:hunter2@db']}", "exec: no such file hunter2",
+		  MD_TASK_FAILED, CAUSE_NO_PROGRAM },
+		{ "'ContainerSpec':{'Args':['--env=A=hunter2']}", "exec: no such file hunter2", MD_TASK_FAILED,
+		  CAUSE_NO_PROGRAM },
+		{ "'ContainerSpec':{'Args':['run','hunter2','&&','hunter2']}", NULL, MD_TASK_COMPLETE, CAUSE_NONE },
+		{ "'ContainerSpec':{'Mounts':[{'Type':'bind','Source':'/hunter2','Target':'/hunter2'}]}", "no /hunter2",
+		  MD_TASK_REJECTED, CAUSE_BIND_SOURCE },
+		{ "'ContainerSpec':{'Healthcheck':{'Test':['CMD','check hunter2']}}", "unhealthy hunter2",
+		  MD_TASK_FAILED, CAUSE_UNHEALTHY },
+	};
+
+	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+		end(state);
+		begin(state);
+		struct md_task *t = add_task(add_service(1, "web", rows[i].spec), rows[i].state, 2);
+		t->status.err = xstrdup(rows[i].error);
+		t->status.cause = rows[i].cause;
+		t->status.subject = xstrdup("/hunter2");
+		report(t, "'Ended':true,'CheckCode':127");
+		assert_non_null(strstr(assess("web"), "hunter2"));
+
+		const char *text = told(2 * MINUTE);
+		if (!starts_with(text, "error service web:") || strstr(text, "hunter2"))
+			fail_msg("row %zu: %s", i, text);
+		assert_null(strstr(status.alerts.v->text, "hunter2"));
+	}
+}
+
+static void a_notice_says_the_state_of_its_service(void **state)
+{
+	(void)state;
+	add_exit(add_service(1, "once", "'RestartPolicy':{'Condition':'none'}"), 3, 30);
+	tells_once(MINUTE, "error service once: its restart policy has given up, 0 of 1 tasks run: ", "exit code 3");
+
+	struct md_service *job = add_service(2, "job", "");
+	job->spec.mode.replicated_job = XNEW(struct md_replicated_job);
+	job->job_status = XNEW(struct md_job_status);
+	of_run(add_exit(job, 3, 30), 0);
+	tells_once(MINUTE, "error service job: failed job, with no further attempt: ", "exit code 3");
+
+	struct md_service *paused = add_service(3, "paused", "");
+	paused->update_status = XNEW(struct md_update_status);
+	paused->update_status->state = MD_UPDATE_PAUSED;
+	add_exit(paused, 3, 1);
+	tells_once(2 * MINUTE, "error service paused: paused update, ", "exit code 3");
+}
+
+static void a_remedy_keeps_its_commands_and_marks_alternatives(void **state)
+{
+	(void)state;
+	node(2)->spec.role = MD_ROLE_MANAGER;
+	node(2)->status.state = MD_NODE_DOWN;
+	tells_once(2 * MINUTE, "error node n2:",
+	           "|  systemctl start meshd   # on n2|Or:|  meshctl node demote n2|  meshctl node rm n2|");
+
+	add_pending(add_service(1, "large", "'Resources':{'Reservations':{'MemoryBytes':900000000000}}"));
+	tells_once(2 * MINUTE, "error service large:", "|  meshctl service update --reserve-memory SIZE large|");
+}
+
 #define ALERTS_TEST(fn) cmocka_unit_test_setup_teardown(fn, begin, end)
 int main(void)
 {
@@ -418,6 +611,15 @@ int main(void)
 		ALERTS_TEST(a_machine_with_data_is_to_be_started_first),
 		ALERTS_TEST(a_url_that_cannot_work_is_refused),
 		ALERTS_TEST(logs_stay_out),
+		ALERTS_TEST(no_open_warning_hides_that_clients_fail),
+		ALERTS_TEST(an_alert_ends_only_with_a_success),
+		ALERTS_TEST(a_removed_service_is_called_removed),
+		ALERTS_TEST(harm_is_part_of_the_notice_about_its_root),
+		ALERTS_TEST(the_way_between_two_nodes_is_one_notice),
+		ALERTS_TEST(a_wrong_clock_is_told_and_the_setup_is_not),
+		ALERTS_TEST(no_text_of_a_spec_is_posted),
+		ALERTS_TEST(a_notice_says_the_state_of_its_service),
+		ALERTS_TEST(a_remedy_keeps_its_commands_and_marks_alternatives),
 		ALERTS_TEST(a_certificate_that_ends_soon_is_told_once),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

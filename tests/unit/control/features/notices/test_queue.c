@@ -77,6 +77,31 @@ static void a_long_notice_fits_discord(void **state)
 	assert_null(strstr(content, "?"));
 }
 
+static void no_command_is_cut(void **state)
+{
+	SCH_LOCAL(md_notices_status, st);
+	CLEAN_BUF struct buf text = { 0 };
+	(void)state;
+	for (int i = 0; i < 100; i++)
+		buf_puts(&text, "  meshctl node rm n1 n2 n3\n");
+	add(&st, "cluster", buf_str(&text));
+
+	CLEAN_FREE char *details = shown(&st, "Details");
+	assert_non_null(strstr(details, " n3\n...\nSince"));
+}
+
+static void ntfy_gets_a_title_and_a_priority(void **state)
+{
+	SCH_LOCAL(md_notices_status, st);
+	(void)state;
+	add(&st, "node n2", "it is down");
+
+	CLEAN_FREE char *title = shown(&st, "Title");
+	CLEAN_FREE char *header = queue_header(&st);
+	assert_string_equal(title, "ERROR node n2 (shop)");
+	assert_string_equal(header, "X-Priority: high");
+}
+
 static void a_full_queue_keeps_its_first_and_its_newest(void **state)
 {
 	SCH_LOCAL(md_notices_status, st);
@@ -154,6 +179,8 @@ int main(void)
 		cmocka_unit_test(each_chat_gets_its_text),
 		cmocka_unit_test(users_text_mentions_nobody),
 		cmocka_unit_test(a_long_notice_fits_discord),
+		cmocka_unit_test(no_command_is_cut),
+		cmocka_unit_test(ntfy_gets_a_title_and_a_priority),
 		cmocka_unit_test(a_full_queue_keeps_its_first_and_its_newest),
 		cmocka_unit_test(the_inbox_is_taken_once),
 		cmocka_unit_test(a_receiver_that_is_down_has_a_day),
