@@ -289,7 +289,7 @@ static int64_t work_age(const struct inquiry *q, int64_t clients_ns)
 	}
 
 	const struct why_error *e = why_newest_error(q);
-	return e && e->last_ns < age + SLACK_NS ? 0 : age;
+	return e && MAX(e->last_ns, 0) - SLACK_NS < age ? 0 : age;
 }
 
 static bool is_unconfirmed(const struct inquiry *q, const char *subject)

@@ -359,7 +359,7 @@ static void tell_silent(struct inquiry *q, const struct md_task *t, const struct
 	} else {
 		const char *yet = all_silent && severity != FINDING_ERROR ? " yet" : "";
 		f = why_add(q, severity, all_silent ? FOUND_LISTEN : FOUND_SOME_PORTS,
-		            "nothing listens on the published port %s%s", port, yet);
+		            "nothing listens%s on %s, to which the published port leads", yet, port);
 		finding_mend(f,
 		             "the log may say what the program waits for; if it starts slowly, give it a health check; "
 		             "if it is no server for that port, do not publish it");

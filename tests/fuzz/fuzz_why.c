@@ -9,6 +9,7 @@
 #include "control/model/objects/task.h"
 #include "control/why/digest.h"
 #include "control/why/why.h"
+#include "control/why/history.h"
 
 #define ID "aaaaaaaaaaaaaaaaaaaaaaaaa" /* of the node, the service and the task */
 
@@ -54,6 +55,17 @@ static void digest(const char *p, size_t n)
 		abort();
 }
 
+/* The same bytes as a node's file with its history. */
+static void read_history(const char *p, size_t n)
+{
+	struct history h = { 0 };
+	CLEAN_FREE char *text = xstrndup(p, strnlen(p, n));
+	history_read(&h, text);
+	if (h.entries.count > WHY_HISTORY_MAX)
+		abort();
+	history_fini(&h);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 {
@@ -66,6 +78,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 	if (!n)
 		return 0;
 	digest((const char *)p, n);
+	read_history((const char *)p, n);
 	struct store *s = store_with_task(p[0] % 4);
 	map_put(&asked, ID, (char[]){ ID });
 	(void)!why_facts_add(&facts, &asked, ID, (const char *)p + 1, n - 1);

@@ -7,7 +7,7 @@
 
 #include "control/meshd/worker/rule_search.h"
 #include "control/why/history.h"
-#include "dataplane/report/stats.h"
+#include "dataplane/dp.h"
 
 struct meshd;
 
