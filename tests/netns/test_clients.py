@@ -8,7 +8,7 @@ from typing import Any, Callable
 
 import pytest
 from door import Door
-from meshlab import IMAGE, Lab, wait_for
+from meshlab import IMAGE, Lab, run, wait_for
 from services import on_node
 from webhook import Webhook
 
@@ -103,7 +103,7 @@ def test_a_node_remembers_what_was_open_and_what_answered(fresh_lab: Make) -> No
     assert not alarms(l, "shop")
 
 
-def test_a_crashing_container_and_the_full_disk_of_a_mount_are_warnings(fresh_lab: Make, tmp_path: Path) -> None:
+def test_a_container_in_a_crash_loop_is_a_warning(fresh_lab: Make) -> None:
     l = fresh_lab(nodes=1)
     l.meshctl(1, "run", "-d", "--name", "loops", "--restart", "always", IMAGE, "sh", "-c", "exit 3")
     l.meshctl(1, "run", "-d", "--name", "ticks", "--restart", "always", IMAGE, "true")
@@ -111,14 +111,17 @@ def test_a_crashing_container_and_the_full_disk_of_a_mount_are_warnings(fresh_la
     l.meshctl(1, "rm", "-f", "loops")
     assert not alarms(l, "")
 
-    l.run(["mount", "-t", "tmpfs", "-o", "size=20m", "disk", tmp_path])
+
+def test_the_full_disk_of_a_mount_is_an_error(fresh_lab: Make, tmp_path: Path) -> None:
+    run("mount", "-t", "tmpfs", "-o", "size=20m", "disk", tmp_path)
     try:
+        l = fresh_lab(nodes=1)
         l.create("--name", "db", "--stop-grace-period", "0s", "--mount", f"type=bind,source={tmp_path},target=/data", IMAGE)
         assert "disk" not in alarms(l, "db")
         l.run(["dd", "if=/dev/zero", f"of={tmp_path}/filler", "bs=1M"], rc=1)
         assert alarms(l, "db")["disk"]["Text"] == "a mount of db.1 on n1 is on a disk that is full"
     finally:
-        l.run(["umount", "-l", tmp_path])
+        run("umount", "-l", tmp_path)
 
 
 @pytest.mark.long
