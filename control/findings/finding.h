@@ -58,6 +58,7 @@ struct finding {
 	char *item;       /* This tells it from others of its subject and code, as a host name does. It may be NULL. */
 	bool planned;     /* Work under way explains it, such as an update, so it is expected to pass. */
 	bool harm;        /* It says that the clients of its service fail. */
+	bool by_doctor;   /* The doctor's checks have made it for the watch. */
 	bool told_by_why; /* A hook of_cluster has found it, and why has a finding of its own for that. */
 	bool rolled_back; /* it tells of an update that was rolled back */
 	bool updates;     /* one of its commands updates a service */

@@ -75,12 +75,14 @@ static void take_from_doctor(struct inquiry *q, const struct findings *doctor)
 			continue;
 
 		if (!is_between_nodes(d)) {
-			finding_add_reported(&q->out->findings, d->name, d);
+			finding_add_reported(&q->out->findings, d->name, d)->by_doctor = true;
 			continue;
 		}
 		struct finding *f = add_for_pair(q, d->code, d->name, d->peer, d->text);
-		if (f)
+		if (f) {
 			f->mend = xstrdup(d->mend);
+			f->by_doctor = true;
+		}
 	}
 }
 

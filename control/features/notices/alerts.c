@@ -132,7 +132,7 @@ static void post(struct round *r, struct md_alert *a, const struct finding *f)
 {
 	a->error = f->severity == FINDING_ERROR;
 	str_set(&a->cause, f->cause);
-	a->by_doctor = why_needs_doctor(f) && f->code != FOUND_TUNNEL;
+	a->by_doctor = f->by_doctor;
 	a->unconfirmed = false;
 	free(a->text);
 	a->text = wording_of_trouble(f);

@@ -39,7 +39,7 @@ struct md_alert {
 	bool error;
 	bool once;        /* Its end is not posted. */
 	bool unconfirmed; /* Its finding is gone, but no success has been seen. */
-	bool by_doctor;   /* Only the doctor's checks can make its finding. */
+	bool by_doctor;   /* The doctor's checks have made its finding. */
 	int64_t since, ended_at;
 	uint32_t returns; /* It has come back so many times. */
 };
