@@ -129,8 +129,7 @@ def test_a_missing_volume_is_given_up(network: Network) -> None:
     assert files(cluster) == []
 
 
-@pytest.mark.parametrize("verb, left", [("use", ["n1"]), ("rm", [])])
-def test_a_task_gets_past_an_old_copy(network: Network, verb: str, left: list[str]) -> None:
+def test_a_task_gets_past_an_old_copy(network: Network) -> None:
     n1, _, _ = network.lan(1)
     cluster = network.cluster({n1: N1}, "nft")
     fill(n1)
@@ -139,5 +138,5 @@ def test_a_task_gets_past_an_old_copy(network: Network, verb: str, left: list[st
     wait_for(lambda: n1.meshctl("volume", "forget", "rows"), 20, "the copy to be free")
     n1.meshctl("service", "scale", "-d", "db=1")
     with remedy(n1, "has an old copy") as mend:
-        run_from(n1, mend, rf"meshctl volume {verb} [^,.]+")
-    assert files(cluster) == left
+        run_from(n1, mend, r"meshctl volume use [^,.]+")
+    assert files(cluster) == ["n1"]

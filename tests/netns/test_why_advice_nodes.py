@@ -108,8 +108,7 @@ def test_advice_frees_the_lan_address_of_a_lost_node(fresh_lab: Any) -> None:
     wait_well(lab, "app")
 
 
-@pytest.mark.parametrize("verb", ["move", "forget"])
-def test_advice_ends_the_wait_for_a_volume(fresh_lab: Any, verb: str) -> None:
+def test_advice_ends_the_wait_for_a_volume(fresh_lab: Any) -> None:
     """These commands stand in the sentence of the remedy."""
     lab = fresh_lab(nodes=2, plane="nft")
     start(lab, "db", "--constraint node.hostname==n2 --mount src=data,dst=/d " + after("echo row >>/d/rows"))
@@ -117,12 +116,11 @@ def test_advice_ends_the_wait_for_a_volume(fresh_lab: Any, verb: str) -> None:
     lab.meshctl(1, "node", "update", "--availability", "pause", "n2")
     lab.meshctl(1, "service", "update", "-d", "--force", "--constraint-rm", "node.hostname==n2", "--constraint-add", "node.hostname==n1", "db")
     mend = in_sentence(lab, "db", "meshctl volume move .*")
-    if verb == "forget" and "scale the service to 0" in mend:
-        lab.meshctl(1, "service", "scale", "db=0")
-    run(lab, *filled(re.findall(rf"meshctl volume {verb} [\w ]+", mend)[0], {"NODE": "n1"}))
+    assert "forget" not in mend, "the data is still there"
+    run(lab, *filled(re.findall(r"meshctl volume move [\w ]+", mend)[0], {"NODE": "n1"}))
     lab.meshctl(1, "service", "scale", "-d", "db=1")
     wait_well(lab, "db", "sleep")
-    assert lab.exec(lab.running("db")[0], "cat", "/d/rows").stdout.count("row") == (2 if verb == "move" else 1)
+    assert lab.exec(lab.running("db")[0], "cat", "/d/rows").stdout.count("row") == 2
 
 
 def test_advice_goes_on_with_an_old_copy(fresh_lab: Any) -> None:
