@@ -122,6 +122,7 @@ void dp_host_free(struct dp_host *h);
  */
 int dp_host_read(const char *name, struct dp_host **out, struct mesh_err *err) MESH_MUST_CHECK;
 
+#define DP_ANSWERING_MAX 4
 /*
  * The open TCP connections to the programs in the network namespace of pid. Any thread; blocks for a walk over all
  * connections of the machine.
@@ -137,7 +138,8 @@ struct dp_accepted {
 	uint32_t stalled;    /* those with a request that has had no answer for 2 s to 10 min */
 	int64_t stalled_ns;  /* the age of the oldest of these requests */
 	int64_t answered_ns; /* the age of the last answer on them, plus a millisecond; 0: none has one */
-	bool given_up;       /* all clients have closed theirs, some before the program had accepted them */
+	uint16_t answering[DP_ANSWERING_MAX]; /* ports at which one of them has ever got data; 0 ends the list */
+	bool given_up; /* all clients have closed theirs, some before the program had accepted them */
 };
 int dp_accepted(pid_t pid, struct dp_accepted *out) MESH_MUST_CHECK;
 

@@ -19,7 +19,7 @@ enum abi_handshake_end {
 	/* These count accepted connections, by what the task has sent on them. Their keys have no peer. */
 	HANDSHAKE_SERVED,    /* The connection has ended after the task had sent data. */
 	HANDSHAKE_ABANDONED, /* The client has sent data and closed its side, and the task has sent none. */
-	HANDSHAKE_RELEASED,  /* Such a connection has ended, still without data of the task. */
+	HANDSHAKE_RELEASED,  /* Such a connection has ended, and the client has taken no data. */
 	HANDSHAKE_CUT,  /* The task has closed it, or either side has reset it, when only the client had sent data. */
 	HANDSHAKE_QUOTA /* the entry counts the other entries of its task and direction */
 };

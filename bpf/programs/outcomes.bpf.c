@@ -133,21 +133,23 @@ static __always_inline void count_accepted(struct bpf_sock_ops *ctx, enum abi_ha
 	count(&k, 1);
 }
 
-/* A program that hangs never closes its socket, so the client's FIN counts already. A later answer makes up for it. */
+/* A program that hangs never closes its socket, so the client's FIN counts already. An answer that it still takes makes up for it. */
 static __always_inline void on_accepted_state(struct bpf_sock_ops *ctx)
 {
 	__u32 from = ctx->args[0], to = ctx->args[1];
 	bool unanswered = ctx->data_segs_in && !ctx->data_segs_out;
+	bool client_has_left = from == BPF_TCP_CLOSE_WAIT || from == BPF_TCP_LAST_ACK;
+	bool too_late = client_has_left && ctx->data_segs_out && !ctx->bytes_acked;
 
 	if (to == BPF_TCP_CLOSE_WAIT && unanswered)
 		count_accepted(ctx, HANDSHAKE_ABANDONED);
 	if (to != BPF_TCP_CLOSE)
 		return;
 
-	if (ctx->data_segs_out)
-		count_accepted(ctx, HANDSHAKE_SERVED);
-	else if (unanswered && (from == BPF_TCP_CLOSE_WAIT || from == BPF_TCP_LAST_ACK))
+	if (too_late || (unanswered && client_has_left))
 		count_accepted(ctx, HANDSHAKE_RELEASED);
+	else if (ctx->data_segs_out)
+		count_accepted(ctx, HANDSHAKE_SERVED);
 	else if (unanswered)
 		count_accepted(ctx, HANDSHAKE_CUT);
 }

@@ -207,11 +207,11 @@ char *finding_key(const struct finding *f)
 {
 	CLEAN_FREE char *subject = finding_subject(f);
 	if (f->harm)
-		return xasprintf("%s/" FINDING_CLIENTS_KEY, subject);
+		return xasprintf("%s/clients", subject);
 	if (f->kind == WHY_NODE && !streq(f->peer, ""))
 		return xasprintf("%s/way/%s", subject, f->peer);
 	if (finding_is_about_tasks(f))
-		return xasprintf("%s/tasks", subject);
+		return xasprintf("%s/" FINDING_TASKS_KEY, subject);
 	return xasprintf("%s/%s/%s", subject, f->cause, f->item ?: "");
 }
 

@@ -96,7 +96,7 @@ char *finding_subject(const struct finding *f);
 bool finding_is_about_tasks(const struct finding *f);
 /* Returns whether a finding with this code is the trouble for which others name its subject as their root. */
 bool finding_can_be_root(const char *subject, enum finding_code code);
-#define FINDING_CLIENTS_KEY "clients" /* follows the subject and a slash in the key of a finding with harm */
+#define FINDING_TASKS_KEY "tasks" /* This ends the key of the findings about the tasks of a service. */
 /* Returns the same text for the findings of one trouble, whenever they are made. The caller frees it. */
 char *finding_key(const struct finding *f);
 /* Has it one of the codes? */

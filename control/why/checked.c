@@ -8,8 +8,8 @@
 #include "control/model/objects/levels.h"
 #include "control/model/objects/service.h"
 
-#define LINES_MAX 12        /* A service gets so many lines in each list. */
-#define UNANSWERED_LEVEL 17 /* From this level on, nodes report requests without an answer. */
+#define LINES_MAX 12                   /* A service gets so many lines in each list. */
+#define UNANSWERED_LEVEL MD_GATE_LEVEL /* From this level on, nodes count all clients without an answer. */
 
 static const struct doctor_checked *checked_of(const struct inquiry *q)
 {

@@ -11,6 +11,8 @@
 #define FAILURES_MIN 3
 #define BURST_MS 2000  /* Failures within this time may be one run of a port scanner. */
 #define QUIET_MS 30000 /* Failures are over after this time and twice their longest pause. */
+#define USUAL_FACTOR 3 /* A series must be so many times longer than those that scanners have caused, */
+#define USUAL_MAX 20   /* which are taken to be no longer than this. */
 #define SLACK_NS (2 * NS_PER_SEC)
 
 enum way_to_fail { UNANSWERED, REFUSED, TIMED_OUT, NO_TASK };
@@ -101,7 +103,8 @@ static void find_unanswered(const struct inquiry *q, const struct md_task *t, co
 			continue;
 
 		bool hangs = p->held >= FAILURES_MIN && !came_after(answer_age(q), last_ns);
-		if (hangs || outcome_series_lasts(&p->unanswered, o->now_ms, QUIET_MS))
+		bool unusual = p->held >= FAILURES_MIN || p->unanswered.count > USUAL_FACTOR * MIN(p->usual, USUAL_MAX);
+		if (hangs || (unusual && outcome_series_lasts(&p->unanswered, o->now_ms, QUIET_MS)))
 			keep_newest(out, (struct harm){ UNANSWERED, p->unanswered.count, last_ns, p->port, t });
 	}
 }
@@ -304,10 +307,23 @@ static bool is_unconfirmed(const struct inquiry *q, const char *subject)
 	return false;
 }
 
+static bool used_to_answer(const struct inquiry *q)
+{
+	const struct why_task *facts = why_running_facts(q);
+	if (!facts)
+		return false;
+
+	LIST_EACH(&facts->sockets, const struct why_socket, s)
+		if (why_used_to(q, history_answers(q->service->meta.id, s->port)))
+			return true;
+	return false;
+}
+
 void why_tell_success(struct inquiry *q, struct why_answer *out)
 {
 	struct why_success *s = LIST_ADD(&out->successes);
 	s->service = xstrdup(q->name);
+	s->has_clients = !q->job && (md_is_proxied(&q->service->spec.labels) || used_to_answer(q));
 	s->requests_ns = request_age(q);
 	s->clients_ns = newer(s->requests_ns, answer_age(q));
 	s->work_ns = work_age(q, s->clients_ns);

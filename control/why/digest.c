@@ -71,27 +71,30 @@ static struct why_error *add_error(struct why_task *t, const char *text, int64_t
 	return &t->errors.v[t->errors.n - 1];
 }
 
+enum error_words { ALL_WORDS, SURE_WORDS };
+
 /* The word has n bytes. It does not count as a key, as in error=0 or "error":null. */
-static bool is_error_word(const char *word, size_t n)
+static bool is_error_word(const char *word, size_t n, enum error_words which)
 {
-	static const char *const words[] = { "error", "fatal", "failed",    "critical", "crit",   "emerg",    "severe",
-		                             "panic", "err",   "exception", "denied",   "noauth", "wrongpass" };
+	static const char *const words[] = { "failed", "error", "fatal",     "critical", "crit",   "emerg",    "severe",
+		                             "panic",  "err",   "exception", "denied",   "noauth", "wrongpass" };
 
 	if (word[n] == '=' || starts_with(word + n, "\":"))
 		return false;
 
-	for (size_t i = 0; i < ARRAY_SIZE(words); i++)
+	/* The first word also stands in reports such as "12 done, 0 failed". */
+	for (size_t i = which == SURE_WORDS; i < ARRAY_SIZE(words); i++)
 		if (strlen(words[i]) == n && !strncasecmp(word, words[i], n))
 			return true;
 	return false;
 }
 
 /* Slashes, dots and dashes separate no words, so a part of a path or of a name does not count. */
-static bool has_error_word(const char *line)
+static bool has_one_of(const char *line, enum error_words which)
 {
 	for (const char *p = line; *p;) {
 		size_t n = strcspn(p, " []():,\"=|");
-		if (is_error_word(p, n))
+		if (is_error_word(p, n, which))
 			return true;
 
 		p += n;
@@ -99,6 +102,16 @@ static bool has_error_word(const char *line)
 			p++;
 	}
 	return text_has_any(line, SAYS_BAD_OPTION "|" SAYS_NO_SPACE "|" SAYS_READ_ONLY);
+}
+
+static bool has_error_word(const char *line)
+{
+	return has_one_of(line, ALL_WORDS);
+}
+
+bool why_is_surely_error(const char *line)
+{
+	return has_one_of(line, SURE_WORDS);
 }
 
 static void add_line(struct why_digest *d, const char *text)

@@ -21,3 +21,5 @@ struct why_digest {
 
 /* Reads a line that was written age_ns before the task's end, or before now if the task runs. */
 void why_digest_line(struct why_digest *d, const char *text, size_t n, int64_t age_ns);
+/* Returns whether the line has a word that no report of a success has. */
+bool why_is_surely_error(const char *line);

@@ -34,7 +34,9 @@ static bool is_own_failure(const struct why_task *facts, const struct why_error 
 	if (e->lines / LINES_PER_ERROR >= e->count)
 		return false;
 
-	return why_listens_nowhere(facts) || e->traced || why_verdict_of(e) == VERDICT_OWN;
+	if (e->traced || why_verdict_of(e) == VERDICT_OWN)
+		return true;
+	return why_listens_nowhere(facts) && why_verdict_of(e) == VERDICT_UNCLEAR;
 }
 
 /* Returns whether a request has succeeded since the error began, and none has failed after that one. */

@@ -48,6 +48,7 @@ enum why_verdict {
 	VERDICT_UNKNOWN, /* The error still has its text. */
 	VERDICT_UNCLEAR, /* It may be the mistake of a client. */
 	VERDICT_REFUSAL, /* A connection was refused. */
+	VERDICT_NONE,    /* It may be no error at all. */
 	VERDICT_OWN,     /* The program itself fails. */
 };
 

@@ -116,6 +116,11 @@ void history_take_outcomes(struct history *h, const char *service, const struct 
 	}
 }
 
+void history_take_open(struct history *h, const char *service, uint16_t answering_port)
+{
+	add_entry(h, history_answers(service, answering_port));
+}
+
 /* A refusal gets the time of the look before, so that any success since then counts as later. */
 void history_take_refusals(struct history *h, const char *service, uint64_t refused, uint64_t now_ms)
 {

@@ -24,6 +24,8 @@ char *history_reaches(const char *service, const struct outcome_call *call);
 
 /* A look takes the outcomes of all tasks and the counters of all services, and ends with history_report. */
 void history_take_outcomes(struct history *h, const char *service, const struct task_outcomes *o);
+/* The connections of a pool never end, so the outcomes do not show that a task has answered on them. */
+void history_take_open(struct history *h, const char *service, uint16_t answering_port);
 /* refused counts all clients so far that have found no serving task. */
 void history_take_refusals(struct history *h, const char *service, uint64_t refused, uint64_t now_ms);
 /* Fills the clients and the history of out, and forgets the times of services that the look has not seen. */

@@ -2,6 +2,7 @@
 #include "control/why/verdicts.h"
 
 #include "control/why/inquiry.h"
+#include "control/why/digest.h"
 
 /* No client causes an error of the file system. A database's "permission denied for table" is a client's mistake. */
 static bool is_file_error(const struct why_error *e)
@@ -16,7 +17,9 @@ enum why_verdict why_verdict_of(const struct why_error *e)
 		return e->verdict;
 	if (text_has_any(e->text, "refused"))
 		return VERDICT_REFUSAL;
-	return is_file_error(e) || text_has_any(e->text, SAYS_OWN_FAILURE) ? VERDICT_OWN : VERDICT_UNCLEAR;
+	if (is_file_error(e) || text_has_any(e->text, SAYS_OWN_FAILURE))
+		return VERDICT_OWN;
+	return why_is_surely_error(e->text) ? VERDICT_UNCLEAR : VERDICT_NONE;
 }
 
 /* The first process of nginx keeps the port open after all its workers have failed. */

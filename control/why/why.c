@@ -15,7 +15,8 @@
 static SCHEMA(SF(1, STR, "service", service, 0),
               SF(2, I64, "requests", requests_ns, 0),
               SF(3, I64, "clients", clients_ns, 0),
-              SF(4, I64, "work", work_ns, 0));
+              SF(4, I64, "work", work_ns, 0),
+ SF(5, BOOL, "has_clients", has_clients, 0));
 #undef T
 
 #define T why_answer

@@ -14,6 +14,7 @@
 /* A service has last been seen to succeed so long ago. An age is 0 if it has not. */
 struct why_success {
 	char *service;       /* This is its name. */
+	bool has_clients;    /* It is behind a proxy, or used to answer at a port. */
 	int64_t requests_ns; /* A request through a proxy has not failed. */
 	int64_t clients_ns;  /* Any client was answered. */
 	int64_t work_ns;     /* A client or one of its own calls was answered, and it has logged no error since. */

@@ -27,6 +27,15 @@ static bool is_answered(const struct sd_sock *s)
 	return s->has_sent && !s->unanswered && !ip_addr_is_loopback(&s->peer);
 }
 
+static void note_answering(struct dp_accepted *out, const struct sd_sock *s)
+{
+	size_t i = 0;
+	while (i < DP_ANSWERING_MAX && out->answering[i] && out->answering[i] != s->port)
+		i++;
+	if (i < DP_ANSWERING_MAX && s->has_sent && !ip_addr_is_loopback(&s->peer))
+		out->answering[i] = s->port;
+}
+
 int dp_accepted(pid_t pid, struct dp_accepted *out)
 {
 	struct sd_socks listening = { 0 }, open = { 0 };
@@ -52,6 +61,8 @@ int dp_accepted(pid_t pid, struct dp_accepted *out)
 		out->in_use += accepted && open.data[i].quiet_ms < IN_USE_MS;
 		out->at_work += accepted && (open.data[i].asked || open.data[i].quiet_ms < JUST_NOW_MS);
 		out->rtt_ns += accepted ? open.data[i].rtt_us * 1000ULL : 0;
+		if (accepted)
+			note_answering(out, &open.data[i]);
 		if (accepted && is_answered(&open.data[i])) {
 			int64_t age_ns = (open.data[i].unsent_ms + 1LL) * NS_PER_MS;
 			out->answered_ns = out->answered_ns ? MIN(out->answered_ns, age_ns) : age_ns;

@@ -50,7 +50,8 @@ static SCHEMA_AS(port_schema,
                  SF(1, U16, "Port", port, SCH_ALWAYS),
                  SF(2, U64, "LastServed", served_ms, 0),
                  SF_OBJ(3, "Unanswered", unanswered, &series_schema, 0),
-                 SF(4, I64, "Held", held, 0));
+                 SF(4, I64, "Held", held, 0),
+ SF(5, U64, "Usual", usual, 0));
 #undef T
 
 #define T outcome_name
@@ -239,6 +240,7 @@ void outcomes_add_reply(struct task_outcomes *t, enum outcome_reply reply, const
 
 	if (reply == REPLY_SERVED) {
 		p->served_ms = MAX(p->served_ms, e->at_ms);
+		p->usual = MAX(p->usual, p->unanswered.count);
 		end_series(&p->unanswered, e->at_ms);
 		p->held = 0;
 		return;

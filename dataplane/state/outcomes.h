@@ -60,6 +60,7 @@ struct outcome_port {
 	uint16_t port;
 	uint64_t served_ms; /* A connection on which the task had sent data has last ended at this time. */
 	struct outcome_series unanswered; /* Since then, these clients have sent data and got none. */
+	uint64_t usual;                   /* The longest such series that an answer has ended had so many. */
 	int64_t held;                     /* So many of them have left, and the program has not closed their sockets. */
 };
 struct outcome_name {

@@ -3,6 +3,7 @@
 
     client ── n1 (ebpf), n2 (nft)
 """
+import subprocess
 from pathlib import Path
 from typing import Any, Callable
 
@@ -22,6 +23,8 @@ read -r _
 case $(cat /tmp/mode 2>/dev/null) in
 hang) exec sleep 1000;;
 close) exit;;
+late) sleep 2;;
+keep) echo pong; exec sleep 1000;;
 esac
 while read -r _ value && [ -n "$value" ]; do :; done
 printf 'HTTP/1.1 200 OK\r\ncontent-length: 0\r\nconnection: close\r\n\r\n'
@@ -46,7 +49,7 @@ def visit(lab: Lab, url: str) -> bool:
 
 
 @pytest.mark.parametrize("lab", ["mixed"], indirect=True)
-@pytest.mark.parametrize("k, mode", [(1, "hang"), (2, "hang"), (1, "close"), (2, "close")])
+@pytest.mark.parametrize("k, mode", [(1, "hang"), (2, "hang"), (1, "close"), (2, "late")])
 def test_a_port_that_stops_answering_is_an_error_until_it_answers(lab: Lab, k: int, mode: str) -> None:
     url = f"http://{lab.addr(3 - k)}:8080/"
     serve(lab, "api", "-p", "8080:8000", *on_node(k))
@@ -77,6 +80,18 @@ def test_a_port_that_never_answers_is_no_fault(lab: Lab) -> None:
 
     wait_for(is_told, 30, "the finding")
     assert not alarms(lab, "syslog")
+
+
+def test_a_port_that_has_answered_only_a_pool_is_judged_too(fresh_lab: Make) -> None:
+    l = fresh_lab(nodes=1)
+    serve(l, "db", "-p", "8080:8000")
+    l.wait_serving("db")
+    set_mode(l, "db", "keep")
+    pool = l.spawn(0, "bash", "-c", f"exec 3<>/dev/tcp/{l.addr(1)}/8080; echo ping >&3; head -1 <&3; exec sleep 1000", stdout=subprocess.PIPE)
+    assert pool.stdout.readline() == "pong\n"
+
+    set_mode(l, "db", "hang")
+    wait_for(lambda: not visit(l, f"http://{l.addr(1)}:8080/") and "clients" in alarms(l, "db"), 30, "the finding")
 
 
 def test_a_node_remembers_what_was_open_and_what_answered(fresh_lab: Make) -> None:

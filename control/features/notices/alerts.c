@@ -229,16 +229,19 @@ static bool needs_work(enum finding_code code)
 static int64_t success_age(const struct round *r, const struct md_alert *a)
 {
 	enum finding_code code = finding_code_of(a->cause);
-	if (!starts_with(a->subject, "service ") ||
-	    (code != FOUND_REQUESTS && code != FOUND_CLIENTS && !needs_work(code)))
+	bool about_tasks = streq(strrchr(a->key, '/'), "/" FINDING_TASKS_KEY);
+	if (!starts_with(a->subject, "service "))
 		return -1;
 
 	LIST_EACH(&r->answer->successes, const struct why_success, s) {
 		if (!streq(s->service, a->subject + strlen("service ")))
 			continue;
+
 		if (code == FOUND_REQUESTS)
 			return s->requests_ns;
-		return code == FOUND_CLIENTS ? s->clients_ns : s->work_ns;
+		if (needs_work(code))
+			return s->work_ns;
+		return code == FOUND_CLIENTS || (about_tasks && s->has_clients) ? s->clients_ns : -1;
 	}
 	return 0;
 }

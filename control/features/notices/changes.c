@@ -10,9 +10,12 @@
 #include "control/features/notices/wording.h"
 
 #define NAMES_SHOWN 10
-#define SUBJECTS_SHOWN 8
-#define SUMMARY_MAX 1300 /* A notice about many subjects shows whole remedies as long as it stays below this. */
-#define LINE_SHOWN 130   /* Of each other subject it shows so many bytes. */
+#define LINE_SHOWN 130
+
+/* A notice about many subjects shows them whole, then by their first lines, then by name, up to these lengths. */
+#define WHOLE_UNTIL 750
+#define LINES_UNTIL 1000
+#define NAMES_UNTIL 1400
 
 /* Adds the text to the list's notice about the alert's subject. */
 static struct md_notice *add(struct md_notice_list *l, const struct md_alert *a, int state, const char *text)
@@ -56,7 +59,7 @@ void changes_add_trouble(struct changes *c, const struct md_alert *a, const stru
 	if (finding_can_be_root(a->subject, f->code))
 		put_affected(&text, a->subject, all);
 	if (a->returns && !a->once)
-		buf_puts(&text, "\nIt comes and goes, so the next notice waits until it is steadily better.");
+		buf_puts(&text, "\nIt has shown again, so the next notice waits until it is steadily better.");
 	if (f->harm && f->root)
 		buf_printf(&text, "\nLikely cause: the trouble of %s", f->root);
 	wording_put_remedy(&text, f);
@@ -72,7 +75,7 @@ void changes_add_end(struct changes *c, const struct md_alert *a, int64_t seen_a
 	duration_format_human(MAX(seen_at - a->since, NS_PER_SEC), span);
 	span[0] = (char)tolower(span[0]);
 
-	CLEAN_FREE char *text = xasprintf("%s after %s: %s", departure ?: "over", span, a->text);
+	CLEAN_FREE char *text = xasprintf("%s after %s. It was: %s", departure ?: "over", span, a->text);
 	add(&c->ends, a, MD_NOTICE_RESOLVED, text);
 }
 
@@ -92,13 +95,23 @@ static void put_first_line(struct buf *b, const struct md_notice *n)
 	buf_printf(b, "%s: %.*s%s\n", n->subject, (int)shown, line, line[shown] ? " ..." : "");
 }
 
-/* A remedy is shown whole or not at all. rest counts the subjects that need a line after this one. */
-static void put_briefly(struct buf *b, const struct md_notice *n, size_t rest)
+/* A remedy is shown whole or not at all. */
+static void put_subjects(struct buf *b, const struct md_notice_list *l)
 {
-	if (b->len + strlen(n->subject) + strlen(n->text) + rest * LINE_SHOWN < SUMMARY_MAX)
-		buf_printf(b, "%s: %s\n%s", n->subject, n->text, strchr(n->text, '\n') ? "\n" : "");
-	else
-		put_first_line(b, n);
+	size_t i = 0;
+	for (; i < l->n && b->len + strlen(l->v[i].text) < WHOLE_UNTIL; i++)
+		buf_printf(b, "%s: %s\n\n", l->v[i].subject, l->v[i].text);
+	for (; i < l->n && b->len < LINES_UNTIL; i++)
+		put_first_line(b, &l->v[i]);
+	if (i == l->n)
+		return;
+
+	buf_puts(b, "Also:");
+	for (; i < l->n && b->len + strlen(l->v[i].subject) < NAMES_UNTIL; i++)
+		buf_printf(b, " %s%s", l->v[i].subject, i + 1 < l->n ? "," : "");
+	if (i < l->n)
+		buf_printf(b, " and %zu more", l->n - i);
+	buf_puts(b, "\n");
 }
 
 static void post_summary(const struct md_notice_list *l, struct md_notices_status *st, int64_t now)
@@ -106,15 +119,11 @@ static void post_summary(const struct md_notice_list *l, struct md_notices_statu
 	CLEAN_BUF struct buf text = { 0 };
 	SCH_LOCAL(md_notice, summary);
 	summary.since = summary.at = now;
-	for (size_t i = 0; i < l->n; i++) {
-		const struct md_notice *n = &l->v[i];
+	LIST_EACH(l, const struct md_notice, n) {
 		summary.state = MAX(summary.state, n->state);
 		summary.since = MIN(summary.since, n->since);
-		if (i < SUBJECTS_SHOWN)
-			put_briefly(&text, n, MIN(l->n, SUBJECTS_SHOWN) - i - 1);
 	}
-	if (l->n > SUBJECTS_SHOWN)
-		buf_printf(&text, "and %zu more\n", l->n - SUBJECTS_SHOWN);
+	put_subjects(&text, l);
 	buf_puts(&text, "More: meshctl why");
 
 	summary.subject = xstrdup("cluster");

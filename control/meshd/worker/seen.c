@@ -68,6 +68,14 @@ static void take_refusals(struct history *h, const struct dp_stats *stats, uint6
 	map_fini_with(&sums, free);
 }
 
+void seen_take_open(struct meshd *m, const service_id *service, const uint16_t answering[DP_ANSWERING_MAX])
+{
+	CLEAN_FREE char *path = xasprintf("%s/" FILE_NAME, m->opt->state);
+	load(m->seen, path);
+	for (size_t i = 0; i < DP_ANSWERING_MAX && answering[i] && !ID_EMPTY(*service); i++)
+		history_take_open(&m->seen->history, service->s, answering[i]);
+}
+
 void seen_report(struct meshd *m, const struct node_outcomes *outcomes, const struct dp_stats *stats,
                  struct why_record *out)
 {

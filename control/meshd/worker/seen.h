@@ -24,6 +24,8 @@ struct seen_before {
 };
 void seen_free(struct seen_before *s);
 
+/* Takes the ports at which a task of the service has answered on connections that are still open. */
+void seen_take_open(struct meshd *m, const service_id *service, const uint16_t answering[DP_ANSWERING_MAX]);
 /* Takes a look at the node's counts, and fills the clients and the history of out. */
 void seen_report(struct meshd *m, const struct node_outcomes *outcomes, const struct dp_stats *stats,
                  struct why_record *out);

@@ -28,6 +28,8 @@ struct seen {
 	struct why_digest digest;
 	int64_t until_ns; /* its end, or now */
 	int pid;
+	service_id service;
+	uint16_t answering[DP_ANSWERING_MAX];
 	bool in_full;          /* Its log, queues, connections and disks are read. */
 	struct str_map mounts; /* This maps the target of each mount that it can write to the source. */
 	struct agent_log *log; /* while it is read */
@@ -59,6 +61,8 @@ static void send_outcomes(struct why_probe *l, const struct dp_stats *stats)
 	CLEAN_MAP struct map asked = { 0 };
 	size_t others = 0;
 	outcomes_get(l->m, &all);
+	for (size_t i = 0; i < l->tasks.len; i++)
+		seen_take_open(l->m, &l->tasks.data[i]->service, l->tasks.data[i]->answering);
 	seen_report(l->m, &all, stats, &seen);
 	rpc_send(l->call, &seen);
 	for (size_t i = 0; i < l->tasks.len; i++) {
@@ -254,6 +258,7 @@ static void read_clients(struct seen *s)
 	s->facts.stalled = clients.stalled;
 	s->facts.stalled_ns = clients.stalled_ns;
 	s->facts.answered_ns = clients.answered_ns;
+	memcpy(s->answering, clients.answering, sizeof(s->answering));
 }
 
 static void on_work(struct work *w)
@@ -424,6 +429,7 @@ static void add_task(struct why_probe *l, const char *id, bool closely)
 		.look = l, .pid = c.pid, .facts.paused = c.paused && !c.fenced, .facts.ended = c.state > MD_TASK_RUNNING
 	};
 	mesh_id_set(s->facts.id.s, id);
+	s->service = c.task->service;
 	s->digest.facts = &s->facts;
 	s->until_ns = c.finished_at ? c.finished_at : clock_wall_ns();
 	if (c.started_at)

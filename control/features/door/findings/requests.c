@@ -373,6 +373,13 @@ static bool assess_streak(struct inquiry *q, enum failure_kind kind)
 	return true;
 }
 
+static const char *share_word(const struct minute *m, bool many)
+{
+	if (m->failed > m->requests / 2)
+		return "most";
+	return many ? "many" : "some";
+}
+
 /* A monitor's successes end each streak, although all other requests may fail. */
 static void assess_minute(struct inquiry *q)
 {
@@ -382,14 +389,14 @@ static void assess_minute(struct inquiry *q)
 	if (!all.len || m->streaks < STREAKS_MIN || has_changed_within(q, m->error_ns))
 		return;
 
-	bool most = m->failed > m->requests / 2;
+	bool many = m->failed > m->requests / 3; /* One of two tasks that fails causes about half. */
 	bool unsure = has_broken_off(m->of) && !error_at(q, m->error_ns);
-	bool harm = most && !unsure;
+	bool harm = many && !unsure;
 	if (!harm && why_is_explained(q))
 		return;
 
 	struct finding *f = why_add(q, harm ? FINDING_ERROR : FINDING_INFO, FOUND_REQUESTS,
-	                            "%s requests %s have failed", most ? "most" : "some", whose(q, m->of));
+	                            "%s requests %s have failed", share_word(m, many), whose(q, m->of));
 	f->harm = harm;
 
 	finding_evidence(f, "%llu of %llu in the last minute, the last one %s ago", m->failed, m->requests,

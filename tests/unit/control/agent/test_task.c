@@ -278,7 +278,7 @@ static void test_the_machine_shuts_down(void **state)
 	};
 	(void)state;
 	play_rows(table, ARRAY_SIZE(table));
-	play(&(struct tk){ .grace_ms = 0 }, UP " stop+drained", "timer:2000 watch_flows");
+	play(&(struct tk){ .grace_ms = 0 }, UP " stop+drained", "timer:2000 flows");
 	play(&(struct tk){ .grace_ms = 30000, .standalone = true }, UP " halt", "health_stop signal timer:30000");
 	play(&(struct tk){ .grace_ms = 30000, .job = true }, UP " halt exit0",
 	     "health_stop detach status:failed(cut off: its machine has shut down) timer:0");

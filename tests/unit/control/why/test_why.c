@@ -28,7 +28,8 @@ static void a_repeated_error_is_told_while_it_lasts(void **state)
 		assert_int_equal(answer.findings.n, *rows[i].finding != 0);
 	}
 	report(add_task(add_service(1, "web", ""), MD_TASK_RUNNING, 90),
-	       "'Ran':90000000000,'SocketsKnown':true,'Errors':[{'Text':'often','Count':50},{'Text':'seldom','Count':"
+	       "'Ran':90000000000,'SocketsKnown':true,'Errors':[{'Text':'error: often','Count':50},{'Text':'error: "
+	       "seldom','Count':"
 	       "20}]");
 	expect("web", "warning log", "often");
 }
@@ -727,12 +728,12 @@ static void a_service_answers_for_its_split(void **state)
 static void older_nodes_may_hide_requests_without_an_answer(void **state)
 {
 	(void)state;
-	for (unsigned level = 16; level <= 17; level++, anew()) {
+	for (unsigned level = 22; level <= 23; level++, anew()) {
 		add_named(1, "web", "shop.test");
 		for (unsigned k = 1; k <= 2; k++)
 			((struct md_node *)store_tx_edit(tx, STORE_NODE, id('n', k)))->description.level = level;
 		assess("web");
-		assert_int_equal(text_has_any(answer.unknown.v[answer.unknown.n - 1], "an older release"), level == 16);
+		assert_int_equal(text_has_any(answer.unknown.v[answer.unknown.n - 1], "an older release"), level == 22);
 	}
 }
 

@@ -46,6 +46,8 @@ static void clients_without_an_answer_are_an_error(void **state)
 		{ UNANSWERED, "" }, /* The port has never answered, like that of syslog. */
 		{ "'LastServed':500,'Unanswered':{'Count':2,'First':90000,'Last':99000}", "" },
 		{ "'LastServed':500,'Unanswered':{'Count':40,'First':98500,'Last':99000}", "" }, /* It was a scanner. */
+		{ "'LastServed':500,'Usual':2," UNANSWERED, "" }, /* Scanners have come between its clients before. */
+		{ "'LastServed':500,'Usual':2,'Held':3," UNANSWERED, "error clients" },
 		{ "'LastServed':500," LONG_AGO, "" },
 		{ "'LastServed':500,'Held':5," LONG_AGO, "error clients" }, /* Its queue is full. */
 	};
@@ -184,15 +186,16 @@ static void a_closed_front_door_leaves_no_site_well(void **state)
 static void a_log_leaves_only_its_verdict(void **state)
 {
 	static const char *const rows[][2] = { { "cannot write hunter2: No space left on device", "warning log" },
-		                               { "error: no page /hunter2", "info log" } };
+		                               { "error: no page /hunter2", "warning log" },
+		                               { "hunter2 has processed 12 jobs, 0 failed, errors=0", "info log" } };
 	(void)state;
 
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		anew();
-		CLEAN_FREE char *members = xasprintf(
-			"'Ran':90000000000,'Log':['%s'],'Errors':[{'Text':'%s','Place':'hunter2.py','Count':9,"
-			"'First':60000000000,'Last':1000000000}]",
-			rows[i][0], rows[i][0]);
+		CLEAN_FREE char *members = xasprintf("'SocketsKnown':true,'Ran':90000000000,'Log':['%s'],'Errors':[{'"
+		                                     "Text':'%s','Place':'hunter2.py','Count':9,"
+		                                     "'First':60000000000,'Last':1000000000}]",
+		                                     rows[i][0], rows[i][0]);
 		report(add_task(add_service(1, "web", ""), MD_TASK_RUNNING, 90), members);
 		expect("web", rows[i][1], "hunter2");
 

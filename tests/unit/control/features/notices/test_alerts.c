@@ -191,7 +191,7 @@ static void many_troubles_at_once_make_one_notice(void **state)
 	assert_true(starts_with(text, "error cluster: service s1: crash loop"));
 	assert_true(
 		strstr(text, "|To do: check the program's arguments, variables and log|  meshctl service logs s1|") &&
-		strstr(text, "|and 22 more|"));
+		strstr(text, "|Also: service s") && strstr(text, ", service s30|"));
 }
 
 static void what_flaps_is_damped(void **state)
@@ -461,6 +461,21 @@ static void an_alert_ends_only_with_a_success(void **state)
 	tells_once(10 * MINUTE, "resolved service s1: over after", "");
 }
 
+static void a_server_that_runs_again_must_also_answer(void **state)
+{
+	(void)state;
+	struct md_service *v = add_service(1, "web", "");
+	smap_set(&v->spec.labels, "mesh.http.host", "shop.test");
+	add_exit(v, 3, 30);
+	tells_once(2 * MINUTE, "error service web:", "crash loop");
+
+	store_tx_delete(tx, STORE_TASK, id('t', tasks));
+	add_task(store_get(store, STORE_SERVICE, id('s', 1)), MD_TASK_RUNNING, 20);
+	tells_once(10 * MINUTE, "event service web: unconfirmed", "");
+	set_facts(NULL, "'Served':1000000000");
+	tells_once(MINUTE, "resolved service web: over after", "");
+}
+
 static void a_removed_service_is_called_removed(void **state)
 {
 	(void)state;
@@ -611,6 +626,7 @@ int main(void)
 		ALERTS_TEST(a_machine_with_data_is_to_be_started_first),
 		ALERTS_TEST(a_url_that_cannot_work_is_refused),
 		ALERTS_TEST(logs_stay_out),
+		ALERTS_TEST(a_server_that_runs_again_must_also_answer),
 		ALERTS_TEST(no_open_warning_hides_that_clients_fail),
 		ALERTS_TEST(an_alert_ends_only_with_a_success),
 		ALERTS_TEST(a_removed_service_is_called_removed),
