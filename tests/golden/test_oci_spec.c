@@ -249,49 +249,6 @@ static void test_hosts_and_resolv_conf(void **state)
 	}
 }
 
-static void test_names_that_a_health_check_calls(void **state)
-{
-	static const struct {
-		const char *check, *name;
-	} table[] = {
-		{ "wget -qO- http://db/health", "db" },
-		{ "mongosh 'mongodb://root:x@db/'", "db" },
-		{ "probe shop_db:5000", "shop_db" },
-		{ "pg_isready -h \"db\"", "db" },
-		{ "mysqladmin ping --host=${PEER:-x}", "db.main" },
-		{ "/bin/nc -z db 80", "db" },
-		{ "echo >/dev/tcp/db/80", "db" },
-		{ "pg_isready -U db -d db", NULL },
-		{ "db ping", NULL },
-		{ "curl http://localhost/db http://db2 http://db.example.org", NULL },
-		{ "psql postgres://db:1234@localhost/db", NULL },
-		{ "test $UNSET ${", NULL },
-	};
-	(void)state;
-	for (size_t i = 0; i < ARRAY_SIZE(table); i++) {
-		struct gold g;
-		struct oci_out out;
-		begin(&g);
-		struct md_container_spec *c = g.task->spec.container;
-		str_set(&g.task->service_name, "shop_db");
-		strs_add(&c->env, "PEER=db.main");
-		c->hostname = xstrdup("own");
-		c->health = XNEW(struct md_health);
-		strs_add(&c->health->test, "CMD-SHELL");
-		strs_add(&c->health->test, table[i].check);
-		struct md_attachment *on = LIST_ADD(&g.task->attachments);
-		strs_add(&on->addresses, "10.0.2.7/24");
-		strs_add(&on->aliases, "db");
-		strs_add(&on->aliases, "db.main");
-
-		assert_int_equal(oci_spec_make(&g.in, &out, NULL), 0);
-		CLEAN_FREE char *line = table[i].name ? xasprintf("10.0.2.7\t%s\n", table[i].name) : xstrdup("");
-		assert_string_equal(strstr(out.hosts, "\town\n") + strlen("\town\n"), line);
-		oci_out_fini(&out);
-		done(&g);
-	}
-}
-
 /* The host name, and what /etc/hosts and the kernel say of it, with a domain and on the host's network. */
 static void test_domain_and_host_network(void **state)
 {
@@ -608,7 +565,6 @@ int main(void)
 		cmocka_unit_test(test_plain),
 		cmocka_unit_test(test_everything),
 		cmocka_unit_test(test_hosts_and_resolv_conf),
-		cmocka_unit_test(test_names_that_a_health_check_calls),
 		cmocka_unit_test(test_domain_and_host_network),
 		cmocka_unit_test(test_no_line_is_added),
 		cmocka_unit_test(test_apparmor),

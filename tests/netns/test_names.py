@@ -88,6 +88,25 @@ def test_members_find_each_other_before_they_are_healthy(lab):
         assert t["Status"]["State"] == "running", t["Status"]
 
 
+def test_a_health_check_reaches_its_own_task_by_name(lab):
+    """The check hides the name, as a script does. Healthy tasks are balanced, and do not make a broken one healthy."""
+    overlay(lab, "net")
+    check = "wget -qO- http://$(echo bew | rev):8000/"
+    tasks = lab.create("--name", "web", "--network", "net", "--replicas", "2", "--health-cmd", check, "--health-interval", "200ms",
+                       "--health-start-period", "1h", IMAGE, n=2)
+    for t in tasks:
+        wait_for(lambda t=t: len({lab.exec(t, "wget", "-qO-", "http://web:8000/").stdout.split()[0] for _ in range(8)}) == 2, what="both tasks answer")
+
+    lab.meshctl(1, "service", "update", "-d", "--update-order", "start-first", "--env-add", "LISTEN_DELAY_MS=3600000", "web")
+
+    def first_result():
+        for t in lab.tasks("web"):
+            if t["ID"] not in [old["ID"] for old in tasks] and t["Status"].get("ContainerStatus", {}).get("ContainerID"):
+                return lab.get(1, f"/containers/{t['Status']['ContainerStatus']['ContainerID']}/json")["State"].get("Health", {}).get("Log")
+
+    assert wait_for(first_result, what="a check of the new task")[0]["ExitCode"] != 0
+
+
 @pytest.mark.sanitized
 def test_a_task_knows_itself_and_its_machine(lab):
     """hostname -i is an address that peers can reach, also with a published port, and exists without any network. A

@@ -48,17 +48,6 @@ static void put_extra(struct buf *b, const struct oci_in *in, const char *given)
 	buf_printf(b, "\t%s\n", host[n] ? host + n + 1 : "");
 }
 
-static void put_checked_names(struct buf *b, const struct oci_in *in, const struct md_attachment *on)
-{
-	CLEAN_STRS struct str_list names = { 0 };
-
-	oci_checked_names(in, on, &names);
-	for (size_t i = 0; i < names.n; i++)
-		for (size_t k = 0; k < on->addresses.n; k++)
-			buf_printf(b, "%.*s\t%s\n", (int)strcspn(on->addresses.v[k], "/"), on->addresses.v[k],
-			           names.v[i]);
-}
-
 /*
  * The task's own name gets its addresses on networks where its peers reach it. That excludes the ingress network, which
  * comes last, unless it is the only one. On the host's network it has the machine's entries. The first line for a name
@@ -86,8 +75,6 @@ char *oci_hosts_text(const struct oci_in *in, const char *hostname)
 			CLEAN_FREE char *line = oci_hosts_line(in->task->attachments.v[i].addresses.v[k], hostname);
 			buf_puts(&b, line);
 		}
-	for (size_t i = 0; i < n; i++)
-		put_checked_names(&b, in, &in->task->attachments.v[i]);
 	return buf_take_str(&b);
 }
 

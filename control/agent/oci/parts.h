@@ -26,10 +26,6 @@ int oci_mounts_make(const struct oci_in *in, struct oci_out *out, json_t **list,
 /* edits.c: applies oci_joined's edits to a whole config.json. Returns oci_out's late_hooks. */
 bool oci_edits_apply(json_t *root, const json_t *edits);
 
-/* own_names.c: adds the names that the task's service has on this network, and that its health check calls. */
-struct md_attachment;
-void oci_checked_names(const struct oci_in *in, const struct md_attachment *on, struct str_list *out);
-
 /* net.c: texts of /etc/hosts and /etc/resolv.conf; the caller frees. */
 char *oci_hosts_text(const struct oci_in *in, const char *hostname);
 char *oci_resolv_text(const struct oci_in *in);

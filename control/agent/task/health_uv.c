@@ -12,6 +12,7 @@
 #include "control/agent/task/actions.h"
 #include "control/agent/task/events.h"
 #include "control/agent/task/health.h"
+#include "control/agent/task/own_names.h"
 #include "control/agent/task/readiness.h"
 #include "control/agent/volume/fenced.h"
 #include "control/model/labels/ready.h"
@@ -31,8 +32,9 @@ struct health {
 	struct agent_exec *exec;
 	uv_timer_t timer; /* the next probe, or the timeout of this one */
 	bool stopping, closed, timed_out, was_frozen;
-	int code;        /* exit code of the last probe */
-	char last[4096]; /* the beginning of its output */
+	bool has_own_names; /* The task's /etc/hosts has the names of its service. */
+	int code;           /* exit code of the last probe */
+	char last[4096];    /* the beginning of its output */
 	size_t last_len;
 };
 
@@ -121,9 +123,17 @@ static void report_last_check(const struct health *h)
 	atask_save(h->t);
 }
 
+static void set_own_names(struct health *h, bool wanted)
+{
+	if (h->has_own_names != wanted)
+		own_names_apply(&h->t->rec.task, h->t->dir, wanted);
+	h->has_own_names = wanted;
+}
+
 static void on_health_result(struct health *h, bool ok)
 {
 	struct atask *t = h->t;
+	set_own_names(h, false);
 	keep_result(h, ok);
 	enum health_verdict before = h->count.verdict;
 	health_result(&h->count, ok, h->began);
@@ -226,6 +236,10 @@ static void on_next(uv_timer_t *timer)
 		schedule(h);
 		return;
 	}
+	/* All programs of the task see the names, so a task that passes its checks does not get them. */
+	if (h == h->t->health)
+		set_own_names(h, h->count.verdict != HEALTH_HEALTHY || h->count.fails > 0);
+
 	h->last_len = 0;
 	h->timed_out = false;
 	h->code = -1;
@@ -268,6 +282,7 @@ void health_start(struct atask *t, const struct md_health *md)
 	bool was_healthy = tk_gated(&t->sm) && t->sm.phase == TK_RUN;
 	if (was_healthy)
 		h->count.verdict = HEALTH_HEALTHY;
+	own_names_apply(&t->rec.task, t->dir, false); /* The last daemon may have died during a check. */
 	set_health(t, was_healthy ? "healthy" : "starting");
 	schedule(h);
 }
@@ -277,6 +292,7 @@ static void check_stop(struct health *h)
 	if (!h)
 		return;
 	h->stopping = true;
+	set_own_names(h, false);
 	uv_timer_stop(&h->timer);
 	if (h->exec)
 		agent_exec_kill(h->exec);
