@@ -626,6 +626,24 @@ static bool ran_before(const struct watch *w, const json_t *t)
 	       created_at < started_at && streq(js(w->step, "Action"), "update");
 }
 
+/* A task that has just started may still crash. Its age is counted by the clocks of the cluster. */
+static bool is_new(const struct watch *w, const json_t *t)
+{
+	int64_t started_at, changed_at;
+
+	if (parse_time(js(t, "Status.Timestamp"), &started_at) || parse_time(js(w->service, "UpdatedAt"), &changed_at))
+		return true;
+	return changed_at - started_at + (clock_mono_ns() - w->began) < MIN(monitor_of(w), DEFAULT_MONITOR_NS);
+}
+
+static bool has_new_task(const struct watch *w)
+{
+	EACH(t, w->tasks)
+		if (streq(js(t, "DesiredState"), "running") && is_running(t) && is_new(w, t))
+			return true;
+	return false;
+}
+
 /* Has the request started no task, and has none ended by itself shortly before? */
 static bool kept_its_tasks(const struct watch *w)
 {
@@ -647,7 +665,9 @@ static bool is_done_early(const struct watch *w)
 
 	if (streq(state, "updating") || streq(state, "rollback_started"))
 		return false;
-	if (!w->delivered || !kept_its_tasks(w) || delivery_task_stops(w->c, js(w->service, "ID"), w->nodes))
+	if (!w->delivered || !kept_its_tasks(w) || has_new_task(w))
+		return false;
+	if (delivery_task_stops(w->c, js(w->service, "ID"), w->nodes))
 		return false;
 
 	/* The removal of the stopped tasks is a later change, and it frees their volumes. */
@@ -665,7 +685,9 @@ static void tell_watch(struct watch *w, int64_t waited_ns)
 		return;
 	if (kept_its_tasks(w)) {
 		if (waited_ns >= BRIEF_NS)
-			screen_line(&w->screen, "verify", "Waiting until all nodes have carried out the change");
+			screen_line(&w->screen, "verify",
+			            has_new_task(w) ? "Waiting until the tasks that have just started are stable"
+			                            : "Waiting until all nodes have carried out the change");
 		return;
 	}
 

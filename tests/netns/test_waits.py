@@ -47,6 +47,11 @@ def test_a_deploy_that_starts_no_task_is_not_watched(lab: Lab) -> None:
     assert alive(lab, "shop_web") == 1
 
 
+def test_a_change_does_not_vouch_for_a_task_that_has_just_started(lab: Lab) -> None:
+    lab.create("--name", "web", "--restart-condition", "none", IMAGE, "sh", "-c", "sleep 3; exit 1")
+    assert "converged" not in lab.meshctl(1, "service", "scale", "web=1", rc=1).stdout
+
+
 def test_a_new_task_is_watched_without_a_countdown(lab: Lab) -> None:
     lab.create("--name", "web", "-p", "8080:8000", "--update-monitor", "4s", IMAGE)
     said = lab.meshctl(1, "service", "scale", "web=2").stdout

@@ -217,6 +217,10 @@ bool service_kept_its_tasks(const struct store *s, const struct md_service *svc,
 	const struct rollout o = rollout_of(s, svc, now - RECENT_FAILURE_NS);
 	if (o.failure || o.unfinished || o.stopping || update_state(svc) != MD_UPDATE_NONE)
 		return false;
+
+	/* The watch of a task that has just started goes on, although another change has taken over. */
+	if (now - o.settled_at < MIN(rollout_monitor(svc), DEFAULT_MONITOR_NS))
+		return false;
 	return o.running == o.wanted && o.settled_at < since;
 }
 

@@ -37,7 +37,7 @@ int64_t rollout_monitor(const struct md_service *svc);
 bool service_update_is_paused(const struct md_service *svc);
 /* Returns true if the service runs as its spec says. A job must have completed, or wait for its schedule. */
 bool service_is_up(const struct store *s, const struct md_service *svc, int64_t now);
-/* Returns true if the service is up with tasks that all ran before the time `since`, and no other is left to stop. */
+/* Returns true if the service is up with tasks that ran before the time `since` and are not new, and no other is left to stop. */
 bool service_kept_its_tasks(const struct store *s, const struct md_service *svc, int64_t since, int64_t now);
 /* Returns true for a job in the middle of a run, which a new spec would interrupt. svc may be NULL. */
 bool job_is_running(const struct store *s, const struct md_service *svc);

@@ -265,6 +265,18 @@ static void a_release_that_starts_no_task_is_not_watched(void **state)
 	assert_release("completed", "");
 }
 
+static void a_label_does_not_end_the_watch_of_a_new_task(void **state)
+{
+	(void)state;
+	deploy(201, SERVICE("a", "v1", "", ""));
+	run(1);
+	deploy(201, SERVICE("a", "v1", ",'Labels':{'note':'x'}", ""));
+	run(2);
+	assert_release("running", "");
+	run(3);
+	assert_release("completed", "");
+}
+
 static void a_label_after_a_crash_is_watched(void **state)
 {
 	(void)state;
@@ -755,6 +767,7 @@ int main(void)
 		TEST(each_rollout_that_cannot_go_on_ends_with_its_reason),
 		TEST(a_label_that_makes_a_name_dead_fails_its_release),
 		TEST(a_release_that_starts_no_task_is_not_watched),
+		TEST(a_label_does_not_end_the_watch_of_a_new_task),
 		TEST(a_label_after_a_crash_is_watched),
 		TEST(slow_and_resting_services_are_no_failure),
 		TEST(neither_scaling_nor_failures_push_the_way_back_out),
