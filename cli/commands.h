@@ -11,7 +11,7 @@ extern const struct command cmd_backup;
 extern const struct command cmd_dial_stdio; /* of cmd_system */
 extern const struct command cmd_completion, cmd_cp, cmd_dashboard, cmd_doctor, cmd_drops, cmd_events, cmd_exec,
 	cmd_images, cmd_info, cmd_inspect, cmd_kill, cmd_load, cmd_logs, cmd_ps, cmd_pull, cmd_restart, cmd_rm, cmd_rmi,
-	cmd_run, cmd_stats, cmd_stop, cmd_tag, cmd_top, cmd_trace, cmd_version, cmd_wait, cmd_why;
+	cmd_scale_hint, cmd_run, cmd_stats, cmd_stop, cmd_tag, cmd_top, cmd_trace, cmd_version, cmd_wait, cmd_why;
 
 extern const struct command cmd_attach, cmd_build, cmd_builder, cmd_commit, cmd_context, cmd_create, cmd_login,
 	cmd_logout, cmd_port_forward, cmd_push, cmd_save, cmd_start;

@@ -77,6 +77,7 @@ static const struct command *const roots[] = {
 	&cmd_completion,
 	&cmd_labels,
 	&cmd_version,
+	&cmd_scale_hint,
 	NULL,
 };
 /* clang-format on */

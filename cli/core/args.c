@@ -64,7 +64,6 @@ static const char *meant_by(const char *path, const char *word)
 		{ "deploy", "stack deploy -c FILE STACK" },
 		{ "up", "stack deploy -c FILE STACK" },
 		{ "down", "stack rm STACK" },
-		{ "scale", "service scale SERVICE=REPLICAS" },
 		{ "rollback", "service rollback SERVICE" },
 		{ "pool", "machine pool" },
 		{ "pools", "machine pool" },

@@ -82,10 +82,12 @@ def test_no_deploy_of_a_service_that_was_never_ready_succeeds(lab: Lab) -> None:
 
 
 def test_errors_lead_to_the_services_of_a_stack(lab: Lab) -> None:
-    deploy(lab, {"db": {}})
+    deploy(lab, {"db": {}, "log.store": {}})
     lab.wait_running("shop_db", 1)
     for command in "exec db true", "logs db", "service scale db=2", "service logs db", "service ps db", "service update --force db":
         assert lab.meshctl(1, *command.split(), rc=1).stderr.endswith("\nDid you mean shop_db?\n")
+    assert "Did you mean 'service scale shop_db=2 other=1'?" in lab.meshctl(1, "scale", "db=2", "other=1", rc=1).stderr
+    assert lab.meshctl(1, "logs", "log.store", rc=1).stderr.endswith("\nDid you mean shop_log-store?\n")
     assert "Did you mean" not in lab.meshctl(1, "logs", "web", rc=1).stderr
 
     said = lab.meshctl(1, "run", "--rm", "--network", "shop_default", IMAGE, "true", rc=1).stderr
