@@ -91,7 +91,7 @@ def test_members_find_each_other_before_they_are_healthy(lab):
 def test_a_health_check_reaches_its_own_task_by_name(lab):
     """The check hides the name, as a script does. Healthy tasks are balanced, and do not make a broken one healthy."""
     overlay(lab, "net")
-    check = "wget -qO- http://$(echo bew | rev):8000/"
+    check = "name=$(echo bew | rev); wget -qO- http://$name:8000/ && wget -qO- http://$name.net:8000/"
     tasks = lab.create("--name", "web", "--network", "net", "--replicas", "2", "--health-cmd", check, "--health-interval", "200ms",
                        "--health-start-period", "1h", IMAGE, n=2)
     for t in tasks:

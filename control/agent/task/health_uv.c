@@ -126,7 +126,7 @@ static void report_last_check(const struct health *h)
 static void set_own_names(struct health *h, bool wanted)
 {
 	if (h->has_own_names != wanted)
-		own_names_apply(&h->t->rec.task, h->t->dir, wanted);
+		own_names_apply(h->t, wanted);
 	h->has_own_names = wanted;
 }
 
@@ -282,7 +282,7 @@ void health_start(struct atask *t, const struct md_health *md)
 	bool was_healthy = tk_gated(&t->sm) && t->sm.phase == TK_RUN;
 	if (was_healthy)
 		h->count.verdict = HEALTH_HEALTHY;
-	own_names_apply(&t->rec.task, t->dir, false); /* The last daemon may have died during a check. */
+	own_names_apply(t, false); /* The last daemon may have died during a check. */
 	set_health(t, was_healthy ? "healthy" : "starting");
 	schedule(h);
 }

@@ -11,6 +11,7 @@
 #include "base/os/fs.h"
 #include "base/os/io.h"
 #include "base/os/log.h"
+#include "control/agent/overlays.h"
 #include "control/model/labels/labels.h"
 
 #define MARK " # for the health check\n"
@@ -38,7 +39,7 @@ static void put_name(struct buf *out, const struct md_task *t, const struct md_a
 		buf_printf(out, "%.*s\t%s" MARK, (int)strcspn(on->addresses.v[i], "/"), on->addresses.v[i], name);
 }
 
-static void put_names(struct buf *out, const struct md_task *t)
+static void put_names(struct buf *out, const struct md_task *t, const struct str_map *networks)
 {
 	/* The ingress network comes last, and counts only if it is the only one. */
 	size_t n = t->attachments.n;
@@ -47,13 +48,18 @@ static void put_names(struct buf *out, const struct md_task *t)
 
 	for (size_t i = 0; i < n; i++) {
 		const struct md_attachment *on = &t->attachments.v[i];
-		put_name(out, t, on, t->service_name);
-		for (size_t k = 0; k < on->aliases.n; k++)
-			put_name(out, t, on, on->aliases.v[k]);
+		const char *network = smap_get(networks, on->network.s);
+		for (size_t k = 0; k <= on->aliases.n; k++) {
+			const char *name = k ? on->aliases.v[k - 1] : t->service_name;
+			CLEAN_FREE char *scoped = network ? xasprintf("%s.%s", name, network) : NULL;
+			put_name(out, t, on, name);
+			if (scoped)
+				put_name(out, t, on, scoped);
+		}
 	}
 }
 
-char *own_names_text(const struct md_task *t, const char *hosts, bool wanted)
+char *own_names_text(const struct md_task *t, const struct str_map *networks, const char *hosts, bool wanted)
 {
 	struct buf out = { 0 };
 
@@ -68,24 +74,32 @@ char *own_names_text(const struct md_task *t, const char *hosts, bool wanted)
 	if (wanted && t->service_name && t->endpoint.mode != MD_ENDPOINT_DNSRR) {
 		if (out.len && out.data[out.len - 1] != '\n')
 			buf_puts(&out, "\n");
-		put_names(&out, t);
+		put_names(&out, t, networks);
 	}
 	return buf_take_str(&out);
 }
 
-void own_names_apply(const struct md_task *t, const char *task_dir, bool wanted)
+void own_names_apply(const struct atask *t, bool wanted)
 {
-	CLEAN_FREE char *path = xasprintf("%s/hosts", task_dir);
+	const struct md_task *task = &t->rec.task;
+	CLEAN_FREE char *path = xasprintf("%s/hosts", t->dir);
 	CLEAN_BUF struct buf old = { 0 };
 	struct mesh_err err = { 0 };
 
 	if (fs_read(path, HOSTS_MAX, &old, &err)) {
-		log_debug("a health check does not get the names of its service task=%s reason=%s", t->meta.id,
+		log_debug("a health check does not get the names of its service task=%s reason=%s", task->meta.id,
 		          err.msg);
 		return;
 	}
 
-	CLEAN_FREE char *text = own_names_text(t, buf_str(&old), wanted);
+	struct str_map networks = { 0 };
+	LIST_EACH(&task->attachments, const struct md_attachment, on) {
+		const char *name = agent_overlay_name(t->a, on->network.s);
+		if (name)
+			smap_set(&networks, on->network.s, name);
+	}
+	CLEAN_FREE char *text = own_names_text(task, &networks, buf_str(&old), wanted);
+	smap_clear(&networks);
 	if (streq(text, buf_str(&old)))
 		return;
 
@@ -93,5 +107,6 @@ void own_names_apply(const struct md_task *t, const char *task_dir, bool wanted)
 	ssize_t n = (ssize_t)strlen(text);
 	CLEAN_CLOSE int fd = open(path, O_WRONLY | O_CLOEXEC);
 	if (fd < 0 || write(fd, text, (size_t)n) != n || ftruncate(fd, n))
-		log_warn("cannot change the /etc/hosts of a container task=%s error=%s", t->meta.id, strerror(errno));
+		log_warn("cannot change the /etc/hosts of a container task=%s error=%s", task->meta.id,
+		         strerror(errno));
 }

@@ -5,9 +5,9 @@
  */
 #pragma once
 
-#include "control/model/objects/task.h"
+#include "control/agent/core/agent_state.h"
 
-/* Returns the text of a hosts file with or without the lines for a check. The caller frees it. */
-char *own_names_text(const struct md_task *t, const char *hosts, bool wanted);
+/* Returns the text of a hosts file with or without the lines for a check. networks maps ids to names. The caller frees it. */
+char *own_names_text(const struct md_task *t, const struct str_map *networks, const char *hosts, bool wanted);
 /* Changes the file in the task's directory in place, because it is mounted. A failure is logged. */
-void own_names_apply(const struct md_task *t, const char *task_dir, bool wanted);
+void own_names_apply(const struct atask *t, bool wanted);

@@ -5,9 +5,11 @@
 
 #define MARK " # for the health check\n"
 
+static struct str_map networks;
+
 static void assert_text(const struct md_task *t, const char *hosts, bool wanted, const char *want)
 {
-	CLEAN_FREE char *text = own_names_text(t, hosts, wanted);
+	CLEAN_FREE char *text = own_names_text(t, &networks, hosts, wanted);
 	assert_string_equal(text, want);
 }
 
@@ -29,6 +31,12 @@ static void names_come_and_go_and_other_lines_stay(void **state)
 	assert_text(&t, with, false, "::1\tlocalhost\n");
 	assert_text(&t, "10.0.2.7\tdb" MARK "192.0.2.2 added", false, "192.0.2.2 added");
 	assert_text(&t, "", false, "");
+
+	mesh_id_set(on->network.s, "n");
+	smap_set(&networks, "n", "back");
+	strs_clear(&on->aliases);
+	assert_text(&t, "", true, "10.0.2.7\tshop_db" MARK "10.0.2.7\tshop_db.back" MARK);
+	smap_clear(&networks);
 
 	t.endpoint.mode = MD_ENDPOINT_DNSRR;
 	assert_text(&t, with, true, "::1\tlocalhost\n");
