@@ -12,7 +12,7 @@
 #include "control/agent/core/task_dir.h"
 #include "control/agent/core/work.h"
 #include "control/agent/logs/folders.h"
-#include "control/agent/overlays.h"
+#include "control/agent/core/overlays.h"
 #include "control/agent/plugin/plugins.h"
 #include "control/agent/standalone/connect.h"
 #include "control/agent/standalone/hooks.h"

@@ -66,7 +66,7 @@ struct standalone_hooks {
 	void (*on_end)(struct atask *t);
 };
 
-/* The networks of the cluster that this node knows (control/agent/overlays.h). */
+/* The networks of the cluster that this node knows (control/agent/core/overlays.h). */
 struct overlay {
 	struct md_network network;
 	bool left; /* the manager no longer sends it; it stays for the names in stopped containers */

@@ -11,7 +11,7 @@
 #include "base/os/fs.h"
 #include "base/os/io.h"
 #include "base/os/log.h"
-#include "control/agent/overlays.h"
+#include "control/agent/core/overlays.h"
 #include "control/model/labels/labels.h"
 
 #define MARK " # for the health check\n"

@@ -7,7 +7,7 @@
 #include "base/os/clock.h"
 #include "base/core/mem.h"
 #include "control/agent/containers.h"
-#include "control/agent/overlays.h"
+#include "control/agent/core/overlays.h"
 #include "control/agent/standalone/connect.h"
 #include "control/agent/standalone/networks.h"
 #include "control/api/common/body.h"

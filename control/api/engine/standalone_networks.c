@@ -5,7 +5,7 @@
 
 #include "base/core/mem.h"
 #include "control/agent/containers.h"
-#include "control/agent/overlays.h"
+#include "control/agent/core/overlays.h"
 #include "control/agent/standalone/networks.h"
 #include "control/api/swarm/view.h"
 #include "control/model/network/lan.h"

@@ -10,7 +10,7 @@
 #include "base/core/mem.h"
 #include "control/agent/logs/access.h"
 #include "control/agent/adopt.h"
-#include "control/agent/overlays.h"
+#include "control/agent/core/overlays.h"
 #include "control/agent/standalone/containers.h"
 #include "control/agent/standalone/endpoints.h"
 #include "control/agent/standalone/leases.h"

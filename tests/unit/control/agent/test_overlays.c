@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/agent/core/agent_state.h"
-#include "control/agent/overlays.h"
+#include "control/agent/core/overlays.h"
 #include "tests/support/test.h"
 
 #define ID "abcde0000000000000000000a"

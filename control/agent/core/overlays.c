@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "control/agent/overlays.h"
+#include "control/agent/core/overlays.h"
 
 #include "base/os/log.h"
 #include "control/agent/core/agent_state.h"
