@@ -47,6 +47,11 @@ def test_a_deploy_that_starts_no_task_is_not_watched(lab: Lab) -> None:
     assert alive(lab, "shop_web") == 1
 
 
+def test_a_change_does_not_vouch_for_a_task_that_has_just_started(lab: Lab) -> None:
+    lab.create("--name", "web", "--restart-condition", "none", IMAGE, "sh", "-c", "sleep 3; exit 1")
+    assert "converged" not in lab.meshctl(1, "service", "scale", "web=1", rc=1).stdout
+
+
 def test_a_new_task_is_watched_without_a_countdown(lab: Lab) -> None:
     lab.create("--name", "web", "-p", "8080:8000", "--update-monitor", "4s", IMAGE)
     said = lab.meshctl(1, "service", "scale", "web=2").stdout
@@ -77,10 +82,12 @@ def test_no_deploy_of_a_service_that_was_never_ready_succeeds(lab: Lab) -> None:
 
 
 def test_errors_lead_to_the_services_of_a_stack(lab: Lab) -> None:
-    deploy(lab, {"db": {}})
+    deploy(lab, {"db": {}, "log.store": {}})
     lab.wait_running("shop_db", 1)
     for command in "exec db true", "logs db", "service scale db=2", "service logs db", "service ps db", "service update --force db":
         assert lab.meshctl(1, *command.split(), rc=1).stderr.endswith("\nDid you mean shop_db?\n")
+    assert "Did you mean 'service scale shop_db=2 other=1'?" in lab.meshctl(1, "scale", "db=2", "other=1", rc=1).stderr
+    assert lab.meshctl(1, "logs", "log.store", rc=1).stderr.endswith("\nDid you mean shop_log-store?\n")
     assert "Did you mean" not in lab.meshctl(1, "logs", "web", rc=1).stderr
 
     said = lab.meshctl(1, "run", "--rm", "--network", "shop_default", IMAGE, "true", rc=1).stderr
