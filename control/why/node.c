@@ -39,12 +39,14 @@ static void assess_presence(struct inquiry *q, const struct md_node *n)
 		             "start the machine and its daemon, and check its way to port 2377 of the managers; remove "
 		             "a node that is gone for good");
 		finding_command(f, "systemctl start meshd   # on %s", why_quote(q, q->name));
-		if (n->spec.role == MD_ROLE_MANAGER)
+		bool manager = n->spec.role == MD_ROLE_MANAGER;
+		if (manager) {
 			finding_command(f, "meshctl node demote %s", host);
-		else
-			finding_command(f, "meshctl node rm %s", host);
-		finding_or(f);
+			finding_or(f);
+		}
 		finding_command(f, "meshctl node rm %s", host);
+		if (!manager)
+			finding_or(f);
 	} else if (n->manager && n->manager->reachability == MD_REACH_UNREACHABLE) {
 		f = why_add(q, FINDING_ERROR, FOUND_CONTROL, "the other managers do not reach this one at %s",
 		            n->manager->addr ? n->manager->addr : "");
