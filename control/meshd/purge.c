@@ -30,9 +30,12 @@
 #define PIDS_MAX 1024
 #define CONFIG_MAX (16u << 20)
 
-static const char *const of_state[] = { "containers", "dataplane.state", "identity",  "images", "networks", "raft",
-	                                "raft.mark",  "raft.damaged",    "forgotten", "swarm",  "tasks",    "ties",
-	                                "volumes",    "volumes.known",   "plugins",   "binds" };
+static const char *const of_state[] = {
+	"containers", "dataplane.state", "identity",    "images", "networks",      "raft",
+	"raft.mark",  "raft.damaged",    "forgotten",   "swarm",  "tasks",         "ties",
+	"volumes",    "volumes.known",   "plugins",     "binds",  "seen-answered", "seen-open",
+	"refusals",   "folders.watched", "restic-cache"
+};
 static const char *const of_run[] = { "api.keep", "boot",        "bpf",         "checkout", "crun",     "exec",
 	                              "fence",    "forwarding4", "forwarding6", "moves",    "overlays", "tasks.sock" };
 
