@@ -32,7 +32,7 @@ void seen_report(struct meshd *m, const struct node_outcomes *outcomes, const st
 
 /* ---- seen_firewall.c ---- */
 
-/* Returns whether a question should probe the firewall. The watch asks often, so it gets every second probe. */
+/* Returns whether a question should probe the firewall. A probe changes the ruleset, so they keep a distance. */
 bool seen_wants_probe(const struct meshd *m, bool faults, bool brief);
 /* Takes the result of the probes. found has the ways that were closed, and is emptied. */
 void seen_take_probe(struct meshd *m, struct closed_way found[PROBED_WAY_MAX]);

@@ -10,9 +10,10 @@
 #include "control/model/routes/state.h"
 
 #define FILE_NAME "seen-open"
-#define PROBE_PAUSE_NS (35 * NS_PER_SEC)
-#define QUIET_NS (60 * NS_PER_SEC)     /* Open connections go on for a while after a port was closed. */
-#define ADMITTED_NS (600 * NS_PER_SEC) /* A client that is served so long after that is one that the rules admit. */
+#define WATCH_PAUSE_NS (35 * NS_PER_SEC) /* The watch gets a new probe in every second round. */
+#define PAUSE_NS (10 * NS_PER_SEC)       /* The dashboard and commands that wait ask more often than this. */
+#define QUIET_NS (60 * NS_PER_SEC)       /* Open connections go on for a while after a port was closed. */
+#define ADMITTED_NS (600 * NS_PER_SEC)   /* A client that is served so long after that is one that the rules admit. */
 
 /* The file has a letter for each way that was open, and one if the front door has served a client. */
 static const char letters[PROBED_WAY_MAX] = { [WAY_HTTP] = 'h', [WAY_HTTPS] = 's', [WAY_OUT] = 'o' };
@@ -59,7 +60,7 @@ bool seen_wants_probe(const struct meshd *m, bool faults, bool brief)
 {
 	if (!m->seen->probed_at)
 		return faults || has_routes(m);
-	return faults && (!brief || clock_mono_ns() - m->seen->probed_at >= PROBE_PAUSE_NS);
+	return faults && clock_mono_ns() - m->seen->probed_at >= (brief ? WATCH_PAUSE_NS : PAUSE_NS);
 }
 
 void seen_take_probe(struct meshd *m, struct closed_way found[PROBED_WAY_MAX])
