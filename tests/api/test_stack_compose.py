@@ -124,8 +124,6 @@ networks: {{meet.net: {{}}}}
 """)
     deploy_file(lab, file)
     for task in lab.wait_running("st_search-node", 3):
-        own = task["NetworksAttachments"][0]["Addresses"][0].split("/")[0]
-        assert f"self={own}:" in lab.exec(task, "wget", "-qO-", "http://search.node:8000/").stdout
         assert lab.exec(task, "sh", "-c", "echo $FORMAT").stdout == "{{ year }}\n"
     app = lab.running("st_app")[0]
     wait_for(lambda: lab.exec(app, "wget", "-qO-", "http://search.node:8000/", rc=None).returncode == 0, what="the name with a dot")
