@@ -50,6 +50,7 @@ def outage(w: World, step: Step) -> None:
     stack = w.project(step).stack
     services = stack.member_services if step.service in stack.member_services else [step.service]
     w.harm(stack, services)
+    unseen = ", with statuses that the front door does not see" if step.how == "fail" and "host names" not in stack.features else ""
 
     def fails_since(since: float) -> bool:
         answers: dict[str, bool] = {}
@@ -64,10 +65,10 @@ def outage(w: World, step: Step) -> None:
         while fails_since(w.site.now() - 15) and not posted_about(w, stack, began):
             warned = warned or any(f["Name"].startswith(stack.name) for f in w.warnings(w.user.why()))
             if not warned and w.site.now() > began + NOTICED_WITHIN_S:
-                w.report("truth", f"clients of {stack.name}_{step.service} have failed for {NOTICED_WITHIN_S} s, and `why` warns of nothing", stack.name)
+                w.report("truth", f"clients of {stack.name}_{step.service} have failed for {NOTICED_WITHIN_S} s{unseen}, and `why` warns of nothing", stack.name)
                 break
             if w.site.now() > began + POSTED_WITHIN_S:
-                w.report("truth", f"clients of {stack.name}_{step.service} have failed for {POSTED_WITHIN_S} s, and nothing was posted", stack.name)
+                w.report("truth", f"clients of {stack.name}_{step.service} have failed for {POSTED_WITHIN_S} s{unseen}, and nothing was posted", stack.name)
                 break
             time.sleep(2)
     w.take_orders_back()
