@@ -7,6 +7,7 @@
 #define PROMPT_ROWS 2
 #define NOTE_ROWS 3  /* The notes of a service get so many rows. */
 #define FRAME_ROWS 2 /* These are the first line, and the last one with the flag. */
+#define NO_SUCCESS_SEEN "whether requests to it succeed"
 
 enum { NOTES, TRAFFIC, CHECKED, UNTRIED, UNKNOWN, PARTS };
 static const struct {
@@ -122,5 +123,10 @@ char *why_brief_service(const json_t *answer, size_t columns)
 		const json_t *strongest = json_array_get(checked, json_array_size(checked) - 1);
 		buf_printf(&out, "%-*s%s\n", INDENT, parts[CHECKED].mark, js(strongest, ""));
 	}
+
+	/* A connection that passes does not show what the program answers, so a short answer still says that. */
+	EACH(line, jo(answer, "Unknown"))
+		if (starts_with(js(line, ""), NO_SUCCESS_SEEN))
+			buf_printf(&out, "%-*s%s\n", INDENT, parts[UNKNOWN].mark, js(line, ""));
 	return buf_take_str(&out);
 }

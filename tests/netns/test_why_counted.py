@@ -136,15 +136,16 @@ def on_terminal(lab: Lab, *argv: str, status: int = 0) -> list[str]:
         return t.text.splitlines()
 
 
-def test_a_service_that_is_well_takes_three_lines(lab: Lab) -> None:
+def test_a_service_that_is_well_takes_few_lines(lab: Lab) -> None:
     lab.create("--name", "calm", "-p", "8090:8000", IMAGE)
     lab.wait_published(8090)
     wait_for(lambda: "; nothing is wrong" in lab.meshctl(1, "why", "calm", rc=None).stdout, 30, "all checks to pass")
 
-    summary, evidence, flag = on_terminal(lab, "calm")
+    summary, evidence, unknown, flag = on_terminal(lab, "calm")
     assert summary == "service calm: 1 of 1 tasks run; nothing is wrong" and flag == ADD_ALL
     assert evidence.startswith("checked  published port 8090/tcp: ")
-    assert on_terminal(lab, "calm.1")[2:] == [ADD_ALL]
+    assert unknown.startswith("unknown  whether requests to it succeed: ")
+    assert on_terminal(lab, "calm.1")[2:] == [unknown, ADD_ALL]
     for lines in on_terminal(lab, "--all", "calm"), why(lab, "calm").splitlines():
         assert {"traffic", "checked", "unknown"} <= {line[:7] for line in lines} and "--all" not in lines[-1], lines
 
