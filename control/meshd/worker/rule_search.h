@@ -31,6 +31,8 @@ char *rule_search_device(const struct ip_addr *ip);
 /* c->mark and c->self are filled in, and c->device is ignored. NULL: no other program has rules here. */
 struct rule_search *rule_search_start(struct meshd *m, struct tracer_config *c, const struct rule_search_ops *ops,
                                       void *arg);
+/* Returns false if the tracing could not begin. No drop is reported then, whatever the rules are. */
+bool rule_search_traces(const struct rule_search *s);
 /* Ends the tracing; the results follow. Further calls do nothing. */
 void rule_search_finish(struct rule_search *s);
 /* Only done follows. */

@@ -249,6 +249,11 @@ struct rule_search *rule_search_start(struct meshd *m, struct tracer_config *c, 
 	return TAKE(s);
 }
 
+bool rule_search_traces(const struct rule_search *s)
+{
+	return s->tracer;
+}
+
 void rule_search_finish(struct rule_search *s)
 {
 	s->finishing = true;

@@ -34,8 +34,8 @@ void seen_report(struct meshd *m, const struct node_outcomes *outcomes, const st
 
 /* Returns whether a question should probe the firewall. A probe changes the ruleset, so they keep a distance. */
 bool seen_wants_probe(const struct meshd *m, bool faults, bool brief);
-/* Takes the result of the probes. found has the ways that were closed, and is emptied. */
-void seen_take_probe(struct meshd *m, struct closed_way found[PROBED_WAY_MAX]);
+/* Takes the result of the probes. found has the ways that were closed, and is emptied. It is NULL if none could be sent. */
+void seen_take_probe(struct meshd *m, struct closed_way *found);
 /* Takes what the proxy has reported. */
 void seen_take_requests(struct meshd *m, const struct why_record *r);
 /* Adds a fault for a way that used to be open, and is closed. */

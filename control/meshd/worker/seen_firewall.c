@@ -63,11 +63,13 @@ bool seen_wants_probe(const struct meshd *m, bool faults, bool brief)
 	return faults && clock_mono_ns() - m->seen->probed_at >= (brief ? WATCH_PAUSE_NS : PAUSE_NS);
 }
 
-void seen_take_probe(struct meshd *m, struct closed_way found[PROBED_WAY_MAX])
+void seen_take_probe(struct meshd *m, struct closed_way *found)
 {
 	struct dp_machine k;
 	bool tried_out = network_machine(m->network, &k) && k.leaves[0];
 	m->seen->probed_at = clock_mono_ns();
+	if (!found)
+		return;
 
 	for (size_t i = 0; i < PROBED_WAY_MAX; i++) {
 		struct closed_way *w = &m->seen->ways[i];

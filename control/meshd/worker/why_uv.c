@@ -46,6 +46,7 @@ struct why_probe {
 	int watcher;                /* of drops; negative: none */
 	unsigned pending;           /* logs, the work on threads, the search, and the timer */
 	struct rule_search *search; /* NULL: none runs */
+	bool traced;                /* The search could see what the firewall drops. */
 	struct closed_way closed[PROBED_WAY_MAX];
 	struct work work;
 	uv_timer_t timer;
@@ -361,7 +362,7 @@ static void on_searched(void *arg)
 	struct why_probe *l = arg;
 	l->search = NULL;
 	if (l->call)
-		seen_take_probe(l->m, l->closed);
+		seen_take_probe(l->m, l->traced ? l->closed : NULL);
 	release(l);
 }
 
@@ -375,6 +376,7 @@ static void search_rules(struct why_probe *l)
 		seen_take_probe(l->m, l->closed);
 		return;
 	}
+	l->traced = rule_search_traces(l->search);
 	l->pending++;
 	rule_search_finish(l->search);
 }
