@@ -33,10 +33,11 @@ def finding_line(finding: Any) -> str:
 
 @dataclass(frozen=True)
 class Verdict:
-    """The answer of `meshctl why`. warnings has the findings that are no notes."""
+    """The answer of `meshctl why`. warnings has the findings that are no notes. doubts_requests: it says that it has seen no request succeed."""
     status: int | None
     warnings: list[Any]
     notes: list[Any]
+    doubts_requests: bool
 
     def __str__(self) -> str:
         return "; ".join(map(finding_line, self.warnings)) or f"status {self.status}"
@@ -94,5 +95,7 @@ class User:
 
     def why(self, *name: str) -> Verdict:
         typed = self.read("why", "--format", "json", *name)
-        findings = json.loads(typed.output)["Findings"] if typed.output.startswith("{") else []
-        return Verdict(typed.status, [f for f in findings if f["Severity"] != "info"], [f for f in findings if f["Severity"] == "info"])
+        answer = json.loads(typed.output) if typed.output.startswith("{") else {}
+        findings = answer.get("Findings", [])
+        return Verdict(typed.status, [f for f in findings if f["Severity"] != "info"], [f for f in findings if f["Severity"] == "info"],
+                       any("whether requests to it succeed" in line for line in answer.get("Unknown", [])))

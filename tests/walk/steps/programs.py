@@ -50,7 +50,6 @@ def outage(w: World, step: Step) -> None:
     stack = w.project(step).stack
     services = stack.member_services if step.service in stack.member_services else [step.service]
     w.harm(stack, services)
-    unseen = ", with statuses that the front door does not see" if step.how == "fail" and "host names" not in stack.features else ""
 
     def fails_since(since: float) -> bool:
         answers: dict[str, bool] = {}
@@ -62,13 +61,21 @@ def outage(w: World, step: Step) -> None:
     with told(w, [task for service in services for task in tasks_of(w, stack, service)], step.how):
         began, warned = w.site.now(), False
         time.sleep(NOTICED_WITHIN_S / 2)
-        while fails_since(w.site.now() - 15) and not posted_about(w, stack, began):
+        # Without a proxy on the way, a status of 500 is an answer like any other. `why` must then claim no success.
+        has_proxy = "host names" in stack.features
+        if step.how == "fail" and not has_proxy:
+            name = f"{stack.name}_{step.service}"
+            verdict = w.user.why(name)
+            if fails_since(began + 5) and verdict.status == 0 and not verdict.doubts_requests:
+                w.report("truth", f"clients of {name} get errors, and `why` neither warns nor says that it has seen no success", stack.name)
+
+        while (has_proxy or step.how != "fail") and fails_since(w.site.now() - 15) and not posted_about(w, stack, began):
             warned = warned or any(f["Name"].startswith(stack.name) for f in w.warnings(w.user.why()))
             if not warned and w.site.now() > began + NOTICED_WITHIN_S:
-                w.report("truth", f"clients of {stack.name}_{step.service} have failed for {NOTICED_WITHIN_S} s{unseen}, and `why` warns of nothing", stack.name)
+                w.report("truth", f"clients of {stack.name}_{step.service} have failed for {NOTICED_WITHIN_S} s, and `why` warns of nothing", stack.name)
                 break
             if w.site.now() > began + POSTED_WITHIN_S:
-                w.report("truth", f"clients of {stack.name}_{step.service} have failed for {POSTED_WITHIN_S} s{unseen}, and nothing was posted", stack.name)
+                w.report("truth", f"clients of {stack.name}_{step.service} have failed for {POSTED_WITHIN_S} s, and nothing was posted", stack.name)
                 break
             time.sleep(2)
     w.take_orders_back()
