@@ -197,7 +197,8 @@ def test_mounts_made_later(lab, tmp_path):
         assert " on /v " in one and "later on" not in one
     finally:
         lab.docker(1, "rm", "-f", "rslave", "rshared", rc=None)
-        there("umount", "-R", source)
+        # The daemon looks into the sources of earlier bind mounts every 10 s, and the mount is busy in that moment.
+        there("umount", "--lazy", source)
 
 
 @needs_client(26)
