@@ -218,7 +218,7 @@ def test_nested_folders_and_an_inner_disk_are_restored_as_one(site: Site, tmp_pa
     on_node("echo later | tee page uploads/photo disk/file")
     plan = site.ctl("backup", "restore", *repo.flags, "--volume", outer, "--force", "--yes")
     assert f"it includes the folder {outer}/uploads" in plan and "data.folder-" not in plan
-    assert on_node("cat page uploads/photo disk/file; stat -fc %T disk; ls -A; umount disk") == [
+    assert on_node("cat page uploads/photo disk/file; stat -fc %T disk; ls -A; umount -l disk") == [
         "page", "photo", "saved", "tmpfs", "disk", "page", "uploads"]
 
 
