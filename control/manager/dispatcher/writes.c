@@ -54,8 +54,10 @@ static bool has_tasks(const struct disp *d, const struct session *s, int64_t *pa
 static int64_t liveness(struct disp *d, struct session *s, struct presence_now in)
 {
 	const struct md_node *n = store_get(d->store, STORE_NODE, s->node.s);
+	/* While the machine answers, its replaced tasks still serve its own clients, and need their replies. */
 	bool probed = presence_missed(&s->is, &d->config, in.now) &&
-	              (has_tasks(d, s, s->is.stage < PRESENCE_AWAY ? &in.patience : NULL) || n->fence.volumes.n);
+	              (has_tasks(d, s, s->is.stage < PRESENCE_AWAY ? &in.patience : NULL) || n->fence.volumes.n ||
+	               s->is.reached);
 	if (probed != s->probed)
 		disp_mark(d, 'N', s->node.s, NULL);
 	s->probed = probed;

@@ -239,6 +239,24 @@ static void tasks_are_replaced_after_three_periods(void **state)
 	assert_false(c->probed[1]);
 }
 
+/* The node's own proxy and tables still send clients to them. */
+static void replaced_tasks_get_replies_while_their_machine_answers(void **state)
+{
+	struct cluster *c = cluster(3);
+	(void)state;
+	start(c, "web", 2, publish);
+	c->link[1] = NO_LEADER;
+	assert_replaced_after(c, "web", 15 * SEC);
+	run(c, 60 * SEC);
+	assert_int_equal(status(c, 1)->state, MD_NODE_DOWN);
+	assert_int_equal(c->traffic[1], DP_DRAINING);
+
+	c->link[1] = CUT;
+	run(c, 3 * SEC);
+	assert_int_equal(c->traffic[1], -1);
+	assert_false(c->probed[1]);
+}
+
 static void a_node_that_returns_in_time_finds_nothing_changed(void **state)
 {
 	struct cluster *c = cluster(3);
@@ -727,6 +745,7 @@ int main(void)
 #define T(f) cmocka_unit_test_teardown(f, teardown)
 		T(tasks_are_replaced_after_three_periods),
 		T(the_cause_of_a_message_is_stored_from_its_level_on),
+		T(replaced_tasks_get_replies_while_their_machine_answers),
 		T(a_node_that_returns_in_time_finds_nothing_changed),
 		T(a_machine_that_answers_again_has_time_to_connect),
 		T(an_update_waits_for_the_silent_task_only),
