@@ -15,6 +15,7 @@ from ..stacks import MAX_AGE_S, Stack
 from ..world import Skipped, World
 
 OFF_S = 2
+DOWN_S = 15  # The leader replaces the tasks of a node that it has not heard for so long.
 LONG_S, FAILOVER_S = 30, 60
 
 
@@ -35,7 +36,7 @@ def tasks_by_node(w: World, services: list[str]) -> Counter[str]:
 
 
 def harm_crowded_members(w: World, node: Computer) -> None:
-    """Members on one machine stop together when it reboots."""
+    """Members on one machine stop together when it reboots, or when it returns after their tasks were replaced."""
     for stack in w.deployed():
         if tasks_by_node(w, stack.full_names(stack.member_services))[node.name] > 1 or not w.alone:
             w.harm(stack, stack.member_services)
@@ -96,6 +97,8 @@ def without_daemon(w: World, node: Computer, how: signal.Signals, seconds: float
     """Traffic goes on without the daemon, but the node cannot follow what another step changes meanwhile."""
     if not w.alone:
         w.harm_everything()
+    if seconds >= DOWN_S:
+        harm_crowded_members(w, node)
     w.user.note(f"{how.name} to meshd on {node}")
     node.end_daemon(how)
     time.sleep(seconds)
