@@ -88,6 +88,23 @@ void finding_command(struct finding *f, const char *fmt, ...)
 	strs_add_once(&f->commands, text);
 }
 
+char *finding_quote(const char *text)
+{
+	static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+=:,./@%";
+	struct buf b = { 0 };
+	if (text && *text && !text[strspn(text, plain)])
+		return xstrdup(text);
+
+	buf_puts(&b, "'");
+	for (const char *p = text ?: ""; *p; p++)
+		if (*p == '\'')
+			buf_puts(&b, "'\\''");
+		else
+			buf_put(&b, p, 1);
+	buf_puts(&b, "'");
+	return buf_take_str(&b);
+}
+
 void finding_or(struct finding *f)
 {
 	if (f->commands.n > 1)

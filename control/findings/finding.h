@@ -84,6 +84,8 @@ void finding_command(struct finding *f, const char *fmt, ...) MESH_PRINTF(2, 3);
 void finding_update(struct finding *f, const char *service, const char *note, const char *flags, ...) MESH_PRINTF(4, 5);
 /* The last command is another remedy than those before it, and no further step. */
 void finding_or(struct finding *f);
+/* Returns the text as one word of a shell command. The caller frees it. */
+char *finding_quote(const char *text);
 /* The last command quotes the spec, and plain says the same without that. */
 void finding_plainly(struct finding *f, const char *plain);
 void finding_drop_commands(struct finding *f);

@@ -247,19 +247,7 @@ const char *why_text(struct inquiry *q, const char *fmt, ...)
 
 const char *why_quote(struct inquiry *q, const char *text)
 {
-	static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+=:,./@%";
-	struct buf b = { 0 };
-	if (text && *text && !text[strspn(text, plain)])
-		return text;
-
-	buf_puts(&b, "'");
-	for (const char *p = text ?: ""; *p; p++)
-		if (*p == '\'')
-			buf_puts(&b, "'\\''");
-		else
-			buf_put(&b, p, 1);
-	buf_puts(&b, "'");
-	return keep(q, buf_take_str(&b));
+	return keep(q, finding_quote(text));
 }
 
 const char *why_words(struct inquiry *q, const struct str_list *words, size_t from)

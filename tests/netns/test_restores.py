@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from advice import obey
 from meshlab import IMAGE, Lab, wait_for
 from repository import Repository
 from restic_server import Restic
@@ -109,6 +110,10 @@ def test_the_machine_of_a_drill_joins_the_original(fresh_lab: Callable[..., Lab]
     wait_for(lambda: "rows that no task sees: service rows uses the copy on n1" in l.meshctl(1, "why", rc=None).stdout, 30, "the drill's copy")
     l.meshctl(1, "service", "update", "--force", "rows")
     assert inside(l, 1, "rows", "cat /data/rows") == "rows"
+
+    obey(l, "", "volume", FILE=str(tmp_path / "drill.tar"))
+    assert b"drill" in (tmp_path / "drill.tar").read_bytes()
+    wait_for(lambda: "no task sees" not in l.meshctl(1, "why", rc=None).stdout, 30, "the finding to end")
 
 
 def test_a_restore_is_abandoned(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:

@@ -99,10 +99,14 @@ static size_t find_strays(const struct store *s, const struct md_volume *v, stru
 			out, c->role != COPY_CURRENT ? FINDING_INFO : FINDING_WARNING, FOUND_VOLUME, c->hostname, NULL,
 			"it has data in volume %s that no task sees: service %s uses the copy on %s", title, service,
 			home->hostname);
+		CLEAN_FREE char *node = finding_quote(ref_of(s, c));
+		CLEAN_FREE char *name = finding_quote(title);
 		finding_mend(f,
 		             "if this copy is the right one: meshctl service scale %s=0, meshctl volume use %s %s, and "
-		             "scale it up again. If not: meshctl volume rm %s, on %s",
-		             service, title, ref_of(s, c), title, c->hostname);
+		             "scale it up again. If not, save it and remove it with meshctl volume rm --node %s %s",
+		             service, name, node, node, name);
+		finding_command(f, "meshctl volume backup --node %s %s FILE", node, name);
+		finding_command(f, "meshctl volume rm --node %s %s", node, name);
 		return 1;
 	}
 	return 0;
