@@ -117,6 +117,9 @@ class Stack:
             counts["side"] = counts[self.pod]
         return counts
 
+    def is_proxied(self, service: str) -> bool:
+        return self.has("requests between tasks") if service == "api" else self.has("host names") and service in self.fronts
+
     def calls(self) -> list[Call]:
         front = tuple(self.with_pod(self.fronts))
 

@@ -129,7 +129,13 @@ class World:
         """`why` is right to warn of the calls that guests keep trying in vain. The walk also goes on under a warning that is known to be wrong."""
         known = {fault.name for fault in self.known if fault.explains(Violation("warning", finding), self.circumstances())}
         self.known_warnings |= known
-        return bool(known or re.match(r"\S+_guest: policy: ", finding))
+        return bool(known or re.match(r"\S+_guest: policy: ", finding)) or self.awaits_lookup(finding)
+
+    def awaits_lookup(self, finding: str) -> bool:
+        """Only a task's lookup shows a node that its name server is back."""
+        about = re.match(r"(\S+): dns: .*its name server", finding, re.S)
+        callers = (name for stack in self.deployed() if stack.has("calls outside") for name in stack.full_names(stack.fronts))
+        return about is not None and all(task["Node"] != about[1] for name in callers for task in self.user.running(name))
 
     def warnings(self, verdict: Verdict) -> list[Any]:
         return [f for f in verdict.warnings if not self.is_expected(finding_line(f))]

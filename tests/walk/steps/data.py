@@ -84,8 +84,14 @@ def restore_stack(w: World, step: Step) -> None:
                 w.user.type("volume", "rm", "--force", "--node", node, name)
 
     # A client may wake the sleeping store at any time, so it is not known which rows it takes around the restore.
+    # The restore then refuses its volume, and the user does what it says.
     before = {store: w.clients.rows[stack.name, store].sent for store in stack.stores}
-    must_succeed(w.user.type(*command, "--stack", stack.name, "--force"), stack.name)
+    patience = w.site.now() + 90
+    restored = w.user.type(*command, "--stack", stack.name, "--force")
+    while f"volume {stack.name}_naps is in use" in restored.output and w.site.now() < patience:
+        w.user.insist("service", "scale", f"{stack.name}_nap=0")
+        restored = w.user.type(*command, "--stack", stack.name, "--force")
+    must_succeed(restored, stack.name)
     for store in stack.stores:
         w.clients.rows[stack.name, store].restore(backup.rows[stack.name, store], before[store])
 

@@ -61,15 +61,15 @@ def outage(w: World, step: Step) -> None:
     with told(w, [task for service in services for task in tasks_of(w, stack, service)], step.how):
         began, warned = w.site.now(), False
         time.sleep(NOTICED_WITHIN_S / 2)
-        # Without a proxy on the way, a status of 500 is an answer like any other. `why` must then claim no success.
-        has_proxy = "host names" in stack.features
-        if step.how == "fail" and not has_proxy:
+        # Without a proxy before the service, a status of 500 is an answer like any other. `why` must then claim no success.
+        is_seen = step.how != "fail" or stack.edited(w.project(step).edits).is_proxied(step.service)
+        if not is_seen:
             name = f"{stack.name}_{step.service}"
             verdict = w.user.why(name)
             if fails_since(began + 5) and verdict.status == 0 and not verdict.doubts_requests:
                 w.report("truth", f"clients of {name} get errors, and `why` neither warns nor says that it has seen no success", stack.name)
 
-        while (has_proxy or step.how != "fail") and fails_since(w.site.now() - 15) and not posted_about(w, stack, began):
+        while is_seen and fails_since(w.site.now() - 15) and not posted_about(w, stack, began):
             warned = warned or any(f["Name"].startswith(stack.name) for f in w.warnings(w.user.why()))
             if not warned and w.site.now() > began + NOTICED_WITHIN_S:
                 w.report("truth", f"clients of {stack.name}_{step.service} have failed for {NOTICED_WITHIN_S} s, and `why` warns of nothing", stack.name)
