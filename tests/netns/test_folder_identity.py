@@ -222,7 +222,7 @@ def test_nested_folders_and_an_inner_disk_are_restored_as_one(site: Site, tmp_pa
         "page", "photo", "saved", "tmpfs", "disk", "page", "uploads"]
 
 
-def test_parted_folders_are_brought_together(site: Site) -> None:
+def test_parted_folders_are_brought_together(site: Site, tmp_path: Path) -> None:
     inner = site.folder / "parted/app/uploads"
     deploy(site, "parted", app=service("./app:/d", placement={"constraints": ["node.role==manager"]}), uploads=service("./app/uploads:/d", placement=ON_N2))
     site.sh("uploads", "echo photo >/d/photo")
@@ -233,6 +233,15 @@ def test_parted_folders_are_brought_together(site: Site) -> None:
     run_advice(site, advice, "volume use")
     site.ctl("service", "update", "-d", "--replicas", "1", "--constraint-rm", "node.role==worker", "shop_uploads")
     assert site.node_of("uploads") == 1 and site.sh("uploads", "cat /d/photo") == site.sh("app", "cat /d/uploads/photo") == ["photo"]
+
+    def note() -> str:
+        return str(next((row for row in site.ctl("doctor", "--format", "json", rc=None).splitlines() if "no task sees" in row), ""))
+
+    advice = json.loads(wait_for(note, 10, "the note on the folder on n2"))["Mend"]
+    site.ctl("volume", "backup", "--node", "n2", inner, tmp_path / "left.tar")
+    assert b"photo\n" in (tmp_path / "left.tar").read_bytes()
+    run_advice(site, advice, "volume rm")
+    wait_for(lambda: not note(), 10, "the folder on n2 to be forgotten")
 
 
 def test_read_only_folders_and_single_files_are_saved(site: Site, tmp_path: Path) -> None:
