@@ -15,11 +15,11 @@ bool internal_awaits_tasks(const struct store *s, const struct md_service *svc)
 
 	for (size_t i = 0; i < l.n; i++) {
 		const struct md_task *t = l.v[i];
-		if (!task_availability(s, t).runs)
-			continue;
-		if (md_task_on_ingress(t))
+		const struct availability is = task_availability(s, t);
+		if (!md_task_on_ingress(t))
+			any_serves |= is.runs;
+		else if (is.runs && is.pod_runs && !is.unready)
 			return false;
-		any_serves = true;
 	}
 	return any_serves;
 }

@@ -5,7 +5,7 @@
 #include "control/manager/store/store.h"
 #include "control/model/routes/delta.h"
 
-/* Does the service have serving tasks, but none on the ingress network? Nodes balance connections meanwhile. */
+/* Does the service have serving tasks, but no ready one on the ingress network? Nodes balance connections meanwhile. */
 bool internal_awaits_tasks(const struct store *s, const struct md_service *svc);
 /*
  * Returns a service in the split of svc that the proxies do not reach, or NULL. Nodes balance connections then, so

@@ -3,6 +3,7 @@
 #include "control/features/door/haproxy/internal.h"
 
 #include "control/features/door/haproxy/routes.h"
+#include "control/features/door/internal.h"
 #include "control/features/door/level.h"
 #include "control/model/objects/network.h"
 #include "tests/unit/control/features/door/routes_world.h"
@@ -170,6 +171,32 @@ static void a_port_is_taken_back_before_its_listener_closes(void **state)
 	assert_memory_equal(have.data[0].ports, ((uint16_t[DP_PROXIED_PORTS]){ 8000 }), sizeof(have.data[0].ports));
 }
 
+static void two_on_back(struct md_service_spec *s)
+{
+	on_back(s);
+	s->mode.replicated = XNEW(struct md_replicated);
+	s->mode.replicated->replicas = (struct opt_u64){ true, 2 };
+}
+
+/* The proxies would answer 503, although the task from before the label is there to serve. */
+static void the_route_waits_until_a_new_task_is_ready(void **state)
+{
+	(void)state;
+	DONE(try_create("api", API, two_on_back));
+	struct store_list tasks = store_tasks_of_service(w.s, world_service(&w, "api")->meta.id);
+	task_id old, new;
+	mesh_id_set(old.s, ((const struct md_task *)tasks.v[0])->meta.id);
+	mesh_id_set(new.s, ((const struct md_task *)tasks.v[1])->meta.id);
+
+	WORLD_EDIT(&w, STORE_TASK, old.s, struct md_task, t, smap_clear(&t->service_labels));
+	assert_false(internal_awaits_tasks(w.s, world_service(&w, "api")));
+	WORLD_EDIT(&w, STORE_TASK, new.s, struct md_task, t, smap_set(&t->service_labels, "mesh.ready", "true"));
+	assert_true(internal_awaits_tasks(w.s, world_service(&w, "api")));
+	WORLD_EDIT(&w, STORE_TASK, new.s, struct md_task, t,
+	           (t->status.readiness = XNEW(struct md_readiness), t->status.readiness->ready = true));
+	assert_false(internal_awaits_tasks(w.s, world_service(&w, "api")));
+}
+
 int main(void)
 {
 #define CASE(f) cmocka_unit_test_setup_teardown(f, begin_test, end_test)
@@ -178,6 +205,7 @@ int main(void)
 		CASE(the_label_opens_nothing_to_the_outside),
 		CASE(a_split_has_only_the_services_on_the_callers_network),
 		CASE(both_ends_must_consent),
+		CASE(the_route_waits_until_a_new_task_is_ready),
 		CASE(a_port_is_taken_back_before_its_listener_closes),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
