@@ -250,6 +250,7 @@ $(TESTS) $(BENCHES) $(B)/bench/path: | $(B)/mesh-shim
 # Whole daemons in one process: the test's own loop, network, disk and agent come before the libraries' (tests/sim/loop.h).
 SIM_LDFLAGS := -Wl,-z,muldefs $(patsubst %,-Wl$(comma)--wrap=%,raft_node_open raft_new raft_free _exit)
 %/tests/sim/test_managers %/tests/sim/test_features: private ALL_LDFLAGS += $(SIM_LDFLAGS)
+%/tests/unit/test_orch_refusals: private ALL_LDFLAGS += -Wl,--wrap=alloc_service,--wrap=alloc_task
 # The manager's core links with what is below it, and without any feature.
 $(B)/libbelow.a: $(call obj,$(call under,$(addprefix control/,model loop net blocking distribution),*.c))
 $(B)/tests/sim/test_core: $(call obj,$(call under,control/manager,*.c)) $(B)/libbelow.a

@@ -5,6 +5,7 @@
 #include "control/model/objects/network.h"
 #include "tests/support/check_spec.h"
 #include "tests/support/orch_services.h"
+#include "control/manager/allocator/allocator.h"
 
 static void wants_ssd(struct md_service_spec *s)
 {
@@ -91,15 +92,27 @@ static void exhausted_network_says_so(void **state)
 	world_close(&w);
 }
 
-static double cpu_seconds(void)
+/* The Makefile has the linker send the orchestrator's requests for addresses through here. */
+static size_t tries;
+int __real_alloc_service(struct alloc *a, struct md_service *s, struct mesh_err *err);
+int __wrap_alloc_service(struct alloc *a, struct md_service *s, struct mesh_err *err);
+int __real_alloc_task(struct alloc *a, struct md_task *t, struct mesh_err *err);
+int __wrap_alloc_task(struct alloc *a, struct md_task *t, struct mesh_err *err);
+
+int __wrap_alloc_service(struct alloc *a, struct md_service *s, struct mesh_err *err)
 {
-	struct timespec ts;
-	clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &ts);
-	return (double)ts.tv_sec + (double)ts.tv_nsec / 1e9;
+	tries++;
+	return __real_alloc_service(a, s, err);
 }
 
-/* Services wait for addresses of a full network while others are removed one by one. Returns the time this takes. */
-static double cost_of_removing(int services)
+int __wrap_alloc_task(struct alloc *a, struct md_task *t, struct mesh_err *err)
+{
+	tries++;
+	return __real_alloc_task(a, t, err);
+}
+
+/* Services wait for addresses of a full network while others are removed one by one. Returns the tries meanwhile. */
+static size_t cost_of_removing(int services)
 {
 	struct world w;
 	char name[24], id[MESH_ID_LEN + 1];
@@ -114,7 +127,7 @@ static double cost_of_removing(int services)
 		world_add_service(&w, name, 1, on_tiny_network);
 	}
 	world_run(&w);
-	double begin = cpu_seconds();
+	tries = 0;
 	for (int i = 0; i < 60; i++) {
 		snprintf(name, sizeof(name), "s%d", i);
 		tx = store_tx_new(w.s, w.now);
@@ -122,7 +135,6 @@ static double cost_of_removing(int services)
 		assert_int_equal(world_commit(&w, tx), 0);
 		world_run(&w);
 	}
-	double took = cpu_seconds() - begin;
 	size_t used = 0;
 	STORE_EACH(w.s, STORE_TASK, struct md_task, t)
 		used += t->status.state == MD_TASK_RUNNING;
@@ -130,20 +142,13 @@ static double cost_of_removing(int services)
 		used += s->endpoint.vips.n;
 	assert_int_equal(used, 253); /* waiting services got the freed addresses */
 	world_close(&w);
-	return took;
+	return tries;
 }
 
 static void who_waits_for_an_address_costs_nothing(void **state)
 {
 	(void)state;
-	double few, many;
-	int tries = 3; /* a processor is slower when others use it, too */
-	do {
-		few = cost_of_removing(300);
-		many = cost_of_removing(1200);
-		printf("removing 60: %.3f s with 300 services, %.3f s with 1200\n", few, many);
-	} while (many >= 12 * few + 0.1 && --tries);
-	assert_true(tries > 0);
+	assert_int_equal(cost_of_removing(1200), 60); /* Each freed address is asked for once. */
 }
 
 static void a_full_network_is_said_at_once(void **state)
