@@ -3,6 +3,7 @@
 import shutil
 import threading
 import time
+import traceback
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -149,6 +150,9 @@ class Walk:
             stuck = True
         except AssertionError as e:
             w.report("truth", f"{e}; `why` says: {w.user.why()}")
+            stuck = True
+        except Exception:  # It must not end the run, or the failures of the other seeds would not be printed.
+            w.report("walk", f"the walk itself has failed: {traceback.format_exc()}")
             stuck = True
 
         w.troubles.append(Trouble(began, w.site.now(), frozenset(w.harmed | troubled)))

@@ -39,7 +39,7 @@ def unfinished(w: World, verdict: Verdict) -> list[str]:
     """What the lists of meshctl show as still going on."""
     busy = [f"{f['Name']}: {f['Text']}" for f in verdict.notes if f["Cause"] == "updating"]
     busy += [f"{row['Hostname']}: {row['Machine']}" for row in w.user.table("node", "ls") if "reboot" in row.get("Machine", "").lower()]
-    busy += [f"move of {row['Volume']}: {row['State']}" for row in w.user.table("volume", "moves") if row["State"].split(":")[0] not in ("done", "cancelled")]
+    busy += [f"move of {row['Volumes']}: {row['State']}" for row in w.user.table("volume", "moves") if row["State"].split(":")[0] not in ("done", "cancelled")]
     for stack in w.deployed():
         tasks = [t for t in w.user.table("stack", "ps", stack.name) if not t["Name"].startswith((f"{stack.name}_job", f"{stack.name}_nap"))]
         busy += [f"{t['Name']} is {t['CurrentState']}, and is to be {t['DesiredState']}" for t in tasks
