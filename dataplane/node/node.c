@@ -42,6 +42,7 @@ void node_fini(struct node *node)
 		task_free(e->value);
 	map_fini(&node->tasks);
 	map_fini(&node->down);
+	map_fini_with(&node->unready, free);
 	VEC_EACH(&node->waiting, struct dp_waiting, w)
 		dp_attach_free(w->attach);
 	vec_fini(&node->waiting);
@@ -158,4 +159,11 @@ bool node_discard_table(struct node *node, const char *family, const char *suffi
 {
 	CLEAN_FREE char *name = xasprintf("%s%s", node->mark, suffix);
 	return node->swept && nft_discard(node->nfnl, family, name);
+}
+
+uint64_t *node_unready_count(struct node *node, uint64_t service, bool create)
+{
+	char key[17];
+	snprintf(key, sizeof(key), "%016llx", (unsigned long long)service);
+	return create ? MAP_ENSURE(&node->unready, key, uint64_t) : map_get(&node->unready, key);
 }

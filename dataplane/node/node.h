@@ -81,7 +81,8 @@ struct node {
 	unsigned ruled;               /* firewall: enum fw_protocols, about whose clients the machine's rules decide */
 	char foreign_rules[128];      /* firewall: where others have rules, with the nft driver; "": nowhere */
 	bool fast;                    /* fastpath: the nft driver may skip hooks of netfilter */
-	struct map ended;             /* listeners: ids of attached tasks whose program has ended */
+	struct map unready; /* sleep: key of a service, in hex -> uint64_t, its packets that found no ready task */
+	struct map ended;   /* listeners: ids of attached tasks whose program has ended */
 
 	struct dp_host host; /* several parts write their members of it */
 	struct dp_host *host_reported;
@@ -119,3 +120,5 @@ bool node_tasks_missing(struct node *node);
 void node_touch_named(struct node *node, const task_id *task);
 /* Deletes the table "<mark><suffix>", which a saved ruleset may have brought back. Returns whether it was there. */
 bool node_discard_table(struct node *node, const char *family, const char *suffix);
+/* Returns the service's entry of node.unready. Without create, that is NULL if it has none. */
+uint64_t *node_unready_count(struct node *node, uint64_t service, bool create);

@@ -36,7 +36,10 @@ static void add_service(struct node *node, struct dp_stats *out, const struct dp
 	*t = (struct dp_service_stats){ .id = s->id,
 		                        .name = xstrdup(s->name ? s->name : s->id.s),
 		                        .network = xstrdup(n && n->name ? n->name : s->network.s) };
-	t->refused = node->driver->refused(node, plan_service_key(&s->id, &s->network));
+
+	uint64_t key = plan_service_key(&s->id, &s->network);
+	const uint64_t *unready = node_unready_count(node, key, false);
+	t->refused = node->driver->refused(node, key) + (unready ? *unready : 0);
 }
 
 /*

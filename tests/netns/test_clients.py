@@ -64,6 +64,19 @@ def test_a_port_that_stops_answering_is_an_error_until_it_answers(lab: Lab, k: i
 
 
 @pytest.mark.parametrize("lab", ["mixed"], indirect=True)
+@pytest.mark.parametrize("k", [1, 2])
+def test_clients_that_find_no_ready_task_fail(lab: Lab, k: int) -> None:
+    """The daemon refuses these clients, and not the driver. The question about the cluster also goes to the node without a task."""
+    url = f"http://{lab.addr(k)}:8080/"
+    serve(lab, "api", "-p", "8080:8000", "-l", "mesh.ready=test ! -e /tmp/mode", *on_node(1))
+    wait_for(lambda: visit(lab, url) and not alarms(lab, "api"), what="an answer")
+
+    set_mode(lab, "api", "unready")
+    found = wait_for(lambda: not visit(lab, url) and alarms(lab, "").get("clients"), 30, "the finding")
+    assert found["Severity"] == "error" and "they are refused, because no task serves" in found["Text"]
+
+
+@pytest.mark.parametrize("lab", ["mixed"], indirect=True)
 def test_a_port_that_never_answers_is_no_fault(lab: Lab) -> None:
     """The second service has the same clients, and shows when they would have made a finding."""
     lab.meshctl(1, "network", "create", "-d", "overlay", "--ipv6", "logs")

@@ -283,6 +283,8 @@ static void read_packets(struct sleep_part *self)
 			                 .serves = serves(node, svc->svc.key),
 			                 .drains = drains(svc),
 			                 .refuses = svc->svc.refuses };
+		if (p.refuses && !p.serves)
+			++*node_unready_count(node, p.service, true);
 		hold_take(self->h, &p, now, &ops);
 	}
 	run_ops(node, &ops);
@@ -379,6 +381,10 @@ static void on_report(void *arg, struct dp_stats *out)
 	drops_add(out, DROP_WAKE_FULL, c.full);
 	if (c.unready)
 		drops_add(out, DROP_NO_BACKEND, c.unready);
+
+	MAP_FOREACH(&self->node->unready, e)
+		if (!item_at(self->node, strtoull(e->key, NULL, 16)))
+			free(map_del(&self->node->unready, e->key));
 }
 
 static void on_remove(void *arg)
