@@ -21,7 +21,7 @@
 #define FORM_MAX (60 * SEC)
 #define FAULTS (80 * SEC)
 #define CALM_MAX (300 * SEC)
-#define AT_REST (9 * SEC)       /* longer than the services' times for sleep and scaling in */
+#define AT_REST (15 * SEC)      /* longer than a task needs to be ready, plus the times for sleep and scaling in */
 #define CLOCKS_AHEAD (50 * SEC) /* so that two times of the jobs come during the faults */
 #define SEEDS_DEFAULT 100
 #define MIXED_DEFAULT 40     /* So many mixed seeds follow them. */
@@ -418,7 +418,7 @@ static void test_mixed_seeds(void **state)
 /* Each of these has found a fault that the first hundred miss. */
 static void test_seeds_that_found_faults(void **state)
 {
-	static const uint64_t seeds[] = { 106, 342, 796, 1039, 1152, 1682, 2018, 2280, 2000540 };
+	static const uint64_t seeds[] = { 106, 342, 796, 1039, 1152, 1682, 2018, 2280, 2000390, 2000540 };
 	static const uint64_t with_members[] = { 134, 1605, 1642 };
 	(void)state;
 	if (getenv("MESH_SIM_SEED"))
