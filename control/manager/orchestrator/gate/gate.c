@@ -98,6 +98,8 @@ struct verdict gate_ask(const struct store_tx *tx, const struct stop *stop)
 	if (!q.svc)
 		return q.verdict;
 
+	/* The other members are read from the transaction too, where a task may just have come up. */
+	q.t = store_tx_get(tx, STORE_TASK, stop->task->meta.id) ?: stop->task;
 	q.census = stop->census ? *stop->census : census_take(tx, q.svc);
 	q.member = is_member(&q);
 	q.replica = is_replica(&q);
