@@ -26,7 +26,8 @@ static void check_failover(const struct program *p)
 		o->replaced = true;
 	reached.failovers++;
 	reached.failovers_with_loss += v->at[host] != v->newest;
-	v->newest = v->at[host];
+	if (!given_up(p))
+		v->newest = v->at[host];
 }
 
 static void check_thaw(const struct program *p)

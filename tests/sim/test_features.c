@@ -418,7 +418,8 @@ static void test_mixed_seeds(void **state)
 /* Each of these has found a fault that the first hundred miss. */
 static void test_seeds_that_found_faults(void **state)
 {
-	static const uint64_t seeds[] = { 106, 342, 796, 1039, 1152, 1682, 2018, 2280, 2000390, 2000426, 2000540 };
+	static const uint64_t seeds[] = { 106,  342,  796,     1039,    1152,    1682,
+		                          2018, 2280, 2000390, 2000426, 2000540, 2001891 };
 	static const uint64_t with_members[] = { 134, 1605, 1642 };
 	(void)state;
 	if (getenv("MESH_SIM_SEED"))
