@@ -44,8 +44,8 @@ struct agent_config {
 };
 
 struct agent_ops {
-	/* A task's state changed. status is borrowed. */
-	void (*on_status)(void *arg, const char *task, const struct md_task_status *status);
+	/* A task's state changed. node is the id of the node that the task was assigned to. status is borrowed. */
+	void (*on_status)(void *arg, const char *task, const char *node, const struct md_task_status *status);
 	/* An event for GET /events: type "container", "image", "network" or "volume", action "start", "die" ... */
 	void (*on_event)(void *arg, const char *type, const char *action, const char *id, const struct str_map *attrs);
 	/*

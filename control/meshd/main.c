@@ -53,10 +53,11 @@ static struct move *move;
 
 /* ---- callbacks of the agent ---- */
 
-static void agent_status(void *arg, const char *task, const struct md_task_status *st)
+/* A machine that has joined again still has tasks of its former node id. The leader ends a session that reports those. */
+static void agent_status(void *arg, const char *task, const char *node, const struct md_task_status *st)
 {
 	struct meshd *m = arg;
-	if (m->session)
+	if (m->session && (!*node || streq(node, m->st.node.s)))
 		session_status(m->session, task, st);
 }
 

@@ -172,8 +172,9 @@ static inline struct seen *seen_of(struct fix *f, const char *task)
 	return s;
 }
 
-static inline void on_status(void *arg, const char *task, const struct md_task_status *st)
+static inline void on_status(void *arg, const char *task, const char *node, const struct md_task_status *st)
 {
+	(void)node;
 	struct seen *s = seen_of(arg, task);
 	size_t n = strlen(s->path);
 	s->early = s->early || (st->container && st->state < MD_TASK_STARTING);

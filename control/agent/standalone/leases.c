@@ -243,7 +243,7 @@ static void report(const struct lease *x, bool runs)
 	if (!s->container)
 		s->container = XNEW(struct md_container_status);
 	str_set(&s->container->container_id, container_of(x));
-	x->a->ops->on_status(x->a->arg, remote_id(x), s);
+	x->a->ops->on_status(x->a->arg, remote_id(x), x->task->node.s, s);
 }
 
 void leases_serve(const struct atask *t)

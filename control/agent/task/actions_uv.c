@@ -133,7 +133,7 @@ void atask_report(struct atask *t)
 		return;
 	t->end_withheld = s->state > MD_TASK_RUNNING && plugin_task_mounted(t);
 	if (!t->end_withheld)
-		t->a->ops->on_status(t->a->arg, t->rec.task.meta.id, s);
+		t->a->ops->on_status(t->a->arg, t->rec.task.meta.id, t->rec.task.node.s, s);
 }
 
 /* The task gets no traffic meanwhile. */
@@ -247,7 +247,7 @@ static void on_unmounted(void *arg)
 {
 	struct atask *t = arg;
 	if (t->end_withheld && !t->a->closing)
-		t->a->ops->on_status(t->a->arg, t->rec.task.meta.id, &t->rec.task.status);
+		t->a->ops->on_status(t->a->arg, t->rec.task.meta.id, t->rec.task.node.s, &t->rec.task.status);
 	t->end_withheld = false;
 	waiters_run(&t->waiters, NULL);
 	t->works--;
