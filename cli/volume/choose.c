@@ -39,7 +39,7 @@ static void tell_loss(const char *volume, const json_t *copy)
 		        js(copy, "Hostname"), js(copy, "TakenAt"),
 		        duration_format(ji(copy, "AgeSeconds") * NS_PER_SEC, age), volume);
 	else if (streq(js(copy, "State"), "old"))
-		fprintf(stderr, "The copy on %s lacks what was written to %s since it was last in use.\n",
+		fprintf(stderr, "The copy on %s may lack what was written to %s since it was last in use.\n",
 		        js(copy, "Hostname"), volume);
 }
 

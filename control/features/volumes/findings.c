@@ -16,6 +16,7 @@
 #include "control/model/volumes/volumes.h"
 #include "control/why/inquiry.h"
 #include "control/model/objects/levels.h"
+#include "control/model/nodes/replace.h"
 
 #define PER_KIND_MAX 20 /* Findings of each kind are limited, because a lost node may have hundreds of volumes. */
 
@@ -514,6 +515,13 @@ static void tell_waiting_moves(struct inquiry *q)
 				        store_node_name(q->s, m->to.s), m->waits);
 }
 
+/* A task that waits for a copy on an absent node advises to use the diverged one, which must not be removed then. */
+static bool is_awaited_in_vain(const struct inquiry *q, const struct md_volume_copy *own)
+{
+	const struct md_node *n = store_get(q->s, STORE_NODE, own->node.s);
+	return q->pending.len && (!n || md_node_absent(n));
+}
+
 static void of_data(struct inquiry *q)
 {
 	tell_waiting_moves(q);
@@ -536,7 +544,7 @@ static void of_data(struct inquiry *q)
 		LIST_EACH(&v->copies, const struct md_volume_copy, c)
 			if (is_later_than_restored(q->s, v, c))
 				tell_later(q, v, c);
-			else if (md_volume_copy_diverged(c))
+			else if (md_volume_copy_diverged(c) && !is_awaited_in_vain(q, own))
 				tell_diverged(q, v, c);
 
 		const struct md_volume_copy *ahead = md_volume_refusing(v);

@@ -54,13 +54,29 @@ static bool advise_other_copy(struct volume_wait *w, const struct store_tx *tx, 
 	return true;
 }
 
-/* Advises how to go on without the node. It gives up only the volumes of which no other copy exists. */
+/* A diverged copy may be the latest one, as that of a machine that has joined again under a new node id is. */
+static void advise_diverged(struct volume_wait *w, const struct store_tx *tx, const char *name)
+{
+	const struct md_volume *v = volume_get(tx, name);
+	if (!v)
+		return;
+
+	LIST_EACH(&v->copies, const struct md_volume_copy, c)
+		if (md_volume_copy_diverged(c) && !c->empty && claim_node(tx, c->node.s))
+			buf_printf(volume_wait_advice(w), "go on with the copy that %s has: meshctl volume use %s %s",
+			           c->hostname, volume_word(tx, name),
+			           store_node_ref(store_tx_base(tx), c->node.s, c->hostname));
+}
+
+/* Advises how to go on without the node. It offers to give up only volumes without a standby or a backup. */
 static void advise_without_node(struct volume_wait *w, const struct store_tx *tx, const struct volume_plan *p)
 {
 	CLEAN_STRS struct str_list lost = { 0 };
-	for (size_t i = 0; i < p->volumes.n; i++)
+	for (size_t i = 0; i < p->volumes.n; i++) {
+		advise_diverged(w, tx, p->volumes.v[i]);
 		if (!advise_other_copy(w, tx, p->volumes.v[i]))
 			strs_add(&lost, p->volumes.v[i]);
+	}
 	if (!lost.n)
 		return;
 
