@@ -37,8 +37,8 @@ int64_t why_success_age(const struct inquiry *q)
 
 void why_assess_checked(struct inquiry *q)
 {
-	if (WHY_HAS(q, FINDING_ERROR, FOUND_CRASH, FOUND_MEMORY, FOUND_ENDS, FOUND_HEALTH, FOUND_LISTEN, FOUND_PORT,
-	            FOUND_LOOPBACK))
+	if (WHY_HAS(q, FINDING_ERROR, FOUND_CRASH, FOUND_MEMORY, FOUND_ENDS, FOUND_HEALTH, FOUND_LISTEN) ||
+	    WHY_HAS(q, FINDING_WARNING, FOUND_PORT, FOUND_LOOPBACK))
 		return;
 	if (q->running.len && (!why_count_ready(q) || why_starts_slowly(q, q->running.data[0])))
 		return;

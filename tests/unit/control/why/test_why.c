@@ -2,6 +2,7 @@
 /* The judging of "meshctl why", over a store in memory and records as nodes send them. */
 #include "control/model/volumes/volumes.h"
 #include "tests/support/why_world.h"
+#include "control/doctor/checked.h"
 
 static void a_repeated_error_is_told_while_it_lasts(void **state)
 {
@@ -246,6 +247,25 @@ static void a_failed_update_that_is_over_is_a_note(void **state)
 			(struct md_update_status){ .state = rows[i].state, .started_at = NOW - rows[i].age_s * S };
 		expect("web", rows[i].first, "");
 	}
+}
+
+static void a_wrong_port_explains_the_refused_connection(void **state)
+{
+	struct doctor_checked checked = { 0 };
+	CLEAN_MAP struct map all = { 0 };
+	(void)state;
+	web = add_service(1, "web", "'ContainerSpec':{}");
+	struct md_task *t = add_task(web, MD_TASK_RUNNING, 100);
+	*LIST_ADD(&t->endpoint.ports) = (struct md_port){ .target = 80, .published = 8080 };
+	report(t, "'SocketsKnown':true,'Ran':6000000000,'Sockets':[{'Addr':'::','Port':8000}]");
+	finding_add(&checked.failed, FINDING_WARNING, FOUND_CONNECT, "n1", "listen on all addresses", "it is refused");
+	map_put(&all, web->meta.id, &checked);
+	facts.checked = &all;
+
+	expect("web", "warning port", "target=8000");
+	assert_int_equal(answer.findings.n, 1);
+	facts.checked = NULL;
+	findings_fini(&checked.failed);
 }
 
 static void sockets_are_compared_with_published_ports(void **state)
@@ -812,6 +832,7 @@ int main(void)
 		TEST(a_step_may_end_and_a_server_may_not),
 		TEST(a_failed_update_that_is_over_is_a_note),
 		TEST(sockets_are_compared_with_published_ports),
+		TEST(a_wrong_port_explains_the_refused_connection),
 		TEST(sockets_are_compared_with_the_port_for_requests),
 		TEST(what_keeps_a_name_from_answering),
 		TEST(without_facts_the_store_tells),
