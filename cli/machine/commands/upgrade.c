@@ -51,7 +51,7 @@ static int choose(struct cli *c, const struct cluster *cl, struct fleet *f, stru
 			return mesh_fail(
 				err, MESH_E_NOT_FOUND,
 				"it is not known here how to reach %s by ssh: `meshctl machine add [user@]host` notes "
-				"it, and changes nothing on a node",
+				"it. That also upgrades an older node, so add one at a time",
 				js(n, "Description.Hostname"));
 		book_remote(known, false, &r);
 		struct machine *m = fleet_add(f, &r);
