@@ -3,7 +3,9 @@
 import json
 import os
 import re
+from collections import Counter
 from collections.abc import Mapping
+from contextlib import suppress
 from typing import Any
 
 from .computer import Computer
@@ -20,6 +22,15 @@ def listed(node: Computer, command: str) -> Any:
     return json.loads(node.shell(command).stdout)
 
 
+def open_files(pid: int) -> Holdings:
+    """Counts all of them, and those of each kind, such as `open socket:[]`."""
+    kinds: Counter[str] = Counter()
+    for fd in os.listdir(f"/proc/{pid}/fd"):
+        with suppress(FileNotFoundError):
+            kinds["open " + re.sub(r"\d+", "", os.readlink(f"/proc/{pid}/fd/{fd}"))] += 1
+    return {"open files": kinds.total(), **kinds}
+
+
 def holdings(node: Computer) -> Holdings:
     """Returns how many the node has of each thing. It remembers a bounded number of addresses that tasks have left, which are not counted."""
     ruleset = listed(node, "nft -j list ruleset")["nftables"]
@@ -33,7 +44,8 @@ def holdings(node: Computer) -> Holdings:
              *(f"chain {o['chain']['table']} {o['chain']['name']}" for o in ruleset if "chain" in o)]
     counts = {name: 1 for name in names if not KEPT.match(name)}
     counts.update({"addresses": sum(len(link["addr_info"]) for link in listed(node, "ip -j addr")), "routing rules": len(listed(node, "ip -j rule")),
-                   "mounts": node.shell("cat /proc/mounts").stdout.count(f" {node.folder}/"), "open files": len(os.listdir(f"/proc/{node.daemon_pid()}/fd"))})
+                   "mounts": node.shell("cat /proc/mounts").stdout.count(f" {node.folder}/")})
+    counts.update(open_files(node.daemon_pid()))
     # The entries of a set with timeouts may stay for hours. The set "standing" has one for each chain.
     counts.update({f"entries of the set {o[kind]['name']}": len(o[kind].get("elem", [])) for o in ruleset for kind in ("set", "map")
                    if kind in o and "timeout" not in o[kind].get("flags", []) and o[kind]["name"] != "standing"})
@@ -44,4 +56,6 @@ def holdings(node: Computer) -> Holdings:
 
 
 def grown(before: Holdings, after: Holdings) -> list[str]:
-    return [f"{what}: {n}, and had {before.get(what, 0)}" for what, n in after.items() if n > before.get(what, 0) + SPARE_FILES * (what == "open files")]
+    """Open files count only beyond SPARE_FILES in all. Then each kind that has grown is named."""
+    too_many = after["open files"] > before["open files"] + SPARE_FILES
+    return [f"{what}: {n}, and had {before.get(what, 0)}" for what, n in after.items() if n > before.get(what, 0) and (too_many or not what.startswith("open "))]
