@@ -11,7 +11,7 @@ from typing import Any
 from .computer import Computer
 
 MAPS = ["ifaces", "endpoints", "vips", "ports", "host_addrs", "nodes", "subnets", "ranges"]
-SPARE_FILES = 12
+SPARE_FILES = 8  # of each kind: a leader, a new version and a node that has had tasks keep a few more
 # A node makes these when it first needs them, and keeps them.
 KEPT = re.compile(r"link \w+(hold|held|fw|fwin|fast)$|route \S+ (lo|\w+(hold|fw|fast))$|chain \w+ asleep$")
 
@@ -23,12 +23,13 @@ def listed(node: Computer, command: str) -> Any:
 
 
 def open_files(pid: int) -> Holdings:
-    """Counts all of them, and those of each kind, such as `open socket:[]`."""
+    """Counts those of each kind, such as `open socket`."""
     kinds: Counter[str] = Counter()
     for fd in os.listdir(f"/proc/{pid}/fd"):
         with suppress(FileNotFoundError):
-            kinds["open " + re.sub(r"\d+", "", os.readlink(f"/proc/{pid}/fd/{fd}"))] += 1
-    return {"open files": kinds.total(), **kinds}
+            target = os.readlink(f"/proc/{pid}/fd/{fd}")
+            kinds["open files" if target.startswith("/") else "open " + re.sub(r":\[\d+]", "", target)] += 1
+    return kinds
 
 
 def holdings(node: Computer) -> Holdings:
@@ -56,6 +57,4 @@ def holdings(node: Computer) -> Holdings:
 
 
 def grown(before: Holdings, after: Holdings) -> list[str]:
-    """Open files count only beyond SPARE_FILES in all. Then each kind that has grown is named."""
-    too_many = after["open files"] > before["open files"] + SPARE_FILES
-    return [f"{what}: {n}, and had {before.get(what, 0)}" for what, n in after.items() if n > before.get(what, 0) and (too_many or not what.startswith("open "))]
+    return [f"{what}: {n}, and had {before.get(what, 0)}" for what, n in after.items() if n > before.get(what, 0) + SPARE_FILES * what.startswith("open ")]

@@ -86,7 +86,7 @@ def test_nothing_excuses_a_forbidden_call() -> None:
 
 def test_leftovers() -> None:
     before = {"links": 3, "open files": 40}
-    assert leftovers.grown(before, {"links": 3, "open files": 45, "open pipe:[]": 5}) == []
+    assert leftovers.grown(before, {"links": 3, "open files": 45, "open pipe": 5}) == []
     assert leftovers.grown(before, {"links": 4, "open files": 60, "mounts": 1}) == ["links: 4, and had 3", "open files: 60, and had 40", "mounts: 1, and had 0"]
 
 

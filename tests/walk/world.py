@@ -129,7 +129,11 @@ class World:
         """`why` is right to warn of the calls that guests keep trying in vain. The walk also goes on under a warning that is known to be wrong."""
         known = {fault.name for fault in self.known if fault.explains(Violation("warning", finding), self.circumstances())}
         self.known_warnings |= known
-        return bool(known or re.match(r"\S+_guest: policy: ", finding)) or self.awaits_lookup(finding)
+        return bool(known or re.match(r"\S+_guest: policy: ", finding)) or self.awaits_lookup(finding) or self.awaits_upgrade(finding)
+
+    def awaits_upgrade(self, finding: str) -> bool:
+        """Members keep their own copies of one volume only when all managers run 0.5.0. Until then, `why` warns of them."""
+        return "_kv: split-volume: " in finding and any(node.build != self.build for node in self.site.nodes)
 
     def awaits_lookup(self, finding: str) -> bool:
         """Only a task's lookup shows a node that its name server is back."""
