@@ -221,6 +221,15 @@ static bool waits_for_pace(struct question *q)
 	return taken >= limit && wait_for(q, MD_WAIT_PACE, NULL);
 }
 
+/* A replica that was starting when the update began looks like a standby. Its successor gets the time to show that. */
+static bool last_waits_for_warming(struct question *q)
+{
+	const struct census *c = &q->census;
+	if (q->member || q->stop->overlaps || c->ready > 1 || !c->warming)
+		return false;
+	return wait_until(q, c->warming, census_awaits_until(q->svc, c, c->warming, store_tx_now(q->tx)));
+}
+
 static bool waits_for_ready(struct question *q)
 {
 	const struct stop *stop = q->stop;
@@ -236,7 +245,7 @@ static bool waits_for_ready(struct question *q)
 	if (!stop->overlaps && c->slots > 1 && census_is_last_replica(q->svc, c))
 		return wait_for(q, MD_WAIT_LAST, NULL);
 	if (c->ready >= needed)
-		return false;
+		return last_waits_for_warming(q);
 
 	/* The tasks of one batch stop at different moments. A batch never includes the last ready one. */
 	uint64_t batch = update_config_of(q->svc)->parallelism ?: UINT64_MAX;

@@ -208,6 +208,27 @@ static void no_parallelism_takes_the_last_ready_task(void **state)
 	world_close(&w);
 }
 
+static void watched_long(struct md_service_spec *s)
+{
+	image2(s);
+	s->update->monitor = 2 * WARM_S * NS_PER_SEC;
+}
+
+static void an_update_that_begins_while_a_replica_starts_keeps_one_ready(void **state)
+{
+	struct world w;
+	(void)state;
+	begin(&w, WEB, 2, checked);
+
+	world_status(&w, task_of(&w, "s", 0)->meta.id, MD_TASK_FAILED, MD_TRAFFIC_NONE);
+	run_s(&w, 1);
+	world_update(&w, "s", watched_long);
+	run_s(&w, 120);
+	assert_update(&w, "s", MD_UPDATE_COMPLETED, "completed");
+	assert_int_equal(program.least_ready, 1);
+	world_close(&w);
+}
+
 static void the_number_follows_scaling(void **state)
 {
 	struct world w;
@@ -480,6 +501,7 @@ int main(void)
 		cmocka_unit_test(a_release_that_is_never_ready_costs_one_replica),
 		cmocka_unit_test(a_rollback_begins_with_the_unready_task),
 		cmocka_unit_test(no_parallelism_takes_the_last_ready_task),
+		cmocka_unit_test(an_update_that_begins_while_a_replica_starts_keeps_one_ready),
 		cmocka_unit_test(the_number_follows_scaling),
 		cmocka_unit_test(a_first_check_that_never_passes_leaves_an_old_task),
 		cmocka_unit_test(an_update_that_goes_on_anyway_keeps_the_last_replica),
