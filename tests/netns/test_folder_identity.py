@@ -180,6 +180,38 @@ def test_a_renamed_folder_is_missing(site: Site, tmp_path: Path) -> None:
     assert site.sh("db", "ls -A /d") == [] and (aside / "rows").exists()
 
 
+def test_a_folder_waits_for_the_disk_that_has_its_description(site: Site) -> None:
+    data = site.folder / "late/data"
+    volumes, disk = Path(site.lab.state(2), "volumes"), Path(site.lab.state(2), "disk")
+
+    def start_without_the_disk() -> str:
+        site.ctl("service", "scale", "shop_db=0")
+        site.lab.verb("stop", 2)
+        volumes.rename(disk)
+        site.lab.verb("start", 2)
+        site.mount_folders(2)
+        wait_for(lambda: f"{data}|n2|missing" in "".join(site.listed()), what="the folder to be missed")
+        site.ctl("service", "scale", "-d", "shop_db=1")
+        return wait_why(site, "db", f"waits for folder {data}, which is missing from n2")
+
+    site.on_node(2, data).mkdir(parents=True)
+    site.on_node(2, data / "rows").write_text("one\n")
+    deploy(site, "late", db=service("./data:/d"))
+    site.sh("db", "echo two >>/d/rows")
+
+    start_without_the_disk()
+    shutil.rmtree(volumes, ignore_errors=True)
+    disk.rename(volumes)
+    assert site.sh("db", "cat /d/rows") == ["one", "two"]
+
+    # The disk is lost for good. The owner's choice counts, although another node has more files at the path.
+    site.on_node(1, data).mkdir(parents=True)
+    site.on_node(1, data / "rows").write_text("other\n" * 10000)
+    run_advice(site, start_without_the_disk(), "volume use")
+    assert site.sh("db", "cat /d/rows") == ["one", "two"]
+    shutil.rmtree(disk)
+
+
 def test_a_task_goes_to_the_node_that_has_its_files(site: Site) -> None:
     for k in site.lab.nodes:
         site.on_node(k, site.folder / f"found/db{k}").mkdir(parents=True)

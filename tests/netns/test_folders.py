@@ -30,6 +30,13 @@ class Site:
             return self.top / f"srv{k}" / Path(path).relative_to("/srv")
         return self.top / f"stack{k}" / Path(path).relative_to(self.folder)
 
+    def mount_folders(self, k: int) -> None:
+        """The mounts end with the node's daemon."""
+        assert not os.path.samefile(f"/proc/{self.lab.pid(k)}/ns/mnt", "/proc/self/ns/mnt")
+        for path in self.folder, Path("/srv"):
+            self.on_node(k, path).mkdir(exist_ok=True)
+            run("nsenter", "-t", str(self.lab.pid(k)), "-m", "mount", "--bind", self.on_node(k, path), path)
+
     def ctl(self, *args: Any, rc: int | None = 0) -> str:
         p = self.lab.meshctl(1, *args, rc=rc)
         return str(p.stdout + p.stderr)
@@ -57,10 +64,7 @@ def nodes(machine: Any, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Si
         made = Site(lab, tmp_path_factory.mktemp("folders"))
         made.folder.mkdir()
         for k in lab.nodes:
-            assert not os.path.samefile(f"/proc/{lab.pid(k)}/ns/mnt", "/proc/self/ns/mnt")
-            for path in made.folder, Path("/srv"):
-                made.on_node(k, path).mkdir()
-                run("nsenter", "-t", str(lab.pid(k)), "-m", "mount", "--bind", made.on_node(k, path), path)
+            made.mount_folders(k)
         yield made
 
 

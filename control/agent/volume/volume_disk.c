@@ -197,8 +197,10 @@ int volume_rewrite(const char *dir, const struct agent_volume *v, struct mesh_er
 static int settle_missing_folder(const char *dir, const struct md_stamp *stamp, struct mesh_err *err)
 {
 	SCH_LOCAL(agent_volume, v);
-	if (volume_read(dir, stamp->name, &v) || !v.path || !volume_is_missing(&v) ||
-	    stamp->generation <= v.stamp.generation)
+	int rc = volume_read(dir, stamp->name, &v);
+	if (rc == MESH_E_NOT_FOUND && stamp->accepts)
+		(void)volume_disown(dir, stamp->name); /* The leader then asks for a new description. */
+	if (rc || !v.path || !volume_is_missing(&v) || stamp->generation <= v.stamp.generation)
 		return 0;
 
 	if (md_stamp_gives_up(stamp)) {

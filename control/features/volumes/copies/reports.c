@@ -488,11 +488,25 @@ static bool is_awaited(const struct store_tx *tx, const struct md_volume *v, con
 	return volume_tied_service(s, v, c) && !removed_by_user;
 }
 
+/* The node has no description of the chosen folder. The services stay bound, and the node describes it anew. */
+static void await_description(struct store_tx *tx, const char *volume, const char *node)
+{
+	struct md_volume *v = volume_edit(tx, volume);
+	struct md_volume_copy *c = volume_copy_edit(v, node);
+
+	c->reported = c->missing = c->unseen = c->deleted = c->accepts = false;
+	c->created_at = 0;
+	c->on_disk = 0;
+	volume_restamp(tx, v, c);
+}
+
 static void drop_or_mark_missing(struct store_tx *tx, const struct md_volume *v, const struct md_volume_copy *c,
                                  const struct report *p)
 {
 	node_id node = c->node;
-	if (!is_awaited(tx, v, c, p)) {
+	if (c->accepts && volume_is_bound(store_tx_base(tx), c)) {
+		await_description(tx, v->name, node.s);
+	} else if (!is_awaited(tx, v, c, p)) {
 		volume_copy_drop(tx, volume_edit(tx, v->name), node.s);
 	} else if (!c->missing) {
 		struct md_volume_copy *e = volume_copy_edit(volume_edit(tx, v->name), node.s);

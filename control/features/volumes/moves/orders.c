@@ -154,6 +154,19 @@ static void add_stamp(struct map *orders, const struct store *s, const struct md
 		volume_stamp_add(&list_of(orders, c->node.s)->stamps, s, v->name, &stamped);
 }
 
+/*
+ * The description of a missing folder may be on a disk that comes late, and a new one would outdate it. So the folder
+ * waits for that disk, or for the owner's choice. Earlier levels have no such choice.
+ */
+static bool needs_description(const struct store *s, const struct md_volume_copy *c)
+{
+	if (!c->reported || c->unseen)
+		return true;
+
+	const struct md_node *n = store_get(s, STORE_NODE, c->node.s);
+	return c->missing && n && MIN(n->description.level, store_level(s)) < MD_IDENTITY_LEVEL;
+}
+
 static void add_copy(struct map *orders, const struct store *s, const struct md_volume *v,
                      const struct md_volume_copy *c)
 {
@@ -164,7 +177,7 @@ static void add_copy(struct map *orders, const struct store *s, const struct md_
 	if (may_be_last(s, v, c))
 		strs_add(&list_of(orders, c->node.s)->last, v->name);
 
-	if (v->path && c->role == COPY_CURRENT && (!c->reported || c->missing))
+	if (v->path && c->role == COPY_CURRENT && needs_description(s, c))
 		strs_add(&list_of(orders, c->node.s)->folders, v->path);
 
 	add_stamp(orders, s, v, c);
