@@ -498,27 +498,27 @@ def test_fragments_follow_their_flow(lab):
         assert "1 packets received" in lab.exec(t, "ping", "-c", "1", "-W", "2", "-s", "4000", vip).stdout
 
 
+# Follows each "fragmentation needed" until a datagram comes back. It reads the errors itself, because some kernels
+# remember no path MTU below 1280.
 PMTU = """
-import socket, sys, time
-s = socket.socket(socket.AF_INET, socket.SOCK_DGRAM); s.settimeout(3)
-s.setsockopt(socket.IPPROTO_IP, 10, 2)  # IP_MTU_DISCOVER: always
-s.connect((sys.argv[1], 9000)); size = int(sys.argv[2]) - 28
-end = time.monotonic() + 5
-while s.getsockopt(socket.IPPROTO_IP, 14) > int(sys.argv[3]):  # IP_MTU
+import errno, socket, struct, sys, time
+s = socket.socket(socket.AF_INET, socket.SOCK_DGRAM); s.settimeout(1)
+s.setsockopt(socket.IPPROTO_IP, 10, 3)  # IP_MTU_DISCOVER: IP_PMTUDISC_PROBE
+s.setsockopt(socket.IPPROTO_IP, 11, 1)  # IP_RECVERR
+s.connect((sys.argv[1], 9000)); mtu = int(sys.argv[2])
+end = time.monotonic() + 10
+while True:
+    assert time.monotonic() < end, mtu
     try:
-        s.send(b"x" * size)
-    except OSError:
+        s.send(b"x" * (mtu - 28))
+        print("fits", len(s.recv(9000)))
+        break
+    except TimeoutError:
         pass
-    assert time.monotonic() < end, s.getsockopt(socket.IPPROTO_IP, 14)
-    time.sleep(0.05)
-s.settimeout(0.3)
-try:
-    while True:
-        s.recv(9000)
-except OSError:
-    pass
-s.settimeout(10)
-s.send(b"y" * (s.getsockopt(socket.IPPROTO_IP, 14) - 28)); print("fits", len(s.recv(9000)))
+    except OSError as e:
+        assert e.errno == errno.EMSGSIZE, e
+        error = s.recvmsg(1, 512, socket.MSG_ERRQUEUE)[1][0][2]
+        mtu, = struct.unpack_from("=8xI", error)  # ee_info of struct sock_extended_err
 """
 
 
@@ -528,11 +528,11 @@ def test_mtu_follows_the_underlay(lab):
     running tasks follow."""
     overlay(lab, "net")
     udp_echo(lab, "echo", 2, "--network", "net", "-p", "9000:9000/udp")
-    lab.create("--name", "web", "--network", "net", "-p", "8080:8000", *on_node(3), IMAGE)
+    web = lab.create("--name", "web", "--network", "net", "-p", "8080:8000", *on_node(3), IMAGE)[0]
     asker = lab.create("--name", "cli", "--network", "net", *on_node(1), *with_python())[0]
-    mtu = lambda: lab.exec(asker, "cat", "/sys/class/net/eth0/mtu").stdout.strip()
+    mtu = lambda task=asker: lab.exec(task, "cat", "/sys/class/net/eth0/mtu").stdout.strip()
     assert mtu() == "1450"
-    assert "fits 1422" in lab.client(sys.executable, "-c", PMTU, lab.addr(1), "1500", "1450").stdout
+    assert "fits 1422" in lab.client(sys.executable, "-c", PMTU, lab.addr(1), "1500").stdout
 
     def underlay(size):
         for k in lab.nodes:
@@ -540,10 +540,10 @@ def test_mtu_follows_the_underlay(lab):
         lab.client("ip", "link", "set", "dev", "eth0", "mtu", str(size))
     try:
         underlay(1300)
-        wait_for(lambda: mtu() == "1250", 10, "the task's interface to follow")
+        wait_for(lambda: mtu() == mtu(web) == "1250", 10, "the interfaces of the tasks on n1 and n3 to follow")
         # With nft the VXLAN device keeps 1280 for the ingress network's IPv6. Clients are told that until it has fragmented a packet.
         most = 1280 if lab.driver(3).startswith("nft") else 1250
-        said = wait_for(lambda: lab.client(sys.executable, "-c", PMTU, lab.addr(3), "1300", str(most)).stdout, 10, "n3 to know")
+        said = lab.client(sys.executable, "-c", PMTU, lab.addr(3), "1300").stdout
         assert said.strip() in ("fits 1222", f"fits {most - 28}")
         for a in lab.addresses:
             assert lab.fields(f"http://{a}:8080/")["version"] == "1"

@@ -123,7 +123,7 @@ def test_a_card_that_finishes_sums(lab):
     udp_echo(lab, "echo", 2, "-p", "9000:9000/udp")
     lab.node_exec(1, "ethtool", "-K", "eth0", "tx", "off")
     try:
-        assert "fits 1422" in lab.client(sys.executable, "-c", PMTU, lab.addr(1), "1500", "1450").stdout
+        assert "fits 1422" in lab.client(sys.executable, "-c", PMTU, lab.addr(1), "1500").stdout
     finally:
         lab.node_exec(1, "ethtool", "-K", "eth0", "tx", "on")
         lab.client("ip", "route", "flush", "cache")
