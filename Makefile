@@ -29,6 +29,10 @@ PKGS_DP      := libnl-3.0 libnl-route-3.0 libmnl libnftnl libbpf
 PKGS_CLI     := jansson yaml-0.1 smartcols
 PKGS_REGISTRY := libcurl nettle jansson zlib libseccomp
 
+# The language is C23, which the compilers of Debian 12 call gnu2x.
+# Since version 15, GCC clears only the first member of a union for "= { 0 }", unless it has the second flag.
+accepted_by = $(shell $(1) -Werror $(2) -fsyntax-only -xc /dev/null 2>/dev/null && echo $(2))
+language_of = $(or $(call accepted_by,$(1),-std=gnu23),-std=gnu2x) $(call accepted_by,$(1),-fzero-init-padding-bits=all)
 # A newer compiler has new warnings, so they are errors only with WERROR=1. CI and `make quick` set that.
 WERROR ?= $(if $(filter quick,$(MAKECMDGOALS)),1,0)
 WARN_ERROR := $(if $(filter 1,$(WERROR)),-Werror)
@@ -41,7 +45,7 @@ UNOPTIMISED := $(filter -O0,$(lastword -O0 $(filter -O%,$(CFLAGS))))
 FORTIFY := $(if $(SAN)$(UNOPTIMISED)$(findstring _FORTIFY_SOURCE,$(CPPFLAGS) $(CFLAGS)),,-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
 HARDEN  := -fPIE -fstack-protector-strong -fstack-clash-protection
 RELRO   := -Wl,-z,relro,-z,now,-z,noexecstack
-ALL_CFLAGS := -std=gnu11 -D_GNU_SOURCE -fno-strict-aliasing $(HARDEN) $(FORTIFY) $(WARN) -I. -I$(B)/gen -MMD -MP \
+ALL_CFLAGS := -D_GNU_SOURCE -fno-strict-aliasing $(HARDEN) $(FORTIFY) $(WARN) -I. -I$(B)/gen -MMD -MP \
         $(CPPFLAGS) $(CFLAGS)
 ALL_LDFLAGS := -Wl,--as-needed -pthread -pie $(RELRO) $(CFLAGS) $(LDFLAGS)
 ifneq ($(SAN),)
@@ -107,7 +111,7 @@ $(B)/meshctl: $(call obj,$(CLI_SRC)) $(B)/libbase.a
 $(call obj,$(SHIM_SRC)): ALL_CFLAGS += -ffunction-sections
 $(B)/mesh-shim: $(call obj,$(SHIM_SRC))
 	@echo "  LINK  $@"; mkdir -p $(@D)
-	$(Q)$(CC) $(RELRO) -pthread -Wl,--gc-sections $(filter-out -pie,$(CFLAGS) $(LDFLAGS)) -static-pie -o $@ $(if $(SAN),-std=gnu11 -D_GNU_SOURCE -O2 -g -I. $(SHIM_SRC),$^) $(LIBS_SHIM)
+	$(Q)$(CC) $(RELRO) -pthread -Wl,--gc-sections $(filter-out -pie,$(CFLAGS) $(LDFLAGS)) -static-pie -o $@ $(if $(SAN),$(LANGUAGE_FLAGS) -D_GNU_SOURCE -O2 -g -I. $(SHIM_SRC),$^) $(LIBS_SHIM)
 
 $(B)/mesh-registry: $(call obj,$(REGISTRY_SRC) $(if $(SAN),tests/support/helper_options.c)) $(LIBS)
 	@echo "  LINK  $@"; mkdir -p $(@D)
@@ -466,6 +470,9 @@ run-demo: all images
 demo-down: ## remove the demo's cluster
 	$(Q)$(B)/meshctl lab down --name demo
 include control/meshd/package/package.mk
+# A cross build has chosen its compiler by now.
+LANGUAGE_FLAGS := $(call language_of,$(CC))
+ALL_CFLAGS := $(LANGUAGE_FLAGS) $(ALL_CFLAGS)
 clean: ## remove build/
 	rm -rf build
 # A target is listed at the first word that matches its name.

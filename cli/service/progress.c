@@ -448,7 +448,7 @@ static bool is_error(const json_t *finding)
 }
 
 /* Returns the finding that says that no client reaches the running tasks, or NULL. */
-static const json_t *unreachable(struct watch *w)
+static const json_t *unreached_finding(struct watch *w)
 {
 	return reporter_find(w->reporter, js(w->service, "Spec.Name"), UNREACHED);
 }
@@ -471,7 +471,7 @@ static int look_at_findings(struct watch *w, bool converged, struct mesh_err *er
 	if (f && strcmp(state, "updating") && strcmp(state, "rollback_started"))
 		return mesh_fail(err, MESH_E_RUNTIME, "service %s does not converge: %s (see `meshctl why %s`)", name,
 		                 js(f, "Text"), name);
-	if (!w->warned && (!converged || unreachable(w)) && map_has(&w->reporter->told, name)) {
+	if (!w->warned && (!converged || unreached_finding(w)) && map_has(&w->reporter->told, name)) {
 		fprintf(stderr, "Still waiting for %s. Ctrl-C leaves it to go on in the background.\n", name);
 		if (w->screen.tty)
 			screen_free(&w->screen);
@@ -484,12 +484,12 @@ static int look_at_findings(struct watch *w, bool converged, struct mesh_err *er
 static enum verdict look_at_ports(struct watch *w, int64_t since, bool first, bool *reached)
 {
 	reporter_look(w->reporter, js(w->service, "Spec.Name"), first && !w->over, &w->screen);
-	*reached = !unreachable(w);
+	*reached = !unreached_finding(w);
 	if (*reached)
 		return OVER;
-	bool never = is_error(unreachable(w)) && streq(js(unreachable(w), "Cause"), "listen");
+	bool never = is_error(unreached_finding(w)) && streq(js(unreached_finding(w), "Cause"), "listen");
 	/* A program may open another port long before the published one, so that does not fail the command. */
-	bool fails = is_error(unreachable(w)) && !never && !streq(js(unreachable(w), "Cause"), "port");
+	bool fails = is_error(unreached_finding(w)) && !never && !streq(js(unreached_finding(w), "Cause"), "port");
 	if (fails || (!never && clock_mono_ns() - since < SILENT_NS)) {
 		screen_line(&w->screen, "verify",
 		            routes_has_names(w->service) ? "Waiting until the tasks listen for requests..."
@@ -842,7 +842,7 @@ static int watch_service(struct reporter *r, struct watch w, bool quiet, struct 
 	int rc = watch_loop(&w, err);
 	sigaction(SIGINT, &old, NULL);
 	screen_free(&w.screen);
-	if (!rc && !quiet && !interrupted && !unreachable(&w))
+	if (!rc && !quiet && !interrupted && !unreached_finding(&w))
 		routes_tell(w.c, w.service);
 	map_fini(&w.slots);
 	json_decref(w.service);

@@ -19,7 +19,7 @@
 
 static_assert(SEAL_BYTES == SEAL_NONCE_BYTES + TAG_BYTES, "a box is nonce, bytes, tag");
 
-static const char magic[8] = "MSHDKEY\n";
+static const char magic[] = { 'M', 'S', 'H', 'D', 'K', 'E', 'Y', '\n' };
 
 enum wrap { WRAP_NONE, WRAP_UNLOCK, WRAP_MAX };
 

@@ -14,7 +14,7 @@
 /* Offsets in the header. */
 enum { AT_VERSION = 8, AT_SUM = 12, AT_COST = 16, AT_SALT = 24, AT_BOX = 40 };
 #define SALT_BYTES (AT_BOX - AT_SALT)
-static const char magic[8] = "MSHBACK\n";
+static const char magic[] = { 'M', 'S', 'H', 'B', 'A', 'C', 'K', '\n' };
 
 static void put_u32(uint8_t *p, uint32_t v)
 {

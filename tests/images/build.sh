@@ -10,7 +10,7 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 mkdir -p "$(dirname "$out")"
 # shellcheck disable=SC2086 # CC may have several words
-${CC:-${TOOL_PREFIX:-}gcc} -std=gnu11 -D_GNU_SOURCE -O2 -Wall -static -o "$work/echo" "$here/echo.c" 2>"$work/log" || { cat "$work/log" >&2; exit 1; }
+${CC:-${TOOL_PREFIX:-}gcc} -std=gnu2x -D_GNU_SOURCE -O2 -Wall -static -o "$work/echo" "$here/echo.c" 2>"$work/log" || { cat "$work/log" >&2; exit 1; }
 "${TOOL_PREFIX:-}strip" "$work/echo"
 cd "$work"
 umoci init --layout l

@@ -341,7 +341,7 @@ static enum cause cause_of(CURLcode rc)
 	return tls ? CAUSE_REGISTRY_TLS : CAUSE_REGISTRY_UNREACHABLE;
 }
 
-static int unreachable(const struct attempt *a, CURL *h, CURLcode rc, const char *who, struct mesh_err *err)
+static int fail_unreachable(const struct attempt *a, CURL *h, CURLcode rc, const char *who, struct mesh_err *err)
 {
 	long number = 0;
 	char os[64] = "";
@@ -369,7 +369,7 @@ static int failure(const struct attempt *a, CURL *h, CURLcode rc, const char *wh
 	static const char limit[] = "toomanyrequests";
 	char time[CLOCK_TEXT_MAX], later[CLOCK_TEXT_MAX + 40] = "";
 	if (rc)
-		return unreachable(a, h, rc, who, err);
+		return fail_unreachable(a, h, rc, who, err);
 	CLEAN_FREE char *words = words_of(a);
 	if (a->retry_after_s)
 		snprintf(later, sizeof(later), "; it asks to wait for %s",
