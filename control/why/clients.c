@@ -91,7 +91,11 @@ static void keep_newest(struct harm *kept, struct harm other)
 		*kept = other;
 }
 
-/* A program whose queue of connections is full accepts no further client that could be counted. */
+static bool has_answered_at(const struct inquiry *q, const struct outcome_port *p)
+{
+	return p->served_ms || why_used_to(q, history_answers(q->service->meta.id, p->port));
+}
+
 static void find_unanswered(const struct inquiry *q, const struct md_task *t, const struct task_outcomes *o,
                             struct harm *out)
 {
@@ -99,14 +103,46 @@ static void find_unanswered(const struct inquiry *q, const struct md_task *t, co
 		int64_t last_ns = age_of(o, p->unanswered.last_ms);
 		if (!is_series(&p->unanswered) || came_after(why_facts_of(q, t)->answered_ns, last_ns))
 			continue;
-		if (!p->served_ms && !why_used_to(q, history_answers(q->service->meta.id, p->port)))
+		if (!has_answered_at(q, p))
 			continue;
 
-		bool hangs = p->held >= FAILURES_MIN && !came_after(answer_age(q), last_ns);
 		bool unusual = p->held >= FAILURES_MIN || p->unanswered.count > USUAL_FACTOR * MIN(p->usual, USUAL_MAX);
-		if (hangs || (unusual && outcome_series_lasts(&p->unanswered, o->now_ms, QUIET_MS)))
+		if (unusual && outcome_series_lasts(&p->unanswered, o->now_ms, QUIET_MS))
 			keep_newest(out, (struct harm){ UNANSWERED, p->unanswered.count, last_ns, p->port, t });
 	}
+}
+
+/* The clients that have left, and whose sockets the tasks of a service still hold. */
+struct hang {
+	int64_t held, first_ns;
+	uint64_t failures;
+	struct harm newest;
+};
+
+static void add_held_clients(const struct inquiry *q, const struct md_task *t, const struct task_outcomes *o,
+                             struct hang *hang)
+{
+	LIST_EACH(&o->ports, const struct outcome_port, p) {
+		int64_t last_ns = age_of(o, p->unanswered.last_ms);
+		if (p->held <= 0 || !has_answered_at(q, p) || came_after(answer_age(q), last_ns))
+			continue;
+
+		hang->held += p->held;
+		hang->failures += p->unanswered.count;
+		hang->first_ns = MAX(hang->first_ns, age_of(o, p->unanswered.first_ms));
+		keep_newest(&hang->newest, (struct harm){ UNANSWERED, p->unanswered.count, last_ns, p->port, t });
+	}
+}
+
+/* A hang does not end by time, because a program whose queue of connections is full accepts no further client. */
+static void find_hang(const struct hang *hang, struct harm *out)
+{
+	if (hang->held < FAILURES_MIN || hang->first_ns - hang->newest.last_ns < BURST_MS * NS_PER_MS)
+		return;
+
+	struct harm harm = hang->newest;
+	harm.count = hang->failures;
+	keep_newest(out, harm);
 }
 
 static bool has_started_within(const struct inquiry *q, int64_t ns)
@@ -173,6 +209,7 @@ static void find_refusals(const struct inquiry *q, struct harm *out)
 static struct harm find_harm(const struct inquiry *q)
 {
 	struct harm harm = { 0 };
+	struct hang hang = { 0 };
 	if (q->job || !q->wanted || q->only)
 		return harm;
 
@@ -181,11 +218,14 @@ static struct harm find_harm(const struct inquiry *q)
 		if (!t || md_task_ended(t) || !md_task_wanted(t))
 			continue;
 
-		if (streq(t->service.s, q->service->meta.id))
+		if (streq(t->service.s, q->service->meta.id)) {
 			find_unanswered(q, t, &o->of, &harm);
-		else
+			add_held_clients(q, t, &o->of, &hang);
+		} else {
 			find_failed_calls(q, t, &o->of, &harm);
+		}
 	}
+	find_hang(&hang, &harm);
 	if (!harm.count)
 		find_refusals(q, &harm);
 	return harm;

@@ -65,6 +65,34 @@ static void clients_without_an_answer_are_an_error(void **state)
 	}
 }
 
+static void clients_count_together_while_all_tasks_hang(void **state)
+{
+#define ONE "'LastServed':500,'Unanswered':{'Count':1,'First':99000,'Last':99000}"
+	static const char *const rows[][3] = {
+		{ "'Held':1," ONE, "'Served':0", "error clients" },
+		{ ONE, "'Served':0", "" },                      /* The program has closed that socket. */
+		{ "'Held':1," ONE, "'Served':5000000000", "" }, /* A client was answered in between. */
+	};
+	(void)state;
+
+	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+		anew();
+		const struct md_task *a = add_running();
+		report_outcomes(a->node.s, a,
+		                "'Ports':[{'Port':80,'LastServed':500,'Held':2,'Unanswered':{'Count':2,'First':70000,'"
+		                "Last':90000}}]");
+
+		const struct md_task *b = add_running();
+		CLEAN_FREE char *ports = xasprintf("'Ports':[{'Port':80,%s}]", rows[i][0]);
+		report_outcomes(b->node.s, b, ports);
+		report_clients(b, rows[i][1]);
+		if (*rows[i][2])
+			expect("web", rows[i][2], "3 have failed in a row");
+		else
+			assert_string_equal(assess("web"), "");
+	}
+}
+
 static void a_new_task_is_judged_by_those_before_it(void **state)
 {
 	(void)state;
@@ -275,6 +303,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(clients_without_an_answer_are_an_error),
+		TEST(clients_count_together_while_all_tasks_hang),
 		TEST(a_new_task_is_judged_by_those_before_it),
 		TEST(callers_count_at_a_port_that_used_to_accept),
 		TEST(refused_clients_count_until_one_is_answered),
