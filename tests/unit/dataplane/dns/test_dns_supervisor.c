@@ -56,6 +56,14 @@ static struct dns_order next_order(int *fds)
 	return o;
 }
 
+static void answer_echo(void)
+{
+	const struct dns_request echo = { DNS_REQUEST_ECHO, .nonce = nonce };
+	if (nonce)
+		tell(&echo, dns_request_size(&echo));
+	nonce = 0;
+}
+
 static void tell_opener(const struct dns_ask *a, size_t n)
 {
 	if (channel_send(DNS_OPENER_FD, a, n, NULL, 0))
@@ -73,6 +81,18 @@ static int ask(const char *task, uint8_t server, bool tcp)
 	if (channel_receive(DNS_OPENER_FD, &opened, sizeof(opened), fds) <= 0)
 		_exit(0);
 	return opened ? fds[0] : -1;
+}
+
+/* It answers the daemon meanwhile, because a busy machine needs longer for the sockets than the daemon waits. */
+static void hoard(void)
+{
+	int fds[CHANNEL_FDS_MAX];
+	for (;;) {
+		ask("task", 0, false);
+		if (poll(&(struct pollfd){ CHANNEL_FD, POLLIN }, 1, 0) == 1)
+			next_order(fds);
+		answer_echo();
+	}
 }
 
 /* The first call after a refusal reports that, and only the second would connect. */
@@ -149,8 +169,8 @@ static void play(const char *part, const int *fds)
 		tell(&echo, dns_request_size(&echo));
 	if (streq(part, "long") || streq(part, "endless") || streq(part, "short"))
 		return;
-	while (streq(part, "hoard"))
-		ask("task", 0, false);
+	if (streq(part, "hoard"))
+		hoard();
 	if (streq(part, "elsewhere"))
 		send_elsewhere();
 	play_grants(part);
@@ -178,10 +198,7 @@ static void be_the_resolver(void)
 		struct dns_order o = next_order(fds);
 		if (o.kind == DNS_ORDER_TASK && o.task.serial)
 			play(o.task.service.s, fds);
-		const struct dns_request echo = { DNS_REQUEST_ECHO, .nonce = nonce };
-		if (nonce)
-			tell(&echo, dns_request_size(&echo));
-		nonce = 0;
+		answer_echo();
 	}
 }
 
