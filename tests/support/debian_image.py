@@ -55,6 +55,9 @@ def files(packages: Iterable[str]) -> list[Path]:
     listed = [Path(line) for line in run("dpkg", "-L", *names).stdout.splitlines() if line.startswith("/") and not UNUSED_FILES.search(line)]
     found = {path.parent.resolve() / path.name for path in listed if os.path.lexists(path)}
 
+    # ldconfig points a library's link at the newest version, which may belong to no package.
+    found.update([path.resolve() for path in found if ".so." in path.name and path.is_file()])
+
     # Without its compiled files, a Python program needs seconds to start.
     for folder in {path.parent for path in found if path.suffix == ".py"}:
         found.update(folder.glob("__pycache__/*"))
