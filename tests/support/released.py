@@ -17,6 +17,7 @@ def built(version: str) -> Path:
     if subprocess.run(["git", "-C", ROOT, "cat-file", "-e", COMMITS[version]], capture_output=True).returncode:
         raise LookupError(f"this checkout lacks the commit {COMMITS[version]} of version {version}")
 
-    script = '[ -e Makefile ] || git -C "$0" archive "$1" | tar -x; make -j"$(nproc)" CFLAGS=-O0 VERSION="$2" all'
+    # Version 0.2.0 makes each warning an error, and later compilers have new ones.
+    script = '[ -e Makefile ] || git -C "$0" archive "$1" | tar -x; make -j"$(nproc)" CFLAGS="-O0 -w" VERSION="$2" all'
     run("env", "-C", tree, "flock", ".", "sh", "-ec", script, ROOT, COMMITS[version], version, env={"PATH": os.environ["PATH"]}, timeout=900)
     return tree / "build"
