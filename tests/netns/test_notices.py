@@ -37,9 +37,11 @@ def test_a_notice_outlasts_its_receiver_and_its_leader(fresh_lab: Make) -> None:
     failing_job(l, "invoices")
     with Webhook(l.netns(0), l.client_addr) as hook:
         hook.status = 503
-        l.meshctl(1, "swarm", "update", "--notify", hook.url, "--notify-alive", f"{hook.origin}/ping/{TOKEN}")
-        wait_for(lambda: "a notice was not posted: the webhook answered with status 503" in l.meshctl(1, "why", rc=None).stdout, 30, "the failure")
+        # The leader sends no sign of life while notices fail.
+        l.meshctl(1, "swarm", "update", "--notify-alive", f"{hook.origin}/ping/{TOKEN}")
         wait_for(lambda: ("GET", f"/ping/{TOKEN}") in [(r.method, r.path) for r in hook.requests], 30, "the sign of life")
+        l.meshctl(1, "swarm", "update", "--notify", hook.url)
+        wait_for(lambda: "a notice was not posted: the webhook answered with status 503" in l.meshctl(1, "why", rc=None).stdout, 30, "the failure")
         assert "status 503" in l.meshctl(1, "swarm", "notify", "--test", rc=1).stderr
 
         leader = l.leader()
