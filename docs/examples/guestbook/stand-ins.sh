@@ -19,7 +19,8 @@ begin() {
 	printf '%s\n' root:x:0:0::/root:/bin/sh postgres:x:999:999::/tmp:/bin/sh nobody:x:65534:65534::/:/bin/sh >root/etc/passwd
 	printf '%s\n' root:x:0: postgres:x:999: nogroup:x:65534: >root/etc/group
 	find "$@" -type f \( -name '*.so' -o -perm -100 \) -exec ldd {} + 2>/dev/null | grep -o '/[^ ]* (' | tr -d ' (' | sort -u >libraries
-	tar -chPf - -T libraries --exclude EXTERNALLY-MANAGED --exclude 'config-3*' "$@" | tar -xf - -C root 2>/dev/null
+	# Only the cache leads to libraries outside the standard folders.
+	tar -chPf - -T libraries --exclude EXTERNALLY-MANAGED --exclude 'config-3*' /etc/ld.so.cache "$@" | tar -xf - -C root 2>/dev/null
 }
 
 # load NAME CONFIG: loads the root as an image.
