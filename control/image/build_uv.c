@@ -52,10 +52,7 @@ static bool ok(struct build *b, int code, struct buf *errout, const char *what)
 	struct mesh_err err = { 0 };
 	if (!code)
 		return true;
-	if ((code == 127 && !run) || code == UV_ENOENT) /* buildah also ends with the status of a step */
-		(void)mesh_fail(&err, MESH_E_UNSUPPORTED,
-		                "building images needs the package buildah on this node: apt install buildah");
-	else if (!run && strstr(text, "could not find \"netavark\"")) /* Debian 13 only recommends it */
+	if (!run && strstr(text, "could not find \"netavark\"")) /* Debian 13 only recommends it */
 		(void)mesh_fail(&err, MESH_E_UNSUPPORTED,
 		                "buildah needs the package netavark on this node: apt install netavark");
 	else if (status && strstr(status, "exit status ")) /* as the engine says it */
@@ -354,7 +351,10 @@ static void on_probed(void *arg, int code, struct buf *out, struct buf *errout)
 	b->program = xstrndup(buf_str(out), strcspn(buf_str(out), "\n"));
 	if (code)
 		(void)unlink(b->context);
-	if (ok(b, code, errout, ""))
+	if (code == 127)
+		job_fail(&b->job, MESH_E_UNSUPPORTED,
+		         "building images needs the package buildah on this node: apt install buildah");
+	else if (ok(b, code, errout, ""))
 		job_run_shim(&b->job, argv, on_unpacked, b);
 }
 

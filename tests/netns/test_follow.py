@@ -221,9 +221,7 @@ def test_a_dockerfile_reads_nothing_of_the_manager(lab: Lab, tmp_path: Path) -> 
         assert "ONLY_FOR_ROOT" not in said
         return said
 
-    said = log("Dockerfile.in", f'RUN false\n#include "{private}/file"')
-    # A cpp in /usr/local may need files that a build does not see, and then it does not start.
-    assert "private/file: No such file" in said or (os.path.exists("/usr/local/bin/cpp") and "cannot build image" in said), said
+    assert "private/file: No such file" in log("Dockerfile.in", f'RUN false\n#include "{private}/file"')
     assert "Step 2/" in log("Dockerfile", "RUN --mount=type=bind,source=link,target=/m cat /m/file; false")
     disk = lab.run(["losetup", "--find", "--show", "--read-only", str(private / "file")]).stdout.strip()
     with open(disk) as held:  # the kernel frees the device when this is closed, also after a killed run

@@ -184,7 +184,8 @@ static int run_buildah(const struct request *r)
 	memcpy(argv + sizeof(first) / sizeof(*first), r->args, (size_t)r->n_args * sizeof(*argv));
 
 	sandbox_keep_only_proxies();
-	must(!setenv("HOME", "/nonexistent", 1) && !setenv("PATH", "/usr/local/bin:/usr/sbin:/usr/bin:/bin", 1) &&
+	/* The system's programs come first, because one in /usr/local may need files that the sandbox hides. */
+	must(!setenv("HOME", "/nonexistent", 1) && !setenv("PATH", "/usr/sbin:/usr/bin:/bin:/usr/local/bin", 1) &&
 	             (access(SANDBOX_ROOTS, F_OK) || !setenv("SSL_CERT_FILE", SANDBOX_ROOTS, 1)),
 	     "variables");
 	return init_main(argv);

@@ -496,8 +496,15 @@ static void a_build_names_the_missing_package(void **state)
 	images_build(f->im, &b, NULL, on_done, f);
 	wait_done(f);
 	setenv("PATH", was, 1);
-	free(was);
 	assert_string_equal(f->err.msg, "buildah needs the package netavark on this node: apt install netavark");
+	run("a buildah that ends with the status of a program that it could not start", f,
+	    "tar -cf c.tar Dockerfile && printf '#!/bin/sh\\necho Error: no cpp; exit 127\\n' >bin/buildah");
+	setenv("PATH", path, 1);
+	images_build(f->im, &b, NULL, on_done, f);
+	wait_done(f);
+	setenv("PATH", was, 1);
+	free(was);
+	assert_string_equal(f->err.msg, "Error: no cpp");
 }
 
 int main(void)
