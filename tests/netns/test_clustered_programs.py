@@ -41,6 +41,12 @@ def assert_well(cluster: Managers, stack: str) -> None:
 
 # ---- PostgreSQL ----
 
+def update_all(cluster: Managers, db: Database) -> None:
+    slot = db.primary()["Slot"]
+    db.type_in("Updates and machines")
+    assert max(cluster.running("pg_db"), key=lambda t: str(t["CreatedAt"]))["Slot"] == slot
+
+
 def drain_and_return(cluster: Managers, db: Database) -> None:
     node = cluster.node_of(db.primary())
     slots = {service: t["Slot"] for service in ("pg_db", "pg_etcd") for t in cluster.running(service) if cluster.node_of(t) is node}
@@ -119,7 +125,8 @@ def test_postgresql_loses_no_acknowledged_row(cluster: Managers) -> None:
 
     assert_well(cluster, "pg")
     assert observe("switchover", lambda: db.type_in("Changing the primary"))["changes"] == 1
-    assert observe("update", lambda: db.type_in("Updates and machines"))["changes"] == 1
+    # If Patroni has no synchronous replica at that moment, the same member becomes the primary again.
+    assert observe("update", lambda: update_all(cluster, db))["changes"] <= 1
     observe("drain", lambda: drain_and_return(cluster, db))
     observe("reboots in turn", cluster.reboot_in_turn)
 

@@ -147,13 +147,16 @@ static bool waits_for_successor(struct question *q)
 	return census_is_last_replica(q->svc, &q->census) && wait_for(q, MD_WAIT_LAST, NULL);
 }
 
-/* A member may be the primary, whatever happens in its pod. */
 bool gate_goes_first(const struct store *s, const struct md_task *t)
 {
 	const struct availability is = task_availability(s, t);
-	bool pod_is_broken = !is.pod_runs && !md_is_stateful(&t->service_labels);
+	bool member = md_is_stateful(&t->service_labels);
+	/* A member may be the primary, whatever happens in its pod. */
+	bool pod_is_broken = !is.pod_runs && !member;
+	/* A new primary may have failed its last health check while it was promoted. */
+	bool is_sick = !is.healthy && !(member && md_ready_command(&t->service_labels));
 
-	return is.up && (!task_ready(t) || !is.healthy || pod_is_broken);
+	return is.up && (!task_ready(t) || is_sick || pod_is_broken);
 }
 
 static bool waits_for_first(struct question *q)

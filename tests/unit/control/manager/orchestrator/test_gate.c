@@ -94,6 +94,46 @@ static void a_prepared_successor_makes_room_for_a_member_that_begins_to_fail(voi
 	world_close(&w);
 }
 
+static void begin_with_primary(struct world *w, uint64_t slot)
+{
+	begin(w, 3, database);
+	program.elects = true;
+	mesh_id_set(program.primary.s, in_slot(w, "s", slot)->meta.id);
+	warm_up(w);
+}
+
+static void a_primary_that_has_failed_one_check_still_goes_last(void **state)
+{
+	struct world w;
+	(void)state;
+	begin_with_primary(&w, 1);
+
+	set_check(&w, 1, MD_CHECK_FAILED);
+	world_update(&w, "s", image2);
+	assert_string_equal(stops_within(&w, 10), "");
+
+	set_check(&w, 1, MD_CHECK_PASSED);
+	assert_string_equal(stops_within(&w, 90), "s.2 s.3 s.1");
+	world_close(&w);
+}
+
+static void a_primary_that_keeps_failing_is_replaced(void **state)
+{
+	struct world w;
+	(void)state;
+	begin_with_primary(&w, 2);
+
+	set_check(&w, 2, MD_CHECK_FAILED);
+	world_update(&w, "s", image2);
+	assert_string_equal(stops_within(&w, 10), "");
+
+	set_check(&w, 2, MD_CHECK_KEEPS_FAILING);
+	assert_string_equal(stops_within(&w, 3), "s.2");
+	run_s(&w, 90);
+	assert_update(&w, "s", MD_UPDATE_COMPLETED, "completed");
+	world_close(&w);
+}
+
 static void members_that_all_fail_stop_in_turn(void **state)
 {
 	struct world w;
@@ -153,10 +193,7 @@ static void the_primary_is_scaled_away_last(void **state)
 {
 	struct world w;
 	(void)state;
-	begin(&w, 3, database);
-	program.elects = true;
-	mesh_id_set(program.primary.s, in_slot(&w, "s", 3)->meta.id);
-	warm_up(&w);
+	begin_with_primary(&w, 3);
 
 	set_scale(&w, "s", 0);
 	assert_string_equal(stops_within(&w, 30), "s.2 s.1 s.3");
@@ -368,6 +405,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_member_that_fails_its_check_goes_first),
 		cmocka_unit_test(a_prepared_successor_makes_room_for_a_member_that_begins_to_fail),
+		cmocka_unit_test(a_primary_that_has_failed_one_check_still_goes_last),
+		cmocka_unit_test(a_primary_that_keeps_failing_is_replaced),
 		cmocka_unit_test(members_that_all_fail_stop_in_turn),
 		cmocka_unit_test(a_drain_and_a_restart_wait_for_a_failing_member),
 		cmocka_unit_test(members_are_scaled_to_0_in_turn_also_with_a_broken_one),
