@@ -20,6 +20,7 @@ from functools import partial
 
 PORT, NAME = 7000, "news.test"
 WAIT = 40
+SESSION_S = 3  # A UDP flow without a datagram that late is a single exchange, and ends after 30 s.
 MASKED, PLAIN = b"\x81\x81\0\0\0\0", b"\x81\x01"
 UPGRADE = b"Connection: Upgrade\r\nUpgrade: websocket\r\n"
 
@@ -86,8 +87,18 @@ def connect(target: str, first: bytes) -> socket.socket:
     return s
 
 
-def subscribe(targets: list[str]) -> None:
+def connect_idle(targets: list[str]) -> dict[str, socket.socket]:
     idle = {t: connect(t, b"s") for t in targets}
+    time.sleep(SESSION_S)
+
+    for s in idle.values():
+        s.send(MASKED + b"a")
+        expect(s, PLAIN + b"a")
+    return idle
+
+
+def subscribe(targets: list[str]) -> None:
+    idle = connect_idle(targets)
     answered = {t: threading.Event() for t in targets}
     failed: dict[str, str] = {}
 
