@@ -3,6 +3,7 @@ services:
   db:
     image: patroni:1
     command: patroni /patroni.yml
+    init: true
     hostname: db-{{.Task.Slot}}
     networks: [default, etcd]
     volumes: ["db:/data"]
