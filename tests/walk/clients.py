@@ -4,7 +4,8 @@ import http.client
 import http.server
 import itertools
 import threading
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
 from typing import Any
 
 import nshttp
@@ -46,6 +47,18 @@ class Clients:
         with self.hurried:
             self.hurried.notify_all()
 
+    @contextmanager
+    def added(self, stack: Stack, service: str, n: int) -> Iterator[None]:
+        """Each call that reaches the service has n more clients meanwhile."""
+        over = threading.Event()
+        for of, call in self.calls * n:
+            if of == stack and service in call.services:
+                threading.Thread(target=self.repeat, args=(stack, call, over), daemon=True).start()
+        try:
+            yield
+        finally:
+            over.set()
+
     def ask(self, stack: Stack, method: str, path: str, turn: int) -> tuple[Computer | None, str, int, str]:
         """Returns the node that was asked, the way, the status and the text."""
         ways = [(node, port, address) for address in range(1 + self.site.ipv6) for port in filter(None, [stack.port, 80 * bool(stack.host_name)])
@@ -65,9 +78,9 @@ class Clients:
         finally:
             connection.close()
 
-    def repeat(self, stack: Stack, call: Call) -> None:
+    def repeat(self, stack: Stack, call: Call, over: threading.Event | None = None) -> None:
         for turn in itertools.count():
-            if self.ended:
+            if self.ended or (over and over.is_set()):
                 return
             rows = self.rows.get((stack.name, call.store))
             row, began = rows.send() if rows else "", self.site.now()

@@ -58,7 +58,9 @@ def outage(w: World, step: Step) -> None:
                 answers[r.call.name] = answers.get(r.call.name, False) or r.answered
         return not all(answers.values())
 
-    with told(w, [task for service in services for task in tasks_of(w, stack, service)], step.how):
+    # `why` counts the clients of each service by itself, so services that share a call each need a client.
+    tasks = [task for service in services for task in tasks_of(w, stack, service)]
+    with told(w, tasks, step.how), w.clients.added(stack, step.service, len(services) - 1):
         began, warned = w.site.now(), False
         time.sleep(NOTICED_WITHIN_S / 2)
         # Without a proxy before the service, a status of 500 is an answer like any other. `why` must then claim no success.
