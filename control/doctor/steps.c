@@ -366,7 +366,7 @@ static void remove_ok(struct findings *all, const char *node)
 	for (size_t i = 0; i < all->n; i++) {
 		struct finding *f = &all->v[i];
 		if (f->severity == FINDING_OK && streq(f->name, node))
-			sch_clear(&doctor_finding_schema, f);
+			sch_clear(&why_finding_schema, f);
 		else
 			all->v[n++] = *f;
 	}

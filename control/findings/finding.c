@@ -239,6 +239,12 @@ bool finding_is(const struct finding *f, const enum finding_code *codes)
 	return *codes;
 }
 
+void findings_add_copies(struct findings *out, const struct findings *from)
+{
+	LIST_EACH(from, const struct finding, f)
+		sch_copy(&why_finding_schema, LIST_ADD(out), f);
+}
+
 void findings_fini(struct findings *all)
 {
 	LIST_EACH(all, struct finding, f)

@@ -68,7 +68,7 @@ struct findings {
 	struct finding *v;
 	size_t n;
 };
-/* As why shows it, as doctor shows it, and as a node reports it about itself. */
+/* As why shows it, as doctor shows it, and as a node reports it about itself. Only the first has all fields. */
 extern const struct schema why_finding_schema, doctor_finding_schema, node_finding_schema;
 
 /* Adds a finding about a node, or about the cluster if node is NULL. mend may be NULL. */
@@ -104,5 +104,7 @@ char *finding_key(const struct finding *f);
 /* Has it one of the codes? */
 #define FINDING_IS(f, ...) finding_is(f, (const enum finding_code[]){ __VA_ARGS__, FOUND_NONE })
 bool finding_is(const struct finding *f, const enum finding_code *codes);
+/* Adds copies that share no memory with the originals. */
+void findings_add_copies(struct findings *out, const struct findings *from);
 void findings_fini(struct findings *all);
 #define CLEAN_FINDINGS __attribute__((cleanup(findings_fini)))

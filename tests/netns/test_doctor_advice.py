@@ -124,6 +124,8 @@ def test_a_missing_volume_is_given_up(network: Network) -> None:
     shutil.rmtree(folder)
     n2.meshctl("kill", n2.meshctl("ps", "-q").stdout.strip())
     wait_for(lambda: doctor_finds(n1, "waits for volume"), 30, "the task to wait", every=0.5)
+    for _ in range(3):
+        assert "rows is missing from its disk" in n1.meshctl("why", "n2", rc=1).stdout
     with remedy(n1, "is missing from its disk") as mend:
         run_from(n1, mend, r"meshctl .*")
     assert files(cluster) == []

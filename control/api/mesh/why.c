@@ -68,8 +68,8 @@ static void ask(struct req *r, const struct findings *doctor)
 {
 	struct question *q = r->data;
 	const struct store *s = r->api->ops->store(r->api->arg);
-	for (size_t i = 0; doctor && i < doctor->n; i++)
-		sch_copy(&doctor_finding_schema, LIST_ADD(&q->doctor), &doctor->v[i]);
+	if (doctor)
+		findings_add_copies(&q->doctor, doctor);
 	if (s)
 		why_ask_start(r->api, s, &q->subject, q->watch, on_facts, req_ref(r));
 	else

@@ -193,8 +193,7 @@ static void on_event(struct runner *r, const struct store_event *ev)
 
 static void check(const struct runner *r, struct findings *out)
 {
-	LIST_EACH(&((struct spares *)r->data)->alone, const struct finding, f)
-		sch_copy(&node_finding_schema, LIST_ADD(out), f);
+	findings_add_copies(out, &((struct spares *)r->data)->alone);
 }
 
 static void close_all(struct runner *r)
