@@ -38,10 +38,15 @@ bool gate_stop_together(struct orch *orch, const struct stop *stops, size_t n, i
 
 /* ---- the tasks of a service that a step checks ---- */
 
+/* If the task that goes first has to wait too, its reason holds the update up. */
 void update_note_wait(struct reconcile *rec, enum md_stop_cause cause, const struct verdict *verdict)
 {
-	if (!rec->waits)
-		rec->waits = gate_text(rec->orch->s, cause, verdict);
+	if (rec->waits && (rec->waits_reason != MD_WAIT_FIRST || verdict->reason == MD_WAIT_FIRST))
+		return;
+
+	free(rec->waits);
+	rec->waits = gate_text(rec->orch->s, cause, verdict);
+	rec->waits_reason = verdict->reason;
 }
 
 static void store_wait(struct reconcile *rec, struct view *v, enum md_stop_cause cause, const struct verdict *verdict)

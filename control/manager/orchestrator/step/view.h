@@ -57,6 +57,7 @@ struct reconcile {
 	/* Of the tasks that are outdated, or leave their nodes, these go first (gate/gate.h). They may be NULL. */
 	const struct md_task *first_outdated, *first_leaving;
 	char *waits; /* what the update waits for, or NULL */
+	enum md_wait_reason waits_reason;
 	int64_t wake;
 };
 

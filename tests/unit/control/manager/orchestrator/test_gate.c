@@ -111,6 +111,7 @@ static void a_primary_that_has_failed_one_check_still_goes_last(void **state)
 	set_check(&w, 1, MD_CHECK_FAILED);
 	world_update(&w, "s", image2);
 	assert_string_equal(stops_within(&w, 10), "");
+	assert_update(&w, "s", MD_UPDATE_UPDATING, "waits for member s.1 to be healthy");
 
 	set_check(&w, 1, MD_CHECK_PASSED);
 	assert_string_equal(stops_within(&w, 90), "s.2 s.3 s.1");
