@@ -25,6 +25,7 @@ struct build {
 	char *program, *context, *file, *netns;
 	bool always, pulled;      /* pull each image, also one that is here; the last of bases was */
 	const char *for_buildkit; /* see image_build_for_buildkit */
+	char *cpp_error;
 };
 
 static void next_base(struct build *b);
@@ -39,6 +40,7 @@ static void fini(struct job *j)
 	free(b->context);
 	free(b->file);
 	free(b->netns);
+	free(b->cpp_error);
 	j->im->builds--;
 }
 
@@ -75,6 +77,9 @@ static void say(void *arg, const char *line)
 	struct build *b = arg;
 	int step, steps, at = 0;
 	char text[2000];
+	if (!b->cpp_error)
+		b->cpp_error = image_build_cpp_error(line);
+
 	/* With several stages, a line is "[1/2] STEP 1/3: FROM ...". */
 	const char *of_stage = *line == '[' ? strstr(line, "] STEP ") : NULL;
 	line = of_stage ? of_stage + 2 : line;
@@ -138,6 +143,13 @@ static void on_built(void *arg, int code, struct buf *out, struct buf *errout)
 	(void)out;
 	if (!ok(b, code, errout, ""))
 		return;
+	if (b->cpp_error) {
+		job_fail(
+			&b->job, MESH_E_INVALID,
+			"cpp has dropped the end of %s (%.300s); give the file a name without .in to build it as it is",
+			b->file, b->cpp_error);
+		return;
+	}
 
 	/* A step may have put links at these paths, which lead out of the sandbox when this process opens them. */
 	(void)unlink(archive);

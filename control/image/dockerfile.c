@@ -231,3 +231,14 @@ bool image_build_binds(const char *dockerfile)
 	}
 	return false;
 }
+
+char *image_build_cpp_error(const char *line)
+{
+	const char *warning = strstr(line, "level=warning msg=\"Ignoring ");
+	if (!warning)
+		return NULL;
+
+	/* An ordinary comment of a Dockerfile is an error for cpp too, but does no harm. */
+	const char *error = strstr(warning, "fatal error: ") ?: strstr(warning, "error: unterminated ");
+	return error ? xstrndup(error, strcspn(error, "\\")) : NULL;
+}
