@@ -180,6 +180,9 @@ bool metrics_health(struct meshd *m, unsigned port, struct buf *out)
 	const char *of_proxy = NODE_PARTS_FIRST(&m->parts, health, port);
 	if (!well) {
 		buf_puts(out, "no data plane runs on this node\n");
+	} else if (!s.taken_over) {
+		well = false;
+		buf_puts(out, "the data plane of this node is starting\n");
 	} else if (of_proxy) {
 		well = !*of_proxy;
 		buf_printf(out, "port %u: %s\n", port, well ? "ok" : of_proxy);

@@ -86,6 +86,7 @@ struct dp_stats {
 	int64_t time;    /* ns since 1970 */
 	char *driver;    /* "ebpf", "nft: why" */
 	bool handshakes; /* false: this driver sees neither how a handshake ends nor how long it takes */
+	bool taken_over; /* The kernel has had the whole wanted state since the start. */
 	uint64_t version, tasks, passes, ops, failures;
 	uint64_t sockets_closed; /* of tasks, because their peer is gone */
 	SCH_LIST(struct dp_service_stats) services;

@@ -101,6 +101,7 @@ void stats_collect(struct dp *d)
 	struct dp_stats s = { .time = clock_wall_ns(),
 		              .driver = xstrdup(node->driver_text),
 		              .handshakes = node->driver->sees_handshakes,
+		              .taken_over = node->swept,
 		              .version = d->applied,
 		              .tasks = node->tasks.count -
 		                       map_has(&node->tasks, node->desired.self.s), /* without the proxy */

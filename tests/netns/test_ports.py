@@ -237,6 +237,33 @@ def test_health_says_whether_the_node_would_serve(site: Site) -> None:
     wait_health(N1, 8031, 200)
 
 
+def test_health_waits_until_the_node_has_its_ports(network: Network) -> None:
+    """Without its stored state and its manager, the node stays as it is for a moment after each boot."""
+    n1, n2, _, client = network.lan()
+    network.cluster({n1: N1, n2: N2}, "nft", OPTIONS)
+
+    def health() -> bytes:
+        with client.connected(N2, 9323) as s:
+            s.sendall(b"GET /health HTTP/1.1\r\n\r\n")
+            return s.recv(1000)
+
+    def restart(*removed: Path) -> None:
+        n2.stop()
+        for path in removed:
+            path.unlink()
+        n2.start(*OPTIONS, driver="nft")
+
+    wait_for(lambda: b" 200 " in health(), 20, "the node to forward")
+    n1.stop()
+    restart()
+    wait_for(lambda: b" 200 " in health(), 20, "the node to forward without a manager")
+
+    restart(n2.folder / "state/dataplane.state")
+    assert b" 503 " in wait_for(lambda: b"is starting" in (said := health()) and said, 20, "the data plane to be up")
+    n1.start(*OPTIONS, driver="nft")
+    wait_for(lambda: b" 200 " in health(), 30, "the node to forward again")
+
+
 def test_services_share_a_port(site: Site) -> None:
     def on(*addresses: str) -> list[str]:
         return [flag for a in addresses for protocol in ("tcp", "udp") for flag in ("-p", f"{a}:8041:8000/{protocol}")]
