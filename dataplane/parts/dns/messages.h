@@ -113,6 +113,8 @@ size_t dns_order_size(const struct dns_order *o);
 /* ---- requests ---- */
 
 /* Addresses that a task is about to be given for a name. The daemon decides which of them it may call. */
+/* A daemon that only restarts is back by then, and grants the addresses of the answers that are held meanwhile. */
+#define DNS_RESTART_NS (1500 * NS_PER_MS)
 #define DNS_GRANT_MAX 64
 struct dns_grant {
 	task_id task;

@@ -55,7 +55,8 @@ void dns_server_settle(struct dns_server *s);
 void dns_server_set_rules(struct dns_server *s, struct map *held, struct map *restricted);
 /*
  * The granter puts into force what the service may call of an answer, which leaves when it has returned true. It runs
- * on the server's thread. Until there is one, those answers wait. An earlier resolver has given its answers age_s ago.
+ * on the server's thread. Until there is one, those answers wait, at most until DNS_RESTART_NS after the start. It gets the
+ * answers that have left without it too, age_s later.
  */
 typedef bool (*dns_granter)(void *arg, const service_id *service, const struct dns_grant *answer, uint32_t age_s);
 void dns_server_set_granter(struct dns_server *s, dns_granter granter, void *arg);

@@ -64,6 +64,8 @@ struct supervisor {
 	int64_t kill_at;
 	struct run run;
 	int64_t start_at, tick_at, slice_end;
+	int64_t release_at; /* From this time on, answers do not wait for a granter to be set. */
+	bool owes_grants;   /* Such answers have left. */
 	unsigned slice_cost;
 	struct map woken; /* ids of services, since the last tick */
 };
@@ -331,7 +333,7 @@ static void take_grant(struct supervisor *v, const struct dns_grant *grant)
 }
 
 /* The service is the daemon's own knowledge of the task. A task that has gone gets nothing. */
-static void grant(struct supervisor *v)
+static void grant(struct supervisor *v, int64_t now)
 {
 	struct dns_server *s = v->s;
 
@@ -341,7 +343,10 @@ static void grant(struct supervisor *v)
 	dns_granter granter = s->granter;
 	void *arg = s->granter_arg;
 	pthread_mutex_unlock(&s->lock);
-	if (!t || (granter && granter(arg, &service, &v->run.grant, 0)))
+
+	bool releases = !granter && now >= v->release_at;
+	v->owes_grants |= releases;
+	if (!t || releases || (granter && granter(arg, &service, &v->run.grant, 0)))
 		v->run.granting = GRANT_DONE;
 }
 
@@ -409,7 +414,8 @@ static void grant_again(void *arg, const char *name, const struct ip_addr *addr,
 	(void)x->granter(x->arg, &x->service, &answer, now_s > at_s ? now_s - at_s : 0); /* It is ready by now. */
 }
 
-static void grant_inherited(struct dns_server *s)
+/* Grants what any resolver has answered. Returns false if there is no granter yet. */
+static bool grant_answered(struct dns_server *s)
 {
 	CLEAN_STRS struct str_list held = { 0 };
 
@@ -423,6 +429,7 @@ static void grant_inherited(struct dns_server *s)
 		mesh_id_set(x.service.s, held.v[i]);
 		dns_asked_each(dns_server_asked(s), &x.service, NULL, grant_again, &x);
 	}
+	return x.granter != NULL;
 }
 
 static void begin_inheriting(struct supervisor *v, enum takeover state)
@@ -445,7 +452,7 @@ static void take_over(struct supervisor *v, int64_t now)
 	if (v->takeover == TAKEOVER_AWAITS && may_begin) {
 		begin_inheriting(v, TAKEOVER_INHERITS);
 	} else if (v->takeover == TAKEOVER_INHERITS && has_inherited && v->run.sent_version) {
-		grant_inherited(v->s);
+		(void)grant_answered(v->s);
 		earlier_signal(&v->earlier, SIGTERM);
 		v->kill_at = now + RETIRE_NS;
 		v->takeover = TAKEOVER_RETIRES;
@@ -454,7 +461,7 @@ static void take_over(struct supervisor *v, int64_t now)
 	} else if (v->takeover == TAKEOVER_RETIRES && now >= v->kill_at) {
 		earlier_signal(&v->earlier, SIGKILL);
 	} else if (v->takeover == TAKEOVER_INHERITS_REST && has_inherited) {
-		grant_inherited(v->s);
+		(void)grant_answered(v->s);
 		earlier_fini(v->s->dir, &v->earlier);
 		v->takeover = TAKEOVER_DONE;
 	}
@@ -575,6 +582,8 @@ static void await(struct supervisor *v, bool all_sent, int64_t now)
 		fds[v->run.full == &v->process ? 1 : 2].events |= POLLOUT;
 	if (v->takeover == TAKEOVER_RETIRES)
 		until = MIN(until, now + SLICE_NS);
+	if (v->run.granting == GRANT_ASKED && now < v->release_at)
+		until = MIN(until, v->release_at);
 
 	uint64_t count;
 	if (poll(fds, ARRAY_SIZE(fds), until > now ? (int)((until - now) / NS_PER_MS + 1) : 0) <= 0)
@@ -592,7 +601,7 @@ static void await(struct supervisor *v, bool all_sent, int64_t now)
 void *dns_supervise(void *server)
 {
 	struct dns_server *s = server;
-	struct supervisor v = { .s = s, .process.name = DNS_PROGRAM };
+	struct supervisor v = { .s = s, .process.name = DNS_PROGRAM, .release_at = clock_mono_ns() + DNS_RESTART_NS };
 	earlier_find(s->dir, &v.earlier);
 	v.inherited = v.earlier.len;
 	v.takeover = v.earlier.len ? TAKEOVER_AWAITS : TAKEOVER_DONE;
@@ -607,7 +616,9 @@ void *dns_supervise(void *server)
 		if (v.run.ended || v.run.fault)
 			lose(&v);
 		if (v.run.granting == GRANT_ASKED)
-			grant(&v);
+			grant(&v, now);
+		if (v.owes_grants && grant_answered(s))
+			v.owes_grants = false;
 		if (v.takeover != TAKEOVER_DONE)
 			take_over(&v, now);
 

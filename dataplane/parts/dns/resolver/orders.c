@@ -8,8 +8,6 @@
 #include "dataplane/parts/dns/resolver/internal.h"
 
 #define ORDERS_AT_ONCE 16
-/* A daemon that only restarts is back by then, and grants the addresses of the answers that are held meanwhile. */
-#define RESTART_NS (1500 * NS_PER_MS)
 
 /* Takes the descriptor. */
 static void *map_file(int fd, size_t size)
@@ -137,7 +135,7 @@ static void inherit(struct resolver *s, int fd, int64_t now)
 static void lose_daemon(struct resolver *s, int64_t now)
 {
 	dns_src_close(s, &s->orders);
-	s->release_at = now + RESTART_NS;
+	s->release_at = now + DNS_RESTART_NS;
 
 	MAP_FOREACH(&s->tasks, e) {
 		struct task *t = e->value;

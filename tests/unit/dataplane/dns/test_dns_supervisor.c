@@ -13,6 +13,7 @@
 #include <sys/resource.h>
 #include <sys/socket.h>
 
+#include "base/os/clock.h"
 #include "base/os/confine.h"
 #include "base/os/confined.h"
 #include "dataplane/parts/dns/resolver/main.h"
@@ -147,11 +148,16 @@ static void play_grants(const char *part)
 		tell_grant("task", "api test", 1);
 	for (int i = 0; i < 2 && streq(part, "hasty"); i++)
 		tell_grant("task", "api.test", 1);
-	if (!streq(part, "grant"))
+	if (!streq(part, "grant") && !streq(part, "late"))
 		return;
 
-	await_grant("stranger");
-	tell_wake("asleep");
+	service_id service;
+	mesh_id_set(service.s, part);
+	dns_asked_note(&shared->memory.asked, &service, &(struct ip_addr){ { 0x20, 1 } }, "api.test", clock_mono_ns());
+	if (streq(part, "grant")) {
+		await_grant("stranger");
+		tell_wake("asleep");
+	}
 	await_grant("task");
 }
 
@@ -254,6 +260,10 @@ static void begin(const char *part)
 	dns_server_set_zone(
 		server, "blue",
 		dns_zone_new(&(struct dns_zone_in){ &net, (const struct dp_service *[]){ &asleep, &awake }, 2 }));
+
+	struct map held = { 0 };
+	map_put(&held, part, &held);
+	dns_server_set_rules(server, &held, &(struct map){ 0 });
 	dns_server_set_task(server, &task, udp, tcp);
 }
 
@@ -289,6 +299,17 @@ static void test_a_grant_is_for_the_service_that_the_daemon_knows(void **state)
 	expect("asleep");
 	dns_server_set_granter(server, on_grant, NULL);
 	expect("grant");
+	end();
+}
+
+/* In an upgrade, the verifier delays the granter for seconds. */
+static void test_an_answer_leaves_before_a_late_granter_and_is_granted_then(void **state)
+{
+	(void)state;
+	begin("late");
+	expect("asleep");
+	dns_server_set_granter(server, on_grant, NULL);
+	expect("late");
 	end();
 }
 
@@ -375,6 +396,7 @@ int main(int argc, char **argv)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_malformed_messages_end_it),
 		cmocka_unit_test(test_a_grant_is_for_the_service_that_the_daemon_knows),
+		cmocka_unit_test(test_an_answer_leaves_before_a_late_granter_and_is_granted_then),
 		cmocka_unit_test(test_it_cannot_hoard_ports),
 		cmocka_unit_test(test_it_wakes_only_what_sleeps),
 		cmocka_unit_test(test_it_cannot_keep_a_namespace),
