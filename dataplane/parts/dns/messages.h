@@ -112,9 +112,10 @@ size_t dns_order_size(const struct dns_order *o);
 
 /* ---- requests ---- */
 
-/* Addresses that a task is about to be given for a name. The daemon decides which of them it may call. */
 /* A daemon that only restarts is back by then, and grants the addresses of the answers that are held meanwhile. */
 #define DNS_RESTART_NS (1500 * NS_PER_MS)
+
+/* Addresses that a task is about to be given for a name. The daemon decides which of them it may call. */
 #define DNS_GRANT_MAX 64
 struct dns_grant {
 	task_id task;
