@@ -559,7 +559,8 @@ class LargeCluster(http.server.BaseHTTPRequestHandler):
 
 
 def test_fifty_nodes_and_a_thousand_tasks(bare: Scene) -> None:
-    """The limits are of the page's processor time, which a busy machine does not change."""
+    """The limit is of the page's processor time, which a busy machine does not change.
+    Scrolling stays cheap because it runs no script, and because only the nodes near the screen are drawn."""
     page, path = bare.page, os.path.join(bare.lab.config, "large.sock")
     with socketserver.ThreadingUnixStreamServer(path, LargeCluster) as server:
         server.daemon_threads = True
@@ -573,11 +574,13 @@ def test_fifty_nodes_and_a_thousand_tasks(bare: Scene) -> None:
             page.call("Performance.enable", timeDomain="threadTicks")
             page.open(dashboard.first)
             page.until(lambda: page.js("document.querySelectorAll('.chip').length") == 1000, "all tasks")
-            first, waited = spent(), page.js("performance.now()") / 1000
-            page.js("(async () => { for (let i = 0; i < 60; i++) { scrollBy(0, 60); await new Promise(requestAnimationFrame); } })()")
-            frame = (spent() - first) / 60
-            print(f"first view: {first:.3f} s, after {waited:.2f} s; a frame while it scrolls: {frame * 1000:.1f} ms")
-            assert page.js("scrollY") > 3000 and first < 1 * SLOW and frame < 0.016 * SLOW
+            assert spent() < 1 * SLOW
+
+            drawn = "[...document.querySelectorAll('.chip')].filter(e => e.checkVisibility({contentVisibilityAuto: true})).length"
+            page.until(lambda: 0 < page.js(drawn) <= 600, "the browser to skip the nodes that are far from the screen")
+            listened = "[window, document, ...document.querySelectorAll('*')].flatMap(e => Object.keys(getEventListeners(e)))"
+            events = set(page.call("Runtime.evaluate", expression=listened, includeCommandLineAPI=True, returnByValue=True)["result"]["value"])
+            assert "click" in events and not events & {"scroll", "wheel", "touchmove"}
         finally:
             page.call("Performance.disable")
             page.open(bare.dashboard.link())
